@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Checks the files of deploy/ and .github/ by the tools that others have for them. A tool that is
 # missing is installed from conda-forge where micromamba is there, and else its check is left out.
-# shellcheck disable=SC2317 # check runs the functions that nothing seems to call
+# shellcheck disable=SC2317,SC2329 # check runs the functions that nothing seems to call
 set -uo pipefail
 cd "$(dirname "$0")/.." || exit 1
 
