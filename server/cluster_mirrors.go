@@ -76,6 +76,8 @@ func (r *replicatedConfig) setMirror(name string, change func(was *mirrorTarget)
 		case next == nil:
 			cmd.Forget = []string{name}
 			return cmd, nil
+		case s.Mirrors[name] == "" && len(s.Mirrors) >= mostMirrors:
+			return meta.Command{}, errMirrorCount
 		}
 		next.Version = s.Version + 1
 		text, err := json.Marshal(next)
@@ -115,7 +117,7 @@ func (srv *Server) mirrorProblems() (list []cluster.Problem) {
 		what := fmt.Sprintf("mirror %s is %s behind", name, f.Lag.Round(time.Second))
 		switch {
 		case f.Fault != "":
-			list = append(list, cluster.Problem{What: what + ": " + f.Fault, Remedy: "have a node of the other cluster answer there, to a user who may do `+mirror +scan +select` and write the keys"})
+			list = append(list, cluster.Problem{What: what + ": " + f.Fault, Remedy: "have a node of the other cluster answer there, to a user with the rights that docs/mirrors.md names"})
 		case f.Lag > stoodStill:
 			list = append(list, cluster.Problem{What: what, Remedy: "wait if it has just begun; else more is written than the link carries"})
 		}

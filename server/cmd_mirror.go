@@ -55,7 +55,7 @@ func mirrorCommands() []local {
 
 // mirrorSecret hides the password behind AUTH.
 func mirrorSecret(_ *Server, args [][]byte, i int) bool {
-	return i > 5 && equalFold(args[i-2], "AUTH") && i == len(args)-1
+	return i > 5 && equalFold(args[i-2], "AUTH")
 }
 
 const (

@@ -372,6 +372,7 @@ const (
 	errMirrorAddress   = protocol.Error("ERR a mirror needs the address of a node of the other cluster, or several: host:port,host:port, of the ports for clients")
 	errMirrorPrefixes  = protocol.Error("ERR say which keys are to be mirrored: PREFIX, once for each prefix, 64 at most")
 	errMirrorName      = protocol.Error("ERR the name of a mirror is a word of up to 64 letters, digits, dots, dashes and underscores")
+	errMirrorCount     = protocol.Error("ERR a cluster has 16 mirrors at most: end one by MIRROR DEL")
 	errNoMirror        = protocol.Error("ERR there is no mirror of that name: MIRROR LIST tells all")
 	errUnknownDecision = protocol.Error("UNKNOWNOUTCOME The change may have been made, or may still be: who decides for the cluster was lost before it answered")
 )

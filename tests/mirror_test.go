@@ -3,13 +3,10 @@ package tests
 import (
 	"context"
 	"fmt"
-	"io"
 	"math/rand/v2"
-	"net"
 	"os"
 	"strconv"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
@@ -116,7 +113,7 @@ func TestMirrorConverges(t *testing.T) {
 		case 1:
 			w.do(t, fmt.Sprintf("SET %s %d EX %d", key, i, 1+r.IntN(1000)))
 		case 2:
-			w.do(t, "EXPIRE "+key+" 1000")
+			w.do(t, fmt.Sprintf("PEXPIRE %s %d", key, []int{1, 300, 1_000_000}[r.IntN(3)]))
 		case 3:
 			w.do(t, fmt.Sprintf("EVAL redis.call('set',KEYS[1],ARGV[1]) 1 %s %d", key, i))
 		case 4:
@@ -208,95 +205,6 @@ func (c *trio) close() {
 	defer stop()
 	for _, n := range c.nodes {
 		n.Close(ctx)
-	}
-}
-
-// detour is an address behind which a test chooses who answers.
-type detour struct {
-	net.Listener
-	mu    sync.Mutex
-	to    string // "": nobody
-	conns []net.Conn
-}
-
-func newDetour(t testing.TB, to string) *detour {
-	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	d := &detour{Listener: l, to: to}
-	t.Cleanup(func() { l.Close(); d.lead("") })
-	go func() {
-		for {
-			in, err := l.Accept()
-			if err != nil {
-				return
-			}
-			d.join(in)
-		}
-	}()
-	return d
-}
-
-// lead ends all connections; those that follow go elsewhere.
-func (d *detour) lead(to string) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	d.to = to
-	for _, c := range d.conns {
-		c.Close()
-	}
-	d.conns = nil
-}
-
-func (d *detour) join(in net.Conn) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	out, err := net.Dial("tcp", d.to)
-	if err != nil {
-		in.Close()
-		return
-	}
-	d.conns = append(d.conns, in, out)
-	go io.Copy(in, out) //nolint:errcheck // it ends with the connection
-	go io.Copy(out, in) //nolint:errcheck // it ends with the connection
-}
-
-// TestMirrorAfterAnOutage writes while the other cluster cannot be reached, which then has lost all.
-func TestMirrorAfterAnOutage(t *testing.T) {
-	suite.Long(t)
-	t.Parallel()
-	a, b, another := lone(t), lone(t), lone(t)
-	way := newDetour(t, b.nodes[0].Addr())
-	wa, wb := dialWire(t, a.nodes[0].Addr()), dialWire(t, b.nodes[0].Addr())
-	wa.do(t, fmt.Sprintf("MIRROR ADD m %s PREFIX session:", way.Addr()))
-	b.mirrorTo("a", a)
-	for i := range 300 {
-		wa.do(t, fmt.Sprintf("SET session:%d 0", i))
-	}
-	wb.do(t, "SET session:theirs 1")
-	wa.awaitReply(t, "GET session:theirs", `"1"`)
-	wb.awaitReply(t, "DBSIZE", "(integer) 301")
-
-	for _, to := range []*trio{b, another} {
-		sent := wa.mirrorFigure(t, "sent")
-		way.lead("")
-		for turn := 1; turn <= 10; turn++ {
-			for i := range 300 {
-				wa.do(t, fmt.Sprintf("SET session:%d %d", i, turn))
-			}
-		}
-		wa.do(t, "SET session:299 last")
-		way.lead(to.nodes[0].Addr())
-		w := dialWire(t, to.nodes[0].Addr())
-		w.awaitReply(t, "GET session:299", `"last"`)
-		w.awaitReply(t, "DBSIZE", "(integer) 301")
-		w.awaitReply(t, "GET session:theirs", `"1"`) // written by the other cluster
-		a.await("no lag", func() bool { return wa.mirrorFigure(t, "lag-ms") == 0 })
-		if n := wa.mirrorFigure(t, "sent") - sent; n < 300 || n > 301 {
-			t.Errorf("%d keys were sent for 301", n)
-		}
 	}
 }
 

@@ -30,11 +30,11 @@ type partition struct {
 
 // change is one of a key, as the queue has it.
 type change struct {
-	db   int
-	key  string
-	mark store.Mark
-	gone bool  // deleted
-	at   int64 // ms
+	db     int
+	key    string
+	mark   store.Mark
+	goneAt int64 // ms; when it was deleted or expires; 0: never
+	at     int64 // ms
 }
 
 const (
@@ -80,7 +80,7 @@ func (pt *partition) putBack(list []change) {
 func (pt *partition) restart() {
 	pt.mu.Lock()
 	defer pt.mu.Unlock()
-	pt.term, pt.walk = 0, nil
+	pt.term, pt.walk, pt.sweep = 0, nil, false
 	pt.queue, pt.bytes, pt.listening, pt.full = nil, 0, false, false
 }
 

@@ -1,6 +1,7 @@
 package mirror
 
 import (
+	"errors"
 	"strconv"
 	"strings"
 	"time"
@@ -11,8 +12,7 @@ import (
 
 // A deleted key leaves its mark for an hour, and a partition has room for so many. Where the other
 // cluster may have missed one, for it was away for longer or too many keys were deleted, it is asked
-// for the names of its keys, and drops those that came from here and are here no more. All others are
-// sent again.
+// for the names of its keys, and drops those that came from here and are here no more.
 //
 // One that gets names alone drops all of its keys then, and so it does when keys were flushed here:
 // what it has may be out of date.
@@ -50,7 +50,9 @@ func (m *Mirror) sweepPrefix(l *link, prefix string) error {
 			return protocol.ErrReply
 		}
 		for _, name := range r.Elems[1].Elems {
-			m.dropCopy(l, name.Str)
+			if err := m.dropCopy(l, name.Str); err != nil {
+				return err
+			}
 		}
 		if len(l.expected) > 0 {
 			if err := l.exchange(m); err != nil {
@@ -64,29 +66,47 @@ func (m *Mirror) sweepPrefix(l *link, prefix string) error {
 }
 
 // dropCopy has the other cluster drop a key that is not here.
-func (m *Mirror) dropCopy(l *link, key []byte) {
-	p := store.PartitionOf(key, len(m.parts))
+func (m *Mirror) dropCopy(l *link, key []byte) error {
+	pt := &m.parts[store.PartitionOf(key, len(m.parts))]
 	switch {
-	case !m.parts[p].sweep:
-		return
+	case !pt.sweep:
+		return nil
 	case m.o.Names:
 		l.name("INVALIDATE", string(key))
-		return
+		return nil
 	}
-	there := false
-	if !m.o.Source.Look(m.db, p, func() {
-		m.db.Select(l.db)
+	there, err := m.has(pt.p, l.db, key)
+	if there || err != nil {
+		return err
+	}
+	l.out.Command("MIRROR", "DROP", string(key), strconv.FormatUint(m.o.Source.ClusterNumber(), 10), strconv.FormatInt(m.db.Now(), 10))
+	l.expected = append(l.expected, toDrop)
+	return nil
+}
+
+// has reports whether a key or its mark is here. It waits while a transaction holds the partition, since
+// a key that the sweep skips would stay in the other cluster.
+func (m *Mirror) has(p, db int, key []byte) (there bool, err error) {
+	look := func() {
+		m.db.Select(db)
 		m.db.LockKey(key)
 		defer m.db.Unlock()
 		_, marked := m.db.Mark(key)
 		_, found := m.db.Peek(key)
 		there = found || marked
-	}) || there {
-		return
 	}
-	l.out.Command("MIRROR", "DROP", string(key), strconv.FormatUint(m.o.Source.ClusterNumber(), 10), strconv.FormatInt(m.db.Now(), 10))
-	l.expected = append(l.expected, toDrop)
+	for began := time.Now(); !m.o.Source.Look(m.db, p, look); time.Sleep(time.Millisecond) {
+		if time.Since(began) > readFor || m.o.Source.MirrorState(p, m.o.Name, m.o.Version).Term == 0 {
+			return false, errUnreadable
+		}
+	}
+	return there, nil
 }
+
+// readFor is how long a sweep waits for a partition.
+const readFor = 2 * time.Second
+
+var errUnreadable = errors.New("a partition of this cluster is busy or has a new leader")
 
 // literal is a pattern that a text alone fits.
 func literal(text string) string {

@@ -34,21 +34,19 @@ func (m *Mirror) begin(pt *partition, s shard.MirrorState, life uint64) {
 		pt.cursor = shard.Cursor{Peer: life}
 	}
 	pt.queue, pt.bytes, pt.full, pt.listening = nil, 0, false, true
-	missed := pt.cursor.Order < s.Lost || s.Time-pt.cursor.Time > marksLast
-	switch known := pt.cursor.Time != 0; {
-	case m.o.Names:
-		pt.sweep = !known || missed
-	case known && missed:
-		pt.sweep, pt.cursor = true, shard.Cursor{Peer: life}
-	}
+	pt.sweep = m.o.Names && pt.cursor.Time == 0
 	pt.next = pt.cursor
 	pt.mu.Unlock()
 	m.startWalk(pt)
 }
 
-// startWalk begins a walk to what has changed up to now. What changes later is queued.
+// startWalk begins a walk to what has changed up to now. What changes later is queued. Deletions whose marks
+// are gone are left to a sweep.
 func (m *Mirror) startWalk(pt *partition) {
 	s := m.o.Source.MirrorState(pt.p, m.o.Name, m.o.Version)
+	if pt.next.Time != 0 && (pt.next.Order < s.Lost || s.Time-pt.next.Time > marksLast) {
+		pt.sweep = true
+	}
 	pt.walk = &walk{since: pt.next, end: shard.Cursor{Order: s.Changes, Time: s.Time, Peer: pt.next.Peer}}
 	if pt.next.Time != 0 && pt.next.Order == s.Changes {
 		pt.walk, pt.next = nil, pt.walk.end
@@ -191,7 +189,7 @@ func (m *Mirror) send(p int, l *link, c *change) (ok bool) {
 	switch {
 	case queued && v.marked && v.mark != c.mark:
 		return true // it has changed again, and is queued again, or the other cluster has changed it
-	case queued && !v.marked && v.payload == nil && !c.gone:
+	case queued && !v.marked && v.payload == nil && (c.goneAt == 0 || c.goneAt > m.db.Now()):
 		return true // evicted
 	case queued && !v.marked:
 		v.mark = c.mark

@@ -140,7 +140,7 @@ func (pt *partition) markTags(db *store.DB, tags [][]byte, now int64, held bool)
 		} else {
 			pt.lost.Store(m.Order)
 		}
-		pt.announce(db, tag, m, true)
+		pt.announce(db, tag, m, now)
 		if !held {
 			db.Unlock()
 		}
@@ -152,10 +152,10 @@ func (pt *partition) nextMark(was store.Mark, now int64) store.Mark {
 	return store.Mark{Stamp: max(now, was.Stamp+1), Writer: pt.log.ClusterNumber(), Order: n, Wrong: n}
 }
 
-// announce tells who sends of a change.
-func (pt *partition) announce(db *store.DB, key []byte, m store.Mark, gone bool) {
+// announce reports a change to the mirrors: see Options.Marked.
+func (pt *partition) announce(db *store.DB, key []byte, m store.Mark, goneAt int64) {
 	if f := pt.log.o.Marked; f != nil && pt.leads.Load() {
-		f(pt.p, db.Index(), key, m, gone)
+		f(pt.p, db.Index(), key, m, goneAt)
 	}
 	pt.changes.Store(m.Order) // who sees it knows that Marked was told of all up to it
 }
@@ -184,16 +184,42 @@ func (pt *partition) markKey(db *store.DB, key []byte, now int64) {
 // keepMark gives a key its mark, for as long as that is needed.
 func (pt *partition) keepMark(db *store.DB, key []byte, m store.Mark, now int64) {
 	v, found := db.Peek(key)
+	goneAt := now
 	switch {
 	case found:
-		db.SetMark(key, m, v.ExpireAt())
+		goneAt = v.ExpireAt()
+		until := pt.markExpiry(db, key, m.Order, goneAt, now)
+		m.Outlives = until != goneAt
+		db.SetMark(key, m, until)
 	case pt.deletes.add(now):
+		m.Outlives = true
 		db.SetMark(key, m, now+deletedFor)
 	default:
 		pt.lost.Store(m.Order)
 		db.DropMark(key)
 	}
-	pt.announce(db, key, m, !found)
+	pt.announce(db, key, m, goneAt)
+}
+
+// markExpiry is when the mark of a key expires that was changed and expires at expireAt. As a rule it is
+// the same time. But a change that shortens a key's life is like a deletion: until it is sent the copy
+// would outlive the key. So the mark stays as long as that copy, and no longer than that of a deleted key.
+func (pt *partition) markExpiry(db *store.DB, key []byte, order uint64, expireAt, now int64) int64 {
+	if expireAt == 0 || expireAt >= now+deletedFor {
+		return expireAt
+	}
+	was, until, there := db.MarkWithExpiry(key)
+	if until == 0 || until > now+deletedFor {
+		until = now + deletedFor
+	}
+	switch {
+	case !there || until <= expireAt:
+		return expireAt
+	case was.Outlives || pt.deletes.add(now):
+		return until
+	}
+	pt.lost.Store(order)
+	return expireAt
 }
 
 // mirrored tells whether any mirror covers a key.

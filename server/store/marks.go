@@ -1,6 +1,10 @@
 package store
 
-import "encoding/binary"
+import (
+	"encoding/binary"
+
+	"github.com/cachedserver/cached/protocol/pack"
+)
 
 // A key that other clusters have a copy of has a Mark: when it was changed last, and by
 // which cluster. A key that was deleted leaves its Mark behind, so that an older write of
@@ -20,9 +24,11 @@ type Mark struct {
 	Writer uint64 // the cluster that made the change
 	Order  uint64 // place among the changes of the partition; 0: it came from another cluster
 	Wrong  uint64 // the same of the last change by which copies elsewhere were wrong: of any but a fill
+
+	Outlives bool // the mark expires later than its key, and is counted among those of deleted keys
 }
 
-const markLen = 32
+const markLen = 33
 
 // Newer tells whether a change with mark m wins over one with mark other.
 func (m Mark) Newer(other Mark) bool {
@@ -33,7 +39,7 @@ func (m Mark) append(b []byte) []byte {
 	b = binary.LittleEndian.AppendUint64(b, uint64(m.Stamp))
 	b = binary.LittleEndian.AppendUint64(b, m.Writer)
 	b = binary.LittleEndian.AppendUint64(b, m.Order)
-	return binary.LittleEndian.AppendUint64(b, m.Wrong)
+	return pack.AppendFlag(binary.LittleEndian.AppendUint64(b, m.Wrong), m.Outlives)
 }
 
 // ReadMark reads what a snapshot has as the value of a mark.
@@ -41,7 +47,7 @@ func ReadMark(b []byte) (m Mark, ok bool) {
 	if len(b) != markLen {
 		return m, false
 	}
-	return Mark{Stamp: int64(u64(b)), Writer: u64(b[8:]), Order: u64(b[16:]), Wrong: u64(b[24:])}, true
+	return Mark{Stamp: int64(u64(b)), Writer: u64(b[8:]), Order: u64(b[16:]), Wrong: u64(b[24:]), Outlives: b[32] != 0}, true
 }
 
 // isMarks tells whether a database is an index of marks.
@@ -77,12 +83,19 @@ func (db *DB) marks() *DB {
 
 // Mark returns the mark of a key, whose stripe is locked.
 func (db *DB) Mark(key []byte) (m Mark, there bool) {
-	at := db.marks()
-	s, handle, _ := at.lookup(key)
+	m, _, there = db.MarkWithExpiry(key)
+	return m, there
+}
+
+// MarkWithExpiry is Mark, and also returns when the mark expires; 0: never.
+func (db *DB) MarkWithExpiry(key []byte) (m Mark, expireAt int64, there bool) {
+	s, handle, _ := db.marks().lookup(key)
 	if handle == 0 {
-		return m, false
+		return m, 0, false
 	}
-	return ReadMark(s.value(s.heap.Bytes(handle)))
+	e := entry(s.heap.Bytes(handle))
+	m, there = ReadMark(s.value(e))
+	return m, e.expireAt(), there
 }
 
 // SetMark gives a key another mark, which goes at expireAt; 0: never.

@@ -1,0 +1,302 @@
+package tests
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"net"
+	"regexp"
+	"strconv"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/cachedserver/cached/tests/suite"
+)
+
+// detour is an address behind which a test chooses who answers.
+type detour struct {
+	net.Listener
+	mu    sync.Mutex
+	to    string // "": nobody
+	conns []net.Conn
+}
+
+func newDetour(t testing.TB, to string) *detour {
+	t.Helper()
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	d := &detour{Listener: l, to: to}
+	t.Cleanup(func() { l.Close(); d.lead("") })
+	go func() {
+		for {
+			in, err := l.Accept()
+			if err != nil {
+				return
+			}
+			d.join(in)
+		}
+	}()
+	return d
+}
+
+// lead ends all connections; those that follow go elsewhere.
+func (d *detour) lead(to string) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.to = to
+	for _, c := range d.conns {
+		c.Close()
+	}
+	d.conns = nil
+}
+
+func (d *detour) join(in net.Conn) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	out, err := net.Dial("tcp", d.to)
+	if err != nil {
+		in.Close()
+		return
+	}
+	d.conns = append(d.conns, in, out)
+	go io.Copy(in, out) //nolint:errcheck // it ends with the connection
+	go io.Copy(out, in) //nolint:errcheck // it ends with the connection
+}
+
+// TestMirrorAfterAnOutage writes while the other cluster cannot be reached, which then has lost all.
+func TestMirrorAfterAnOutage(t *testing.T) {
+	suite.Long(t)
+	t.Parallel()
+	a, b, another := lone(t), lone(t), lone(t)
+	way := newDetour(t, b.nodes[0].Addr())
+	wa, wb := dialWire(t, a.nodes[0].Addr()), dialWire(t, b.nodes[0].Addr())
+	wa.do(t, fmt.Sprintf("MIRROR ADD m %s PREFIX session:", way.Addr()))
+	b.mirrorTo("a", a)
+	for i := range 300 {
+		wa.do(t, fmt.Sprintf("SET session:%d 0", i))
+	}
+	wb.do(t, "SET session:theirs 1")
+	wa.awaitReply(t, "GET session:theirs", `"1"`)
+	wb.awaitReply(t, "DBSIZE", "(integer) 301")
+
+	for _, to := range []*trio{b, another} {
+		sent := wa.mirrorFigure(t, "sent")
+		way.lead("")
+		for turn := 1; turn <= 10; turn++ {
+			for i := range 300 {
+				wa.do(t, fmt.Sprintf("SET session:%d %d", i, turn))
+			}
+		}
+		wa.do(t, "SET session:299 last")
+		way.lead(to.nodes[0].Addr())
+		w := dialWire(t, to.nodes[0].Addr())
+		w.awaitReply(t, "GET session:299", `"last"`)
+		w.awaitReply(t, "DBSIZE", "(integer) 301")
+		w.awaitReply(t, "GET session:theirs", `"1"`) // written by the other cluster
+		a.await("no lag", func() bool { return wa.mirrorFigure(t, "lag-ms") == 0 })
+		if n := wa.mirrorFigure(t, "sent") - sent; n < 300 || n > 301 {
+			t.Errorf("%d keys were sent for 301", n)
+		}
+	}
+}
+
+// mirrored are two clusters of one node, the first of which mirrors its sessions over a detour.
+type mirrored struct {
+	from, to   *trio
+	way        *detour
+	home, away *wire
+}
+
+func newMirrored(t *testing.T, args ...string) *mirrored {
+	t.Helper()
+	l := &mirrored{from: lone(t, args...), to: lone(t)}
+	l.way = newDetour(t, l.to.nodes[0].Addr())
+	l.home, l.away = dialWire(t, l.from.nodes[0].Addr()), dialWire(t, l.to.nodes[0].Addr())
+	says(t, l.home, fmt.Sprintf("MIRROR ADD m %s PREFIX session:", l.way.Addr()), "OK")
+	return l
+}
+
+func (l *mirrored) settle(t *testing.T) {
+	t.Helper()
+	l.from.await("nothing is left to send", func() bool { return l.home.mirrorFigure(t, "to-send") == 0 })
+}
+
+// each sends a command for the numbers from 0 to n, in pipelines.
+func (w *wire) each(t testing.TB, n int, format string) {
+	t.Helper()
+	for from := 0; from < n; from += 1000 {
+		var lines strings.Builder
+		for i := from; i < min(from+1000, n); i++ {
+			fmt.Fprintf(&lines, format+"\r\n", i)
+		}
+		if _, err := io.WriteString(w.conn, lines.String()); err != nil {
+			t.Fatal(err)
+		}
+		for range min(1000, n-from) {
+			if got := w.reply(t); strings.HasPrefix(got, "(error)") {
+				t.Fatal(got)
+			}
+		}
+	}
+}
+
+// A key whose TTL was shortened may expire before the change is sent. Its copy must not live on.
+func TestMirrorDropsCopiesOfKeysThatExpiredEarly(t *testing.T) {
+	suite.Long(t)
+	t.Parallel()
+	l := newMirrored(t)
+	says(t, l.home, "SET session:0 x", "OK", "SET session:1 x", "OK", "SET session:2 x EX 1000", "OK", "SET session:stays x", "OK")
+	l.away.awaitReply(t, "DBSIZE", "(integer) 4")
+	says(t, l.home, "PEXPIRE session:0 1", "(integer) 1")
+	l.away.awaitReply(t, "EXISTS session:0", "(integer) 0")
+
+	l.way.lead("")
+	says(t, l.home, "PEXPIRE session:1 1000", "(integer) 1", "PEXPIRE session:1 1", "(integer) 1", "SET session:2 y PX 1", "OK")
+	l.home.awaitReply(t, "EXISTS session:1 session:2", "(integer) 0")
+	l.way.lead(l.to.nodes[0].Addr())
+	l.away.awaitReply(t, "KEYS *", `1) "session:stays"`)
+}
+
+// More keys are deleted than a partition keeps marks of: while the link is down, and while it hangs, so that
+// the queue of changes overflows. No copy stays, and keys that did not change are not sent again.
+func TestMirrorAfterMoreDeletionsThanMarks(t *testing.T) {
+	suite.Long(t)
+	t.Parallel()
+	const deleted, kept = 1<<16 + 9000, 1000
+	for name, interrupt := range map[string]func(*testing.T, *mirrored) (resume func()){
+		"down": func(_ *testing.T, l *mirrored) func() {
+			l.way.lead("")
+			return func() { l.way.lead(l.to.nodes[0].Addr()) }
+		},
+		"hangs": func(t *testing.T, l *mirrored) func() {
+			says(t, l.away, "CLIENT PAUSE 100000 WRITE", "OK")
+			return func() { says(t, l.away, "CLIENT UNPAUSE", "OK") }
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			l := newMirrored(t)
+			l.home.each(t, deleted, "SET session:{one}:%d x")
+			l.home.each(t, kept, "SET session:{one}:kept:%d x")
+			l.settle(t)
+			says(t, l.away, "SET session:{one}:theirs x", "OK")
+			sent := l.home.mirrorFigure(t, "sent")
+			resume := interrupt(t, l)
+			l.home.each(t, deleted, "DEL session:{one}:%d")
+			resume()
+			l.away.awaitReply(t, "DBSIZE", fmt.Sprint("(integer) ", kept+1))
+			l.settle(t)
+			if n := l.home.mirrorFigure(t, "sent") - sent; name == "down" && n > 1<<16 {
+				t.Errorf("%d keys were sent for %d marks", n, 1<<16)
+			}
+		})
+	}
+}
+
+// A script's writes are in the leader's keyspace before they are committed. This one is rolled back for its size.
+func TestMirrorSendsNothingThatIsRolledBack(t *testing.T) {
+	suite.Long(t)
+	t.Parallel()
+	l := newMirrored(t, "--cluster-max-write", "1mb")
+	const script = `redis.call('set', KEYS[1], 'rolled back') for i = 1, 3e7 do end redis.call('set', KEYS[2], string.rep('x', 2^21)) redis.call('set', KEYS[2], 1)`
+	for i := range 5 {
+		key := fmt.Sprintf("session:{%d}", i)
+		says(t, l.home, "SET "+key+" committed", "OK") // to be read while the script runs
+		if got := l.home.eval(t, "EVAL", script, "2", key, key+":long"); !strings.Contains(got, "cluster-max-write") {
+			t.Fatal(got)
+		}
+		l.settle(t)
+		says(t, l.away, "GET "+key, `"committed"`)
+	}
+}
+
+var mirrorApplies = regexp.MustCompile(`cmdstat_mirror\|apply:calls=(\d+)`)
+
+// New leaders go on from the cursor in the log: keys that the other cluster has are not sent again.
+func TestMirrorDuringARollingRestart(t *testing.T) {
+	suite.Long(t)
+	t.Parallel()
+	const old = 30_000
+	a, b := &trio{t: t}, lone(t)
+	dirs := []string{t.TempDir(), t.TempDir(), t.TempDir()}
+	a.enter(a.listenIn(dirs[0], "--cluster-enabled", "yes", "--drain-timeout", "30"))
+	for _, dir := range dirs[1:] {
+		a.enter(a.listenIn(dir, "--join", a.bus(0), "--drain-timeout", "30"))
+	}
+	a.await("three voters everywhere", func() bool { return a.whole(3) })
+	a.mirrorTo("b", b)
+	w, away := dialWire(t, a.nodes[0].Addr()), dialWire(t, b.nodes[0].Addr())
+	w.each(t, old, "SET session:old:%d x")
+	away.awaitReply(t, "DBSIZE", fmt.Sprint("(integer) ", old))
+	time.Sleep(3 * time.Second) // the cursors are logged once a second, and nothing shows when
+
+	written := old
+	for _, dir := range dirs {
+		w = dialWire(t, a.nodes[1].Addr())
+		back := make(chan struct{})
+		go func() {
+			defer close(back)
+			ctx, stop := context.WithTimeout(context.Background(), time.Minute)
+			defer stop()
+			a.nodes[0].Close(ctx)
+		}()
+		write := func() {
+			written++
+			w.awaitReply(t, fmt.Sprintf("SET session:%d x", written), "OK")
+		}
+		a.await("the node has left", func() bool {
+			write()
+			select {
+			case <-back:
+				return true
+			default:
+				return false
+			}
+		})
+		a.nodes = a.nodes[1:]
+		a.enter(a.listenIn(dir, "--join", a.bus(0), "--drain-timeout", "30"))
+		a.await("the node is back", func() bool { write(); return a.nodes[2].Ready() == nil && a.whole(3) })
+	}
+	away.awaitReply(t, "DBSIZE", fmt.Sprint("(integer) ", written))
+	m := mirrorApplies.FindStringSubmatch(away.do(t, "INFO commandstats"))
+	if m == nil {
+		t.Fatal("INFO does not count MIRROR APPLY")
+	}
+	sent, _ := strconv.Atoi(m[1])
+	t.Logf("%d keys were sent for %d writes", sent, written)
+	if sent > written+written/10 {
+		t.Error("that is more than a tenth too many")
+	}
+}
+
+func TestAClusterHasSixteenMirrorsAtMost(t *testing.T) {
+	suite.Long(t)
+	t.Parallel()
+	l := newMirrored(t)
+	add := func(i int) string { return fmt.Sprintf("MIRROR ADD m%d %s PREFIX other:", i, l.way.Addr()) }
+	for i := range 15 {
+		says(t, l.home, add(i), "OK")
+	}
+	says(t, l.home, add(15), "(error) ERR a cluster has 16 mirrors at most: end one by MIRROR DEL", add(0), "OK")
+}
+
+// The user that docs/mirrors.md makes can take copies, and cannot have keys copied elsewhere.
+func TestMirrorWithTheRightsOfTheManual(t *testing.T) {
+	suite.Long(t)
+	t.Parallel()
+	l := newMirrored(t)
+	says(t, l.away, "ACL SETUSER mirror on >secret +mirror|apply +mirror|drop +mirror|tag +scan +select ~session:* ~cart:*", "OK")
+	says(t, l.home, "CONFIG SET slowlog-log-slower-than 0", "OK",
+		fmt.Sprintf("MIRROR ADD m %s AUTH mirror secret PREFIX session:", l.way.Addr()), "OK",
+		"SET session:1 x", "OK", "INVALIDATETAG any", "OK")
+	l.away.awaitReply(t, "GET session:1", `"x"`)
+	l.settle(t)
+	if got := l.home.do(t, "SLOWLOG GET -1"); strings.Contains(got, "secret") || !strings.Contains(got, "MIRROR") {
+		t.Errorf("SLOWLOG: %s", got)
+	}
+	says(t, l.away, "AUTH mirror secret", "OK",
+		fmt.Sprintf("MIRROR ADD out %s PREFIX a", l.way.Addr()), "(error) NOPERM User mirror has no permissions to run the 'mirror|add' command")
+}
