@@ -20,6 +20,13 @@ func (s *session) time(l *execContext, cmd *command.Command, failed bool) {
 	}
 }
 
+// endRun records the calls that have shared a reading of the clock.
+func (s *session) endRun(l *execContext) {
+	if ns := l.times.End(); ns > 0 {
+		s.noteSlow(l, ns)
+	}
+}
+
 // account enters a call in the node's figures: it took ns, of which it worked for some, and waited
 // for the rest.
 func (s *session) account(l *execContext, ns, worked int64, failed bool) {

@@ -118,10 +118,12 @@ func TestAHandlerThatPanicsIsToldAndTheNodeGoesOn(t *testing.T) {
 
 func TestASlowCommandAloneEntersTheSlowLog(t *testing.T) {
 	srv := start(t, "--maxmemory", "1gb")
-	srv.stats.Slowlog.SetThreshold(1000) // 1 ms; from there on calls are timed in runs
 	c := dial(t, srv)
 	c.expect("SET k "+strings.Repeat("v", 20_000_000), "OK")
-	if r := c.do("SLOWLOG GET"); len(r.Elems) != 1 || string(r.Elems[0].Elems[3].Elems[0].Str) != "SET" {
+	srv.stats.Slowlog.SetThreshold(1000)                           // 1 ms; from there on calls are timed in runs
+	c.send("SLOWLOG RESET", "APPEND k "+strings.Repeat("v", 5000)) // the string is copied to where it has room
+	c.awaitReplies("OK", "(integer) 20005000")
+	if r := c.do("SLOWLOG GET"); len(r.Elems) == 0 || string(r.Elems[0].Elems[3].Elems[0].Str) != "APPEND" {
 		t.Errorf("SLOWLOG GET: %v", r)
 	}
 }

@@ -55,11 +55,12 @@ type transaction struct {
 	known  map[watched]struct{} // guards, once there are many: a client may watch a million
 	lent   bool                 // the guards are those of a session of another node: they end by themselves
 	queue  []queued
-	failed bool          // a command was refused when it was to be queued
-	flags  command.Flags // that any in the queue has
-	lacks  command.Flags // that any in the queue has not
-	bytes  atomic.Int64  // of the queue and the guards, as charged
-	n      atomic.Int32  // len(queue); -1 before MULTI
+	long   []*longCommand // that arguments in the queue are of
+	failed bool           // a command was refused when it was to be queued
+	flags  command.Flags  // that any in the queue has
+	lacks  command.Flags  // that any in the queue has not
+	bytes  atomic.Int64   // of the queue and the guards, as charged
+	n      atomic.Int32   // len(queue); -1 before MULTI
 }
 
 // watched is a guard's key.
@@ -100,6 +101,9 @@ func (srv *Server) dropTransaction(tx *transaction) {
 		if !tx.lent {
 			srv.log.Unwatch(tx.guards)
 		}
+		for _, long := range tx.long {
+			long.release()
+		}
 		srv.charge(-tx.bytes.Load())
 	}
 }
@@ -118,7 +122,11 @@ func (s *session) flagsInMulti(cmd *command.Command, args [][]byte) command.Flag
 // queueInMulti keeps a command until EXEC.
 func (s *session) queueInMulti(l *execContext, cmd *command.Command, args [][]byte) {
 	tx := s.tx.Load()
-	q := queued{cmd, copyArgs(args)}
+	args, long := s.keepArgs(cmd, args)
+	if long != nil {
+		tx.long = append(tx.long, long)
+	}
+	q := queued{cmd, args}
 	size := int64(unsafe.Sizeof(q))
 	for _, a := range args {
 		size += int64(len(a)) + int64(unsafe.Sizeof(a))
@@ -247,8 +255,11 @@ func (s *session) exec(c *engine.Call) {
 	}
 	s.execLen.Store(tx.n.Load() + 1)
 	defer s.execLen.Store(0)
-	for _, q := range tx.queue {
+	for i, q := range tx.queue {
 		s.audit(q.cmd, q.args)
+		if tx.long != nil && s.srv.log.MayBlock() {
+			tx.queue[i].args = copyArgs(q.args) // a cluster may keep a batch after it has answered
+		}
 	}
 	x := execution{session: s, call: c, times: stats.Run{Shard: s.srv.stats.Shared()}}
 	x.run(tx)

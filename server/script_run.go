@@ -24,11 +24,15 @@ func (s *session) scripted(cmd *command.Command) bool {
 // longText is how long a JSON text is that takes some milliseconds to read.
 const longText = 1 << 20
 
-// mayRunLong tells whether a command runs a script that may take long, reads a long text, or matches very many
-// patterns, so that it must run on a worker.
+// mayRunLong tells whether a command runs a script that may take long, writes long arguments, reads a long text,
+// or matches very many patterns, so that it must run on a worker.
 func (s *session) mayRunLong(cmd *command.Command, args [][]byte) bool {
 	if cmd.Channels == command.PublishTo && cmd.Group == "pubsub" {
 		return s.srv.pubsub.Floods(args[1])
+	}
+	long := s.long.Load() != nil
+	if long && cmd.Run != nil && cmd.Is(command.Write) && !cmd.Is(command.Blocking) {
+		return true
 	}
 	if cmd.Group == "json" && cmd.Is(command.Write) {
 		return slices.ContainsFunc(args, func(a []byte) bool { return len(a) > longText })
@@ -36,8 +40,8 @@ func (s *session) mayRunLong(cmd *command.Command, args [][]byte) bool {
 	if cmd.Group != "scripting" || !cmd.Is(command.NoMandatoryKeys) {
 		return false
 	}
-	if s.srv.scripts.opened.Load() {
-		return true // DEBUG SLEEP
+	if long || s.srv.scripts.opened.Load() { // opened: it may call DEBUG SLEEP
+		return true
 	}
 	sc := s.srv.scripts.Known(cmd.Name[0] == 'F', cmd.Name == "EVAL" || cmd.Name == "EVAL_RO", args[1])
 	return sc == nil || !sc.Brief(len(args))

@@ -52,10 +52,30 @@ func (d connHandler) Closed(c *network.Conn, err error) { c.Session.(*session).c
 // serve takes whole commands from in until it is used up, or the session has to
 // wait, or others' turn has come.
 func (s *session) serve(l *execContext, in []byte) (used int) {
+	for {
+		if long := s.long.Load(); long != nil {
+			if used += s.serveLong(l, long, in[used:]); s.long.Load() != nil {
+				break
+			}
+		}
+		if used += s.serveShort(l, in[used:]); s.long.Load() == nil {
+			break
+		}
+	}
+	s.showLastCommand(l)
+	return used
+}
+
+// serveShort is serve until a command has a long argument that is still to come.
+func (s *session) serveShort(l *execContext, in []byte) (used int) {
 	for used < len(in) && s.conn.More() {
 		c, err := l.readAhead.take(&s.parser, in[used:], s.limits(), l.call.DB)
 		if err != nil {
 			return s.abort(l, len(in), err)
+		}
+		if c.size == 0 && s.awaitsLong(in[used:]) {
+			s.beginLong(in[used:])
+			break
 		}
 		if c.size == 0 {
 			s.conn.Expect(s.parser.Need())
@@ -71,10 +91,7 @@ func (s *session) serve(l *execContext, in []byte) (used int) {
 		used += c.size
 	}
 	l.readAhead.drop(&s.parser)
-	if ns := l.times.End(); ns > 0 {
-		s.noteSlow(l, ns)
-	}
-	s.showLastCommand(l)
+	s.endRun(l)
 	return used
 }
 
@@ -119,6 +136,7 @@ func (s *session) close(error) {
 	s.srv.admission.remove(s)
 	s.srv.scripts.unpark(s)
 	s.detach()
+	s.long.Swap(nil).release()
 	if r := s.replica.Load(); r != nil {
 		r.Left()
 	}

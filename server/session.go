@@ -24,6 +24,7 @@ type session struct {
 	srv      *Server
 	conn     *network.Conn
 	parser   protocol.Parser
+	long     atomic.Pointer[longCommand]       // the command with long arguments that it reads; nil: none
 	pending  atomic.Pointer[pending]           // the call that it waits for; nil while it reads commands
 	tx       atomic.Pointer[transaction]       // what WATCH and MULTI began
 	subs     atomic.Pointer[pubsub.Subscriber] // the channels it listens to

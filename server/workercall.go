@@ -17,10 +17,11 @@ type workerCall struct {
 	pending
 	exec   *execContext
 	out    protocol.Writer
-	ns     int64       // time it took
-	worked int64       // of which it did not wait
-	blocks bool        // it waits for something to take
-	script *scriptCall // what more it needs to run scripts; nil: it runs none
+	ns     int64        // time it took
+	worked int64        // of which it did not wait
+	blocks bool         // it waits for something to take
+	long   *longCommand // that the arguments are of; nil: they are copies
+	script *scriptCall  // what more it needs to run scripts; nil: it runs none
 
 	// end is set once by the worker (finished) and once by the session when
 	// the connection closes (abandoned); whoever comes second cleans up.
@@ -45,7 +46,8 @@ func (s *session) newWorkerCall(exec *execContext) *workerCall {
 func (s *session) moveCall(cmd *command.Command, args [][]byte, now int64) *workerCall {
 	w := s.newWorkerCall(s.srv.contexts.Get().(*execContext))
 	w.exec.begin(s, &w.out, now)
-	w.exec.call.Cmd, w.exec.call.Args, w.blocks = cmd, copyArgs(args), cmd.Is(command.Blocking)
+	w.exec.call.Cmd, w.blocks = cmd, cmd.Is(command.Blocking)
+	w.exec.call.Args, w.long = s.keepArgs(cmd, args)
 	if w.exec.measures {
 		s.measure(w.exec, cmd, args)
 	}
@@ -134,6 +136,9 @@ func (w *workerCall) completed() {
 // perform runs the command.
 func (w *workerCall) perform() {
 	s, l := w.session, w.exec
+	if w.long != nil && s.srv.log.MayBlock() && s.runsBatch(l.call.Cmd, l.call.Args) {
+		l.call.Args = copyArgs(l.call.Args) // a cluster may keep a batch after it has answered
+	}
 	if w.script != nil {
 		defer w.lockOutLoops()()
 	}
@@ -154,6 +159,10 @@ func (w *workerCall) perform() {
 func (w *workerCall) reply(c *network.Conn) {
 	s, l := w.session, w.exec
 	defer s.srv.giveBack(l)
+	if w.long != nil {
+		defer c.SetHeld(0)
+		defer w.long.release()
+	}
 	defer s.releasePushes(c.Out())
 	if s.srv.monitors.any() {
 		s.srv.monitors.show(s, l.call.Cmd, l.call.Args)
@@ -198,6 +207,7 @@ func (w *workerCall) release() {
 		waiter.Cancel() // or it would take something for nobody
 	}
 	w.exec.call.Ticket = nil
+	w.long.release()
 	w.session.srv.giveBack(w.exec)
 }
 

@@ -74,6 +74,19 @@ func (r *Rules) Check(cmd *command.Command, args [][]byte) (worst Denial) {
 	return worst
 }
 
+// MayBegin tells whether a call whose first arguments are head can be allowed, whatever follows. It looks at
+// the command, and at its key if it has only one.
+func (r *Rules) MayBegin(cmd *command.Command, head [][]byte) bool {
+	key := cmd.OneKey()
+	for _, s := range r.selectors {
+		// Whether a write also reads may depend on what follows.
+		if s.mayRun(cmd, head) && (s.allKeys || key == 0 || key >= len(head) || s.mayUse(head[key], accessOf(cmd.Keys[0].Flags)&^reads)) {
+			return true
+		}
+	}
+	return false
+}
+
 // CheckAnyKey tells whether a call may be made by one who, beside what the call
 // names, may also read every key: SORT finds keys in values.
 func (r *Rules) CheckAnyKey(cmd *command.Command, args [][]byte) bool {

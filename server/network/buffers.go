@@ -79,8 +79,8 @@ func (c *Conn) inputCapacity(have int) int {
 
 // publishInput lets other goroutines know the size of c.in.
 func (c *Conn) publishInput() {
-	c.inSize.Store(int64(len(c.in)))
-	held := int64(cap(c.in))
+	c.inSize.Store(int64(len(c.in) + c.held))
+	held := int64(cap(c.in) + c.held)
 	if was := c.inHeld.Swap(held); was != held {
 		c.srv.charge(held - was)
 		c.srv.partial.Add(held - was)

@@ -31,7 +31,9 @@ type Conn struct {
 	// in holds bytes received and not yet used: of an incomplete command, or
 	// of commands that wait because this one is parked or does not read.
 	in   []byte
-	need int // length of in at which Serve can make progress; 0: unknown
+	need int    // length of in at which Serve can make progress; 0: unknown
+	into []byte // where the handler wants the next bytes; see ReadInto
+	held int    // bytes of input that the handler holds; see SetHeld
 
 	stopAt    int   // c.out.Len() at which More says no
 	softSince int64 // ms; when output came over the soft limit; 0: it is below
@@ -54,8 +56,8 @@ type Conn struct {
 
 // bufferSizes are the bytes that a connection holds. Any goroutine may read them.
 type bufferSizes struct {
-	inSize  atomic.Int64 // len(in)
-	inHeld  atomic.Int64 // cap(in), as charged
+	inSize  atomic.Int64 // len(in) + held
+	inHeld  atomic.Int64 // cap(in) + held, as charged
 	outSize atomic.Int64 // unsent bytes
 	outHeld atomic.Int64 // memory of out, as charged
 	queued  atomic.Int64 // bytes of Sends in the mailbox
@@ -126,6 +128,18 @@ func (c *Conn) More() bool {
 // have at least, so that the input buffer grows once. It holds until the next
 // Serve.
 func (c *Conn) Expect(n int) { c.need = n }
+
+// ReadInto asks for the next bytes to be read straight into b, so that Serve is given a prefix of it and need
+// not copy them. It holds until the next Serve, and is a hint: only loops follow it, and only if Serve has used
+// all its input.
+func (c *Conn) ReadInto(b []byte) { c.into = b }
+
+// SetHeld tells how much memory the handler holds of input that it has used, for a command that is not over.
+// It is charged and bounded with the input that waits.
+func (c *Conn) SetHeld(n int) {
+	c.held = n
+	c.publishInput()
+}
 
 // Unread tells whether more input may wait than Serve was given.
 func (c *Conn) Unread() bool {

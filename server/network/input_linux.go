@@ -45,17 +45,19 @@ func (l *loop) input(c *Conn) {
 // read takes bytes from the socket once and serves them. false: closed.
 //
 // They go to the scratch, behind what is left of a command, or, when that is
-// large or will be, to the connection's own buffer.
+// large or will be, to the connection's own buffer, unless the handler has a place for them.
 func (l *loop) read(c *Conn) bool {
 	have := len(c.in)
 	own := have > scratchSize/4 || c.need > scratchSize
-	var buf []byte
-	if own {
+	in := l.scratch
+	switch {
+	case own:
 		c.grow()
-		buf = c.in[have:cap(c.in)]
-	} else {
-		buf = l.scratch[have:]
+		in = c.in[:cap(c.in)]
+	case have == 0 && len(c.into) > 0:
+		in = c.into
 	}
+	buf := in[have:]
 	n, errno := receive(c.fd, buf)
 	switch {
 	case errno == syscall.EAGAIN:
@@ -77,10 +79,10 @@ func (l *loop) read(c *Conn) bool {
 		c.in = c.in[:have+n]
 		return l.serveKept(c) && l.bounded(c)
 	}
-	copy(l.scratch, c.in)
-	used, ok := l.serve(c, l.scratch[:have+n])
+	copy(in, c.in)
+	used, ok := l.serve(c, in[:have+n])
 	if ok {
-		c.setInput(l.scratch[used : have+n])
+		c.setInput(in[used : have+n])
 	}
 	return ok && l.bounded(c)
 }
@@ -106,7 +108,7 @@ func (l *loop) pending(c *Conn) int {
 
 // bounded closes a connection with an over-large command. false: closed.
 func (l *loop) bounded(c *Conn) bool {
-	if c.in != nil && c.state&halted == 0 && c.overInputLimit() {
+	if (c.in != nil || c.held > 0) && c.state&halted == 0 && c.overInputLimit() {
 		l.close(c, ErrInputLimit)
 		return false
 	}

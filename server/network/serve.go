@@ -23,7 +23,7 @@ func (c *Conn) call(in []byte) (used int, ok bool) {
 			ok = false
 		}
 	}()
-	c.need = 0
+	c.need, c.into = 0, nil
 	return c.endpoint.handler.Serve(c, in), true
 }
 
@@ -58,12 +58,12 @@ func (c *Conn) panicked(v any) {
 // limit.
 func (c *Conn) overInputLimit() bool {
 	limit := c.srv.limits.Load().QueryBuffer
-	if len(c.in) <= limit {
+	if len(c.in)+c.held <= limit {
 		return false
 	}
 	c.srv.counts.inputCuts.Add(1)
 	c.srv.log.Warn("network: closing a client that reached the query buffer limit",
-		"client", c.RemoteAddr(), "id", c.id, "bytes", len(c.in), "limit", limit)
+		"client", c.RemoteAddr(), "id", c.id, "bytes", len(c.in)+c.held, "limit", limit)
 	return true
 }
 
@@ -106,7 +106,8 @@ func (c *Conn) keepHungUp() (keep bool) {
 func (c *Conn) finish(reason error) {
 	c.state |= closed
 	c.gone.Store(true)
-	c.drop()
+	c.in, c.into = nil, nil
+	c.SetHeld(0)
 	if c.out != nil {
 		c.out.Reset(nil)
 		c.out = nil

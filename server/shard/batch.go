@@ -91,7 +91,7 @@ func (b *batch) add(args [][]byte) {
 	b.body = binary.AppendUvarint(b.body, uint64(len(args)))
 	for _, a := range args {
 		b.body = binary.AppendUvarint(b.body, uint64(len(a)))
-		b.body = append(b.body, a...)
+		b.body = pack.AppendLong(b.body, a)
 	}
 	b.n++
 }

@@ -3,6 +3,7 @@ package store
 import (
 	"encoding/binary"
 
+	"github.com/cachedserver/cached/server/store/heap"
 	"github.com/cachedserver/cached/server/value"
 )
 
@@ -146,6 +147,7 @@ type shape struct {
 	keyLen int
 	valLen int
 	expire int64
+	run    heap.Run // of a Buffer that is the value; 0: the value is yet to be written
 }
 
 func uvarintLen(n int) int {

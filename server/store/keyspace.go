@@ -66,6 +66,7 @@ type Keyspace struct {
 	arena               *heap.Arena
 	pageBytes           int
 	pins                pins
+	buffers             buffers
 	retired             retiredHeaps
 	freed               atomic.Int64 // keys whose memory was freed in steps
 

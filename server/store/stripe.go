@@ -290,7 +290,9 @@ func (s *stripe) fill(handle uint32, key []byte, sh *shape, n int, large bool, n
 		copy(e[at:], key)
 	}
 	s.heap.MarkRun(handle, large)
-	if large {
+	if sh.run != 0 {
+		s.adoptBuffer(e.desc(), sh.run, sh.valLen)
+	} else if large {
 		skip := outside(e)
 		run := s.allocRun(e.desc(), skip+sh.valLen, sh.valLen)
 		copy(run, key[:skip])

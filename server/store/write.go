@@ -33,6 +33,8 @@ func (db *DB) SetString(key, val []byte, expireAt int64) {
 	enc := Raw
 	if len(val) <= embstrMax {
 		enc = EmbStr
+	} else if len(val) >= LongString && db.setBuffer(key, val, expireAt) {
+		return
 	}
 	sh := shape{kind: String, enc: enc, valLen: len(val), expire: expireAt}
 	copy(db.fill(key, &sh), val)

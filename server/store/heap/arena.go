@@ -87,9 +87,25 @@ func (a *Arena) Pages(n int) int { return (n + a.page - 1) / a.page }
 // Alloc reserves a run of at least n bytes, all zero. What is touched must be
 // told by Commit.
 func (a *Arena) Alloc(n int) Run {
+	a.relieve(max(n, lazyBytes))
+	return a.Reserve(n)
+}
+
+// relieve gives n bytes of queued runs back if many wait: who takes memory pays for that.
+func (a *Arena) relieve(n int) {
 	if a.pending.Load() > pendingMax {
-		a.Release(max(n, lazyBytes))
+		a.Release(n)
 	}
+}
+
+// Populate makes b, which is part of a run from Reserve and begins at a page, resident.
+func (a *Arena) Populate(b []byte) {
+	a.relieve(len(b))
+	populate(b)
+}
+
+// Reserve is Alloc for a run that is touched in steps, by Populate. Its time does not depend on n.
+func (a *Arena) Reserve(n int) Run {
 	pages := uint32(a.Pages(n))
 	a.mu.Lock()
 	defer a.mu.Unlock()
