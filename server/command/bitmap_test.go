@@ -39,7 +39,7 @@ func agrees(t *testing.T, real *redis, steps int, call func(g generator) []strin
 		for _, p := range plain {
 			got, want = p(got), p(want)
 		}
-		if got != want {
+		if got != want && !(strings.HasPrefix(words[0], "GEO") && sameButForRounding(got, want)) {
 			t.Fatalf("%.200q:\n%.3000s\nbut the other says\n%.3000s\nafter\n%.4000s", words, got, want, strings.Join(hist[max(0, len(hist)-20):], "\n"))
 		}
 	}

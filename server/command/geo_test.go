@@ -1,6 +1,7 @@
 package command
 
 import (
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -19,6 +20,22 @@ func (g generator) coordinate(limit float64) string {
 		return strconv.FormatFloat((g.Float64()*2-1)*limit, 'f', -1, 64)
 	}
 	return strconv.FormatFloat(10+g.Float64(), 'f', 6, 64) // many are near each other
+}
+
+var printedDistance = regexp.MustCompile(`"\d+\.\d{4}"`)
+
+// sameButForRounding lets distances differ by one in their last digit: the sines of Go and of the C library
+// differ in their last bit, which now and then decides how a distance is rounded.
+func sameButForRounding(a, b string) bool {
+	digits := func(text string) int64 {
+		n, _ := strconv.ParseInt(strings.NewReplacer(`"`, "", ".", "").Replace(text), 10, 64)
+		return n
+	}
+	return printedDistance.ReplaceAllString(a, "") == printedDistance.ReplaceAllString(b, "") &&
+		slices.EqualFunc(printedDistance.FindAllString(a, -1), printedDistance.FindAllString(b, -1), func(x, y string) bool {
+			d := digits(x) - digits(y)
+			return -1 <= d && d <= 1
+		})
 }
 
 func (g generator) geoCall() []string {

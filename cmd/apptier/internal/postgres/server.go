@@ -11,6 +11,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"runtime"
+	"strconv"
 	"strings"
 	"sync"
 	"syscall"
@@ -184,6 +185,9 @@ func (s *Server) start() (ended chan error, err error) {
 		"-c", "wal_retrieve_retry_interval=100ms") // a replica looks for its leader so often, and is promoted no faster
 	cmd.Dir, cmd.Stdout, cmd.Stderr = s.dir(), s.Out, s.Out
 	cmd.SysProcAttr = attributes(s.owner)
+	if pid := s.zombie(); pid != "" {
+		cmd.Env = append(os.Environ(), "PG_GRANDPARENT_PID="+pid) // as pg_ctl says which process is no server
+	}
 	ended, started := make(chan error, 1), make(chan error)
 	go func() {
 		runtime.LockOSThread() // the server dies with this thread
@@ -195,6 +199,20 @@ func (s *Server) start() (ended chan error, err error) {
 		}
 	}()
 	return ended, <-started
+}
+
+// zombie returns the process ID in the socket's lock file if that process is dead and not reaped yet: PostgreSQL
+// would take it for a server that runs. A killed server is left to process 1, which may be slow or never do it.
+func (s *Server) zombie() string {
+	lock, _ := os.ReadFile(filepath.Join(s.dir(), ".s.PGSQL.5432.lock"))
+	pid, _, _ := strings.Cut(string(lock), "\n")
+	if _, err := strconv.Atoi(pid); err != nil {
+		return ""
+	}
+	if status, _ := os.ReadFile("/proc/" + pid + "/status"); !strings.Contains(string(status), "\nState:\tZ") {
+		return ""
+	}
+	return pid
 }
 
 // wait returns when the server has ended, which it is asked for when ctx ends.
