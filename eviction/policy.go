@@ -16,7 +16,8 @@ type Entry struct {
 	// Expire is the time of expiry in milliseconds, 0 for never.
 	Expire int64
 	// Tick counts accesses over all instances that share one budget. It may
-	// stay 0 if the policy's NeedsTick is false, or if there is one instance.
+	// stay 0 if there is one instance. If the policy's NeedsTick is false it may
+	// stay 0 as well, or be any clock that the instances have roughly in common.
 	Tick uint64
 }
 

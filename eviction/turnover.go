@@ -1,5 +1,7 @@
 package eviction
 
+import "math/bits"
+
 // A turnover tells when the oldest of the last Len additions came: the time
 // in which a part of a cache renews itself. Parts that renew themselves slowly
 // hold colder entries, whatever order they keep within. It costs 1 KiB.
@@ -55,7 +57,9 @@ func (t *turnover) coldness(n int) uint64 {
 		to, span = t.ticks[next%uint64(len(t.ticks))], 1<<t.shift
 	}
 	if span > 0 {
-		from += (to - from) * (back - i<<t.shift) / span
+		high, low := bits.Mul64(to-from, min(back-i<<t.shift, span)) // ticks may be times, and far apart
+		part, _ := bits.Div64(high, low, span)
+		from += part
 	}
 	return ^from
 }

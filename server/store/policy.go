@@ -12,7 +12,7 @@ type scheme struct {
 	name     string // as the user says it
 	kind     string // as package eviction says it; "": none
 	volatile bool   // it knows only entries with a TTL
-	ticking  bool   // it wants ticks of reads too
+	ticking  bool   // it wants the ticks of the node
 	seed     uint64
 }
 
@@ -92,7 +92,7 @@ func (s *stripe) track(handle uint32, hash uint64, was eviction.Policy) {
 	is := s.listener(handle, e)
 	if is == was {
 		if is != nil {
-			is.Update(handle, s.facts(e, hash))
+			is.Update(handle, s.facts(is, e, hash))
 		}
 		return
 	}
@@ -100,7 +100,7 @@ func (s *stripe) track(handle uint32, hash uint64, was eviction.Policy) {
 		was.Remove(handle)
 	}
 	if is != nil {
-		is.Add(handle, s.facts(e, hash))
+		is.Add(handle, s.facts(is, e, hash))
 		if s.change != nil && is == s.policy {
 			s.change.mark(handle, true)
 		}
@@ -113,27 +113,35 @@ func (s *stripe) track(handle uint32, hash uint64, was eviction.Policy) {
 	}
 }
 
-// facts is what the policy may know of an entry.
-func (s *stripe) facts(e entry, hash uint64) eviction.Entry {
-	return eviction.Entry{Hash: hash, Size: s.size(e), Expire: e.expireAt(), Tick: s.tick(false)}
+// facts is what a policy may know of an entry.
+func (s *stripe) facts(p eviction.Policy, e entry, hash uint64) eviction.Entry {
+	return eviction.Entry{Hash: hash, Size: s.size(e), Expire: e.expireAt(), Tick: s.tick(p)}
 }
 
 // touch marks an access.
 func (s *stripe) touch(handle uint32, e entry, hash uint64, now int64) {
 	e.setClock(now)
 	if p := s.policyOf(handle, e); p != nil {
-		p.Hit(handle, hash, s.tick(true))
+		p.Hit(handle, hash, s.tick(p))
 		if s.ks.o.Partitions > 0 {
 			s.accesses.note(s.ks.frag(hash))
 		}
 	}
 }
 
-// tick counts accesses of the node, so that stripes can compare. Writes always
-// count; reads, which would fight for the counter, only if the policy asks.
-func (s *stripe) tick(read bool) uint64 {
-	if len(s.ks.stripes) == 1 && !s.prefixPolicies || read && !s.ticking {
+// tick dates an access for a policy, so that stripes can compare their victims. The policies that are exact
+// over all stripes share one counter. The others need only rough times, and get the stripe's own clock: a
+// counter that all processors write would bound the writes of a large machine.
+func (s *stripe) tick(p eviction.Policy) uint64 {
+	switch {
+	case len(s.ks.stripes) == 1 && !s.prefixPolicies:
 		return 0
+	case s.ticking && p.NeedsTick():
+		return s.ks.ticks.Add(1)
 	}
-	return s.ks.ticks.Add(1)
+	s.clock++
+	return s.clock
 }
+
+// ticksPerMs is how many accesses of a stripe its clock tells apart in a millisecond without running ahead.
+const ticksPerMs = 1 << 14

@@ -49,6 +49,7 @@ type nodePolicy struct {
 	scheme *scheme
 	policy eviction.Policy  // the scheme's; nil: noeviction
 	counts eviction.Counter // policy, if it keeps frequencies
+	clock  uint64           // ticksPerMs times the time of the last write, and the accesses since; see tick
 	change *policyChange    // from another policy; nil: none is under way
 }
 
@@ -64,7 +65,7 @@ type prefixState struct {
 	prefixes       stripePrefixes
 	slots          slots       // of entries in policies of prefixes
 	prefixPolicies bool        // a prefix has a policy of its own
-	ticking        bool        // a policy wants ticks of reads too
+	ticking        bool        // a policy wants the ticks of the node
 	leveled        bool        // a prefix has a level of consistency
 	removedHidden  []hiddenKey // hidden keys that the write at hand takes away
 }
@@ -202,6 +203,7 @@ func (s *stripe) charge(e entry) int64 {
 // enter adds an entry to the counts and the wheel; leave is its opposite. The
 // index and the policy are the callers' business.
 func (s *stripe) enter(ix *index, handle uint32, now int64) {
+	s.clock = max(s.clock, uint64(now)*ticksPerMs)
 	e := entry(s.heap.Bytes(handle))
 	c := s.charge(e)
 	ix.dataset += c
