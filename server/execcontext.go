@@ -91,6 +91,14 @@ func (srv *Server) enter(c *network.Conn) *execContext {
 	return srv.contexts.Get().(*execContext)
 }
 
+// statsOf is where a connection's thread counts.
+func (srv *Server) statsOf(c *network.Conn) *stats.Shard {
+	if i := c.Loop(); i < len(srv.loops) {
+		return srv.loops[i].times.Shard
+	}
+	return srv.stats.Shared()
+}
+
 func (srv *Server) leave(c *network.Conn, l *execContext) {
 	srv.noteChanges(l)
 	if cap(l.readAhead.args) > maxIdleArgs {

@@ -162,7 +162,7 @@ func (f *inflight) abandon() {
 // reply writes the replies in order.
 func (f *inflight) reply(c *network.Conn) {
 	s, out := f.session, c.Out()
-	f.shard, f.waited = s.srv.stats.Shared(), stats.Nanotime()-f.began
+	f.shard, f.waited = s.srv.statsOf(c), stats.Nanotime()-f.began
 	f.answers.Complete(out, f.each)
 	if f.wait != nil && f.wait.err == errNowReplica {
 		c.CloseAfterFlush()

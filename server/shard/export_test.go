@@ -7,6 +7,16 @@ func (l *Log) Heard() int {
 	return len(l.memory.nodes)
 }
 
+// HoldNodeLocks takes the locks that all partitions of the node share.
+func (l *Log) HoldNodeLocks() (release func()) {
+	l.memory.mu.Lock()
+	l.groupCommit.mu.Lock()
+	return func() {
+		l.groupCommit.mu.Unlock()
+		l.memory.mu.Unlock()
+	}
+}
+
 // TxMessage names what a message of a transaction over several partitions is for; "": it is none.
 func TxMessage(kind uint8, body []byte) string {
 	if kind != callTx {

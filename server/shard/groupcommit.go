@@ -27,11 +27,14 @@ import (
 //	through, and 1 while it is being started
 //	older[n%len(older)] is the same of round n, when another was begun beside it
 //
+// A write touches its own partition alone. What is here is written once a round and partition, and once an
+// iteration of a loop.
+//
 // mu is a leaf; a partition's mu may be held when it is taken.
 type groupCommit struct {
-	queued    atomic.Int64  // batches in the partitions' queues
-	bytes     atomic.Int64  // and their bytes
-	submitted atomic.Uint64 // submissions so far
+	submitted atomic.Bool   // there was a submission since the last Flush
+	enlisted  atomic.Bool   // len(waiting) > 0; loops that only read take no lock to see it
+	flushed   atomic.Uint64 // Flushes that found one
 
 	mu            sync.Mutex
 	n             uint64
@@ -104,16 +107,26 @@ func (r *groupCommit) gatherTime() time.Duration {
 	return min(r.usual-r.recentMin, mostGathering)
 }
 
-// count notes that so many batches and bytes have been queued.
-func (r *groupCommit) count(batches, bytes int) {
-	r.queued.Add(int64(batches))
-	r.bytes.Add(int64(bytes))
+// queued is how many batches wait for the next round. It must be called with mu held.
+func (r *groupCommit) queued() (n int) {
+	for _, pt := range r.waiting {
+		n += int(pt.queuedBatches.Load())
+	}
+	return n
+}
+
+// noteSubmitted notes that a session has submitted calls.
+func (r *groupCommit) noteSubmitted() {
+	if !r.submitted.Load() {
+		r.submitted.Store(true)
+	}
 }
 
 // enlist has a partition propose with the next round.
 func (r *groupCommit) enlist(pt *partition) {
 	r.mu.Lock()
 	r.waiting = append(r.waiting, pt)
+	r.enlisted.Store(true)
 	r.mu.Unlock()
 }
 
@@ -172,7 +185,7 @@ func (r *groupCommit) roundDone(now time.Time) {
 // expect notes that so many batches were answered, whose clients may send the next ones now.
 func (r *groupCommit) expect(size int, now time.Time) {
 	r.ended = now
-	r.want = size + int(r.queued.Load())
+	r.want = size + r.queued()
 	r.want -= r.want / 8
 }
 
@@ -189,7 +202,7 @@ func (r *groupCommit) addRoundTime(took time.Duration) {
 
 // start begins a round if there is something to propose and it is time.
 func (r *groupCommit) start() {
-	for {
+	for r.enlisted.Load() {
 		list, n := r.next()
 		if list == nil {
 			return
@@ -217,6 +230,7 @@ func (r *groupCommit) next() (list []*partition, n uint64) {
 		return nil, 0
 	}
 	list, r.waiting = r.waiting, r.spare
+	r.enlisted.Store(false)
 	if r.openProposals > 0 {
 		r.older[r.n%uint64(len(r.older))] = olderRound{r.n, r.openProposals, r.size, r.began}
 		r.beside++
@@ -232,7 +246,7 @@ func (r *groupCommit) hold(now time.Time) bool {
 	if r.openProposals > 0 {
 		till = r.began.Add(r.maxWait())
 	}
-	if (r.openProposals == 0 || r.latencyBound()) && int(r.queued.Load()) < r.want {
+	if (r.openProposals == 0 || r.latencyBound()) && r.queued() < r.want {
 		till = later(till, r.ended.Add(r.gatherTime()))
 	}
 	if !till.After(now) || r.alarm == nil {
@@ -312,9 +326,13 @@ func (r *groupCommit) run(quit <-chan struct{}, beside *tasks, exact bool) {
 	}
 }
 
-// Flush proposes what was submitted in this iteration of a thread. It returns how many
-// submissions there were so far, which others than sessions' threads complete.
+// Flush proposes what was submitted in this iteration of a thread. It returns a number that grows
+// while there are submissions, which others than sessions' threads complete.
 func (l *Log) Flush() (submitted uint64) {
-	l.groupCommit.start()
-	return l.groupCommit.submitted.Load()
+	r := &l.groupCommit
+	if r.submitted.Load() && r.submitted.Swap(false) {
+		r.flushed.Add(1)
+	}
+	r.start()
+	return r.flushed.Load()
 }

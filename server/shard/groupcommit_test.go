@@ -40,7 +40,9 @@ func TestGroupCommitWaitsForReturningClients(t *testing.T) {
 	now := time.Now()
 	r.began, r.openProposals, r.size = now.Add(-4*time.Millisecond), 1, 10
 	r.usual, r.recentMin = 400*time.Microsecond, 100*time.Microsecond
-	r.queued.Store(6)
+	pt := &partition{}
+	r.enlist(pt)
+	pt.queuedBatches.Store(6)
 	r.roundDone(now)
 	if r.openProposals = 0; r.want != 14 {
 		t.Errorf("the next round wants %d batches, of 10 that were answered and 6 that wait", r.want)
@@ -48,11 +50,11 @@ func TestGroupCommitWaitsForReturningClients(t *testing.T) {
 	if !r.hold(now) {
 		t.Error("a round begins with those that were there already")
 	}
-	r.queued.Store(14)
+	pt.queuedBatches.Store(14)
 	if r.hold(now) {
 		t.Error("a round waits though nearly all have come")
 	}
-	r.queued.Store(7)
+	pt.queuedBatches.Store(7)
 	if r.recentMin = r.usual; r.hold(now) {
 		t.Error("a round waits where rounds take no longer than they need")
 	}

@@ -89,7 +89,7 @@ func (f *inflight) batch(p int, db int, proto int, noTouch bool) *batch {
 func (f *inflight) Submit(completed func()) {
 	l := f.log
 	f.completed = completed
-	l.groupCommit.submitted.Add(1)
+	l.groupCommit.noteSubmitted()
 	f.left.Store(int32(len(f.batches)) + 1)
 	now := nowMs()
 	deadline := now + l.timeout().Milliseconds()

@@ -3,6 +3,7 @@ package shard
 import (
 	"encoding/binary"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/cachedserver/cached/cluster"
@@ -30,6 +31,8 @@ type memory struct {
 	mu      sync.Mutex
 	nodes   map[cluster.NodeID]*nodeMemory // guarded by mu
 	waiting []*batch                       // guarded by mu; they need memory
+	reports atomic.Uint64                  // how many have come
+	wake    chan struct{}                  // evictLoop has something to do
 }
 
 // nodeMemory is a node's memory, as far as it is for this node to use.
@@ -70,6 +73,13 @@ func (r *memory) forgetNode(id cluster.NodeID) bool {
 	_, known := r.nodes[id]
 	delete(r.nodes, id)
 	return known
+}
+
+// wakeIfShort has evictLoop look at a node that has less than its reserve. It must be called with mu held.
+func (r *memory) wakeIfShort(n *nodeMemory) {
+	if n.available() < n.reserve {
+		signal(r.wake)
+	}
 }
 
 func (r *nodeMemory) available() int64 { return r.free - r.charged - r.chargedBefore + r.freed }
@@ -145,6 +155,7 @@ func (l *Log) noteMemory(from cluster.NodeID, free, reserve int64, said progress
 	if l.memory.nodes == nil {
 		l.memory.nodes = map[cluster.NodeID]*nodeMemory{}
 	}
+	l.memory.reports.Add(1)
 	r := l.memory.nodes[from]
 	if r == nil {
 		r = &nodeMemory{}
@@ -153,6 +164,7 @@ func (l *Log) noteMemory(from cluster.NodeID, free, reserve int64, said progress
 	*r = nodeMemory{told: true, at: nowMs(), free: free / leaders, reserve: reserve / leaders,
 		chargedBefore: r.unseen(said, ours, pending), ours: ours,
 		dataset: [2]int64{l.ks.Dataset(), r.dataset[0]}}
+	l.memory.wakeIfShort(r)
 }
 
 // leadersOn is how many nodes lead partitions that a node has.
@@ -166,28 +178,6 @@ func (l *Log) leadersOn(node cluster.NodeID) int64 {
 		}
 	}
 	return int64(max(len(seen), 1))
-}
-
-// charge takes bytes of the room of all nodes that have a partition. False: one of
-// them has none left.
-func (l *Log) charge(p int, bytes int64) bool {
-	topo := l.cluster.Topology()
-	if p >= len(topo.Partitions) {
-		return true
-	}
-	l.memory.mu.Lock()
-	defer l.memory.mu.Unlock()
-	for _, n := range topo.Partitions[p].Replicas {
-		if r := l.memory.nodes[n.Node]; r != nil && r.available() < bytes {
-			return false
-		}
-	}
-	for _, n := range topo.Partitions[p].Replicas {
-		if r := l.memory.nodes[n.Node]; r != nil {
-			r.charged += bytes
-		}
-	}
-	return true
 }
 
 // mayBeFreed tells whether so many bytes that are not there may be soon: keys may go, or the
@@ -218,7 +208,7 @@ func (l *Log) Full() bool {
 
 // admit lets a batch pass that has memory; else it waits, or is refused.
 func (l *Log) admit(pt *partition, b *batch) bool {
-	if l.charge(pt.p, b.needs()) {
+	if pt.charge(b.needs()) {
 		return true
 	}
 	if !l.mayBeFreed(pt.p, b.needs()) {
@@ -229,6 +219,7 @@ func (l *Log) admit(pt *partition, b *batch) bool {
 	defer l.memory.mu.Unlock()
 	b.patience = nowMs() + patience.Milliseconds()
 	l.memory.waiting = append(l.memory.waiting, b)
+	signal(l.memory.wake)
 	return false
 }
 
@@ -248,20 +239,25 @@ func (l *Log) chargeRest(p int, bytes int64) {
 	}
 }
 
-// evictLoop keeps the reserve, and lets those go on who wait.
+// evictLoop keeps the reserve, and lets those go on who wait: each evictEvery while there is something to do.
 func (l *Log) evictLoop() {
-	t := time.NewTicker(evictEvery)
-	defer t.Stop()
 	for {
 		select {
 		case <-l.quit:
 			return
-		case <-t.C:
+		case <-l.memory.wake:
 		}
+		pause := time.After(evictEvery)
 		l.evictPrefixes()
-		l.memory.forget(nowMs())
 		l.evictSome()
-		l.readmit()
+		if waiting := l.readmit(); waiting || l.ks.Bounded() || l.nodesShort() != nil {
+			signal(l.memory.wake)
+		}
+		select {
+		case <-l.quit:
+			return
+		case <-pause:
+		}
 	}
 }
 
@@ -355,6 +351,7 @@ func (l *Log) chargeNodes(p int, note func(*nodeMemory)) {
 	for _, n := range topo.Partitions[p].Replicas {
 		if r := l.memory.nodes[n.Node]; r != nil {
 			note(r)
+			l.memory.wakeIfShort(r)
 		}
 	}
 }
@@ -370,8 +367,8 @@ func (pt *partition) runEvict(b *batch, kept *[]byte) {
 	})
 }
 
-// readmit lets batches go on that have waited for memory.
-func (l *Log) readmit() {
+// readmit lets batches go on that have waited for memory, and tells whether some wait on.
+func (l *Log) readmit() (waiting bool) {
 	l.memory.mu.Lock()
 	list := l.memory.waiting
 	l.memory.waiting = nil
@@ -379,15 +376,16 @@ func (l *Log) readmit() {
 	for i, b := range list {
 		pt := &l.parts[b.p]
 		switch {
-		case l.charge(b.p, b.needs()):
+		case pt.charge(b.needs()):
 		case nowMs() > b.patience || !l.mayBeFreed(b.p, b.needs()):
 			b.flags |= flagNoMemory
 		default:
 			l.memory.mu.Lock()
 			l.memory.waiting = append(list[i:], l.memory.waiting...)
 			l.memory.mu.Unlock()
-			return
+			return true
 		}
 		pt.push(b, false)
 	}
+	return false
 }

@@ -61,6 +61,9 @@ type writeQueue struct {
 	term           uint64      // guarded by mu; of our leadership
 	lastProposalID uint64      // guarded by mu; of the last entry
 	broken         bool        // guarded by mu; ahead of what was committed: serves never again
+
+	queuedBatches, queuedBytes atomic.Int64 // of queued, for those who do not hold mu
+	credit                     credit       // guarded by mu
 }
 
 // applyState is what entries are applied with.
@@ -197,7 +200,7 @@ func (pt *partition) becomeLeader(term uint64) {
 	if rules := pt.log.rules.Load(); rules != nil {
 		if b := pt.lacking(*rules); b != nil { // before whatever depends on it
 			pt.queued = append(pt.queued, b)
-			pt.log.groupCommit.count(1, b.size())
+			pt.count(1, b.size())
 		}
 	}
 	pt.leads.Store(!pt.broken)

@@ -166,12 +166,26 @@ func (pt *partition) add(b *batch) (idle bool, err error) {
 	switch {
 	case !pt.leads.Load() || pt.broken:
 		return false, errNotLogged
-	case pt.logFull && pt.log.groupCommit.bytes.Load() > maxHeld:
+	case pt.logFull && pt.log.queuedBytes() > maxHeld:
 		return false, errHeld
 	}
 	pt.queued = slices.Insert(pt.queued, pt.placeOf(b), b)
-	pt.log.groupCommit.count(1, b.size())
+	pt.count(1, b.size())
 	return !pt.working && !pt.awaitsRound, nil
+}
+
+// count notes that so many batches and bytes have been queued. It must be called with mu held.
+func (pt *partition) count(batches, bytes int) {
+	pt.queuedBatches.Add(int64(batches))
+	pt.queuedBytes.Add(int64(bytes))
+}
+
+// queuedBytes is how much waits in all queues.
+func (l *Log) queuedBytes() (sum int64) {
+	for p := range l.parts {
+		sum += l.parts[p].queuedBytes.Load()
+	}
+	return sum
 }
 
 // placeOf is where a batch belongs in the queue: at its end. A transaction that holds other partitions already goes before
@@ -197,7 +211,7 @@ func (pt *partition) dequeue(n int) []*batch {
 	rest := copy(pt.queued, pt.queued[n:])
 	clear(pt.queued[rest:])
 	pt.queued = pt.queued[:rest]
-	pt.log.groupCommit.count(-n, -sizeOf(list))
+	pt.count(-n, -sizeOf(list))
 	return list
 }
 
@@ -372,7 +386,7 @@ func (pt *partition) refused(pr *proposal) (left []*batch, was bool) {
 		return pr.batches, true
 	}
 	pt.queued = slices.Insert(pt.queued, 0, pr.batches...)
-	pt.log.groupCommit.count(len(pr.batches), sizeOf(pr.batches))
+	pt.count(len(pr.batches), sizeOf(pr.batches))
 	return nil, true
 }
 
@@ -424,7 +438,7 @@ func (pt *partition) drain(which func(*batch) bool) (list []*batch) {
 	}
 	clear(pt.queued[len(kept):])
 	pt.queued = kept
-	pt.log.groupCommit.count(-len(list), -sizeOf(list))
+	pt.count(-len(list), -sizeOf(list))
 	return list
 }
 

@@ -130,11 +130,12 @@ func (l *Log) evictPrefixes() {
 	l.groupCommit.soon()
 }
 
-// noteHosted tells the keyspace how many partitions share this node's memory.
+// noteHosted tells the keyspace how many partitions share this node's memory, where prefixes have quotas.
 func (l *Log) noteHosted() {
 	if !l.ks.Bounded() {
 		return
 	}
+	signal(l.memory.wake) // for evictPrefixes
 	n := 0
 	for _, p := range l.cluster.Topology().Partitions {
 		for _, r := range p.Replicas {

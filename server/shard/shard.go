@@ -151,6 +151,7 @@ func New(o Options) *Log {
 	l.inflights.New = func() any { return newInflight(l) }
 	l.readers.New = func() any { return newReader(l.ks) }
 	l.groupCommit.open(o.Synced)
+	l.memory.wake = make(chan struct{}, 1)
 	l.remote.moved = make(chan struct{}, 1)
 	l.parts = make([]partition, l.ks.Partitions())
 	for p := range l.parts {

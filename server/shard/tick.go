@@ -32,6 +32,7 @@ func (l *Log) tick() {
 		l.findLeaderless()
 		l.endRemote()
 		l.cancelAgain()
+		l.memory.forget(nowMs())
 		l.broadcastMemory()
 		l.noteHosted()
 		if n%ruleEvery == 0 {

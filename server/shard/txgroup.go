@@ -71,7 +71,7 @@ func (pt *partition) dequeueGroup(first *batch) []*batch {
 		group = append(group, b)
 		return true
 	})
-	pt.log.groupCommit.count(1-len(group), -sizeOf(group[1:]))
+	pt.count(1-len(group), -sizeOf(group[1:]))
 	return group
 }
 
