@@ -30,9 +30,11 @@ func (b *bench) cluster() error {
 		newWay("set", 50, 1, 30_000).byRedisBenchmark(),
 		newWay("set", 50, 16, 300_000).byRedisBenchmark(),
 	}
-	if err := b.clusterTable(near, 0); err != nil {
-		return err
-	}
+	return b.clusterTable(near, 0)
+}
+
+// distance is cluster with a delay between the nodes.
+func (b *bench) distance() error {
 	for _, far := range []struct {
 		delay time.Duration
 		ways  []way
@@ -356,7 +358,7 @@ func (b *bench) idleNodes(t trio) error {
 		most = max(most, rss)
 	}
 	core := float64(after-before) / float64(pause) / 3 * 100
-	target, met := limit(core, 6, 0)
+	target, met := limit(core, 1, 0)
 	b.report.add(row{Chapter: "cluster", What: "a node of an idle cluster", Unit: "% of a core", Ours: core, Target: target, Met: met})
 	target, met = limit(float64(most)/(1<<20), 40, 0)
 	b.report.add(row{Chapter: "cluster", What: "a node of an idle cluster", Unit: "RSS MiB", Ours: float64(most) / (1 << 20), Target: target, Met: met})

@@ -20,6 +20,8 @@ type familyLoad struct {
 	script  string  // if there is one, EVALSHA runs it, and command is what follows
 	goal    float64 // processor time against the peer's; 0: familyGoal
 	rate    float64 // goal of commands a second against the peer's; 0: 1
+
+	pipelined float64 // the same in pipelines; 0: rate
 }
 
 const familyGoal = 1.1
@@ -37,14 +39,14 @@ func (f familyLoad) words(c *peer.Client) ([]string, error) {
 }
 
 var familyLoads = []familyLoad{
-	{what: "LPUSH", command: "LPUSH list value:__rand_int__"},
-	{what: "LPOP", command: "LPOP list", fill: "LPUSH list value:__rand_int__"},
+	{what: "LPUSH", command: "LPUSH list value:__rand_int__", pipelined: 1.2},
+	{what: "LPOP", command: "LPOP list", fill: "LPUSH list value:__rand_int__", pipelined: 1.2},
 	{what: "SADD", command: "SADD set member:__rand_int__"},
 	{what: "SPOP", command: "SPOP set", fill: "SADD set member:__rand_int__"},
-	{what: "HSET", command: "HSET hash field:__rand_int__ value"},
+	{what: "HSET", command: "HSET hash field:__rand_int__ value", pipelined: 1.2},
 	{what: "HGET", command: "HGET hash field:__rand_int__", fill: "HSET hash field:__rand_int__ value"},
 	{what: "ZADD", command: "ZADD zset __rand_int__ member:__rand_int__"},
-	{what: "ZRANGE of 10", command: "ZRANGE zset 100 109", fill: "ZADD zset __rand_int__ member:__rand_int__"},
+	{what: "ZRANGE of 10", command: "ZRANGE zset 100 109", fill: "ZADD zset __rand_int__ member:__rand_int__", pipelined: 1.2},
 	{what: "XADD", command: "XADD stream * field value"},
 	{what: "MSET of 10", command: "MSET" + strings.Repeat(" key:__rand_int__ value", 10)},
 }
@@ -98,6 +100,9 @@ func (b *bench) compareFamily(chapter string, f familyLoad, l load, ours, theirs
 	rps, cpu := median(ratios(a[0], z[0])), median(ratios(a[1], z[1]))
 	rows := []row{{What: what, Unit: "ops/s", Ratio: rps}, {What: what, Unit: "server CPU us/op", Ratio: cpu}}
 	rows[0].Target, rows[0].Met = floor(rps, cmp.Or(f.rate, 1), 0)
+	if l.depth > 1 && f.pipelined > 0 {
+		rows[0].Target, rows[0].Met = floor(rps, f.pipelined, 0)
+	}
 	rows[1].Target, rows[1].Met = limit(cpu, cmp.Or(f.goal, familyGoal), 0)
 	for i := range rows {
 		rows[i].Chapter = chapter

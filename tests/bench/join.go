@@ -226,9 +226,9 @@ func joinRows(m moved, before, meanwhile latencies, lost int, rate float64) (row
 	}
 	add("a fourth node: from its start to the first move", "s", m.begun.Seconds(), 5, limit, "")
 	add("until it has its share", "s", m.done.Seconds(), 0, nil, note)
-	add("data moved, from the first move to the last", "MB/s", float64(m.dataset)/1e6/(m.done-m.begun).Seconds(), 100, floor, "")
+	add("data moved, from the first move to the last", "MB/s", float64(m.dataset)/1e6/(m.done-m.begun).Seconds(), 300, floor, "")
 	add("p99 of clients before", "ms", before.quantile(99), 0, nil, "")
-	add("p99 of clients meanwhile, over before", "x", meanwhile.quantile(99)/before.quantile(99), 2, limit,
+	add("p99 of clients meanwhile, over before", "x", meanwhile.quantile(99)/before.quantile(99), 1.5, limit,
 		fmt.Sprintf("p50 %.2f and %.2f ms, p99.9 %.2f and %.2f ms", before.quantile(50), meanwhile.quantile(50), before.quantile(99.9), meanwhile.quantile(99.9)))
 	add("answers with an error, of "+fmt.Sprint(len(before.ms)+len(meanwhile.ms)), "calls", float64(before.errors+meanwhile.errors), 0, limit, before.odd+meanwhile.odd)
 	add("writes lost", "keys", float64(lost), 0, limit, "")

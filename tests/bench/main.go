@@ -7,8 +7,8 @@
 //	go run ./tests/bench -beside OLD        clusters of two builds, for whoever changes something
 //	go run ./tests/bench -render            no measurement: the pages anew from the .json
 //
-// Each chapter is a file: throughput, families, documents, scripts, idle, perkey, drift, stalls, trace,
-// cluster, transactions, durable, join, mirrors. A chapter starts the servers it needs and ends them; what it finds are rows of
+// Each chapter is a file: throughput, families, documents, scripts, idle, perkey, drift, stalls, large, sdk, trace,
+// cluster (with distance), transactions, durable, join, mirrors. A chapter starts the servers it needs and ends them; what it finds are rows of
 // one table, each with our figure, the peer's, and the target if the project
 // has set one.
 package main
@@ -55,8 +55,11 @@ var chapters = []struct {
 	{"perkey", (*bench).perKey},
 	{"drift", (*bench).drift},
 	{"stalls", (*bench).stalls},
+	{"large", (*bench).large},
+	{"sdk", (*bench).sdk},
 	{"trace", (*bench).trace},
 	{"cluster", (*bench).cluster},
+	{"distance", (*bench).distance},
 	{"transactions", (*bench).transactions},
 	{"durable", (*bench).durableWrites},
 	{"join", (*bench).join},

@@ -27,12 +27,15 @@ var intros = map[string]string{
 	"cluster": "Three nodes of a cluster with the default settings beside a Redis primary with two replicas, all on this machine, one client of one thread, the same 100,000 keys unless another number is given. " +
 		"`redis-benchmark` cannot send WAIT, or ask a node that does not lead; the client of the other rows can, and does half as much again as redis-benchmark on this machine, so that more is left to the servers. " +
 		"Keys are chosen so that the node asked leads them, unless a row says otherwise. A SET and its WAIT 1 count as one. A client that makes one request at a time sends WAIT when the SET has been answered; \"sent along\" is both in one write, a pipeline of two. Pipelined rows take three times the pairs, as their p99 scatters. " +
-		"Rows that say so have all keys in one partition, beside a cluster with 16; each key is sent to its leader. " +
-		"With 1 ms between nodes all bytes of our bus, and of Redis's replication, arrive a millisecond late in each direction; what holds them back is not among the servers' processor time.",
+		"Rows that say so have all keys in one partition, beside a cluster with 16; each key is sent to its leader.",
+	"distance": "As above, but all bytes of our bus, and of Redis's replication, arrive late in each direction; what holds them back is not among the servers' processor time. " +
+		"Redis without WAIT, which no delay slows, stands in benchmarks.json.",
+	"large":        "The probe of \"Stalls\", while another connection sends one command. A string is stored where it was received; a field of a hash is copied while its stripe is locked.",
+	"sdk":          "Package `client` in the benchmark's process, values of 100 bytes. A hit also brings the value's age, and the right to load it if it is missing.",
 	"transactions": "Three nodes as above, 16 partitions. The second key of each request lies anywhere; beside it, both have one `{tag}`, in the same cluster.",
 	"durable":      "`appendonly yes` on both sides: a node beside a Redis, and three nodes beside a Redis primary with two replicas, which answers before they have a write. The client is that of \"Three nodes\".",
 	"mirrors": "Three nodes mirror sessions of 100 B to a cluster of one node. Every 20 ms a session is written whose way is timed: until the other cluster has it, as a client sees who asks every 20 ms. " +
-		"Then the clusters are apart while sessions are changed again and again.",
+		"Then the clusters are apart for ten minutes while sessions are changed again and again; all nodes have `maxmemory 512mb`.",
 	"join": "Three nodes hold 1 GiB of 1 KiB values, three copies of each; 50 connections send GET and SET of 100 B at fixed times, 30 % of what the cluster can do, whether or not earlier answers have come. " +
 		"Then a fourth node is started, and the time is taken until it has its share. Latencies count from the time at which a call was to be sent. At the end all keys must have the last value acknowledged, and all replicas of each partition the same content. Each figure is the middle one of three such runs, of errors and losses the worst.",
 }
@@ -88,7 +91,7 @@ type line struct {
 
 // inJSON are rows that only benchmarks.json has: they say the same as others, by another client or peer.
 func inJSON(w row) bool {
-	return strings.HasPrefix(w.What, "redis-benchmark, ") ||
+	return strings.HasPrefix(w.What, "redis-benchmark, ") || w.Chapter == "distance" && w.PeerIs == "redis" ||
 		strings.HasPrefix(w.What, "SET 100 B") && strings.HasSuffix(w.What, ", 1 ms between nodes") && !strings.Contains(w.What, "pipeline") && w.PeerIs == withWait
 }
 
@@ -178,7 +181,8 @@ func cell(w row) string {
 func title(name string) string {
 	return map[string]string{
 		"throughput": "Throughput and processor time", "families": "Collections", "documents": "JSON and Bloom filters", "scripts": "Scripts", "idle": "Idle connections", "perkey": "Memory per key",
-		"drift": "Drifting sizes under a bound", "stalls": "Stalls", "trace": "Hit ratio over the wire", "cluster": "Three nodes", "transactions": "Transactions over two partitions", "durable": "Writes on disk", "join": "A fourth node joins", "mirrors": "Copies in another cluster",
+		"drift": "Drifting sizes under a bound", "stalls": "Stalls", "trace": "Hit ratio over the wire", "cluster": "Three nodes",
+		"distance": "Three nodes with a delay between them", "large": "Large values", "sdk": "The Go client", "transactions": "Transactions over two partitions", "durable": "Writes on disk", "join": "A fourth node joins", "mirrors": "Copies in another cluster",
 	}[name]
 }
 

@@ -16,8 +16,10 @@ const (
 	mirrorRate    = 5000 // sessions written a second
 	mirrorFor     = 20 * time.Second
 	mirrorProbe   = 20 * time.Millisecond // between the sessions whose way is timed
-	mirrorKeys    = 200_000               // changed while the clusters are apart,
+	mirrorKeys    = 1_000_000             // changed while the clusters are apart,
 	mirrorTimes   = 10                    // so often each
+	mirrorApart   = 10 * time.Minute
+	mirrorMemory  = 512 << 20 // maxmemory of each node
 	mirrorPatient = 3 * time.Minute
 	oneWay        = 25 * time.Millisecond
 )
@@ -40,12 +42,13 @@ func (r *regions) close() {
 
 func (b *bench) startRegions() (r *regions, err error) {
 	r = &regions{}
-	if r.home, err = b.threeNodes(0); err != nil {
+	bound := []string{"--maxmemory", strconv.Itoa(mirrorMemory)}
+	if r.home, err = b.threeNodes(0, bound...); err != nil {
 		return nil, err
 	}
 	ports, err := freePorts(3)
 	if err == nil {
-		r.away, err = peer.Start(peer.Cached(b.cached, "--cluster-enabled", "yes", "--replicas", "1",
+		r.away, err = peer.Start(peer.Cached(b.cached, "--cluster-enabled", "yes", "--replicas", "1", bound[0], bound[1],
 			"--cluster-port", strconv.Itoa(ports[0]), "--bus-port", strconv.Itoa(ports[1])))
 		r.at = fmt.Sprintf("127.0.0.1:%d", ports[2])
 	}
@@ -99,10 +102,10 @@ func (b *bench) mirrors() error {
 		w.Target, w.Met = limit(w.Ours, float64((time.Second + 2*delay).Milliseconds()), 0)
 		b.report.add(w)
 	}
-	if err := b.apart(r); err != nil {
+	if err := b.besideMirror(r); err != nil {
 		return err
 	}
-	return b.besideMirror(r)
+	return b.apart(r)
 }
 
 // lateness writes sessions and times how long some of them take to the other cluster.
@@ -159,9 +162,9 @@ func drain(c *peer.Client, n int) error {
 
 // apart changes sessions again and again while the other cluster cannot be reached.
 func (b *bench) apart(r *regions) error {
-	keys := mirrorKeys
+	keys, lasts := mirrorKeys, mirrorApart
 	if b.quick {
-		keys /= 10
+		keys, lasts = keys/10, lasts/30
 	}
 	if err := r.join(0); err != nil {
 		return err
@@ -187,11 +190,13 @@ func (b *bench) apart(r *regions) error {
 		return err
 	}
 	defer writer.Close()
-	for i := 0; i < keys*mirrorTimes; i += 100 {
-		for k := range 100 {
+	peak, began := r.watchMemory(), time.Now()
+	for i := 0; i < keys*mirrorTimes; i += 1000 {
+		time.Sleep(time.Until(began.Add(lasts / time.Duration(keys*mirrorTimes) * time.Duration(i))))
+		for k := range 1000 {
 			writer.Queue("SET", fmt.Sprint("session:apart:", (i+k)%keys), hundredBytes)
 		}
-		if err := drain(writer, 100); err != nil {
+		if err := drain(writer, 1000); err != nil {
 			return err
 		}
 	}
@@ -210,7 +215,37 @@ func (b *bench) apart(r *regions) error {
 		Ours: float64(after-before) / float64(keys), Note: fmt.Sprintf("in %.1f s", took.Seconds())}
 	w.Target, w.Met = limit(w.Ours, 1.01, 0)
 	b.report.add(w)
+	for i, rss := range peak() {
+		w := row{Chapter: "mirrors", What: "most memory meanwhile of a node that " + []string{"sends", "receives"}[i], Unit: "RSS MiB", Ours: float64(rss) / (1 << 20)}
+		w.Target, w.Met = limit(w.Ours, mirrorMemory>>20+24, 0)
+		b.report.add(w)
+	}
 	return nil
+}
+
+// watchMemory samples the nodes' memory until peak is called, which returns the most that one at home and the one
+// away have had.
+func (r *regions) watchMemory() (peak func() [2]int64) {
+	stop, most := make(chan struct{}), make(chan [2]int64)
+	go func() {
+		var seen [2]int64
+		for {
+			for i, p := range append(slices.Clone(r.home.nodes), r.away) {
+				rss, _ := p.RSS() // a node that has ended fails the run elsewhere
+				seen[i/len(r.home.nodes)] = max(seen[i/len(r.home.nodes)], rss)
+			}
+			select {
+			case <-stop:
+				most <- seen
+				return
+			case <-time.After(100 * time.Millisecond):
+			}
+		}
+	}()
+	return func() [2]int64 {
+		close(stop)
+		return <-most
+	}
 }
 
 // figures is how many keys were sent.
@@ -256,7 +291,7 @@ const noMirror = "cached without a mirror"
 
 // besideMirror sets writes of keys that are not mirrored beside a cluster without a mirror.
 func (b *bench) besideMirror(r *regions) error {
-	plain, err := b.threeNodes(0)
+	plain, err := b.threeNodes(0, "--maxmemory", strconv.Itoa(mirrorMemory))
 	if err != nil {
 		return err
 	}

@@ -111,9 +111,13 @@ func (b *bench) pairRows(w way, sides []*contender) error {
 			}
 		}
 	}
+	chapter := "cluster"
+	if w.delay > 0 {
+		chapter = "distance"
+	}
 	for _, s := range sides[1:] {
 		for j, unit := range units {
-			r := row{Chapter: cmp.Or(w.chapter, "cluster"), What: w.name(), Unit: unit, PeerIs: s.name, RawOurs: sides[0].got[j], RawPeer: s.got[j],
+			r := row{Chapter: cmp.Or(w.chapter, chapter), What: w.name(), Unit: unit, PeerIs: s.name, RawOurs: sides[0].got[j], RawPeer: s.got[j],
 				Ours: median(sides[0].got[j]), Peer: median(s.got[j]), Ratio: median(ratios(sides[0].got[j], s.got[j]))}
 			r.aim()
 			b.report.add(r)

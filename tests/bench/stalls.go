@@ -120,6 +120,11 @@ func (b *bench) probeUnder(t trouble, s peer.Spec) (out probed, err error) {
 			return out, err
 		}
 	}
+	return probe(p, t.make)
+}
+
+// probe asks a server for keys of all its stripes while trouble is made.
+func probe(p *peer.Process, trouble func(*peer.Process) error) (out probed, err error) {
 	c, err := peer.Dial(p.Addr)
 	if err != nil {
 		return out, err
@@ -129,10 +134,10 @@ func (b *bench) probeUnder(t trouble, s peer.Spec) (out probed, err error) {
 		return out, err
 	}
 	done := make(chan error, 1)
-	go func() { done <- t.make(p) }()
-	for {
+	go func() { done <- trouble(p) }()
+	for i := 0; ; i++ {
 		start := time.Now()
-		if _, err := c.Do("GET", "probe"); err != nil {
+		if _, err := c.Do("GET", "probe:"+strconv.Itoa(i)); err != nil {
 			return out, err
 		}
 		out.add(time.Since(start))

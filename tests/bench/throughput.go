@@ -141,7 +141,7 @@ func (b *bench) throughputRows(l load, a, z [3][]float64) {
 		rows[1].Target, rows[1].Met = limit(cpu, 0.75, 0)
 	} else {
 		rows[0].Target, rows[0].Met = floor(rps, 1.0, 0.9)
-		rows[1].Target, rows[1].Met = limit(cpu, 1.1, 1.25)
+		rows[1].Target, rows[1].Met = limit(cpu, 0.95, 0)
 		rows[2].Target, rows[2].Met = limit(p99, 1.2, 0)
 	}
 	for i := range rows {
