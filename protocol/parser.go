@@ -75,6 +75,22 @@ func (p *Parser) Next(buf []byte, args [][]byte, lim *Limits) (n int, out [][]by
 	return p.fresh(buf, args, lim)
 }
 
+// FirstArgument returns what follows the name of the command at the start of buf, if that is quick to tell: both
+// are there and shorter than 100 bytes. Else it returns nil. The rest of the command is not looked at.
+func FirstArgument(buf []byte) []byte {
+	if len(buf) < 4 || buf[0] != '*' || buf[1] < '2' || buf[2] != '\r' {
+		return nil
+	}
+	n, start := shortLength(buf, 4)
+	if start == 0 {
+		return nil
+	}
+	if n, start = shortLength(buf, start+n+2); start == 0 || start+n > len(buf) {
+		return nil
+	}
+	return buf[start : start+n]
+}
+
 // Need returns how many bytes, from the pending command's first, are known to
 // be needed before Next can make progress; 0 when that is not known.
 func (p *Parser) Need() int {

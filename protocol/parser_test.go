@@ -141,6 +141,22 @@ func TestALineMayHave64KBUnlessSaidOtherwise(t *testing.T) {
 	}
 }
 
+func TestFirstArgumentIsFoundWhereThatIsQuick(t *testing.T) {
+	const get = "*2\r\n$3\r\nGET\r\n$10\r\n0123456789"
+	if got := FirstArgument([]byte(get)); string(got) != "0123456789" {
+		t.Errorf("%q", got)
+	}
+	none := []string{"GET key\r\n", "*1\r\n$4\r\nPING\r\n$1\r\nk\r\n", "*2\r\n$3\r\nGET\r\n$100\r\n" + strings.Repeat("k", 100)}
+	for n := range len(get) {
+		none = append(none, get[:n])
+	}
+	for _, in := range none {
+		if got := FirstArgument([]byte(in)); got != nil {
+			t.Errorf("of %q: %q", in, got)
+		}
+	}
+}
+
 func TestParserIsSmallWhileIdle(t *testing.T) {
 	if size := unsafe.Sizeof(Parser{}); size >= 64 {
 		t.Errorf("a Parser takes %d bytes of each connection", size)
@@ -202,6 +218,9 @@ func FuzzParser(f *testing.F) {
 		got, fault := parseAll(t, stream, lim, cut)
 		if !equalCommands(one, want) || !equalCommands(got, want) {
 			t.Fatalf("whole %q\npieces %q\nreference %q", one, got, want)
+		}
+		if first := FirstArgument([]byte(stream)); first != nil && len(want) > 0 && string(first) != want[0][1] {
+			t.Fatalf("the first argument of %q is %q", want[0], first)
 		}
 		if fault != wantFault || oneFault != wantFault {
 			t.Fatalf("faults: whole %q, pieces %q, reference %q", oneFault, fault, wantFault)

@@ -67,7 +67,13 @@ func (w *Writer) Int(n int64) { w.buf = redcon.AppendInt(w.buf, n) }
 func (w *Writer) Uint(n uint64) { w.buf = redcon.AppendUint(w.buf, n) }
 
 // Bulk writes a string of bytes.
-func (w *Writer) Bulk(b []byte) { w.buf = redcon.AppendBulk(w.buf, b) }
+func (w *Writer) Bulk(b []byte) {
+	if n := len(b); 10 <= n && n < 100 { // most values and members; redcon formats such a length by strconv
+		w.buf = append(append(append(w.buf, '$', '0'+byte(n/10), '0'+byte(n%10), '\r', '\n'), b...), '\r', '\n')
+		return
+	}
+	w.buf = redcon.AppendBulk(w.buf, b)
+}
 
 // BulkOf writes a string of bytes that comes in two parts.
 func (w *Writer) BulkOf(a, b []byte) {

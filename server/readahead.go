@@ -1,6 +1,8 @@
 package server
 
 import (
+	"bytes"
+
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/store"
 )
@@ -77,12 +79,27 @@ func (a *readAhead) read(p *protocol.Parser, in []byte, lim *protocol.Limits) er
 func (a *readAhead) warm(db *store.DB) {
 	n := 0
 	for i := range a.calls[:a.n] {
-		if args := a.calls[i].args; len(args) > 1 {
+		if args := a.calls[i].args; len(args) > 1 && (n == 0 || !bytes.Equal(args[1], a.keys[n-1])) {
 			a.keys[n] = args[1]
 			n++
 		}
 	}
-	db.Prefetch(a.keys[:n])
+	if n > 1 {
+		db.Prefetch(a.keys[:n])
+	}
+}
+
+// prefetch is warm for the first commands of several connections of a loop, in the database that it used last.
+// Without pipelines the waits for memory were a tenth of a GET.
+func (srv *Server) prefetch(loop int, inputs [][]byte) {
+	l := srv.loops[loop]
+	keys := l.readAhead.keys[:0]
+	for _, in := range inputs[:min(len(inputs), cap(keys))] {
+		if key := protocol.FirstArgument(in); key != nil {
+			keys = append(keys, key)
+		}
+	}
+	l.call.DB.Prefetch(keys)
 }
 
 // drop forgets what was read and not run: it will be read again.

@@ -169,11 +169,12 @@ func (srv *Server) hubOptions() pubsub.Options {
 
 func (srv *Server) networkOptions() network.Options {
 	o := network.Options{
-		Limits: srv.networkLimits(),
-		Charge: srv.charge,
-		Commit: srv.disk.Commit,
-		Log:    srv.logger,
-		Now:    srv.now,
+		Limits:   srv.networkLimits(),
+		Prefetch: srv.prefetch,
+		Charge:   srv.charge,
+		Commit:   srv.disk.Commit,
+		Log:      srv.logger,
+		Now:      srv.now,
 	}
 	srv.guardHandshakes(&o)
 	if srv.shards != nil {

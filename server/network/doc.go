@@ -78,11 +78,13 @@
 //   - Replies are sent at the end of the iteration, as Redis does. Sending each at once woke the client for
 //     every reply: 1.25-1.4x of Redis's CPU. Price: the first reply waits for the last command (or 256 KiB
 //     of replies).
-//   - Short sleeps are hidden from Go's scheduler. epoll_wait of up to 1 ms is a raw system call: the thread
+//   - Short sleeps are hidden from Go's scheduler. epoll_wait of up to 8 ms is a raw system call: the thread
 //     keeps its P, else the runtime moves the loop to another thread every few requests (+15 to 50 % CPU).
-//     The collector's preemption signal ends the call with EINTR. Price: up to 1 ms in which an idle loop's
+//     The collector's preemption signal ends the call with EINTR. Price: up to 8 ms in which an idle loop's
 //     P is not available; where loops are more than half as many as Ps (fewProcessors), they yield before
 //     they sleep, and wait by the runtime's poller.
+//   - Idle connections that are ready are read together, 16 at most, and then served: the memory of all their
+//     keys is fetched at once (Options.Prefetch). Price: their bytes are copied once more.
 //   - Beside others' work a loop waits by the runtime's poller. In a cluster other goroutines complete the
 //     writes; they get the loop's P at once (runtimePolling). From 10 ms after the last write the loop waits
 //     as one that is alone, which saves 10 % of the CPU of reads.

@@ -58,7 +58,7 @@ func (l *loop) read(c *Conn) bool {
 		in = c.into
 	}
 	buf := in[have:]
-	n, errno := receive(c.fd, buf)
+	n, errno := l.ahead.receive(c, buf)
 	switch {
 	case errno == syscall.EAGAIN:
 		c.state &^= readable

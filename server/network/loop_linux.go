@@ -35,6 +35,7 @@ type loop struct {
 	free  []slot  // slots to be used again
 
 	scratch []byte // where bytes are read to
+	ahead   readAhead
 	writers writerPool
 	iovecs  iovecs
 
@@ -88,8 +89,10 @@ const (
 	readsPerIteration = 4
 	// writePerIteration bounds what one connection is sent in an iteration, about 0.3 ms.
 	writePerIteration = 1 << 20
-	// shortSleep is the time in ms that a loop may hold a processor idle.
-	shortSleep = 1
+	// shortSleep is the time in ms that a loop may hold a processor idle. It ends after the kernel's next tick:
+	// for an earlier end the kernel sets the processor's timer at each sleep and wake-up, which in a virtual
+	// machine took 7 % of the time of a GET. Where processors are few, others cannot wait so long.
+	shortSleep, shortSleepOfFew = 8, 1
 	// iterationsUnread is after how many iterations the thread's clock is read in any case.
 	iterationsUnread = 8
 	// inboxKeep is how many messages' memory outlives a burst.
@@ -137,6 +140,7 @@ func newLoop(s *Server, id int) (*loop, error) {
 		srv: s, id: id, epoll: epoll, wakeFD: bell,
 		events:  make([]unix.EpollEvent, eventsPerIteration),
 		scratch: make([]byte, scratchSize),
+		ahead:   readAhead{buf: make([]byte, 2*scratchSize)},
 
 		sharedReplies:  sharedReplies{shared: new(protocol.Writer)},
 		processorYield: processorYield{yield: yieldThread},
@@ -170,13 +174,7 @@ func (l *loop) run() {
 	for n := 0; !l.ended; {
 		n = l.waitEvents(n)
 		l.beginIteration()
-		for i := range l.events[:n] {
-			l.event(&l.events[i])
-			if l.srv.partialExceeded() {
-				l.readMail() // those that were cut give back what they hold before others take more
-			}
-			l.endLongIteration()
-		}
+		l.serveEvents(l.events[:n])
 		l.serveYielded()
 		l.readMail()
 		l.endIteration()
@@ -257,13 +255,15 @@ func (l *loop) waitEvents(last int) int {
 		n, _ := pollEvents(l.epoll, l.events, 0)
 		return n
 	}
+	sleep := shortSleep
 	if l.srv.fewProcessors.Load() {
 		runtime.Gosched()
+		sleep = shortSleepOfFew
 	}
 	if !l.mail.sleep() {
 		return 0
 	}
-	n, errno := pollEvents(l.epoll, l.events, shortSleep)
+	n, errno := pollEvents(l.epoll, l.events, sleep)
 	if n == 0 && errno == 0 {
 		n, _ = sleepEvents(l.epoll, l.events)
 	}

@@ -20,6 +20,9 @@ type Options struct {
 	// since the start: while that grows, a loop with nothing to do leaves its processor
 	// to them at once. nil: loops do nearly everything themselves.
 	HandedOver func() (given uint64)
+	// Prefetch is called by a loop with the bytes that several of its connections have sent, right before they
+	// are served. It must not change them, or wait. nil: connections are read one by one.
+	Prefetch func(loop int, inputs [][]byte)
 	// Limits are those at the start; [Server.SetLimits] changes them.
 	Limits Limits
 	// Charge is told of every change in bytes of buffers that connections

@@ -20,8 +20,9 @@ const sharedShards = 4
 type Server struct {
 	log        *slog.Logger
 	charge     func(delta int64)
-	commit     func()        // before replies are sent
-	handedOver func() uint64 // nil: nobody is told
+	commit     func()                          // before replies are sent
+	handedOver func() uint64                   // nil: nobody is told
+	prefetch   func(loop int, inputs [][]byte) // nil: nobody is
 	clock      func() time.Time
 
 	handshakeDelay  func(netip.Addr) time.Duration
@@ -100,7 +101,7 @@ type listener interface {
 func New(o Options) (*Server, error) {
 	o = o.withDefaults()
 	s := &Server{
-		log: o.Log, charge: o.Charge, commit: o.Commit, handedOver: o.HandedOver, clock: o.Now,
+		log: o.Log, charge: o.Charge, commit: o.Commit, handedOver: o.HandedOver, prefetch: o.Prefetch, clock: o.Now,
 		handshakeDelay: o.HandshakeDelay, handshakeFailed: o.HandshakeFailed,
 		conns:    make(map[uint64]*Conn),
 		empty:    make(chan struct{}),

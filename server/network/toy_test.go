@@ -218,6 +218,9 @@ func start(t *testing.T, o Options) *world {
 		for was := w.most.Load(); now > was && !w.most.CompareAndSwap(was, now); was = w.most.Load() {
 		}
 	}
+	if o.Prefetch == nil {
+		o.Prefetch = func(int, [][]byte) {} // so that connections are read together
+	}
 	if o.Now == nil {
 		o.Now = func() time.Time { return time.Now().Add(time.Duration(w.late.Load())) }
 	}

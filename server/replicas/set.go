@@ -40,6 +40,7 @@ type Set struct {
 
 	feeds [languages]atomic.Pointer[replicate.Feed] // nil: none. Changed while nothing can change
 
+	least *config.Ref  // min-replicas-to-write: each write asks
 	good  atomic.Int64 // replicas that have answered lately
 	syncs struct{ full, resumed, refused atomic.Int64 }
 
@@ -59,7 +60,7 @@ const (
 
 // New returns no replicas yet.
 func New(o Options) *Set {
-	d := &Set{o: o}
+	d := &Set{o: o, least: o.Config.Ref("min-replicas-to-write")}
 	d.ctx, d.stop = context.WithCancel(context.Background())
 	return d
 }
@@ -207,7 +208,7 @@ func (d *Set) Tick(now time.Time) {
 // Before the answer is no they are counted: one may just have come, or the settings may have
 // changed.
 func (d *Set) Enough() bool {
-	least := d.o.Config.Int("min-replicas-to-write")
+	least := d.least.Int()
 	return least <= 0 || d.good.Load() >= least || d.countGood(time.Now()) >= least
 }
 

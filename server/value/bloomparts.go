@@ -33,7 +33,8 @@ func (b *Bloom) Blocks() int { return int(b.end()) - 1 }
 // returns false.
 func (b *Bloom) Parts(from uint32, visit func(number uint32, part []byte) bool) {
 	if b.it.Encoding() == BloomChunked {
-		for c := b.tree.Seek(bloomKey(from)); c.Valid() && visit(binary.BigEndian.Uint32(c.Key()), c.Value()); c.Next() {
+		c := b.tree.Seek(bloomKey(from))
+		for ; c.Valid() && visit(binary.BigEndian.Uint32(c.Key()), c.Value()); c.Next() {
 		}
 		return
 	}

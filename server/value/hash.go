@@ -261,7 +261,8 @@ func (h *Hash) Each(yield func(Field) bool) {
 		return
 	}
 	t := openTree(h.it, 0)
-	for c := t.SeekAt(0); c.Valid(); c.Next() {
+	c := t.SeekAt(0)
+	for ; c.Valid(); c.Next() {
 		if !yield(fieldOf(c.Key()[4:], c.Value())) {
 			return
 		}
@@ -353,7 +354,8 @@ func (h *Hash) Due(now int64, most int) iter.Seq[[]byte] {
 
 func (h *Hash) eachDue(now int64, most int, yield func(name []byte) bool) {
 	t := openTree(h.it, 1)
-	for c := t.SeekAt(0); c.Valid() && most > 0; c.Next() {
+	c := t.SeekAt(0)
+	for ; c.Valid() && most > 0; c.Next() {
 		key := c.Key()
 		if int64(binary.BigEndian.Uint64(key)) > now || !yield(key[timeHead:]) {
 			return

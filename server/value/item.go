@@ -120,7 +120,8 @@ func scan(t *tree.Tree, cursor uint64, count int, visit func(key, value []byte))
 	binary.BigEndian.PutUint32(from[:], uint32(cursor))
 	last := uint64(0)
 	n := 0
-	for c := t.Seek(from[:]); c.Valid(); c.Next() {
+	c := t.Seek(from[:])
+	for ; c.Valid(); c.Next() {
 		key := c.Key()
 		h := uint64(binary.BigEndian.Uint32(key))
 		if n >= count && h != last {

@@ -70,15 +70,16 @@ func (l *List) Insert(i int, v []byte) {
 		return
 	}
 	t := l.tree()
-	l.insert(&t, i, v)
+	t.InsertAt(i, v)
+	saveCharged(l.it, &t, len(v)+listElement)
 }
 
 // Push puts v at the head or the tail and returns how many elements there are then.
 func (l *List) Push(head bool, v []byte) (n int) {
-	if !l.chunked() && !l.fits(len(v)) {
+	isPacked := !l.chunked()
+	if isPacked && !l.fits(len(v)) {
 		l.becomeTree()
-	}
-	if !l.chunked() {
+	} else if isPacked {
 		off := EmptyPacked
 		if !head {
 			off = len(l.it.Payload())
@@ -87,18 +88,9 @@ func (l *List) Push(head bool, v []byte) (n int) {
 		return packed(l.it.Payload()).len()
 	}
 	t := l.tree()
-	i := 0
-	if !head {
-		i = t.Len()
-	}
-	l.insert(&t, i, v)
+	t.Push(head, v)
+	saveCharged(l.it, &t, len(v)+listElement)
 	return t.Len()
-}
-
-// insert puts v before position i of a chunked list.
-func (l *List) insert(t *tree.Tree, i int, v []byte) {
-	t.InsertAt(i, v)
-	saveCharged(l.it, t, len(v)+listElement)
 }
 
 // Pop removes the element at the head or the tail, of a list that has one, once it
@@ -114,17 +106,9 @@ func (l *List) Pop(head bool, gone func(v []byte)) (left int) {
 		return last
 	}
 	t := l.tree()
-	i, last := 0, t.Len()-1
-	if !head {
-		i = last
-	}
-	var place tree.Place
-	_, v := t.Locate(&place, i)
-	n := len(v)
-	gone(v)
-	t.DeleteAt(&place)
+	n := t.Pop(head, gone)
 	saveCharged(l.it, &t, -n-listElement)
-	return last
+	return t.Len()
 }
 
 // fits tells whether the packed form may take one more element of n bytes.
@@ -187,7 +171,8 @@ func (l *List) Ascend(i int) func(yield func(v []byte) bool) {
 	return func(yield func(v []byte) bool) {
 		if l.chunked() {
 			t := l.tree()
-			for c := t.SeekAt(i); c.Valid(); c.Next() {
+			c := t.SeekAt(i)
+			for ; c.Valid(); c.Next() {
 				if !yield(c.Value()) {
 					return
 				}
@@ -209,7 +194,8 @@ func (l *List) Descend(i int) func(yield func(v []byte) bool) {
 	return func(yield func(v []byte) bool) {
 		if l.chunked() {
 			t := l.tree()
-			for c := t.SeekAt(i); c.Valid(); c.Prev() {
+			c := t.SeekAt(i)
+			for ; c.Valid(); c.Prev() {
 				if !yield(c.Value()) {
 					return
 				}

@@ -228,7 +228,8 @@ func (s *Set) Each(yield func(m []byte) bool) {
 		}
 	default:
 		t := openTree(s.it, 0)
-		for c := t.SeekAt(0); c.Valid(); c.Next() {
+		c := t.SeekAt(0)
+		for ; c.Valid(); c.Next() {
 			if !yield(c.Key()[4:]) {
 				return
 			}

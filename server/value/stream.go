@@ -278,7 +278,8 @@ func (s *Stream) Range(from, to StreamID) func(yield func(*StreamEntry) bool) {
 	return func(yield func(*StreamEntry) bool) {
 		t := openTree(s.it, 0)
 		var e StreamEntry
-		for c := t.SeekAt(blockOf(&t, from)); c.Valid(); c.Next() {
+		c := t.SeekAt(blockOf(&t, from))
+		for ; c.Valid(); c.Next() {
 			b, base := block(c.Value()), idOfKey(c.Key())
 			for rest := b.entries(); len(rest) > 0; {
 				rest = e.read(b, base, rest)
@@ -299,7 +300,8 @@ func (s *Stream) Backward(from, to StreamID) func(yield func(*StreamEntry) bool)
 		t := openTree(s.it, 0)
 		var e StreamEntry
 		var starts []int
-		for c := t.SeekAt(blockOf(&t, from)); c.Valid(); c.Prev() {
+		c := t.SeekAt(blockOf(&t, from))
+		for ; c.Valid(); c.Prev() {
 			b, base := block(c.Value()), idOfKey(c.Key())
 			starts = b.starts(starts[:0])
 			for i := len(starts) - 1; i >= 0; i-- {
@@ -408,7 +410,8 @@ func (s *Stream) whole(t *tree.Tree, trim *StreamTrim) (blocks int, entries int6
 	if trim.Limit == 0 && trim.Below == (StreamID{}) && s.mostGoes(t, trim) {
 		return s.allBut(t, trim)
 	}
-	for c := t.SeekAt(0); c.Valid(); c.Next() {
+	c := t.SeekAt(0)
+	for ; c.Valid(); c.Next() {
 		b := block(c.Value())
 		left := int64(s.fig.length) - entries
 		n := int64(b.count())
@@ -434,7 +437,8 @@ func (s *Stream) allBut(t *tree.Tree, trim *StreamTrim) (blocks int, entries int
 	entries, bytes = int64(s.fig.length), int(s.fig.bytes)
 	stays := int64(0)
 	blocks = t.Len()
-	for c := t.SeekAt(blocks - 1); c.Valid(); c.Prev() {
+	c := t.SeekAt(blocks - 1)
+	for ; c.Valid(); c.Prev() {
 		b := block(c.Value())
 		if trim.takes(b, idOfKey(c.Key()), stays) {
 			return blocks, entries, bytes

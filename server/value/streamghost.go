@@ -63,7 +63,8 @@ func (g *StreamGroup) sweep(id StreamID) {
 func (g *StreamGroup) eachUnder(t *tree.Tree, from StreamID) func(yield func(StreamID, Pending) bool) {
 	return func(yield func(StreamID, Pending) bool) {
 		prefix := groupPrefix(nil, keyPending, g.id)
-		for c := t.Seek(g.pendingKey(from)); c.Valid() && bytes.HasPrefix(c.Key(), prefix); c.Next() {
+		c := t.Seek(g.pendingKey(from))
+		for ; c.Valid() && bytes.HasPrefix(c.Key(), prefix); c.Next() {
 			if !yield(idOfKey(c.Key()[len(prefix):]), pendingOf(c.Value())) {
 				return
 			}

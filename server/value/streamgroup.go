@@ -116,7 +116,8 @@ func (s *Stream) Groups() int {
 // EachGroup yields the groups by name. The stream must not change meanwhile.
 func (s *Stream) EachGroup(yield func(*StreamGroup) bool) {
 	t := s.groups()
-	for c := t.Seek([]byte{keyGroup}); c.Valid() && c.Key()[0] == keyGroup; c.Next() {
+	c := t.Seek([]byte{keyGroup})
+	for ; c.Valid() && c.Key()[0] == keyGroup; c.Next() {
 		if !yield(s.groupOf(c.Key()[1:], c.Value())) {
 			return
 		}
@@ -211,7 +212,8 @@ func (g *StreamGroup) Consumers() int {
 func (g *StreamGroup) EachConsumer(yield func(*StreamConsumer) bool) {
 	t := g.s.groups()
 	prefix := groupPrefix(nil, keyConsumer, g.id)
-	for c := t.Seek(prefix); c.Valid() && bytes.HasPrefix(c.Key(), prefix); c.Next() {
+	c := t.Seek(prefix)
+	for ; c.Valid() && bytes.HasPrefix(c.Key(), prefix); c.Next() {
 		if !yield(g.consumerOf(c.Key()[len(prefix):], c.Value())) {
 			return
 		}
@@ -409,7 +411,8 @@ func (g *StreamGroup) EachPending(from StreamID, of *StreamConsumer) func(yield 
 	return func(yield func(StreamID, Pending) bool) {
 		t := g.s.groups()
 		prefix := ownedPrefix(nil, g.id, of.id)
-		for c := t.Seek(from.appendKey(bytes.Clone(prefix))); c.Valid() && bytes.HasPrefix(c.Key(), prefix); c.Next() {
+		c := t.Seek(from.appendKey(bytes.Clone(prefix)))
+		for ; c.Valid() && bytes.HasPrefix(c.Key(), prefix); c.Next() {
 			id := idOfKey(c.Key()[len(prefix):])
 			v, _ := t.Get(g.pendingKey(id))
 			if !yield(id, pendingOf(v)) {

@@ -30,7 +30,8 @@ func (g *StreamGroup) Idle(before int64, most int) (ids []StreamID, next int64) 
 	var gone [][]byte
 	t := g.s.groups()
 	prefix := groupPrefix(nil, keyTime, g.id)
-	for c := t.Seek(prefix); c.Valid() && bytes.HasPrefix(c.Key(), prefix); c.Next() {
+	c := t.Seek(prefix)
+	for ; c.Valid() && bytes.HasPrefix(c.Key(), prefix); c.Next() {
 		at := int64(binary.BigEndian.Uint64(c.Key()[len(prefix):]) ^ 1<<63)
 		id := idOfKey(c.Key()[len(prefix)+8:])
 		if !g.s.Has(id) {

@@ -114,7 +114,8 @@ func (s *Stream) unreferenced() (first, last StreamID) {
 func (s *Stream) behind(last StreamID, trim *StreamTrim, removed int64) (ids []StreamID) {
 	t := openTree(s.it, 0)
 	var e StreamEntry
-	for c := t.SeekAt(0); c.Valid(); c.Next() {
+	c := t.SeekAt(0)
+	for ; c.Valid(); c.Next() {
 		b, base := block(c.Value()), idOfKey(c.Key())
 		left := int64(s.fig.length) - int64(len(ids))
 		if n := int64(b.count()); trim.Approx && (!trim.takes(b, base, left-n) || trim.Limit > 0 && removed+int64(len(ids))+n > trim.Limit) {

@@ -249,7 +249,8 @@ func (z *ZSet) Ascend(rank int) func(yield func(m []byte, score float64) bool) {
 	return func(yield func(m []byte, score float64) bool) {
 		if z.chunked() {
 			order := openTree(z.it, 1)
-			for c := order.SeekAt(rank); c.Valid(); c.Next() {
+			c := order.SeekAt(rank)
+			for ; c.Valid(); c.Next() {
 				if key := c.Key(); !yield(key[8:], scoreOf(key)) {
 					return
 				}
@@ -272,7 +273,8 @@ func (z *ZSet) Descend(rank int) func(yield func(m []byte, score float64) bool) 
 	return func(yield func(m []byte, score float64) bool) {
 		if z.chunked() {
 			order := openTree(z.it, 1)
-			for c := order.SeekAt(rank); c.Valid(); c.Prev() {
+			c := order.SeekAt(rank)
+			for ; c.Valid(); c.Prev() {
 				if key := c.Key(); !yield(key[8:], scoreOf(key)) {
 					return
 				}
@@ -297,7 +299,8 @@ func (z *ZSet) Walk(rank, n int, down bool, visit func(m []byte, score float64))
 		return
 	}
 	order := openTree(z.it, 1)
-	for c := order.SeekAt(rank); c.Valid() && n > 0; n-- {
+	c := order.SeekAt(rank)
+	for ; c.Valid() && n > 0; n-- {
 		key := c.Key()
 		visit(key[8:], scoreOf(key))
 		if down {

@@ -47,11 +47,17 @@ func (t *Tree) keep(content []byte, inline int) slot {
 
 // insert puts (key, value) at p, the place that find or locate named.
 func (t *Tree) insert(p *path, key, value []byte) {
-	t.add(p, entry{
-		key: t.keep(key, maxInlineKey), value: t.keep(value, maxInlineValue),
-		head: headOf(key), dense: t.sequence,
-	})
+	e := entry{key: t.keep(key, maxInlineKey), value: t.keep(value, maxInlineValue), head: headOf(key), dense: t.sequence}
 	t.n++
+	if t.root != 0 && !t.sequence { // as a rule the leaf has room
+		leaf, i := t.leaf(p)
+		if size := e.size(0); leaf.gap() >= size+slotSize {
+			e.write(leaf.open(i, size, e.head), 0)
+			t.addCounts(p, t.height, 1)
+			return
+		}
+	}
+	t.add(p, e)
 }
 
 func (t *Tree) add(p *path, e entry) {
@@ -232,7 +238,7 @@ func (t *Tree) addCounts(p *path, depth, delta int) {
 func (t *Tree) remove(p *path, k int) {
 	leaf, i := t.leaf(p)
 	if leaf.dense() {
-		t.denseRemove(leaf, i, k, p.off)
+		t.denseRemove(leaf, i, k, leaf.denseFind(i))
 	} else {
 		t.releaseRange(leaf, i, i+k)
 		leaf.cut(i, k)

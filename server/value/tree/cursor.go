@@ -1,7 +1,7 @@
 package tree
 
 // Cursor walks over neighbours in either direction. It ends at the next change
-// of the tree.
+// of the tree. Declare it before a loop, not in its head: there Go copies it twice in each iteration.
 type Cursor struct {
 	tree Tree // its own copy, so that neither need live on the Go heap
 	path path

@@ -118,11 +118,8 @@ func (p node) denseDrop(i, k, off, end int) {
 }
 
 // denseRemove takes k entries from i on out of a leaf and frees their chunks. off is
-// where they begin; 0: not known.
+// where they begin.
 func (t *Tree) denseRemove(leaf node, i, k, off int) {
-	if off == 0 {
-		off = leaf.denseFind(i)
-	}
 	end := off
 	for range k {
 		t.releaseField(denseField(leaf[end:]))

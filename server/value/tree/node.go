@@ -176,10 +176,10 @@ func (p node) bytesOf(from, to int) int {
 	return n
 }
 
-func (p node) childAt(i int) uint32 { return binary.LittleEndian.Uint32(p[p.off(i):]) }
-func (p node) countAt(i int) uint32 { return binary.LittleEndian.Uint32(p[p.off(i)+4:]) }
+func (p node) childAt(i int) uint32 { return binary.LittleEndian.Uint32(p[p.slotted(i):]) }
+func (p node) countAt(i int) uint32 { return binary.LittleEndian.Uint32(p[p.slotted(i)+4:]) }
 func (p node) setCount(i int, n uint32) {
-	binary.LittleEndian.PutUint32(p[p.off(i)+4:], n)
+	binary.LittleEndian.PutUint32(p[p.slotted(i)+4:], n)
 }
 
 // sepAt returns the lower bound of child i.

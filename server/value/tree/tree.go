@@ -185,16 +185,12 @@ func (t *Tree) At(i int) (key, value []byte) {
 	return t.key(&p), t.value(&p)
 }
 
-// Locate is At, and sets p to the element's place, at which DeleteAt can then delete
+// Locate is At of a tree with keys, and sets p to the element's place, at which DeleteAt can then delete
 // it without a second search.
 func (t *Tree) Locate(p *Place, i int) (key, value []byte) {
 	t.locate(&p.path, i)
-	p.found, p.path.off = true, 0
+	p.found = true
 	leaf, at := t.leaf(&p.path)
-	if leaf.dense() {
-		p.path.off = leaf.denseFind(at)
-		return nil, t.denseValue(leaf[p.path.off:])
-	}
 	return t.keyOf(leaf, at), t.valueOf(leaf, at)
 }
 
@@ -353,8 +349,7 @@ const maxHeight = 16
 
 // path is the way from the root to a leaf's entry.
 type path struct {
-	at  [maxHeight]step
-	off int // of a sequence: where the leaf's entry begins; 0: not looked up
+	at [maxHeight]step
 }
 
 type step struct {

@@ -253,10 +253,10 @@ func TestPositionalTreeEqualsASlice(t *testing.T) {
 			}
 			switch x := r.Intn(12); {
 			case x < 2:
-				tr.InsertAt(0, value)
+				tr.Push(true, value)
 				model = slices.Insert(model, 0, value)
 			case x < 5:
-				tr.InsertAt(len(model), value)
+				tr.Push(false, value)
 				model = append(model, value)
 			case x < 7:
 				i := r.Intn(len(model) + 1)
@@ -293,6 +293,21 @@ func TestPositionalTreeEqualsASlice(t *testing.T) {
 		}
 		if i != len(model) || tr.Len() != len(model) {
 			t.Fatalf("seed %d: %d elements walked, Len %d, want %d", seed, i, tr.Len(), len(model))
+		}
+		for seed%2 == 0 && len(model) > 0 {
+			first := r.Intn(2) == 0
+			i := endOf(first, len(model)-1)
+			n := tr.Pop(first, func(got []byte) {
+				if !bytes.Equal(got, model[i]) {
+					t.Fatalf("seed %d: Pop(%t) = %q, want %q", seed, first, got, model[i])
+				}
+			})
+			if n != len(model[i]) || tr.Len() != len(model)-1 {
+				t.Fatalf("seed %d: Pop(%t) took %d bytes and left %d elements", seed, first, n, tr.Len())
+			}
+			if model = slices.Delete(model, i, i+1); len(model)%97 == 0 {
+				check(t, &tr)
+			}
 		}
 		tr.DeleteRange(0, tr.Len())
 		if len(mem.chunks) != 0 {
