@@ -3,6 +3,7 @@ package chaos
 import (
 	"fmt"
 	"math/rand/v2"
+	"os"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -57,7 +58,9 @@ func (g *gaps) worst(without int) (worst time.Duration, node, p int) {
 // TestWhatAPartialFailureCosts has clients of every node write to every partition while a
 // node or a link fails for 8 s, in virtual time. A seed chooses which, and the delays.
 func TestWhatAPartialFailureCosts(t *testing.T) {
-	suite.Long(t)
+	if os.Getenv("CHAOS_SIM_SEED") == "" { // make seeds names one
+		suite.Long(t)
+	}
 	const a, b = "n0", "n1"
 	faults := []struct {
 		name    string
