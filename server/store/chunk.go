@@ -38,7 +38,7 @@ func (c *chunks) Alloc(n int) uint32 {
 	handle := h.Alloc(1 + descLen)
 	b := h.Bytes(handle)
 	b[0] = byte(chunkKind) | chunkRun
-	c.s.allocRun(b[1:], n, n)
+	c.s.ks.arena.Populate(c.s.allocRun(b[1:], n, n)) // a chunk is written whole
 	h.MarkRun(handle, true)
 	return handle
 }

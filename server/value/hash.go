@@ -164,8 +164,8 @@ func (h *Hash) setChunked(field, v []byte, expireAt int64) bool {
 	} else {
 		h.retime(key, 0, expireAt)
 	}
-	var scratch [128]byte
-	t.PutAt(&place, key, append(binary.AppendUvarint(scratch[:0], uint64(expireAt)), v...))
+	var expiry [binary.MaxVarintLen64]byte
+	t.PutJoinedAt(&place, key, binary.AppendUvarint(expiry[:0], uint64(expireAt)), v)
 	saveCharged(h.it, &t, delta)
 	return !there
 }

@@ -30,10 +30,11 @@ var intros = map[string]string{
 		"Rows that say so have all keys in one partition, beside a cluster with 16; each key is sent to its leader.",
 	"distance": "As above, but all bytes of our bus, and of Redis's replication, arrive late in each direction; what holds them back is not among the servers' processor time. " +
 		"Redis without WAIT, which no delay slows, stands in benchmarks.json.",
-	"large":        "The probe of \"Stalls\", while another connection sends one command. A string is stored where it was received; a field of a hash is copied while its stripe is locked.",
-	"sdk":          "Package `client` in the benchmark's process, values of 100 bytes. A hit also brings the value's age, and the right to load it if it is missing.",
-	"transactions": "Three nodes as above, 16 partitions. The second key of each request lies anywhere; beside it, both have one `{tag}`, in the same cluster.",
-	"durable":      "`appendonly yes` on both sides: a node beside a Redis, and three nodes beside a Redis primary with two replicas, which answers before they have a write. The client is that of \"Three nodes\".",
+	"large": "The probe of \"Stalls\", while another connection sends one command. A string is stored where it was received; a field of a hash is copied while its stripe is locked.",
+	"sdk":   "Package `client` in the benchmark's process, values of 100 bytes. A hit also brings the value's age, and the right to load it if it is missing.",
+	"transactions": "Three nodes as above, 16 partitions. The second key of each request lies anywhere; beside it, both have one `{tag}`, in the same cluster. " +
+		"With a delay the second key lies in a higher partition that another node leads, so that the node asked coordinates: the ratio counts round trips.",
+	"durable": "`appendonly yes` on both sides: a node beside a Redis, and three nodes beside a Redis primary with two replicas, which answers before they have a write. The client is that of \"Three nodes\".",
 	"mirrors": "Three nodes mirror sessions of 100 B to a cluster of one node. Every 20 ms a session is written whose way is timed: until the other cluster has it, as a client sees who asks every 20 ms. " +
 		"Then the clusters are apart for ten minutes while sessions are changed again and again; all nodes have `maxmemory 512mb`.",
 	"join": "Three nodes hold 1 GiB of 1 KiB values, three copies of each; 50 connections send GET and SET of 100 B at fixed times, 30 % of what the cluster can do, whether or not earlier answers have come. " +

@@ -156,7 +156,7 @@ var goals = []goal{
 
 	{what: "MULTI, two SETs of 100 B, EXEC, 50 conns, in two partitions", peer: oneSlot, unit: units[1], most: 3},
 	{what: "EVAL that does two SETs of 100 B, 50 conns, in two partitions", peer: oneSlot, unit: units[1], most: 3},
-	{what: "MULTI, two SETs of 100 B, EXEC, one conn, 1 ms between nodes, in two partitions", peer: oneSlot, unit: units[0], least: 0.33}, // three round trips
+	{what: "MULTI, two SETs of 100 B, EXEC, one conn, 5 ms between nodes, in two partitions", peer: oneSlot, unit: units[0], least: 0.33}, // three round trips
 
 	{what: "SET 100 B, 50 conns, 1 ms between nodes", peer: "redis", unit: units[0], least: 20_000, alone: true},
 	{what: "SET 100 B, 50 conns, 1 ms between nodes", peer: "redis", unit: units[1], most: 45, alone: true},

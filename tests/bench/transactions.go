@@ -1,6 +1,10 @@
 package main
 
-import "time"
+import (
+	"time"
+
+	"github.com/cachedserver/cached/protocol"
+)
 
 // oneSlot is the peer of transactions over two partitions.
 const oneSlot = "cached with one {tag}"
@@ -19,7 +23,7 @@ func (b *bench) transactions() error {
 		ways  []way
 	}{
 		{0, []way{inTwoPartitions("exec2", 50, 10_000, 0), inTwoPartitions("eval2", 50, 10_000, 0), inTwoPartitions("exec2", 1, 1_000, 0)}},
-		{time.Millisecond, []way{inTwoPartitions("exec2", 1, 300, time.Millisecond)}},
+		{5 * time.Millisecond, []way{inTwoPartitions("exec2", 1, 40, 5*time.Millisecond)}},
 	} {
 		if err := b.twoPartitions(x.ways, x.delay); err != nil {
 			return err
@@ -41,12 +45,10 @@ func (b *bench) twoPartitions(ways []way, delay time.Duration) error {
 	for _, w := range ways {
 		w = b.scaled(w)
 		together, apart := clusterDrive(w, leads), clusterDrive(w, leads)
-		request := apart.request
-		apart.request = func(s, i int) [][]string {
-			calls := request(s, i)
-			last := calls[max(len(calls)-2, 0)]                // before EXEC, or the only one
-			last[len(last)-2] = numbered(i*7919%w.keys) + ":2" // a key of any slot
-			return calls
+		apart.request = secondKeyAnywhere(together.request, w.keys)
+		if delay > 0 {
+			apart.request = coordinatedHere(together.request, apart.servers, leads)
+			apart.distinct = w.total
 		}
 		sides := []*contender{{t: t, run: byDrive(apart)}, {name: oneSlot, t: t, run: byDrive(together)}}
 		if err := b.pairRows(w, sides); err != nil {
@@ -54,4 +56,29 @@ func (b *bench) twoPartitions(ways []way, delay time.Duration) error {
 		}
 	}
 	return nil
+}
+
+// coordinatedHere has the second key of an EXEC lie in a higher partition that another node leads. That takes the most
+// round trips of those that the node asked coordinates; another node would forward it first, as any write.
+func coordinatedHere(request func(s, i int) [][]string, servers []string, leads map[string]func(int) bool) func(s, i int) [][]string {
+	slot := func(key string) int { return int(protocol.Slot([]byte(key))) }
+	return func(s, i int) [][]string {
+		for n := i * 100; ; n++ {
+			calls, second := request(s, n), numbered(n*7919)+":2"
+			if slot(second) > slot(calls[1][1]) && !leads[servers[s]](slot(second)) {
+				calls[2][1] = second
+				return calls
+			}
+		}
+	}
+}
+
+// secondKeyAnywhere has the second key of a request lie in any slot.
+func secondKeyAnywhere(request func(s, i int) [][]string, keys int) func(s, i int) [][]string {
+	return func(s, i int) [][]string {
+		calls := request(s, i)
+		last := calls[max(len(calls)-2, 0)] // before EXEC, or the only one
+		last[len(last)-2] = numbered(i*7919%keys) + ":2"
+		return calls
+	}
 }

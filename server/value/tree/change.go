@@ -47,7 +47,12 @@ func (t *Tree) keep(content []byte, inline int) slot {
 
 // insert puts (key, value) at p, the place that find or locate named.
 func (t *Tree) insert(p *path, key, value []byte) {
-	e := entry{key: t.keep(key, maxInlineKey), value: t.keep(value, maxInlineValue), head: headOf(key), dense: t.sequence}
+	t.insertField(p, key, t.keep(value, maxInlineValue))
+}
+
+// insertField is insert of a value that is kept already.
+func (t *Tree) insertField(p *path, key []byte, value slot) {
+	e := entry{key: t.keep(key, maxInlineKey), value: value, head: headOf(key), dense: t.sequence}
 	t.n++
 	if t.root != 0 && !t.sequence { // as a rule the leaf has room
 		leaf, i := t.leaf(p)
@@ -201,21 +206,28 @@ func (t *Tree) replace(p *path, value []byte) {
 		t.swap(p, entry{value: kept, dense: true})
 		return
 	}
-	key, n := field(leaf[leaf.off(i):])
-	head := leaf.headAt(i)
+	_, n := field(leaf[leaf.off(i):])
 	old, _ := field(leaf[leaf.off(i)+n:])
 	if !old.outside && len(value) == len(old.bytes) {
 		copy(old.bytes, value)
 		return
 	}
-	var copies [maxInlineKey + maxInlineValue]byte // of what may lie in the leaf
-	key.bytes = copies[:copy(copies[:maxInlineKey], key.bytes)]
+	var inline [maxInlineValue]byte // the value may lie in the leaf
 	if len(value) <= maxInlineValue {
-		value = copies[maxInlineKey : maxInlineKey+copy(copies[maxInlineKey:], value)]
+		value = inline[:copy(inline[:], value)]
 	}
-	kept := t.keep(value, maxInlineValue)
+	t.replaceField(p, t.keep(value, maxInlineValue))
+}
+
+// replaceField is replace, in a tree with keys, by a value that is kept already.
+func (t *Tree) replaceField(p *path, value slot) {
+	leaf, i := t.leaf(p)
+	key, n := field(leaf[leaf.off(i):])
+	old, _ := field(leaf[leaf.off(i)+n:])
+	var inline [maxInlineKey]byte // the key lies in the leaf, which changes
+	key.bytes = inline[:copy(inline[:], key.bytes)]
 	t.releaseField(old)
-	t.swap(p, entry{key: key, value: kept, head: head})
+	t.swap(p, entry{key: key, value: value, head: leaf.headAt(i)})
 }
 
 // swap puts e in the place of the element at p, whose chunks are free.

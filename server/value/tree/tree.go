@@ -153,6 +153,25 @@ func (t *Tree) PutAt(p *Place, key, value []byte) {
 	t.insert(&p.path, key, value)
 }
 
+// PutJoinedAt is PutAt, in a tree with keys, of a value that comes in two parts. A long one is copied once only.
+func (t *Tree) PutJoinedAt(p *Place, key, head, tail []byte) {
+	n := len(head) + len(tail)
+	if n <= maxInlineValue {
+		var joined [128]byte
+		t.PutAt(p, key, append(append(joined[:0], head...), tail...))
+		return
+	}
+	h := t.mem.Alloc(n)
+	b := t.mem.Bytes(h)
+	copy(b[copy(b, head):], tail)
+	value := slot{binary.LittleEndian.AppendUint32(nil, h), true}
+	if p.found {
+		t.replaceField(&p.path, value)
+		return
+	}
+	t.insertField(&p.path, key, value)
+}
+
 // DeleteAt removes the element at the place where Find or Locate has found it since the
 // tree was last changed.
 func (t *Tree) DeleteAt(p *Place) { t.remove(&p.path, 1) }
