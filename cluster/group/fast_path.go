@@ -307,6 +307,9 @@ func (x *fastPath) awaitReplicated(p *peer, args *raft.AppendEntriesRequest) boo
 			}
 			return true
 		}
+		if has == 0 && len(args.Entries) == 0 {
+			return false // in an idle group the fast path may never send anything to be answered for
+		}
 		select {
 		case <-t.wake:
 		case <-time.After(settleEvery):

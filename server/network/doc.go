@@ -95,8 +95,8 @@
 //   - As many processors as there is work for. Where a processor is idle, Go wakes a thread for nearly every
 //     goroutine made ready, and a cluster's write passes a dozen of some microseconds each. So a node of a
 //     cluster starts with GOMAXPROCS and goes down, one a second, to what its work needs; up it goes within
-//     20 ms (cmd/internal/node, SetProcessors). One connection's writes 1.45x at 0.56x the CPU. Price: for
-//     20 ms a sudden long job shares a processor.
+//     20 ms, from idle within 120 (cmd/internal/node, SetProcessors). One connection's writes 1.45x at 0.56x
+//     the CPU. Price: for so long a sudden long job shares a processor.
 //   - Edges, not levels: no epoll_ctl in a connection's life except when its client reads slowly. A short
 //     read means an empty socket, so a request costs one recv and one send.
 //   - Loops = GOMAXPROCS / 2, at least one. On two cores shared with clients two loops cost 1.15-1.2x the

@@ -26,6 +26,9 @@ type processors struct {
 
 const (
 	lookEvery = 20 * time.Millisecond
+	// A node with the fewest processors, of which less than idleBelow are busy, is looked at each idleLookEvery.
+	idleBelow     = 0.1
+	idleLookEvery = 100 * time.Millisecond
 	// fullFrom is how busy processors are, on average, when there are to be more.
 	fullFrom = 0.85
 	// slackBelow is how busy one fewer would be at most, so that it goes, after as many looks.
@@ -48,6 +51,14 @@ func (p *processors) next(busy float64) int {
 	return p.now
 }
 
+// pause is the time until the next look.
+func (p *processors) pause(busy float64) time.Duration {
+	if p.now == p.least && busy < idleBelow {
+		return idleLookEvery
+	}
+	return lookEvery
+}
+
 // keepProcessors has the node's processors follow its work until it is ended: at least so many,
 // at most as many as there are now. tell is told of fewer before there are, and of more after.
 func keepProcessors(least int, tell func(int)) (end func(context.Context) error) {
@@ -59,7 +70,7 @@ func keepProcessors(least int, tell func(int)) (end func(context.Context) error)
 	go func() {
 		defer close(ended)
 		p := processors{least: least, most: most, now: most}
-		tick := time.NewTicker(lookEvery)
+		tick := time.NewTimer(lookEvery)
 		defer tick.Stop()
 		used, at := processTime(), time.Now()
 		for {
@@ -70,8 +81,9 @@ func keepProcessors(least int, tell func(int)) (end func(context.Context) error)
 			}
 			before, since := used, at
 			used, at = processTime(), time.Now()
-			was := p.now
-			now := p.next(float64(used-before) / float64(max(at.Sub(since), time.Millisecond)))
+			was, busy := p.now, float64(used-before)/float64(max(at.Sub(since), time.Millisecond))
+			now := p.next(busy)
+			tick.Reset(p.pause(busy))
 			if now < was {
 				tell(now)
 			}
