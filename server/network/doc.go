@@ -17,10 +17,10 @@
 //
 // # Figures
 //
-// A GET of 64 bytes by 50 connections takes 1.06x of the CPU that Redis 7.0.15 takes with one
-// loop, 1.19x with two, 1.33x with gnet and 1.51x with goroutines; at pipelines of 16 0.61x,
-// 0.72x, 0.80x and 0.91x (TestServeForBenchmarks, which answers from a constant). 94 % of a loop's
-// CPU without pipelines is inside system calls.
+// Beside one loop, a GET of 64 bytes by 50 connections takes 1.12x the CPU with two loops, 1.25x with
+// gnet and 1.42x with goroutines; at pipelines of 16 1.18x, 1.31x and 1.49x (TestServeForBenchmarks,
+// which answers from a constant). 94 % of a loop's CPU without pipelines is inside system calls.
+// docs/benchmarks.md has the whole server beside Redis.
 //
 // # Life of a request on a loop
 //
@@ -75,6 +75,9 @@
 //
 //   - Own epoll loops rather than gnet v2, which takes 1.1-1.4x of our CPU and has no parking, no reply
 //     batching and no pinned values. Price: 1,200 lines for Linux.
+//   - No io_uring. A loop with multishot receive, provided buffers and one submit an iteration saved 4 % of the
+//     whole server's CPU without pipelines: the work inside a send stays. Many containers forbid it, so it
+//     would be a second loop to keep. Price: those 4 %.
 //   - Replies are sent at the end of the iteration, as Redis does. Sending each at once woke the client for
 //     every reply: 1.25-1.4x of Redis's CPU. Price: the first reply waits for the last command (or 256 KiB
 //     of replies).

@@ -102,16 +102,20 @@ func TestAPauseIsAsManySlowRepliesAsItHeldUp(t *testing.T) {
 
 func TestAPartialRunKeepsTheOtherChapters(t *testing.T) {
 	out := filepath.Join(t.TempDir(), "benchmarks.md")
-	old := `{"Rows": [{"Chapter": "idle", "What": "old"}, {"Chapter": "drift", "What": "old"}], "Took": {"drift": "1s", "idle": "2s"}, "Skipped": ["b"], "Note": "quiet", "Notes": {"drift": "odd", "idle": "old"}}`
+	old := `{"Rows": [{"Chapter": "idle", "What": "old"}, {"Chapter": "drift", "What": "old"}], "Took": {"drift": "1s", "idle": "2s"}, "Skipped": ["b"], "Note": "quiet", "Notes": {"drift": "odd", "idle": "old"},
+		"Machine": {"Cores": 2}, "Machines": {"drift": {"Cores": 4}}}`
 	if err := os.WriteFile(rawFile(out), []byte(old), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	r := report{Took: took{"idle": "3s"}, Rows: []row{{Chapter: "idle", What: "new"}}, Skipped: []string{"a", "b"}, Note: "busy"}
+	r := report{Took: took{"idle": "3s"}, Rows: []row{{Chapter: "idle", What: "new"}}, Skipped: []string{"a", "b"}, Note: "busy", Machine: machine{Cores: 8}}
 	if err := r.keepOthers(out, "idle"); err != nil {
 		t.Fatal(err)
 	}
 	if len(r.Rows) != 2 || r.Rows[0].What != "new" || r.Rows[1].Chapter != "drift" || r.Took["drift"] != "1s" || r.Took["idle"] != "3s" || len(r.Skipped) != 2 || r.Note != "quiet" || r.Notes["idle"] != "busy" || r.Notes["drift"] != "odd" {
 		t.Errorf("%+v", r)
+	}
+	if r.Machine.Cores != 2 || r.Machines["drift"].Cores != 4 || r.Machines["idle"].Cores != 8 {
+		t.Errorf("the page's machine is %+v, those of chapters %+v", r.Machine, r.Machines)
 	}
 	if err := r.keepOthers(out+"x", "idle"); err != nil {
 		t.Errorf("without a last report: %v", err)
@@ -141,6 +145,11 @@ func TestThePagesShowWhatWasMeasured(t *testing.T) {
 	}
 	if string(page) != r.markdown() || string(readme) != want {
 		t.Error("docs/benchmarks.md or README.md is stale: go run ./tests/bench -render")
+	}
+	for _, c := range chapters {
+		if len(r.missed(c.name)) > 0 && reasons[c.name] == "" {
+			t.Errorf("chapter %s misses a goal, and missed.go has no reason for it", c.name)
+		}
 	}
 	if got := strings.Count(r.headlineTable(), "\n"); got != len(headline)+2 {
 		t.Errorf("%d lines of headline figures, want %d: a row was renamed", got, len(headline)+2)

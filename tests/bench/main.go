@@ -111,7 +111,7 @@ func run() error {
 	if beside != "" {
 		return b.compareBuilds(beside, only)
 	}
-	b.report.Took = took{}
+	b.report.Took, b.report.Machine = took{}, b.machine()
 	if err := b.runChapters(only); err != nil {
 		return err
 	}

@@ -57,7 +57,7 @@ func (r *report) markdown() string {
 	for _, c := range chapters {
 		r.chapter(&b, c.name)
 	}
-	list(&b, "Goals missed", r.missed())
+	r.writeMissed(&b)
 	list(&b, "Not measured", r.Skipped)
 	return b.String()
 }
@@ -72,16 +72,6 @@ func list(b *strings.Builder, title string, items []string) {
 	for _, s := range items {
 		fmt.Fprintf(b, "- %s\n", s)
 	}
-}
-
-// missed are the figures that fall short of what the project wants.
-func (r *report) missed() (list []string) {
-	for _, w := range r.Rows {
-		if w.Met == "no" || w.Met == "accepted" {
-			list = append(list, fmt.Sprintf("%s, %s: %s; goal %s", w.What, w.Unit, cell(w), w.Target))
-		}
-	}
-	return list
 }
 
 // line is one line of a chapter's table: what was measured beside one peer.
@@ -122,6 +112,9 @@ func (r *report) chapter(b *strings.Builder, name string) {
 		return
 	}
 	fmt.Fprintf(b, "\n## %s\n\n%s", title(name), intros[name])
+	if m, other := r.Machines[name]; other {
+		fmt.Fprintf(b, " Measured on another machine: %s, %d cores, %s.", m.CPU, m.Cores, m.Kernel)
+	}
 	if note := r.Notes[name]; note != "" {
 		b.WriteString(" " + sentence(note))
 	}

@@ -18,7 +18,7 @@ func TestEachGoalIsOfARow(t *testing.T) {
 		w.delay = time.Millisecond
 		names = append(names, w.name())
 	}
-	for _, w := range []way{inTwoPartitions("exec2", 50, 1, 0), inTwoPartitions("eval2", 50, 1, 0), inTwoPartitions("exec2", 1, 1, time.Millisecond)} {
+	for _, w := range []way{inTwoPartitions("exec2", 50, 1, 0), inTwoPartitions("eval2", 50, 1, 0), inTwoPartitions("exec2", 1, 1, 5*time.Millisecond)} {
 		names = append(names, w.name())
 	}
 	for _, g := range goals {

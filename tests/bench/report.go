@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -34,13 +35,15 @@ type row struct {
 type report struct {
 	Date    string
 	Machine machine
-	Pairs   int
-	Quick   bool
-	Note    string `json:",omitempty"`
-	Notes   took   `json:",omitempty"` // of chapters that were run apart from the others
-	Took    took
-	Rows    []row
-	Skipped []string
+	// Machines are those of the chapters that were run on another one.
+	Machines map[string]machine `json:",omitempty"`
+	Pairs    int
+	Quick    bool
+	Note     string `json:",omitempty"`
+	Notes    took   `json:",omitempty"` // of chapters that were run apart from the others
+	Took     took
+	Rows     []row
+	Skipped  []string
 }
 
 type took map[string]string
@@ -181,10 +184,23 @@ func (r *report) keepOthers(out, only string) error {
 		}
 	}
 	r.Note = old.Note
+	r.keepMachines(&old, now)
 	r.Skipped = append(r.Skipped, old.Skipped...)
 	slices.Sort(r.Skipped)
 	r.Skipped = slices.Compact(r.Skipped)
 	return nil
+}
+
+// keepMachines keeps the machine of the last report, and notes ours for the chapters that were run now if it is another.
+func (r *report) keepMachines(old *report, now []string) {
+	ours := r.Machine
+	r.Machine, r.Machines = old.Machine, map[string]machine{}
+	maps.Copy(r.Machines, old.Machines)
+	for _, name := range now {
+		if delete(r.Machines, name); ours != old.Machine {
+			r.Machines[name] = ours
+		}
+	}
 }
 
 // rawFile is the JSON beside a page.
@@ -192,7 +208,7 @@ func rawFile(out string) string { return strings.TrimSuffix(out, ".md") + ".json
 
 // write puts the table and the raw figures into files.
 func (r *report) write(out string, b *bench) error {
-	r.Date, r.Pairs, r.Quick, r.Machine = time.Now().UTC().Format(time.DateOnly), b.pairs, b.quick, b.machine()
+	r.Date, r.Pairs, r.Quick = time.Now().UTC().Format(time.DateOnly), b.pairs, b.quick
 	if out == "" {
 		fmt.Print(r.markdown())
 		return nil

@@ -1,0 +1,46 @@
+package main
+
+import (
+	"fmt"
+	"strings"
+)
+
+// reasons say why a chapter's figures miss their goals.
+var reasons = map[string]string{
+	"throughput": "Without pipelines either server makes one recv and one send for a request, and these take nine tenths of its time. " +
+		"The client needs a core as well, and limits the rate. io_uring saved 4 % of the processor time, too little for a second kind of event loop.",
+	"families": "The kernel takes a third of the time with pipelines of 16, and nine tenths without, for both servers. " +
+		"A large collection is a tree of pages, in half of Redis's memory; each level of it is one more wait for memory.",
+	"documents": "JSON.SET parses and checks the text, which SET only copies. The longer the pipeline, the less else there is to pay for.",
+	"large":     "Only strings are stored where they were received. Any other value is copied while its stripe is locked.",
+	"sdk":       "A hit asks for the value's age and for a lease in the same command, and is noted by key, so that callers who miss together share one load.",
+	"cluster": "A write is acknowledged when a majority has it, and Redis's is not; three nodes and the client share two cores. " +
+		"An idle node sends and answers the heartbeats of all its partitions, often enough for a failover within a second.",
+	"distance":     "Writes that are spread over 16 partitions and 50 connections come alone: each has an entry and messages of its own, and the two cores are the limit.",
+	"transactions": "A script over two partitions locks and reads its keys in each before it runs, and commits after that.",
+	"durable":      "Three nodes write each entry to one disk before it is acknowledged. Redis's primary answers after its own write.",
+	"join":         "`fill-rate` limits the fill, to leave the processors to clients. Without it, 300 MB/s would take both cores of this machine.",
+}
+
+// missed are the figures of a chapter that fall short of what the project wants.
+func (r *report) missed(chapter string) (list []string) {
+	for _, w := range r.Rows {
+		if w.Chapter == chapter && (w.Met == "no" || w.Met == "accepted") {
+			list = append(list, fmt.Sprintf("%s, %s: %s; goal %s", w.What, w.Unit, cell(w), w.Target))
+		}
+	}
+	return list
+}
+
+// writeMissed lists the missed goals by chapter, each with its reason.
+func (r *report) writeMissed(b *strings.Builder) {
+	head := "\n## Goals missed\n"
+	for _, c := range chapters {
+		items := r.missed(c.name)
+		if len(items) == 0 {
+			continue
+		}
+		fmt.Fprintf(b, "%s\n**%s.** %s\n\n- %s\n", head, title(c.name), reasons[c.name], strings.Join(items, "\n- "))
+		head = ""
+	}
+}
