@@ -32,7 +32,7 @@ func users(space string) []user {
 		{Web, "~" + space + "* ~" + Sessions + "*" + values},
 		{Worker, "~" + space + "*" + values},
 		{Ops, "~ops:* ~exercise:*" + values + " +info +config|set +node|status +prefix|set +mirror|add +mirror|list"},
-		{Mirror, "~" + Sessions + "* +mirror|apply +mirror|drop +scan +select"},
+		{Mirror, "~" + Sessions + "* +mirror|apply +mirror|drop +mirror|tag +scan +select"},
 		{Admin, "~* &* +@all"},
 	}
 }

@@ -1,6 +1,7 @@
 package drill
 
 import (
+	"errors"
 	"fmt"
 	"math"
 	"net/http"
@@ -22,10 +23,16 @@ func region(r *run) error {
 	if err := r.shares(); err != nil {
 		return err
 	}
+	if err := r.changeProfile(); err != nil {
+		return err
+	}
 	c := &crowd{r: r}
 	stop := c.begin()
 	defer stop()
 	sleep(r.ctx, 3*time.Second)
+	if err := r.holdRights(); err != nil {
+		return err
+	}
 	if err := c.lose(1); err != nil {
 		return err
 	}
@@ -35,11 +42,15 @@ func region(r *run) error {
 	}
 	r.note("region 1 has visitors again after", short(time.Since(began)))
 	stop()
+	stopped := time.Now()
 	if err := r.shares(); err != nil {
 		return err
 	}
 
 	// Who signed in while region 1 was away is known there.
+	if err := r.awaitMirror(2, stopped); err != nil {
+		return err
+	}
 	unknown := 0
 	for _, v := range c.list() {
 		for _, w := range r.stack.In(1, "web") {
@@ -51,6 +62,35 @@ func region(r *run) error {
 	}
 	r.hold("of them unknown in region 1 when it is back", unknown, "0", unknown == 0)
 	return nil
+}
+
+// awaitMirror waits until a region's mirror says that the other one has all that was written before a time.
+func (r *run) awaitMirror(region int, written time.Time) error {
+	for {
+		asked := time.Now()
+		m, err := r.stack.MirrorOf(r.ctx, region)
+		if err == nil && m.Fault == "" && m.Lag < asked.Sub(written) {
+			return nil
+		}
+		if sleep(r.ctx, 100*time.Millisecond); r.ctx.Err() != nil {
+			return fmt.Errorf("drill: the mirror of region %d does not catch up: %+v, %w", region, m, errors.Join(err, r.ctx.Err()))
+		}
+	}
+}
+
+// changeProfile has a tag invalidated, which the mirrors send between the sessions.
+func (r *run) changeProfile() error {
+	cookie, err := r.signIn("ingrid", "")
+	if err != nil {
+		return err
+	}
+	for region := 1; region <= 2; region++ { // the session is in either
+		if err := r.awaitMirror(region, time.Now()); err != nil {
+			return err
+		}
+	}
+	_, err = r.insist(r.stack.URL(), cookie, 1)
+	return err
 }
 
 // shares holds the regions' parts of new visitors. A region that has just come back gets its part a moment
@@ -99,6 +139,7 @@ func (r *run) regionOf(a browser.Answer) int {
 type signedIn struct {
 	*browser.Browser
 	token string
+	began time.Time // to sign in
 	since time.Time
 	lost  bool
 }
@@ -139,7 +180,7 @@ func (c *crowd) come(handle string) {
 	if len(c.list()) >= 200 {
 		return
 	}
-	v := &signedIn{Browser: browser.New(c.r.stack.URL(), c.r.http.Transport)}
+	v := &signedIn{Browser: browser.New(c.r.stack.URL(), c.r.http.Transport), began: time.Now()}
 	if err := v.SignIn(c.r.ctx, handle, stack.Password); err != nil {
 		return // a form that was under way when its server died is not sent twice: he comes again
 	}
@@ -183,9 +224,12 @@ func (c *crowd) lose(region int) error {
 	if err != nil {
 		return err
 	}
-	people, killed := c.list(), time.Now()
+	killed := time.Now()
 	r.stack.KillRegion(region)
+	dead := time.Now()
 	sleep(r.ctx, 5*time.Second)
+	// Who was signing in while the region died may have done so there.
+	people := slices.DeleteFunc(c.list(), func(v *signedIn) bool { return v.began.After(dead) })
 	c.mu.Lock()
 	pages, failed, astray := c.pages, c.failed, c.astray
 	c.mu.Unlock()

@@ -209,3 +209,26 @@ func (r *run) readFiles(c *client.Client, node *stack.Process, names [][]byte) e
 	r.hold("files of the node with a name", fmt.Sprintf("%d of %d", len(found), files), "0", len(found) == 0)
 	return err
 }
+
+// holdRights holds that each role's user has the rights it needs: no node has refused it a command.
+func (r *run) holdRights() error {
+	refused := 0
+	for _, p := range r.stack.Nodes() {
+		c, err := r.stack.DialNode(r.ctx, p.Addr, access.Admin)
+		if err != nil {
+			return err
+		}
+		log, err := c.Do(r.ctx, "ACL", "LOG")
+		c.Close()
+		if err != nil {
+			return err
+		}
+		entries, err := log.Array()
+		if err != nil {
+			return err
+		}
+		refused += len(entries)
+	}
+	r.hold("entries in the nodes' ACL LOG", refused, "0", refused == 0)
+	return nil
+}
