@@ -20,7 +20,7 @@ type toy struct {
 	keys   map[string]bool
 	outs   int // keys that do not begin with the prefix
 	served int
-	stall  time.Time // nothing is answered before
+	stall  time.Duration // of the next answer
 }
 
 const toyPrefix = "cached-bench:t:"
@@ -66,7 +66,8 @@ func (s *toy) serve(c net.Conn) {
 func (s *toy) answer(words []string) string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	time.Sleep(time.Until(s.stall))
+	time.Sleep(s.stall)
+	s.stall = 0
 	s.served++
 	if !strings.HasPrefix(words[1], toyPrefix) {
 		s.outs++
@@ -163,7 +164,7 @@ func TestWaitingCountsInAnOpenLoop(t *testing.T) {
 				if p.What == "measuring" {
 					s.mu.Lock()
 					defer s.mu.Unlock()
-					s.stall = time.Now().Add(stall)
+					s.stall = stall
 				}
 			}
 			got, err := Run(t.Context(), l, []Server{{"a", dial}})
