@@ -234,7 +234,7 @@ func (pt *partition) runCommand(c *engine.Call, b *batch, answer []byte) []byte 
 		} else {
 			pt.log.engine.Replay(c)
 		}
-		pt.marked = pt.marked || cmd.Is(command.Marks)
+		pt.expectMark(cmd, pt.args)
 		if pt.marked && c.Changes > 0 {
 			pt.markCommand(c.DB, cmd, pt.args, c.Now, !several)
 		}
@@ -337,7 +337,7 @@ func (pt *partition) redo(e *entry, d *pack.Reader) {
 				continue
 			}
 			c.Cmd, c.Args, c.Now, c.Rand = cmd, args, was.Now, command.NewRand(was.Seed)
-			pt.marked = pt.marked || cmd.Is(command.Marks)
+			pt.expectMark(cmd, args)
 			pt.log.engine.Replay(c)
 			pt.out.Reset(nil)
 		}

@@ -44,6 +44,7 @@ type markState struct {
 	lost    atomic.Uint64            // of a key deleted up to this change no mark may be left
 	emptied atomic.Uint64            // order of the last change that emptied a database, or exchanged it
 	marked  bool                     // a key may have a mark; under applyMu
+	others  bool                     // so may one that no mirror of this cluster covers; under applyMu
 	deletes deletedMarks             // under applyMu
 }
 
@@ -175,10 +176,25 @@ func (pt *partition) markFill(db *store.DB, key []byte, now int64) {
 // markKey notes that a key was changed here, if other clusters have a copy of it, or had one from
 // another.
 func (pt *partition) markKey(db *store.DB, key []byte, now int64) {
-	was, there := db.Mark(key)
-	if there || pt.mirrored(key) {
+	mirrored := pt.mirrored(key)
+	if !mirrored && !pt.others {
+		return
+	}
+	if was, there := db.Mark(key); there || mirrored {
 		pt.keepMark(db, key, pt.nextMark(was, now), now)
 	}
+}
+
+// expectMark notes that a command may bring a mark from another cluster.
+func (pt *partition) expectMark(cmd *command.Command, args [][]byte) {
+	if cmd.Is(command.Marks) {
+		cmd.EachChanged(args, pt.noteMark)
+	}
+}
+
+// noteMark notes that a key may have a mark.
+func (pt *partition) noteMark(key []byte) {
+	pt.marked, pt.others = true, pt.others || !pt.mirrored(key)
 }
 
 // keepMark gives a key its mark, for as long as that is needed.
@@ -294,12 +310,21 @@ func (pt *partition) applyMirrors(d *pack.Reader) {
 }
 
 func (pt *partition) setMirrors(list []Mirror) {
+	was := pt.mirrors.Load()
 	if len(list) == 0 {
 		pt.mirrors.Store(nil)
+	} else {
+		pt.marked = true
+		pt.mirrors.Store(&list)
+	}
+	if was == nil {
 		return
 	}
-	pt.marked = true
-	pt.mirrors.Store(&list)
+	for _, m := range *was {
+		for _, prefix := range m.Prefixes {
+			pt.noteMark([]byte(prefix)) // its keys keep their marks
+		}
+	}
 }
 
 func readMirror(d *pack.Reader) (m Mirror) {
@@ -388,7 +413,7 @@ func (pt *partition) forgetMarks() {
 	pt.changes.Store(0)
 	pt.lost.Store(0)
 	pt.emptied.Store(0)
-	pt.marked, pt.deletes = false, deletedMarks{}
+	pt.marked, pt.others, pt.deletes = false, false, deletedMarks{}
 }
 
 // loadMark takes a mark of a snapshot.
@@ -403,6 +428,9 @@ func (pt *partition) loadMark(n int, key []byte, m store.Mark, expireAt int64) e
 	defer db.Unlock()
 	db.SetMark(key, m, expireAt)
 	pt.marked = true
+	if n < db.Databases() {
+		pt.noteMark(key)
+	}
 	return nil
 }
 

@@ -300,7 +300,7 @@ func (pt *partition) runBatchHere(e *entry, b *batch, kept *[]byte) bool {
 			pt.out.Error(err)
 		} else {
 			c.Cmd, c.Args = cmd, pt.args
-			pt.marked = pt.marked || cmd.Is(command.Marks)
+			pt.expectMark(cmd, pt.args)
 			pt.log.engine.Speculate(c, kept)
 			if w, waits := c.Ticket.(*engine.Waiter); waits {
 				c.Ticket = nil
