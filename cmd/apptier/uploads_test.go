@@ -36,7 +36,7 @@ func TestAnUploadIsSoldAndFollowed(t *testing.T) {
 	d.buy(photo, seller, 3)
 	for _, web := range []string{"web-1", "web-2"} {
 		d.measured(web, "darkroom_revenue_cents 3600") // three licences at 12 euros
-		d.measured(web, "darkroom_users_today 1")
+		d.measured(web, "darkroom_users_today [1-5]")  // the seller, and up to four photographers of /ops
 	}
 	d.findCall(seller)
 	d.end()
@@ -182,7 +182,7 @@ func (d *darkroom) measured(process, line string) {
 	d.t.Helper()
 	body := ""
 	for range 100 {
-		if _, body = fetch(d.t, d.at(process)+"/metrics"); strings.Contains(body, "\n"+line+"\n") {
+		if _, body = fetch(d.t, d.at(process)+"/metrics"); regexp.MustCompile("(?m)^" + line + "$").MatchString(body) {
 			return
 		}
 		time.Sleep(50 * time.Millisecond)
