@@ -64,6 +64,7 @@ var chapters = []struct {
 	{"durable", (*bench).durableWrites},
 	{"join", (*bench).join},
 	{"mirrors", (*bench).mirrors},
+	{"unmirrored", (*bench).besideMirror},
 }
 
 func main() {

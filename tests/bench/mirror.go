@@ -102,9 +102,6 @@ func (b *bench) mirrors() error {
 		w.Target, w.Met = limit(w.Ours, float64((time.Second + 2*delay).Milliseconds()), 0)
 		b.report.add(w)
 	}
-	if err := b.besideMirror(r); err != nil {
-		return err
-	}
 	return b.apart(r)
 }
 
@@ -290,14 +287,22 @@ func (r *regions) settled() (took time.Duration, err error) {
 const noMirror = "cached without a mirror"
 
 // besideMirror sets writes of keys that are not mirrored beside a cluster without a mirror.
-func (b *bench) besideMirror(r *regions) error {
+func (b *bench) besideMirror() error {
+	r, err := b.startRegions()
+	if err != nil {
+		return err
+	}
+	defer r.close()
+	if err := r.join(0); err != nil {
+		return err
+	}
 	plain, err := b.threeNodes(0, "--maxmemory", strconv.Itoa(mirrorMemory))
 	if err != nil {
 		return err
 	}
 	defer plain.close()
 	w := b.scaled(newWay("set", 50, 16, 300_000))
-	w.chapter, w.where = "mirrors", ", of keys that are not mirrored"
+	w.chapter, w.where = "unmirrored", ", of keys that are not mirrored"
 	var sides []*contender
 	for _, t := range []trio{r.home, plain} {
 		leads, err := leaders(t)

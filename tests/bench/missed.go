@@ -16,11 +16,11 @@ var reasons = map[string]string{
 	"sdk":       "A hit asks for the value's age and for a lease in the same command, and is noted by key, so that callers who miss together share one load.",
 	"cluster": "A write is acknowledged when a majority has it, and Redis's is not; three nodes and the client share two cores. " +
 		"An idle node sends and answers the heartbeats of all its partitions, often enough for a failover within a second.",
-	"distance":     "Writes that are spread over 16 partitions and 50 connections come alone: each has an entry and messages of its own, and the two cores are the limit.",
+	"distance": "Writes that are spread over 16 partitions and 50 connections come alone: each has an entry and messages of its own, and the two cores are the limit.",
 	"transactions": "Each call of a script is a round trip to its key's partition. So scripts do not commit in groups, as EXECs do: one would hold up the others. " +
 		"An EXEC takes three round trips, and the processors' time on top of them; with four the ratio would be below 0.27.",
-	"durable":      "Three nodes write each entry to one disk before it is acknowledged. Redis's primary answers after its own write.",
-	"join":         "`fill-rate` limits the fill, to leave the processors to clients. Without it, 300 MB/s would take both cores of this machine.",
+	"durable": "Three nodes write each entry to one disk before it is acknowledged. Redis's primary answers after its own write.",
+	"join":    "`fill-rate` limits the fill, to leave the processors to clients. Without it, 300 MB/s would take both cores of this machine.",
 }
 
 // missed are the figures of a chapter that fall short of what the project wants.
