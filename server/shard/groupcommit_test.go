@@ -82,7 +82,7 @@ func TestGroupCommitLearnsFromOverlappingRounds(t *testing.T) {
 		r := &groupCommit{} // without an alarm nothing is held back
 		const long = 3 * time.Millisecond
 		for range 100 {
-			r.waiting = append(r.waiting[:0], &partition{})
+			r.enlist(&partition{})
 			_, n := r.next()
 			r.starting = false
 			r.join(1)
