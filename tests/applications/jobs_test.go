@@ -46,15 +46,22 @@ func (j jobs) await(t *testing.T, file string, count int) {
 // No worker fetches a job then.
 func (j jobs) whileHeld(t *testing.T, workers int, do func()) {
 	t.Helper()
-	hold := filepath.Join(string(j), "hold")
-	if err := os.WriteFile(hold, nil, 0o600); err != nil {
-		t.Fatal(err)
-	}
+	hold := j.hold(t)
 	j.await(t, "held", workers)
 	do()
 	if err := os.Remove(hold); err != nil {
 		t.Fatal(err)
 	}
+}
+
+// hold has jobs wait until the file that it returns is removed.
+func (j jobs) hold(t *testing.T) (file string) {
+	t.Helper()
+	file = filepath.Join(string(j), "hold")
+	if err := os.WriteFile(file, nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	return file
 }
 
 // once checks that each of so many jobs has run, and but once.

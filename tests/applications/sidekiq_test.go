@@ -22,6 +22,7 @@ func TestSidekiq(t *testing.T) {
 		now := 150
 		if cut {
 			now = 200
+			work.hold(t) // else the workers may be through before the client is
 		}
 		run(t, dir, env, "ruby", "sidekiq_client.rb", strconv.Itoa(now)).wait()
 		if cut {
