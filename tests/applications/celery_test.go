@@ -29,7 +29,7 @@ func TestCelery(t *testing.T) {
 		if cut {
 			work.whileHeld(t, 2, func() { s.killLeader(); first.kill() })
 		} else {
-			first.kill()
+			work.whileHeld(t, 2, first.kill) // a job that it has popped and not yet noted would be lost, with any server
 		}
 		time.Sleep(3 * time.Second) // the visibility timeout: a worker that starts sooner restores nothing
 		worker("second")
