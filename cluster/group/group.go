@@ -78,6 +78,7 @@ func (g *Group) assemble() {
 	g.snapshots = snapshots{group: g, disk: disk.Snapshots, arriving: map[uint64]*arrival{}}
 	g.proposals = proposals{group: g}
 	g.leadership = leadership{group: g, raft: make(chan bool, 16), electionTimer: time.NewTimer(g.opts.Timings.electionTimeout(0))}
+	g.leadership.heartbeatTimer = time.NewTimer(g.opts.Timings.heartbeatInterval())
 	g.lease = lease{group: g}
 	g.peers = peers{group: g, known: map[ServerID]*peer{}}
 	g.wire = newWire(g)
@@ -104,8 +105,9 @@ func (g *Group) start() error {
 	if err := g.run(config); err != nil {
 		return err
 	}
-	g.leadership.wg.Add(1)
+	g.leadership.wg.Add(2)
 	go g.leadership.watch(g.stopped)
+	go g.leadership.heartbeatLoop(g.stopped)
 	g.background.Add(1)
 	go g.fastPath.run()
 	if g.opts.Disk != nil {
@@ -203,8 +205,7 @@ func (g *Group) config() *raft.Config {
 	return c
 }
 
-// reloadable returns what may change in a running Raft: a leader beats half as
-// often as it would, since a tenth of its timeout is its pace.
+// reloadable returns what may change in a running Raft: its timeouts.
 func (g *Group) reloadable(heartbeat time.Duration) raft.ReloadableConfig {
 	rc := g.raft().ReloadableConfig()
 	rc.HeartbeatTimeout = heartbeat

@@ -25,6 +25,8 @@ type leadership struct {
 	raft          chan bool   // from Raft: must be read, or Raft stands still
 	electionTimer *time.Timer // ends when no heartbeat has come for a while
 
+	heartbeatTimer *time.Timer // of a leader: ends when its next heartbeats are due
+
 	mu            sync.Mutex // serialises the callbacks; order: applier.mu, leadership.mu, lease.mu
 	announcedTerm uint64     // term that Events.Lead was told to lead
 	wg            sync.WaitGroup
@@ -78,7 +80,8 @@ func (l *leadership) watch(stop <-chan struct{}) {
 
 func (l *leadership) elected() {
 	g := l.group
-	_ = g.raft().ReloadConfig(g.reloadable(g.opts.Timings.Heartbeat * 2))
+	_ = g.raft().ReloadConfig(g.reloadable(g.opts.Timings.leaderTimeout()))
+	l.scheduleHeartbeats()
 	// The future is of no use: the machine sees the opener, or leadership is lost.
 	g.raft().ApplyLog(raft.Log{Extensions: []byte{opener}}, 0)
 }

@@ -1,0 +1,11 @@
+package alarm
+
+import "time"
+
+// UntilNext returns the time until the wall clock is at the next multiple of period: more than 0, at most period.
+//
+// Periodic work that waits for it is done in one wake-up with all other such work. In an idle
+// process a wake-up costs more than the work does.
+func UntilNext(period time.Duration) time.Duration {
+	return period - time.Duration(uint64(time.Now().UnixNano())%uint64(period))
+}
