@@ -55,8 +55,8 @@ type sendQueue struct {
 	laneID  uint32
 	lastID  uint64
 	pending map[uint64]pending
-	sweep   *time.Timer // runs while pending is not empty
-	sweeps  bool
+	sweep   *time.Timer   // runs while pending is not empty
+	sweepAt time.Duration // when it ends, on the bus's elapsed clock; 0: it does not run
 }
 
 // pending is a request that waits for its answer.
@@ -120,15 +120,22 @@ func (c *conn) register(m *message) {
 	}
 	c.lastID++
 	m.id = c.lastID
-	c.pending[m.id] = pending{waiter: m.waiter, frame: unsentFrame, deadline: c.bus.elapsed() + m.timeout}
+	now := c.bus.elapsed()
+	c.pending[m.id] = pending{waiter: m.waiter, frame: unsentFrame, deadline: now + m.timeout}
 	c.bus.stats.calls.Add(1)
-	if !c.sweeps {
-		c.sweeps = true
-		if c.sweep == nil {
-			c.sweep = time.AfterFunc(sweepEvery, c.expire)
-		} else {
-			c.sweep.Reset(sweepEvery)
-		}
+	c.sweepBy(now+m.timeout, now)
+}
+
+// sweepBy has expire called at a deadline, or less than sweepEvery later. It must be called with mu held.
+func (c *conn) sweepBy(deadline, now time.Duration) {
+	if c.sweepAt != 0 && c.sweepAt < deadline+sweepEvery {
+		return
+	}
+	wait := max(deadline-now, sweepEvery)
+	if c.sweepAt = now + wait; c.sweep == nil {
+		c.sweep = time.AfterFunc(wait, c.expire)
+	} else {
+		c.sweep.Reset(wait)
 	}
 }
 
@@ -282,8 +289,9 @@ func (c *conn) expire() {
 	c.failPending(func(p pending) bool { return now >= p.deadline }, errTimeout)
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.sweeps = len(c.pending) > 0; c.sweeps {
-		c.sweep.Reset(sweepEvery)
+	c.sweepAt = 0
+	for _, p := range c.pending {
+		c.sweepBy(p.deadline, now)
 	}
 }
 
