@@ -4,6 +4,8 @@ import (
 	"runtime"
 	"sync/atomic"
 	"time"
+
+	"github.com/cachedserver/cached/cluster/alarm"
 )
 
 // cron is the node's background work: one goroutine that wakes hz times a
@@ -18,6 +20,8 @@ type cron struct {
 	wake   chan struct{} // something cannot wait for the next period
 	quit   chan struct{}
 	done   chan struct{}
+
+	sampled, recorded time.Time // the periods in which that was last done
 }
 
 const (
@@ -53,8 +57,7 @@ func (c *cron) period() time.Duration {
 
 func (c *cron) run() {
 	defer close(c.done)
-	var sampled, recorded time.Time
-	wait := c.period()
+	wait := alarm.UntilNext(c.period())
 	for {
 		select {
 		case <-c.quit:
@@ -62,29 +65,31 @@ func (c *cron) run() {
 		case <-c.wake:
 		case <-time.After(wait):
 		}
-		wait = c.period()
-		if c.paused.Load() {
-			continue
-		}
-		now := time.Now()
-		if c.steps(now) {
-			wait = min(wait, rest)
-		}
-		c.srv.evictClients()
-		c.srv.noteLosses()
-		c.srv.replicas.Tick(now)
-		c.srv.disk.Tick(now)
-		c.srv.checkCertificates(now)
-		c.srv.lookAfterKeys(now)
-		if now.Sub(sampled) >= samplePeriod {
-			c.srv.sample(now.Sub(c.srv.started).Milliseconds())
-			sampled = now
-		}
-		if now.Sub(recorded) >= time.Second {
-			c.srv.record()
-			recorded = now
+		more := !c.paused.Load() && c.work(time.Now())
+		if wait = alarm.UntilNext(c.period()); more {
+			wait = min(c.period(), rest)
 		}
 	}
+}
+
+// work does what is due. True: more waits in the keyspace.
+func (c *cron) work(now time.Time) (more bool) {
+	more = c.steps(now)
+	c.srv.evictClients()
+	c.srv.noteLosses()
+	c.srv.replicas.Tick(now)
+	c.srv.disk.Tick(now)
+	c.srv.checkCertificates(now)
+	c.srv.lookAfterKeys(now)
+	if period := now.Truncate(samplePeriod); !period.Equal(c.sampled) {
+		c.srv.sample(now.Sub(c.srv.started).Milliseconds())
+		c.sampled = period
+	}
+	if second := now.Truncate(time.Second); !second.Equal(c.recorded) {
+		c.srv.record()
+		c.recorded = second
+	}
+	return more
 }
 
 // steps does a slice of what waits to be done in the keyspace. True: there is more.

@@ -3,6 +3,8 @@ package shard
 import (
 	"runtime"
 	"time"
+
+	"github.com/cachedserver/cached/cluster/alarm"
 )
 
 const (
@@ -14,7 +16,7 @@ const (
 // tick is the work in the background: time passes in partitions that we lead and in
 // which something is due, and what has expired goes.
 func (l *Log) tick() {
-	t := time.NewTicker(tickEvery)
+	t := time.NewTimer(alarm.UntilNext(tickEvery))
 	defer t.Stop()
 	for n := 1; ; n++ {
 		select {
@@ -22,6 +24,7 @@ func (l *Log) tick() {
 			return
 		case <-t.C:
 		}
+		t.Reset(alarm.UntilNext(tickEvery))
 		for p := range l.parts {
 			l.parts[p].tick()
 			l.parts[p].askOutcome(nowMs())

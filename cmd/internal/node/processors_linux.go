@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/cachedserver/cached/cluster/alarm"
 )
 
 // Where a processor is idle, Go's scheduler wakes a thread for almost every goroutine that
@@ -54,7 +56,7 @@ func (p *processors) next(busy float64) int {
 // pause is the time until the next look.
 func (p *processors) pause(busy float64) time.Duration {
 	if p.now == p.least && busy < idleBelow {
-		return idleLookEvery
+		return max(alarm.UntilNext(idleLookEvery), lookEvery)
 	}
 	return lookEvery
 }
