@@ -60,6 +60,19 @@ func TestTracesAreReadWithAndWithoutFurtherColumns(t *testing.T) {
 	}
 }
 
+func TestTheRateOfACommandWithQuotesIsRead(t *testing.T) {
+	const head = `"test","rps","avg_latency_ms","min_latency_ms","p50_latency_ms","p95_latency_ms","p99_latency_ms","max_latency_ms"` + "\n"
+	rate, err := rateOf(head + `"JSON.SET k $ ["1","2"]","714285.69","1.015","0.528","1.015","1.215","1.327","1.463"` + "\n")
+	if err != nil || rate != 714285.69 {
+		t.Errorf("%v, %v", rate, err)
+	}
+	for _, out := range []string{"", head} {
+		if rate, err := rateOf(out); err == nil {
+			t.Errorf("%q gives %v", out, rate)
+		}
+	}
+}
+
 func TestMemcachedRepliesAreRead(t *testing.T) {
 	r := bufio.NewReader(strings.NewReader("VALUE k 0 3\r\nabc\r\nEND\r\nEND\r\nSERVER_ERROR out of memory storing object\r\nEND\r\nERROR\r\n"))
 	for i, want := range []bool{true, false, false} {

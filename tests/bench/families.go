@@ -2,7 +2,6 @@ package main
 
 import (
 	"cmp"
-	"encoding/csv"
 	"fmt"
 	"os/exec"
 	"strconv"
@@ -148,9 +147,17 @@ func (b *bench) repeat(p *peer.Process, command []string, l load) (rps float64, 
 	if err != nil {
 		return 0, fmt.Errorf("redis-benchmark against %s: %w", p.Name, err)
 	}
-	rows, err := csv.NewReader(strings.NewReader(string(out))).ReadAll()
-	if err != nil || len(rows) < 2 || len(rows[1]) < 2 {
+	return rateOf(string(out))
+}
+
+// rateOf reads the requests a second from what redis-benchmark --csv prints for one command. That is no
+// CSV: quotes in the command are not escaped. So fields are counted from the end, where six latencies stand.
+func rateOf(out string) (float64, error) {
+	const latencies = 6
+	fields := strings.Split(out, `","`)
+	rate, err := strconv.ParseFloat(fields[max(0, len(fields)-1-latencies)], 64)
+	if err != nil {
 		return 0, fmt.Errorf("redis-benchmark said %q: %w", out, err)
 	}
-	return strconv.ParseFloat(rows[1][1], 64)
+	return rate, nil
 }
