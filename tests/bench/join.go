@@ -33,16 +33,26 @@ func (b *bench) join() error {
 	if b.quick {
 		total, times = total>>2, 1
 	}
+	if err := b.joinTimes(times, total, ""); err != nil {
+		return err
+	}
+	return b.joinTimes(times, total, "with `fill-rate 0`: ", "--fill-rate", "0")
+}
+
+// joinTimes reports the middle of several runs, with a label before each row and further settings of all nodes.
+func (b *bench) joinTimes(times, total int, label string, settings ...string) error {
 	var runs [][]row
 	for range times {
-		rows, err := b.joinOnce(total)
+		rows, err := b.joinOnce(total, settings)
 		if err != nil {
 			return err
 		}
 		runs = append(runs, rows)
 	}
 	for i := range runs[0] {
-		b.report.add(middle(runs, i))
+		r := middle(runs, i)
+		r.What = label + r.What
+		b.report.add(r)
 	}
 	return nil
 }
@@ -64,8 +74,8 @@ func middle(runs [][]row, i int) row {
 }
 
 // joinOnce has a fourth node join three that hold so many bytes.
-func (b *bench) joinOnce(total int) ([]row, error) {
-	t, err := b.threeNodes(0)
+func (b *bench) joinOnce(total int, settings []string) ([]row, error) {
+	t, err := b.threeNodes(0, settings...)
 	if err != nil {
 		return nil, err
 	}
@@ -85,7 +95,7 @@ func (b *bench) joinOnce(total int) ([]row, error) {
 	open := startOpenLoop(t, rate)
 	time.Sleep(joinBefore)
 	before := open.cut()
-	m, err := b.fourth(&t)
+	m, err := b.fourth(&t, settings)
 	meanwhile := open.cut()
 	lost, more := open.stop()
 	if err = firstError(err, more); err != nil {
@@ -161,7 +171,7 @@ type moved struct {
 }
 
 // fourth starts one more node and waits until it has its share.
-func (b *bench) fourth(t *trio) (m moved, err error) {
+func (b *bench) fourth(t *trio, settings []string) (m moved, err error) {
 	ports, err := freePorts(2)
 	if err != nil {
 		return m, err
@@ -182,7 +192,8 @@ func (b *bench) fourth(t *trio) (m moved, err error) {
 		buses = append(buses, fmt.Sprintf("127.0.0.1:%d", n.BusPort))
 	}
 	start := time.Now()
-	p, err := peer.Start(peer.Cached(b.cached, "--join", strings.Join(buses, ","), "--cluster-port", strconv.Itoa(ports[0]), "--bus-port", strconv.Itoa(ports[1])))
+	own := []string{"--join", strings.Join(buses, ","), "--cluster-port", strconv.Itoa(ports[0]), "--bus-port", strconv.Itoa(ports[1])}
+	p, err := peer.Start(peer.Cached(b.cached, slices.Concat(own, settings)...))
 	if err != nil {
 		return m, err
 	}
