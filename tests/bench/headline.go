@@ -69,7 +69,7 @@ func (r *report) pages(out string) error {
 	return os.WriteFile(path, []byte(text), 0o644)
 }
 
-// renderAgain writes the pages from what was measured last.
+// renderAgain writes the pages from what was measured last, with the present goals of the rows of clusters.
 func renderAgain(out string) error {
 	root, err := peer.Root()
 	if err != nil {
@@ -86,7 +86,10 @@ func renderAgain(out string) error {
 	if err != nil {
 		return err
 	}
-	return r.pages(out)
+	for i := range r.Rows {
+		r.Rows[i].aim()
+	}
+	return r.save(out)
 }
 
 func read(raw []byte) (r report, err error) {

@@ -15,19 +15,27 @@ var reasons = map[string]string{
 	"large":     "Only strings are stored where they were received. Any other value is copied while its stripe is locked.",
 	"sdk":       "A hit asks for the value's age and for a lease in the same command, and is noted by key, so that callers who miss together share one load.",
 	"cluster": "A write is acknowledged when a majority has it, and Redis's is not; three nodes and the client share two cores. " +
-		"An idle node sends and answers the heartbeats of all its partitions, often enough for a failover within a second.",
-	"distance": "Writes that are spread over 16 partitions and 50 connections come alone: each has an entry and messages of its own, and the two cores are the limit.",
+		"With 50 connections the kernel takes half of the nodes' time, most of it to send; applying the write three times takes a sixth, Raft's main loop a twentieth. " +
+		"One partition has one entry and one message where 16 have several, and one leader where reads could use three. " +
+		"An idle node wakes 100 times a second, for heartbeats and for Raft's timers, and a wake-up takes 0.2 ms on this machine. Fewer heartbeats would slow a failover.",
+	"distance": "Writes that are spread over 16 partitions and 50 connections come alone: each has an entry and messages of its own, and the two cores are the limit. " +
+		"Longer waits for others to join an entry gained nothing. EXEC, scripts, blocking calls and evictions are run on the leader first, in groups, one group of a partition at a time.",
 	"transactions": "Each call of a script is a round trip to its key's partition. So scripts do not commit in groups, as EXECs do: one would hold up the others. " +
 		"An EXEC takes three round trips, and the processors' time on top of them; with four the ratio would be below 0.27.",
 	"durable": "Three nodes write each entry to one disk before it is acknowledged. Redis's primary answers after its own write.",
-	"join":    "`fill-rate` limits the fill, to leave the processors to clients. Without it, 300 MB/s would take both cores of this machine.",
+	"join":    "`fill-rate` limits the fill, to leave the processors to clients: four nodes and their clients share two cores here. " +
+		"Without it new memory is a limit: on this virtual machine the kernel takes 3.7 ns a byte to provide it, which alone allows the receiver 270 MB/s.",
 }
 
 // missed are the figures of a chapter that fall short of what the project wants.
 func (r *report) missed(chapter string) (list []string) {
 	for _, w := range r.Rows {
 		if w.Chapter == chapter && (w.Met == "no" || w.Met == "accepted") {
-			list = append(list, fmt.Sprintf("%s, %s: %s; goal %s", w.What, w.Unit, cell(w), w.Target))
+			what := w.What
+			if w.PeerIs != "" && w.PeerIs != "redis" {
+				what += " (peer: " + w.PeerIs + ")"
+			}
+			list = append(list, fmt.Sprintf("%s, %s: %s; goal %s", what, w.Unit, cell(w), w.Target))
 		}
 	}
 	return list

@@ -13,6 +13,7 @@ func TestEachGoalIsOfARow(t *testing.T) {
 	for _, w := range []way{
 		newWay("set", 50, 16, 1).of(fewKeys), newWay("set", 50, 1, 1), newWay("set", 50, 16, 1), newWay("get", 50, 1, 1), newWay("set", 1, 1, 1),
 		newWay("set", 50, 1, 1).throughOneNode(),
+		newWay("exec", 50, 1, 1), newWay("eval", 50, 1, 1), newWay("blpop", 50, 1, 1), newWay("large", 50, 1, 1),
 	} {
 		names = append(names, w.name())
 		w.delay = time.Millisecond

@@ -213,6 +213,11 @@ func (r *report) write(out string, b *bench) error {
 		fmt.Print(r.markdown())
 		return nil
 	}
+	return r.save(out)
+}
+
+// save writes the figures, and the pages that show them.
+func (r *report) save(out string) error {
 	raw, err := json.MarshalIndent(r, "", " ")
 	if err != nil {
 		return err
