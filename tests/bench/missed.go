@@ -23,7 +23,7 @@ var reasons = map[string]string{
 	"transactions": "Each call of a script is a round trip to its key's partition. So scripts do not commit in groups, as EXECs do: one would hold up the others. " +
 		"An EXEC takes three round trips, and the processors' time on top of them; with four the ratio would be below 0.27.",
 	"durable": "Three nodes write each entry to one disk before it is acknowledged. Redis's primary answers after its own write.",
-	"join":    "`fill-rate` limits the fill, to leave the processors to clients: four nodes and their clients share two cores here. " +
+	"join": "`fill-rate` limits the fill, to leave the processors to clients: four nodes and their clients share two cores here. " +
 		"Without it new memory is a limit: on this virtual machine the kernel takes 3.7 ns a byte to provide it, which alone allows the receiver 270 MB/s.",
 }
 
