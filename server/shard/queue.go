@@ -48,7 +48,7 @@ const (
 func (pt *partition) next() step {
 	switch {
 	case len(pt.queued) == 0 || pt.logFull || !pt.leads.Load(),
-		pt.gate.Load()&1 != 0 || len(pt.inflight) >= maxInflight:
+		pt.gate.Load()&1 != 0 || len(pt.inflight) >= maxInflight || pt.preparing():
 		return stepNone
 	case pt.mustSpeculate(pt.queued[0]):
 		if len(pt.inflight) > 0 {
@@ -59,6 +59,13 @@ func (pt *partition) next() step {
 		return stepJoin
 	}
 	return stepPropose
+}
+
+// preparing tells whether a transaction's prepare is in flight. Its effects count at its finish, so they would
+// overwrite a write that is logged in between. The gate does not prevent that: it opens when the run is rolled
+// back, as for a snapshot. It must be called with mu held.
+func (pt *partition) preparing() bool {
+	return slices.ContainsFunc(pt.inflight, func(pr *proposal) bool { return pr.prepares })
 }
 
 // take begins the next step, and returns the proposal that it makes; nil: there is none, and
@@ -298,6 +305,7 @@ type proposal struct {
 	entry        []byte
 	batches      []*batch
 	effects      bool   // our keyspace has it already
+	prepares     bool   // its entry is a transaction's prepare
 	round        uint64 // 0: of none
 	rooms        uint64 // the partition's, when it was made
 	applying     bool   // guarded by the partition's mu; it is being applied

@@ -347,6 +347,7 @@ func (pt *partition) answerUnchanged(done []*batch) {
 
 // encode makes the entry of a proposal of effects, with the answers that go with them.
 func (pt *partition) encode(pr *proposal, e *entry, part, kept []byte) {
+	pr.prepares = e.kind == kindPrepare
 	pt.mu.Lock()
 	pt.launch(pr)
 	pt.mu.Unlock()
