@@ -180,25 +180,23 @@ func TestHeartbeatsAreBatchedAndBarriersAreNot(t *testing.T) {
 func TestEachRequestEndsAtItsOwnTimeout(t *testing.T) {
 	pair(t, nil, func(t *testing.T, from, _ *bus.Transport) { // nobody answers
 		var all sync.WaitGroup
-		ask := func(args *raft.AppendEntriesRequest, timeout time.Duration) {
+		ask := func(timeout time.Duration, request func() error) {
 			all.Go(func() {
 				start := time.Now()
-				err := from.AppendEntries("b#1.1", "", args, &raft.AppendEntriesResponse{})
+				err := request()
 				if took := time.Since(start); err == nil || took < timeout || took > timeout+50*time.Millisecond {
 					t.Errorf("a request with a timeout of %v ended after %v: %v", timeout, took, err)
 				}
 			})
 		}
-		all.Go(func() { // on the connection of the heartbeats, with a later deadline
-			start := time.Now()
-			err := from.RequestVote("b#1.1", "", &raft.RequestVoteRequest{Term: 1}, &raft.RequestVoteResponse{})
-			if took := time.Since(start); err == nil || took < 2*time.Second || took > 2050*time.Millisecond {
-				t.Errorf("the vote ended after %v: %v", took, err)
-			}
+		ask(2*time.Second, func() error { // on the connection of the heartbeats, with a later deadline
+			return from.RequestVote("b#1.1", "", &raft.RequestVoteRequest{Term: 1}, &raft.RequestVoteResponse{})
 		})
 		for range 12 {
 			time.Sleep(70 * time.Millisecond)
-			ask(&raft.AppendEntriesRequest{Term: 1}, 400*time.Millisecond)
+			ask(400*time.Millisecond, func() error {
+				return from.AppendEntries("b#1.1", "", &raft.AppendEntriesRequest{Term: 1}, &raft.AppendEntriesResponse{})
+			})
 		}
 		all.Wait()
 	})
