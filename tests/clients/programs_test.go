@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -104,8 +105,14 @@ func nodeCompat(t *testing.T) string {
 	return dir
 }
 
+// installing serializes installNode: parallel tests share the folder, and two npm processes in it
+// delete each other's files.
+var installing sync.Mutex
+
 // installNode installs what the lock names, unless that was done before.
 func installNode(t *testing.T, dir string) {
+	installing.Lock()
+	defer installing.Unlock()
 	lock, err := os.ReadFile(filepath.Join(dir, "package-lock.json"))
 	if err != nil {
 		t.Fatal(err)
@@ -113,6 +120,10 @@ func installNode(t *testing.T, dir string) {
 	mark := filepath.Join(dir, "node_modules", ".installed-lock")
 	if done, err := os.ReadFile(mark); err == nil && bytes.Equal(done, lock) {
 		return
+	}
+	// npm takes the packages of an interrupted install for complete.
+	if err := os.RemoveAll(filepath.Dir(mark)); err != nil {
+		t.Fatal(err)
 	}
 	if _, out, err := output(t, dir, nil, "npm", "install", "--no-save", "--omit=optional", "--ignore-scripts", "--no-audit", "--no-fund"); err != nil {
 		notHere(t, "the packages cannot be had here", err, out)
