@@ -52,3 +52,23 @@ func TestANodeThatLosesAReplicaKnowsTheLeaders(t *testing.T) {
 		})
 	})
 }
+
+// TestALeaderThatRespondsLeadsThoughGossipHasLostIt: a suspicion from an outage that has ended may
+// run out before it is refuted. Calls must go to that node all the same.
+func TestALeaderThatRespondsLeadsThoughGossipHasLostIt(t *testing.T) {
+	virtual(t, func(t *testing.T) {
+		all := trio(t, fast(Options{}))
+		n, leader := all[0], all[1]
+		p := 0
+		eventually(t, 5*time.Second, "the second node leads a partition", func() string {
+			if p = (p + 1) % 16; n.Topology().Partitions[p].Leader != leader.ID() || n.leaders.get(p).node != leader.ID() {
+				return "not partition " + strconv.Itoa(p)
+			}
+			return ""
+		})
+		n.book.missed(leader.ID(), leader.Incarnation())
+		if got := n.buildTopology(n.Meta()).Partitions[p].Leader; got != leader.ID() {
+			t.Errorf("partition %d is led by %q, want %q", p, got, leader.ID())
+		}
+	})
+}

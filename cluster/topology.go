@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"sync"
 	"time"
 
 	"github.com/cachedserver/cached/cluster/meta"
@@ -45,16 +46,17 @@ func (n *Node) buildTopology(s *meta.State) *Topology {
 		t.index[id] = len(t.Nodes)
 		t.Nodes = append(t.Nodes, n.describe(s.Nodes[id]))
 	}
+	linked := sync.OnceValue(n.Linked) // it probes quiet nodes, so only where gossip has lost a leader
 	for p, part := range s.Partitions {
-		t.Partitions[p] = n.locate(s, p, part)
+		t.Partitions[p] = n.locate(s, p, part, linked)
 	}
 	return t
 }
 
-func (n *Node) locate(s *meta.State, p int, part *meta.Partition) Partition {
+func (n *Node) locate(s *meta.State, p int, part *meta.Partition, linked func() map[NodeID]bool) Partition {
 	l := n.leaders.get(p)
 	out := Partition{Epoch: part.Epoch, Replicas: make([]Replica, 0, len(part.Replicas))}
-	if l.epoch == part.Epoch && n.mayStillLead(s, p, part, l.node) {
+	if l.epoch == part.Epoch && n.mayStillLead(s, p, part, l.node, linked) {
 		out.Leader, out.Term = l.node, l.term
 	}
 	for _, r := range part.Replicas {
@@ -65,8 +67,9 @@ func (n *Node) locate(s *meta.State, p int, part *meta.Partition) Partition {
 
 // mayStillLead says whether a leader that was heard of is not known to be gone: nobody
 // announces that a partition has none. One whose replica is proven dead leads nothing, nor
-// does a node that gossip has lost, or that was never heard though there was time to.
-func (n *Node) mayStillLead(s *meta.State, p int, part *meta.Partition, id NodeID) bool {
+// does a node that gossip has lost, or that was never heard though there was time to, unless it
+// responds: gossip may declare a node dead for an outage that has ended.
+func (n *Node) mayStillLead(s *meta.State, p int, part *meta.Partition, id NodeID, linked func() map[NodeID]bool) bool {
 	if id == n.me.Node {
 		return n.replicaOf(p) != nil
 	}
@@ -74,7 +77,7 @@ func (n *Node) mayStillLead(s *meta.State, p int, part *meta.Partition, id NodeI
 		return false
 	}
 	_, missed := n.book.lostSince(id)
-	return !missed && (n.book.alive(id) || time.Since(n.started) < n.silentAfter())
+	return !missed && (n.book.alive(id) || time.Since(n.started) < n.silentAfter()) || linked()[id]
 }
 
 func (n *Node) describe(m *meta.Node) NodeInfo {
