@@ -47,7 +47,8 @@ type nodeMemory struct {
 
 	ours progress // how far we were when it came, in the partitions that we lead there
 
-	dataset [2]int64 // of this node, when the last two reports came
+	// dataset is this node's when the last report came, and before the writes that the report may lack.
+	dataset [2]int64
 }
 
 // silent is how long a node's report holds: of one that is dead nothing is to be kept, and
@@ -163,7 +164,7 @@ func (l *Log) noteMemory(from cluster.NodeID, free, reserve int64, said progress
 	}
 	*r = nodeMemory{told: true, at: nowMs(), free: free / leaders, reserve: reserve / leaders,
 		chargedBefore: r.unseen(said, ours, pending), ours: ours,
-		dataset: [2]int64{l.ks.Dataset(), r.dataset[0]}}
+		dataset: [2]int64{l.ks.Dataset(), r.datasetBefore(said)}}
 	l.memory.wakeIfShort(r)
 }
 

@@ -42,3 +42,21 @@ func TestAWordLacksWhatItsNodeHasNotApplied(t *testing.T) {
 		}
 	}
 }
+
+func TestWhatWasDeletedCountsUntilAReportHasIt(t *testing.T) {
+	for _, x := range []struct {
+		name string
+		said progress
+		want int64
+	}{
+		{"it has what the leader had at the report before", progress{4, 100}, 700},
+		{"it still lacks some of that", progress{4, 99}, 1000},
+		{"leadership has moved since", progress{3, 80}, 700},
+		{"an older release", progress{}, 700},
+	} {
+		r := nodeMemory{ours: progress{4, 100}, dataset: [2]int64{700, 1000}}
+		if got := r.datasetBefore(x.said); got != x.want {
+			t.Errorf("%s: %d bytes, want %d", x.name, got, x.want)
+		}
+	}
+}

@@ -108,3 +108,12 @@ func (r *nodeMemory) unseen(said, ours progress, pending int64) int64 {
 	pending = min(pending, r.charged)
 	return pending + (r.charged-pending)/entries*lacking
 }
+
+// datasetBefore is this node's dataset before the writes that a new report may lack. A follower
+// learns of the last commit by a heartbeat, so several reports may lack the same DEL.
+func (r *nodeMemory) datasetBefore(said progress) int64 {
+	if said.partitions == r.ours.partitions && said.applied < r.ours.applied {
+		return max(r.dataset[0], r.dataset[1])
+	}
+	return r.dataset[0]
+}
