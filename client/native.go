@@ -54,8 +54,7 @@ func (n native) one(ctx context.Context, key string, lease time.Duration) (answe
 		q = leaseOf(key, lease, brief)
 	}
 	a, err := n.lease(ctx, q)
-	var refused *ServerError
-	if err != nil && errors.As(err, &refused) && refused.Message == "ERR syntax error" {
+	if refused, ok := errors.AsType[*ServerError](err); ok && refused.Message == "ERR syntax error" {
 		n.full.Store(true)
 		return n.one(ctx, key, lease)
 	}
