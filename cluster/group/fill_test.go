@@ -334,3 +334,32 @@ func TestAnIdleFollowerLearnsTheLastWrite(t *testing.T) {
 		}
 	})
 }
+
+// TestNoSnapshotIsKeptOpenForAReplicaThatIsCutOff: the machine cannot roll back what it runs
+// ahead while a snapshot is open. It could then not fill that replica when its majority needs it.
+func TestNoSnapshotIsKeptOpenForAReplicaThatIsCutOff(t *testing.T) {
+	bubble(t, func(t *testing.T, l *lab) {
+		l.budget = 64 << 10
+		all := l.found(abc...)
+		lead := l.leader(all)
+		away := slices.IndexFunc(all, func(r *replica) bool { return r != lead })
+		l.sim.Partition(slices.Delete(slices.Clone(abc), away, away+1), abc[away:away+1])
+		time.Sleep(time.Second) // a heartbeat fails
+		stop := l.writer([]*replica{lead}, 1000)
+		open := 0
+		for range 1000 {
+			time.Sleep(5 * time.Millisecond)
+			open += int(lead.machine.open.Load())
+		}
+		n := stop()
+		if open > 10 { // a look may fall on the instant between Raft's Open and the install
+			t.Errorf("a snapshot was open at %d looks of 1000", open)
+		}
+		if n*1000 < 4*int(l.budget) {
+			t.Fatalf("%d writes do not outrun the log", n)
+		}
+		l.sim.HealAll()
+		l.eventually("it is filled", 3*time.Second, func() bool { return all[away].hasAll(n) })
+		l.eventually("each snapshot is closed once", time.Second, func() bool { return lead.machine.open.Load() == 0 })
+	})
+}

@@ -260,6 +260,7 @@ type toy struct {
 
 	slow    time.Duration // for each piece of a snapshot
 	failing bool          // Restore fails in the middle
+	open    atomic.Int32  // snapshots that are not closed
 }
 
 func newToy() *toy { return &toy{data: map[string]string{}, replies: map[uint64]string{}} }
@@ -346,6 +347,7 @@ type toyState struct {
 type toySnapshot struct {
 	bytes []byte
 	slow  time.Duration
+	open  *atomic.Int32
 }
 
 func (m *toy) Snapshot() (group.Snapshot, error) {
@@ -355,7 +357,8 @@ func (m *toy) Snapshot() (group.Snapshot, error) {
 	if err := gob.NewEncoder(&b).Encode(toyState{m.last, m.data}); err != nil {
 		return nil, err
 	}
-	return toySnapshot{b.Bytes(), m.slow}, nil
+	m.open.Add(1)
+	return toySnapshot{b.Bytes(), m.slow, &m.open}, nil
 }
 
 func (s toySnapshot) WriteTo(w io.Writer) (int64, error) {
@@ -372,7 +375,7 @@ func (s toySnapshot) WriteTo(w io.Writer) (int64, error) {
 	return written, nil
 }
 
-func (s toySnapshot) Close() {}
+func (s toySnapshot) Close() { s.open.Add(-1) }
 
 func (m *toy) Restore(r io.Reader) error {
 	m.enter()

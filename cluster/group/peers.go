@@ -44,6 +44,8 @@ type peer struct {
 	tellAgain atomic.Bool // something was committed while it was told
 	// lazy: no majority needs it (lazy_follower.go).
 	lazy atomic.Bool
+	// silent: a heartbeat has failed, and it has answered nothing since.
+	silent atomic.Bool
 
 	mu      sync.Mutex
 	past    bool   // its term has ended: nobody looks after it

@@ -83,7 +83,11 @@ func (s *snapshots) List() ([]*raft.SnapshotMeta, error) {
 // Open implements raft.SnapshotStore.
 func (s *snapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 	if id == nowID {
-		return s.take()
+		meta, marked, err := s.take()
+		if err != nil {
+			return nil, nil, err // not a nil *stream in an interface
+		}
+		return meta, marked, nil
 	}
 	var handle uint64
 	if n, _ := fmt.Sscanf(id, arrivalID, &handle); n == 1 {
@@ -98,7 +102,7 @@ func (s *snapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 }
 
 // take waits for the group's turn, and marks the state.
-func (s *snapshots) take() (*raft.SnapshotMeta, io.ReadCloser, error) {
+func (s *snapshots) take() (*raft.SnapshotMeta, *stream, error) {
 	end, err := s.group.awaitFillTurn()
 	if err != nil {
 		return nil, nil, err
@@ -155,7 +159,7 @@ func (s *snapshots) mark() (*raft.SnapshotMeta, *stream, error) {
 		Configuration: a.raftConfig.Clone(), ConfigurationIndex: a.configuration.Index,
 		Size: handleBytes, // Raft on the other side counts what it copies: the handle
 	}
-	return meta, &stream{snapshot: snap, log: g.log, hold: g.log.hold(a.at.index)}, nil
+	return meta, &stream{snapshot: snap, meta: meta, log: g.log, hold: g.log.hold(a.at.index)}, nil
 }
 
 // incoming looks at an install before Raft does.
@@ -370,6 +374,8 @@ func (s *sized) Read(p []byte) (int, error) {
 // stream is a snapshot on its way to a follower. It writes itself (bus), or is read (others).
 type stream struct {
 	snapshot Snapshot
+	meta     *raft.SnapshotMeta // Raft reads it again after the install
+	closed   bool
 	log      *log
 	hold     *hold
 	kept     atomic.Bool // the hold has passed to the peer
@@ -410,6 +416,10 @@ func (s *stream) Read(p []byte) (int, error) {
 
 // Close implements io.Closer: Raft calls it when the install has ended, well or not.
 func (s *stream) Close() error {
+	if s.closed { // by retake
+		return nil
+	}
+	s.closed = true
 	if s.pipe != nil {
 		s.pipe.Close()
 		<-s.done

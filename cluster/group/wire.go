@@ -136,6 +136,9 @@ func (w *wire) AppendEntries(id raft.ServerID, to raft.ServerAddress, args *raft
 	peer := w.group.peers.get(id, args.Term)
 	args.LeaderCommitIndex = provenCommit(args)
 	err := w.Transport.AppendEntries(id, to, args, resp)
+	if err == nil {
+		peer.silent.Store(false)
+	}
 	if err == nil && resp.Success && resp.Term == args.Term {
 		peer.toldCommit(args.LeaderCommitIndex)
 		peer.match(args.PrevLogEntry + uint64(len(args.Entries)))
@@ -152,7 +155,9 @@ func (w *wire) raftHeartbeat(id raft.ServerID, to raft.ServerAddress, args *raft
 	peer := g.peers.get(id, args.Term)
 	matched := peer.timesMatched()
 	sent := g.opts.Now()
-	if err := w.Transport.AppendEntries(id, to, &own, resp); err != nil {
+	err := w.Transport.AppendEntries(id, to, &own, resp)
+	peer.silent.Store(err != nil)
+	if err != nil {
 		return err
 	}
 	if !resp.Success || resp.Term != args.Term {
@@ -318,6 +323,14 @@ func (w *wire) InstallSnapshot(id raft.ServerID, to raft.ServerAddress, args *ra
 	}
 	peer := w.group.peers.get(id, args.Term)
 	s, _ := data.(*stream)
+	if s != nil && peer.silent.Load() {
+		var err error
+		if s, err = w.group.snapshots.retake(s, peer, args); err != nil {
+			return err
+		}
+		defer s.Close()
+		data = s
+	}
 	peer.filling(s)
 	err := w.Transport.InstallSnapshot(id, to, args, resp, data)
 	arrived := err == nil && resp.Success

@@ -1,0 +1,54 @@
+package group
+
+import (
+	"errors"
+	"time"
+
+	"github.com/hashicorp/raft"
+)
+
+// Raft opens a snapshot for a follower whose entries are gone, whether that one answers or not, and
+// keeps it while the transport dials. For so long no other group of the node could fill a replica,
+// and the machine could not roll back what it runs ahead. So the snapshot is closed, and taken
+// again when the follower answers.
+
+var errNoAnswer = errors.New("group: the replica that is to be filled does not answer")
+
+// retake closes a snapshot that was taken for a silent peer, and returns another once the peer
+// answers. It writes the new position into the request, and into what Raft has of the old one.
+func (s *snapshots) retake(old *stream, p *peer, args *raft.InstallSnapshotRequest) (*stream, error) {
+	_ = old.Close() // it returns no error
+	if err := s.group.awaitAnswer(p, args.Term); err != nil {
+		return nil, err
+	}
+	meta, fresh, err := s.take()
+	if err != nil {
+		return nil, err
+	}
+	*old.meta = *meta
+	args.LastLogIndex, args.LastLogTerm = meta.Index, meta.Term
+	args.Configuration, args.ConfigurationIndex = raft.EncodeConfiguration(meta.Configuration), meta.ConfigurationIndex
+	return fresh, nil
+}
+
+// awaitAnswer waits until a silent peer answers, about as long as a dial would. An error at once
+// would soon raise Raft's pause between two attempts to 10 s.
+func (g *Group) awaitAnswer(p *peer, term uint64) error {
+	limit := time.NewTimer(4 * g.opts.Timings.Heartbeat)
+	defer limit.Stop()
+	look := time.NewTicker(g.opts.Timings.Heartbeat / 10)
+	defer look.Stop()
+	for p.silent.Load() {
+		if !g.current(term) {
+			return ErrNotLeader
+		}
+		select {
+		case <-look.C:
+		case <-limit.C:
+			return errNoAnswer
+		case <-g.wire.stop:
+			return errMuted
+		}
+	}
+	return nil
+}
