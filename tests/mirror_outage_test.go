@@ -182,6 +182,9 @@ func TestMirrorAfterMoreDeletionsThanMarks(t *testing.T) {
 			l.home.each(t, deleted, "SET session:{one}:%d x")
 			l.home.each(t, kept, "SET session:{one}:kept:%d x")
 			l.settle(t)
+			if name == "down" { // a new link goes on from the cursor in the log
+				time.Sleep(3 * time.Second) // the cursors are logged once a second, and nothing shows when
+			}
 			says(t, l.away, "SET session:{one}:theirs x", "OK")
 			sent := l.home.mirrorFigure(t, "sent")
 			resume := interrupt(t, l)
