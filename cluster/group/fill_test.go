@@ -335,8 +335,8 @@ func TestAnIdleFollowerLearnsTheLastWrite(t *testing.T) {
 	})
 }
 
-// TestNoSnapshotIsKeptOpenForAReplicaThatIsCutOff: the machine cannot roll back what it runs
-// ahead while a snapshot is open. It could then not fill that replica when its majority needs it.
+// TestNoSnapshotIsKeptOpenForAReplicaThatIsCutOff: while a snapshot is open, the node fills
+// no other replica, and the partition cannot be backed up.
 func TestNoSnapshotIsKeptOpenForAReplicaThatIsCutOff(t *testing.T) {
 	bubble(t, func(t *testing.T, l *lab) {
 		l.budget = 64 << 10

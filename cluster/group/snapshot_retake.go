@@ -9,7 +9,7 @@ import (
 
 // Raft opens a snapshot for a follower whose entries are gone, whether that one answers or not, and
 // keeps it while the transport dials. For so long no other group of the node could fill a replica,
-// and the machine could not roll back what it runs ahead. So the snapshot is closed, and taken
+// and the partition could not be backed up. So the snapshot is closed, and taken
 // again when the follower answers.
 
 var errNoAnswer = errors.New("group: the replica that is to be filled does not answer")

@@ -25,7 +25,7 @@ func (l *Log) Mark(ctx context.Context, p int) (*store.Snapshot, error) {
 		switch {
 		case err == nil:
 			return sn, nil
-		case !errors.Is(err, store.ErrBusy) && !errors.Is(err, errNoRollback):
+		case !errors.Is(err, store.ErrBusy):
 			pt.breakDown(err)
 			return nil, err
 		}

@@ -312,7 +312,7 @@ type proposal struct {
 	mustRollBack bool   // of what was speculated: a transaction was cut short, and must not count
 	void         error  // what its batches are told once it is applied
 
-	before *store.Snapshot // of what was speculated, under applyMu: the partition as it was; nil: it was not marked
+	before *store.Snapshot // of what was speculated, under applyMu: the savepoint; nil: it was rolled back, or has ended
 }
 
 // track adds a proposal of batches to those in flight. It must be called with mu held.

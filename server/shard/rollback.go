@@ -6,34 +6,15 @@ import (
 	"fmt"
 
 	"github.com/cachedserver/cached/server/rdb"
-	"github.com/cachedserver/cached/server/store"
 )
 
-// What was speculated and is not committed is rolled back: the partition is marked
-// before the run, and put back as it was at the mark. A change of leader thus costs
-// no copy, whatever was in flight. Only where the partition could not be marked, for
-// it was being copied to another node just then, the replica must be made anew.
+// What was speculated and is not committed is rolled back: the partition gets a savepoint
+// before the run, and is put back as it was then. A change of leader thus costs
+// no copy, whatever was in flight.
 //
 // It is rolled back when another leader's entry comes first, when Raft says that it
 // was not logged, when we lead again and it has not come, and when another replica is to
 // be filled. If it comes yet, it is replayed as by any other replica.
-
-// mark marks the partition's state, marks of mirrored keys included.
-func (pt *partition) mark() (*store.Snapshot, error) {
-	sn, err := pt.log.ks.SnapshotOf(pt.p)
-	if err != nil {
-		return nil, err
-	}
-	sn.WithMarks = true
-	return sn, nil
-}
-
-// forget gives up a mark, which may be nil.
-func forget(before *store.Snapshot) {
-	if before != nil {
-		before.Close()
-	}
-}
 
 // rollBack rolls back what pr has speculated, if that is still ahead.
 func (pt *partition) rollBack(pr *proposal, why error) {
@@ -57,13 +38,13 @@ func (pt *partition) rollBack(pr *proposal, why error) {
 	pt.log.groupCommit.start()
 }
 
-// errNoRollback: nothing was rolled back, and nothing is spoilt.
+// errNoRollback: a rollback has failed, and the replica must be made anew.
 var errNoRollback = errors.New("shard: what was run ahead cannot be taken back")
 
 // rollBackTo puts the keyspace back as it was before pr was run. Called with applyMu held.
 func (pt *partition) rollBackTo(pr *proposal) error {
 	if pr.before == nil {
-		return fmt.Errorf("%w: the partition was being copied when it was run", errNoRollback)
+		return errNoRollback
 	}
 	var was bytes.Buffer // what was changed; all only where a database was emptied or swapped
 	narrow := pr.before.Narrow()
@@ -88,13 +69,12 @@ func (pt *partition) rollBackTo(pr *proposal) error {
 	return nil
 }
 
-// forgetSpeculated lets go of what is ahead, for the state is replaced. Called with doing
+// forgetSpeculated lets go of what is ahead, for the state is replaced. Called with applyMu
 // held.
 func (pt *partition) forgetSpeculated() {
-	if pr := pt.speculated.Load(); pr != nil {
-		forget(pr.before)
+	if pr := pt.speculated.Swap(nil); pr != nil && pr.before != nil {
+		pr.before.Close()
 		pr.before = nil
-		pt.speculated.Store(nil)
 	}
 }
 

@@ -44,7 +44,7 @@ func (l *Log) Snapshot(p int) (cluster.Snapshot, error) {
 	pt := &l.parts[p]
 	s, err := pt.snapshot()
 	if err != nil {
-		if !errors.Is(err, errNoRollback) && !errors.Is(err, store.ErrBusy) {
+		if !errors.Is(err, store.ErrBusy) {
 			pt.breakDown(err)
 		}
 		return nil, err
@@ -86,6 +86,16 @@ func (pt *partition) markCommitted() (*store.Snapshot, error) {
 		pt.openGate(ranAhead)
 	}
 	return pt.mark()
+}
+
+// mark marks the partition's state, marks of mirrored keys included.
+func (pt *partition) mark() (*store.Snapshot, error) {
+	sn, err := pt.log.ks.SnapshotOf(pt.p)
+	if err != nil {
+		return nil, err
+	}
+	sn.WithMarks = true
+	return sn, nil
 }
 
 // WriteTo writes the snapshot, once.

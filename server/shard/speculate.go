@@ -77,13 +77,9 @@ func (pt *partition) execute(pr *proposal) (done []*batch, err error) {
 	pt.shutGate(ranAhead)
 	pt.mu.Unlock()
 	e := pt.head(kindEffects, 0)
-	before, _ := pt.mark() // nil: it cannot be marked now
+	before := pt.log.ks.Savepoint(pt.p)
 	alone := pr.batches[0].alone()
 	if alone {
-		if before == nil { // it may have to be rolled back for others' sake
-			pt.openGate(ranAhead)
-			return pr.batches, errNotLogged
-		}
 		pt.unprepared.Store(true)
 		defer pt.unprepared.Store(false)
 		first := pr.batches[0].exclusive
@@ -105,7 +101,7 @@ func (pt *partition) execute(pr *proposal) (done []*batch, err error) {
 	}
 	if len(kept) == 0 && e.kind == kindEffects {
 		pt.speculated.Store(nil)
-		forget(before)
+		before.Close()
 		pt.openGate(ranAhead) // with applyMu held: a partition that is dropped then begins with an open one
 		if pt.mustRollBack {
 			return done, errNotLogged

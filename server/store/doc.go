@@ -114,8 +114,8 @@
 // kept is charged to the node, read before the walk goes on, and bounded (docs/persistence.md). Price:
 // chunks that a writer only looked at are kept, too.
 //
-// Narrow and DropNewer (rewind.go) use the same marks to take back what was done since an instant: what a
-// deposed leader had run ahead.
+// A savepoint (savepoint.go) is a snapshot that takes back what was done since its instant: what a leader
+// had run ahead. It has marks of its own, so it can begin while a snapshot is read.
 //
 // # Figures
 //

@@ -136,7 +136,7 @@ func (s *stripe) retire(ix *index) {
 
 // dismantle frees some entries, or segments, of a retired index.
 func (s *stripe) dismantle() (more bool) {
-	if len(s.dying) == 0 || s.snapshot != nil { // a snapshot may still read them
+	if len(s.dying) == 0 || len(s.snapshots) > 0 { // a snapshot may still read them
 		return false
 	}
 	ix := s.dying[0]

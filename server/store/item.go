@@ -12,11 +12,11 @@ var _ value.Item = (*Item)(nil)
 // Items no entry or chunk moves but what is resized or replaced itself, so that
 // elements of one collection can be put into another.
 type Item struct {
-	v        *view
-	s        *stripe
-	ix       *index // nil: of Scratch, counted nowhere
-	handle   uint32
-	snapshot *snapshotTree // the snapshot's, whose chunks are kept before they change
+	v       *view
+	s       *stripe
+	ix      *index // nil: of Scratch, counted nowhere
+	handle  uint32
+	guarded bool // a snapshot wants its chunks: they are kept before they change
 }
 
 // items is how many Items of a view are good at a time: more than a command
@@ -55,7 +55,7 @@ func (db *DB) Item(key []byte) (it *Item, kind Kind, ok bool) {
 		s.track(handle, hash, s.policyOf(handle, e)) // a hit, and the size that it has grown to
 	}
 	it = db.v.item(s, handle)
-	it.snapshot = s.snapshotTree(handle)
+	it.guarded = s.inSnapshot(handle)
 	return it, it.entry().kind(), true
 }
 
@@ -139,7 +139,7 @@ func (it *Item) count(delta int64) {
 
 // Memory returns where the chunks live.
 func (it *Item) Memory() tree.Memory {
-	if it.snapshot != nil {
+	if it.guarded {
 		return (*snapshotGuard)(it)
 	}
 	return &it.s.chunks
@@ -149,8 +149,8 @@ func (it *Item) Memory() tree.Memory {
 // wants when it was read.
 func (it *Item) FreeChunks(payload []byte) {
 	it.v.wrote = true
-	if it.snapshot != nil {
-		it.snapshot.addDeleted(&it.snapshot.cut, payload)
+	if it.guarded {
+		it.s.freeAfterSnapshots(it.handle, payload)
 		return
 	}
 	it.s.freeCollection(payload)

@@ -1,7 +1,6 @@
 package store
 
 import (
-	"encoding/binary"
 	"errors"
 	"slices"
 	"sync"
@@ -28,8 +27,11 @@ type Ledger struct {
 	number atomic.Uint64
 	places int // a power of two
 
-	mu   sync.Mutex // one who makes the table
 	tags atomic.Pointer[[]atomic.Uint64]
+
+	mu     sync.Mutex    // held by who makes the table; guards marks and what they keep
+	marks  []*ledgerMark // that have a table
+	marked atomic.Bool   // len(marks) > 0
 
 	prefixes atomic.Pointer[[]Prefix] // by name; never changed, only replaced
 }
@@ -80,7 +82,11 @@ func (l *Ledger) Invalidate(tag uint32, n uint64) {
 	if t == nil {
 		t = l.makeTable()
 	}
-	p := &(*t)[int(tag)&(l.places-1)]
+	place := int(tag) & (l.places - 1)
+	if l.marked.Load() {
+		l.preserve(place)
+	}
+	p := &(*t)[place]
 	for {
 		have := p.Load()
 		if have >= n || p.CompareAndSwap(have, n) {
@@ -135,44 +141,10 @@ const (
 // Append appends the state of the Ledger:
 //
 //	version 1 | epoch 8 | number 8 | prefixes | places uvarint | those in use: distance uvarint, number uvarint ...
-func (l *Ledger) Append(b []byte) []byte { return l.mark().append(b) }
-
-// mark copies the Ledger.
-func (l *Ledger) mark() *ledgerMark {
-	m := &ledgerMark{epoch: l.Epoch(), number: l.Number(), places: l.places, prefixes: l.Prefixes()}
-	if t := l.tags.Load(); t != nil {
-		m.tags = make([]uint64, len(*t))
-		for i := range m.tags {
-			m.tags[i] = (*t)[i].Load()
-		}
-	}
-	return m
-}
-
-// ledgerMark is a Ledger as it was at one instant.
-type ledgerMark struct {
-	epoch, number uint64
-	places        int
-	tags          []uint64
-	prefixes      []Prefix
-}
-
-func (m *ledgerMark) append(b []byte) []byte {
-	version := prefixVersion(m.prefixes)
-	b = append(b, version)
-	b = binary.LittleEndian.AppendUint64(b, m.epoch)
-	b = binary.LittleEndian.AppendUint64(b, m.number)
-	b = appendPrefixes(b, m.prefixes, version)
-	b = binary.AppendUvarint(b, uint64(m.places))
-	last := -1
-	for i, n := range m.tags {
-		if n != 0 {
-			b = binary.AppendUvarint(b, uint64(i-last))
-			b = binary.AppendUvarint(b, n)
-			last = i
-		}
-	}
-	return b
+func (l *Ledger) Append(b []byte) []byte {
+	m := l.mark()
+	defer m.end()
+	return m.append(b)
 }
 
 var errLedger = errors.New("store: the state of leases and tags is damaged")
@@ -302,23 +274,3 @@ func (ks *Keyspace) BeginLife(p int, epoch uint64) { ks.ledger(p).SetEpoch(epoch
 
 // PrefixesIn are those of a partition, by name.
 func (ks *Keyspace) PrefixesIn(p int) []Prefix { return ks.ledger(p).Prefixes() }
-
-// markLedgers copies the Ledgers of what the snapshot reads. All its stripes are
-// locked.
-func (sn *Snapshot) markLedgers() {
-	var last *Ledger
-	for i := sn.lo; i < sn.hi; i++ {
-		if l := sn.ks.stripes[i].ledger; l != last {
-			last = l
-			sn.ledgers = append(sn.ledgers, l.mark())
-		}
-	}
-}
-
-// EachLedger calls f for the states of the Ledgers at the mark, in the form of
-// Ledger.Append.
-func (sn *Snapshot) EachLedger(f func(state []byte)) {
-	for _, m := range sn.ledgers {
-		f(m.append(nil))
-	}
-}

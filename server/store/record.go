@@ -71,7 +71,7 @@ func (r *Record) Int() (int64, bool) {
 }
 
 // Leased tells whether the payload begins with a value.Lease. dead: one of its tags was
-// invalidated, so that nobody is to see the value.
+// invalidated before the mark, so that nobody is to see the value.
 func (r *Record) Leased() (yes, dead bool) { return r.leased, r.dead }
 
 // InSteps tells whether the value is large, to be read in steps, each in View.
@@ -92,7 +92,7 @@ func (p *snapshotView) record(copies []byte, handle uint32, e entry, db int) (Re
 	r := Record{DB: db, Kind: e.kind(), ExpireAt: e.expireAt(), enc: e[0] >> 3 & 3}
 	key, val := s.key(e), s.value(e)
 	r.leased = e.leased()
-	r.dead = r.leased && !s.current(val)
+	r.dead = r.leased && !p.ledger.current(val)
 	pinned := e[0]&isLarge != 0 && r.Kind == String // collections are changed in place
 	at := len(copies)
 	copies = append(copies, key...)
@@ -107,7 +107,7 @@ func (p *snapshotView) record(copies []byte, handle uint32, e entry, db int) (Re
 		r.payload = val // with what r.pin leaves out
 	}
 	if e.chunked() {
-		r.chunks = &snapshotTree{p: p, owner: handle, enc: r.enc, payload: r.payload, old: map[uint32][]byte{}}
+		r.chunks = &snapshotTree{p: p, owner: handle, old: map[uint32][]byte{}}
 		if p.trees == nil {
 			p.trees = map[uint32]*snapshotTree{}
 		}

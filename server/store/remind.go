@@ -90,7 +90,7 @@ func (s *stripe) expireFields(reminder uint32, now int64, budget *int) {
 		return // flushed: its entries go soon
 	}
 	s.preserve(handle)
-	s.waker = Item{v: &s.wakerView, s: s, ix: ix, handle: handle, snapshot: s.snapshotTree(handle)}
+	s.waker = Item{v: &s.wakerView, s: s, ix: ix, handle: handle, guarded: s.inSnapshot(handle)}
 	h := value.OpenHash(&s.waker, nil)
 	if tell := s.ks.expiring; tell != nil {
 		tell(ix.db, s.key(s.heap.Bytes(handle)), h.Due(now, purgeStep))

@@ -23,9 +23,12 @@ import (
 // A heap that is thrown away whole by a flush is left to the snapshot until it has
 // read it.
 //
+// A stripe may have a savepoint (savepoint.go) beside a snapshot. Each has a view of its own. They share only what
+// is left to them unchanged, deleted chunks and heaps, and the last to end frees it.
+//
 // Costs: a bit for each handle; what writers change faster than the reader writes,
 // at most limit bytes, else the snapshot fails (ErrOutrun) and the writers go on.
-// Without a snapshot, a nil check on each write.
+// Without a snapshot, one comparison on each write.
 
 // The errors of snapshots.
 var (
@@ -43,6 +46,7 @@ type Snapshot struct {
 	views  []snapshotView
 	at     int // the view that is walked
 	keys   int // at the mark
+	closed bool
 
 	kept    atomic.Int64 // bytes of what is kept for the reader
 	limit   int64        // of kept
@@ -60,55 +64,61 @@ func (ks *Keyspace) Snapshot() (*Snapshot, error) { return ks.SnapshotAt(nil) }
 // SnapshotAt is Snapshot that calls mark, if it is not nil, at the instant itself,
 // while all stripes are locked.
 func (ks *Keyspace) SnapshotAt(mark func()) (*Snapshot, error) {
-	return ks.snapshot(ks.View(), 0, len(ks.stripes), mark)
+	return ks.snapshot(ks.View(), mark)
 }
 
 // SnapshotOf marks this instant of one partition. Those of several may be read at a
-// time.
+// time. ErrBusy also while the partition has a savepoint: what it holds may yet be taken back.
 func (ks *Keyspace) SnapshotOf(p int) (*Snapshot, error) {
 	db := ks.View()
 	db.RestrictTo(p)
-	return ks.snapshot(db, db.v.lo, db.v.hi, nil)
+	return ks.snapshot(db, nil)
 }
 
-func (ks *Keyspace) snapshot(db *DB, lo, hi int, mark func()) (*Snapshot, error) {
-	if !ks.beginReading(lo, hi) {
+func (ks *Keyspace) snapshot(db *DB, mark func()) (*Snapshot, error) {
+	if !ks.reserve(db.v.lo, db.v.hi) {
 		return nil, ErrBusy
 	}
-	sn := &Snapshot{ks: ks, lo: lo, hi: hi, views: make([]snapshotView, hi-lo)}
 	db.LockAll()
+	defer db.Unlock()
+	sn := ks.mark(db.v.lo, db.v.hi, max(leastKept, ks.dataset.Load()/2))
+	if mark != nil {
+		mark()
+	}
+	return sn, nil
+}
+
+// mark begins a snapshot of stripes that are locked, which may keep limit bytes.
+func (ks *Keyspace) mark(lo, hi int, limit int64) *Snapshot {
+	sn := &Snapshot{ks: ks, lo: lo, hi: hi, views: make([]snapshotView, hi-lo), limit: limit}
 	for i := range sn.views {
 		sn.views[i].begin(sn, &ks.stripes[lo+i])
 	}
 	sn.markLedgers()
-	if mark != nil {
-		mark()
-	}
-	sn.limit = max(leastKept, ks.dataset.Load()/2) // before a writer can look at it
-	db.Unlock()
-	return sn, nil
+	return sn
 }
 
-// beginReading reserves stripes for a snapshot; false if one of them is being read.
-func (ks *Keyspace) beginReading(lo, hi int) bool {
+// reserve counts a snapshot for stripes; false if one of them has a snapshot or a savepoint.
+func (ks *Keyspace) reserve(lo, hi int) bool {
 	ks.snapshots.mu.Lock()
 	defer ks.snapshots.mu.Unlock()
 	for i := lo; i < hi; i++ {
-		if ks.stripes[i].reading {
+		if ks.stripes[i].marked > 0 {
 			return false
 		}
 	}
 	for i := lo; i < hi; i++ {
-		ks.stripes[i].reading = true
+		ks.stripes[i].marked++
 	}
 	return true
 }
 
-func (ks *Keyspace) endReading(lo, hi int) {
+// countMarks adds to the snapshots and savepoints that stripes have.
+func (ks *Keyspace) countMarks(lo, hi, delta int) {
 	ks.snapshots.mu.Lock()
 	defer ks.snapshots.mu.Unlock()
 	for i := lo; i < hi; i++ {
-		ks.stripes[i].reading = false
+		ks.stripes[i].marked += delta
 	}
 }
 
@@ -131,6 +141,10 @@ func (sn *Snapshot) charge(n int64) {
 
 // Close ends the snapshot, whether all was read or not.
 func (sn *Snapshot) Close() {
+	if sn.closed {
+		return
+	}
+	sn.closed = true
 	sn.releaseLast()
 	for i := range sn.records {
 		sn.release(&sn.records[i])
@@ -142,7 +156,10 @@ func (sn *Snapshot) Close() {
 		p.end()
 		p.s.mu.Unlock()
 	}
-	sn.ks.endReading(sn.lo, sn.hi)
+	for _, m := range sn.ledgers {
+		m.end()
+	}
+	sn.ks.countMarks(sn.lo, sn.hi, -1)
 }
 
 // A step reads up to stepEntries entries, or stepBytes and what the last has more.

@@ -33,8 +33,8 @@ type stripe struct {
 	hashReminders
 	accesses accessSamples // for other replicas, in a cluster
 
-	reading  bool          // a snapshot has it; guarded by Keyspace.snapshots
-	snapshot *snapshotView // what a snapshot still wants of the stripe; nil: nothing
+	marked    int             // snapshots and savepoints that have it; guarded by Keyspace.snapshots
+	snapshots []*snapshotView // those that still want something of it: snapshots[i].marks is heap.Marks[i]
 
 	stripeSize
 
@@ -269,7 +269,7 @@ func (s *stripe) write(ix *index, hash uint64, key []byte, sh *shape, at instant
 		s.reportAbsent(ix, handle, e, at)
 		s.leave(ix, handle)
 		s.removeReminder(handle)
-		s.leaveChunksToSnapshot(handle, e)
+		s.leaveChunksToSnapshots(handle, e)
 		s.release(e)
 		s.heap.Resize(handle, n, 0)
 	}
@@ -332,7 +332,7 @@ func (s *stripe) drop(ix *index, handle uint32, hash uint64, evicted bool) {
 	}
 	s.leave(ix, handle)
 	s.removeReminder(handle)
-	s.leaveChunksToSnapshot(handle, e)
+	s.leaveChunksToSnapshots(handle, e)
 	s.release(e)
 	ix.remove(s.ks.frag(hash), handle)
 	s.heap.Free(handle)

@@ -1,8 +1,25 @@
 package store
 
-// A snapshot can also take back what was done since its mark, at the cost of what was
+import "math"
+
+// A savepoint is a snapshot that takes back what was done since its mark, at the cost of what was
 // changed and a look at each handle: Narrow, read it to the end, DropNewer, and write
-// what was read. Nobody else may change the keyspace meanwhile.
+// what was read. Nobody else may change the partition meanwhile, but a snapshot may be read.
+
+// Savepoint marks this instant of a partition, marks of mirrored keys included. Close must follow.
+//
+// It never fails, for a replica that cannot take back what it ran ahead has no committed state to give
+// to others. So it has no limit, either: it keeps no block twice, and so no more than the partition held.
+func (ks *Keyspace) Savepoint(p int) *Snapshot {
+	db := ks.View()
+	db.RestrictTo(p)
+	ks.countMarks(db.v.lo, db.v.hi, 1)
+	db.LockAll()
+	defer db.Unlock()
+	sn := ks.mark(db.v.lo, db.v.hi, math.MaxInt64)
+	sn.WithMarks = true
+	return sn
+}
 
 // Narrow has a snapshot of which nothing was read yet give only the keys that were
 // changed or removed since the mark, as they were. False: a database was emptied,
@@ -24,7 +41,7 @@ func (sn *Snapshot) Narrow() bool {
 func (p *snapshotView) narrow() bool {
 	p.s.mu.Lock()
 	defer p.s.mu.Unlock()
-	if p.detached || len(p.dbs) == 0 {
+	if p.detached != nil || len(p.dbs) == 0 {
 		return false
 	}
 	for _, d := range p.dbs {

@@ -1,0 +1,129 @@
+package store
+
+import (
+	"encoding/binary"
+	"slices"
+	"sync/atomic"
+
+	"github.com/cachedserver/cached/server/value"
+)
+
+// ledgerMark is a Ledger as it was at one instant. The table of tags is not copied, for it has
+// up to 512 KiB and every transaction begins with a mark: a place is kept before it changes.
+type ledgerMark struct {
+	l             *Ledger
+	epoch, number uint64
+	prefixes      []Prefix
+	tags          []atomic.Uint64 // the Ledger's table; nil: it had none
+	old           map[int]uint64  // places of tags as they were, of those that have changed
+}
+
+// mark marks the Ledger. end must follow.
+func (l *Ledger) mark() *ledgerMark {
+	m := &ledgerMark{l: l, epoch: l.Epoch(), number: l.Number(), prefixes: l.Prefixes()}
+	if t := l.tags.Load(); t != nil {
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		m.tags, l.marks = *t, append(l.marks, m)
+		l.marked.Store(true)
+	}
+	return m
+}
+
+func (m *ledgerMark) end() {
+	if m.tags == nil {
+		return
+	}
+	l := m.l
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.marks = slices.DeleteFunc(l.marks, func(other *ledgerMark) bool { return other == m })
+	l.marked.Store(len(l.marks) > 0)
+}
+
+// preserve keeps a place for the marks before it changes.
+func (l *Ledger) preserve(place int) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, m := range l.marks {
+		if m.old == nil {
+			m.old = map[int]uint64{}
+		}
+		m.old[place] = m.at(place)
+	}
+}
+
+// at is what a place held at the mark. Called with the Ledger's mu held.
+func (m *ledgerMark) at(place int) uint64 {
+	if n, ok := m.old[place]; ok {
+		return n
+	}
+	return m.tags[place].Load()
+}
+
+// current tells whether no tag of a leased value had been invalidated at the mark.
+func (m *ledgerMark) current(leased []byte) bool {
+	if m.tags == nil {
+		return true
+	}
+	m.l.mu.Lock()
+	defer m.l.mu.Unlock()
+	return value.EachTag(leased, func(tag uint32, born uint64) bool {
+		return m.at(int(tag)&(len(m.tags)-1)) <= born
+	})
+}
+
+// table is a copy of the table at the mark.
+func (m *ledgerMark) table() []uint64 {
+	places := make([]uint64, len(m.tags))
+	for i := range places {
+		places[i] = m.tags[i].Load()
+	}
+	m.l.mu.Lock()
+	defer m.l.mu.Unlock()
+	// order: each has a place of its own
+	for i, n := range m.old {
+		places[i] = n
+	}
+	return places
+}
+
+func (m *ledgerMark) append(b []byte) []byte {
+	version := prefixVersion(m.prefixes)
+	b = append(b, version)
+	b = binary.LittleEndian.AppendUint64(b, m.epoch)
+	b = binary.LittleEndian.AppendUint64(b, m.number)
+	b = appendPrefixes(b, m.prefixes, version)
+	b = binary.AppendUvarint(b, uint64(m.l.places))
+	last := -1
+	for i, n := range m.table() {
+		if n != 0 {
+			b = binary.AppendUvarint(b, uint64(i-last))
+			b = binary.AppendUvarint(b, n)
+			last = i
+		}
+	}
+	return b
+}
+
+// markLedgers marks the Ledgers of what the snapshot reads. All its stripes are
+// locked.
+func (sn *Snapshot) markLedgers() {
+	var last *ledgerMark
+	for i := range sn.views {
+		p := &sn.views[i]
+		if last == nil || last.l != p.s.ledger {
+			last = p.s.ledger.mark()
+			sn.ledgers = append(sn.ledgers, last)
+		}
+		p.ledger = last
+	}
+}
+
+// EachLedger calls f for the states of the Ledgers at the mark, in the form of
+// Ledger.Append. The snapshot must be open.
+func (sn *Snapshot) EachLedger(f func(state []byte)) {
+	for _, m := range sn.ledgers {
+		f(m.append(nil))
+	}
+}

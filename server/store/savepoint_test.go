@@ -1,0 +1,265 @@
+package store
+
+import (
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"maps"
+	"math"
+	"math/rand/v2"
+	"testing"
+
+	"github.com/cachedserver/cached/server/value"
+	"github.com/cachedserver/cached/tests/suite"
+)
+
+// TestANarrowSnapshotUndoesWhatHasChanged: what was not changed since the mark, and what
+// the snapshot gives, are together what there was.
+func TestANarrowSnapshotUndoesWhatHasChanged(t *testing.T) {
+	suite.Extended(t)
+	seed := rand.Uint64()
+	t.Logf("seed %d", seed)
+	narrow := 0
+	for round := range uint64(suite.Rounds(8, 16)) {
+		o := Options{Stripes: 1 << (round % 3), Seed: seed, Databases: 2, Policy: "allkeys-lru"}
+		if round%4 == 3 {
+			o.Partitions = 1
+		}
+		ks, err := Open(o)
+		if err != nil {
+			t.Fatal(err)
+		}
+		v := &vandal{ks, ks.View(), rand.New(rand.NewPCG(seed, round))}
+		for range 300 {
+			v.act()
+		}
+		want := present(ks)
+		sn, err := ks.Snapshot()
+		if err != nil {
+			t.Fatal(err)
+		}
+		for range v.rng.IntN(40) {
+			v.act()
+		}
+		if !sn.Narrow() {
+			sn.Close()
+			continue
+		}
+		narrow++
+		old := map[string]string{}
+		for {
+			r, err := sn.Next()
+			if err != nil {
+				t.Fatal(err)
+			}
+			if r == nil {
+				break
+			}
+			key, text := describe(r)
+			old[key] = text
+		}
+		sn.DropNewer()
+		sn.Close()
+		got := present(ks)
+		for key := range old {
+			if _, there := got[key]; there {
+				t.Errorf("%s was changed and is there", key)
+			}
+		}
+		if len(old) > 60 && len(got) > 0 {
+			t.Errorf("%d of %d keys given for 40 changes", len(old), len(want))
+		}
+		maps.Copy(got, old)
+		compare(t, got, want)
+		settled(t, ks)
+		if err := ks.Close(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if narrow < 3 {
+		t.Errorf("only %d of 16 could be narrowed", narrow)
+	}
+}
+
+// reading is a snapshot of which a part has been read.
+type reading struct {
+	sn        *Snapshot
+	got, want map[string]string
+}
+
+// some reads up to n keys; false at the end.
+func (r *reading) some(t *testing.T, n int) bool {
+	t.Helper()
+	for range n {
+		record, err := r.sn.Next()
+		if err != nil {
+			t.Fatal(err)
+		}
+		if record == nil {
+			return false
+		}
+		key, text := describe(record)
+		if _, twice := r.got[key]; twice {
+			t.Fatalf("%s comes twice", key)
+		}
+		r.got[key] = text
+	}
+	return true
+}
+
+// rollBack compares what a savepoint would put back with what there was. It takes away what is newer, as a rollback does.
+func (r *reading) rollBack(t *testing.T, ks *Keyspace) {
+	t.Helper()
+	narrow := r.sn.Narrow()
+	r.some(t, math.MaxInt)
+	if narrow {
+		r.sn.DropNewer()
+		maps.Copy(r.got, present(ks))
+	}
+	r.sn.Close()
+	compare(t, r.got, r.want)
+}
+
+// TestSavepointsBesideASnapshot: savepoints begin, are rolled back and are given up while a snapshot is read.
+// Each has the state at its own mark, whichever ends first.
+func TestSavepointsBesideASnapshot(t *testing.T) {
+	seed := rand.Uint64()
+	t.Logf("seed %d", seed)
+	for round := range uint64(suite.Rounds(2, 12)) {
+		ks, err := Open(Options{Partitions: 1, Seed: seed, Databases: 2, Policy: "allkeys-lru"})
+		if err != nil {
+			t.Fatal(err)
+		}
+		v := &vandal{ks, ks.View(), rand.New(rand.NewPCG(seed, round))}
+		for range 600 {
+			v.act()
+		}
+		sn, err := ks.SnapshotOf(0)
+		if err != nil {
+			t.Fatal(err)
+		}
+		snapshot := reading{sn, map[string]string{}, present(ks)}
+		for more := true; more; {
+			savepoint := reading{ks.Savepoint(0), map[string]string{}, present(ks)}
+			for range v.rng.IntN(100) {
+				if v.act(); more && v.rng.IntN(4) == 0 {
+					more = snapshot.some(t, 1)
+				}
+			}
+			if !more {
+				sn.Close()
+			}
+			for ks.Maintain(100) { // what was freed too early is given out again
+			}
+			if v.rng.IntN(3) == 0 {
+				savepoint.rollBack(t, ks)
+			}
+			savepoint.sn.Close()
+		}
+		compare(t, snapshot.got, snapshot.want)
+		settled(t, ks)
+		if err := ks.Close(); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+// TestChunksOfADeletedCollectionAreFreedByTheLastWhoReadsThem, be that the snapshot or the savepoint.
+func TestChunksOfADeletedCollectionAreFreedByTheLastWhoReadsThem(t *testing.T) {
+	for first := range 2 {
+		ks, err := Open(Options{Partitions: 16, Seed: 1})
+		if err != nil {
+			t.Fatal(err)
+		}
+		key := []byte("list")
+		p, db := PartitionOf(key, 16), ks.View()
+		db.Begin(1, false)
+		it := db.Create(key, List, ListPack, 0)
+		value.InitPacked(it)
+		list := value.OpenList(it, &value.Limits{Entries: 100, Bytes: 1000, Node: 500})
+		for range 2000 {
+			list.Push(true, bytes.Repeat([]byte("e"), 100))
+		}
+		want, h := present(ks), ks.of(p)[0].heap
+		full := h.Live()
+		sn, err := ks.SnapshotOf(p)
+		if err != nil {
+			t.Fatal(err)
+		}
+		both := []*Snapshot{sn, ks.Savepoint(p)}
+		db.Delete(key)
+		both[first].Close()
+		for ks.Maintain(100) {
+		}
+		last := reading{both[1-first], map[string]string{}, want}
+		last.some(t, 2)
+		compare(t, last.got, want)
+		last.sn.Close()
+		settled(t, ks)
+		if h.Live() > full/10 {
+			t.Errorf("%d of %d bytes were not freed", h.Live(), full)
+		}
+		if err := ks.Close(); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+func TestNoSnapshotBeginsBesideASavepoint(t *testing.T) {
+	ks, err := Open(Options{Partitions: 16, Seed: 1})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer ks.Close()
+	savepoint := ks.Savepoint(3)
+	if _, err := ks.SnapshotOf(3); !errors.Is(err, ErrBusy) {
+		t.Errorf("a snapshot of what may be taken back: %v", err)
+	}
+	savepoint.Close()
+	sn, err := ks.SnapshotOf(3)
+	if err != nil {
+		t.Fatal(err)
+	}
+	sn.Close()
+}
+
+// TestATagThatIsInvalidatedAfterTheMarkKillsNothingInTheSnapshot: the invalidation may be rolled back, and
+// replicas that compare their states read them at different speeds.
+func TestATagThatIsInvalidatedAfterTheMarkKillsNothingInTheSnapshot(t *testing.T) {
+	ks, err := Open(Options{Partitions: 1, Seed: 1})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer ks.Close()
+	db, ledger := ks.View(), ks.ledger(0)
+	db.Begin(1, false)
+	for tag, key := range []string{"before", "after"} {
+		lease := value.Lease{Form: value.Filled, Born: ledger.Next(), Tags: binary.LittleEndian.AppendUint32(nil, uint32(tag))}
+		db.PutLeased([]byte(key), &lease, []byte("v"))
+	}
+	ledger.Invalidate(0, ledger.Next())
+	want := ks.LedgerState(0)
+	sn, err := ks.SnapshotOf(0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer sn.Close()
+	for range 2 {
+		ledger.Invalidate(0, ledger.Next())
+		ledger.Invalidate(1, ledger.Next())
+	}
+	sn.EachLedger(func(state []byte) {
+		if !bytes.Equal(state, want) {
+			t.Errorf("the ledger at the mark is %x, want %x", state, want)
+		}
+	})
+	for range 2 {
+		r, err := sn.Next()
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, dead := r.Leased(); dead != (string(r.Key) == "before") {
+			t.Errorf("%s: dead is %v", r.Key, dead)
+		}
+	}
+}
