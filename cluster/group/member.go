@@ -117,7 +117,7 @@ func (g *Group) step(ctx context.Context, prev uint64, allowed func(Configuratio
 	g.lease.suspend()
 	go func() {
 		future := change(c.Index)
-		err := future.Error()
+		err := awaitFuture(future, g.stopped)
 		g.lease.resume(term)
 		if err != nil {
 			ended <- end{err: stepOutcome(err)}

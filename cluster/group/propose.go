@@ -275,7 +275,7 @@ func (p *proposals) watchFuture(n *proposal) {
 	future := n.future
 	n.future = nil // looked at
 	go func() {
-		err := future.Error()
+		err := awaitFuture(future, p.group.stopped)
 		if err == nil {
 			return // applied is called, or was
 		}
