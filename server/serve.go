@@ -46,6 +46,11 @@ func (d connHandler) HungUp(c *network.Conn) (keep bool) {
 	return p != nil && !p.blocks() || s.redirecting == redirectSoon
 }
 
+// AllowsBacklog keeps the memory for long pipelines from clients that have not logged in.
+func (d connHandler) AllowsBacklog(c *network.Conn) bool {
+	return c.Session.(*session).is(authenticated)
+}
+
 // Closed ends the session.
 func (d connHandler) Closed(c *network.Conn, err error) { c.Session.(*session).close(err) }
 

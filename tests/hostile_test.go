@@ -2,10 +2,12 @@ package tests
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"io"
 	"math/rand/v2"
 	"net"
+	"os"
 	"strconv"
 	"strings"
 	"testing"
@@ -184,6 +186,36 @@ func TestADeepPipelineThatIsReadIsServedWhole(t *testing.T) {
 		t.Fatal(err)
 	}
 	b.check(t, hostileBound)
+}
+
+// TestAPipelineThatIsWrittenWholeIsServedAfterALogin: redis-py and others read nothing until all is sent. That
+// takes memory, which a client without the password does not get.
+func TestAPipelineThatIsWrittenWholeIsServedAfterALogin(t *testing.T) {
+	suite.Long(t)
+	t.Parallel()
+	p := startHostile(t)
+	c := dial(t, p)
+	key, value := strings.Repeat("k", 100), strings.Repeat("v", 200)
+	must(t, c, "SET", key, value)
+	must(t, c, "CONFIG", "SET", "requirepass", "secret")
+	const n = 200_000
+	for range n {
+		c.Queue("GET", key)
+	}
+	if err := c.Flush(); err != nil {
+		t.Fatal(err)
+	}
+	for i := range n {
+		if v, err := c.Read(); err != nil || v != value {
+			t.Fatalf("GET %d: %v, %v", i, v, err)
+		}
+	}
+
+	stranger := connect(t, p)
+	stranger.SetWriteDeadline(time.Now().Add(3 * time.Second)) //nolint:errcheck // shows at the write
+	if _, err := io.WriteString(stranger, strings.Repeat("GET k\r\n", 3_000_000)); !errors.Is(err, os.ErrDeadlineExceeded) {
+		t.Errorf("a client that has not logged in sends 21 MB: %v", err)
+	}
 }
 
 // TestSlowWritersHoldNobodyUp sends commands a byte at a time, from many.

@@ -81,12 +81,18 @@ func (c *Conn) inputCapacity(have int) int {
 func (c *Conn) publishInput() {
 	c.inSize.Store(int64(len(c.in) + c.held))
 	held := int64(cap(c.in) + c.held)
-	if was := c.inHeld.Swap(held); was != held {
-		c.srv.charge(held - was)
-		c.srv.partial.Add(held - was)
-		if held > was && c.srv.partialExceeded() {
-			c.srv.closeLargestPartial()
-		}
+	c.chargeInput(held - c.inHeld.Swap(held))
+}
+
+// chargeInput counts a change in the memory of input that waits.
+func (c *Conn) chargeInput(delta int64) {
+	if delta == 0 {
+		return
+	}
+	c.srv.charge(delta)
+	c.srv.partial.Add(delta)
+	if delta > 0 && c.srv.partialExceeded() {
+		c.srv.closeLargestPartial()
 	}
 }
 

@@ -51,6 +51,9 @@ type Conn struct {
 	greeted atomic.Bool // Session is set
 	class   atomic.Uint32
 	active  atomic.Int64 // ms of the last bytes received
+
+	blockedSince atomic.Int64            // ms since when unsent output keeps commands from being served; 0: it does not
+	backlog      atomic.Pointer[backlog] // nil: it never had one
 	bufferSizes
 }
 
@@ -75,6 +78,7 @@ const (
 	yielded                          // in the loop's list of those to serve again
 	awaitsWritable                   // for the socket to take more output
 	outputLimited                    // too much output unread; no Serve until it drains
+	backlogging                      // it has stalled while outputLimited: its input goes to the backlog
 	replyPending                     // the loop's shared writer has replies for it
 	closed
 )
@@ -143,7 +147,8 @@ func (c *Conn) SetHeld(n int) {
 
 // Unread tells whether more input may wait than Serve was given.
 func (c *Conn) Unread() bool {
-	return c.state&readable != 0 || c.fd < 0 && len(c.in) >= parkedInput
+	backlog, _ := c.backlogSize()
+	return c.state&readable != 0 || c.fd < 0 && len(c.in) >= parkedInput || backlog > 0
 }
 
 // Park stops Serve until Wake; input waits in the socket. A Wake that comes
@@ -254,7 +259,16 @@ func (c *Conn) Opened() time.Time { return time.UnixMilli(c.opened) }
 func (c *Conn) LastActive() int64 { return c.active.Load() }
 
 // InputSize is how many bytes wait to be used.
-func (c *Conn) InputSize() int { return int(c.inSize.Load()) }
+func (c *Conn) InputSize() int {
+	backlog, _ := c.backlogSize()
+	return int(c.inSize.Load() + backlog)
+}
+
+// inputHeld is the memory of the input that waits.
+func (c *Conn) inputHeld() int64 {
+	_, backlog := c.backlogSize()
+	return c.inHeld.Load() + backlog
+}
 
 // InputFree is how much room its input buffer has left.
 func (c *Conn) InputFree() int { return int(max(c.inHeld.Load()-c.inSize.Load(), 0)) }
@@ -270,7 +284,7 @@ func (c *Conn) OutputSize() int { return int(c.outSize.Load() + c.queued.Load())
 
 // MemoryUse is what the connection's buffers hold.
 func (c *Conn) MemoryUse() int {
-	return int(connSize + c.inHeld.Load() + c.outHeld.Load() + c.queued.Load())
+	return int(connSize + c.inputHeld() + c.outHeld.Load() + c.queued.Load())
 }
 
 // String names the connection in logs.

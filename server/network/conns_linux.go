@@ -55,7 +55,7 @@ func (l *loop) freeSlot(c *Conn) {
 	l.free = append(l.free, slot{c.slot.index, c.slot.use + 1})
 }
 
-// sweep closes connections that are idle or do not read.
+// sweep looks after connections that are idle or do not read.
 func (l *loop) sweep() {
 	for _, c := range l.conns {
 		switch {
@@ -64,6 +64,8 @@ func (l *loop) sweep() {
 			l.close(c, ErrOutputLimit)
 		case c.overIdleTimeout(l.nowMs):
 			l.close(c, ErrIdle)
+		case c.state&(outputLimited|backlogging) == outputLimited && c.stalled(l.nowMs):
+			l.beginBacklog(c)
 		}
 	}
 }

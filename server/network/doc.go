@@ -59,17 +59,17 @@
 //
 // # What a client may take
 //
-//   - QueryBuffer, one incomplete command: closed, logged
-//   - PartialTotal, incomplete commands of all: the client with the largest is closed
+//   - QueryBuffer, one incomplete command, or one backlog: closed, logged
+//   - PartialTotal, incomplete commands and backlogs of all: the client with the largest is closed
 //   - a promised 512 MB argument: at most 1 MiB (or 1/64 of PartialTotal) at once, then with what arrived
 //   - Output[class] hard, soft + time: closed, logged
 //   - Unread, replies that one client left unread: its commands are not executed until it reads; not closed
 //   - UnreadTotal, of all clients: above it no client with unread replies is served
 //   - MaxClients, Idle, Handshake, keep-alive: refused in Redis's words, closed, probed
 //
-// The Unread mark is 8 MiB, since a client that writes a whole pipeline before it reads anything works with
-// Redis, which buffers without bound. Price: with more replies than that, beyond what the kernel holds, both
-// sides wait for each other for ever.
+// A client that writes a whole pipeline before it reads anything works with Redis, which buffers replies without
+// bound. Here its commands are buffered instead, once it has stalled (backlog.go). Price: a pipeline with more
+// replies than Unread and the kernel hold, or under TLS than the kernel holds, waits up to 1.5 s once.
 //
 // # Decisions and their price
 //

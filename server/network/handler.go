@@ -25,6 +25,13 @@ type Handler interface {
 	Closed(c *Conn, err error)
 }
 
+// A BacklogHandler decides whose input is read and kept when the client sends on and reads no replies.
+// Clients of handlers without it wait until they read.
+type BacklogHandler interface {
+	// AllowsBacklog may be called by any goroutine.
+	AllowsBacklog(c *Conn) bool
+}
+
 // A HangUpHandler decides about a parked connection whose peer has closed its
 // sending side. Handlers without it have such connections closed at once.
 type HangUpHandler interface {

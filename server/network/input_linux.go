@@ -40,6 +40,9 @@ func (l *loop) input(c *Conn) {
 		return
 	}
 	l.returnWriter(c)
+	if c.state&(backlogging|closed) == backlogging {
+		l.readBacklog(c)
+	}
 }
 
 // read takes bytes from the socket once and serves them. false: closed.
@@ -58,7 +61,7 @@ func (l *loop) read(c *Conn) bool {
 		in = c.into
 	}
 	buf := in[have:]
-	n, errno := l.ahead.receive(c, buf)
+	n, more, errno := l.receive(c, buf)
 	switch {
 	case errno == syscall.EAGAIN:
 		c.state &^= readable
@@ -69,7 +72,7 @@ func (l *loop) read(c *Conn) bool {
 	case n == 0:
 		return l.endOfInput(c)
 	}
-	if n < len(buf) && c.state&hungUp == 0 {
+	if n < len(buf) && !more && c.state&hungUp == 0 {
 		c.state &^= readable // the next byte makes a new edge
 	}
 	l.traffic.received(n)

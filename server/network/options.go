@@ -51,7 +51,7 @@ type Limits struct {
 	Idle time.Duration
 	// KeepAlive is the time of silence after which TCP probes the peer.
 	KeepAlive time.Duration
-	// QueryBuffer bounds the bytes of a command that is not yet complete;
+	// QueryBuffer bounds the bytes of a command that is not yet complete, and of a backlog;
 	// 0: 1 GiB ("client-query-buffer-limit").
 	QueryBuffer int
 	// Output bounds unread replies, by Class ("client-output-buffer-limit").
@@ -61,7 +61,7 @@ type Limits struct {
 	// all clients together left less than UnreadTotal, 0: 64 MiB; above it no
 	// client that has unread replies is served. Neither closes a connection.
 	Unread, UnreadTotal int
-	// PartialTotal bounds the buffers of incomplete commands of all clients
+	// PartialTotal bounds the buffers of incomplete commands and backlogs of all clients
 	// together; over it, the client with the largest is cut. 0: 1 GiB.
 	PartialTotal int
 	// Handshake bounds the time of a TLS handshake; 0: 10 s.

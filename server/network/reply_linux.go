@@ -98,6 +98,9 @@ func (l *loop) awaitWritable(c *Conn) bool {
 	if c.out.Len() >= c.srv.unreadLimit() {
 		c.state |= outputLimited
 	}
+	if c.state&outputLimited != 0 {
+		c.blockedSince.CompareAndSwap(0, l.nowMs)
+	}
 	if c.overOutputLimit(l.nowMs) {
 		l.close(c, ErrOutputLimit)
 		return false
@@ -124,7 +127,8 @@ func (l *loop) detachWriter(c *Conn) {
 // writable goes on sending to a slow client, and serving it when it has read
 // enough.
 func (l *loop) writable(c *Conn) {
-	c.state &^= awaitsWritable
+	c.state &^= awaitsWritable | backlogging
+	c.blockedSince.Store(0)
 	if !l.flush(c) {
 		return
 	}
@@ -136,6 +140,7 @@ func (l *loop) writable(c *Conn) {
 	}
 	if c.state&outputLimited != 0 && c.out.Len() < c.srv.unreadLimit()/2+1 {
 		c.state &^= outputLimited
+		c.blockedSince.Store(0)
 		l.resume(c)
 		return
 	}

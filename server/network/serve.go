@@ -108,6 +108,7 @@ func (c *Conn) finish(reason error) {
 	c.gone.Store(true)
 	c.in, c.into = nil, nil
 	c.SetHeld(0)
+	c.dropBacklog()
 	if c.out != nil {
 		c.out.Reset(nil)
 		c.out = nil

@@ -326,22 +326,22 @@ func (s *Server) partialExceeded() bool {
 // the others take no more than they may.
 func (s *Server) closeLargestPartial() {
 	limit, sum := int64(s.limits.Load().PartialTotal), int64(0)
-	holders := slices.DeleteFunc(s.all(), func(c *Conn) bool { return c.gone.Load() || c.inHeld.Load() == 0 })
+	holders := slices.DeleteFunc(s.all(), func(c *Conn) bool { return c.gone.Load() || c.inputHeld() == 0 })
 	for _, c := range holders {
-		sum += c.inHeld.Load()
+		sum += c.inputHeld()
 	}
 	if sum <= limit {
 		return // those cut before are about to give back enough
 	}
-	slices.SortFunc(holders, func(a, b *Conn) int { return cmp.Compare(b.inHeld.Load(), a.inHeld.Load()) })
+	slices.SortFunc(holders, func(a, b *Conn) int { return cmp.Compare(b.inputHeld(), a.inputHeld()) })
 	for _, c := range holders {
 		if sum <= limit {
 			return
 		}
-		held := c.inHeld.Load()
+		held := c.inputHeld()
 		sum -= held
 		s.counts.inputCuts.Add(1)
-		s.log.Warn("network: closing the client with the largest incomplete command: all together take too much",
+		s.log.Warn("network: closing the client with the largest incomplete command or unread pipeline: all together take too much",
 			"client", c.RemoteAddr(), "id", c.id, "bytes", held, "limit", limit)
 		c.Kill(ErrInputTotal)
 	}

@@ -16,13 +16,14 @@ import (
 // stream serves one connection without a loop: under TLS, and on systems that
 // have no loops. One goroutine blocks in Read; whoever holds mu is the
 // connection's thread, the reader when bytes came, else a goroutine that lives
-// while there are messages. Writes block, which is all the back-pressure that
-// a pipeline needs.
+// while there are messages. Writes block, which slows a pipeline down; stream_backlog.go
+// reads meanwhile if one stalls.
 type stream struct {
-	srv  *Server
-	c    *Conn
-	sock net.Conn
-	mail mailbox
+	srv    *Server
+	c      *Conn
+	sock   net.Conn
+	mail   mailbox
+	reader streamReader
 
 	mu       sync.Mutex // the connection's thread
 	room     sync.Cond  // the reader waits here while a parked connection has input enough
@@ -57,7 +58,7 @@ func (s *Server) startStream(d *endpoint, sock net.Conn) {
 		return
 	}
 	st := &stream{srv: s, sock: sock}
-	st.room.L = &st.mu
+	st.room.L, st.reader.changed.L = &st.mu, &st.reader.mu
 	st.c = s.newConn(d, st, peer, -1)
 	if !s.admit(st.c) {
 		s.refuse(sock)
@@ -95,6 +96,7 @@ func (st *stream) run() {
 	} else if st.open() {
 		st.read()
 	}
+	st.endBacklog()
 	st.mu.Lock()
 	defer st.mu.Unlock()
 	st.mail.close()
@@ -143,7 +145,7 @@ func (st *stream) read() {
 	idle := make([]byte, idleRead)
 	for busy := false; ; {
 		if !busy {
-			n, err := st.sock.Read(idle)
+			n, err := st.receive(idle)
 			if !st.received(idle[:n], err) {
 				return
 			}
@@ -151,7 +153,7 @@ func (st *stream) read() {
 			continue
 		}
 		buf := busyReads.Get().(*[busyRead]byte)
-		n, err := st.sock.Read(buf[:])
+		n, err := st.receive(buf[:])
 		more := st.received(buf[:n], err)
 		busyReads.Put(buf)
 		if !more {
@@ -260,7 +262,9 @@ func (st *stream) returnWriter() {
 	for !st.writer.Empty() {
 		st.chunks = st.writer.Buffers(st.chunks[:0])
 		bufs := net.Buffers(st.chunks)
+		c.blockedSince.Store(st.srv.clock().UnixMilli())
 		n, err := bufs.WriteTo(st.sock)
+		c.blockedSince.Store(0)
 		st.srv.counts.sent(int(n))
 		st.writer.Advance(int(n))
 		if err != nil {
@@ -350,12 +354,15 @@ func (st *stream) handle(m message) {
 	}
 }
 
-// sweep closes a connection that is idle or does not read.
+// sweep looks after a connection that is idle or does not read.
 func (st *stream) sweep() {
 	now := st.srv.clock().UnixMilli()
 	if st.c.overOutputLimit(now) {
 		st.end(ErrOutputLimit)
 		return
+	}
+	if st.c.stalled(now) {
+		st.beginBacklog()
 	}
 	if !st.mu.TryLock() {
 		return // busy, so not idle

@@ -35,6 +35,7 @@ type toy struct {
 	opened, closed, hung atomic.Int64
 	served               atomic.Int64 // commands executed
 	pins                 atomic.Int64 // pinned values not yet released
+	backlogs             atomic.Bool  // are allowed
 
 	mu      sync.Mutex
 	waiters []*toySession
@@ -66,6 +67,8 @@ func (t *toy) HungUp(c *Conn) bool {
 	t.hung.Add(1)
 	return c.Session.(*toySession).keep
 }
+
+func (t *toy) AllowsBacklog(*Conn) bool { return t.backlogs.Load() }
 
 func (t *toy) Serve(c *Conn, in []byte) (used int) {
 	s := c.Session.(*toySession)

@@ -1,0 +1,42 @@
+package network
+
+import "syscall"
+
+// beginBacklog has a loop read a connection that has stalled, until its client takes output again.
+func (l *loop) beginBacklog(c *Conn) {
+	c.state |= backlogging | readable
+	l.readBacklog(c)
+}
+
+// readBacklog moves what the socket holds to the backlog, an iteration's share at a time.
+func (l *loop) readBacklog(c *Conn) {
+	for range readsPerIteration {
+		n, errno := receive(c.fd, l.scratch)
+		switch {
+		case errno != 0 && errno != syscall.EAGAIN:
+			l.close(c, reasonOf(errno))
+			return
+		case n == 0: // the end of the input is read again behind the backlog
+			return
+		case !c.addBacklog(l.scratch[:n]):
+			l.close(c, ErrInputLimit)
+			return
+		}
+		l.spent += n >> 10
+		c.active.Store(l.nowMs)
+	}
+	if c.state&yielded == 0 {
+		c.state |= yielded
+		l.yielded = append(l.yielded, c)
+	}
+}
+
+// receive returns a connection's next bytes: of its backlog, or from its socket. more: further ones may wait,
+// though buf was not filled.
+func (l *loop) receive(c *Conn, buf []byte) (n int, more bool, errno syscall.Errno) {
+	if n := c.takeBacklog(buf); n > 0 {
+		return n, true, 0
+	}
+	n, errno = l.ahead.receive(c, buf)
+	return n, false, errno
+}
