@@ -38,10 +38,9 @@ type batch struct {
 	from   cluster.NodeID // who sent it; "" for a batch of ours
 	client uint64         // who asked, on the node of origin; 0: nobody knows. Not in entries
 
-	evict, freed int64        // instead of commands: keys of so many bytes are to go
-	evictOf      string       // of the prefix that has a policy of its own; "": of the node's policy
-	again        *blockedCall // instead of commands: it is to be run again
-	patience     int64        // ms; how long it waits for memory
+	evict    *eviction    // instead of commands
+	again    *blockedCall // instead of commands: it is to be run again
+	patience int64        // ms; how long it waits for memory
 
 	sending
 	deadline int64 // ms; also of what waits for a log that takes nothing

@@ -34,3 +34,23 @@ func TxMessage(kind uint8, body []byte) string {
 func TxEntry(entry []byte) string {
 	return map[uint8]string{kindPrepare: "prepared", kindDecide: "decided", kindFinish: "finished"}[entry[1]]
 }
+
+// Evict queues an eviction of the node's policy. What it returns is closed when that has ended.
+func (l *Log) Evict(p int, bytes int64) <-chan struct{} {
+	ended := make(chan struct{})
+	pt := &l.parts[p]
+	pt.push(pt.newEviction(&eviction{bytes: bytes}, func() { close(ended) }), false)
+	return ended
+}
+
+// ProposeIn queues a write in one partition, and does not wait for it.
+func (l *Log) ProposeIn(p int, words ...string) {
+	b := newBatch()
+	b.p, b.flags, b.done = p, flagWrites, func(*batch, error) {}
+	var args [][]byte
+	for _, word := range words {
+		args = append(args, []byte(word))
+	}
+	b.add(args)
+	l.parts[p].push(b, false)
+}

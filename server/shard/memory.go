@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/cluster"
-	"github.com/cachedserver/cached/protocol"
 
 	"github.com/cachedserver/cached/protocol/pack"
 )
@@ -21,7 +20,7 @@ import (
 // A node without a bound says nothing, but heeds the reports of the others.
 //
 // Where less than the reserve is left, the leader lets the coldest keys go of its own
-// partitions there, by entries of their own (effects). Where nothing is left, writes
+// partitions there, by entries of their own (evict.go). Where nothing is left, writes
 // that need memory wait for that. If the policy lets nothing go they are refused, unless a
 // node's next report may have room for them: it tells how much was taken of what this leader
 // has charged, and what was deleted.
@@ -86,9 +85,6 @@ func (r *memory) wakeIfShort(n *nodeMemory) {
 func (r *nodeMemory) available() int64 { return r.free - r.charged - r.chargedBefore + r.freed }
 
 const (
-	evictEvery = 10 * time.Millisecond
-	evictBytes = 256 << 10 // in one entry
-	evictKeys  = 512
 	patience   = 2 * time.Second // of a write for memory
 	perCommand = 96              // bytes that a command may take beside its arguments
 	leastSpare = 1 << 20
@@ -240,107 +236,6 @@ func (l *Log) chargeRest(p int, bytes int64) {
 	}
 }
 
-// evictLoop keeps the reserve, and lets those go on who wait: each evictEvery while there is something to do.
-func (l *Log) evictLoop() {
-	for {
-		select {
-		case <-l.quit:
-			return
-		case <-l.memory.wake:
-		}
-		pause := time.After(evictEvery)
-		l.evictPrefixes()
-		l.evictSome()
-		if waiting := l.readmit(); waiting || l.ks.Bounded() || l.nodesShort() != nil {
-			signal(l.memory.wake)
-		}
-		select {
-		case <-l.quit:
-			return
-		case <-pause:
-		}
-	}
-}
-
-// nodesShort are the nodes that have less than their reserve, by how much.
-func (l *Log) nodesShort() map[cluster.NodeID]int64 {
-	l.memory.mu.Lock()
-	defer l.memory.mu.Unlock()
-	var short map[cluster.NodeID]int64
-	// order: it is a set.
-	for id, r := range l.memory.nodes {
-		if missing := r.reserve - r.available(); r.told && missing > 0 {
-			if short == nil {
-				short = map[cluster.NodeID]int64{}
-			}
-			short[id] = missing
-		}
-	}
-	return short
-}
-
-// evictSome lets the coldest keys go of our partitions on nodes that are short.
-func (l *Log) evictSome() {
-	short := l.nodesShort()
-	if short == nil || !l.ks.Evicts() {
-		return
-	}
-	topo := l.cluster.Topology()
-	for range 8 {
-		missing := int64(0)
-		p, of := l.ks.Coldest(func(p int) bool {
-			if !l.leads(p) || p >= len(topo.Partitions) {
-				return false
-			}
-			for _, r := range topo.Partitions[p].Replicas {
-				if short[r.Node] > 0 {
-					return true
-				}
-			}
-			return false
-		})
-		if p < 0 {
-			return
-		}
-		for _, r := range topo.Partitions[p].Replicas {
-			missing = max(missing, short[r.Node])
-		}
-		freed := l.evictFrom(p, of, min(missing, evictBytes))
-		for _, r := range topo.Partitions[p].Replicas {
-			short[r.Node] -= freed
-		}
-		if freed == 0 {
-			return
-		}
-	}
-}
-
-// evictFrom lets keys of a partition go, of the prefix that has a policy of its own or of
-// the node's policy, and waits until that is committed.
-func (l *Log) evictFrom(p int, prefix string, bytes int64) (freed int64) {
-	done, begun := make(chan error, 1), nowMs()
-	b := newBatch()
-	b.p, b.flags, b.evict, b.evictOf = p, flagWrites|flagSpeculate, bytes, prefix
-	b.deadline = nowMs() // where the log takes nothing, other partitions do not wait for this one
-	b.done = func(_ *batch, err error) { done <- err }
-	l.parts[p].enqueue(b, false)
-	if <-done != nil {
-		return 0
-	}
-	l.creditEvicted(p, b.freed, begun)
-	return b.freed
-}
-
-// creditEvicted gives back what an eviction has freed, before the nodes say so. A report that came since it
-// began may have it already.
-func (l *Log) creditEvicted(p int, bytes, begun int64) {
-	l.chargeNodes(p, func(r *nodeMemory) {
-		if r.at < begun {
-			r.freed += bytes
-		}
-	})
-}
-
 // chargeNodes notes something of all nodes that have a partition.
 func (l *Log) chargeNodes(p int, note func(*nodeMemory)) {
 	topo := l.cluster.Topology()
@@ -355,17 +250,6 @@ func (l *Log) chargeNodes(p int, note func(*nodeMemory)) {
 			l.memory.wakeIfShort(r)
 		}
 	}
-}
-
-// runEvict is an eviction when its turn has come.
-func (pt *partition) runEvict(b *batch, kept *[]byte) {
-	db := pt.call.DB
-	db.Begin(pt.call.Now, true)
-	b.freed = db.EvictIn(pt.p, b.evictOf, b.evict, evictKeys, func(n int, key []byte) {
-		e := protocol.Entry{Version: db.Version(), DB: uint32(n), Commands: [][][]byte{{[]byte("DEL"), key}}}
-		at := protocol.AppendEntry(nil, &e)
-		*kept = pack.AppendBytes(*kept, at)
-	})
 }
 
 // readmit lets batches go on that have waited for memory, and tells whether some wait on.

@@ -42,6 +42,7 @@ const (
 	stepJoin                  // it is to propose with the next round
 	stepPropose               // what is queued becomes an entry, which all replicas run
 	stepSpeculate             // it is run here first
+	stepEvict                 // the victims of an eviction become an entry
 )
 
 // next decides, and changes nothing. It must be called with mu held.
@@ -55,6 +56,8 @@ func (pt *partition) next() step {
 			return stepNone
 		}
 		return stepSpeculate
+	case pt.queued[0].evict != nil:
+		return stepEvict
 	case !pt.inRound:
 		return stepJoin
 	}
@@ -78,6 +81,8 @@ func (pt *partition) take() *proposal {
 		pr := pt.track(pt.dequeue(pt.entryEnd()))
 		pr.round = pt.log.groupCommit.join(len(pr.batches))
 		return pr
+	case s == stepEvict:
+		return pt.track(pt.dequeue(1))
 	case s == stepSpeculate && pt.applyMu.TryLock(): // else whoever has it advances when it is done
 		list := pt.dequeue(pt.speculationEnd())
 		if list[0].alone() {
@@ -106,16 +111,18 @@ func (pt *partition) advance() {
 // work is advance of who has set working.
 func (pt *partition) work() {
 	for pr := pt.take(); pr != nil; pr = pt.take() {
-		if !pr.effects {
-			pr.pack()
-			pt.log.cluster.Propose(pt.p, pr.entry, pr.failed)
-			continue
-		}
-		if t := exclusiveOf(pr.batches); t != nil {
+		switch t := exclusiveOf(pr.batches); {
+		case t != nil:
 			t.myTurn <- pr // whoever waits for it runs them all, and goes on working
 			return
+		case pr.effects:
+			pt.speculate(pr)
+		case pr.batches[0].evict != nil:
+			pt.proposeEviction(pr)
+		default:
+			pr.pack()
+			pt.log.cluster.Propose(pt.p, pr.entry, pr.failed)
 		}
-		pt.speculate(pr)
 	}
 }
 
@@ -230,10 +237,10 @@ func sizeOf(list []*batch) (bytes int) {
 }
 
 // entryEnd is how many batches of the queue go together into an entry: up to the first that
-// must be speculated. The first goes in any case: next has judged it, and who waited for its
+// must be speculated, or is an eviction. The first goes in any case: next has judged it, and who waited for its
 // key may have come since. It must be called with mu held.
 func (pt *partition) entryEnd() (n int) {
-	for size := 0; n == 0 || n < len(pt.queued) && size < maxEntry && !pt.mustSpeculate(pt.queued[n]); n++ {
+	for size := 0; n == 0 || n < len(pt.queued) && size < maxEntry && pt.queued[n].evict == nil && !pt.mustSpeculate(pt.queued[n]); n++ {
 		size += pt.queued[n].size()
 	}
 	return n
@@ -277,6 +284,11 @@ func (pt *partition) mustSpeculate(b *batch) bool {
 
 // wakes tells whether somebody waits for a key of a batch.
 func (pt *partition) wakes(b *batch) bool {
+	return !pt.eachChanged(b, func(key []byte) bool { return !pt.log.engine.Waited(key) })
+}
+
+// eachChanged visits the keys that a batch may change. False: visit has said so, or any key may be changed.
+func (pt *partition) eachChanged(b *batch, visit func(key []byte) bool) bool {
 	d := pack.Reader{Rest: b.body}
 	var args, keys [][]byte
 	for d.More() {
@@ -286,16 +298,16 @@ func (pt *partition) wakes(b *batch) bool {
 			continue
 		}
 		if cmd.Is(command.AllKeys) {
-			return true
+			return false
 		}
 		keys = cmd.KeysOf(args, keys[:0])
 		for _, key := range keys {
-			if pt.log.engine.Waited(key) {
-				return true
+			if !visit(key) {
+				return false
 			}
 		}
 	}
-	return false
+	return true
 }
 
 // proposal is an entry on its way, or one that is about to be made.
@@ -393,9 +405,30 @@ func (pt *partition) refused(pr *proposal) (left []*batch, was bool) {
 	if pr.effects || !pt.leads.Load() {
 		return pr.batches, true
 	}
-	pt.queued = slices.Insert(pt.queued, 0, pr.batches...)
-	pt.count(len(pr.batches), sizeOf(pr.batches))
+	pt.pushFront(pr.batches)
 	return nil, true
+}
+
+// requeue takes back a proposal that was not given to the log.
+func (pt *partition) requeue(pr *proposal) {
+	pt.mu.Lock()
+	pt.remove(pr)
+	leads := pt.leads.Load()
+	if leads {
+		pt.pushFront(pr.batches)
+	}
+	pt.mu.Unlock()
+	if !leads {
+		for _, b := range pr.batches {
+			b.done(b, errNotLogged)
+		}
+	}
+}
+
+// pushFront puts batches at the head of the queue. It must be called with mu held.
+func (pt *partition) pushFront(list []*batch) {
+	pt.queued = slices.Insert(pt.queued, 0, list...)
+	pt.count(len(list), sizeOf(list))
 }
 
 // Room tells that a partition's log takes entries again.

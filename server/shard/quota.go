@@ -11,8 +11,7 @@ import (
 // alone, when a batch comes to be proposed:
 //
 //	there is room       nothing happens
-//	keys have to go     an eviction of that prefix, as ever speculated and replicated by
-//	                    what went, is queued before the batch
+//	keys have to go     an eviction of that prefix is queued before the batch
 //	none may go         the command is replaced by a refusal, so that all replicas
 //	                    answer the same
 //
@@ -106,15 +105,8 @@ func (pt *partition) evictPrefix(prefix string, bytes int64) {
 	if pt.thinning.Swap(true) {
 		return
 	}
-	b, begun := newBatch(), nowMs()
-	b.p, b.flags, b.evict, b.evictOf = pt.p, flagWrites|flagSpeculate, min(bytes, evictBytes), prefix
-	b.done = func(b *batch, err error) {
-		pt.thinning.Store(false)
-		if err == nil {
-			pt.log.creditEvicted(pt.p, b.freed, begun)
-		}
-	}
-	pt.push(b, true)
+	x := &eviction{bytes: min(bytes, evictBytes), prefix: prefix}
+	pt.push(pt.newEviction(x, func() { pt.thinning.Store(false) }), true)
 }
 
 // evictPrefixes keeps the prefixes below their shares in the partitions that we lead.

@@ -173,8 +173,8 @@ func (pt *partition) runBatches(e *entry, list []*batch, kept *[]byte) (done []*
 			done = append(done, b)
 			continue
 		}
-		if b.evict > 0 {
-			pt.runEvict(b, kept)
+		if b.evict != nil {
+			pt.runEvict(b.evict, kept)
 			done = append(done, b)
 			continue
 		}

@@ -90,10 +90,7 @@ func (s *stripe) evict(g *prefixGroup, next uint64) bool {
 	if handle == 0 || cold < next {
 		return false
 	}
-	e := entry(s.heap.Bytes(handle))
-	ix := s.ids[e.index()]
-	s.removed(ix, e, Evicted)
-	s.drop(ix, handle, s.ks.hash.sum(s.key(e)), true)
+	s.evictVictim(handle)
 	s.tell()
 	s.victimOf(g)
 	return true

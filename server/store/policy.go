@@ -66,7 +66,7 @@ func (sc *scheme) covers(e entry) bool {
 
 // policyOf is the policy that knows an entry, nil if none does.
 func (s *stripe) policyOf(handle uint32, e entry) eviction.Policy {
-	if s.isMark(e) {
+	if s.isMark(e) || s.victims != nil && s.victims[handle] {
 		return nil
 	}
 	if s.prefixes != nil {
@@ -85,6 +85,7 @@ func (s *stripe) policyOf(handle uint32, e entry) eviction.Policy {
 
 // track tells of a written entry; was is who knew it before.
 func (s *stripe) track(handle uint32, hash uint64, was eviction.Policy) {
+	s.forgetVictim(handle)
 	if s.policy == nil && !s.prefixPolicies {
 		return
 	}

@@ -51,6 +51,8 @@ type nodePolicy struct {
 	counts eviction.Counter // policy, if it keeps frequencies
 	clock  uint64           // ticksPerMs times the time of the last write, and the accesses since; see tick
 	change *policyChange    // from another policy; nil: none is under way
+
+	victims map[uint32]bool // entries that no policy knows, since they are about to be evicted: victims.go
 }
 
 // stripeFigures counts what has happened in a stripe.
@@ -102,7 +104,7 @@ func (s *stripe) renew() {
 	s.wheel = &wheel{heap: s.heap}
 	clear(s.dbs)
 	s.ids, s.dying, s.deleted, s.deletedSize = nil, nil, nil, 0
-	s.reminders = nil
+	s.reminders, s.victims = nil, nil
 	s.large, s.dataset = 0, 0
 	s.due.Store(never)
 	s.setPolicy(s.ks.scheme.Load())
@@ -327,6 +329,7 @@ func (s *stripe) drop(ix *index, handle uint32, hash uint64, evicted bool) {
 	default:
 		p.Remove(handle)
 	}
+	s.forgetVictim(handle)
 	if s.change != nil {
 		s.change.mark(handle, false)
 	}

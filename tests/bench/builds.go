@@ -19,6 +19,9 @@ var buildTables = []buildTable{
 	{"memory", 0, nil, []way{newWay("set", 50, 1, 20_000), newWay("set", 1, 1, 2_500), newWay("set", 50, 16, 150_000)}},
 	{"reads", 0, nil, []way{newWay("get", 50, 1, 60_000), newWay("get", 50, 16, 600_000)}},
 	{"far", time.Millisecond, nil, []way{newWay("set", 50, 1, 10_000), newWay("set", 50, 16, 100_000), newWay("set", 1, 1, 300)}},
+	{"exec", 0, nil, []way{newWay("exec", 50, 1, 15_000), newWay("exec2", 50, 1, 15_000), newWay("blpop", 50, 1, 10_000)}},
+	{"farexec", time.Millisecond, nil, []way{newWay("exec", 50, 1, 10_000), newWay("blpop", 50, 1, 5_000)}},
+	{"full", time.Millisecond, fullSettings, []way{newWay("large", 50, 16, manyKeys), newWay("large", 50, 1, 10_000), newWay("mixed", 50, 1, manyKeys)}},
 	{"everysec", 0, []string{"--appendonly", "yes", "--appendfsync", "everysec"}, []way{newWay("set", 50, 1, 20_000), newWay("set", 50, 16, 150_000)}},
 	{"always", 0, []string{"--appendonly", "yes", "--appendfsync", "always"}, []way{newWay("set", 50, 1, 5_000), newWay("set", 50, 16, 50_000), newWay("set", 1, 1, 500)}},
 }

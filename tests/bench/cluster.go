@@ -120,9 +120,12 @@ func (b *bench) compareWay(w way, p both) error {
 	return b.pairRows(w, b.contenders(w, p.ours, p.theirs, p.leads))
 }
 
+// fullSettings leave no room for manyKeys values of a kilobyte.
+var fullSettings = []string{"--maxmemory", "64mb", "--maxmemory-policy", "allkeys-lru"}
+
 // fullMemory measures writes for which other keys are evicted.
 func (b *bench) fullMemory() error {
-	p, err := b.startBoth(time.Millisecond, "--maxmemory", "64mb", "--maxmemory-policy", "allkeys-lru")
+	p, err := b.startBoth(time.Millisecond, fullSettings...)
 	if err != nil {
 		return err
 	}

@@ -38,9 +38,15 @@ var operations = map[string]operation{
 		return [][]string{{"RPUSH", list, hundredBytes}, {"BLPOP", list, "1"}}
 	}},
 	"large": {what: "SET 1 KB with full memory", request: func(key string) [][]string { return [][]string{{"SET", key, kilobyte}} }},
+	"mixed": {what: "19 GETs and a SET 20 KB with full memory", request: func(key string) [][]string {
+		if protocol.Slot([]byte(key))%20 == 0 {
+			return [][]string{{"SET", key, twentyKilobytes}}
+		}
+		return [][]string{{"GET", key}}
+	}},
 }
 
-var kilobyte = strings.Repeat("x", 1000)
+var kilobyte, twentyKilobytes = strings.Repeat("x", 1000), strings.Repeat("x", 20_000)
 
 // way is one of the loads that both sides of a row get.
 type way struct {

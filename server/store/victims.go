@@ -1,0 +1,130 @@
+package store
+
+import (
+	"maps"
+	"slices"
+)
+
+// In a cluster the leader's policy chooses what is evicted, and the log tells all replicas. Until that entry
+// is committed a key must not seem to be gone, for the next leader might still have it. So there are two steps:
+//
+//	ChooseVictims   takes keys out of their policy, so that it names the next ones; they are served as before
+//	Evicted         deletes one, on every replica
+//
+// A victim that is written meanwhile goes back to its policy, and so do those that are left at SpareVictims.
+
+// VictimFunc is told of a key that a policy lets go. False: it stays, and does not count.
+type VictimFunc func(db int, key []byte) bool
+
+// ChooseVictims names the coldest keys of a partition until they have so many bytes of dataset, at most max
+// keys: those of the node's policy, or of a prefix that has one of its own. Its stripes must be locked by db.
+func (db *DB) ChooseVictims(p int, prefix string, bytes int64, max int, take VictimFunc) (chosen int64) {
+	return db.eachVictim(p, prefix, bytes, max, func(s *stripe, handle uint32, e entry) bool {
+		ix := s.ids[e.index()]
+		if ix.db < 0 { // flushed: no replica serves it
+			s.evictVictim(handle)
+			return true
+		}
+		s.policyOf(handle, e).Evict(handle, s.ks.hash.sum(s.key(e)))
+		if s.victims == nil {
+			s.victims = map[uint32]bool{}
+		}
+		s.victims[handle] = true
+		return take(ix.db, s.key(e))
+	})
+}
+
+// EvictIn is ChooseVictims that deletes the keys at once.
+func (db *DB) EvictIn(p int, prefix string, bytes int64, max int, visit func(db int, key []byte)) (freed int64) {
+	return db.eachVictim(p, prefix, bytes, max, func(s *stripe, handle uint32, e entry) bool {
+		if ix := s.ids[e.index()]; ix.db >= 0 {
+			visit(ix.db, s.key(e))
+		}
+		s.evictVictim(handle)
+		return true
+	})
+}
+
+// eachVictim has remove take the coldest entries out of their policy, and returns the bytes of those that count.
+func (db *DB) eachVictim(p int, prefix string, bytes int64, max int, remove func(*stripe, uint32, entry) (counts bool)) (sum int64) {
+	ks, part := db.v.ks, db.v.ks.of(p)
+	g := ks.groups.now.Load().find(prefix)
+	if g == nil && prefix != "" {
+		return 0 // it was forgotten meanwhile
+	}
+	db.v.wrote = true
+	for i := range part {
+		part[i].endCopies()
+		part[i].victimOf(g)
+	}
+	for ; max > 0 && sum < bytes; max-- {
+		s := ks.coldestIn(part, g)
+		if s == nil {
+			break
+		}
+		handle, _ := s.victimOf(g)
+		if handle == 0 {
+			continue // another stripe's, then
+		}
+		e := entry(s.heap.Bytes(handle))
+		if size := s.charge(e); remove(s, handle, e) {
+			sum += size
+		}
+		s.victimOf(g)
+	}
+	for i := range part {
+		part[i].tell()
+	}
+	return sum
+}
+
+// coldestIn is the stripe with the coldest victim, as far as they have been asked; nil:
+// none has any.
+func (ks *Keyspace) coldestIn(part []stripe, g *prefixGroup) (best *stripe) {
+	most := uint64(0)
+	for i := range part {
+		if c := ks.coldOf(g, part[i].number).Load(); c > most && c != coldnessUnknown {
+			best, most = &part[i], c
+		}
+	}
+	return best
+}
+
+// evictVictim deletes the entry that its policy names as the victim.
+func (s *stripe) evictVictim(handle uint32) {
+	e := entry(s.heap.Bytes(handle))
+	ix := s.ids[e.index()]
+	s.removed(ix, e, Evicted)
+	s.drop(ix, handle, s.ks.hash.sum(s.key(e)), true)
+}
+
+// Evicted deletes a key that the leader's policy has let go, also one that commands do not see, such as a stale value.
+func (db *DB) Evicted(key []byte) {
+	hash := db.v.hashOf(key)
+	s := db.v.ks.stripe(hash)
+	handle := s.find(s.dbs[db.n], hash, key)
+	if handle == 0 {
+		return
+	}
+	e := entry(s.heap.Bytes(handle))
+	s.removed(s.ids[e.index()], e, Evicted)
+	db.discard(s, handle, hash)
+}
+
+// SpareVictims gives the victims of a partition that are still there back to their policies.
+func (ks *Keyspace) SpareVictims(p int) { ks.eachOf(p, (*stripe).spareVictims) }
+
+func (s *stripe) spareVictims() {
+	victims := s.victims
+	s.victims = nil
+	for _, handle := range slices.Sorted(maps.Keys(victims)) {
+		s.track(handle, s.ks.hash.sum(s.key(s.heap.Bytes(handle))), nil)
+	}
+}
+
+// forgetVictim notes that an entry is written or deleted.
+func (s *stripe) forgetVictim(handle uint32) {
+	if s.victims != nil {
+		delete(s.victims, handle)
+	}
+}
