@@ -83,7 +83,7 @@ func (g *Group) assemble() {
 	g.peers = peers{group: g, known: map[ServerID]*peer{}}
 	g.wire = newWire(g)
 	g.fastPath = fastPath{group: g, wake: make(chan struct{}, 1)}
-	g.log.room = g.proposals.room
+	g.log.room, g.log.retention = g.proposals.room, g.peers.retention
 	g.log.onStoring, g.log.onStored = g.fastPath.onStoring, g.fastPath.onStored
 	g.log.unreadable = g.unreadable
 }

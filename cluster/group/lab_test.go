@@ -261,6 +261,7 @@ type toy struct {
 	slow    time.Duration // for each piece of a snapshot
 	failing bool          // Restore fails in the middle
 	open    atomic.Int32  // snapshots that are not closed
+	taken   atomic.Int32  // snapshots so far
 }
 
 func newToy() *toy { return &toy{data: map[string]string{}, replies: map[uint64]string{}} }
@@ -358,6 +359,7 @@ func (m *toy) Snapshot() (group.Snapshot, error) {
 		return nil, err
 	}
 	m.open.Add(1)
+	m.taken.Add(1)
 	return toySnapshot{b.Bytes(), m.slow, &m.open}, nil
 }
 

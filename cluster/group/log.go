@@ -2,6 +2,7 @@ package group
 
 import (
 	"errors"
+	"math"
 	"sync"
 	"sync/atomic"
 
@@ -43,6 +44,7 @@ type log struct {
 	room      func()            // bytes went: who waits for room may go on
 	onStoring func([]*raft.Log) // entries are about to be written to the disk
 	onStored  func([]*raft.Log)
+	retention func(first, applied uint64) retention // called with mu held
 	// unreadable is told of an entry that the disk cannot read; false: Raft takes the error.
 	unreadable func(error) bool
 
@@ -52,7 +54,6 @@ type log struct {
 	bytes        int64
 	applied      uint64
 	holds        map[*hold]struct{}
-	lagging      bool // a live peer needs more than calm: keep up to the limit
 	anchor       position
 	base         uint64 // what the last install covered: Raft knows its term, and may ask for what follows
 	firstPhantom uint64 // first phantom index
@@ -75,7 +76,11 @@ type hold struct{ from uint64 }
 
 func newLog(b *Budget, disk raft.LogStore) *log {
 	b.groups.Add(1)
-	return &log{budget: b, disk: disk, holds: map[*hold]struct{}{}, room: func() {}, onStoring: func([]*raft.Log) {}, onStored: func([]*raft.Log) {}, grown: make(chan struct{}, 1)}
+	return &log{
+		budget: b, disk: disk, holds: map[*hold]struct{}{}, grown: make(chan struct{}, 1),
+		room: func() {}, onStoring: func([]*raft.Log) {}, onStored: func([]*raft.Log) {},
+		retention: func(uint64, uint64) retention { return retention{} },
+	}
 }
 
 func (l *log) close() {
@@ -343,21 +348,15 @@ func (l *log) count(delta int64) {
 }
 
 // trim drops the head down to what is to be kept. It must be called with mu held.
-func (l *log) trim() {
-	if l.applied < minTrim && l.disk == nil {
+func (l *log) trim() { l.trimTo(math.MaxInt64) }
+
+// trimTo is trim that keeps no more than most bytes of what may go.
+func (l *log) trimTo(most int64) {
+	if l.applied < minTrim && l.disk == nil || l.bytes <= min(most, l.budget.idleLimit()) {
 		return
 	}
-	keep := l.budget.idleLimit()
-	if l.lagging {
-		keep = max(keep, l.budget.limit(l.bytes)/2)
-	}
-	end := l.applied + 1 // entries below it may go
-	if l.disk != nil {
-		end = l.last() // all is on disk
-	}
-	for h := range l.holds {
-		end = min(end, h.from)
-	}
+	keep, end := l.kept()
+	keep = min(keep, most)
 	n, bytes := 0, l.bytes
 	for bytes > keep && n < l.entries.n && l.first+uint64(n) < end {
 		bytes -= cost(l.entries.at(n))
@@ -374,14 +373,39 @@ func (l *log) trim() {
 	}
 }
 
+// kept tells how many bytes the log keeps, and from which entry on it keeps all. It must be called with mu held.
+func (l *log) kept() (bytes int64, from uint64) {
+	bytes, from = l.budget.idleLimit(), l.applied+1
+	if l.disk != nil {
+		from = l.last() // all is on disk
+	} else {
+		r := l.retention(l.first, l.applied)
+		if r.from != 0 {
+			from = min(from, r.from)
+		}
+		if r.stalled {
+			bytes = max(bytes, l.budget.limit(l.bytes)/2)
+		}
+	}
+	for h := range l.holds {
+		from = min(from, h.from)
+	}
+	return bytes, from
+}
+
 // reached says that the machine has applied so far.
 func (l *log) reached(index uint64) {
 	l.mu.Lock()
 	l.applied = index
+	l.mu.Unlock()
+	l.shrink()
+}
+
+// shrink drops what nobody needs any more.
+func (l *log) shrink() {
+	l.mu.Lock()
 	before := l.bytes
-	if l.bytes > l.budget.idleLimit() {
-		l.trim()
-	}
+	l.trim()
 	freed := l.bytes < before
 	l.mu.Unlock()
 	if freed {
@@ -398,18 +422,8 @@ func (l *log) fits(more int64) bool {
 	if l.disk != nil || l.bytes+more <= limit {
 		return true
 	}
-	lagging := l.lagging
-	l.lagging = false
-	l.trim()
-	l.lagging = lagging
+	l.trimTo(limit - more)
 	return l.bytes+more <= limit || l.bytes <= limit/8
-}
-
-// keepMore says whether a live peer lags behind the calm log.
-func (l *log) keepMore(yes bool) {
-	l.mu.Lock()
-	l.lagging = yes
-	l.mu.Unlock()
 }
 
 // installed says that a snapshot up to an entry has replaced the state: the

@@ -47,6 +47,10 @@ type peer struct {
 	// silent: a heartbeat has failed, and it has answered nothing since.
 	silent atomic.Bool
 
+	sent       atomic.Uint64 // the last entry that it has, or that is on its way; 0: not known (retention.go)
+	stoodAt    uint64        // guarded by the mu of peers: sent, when it was last seen to lack entries,
+	stoodSince time.Duration // and since when it is that
+
 	mu      sync.Mutex
 	past    bool   // its term has ended: nobody looks after it
 	matches bool   // its log was seen to be a beginning of this leader's
@@ -85,7 +89,6 @@ func (p *peers) end(term uint64) {
 	if p.term == term {
 		p.forget(term + 1)
 	}
-	p.group.log.keepMore(false)
 }
 
 // forget must be called with mu held.
@@ -232,7 +235,7 @@ func (g *Group) Progress() []Peer {
 }
 
 // onHeartbeatAnswered is done at each answered heartbeat: it moves the hold of a filled peer,
-// keeps more log while one lags, pushes one that stands still, chooses the quorum followers, and tells one
+// drops the log that was kept for one, pushes one that stands still, chooses the quorum followers, and tells one
 // the commit index if no entry has done so.
 func (g *Group) onHeartbeatAnswered(p *peer, term uint64) {
 	now := g.opts.Now()
@@ -255,11 +258,7 @@ func (g *Group) onHeartbeatAnswered(p *peer, term uint64) {
 		g.log.move(held.hold, index)
 	}
 	g.chooseQuorumFollowers(term, now)
-	if lag > caughtUp {
-		g.log.keepMore(true)
-	} else if g.peers.allNear() {
-		g.log.keepMore(false)
-	}
+	g.log.shrink()
 	if stuck {
 		g.resend()
 	}
@@ -288,20 +287,6 @@ func (p *peers) expire(now time.Duration) {
 	for _, s := range gone {
 		p.group.log.release(s.hold)
 	}
-}
-
-func (p *peers) allNear() bool {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	for _, q := range p.known {
-		q.mu.Lock()
-		far := q.lag > caughtUp && q.contact > 0
-		q.mu.Unlock()
-		if far {
-			return false
-		}
-	}
-	return true
 }
 
 // Announce has the followers learn at once what is committed. They hear of it else with the

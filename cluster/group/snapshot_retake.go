@@ -14,6 +14,14 @@ import (
 
 var errNoAnswer = errors.New("group: the replica that is to be filled does not answer")
 
+// isSilent tells whether a peer's last heartbeat has failed, or is overdue. A heartbeat to one that hangs
+// takes seconds to fail, and a snapshot for it would hold the log for so long, until writes wait.
+func (g *Group) isSilent(p *peer) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.silent.Load() || p.contact > 0 && g.opts.Now()-p.contact >= g.opts.Timings.heartbeatInterval()*4/3
+}
+
 // retake closes a snapshot that was taken for a silent peer, and returns another once the peer
 // answers. It writes the new position into the request, and into what Raft has of the old one.
 func (s *snapshots) retake(old *stream, p *peer, args *raft.InstallSnapshotRequest) (*stream, error) {
@@ -38,7 +46,7 @@ func (g *Group) awaitAnswer(p *peer, term uint64) error {
 	defer limit.Stop()
 	look := time.NewTicker(g.opts.Timings.Heartbeat / 10)
 	defer look.Stop()
-	for p.silent.Load() {
+	for g.isSilent(p) {
 		if !g.current(term) {
 			return ErrNotLeader
 		}

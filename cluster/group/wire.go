@@ -125,6 +125,14 @@ func provenCommit(args *raft.AppendEntriesRequest) uint64 {
 	return min(args.LeaderCommitIndex, args.PrevLogEntry+uint64(len(args.Entries)))
 }
 
+// lastOf is the index at which a request ends.
+func lastOf(args *raft.AppendEntriesRequest) uint64 {
+	if n := len(args.Entries); n > 0 {
+		return args.Entries[n-1].Index
+	}
+	return args.PrevLogEntry
+}
+
 // AppendEntries implements raft.Transport.
 func (w *wire) AppendEntries(id raft.ServerID, to raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
 	if w.muted() {
@@ -135,13 +143,15 @@ func (w *wire) AppendEntries(id raft.ServerID, to raft.ServerAddress, args *raft
 	}
 	peer := w.group.peers.get(id, args.Term)
 	args.LeaderCommitIndex = provenCommit(args)
+	peer.sent.Store(args.PrevLogEntry) // Raft may have gone back
 	err := w.Transport.AppendEntries(id, to, args, resp)
 	if err == nil {
 		peer.silent.Store(false)
 	}
 	if err == nil && resp.Success && resp.Term == args.Term {
 		peer.toldCommit(args.LeaderCommitIndex)
-		peer.match(args.PrevLogEntry + uint64(len(args.Entries)))
+		peer.match(lastOf(args))
+		w.group.noteSent(peer, lastOf(args))
 	}
 	return err
 }
@@ -236,14 +246,19 @@ func (p *pipeline) AppendEntries(args *raft.AppendEntriesRequest, resp *raft.App
 		p.peer = p.wire.group.peers.get(p.id, args.Term)
 	}
 	if s, able := p.AppendPipeline.(settledPipeline); able && p.wire.group.fastPath.awaitReplicated(p.peer, args) {
+		p.wire.group.noteSent(p.peer, lastOf(args))
 		return s.Settled(args, resp)
 	}
 	p.tell(args)
 	f, err := p.AppendPipeline.AppendEntries(args, resp)
-	if err == nil && p.peer.lazy.Load() {
+	if err != nil {
+		return nil, err
+	}
+	p.wire.group.noteSent(p.peer, lastOf(args))
+	if p.peer.lazy.Load() {
 		p.wire.group.delayLazyFollower(args)
 	}
-	return f, err
+	return f, nil
 }
 
 // tell has the follower learn how far this leader has committed once in lazyInterval, unless
@@ -323,7 +338,7 @@ func (w *wire) InstallSnapshot(id raft.ServerID, to raft.ServerAddress, args *ra
 	}
 	peer := w.group.peers.get(id, args.Term)
 	s, _ := data.(*stream)
-	if s != nil && peer.silent.Load() {
+	if s != nil && w.group.isSilent(peer) {
 		var err error
 		if s, err = w.group.snapshots.retake(s, peer, args); err != nil {
 			return err
@@ -336,6 +351,7 @@ func (w *wire) InstallSnapshot(id raft.ServerID, to raft.ServerAddress, args *ra
 	arrived := err == nil && resp.Success
 	if arrived {
 		peer.match(args.LastLogIndex)
+		peer.sent.Store(args.LastLogIndex)
 	}
 	peer.filled(s, arrived)
 	return err

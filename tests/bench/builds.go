@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"os"
 	"slices"
 	"strings"
 	"time"
@@ -68,6 +69,9 @@ func (b *bench) compareTable(t buildTable, other *bench) error {
 			s.run, s.got = byDrive(clusterDrive(w, leads[i])), [3][]float64{}
 		}
 		if err := b.pairRows(b.scaled(w), sides); err != nil {
+			for _, n := range slices.Concat(sides[0].t.nodes, sides[1].t.nodes) {
+				fmt.Fprintf(os.Stderr, "%s said:\n%s\n", n.Addr, n.Log())
+			}
 			return err
 		}
 	}

@@ -1,0 +1,56 @@
+package group
+
+import "time"
+
+// What a leader's log in memory keeps for its followers. An entry is applied as soon as a majority has it. If it
+// were dropped then, a follower that is a little behind, by a burst or one long value, would need a snapshot of the
+// whole partition. So it depends on how far each follower was sent the log:
+//
+//	it goes on             what it was not sent stays; when the log is full, writes wait for it
+//	it has stood still     for followerPatience, or does not answer: the log keeps half of its limit, and no write waits
+//	                       for holdStalls, or the entries it needs are gone: nothing is kept for it
+
+// followerPatience is how long writes may wait for a follower that no majority needs.
+const followerPatience = 200 * time.Millisecond
+
+// retention is what followers need of a log.
+type retention struct {
+	from    uint64 // entries from here on were not sent to one that goes on; 0: there is none
+	stalled bool   // one stands still, and can still catch up from the log
+}
+
+// retention looks at the followers of a log that begins at first, and is applied so far.
+func (p *peers) retention(first, applied uint64) (r retention) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	// order: the least of all.
+	for _, q := range p.known {
+		sent := q.sent.Load()
+		if sent == 0 || sent+1 < first || sent >= applied {
+			continue
+		}
+		switch still := q.stillFor(sent, p.group.opts.Now()); {
+		case still > holdStalls:
+		case still > followerPatience || q.silent.Load():
+			r.stalled = true
+		case r.from == 0 || sent < r.from:
+			r.from = sent + 1
+		}
+	}
+	return r
+}
+
+// stillFor is for how long a peer has been seen to lack entries without being sent any. It must be called
+// with the mu of peers held.
+func (p *peer) stillFor(sent uint64, now time.Duration) time.Duration {
+	if sent != p.stoodAt {
+		p.stoodAt, p.stoodSince = sent, now
+	}
+	return now - p.stoodSince
+}
+
+// noteSent records that a peer has all up to an entry, or that it is on its way there. Writes that wait for it may go on.
+func (g *Group) noteSent(p *peer, index uint64) {
+	p.sent.Store(index)
+	g.proposals.room()
+}

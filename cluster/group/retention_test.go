@@ -1,0 +1,84 @@
+package group_test
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+)
+
+// lastFollower is the one that no majority needs: the second by name behind the leader.
+func lastFollower(all []*replica, lead *replica) *replica {
+	return all[(slices.Index(all, lead)+2)%3]
+}
+
+// write sets the keys w<from> to w<to-1>, and returns how long the slowest write took.
+func (l *lab) write(lead *replica, from, to, size int) (slowest time.Duration) {
+	for i := from; i < to; i++ {
+		begun := time.Now()
+		l.must([]*replica{lead}, op{Kind: "set", Key: fmt.Sprint("w", i), Value: strings.Repeat("x", size)})
+		slowest = max(slowest, time.Since(begun))
+	}
+	return slowest
+}
+
+// warm founds a group whose logs keep 64 KB when nobody needs them, and 128 KB at most.
+func (l *lab) warm() (lead, last *replica) {
+	l.budget = 256 << 10
+	all := l.found(abc...)
+	lead = l.leader(all)
+	l.write(lead, 0, 20, 10)
+	time.Sleep(time.Second) // heartbeats choose the quorum follower
+	return lead, lastFollower(all, lead)
+}
+
+func (l *lab) wantNoFill(lead, last *replica, writes int) {
+	l.eventually("it has all", 5*time.Second, func() bool { return last.hasAll(writes) })
+	if n := lead.machine.taken.Load(); n > 0 {
+		l.t.Errorf("a follower was filled %d times", n)
+	}
+	l.eventually("the log shrinks", time.Second, func() bool { return lead.LogBytes() <= l.budget/4 })
+}
+
+func TestLongEntriesCostNoFollowerItsState(t *testing.T) {
+	bubble(t, func(t *testing.T, l *lab) {
+		lead, last := l.warm()
+		for i := 20; i < 120; i += 5 {
+			l.write(lead, i, i+1, 10) // the lazy follower is held after it
+			l.write(lead, i+1, i+5, 100<<10)
+		}
+		l.wantNoFill(lead, last, 120)
+	})
+}
+
+func TestAFollowerThatPausesBrieflyCatchesUpFromTheLog(t *testing.T) {
+	bubble(t, func(t *testing.T, l *lab) {
+		lead, last := l.warm()
+		l.sim.Pause(last.node)
+		time.AfterFunc(150*time.Millisecond, func() { l.sim.Resume(last.node) })
+		l.write(lead, 20, 500, 4000)
+		l.wantNoFill(lead, last, 500)
+	})
+}
+
+func TestWritesWaitOnceAndBrieflyForAFollowerThatHangs(t *testing.T) {
+	bubble(t, func(t *testing.T, l *lab) {
+		lead, last := l.warm()
+		l.sim.Pause(last.node)
+		var waited time.Duration
+		for i := 20; i < 1000; i++ {
+			if took := l.write(lead, i, i+1, 4000); took > 25*time.Millisecond {
+				waited += took
+			}
+		}
+		if waited > 250*time.Millisecond {
+			t.Errorf("writes waited for %s", waited)
+		}
+		if held := lead.LogBytes(); held > l.budget {
+			t.Errorf("the log holds %d bytes", held)
+		}
+		l.sim.Resume(last.node)
+		l.eventually("it is filled", 20*time.Second, func() bool { return last.hasAll(1000) })
+	})
+}
