@@ -25,7 +25,9 @@ func (s *session) dispatch(l *execContext, args [][]byte) (taken bool) {
 	case errQueued:
 		s.queueInMulti(l, cmd, args)
 	case errWorker:
-		s.runOnWorker(l, cmd, args)
+		if !s.proposeExec(l, cmd, args) {
+			s.runOnWorker(l, cmd, args)
+		}
 	default:
 		s.reject(l, cmd, args, err)
 	}

@@ -24,6 +24,7 @@ func TestThreeNodes(t *testing.T) {
 		{"ThreeNodesServeEveryKeyThroughAnyNode", threeNodesServeEveryKeyThroughAnyNode},
 		{"RepliesOfAPipelineComeInOrder", repliesOfAPipelineComeInOrder},
 		{"TransactionsAndScriptsRunWhereTheirKeysAre", transactionsAndScriptsRunWhereTheirKeysAre},
+		{"ATransactionOfPlainCommandsAnswersAndCountsAsAnyOther", aTransactionOfPlainCommandsAnswersAndCountsAsAnyOther},
 		{"NothingWritesPastTheLog", nothingWritesPastTheLog},
 		{"BlockingCallsWaitAtTheLeader", blockingCallsWaitAtTheLeader},
 		{"TheClusterPortSendsClientsToTheLeader", theClusterPortSendsClientsToTheLeader},

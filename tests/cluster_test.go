@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"net"
 	"os"
+	"regexp"
 	"runtime"
 	"slices"
 	"strings"
@@ -304,6 +305,33 @@ func transactionsAndScriptsRunWhereTheirKeysAre(t *testing.T, c *trio) {
 
 // What touches all keys, or may touch keys of other slots, runs neither past the log nor
 // in a part of it.
+// aTransactionOfPlainCommandsAnswersAndCountsAsAnyOther: all replicas run it, and no worker does.
+func aTransactionOfPlainCommandsAnswersAndCountsAsAnyOther(t *testing.T, c *trio) {
+	for i, n := range c.nodes { // one leads the key
+		w, key := dialWire(t, n.Addr()), fmt.Sprint("{plain}", i)
+		says(t, w, "CONFIG RESETSTAT", "OK")
+		var got []string
+		pipeline := []string{"SET # a", "MULTI", "APPEND # b", "DECR #", "GET #", "EXEC", "STRLEN #",
+			"CLIENT REPLY OFF", "MULTI", "APPEND # c", "EXEC", "CLIENT REPLY ON", "GET #"}
+		for _, line := range pipeline {
+			w.send(strings.Fields(strings.ReplaceAll(line, "#", key))...)
+		}
+		for range len(pipeline) - 4 {
+			got = append(got, strings.Fields(w.reply(t))...)
+		}
+		want := `OK OK QUEUED QUEUED QUEUED 1) (integer) 2 2) (error) ERR value is not an integer or out of range 3) "ab" (integer) 2 OK "abc"`
+		if strings.Join(got, " ") != want {
+			t.Errorf("node %d: %s", i, got)
+		}
+		stats := w.do(t, "INFO commandstats errorstats")
+		for _, want := range []string{`cmdstat_exec:calls=2,[^:]*failed_calls=0`, `cmdstat_append:calls=2,`, `cmdstat_decr:calls=1,[^:]*failed_calls=1`, `errorstat_ERR:count=1\D`} {
+			if !regexp.MustCompile(want).MatchString(stats) {
+				t.Errorf("node %d: no %s in %s", i, want, stats)
+			}
+		}
+	}
+}
+
 func nothingWritesPastTheLog(t *testing.T, c *trio) {
 	w := dialWire(t, c.nodes[0].Addr())
 	for i := range 30 {
@@ -528,7 +556,11 @@ func TestAFullClusterRefusesWrites(t *testing.T) {
 		fills(t, "EXEC", func(n int) string {
 			w.do(t, "MULTI")
 			w.do(t, fmt.Sprintf("SET {tx%d}:%d %s", i, n, value))
-			return w.do(t, "EXEC")
+			got := w.do(t, "EXEC")
+			if strings.Contains(got, "OOM") && !strings.HasPrefix(got, "(error) EXECABORT") {
+				t.Errorf("EXEC is refused with %s", got)
+			}
+			return got
 		})
 		fills(t, "EVAL", func(n int) string { return w.do(t, fmt.Sprintf("%s{lua%d}:%d %s", script, i, n, value)) })
 		if got := w.do(t, "EVAL return(redis.call('get',KEYS[1])) 1 key:1"); len(got) < 4000 {

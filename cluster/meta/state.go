@@ -214,3 +214,6 @@ const FeatureRelease3 = FeatureRedis8 + 1
 
 // FeatureRelease4 is the protocol version of the fourth release, which has mirrors.
 const FeatureRelease4 = FeatureRelease3 + 1
+
+// FeatureRelease5 is the protocol version of the fifth release, whose replicas all run transactions (atomic batches).
+const FeatureRelease5 = FeatureRelease4 + 1

@@ -392,7 +392,14 @@ func (f *fake) client(i int) *client {
 	return c
 }
 
+// do runs a command, and waits until all nodes have applied what was answered.
 func (c *client) do(words ...string) string {
+	defer c.n.fake.settle()
+	return c.look(words...)
+}
+
+// look is do that does not wait for other nodes.
+func (c *client) look(words ...string) string {
 	if len(words) == 1 {
 		words = strings.Fields(words[0])
 	}
@@ -412,7 +419,6 @@ func (c *client) do(words ...string) string {
 	} else {
 		c.n.log.Read(&c.call)
 	}
-	c.n.fake.settle()
 	b, _ := c.out.Bytes()
 	got := string(b)
 	c.out.Reset(nil)

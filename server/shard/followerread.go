@@ -35,7 +35,9 @@ type mark struct {
 type followerState struct {
 	// turn is odd while the state is not whole: it is being replaced.
 	turn atomic.Uint64
-	mark atomic.Pointer[mark] // the newest that was met by what is applied here, or the newest
+	// redoing is odd while effects are applied: the stripes are free between the calls of a transaction.
+	redoing atomic.Uint64
+	mark    atomic.Pointer[mark] // the newest that was met by what is applied here, or the newest
 }
 
 // questions are the leaders that are being asked.
@@ -74,10 +76,11 @@ func (l *Log) lookStale(c *engine.Call, look func(*engine.Engine, *engine.Call) 
 	for _, key := range c.Keys {
 		p := l.partOf(key)
 		turn, ok := l.mayReadStale(p, c.Age)
-		if f, _ := c.Inflight.(*inflight); !ok || f != nil && f.open(p) != nil {
+		redoing := l.parts[p].follower.redoing.Load()
+		if f, _ := c.Inflight.(*inflight); !ok || redoing&1 != 0 || f != nil && f.open(p) != nil {
 			return false
 		}
-		turns = append(turns, turn)
+		turns = append(turns, turn+redoing)
 		c.Now = max(c.Now, l.parts[p].latestEntryTime.Load())
 	}
 	defer func() { c.Now = now }()
@@ -87,7 +90,7 @@ func (l *Log) lookStale(c *engine.Call, look func(*engine.Engine, *engine.Call) 
 		return false
 	}
 	for i, key := range keys {
-		if pt := &l.parts[l.partOf(key)]; pt.state() != turns[i] {
+		if pt := &l.parts[l.partOf(key)]; pt.state()+pt.follower.redoing.Load() != turns[i] {
 			c.Out.Truncate(mark)
 			return false
 		}

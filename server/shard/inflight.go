@@ -29,6 +29,8 @@ type replySlot struct {
 	i      int              // command of the batch
 	gather *gather          // instead: many commands that are one call
 	behind *protocol.Writer // replies of calls that were done at once; nil: none
+
+	elements int // of the head of an atomic batch: so many slots follow, which have no replies if it is an error
 }
 
 func newInflight(l *Log) *inflight { return &inflight{log: l, now: new(protocol.Writer)} }
@@ -140,15 +142,15 @@ func (f *inflight) Abandon() {
 
 // Complete writes the replies in order.
 func (f *inflight) Complete(out *protocol.Writer, each func(i int, out *protocol.Writer, mark int)) {
-	for i := range f.slots {
+	for i := 0; i < len(f.slots); i++ {
 		s := &f.slots[i]
 		mark := out.Mark()
-		if s.gather != nil {
-			s.gather.write(out)
-		} else {
-			out.Raw(s.b.reply(s.i))
-		}
+		refused := s.write(out)
 		each(i, out, mark)
+		if refused {
+			i += s.elements
+			s = &f.slots[i]
+		}
 		if s.behind != nil {
 			s.behind.MoveTo(out)
 			f.spare = append(f.spare, s.behind)
@@ -157,6 +159,17 @@ func (f *inflight) Complete(out *protocol.Writer, each func(i int, out *protocol
 	f.now.MoveTo(out)
 	f.clear()
 	f.log.inflights.Put(f)
+}
+
+// write writes the reply of a slot, and tells whether a batch has answered with an error.
+func (s *replySlot) write(out *protocol.Writer) (refused bool) {
+	if s.gather != nil {
+		s.gather.write(out)
+		return false
+	}
+	reply := s.b.reply(s.i)
+	out.Raw(reply)
+	return len(reply) > 0 && reply[0] == '-'
 }
 
 func (f *inflight) clear() {

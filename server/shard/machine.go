@@ -171,6 +171,9 @@ func (pt *partition) replay(e *entry, b *batch) {
 // one stripe it is held for many commands; of several each command takes those of its keys,
 // so that reads of others need not wait.
 func (pt *partition) runBatch(e *entry, b *batch, answer []byte) []byte {
+	if b.isAtomic() {
+		return pt.replayAtomic(e, b, answer)
+	}
 	c := &pt.call
 	pt.setClient(b)
 	d := pack.Reader{Rest: b.body}
@@ -314,6 +317,8 @@ func (pt *partition) remember(e *entry, d *pack.Reader) {
 // redo replays effects.
 func (pt *partition) redo(e *entry, d *pack.Reader) {
 	c, effects := &pt.call, *d
+	pt.follower.redoing.Add(1)
+	defer pt.follower.redoing.Add(1)
 	for d.More() {
 		raw := d.Bytes()
 		if d.Bad {

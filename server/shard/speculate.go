@@ -283,6 +283,10 @@ func (pt *partition) runTransaction(e *entry, b *batch, kept *[]byte) {
 
 // runBatchHere runs the commands of a batch; false: it waits.
 func (pt *partition) runBatchHere(e *entry, b *batch, kept *[]byte) bool {
+	if b.isAtomic() {
+		pt.speculateAtomic(e, b, kept)
+		return true
+	}
 	c := &pt.call
 	pt.setClient(b)
 	b.answer = b.answer[:0]

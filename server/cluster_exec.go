@@ -1,0 +1,61 @@
+package server
+
+import (
+	"github.com/cachedserver/cached/protocol"
+	"github.com/cachedserver/cached/server/command"
+)
+
+// proposeExec submits a transaction as a write is submitted, if all replicas can run it
+// (server/shard/atomic.go). False: the command is no EXEC, or needs a worker.
+func (s *session) proposeExec(l *execContext, cmd *command.Command, args [][]byte) bool {
+	srv := s.srv
+	if srv.shards == nil || !srv.locals[cmd.ID()].exec || !s.inMulti() || l.call.Inflight == nil {
+		return false
+	}
+	if l.measures || l.evictFirst || srv.monitors.any() || s.tracker.Load() != nil { // they look at each call where it runs
+		return false
+	}
+	tx := s.tx.Load()
+	calls := s.plainCalls(tx)
+	c := l.load(cmd, args)
+	if c.Tracked = false; calls == nil || !srv.shards.ProposeAtomic(c, calls) {
+		return false
+	}
+	s.begin(l, cmd)
+	muted := l.begun.calls[0].muted
+	for _, q := range tx.queue {
+		s.audit(q.cmd, q.args)
+		l.begun.calls = append(l.begun.calls, inflightCall{cmd: q.cmd, muted: muted})
+	}
+	srv.dropTransaction(s.tx.Swap(nil))
+	s.conn.Park() // what follows waits, as behind any EXEC
+	return true
+}
+
+// plainCalls is the arguments of a transaction without guards whose commands touch nothing but keys, and may all
+// run; nil: it is no such.
+func (s *session) plainCalls(tx *transaction) [][][]byte {
+	if tx.failed || len(tx.guards) > 0 || tx.long != nil || tx.flags&command.Unbounded != 0 {
+		return nil
+	}
+	calls := make([][][]byte, len(tx.queue))
+	for i, q := range tx.queue {
+		if s.srv.locals[q.cmd.ID()].run != nil || s.limited() && !s.may(q.cmd, q.args) || s.checkOneSlot(q.cmd, q.args) != nil {
+			return nil
+		}
+		calls[i] = q.args
+	}
+	return calls
+}
+
+// wordExecRefusal has the error that was written from mark on read as Redis's refusal of an EXEC, where it has one.
+func wordExecRefusal(out *protocol.Writer, mark int) {
+	reply, _ := out.Since(mark)
+	if len(reply) == 0 || reply[0] != '-' {
+		return
+	}
+	if why := protocol.Error(reply[1 : len(reply)-2]); why == protocol.ErrOOM || why == protocol.ErrBusy {
+		out.Truncate(mark)
+		out.Error(errExecRefused(why))
+	}
+}
