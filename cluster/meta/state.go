@@ -215,5 +215,5 @@ const FeatureRelease3 = FeatureRedis8 + 1
 // FeatureRelease4 is the protocol version of the fourth release, which has mirrors.
 const FeatureRelease4 = FeatureRelease3 + 1
 
-// FeatureRelease5 is the protocol version of the fifth release, whose replicas all run transactions (atomic batches).
+// FeatureRelease5 is the protocol version of the fifth release, whose replicas all run plain transactions and blocking pops.
 const FeatureRelease5 = FeatureRelease4 + 1

@@ -38,9 +38,10 @@ type batch struct {
 	from   cluster.NodeID // who sent it; "" for a batch of ours
 	client uint64         // who asked, on the node of origin; 0: nobody knows. Not in entries
 
-	evict    *eviction    // instead of commands
-	again    *blockedCall // instead of commands: it is to be run again
-	patience int64        // ms; how long it waits for memory
+	evict      *eviction    // instead of commands
+	again      *blockedCall // instead of commands: it is to be run again
+	optimistic bool         // a blocking pop that is proposed as any write: pop.go
+	patience   int64        // ms; how long it waits for memory
 
 	sending
 	deadline int64 // ms; also of what waits for a log that takes nothing

@@ -34,9 +34,7 @@ func (l *Log) Apply(p int, index, term uint64, raw []byte) {
 	}
 	if pr != nil {
 		pt.applied(pr)
-		for _, b := range pr.batches {
-			b.done(b, pr.void)
-		}
+		pt.answerBatches(pr)
 		l.groupCommit.leave(pr.round)
 	}
 	leads := pt.leads.Load()
@@ -158,7 +156,12 @@ func (pt *partition) replay(e *entry, b *batch) {
 			return
 		}
 	}
+	pt.call.Changes = 0
 	b.answer = pt.runBatch(e, b, pt.answer[:0])
+	if b.has(flagBlocks) && pt.call.Changes == 0 { // it has no answer yet: pop.go
+		b.answer = nil
+		return
+	}
 	if w != nil {
 		w.keep(b.seq, b.answer)
 	}

@@ -137,6 +137,7 @@ func (pt *partition) joinRound() {
 // enqueue takes a batch to be run here. Its done will be called. Later: Flush follows. What
 // changes nothing does not wait in the queue.
 func (pt *partition) enqueue(b *batch, later bool) {
+	b.optimistic = b.has(flagBlocks) && pt.findsElement(b)
 	switch {
 	case !b.has(flagWrites):
 		pt.read(b)
@@ -276,7 +277,7 @@ func exclusiveOf(list []*batch) *exclusiveRun {
 
 // mustSpeculate tells whether a batch must be run here first, with nothing in flight.
 func (pt *partition) mustSpeculate(b *batch) bool {
-	if b.has(flagSpeculate | flagBlocks) {
+	if b.has(flagSpeculate|flagBlocks) && !b.optimistic {
 		return true
 	}
 	return b.has(flagWrites) && pt.log.engine.Waiting() && pt.wakes(b)
