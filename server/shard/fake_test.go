@@ -26,6 +26,12 @@ const parts = 16
 // fake is a cluster in memory: what a partition's leader proposes is applied by all
 // nodes, one entry after the other, after a delay.
 type fake struct {
+	serving struct {
+		mu       sync.Mutex
+		ended    bool
+		handlers sync.WaitGroup
+	}
+
 	t       testing.TB
 	parts   int // at most parts
 	delay   time.Duration
@@ -160,6 +166,9 @@ func newFakeOf(t testing.TB, n, parts int, delay, compare time.Duration) *fake {
 		for _, nd := range f.nodes {
 			nd.log.Close()
 			nd.log.Wait()
+		}
+		f.endServing()
+		for _, nd := range f.nodes {
 			nd.ks.Close()
 		}
 	})
@@ -348,7 +357,7 @@ func (n *node) CallAsync(to cluster.NodeID, kind uint8, body []byte, done func([
 		}
 		if other.id == to {
 			done := n.fake.inTime(done)
-			go other.handlers[kind](n.id, append([]byte(nil), body...), func(answer []byte) {
+			n.fake.serve(other.handlers[kind], n.id, append([]byte(nil), body...), func(answer []byte) {
 				if other.mute.Load() {
 					return
 				}
@@ -362,6 +371,23 @@ func (n *node) CallAsync(to cluster.NodeID, kind uint8, body []byte, done func([
 		}
 	}
 	done(nil, cluster.ErrUnsent)
+}
+
+// serve runs a handler on a goroutine of its own, which ends before the keyspaces are closed.
+func (f *fake) serve(handler func(cluster.NodeID, []byte, func([]byte)), from cluster.NodeID, body []byte, reply func([]byte)) {
+	f.serving.mu.Lock()
+	defer f.serving.mu.Unlock()
+	if !f.serving.ended {
+		f.serving.handlers.Go(func() { handler(from, body, reply) })
+	}
+}
+
+// endServing waits for the handlers. Later messages are lost.
+func (f *fake) endServing() {
+	f.serving.mu.Lock()
+	f.serving.ended = true
+	f.serving.mu.Unlock()
+	f.serving.handlers.Wait()
 }
 
 // inTime is done of a call whose outcome is unknown when no answer comes in time.
