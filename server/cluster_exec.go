@@ -16,7 +16,10 @@ func (s *session) proposeExec(l *execContext, cmd *command.Command, args [][]byt
 		return false
 	}
 	tx := s.tx.Load()
-	calls := s.plainCalls(tx)
+	if tx.failed || len(tx.guards) > 0 || tx.long != nil || tx.flags&command.Unbounded != 0 {
+		return false
+	}
+	calls := s.plainCalls(tx.queue)
 	c := l.load(cmd, args)
 	if c.Tracked = false; calls == nil || !srv.shards.ProposeAtomic(c, calls) {
 		return false
@@ -30,22 +33,6 @@ func (s *session) proposeExec(l *execContext, cmd *command.Command, args [][]byt
 	srv.dropTransaction(s.tx.Swap(nil))
 	s.conn.Park() // what follows waits, as behind any EXEC
 	return true
-}
-
-// plainCalls is the arguments of a transaction without guards whose commands touch nothing but keys, and may all
-// run; nil: it is no such.
-func (s *session) plainCalls(tx *transaction) [][][]byte {
-	if tx.failed || len(tx.guards) > 0 || tx.long != nil || tx.flags&command.Unbounded != 0 {
-		return nil
-	}
-	calls := make([][][]byte, len(tx.queue))
-	for i, q := range tx.queue {
-		if s.srv.locals[q.cmd.ID()].run != nil || s.limited() && !s.may(q.cmd, q.args) || s.checkOneSlot(q.cmd, q.args) != nil {
-			return nil
-		}
-		calls[i] = q.args
-	}
-	return calls
 }
 
 // wordExecRefusal has the error that was written from mark on read as Redis's refusal of an EXEC, where it has one.

@@ -299,7 +299,7 @@ func (x *execution) run(tx *transaction) {
 	for _, q := range tx.queue {
 		x.add(&b, q.cmd, q.args)
 	}
-	b.Queue, b.Caller = x.known(tx.queue), c
+	b.Queue, b.Caller = x.session.plainCalls(tx.queue), c
 	x.partial = func() { b.Partial = true }
 	db := x.session.db.Load()
 	b.Body = func(t *engine.Tx) {
@@ -353,15 +353,15 @@ func (x *execution) run(tx *transaction) {
 	out.Excuse(failures)
 }
 
-// known is the arguments of a queue whose commands touch nothing but keys, and may all run; nil: it
+// plainCalls is the arguments of a queue whose commands touch nothing but keys, and may all run; nil: it
 // has others.
-func (x *execution) known(queue []queued) (calls [][][]byte) {
-	s := x.session
+func (s *session) plainCalls(queue []queued) (calls [][][]byte) {
 	if s.srv.shards == nil {
 		return nil
 	}
 	for _, q := range queue {
-		if s.srv.locals[q.cmd.ID()].run != nil || s.forbidQueued(q.cmd, q.args, x.call.Now) != nil || s.srv.checkQuota(q.cmd, q.args) != nil {
+		if s.srv.locals[q.cmd.ID()].run != nil || s.limited() && !s.may(q.cmd, q.args) ||
+			s.checkOneSlot(q.cmd, q.args) != nil || s.srv.checkQuota(q.cmd, q.args) != nil {
 			return nil
 		}
 		calls = append(calls, q.args)
