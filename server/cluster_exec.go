@@ -35,8 +35,8 @@ func (s *session) proposeExec(l *execContext, cmd *command.Command, args [][]byt
 	return true
 }
 
-// wordExecRefusal has the error that was written from mark on read as Redis's refusal of an EXEC, where it has one.
-func wordExecRefusal(out *protocol.Writer, mark int) {
+// wrapInExecAbort rewrites an OOM or BUSY reply that begins at mark as EXECABORT, as Redis refuses an EXEC.
+func wrapInExecAbort(out *protocol.Writer, mark int) {
 	reply, _ := out.Since(mark)
 	if len(reply) == 0 || reply[0] != '-' {
 		return

@@ -181,7 +181,7 @@ func (f *inflight) account(i int, out *protocol.Writer, mark int) {
 	t := &f.calls[i]
 	served := f.wait == nil || f.wait.settle(out, mark)
 	if f.session.srv.locals[t.cmd.ID()].exec {
-		wordExecRefusal(out, mark)
+		wrapInExecAbort(out, mark)
 	}
 	reply, _ := out.Since(mark)
 	failed := len(reply) > 0 && reply[0] == '-'

@@ -55,7 +55,7 @@ func (l *Log) planAtomic(calls [][][]byte) (p int, flags uint8, ok bool) {
 	var size int64
 	for _, args := range calls {
 		cmd, err := l.o.Table.Resolve(args)
-		if err != nil || !replays(cmd, args) {
+		if err != nil || !isPlainCall(cmd, args) {
 			return 0, 0, false
 		}
 		if cmd.Is(command.Write) {
@@ -72,8 +72,8 @@ func (l *Log) planAtomic(calls [][][]byte) (p int, flags uint8, ok bool) {
 	return l.partOf(keys[0]), flags, true
 }
 
-// replays tells whether a call touches no keys but those that it names, soon ends, and does the same on every replica.
-func replays(cmd *command.Command, args [][]byte) bool {
+// isPlainCall tells whether a call touches no keys but those that it names, soon ends, and does the same on every replica.
+func isPlainCall(cmd *command.Command, args [][]byte) bool {
 	const others = command.AllKeys | command.AtOnce | command.Unbounded | command.Blocking
 	return cmd.Run != nil && cmd.HasKeys() && cmd.Flags&others == 0 && cmd.Apart == nil && !speculates(cmd, args)
 }

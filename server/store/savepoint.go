@@ -13,7 +13,7 @@ import "math"
 func (ks *Keyspace) Savepoint(p int) *Snapshot {
 	db := ks.View()
 	db.RestrictTo(p)
-	ks.countMarks(db.v.lo, db.v.hi, 1)
+	ks.countSnapshots(db.v.lo, db.v.hi, 1)
 	db.LockAll()
 	defer db.Unlock()
 	sn := ks.mark(db.v.lo, db.v.hi, math.MaxInt64)

@@ -103,22 +103,22 @@ func (ks *Keyspace) reserve(lo, hi int) bool {
 	ks.snapshots.mu.Lock()
 	defer ks.snapshots.mu.Unlock()
 	for i := lo; i < hi; i++ {
-		if ks.stripes[i].marked > 0 {
+		if ks.stripes[i].openSnapshots > 0 {
 			return false
 		}
 	}
 	for i := lo; i < hi; i++ {
-		ks.stripes[i].marked++
+		ks.stripes[i].openSnapshots++
 	}
 	return true
 }
 
-// countMarks adds to the snapshots and savepoints that stripes have.
-func (ks *Keyspace) countMarks(lo, hi, delta int) {
+// countSnapshots adds to the snapshots and savepoints that stripes have.
+func (ks *Keyspace) countSnapshots(lo, hi, delta int) {
 	ks.snapshots.mu.Lock()
 	defer ks.snapshots.mu.Unlock()
 	for i := lo; i < hi; i++ {
-		ks.stripes[i].marked += delta
+		ks.stripes[i].openSnapshots += delta
 	}
 }
 
@@ -159,7 +159,7 @@ func (sn *Snapshot) Close() {
 	for _, m := range sn.ledgers {
 		m.end()
 	}
-	sn.ks.countMarks(sn.lo, sn.hi, -1)
+	sn.ks.countSnapshots(sn.lo, sn.hi, -1)
 }
 
 // A step reads up to stepEntries entries, or stepBytes and what the last has more.

@@ -33,8 +33,8 @@ type stripe struct {
 	hashReminders
 	accesses accessSamples // for other replicas, in a cluster
 
-	marked    int             // snapshots and savepoints that have it; guarded by Keyspace.snapshots
-	snapshots []*snapshotView // those that still want something of it: snapshots[i].marks is heap.Marks[i]
+	openSnapshots int             // snapshots and savepoints that have it; guarded by Keyspace.snapshots
+	snapshots     []*snapshotView // those that still want something of it: snapshots[i].marks is heap.Marks[i]
 
 	stripeSize
 
