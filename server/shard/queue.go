@@ -439,9 +439,14 @@ func (l *Log) Room(p int) {
 	pt.logFull = false
 	pt.rooms++
 	pt.mu.Unlock()
-	l.background.begin(func() { // not here: it may take a while
+	pt.advanceLater()
+}
+
+// advanceLater is advance on another goroutine, for a caller that must not wait.
+func (pt *partition) advanceLater() {
+	pt.log.background.begin(func() {
 		pt.advance()
-		l.groupCommit.start()
+		pt.log.groupCommit.start()
 	})
 }
 

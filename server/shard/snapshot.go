@@ -43,6 +43,7 @@ type snapshot struct {
 func (l *Log) Snapshot(p int) (cluster.Snapshot, error) {
 	pt := &l.parts[p]
 	s, err := pt.snapshot()
+	pt.advanceLater() // somebody may have found applyMu held
 	if err != nil {
 		if !errors.Is(err, store.ErrBusy) {
 			pt.breakDown(err)
