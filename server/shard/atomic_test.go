@@ -92,6 +92,37 @@ func TestWhoWaitsIsServedWhenAllOfAnAtomicBatchIsDone(t *testing.T) {
 	})
 }
 
+// TestALeaderShowsNoHalfOfATransactionThatItHadRolledBack for a snapshot, and replays when it is committed.
+func TestALeaderShowsNoHalfOfATransactionThatItHadRolledBack(t *testing.T) {
+	var lines []string
+	for i := range 500 {
+		lines = append(lines, fmt.Sprint("INCR {k}", i))
+	}
+	f, p := newFake(t, 1, 5*time.Millisecond), store.PartitionOf([]byte("k"), parts)
+	var stop atomic.Bool
+	var others sync.WaitGroup
+	others.Go(func() {
+		for c := f.client(0); !stop.Load(); {
+			if got := strings.Fields(c.look("MGET {k}0 {k}499")); len(got) != 3 && (len(got) != 5 || got[2] != got[4]) {
+				t.Errorf("the leader shows %q", got)
+				return
+			}
+		}
+	})
+	others.Go(func() {
+		for ; !stop.Load(); time.Sleep(time.Millisecond) {
+			if sn, err := f.nodes[0].log.Snapshot(p); err == nil {
+				sn.Close()
+			}
+		}
+	})
+	for range 30 {
+		f.exec(0, lines...)
+	}
+	stop.Store(true)
+	others.Wait()
+}
+
 // TestNoReplicaShowsHalfATransaction, be that an atomic batch or effects, and the partition one stripe or many.
 func TestNoReplicaShowsHalfATransaction(t *testing.T) {
 	var lines []string

@@ -75,6 +75,12 @@ func (pt *partition) commit(e *entry) (pr *proposal, err error) {
 			pr.void = errNotLogged
 		}
 	case ahead == nil:
+		if pr != nil && pr.effects { // it was rolled back, and our readers are not to see half of it
+			pt.mu.Lock()
+			pt.shutGate(ranAhead)
+			pt.mu.Unlock()
+			defer pt.openGate(ranAhead)
+		}
 		pt.apply(e, pr)
 	default:
 		pt.adopt(e, pr)            // the marks come before the gate opens
