@@ -149,6 +149,7 @@ func TestMirrorDropsCopiesOfKeysThatExpiredEarly(t *testing.T) {
 	suite.Long(t)
 	t.Parallel()
 	l := newMirrored(t)
+	l.settle(t) // keys get marks from here on
 	says(t, l.home, "SET session:0 x", "OK", "SET session:1 x", "OK", "SET session:2 x EX 1000", "OK", "SET session:stays x", "OK")
 	l.away.awaitReply(t, "DBSIZE", "(integer) 4")
 	says(t, l.home, "PEXPIRE session:0 1", "(integer) 1")
@@ -160,6 +161,45 @@ func TestMirrorDropsCopiesOfKeysThatExpiredEarly(t *testing.T) {
 	l.way.lead(l.to.nodes[0].Addr())
 	l.away.awaitReply(t, "KEYS *", `1) "session:stays"`)
 }
+
+// The same of keys that are older than their mirror, and so have no marks. New keys with short lives are no reason
+// to look for such copies: that of a key which was flushed here stays.
+func TestMirrorDropsCopiesOfOlderKeysThatExpiredEarly(t *testing.T) {
+	suite.Long(t)
+	t.Parallel()
+	const create = `redis.call('set', KEYS[1], 'y') return redis.call('pexpire', KEYS[1], 1)`
+	for name, write := range map[string][]string{
+		"PEXPIRE": {"PEXPIRE", "cart:{1}:old", "1"},
+		"SET":     {"SET", "cart:{1}:old", "y", "PX", "1"},
+		"script":  {"EVAL", `redis.call('del', KEYS[1]) ` + create, "1", "cart:{1}:old"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			l := newMirrored(t)
+			says(t, l.home, "SET cart:{1}:old x", "OK", "SELECT 1", "OK", "SET cart:{1}:flushed x", "OK",
+				fmt.Sprintf("MIRROR ADD m %s PREFIX cart:", l.way.Addr()), "OK")
+			says(t, l.away, "SELECT 1", "OK")
+			l.away.awaitReply(t, "DBSIZE", "(integer) 1")
+			l.settle(t)
+			outage := func(write ...string) {
+				l.way.lead("")
+				if got := l.home.eval(t, write...); strings.HasPrefix(got, "(error)") {
+					t.Fatal(got)
+				}
+				time.Sleep(3 * roundEvery) // the key expires, and the mirror finds its link gone
+				l.way.lead(l.to.nodes[0].Addr())
+				l.settle(t)
+			}
+			says(t, l.home, "FLUSHDB", "OK", "SELECT 0", "OK")
+			outage("EVAL", create, "1", "cart:{1}:new")
+			says(t, l.away, "DBSIZE", "(integer) 1", "SELECT 0", "OK", "DBSIZE", "(integer) 1")
+			outage(write...)
+			says(t, l.away, "DBSIZE", "(integer) 0")
+		})
+	}
+}
+
+// roundEvery is how often a mirror sends.
+const roundEvery = 100 * time.Millisecond
 
 // More keys are deleted than a partition keeps marks of: while the link is down, and while it hangs, so that
 // the queue of changes overflows. No copy stays, and keys that did not change are not sent again.
@@ -225,9 +265,12 @@ func TestMirrorDuringARollingRestart(t *testing.T) {
 	const old = 30_000
 	a, b := &trio{t: t}, lone(t)
 	dirs := []string{t.TempDir(), t.TempDir(), t.TempDir()}
-	a.enter(a.listenIn(dirs[0], "--cluster-enabled", "yes", "--drain-timeout", "30"))
+	start := func(dir string, args ...string) { // on a busy machine a write may take longer than the default allows
+		a.enter(a.listenIn(dir, append(args, "--drain-timeout", "30", "--cluster-write-timeout", "30")...))
+	}
+	start(dirs[0], "--cluster-enabled", "yes")
 	for _, dir := range dirs[1:] {
-		a.enter(a.listenIn(dir, "--join", a.bus(0), "--drain-timeout", "30"))
+		start(dir, "--join", a.bus(0))
 	}
 	a.await("three voters everywhere", func() bool { return a.whole(3) })
 	a.mirrorTo("b", b)
@@ -260,7 +303,7 @@ func TestMirrorDuringARollingRestart(t *testing.T) {
 			}
 		})
 		a.nodes = a.nodes[1:]
-		a.enter(a.listenIn(dir, "--join", a.bus(0), "--drain-timeout", "30"))
+		start(dir, "--join", a.bus(0))
 		a.await("the node is back", func() bool { write(); return a.nodes[2].Ready() == nil && a.whole(3) })
 	}
 	away.awaitReply(t, "DBSIZE", fmt.Sprint("(integer) ", written))

@@ -30,6 +30,8 @@ type Engine struct {
 	waiters  waiters                  // blocking calls
 	journals atomic.Pointer[journals] // keep what changes the keyspace; nil: nothing does
 
+	beforeWrite atomic.Pointer[func(*Call)] // see BeforeWrite; nil: nobody looks
+
 	// broken is told of a handler's panic, after the stripes are free again.
 	broken func(HandlerPanic)
 }
@@ -48,6 +50,9 @@ func New(ks *store.Keyspace, broken func(HandlerPanic)) *Engine {
 
 // Keyspace returns what the engine runs on.
 func (e *Engine) Keyspace() *store.Keyspace { return e.ks }
+
+// BeforeWrite has look called with each call that may write, just before it runs. Its stripes are locked.
+func (e *Engine) BeforeWrite(look func(*Call)) { e.beforeWrite.Store(&look) }
 
 // Read runs a call that changes nothing.
 func (e *Engine) Read(c *Call) { e.run(c) }
@@ -77,6 +82,9 @@ func (e *Engine) call(c *Call, batch *[]byte) {
 	c.Changes, c.Wait, c.Events = 0, nil, c.Events[:0]
 	c.Wanted = e.wanted()
 	c.DB.Begin(c.Now, c.NoTouch && !c.Cmd.Is(command.Touches))
+	if look := e.beforeWrite.Load(); look != nil && c.Cmd.Is(command.Write) {
+		(*look)(c)
+	}
 	j := e.journals.Load()
 	if j == nil && batch == nil {
 		c.Kept, c.Instead, c.Behind = false, nil, nil // a call may be another's after one that was kept

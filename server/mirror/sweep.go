@@ -11,8 +11,9 @@ import (
 )
 
 // A deleted key leaves its mark for an hour, and a partition has room for so many. Where the other
-// cluster may have missed one, for it was away for longer or too many keys were deleted, it is asked
-// for the names of its keys, and drops those that came from here and are here no more.
+// cluster may have missed one, for it was away for longer, too many keys were deleted, or a key
+// that is older than the mirror has expired early, it is asked for the names of its keys, and drops
+// those that came from here and are here no more.
 //
 // One that gets names alone drops all of its keys then, and so it does when keys were flushed here:
 // what it has may be out of date.
@@ -20,6 +21,9 @@ import (
 // Price: keys that were evicted or flushed here go there, too. That is rare enough.
 
 const sweepCount = "10000"
+
+// sweepsNow tells whether a partition needs a sweep and has ended its walk: a key may expire before the walk comes to it.
+func (pt *partition) sweepsNow() bool { return pt.sweep && pt.walk == nil }
 
 // sweep does so for the partitions that need it.
 func (m *Mirror) sweep(l *link) error {
@@ -35,7 +39,9 @@ func (m *Mirror) sweep(l *link) error {
 		}
 	}
 	for p := range m.parts {
-		m.parts[p].sweep = false
+		if pt := &m.parts[p]; pt.sweepsNow() {
+			pt.sweep = false
+		}
 	}
 	return nil
 }
@@ -69,7 +75,7 @@ func (m *Mirror) sweepPrefix(l *link, prefix string) error {
 func (m *Mirror) dropCopy(l *link, key []byte) error {
 	pt := &m.parts[store.PartitionOf(key, len(m.parts))]
 	switch {
-	case !pt.sweep:
+	case !pt.sweepsNow():
 		return nil
 	case m.o.Names:
 		l.name("INVALIDATE", string(key))

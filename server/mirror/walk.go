@@ -44,7 +44,8 @@ func (m *Mirror) begin(pt *partition, s shard.MirrorState, life uint64) {
 // are gone are left to a sweep.
 func (m *Mirror) startWalk(pt *partition) {
 	s := m.o.Source.MirrorState(pt.p, m.o.Name, m.o.Version)
-	if pt.next.Time != 0 && (pt.next.Order < s.Lost || s.Time-pt.next.Time > marksLast) {
+	// A cursor that was never logged says nothing of what the other cluster has.
+	if pt.next.Order < s.Lost || pt.next.Time != 0 && s.Time-pt.next.Time > marksLast {
 		pt.sweep = true
 	}
 	pt.walk = &walk{since: pt.next, end: shard.Cursor{Order: s.Changes, Time: s.Time, Peer: pt.next.Peer}}

@@ -137,6 +137,9 @@ func (pt *partition) apply(e *entry, pr *proposal) {
 // begin prepares the call for an entry.
 func (pt *partition) begin(e *entry) {
 	pt.beginLeaseEpoch(e.epoch)
+	if pt.marked {
+		pt.unmarked.beginEntry()
+	}
 	c := &pt.call
 	pt.setEntryVersion(e.version)
 	c.Now, c.Settings = e.now, pt.settings(e.limits)

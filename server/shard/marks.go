@@ -46,6 +46,8 @@ type markState struct {
 	marked  bool                     // a key may have a mark; under applyMu
 	others  bool                     // so may one that no mirror of this cluster covers; under applyMu
 	deletes deletedMarks             // under applyMu
+
+	unmarked unmarkedKeys
 }
 
 const (
@@ -229,7 +231,10 @@ func (pt *partition) markExpiry(db *store.DB, key []byte, order uint64, expireAt
 		until = now + deletedFor
 	}
 	switch {
-	case !there || until <= expireAt:
+	case !there:
+		pt.unmarked.noteShortLived(order)
+		return expireAt
+	case until <= expireAt:
 		return expireAt
 	case was.Outlives || pt.deletes.add(now):
 		return until
@@ -316,6 +321,7 @@ func (pt *partition) setMirrors(list []Mirror) {
 	} else {
 		pt.marked = true
 		pt.mirrors.Store(&list)
+		pt.log.engine.BeforeWrite(pt.log.findUnmarked)
 	}
 	if was == nil {
 		return
@@ -413,6 +419,7 @@ func (pt *partition) forgetMarks() {
 	pt.changes.Store(0)
 	pt.lost.Store(0)
 	pt.emptied.Store(0)
+	pt.unmarked.shortened.Store(0)
 	pt.marked, pt.others, pt.deletes = false, false, deletedMarks{}
 }
 

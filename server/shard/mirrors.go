@@ -85,7 +85,8 @@ func (l *Log) MirrorState(p int, name string, version uint64) (s MirrorState) {
 		return s
 	}
 	return MirrorState{
-		Term: s.Term, Known: true, Cursor: (*list)[i].Cursor, Changes: pt.changes.Load(), Lost: pt.lost.Load(), Emptied: pt.emptied.Load(), Time: pt.now(),
+		Term: s.Term, Known: true, Cursor: (*list)[i].Cursor, Changes: pt.changes.Load(),
+		Lost: max(pt.lost.Load(), pt.unmarked.shortened.Load()), Emptied: pt.emptied.Load(), Time: pt.now(),
 	}
 }
 
