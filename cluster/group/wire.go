@@ -378,6 +378,8 @@ func (w *wire) intercept(rpc *raft.RPC) bool {
 		}
 		if w.group.snapshots.filling.Load() > 0 { // Raft comes to it when that has ended
 			w.answerAsWitness(rpc, false)
+		} else if rest := w.group.log.withoutKnown(args); rest != nil {
+			args, rpc.Command = rest, rest
 		}
 		if proven := provenCommit(args); proven < args.LeaderCommitIndex {
 			own := *args // the sender may still read its request
