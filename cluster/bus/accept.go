@@ -289,7 +289,7 @@ func (b *Bus) introduce(raw net.Conn, addr string, why purpose, want NodeID, pro
 		if conf.ServerName == "" {
 			conf.ServerName, _, _ = net.SplitHostPort(addr)
 		}
-		nc = tls.Client(nc, conf)
+		nc = tls.Client(underTLS(nc), conf)
 	}
 	h := hello{oldest: oldestVersion, newest: newestVersion, purpose: why, cluster: b.opts.ClusterName,
 		id: b.ClusterID(), node: b.opts.Self, incarnation: b.opts.Incarnation, want: want, serial: b.serial.Add(1)}

@@ -143,22 +143,23 @@ func keyingMaterial(nc *tls.Conn) ([]byte, error) {
 // returned goes on behind it: the given one, or TLS over it.
 func (b *Bus) opened(nc net.Conn) (net.Conn, []byte, error) {
 	if b.opts.TLS != nil {
-		return greetedOver(tls.Server(nc, b.opts.TLS))
+		return greetedOver(tls.Server(underTLS(nc), b.opts.TLS))
 	}
 	var head [6]byte // a greeting's, and less than any record of TLS
 	if _, err := io.ReadFull(nc, head[:]); err != nil {
 		return nc, nil, err
 	}
-	begun := io.MultiReader(bytes.NewReader(head[:]), nc)
 	if head[0] != tlsHandshake {
-		body, err := readGreeting(begun)
+		body, err := readGreeting(io.MultiReader(bytes.NewReader(head[:]), nc))
 		return nc, body, err
 	}
 	conf, err := b.membership.tls()
 	if err != nil {
 		return nc, nil, err
 	}
-	return greetedOver(tls.Server(&begunConn{nc, begun}, conf))
+	begun := underTLS(nc)
+	begun.in = io.MultiReader(bytes.NewReader(head[:]), begun.in)
+	return greetedOver(tls.Server(begun, conf))
 }
 
 func greetedOver(nc *tls.Conn) (net.Conn, []byte, error) {
@@ -169,14 +170,24 @@ func greetedOver(nc *tls.Conn) (net.Conn, []byte, error) {
 	return nc, body, err
 }
 
-// begunConn is a connection of which some bytes were read already.
-type begunConn struct {
+// recordConn carries the records of TLS, and is read and written as connections in the clear are (connReader).
+// crypto/tls makes one call of Read and one of Write at a time.
+type recordConn struct {
 	net.Conn
-	from io.Reader
+	in  io.Reader
+	out io.Writer
 }
 
+func underTLS(nc net.Conn) *recordConn { return &recordConn{nc, connReader(nc), connWriter(nc)} }
+
 // Read implements net.Conn.
-func (c *begunConn) Read(b []byte) (int, error) { return c.from.Read(b) } //nolint:wrapcheck // stands for the connection
+func (c *recordConn) Read(b []byte) (int, error) { return c.in.Read(b) } //nolint:wrapcheck // stands for the connection
+
+// Write implements net.Conn.
+func (c *recordConn) Write(b []byte) (int, error) { return c.out.Write(b) } //nolint:wrapcheck // stands for the connection
+
+// NetConn is the connection below, for discard.
+func (c *recordConn) NetConn() net.Conn { return c.Conn }
 
 // greetSecured greets over TLS, and has the other side prove the same secret. It returns which.
 func (b *Bus) greetSecured(raw net.Conn, h hello, what proves) (nc *tls.Conn, w welcome, by string, err error) {
@@ -184,7 +195,7 @@ func (b *Bus) greetSecured(raw net.Conn, h hello, what proves) (nc *tls.Conn, w 
 	if err != nil {
 		return nil, w, "", err
 	}
-	nc = tls.Client(raw, conf)
+	nc = tls.Client(underTLS(raw), conf)
 	if err := nc.Handshake(); err != nil {
 		return nc, w, "", b.explainNoAnswer(err)
 	}

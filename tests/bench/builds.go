@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/cachedserver/cached/cluster/secret"
 )
 
 // buildTable is a cluster's settings, and what is measured under them when two builds are compared.
@@ -23,6 +25,7 @@ var buildTables = []buildTable{
 	{"exec", 0, nil, []way{newWay("exec", 50, 1, 15_000), newWay("exec2", 50, 1, 15_000), newWay("blpop", 50, 1, 10_000)}},
 	{"farexec", time.Millisecond, nil, []way{newWay("exec", 50, 1, 10_000), newWay("blpop", 50, 1, 5_000)}},
 	{"full", time.Millisecond, fullSettings, []way{newWay("large", 50, 16, manyKeys), newWay("large", 50, 1, 10_000), newWay("mixed", 50, 1, manyKeys)}},
+	{"secret", 0, []string{"--cluster-secret", secret.New().Text()}, []way{newWay("set", 50, 1, 20_000), newWay("set", 1, 1, 2_500), newWay("set", 50, 16, 150_000)}},
 	{"everysec", 0, []string{"--appendonly", "yes", "--appendfsync", "everysec"}, []way{newWay("set", 50, 1, 20_000), newWay("set", 50, 16, 150_000)}},
 	{"always", 0, []string{"--appendonly", "yes", "--appendfsync", "always"}, []way{newWay("set", 50, 1, 5_000), newWay("set", 50, 16, 50_000), newWay("set", 1, 1, 500)}},
 }

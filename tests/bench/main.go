@@ -93,7 +93,7 @@ func run() error {
 	flag.StringVar(&b.traces, "traces", "../shared/traces", "`folder` of the cache traces, seen from the module")
 	flag.StringVar(&b.report.Note, "note", "", "`text` for the head of the page, such as what else the machine was doing; with -only, for these chapters")
 	flag.StringVar(&pgo, "pgo", "", "measure nothing, and write the profile that cmd/cached is to be built by to this `file`")
-	flag.StringVar(&beside, "beside", "", "write no page, and compare clusters of -cached with those of this `program`; -only takes memory, reads, far, exec, farexec, full, everysec and always")
+	flag.StringVar(&beside, "beside", "", "write no page, and compare clusters of -cached with those of this `program`; -only takes memory, reads, far, exec, farexec, full, secret, everysec and always")
 	flag.BoolVar(&render, "render", false, "measure nothing, and write the table and README's headline figures from the last run's .json")
 	flag.Parse()
 	if render {
