@@ -84,8 +84,23 @@ func (a *readAhead) warm(db *store.DB) {
 			n++
 		}
 	}
-	if n > 1 {
+	switch {
+	case n > 1:
 		db.Prefetch(a.keys[:n])
+	case n == 1 && a.n >= store.MinPrefetchElements:
+		db.PrefetchElements(a.keys[0], a.n, a.element)
+	}
+}
+
+// element is the field or member that a command is likely to name: behind the key, or last, after a score.
+func (a *readAhead) element(kind store.Kind, i int) []byte {
+	switch args := a.calls[i].args; {
+	case len(args) < 3:
+		return nil
+	case kind == store.ZSet:
+		return args[len(args)-1]
+	default:
+		return args[2]
 	}
 }
 

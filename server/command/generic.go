@@ -135,7 +135,7 @@ func del(c *Call) { c.remove(c.settings().LazyDel) }
 
 func exists(c *Call) {
 	n := int64(0)
-	for _, key := range c.Args[1:] {
+	for key := range c.eachKey(1) {
 		if _, ok := c.look(key); ok {
 			n++
 		}
@@ -211,7 +211,7 @@ func (c *Call) rename() {
 
 func touch(c *Call) {
 	n := int64(0)
-	for _, key := range c.Args[1:] {
+	for key := range c.eachKey(1) {
 		if _, ok := c.read(key); ok {
 			n++
 		}
@@ -233,7 +233,7 @@ func unlink(c *Call) { c.remove(true) }
 // remove deletes all the keys of the arguments.
 func (c *Call) remove(lazy bool) {
 	n := int64(0)
-	for _, key := range c.Args[1:] {
+	for key := range c.eachKey(1) {
 		gone := false
 		if lazy {
 			gone = c.DB.Unlink(key)

@@ -118,7 +118,7 @@ func hdel(c *Call) {
 		return
 	}
 	var gone fieldList
-	for _, field := range c.Args[2:] {
+	for field := range c.eachElement() {
 		if h.delete(field) {
 			gone.add(c, field)
 		}
@@ -239,7 +239,7 @@ func hmget(c *Call) {
 		return
 	}
 	c.Out.Array(c.argc() - 2)
-	for _, field := range c.Args[2:] {
+	for field := range c.eachElement() {
 		h.reply(field)
 	}
 }
@@ -351,6 +351,7 @@ func (c *Call) setFields() (fresh int64, ok bool) {
 	h.make()
 	var given fieldList
 	for i := 2; i < c.argc(); i += 2 {
+		c.prefetchElements(2, i, 2)
 		if h.set(c.Args[i], c.Args[i+1], 0) {
 			fresh++
 		}

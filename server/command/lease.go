@@ -451,7 +451,7 @@ func leaseMany(c *Call) {
 		return
 	}
 	c.Out.Array(c.argc() - 2)
-	for _, key := range c.Args[2:] {
+	for key := range c.eachKey(2) {
 		c.readLeased(key, leaseOptions{lasts: lasts})
 	}
 }

@@ -81,7 +81,7 @@ func sadd(c *Call) {
 	}
 	s.make()
 	n := int64(0)
-	for _, m := range c.Args[2:] {
+	for m := range c.eachElement() {
 		if s.Add(m) {
 			n++
 		}
@@ -124,7 +124,7 @@ func smisMember(c *Call) {
 		return
 	}
 	c.Out.Array(c.argc() - 2)
-	for _, m := range c.Args[2:] {
+	for m := range c.eachElement() {
 		c.truth(s.has(m))
 	}
 }
@@ -294,7 +294,7 @@ func srem(c *Call) {
 		return
 	}
 	n := int64(0)
-	for _, m := range c.Args[2:] {
+	for m := range c.eachElement() {
 		if s.there && s.Remove(m) {
 			n++
 		}

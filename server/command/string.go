@@ -136,7 +136,7 @@ func getSet(c *Call) {
 
 func mget(c *Call) {
 	c.Out.Array(c.argc() - 1)
-	for _, key := range c.Args[1:] {
+	for key := range c.eachKey(1) {
 		if v, ok := c.read(key); ok && v.Kind() == store.String {
 			c.bulk(v)
 		} else {
@@ -342,6 +342,7 @@ func (c *Call) paired() bool {
 // storePairs sets the keys and values that are all the arguments.
 func (c *Call) storePairs() {
 	for i := 1; i < c.argc(); i += 2 {
+		c.prefetchKeys(1, i, 2)
 		c.store(c.Args[i], c.Args[i+1], 0)
 	}
 }

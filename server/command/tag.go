@@ -25,7 +25,7 @@ var tagCommands = []Command{
 
 func invalidate(c *Call) {
 	n := 0
-	for _, key := range c.Args[1:] {
+	for key := range c.eachKey(1) {
 		if c.invalidate(key) {
 			n++
 		}

@@ -197,6 +197,7 @@ func (z *zaddOptions) apply(c *Call, from int) {
 	var done bool
 	added, changed := 0, 0
 	for i := from; i < c.argc(); i += 2 {
+		c.prefetchElements(from+1, i+1, 2)
 		score, _ := parseScore(c.Args[i])
 		var isNew, moved bool
 		now, isNew, moved, done = z.set(s, c.Args[i+1], score)
@@ -291,7 +292,7 @@ func zmscore(c *Call) {
 		return
 	}
 	c.Out.Array(c.argc() - 2)
-	for _, m := range c.Args[2:] {
+	for m := range c.eachElement() {
 		s.replyScore(m)
 	}
 }
@@ -416,7 +417,7 @@ func zrem(c *Call) {
 	}
 	n := 0
 	if s.there {
-		for _, m := range c.Args[2:] {
+		for m := range c.eachElement() {
 			n += toInt(s.Remove(m))
 		}
 	}

@@ -42,8 +42,6 @@ type view struct {
 
 	removedHidden []hiddenKey // see EachRemovedHidden
 
-	prefetched uint64 // what Prefetch read
-
 	digits  [2][20]byte // where integers are formatted, in turns
 	scratch uint8
 

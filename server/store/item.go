@@ -50,13 +50,14 @@ func (db *DB) Item(key []byte) (it *Item, kind Kind, ok bool) {
 		s.compactBefore(0)
 	}
 	s.preserve(handle)
-	if e := entry(s.heap.Bytes(handle)); !db.v.noTouch {
+	e := entry(s.heap.Bytes(handle))
+	if !db.v.noTouch {
 		e.setClock(db.v.now)
 		s.track(handle, hash, s.policyOf(handle, e)) // a hit, and the size that it has grown to
 	}
-	it = db.v.item(s, handle)
+	it = db.v.itemOf(s, s.ids[e.index()], handle)
 	it.guarded = s.inSnapshot(handle)
-	return it, it.entry().kind(), true
+	return it, e.kind(), true
 }
 
 // ReadItem finds a collection for a reading command, as Get. It must not be

@@ -1,5 +1,11 @@
 package store
 
+import (
+	"github.com/cachedserver/cached/internal/prefetch"
+	"github.com/cachedserver/cached/server/value"
+	"github.com/cachedserver/cached/server/value/tree"
+)
+
 // A look-up of one key among millions waits for memory three times in a row:
 // for the index, for the handle's place and for the entry. The waits of several
 // keys that are known beforehand overlap if the same step is done for all of
@@ -12,8 +18,8 @@ const MaxPrefetch = 16
 // the caches anyway.
 const prefetchFrom = 1 << 20
 
-// prefetch is a key on its way into the processor's caches.
-type prefetch struct {
+// lookup is a key on its way into the processor's caches.
+type lookup struct {
 	s      *stripe
 	words  []uint64 // of its segment
 	sg     *segment
@@ -29,7 +35,7 @@ func (db *DB) Prefetch(keys [][]byte) {
 	if v.ks.used.Load() < prefetchFrom {
 		return
 	}
-	var all [MaxPrefetch]prefetch
+	var all [MaxPrefetch]lookup
 	n := 0
 	for _, key := range keys[:min(len(keys), MaxPrefetch)] {
 		hash := v.ks.hash.sum(key)
@@ -39,35 +45,106 @@ func (db *DB) Prefetch(keys [][]byte) {
 			continue
 		}
 		v.held[i/64] |= 1 << (i % 64)
-		if ix := s.dbs[db.n]; ix != nil && ix.keys > 0 {
-			all[n].s, all[n].frag = s, v.ks.frag(hash)
-			all[n].sg = ix.at(all[n].frag)
+		if all[n].begin(s, db.n, hash) {
 			n++
 		}
 	}
-	v.prefetch(all[:n])
+	prefetchKeys(all[:n])
 	v.unlockHeld()
 }
 
-// prefetch does the steps for keys whose stripes are locked.
-func (v *view) prefetch(all []prefetch) {
-	var sum uint64 // the loads must not be idle in the compiler's eyes
+// PrefetchLocked is Prefetch for a command of many keys, whose stripes are locked. Each step-th argument is a key.
+func (db *DB) PrefetchLocked(args [][]byte, step int) {
+	v := db.v
+	if v.ks.used.Load() < prefetchFrom {
+		return
+	}
+	var all [MaxPrefetch]lookup
+	n := 0
+	for at := 0; at < min(len(args), step*MaxPrefetch); at += step {
+		hash := v.ks.hash.sum(args[at])
+		i := int(hash >> (64 - v.ks.bits))
+		if s := &v.ks.stripes[i]; v.holds(s, i) && all[n].begin(s, db.n, hash) {
+			n++
+		}
+	}
+	prefetchKeys(all[:n])
+}
+
+// begin finds a key's segment; false: its database has no keys in the stripe.
+func (w *lookup) begin(s *stripe, db int, hash uint64) bool {
+	ix := s.dbs[db]
+	if ix == nil || ix.keys == 0 {
+		return false
+	}
+	w.s, w.frag = s, s.ks.frag(hash)
+	w.sg = ix.at(w.frag)
+	s.heap.PrefetchSlot(w.sg.handle)
+	return true
+}
+
+// MinPrefetchElements is from how many elements on PrefetchElements pays.
+const MinPrefetchElements = 4
+
+// PrefetchElements is Prefetch for so many fields or members of one key, if that is a large hash, set or sorted
+// set. element returns the i-th. The key's stripe may be locked.
+func (db *DB) PrefetchElements(key []byte, count int, element func(kind Kind, i int) []byte) {
+	v := db.v
+	hash := v.hashOf(key)
+	stripe := int(hash >> (64 - v.ks.bits))
+	s := &v.ks.stripes[stripe]
+	if !v.holds(s, stripe) {
+		if !s.mu.TryLock() {
+			return
+		}
+		defer s.mu.Unlock()
+	}
+	handle := s.find(s.dbs[db.n], hash, key)
+	if handle == 0 {
+		return
+	}
+	e := entry(s.heap.Bytes(handle))
+	kind := e.kind()
+	if !e.chunked() || kind != Hash && kind != Set && kind != ZSet {
+		return
+	}
+	var elements [MaxPrefetch][]byte
+	n := min(count, MaxPrefetch)
+	for i := range n {
+		elements[i] = element(kind, i)
+	}
+	value.PrefetchElements(&s.chunks, s.value(e), elements[:n])
+}
+
+// Prefetch implements tree.Prefetcher.
+func (c *chunks) Prefetch(handles [tree.MaxPrefetch]uint32, n int) {
+	for _, handle := range handles[:n] {
+		c.s.heap.PrefetchSlot(handle)
+	}
+	for _, handle := range handles[:n] {
+		c.s.heap.PrefetchBlock(handle)
+	}
+}
+
+// prefetchKeys does the steps for keys whose stripes are locked.
+func prefetchKeys(all []lookup) {
 	for i := range all {
 		w := &all[i]
 		w.words = w.s.heap.Prefix(w.sg.handle, int(w.sg.count)+1)
-		sum += w.words[min(w.sg.guess(w.frag), len(w.words)-1)]
+		prefetch.Line(&w.words[min(w.sg.guess(w.frag), len(w.words)-1)])
 	}
 	for i := range all {
 		w := &all[i]
 		if at := w.sg.bound(w.words, uint64(w.frag)<<32); at < len(w.words) && uint32(w.words[at]>>32) == w.frag {
 			w.handle = uint32(w.words[at])
-			sum += uint64(w.s.heap.Touch(w.handle))
+			w.s.heap.PrefetchSlot(w.handle)
+		} else {
+			prefetch.Line(&w.words[0]) // an insertion looks at the segment's length
 		}
 	}
 	for i := range all {
 		if w := &all[i]; w.handle != 0 {
-			sum += w.s.heap.TouchBlock(w.handle)
+			w.s.heap.PrefetchBlock(w.handle)
 		}
 	}
-	v.prefetched = sum
 }

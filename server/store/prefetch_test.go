@@ -23,7 +23,7 @@ func TestPrefetchChangesNothing(t *testing.T) {
 		db.Unlock()
 	}
 	if used := ks.used.Load(); used < prefetchFrom {
-		t.Fatalf("%d bytes in use: Warm does nothing", used)
+		t.Fatalf("%d bytes in use: Prefetch does nothing", used)
 	}
 	before := ks.Stats()
 	for i := range 1000 {
@@ -34,6 +34,10 @@ func TestPrefetchChangesNothing(t *testing.T) {
 		db.Prefetch(keys)
 		db.Prefetch(keys[:i%5])
 		db.At(1 + i%15).Prefetch(keys)
+		db.PrefetchElements(keys[i%len(keys)], len(keys), func(_ Kind, n int) []byte { return keys[n] })
+		db.LockKeys(keys[:5])
+		db.PrefetchLocked(keys, 1+i%2)
+		db.Unlock()
 	}
 	if after := ks.Stats(); fmt.Sprint(after) != fmt.Sprint(before) {
 		t.Errorf("%+v, before %+v", after, before)
@@ -48,6 +52,7 @@ func TestPrefetchSkipsBusyStripes(t *testing.T) {
 	wg.Go(func() {
 		for i := range 100 {
 			db.Prefetch([][]byte{benchKey(nil, i), benchKey(nil, i+1), benchKey(nil, i+2)})
+			db.PrefetchElements(benchKey(nil, i), MaxPrefetch, func(Kind, int) []byte { return nil })
 		}
 	})
 	wg.Wait() // hangs if Prefetch waits

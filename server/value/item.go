@@ -107,8 +107,10 @@ func AddCharge(payload []byte, delta int64) {
 // bytes of hash, which give SSCAN, HSCAN and ZSCAN their cursor, then the bytes.
 // The hash has no secret: equal hashes cost a tree nothing.
 func hashKey(dst, element []byte) []byte {
-	return append(binary.BigEndian.AppendUint32(dst, uint32(xxhash.Sum64(element)>>32)), element...)
+	return append(binary.BigEndian.AppendUint32(dst, hashOf(element)), element...)
 }
+
+func hashOf(element []byte) uint32 { return uint32(xxhash.Sum64(element) >> 32) }
 
 // scan walks elements in hash order from a cursor on, whole hashes at a time, and
 // returns the next cursor, 0 at the end.

@@ -48,6 +48,7 @@ var familyLoads = []familyLoad{
 	{what: "ZRANGE of 10", command: "ZRANGE zset 100 109", fill: "ZADD zset __rand_int__ member:__rand_int__", pipelined: 1.2},
 	{what: "XADD", command: "XADD stream * field value"},
 	{what: "MSET of 10", command: "MSET" + strings.Repeat(" key:__rand_int__ value", 10)},
+	{what: "MGET of 10", command: "MGET" + strings.Repeat(" key:__rand_int__", 10), fill: "SET key:__rand_int__ value"},
 }
 
 // families compares the commands of collections, one connection's command at a

@@ -25,16 +25,17 @@ import (
 const floors = `
 internal/textfile:
 internal/replies:
+internal/prefetch:
 eviction:        internal/textfile
 protocol:
-server/value:
+server/value:    internal/prefetch
 cluster/secret:
 cluster/atrest:  internal/textfile
 cluster/syncdir:
 server/config:   cluster/secret cluster/syncdir internal/textfile
 server/stats:
 server/activity:
-server/store:    eviction protocol server/value
+server/store:    eviction protocol server/value internal/prefetch
 server/rdb:      server/store +server/store
 server/command:  server/rdb +server/rdb
 server/crosspartition: server/command +server/command

@@ -1,6 +1,10 @@
 package heap
 
-import "unsafe"
+import (
+	"unsafe"
+
+	"github.com/cachedserver/cached/internal/prefetch"
+)
 
 // This file is the only one that computes addresses. What must hold:
 //   - an addr lies in a page that h.base knows, and is that of a block made by
@@ -42,18 +46,16 @@ func (h *Heap) Prefix(handle uint32, n int) []uint64 {
 	return unsafe.Slice((*uint64)(h.at(*h.slot(handle))), n)
 }
 
-// Touch reads where a block is, for those who want that in the processor's caches.
-func (h *Heap) Touch(handle uint32) uint32 { return *h.slot(handle) }
+// PrefetchSlot begins to fetch where a block is.
+func (h *Heap) PrefetchSlot(handle uint32) { prefetch.Line(h.slot(handle)) }
 
-// TouchBlock reads the beginning of a block, two cache lines of it.
-func (h *Heap) TouchBlock(handle uint32) uint64 {
+// PrefetchBlock begins to fetch the first two cache lines of a block.
+func (h *Heap) PrefetchBlock(handle uint32) {
 	addr := *h.slot(handle)
-	p := h.at(addr)
-	sum := *(*uint64)(p)
+	prefetch.Line(h.head(addr))
 	if addr&h.mask+lineUnits <= h.mask {
-		sum += *(*uint64)(unsafe.Add(p, lineUnits<<3))
+		prefetch.Line(h.word(addr, lineUnits))
 	}
-	return sum
 }
 
 const lineUnits = 8

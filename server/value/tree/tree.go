@@ -417,6 +417,11 @@ type target struct {
 	low, high uint32 // low <= head <= high
 }
 
+// guess is where among the entries [lo, hi) the head should be.
+func (want *target) guess(lo, hi int) int {
+	return lo + int(uint64(want.head-want.low)*uint64(hi-lo)/(uint64(want.high-want.low)+1))
+}
+
 // childField is where in an inner node's entry its key begins.
 const childField = 8
 
@@ -468,7 +473,7 @@ const near = 16
 // firstHead returns the first of the entries [lo, hi) whose head is not below that
 // wanted, hi if there is none.
 func (p node) firstHead(lo, hi int, want *target) int {
-	i := lo + int(uint64(want.head-want.low)*uint64(hi-lo)/(uint64(want.high-want.low)+1))
+	i := want.guess(lo, hi)
 	if i < hi && p.headAt(i) < want.head {
 		lo = i + 1
 		for end := min(lo+near, hi); lo < end; lo++ {
