@@ -92,27 +92,26 @@ func (k *Cache[T]) once(ctx context.Context, id string, load Loader[T]) (v T, me
 	if s.flight != nil {
 		return k.wait(ctx, s)
 	}
-	var a answer
-	var t ticket
+	var o outcome[T]
 	if r == nil {
-		if s, a, t, err = k.consult(ctx, ctx, id, load); s.flight == nil {
+		if k.consult(ctx, ctx, id, load, &o); o.seat.flight == nil {
 			k.finish(id)
 		}
 	} else {
 		select {
 		case <-r.done:
-			s, a, t, err = r.seat, r.a, r.t, r.err
+			o = r.outcome
 		case <-ctx.Done():
-			err = ctx.Err()
+			o.err = ctx.Err()
 		}
 	}
 	switch {
-	case err != nil:
-		return v, meta, err, false
-	case s.flight != nil:
-		return k.wait(ctx, s)
+	case o.err != nil:
+		return v, meta, o.err, false
+	case o.seat.flight != nil:
+		return k.wait(ctx, o.seat)
 	}
-	if v, meta, err = k.take(id, a, t); errors.Is(err, ErrCodec) {
+	if v, meta, err = k.take(id, &o.a, &o.t); errors.Is(err, ErrCodec) {
 		return k.undecodable(ctx, id, load, err)
 	}
 	return v, meta, err, false
@@ -123,19 +122,35 @@ var errSick = errors.New("the cache did not answer a moment ago")
 // ask reads the key from the server. With a near cache the server is to tell of
 // changes, and the ticket was taken before.
 func (k *Cache[T]) ask(ctx context.Context, id string) (a answer, t ticket, err error) {
+	err = k.askInto(ctx, id, &a, &t)
+	return a, t, err
+}
+
+// askInto is ask without copies of the answer.
+func (k *Cache[T]) askInto(ctx context.Context, id string, a *answer, t *ticket) error {
 	l, err := k.c.up(ctx, &request{name: "LEASE"})
 	if err != nil {
-		return a, t, err
+		return err
 	}
 	key := k.key(id)
-	if k.policy.Near {
-		t = k.c.near.ticket(nearKey{k.name, id})
-		a, err = l.leases.near(ctx, key, k.lease(), k.c.near.stale)
+	if n, ok := l.leases.(native); ok && !k.policy.Near { // through the interface the answer would be on the heap
+		err = n.oneInto(ctx, key, k.lease(), a)
 	} else {
-		a, err = l.leases.one(ctx, key, k.lease())
+		err = k.askAny(ctx, l, id, key, a, t)
 	}
 	a.key = key
-	return a, t, err
+	return err
+}
+
+// askAny is askInto for near caches and other servers.
+func (k *Cache[T]) askAny(ctx context.Context, l *link, id, key string, a *answer, t *ticket) (err error) {
+	if !k.policy.Near {
+		*a, err = l.leases.one(ctx, key, k.lease())
+		return err
+	}
+	*t = k.c.near.ticket(nearKey{k.name, id})
+	*a, err = l.leases.near(ctx, key, k.lease(), k.c.near.stale)
+	return err
 }
 
 // useless reports that the cache cannot help with this, so that the policy for a
@@ -155,7 +170,7 @@ func (k *Cache[T]) useless(ctx context.Context, err error) bool {
 
 // take turns an answer that has a value, or says that there is none, into what
 // the caller gets, and keeps it near.
-func (k *Cache[T]) take(id string, a answer, t ticket) (v T, meta Meta, err error) {
+func (k *Cache[T]) take(id string, a *answer, t *ticket) (v T, meta Meta, err error) {
 	k.c.health.saw(false)
 	meta.Age = a.age
 	if a.state == isNegative {
@@ -179,7 +194,7 @@ func (k *Cache[T]) take(id string, a answer, t ticket) (v T, meta Meta, err erro
 
 // decode reads what was stored. The answer's bytes are the client's alone, so that
 // a codec that only would copy them need not.
-func (k *Cache[T]) decode(id string, a answer) (T, error) {
+func (k *Cache[T]) decode(id string, a *answer) (T, error) {
 	if k.adopt != nil {
 		return k.adopt(a.value), nil
 	}
@@ -190,7 +205,7 @@ func (k *Cache[T]) decode(id string, a answer) (T, error) {
 }
 
 // decoded is apart since its variable is on the heap.
-func decoded[T any](codec Codec[T], a answer) (v T, err error) {
+func decoded[T any](codec Codec[T], a *answer) (v T, err error) {
 	err = codec.Decode(a.key, a.value, &v)
 	return v, err
 }
@@ -211,7 +226,7 @@ func (k *Cache[T]) undecodable(ctx context.Context, id string, load Loader[T], w
 	case isRefresh:
 		k.refresh(ctx, id, load, a)
 	}
-	v, meta, err = k.take(id, a, ticket{})
+	v, meta, err = k.take(id, &a, &ticket{})
 	return v, meta, err, false
 }
 
@@ -241,7 +256,7 @@ func (k *Cache[T]) Get(ctx context.Context, id string) (v T, err error) {
 	if a.state != isHit && (a.state != isRefresh || a.age >= k.policy.TTL) {
 		return v, ErrNotFound
 	}
-	v, _, err = k.take(id, a, ticket{})
+	v, _, err = k.take(id, &a, &ticket{})
 	return v, err
 }
 
@@ -308,7 +323,7 @@ func (k *Cache[T]) fromNear(id string) (v T, meta Meta, err error, ok bool) {
 	return *e.value.(*T), meta, nil, true
 }
 
-func (k *Cache[T]) keepHit(id string, v T, a answer, t ticket) {
+func (k *Cache[T]) keepHit(id string, v T, a *answer, t *ticket) {
 	if k.policy.Near {
 		kept := v // on the heap, but only here
 		k.keepNear(id, &kept, a, t)
@@ -316,11 +331,11 @@ func (k *Cache[T]) keepHit(id string, v T, a answer, t ticket) {
 }
 
 // keepNear keeps a fresh answer; v nil: that there is none.
-func (k *Cache[T]) keepNear(id string, v *T, a answer, t ticket) {
+func (k *Cache[T]) keepNear(id string, v *T, a *answer, t *ticket) {
 	if !k.policy.Near || t.at.IsZero() {
 		return
 	}
-	e := &nearEntry{key: nearKey{k.name, id}, negative: v == nil, size: int64(len(a.value)), ticket: t, known: a.known}
+	e := &nearEntry{key: nearKey{k.name, id}, negative: v == nil, size: int64(len(a.value)), ticket: *t, known: a.known}
 	if v != nil {
 		e.value = v
 	}

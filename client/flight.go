@@ -12,13 +12,13 @@ import (
 // joined for each id.
 type flights[T any] struct {
 	seed   maphash.Seed
-	shards [32]flightShard[T]
+	shards [64]flightShard[T]
 }
 
 type flightShard[T any] struct {
 	mu     sync.Mutex // guards joined and begun of its flights, too
 	m      map[string]*flight[T]
-	asking map[string]*round[T] // ids that are being asked for, and the round to come
+	asking requests[T]
 }
 
 // flight is one load, or one wait for another process's, and those who wait for
@@ -59,7 +59,6 @@ func (fs *flights[T]) init() {
 	fs.seed = maphash.MakeSeed()
 	for i := range fs.shards {
 		fs.shards[i].m = map[string]*flight[T]{}
-		fs.shards[i].asking = map[string]*round[T]{}
 	}
 }
 

@@ -245,7 +245,8 @@ func BenchmarkNearHit(b *testing.B) {
 	c := &Client{opts: defaults(), near: newNear(1<<20, time.Hour, time.Now)}
 	k := NewCache(c, "c", JSON[map[string]string](), Policy{Near: true})
 	v := map[string]string{"a": "b"}
-	k.keepNear("id", &v, answer{state: isHit, left: -1, age: 0, value: []byte("xxxx"), known: true}, c.near.ticket(nearKey{"c", "id"}))
+	ticket := c.near.ticket(nearKey{"c", "id"})
+	k.keepNear("id", &v, &answer{state: isHit, left: -1, age: 0, value: []byte("xxxx"), known: true}, &ticket)
 	ctx := b.Context()
 	b.ReportAllocs()
 	for b.Loop() {
@@ -259,7 +260,7 @@ func TestTakingATextCopiesNothing(t *testing.T) {
 	k := NewCache(&Client{}, "c", Text(), Policy{})
 	a := answer{key: "c:1", value: []byte("some text that is not short")}
 	if n := testing.AllocsPerRun(100, func() {
-		if v, _, err := k.take("1", a, ticket{}); err != nil || len(v) != len(a.value) {
+		if v, _, err := k.take("1", &a, &ticket{}); err != nil || len(v) != len(a.value) {
 			t.Error(v, err)
 		}
 	}); n > 0 {

@@ -95,7 +95,7 @@ func (k *Cache[T]) deliver(ctx context.Context, f *flight[T], load Loader[T], a 
 	if a.state == isRefresh {
 		k.refresh(ctx, f.id, load, a)
 	}
-	v, meta, err := k.take(f.id, a, ticket{})
+	v, meta, err := k.take(f.id, &a, &ticket{})
 	if errors.Is(err, ErrCodec) {
 		if err = k.discard(k.detached(ctx), err, f.id); err == nil {
 			return false

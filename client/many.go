@@ -149,7 +149,7 @@ func (k *Cache[T]) side(n int, f func(i int) error) error {
 
 // takeMany is take for one of several. Its error is that of the codec.
 func (k *Cache[T]) takeMany(out map[string]T, id string, a answer, t ticket) error {
-	v, _, err := k.take(id, a, t)
+	v, _, err := k.take(id, &a, &t)
 	if err == nil {
 		out[id] = v
 	}

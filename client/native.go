@@ -45,20 +45,34 @@ func (n native) read(ctx context.Context, keys []string, lease time.Duration) ([
 }
 
 // one may be repeated: a lease that was given and lost ends by itself.
-func (n native) one(ctx context.Context, key string, lease time.Duration) (answer, error) {
+func (n native) one(ctx context.Context, key string, lease time.Duration) (a answer, err error) {
+	err = n.oneInto(ctx, key, lease, &a)
+	return a, err
+}
+
+// oneInto is one that fills a zero answer.
+func (n native) oneInto(ctx context.Context, key string, lease time.Duration, a *answer) (err error) {
 	if n.full.Load() {
-		return n.lease(ctx, leaseOf(key, lease))
+		*a, err = n.lease(ctx, leaseOf(key, lease))
+		return err
 	}
 	q := &request{name: "LEASE", route: alone, key: key, word: brief, keys: 1, kind: repeat}
 	if lease != defaultLease { // what the server takes without being told
 		q = leaseOf(key, lease, brief)
 	}
-	a, err := n.lease(ctx, q)
+	m, err := n.c.call(ctx, q)
+	switch {
+	case err == nil && m.IsString():
+		return a.readBrief(&m)
+	case err == nil:
+		*a, err = readAnswer(Value{m})
+		return err
+	}
 	if refused, ok := errors.AsType[*ServerError](err); ok && refused.Message == "ERR syntax error" {
 		n.full.Store(true)
-		return n.one(ctx, key, lease)
+		return n.oneInto(ctx, key, lease, a)
 	}
-	return a, err
+	return err
 }
 
 // brief has a hit answered in one string, which both sides handle sooner than an array.
@@ -203,7 +217,8 @@ var states = map[string]state{
 // readAnswer reads state, value, token, ms, age; or a brief hit.
 func readAnswer(v Value) (a answer, err error) {
 	if v.m.IsString() {
-		return readBrief(&v.m)
+		err = a.readBrief(&v.m)
+		return a, err
 	}
 	parts, err := v.m.ToArray()
 	if err != nil {
@@ -237,17 +252,17 @@ func readAnswer(v Value) (a answer, err error) {
 }
 
 // readBrief reads a hit that is the value and its age.
-func readBrief(m *rueidis.RedisMessage) (a answer, err error) {
+func (a *answer) readBrief(m *rueidis.RedisMessage) error {
 	b, err := m.AsBytes()
 	end := len(b) - 8
 	if err != nil || end < 0 {
-		return a, fmt.Errorf("client: LEASE answered %d bytes", len(b))
+		return fmt.Errorf("client: LEASE answered %d bytes", len(b))
 	}
 	a.value, a.left, a.age = b[:end:end], -1, -1
 	if age := int64(binary.BigEndian.Uint64(b[end:])); age >= 0 {
 		a.age = time.Duration(age) * time.Millisecond
 	}
-	return a, nil
+	return nil
 }
 
 func tagHashes(m *rueidis.RedisMessage) ([]uint32, error) {

@@ -12,11 +12,60 @@ type round[T any] struct {
 	ctx  context.Context // of the first of them, for its values
 	load Loader[T]
 
-	done chan struct{} // closed when one of these is set
-	seat seat[T]       // a flight that all of them may board
+	done chan struct{} // closed when the outcome is set
+	outcome[T]
+}
+
+// outcome is what a request has led to. It is large, and so is filled in place.
+type outcome[T any] struct {
+	seat seat[T] // in a flight; without one, the answer or err counts
 	a    answer
 	t    ticket
 	err  error
+}
+
+// requests are the ids that are being asked for. Every hit adds and removes one, and there are few at a time: so
+// the first ones lie beside their lock, not in a map.
+type requests[T any] struct {
+	first [3]pendingRequest[T]
+	more  map[string]*pendingRequest[T]
+}
+
+type pendingRequest[T any] struct {
+	id   string
+	next *round[T] // nil: nobody else waits
+	used bool      // of the first ones
+}
+
+// find returns the request for an id; nil: there is none.
+func (rs *requests[T]) find(id string) *pendingRequest[T] {
+	for i := range rs.first {
+		if q := &rs.first[i]; q.used && q.id == id {
+			return q
+		}
+	}
+	return rs.more[id]
+}
+
+func (rs *requests[T]) add(id string) {
+	for i := range rs.first {
+		if q := &rs.first[i]; !q.used {
+			q.id, q.used = id, true
+			return
+		}
+	}
+	if rs.more == nil {
+		rs.more = map[string]*pendingRequest[T]{}
+	}
+	rs.more[id] = &pendingRequest[T]{id: id}
+}
+
+// remove takes what find has returned.
+func (rs *requests[T]) remove(q *pendingRequest[T]) {
+	if !q.used {
+		delete(rs.more, q.id)
+	}
+	*q = pendingRequest[T]{}
 }
 
 // enter returns a seat in the id's flight if there is one, or the round to wait for
@@ -28,16 +77,15 @@ func (fs *flights[T]) enter(ctx context.Context, id string, load Loader[T]) (s s
 	if f := home.m[id]; f != nil {
 		return f.board(), nil
 	}
-	r, busy := home.asking[id]
-	if !busy {
-		home.asking[id] = nil
+	q := home.asking.find(id)
+	if q == nil {
+		home.asking.add(id)
 		return s, nil
 	}
-	if r == nil {
-		r = &round[T]{ctx: ctx, load: load, done: make(chan struct{})}
-		home.asking[id] = r
+	if q.next == nil {
+		q.next = &round[T]{ctx: ctx, load: load, done: make(chan struct{})}
 	}
-	return s, r
+	return s, q.next
 }
 
 // leave ends a request; the round returned is next, and to be served by the
@@ -46,11 +94,13 @@ func (fs *flights[T]) leave(id string) (next *round[T]) {
 	home := fs.home(id)
 	home.mu.Lock()
 	defer home.mu.Unlock()
-	if next = home.asking[id]; next == nil {
-		delete(home.asking, id)
+	q := home.asking.find(id)
+	if q == nil { // resolve has ended it
 		return nil
 	}
-	home.asking[id] = nil
+	if next, q.next = q.next, nil; next == nil {
+		home.asking.remove(q)
+	}
 	return next
 }
 
@@ -59,8 +109,11 @@ func (fs *flights[T]) leave(id string) (next *round[T]) {
 func (fs *flights[T]) resolve(id string, s seat[T]) {
 	home := fs.home(id)
 	home.mu.Lock()
-	next := home.asking[id]
-	delete(home.asking, id)
+	var next *round[T]
+	if q := home.asking.find(id); q != nil {
+		next = q.next
+		home.asking.remove(q)
+	}
 	if next != nil {
 		s.joined++
 	}
@@ -86,33 +139,27 @@ func (k *Cache[T]) finish(id string) {
 
 // serve asks for a round.
 func (k *Cache[T]) serve(id string, r *round[T]) {
-	var s seat[T]
-	if s, r.a, r.t, r.err = k.consult(k.detached(r.ctx), r.ctx, id, r.load); s.flight != nil {
-		r.seat = s
-		close(r.done)
-		return
-	}
+	k.consult(k.detached(r.ctx), r.ctx, id, r.load, &r.outcome)
 	close(r.done)
-	k.finish(id)
+	if r.seat.flight == nil {
+		k.finish(id)
+	}
 }
 
-// consult asks the server, and returns a seat in the flight that its answer, or
-// its absence, leads to, or what it answered. values is the context that loads
+// consult asks the server, and sets o to a seat in the flight that its answer, or
+// its absence, leads to, or to what it answered. values is the context that loads
 // take their values from.
-func (k *Cache[T]) consult(ctx, values context.Context, id string, load Loader[T]) (s seat[T], a answer, t ticket, err error) {
-	a, t, err = k.ask(ctx, id)
+func (k *Cache[T]) consult(ctx, values context.Context, id string, load Loader[T], o *outcome[T]) {
+	err := k.askInto(ctx, id, &o.a, &o.t)
 	switch {
 	case err != nil && k.useless(ctx, err):
-		return k.lead(values, id, load, answer{}, err), a, t, nil
+		o.seat = k.lead(values, id, load, answer{}, err)
 	case err != nil:
-		return s, a, t, err
-	}
-	switch a.state {
-	case isLoad, isWait, isBypass:
+		o.err = err
+	case o.a.state == isLoad, o.a.state == isWait, o.a.state == isBypass:
 		k.c.stats.misses.add(1)
-		return k.lead(values, id, load, a, nil), a, t, nil
-	case isRefresh:
-		k.refresh(values, id, load, a)
+		o.seat = k.lead(values, id, load, o.a, nil)
+	case o.a.state == isRefresh:
+		k.refresh(values, id, load, o.a)
 	}
-	return s, a, t, nil
 }
