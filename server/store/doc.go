@@ -84,8 +84,8 @@
 //     under the lock (stripeprefix.go): 0.1 s a million.
 //   - No huge pages: no gain was measured, and one live block keeps 2 MiB.
 //   - Prefetch (prefetch.go): each step of the look-up is done for several keys, so that their waits for
-//     memory overlap: 190 ns a GET instead of 320. So it is for the keys of a pipeline or of one command, and for
-//     the elements of a large collection.
+//     memory overlap: 190 ns a GET instead of 320. So it is for the keys of a pipeline or of one command, for
+//     the elements of a large collection, and for the entries that a scan or a snapshot comes to next.
 //   - Stripes: one below 64 MB (32 KiB pages), one more per 32 MB in powers of two, up to 8 x GOMAXPROCS (at
 //     least 16). Fixed at Open; 32 GiB a stripe.
 //   - Stripes of partitions (partition.go): one each from 16 partitions on, 64 in all where there are fewer,

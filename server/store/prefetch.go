@@ -116,6 +116,32 @@ func (db *DB) PrefetchElements(key []byte, count int, element func(kind Kind, i 
 	value.PrefetchElements(&s.chunks, s.value(e), elements[:n])
 }
 
+// walkAhead is how many entries before its turn an entry is fetched in a walk. Its place is fetched twice as early.
+const walkAhead = 6
+
+// nextEntries is next for a visit that reads each entry, and changes no index.
+func (ix *index) nextEntries(from uint64, visit func(frag, handle uint32) bool) uint64 {
+	sg := ix.at(uint32(from))
+	w := ix.words(sg)[:sg.count+1]
+	ahead := w[sg.bound(w, from<<32):]
+	for _, word := range ahead[:min(len(ahead), 2*walkAhead)] {
+		ix.heap.PrefetchSlot(uint32(word))
+	}
+	for _, word := range ahead[:min(len(ahead), walkAhead)] {
+		ix.heap.PrefetchBlock(uint32(word))
+	}
+	return ix.next(from, func(frag, handle uint32) bool {
+		if len(ahead) > 2*walkAhead {
+			ix.heap.PrefetchSlot(uint32(ahead[2*walkAhead]))
+		}
+		if len(ahead) > walkAhead {
+			ix.heap.PrefetchBlock(uint32(ahead[walkAhead]))
+		}
+		ahead = ahead[1:]
+		return visit(frag, handle)
+	})
+}
+
 // Prefetch implements tree.Prefetcher.
 func (c *chunks) Prefetch(handles [tree.MaxPrefetch]uint32, n int) {
 	for _, handle := range handles[:n] {

@@ -38,7 +38,7 @@ func (db *DB) scan(s *stripe, from uint64, left *int, visit func([]byte, Value))
 	}
 	last := uint64(1 << 32) // fragment of the last key visited
 	for from < 1<<32 {
-		from = ix.next(from, func(frag, handle uint32) bool {
+		from = ix.nextEntries(from, func(frag, handle uint32) bool {
 			if *left <= 0 && uint64(frag) != last {
 				return false
 			}

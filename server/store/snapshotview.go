@@ -146,7 +146,7 @@ func (p *snapshotView) step() (more bool) {
 			if looked >= stepEntries || len(sn.copies) >= stepBytes {
 				return true
 			}
-			p.from = p.dbs[p.walk].ix.next(p.from, func(_, handle uint32) bool {
+			p.from = p.dbs[p.walk].ix.nextEntries(p.from, func(_, handle uint32) bool {
 				if looked >= stepEntries || len(sn.copies) >= stepBytes {
 					return false
 				}
