@@ -162,8 +162,8 @@ func TestMirrorDropsCopiesOfKeysThatExpiredEarly(t *testing.T) {
 	l.away.awaitReply(t, "KEYS *", `1) "session:stays"`)
 }
 
-// The same of keys that are older than their mirror, and so have no marks. New keys with short lives are no reason
-// to look for such copies: that of a key which was flushed here stays.
+// The same of keys that are older than their mirror, and so have no marks. New keys that have expired are no reason
+// to look for such copies, nor are older ones that still live: the copy of a key which was flushed here stays.
 func TestMirrorDropsCopiesOfOlderKeysThatExpiredEarly(t *testing.T) {
 	suite.Long(t)
 	t.Parallel()
@@ -175,7 +175,7 @@ func TestMirrorDropsCopiesOfOlderKeysThatExpiredEarly(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			l := newMirrored(t)
-			says(t, l.home, "SET cart:{1}:old x", "OK", "SELECT 1", "OK", "SET cart:{1}:flushed x", "OK",
+			says(t, l.home, "SET cart:{1}:old x", "OK", "SET cart:{1}:lives x", "OK", "SELECT 1", "OK", "SET cart:{1}:flushed x", "OK",
 				fmt.Sprintf("MIRROR ADD m %s PREFIX cart:", l.way.Addr()), "OK")
 			says(t, l.away, "SELECT 1", "OK")
 			l.away.awaitReply(t, "DBSIZE", "(integer) 1")
@@ -191,9 +191,10 @@ func TestMirrorDropsCopiesOfOlderKeysThatExpiredEarly(t *testing.T) {
 			}
 			says(t, l.home, "FLUSHDB", "OK", "SELECT 0", "OK")
 			outage("EVAL", create, "1", "cart:{1}:new")
-			says(t, l.away, "DBSIZE", "(integer) 1", "SELECT 0", "OK", "DBSIZE", "(integer) 1")
+			outage("EXPIRE", "cart:{1}:lives", "1000")
+			says(t, l.away, "DBSIZE", "(integer) 1", "SELECT 0", "OK", "DBSIZE", "(integer) 2")
 			outage(write...)
-			says(t, l.away, "DBSIZE", "(integer) 0")
+			says(t, l.away, "KEYS *", `1) "cart:{1}:lives"`)
 		})
 	}
 }

@@ -188,7 +188,7 @@ func (m *Mirror) round(l *link) (more bool, err error) {
 	if err := l.exchange(m); err != nil {
 		return false, err
 	}
-	if slices.ContainsFunc(list, (*partition).sweepsNow) {
+	if slices.ContainsFunc(list, func(pt *partition) bool { return pt.sweep }) {
 		if err := m.sweep(l); err != nil {
 			return false, err
 		}

@@ -22,9 +22,6 @@ import (
 
 const sweepCount = "10000"
 
-// sweepsNow tells whether a partition needs a sweep and has ended its walk: a key may expire before the walk comes to it.
-func (pt *partition) sweepsNow() bool { return pt.sweep && pt.walk == nil }
-
 // sweep does so for the partitions that need it.
 func (m *Mirror) sweep(l *link) error {
 	for db := range m.o.Keyspace.Databases() {
@@ -39,9 +36,7 @@ func (m *Mirror) sweep(l *link) error {
 		}
 	}
 	for p := range m.parts {
-		if pt := &m.parts[p]; pt.sweepsNow() {
-			pt.sweep = false
-		}
+		m.parts[p].sweep = false
 	}
 	return nil
 }
@@ -75,7 +70,7 @@ func (m *Mirror) sweepPrefix(l *link, prefix string) error {
 func (m *Mirror) dropCopy(l *link, key []byte) error {
 	pt := &m.parts[store.PartitionOf(key, len(m.parts))]
 	switch {
-	case !pt.sweepsNow():
+	case !pt.sweep:
 		return nil
 	case m.o.Names:
 		l.name("INVALIDATE", string(key))

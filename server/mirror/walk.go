@@ -44,8 +44,7 @@ func (m *Mirror) begin(pt *partition, s shard.MirrorState, life uint64) {
 // are gone are left to a sweep.
 func (m *Mirror) startWalk(pt *partition) {
 	s := m.o.Source.MirrorState(pt.p, m.o.Name, m.o.Version)
-	// A cursor that was never logged says nothing of what the other cluster has.
-	if pt.next.Order < s.Lost || pt.next.Time != 0 && s.Time-pt.next.Time > marksLast {
+	if pt.next.Time != 0 && (pt.next.Order < s.Lost || s.Time-pt.next.Time > marksLast) {
 		pt.sweep = true
 	}
 	pt.walk = &walk{since: pt.next, end: shard.Cursor{Order: s.Changes, Time: s.Time, Peer: pt.next.Peer}}
@@ -105,6 +104,9 @@ func (m *Mirror) gatherWalk(pt *partition, l *link) (more bool) {
 			w.found = w.found[1:]
 		}
 		if w.db > m.o.Keyspace.Databases() { // the last is that of tags
+			if w.since.Order < m.o.Source.MirrorState(pt.p, m.o.Name, m.o.Version).Expired {
+				pt.sweep = true // asked now, since a key may expire before the walk comes to it
+			}
 			pt.walk, pt.next = nil, w.end
 			return true // to what was queued meanwhile
 		}

@@ -1,7 +1,9 @@
 package shard
 
 import (
+	"cmp"
 	"encoding/binary"
+	"math"
 	"slices"
 	"sync/atomic"
 
@@ -232,7 +234,7 @@ func (pt *partition) markExpiry(db *store.DB, key []byte, order uint64, expireAt
 	}
 	switch {
 	case !there:
-		pt.unmarked.noteShortLived(order)
+		pt.unmarked.noteShortLived(order, expireAt)
 		return expireAt
 	case until <= expireAt:
 		return expireAt
@@ -310,6 +312,8 @@ func (pt *partition) applyMirrors(d *pack.Reader) {
 			was = slices.Clone(was)
 			was[i].Cursor = c
 			pt.setMirrors(was)
+			slowest := slices.MinFunc(was, func(a, b Mirror) int { return cmp.Compare(a.Cursor.Order, b.Cursor.Order) })
+			pt.unmarked.confirm(slowest.Cursor.Order)
 		}
 	}
 }
@@ -419,7 +423,7 @@ func (pt *partition) forgetMarks() {
 	pt.changes.Store(0)
 	pt.lost.Store(0)
 	pt.emptied.Store(0)
-	pt.unmarked.shortened.Store(0)
+	pt.unmarked.confirm(math.MaxUint64)
 	pt.marked, pt.others, pt.deletes = false, false, deletedMarks{}
 }
 

@@ -65,6 +65,7 @@ type MirrorState struct {
 	Cursor  Cursor
 	Changes uint64 // order of the last change
 	Lost    uint64 // of a key deleted up to this change no mark may be left
+	Expired uint64 // a key that is older than the mirror, and was changed up to this change, may have expired with its mark
 	Emptied uint64 // order of the last change that emptied a database, or exchanged it
 	Time    int64  // ms; the partition's
 }
@@ -86,7 +87,7 @@ func (l *Log) MirrorState(p int, name string, version uint64) (s MirrorState) {
 	}
 	return MirrorState{
 		Term: s.Term, Known: true, Cursor: (*list)[i].Cursor, Changes: pt.changes.Load(),
-		Lost: max(pt.lost.Load(), pt.unmarked.shortened.Load()), Emptied: pt.emptied.Load(), Time: pt.now(),
+		Lost: pt.lost.Load(), Expired: pt.unmarked.expired(pt.now()), Emptied: pt.emptied.Load(), Time: pt.now(),
 	}
 }
 

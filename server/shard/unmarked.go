@@ -2,7 +2,6 @@ package shard
 
 import (
 	"sync"
-	"sync/atomic"
 
 	"github.com/cespare/xxhash/v2"
 
@@ -11,17 +10,26 @@ import (
 
 // A key that is older than its mirror has a copy and no mark. If its first change shortens its life, the new mark
 // expires with it (markExpiry), and after an outage nothing would tell that the copy is to go. A new key with a short
-// life looks the same once it is written, so keys are looked at before the write. The mirror sweeps after such a change.
+// life looks the same once it is written, so keys are looked at before the write. The mirror sweeps if such a key has
+// expired before its change was sent.
 //
 // Each replica finds this out for itself, and no snapshot holds it: replicas of all releases keep the same marks.
 
 // unmarkedKeys is what a replica knows of writes to such keys.
 type unmarkedKeys struct {
-	shortened atomic.Uint64 // order of the last change that may have shortened the life of one
-
 	mu      sync.Mutex
 	written bool                // guarded by mu; the entry at hand has written to one
 	created map[uint64]struct{} // guarded by mu; hashes of the keys that it has created: they get their marks at its end
+
+	// Changes that may have shortened the life of one, guarded by mu. They are added to newer, which becomes older
+	// when all mirrors have confirmed that.
+	older, newer shortLives
+}
+
+// shortLives sums up some changes.
+type shortLives struct {
+	order    uint64 // of the last; 0: there is none
+	earliest int64  // ms; when the first of their keys expires
 }
 
 // findUnmarked looks at the keys of a write that is about to run. Their stripes are locked.
@@ -53,12 +61,37 @@ func (u *unmarkedKeys) noteWrite(hash uint64, exists bool) {
 }
 
 // noteShortLived is told of a change that gives a key its first mark, and a short life.
-func (u *unmarkedKeys) noteShortLived(order uint64) {
+func (u *unmarkedKeys) noteShortLived(order uint64, expireAt int64) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	if u.written {
-		u.shortened.Store(order)
+	if !u.written {
+		return
 	}
+	if u.newer.order != 0 {
+		expireAt = min(expireAt, u.newer.earliest)
+	}
+	u.newer = shortLives{order, expireAt}
+}
+
+// confirm is told that all mirrors have the changes up to one.
+func (u *unmarkedKeys) confirm(order uint64) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	for u.older.order <= order && u.older.order+u.newer.order != 0 {
+		u.older, u.newer = u.newer, shortLives{}
+	}
+}
+
+// expired returns the order of the last change whose key may have expired by now; 0: there is none.
+func (u *unmarkedKeys) expired(now int64) (order uint64) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	for _, s := range []shortLives{u.older, u.newer} {
+		if s.earliest <= now {
+			order = max(order, s.order)
+		}
+	}
+	return order
 }
 
 // beginEntry forgets the writes of the entry before.
