@@ -244,6 +244,11 @@ func (pt *partition) runTransaction(e *entry, b *batch, kept *[]byte) {
 	defer func() { t.LockPerCall = false }()
 	mark, size := t.Out.Mark(), len(*kept)
 	b.exclusive.ran = true
+	defer func() {
+		if t.Broken { // it has no reply to be remembered, and a repetition finds the guards broken too
+			b.seq = 0
+		}
+	}()
 	if b.exclusive.void {
 		t.Broken = true
 		return

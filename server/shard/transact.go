@@ -261,8 +261,10 @@ func (l *Log) takeTurn(p int, x *exclusiveRun) error {
 	case t.TooLong > 0:
 		return errLongWrite(int64(t.TooLong), int64(t.MaxEffects))
 	case err == nil && !b.exclusive.ran: // it was run before
-		t.Elsewhere = true
-		t.Out.Raw(b.reply(0))
+		reply := b.reply(0)
+		t.Broken = len(reply) == 0 && len(t.Guards) > 0 // as a leader of an earlier release remembers that
+		t.Elsewhere = !t.Broken
+		t.Out.Raw(reply)
 	case errors.Is(err, cluster.ErrNotLeader):
 		return errNotLogged
 	}
