@@ -13,7 +13,8 @@ var reasons = map[string]string{
 		"A large collection is a tree of pages, in half of Redis's memory; each level of it is one more wait for memory.",
 	"documents": "JSON.SET parses and checks the text, which SET only copies. The longer the pipeline, the less else there is to pay for.",
 	"large":     "Only strings are stored where they were received. Any other value is copied while its stripe is locked.",
-	"sdk":       "A hit asks for the value's age and for a lease in the same command, and is noted by key, so that callers who miss together share one load.",
+	"sdk": "A hit asks for the value's age and for a lease in the same command, and is noted by key, so that callers who miss together share one load. " +
+		"Who finds a request for the same id under way waits for the next, so that a hot key has one at a time: that is a tenth of a GET here.",
 	"cluster": "A write is acknowledged when a majority has it, and Redis's is not; three nodes and the client share two cores. " +
 		"With 50 connections the kernel takes half of the nodes' time, most of it to send; applying the write three times takes a sixth, Raft's main loop a twentieth. " +
 		"One partition has one entry and one message where 16 have several, and one leader where reads could use three. " +
