@@ -4,6 +4,7 @@ import (
 	"bytes"
 
 	"github.com/cachedserver/cached/protocol"
+	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/store"
 )
 
@@ -34,13 +35,13 @@ const (
 
 // take returns the next command of in, whose beginning is where the one before
 // ended. size = 0: it is not yet complete.
-func (a *readAhead) take(p *protocol.Parser, in []byte, lim *protocol.Limits, db *store.DB) (c parsed, err error) {
+func (a *readAhead) take(p *protocol.Parser, in []byte, lim *protocol.Limits, table *command.Table, db *store.DB) (c parsed, err error) {
 	if a.next == a.n {
 		if err := a.read(p, in, lim); err != nil || a.n == 0 {
 			return parsed{}, err
 		}
 		if a.n > 1 {
-			a.warm(db)
+			a.warm(table, db)
 		}
 	}
 	a.next++
@@ -76,7 +77,7 @@ func (a *readAhead) read(p *protocol.Parser, in []byte, lim *protocol.Limits) er
 
 // warm has the keys' memory fetched. Nearly all commands name their key first;
 // to be wrong about the others costs them nothing.
-func (a *readAhead) warm(db *store.DB) {
+func (a *readAhead) warm(table *command.Table, db *store.DB) {
 	n := 0
 	for i := range a.calls[:a.n] {
 		if args := a.calls[i].args; len(args) > 1 && (n == 0 || !bytes.Equal(args[1], a.keys[n-1])) {
@@ -88,20 +89,42 @@ func (a *readAhead) warm(db *store.DB) {
 	case n > 1:
 		db.Prefetch(a.keys[:n])
 	case n == 1 && a.n >= store.MinPrefetchElements:
-		db.PrefetchElements(a.keys[0], a.n, a.element)
+		a.warmElements(table, db)
 	}
 }
 
-// element is the field or member that a command is likely to name: behind the key, or last, after a score.
-func (a *readAhead) element(kind store.Kind, i int) []byte {
-	switch args := a.calls[i].args; {
-	case len(args) < 3:
-		return nil
-	case kind == store.ZSet:
-		return args[len(args)-1]
-	default:
-		return args[2]
+// elementLast names the commands that look up one field or member, and tells whether that is their last
+// argument, behind options and a score. Else it follows the key.
+var elementLast = map[string]bool{
+	"HGET": false, "HSET": false, "HSETNX": false, "HDEL": false, "HEXISTS": false, "HINCRBY": false, "HINCRBYFLOAT": false,
+	"SADD": false, "SREM": false, "SISMEMBER": false,
+	"ZSCORE": false, "ZREM": false, "ZRANK": false, "ZREVRANK": false, "ZADD": true, "ZINCRBY": true,
+}
+
+// warmElements is warm for commands on one key. All are taken to be like the first.
+func (a *readAhead) warmElements(table *command.Table, db *store.DB) {
+	first := a.calls[0].args
+	if len(first) < 3 {
+		return
 	}
+	cmd := table.Lookup(first[0])
+	if cmd == nil {
+		return
+	}
+	last, known := elementLast[cmd.Name]
+	if !known {
+		return
+	}
+	db.PrefetchElements(first[1], a.n, func(i int) []byte {
+		switch args := a.calls[i].args; {
+		case len(args) < 3:
+			return nil
+		case last:
+			return args[len(args)-1]
+		default:
+			return args[2]
+		}
+	})
 }
 
 // prefetch is warm for the first commands of several connections of a loop, in the database that it used last.

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/cachedserver/cached/protocol"
+	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/store"
 )
 
@@ -39,6 +40,7 @@ func oneByOne(in string) (cmds []string, failed bool) {
 }
 
 func TestReadingAheadFindsTheCommandsOfTheStream(t *testing.T) {
+	table := dataTable(t)
 	ks, err := store.Open(store.Options{})
 	if err != nil {
 		t.Fatal(err)
@@ -57,7 +59,7 @@ func TestReadingAheadFindsTheCommandsOfTheStream(t *testing.T) {
 			stream.WriteString("*1\r\n$-7\r\n" + get)
 		}
 		want, wantFailed := oneByOne(stream.String())
-		got, failed := inPieces(rng, ks.View(), []byte(stream.String()))
+		got, failed := inPieces(rng, table, ks.View(), []byte(stream.String()))
 		if failed != wantFailed || strings.Join(got, "\n") != strings.Join(want, "\n") {
 			t.Fatalf("seed %d: %d commands, failed %v; want %d, %v", seed, len(got), failed, len(want), wantFailed)
 		}
@@ -66,14 +68,14 @@ func TestReadingAheadFindsTheCommandsOfTheStream(t *testing.T) {
 
 // inPieces reads a stream that arrives in pieces as sessions do, and stops now
 // and then after a command as they may.
-func inPieces(rng *rand.Rand, db *store.DB, in []byte) (cmds []string, failed bool) {
+func inPieces(rng *rand.Rand, table *command.Table, db *store.DB, in []byte) (cmds []string, failed bool) {
 	var a readAhead
 	var p protocol.Parser
 	for start, end := 0, 0; end < len(in) || start < end; {
 		end = min(len(in), end+1+rng.IntN(200))
 		stuck := true
 		for start < end {
-			c, err := a.take(&p, in[start:end:end], nil, db)
+			c, err := a.take(&p, in[start:end:end], nil, table, db)
 			if err != nil {
 				return cmds, true
 			}
@@ -95,4 +97,22 @@ func inPieces(rng *rand.Rand, db *store.DB, in []byte) (cmds []string, failed bo
 		}
 	}
 	return cmds, false
+}
+
+func dataTable(t *testing.T) *command.Table {
+	t.Helper()
+	table, err := command.NewTable(command.Data())
+	if err != nil {
+		t.Fatal(err)
+	}
+	return table
+}
+
+func TestElementsArePrefetchedForCommandsThatExist(t *testing.T) {
+	table := dataTable(t)
+	for name := range elementLast {
+		if cmd := table.Lookup([]byte(name)); cmd == nil || cmd.Name != name {
+			t.Errorf("no command has the name %s", name)
+		}
+	}
 }

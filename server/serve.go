@@ -74,7 +74,7 @@ func (s *session) serve(l *execContext, in []byte) (used int) {
 // serveShort is serve until a command has a long argument that is still to come.
 func (s *session) serveShort(l *execContext, in []byte) (used int) {
 	for used < len(in) && s.conn.More() {
-		c, err := l.readAhead.take(&s.parser, in[used:], s.limits(), l.call.DB)
+		c, err := l.readAhead.take(&s.parser, in[used:], s.limits(), s.srv.table, l.call.DB)
 		if err != nil {
 			return s.abort(l, len(in), err)
 		}

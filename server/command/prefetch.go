@@ -43,6 +43,6 @@ func (c *Call) eachElement() iter.Seq[[]byte] {
 func (c *Call) prefetchElements(first, i, step int) {
 	if i+step*(store.MinPrefetchElements-1) < len(c.Args) && (i-first)%(step*store.MaxPrefetch) == 0 {
 		left := (len(c.Args) - i + step - 1) / step
-		c.DB.PrefetchElements(c.Args[1], left, func(_ store.Kind, n int) []byte { return c.Args[i+n*step] })
+		c.DB.PrefetchElements(c.Args[1], left, func(n int) []byte { return c.Args[i+n*step] })
 	}
 }

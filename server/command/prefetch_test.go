@@ -4,16 +4,17 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 	"testing"
 )
 
 // Keys and elements are fetched ahead 16 at a time, where there are enough of them. The lengths here end
 // before, at and behind such a group.
 func TestCommandsOfManyArgumentsMissNone(t *testing.T) {
-	r := newRig(t)
+	r, prefix := newRig(t), strings.Repeat("n", 450) // 9 MB in each collection
 	names := func(from, n int, before, behind []string) (words []string) {
 		for i := from; i < from+n; i++ {
-			words = slices.Concat(words, before, []string{"name:" + strconv.Itoa(i)}, behind)
+			words = slices.Concat(words, before, []string{prefix + strconv.Itoa(i)}, behind)
 		}
 		return words
 	}

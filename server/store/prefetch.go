@@ -88,7 +88,7 @@ const MinPrefetchElements = 4
 
 // PrefetchElements is Prefetch for so many fields or members of one key, if that is a large hash, set or sorted
 // set. element returns the i-th. The key's stripe may be locked.
-func (db *DB) PrefetchElements(key []byte, count int, element func(kind Kind, i int) []byte) {
+func (db *DB) PrefetchElements(key []byte, count int, element func(i int) []byte) {
 	v := db.v
 	hash := v.hashOf(key)
 	stripe := int(hash >> (64 - v.ks.bits))
@@ -104,14 +104,13 @@ func (db *DB) PrefetchElements(key []byte, count int, element func(kind Kind, i 
 		return
 	}
 	e := entry(s.heap.Bytes(handle))
-	kind := e.kind()
-	if !e.chunked() || kind != Hash && kind != Set && kind != ZSet {
+	if kind := e.kind(); !e.chunked() || kind != Hash && kind != Set && kind != ZSet {
 		return
 	}
 	var elements [MaxPrefetch][]byte
 	n := min(count, MaxPrefetch)
 	for i := range n {
-		elements[i] = element(kind, i)
+		elements[i] = element(i)
 	}
 	value.PrefetchElements(&s.chunks, s.value(e), elements[:n])
 }

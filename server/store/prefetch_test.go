@@ -34,7 +34,7 @@ func TestPrefetchChangesNothing(t *testing.T) {
 		db.Prefetch(keys)
 		db.Prefetch(keys[:i%5])
 		db.At(1 + i%15).Prefetch(keys)
-		db.PrefetchElements(keys[i%len(keys)], len(keys), func(_ Kind, n int) []byte { return keys[n] })
+		db.PrefetchElements(keys[i%len(keys)], len(keys), func(n int) []byte { return keys[n] })
 		db.LockKeys(keys[:5])
 		db.PrefetchLocked(keys, 1+i%2)
 		db.Unlock()
@@ -52,7 +52,7 @@ func TestPrefetchSkipsBusyStripes(t *testing.T) {
 	wg.Go(func() {
 		for i := range 100 {
 			db.Prefetch([][]byte{benchKey(nil, i), benchKey(nil, i+1), benchKey(nil, i+2)})
-			db.PrefetchElements(benchKey(nil, i), MaxPrefetch, func(Kind, int) []byte { return nil })
+			db.PrefetchElements(benchKey(nil, i), MaxPrefetch, func(int) []byte { return nil })
 		}
 	})
 	wg.Wait() // hangs if Prefetch waits
