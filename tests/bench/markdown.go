@@ -13,7 +13,7 @@ var intros = map[string]string{
 	"throughput": "`redis-benchmark` against each server in turn, order changing from pair to pair, both servers running all the time. " +
 		"100,000 keys, all present. CPU is the processor time of all of the server's threads, user and system (`/proc/PID/task/*/schedstat`), per operation; p99 is redis-benchmark's. " +
 		"Figures are medians over the pairs, ratios medians of the pairs' ratios; under 15 % apart is noise.",
-	"families":  "As above, for commands of collections, which grow from nothing during a run or are emptied by it; 10 keys in an MSET.",
+	"families":  "As above, for commands of collections, which grow from nothing during a run or are emptied by it; 10 keys in an MSET or MGET.",
 	"documents": "JSON documents and Bloom filters beside the plain commands that a program would otherwise use, both on one cached, in turn. The documents of 1 KB are orders of a shop, no two the same.",
 	"scripts":   "As above, for EVALSHA. Of the locks to release 7 in 10 are held. The loop of 5,000 HSET takes milliseconds: a server that runs scripts on different keys at the same time does more of them a second.",
 	"idle":      "Connections each do one 1 KiB SET and GET and then nothing. Growth of the server's resident memory per connection; the kernel's socket memory is not in it.",
