@@ -141,6 +141,9 @@ func (w *wire) AppendEntries(id raft.ServerID, to raft.ServerAddress, args *raft
 	if isHeartbeat(args) {
 		return w.raftHeartbeat(id, to, args, resp)
 	}
+	if w.group.log.removes(id, args.Entries) {
+		return errRemoved
+	}
 	peer := w.group.peers.get(id, args.Term)
 	args.LeaderCommitIndex = provenCommit(args)
 	peer.sent.Store(args.PrevLogEntry) // Raft may have gone back
@@ -241,6 +244,9 @@ type pipeline struct {
 func (p *pipeline) AppendEntries(args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) (raft.AppendFuture, error) {
 	if p.wire.muted() {
 		return nil, errMuted
+	}
+	if p.wire.group.log.removes(p.id, args.Entries) {
+		return nil, errRemoved
 	}
 	if p.peer == nil {
 		p.peer = p.wire.group.peers.get(p.id, args.Term)
