@@ -6,8 +6,8 @@ import "github.com/hashicorp/raft"
 // them, with its log, and says no if that has dropped them. The leader then goes back, further and further, until
 // it sends a snapshot. So such entries are left out before Raft sees the request.
 
-// withoutKnown returns a request that Raft must answer as it would args, had the log dropped nothing; nil: args
-// is such a request.
+// withoutKnown returns a copy of a request without the entries that this log has or had. It returns nil if the
+// request can go to Raft as it is.
 //
 // Raft checks what is left as always. If nothing is left, it checks the term alone: the request ends among entries
 // that are applied here, so they are committed, and every leader whose term Raft accepts has the same ones.

@@ -51,7 +51,7 @@ func New(ks *store.Keyspace, broken func(HandlerPanic)) *Engine {
 // Keyspace returns what the engine runs on.
 func (e *Engine) Keyspace() *store.Keyspace { return e.ks }
 
-// BeforeWrite has look called with each call that may write, just before it runs. Its stripes are locked.
+// BeforeWrite sets a function that is called just before each call that may write. The call's stripes are locked then.
 func (e *Engine) BeforeWrite(look func(*Call)) { e.beforeWrite.Store(&look) }
 
 // Read runs a call that changes nothing.

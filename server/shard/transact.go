@@ -262,7 +262,7 @@ func (l *Log) takeTurn(p int, x *exclusiveRun) error {
 		return errLongWrite(int64(t.TooLong), int64(t.MaxEffects))
 	case err == nil && !b.exclusive.ran: // it was run before
 		reply := b.reply(0)
-		t.Broken = len(reply) == 0 && len(t.Guards) > 0 // as a leader of an earlier release remembers that
+		t.Broken = len(reply) == 0 && len(t.Guards) > 0 // leaders of earlier releases log an empty reply for broken guards
 		t.Elsewhere = !t.Broken
 		t.Out.Raw(reply)
 	case errors.Is(err, cluster.ErrNotLeader):
