@@ -19,6 +19,15 @@ func (e *Engine) Replay(c *Call) {
 	}
 }
 
+// ReplaySilently is Replay of a call whose events were told when it was run before.
+func (e *Engine) ReplaySilently(c *Call) {
+	defer e.settle(c, c.Out.Mark())
+	c.NoWait = true
+	e.call(c, nil)
+	clear(c.Events)
+	c.Events = c.Events[:0]
+}
+
 // LockAndReplay is Replay of a call whose stripes are not held yet.
 func (e *Engine) LockAndReplay(c *Call) {
 	if lock(c) {

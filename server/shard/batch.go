@@ -43,6 +43,9 @@ type batch struct {
 	optimistic bool         // a blocking pop that is proposed as any write: pop.go
 	patience   int64        // ms; how long it waits for memory
 
+	keys        *keyFilter // of a read at a shut gate; nil: it waits until that is open
+	interrupted bool       // a run has come between its beginning and its end
+
 	sending
 	deadline int64 // ms; also of what waits for a log that takes nothing
 }

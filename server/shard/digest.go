@@ -153,7 +153,7 @@ func (l *Log) addDigest(number uint64, t digestAnswer) {
 // went wrong.
 func (pt *partition) proposeDigest(number uint64, failed func(error)) (proposed bool) {
 	pt.mu.Lock()
-	if pt.working || pt.logFull || pt.gate.Load()&1 != 0 || len(pt.inflight) >= maxInflight {
+	if pt.working || !pt.takesEntry() {
 		pt.mu.Unlock()
 		return false
 	}

@@ -88,6 +88,20 @@ func (r *groupCommit) latencyBound() bool {
 	return r.longTermMin >= farOnDisk || r.longTermMin >= farAway && !r.synced
 }
 
+// isFar is latencyBound for those who do not hold mu.
+func (r *groupCommit) isFar() bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.latencyBound()
+}
+
+// addRunTime takes note of how long the entry of a run took, which is part of no round.
+func (r *groupCommit) addRunTime(took time.Duration) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.addRoundTime(took)
+}
+
 // maxWait is how long a round is waited for.
 func (r *groupCommit) maxWait() time.Duration {
 	if r.latencyBound() {

@@ -59,8 +59,8 @@ func (pt *partition) quick(b *batch) bool {
 	if err != nil || cmd.Quick == nil {
 		return false
 	}
-	gate := pt.gate.Load()
-	if gate&1 != 0 || !l.cluster.Readable(pt.p) {
+	gate, admitted := pt.admitBatch(b)
+	if !admitted || !l.cluster.Readable(pt.p) {
 		return false
 	}
 	pt.prepare(r, b)

@@ -3,6 +3,7 @@ package shard
 import (
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
@@ -34,7 +35,11 @@ func (l *Log) Apply(p int, index, term uint64, raw []byte) {
 	}
 	if pr != nil {
 		pt.applied(pr)
+		if pr.effects {
+			l.groupCommit.addRunTime(time.Since(pr.proposed))
+		}
 		pt.answerBatches(pr)
+		pt.answerUnchanged(pr.unchanged)
 		l.groupCommit.leave(pr.round)
 	}
 	leads := pt.leads.Load()
@@ -49,6 +54,11 @@ func (l *Log) Apply(p int, index, term uint64, raw []byte) {
 // commit makes an entry part of the state, and returns the proposal that it is, if it is
 // one of ours. An error: the state has already what was never committed.
 func (pt *partition) commit(e *entry) (pr *proposal, err error) {
+	if pt.commitRun(e) {
+		pt.latestEntryTime.Store(max(pt.latestEntryTime.Load(), e.now))
+		pt.admitWaiting()
+		return pt.proposalOf(e), nil
+	}
 	pt.applyMu.Lock()
 	defer pt.applyMu.Unlock()
 	if x, committed := pt.finishes(e); x != nil {
@@ -61,7 +71,7 @@ func (pt *partition) commit(e *entry) (pr *proposal, err error) {
 		return pr, nil
 	}
 	ahead, void := pt.speculated.Load(), e.isVoid()
-	if ahead != nil && (e.proposer != pt.log.origin || e.proposalID != ahead.proposalID || void) {
+	if ahead != nil && (void || !pt.isLastRun(ahead, e)) {
 		if err := pt.rollBackTo(ahead); err != nil {
 			return nil, err
 		}
@@ -83,9 +93,10 @@ func (pt *partition) commit(e *entry) (pr *proposal, err error) {
 		}
 		pt.apply(e, pr)
 	default:
+		pt.rememberCommitted(ahead)
 		pt.adopt(e, pr)            // the marks come before the gate opens
 		if e.kind != kindPrepare { // else it is ahead until the transaction is finished
-			pt.forgetSpeculated()
+			pt.dropSpeculation(ahead)
 			defer pt.openGate(ranAhead)
 		}
 	}
@@ -315,22 +326,37 @@ func (pt *partition) adopt(e *entry, pr *proposal) {
 
 // remember keeps the answers that effects come with.
 func (pt *partition) remember(e *entry, d *pack.Reader) {
+	eachAnswer(d, func(origin, seq uint64, answer []byte) {
+		if seq != 0 {
+			pt.replies.of(origin, e.now).keep(seq, answer)
+		}
+	})
+}
+
+// eachAnswer reads the answers that stand before effects.
+func eachAnswer(d *pack.Reader, visit func(origin, seq uint64, answer []byte)) {
 	for range d.Uvarint() {
 		origin, seq, answer := d.U64(), d.Uvarint(), d.Bytes()
 		if d.Bad {
 			return
 		}
-		if seq != 0 {
-			pt.replies.of(origin, e.now).keep(seq, answer)
-		}
+		visit(origin, seq, answer)
 	}
 }
 
-// redo replays effects.
+// redo replays effects, and marks their keys.
 func (pt *partition) redo(e *entry, d *pack.Reader) {
-	c, effects := &pt.call, *d
+	effects := *d
 	pt.follower.redoing.Add(1)
 	defer pt.follower.redoing.Add(1)
+	if pt.replayEffects(e, d, (*engine.Engine).Replay); !d.Bad {
+		pt.markEffects(e, effects)
+	}
+}
+
+// replayEffects runs the commands of effects by a method of the engine.
+func (pt *partition) replayEffects(e *entry, d *pack.Reader, replay func(*engine.Engine, *engine.Call)) {
+	c := &pt.call
 	for d.More() {
 		raw := d.Bytes()
 		if d.Bad {
@@ -355,12 +381,11 @@ func (pt *partition) redo(e *entry, d *pack.Reader) {
 			}
 			c.Cmd, c.Args, c.Now, c.Rand = cmd, args, was.Now, command.NewRand(was.Seed)
 			pt.expectMark(cmd, args)
-			pt.log.engine.Replay(c)
+			replay(pt.log.engine, c)
 			pt.out.Reset(nil)
 		}
 		c.DB.Unlock()
 	}
-	pt.markEffects(e, effects)
 }
 
 // Drop forgets a partition.
@@ -370,7 +395,7 @@ func (l *Log) Drop(p int) {
 	pt.applyMu.Lock()
 	defer pt.applyMu.Unlock()
 	pt.follower.setIncomplete()
-	pt.forgetSpeculated()
+	pt.dropSpeculation(pt.speculated.Load())
 	l.ks.Clear(p)
 	pt.reset()
 	pt.follower.setComplete()
@@ -382,7 +407,6 @@ func (pt *partition) reset() {
 	pt.latestEntryTime.Store(0)
 	pt.lastIndex.Store(0)
 	pt.compared = 0
-	pt.speculated.Store(nil)
 	pt.forgetTx()
 	pt.forgetMarks()
 	pt.mu.Lock()
@@ -397,8 +421,8 @@ func (pt *partition) reset() {
 // Lead tells that leadership was gained or lost.
 func (l *Log) Lead(p int, term uint64, leads bool) {
 	pt := &l.parts[p]
-	if pr := pt.speculated.Load(); leads && pr != nil {
-		pt.rollBack(pr, errAgain)
+	if s := pt.speculated.Load(); leads && s != nil {
+		pt.rollBack(s, errAgain)
 	}
 	pt.lead(term, leads)
 	if leads && l.up.Load() {

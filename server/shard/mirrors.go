@@ -47,7 +47,7 @@ func (l *Log) SetCursor(p int, name string, c Cursor) {
 // calls does so again.
 func (pt *partition) proposeMirrors(body []byte) {
 	pt.mu.Lock()
-	if !pt.leads.Load() || pt.working || pt.logFull || pt.gate.Load()&1 != 0 || len(pt.inflight) >= maxInflight {
+	if pt.working || !pt.takesEntry() {
 		pt.mu.Unlock()
 		return
 	}

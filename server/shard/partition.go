@@ -29,8 +29,9 @@ type partition struct {
 
 	writeQueue
 
-	speculated atomic.Pointer[proposal] // what our keyspace has already; nil: nothing
-	since      atomic.Int64             // ms; when the transaction that runs here began; 0: none does
+	speculated    atomic.Pointer[speculation] // what our keyspace has already; nil: nothing
+	latestRunTime atomic.Int64                // highest Now of a run, which may have removed what had expired by then
+	since         atomic.Int64                // ms; when the transaction that runs here began; 0: none does
 
 	sequencer    sequencer // of the batches that go from here to this partition
 	transactions sequencer // of the transactions
@@ -116,14 +117,19 @@ func (pt *partition) setEntryVersion(version uint8) {
 }
 
 // now is the partition's time.
-func (pt *partition) now() int64 { return max(nowMs(), pt.latestEntryTime.Load()) }
+func (pt *partition) now() int64 { return max(nowMs(), pt.latestTime()) }
+
+// latestTime is the highest Now of an entry or a run.
+func (pt *partition) latestTime() int64 {
+	return max(pt.latestEntryTime.Load(), pt.latestRunTime.Load())
+}
 
 // head begins an entry of ours.
 func (pt *partition) head(kind uint8, run uint64) entry {
 	s := pt.log.o.Settings()
 	version, now := pt.log.version(), pt.now()
 	if version > 1 && pt.lastEntryVersion.Load() <= 1 {
-		now = max(now, pt.latestEntryTime.Load()+1) // by the old rules keys are gone that would live on now
+		now = max(now, pt.latestTime()+1) // by the old rules keys are gone that would live on now
 	}
 	return entry{
 		version: version, kind: kind, proposer: pt.log.origin, proposalID: run,
@@ -212,6 +218,9 @@ func (pt *partition) stepDown() (left []*batch) {
 	pt.mu.Lock()
 	defer pt.mu.Unlock()
 	pt.leads.Store(false)
+	if s := pt.speculated.Load(); s != nil {
+		s.failed = true
+	}
 	left = append(pt.dequeue(len(pt.queued)), pt.waitingReads...)
 	pt.waitingReads = nil
 	return left

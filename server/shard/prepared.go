@@ -3,7 +3,6 @@ package shard
 import (
 	"encoding/binary"
 	"errors"
-	"fmt"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -108,10 +107,7 @@ func (pt *partition) finishes(e *entry) (x *preparedTx, committed bool) {
 
 // finish has the effects of a prepared transaction count, or drops them. Called with applyMu held.
 func (pt *partition) finish(x *preparedTx, committed bool) error {
-	was, err := readEntry(x.entry)
-	if err != nil {
-		panic(fmt.Errorf("partition %d: %w", pt.p, err))
-	}
+	was := pt.ownEntry(x.entry)
 	d := pack.Reader{Rest: was.body}
 	was.termOf(&d)
 	ahead := pt.speculated.Load()
@@ -119,7 +115,7 @@ func (pt *partition) finish(x *preparedTx, committed bool) error {
 	case committed && ahead != nil:
 		pt.remember(&was, &d)
 		pt.markEffects(&was, d)
-		pt.forgetSpeculated()
+		pt.dropSpeculation(ahead)
 	case committed:
 		pt.begin(&was)
 		pt.remember(&was, &d)
@@ -130,7 +126,8 @@ func (pt *partition) finish(x *preparedTx, committed bool) error {
 		}
 	}
 	pt.prepared.Store(nil)
-	if err = nil; !committed {
+	var err error
+	if !committed {
 		err = errNotLogged // whoever was served waits on, at the leader of now
 	}
 	pt.endServed(x, err)

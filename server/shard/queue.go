@@ -3,11 +3,11 @@ package shard
 import (
 	"errors"
 	"slices"
+	"time"
 
 	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
-	"github.com/cachedserver/cached/server/store"
 
 	"github.com/cachedserver/cached/protocol/pack"
 )
@@ -48,20 +48,29 @@ const (
 // next decides, and changes nothing. It must be called with mu held.
 func (pt *partition) next() step {
 	switch {
-	case len(pt.queued) == 0 || pt.logFull || !pt.leads.Load(),
-		pt.gate.Load()&1 != 0 || len(pt.inflight) >= maxInflight || pt.preparing():
+	case len(pt.queued) == 0 || !pt.takesEntry():
 		return stepNone
 	case pt.mustSpeculate(pt.queued[0]):
-		if len(pt.inflight) > 0 {
+		if (len(pt.inflight) > 0 || pt.shutFor != 0) && !pt.mayFollow(pt.queued[0]) {
 			return stepNone
 		}
 		return stepSpeculate
 	case pt.queued[0].evict != nil:
+		if pt.shutFor != 0 { // the policy would choose among keys that are not committed
+			return stepNone
+		}
 		return stepEvict
 	case !pt.inRound:
 		return stepJoin
 	}
 	return stepPropose
+}
+
+// takesEntry tells whether an entry may be proposed now. Behind the entries of runs it may: it is applied
+// when they are committed. It must be called with mu held.
+func (pt *partition) takesEntry() bool {
+	return pt.leads.Load() && !pt.logFull && len(pt.inflight) < maxInflight && !pt.preparing() &&
+		(pt.shutFor == 0 || pt.idleSpeculation() != nil)
 }
 
 // preparing tells whether a transaction's prepare is in flight. Its effects count at its finish, so they would
@@ -88,7 +97,11 @@ func (pt *partition) take() *proposal {
 		if list[0].alone() {
 			list = pt.dequeueGroup(list[0])
 		}
-		return &proposal{part: pt, batches: list, effects: true, rooms: pt.rooms}
+		ahead := pt.speculated.Load()
+		if ahead != nil {
+			pt.setRunning(ahead, true)
+		}
+		return &proposal{part: pt, batches: list, effects: true, rooms: pt.rooms, speculation: ahead}
 	case s == stepJoin && !pt.awaitsRound:
 		pt.awaitsRound = true
 		pt.log.groupCommit.enlist(pt)
@@ -254,7 +267,9 @@ func (pt *partition) speculationEnd() (n int) {
 	if pt.queued[0].alone() {
 		return 1
 	}
-	for size := 0; n == 0 || n < len(pt.queued) && size < maxEntry && !pt.queued[n].long(); n++ {
+	s := pt.speculated.Load()
+	joins := func(b *batch) bool { return !b.long() && (s == nil || !s.repeats(b)) }
+	for size := 0; n == 0 || n < len(pt.queued) && size < maxEntry && joins(pt.queued[n]); n++ {
 		size += pt.queued[n].size()
 	}
 	return n
@@ -275,7 +290,7 @@ func exclusiveOf(list []*batch) *exclusiveRun {
 	return nil
 }
 
-// mustSpeculate tells whether a batch must be run here first, with nothing in flight.
+// mustSpeculate tells whether a batch must be run here first, when nothing but other runs is in flight.
 func (pt *partition) mustSpeculate(b *batch) bool {
 	if b.has(flagSpeculate|flagBlocks) && !b.optimistic {
 		return true
@@ -325,7 +340,10 @@ type proposal struct {
 	mustRollBack bool   // of what was speculated: a transaction was cut short, and must not count
 	void         error  // what its batches are told once it is applied
 
-	before *store.Snapshot // of what was speculated, under applyMu: the savepoint; nil: it was rolled back, or has ended
+	speculation *speculation // of a run: what it is part of
+	changed     *keyFilter   // of a run: the keys that it has changed
+	unchanged   []*batch     // guarded by the partition's mu; they have seen this run's effects, and changed nothing
+	proposed    time.Time    // of a run: when it was given to the log
 }
 
 // track adds a proposal of batches to those in flight. It must be called with mu held.
@@ -370,10 +388,13 @@ func (pr *proposal) failed(err error) {
 	pt.advance()
 	pt.log.groupCommit.start()
 	if pr.effects && (errors.Is(err, errNotLogged) || errors.Is(err, cluster.ErrNotLeader)) {
-		pt.log.background.begin(func() { pt.rollBack(pr, err) }) // not here: whoever tells is in a hurry
+		pt.log.background.begin(func() { pt.rollBack(pr.speculation, err) }) // not here: whoever tells is in a hurry
 	}
 	for _, b := range left {
 		b.done(b, err)
+	}
+	for _, b := range pr.unchanged {
+		b.done(b, errNotLogged)
 	}
 }
 
@@ -391,6 +412,9 @@ func (pt *partition) remove(pr *proposal) (was bool) {
 		return false
 	}
 	pt.inflight = slices.Delete(pt.inflight, i, i+1)
+	if pr.speculation != nil {
+		pr.speculation.failed = true
+	}
 	return true
 }
 

@@ -9,7 +9,18 @@ import (
 // TestWhatCanBeDoneWithAQueue names each state of a partition that decides.
 func TestWhatCanBeDoneWithAQueue(t *testing.T) {
 	write, script := newBatch(), newBatch()
-	write.flags, script.flags = flagWrites, flagWrites|flagSpeculate
+	write.flags, script.flags, script.seq = flagWrites, flagWrites|flagSpeculate, 2
+	eviction := &batch{flags: flagWrites, evict: &eviction{}}
+	behindRun := func(change func(*partition, *speculation)) func(*partition) {
+		return func(pt *partition) {
+			s := &speculation{runs: []*proposal{pt.track([]*batch{{seq: 1}})}}
+			s.runs[0].speculation = s
+			pt.speculated.Store(s)
+			pt.shutGate(ranAhead)
+			pt.log.groupCommit.longTermMin = farAway
+			change(pt, s)
+		}
+	}
 	for _, x := range []struct {
 		name   string
 		queued *batch
@@ -23,7 +34,20 @@ func TestWhatCanBeDoneWithAQueue(t *testing.T) {
 		{"a write, and an entry is in flight", write, func(pt *partition) { pt.inflight = []*proposal{{}} }, stepJoin},
 		{"a write, and a prepare is in flight whose run was rolled back", write, func(pt *partition) { pt.inflight = []*proposal{{prepares: true}} }, stepNone},
 		{"a write, and many entries are in flight", write, func(pt *partition) { pt.inflight = make([]*proposal, maxInflight) }, stepNone},
-		{"what was speculated is not committed", write, func(pt *partition) { pt.gate.Add(1) }, stepNone},
+		{"what was speculated is not committed", write, func(pt *partition) { pt.shutGate(ranAhead) }, stepNone},
+		{"a write behind a run", write, behindRun(func(*partition, *speculation) {}), stepJoin},
+		{"a write behind a transaction over several partitions", write, behindRun(func(_ *partition, s *speculation) { s.alone = true }), stepNone},
+		{"an eviction behind a run", eviction, behindRun(func(*partition, *speculation) {}), stepNone},
+		{"a script behind a run", script, behindRun(func(*partition, *speculation) {}), stepSpeculate},
+		{"a script behind a run, and the way is short", script, behindRun(func(pt *partition, _ *speculation) { pt.log.groupCommit.longTermMin = 0 }), stepNone},
+		{"a script behind a run that has failed", script, behindRun(func(_ *partition, s *speculation) { s.failed = true }), stepNone},
+		{"a script behind the last of many runs", script, behindRun(func(_ *partition, s *speculation) { s.closed = true }), stepNone},
+		{"a script behind a run and a write", script, behindRun(func(pt *partition, _ *speculation) { pt.track(nil) }), stepNone},
+		{"a script behind a run that a read waits for", script, behindRun(func(pt *partition, _ *speculation) { pt.waitingReads = []*batch{{}} }), stepNone},
+		{"a script behind its own copy", script, behindRun(func(_ *partition, s *speculation) { s.runs[0].batches[0].seq = script.seq }), stepNone},
+		{"a script behind one that has its place in the reply cache", script, behindRun(func(_ *partition, s *speculation) {
+			s.runs[0].batches[0].seq = script.seq + replyCacheSize
+		}), stepNone},
 		{"the log is full", write, func(pt *partition) { pt.logFull = true }, stepNone},
 		{"the log is full, and a script would be run in vain", script, func(pt *partition) { pt.logFull = true }, stepNone},
 		{"another node leads", write, func(pt *partition) { pt.leads.Store(false) }, stepNone},

@@ -25,39 +25,45 @@ func newReader(ks *store.Keyspace) *reader {
 // read runs a batch that changes nothing, as soon as it may see all that was
 // acknowledged.
 func (pt *partition) read(b *batch) {
-	gate := pt.gate.Load()
-	if pt.log.cluster.Readable(pt.p) && gate&1 == 0 && !b.has(flagNoLease) {
-		pt.readNow(b)
-		if pt.gate.Load() == gate && pt.log.cluster.LeaseHolds(pt.p) {
+	gate, admitted := pt.admitBatch(b)
+	if admitted && pt.log.cluster.Readable(pt.p) && !b.has(flagNoLease) {
+		if admitted = pt.readAt(gate, b); admitted && pt.log.cluster.LeaseHolds(pt.p) {
 			b.done(b, nil)
 			return
 		}
 	}
-	if pt.gate.Load()&1 != 0 {
+	if !admitted {
 		pt.behind(b)
 		return
 	}
 	pt.log.cluster.Barrier(pt.p, func(err error) {
-		gate := pt.gate.Load()
-		if err == nil && gate&1 == 0 {
-			pt.readNow(b)
-			if pt.gate.Load() == gate {
-				b.done(b, nil)
-				return
-			}
+		if err != nil {
+			b.done(b, errNotLogged)
+			return
 		}
-		if err == nil {
+		if gate, admitted := pt.admitBatch(b); !admitted || !pt.readAt(gate, b) {
 			pt.behind(b)
 			return
 		}
-		b.done(b, errNotLogged)
+		b.done(b, nil)
 	})
+}
+
+// readAt is readNow that tells whether the gate has stayed as it was. If not, the batch waits for an open one
+// from now on: a long read might never fit between two runs.
+func (pt *partition) readAt(gate uint64, b *batch) bool {
+	pt.readNow(b)
+	if pt.gate.Load() == gate {
+		return true
+	}
+	b.keys, b.interrupted = nil, true
+	return false
 }
 
 // behind puts a read behind what is speculated.
 func (pt *partition) behind(b *batch) {
 	pt.mu.Lock()
-	if pt.gate.Load()&1 != 0 && pt.leads.Load() {
+	if !pt.areCommitted(b.keys) && pt.leads.Load() {
 		pt.waitingReads = append(pt.waitingReads, b)
 		pt.mu.Unlock()
 		return

@@ -5,27 +5,29 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/cachedserver/cached/protocol/pack"
+	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/rdb"
 )
 
 // What was speculated and is not committed is rolled back: the partition gets a savepoint
-// before the run, and is put back as it was then. A change of leader thus costs
-// no copy, whatever was in flight.
+// before the first run, and is put back as it was then; the runs that were committed since are done again. A
+// change of leader thus costs no copy, whatever was in flight.
 //
 // It is rolled back when another leader's entry comes first, when Raft says that it
 // was not logged, when we lead again and it has not come, and when another replica is to
 // be filled. If it comes yet, it is replayed as by any other replica.
 
-// rollBack rolls back what pr has speculated, if that is still ahead.
-func (pt *partition) rollBack(pr *proposal, why error) {
+// rollBack rolls back a speculation, if that is still ahead.
+func (pt *partition) rollBack(s *speculation, why error) {
 	pt.applyMu.Lock()
-	if pt.speculated.Load() != pr || pt.log.closed.Load() {
+	if pt.speculated.Load() != s || pt.log.closed.Load() {
 		pt.applyMu.Unlock()
 		pt.advance() // somebody may have found applyMu held
 		pt.log.groupCommit.start()
 		return
 	}
-	err := pt.rollBackTo(pr)
+	err := pt.rollBackTo(s)
 	if err == nil {
 		pt.openGate(ranAhead)
 	}
@@ -41,27 +43,22 @@ func (pt *partition) rollBack(pr *proposal, why error) {
 // errNoRollback: a rollback has failed, and the replica must be made anew.
 var errNoRollback = errors.New("shard: what was run ahead cannot be taken back")
 
-// rollBackTo puts the keyspace back as it was before pr was run. Called with applyMu held.
-func (pt *partition) rollBackTo(pr *proposal) error {
-	if pr.before == nil {
+// rollBackTo leaves in the keyspace only what is committed of a speculation. Called with applyMu held.
+func (pt *partition) rollBackTo(s *speculation) error {
+	if s.savepoint == nil {
 		return errNoRollback
 	}
-	var was bytes.Buffer // what was changed; all only where a database was emptied or swapped
-	narrow := pr.before.Narrow()
-	err := writeKeys(rdb.NewWriter(&was, rdb.Options{}), pr.before)
-	if err == nil && narrow {
-		pr.before.DropNewer()
-	}
-	pr.before.Close()
-	pr.before = nil
-	if err != nil {
-		return fmt.Errorf("%w: %w", errNoRollback, err)
-	}
-	if !narrow {
-		pt.log.ks.Clear(pt.p)
-	}
-	if err := pt.load(&was); err != nil {
+	pt.endSpeculation(s)
+	if err := pt.restoreSavepoint(s); err != nil {
 		return err
+	}
+	pt.rememberCommitted(s)
+	for _, raw := range s.committed {
+		e := pt.ownEntry(raw)
+		d := pack.Reader{Rest: e.body}
+		eachAnswer(&d, func(uint64, uint64, []byte) {})
+		pt.begin(&e)
+		pt.replayEffects(&e, &d, (*engine.Engine).ReplaySilently) // all have heard of it
 	}
 	pt.speculated.Store(nil)
 	pt.log.background.begin(pt.wakeAll) // they wait for what they did not see, but which is there again
@@ -69,13 +66,23 @@ func (pt *partition) rollBackTo(pr *proposal) error {
 	return nil
 }
 
-// forgetSpeculated lets go of what is ahead, for the state is replaced. Called with applyMu
-// held.
-func (pt *partition) forgetSpeculated() {
-	if pr := pt.speculated.Swap(nil); pr != nil && pr.before != nil {
-		pr.before.Close()
-		pr.before = nil
+// restoreSavepoint puts the keyspace back as it was before a speculation.
+func (pt *partition) restoreSavepoint(s *speculation) error {
+	var was bytes.Buffer // what was changed; all only where a database was emptied or swapped
+	narrow := s.savepoint.Narrow()
+	err := writeKeys(rdb.NewWriter(&was, rdb.Options{}), s.savepoint)
+	if err == nil && narrow {
+		s.savepoint.DropNewer()
 	}
+	s.savepoint.Close()
+	s.savepoint = nil
+	if err != nil {
+		return fmt.Errorf("%w: %w", errNoRollback, err)
+	}
+	if !narrow {
+		pt.log.ks.Clear(pt.p)
+	}
+	return pt.load(&was)
 }
 
 // errAgain: we lead again, so all that was logged in earlier terms has come.

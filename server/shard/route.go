@@ -87,7 +87,10 @@ func (l *Log) lookHere(c *engine.Call, p int, look func(*engine.Engine, *engine.
 	}
 	gate := pt.gate.Load()
 	if gate&1 != 0 {
-		return false
+		var admitted bool
+		if gate, admitted = pt.admitCall(c.Cmd, c.Args); !admitted {
+			return false
+		}
 	}
 	mark, now := c.Out.Mark(), c.Now
 	c.Now = max(now, pt.latestEntryTime.Load())

@@ -80,8 +80,8 @@ func (pt *partition) snapshot() (*snapshot, error) {
 // markCommitted marks what is committed of the partition's keys: what was speculated is rolled
 // back before. Called with applyMu held.
 func (pt *partition) markCommitted() (*store.Snapshot, error) {
-	if pr := pt.speculated.Load(); pr != nil {
-		if err := pt.rollBackTo(pr); err != nil {
+	if s := pt.speculated.Load(); s != nil {
+		if err := pt.rollBackTo(s); err != nil {
 			return nil, err
 		}
 		pt.openGate(ranAhead)
@@ -145,7 +145,7 @@ func (l *Log) Restore(p int, r io.Reader) error {
 	pt.applyMu.Lock()
 	defer pt.applyMu.Unlock()
 	pt.follower.setIncomplete()
-	pt.forgetSpeculated()
+	pt.dropSpeculation(pt.speculated.Load())
 	l.ks.Clear(p)
 	pt.reset()
 	in := bufio.NewReaderSize(r, 1<<16)

@@ -12,9 +12,9 @@ import (
 	"github.com/cachedserver/cached/protocol/pack"
 )
 
-// Speculative execution. Nothing of the partition is in flight. The gate is shut, the batches
-// are run on our keyspace, and what they change is kept; that is the entry. Until it
-// is committed nobody sees the keyspace, and nobody has an answer.
+// Speculative execution. Nothing of the partition is in flight but other runs (speculation.go). The gate is
+// shut, the batches are run on our keyspace, and what they change is kept; that is the entry. Until it
+// is committed nobody sees the keys that they have changed, and nobody has an answer.
 
 // exclusiveRun is a transaction of a caller that waits. When its turn has come, the caller of the
 // first transaction in a list runs all of the list on its own goroutine, which may wait.
@@ -60,30 +60,40 @@ func (pt *partition) speculate(pr *proposal) {
 		}
 	case pr.entry == nil:
 		pt.answerUnchanged(done)
-	case pr.mustRollBack || pt.speculated.Load() != pr: // or it was rolled back already: we may lead again, and it is of an older state
+	case pr.mustRollBack || !pt.mayPropose(pr.speculation):
 		pr.failed(cluster.ErrNotLeader) // as if it had not been logged: it is rolled back
 	default:
+		pr.proposed = time.Now()
 		pt.log.cluster.Propose(pt.p, pr.entry, pr.failed)
 	}
+	pt.admitWaiting()
+}
+
+// mayPropose tells whether the entry of a run still follows from what is logged. If it was rolled back already, we
+// may lead again, and it is of an older state.
+func (pt *partition) mayPropose(s *speculation) bool {
+	pt.mu.Lock()
+	defer pt.mu.Unlock()
+	return !s.failed && !s.ended
 }
 
 // execute runs a proposal's batches, and makes its entry of what they changed, if they did. It
 // returns those that have their answers. It must be called with applyMu held.
 func (pt *partition) execute(pr *proposal) (done []*batch, err error) {
-	if !pt.log.cluster.Readable(pt.p) || pt.speculated.Load() != nil {
-		return pr.batches, errNotLogged
+	if !pt.log.cluster.Readable(pt.p) {
+		if pr.speculation == nil {
+			return pr.batches, errNotLogged
+		}
+		return pt.endUnchanged(pr.speculation, pr.batches, errNotLogged)
 	}
-	pt.mu.Lock()
-	pt.shutGate(ranAhead)
-	pt.mu.Unlock()
+	s := pt.beginRun(pr)
 	e := pt.head(kindEffects, 0)
-	before := pt.log.ks.Savepoint(pt.p)
-	alone := pr.batches[0].alone()
-	if alone {
+	pt.latestRunTime.Store(e.now)
+	if s.alone {
 		pt.unprepared.Store(true)
 		defer pt.unprepared.Store(false)
 		first := pr.batches[0].exclusive
-		pr.before, first.open = before, pr
+		first.open = pr
 		if first.coordinator != nil {
 			first.coordinator.lead(pr.batches)
 		}
@@ -92,26 +102,41 @@ func (pt *partition) execute(pr *proposal) (done []*batch, err error) {
 	var kept []byte
 	done = append(pt.runBatches(&e, pr.batches, &kept), pt.servedBlocked...)
 	pt.servedBlocked = nil
-	if alone && pr.before == nil { // rolled back while it waited for others
+	if s.savepoint == nil { // rolled back while it waited for others
 		return done, errNotLogged
 	}
 	var part []byte
-	if alone { // else the first batch may be answered by now, and another's
+	if s.alone { // else the first batch may be answered by now, and another's
 		part = pt.partOfTx(&e, pr.batches[0], len(kept) > 0)
 	}
 	if len(kept) == 0 && e.kind == kindEffects {
-		pt.speculated.Store(nil)
-		before.Close()
-		pt.openGate(ranAhead) // with applyMu held: a partition that is dropped then begins with an open one
 		if pt.mustRollBack {
-			return done, errNotLogged
+			err = errNotLogged
 		}
-		return done, nil
+		return pt.endUnchanged(s, done, err)
 	}
-	pr.batches, pr.mustRollBack, pr.before = done, pt.mustRollBack, before
+	pr.batches, pr.mustRollBack, pr.changed = done, pt.mustRollBack, &everyKey
+	if !s.alone && !pr.mustRollBack {
+		pr.changed = keysOfEffects(pt.log.o.Table, kept)
+	}
 	pt.encode(pr, &e, part, kept)
-	pt.speculated.Store(pr)
+	pt.addRun(pr)
 	return nil, nil
+}
+
+// beginRun returns the speculation that a proposal's run is part of; it begins one if there is none. It must be called
+// with applyMu held.
+func (pt *partition) beginRun(pr *proposal) *speculation {
+	if s := pr.speculation; s != nil {
+		pt.rememberCommitted(s)
+		return s
+	}
+	pt.mu.Lock()
+	pt.shutGate(ranAhead)
+	pt.mu.Unlock()
+	alone := pr.batches[0].alone()
+	pr.speculation = &speculation{savepoint: pt.log.ks.Savepoint(pt.p), alone: alone, closed: alone, running: true}
+	return pr.speculation
 }
 
 // yield has an open run of a transaction over several partitions wait for other nodes. Whoever needs what is committed
@@ -123,15 +148,15 @@ func (x *exclusiveRun) yield(wait func()) (open bool) {
 		wait()
 		return true
 	}
-	if pr.before == nil {
+	pt, s := pr.part, pr.speculation
+	if s.savepoint == nil {
 		return false
 	}
-	pt := pr.part
-	pt.speculated.Store(pr)
+	pt.speculated.Store(s)
 	pt.applyMu.Unlock()
 	wait()
 	pt.applyMu.Lock()
-	return pr.before != nil
+	return s.savepoint != nil
 }
 
 // partOfTx makes an entry one of the transaction over several partitions that the batch is of, and returns what
@@ -334,6 +359,9 @@ func (pt *partition) park(b *batch, w *engine.Waiter) {
 // answerUnchanged answers batches that have changed nothing, once it is sure that this node
 // still leads.
 func (pt *partition) answerUnchanged(done []*batch) {
+	if len(done) == 0 {
+		return
+	}
 	if !pt.log.o.Strict && pt.log.cluster.LeaseHolds(pt.p) {
 		for _, b := range done {
 			b.done(b, nil)

@@ -62,11 +62,22 @@ func (pt *partition) tick() {
 		}
 		return
 	}
-	if pt.gate.Load()&1 == 0 {
-		for end := time.Now().Add(expireFor); pt.log.ks.ExpireIn(pt.p, pt.latestEntryTime.Load()-1, expireSlice) && time.Now().Before(end); {
-			runtime.Gosched() // who has work goes first
-		}
+	for end := time.Now().Add(expireFor); pt.expireSome() && time.Now().Before(end); {
+		runtime.Gosched() // who has work goes first
 	}
+}
+
+// expireSome removes a slice of what has expired, and tells whether there is more. Under a savepoint it keeps
+// clear of runs and rollbacks. It does not wait for an open gate, which scripts may never leave.
+func (pt *partition) expireSome() (more bool) {
+	if pt.gate.Load()&1 != 0 {
+		if !pt.applyMu.TryLock() {
+			return false
+		}
+		defer pt.advanceLater() // somebody may have found applyMu held
+		defer pt.applyMu.Unlock()
+	}
+	return pt.log.ks.ExpireIn(pt.p, pt.latestEntryTime.Load()-1, expireSlice)
 }
 
 // proposeTick proposes that time passes, if nothing else is on the way that says so.

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/cachedserver/cached/cluster"
@@ -13,7 +12,6 @@ import (
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
-	"github.com/cachedserver/cached/server/store"
 
 	"github.com/cachedserver/cached/protocol/pack"
 )
@@ -376,115 +374,6 @@ func (l *Log) serveTransact(_ cluster.NodeID, body []byte, reply func([]byte)) {
 			reply(append([]byte{end}, text...))
 		}
 	})
-}
-
-// watchFor is how long a guard that another node took lasts here; a transaction that
-// comes later finds it broken.
-const watchFor = 10 * time.Minute
-
-// guards are those that this node holds for others.
-type guards struct {
-	mu   sync.Mutex
-	ends []heldGuard // guarded by mu; by their ends
-}
-
-type heldGuard struct {
-	end   time.Time
-	guard engine.Guard
-}
-
-// Watch guards a key on the node that leads its partition.
-func (l *Log) Watch(db *store.DB, now int64, key []byte) (engine.Guard, error) {
-	if !l.up.Load() {
-		return engine.Guard{}, errDown
-	}
-	p := l.partOf(key)
-	for end := time.Now().Add(l.timeout()); ; time.Sleep(retryEvery) {
-		if g, ok := l.watchHere(db, p, key); ok {
-			return g, nil
-		}
-		if g, ok := l.watchThere(db.Index(), p, key, end); ok {
-			return g, nil
-		}
-		if time.Now().After(end) || l.noMajority(p) || l.closed.Load() {
-			return engine.Guard{}, errDown
-		}
-	}
-}
-
-// watchHere guards a key of a partition that this node leads.
-func (l *Log) watchHere(db *store.DB, p int, key []byte) (g engine.Guard, ok bool) {
-	pt := &l.parts[p]
-	gate, term := pt.gate.Load(), pt.leadTerm()
-	if !pt.leads.Load() || gate&1 != 0 || !l.cluster.Readable(p) {
-		return g, false
-	}
-	g = l.engine.Watch(db, pt.now(), key)
-	g.Home, g.Term = l.origin, term
-	if pt.gate.Load() == gate && l.cluster.LeaseHolds(p) {
-		return g, true
-	}
-	l.engine.Unwatch(1)
-	return g, false
-}
-
-func (l *Log) watchThere(db, p int, key []byte, till time.Time) (g engine.Guard, ok bool) {
-	node := l.remoteLeader(p)
-	if node == "" {
-		return g, false
-	}
-	body := binary.AppendUvarint(nil, uint64(p))
-	body = binary.AppendUvarint(body, uint64(db))
-	answer, err := l.ask(node, p, callWatch, append(body, key...), till)
-	if err != nil || len(answer) == 0 {
-		return g, false
-	}
-	r := pack.Reader{Rest: answer}
-	g = engine.ReadGuard(&r)
-	return g, !r.Bad
-}
-
-func (l *Log) serveWatch(_ cluster.NodeID, body []byte, reply func([]byte)) {
-	d := pack.Reader{Rest: body}
-	p, n := int(d.Uvarint()), int(d.Uvarint())
-	if d.Bad || p >= len(l.parts) || n >= l.ks.Databases() {
-		reply(nil)
-		return
-	}
-	db := l.ks.View()
-	db.Select(n)
-	g, ok := l.watchHere(db, p, d.Rest)
-	if !ok {
-		reply(nil)
-		return
-	}
-	l.guards.mu.Lock()
-	l.guards.ends = append(l.guards.ends, heldGuard{time.Now().Add(watchFor), g})
-	l.guards.mu.Unlock()
-	reply(g.Append(nil))
-}
-
-// Unwatch gives guards back that were taken here; those of others end by themselves.
-func (l *Log) Unwatch(list []engine.Guard) {
-	n := 0
-	for i := range list {
-		if list[i].Home == l.origin {
-			n++
-		}
-	}
-	l.engine.Unwatch(n)
-}
-
-// endGuards gives back those that others took and that are over.
-func (l *Log) endGuards(now time.Time) {
-	l.guards.mu.Lock()
-	defer l.guards.mu.Unlock()
-	n := 0
-	for n < len(l.guards.ends) && l.guards.ends[n].end.Before(now) {
-		l.engine.Lapse(&l.guards.ends[n].guard)
-		n++
-	}
-	l.guards.ends = slices.Delete(l.guards.ends, 0, n)
 }
 
 // leadTerm is the term in which this node leads.

@@ -30,6 +30,12 @@ var operations = map[string]operation{
 	"eval": {what: "EVAL that does SET 100 B", request: func(key string) [][]string {
 		return [][]string{{"EVAL", "return redis.call('SET', KEYS[1], ARGV[1])", "1", key, hundredBytes}}
 	}},
+	"evalget": {what: "4 GETs and an EVAL that does SET 100 B", request: func(key string) [][]string {
+		if protocol.Slot([]byte(key))%5 == 0 {
+			return [][]string{{"EVAL", "return redis.call('SET', KEYS[1], ARGV[1])", "1", key, hundredBytes}}
+		}
+		return [][]string{{"GET", key}}
+	}},
 	"eval2": {what: "EVAL that does two SETs of 100 B", request: func(key string) [][]string {
 		return [][]string{{"EVAL", "redis.call('SET', KEYS[1], ARGV[1]) return redis.call('SET', KEYS[2], ARGV[1])", "2", key, "{" + key + "}:2", hundredBytes}}
 	}},

@@ -1,0 +1,80 @@
+package shard
+
+import (
+	"github.com/cespare/xxhash/v2"
+
+	"github.com/cachedserver/cached/protocol"
+	"github.com/cachedserver/cached/protocol/pack"
+	"github.com/cachedserver/cached/server/command"
+)
+
+// keyFilter is a set of keys of any database, as one bit for each key's hash. It may hold more keys than were added.
+type keyFilter [16]uint64
+
+// everyKey holds all keys.
+var everyKey = func() (f keyFilter) {
+	for i := range f {
+		f[i] = ^uint64(0)
+	}
+	return f
+}()
+
+// add adds the keys of a call. False: it may touch others.
+func (f *keyFilter) add(cmd *command.Command, args [][]byte) bool {
+	if cmd.Flags&(command.AllKeys|command.AtOnce) != 0 || !cmd.HasKeys() {
+		return false
+	}
+	var room [4][]byte
+	for _, key := range cmd.KeysOf(args, room[:0]) {
+		f.addKey(key)
+	}
+	return true
+}
+
+func (f *keyFilter) addKey(key []byte) {
+	h := xxhash.Sum64(key)
+	f[(h>>6)%uint64(len(f))] |= 1 << (h & 63)
+}
+
+// overlaps tells whether a key may be in both.
+func (f *keyFilter) overlaps(other *keyFilter) bool {
+	for i := range f {
+		if f[i]&other[i] != 0 {
+			return true
+		}
+	}
+	return false
+}
+
+// keysOfEffects returns the keys that effects may change.
+func keysOfEffects(table *command.Table, effects []byte) *keyFilter {
+	if len(effects) > maxEntry {
+		return &everyKey
+	}
+	keys := new(keyFilter)
+	for d := (pack.Reader{Rest: effects}); d.More(); {
+		e, err := protocol.DecodeEntry(d.Bytes())
+		if err != nil {
+			return &everyKey
+		}
+		for _, args := range e.Commands {
+			if cmd, err := table.Resolve(args); err != nil || !keys.add(cmd, args) {
+				return &everyKey
+			}
+		}
+	}
+	return keys
+}
+
+// keysOfBatch returns the keys that a batch may read; nil: it may read any.
+func keysOfBatch(table *command.Table, b *batch) *keyFilter {
+	keys := new(keyFilter)
+	var args [][]byte
+	for d := (pack.Reader{Rest: b.body}); d.More(); {
+		args = readArgs(&d, args)
+		if cmd, err := table.Resolve(args); err != nil || !keys.add(cmd, args) {
+			return nil
+		}
+	}
+	return keys
+}

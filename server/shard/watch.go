@@ -1,0 +1,143 @@
+package shard
+
+import (
+	"encoding/binary"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/cachedserver/cached/cluster"
+	"github.com/cachedserver/cached/protocol/pack"
+	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/store"
+)
+
+// watchFor is how long a guard that another node took lasts here; a transaction that
+// comes later finds it broken.
+const watchFor = 10 * time.Minute
+
+// guards are those that this node holds for others.
+type guards struct {
+	mu   sync.Mutex
+	ends []heldGuard // guarded by mu; by their ends
+}
+
+type heldGuard struct {
+	end   time.Time
+	guard engine.Guard
+}
+
+// Watch guards a key on the node that leads its partition.
+func (l *Log) Watch(db *store.DB, now int64, key []byte) (engine.Guard, error) {
+	if !l.up.Load() {
+		return engine.Guard{}, errDown
+	}
+	p := l.partOf(key)
+	for end := time.Now().Add(l.timeout()); ; time.Sleep(retryEvery) {
+		if l.leads(p) {
+			taken := make(chan *engine.Guard, 1)
+			l.parts[p].watch(db, key, func(g *engine.Guard) { taken <- g })
+			if g := <-taken; g != nil {
+				return *g, nil
+			}
+		}
+		if g, ok := l.watchThere(db.Index(), p, key, end); ok {
+			return g, nil
+		}
+		if time.Now().After(end) || l.noMajority(p) || l.closed.Load() {
+			return engine.Guard{}, errDown
+		}
+	}
+}
+
+// watch guards a key of a partition that this node leads, and calls done once; with nil if it could not. While the
+// key is not as committed it waits as a read does: a gate that is opened between runs only is never found open.
+func (pt *partition) watch(db *store.DB, key []byte, done func(*engine.Guard)) {
+	keys := new(keyFilter)
+	keys.addKey(key)
+	if g := pt.watchNow(db, key, keys); g != nil {
+		done(g)
+		return
+	}
+	key = slices.Clone(key)
+	pt.behind(&batch{p: pt.p, keys: keys, deadline: nowMs() + pt.log.timeout().Milliseconds(), done: func(*batch, error) {
+		done(pt.watchNow(db, key, keys))
+	}})
+}
+
+// watchNow is watch that does not wait.
+func (pt *partition) watchNow(db *store.DB, key []byte, keys *keyFilter) *engine.Guard {
+	l := pt.log
+	gate, admitted := pt.admitKeys(keys)
+	term := pt.leadTerm()
+	if !pt.leads.Load() || !admitted || !l.cluster.Readable(pt.p) {
+		return nil
+	}
+	g := l.engine.Watch(db, pt.now(), key)
+	g.Home, g.Term = l.origin, term
+	if pt.gate.Load() == gate && l.cluster.LeaseHolds(pt.p) {
+		return &g
+	}
+	l.engine.Unwatch(1)
+	return nil
+}
+
+func (l *Log) watchThere(db, p int, key []byte, till time.Time) (g engine.Guard, ok bool) {
+	node := l.remoteLeader(p)
+	if node == "" {
+		return g, false
+	}
+	body := binary.AppendUvarint(nil, uint64(p))
+	body = binary.AppendUvarint(body, uint64(db))
+	answer, err := l.ask(node, p, callWatch, append(body, key...), till)
+	if err != nil || len(answer) == 0 {
+		return g, false
+	}
+	r := pack.Reader{Rest: answer}
+	g = engine.ReadGuard(&r)
+	return g, !r.Bad
+}
+
+func (l *Log) serveWatch(_ cluster.NodeID, body []byte, reply func([]byte)) {
+	d := pack.Reader{Rest: body}
+	p, n := int(d.Uvarint()), int(d.Uvarint())
+	if d.Bad || p >= len(l.parts) || n >= l.ks.Databases() {
+		reply(nil)
+		return
+	}
+	db := l.ks.View()
+	db.Select(n)
+	l.parts[p].watch(db, d.Rest, func(g *engine.Guard) {
+		if g == nil {
+			reply(nil)
+			return
+		}
+		l.guards.mu.Lock()
+		l.guards.ends = append(l.guards.ends, heldGuard{time.Now().Add(watchFor), *g})
+		l.guards.mu.Unlock()
+		reply(g.Append(nil))
+	})
+}
+
+// Unwatch gives guards back that were taken here; those of others end by themselves.
+func (l *Log) Unwatch(list []engine.Guard) {
+	n := 0
+	for i := range list {
+		if list[i].Home == l.origin {
+			n++
+		}
+	}
+	l.engine.Unwatch(n)
+}
+
+// endGuards gives back those that others took and that are over.
+func (l *Log) endGuards(now time.Time) {
+	l.guards.mu.Lock()
+	defer l.guards.mu.Unlock()
+	n := 0
+	for n < len(l.guards.ends) && l.guards.ends[n].end.Before(now) {
+		l.engine.Lapse(&l.guards.ends[n].guard)
+		n++
+	}
+	l.guards.ends = slices.Delete(l.guards.ends, 0, n)
+}
