@@ -26,7 +26,7 @@ func TestScriptsInFlightTogether(t *testing.T) {
 				defer w.end()
 				w.start()
 				counters := make([]counter, 8)
-				w.storm(2, 6, func(id int, stop chan struct{}) { w.countUp(counters, id, stop) })
+				w.storm(1, 6, func(id int, stop chan struct{}) { w.countUp(counters, id, stop) })
 				var totals []int64
 				for i := range counters {
 					totals = append(totals, counters[i].judge(w, counterKey(i)))
