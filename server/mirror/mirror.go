@@ -39,6 +39,7 @@ type Source interface {
 	MirrorState(p int, name string, version uint64) shard.MirrorState
 	SetCursor(p int, name string, c shard.Cursor)
 	Look(db *store.DB, p int, look func()) bool
+	LookAtKey(db *store.DB, p int, key []byte, look func()) bool
 }
 
 // Target is the other cluster, and what it gets.

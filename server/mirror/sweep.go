@@ -96,7 +96,7 @@ func (m *Mirror) has(p, db int, key []byte) (there bool, err error) {
 		_, found := m.db.Peek(key)
 		there = found || marked
 	}
-	for began := time.Now(); !m.o.Source.Look(m.db, p, look); time.Sleep(time.Millisecond) {
+	for began := time.Now(); !m.o.Source.LookAtKey(m.db, p, key, look); time.Sleep(time.Millisecond) {
 		if time.Since(began) > readFor || m.o.Source.MirrorState(p, m.o.Name, m.o.Version).Term == 0 {
 			return false, errUnreadable
 		}

@@ -126,9 +126,9 @@ func (m *Mirror) step(p int, w *walk) (ok bool) {
 	if w.cursor == 0 {
 		w.cursor = ks.CursorOf(p)
 	}
-	w.found = w.found[:0]
 	found := func(key []byte) { w.found = append(w.found, change{db: w.db, key: string(key)}) }
 	ok = m.o.Source.Look(m.db, p, func() {
+		w.found = w.found[:0]
 		m.db.RestrictTo(p)
 		defer m.db.RestrictTo(-1)
 		m.db.Select(w.db)
@@ -224,7 +224,7 @@ type keyValue struct {
 
 func (m *Mirror) read(p, db int, name string) (v keyValue, ok bool) {
 	key := []byte(name)
-	ok = m.o.Source.Look(m.db, p, func() {
+	ok = m.o.Source.LookAtKey(m.db, p, key, func() {
 		m.db.Select(db)
 		m.db.LockKey(key)
 		defer m.db.Unlock()

@@ -19,6 +19,13 @@ var everyKey = func() (f keyFilter) {
 	return f
 }()
 
+// filterOf returns the filter of one key.
+func filterOf(key []byte) *keyFilter {
+	f := new(keyFilter)
+	f.addKey(key)
+	return f
+}
+
 // add adds the keys of a call. False: it may touch others.
 func (f *keyFilter) add(cmd *command.Command, args [][]byte) bool {
 	if cmd.Flags&(command.AllKeys|command.AtOnce) != 0 || !cmd.HasKeys() {

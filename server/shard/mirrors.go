@@ -1,14 +1,11 @@
 package shard
 
 import (
-	"context"
 	"encoding/binary"
 	"slices"
-	"time"
 
 	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/protocol/pack"
-	"github.com/cachedserver/cached/server/store"
 )
 
 // What package mirror needs of the partitions that this node leads.
@@ -89,27 +86,6 @@ func (l *Log) MirrorState(p int, name string, version uint64) (s MirrorState) {
 		Term: s.Term, Known: true, Cursor: (*list)[i].Cursor, Changes: pt.changes.Load(),
 		Lost: pt.lost.Load(), Expired: pt.unmarked.expired(pt.now()), Emptied: pt.emptied.Load(), Time: pt.now(),
 	}
-}
-
-// lookFor is how long Look waits for a majority, if the lease of a quiet partition has run out.
-const lookFor = 2 * time.Second
-
-// Look has look read a partition through a view, which holds no lock. False: we do not lead the
-// partition, or what was read may not be committed.
-func (l *Log) Look(db *store.DB, p int, look func()) bool {
-	pt := &l.parts[p]
-	gate := pt.gate.Load()
-	if gate&1 != 0 || !pt.leads.Load() || !l.cluster.Readable(p) {
-		return false
-	}
-	db.Begin(pt.now(), true)
-	look()
-	if pt.gate.Load() != gate || l.cluster.LeaseHolds(p) {
-		return pt.gate.Load() == gate
-	}
-	ctx, stop := context.WithTimeout(context.Background(), lookFor)
-	defer stop()
-	return l.confirmLeader(ctx, p) == nil
 }
 
 // Life tells apart lives of the cluster's partitions: it is another once one of them was rebuilt.

@@ -76,6 +76,13 @@ func (pt *partition) behind(b *batch) {
 	pt.read(b)
 }
 
+// behindRuns calls then once: when a read of keys would be answered or refused. Whoever polls the gate instead
+// may never find it open, since the next run shuts it at once.
+func (pt *partition) behindRuns(keys *keyFilter, then func()) {
+	deadline := nowMs() + pt.log.timeout().Milliseconds()
+	pt.behind(&batch{p: pt.p, keys: keys, deadline: deadline, done: func(*batch, error) { then() }})
+}
+
 // prepare makes a reader's call one of a batch.
 func (pt *partition) prepare(r *reader, b *batch) {
 	c := &r.call

@@ -147,8 +147,8 @@ func TestAReadWaitsOnlyForRunsThatChangeItsKeys(t *testing.T) {
 	}
 }
 
-// TestRunsKeepNobodyOut: though there is always one in flight, their key can be read and watched, replicas can be
-// compared, and what expires goes.
+// TestRunsKeepNobodyOut: though there is always one in flight, their key can be read, watched and mirrored,
+// replicas can be compared, and what expires goes.
 func TestRunsKeepNobodyOut(t *testing.T) {
 	afar(t, func(t *testing.T, f *fake, leader *node) {
 		leader.script("SET brief 1 PX 200")
@@ -165,6 +165,16 @@ func TestRunsKeepNobodyOut(t *testing.T) {
 				t.Fatalf("WATCH at %s: %v after %s", n.id, err, time.Since(begun))
 			}
 			n.log.Unwatch([]engine.Guard{g})
+		}
+		time.Sleep(roundTrip / 3)
+		begun := time.Now()
+		if !leader.log.LookAtKey(leader.ks.View(), 0, []byte("old"), func() {}) || time.Since(begun) > 0 {
+			t.Errorf("a mirror cannot look at another key at once: %s", time.Since(begun))
+		}
+		var seen string
+		looked := leader.log.Look(leader.ks.View(), 0, func() { seen = leader.has("n") })
+		if f.settle(); !looked || seen != f.nodes[1].has("n") {
+			t.Errorf("a mirror has seen %q, and %q is committed", seen, f.nodes[1].has("n"))
 		}
 		time.Sleep(roundTrip / 3)
 		if v := leader.log.VerifyAll(t.Context()); len(v) != 1 || v[0].State != "same" {

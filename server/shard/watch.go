@@ -51,18 +51,15 @@ func (l *Log) Watch(db *store.DB, now int64, key []byte) (engine.Guard, error) {
 }
 
 // watch guards a key of a partition that this node leads, and calls done once; with nil if it could not. While the
-// key is not as committed it waits as a read does: a gate that is opened between runs only is never found open.
+// key is not as committed it waits as a read does.
 func (pt *partition) watch(db *store.DB, key []byte, done func(*engine.Guard)) {
-	keys := new(keyFilter)
-	keys.addKey(key)
+	keys := filterOf(key)
 	if g := pt.watchNow(db, key, keys); g != nil {
 		done(g)
 		return
 	}
 	key = slices.Clone(key)
-	pt.behind(&batch{p: pt.p, keys: keys, deadline: nowMs() + pt.log.timeout().Milliseconds(), done: func(*batch, error) {
-		done(pt.watchNow(db, key, keys))
-	}})
+	pt.behindRuns(keys, func() { done(pt.watchNow(db, key, keys)) })
 }
 
 // watchNow is watch that does not wait.
