@@ -21,8 +21,9 @@ import (
 type scripting struct {
 	*script.Interpreter
 	workers   *engine.Workers
-	clustered bool      // others run scripts, too
-	hosts     sync.Pool // of *scriptHost
+	ordered   *engine.Workers // of a cluster: see batchWorkers
+	clustered bool            // others run scripts, too
+	hosts     sync.Pool       // of *scriptHost
 	clock     func() time.Duration
 
 	active atomic.Int32     // scripts on workers, from before they take a stripe
@@ -55,6 +56,8 @@ type running struct {
 const (
 	// scriptWorkers bounds the scripts that run, or wait for each other's stripes.
 	scriptWorkers = 64
+	// orderedWorkers bounds the scripts and transactions that wait for their partitions' logs.
+	orderedWorkers = 1024
 	// patience is how long a loop waits for a script before it suspends the session
 	// that needs it to end: most are over by then.
 	patience = 50 * time.Microsecond
@@ -67,6 +70,7 @@ const (
 func (srv *Server) openScripting() {
 	srv.scripts.Interpreter = script.New(srv.table, Version, idleStates)
 	srv.scripts.workers = engine.NewWorkers(scriptWorkers)
+	srv.scripts.ordered = engine.NewWorkers(orderedWorkers)
 	srv.scripts.hosts.New = newHost
 	srv.scripts.clock = func() time.Duration { return time.Since(srv.started) }
 	srv.scripts.runs = map[*running]struct{}{}
@@ -88,6 +92,7 @@ func (srv *Server) closeScripting() {
 		defer over.Stop()
 	}
 	sc.workers.Wait()
+	sc.ordered.Wait()
 }
 
 // endRuns ends the scripts that run and those that begin yet; patiently: but for those

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -63,7 +64,7 @@ func (s *session) runOnWorker(l *execContext, cmd *command.Command, args [][]byt
 	s.last.Store(cmd)
 	workers := s.srv.workersOf(cmd)
 	if s.srv.log.MayBlock() && s.runsBatch(cmd, args) { // it holds no more than a partition
-		workers = s.srv.scripts.workers
+		workers = s.batchWorkers(cmd, args)
 	} else if s.scripted(cmd) {
 		s.runScripts(w, l)
 		return
@@ -93,6 +94,33 @@ func (srv *Server) workersOf(cmd *command.Command) *engine.Workers {
 		return srv.readers
 	}
 	return srv.workers
+}
+
+// mostInspected is how many guards and commands of a transaction a loop looks at to choose its workers.
+const mostInspected = 256
+
+// batchWorkers are the workers of a command that runs a batch in a cluster. A partition runs one at a time, so
+// those with keys of one slot mostly wait for a round trip, and many may. Others may all run at once, or
+// wait for each other's partitions.
+func (s *session) batchWorkers(cmd *command.Command, args [][]byte) *engine.Workers {
+	var room [8][]byte
+	keys := cmd.KeysOf(args, room[:0])
+	if tx := s.tx.Load(); tx != nil && s.srv.locals[cmd.ID()].exec && len(tx.guards)+len(tx.queue) <= mostInspected {
+		for i := range tx.guards {
+			keys = append(keys, tx.guards[i].Key)
+		}
+		for _, q := range tx.queue {
+			keys = q.cmd.KeysOf(q.args, keys)
+		}
+	}
+	if len(keys) == 0 {
+		return s.srv.scripts.workers
+	}
+	slot := protocol.Slot(keys[0])
+	if slices.ContainsFunc(keys[1:], func(key []byte) bool { return protocol.Slot(key) != slot }) {
+		return s.srv.scripts.workers
+	}
+	return s.srv.scripts.ordered
 }
 
 // copyArgs gives arguments memory of their own: those of a suspended session's

@@ -3,9 +3,11 @@ package engine_test
 import (
 	"bytes"
 	"fmt"
+	"runtime/debug"
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/cachedserver/cached/protocol"
@@ -145,6 +147,21 @@ func TestCallsOnManyKeysRunSideBySide(t *testing.T) {
 		})
 	}
 	wg.Wait()
+}
+
+func TestIdleWorkersTakeTheNextJobAndEnd(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) { // it fails if a goroutine is left
+		w := engine.NewWorkers(8)
+		goroutines := map[string]bool{}
+		for range 20 {
+			w.Go(func() { goroutines[strings.Fields(string(debug.Stack()))[1]] = true })
+			synctest.Wait()
+		}
+		if len(goroutines) != 1 {
+			t.Errorf("jobs that came one by one took %d goroutines", len(goroutines))
+		}
+		time.Sleep(time.Minute)
+	})
 }
 
 func TestWorkersRunABoundedNumberOfJobs(t *testing.T) {

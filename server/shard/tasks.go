@@ -1,6 +1,11 @@
 package shard
 
-import "sync"
+import (
+	"math"
+	"sync"
+
+	"github.com/cachedserver/cached/server/engine"
+)
 
 // tasks is work beside the loops: of timers, and of goroutines that were begun for one
 // thing. It may touch the keyspace, so whoever closes that must wait for it.
@@ -8,6 +13,8 @@ type tasks struct {
 	mu     sync.Mutex
 	closed bool           // guarded by mu
 	work   sync.WaitGroup // added to under mu
+
+	workers *engine.Workers // made by the first task; as many as there are tasks, which may wait for each other
 }
 
 // begin has a goroutine run that close waits for; false: it is too late.
@@ -15,10 +22,10 @@ func (ts *tasks) begin(f func()) bool {
 	if !ts.enter() {
 		return false
 	}
-	go func() {
+	ts.workers.Go(func() {
 		defer ts.work.Done()
 		f()
-	}()
+	})
 	return true
 }
 
@@ -36,6 +43,9 @@ func (ts *tasks) enter() bool {
 	if ts.closed {
 		return false
 	}
+	if ts.workers == nil {
+		ts.workers = engine.NewWorkers(math.MaxInt32)
+	}
 	ts.work.Add(1)
 	return true
 }
@@ -46,4 +56,7 @@ func (ts *tasks) close() {
 	ts.closed = true
 	ts.mu.Unlock()
 	ts.work.Wait()
+	if ts.workers != nil {
+		ts.workers.Wait()
+	}
 }
