@@ -44,7 +44,7 @@ func (b *bench) distance() error {
 			newWay("exec", 50, 1, 10_000), newWay("eval", 50, 1, 10_000), newWay("blpop", 50, 1, 10_000),
 		}},
 		{200 * time.Microsecond, []way{newWay("set", 50, 1, 20_000), newWay("set", 50, 16, 200_000), newWay("set", 1, 1, 1_000)}},
-		{5 * time.Millisecond, []way{newWay("set", 50, 1, 4_000), newWay("set", 50, 16, 40_000), newWay("set", 1, 1, 80)}},
+		{5 * time.Millisecond, []way{newWay("set", 50, 1, 4_000), newWay("set", 50, 16, 40_000), newWay("set", 1, 1, 80), newWay("eval", 50, 1, 3_000)}},
 	} {
 		if err := b.clusterTable(far.ways, far.delay); err != nil {
 			return err

@@ -2,7 +2,9 @@ package main
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
+	"io"
 	"math/rand/v2"
 	"net/netip"
 	"os"
@@ -93,14 +95,17 @@ func (d *drive) pump(wires []wire, poll int) (res driven, err error) {
 		if err == syscall.EINTR {
 			continue
 		}
-		if err != nil || n == 0 {
-			return res, fmt.Errorf("drive: no reply for 20 s: %w", err)
+		if err != nil {
+			return res, fmt.Errorf("drive: %w", err)
+		}
+		if n == 0 {
+			return res, errors.New("drive: no reply for 20 s")
 		}
 		for _, e := range events[:n] {
 			w := &wires[e.Fd]
 			n, err := unix.Read(w.fd, buf)
 			if err != nil || n == 0 {
-				return res, fmt.Errorf("drive: read: %w", err)
+				return res, fmt.Errorf("drive: read: %w", cmp.Or(err, io.EOF))
 			}
 			if err := w.take(buf[:n]); err != nil {
 				return res, err

@@ -16,8 +16,9 @@ func TestEachGoalIsOfARow(t *testing.T) {
 		newWay("exec", 50, 1, 1), newWay("eval", 50, 1, 1), newWay("blpop", 50, 1, 1), newWay("large", 50, 1, 1),
 	} {
 		names = append(names, w.name())
-		w.delay = time.Millisecond
-		names = append(names, w.name())
+		for _, w.delay = range []time.Duration{time.Millisecond, 5 * time.Millisecond} {
+			names = append(names, w.name())
+		}
 	}
 	for _, w := range []way{inTwoPartitions("exec2", 50, 1, 0), inTwoPartitions("eval2", 50, 1, 0), inTwoPartitions("exec2", 1, 1, 5*time.Millisecond)} {
 		names = append(names, w.name())
