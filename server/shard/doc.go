@@ -11,8 +11,8 @@
 // session goes on.
 //
 // What a call does must depend on the entry and on the logical content alone. Calls
-// of which that cannot be said (scripts, EXEC, SPOP, writes that serve those who wait,
-// evictions) are speculated on the leader, and their effects are the entry.
+// of which that cannot be said (scripts, EXEC with WATCH, SPOP, writes that serve those who
+// wait) are speculated on the leader, and their effects are the entry.
 //
 // DESIGN.md tells of the entry, the gate, the reply cache and reads. Which node
 // leads what, and how entries reach a majority, is package cluster's; sockets and

@@ -154,7 +154,7 @@ func (pt *partition) breakDown(why error) {
 }
 
 // proposalOf finds the proposal in flight that an entry is; nil if it is not ours. It stays
-// in flight until it was applied, so that nothing is speculated meanwhile.
+// in flight until it was applied, so that no speculation begins meanwhile.
 func (pt *partition) proposalOf(e *entry) *proposal {
 	if e.proposer != pt.log.origin {
 		return nil
