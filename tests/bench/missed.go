@@ -20,7 +20,7 @@ var reasons = map[string]string{
 		"One partition has one entry and one message where 16 have several, and one leader where reads could use three. " +
 		"An idle node wakes 100 times a second, for heartbeats and for Raft's timers, and a wake-up takes 0.2 ms on this machine. Fewer heartbeats would slow a failover.",
 	"distance": "Writes that are spread over 16 partitions and 50 connections come alone: each has an entry and messages of its own, and the two cores are the limit. " +
-		"Longer waits for others to join an entry gained nothing. A script is run on the leader first, on a goroutine of its own. RPUSH and BLPOP are two writes, one after the other.",
+		"Longer waits for others to join an entry gained nothing. A script is run on the leader first, on a goroutine of its own. With full memory, evictions are further entries. RPUSH and BLPOP are two writes, one after the other.",
 	"transactions": "An EXEC with one tag is a plain write; one over two partitions is run on both leaders first, and has three entries. Each call of a script is a round trip to its key's partition. So scripts do not commit in groups, as EXECs do: one would hold up the others. " +
 		"An EXEC takes three round trips, and the processors' time on top of them; with four the ratio would be below 0.27.",
 	"durable": "Three nodes write each entry to one disk before it is acknowledged. Redis's primary answers after its own write.",

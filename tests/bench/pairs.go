@@ -165,7 +165,7 @@ var goals = []goal{
 
 	// A write or a script takes 1.1 round trips, Redis's WAIT one. At 1 ms the two cores are the limit.
 	{what: "MULTI, SET 100 B, EXEC, 50 conns, 1 ms between nodes", peer: withWait, unit: units[0], least: 0.8},
-	{what: "EVAL that does SET 100 B, 50 conns, 1 ms between nodes", peer: withWait, unit: units[0], least: 0.6},
+	{what: "EVAL that does SET 100 B, 50 conns, 1 ms between nodes", peer: withWait, unit: units[0], least: 0.8},
 	{what: "EVAL that does SET 100 B, 50 conns, 5 ms between nodes", peer: withWait, unit: units[0], least: 0.9},
 	{what: "SET 1 KB with full memory, 50 conns, 1 ms between nodes", peer: withWait, unit: units[0], least: 0.6},
 	{what: "RPUSH 100 B, BLPOP, 50 conns, 1 ms between nodes", peer: withWait, unit: units[0], least: 0.4}, // two writes
