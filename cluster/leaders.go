@@ -3,7 +3,6 @@ package cluster
 import (
 	"context"
 	"encoding/binary"
-	"math/rand/v2"
 	"slices"
 	"sync"
 
@@ -34,6 +33,7 @@ type leaderTable struct {
 	over  map[int]leadership // guarded by mu; the last that its leader gave up: in that term nobody leads again
 
 	greeted map[NodeID]uint64 // the reconcile loop's own; incarnations that were told what is led here
+	passed  int               // the report loop's own; how often the table was passed on
 }
 
 func newLeaderTable() *leaderTable {
@@ -210,8 +210,16 @@ func (n *Node) sendLeadersToNew(s *meta.State) {
 // the end.
 func (n *Node) passLeadersOn() {
 	if peers := n.peers(); len(peers) > 0 {
-		n.bus.Cast(peers[rand.IntN(len(peers))], kindLeads, n.leaders.encode(""))
+		n.bus.Cast(peerInTurn(peers, n.me.Node, n.leaders.passed), kindLeads, n.leaders.encode(""))
+		n.leaders.passed++
 	}
+}
+
+// peerInTurn goes round the peers, from the one that follows me. With random ones a node might be left out for long.
+func peerInTurn(peers []NodeID, me NodeID, turn int) NodeID {
+	slices.Sort(peers)
+	first, _ := slices.BinarySearch(peers, me)
+	return peers[(first+turn)%len(peers)]
 }
 
 // peers are the other members.

@@ -72,3 +72,13 @@ func TestALeaderThatRespondsLeadsThoughGossipHasLostIt(t *testing.T) {
 		}
 	})
 }
+
+func TestTheTableOfLeadersGoesToEachPeerInTurn(t *testing.T) {
+	got := ""
+	for turn := range 5 {
+		got += string(peerInTurn([]NodeID{"e", "a", "d", "b"}, "c", turn))
+	}
+	if got != "deabd" {
+		t.Errorf("c sends to %s", got)
+	}
+}

@@ -454,7 +454,9 @@ func (w *world) halve() {
 				}
 			}
 			if !strings.HasPrefix(got, want) {
-				w.t.Errorf("cut in two: %s: %q: %q, want %s", name(i), words, got, want)
+				p := store.PartitionOf([]byte(words[1]), len(parts))
+				w.t.Errorf("cut in two: %s: %q: %q, want %s; partition %d was %+v, and is %+v", name(i), words, got, want,
+					p, parts[p], w.node(i).node.Topology().Partitions[p])
 			}
 		})
 	}
