@@ -9,8 +9,8 @@ import (
 // The gate of a partition is odd while its keyspace holds what nobody may see yet: whoever reads
 // looks at it before and after. It is shut for one reason or for both.
 //
-// While runs are in flight and none is at hand, the keys that they have not changed are as committed. Reads
-// of these pass the shut gate. It moves by two whenever that may end.
+// While runs are in flight and none is executing, the keys that they have not changed hold committed values.
+// Reads of these pass the shut gate. A run or a rollback adds two to it, so such a read notices them.
 type gateReason uint8
 
 const (
@@ -52,7 +52,7 @@ func (pt *partition) idleSpeculation() *speculation {
 	return s
 }
 
-// areCommitted tells whether keys are as committed; nil stands for all. It must be called with mu held.
+// areCommitted tells whether keys hold committed values; nil stands for all. It must be called with mu held.
 func (pt *partition) areCommitted(keys *keyFilter) bool {
 	if pt.shutFor == 0 {
 		return true
@@ -88,7 +88,7 @@ func (pt *partition) admitBatch(b *batch) (gate uint64, ok bool) {
 	return pt.admitKeys(b.keys)
 }
 
-// admitWaiting lets those read whose keys are as committed by now.
+// admitWaiting lets those read whose keys hold committed values by now.
 func (pt *partition) admitWaiting() {
 	var readers []*batch
 	pt.mu.Lock()

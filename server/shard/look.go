@@ -47,7 +47,7 @@ func (pt *partition) look(db *store.DB, keys *keyFilter, look func()) bool {
 	return l.confirmLeader(ctx, pt.p) == nil
 }
 
-// tryBehindRuns calls try when keys are as committed, unless that takes longer than lookWait.
+// tryBehindRuns calls try when keys hold committed values, unless that takes longer than lookWait.
 func (pt *partition) tryBehindRuns(keys *keyFilter, try func() bool) bool {
 	var claimed atomic.Bool
 	tried := make(chan bool, 1)

@@ -58,7 +58,7 @@ func (pt *partition) rollBackTo(s *speculation) error {
 		d := pack.Reader{Rest: e.body}
 		eachAnswer(&d, func(uint64, uint64, []byte) {})
 		pt.begin(&e)
-		pt.replayEffects(&e, &d, (*engine.Engine).ReplaySilently) // all have heard of it
+		pt.replayEffects(&e, &d, (*engine.Engine).ReplaySilently) // its events were sent when it was run
 	}
 	pt.speculated.Store(nil)
 	pt.log.background.begin(pt.wakeAll) // they wait for what they did not see, but which is there again

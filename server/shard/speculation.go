@@ -11,7 +11,7 @@ import (
 // speculation is what a partition's keyspace holds beyond its savepoint: one run, or several, each on top of the
 // one before. Their entries are in flight together, and the gate is shut until the last is committed.
 //
-//	keyspace = savepoint + committed + runs (+ the run at hand)
+//	keyspace = savepoint + committed + runs (+ the run that is executing)
 //
 // The entry of a run must not be logged without those before it. They are proposed in order, and within a term
 // the log takes all that it has not refused at once. So it is enough that no run is proposed once failed is set.
@@ -26,7 +26,7 @@ type speculation struct {
 	runs      []*proposal // that are not committed yet, in order
 	committed [][]byte    // the entries of the others
 	bytes     int         // of all entries
-	running   bool        // a run is at hand
+	running   bool        // a run is executing
 	closed    bool        // no run may follow
 	failed    bool        // the entry of a run may be lost, or leadership is
 	ended     bool        // it is being rolled back or dropped
@@ -45,7 +45,7 @@ func (pt *partition) mayFollow(b *batch) bool {
 	s := pt.speculated.Load()
 	switch {
 	case s == nil || s.closed || s.failed || b.alone(),
-		len(pt.waitingReads) > 0, // they would never see their keys at rest
+		len(pt.waitingReads) > 0, // further runs could keep them waiting for ever
 		slices.ContainsFunc(pt.inflight, func(pr *proposal) bool { return pr.speculation != s }):
 		return false
 	}

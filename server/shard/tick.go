@@ -68,7 +68,7 @@ func (pt *partition) tick() {
 }
 
 // expireSome removes a slice of what has expired, and tells whether there is more. Under a savepoint it keeps
-// clear of runs and rollbacks. It does not wait for an open gate, which scripts may never leave.
+// clear of runs and rollbacks. It does not wait for an open gate: steady scripts keep it shut.
 func (pt *partition) expireSome() (more bool) {
 	if pt.gate.Load()&1 != 0 {
 		if !pt.applyMu.TryLock() {

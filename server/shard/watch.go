@@ -51,7 +51,7 @@ func (l *Log) Watch(db *store.DB, now int64, key []byte) (engine.Guard, error) {
 }
 
 // watch guards a key of a partition that this node leads, and calls done once; with nil if it could not. While the
-// key is not as committed it waits as a read does.
+// key has an uncommitted change it waits as a read does.
 func (pt *partition) watch(db *store.DB, key []byte, done func(*engine.Guard)) {
 	keys := filterOf(key)
 	if g := pt.watchNow(db, key, keys); g != nil {
