@@ -52,7 +52,7 @@ peers: ## Install the servers and applications that tests and benchmarks run (De
 	  micromamba create -y -q -p "$${XDG_CACHE_HOME:-$$HOME/.cache}/cached-peers/$$program" -c conda-forge $$program >/dev/null || failed="$$failed newer $$program"; done; \
 	test -z "$$failed" || { echo "not installed, tests that need them will skip:$$failed"; exit 1; }
 
-bench: ## Measure against Redis and memcached, interleaved; writes docs/benchmarks.md
+bench: ## Measure against Redis and memcached, interleaved, as root; writes docs/benchmarks.md
 	go run ./tests/bench
 
 pgo: ## Profile the server under the loads of the benchmark, for the compiler

@@ -33,6 +33,14 @@ var buildTables = []buildTable{
 	{"always", 0, []string{"--appendonly", "yes", "--appendfsync", "always"}, []way{newWay("set", 50, 1, 5_000), newWay("set", 50, 16, 50_000), newWay("set", 1, 1, 500)}},
 }
 
+func buildTableNames() string {
+	var names []string
+	for _, t := range buildTables {
+		names = append(names, t.name)
+	}
+	return strings.Join(names, ",")
+}
+
 // anotherBuild is the name of the peer where builds are compared.
 const anotherBuild = "the other build"
 
@@ -41,7 +49,7 @@ const anotherBuild = "the other build"
 func (b *bench) compareBuilds(beside, only string) error {
 	other := &bench{cached: beside}
 	for _, t := range buildTables {
-		if only != "" && !slices.Contains(strings.Split(only, ","), t.name) {
+		if !chosen(only, t.name) {
 			continue
 		}
 		fmt.Printf("== %s\n", t.name)

@@ -141,28 +141,42 @@ func (b *bench) fullMemory() error {
 	return b.compareWay(w, p)
 }
 
-// threeNodes starts a cluster, with further settings, and waits until each node leads its
-// share, or one all if there is one partition.
-func (b *bench) threeNodes(delay time.Duration, settings ...string) (t trio, err error) {
-	var proxies []*proxy
+// onNetwork gives a trio its network, where there is a delay, and its close.
+func (t *trio) onNetwork(delay time.Duration) (n *network, err error) {
+	if delay > 0 {
+		if n, err = newNetwork(delay); err != nil {
+			return nil, err
+		}
+	}
 	t.close = func() {
 		for _, p := range t.nodes {
 			p.Kill()
 		}
-		for _, p := range proxies {
-			p.close()
+		if err := n.close(); err != nil {
+			say("the network was faulty, so that the figures above may be too low: %v", err)
 		}
 	}
-	host := "127.0.0.1"
-	if delay > 0 {
-		host = proxyHost
-		settings = append(slices.Clip(settings), "--advertise", host)
+	return n, nil
+}
+
+// addrOf is the address of another port of node i.
+func (t trio) addrOf(i, port int) string {
+	host, _, _ := strings.Cut(t.nodes[i].Addr, ":")
+	return fmt.Sprintf("%s:%d", host, port)
+}
+
+// threeNodes starts a cluster, with further settings, and waits until each node leads its
+// share, or one all if there is one partition.
+func (b *bench) threeNodes(delay time.Duration, settings ...string) (t trio, err error) {
+	network, err := t.onNetwork(delay)
+	if err != nil {
+		return t, err
 	}
 	more, leading := []string{"--cluster-enabled", "yes"}, 3
 	if slices.Contains(settings, "--partitions") {
 		leading = 1
 	}
-	for range 3 {
+	for i := range 3 {
 		ports, err := freePorts(3)
 		if err != nil {
 			t.close()
@@ -172,23 +186,15 @@ func (b *bench) threeNodes(delay time.Duration, settings ...string) (t trio, err
 		if b.profiles {
 			own, t.http = append(own, "--http-port", strconv.Itoa(ports[2])), append(t.http, ports[2])
 		}
-		if delay > 0 {
-			p, err := busProxy(ports[1], delay)
-			if err != nil {
-				t.close()
-				return t, err
-			}
-			proxies = append(proxies, p)
-		}
-		p, err := peer.Start(peer.Cached(b.cached, slices.Concat(own, settings, more)...))
+		p, err := peer.Start(network.place(i, peer.Cached(b.cached, slices.Concat(own, settings, more)...)))
 		if err != nil {
 			t.close()
 			return t, err
 		}
-		if len(t.nodes) == 0 {
-			more = []string{"--join", fmt.Sprintf("%s:%d", host, ports[1])}
-		}
 		t.nodes, t.doors = append(t.nodes, p), append(t.doors, ports[0])
+		if i == 0 {
+			more = []string{"--join", t.addrOf(0, ports[1])}
+		}
 	}
 	for end := time.Now().Add(30 * time.Second); ; time.Sleep(200 * time.Millisecond) {
 		if leads, err := leaders(t); err == nil && len(leads) == leading && least(leads) >= 16384/4 {
@@ -201,37 +207,21 @@ func (b *bench) threeNodes(delay time.Duration, settings ...string) (t trio, err
 	}
 }
 
-// primary starts Redis with two replicas, with further settings, behind a delaying proxy if
-// there is a delay.
+// primary starts Redis with two replicas, with further settings.
 func (b *bench) primary(delay time.Duration, settings ...string) (t trio, err error) {
-	var hose *proxy
-	t.close = func() {
-		for _, p := range t.nodes {
-			p.Kill()
-		}
-		if hose != nil {
-			hose.close()
-		}
+	network, err := t.onNetwork(delay)
+	if err != nil {
+		return t, err
 	}
 	var more []string
-	for range 3 {
-		p, err := peer.Start(peer.Redis(b.redis, slices.Concat(settings, more)...))
+	for i := range 3 {
+		p, err := peer.Start(network.place(i, peer.Redis(b.redis, slices.Concat(settings, more)...)))
 		if err != nil {
 			t.close()
 			return t, err
 		}
 		t.nodes = append(t.nodes, p)
-		to := t.nodes[0].Addr
-		if delay > 0 {
-			if hose == nil {
-				if hose, err = newProxy(to, delay); err != nil {
-					t.close()
-					return t, err
-				}
-			}
-			to = hose.addr()
-		}
-		host, port, _ := strings.Cut(to, ":")
+		host, port, _ := strings.Cut(t.nodes[0].Addr, ":")
 		more = []string{"--replicaof", host + " " + port}
 	}
 	c, err := peer.Dial(t.nodes[0].Addr)
@@ -279,7 +269,7 @@ func least(leads map[string]func(slot int) bool) int {
 
 // leaders tells, by the address of a node's ordinary port, which slots it leads.
 func leaders(t trio) (map[string]func(slot int) bool, error) {
-	c, err := peer.Dial(fmt.Sprintf("127.0.0.1:%d", t.doors[0]))
+	c, err := peer.Dial(t.addrOf(0, t.doors[0]))
 	if err != nil {
 		return nil, err
 	}

@@ -1,11 +1,14 @@
 // Command bench measures cached beside its peers, redis-server and memcached,
-// in one interleaved run on loopback, and writes docs/benchmarks.md and .json.
+// in one interleaved run on one machine, and writes docs/benchmarks.md and .json.
 //
 //	go run ./tests/bench                    everything, 9 pairs: about an hour
 //	go run ./tests/bench -quick             3 pairs, smaller data: some minutes
 //	go run ./tests/bench -only idle,drift   some chapters; the page keeps the others
 //	go run ./tests/bench -beside OLD        clusters of two builds, for whoever changes something
 //	go run ./tests/bench -render            no measurement: the pages anew from the .json
+//
+// Delays between servers need root, for network namespaces: the chapters distance and transactions, and
+// some tables of -beside.
 //
 // Each chapter is a file: throughput, families, documents, scripts, idle, perkey, drift, stalls, large, sdk, trace,
 // cluster (with distance), transactions, durable, join, mirrors. A chapter starts the servers it needs and ends them; what it finds are rows of
@@ -93,7 +96,7 @@ func run() error {
 	flag.StringVar(&b.traces, "traces", "../shared/traces", "`folder` of the cache traces, seen from the module")
 	flag.StringVar(&b.report.Note, "note", "", "`text` for the head of the page, such as what else the machine was doing; with -only, for these chapters")
 	flag.StringVar(&pgo, "pgo", "", "measure nothing, and write the profile that cmd/cached is to be built by to this `file`")
-	flag.StringVar(&beside, "beside", "", "write no page, and compare clusters of -cached with those of this `program`; -only takes memory, reads, far, exec, farexec, full, secret, everysec and always")
+	flag.StringVar(&beside, "beside", "", "write no page, and compare clusters of -cached with those of this `program`; -only takes "+buildTableNames())
 	flag.BoolVar(&render, "render", false, "measure nothing, and write the table and README's headline figures from the last run's .json")
 	flag.Parse()
 	if render {
@@ -151,9 +154,19 @@ func (b *bench) find() error {
 	return err
 }
 
+// chosen tells whether -only lets a chapter or a table run.
+func chosen(only, name string) bool {
+	return only == "" || slices.Contains(strings.Split(only, ","), name)
+}
+
 func (b *bench) runChapters(only string) error {
+	if chosen(only, "distance") || chosen(only, "transactions") {
+		if err := mayMakeNetworks(); err != nil {
+			return fmt.Errorf("%w; or leave out the chapters distance and transactions, with -only", err)
+		}
+	}
 	for _, c := range chapters {
-		if only != "" && !slices.Contains(strings.Split(only, ","), c.name) {
+		if !chosen(only, c.name) {
 			continue
 		}
 		fmt.Printf("== %s\n", c.name)

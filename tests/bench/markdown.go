@@ -28,7 +28,8 @@ var intros = map[string]string{
 		"`redis-benchmark` cannot send WAIT, or ask a node that does not lead; the client of the other rows can, and does half as much again as redis-benchmark on this machine, so that more is left to the servers. " +
 		"Keys are chosen so that the node asked leads them, unless a row says otherwise. A SET and its WAIT 1 count as one. A client that makes one request at a time sends WAIT when the SET has been answered; \"sent along\" is both in one write, a pipeline of two. Pipelined rows take three times the pairs, as their p99 scatters. " +
 		"Rows that say so have all keys in one partition, beside a cluster with 16; each key is sent to its leader.",
-	"distance": "As above, but all bytes of our bus, and of Redis's replication, arrive late in each direction; what holds them back is not among the servers' processor time. " +
+	"distance": "As above, but each server has a network namespace of its own, and every packet between two of them arrives late, in each direction. The client's packets do not. " +
+		"A thread of the benchmark holds the packets back; it shares the processors, and is not among the servers' processor time. " +
 		"Redis without WAIT, which no delay slows, stands in benchmarks.json.",
 	"large": "The probe of \"Stalls\", while another connection sends one command. A string is stored where it was received; a field of a hash is copied while its stripe is locked.",
 	"sdk":   "Package `client` in the benchmark's process, values of 100 bytes. A hit also brings the value's age, and the right to load it if it is missing.",

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"fmt"
 	"net"
 	"time"
 
@@ -12,32 +11,8 @@ import (
 // cable would. What it costs is the client's processor time, not the servers'.
 type proxy struct {
 	listener net.Listener
-	packets  net.PacketConn // nil: datagrams are not for it
 	to       string
 	delay    time.Duration
-}
-
-func newProxy(to string, delay time.Duration) (*proxy, error) {
-	return listenFor(to, "127.0.0.1:0", delay)
-}
-
-// proxyHost is the host that nodes tell each other where a proxy stands before each of them, at
-// the node's own port.
-const proxyHost = "127.0.0.2"
-
-// busProxy passes on what comes for a node's bus, datagrams included.
-func busProxy(port int, delay time.Duration) (*proxy, error) {
-	at := fmt.Sprintf("%s:%d", proxyHost, port)
-	p, err := listenFor(fmt.Sprintf("127.0.0.1:%d", port), at, delay)
-	if err != nil {
-		return nil, err
-	}
-	if p.packets, err = net.ListenPacket("udp", at); err != nil {
-		p.listener.Close()
-		return nil, err
-	}
-	go p.passPackets() // ends with the socket
-	return p, nil
 }
 
 func listenFor(to, at string, delay time.Duration) (*proxy, error) {
@@ -50,31 +25,7 @@ func listenFor(to, at string, delay time.Duration) (*proxy, error) {
 	return p, nil
 }
 
-func (p *proxy) addr() string { return p.listener.Addr().String() }
-
-func (p *proxy) close() {
-	p.listener.Close()
-	if p.packets != nil {
-		p.packets.Close()
-	}
-}
-
-// passPackets passes datagrams on. Whoever answers one knows its sender's address from what is in it.
-func (p *proxy) passPackets() {
-	to, err := net.ResolveUDPAddr("udp", p.to)
-	if err != nil {
-		return
-	}
-	b := make([]byte, 64<<10)
-	for {
-		n, _, err := p.packets.ReadFrom(b)
-		if err != nil {
-			return
-		}
-		packet := append([]byte(nil), b[:n]...)
-		time.AfterFunc(p.delay, func() { p.packets.WriteTo(packet, to) }) //nolint:errcheck // datagrams may be lost
-	}
-}
+func (p *proxy) close() { p.listener.Close() }
 
 func (p *proxy) accept() {
 	for {

@@ -1,4 +1,4 @@
-// Package peer starts servers as processes on loopback, talks to them with as
+// Package peer starts servers as processes on this machine, talks to them with as
 // little code of its own as will do, and reads what the kernel says of them:
 // memory and processor time. Benchmarks and whole-system tests share it.
 //
@@ -7,6 +7,7 @@ package peer
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"net"
@@ -33,6 +34,9 @@ type Spec struct {
 	Args []string // without the port
 	port func(port int) []string
 	at   int // the port, or 0 for any
+
+	host      string // "": loopback
+	namespace string // path of a network namespace; "": ours
 }
 
 // Redis is a redis-server of this machine that keeps nothing on disk.
@@ -70,6 +74,22 @@ func (s Spec) WithFile(path string) Spec {
 func (s Spec) At(port int) Spec {
 	s.at = port
 	return s
+}
+
+// InNamespace has cached or Redis run in another network namespace, and listen on an address that
+// it has there. Only this machine may reach that address: the server asks for no password.
+func (s Spec) InNamespace(path, host string) Spec {
+	s.namespace, s.host = path, host
+	s.Args = append(slices.Clone(s.Args), "--protected-mode", "no")
+	s.Args[slices.Index(s.Args, "--bind")+1] = host
+	return s
+}
+
+func (s Spec) command() *exec.Cmd {
+	if s.namespace == "" {
+		return exec.Command(s.Bin, s.Args...)
+	}
+	return exec.Command("nsenter", append([]string{"--net=" + s.namespace, s.Bin}, s.Args...)...)
 }
 
 // Memcached is a memcached with a bound in MiB.
@@ -132,7 +152,7 @@ func Start(s Spec) (*Process, error) {
 		}
 	}
 	s.Args = append(s.port(at), s.Args...)
-	p := &Process{Name: s.Name, Addr: net.JoinHostPort("127.0.0.1", strconv.Itoa(at)), spec: s}
+	p := &Process{Name: s.Name, Addr: net.JoinHostPort(cmp.Or(s.host, "127.0.0.1"), strconv.Itoa(at)), spec: s}
 	if err := p.Restart(); err != nil {
 		return nil, err
 	}
@@ -146,7 +166,7 @@ func (p *Process) Restart() error {
 	if err != nil {
 		return fmt.Errorf("peer: %w", err)
 	}
-	cmd, done := suite.EndWithParent(exec.Command(p.spec.Bin, p.spec.Args...)), make(chan struct{})
+	cmd, done := suite.EndWithParent(p.spec.command()), make(chan struct{})
 	cmd.Stdout, cmd.Stderr, cmd.Env, cmd.Dir = &p.log, &p.log, Env(), dir
 	if err := cmd.Start(); err != nil {
 		return fmt.Errorf("peer: start %s: %w", p.Name, err)

@@ -1,0 +1,194 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"os/exec"
+	"runtime"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/cachedserver/cached/tests/peer"
+)
+
+// network is three network namespaces, one for each server. Each has a link to this process without
+// a delay, and one to a fourth namespace, where a delayingSwitch joins them.
+//
+// The namespaces have no names. They and their links end with the last process that holds them.
+type network struct {
+	prefix  string // of its addresses, from the range for benchmarks (RFC 2544)
+	servers [3]*namespace
+	between *namespace
+	links   []string // this process's ends
+	sw      *delayingSwitch
+}
+
+var networks atomic.Int32
+
+// mayMakeNetworks tells why this process cannot make a network.
+func mayMakeNetworks() error {
+	for _, program := range []string{"ip", "nsenter"} {
+		if _, err := exec.LookPath(program); err != nil {
+			return fmt.Errorf("%s is not installed (apt-get install iproute2 util-linux)", program)
+		}
+	}
+	ns, err := newNamespace()
+	if err != nil {
+		return fmt.Errorf("cannot make a network namespace (%w): run as root", err)
+	}
+	return ns.file.Close()
+}
+
+// newNetwork makes a network in which each packet between two servers takes a delay.
+func newNetwork(delay time.Duration) (_ *network, err error) {
+	if err := mayMakeNetworks(); err != nil {
+		return nil, err
+	}
+	number := networks.Add(1)
+	n := &network{prefix: fmt.Sprintf("198.%d.%d.", 18+number%2, (os.Getpid()+int(number)/2)%256)}
+	defer func() {
+		if err != nil {
+			err = errors.Join(err, n.close())
+		}
+	}()
+	if n.between, err = newNamespace(); err != nil {
+		return nil, err
+	}
+	for i := range n.servers {
+		if err := n.addServer(i, fmt.Sprintf("cb%d-%d-%d", os.Getpid(), number, i)); err != nil {
+			return nil, err
+		}
+	}
+	return n, n.between.enter(func() (err error) {
+		var ports []int
+		for i := range n.servers {
+			port, err := net.InterfaceByName(fmt.Sprint("port", i))
+			if err != nil {
+				return err
+			}
+			ports = append(ports, port.Index)
+		}
+		n.sw, err = newDelayingSwitch(ports, delay)
+		return err
+	})
+}
+
+// addServer makes the namespace of server i. link names this process's end of the link to it.
+func (n *network) addServer(i int, link string) (err error) {
+	if n.servers[i], err = newNamespace(); err != nil {
+		return err
+	}
+	server, client := n.servers[i], n.prefix+"254"
+	if err := ip(
+		fmt.Sprintf("link add %s type veth peer name client netns %s", link, server.path()),
+		fmt.Sprintf("addr add %s peer %s dev %s", client, n.host(i), link),
+		fmt.Sprintf("link set %s up", link),
+	); err != nil {
+		return err
+	}
+	n.links = append(n.links, link)
+	if err := n.between.ip(
+		fmt.Sprintf("link add port%d type veth peer name servers address %s netns %s", i, addressOnPort(i), server.path()),
+		fmt.Sprintf("link set port%d up", i),
+	); err != nil {
+		return err
+	}
+	return server.ip(
+		fmt.Sprintf("addr add %s/24 dev servers", n.host(i)),
+		fmt.Sprintf("addr add %s peer %s dev client", n.host(i), client),
+		"link set servers up", "link set client up", "link set lo up",
+	)
+}
+
+func (n *network) host(i int) string { return fmt.Sprint(n.prefix, i+1) }
+
+// place has a server run as number i. Without a network it stays on loopback.
+func (n *network) place(i int, s peer.Spec) peer.Spec {
+	if n == nil {
+		return s
+	}
+	return s.InNamespace(n.servers[i].path(), n.host(i))
+}
+
+// close ends the network. It returns an error if packets were lost in it.
+func (n *network) close() (err error) {
+	if n == nil {
+		return nil
+	}
+	if n.sw != nil {
+		err = n.sw.close()
+	}
+	for _, link := range n.links { // a socket that is being closed holds its namespace for a while
+		err = errors.Join(err, ip("link del "+link))
+	}
+	for _, ns := range append(n.servers[:], n.between) {
+		if ns != nil {
+			ns.file.Close()
+		}
+	}
+	return err
+}
+
+// namespace is a network namespace.
+type namespace struct{ file *os.File }
+
+func newNamespace() (*namespace, error) {
+	ns := &namespace{}
+	err := onOwnThread(func() (err error) {
+		if err := unix.Unshare(unix.CLONE_NEWNET); err != nil {
+			return os.NewSyscallError("unshare", err)
+		}
+		ns.file, err = os.Open("/proc/thread-self/ns/net")
+		return err
+	})
+	return ns, err
+}
+
+// path names the namespace for other processes.
+func (ns *namespace) path() string { return fmt.Sprintf("/proc/%d/fd/%d", os.Getpid(), ns.file.Fd()) }
+
+// enter runs fn in the namespace.
+func (ns *namespace) enter(fn func() error) error {
+	return onOwnThread(func() error {
+		if err := unix.Setns(int(ns.file.Fd()), unix.CLONE_NEWNET); err != nil {
+			return os.NewSyscallError("setns", err)
+		}
+		return fn()
+	})
+}
+
+func (ns *namespace) ip(commands ...string) error {
+	return ns.enter(func() error { return ip(commands...) })
+}
+
+// onOwnThread runs fn, which may change its thread's network namespace, and then changes it back.
+// The thread must not end: servers that it has started would get their parent's death signal.
+func onOwnThread(fn func() error) error {
+	runtime.LockOSThread()
+	defer runtime.UnlockOSThread()
+	own, err := os.Open("/proc/thread-self/ns/net")
+	if err != nil {
+		return err
+	}
+	defer own.Close()
+	err = fn()
+	if back := unix.Setns(int(own.Fd()), unix.CLONE_NEWNET); err == nil {
+		err = os.NewSyscallError("setns", back)
+	}
+	return err
+}
+
+// ip runs commands of ip(8).
+func ip(commands ...string) error {
+	cmd := exec.Command("ip", "-batch", "-")
+	cmd.Stdin = strings.NewReader(strings.Join(commands, "\n") + "\n")
+	if out, err := cmd.CombinedOutput(); err != nil {
+		return fmt.Errorf("ip %q: %w: %s", commands, err, out)
+	}
+	return nil
+}

@@ -1,0 +1,21 @@
+//go:build !linux
+
+package main
+
+import (
+	"errors"
+	"time"
+
+	"github.com/cachedserver/cached/tests/peer"
+)
+
+// network needs Linux's namespaces.
+type network struct{}
+
+func mayMakeNetworks() error { return errors.New("network namespaces need Linux") }
+
+func newNetwork(time.Duration) (*network, error) { return nil, mayMakeNetworks() }
+
+func (*network) place(_ int, s peer.Spec) peer.Spec { return s }
+
+func (*network) close() error { return nil }
