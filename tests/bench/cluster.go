@@ -22,10 +22,10 @@ type trio struct {
 func (b *bench) cluster() error {
 	near := []way{ // few keys first, while there are no others
 		newWay("set", 50, 16, 300_000).of(fewKeys),
-		newWay("set", 50, 1, 40_000),
+		newWay("set", 50, 1, 40_000).besideRelay(),
 		newWay("set", 50, 16, 300_000),
 		newWay("get", 50, 1, 60_000),
-		newWay("set", 1, 1, 5_000),
+		newWay("set", 1, 1, 5_000).besideRelay(),
 		newWay("set", 50, 1, 30_000).throughOneNode(),
 		newWay("set", 50, 1, 30_000).byRedisBenchmark(),
 		newWay("set", 50, 16, 300_000).byRedisBenchmark(),
@@ -40,7 +40,7 @@ func (b *bench) distance() error {
 		ways  []way
 	}{
 		{time.Millisecond, []way{
-			newWay("set", 50, 1, 20_000), newWay("set", 50, 16, 200_000), newWay("set", 1, 1, 400),
+			newWay("set", 50, 1, 20_000).besideRelay(), newWay("set", 50, 16, 200_000).besideRelay(), newWay("set", 1, 1, 400),
 			newWay("exec", 50, 1, 10_000), newWay("eval", 50, 1, 10_000), newWay("blpop", 50, 1, 10_000),
 		}},
 		{200 * time.Microsecond, []way{newWay("set", 50, 1, 20_000), newWay("set", 50, 16, 200_000), newWay("set", 1, 1, 1_000)}},
@@ -117,7 +117,16 @@ func (b *bench) startBoth(delay time.Duration, settings ...string) (p both, err 
 
 func (b *bench) compareWay(w way, p both) error {
 	w = b.scaled(w)
-	return b.pairRows(w, b.contenders(w, p.ours, p.theirs, p.leads))
+	sides := b.contenders(w, p.ours, p.theirs, p.leads)
+	if w.relayed {
+		relays, err := threeRelays(w.delay)
+		if err != nil {
+			return err
+		}
+		defer relays.close()
+		sides = append(sides, &contender{name: leastWork, t: relays, run: byDrive(aloneDrive(w, relays.nodes[2].Addr))})
+	}
+	return b.pairRows(w, sides)
 }
 
 // fullSettings leave no room for manyKeys values of a kilobyte.

@@ -11,3 +11,6 @@ import (
 func (d *drive) run() (driven, error) {
 	return driven{}, fmt.Errorf("drive: %w but on Linux", errors.ErrUnsupported)
 }
+
+// runRelay needs it, too.
+func runRelay([]string) error { return fmt.Errorf("relay: %w but on Linux", errors.ErrUnsupported) }

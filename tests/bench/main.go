@@ -85,6 +85,9 @@ func main() {
 }
 
 func run() error {
+	if len(os.Args) > 1 && os.Args[1] == relayCommand {
+		return runRelay(os.Args[2:])
+	}
 	var b bench
 	var only, out, pgo, beside string
 	var render bool

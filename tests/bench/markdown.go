@@ -27,6 +27,7 @@ var intros = map[string]string{
 	"cluster": "Three nodes of a cluster with the default settings beside a Redis primary with two replicas, all on this machine, one client of one thread, the same 100,000 keys unless another number is given. " +
 		"`redis-benchmark` cannot send WAIT, or ask a node that does not lead; the client of the other rows can, and does half as much again as redis-benchmark on this machine, so that more is left to the servers. " +
 		"Keys are chosen so that the node asked leads them, unless a row says otherwise. A SET and its WAIT 1 count as one. A client that makes one request at a time sends WAIT when the SET has been answered; \"sent along\" is both in one write, a pipeline of two. Pipelined rows take three times the pairs, as their p99 scatters. " +
+		"The relay shows what this machine allows: one leader passes the clients' bytes to two followers, and answers when one has them. " +
 		"Rows that say so have all keys in one partition, beside a cluster with 16; each key is sent to its leader.",
 	"distance": "As above, but each server has a network namespace of its own, and every packet between two of them arrives late, in each direction. The client's packets do not. " +
 		"A thread of the benchmark holds the packets back; it shares the processors, and is not among the servers' processor time. " +

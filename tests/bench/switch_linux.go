@@ -66,6 +66,10 @@ func (s *delayingSwitch) run() error {
 	if err := unix.Prctl(unix.PR_SET_TIMERSLACK, 1, 0, 0, 0); err != nil {
 		return os.NewSyscallError("prctl", err)
 	}
+	// A network does not wait for a processor. A container may forbid this priority.
+	if unix.SchedSetAttr(0, &unix.SchedAttr{Policy: unix.SCHED_FIFO, Priority: 1, Flags: unix.SCHED_FLAG_RESET_ON_FORK}, 0) == nil {
+		defer unix.SchedSetAttr(0, &unix.SchedAttr{Policy: unix.SCHED_NORMAL}, 0) //nolint:errcheck // a priority may always be lowered
+	}
 	frame, control := make([]byte, largestFrame), make([]byte, unix.CmsgSpace(int(unsafe.Sizeof(unix.Timespec{}))))
 	for !s.closed.Load() {
 		n, _, _, from, err := unix.Recvmsg(s.fd, frame, control, 0)

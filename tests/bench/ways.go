@@ -63,6 +63,7 @@ type way struct {
 	delay               time.Duration // between nodes
 	away                bool          // through one node, for keys that others lead
 	tool                bool          // by redis-benchmark, not by a drive
+	relayed             bool          // a relay is among the peers
 	where               string        // end of the row's name
 }
 
@@ -83,6 +84,11 @@ func (w way) of(keys int) way {
 // throughOneNode is the way through a node that leads none of the keys.
 func (w way) throughOneNode() way {
 	w.away = true
+	return w
+}
+
+func (w way) besideRelay() way {
+	w.relayed = true
 	return w
 }
 

@@ -63,6 +63,13 @@ func Cached(bin string, settings ...string) Spec {
 	return Spec{Name: "cached", Bin: bin, Args: args, port: redisPort}
 }
 
+// Subcommand is a server that a program runs when its first argument is name. It takes --bind and --port.
+func Subcommand(bin, name string) Spec {
+	return Spec{Name: name, Bin: bin, Args: []string{"--bind", "127.0.0.1"}, port: func(p int) []string {
+		return append([]string{name}, redisPort(p)...)
+	}}
+}
+
 // WithFile has the server read a configuration file, which its settings go over.
 func (s Spec) WithFile(path string) Spec {
 	port := s.port
@@ -76,7 +83,7 @@ func (s Spec) At(port int) Spec {
 	return s
 }
 
-// InNamespace has cached or Redis run in another network namespace, and listen on an address that
+// InNamespace has a server that takes Redis's flags run in another network namespace, and listen on an address that
 // it has there. Only this machine may reach that address: the server asks for no password.
 func (s Spec) InNamespace(path, host string) Spec {
 	s.namespace, s.host = path, host

@@ -1,0 +1,41 @@
+package main
+
+import (
+	"os"
+	"strings"
+	"time"
+
+	"github.com/cachedserver/cached/tests/peer"
+)
+
+// leastWork is the name of the peer that a relay is.
+const leastWork = "a relay that stores nothing"
+
+// relayCommand is the first argument that makes this program a relay.
+const relayCommand = "relay"
+
+// threeRelays starts two followers and their leader, which is the last node.
+func threeRelays(delay time.Duration) (t trio, err error) {
+	self, err := os.Executable()
+	if err != nil {
+		return t, err
+	}
+	network, err := t.onNetwork(delay)
+	if err != nil {
+		return t, err
+	}
+	var followers []string
+	for i := range 3 {
+		s := peer.Subcommand(self, relayCommand)
+		if i == 2 {
+			s.Args = append(s.Args, "--followers", strings.Join(followers, " "))
+		}
+		p, err := peer.Start(network.place(i, s))
+		if err != nil {
+			t.close()
+			return t, err
+		}
+		t.nodes, followers = append(t.nodes, p), append(followers, p.Addr)
+	}
+	return t, nil
+}
