@@ -16,10 +16,12 @@ var reasons = map[string]string{
 	"sdk": "A hit asks for the value's age and for a lease in the same command, and is noted by key, so that callers who miss together share one load. " +
 		"Who finds a request for the same id under way waits for the next, so that a hot key has one at a time: that is a tenth of a GET here.",
 	"cluster": "A write is acknowledged when a majority has it, and Redis's is not; three nodes and the client share two cores. " +
+		"The relay meets the goals of SET with 50 connections, so the machine does not rule them out. " +
 		"With 50 connections the kernel takes half of the nodes' time, most of it to send; applying the write three times takes a sixth, Raft's main loop a twentieth. " +
 		"One partition has one entry and one message where 16 have several, and one leader where reads could use three. " +
 		"An idle node wakes 100 times a second, for heartbeats and for Raft's timers, and a wake-up takes 0.2 ms on this machine. Fewer heartbeats would slow a failover.",
-	"distance": "Writes that are spread over 16 partitions and 50 connections come alone: each has an entry and messages of its own, and the two cores are the limit. " +
+	"distance": "On this machine the relay misses the goals of SET for ops/s and p99, too; it meets that for processor time. " +
+		"Writes that are spread over 16 partitions and 50 connections come alone: each has an entry and messages of its own, and the two cores are the limit. " +
 		"Longer waits for others to join an entry gained nothing. A script is run on the leader first, on a goroutine of its own. With full memory, evictions are further entries. RPUSH and BLPOP are two writes, one after the other.",
 	"transactions": "An EXEC with one tag is a plain write; one over two partitions is run on both leaders first, and has three entries. Each call of a script is a round trip to its key's partition. So scripts do not commit in groups, as EXECs do: one would hold up the others. " +
 		"An EXEC takes three round trips, and the processors' time on top of them; with four the ratio would be below 0.27.",
