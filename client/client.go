@@ -317,6 +317,9 @@ func (c *Client) transportOptions(first *opening, one, track bool) rueidis.Clien
 		Dialer:            net.Dialer{Timeout: c.opts.dialTimeout, KeepAlive: time.Second},
 		DialCtxFn:         c.dialer(first, one),
 		ClientSetInfo:     []string{"cached-go", version},
+
+		ReadBufferEachConn:  connBuffer,
+		WriteBufferEachConn: connBuffer,
 	}
 	if track {
 		o.NewCacheStoreFn = func(rueidis.CacheStoreOption) rueidis.CacheStore { return &tracker{near: c.near} }
@@ -333,6 +336,10 @@ func (c *Client) transportOptions(first *opening, one, track bool) rueidis.Clien
 }
 
 const version = "0.1.0"
+
+// connBuffer is the size of a connection's buffer in each direction. Each call that blocks has a
+// connection, so rueidis's 512 KiB are too much. Longer values bypass the buffers.
+const connBuffer = 64 << 10
 
 // dialer makes connections. A connection that cannot be made is marked, since
 // then nothing was sent. One address in use at a time: the next is tried when
