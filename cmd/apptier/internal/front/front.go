@@ -104,6 +104,7 @@ const (
 	checkEvery   = 100 * time.Millisecond
 	checkTimeout = time.Second
 	mostBody     = 13 << 20 // bytes of a request, kept to be sent again: a picture that is uploaded
+	mostPage     = 1 << 20  // bytes of a page that are read before any is passed on
 )
 
 // New makes a Front. Check keeps it informed.
@@ -247,6 +248,9 @@ func (f *Front) send(u *upstream, r *http.Request, body []byte) (*http.Response,
 	}
 	u.running.Add(1)
 	resp, err := f.transport.RoundTrip(out)
+	if err == nil && r.Method == http.MethodGet {
+		err = bufferPage(resp)
+	}
 	if err != nil {
 		u.running.Add(-1)
 		if r.Context().Err() == nil && u.healthy.Swap(false) {
@@ -256,6 +260,24 @@ func (f *Front) send(u *upstream, r *http.Request, body []byte) (*http.Response,
 	}
 	resp.Body = &counted{resp.Body, u, atomic.Bool{}}
 	return resp, nil
+}
+
+// bufferPage reads an HTML page before any of it is passed on. So another server can be asked if
+// this one dies in the middle. What lies beyond mostPage bytes is passed on as it comes.
+func bufferPage(resp *http.Response) error {
+	if !strings.HasPrefix(resp.Header.Get("Content-Type"), "text/html") {
+		return nil
+	}
+	page, err := io.ReadAll(io.LimitReader(resp.Body, mostPage))
+	if err != nil {
+		resp.Body.Close()
+		return err
+	}
+	resp.Body = struct {
+		io.Reader
+		io.Closer
+	}{io.MultiReader(bytes.NewReader(page), resp.Body), resp.Body}
+	return nil
 }
 
 // counted ends a request's count with its body.
