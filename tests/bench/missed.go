@@ -19,7 +19,7 @@ var reasons = map[string]string{
 		"The relay meets the goals of SET with 50 connections, so the machine does not rule them out. " +
 		"With 50 connections the kernel takes half of the nodes' time, most of it to send; applying the write three times takes a sixth, Raft's main loop a twentieth. " +
 		"One partition has one entry and one message where 16 have several, and one leader where reads could use three. " +
-		"An idle node wakes 100 times a second, for heartbeats and for Raft's timers, and a wake-up takes 0.2 ms on this machine. Fewer heartbeats would slow a failover.",
+		"An idle node wakes 200 times a second, for heartbeats and for Raft's timers, and a wake-up takes over 0.1 ms on this machine. Fewer heartbeats would slow a failover.",
 	"distance": "On this machine the relay misses the goals of SET for ops/s and p99, too; it meets that for processor time. " +
 		"Writes that are spread over 16 partitions and 50 connections come alone: each has an entry and messages of its own, and the two cores are the limit. " +
 		"Longer waits for others to join an entry gained nothing. A script is run on the leader first, on a goroutine of its own. With full memory, evictions are further entries. RPUSH and BLPOP are two writes, one after the other.",
