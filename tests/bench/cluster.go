@@ -124,7 +124,7 @@ func (b *bench) compareWay(w way, p both) error {
 			return err
 		}
 		defer relays.close()
-		sides = append(sides, &contender{name: leastWork, t: relays, run: byDrive(aloneDrive(w, relays.nodes[2].Addr))})
+		sides = append(sides, &contender{name: relayPeer, t: relays, run: byDrive(aloneDrive(w, relays.nodes[2].Addr))})
 	}
 	return b.pairRows(w, sides)
 }
@@ -150,8 +150,8 @@ func (b *bench) fullMemory() error {
 	return b.compareWay(w, p)
 }
 
-// onNetwork gives a trio its network, where there is a delay, and its close.
-func (t *trio) onNetwork(delay time.Duration) (n *network, err error) {
+// openNetwork makes a network if there is a delay; else n is nil. It sets t.close, which ends servers and network.
+func (t *trio) openNetwork(delay time.Duration) (n *network, err error) {
 	if delay > 0 {
 		if n, err = newNetwork(delay); err != nil {
 			return nil, err
@@ -177,7 +177,7 @@ func (t trio) addrOf(i, port int) string {
 // threeNodes starts a cluster, with further settings, and waits until each node leads its
 // share, or one all if there is one partition.
 func (b *bench) threeNodes(delay time.Duration, settings ...string) (t trio, err error) {
-	network, err := t.onNetwork(delay)
+	network, err := t.openNetwork(delay)
 	if err != nil {
 		return t, err
 	}
@@ -218,7 +218,7 @@ func (b *bench) threeNodes(delay time.Duration, settings ...string) (t trio, err
 
 // primary starts Redis with two replicas, with further settings.
 func (b *bench) primary(delay time.Duration, settings ...string) (t trio, err error) {
-	network, err := t.onNetwork(delay)
+	network, err := t.openNetwork(delay)
 	if err != nil {
 		return t, err
 	}

@@ -12,5 +12,5 @@ func (d *drive) run() (driven, error) {
 	return driven{}, fmt.Errorf("drive: %w but on Linux", errors.ErrUnsupported)
 }
 
-// runRelay needs it, too.
+// runRelay needs Linux's epoll.
 func runRelay([]string) error { return fmt.Errorf("relay: %w but on Linux", errors.ErrUnsupported) }

@@ -164,7 +164,7 @@ func chosen(only, name string) bool {
 
 func (b *bench) runChapters(only string) error {
 	if chosen(only, "distance") || chosen(only, "transactions") {
-		if err := mayMakeNetworks(); err != nil {
+		if err := checkNamespaces(); err != nil {
 			return fmt.Errorf("%w; or leave out the chapters distance and transactions, with -only", err)
 		}
 	}

@@ -6,12 +6,8 @@ import (
 	"net"
 	"os"
 	"os/exec"
-	"runtime"
-	"strings"
 	"sync/atomic"
 	"time"
-
-	"golang.org/x/sys/unix"
 
 	"github.com/cachedserver/cached/tests/peer"
 )
@@ -30,8 +26,8 @@ type network struct {
 
 var networks atomic.Int32
 
-// mayMakeNetworks tells why this process cannot make a network.
-func mayMakeNetworks() error {
+// checkNamespaces returns an error if this process lacks the rights or the programs to make a network.
+func checkNamespaces() error {
 	for _, program := range []string{"ip", "nsenter"} {
 		if _, err := exec.LookPath(program); err != nil {
 			return fmt.Errorf("%s is not installed (apt-get install iproute2 util-linux)", program)
@@ -46,7 +42,7 @@ func mayMakeNetworks() error {
 
 // newNetwork makes a network in which each packet between two servers takes a delay.
 func newNetwork(delay time.Duration) (_ *network, err error) {
-	if err := mayMakeNetworks(); err != nil {
+	if err := checkNamespaces(); err != nil {
 		return nil, err
 	}
 	number := networks.Add(1)
@@ -132,63 +128,4 @@ func (n *network) close() (err error) {
 		}
 	}
 	return err
-}
-
-// namespace is a network namespace.
-type namespace struct{ file *os.File }
-
-func newNamespace() (*namespace, error) {
-	ns := &namespace{}
-	err := onOwnThread(func() (err error) {
-		if err := unix.Unshare(unix.CLONE_NEWNET); err != nil {
-			return os.NewSyscallError("unshare", err)
-		}
-		ns.file, err = os.Open("/proc/thread-self/ns/net")
-		return err
-	})
-	return ns, err
-}
-
-// path names the namespace for other processes.
-func (ns *namespace) path() string { return fmt.Sprintf("/proc/%d/fd/%d", os.Getpid(), ns.file.Fd()) }
-
-// enter runs fn in the namespace.
-func (ns *namespace) enter(fn func() error) error {
-	return onOwnThread(func() error {
-		if err := unix.Setns(int(ns.file.Fd()), unix.CLONE_NEWNET); err != nil {
-			return os.NewSyscallError("setns", err)
-		}
-		return fn()
-	})
-}
-
-func (ns *namespace) ip(commands ...string) error {
-	return ns.enter(func() error { return ip(commands...) })
-}
-
-// onOwnThread runs fn, which may change its thread's network namespace, and then changes it back.
-// The thread must not end: servers that it has started would get their parent's death signal.
-func onOwnThread(fn func() error) error {
-	runtime.LockOSThread()
-	defer runtime.UnlockOSThread()
-	own, err := os.Open("/proc/thread-self/ns/net")
-	if err != nil {
-		return err
-	}
-	defer own.Close()
-	err = fn()
-	if back := unix.Setns(int(own.Fd()), unix.CLONE_NEWNET); err == nil {
-		err = os.NewSyscallError("setns", back)
-	}
-	return err
-}
-
-// ip runs commands of ip(8).
-func ip(commands ...string) error {
-	cmd := exec.Command("ip", "-batch", "-")
-	cmd.Stdin = strings.NewReader(strings.Join(commands, "\n") + "\n")
-	if out, err := cmd.CombinedOutput(); err != nil {
-		return fmt.Errorf("ip %q: %w: %s", commands, err, out)
-	}
-	return nil
 }

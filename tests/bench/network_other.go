@@ -12,9 +12,9 @@ import (
 // network needs Linux's namespaces.
 type network struct{}
 
-func mayMakeNetworks() error { return errors.New("network namespaces need Linux") }
+func checkNamespaces() error { return errors.New("network namespaces need Linux") }
 
-func newNetwork(time.Duration) (*network, error) { return nil, mayMakeNetworks() }
+func newNetwork(time.Duration) (*network, error) { return nil, checkNamespaces() }
 
 func (*network) place(_ int, s peer.Spec) peer.Spec { return s }
 

@@ -8,8 +8,8 @@ import (
 	"github.com/cachedserver/cached/tests/peer"
 )
 
-// leastWork is the name of the peer that a relay is.
-const leastWork = "a relay that stores nothing"
+// relayPeer names the relay in the rows of the page.
+const relayPeer = "a relay that stores nothing"
 
 // relayCommand is the first argument that makes this program a relay.
 const relayCommand = "relay"
@@ -20,7 +20,7 @@ func threeRelays(delay time.Duration) (t trio, err error) {
 	if err != nil {
 		return t, err
 	}
-	network, err := t.onNetwork(delay)
+	network, err := t.openNetwork(delay)
 	if err != nil {
 		return t, err
 	}
