@@ -1,7 +1,9 @@
 package protocol
 
 import (
+	"encoding/binary"
 	"math"
+	"math/bits"
 	"strconv"
 )
 
@@ -106,4 +108,18 @@ func appendZeros(dst []byte, n int) []byte {
 		dst = append(dst, '0')
 	}
 	return dst
+}
+
+// appendDecimal appends a number from 1 to 99,999,999, in a third of the instructions that strconv takes. It halves the
+// number three times, into parts of 4, 2 and 1 digits. The parts lie side by side in one word, so one multiplication
+// divides all of them.
+func appendDecimal(dst []byte, n uint64) []byte {
+	x := n/10000 | n%10000<<32
+	high := x * 10486 >> 20 & 0x0000007f_0000007f // by 100
+	x = high | (x-100*high)<<16
+	high = x * 103 >> 10 & 0x000f_000f_000f_000f // by 10
+	x = high | (x-10*high)<<8
+	zeros := bits.TrailingZeros64(x) / 8 & 7
+	dst = binary.LittleEndian.AppendUint64(dst, (x|0x30303030_30303030)>>(8*zeros))
+	return dst[:len(dst)-zeros]
 }

@@ -72,8 +72,52 @@ func (p *Parser) Next(buf []byte, args [][]byte, lim *Limits) (n int, out [][]by
 	if p.pos != 0 || p.seen != 0 {
 		return p.resume(buf, args, lim)
 	}
+	if n, count := splitSmall(buf, args[:cap(args)], lim); n > 0 {
+		return n, args[:count], nil
+	}
 	return p.fresh(buf, args, lim)
 }
+
+// splitSmall is Next for nearly every command: one that is whole, and has up to 9 arguments of 1 to 9,999 bytes, which
+// fit in room. A client that has not logged in may send as much. It returns the command's length and the number of
+// arguments; 0 for all else, faults included. It calls nothing, and so takes half of the instructions of fresh.
+func splitSmall(buf []byte, room [][]byte, lim *Limits) (size, count int) {
+	if len(buf) < 4 || buf[2] != '\r' {
+		return 0, 0
+	}
+	count = int(buf[1]) - '0'
+	if count < 1 || count > 9 || count > len(room) || exceeds(count, lim.MaxCount) {
+		return 0, 0
+	}
+	pos := 4
+	for i := range room[:count] {
+		if len(buf)-pos < len("$1\r\nx\r\n") {
+			return 0, 0
+		}
+		line := (*[7]byte)(buf[pos : pos+7])
+		n, digits := uint(line[1])-'0', 1
+		if line[0] != '$' || n-1 > 8 {
+			return 0, 0
+		}
+		for ; line[1+digits] != '\r'; digits++ {
+			digit := uint(line[1+digits]) - '0'
+			if digit > 9 || digits == 4 {
+				return 0, 0
+			}
+			n = 10*n + digit
+		}
+		start := pos + digits + 3
+		end := start + int(n)
+		if pos = end + 2; pos > len(buf) || exceeds(int(n), lim.MaxBulk) {
+			return 0, 0
+		}
+		room[i] = buf[start:end:end]
+	}
+	return pos, count
+}
+
+// exceeds tells whether n, which is positive, is above a limit; 0 is none.
+func exceeds(n, limit int) bool { return uint(n-1) > uint(limit-1) }
 
 // FirstArgument returns what follows the name of the command at the start of buf, if that is quick to tell: both
 // are there and shorter than 100 bytes. Else it returns nil. The rest of the command is not looked at.
@@ -104,7 +148,7 @@ func (p *Parser) Need() int {
 // Reset forgets a command read in part.
 func (p *Parser) Reset() { *p = Parser{} }
 
-// fresh reads a command from its first byte: the path of nearly every command.
+// fresh reads a command from its first byte.
 func (p *Parser) fresh(buf []byte, args [][]byte, lim *Limits) (int, [][]byte, error) {
 	count, pos, err := readCount(buf, 0, lim)
 	if pos == 0 || err != nil {

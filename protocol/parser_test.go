@@ -16,7 +16,7 @@ import (
 func parseAll(t testing.TB, stream string, lim Limits, cut func(left int) int) (commands [][]string, fault string) {
 	var p Parser
 	var buf []byte
-	var args [][]byte
+	args := make([][]byte, 0, 3) // room for some commands, and not for others
 	for stream != "" {
 		n := min(max(cut(len(stream)), 1), len(stream))
 		buf = append(slices.Clone(buf), stream[:n]...) // moves, as a real buffer may
@@ -206,6 +206,8 @@ func FuzzParser(f *testing.F) {
 	for _, s := range []string{
 		"*2\r\n$3\r\nGET\r\n$1\r\nk\r\n", "*1\r\n$9223372036854775807\r\nfoo\r\n", "*1\r\n$-9999\r\n",
 		"$3 abc\r\n", "*0\r\n*-1\r\n\r\nPING\r\n", "SET \"a\\x41\" 'b\\''\r\n", "*3\r\n$3\r\nSET\r\n$1\r\na\r\n$10\r\n0123456789\r\n*",
+		"*1\r\n$1000\r\n" + strings.Repeat("x", 1000) + "\r\n*1\r\n$1001\r\n" + strings.Repeat("x", 1001) + "\r\n",
+		"*2\r\n$0\r\n\r\n$01\r\nx\r\n", "*1\r\n$10000\r\n", "*1\r\n$1x\r\n0123456789\r\n",
 	} {
 		f.Add(s, uint64(1), false)
 	}

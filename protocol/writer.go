@@ -61,18 +61,19 @@ func (w *Writer) Simple(s string) { w.buf = redcon.AppendString(w.buf, s) }
 func (w *Writer) OK() { w.buf = redcon.AppendOK(w.buf) }
 
 // Int writes an integer.
-func (w *Writer) Int(n int64) { w.buf = redcon.AppendInt(w.buf, n) }
+func (w *Writer) Int(n int64) { w.line(':', n) }
 
 // Uint writes an integer that may exceed an int64.
 func (w *Writer) Uint(n uint64) { w.buf = redcon.AppendUint(w.buf, n) }
 
 // Bulk writes a string of bytes.
 func (w *Writer) Bulk(b []byte) {
-	if n := len(b); 10 <= n && n < 100 { // most values and members; redcon formats such a length by strconv
+	if n := len(b); 10 <= n && n < 100 { // most values and members
 		w.buf = append(append(append(w.buf, '$', '0'+byte(n/10), '0'+byte(n%10), '\r', '\n'), b...), '\r', '\n')
 		return
 	}
-	w.buf = redcon.AppendBulk(w.buf, b)
+	w.header('$', len(b))
+	w.buf = append(append(w.buf, b...), '\r', '\n')
 }
 
 // BulkOf writes a string of bytes that comes in two parts.
@@ -184,7 +185,7 @@ func (w *Writer) LastErrorCounted() { w.counted = true }
 func (w *Writer) Excuse(n uint64) { w.errors = n }
 
 // Array begins an array of n replies.
-func (w *Writer) Array(n int) { w.buf = redcon.AppendArray(w.buf, n) }
+func (w *Writer) Array(n int) { w.header('*', n) }
 
 // Map begins n pairs; for RESP2 an array of 2n replies.
 func (w *Writer) Map(n int) {
@@ -291,7 +292,16 @@ func (w *Writer) BulkPinned(p Pinned) {
 	w.buf = append(w.buf, "\r\n"...)
 }
 
-func (w *Writer) header(kind byte, n int) {
-	w.buf = strconv.AppendInt(append(w.buf, kind), int64(n), 10)
-	w.buf = append(w.buf, "\r\n"...)
+func (w *Writer) header(kind byte, n int) { w.line(kind, int64(n)) }
+
+// line writes a type's byte and a number.
+func (w *Writer) line(kind byte, n int64) {
+	switch u := uint64(n); {
+	case u < 10:
+		w.buf = append(w.buf, kind, '0'+byte(u), '\r', '\n')
+	case u < 1e8:
+		w.buf = append(appendDecimal(append(w.buf, kind), u), '\r', '\n')
+	default:
+		w.buf = append(strconv.AppendInt(append(w.buf, kind), n, 10), '\r', '\n')
+	}
 }

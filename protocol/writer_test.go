@@ -3,6 +3,7 @@ package protocol
 import (
 	"bytes"
 	"math"
+	"strconv"
 	"strings"
 	"testing"
 )
@@ -77,6 +78,20 @@ func TestWriterEncodesEachTypeInBothProtocols(t *testing.T) {
 		}
 		if got := flush(&w); got != want {
 			t.Errorf("%s, RESP3: %q, want %q", c.name, got, want)
+		}
+	}
+}
+
+func TestIntegersAreWrittenAsStrconvDoes(t *testing.T) {
+	numbers := []int64{math.MinInt64, -1, math.MaxInt64}
+	for half := range int64(10000) { // each half of eight digits is divided on its own
+		numbers = append(numbers, half, half*10000, half*10000+9999, 99990000+half, 1e8+half)
+	}
+	var w Writer
+	for _, n := range numbers {
+		w.Int(n)
+		if got, want := flush(&w), ":"+strconv.FormatInt(n, 10)+"\r\n"; got != want {
+			t.Fatalf("%q, want %q", got, want)
 		}
 	}
 }
