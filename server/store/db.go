@@ -208,21 +208,40 @@ func (v *view) eachStripe(f func(s *stripe)) {
 
 // hashOf returns a key's hash; that of the locked key is known.
 func (v *view) hashOf(key []byte) uint64 {
-	if len(key) > 0 && len(key) == len(v.key) && &key[0] == &v.key[0] {
+	if v.isLocked(key) {
 		return v.hash
 	}
 	return v.ks.hash.sum(key)
 }
 
+// stripeOf returns a key's stripe and hash.
+func (v *view) stripeOf(key []byte) (*stripe, uint64) {
+	if v.isLocked(key) {
+		return v.one, v.hash
+	}
+	hash := v.ks.hash.sum(key)
+	return v.ks.stripe(hash), hash
+}
+
+// isLocked tells whether LockKey was called with this very slice.
+func (v *view) isLocked(key []byte) bool {
+	return len(key) > 0 && len(key) == len(v.key) && &key[0] == &v.key[0]
+}
+
 // lookup finds a key that is not expired.
 func (db *DB) lookup(key []byte) (s *stripe, handle uint32, hash uint64) {
-	hash = db.v.hashOf(key)
-	s = db.v.ks.stripe(hash)
-	handle = s.find(s.dbs[db.n], hash, key)
-	if handle != 0 && s.isAbsent(handle, s.heap.Bytes(handle), db.v.instant) {
+	s, handle, hash, _ = db.lookupEntry(key)
+	return s, handle, hash
+}
+
+// lookupEntry is lookup that returns the entry, too.
+func (db *DB) lookupEntry(key []byte) (s *stripe, handle uint32, hash uint64, e entry) {
+	s, hash = db.v.stripeOf(key)
+	handle, e = s.findEntry(s.dbs[db.n], hash, key)
+	if handle != 0 && s.isAbsent(handle, e, db.v.instant) {
 		handle = 0
 	}
-	return s, handle, hash
+	return s, handle, hash, e
 }
 
 // at returns the Value of a handle, none for 0.
@@ -236,7 +255,7 @@ func (db *DB) at(s *stripe, handle uint32) (Value, bool) {
 // Get finds a key for a reading command: a hit or miss is counted and the
 // access marked. An expired key is absent, but stays for ExpireStep.
 func (db *DB) Get(key []byte) (Value, bool) {
-	s, handle, hash := db.lookup(key)
+	s, handle, hash, e := db.lookupEntry(key)
 	if s.prefixes != nil {
 		s.prefixes.read(key, handle != 0)
 	}
@@ -245,7 +264,7 @@ func (db *DB) Get(key []byte) (Value, bool) {
 		return Value{}, false
 	}
 	s.hits++
-	return db.touched(s, handle, hash)
+	return db.touched(s, handle, hash, e)
 }
 
 // GetNoTouch is Get without marking the access, for TTL, TYPE, OBJECT and the like.
@@ -262,11 +281,11 @@ func (db *DB) GetNoTouch(key []byte) (Value, bool) {
 // GetForWrite finds a key for a writing command: the access is marked, nothing is
 // counted.
 func (db *DB) GetForWrite(key []byte) (Value, bool) {
-	s, handle, hash := db.lookup(key)
+	s, handle, hash, e := db.lookupEntry(key)
 	if handle == 0 {
 		return Value{}, false
 	}
-	return db.touched(s, handle, hash)
+	return db.touched(s, handle, hash, e)
 }
 
 // Peek finds a key and leaves no trace.
@@ -275,8 +294,7 @@ func (db *DB) Peek(key []byte) (Value, bool) {
 	return db.at(s, handle)
 }
 
-func (db *DB) touched(s *stripe, handle uint32, hash uint64) (Value, bool) {
-	e := entry(s.heap.Bytes(handle))
+func (db *DB) touched(s *stripe, handle uint32, hash uint64, e entry) (Value, bool) {
 	if !db.v.noTouch {
 		s.touch(handle, e, hash, db.v.now)
 	}

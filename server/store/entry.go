@@ -81,7 +81,7 @@ func (e entry) setSlack(n int) {
 
 // keyLen returns the key's length and where the fields behind it begin.
 func (e entry) keyLen() (n, end int) {
-	if e[fixedLen] < 0x80 {
+	if e.shortKey() {
 		return int(e[fixedLen]), fixedLen + 1
 	}
 	v, w := binary.Uvarint(e[fixedLen:])
@@ -91,13 +91,21 @@ func (e entry) keyLen() (n, end int) {
 // keyAt returns the key's length and where it begins.
 func (e entry) keyAt() (n, at int) {
 	n, at = e.keyLen()
-	if e[0]&hasTTL != 0 {
-		at += ttlLen
-	}
-	if e[0]&isWide != 0 {
-		at += wideLen
-	}
-	return n, at
+	return n, at + e.optionalLen()
+}
+
+// optionalLen is how many bytes the timer and the index number take, if the entry has them.
+func (e entry) optionalLen() int {
+	return int(e[0]&hasTTL/(hasTTL/ttlLen) + e[0]&isWide/(isWide/wideLen))
+}
+
+// shortKey tells whether the key's length takes one byte.
+func (e entry) shortKey() bool { return e[fixedLen] < 0x80 }
+
+// shortKeyAt returns where such a key begins and ends.
+func (e entry) shortKeyAt() (from, to int) {
+	from = fixedLen + 1 + e.optionalLen()
+	return from, from + int(e[fixedLen])
 }
 
 // body is where the value or its descriptor lies in the entry.

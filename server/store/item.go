@@ -42,18 +42,18 @@ func (v *view) itemOf(s *stripe, ix *index, handle uint32) *Item {
 // Item finds a collection for a writing command, as Find; nil if it is not
 // there. kind may be another than the command wants.
 func (db *DB) Item(key []byte) (it *Item, kind Kind, ok bool) {
-	s, handle, hash := db.lookup(key)
+	s, handle, hash, e := db.lookupEntry(key)
 	if handle == 0 {
 		return nil, None, false
 	}
-	if !db.v.opened {
+	if !db.v.opened && s.ks.tight.Load() {
 		s.compactBefore(0)
+		e = s.heap.Bytes(handle)
 	}
 	s.preserve(handle)
-	e := entry(s.heap.Bytes(handle))
 	if !db.v.noTouch {
 		e.setClock(db.v.now)
-		s.track(handle, hash, s.policyOf(handle, e)) // a hit, and the size that it has grown to
+		s.update(handle, e, hash) // a hit, and the size that it has grown to
 	}
 	it = db.v.itemOf(s, s.ids[e.index()], handle)
 	it.guarded = s.inSnapshot(handle)

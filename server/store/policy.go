@@ -114,6 +114,17 @@ func (s *stripe) track(handle uint32, hash uint64, was eviction.Policy) {
 	}
 }
 
+// update is track of an entry that keeps its key, and has a TTL or not as before.
+func (s *stripe) update(handle uint32, e entry, hash uint64) {
+	p := s.policyOf(handle, e)
+	switch {
+	case s.victims != nil || s.change != nil || s.prefixes != nil: // another policy may get it
+		s.track(handle, hash, p)
+	case p != nil:
+		p.Update(handle, s.facts(p, e, hash))
+	}
+}
+
 // facts is what a policy may know of an entry.
 func (s *stripe) facts(p eviction.Policy, e entry, hash uint64) eviction.Entry {
 	return eviction.Entry{Hash: hash, Size: s.size(e), Expire: e.expireAt(), Tick: s.tick(p)}

@@ -134,23 +134,33 @@ func (s *stripe) index(db int) *index {
 
 // find returns the handle of a key, expired or not; 0 if it is not there.
 func (s *stripe) find(ix *index, hash uint64, key []byte) uint32 {
+	handle, _ := s.findEntry(ix, hash, key)
+	return handle
+}
+
+// findEntry is find that returns the entry, too.
+func (s *stripe) findEntry(ix *index, hash uint64, key []byte) (uint32, entry) {
 	if ix == nil {
-		return 0
+		return 0, nil
 	}
 	frag := s.ks.frag(hash)
 	sg := ix.at(frag)
 	w := s.heap.Prefix(sg.handle, int(sg.count)+1)
 	for i := sg.bound(w, uint64(frag)<<32); i < len(w) && uint32(w[i]>>32) == frag; i++ {
 		handle := uint32(w[i])
-		if string(s.key(s.heap.Bytes(handle))) == string(key) {
-			return handle
+		if e := entry(s.heap.Bytes(handle)); string(s.key(e)) == string(key) {
+			return handle, e
 		}
 	}
-	return 0
+	return 0, nil
 }
 
 // key returns an entry's key.
 func (s *stripe) key(e entry) []byte {
+	if e.shortKey() {
+		from, to := e.shortKeyAt()
+		return e[from:to]
+	}
 	n, at := e.keyAt()
 	if n <= keyMax {
 		return e[at : at+n]
@@ -160,6 +170,11 @@ func (s *stripe) key(e entry) []byte {
 
 // value returns an entry's value, which for Int is the number's bytes.
 func (s *stripe) value(e entry) []byte {
+	if e.shortKey() && e[0]&isLarge == 0 && e[4] != slackEsc { // nearly all
+		_, from := e.shortKeyAt()
+		to := len(e) - int(e[4])
+		return e[from:to:to]
+	}
 	from, to := e.body()
 	if e[0]&isLarge == 0 {
 		return e[from:to:to]

@@ -89,7 +89,7 @@ func (db *DB) edit(key []byte, kind Kind, enc Encoding, n int) []byte {
 	s.resize(handle, n)
 	entry(s.heap.Bytes(handle)).setEncoding(enc)
 	s.enter(ix, handle, db.v.now)
-	s.track(handle, hash, s.policyOf(handle, s.heap.Bytes(handle)))
+	s.update(handle, s.heap.Bytes(handle), hash)
 	s.updateSums()
 	return s.value(s.heap.Bytes(handle))
 }

@@ -15,7 +15,7 @@ import (
 
 // at returns the address of unit addr.
 func (h *Heap) at(addr uint32) unsafe.Pointer {
-	return unsafe.Add(h.base[addr>>h.shift], uintptr(addr&h.mask)<<3)
+	return unsafe.Add(h.base[addr>>(h.shift&31)], uintptr(addr&h.mask)<<3)
 }
 
 // head returns the header word of the block at addr.
@@ -30,7 +30,7 @@ func (h *Heap) word(addr uint32, i uintptr) *uint64 {
 func (h *Heap) Bytes(handle uint32) []byte {
 	p := h.at(*h.slot(handle))
 	n := int(*(*uint64)(p)&unitsMask)<<3 - headerLen
-	return unsafe.Slice((*byte)(unsafe.Add(p, headerLen)), n)
+	return (*[unitsMask << 3]byte)(unsafe.Add(p, headerLen))[:n:n] // has fewer checks than unsafe.Slice
 }
 
 // Words returns a whole block as words. The low 48 bits of the first are the
