@@ -78,7 +78,8 @@ func (h *Hash) Get(field []byte) (Field, bool) {
 		f, _ := h.read(p[off:])
 		return f, true
 	}
-	t := openTree(h.it, 0)
+	var t tree.Tree
+	loadTree(h.it, &t)
 	v, ok := t.Get(hashKey(h.tmp[:0], field))
 	if !ok {
 		return Field{}, false
@@ -152,7 +153,8 @@ func skip(b []byte, n int) []byte {
 func appendInt(dst []byte, n int64) []byte { return binary.AppendUvarint(dst, zigzag(n)<<1|1) }
 
 func (h *Hash) setChunked(field, v []byte, expireAt int64) bool {
-	t := openTree(h.it, 0)
+	var t tree.Tree
+	p := loadTree(h.it, &t)
 	key := hashKey(h.tmp[:0], field)
 	var place tree.Place
 	old, there := t.Find(&place, key)
@@ -166,7 +168,7 @@ func (h *Hash) setChunked(field, v []byte, expireAt int64) bool {
 	}
 	var expiry [binary.MaxVarintLen64]byte
 	t.PutJoinedAt(&place, key, binary.AppendUvarint(expiry[:0], uint64(expireAt)), v)
-	saveCharged(h.it, &t, delta)
+	saveChargedIn(h.it, p, &t, delta)
 	return !there
 }
 
@@ -300,6 +302,15 @@ func (h *Hash) NextExpiry() int64 {
 		}
 	}
 	return first
+}
+
+// Timed tells whether a field may have an expiry.
+func (h *Hash) Timed() bool {
+	if enc := h.it.Encoding(); enc != Chunked {
+		return enc == Timed
+	}
+	times := tree.Load(nil, treeHeader(h.it.Payload(), 1))
+	return times.Len() > 0
 }
 
 // Live returns the number of fields that are not past their expiry at now.

@@ -53,15 +53,23 @@ const maxPacked = 1<<16 - 1
 const ChunkHeader = 8
 
 // openTree loads tree number i of a chunked payload.
-func openTree(it Item, i int) tree.Tree {
-	return tree.Load(it.Memory(), it.Payload()[ChunkHeader+i*tree.HeaderSize:])
+func openTree(it Item, i int) tree.Tree { return tree.Load(it.Memory(), treeHeader(it.Payload(), i)) }
+
+// loadTree is openTree of tree 0 for the most frequent commands: it copies no tree, and returns the payload.
+func loadTree(it Item, t *tree.Tree) (payload []byte) {
+	payload = it.Payload()
+	t.Load(it.Memory(), treeHeader(payload, 0))
+	return payload
+}
+
+// treeHeader returns the header of tree number i in a chunked payload.
+func treeHeader(payload []byte, i int) []byte {
+	at := ChunkHeader + i*tree.HeaderSize
+	return payload[at : at+tree.HeaderSize : at+tree.HeaderSize]
 }
 
 // saveTree writes back what openTree loaded.
-func saveTree(it Item, i int, t *tree.Tree) {
-	at := ChunkHeader + i*tree.HeaderSize
-	t.Append(it.Payload()[at : at : at+tree.HeaderSize])
-}
+func saveTree(it Item, i int, t *tree.Tree) { t.Store(treeHeader(it.Payload(), i)) }
 
 // becomeChunked turns the item into one of n empty trees. The old payload is gone.
 func becomeChunked(it Item, n int) {
@@ -72,10 +80,12 @@ func becomeChunked(it Item, n int) {
 
 // saveCharged is saveTree of tree 0 and charge in one: most changes of elements end
 // with both.
-func saveCharged(it Item, t *tree.Tree, delta int) {
-	p := it.Payload()
-	t.Append(p[ChunkHeader : ChunkHeader : ChunkHeader+tree.HeaderSize])
-	AddCharge(p, int64(delta))
+func saveCharged(it Item, t *tree.Tree, delta int) { saveChargedIn(it, it.Payload(), t, delta) }
+
+// saveChargedIn is saveCharged for a caller that has the item's payload.
+func saveChargedIn(it Item, payload []byte, t *tree.Tree, delta int) {
+	t.Store(treeHeader(payload, 0))
+	AddCharge(payload, int64(delta))
 	it.Charge(int64(delta))
 }
 
@@ -143,7 +153,7 @@ func Copy(dst []byte, to tree.Memory, src []byte, from tree.Memory) {
 	for at := ChunkHeader; at+tree.HeaderSize <= len(src); at += tree.HeaderSize {
 		t := tree.Load(from, src[at:])
 		c := t.Copy(to)
-		c.Append(dst[at : at : at+tree.HeaderSize])
+		c.Store(dst[at:])
 	}
 }
 
@@ -154,7 +164,7 @@ func FreeStep(mem tree.Memory, payload []byte, budget int) (done bool) {
 		t := tree.Load(mem, payload[at:])
 		before := t.Len()
 		done = t.FreeStep(budget)
-		t.Append(payload[at : at : at+tree.HeaderSize])
+		t.Store(payload[at:])
 		if !done {
 			return false
 		}

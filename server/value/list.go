@@ -87,9 +87,10 @@ func (l *List) Push(head bool, v []byte) (n int) {
 		splice(l.it, off, off, appendElem(l.tmp[:0], v), 1)
 		return packed(l.it.Payload()).len()
 	}
-	t := l.tree()
+	var t tree.Tree
+	p := loadTree(l.it, &t)
 	t.Push(head, v)
-	saveCharged(l.it, &t, len(v)+listElement)
+	saveChargedIn(l.it, p, &t, len(v)+listElement)
 	return t.Len()
 }
 
@@ -105,9 +106,11 @@ func (l *List) Pop(head bool, gone func(v []byte)) (left int) {
 		l.Delete(i, 1)
 		return last
 	}
-	t := l.tree()
+	var t tree.Tree
+	p := loadTree(l.it, &t)
+	t.Digits(&l.num)
 	n := t.Pop(head, gone)
-	saveCharged(l.it, &t, -n-listElement)
+	saveChargedIn(l.it, p, &t, -n-listElement)
 	return t.Len()
 }
 

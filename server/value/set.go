@@ -61,7 +61,8 @@ func (s *Set) Has(m []byte) bool {
 		off, _ := packed(s.it.Payload()).find(appendElem(s.tmp[:0], m), 1)
 		return off >= 0
 	default:
-		t := openTree(s.it, 0)
+		var t tree.Tree
+		loadTree(s.it, &t)
 		_, ok := t.Get(hashKey(s.tmp[:0], m))
 		return ok
 	}
@@ -75,11 +76,12 @@ func (s *Set) Add(m []byte) bool {
 	case Packed:
 		return s.addPacked(m)
 	default:
-		t := openTree(s.it, 0)
+		var t tree.Tree
+		p := loadTree(s.it, &t)
 		if t.Put(hashKey(s.tmp[:0], m), nil) {
 			return false
 		}
-		saveCharged(s.it, &t, len(m)+setElement)
+		saveChargedIn(s.it, p, &t, len(m)+setElement)
 		return true
 	}
 }

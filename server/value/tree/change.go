@@ -241,8 +241,7 @@ func (t *Tree) swap(p *path, e entry) {
 // addCounts adds delta to the counts on the path above the node at depth.
 func (t *Tree) addCounts(p *path, depth, delta int) {
 	for d := range depth {
-		inner, i := t.node(p.at[d].node), int(p.at[d].index)
-		inner.setCount(i, uint32(int(inner.countAt(i))+delta))
+		t.node(p.at[d].node).linkAt(int(p.at[d].index)).add(delta)
 	}
 }
 
@@ -362,8 +361,24 @@ const loose = 512
 
 // repack rewrites the node without holes in a chunk of size bytes.
 func (t *Tree) repack(h uint32, size int) node {
-	var scratch [MaxNode]byte
 	p := t.node(h)
+	switch {
+	case p.dense():
+		return t.mem.Resize(h, size)
+	case p.dead() > 0:
+		return t.closeHoles(h, p, size)
+	case size < len(p):
+		p.moveEntries(len(p), size)
+		return t.mem.Resize(h, size)
+	}
+	grown := node(t.mem.Resize(h, size))
+	grown.moveEntries(len(p), size)
+	return grown
+}
+
+// closeHoles is repack of a node that has dead bytes.
+func (t *Tree) closeHoles(h uint32, p node, size int) node {
+	var scratch [MaxNode]byte
 	old := node(scratch[:copy(scratch[:], p)])
 	if size != len(p) {
 		p = t.mem.Resize(h, size)

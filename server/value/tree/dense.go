@@ -23,7 +23,7 @@ const (
 // bytes, which a dense leaf has none of.
 
 func (p node) hint() (i, off int) {
-	return int(p[1]) - 1, int(binary.LittleEndian.Uint16(p[6:]))
+	return int(p[1]) - 1, int(binary.LittleEndian.Uint16(p[6:8]))
 }
 
 // setHint remembers entry i; a leaf may forget, by remembering the first.
@@ -32,7 +32,7 @@ func (p node) setHint(i, off int) {
 		i, off = 0, nodeHeader
 	}
 	p[1] = byte(i + 1)
-	binary.LittleEndian.PutUint16(p[6:], uint16(off))
+	binary.LittleEndian.PutUint16(p[6:8], uint16(off))
 }
 
 // denseOff walks to entry i.
@@ -84,8 +84,11 @@ func (p node) denseHalf() int {
 	return p.len() - 1
 }
 
-func (p node) denseOpen(i, size int) []byte {
-	off, low := p.denseFind(i), p.low()
+func (p node) denseOpen(i, size int) []byte { return p.denseOpenAt(i, p.denseFind(i), size) }
+
+// denseOpenAt makes room for an entry before entry i, which begins at off.
+func (p node) denseOpenAt(i, off, size int) []byte {
+	low := p.low()
 	copy(p[off+size:low+size], p[off:low])
 	p.setLow(low + size)
 	p.setLen(p.len() + 1)

@@ -16,7 +16,11 @@ func (t *Tree) Push(first bool, value []byte) {
 		size := uvarintLen(header) + content
 		leaf, _ := t.edge(first, 1)
 		if leaf.len() < maxDense && leaf.gap() >= size+slotSize {
-			b := leaf.denseOpen(endOf(first, leaf.len()), size)
+			i, off := 0, nodeHeader
+			if !first {
+				i, off = leaf.len(), leaf.low()
+			}
+			b := leaf.denseOpenAt(i, off, size)
 			copy(b[binary.PutUvarint(b, header):], value[:content])
 			t.n++
 			return
@@ -30,8 +34,11 @@ func (t *Tree) Push(first bool, value []byte) {
 // the element's length.
 func (t *Tree) Pop(first bool, gone func(value []byte)) int {
 	leaf, h := t.edge(first, -1)
-	i := endOf(first, leaf.len()-1)
-	off := leaf.denseFind(i)
+	i, off := 0, nodeHeader
+	if !first {
+		i = leaf.len() - 1
+		off = leaf.denseFind(i)
+	}
 	value := t.denseValue(leaf[off:])
 	gone(value)
 	if leaf.len() == 1 { // the leaf goes
@@ -48,13 +55,13 @@ func (t *Tree) Pop(first bool, gone func(value []byte)) int {
 }
 
 // edge returns the first or the last leaf, and adds delta to the counts above it.
-func (t *Tree) edge(first bool, delta int32) (leaf node, h uint32) {
+func (t *Tree) edge(first bool, delta int) (leaf node, h uint32) {
 	h = t.root
 	for range t.height {
 		inner := t.node(h)
-		e := inner[inner.slotted(endOf(first, inner.len()-1)):]
-		binary.LittleEndian.PutUint32(e[4:], binary.LittleEndian.Uint32(e[4:])+uint32(delta))
-		h = binary.LittleEndian.Uint32(e)
+		l := inner.linkAt(endOf(first, inner.len()-1))
+		l.add(delta)
+		h = l.child()
 	}
 	return t.node(h), h
 }

@@ -22,17 +22,17 @@ const (
 type node []byte
 
 func (p node) level() int    { return int(p[0]) }
-func (p node) len() int      { return int(binary.LittleEndian.Uint16(p[2:])) }
-func (p node) low() int      { return int(binary.LittleEndian.Uint16(p[4:])) }
-func (p node) setLen(n int)  { binary.LittleEndian.PutUint16(p[2:], uint16(n)) }
-func (p node) setLow(n int)  { binary.LittleEndian.PutUint16(p[4:], uint16(n)) }
-func (p node) setDead(n int) { binary.LittleEndian.PutUint16(p[6:], uint16(n)) }
+func (p node) len() int      { return int(binary.LittleEndian.Uint16(p[2:4])) }
+func (p node) low() int      { return int(binary.LittleEndian.Uint16(p[4:6])) }
+func (p node) setLen(n int)  { binary.LittleEndian.PutUint16(p[2:4], uint16(n)) }
+func (p node) setLow(n int)  { binary.LittleEndian.PutUint16(p[4:6], uint16(n)) }
+func (p node) setDead(n int) { binary.LittleEndian.PutUint16(p[6:8], uint16(n)) }
 
 func (p node) dead() int {
 	if p.dense() {
 		return 0
 	}
-	return int(binary.LittleEndian.Uint16(p[6:]))
+	return int(binary.LittleEndian.Uint16(p[6:8]))
 }
 
 // dense tells whether the node is a sequence's leaf; low is then where the
@@ -47,17 +47,23 @@ func (p node) off(i int) int {
 	return p.slotted(i)
 }
 
-// slotted returns where entry i of a node that is not dense begins.
+// slotted returns where entry i of a node that is not dense begins. A slot counts from the node's end, so
+// it stays as it is when the node is resized.
 func (p node) slotted(i int) int {
-	return int(binary.LittleEndian.Uint16(p[nodeHeader+slotSize*i:]))
+	return len(p) - int(binary.LittleEndian.Uint16(p.slotAt(i)[:]))
+}
+
+func (p node) slotAt(i int) *[slotSize]byte {
+	at := nodeHeader + slotSize*i
+	return (*[slotSize]byte)(p[at : at+slotSize])
 }
 
 // headAt returns the head of entry i's key.
-func (p node) headAt(i int) uint32 { return binary.LittleEndian.Uint32(p[nodeHeader+slotSize*i+2:]) }
+func (p node) headAt(i int) uint32 { return binary.LittleEndian.Uint32(p.slotAt(i)[2:]) }
 
 func (p node) setSlot(i, off int, head uint32) {
-	at := p[nodeHeader+slotSize*i:]
-	binary.LittleEndian.PutUint16(at, uint16(off))
+	at := p.slotAt(i)
+	binary.LittleEndian.PutUint16(at[:], uint16(len(p)-off))
 	binary.LittleEndian.PutUint32(at[2:], head)
 }
 
@@ -116,17 +122,27 @@ func (p node) cut(i, k int) {
 
 // size returns the length of entry i in bytes.
 func (p node) size(i int) int {
-	e := p[p.off(i):]
 	if p.dense() {
-		return denseSize(e)
+		return denseSize(p[p.denseOff(i):])
 	}
+	at := p.slotted(i)
 	if p.level() > 0 {
-		_, n := field(e[8:])
-		return 8 + n
+		return childField + p.fieldSize(at+childField)
 	}
-	_, k := field(e)
-	_, v := field(e[k:])
-	return k + v
+	key := p.fieldSize(at)
+	return key + p.fieldSize(at+key)
+}
+
+// fieldSize returns the length of the field at off. One that is inline has at most two bytes of length.
+func (p node) fieldSize(off int) int {
+	switch x := int(p[off]); {
+	case x&1 != 0:
+		return 5
+	case x < 0x80:
+		return 1 + x>>1
+	default:
+		return 2 + (x&0x7f|int(p[off+1])<<7)>>1
+	}
 }
 
 // take appends entries [from, to) of src.
@@ -135,10 +151,6 @@ func (p node) take(src node, from, to int) {
 		start, end := src.off(from), src.off(to)
 		copy(p.denseOpen(p.len(), end-start), src[start:end])
 		p.setLen(p.len() - 1 + to - from)
-		return
-	}
-	if p.len() == 0 && from == 0 && to == src.len() && src.dead() == 0 {
-		p.takeAll(src)
 		return
 	}
 	n, low := p.len(), p.low()
@@ -153,15 +165,11 @@ func (p node) take(src node, from, to int) {
 	p.setLow(low)
 }
 
-// takeAll makes an empty node one with src's entries, which have no holes between.
-func (p node) takeAll(src node) {
-	n, shift := src.len(), len(p)-len(src)
-	copy(p[src.low()+shift:], src[src.low():])
-	for i := range n {
-		p.setSlot(i, src.slotted(i)+shift, src.headAt(i))
-	}
-	p.setLen(n)
-	p.setLow(src.low() + shift)
+// moveEntries moves the entries of a node that is not dense, which end at from, so that they end at to.
+func (p node) moveEntries(from, to int) {
+	low := p.low()
+	copy(p[low+to-from:], p[low:from])
+	p.setLow(low + to - from)
 }
 
 // bytesOf returns what entries [from, to) take, slots included.
@@ -176,11 +184,22 @@ func (p node) bytesOf(from, to int) int {
 	return n
 }
 
-func (p node) childAt(i int) uint32 { return binary.LittleEndian.Uint32(p[p.slotted(i):]) }
-func (p node) countAt(i int) uint32 { return binary.LittleEndian.Uint32(p[p.slotted(i)+4:]) }
-func (p node) setCount(i int, n uint32) {
-	binary.LittleEndian.PutUint32(p[p.slotted(i)+4:], n)
+// link is the beginning of an inner node's entry: a child, and how many elements are below it.
+type link [childField]byte
+
+func (l *link) child() uint32     { return binary.LittleEndian.Uint32(l[:]) }
+func (l *link) count() uint32     { return binary.LittleEndian.Uint32(l[4:]) }
+func (l *link) setCount(n uint32) { binary.LittleEndian.PutUint32(l[4:], n) }
+func (l *link) add(delta int)     { l.setCount(l.count() + uint32(delta)) }
+
+func (p node) linkAt(i int) *link {
+	at := p.slotted(i)
+	return (*link)(p[at : at+childField])
 }
+
+func (p node) childAt(i int) uint32     { return p.linkAt(i).child() }
+func (p node) countAt(i int) uint32     { return p.linkAt(i).count() }
+func (p node) setCount(i int, n uint32) { p.linkAt(i).setCount(n) }
 
 // sepAt returns the lower bound of child i.
 func (p node) sepAt(i int) slot {

@@ -22,6 +22,7 @@
 //	|       |   |     |       |        | u32 key head  |      |               |
 //	+-------+---+-----+-------+--------+---------------+ .... +---------------+
 //
+//	slot offset   from the entry to the node's end
 //	leaf entry    key value            each: uvarint(length<<1|outside) then the bytes,
 //	inner entry   child count key      or, when outside, the u32 handle of a chunk with them
 //
@@ -81,28 +82,37 @@ func New(mem Memory) Tree { return Tree{mem: mem} }
 func NewSequence(mem Memory) Tree { return Tree{mem: mem, sequence: true} }
 
 // Load returns the tree that Append wrote; header has HeaderSize bytes.
-func Load(mem Memory, header []byte) Tree {
+func Load(mem Memory, header []byte) (t Tree) {
+	t.Load(mem, header)
+	return t
+}
+
+// Load makes t the tree that Append wrote, without the cost of copying one.
+func (t *Tree) Load(mem Memory, b []byte) {
+	header := (*[HeaderSize]byte)(b)
 	height := binary.LittleEndian.Uint32(header[4:])
-	return Tree{
-		mem:      mem,
-		root:     binary.LittleEndian.Uint32(header),
-		height:   int(height &^ sequenceBit),
-		n:        binary.LittleEndian.Uint64(header[8:]),
-		sequence: height&sequenceBit != 0,
-	}
+	t.mem, t.root, t.n = mem, binary.LittleEndian.Uint32(header[:]), binary.LittleEndian.Uint64(header[8:])
+	t.height, t.sequence = int(height&^sequenceBit), height&sequenceBit != 0
 }
 
 const sequenceBit = 1 << 31 // of the header's height
 
 // Append appends the tree's header, by which Load finds it again.
 func (t *Tree) Append(b []byte) []byte {
-	b = binary.LittleEndian.AppendUint32(b, t.root)
-	height := uint32(t.height)
+	b = append(b, make([]byte, HeaderSize)...)
+	t.Store(b[len(b)-HeaderSize:])
+	return b
+}
+
+// Store writes the tree's header over the first HeaderSize bytes of b.
+func (t *Tree) Store(b []byte) {
+	header, height := (*[HeaderSize]byte)(b), uint32(t.height)
 	if t.sequence {
 		height |= sequenceBit
 	}
-	b = binary.LittleEndian.AppendUint32(b, height)
-	return binary.LittleEndian.AppendUint64(b, t.n)
+	binary.LittleEndian.PutUint32(header[:], t.root)
+	binary.LittleEndian.PutUint32(header[4:], height)
+	binary.LittleEndian.PutUint64(header[8:], t.n)
 }
 
 // Len returns the number of elements.
