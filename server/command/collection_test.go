@@ -4,9 +4,11 @@ import (
 	"bytes"
 	"math/rand/v2"
 	"strconv"
+	"strings"
 	"testing"
 	"time"
 
+	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/store"
 	"github.com/cachedserver/cached/server/value"
 )
@@ -124,6 +126,74 @@ func TestHashAndSetCallsAllocateNothing(t *testing.T) {
 		if n := testing.AllocsPerRun(200, func() { r.run(args); r.out.Truncate(0) }); n > 0 {
 			t.Errorf("%s: %v allocations", line, n)
 		}
+	}
+}
+
+// A walk over all fields would draw a number for each.
+func TestAFewRandomFieldsOfALargeHashTakeAFewDraws(t *testing.T) {
+	r := newRig(t)
+	for i := range 1000 {
+		r.do("HSET", "h", "field:"+strconv.Itoa(i), "v")
+	}
+	for _, before := range []string{"PING", "HEXPIRE h 100 FIELDS 1 field:7"} {
+		r.line(before)
+		r.call.Rand = NewRand(1)
+		reply, _, _ := protocol.DecodeReply(r.raw(toArgs("HRANDFIELD", "h", "5")))
+		fields := map[string]bool{}
+		for _, f := range reply.Elems {
+			fields[protocol.Format(f)] = true
+		}
+		want := NewRand(1)
+		for range 5 {
+			want.Uint64()
+		}
+		if len(fields) != 5 || r.call.Rand != want {
+			t.Errorf("after %s: %v; five draws: %v", before, fields, r.call.Rand == want)
+		}
+	}
+}
+
+func TestRandomFieldsAreNeverExpiredOnes(t *testing.T) {
+	r := newRig(t)
+	for i := range 1000 {
+		if field := strconv.Itoa(i); i < 100 {
+			r.do("HSET", "h", "kept:"+field, "v")
+		} else {
+			r.do("HSETEX", "h", "PX", "10", "FIELDS", "1", "gone:"+field, "v")
+		}
+	}
+	r.call.Now += 1000
+	if got := r.line("HRANDFIELD h 5"); strings.Count(got, "kept:") != 5 {
+		t.Errorf("HRANDFIELD h 5: %s", got)
+	}
+}
+
+func TestOperandsOfSortedSetsAreReadOnceAndNotCopied(t *testing.T) {
+	r := newRig(t)
+	keys := ""
+	for k := range 12 { // more than a view keeps open
+		key := "z" + strconv.Itoa(k)
+		keys += " " + key
+		for i := k; i < 1000; i++ {
+			r.do("ZADD", key, "1", "member:"+strconv.Itoa(i))
+		}
+	}
+	for line, want := range map[string]string{
+		"ZINTERCARD 12" + keys:              "(integer) 989",
+		"ZINTERCARD 12" + keys + " LIMIT 5": "(integer) 5",
+		"ZDIFF 12" + keys:                   `1) "member:0"`,
+	} {
+		if got := r.line(line); got != want {
+			t.Errorf("%s: %s, want %s", line, got, want)
+		}
+		args := bytes.Fields([]byte(line))
+		if n := testing.AllocsPerRun(5, func() { r.run(args); r.out.Truncate(0) }); n > 100 {
+			t.Errorf("%s: %v allocations", line, n)
+		}
+	}
+	r.call.Wanted = NotifyKeyMiss
+	if r.line("ZUNION 2 z0 nosuch"); len(r.call.Events) != 1 {
+		t.Errorf("events of one missing key: %v", r.call.Events)
 	}
 }
 

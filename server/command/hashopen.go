@@ -19,7 +19,6 @@ type openHash struct {
 	key   []byte
 	item  *store.Item
 	there bool
-	timed bool // fields may have an expiry
 	stale bool
 }
 
@@ -40,7 +39,7 @@ func (c *Call) findHash(key []byte) (h *openHash, ok bool) {
 		return nil, false
 	}
 	h = c.openHash(key, it, found)
-	if h.timed {
+	if found && h.Timed() {
 		h.purge()
 	}
 	return h, true
@@ -48,10 +47,9 @@ func (c *Call) findHash(key []byte) (h *openHash, ok bool) {
 
 func (c *Call) openHash(key []byte, it *store.Item, found bool) *openHash {
 	h := &c.hashes
-	h.c, h.key, h.item, h.there, h.timed, h.stale = c, key, it, found, false, false
+	h.c, h.key, h.item, h.there, h.stale = c, key, it, found, false
 	if found {
 		h.Hash.Open(it, c.settings().hash())
-		h.timed = it.Encoding() != value.Packed
 	}
 	return h
 }
@@ -140,11 +138,8 @@ func (h *openHash) expunge(field []byte) bool {
 
 // live is the number of fields.
 func (h *openHash) live() int {
-	switch {
-	case !h.there:
+	if !h.there {
 		return 0
-	case !h.timed:
-		return h.Len()
 	}
 	return h.Live(h.c.DB.ExpiryCutoff())
 }
@@ -198,7 +193,7 @@ func (h *openHash) replySample(n int, values bool) {
 	if n == 0 {
 		return
 	}
-	if h.timed || !sparse(n, have) {
+	if have < h.Len() || !sparse(n, have) {
 		left := have
 		for f := range h.fields {
 			if h.c.Rand.IntN(left) < n {

@@ -1,11 +1,7 @@
 package command
 
 import (
-	"math"
-	"slices"
-
 	"github.com/cachedserver/cached/server/store"
-	"github.com/cachedserver/cached/server/value"
 )
 
 var zsetAlgebraCommands = []Command{
@@ -65,7 +61,6 @@ type zsetQuery struct {
 	aggregate func(a, b float64) float64
 	count     bool // AGGREGATE COUNT: each score is 1
 	scores    bool // wanted in the reply
-	limit     int  // of ZINTERCARD; 0: none
 }
 
 func zdiff(c *Call)  { c.replyZSetQuery(zsetDiff) }
@@ -90,11 +85,7 @@ func (c *Call) replyZSetQuery(op zsetOp) {
 	if !ok {
 		return
 	}
-	found, ok := q.run(c, op)
-	if !ok {
-		return
-	}
-	slices.SortFunc(found, lessScored)
+	found := q.run(c, op)
 	f := membersOnly
 	if q.scores {
 		f = pairsInRESP3
@@ -110,12 +101,9 @@ func (c *Call) storeZSetQuery(op zsetOp, event string) {
 	if !ok {
 		return
 	}
-	if found, ok := q.run(c, op); ok {
-		slices.SortFunc(found, lessScored)
-		c.storeZSet(c.Args[1], found, event)
-		if q.count {
-			c.keepAsRestored(c.Args[1])
-		}
+	c.storeZSet(c.Args[1], q.run(c, op), event)
+	if q.count {
+		c.keepAsRestored(c.Args[1])
 	}
 }
 
@@ -124,24 +112,27 @@ func zinterCard(c *Call) {
 	if !q.readKeys(c, 1) {
 		return
 	}
-	o := c.options(2 + len(q.keys))
+	o, limit := c.options(2+len(q.keys)), int64(0) // 0: none
 	for o.next() {
 		if !o.is("LIMIT") || !o.more() {
 			o.fail(ErrSyntax)
 			break
 		}
-		limit, ok := ParseInt(o.arg())
-		if !ok || limit < 0 {
+		var ok bool
+		if limit, ok = ParseInt(o.arg()); !ok || limit < 0 {
 			o.fail(ErrLimitNegative)
 		}
-		q.limit = int(min(limit, math.MaxInt32))
 	}
 	if o.failed() {
 		return
 	}
-	if found, ok := q.run(c, zsetInter); ok {
-		c.Out.Int(int64(len(found)))
+	n := int64(0)
+	for range q.intersection(q.open(c)) {
+		if n++; n == limit {
+			break
+		}
 	}
+	c.Out.Int(n)
 }
 
 // readZSetQuery reads the keys, whose number is argument at, and the options.
@@ -220,179 +211,4 @@ func (q *zsetQuery) readAggregate(o *options) {
 	default:
 		o.fail(ErrSyntax)
 	}
-}
-
-// zsource is one operand: a sorted set, a set, whose members score 1, or nothing.
-type zsource struct {
-	zset   *openZSet
-	set    *value.Set
-	weight float64
-	count  bool // each score is 1
-}
-
-// source opens operand i. Not ok: the key holds another kind, and the error is
-// replied.
-func (q *zsetQuery) source(c *Call, i int) (s zsource, ok bool) {
-	s.weight, s.count = 1, q.count
-	if q.weights != nil {
-		s.weight = q.weights[i]
-	}
-	key := q.keys[i]
-	it, kind, found := c.DB.ReadItem(key)
-	switch {
-	case !found:
-		c.Notify(NotifyKeyMiss, "keymiss", key)
-	case kind == store.ZSet:
-		s.zset = c.openZSet(key, it, true)
-	case kind == store.Set:
-		set := value.OpenSet(it, c.settings().set())
-		s.set = &set
-	default:
-		c.Out.Error(ErrWrongType)
-		return s, false
-	}
-	return s, true
-}
-
-func (s *zsource) len() int {
-	switch {
-	case s.zset != nil:
-		return s.zset.Len()
-	case s.set != nil:
-		return s.set.Len()
-	}
-	return 0
-}
-
-// weigh returns a member's weighted score; 0 where it would be no number
-// (infinity times 0).
-func (s *zsource) weigh(score float64) float64 {
-	if s.count {
-		score = 1
-	}
-	if w := score * s.weight; !math.IsNaN(w) {
-		return w
-	}
-	return 0
-}
-
-// score returns a member's weighted score, to be put together with another. It may
-// be no number: as in Redis, that is for the aggregate to deal with.
-func (s *zsource) score(m []byte) (float64, bool) {
-	switch {
-	case s.zset != nil:
-		score, ok := s.zset.Score(m)
-		if s.count {
-			score = 1
-		}
-		return score * s.weight, ok
-	case s.set != nil:
-		return s.weight, s.set.Has(m)
-	}
-	return 0, false
-}
-
-func (s *zsource) each(yield func(m []byte, score float64) bool) {
-	switch {
-	case s.zset != nil:
-		for m, score := range s.zset.Each {
-			if !yield(m, s.weigh(score)) {
-				return
-			}
-		}
-	case s.set != nil:
-		for m := range s.set.Each {
-			if !yield(m, s.weigh(1)) {
-				return
-			}
-		}
-	}
-}
-
-// run computes the result, in no order. Operands are opened one after the other.
-// Not ok: one was of another kind, and the error is replied.
-func (q *zsetQuery) run(c *Call, op zsetOp) (found []scoredMember, ok bool) {
-	sizes := make([]int, len(q.keys))
-	for i := range q.keys {
-		s, ok := q.source(c, i)
-		if !ok {
-			return nil, false
-		}
-		sizes[i] = s.len()
-	}
-	switch op {
-	case zsetUnion:
-		return q.union(c, sizes), true
-	case zsetInter:
-		return q.intersection(c, sizes), true
-	default:
-		return q.difference(c), true
-	}
-}
-
-// bySize are the operands from the smallest to the largest. In that order Redis puts
-// scores together, which shows in the last digits of a sum.
-func bySize(sizes []int) []int {
-	by := make([]int, len(sizes))
-	for i := range by {
-		by[i] = i
-	}
-	slices.SortStableFunc(by, func(a, b int) int { return sizes[a] - sizes[b] })
-	return by
-}
-
-func (q *zsetQuery) union(c *Call, sizes []int) (found []scoredMember) {
-	at := map[string]int{}
-	for _, i := range bySize(sizes) {
-		s, _ := q.source(c, i)
-		for m, score := range s.each {
-			if j, there := at[string(m)]; there {
-				found[j].score = q.aggregate(found[j].score, score)
-				continue
-			}
-			at[string(m)] = len(found)
-			found = append(found, scoredMember{string(m), score})
-		}
-	}
-	return found
-}
-
-func (q *zsetQuery) intersection(c *Call, sizes []int) (found []scoredMember) {
-	by := bySize(sizes)
-	if sizes[by[0]] == 0 {
-		return nil
-	}
-	s, _ := q.source(c, by[0])
-	for m, score := range s.each {
-		found = append(found, scoredMember{string(m), score})
-	}
-	for _, i := range by[1:] {
-		s, _ := q.source(c, i)
-		kept := found[:0]
-		for _, m := range found {
-			if score, ok := s.score([]byte(m.member)); ok {
-				kept = append(kept, scoredMember{m.member, q.aggregate(m.score, score)})
-			}
-		}
-		found = kept
-	}
-	if q.limit > 0 {
-		found = found[:min(len(found), q.limit)]
-	}
-	return found
-}
-
-func (q *zsetQuery) difference(c *Call) (found []scoredMember) {
-	s, _ := q.source(c, 0)
-	for m, score := range s.each {
-		found = append(found, scoredMember{string(m), score})
-	}
-	for i := 1; i < len(q.keys) && len(found) > 0; i++ {
-		s, _ := q.source(c, i)
-		found = slices.DeleteFunc(found, func(m scoredMember) bool {
-			_, there := s.score([]byte(m.member))
-			return there
-		})
-	}
-	return found
 }
