@@ -202,11 +202,37 @@ func TestParserWorkIsLinear(t *testing.T) {
 	}
 }
 
+func TestLimitsHoldForSmallCommandsAndOthersAlike(t *testing.T) {
+	for _, length := range []int{0, 1, 9, 10, 99, 100, 999, 1000, 9999, 10000, unauthMaxBulk + 1} {
+		for _, count := range []int{1, 3, 9, 10, 11} {
+			var w Writer
+			w.Command("makes", "room", "for", "nine", "arguments", "6", "7", "8", "9")
+			first := w.Len()
+			w.Command(slices.Repeat([]string{strings.Repeat("x", length)}, count)...)
+			both := flush(&w)
+			for _, c := range []struct {
+				stream string
+				lim    Limits
+			}{
+				{both, Limits{MaxBulk: max(length, 9), MaxCount: max(count, 9)}},
+				{both, Limits{MaxBulk: max(length-1, 9), MaxCount: 20}},
+				{both[first:], Limits{MaxBulk: 1 << 20, MaxCount: max(count-1, 1)}},
+				{both, Limits{MaxBulk: 1 << 20, MaxCount: 20, Unauthenticated: true}},
+			} {
+				c.lim.MaxInline = 100
+				want, wantFault := refParse(c.stream, c.lim)
+				if got, fault := parseAll(t, c.stream, c.lim, whole); !equalCommands(got, want) || fault != wantFault {
+					t.Errorf("%d arguments of %d bytes, %+v: %d commands, %q; want %d, %q", count, length, c.lim, len(got), fault, len(want), wantFault)
+				}
+			}
+		}
+	}
+}
+
 func FuzzParser(f *testing.F) {
 	for _, s := range []string{
 		"*2\r\n$3\r\nGET\r\n$1\r\nk\r\n", "*1\r\n$9223372036854775807\r\nfoo\r\n", "*1\r\n$-9999\r\n",
 		"$3 abc\r\n", "*0\r\n*-1\r\n\r\nPING\r\n", "SET \"a\\x41\" 'b\\''\r\n", "*3\r\n$3\r\nSET\r\n$1\r\na\r\n$10\r\n0123456789\r\n*",
-		"*1\r\n$1000\r\n" + strings.Repeat("x", 1000) + "\r\n*1\r\n$1001\r\n" + strings.Repeat("x", 1001) + "\r\n",
 		"*2\r\n$0\r\n\r\n$01\r\nx\r\n", "*1\r\n$10000\r\n", "*1\r\n$1x\r\n0123456789\r\n",
 	} {
 		f.Add(s, uint64(1), false)
