@@ -105,6 +105,46 @@ func TestCollectionsLiveInEntriesAndChunks(t *testing.T) {
 	h.drain(ks)
 }
 
+// While memory is short, a writer compacts a page before it gets its item. The item may be in that page.
+func TestAnItemThatCompactionMovesIsMarkedAsUsed(t *testing.T) {
+	ks, err := Open(Options{Stripes: 1, Policy: "allkeys-lru"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer ks.Close()
+	h := &hashes{t, ks.View(), nil, map[string]map[string]string{}}
+	const keys, every = 40000, 1000
+	h.db.Begin(1000, false)
+	for i := range keys {
+		h.set(fmt.Sprint("h", i), "f", strings.Repeat("v", 60))
+	}
+	for i := range keys {
+		if key := fmt.Sprint("h", i); i%every != 0 {
+			h.db.Delete([]byte(key))
+			delete(h.m, key)
+		}
+	}
+	moved := 0
+	for i := keys - every; i >= 0; i -= every {
+		key := []byte(fmt.Sprint("h", i))
+		before, _ := h.db.Peek(key)
+		h.db.Begin(60_000, false)
+		ks.tight.Store(true)
+		_, kind, _ := h.db.Item(key)
+		after, _ := h.db.Peek(key)
+		if &after.e()[0] != &before.e()[0] {
+			moved++
+		}
+		if kind != Hash || after.Idle(60_000) != 0 {
+			t.Errorf("%s is a %v, idle for %d s", key, kind, after.Idle(60_000))
+		}
+	}
+	if moved == 0 {
+		t.Error("no item was moved")
+	}
+	h.check(ks)
+}
+
 // drain removes all keys in several ways and looks whether the chunks go.
 func (h *hashes) drain(ks *Keyspace) {
 	i := 0
