@@ -80,7 +80,7 @@ func (p *Parser) Next(buf []byte, args [][]byte, lim *Limits) (n int, out [][]by
 
 // splitSmall is Next for nearly every command: one that is whole, and has up to 9 arguments of 1 to 9,999 bytes, which
 // fit in room. A client that has not logged in may send as much. It returns the command's length and the number of
-// arguments; 0 for all else, faults included. It calls nothing, and so takes half of the instructions of fresh.
+// arguments; 0 for all else, faults included. It calls nothing, and so takes two thirds of the instructions of fresh.
 func splitSmall(buf []byte, room [][]byte, lim *Limits) (size, count int) {
 	if len(buf) < 4 || buf[2] != '\r' {
 		return 0, 0

@@ -208,7 +208,7 @@ func (v *view) eachStripe(f func(s *stripe)) {
 
 // hashOf returns a key's hash; that of the locked key is known.
 func (v *view) hashOf(key []byte) uint64 {
-	if v.isLocked(key) {
+	if v.isLockedKey(key) {
 		return v.hash
 	}
 	return v.ks.hash.sum(key)
@@ -216,15 +216,15 @@ func (v *view) hashOf(key []byte) uint64 {
 
 // stripeOf returns a key's stripe and hash.
 func (v *view) stripeOf(key []byte) (*stripe, uint64) {
-	if v.isLocked(key) {
+	if v.isLockedKey(key) {
 		return v.one, v.hash
 	}
 	hash := v.ks.hash.sum(key)
 	return v.ks.stripe(hash), hash
 }
 
-// isLocked tells whether LockKey was called with this very slice.
-func (v *view) isLocked(key []byte) bool {
+// isLockedKey tells whether LockKey was called with this very slice.
+func (v *view) isLockedKey(key []byte) bool {
 	return len(key) > 0 && len(key) == len(v.key) && &key[0] == &v.key[0]
 }
 

@@ -13,7 +13,7 @@ import (
 //     collector neither moves nor frees it;
 //   - blocks are 8-byte aligned and hold no Go pointers.
 
-// at returns the address of unit addr.
+// at returns the address of unit addr. Without the mask the compiler would provide for a longer shift.
 func (h *Heap) at(addr uint32) unsafe.Pointer {
 	return unsafe.Add(h.base[addr>>(h.shift&31)], uintptr(addr&h.mask)<<3)
 }
