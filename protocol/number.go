@@ -110,7 +110,7 @@ func appendZeros(dst []byte, n int) []byte {
 	return dst
 }
 
-// appendDecimal appends a number from 1 to 99,999,999, in a third of the instructions that strconv takes. It halves the
+// appendDecimal appends a number from 1 to 99,999,999, in under half of the instructions that strconv takes. It halves the
 // number three times, into parts of 4, 2 and 1 digits. The parts lie side by side in one word, so one multiplication
 // divides all of them.
 func appendDecimal(dst []byte, n uint64) []byte {

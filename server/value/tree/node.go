@@ -133,7 +133,8 @@ func (p node) size(i int) int {
 	return key + p.fieldSize(at+key)
 }
 
-// fieldSize returns the length of the field at off. One that is inline has at most two bytes of length.
+// fieldSize returns the length that field would, for the field at off. A split asks for that of every entry, and
+// needs no bytes. A field that is inline has at most two bytes of length.
 func (p node) fieldSize(off int) int {
 	switch x := int(p[off]); {
 	case x&1 != 0:
@@ -165,11 +166,11 @@ func (p node) take(src node, from, to int) {
 	p.setLow(low)
 }
 
-// moveEntries moves the entries of a node that is not dense, which end at from, so that they end at to.
-func (p node) moveEntries(from, to int) {
-	low := p.low()
-	copy(p[low+to-from:], p[low:from])
-	p.setLow(low + to - from)
+// moveEntries moves the entries of a node that is not dense from its old end to its new one.
+func (p node) moveEntries(oldEnd, newEnd int) {
+	low, shift := p.low(), newEnd-oldEnd
+	copy(p[low+shift:], p[low:oldEnd])
+	p.setLow(low + shift)
 }
 
 // bytesOf returns what entries [from, to) take, slots included.
