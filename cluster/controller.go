@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/cachedserver/cached/cluster/alarm"
 	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/cluster/secret"
 )
@@ -114,7 +115,7 @@ func (c *controller) addReport(from NodeID, r *report) {
 
 func (c *controller) run() {
 	n := c.node
-	tick := time.NewTicker(planEvery)
+	tick := time.NewTimer(alarm.UntilNext(planEvery))
 	defer tick.Stop()
 	lastMeta := time.Time{}
 	for n.ctx.Err() == nil {
@@ -124,6 +125,7 @@ func (c *controller) run() {
 		case <-c.wake:
 			n.sleepOrStop(planPause)
 		case <-tick.C:
+			tick.Reset(alarm.UntilNext(planEvery))
 		}
 		if !n.metadata.leads() {
 			continue

@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"syscall"
 	"time"
+
+	"github.com/cachedserver/cached/cluster/alarm"
 )
 
 // A disk that takes nothing more, being full, harms one node: the others have a
@@ -28,7 +30,7 @@ func (n *Node) watchDiskLoop() {
 	for n.ctx.Err() == nil {
 		n.watchDisk()
 		n.noteWritten()
-		n.sleepOrStop(watchDiskEvery)
+		n.sleepOrStop(alarm.UntilNext(watchDiskEvery))
 	}
 }
 

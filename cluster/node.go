@@ -13,6 +13,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/cachedserver/cached/cluster/alarm"
 	"github.com/cachedserver/cached/cluster/bus"
 	"github.com/cachedserver/cached/cluster/gossip"
 	"github.com/cachedserver/cached/cluster/group"
@@ -246,7 +247,7 @@ const reconcileDelay = 2 * time.Millisecond
 
 // reconcileLoop keeps replicas and topology in step with the metadata.
 func (n *Node) reconcileLoop() {
-	tick := time.NewTicker(time.Second)
+	tick := time.NewTimer(alarm.UntilNext(time.Second))
 	defer tick.Stop()
 	for {
 		select {
@@ -255,6 +256,7 @@ func (n *Node) reconcileLoop() {
 		case <-n.reconcileNow:
 			n.sleepOrStop(reconcileDelay)
 		case <-tick.C:
+			tick.Reset(alarm.UntilNext(time.Second))
 			n.askAgain()
 		}
 		n.reconcile()

@@ -3,6 +3,8 @@ package cluster
 import (
 	"errors"
 	"time"
+
+	"github.com/cachedserver/cached/cluster/alarm"
 )
 
 // When the first key of Options.Keys changes, what is there is written again: the metadata and
@@ -20,7 +22,7 @@ func (n *Node) renewLoop() {
 	var first string
 	var since, tried time.Time
 	var failed error
-	for ; n.ctx.Err() == nil; n.sleepOrStop(lookAtKeysEvery) {
+	for ; n.ctx.Err() == nil; n.sleepOrStop(alarm.UntilNext(lookAtKeysEvery)) {
 		now := time.Now()
 		if id := n.options.Keys.Keys().ID(); id != first || since.IsZero() {
 			first, since, tried = id, now, time.Time{}

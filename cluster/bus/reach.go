@@ -4,6 +4,8 @@ import (
 	"errors"
 	"log/slog"
 	"time"
+
+	"github.com/cachedserver/cached/cluster/alarm"
 )
 
 // How a peer is found to be unreachable, and found again.
@@ -34,7 +36,16 @@ func (p *peer) watch() {
 	if p.node == "" || p.node == p.bus.opts.Self || p.bus.opts.Silence < 0 || p.lost.Load() != nil || p.looks.Load() || !p.looks.CompareAndSwap(false, true) {
 		return
 	}
-	p.timer.Reset(lookEvery)
+	p.timer.Reset(untilLook())
+}
+
+// untilLook is the time to the next look: about lookEvery, and at a moment when the node wakes anyway.
+func untilLook() time.Duration {
+	wait := alarm.UntilNext(lookEvery)
+	if wait < lookEvery/2 {
+		wait += lookEvery
+	}
+	return wait
 }
 
 // check is called every lookEvery while looks is true.
@@ -60,7 +71,7 @@ func (p *peer) check() {
 	case p.misses > 0:
 		p.ping(p.bus.opts.Silence+lookEvery, func(error) {})
 	}
-	p.timer.Reset(lookEvery)
+	p.timer.Reset(untilLook())
 }
 
 // heard is when something came last on the connections that this node dialled.

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/cluster"
+	"github.com/cachedserver/cached/cluster/alarm"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/protocol/pack"
 	"github.com/cachedserver/cached/server/command"
@@ -51,13 +52,14 @@ func (b *Broker) subscribeSoon() {
 
 // subscribe asks the leaders, as long as a client of this node caches.
 func (b *Broker) subscribe() {
-	tick := time.NewTicker(subscribeEvery)
+	tick := time.NewTimer(alarm.UntilNext(subscribeEvery))
 	defer tick.Stop()
 	for {
 		select {
 		case <-b.quit:
 			return
 		case <-tick.C:
+			tick.Reset(alarm.UntilNext(subscribeEvery))
 		case <-b.ask:
 		}
 		b.updateWants()
