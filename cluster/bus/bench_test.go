@@ -160,7 +160,7 @@ func BenchmarkHeartbeat(b *testing.B) {
 	var resp raft.AppendEntriesResponse
 	b.ReportAllocs()
 	for b.Loop() {
-		if err := from.AppendEntriesNow("b#1.1", req, &resp); err != nil {
+		if err := from.AppendEntries("b#1.1", "", req, &resp); err != nil {
 			b.Fatal(err)
 		}
 	}
@@ -215,7 +215,7 @@ func TestLongEntriesDoNotDelayHeartbeats(t *testing.T) {
 	})
 	for end := time.Now().Add(700 * time.Millisecond); !over.Load() && (entries.Load() < 2 || time.Now().Before(end)); beats++ {
 		var resp raft.AppendEntriesResponse
-		if err := from.AppendEntriesNow("b#1.1", &raft.AppendEntriesRequest{Term: 1}, &resp); err != nil {
+		if err := from.AppendEntries("b#1.1", "", &raft.AppendEntriesRequest{Term: 1}, &resp); err != nil {
 			t.Fatal(err)
 		}
 		// No such replica there: the refusal comes the same way.

@@ -19,7 +19,7 @@ const (
 	raftTimeoutNow
 	raftInstall
 
-	// whatNow is added to an append whose answer must not wait for company.
+	// whatNow is added to heartbeats. Without it a node of the first release delays its answer by 5 ms.
 	whatNow raftKind = 0x80
 )
 

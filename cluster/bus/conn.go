@@ -45,10 +45,9 @@ type sendQueue struct {
 	out     []byte    // frames to be written next
 	frames  int       // in out
 	due     bool      // out must be written now
-	gather  *time.Timer
-	posted  uint64 // frames put into out, ever
-	sent    uint64 // of which so many were given to the system (or are being given)
-	queued  int    // bytes: out, what is being written, and transfers not yet taken
+	posted  uint64    // frames put into out, ever
+	sent    uint64    // of which so many were given to the system (or are being given)
+	queued  int       // bytes: out, what is being written, and transfers not yet taken
 	lanes   map[uint64]*lane
 	active  []*lane // those of lanes, in turn
 	turn    int
@@ -109,7 +108,7 @@ func (c *conn) post(m *message) error {
 	default:
 		c.postShort(m)
 	}
-	c.signal(m.lazy)
+	c.signal()
 	return nil
 }
 
@@ -193,7 +192,7 @@ func (c *conn) postDelayed(m *message, delays []int) {
 				c.account(len(frame))
 				c.posted++
 				c.frames++
-				c.signal(false)
+				c.signal()
 			}
 		})
 	}
@@ -215,25 +214,9 @@ func (c *conn) postLong(m *message) {
 	l.queue = append(l.queue, t)
 }
 
-// signal wakes the writer, now or when the gathering time is over.
-func (c *conn) signal(lazy bool) {
-	switch {
-	case c.due:
-	case !lazy || c.bus.opts.HeartbeatGather < 0:
-		c.due = true
-		c.wake.Signal()
-	case c.frames > 1: // the timer runs since the first
-	case c.gather == nil:
-		c.gather = time.AfterFunc(c.bus.opts.HeartbeatGather, c.gathered)
-	default:
-		c.gather.Reset(c.bus.opts.HeartbeatGather)
-	}
-}
-
-func (c *conn) gathered() {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if len(c.out) > 0 {
+// signal wakes the writer. It must be called with mu held.
+func (c *conn) signal() {
+	if !c.due {
 		c.due = true
 		c.wake.Signal()
 	}
@@ -339,10 +322,8 @@ func (c *conn) failIf(ends func() bool, why error) bool {
 	if c.nc != nil {
 		c.nc.Close()
 	}
-	for _, timer := range []*time.Timer{c.gather, c.sweep} {
-		if timer != nil {
-			timer.Stop()
-		}
+	if c.sweep != nil {
+		c.sweep.Stop()
 	}
 	c.wake.Broadcast()
 	c.mu.Unlock()

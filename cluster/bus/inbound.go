@@ -12,7 +12,6 @@ import (
 type inbound struct {
 	conn   *conn
 	id     uint64
-	lazy   bool
 	answer chan raft.RPCResponse // of one place: Raft never waits
 }
 
@@ -36,9 +35,8 @@ func (b *Bus) raftArrived(c *conn, sender Peer, id uint64, w raftKind, cur pack.
 		c.refuse(id, "no such replica here")
 		return nil
 	}
-	now := w&whatNow != 0
 	w &^= whatNow
-	command, lazy, err := t.command(w, t.sender(from), cur.Rest, owned)
+	command, err := t.command(w, t.sender(from), cur.Rest, owned)
 	if err != nil {
 		return err
 	}
@@ -48,7 +46,7 @@ func (b *Bus) raftArrived(c *conn, sender Peer, id uint64, w raftKind, cur pack.
 		c.answer(&message{id: id, kind: statusDone, body: appendVerdict(no[:0], raft.ProtocolVersionMax, 0, false)})
 		return nil
 	}
-	t.deliver(c, id, command, lazy && !now)
+	t.deliver(c, id, command)
 	return nil
 }
 
@@ -81,47 +79,47 @@ func (t *Transport) mayVote() bool {
 }
 
 // command makes Raft's form of a message.
-func (t *Transport) command(w raftKind, from, payload []byte, owned bool) (command any, lazy bool, err error) {
+func (t *Transport) command(w raftKind, from, payload []byte, owned bool) (any, error) {
 	header := func(h *raft.RPCHeader) { h.ID, h.Addr = from, from }
 	switch w {
 	case raftAppend:
 		r, err := decodeAppend(payload, owned)
 		if err != nil {
-			return nil, false, err
+			return nil, err
 		}
 		header(&r.RPCHeader)
 		r.Leader = from
-		return r, isHeartbeat(r), nil
+		return r, nil
 	case raftVote:
 		r, err := decodeVote(payload)
 		if err != nil {
-			return nil, false, err
+			return nil, err
 		}
 		header(&r.RPCHeader)
 		r.Candidate = from
-		return r, false, nil
+		return r, nil
 	case raftPreVote:
 		r, err := decodePreVote(payload)
 		if err != nil {
-			return nil, false, err
+			return nil, err
 		}
 		header(&r.RPCHeader)
-		return r, false, nil
+		return r, nil
 	case raftTimeoutNow:
 		cur := pack.Reader{Rest: payload}
 		r := &raft.TimeoutNowRequest{}
 		r.ProtocolVersion = raft.ProtocolVersion(cur.Byte())
 		r.ID, r.Addr = from, append([]byte(nil), cur.Bytes()...)
-		return r, false, end(&cur)
+		return r, end(&cur)
 	}
-	return nil, false, errFrame
+	return nil, errFrame
 }
 
 // deliver gives a request to Raft, without waiting: one that it has no room for
 // is refused, and its sender tries again.
-func (t *Transport) deliver(c *conn, id uint64, command any, lazy bool) {
+func (t *Transport) deliver(c *conn, id uint64, command any) {
 	in := t.bus.inbounds.Get().(*inbound)
-	in.conn, in.id, in.lazy = c, id, lazy
+	in.conn, in.id = c, id
 	rpc := raft.RPC{Command: command, RespChan: in.answer}
 	if intercept := t.intercept.Load(); intercept != nil && !(*intercept)(&rpc) {
 		t.divert(in)
@@ -179,7 +177,7 @@ func (t *Transport) respond() {
 }
 
 func (in *inbound) send(r raft.RPCResponse, scratch []byte) []byte {
-	m := message{id: in.id, lazy: in.lazy, kind: statusDone}
+	m := message{id: in.id, kind: statusDone}
 	if r.Error == nil {
 		scratch, r.Error = appendReply(scratch, r.Response)
 	}

@@ -41,7 +41,6 @@ type message struct {
 	kind    uint8         // a call's kind, a reply's status, or what of Raft
 	id      uint64        // of a request: given by post; of a reply: the request's
 	lane    uint64        // see above
-	lazy    bool          // may wait Options.HeartbeatGather for company
 	waiter  waiter        // gets the answer; nil: none is wanted
 	timeout time.Duration // for the answer
 

@@ -55,16 +55,14 @@ type Options struct {
 	HeartbeatTimeout time.Duration
 	// Silence is how long a peer may answer nothing before its connections are given up
 	// and calls go by another node; 600 ms, < 0: for ever.
-	Silence time.Duration
-	// HeartbeatGather is how long heartbeats and their answers wait for company; 5 ms, < 0: none.
-	HeartbeatGather time.Duration
-	SnapshotRate    int64         // bytes a second of all outgoing snapshot streams together, and half of what is read of those that come in; 0: no limit (see SetSnapshotRate)
-	StreamStall     time.Duration // a snapshot stream that moves no byte so long is broken; 15 s
-	MaxMessage      int           // longest call, answer or append; 1 GiB
-	MaxQueued       int           // bytes that may wait for one peer before ErrBusy (the message that crosses it still goes); 64 MiB
-	MaxAppend       int           // bytes of entries in one AppendEntries, but always one entry; 16 MiB
-	MaxPipeline     int           // appends in flight to one replica; 64
-	MaxPipelined    int           // bytes of them; 32 MiB
+	Silence      time.Duration
+	SnapshotRate int64         // bytes a second of all outgoing snapshot streams together, and half of what is read of those that come in; 0: no limit (see SetSnapshotRate)
+	StreamStall  time.Duration // a snapshot stream that moves no byte so long is broken; 15 s
+	MaxMessage   int           // longest call, answer or append; 1 GiB
+	MaxQueued    int           // bytes that may wait for one peer before ErrBusy (the message that crosses it still goes); 64 MiB
+	MaxAppend    int           // bytes of entries in one AppendEntries, but always one entry; 16 MiB
+	MaxPipeline  int           // appends in flight to one replica; 64
+	MaxPipelined int           // bytes of them; 32 MiB
 }
 
 func (o Options) withDefaults() Options {
@@ -83,7 +81,6 @@ func (o Options) withDefaults() Options {
 	duration(&o.RaftTimeout, 2*time.Second)
 	duration(&o.HeartbeatTimeout, 400*time.Millisecond)
 	duration(&o.Silence, 600*time.Millisecond)
-	duration(&o.HeartbeatGather, 5*time.Millisecond)
 	duration(&o.StreamStall, 15*time.Second)
 	number(&o.MaxMessage, 1<<30)
 	number(&o.MaxQueued, 64<<20)

@@ -84,23 +84,13 @@ func (t *Transport) AppendEntries(id raft.ServerID, _ raft.ServerAddress, args *
 	to := t.remote(id)
 	m := t.message(raftAppend, to)
 	m.entries, m.timeout = args, t.bus.opts.RaftTimeout
-	if isHeartbeat(args) { // Raft's own heartbeats, which are in no hurry
-		m.lazy, m.timeout = true, t.bus.opts.HeartbeatTimeout
+	if isHeartbeat(args) {
+		m.kind, m.timeout = uint8(raftAppend|whatNow), t.bus.opts.HeartbeatTimeout
 		return t.request(slotUrgent, to, &m, resp)
 	}
 	n, more := t.fit(args.Entries)
 	args.Entries, m.timeout = args.Entries[:n], m.timeout+more
 	return t.request(slotCalls, to, &m, resp)
-}
-
-// AppendEntriesNow is AppendEntries for a request without entries whose answer
-// somebody waits for (a read's barrier): neither it nor the answer waits for
-// company. It may run beside Raft's own heartbeats.
-func (t *Transport) AppendEntriesNow(id raft.ServerID, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
-	to := t.remote(id)
-	m := t.message(raftAppend|whatNow, to)
-	m.entries, m.timeout = args, t.bus.opts.HeartbeatTimeout
-	return t.request(slotUrgent, to, &m, resp)
 }
 
 // appendCall is an append whose answer a function gets.

@@ -150,28 +150,21 @@ func TestInterceptorAnswersInsteadOfRaft(t *testing.T) {
 	})
 }
 
-func TestHeartbeatsAreBatchedAndBarriersAreNot(t *testing.T) {
-	pair(t, func(o *bus.Options) { o.HeartbeatGather = 10 * time.Millisecond }, func(t *testing.T, from, to *bus.Transport) {
+func TestAHeartbeatTakesOneRoundTrip(t *testing.T) {
+	pair(t, nil, func(t *testing.T, from, to *bus.Transport) {
 		go func() {
-			for range 3 {
+			for range 2 {
 				rpc := <-to.Consumer()
 				rpc.Respond(&raft.AppendEntriesResponse{Term: 1, Success: true}, nil)
 			}
 		}()
-		beat := &raft.AppendEntriesRequest{Term: 1}
-		var resp raft.AppendEntriesResponse
-		now := func() error { return from.AppendEntriesNow("b#1.1", beat, &resp) }
-		calm := func() error { return from.AppendEntries("b#1.1", "", beat, &resp) }
-		for _, step := range []struct {
-			send     func() error
-			low, top time.Duration
-		}{{now, 0, 20 * time.Millisecond}, {now, 2 * time.Millisecond, 3 * time.Millisecond}, {calm, 22 * time.Millisecond, 23 * time.Millisecond}} {
+		for _, most := range []time.Duration{20 * time.Millisecond, 3 * time.Millisecond} { // the first one dials
 			start := time.Now()
-			if err := step.send(); err != nil {
+			if err := from.AppendEntries("b#1.1", "", &raft.AppendEntriesRequest{Term: 1}, &raft.AppendEntriesResponse{}); err != nil {
 				t.Fatal(err)
 			}
-			if took := time.Since(start); took < step.low || took > step.top {
-				t.Errorf("took %v, want %v to %v", took, step.low, step.top)
+			if took := time.Since(start); took > most {
+				t.Errorf("took %v of simulated time, want %v at most", took, most)
 			}
 		}
 	})
@@ -243,7 +236,7 @@ func TestCloseEndsPendingCalls(t *testing.T) {
 	pair(t, nil, func(t *testing.T, from, to *bus.Transport) {
 		done := make(chan error, 2)
 		go func() {
-			done <- from.AppendEntriesNow("b#1.1", &raft.AppendEntriesRequest{Term: 1}, &raft.AppendEntriesResponse{})
+			done <- from.AppendEntries("b#1.1", "", &raft.AppendEntriesRequest{Term: 1}, &raft.AppendEntriesResponse{})
 		}()
 		p, _ := from.AppendEntriesPipeline("b#1.1", "")
 		f, err := p.AppendEntries(&raft.AppendEntriesRequest{Term: 1, PrevLogEntry: 1}, &raft.AppendEntriesResponse{})

@@ -117,7 +117,7 @@ func (x *fastPath) startProgress(term uint64, quorum []*peer) bool {
 }
 
 // mostResent bounds what a quorum follower is sent that it may have: where its log ends is known by a
-// heartbeat's answer, which waits for company while more is written.
+// heartbeat's answer, and more is written while that is on its way.
 const mostResent = 1024
 
 // after returns the entries behind an index, unless they are many, or one is of a later

@@ -35,11 +35,6 @@ type interceptor interface {
 	SetIntercept(func(*raft.RPC) bool)
 }
 
-// immediateTransport is a transport that lets heartbeats wait for company, and these not.
-type immediateTransport interface {
-	AppendEntriesNow(id raft.ServerID, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error
-}
-
 // streamer is a transport whose snapshot requests carry a handle of their stream.
 type streamer interface {
 	Stream(handle []byte) (io.Reader, error)
@@ -193,12 +188,7 @@ func (w *wire) ownHeartbeat(id ServerID, term uint64) (end uint64, err error) {
 	args.PrevLogTerm = w.group.committed()
 	var resp raft.AppendEntriesResponse
 	sent := w.group.opts.Now()
-	if t, ok := w.Transport.(immediateTransport); ok {
-		err = t.AppendEntriesNow(raft.ServerID(id), args, &resp)
-	} else {
-		err = w.Transport.AppendEntries(raft.ServerID(id), raft.ServerAddress(id), args, &resp)
-	}
-	if err != nil {
+	if err := w.Transport.AppendEntries(raft.ServerID(id), raft.ServerAddress(id), args, &resp); err != nil {
 		return 0, err
 	}
 	if !resp.Success || resp.Term != term {
