@@ -20,6 +20,7 @@ import (
 type Cache[T any] struct {
 	c      *Client
 	name   string
+	prefix string // of keys: name and a colon
 	codec  Codec[T]
 	adopt  func([]byte) T // instead of the codec's Decode, for bytes that nobody changes; nil: there is none
 	policy Policy
@@ -33,7 +34,7 @@ type Loader[T any] func(ctx context.Context) (Loaded[T], error)
 
 // NewCache makes a Cache. name is the prefix of its keys and its label in metrics.
 func NewCache[T any](c *Client, name string, codec Codec[T], p Policy) *Cache[T] {
-	k := &Cache[T]{c: c, name: name, codec: codec, policy: p.withDefaults()}
+	k := &Cache[T]{c: c, name: name, prefix: name + ":", codec: codec, policy: p.withDefaults()}
 	k.direct = make(chan struct{}, max(k.policy.OnDown.limit, 0))
 	if own, ok := codec.(interface{ adopt([]byte) T }); ok {
 		k.adopt = own.adopt
@@ -51,7 +52,7 @@ func NewCache[T any](c *Client, name string, codec Codec[T], p Policy) *Cache[T]
 // Name returns the prefix of the Cache's keys.
 func (k *Cache[T]) Name() string { return k.name }
 
-func (k *Cache[T]) key(id string) string { return k.name + ":" + id }
+func (k *Cache[T]) key(id string) string { return k.prefix + id }
 
 // GetOrLoad returns the value of id: from the near cache, the server, or load.
 //
@@ -88,22 +89,12 @@ func (k *Cache[T]) once(ctx context.Context, id string, load Loader[T]) (v T, me
 			return k.wait(ctx, k.lead(ctx, id, load, answer{}, errSick))
 		}
 	}
-	s, r := k.under.enter(ctx, id, load)
-	if s.flight != nil {
-		return k.wait(ctx, s)
-	}
 	var o outcome[T]
-	if r == nil {
-		if k.consult(ctx, ctx, id, load, &o); o.seat.flight == nil {
-			k.finish(id)
-		}
+	if asking := k.under.tryUnshared(id); asking != nil {
+		k.consult(ctx, ctx, id, load, &o)
+		asking.Add(-1)
 	} else {
-		select {
-		case <-r.done:
-			o = r.outcome
-		case <-ctx.Done():
-			o.err = ctx.Err()
-		}
+		k.share(ctx, id, load, &o)
 	}
 	switch {
 	case o.err != nil:
@@ -111,7 +102,7 @@ func (k *Cache[T]) once(ctx context.Context, id string, load Loader[T]) (v T, me
 	case o.seat.flight != nil:
 		return k.wait(ctx, o.seat)
 	}
-	if v, meta, err = k.take(id, &o.a, &o.t); errors.Is(err, ErrCodec) {
+	if v, meta, err = k.take(id, &o.a, &o.t); err != nil && errors.Is(err, ErrCodec) {
 		return k.undecodable(ctx, id, load, err)
 	}
 	return v, meta, err, false

@@ -129,9 +129,9 @@ func TestAStampedeIsOneLoad(t *testing.T) {
 	})
 }
 
-// TestAHotKeyIsAskedForOnceAtATime: hits, too, are shared by those who come
+// TestCallersOfAHotKeyShareRequests: hits, too, are shared by those who come
 // together, and still as new as each of them may expect.
-func TestAHotKeyIsAskedForOnceAtATime(t *testing.T) {
+func TestCallersOfAHotKeyShareRequests(t *testing.T) {
 	worlds(t, func(t *testing.T, w world) {
 		ctx, c := timeout(t), w.dial(t)
 		k := texts(c, client.Policy{TTL: time.Minute})

@@ -5,20 +5,35 @@ import (
 	"fmt"
 	"hash/maphash"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
 // flights are the loads under way in this process, at most one that may be
 // joined for each id.
 type flights[T any] struct {
-	seed   maphash.Seed
-	shards [64]flightShard[T]
+	seed     maphash.Seed
+	shards   [flightShards]flightShard[T]
+	unshared [1024]atomic.Int32 // callers that ask alone, by the hash of their id
 }
 
+const flightShards = 64
+
 type flightShard[T any] struct {
-	mu     sync.Mutex // guards joined and begun of its flights, too
-	m      map[string]*flight[T]
-	asking requests[T]
+	mu      sync.Mutex // guards joined and begun of its flights, too
+	m       map[string]*flight[T]
+	loading atomic.Bool          // m is not empty
+	asking  map[string]*round[T] // ids with a shared request under way, and who waits for the next; nil: nobody
+}
+
+// set makes f the flight of an id; nil: it has none. It must be called with mu held.
+func (s *flightShard[T]) set(id string, f *flight[T]) {
+	if f == nil {
+		delete(s.m, id)
+	} else {
+		s.m[id] = f
+	}
+	s.loading.Store(len(s.m) > 0)
 }
 
 // flight is one load, or one wait for another process's, and those who wait for
@@ -59,12 +74,13 @@ func (fs *flights[T]) init() {
 	fs.seed = maphash.MakeSeed()
 	for i := range fs.shards {
 		fs.shards[i].m = map[string]*flight[T]{}
+		fs.shards[i].asking = map[string]*round[T]{}
 	}
 }
 
-func (fs *flights[T]) home(id string) *flightShard[T] {
-	return &fs.shards[maphash.String(fs.seed, id)%uint64(len(fs.shards))]
-}
+func (fs *flights[T]) hash(id string) uint64 { return maphash.String(fs.seed, id) }
+
+func (fs *flights[T]) home(id string) *flightShard[T] { return &fs.shards[fs.hash(id)%flightShards] }
 
 // join returns a seat in the id's flight; false: there is none.
 func (fs *flights[T]) join(id string) (seat[T], bool) {
@@ -101,7 +117,7 @@ func (fs *flights[T]) open(id string, replace bool) (s seat[T], fresh bool) {
 		return f.board(), false
 	}
 	f := &flight[T]{home: home, id: id, done: make(chan struct{})}
-	home.m[id] = f
+	home.set(id, f)
 	return seat[T]{f, false}, true
 }
 
@@ -143,12 +159,8 @@ func (f *flight[T]) beginDirect() {
 func (f *flight[T]) succeed() *flight[T] {
 	f.home.mu.Lock()
 	defer f.home.mu.Unlock()
-	switch {
-	case f.home.m[f.id] != f: // replaced by one that has a token
-	case f.next == nil:
-		delete(f.home.m, f.id)
-	default:
-		f.home.m[f.id] = f.next
+	if f.home.m[f.id] == f { // else replaced by one that has a token
+		f.home.set(f.id, f.next)
 	}
 	return f.next
 }
@@ -158,7 +170,7 @@ func (f *flight[T]) close() (joined bool) {
 	f.home.mu.Lock()
 	defer f.home.mu.Unlock()
 	if f.home.m[f.id] == f {
-		delete(f.home.m, f.id)
+		f.home.set(f.id, nil)
 	}
 	return f.joined > 0
 }

@@ -312,3 +312,25 @@ func TestAWriteInDoubtStaysSo(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyAFewAskAloneAndNoneDuringALoad(t *testing.T) {
+	var fs flights[string]
+	fs.init()
+	for i := range maxUnshared {
+		if fs.tryUnshared("id") == nil {
+			t.Fatalf("caller %d may not ask alone", i+1)
+		}
+	}
+	if fs.tryUnshared("id") != nil {
+		t.Fatalf("more than %d callers ask alone", maxUnshared)
+	}
+	fs.unshared[fs.hash("id")%uint64(len(fs.unshared))].Store(0) // all have their answers
+	s, _ := fs.open("id", false)
+	if fs.tryUnshared("id") != nil {
+		t.Error("a caller asks alone where it could wait for a load")
+	}
+	s.close()
+	if fs.tryUnshared("id") == nil {
+		t.Error("nobody may ask alone after a load")
+	}
+}

@@ -1,11 +1,35 @@
 package client
 
-import "context"
+import (
+	"context"
+	"sync/atomic"
+)
 
 // Callers of one process that want one id at once ask the server together: while
 // a request is under way, those who come gather for the next one, which begins
-// when it has ended. So an answer is never older than who gets it, and however
-// many callers a hot key has, there is one request for it at a time.
+// when it has ended. So an answer is never older than who gets it.
+//
+// To share a request costs a lock and, for who waits, a round trip. So the first few
+// callers ask alone. However many a hot key has, there are maxUnshared + 1 requests
+// for it at a time.
+
+// maxUnshared is how many callers may ask for an id alone at a time.
+const maxUnshared = 4
+
+// tryUnshared returns the counter that the caller takes 1 off when it has asked alone.
+// Nil: enough others do, or a load may be under way, so the caller is to enter.
+func (fs *flights[T]) tryUnshared(id string) *atomic.Int32 {
+	h := fs.hash(id)
+	if fs.shards[h%flightShards].loading.Load() {
+		return nil
+	}
+	n := &fs.unshared[h%uint64(len(fs.unshared))]
+	if n.Add(1) > maxUnshared {
+		n.Add(-1)
+		return nil
+	}
+	return n
+}
 
 // round is one request to come and those who wait for it.
 type round[T any] struct {
@@ -24,50 +48,6 @@ type outcome[T any] struct {
 	err  error
 }
 
-// requests are the ids that are being asked for. Every hit adds and removes one, and there are few at a time: so
-// the first ones lie beside their lock, not in a map.
-type requests[T any] struct {
-	first [3]pendingRequest[T]
-	more  map[string]*pendingRequest[T]
-}
-
-type pendingRequest[T any] struct {
-	id   string
-	next *round[T] // nil: nobody else waits
-	used bool      // of the first ones
-}
-
-// find returns the request for an id; nil: there is none.
-func (rs *requests[T]) find(id string) *pendingRequest[T] {
-	for i := range rs.first {
-		if q := &rs.first[i]; q.used && q.id == id {
-			return q
-		}
-	}
-	return rs.more[id]
-}
-
-func (rs *requests[T]) add(id string) {
-	for i := range rs.first {
-		if q := &rs.first[i]; !q.used {
-			q.id, q.used = id, true
-			return
-		}
-	}
-	if rs.more == nil {
-		rs.more = map[string]*pendingRequest[T]{}
-	}
-	rs.more[id] = &pendingRequest[T]{id: id}
-}
-
-// remove takes what find has returned.
-func (rs *requests[T]) remove(q *pendingRequest[T]) {
-	if !q.used {
-		delete(rs.more, q.id)
-	}
-	*q = pendingRequest[T]{}
-}
-
 // enter returns a seat in the id's flight if there is one, or the round to wait for
 // if somebody asks for id. Else the caller asks, and then calls leave or resolve.
 func (fs *flights[T]) enter(ctx context.Context, id string, load Loader[T]) (s seat[T], r *round[T]) {
@@ -77,15 +57,12 @@ func (fs *flights[T]) enter(ctx context.Context, id string, load Loader[T]) (s s
 	if f := home.m[id]; f != nil {
 		return f.board(), nil
 	}
-	q := home.asking.find(id)
-	if q == nil {
-		home.asking.add(id)
-		return s, nil
+	r, asked := home.asking[id]
+	if asked && r == nil {
+		r = &round[T]{ctx: ctx, load: load, done: make(chan struct{})}
 	}
-	if q.next == nil {
-		q.next = &round[T]{ctx: ctx, load: load, done: make(chan struct{})}
-	}
-	return s, q.next
+	home.asking[id] = r
+	return s, r
 }
 
 // leave ends a request; the round returned is next, and to be served by the
@@ -94,12 +71,10 @@ func (fs *flights[T]) leave(id string) (next *round[T]) {
 	home := fs.home(id)
 	home.mu.Lock()
 	defer home.mu.Unlock()
-	q := home.asking.find(id)
-	if q == nil { // resolve has ended it
-		return nil
-	}
-	if next, q.next = q.next, nil; next == nil {
-		home.asking.remove(q)
+	if next = home.asking[id]; next == nil {
+		delete(home.asking, id) // unless resolve has
+	} else {
+		home.asking[id] = nil
 	}
 	return next
 }
@@ -109,11 +84,8 @@ func (fs *flights[T]) leave(id string) (next *round[T]) {
 func (fs *flights[T]) resolve(id string, s seat[T]) {
 	home := fs.home(id)
 	home.mu.Lock()
-	var next *round[T]
-	if q := home.asking.find(id); q != nil {
-		next = q.next
-		home.asking.remove(q)
-	}
+	next := home.asking[id]
+	delete(home.asking, id)
 	if next != nil {
 		s.joined++
 	}
@@ -121,6 +93,26 @@ func (fs *flights[T]) resolve(id string, s seat[T]) {
 	if next != nil {
 		next.seat = s
 		close(next.done)
+	}
+}
+
+// share is consult together with others who want id.
+func (k *Cache[T]) share(ctx context.Context, id string, load Loader[T], o *outcome[T]) {
+	s, r := k.under.enter(ctx, id, load)
+	switch {
+	case s.flight != nil:
+		o.seat = s
+	case r == nil:
+		if k.consult(ctx, ctx, id, load, o); o.seat.flight == nil {
+			k.finish(id)
+		}
+	default:
+		select {
+		case <-r.done:
+			*o = r.outcome
+		case <-ctx.Done():
+			o.err = ctx.Err()
+		}
 	}
 }
 
