@@ -21,6 +21,7 @@ type familyLoad struct {
 	rate    float64 // goal of commands a second against the peer's; 0: 1
 
 	pipelined float64 // the same in pipelines; 0: rate
+	reply     string  // a usual one: in pipelines a relay that answers it is a second peer; empty: none is
 }
 
 const familyGoal = 1.1
@@ -45,7 +46,8 @@ var familyLoads = []familyLoad{
 	{what: "HSET", command: "HSET hash field:__rand_int__ value", pipelined: 1.2},
 	{what: "HGET", command: "HGET hash field:__rand_int__", fill: "HSET hash field:__rand_int__ value"},
 	{what: "ZADD", command: "ZADD zset __rand_int__ member:__rand_int__"},
-	{what: "ZRANGE of 10", command: "ZRANGE zset 100 109", fill: "ZADD zset __rand_int__ member:__rand_int__", pipelined: 1.2},
+	{what: "ZRANGE of 10", command: "ZRANGE zset 100 109", fill: "ZADD zset __rand_int__ member:__rand_int__", pipelined: 1.2,
+		reply: "*10\r\n" + strings.Repeat("$19\r\nmember:000000123456\r\n", 10)},
 	{what: "XADD", command: "XADD stream * field value"},
 	{what: "MSET of 10", command: "MSET" + strings.Repeat(" key:__rand_int__ value", 10)},
 	{what: "MGET of 10", command: "MGET" + strings.Repeat(" key:__rand_int__", 10), fill: "SET key:__rand_int__ value"},
@@ -75,7 +77,16 @@ func (b *bench) families() error {
 }
 
 func (b *bench) compareFamily(chapter string, f familyLoad, l load, ours, theirs *peer.Process) error {
+	var constant *peer.Process
+	if f.reply != "" && l.depth > 1 {
+		var err error
+		if constant, err = startConstant(f.reply); err != nil {
+			return err
+		}
+		defer constant.Kill()
+	}
 	var a, z [2][]float64 // rps, usec of ours and theirs
+	var most []float64    // rps of constant
 	for i := range b.pairs {
 		sides := []*peer.Process{ours, theirs}
 		if i%2 == 1 {
@@ -92,7 +103,23 @@ func (b *bench) compareFamily(chapter string, f familyLoad, l load, ours, theirs
 			}
 			to[0], to[1] = append(to[0], o.rps), append(to[1], o.usec)
 		}
+		if constant != nil {
+			rps, err := b.repeat(constant, strings.Fields(f.command), l)
+			if err != nil {
+				return err
+			}
+			most = append(most, rps)
+		}
 	}
+	what := b.addFamilyRows(chapter, f, l, a, z)
+	if constant != nil {
+		b.report.add(pairedRow(chapter, what+": a server that answers a constant, in place of cached", "ops/s", [2][]float64{most, z[0]}))
+	}
+	return nil
+}
+
+// addFamilyRows adds the rates and processor times of ours (a) and theirs (z), and returns the name of the rows.
+func (b *bench) addFamilyRows(chapter string, f familyLoad, l load, a, z [2][]float64) string {
 	what := fmt.Sprintf("%s, %d conns", f.what, l.conns)
 	if l.depth > 1 {
 		what += fmt.Sprintf(", pipeline %d", l.depth)
@@ -110,7 +137,7 @@ func (b *bench) compareFamily(chapter string, f familyLoad, l load, ours, theirs
 		rows[i].Ours, rows[i].Peer = median(a[i]), median(z[i])
 		b.report.add(rows[i])
 	}
-	return nil
+	return what
 }
 
 // driveFamily empties the server, fills it, and measures one run.

@@ -39,3 +39,14 @@ func threeRelays(delay time.Duration) (t trio, err error) {
 	}
 	return t, nil
 }
+
+// startConstant starts a relay that answers every request with reply. No server gets more from a client.
+func startConstant(reply string) (*peer.Process, error) {
+	self, err := os.Executable()
+	if err != nil {
+		return nil, err
+	}
+	s := peer.Subcommand(self, relayCommand)
+	s.Args = append(s.Args, "--constant", reply)
+	return peer.Start(s)
+}
