@@ -86,13 +86,13 @@ func (p node) denseHalf() int {
 
 func (p node) denseOpen(i, size int) []byte { return p.denseOpenAt(i, p.denseFind(i), size) }
 
-// denseOpenAt makes room for an entry before entry i, which begins at off.
+// denseOpenAt makes room for an entry before entry i, which begins at off. At the end the room may be for several.
 func (p node) denseOpenAt(i, off, size int) []byte {
 	low := p.low()
 	copy(p[off+size:low+size], p[off:low])
 	p.setLow(low + size)
 	p.setLen(p.len() + 1)
-	if at, hinted := p.hint(); i <= at && at > 0 {
+	if at, hinted := p.hint(); i < at { // a hint at i stays true, however many entries the room is for
 		p.setHint(at+1, hinted+size)
 	}
 	return p[off : off+size]

@@ -84,6 +84,9 @@ func checkNode(t *testing.T, tr *Tree, h uint32, level int, low, high []byte) in
 	if want := nodeHeader + p.bytesOf(0, p.len()); want != p.live() {
 		t.Fatalf("node %d says %d live bytes, has %d", h, p.live(), want)
 	}
+	if p.dense() {
+		checkHint(t, p)
+	}
 	n := 0
 	for i := range p.len() {
 		if level == 0 {
@@ -108,6 +111,17 @@ func checkNode(t *testing.T, tr *Tree, h uint32, level int, low, high []byte) in
 		n += below
 	}
 	return n
+}
+
+func checkHint(t *testing.T, p node) {
+	at, hinted := p.hint()
+	off := nodeHeader
+	for range min(at, p.len()) {
+		off += denseSize(p[off:])
+	}
+	if at > p.len() || hinted != off {
+		t.Fatalf("a leaf of %d entries has the hint that entry %d begins at %d, want %d", p.len(), at, hinted, off)
+	}
 }
 
 type pair struct{ key, value []byte }
@@ -312,6 +326,34 @@ func TestPositionalTreeEqualsASlice(t *testing.T) {
 		tr.DeleteRange(0, tr.Len())
 		if len(mem.chunks) != 0 {
 			t.Fatalf("seed %d: %d chunks leaked", seed, len(mem.chunks))
+		}
+	}
+}
+
+// The first leaf loses its tail, for some length up to its hint. Then the second shrinks and is merged into it.
+func TestMergedLeavesKeepTheirOrder(t *testing.T) {
+	for lost := 1; lost < maxDense/2; lost++ {
+		tr := NewSequence(newSlab())
+		var model [][]byte
+		for i := range 2 * maxDense {
+			model = append(model, fmt.Appendf(nil, "element%d", i))
+			tr.Push(false, model[i])
+		}
+		remove := func(i int) {
+			tr.DeleteRange(i, 1)
+			model = slices.Delete(model, i, i+1)
+			check(t, &tr)
+		}
+		for k := range lost {
+			remove(maxDense - 1 - k)
+		}
+		for tr.height > 0 {
+			remove(len(model) - 1)
+		}
+		for i, want := range model {
+			if _, got := tr.At(i); !bytes.Equal(got, want) {
+				t.Fatalf("%d lost: At(%d) = %q, want %q", lost, i, got, want)
+			}
 		}
 	}
 }
