@@ -40,7 +40,7 @@ func threeRelays(delay time.Duration) (t trio, err error) {
 	return t, nil
 }
 
-// startConstant starts a relay that answers every request with reply. No server gets more from a client.
+// startConstant starts a relay that answers every request with reply. It shows where the client is the limit.
 func startConstant(reply string) (*peer.Process, error) {
 	self, err := os.Executable()
 	if err != nil {
