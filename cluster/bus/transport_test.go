@@ -158,13 +158,13 @@ func TestAHeartbeatTakesOneRoundTrip(t *testing.T) {
 				rpc.Respond(&raft.AppendEntriesResponse{Term: 1, Success: true}, nil)
 			}
 		}()
-		for _, most := range []time.Duration{20 * time.Millisecond, 3 * time.Millisecond} { // the first one dials
+		for _, step := range []struct{ low, top time.Duration }{{0, 20 * time.Millisecond}, {2 * time.Millisecond, 3 * time.Millisecond}} { // the first one dials
 			start := time.Now()
 			if err := from.AppendEntries("b#1.1", "", &raft.AppendEntriesRequest{Term: 1}, &raft.AppendEntriesResponse{}); err != nil {
 				t.Fatal(err)
 			}
-			if took := time.Since(start); took > most {
-				t.Errorf("took %v of simulated time, want %v at most", took, most)
+			if took := time.Since(start); took < step.low || took > step.top {
+				t.Errorf("took %v, want %v to %v", took, step.low, step.top)
 			}
 		}
 	})
