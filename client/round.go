@@ -16,8 +16,8 @@ import (
 // maxUnshared is how many callers may ask for an id alone at a time.
 const maxUnshared = 4
 
-// tryUnshared returns the counter that the caller takes 1 off when it has asked alone.
-// Nil: enough others do, or a load may be under way, so the caller is to enter.
+// tryUnshared lets the caller send a request of its own. The caller decrements the returned counter afterwards.
+// Nil: too many do so already, or a load may be under way; the caller must share a request.
 func (fs *flights[T]) tryUnshared(id string) *atomic.Int32 {
 	h := fs.hash(id)
 	if fs.shards[h%flightShards].loading.Load() {

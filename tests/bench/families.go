@@ -21,7 +21,7 @@ type familyLoad struct {
 	rate    float64 // goal of commands a second against the peer's; 0: 1
 
 	pipelined float64 // the same in pipelines; 0: rate
-	reply     string  // a usual one: in pipelines a relay that answers it is a second peer; empty: none is
+	reply     string  // if set, pipelines are also measured against a server that always gives this reply
 }
 
 const familyGoal = 1.1

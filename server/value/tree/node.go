@@ -133,8 +133,8 @@ func (p node) size(i int) int {
 	return key + p.fieldSize(at+key)
 }
 
-// fieldSize returns the length that field would, for the field at off. A split asks for that of every entry, and
-// needs no bytes. A field that is inline has at most two bytes of length.
+// fieldSize returns the length of the field at off. It is cheaper than field, which a split would call for every
+// entry. The length of an inline field takes at most two bytes.
 func (p node) fieldSize(off int) int {
 	switch x := int(p[off]); {
 	case x&1 != 0:
