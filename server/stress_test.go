@@ -4,10 +4,10 @@ import (
 	"math/rand/v2"
 	"sync"
 	"testing"
-	"time"
 
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/pubsub"
+	"github.com/cachedserver/cached/tests/suite"
 )
 
 // TestAllTogetherNobodyHangs mixes whatever takes locks, waits, is woken, listens or
@@ -15,8 +15,7 @@ import (
 // the end nothing is held for those who left.
 func TestAllTogetherNobodyHangs(t *testing.T) {
 	srv := startWide(t, "--notify-keyspace-events", "KEA")
-	seed := uint64(time.Now().UnixNano())
-	t.Logf("seed %d", seed)
+	seed := suite.Seed(t)
 	lines := []string{
 		"RPUSH a 1 2", "RPUSH b 1", "RPUSH c 1", "LPUSH d 1", "BLPOP a b 0.01", "BLMOVE b a LEFT LEFT 0.01", "BRPOPLPUSH c d 0.01",
 		"BLMPOP 0.01 2 c d LEFT COUNT 2", "BLPOP d 0.01", "ZADD z 1 m", "BZPOPMIN z 0.01", "DEL a", "RENAME c d", "COPY b c REPLACE",

@@ -104,8 +104,7 @@ func waitRewritten(t *testing.T, c *peer.Client) {
 // acknowledged, and at most one more.
 func TestNothingAcknowledgedIsLostByAKill(t *testing.T) {
 	t.Parallel()
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
+	seed := suite.Seed(t)
 	rng := rand.New(rand.NewPCG(seed, 1))
 	dir := t.TempDir()
 	const clients = 8

@@ -82,8 +82,7 @@ type writers struct {
 
 func startWriters(t *testing.T, addr, password string) *writers {
 	t.Helper()
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
+	seed := suite.Seed(t)
 	w := &writers{t: t, addr: addr, pass: password}
 	for i := range w.done {
 		w.wg.Go(func() { w.write(i, rand.New(rand.NewPCG(seed, uint64(i)))) })

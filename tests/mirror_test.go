@@ -4,8 +4,6 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
-	"os"
-	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -93,11 +91,7 @@ func TestMirrorConverges(t *testing.T) {
 	a, b := startTrio(t), lone(t)
 	a.mirrorTo("b", b)
 	b.mirrorTo("a", a)
-	seed := uint64(time.Now().UnixNano())
-	if n, err := strconv.ParseUint(os.Getenv("CACHED_SEED"), 10, 64); err == nil {
-		seed = n
-	}
-	t.Logf("seed %d", seed)
+	seed := suite.Seed(t)
 	r := rand.New(rand.NewPCG(seed, 1))
 	clusters := []*trio{a, b}
 	var wires []*wire

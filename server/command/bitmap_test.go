@@ -23,8 +23,7 @@ func agreesWithRedis(t *testing.T, steps int, call func(g generator) []string, p
 func agrees(t *testing.T, real *redis, steps int, call func(g generator) []string, plain ...func(string) string) {
 	t.Helper()
 	ours := newRig(t)
-	seed := uint64(time.Now().UnixNano())
-	t.Logf("seed %d", seed)
+	seed := suite.Seed(t)
 	g := generator{rand.New(rand.NewPCG(seed, 4))}
 	if testing.Short() {
 		steps /= 10

@@ -6,11 +6,11 @@ import (
 	"strconv"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/store"
 	"github.com/cachedserver/cached/server/value"
+	"github.com/cachedserver/cached/tests/suite"
 )
 
 // small limits, so that random histories cross them all the time.
@@ -79,8 +79,7 @@ func (g generator) onHashOrSet() [][]byte {
 }
 
 func TestHashesAndSetsComeOutTheSameWhereverTheyLie(t *testing.T) {
-	seed := uint64(time.Now().UnixNano())
-	t.Logf("seed %d", seed)
+	seed := suite.Seed(t)
 	a, b := newRig(t), newRigWith(t, store.Options{Seed: 99, Stripes: 4})
 	a.call.Settings, b.call.Settings = smallLimits, smallLimits
 	g := generator{rand.New(rand.NewPCG(seed, 4))}

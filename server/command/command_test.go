@@ -7,10 +7,10 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/store"
+	"github.com/cachedserver/cached/tests/suite"
 )
 
 func TestEachRowIsWellFormed(t *testing.T) {
@@ -131,8 +131,7 @@ func TestResolveSaysWhatIsWrong(t *testing.T) {
 
 // TestHandlersNeverPanic runs commands with arguments that mean nothing.
 func TestHandlersNeverPanic(t *testing.T) {
-	seed := uint64(time.Now().UnixNano())
-	t.Logf("seed %d", seed)
+	seed := suite.Seed(t)
 	g := generator{rand.New(rand.NewPCG(seed, 1))}
 	r := newRig(t)
 	all := r.table.All()
@@ -182,8 +181,7 @@ func oneReply(b []byte) bool {
 // TestSameCallsLeaveTheSameContent runs one history on two stores that place
 // entries differently.
 func TestSameCallsLeaveTheSameContent(t *testing.T) {
-	seed := uint64(time.Now().UnixNano())
-	t.Logf("seed %d", seed)
+	seed := suite.Seed(t)
 	a, b := newRig(t), newRigWith(t, store.Options{Seed: 99, Stripes: 4})
 	g := generator{rand.New(rand.NewPCG(seed, 2))}
 	for range 10_000 {
@@ -225,8 +223,7 @@ func (r *rig) content() string {
 
 // TestChangesTellWhetherContentChanged: content that differs was reported.
 func TestChangesTellWhetherContentChanged(t *testing.T) {
-	seed := uint64(time.Now().UnixNano())
-	t.Logf("seed %d", seed)
+	seed := suite.Seed(t)
 	r := newRig(t)
 	g := generator{rand.New(rand.NewPCG(seed, 3))}
 	before := r.content()

@@ -7,7 +7,6 @@ import (
 	"strconv"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/tests/suite"
@@ -39,8 +38,7 @@ func TestCountersCheckTheirBounds(t *testing.T) {
 // TestFloatsAgreeWithRedis adds numbers of all sizes here and there.
 func TestFloatsAgreeWithRedis(t *testing.T) {
 	real := startRedis(t)
-	seed := uint64(time.Now().UnixNano())
-	t.Logf("seed %d", seed)
+	seed := suite.Seed(t)
 	g := rand.New(rand.NewPCG(seed, 6))
 	ours := newRig(t)
 	for range suite.Rounds(1500, 5000) {

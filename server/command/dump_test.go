@@ -10,10 +10,10 @@ import (
 	"strconv"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/rdb"
+	"github.com/cachedserver/cached/tests/suite"
 )
 
 const footerLength = 10 // of a payload: version and checksum
@@ -248,8 +248,7 @@ func TestDumpAndRestoreExchangeCollectionsWithRedis(t *testing.T) {
 // TestCompressedStringsUnpack takes Redis's compressor as the other side.
 func TestCompressedStringsUnpack(t *testing.T) {
 	real, ours := startRedis(t), newRig(t)
-	seed := uint64(time.Now().UnixNano())
-	t.Logf("seed %d", seed)
+	seed := suite.Seed(t)
 	g := rand.New(rand.NewPCG(seed, 8))
 	for i := range 300 {
 		var b strings.Builder

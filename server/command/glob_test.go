@@ -65,8 +65,7 @@ func TestHostilePatternsTakeBoundedTime(t *testing.T) {
 // TestMatchAgreesWithRedis asks the real server by KEYS.
 func TestMatchAgreesWithRedis(t *testing.T) {
 	r := startRedis(t)
-	seed := uint64(time.Now().UnixNano())
-	t.Logf("seed %d", seed)
+	seed := suite.Seed(t)
 	g := rand.New(rand.NewPCG(seed, 4))
 	word := func(alphabet string, n int) []byte {
 		b := make([]byte, n)

@@ -10,7 +10,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/cachedserver/cached/server/store"
 	"github.com/cachedserver/cached/server/value/json"
@@ -209,8 +208,7 @@ func (r *rig) jsonOf(key string) (text []byte, v store.Value) {
 // A document is at any time what a plain model of it is, however it came to be so, and a copy that is made
 // at once is charged the same.
 func TestJSONDocumentsAreWhatAModelSays(t *testing.T) {
-	seed := uint64(time.Now().UnixNano())
-	t.Logf("seed %d", seed)
+	seed := suite.Seed(t)
 	r := newRig(t)
 	chunked := 0
 	for round := range uint64(suite.Rounds(6, 200)) {

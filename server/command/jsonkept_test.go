@@ -46,8 +46,7 @@ func loaded(t *testing.T, file []byte) string {
 // A snapshot gives the document as it was at its mark, whatever has changed since, and so does a
 // snapshot that takes back what was done: what a former leader had run ahead.
 func TestSnapshotsHoldJSONAsItWas(t *testing.T) {
-	seed := uint64(time.Now().UnixNano())
-	t.Logf("seed %d", seed)
+	seed := suite.Seed(t)
 	for round := range uint64(suite.Rounds(12, 200)) {
 		r := newRig(t)
 		m := jsonModel{rand.New(rand.NewPCG(seed, round)), nil}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/server/store"
+	"github.com/cachedserver/cached/tests/suite"
 )
 
 func TestLCSAnswers(t *testing.T) {
@@ -63,8 +64,7 @@ func TestLCSComputesWithItsStripesFree(t *testing.T) {
 
 // TestLCSTakesTheWayOfThePlainTable compares with all of L written out.
 func TestLCSTakesTheWayOfThePlainTable(t *testing.T) {
-	seed := uint64(time.Now().UnixNano())
-	t.Logf("seed %d", seed)
+	seed := suite.Seed(t)
 	g := rand.New(rand.NewPCG(seed, 5))
 	for range 1000 {
 		a, b := randomText(g), randomText(g)

@@ -183,8 +183,7 @@ func repliesAgree(t *testing.T, proto, steps int) {
 	real.do(toArgs("HELLO", strconv.Itoa(proto))...)
 	real.do(toArgs("CONFIG", "SET", "notify-keyspace-events", "EAmn")...)
 	events := real.events()
-	seed := uint64(time.Now().UnixNano())
-	t.Logf("seed %d", seed)
+	seed := suite.Seed(t)
 	ours := newRig(t)
 	ours.proto = proto
 	ours.call.Wanted = NotifyAll | NotifyKeyMiss | NotifyNew

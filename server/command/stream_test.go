@@ -7,7 +7,6 @@ import (
 	"strconv"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/cachedserver/cached/server/value"
 	"github.com/cachedserver/cached/tests/suite"
@@ -237,7 +236,7 @@ func TestInexactTrimmingIsKeptAsExact(t *testing.T) {
 	suite.Extended(t)
 	here, there := newRig(t), newRig(t)
 	there.call.Settings = &Settings{MaxString: 1 << 20, Stream: &value.StreamLimits{Entries: 7}}
-	g := generator{rand.New(rand.NewPCG(uint64(time.Now().UnixNano()), 5))}
+	g := generator{rand.New(rand.NewPCG(suite.Seed(t), 5))}
 	for i := range suite.Rounds(600, 1200) {
 		words := []string{"XADD", "s", strconv.Itoa(i + 1), "f", "v"}
 		switch g.IntN(10) {

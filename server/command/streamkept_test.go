@@ -5,7 +5,6 @@ import (
 	"math/rand/v2"
 	"strconv"
 	"testing"
-	"time"
 
 	"github.com/cachedserver/cached/tests/suite"
 )
@@ -13,8 +12,7 @@ import (
 // TestStreamCallsAreKeptExactly: what logs and replicas are told of a call leaves the same streams,
 // groups and consumers, to the moment when each was seen.
 func TestStreamCallsAreKeptExactly(t *testing.T) {
-	seed := uint64(time.Now().UnixNano())
-	t.Logf("seed %d", seed)
+	seed := suite.Seed(t)
 	g := generator{rand.New(rand.NewPCG(seed, 6))}
 	here, there := newRig(t), newRig(t)
 	n := 0

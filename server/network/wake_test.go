@@ -4,12 +4,13 @@ import (
 	"math/rand/v2"
 	"os"
 	"runtime"
-	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/cachedserver/cached/tests/suite"
 )
 
 // TestEachParkedConnectionIsWoken parks connections and wakes them at every moment that a
@@ -21,13 +22,9 @@ func TestEachParkedConnectionIsWoken(t *testing.T) {
 	if os.Getenv("CACHED_SOAK") != "" {
 		rounds = 100_000
 	}
-	seed := uint64(time.Now().UnixNano())
-	if s := os.Getenv("SEED"); s != "" {
-		seed, _ = strconv.ParseUint(s, 10, 64)
-	}
+	seed := suite.Seed(t)
 	for _, path := range []string{"loops", "loops beside others", "goroutines"} {
 		t.Run(path, func(t *testing.T) {
-			t.Logf("SEED=%d", seed)
 			p := parking{}
 			o := Options{Goroutines: path == "goroutines", Loops: 2, Limits: DefaultLimits(),
 				Now: func() time.Time { return time.Now().Add(time.Duration(p.ahead.Load()) * 10 * time.Millisecond) }}

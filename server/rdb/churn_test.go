@@ -26,8 +26,7 @@ func TestLargeCollectionsAreReplacedWhileOthersAreFreed(t *testing.T) {
 			}
 		}
 	})
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
+	seed := suite.Seed(t)
 	rng := rand.New(rand.NewPCG(seed, 3))
 	for round := range 60 {
 		key := fmt.Appendf(nil, "k%d", rng.IntN(5))

@@ -15,6 +15,7 @@ import (
 
 	"github.com/cachedserver/cached/server/store"
 	"github.com/cachedserver/cached/server/value"
+	"github.com/cachedserver/cached/tests/suite"
 )
 
 // script is a sink that writes down what it is given.
@@ -174,8 +175,7 @@ func TestFilesOfAllVersionsAreRead(t *testing.T) {
 }
 
 func TestPackedStringsUnpack(t *testing.T) {
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
+	seed := suite.Seed(t)
 	rng := rand.New(rand.NewPCG(seed, 1))
 	var p packer
 	packed := 0
@@ -301,8 +301,7 @@ func contents(t testing.TB, b []byte) map[string]string {
 }
 
 func TestWhatIsWrittenIsReadBack(t *testing.T) {
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
+	seed := suite.Seed(t)
 	rng := rand.New(rand.NewPCG(seed, 2))
 	word := func() []byte {
 		switch rng.IntN(6) {

@@ -13,6 +13,7 @@ import (
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/tests/suite"
 )
 
 // state is all keys of a node with their values, elements sorted where their order is
@@ -109,8 +110,7 @@ func TestReplicasAreEqualAfterAnyHistory(t *testing.T) {
 }
 
 func playHistory(t *testing.T, parts int) {
-	seed := uint64(time.Now().UnixNano())
-	t.Log("seed", seed)
+	seed := suite.Seed(t)
 	r := rand.New(rand.NewPCG(seed, 1))
 	f := newFakeOf(t, 3, parts, 0, 0)
 	for i := range 3000 {

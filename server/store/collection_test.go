@@ -11,6 +11,7 @@ import (
 
 	"github.com/cachedserver/cached/eviction"
 	"github.com/cachedserver/cached/server/value"
+	"github.com/cachedserver/cached/tests/suite"
 )
 
 var wide = value.Limits{Entries: 128, Bytes: 64, Ints: 512}
@@ -39,9 +40,8 @@ type field struct {
 
 func newCollections(t *testing.T, o Options) *collections {
 	if o.Seed == 0 {
-		o.Seed = rand.Uint64()
+		o.Seed = suite.Seed(t)
 	}
-	t.Logf("seed %d", o.Seed)
 	ks, err := Open(o)
 	if err != nil {
 		t.Fatal(err)

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/cachedserver/cached/server/value"
+	"github.com/cachedserver/cached/tests/suite"
 )
 
 var itemLimits = value.Limits{Entries: 16, Bytes: 64, Ints: 32}
@@ -64,8 +65,7 @@ func (h *hashes) check(ks *Keyspace) {
 }
 
 func TestCollectionsLiveInEntriesAndChunks(t *testing.T) {
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
+	seed := suite.Seed(t)
 	ks, err := Open(Options{Stripes: 2, Seed: seed, Policy: "allkeys-lru"})
 	if err != nil {
 		t.Fatal(err)

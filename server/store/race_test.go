@@ -7,13 +7,14 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+
+	"github.com/cachedserver/cached/tests/suite"
 )
 
 // Many sessions, the background work, and an administrator at once: what a
 // reader gets must be whole, and the counts must agree in the end.
 func TestSessionsAndBackgroundAtOnce(t *testing.T) {
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
+	seed := suite.Seed(t)
 	ks, err := Open(Options{Stripes: 4, Seed: seed, Policy: "allkeys-lru", MaxMemory: 4 << 20,
 		Removed: func(db int, key []byte, why Removal) {}})
 	if err != nil {

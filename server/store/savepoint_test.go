@@ -17,8 +17,7 @@ import (
 // the snapshot gives, are together what there was.
 func TestANarrowSnapshotUndoesWhatHasChanged(t *testing.T) {
 	suite.Extended(t)
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
+	seed := suite.Seed(t)
 	narrow := 0
 	for round := range uint64(suite.Rounds(8, 16)) {
 		o := Options{Stripes: 1 << (round % 3), Seed: seed, Databases: 2, Policy: "allkeys-lru"}
@@ -123,8 +122,7 @@ func (r *reading) rollBack(t *testing.T, ks *Keyspace) {
 // TestSavepointsBesideASnapshot: savepoints begin, are rolled back and are given up while a snapshot is read.
 // Each has the state at its own mark, whichever ends first.
 func TestSavepointsBesideASnapshot(t *testing.T) {
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
+	seed := suite.Seed(t)
 	for round := range uint64(suite.Rounds(2, 12)) {
 		ks, err := Open(Options{Partitions: 1, Seed: seed, Databases: 2, Policy: "allkeys-lru"})
 		if err != nil {

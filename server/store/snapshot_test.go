@@ -225,8 +225,7 @@ func (v *vandal) collect(key []byte, kind Kind) {
 }
 
 func TestASnapshotIsTheStateAtItsMark(t *testing.T) {
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
+	seed := suite.Seed(t)
 	for round := range uint64(5) {
 		o := Options{Stripes: 1 << (round % 3), Seed: seed, Databases: 2, Policy: "allkeys-lru"}
 		if round == 4 {
@@ -318,7 +317,7 @@ func settled(t *testing.T, ks *Keyspace) {
 
 func TestASnapshotClosedEarlyLeavesNothingBehind(t *testing.T) {
 	suite.Extended(t)
-	ks, err := Open(Options{Stripes: 4, Seed: rand.Uint64(), Databases: 2})
+	ks, err := Open(Options{Stripes: 4, Seed: suite.Seed(t), Databases: 2})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -347,7 +346,7 @@ func TestASnapshotClosedEarlyLeavesNothingBehind(t *testing.T) {
 }
 
 func TestASnapshotIsReadWhileManyWrite(t *testing.T) {
-	ks, err := Open(Options{Stripes: 4, Seed: rand.Uint64(), Databases: 2})
+	ks, err := Open(Options{Stripes: 4, Seed: suite.Seed(t), Databases: 2})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -353,8 +353,8 @@ func (h *history) empty() {
 
 func TestKeyspaceAgainstMaps(t *testing.T) {
 	for _, o := range []Options{{Stripes: 1}, {Stripes: 4}, {Partitions: 1}, {Partitions: 4}} {
-		seed := rand.Uint64()
-		t.Logf("seed %d, %d stripes, %d partitions", seed, o.Stripes, o.Partitions)
+		seed := suite.Seed(t)
+		t.Logf("%d stripes, %d partitions", o.Stripes, o.Partitions)
 		steps := suite.Rounds(10_000, 30_000)
 		if o.Partitions > 0 {
 			steps = 5000

@@ -10,8 +10,7 @@ import (
 
 // TestEachKeyIsInItsPolicyOrAVictim whatever happens between the choice of victims and their eviction.
 func TestEachKeyIsInItsPolicyOrAVictim(t *testing.T) {
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
+	seed := suite.Seed(t)
 	rng := rand.New(rand.NewPCG(seed, 1))
 	policy := func() string {
 		names := eviction.Names()

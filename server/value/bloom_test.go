@@ -5,9 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"math/rand/v2"
 	"strconv"
 	"testing"
+
+	"github.com/cachedserver/cached/tests/suite"
 )
 
 func newBloom(o BloomOptions) (*item, Bloom) {
@@ -18,8 +19,7 @@ func newBloom(o BloomOptions) (*item, Bloom) {
 
 // TestBloomKeepsItsRate adds items, many more than the first layer takes, and looks for others.
 func TestBloomKeepsItsRate(t *testing.T) {
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
+	seed := suite.Seed(t)
 	for _, c := range []struct {
 		BloomOptions
 		items int

@@ -4,6 +4,8 @@ import (
 	"math"
 	"math/rand/v2"
 	"testing"
+
+	"github.com/cachedserver/cached/tests/suite"
 )
 
 func randomPoint(r *rand.Rand) GeoPoint {
@@ -40,8 +42,7 @@ func TestKnownPlaces(t *testing.T) {
 
 // TestRangesMissNothing searches random shapes by ranges and one by one.
 func TestRangesMissNothing(t *testing.T) {
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
+	seed := suite.Seed(t)
 	r := rand.New(rand.NewPCG(seed, 3))
 	for range 300 {
 		s := GeoShape{Center: randomPoint(r), Box: r.IntN(2) == 0}

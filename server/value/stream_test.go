@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/cachedserver/cached/tests/suite"
 )
 
 func newStream() (*item, Stream) {
@@ -70,8 +72,7 @@ func randomPairs(r *rand.Rand) (pairs [][]byte, text string) {
 }
 
 func TestStreamsAgreeWithAModel(t *testing.T) {
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
+	seed := suite.Seed(t)
 	for round := range 20 {
 		r := rand.New(rand.NewPCG(seed, uint64(round)))
 		it, s := newStream()
@@ -133,8 +134,7 @@ func TestStreamsAgreeWithAModel(t *testing.T) {
 
 // TestGroupsAgreeWithAModel delivers, claims and acknowledges at random.
 func TestGroupsAgreeWithAModel(t *testing.T) {
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
+	seed := suite.Seed(t)
 	r := rand.New(rand.NewPCG(seed, 1))
 	it, s := newStream()
 	type nack struct {

@@ -6,6 +6,8 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
+
+	"github.com/cachedserver/cached/tests/suite"
 )
 
 // queue is a model of a stream whose entries groups read in order and acknowledge at random.
@@ -91,8 +93,7 @@ func (q *queue) referenced(id StreamID) bool {
 
 // TestTheLongestIdleComeFirst compares with sorting all that is pending.
 func TestTheLongestIdleComeFirst(t *testing.T) {
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
+	seed := suite.Seed(t)
 	q := newQueue(t, seed)
 	for now := int64(1); now < 6000; now++ {
 		q.step(now)
@@ -127,8 +128,7 @@ func TestTheLongestIdleComeFirst(t *testing.T) {
 
 // TestTrimmingLeavesWhatGroupsReferTo compares with looking at every entry.
 func TestTrimmingLeavesWhatGroupsReferTo(t *testing.T) {
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
+	seed := suite.Seed(t)
 	for round := range uint64(20) {
 		q := newQueue(t, seed+round)
 		for now := int64(1); now < 600; now++ {

@@ -41,8 +41,7 @@ func TestWhatTheClientSaysIsOneOrder(t *testing.T) {
 	if d == 0 {
 		h.trouble(0, rand.New(rand.NewPCG(1, 1)))
 	}
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
+	seed := suite.Seed(t)
 	for rnd := rand.New(rand.NewPCG(seed, 0)); time.Since(h.began) < d; {
 		h.trouble(rnd.IntN(4), rnd)
 	}

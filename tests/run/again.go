@@ -8,6 +8,7 @@ import (
 	"maps"
 	"os"
 	"os/exec"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -15,7 +16,8 @@ import (
 )
 
 // again runs once more what failed by a log of go test, with flags of go test. A test that
-// passes now depends on chance or on the machine: it is named, and is no failure.
+// passes now depends on the machine: it is named, and is no failure. A crash or a data race
+// is a failure at once.
 func again(log string, flags []string, to io.Writer) error {
 	f, err := os.Open(log)
 	if err != nil {
@@ -53,7 +55,7 @@ func again(log string, flags []string, to io.Writer) error {
 }
 
 // failures reads which tests of which packages failed. A package without a name of a test
-// failed as a whole: it did not compile, crashed or ran out of time.
+// failed as a whole: it did not compile or ran out of time. A crash or a data race is an error.
 func failures(log io.Reader) (map[string][]string, error) {
 	failed := map[string][]string{}
 	var names []string
@@ -64,8 +66,10 @@ func failures(log io.Reader) (map[string][]string, error) {
 			name, _, _ = strings.Cut(name, " ")
 			names = append(names, name)
 		}
-		if strings.HasPrefix(line, "panic: ") || strings.HasPrefix(line, "fatal error: ") {
+		if strings.HasPrefix(line, "panic: test timed out") {
 			names = append(names, whole)
+		} else if crash.MatchString(line) {
+			return nil, fmt.Errorf("not run again, since the load of a machine does not explain this: %s", strings.TrimSpace(line))
 		}
 		if rest, ok := strings.CutPrefix(line, "FAIL\t"); ok {
 			pkg, _, _ := strings.Cut(strings.TrimSpace(rest), " ")
@@ -90,6 +94,9 @@ func failures(log io.Reader) (map[string][]string, error) {
 	}
 	return failed, nil
 }
+
+// crash matches the first line of a panic, of a fatal error and of a report of the race detector.
+var crash = regexp.MustCompile(`^(panic: |fatal error: |WARNING: DATA RACE)`)
 
 // whole stands for all tests of a package.
 const whole = ""

@@ -27,3 +27,12 @@ FAIL
 		t.Errorf("%q, %v, want %q", got, err, want)
 	}
 }
+
+func TestACrashIsNotRunAgain(t *testing.T) {
+	for _, line := range []string{"panic: runtime error: index out of range", "fatal error: concurrent map writes", "WARNING: DATA RACE"} {
+		_, err := failures(strings.NewReader(line + "\n--- FAIL: TestA (0.10s)\nFAIL\tm/one\t0.2s\n"))
+		if err == nil || !strings.Contains(err.Error(), line) {
+			t.Errorf("%s: the error is %v", line, err)
+		}
+	}
+}

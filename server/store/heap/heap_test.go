@@ -82,8 +82,8 @@ func verify(t testing.TB, h *Heap, m model) {
 
 func TestHeapAgainstAMapOfSlices(t *testing.T) {
 	for _, c := range []struct{ page, maxLen int }{{4 << 10, 900}, {32 << 10, 300}, {64 << 10, 16000}, {64 << 10, 40}} {
-		seed := rand.Uint64()
-		t.Logf("seed %d, page %d, blocks to %d", seed, c.page, c.maxLen)
+		seed := suite.Seed(t)
+		t.Logf("page %d, blocks to %d", c.page, c.maxLen)
 		a := NewArena()
 		h := New(a, c.page)
 		h.Tight = new(atomic.Bool)
@@ -139,8 +139,7 @@ func TestCompactionBringsDriftedSizesBack(t *testing.T) {
 }
 
 func TestArenaRunsAreZeroAndMerge(t *testing.T) {
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
+	seed := suite.Seed(t)
 	rng := rand.New(rand.NewPCG(seed, 5))
 	a := NewArena()
 	defer a.Close()

@@ -9,7 +9,6 @@ import (
 	"reflect"
 	"strings"
 	"testing"
-	"time"
 	"unicode/utf8"
 
 	"github.com/cachedserver/cached/tests/suite"
@@ -103,8 +102,7 @@ func (w *writer) damage(text []byte) []byte {
 // What is taken and what it means is as encoding/json has it, but for strings that are not Unicode, numbers
 // out of range and texts that nest too deep, which are refused.
 func TestTextsMeanWhatTheySay(t *testing.T) {
-	seed := uint64(time.Now().UnixNano())
-	t.Logf("seed %d", seed)
+	seed := suite.Seed(t)
 	for round := range uint64(suite.Rounds(300, 100_000)) {
 		w := writer{Rand: rand.New(rand.NewPCG(seed, round)), spaced: round%2 == 0}
 		w.value(5)
