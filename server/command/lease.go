@@ -251,7 +251,7 @@ func (c *Call) keep(key []byte) {
 // reply writes an answer.
 func (a *answer) reply(c *Call) {
 	if a.brief && a.state == stateHit && !a.tagged {
-		a.replyBrief(c, a.val)
+		c.replyBrief(a.val, a.age)
 		return
 	}
 	c.Out.Array(5 + oneIf(a.tagged))
@@ -273,10 +273,10 @@ func (a *answer) reply(c *Call) {
 
 // replyBrief answers a hit in one string. The age stands behind the value, so that a
 // client has the value where it came.
-func (a *answer) replyBrief(c *Call, val []byte) {
-	var age [8]byte
-	binary.BigEndian.PutUint64(age[:], uint64(a.age))
-	c.Out.BulkOf(val, age[:])
+func (c *Call) replyBrief(val []byte, age int64) {
+	var tail [8]byte
+	binary.BigEndian.PutUint64(tail[:], uint64(age))
+	c.Out.BulkOf(val, tail[:])
 }
 
 // replyTags writes the hashes of the tags, if they are wanted.
@@ -309,7 +309,7 @@ func (c *Call) replyPlain(key []byte, o leaseOptions) (done, ok bool) {
 // replyHit answers a hit; a large value is sent from where it lies.
 func (a *answer) replyHit(c *Call, v store.Value) {
 	if a.brief && !a.tagged && v.Len() < store.PinMin {
-		a.replyBrief(c, v.Bytes())
+		c.replyBrief(v.Bytes(), a.age)
 		return
 	}
 	c.Out.Array(5 + oneIf(a.tagged))
@@ -365,7 +365,23 @@ func (o *options) lease() int64 {
 // window takes a time that something is kept, ms.
 func (o *options) window() int64 { return min(o.natural(ErrWindow), value.MaxMs) }
 
+// replyBriefHit answers the most common call, LEASE key BRIEF of a fresh value, without
+// decoding its Lease. False: it is another call, and nothing was done.
+func (c *Call) replyBriefHit() bool {
+	if c.argc() != 3 || string(c.Args[2]) != "BRIEF" {
+		return false
+	}
+	val, filled, ok := c.DB.GetFresh(c.Args[1], c.Now)
+	if ok {
+		c.replyBrief(val, max(c.Now-filled, 0))
+	}
+	return ok
+}
+
 func leaseRead(c *Call) {
+	if c.replyBriefHit() {
+		return
+	}
 	o, ok := readLeaseOptions(c)
 	if !ok {
 		return
@@ -419,6 +435,9 @@ func (c *Call) replyWrongType() {
 // leaseQuick answers LEASE if that takes no change: it is told to leave all as it is,
 // and says false where the whole command has to run.
 func leaseQuick(c *Call) bool {
+	if c.replyBriefHit() {
+		return true
+	}
 	o, ok := readLeaseOptions(c)
 	if !ok {
 		return true // the error is replied

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/cachedserver/cached/tests/suite"
 )
 
 // leaseContent is all that a node holds and that has not expired, in order, with what is
@@ -55,8 +57,7 @@ func leaseWords(rng *rand.Rand, tokens []string) []string {
 // TestLeasesAreTheSameOnAllReplicas runs random histories on two nodes, and their
 // effects, as a log keeps them, on a third.
 func TestLeasesAreTheSameOnAllReplicas(t *testing.T) {
-	seed := rand.Uint64()
-	t.Log("seed", seed)
+	seed := suite.Seed(t)
 	rng := rand.New(rand.NewPCG(seed, 1))
 	a, b, log := newRig(t), newRig(t), newRig(t)
 	a.call.Kept = true
@@ -86,6 +87,39 @@ func TestLeasesAreTheSameOnAllReplicas(t *testing.T) {
 				t.Fatalf("step %d, %q: it holds\n%s\nits log gives\n%s", step, words, want, got)
 			}
 		}
+	}
+}
+
+// TestABriefHitIsTheSameWithFurtherOptions compares replyBriefHit with the general way, which
+// any further option takes.
+func TestABriefHitIsTheSameWithFurtherOptions(t *testing.T) {
+	rng := rand.New(rand.NewPCG(suite.Seed(t), 2))
+	short, long := newRig(t), newRig(t)
+	tokens, hits := []string{"0-0"}, 0
+	for step := range uint64(5000) {
+		short.call.Now += rng.Int64N(12)
+		long.call.Now = short.call.Now
+		short.call.Rand, long.call.Rand = NewRand(step), NewRand(step)
+		key, words := fmt.Sprint("k", rng.IntN(4)), leaseWords(rng, tokens)
+		if rng.IntN(4) == 0 {
+			words = []string{"LEASEFILL", key, "*", "VALUE", "v", "PX", "60", "STALE", "30", "TAGS", "1", "t2"}
+		}
+		short.do(words...)
+		long.do(words...)
+		got, want := short.do("LEASE", key, "BRIEF"), long.do("LEASE", key, "FOR", "5000", "BRIEF")
+		if got != want {
+			t.Fatalf("step %d: %s, want %s", step, got, want)
+		}
+		if i := strings.Index(got, "0-"); i > 0 {
+			tokens = append(tokens[max(len(tokens)-8, 0):], strings.Trim(strings.Fields(got[i:])[0], `"`))
+		}
+		hits += oneIf(strings.HasPrefix(got, `"v`))
+	}
+	if got, want := short.ks.Stats(), long.ks.Stats(); got.Hits != want.Hits || got.Misses != want.Misses || hits < 500 {
+		t.Errorf("%d hits and %d misses, want %d and %d; %d brief hits", got.Hits, got.Misses, want.Hits, want.Misses, hits)
+	}
+	if got, want := leaseContent(t, short), leaseContent(t, long); got != want {
+		t.Errorf("it holds\n%s\nwant\n%s", got, want)
 	}
 }
 

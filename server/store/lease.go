@@ -95,6 +95,30 @@ func (db *DB) FindLeased(key []byte, touch bool) (payload []byte, ok bool) {
 	return s.lend(s.value(e)), true
 }
 
+// GetFresh is Get for a key of the family whose value is fresh, is smaller than PinMin and
+// has no early refresh. It also returns when the value came. For any other key it returns
+// false and leaves no trace.
+func (db *DB) GetFresh(key []byte, now int64) (val []byte, filled int64, ok bool) {
+	s, hash := db.v.stripeOf(key)
+	handle, e := s.findEntry(s.dbs[db.n], hash, key)
+	if handle == 0 || !e.leased() || e.expired(db.v.cutoff) {
+		return nil, 0, false
+	}
+	payload := s.value(e)
+	val, filled, ok = value.FreshValue(payload, now)
+	if !ok || len(val) >= PinMin || !s.current(payload) {
+		return nil, 0, false
+	}
+	if !db.v.noTouch {
+		s.touch(handle, e, hash, db.v.now)
+	}
+	if s.prefixes != nil {
+		s.prefixes.read(key, true)
+	}
+	s.hits++
+	return s.lend(val), filled, true
+}
+
 // Current tells whether no tag of the payload of a key was invalidated since it was
 // filled.
 func (db *DB) Current(key, payload []byte) bool {

@@ -141,6 +141,15 @@ func LeaseFresh(b []byte) int64 { return ms(b[10:]) }
 // LeaseFilled tells whether a payload has a value.
 func LeaseFilled(b []byte) bool { return Form(b[2]&formBits) == Filled }
 
+// FreshValue returns the value of a payload and when it came. Not ok: there is none, it is
+// not fresh now, or it has an early refresh.
+func FreshValue(b []byte, now int64) (val []byte, filled int64, ok bool) {
+	if fresh := LeaseFresh(b); b[2]&^hasClaim != byte(Filled) || fresh != 0 && fresh <= now {
+		return nil, 0, false
+	}
+	return b[LeaseLen(b):], ms(b[4:]), true
+}
+
 // EachTag calls f for the hashes of the tags of a payload, with the number of the
 // lease that it came with, until f returns false; then it returns false, too.
 func EachTag(b []byte, f func(tag uint32, born uint64) bool) bool {
