@@ -74,7 +74,12 @@ func (g generator) newOfValkey() []string {
 	n := 2 + g.IntN(5)
 	words := []string{"GEOSEARCH", "geo", "BYPOLYGON", strconv.Itoa(n)}
 	for range n {
-		words = append(words, g.coordinate(180), g.coordinate(85))
+		// Valkey 9.1 misses members of some polygons that span half the Earth. TestRangesMissNothingOfAPolygon has those.
+		lon := g.coordinate(80)
+		for lon == "180" || lon == "-180" {
+			lon = g.coordinate(80)
+		}
+		words = append(words, lon, g.coordinate(85))
 	}
 	return append(words, g.pick("ASC", "DESC", "WITHHASH"), g.pick("WITHDIST", "WITHCOORD"))
 }

@@ -206,6 +206,9 @@ func (s *GeoShape) cells() (cells [9]geoCell) {
 		step--
 		c = geoEncode(s.Center, GeoLatMax, step)
 	}
+	if s.Corners != nil && !c.covers(bounds) {
+		return [9]geoCell{{0, 1}, {1, 1}, {2, 1}, {3, 1}} // the whole map
+	}
 	a := c.area()
 	for i, w := range around {
 		if step >= 2 && (w.dy < 0 && a.min.Lat < bounds.min.Lat || w.dy > 0 && a.max.Lat > bounds.max.Lat ||

@@ -58,13 +58,7 @@ func TestRangesMissNothing(t *testing.T) {
 			if _, in := s.Contains(PointOf(p.Score())); !p.Valid() || !in || !inside(s.bounds(), p) {
 				continue
 			}
-			found, score := 0, p.Score()
-			for from, to := range s.Ranges {
-				if from <= score && score < to {
-					found++
-				}
-			}
-			if found != 1 {
+			if found := rangesWith(&s, p.Score()); found != 1 {
 				t.Fatalf("%+v contains %v, which is in %d ranges", s, p, found)
 			}
 		}
@@ -73,4 +67,46 @@ func TestRangesMissNothing(t *testing.T) {
 
 func inside(a geoArea, p GeoPoint) bool {
 	return a.min.Lon <= p.Lon && p.Lon <= a.max.Lon && a.min.Lat <= p.Lat && p.Lat <= a.max.Lat
+}
+
+// TestRangesMissNothingOfAPolygon has polygons of all sizes, also thin ones around most of the Earth,
+// whose centre on the sphere is far outside them.
+func TestRangesMissNothingOfAPolygon(t *testing.T) {
+	r := rand.New(rand.NewPCG(suite.Seed(t), 4))
+	checked := 0
+	for range 3_000 {
+		at, width, height := randomPoint(r), 720*math.Pow(r.Float64(), 4), 340*math.Pow(r.Float64(), 8)
+		near := func() GeoPoint {
+			lon, lat := at.Lon+(r.Float64()-0.5)*width, at.Lat+(r.Float64()-0.5)*height
+			return GeoPoint{max(-180, min(lon, 180)), max(-GeoLatMax, min(lat, GeoLatMax))}
+		}
+		corners := make([]GeoPoint, 3+r.IntN(4))
+		for i := range corners {
+			corners[i] = near()
+		}
+		var s GeoShape
+		s.Surround(corners)
+		for range 30 {
+			score := near().Score()
+			if _, in := s.Contains(PointOf(score)); !in {
+				continue
+			}
+			checked++
+			if found := rangesWith(&s, score); found != 1 {
+				t.Fatalf("%+v contains %v, which is in %d ranges", s, PointOf(score), found)
+			}
+		}
+	}
+	if checked < 3_000 {
+		t.Errorf("only %d positions were inside", checked)
+	}
+}
+
+func rangesWith(s *GeoShape, score float64) (n int) {
+	for from, to := range s.Ranges {
+		if from <= score && score < to {
+			n++
+		}
+	}
+	return n
 }

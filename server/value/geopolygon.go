@@ -48,6 +48,18 @@ func (s *GeoShape) frame() geoArea {
 	return f
 }
 
+// covers tells whether the cell and its neighbours hold all of a frame. They may not: the centre of a
+// very wide polygon is far outside its frame, across the 180th meridian or near a pole.
+func (c geoCell) covers(f geoArea) bool {
+	if c.bits>>(2*c.step) != 0 {
+		return false // beyond the edge of the map
+	}
+	a := c.area()
+	width, height := a.max.Lon-a.min.Lon, a.max.Lat-a.min.Lat
+	return a.min.Lon-width <= f.min.Lon && f.max.Lon <= a.max.Lon+width &&
+		a.min.Lat-height <= f.min.Lat && f.max.Lat <= a.max.Lat+height
+}
+
 // reachOf is how far the frame's corners are from the centre.
 func (s *GeoShape) reachOf(f geoArea) (reach float64) {
 	for _, p := range []GeoPoint{f.min, f.max, {f.min.Lon, f.max.Lat}, {f.max.Lon, f.min.Lat}} {
