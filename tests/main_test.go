@@ -14,6 +14,9 @@ import (
 
 func TestMain(m *testing.M) {
 	suite.Waiting()
+	if !suite.IsAlone() {
+		suite.CollectSeldom()
+	}
 	code := m.Run()
 	peer.Clean()
 	os.Exit(code)

@@ -19,7 +19,6 @@ import (
 
 	"github.com/cachedserver/cached/cluster/bus/sim"
 	"github.com/cachedserver/cached/cluster/group"
-	"github.com/cachedserver/cached/tests/suite"
 )
 
 // The model of one register: set, cas, get. The output of an operation whose
@@ -368,11 +367,7 @@ func try(t *testing.T, seed int, length time.Duration) (operations, leases int) 
 
 // TestHistoriesUnderFaultsAreLinearizable plays GROUP_SEEDS=n seeds from GROUP_SEED on.
 func TestHistoriesUnderFaultsAreLinearizable(t *testing.T) {
-	first, seeds := number("GROUP_SEED", 1), suite.Rounds(1, 12)
-	if os.Getenv("GROUP_SEED") != "" {
-		seeds = 1
-	}
-	seeds = number("GROUP_SEEDS", seeds)
+	first, seeds := number("GROUP_SEED", 1), number("GROUP_SEEDS", 1)
 	operations, leases := 0, 0
 	for seed := first; seed < first+seeds; seed++ {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
@@ -389,7 +384,7 @@ func TestHistoriesUnderFaultsAreLinearizable(t *testing.T) {
 // TestShortHistories plays many short ones, GROUP_SHORT=n from GROUP_SEED on.
 func TestShortHistories(t *testing.T) {
 	side := runtime.GOMAXPROCS(0) // so many at a time
-	first, seeds := number("GROUP_SEED", 1), number("GROUP_SHORT", suite.Rounds(10, 100))
+	first, seeds := number("GROUP_SEED", 1), number("GROUP_SHORT", 10)
 	for i := range side {
 		t.Run(fmt.Sprint(i), func(t *testing.T) {
 			t.Parallel()

@@ -10,13 +10,12 @@ import (
 
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/engine"
-	"github.com/cachedserver/cached/tests/suite"
 )
 
 // TestScriptsInFlightTogether has clients raise and read the counters of one partition without a pause, so
 // that a fault meets runs that lie on top of each other, some of them committed.
 func TestScriptsInFlightTogether(t *testing.T) {
-	first, seeds := played(suite.Rounds(2, 20))
+	first, seeds := played(2)
 	for seed := first; seed < first+seeds; seed++ {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			dir := shm(t)

@@ -12,14 +12,13 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/server/shard"
-	"github.com/cachedserver/cached/tests/suite"
 )
 
 // TestTransactionsInOnePartition has clients of all nodes combine keys of any slots, and two
 // databases, while nodes and links fail: the whole keyspace is one history.
 // CHAOS_SIM=n plays n seeds.
 func TestTransactionsInOnePartition(t *testing.T) {
-	first, seeds := played(suite.Rounds(1, 20))
+	first, seeds := played(1)
 	for seed := first; seed < first+seeds; seed++ {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			w, d := combined(t, uint64(seed), 1, false, func(w *world, d *diary) {
@@ -33,7 +32,7 @@ func TestTransactionsInOnePartition(t *testing.T) {
 // TestTransactionsOverPartitions is the same with keys in several partitions: each transaction is
 // committed in all of them or in none.
 func TestTransactionsOverPartitions(t *testing.T) {
-	first, seeds := played(suite.Rounds(1, 20))
+	first, seeds := played(1)
 	for seed := first; seed < first+seeds; seed++ {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			w, d := combined(t, uint64(seed), shares, false, func(w *world, d *diary) {
@@ -47,7 +46,7 @@ func TestTransactionsOverPartitions(t *testing.T) {
 // TestShortHistoriesOverPartitions is the same with one fault each, so that a seed costs 0.15 s of processor time and
 // very many can be played. Most have 4 partitions: the fewer there are, the more transactions meet.
 func TestShortHistoriesOverPartitions(t *testing.T) {
-	first, seeds := played(suite.Rounds(4, 40))
+	first, seeds := played(4)
 	for seed := first; seed < first+seeds; seed++ {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			parts := 4

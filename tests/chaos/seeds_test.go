@@ -38,9 +38,9 @@ func TestSimulationIsDeterministic(t *testing.T) {
 		{group, "TestShortHistories", "GROUP_SEED", "GROUP_SHORT", seeds},
 		{group, "TestHistoriesUnderFaultsAreLinearizable", "GROUP_SEED", "GROUP_SEEDS", max(seeds/10, 2)},
 		{".", "TestSimulation", "CHAOS_SIM_SEED", "CHAOS_SIM", max(seeds/40, 2)},
-		{".", "TestTransactionsInOnePartition", "CHAOS_SIM_SEED", "CHAOS_SIM", max(seeds/20, 10)},
-		{".", "TestScriptsInFlightTogether", "CHAOS_SIM_SEED", "CHAOS_SIM", max(seeds/20, 10)},
-		{".", "TestTransactionsOverPartitions", "CHAOS_SIM_SEED", "CHAOS_SIM", max(seeds/20, 10)},
+		{".", "TestTransactionsInOnePartition", "CHAOS_SIM_SEED", "CHAOS_SIM", max(seeds/20, 20)},
+		{".", "TestScriptsInFlightTogether", "CHAOS_SIM_SEED", "CHAOS_SIM", max(seeds/20, 20)},
+		{".", "TestTransactionsOverPartitions", "CHAOS_SIM_SEED", "CHAOS_SIM", max(seeds/20, 20)},
 		{".", "TestShortHistoriesOverPartitions", "CHAOS_SIM_SEED", "CHAOS_SIM", seeds},
 		{".", "TestWhatAPartialFailureCosts", "CHAOS_SIM_SEED", "CHAOS_SIM", max(seeds/40, 5)},
 	} {

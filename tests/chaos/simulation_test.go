@@ -27,7 +27,6 @@ import (
 	"github.com/cachedserver/cached/server/shard"
 	"github.com/cachedserver/cached/server/store"
 	"github.com/cachedserver/cached/server/value"
-	"github.com/cachedserver/cached/tests/suite"
 )
 
 // The simulation: whole nodes of a cluster, from the network's frames up to the
@@ -653,7 +652,7 @@ func (w *world) keep() string {
 
 // TestSimulation plays whole clusters in virtual time. CHAOS_SIM=n plays n seeds.
 func TestSimulation(t *testing.T) {
-	first, seeds := played(suite.Rounds(1, 3))
+	first, seeds := played(1)
 	for seed := first; seed < first+seeds; seed++ {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) { simulate(t, uint64(seed), 3) })
 	}

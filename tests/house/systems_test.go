@@ -25,6 +25,7 @@ var systems = []string{"linux/arm64", "darwin/arm64", "windows/amd64", "freebsd/
 // at a tenth of its time: go vet would compile every dependency for each system.
 func TestEverySupportedSystemCompiles(t *testing.T) {
 	suite.Long(t)
+	suite.CollectSeldom()
 	for _, system := range systems {
 		t.Run(system, func(t *testing.T) {
 			list := packagesOn(t, system, "./...", "./cmd/cached")

@@ -12,6 +12,9 @@ import (
 // alone names the test that this process was started for.
 const alone = "SUITE_ALONE"
 
+// IsAlone reports whether RunsAlone has started this process.
+func IsAlone() bool { return os.Getenv(alone) != "" }
+
 // RunsAlone runs the test in a process of its own, and reports that it has: the caller
 // returns then. In that process it returns false, and the test goes on.
 //
