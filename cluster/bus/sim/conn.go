@@ -161,11 +161,7 @@ func (p *pipe) write(b []byte) (int, error) {
 	p.last = at
 	p.queue = append(p.queue, segment{at: at, b: append([]byte(nil), b...)})
 	p.bytes += len(b)
-	if delay > 0 {
-		time.AfterFunc(time.Until(at), p.signal)
-	} else {
-		p.change.Broadcast()
-	}
+	p.signalAt(at)
 	return len(b), nil
 }
 
@@ -227,9 +223,19 @@ func (p *pipe) limit(field *time.Time, t time.Time) {
 	defer p.mu.Unlock()
 	*field = t
 	if !t.IsZero() {
-		time.AfterFunc(time.Until(t), p.signal)
+		p.signalAt(t)
 	}
 	p.change.Broadcast()
+}
+
+// signalAt wakes the pipe's goroutines at a time. It starts no timer that is already due: in
+// virtual time, Go 1.26 crashes under the race detector if two threads do that at once.
+func (p *pipe) signalAt(t time.Time) {
+	if wait := time.Until(t); wait > 0 {
+		time.AfterFunc(wait, p.signal)
+	} else {
+		p.change.Broadcast()
+	}
 }
 
 // forget takes a direction that nobody reads any more off its link.
