@@ -26,8 +26,9 @@ func (l *leadership) scheduleHeartbeats() {
 	l.heartbeatTimer.Reset(alarm.UntilNext(l.group.opts.Timings.heartbeatInterval()))
 }
 
-// heartbeatLoop has Raft send heartbeats while this replica leads. It is a goroutine of its own,
-// since VerifyLeader may wait for Raft's main thread, which may wait for watch.
+// heartbeatLoop has Raft send heartbeats while this replica leads, and releases the log that is held
+// for peers that do not answer them. It is a goroutine of its own, since VerifyLeader may wait for
+// Raft's main thread, which may wait for watch.
 func (l *leadership) heartbeatLoop(stop <-chan struct{}) {
 	defer l.wg.Done()
 	for {
@@ -39,6 +40,7 @@ func (l *leadership) heartbeatLoop(stop <-chan struct{}) {
 		if r := l.group.raft(); r.State() == raft.Leader {
 			r.VerifyLeader() // the future is of no use: it counts answers to older requests too
 			l.scheduleHeartbeats()
+			l.group.peers.expire(l.group.opts.Now())
 		}
 	}
 }

@@ -28,7 +28,7 @@ const entryOverhead = 128
 //	index of entries.at(i) = first + i
 //	anchor.index = first - 1   its term is kept, since it is asked for
 //	first <= applied + 1
-//	first <= every hold
+//	first <= every hold        of a log on disk, the first index there
 //
 // After an install the log is empty behind its anchor, the last entry that the
 // snapshot covers. Raft still believes in the log's old end (it cannot be told
@@ -377,15 +377,14 @@ func (l *log) trimTo(most int64) {
 func (l *log) kept() (bytes int64, from uint64) {
 	bytes, from = l.budget.idleLimit(), l.applied+1
 	if l.disk != nil {
-		from = l.last() // all is on disk
-	} else {
-		r := l.retention(l.first, l.applied)
-		if r.from != 0 {
-			from = min(from, r.from)
-		}
-		if r.stalled {
-			bytes = max(bytes, l.budget.limit(l.bytes)/2)
-		}
+		return bytes, l.last() // all is on disk, also what is held (DeleteRange)
+	}
+	r := l.retention(l.first, l.applied)
+	if r.from != 0 {
+		from = min(from, r.from)
+	}
+	if r.stalled {
+		bytes = max(bytes, l.budget.limit(l.bytes)/2)
 	}
 	for h := range l.holds {
 		from = min(from, h.from)

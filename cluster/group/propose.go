@@ -227,7 +227,6 @@ func (p *proposals) reap() {
 		}
 		idle = 0
 		if refused {
-			p.group.peers.expire(p.group.opts.Now()) // the log may be held for one that is gone
 			p.room()
 		}
 		if oldest == nil {

@@ -233,3 +233,55 @@ func TestAnOldSnapshotDoesNotReplaceTheOneThatWasInstalled(t *testing.T) {
 		}
 	})
 }
+
+// TestADurableLogIsNotHeldForAReplicaThatWasFilledAndIsGone cuts a replica off as soon as it is
+// filled. A log on disk refuses no write, so the leader must let go by itself.
+func TestADurableLogIsNotHeldForAReplicaThatWasFilledAndIsGone(t *testing.T) {
+	bubble(t, func(t *testing.T, l *lab) {
+		l.budget = 64 << 10
+		s, all := durables(l)
+		defer s.closeDisks()
+		defer l.close()
+		lead := l.leader(all)
+		late := others(all, lead)[0]
+		rest := others(all, late)
+		first := func() uint64 {
+			index, _ := s.disks[lead.node].log.Store(wal.Key{Group: 1, Generation: 1}).FirstIndex()
+			return index
+		}
+		write := func() {
+			for range 200 {
+				l.must(rest, op{Kind: "set", Key: "k", Value: strings.Repeat("x", 500)})
+			}
+		}
+		l.sim.Partition([]string{late.node}, nodesOf(rest))
+		write()
+		var filledAt uint64
+		for try := 0; first() > filledAt; try++ { // the answer to a heartbeat may end the hold before the cut
+			if try == 10 {
+				t.Fatal("the log was never held")
+			}
+			time.Sleep(5*time.Second + time.Duration(try)*17*time.Millisecond) // a snapshot that is on its way fails
+			write()
+			mark := fmt.Sprint("try ", try)
+			l.must(rest, op{Kind: "set", Key: "k", Value: mark})
+			l.sim.HealAll()
+			l.eventually("it is filled", time.Minute, func() bool { return late.machine.get("k") == mark })
+			time.Sleep(time.Millisecond) // for its answer
+			l.sim.Partition([]string{late.node}, nodesOf(rest))
+			filledAt = late.Applied()
+			write()
+		}
+		if filledAt == 0 {
+			t.Fatal("the log was not cut, and the replica needed no snapshot")
+		}
+		if bytes := lead.LogBytes(); bytes > l.budget {
+			t.Errorf("the log has %d bytes in memory, and a budget of %d", bytes, l.budget)
+		}
+		time.Sleep(11 * time.Second)
+		write()
+		if first() <= filledAt {
+			t.Errorf("the log still begins at %d", first())
+		}
+	})
+}
