@@ -310,10 +310,11 @@ func TestMirrorOfCaches(t *testing.T) {
 	v.awaitReply(t, "GET page:1", "(nil)")
 	n.awaitReply(t, "GET page:1", "(nil)")
 
-	fill(w, "page:3", "a")
+	w.do(t, "SET page:3 a")
 	v.awaitReply(t, "GET page:3", `"a"`)
 	w.do(t, "FLUSHALL")
 	n.awaitReply(t, "GET page:2", "(nil)")
+	time.Sleep(1500 * time.Millisecond) // by now the copy of a read-through value would be gone
 	if got := n.do(t, "GET other:1"); got != `"theirs"` {
 		t.Errorf("after FLUSHALL a key of another prefix: %s", got)
 	}

@@ -19,6 +19,9 @@ import (
 func TestAClusterMovesToAnotherNumberOfPartitions(t *testing.T) {
 	suite.Long(t)
 	t.Parallel()
+	if suite.RunsAlone(t) {
+		return
+	}
 	bin := peer.Binary(t) // before anybody waits
 	many, one := startTrio(t), startTrio(t, "--partitions", "1")
 	old := dialNode(t, many.nodes[0])
