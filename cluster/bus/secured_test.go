@@ -34,7 +34,7 @@ func guarded(t *testing.T, name string, s *secret.Secret, only bool) *bus.Bus {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { b.Close() })
-	b.Handle(1, func(r bus.Request) { r.Reply(r.Body) })
+	b.Handle(1, func(r bus.Request) { r.Reply(bytes.Clone(r.Body)) })
 	return b
 }
 
@@ -233,7 +233,7 @@ func TestClearConnectionEndsWithTheSwitch(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer b.Close()
-	b.Handle(1, func(r bus.Request) { r.Reply(r.Body) })
+	b.Handle(1, func(r bus.Request) { r.Reply(bytes.Clone(r.Body)) })
 	clear := guarded(t, "c", nil, false)
 	clear.SetResolver(func(bus.NodeID) string { return b.Addr() })
 	failed := make(chan error, 1)

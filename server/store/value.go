@@ -110,7 +110,11 @@ func (v Value) Pin() *Pin {
 	d.share()
 	r := heap.Run(d.run())
 	v.s.ks.pins.take(r)
-	return &Pin{ks: v.s.ks, run: r, bytes: v.Bytes()}
+	b := v.s.value(v.e()) // not by Bytes, which only lends them
+	if v.e().leased() {
+		b = b[value.LeaseLen(b):]
+	}
+	return &Pin{ks: v.s.ks, run: r, bytes: b}
 }
 
 // Integers take the fewest bytes that hold them, little-endian, sign in the
