@@ -14,7 +14,7 @@ var reasons = map[string]string{
 		"With ZRANGE in pipelines the client is the limit: see the row of a server that answers a constant.",
 	"documents": "JSON.SET parses and checks the text, which SET only copies. The longer the pipeline, the less else there is to pay for.",
 	"large":     "Only strings are stored where they were received. Any other value is copied while its stripe is locked.",
-	"sdk":       "A hit asks for the value's age and for a lease in the same command. The client also counts the callers of the id, so that they can share a load, and reads the age. No one of these steps takes more than 1 % of its time.",
+	"sdk":       "A hit asks for the value's age and for a lease in the same command. The client also counts the callers of the id, so that they can share a load, and reads the age. Together these steps take about a twentieth of its time.",
 	"cluster": "A write is acknowledged when a majority has it, and Redis's is not; three nodes and the client share two cores. " +
 		"The relay meets the goals of SET with 50 connections, so the machine does not rule them out. " +
 		"With 50 connections the kernel takes half of the nodes' time, most of it to send; applying the write three times takes a sixth, Raft's main loop a twentieth. " +
