@@ -504,12 +504,12 @@ func TestNoNodeHoldsMoreThanItsBound(t *testing.T) {
 // twice, is room again.
 func fills(t *testing.T, what string, write func(n int) string) {
 	t.Helper()
-	for n := range 8000 { // garbage that was collected meanwhile has made room for some
+	for n := range 2000 {
 		if strings.Contains(write(n), "OOM") {
 			return
 		}
 	}
-	t.Errorf("%s wrote 32 MB into a cluster that was full", what)
+	t.Errorf("%s wrote 8 MB into a cluster that was full", what)
 }
 
 func TestAFullClusterRefusesWrites(t *testing.T) {

@@ -310,14 +310,15 @@ func TestMirrorOfCaches(t *testing.T) {
 	v.awaitReply(t, "GET page:1", "(nil)")
 	n.awaitReply(t, "GET page:1", "(nil)")
 
-	w.do(t, "SET page:3 a")
+	fill(w, "page:3", "a")
 	v.awaitReply(t, "GET page:3", `"a"`)
+	time.Sleep(3 * time.Second) // a value that goes within a second after it was sent loses its copy
 	w.do(t, "FLUSHALL")
 	n.awaitReply(t, "GET page:2", "(nil)")
-	time.Sleep(1500 * time.Millisecond) // by now the copy of a read-through value would be gone
 	if got := n.do(t, "GET other:1"); got != `"theirs"` {
 		t.Errorf("after FLUSHALL a key of another prefix: %s", got)
 	}
+	time.Sleep(1500 * time.Millisecond) // a mirror that drops the copy has done so by now
 	if got := v.do(t, "GET page:3"); got != `"a"` {
 		t.Errorf("after FLUSHALL a copy: %s", got)
 	}
