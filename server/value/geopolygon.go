@@ -50,6 +50,8 @@ func (s *GeoShape) frame() geoArea {
 
 // covers tells whether the cell and its neighbours hold all of a frame. They may not: the centre of a
 // very wide polygon is far outside its frame, across the 180th meridian or near a pole.
+// Unlike reaches, which chooses the size of cells as Redis does, it takes no neighbour from the other
+// side of the map.
 func (c geoCell) covers(f geoArea) bool {
 	if c.bits>>(2*c.step) != 0 {
 		return false // beyond the edge of the map
