@@ -68,7 +68,7 @@ func TestWordsThatAreNoSubcommand(t *testing.T) {
 		{[]string{"status", "-addr", "127.0.0.1:1"}, 1, "no node answers at 127.0.0.1:1"},
 		{[]string{"hotkeys", "--to=127.0.0.1:1"}, 1, "no node answers at 127.0.0.1:1"},
 		{[]string{"hotkeys", "--addr=1"}, 1, "no node answers at 127.0.0.1:1"},
-		{[]string{"status", "--password-file", "missing"}, 1, "no node answers"},
+		{[]string{"status", "--addr", "127.0.0.1:1", "--password-file", "missing"}, 1, "no node answers"},
 		{[]string{"secret"}, 2, "--new and --rotate"},
 		{[]string{"recover"}, 2, "--lost"},
 		{[]string{"partitions", "--watch", "--verify"}, 2, "[verify watch]"},
