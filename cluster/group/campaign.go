@@ -17,10 +17,26 @@ import (
 //     (lazy_follower.go), which have all of it.
 //
 // An election may begin at any time: when it does is no matter of safety.
+//
+// Raft's own looks would only wake a follower that hears its leader. So a heartbeat makes Raft's
+// timeout long, and sets electionTimer, whose end makes it short again.
 
 // electionTimeout is how long a leader has been silent when the n-th voter behind it campaigns.
 func (t Timings) electionTimeout(n int) time.Duration {
-	return t.Heartbeat*3/2 + time.Duration(n)*t.Heartbeat/4
+	return t.Heartbeat*5/4 + time.Duration(n)*t.Heartbeat/4
+}
+
+// followerTimeout is Raft's HeartbeatTimeout on a follower that hears its leader.
+func (t Timings) followerTimeout() time.Duration { return 20 * t.Heartbeat }
+
+// heardLeader is called at each heartbeat.
+func (l *leadership) heardLeader() {
+	g := l.group
+	l.heardAt.Store(int64(time.Since(l.began)))
+	if long := g.opts.Timings.followerTimeout(); g.raft().State() == raft.Follower && g.raftTimeout() != long {
+		g.setRaftTimeout(long)
+	}
+	l.electionTimer.Reset(g.opts.Timings.electionTimeout(0))
 }
 
 // leaderTimedOut reports whether this replica's leader says nothing any more. A candidate may
@@ -31,22 +47,28 @@ func (g *Group) leaderTimedOut() bool {
 }
 
 // silence is how long a follower has not heard its leader.
-func (g *Group) silence() time.Duration { return time.Since(g.raft().LastContact()) }
+func (g *Group) silence() time.Duration {
+	l := &g.leadership
+	return min(time.Since(g.raft().LastContact()), time.Since(l.began)-time.Duration(l.heardAt.Load()))
+}
 
-// campaign is called when no heartbeat has come for a while. It has Raft look at once, which it
-// does when its timeout is made shorter.
+// campaign is called when no heartbeat has come for a while. A voter waits for its turn. Then Raft
+// is made to look at once, which it does when its timeout is made shorter.
 func (l *leadership) campaign() {
-	g := l.group
+	g, t := l.group, l.group.opts.Timings
 	_, leader := g.raft().LeaderWithID()
-	if leader == "" || g.raft().State() != raft.Follower || !g.isCandidate() {
+	switch state := g.raft().State(); {
+	case state == raft.Leader:
+		g.setRaftTimeout(t.leaderTimeout())
 		return
+	case state == raft.Follower && leader != "" && g.isCandidate():
+		if rest := t.electionTimeout(g.campaignRank(ServerID(leader))) - g.silence(); rest > 0 {
+			l.electionTimer.Reset(rest)
+			return
+		}
+		g.setRaftTimeout(t.followerTimeout())
 	}
-	if rest := g.opts.Timings.electionTimeout(g.campaignRank(ServerID(leader))) - g.silence(); rest > 0 {
-		l.electionTimer.Reset(rest)
-		return
-	}
-	_ = g.raft().ReloadConfig(g.reloadable(g.opts.Timings.Heartbeat * 2))
-	_ = g.raft().ReloadConfig(g.reloadable(g.opts.Timings.Heartbeat))
+	g.setRaftTimeout(t.Heartbeat)
 }
 
 // campaignRank counts the voters between a leader and this replica.

@@ -1,5 +1,7 @@
 package group
 
+import "time"
+
 // HearOfLoss is Raft's word that leadership was lost.
 func (g *Group) HearOfLoss() { g.leadership.lost() }
 
@@ -24,3 +26,6 @@ func (b *Budget) TakeSnapshotTurn() (done func()) {
 
 // Committed is how far entries are committed, as this replica knows and tells followers.
 func (g *Group) Committed() uint64 { return g.committed() }
+
+// RaftContact is when a follower's Raft heard of its leader last.
+func (g *Group) RaftContact() time.Time { return g.raft().LastContact() }

@@ -26,6 +26,7 @@ type Group struct {
 	voteLease  voteLease
 	peers      peers
 	fastPath   fastPath
+	quiet      quiet
 	broken     atomic.Bool
 	witness    atomic.Bool // this replica votes, and has no state (witness.go)
 	nudging    atomic.Bool
@@ -77,14 +78,18 @@ func (g *Group) assemble() {
 	g.applier = applier{group: g, machine: g.opts.Machine}
 	g.snapshots = snapshots{group: g, disk: disk.Snapshots, arriving: map[uint64]*arrival{}}
 	g.proposals = proposals{group: g}
-	g.leadership = leadership{group: g, raft: make(chan bool, 16), electionTimer: time.NewTimer(g.opts.Timings.electionTimeout(0))}
+	g.leadership = leadership{group: g, began: time.Now(), raft: make(chan bool, 16), electionTimer: time.NewTimer(g.opts.Timings.electionTimeout(0))}
 	g.leadership.heartbeatTimer = time.NewTimer(g.opts.Timings.heartbeatInterval())
 	g.lease = lease{group: g}
 	g.peers = peers{group: g, known: map[ServerID]*peer{}}
 	g.wire = newWire(g)
 	g.fastPath = fastPath{group: g, wake: make(chan struct{}, 1)}
 	g.log.room, g.log.retention = g.proposals.room, g.peers.retention
-	g.log.onStoring, g.log.onStored = g.fastPath.onStoring, g.fastPath.onStored
+	g.log.onStoring = g.fastPath.onStoring
+	g.log.onStored = func(entries []*raft.Log) {
+		g.fastPath.onStored(entries)
+		g.quiet.end()
+	}
 	g.log.unreadable = g.unreadable
 }
 
@@ -205,12 +210,15 @@ func (g *Group) config() *raft.Config {
 	return c
 }
 
-// reloadable returns what may change in a running Raft: its timeouts.
-func (g *Group) reloadable(heartbeat time.Duration) raft.ReloadableConfig {
+// raftTimeout is Raft's HeartbeatTimeout.
+func (g *Group) raftTimeout() time.Duration { return g.raft().ReloadableConfig().HeartbeatTimeout }
+
+// setRaftTimeout changes it in the running Raft.
+func (g *Group) setRaftTimeout(heartbeat time.Duration) {
 	rc := g.raft().ReloadableConfig()
 	rc.HeartbeatTimeout = heartbeat
 	rc.ElectionTimeout = max(heartbeat, g.opts.Timings.Election)
-	return rc
+	_ = g.raft().ReloadConfig(rc) // valid: none is below Timings.Heartbeat
 }
 
 // observe is called by Raft's main thread.

@@ -25,6 +25,9 @@ type leadership struct {
 	raft          chan bool   // from Raft: must be read, or Raft stands still
 	electionTimer *time.Timer // ends when no heartbeat has come for a while
 
+	began   time.Time    // of this replica
+	heardAt atomic.Int64 // a duration since began: when the last heartbeat came
+
 	heartbeatTimer *time.Timer // of a leader: ends when its next heartbeats are due
 
 	mu            sync.Mutex // serialises the callbacks; order: applier.mu, leadership.mu, lease.mu
@@ -80,7 +83,7 @@ func (l *leadership) watch(stop <-chan struct{}) {
 
 func (l *leadership) elected() {
 	g := l.group
-	_ = g.raft().ReloadConfig(g.reloadable(g.opts.Timings.leaderTimeout()))
+	g.setRaftTimeout(g.opts.Timings.leaderTimeout())
 	l.scheduleHeartbeats()
 	// The future is of no use: the machine sees the opener, or leadership is lost.
 	g.raft().ApplyLog(raft.Log{Extensions: []byte{opener}}, 0)
@@ -107,7 +110,8 @@ func (l *leadership) termOpened(term uint64) {
 // now, and its term is open, the loss was of an earlier one.
 func (l *leadership) lost() {
 	g := l.group
-	_ = g.raft().ReloadConfig(g.reloadable(g.opts.Timings.Heartbeat))
+	g.setRaftTimeout(g.opts.Timings.Heartbeat)
+	g.quiet.end()
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if !g.current(l.announcedTerm) || g.broken.Load() {

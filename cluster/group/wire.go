@@ -166,6 +166,7 @@ func (w *wire) raftHeartbeat(id raft.ServerID, to raft.ServerAddress, args *raft
 	err := w.Transport.AppendEntries(id, to, &own, resp)
 	peer.silent.Store(err != nil)
 	if err != nil {
+		peer.committed.Store(0) // it may come back from its disk, which has no commit index
 		return err
 	}
 	if !resp.Success || resp.Term != args.Term {
@@ -241,7 +242,8 @@ func (p *pipeline) AppendEntries(args *raft.AppendEntriesRequest, resp *raft.App
 	if p.peer == nil {
 		p.peer = p.wire.group.peers.get(p.id, args.Term)
 	}
-	if s, able := p.AppendPipeline.(settledPipeline); able && p.wire.group.fastPath.awaitReplicated(p.peer, args) {
+	due := p.wire.group.holdWhileQuiet(p.peer, args)
+	if s, able := p.AppendPipeline.(settledPipeline); able && !due && p.wire.group.fastPath.awaitReplicated(p.peer, args) {
 		p.wire.group.noteSent(p.peer, lastOf(args))
 		return s.Settled(args, resp)
 	}
@@ -367,7 +369,7 @@ func (w *wire) intercept(rpc *raft.RPC) bool {
 			if witness {
 				w.answerAsWitness(rpc, true)
 			}
-			return !w.answerWhileStoring(rpc, args)
+			return !w.answerForRaft(rpc, args)
 		}
 		if witness {
 			return w.refuse(rpc, args)
@@ -399,15 +401,18 @@ func (w *wire) intercept(rpc *raft.RPC) bool {
 	return true
 }
 
-// answerWhileStoring answers a heartbeat in place of Raft, whose main thread writes a long entry to
-// the disk. The leader would take this replica for dead.
+// answerForRaft answers a heartbeat in place of Raft. Either its main thread writes a long entry to
+// the disk, and the leader would take this replica for dead; or it has no need to wake (quiet.go).
 //
 // It is the answer that Raft would give now: a heartbeat of the term that it is in changes
 // nothing. That is asked behind the promise (onHeartbeat), so whoever gets this replica's vote for a
 // later term either has it from before, and then Raft is in that term, or does not get it.
-func (w *wire) answerWhileStoring(rpc *raft.RPC, args *raft.AppendEntriesRequest) (done bool) {
-	r := w.group.raft()
-	if !w.group.log.storing.Load() || w.group.witness.Load() || args.Term != r.CurrentTerm() || r.State() != raft.Follower {
+func (w *wire) answerForRaft(rpc *raft.RPC, args *raft.AppendEntriesRequest) (done bool) {
+	g, r := w.group, w.group.raft()
+	if g.witness.Load() || args.Term != r.CurrentTerm() || r.State() != raft.Follower {
+		return false
+	}
+	if !g.log.storing.Load() && !g.bringsNothingNew(args) {
 		return false
 	}
 	rpc.Respond(&raft.AppendEntriesResponse{RPCHeader: w.header(), Term: args.Term, LastLog: r.LastIndex(), Success: true}, nil)
@@ -422,7 +427,7 @@ func (w *wire) onHeartbeat(args *raft.AppendEntriesRequest) {
 	now := g.opts.Now()
 	g.voteLease.grant(args.Term, ServerID(args.ID), now, g.opts.Timings.VoteLease)
 	g.voteLease.observe(args.PrevLogTerm, g.applier.index.Load(), now)
-	g.leadership.electionTimer.Reset(g.opts.Timings.electionTimeout(0))
+	g.leadership.heardLeader()
 }
 
 // someVoter returns the candidate's ID if it has a vote by this replica's configuration, else
