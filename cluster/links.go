@@ -15,14 +15,8 @@ func (n *Node) Links() []bus.Link { return n.bus.Links() }
 // One that hangs, or was cut off, keeps its connections and does not respond. One that other
 // nodes pass calls on to is linked.
 func (n *Node) Linked() map[NodeID]bool {
-	heard := map[NodeID]time.Duration{}
-	for _, l := range n.bus.Links() {
-		if ago, known := heard[l.Node]; !known || l.Heard < ago {
-			heard[l.Node] = l.Heard
-		}
-	}
 	nodes := map[NodeID]bool{}
-	for id, ago := range heard { // order: each by itself
+	for id, ago := range n.bus.Heard() { // order: each by itself
 		if n.probes.responds(n, id, ago) {
 			nodes[id] = true
 		}
@@ -39,11 +33,9 @@ func (n *Node) Responds(id NodeID) bool {
 	if id == n.me.Node {
 		return true
 	}
-	ago := time.Duration(-1)
-	for _, l := range n.bus.Links() {
-		if l.Node == id && (ago < 0 || l.Heard < ago) {
-			ago = l.Heard
-		}
+	ago, linked := n.bus.Heard()[id]
+	if !linked {
+		ago = -1
 	}
 	return n.probes.responds(n, id, ago)
 }
@@ -62,8 +54,9 @@ type probe struct {
 }
 
 const (
-	// quietFor is how long a node may say nothing before it is asked whether it is there.
-	quietFor = 100 * time.Millisecond
+	// quietFor is how long a node may say nothing before it is asked whether it is there:
+	// a little more than the default time between heartbeats.
+	quietFor = 175 * time.Millisecond
 	// answerIn is how long it has then. A follower that hears nothing from its leader for
 	// Options.Heartbeat campaigns, so the node is found out before another leads.
 	answerIn = 200 * time.Millisecond

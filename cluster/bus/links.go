@@ -19,9 +19,9 @@ type Link struct {
 // Links lists the shared connections that stand, by node.
 func (b *Bus) Links() []Link {
 	conns := b.openConns()
-	links := make([]Link, 0, len(conns))
+	links, now := make([]Link, 0, len(conns)), time.Now()
 	for _, c := range conns {
-		if l, stands := c.link(); stands {
+		if l, stands := c.link(now); stands {
 			links = append(links, l)
 		}
 	}
@@ -34,10 +34,22 @@ func (b *Bus) Links() []Link {
 	return links
 }
 
-func (c *conn) link() (l Link, stands bool) {
+// Heard tells of each node that a shared connection stands to how long ago anything came from there.
+func (b *Bus) Heard() map[NodeID]time.Duration {
+	heard, now := map[NodeID]time.Duration{}, time.Now()
+	for _, c := range b.openConns() {
+		l, stands := c.link(now)
+		if ago, known := heard[l.Node]; stands && (!known || l.Heard < ago) {
+			heard[l.Node] = l.Heard
+		}
+	}
+	return heard
+}
+
+func (c *conn) link(now time.Time) (l Link, stands bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	l = Link{Node: c.to, Came: c.accepted, Urgent: c.urgent, Since: c.since, Queued: c.queued, Pending: len(c.pending)}
-	l.Heard = min(c.bus.elapsed()-time.Duration(c.heard.Load()), time.Since(c.since))
+	l.Heard = max(0, min(now.Sub(c.bus.start)-time.Duration(c.heard.Load()), now.Sub(c.since)))
 	return l, c.nc != nil && c.err == nil && !c.once
 }

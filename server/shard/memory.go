@@ -12,7 +12,7 @@ import (
 )
 
 // Memory. A follower cannot refuse what was committed, so the leader asks beforehand.
-// Each node says every tick how many bytes it may still take (its room). Of that, each
+// Each node says every tick how many bytes it may still take (its room; memoryreport.go). Of that, each
 // node that leads partitions may use an equal share. A leader charges what it proposes
 // to its share of the room of every node that has the partition, itself too. What a node's
 // report lacks of that stays charged (memoryprogress.go). What evictions free counts until the next report,

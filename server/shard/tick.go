@@ -18,6 +18,7 @@ const (
 func (l *Log) tick() {
 	t := time.NewTimer(alarm.UntilNext(tickEvery))
 	defer t.Stop()
+	var reported memoryReports
 	for n := 1; ; n++ {
 		select {
 		case <-l.quit:
@@ -36,7 +37,7 @@ func (l *Log) tick() {
 		l.endRemote()
 		l.cancelAgain()
 		l.memory.forget(nowMs())
-		l.broadcastMemory()
+		l.reportMemory(&reported)
 		l.noteHosted()
 		if n%ruleEvery == 0 {
 			l.sendMissingRules()
