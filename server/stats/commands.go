@@ -39,7 +39,9 @@ func (s *Stats) Calls() uint64 {
 	defer s.mu.Unlock()
 	var n uint64
 	for i := range s.names {
-		n += s.counters(i).calls - s.base[i].calls
+		if s.used[i].Load() {
+			n += s.counters(i).calls - s.base[i].calls
+		}
 	}
 	return n
 }
@@ -73,6 +75,9 @@ func (s *Stats) Histograms(visit func(name string, h *Histogram)) {
 
 // counters sums a command's plain counters over the shards.
 func (s *Stats) counters(i int) (t totals) {
+	if !s.used[i].Load() {
+		return t
+	}
 	for _, sh := range s.shards {
 		c := &sh.cells[i]
 		t.calls += atomic.LoadUint64(&c.calls)

@@ -45,12 +45,13 @@ func (s *Shard) Record(cmd int, ns int64, o Outcome) {
 	c := &s.cells[cmd]
 	if o != OK {
 		if o == Rejected {
+			s.markUsed(cmd)
 			s.add(&c.rejected, 1)
 			return
 		}
 		s.add(&c.failed, 1)
 	}
-	s.time(c, 1, uint64(max(ns, 0)))
+	s.time(cmd, 1, uint64(max(ns, 0)))
 }
 
 // RecordWaited counts a call that took ns nanoseconds here, as Record does, and whose reply had
@@ -75,20 +76,29 @@ func (s *Shard) RecordWaited(cmd int, ns, wait int64, o Outcome) {
 // recordRun counts calls that took ns nanoseconds together and succeeded.
 func (s *Shard) recordRun(cmd, calls int, ns int64) {
 	if uint(cmd) < uint(len(s.cells)) {
-		s.time(&s.cells[cmd], uint64(calls), uint64(max(ns, 0)))
+		s.time(cmd, uint64(calls), uint64(max(ns, 0)))
 	}
 }
 
-func (s *Shard) time(c *cell, calls, ns uint64) {
+func (s *Shard) time(cmd int, calls, ns uint64) {
+	c := &s.cells[cmd]
 	s.add(&c.calls, calls)
 	s.add(&c.nanos, ns)
 	h := c.hist.Load()
 	if h == nil {
+		s.markUsed(cmd)
 		if h = s.open(c); h == nil {
 			return
 		}
 	}
 	s.add(&h[bucketOf(ns/calls)], calls)
+}
+
+// markUsed has readers look at a command's cells. It writes once, since all loops share the mark.
+func (s *Shard) markUsed(cmd int) {
+	if used := &s.owner.used[cmd]; !used.Load() {
+		used.Store(true)
+	}
 }
 
 // open gives a cell its histogram, or nil while tracking is off.

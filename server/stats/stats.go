@@ -45,6 +45,7 @@ type Stats struct {
 	names  []string
 	loops  int
 	shards []*Shard
+	used   []atomic.Bool // by command: a shard has counted it, so its cells are worth reading
 	next   atomic.Uint32 // round robin over the shared shards
 
 	// tracking is off when the user said "latency-tracking no": calls and time
@@ -61,6 +62,7 @@ type Stats struct {
 // with Redis's defaults.
 func New(o Options) *Stats {
 	s := &Stats{names: o.Commands, loops: max(o.Loops, 1), base: make([]totals, len(o.Commands))}
+	s.used = make([]atomic.Bool, len(o.Commands))
 	for i := range s.loops + sharedShards {
 		s.shards = append(s.shards, newShard(s, len(o.Commands), i >= s.loops))
 	}
