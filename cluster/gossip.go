@@ -4,6 +4,7 @@ import (
 	"net"
 	"time"
 
+	"github.com/cachedserver/cached/cluster/alarm"
 	"github.com/cachedserver/cached/cluster/gossip"
 )
 
@@ -21,7 +22,7 @@ func (n *Node) gossipLoop() {
 			n.sleepOrStop(joinRetryEvery) // not a member yet, most likely
 			continue
 		}
-		n.sleepOrStop(8 * n.options.Heartbeat)
+		n.sleepOrStop(alarm.LastTickWithin(8 * n.options.Heartbeat))
 	}
 }
 

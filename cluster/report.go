@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"time"
 
+	"github.com/cachedserver/cached/cluster/alarm"
 	"github.com/cachedserver/cached/cluster/bus"
 	"github.com/cachedserver/cached/cluster/meta"
 )
@@ -68,18 +69,26 @@ func (n *Node) reportLoop() {
 			lastRound = time.Now()
 			n.periodic()
 		}
-		wait := n.reportEvery()
+		wait := alarm.UntilNext(n.reportEvery())
 		if changing {
 			wait = reportSoon
 		}
-		n.sleepOrStop(reportPause)
-		timer := time.NewTimer(wait)
-		select {
-		case <-n.ctx.Done():
-		case <-n.reportDue:
-		case <-timer.C:
-		}
-		timer.Stop()
+		n.awaitNextReport(wait)
+	}
+}
+
+// awaitNextReport waits so long, or for news, but reportPause in any case.
+func (n *Node) awaitNextReport(wait time.Duration) {
+	began := time.Now()
+	timer := time.NewTimer(wait)
+	defer timer.Stop()
+	select {
+	case <-n.ctx.Done():
+	case <-n.reportDue:
+	case <-timer.C:
+	}
+	if rest := reportPause - time.Since(began); rest > 0 {
+		n.sleepOrStop(rest)
 	}
 }
 

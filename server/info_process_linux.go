@@ -10,11 +10,17 @@ import (
 
 // residentBytes is the process's RSS.
 func residentBytes() int64 {
-	b, err := os.ReadFile("/proc/self/statm")
+	fd, err := unix.Open("/proc/self/statm", unix.O_RDONLY|unix.O_CLOEXEC, 0) // os.ReadFile makes ten system calls
 	if err != nil {
 		return 0
 	}
-	f := strings.Fields(string(b))
+	defer unix.Close(fd)
+	var b [64]byte
+	n, err := unix.Read(fd, b[:])
+	if err != nil {
+		return 0
+	}
+	f := strings.Fields(string(b[:n]))
 	if len(f) < 2 {
 		return 0
 	}

@@ -19,3 +19,15 @@ func TestUntilNextEndsAtAMultipleOfThePeriod(t *testing.T) {
 		}
 	})
 }
+
+func TestLastTickWithinIsNeverLate(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const ms = time.Millisecond
+		time.Sleep(30 * ms)
+		for d, want := range map[time.Duration]time.Duration{-ms: -ms, 69 * ms: 69 * ms, 70 * ms: 70 * ms, 169 * ms: 70 * ms, 2000 * ms: 1970 * ms} {
+			if got := LastTickWithin(d); got != want {
+				t.Errorf("within %v: %v, want %v", d, got, want)
+			}
+		}
+	})
+}

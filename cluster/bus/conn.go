@@ -7,6 +7,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/cachedserver/cached/cluster/alarm"
 )
 
 // errGone says that nothing was posted because the connection has ended: a new
@@ -125,12 +127,13 @@ func (c *conn) register(m *message) {
 	c.sweepBy(now+m.timeout, now)
 }
 
-// sweepBy has expire called at a deadline, or less than sweepEvery later. It must be called with mu held.
+// sweepBy has expire called less than sweepEvery after a deadline at the latest. Most calls are
+// answered long before, so it looks first when the node wakes anyway. It must be called with mu held.
 func (c *conn) sweepBy(deadline, now time.Duration) {
 	if c.sweepAt != 0 && c.sweepAt < deadline+sweepEvery {
 		return
 	}
-	wait := max(deadline-now, sweepEvery)
+	wait := max(alarm.LastTickWithin(deadline-now), sweepEvery)
 	if c.sweepAt = now + wait; c.sweep == nil {
 		c.sweep = time.AfterFunc(wait, c.expire)
 	} else {

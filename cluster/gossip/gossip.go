@@ -17,6 +17,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/memberlist"
+
+	"github.com/cachedserver/cached/cluster/alarm"
 )
 
 // Member is what a node says of itself, in at most 512 bytes of JSON.
@@ -61,9 +63,11 @@ func Open(o Options) (*Pool, error) {
 	c.Delegate, c.Events = (*delegate)(p), (*events)(p)
 	c.Logger = slog.NewLogLogger(o.Log.Handler(), slog.LevelDebug)
 	c.DNSConfigPath = ""
+	c.EnableCompression = false // it allocates 64 KiB for a packet of 100 bytes; either kind is read
 	if o.Probe > 0 {
 		c.ProbeInterval, c.ProbeTimeout = o.Probe, o.Probe/2
 	}
+	time.Sleep(alarm.UntilNext(alarm.Tick)) // its tickers begin now, and end when the node wakes anyway
 	list, err := memberlist.Create(c)
 	if err != nil {
 		return nil, fmt.Errorf("gossip: %w", err)

@@ -11,6 +11,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/cachedserver/cached/cluster/alarm"
 )
 
 // sharedShards is how many shard indexes the goroutine connections share.
@@ -349,11 +351,12 @@ func (s *Server) closeLargestPartial() {
 
 // sweepEachSecond looks after what only time brings: idle clients, slow ones.
 func (s *Server) sweepEachSecond() {
-	tick := time.NewTicker(time.Second)
+	tick := time.NewTimer(alarm.UntilNext(time.Second))
 	defer tick.Stop()
 	for {
 		select {
 		case <-tick.C:
+			tick.Reset(alarm.UntilNext(time.Second))
 			s.sweep()
 		case <-s.stopping:
 			return

@@ -4,6 +4,7 @@ import (
 	"context"
 	"runtime"
 	"time"
+	"unsafe"
 
 	"golang.org/x/sys/unix"
 
@@ -104,10 +105,11 @@ func keepProcessors(least int, tell func(int)) (end func(context.Context) error)
 	}
 }
 
-// processTime is the processor time of all threads so far.
+// processTime is the processor time of all threads so far. The call is a raw one: any other
+// may wake the runtime's monitor thread, which then polls fifty times.
 func processTime() time.Duration {
 	var t unix.Timespec
-	if unix.ClockGettime(unix.CLOCK_PROCESS_CPUTIME_ID, &t) != nil {
+	if _, _, errno := unix.RawSyscall(unix.SYS_CLOCK_GETTIME, unix.CLOCK_PROCESS_CPUTIME_ID, uintptr(unsafe.Pointer(&t)), 0); errno != 0 {
 		return 0
 	}
 	return time.Duration(t.Nano())
