@@ -37,7 +37,7 @@ func (srv *Server) followConfig() {
 		"set-max-intset-entries", "set-max-listpack-entries", "set-max-listpack-value",
 		"list-max-listpack-size", "hll-sparse-max-bytes", "stream-node-max-entries", "stream-node-max-bytes",
 	}, srv.adoptSettings)
-	on([]string{"maxclients", "timeout", "tcp-keepalive", "client-query-buffer-limit", "client-output-buffer-limit", "maxmemory"}, func() error {
+	on([]string{"maxclients", "timeout", "tcp-keepalive", "client-query-buffer-limit", "client-output-buffer-limit", "maxmemory", "io-coalescing"}, func() error {
 		srv.net.SetLimits(srv.networkLimits())
 		return nil
 	})
@@ -128,6 +128,7 @@ func (srv *Server) networkLimits() network.Limits {
 	cfg := srv.config
 	l := network.Limits{
 		MaxClients:  int(cfg.Int("maxclients")),
+		Coalesce:    cfg.Bool("io-coalescing"),
 		Idle:        time.Duration(cfg.Int("timeout")) * time.Second,
 		KeepAlive:   time.Duration(cfg.Int("tcp-keepalive")) * time.Second,
 		QueryBuffer: int(cfg.Int("client-query-buffer-limit")),

@@ -38,9 +38,10 @@ type Conn struct {
 	stopAt    int   // c.out.Len() at which More says no
 	softSince int64 // ms; when output came over the soft limit; 0: it is below
 	peer      netip.AddrPort
-	fd        int32 // -1 on a goroutine
-	slot      slot  // on a loop
-	budget    int32 // commands that More still grants in this iteration
+	fd        int32  // -1 on a goroutine
+	slot      slot   // on a loop
+	budget    int32  // commands that More still grants in this iteration
+	readUs    uint32 // when its loop was last told of input; see coalescing
 	state     state
 	stop      stopReason
 	resp3     bool // what Out was last set to

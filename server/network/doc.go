@@ -86,6 +86,9 @@
 //     The collector's preemption signal ends the call with EINTR. Price: up to 8 ms in which an idle loop's
 //     P is not available; where loops are more than half as many as Ps (fewProcessors), they yield before
 //     they sleep, and wait by the runtime's poller.
+//   - A loop does not wait for more requests, unless Limits.Coalesce says so. With 50 connections without
+//     pipelines it finds 1.3 an iteration; pauses of 60 us save a seventh of the CPU. Their price: at
+//     35,000 requests a second the median latency on loopback is 104 us in place of 45.
 //   - Idle connections that are ready are read together, 16 at most, and then served: the memory of all their
 //     keys is fetched at once (Options.Prefetch). Price: their bytes are copied once more.
 //   - Beside others' work a loop waits by the runtime's poller. In a cluster other goroutines complete the

@@ -23,13 +23,15 @@ type loop struct {
 	mail   mailbox
 	inbox  []message // mail in hand
 	events []unix.EpollEvent
-	began  time.Time // the iteration
+	began  time.Time     // the iteration
+	took   time.Duration // the last one
 	nowMs  int64
 	spent  int // units of the iteration's share
 	threadTime
 
 	runtimePolling *runtimePolling // how it waits beside other goroutines; nil: they have little to do at any time
 	processorYield processorYield
+	coalescing     coalescing
 
 	conns []*Conn // by slot; nil: free
 	free  []slot  // slots to be used again
@@ -56,6 +58,7 @@ type threadTime struct {
 	clock  threadClock
 	cpu    time.Duration // when it was last asked
 	unread int           // iterations since then
+	busy   time.Duration // their time
 }
 
 // sharedReplies are the replies of all connections served in an iteration, to be settled at its
@@ -93,8 +96,8 @@ const (
 	// for an earlier end the kernel sets the processor's timer at each sleep and wake-up, which in a virtual
 	// machine took 7 % of the time of a GET. Where processors are few, others cannot wait so long.
 	shortSleep, shortSleepOfFew = 8, 1
-	// iterationsUnread is after how many iterations the thread's clock is read in any case.
-	iterationsUnread = 8
+	// After iterationsUnread iterations that took busyUnread together the thread's clock is read in any case.
+	iterationsUnread, busyUnread = 8, 400 * time.Microsecond
 	// inboxKeep is how many messages' memory outlives a burst.
 	inboxKeep = 4096
 
@@ -144,6 +147,7 @@ func newLoop(s *Server, id int) (*loop, error) {
 
 		sharedReplies:  sharedReplies{shared: new(protocol.Writer)},
 		processorYield: processorYield{yield: yieldThread},
+		coalescing:     coalescing{sleep: sleepBriefly},
 	}
 	if err := l.watch(unix.EPOLL_CTL_ADD, bell, unix.EPOLLIN|unix.EPOLLET, slot{index: wakeFDIndex}); err != nil {
 		l.release()
@@ -193,7 +197,8 @@ func (l *loop) endIteration() {
 		l.runtimePolling.note(l.srv.handedOver(), l.began)
 	}
 	l.flushShared()
-	l.account(l.srv.clock().Sub(l.began))
+	l.took = l.srv.clock().Sub(l.began)
+	l.account(l.took)
 }
 
 // endLongIteration ends the iteration and begins the next one when it has done its share, so
@@ -222,12 +227,14 @@ func (l *loop) account(busy time.Duration) {
 	t.cycles.Add(1)
 	t.busyNs.Add(uint64(busy))
 	longest := time.Duration(t.longestNs.Load())
-	if l.unread++; busy <= longest && l.unread < iterationsUnread {
+	l.unread++
+	l.busy += busy
+	if busy <= longest && (l.unread < iterationsUnread || l.busy < busyUnread) {
 		return
 	}
 	before := l.cpu
 	cpu, sameThread := l.clock.threadTime()
-	l.cpu, l.unread = cpu, 0
+	l.cpu, l.unread, l.busy = cpu, 0, 0
 	if used := min(cpu-before, busy); sameThread && used > longest {
 		t.longestNs.Store(uint64(used))
 	}
@@ -241,8 +248,9 @@ func (l *loop) account(busy time.Duration) {
 // costs a fifth of all CPU when requests come ten at a time. Only a loop with
 // nothing to do for a moment lets go.
 func (l *loop) waitEvents(last int) int {
+	paused := last > 0 && (l.runtimePolling == nil || l.runtimePolling.idle(l.began)) && l.coalesce()
 	if l.runtimePolling != nil {
-		if last > 1 && len(l.yielded) == 0 && l.runtimePolling.idle(l.began) {
+		if !paused && last > 1 && len(l.yielded) == 0 && l.runtimePolling.idle(l.began) {
 			if n := l.yieldAndPoll(); n > 0 {
 				return n
 			}
@@ -289,6 +297,7 @@ func (l *loop) event(e *unix.EpollEvent) {
 func (l *loop) ready(c *Conn, events uint32) {
 	if events&(unix.EPOLLIN|hangUpEvents) != 0 {
 		c.state |= readable
+		l.coalescing.noteRead(c, l.began)
 	}
 	if events&hangUpEvents != 0 {
 		c.state |= hungUp

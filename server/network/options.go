@@ -66,6 +66,9 @@ type Limits struct {
 	PartialTotal int
 	// Handshake bounds the time of a TLS handshake; 0: 10 s.
 	Handshake time.Duration
+	// Coalesce lets a loop that many clients keep busy pause for some 60 us between short
+	// iterations, so that each finds more requests ("io-coalescing").
+	Coalesce bool
 }
 
 // OutputLimit closes a connection with more than Hard bytes of unread

@@ -41,7 +41,7 @@ func (b *bench) contenders(w way, ours, theirs trio, leads map[string]func(int) 
 	if w.tool {
 		tool := func(port string, more ...string) func(int) (outcome, error) {
 			return func(total int) (outcome, error) {
-				return b.redisBench(load{w.op, len(hundredBytes), w.conns, w.depth, total}, port, more...)
+				return b.redisBench(load{op: w.op, bytes: len(hundredBytes), conns: w.conns, depth: w.depth, requests: total}, port, more...)
 			}
 		}
 		add("", ours, tool(strconv.Itoa(ours.doors[0]), "--cluster", "--threads", "1"))

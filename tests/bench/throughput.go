@@ -18,12 +18,16 @@ type load struct {
 	bytes        int
 	conns, depth int
 	requests     int
+	coalescing   bool // ours has io-coalescing yes
 }
 
 func (l load) String() string {
 	s := fmt.Sprintf("%s %d B, %d conns", strings.ToUpper(l.op), l.bytes, l.conns)
 	if l.depth > 1 {
 		s += fmt.Sprintf(", pipeline %d", l.depth)
+	}
+	if l.coalescing {
+		s += ", with `io-coalescing yes`"
 	}
 	return s
 }
@@ -41,7 +45,7 @@ func (b *bench) loads() (all []load) {
 			{50, 1, 120_000}, {500, 1, 120_000}, {50, 16, 1_000_000}, {50, 64, 1_600_000},
 		} {
 			for _, op := range []string{"set", "get"} {
-				all = append(all, load{op, bytes, way.conns, way.depth, way.requests / scale})
+				all = append(all, load{op: op, bytes: bytes, conns: way.conns, depth: way.depth, requests: way.requests / scale})
 			}
 		}
 	}
@@ -59,6 +63,25 @@ func (b *bench) throughput() error {
 	defer ours.Kill()
 	defer theirs.Kill()
 	for _, l := range b.loads() {
+		if err := b.compare(l, ours, theirs); err != nil {
+			return err
+		}
+	}
+	return b.compareCoalescing(ours, theirs)
+}
+
+// compareCoalescing runs the first SET and GET again, with io-coalescing.
+func (b *bench) compareCoalescing(ours, theirs *peer.Process) error {
+	c, err := peer.Dial(ours.Addr)
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	if _, err := c.Do("CONFIG", "SET", "io-coalescing", "yes"); err != nil {
+		return err
+	}
+	for _, l := range b.loads()[:2] {
+		l.coalescing = true
 		if err := b.compare(l, ours, theirs); err != nil {
 			return err
 		}
