@@ -4,7 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync/atomic"
 	"time"
+
+	"github.com/redis/rueidis"
 )
 
 // Cache is a typed read-through cache: values of one kind, loaded from a
@@ -66,6 +69,22 @@ func (k *Cache[T]) GetOrLoad(ctx context.Context, id string, load Loader[T]) (T,
 		if v, meta, err, ok := k.fromNear(id); ok {
 			return v, meta, err
 		}
+	} else if asking := k.tryBrief(ctx, id); asking != nil {
+		// The usual call. Its hit is handled here: by way of once it took a twentieth longer.
+		key := k.key(id)
+		m, err := k.c.call(ctx, briefLease(key))
+		if value, age, hit := briefHit(&m); hit && err == nil {
+			asking.Add(-1)
+			asking = nil
+			if v, err := k.decode(key, value); err == nil {
+				k.c.health.saw(false)
+				k.c.stats.hits.add(1)
+				return v, Meta{Age: age}, nil
+			}
+		}
+		if v, meta, err, again := k.afterBrief(ctx, id, load, asking, &m, err); !again {
+			return v, meta, err
+		}
 	}
 	for {
 		v, meta, err, again := k.once(ctx, id, load)
@@ -73,6 +92,32 @@ func (k *Cache[T]) GetOrLoad(ctx context.Context, id string, load Loader[T]) (T,
 			return v, meta, err
 		}
 	}
+}
+
+// tryBrief is tryUnshared where the server is to be asked by briefLease.
+func (k *Cache[T]) tryBrief(ctx context.Context, id string) *atomic.Int32 {
+	l := k.c.link.Load()
+	if l == nil || k.c.health.sick() || k.c.closed.Load() || k.lease() != defaultLease || ctx.Err() != nil {
+		return nil
+	}
+	if n, ok := l.leases.(native); !ok || n.full.Load() {
+		return nil
+	}
+	return k.under.tryUnshared(id)
+}
+
+// afterBrief is the rest of once for a reply to briefLease that is no hit, or one that the codec
+// refuses. Then asking is nil.
+func (k *Cache[T]) afterBrief(ctx context.Context, id string, load Loader[T], asking *atomic.Int32, m *rueidis.RedisMessage, failed error) (v T, meta Meta, err error, again bool) {
+	var o outcome[T]
+	key := k.key(id)
+	failed = k.c.link.Load().leases.(native).readOne(ctx, key, defaultLease, m, failed, &o.a)
+	o.a.key = key
+	k.actOn(ctx, ctx, id, load, &o, failed)
+	if asking != nil {
+		asking.Add(-1)
+	}
+	return k.result(ctx, id, load, &o)
 }
 
 // once is one go of GetOrLoad. again: what was waited for was overtaken by an
@@ -96,6 +141,11 @@ func (k *Cache[T]) once(ctx context.Context, id string, load Loader[T]) (v T, me
 	} else {
 		k.share(ctx, id, load, &o)
 	}
+	return k.result(ctx, id, load, &o)
+}
+
+// result is what an outcome comes to for its caller.
+func (k *Cache[T]) result(ctx context.Context, id string, load Loader[T], o *outcome[T]) (v T, meta Meta, err error, again bool) {
 	switch {
 	case o.err != nil:
 		return v, meta, o.err, false
@@ -170,7 +220,10 @@ func (k *Cache[T]) take(id string, a *answer, t *ticket) (v T, meta Meta, err er
 		k.keepNear(id, nil, a, t)
 		return v, meta, ErrNotFound
 	}
-	if v, err = k.decode(id, a); err != nil {
+	if a.key == "" && k.adopt == nil {
+		a.key = k.key(id)
+	}
+	if v, err = k.decode(a.key, a.value); err != nil {
 		return v, meta, fmt.Errorf("%w: %s: %w", ErrCodec, k.name, err)
 	}
 	if a.state == isHit {
@@ -185,19 +238,16 @@ func (k *Cache[T]) take(id string, a *answer, t *ticket) (v T, meta Meta, err er
 
 // decode reads what was stored. The answer's bytes are the client's alone, so that
 // a codec that only would copy them need not.
-func (k *Cache[T]) decode(id string, a *answer) (T, error) {
+func (k *Cache[T]) decode(key string, value []byte) (T, error) {
 	if k.adopt != nil {
-		return k.adopt(a.value), nil
+		return k.adopt(value), nil
 	}
-	if a.key == "" {
-		a.key = k.key(id)
-	}
-	return decoded(k.codec, a)
+	return decoded(k.codec, key, value)
 }
 
 // decoded is apart since its variable is on the heap.
-func decoded[T any](codec Codec[T], a *answer) (v T, err error) {
-	err = codec.Decode(a.key, a.value, &v)
+func decoded[T any](codec Codec[T], key string, value []byte) (v T, err error) {
+	err = codec.Decode(key, value, &v)
 	return v, err
 }
 

@@ -56,16 +56,18 @@ func (n native) oneInto(ctx context.Context, key string, lease time.Duration, a 
 		*a, err = n.lease(ctx, leaseOf(key, lease))
 		return err
 	}
-	q := &request{name: "LEASE", route: alone, key: key, word: brief, keys: 1, kind: repeat}
+	q := briefLease(key)
 	if lease != defaultLease { // what the server takes without being told
 		q = leaseOf(key, lease, brief)
 	}
 	m, err := n.c.call(ctx, q)
-	switch {
-	case err == nil && m.IsString():
-		return a.readBrief(&m)
-	case err == nil:
-		*a, err = readAnswer(Value{m})
+	return n.readOne(ctx, key, lease, &m, err, a)
+}
+
+// readOne is oneInto once the server has replied, or failed to.
+func (n native) readOne(ctx context.Context, key string, lease time.Duration, m *rueidis.RedisMessage, err error, a *answer) error {
+	if err == nil {
+		*a, err = readAnswer(Value{*m})
 		return err
 	}
 	if refused, ok := errors.AsType[*ServerError](err); ok && refused.Message == "ERR syntax error" {
@@ -77,6 +79,11 @@ func (n native) oneInto(ctx context.Context, key string, lease time.Duration, a 
 
 // brief has a hit answered in one string, which both sides handle sooner than an array.
 const brief = "BRIEF"
+
+// briefLease asks for a lease of the default length.
+func briefLease(key string) *request {
+	return &request{name: "LEASE", route: alone, key: key, word: brief, keys: 1, kind: repeat}
+}
 
 func leaseOf(key string, lease time.Duration, more ...string) *request {
 	args := append([]string{key, "FOR", ms(lease)}, more...)
@@ -216,9 +223,8 @@ var states = map[string]state{
 
 // readAnswer reads state, value, token, ms, age; or a brief hit.
 func readAnswer(v Value) (a answer, err error) {
-	if v.m.IsString() {
-		err = a.readBrief(&v.m)
-		return a, err
+	if value, age, hit := briefHit(&v.m); hit {
+		return answer{value: value, left: -1, age: age}, nil
 	}
 	parts, err := v.m.ToArray()
 	if err != nil {
@@ -251,18 +257,21 @@ func readAnswer(v Value) (a answer, err error) {
 	return a, err
 }
 
-// readBrief reads a hit that is the value and its age.
-func (a *answer) readBrief(m *rueidis.RedisMessage) error {
+// briefHit reads a hit that is the value and its age; false: m is none.
+func briefHit(m *rueidis.RedisMessage) (value []byte, age time.Duration, ok bool) {
+	if !m.IsString() {
+		return nil, 0, false
+	}
 	b, err := m.AsBytes()
 	end := len(b) - 8
 	if err != nil || end < 0 {
-		return fmt.Errorf("client: LEASE answered %d bytes", len(b))
+		return nil, 0, false
 	}
-	a.value, a.left, a.age = b[:end:end], -1, -1
-	if age := int64(binary.BigEndian.Uint64(b[end:])); age >= 0 {
-		a.age = time.Duration(age) * time.Millisecond
+	age = -1
+	if ms := int64(binary.BigEndian.Uint64(b[end:])); ms >= 0 {
+		age = time.Duration(ms) * time.Millisecond
 	}
-	return nil
+	return b[:end:end], age, true
 }
 
 func tagHashes(m *rueidis.RedisMessage) ([]uint32, error) {

@@ -142,7 +142,11 @@ func (k *Cache[T]) serve(id string, r *round[T]) {
 // its absence, leads to, or to what it answered. values is the context that loads
 // take their values from.
 func (k *Cache[T]) consult(ctx, values context.Context, id string, load Loader[T], o *outcome[T]) {
-	err := k.askInto(ctx, id, &o.a, &o.t)
+	k.actOn(ctx, values, id, load, o, k.askInto(ctx, id, &o.a, &o.t))
+}
+
+// actOn is consult once the server was asked.
+func (k *Cache[T]) actOn(ctx, values context.Context, id string, load Loader[T], o *outcome[T], err error) {
 	switch {
 	case err != nil && k.useless(ctx, err):
 		o.seat = k.lead(values, id, load, answer{}, err)

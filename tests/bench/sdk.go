@@ -14,7 +14,8 @@ import (
 const (
 	sdkGoroutines = 64
 	sdkKeys       = 1000
-	sdkCalls      = 4000 // of a goroutine in a run
+	sdkCalls      = 1000 // of a goroutine in a run
+	sdkPairs      = 12   // for each pair of other chapters: the difference is smaller than the noise of one
 )
 
 // sdk sets a hit of Cache.GetOrLoad beside a GET of the same client.
@@ -42,7 +43,7 @@ func (b *bench) sdk() error {
 		return err
 	}
 	var got [2][]float64
-	for i := range 2 * b.pairs {
+	for i := range 2 * sdkPairs * b.pairs {
 		side := (i + i/2) % 2
 		us, err := callTogether(sides[side])
 		if err != nil {
