@@ -39,7 +39,7 @@ func (f familyLoad) words(c *peer.Client) ([]string, error) {
 }
 
 var familyLoads = []familyLoad{
-	{what: "LPUSH", command: "LPUSH list value:__rand_int__", pipelined: 1.2},
+	{what: "LPUSH", command: "LPUSH list value:__rand_int__", pipelined: 1.2, reply: ":123456\r\n"},
 	{what: "LPOP", command: "LPOP list", fill: "LPUSH list value:__rand_int__", pipelined: 1.2},
 	{what: "SADD", command: "SADD set member:__rand_int__"},
 	{what: "SPOP", command: "SPOP set", fill: "SADD set member:__rand_int__"},
