@@ -71,7 +71,7 @@ func (b *bench) clusterTable(ways []way, delay time.Duration, settings ...string
 	defer p.close()
 	plain := delay == 0 && len(settings) == 0
 	if plain {
-		if err := b.idleNodes(p.ours); err != nil {
+		if err := b.idleNodes(p); err != nil {
 			return err
 		}
 	}
@@ -339,30 +339,49 @@ func (t trio) cpu() (sum time.Duration, err error) {
 	return sum, nil
 }
 
-// idleNodes tells what nodes cost that have nothing to do.
-func (b *bench) idleNodes(t trio) error {
-	before, err := t.cpu()
-	if err != nil {
-		return err
+// idlePause is how long idle nodes are measured at a time: the longest period of their frequent work.
+const idlePause = 6 * time.Second
+
+// idleShares returns the percent of a core that each server takes in the same idlePause, of ours and theirs.
+func (p both) idleShares() (percent [2]float64, err error) {
+	for _, sign := range []float64{-1, 1} {
+		if sign > 0 {
+			time.Sleep(idlePause)
+		}
+		for side, t := range []trio{p.ours, p.theirs} {
+			used, err := t.cpu()
+			if err != nil {
+				return percent, err
+			}
+			percent[side] += sign * 100 * float64(used) / float64(idlePause) / float64(len(t.nodes))
+		}
 	}
-	const pause = 8 * time.Second
-	time.Sleep(pause)
-	after, err := t.cpu()
-	if err != nil {
-		return err
+	return percent, nil
+}
+
+// idleNodes tells what nodes cost that have nothing to do.
+func (b *bench) idleNodes(p both) error {
+	var got [2][]float64
+	for range b.pairs {
+		percent, err := p.idleShares()
+		if err != nil {
+			return err
+		}
+		got[0], got[1] = append(got[0], percent[0]), append(got[1], percent[1])
 	}
 	var most int64
-	for _, p := range t.nodes {
-		rss, err := p.RSS()
+	for _, node := range p.ours.nodes {
+		rss, err := node.RSS()
 		if err != nil {
 			return err
 		}
 		most = max(most, rss)
 	}
-	core := float64(after-before) / float64(pause) / 3 * 100
-	target, met := limit(core, 1, 0)
-	b.report.add(row{Chapter: "cluster", What: "a node of an idle cluster", Unit: "% of a core", Ours: core, Target: target, Met: met})
-	target, met = limit(float64(most)/(1<<20), 40, 0)
+	r := pairedRow("cluster", "a node of an idle cluster", "% of a core", got)
+	r.Target, r.Met = limit(r.Ours, 1, 0)
+	r.Target += " %"
+	b.report.add(r)
+	target, met := limit(float64(most)/(1<<20), 40, 0)
 	b.report.add(row{Chapter: "cluster", What: "a node of an idle cluster", Unit: "RSS MiB", Ours: float64(most) / (1 << 20), Target: target, Met: met})
 	return nil
 }
