@@ -52,7 +52,7 @@ func (k *coalescing) noteRead(c *Conn, now time.Time) {
 	c.readUs = us
 }
 
-// tryPause pauses behind an iteration that began then and took so long, if that is of use.
+// tryPause pauses, if that is of use, behind the work of a poll, which began then and took so long.
 func (k *coalescing) tryPause(began time.Time, took time.Duration, clock func() time.Time) (done bool) {
 	if window := began.Sub(k.since); window >= coalescingWindow {
 		k.on = float64(k.reads) >= leastRate*window.Seconds() && k.soon*soonShare <= k.reads && !began.Before(k.until)
@@ -79,5 +79,5 @@ func sleepBriefly() {
 
 // coalesce pauses before a poll where that is of use.
 func (l *loop) coalesce() (done bool) {
-	return len(l.yielded) == 0 && l.srv.limits.Load().Coalesce && l.coalescing.tryPause(l.began, l.took, l.srv.clock)
+	return len(l.yielded) == 0 && l.srv.limits.Load().Coalesce && l.coalescing.tryPause(l.polled, l.served.Sub(l.polled), l.srv.clock)
 }

@@ -23,8 +23,9 @@ type loop struct {
 	mail   mailbox
 	inbox  []message // mail in hand
 	events []unix.EpollEvent
-	began  time.Time     // the iteration
-	took   time.Duration // the last one
+	began  time.Time // the iteration
+	polled time.Time // the first iteration behind the last poll began
+	served time.Time // the last iteration ended
 	nowMs  int64
 	spent  int // units of the iteration's share
 	threadTime
@@ -178,6 +179,7 @@ func (l *loop) run() {
 	for n := 0; !l.ended; {
 		n = l.waitEvents(n)
 		l.beginIteration()
+		l.polled = l.began
 		l.serveEvents(l.events[:n])
 		l.serveYielded()
 		l.readMail()
@@ -197,8 +199,8 @@ func (l *loop) endIteration() {
 		l.runtimePolling.note(l.srv.handedOver(), l.began)
 	}
 	l.flushShared()
-	l.took = l.srv.clock().Sub(l.began)
-	l.account(l.took)
+	l.served = l.srv.clock()
+	l.account(l.served.Sub(l.began))
 }
 
 // endLongIteration ends the iteration and begins the next one when it has done its share, so

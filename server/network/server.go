@@ -11,8 +11,6 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
-
-	"github.com/cachedserver/cached/cluster/alarm"
 )
 
 // sharedShards is how many shard indexes the goroutine connections share.
@@ -351,18 +349,21 @@ func (s *Server) closeLargestPartial() {
 
 // sweepEachSecond looks after what only time brings: idle clients, slow ones.
 func (s *Server) sweepEachSecond() {
-	tick := time.NewTimer(alarm.UntilNext(time.Second))
+	tick := time.NewTimer(untilFullSecond())
 	defer tick.Stop()
 	for {
 		select {
 		case <-tick.C:
-			tick.Reset(alarm.UntilNext(time.Second))
+			tick.Reset(untilFullSecond())
 			s.sweep()
 		case <-s.stopping:
 			return
 		}
 	}
 }
+
+// untilFullSecond is the time until the wall clock's next second, at which the node wakes anyway.
+func untilFullSecond() time.Duration { return time.Second - time.Duration(time.Now().Nanosecond()) }
 
 func (s *Server) sweep() {
 	s.sweeping.Lock()
