@@ -58,7 +58,7 @@ const (
 	// a little more than the default time between heartbeats.
 	quietFor = 175 * time.Millisecond
 	// answerIn is how long it has then. A follower that hears nothing from its leader for
-	// Options.Heartbeat campaigns, so the node is found out before another leads.
+	// 625 ms campaigns, so the node is found out before another leads.
 	answerIn = 200 * time.Millisecond
 )
 

@@ -64,11 +64,11 @@ type Configuration struct {
 
 // Timings are the group's times. They must be the same on all nodes.
 type Timings struct {
-	Heartbeat time.Duration // 500 ms: a follower that hears nothing for so long asks for votes
+	Heartbeat time.Duration // 500 ms: a leader that no majority answers for so long steps down; followers wait a quarter longer
 	Election  time.Duration // Heartbeat: a candidate waits so long before it asks again
 	Lease     time.Duration // Heartbeat*3/5: reads are served so long after the sending of a heartbeat that a quorum answered
 	VoteLease time.Duration // Heartbeat*9/10: who answered a heartbeat votes for nobody else so long; at least Lease*5/4
-	Commit    time.Duration // 1 s: Raft's CommitTimeout; an idle leader repeats its commit index so often
+	Commit    time.Duration // 1 s: Raft's CommitTimeout; Raft tries a failed append again after so long
 }
 
 // Options tell Open what to run.
