@@ -8,18 +8,20 @@ import (
 // reasons say why a chapter's figures miss their goals.
 var reasons = map[string]string{
 	"throughput": "Without pipelines either server makes one recv and one send for a request, and these take nine tenths of its time. " +
-		"The client needs a core as well, and limits the rate. io_uring saved 4 % of the processor time, too little for a second kind of event loop.",
+		"The client needs a core as well, and limits the rate. io_uring saved 4 % of the processor time, too little for a second kind of event loop. " +
+		"With 50 connections a poll finds little more than one request. `io-coalescing yes` waits for more, and meets the goals; " +
+		"it is off by default, since it adds some 60 us to the median latency of clients that send at fixed times.",
 	"families": "The kernel takes a third of the time with pipelines of 16, and nine tenths without, for both servers. " +
 		"A large collection is a tree of pages, in half of Redis's memory; each level of it is one more wait for memory. " +
-		"With ZRANGE in pipelines the client is the limit: see the row of a server that answers a constant.",
+		"With LPUSH and ZRANGE in pipelines the client is the limit: see the rows of a server that answers a constant.",
 	"documents": "JSON.SET parses and checks the text, which SET only copies. The longer the pipeline, the less else there is to pay for.",
 	"large":     "Only strings are stored where they were received. Any other value is copied while its stripe is locked.",
-	"sdk":       "A hit asks for the value's age and for a lease in the same command. The client also counts the callers of the id, so that they can share a load, and reads the age. Together these steps take about a twentieth of its time.",
+	"sdk":       "A hit asks for the value's age and for a lease in the same command. The client also counts the callers of the id, so that they can share a load.",
 	"cluster": "A write is acknowledged when a majority has it, and Redis's is not; three nodes and the client share two cores. " +
 		"The relay meets the goals of SET with 50 connections, so the machine does not rule them out. " +
 		"With 50 connections the kernel takes half of the nodes' time, most of it to send; applying the write three times takes a sixth, Raft's main loop a twentieth. " +
 		"One partition has one entry and one message where 16 have several, and one leader where reads could use three. " +
-		"An idle node wakes for heartbeats and for the timers of each Raft group, and a wake-up takes over 0.1 ms on this machine. Fewer heartbeats would slow a failover.",
+		"An idle node wakes some 25 times a second, for heartbeats, for cron and for Raft's check of each leader's majority, and each takes 0.4 ms on average, since the processor's caches are cold. Fewer heartbeats would leave leases less to spare.",
 	"distance": "On this machine the relay misses the goals of SET for ops/s and p99, too; it meets that for processor time. " +
 		"Writes that are spread over 16 partitions and 50 connections come alone: each has an entry and messages of its own, and the two cores are the limit. " +
 		"Longer waits for others to join an entry gained nothing. A script is run on the leader first, on a goroutine of its own. With full memory, evictions are further entries. RPUSH and BLPOP are two writes, one after the other.",
