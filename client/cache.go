@@ -70,7 +70,7 @@ func (k *Cache[T]) GetOrLoad(ctx context.Context, id string, load Loader[T]) (T,
 			return v, meta, err
 		}
 	} else if asking := k.tryBrief(ctx, id); asking != nil {
-		// The usual call. Its hit is handled here: by way of once it took a twentieth longer.
+		// The usual call. Its hit is handled here: by way of once it would take a twentieth longer.
 		key := k.key(id)
 		m, err := k.c.call(ctx, briefLease(key))
 		if value, age, hit := briefHit(&m); hit && err == nil {
