@@ -28,13 +28,13 @@ type coalescing struct {
 
 const (
 	coalescingWindow = 5 * time.Millisecond
-	// leastRate is from how many reads a second on a pause gathers enough to pay for itself.
+	// leastRate is in reads a second. Below it a pause costs more time than it saves.
 	leastRate = 20_000
-	// leastCycle is the time between two requests of a connection below which its client may do
-	// nothing but wait for replies. At most one read in soonShare may be of such a one.
+	// A client that sends again within leastCycle is probably limited by latency, and pauses would
+	// lower its rate. There are none if more than one read in soonShare is of such a client.
 	leastCycle = 400 * time.Microsecond
 	soonShare  = 16
-	// longIteration has gathered enough requests by itself, or the loop has no time to spare.
+	// No pause follows work that took longIteration or more: requests have gathered meanwhile.
 	longIteration = 64 * time.Microsecond
 	// A pause takes longPause where timers are coarse, or others take the processor. Four such in a
 	// row, or more than one in five, end the pauses for afterLongPauses.

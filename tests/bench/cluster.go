@@ -344,17 +344,20 @@ const idlePause = 6 * time.Second
 
 // idleShares returns the percent of a core that each server takes in the same idlePause, of ours and theirs.
 func (p both) idleShares() (percent [2]float64, err error) {
-	for _, sign := range []float64{-1, 1} {
-		if sign > 0 {
-			time.Sleep(idlePause)
+	sides := [2]trio{p.ours, p.theirs}
+	var before [2]time.Duration
+	for i, t := range sides {
+		if before[i], err = t.cpu(); err != nil {
+			return percent, err
 		}
-		for side, t := range []trio{p.ours, p.theirs} {
-			used, err := t.cpu()
-			if err != nil {
-				return percent, err
-			}
-			percent[side] += sign * 100 * float64(used) / float64(idlePause) / float64(len(t.nodes))
+	}
+	time.Sleep(idlePause)
+	for i, t := range sides {
+		after, err := t.cpu()
+		if err != nil {
+			return percent, err
 		}
+		percent[i] = 100 * float64(after-before[i]) / float64(idlePause) / float64(len(t.nodes))
 	}
 	return percent, nil
 }
