@@ -44,6 +44,7 @@ type world struct {
 	rnd   *rand.Rand
 	seed  uint64
 	table *command.Table
+	ended chan struct{} // nil unless links are lossy
 
 	deadAfter time.Duration // 0: a minute
 
@@ -535,7 +536,24 @@ func (w *world) start() {
 		w.open(i)
 	}
 	w.notes.fault("begun")
+	if w.lossy {
+		w.ended = make(chan struct{})
+		go w.resetConnections()
+	}
 	w.ready(60 * time.Second)
+}
+
+// resetConnections does so once a minute. A real connection that loses a message breaks, so a node waits
+// for a transaction's answer as long as its connection stands: here that would be an hour of heartbeats.
+func (w *world) resetConnections() {
+	for {
+		select {
+		case <-time.After(time.Minute):
+			w.net.ResetConnections()
+		case <-w.ended:
+			return
+		}
+	}
 }
 
 // storm has clients at work, each with a number from 1 on, during so many faults.
@@ -575,6 +593,9 @@ func simulate(t *testing.T, seed uint64, rounds int) {
 }
 
 func (w *world) end() {
+	if w.ended != nil {
+		close(w.ended)
+	}
 	for i := range w.nodes {
 		w.close(i)
 	}

@@ -245,6 +245,17 @@ func (s *Sim) Crash(node bus.NodeID) {
 	}
 }
 
+// ResetConnections breaks all connections and loses what is in flight. The nodes go on.
+func (s *Sim) ResetConnections() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, l := range s.links {
+		for _, p := range l.pipes {
+			p.conn.breakBoth(errReset)
+		}
+	}
+}
+
 // Close ends all that still runs.
 func (s *Sim) Close() {
 	s.mu.Lock()

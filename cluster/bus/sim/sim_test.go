@@ -181,3 +181,21 @@ func TestCallsKeepTheirOrderOnABadNetwork(t *testing.T) {
 		}
 	})
 }
+
+func TestResetConnectionsEndsCallsAndNodesDialAgain(t *testing.T) {
+	world(t, sim.Options{MinDelay: time.Millisecond}, func(t *testing.T, s *sim.Sim, n map[string]*bus.Bus) {
+		n["b"].Handle(2, func(bus.Request) {}) // never answers
+		ended := make(chan error, 1)
+		n["a"].CallAsync("b", 2, nil, time.Hour, func(_ []byte, err error) { ended <- err })
+		time.Sleep(time.Second)
+		began := time.Now()
+		s.ResetConnections()
+		if err := <-ended; !errors.Is(err, bus.ErrUnknown) || time.Since(began) > time.Second {
+			t.Errorf("the call ended after %v with %v", time.Since(began), err)
+		}
+		time.Sleep(time.Second)
+		if _, err := n["a"].Call(context.Background(), "b", 1, nil); err != nil {
+			t.Errorf("the next call: %v", err)
+		}
+	})
+}
