@@ -55,8 +55,8 @@ type probe struct {
 
 const (
 	// quietFor is how long a node may say nothing before it is asked whether it is there:
-	// a little more than the default time between heartbeats.
-	quietFor = 175 * time.Millisecond
+	// a little more than the default time between the heartbeats of an idle group.
+	quietFor = 210 * time.Millisecond
 	// answerIn is how long it has then. A follower that hears nothing from its leader for
 	// 625 ms campaigns, so the node is found out before another leads.
 	answerIn = 200 * time.Millisecond

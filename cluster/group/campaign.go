@@ -59,7 +59,7 @@ func (l *leadership) campaign() {
 	_, leader := g.raft().LeaderWithID()
 	switch state := g.raft().State(); {
 	case state == raft.Leader:
-		g.setRaftTimeout(t.leaderTimeout())
+		g.setRaftTimeout(l.leaderTimeout())
 		return
 	case state == raft.Follower && leader != "" && g.isCandidate():
 		if rest := t.electionTimeout(g.campaignRank(ServerID(leader))) - g.silence(); rest > 0 {

@@ -79,7 +79,7 @@ func (g *Group) assemble() {
 	g.snapshots = snapshots{group: g, disk: disk.Snapshots, arriving: map[uint64]*arrival{}}
 	g.proposals = proposals{group: g}
 	g.leadership = leadership{group: g, began: time.Now(), raft: make(chan bool, 16), electionTimer: time.NewTimer(g.opts.Timings.electionTimeout(0))}
-	g.leadership.heartbeatTimer = time.NewTimer(g.opts.Timings.heartbeatInterval())
+	g.leadership.heartbeatTimer = time.NewTimer(g.leadership.heartbeatInterval())
 	g.lease = lease{group: g}
 	g.peers = peers{group: g, known: map[ServerID]*peer{}}
 	g.wire = newWire(g)

@@ -13,17 +13,30 @@ import (
 // VerifyLeader is Raft's way to ask for heartbeats at once.
 //
 // Raft's own timer stays. It fires only where this one is late, as when Raft's main thread waits for a disk.
+//
+// In an idle group, one that has had no new entry for long, heartbeats are a third further apart. Their
+// interval is then a multiple of alarm.Tick, so they, and Raft's check of the leader's majority, wake no node.
+// Leases and timeouts are as long as ever.
+
+// idleAfter is how long a group has had no new entry when it is idle.
+func (t Timings) idleAfter() time.Duration { return 20 * t.Heartbeat }
+
+// heartbeatInterval is the time between two heartbeats.
+func (l *leadership) heartbeatInterval() time.Duration {
+	timeout := l.group.opts.Timings.Heartbeat
+	if l.idle.Load() {
+		return timeout * 4 / 10
+	}
+	return timeout * 3 / 10
+}
 
 // leaderTimeout is Raft's HeartbeatTimeout on a leader. Raft sends a heartbeat when there was
 // none for one to two tenths of it.
-func (t Timings) leaderTimeout() time.Duration { return 3 * t.Heartbeat }
-
-// heartbeatInterval is the time between two heartbeats.
-func (t Timings) heartbeatInterval() time.Duration { return t.leaderTimeout() / 10 }
+func (l *leadership) leaderTimeout() time.Duration { return 10 * l.heartbeatInterval() }
 
 // scheduleHeartbeats sets the timer of heartbeatLoop.
 func (l *leadership) scheduleHeartbeats() {
-	l.heartbeatTimer.Reset(alarm.UntilNext(l.group.opts.Timings.heartbeatInterval()))
+	l.heartbeatTimer.Reset(alarm.UntilNext(l.heartbeatInterval()))
 }
 
 // heartbeatLoop has Raft send heartbeats while this replica leads, and releases the log that is held
@@ -31,16 +44,37 @@ func (l *leadership) scheduleHeartbeats() {
 // Raft's main thread, which may wait for watch.
 func (l *leadership) heartbeatLoop(stop <-chan struct{}) {
 	defer l.wg.Done()
+	var last uint64         // the last entry of the log,
+	var since time.Duration // and since when it is that
 	for {
 		select {
 		case <-l.heartbeatTimer.C:
 		case <-stop:
 			return
 		}
-		if r := l.group.raft(); r.State() == raft.Leader {
-			r.VerifyLeader() // the future is of no use: it counts answers to older requests too
-			l.scheduleHeartbeats()
-			l.group.peers.expire(l.group.opts.Now())
+		g, r := l.group, l.group.raft()
+		if r.State() != raft.Leader {
+			continue
 		}
+		now := g.opts.Now()
+		if index := r.LastIndex(); index != last {
+			last, since = index, now
+		}
+		l.setIdle(now-since >= g.opts.Timings.idleAfter())
+		r.VerifyLeader() // the future is of no use: it counts answers to older requests too
+		l.scheduleHeartbeats()
+		g.peers.expire(now)
+	}
+}
+
+// setIdle notes whether the group is idle, and has Raft's own timer follow.
+func (l *leadership) setIdle(idle bool) {
+	if l.idle.Swap(idle) == idle {
+		return
+	}
+	g := l.group
+	g.setRaftTimeout(l.leaderTimeout())
+	if g.raft().State() != raft.Leader { // lost may have set a follower's timeout just before
+		g.setRaftTimeout(g.opts.Timings.Heartbeat)
 	}
 }

@@ -29,6 +29,7 @@ type leadership struct {
 	heardAt atomic.Int64 // a duration since began: when the last heartbeat came
 
 	heartbeatTimer *time.Timer // of a leader: ends when its next heartbeats are due
+	idle           atomic.Bool // of a leader: there was no new entry for long (heartbeat.go)
 
 	mu            sync.Mutex // serialises the callbacks; order: applier.mu, leadership.mu, lease.mu
 	announcedTerm uint64     // term that Events.Lead was told to lead
@@ -83,7 +84,8 @@ func (l *leadership) watch(stop <-chan struct{}) {
 
 func (l *leadership) elected() {
 	g := l.group
-	g.setRaftTimeout(g.opts.Timings.leaderTimeout())
+	l.idle.Store(false)
+	g.setRaftTimeout(l.leaderTimeout())
 	l.scheduleHeartbeats()
 	// The future is of no use: the machine sees the opener, or leadership is lost.
 	g.raft().ApplyLog(raft.Log{Extensions: []byte{opener}}, 0)

@@ -16,7 +16,7 @@ import (
 //   - the appends without entries, by which a leader's Raft repeats its commit index, wait for a
 //     moment at which those of all groups leave together.
 //
-// Heartbeats are sent and answered as often as in a busy group.
+// Heartbeats are still sent and answered (heartbeat.go).
 
 // quiet tells those who wait in a quiet group of its end.
 type quiet struct {

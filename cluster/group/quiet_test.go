@@ -43,8 +43,8 @@ func TestAQuietLeaderIsFollowedAtOnce(t *testing.T) {
 			began := time.Now()
 			lead.kill()
 			l.leader(others(all, lead))
-			// The last heartbeat came up to 150 ms before, and the followers wait for 625 from then.
-			if took := time.Since(began); took < 475*time.Millisecond || took > 675*time.Millisecond {
+			// The last heartbeat came up to one interval before, and the followers wait for 625 ms from then.
+			if took := time.Since(began); took < 625*time.Millisecond-intervalAfter(quiet) || took > 675*time.Millisecond {
 				t.Errorf("after %v of quiet the next one leads after %v", quiet, took)
 			}
 		})
@@ -71,18 +71,19 @@ func TestHeartbeatsOfAQuietGroupSeldomWakeRaft(t *testing.T) {
 		all := l.found(abc...)
 		lead := l.leader(all)
 		writes(t, lead, 10)
+		wrote := time.Now()
 		time.Sleep(3 * time.Second)
 		for _, f := range others(all, lead) {
 			contacts := map[time.Time]bool{}
 			for range 200 {
 				time.Sleep(150 * time.Millisecond)
 				contacts[f.RaftContact()] = true
-				if age, ok := f.Fresh(); !ok || age > 160*time.Millisecond {
+				if age, ok := f.Fresh(); !ok || age > intervalAfter(time.Since(wrote))+10*time.Millisecond {
 					t.Fatalf("the last heartbeat at %s is %v old", f.node, age)
 				}
 			}
 			if len(contacts) > 12 {
-				t.Errorf("in 200 heartbeats Raft at %s heard of its leader %d times", f.node, len(contacts))
+				t.Errorf("in 30 s Raft at %s heard of its leader %d times", f.node, len(contacts))
 			}
 		}
 	})

@@ -19,7 +19,7 @@ var errNoAnswer = errors.New("group: the replica that is to be filled does not a
 func (g *Group) isSilent(p *peer) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.silent.Load() || p.contact > 0 && g.opts.Now()-p.contact >= g.opts.Timings.heartbeatInterval()*4/3
+	return p.silent.Load() || p.contact > 0 && g.opts.Now()-p.contact >= g.leadership.heartbeatInterval()*4/3
 }
 
 // retake closes a snapshot that was taken for a silent peer, and returns another once the peer
