@@ -140,9 +140,11 @@ func TestMirrorConverges(t *testing.T) {
 	}
 	var differ []string
 	for end := time.Now().Add(time.Minute); time.Now().Before(end); time.Sleep(50 * time.Millisecond) {
+		began := time.Now()
 		if differ = differences(t, wires); len(differ) == 0 {
 			break
 		}
+		t.Logf("%d keys differ, found in %v; the first is %s", len(differ), time.Since(began), differ[0])
 	}
 	if len(differ) > 0 {
 		t.Fatalf("%q\n%s\n%s", differ, wires[0].do(t, "MIRROR LIST"), wires[1].do(t, "MIRROR LIST"))
