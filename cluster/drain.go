@@ -55,6 +55,8 @@ func (n *Node) Ready() (bool, string) {
 		return false, "not a member of the cluster yet"
 	case s.Partitions[0].Epoch == 0:
 		return true, ""
+	case n.wal != nil && n.wal.Fault() != nil: // watchDisk has not seen it yet
+		return false, "the log on disk cannot be written: its last write has failed"
 	case n.metadata.voters() < n.votesWanted(s):
 		return false, "the meta group waits for its voters"
 	default:

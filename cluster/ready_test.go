@@ -2,12 +2,15 @@ package cluster
 
 import (
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/cachedserver/cached/cluster/alarm"
 	"github.com/cachedserver/cached/cluster/meta"
+	"github.com/cachedserver/cached/cluster/wal/simdisk"
 	"github.com/cachedserver/cached/tests/suite"
 )
 
@@ -51,4 +54,30 @@ func TestEachCloseWaitsForTheEnd(t *testing.T) {
 	}
 	a.toy.mu.Unlock()
 	closing.Wait()
+}
+
+// TestANodeIsNotReadyFromTheFirstFailedWrite: it is no part of a majority then, so no other node may be
+// restarted. The node itself looks at its disk only once a second.
+func TestANodeIsNotReadyFromTheFirstFailedWrite(t *testing.T) {
+	virtual(t, func(t *testing.T) {
+		disk := simdisk.New()
+		a := start(t, fast(Options{NodeID: "a", Dir: t.TempDir(), Durable: true, Sync: "always", LogFS: disk}))
+		all := []*peer{a}
+		for _, id := range []string{"b", "c"} {
+			all = append(all, start(t, fast(Options{NodeID: id, Dir: t.TempDir(), Durable: true, Join: []string{a.Addr()}})))
+		}
+		whyNot := func() string { _, why := a.Ready(); return why }
+		eventually(t, 30*time.Second, "three nodes", formed(3, all...))
+		eventually(t, 10*time.Second, "ready", whyNot)
+		p := slices.IndexFunc(a.Topology().Partitions, func(p Partition) bool { return p.Leader != a.ID() })
+
+		time.Sleep(alarm.UntilNext(watchDiskEvery) + 10*time.Millisecond)
+		disk.FailAt(1, simdisk.Error)
+		add(t, all, p, "key")
+		time.Sleep(100 * time.Millisecond)
+		if why := whyNot(); !disk.Failed() || !strings.Contains(why, "cannot be written") {
+			t.Errorf("a write has failed: %t; the node is not ready, since %q", disk.Failed(), why)
+		}
+		eventually(t, 2*watchDiskEvery, "ready again", whyNot)
+	})
 }

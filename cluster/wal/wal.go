@@ -48,7 +48,8 @@ type WAL struct {
 	stores   map[Key]*Store
 	sealed   []byte // a buffer for what is written
 	written  int64  // bytes appended since Open
-	fault    error  // why the last write or sync failed; nil: it did not
+
+	fault atomic.Pointer[error] // why the last write or sync failed; nil: it did not. Changed with mu held
 
 	syncing    sync.Mutex // guards the three below
 	synced     int64      // written, as far as it is safe
@@ -202,7 +203,7 @@ func (w *WAL) write(b []byte) (place, error) {
 		w.sealed = b
 	}
 	if w.opts.Spare == nil {
-		w.fault = nil
+		w.fault.Store(nil)
 	}
 	w.written += int64(len(b))
 	return place{segment: head, at: head.size - int64(len(b))}, nil
@@ -240,11 +241,12 @@ func (w *WAL) writable() (*segment, error) {
 	return fresh, nil
 }
 
-// Fault is why the log cannot be written, nil: it could the last time.
+// Fault is why the log cannot be written, nil: it could the last time. It waits for no write.
 func (w *WAL) Fault() error {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	return w.fault
+	if err := w.fault.Load(); err != nil {
+		return *err
+	}
+	return nil
 }
 
 // refuses is why no entries are taken; nil: they are.
@@ -254,20 +256,21 @@ func (w *WAL) refuses() error {
 	if w.opts.Spare == nil {
 		return nil
 	}
-	return w.fault
+	return w.Fault()
 }
 
 // Mend says that there is room again.
 func (w *WAL) Mend() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.fault = nil
+	w.fault.Store(nil)
 }
 
 // fail must be called with mu held.
 func (w *WAL) fail(err error) error {
-	w.fault = fmt.Errorf("wal: %w", err)
-	return w.fault
+	err = fmt.Errorf("wal: %w", err)
+	w.fault.Store(&err)
+	return err
 }
 
 // syncTo waits until so many bytes are safe. Whoever comes while a sync runs

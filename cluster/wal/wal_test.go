@@ -502,7 +502,7 @@ func TestAWriteThatWasRefusedIsAFaultUntilOneIsNot(t *testing.T) {
 	w := open(t, Options{Dir: t.TempDir()})
 	defer w.Close()
 	refused := errors.New("no space left on device")
-	w.fault = refused
+	w.fault.Store(&refused)
 	if !errors.Is(w.Fault(), refused) {
 		t.Errorf("fault: %v", w.Fault())
 	}
@@ -510,7 +510,7 @@ func TestAWriteThatWasRefusedIsAFaultUntilOneIsNot(t *testing.T) {
 		t.Errorf("after a write: %v, %v", err, w.Fault())
 	}
 	w.opts.Spare = func() bool { return false }
-	w.fault = refused
+	w.fault.Store(&refused)
 	if err := w.Store(Key{1, 1}).StoreLog(entry(2, 1, "x")); !errors.Is(err, refused) {
 		t.Errorf("an entry that would take the room of votes: %v", err)
 	}
