@@ -69,19 +69,13 @@ func (b *bench) clusterTable(ways []way, delay time.Duration, settings ...string
 		return err
 	}
 	defer p.close()
-	plain := delay == 0 && len(settings) == 0
-	if plain {
-		if err := b.idleNodes(p); err != nil {
-			return err
-		}
-	}
 	for _, w := range ways {
 		w.delay = delay
 		if err := b.compareWay(w, p); err != nil {
 			return err
 		}
 	}
-	if !plain {
+	if delay != 0 || len(settings) > 0 {
 		return nil
 	}
 	if err := b.onePartition(p.ours, p.leads); err != nil {
@@ -166,6 +160,15 @@ func (t *trio) openNetwork(delay time.Duration) (n *network, err error) {
 		}
 	}
 	return n, nil
+}
+
+// closeWith has close end one more server.
+func (t *trio) closeWith(p *peer.Process) {
+	closeOthers := t.close
+	t.close = func() {
+		p.Kill()
+		closeOthers()
+	}
 }
 
 // addrOf is the address of another port of node i.
@@ -337,54 +340,4 @@ func (t trio) cpu() (sum time.Duration, err error) {
 		sum += c
 	}
 	return sum, nil
-}
-
-// idlePause is how long idle nodes are measured at a time: the longest period of their frequent work.
-const idlePause = 6 * time.Second
-
-// idleShares returns the percent of a core that each server takes in the same idlePause, of ours and theirs.
-func (p both) idleShares() (percent [2]float64, err error) {
-	sides := [2]trio{p.ours, p.theirs}
-	var before [2]time.Duration
-	for i, t := range sides {
-		if before[i], err = t.cpu(); err != nil {
-			return percent, err
-		}
-	}
-	time.Sleep(idlePause)
-	for i, t := range sides {
-		after, err := t.cpu()
-		if err != nil {
-			return percent, err
-		}
-		percent[i] = 100 * float64(after-before[i]) / float64(idlePause) / float64(len(t.nodes))
-	}
-	return percent, nil
-}
-
-// idleNodes tells what nodes cost that have nothing to do.
-func (b *bench) idleNodes(p both) error {
-	var got [2][]float64
-	for range b.pairs {
-		percent, err := p.idleShares()
-		if err != nil {
-			return err
-		}
-		got[0], got[1] = append(got[0], percent[0]), append(got[1], percent[1])
-	}
-	var most int64
-	for _, node := range p.ours.nodes {
-		rss, err := node.RSS()
-		if err != nil {
-			return err
-		}
-		most = max(most, rss)
-	}
-	r := pairedRow("cluster", "a node of an idle cluster", "% of a core", got)
-	r.Target, r.Met = limit(r.Ours, 1, 0)
-	r.Target += " %"
-	b.report.add(r)
-	target, met := limit(float64(most)/(1<<20), 40, 0)
-	b.report.add(row{Chapter: "cluster", What: "a node of an idle cluster", Unit: "RSS MiB", Ours: float64(most) / (1 << 20), Target: target, Met: met})
-	return nil
 }

@@ -3,12 +3,11 @@ package main
 import (
 	"cmp"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/cachedserver/cached/cluster"
@@ -26,82 +25,86 @@ const (
 	joinLimit   = 3 * time.Minute
 )
 
-// join measures how long it takes until a new node has its share, and what clients
-// notice of it.
-func (b *bench) join() error {
-	total, times := 1<<30, 3
-	if b.quick {
-		total, times = total>>2, 1
-	}
-	if err := b.joinTimes(times, total, ""); err != nil {
-		return err
-	}
-	return b.joinTimes(times, total, "with `fill-rate 0`: ", "--fill-rate", "0")
+// joinRun is what was seen of one join.
+type joinRun struct {
+	moved
+	before, meanwhile latencies
+	lost              int
 }
 
-// joinTimes reports the middle of several runs, with a label before each row and further settings of all nodes.
-func (b *bench) joinTimes(times, total int, label string, settings ...string) error {
-	var runs [][]row
-	for range times {
-		rows, err := b.joinOnce(total, settings)
-		if err != nil {
-			return err
+// join measures how long it takes until a new node has its share, and what clients
+// notice of it, beside a third replica that joins a Redis primary.
+func (b *bench) join() error {
+	keys := 1 << 30 / joinValue
+	if b.quick {
+		keys /= 4
+	}
+	rate, err := b.joinRate()
+	if err != nil {
+		return err
+	}
+	sides := []func() (joinRun, error){
+		func() (joinRun, error) { return b.joinCluster(keys, rate) },
+		func() (joinRun, error) { return b.joinCluster(keys, rate, "--fill-rate", "0") },
+		func() (joinRun, error) { return b.joinRedis(keys, rate) },
+	}
+	runs := make([][]joinRun, len(sides))
+	for pair := range b.pairs {
+		for turn := range sides {
+			i := (pair + turn) % len(sides)
+			run, err := sides[i]()
+			if err != nil {
+				return err
+			}
+			runs[i] = append(runs[i], run)
 		}
-		runs = append(runs, rows)
 	}
-	for i := range runs[0] {
-		r := middle(runs, i)
-		r.What = label + r.What
-		b.report.add(r)
-	}
+	b.reportJoins("", runs[0], runs[2], rate)
+	b.reportJoins("with `fill-rate 0`: ", runs[1], runs[2], rate)
 	return nil
 }
 
-// middle is the row of the run that has the middle figure; of mistakes it is the worst.
-func middle(runs [][]row, i int) row {
-	var same []row
-	var raw []float64
-	for _, r := range runs {
-		same, raw = append(same, r[i]), append(raw, r[i].Ours)
-	}
-	slices.SortStableFunc(same, func(a, b row) int { return cmp.Compare(a.Ours, b.Ours) })
-	chosen := same[len(same)/2]
-	if chosen.Unit == "calls" || chosen.Unit == "keys" {
-		chosen = same[len(same)-1]
-	}
-	chosen.RawOurs = raw
-	return chosen
-}
-
-// joinOnce has a fourth node join three that hold so many bytes.
-func (b *bench) joinOnce(total int, settings []string) ([]row, error) {
-	t, err := b.threeNodes(0, settings...)
+// joinRate is how many calls a second the clients make: a share of what three nodes can do.
+func (b *bench) joinRate() (float64, error) {
+	t, err := b.threeNodes(0)
 	if err != nil {
-		return nil, err
+		return 0, err
 	}
-	defer func() { t.close() }()
-	if err := fill(t, total/joinValue); err != nil {
-		return nil, err
-	}
+	defer t.close()
 	leads, err := leaders(t)
 	if err != nil {
-		return nil, err
+		return 0, err
 	}
 	most, err := halfAndHalf(leads).outcome()
+	return most.rps * joinShare, err
+}
+
+// joinCluster has a fourth node join three that hold so many keys, with further settings of all.
+func (b *bench) joinCluster(keys int, rate float64, settings ...string) (run joinRun, err error) {
+	t, err := b.threeNodes(0, settings...)
 	if err != nil {
-		return nil, err
+		return run, err
 	}
-	rate := most.rps * joinShare
+	defer func() { t.close() }()
+	if err := fill(t, keys); err != nil {
+		return run, err
+	}
+	if run, err = underLoad(t, rate, func() (moved, error) { return b.fourth(&t, settings) }); err != nil {
+		return run, err
+	}
+	return run, verifyReplicas(t)
+}
+
+// underLoad has clients call the nodes of t before and during a join.
+func underLoad(t trio, rate float64, join func() (moved, error)) (run joinRun, err error) {
 	open := startOpenLoop(t, rate)
 	time.Sleep(joinBefore)
-	before := open.cut()
-	m, err := b.fourth(&t, settings)
-	meanwhile := open.cut()
-	lost, more := open.stop()
-	if err = firstError(err, more); err != nil {
-		return nil, err
-	}
-	return joinRows(m, before, meanwhile, lost, rate), verifyReplicas(t)
+	run.before = open.cut()
+	run.moved, err = join()
+	run.meanwhile = open.cut()
+	lost, stopErr := open.stop()
+	run.lost = lost
+	return run, errors.Join(err, stopErr)
 }
 
 // halfAndHalf sends as many GETs as SETs, as the open loop does.
@@ -119,14 +122,7 @@ func halfAndHalf(leads map[string]func(int) bool) *drive {
 	return d
 }
 
-func firstError(errs ...error) error {
-	for _, err := range errs {
-		if err != nil {
-			return err
-		}
-	}
-	return nil
-}
+func joinKey(i int) string { return fmt.Sprintf("data:%09d", i) }
 
 // fill writes the data that will be moved, by some connections to all nodes.
 func fill(t trio, keys int) error {
@@ -135,7 +131,7 @@ func fill(t trio, keys int) error {
 	errs := make(chan error, loaders)
 	for l := range loaders {
 		go func() {
-			c, err := peer.Dial(t.nodes[l%3].Addr)
+			c, err := peer.Dial(t.nodes[l%len(t.nodes)].Addr)
 			if err != nil {
 				errs <- err
 				return
@@ -144,7 +140,7 @@ func fill(t trio, keys int) error {
 			for i := l; i < keys && err == nil; {
 				n := 0
 				for ; n < depth && i < keys; i += loaders {
-					c.Queue("SET", fmt.Sprintf("data:%09d", i), value)
+					c.Queue("SET", joinKey(i), value)
 					n++
 				}
 				err = c.Flush()
@@ -167,7 +163,6 @@ func fill(t trio, keys int) error {
 type moved struct {
 	begun, done time.Duration // from the new node's start to the first move and to the last
 	dataset     int64         // bytes that the new node holds at the end
-	replicas    int
 }
 
 // fourth starts one more node and waits until it has its share.
@@ -197,7 +192,7 @@ func (b *bench) fourth(t *trio, settings []string) (m moved, err error) {
 	if err != nil {
 		return m, err
 	}
-	t.nodes, t.doors = append(t.nodes, p), append(t.doors, ports[0])
+	t.closeWith(p)
 	for ; time.Since(start) < joinLimit; time.Sleep(50 * time.Millisecond) {
 		if st, err = askStatus(c); err != nil {
 			return m, err
@@ -210,7 +205,7 @@ func (b *bench) fourth(t *trio, settings []string) (m moved, err error) {
 			continue
 		}
 		if n := st.Nodes[i]; n.Replicas == n.Wanted && n.Filling == 0 && len(st.Moves) == 0 && st.Healthy == st.Count {
-			m.done, m.dataset, m.replicas = time.Since(start), n.Dataset, n.Replicas
+			m.done, m.dataset = time.Since(start), n.Dataset
 			return m, nil
 		}
 	}
@@ -226,24 +221,43 @@ func askStatus(c *peer.Client) (*cluster.Status, error) {
 	return &st, json.Unmarshal([]byte(r.(string)), &st)
 }
 
-func joinRows(m moved, before, meanwhile latencies, lost int, rate float64) (rows []row) {
-	note := fmt.Sprintf("%d replicas, %d MB; open loop of %.0f/s, half GET, half SET", m.replicas, m.dataset>>20, rate)
-	add := func(what, unit string, v, bound float64, target func(v, bound, accept float64) (string, string), note string) {
-		r := row{Chapter: "join", What: what, Unit: unit, Ours: v, Note: note}
-		if target != nil {
-			r.Target, r.Met = target(v, bound, 0)
+// reportJoins adds the rows of one kind of our joins, with a label before each.
+func (b *bench) reportJoins(label string, ours, theirs []joinRun, rate float64) {
+	add := func(what, unit string, of func(*joinRun) float64, target func(v, bound, accept float64) (string, string), bound float64) {
+		var got [2][]float64
+		for i := range ours {
+			got[0], got[1] = append(got[0], of(&ours[i])), append(got[1], of(&theirs[i]))
 		}
-		rows = append(rows, r)
+		r := pairedRow("join", label+what, unit, got)
+		if target != nil {
+			r.Target, r.Met = target(r.Ours, bound, 0)
+		}
+		b.report.add(r)
 	}
-	add("a fourth node: from its start to the first move", "s", m.begun.Seconds(), 5, limit, "")
-	add("until it has its share", "s", m.done.Seconds(), 0, nil, note)
-	add("data moved, from the first move to the last", "MB/s", float64(m.dataset)/1e6/(m.done-m.begun).Seconds(), 300, floor, "")
-	add("p99 of clients before", "ms", before.quantile(99), 0, nil, "")
-	add("p99 of clients meanwhile, over before", "x", meanwhile.quantile(99)/before.quantile(99), 1.5, limit,
-		fmt.Sprintf("p50 %.2f and %.2f ms, p99.9 %.2f and %.2f ms", before.quantile(50), meanwhile.quantile(50), before.quantile(99.9), meanwhile.quantile(99.9)))
-	add("answers with an error, of "+fmt.Sprint(len(before.ms)+len(meanwhile.ms)), "calls", float64(before.errors+meanwhile.errors), 0, limit, before.odd+meanwhile.odd)
-	add("writes lost", "keys", float64(lost), 0, limit, "")
-	return rows
+	add("from the start of the new node to the first move", "s", func(r *joinRun) float64 { return r.begun.Seconds() }, limit, 5)
+	add(fmt.Sprintf("until it has its share, %d MB (Redis: %d)", ours[0].dataset/1e6, theirs[0].dataset/1e6), "s",
+		func(r *joinRun) float64 { return r.done.Seconds() }, nil, 0)
+	add("data moved, from the first move to the last", "MB/s",
+		func(r *joinRun) float64 { return float64(r.dataset) / 1e6 / (r.done - r.begun).Seconds() }, floor, 300)
+	add(fmt.Sprintf("p99 of clients before, at %.0f calls a second", rate), "ms", func(r *joinRun) float64 { return r.before.quantile(99) }, nil, 0)
+	add("p99 of clients meanwhile", "ms", func(r *joinRun) float64 { return r.meanwhile.quantile(99) }, nil, 0)
+	add("p99 of clients meanwhile, over before", "x", func(r *joinRun) float64 { return r.meanwhile.quantile(99) / r.before.quantile(99) }, limit, 1.5)
+
+	calls, refused, lost, example := 0, 0, 0, ""
+	for _, r := range ours {
+		calls += len(r.before.ms) + len(r.meanwhile.ms)
+		refused += r.before.errors + r.meanwhile.errors
+		lost += r.lost
+		example = cmp.Or(example, r.before.odd, r.meanwhile.odd)
+	}
+	for _, r := range []row{
+		{What: fmt.Sprintf("answers with an error, of %d in all runs", calls), Unit: "calls", Ours: float64(refused), Note: example},
+		{What: "writes lost in all runs", Unit: "keys", Ours: float64(lost)},
+	} {
+		r.Chapter, r.What = "join", label+r.What
+		r.Target, r.Met = limit(r.Ours, 0, 0)
+		b.report.add(r)
+	}
 }
 
 // verifyReplicas has all replicas compared.
@@ -262,160 +276,4 @@ func verifyReplicas(t trio) error {
 	}
 	say("replicas are the same: %d partitions", strings.Count(r.(string), `"leader"`))
 	return nil
-}
-
-// latencies are those of answers, and how many were errors.
-type latencies struct {
-	ms     []float64
-	errors int
-	odd    string // one of the errors
-}
-
-func (l *latencies) quantile(percent float64) float64 {
-	if len(l.ms) == 0 {
-		return 0
-	}
-	slices.Sort(l.ms)
-	return l.ms[min(int(float64(len(l.ms))*percent/100), len(l.ms)-1)]
-}
-
-// openLoop is clients that send at times that were fixed before, whether or not they
-// have their answers; a latency counts from the time fixed. Half reads, half writes of
-// keys of their own.
-type openLoop struct {
-	clients []*openClient
-	quit    atomic.Bool
-	work    sync.WaitGroup
-
-	mu  sync.Mutex
-	got latencies // guarded by mu
-	err error     // guarded by mu
-}
-
-type openClient struct {
-	loop   *openLoop
-	id     int
-	conn   *peer.Client
-	sent   chan posed
-	acked  [joinKeys]int // of each key, the last value that was acknowledged
-	seq    int
-	doubts [joinKeys]bool // a write ended with an error
-}
-
-type posed struct {
-	due   time.Time
-	key   int
-	value int // 0: a read
-}
-
-func startOpenLoop(t trio, rate float64) *openLoop {
-	l := &openLoop{}
-	for i := range joinClients {
-		conn, err := peer.Dial(t.nodes[i%len(t.nodes)].Addr)
-		if err != nil {
-			l.fail(err)
-			continue
-		}
-		c := &openClient{loop: l, id: i, conn: conn, sent: make(chan posed, 1<<16)}
-		l.clients = append(l.clients, c)
-		each := time.Duration(float64(time.Second) * joinClients / rate)
-		l.work.Go(func() { c.send(time.Now().Add(each*time.Duration(i)/joinClients), each) })
-		l.work.Go(c.receive)
-	}
-	return l
-}
-
-func (l *openLoop) fail(err error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.err == nil {
-		l.err = err
-	}
-}
-
-func (c *openClient) key(i int) string { return fmt.Sprintf("own:%d:%d", c.id, i) }
-
-func (c *openClient) send(due time.Time, each time.Duration) {
-	defer close(c.sent)
-	for i := 0; !c.loop.quit.Load(); i++ {
-		time.Sleep(time.Until(due))
-		r := posed{due: due, key: i / 2 % joinKeys}
-		if i%2 == 0 {
-			c.seq++
-			r.value = c.seq
-			c.conn.Queue("SET", c.key(r.key), fmt.Sprintf("%d:%s", r.value, hundredBytes))
-		} else {
-			c.conn.Queue("GET", c.key(r.key))
-		}
-		c.sent <- r
-		if err := c.conn.Flush(); err != nil {
-			c.loop.fail(err)
-			return
-		}
-		due = due.Add(each)
-	}
-}
-
-func (c *openClient) receive() {
-	for r := range c.sent {
-		_, err := c.conn.Read()
-		took := time.Since(r.due)
-		bad, refused := err.(peer.ErrReply)
-		if err != nil && !refused {
-			c.loop.fail(err)
-			return
-		}
-		c.loop.mu.Lock()
-		c.loop.got.ms = append(c.loop.got.ms, float64(took.Microseconds())/1000)
-		if refused {
-			c.loop.got.errors++
-			c.loop.got.odd = bad.Error()
-		}
-		c.loop.mu.Unlock()
-		switch {
-		case r.value != 0 && refused:
-			c.doubts[r.key] = true
-		case r.value != 0:
-			c.acked[r.key], c.doubts[r.key] = r.value, false
-		}
-	}
-}
-
-// cut returns what was measured since the last cut.
-func (l *openLoop) cut() latencies {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	got := l.got
-	l.got = latencies{}
-	return got
-}
-
-// stop ends the clients, and counts the keys that do not have the last value that was
-// acknowledged.
-func (l *openLoop) stop() (lost int, err error) {
-	l.quit.Store(true)
-	l.work.Wait()
-	defer func() {
-		for _, c := range l.clients {
-			c.conn.Close()
-		}
-	}()
-	if l.err != nil {
-		return 0, l.err
-	}
-	for _, c := range l.clients {
-		for k, want := range c.acked {
-			if want == 0 || c.doubts[k] {
-				continue
-			}
-			r, err := c.conn.Do("GET", c.key(k))
-			if err != nil {
-				return lost, err
-			}
-			if text, _ := r.(string); !strings.HasPrefix(text, fmt.Sprint(want, ":")) {
-				lost++
-			}
-		}
-	}
-	return lost, nil
 }

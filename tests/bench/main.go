@@ -1,7 +1,7 @@
 // Command bench measures cached beside its peers, redis-server and memcached,
 // in one interleaved run on one machine, and writes docs/benchmarks.md and .json.
 //
-//	go run ./tests/bench                    everything, 9 pairs: about an hour
+//	go run ./tests/bench                    everything, 9 pairs: about two hours
 //	go run ./tests/bench -quick             3 pairs, smaller data: some minutes
 //	go run ./tests/bench -only idle,drift   some chapters; the page keeps the others
 //	go run ./tests/bench -beside OLD        clusters of two builds, for whoever changes something
@@ -11,7 +11,7 @@
 // some tables of -beside.
 //
 // Each chapter is a file: throughput, families, documents, scripts, idle, perkey, drift, stalls, large, sdk, trace,
-// cluster (with distance), transactions, durable, join, mirrors. A chapter starts the servers it needs and ends them; what it finds are rows of
+// cluster (with distance), transactions, durable, idlenodes, join, mirrors. A chapter starts the servers it needs and ends them; what it finds are rows of
 // one table, each with our figure, the peer's, and the target if the project
 // has set one.
 package main
@@ -65,6 +65,7 @@ var chapters = []struct {
 	{"distance", (*bench).distance},
 	{"transactions", (*bench).transactions},
 	{"durable", (*bench).durableWrites},
+	{"idlenodes", (*bench).idleNodes},
 	{"join", (*bench).join},
 	{"mirrors", (*bench).mirrors},
 	{"unmirrored", (*bench).besideMirror},

@@ -40,8 +40,10 @@ var intros = map[string]string{
 	"mirrors": "Three nodes mirror sessions of 100 B to a cluster of one node. Every 20 ms a session is written whose way is timed: until the other cluster has it, as a client sees who asks every 20 ms. " +
 		"Then the clusters are apart for ten minutes while sessions are changed again and again; all nodes have `maxmemory 512mb`.",
 	"unmirrored": "Three nodes that mirror a prefix beside three that have no mirror. No key that is written has the prefix.",
+	"idlenodes":  "Three nodes beside a Redis primary with two replicas, 12 s after their start, without clients. Both are measured in the same periods of 6 s.",
 	"join": "Three nodes hold 1 GiB of 1 KiB values, three copies of each; 50 connections send GET and SET of 100 B at fixed times, 30 % of what the cluster can do, whether or not earlier answers have come. " +
-		"Then a fourth node is started, and the time is taken until it has its share. Latencies count from the time at which a call was to be sent. At the end all keys must have the last value acknowledged, and all replicas of each partition the same content. Each figure is the middle one of three such runs, of errors and losses the worst.",
+		"Then a fourth node is started, and the time is taken until it has its share. Latencies count from the time at which a call was to be sent. At the end all keys must have the last value acknowledged, and all replicas of each partition the same content. " +
+		"In turn with that, a third replica joins a Redis primary under the same load, without disk, delay or compression. Figures are medians over the pairs.",
 }
 
 func (r *report) markdown() string {
@@ -179,7 +181,7 @@ func title(name string) string {
 	return map[string]string{
 		"throughput": "Throughput and processor time", "families": "Collections", "documents": "JSON and Bloom filters", "scripts": "Scripts", "idle": "Idle connections", "perkey": "Memory per key",
 		"drift": "Drifting sizes under a bound", "stalls": "Stalls", "trace": "Hit ratio over the wire", "cluster": "Three nodes",
-		"distance": "Three nodes with a delay between them", "large": "Large values", "sdk": "The Go client", "transactions": "Transactions over two partitions", "durable": "Writes on disk", "join": "A fourth node joins", "mirrors": "Copies in another cluster",
+		"distance": "Three nodes with a delay between them", "large": "Large values", "sdk": "The Go client", "transactions": "Transactions over two partitions", "durable": "Writes on disk", "idlenodes": "Idle nodes", "join": "A fourth node joins", "mirrors": "Copies in another cluster",
 		"unmirrored": "Other keys beside a mirror",
 	}[name]
 }

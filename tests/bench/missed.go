@@ -20,8 +20,7 @@ var reasons = map[string]string{
 	"cluster": "A write is acknowledged when a majority has it, and Redis's is not; three nodes and the client share two cores. " +
 		"The relay meets the goals of SET with 50 connections, so the machine does not rule them out. " +
 		"With 50 connections the kernel takes half of the nodes' time, most of it to send; applying the write three times takes a sixth, Raft's main loop a twentieth. " +
-		"One partition has one entry and one message where 16 have several, and one leader where reads could use three. " +
-		"An idle node wakes some 25 times a second, for heartbeats, for cron and for Raft's check of each leader's majority, and each takes 0.4 ms on average, since the processor's caches are cold. Fewer heartbeats would leave leases less to spare.",
+		"One partition has one entry and one message where 16 have several, and one leader where reads could use three.",
 	"distance": "On this machine the relay misses the goals of SET for ops/s and p99, too; it meets that for processor time. " +
 		"Writes that are spread over 16 partitions and 50 connections come alone: each has an entry and messages of its own, and the two cores are the limit. " +
 		"Longer waits for others to join an entry gained nothing. A script is run on the leader first, on a goroutine of its own. With full memory, evictions are further entries. RPUSH and BLPOP are two writes, one after the other.",
@@ -29,7 +28,8 @@ var reasons = map[string]string{
 		"An EXEC takes three round trips, and the processors' time on top of them; with four the ratio would be below 0.27.",
 	"durable": "Three nodes write each entry to one disk before it is acknowledged. Redis's primary answers after its own write.",
 	"join": "`fill-rate` limits the fill, to leave the processors to clients: four nodes and their clients share two cores here. " +
-		"Without it new memory is a limit: on this virtual machine the kernel takes 3.7 ns a byte to provide it, which alone allows the receiver 270 MB/s.",
+		"Without it new memory is a limit: on this virtual machine the kernel takes 3.7 ns a byte to provide it, which alone allows the receiver 270 MB/s. " +
+		"Redis misses both goals on this machine, too. At the same speed its clients wait less: it sends from a process of its own, and no write waits for a replica.",
 }
 
 // missed are the figures of a chapter that fall short of what the project wants.
