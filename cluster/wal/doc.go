@@ -19,6 +19,10 @@
 // one of them does for all, as soon as no other goroutine is about to write: 0.6 ms alone, 0.2 ms an entry
 // with 16 groups, 6 us in the best case with 64 (2 cores, a virtual disk).
 //
+// Writes are system calls that the runtime knows of. Raw ones would save an eighth of the processor time of a
+// replicated SET with appendfsync everysec, but a disk that hangs would then stop the next garbage collection,
+// and with it the whole node.
+//
 // # Form
 //
 // Segments of 64 MiB, each a header and records with a CRC-32C over length and body (record.go draws them).

@@ -122,6 +122,9 @@ func appendDrop(dst []byte, k Key) []byte {
 	return end(begin(dst, kindDrop, k), start)
 }
 
+// recordSize is the whole length of the first record of b, which was encoded here.
+func recordSize(b []byte) int { return frameSize + int(binary.LittleEndian.Uint32(b)) }
+
 // next returns the body of the first record of b and its whole length.
 func next(b []byte) (body []byte, size int, err error) {
 	if len(b) < frameSize {

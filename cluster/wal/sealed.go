@@ -25,7 +25,7 @@ func (s *segment) seal(dst, b []byte) []byte {
 	}
 	var at [8]byte
 	for len(b) > 0 {
-		n := frameSize + int(binary.LittleEndian.Uint32(b))
+		n := recordSize(b)
 		binary.LittleEndian.PutUint64(at[:], uint64(s.size)+uint64(len(dst)))
 		start := len(dst)
 		dst = append(dst, b[:frameSize]...) // end fills it

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"sync"
 	"syscall"
 
 	"github.com/hashicorp/raft"
@@ -103,30 +104,37 @@ func (s *Store) StoreLogs(entries []*raft.Log) error {
 	if err := s.wal.refuses(); err != nil {
 		return err
 	}
-	var b []byte
+	buf := recordBuffers.Get().(*[]byte)
+	defer recordBuffers.Put(buf)
+	b := (*buf)[:0]
 	from, to := s.displaced(entries[0].Index)
 	if to > 0 {
 		b = appendDelete(b, s.key, from, to)
 	}
-	head := int64(len(b))
-	sizes := make([]int64, len(entries))
-	for i, e := range entries {
-		before := len(b)
+	head := len(b)
+	for _, e := range entries {
 		b = appendEntry(b, s.key, e)
-		sizes[i] = int64(len(b) - before)
+	}
+	if cap(b) <= maxBuffer {
+		*buf = b
 	}
 	return s.wal.append(b, asTold, func(p place) {
 		if to > 0 {
 			s.cut(from, to)
-			p.at += p.segment.stored(head)
+			p.at += p.segment.stored(int64(head))
 		}
-		for i, e := range entries {
-			p.size = p.segment.stored(sizes[i])
+		rest := b[head:]
+		for _, e := range entries {
+			n := recordSize(rest)
+			p.size = p.segment.stored(int64(n))
 			s.put(e.Index, p)
-			p.at += p.size
+			p.at, rest = p.at+p.size, rest[n:]
 		}
 	})
 }
+
+// recordBuffers are what StoreLogs encodes into. WAL.append keeps none of their bytes.
+var recordBuffers = sync.Pool{New: func() any { return new([]byte) }}
 
 // displaced is what an entry takes the place of, with all behind it, or what does not lead
 // up to it, being before a snapshot; to is 0 if it follows the last one. An entry is there

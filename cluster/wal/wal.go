@@ -199,7 +199,7 @@ func (w *WAL) write(b []byte) (place, error) {
 	if w.sync == Always {
 		head.reserve(len(b), w.opts.Segment)
 	}
-	if head.cipher != nil && cap(b) <= maxSealed {
+	if head.cipher != nil && cap(b) <= maxBuffer {
 		w.sealed = b
 	}
 	if w.opts.Spare == nil {
@@ -209,8 +209,8 @@ func (w *WAL) write(b []byte) (place, error) {
 	return place{segment: head, at: head.size - int64(len(b))}, nil
 }
 
-// maxSealed bounds the buffer that is kept.
-const maxSealed = 1 << 20
+// maxBuffer bounds a buffer that is kept for later writes.
+const maxBuffer = 1 << 20
 
 func (w *WAL) head() *segment { return w.segments[len(w.segments)-1] }
 
