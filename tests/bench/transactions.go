@@ -1,6 +1,7 @@
 package main
 
 import (
+	"errors"
 	"time"
 
 	"github.com/cachedserver/cached/protocol"
@@ -42,6 +43,11 @@ func (b *bench) twoPartitions(ways []way, delay time.Duration) error {
 	if err != nil {
 		return err
 	}
+	if delay > 0 {
+		if leads, err = leaderOfFirstSlot(leads); err != nil {
+			return err
+		}
+	}
 	for _, w := range ways {
 		w = b.scaled(w)
 		together, apart := clusterDrive(w, leads), clusterDrive(w, leads)
@@ -56,6 +62,17 @@ func (b *bench) twoPartitions(ways []way, delay time.Duration) error {
 		}
 	}
 	return nil
+}
+
+// leaderOfFirstSlot keeps the one node that coordinatedHere is sure to find keys for. Any other may lead only the
+// highest slots.
+func leaderOfFirstSlot(leads map[string]func(int) bool) (map[string]func(int) bool, error) {
+	for addr, has := range leads {
+		if has(0) && len(leads) > 1 {
+			return map[string]func(int) bool{addr: has}, nil
+		}
+	}
+	return nil, errors.New("the partitions have fewer than two leaders")
 }
 
 // coordinatedHere has the second key of an EXEC lie in a higher partition that another node leads. That takes the most
