@@ -21,14 +21,14 @@ var reasons = map[string]string{
 		"The relay meets the goals of SET with 50 connections, so the machine does not rule them out. " +
 		"With 50 connections the kernel takes half of the nodes' time, most of it to send; applying the write three times takes a sixth, Raft's main loop a twentieth. " +
 		"One partition has one entry and one message where 16 have several, and one leader where reads could use three.",
-	"distance": "On this machine the relay misses the goals of SET for ops/s and p99, too; it meets that for processor time. " +
+	"distance": "On this machine the relay is at the goals of SET for ops/s or just below them; it meets those for p99 and processor time. " +
 		"Writes that are spread over 16 partitions and 50 connections come alone: each has an entry and messages of its own, and the two cores are the limit. " +
 		"Longer waits for others to join an entry gained nothing. A script is run on the leader first, on a goroutine of its own. With full memory, evictions are further entries. RPUSH and BLPOP are two writes, one after the other.",
 	"transactions": "An EXEC with one tag is a plain write; one over two partitions is run on both leaders first, and has three entries. Each call of a script is a round trip to its key's partition. So scripts do not commit in groups, as EXECs do: one would hold up the others. " +
 		"An EXEC takes three round trips, and the processors' time on top of them; with four the ratio would be below 0.27.",
 	"durable": "Three nodes write each entry to one disk before it is acknowledged. Redis's primary answers after its own write.",
 	"join": "`fill-rate` limits the fill, to leave the processors to clients: four nodes and their clients share two cores here. " +
-		"Without it new memory is a limit: on this virtual machine the kernel takes 3.7 ns a byte to provide it, which alone allows the receiver 270 MB/s. " +
+		"Without it new memory is a limit: on this virtual machine the kernel takes half of the receiver's time to provide it. " +
 		"Redis misses both goals on this machine, too. At the same speed its clients wait less: it sends from a process of its own, and no write waits for a replica.",
 }
 
