@@ -20,7 +20,8 @@ var reasons = map[string]string{
 	"cluster": "A write is acknowledged when a majority has it, and Redis's is not; three nodes and the client share two cores. " +
 		"The relay meets the goals of SET with 50 connections, so the machine does not rule them out. " +
 		"With 50 connections the kernel takes half of the nodes' time, most of it to send; applying the write three times takes a sixth, Raft's main loop a twentieth. " +
-		"One partition has one entry and one message where 16 have several, and one leader where reads could use three.",
+		"One partition has one entry and one message where 16 have several, and one leader where reads could use three. " +
+		"Reads of 16 partitions keep three processes and the client busy on two cores; with one partition, and so one busy node, their p99 is much lower.",
 	"distance": "On this machine the relay is at the goals of SET for ops/s or just below them; it meets those for p99 and processor time. " +
 		"Writes that are spread over 16 partitions and 50 connections come alone: each has an entry and messages of its own, and the two cores are the limit. " +
 		"Longer waits for others to join an entry gained nothing. A script is run on the leader first, on a goroutine of its own. With full memory, evictions are further entries. RPUSH and BLPOP are two writes, one after the other.",
