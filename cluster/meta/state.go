@@ -217,3 +217,6 @@ const FeatureRelease4 = FeatureRelease3 + 1
 
 // FeatureRelease5 is the protocol version of the fifth release, whose replicas all run plain transactions and blocking pops.
 const FeatureRelease5 = FeatureRelease4 + 1
+
+// FeatureRelease6 is the protocol version of the sixth release, whose leaders coordinate evictions and prefix quotas.
+const FeatureRelease6 = FeatureRelease5 + 1

@@ -20,7 +20,7 @@ func (n *node) Feature() uint32 {
 	if n.fake.old.Load() {
 		return meta.FeaturePrefixes
 	}
-	return meta.FeatureRelease5
+	return meta.FeatureRelease6
 }
 
 var epoch = time.Now().Add(-time.Hour)

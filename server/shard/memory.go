@@ -86,7 +86,6 @@ func (r *nodeMemory) available() int64 { return r.free - r.charged - r.chargedBe
 
 const (
 	patience   = 2 * time.Second // of a write for memory
-	perCommand = 96              // bytes that a command may take beside its arguments
 	leastSpare = 1 << 20
 	spareShare = 64      // a node keeps a 64th of its bound in reserve
 	unbounded  = 1 << 62 // free bytes of a node whose bound is gone
@@ -218,15 +217,6 @@ func (l *Log) admit(pt *partition, b *batch) bool {
 	l.memory.waiting = append(l.memory.waiting, b)
 	signal(l.memory.wake)
 	return false
-}
-
-// needs is how much a batch may take. Keys and values lie in cells whose sizes are up to an eighth
-// apart, or in whole pages.
-func (b *batch) needs() int64 {
-	if b.exclusive != nil {
-		return b.exclusive.batch.Needs
-	}
-	return int64(len(b.body) + len(b.body)/8 + perCommand*b.n)
 }
 
 // chargeRest charges what a batch took beyond what it was thought to need.

@@ -1,0 +1,13 @@
+package shard
+
+// perCommand is the memory, in bytes, that a command may need in addition to its arguments.
+const perCommand = 96
+
+// needs is how much a batch may take. Keys and values lie in cells whose sizes are up to an eighth
+// apart, or in whole pages.
+func (b *batch) needs() int64 {
+	if b.exclusive != nil {
+		return b.exclusive.batch.Needs
+	}
+	return int64(len(b.body) + len(b.body)/8 + perCommand*b.n)
+}
