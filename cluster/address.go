@@ -54,14 +54,14 @@ func (b *addressBook) load() {
 		b.saved = kept
 		return
 	case err == nil:
-		err = errors.New("another node's")
+		err = errors.New("it belongs to another node")
 	}
 	if !errors.Is(err, os.ErrNotExist) {
 		moved, _ = setAside(path) //nolint:errcheck // it is written anew anyway
 		n.me.moved = append(n.me.moved, moved)
 	}
-	n.log.Warn("the list of this node's peers cannot be used", "file", path, "why", err, "moved_to", moved,
-		"remedy", "nothing: it is written again once peers answer; if none does, name them with --join")
+	n.log.Warn("the saved peer list is unusable", "file", path, "why", err, "moved_to", moved,
+		"remedy", "none: the list is rewritten once peers respond; if no peer responds, specify running nodes with --join")
 }
 
 // readPeers reads the addresses that a dir has of a node's peers.
@@ -169,7 +169,7 @@ func (b *addressBook) save() {
 	b.mu.Unlock()
 	if changed {
 		if err := writeFile(filepath.Join(b.node.me.dir, peersFile), next); err != nil {
-			b.node.log.Warn("the peers' addresses cannot be kept", "error", err)
+			b.node.log.Warn("cannot save the peer list", "error", err)
 		}
 	}
 }

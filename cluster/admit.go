@@ -18,7 +18,7 @@ import (
 func (n *Node) serveJoin(r bus.Request) {
 	var a joinRequest
 	if json.Unmarshal(r.Body, &a) != nil {
-		r.Refuse("malformed application")
+		r.Refuse("malformed join request")
 		return
 	}
 	if a.Node.Host == "" && r.Peer != nil {
@@ -46,7 +46,7 @@ func (n *Node) admit(a joinRequest, reply func([]byte)) {
 	defer cancel()
 	err := n.admitNode(ctx, a)
 	if err != nil {
-		n.log.Warn("a node was not admitted", "applicant", a.Node.ID, "host", a.Node.Host, "why", err)
+		n.log.Warn("rejected a join request", "applicant", a.Node.ID, "host", a.Node.Host, "why", err)
 	}
 	reply(encode(joinResponse{Cluster: n.Meta().ClusterID, Host: a.Node.Host, Secret: n.Meta().Secret, Verdict: encodeVerdict(err)}))
 }
@@ -54,7 +54,7 @@ func (n *Node) admit(a joinRequest, reply func([]byte)) {
 func (n *Node) admitNode(ctx context.Context, a joinRequest) error {
 	s := n.Meta()
 	if !s.Born() {
-		return fmt.Errorf("%w: the cluster is being born", ErrNotLeader)
+		return fmt.Errorf("%w: the cluster is still bootstrapping", ErrNotLeader)
 	}
 	if a.Cluster != "" && a.Cluster != s.ClusterID {
 		return fmt.Errorf("%w: node %s belongs to cluster %s, this is %s (%s)", meta.ErrRefused, a.Node.ID, a.Cluster, s.ClusterID, s.Name)
@@ -89,7 +89,7 @@ func (n *Node) checkTwin(s *meta.State, applicant *meta.Node) error {
 	if err != nil || json.Unmarshal(b, &h) != nil || h.Node != known.ID || h.Incarnation != known.Incarnation {
 		return nil
 	}
-	return fmt.Errorf("%w: node id %s is in use at %s: choose another --node-id, and do not copy a node's folder", meta.ErrRefused, known.ID, addressOf(known))
+	return fmt.Errorf("%w: node id %s is in use at %s: choose another --node-id, and do not copy a node's data directory", meta.ErrRefused, known.ID, addressOf(known))
 }
 
 // admitToMeta makes the node a learner of the meta group. The same node on

@@ -43,7 +43,7 @@ var (
 	ErrUnsent = errors.New("cluster: not sent")
 	// ErrBusy: the entry was surely not logged, since the log is at its bound, or leadership is
 	// being transferred; try again soon.
-	ErrBusy = errors.New("cluster: the partition's log takes no entry now")
+	ErrBusy = errors.New("cluster: the partition's log is not accepting entries right now")
 	// ErrUnhandled: the node called does not know the kind of call, for it is of an earlier release.
 	ErrUnhandled = bus.ErrUnhandled
 	// ErrClosed: the node is closing; nothing was done.

@@ -17,7 +17,7 @@ const (
 	asideMost   = 5
 )
 
-var errTooManyAside = errors.New("too many earlier ones were moved aside: delete those that nobody needs, and start again")
+var errTooManyAside = errors.New("too many old copies have been set aside: delete the copies you no longer need and restart")
 
 // setAside moves a file or folder out of the way and tells its new name.
 func setAside(path string) (to string, err error) {

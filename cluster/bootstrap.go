@@ -42,23 +42,23 @@ func (n *Node) bootstrap(heard []hello) error {
 	ids := map[NodeID]hello{}
 	for _, h := range heard {
 		if h.Expect != expect {
-			return fmt.Errorf("%s at %s expects %d nodes, this one %d: all must expect the same", h.Node, h.addr, h.Expect, expect)
+			return fmt.Errorf("%s at %s expects %d nodes, but this node expects %d: use the same --bootstrap-expect on all nodes", h.Node, h.addr, h.Expect, expect)
 		}
 		if h.Partitions != 0 && h.Partitions != n.options.Partitions {
-			return fmt.Errorf("%s at %s was started with %d partitions, this node with %d: all that begin a cluster must say the same", h.Node, h.addr, h.Partitions, n.options.Partitions)
+			return fmt.Errorf("%s at %s was started with %d partitions, this node with %d: use the same --partitions on all nodes", h.Node, h.addr, h.Partitions, n.options.Partitions)
 		}
 		ids[h.Node] = h
 	}
 	if len(ids)+1 < expect {
-		return fmt.Errorf("%d of %d expected nodes are there", len(ids)+1, expect)
+		return fmt.Errorf("found %d of %d expected nodes", len(ids)+1, expect)
 	}
 	for id := range ids {
 		if id < n.me.Node {
-			return fmt.Errorf("node %s is to begin the cluster", id)
+			return fmt.Errorf("waiting for node %s to bootstrap the cluster", id)
 		}
 	}
 	if !n.voteForSelf() {
-		return fmt.Errorf("this node has voted for another founder")
+		return fmt.Errorf("this node has voted for another node to bootstrap the cluster")
 	}
 	ask := bootstrapVoteRequest{Founder: n.me.Node, Incarnation: n.me.Incarnation, Expect: expect}
 	for _, h := range ids {
@@ -116,9 +116,9 @@ func (n *Node) answerBootstrapVote(ask bootstrapVoteRequest) bootstrapVoteAnswer
 	defer n.mu.Unlock()
 	switch {
 	case n.bus.ClusterID() != "":
-		return bootstrapVoteAnswer{Why: "belongs to a cluster already"}
+		return bootstrapVoteAnswer{Why: "already belongs to a cluster"}
 	case n.me.lost:
-		return bootstrapVoteAnswer{Why: "its folder is what is left of a node of some cluster"}
+		return bootstrapVoteAnswer{Why: "its data directory contains files from an earlier cluster"}
 	case ask.Expect != n.options.BootstrapExpect:
 		return bootstrapVoteAnswer{Why: fmt.Sprintf("expects %d nodes", n.options.BootstrapExpect)}
 	case !n.grantBootstrapVote(ask.Founder, ask.Incarnation):

@@ -76,9 +76,9 @@ func (n *Node) judgeClock(answers chan time.Duration) {
 	n.clockOff.Store(int64(median))
 	if is := n.clockIsOff(); is != was {
 		if is {
-			n.log.Error("this node's clock is off: it leads nothing until it is set right", "behind", median)
+			n.log.Error("clock skew is too large; this node refuses leadership until its clock is synchronized", "behind", median)
 		} else {
-			n.log.Info("this node's clock is right again")
+			n.log.Info("clock skew is back within the limit")
 		}
 		n.applyMayLead()
 	}

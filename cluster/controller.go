@@ -166,7 +166,7 @@ func (c *controller) plan() {
 	defer cancel()
 	err := c.node.proposeMeta(ctx, meta.Command{Kind: meta.Many, Batch: batch})
 	if err != nil && !errors.Is(err, meta.ErrStale) && c.node.ctx.Err() == nil {
-		c.node.log.Warn("placement could not be committed", "error", err)
+		c.node.log.Warn("cannot commit a placement change", "error", err)
 	}
 	if err == nil {
 		c.planSoon() // what follows from it need not wait for a report
@@ -270,7 +270,7 @@ func (c *controller) orderDone(s meta.Step, err error) {
 	pause := time.Now().Add(planPause)
 	if err != nil {
 		pause = time.Now().Add(250 * time.Millisecond)
-		c.node.log.Debug("an order was not carried out", "do", s.Action.String(), "partition", s.Partition,
+		c.node.log.Debug("placement step failed", "do", s.Action.String(), "partition", s.Partition,
 			"replica", s.Replica.Node, "by", s.Leader, "why", err)
 	}
 	c.mu.Lock()

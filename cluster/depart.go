@@ -119,7 +119,7 @@ func (n *Node) untilAllLeave(ctx context.Context) (until context.Context, stop f
 	return until, func() { end(nil); <-done }
 }
 
-var errAllLeave = errors.New("cluster: all members leave")
+var errAllLeave = errors.New("cluster: all members are shutting down")
 
 // serveLeave answers a node that wants to leave: whether this one stays, and since when
 // its data is there.
@@ -195,7 +195,7 @@ func shortOfVotes(electorate []NodeID, without NodeID, there map[NodeID]uint64) 
 	if len(electorate) == 1 || !slices.Contains(electorate, without) || others >= neededOf(len(electorate), 2) {
 		return ""
 	}
-	return fmt.Sprintf("the meta group has %d other live voters of %d", others, len(electorate))
+	return fmt.Sprintf("the meta group would have only %d of %d voters available", others, len(electorate))
 }
 
 // short says which partition would lose its live majority with a node.
@@ -207,7 +207,7 @@ func short(s *meta.State, without NodeID, there map[NodeID]uint64) string {
 			continue
 		}
 		if voters, others, unsure := tally(s, part, without, there); voters+unsure > 1 && others < neededOf(voters, copies) {
-			return fmt.Sprintf("partition %d has %d other live copies of %d that surely have a vote", p, others, voters+unsure)
+			return fmt.Sprintf("partition %d would have only %d of %d voting replicas available", p, others, voters+unsure)
 		}
 	}
 	return ""

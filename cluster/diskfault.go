@@ -53,9 +53,9 @@ func (n *Node) watchDisk() {
 	n.fault.Store(&now)
 	switch {
 	case now != "" && was == "":
-		n.log.Error("the disk cannot be written: this node leads nothing until it can; make room in its dir", "err", now)
+		n.log.Error("cannot write to disk; this node refuses leadership until writes succeed; check the free space in dir", "err", now)
 	case now == "" && was != "":
-		n.log.Info("the disk can be written again")
+		n.log.Info("disk writes are succeeding again")
 	default:
 		return
 	}

@@ -42,14 +42,14 @@ func TestAFullDiskHarmsOneNode(t *testing.T) {
 				return "it leads a partition"
 			}
 		}
-		if ready, why := small.Ready(); ready || !strings.Contains(why, "cannot be written") {
+		if ready, why := small.Ready(); ready || !strings.Contains(why, "cannot write the WAL") {
 			return "it is ready, or says " + why
 		}
 		return ""
 	})
 	told := false
 	for _, p := range all[1].Status(t.Context()).Problems {
-		told = told || strings.Contains(p.What, "node small cannot write its log") && strings.Contains(p.Remedy, "make room")
+		told = told || strings.Contains(p.What, "node small cannot write its WAL") && strings.Contains(p.Remedy, "free space")
 	}
 	if !told {
 		t.Errorf("the status of another tells nothing of it: %+v", all[1].Status(t.Context()).Problems)

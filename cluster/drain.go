@@ -48,17 +48,17 @@ func (n *Node) Ready() (bool, string) {
 	case n.bus == nil:
 		return false, "not started"
 	case n.diskFault() != "":
-		return false, "the log on disk cannot be written: " + n.diskFault()
+		return false, "cannot write the WAL: " + n.diskFault()
 	case !s.Born() && n.bus.ClusterID() == "": // not me.Cluster, which joinLoop writes
-		return n.options.BootstrapExpect > 0, "not a member of a cluster yet: the log tells why"
+		return n.options.BootstrapExpect > 0, "not a member of a cluster yet: see the node's log for the reason"
 	case !n.isMember():
 		return false, "not a member of the cluster yet"
 	case s.Partitions[0].Epoch == 0:
 		return true, ""
 	case n.wal != nil && n.wal.Fault() != nil: // watchDisk has not seen it yet
-		return false, "the log on disk cannot be written: its last write has failed"
+		return false, "cannot write the WAL: the last write failed"
 	case n.metadata.voters() < n.votesWanted(s):
-		return false, "the meta group waits for its voters"
+		return false, "the meta group is waiting for its voters"
 	default:
 		return n.allVote(s)
 	}
@@ -77,14 +77,14 @@ func (n *Node) allVote(s *meta.State) (bool, string) {
 		}
 	}
 	if waiting > 0 {
-		return false, fmt.Sprintf("%d of %d replicas are being filled, or wait for their votes", waiting, carried)
+		return false, fmt.Sprintf("%d of %d replicas are resyncing or waiting for promotion to voter", waiting, carried)
 	}
 	// A node that has just come back carries nothing until replicas are assigned
 	// to it again: it is not ready while partitions are short of copies.
 	want := copiesWanted(s)
 	for p, part := range s.Partitions {
 		if len(part.Replicas) < want {
-			return false, fmt.Sprintf("partition %d has %d of %d copies", p, len(part.Replicas), want)
+			return false, fmt.Sprintf("partition %d has %d of %d replicas", p, len(part.Replicas), want)
 		}
 	}
 	return true, ""
@@ -121,10 +121,10 @@ func (n *Node) Drain(ctx context.Context) error {
 		select {
 		case <-ctx.Done():
 			if context.Cause(ctx) == errAllLeave {
-				n.log.Info("all members are shutting down: nothing is handed over")
+				n.log.Info("all members are shutting down; skipping leadership transfer")
 				return nil
 			}
-			return fmt.Errorf("cluster: leaving all the same: %s", why)
+			return fmt.Errorf("cluster: shutting down before the handover is complete: %s", why)
 		case <-n.ctx.Done():
 			return ErrClosed
 		case <-time.After(drainStep):
@@ -164,11 +164,11 @@ func (n *Node) handOver(ctx context.Context) string {
 func (n *Node) elected() (why string) {
 	n.each(func(r *replica) {
 		if r.group.Elects() {
-			why = fmt.Sprintf("partition %d has just come to be led here", r.p)
+			why = fmt.Sprintf("this node has just become the leader of partition %d", r.p)
 		}
 	})
 	if g := n.metadata.group.Load(); g != nil && g.Elects() {
-		why = "the meta group has just come to be led here"
+		why = "this node has just become the leader of the meta group"
 	}
 	return why
 }
@@ -189,12 +189,12 @@ func (r *replica) handOver(ctx context.Context) string {
 	case voters == 1:
 		return r.alone()
 	case healthy < needed:
-		return fmt.Sprintf("partition %d has %d other live copies of %d, it needs %d", r.p, healthy, voters, needed)
+		return fmt.Sprintf("partition %d would have only %d of %d replicas available and needs %d", r.p, healthy, voters, needed)
 	}
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
 	if err := r.group.TransferLeadership(ctx, ""); err != nil {
-		return fmt.Sprintf("partition %d is still led here: %v", r.p, err)
+		return fmt.Sprintf("this node still leads partition %d: %v", r.p, err)
 	}
 	return ""
 }
@@ -212,7 +212,7 @@ func (r *replica) alone() string {
 	if active == 0 || s.Replicas == 1 {
 		return ""
 	}
-	return fmt.Sprintf("partition %d has its only copy here", r.p)
+	return fmt.Sprintf("this node has the only replica of partition %d", r.p)
 }
 
 // handMetaOver leaves the meta group's leadership.
@@ -227,7 +227,7 @@ func (n *Node) handMetaOver(ctx context.Context) string {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
 	if err := g.TransferLeadership(ctx, ""); err != nil {
-		return "the meta group is still led here: " + err.Error()
+		return "this node still leads the meta group: " + err.Error()
 	}
 	return ""
 }

@@ -39,8 +39,8 @@ func (n *Node) inherit() error {
 	n.lineage = me.Incarnation
 	if !n.options.Durable || me.dir == "" {
 		if me.Lineage != 0 {
-			n.log.Warn("this node holds its partitions in memory now: the log of earlier starts is kept, and not read",
-				"dir", path, "remedy", "start with appendonly yes to go on with a log; what is kept is yours to delete")
+			n.log.Warn("running in memory-only mode; the existing WAL is kept but not loaded",
+				"dir", path, "remedy", "set appendonly yes to use a WAL again, or delete the old WAL if you do not need it")
 		}
 		me.Lineage = 0
 		return me.save()
@@ -64,19 +64,19 @@ func (n *Node) unfit(path string, sameBoot bool) (why string, damaged bool) {
 	segment, bytes := wal.LastSegment(n.options.LogFS, filepath.Join(path, "log"))
 	switch {
 	case me.lost:
-		return "it is not known which node it is of", false
+		return "cannot determine which node wrote the WAL", false
 	case me.Lineage == 0:
-		return "this node was started without it since", false
+		return "this node has run in memory-only mode since the WAL was written", false
 	case errors.Is(err, os.ErrNotExist):
-		return "a part of it is missing", true
+		return "part of the WAL is missing", true
 	case err != nil:
 		return err.Error(), true
 	case since != me.Lineage:
-		return "it is of another start, or of another node", true
+		return "the WAL belongs to a different run or a different node", true
 	case !synced && !sameBoot:
-		return "the machine was restarted and not everything was synced", false
+		return "the machine rebooted before all writes were fsynced", false
 	case segment == 0 || segment < noted.Segment || segment == noted.Segment && bytes < noted.Bytes && noted.Boot == n.boot:
-		return "a part of it is missing", true
+		return "part of the WAL is missing", true
 	}
 	return "", false
 }
@@ -117,8 +117,8 @@ func (n *Node) startOver(why string, damaged bool) error {
 		return fmt.Errorf("cluster: %w", err)
 	}
 	if had {
-		n.log.Warn("the log in this node's folder cannot be gone on with: this node comes back empty and is filled by others", "why", why, "moved_to", to,
-			"remedy", "nothing, if other nodes have the data; else put back a copy of the whole folder, or delete what was moved to begin empty")
+		n.log.Warn("WAL is unusable; moved it aside and resyncing from peers", "why", why, "moved_to", to,
+			"remedy", "none if other nodes have the data; otherwise restore a copy of the entire data directory, or delete the moved WAL to start empty")
 	}
 	if err := os.MkdirAll(path, 0o700); err != nil {
 		return fmt.Errorf("cluster: %w", err)
@@ -166,7 +166,7 @@ func (n *Node) openWAL() error {
 // sealGroup is no partition's: its part of the log says which start had it last.
 const sealGroup = meta.MaxPartitions + 1
 
-var errForeign = errors.New("it is older than this node's last start, or another node's")
+var errForeign = errors.New("the WAL predates this node's last start or belongs to another node")
 
 // openLog opens the log if it has all that it had, and notes that this start has it.
 func (n *Node) openLog() (*wal.WAL, error) {
@@ -245,7 +245,7 @@ func (n *Node) forget(p int, generation uint64) {
 		return
 	}
 	if err := n.wal.Drop(wal.Key{Group: uint64(p) + 1, Generation: generation}); err != nil {
-		n.log.Warn("the log of a replica that has left cannot be dropped", "partition", p, "error", err)
+		n.log.Warn("cannot delete the WAL entries of a removed replica", "partition", p, "error", err)
 	}
 }
 

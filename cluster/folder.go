@@ -117,7 +117,7 @@ func (me *identity) load(log *slog.Logger) error {
 	}
 	usable := fault == nil && facts.there
 	if known && (!usable || facts.disk == me.Disk) && me.belongsToOther() {
-		return me.loadWithoutIdentity(log, cmp.Or(fault, errors.New("not its own, as the identity is not")))
+		return me.loadWithoutIdentity(log, cmp.Or(fault, errors.New("the metadata and the identity file belong to another node")))
 	}
 	if known && usable {
 		known = !me.isOutdated(&facts)
@@ -172,16 +172,16 @@ func (me *identity) checkMeta(log *slog.Logger, f *metaFacts, fault error) error
 	case !f.there:
 		fault = errors.New("missing")
 	case f.disk != me.Disk:
-		fault = errors.New("another node's")
+		fault = errors.New("it belongs to another node")
 	case f.opened < me.Opened || f.term < w.MetaTerm || f.index < w.MetaIndex:
-		fault = errors.New("older than this node's last start or cut short")
+		fault = errors.New("it predates this node's last start or is truncated")
 	default:
 		return nil
 	}
 	return me.loseMeta(log, fault)
 }
 
-const metaRemedy = "nothing, if most nodes of the cluster run: they fill it; else put back a copy of the whole folder, or move the folder away to begin a new cluster"
+const metaRemedy = "none if a majority of nodes is running; otherwise restore a copy of the entire data directory, or move the directory away to create a new cluster"
 
 // loseMeta moves the metadata aside and makes the dir another disk.
 func (me *identity) loseMeta(log *slog.Logger, why error) error {
@@ -195,7 +195,7 @@ func (me *identity) loseMeta(log *slog.Logger, why error) error {
 		}
 	}
 	me.Disk, me.Promised, me.Founder, me.moved = randomHex(8), false, false, append(me.moved, kept...)
-	log.Warn("the cluster's metadata in this node's folder cannot be used: the node comes back as a new replica of it",
+	log.Warn("local cluster metadata is unusable; rejoining the meta group as a new replica",
 		"file", filepath.Join(me.dir, metaFile), "why", why, "moved_to", kept, "remedy", metaRemedy)
 	return nil
 }
@@ -216,7 +216,7 @@ func (me *identity) restoreFromMeta(log *slog.Logger, there bool) error {
 	}
 	n := ownerOf(state, disk)
 	if n == nil {
-		return me.loadWithoutIdentity(log, errors.New("it does not know this disk"))
+		return me.loadWithoutIdentity(log, errors.New("the metadata lists no node with this disk id"))
 	}
 	*me = identity{Node: n.ID, Disk: disk, Incarnation: max(n.Incarnation, opened), Cluster: state.ClusterID, Name: state.Name,
 		Partitions: len(state.Partitions), Lineage: n.Lineage, Promised: true, Opened: opened, dir: me.dir, keys: me.keys}
@@ -224,7 +224,7 @@ func (me *identity) restoreFromMeta(log *slog.Logger, there bool) error {
 	if moved != "" {
 		me.moved = []string{moved}
 	}
-	log.Warn("the identity of this node was missing, damaged, old or another's, and was made again from the cluster's metadata",
+	log.Warn("the node identity file was missing, corrupt, outdated or from another node; rebuilt it from the cluster metadata",
 		"file", path, "moved_to", moved, "id", n.ID, "remedy", "nothing")
 	return nil
 }
@@ -262,8 +262,8 @@ func (me *identity) loadWithoutIdentity(log *slog.Logger, fault error) error {
 			return err
 		}
 	}
-	log.Warn("this folder is what is left of a node, and does not tell of which: it joins its cluster as a new one and begins none",
-		"dir", dir, "found", left, "metadata", fault, "remedy", "name running nodes with --join; or move the folder away to begin a new cluster")
+	log.Warn("the data directory has cluster files but no usable node identity; this node will join as a new member and will not bootstrap a cluster",
+		"dir", dir, "found", left, "metadata", fault, "remedy", "specify running nodes with --join, or move the directory away to create a new cluster")
 	return nil
 }
 

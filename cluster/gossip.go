@@ -126,6 +126,6 @@ func (n *Node) closePool() {
 		farewell = 300 * time.Millisecond
 	}
 	if err := pool.Close(farewell); err != nil {
-		n.log.Warn("closing gossip", "error", err)
+		n.log.Warn("cannot shut down gossip cleanly", "error", err)
 	}
 }

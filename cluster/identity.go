@@ -72,10 +72,10 @@ func loadIdentity(dir string, id NodeID, keys *atrest.Ring, log *slog.Logger) (*
 	case me.Node == "":
 		me.Node = id
 	case id != "" && id != me.Node:
-		return nil, fmt.Errorf("cluster: dir %s belongs to node %s, not to %s: leave out --node-id, or give this node a --dir of its own", dir, me.Node, id)
+		return nil, fmt.Errorf("cluster: dir %s belongs to node %s, not to %s: omit --node-id, or give this node its own --dir", dir, me.Node, id)
 	}
 	if strings.ContainsAny(me.Node, "#/ \x00") {
-		return nil, fmt.Errorf("cluster: node id %q: it may hold no '#', '/' or space; choose another --node-id", me.Node)
+		return nil, fmt.Errorf("cluster: node id %q must not contain '#', '/' or spaces; choose another --node-id", me.Node)
 	}
 	if me.Disk == "" {
 		me.Disk = randomHex(8)

@@ -58,7 +58,7 @@ func (n *Node) createCluster() error {
 		return err
 	}
 	n.bus.SetClusterID(n.me.Cluster)
-	n.log.Info("a new cluster begins", "cluster", n.me.Cluster, "name", n.options.Name)
+	n.log.Info("bootstrapping a new cluster", "cluster", n.me.Cluster, "name", n.options.Name)
 	return n.metadata.open([]group.ServerID{metaServer(n.me.Node, n.me.Disk)})
 }
 
@@ -70,11 +70,11 @@ func (n *Node) joinLoop() {
 		if n.isMember() {
 			told = ""
 			if err := n.noteSecretInIdentity(); err != nil {
-				n.log.Warn("cannot note the cluster's secret; trying again", "error", err)
+				n.log.Warn("cannot save the cluster secret; retrying", "error", err)
 			}
 			n.sleepOrStop(time.Second)
 			if err := n.me.renew(); err != nil {
-				n.log.Warn("the identity cannot be written again with the first key of encryption-key-file", "error", err)
+				n.log.Warn("cannot re-encrypt the node identity file with the first key of encryption-key-file", "error", err)
 			}
 			if n.tellsSecret() {
 				continue
@@ -88,7 +88,7 @@ func (n *Node) joinLoop() {
 				if shape {
 					level = slog.LevelWarn // it does not pass without a person, or a supervisor
 				}
-				n.log.Log(n.ctx, level, "not a member yet; trying on", "why", told)
+				n.log.Log(n.ctx, level, "not a member yet; retrying", "why", told)
 			}
 			if shape {
 				n.sleepOrStop(longJoinRetry)
@@ -105,7 +105,7 @@ func (n *Node) isMember() bool {
 
 var (
 	errNoMetaLeader = errors.New("the meta group has no leader: a majority of its voters is needed")
-	errNoPeers      = errors.New("this folder has lost what it knew of its cluster, the other nodes' addresses, too: name running ones with --join")
+	errNoPeers      = errors.New("the data directory has lost its cluster metadata and peer addresses: specify running nodes with --join")
 )
 
 func (n *Node) tryJoin() error {
@@ -155,7 +155,7 @@ func (n *Node) tryJoin() error {
 		return errNoMetaLeader
 	}
 	if n.me.lost {
-		return errors.New("none of the peers that this folder knows answers: name running nodes with --join, or move the folder away to begin a new cluster")
+		return errors.New("none of the saved peers is reachable: specify running nodes with --join, or move the data directory away to create a new cluster")
 	}
 	if n.options.BootstrapExpect > 0 {
 		return n.bootstrap(heard)
@@ -168,14 +168,14 @@ func errNobodyToJoin(join []string, heard []hello, silent error) error {
 	list := strings.Join(join, ",")
 	switch {
 	case len(heard) > 0:
-		return fmt.Errorf("%d of --join %s answer, but are not of a cluster yet: one of them has to begin it, with --cluster-enabled yes and no --join (or all together by --bootstrap-expect)", len(heard), list)
+		return fmt.Errorf("%d nodes in --join %s respond, but none belongs to a cluster yet: start one with --cluster-enabled yes and no --join, or start all with --bootstrap-expect", len(heard), list)
 	case silent == nil:
-		return fmt.Errorf("--join %s names nobody but this node: name others, or begin a cluster by --cluster-enabled yes without --join", list)
+		return fmt.Errorf("--join %s lists only this node: add other nodes, or create a cluster with --cluster-enabled yes and no --join", list)
 	}
 	if errors.Is(silent, bus.ErrRefused) {
 		return fmt.Errorf("--join %s: %w", list, silent)
 	}
-	return fmt.Errorf("nobody of --join %s answers (are these addresses of running nodes, with their bus ports: port + 10000 unless bus-port says another?): %w", list, silent)
+	return fmt.Errorf("no node in --join %s is reachable (check that the nodes are running and that you gave their bus ports, by default port + 10000): %w", list, silent)
 }
 
 // requestJoin asks for membership at an address.
@@ -193,7 +193,7 @@ func (n *Node) requestJoin(a joinRequest, addr string) error {
 func (n *Node) joinAnswered(b []byte) error {
 	var adm joinResponse
 	if err := json.Unmarshal(b, &adm); err != nil {
-		return fmt.Errorf("malformed admission: %w", err)
+		return fmt.Errorf("malformed join response: %w", err)
 	}
 	if err := decodeVerdict(adm.Verdict); err != nil {
 		return err
@@ -219,7 +219,7 @@ func (n *Node) joinAnswered(b []byte) error {
 		}
 		n.sleepOrStop(20 * time.Millisecond)
 	}
-	return errors.New("admitted, but the log has not arrived")
+	return errors.New("join request accepted; waiting for the cluster metadata")
 }
 
 // joinAsLeader makes this node, which leads the meta group, a member; the first
@@ -306,7 +306,7 @@ func (n *Node) hello(addr string) (h hello, err error) {
 	defer cancel()
 	b, _, err := n.bus.CallAddr(ctx, addr, kindHello, nil)
 	if err != nil {
-		n.log.Debug("no answer from a possible peer", "addr", addr, "error", err)
+		n.log.Debug("no reply from a candidate peer", "addr", addr, "error", err)
 		return hello{}, err
 	}
 	if err := json.Unmarshal(b, &h); err != nil {

@@ -30,7 +30,7 @@ func (n *Node) logUnreadJoins(err error) {
 		text = err.Error()
 	}
 	if was := n.unread.Swap(&text); text != "" && (was == nil || *was != text) {
-		n.log.Warn("a part of the join list is of no use", "why", text)
+		n.log.Warn("ignoring unusable entries in the join list", "why", text)
 	}
 }
 

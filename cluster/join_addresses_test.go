@@ -75,9 +75,9 @@ func TestJoinAddressesAreResolvedEachTime(t *testing.T) {
 // TestJoinErrorsNameTheCause checks what a person reads who has made a mistake.
 func TestJoinErrorsNameTheCause(t *testing.T) {
 	for want, err := range map[string]error{
-		"of running nodes, with their bus ports: port + 10000": errNobodyToJoin([]string{"10.0.0.1:6379"}, nil, errors.New("connection refused")),
-		"names nobody but this node":                           errNobodyToJoin([]string{"10.0.0.1"}, nil, nil),
-		"one of them has to begin it":                          errNobodyToJoin([]string{"10.0.0.1"}, []hello{{Node: "x"}}, nil),
+		"the nodes are running and that you gave their bus ports, by default port + 10000": errNobodyToJoin([]string{"10.0.0.1:6379"}, nil, errors.New("connection refused")),
+		"lists only this node":                 errNobodyToJoin([]string{"10.0.0.1"}, nil, nil),
+		"start one with --cluster-enabled yes": errNobodyToJoin([]string{"10.0.0.1"}, []hello{{Node: "x"}}, nil),
 	} {
 		if !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "%!") {
 			t.Errorf("no %q in %q", want, err)
@@ -98,7 +98,7 @@ func TestJoinErrorsNameTheCause(t *testing.T) {
 	if _, err := New(Options{Machine: newToy(), Dir: dir, NodeID: "a"}); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := New(Options{Machine: newToy(), Dir: dir, NodeID: "b"}); err == nil || !strings.Contains(err.Error(), "--dir of its own") {
+	if _, err := New(Options{Machine: newToy(), Dir: dir, NodeID: "b"}); err == nil || !strings.Contains(err.Error(), "its own --dir") {
 		t.Errorf("another node's dir: %v", err)
 	}
 }

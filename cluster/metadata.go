@@ -71,7 +71,7 @@ func (t *metadata) open(founders []group.ServerID) error {
 		Events: group.Events{
 			Leader: func(group.ServerID, uint64) { n.reconcileSoon() },
 			Lead:   func(_ uint64, leads bool) { n.controller.leadershipChanged(leads) },
-			Broken: func(err error) { n.log.Error("the replica of the meta group is broken", "error", err) },
+			Broken: func(err error) { n.log.Error("the local meta group replica failed", "error", err) },
 		},
 	})
 	if err != nil {

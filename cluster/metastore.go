@@ -180,7 +180,7 @@ func (s *metaStore) GetLog(index uint64, log *raft.Log) error {
 		}
 		ext := int(binary.BigEndian.Uint32(b[9:]))
 		if len(b) < 13+ext {
-			return fmt.Errorf("cluster: entry %d of the meta log is torn", index)
+			return fmt.Errorf("cluster: entry %d of the meta log is truncated", index)
 		}
 		*log = raft.Log{
 			Index: index, Term: binary.BigEndian.Uint64(b), Type: raft.LogType(b[8]),

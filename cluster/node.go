@@ -171,7 +171,7 @@ func (n *Node) SetFillRate(bytesPerSecond int64) { n.bus.SetSnapshotRate(bytesPe
 // open has the bus listen, and opens what is on the disk.
 func (n *Node) open() error {
 	if n.me.Cluster != "" && n.me.Name != n.options.Name {
-		return fmt.Errorf("cluster: dir %s belongs to cluster %q, not to %q: set --cluster-name %s, or give this node a --dir of its own", n.me.dir, n.me.Name, n.options.Name, n.me.Name)
+		return fmt.Errorf("cluster: dir %s belongs to cluster %q, not to %q: set --cluster-name %s, or give this node its own --dir", n.me.dir, n.me.Name, n.options.Name, n.me.Name)
 	}
 	clear, err := n.resumeSecret()
 	if err != nil {
@@ -183,11 +183,11 @@ func (n *Node) open() error {
 		TLS:    n.options.TLS, Secrets: n.knownSecrets(), Passwords: n.passwords(), AllowClear: clear, Log: n.log, SnapshotRate: n.options.FillRate,
 	})
 	if errors.Is(err, syscall.EADDRINUSE) {
-		return fmt.Errorf("cluster: port %d of %s for the bus is in use by another process: stop it, or choose another port with --bus-port (%w)",
+		return fmt.Errorf("cluster: bus port %d on %s is in use by another process: stop it, or choose another port with --bus-port (%w)",
 			n.options.BusPort, n.options.Bind[0], err)
 	}
 	if err != nil {
-		return fmt.Errorf("cluster: the bus cannot be opened: %w", err)
+		return fmt.Errorf("cluster: cannot open the bus port: %w", err)
 	}
 	n.bus = b
 	if err := n.outdated(); err != nil {
@@ -283,9 +283,9 @@ func (n *Node) logLosses() {
 	}
 	s := n.Meta()
 	last := s.Lost[len(s.Lost)-1]
-	what := "partitions were recreated, empty: all keys that they had are lost"
+	what := "partitions were recreated empty; all their keys were lost"
 	if last.From != "" {
-		what = "partitions were recreated, from the most complete copy that is left: what it does not have is lost"
+		what = "partitions were recreated from the most complete surviving replica; writes that had not reached it were lost"
 	}
 	n.log.Warn(what, "partitions", lost, "of", len(s.Partitions), "last", last.Partition, "epoch", last.Epoch, "from", last.From, "why", last.Why)
 }

@@ -29,7 +29,7 @@ type orderAnswer struct {
 func (n *Node) serveOrder(r bus.Request) {
 	var o order
 	if json.Unmarshal(r.Body, &o) != nil {
-		r.Refuse("malformed order")
+		r.Refuse("malformed placement request")
 		return
 	}
 	go n.execute(o, func(err error) {
@@ -48,7 +48,7 @@ func (n *Node) execute(o order, done func(error)) {
 	defer cancel()
 	r := n.replicaOf(o.Partition)
 	if r == nil || r.epoch != o.Epoch {
-		done(fmt.Errorf("%w: no replica of epoch %d here", ErrNotLeader, o.Epoch))
+		done(fmt.Errorf("%w: this node has no replica with epoch %d", ErrNotLeader, o.Epoch))
 		return
 	}
 	err := r.step(ctx, o)
@@ -70,7 +70,7 @@ func (r *replica) step(ctx context.Context, o order) (err error) {
 	case meta.Salvage:
 		err = r.forceConfiguration(o)
 	default:
-		err = fmt.Errorf("%w: unknown order %d", meta.ErrRefused, o.Action)
+		err = fmt.Errorf("%w: unknown placement action %d", meta.ErrRefused, o.Action)
 	}
 	return err
 }
@@ -80,12 +80,12 @@ func (r *replica) step(ctx context.Context, o order) (err error) {
 func (r *replica) forceConfiguration(o order) error {
 	part := r.node.Meta().Partitions[r.p]
 	if leader, _ := r.group.Leader(); leader != "" || part.Sole != r.generation || part.Epoch != r.epoch {
-		return fmt.Errorf("%w: this replica is not to go on alone", meta.ErrStale)
+		return fmt.Errorf("%w: this replica is not the designated survivor", meta.ErrStale)
 	}
 	if voters := r.reportLeaderless().Voters; len(voters) == 1 && voters[0] == r.generation {
 		return nil // it does already and is about to be elected
 	}
-	r.node.log.Warn("the only replica left of two goes on alone", "partition", r.p, "epoch", r.epoch)
+	r.node.log.Warn("one of two replicas was lost; continuing with the survivor", "partition", r.p, "epoch", r.epoch)
 	return r.group.ForceConfiguration([]group.ServerID{serverID(o.Replica)})
 }
 
@@ -116,7 +116,7 @@ func (r *replica) removeServer(ctx context.Context, o order) (uint64, error) {
 	case target == "":
 		return 0, nil
 	case votes && healthy < voters/2+1:
-		return 0, errors.New("those that stay would be no caught-up majority")
+		return 0, errors.New("the remaining replicas would not form a caught-up majority")
 	}
 	return r.group.Remove(ctx, target, o.Config)
 }

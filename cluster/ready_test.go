@@ -75,7 +75,7 @@ func TestANodeIsNotReadyFromTheFirstFailedWrite(t *testing.T) {
 		disk.FailAt(1, simdisk.Error)
 		add(t, all, p, "key")
 		time.Sleep(100 * time.Millisecond)
-		if why := whyNot(); !disk.Failed() || !strings.Contains(why, "cannot be written") {
+		if why := whyNot(); !disk.Failed() || !strings.Contains(why, "cannot write the WAL") {
 			t.Errorf("a write has failed: %t; the node is not ready, since %q", disk.Failed(), why)
 		}
 		eventually(t, 2*watchDiskEvery, "ready again", whyNot)

@@ -18,7 +18,7 @@ import (
 
 const recoverableDir = walDir + asideSuffix
 
-var errNoRecoverableLog = errors.New("cluster: what the partition was to go on from is not here")
+var errNoRecoverableLog = errors.New("cluster: this node does not have the data needed to recover the partition")
 
 // openRecoverableLogs finds what was put aside, in this start or in one that was cut short.
 func (n *Node) openRecoverableLogs() {
@@ -33,7 +33,7 @@ func (n *Node) openRecoverableLogs() {
 	}
 	w, err := wal.Open(wal.Options{Dir: filepath.Join(dir, "log"), Sync: wal.Never, Logger: n.log, Keys: n.options.Keys})
 	if err != nil {
-		n.log.Warn("the log that was moved aside cannot be read", "dir", dir, "error", err)
+		n.log.Warn("cannot read the old WAL that was moved aside", "dir", dir, "error", err)
 		return
 	}
 	for _, k := range w.Keys() {
@@ -42,7 +42,7 @@ func (n *Node) openRecoverableLogs() {
 		}
 		term, index, err := recoverableLog(w, k).End()
 		if err != nil {
-			n.log.Warn("what this node had of a partition cannot be read", "dir", dir, "partition", k.Group-1, "error", err)
+			n.log.Warn("cannot read a partition from the old WAL", "dir", dir, "partition", k.Group-1, "error", err)
 			continue
 		}
 		n.recoverableLogs = append(n.recoverableLogs, recoverableReport{int(k.Group) - 1, k.Generation, term, index})
@@ -109,7 +109,7 @@ func (r *replica) seedFromLog(part *meta.Partition, local group.ServerID) error 
 		n.options.Machine.Drop(r.p)
 		return err
 	}
-	n.log.Warn("a partition goes on from what this node's disk has of it, the most complete copy that is left", "partition", r.p, "epoch", r.epoch, "term", term, "index", index)
+	n.log.Warn("recovering a partition from this node's disk, which has the most complete surviving replica", "partition", r.p, "epoch", r.epoch, "term", term, "index", index)
 	return nil
 }
 
@@ -136,14 +136,14 @@ func (n *Node) removeRecoverableLogs() {
 		w.Close() //nolint:errcheck // nothing was written
 	}
 	if p := n.onlyHere(s); p >= 0 {
-		n.log.Warn("the log that was moved aside is kept, since a partition that it has was begun empty after it: it is yours to delete", "dir", dir, "partition", p)
+		n.log.Warn("keeping the old WAL because it has data for a partition that was recreated empty; delete it when you no longer need it", "dir", dir, "partition", p)
 		return
 	}
 	if err := os.RemoveAll(dir); err != nil {
-		n.log.Warn("the log that was moved aside cannot be removed", "dir", dir, "error", err)
+		n.log.Warn("cannot remove the old WAL", "dir", dir, "error", err)
 		return
 	}
-	n.log.Info("the log that was moved aside is removed: the cluster has all of its partitions", "dir", dir)
+	n.log.Info("removed the old WAL because the cluster has recovered all its partitions", "dir", dir)
 }
 
 // onlyHere is a partition of the recoverable logs that was begun empty since, -1: there is none.
@@ -165,7 +165,7 @@ func (n *Node) onlyHere(s *meta.State) int {
 func (n *Node) tidyMeta() {
 	for _, path := range n.replaced {
 		if err := os.RemoveAll(path); err != nil {
-			n.log.Warn("a file that was moved aside cannot be removed", "file", path, "error", err)
+			n.log.Warn("cannot remove a file that was moved aside", "file", path, "error", err)
 		}
 	}
 	n.replaced = nil

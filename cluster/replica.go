@@ -117,7 +117,7 @@ func (n *Node) noteBegun(s *meta.State) {
 		n.openedGeneration = newest
 	}
 	if err := n.metadata.mayBegin(newest); err != nil {
-		n.log.Warn("it cannot be noted which replicas are opened", "error", err)
+		n.log.Warn("cannot record which replicas have been opened", "error", err)
 	}
 }
 
@@ -165,13 +165,13 @@ func (n *Node) change(p int, place *replicaPlace, part *meta.Partition, want *me
 		return
 	}
 	if want.Generation <= place.newest {
-		n.requestRebuild(p, want.Generation, "it was open before and is not any more")
+		n.requestRebuild(p, want.Generation, "the replica was closed and cannot be reopened")
 		return
 	}
 	place.newest = want.Generation
 	r := &replica{node: n, p: p, epoch: part.Epoch, generation: want.Generation}
 	if err := r.start(*want, part, seed); err != nil {
-		n.log.Error("a replica cannot be opened", "partition", p, "error", err)
+		n.log.Error("cannot open a replica", "partition", p, "error", err)
 		n.requestRebuild(p, want.Generation, err.Error())
 		return
 	}
@@ -186,21 +186,21 @@ func (n *Node) change(p int, place *replicaPlace, part *meta.Partition, want *me
 func (r *replica) finish() *group.Seed {
 	seed, err := r.group.Finish()
 	if err != nil {
-		r.node.log.Error("a partition cannot go on from this node's copy", "partition", r.p, "epoch", r.epoch, "error", err)
+		r.node.log.Error("cannot recover a partition from this node's replica", "partition", r.p, "epoch", r.epoch, "error", err)
 		return nil
 	}
-	r.node.log.Warn("a partition goes on from this node's copy, the most complete one that is left", "partition", r.p, "epoch", r.epoch+1, "term", seed.Term, "index", seed.Index)
+	r.node.log.Warn("recovering a partition from this node, which has the most complete surviving replica", "partition", r.p, "epoch", r.epoch+1, "term", seed.Term, "index", seed.Index)
 	return &seed
 }
 
 // requestRebuild tells the meta group that a replica's state is gone, so that it gets a
 // new generation.
 func (n *Node) requestRebuild(p int, generation uint64, why string) {
-	n.log.Warn("a replica is to be rebuilt", "partition", p, "generation", generation, "why", why)
+	n.log.Warn("replica needs a full resync", "partition", p, "generation", generation, "why", why)
 	cmd := meta.Command{Kind: meta.Rebuild, Partition: p, ID: n.me.Node, Generation: generation, Why: why}
 	n.ProposeMeta(cmd, func(err error) {
 		if err != nil {
-			n.log.Warn("the rebuild of a replica could not be asked for yet", "partition", p, "error", err)
+			n.log.Warn("cannot request a replica resync yet", "partition", p, "error", err)
 		}
 	})
 }
@@ -210,7 +210,7 @@ func (n *Node) requestRebuild(p int, generation uint64, why string) {
 func (n *Node) askAgain() {
 	n.each(func(r *replica) {
 		if r.broken.Load() {
-			n.requestRebuild(r.p, r.generation, "it is broken")
+			n.requestRebuild(r.p, r.generation, "the replica failed")
 		}
 	})
 }
@@ -252,7 +252,7 @@ func (r *replica) start(want meta.Replica, part *meta.Partition, seed *group.See
 }
 
 // errEmptied: a replica that ever had state begins no group.
-var errEmptied = errors.New("its log is gone")
+var errEmptied = errors.New("its WAL is missing")
 
 func contains(replicas []meta.Replica, generation uint64) bool {
 	for _, r := range replicas {
@@ -265,7 +265,7 @@ func contains(replicas []meta.Replica, generation uint64) bool {
 
 func (r *replica) close() {
 	if err := r.group.Close(); err != nil {
-		r.node.log.Warn("closing a replica", "partition", r.p, "error", err)
+		r.node.log.Warn("cannot close a replica", "partition", r.p, "error", err)
 	}
 }
 

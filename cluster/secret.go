@@ -65,11 +65,11 @@ func (n *Node) secretID() string { return n.knownSecrets().ID() }
 // one before the present one, then the next one alone.
 func (n *Node) SetSecrets(r secret.Ring) error {
 	if n.options.Secrets == nil || len(r) == 0 {
-		return errors.New("a node begins or ends to prove a cluster-secret at its start: restart the nodes one after the other")
+		return errors.New("enabling or disabling cluster-secret requires a rolling restart")
 	}
 	r = n.withFormer(r)
 	if id := n.Meta().Secret; id != "" && !r.Has(id) && r.ID() != id {
-		return errors.New("the other nodes prove the present cluster-secret still: set the new one and behind it the present one on all nodes before, and try again a second later")
+		return errors.New("other nodes still use the current cluster-secret: first set the new secret followed by the current one on all nodes, then retry after a second")
 	}
 	n.knowSecrets(r)
 	return nil
@@ -81,7 +81,7 @@ func (n *Node) SetSecrets(r secret.Ring) error {
 func (n *Node) resumeSecret() (allowClear bool, err error) {
 	own, err := secret.ParseRing(n.me.OwnSecret)
 	if err != nil {
-		return false, fmt.Errorf("cluster: the secret in this node's folder: %w", err)
+		return false, fmt.Errorf("cluster: cannot load the secret from the data directory: %w", err)
 	}
 	known := n.options.Secrets
 	switch {
@@ -99,11 +99,11 @@ func (n *Node) resumeSecret() (allowClear bool, err error) {
 	switch id := n.secretID(); {
 	case n.options.TLS != nil || known.Has(n.me.Secret):
 	case id == "" && n.me.OwnSecret != "":
-		return false, errors.New("cluster: the nodes of this cluster prove a secret to each other that it made itself: start this one with a password and bound to another address than loopback, as before")
+		return false, errors.New("cluster: this cluster authenticates nodes with a generated secret: start this node as before, with a password and a non-loopback bind address")
 	case id == "":
-		return false, errors.New("cluster: the nodes of this cluster prove a secret to each other: start this one with their cluster-secret")
+		return false, errors.New("cluster: this cluster requires authentication between nodes: start this node with the same cluster-secret as the others")
 	default:
-		n.log.Warn("this node's cluster-secret is not the one that its cluster's nodes proved to each other last: start it with that one, or all of them with the new one")
+		n.log.Warn("this node's cluster-secret differs from the secret that the cluster last used; restart this node with that secret, or all nodes with the new one")
 	}
 	return false, nil
 }
@@ -144,7 +144,7 @@ func (n *Node) followSecret(s *meta.State) {
 	member := self != nil && self.Incarnation == n.me.Incarnation
 	if member {
 		if err := n.takeSecrets(ownSecrets(s)); err != nil {
-			n.log.Warn("the cluster's own secret cannot be used", "error", err)
+			n.log.Warn("cannot use the generated cluster secret", "error", err)
 		}
 	}
 	switch {
@@ -152,11 +152,11 @@ func (n *Node) followSecret(s *meta.State) {
 		n.bus.RequireSecret()
 		n.dropFormer(s.Secret)
 		if err := n.noteSecret(s.Secret); err != nil {
-			n.log.Warn("cannot note that connections prove the cluster's secret; trying again", "error", err)
+			n.log.Warn("cannot record that bus authentication is required; retrying", "error", err)
 			return
 		}
 		n.secret.follows = s.Secret
-		n.log.Info("all nodes know the cluster's secret: connections prove it")
+		n.log.Info("all nodes have the cluster secret; bus connections now require authentication")
 	case s.Secret != "":
 		n.bus.RequireSecret()
 	case !n.secret.required.Load() && n.secret.follows != clearAllowed: // not all nodes know it
@@ -270,7 +270,7 @@ func (n *Node) askSecretAt(addr string) (string, error) {
 	defer cancel()
 	b, who, err := n.bus.CallAddrByPassword(ctx, addr, kindSecret, nil)
 	if err == nil && who.Proven == "" { // nobody's word is taken for it
-		err = errors.New("the other side has not proven anything")
+		err = errors.New("the peer is not authenticated")
 	}
 	return string(b), err //nolint:wrapcheck // only looked at
 }
@@ -279,7 +279,7 @@ func (n *Node) askSecretAt(addr string) (string, error) {
 func (n *Node) serveSecret(r bus.Request) {
 	known := n.knownSecrets()
 	if r.Peer == nil || r.Peer.Proven == "" || n.passwords() == nil || known == nil || n.bus.ClusterID() == "" {
-		r.Refuse("no secret is told here")
+		r.Refuse("this node cannot share the cluster secret on this connection")
 		return
 	}
 	r.Reply([]byte(known.Text()))

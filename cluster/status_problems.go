@@ -48,14 +48,14 @@ func (g *statusBuilder) judgeMeta() {
 	missing := g.silent(m.Voters)
 	switch {
 	case !g.state.Born():
-		g.problem(true, "start the nodes that it waits for; its log says for whom", "the cluster is not formed yet")
+		g.problem(true, "start the missing nodes; this node's log shows what it is waiting for", "the cluster is not formed yet")
 	case m.Alive < m.Needed:
-		g.problem(false, fmt.Sprintf("start %s again; only if they will never come back: cached recover --lost %s", strings.Join(missing, " or "), strings.Join(missing, ",")),
-			"the meta group has no majority (%d of %d voters answer, %d are needed): nodes cannot join or be replaced, settings and users cannot change", m.Alive, len(m.Voters), m.Needed)
+		g.problem(false, fmt.Sprintf("restart %s; only if they are permanently lost, run cached recover --lost %s", strings.Join(missing, " or "), strings.Join(missing, ",")),
+			"the meta group has no majority (%d of %d voters reachable, %d needed): nodes cannot join or be replaced, and settings and users cannot be changed", m.Alive, len(m.Voters), m.Needed)
 	case m.Leader == "":
-		g.problem(false, "wait a second and look again", "the meta group is electing a leader")
+		g.problem(false, "wait a second and check again", "the meta group is electing a leader")
 	case len(m.Voters) < m.Wanted && len(g.accounts) >= m.Wanted:
-		g.problem(false, "wait: nodes get their votes one after another", "the meta group has %d of %d voters", len(m.Voters), m.Wanted)
+		g.problem(false, "wait while nodes are promoted to voters one at a time", "the meta group has %d of %d voters", len(m.Voters), m.Wanted)
 	}
 }
 
@@ -84,20 +84,20 @@ func (g *statusBuilder) judgeLeaders() {
 		}
 	}
 	if g.state.Born() && g.state.Partitions[0].Epoch == 0 {
-		g.problem(true, "wait a moment; with --bootstrap-expect N until all N nodes are there", "the partitions are not made yet")
+		g.problem(true, "wait a moment; with --bootstrap-expect N, all N nodes must be running", "the partitions have not been created yet")
 	}
 	if len(leaderless) == 0 {
 		return
 	}
-	remedy := "wait some seconds: their replicas elect leaders"
+	remedy := "wait a few seconds for leader elections to finish"
 	if len(needed) > 0 {
-		last := "cached remove NODE --dead for each"
+		last := "cached remove NODE --dead for each node"
 		if m := g.out.Meta; m.Alive < m.Needed {
 			last = "cached recover"
 		}
-		remedy = "start " + strings.Join(sortedIDs(needed), ", ") + " again; if they will never come back: " + last + " (docs/operations.md, Quorum loss)"
+		remedy = "restart " + strings.Join(sortedIDs(needed), ", ") + "; if they are permanently lost, run " + last + " (docs/operations.md, Quorum loss)"
 	}
-	g.problem(true, remedy, "%d of %d partitions have no leader (%s): reads and writes of their keys answer CLUSTERDOWN",
+	g.problem(true, remedy, "%d of %d partitions have no leader (%s): reads and writes of their keys fail with CLUSTERDOWN",
 		len(leaderless), g.out.Count, ranges(leaderless))
 }
 
@@ -133,15 +133,15 @@ func (g *statusBuilder) judgeNodes() {
 		switch {
 		case !n.Answers && n.State == meta.Removed.String():
 		case !n.Answers && n.State == "dead":
-			g.problem(false, "start it again, or cached remove "+n.ID+" if it will not come back", "node %s has been silent for longer than dead-after: its copies are made elsewhere", n.ID)
+			g.problem(false, "restart it, or run cached remove "+n.ID+" if it is permanently lost", "node %s has been unreachable for longer than dead-after: its replicas are reassigned to other nodes", n.ID)
 		case !n.Answers:
-			g.problem(false, fmt.Sprintf("start it again; it is replaced when it has been silent for %s (dead-after)", g.node.options.DeadAfter),
-				"node %s does not answer", n.ID)
+			g.problem(false, fmt.Sprintf("restart it; otherwise it is replaced after being unreachable for %s (dead-after)", g.node.options.DeadAfter),
+				"node %s is unreachable", n.ID)
 		case n.DiskFault != "":
-			g.problem(false, "make room on that disk: it goes on by itself; if it does not, start it again",
-				"node %s cannot write its log (%s): it leads nothing, and its copies fall behind", n.ID, n.DiskFault)
+			g.problem(false, "free space on that disk; restart the node if it does not resume automatically",
+				"node %s cannot write its WAL (%s): it refuses leadership and its replicas are falling behind", n.ID, n.DiskFault)
 		case max(off, -off) > clockBound:
-			g.problem(false, "set its clock right (NTP)", "the clock of node %s is %s away from the others': it leads nothing", n.ID, off.Round(time.Millisecond))
+			g.problem(false, "synchronize its clock with NTP", "the clock of node %s differs from the other nodes by %s, so it refuses leadership", n.ID, off.Round(time.Millisecond))
 		}
 	}
 }
@@ -163,10 +163,10 @@ func (g *statusBuilder) judgeCopies() {
 	case short == 0:
 	case len(g.accounts) < active: // said of the nodes that do not answer
 	case active < g.state.Replicas:
-		g.problem(false, fmt.Sprintf("start %d more: cached --join HOST:BUSPORT (or CONFIG SET replicas %d)", g.state.Replicas-active, active),
-			"%d copies of each partition are wanted, but there are %d nodes to carry them", g.state.Replicas, active)
+		g.problem(false, fmt.Sprintf("start %d more with cached --join HOST:BUSPORT, or run CONFIG SET replicas %d", g.state.Replicas-active, active),
+			"each partition should have %d replicas, but the number of active nodes is %d", g.state.Replicas, active)
 	default:
-		g.problem(false, "wait: copies are being made (cached status --watch shows them)", "%d of %d partitions have fewer than %d caught-up copies", short, g.out.Count, g.state.Replicas)
+		g.problem(false, "wait for the replicas to resync; cached status --watch shows the progress", "%d of %d partitions have fewer than %d caught-up replicas", short, g.out.Count, g.state.Replicas)
 	}
 }
 
@@ -193,7 +193,7 @@ func (g *statusBuilder) noteMemory() {
 		}
 	}
 	if least != nil {
-		g.note("there is one partition, so each node that carries it holds everything, and maxmemory of the smallest counts: %d MB of node %s", least.MemoryMax>>20, least.ID)
+		g.note("with one partition every replica holds all keys, so the smallest maxmemory limits the cluster: %d MB on node %s", least.MemoryMax>>20, least.ID)
 	}
 }
 
@@ -203,25 +203,28 @@ func (g *statusBuilder) notes() {
 	for _, n := range g.out.Nodes {
 		releases[n.Release], protocols[n.Protocol] = true, true
 		if n.State == meta.Draining.String() && n.Replicas == 0 {
-			g.note("node %s is drained: stop it, or cached drain --undo %s", n.ID, n.ID)
+			g.note("node %s is drained: stop it, or run cached drain --undo %s", n.ID, n.ID)
 		} else if n.State == meta.Draining.String() {
-			g.note("node %s is being drained: %d replicas are left on it", n.ID, n.Replicas)
+			g.note("node %s is being drained: %d replicas remain on it", n.ID, n.Replicas)
 		}
 	}
 	if len(releases) > 1 {
-		g.note("%d releases run side by side", len(releases))
+		g.note("nodes are running %d different releases", len(releases))
 	}
 	if len(protocols) > 1 {
-		g.note("the cluster speaks protocol %d until all nodes know a newer one", g.out.Feature)
+		g.note("the cluster uses protocol %d until all nodes support a newer version", g.out.Feature)
 	}
 	g.noteSecret()
 	if n := len(g.out.Lost); n > 0 {
 		last := g.out.Lost[n-1]
-		how := "empty"
+		how := "empty and lost its keys"
 		if last.From != "" {
-			how = "from what node " + last.From + " had left"
+			how = "from node " + last.From + "'s replica"
 		}
-		g.note("%d times a partition was recreated; the last: partition %d, epoch %d, %s: %s", n, last.Partition, last.Epoch, how, last.Why)
+		g.note("partitions recreated after data loss: %d. Most recently, partition %d (epoch %d) restarted %s: %s", n, last.Partition, last.Epoch, how, last.Why)
+		if last.From == "" && !g.node.options.Durable {
+			g.note("this node runs in memory-only mode; set appendonly yes on all nodes to keep data across a full restart")
+		}
 	}
 }
 
@@ -245,7 +248,7 @@ func (g *statusBuilder) noteSecret() {
 		ip := net.ParseIP(n.Host)
 		far = far || n.Host != "localhost" && (ip == nil || !ip.IsLoopback())
 	}
-	const open = "whoever reaches a bus port can join"
+	const open = "anyone who can reach a bus port can join the cluster"
 	switch {
 	case len(known) > 1:
 		groups := []string{}
@@ -255,9 +258,9 @@ func (g *statusBuilder) noteSecret() {
 		slices.Sort(groups)
 		g.note("%s: nodes were started with different cluster-secrets (%s)", open, strings.Join(groups, "; "))
 	case len(known) == 1 && len(without) > 0:
-		g.note("%s, until %s are started with the cluster-secret of the others", open, strings.Join(without, ", "))
+		g.note("%s until %s are restarted with the same cluster-secret as the other nodes", open, strings.Join(without, ", "))
 	case len(known) == 0 && far:
-		g.note("%s: start all nodes with a password, or with the same cluster-secret (cached secret --new makes one)", open)
+		g.note("%s: start all nodes with a password, or with the same cluster-secret (generate one with cached secret --new)", open)
 	}
 }
 
@@ -275,6 +278,6 @@ func (g *statusBuilder) noteSecretChange() {
 		}
 	}
 	if changes && len(former) > 0 {
-		g.note("the cluster's secret is changed as soon as these nodes know the new one, too: %s (start those that are away, or cached remove NODE --dead if they will not come back)", strings.Join(former, ", "))
+		g.note("secret rotation is waiting for these nodes to receive the new secret: %s (restart any that are down, or run cached remove NODE --dead if they are permanently lost)", strings.Join(former, ", "))
 	}
 }

@@ -74,9 +74,9 @@ func (c *controller) tendMeta() {
 	if do == nil {
 		return
 	}
-	n.log.Info("meta group", "do", who, "config", config.Index)
+	n.log.Info("changing meta group membership", "do", who, "config", config.Index)
 	if err := do(ctx, g, config.Index); err != nil {
-		n.log.Warn("a step of the meta group failed", "do", who, "error", err)
+		n.log.Warn("meta group membership change failed", "do", who, "error", err)
 	}
 }
 
@@ -171,7 +171,7 @@ func (c *controller) metaStep(all []candidate, want int) (metaAct, string) {
 		}, "promote " + string(id)
 	}
 	if worst != nil && !worst.itself && (fitVoters >= want || voters%2 == 0) { // of an even number it only hinders
-		return demote(*worst), "take the vote of " + string(worst.id)
+		return demote(*worst), "demote " + string(worst.id)
 	}
 	return c.extraVoter(all, want, fitVoters)
 }
@@ -179,14 +179,14 @@ func (c *controller) metaStep(all []candidate, want int) (metaAct, string) {
 func (c *controller) extraVoter(all []candidate, want, fitVoters int) (metaAct, string) {
 	for i := range all {
 		if k := &all[i]; fitVoters > want && k.voter && k.fit && !k.itself {
-			return demote(*k), "take the vote of " + string(k.id)
+			return demote(*k), "demote " + string(k.id)
 		}
 	}
 	for i := range all {
 		if k := &all[i]; k.itself && !k.fit && fitVoters >= 1 {
 			return func(ctx context.Context, g *group.Group, _ uint64) error {
 				return g.TransferLeadership(ctx, "")
-			}, "hand leadership over"
+			}, "transfer leadership"
 		}
 	}
 	return nil, ""

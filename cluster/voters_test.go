@@ -34,11 +34,11 @@ func TestANewcomersVoteMakesTheMetaGroupNoWeaker(t *testing.T) {
 	}{
 		{"not yet", []candidate{a, dead(20 * time.Second), third, learner}, ""},
 		{"instead of one that is silent for long", []candidate{a, dead(2 * time.Minute), third, learner}, "promote d"},
-		{"which then goes", []candidate{a, dead(2 * time.Minute), third, voter}, "take the vote of b"},
-		{"whatever is heard of it", []candidate{a, dead(20 * time.Second), third, voter}, "take the vote of b"},
-		{"though five are wanted", []candidate{a, dead(20 * time.Second), third, voter, young}, "take the vote of b"},
+		{"which then goes", []candidate{a, dead(2 * time.Minute), third, voter}, "demote b"},
+		{"whatever is heard of it", []candidate{a, dead(20 * time.Second), third, voter}, "demote b"},
+		{"though five are wanted", []candidate{a, dead(20 * time.Second), third, voter, young}, "demote b"},
 		{"a group that grows", []candidate{a, third, learner}, "promote d"},
-		{"members that are gone count for nothing", []candidate{a, third, voter, gone, dead(2 * time.Minute)}, "take the vote of b"},
+		{"members that are gone count for nothing", []candidate{a, third, voter, gone, dead(2 * time.Minute)}, "demote b"},
 		{"at rest", []candidate{a, third, voter, gone}, ""},
 	} {
 		if _, what := c.metaStep(x.all, c.votesWanted(x.all)); what != x.want {

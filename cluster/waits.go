@@ -18,7 +18,7 @@ type votelessReplicas map[string]int
 
 func (w votelessReplicas) note(_ int, copy NodeID, voters []NodeID) {
 	slices.Sort(voters)
-	w["those of "+copy+" for "+strings.Join(voters, ", ")]++
+	w["replicas on "+copy+" wait for "+strings.Join(voters, ", ")]++
 }
 
 // votelessLog is what was said last of such copies.
@@ -33,10 +33,10 @@ func (t *votelessLog) tell(log *slog.Logger, now votelessReplicas) {
 	switch {
 	case text == t.text:
 	case text == "":
-		log.Info("no copy waits for its vote any more")
+		log.Info("replica promotions are no longer blocked")
 	default:
-		log.Warn("copies that are filled get no vote while voters do not answer: one more vote would take more than it gives",
-			"copies", copies, "who", text, "remedy", "start those nodes again, or cached remove NODE --dead")
+		log.Warn("cannot promote resynced replicas while voters are unreachable, because a larger quorum would reduce fault tolerance",
+			"copies", copies, "who", text, "remedy", "restart the unreachable nodes, or run cached remove NODE --dead")
 	}
 	t.text = text
 }
@@ -69,7 +69,7 @@ func (g *statusBuilder) judgeVotes() {
 	}
 	if held > 0 {
 		who := strings.Join(sortedIDs(missing), ", ")
-		g.problem(false, fmt.Sprintf("start %s again; if they will never come back: cached remove NODE --dead", who),
-			"copies of %d partitions are filled and get no vote, since %s have one and do not answer: one more vote would take more safety than it gives", held, who)
+		g.problem(false, fmt.Sprintf("restart %s; if they are permanently lost, run cached remove NODE --dead", who),
+			"resynced replicas of %d partitions cannot be promoted while the voters on %s are unreachable, because a larger quorum would reduce fault tolerance", held, who)
 	}
 }

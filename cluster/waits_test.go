@@ -28,7 +28,7 @@ func TestWaitingLearnersAreLoggedOnce(t *testing.T) {
 			t.Errorf("after plan %d: %d lines, want %d: %s", i, lines(), x.lines, out.String())
 		}
 	}
-	if !strings.Contains(out.String(), `copies=2 who="those of d for b, c"`) {
+	if !strings.Contains(out.String(), `copies=2 who="replicas on d wait for b, c"`) {
 		t.Errorf("the log: %s", out.String())
 	}
 }
@@ -44,7 +44,7 @@ func TestStatusNamesWaitingLearners(t *testing.T) {
 		{Leader: "a", Replicas: []ReplicaStatus{replica("a", meta.Voter, true), replica("b", meta.Voter, true), replica("c", meta.Voter, false), replica("d", meta.Learner, false)}},
 	}}}
 	g.judgeVotes()
-	if len(g.out.Problems) != 1 || !strings.Contains(g.out.Problems[0].What, "copies of 1 partitions are filled and get no vote, since c have one") || !strings.Contains(g.out.Problems[0].Remedy, "start c again") {
+	if len(g.out.Problems) != 1 || !strings.Contains(g.out.Problems[0].What, "replicas of 1 partitions cannot be promoted while the voters on c are unreachable") || !strings.Contains(g.out.Problems[0].Remedy, "restart c;") {
 		t.Errorf("%+v", g.out.Problems)
 	}
 }

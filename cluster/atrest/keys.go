@@ -63,12 +63,12 @@ func ParseKeys(text string) (*Keys, error) {
 		}
 		b, err := hex.DecodeString(line)
 		if err != nil || len(b) != keySize {
-			return nil, fmt.Errorf("line %d is not a key: `openssl rand -hex 32` makes one, 64 hexadecimal digits", i+1)
+			return nil, fmt.Errorf("line %d is not a key of 64 hexadecimal digits; generate one with `openssl rand -hex 32`", i+1)
 		}
 		k.list = append(k.list, key{b, hex.EncodeToString(derive(b, nil, "cached encryption key id", idSize))})
 	}
 	if len(k.list) == 0 && !k.off {
-		return nil, errors.New("it has no key: `openssl rand -hex 32` makes one")
+		return nil, errors.New("the file contains no key; generate one with `openssl rand -hex 32`")
 	}
 	return k, nil
 }

@@ -21,7 +21,7 @@ type Ring struct{ keys atomic.Pointer[Keys] }
 
 // ErrKey says that a file is encrypted with a key that the node does not have. The file is
 // as good as ever.
-var ErrKey = errors.New("the key is missing")
+var ErrKey = errors.New("the encryption key is missing")
 
 // keyError is an ErrKey that says what to do.
 type keyError struct{ text string }
@@ -135,7 +135,7 @@ func (c *Cipher) KeyID() string {
 func (c *Cipher) Seal(dst, text, place []byte) []byte { return c.aead.Seal(dst, nil, text, place) }
 
 // ErrDamaged says that bytes were changed, moved or lost.
-var ErrDamaged = errors.New("encrypted bytes were changed or are missing")
+var ErrDamaged = errors.New("encrypted data is corrupt or truncated")
 
 // Unseal appends what Seal was given to dst, which may be the beginning of an own buffer.
 func (c *Cipher) Unseal(dst, sealed, place []byte) ([]byte, error) {
@@ -176,9 +176,9 @@ func (k *Keys) Missing(id, name string) error {
 	if id == "" || k.find(id) != nil {
 		return nil
 	}
-	remedy := "set encryption-key-file to the file that has it"
+	remedy := "set encryption-key-file to the file that contains it"
 	if k.path != "" {
-		remedy = fmt.Sprintf("add it to %s as another line, behind the first key", k.path)
+		remedy = fmt.Sprintf("add it to %s on a new line after the first key", k.path)
 	}
-	return &keyError{fmt.Sprintf("%s is encrypted with key %s, which is not here: %s", name, id, remedy)}
+	return &keyError{fmt.Sprintf("%s is encrypted with key %s, which is not configured: %s", name, id, remedy)}
 }

@@ -155,7 +155,7 @@ func (r *Reader) next() error {
 	}
 	text, err := r.cipher.Unseal(r.text[:0], r.sealed[:n], placeOf(r.number, r.ended))
 	if err != nil {
-		return fmt.Errorf("piece %d: %w", r.number, err)
+		return fmt.Errorf("chunk %d: %w", r.number, err)
 	}
 	r.text, r.rest = text, text
 	r.number++

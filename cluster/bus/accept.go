@@ -49,9 +49,9 @@ func (b *Bus) accept() {
 }
 
 const (
-	notAdmitted       = "it is not among the addresses that may connect"
+	notAdmitted       = "the address is not in the allowlist"
 	causeFlood        = "flood"
-	tooManyHandshakes = "too many handshakes at once, or in a second"
+	tooManyHandshakes = "handshake concurrency or rate limit exceeded"
 )
 
 func (b *Bus) mayConnect(from net.Addr) bool {
@@ -118,7 +118,7 @@ func (b *Bus) readHello(raw net.Conn) (net.Conn, hello, Peer, error) {
 		}
 	}
 	if refusal == "" && peer.ClusterID == "" && h.purpose == purposeStream {
-		refusal = "cluster: snapshots go between members only"
+		refusal = "cluster: only members can exchange snapshots"
 	}
 	w := welcome{refusal: refusal}
 	switch {
@@ -274,9 +274,9 @@ func (b *Bus) explainNoAnswer(err error) error {
 	err = withoutPorts(err)
 	switch {
 	case b.opts.TLS != nil && errors.As(err, &clear):
-		return fmt.Errorf("%w; the other side speaks no TLS: tls-cluster must be the same on all nodes", err)
+		return fmt.Errorf("%w; the peer does not use TLS: tls-cluster must be the same on all nodes", err)
 	case !errors.Is(err, os.ErrDeadlineExceeded):
-		return fmt.Errorf("%w; tls-cluster must be the same on all nodes, and bus-port-allow there name this node's address", err)
+		return fmt.Errorf("%w; tls-cluster must be the same on all nodes, and the peer's bus-port-allow must include this node's address", err)
 	}
 	return err
 }
@@ -310,11 +310,11 @@ func (b *Bus) introduce(raw net.Conn, addr string, why purpose, want NodeID, pro
 	case w.refusal != "":
 		return nil, Peer{}, fmt.Errorf("%w: %s", ErrRefused, clip(w.refusal))
 	case want != "" && w.node != want:
-		return nil, Peer{}, fmt.Errorf("%w: at %s lives %s, not %s", ErrRefused, addr, clip(w.node), want)
+		return nil, Peer{}, fmt.Errorf("%w: the node at %s is %s, not %s", ErrRefused, addr, clip(w.node), want)
 	case w.version < oldestVersion || w.version > newestVersion:
-		return nil, Peer{}, fmt.Errorf("%w: it speaks version %d", ErrRefused, w.version)
+		return nil, Peer{}, fmt.Errorf("%w: the peer uses protocol version %d", ErrRefused, w.version)
 	case w.id != "" && h.id != "" && w.id != h.id:
-		return nil, Peer{}, fmt.Errorf("%w: it is of another cluster", ErrRefused)
+		return nil, Peer{}, fmt.Errorf("%w: the peer belongs to another cluster", ErrRefused)
 	}
 	return nc, Peer{Node: w.node, Incarnation: w.incarnation, ClusterID: w.id, Addr: addr, Version: w.version, Proven: by}, nil
 }

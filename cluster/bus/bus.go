@@ -66,7 +66,7 @@ const maxLogged = 256
 func Open(opts Options) (*Bus, error) {
 	opts = opts.withDefaults()
 	if opts.Self == "" || strings.Contains(opts.Self, "#") || len(opts.Self)+len(opts.ClusterName) > maxHello/4 {
-		return nil, errors.New("bus: a node id is needed, without '#' and not long")
+		return nil, errors.New("bus: the node id is empty, too long or contains '#'")
 	}
 	l, p, err := opts.Network.Listen(opts.Listen)
 	if err != nil {
@@ -214,7 +214,7 @@ func (b *Bus) SetClusterID(id string) {
 		return
 	}
 	for _, c := range b.openConns() {
-		c.fail(errors.New("the cluster id is known now"))
+		c.fail(errors.New("reconnecting with the cluster id"))
 	}
 }
 
@@ -235,7 +235,7 @@ func (b *Bus) SetSnapshotRate(bytesPerSecond int64) {
 func (b *Bus) Forget(node NodeID) {
 	for _, c := range b.openConns() {
 		if c.to == node {
-			c.fail(errors.New("the node was told to be forgotten"))
+			c.fail(errors.New("connection closed to resolve the peer's address again"))
 		}
 	}
 }
@@ -259,7 +259,7 @@ func (b *Bus) logRefusal(what, cause string, who Peer, detail string) {
 		key += " " + hostOf(who.Addr)
 	}
 	if b.shouldLog(key) {
-		b.opts.Log.Warn("bus: "+what+" refused; this is logged once in a while", slog.String("cause", cause),
+		b.opts.Log.Warn("bus: "+what+" refused (this message is rate-limited)", slog.String("cause", cause),
 			slog.String("detail", detail), slog.String("address", who.Addr), slog.String("node", clip(who.Node)))
 	}
 }

@@ -151,7 +151,7 @@ func (r *chunkReader) next() error {
 		n = 8
 	}
 	if n > maxStreamChunk {
-		return fmt.Errorf("%w: a chunk of %d bytes", ErrBroken, n)
+		return fmt.Errorf("%w: invalid chunk length %d", ErrBroken, n)
 	}
 	if cap(r.buf) < int(n) {
 		r.buf = make([]byte, max(int(n), streamChunk))
@@ -161,7 +161,7 @@ func (r *chunkReader) next() error {
 		return fmt.Errorf("%w: %w", ErrBroken, unexpected(err))
 	}
 	if crc32.Checksum(chunk, castagnoli) != sum {
-		return fmt.Errorf("%w: a chunk was damaged", ErrBroken)
+		return fmt.Errorf("%w: corrupt chunk", ErrBroken)
 	}
 	r.bus.stats.streamBytesIn.Add(uint64(len(chunk) + chunkHeader))
 	if !last {
@@ -170,7 +170,7 @@ func (r *chunkReader) next() error {
 		return r.bus.pace(&r.bus.taking, int(n))
 	}
 	if binary.LittleEndian.Uint64(chunk) != r.total {
-		return fmt.Errorf("%w: %d bytes arrived of %d", ErrBroken, r.total, binary.LittleEndian.Uint64(chunk))
+		return fmt.Errorf("%w: received %d of %d bytes", ErrBroken, r.total, binary.LittleEndian.Uint64(chunk))
 	}
 	return io.EOF
 }

@@ -13,9 +13,9 @@ import (
 
 // errGone says that nothing was posted because the connection has ended: a new
 // one may be tried.
-var errGone = errors.New("bus: connection ended")
+var errGone = errors.New("bus: connection closed")
 
-var errReplaced = errors.New("the peer has dialled anew")
+var errReplaced = errors.New("the peer opened a newer connection")
 
 // conn is a shared connection, from either side. Requests go out on connections
 // that this node dialled; answers go back where the request came from.

@@ -15,12 +15,12 @@ var (
 	// ErrClosed is the reason when the bus or the transport was closed.
 	ErrClosed = errors.New("bus: closed")
 	// ErrBusy is the reason when too many bytes wait for the peer already.
-	ErrBusy = errors.New("bus: too much waits for this peer")
+	ErrBusy = errors.New("bus: the send queue for this peer is full")
 	// ErrRefused is the reason when the peer will not talk to this node: another
 	// cluster, another version, another node than meant.
 	ErrRefused = errors.New("bus: refused by the peer")
 	// ErrUnproven is ErrRefused by a peer that wants another secret proven, or one at all.
-	ErrUnproven = fmt.Errorf("%w: nodes of its cluster prove a secret: start this one with the same cluster-secret or, where none was set, with the same password (requirepass)", ErrRefused)
+	ErrUnproven = fmt.Errorf("%w: the cluster requires authentication: start this node with the same cluster-secret or, if the cluster has none, the same password (requirepass)", ErrRefused)
 	// ErrBroken says that a snapshot stream ended before its end mark, or that a
 	// chunk of it was damaged.
 	ErrBroken = errors.New("bus: stream broken")
@@ -31,7 +31,7 @@ var (
 	// earlier release. Its text is what goes over the wire.
 	ErrUnhandled = errors.New("nobody handles this kind of call here")
 
-	errTimeout = errors.New("no answer in time")
+	errTimeout = errors.New("timeout waiting for a reply")
 	errFrame   = errors.New("bus: malformed frame")
 )
 

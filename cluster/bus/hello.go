@@ -99,7 +99,7 @@ func (w *welcome) decode(b []byte) error {
 // writeGreeting sends a hello or welcome behind magic and length.
 func writeGreeting(w io.Writer, body []byte) error {
 	if len(body) > maxHello {
-		return fmt.Errorf("bus: greeting of %d bytes", len(body))
+		return fmt.Errorf("bus: handshake message of %d bytes is too large", len(body))
 	}
 	out := append(make([]byte, 0, 6+len(body)), helloMagic...)
 	out = binary.LittleEndian.AppendUint16(out, uint16(len(body)))
@@ -107,7 +107,7 @@ func writeGreeting(w io.Writer, body []byte) error {
 	return err
 }
 
-var errNoBus = errors.New("bus: the other side does not speak the bus's protocol")
+var errNoBus = errors.New("bus: the peer does not use the cluster bus protocol")
 
 // readGreeting reads exactly one greeting, not a byte more.
 func readGreeting(r io.Reader) ([]byte, error) {
@@ -131,17 +131,17 @@ func (b *Bus) judge(h *hello, from net.Addr) (Peer, string) {
 	id := b.ClusterID()
 	switch {
 	case h.newest < oldestVersion || h.oldest > newestVersion:
-		return p, fmt.Sprintf("version: this node speaks %d to %d", oldestVersion, newestVersion)
+		return p, fmt.Sprintf("version: this node supports protocol versions %d to %d", oldestVersion, newestVersion)
 	case h.cluster != b.opts.ClusterName:
 		return p, fmt.Sprintf("name: this node's cluster-name is not %q: it must be the same on all nodes", clip(h.cluster))
 	case h.id != "" && id != "" && h.id != id:
-		return p, "cluster: this node is of another cluster of the same name"
+		return p, "cluster: this node belongs to another cluster with the same name"
 	case h.want != "" && h.want != b.opts.Self:
-		return p, "receiver: this is another node"
+		return p, "receiver: the connection is addressed to a different node"
 	case h.wantLife != 0 && h.wantLife != b.opts.Incarnation:
-		return p, "receiver: this is another life of the node"
+		return p, "receiver: the connection is addressed to a different incarnation of this node"
 	case h.node == b.opts.Self && h.incarnation != b.opts.Incarnation:
-		return p, "sender: that node-id is this node's own: choose another"
+		return p, "sender: both nodes have the same node-id: choose another"
 	}
 	if admit := b.admit.Load(); admit != nil {
 		if err := (*admit)(p); err != nil {

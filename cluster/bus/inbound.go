@@ -26,13 +26,13 @@ func (b *Bus) raftArrived(c *conn, sender Peer, id uint64, w raftKind, cur pack.
 		return errFrame
 	}
 	if !b.entitled(from, sender) {
-		c.refuse(id, "the sender has no right to this")
+		c.refuse(id, "the sender is not authorized")
 		return nil
 	}
 	t := b.find(group, epoch, to)
 	if t == nil {
 		b.stats.misaddressed.Add(1)
-		c.refuse(id, "no such replica here")
+		c.refuse(id, "no such replica on this node")
 		return nil
 	}
 	w &^= whatNow
@@ -131,7 +131,7 @@ func (t *Transport) deliver(c *conn, id uint64, command any) {
 		// in is not used again: whoever intercepts may still answer, and that would be
 		// taken for the answer to another request.
 		t.bus.stats.overflow.Add(1)
-		c.refuse(id, "the replica does not keep up")
+		c.refuse(id, "the replica is overloaded")
 		return
 	}
 	select {
@@ -206,5 +206,5 @@ func appendReply(dst []byte, response any) ([]byte, error) {
 	case *raft.TimeoutNowResponse:
 		return appendVerdict(dst, r.ProtocolVersion, 0, true), nil
 	}
-	return dst, fmt.Errorf("bus: Raft answered %T", response)
+	return dst, fmt.Errorf("bus: unexpected Raft response type %T", response)
 }

@@ -43,7 +43,7 @@ func decodeReply(w raftKind, body []byte, resp any) error {
 	case *raft.TimeoutNowResponse:
 		r.RPCHeader = header
 	default:
-		err = fmt.Errorf("bus: no answer known to message %d", w)
+		err = fmt.Errorf("bus: no response type for message type %d", w)
 	}
 	return err
 }

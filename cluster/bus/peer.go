@@ -50,7 +50,7 @@ type peer struct {
 // dialPause is how long a failed dial's error serves those who ask again.
 const dialPause = 20 * time.Millisecond
 
-var errNoAddress = errors.New("its address is not known")
+var errNoAddress = errors.New("the peer's address is unknown")
 
 func (b *Bus) peer(node NodeID) *peer {
 	if p := (*b.peers.Load())[node]; p != nil {

@@ -48,8 +48,8 @@ const (
 )
 
 var (
-	errNoRelay   = errors.New("no other node reaches it")
-	errRelayFull = errors.New("too much is passed on")
+	errNoRelay   = errors.New("no other node can relay to the peer")
+	errRelayFull = errors.New("the relay is overloaded")
 )
 
 // route is the way to a peer that cannot be reached directly.
@@ -186,7 +186,7 @@ func (p *peer) findRelay() {
 					return
 				}
 				if p.via.CompareAndSwap(nil, &route{by: by, incarnation: binary.LittleEndian.Uint64(answer), serial: b.serial.Add(1)}) {
-					b.opts.Log.Info("bus: calls to a node that is not reached directly go by another", slog.String("node", p.node), slog.String("by", by.node))
+					b.opts.Log.Info("bus: relaying requests to an unreachable peer through another node", slog.String("node", p.node), slog.String("by", by.node))
 					if tell := b.onRelay.Load(); tell != nil {
 						(*tell)(p.node)
 					}
@@ -287,13 +287,13 @@ func (b *Bus) serveRelayed(r Request) {
 	case cur.Bad || caller.Node == "" || caller.Node == b.opts.Self:
 		r.Refuse(errFrame.Error())
 	case life != b.opts.Incarnation:
-		r.Refuse("this is another life of the node")
+		r.Refuse("the request is addressed to a different incarnation of this node")
 	case kind == kindRaft && b.admits(caller) && b.replace(caller, serial):
 		b.raftRelayed(r, caller, cur)
 	case h == nil || h.strangers || kind >= ownKinds:
-		r.Refuse("this kind of call is not relayed")
+		r.Refuse("this request type cannot be relayed")
 	case !b.admits(caller) || !b.replace(caller, serial):
-		r.Refuse("the caller has a newer connection, or no right to this")
+		r.Refuse("the caller has a newer connection or is not authorized")
 	default:
 		r.From, r.Peer, r.Body = caller.Node, &caller, cur.Rest
 		h.handle(r)

@@ -82,7 +82,7 @@ func (b *Bus) called(r Request, kind uint8) {
 		r.Refuse(ErrUnhandled.Error())
 	case !r.conn.sameCluster() && !h.strangers:
 		b.stats.strangers.Add(1)
-		r.Refuse("not of one cluster yet")
+		r.Refuse("the nodes are not in the same cluster yet")
 	default:
 		h.handle(r)
 		spoil(r.Body)

@@ -57,7 +57,7 @@ type membership struct {
 // requires tells whether connections can be made to prove anything.
 func (o *Options) requires() bool { return o.TLS == nil && (o.Secrets != nil || o.Passwords != nil) }
 
-var errRetired = errors.New("the secret that this connection proved is not the cluster's any more")
+var errRetired = errors.New("the connection authenticated with a cluster secret that has been retired")
 
 // SetSecrets sets what this node knows from now on. Connections that proved another secret end.
 func (b *Bus) SetSecrets(r secret.Ring) {
@@ -82,7 +82,7 @@ func (b *Bus) RequireSecret() {
 	}
 	b.membership.since.Store(int64(b.elapsed()))
 	b.handshakes.forget()
-	b.renew(func(c *conn) bool { return !c.secured() }, errors.New("connections prove the cluster's secret from now on"))
+	b.renew(func(c *conn) bool { return !c.secured() }, errors.New("connections must now authenticate with the cluster secret"))
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for _, o := range b.others {
@@ -225,7 +225,7 @@ func (b *Bus) greetSecured(raw net.Conn, h hello, what proves) (nc *tls.Conn, w 
 			return nc, w, s.ID(), nil
 		}
 	}
-	return nc, w, "", fmt.Errorf("%w: it does not know this cluster's secret", ErrRefused)
+	return nc, w, "", fmt.Errorf("%w: the peer does not have this cluster's secret", ErrRefused)
 }
 
 // withoutPorts leaves out the ports of a connection, so that the same obstacle reads the

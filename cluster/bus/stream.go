@@ -55,14 +55,14 @@ func (s *streams) remove(number uint64) {
 // read once. A broken stream is ErrBroken at Read, never a short one.
 func (t *Transport) Stream(handle []byte) (io.Reader, error) {
 	if len(handle) != HandleSize || string(handle[:8]) != handleMagic {
-		return nil, fmt.Errorf("%w: no handle of a stream", ErrBroken)
+		return nil, fmt.Errorf("%w: invalid stream handle", ErrBroken)
 	}
 	s := &t.bus.streams
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	r := s.open[binary.LittleEndian.Uint64(handle[8:])]
 	if r == nil {
-		return nil, fmt.Errorf("%w: its time is over", ErrBroken)
+		return nil, fmt.Errorf("%w: the stream handle has expired", ErrBroken)
 	}
 	return r, nil
 }
@@ -205,12 +205,12 @@ func (b *Bus) installArrived(body []byte, peer Peer) (*Transport, *raft.InstallS
 		return nil, nil, errFrame
 	}
 	if !b.entitled(from, peer) {
-		return nil, nil, errors.New("the sender has no right to this")
+		return nil, nil, errors.New("the sender is not authorized")
 	}
 	t := b.find(group, epoch, to)
 	if t == nil {
 		b.stats.misaddressed.Add(1)
-		return nil, nil, errors.New("no such replica here")
+		return nil, nil, errors.New("no such replica on this node")
 	}
 	req, err := decodeInstall(c.Rest)
 	if err != nil {
@@ -257,7 +257,7 @@ func (t *Transport) submit(rpc raft.RPC) error {
 		return ErrClosed
 	case <-time.After(t.bus.opts.RaftTimeout):
 		t.bus.stats.overflow.Add(1)
-		return errors.New("the replica does not keep up")
+		return errors.New("the replica is overloaded")
 	}
 }
 

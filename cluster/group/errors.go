@@ -9,7 +9,7 @@ var (
 	ErrUnknown = errors.New("group: the outcome is unknown")
 	// ErrBusy says that the log is at its bound, or leadership is being transferred: surely
 	// not logged; try again when Events.Room is called.
-	ErrBusy = errors.New("group: the log takes no entry now")
+	ErrBusy = errors.New("group: the log is not accepting entries right now")
 	// ErrTooLarge says that an entry has more than MaxEntry bytes: it is not logged.
 	ErrTooLarge = errors.New("group: the entry is too large")
 	// ErrClosed says that the group was closed: surely not logged.
@@ -21,7 +21,7 @@ var (
 	// ErrLagging says that a learner is too far behind to be given a vote.
 	ErrLagging = errors.New("group: the learner is not caught up")
 	// ErrStep says that the step is none: the server is not there, or there already, or is this leader itself.
-	ErrStep = errors.New("group: no such step")
+	ErrStep = errors.New("group: invalid membership change")
 	// ErrTransfer says that leadership could not be handed over.
-	ErrTransfer = errors.New("group: leadership stays")
+	ErrTransfer = errors.New("group: leadership transfer failed")
 )

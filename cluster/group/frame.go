@@ -27,7 +27,7 @@ const (
 	pieceSize  = 64 << 10
 )
 
-var errFrame = errors.New("group: not a whole snapshot")
+var errFrame = errors.New("group: incomplete or corrupt snapshot")
 
 // writeFramed writes a snapshot in frames.
 func writeFramed(w io.Writer, s Snapshot) error {
@@ -79,7 +79,7 @@ func readFramed(r io.Reader, restore func(io.Reader) error) error {
 		return fmt.Errorf("%w: %w", errFrame, err)
 	}
 	if string(magic) != frameMagic {
-		return fmt.Errorf("%w: unknown form %q", errFrame, magic)
+		return fmt.Errorf("%w: unknown format %q", errFrame, magic)
 	}
 	d := &deframer{r: r, sum: xxhash.New()}
 	if err := restore(d); err != nil {
@@ -127,7 +127,7 @@ func (d *deframer) next() error {
 	}
 	d.left = int(binary.LittleEndian.Uint32(head[:4]))
 	if d.left > pieceMax {
-		return fmt.Errorf("%w: a piece of %d bytes", errFrame, d.left)
+		return fmt.Errorf("%w: invalid chunk length %d", errFrame, d.left)
 	}
 	if d.left > 0 {
 		return nil
@@ -136,7 +136,7 @@ func (d *deframer) next() error {
 		return unexpectedEnd(err)
 	}
 	if binary.LittleEndian.Uint64(head[:]) != d.sum.Sum64() {
-		return fmt.Errorf("%w: the sum is wrong", errFrame)
+		return fmt.Errorf("%w: checksum mismatch", errFrame)
 	}
 	return io.EOF
 }

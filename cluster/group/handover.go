@@ -21,10 +21,10 @@ const (
 )
 
 var (
-	errBehind   = errors.New("it does not catch up")
-	errIgnored  = errors.New("it was told to take over, and does not")
-	errNoTarget = errors.New("there is no such voter")
-	errHanding  = errors.New("it is being handed over")
+	errBehind   = errors.New("the target is not catching up")
+	errIgnored  = errors.New("the target did not take over in time")
+	errNoTarget = errors.New("the target is not a voter")
+	errHanding  = errors.New("a transfer is already in progress")
 )
 
 // TransferLeadership hands leadership to a voter; "" picks the first that

@@ -155,7 +155,7 @@ func (a *applier) Restore(rc io.ReadCloser) error {
 		return nil
 	}
 	if errors.Is(err, errFrame) && a.group.opts.Disk == nil {
-		a.group.opts.Logger.Warn("a replica's fill broke off: it waits for the next", "group", a.group.opts.ID, "server", string(a.group.opts.Local), "error", err)
+		a.group.opts.Logger.Warn("resync was interrupted; waiting for the leader to retry", "group", a.group.opts.ID, "server", string(a.group.opts.Local), "error", err)
 		return err
 	}
 	a.group.fail(fmt.Errorf("group: restore a snapshot: %w", err))

@@ -51,7 +51,7 @@ func (c Configuration) Find(id ServerID) (Server, bool) {
 func (g *Group) AddLearner(ctx context.Context, id ServerID, prev uint64) (uint64, error) {
 	return g.step(ctx, prev, func(c Configuration) error {
 		if _, there := c.Find(id); there {
-			return fmt.Errorf("%w: %s is there already", ErrStep, id)
+			return fmt.Errorf("%w: %s is already a member", ErrStep, id)
 		}
 		return nil
 	}, func(prev uint64) raft.IndexFuture {
@@ -64,7 +64,7 @@ func (g *Group) Promote(ctx context.Context, id ServerID, prev uint64) (uint64, 
 	return g.step(ctx, prev, func(c Configuration) error {
 		s, there := c.Find(id)
 		if !there || s.Voter {
-			return fmt.Errorf("%w: %s is no learner", ErrStep, id)
+			return fmt.Errorf("%w: %s is not a learner", ErrStep, id)
 		}
 		for _, p := range g.Progress() {
 			if p.ID == id && p.CaughtUp {
@@ -81,10 +81,10 @@ func (g *Group) Promote(ctx context.Context, id ServerID, prev uint64) (uint64, 
 func (g *Group) Remove(ctx context.Context, id ServerID, prev uint64) (uint64, error) {
 	return g.step(ctx, prev, func(c Configuration) error {
 		if _, there := c.Find(id); !there {
-			return fmt.Errorf("%w: %s is not there", ErrStep, id)
+			return fmt.Errorf("%w: %s is not a member", ErrStep, id)
 		}
 		if id == g.opts.Local {
-			return fmt.Errorf("%w: %s leads", ErrStep, id)
+			return fmt.Errorf("%w: %s is the leader", ErrStep, id)
 		}
 		return nil
 	}, func(prev uint64) raft.IndexFuture {
@@ -104,7 +104,7 @@ func (g *Group) step(ctx context.Context, prev uint64, allowed func(Configuratio
 	}
 	c := g.Configuration()
 	if prev != 0 && prev != c.Index {
-		return 0, fmt.Errorf("%w: it is of entry %d", ErrChanged, c.Index)
+		return 0, fmt.Errorf("%w: the current configuration has index %d", ErrChanged, c.Index)
 	}
 	if err := allowed(c); err != nil {
 		return 0, err

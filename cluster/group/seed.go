@@ -52,7 +52,7 @@ func (a *applier) applyRest() error {
 		a.move(position{e.Index, e.Term})
 	}
 	if a.at.index == 0 {
-		return errors.New("there is nothing to go on from")
+		return errors.New("no state to recover from")
 	}
 	return nil
 }
@@ -77,7 +77,7 @@ func (g *Group) applySeed(s Seed) error {
 func (d Disk) Replay(m Machine) error { return replayDisk(d, m) }
 
 // ErrIncomplete says that a part of a replica's log or its snapshot is missing.
-var ErrIncomplete = errors.New("group: a part of the log is missing")
+var ErrIncomplete = errors.New("group: part of the log is missing")
 
 // Whole checks that a disk has all that a replica kept: a log that begins with its first
 // entry or goes on from a snapshot which can be read. It returns the index that it reaches.
@@ -105,7 +105,7 @@ func (d Disk) Whole() (last uint64, err error) {
 		return 0, fmt.Errorf("%w: entries %d to %d", ErrIncomplete, covered+1, first-1)
 	}
 	if term, err := d.Stable.GetUint64([]byte("CurrentTerm")); err != nil || term == 0 {
-		return 0, fmt.Errorf("%w: its term", ErrIncomplete)
+		return 0, fmt.Errorf("%w: the current term", ErrIncomplete)
 	}
 	return max(last, covered), nil
 }

@@ -62,7 +62,7 @@ const (
 )
 
 var (
-	errWriting    = errors.New("group: a snapshot of the replica's own is being written")
+	errWriting    = errors.New("group: a local snapshot is being written")
 	errInstalling = errors.New("group: a leader's snapshot is being installed")
 )
 
@@ -316,7 +316,7 @@ func (s *snapshots) claim(handle uint64) (*raft.SnapshotMeta, io.ReadCloser, err
 	defer s.mu.Unlock()
 	a := s.arriving[handle]
 	if a == nil || a.meta == nil {
-		return nil, nil, errors.New("group: the snapshot's stream is gone")
+		return nil, nil, errors.New("group: the snapshot stream is no longer available")
 	}
 	s.opened = a.meta
 	return a.meta, io.NopCloser(a.stream), nil

@@ -45,7 +45,7 @@ func (g *Group) persist() {
 	if g.closed.Load() || g.broken.Load() || errors.Is(err, raft.ErrRaftShutdown) {
 		return
 	}
-	g.opts.Logger.Debug("no snapshot was written", "group", g.opts.ID, "error", err)
+	g.opts.Logger.Debug("cannot write a snapshot", "group", g.opts.ID, "error", err)
 	select {
 	case <-time.After(persistAgain):
 		g.log.grow(0)

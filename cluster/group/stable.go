@@ -64,7 +64,7 @@ func (s *stable) keepTerm(term uint64) {
 	if err == nil {
 		return
 	}
-	g.opts.Logger.Error("a replica is silent until its disk takes its new term", "group", g.opts.ID, "term", term, "error", err)
+	g.opts.Logger.Error("cannot persist the new Raft term; the replica is paused until the write succeeds", "group", g.opts.ID, "term", term, "error", err)
 	g.wire.termless.Store(true)
 	defer g.wire.termless.Store(false)
 	g.background.Add(1)

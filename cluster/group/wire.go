@@ -41,12 +41,12 @@ type streamer interface {
 }
 
 var (
-	errMuted     = errors.New("group: this replica is silent")
-	errVoteLease = errors.New("group: a vote is promised")
-	errStale     = errors.New("group: an order of an old term")
-	errMayNot    = errors.New("group: this replica may not lead")
-	errPhantoms  = errors.New("group: the end of the log was lost to a snapshot")
-	errDuplicate = errors.New("group: the snapshot holds nothing new")
+	errMuted     = errors.New("group: this replica is paused")
+	errVoteLease = errors.New("group: vote refused while the leader's lease is valid")
+	errStale     = errors.New("group: request from a stale term")
+	errMayNot    = errors.New("group: this replica is not eligible for leadership")
+	errPhantoms  = errors.New("group: a snapshot replaced the end of the log")
+	errDuplicate = errors.New("group: the snapshot is not newer than the current state")
 )
 
 func newWire(g *Group) *wire {
@@ -289,7 +289,7 @@ func (w *wire) RequestPreVote(id raft.ServerID, to raft.ServerAddress, args *raf
 	}
 	t, ok := w.Transport.(raft.WithPreVote)
 	if !ok {
-		return errors.New("group: the transport knows no pre-vote")
+		return errors.New("group: the transport does not support pre-vote")
 	}
 	return t.RequestPreVote(id, to, args, resp)
 }

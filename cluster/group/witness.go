@@ -21,7 +21,7 @@ import (
 // A leader sends a snapshot once its own log has not what a follower asks for. So a witness says
 // that its log is empty. Of entries that came while it was filled it says that it has none.
 
-var errWholeLog = errors.New("group: the state was lost to a fill that broke off, and the leader sends no snapshot")
+var errWholeLog = errors.New("group: an interrupted resync discarded the state, and the leader has not sent a new snapshot")
 
 // refuse has Raft take in an AppendEntries request's term and leader, and answer that an
 // entry before its entries is missing.

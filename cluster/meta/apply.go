@@ -10,7 +10,7 @@ import (
 // What a refused command says, for errors.Is.
 var (
 	// ErrStale: the command was meant for a state that is no more.
-	ErrStale = errors.New("meta: the state has moved on")
+	ErrStale = errors.New("meta: the request is based on stale metadata")
 	// ErrNoNode: no such member.
 	ErrNoNode = errors.New("meta: no such node")
 	// ErrOlder: a newer incarnation of the node is known.
@@ -95,37 +95,37 @@ func (s *State) apply(c *Command) error {
 		return edit(&s.Scripts, c)
 	case SetPrefixes:
 		if s.Feature < FeaturePrefixes {
-			return fmt.Errorf("%w: not all nodes know of prefixes", ErrRefused)
+			return fmt.Errorf("%w: some nodes do not support prefix rules; upgrade all nodes first", ErrRefused)
 		}
 		return edit(&s.Prefixes, c)
 	case SetMirrors:
 		if s.Feature < FeatureRelease4 {
-			return fmt.Errorf("%w: not all nodes know of mirrors", ErrRefused)
+			return fmt.Errorf("%w: some nodes do not support mirrors; upgrade all nodes first", ErrRefused)
 		}
 		return edit(&s.Mirrors, c)
 	case ShareSecret:
 		if !s.WantsSecret() {
-			return fmt.Errorf("%w: no secret is wanted", ErrStale)
+			return fmt.Errorf("%w: the cluster does not need a generated secret", ErrStale)
 		}
 		s.SecretText = c.Secret
 		return nil
 	case RotateSecret:
 		switch {
 		case s.SecretText == "":
-			return fmt.Errorf("%w: this cluster has no secret of its own: change cluster-secret on its nodes", ErrRefused)
+			return fmt.Errorf("%w: this cluster does not use a generated secret: change cluster-secret on each node instead", ErrRefused)
 		case s.FormerText != "":
-			return fmt.Errorf("%w: the secret is being changed already", ErrRefused)
+			return fmt.Errorf("%w: a secret rotation is already in progress", ErrRefused)
 		}
 		s.SecretText, s.FormerText = c.Secret, s.SecretText
 		return nil
 	case RequireSecret:
 		if c.Secret == "" || s.commonSecret() != c.Secret {
-			return fmt.Errorf("%w: not all nodes know the secret", ErrStale)
+			return fmt.Errorf("%w: some nodes do not have the secret yet", ErrStale)
 		}
 		s.Secret, s.FormerText = c.Secret, ""
 		return nil
 	}
-	return fmt.Errorf("%w: unknown kind", ErrRefused)
+	return fmt.Errorf("%w: unknown command type", ErrRefused)
 }
 
 // Bounds of what a command may bring.
@@ -137,10 +137,10 @@ const (
 func (s *State) born(b *Birth) error {
 	switch {
 	case s.Born():
-		return fmt.Errorf("%w: cluster %s is born already", ErrStale, s.ClusterID)
+		return fmt.Errorf("%w: cluster %s already exists", ErrStale, s.ClusterID)
 	case b == nil || b.ClusterID == "" || b.Partitions < 1 || b.Partitions > MaxPartitions ||
 		b.Replicas < 1 || b.Replicas > MaxReplicas || b.Expect < 0:
-		return fmt.Errorf("%w: no proper birth", ErrRefused)
+		return fmt.Errorf("%w: invalid bootstrap command", ErrRefused)
 	}
 	s.ClusterID, s.Name, s.Replicas, s.HashSeed, s.Expect = b.ClusterID, b.Name, b.Replicas, b.HashSeed, b.Expect
 	s.Secret, s.SecretText = b.Secret, b.SecretText
@@ -154,10 +154,10 @@ func (s *State) born(b *Birth) error {
 // Admits returns the error with which Join of a node would be refused.
 func (s *State) Admits(n *Node) error {
 	if n == nil || n.ID == "" || n.Incarnation == 0 || n.Lineage == 0 {
-		return fmt.Errorf("%w: a node without identity", ErrRefused)
+		return fmt.Errorf("%w: the node has no identity", ErrRefused)
 	}
 	if n.Version < s.Feature {
-		return fmt.Errorf("%w: node %s speaks version %d, the cluster %d: install a newer release there",
+		return fmt.Errorf("%w: node %s supports protocol version %d, but the cluster requires %d: upgrade that node",
 			ErrRefused, n.ID, n.Version, s.Feature)
 	}
 	if gone, was := s.Gone[n.ID]; was && n.Incarnation <= gone {
@@ -185,11 +185,11 @@ func (s *State) join(n *Node) error {
 
 func (s *State) found(table [][]NodeID) error {
 	if len(table) != len(s.Partitions) {
-		return fmt.Errorf("%w: a table of %d partitions for %d", ErrRefused, len(table), len(s.Partitions))
+		return fmt.Errorf("%w: the placement table has %d partitions, expected %d", ErrRefused, len(table), len(s.Partitions))
 	}
 	for p, row := range table {
 		if s.Partitions[p].Epoch != 0 {
-			return fmt.Errorf("%w: partitions are made already", ErrStale)
+			return fmt.Errorf("%w: the partitions already exist", ErrStale)
 		}
 		if err := s.begin(p, row); err != nil {
 			return err
@@ -201,7 +201,7 @@ func (s *State) found(table [][]NodeID) error {
 // begin makes a partition on the nodes of row under its next epoch, empty.
 func (s *State) begin(p int, row []NodeID) error {
 	if len(row) == 0 || len(row) > MaxReplicas {
-		return fmt.Errorf("%w: partition %d on %d nodes", ErrRefused, p, len(row))
+		return fmt.Errorf("%w: partition %d cannot be placed on %d nodes", ErrRefused, p, len(row))
 	}
 	next := &Partition{Epoch: s.Partitions[p].Epoch + 1}
 	for _, id := range row {
@@ -225,7 +225,7 @@ func (s *State) setNode(id NodeID, k Kind) error {
 	n := *old
 	switch {
 	case old.State == Removed:
-		return fmt.Errorf("%w: node %s was given up", ErrStale, id)
+		return fmt.Errorf("%w: node %s was declared dead", ErrStale, id)
 	case k == Silence, k == Heard:
 		n.Silent = k == Silence
 	case k == Drain:
@@ -245,7 +245,7 @@ func (s *State) setNode(id NodeID, k Kind) error {
 func edit(table *map[string]string, c *Command) error {
 	for name, was := range c.Was { // order: the same error whichever differs
 		if (*table)[name] != was {
-			return fmt.Errorf("%w: it was changed meanwhile", ErrStale)
+			return fmt.Errorf("%w: the value was changed concurrently", ErrStale)
 		}
 	}
 	next := maps.Clone(*table)
@@ -292,7 +292,7 @@ func (s *State) commonSecret() (id string) {
 
 func (s *State) setReplicas(n uint64) error {
 	if n < 1 || n > MaxReplicas {
-		return fmt.Errorf("%w: %d replicas", ErrRefused, n)
+		return fmt.Errorf("%w: invalid replica count %d", ErrRefused, n)
 	}
 	s.Replicas = int(n)
 	return nil

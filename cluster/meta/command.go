@@ -84,7 +84,7 @@ const commandFormat = 1
 func (c *Command) Encode() []byte {
 	b, err := json.Marshal(c)
 	if err != nil {
-		panic(fmt.Sprintf("meta: a command cannot be encoded: %v", err)) // plain fields only
+		panic(fmt.Sprintf("meta: cannot encode a command: %v", err)) // plain fields only
 	}
 	return append([]byte{commandFormat}, b...)
 }
@@ -93,7 +93,7 @@ func (c *Command) Encode() []byte {
 func Decode(b []byte) (Command, error) {
 	var c Command
 	if len(b) == 0 || b[0] != commandFormat {
-		return c, fmt.Errorf("meta: not a command of format %d", commandFormat)
+		return c, fmt.Errorf("meta: the command is not in format %d", commandFormat)
 	}
 	if err := json.Unmarshal(b[1:], &c); err != nil {
 		return c, fmt.Errorf("meta: malformed command: %w", err)

@@ -72,7 +72,7 @@ func (pl *planner) balanceLeaders() {
 		led[to.Node]++
 		given++
 		pl.steps = append(pl.steps, Step{Action: Transfer, Partition: p, Epoch: part.Epoch, Leader: g.Leader,
-			Config: g.Config, Replica: *to, Why: "leaders are spread"})
+			Config: g.Config, Replica: *to, Why: "balancing leaders"})
 	}
 }
 

@@ -117,7 +117,7 @@ func Plan(s *State, o *Observations) []Step {
 		return pl.found()
 	}
 	if id := s.commonSecret(); id != s.Secret && id != "" {
-		pl.steps = append(pl.steps, Step{Command: Command{Kind: RequireSecret, Secret: id}, Why: "all nodes know the cluster's secret"})
+		pl.steps = append(pl.steps, Step{Command: Command{Kind: RequireSecret, Secret: id}, Why: "all nodes have the cluster secret"})
 	}
 	for _, p := range s.Partitions {
 		for _, r := range p.Replicas {
@@ -169,9 +169,9 @@ func (pl *planner) silences() {
 		switch {
 		case !known || n.State == Removed:
 		case n.Silent && h.Alive:
-			kind, why = Heard, "it is heard again"
+			kind, why = Heard, "the node is reachable again"
 		case !n.Silent && !h.Alive && h.DeadFor >= pl.seen.DeadAfter:
-			kind, why = Silence, "it has been silent for too long"
+			kind, why = Silence, "the node has been unreachable for longer than dead-after"
 		}
 		if kind != "" {
 			pl.steps = append(pl.steps, Step{Action: Commit, Partition: -1, Why: why,
@@ -196,7 +196,7 @@ func (pl *planner) found() []Step {
 		return nil
 	}
 	table := ring.Place(len(pl.state.Partitions), pl.state.Replicas, nodes, nil)
-	return []Step{{Action: Commit, Command: Command{Kind: CreatePartitions, Table: table}, Why: "the cluster's first partitions"}}
+	return []Step{{Action: Commit, Command: Command{Kind: CreatePartitions, Table: table}, Why: "initial placement"}}
 }
 
 // place asks the ring, which keeps what is first in each row: replicas that are
@@ -264,7 +264,7 @@ func (pl *planner) recoverLeaderless(p int, part *Partition, g *Group) (Step, bo
 		return pl.orderSurvivor(part)
 	}
 	if w := pl.state.survivor(part, g.LogEnds); w != nil {
-		why := "the other of its two replicas is proven dead"
+		why := "one of the two replicas is permanently lost"
 		return Step{Action: Commit, Why: why, Command: Command{
 			Kind: PromoteSurvivor, Partition: p, Epoch: part.Epoch, ID: w.Node, Generation: w.Generation, LogEnds: g.LogEnds, Why: why,
 		}}, true
@@ -279,10 +279,10 @@ func (pl *planner) recoverLeaderless(p int, part *Partition, g *Group) (Step, bo
 	c := Command{Kind: Recreate, Partition: p, Epoch: part.Epoch, LogEnds: g.LogEnds}
 	if best != nil {
 		c.Table, c.ID, c.Generation = [][]NodeID{{best.Node}}, best.Node, best.Generation
-		c.Why = "a majority of its replicas is proven dead: this is the most complete copy that is left"
+		c.Why = "a majority of its replicas was permanently lost, so the most complete surviving replica was used"
 	} else {
 		c.Table = [][]NodeID{pl.desired[p]}
-		c.Why = "a majority of its replicas is proven dead, and no copy is left: nodes came back without their memory"
+		c.Why = "no replica survived because nodes restarted without their data or were removed"
 	}
 	return Step{Action: Commit, Why: c.Why, Command: c}, true
 }
@@ -351,7 +351,7 @@ func (pl *planner) left(part *Partition, w *LogEnd) bool {
 func (pl *planner) orderSurvivor(part *Partition) (Step, bool) {
 	for _, r := range part.Replicas {
 		if r.Generation == part.Sole {
-			return Step{Action: Salvage, Leader: r.Node, Replica: r, Why: "the sole survivor goes on"}, true
+			return Step{Action: Salvage, Leader: r.Node, Replica: r, Why: "continuing with the only surviving replica"}, true
 		}
 	}
 	return Step{}, false

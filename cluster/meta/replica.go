@@ -42,14 +42,14 @@ func (s *State) assign(c *Command) error {
 	case n == nil || n.State == Removed:
 		return fmt.Errorf("%w: %s", ErrNoNode, c.ID)
 	case p.Find(c.ID) != nil:
-		return fmt.Errorf("%w: %s carries partition %d already", ErrStale, c.ID, c.Partition)
+		return fmt.Errorf("%w: %s already has a replica of partition %d", ErrStale, c.ID, c.Partition)
 	case len(p.Replicas) > MaxReplicas:
 		return fmt.Errorf("%w: partition %d has %d replicas", ErrRefused, c.Partition, len(p.Replicas))
 	}
 	if c.Replaces != "" {
 		old := p.Find(c.Replaces)
 		if old == nil {
-			return fmt.Errorf("%w: %s does not carry partition %d", ErrStale, c.Replaces, c.Partition)
+			return fmt.Errorf("%w: %s has no replica of partition %d", ErrStale, c.Replaces, c.Partition)
 		}
 		if old.Role == Voter {
 			old.Role = Leaving
@@ -77,10 +77,10 @@ func (s *State) setRole(c *Command) error {
 	if c.From != Learner && c.From != r.Role {
 		// An order to expel it may be under way: it must not be called a voter by a plan
 		// from before, since voters are surely in their group (see survivor).
-		return fmt.Errorf("%w: the replica of partition %d on %s is a %s by now", ErrStale, c.Partition, c.ID, r.Role)
+		return fmt.Errorf("%w: the replica of partition %d on %s now has role %s", ErrStale, c.Partition, c.ID, r.Role)
 	}
 	if !slices.Contains(mayFollow[r.Role], c.Role) {
-		return fmt.Errorf("%w: %s to %s", ErrRefused, r.Role, c.Role)
+		return fmt.Errorf("%w: cannot change role from %s to %s", ErrRefused, r.Role, c.Role)
 	}
 	r.Role = c.Role
 	if c.Role == Voter && r.Generation != p.Sole {
@@ -97,7 +97,7 @@ func (s *State) unassign(c *Command) error {
 		return err
 	}
 	if r.Role != Learner && r.Role != Expelling {
-		return fmt.Errorf("%w: the replica of partition %d on %s is a %s", ErrRefused, c.Partition, c.ID, r.Role)
+		return fmt.Errorf("%w: the replica of partition %d on %s has role %s", ErrRefused, c.Partition, c.ID, r.Role)
 	}
 	p.Replicas = slices.DeleteFunc(p.Replicas, func(r Replica) bool { return r.Node == c.ID })
 	p.Config = max(p.Config, c.Config)
@@ -126,7 +126,7 @@ func (s *State) recreate(c *Command) error {
 		return fmt.Errorf("%w: partition %d has epoch %d", ErrStale, c.Partition, p.Epoch)
 	}
 	if s.soleLives(p) || s.survivor(p, c.LogEnds) != nil {
-		return fmt.Errorf("%w: a replica of partition %d lives that has all that was acknowledged", ErrRefused, c.Partition)
+		return fmt.Errorf("%w: a live replica of partition %d has all acknowledged writes", ErrRefused, c.Partition)
 	}
 	if !s.QuorumLost(p) && !s.quorumLostBy(p, c.LogEnds) {
 		return fmt.Errorf("%w: partition %d may still have a majority", ErrRefused, c.Partition)
@@ -134,10 +134,10 @@ func (s *State) recreate(c *Command) error {
 	if c.ID != "" { // from the copy that a replica has or has left
 		r := p.Find(c.ID)
 		if r == nil || r.Generation != c.Generation || s.Feature < FeatureRelease2 && !s.Dead(r) || len(c.Table[0]) != 1 || c.Table[0][0] != c.ID {
-			return fmt.Errorf("%w: no replica of partition %d on %s with generation %d to begin from", ErrStale, c.Partition, c.ID, c.Generation)
+			return fmt.Errorf("%w: no replica of partition %d on %s with generation %d to recover from", ErrStale, c.Partition, c.ID, c.Generation)
 		}
 	} else if s.Feature >= FeatureRelease2 && s.copyMayLive(p, c.LogEnds) {
-		return fmt.Errorf("%w: a copy of partition %d may be left", ErrRefused, c.Partition)
+		return fmt.Errorf("%w: a replica of partition %d may have survived", ErrRefused, c.Partition)
 	}
 	if err := s.begin(c.Partition, c.Table[0]); err != nil {
 		return err
@@ -171,7 +171,7 @@ func (s *State) promoteSurvivor(c *Command) error {
 		return err
 	}
 	if w := s.survivor(p, c.LogEnds); p.Epoch != c.Epoch || w == nil || w.Generation != r.Generation {
-		return fmt.Errorf("%w: the replica of partition %d on %s is no sole survivor", ErrRefused, c.Partition, c.ID)
+		return fmt.Errorf("%w: the replica of partition %d on %s is not the only survivor", ErrRefused, c.Partition, c.ID)
 	}
 	p.Sole = r.Generation
 	return nil

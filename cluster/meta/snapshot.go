@@ -23,19 +23,19 @@ func Read(r io.Reader) (*State, error) {
 		return nil, fmt.Errorf("meta: snapshot: %w", err)
 	}
 	if s.Format != snapshotFormat {
-		return nil, fmt.Errorf("meta: snapshot of format %d, this program knows %d", s.Format, snapshotFormat)
+		return nil, fmt.Errorf("meta: the snapshot has format %d, but this binary supports format %d", s.Format, snapshotFormat)
 	}
 	if s.Nodes == nil || s.Gone == nil || s.Settings == nil || s.Users == nil || s.Functions == nil {
-		return nil, fmt.Errorf("meta: snapshot without its tables")
+		return nil, fmt.Errorf("meta: the snapshot is missing its tables")
 	}
 	for id, n := range s.Nodes {
 		if n == nil {
-			return nil, fmt.Errorf("meta: snapshot without node %s", id)
+			return nil, fmt.Errorf("meta: the snapshot is missing node %s", id)
 		}
 	}
 	for p, part := range s.Partitions {
 		if part == nil {
-			return nil, fmt.Errorf("meta: snapshot without partition %d", p)
+			return nil, fmt.Errorf("meta: the snapshot is missing partition %d", p)
 		}
 	}
 	return s, nil

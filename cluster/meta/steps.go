@@ -39,7 +39,7 @@ func (v *view) strangers() (Step, bool) {
 			continue
 		}
 		if !s.Voter || v.quorumWithout(s.Node, s.Generation) {
-			return v.order(Expel, Replica{Node: s.Node, Generation: s.Generation}, "not in the table")
+			return v.order(Expel, Replica{Node: s.Node, Generation: s.Generation}, "not in the placement table")
 		}
 	}
 	return Step{}, false
@@ -55,12 +55,12 @@ func (v *view) dead() (Step, bool) {
 		switch s := v.server(r); {
 		case r.Role != Learner:
 			if v.quorumWithout(r.Node, r.Generation) {
-				return v.commit(SetRole, r, Expelling, "proven dead")
+				return v.commit(SetRole, r, Expelling, "permanently lost")
 			}
 		case s == nil:
-			return v.commit(Unassign, r, 0, "proven dead")
+			return v.commit(Unassign, r, 0, "permanently lost")
 		default:
-			return v.order(Expel, *r, "proven dead")
+			return v.order(Expel, *r, "permanently lost")
 		}
 	}
 	return Step{}, false
@@ -71,7 +71,7 @@ func (v *view) absent() (Step, bool) {
 	for i := range v.part.Replicas {
 		r := &v.part.Replicas[i]
 		if r.Role != Learner && r.Role != Expelling && v.server(r) == nil {
-			return v.commit(SetRole, r, Expelling, "not in the group any more")
+			return v.commit(SetRole, r, Expelling, "no longer in the Raft group")
 		}
 	}
 	return Step{}, false
@@ -87,17 +87,17 @@ func (v *view) expelling() (Step, bool) {
 		s := v.server(r)
 		switch {
 		case s == nil:
-			return v.commit(Unassign, r, 0, "out of the group")
+			return v.commit(Unassign, r, 0, "removed from the Raft group")
 		case v.onlyVoter(s) && !v.state.Dead(r):
-			return v.commit(SetRole, r, Voter, "the only one left")
+			return v.commit(SetRole, r, Voter, "only surviving replica")
 		case s.Voter && !v.mayGo(r):
 			continue
 		case r.Node == v.group.Leader:
 			if to := v.successor(r.Node); to != nil {
-				return v.order(Transfer, *to, "the leader is moving away")
+				return v.order(Transfer, *to, "the leader's replica is being moved")
 			}
 		default:
-			return v.order(Expel, *r, "given up")
+			return v.order(Expel, *r, "replica abandoned")
 		}
 	}
 	return Step{}, false
@@ -137,11 +137,11 @@ func (v *view) learners() (Step, bool) {
 		case r.Role == Promoting && s != nil && s.Voter:
 			return v.commit(SetRole, r, Voter, "promoted")
 		case r.Role == Promoting && (gone || s == nil):
-			return v.commit(SetRole, r, Expelling, "its node cannot be filled")
+			return v.commit(SetRole, r, Expelling, "its node cannot resync")
 		case gone && s != nil:
-			return v.order(Expel, *r, "its node cannot be filled")
+			return v.order(Expel, *r, "its node cannot resync")
 		case gone:
-			return v.commit(Unassign, r, 0, "its node cannot be filled")
+			return v.commit(Unassign, r, 0, "its node cannot resync")
 		case s == nil:
 			return v.order(AddLearner, *r, "assigned")
 		case !s.CaughtUp || !s.Contact:
@@ -211,7 +211,7 @@ func (v *view) replacement() (Step, bool) {
 		s := v.server(r)
 		if (r.Role == Voter || r.Role == Leaving) && s != nil && s.Voter && voters > v.state.Replicas &&
 			v.silent(s) && v.quorumWithout(r.Node, r.Generation) {
-			return v.commit(SetRole, r, Expelling, "silent, and another votes in its stead")
+			return v.commit(SetRole, r, Expelling, "unreachable and replaced by another voter")
 		}
 	}
 	return Step{}, false
@@ -234,7 +234,7 @@ func (v *view) leaving() (Step, bool) {
 			return v.commit(SetRole, r, Expelling, "moved")
 		}
 		if to := v.successor(r.Node); to != nil {
-			return v.order(Transfer, *to, "the leader is moving away")
+			return v.order(Transfer, *to, "the leader's replica is being moved")
 		}
 	}
 	return Step{}, false
@@ -325,13 +325,13 @@ func (v *view) begin() (Step, bool) {
 		case r == nil:
 			return v.assign(id, want)
 		case r.Role == Leaving:
-			return v.commit(SetRole, r, Voter, "stays after all")
+			return v.commit(SetRole, r, Voter, "move cancelled")
 		}
 	}
 	for i := range v.part.Replicas {
 		r := &v.part.Replicas[i]
 		if r.Role == Voter && !slices.Contains(want, r.Node) && v.healthyOthers(r) >= v.needed(r) {
-			return v.commit(SetRole, r, Leaving, "placed elsewhere")
+			return v.commit(SetRole, r, Leaving, "assigned to another node")
 		}
 	}
 	return Step{}, false
@@ -351,7 +351,7 @@ func (v *view) assign(id NodeID, want []NodeID) (Step, bool) {
 		c.Replaces = v.replaced(want)
 	}
 	v.fills[id]++
-	return Step{Action: Commit, Command: c, Why: "placed here"}, true
+	return Step{Action: Commit, Command: c, Why: "assigned to this node"}, true
 }
 
 // replaced names the voter that a new replica stands in for, or "".

@@ -33,7 +33,7 @@ const (
 )
 
 // ErrText is what Parse says of anything that New did not make.
-var ErrText = errors.New("not a cluster secret: `cached secret --new` makes one, 52 characters that begin with cs1-")
+var ErrText = errors.New("not a cluster secret: expected 52 characters starting with cs1- (generate one with `cached secret --new`)")
 
 // New makes a secret.
 func New() *Secret {
@@ -55,7 +55,7 @@ func Parse(text string) (*Secret, error) {
 	}
 	s := of(b[:size])
 	if s.text != text {
-		return nil, fmt.Errorf("%w; this one has a letter that is wrong", ErrText)
+		return nil, fmt.Errorf("%w; checksum mismatch, check for a typo", ErrText)
 	}
 	return s, nil
 }

@@ -50,9 +50,9 @@ var (
 	castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 	// ErrCorrupt says that a segment is damaged where no write can have been cut short.
-	ErrCorrupt = errors.New("wal: the log is damaged")
-	errTorn    = errors.New("wal: a record is cut short")
-	errRecord  = errors.New("wal: a record makes no sense")
+	ErrCorrupt = errors.New("wal: the log is corrupt")
+	errTorn    = errors.New("wal: truncated record")
+	errRecord  = errors.New("wal: invalid record")
 )
 
 // Key names a replica: the group and the generation of its place on this node.
@@ -132,14 +132,14 @@ func next(b []byte) (body []byte, size int, err error) {
 	}
 	n := int(binary.LittleEndian.Uint32(b))
 	if n == 0 || n > maxBody {
-		return nil, 0, fmt.Errorf("%w: a length of %d", errRecord, n)
+		return nil, 0, fmt.Errorf("%w: invalid length %d", errRecord, n)
 	}
 	if len(b) < frameSize+n {
 		return nil, 0, errTorn
 	}
 	body = b[frameSize : frameSize+n]
 	if binary.LittleEndian.Uint32(b[4:]) != sum(b[:4], body) {
-		return nil, frameSize + n, fmt.Errorf("%w: the sum is wrong", errRecord)
+		return nil, frameSize + n, fmt.Errorf("%w: checksum mismatch", errRecord)
 	}
 	return body, frameSize + n, nil
 }
@@ -166,7 +166,7 @@ func decode(body []byte) (record, error) {
 		r.from, r.to = s.Uvarint(), s.Uvarint()
 	case kindDrop:
 	default:
-		return r, fmt.Errorf("%w: kind %d", errRecord, r.kind)
+		return r, fmt.Errorf("%w: unknown type %d", errRecord, r.kind)
 	}
 	if s.Bad {
 		return r, errRecord

@@ -91,7 +91,7 @@ func (w *WAL) recoverSegment(path string, last bool) error {
 	}
 	var number uint64
 	if _, err := fmt.Sscanf(filepath.Base(path), "%016x.wal", &number); err != nil {
-		return fmt.Errorf("wal: %s is not named as a segment", path)
+		return fmt.Errorf("wal: %s is not a valid segment file name", path)
 	}
 	c, err := w.opts.Keys.Open(b, path)
 	if errors.Is(err, atrest.ErrKey) {
@@ -102,10 +102,10 @@ func (w *WAL) recoverSegment(path string, last bool) error {
 	}
 	s := newSegment(path, number, c)
 	if head := b[min(int(s.head)-headerSize, len(b)):]; len(head) < headerSize || string(head[:8]) != magic || binary.LittleEndian.Uint64(head[8:]) != number {
-		return fmt.Errorf("%w: %s has a wrong beginning", ErrCorrupt, path)
+		return fmt.Errorf("%w: %s has an invalid header", ErrCorrupt, path)
 	}
 	if n := len(w.segments); n > 0 && w.segments[n-1].number+1 != number {
-		return fmt.Errorf("%w: no segment between %s and %s", ErrCorrupt, w.segments[n-1].path, path)
+		return fmt.Errorf("%w: missing segment between %s and %s", ErrCorrupt, w.segments[n-1].path, path)
 	}
 	f, err := w.opts.FS.OpenFile(path, os.O_RDWR)
 	if err != nil {
@@ -120,7 +120,7 @@ func (w *WAL) recoverSegment(path string, last bool) error {
 		}
 		r, err := s.decode(body, s.size)
 		if err != nil {
-			return fmt.Errorf("%w: %s at %d: %w", ErrCorrupt, path, s.size, err)
+			return fmt.Errorf("%w: %s at offset %d: %w", ErrCorrupt, path, s.size, err)
 		}
 		w.replay(r, place{s, s.size, int64(size)})
 		s.size += int64(size)
@@ -133,10 +133,10 @@ func (w *WAL) recoverSegment(path string, last bool) error {
 func (w *WAL) recoverEnd(s *segment, b []byte, size int, why error, last bool) error {
 	rest := written(b[s.size:])
 	if !last || s.damaged(rest, size) {
-		return fmt.Errorf("%w: %s at %d: %w", ErrCorrupt, s.path, s.size, why)
+		return fmt.Errorf("%w: %s at offset %d: %w", ErrCorrupt, s.path, s.size, why)
 	}
 	if len(rest) > 0 {
-		w.opts.Logger.Warn("the log's last write was cut short and is left off", "file", s.path, "at", s.size, "bytes", len(rest), "why", why)
+		w.opts.Logger.Warn("discarding an incomplete write at the end of the WAL", "file", s.path, "at", s.size, "bytes", len(rest), "why", why)
 	}
 	if err := errors.Join(s.file.Truncate(s.size), s.file.Sync()); err != nil {
 		return fmt.Errorf("wal: %w", err)

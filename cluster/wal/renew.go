@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 )
 
-var errNotRenewed = errors.New("wal: the log was closed before, or no new segment can be made")
+var errNotRenewed = errors.New("wal: the log is closed or a new segment cannot be created")
 
 // Renew rewrites what is not encrypted as new files are, once Options.Keys has changed. It
 // returns when that is done; the log is used meanwhile.

@@ -14,7 +14,7 @@ import (
 
 var (
 	errRemoved  = errors.New("wal: the segment was removed")
-	errUnsynced = errors.New("wal: an earlier sync has failed")
+	errUnsynced = errors.New("wal: an earlier fsync failed")
 )
 
 // segment is one file. What is not guarded by its own mutex is by WAL.mu.
@@ -144,7 +144,7 @@ func (s *segment) keepLost() error {
 	for rest := b; len(rest) > 0; {
 		_, size, err := next(rest)
 		if err != nil {
-			return fmt.Errorf("%w: %s, after a sync that failed: %w", ErrCorrupt, s.path, err)
+			return fmt.Errorf("%w: %s, after a failed fsync: %w", ErrCorrupt, s.path, err)
 		}
 		rest = rest[size:]
 	}
@@ -188,7 +188,7 @@ func (p place) read() ([]byte, error) {
 		body, err = p.segment.open(body, p.at)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("%w: %s at %d: %w", ErrCorrupt, p.segment.path, p.at, err)
+		return nil, fmt.Errorf("%w: %s at offset %d: %w", ErrCorrupt, p.segment.path, p.at, err)
 	}
 	return body, nil
 }

@@ -36,7 +36,7 @@ type Snapshots struct {
 }
 
 // ErrOlder says that a snapshot came too late: there is a newer one.
-var ErrOlder = errors.New("wal: there is a newer snapshot")
+var ErrOlder = errors.New("wal: a newer snapshot exists")
 
 const (
 	snapshotMagic  = "CSNP\x00\x00\x00\x01"

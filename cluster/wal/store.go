@@ -277,7 +277,7 @@ func (s *Store) GetUint64(key []byte) (uint64, error) {
 		return 0, err
 	}
 	if len(b) != 8 {
-		return 0, fmt.Errorf("%w: %q is no number", ErrCorrupt, key)
+		return 0, fmt.Errorf("%w: %q is not a number", ErrCorrupt, key)
 	}
 	return binary.LittleEndian.Uint64(b), nil
 }

@@ -234,7 +234,7 @@ func (w *WAL) writable() (*segment, error) {
 	fresh, err := createSegment(w.opts.FS, w.opts.Dir, head.number+1, w.opts.Keys)
 	if err != nil {
 		// A segment may be longer than it should: a full disk may have room in its last block.
-		w.opts.Logger.Debug("no new segment of the log can be made: the last one is used on", "dir", w.opts.Dir, "error", err)
+		w.opts.Logger.Debug("cannot create a WAL segment; continuing with the current segment", "dir", w.opts.Dir, "error", err)
 		return head, nil
 	}
 	w.segments = append(w.segments, fresh)
@@ -371,7 +371,7 @@ func (w *WAL) compactor() {
 		select {
 		case <-w.untidy:
 			if err := w.compact(); err != nil {
-				w.opts.Logger.Error("the log cannot be compacted", "dir", w.opts.Dir, "error", err)
+				w.opts.Logger.Error("cannot compact the WAL", "dir", w.opts.Dir, "error", err)
 			}
 		case done := <-w.renewals:
 			done <- w.renew()
@@ -428,7 +428,7 @@ func (w *WAL) compact() error {
 		w.mu.Lock()
 		if oldest.live != 0 {
 			w.mu.Unlock()
-			return fmt.Errorf("%w: %d bytes of %s are alive after all were moved", ErrCorrupt, oldest.live, oldest.path)
+			return fmt.Errorf("%w: %d bytes of %s are still in use after compaction", ErrCorrupt, oldest.live, oldest.path)
 		}
 		w.mu.Unlock()
 		if err := w.removeOldest(oldest); err != nil {

@@ -52,7 +52,7 @@ func TestADeletedLogFoundsNothing(t *testing.T) {
 			t.Errorf("%s is %v after %d acknowledged increments; %v", key, got, n, err)
 		}
 	}
-	if !first.said("cannot be gone on with", "remedy") {
+	if !first.said("WAL is unusable", "remedy") {
 		t.Error("the log does not say what was wrong")
 	}
 }

@@ -72,7 +72,7 @@ func TestAPowerCutOfAllInMemoryBringsTheSameClusterEmpty(t *testing.T) {
 	}
 	told := false
 	for _, b := range r.boxes {
-		told = told || b.said(`"level":"WARN"`, "recreated, empty")
+		told = told || b.said(`"level":"WARN"`, "recreated empty")
 	}
 	if !told {
 		t.Error("no log says that it is empty")

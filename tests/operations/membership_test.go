@@ -132,7 +132,7 @@ func TestSecretsAndPasswordsRotateUnderLoad(t *testing.T) {
 			if err == nil {
 				break
 			}
-			if text := err.Error(); !strings.Contains(text, "being changed already") && !strings.Contains(text, "try again a second later") || time.Now().After(end) {
+			if text := err.Error(); !strings.Contains(text, "rotation is already in progress") && !strings.Contains(text, "retry after a second") || time.Now().After(end) {
 				t.Fatalf("%q: %v", args, err)
 			}
 		}
