@@ -10,6 +10,7 @@ import (
 type clientMemory struct {
 	bound   atomic.Int64 // bytes that they may hold; 0: no bound
 	held    atomic.Int64 // bytes that they hold in buffers
+	offHeap atomic.Int64 // the part of held that is outside the Go heap
 	evicted atomic.Int64 // clients closed for holding too much
 }
 

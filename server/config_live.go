@@ -161,7 +161,7 @@ func (srv *Server) adoptClientBound() error {
 		bound = max(bound, leastClientMemory)
 	}
 	srv.clientMemory.bound.Store(bound)
-	tuneCollector(bound, srv.clustered())
+	limitHeap(bound)
 	srv.cron.wakeNow()
 	return nil
 }

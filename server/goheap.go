@@ -6,29 +6,43 @@ import (
 	"runtime/debug"
 	"runtime/metrics"
 	"sync/atomic"
+	"time"
+
+	"github.com/cachedserver/cached/server/store"
 )
 
-// The Go heap holds connections, figures and buffers of clients, and in a cluster its log
-// and its messages; no values. The collector is told to keep it small: it may grow by
-// collectPercent between collections, and is run sooner near what clients may hold plus
-// what the rest needs. The messages of a cluster make garbage many times as fast: there it
-// may double.
+// The Go heap holds connections, statistics, client buffers and, in a cluster, Raft logs and messages. It holds
+// no values. It counts against maxmemory, so in a full cache every byte of garbage displaces a byte of data.
+// Two rules limit that cost:
+//
+//   - The collector's headroom (the garbage allowed between two collections) shrinks as the cache fills.
+//   - Before a larger heap may cause evictions, it is collected and its free pages are returned to the system.
 const (
+	// GOGC while memory is plentiful. A cluster node produces garbage many times as fast as a standalone node.
 	collectPercent        = 50
 	collectPercentCluster = 100
-	heapOfTheRest         = 20 << 20
+	minCollectPercent     = 5
+
+	// A full cache leaves the collector 1/headroomShare of maxmemory, and at least minHeadroom.
+	headroomShare = 80
+	minHeadroom   = 3 << 20
+
+	// heapAllowance is the part of the Go heap that is not charged. With the runtime's metadata and the
+	// binary's pages it makes up the 24 MiB by which RSS may exceed maxmemory.
+	heapAllowance = 5 << 20
+	// heapOfTheRest is what the runtime's memory limit allows beyond client buffers.
+	heapOfTheRest = 20 << 20
+
+	// The runtime does not collect an idle heap for minutes, so a large one is collected after minIdleWait.
+	// The wait doubles while the heap stays idle.
+	minIdleWait = 500 // ms
+	// After a forced collection, the next one waits for forcedPause times as long as that one took.
+	forcedPause = 4
 )
 
-// tuneCollector leaves alone what the environment asks for. Clients may hold so many bytes;
-// 0 is no bound.
-func tuneCollector(clients int64, clustered bool) {
-	if os.Getenv("GOGC") == "" {
-		percent := collectPercent
-		if clustered {
-			percent = collectPercentCluster
-		}
-		debug.SetGCPercent(percent)
-	}
+// limitHeap sets the runtime's memory limit, unless the environment does. Clients may hold so many bytes;
+// 0 is no limit.
+func limitHeap(clients int64) {
 	if os.Getenv("GOMEMLIMIT") != "" {
 		return
 	}
@@ -39,62 +53,132 @@ func tuneCollector(clients int64, clustered bool) {
 	debug.SetMemoryLimit(limit)
 }
 
-// heapCharge is what the keyspace is told of the Go heap, which holds no values but
-// buffers of clients, and their garbage. Cron's alone.
-type heapCharge struct {
-	samples   []metrics.Sample
-	charged   atomic.Int64 // what chargeHeap has told the keyspace; others may read it
-	cycles    uint64       // collections that the runtime has begun by itself
-	collected int64        // ms, when the last one was seen
-}
-
-const (
-	// heapAllowance is the part of the Go heap that maxmemory does not pay for:
-	// it and the binary's pages make up the constant that is promised beside
-	// maxmemory.
-	heapAllowance = 6 << 20
-	// Garbage beyond garbageMost, or 1/garbageShare of maxmemory where that is
-	// more, is given back to the system when nothing was collected for garbagePeriod:
-	// the collector would leave it for minutes once its makers have gone, and
-	// values would be evicted for it. While they are there, it would be made again.
-	garbageMost   = 16 << 20
-	garbageShare  = 32
-	garbagePeriod = 1000 // ms
-)
-
-// chargeHeap makes maxmemory pay for a Go heap beyond its allowance, garbage
-// included, as far as nobody charged it as a client's buffer already.
-func (srv *Server) chargeHeap(external, nowMs int64) {
+// chargeHeap paces the collector and charges the Go heap to maxmemory. Only cron calls it.
+func (srv *Server) chargeHeap(mem store.Memory, nowMs int64) {
 	h := &srv.samples.heap
-	buffers := external - h.charged.Load()
-	due := h.held() - buffers - heapAllowance
-	if n := h.samples[0].Value.Uint64(); n != h.cycles {
-		h.cycles, h.collected = n, nowMs
-	}
-	if due > max(garbageMost, srv.ks.MaxMemory()/garbageShare) && nowMs-h.collected >= garbagePeriod {
-		debug.FreeOSMemory()
-		h.collected = nowMs
-		due = h.held() - buffers - heapAllowance
-	}
-	due = max(due, 0)
-	srv.ks.Charge(due - h.charged.Swap(due))
-}
-
-// held is what the Go heap holds from the system, used or not.
-func (h *heapCharge) held() int64 {
-	if h.samples == nil {
-		h.samples = []metrics.Sample{
-			{Name: "/gc/cycles/automatic:gc-cycles"},
-			{Name: "/memory/classes/heap/objects:bytes"},
-			{Name: "/memory/classes/heap/unused:bytes"},
-			{Name: "/memory/classes/heap/free:bytes"},
-			{Name: "/memory/classes/heap/stacks:bytes"},
+	if h.runtime == nil {
+		h.runtime, h.maxPercent = newGoRuntime(), collectPercent
+		if srv.clustered() {
+			h.maxPercent = collectPercentCluster
 		}
 	}
-	metrics.Read(h.samples)
-	var sum int64
-	for _, v := range h.samples[1:] {
-		sum += int64(v.Value.Uint64())
+	charge := h.update(srv.ks.MaxMemory(), srv.freeMemory(), nowMs, func() int64 {
+		return max(0, srv.ks.Charged()-h.charged.Load()-mem.Pinned-srv.clientMemory.offHeap.Load())
+	})
+	srv.ks.Charge(charge - h.charged.Swap(charge))
+}
+
+// freeMemory returns how many bytes can be allocated without causing evictions. It leaves out the last
+// thirty-second of maxmemory, because a cluster starts evicting before it reaches the limit.
+func (srv *Server) freeMemory() int64 {
+	limit := srv.ks.MaxMemory()
+	if limit == 0 {
+		return math.MaxInt64
 	}
-	return sum
+	return max(0, -srv.ks.Over()-limit/32)
+}
+
+// heapCharge decides how much of the Go heap is charged, and when the heap is collected.
+type heapCharge struct {
+	charged atomic.Int64 // any goroutine may read it
+
+	runtime             heapRuntime
+	percent, maxPercent int64
+	cycles              int64 // heapStats.cycles at the last update
+	idleSince, idleWait int64 // ms
+	nextForced          int64 // ms; no collection is forced earlier
+}
+
+// update returns the new charge. buffers returns the bytes of the heap that their owners have charged already.
+func (h *heapCharge) update(maxMemory, free, nowMs int64, buffers func() int64) int64 {
+	stats, charged := h.runtime.read(), h.charged.Load()
+	if stats.cycles != h.cycles || h.idleWait == 0 {
+		h.cycles, h.idleSince, h.idleWait = stats.cycles, nowMs, minIdleWait
+	}
+	// The cost of a collection grows with the memory to scan, so the headroom does too.
+	headroom := max(minHeadroom, maxMemory/headroomShare, stats.scanned/2)
+	h.pace(stats.live, max(headroom, free/2))
+
+	due := stats.held - buffers() - heapAllowance
+	tolerated := headroom + headroom/4 // free pages are fragmented
+	evicts := due-charged >= free || free == 0
+	wasteful := due > charged+headroom/2 || due > 0 && stats.garbage > 2*headroom
+	idle := due > 3*headroom && nowMs-h.idleSince >= h.idleWait
+	if (evicts && wasteful || idle) && nowMs >= h.nextForced {
+		h.nextForced = nowMs + forcedPause*h.runtime.release().Milliseconds()
+		h.idleSince = nowMs
+		if idle {
+			h.idleWait *= 2
+		}
+		stats = h.runtime.read()
+		due = min(due, stats.held+tolerated-buffers()-heapAllowance)
+	}
+	// A small drop is followed slowly, because the heap is likely to grow back before the next update.
+	return max(0, due, min(charged-headroom/64, due+headroom))
+}
+
+// pace sets GOGC so that the heap grows by about headroom between collections. It skips small changes,
+// because each one stops the world.
+func (h *heapCharge) pace(live, headroom int64) {
+	percent := min(max(100*min(headroom, live+1)/(live+1), minCollectPercent), h.maxPercent)
+	if change := max(percent-h.percent, h.percent-percent); change > h.percent/8 {
+		h.percent = percent
+		h.runtime.setPercent(int(percent))
+	}
+}
+
+// heapRuntime is the part of the Go runtime that heapCharge uses.
+type heapRuntime interface {
+	read() heapStats
+	setPercent(int)
+	// release collects garbage, returns free pages to the system, and reports how long that took.
+	release() time.Duration
+}
+
+// heapStats describes the Go heap. Sizes are in bytes.
+type heapStats struct {
+	held    int64 // taken from the system, including stacks
+	live    int64 // reachable at the last collection, including roots: the base of GOGC
+	garbage int64 // free pages, and objects allocated since the last collection
+	scanned int64 // may contain pointers
+	cycles  int64 // collections that the runtime started by itself
+}
+
+// goRuntime is the heapRuntime of this process.
+type goRuntime []metrics.Sample
+
+func newGoRuntime() goRuntime {
+	return goRuntime{
+		{Name: "/memory/classes/heap/objects:bytes"},
+		{Name: "/memory/classes/heap/unused:bytes"},
+		{Name: "/memory/classes/heap/free:bytes"},
+		{Name: "/memory/classes/heap/stacks:bytes"},
+		{Name: "/gc/heap/live:bytes"},
+		{Name: "/gc/scan/heap:bytes"},
+		{Name: "/gc/scan/total:bytes"},
+		{Name: "/gc/cycles/automatic:gc-cycles"},
+	}
+}
+
+func (r goRuntime) read() heapStats {
+	metrics.Read(r)
+	at := func(i int) int64 { return int64(r[i].Value.Uint64()) }
+	objects, unused, free, stacks := at(0), at(1), at(2), at(3)
+	live, scanned, roots := at(4), at(5), at(6)-at(5)
+	return heapStats{
+		held: objects + unused + free + stacks, live: live + roots, garbage: objects + free - live,
+		scanned: min(scanned, live), cycles: at(7),
+	}
+}
+
+func (goRuntime) setPercent(percent int) {
+	if os.Getenv("GOGC") == "" {
+		debug.SetGCPercent(percent)
+	}
+}
+
+func (goRuntime) release() time.Duration {
+	began := time.Now()
+	debug.FreeOSMemory()
+	return time.Since(began)
 }

@@ -44,7 +44,7 @@ func (srv *Server) sample(nowMs int64) {
 	r.Sample(rateBusy, nowMs, n.BusyNs)
 	mem := srv.ks.Memory()
 	srv.samples.peak(mem.Used)
-	srv.chargeHeap(mem.External, nowMs)
+	srv.chargeHeap(mem, nowMs)
 	srv.warnOfQueues()
 }
 

@@ -8,9 +8,9 @@ import (
 
 const (
 	piecesAtOnce = 4         // chunks of long messages in one write
-	keepBuffer   = 1 << 20   // a longer write buffer is not kept
+	keepBuffer   = 512 << 10 // a longer write buffer is not kept
 	firstBuffer  = 8 << 10   // of a reader
-	maxBuffer    = 512 << 10 // a reader's buffer grows to this when reads fill it
+	maxBuffer    = 128 << 10 // a reader's buffer grows to this when reads fill it
 )
 
 // write sends what has gathered, until the connection ends. While one batch is

@@ -26,6 +26,7 @@ type batch struct {
 	db     int
 	n      int    // commands
 	body   []byte // commands, encoded
+	frame  []byte // body with unused margins; nil: it has none (batchframe.go)
 
 	answer []byte
 	rest   []byte // of the answer, behind the replies that were read
@@ -91,6 +92,9 @@ func (b *batch) has(flags uint8) bool { return b.flags&flags != 0 }
 
 // add appends a command.
 func (b *batch) add(args [][]byte) {
+	if b.n == 0 {
+		b.reserve(int(length(args)) + binary.MaxVarintLen32*(1+len(args)))
+	}
 	b.body = binary.AppendUvarint(b.body, uint64(len(args)))
 	for _, a := range args {
 		b.body = binary.AppendUvarint(b.body, uint64(len(a)))
@@ -100,14 +104,16 @@ func (b *batch) add(args [][]byte) {
 }
 
 // append encodes the batch.
-func (b *batch) append(dst []byte) []byte {
+func (b *batch) append(dst []byte) []byte { return append(b.appendHead(dst), b.body...) }
+
+// appendHead encodes all but the commands.
+func (b *batch) appendHead(dst []byte) []byte {
 	dst = binary.LittleEndian.AppendUint64(dst, b.origin)
 	dst = binary.AppendUvarint(dst, b.seq)
 	dst = append(dst, b.flags)
 	dst = binary.AppendUvarint(dst, uint64(b.db))
 	dst = binary.AppendUvarint(dst, uint64(b.n))
-	dst = binary.AppendUvarint(dst, uint64(len(b.body)))
-	return append(dst, b.body...)
+	return binary.AppendUvarint(dst, uint64(len(b.body)))
 }
 
 // size is about what append appends.

@@ -78,25 +78,31 @@ func (l *Log) forward(list []*batch) {
 	}
 }
 
-// call sends batches to the node that leads their partitions:
+// encodeBatches returns the body of a callBatches message:
 //
 //	how many | (partition, batch)* | the client of each
-func (l *Log) call(node cluster.NodeID, list []*batch) {
-	size := 8
-	for _, b := range list {
-		size += b.size() + 8
-		l.traffic.sent.Add(int64(b.n))
+func encodeBatches(list []*batch) []byte {
+	if b := list[0]; len(list) == 1 && b.frame != nil {
+		return b.enclose(binary.AppendUvarint([]byte{1}, uint64(b.p)), binary.AppendUvarint(nil, b.client))
 	}
-	body := binary.AppendUvarint(make([]byte, 0, size), uint64(len(list)))
+	body := binary.AppendUvarint(make([]byte, 0, 8+sizeOf(list)+8*len(list)), uint64(len(list)))
 	for _, b := range list {
-		body = binary.AppendUvarint(body, uint64(b.p))
-		body = b.append(body)
-		if b.has(flagBlocks) {
-			l.blockedAt(b, node)
-		}
+		body = b.append(binary.AppendUvarint(body, uint64(b.p)))
 	}
 	for _, b := range list {
 		body = binary.AppendUvarint(body, b.client)
+	}
+	return body
+}
+
+// call sends batches to the node that leads their partitions.
+func (l *Log) call(node cluster.NodeID, list []*batch) {
+	body := encodeBatches(list)
+	for _, b := range list {
+		l.traffic.sent.Add(int64(b.n))
+		if b.has(flagBlocks) {
+			l.blockedAt(b, node)
+		}
 	}
 	call := l.awaitBatches(node, list)
 	l.cluster.CallAsync(node, callBatches, body, func(answer []byte, err error) {
@@ -288,7 +294,7 @@ func (b *batch) spendTimeout(table *command.Table) {
 		return
 	}
 	cmd.SpendTimeout(args, now-b.waits)
-	b.waits, b.body, b.n = now, b.body[:0], 0
+	b.waits, b.body, b.n = now, nil, 0 // an earlier attempt may still refer to the body
 	b.add(args)
 }
 
@@ -319,7 +325,10 @@ func (l *Log) serveBatches(from cluster.NodeID, body []byte, reply func([]byte))
 		b.p = int(d.Uvarint())
 		kept := b.body
 		b.decode(&d)
-		b.body = append(kept[:0], b.body...)
+		commands := b.body
+		b.body = kept[:0]
+		b.reserve(len(commands))
+		b.body = append(b.body, commands...)
 		if d.Bad || b.p >= len(l.parts) {
 			reply(nil)
 			return

@@ -254,7 +254,7 @@ func sizeOf(list []*batch) (bytes int) {
 // must be speculated, or is an eviction. The first goes in any case: next has judged it, and who waited for its
 // key may have come since. It must be called with mu held.
 func (pt *partition) entryEnd() (n int) {
-	for size := 0; n == 0 || n < len(pt.queued) && size < maxEntry && pt.queued[n].evict == nil && !pt.mustSpeculate(pt.queued[n]); n++ {
+	for size := 0; n == 0 || n < len(pt.queued) && size+pt.queued[n].size() <= maxEntry && pt.queued[n].evict == nil && !pt.mustSpeculate(pt.queued[n]); n++ {
 		size += pt.queued[n].size()
 	}
 	return n
@@ -363,6 +363,10 @@ func (pt *partition) launch(pr *proposal) {
 // pack encodes a proposal of batches.
 func (pr *proposal) pack() {
 	e := pr.part.head(kindBatches, pr.proposalID)
+	if b := pr.batches[0]; len(pr.batches) == 1 && b.frame != nil {
+		pr.entry = b.enclose(e.appendHead(nil), nil)
+		return
+	}
 	pr.entry = e.appendHead(make([]byte, 0, 64+sizeOf(pr.batches)))
 	for _, b := range pr.batches {
 		pr.entry = b.append(pr.entry)

@@ -184,6 +184,9 @@ func (ks *Keyspace) Charge(delta int64) {
 	ks.updateTight()
 }
 
+// Charged returns the sum of all charges.
+func (ks *Keyspace) Charged() int64 { return ks.external.Load() }
+
 // MaxMemory is the bound in bytes, 0 for none.
 func (ks *Keyspace) MaxMemory() int64 { return ks.maxMemory.Load() }
 
