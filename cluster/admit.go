@@ -115,11 +115,11 @@ func (n *Node) admitToMeta(ctx context.Context, applicant *meta.Node) error {
 			_, err = g.AddLearner(ctx, want, c.Index)
 		}
 		if err != nil && !errors.Is(err, group.ErrChanged) {
-			return fmt.Errorf("cluster: meta group: %w", outcome(err))
+			return fmt.Errorf("cluster: metadata group: %w", outcome(err))
 		}
 		if err != nil {
 			n.sleepOrStop(20 * time.Millisecond)
 		}
 	}
-	return fmt.Errorf("%w: the meta group's configuration keeps changing", ErrBusy)
+	return fmt.Errorf("%w: the metadata group's configuration keeps changing", ErrBusy)
 }

@@ -195,7 +195,7 @@ func shortOfVotes(electorate []NodeID, without NodeID, there map[NodeID]uint64) 
 	if len(electorate) == 1 || !slices.Contains(electorate, without) || others >= neededOf(len(electorate), 2) {
 		return ""
 	}
-	return fmt.Sprintf("the meta group would have only %d of %d voters available", others, len(electorate))
+	return fmt.Sprintf("the metadata group would have only %d of %d voters available", others, len(electorate))
 }
 
 // short says which partition would lose its live majority with a node.

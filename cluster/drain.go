@@ -58,7 +58,7 @@ func (n *Node) Ready() (bool, string) {
 	case n.wal != nil && n.wal.Fault() != nil: // watchDisk has not seen it yet
 		return false, "cannot write the WAL: the last write failed"
 	case n.metadata.voters() < n.votesWanted(s):
-		return false, "the meta group is waiting for its voters"
+		return false, "the metadata group is waiting for its voters"
 	default:
 		return n.allVote(s)
 	}
@@ -168,7 +168,7 @@ func (n *Node) elected() (why string) {
 		}
 	})
 	if g := n.metadata.group.Load(); g != nil && g.Elects() {
-		why = "this node has just become the leader of the meta group"
+		why = "this node has just become the leader of the metadata group"
 	}
 	return why
 }
@@ -227,7 +227,7 @@ func (n *Node) handMetaOver(ctx context.Context) string {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
 	if err := g.TransferLeadership(ctx, ""); err != nil {
-		return "this node still leads the meta group: " + err.Error()
+		return "this node still leads the metadata group: " + err.Error()
 	}
 	return ""
 }

@@ -195,7 +195,7 @@ func (me *identity) loseMeta(log *slog.Logger, why error) error {
 		}
 	}
 	me.Disk, me.Promised, me.Founder, me.moved = randomHex(8), false, false, append(me.moved, kept...)
-	log.Warn("local cluster metadata is unusable; rejoining the meta group as a new replica",
+	log.Warn("local cluster metadata is unusable; rejoining the metadata group as a new replica",
 		"file", filepath.Join(me.dir, metaFile), "why", why, "moved_to", kept, "remedy", metaRemedy)
 	return nil
 }

@@ -104,7 +104,7 @@ func (n *Node) isMember() bool {
 }
 
 var (
-	errNoMetaLeader = errors.New("the meta group has no leader: a majority of its voters is needed")
+	errNoMetaLeader = errors.New("the metadata group has no leader: a majority of its voters is needed")
 	errNoPeers      = errors.New("the data directory has lost its cluster metadata and peer addresses: specify running nodes with --join")
 )
 

@@ -71,11 +71,11 @@ func (t *metadata) open(founders []group.ServerID) error {
 		Events: group.Events{
 			Leader: func(group.ServerID, uint64) { n.reconcileSoon() },
 			Lead:   func(_ uint64, leads bool) { n.controller.leadershipChanged(leads) },
-			Broken: func(err error) { n.log.Error("the local meta group replica failed", "error", err) },
+			Broken: func(err error) { n.log.Error("the local metadata group replica failed", "error", err) },
 		},
 	})
 	if err != nil {
-		return fmt.Errorf("cluster: meta group: %w", err)
+		return fmt.Errorf("cluster: metadata group: %w", err)
 	}
 	t.group.Store(g)
 	return nil
@@ -368,7 +368,7 @@ func (n *Node) proposeMeta(ctx context.Context, cmd meta.Command) error {
 func (n *Node) servePropose(r bus.Request) {
 	cmd, err := meta.Decode(r.Body)
 	if err != nil || !n.metadata.leads() {
-		r.Refuse("this node does not lead the meta group")
+		r.Refuse("this node does not lead the metadata group")
 		return
 	}
 	n.metadata.propose(cmd, func(err error) {

@@ -51,11 +51,11 @@ func (g *statusBuilder) judgeMeta() {
 		g.problem(true, "start the missing nodes; this node's log shows what it is waiting for", "the cluster is not formed yet")
 	case m.Alive < m.Needed:
 		g.problem(false, fmt.Sprintf("restart %s; only if they are permanently lost, run cached recover --lost %s", strings.Join(missing, " or "), strings.Join(missing, ",")),
-			"the meta group has no majority (%d of %d voters reachable, %d needed): nodes cannot join or be replaced, and settings and users cannot be changed", m.Alive, len(m.Voters), m.Needed)
+			"the metadata group has no majority (%d of %d voters reachable, %d needed): nodes cannot join or be replaced, and settings and users cannot be changed", m.Alive, len(m.Voters), m.Needed)
 	case m.Leader == "":
-		g.problem(false, "wait a second and check again", "the meta group is electing a leader")
+		g.problem(false, "wait a second and check again", "the metadata group is electing a leader")
 	case len(m.Voters) < m.Wanted && len(g.accounts) >= m.Wanted:
-		g.problem(false, "wait while nodes are promoted to voters one at a time", "the meta group has %d of %d voters", len(m.Voters), m.Wanted)
+		g.problem(false, "wait while nodes are promoted to voters one at a time", "the metadata group has %d of %d voters", len(m.Voters), m.Wanted)
 	}
 }
 

@@ -74,9 +74,9 @@ func (c *controller) tendMeta() {
 	if do == nil {
 		return
 	}
-	n.log.Info("changing meta group membership", "do", who, "config", config.Index)
+	n.log.Info("changing metadata group membership", "do", who, "config", config.Index)
 	if err := do(ctx, g, config.Index); err != nil {
-		n.log.Warn("meta group membership change failed", "do", who, "error", err)
+		n.log.Warn("metadata group membership change failed", "do", who, "error", err)
 	}
 }
 
