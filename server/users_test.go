@@ -226,7 +226,7 @@ func TestScriptsHaveTheRightsOfTheirCaller(t *testing.T) {
 }
 
 func TestTheDefaultUsersPasswordClosesAnOpenServer(t *testing.T) {
-	if why := refusesToStart(t, "--bind", "0.0.0.0", "--aclfile", tempFile(t, "users.acl", "user bob on\n")); !strings.Contains(why, "anybody who reaches 0.0.0.0 could use the server") {
+	if why := refusesToStart(t, "--bind", "0.0.0.0", "--aclfile", tempFile(t, "users.acl", "user bob on\n")); !strings.Contains(why, "anyone who can reach 0.0.0.0 could use the server") {
 		t.Error(why)
 	}
 	srv := build(t, "--bind", "0.0.0.0", "--aclfile", tempFile(t, "users.acl", "user default on >pw +@all ~*\n"))
@@ -244,7 +244,7 @@ func TestTheDefaultUsersPasswordClosesAnOpenServer(t *testing.T) {
 func TestCheckConfigTellsFaultsOfUsers(t *testing.T) {
 	file := tempFile(t, "cached.conf", "user bob on +nosuch\nuser eve #secret (~a\n")
 	report := config.Check([]string{file}, nil, nil, CheckUsers).String()
-	for _, part := range []string{"fault:   user bob: rule '+nosuch': Unknown command", "fault:   user eve: a parenthesis", ": 2 faults\n"} {
+	for _, part := range []string{"error:   user bob: rule '+nosuch': Unknown command", "error:   user eve: a parenthesis", ": 2 errors\n"} {
 		if !strings.Contains(report, part) || strings.Contains(report, "secret") {
 			t.Errorf("the report is\n%s", report)
 		}

@@ -26,7 +26,7 @@ func (c *Config) readArgs(args []string) (line commandLine, faults Faults) {
 		case n > 0:
 			line.options[n-1].words = append(line.options[n-1].words, a)
 		case a != "-" && strings.HasPrefix(a, "-"):
-			faults = append(faults, Fault{Where: a, Problem: "no such flag", Remedy: "flags are --name value; see cached --help"})
+			faults = append(faults, Fault{Where: a, Problem: "no such flag", Remedy: "flags have the form --name value; see cached --help"})
 		default:
 			line.files = append(line.files, a)
 		}
@@ -69,5 +69,5 @@ func tooManyFiles(files []string) Faults {
 	if len(paths) < 2 {
 		return nil
 	}
-	return Faults{{Where: paths[1], Problem: "a second configuration file", Remedy: "use include in " + paths[0]}}
+	return Faults{{Where: paths[1], Problem: "only one configuration file is allowed", Remedy: "use include in " + paths[0]}}
 }

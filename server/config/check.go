@@ -61,7 +61,7 @@ func (r Report) ExitCode() int {
 func (r Report) String() string {
 	var b strings.Builder
 	for _, f := range r.Faults {
-		fmt.Fprintln(&b, "fault:   "+f.Error())
+		fmt.Fprintln(&b, "error:   "+f.Error())
 	}
 	for _, w := range r.Warnings {
 		fmt.Fprintln(&b, "warning: "+w)
@@ -71,7 +71,7 @@ func (r Report) String() string {
 	}
 	verdict := "ok"
 	if len(r.Faults) > 0 {
-		verdict = count(len(r.Faults), "fault")
+		verdict = count(len(r.Faults), "error")
 	}
 	if len(r.Warnings) > 0 {
 		verdict += ", " + count(len(r.Warnings), "warning")

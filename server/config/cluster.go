@@ -9,39 +9,46 @@ import (
 func clusterSettings() []Setting {
 	return []Setting{
 		{Name: "cluster-enabled", Kind: Bool(), Default: "no", Fixed: true,
-			Doc: "Begins a cluster, or goes on with the one that dir remembers."},
+			Doc: "Creates a new cluster, or rejoins the cluster recorded in dir."},
 		{Name: "join", Kind: Text("host[:busport],..., SRV names or file:PATH"), Fixed: true, Ours: true,
 			Doc: "Nodes of the cluster to join; implies cluster-enabled."},
 		{Name: "bootstrap-expect", Kind: Int(0, maxInt), Default: "0", Fixed: true, Ours: true,
-			Doc: "Number of nodes with the same join list that form a new cluster together; 0 waits for none."},
+			Doc: "Number of nodes, all with the same join list, that bootstrap a new cluster together. 0 disables this."},
 		{Name: "replicas", Kind: Int(1, 7), Default: "3", Ours: true,
-			Doc: "Copies of each partition. In a running cluster CONFIG SET changes it; nodes make or drop copies in the background."},
+			Doc: "Number of replicas of each partition, including the leader. Change it in a running cluster with CONFIG SET; replicas are added or removed in the background."},
 		{Name: "partitions", Kind: Int(1, 4096), Default: "16", Fixed: true, Ours: true,
-			Doc: "Partitions of the key space, fixed when the cluster is born: 1, or a power of two from 16 on. With 1 all keys are in one partition, so that commands, transactions and scripts may combine any of them, as on a single Redis. Each partition costs every node that holds it messages and wake-ups of its own: choose 64 to 1024 only for more than about 16 nodes."},
+			Doc: "Number of keyspace partitions, fixed when the cluster is created: 1, or a power of two of at least 16. With 1, commands, " +
+				"transactions and scripts can combine any keys exactly as on a standalone Redis. Each partition adds network and CPU " +
+				"overhead on the nodes that hold it, so use 64 to 1024 only for more than about 16 nodes."},
 		{Name: "cluster-name", Kind: Text("a name"), Default: "cached", Fixed: true, Ours: true,
 			Doc: "Name that all nodes of a cluster must share."},
-		{Name: "cluster-secret", Kind: clusterSecret{Text("what `cached secret --new` prints")}, Ours: true, Secret: true, Private: true, Local: true, Common: true,
-			Doc: "Secret that nodes prove to each other, over TLS; who does not know it does not get in. The same on all nodes, or on none. Once all nodes of a running cluster were restarted with it, it is required. Not used with tls-cluster. To change it while nodes run, set the new one and behind it the present one on each node, then the new one alone."},
+		{Name: "cluster-secret", Kind: clusterSecret{Text("the output of `cached secret --new`")}, Ours: true, Secret: true, Private: true, Local: true, Common: true,
+			Doc: "Shared secret that nodes use to authenticate each other over TLS. Set the same value on all nodes or on none. A running " +
+				"cluster starts requiring it once every node has been restarted with it. Not used with tls-cluster. To rotate it without a " +
+				"restart, set the new secret followed by the current one on every node, then set only the new secret."},
 		{Name: "node-id", Kind: Text("a name"), Fixed: true, Ours: true,
-			Doc: "Lasting identity of this node; empty chooses one at random and keeps it in dir."},
+			Doc: "Permanent id of this node. If empty, a random id is generated and stored in dir."},
 		{Name: "zone", Kind: Text("a name"), Fixed: true, Ours: true,
-			Doc: "Failure zone of this node; copies of a partition go to different zones."},
+			Doc: "Failure zone of this node. Replicas of a partition are placed in different zones."},
 		{Name: "advertise", Kind: Text("a host"), Fixed: true, Ours: true,
-			Doc: "Host under which others reach this node; empty is an address of this machine."},
+			Doc: "Host that other nodes and clients use to reach this node. If empty, an address of this machine is used."},
 		{Name: "dead-after", Kind: Seconds(1, maxInt), Default: "5m", Fixed: true, Ours: true,
-			Doc: "Absence after which a node is replaced."},
+			Doc: "Time a node can be unreachable before its replicas are reassigned to other nodes."},
 		{Name: "cluster-write-timeout", Kind: Seconds(1, 3600), Default: "2s", Fixed: true, Ours: true,
-			Doc: "How long a call waits for a leader and a majority before it is answered with an error; the default outlasts a failover. Where it is set, calls wait so long also for a partition that has had no leader for longer."},
+			Doc: "Timeout for a request that is waiting for a leader and a majority. The default is long enough for a failover. If set " +
+				"explicitly, requests wait this long even when the partition has already been leaderless for longer."},
 		{Name: "cluster-max-write", Kind: Memory(1<<20, 512<<20), Default: "64mb", Ours: true,
-			Doc: "How many bytes one write or transaction may bring, and a script may change, in a cluster; a longer one is refused. Values may grow beyond it in pieces, by APPEND or SETRANGE."},
+			Doc: "Maximum size of a single write, a transaction or a script's changes in a cluster. Larger writes " +
+				"are refused. A value can still grow beyond this size with APPEND or SETRANGE."},
 		{Name: "strict-reads", Kind: Bool(), Default: "no", Fixed: true, Ours: true,
-			Doc: "Has a majority confirm the leader for each linearizable read, so that nothing is assumed of clocks."},
+			Doc: "Confirms leadership with a majority for every linearizable read, so that correctness does not depend on clocks."},
 		{Name: "readonly-max-age", Kind: Int(1, 86400000), Default: "1000", Unit: "milliseconds", Ours: true,
-			Doc: "How old the state of a replica may be that answers reads after READONLY."},
+			Doc: "Maximum staleness of a replica that serves reads after READONLY."},
 		{Name: "fill-rate", Kind: Memory(0, maxInt), Default: "68mb", Ours: true,
-			Doc: "How many bytes a second a node sends at most to fill copies on others, all together; 0 is no limit. What joins is filled by several nodes at once; it takes twice as much at most."},
+			Doc: "Maximum total bytes per second that a node sends to resync replicas on other nodes. 0 means no limit. A " +
+				"joining node resyncs from several nodes in parallel and receives at most twice this rate."},
 		{Name: "drain-timeout", Kind: Seconds(0, maxInt), Default: "30s", Ours: true,
-			Doc: "How long a node that was told to stop waits for replies to be sent and its copies to be safe elsewhere."},
+			Doc: "Maximum time a node waits during shutdown for replies to be sent and for its partitions to have a majority without it."},
 	}
 }
 

@@ -59,8 +59,8 @@ func TestCheckReportsAndExits(t *testing.T) {
 		code       int
 	}{
 		{good, "F: ok\n", 0},
-		{warned, "warning: F:2: io-threads has no effect: event loops follow the number of CPUs; set GOMAXPROCS to bound them\nF: ok, 1 warning\n", 0},
-		{bad, "fault:   F:1: prot: no such setting; did you mean port?\nfault:   F:3: hz \"x\": argument couldn't be parsed into an integer; allowed: 0 or more\nwarning: F:2: io-threads has no effect: event loops follow the number of CPUs; set GOMAXPROCS to bound them\nF: 2 faults, 1 warning\n", 1},
+		{warned, "warning: F:2: io-threads has no effect: the number of event loops follows the number of CPUs; set GOMAXPROCS to limit it\nF: ok, 1 warning\n", 0},
+		{bad, "error:   F:1: prot: no such setting; did you mean port?\nerror:   F:3: hz \"x\": argument couldn't be parsed into an integer; allowed: 0 or more\nwarning: F:2: io-threads has no effect: the number of event loops follows the number of CPUs; set GOMAXPROCS to limit it\nF: 2 errors, 1 warning\n", 1},
 	} {
 		r := Check([]string{tt.file}, nil, nil)
 		if got := strings.ReplaceAll(r.String(), tt.file, "F"); got != tt.want || r.ExitCode() != tt.code {

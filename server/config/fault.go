@@ -69,7 +69,7 @@ func badValue(s *Setting, where, name string, words []string, err error) Fault {
 		f.Value = strings.Join(words, " ")
 	}
 	if errors.Is(err, errWords) && len(words) > 1 && !s.Secret {
-		f.Remedy = "quote a value that holds spaces; a comment needs a line of its own"
+		f.Remedy = "quote values that contain spaces, and put comments on their own line"
 	}
 	return f
 }

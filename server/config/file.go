@@ -45,7 +45,7 @@ func (c *Config) readPath(name, abs string, from source, open []string) Faults {
 	}
 	for _, o := range open {
 		if o == real {
-			return Faults{{Where: name, Problem: "includes itself by way of " + strings.Join(open, ", "), Remedy: "remove one of these include lines"}}
+			return Faults{{Where: name, Problem: "includes itself through " + strings.Join(open, ", "), Remedy: "remove one of these include lines"}}
 		}
 	}
 	f, err := os.Open(real)
@@ -66,7 +66,7 @@ func missing(name string, err error) Fault {
 	case errors.Is(err, fs.ErrNotExist):
 		f.Remedy = "check the path"
 	case errors.Is(err, fs.ErrPermission):
-		f.Remedy = "let this user read it"
+		f.Remedy = "give this user read permission"
 	}
 	return f
 }
@@ -82,11 +82,11 @@ func cause(err error) error {
 
 func readAll(r io.Reader) (string, error) {
 	if r == nil {
-		return "", errors.New("nothing to read")
+		return "", errors.New("no input to read")
 	}
 	text, err := io.ReadAll(io.LimitReader(r, maxFileSize+1))
 	if err == nil && len(text) > maxFileSize {
-		err = fmt.Errorf("larger than %d bytes, which no configuration is", maxFileSize)
+		err = fmt.Errorf("larger than %d bytes, the limit for a configuration file", maxFileSize)
 	}
 	return string(textfile.Decode(text)), err
 }
@@ -107,7 +107,7 @@ func (c *Config) readLine(where, line string, from source, open []string) Faults
 	words, err := lineWords(line)
 	switch {
 	case err != nil:
-		return Faults{{Where: where, Problem: err.Error(), Remedy: `close each quote, and begin a new word after it; \" is a quote within "..."`}}
+		return Faults{{Where: where, Problem: err.Error(), Remedy: `close every quote and follow it with a space; use \" for a quote inside "..."`}}
 	case len(words) == 0:
 		return nil
 	case strings.EqualFold(words[0], "include"):

@@ -31,11 +31,11 @@ func (v view) outputs() []output {
 		{setting: "unixsocket", what: "the socket", path: v.string("unixsocket"), vital: true},
 	}
 	if v.bool("appendonly") {
-		list = append(list, output{setting: "dir", what: "the log of writes (appendonly)",
+		list = append(list, output{setting: "dir", what: "the append-only log (appendonly)",
 			path: filepath.Join(dir, v.string("appenddirname"), "log"), mkdir: true, vital: true})
 	}
 	if port := v.basePort(); port > 0 && (v.bool("cluster-enabled") || v.string("join") != "") {
-		list = append(list, output{setting: "dir", what: "what a node of a cluster must remember",
+		list = append(list, output{setting: "dir", what: "the cluster metadata",
 			path: filepath.Join(dir, ClusterFolder+strconv.FormatInt(port, 10), "node"), mkdir: true, vital: true})
 	}
 	if v.string("save") != "" {
@@ -55,12 +55,12 @@ func (c *Config) Unwritable() (faults Faults, warnings []string) {
 		if o.path == "" || o.path[0] == '@' || err == nil { // Linux has sockets that are no files
 			continue
 		}
-		remedy := "name another place by " + o.setting // for a file system that is read-only, a file where a folder should be
+		remedy := "choose another location with " + o.setting // for a file system that is read-only, a file where a folder should be
 		switch {
 		case errors.Is(err, fs.ErrNotExist):
-			remedy = "make the folder, or " + remedy
+			remedy = "create the directory, or " + remedy
 		case errors.Is(err, fs.ErrPermission):
-			remedy = "let this user write there, or " + remedy
+			remedy = "give this user write permission, or " + remedy
 		}
 		f := v.fault(o.setting, fmt.Sprintf("user %d cannot write %s at %s: %v", os.Geteuid(), o.what, place, cause(err)), remedy)
 		if o.vital {

@@ -26,9 +26,9 @@ func TestPlacesThatCannotBeWrittenAreTold(t *testing.T) {
 	}{
 		{[]string{"--dir", missing}, "", ""},                                                    // nothing is kept there
 		{[]string{"--dir", missing, "--appendonly", "yes", "--cluster-enabled", "yes"}, "", ""}, // it is made
-		{[]string{"--dir", missing, "--save", "60 1"}, "", "make the folder"},
-		{[]string{"--dir", file, "--appendonly", "yes"}, "name another place by dir", ""},
-		{[]string{"--dir", file, "--join", "h"}, "must remember", ""},
+		{[]string{"--dir", missing, "--save", "60 1"}, "", "create the directory"},
+		{[]string{"--dir", file, "--appendonly", "yes"}, "choose another location with dir", ""},
+		{[]string{"--dir", file, "--join", "h"}, "the cluster metadata", ""},
 		{[]string{"--logfile", file}, "", ""},
 		{[]string{"--logfile", filepath.Join(missing, "log")}, "cannot write the log at", ""},
 		{[]string{"--unixsocket", "@" + missing + "/s"}, "", ""},

@@ -16,8 +16,10 @@ type saveKind struct{}
 // Save is pairs of seconds and changes; "" is none.
 func Save() Kind { return saveKind{} }
 
-func (saveKind) Name() string    { return "list" }
-func (saveKind) Allowed() string { return `pairs of seconds and changes, as "3600 1 300 100"; or ""` }
+func (saveKind) Name() string { return "list" }
+func (saveKind) Allowed() string {
+	return `pairs of seconds and changes, such as "3600 1 300 100"; or ""`
+}
 func (k saveKind) parse(words []string, e env) (*Value, error) {
 	return k.add(&Value{}, words, e)
 }
@@ -74,7 +76,7 @@ func Output() Kind { return outputKind{} }
 
 func (outputKind) Name() string { return "list" }
 func (outputKind) Allowed() string {
-	return "normal, replica or pubsub, then hard limit, soft limit and soft seconds; 0 is no bound"
+	return "normal, replica or pubsub, then hard limit, soft limit and soft seconds; 0 means no limit"
 }
 
 func (k outputKind) parse(words []string, e env) (*Value, error) {
@@ -126,8 +128,10 @@ type percentilesKind struct{}
 // Percentiles is a list of numbers from 0 to 100.
 func Percentiles() Kind { return percentilesKind{} }
 
-func (percentilesKind) Name() string    { return "list" }
-func (percentilesKind) Allowed() string { return `percentiles from 0 to 100, as "50 99 99.9"; or ""` }
+func (percentilesKind) Name() string { return "list" }
+func (percentilesKind) Allowed() string {
+	return `percentiles from 0 to 100, such as "50 99 99.9"; or ""`
+}
 func (percentilesKind) parse(words []string, _ env) (*Value, error) {
 	if len(words) == 1 && words[0] == "" {
 		words = nil
@@ -179,7 +183,7 @@ type eventsKind struct{}
 func Events() Kind { return eventsKind{} }
 
 func (eventsKind) Name() string    { return "event classes" }
-func (eventsKind) Allowed() string { return `letters of "Ag$lshzxeKEtmdnocSTIV"; or ""` }
+func (eventsKind) Allowed() string { return `characters from "Ag$lshzxeKEtmdnocSTIV"; or ""` }
 func (eventsKind) parse(words []string, _ env) (*Value, error) {
 	w, err := single(words)
 	if err != nil {
@@ -216,7 +220,7 @@ type portKind struct{}
 func AutoPort() Kind { return portKind{} }
 
 func (portKind) Name() string    { return "port or auto" }
-func (portKind) Allowed() string { return "0 to 65535, or auto; 0 closes the port" }
+func (portKind) Allowed() string { return "0 to 65535, or auto; 0 disables the port" }
 func (portKind) parse(words []string, e env) (*Value, error) {
 	if len(words) == 1 && strings.EqualFold(words[0], "auto") {
 		return &Value{text: "auto", written: "auto", num: -1}, nil

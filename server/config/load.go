@@ -94,7 +94,7 @@ func (c *Config) warnOfShownSecrets() {
 	}
 	if len(flags) > 0 {
 		c.warnings = append(c.warnings, "other users of this machine can read "+strings.Join(flags, ", ")+
-			" in its list of processes: give secrets in the configuration file or by "+strings.Join(instead, ", "))
+			" in the process list: put secrets in the configuration file or use "+strings.Join(instead, ", "))
 	}
 }
 

@@ -169,8 +169,8 @@ func TestEnvironment(t *testing.T) {
 func TestAnHTTPPortThatOthersReachIsWarnedOf(t *testing.T) {
 	const certificate = "\ntls-cert-file c\ntls-key-file k"
 	for text, want := range map[string]string{
-		"": "whoever reaches 10.0.0.1 can read", "http-port 0": "", "http-bind 127.0.0.1": "", "http-auth yes": "in the clear to http-port",
-		"http-auth yes\nhttp-tls yes" + certificate: "", "http-tls yes" + certificate: "whoever reaches",
+		"": "anyone who can reach 10.0.0.1 can read", "http-port 0": "", "http-bind 127.0.0.1": "", "http-auth yes": "to http-port unencrypted",
+		"http-auth yes\nhttp-tls yes" + certificate: "", "http-tls yes" + certificate: "anyone who can reach",
 	} {
 		c, err := loadText(t, "bind 10.0.0.1\nrequirepass x\n"+text)
 		if err != nil {
@@ -203,18 +203,18 @@ func TestFaultsNamePlaceValueAndRemedy(t *testing.T) {
 		{"not a number", "port abc", `F:1: port "abc": argument couldn't be parsed into an integer; allowed: 0 to 65535`},
 		{"range", "port 70000", `F:1: port "70000": argument must be between 0 and 65535 inclusive; allowed: 0 to 65535`},
 		{"bool", "protected-mode maybe", `F:1: protected-mode "maybe": argument must be 'yes' or 'no'; allowed: yes or no`},
-		{"memory", "maxmemory 1zb", `F:1: maxmemory "1zb": argument must be a memory value; allowed: bytes, with k, kb, Ki, m, mb, Mi, g, gb or Gi; or 1% to 100% of the machine's or container's memory; 0 is no bound`},
-		{"percent", "maxmemory 160%", `F:1: maxmemory "160%": percentage argument must be less or equal to 100; allowed: bytes, with k, kb, Ki, m, mb, Mi, g, gb or Gi; or 1% to 100% of the machine's or container's memory; 0 is no bound`},
-		{"comment behind", "hz 10 # often", `F:1: hz "10 # often": wrong number of arguments; allowed: 0 or more; quote a value that holds spaces; a comment needs a line of its own`},
-		{"quotes", `logfile "abc`, `F:1: unbalanced quotes; close each quote, and begin a new word after it; \" is a quote within "..."`},
+		{"memory", "maxmemory 1zb", `F:1: maxmemory "1zb": argument must be a memory value; allowed: bytes, optionally with the unit k, kb, Ki, m, mb, Mi, g, gb or Gi; or 1% to 100% of the machine's or container's memory; 0 means no limit`},
+		{"percent", "maxmemory 160%", `F:1: maxmemory "160%": percentage argument must be less or equal to 100; allowed: bytes, optionally with the unit k, kb, Ki, m, mb, Mi, g, gb or Gi; or 1% to 100% of the machine's or container's memory; 0 means no limit`},
+		{"comment behind", "hz 10 # often", `F:1: hz "10 # often": wrong number of arguments; allowed: 0 or more; quote values that contain spaces, and put comments on their own line`},
+		{"quotes", `logfile "abc`, `F:1: unbalanced quotes; close every quote and follow it with a space; use \" for a quote inside "..."`},
 		{"old TLS", "tls-protocols \"TLSv1.1 TLSv1.2\"", `F:1: tls-protocols "TLSv1.1 TLSv1.2": Invalid tls-protocols specified. Use a combination of 'TLSv1.2' and 'TLSv1.3'; allowed: TLSv1.2, TLSv1.3`},
 		{"missing include", "include nothere.conf", `F:1: include DIR/nothere.conf: cannot be read: no such file or directory; check the path`},
 		{"no door", "port 0", `F:1: port "0": no client could connect: port and tls-port are 0 and unixsocket is empty; set one of the three`},
-		{"same port", "http-port 6379", `F:1: http-port "6379": the same port as port; give each its own port, or 0 to close one`},
-		{"open to all", "bind *", `F:1: bind "*": anybody who reaches * could use the server, since there is no password; set requirepass (or CACHED_REQUIREPASS_FILE), or ask for client certificates with port 0 and tls-port, or bind 127.0.0.1, or on a closed network protected-mode no`},
+		{"same port", "http-port 6379", `F:1: http-port "6379": the same port as port; use a different port for each, or 0 to disable one`},
+		{"open to all", "bind *", `F:1: bind "*": anyone who can reach * could use the server because no password is set; set requirepass (or CACHED_REQUIREPASS_FILE), require client certificates with port 0 and tls-port, bind 127.0.0.1, or set protected-mode no on a trusted network`},
 		{"certificate", "tls-port 6380\ntls-auth-clients no", "F:1: tls-port \"6380\": needs tls-cert-file; set it, or tls-port 0\nF:1: tls-port \"6380\": needs tls-key-file; set it, or tls-port 0"},
 		{"authority", "tls-port 6380\ntls-cert-file c\ntls-key-file k", `F:1: tls-port "6380": needs tls-ca-cert-file or tls-ca-cert-dir to check client certificates; set one, or tls-auth-clients no`},
-		{"half a pair", "tls-cluster yes\ntls-cluster-cert-file c\ntls-ca-cert-file a", `F:2: tls-cluster-cert-file "c": needs tls-cluster-key-file; set both, or none`},
+		{"half a pair", "tls-cluster yes\ntls-cluster-cert-file c\ntls-ca-cert-file a", `F:2: tls-cluster-cert-file "c": needs tls-cluster-key-file; set both or neither`},
 		{"all at once", "port x\nfoo 1\nhz y\npartitions 5000", "F:1: port \"x\": argument couldn't be parsed into an integer; allowed: 0 to 65535\nF:2: foo: no such setting\nF:3: hz \"y\": argument couldn't be parsed into an integer; allowed: 0 or more\nF:4: partitions \"5000\": argument must be between 1 and 4096 inclusive; allowed: 1 to 4096"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
@@ -239,13 +239,13 @@ func TestFaultsOfFlagsAndEnvironment(t *testing.T) {
 	}{
 		{[]string{"--prot", "1"}, nil, "--prot: no such setting; did you mean --port?"},
 		{[]string{"--port", "x"}, nil, `--port: "x": argument couldn't be parsed into an integer; allowed: 0 to 65535`},
-		{[]string{"-p", "1"}, nil, "-p: no such flag; flags are --name value; see cached --help\n1: cannot be read: no such file or directory; check the path"},
-		{[]string{"/a", "/b"}, nil, "/b: a second configuration file; use include in /a\n/a: cannot be read: no such file or directory; check the path\n/b: cannot be read: no such file or directory; check the path"},
+		{[]string{"-p", "1"}, nil, "-p: no such flag; flags have the form --name value; see cached --help\n1: cannot be read: no such file or directory; check the path"},
+		{[]string{"/a", "/b"}, nil, "/b: only one configuration file is allowed; use include in /a\n/a: cannot be read: no such file or directory; check the path\n/b: cannot be read: no such file or directory; check the path"},
 		{nil, []string{"CACHED_MAXMEMROY=1gb"}, "CACHED_MAXMEMROY: no such setting; did you mean CACHED_MAXMEMORY?"},
 		{[]string{"--cluster-enabled", "--partitions", "48", "--port", "0"}, nil, `--port: "0": no client could connect: port and tls-port are 0 and unixsocket is empty; set one of the three
---partitions: "48": neither 1 nor a power of two from 16 on; use 1, or 16, 32, 64 ... 4096`},
+--partitions: "48": must be 1 or a power of two of at least 16; use 1, or 16, 32, 64 ... 4096`},
 		{nil, []string{"CACHED_HZ=fast"}, `CACHED_HZ: "fast": argument couldn't be parsed into an integer; allowed: 0 or more`},
-		{nil, []string{"CACHED_PORT_FILE=/x"}, "CACHED_PORT_FILE: only secrets are read from files; set CACHED_PORT to the value itself"},
+		{nil, []string{"CACHED_PORT_FILE=/x"}, "CACHED_PORT_FILE: only secrets can be read from files; set CACHED_PORT to the value itself"},
 		{nil, []string{"CACHED_REQUIREPASS_FILE=/not/there"}, "CACHED_REQUIREPASS_FILE: /not/there: cannot be read: no such file or directory; check the path"},
 	} {
 		err := fresh(t).Load(tt.args, tt.env, nil)
@@ -258,7 +258,7 @@ func TestFaultsOfFlagsAndEnvironment(t *testing.T) {
 func TestAnIncludeCycleIsRefused(t *testing.T) {
 	file := write(t, "a.conf", "include b.conf\n", "b.conf", "include a.conf\n")
 	err := fresh(t).Load([]string{file}, nil, nil)
-	if err == nil || !strings.Contains(err.Error(), "includes itself by way of") {
+	if err == nil || !strings.Contains(err.Error(), "includes itself through") {
 		t.Fatal(err)
 	}
 }
@@ -269,9 +269,9 @@ func TestAPasswordOpensTheDoorsAndWarningsTellTheRest(t *testing.T) {
 		t.Fatal(err)
 	}
 	want := []string{
-		"stdin:5: io-threads has no effect: event loops follow the number of CPUs; set GOMAXPROCS to bound them",
-		"maxmemory 20gb is more than the 10737418240 bytes that the machine or container has: the kernel may end the process first",
-		"whoever reaches * can read figures and names of nodes at http-port 9121, though no keys: set http-auth yes and http-tls yes, or http-bind 127.0.0.1",
+		"stdin:5: io-threads has no effect: the number of event loops follows the number of CPUs; set GOMAXPROCS to limit it",
+		"maxmemory 20gb is more than the 10737418240 bytes available to the machine or container, so the process risks being OOM-killed",
+		"anyone who can reach * can read metrics and node names (but not keys) on http-port 9121: set http-auth yes and http-tls yes, or http-bind 127.0.0.1",
 	}
 	got := c.Warnings()
 	slices.Sort(got)
@@ -321,7 +321,7 @@ func TestTimesMayCarryAUnit(t *testing.T) {
 
 func TestAFileThatIsNoConfigurationIsRefused(t *testing.T) {
 	for path, want := range map[string]string{
-		"/dev/zero":    "/dev/zero: cannot be read: larger than 16777216 bytes, which no configuration is",
+		"/dev/zero":    "/dev/zero: cannot be read: larger than 16777216 bytes, the limit for a configuration file",
 		t.TempDir():    "cannot be read: is a directory",
 		"not/there.cf": "not/there.cf: cannot be read: no such file or directory; check the path",
 	} {

@@ -9,47 +9,51 @@ import (
 func persistenceSettings() []Setting {
 	return []Setting{
 		{Name: "save", Kind: Save(), Default: "", Common: true,
-			Doc: "When to write a snapshot: seconds and changes, in pairs; with any, the snapshot is read at start and written at the end, too. Empty: memory only. A file of Redis that does not say it means Redis's 3600 1 300 100 60 10000."},
+			Doc: "Snapshot schedule, as pairs of seconds and number of changes. If set, the snapshot is also loaded " +
+				"at startup and written at shutdown. Empty disables snapshots. A Redis configuration file without " +
+				"this directive gets Redis's default, 3600 1 300 100 60 10000."},
 		{Name: "dir", Kind: folder(), Default: ".", Protected: true,
-			Doc: "Working directory: where the files of this chapter go. CONFIG GET shows it whole."},
+			Doc: "Data directory for snapshots, logs and cluster metadata. CONFIG GET returns the absolute path."},
 		{Name: "dbfilename", Kind: fileName(), Default: "dump.rdb", Protected: true,
-			Doc: "Name of the snapshot in dir."},
+			Doc: "File name of the snapshot in dir."},
 		{Name: "stop-writes-on-bgsave-error", Kind: Bool(), Default: "yes",
 			Doc: "Refuses writes while snapshots fail."},
 		{Name: "rdbcompression", Kind: Bool(), Default: "yes",
 			Doc: "Compresses strings in snapshots."},
 		{Name: "rdbchecksum", Kind: Bool(), Default: "yes", Fixed: true,
-			Doc: "Ends snapshots with a checksum."},
+			Doc: "Appends a checksum to snapshots."},
 		{Name: "rdb-save-incremental-fsync", Kind: Bool(), Default: "yes",
-			Doc: "Syncs a snapshot to disk piece by piece."},
+			Doc: "Fsyncs a snapshot incrementally while writing it."},
 		{Name: "rdb-del-sync-files", Kind: Bool(), Default: "no",
-			Doc: "Deletes snapshots that only served replication.", NoEffect: "replication writes no such files"},
+			Doc: "Deletes snapshots that were created only for replication.", NoEffect: "replication writes no such files"},
 		{Name: "encryption-key-file", Kind: Text("a path, or empty"), Ours: true, Common: true,
-			Doc: "File with the keys that encrypt what the node keeps in dir: 64 hexadecimal digits a line (`openssl rand -hex 32`), the newest first. To change the key, put a new one first; while INFO has encryption_older_files above 0, older ones are needed. The first line none ends encryption."},
+			Doc: "File of keys for encrypting the data in dir, one per line with the newest first. Each key is 64 hexadecimal " +
+				"digits (`openssl rand -hex 32`). To rotate, add a new key as the first line, and keep the older keys until " +
+				"encryption_older_files in INFO is 0. To turn encryption off, add `none` as the first line."},
 		{Name: "appendonly", Kind: Bool(), Default: "no", Common: true,
-			Doc: "Keeps every write in a log on disk, from which a start brings the data back. Live on a node that is alone."},
+			Doc: "Records every write in an on-disk log that is replayed at startup. Only a standalone node can change this at run time."},
 		{Name: "appendfsync", Kind: Enum("everysec", "always", "no"), Default: "everysec",
-			Doc: "When the log is synced to disk."},
+			Doc: "When to fsync the append-only log or WAL."},
 		{Name: "appendfilename", Kind: fileName(), Default: "appendonly.aof", Fixed: true,
-			Doc: "Base name of the log's files."},
+			Doc: "Base name of the append-only log files."},
 		{Name: "appenddirname", Kind: fileName(), Default: "appendonlydir", Fixed: true,
-			Doc: "Folder of the log in dir."},
+			Doc: "Directory for the append-only log, inside dir."},
 		{Name: "no-appendfsync-on-rewrite", Kind: Bool(), Default: "no",
-			Doc: "Skips syncing while the log is rewritten.", NoEffect: "the log is not rewritten by a forked child"},
+			Doc: "Skips fsync while the append-only log is being rewritten.", NoEffect: "the log is not rewritten by a forked child"},
 		{Name: "auto-aof-rewrite-percentage", Kind: Int(0, maxInt), Default: "100",
-			Doc: "Growth at which the log is rewritten."},
+			Doc: "Growth percentage that triggers a rewrite of the append-only log."},
 		{Name: "auto-aof-rewrite-min-size", Kind: Memory(0, maxInt64), Default: "64mb",
-			Doc: "Size below which the log is not rewritten."},
+			Doc: "Minimum size of the append-only log for an automatic rewrite."},
 		{Name: "aof-rewrite-incremental-fsync", Kind: Bool(), Default: "yes",
-			Doc: "Syncs a rewritten log piece by piece."},
+			Doc: "Fsyncs the append-only log incrementally during a rewrite."},
 		{Name: "aof-load-truncated", Kind: Bool(), Default: "yes",
-			Doc: "Starts although the log's end is torn."},
+			Doc: "Allows startup when the end of the append-only log is truncated."},
 		{Name: "aof-use-rdb-preamble", Kind: Bool(), Default: "yes",
 			Doc: "Begins a rewritten log with a snapshot.", NoEffect: "a rewritten log always begins with a snapshot"},
 		{Name: "aof-timestamp-enabled", Kind: Bool(), Default: "no",
-			Doc: "Writes times into the log.", NoEffect: "each entry of the log has its time"},
+			Doc: "Writes timestamps to the append-only log.", NoEffect: "every log entry already has a timestamp"},
 		{Name: "aof-disable-auto-gc", Kind: Bool(), Default: "no",
-			Doc: "Keeps the log's old files.", NoEffect: "old files are deleted when a rewrite is whole"},
+			Doc: "Keeps old append-only log files.", NoEffect: "old files are deleted when a rewrite completes"},
 	}
 }
 
@@ -57,7 +61,7 @@ type folderKind struct{ textKind }
 
 // folder is a path that CONFIG GET shows whole. Whether it exists is looked at
 // when it is used: nothing is kept on disk by default.
-func folder() Kind { return folderKind{textKind{"an existing folder"}} }
+func folder() Kind { return folderKind{textKind{"an existing directory"}} }
 
 func (k folderKind) parse(words []string, e env) (*Value, error) {
 	v, err := k.textKind.parse(words, e)

@@ -7,12 +7,12 @@ import (
 
 func TestWhatCannotBeInAClusterIsRefusedWithARemedy(t *testing.T) {
 	for _, x := range []struct{ text, fault, remedy string }{
-		{"cluster-enabled yes\nreplicaof 10.0.0.1 6379", "follows no master", "remove it"},
-		{"join 10.0.0.1:99999", `"10.0.0.1:99999" is no address of a node`, "port + 10000"},
-		{"join 10.0.0.1:bus", "is no address", "SRV name"},
-		{"join redis://10.0.0.1:16379", "is no address", "host:busport"},
-		{"cluster-enabled yes\nport 60000", "leaves no port for the bus", "set bus-port"},
-		{"cluster-enabled yes\nport 0\ntls-port 60000", "leaves no port for the bus", "set bus-port"},
+		{"cluster-enabled yes\nreplicaof 10.0.0.1 6379", "cannot replicate from a master", "remove this setting"},
+		{"join 10.0.0.1:99999", `"10.0.0.1:99999" is not a valid node address`, "port + 10000"},
+		{"join 10.0.0.1:bus", "is not a valid node address", "SRV name"},
+		{"join redis://10.0.0.1:16379", "is not a valid node address", "host:busport"},
+		{"cluster-enabled yes\nport 60000", "too high for the default bus port", "set bus-port"},
+		{"cluster-enabled yes\nport 0\ntls-port 60000", "too high for the default bus port", "set bus-port"},
 	} {
 		_, err := loadText(t, x.text)
 		if err == nil || !strings.Contains(err.Error(), x.fault) || !strings.Contains(err.Error(), x.remedy) {

@@ -9,52 +9,52 @@ import (
 func processSettings() []Setting {
 	const (
 		pinning  = "threads are placed by Go's scheduler; use taskset or a cpuset"
-		stopping = "shutting down closes the ports, lets replies go out and ends"
+		stopping = "shutdown always closes the ports, sends pending replies and exits"
 		noTitle  = "the process keeps its command line as title"
 	)
 	return []Setting{
 		{Name: "include", Kind: Lines("a path or glob, relative to the including file", 0), FileOnly: true, Fixed: true,
-			Doc: "Reads another file at this place; a glob reads all that match, in order of name."},
+			Doc: "Includes another configuration file at this point. A glob includes all matching files in name order."},
 		{Name: "daemonize", Kind: Bool(), Default: "no", Fixed: true,
 			Doc: "Runs in the background.", NoEffect: "the process stays in the foreground; let a service manager run it (systemd: Type=notify with --supervised systemd)"},
 		{Name: "supervised", Kind: Enum("no", "upstart", "systemd", "auto"), Default: "no", Fixed: true,
-			Doc: "Tells systemd when the server is ready, how it is and when it ends, and answers its watchdog (Type=notify); auto: if systemd listens."},
+			Doc: "Reports readiness, status and shutdown to systemd and sends watchdog keepalives (Type=notify). auto enables this when running under systemd."},
 		{Name: "pidfile", Kind: Text("a path, or empty"), Fixed: true,
 			Doc: "File that holds the process id while the server runs."},
-		{Name: "hz", Kind: Int(0, maxInt), Default: "10", Local: true, Unit: "per second",
-			Doc: "How often background work is looked after, from 1 to 500."},
+		{Name: "hz", Kind: Int(0, maxInt), Default: "10", Local: true, Unit: "runs per second",
+			Doc: "Frequency of background tasks, from 1 to 500."},
 		{Name: "dynamic-hz", Kind: Bool(), Default: "yes",
-			Doc: "Raises hz with the number of clients.", NoEffect: "background work follows the clock, not the number of clients"},
+			Doc: "Raises hz with the number of clients.", NoEffect: "background tasks run on a timer, regardless of the number of clients"},
 		{Name: "shutdown-timeout", Kind: Int(0, maxInt), Default: "10", Unit: "seconds",
-			Doc: "Wait for lagging replicas before the end.", NoEffect: "drain-timeout bounds the wait here"},
+			Doc: "Time to wait for lagging replicas during shutdown.", NoEffect: "use drain-timeout instead"},
 		{Name: "shutdown-on-sigint", Kind: shutdown(), Default: "default",
-			Doc: "How SIGINT ends the server.", NoEffect: stopping},
+			Doc: "Shutdown options used on SIGINT.", NoEffect: stopping},
 		{Name: "shutdown-on-sigterm", Kind: shutdown(), Default: "default",
-			Doc: "How SIGTERM ends the server.", NoEffect: stopping},
+			Doc: "Shutdown options used on SIGTERM.", NoEffect: stopping},
 		{Name: "oom-score-adj", Kind: Enum("no", "yes", "relative", "absolute"), Default: "no",
-			Doc: "Adjusts the kernel's out-of-memory score.", NoEffect: "the score is left as it is; set OOMScoreAdjust in the service manager"},
+			Doc: "Adjusts the kernel's out-of-memory score.", NoEffect: "the score is not changed; set OOMScoreAdjust in the service manager"},
 		{Name: "oom-score-adj-values", Kind: OOMValues(), Default: "0 200 800",
-			Doc: "Scores of master, replica and child.", NoEffect: "the score is left as it is"},
+			Doc: "OOM scores for master, replica and child processes.", NoEffect: "the score is not changed"},
 		{Name: "always-show-logo", Kind: Bool(), Default: "no", Fixed: true,
-			Doc: "Prints a logo at the start.", NoEffect: "there is no logo"},
+			Doc: "Prints a logo at startup.", NoEffect: "there is no logo"},
 		{Name: "set-proc-title", Kind: Bool(), Default: "yes", Fixed: true,
 			Doc: "Shows addresses in the process title.", NoEffect: noTitle},
 		{Name: "proc-title-template", Kind: Text("a template"), Default: "{title} {listen-addr} {server-mode}",
-			Doc: "Form of that title.", NoEffect: noTitle},
+			Doc: "Template for the process title.", NoEffect: noTitle},
 		{Name: "server_cpulist", Alias: "server-cpulist", Kind: Text("a list of CPUs"), Fixed: true,
-			Doc: "CPUs of the main threads.", NoEffect: pinning},
+			Doc: "CPU affinity of the main threads.", NoEffect: pinning},
 		{Name: "bio_cpulist", Alias: "bio-cpulist", Kind: Text("a list of CPUs"), Fixed: true,
-			Doc: "CPUs of the background threads.", NoEffect: pinning},
+			Doc: "CPU affinity of the background threads.", NoEffect: pinning},
 		{Name: "aof_rewrite_cpulist", Alias: "aof-rewrite-cpulist", Kind: Text("a list of CPUs"), Fixed: true,
-			Doc: "CPUs of the rewriting child.", NoEffect: pinning},
+			Doc: "CPU affinity of the AOF rewrite process.", NoEffect: pinning},
 		{Name: "bgsave_cpulist", Alias: "bgsave-cpulist", Kind: Text("a list of CPUs"), Fixed: true,
-			Doc: "CPUs of the saving child.", NoEffect: pinning},
+			Doc: "CPU affinity of the BGSAVE process.", NoEffect: pinning},
 		{Name: "key-load-delay", Kind: Int(-maxInt-1, maxInt), Default: "0", Unit: "microseconds", Hidden: true,
-			Doc: "Slows loading, for tests of Redis.", NoEffect: "for tests of Redis only"},
+			Doc: "Adds a delay per key while loading.", NoEffect: "used only by Redis's test suite"},
 		{Name: "rdb-key-save-delay", Kind: Int(-maxInt-1, maxInt), Default: "0", Unit: "microseconds", Hidden: true,
-			Doc: "Slows saving, for tests of Redis.", NoEffect: "for tests of Redis only"},
+			Doc: "Adds a delay per key while saving.", NoEffect: "used only by Redis's test suite"},
 		{Name: "loading-process-events-interval-bytes", Kind: Int(1024, maxInt), Default: "2097152", Hidden: true,
-			Doc: "Bytes loaded between two looks at clients.", NoEffect: "for tests of Redis only"},
+			Doc: "Number of bytes loaded between checks for client requests.", NoEffect: "used only by Redis's test suite"},
 	}
 }
 
@@ -62,7 +62,7 @@ type shutdownKind struct{ wordsKind }
 
 // shutdown is how a signal ends the server.
 func shutdown() Kind {
-	return shutdownKind{wordsKind{hint: "default, or some of save, nosave, now, force"}}
+	return shutdownKind{wordsKind{hint: "default, or a combination of save, nosave, now, force"}}
 }
 
 func (k shutdownKind) parse(words []string, _ env) (*Value, error) {

@@ -66,7 +66,7 @@ func portsDiffer(v view) Faults {
 			continue
 		}
 		if other := seen[n]; other != "" {
-			faults = append(faults, v.fault(name, "the same port as "+other, "give each its own port, or 0 to close one"))
+			faults = append(faults, v.fault(name, "the same port as "+other, "use a different port for each, or 0 to disable one"))
 		}
 		seen[n] = name
 	}
@@ -100,8 +100,8 @@ func exposed(v view) Faults {
 		if loopback(word) {
 			continue
 		}
-		return Faults{v.fault("bind", fmt.Sprintf("anybody who reaches %s could use the server, since there is no password", strings.TrimPrefix(word, "-")),
-			"set requirepass (or CACHED_REQUIREPASS_FILE), or ask for client certificates with port 0 and tls-port, or bind 127.0.0.1, or on a closed network protected-mode no")}
+		return Faults{v.fault("bind", fmt.Sprintf("anyone who can reach %s could use the server because no password is set", strings.TrimPrefix(word, "-")),
+			"set requirepass (or CACHED_REQUIREPASS_FILE), require client certificates with port 0 and tls-port, bind 127.0.0.1, or set protected-mode no on a trusted network")}
 	}
 	return nil
 }
@@ -122,9 +122,9 @@ func tlsNeeds(v view) (faults Faults) {
 		case !own && !key:
 			faults = append(faults, ownCertificate(v, "tls-cluster", "tls-cluster no")...)
 		case !own:
-			faults = append(faults, v.fault("tls-cluster-key-file", "needs tls-cluster-cert-file", "set both, or none"))
+			faults = append(faults, v.fault("tls-cluster-key-file", "needs tls-cluster-cert-file", "set both or neither"))
 		case !key:
-			faults = append(faults, v.fault("tls-cluster-cert-file", "needs tls-cluster-key-file", "set both, or none"))
+			faults = append(faults, v.fault("tls-cluster-cert-file", "needs tls-cluster-key-file", "set both or neither"))
 		}
 		if !trusted && v.string("tls-cluster-ca-cert-file") == "" {
 			faults = append(faults, v.fault("tls-cluster", "needs tls-cluster-ca-cert-file, tls-ca-cert-file or tls-ca-cert-dir to check other nodes' certificates", "set one, or tls-cluster no"))
@@ -148,13 +148,13 @@ func cautions(v view) []string {
 	var list []string
 	bound, machine := v.int("maxmemory"), v.c.env.memory
 	if machine > 0 && bound > machine {
-		list = append(list, fmt.Sprintf("maxmemory %s is more than the %d bytes that the machine or container has: the kernel may end the process first", v.value("maxmemory").written, machine))
+		list = append(list, fmt.Sprintf("maxmemory %s is more than the %d bytes available to the machine or container, so the process risks being OOM-killed", v.value("maxmemory").written, machine))
 	}
 	if v.int("proto-max-bulk-len") > v.int("client-query-buffer-limit") {
-		list = append(list, "proto-max-bulk-len is over client-query-buffer-limit, which ends such clients first")
+		list = append(list, "proto-max-bulk-len exceeds client-query-buffer-limit, so clients that send the largest allowed arguments are disconnected")
 	}
 	if v.bool("tls-cluster") && v.string("tls-cluster-ca-cert-file") == "" && v.int("tls-port") != 0 && v.string("tls-auth-clients") != "no" {
-		list = append(list, "whoever has a client certificate can join the cluster as a node: give nodes an authority of their own by tls-cluster-ca-cert-file")
+		list = append(list, "anyone with a client certificate can join the cluster as a node: use a separate CA for nodes with tls-cluster-ca-cert-file")
 	}
 	return append(list, httpCautions(v)...)
 }
@@ -168,9 +168,9 @@ func httpCautions(v view) []string {
 	case !v.bool("http-auth") && v.string("http-port-allow") != "":
 		return nil
 	case !v.bool("http-auth"):
-		return []string{fmt.Sprintf("whoever reaches %s can read figures and names of nodes at http-port %d, though no keys: set http-auth yes and http-tls yes, or http-bind 127.0.0.1", strings.TrimPrefix(at, "-"), port)}
+		return []string{fmt.Sprintf("anyone who can reach %s can read metrics and node names (but not keys) on http-port %d: set http-auth yes and http-tls yes, or http-bind 127.0.0.1", strings.TrimPrefix(at, "-"), port)}
 	case !v.bool("http-tls"):
-		return []string{"passwords cross the network in the clear to http-port: set http-tls yes, or http-bind 127.0.0.1"}
+		return []string{"passwords are sent to http-port unencrypted: set http-tls yes, or http-bind 127.0.0.1"}
 	}
 	return nil
 }
@@ -182,16 +182,16 @@ func clusterNeeds(v view) Faults {
 	}
 	var faults Faults
 	if n := v.int("partitions"); n&(n-1) != 0 || n > 1 && n < 16 {
-		faults = append(faults, v.fault("partitions", "neither 1 nor a power of two from 16 on", "use 1, or 16, 32, 64 ... 4096"))
+		faults = append(faults, v.fault("partitions", "must be 1 or a power of two of at least 16", "use 1, or 16, 32, 64 ... 4096"))
 	}
 	if v.int("bootstrap-expect") > 0 && v.string("join") == "" {
-		faults = append(faults, v.fault("bootstrap-expect", "needs join, with the addresses of the nodes", "set join to the same list on all of them"))
+		faults = append(faults, v.fault("bootstrap-expect", "needs join, with the addresses of the nodes", "set join to the same list on all nodes"))
 	}
 	if words := v.value("replicaof").Words(); len(words) == 2 && !strings.EqualFold(words[0], "no") {
-		faults = append(faults, v.fault("replicaof", "a node of a cluster follows no master: its partitions have copies of their own", "remove it, or cluster-enabled and join"))
+		faults = append(faults, v.fault("replicaof", "a cluster node cannot replicate from a master", "remove this setting, or remove cluster-enabled and join"))
 	}
 	if v.int("bus-port") == 0 && v.basePort()+busOffset > 65535 {
-		faults = append(faults, v.fault("port", fmt.Sprintf("leaves no port for the bus, which is port + %d", busOffset), "set bus-port, or choose a port below 55536"))
+		faults = append(faults, v.fault("port", fmt.Sprintf("too high for the default bus port, which is port + %d", busOffset), "set bus-port, or choose a port below 55536"))
 	}
 	return append(faults, joinList(v)...)
 }
@@ -205,8 +205,8 @@ func joinList(v view) (faults Faults) {
 		_, port, err := net.SplitHostPort(entry)
 		n, wrong := strconv.Atoi(port)
 		if strings.Contains(entry, "/") || err == nil && (wrong != nil || n < 1 || n > 65535) {
-			faults = append(faults, v.fault("join", fmt.Sprintf("%q is no address of a node", entry),
-				"write host or host:busport (the bus port is the node's port + 10000), a SRV name or file:PATH"))
+			faults = append(faults, v.fault("join", fmt.Sprintf("%q is not a valid node address", entry),
+				"use host or host:busport (the bus port is the node's port + 10000), an SRV name or file:PATH"))
 		}
 	}
 	return faults

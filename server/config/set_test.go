@@ -43,7 +43,7 @@ func TestSetErrors(t *testing.T) {
 		{[]string{"slave-priority", "1", "replica-priority", "2"}, "CONFIG SET failed (possibly related to argument 'replica-priority') - duplicate parameter"},
 		{[]string{"cluster-announce-tls-port", "70000"}, "CONFIG SET failed (possibly related to argument 'cluster-announce-tls-port') - argument must be between 0 and 65535 inclusive"},
 		{[]string{"replicaof", "a 1"}, "CONFIG SET failed (possibly related to argument 'replicaof') - can't set immutable config"},
-		{[]string{"requirepass", ""}, "CONFIG SET failed (possibly related to argument 'requirepass') - anybody who reaches * could use the server, since there is no password; set requirepass (or CACHED_REQUIREPASS_FILE), or ask for client certificates with port 0 and tls-port, or bind 127.0.0.1, or on a closed network protected-mode no"},
+		{[]string{"requirepass", ""}, "CONFIG SET failed (possibly related to argument 'requirepass') - anyone who can reach * could use the server because no password is set; set requirepass (or CACHED_REQUIREPASS_FILE), require client certificates with port 0 and tls-port, bind 127.0.0.1, or set protected-mode no on a trusted network"},
 	} {
 		c := fresh(t)
 		if err := c.Load([]string{"--bind", "*", "--requirepass", "x"}, nil, nil); err != nil {
@@ -155,7 +155,7 @@ func TestACautionIsGivenOnceWhenItBegins(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	want := "maxmemory 11gb is more than the 10737418240 bytes that the machine or container has: the kernel may end the process first"
+	want := "maxmemory 11gb is more than the 10737418240 bytes available to the machine or container, so the process risks being OOM-killed"
 	if w := c.Warnings(); !slices.Equal(w, []string{want}) {
 		t.Errorf("warnings %q", w)
 	}
@@ -236,8 +236,7 @@ func TestSecretsAmongTheFlagsArePointedOutOnce(t *testing.T) {
 	if err := c.Load([]string{"--requirepass", "hunter2", "--user", "bob", "on", ">x", "--port", "7001"}, env, nil); err != nil {
 		t.Fatal(err)
 	}
-	want := "other users of this machine can read --requirepass, --user in its list of processes: give secrets in the configuration file or by " +
-		"CACHED_REQUIREPASS_FILE=PATH or CACHED_REQUIREPASS, lines in a configuration file or an aclfile"
+	want := "other users of this machine can read --requirepass, --user in the process list: put secrets in the configuration file or use CACHED_REQUIREPASS_FILE=PATH or CACHED_REQUIREPASS, lines in a configuration file or an aclfile"
 	if got := c.Warnings(); !slices.Equal(got, []string{want}) {
 		t.Errorf("got %q", got)
 	}

@@ -24,7 +24,7 @@ var sizeUnits = []struct {
 }
 
 // sizeWords names the units for people.
-const sizeWords = "bytes, with k, kb, Ki, m, mb, Mi, g, gb or Gi"
+const sizeWords = "bytes, optionally with the unit k, kb, Ki, m, mb, Mi, g, gb or Gi"
 
 // parseSize reads Redis's memory values (100, 100b, 1k for 1000, 1kb for 1024, m, mb, g, gb,
 // whatever the case), and also 512Mi and 1.5gb. late: earlier releases do not read it.
@@ -135,7 +135,7 @@ func MachineShare() Kind { return shareKind{} }
 
 func (shareKind) Name() string { return "memory or percent" }
 func (shareKind) Allowed() string {
-	return sizeWords + "; or 1% to 100% of the machine's or container's memory; 0 is no bound"
+	return sizeWords + "; or 1% to 100% of the machine's or container's memory; 0 means no limit"
 }
 
 func (shareKind) parse(words []string, e env) (*Value, error) {
@@ -150,9 +150,9 @@ func (shareKind) parse(words []string, e env) (*Value, error) {
 	case !isPercent:
 		return Memory(0, maxInt64).parse(words, e)
 	case n == 0:
-		return nil, errors.New("0% would leave no memory; 0 is no bound")
+		return nil, errors.New("0% would leave no memory; use 0 for no limit")
 	case e.memory == 0:
-		return nil, errors.New("the machine's memory is not known here; give bytes instead")
+		return nil, errors.New("cannot determine the machine's memory size; specify bytes instead")
 	}
 	// Not e.memory*n/100: that overflows on a machine that is large enough.
 	bytes := e.memory/100*n + e.memory%100*n/100
@@ -167,7 +167,7 @@ func MaxmemoryShare() Kind { return partKind{} }
 
 func (partKind) Name() string { return "memory or percent" }
 func (partKind) Allowed() string {
-	return sizeWords + "; or 0% to 100% of maxmemory; 0 is no bound"
+	return sizeWords + "; or 0% to 100% of maxmemory; 0 means no limit"
 }
 
 func (partKind) parse(words []string, e env) (*Value, error) {
@@ -194,8 +194,10 @@ type secondsKind struct{ min, max int64 }
 // Seconds is a time in seconds, or with a unit: 90, 90s, 5m, 1h.
 func Seconds(min, max int64) Kind { return secondsKind{min, max} }
 
-func (k secondsKind) Name() string    { return "seconds" }
-func (k secondsKind) Allowed() string { return span(k.min, k.max) + " seconds, or as 30s, 5m, 1h" }
+func (k secondsKind) Name() string { return "seconds" }
+func (k secondsKind) Allowed() string {
+	return span(k.min, k.max) + " seconds, or a duration such as 30s, 5m, 1h"
+}
 func (k secondsKind) parse(words []string, _ env) (*Value, error) {
 	w, err := single(words)
 	if err != nil {

@@ -3,42 +3,42 @@ package config
 // valkeySettings are those that Valkey has and Redis 7.2 has not.
 func valkeySettings() []Setting {
 	const (
-		announced = "clients of Redis Cluster are told the addresses of --advertise"
-		ownWays   = "the event loops choose that themselves"
-		testing   = "for tests of Valkey only"
+		announced = "use advertise to set the address announced to cluster clients"
+		ownWays   = "the event loops tune this automatically"
+		testing   = "used only by Valkey's test suite"
 	)
 	return []Setting{
 		{Name: "hide-user-data-from-log", Kind: Bool(), Default: "yes", Hidden: true,
-			Doc: "Keeps keys, values and names of users out of the log.", NoEffect: "the log never holds values"},
+			Doc: "Keeps keys, values and names of users out of the log.", NoEffect: "the log never contains values"},
 		{Name: "dual-channel-replication-enabled", Kind: Bool(), Default: "no", Hidden: true,
-			Doc: "Sends a full copy and the changes since over two connections.", NoEffect: "one connection carries both"},
+			Doc: "Uses separate connections for a full sync and the replication stream.", NoEffect: "one connection carries both"},
 		{Name: "extended-redis-compatibility", Kind: Bool(), Default: "no", Hidden: true,
-			Doc: "Calls itself Redis towards clients.", NoEffect: "it always answers as Redis does"},
+			Doc: "Identifies the server as Redis to clients.", NoEffect: "the server always replies as Redis does"},
 		{Name: "availability-zone", Kind: Text("a name"), Hidden: true,
-			Doc: "Where the node is.", NoEffect: "--zone says it"},
+			Doc: "Availability zone of the node.", NoEffect: "use zone instead"},
 		{Name: "client-default-resp", Kind: Int(2, 3), Default: "2", Fixed: true, Hidden: true,
-			Doc: "Protocol of clients that do not choose one.", NoEffect: "clients choose by HELLO"},
+			Doc: "Default RESP version for new connections.", NoEffect: "clients select the version with HELLO"},
 		{Name: "cluster-announce-client-ipv4", Kind: Text("an address"), Hidden: true,
-			Doc: "Address that clients are told.", NoEffect: announced},
+			Doc: "Address announced to clients.", NoEffect: announced},
 		{Name: "cluster-announce-client-ipv6", Kind: Text("an address"), Hidden: true,
-			Doc: "Address that clients are told.", NoEffect: announced},
+			Doc: "Address announced to clients.", NoEffect: announced},
 		{Name: "cluster-blacklist-ttl", Kind: Int(0, maxInt64), Default: "60", Unit: "seconds", Hidden: true,
-			Doc: "How long a forgotten node may not return.", NoEffect: "a removed node joins anew"},
+			Doc: "Time before a forgotten node can rejoin.", NoEffect: "a removed node can rejoin as a new member"},
 		{Name: "cluster-ping-interval", Kind: Int(0, maxInt64), Default: "0", Unit: "milliseconds", Hidden: true,
-			Doc: "Time between pings of the cluster bus.", NoEffect: "nodes watch each other at their own pace"},
+			Doc: "Time between pings of the cluster bus.", NoEffect: "the failure detector uses its own interval"},
 		{Name: "events-per-io-thread", Kind: Int(0, maxInt), Default: "2", Hidden: true,
-			Doc: "Events that keep an I/O thread busy.", NoEffect: ownWays},
+			Doc: "Number of events per active I/O thread.", NoEffect: ownWays},
 		{Name: "prefetch-batch-max-size", Kind: Int(0, 128), Default: "16", Hidden: true,
-			Doc: "Commands whose memory is fetched together.", NoEffect: ownWays},
+			Doc: "Maximum number of commands in a memory prefetch batch.", NoEffect: ownWays},
 		{Name: "log-timestamp-format", Kind: Enum("legacy", "iso8601", "milliseconds"), Default: "legacy", Hidden: true,
-			Doc: "Form of times in the log.", NoEffect: "times in the log are in the form of RFC 3339"},
+			Doc: "Format of log timestamps.", NoEffect: "log timestamps always use RFC 3339"},
 		{Name: "unixsocketgroup", Kind: Text("a group"), Fixed: true, Hidden: true,
 			Doc: "Group that owns the socket's file.", NoEffect: "the file belongs to the process's own group; unixsocketperm sets its mode"},
 		{Name: "enable-debug-assert", Kind: Bool(), Default: "no", Fixed: true, Hidden: true,
-			Doc: "Checks more at run time.", NoEffect: testing},
-		{Name: "debug-context", Kind: Text("a text"), Hidden: true,
+			Doc: "Enables additional run-time assertions.", NoEffect: testing},
+		{Name: "debug-context", Kind: Text("any text"), Hidden: true,
 			Doc: "Text for a crash report.", NoEffect: testing},
 		{Name: "req-res-logfile", Kind: Text("a path"), Fixed: true, Hidden: true,
-			Doc: "File of all requests and replies.", NoEffect: testing},
+			Doc: "File that records all requests and replies.", NoEffect: testing},
 	}
 }
