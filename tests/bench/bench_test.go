@@ -97,7 +97,7 @@ func TestTheTableNamesEachChapterOnce(t *testing.T) {
 			t.Errorf("%q is not once in\n%s", want, text)
 		}
 	}
-	for _, c := range chapters {
+	for _, c := range chapters() {
 		if title(c.name) == "" || intros[c.name] == "" {
 			t.Errorf("chapter %s has no title or introduction", c.name)
 		}
@@ -159,7 +159,7 @@ func TestThePagesShowWhatWasMeasured(t *testing.T) {
 	if string(page) != r.markdown() || string(readme) != want {
 		t.Error("docs/benchmarks.md or README.md is stale: go run ./tests/bench -render")
 	}
-	for _, c := range chapters {
+	for _, c := range chapters() {
 		if len(r.missed(c.name)) > 0 && reasons[c.name] == "" {
 			t.Errorf("chapter %s misses a goal, and missed.go has no reason for it", c.name)
 		}

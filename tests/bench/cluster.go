@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"os"
 	"slices"
 	"strconv"
 	"strings"
@@ -195,6 +196,14 @@ func (b *bench) threeNodes(delay time.Duration, settings ...string) (t trio, err
 			return t, err
 		}
 		own := []string{"--cluster-port", strconv.Itoa(ports[0]), "--bus-port", strconv.Itoa(ports[1])}
+		if b.nodeDirs != "" {
+			dir, err := os.MkdirTemp(b.nodeDirs, "node")
+			if err != nil {
+				t.close()
+				return t, err
+			}
+			own = append(own, "--dir", dir)
+		}
 		if b.profiles {
 			own, t.http = append(own, "--http-port", strconv.Itoa(ports[2])), append(t.http, ports[2])
 		}

@@ -54,6 +54,15 @@ func (r *report) pages(out string) error {
 	if err := os.WriteFile(out, []byte(r.markdown()), 0o644); err != nil {
 		return err
 	}
+	for name, chart := range r.charts() {
+		path := filepath.Join(filepath.Dir(out), name)
+		if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
+			return err
+		}
+		if err := os.WriteFile(path, []byte(chart), 0o644); err != nil {
+			return err
+		}
+	}
 	path := filepath.Join(filepath.Dir(out), "..", "README.md")
 	readme, err := os.ReadFile(path)
 	if os.IsNotExist(err) {

@@ -17,8 +17,10 @@
 package main
 
 import (
+	"cmp"
 	"flag"
 	"fmt"
+	"maps"
 	"os"
 	"os/exec"
 	"os/signal"
@@ -42,33 +44,46 @@ type bench struct {
 
 	cached, redis, memcached, redisBenchmark string // programs
 
+	full     fullCacheOptions
+	nodeDirs string // if set, cluster nodes keep their directories here, across restarts
+
+	out        string   // path of the page; "" for standard output
+	started    []string // chapters of this run so far
+	violations []string // missed limits that make the run fail
+
 	report report
 }
 
-// chapters in the order in which they run.
-var chapters = []struct {
+type chapter struct {
 	name string
 	run  func(*bench) error
-}{
-	{"throughput", (*bench).throughput},
-	{"families", (*bench).families},
-	{"documents", (*bench).documents},
-	{"scripts", (*bench).scripts},
-	{"idle", (*bench).idle},
-	{"perkey", (*bench).perKey},
-	{"drift", (*bench).drift},
-	{"stalls", (*bench).stalls},
-	{"large", (*bench).large},
-	{"sdk", (*bench).sdk},
-	{"trace", (*bench).trace},
-	{"cluster", (*bench).cluster},
-	{"distance", (*bench).distance},
-	{"transactions", (*bench).transactions},
-	{"durable", (*bench).durableWrites},
-	{"idlenodes", (*bench).idleNodes},
-	{"join", (*bench).join},
-	{"mirrors", (*bench).mirrors},
-	{"unmirrored", (*bench).besideMirror},
+}
+
+// chapters returns all chapters in the order in which they run and appear on the page.
+func chapters() []chapter {
+	return []chapter{
+		{"steady", (*bench).steady},
+		{"failover", (*bench).failover},
+		{"throughput", (*bench).throughput},
+		{"families", (*bench).families},
+		{"documents", (*bench).documents},
+		{"scripts", (*bench).scripts},
+		{"idle", (*bench).idle},
+		{"perkey", (*bench).perKey},
+		{"drift", (*bench).drift},
+		{"stalls", (*bench).stalls},
+		{"large", (*bench).large},
+		{"sdk", (*bench).sdk},
+		{"trace", (*bench).trace},
+		{"cluster", (*bench).cluster},
+		{"distance", (*bench).distance},
+		{"transactions", (*bench).transactions},
+		{"durable", (*bench).durableWrites},
+		{"idlenodes", (*bench).idleNodes},
+		{"join", (*bench).join},
+		{"mirrors", (*bench).mirrors},
+		{"unmirrored", (*bench).besideMirror},
+	}
 }
 
 func main() {
@@ -90,21 +105,22 @@ func run() error {
 		return runRelay(os.Args[2:])
 	}
 	var b bench
-	var only, out, pgo, beside string
+	var only, pgo, beside string
 	var render bool
 	flag.IntVar(&b.pairs, "pairs", 0, "interleaved `pairs` of throughput runs; 0: 9, or 3 with -quick")
 	flag.BoolVar(&b.quick, "quick", false, "fewer pairs, fewer keys")
 	flag.StringVar(&only, "only", "", "`chapters` to run, with commas: "+chapterNames())
-	flag.StringVar(&out, "out", "docs/benchmarks.md", "`file` of the table; the raw figures go beside it as .json; empty: standard output only")
+	flag.StringVar(&b.out, "out", "docs/benchmarks.md", "`file` of the table; the raw figures go beside it as .json; empty: standard output only")
 	flag.StringVar(&b.cached, "cached", "", "`program` to measure; empty: build ./cmd/cached")
-	flag.StringVar(&b.traces, "traces", "../shared/traces", "`folder` of the cache traces, seen from the module")
+	flag.StringVar(&b.traces, "traces", cmp.Or(os.Getenv("CACHED_TRACES"), "../shared/traces"), "`folder` of the cache traces, seen from the module")
 	flag.StringVar(&b.report.Note, "note", "", "`text` for the head of the page, such as what else the machine was doing; with -only, for these chapters")
 	flag.StringVar(&pgo, "pgo", "", "measure nothing, and write the profile that cmd/cached is to be built by to this `file`")
 	flag.StringVar(&beside, "beside", "", "write no page, and compare clusters of -cached with those of this `program`; -only takes "+buildTableNames())
 	flag.BoolVar(&render, "render", false, "measure nothing, and write the table and README's headline figures from the last run's .json")
+	b.full.registerFlags()
 	flag.Parse()
 	if render {
-		return renderAgain(out)
+		return renderAgain(b.out)
 	}
 	if b.pairs == 0 {
 		b.pairs = map[bool]int{true: 3, false: 9}[b.quick]
@@ -124,11 +140,30 @@ func run() error {
 		return err
 	}
 	if only != "" {
-		if err := b.report.keepOthers(out, only); err != nil {
+		if err := b.report.keepOthers(b.out, only); err != nil {
 			return err
 		}
 	}
-	return b.report.write(out, &b)
+	if err := b.report.write(b.out, &b); err != nil {
+		return err
+	}
+	if len(b.violations) > 0 {
+		return fmt.Errorf("limits missed:\n  %s", strings.Join(b.violations, "\n  "))
+	}
+	return nil
+}
+
+// checkpoint merges the results so far into the saved report, so that an interrupted run keeps them.
+func (b *bench) checkpoint() error {
+	if b.out == "" {
+		return nil
+	}
+	r := b.report
+	r.Rows, r.Skipped, r.Took = slices.Clone(r.Rows), slices.Clone(r.Skipped), maps.Clone(r.Took)
+	if err := r.keepOthers(b.out, strings.Join(b.started, ",")); err != nil {
+		return err
+	}
+	return r.write(b.out, b)
 }
 
 // find looks for the programs, builds ours, and goes to the module's folder.
@@ -169,23 +204,27 @@ func (b *bench) runChapters(only string) error {
 			return fmt.Errorf("%w; or leave out the chapters distance and transactions, with -only", err)
 		}
 	}
-	for _, c := range chapters {
-		if !chosen(only, c.name) {
+	for _, c := range chapters() {
+		if !chosen(only, c.name) || b.quick && only == "" && (c.name == "steady" || c.name == "failover") {
 			continue
 		}
 		fmt.Printf("== %s\n", c.name)
+		b.started = append(b.started, c.name)
 		start := time.Now()
 		if err := c.run(b); err != nil {
 			return fmt.Errorf("%s: %w", c.name, err)
 		}
 		b.report.Took[c.name] = fmt.Sprintf("%s with %d pairs on %s", time.Since(start).Round(time.Second), b.pairs, start.UTC().Format(time.DateOnly))
+		if err := b.checkpoint(); err != nil {
+			return err
+		}
 	}
 	return nil
 }
 
 func chapterNames() string {
 	var names []string
-	for _, c := range chapters {
+	for _, c := range chapters() {
 		names = append(names, c.name)
 	}
 	return strings.Join(names, ",")

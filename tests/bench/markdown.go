@@ -10,6 +10,8 @@ import (
 
 // intros say how each chapter was measured.
 var intros = map[string]string{
+	"steady":   "A look-aside client sends the same requests to every deployment, and measures after ten turnovers. The traces are credited in [eviction.md](eviction.md).",
+	"failover": "All deployments receive the same requests in lockstep. One cluster node is killed and restarted in the middle.",
 	"throughput": "`redis-benchmark` against each server in turn, order changing from pair to pair, both servers running all the time. " +
 		"100,000 keys, all present. CPU is the processor time of all of the server's threads, user and system (`/proc/PID/task/*/schedstat`), per operation; p99 is redis-benchmark's. " +
 		"Figures are medians over the pairs, ratios medians of the pairs' ratios; under 15 % apart is noise.",
@@ -59,12 +61,21 @@ func (r *report) markdown() string {
 		b.WriteString(" " + sentence(r.Note))
 	}
 	b.WriteString("\n\nA cell is the ratio of cached to its peer, then both figures. The peer is Redis unless the row names another.\n")
-	for _, c := range chapters {
+	for _, c := range chapters() {
 		r.chapter(&b, c.name)
 	}
 	r.writeMissed(&b)
 	list(&b, "Not measured", r.Skipped)
 	return b.String()
+}
+
+// charts returns the page's SVG images by relative path.
+func (r *report) charts() map[string]string {
+	charts := map[string]string{}
+	if r.Failover != nil {
+		charts[failoverChart] = r.Failover.chart()
+	}
+	return charts
 }
 
 func sentence(note string) string { return strings.ToUpper(note[:1]) + note[1:] + "." }
@@ -113,7 +124,8 @@ func (r *report) lines(chapter string) (lines []line, units map[string]int) {
 // chapter writes the figures that stand alone, then a table of those that several lines have.
 func (r *report) chapter(b *strings.Builder, name string) {
 	lines, units := r.lines(name)
-	if len(lines) == 0 {
+	own := map[string]string{"steady": steadyTables(r.Steady), "failover": r.Failover.markdown()}[name]
+	if len(lines) == 0 && own == "" {
 		return
 	}
 	fmt.Fprintf(b, "\n## %s\n\n%s", title(name), intros[name])
@@ -123,7 +135,7 @@ func (r *report) chapter(b *strings.Builder, name string) {
 	if note := r.Notes[name]; note != "" {
 		b.WriteString(" " + sentence(note))
 	}
-	b.WriteString("\n")
+	b.WriteString("\n" + own)
 	alone := len(units) > 1 && !slices.ContainsFunc(lines, func(l line) bool { return len(l.rows) > 1 })
 	var columns []string
 	head := "\n| what | figure |\n|---|---|\n"
@@ -182,6 +194,7 @@ func title(name string) string {
 		"throughput": "Throughput and processor time", "families": "Collections", "documents": "JSON and Bloom filters", "scripts": "Scripts", "idle": "Idle connections", "perkey": "Memory per key",
 		"drift": "Drifting sizes under a bound", "stalls": "Stalls", "trace": "Hit ratio over the wire", "cluster": "Three nodes",
 		"distance": "Three nodes with a delay between them", "large": "Large values", "sdk": "The Go client", "transactions": "Transactions over two partitions", "durable": "Writes on disk", "idlenodes": "Idle nodes", "join": "A fourth node joins", "mirrors": "Copies in another cluster",
+		"steady": "Hit ratio of a full cache", "failover": "Hit ratio during a failover",
 		"unmirrored": "Other keys beside a mirror",
 	}[name]
 }

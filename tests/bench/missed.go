@@ -50,7 +50,7 @@ func (r *report) missed(chapter string) (list []string) {
 // writeMissed lists the missed goals by chapter, each with its reason.
 func (r *report) writeMissed(b *strings.Builder) {
 	head := "\n## Goals missed\n"
-	for _, c := range chapters {
+	for _, c := range chapters() {
 		items := r.missed(c.name)
 		if len(items) == 0 {
 			continue

@@ -2,6 +2,7 @@ package main
 
 import (
 	"bufio"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -43,6 +44,8 @@ type report struct {
 	Notes    took   `json:",omitempty"` // of chapters that were run apart from the others
 	Took     took
 	Rows     []row
+	Steady   []cacheResult   `json:",omitempty"`
+	Failover *failoverResult `json:",omitempty"`
 	Skipped  []string
 }
 
@@ -171,9 +174,14 @@ func (r *report) keepOthers(out, only string) error {
 	for _, w := range old.Rows {
 		if !slices.Contains(now, w.Chapter) {
 			r.Rows = append(r.Rows, w)
-			r.Took[w.Chapter] = old.Took[w.Chapter]
 		}
 	}
+	for name, duration := range old.Took {
+		if !slices.Contains(now, name) {
+			r.Took[name] = duration
+		}
+	}
+	r.Steady, r.Failover = mergeResults(old.Steady, r.Steady), cmp.Or(r.Failover, old.Failover)
 	r.Notes = took{}
 	for name, note := range old.Notes {
 		r.Notes[name] = note
@@ -189,6 +197,18 @@ func (r *report) keepOthers(out, only string) error {
 	slices.Sort(r.Skipped)
 	r.Skipped = slices.Compact(r.Skipped)
 	return nil
+}
+
+// mergeResults adds new results to the saved ones, replacing those of the same setup.
+func mergeResults(saved, measured []cacheResult) []cacheResult {
+	for _, r := range measured {
+		if i := slices.IndexFunc(saved, func(s cacheResult) bool { return s.cacheSetup == r.cacheSetup }); i >= 0 {
+			saved[i] = r
+		} else {
+			saved = append(saved, r)
+		}
+	}
+	return saved
 }
 
 // keepMachines keeps the machine of the last report, and notes ours for the chapters that were run now if it is another.

@@ -37,3 +37,11 @@ func percentile(sorted []time.Duration, p float64) time.Duration {
 	i := min(int(p/100*float64(len(sorted))), len(sorted)-1)
 	return sorted[i]
 }
+
+func mean(values []float64) float64 {
+	var sum float64
+	for _, v := range values {
+		sum += v
+	}
+	return sum / float64(len(values))
+}

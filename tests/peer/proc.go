@@ -43,3 +43,17 @@ func (p *Process) RSS() (int64, error) {
 	n, err := strconv.ParseInt(f[1], 10, 64)
 	return n * int64(os.Getpagesize()), err
 }
+
+// PeakRSS returns the highest resident memory since the process started, in bytes.
+func (p *Process) PeakRSS() (int64, error) {
+	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", p.Pid()))
+	if err != nil {
+		return 0, err
+	}
+	_, value, _ := strings.Cut(string(status), "VmHWM:")
+	var kib int64
+	if _, err := fmt.Sscan(value, &kib); err != nil {
+		return 0, fmt.Errorf("peer: read VmHWM of %s: %w", p.Name, err)
+	}
+	return kib << 10, nil
+}

@@ -12,12 +12,18 @@ import (
 // where `make peers` puts them. Without any the test is skipped.
 func NewerServers(t testing.TB) map[string]string {
 	t.Helper()
+	bins := FindNewerServers()
+	if len(bins) == 0 {
+		t.Skip("no server of Redis 8 or Valkey 9 to compare with: make peers installs them where there is micromamba")
+	}
+	return bins
+}
+
+// FindNewerServers is NewerServers for callers outside tests. The result may be empty.
+func FindNewerServers() map[string]string {
 	folders := filepath.SplitList(os.Getenv("PATH"))
 	if cache, err := os.UserCacheDir(); err == nil {
-		more, err := filepath.Glob(filepath.Join(cache, "cached-peers", "*", "bin"))
-		if err != nil {
-			t.Fatal(err)
-		}
+		more, _ := filepath.Glob(filepath.Join(cache, "cached-peers", "*", "bin")) // a malformed pattern matches nothing
 		folders = append(folders, more...)
 	}
 	release := regexp.MustCompile(`(Redis|Valkey) server v=((?:8|9|\d\d)\.\d+)`)
@@ -31,9 +37,6 @@ func NewerServers(t testing.TB) map[string]string {
 				}
 			}
 		}
-	}
-	if len(bins) == 0 {
-		t.Skip("no server of Redis 8 or Valkey 9 to compare with: make peers installs them where there is micromamba")
 	}
 	return bins
 }

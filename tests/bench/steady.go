@@ -1,0 +1,76 @@
+package main
+
+import (
+	"strings"
+	"time"
+)
+
+// The warm-up and the measurement are given in turnovers of an ideal FIFO cache. Better policies
+// miss less and therefore turn over more slowly, so the warm-up is longer than minTurnovers.
+const (
+	warmUpTurnovers   = 13
+	measuredTurnovers = 3
+)
+
+// steady measures the hit ratio of full caches, and saves each result when it is complete.
+func (b *bench) steady() error {
+	for name := range strings.SplitSeq(b.full.workloads, ",") {
+		w, err := loadWorkload(name, b.traces, b.full.maxmemory())
+		if err != nil {
+			return err
+		}
+		if err := b.steadyWorkload(w); err != nil {
+			return err
+		}
+	}
+	for _, r := range b.report.Steady {
+		b.violations = append(b.violations, r.violations(b.report.Steady)...)
+	}
+	return nil
+}
+
+func (b *bench) steadyWorkload(w workload) error {
+	warmUp := w.requestsForTurnovers(b.full.maxmemory(), warmUpTurnovers)
+	measured := w.requestsForTurnovers(b.full.maxmemory(), warmUpTurnovers+measuredTurnovers) - warmUp
+	say("%s: %d GETs of warm-up, %d measured", w.name, warmUp, measured)
+	for server := range strings.SplitSeq(b.full.servers, ",") {
+		policies := b.full.policies
+		if server == currentRedis {
+			policies = b.full.redisPolicies
+		}
+		for policy := range strings.SplitSeq(policies, ",") {
+			start := time.Now()
+			d, err := b.deploy(w, server, policy)
+			if err != nil {
+				return err
+			}
+			err = d.measureSteadyState(warmUp, measured)
+			cpu, _ := d.servers.cpu() // only for the progress line
+			d.close()
+			if err != nil {
+				return d.withLogs(err)
+			}
+			r := d.result
+			say("%-44s %.2f %% hits after %.1f turnovers, data %.1f MiB, peak RSS %.1f MiB, %d errors (%.0f s, server CPU %.0f s)",
+				r.name(), r.HitPercent, r.Turnovers, r.DataMiB, r.PeakRSSMiB, r.Errors, time.Since(start).Seconds(), cpu.Seconds())
+			b.report.Steady = append(b.report.Steady, r)
+			if err := b.checkpoint(); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+func (d *deployment) measureSteadyState(warmUp, measured int) error {
+	if err := d.client.replay(warmUp); err != nil {
+		return err
+	}
+	d.endWarmUp()
+	d.client.takeHitPercent()
+	if err := d.client.replay(measured); err != nil {
+		return err
+	}
+	d.result.HitPercent = d.client.takeHitPercent()
+	return d.collect()
+}
