@@ -92,13 +92,13 @@ func TestTheTableNamesEachChapterOnce(t *testing.T) {
 		{Chapter: "trace", What: "oltp", Unit: "hit %", Ours: 69, Peer: 74, PeerIs: "memcached", Ratio: 0.932},
 	}, Skipped: []string{"trace p3: no file"}}
 	text := r.markdown()
-	for _, want := range []string{"## Idle connections", "| connections | 0.05 (500.0, 10,000) |", "| oltp | 0.93 (69.0, 74.0) hit % |", "- idle 2, B each: 2,000; goal <= 1024", "- trace p3: no file"} {
+	for _, want := range []string{"## Idle connections", "| connections | 500.0 vs 10,000 | B each |", "| oltp *vs memcached* | 69.0 vs 74.0 | hit % |", "| idle 2 | 2,000 | B each |", "- trace p3: no file"} {
 		if strings.Count(text, want) != 1 {
 			t.Errorf("%q is not once in\n%s", want, text)
 		}
 	}
 	for _, c := range chapters() {
-		if title(c.name) == "" || intros[c.name] == "" {
+		if s := sections[c.name]; s.title == "" || s.method == "" {
 			t.Errorf("chapter %s has no title or introduction", c.name)
 		}
 	}
@@ -159,12 +159,25 @@ func TestThePagesShowWhatWasMeasured(t *testing.T) {
 	if string(page) != r.markdown() || string(readme) != want {
 		t.Error("docs/benchmarks.md or README.md is stale: go run ./tests/bench -render")
 	}
-	for _, c := range chapters() {
-		if len(r.missed(c.name)) > 0 && reasons[c.name] == "" {
-			t.Errorf("chapter %s misses a goal, and missed.go has no reason for it", c.name)
+	for path, want := range r.charts() {
+		if chart, err := os.ReadFile("../../docs/" + path); err != nil || string(chart) != want {
+			t.Errorf("docs/%s is stale: go run ./tests/bench -render", path)
 		}
 	}
-	if got := strings.Count(r.headlineTable(), "\n"); got != len(headline)+2 {
-		t.Errorf("%d lines of headline figures, want %d: a row was renamed", got, len(headline)+2)
+	for _, w := range r.Rows {
+		if (w.Met == "no" || w.Met == "accepted") && sections[w.Chapter].notes == "" {
+			t.Errorf("%s misses its target, and sections.go states no limitation for chapter %s", w.What, w.Chapter)
+		}
+	}
+}
+
+func TestHeadlineShowsPairedRatios(t *testing.T) {
+	r := report{Rows: []row{
+		{Chapter: headlineChapter, What: "GET", Unit: "ops/s", Ours: 1120, Peer: 1000, PeerIs: "Redis 8.0", Ratio: 1.04},
+		{Chapter: headlineChapter, What: "GET", Unit: "ops/s", Ours: 1120, Peer: 1120, PeerIs: "Valkey 9.0", Ratio: 0.98},
+	}}
+	got, err := r.withHeadline(headlineBegins + "stale" + headlineEnds)
+	if err != nil || strings.Contains(got, "stale") || !strings.Contains(got, "| GET | 1,120 ops/s | 1.04× | 0.98× |") {
+		t.Errorf("error %v, README:\n%s", err, got)
 	}
 }

@@ -51,7 +51,7 @@ func besides() []beside {
 		{"JSON.GET 1 KB", "GET",
 			func(i int) [][]string { return one("JSON.GET", "json:"+numbered(i)) },
 			func(i int) [][]string { return one("GET", numbered(i)) }, benchKeys, []int{1, 16, 64}, 4_000, 1.5},
-		{"JSON.NUMINCRBY in 100 KB", "JSON.GET and JSON.SET of the whole",
+		{"JSON.NUMINCRBY in 100 KB", "JSON.GET and JSON.SET of the document",
 			func(int) [][]string { return one("JSON.NUMINCRBY", "json:whole", "$.orders[50].customer.id", "1") },
 			func(int) [][]string {
 				return [][]string{{"JSON.GET", "json:whole"}, {"JSON.SET", "json:whole", "$", whole}}

@@ -113,7 +113,7 @@ func (b *bench) compareFamily(chapter string, f familyLoad, l load, ours, theirs
 	}
 	what := b.addFamilyRows(chapter, f, l, a, z)
 	if constant != nil {
-		b.report.add(pairedRow(chapter, what+": a server that answers a constant, in place of cached", "ops/s", [2][]float64{most, z[0]}))
+		b.report.add(pairedRow(chapter, what+" (stub server)", "ops/s", [2][]float64{most, z[0]}))
 	}
 	return nil
 }

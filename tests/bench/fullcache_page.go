@@ -6,9 +6,6 @@ import (
 	"strings"
 )
 
-// failoverChart is the chart's path, relative to the page.
-const failoverChart = "img/bench-failover.svg"
-
 // steadyTables renders the hit ratios by policy and the memory use by deployment.
 func steadyTables(results []cacheResult) string {
 	if len(results) == 0 {
@@ -43,7 +40,7 @@ func (f *failoverResult) markdown() string {
 	}
 	var b strings.Builder
 	setup, seconds := f.Series[0], f.Seconds[intervals-1]
-	fmt.Fprintf(&b, "\n![Hit ratio over time for one node, three nodes and Redis](%s)\n%s", failoverChart, t.markdown())
+	fmt.Fprintf(&b, "\n![Hit ratio over time for one node, three nodes and Redis](%s)\n%s", chartPath("failover"), t.markdown())
 	fmt.Fprintf(&b, "\nThis run replayed %s for %.0f minutes at %s GETs per second. With `maxmemory %dmb`, cached's RSS limit is %d MiB. ",
 		setup.Workload, seconds/60, number(float64(f.Requests)/seconds), setup.MaxmemoryMiB, setup.MaxmemoryMiB+rssAllowanceMiB)
 	fmt.Fprintf(&b, "After the kill, the cluster was at most %.1f points below the single node in any %.0f-second interval. Its slowest batch took %.1f s.\n",

@@ -1,107 +1,135 @@
 package main
 
 import (
-	"encoding/json"
 	"fmt"
-	"os"
-	"path/filepath"
 	"strings"
 
 	"github.com/cachedserver/cached/tests/peer"
 )
 
-// headline are the figures that README shows: which row, and how README calls it.
-var headline = []struct{ chapter, what, unit, text string }{
-	{"throughput", "GET 64 B, 50 conns", "ops/s", "GET/s, 50 connections"},
-	{"throughput", "GET 64 B, 50 conns, pipeline 16", "ops/s", "the same, pipelines of 16"},
-	{"perkey", "5 M keys, 64 B values", "RSS B/key", "bytes a key, 64-byte values"},
-	{"trace", "oltp at 8 MiB", "hit %", "hit %, OLTP trace, 8 MiB"},
-	{"cluster", "SET 100 B, 50 conns", "ops/s", "replicated SET/s, three nodes"},
-}
-
 const (
-	headlineBegins = "<!-- headline figures: go run ./tests/bench -render -->\n"
-	headlineEnds   = "<!-- end of headline figures -->"
+	headlineChapter = "headline"
+	bytesPerKey     = "RSS B/key"
 )
 
-// headlineTable is the part of README that this program writes.
+// rival is a current release of Redis or Valkey.
+type rival struct{ bin, label string }
+
+// headline measures the README's figures against current Redis and Valkey.
+func (b *bench) headline() error {
+	var rivals []rival
+	for _, product := range []string{"Redis", "Valkey"} {
+		bin, label, err := findCurrent(product)
+		if err != nil {
+			return err
+		}
+		rivals = append(rivals, rival{bin, label})
+	}
+	if err := b.headlineStandalone(rivals); err != nil {
+		return err
+	}
+	if err := b.headlineReplicated(rivals); err != nil {
+		return err
+	}
+	return b.headlineMemory(rivals)
+}
+
+// standaloneSpecs returns cached followed by the rivals, each with an eviction policy and ample memory.
+func (b *bench) standaloneSpecs(rivals []rival) []peer.Spec {
+	specs := []peer.Spec{b.ours(ourPolicy, "--maxmemory", "2gb")}
+	for _, r := range rivals {
+		s := peer.Redis(r.bin, "--maxmemory", "2gb", "--maxmemory-policy", redisPolicy)
+		s.Name = r.label
+		specs = append(specs, s)
+	}
+	return specs
+}
+
+func (b *bench) headlineStandalone(rivals []rival) error {
+	var sides []*contender
+	for _, s := range b.standaloneSpecs(rivals) {
+		t, err := startStandalone(s)
+		if err != nil {
+			return err
+		}
+		defer t.close()
+		fill := peer.Loader{Key: numbered, Value: peer.Fixed(len(hundredBytes))}
+		if err := fill.Load(t.nodes[0].Addr, 0, manyKeys); err != nil {
+			return err
+		}
+		sides = append(sides, &contender{name: s.Name, t: t})
+	}
+	return b.headlineRows(sides, nil, newWay("localget", 50, 1, 40_000), newWay("localget", 50, 16, 300_000), newWay("set", 50, 16, 300_000))
+}
+
+func (b *bench) headlineReplicated(rivals []rival) error {
+	nodes, err := b.threeNodes(0)
+	if err != nil {
+		return err
+	}
+	defer nodes.close()
+	sides := []*contender{{t: nodes}}
+	for _, r := range rivals {
+		t, err := (&bench{redis: r.bin}).primary(0, "--repl-diskless-sync-delay", "0")
+		if err != nil {
+			return err
+		}
+		defer t.close()
+		sides = append(sides, &contender{name: r.label, t: t})
+	}
+	leads, err := leaders(nodes)
+	if err != nil {
+		return err
+	}
+	return b.headlineRows(sides, leads, newWay("set", 50, 1, 30_000), newWay("set", 50, 16, 200_000))
+}
+
+// headlineRows interleaves the sides for each workload. leads is set if the first side is a cluster.
+func (b *bench) headlineRows(sides []*contender, leads map[string]func(int) bool, ways ...way) error {
+	for _, w := range ways {
+		w.chapter = headlineChapter
+		for _, s := range sides {
+			s.run, s.got = byDrive(aloneDrive(w, s.t.nodes[0].Addr)), [3][]float64{}
+		}
+		if leads != nil {
+			w.where, sides[0].run = ", three nodes", byDrive(clusterDrive(w, leads))
+		}
+		if err := b.pairRows(b.scaled(w), sides); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (b *bench) headlineMemory(rivals []rival) error {
+	var ours float64
+	for i, s := range b.standaloneSpecs(rivals) {
+		each, err := keyBytes(s, 64, false, []int{1_000_000})
+		if err != nil {
+			return err
+		}
+		if i == 0 {
+			ours = each[0]
+			continue
+		}
+		b.report.add(row{Chapter: headlineChapter, What: "Memory per key, 1 M values of 64 B", Unit: bytesPerKey, Ours: ours, Peer: each[0], PeerIs: s.Name})
+	}
+	return nil
+}
+
+// headlineTable returns the generated part of the README, or "" if the chapter has no results.
 func (r *report) headlineTable() string {
-	var b strings.Builder
-	fmt.Fprintf(&b, "| on %d cores | cached | Redis %s |\n|---|--:|--:|\n", r.Machine.Cores, r.Machine.Redis)
-	for _, h := range headline {
-		for _, w := range r.Rows {
-			if w.Chapter == h.chapter && w.What == h.what && w.Unit == h.unit && w.PeerIs == "redis" {
-				fmt.Fprintf(&b, "| %s | %s | %s |\n", h.text, number(w.Ours), number(w.Peer))
-			}
+	t := table{corner: fmt.Sprintf("Measured on %d cores", r.machineOf(headlineChapter).Cores)}
+	for _, w := range r.rowsOf(headlineChapter) {
+		if unit, shown := map[string]string{units[0]: " ops/s", bytesPerKey: " bytes"}[w.Unit]; shown {
+			name := strings.Replace(w.What, "conns", "connections", 1)
+			t.set(name, "cached", number(w.Ours)+unit)
+			t.set(name, "relative to "+w.PeerIs, fmt.Sprintf("%.2f×", w.Ratio))
 		}
 	}
-	return b.String()
-}
-
-// withHeadline puts the table between its marks in README's text.
-func (r *report) withHeadline(readme string) (string, error) {
-	before, rest, begins := strings.Cut(readme, headlineBegins)
-	_, after, ends := strings.Cut(rest, headlineEnds)
-	if !begins || !ends {
-		return "", fmt.Errorf("README.md has no place for the headline figures: %q", headlineBegins)
+	if len(t.rows) == 0 {
+		return ""
 	}
-	return before + headlineBegins + r.headlineTable() + headlineEnds + after, nil
-}
-
-// pages writes the table to out and the headline figures into README, which stands one
-// folder above it.
-func (r *report) pages(out string) error {
-	if err := os.WriteFile(out, []byte(r.markdown()), 0o644); err != nil {
-		return err
-	}
-	for name, chart := range r.charts() {
-		path := filepath.Join(filepath.Dir(out), name)
-		if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
-			return err
-		}
-		if err := os.WriteFile(path, []byte(chart), 0o644); err != nil {
-			return err
-		}
-	}
-	path := filepath.Join(filepath.Dir(out), "..", "README.md")
-	readme, err := os.ReadFile(path)
-	if os.IsNotExist(err) {
-		return nil // a page elsewhere
-	}
-	if err != nil {
-		return err
-	}
-	text, err := r.withHeadline(string(readme))
-	if err != nil {
-		return err
-	}
-	return os.WriteFile(path, []byte(text), 0o644)
-}
-
-// renderAgain writes the pages from what was measured last, with the present goals of the rows of clusters.
-func renderAgain(out string) error {
-	root, err := peer.Root()
-	if err != nil {
-		return err
-	}
-	if !filepath.IsAbs(out) {
-		out = filepath.Join(root, out)
-	}
-	raw, err := os.ReadFile(rawFile(out))
-	if err != nil {
-		return err
-	}
-	r, err := read(raw)
-	if err != nil {
-		return err
-	}
-	for i := range r.Rows {
-		r.Rows[i].aim()
-	}
-	return r.save(out)
-}
-
-func read(raw []byte) (r report, err error) {
-	err = json.Unmarshal(raw, &r)
-	return r, err
+	return t.markdown() + "\nThroughput ratios are medians over paired runs ([method](docs/benchmarks.md#method)). With three nodes, cached waits for a\n" +
+		"majority, while Redis and Valkey replicate asynchronously.\n"
 }

@@ -234,14 +234,14 @@ func (b *bench) reportJoins(label string, ours, theirs []joinRun, rate float64) 
 		}
 		b.report.add(r)
 	}
-	add("from the start of the new node to the first move", "s", func(r *joinRun) float64 { return r.begun.Seconds() }, limit, 5)
-	add(fmt.Sprintf("until it has its share, %d MB (Redis: %d)", ours[0].dataset/1e6, theirs[0].dataset/1e6), "s",
+	add("time to first transfer", "s", func(r *joinRun) float64 { return r.begun.Seconds() }, limit, 5)
+	add(fmt.Sprintf("time to finish, %d MB (Redis: %d)", ours[0].dataset/1e6, theirs[0].dataset/1e6), "s",
 		func(r *joinRun) float64 { return r.done.Seconds() }, nil, 0)
-	add("data moved, from the first move to the last", "MB/s",
+	add("transfer rate", "MB/s",
 		func(r *joinRun) float64 { return float64(r.dataset) / 1e6 / (r.done - r.begun).Seconds() }, floor, 300)
-	add(fmt.Sprintf("p99 of clients before, at %.0f calls a second", rate), "ms", func(r *joinRun) float64 { return r.before.quantile(99) }, nil, 0)
-	add("p99 of clients meanwhile", "ms", func(r *joinRun) float64 { return r.meanwhile.quantile(99) }, nil, 0)
-	add("p99 of clients meanwhile, over before", "x", func(r *joinRun) float64 { return r.meanwhile.quantile(99) / r.before.quantile(99) }, limit, 1.5)
+	add(fmt.Sprintf("client p99 before the join, at %.0f requests per second", rate), "ms", func(r *joinRun) float64 { return r.before.quantile(99) }, nil, 0)
+	add("client p99 during the join", "ms", func(r *joinRun) float64 { return r.meanwhile.quantile(99) }, nil, 0)
+	add("client p99 during the join, relative to before", "x", func(r *joinRun) float64 { return r.meanwhile.quantile(99) / r.before.quantile(99) }, limit, 1.5)
 
 	calls, refused, lost, example := 0, 0, 0, ""
 	for _, r := range ours {
@@ -251,7 +251,7 @@ func (b *bench) reportJoins(label string, ours, theirs []joinRun, rate float64) 
 		example = cmp.Or(example, r.before.odd, r.meanwhile.odd)
 	}
 	for _, r := range []row{
-		{What: fmt.Sprintf("answers with an error, of %d in all runs", calls), Unit: "calls", Ours: float64(refused), Note: example},
+		{What: fmt.Sprintf("error replies, out of %d in all runs", calls), Unit: "calls", Ours: float64(refused), Note: example},
 		{What: "writes lost in all runs", Unit: "keys", Ours: float64(lost)},
 	} {
 		r.Chapter, r.What = "join", label+r.What

@@ -34,12 +34,12 @@ func (b *bench) large() error {
 			}
 			waits[side], times[side] = append(waits[side], ms(wait)), append(times[side], ms(took))
 		}
-		wait := pairedRow("large", c.words[0]+" of 64 MB", "longest wait of others ms", waits)
+		wait := pairedRow("large", c.words[0]+" of 64 MB", "highest probe latency ms", waits)
 		if c.goal > 0 {
 			wait.Target, wait.Met = limit(wait.Ours, c.goal, 0)
 		}
 		b.report.add(wait)
-		b.report.add(pairedRow("large", wait.What, "the command takes ms", times))
+		b.report.add(pairedRow("large", wait.What, "command duration ms", times))
 	}
 	return nil
 }

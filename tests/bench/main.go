@@ -1,8 +1,8 @@
 // Command bench measures cached beside its peers, redis-server and memcached,
 // in one interleaved run on one machine, and writes docs/benchmarks.md and .json.
 //
-//	go run ./tests/bench                    everything, 9 pairs: about two hours
-//	go run ./tests/bench -quick             3 pairs, smaller data: some minutes
+//	go run ./tests/bench                    everything, 9 pairs: about three hours
+//	go run ./tests/bench -quick             3 pairs, smaller data, without steady and failover
 //	go run ./tests/bench -only idle,drift   some chapters; the page keeps the others
 //	go run ./tests/bench -beside OLD        clusters of two builds, for whoever changes something
 //	go run ./tests/bench -render            no measurement: the pages anew from the .json
@@ -10,10 +10,11 @@
 // Delays between servers need root, for network namespaces: the chapters distance and transactions, and
 // some tables of -beside.
 //
-// Each chapter is a file: throughput, families, documents, scripts, idle, perkey, drift, stalls, large, sdk, trace,
+// Each chapter is a file: headline, steady, failover, throughput, families, documents, scripts, idle, perkey, drift, stalls, large, sdk, trace,
 // cluster (with distance), transactions, durable, idlenodes, join, mirrors. A chapter starts the servers it needs and ends them; what it finds are rows of
 // one table, each with our figure, the peer's, and the target if the project
-// has set one.
+// has set one. Results are saved after each chapter. The steady and failover chapters also make
+// the command fail if a limit in fullcache.go is missed.
 package main
 
 import (
@@ -62,6 +63,7 @@ type chapter struct {
 // chapters returns all chapters in the order in which they run and appear on the page.
 func chapters() []chapter {
 	return []chapter{
+		{headlineChapter, (*bench).headline},
 		{"steady", (*bench).steady},
 		{"failover", (*bench).failover},
 		{"throughput", (*bench).throughput},
@@ -109,10 +111,10 @@ func run() error {
 	var render bool
 	flag.IntVar(&b.pairs, "pairs", 0, "interleaved `pairs` of throughput runs; 0: 9, or 3 with -quick")
 	flag.BoolVar(&b.quick, "quick", false, "fewer pairs, fewer keys")
-	flag.StringVar(&only, "only", "", "`chapters` to run, with commas: "+chapterNames())
-	flag.StringVar(&b.out, "out", "docs/benchmarks.md", "`file` of the table; the raw figures go beside it as .json; empty: standard output only")
-	flag.StringVar(&b.cached, "cached", "", "`program` to measure; empty: build ./cmd/cached")
-	flag.StringVar(&b.traces, "traces", cmp.Or(os.Getenv("CACHED_TRACES"), "../shared/traces"), "`folder` of the cache traces, seen from the module")
+	flag.StringVar(&only, "only", "", "comma-separated `chapters` to run: "+chapterNames())
+	flag.StringVar(&b.out, "out", "docs/benchmarks.md", "`file` for the page, with raw results in a .json file next to it; if empty, print the page")
+	flag.StringVar(&b.cached, "cached", "", "`binary` to measure (default: build ./cmd/cached)")
+	flag.StringVar(&b.traces, "traces", cmp.Or(os.Getenv("CACHED_TRACES"), "../shared/traces"), "`directory` of the cache traces, relative to the module")
 	flag.StringVar(&b.report.Note, "note", "", "`text` for the head of the page, such as what else the machine was doing; with -only, for these chapters")
 	flag.StringVar(&pgo, "pgo", "", "measure nothing, and write the profile that cmd/cached is to be built by to this `file`")
 	flag.StringVar(&beside, "beside", "", "write no page, and compare clusters of -cached with those of this `program`; -only takes "+buildTableNames())
@@ -202,6 +204,11 @@ func (b *bench) runChapters(only string) error {
 	if chosen(only, "distance") || chosen(only, "transactions") {
 		if err := checkNamespaces(); err != nil {
 			return fmt.Errorf("%w; or leave out the chapters distance and transactions, with -only", err)
+		}
+	}
+	for name := range strings.SplitSeq(only, ",") {
+		if _, known := sections[name]; !known && only != "" {
+			return fmt.Errorf("unknown chapter %q; choose from %s", name, chapterNames())
 		}
 	}
 	for _, c := range chapters() {

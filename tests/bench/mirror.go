@@ -94,11 +94,11 @@ func (b *bench) mirrors() error {
 		if err != nil {
 			return err
 		}
-		what := "copies on loopback"
+		what := "lag on loopback"
 		if delay > 0 {
-			what = fmt.Sprintf("copies over %d ms each way", delay.Milliseconds())
+			what = fmt.Sprintf("lag with a delay of %d ms each way", delay.Milliseconds())
 		}
-		w := row{Chapter: "mirrors", What: what + ", 5,000 sessions a second, p99", Unit: "ms", Ours: late.quantile(99), Note: fmt.Sprintf("p50 %.0f ms", late.quantile(50))}
+		w := row{Chapter: "mirrors", What: what + ", 5,000 writes per second, p99", Unit: "ms", Ours: late.quantile(99), Note: fmt.Sprintf("p50 %.0f ms", late.quantile(50))}
 		w.Target, w.Met = limit(w.Ours, float64((time.Second + 2*delay).Milliseconds()), 0)
 		b.report.add(w)
 	}
@@ -208,12 +208,12 @@ func (b *bench) apart(r *regions) error {
 	if err != nil {
 		return err
 	}
-	w := row{Chapter: "mirrors", What: fmt.Sprintf("sent after an outage, of %d keys that were changed %d times", keys, mirrorTimes), Unit: "x",
+	w := row{Chapter: "mirrors", What: fmt.Sprintf("transfers per key after the outage, for %d keys that were changed %d times", keys, mirrorTimes), Unit: "x",
 		Ours: float64(after-before) / float64(keys), Note: fmt.Sprintf("in %.1f s", took.Seconds())}
 	w.Target, w.Met = limit(w.Ours, 1.01, 0)
 	b.report.add(w)
 	for i, rss := range peak() {
-		w := row{Chapter: "mirrors", What: "most memory meanwhile of a node that " + []string{"sends", "receives"}[i], Unit: "RSS MiB", Ours: float64(rss) / (1 << 20)}
+		w := row{Chapter: "mirrors", What: "peak memory of a node that " + []string{"sends", "receives"}[i], Unit: "RSS MiB", Ours: float64(rss) / (1 << 20)}
 		w.Target, w.Met = limit(w.Ours, mirrorMemory>>20+24, 0)
 		b.report.add(w)
 	}
@@ -302,7 +302,7 @@ func (b *bench) besideMirror() error {
 	}
 	defer plain.close()
 	w := b.scaled(newWay("set", 50, 16, 300_000))
-	w.chapter, w.where = "unmirrored", ", of keys that are not mirrored"
+	w.chapter, w.where = "unmirrored", ", unmirrored keys"
 	var sides []*contender
 	for _, t := range []trio{r.home, plain} {
 		leads, err := leaders(t)

@@ -52,7 +52,7 @@ func (b *bench) contenders(w way, ours, theirs trio, leads map[string]func(int) 
 	add("", ours, byDrive(clusterDrive(w, leads)))
 	if w.away {
 		w.away = false
-		add("through the leaders", ours, byDrive(clusterDrive(w, leads)))
+		add("direct to the leaders", ours, byDrive(clusterDrive(w, leads)))
 		return all
 	}
 	for _, how := range redisWays(w) {
@@ -152,10 +152,10 @@ var goals = []goal{
 	{what: "SET 100 B, one conn", peer: "redis", unit: units[1], most: 90, alone: true},
 	{what: "SET 100 B, one conn", peer: thenWait, unit: units[0], least: 0.8},
 	{what: "SET 100 B, one conn", peer: withWait, unit: units[0], least: 0.8},
-	{what: "SET 100 B, 50 conns, through a node that leads none of it", peer: "through the leaders", unit: units[0], least: 0.5},
+	{what: "SET 100 B, 50 conns, forwarded", peer: "direct to the leaders", unit: units[0], least: 0.5},
 
 	{what: "MULTI, two SETs of 100 B, EXEC, 50 conns, in two partitions", peer: oneSlot, unit: units[1], most: 3},
-	{what: "EVAL that does two SETs of 100 B, 50 conns, in two partitions", peer: oneSlot, unit: units[1], most: 3},
+	{what: "EVAL with two SETs of 100 B, 50 conns, in two partitions", peer: oneSlot, unit: units[1], most: 3},
 	{what: "MULTI, two SETs of 100 B, EXEC, one conn, 5 ms between nodes, in two partitions", peer: oneSlot, unit: units[0], least: 0.33}, // three round trips
 
 	{what: "SET 100 B, 50 conns, 1 ms between nodes", peer: "redis", unit: units[0], least: 20_000, alone: true},
@@ -165,8 +165,8 @@ var goals = []goal{
 
 	// A write or a script takes 1.1 round trips, Redis's WAIT one. At 1 ms the two cores are the limit.
 	{what: "MULTI, SET 100 B, EXEC, 50 conns, 1 ms between nodes", peer: withWait, unit: units[0], least: 0.8},
-	{what: "EVAL that does SET 100 B, 50 conns, 1 ms between nodes", peer: withWait, unit: units[0], least: 0.8},
-	{what: "EVAL that does SET 100 B, 50 conns, 5 ms between nodes", peer: withWait, unit: units[0], least: 0.9},
+	{what: "EVAL with SET 100 B, 50 conns, 1 ms between nodes", peer: withWait, unit: units[0], least: 0.8},
+	{what: "EVAL with SET 100 B, 50 conns, 5 ms between nodes", peer: withWait, unit: units[0], least: 0.9},
 	{what: "SET 1 KB with full memory, 50 conns, 1 ms between nodes", peer: withWait, unit: units[0], least: 0.6},
 	{what: "RPUSH 100 B, BLPOP, 50 conns, 1 ms between nodes", peer: withWait, unit: units[0], least: 0.4}, // two writes
 }

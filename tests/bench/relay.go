@@ -9,7 +9,7 @@ import (
 )
 
 // relayPeer names the relay in the rows of the page.
-const relayPeer = "a relay that stores nothing"
+const relayPeer = "minimal relay"
 
 // relayCommand is the first argument that makes this program a relay.
 const relayCommand = "relay"

@@ -8,7 +8,7 @@ import (
 // scriptLoads are what clients run most, and what the interpreter alone does; goal is the
 // processor time against Redis's.
 var scriptLoads = []familyLoad{
-	{what: "unlock if it is mine", goal: 1.0, script: "if redis.call('get', KEYS[1]) == ARGV[1] then return redis.call('del', KEYS[1]) else return 0 end",
+	{what: "release a lock if owned", goal: 1.0, script: "if redis.call('get', KEYS[1]) == ARGV[1] then return redis.call('del', KEYS[1]) else return 0 end",
 		command: "1 lock:__rand_int__ token", fill: "MSET" + strings.Repeat(" lock:__rand_int__ token", 10)},
 	{what: "window limiter", goal: 1.0, script: "local n = redis.call('INCR', KEYS[1]) if tonumber(n) == 1 then redis.call('EXPIRE', KEYS[1], ARGV[1]) end " +
 		"if n > tonumber(ARGV[2]) then return 0 end return 1", command: "1 rate:__rand_int__ 10 100"},
@@ -21,7 +21,7 @@ var scriptLoads = []familyLoad{
 
 // parallelLoad is the loop of HSET in scripts that take milliseconds each, on keys of their
 // own: a server that runs them side by side does more of them a second.
-var parallelLoad = familyLoad{what: "loop of 5,000 HSET on a key of its own", goal: 1.2, rate: 1.5,
+var parallelLoad = familyLoad{what: "loop of 5,000 HSET on separate keys", goal: 1.2, rate: 1.5,
 	script: "for i = 1, tonumber(ARGV[1]) do redis.call('HSET', KEYS[1], i % 20, 'value') end return 1", command: "1 hash:__rand_int__ 5000"}
 
 // scripts compares scripts, sixteen at a time, and long ones beside each other.

@@ -51,7 +51,7 @@ func (b *bench) sdk() error {
 		}
 		got[side] = append(got[side], us)
 	}
-	r := pairedRow("sdk", "a hit of GetOrLoad, 64 goroutines", "us a call", got)
+	r := pairedRow("sdk", "GetOrLoad hit, 64 goroutines", "us per call", got)
 	r.PeerIs = "Client.Get"
 	r.Target, r.Met = limit(r.Ratio, 1.05, 0)
 	b.report.add(r)

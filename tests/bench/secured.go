@@ -7,7 +7,7 @@ import (
 )
 
 // inTheClear is the peer of a cluster whose nodes prove a secret to each other.
-const inTheClear = "cached in the clear"
+const inTheClear = "unencrypted cached"
 
 // secured sets a cluster with a secret, whose nodes speak TLS, beside one without.
 func (b *bench) secured(plain trio, leads map[string]func(slot int) bool) error {

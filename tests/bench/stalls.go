@@ -29,7 +29,7 @@ func (b *bench) troubles() []trouble {
 	}
 	var due time.Time
 	return []trouble{
-		{"nothing", nil, func(*peer.Process) error { time.Sleep(3 * time.Second); return nil }},
+		{"no background work", nil, func(*peer.Process) error { time.Sleep(3 * time.Second); return nil }},
 		{fmt.Sprintf("%d M new keys (rehash) at 100 k/s", 2/min(scale, 2)), nil, func(p *peer.Process) error {
 			return peer.Loader{Key: peer.Keys20, Value: small, Depth: 50, Pace: 100_000}.Load(p.Addr, 0, 2_000_000/min(scale, 2))
 		}},
@@ -79,7 +79,7 @@ func (b *bench) stalls() error {
 			b.report.add(w)
 		}
 		if a.longestLoop > 0 {
-			w := row{Chapter: "stalls", What: t.name, Unit: "longest loop turn ms", Ours: a.longestLoop / 1000, Note: "thread CPU time, as INFO says"}
+			w := row{Chapter: "stalls", What: t.name, Unit: "longest iteration ms", Ours: a.longestLoop / 1000, Note: "thread CPU time, as INFO says"}
 			w.Target, w.Met = limit(w.Ours, 1, 0)
 			b.report.add(w)
 		}

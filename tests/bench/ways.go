@@ -19,24 +19,25 @@ type operation struct {
 }
 
 var operations = map[string]operation{
-	"set": {what: "SET 100 B", request: func(key string) [][]string { return [][]string{{"SET", key, hundredBytes}} }},
-	"get": {what: "GET 100 B", suffix: ", linearizable", request: func(key string) [][]string { return [][]string{{"GET", key}} }},
+	"set":      {what: "SET 100 B", request: func(key string) [][]string { return [][]string{{"SET", key, hundredBytes}} }},
+	"get":      {what: "GET 100 B", suffix: ", linearizable", request: func(key string) [][]string { return [][]string{{"GET", key}} }},
+	"localget": {what: "GET 100 B", request: func(key string) [][]string { return [][]string{{"GET", key}} }},
 	"exec": {what: "MULTI, SET 100 B, EXEC", replies: 4, request: func(key string) [][]string {
 		return [][]string{{"MULTI"}, {"SET", key, hundredBytes}, {"EXEC"}}
 	}},
 	"exec2": {what: "MULTI, two SETs of 100 B, EXEC", replies: 6, request: func(key string) [][]string {
 		return [][]string{{"MULTI"}, {"SET", key, hundredBytes}, {"SET", "{" + key + "}:2", hundredBytes}, {"EXEC"}}
 	}},
-	"eval": {what: "EVAL that does SET 100 B", request: func(key string) [][]string {
+	"eval": {what: "EVAL with SET 100 B", request: func(key string) [][]string {
 		return [][]string{{"EVAL", "return redis.call('SET', KEYS[1], ARGV[1])", "1", key, hundredBytes}}
 	}},
-	"evalget": {what: "4 GETs and an EVAL that does SET 100 B", request: func(key string) [][]string {
+	"evalget": {what: "4 GETs and an EVAL with SET 100 B", request: func(key string) [][]string {
 		if protocol.Slot([]byte(key))%5 == 0 {
 			return [][]string{{"EVAL", "return redis.call('SET', KEYS[1], ARGV[1])", "1", key, hundredBytes}}
 		}
 		return [][]string{{"GET", key}}
 	}},
-	"eval2": {what: "EVAL that does two SETs of 100 B", request: func(key string) [][]string {
+	"eval2": {what: "EVAL with two SETs of 100 B", request: func(key string) [][]string {
 		return [][]string{{"EVAL", "redis.call('SET', KEYS[1], ARGV[1]) return redis.call('SET', KEYS[2], ARGV[1])", "2", key, "{" + key + "}:2", hundredBytes}}
 	}},
 	"blpop": {what: "RPUSH 100 B, BLPOP", replies: 4, request: func(key string) [][]string {
@@ -114,7 +115,7 @@ func (w way) name() string {
 		s += ", " + grouped(strconv.Itoa(w.keys)) + " keys"
 	}
 	if w.away {
-		s += ", through a node that leads none of it"
+		s += ", forwarded"
 	}
 	s += op.suffix
 	if w.delay > 0 {
@@ -155,8 +156,8 @@ func aloneDrive(w way, addr string) *drive { return redisDrive(w, addr, "") }
 
 // The ways to write to Redis beside the asynchronous one.
 const (
-	thenWait = "redis, then WAIT 1"       // when the SET has been answered
-	withWait = "redis, WAIT 1 sent along" // in the same write
+	thenWait = "redis, then WAIT 1"      // when the SET has been answered
+	withWait = "redis, pipelined WAIT 1" // in the same write
 )
 
 func waits(how string) bool { return how == thenWait || how == withWait }

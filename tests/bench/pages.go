@@ -1,0 +1,87 @@
+package main
+
+import (
+	"encoding/json"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/cachedserver/cached/tests/peer"
+)
+
+const (
+	headlineBegins = "<!-- headline figures: go run ./tests/bench -render -->\n"
+	headlineEnds   = "<!-- end of headline figures -->"
+)
+
+// withHeadline puts the table between its marks in README's text.
+func (r *report) withHeadline(readme string) (string, error) {
+	before, rest, begins := strings.Cut(readme, headlineBegins)
+	_, after, ends := strings.Cut(rest, headlineEnds)
+	if !begins || !ends {
+		return "", fmt.Errorf("README.md has no place for the headline figures: %q", headlineBegins)
+	}
+	if r.headlineTable() == "" {
+		return readme, nil
+	}
+	return before + headlineBegins + r.headlineTable() + headlineEnds + after, nil
+}
+
+// pages writes the table to out and the headline figures into README, which stands one
+// folder above it.
+func (r *report) pages(out string) error {
+	if err := os.WriteFile(out, []byte(r.markdown()), 0o644); err != nil {
+		return err
+	}
+	for name, chart := range r.charts() {
+		path := filepath.Join(filepath.Dir(out), name)
+		if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
+			return err
+		}
+		if err := os.WriteFile(path, []byte(chart), 0o644); err != nil {
+			return err
+		}
+	}
+	path := filepath.Join(filepath.Dir(out), "..", "README.md")
+	readme, err := os.ReadFile(path)
+	if os.IsNotExist(err) {
+		return nil // a page elsewhere
+	}
+	if err != nil {
+		return err
+	}
+	text, err := r.withHeadline(string(readme))
+	if err != nil {
+		return err
+	}
+	return os.WriteFile(path, []byte(text), 0o644)
+}
+
+// renderAgain writes the pages from what was measured last, with the present goals of the rows of clusters.
+func renderAgain(out string) error {
+	root, err := peer.Root()
+	if err != nil {
+		return err
+	}
+	if !filepath.IsAbs(out) {
+		out = filepath.Join(root, out)
+	}
+	raw, err := os.ReadFile(rawFile(out))
+	if err != nil {
+		return err
+	}
+	r, err := read(raw)
+	if err != nil {
+		return err
+	}
+	for i := range r.Rows {
+		r.Rows[i].aim()
+	}
+	return r.save(out)
+}
+
+func read(raw []byte) (r report, err error) {
+	err = json.Unmarshal(raw, &r)
+	return r, err
+}
