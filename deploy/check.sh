@@ -17,7 +17,7 @@ have() {
     PATH="$PATH:$tools/$1/bin"
     return
   fi
-  echo "deploy: $1 is not here: its check is left out"
+  echo "deploy: $1 is not installed; skipping its check"
   return 1
 }
 

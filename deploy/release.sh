@@ -1,10 +1,10 @@
 #!/usr/bin/env bash
-# Writes to dist/ what a release of the last commit consists of: an archive for each system, Debian
-# packages, the list of the modules in each program (CycloneDX), and SHA256SUMS. The same commit
-# gives the same bytes with the same version of Go. Needs GNU tar; packages need dpkg-deb.
+# Builds a release of the last commit in dist/: an archive per platform, Debian packages, a software
+# bill of materials per binary (CycloneDX), and SHA256SUMS. The output is reproducible with the same
+# Go version. Requires GNU tar, and dpkg-deb for the packages.
 #
-#   TARGETS   systems, "linux/amd64 linux/arm64 darwin/amd64 darwin/arm64" if not set
-#   TAG       the release's tag, which has to fit the program's version
+#   TARGETS   platforms (default "linux/amd64 linux/arm64 darwin/amd64 darwin/arm64")
+#   TAG       the release tag, which must match server.Version
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
@@ -37,7 +37,7 @@ go build -pgo=off -o "$work/cached" ./cmd/cached
 "$work/cached" completion bash >"$work/common/completion/cached.bash"
 "$work/cached" completion zsh >"$work/common/completion/_cached"
 "$work/cached" completion fish >"$work/common/completion/cached.fish"
-cp LICENSE README.md CHANGELOG.md "$work/common/"
+cp LICENSE "$work/common/"
 
 # licenses writes the terms of all that is linked into the program, as they demand.
 licenses() {
@@ -65,8 +65,7 @@ for target in "${targets[@]}"; do
   echo "release: $name"
   cp -r "$work/common" "$work/$name"
   GOOS="$system" GOARCH="$arch" go build -ldflags='-s -w' -o "$work/$name/cached" ./cmd/cached
-  tar -C "$work" --sort=name --owner=0 --group=0 --numeric-owner --mtime="@$SOURCE_DATE_EPOCH" \
-    --format=ustar -cf - "$name" | gzip -9n >"$dist/$name.tar.gz"
+  deploy/archive.sh "$work/$name" "$dist"
   "$work/cyclonedx-gomod" bin -json -noserial -notimestamp -std -version "v$version" \
     -output "$dist/$name.cdx.json" "$work/$name/cached" 2>"$work/log" || { cat "$work/log" >&2; exit 1; }
   if [ "$system" = linux ] && command -v dpkg-deb >/dev/null; then

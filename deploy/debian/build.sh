@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
-# build.sh VERSION ARCHITECTURE FILES OUT makes a Debian package of the files of a release's
-# archive. SOURCE_DATE_EPOCH sets the time of all that is in it.
+# Usage: build.sh VERSION ARCHITECTURE FILES OUT
+# Builds a Debian package in OUT from the manual and the release files in the directory FILES.
+# SOURCE_DATE_EPOCH sets the timestamps.
 set -euo pipefail
 version="$1" arch="$2" files="$3" out="$4"
 here="$(cd "$(dirname "$0")" && pwd)"
@@ -18,17 +19,18 @@ install -Dm644 "$files/completion/cached.fish" "$tree/usr/share/fish/vendor_comp
 install -Dm644 "$here/lintian-overrides" "$tree/usr/share/lintian/overrides/cached"
 install -d "$tree/usr/share/man/man1" "$tree/usr/share/doc/cached"
 gzip -9nc "$files/cached.1" >"$tree/usr/share/man/man1/cached.1.gz"
-gzip -9nc "$files/CHANGELOG.md" >"$tree/usr/share/doc/cached/CHANGELOG.md.gz"
+"$here/../manual.sh" "$tree/usr/share/doc/cached"
+gzip -9nc "$tree/usr/share/doc/cached/CHANGELOG.md" >"$tree/usr/share/doc/cached/CHANGELOG.md.gz"
 gzip -9nc "$files/THIRD-PARTY-LICENSES" >"$tree/usr/share/doc/cached/THIRD-PARTY-LICENSES.gz"
 {
-  printf 'cached comes from https://github.com/cachedserver/cached under these terms:\n\n'
+  printf 'cached (https://github.com/cachedserver/cached) is distributed under this license:\n\n'
   cat "$files/LICENSE"
-  printf '\nThe terms of the modules that are linked into it are in THIRD-PARTY-LICENSES.gz.\n'
+  printf '\nThe licenses of its dependencies are in THIRD-PARTY-LICENSES.gz.\n'
 } >"$tree/usr/share/doc/cached/copyright"
 gzip -9nc >"$tree/usr/share/doc/cached/changelog.gz" <<END
 cached ($version) stable; urgency=medium
 
-  * CHANGELOG.md.gz says what has changed.
+  * See CHANGELOG.md.gz for the list of changes.
 
  -- $(sed -n 's/^Maintainer: //p' "$here/control")  $(date -R -u -d "@$SOURCE_DATE_EPOCH")
 END

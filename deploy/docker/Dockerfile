@@ -1,4 +1,4 @@
-# An image of the program alone: about 25 MB, no shell, an ordinary user.
+# A minimal image of about 25 MB. It has no shell and runs as a non-root user.
 #
 #   docker build -f deploy/docker/Dockerfile -t cached .
 #   docker run -p 6379:6379 -e CACHED_REQUIREPASS=secret cached
@@ -19,8 +19,8 @@ COPY LICENSE /
 USER 65532:65532
 WORKDIR /data
 VOLUME /data
-# Who may connect is decided by the ports that are published. Without a password cached refuses
-# other machines: set CACHED_REQUIREPASS or CACHED_REQUIREPASS_FILE.
+# Listen on all interfaces; the published ports control access. cached requires a password
+# for this, so set CACHED_REQUIREPASS or CACHED_REQUIREPASS_FILE.
 ENV CACHED_BIND=0.0.0.0 CACHED_DIR=/data
 EXPOSE 6379 7379 9121 16379
 STOPSIGNAL SIGTERM

@@ -9,7 +9,7 @@ x-node: &node
   build:
     context: ../..
     dockerfile: deploy/docker/Dockerfile
-  # The same line on all: none of them is the first.
+  # All nodes use the same command and can start in any order.
   command: ["--join", "node-1,node-2,node-3", "--bootstrap-expect", "3"]
   environment:
     CACHED_REQUIREPASS: ${CACHED_PASSWORD:?set CACHED_PASSWORD}

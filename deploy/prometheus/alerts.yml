@@ -1,5 +1,5 @@
-# Alerts for a cluster of cached, those of docs/operations.md. Each node tells what it knows, so
-# an alert about the cluster comes from every node that sees the fault: group them by alertname.
+# Alerts for a cached cluster; see docs/operations.md. Every node reports its own view, so a
+# cluster-wide problem fires on several nodes. Group the alerts by alertname.
 #
 # promtool test rules alerts_test.yml
 groups:
@@ -11,8 +11,8 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "{{ $value }} partitions have no leader, says {{ $labels.instance }}: their keys are not served"
-          remedy: "cached status names the nodes that are missing. Start them again, with their folders."
+          summary: "{{ $value }} partitions have no leader according to {{ $labels.instance }}; their keys are unavailable"
+          remedy: "Run `cached status` to find the missing nodes, and restart them with their data directories."
           runbook_url: https://github.com/cachedserver/cached/blob/main/docs/operations.md#quorum-loss
 
       - alert: CachedMetaWithoutLeader
@@ -21,8 +21,8 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "The meta group has no leader, says {{ $labels.instance }}: no node can join or be replaced, and no setting changed"
-          remedy: "cached status names the voters that do not answer. Start them again, with their folders."
+          summary: "The metadata group has no leader according to {{ $labels.instance }}; nodes cannot join or be replaced, and shared settings cannot be changed"
+          remedy: "Run `cached status` to find the unreachable voters, and restart them with their data directories."
           runbook_url: https://github.com/cachedserver/cached/blob/main/docs/operations.md#quorum-loss
 
       - alert: CachedCopiesMissing
@@ -31,8 +31,8 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "A partition has only {{ $value }} replicas, says {{ $labels.instance }}: fewer losses would be survived"
-          remedy: "Start the nodes that are down, or new ones. cached remove NODE --dead has the replicas of one that is lost for good made elsewhere."
+          summary: "A partition has only {{ $value }} replicas according to {{ $labels.instance }}; fault tolerance is reduced"
+          remedy: "Restart the failed nodes or add new ones. If a node is permanently lost, run `cached remove NODE --dead` to recreate its replicas on other nodes."
           runbook_url: https://github.com/cachedserver/cached/blob/main/docs/operations.md#drain-remove-replace
 
       - alert: CachedNodeSilent
@@ -41,8 +41,8 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.instance }} hears of only {{ $value }} nodes of its cluster"
-          remedy: "cached nodes names those that are silent. Start them again, or take them out: cached remove NODE."
+          summary: "{{ $labels.instance }} can reach only {{ $value }} nodes of its cluster"
+          remedy: "Run `cached nodes` to find the unreachable nodes. Restart them, or remove them with `cached remove NODE`."
           runbook_url: https://github.com/cachedserver/cached/blob/main/docs/operations.md#drain-remove-replace
 
       - alert: CachedPartitionsLost
@@ -50,8 +50,8 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "Partitions were recreated, empty, says {{ $labels.instance }}: their keys are lost"
-          remedy: "The log says which, and why. Fill the cache again, or import the last snapshot: cached import-rdb."
+          summary: "Partitions restarted empty according to {{ $labels.instance }}; their keys were lost"
+          remedy: "The log names the partitions and the cause. Let the application refill the cache or, if you have a backup from `cached backup`, run `cached restore DIR --missing`. Set `appendonly yes` to keep data across a full restart."
           runbook_url: https://github.com/cachedserver/cached/blob/main/docs/operations.md#quorum-loss
 
       - alert: CachedReplicasDiffered
@@ -60,7 +60,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.instance }} found replicas of a partition with different contents"
-          remedy: "Please report it, with the line of the log. The replica that differed from a majority is filled again."
+          remedy: "Report this as a bug and include the log message. A replica that differs from the majority is resynced automatically."
           runbook_url: https://github.com/cachedserver/cached/blob/main/docs/operations.md#what-the-log-says
 
       - alert: CachedFollowersBehind
@@ -69,8 +69,8 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $value }} replicas do not catch up with {{ $labels.instance }}"
-          remedy: "cached partitions shows whose they are, and their lag: that node is slow, overloaded or badly connected."
+          summary: "{{ $value }} replicas are lagging behind their leader on {{ $labels.instance }}"
+          remedy: "Run `cached partitions` to find the lagging node, then check its CPU, disk and network."
           runbook_url: https://github.com/cachedserver/cached/blob/main/docs/operations.md#what-the-log-says
 
       - alert: CachedClockOff
@@ -79,19 +79,19 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "The clock of {{ $labels.instance }} is off by {{ printf \"%.2f\" $value }} s: at half a second the node leads nothing any more"
-          remedy: "Set the clock right, and see why it is not kept so (chrony, systemd-timesyncd)."
+          summary: "The clock of {{ $labels.instance }} is off by {{ printf \"%.2f\" $value }} s; at 0.5 s the node gives up leadership"
+          remedy: "Correct the clock and check time synchronization (chrony or systemd-timesyncd)."
           runbook_url: https://github.com/cachedserver/cached/blob/main/docs/operations.md#what-the-log-says
 
-      # A restart brings some elections; only those that go on are a fault.
+      # A restart causes a few elections, so alert only if they continue.
       - alert: CachedElectionsGoOn
         expr: increase(cached_cluster_elections_won_total[10m]) > 0
         for: 20m
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.instance }} wins elections again and again: leaders are lost though nobody restarts nodes"
-          remedy: "Look for nodes that hang or are short of CPU, and for links that break: the log names nodes that are not reached."
+          summary: "{{ $labels.instance }} keeps winning elections; leadership is unstable"
+          remedy: "Check for hung nodes, CPU starvation and network failures. The log names the unreachable nodes."
           runbook_url: https://github.com/cachedserver/cached/blob/main/docs/operations.md#what-the-log-says
 
       - alert: CachedCommandsForwarded
@@ -101,7 +101,7 @@ groups:
           severity: info
         annotations:
           summary: "{{ $labels.instance }} forwards most commands to other nodes"
-          remedy: "Clients of Redis Cluster ask the right node at once, and save the hop."
+          remedy: "Use a Redis Cluster client, which sends each command directly to the leader and saves a network hop."
           runbook_url: https://github.com/cachedserver/cached/blob/main/docs/cluster-clients.md
 
       - alert: CachedStrangersOnBus
@@ -109,6 +109,6 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.instance }} refused connections at its bus port"
-          remedy: "Another cluster, or somebody else, connects. The log has the addresses; bus-port-allow keeps them out."
+          summary: "{{ $labels.instance }} refused connections on its bus port"
+          remedy: "Another cluster or an unauthenticated peer is connecting. Find its address in the log, and restrict access with `bus-port-allow`."
           runbook_url: https://github.com/cachedserver/cached/blob/main/docs/security.md#between-nodes

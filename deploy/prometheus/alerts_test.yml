@@ -19,8 +19,8 @@ tests:
               severity: critical
               instance: bad
             exp_annotations:
-              summary: "3 partitions have no leader, says bad: their keys are not served"
-              remedy: "cached status names the nodes that are missing. Start them again, with their folders."
+              summary: "3 partitions have no leader according to bad; their keys are unavailable"
+              remedy: "Run `cached status` to find the missing nodes, and restart them with their data directories."
               runbook_url: https://github.com/cachedserver/cached/blob/main/docs/operations.md#quorum-loss
 
   - interval: 10s
@@ -39,8 +39,8 @@ tests:
               severity: critical
               instance: bad
             exp_annotations:
-              summary: "The meta group has no leader, says bad: no node can join or be replaced, and no setting changed"
-              remedy: "cached status names the voters that do not answer. Start them again, with their folders."
+              summary: "The metadata group has no leader according to bad; nodes cannot join or be replaced, and shared settings cannot be changed"
+              remedy: "Run `cached status` to find the unreachable voters, and restart them with their data directories."
               runbook_url: https://github.com/cachedserver/cached/blob/main/docs/operations.md#quorum-loss
 
   - interval: 10s
@@ -63,8 +63,8 @@ tests:
               severity: warning
               instance: bad
             exp_annotations:
-              summary: "A partition has only 2 replicas, says bad: fewer losses would be survived"
-              remedy: "Start the nodes that are down, or new ones. cached remove NODE --dead has the replicas of one that is lost for good made elsewhere."
+              summary: "A partition has only 2 replicas according to bad; fault tolerance is reduced"
+              remedy: "Restart the failed nodes or add new ones. If a node is permanently lost, run `cached remove NODE --dead` to recreate its replicas on other nodes."
               runbook_url: https://github.com/cachedserver/cached/blob/main/docs/operations.md#drain-remove-replace
 
   - interval: 10s
@@ -87,8 +87,8 @@ tests:
               severity: warning
               instance: bad
             exp_annotations:
-              summary: "bad hears of only 2 nodes of its cluster"
-              remedy: "cached nodes names those that are silent. Start them again, or take them out: cached remove NODE."
+              summary: "bad can reach only 2 nodes of its cluster"
+              remedy: "Run `cached nodes` to find the unreachable nodes. Restart them, or remove them with `cached remove NODE`."
               runbook_url: https://github.com/cachedserver/cached/blob/main/docs/operations.md#drain-remove-replace
 
   - interval: 10s
@@ -107,8 +107,8 @@ tests:
               severity: critical
               instance: bad
             exp_annotations:
-              summary: "Partitions were recreated, empty, says bad: their keys are lost"
-              remedy: "The log says which, and why. Fill the cache again, or import the last snapshot: cached import-rdb."
+              summary: "Partitions restarted empty according to bad; their keys were lost"
+              remedy: "The log names the partitions and the cause. Let the application refill the cache or, if you have a backup from `cached backup`, run `cached restore DIR --missing`. Set `appendonly yes` to keep data across a full restart."
               runbook_url: https://github.com/cachedserver/cached/blob/main/docs/operations.md#quorum-loss
 
   - interval: 10s
@@ -128,7 +128,7 @@ tests:
               instance: bad
             exp_annotations:
               summary: "bad found replicas of a partition with different contents"
-              remedy: "Please report it, with the line of the log. The replica that differed from a majority is filled again."
+              remedy: "Report this as a bug and include the log message. A replica that differs from the majority is resynced automatically."
               runbook_url: https://github.com/cachedserver/cached/blob/main/docs/operations.md#what-the-log-says
 
   - interval: 10s
@@ -147,8 +147,8 @@ tests:
               severity: warning
               instance: bad
             exp_annotations:
-              summary: "4 replicas do not catch up with bad"
-              remedy: "cached partitions shows whose they are, and their lag: that node is slow, overloaded or badly connected."
+              summary: "4 replicas are lagging behind their leader on bad"
+              remedy: "Run `cached partitions` to find the lagging node, then check its CPU, disk and network."
               runbook_url: https://github.com/cachedserver/cached/blob/main/docs/operations.md#what-the-log-says
 
   - interval: 10s
@@ -167,8 +167,8 @@ tests:
               severity: warning
               instance: bad
             exp_annotations:
-              summary: "The clock of bad is off by 0.30 s: at half a second the node leads nothing any more"
-              remedy: "Set the clock right, and see why it is not kept so (chrony, systemd-timesyncd)."
+              summary: "The clock of bad is off by 0.30 s; at 0.5 s the node gives up leadership"
+              remedy: "Correct the clock and check time synchronization (chrony or systemd-timesyncd)."
               runbook_url: https://github.com/cachedserver/cached/blob/main/docs/operations.md#what-the-log-says
 
   - interval: 10s
@@ -187,8 +187,8 @@ tests:
               severity: warning
               instance: bad
             exp_annotations:
-              summary: "bad wins elections again and again: leaders are lost though nobody restarts nodes"
-              remedy: "Look for nodes that hang or are short of CPU, and for links that break: the log names nodes that are not reached."
+              summary: "bad keeps winning elections; leadership is unstable"
+              remedy: "Check for hung nodes, CPU starvation and network failures. The log names the unreachable nodes."
               runbook_url: https://github.com/cachedserver/cached/blob/main/docs/operations.md#what-the-log-says
 
   - interval: 10s
@@ -212,7 +212,7 @@ tests:
               instance: bad
             exp_annotations:
               summary: "bad forwards most commands to other nodes"
-              remedy: "Clients of Redis Cluster ask the right node at once, and save the hop."
+              remedy: "Use a Redis Cluster client, which sends each command directly to the leader and saves a network hop."
               runbook_url: https://github.com/cachedserver/cached/blob/main/docs/cluster-clients.md
 
   - interval: 10s
@@ -231,6 +231,6 @@ tests:
               severity: warning
               instance: bad
             exp_annotations:
-              summary: "bad refused connections at its bus port"
-              remedy: "Another cluster, or somebody else, connects. The log has the addresses; bus-port-allow keeps them out."
+              summary: "bad refused connections on its bus port"
+              remedy: "Another cluster or an unauthenticated peer is connecting. Find its address in the log, and restrict access with `bus-port-allow`."
               runbook_url: https://github.com/cachedserver/cached/blob/main/docs/security.md#between-nodes

@@ -1,4 +1,4 @@
-# An example: what Prometheus needs to watch three nodes.
+# Example Prometheus configuration for three nodes.
 rule_files:
   - alerts.yml
 

@@ -1,32 +1,32 @@
-# Pods, each a node of the cluster. More than one: the first start waits for all of them.
+# Number of pods, each running one node. The cluster forms once all of them have started.
 nodes: 3
 
 image:
   repository: ghcr.io/cachedserver/cached
-  tag: "" # the chart's appVersion
+  tag: "" # defaults to the chart's appVersion
   pullPolicy: IfNotPresent
 
 auth:
-  # Password of the default user. Empty: one is made at the first install and kept.
+  # Password of the default user. If empty, one is generated on install and kept across upgrades.
   password: ""
-  # A secret that you have made, with the key "password".
+  # Name of an existing Secret with the key "password".
   existingSecret: ""
 
-# Further settings of cached, as in cached.conf: {maxmemory-policy: allkeys-lru}
+# Additional cached settings, for example {maxmemory-policy: allkeys-lru}
 settings: {}
 
 resources:
   requests: {cpu: 500m, memory: 1Gi}
-  limits: {memory: 1Gi} # maxmemory is a share of it
+  limits: {memory: 1Gi} # maxmemory is derived from this limit
 
-# What a node must remember to come back as the same one, and the values with appendonly.
+# Volume for the node's identity and cluster metadata and, with appendonly, its data.
 storage:
   size: 2Gi
-  className: "" # the cluster's default
+  className: "" # defaults to the cluster's default storage class
 
-# How long a node that ends may take to hand over what it holds.
+# Time allowed for a stopping node to hand over its partitions.
 drainSeconds: 30
-# How long it serves on until nobody sends it new clients. Needs Kubernetes 1.30; 0 before.
+# Time a stopping pod keeps serving while it is removed from the Service. Set to 0 before Kubernetes 1.30.
 stopDelaySeconds: 5
 
 service:
