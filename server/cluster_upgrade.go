@@ -18,13 +18,14 @@ import (
 var (
 	_ = [1]struct{}{}[command.Redis8-meta.FeatureRedis8]
 	_ = [1]struct{}{}[command.Release3-meta.FeatureRelease3]
+	_ = [1]struct{}{}[command.Release4-meta.FeatureRelease4]
 )
 
 // checkUpgraded refuses a command, or options of it, that nodes of an earlier release do not know,
 // as long as the cluster has such nodes. Their answers would depend on who leads the key.
 func (srv *Server) checkUpgraded(cmd *command.Command, args [][]byte) error {
 	node := srv.Node()
-	if node == nil || node.Feature() >= meta.FeatureRelease3 {
+	if node == nil || node.Feature() >= command.LatestFeature {
 		return nil
 	}
 	needs := cmd.Recent(args)

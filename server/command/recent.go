@@ -12,6 +12,9 @@ const (
 	Redis8   = 4 // compare and set, MSETEX, INCREX
 	Release3 = 5 // all others that Redis and Valkey have brought since 7.2
 	Release4 = 6 // mirrors
+
+	// LatestFeature is the highest version that any command requires.
+	LatestFeature = Release4
 )
 
 // since is for Recent of a command that is new as a whole.
