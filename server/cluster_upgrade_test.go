@@ -10,9 +10,11 @@ import (
 
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/config"
+	"github.com/cachedserver/cached/tests/suite"
 )
 
 func TestNewCommandsWaitForRollingUpgrade(t *testing.T) {
+	suite.Long(t)
 	introduced := map[string]uint32{
 		"DELIFEQ k v":         command.Redis8,
 		"BITOP ONE {k}a {k}b": command.Release3,
