@@ -1,15 +1,15 @@
 package main
 
 import (
+	"errors"
 	"fmt"
-	"math"
 	"os"
 	"slices"
 	"strings"
 	"time"
 )
 
-// The failover run is divided into intervals with equal numbers of requests. Events happen at the start of an interval.
+// The failover run is divided into intervals of equal length. Events happen at the start of an interval.
 const (
 	intervals       = 60
 	warmInterval    = 20
@@ -74,10 +74,8 @@ type failoverRun struct {
 
 // failover measures the hit ratio over time, and kills and restarts a cluster node in the middle.
 func (b *bench) failover() error {
-	duration := b.full.duration
-	batches := int(math.Round(duration.Seconds() * float64(b.full.rate) / intervals / batchSize))
-	if batches < 1 {
-		return fmt.Errorf("-duration %v at -rate %d gives too few requests; raise either", duration, b.full.rate)
+	if b.full.duration <= 0 || b.full.rate <= 0 {
+		return errors.New("-duration and -rate must be positive")
 	}
 	name, _, _ := strings.Cut(b.full.workloads, ",")
 	w, err := loadWorkload(name, b.traces, b.full.maxmemory())
@@ -106,7 +104,7 @@ func (b *bench) failover() error {
 		run.deployments = append(run.deployments, d)
 	}
 	run.cluster = run.deployments[1]
-	if err := run.replay(batches); err != nil {
+	if err := run.replay(b.full.duration); err != nil {
 		return err
 	}
 	b.report.Failover = &run.result
@@ -114,13 +112,15 @@ func (b *bench) failover() error {
 	return nil
 }
 
-func (f *failoverRun) replay(batchesPerInterval int) error {
+// replay runs for the given duration. If a deployment cannot keep up, the rate drops for all of them.
+func (f *failoverRun) replay(duration time.Duration) error {
 	f.start, f.result.Series = time.Now(), make([]hitSeries, len(f.deployments))
 	for interval := range intervals {
 		if err := f.beginInterval(interval); err != nil {
 			return f.cluster.withLogs(err)
 		}
-		for i := range batchesPerInterval {
+		end := f.start.Add(duration * time.Duration(interval+1) / intervals)
+		for i := 0; i == 0 || time.Now().Before(end); i++ {
 			if err := f.batch(interval == killInterval && i == 0); err != nil {
 				return err
 			}
@@ -198,5 +198,5 @@ func (f *failoverRun) endInterval() {
 		f.result.Series[i].Intervals = append(f.result.Series[i].Intervals, percent)
 		progress = append(progress, fmt.Sprintf("%s %s %.1f %%", d.result.Label, d.result.Policy, percent))
 	}
-	say("%5.0f s: %s; %d cluster errors %s", elapsed, strings.Join(progress, ", "), f.cluster.client.errors, f.cluster.client.firstError)
+	say("%5.0f s, %d GETs: %s; %d cluster errors %s", elapsed, f.result.Requests, strings.Join(progress, ", "), f.cluster.client.errors, f.cluster.client.firstError)
 }
