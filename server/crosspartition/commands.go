@@ -145,8 +145,7 @@ func packValue(db *store.DB, key []byte, v store.Value) []byte {
 		return append(head(formString), v.Bytes()...)
 	}
 	b := head(formDump)
-	it, kind, _ := db.ReadItem(key)
-	return append(b, rdb.AppendPayload(nil, kind, it)...)
+	return append(b, rdb.AppendPayload(nil, v.Kind(), db.ItemOf(v))...)
 }
 
 // pack is the value that a key has in the runner's keyspace, for another partition.

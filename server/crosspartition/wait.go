@@ -101,8 +101,7 @@ func hasFor(c *command.Call, key, group []byte, kind store.Kind) bool {
 	if !found || v.Kind() != kind {
 		return true
 	}
-	it, _, _ := c.DB.ReadItem(key)
-	s := value.OpenStream(it, nil)
+	s := value.OpenStream(c.DB.ItemOf(v), nil)
 	g, there := s.Group(group)
 	return !there || s.Len() > 0 && s.Top().Compare(g.Last) > 0
 }
@@ -110,8 +109,8 @@ func hasFor(c *command.Call, key, group []byte, kind store.Kind) bool {
 // lastID replies the ID behind which entries are new.
 func lastID(c *command.Call) {
 	last := value.StreamID{}
-	if it, kind, found := c.DB.ReadItem(c.Args[1]); found && kind == store.Stream {
-		s := value.OpenStream(it, nil)
+	if v, found := c.DB.Peek(c.Args[1]); found && v.Kind() == store.Stream {
+		s := value.OpenStream(c.DB.ItemOf(v), nil)
 		last = s.Last()
 	}
 	c.Out.Bulk(last.Append(nil))

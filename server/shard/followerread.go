@@ -66,7 +66,7 @@ func (l *Log) readStale(c *engine.Call) bool {
 }
 
 // lookStale is readStale by the given way of the engine's, which may say no itself.
-func (l *Log) lookStale(c *engine.Call, look func(*engine.Engine, *engine.Call) bool) bool {
+func (l *Log) lookStale(c *engine.Call, look func(*engine.Engine, *engine.Call) bool) (done bool) {
 	c.Keys = c.Cmd.KeysOf(c.Args, c.Keys[:0])
 	if len(c.Keys) == 0 {
 		return false
@@ -85,6 +85,8 @@ func (l *Log) lookStale(c *engine.Call, look func(*engine.Engine, *engine.Call) 
 	}
 	defer func() { c.Now = now }()
 	mark, keys := c.Out.Mark(), append([][]byte(nil), c.Keys...)
+	c.DB.BeginLookups()
+	defer func() { c.DB.EndLookups(done) }()
 	if !look(l.engine, c) {
 		c.Out.Truncate(mark)
 		return false

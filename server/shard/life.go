@@ -66,7 +66,10 @@ func (pt *partition) quick(b *batch) bool {
 	pt.prepare(r, b)
 	c := &r.call
 	c.Cmd, c.Args, c.Rand = cmd, r.args, command.NewRand(l.seed.Add(seedStep))
-	if !l.engine.Quick(c) || pt.gate.Load() != gate || !l.cluster.LeaseHolds(pt.p) {
+	c.DB.BeginLookups()
+	done := l.engine.Quick(c) && pt.gate.Load() == gate && l.cluster.LeaseHolds(pt.p)
+	c.DB.EndLookups(done)
+	if !done {
 		r.out.Reset(nil)
 		return false
 	}

@@ -112,6 +112,8 @@ func (pt *partition) apply(e *entry, pr *proposal) {
 	switch e.kind {
 	case kindBatches:
 		pt.begin(e)
+		pt.call.DB.MuteLookups(pr == nil) // only the proposer counts hits and misses
+		defer pt.call.DB.MuteLookups(false)
 		pt.prefetch.begin(d)
 		for i := 0; d.More(); i++ {
 			var b batch
@@ -357,6 +359,8 @@ func (pt *partition) redo(e *entry, d *pack.Reader) {
 // replayEffects runs the commands of effects by a method of the engine.
 func (pt *partition) replayEffects(e *entry, d *pack.Reader, replay func(*engine.Engine, *engine.Call)) {
 	c := &pt.call
+	c.DB.MuteLookups(true) // the leader counted them when it ran the commands
+	defer c.DB.MuteLookups(false)
 	for d.More() {
 		raw := d.Bytes()
 		if d.Bad {

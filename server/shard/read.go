@@ -27,7 +27,8 @@ func newReader(ks *store.Keyspace) *reader {
 func (pt *partition) read(b *batch) {
 	gate, admitted := pt.admitBatch(b)
 	if admitted && pt.log.cluster.Readable(pt.p) && !b.has(flagNoLease) {
-		if admitted = pt.readAt(gate, b); admitted && pt.log.cluster.LeaseHolds(pt.p) {
+		var valid bool
+		if admitted, valid = pt.readAt(gate, b, true); valid {
 			b.done(b, nil)
 			return
 		}
@@ -41,7 +42,11 @@ func (pt *partition) read(b *batch) {
 			b.done(b, errNotLogged)
 			return
 		}
-		if gate, admitted := pt.admitBatch(b); !admitted || !pt.readAt(gate, b) {
+		gate, admitted := pt.admitBatch(b)
+		if admitted {
+			admitted, _ = pt.readAt(gate, b, false)
+		}
+		if !admitted {
 			pt.behind(b)
 			return
 		}
@@ -51,13 +56,19 @@ func (pt *partition) read(b *batch) {
 
 // readAt is readNow that tells whether the gate has stayed as it was. If not, the batch waits for an open one
 // from now on: a long read might never fit between two runs.
-func (pt *partition) readAt(gate uint64, b *batch) bool {
-	pt.readNow(b)
-	if pt.gate.Load() == gate {
-		return true
+// The answer is valid if the gate was stable and, for a read under the lease, the lease still holds.
+func (pt *partition) readAt(gate uint64, b *batch, needsLease bool) (stable, valid bool) {
+	r := pt.log.readers.Get().(*reader)
+	r.call.DB.BeginLookups()
+	pt.readNow(r, b)
+	stable = pt.gate.Load() == gate
+	valid = stable && (!needsLease || pt.log.cluster.LeaseHolds(pt.p))
+	r.call.DB.EndLookups(valid)
+	pt.log.readers.Put(r)
+	if !stable {
+		b.keys, b.interrupted = nil, true
 	}
-	b.keys, b.interrupted = nil, true
-	return false
+	return stable, valid
 }
 
 // behind puts a read behind what is speculated.
@@ -94,9 +105,8 @@ func (pt *partition) prepare(r *reader, b *batch) {
 }
 
 // readNow runs the commands of a batch.
-func (pt *partition) readNow(b *batch) {
+func (pt *partition) readNow(r *reader, b *batch) {
 	l := pt.log
-	r := l.readers.Get().(*reader)
 	pt.prepare(r, b)
 	c := &r.call
 	b.answer = b.answer[:0]
@@ -116,5 +126,4 @@ func (pt *partition) readNow(b *batch) {
 		b.answer = pt.flatten(&r.out, b.answer)
 	}
 	c.Args = nil
-	l.readers.Put(r)
 }

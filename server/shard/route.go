@@ -94,11 +94,14 @@ func (l *Log) lookHere(c *engine.Call, p int, look func(*engine.Engine, *engine.
 	}
 	mark, now := c.Out.Mark(), c.Now
 	c.Now = max(now, pt.latestEntryTime.Load())
+	c.DB.BeginLookups()
 	done := look(l.engine, c)
 	c.Now = now
 	// What was read was committed if the gate has not moved, and was the last if
 	// nobody else can have led.
-	if done && pt.gate.Load() == gate && l.cluster.LeaseHolds(p) {
+	done = done && pt.gate.Load() == gate && l.cluster.LeaseHolds(p)
+	c.DB.EndLookups(done)
+	if done {
 		return true
 	}
 	c.Out.Truncate(mark)

@@ -287,8 +287,11 @@ func (pt *partition) runTransaction(e *entry, b *batch, kept *[]byte) {
 	}
 	t.MaxEffects, t.TooLong = int(pt.log.largest.Load()), 0
 	co := b.exclusive.coordinator
+	t.DB.BeginLookups()
 	defer func() {
-		if co == nil && pt.log.findsKeys(t) { // it is run again, with the partitions that it needs
+		restarts := co == nil && pt.log.findsKeys(t)
+		t.DB.EndLookups(!restarts && !pt.mustRollBack)
+		if restarts { // it is run again, with the partitions that it needs
 			b.seq = 0 // no answer of it is remembered
 			pt.mustRollBack = pt.mustRollBack || len(*kept) > size
 		}

@@ -30,6 +30,7 @@ type view struct {
 	version uint8 // see SetVersion
 	noTouch bool
 	wrote   bool
+	lookups lookupState
 
 	one  *stripe // locked by LockKey
 	key  []byte  // the key it was locked for
@@ -256,25 +257,17 @@ func (db *DB) at(s *stripe, handle uint32) (Value, bool) {
 // access marked. An expired key is absent, but stays for ExpireStep.
 func (db *DB) Get(key []byte) (Value, bool) {
 	s, handle, hash, e := db.lookupEntry(key)
-	if s.prefixes != nil {
-		s.prefixes.read(key, handle != 0)
-	}
+	db.v.countLookup(s, s.prefixes.of(key), handle != 0)
 	if handle == 0 {
-		s.misses++
 		return Value{}, false
 	}
-	s.hits++
 	return db.touched(s, handle, hash, e)
 }
 
 // GetNoTouch is Get without marking the access, for TTL, TYPE, OBJECT and the like.
 func (db *DB) GetNoTouch(key []byte) (Value, bool) {
 	s, handle, _ := db.lookup(key)
-	if handle == 0 {
-		s.misses++
-	} else {
-		s.hits++
-	}
+	db.v.countLookup(s, nil, handle != 0)
 	return db.at(s, handle)
 }
 

@@ -112,10 +112,7 @@ func (db *DB) GetFresh(key []byte, now int64) (val []byte, filled int64, ok bool
 	if !db.v.noTouch {
 		s.touch(handle, e, hash, db.v.now)
 	}
-	if s.prefixes != nil {
-		s.prefixes.read(key, true)
-	}
-	s.hits++
+	db.v.countLookup(s, s.prefixes.of(key), true)
 	return s.lend(val), filled, true
 }
 
@@ -128,14 +125,7 @@ func (db *DB) Current(key, payload []byte) bool {
 // CountRead counts a hit or a miss as Get does.
 func (db *DB) CountRead(key []byte, hit bool) {
 	s := db.v.ks.stripe(db.v.hashOf(key))
-	if s.prefixes != nil {
-		s.prefixes.read(key, hit)
-	}
-	if hit {
-		s.hits++
-	} else {
-		s.misses++
-	}
+	db.v.countLookup(s, s.prefixes.of(key), hit)
 }
 
 // PutLeased stores a value with a Lease, whatever the key held before. val and the

@@ -1,0 +1,72 @@
+package store
+
+// A cluster may execute one client read several times: on every replica if it is part of a log
+// entry, and again on the same node if the first result has to be discarded. This file lets
+// the caller count only the execution whose reply the client receives.
+
+// lookupState controls how a view counts hits and misses.
+type lookupState struct {
+	muted     bool
+	tentative bool
+	counted   []lookupCount // since BeginLookups
+}
+
+// lookupCount is the amount by which one of a stripe's counters was incremented.
+type lookupCount struct {
+	stripe  *stripe
+	counter *int64 // guarded by the stripe's lock
+	n       int64
+}
+
+// MuteLookups stops or resumes the counting of hits and misses through this view.
+func (db *DB) MuteLookups(muted bool) { db.v.lookups.muted = muted }
+
+// BeginLookups starts an attempt whose hits and misses EndLookups can retract.
+func (db *DB) BeginLookups() { db.v.lookups.tentative = true }
+
+// EndLookups ends the attempt. Unless keep is set, it subtracts the attempt's hits and misses
+// from the statistics.
+func (db *DB) EndLookups(keep bool) {
+	l := &db.v.lookups
+	if !keep {
+		db.v.retractLookups()
+	}
+	l.tentative, l.counted = false, l.counted[:0]
+}
+
+func (v *view) retractLookups() {
+	for _, c := range v.lookups.counted {
+		v.step(int(c.stripe.number), func(*stripe) {
+			*c.counter = max(0, *c.counter-c.n) // CONFIG RESETSTAT may have run in between
+		})
+	}
+}
+
+// countLookup counts a hit or a miss in a locked stripe, and in prefix unless it is nil.
+func (v *view) countLookup(s *stripe, prefix *stripePrefix, hit bool) {
+	if v.lookups.muted {
+		return
+	}
+	v.lookups.increment(s, hit, &s.hits, &s.misses)
+	if prefix != nil {
+		v.lookups.increment(s, hit, &prefix.Hits, &prefix.Misses)
+	}
+}
+
+func (l *lookupState) increment(s *stripe, hit bool, hits, misses *int64) {
+	counter := misses
+	if hit {
+		counter = hits
+	}
+	*counter++
+	if !l.tentative {
+		return
+	}
+	for i := range l.counted {
+		if l.counted[i].counter == counter {
+			l.counted[i].n++
+			return
+		}
+	}
+	l.counted = append(l.counted, lookupCount{s, counter, 1})
+}
