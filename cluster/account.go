@@ -38,6 +38,7 @@ type groupAccount struct {
 	Index     uint64        `json:"i"`
 	Bytes     int64         `json:"b"`
 	Keys      int64         `json:"k"`
+	Evicted   int64         `json:"v"`
 	Others    []peerAccount `json:"o"`
 }
 
@@ -81,6 +82,9 @@ func (r *replica) account() groupAccount {
 	g := groupAccount{Partition: r.p, Epoch: r.epoch, Term: r.group.Term(), Index: r.group.Applied()}
 	if size := r.node.options.Size; size != nil {
 		g.Bytes, g.Keys = size(r.p)
+	}
+	if evictions := r.node.options.Evictions; evictions != nil {
+		g.Evicted = evictions(r.p)
 	}
 	for _, p := range r.group.Progress() {
 		_, generation := serverOf(p.ID)

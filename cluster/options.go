@@ -62,6 +62,9 @@ type Options struct {
 	Vitals func() Vitals
 	Size   func(p int) (bytes, keys int64)
 
+	// Evictions returns the number of keys evicted from this node's replica of a partition. It may be nil.
+	Evictions func(p int) int64
+
 	// OpenBus opens the node's bus; nil: bus.Open. Simulations bring their own network.
 	OpenBus func(bus.Options) (*bus.Bus, error)
 }

@@ -19,9 +19,31 @@ type Status struct {
 	Notes      []string          `json:"notes"` // worth knowing, nothing to be done
 	Lost       []meta.Loss       `json:"lost"`  // partitions recreated, empty
 	Count      int               `json:"partitions"`
-	Led        int               `json:"led"`     // partitions with a leader
-	Healthy    int               `json:"healthy"` // with a leader and all copies caught up
+	Led        int               `json:"led"`               // partitions with a leader
+	Healthy    int               `json:"healthy"`           // with a leader and all copies caught up
+	Lookups    *Lookups          `json:"lookups,omitempty"` // nil until all nodes report them
+	Data       *DataStatus       `json:"data,omitempty"`    // nil if no partition has a leader
 	Partitions []PartitionStatus `json:"-"`
+}
+
+// Lookups holds the key lookups per second of all nodes together, averaged over the last minute.
+type Lookups struct {
+	Hits   float32 `json:"hits_per_second"`
+	Misses float32 `json:"misses_per_second"`
+}
+
+// DataStatus summarizes the partitions that have a leader. It counts one replica of each.
+type DataStatus struct {
+	Keys    Spread `json:"keys"`
+	Bytes   Spread `json:"bytes"`
+	Evicted Spread `json:"evicted_keys"`
+}
+
+// Spread is the sum of a statistic over partitions, with its lowest and highest value.
+type Spread struct {
+	Total int64 `json:"total"`
+	Min   int64 `json:"min"`
+	Max   int64 `json:"max"`
 }
 
 // MetaStatus is the meta group's.
@@ -89,6 +111,7 @@ type PartitionStatus struct {
 	Index    uint64          `json:"index"` // of the last applied entry, by its leader
 	Bytes    int64           `json:"bytes"` // of data, by its leader
 	Keys     int64           `json:"keys"`
+	Evicted  int64           `json:"evicted_keys"` // since the leader's process started
 	Replicas []ReplicaStatus `json:"replicas"`
 	Copy     *CopyStatus     `json:"copy,omitempty"` // the most complete one that is left, while there is no leader
 }

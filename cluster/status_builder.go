@@ -82,7 +82,9 @@ func (g *statusBuilder) partitions() {
 		l, led := g.led[p]
 		if led {
 			st.Leader, st.Term, st.Index, st.Bytes, st.Keys = l.node, l.group.Term, l.group.Index, l.group.Bytes, l.group.Keys
+			st.Evicted = l.group.Evicted
 			g.out.Led++
+			g.addData(&st)
 		} else {
 			st.Copy = g.copyOf(p, part.Epoch)
 		}
@@ -99,6 +101,18 @@ func (g *statusBuilder) partitions() {
 		g.out.Partitions = append(g.out.Partitions, st)
 	}
 }
+
+// addData includes a partition in the summary of the cluster's data.
+func (g *statusBuilder) addData(p *PartitionStatus) {
+	if g.out.Data == nil {
+		g.out.Data = &DataStatus{Keys: Spread{Min: p.Keys}, Bytes: Spread{Min: p.Bytes}, Evicted: Spread{Min: p.Evicted}}
+	}
+	g.out.Data.Keys.add(p.Keys)
+	g.out.Data.Bytes.add(p.Bytes)
+	g.out.Data.Evicted.add(p.Evicted)
+}
+
+func (s *Spread) add(v int64) { *s = Spread{s.Total + v, min(s.Min, v), max(s.Max, v)} }
 
 // copyOf is the most complete copy that is left of a partition without a leader; nil: none is
 // known.

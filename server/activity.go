@@ -25,6 +25,7 @@ type recorder struct {
 
 	commands commandWindow
 	prefixes prefixSample
+	lookups  clusterLookups
 
 	topology *cluster.Topology // of the last second
 	ready    bool
@@ -45,6 +46,8 @@ type counters struct {
 	errs  uint64
 	sent  uint64 // commands that other nodes ran
 	calls *stats.Reading
+
+	clusterHits, clusterMisses uint64
 }
 
 // record is cron's part, once a second.
@@ -55,9 +58,11 @@ func (srv *Server) record() {
 		sent, _ := srv.shards.Forwarded()
 		now.sent = uint64(sent)
 	}
+	srv.shareLookups(r.second.view, now.view)
 	if r.second.view == nil {
-		r.events.Add(srv.started, "this node was started, version %s", Version)
+		r.events.Add(srv.started, "this node started, version %s", Version)
 	} else {
+		now.clusterHits, now.clusterMisses = r.lookups.hits.Load(), r.lookups.misses.Load()
 		point := srv.pointSince(&r.second, now)
 		r.seconds.Add(now.at.Unix(), &point)
 	}
@@ -97,6 +102,8 @@ func (srv *Server) pointSince(was, now *counters) (p activity.Point) {
 	rate(activity.Forwarded, now.sent, was.sent)
 	rate(activity.Hits, uint64(v.ks.Hits), uint64(w.ks.Hits))
 	rate(activity.Misses, uint64(v.ks.Misses), uint64(w.ks.Misses))
+	rate(activity.ClusterHits, now.clusterHits, was.clusterHits)
+	rate(activity.ClusterMisses, now.clusterMisses, was.clusterMisses)
 	rate(activity.Evicted, uint64(v.ks.Evicted), uint64(w.ks.Evicted))
 	rate(activity.Expired, uint64(v.ks.Expired), uint64(w.ks.Expired))
 	rate(activity.BytesIn, v.net.BytesIn, w.net.BytesIn)

@@ -43,19 +43,19 @@ func (s *episode) look(now time.Time, counter uint64) (began, ended bool, n uint
 func (srv *Server) noteEvents(now *counters) {
 	r := &srv.activity
 	if began, ended, n := r.evicting.look(now.at, uint64(now.view.ks.Evicted)); began {
-		r.events.Add(now.at, "keys are evicted to make room (%s)", srv.config.String("maxmemory-policy"))
+		r.events.Add(now.at, "started evicting keys (%s)", srv.config.String("maxmemory-policy"))
 	} else if ended {
-		r.events.Add(now.at, "no key is evicted any more; %d were", n)
+		r.events.Add(now.at, "stopped evicting after %d keys", n)
 	}
 	if began, ended, n := r.full.look(now.at, srv.stats.Errors.Of("OOM")); began {
-		r.events.AddProblem(now.at, "writes are refused, since memory is full and nothing may be evicted")
+		r.events.AddProblem(now.at, "rejecting writes with OOM because they do not fit in memory")
 	} else if ended {
-		r.events.Add(now.at, "no write is refused for lack of memory any more; %d were", n)
+		r.events.Add(now.at, "stopped rejecting writes after %d OOM errors", n)
 	}
 	if began, ended, n := r.refusing.look(now.at, now.view.net.Rejected); began {
-		r.events.AddProblem(now.at, "connections are refused, since there are maxclients")
+		r.events.AddProblem(now.at, "rejecting connections because maxclients is reached")
 	} else if ended {
-		r.events.Add(now.at, "no connection is refused any more; %d were", n)
+		r.events.Add(now.at, "stopped rejecting connections after %d rejections", n)
 	}
 	if node := srv.Node(); node != nil {
 		topology := node.Topology()
@@ -91,7 +91,7 @@ func (srv *Server) noteOutages(at time.Time) {
 	}
 	r.unserved = unserved
 	if ended := srv.outages.takeEnded(); ended.longest >= shortestOutage {
-		r.events.AddProblem(at, "%s had no leader, for %.1f s at most", partitions(ended.partitions), ended.longest.Seconds())
+		r.events.AddProblem(at, "%s had no leader for up to %.1f s", partitions(ended.partitions), ended.longest.Seconds())
 	}
 }
 
@@ -101,7 +101,7 @@ func noteTopology(events *activity.Events, at time.Time, was, now *cluster.Topol
 		return
 	}
 	if len(was.Partitions) == 0 {
-		events.Add(at, "this node is in a cluster of %d", len(now.Nodes))
+		events.Add(at, "this node joined the cluster (members: %d)", len(now.Nodes))
 		return
 	}
 	noteNodes(events, at, was, now)
@@ -121,11 +121,11 @@ func noteNodes(events *activity.Events, at time.Time, was, now *cluster.Topology
 		case old == nil:
 			events.Add(at, "%s joined", n.ID)
 		case old.Incarnation != n.Incarnation:
-			events.Add(at, "%s was started again", n.ID)
+			events.Add(at, "%s restarted", n.ID)
 		case old.Alive && !n.Alive:
-			events.AddProblem(at, "%s does not answer", n.ID)
+			events.AddProblem(at, "%s is unreachable", n.ID)
 		case !old.Alive && n.Alive:
-			events.Add(at, "%s answers again", n.ID)
+			events.Add(at, "%s is reachable again", n.ID)
 		}
 	}
 	for _, id := range slices.Sorted(maps.Keys(before)) {
@@ -146,9 +146,9 @@ func noteLeaders(events *activity.Events, at time.Time, was, now *cluster.Topolo
 	order := func(a, b change) int { return cmp.Or(cmp.Compare(a.from, b.from), cmp.Compare(a.to, b.to)) }
 	for _, c := range slices.SortedFunc(maps.Keys(moved), order) {
 		if c.from == "" {
-			events.Add(at, "%s leads %s now", c.to, partitions(moved[c]))
+			events.Add(at, "%s became leader of %s", c.to, partitions(moved[c]))
 		} else {
-			events.Add(at, "%s leads %s that %s led", c.to, partitions(moved[c]), c.from)
+			events.Add(at, "%s took over %s from %s", c.to, partitions(moved[c]), c.from)
 		}
 	}
 }

@@ -154,9 +154,9 @@ func TestEventsNameNodesAndLeaders(t *testing.T) {
 	}{
 		{nil, first, nil},
 		{first, first, nil},
-		{first, lost, []string{"n1 does not answer", "n2 leads 1 partition that n1 led"}},
-		{lost, whole, []string{"n3 joined", "n1 left the cluster", "n3 leads 1 partition now"}},
-		{lost, first, []string{"n1 answers again", "n1 leads 1 partition now", "n1 leads 1 partition that n2 led"}},
+		{first, lost, []string{"n1 is unreachable", "n2 took over 1 partition from n1"}},
+		{lost, whole, []string{"n3 joined", "n1 left the cluster", "n3 became leader of 1 partition"}},
+		{lost, first, []string{"n1 is reachable again", "n1 became leader of 1 partition", "n1 took over 1 partition from n2"}},
 	} {
 		var events activity.Events
 		noteTopology(&events, time.Now(), c.was, c.now)

@@ -120,6 +120,7 @@ func (srv *Server) OpenCluster() error {
 	srv.shared.replicated.join(node)
 	srv.broker.Join(node)
 	node.Handle(castMessage, srv.serveMessage)
+	node.Handle(castLookups, srv.serveLookups)
 	node.Handle(callKill, srv.serveKill)
 	node.Handle(callPause, srv.servePause)
 	node.Handle(callCopy, srv.serveCopy)
@@ -199,7 +200,7 @@ func (srv *Server) clusterOptions() cluster.Options {
 		FillRate: cfg.Int("fill-rate"), LogBytes: srv.logBytes(),
 		DeadAfter: time.Duration(cfg.Int("dead-after")) * time.Second, DrainTimeout: time.Duration(cfg.Int("drain-timeout")) * time.Second,
 		Port: portOf(cmp.Or(srv.Addr(), srv.AddrTLS())), ClusterPort: cmp.Or(int(cfg.Int("cluster-announce-port")), portOf(srv.AddrCluster())), OpenBus: srv.openBus,
-		Vitals: srv.vitals, Size: func(p int) (bytes, keys int64) {
+		Vitals: srv.vitals, Evictions: srv.ks.PartitionEvictions, Size: func(p int) (bytes, keys int64) {
 			return srv.ks.PartitionBytes(p), int64(srv.ks.PartitionKeys(p))
 		},
 	}

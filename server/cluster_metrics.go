@@ -1,5 +1,7 @@
 package server
 
+import "strconv"
+
 // clusterFigures writes what INFO's cluster section has beyond Redis's: figures of
 // this node, which the http port exports under the same names.
 func (v *infoView) clusterFigures(f *fields) {
@@ -25,8 +27,28 @@ func (v *infoView) clusterFigures(f *fields) {
 		"cached_cluster_bus_queued_bytes", n.Bus.Queued, "cached_cluster_bus_calls_waiting", n.Bus.Calls,
 		"cached_cluster_commands_forwarded_total", sent, "cached_cluster_commands_received_total", taken,
 		"cached_cluster_bus_refused_total", n.Bus.Refused, "cached_cluster_bus_malformed_total", n.Bus.Malformed,
+		"cached_cluster_keyspace_hits_total", v.srv.activity.lookups.hits.Load(),
+		"cached_cluster_keyspace_misses_total", v.srv.activity.lookups.misses.Load(),
 	)
 	unserved, _ := v.srv.outages.totalTime(v.now)
 	f.format("cached_cluster_unserved_seconds_total", "%.3f", unserved.Seconds())
 	f.format("cached_cluster_clock_off_seconds", "%.3f", n.ClockOff.Seconds())
+}
+
+// partitions writes one line for each partition that has a replica on this node.
+func (v *infoView) partitions(f *fields) {
+	node, ks := v.srv.Node(), v.srv.ks
+	if node == nil {
+		return
+	}
+	all := node.Topology().Partitions
+	for p := range min(len(all), ks.Partitions()) {
+		for _, r := range all[p].Replicas {
+			if r.Node == node.ID() {
+				f.format("partition"+strconv.Itoa(p), "leader=%d,keys=%d,bytes=%d,evicted=%d",
+					one(v.srv.shards.Leads(p)), ks.PartitionKeys(p), ks.PartitionBytes(p), ks.PartitionEvictions(p))
+				break
+			}
+		}
+	}
 }

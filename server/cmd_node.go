@@ -99,6 +99,7 @@ func (srv *Server) Status(ctx context.Context) (*cluster.Status, error) {
 	}
 	st := srv.Node().Status(ctx)
 	st.Problems = append(st.Problems, srv.mirrorProblems()...)
+	st.Lookups = srv.recentLookups()
 	return st, nil
 }
 

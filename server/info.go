@@ -38,6 +38,7 @@ var infoSections = []infoSection{
 	keyspaceSection,
 	{"Prefixes", false, (*infoView).prefixes},
 	{"Mirrors", false, (*infoView).mirrors},
+	{"Partitions", false, (*infoView).partitions},
 }
 
 // keyspaceSection has figures of all nodes where a client asks for it in a cluster.

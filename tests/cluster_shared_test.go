@@ -42,6 +42,7 @@ func TestThreeNodes(t *testing.T) {
 		{"ReadsOfReplicasKeepTheirBound", readsOfReplicasKeepTheirBound},
 		{"MessagesReachTheClientsOfAllNodes", messagesReachTheClientsOfAllNodes},
 		{"ForwardedCommandsAreCounted", forwardedCommandsAreCounted},
+		{"EachLookupIsCountedOnce", eachLookupIsCountedOnce},
 		{"WaitNeedNotWait", waitNeedNotWait},
 		{"MetricsAreWellFormed", metricsAreWellFormed},
 		{"DashboardsAndAlertsAskForWhatIsThere", dashboardsAndAlertsAskForWhatIsThere},

@@ -89,7 +89,7 @@ func TestTheConsoleInABrowser(t *testing.T) {
 	page := browse(t, "http://"+addr+"/console/")
 	text := strings.ReplaceAll(strings.ReplaceAll(hostile, "<", "&lt;"), ">", "&gt;")
 	for part, want := range map[string]string{
-		"slow": "SET " + text, "clients": text, "prefixes": text, "commands": "config set", "events": "this node was started",
+		"slow": "SET " + text, "clients": text, "prefixes": text, "commands": "config set", "events": "this node started",
 	} {
 		_, table, _ := strings.Cut(page, `<table id="`+part+`"`)
 		table, _, _ = strings.Cut(table, "</table>")

@@ -4,12 +4,12 @@
 // http port answer with.
 //
 // The server takes a [Point] now and then and gives it to a [Series]; a reader gets copies.
-// Everything has a fixed size: an hour of a node takes 35 KB. The server decides where the
+// Everything has a fixed size: an hour of a node takes 44 KB. The server decides where the
 // figures come from, and which users may see them.
 //
 // All that people see of a node is put together in one place, for NODE ACTIVITY, the console and
 // command line tools. Once a second cron reads the counters; two minutes of seconds and an hour of
-// ten seconds take 35 KB. Events are the differences between two such looks, so what comes and
+// ten seconds take 44 KB. Events are the differences between two such looks, so what comes and
 // goes within a second is told only where a counter keeps it (outages). Price: 0.2 ms a second.
 //
 // Keys, arguments and clients are shown to users who may run the commands that show them (HOTKEYS,
@@ -47,9 +47,11 @@ const (
 	P50            // microseconds until the reply; 0 where nothing was called
 	P99
 	P999
-	Forwarded  // commands that other nodes ran for clients here
-	Leaderless // partitions without a leader, as far as the node knows
-	Lag        // entries that the copy lacks that is furthest behind a leader here
+	Forwarded   // commands that other nodes ran for clients here
+	Leaderless  // partitions without a leader, as far as the node knows
+	Lag         // entries that the copy lacks that is furthest behind a leader here
+	ClusterHits // of all nodes together
+	ClusterMisses
 	figures
 )
 
@@ -59,6 +61,7 @@ var names = [figures]string{
 	"evicted_per_second", "expired_per_second", "bytes_in_per_second", "bytes_out_per_second",
 	"processors", "clients", "blocked_clients", "memory_used", "memory_resident",
 	"p50_usec", "p99_usec", "p999_usec", "forwarded_per_second", "partitions_leaderless", "lag_entries",
+	"cluster_hits_per_second", "cluster_misses_per_second",
 }
 
 // Named is the point as JSON has it.
@@ -102,6 +105,26 @@ func (s *Series) Last() (p Point) {
 		p = s.ring[(s.next+len(s.ring)-1)%len(s.ring)]
 	}
 	return p
+}
+
+// MeanSince returns the mean of the points that are newer than a time in Unix seconds.
+func (s *Series) MeanSince(since int64) (mean Point) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	var n float32
+	for i, at := range s.times[:s.n] {
+		if at <= since {
+			continue
+		}
+		n++
+		for f, v := range s.ring[i] {
+			mean[f] += v
+		}
+	}
+	for f := range mean {
+		mean[f] /= max(n, 1)
+	}
+	return mean
 }
 
 // Columns are the points of a series in JSON: a list a figure, the oldest first, as long as

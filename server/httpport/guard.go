@@ -28,7 +28,7 @@ func guard(mayLook func(from, user, password string) bool, h http.Handler) http.
 func login(o Options) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		if o.Login == nil || o.TLS == nil && o.MayLook == nil && !fromHere(r) {
-			http.Error(w, "a password would be sent in the clear: log in from this machine, or start the node with --http-tls yes", http.StatusForbidden)
+			http.Error(w, "login refused because the password would be sent unencrypted; log in from the node's machine, or start the node with --http-tls yes", http.StatusForbidden)
 			return
 		}
 		user, password, given := r.BasicAuth()
@@ -43,7 +43,7 @@ func login(o Options) http.HandlerFunc {
 // askLogin has a browser ask for a name and a password, and send them from then on.
 func askLogin(w http.ResponseWriter) {
 	w.Header().Set("WWW-Authenticate", `Basic realm="cached", charset="UTF-8"`)
-	http.Error(w, "give the name and password of a user who may run INFO", http.StatusUnauthorized)
+	http.Error(w, "authentication required: log in as a user with permission to run INFO", http.StatusUnauthorized)
 }
 
 // fromHere reports whether a request comes from this machine.

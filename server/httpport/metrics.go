@@ -71,6 +71,8 @@ func (s *scrape) field(section string, f stats.Field) {
 		s.prefix(f.Value)
 	case "Mirrors":
 		s.mirror(f.Value)
+	case "Partitions":
+		s.partition(strings.TrimPrefix(f.Name, "partition"), pairs(f.Value))
 	case "Keyspace":
 		s.database(f.Name, pairs(f.Value))
 	default:
@@ -172,6 +174,14 @@ func (s *scrape) mirror(text string) {
 	send("clock_off_seconds", prometheus.GaugeValue, "clock_off_seconds")
 }
 
+func (s *scrape) partition(id string, v map[string]float64) {
+	label := []string{"partition"}
+	s.out <- metric("cached_partition_leader", prometheus.GaugeValue, v["leader"], label, id)
+	s.out <- metric("cached_partition_keys", prometheus.GaugeValue, v["keys"], label, id)
+	s.out <- metric("cached_partition_bytes", prometheus.GaugeValue, v["bytes"], label, id)
+	s.out <- metric("cached_partition_evicted_keys_total", prometheus.CounterValue, v["evicted"], label, id)
+}
+
 func (s *scrape) instance() {
 	labels := []string{"role", "redis_version", "redis_build_id", "redis_mode", "os", "maxmemory_policy", "tcp_port", "run_id", "process_id", "master_replid"}
 	values := make([]string, len(labels))
@@ -204,7 +214,7 @@ func (s *scrape) replies(r *stats.Reading) {
 		steps[seconds] = r.Times.Within(uint64(seconds * 1e9))
 	}
 	n := r.Times.Count()
-	d := prometheus.NewDesc("cached_reply_seconds", "How long commands took until the reply, the wait for a majority included; blocking ones left out.", nil, nil)
+	d := prometheus.NewDesc("cached_reply_seconds", "Command latency, including the wait for a quorum. Blocking commands are excluded.", nil, nil)
 	s.try(prometheus.NewConstHistogram(d, n, float64(r.Times.Mean())*float64(n)/1e9, steps))
 }
 

@@ -78,11 +78,11 @@ type Server struct {
 func Open(o Options) (*Server, error) {
 	l, err := net.Listen("tcp", o.Addr)
 	if err != nil && o.Optional && errors.Is(err, syscall.EADDRINUSE) {
-		o.Log.Warn("the http port is taken; going on without metrics and health checks", "addr", o.Addr, "remedy", "--http-port PORT")
+		o.Log.Warn("the HTTP port is in use; continuing without metrics and health checks", "addr", o.Addr, "remedy", "--http-port PORT")
 		return &Server{}, nil
 	}
 	if err != nil {
-		return nil, fmt.Errorf("httpport: the http port cannot be opened; choose another by --http-port, or 0 for none: %w", err)
+		return nil, fmt.Errorf("httpport: cannot open the HTTP port; choose another with --http-port, or disable it with --http-port 0: %w", err)
 	}
 	serving := limit(l, maxConns, o.Admits)
 	if o.TLS != nil {
@@ -98,7 +98,7 @@ func Open(o Options) (*Server, error) {
 	go func() {
 		defer close(d.done)
 		if err := d.server.Serve(serving); !errors.Is(err, http.ErrServerClosed) {
-			o.Log.Error("the http port stopped", "err", err)
+			o.Log.Error("the HTTP server stopped", "err", err)
 		}
 	}()
 	return d, nil
@@ -163,7 +163,7 @@ func ready(w http.ResponseWriter, why func() error) {
 func local(h http.HandlerFunc) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		if !fromHere(r) {
-			http.Error(w, "profiles are served to this machine only", http.StatusForbidden)
+			http.Error(w, "profiles are available only to clients on the same machine", http.StatusForbidden)
 			return
 		}
 		h(w, r)
@@ -179,13 +179,13 @@ const page = `<!doctype html>
 <html lang="en"><head><meta charset="utf-8"><title>cached</title></head>
 <body><h1>cached</h1>
 <ul>
-<li><a href="/console/">/console</a>: the node and its cluster, live</li>
-<li><a href="/metrics">/metrics</a>: figures for Prometheus, under redis_exporter's names</li>
-<li><a href="/livez">/livez</a>: the process answers</li>
-<li><a href="/readyz">/readyz</a>: the node may get clients</li>
-<li><a href="/api/v1/status">/api/v1/status</a>, <a href="/api/v1/nodes">/nodes</a>, <a href="/api/v1/partitions">/partitions</a>: the cluster, in JSON</li>
-<li><a href="/api/v1/activity">/api/v1/activity</a>, <a href="/api/v1/history">/history</a>: what the node does, and did in the last hour</li>
-<li><a href="/api/v1/info">/api/v1/info</a>: INFO, in JSON</li>
-<li><a href="/debug/pprof/">/debug/pprof</a>: profiles, for clients of this machine</li>
+<li><a href="/console/">/console</a>: live view of the node and its cluster</li>
+<li><a href="/metrics">/metrics</a>: Prometheus metrics, compatible with redis_exporter</li>
+<li><a href="/livez">/livez</a>: liveness check</li>
+<li><a href="/readyz">/readyz</a>: readiness check</li>
+<li><a href="/api/v1/status">/api/v1/status</a>, <a href="/api/v1/nodes">/nodes</a>, <a href="/api/v1/partitions">/partitions</a>: cluster state as JSON</li>
+<li><a href="/api/v1/activity">/api/v1/activity</a>, <a href="/api/v1/history">/history</a>: current activity and statistics for the last hour</li>
+<li><a href="/api/v1/info">/api/v1/info</a>: INFO as JSON</li>
+<li><a href="/debug/pprof/">/debug/pprof</a>: Go profiles (local clients only)</li>
 </ul></body></html>
 `

@@ -31,7 +31,7 @@ func TestToolsShowAndChangeACluster(t *testing.T) {
 			t.Errorf("cached %v: exit %d: %s", args, got, out)
 		}
 	}
-	wants(0, []string{"status"}, ": ok", "3 of 3 voters answer", "16 of 16 have a leader", "n1", "n2", "n3")
+	wants(0, []string{"status"}, ": ok", "3 of 3 voters reachable", "hit ratio ", "per partition", "16 of 16 have a leader", "n1", "n2", "n3")
 	wants(0, []string{"nodes"}, "MEMORY", "PROTOCOL", r.boxes[2].addr(), fmt.Sprint(r.boxes[2].port+2742))
 	wants(0, []string{"partitions"}, "15360-16383", "(leader)")
 	wants(1, []string{"drain", "n7"}, "no node", "n1, n2, n3")
@@ -96,7 +96,7 @@ func TestToolsAtANodeThatIsAlone(t *testing.T) {
 }
 
 // halfDone is a node that has some of the copies that it is to have.
-var halfDone = regexp.MustCompile(`n[45] has +[1-9]\d? % of its copies`)
+var halfDone = regexp.MustCompile(`n[45] has +[1-9]\d? % of its replicas`)
 
 // TestCopiesGoToDifferentZones: three nodes are in the zone without a name, and two that
 // join are in others. Each partition gets one copy in each zone, also when a node dies.
@@ -109,7 +109,7 @@ func TestCopiesGoToDifferentZones(t *testing.T) {
 	b := r.boxes[1]
 	b.await("status shows the moves", 2*time.Minute, func(*cluster.Status) bool {
 		_, out := r.tool("status", "--addr", b.addr())
-		return strings.Contains(out, "copies are on their way:") && halfDone.MatchString(out)
+		return strings.Contains(out, "replicas are being moved or resynced:") && halfDone.MatchString(out)
 	})
 	zoned := func(nodes int) func(*cluster.Status) bool {
 		return func(s *cluster.Status) bool {

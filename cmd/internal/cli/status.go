@@ -25,33 +25,36 @@ type shown struct {
 
 func newStatusCommand() *cobra.Command {
 	cmd := newShowCommand(shown{"STATUS", writeStatus})
-	cmd.Use, cmd.Short = "status", "tells how a cluster stands, what is wrong and what helps"
-	cmd.Long = `Tells how a cluster stands: its nodes, the copies that are on their way, what is wrong and
-what helps. Any node can be asked; it asks the others.
+	cmd.Use, cmd.Short = "status", "Show cluster health, hit ratio, problems and suggested fixes"
+	cmd.Long = `Show the cluster's health, hit ratio, data size and nodes, any replicas that are being moved, and
+any problems with a suggested fix. You can connect to any node; it queries the others.
 
-It exits with 3 when something is not served, with 0 when all is. Degraded means that all is
-served, but less would be survived than usual: it counts as 0, or as 4 with --strict.`
+The exit code is 0 if all partitions are available and 3 if the cluster is down. A degraded
+cluster serves all keys but tolerates fewer failures than usual. Its exit code is 0, or 4 with
+--strict.`
 	cmd.Example = `  cached status --watch
   cached status --strict > /dev/null || echo "look at the cluster"`
-	cmd.Flags().Bool("strict", false, "exits with 4 when the cluster is degraded")
+	cmd.Flags().Bool("strict", false, "exit with code 4 if the cluster is degraded")
 	cmd.MarkFlagsMutuallyExclusive("strict", "watch")
 	return cmd
 }
 
 func newNodesCommand() *cobra.Command {
 	cmd := newShowCommand(shown{"LIST", writeNodes})
-	cmd.Use, cmd.Short = "nodes", "tells of a cluster's nodes"
+	cmd.Use, cmd.Short = "nodes", "List the nodes of a cluster"
 	return cmd
 }
 
 func newPartitionsCommand() *cobra.Command {
 	cmd := newShowCommand(shown{"PARTITIONS", writePartitions})
-	cmd.Use, cmd.Short = "partitions", "tells where partitions are, and how far copies lag"
-	cmd.Long = `Tells of each partition where it is, and how many entries its copies lag.
---verify has all copies of each partition summed up at one place of its log, while clients go
-on, and compares them. A copy that differs from a majority is rebuilt. It exits with 3 when
-one differs, with 1 when not all could be compared.`
-	cmd.Flags().Bool("verify", false, "compares the contents of all copies")
+	cmd.Use, cmd.Short = "partitions", "Show the leader, size, replication lag and evictions of each partition"
+	cmd.Long = `Show the leader, size, replicas and evictions of each partition. Lag is given in log entries.
+EVICTED counts the keys evicted since the leader's process started or ran CONFIG RESETSTAT.
+
+With --verify, all replicas of each partition compute a checksum at the same log position while
+they keep serving clients. A replica that differs from the majority is resynced. The exit code
+is 3 if a replica differs, and 1 if some replicas could not be compared.`
+	cmd.Flags().Bool("verify", false, "compare the data of all replicas")
 	cmd.MarkFlagsMutuallyExclusive("verify", "watch")
 	return cmd
 }
@@ -60,7 +63,7 @@ func newShowCommand(s shown) *cobra.Command {
 	var t target
 	cmd := &cobra.Command{Args: cobra.NoArgs}
 	f := cmd.Flags()
-	watch := f.Bool("watch", false, "shows it anew each second")
+	watch := f.Bool("watch", false, "refresh every second")
 	output := addOutput(f, "table", "json")
 	t.addFlags(f)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
@@ -141,19 +144,36 @@ func writeStatus(w io.Writer, reply []byte, look style) (state string, err error
 	fmt.Fprintf(w, "cluster     %s (%s): %s\n", s.Name, short(s.Cluster), look.state(s.State))
 	leader := "led by " + s.Meta.Leader
 	if s.Meta.Leader == "" {
-		leader = "without a leader"
+		leader = "no leader"
 	}
-	fmt.Fprintf(w, "meta group  %s; %d of %d voters answer, %d are needed\n", leader, s.Meta.Alive, len(s.Meta.Voters), s.Meta.Needed)
-	fmt.Fprintf(w, "partitions  %d of %d have a leader, %d have all %d copies caught up\n\n", s.Led, s.Count, s.Healthy, s.Copies)
+	fmt.Fprintf(w, "meta group  %s; %d of %d voters reachable, %d needed for quorum\n", leader, s.Meta.Alive, len(s.Meta.Voters), s.Meta.Needed)
+	fmt.Fprintf(w, "partitions  %d of %d have a leader, %d have all %d replicas caught up\n", s.Led, s.Count, s.Healthy, s.Copies)
+	writeCacheSummary(w, &s)
+	fmt.Fprintln(w)
 	nodeTable(w, s.Nodes)
 	moveTable(w, &s, look)
 	for _, p := range s.Problems {
-		fmt.Fprintf(w, "\n%s %s\n  remedy: %s\n", look.mark(p.Down), p.What, p.Remedy)
+		fmt.Fprintf(w, "\n%s %s\n  fix: %s\n", look.mark(p.Down), p.What, p.Remedy)
 	}
 	for _, n := range s.Notes {
 		fmt.Fprintf(w, "\nnote: %s\n", n)
 	}
 	return s.State, nil
+}
+
+// writeCacheSummary writes the hit ratio and the distribution of data. Older releases report neither.
+func writeCacheSummary(w io.Writer, s *cluster.Status) {
+	if l := s.Lookups; l != nil {
+		if total := l.Hits + l.Misses; total > 0 {
+			fmt.Fprintf(w, "hit ratio   %.1f %% in the last minute (%.1f lookups per second)\n", 100*l.Hits/total, total)
+		} else {
+			fmt.Fprintln(w, "hit ratio   no lookups in the last minute")
+		}
+	}
+	if d := s.Data; d != nil {
+		fmt.Fprintf(w, "data        %s in %d keys; %s to %s per partition\n", size(d.Bytes.Total), d.Keys.Total, size(d.Bytes.Min), size(d.Bytes.Max))
+		fmt.Fprintf(w, "evictions   %d keys; %d to %d per partition\n", d.Evicted.Total, d.Evicted.Min, d.Evicted.Max)
+	}
 }
 
 func writeNodes(w io.Writer, reply []byte, _ style) (string, error) {

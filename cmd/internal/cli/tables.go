@@ -37,7 +37,7 @@ func (s style) state(state string) string {
 
 func (s style) mark(down bool) string {
 	if down {
-		return s.paint(red, "not served:")
+		return s.paint(red, "unavailable:")
 	}
 	return s.paint(yellow, "problem:")
 }
@@ -119,7 +119,7 @@ func moveTable(w io.Writer, s *cluster.Status, look style) {
 	if len(s.Moves) == 0 {
 		return
 	}
-	fmt.Fprintf(w, "\n%d copies are on their way:\n", len(s.Moves))
+	fmt.Fprintf(w, "\n%d replicas are being moved or resynced:\n", len(s.Moves))
 	t := table(w)
 	for i, m := range s.Moves {
 		if i == movesShown {
@@ -128,7 +128,7 @@ func moveTable(w io.Writer, s *cluster.Status, look style) {
 		}
 		from := ""
 		if m.From != "" {
-			from = "instead of " + m.From
+			from = "replacing " + m.From
 		}
 		step := m.Step
 		switch m.Step {
@@ -142,14 +142,14 @@ func moveTable(w io.Writer, s *cluster.Status, look style) {
 	t.Flush()
 	for i := range s.Nodes {
 		if n := &s.Nodes[i]; n.Wanted > n.Replicas-n.Filling {
-			fmt.Fprintf(w, "  %s has %s of its copies\n", n.ID, look.bar(int64(n.Replicas-n.Filling), int64(n.Wanted)))
+			fmt.Fprintf(w, "  %s has %s of its replicas\n", n.ID, look.bar(int64(n.Replicas-n.Filling), int64(n.Wanted)))
 		}
 	}
 }
 
 func partitionTable(w io.Writer, list []cluster.PartitionStatus) {
 	t := table(w)
-	fmt.Fprintln(t, "PARTITION\tSLOTS\tLEADER\tTERM\tEPOCH\tKEYS\tSIZE\tCOPIES (lag in entries)")
+	fmt.Fprintln(t, "PARTITION\tSLOTS\tLEADER\tTERM\tEPOCH\tKEYS\tSIZE\tCOPIES (lag in entries)\tEVICTED")
 	for _, p := range list {
 		var all []string
 		for _, r := range p.Replicas {
@@ -159,7 +159,7 @@ func partitionTable(w io.Writer, list []cluster.PartitionStatus) {
 		if leader == "" {
 			leader = "NONE"
 		}
-		fmt.Fprintf(t, "%d\t%d-%d\t%s\t%d\t%d\t%d\t%s\t%s\n", p.ID, p.Slots[0], p.Slots[1], leader, p.Term, p.Epoch, p.Keys, size(p.Bytes), strings.Join(all, ", "))
+		fmt.Fprintf(t, "%d\t%d-%d\t%s\t%d\t%d\t%d\t%s\t%s\t%d\n", p.ID, p.Slots[0], p.Slots[1], leader, p.Term, p.Epoch, p.Keys, size(p.Bytes), strings.Join(all, ", "), p.Evicted)
 	}
 	t.Flush()
 }
@@ -171,7 +171,7 @@ func replica(r cluster.ReplicaStatus) string {
 	case r.Leads:
 		return r.Node + " (leader)"
 	case !r.Known:
-		return fmt.Sprintf("%s (%s, not heard)", r.Node, r.Role)
+		return fmt.Sprintf("%s (%s, lag unknown)", r.Node, r.Role)
 	case r.Role == "voter":
 		return fmt.Sprintf("%s (%d)", r.Node, r.Lag)
 	}

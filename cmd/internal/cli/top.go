@@ -23,22 +23,24 @@ func newTopCommand() *cobra.Command {
 	var interval time.Duration
 	cmd := &cobra.Command{
 		Use:   "top",
-		Short: "shows live what a cluster or a node does: rates, latencies, hot keys, slow commands, memory",
-		Long: `Shows live what a cluster or a node does: requests a second, latencies, memory, the commands that
-take the most time, the keys that are used most, and the last slow commands. Of a cluster all
-nodes are asked, at the addresses that they announce.
+		Short: "Show live request rates, latency, hit ratio, hot keys and memory",
+		Long: `Show live request rates, latency, hit ratio and memory, the commands that take the most time,
+the hottest keys and recent slow commands. In a cluster, top connects to every node at its
+advertised address.
 
-Latencies are until the reply is written, with the wait for other nodes, which OF THE TIME leaves
-out. Those of a cluster are its slowest node's. Keys: q ends, s sorts commands by another column, p pauses.`,
+Latency is measured until the reply is written and includes waiting for other nodes. TIME SHARE
+excludes that wait. For a cluster, top shows the latency of the slowest node.
+
+Press q to quit, s to change the sort column, and p to pause.`,
 		Example: `  cached top
   cached top --node n1a2b --sort p99
   cached top --output json | jq .hot_keys`,
 		Args: cobra.NoArgs,
 	}
 	f := cmd.Flags()
-	f.StringVar(&one, "node", "", "`name` of the node to show, or the beginning of one; all of a cluster otherwise")
-	f.BoolVar(&once, "once", false, "shows one snapshot and ends, as it does where the output is no terminal")
-	f.DurationVar(&interval, "interval", time.Second, "`time` between two looks")
+	f.StringVar(&one, "node", "", "show only the node with this `name` or name prefix")
+	f.BoolVar(&once, "once", false, "print one snapshot and exit (the default if the output is not a terminal)")
+	f.DurationVar(&interval, "interval", time.Second, "`time` between refreshes")
 	order := &choice{topOrders[0], topOrders}
 	f.Var(order, "sort", "`column` by which commands are sorted: "+strings.Join(topOrders, ", "))
 	output := addOutput(f, "table", "json")
@@ -175,7 +177,7 @@ func (s *topSource) lookAtAll(v *topView, nodes []cluster.NodeStatus) error {
 		v.Nodes = append(v.Nodes, topNode{string(n.ID), address(n), n.State, ready(n), float64(n.Commands), float64(n.P99), n.MemoryUsed, n.MemoryMax, n.Keys})
 		switch {
 		case !n.Answers:
-			v.Silent = append(v.Silent, string(n.ID)+" does not answer")
+			v.Silent = append(v.Silent, string(n.ID)+" is unreachable")
 		case faults[i] != nil:
 			v.Silent = append(v.Silent, fmt.Sprintf("%s: %v", n.ID, olderRelease(faults[i])))
 		default:
@@ -191,7 +193,7 @@ func (s *topSource) lookAtAll(v *topView, nodes []cluster.NodeStatus) error {
 // olderRelease says in other words that a node does not know the command.
 func olderRelease(err error) error {
 	if strings.Contains(err.Error(), "unknown subcommand") {
-		return errors.New("a node of an earlier release, which does not tell what it does")
+		return errors.New("the node runs an older release that does not report activity; upgrade it")
 	}
 	return err
 }
@@ -239,7 +241,7 @@ type topSlow struct {
 // add takes in what a node does.
 func (v *topView) add(n *activity.Now, id string) {
 	for name, f := range n.Figures { // order: sums and maxima
-		if strings.HasSuffix(name, "_usec") {
+		if strings.HasSuffix(name, "_usec") || strings.HasPrefix(name, "cluster_") {
 			v.Figures[name] = max(v.Figures[name], float64(f))
 		} else {
 			v.Figures[name] += float64(f)

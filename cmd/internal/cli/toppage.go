@@ -144,7 +144,7 @@ func (v *topView) summary() []line {
 	f := v.Figures
 	what, keys := "one node", "keys"
 	if len(v.Nodes) > 0 {
-		keys = "copies of keys"
+		keys = "keys (all replicas)"
 		what = fmt.Sprintf("%d nodes", len(v.Nodes))
 	}
 	found := "-"
@@ -163,13 +163,13 @@ func (v *topView) summary() []line {
 	}
 	page := []line{
 		{fmt.Sprintf("cached top   %s   %s", what, time.UnixMilli(v.Time).Format(time.TimeOnly)), reverse},
-		{fmt.Sprintf("requests/s %.0f   errors/s %.0f   found %s   clients %.0f   waiting %.0f", f["commands_per_second"], f["errors_per_second"], found, f["clients"], f["blocked_clients"]), plain},
+		{fmt.Sprintf("requests/s %.0f   errors/s %.0f   hit ratio %s   clients %.0f   blocked %.0f", f["commands_per_second"], f["errors_per_second"], found, f["clients"], f["blocked_clients"]), plain},
 		{fmt.Sprintf("latency ms p50 %s  p99 %s  p99.9 %s   in %s/s  out %s/s", ms("p50_usec"), ms("p99_usec"), ms("p999_usec"), size(int64(f["bytes_in_per_second"])), size(int64(f["bytes_out_per_second"]))), plain},
 		{fmt.Sprintf("memory %s   resident %s", memory, size(v.Memory.Resident)), plain},
 		{fmt.Sprintf("%s %d   evicted/s %.0f   expired/s %.0f   %s   cpu %.1f", keys, v.Memory.Keys, f["evicted_per_second"], f["expired_per_second"], v.Memory.Policy, f["processors"]), plain},
 	}
 	if n := f["partitions_leaderless"]; n > 0 {
-		page = append(page, line{fmt.Sprintf("%.0f partitions have no leader: cached status tells why", n), red})
+		page = append(page, line{fmt.Sprintf("%.0f partitions have no leader; run cached status for details", n), red})
 	}
 	for _, s := range v.Silent {
 		page = append(page, line{s, red})
@@ -191,19 +191,19 @@ func (v *topView) sections() []section {
 			}
 		}))
 	}
-	all = append(all, aligned("no command was called", func(w *tabwriter.Writer) {
-		fmt.Fprintln(w, "COMMAND\tCALLS/S\tFAILED/S\tMEAN ms\tp50\tp99\tOF THE TIME")
+	all = append(all, aligned("no recent commands", func(w *tabwriter.Writer) {
+		fmt.Fprintln(w, "COMMAND\tCALLS/S\tFAILED/S\tMEAN ms\tp50\tp99\tTIME SHARE")
 		for _, c := range v.Commands {
 			fmt.Fprintf(w, "%s\t%.1f\t%.1f\t%.3f\t%.3f\t%.3f\t%.0f %%\n", c.Name, c.PerSecond, c.Failed, c.Mean/1e3, c.P50/1e3, c.P99/1e3, 100*c.Share)
 		}
 	}))
-	all = append(all, aligned(v.without("HOTKEYS", "no key stands out"), func(w *tabwriter.Writer) {
-		fmt.Fprintln(w, "USES/S\tOF ALL\tWRITES\tHOT KEY")
+	all = append(all, aligned(v.without("HOTKEYS", "no hot keys"), func(w *tabwriter.Writer) {
+		fmt.Fprintln(w, "ACCESSES/S\tSHARE\tWRITES\tHOT KEY")
 		for _, k := range v.HotKeys {
 			fmt.Fprintf(w, "%.1f\t%.1f %%\t%.0f %%\t%s\n", k.PerSecond, 100*k.Share, 100*k.Writes, k.Key)
 		}
 	}))
-	return append(all, aligned(v.without("SLOWLOG", "none since it was last emptied"), func(w *tabwriter.Writer) {
+	return append(all, aligned(v.without("SLOWLOG", "the slow log is empty"), func(w *tabwriter.Writer) {
 		fmt.Fprintln(w, "AGO\tms\tNODE\tSLOW COMMAND")
 		for _, s := range v.Slow {
 			ago := time.UnixMilli(v.Time).Sub(time.Unix(s.Time, 0)).Truncate(time.Second)
@@ -216,7 +216,7 @@ func (v *topView) sections() []section {
 func (v *topView) without(command, otherwise string) string {
 	for _, w := range v.Withheld {
 		if strings.HasPrefix(w, command) {
-			return "not shown: this user may not run " + w
+			return "not shown: this user lacks permission to run " + w
 		}
 	}
 	return otherwise

@@ -123,13 +123,13 @@ func (s *topScreen) draw(out io.Writer) error {
 		b.WriteString(look.paint(l.colour, l.text) + eraseLine + "\r\n")
 	}
 	b.WriteString("\x1b[J")
-	foot := "q ends   s sorts by " + s.order + "   p pauses"
+	foot := "q quit   s sort (" + s.order + ")   p pause"
 	colour := reverse
 	switch {
 	case s.fault != nil:
 		foot, colour = s.fault.Error(), red
 	case s.paused:
-		foot = "paused: p goes on   q ends"
+		foot = "paused: p resume   q quit"
 	}
 	fmt.Fprintf(&b, "\x1b[%d;1H%s%s", rows, look.paint(colour, cut(foot, columns)), eraseLine)
 	_, err := out.Write(b.Bytes())

@@ -12,16 +12,17 @@ const perSecond = (n) => `${bytes(n)}/s`;
 // scale ends there.
 const charts = [
   { title: 'Commands per second', write: count, lines: [['', figure('commands_per_second')]] },
-  { title: 'Reply time', write: usec, lines: [['p99', busy('p99_usec')], ['p50', busy('p50_usec')], ['p99.9', busy('p999_usec')]] },
-  { title: 'Hit ratio', write: percent, top: 1, lines: [['', ratio('hits_per_second', 'misses_per_second')]] },
+  { title: 'Latency', write: usec, lines: [['p99', busy('p99_usec')], ['p50', busy('p50_usec')], ['p99.9', busy('p999_usec')]] },
+  { title: 'Hit ratio of the cluster', write: percent, top: 1, clustered: true, lines: [['', ratio('cluster_hits_per_second', 'cluster_misses_per_second')]] },
+  { title: 'Hit ratio', write: percent, top: 1, clustered: false, lines: [['', ratio('hits_per_second', 'misses_per_second')]] },
   { title: 'Memory used', write: bytes, lines: [['', figure('memory_used')], ['resident', figure('memory_resident')]] },
   { title: 'Keys evicted per second', write: count, lines: [['', figure('evicted_per_second')], ['expired', figure('expired_per_second')]] },
-  { title: 'Clients', write: count, lines: [['', figure('clients')], ['waiting', figure('blocked_clients')]] },
-  { title: 'Processors in use', write: (n) => n.toFixed(2), lines: [['', figure('processors')]] },
+  { title: 'Clients', write: count, lines: [['', figure('clients')], ['blocked', figure('blocked_clients')]] },
+  { title: 'CPU cores in use', write: (n) => n.toFixed(2), lines: [['', figure('processors')]] },
   { title: 'Sent to clients', write: perSecond, lines: [['', figure('bytes_out_per_second')], ['received', figure('bytes_in_per_second')]] },
   { title: 'Errors per second', write: count, lines: [['', figure('errors_per_second')]] },
   { title: 'Replication lag, entries', write: count, clustered: true, lines: [['', figure('lag_entries')]] },
-  { title: 'Commands run by other nodes', write: count, clustered: true, lines: [['', figure('forwarded_per_second')]] },
+  { title: 'Forwarded commands per second', write: count, clustered: true, lines: [['', figure('forwarded_per_second')]] },
   { title: 'Partitions without a leader', write: count, clustered: true, lines: [['', figure('partitions_leaderless')]] },
 ];
 
@@ -39,7 +40,7 @@ let pointed = null; // share of the width that the pointer is at
 
 // build makes the charts of a node that is alone, or in a cluster.
 export function build(into, clustered) {
-  into.replaceChildren(...charts.filter((c) => clustered || !c.clustered).map((c) => {
+  into.replaceChildren(...charts.filter((c) => (c.clustered ?? clustered) === clustered).map((c) => {
     c.figures = c.lines.map(() => make('span'));
     const [first, ...others] = c.lines.map(([name], i) => make('span', {}, paint(make('i'), { background: colours[i] }), c.figures[i], name && ` ${name}`));
     c.svg = svg('svg', { preserveAspectRatio: 'none' });

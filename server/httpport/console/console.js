@@ -31,17 +31,33 @@ function consoleOf(n) {
 
 // stateOf is what a node is doing, and how bad that is.
 function stateOf(n) {
-  if (!n.answers) return ['does not answer', 'bad'];
+  if (!n.answers) return ['unreachable', 'bad'];
   if (n.state === 'draining') return ['draining', 'warn'];
   if (!n.ready) return ['not ready', 'warn'];
-  return n.filling ? [`filling ${n.filling} replicas`, 'warn'] : ['ok', ''];
+  return n.filling ? [`resyncing ${n.filling} replicas`, 'warn'] : ['ok', ''];
+}
+
+function hitRatioOf({ lookups }) {
+  const total = lookups ? lookups.hits_per_second + lookups.misses_per_second : 0;
+  return total > 0 ? `, hit ratio ${percent(lookups.hits_per_second / total)} in the last minute` : '';
+}
+
+// drawPartitions shows the size and evictions of each partition. Bars are relative to the largest partition.
+function drawPartitions(data, partitions) {
+  $('data').hidden = !data;
+  if (!data) return;
+  document.querySelector('#data small').textContent = `${bytes(data.bytes.total)} in ${count(data.keys.total)} keys, ${count(data.evicted_keys.total)} keys evicted`;
+  document.querySelector('#data ul').replaceChildren(...partitions.map((p) => make('li', { title: p.leader ? `${count(p.keys)} keys, leader ${p.leader}` : '' },
+    make('div', {}, make('b', {}, `${p.partition}`), p.leader ? bytes(p.bytes) : mark('no leader', 'bad')),
+    bar(p.bytes / (data.bytes.max || 1)),
+    make('small', {}, p.leader ? `${count(p.evicted_keys)} evicted` : '–'))));
 }
 
 function drawNodes(s, partitions, notReady) {
   $('cluster').hidden = !s;
   if (!s) return;
   nodes = s.nodes;
-  document.querySelector('#cluster small').textContent = `${s.name ? `cluster ${s.name}, ` : ''}${s.partitions} partitions, ${s.copies} replicas of each`;
+  document.querySelector('#cluster small').textContent = `${s.name ? `cluster ${s.name}, ` : ''}${s.partitions} partitions, ${s.copies} replicas each${hitRatioOf(s)}`;
   fill('nodes', s.nodes.map((n) => {
     const memory = make('span', {}, n.memory_max ? bar(n.memory_used / n.memory_max) : '', n.memory_max ? percent(n.memory_used / n.memory_max) : bytes(n.memory_used));
     const known = (text) => n.answers ? text : '–';
@@ -50,11 +66,11 @@ function drawNodes(s, partitions, notReady) {
       make('span', { title: n.why ?? '' }, mark(...stateOf(n.id === s.asked ? { ...n, ready: !notReady } : n))), known(count(n.commands_per_second)), known(n.p99_usec ? usec(n.p99_usec) : '–'),
       known(memory), `${n.leads}`, `${n.replicas}`, known(count(n.keys)), known(span(n.uptime_seconds)),
     ];
-  }), 'no nodes');
+  }), 'No nodes');
   const silent = new Set(s.nodes.filter((n) => !n.answers).map((n) => n.id)); // their row says it
   const behind = (r) => r.dead || r.known && !r.caught_up && !silent.has(r.node);
   const sick = partitions.filter((p) => p.leader && p.replicas.some(behind)); // those without a leader are among the problems
-  const replica = (r) => `${r.node} ${r.leads ? 'leads' : r.dead ? 'lost' : silent.has(r.node) ? 'silent' : r.caught_up ? 'caught up' : `${count(r.lag)} entries behind`}`;
+  const replica = (r) => `${r.node} ${r.leads ? 'leader' : r.dead ? 'lost' : silent.has(r.node) ? 'unreachable' : r.caught_up ? 'caught up' : `${count(r.lag)} entries behind`}`;
   $('partitions').replaceChildren(...sick.slice(0, 8).map((p) => make('li', {}, `partition ${p.partition}: ${p.replicas.map(replica).join(', ')}`)),
     ...sick.length > 8 ? [make('li', {}, `and ${sick.length - 8} more partitions`)] : []);
 }
@@ -78,7 +94,7 @@ function drawHead(now, s, notReady) {
   $('about').textContent = `port ${now.port}, version ${now.version}, up ${span(now.uptime_seconds)}`;
   document.title = `${now.node || `port ${now.port}`}: cached`;
   const unserved = unservedOf(now, s, notReady);
-  const [text, grade] = unserved > 0 ? [`${unserved} of ${s.partitions} partitions not served`, 'bad']
+  const [text, grade] = unserved > 0 ? [`${unserved} of ${s.partitions} partitions unavailable`, 'bad']
     : notReady ? ['not ready', 'warn'] : s && s.state !== 'ok' ? ['degraded', 'warn'] : ['ok', 'good'];
   $('state').textContent = text;
   $('state').className = `state ${grade}`;
@@ -98,23 +114,23 @@ function drawMemory(m) {
 // hidden is the reason why a table is empty: there is nothing, or the user may not see it.
 function hidden(now, command, none) {
   if (!now.withheld.includes(command)) return none;
-  return make('span', {}, `shown to users who may run ${command}: `, make('a', { href: '/login', textContent: 'log in' }));
+  return make('span', {}, `Requires permission to run ${command}: `, make('a', { href: '/login', textContent: 'log in' }));
 }
 
 function drawActivity(now) {
   $('commandsOver').textContent = `in the last ${Math.round(now.commands_seconds)} s`;
   fill('commands', now.commands.slice(0, 12).map((c) => [
     c.name.replace('|', ' '), count(c.per_second), c.failed_per_second ? count(c.failed_per_second) : '–', usec(c.p50_usec), usec(c.p99_usec), percent(c.share),
-  ]), 'none was called');
-  fill('events', now.events.slice(0, 12).map((e) => [make('span', { className: 'when', textContent: clock(e.time) }), mark(e.text, e.problem ? 'bad' : '')]), 'nothing has happened');
-  fill('keys', now.hot_keys.slice(0, 10).map((k) => [k.key, count(k.per_second), percent(k.writes)]), hidden(now, 'HOTKEYS', 'no key is used much'));
-  fill('prefixes', now.prefixes.slice(0, 10).map((p) => [p.prefix || mark('all others', 'soft'), count(p.keys), bytes(p.bytes)]), hidden(now, 'HOTKEYS', 'no keys'));
-  fill('slow', now.slow_commands.slice(0, 10).map((c) => [clock(1000 * c.time), usec(c.usec), c.args.join(' '), c.name || c.client]), hidden(now, 'SLOWLOG GET', 'none was slow'));
+  ]), 'No recent commands');
+  fill('events', now.events.slice(0, 12).map((e) => [make('span', { className: 'when', textContent: clock(e.time) }), mark(e.text, e.problem ? 'bad' : '')]), 'No events');
+  fill('keys', now.hot_keys.slice(0, 10).map((k) => [k.key, count(k.per_second), percent(k.writes)]), hidden(now, 'HOTKEYS', 'No hot keys'));
+  fill('prefixes', now.prefixes.slice(0, 10).map((p) => [p.prefix || mark('all others', 'soft'), count(p.keys), bytes(p.bytes)]), hidden(now, 'HOTKEYS', 'No keys'));
+  fill('slow', now.slow_commands.slice(0, 10).map((c) => [clock(1000 * c.time), usec(c.usec), c.args.join(' '), c.name || c.client]), hidden(now, 'SLOWLOG GET', 'No slow commands'));
   fill('clients', now.clients.slice(0, 10).map((c) => [
     c.address, c.name || '–', c.user, c.library || '–', c.command.replace('|', ' '), span(c.age_seconds), span(c.idle_seconds), bytes(c.memory),
-  ]), hidden(now, 'CLIENT LIST', 'none is connected'));
+  ]), hidden(now, 'CLIENT LIST', 'No connected clients'));
   const { clients } = now.figures;
-  $('clientCount').textContent = now.clients.length ? `${count(clients)} connected; those that take the most memory` : '';
+  $('clientCount').textContent = now.clients.length ? `${count(clients)} connected, sorted by memory use` : '';
 }
 
 function drawCharts(now) {
@@ -145,6 +161,7 @@ async function look() {
   drawHead(now, s, notReady);
   drawProblems(now, s, notReady);
   drawNodes(s, partitions ?? [], notReady);
+  drawPartitions(s?.data, partitions ?? []);
   drawCharts(now);
   drawMemory(now.memory);
   drawActivity(now);
@@ -154,8 +171,8 @@ async function look() {
 function showSilence(e) {
   const others = nodes.filter((n) => n.id !== last?.node && n.http_port);
   $('silent').hidden = false;
-  $('silent').replaceChildren(`This node does not answer (${e.message}). ${last ? `What is shown is of ${clock(last.time)}. ` : ''}Asking again.`,
-    ...others.length ? [' Others of its cluster: ', ...others.flatMap((n, i) => [i ? ', ' : '', consoleOf(n)])] : []);
+  $('silent').replaceChildren(`This node is unreachable (${e.message}). ${last ? `Showing data from ${clock(last.time)}. ` : ''}Retrying.`,
+    ...others.length ? [' Other nodes in the cluster: ', ...others.flatMap((n, i) => [i ? ', ' : '', consoleOf(n)])] : []);
   $('state').textContent = '';
 }
 

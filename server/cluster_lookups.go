@@ -1,0 +1,67 @@
+package server
+
+import (
+	"encoding/binary"
+	"sync/atomic"
+	"time"
+
+	"github.com/cachedserver/cached/cluster"
+	"github.com/cachedserver/cached/cluster/meta"
+	"github.com/cachedserver/cached/protocol/pack"
+	"github.com/cachedserver/cached/server/activity"
+)
+
+// A lookup is counted on the node that executes it, which is often not the client's node. So that
+// every node can show the hit ratio of the cluster, each node sends its new hits and misses to
+// the others once per second. Idle nodes send nothing. A lost message is not resent, because
+// it only removes one sample from a ratio.
+
+// castLookups has the body: hits uvarint | misses uvarint.
+const castLookups = cluster.KindUser + 47
+
+// hitRatioWindow is the period that the hit ratio in the cluster's status covers.
+const hitRatioWindow = time.Minute
+
+// clusterLookups counts the lookups of all nodes since this node started.
+type clusterLookups struct{ hits, misses atomic.Uint64 }
+
+func (c *clusterLookups) add(hits, misses uint64) {
+	c.hits.Add(hits)
+	c.misses.Add(misses)
+}
+
+// shareLookups adds this node's lookups since the previous sample to the totals of all nodes.
+// previous is nil for the first sample.
+func (srv *Server) shareLookups(previous, now *infoView) {
+	hits, misses := uint64(now.ks.Hits), uint64(now.ks.Misses)
+	if previous != nil {
+		hits, misses = growth(hits, uint64(previous.ks.Hits)), growth(misses, uint64(previous.ks.Misses))
+	}
+	srv.activity.lookups.add(hits, misses)
+	node := srv.Node()
+	if hits+misses == 0 || node == nil || node.Feature() < meta.FeatureRelease6 {
+		return
+	}
+	body := binary.AppendUvarint(binary.AppendUvarint(nil, hits), misses)
+	for _, peer := range node.Topology().Nodes {
+		if peer.ID != node.ID() {
+			node.Cast(peer.ID, castLookups, body)
+		}
+	}
+}
+
+func (srv *Server) serveLookups(_ cluster.NodeID, body []byte, _ func([]byte)) {
+	d := pack.Reader{Rest: body}
+	if hits, misses := d.Uvarint(), d.Uvarint(); !d.Bad {
+		srv.activity.lookups.add(hits, misses)
+	}
+}
+
+// recentLookups returns the cluster's lookup rates, or nil while some nodes are too old to report theirs.
+func (srv *Server) recentLookups() *cluster.Lookups {
+	if srv.Node().Feature() < meta.FeatureRelease6 {
+		return nil
+	}
+	mean := srv.activity.seconds.MeanSince(time.Now().Add(-hitRatioWindow).Unix())
+	return &cluster.Lookups{Hits: mean[activity.ClusterHits], Misses: mean[activity.ClusterMisses]}
+}
