@@ -59,6 +59,9 @@ func (n *Node) Handle(kind uint8, f func(from NodeID, body []byte, reply func([]
 // whoever calls finds out itself whether the other node still responds.
 func (n *Node) Await(kind uint8) { n.noTimeout[kind] = true }
 
+// CopyLimit is the length up to which the body of a call or reply is copied, so that its buffer can be reused.
+const CopyLimit = bus.CopyLimit
+
 // longCall is how long an answer of a kind is waited for that may take long.
 const longCall = 365 * 24 * time.Hour
 

@@ -91,6 +91,9 @@ func (w *Writer) SizeSince(mark int) (n int) {
 
 func (w *Writer) drop(p *pin) {
 	w.pinned -= len(p.p.Bytes()) - p.done
+	if s, ok := p.p.(spilled); ok {
+		w.spilled -= len(s)
+	}
 	p.p.Release()
 	p.p = nil
 }

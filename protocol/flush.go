@@ -16,7 +16,7 @@ func (w *Writer) Len() int { return len(w.buf) - w.off + w.pinned }
 func (w *Writer) Pinned() int { return w.pinned }
 
 // Cap returns the memory that the buffer holds, for accounting.
-func (w *Writer) Cap() int { return cap(w.buf) }
+func (w *Writer) Cap() int { return cap(w.buf) + w.spilled }
 
 // Empty tells whether nothing waits.
 func (w *Writer) Empty() bool { return w.Len() == 0 }
@@ -119,6 +119,7 @@ func (w *Writer) compact() {
 // a loop's shared writer could not send goes to the connection's own. Into an
 // empty dst a long rest moves without being copied.
 func (w *Writer) MoveTo(dst *Writer) {
+	dst.spilled, w.spilled = dst.spilled+w.spilled, 0
 	if dst.Empty() && len(w.buf)-w.off >= compactAt {
 		dst.buf, w.buf = w.buf, dst.buf[:0]
 		dst.pins, w.pins = w.pins, dst.pins[:0]

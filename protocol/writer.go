@@ -29,6 +29,7 @@ type Writer struct {
 	head int
 
 	pinned    int // bytes of pins[head:] not yet sent
+	spilled   int // memory of the chunks among them that Spill made
 	resp3     bool
 	errors    uint64 // error replies written ever
 	lastError string

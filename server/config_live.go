@@ -145,6 +145,9 @@ func (srv *Server) networkLimits() network.Limits {
 			Hard: int(from.Hard), Soft: int(from.Soft), SoftTime: time.Duration(from.Seconds) * time.Second,
 		}
 	}
+	if l.Output[network.PubSub] == network.DefaultLimits().Output[network.PubSub] { // an operator's own limit stands
+		l.CloseStalled = func() bool { return srv.freeMemory() == 0 }
+	}
 	return l
 }
 

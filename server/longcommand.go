@@ -27,6 +27,11 @@ type longCommand struct {
 	cmd     *command.Command // as far as the first arguments tell; nil: there is none of that name
 	refusal error            // why its arguments are discarded; nil: they are kept
 	refs    atomic.Int32
+
+	srv      *Server
+	buffered int64 // bytes in the buffers of args; see countBuffers
+	reserved int64 // bytes charged in addition; see reserveForReplication
+	polls    int   // times that it has waited for evictions
 }
 
 // longArgument is an argument that does not lie in the text of its command.
@@ -51,7 +56,7 @@ func (s *session) awaitsLong(text []byte) bool {
 
 // beginLong begins to receive the command whose start is in.
 func (s *session) beginLong(in []byte) {
-	long := &longCommand{}
+	long := &longCommand{srv: s.srv}
 	long.refs.Store(1)
 	if head := s.parser.Head(in); len(head) > 0 {
 		long.cmd, _ = s.srv.table.Resolve(head) // the number of arguments is checked at the end
@@ -75,6 +80,8 @@ func (s *session) serveLong(l *execContext, long *longCommand, in []byte) (used 
 	if s.long.Load() == long {
 		s.conn.ReadInto(long.next())
 		s.conn.SetHeld(long.held())
+		long.countBuffers()
+		s.reserveForReplication(long)
 	}
 	return used
 }
@@ -83,8 +90,7 @@ func (s *session) serveLong(l *execContext, long *longCommand, in []byte) (used 
 func (s *session) checkLongMemory(l *execContext, long *longCommand) {
 	srv := s.srv
 	if long.refusal == nil && long.cmd.Is(command.DenyOOM) && !srv.loads() && !srv.isReplica() && !l.evictForWrite(srv) {
-		long.refusal = protocol.ErrOOM
-		long.releaseBuffers()
+		long.refuse(protocol.ErrOOM)
 	}
 }
 
@@ -99,6 +105,7 @@ func (s *session) parseLong(l *execContext, long *longCommand, in []byte) (used 
 		return s.abort(l, len(in), err)
 	case n == 0:
 		if s.awaitsLong(long.text) {
+			s.checkLongSize(long)
 			long.divert(&s.parser, s.srv.ks)
 		}
 		return len(in)
@@ -107,11 +114,13 @@ func (s *session) parseLong(l *execContext, long *longCommand, in []byte) (used 
 		return 0
 	}
 	s.endLong(long)
+	s.dispatched(l)
 	return n - before
 }
 
 // dispatchLong is dispatch for a long command of so many bytes. args are those of its text.
 func (s *session) dispatchLong(l *execContext, long *longCommand, args [][]byte, size int) (taken bool) {
+	long.reserve(0) // the leader admits the write by itself
 	for _, a := range long.args {
 		args[len(args)-1-a.following] = a.bytes()
 	}
@@ -143,6 +152,7 @@ func (s *session) rejectLong(l *execContext, long *longCommand, args [][]byte) {
 // endLong has the session read ordinary commands again. The client stays charged for a command on a worker.
 func (s *session) endLong(long *longCommand) {
 	s.long.Store(nil)
+	long.reserve(0)
 	held := 0
 	if s.onWorker() && long.refs.Load() > 1 {
 		held = long.held()
@@ -234,6 +244,7 @@ func (long *longCommand) releaseBuffers() {
 			a.buffer = nil
 		}
 	}
+	long.countBuffers()
 }
 
 func (a *longArgument) bytes() []byte {

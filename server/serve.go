@@ -43,7 +43,7 @@ func (d connHandler) Serve(c *network.Conn, in []byte) (used int) {
 func (d connHandler) HungUp(c *network.Conn) (keep bool) {
 	s := c.Session.(*session)
 	p := s.pending.Load()
-	return p != nil && !p.blocks() || s.redirecting == redirectSoon
+	return p != nil && !p.blocks() || p == nil && s.turn != nil || s.redirecting == redirectSoon
 }
 
 // AllowsBacklog keeps the memory for long pipelines from clients that have not logged in.
@@ -78,6 +78,9 @@ func (s *session) serveShort(l *execContext, in []byte) (used int) {
 		if err != nil {
 			return s.abort(l, len(in), err)
 		}
+		if c.size == 0 && !s.mayReceive(l) {
+			break
+		}
 		if c.size == 0 && s.awaitsLong(in[used:]) {
 			s.beginLong(in[used:])
 			break
@@ -93,6 +96,7 @@ func (s *session) serveShort(l *execContext, in []byte) (used int) {
 		if c.size > l.largeRequest {
 			s.noteLargeRequest(l, c)
 		}
+		s.dispatched(l)
 		used += c.size
 	}
 	l.readAhead.drop(&s.parser)
@@ -141,7 +145,11 @@ func (s *session) close(error) {
 	s.srv.admission.remove(s)
 	s.srv.scripts.unpark(s)
 	s.detach()
-	s.long.Swap(nil).release()
+	s.endTurn()
+	if long := s.long.Swap(nil); long != nil {
+		long.reserve(0)
+		long.release()
+	}
 	if r := s.replica.Load(); r != nil {
 		r.Left()
 	}

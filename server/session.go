@@ -25,6 +25,7 @@ type session struct {
 	conn     *network.Conn
 	parser   protocol.Parser
 	long     atomic.Pointer[longCommand]       // the command with long arguments that it reads; nil: none
+	turn     *intakeTurn                       // of the large request that it reads or runs; nil: none
 	pending  atomic.Pointer[pending]           // the call that it waits for; nil while it reads commands
 	tx       atomic.Pointer[transaction]       // what WATCH and MULTI began
 	subs     atomic.Pointer[pubsub.Subscriber] // the channels it listens to

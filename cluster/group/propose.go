@@ -39,6 +39,7 @@ type proposals struct {
 	refused  int64       // bytes of the smallest entry refused since Events.Room; 0: none was
 	reaping  bool        // reap runs
 	paused   bool        // leadership is being transferred
+	large    bool        // the last entry was at least largeEntry
 	closed   bool
 	wg       sync.WaitGroup
 }
@@ -97,6 +98,7 @@ func (p *proposals) add(n *proposal) error {
 		}
 		return ErrBusy
 	}
+	p.large = size >= largeEntry
 	n.since = time.Now()
 	p.inflight = append(p.inflight, n)
 	n.future = p.group.raft().ApplyLog(raft.Log{Data: n.data}, 0)
@@ -208,6 +210,19 @@ func (p *proposals) watch() {
 	go p.reap()
 }
 
+// largeEntry is the size from which an entry is followed by an empty one when the group becomes idle.
+// Durable logs keep their last entry in memory.
+const largeEntry = 256 << 10
+
+// takeLarge reports, once, that a durable log ends with a large entry.
+func (p *proposals) takeLarge() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	large := p.large
+	p.large = false
+	return large && p.group.log.disk != nil
+}
+
 // idleLooks is after how many looks in a row that found nothing reap ends.
 const idleLooks = 5
 
@@ -220,6 +235,9 @@ func (p *proposals) reap() {
 		time.Sleep(reapEvery)
 		oldest, refused := p.waiting()
 		if oldest == nil && !refused {
+			if idle == 0 && p.takeLarge() {
+				p.group.resend()
+			}
 			if idle++; p.mayEndReap(idle) {
 				return
 			}

@@ -11,4 +11,7 @@ type Call struct {
 	Ticket   any      // by what the engine knows the call while it waits
 	Inflight any      // what the log has in flight for the caller; nil: it waits
 	Keys     [][]byte // scratch of the engine and the log
+
+	// ReleaseArgs, if set, is called when the log has replaced Args with a copy of its own.
+	ReleaseArgs func()
 }

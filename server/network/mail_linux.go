@@ -83,6 +83,9 @@ func (l *loop) push(c *Conn, b []byte) {
 	}
 	l.dirty = append(l.dirty, c)
 	c.out.Raw(b)
+	if c.state&awaitsWritable != 0 {
+		c.out.Spill()
+	}
 }
 
 // do runs fn on the loop's goroutine.

@@ -61,6 +61,9 @@ type Limits struct {
 	// all clients together left less than UnreadTotal, 0: 64 MiB; above it no
 	// client that has unread replies is served. Neither closes a connection.
 	Unread, UnreadTotal int
+	// CloseStalled reports whether memory is too short to buffer more for stalled subscribers. They are then
+	// closed once all clients together have left UnreadTotal unread. nil: only Output closes them.
+	CloseStalled func() bool
 	// PartialTotal bounds the buffers of incomplete commands and backlogs of all clients
 	// together; over it, the client with the largest is cut. 0: 1 GiB.
 	PartialTotal int

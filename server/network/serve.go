@@ -78,13 +78,23 @@ func (c *Conn) overOutputLimit(now int64) bool {
 		c.softSince = now
 	}
 	soft := c.softSince != 0 && now-c.softSince >= limit.SoftTime.Milliseconds()
-	if !soft && (limit.Hard <= 0 || pending <= limit.Hard) {
+	if !soft && (limit.Hard <= 0 || pending <= limit.Hard) && !c.stalledOverBudget(now, pending) {
 		return false
 	}
 	c.srv.counts.outputCuts.Add(1)
 	c.srv.log.Warn("network: closing a client that reads too slowly: output buffer limit",
 		"client", c.RemoteAddr(), "id", c.id, "bytes", pending, "soft", soft)
 	return true
+}
+
+// stalledOverBudget reports whether c is a subscriber that has stopped reading and whose pending bytes the
+// server cannot afford. Other clients are slowed down instead, because their own commands cause their output.
+func (c *Conn) stalledOverBudget(now int64, pending int) bool {
+	limits, since := c.srv.limits.Load(), c.blockedSince.Load()
+	if Class(c.class.Load()) != PubSub || since == 0 || now-since < stallTime.Milliseconds() {
+		return false
+	}
+	return (pending >= limits.UnreadTotal || c.srv.unreadExceeded()) && limits.CloseStalled != nil && limits.CloseStalled()
 }
 
 // overIdleTimeout tells whether the idle timeout is over.

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/binary"
 	"errors"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -37,7 +38,26 @@ const (
 	endMoved         // it was surely not logged
 	endUnknown       // it may be
 	endBusy          // a transaction was refused, for another has run for too long; to nodes of the first release as endDone
+	endHeld          // the log is full; sent as endMoved followed by a mark that earlier releases ignore
 )
+
+// heldMarks returns the end of an answer to n batches: nothing, or one byte per batch if any is endHeld.
+func heldMarks(answer []byte, n int) []byte {
+	d := pack.Reader{Rest: answer}
+	for range n {
+		d.Byte()
+		d.Bytes()
+	}
+	return d.Rest
+}
+
+// whyNotLogged returns the error of the i-th batch of an answer, which ended as endMoved.
+func whyNotLogged(marks []byte, i int) error {
+	if i < len(marks) && marks[i] == endHeld {
+		return errHeld
+	}
+	return errNotLogged
+}
 
 // traffic counts the commands that went from node to node.
 type traffic struct{ sent, taken atomic.Int64 }
@@ -78,14 +98,17 @@ func (l *Log) forward(list []*batch) {
 	}
 }
 
-// encodeBatches returns the body of a callBatches message:
+// messageBuffers hold messages that are short enough for the bus to copy.
+var messageBuffers = sync.Pool{New: func() any { return new([cluster.CopyLimit]byte) }}
+
+// encodeBatches returns the body of a callBatches message, in scratch if it fits:
 //
 //	how many | (partition, batch)* | the client of each
-func encodeBatches(list []*batch) []byte {
+func encodeBatches(scratch *[cluster.CopyLimit]byte, list []*batch) []byte {
 	if b := list[0]; len(list) == 1 && b.frame != nil {
 		return b.enclose(binary.AppendUvarint([]byte{1}, uint64(b.p)), binary.AppendUvarint(nil, b.client))
 	}
-	body := binary.AppendUvarint(make([]byte, 0, 8+sizeOf(list)+8*len(list)), uint64(len(list)))
+	body := binary.AppendUvarint(slices.Grow(scratch[:0], 8+sizeOf(list)+8*len(list)), uint64(len(list)))
 	for _, b := range list {
 		body = b.append(binary.AppendUvarint(body, uint64(b.p)))
 	}
@@ -97,7 +120,9 @@ func encodeBatches(list []*batch) []byte {
 
 // call sends batches to the node that leads their partitions.
 func (l *Log) call(node cluster.NodeID, list []*batch) {
-	body := encodeBatches(list)
+	scratch := messageBuffers.Get().(*[cluster.CopyLimit]byte)
+	defer messageBuffers.Put(scratch)
+	body := encodeBatches(scratch, list)
 	for _, b := range list {
 		l.traffic.sent.Add(int64(b.n))
 		if b.has(flagBlocks) {
@@ -126,7 +151,7 @@ func (l *Log) call(node cluster.NodeID, list []*batch) {
 			case endDone:
 				b.done(b, nil)
 			case endMoved:
-				b.done(b, errNotLogged)
+				b.done(b, whyNotLogged(heldMarks(answer, len(list)), i))
 			default:
 				b.done(b, cluster.ErrUnknown)
 			}
@@ -165,7 +190,8 @@ func (b *batch) answered(err error) {
 	if b.has(flagBlocks) && !b.maybeLogged { // surely not run
 		l.renumber(b)
 	}
-	if b.tries++; !l.closed.Load() && (nowMs() < b.deadline && !l.noMajority(b.p) || b.has(flagBlocks)) {
+	full := errors.Is(err, errHeld) && !b.maybeLogged
+	if b.tries++; !l.closed.Load() && (!full && nowMs() < b.deadline && !l.noMajority(b.p) || b.has(flagBlocks)) {
 		l.retries.add(b)
 		return
 	}
@@ -175,6 +201,8 @@ func (b *batch) answered(err error) {
 		why = errUnknown
 	case b.maybeLogged:
 		why = errLost
+	case full:
+		why = errLogFull
 	}
 	b.answer = refuse(b.n, why)
 	b.finish()
@@ -359,6 +387,8 @@ func (l *Log) serveBatches(from cluster.NodeID, body []byte, reply func([]byte))
 func (s *forwardedBatches) end(i int, err error) {
 	switch {
 	case err == nil:
+	case errors.Is(err, errHeld):
+		s.ends[i] = endHeld
 	case errors.Is(err, errNotLogged), errors.Is(err, cluster.ErrNotLeader):
 		s.ends[i] = endMoved
 	default:
@@ -371,14 +401,21 @@ func (s *forwardedBatches) end(i int, err error) {
 	for _, b := range s.list {
 		size += len(b.answer) + 6
 	}
-	out := make([]byte, 0, size)
+	scratch := messageBuffers.Get().(*[cluster.CopyLimit]byte)
+	defer messageBuffers.Put(scratch)
+	out := slices.Grow(scratch[:0], size)
 	for i, b := range s.list {
-		out = append(out, s.ends[i])
+		if out = append(out, s.ends[i]); s.ends[i] == endHeld {
+			out[len(out)-1] = endMoved
+		}
 		if s.ends[i] != endDone {
 			b.answer = b.answer[:0]
 		}
 		out = pack.AppendBytes(out, b.answer)
 		b.free()
+	}
+	if slices.Contains(s.ends, endHeld) {
+		out = append(out, s.ends...)
 	}
 	s.reply(out)
 }

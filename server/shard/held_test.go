@@ -69,7 +69,7 @@ func TestNobodyWaitsForeverForAFullLog(t *testing.T) {
 			replies <- fmt.Sprint("-", b.Err)
 		}()
 		for range 3 {
-			if got := <-replies; got != "-CLUSTERDOWN The partition of the key has no leader; nothing was changed" {
+			if got := <-replies; got != "-TRYAGAIN The replication log of the key's partition is full because a replica is slow or resyncing; nothing was changed" {
 				t.Error(got)
 			}
 		}

@@ -2,6 +2,7 @@ package shard
 
 import (
 	"errors"
+	"fmt"
 	"slices"
 	"time"
 
@@ -171,12 +172,8 @@ func (pt *partition) enqueue(b *batch, later bool) {
 func (pt *partition) push(b *batch, later bool) {
 	idle, err := pt.add(b)
 	switch {
-	case err == errHeld && b.exclusive == nil:
-		b.answer = refuse(b.n, errHeld)
-		b.done(b, nil)
-		return
 	case err != nil:
-		b.done(b, errNotLogged)
+		b.done(b, err)
 		return
 	case idle:
 		pt.advance()
@@ -484,7 +481,9 @@ func (pt *partition) endHeld(now int64) {
 	over := func(b *batch) bool { return b.deadline != 0 && b.deadline <= now }
 	undecided := pt.prepared.Load() != nil
 	late := pt.drain(func(b *batch) bool { return (pt.logFull || undecided) && over(b) })
+	why := errHeld
 	if undecided {
+		why = errNotLogged
 		pt.mu.Lock()
 		for _, b := range pt.waitingReads {
 			if over(b) {
@@ -495,7 +494,7 @@ func (pt *partition) endHeld(now int64) {
 		pt.mu.Unlock()
 	}
 	for _, b := range late {
-		b.done(b, errNotLogged)
+		b.done(b, why)
 	}
 }
 
@@ -519,5 +518,8 @@ func (pt *partition) drain(which func(*batch) bool) (list []*batch) {
 
 var errNotLogged = errors.New("shard: the partition's leader has moved")
 
-// errHeld is what a write gets that comes when too much waits already.
-const errHeld = protocol.Error("CLUSTERDOWN The log of the key's partition takes no writes now, and too many wait for it" + unchanged)
+// errHeld ends a write that has waited too long for space in the log, or that finds too many others waiting.
+var errHeld = fmt.Errorf("shard: the log is full: %w", errNotLogged)
+
+// errLogFull is the client's error for errHeld.
+const errLogFull = protocol.Error("TRYAGAIN The replication log of the key's partition is full because a replica is slow or resyncing" + unchanged)

@@ -155,6 +155,11 @@ func (l *Log) transact(t *engine.Batch, p int, others []int) {
 			t.Err = err
 			return
 		}
+		if errors.Is(err, errHeld) && !maybe {
+			t.Out.Truncate(mark)
+			t.Err = errLogFull
+			return
+		}
 		busy := errors.Is(err, protocol.ErrBusy) // surely not run, by this attempt
 		if busy && !maybe {
 			if !t.Elsewhere { // else the reply tells it
@@ -311,7 +316,7 @@ func (l *Log) transactThere(t *engine.Batch, p int, till time.Time) error {
 	case len(answer) == 0 || answer[0] == endUnknown:
 		return cluster.ErrUnknown
 	case answer[0] == endMoved:
-		return errNotLogged
+		return whyNotLogged(answer[1:], 0)
 	}
 	t.Elsewhere = true
 	t.Out.Raw(answer[1:])
@@ -359,6 +364,8 @@ func (l *Log) serveTransact(_ cluster.NodeID, body []byte, reply func([]byte)) {
 		switch {
 		case err == nil:
 			reply(append([]byte{endDone}, answer...))
+		case errors.Is(err, errHeld):
+			reply([]byte{endMoved, endHeld})
 		case errors.Is(err, errNotLogged), errors.Is(err, errDown):
 			reply([]byte{endMoved})
 		case errors.Is(err, cluster.ErrUnknown):
