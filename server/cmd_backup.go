@@ -21,30 +21,30 @@ func backupCommands() []local {
 	const flags = command.Admin | command.NoScript | command.NoAsyncLoading | command.NoMulti | command.Unbounded
 	return []local{{Command: command.Command{
 		Name: "BACKUP", Group: "server", Since: "7.2.0", Complexity: "Depends on subcommand.",
-		Summary: "A container for commands by which a backup is made.",
+		Summary: "Provides the operations that the backup tool uses.",
 		Flags:   flags,
 	}, sub: []local{
 		{Command: command.Command{
 			Name: "BEGIN", Group: "server", Since: "7.2.0", Complexity: "O(1)",
 			Syntax:  "partition",
-			Summary: "Begins a copy of a partition's keys as they are now; tells its node and number, in JSON.",
+			Summary: "Starts a snapshot of a partition and returns its node and ID as JSON.",
 			Flags:   flags,
 		}, run: (*session).backupBegin, lingers: true},
 		{Command: command.Command{
 			Name: "END", Group: "server", Since: "7.2.0", Complexity: "O(1)",
 			Syntax:  "node copy",
-			Summary: "Ends a copy that is not read to its end.",
+			Summary: "Cancels a snapshot that has not been read completely.",
 			Flags:   flags,
 		}, run: (*session).backupEnd, lingers: true},
 		{Command: command.Command{
-			Name: "READ", Group: "server", Since: "7.2.0", Complexity: "O(N) with N the size of a piece",
+			Name: "READ", Group: "server", Since: "7.2.0", Complexity: "O(N) with N the size of a chunk",
 			Syntax:  "node copy",
-			Summary: "Returns the next piece of a copy, an RDB file; nothing at its end.",
+			Summary: "Returns the next chunk of a snapshot in RDB format, or no data at the end.",
 			Flags:   flags,
 		}, run: (*session).backupRead, lingers: true},
 		{Command: command.Command{
 			Name: "SHARED", Group: "server", Since: "7.2.0", Complexity: "O(N) with N users, functions and prefixes",
-			Summary: "Describes what belongs to a backup beside keys: settings, users, functions, prefixes, in JSON.",
+			Summary: "Returns the settings, users, functions and prefix rules for a backup as JSON.",
 			Flags:   flags,
 		}, run: (*session).backupShared},
 	}}}

@@ -22,18 +22,18 @@ func clientCommands() []local {
 	return []local{
 		{Command: command.Command{
 			Name: "CLIENT", Group: "connection", Since: "2.4.0", Complexity: "Depends on subcommand.",
-			Summary: "Shows and changes client connections.",
+			Summary: "Inspects and manages client connections.",
 		}, sub: []local{
 			{Command: command.Command{
 				Name: "CACHING", Group: "connection", Since: "6.0.0", Complexity: "O(1)",
 				Syntax:  "<YES | NO>",
-				Summary: "Tells whether the next command's keys are tracked.",
+				Summary: "Sets whether the next command's keys are tracked for client-side caching.",
 				Flags:   clientFlags,
 			}, run: (*session).clientCaching},
 			{Command: command.Command{
 				Name: "CONSISTENCY", Group: "connection", Since: "7.2.0", Complexity: "O(1)",
 				Syntax:  "<LINEARIZABLE | LEASE | LOCAL | BOUNDED milliseconds>",
-				Summary: "Tells how old the state may be that this connection's reads see.",
+				Summary: "Sets the consistency level of this connection's reads.",
 				Flags:   clientFlags,
 			}, run: (*session).clientConsistency},
 			{Command: command.Command{
@@ -43,12 +43,12 @@ func clientCommands() []local {
 			}, run: (*session).clientGetName, tested: true},
 			{Command: command.Command{
 				Name: "GETREDIR", Group: "connection", Since: "6.0.0", Complexity: "O(1)",
-				Summary: "Returns the client that invalidation messages go to.",
+				Summary: "Returns the ID of the client that receives this connection's invalidation messages.",
 				Flags:   clientFlags,
 			}, run: (*session).clientGetRedir},
 			{Command: command.Command{
 				Name: "ID", Group: "connection", Since: "5.0.0", Complexity: "O(1)",
-				Summary: "Returns the connection's number.",
+				Summary: "Returns this connection's ID.",
 				Flags:   clientFlags,
 			}, run: (*session).clientID, tested: true},
 			{Command: command.Command{
@@ -59,49 +59,49 @@ func clientCommands() []local {
 			{Command: command.Command{
 				Name: "KILL", Group: "connection", Since: "2.4.0", Complexity: "O(N) where N is the number of client connections",
 				Syntax:  "<address | <" + clientFilterSyntax + ">>",
-				Summary: "Closes the connections that fit all the filters.",
+				Summary: "Closes the connections that match all the filters.",
 				Flags:   adminFlags | command.Unbounded, Arity: -3,
 			}, run: (*session).clientKill},
 			{Command: command.Command{
 				Name: "LIST", Group: "connection", Since: "2.4.0", Complexity: "O(N) where N is the number of client connections",
 				Syntax:  clientFilterSyntax,
-				Summary: "Describes the connections that fit all the filters, one a line.",
+				Summary: "Lists the connections that match all the filters, one per line.",
 				Flags:   adminFlags | command.Unbounded, Tips: []string{varies},
 			}, run: (*session).clientList, tested: true},
 			{Command: command.Command{
 				Name: "MAINT_NOTIFICATIONS", Group: "connection", Since: "8.4.0", Complexity: "O(1)",
 				Syntax:  "<ON | OFF> [MOVING-ENDPOINT-TYPE <INTERNAL-IP | INTERNAL-FQDN | EXTERNAL-IP | EXTERNAL-FQDN | NONE>]",
-				Summary: "Has this connection told where to go before the node leaves its cluster or restarts.",
+				Summary: "Sets whether this connection is told where to reconnect before the node restarts or leaves the cluster.",
 				Flags:   clientFlags | command.AnyUser,
 			}, run: (*session).clientMaintNotifications},
 			{Command: command.Command{
 				Name: "NO-EVICT", Group: "connection", Since: "7.0.0", Complexity: "O(1)",
 				Syntax:  "<ON | OFF>",
-				Summary: "Spares this connection when clients take too much memory.",
+				Summary: "Sets whether this connection is exempt from being closed when clients use too much memory.",
 				Flags:   adminFlags,
 			}, run: (*session).clientNoEvict},
 			{Command: command.Command{
 				Name: "NO-TOUCH", Group: "connection", Since: "7.2.0", Complexity: "O(1)",
 				Syntax:  "<ON | OFF>",
-				Summary: "Leaves the recency of keys alone that this connection reads.",
+				Summary: "Sets whether this connection's reads leave the eviction order of keys unchanged.",
 				Flags:   clientFlags,
 			}, run: (*session).clientNoTouch},
 			{Command: command.Command{
 				Name: "PAUSE", Group: "connection", Since: "3.0.0", Complexity: "O(1)",
 				Syntax:  "timeout [WRITE | ALL]",
-				Summary: "Puts off commands, or writes alone, for some milliseconds.",
+				Summary: "Delays all commands, or only writes, for the given number of milliseconds.",
 				Flags:   adminFlags,
 			}, run: (*session).clientPause},
 			{Command: command.Command{
 				Name: "REPLY", Group: "connection", Since: "3.2.0", Complexity: "O(1)",
 				Syntax:  "<ON | OFF | SKIP>",
-				Summary: "Tells whether replies are sent.",
+				Summary: "Turns replies on or off, or skips the next reply.",
 				Flags:   clientFlags,
 			}, run: (*session).clientReply},
 			{Command: command.Command{
 				Name: "SETINFO", Group: "connection", Since: "7.2.0", Complexity: "O(1)",
 				Syntax:  "<LIB-NAME libname | LIB-VER libver>",
-				Summary: "Tells the client library's name or version.",
+				Summary: "Records the client library's name or version.",
 				Flags:   clientFlags,
 			}, run: (*session).clientSetInfo},
 			{Command: command.Command{
@@ -118,18 +118,18 @@ func clientCommands() []local {
 			}, run: (*session).clientTracking},
 			{Command: command.Command{
 				Name: "TRACKINGINFO", Group: "connection", Since: "6.2.0", Complexity: "O(1)",
-				Summary: "Tells the state of client-side caching.",
+				Summary: "Returns this connection's client-side caching state.",
 				Flags:   clientFlags,
 			}, run: (*session).clientTrackingInfo},
 			{Command: command.Command{
 				Name: "UNBLOCK", Group: "connection", Since: "5.0.0", Complexity: "O(1)",
 				Syntax:  "client-id [TIMEOUT | ERROR]",
-				Summary: "Ends the wait of a client in a blocking command.",
+				Summary: "Interrupts another client's blocking command.",
 				Flags:   adminFlags,
 			}, run: (*session).clientUnblock},
 			{Command: command.Command{
 				Name: "UNPAUSE", Group: "connection", Since: "6.2.0", Complexity: "O(1)",
-				Summary: "Ends CLIENT PAUSE.",
+				Summary: "Cancels CLIENT PAUSE.",
 				Flags:   adminFlags,
 			}, run: (*session).clientUnpause},
 		}},

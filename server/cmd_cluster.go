@@ -18,17 +18,17 @@ func clusterCommands() []local {
 	return []local{
 		{Command: command.Command{
 			Name: "ASKING", Group: "cluster", Since: "3.0.0", Complexity: "O(1)",
-			Summary: "Does nothing: slots move as a whole, so that nobody is ever told to ask.",
+			Summary: "Has no effect, because cached never sends ASK redirections.",
 			Flags:   command.Fast, Categories: command.CatConnection,
 		}, run: inCluster((*session).asking)},
 		{Command: command.Command{
 			Name: "CLUSTER", Group: "cluster", Since: "3.0.0", Complexity: "Depends on subcommand.",
-			Summary: "Tells clients of Redis Cluster what the cluster looks like.",
+			Summary: "Describes the cluster to Redis Cluster clients.",
 		}, sub: append([]local{
 			{Command: command.Command{
 				Name: "COUNT-FAILURE-REPORTS", Group: "cluster", Since: "3.0.0", Complexity: "O(1)",
 				Syntax:  "node-id",
-				Summary: "Returns 0: nodes are found to be gone by other means.",
+				Summary: "Always returns 0, because cached does not use failure reports.",
 				Flags:   command.Admin | command.Stale, Tips: []string{varies},
 			}, run: inCluster((*session).clusterReports)},
 			{Command: command.Command{
@@ -46,7 +46,7 @@ func clusterCommands() []local {
 			}, run: inCluster((*session).clusterKeys)},
 			{Command: command.Command{
 				Name: "INFO", Group: "cluster", Since: "3.0.0", Complexity: "O(N) where N is the number of nodes and slot ranges",
-				Summary: "Tells how the cluster is.",
+				Summary: "Returns the cluster's state and statistics.",
 				Flags:   command.Stale, Tips: []string{varies},
 			}, run: inCluster((*session).clusterInfo)},
 			{Command: command.Command{
@@ -57,7 +57,7 @@ func clusterCommands() []local {
 			}, run: inCluster((*session).clusterKeySlot)},
 			{Command: command.Command{
 				Name: "LINKS", Group: "cluster", Since: "7.0.0", Complexity: "O(N) where N is the number of nodes and slot ranges",
-				Summary: "Lists this node's connections to others.",
+				Summary: "Lists this node's connections to other nodes.",
 				Flags:   command.Stale, Tips: []string{varies},
 			}, run: inCluster((*session).clusterLinks)},
 			{Command: command.Command{
@@ -72,48 +72,48 @@ func clusterCommands() []local {
 			}, run: inCluster((*session).clusterMyShard)},
 			{Command: command.Command{
 				Name: "NODES", Group: "cluster", Since: "3.0.0", Complexity: "O(N) where N is the number of nodes and slot ranges",
-				Summary: "Lists the nodes, one a line.",
+				Summary: "Lists the cluster's nodes, one per line.",
 				Flags:   command.Stale, Tips: []string{varies},
 			}, run: inCluster((*session).clusterNodes)},
 			{Command: command.Command{
 				Name: "REPLICAS", Group: "cluster", Since: "5.0.0", Complexity: "O(N) where N is the number of nodes and slot ranges",
 				Syntax:  "node-id",
-				Summary: "Lists the nodes that have copies of what a node leads.",
+				Summary: "Lists the nodes that replicate the partitions led by the given node.",
 				Flags:   command.Admin | command.Stale, Tips: []string{varies},
 			}, run: inCluster((*session).clusterReplicas)},
 			{Command: command.Command{
 				Name: "SHARDS", Group: "cluster", Since: "7.0.0", Complexity: "O(N) where N is the number of nodes and slot ranges",
-				Summary: "Lists slot ranges with the nodes that have them, by shard.",
+				Summary: "Lists each shard's slot ranges and nodes.",
 				Flags:   command.Stale, Tips: []string{varies},
 			}, run: inCluster((*session).clusterShards)},
 			{Command: command.Command{
 				Name: "SLAVES", Group: "cluster", Since: "3.0.0", Complexity: "O(N) where N is the number of nodes and slot ranges",
 				Syntax:  "node-id",
-				Summary: "Lists the nodes that have copies of what a node leads.",
+				Summary: "Lists the nodes that replicate the partitions led by the given node.",
 				Flags:   command.Admin | command.Stale, Tips: []string{varies},
 				Deprecated: "5.0.0", Instead: "CLUSTER REPLICAS",
 			}, run: inCluster((*session).clusterReplicas)},
 			{Command: command.Command{
 				Name: "SLOT-STATS", Group: "cluster", Since: "8.0.0", Family: "Valkey", Complexity: "O(N) where N is the number of keys of the slots' partitions",
 				Syntax:  "<SLOTSRANGE start-slot end-slot | ORDERBY metric [LIMIT limit] [ASC | DESC]>",
-				Summary: "Tells how many keys the node's slots have, and what their commands have taken.",
+				Summary: "Returns key counts and resource usage for this node's slots.",
 				Flags:   alwaysFlags | command.Unbounded, Tips: []string{varies, allShards},
 			}, run: inCluster((*session).slotStats)},
 			{Command: command.Command{
 				Name: "SLOTS", Group: "cluster", Since: "3.0.0", Complexity: "O(N) where N is the number of nodes and slot ranges",
-				Summary: "Lists slot ranges with the nodes that have them.",
+				Summary: "Lists each slot range and the nodes that store it.",
 				Flags:   command.Stale, Tips: []string{varies},
 				Deprecated: "7.0.0", Instead: "CLUSTER SHARDS",
 			}, run: inCluster((*session).clusterSlots)},
 		}, replacedCommands()...)},
 		{Command: command.Command{
 			Name: "READONLY", Group: "cluster", Since: "3.0.0", Complexity: "O(1)",
-			Summary: "Has this connection's reads answered by replicas that are fresh enough (readonly-max-age).",
+			Summary: "Lets followers serve this connection's reads, with data no older than readonly-max-age.",
 			Flags:   alwaysFlags | command.Fast, Categories: command.CatConnection,
 		}, run: inCluster((*session).readOnly)},
 		{Command: command.Command{
 			Name: "READWRITE", Group: "cluster", Since: "3.0.0", Complexity: "O(1)",
-			Summary: "Has this connection's reads answered by leaders again.",
+			Summary: "Sends this connection's reads to leaders again after READONLY.",
 			Flags:   alwaysFlags | command.Fast, Categories: command.CatConnection,
 		}, run: inCluster((*session).readWrite)},
 	}
@@ -140,7 +140,7 @@ func replacedCommands() (list []local) {
 		{"SETSLOT", "3.0.0", "slot <IMPORTING node-id | MIGRATING node-id | NODE node-id | STABLE>", insteadMove},
 	} {
 		row := command.Command{Name: r.name, Group: "cluster", Since: r.since, Complexity: "O(1)", Syntax: r.syntax,
-			Summary: "Is refused: " + r.instead + ".", Flags: flags}
+			Summary: "Not supported: " + r.instead + ".", Flags: flags}
 		switch r.name {
 		case "RESET":
 			row.Flags = command.Admin | command.NoScript | command.Stale

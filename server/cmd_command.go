@@ -21,25 +21,25 @@ func commandCommands() []local {
 			{Command: command.Command{
 				Name: "DOCS", Group: "server", Since: "7.0.0", Complexity: "O(N) where N is the number of commands to look up",
 				Syntax:  "[command-name [command-name ...]]",
-				Summary: "Returns what a command does and takes.",
+				Summary: "Returns the summary and arguments of commands.",
 				Flags:   alwaysFlags, Categories: command.CatConnection, Tips: []string{variesOrder},
 			}, run: func(s *session, c *engine.Call) { s.srv.table.ReplyDocs(c.Out, c.Args[2:]) }, early: true},
 			{Command: command.Command{
 				Name: "GETKEYS", Group: "server", Since: "2.8.13", Complexity: "O(N) where N is the number of arguments to the command",
 				Syntax:  "command [arg [arg ...]]",
-				Summary: "Tells which arguments of a command are keys.",
+				Summary: "Returns the arguments of a command that are keys.",
 				Flags:   alwaysFlags, Categories: command.CatConnection,
 			}, run: func(s *session, c *engine.Call) { s.srv.table.ReplyGetKeys(c.Out, c.Args[2:]) }, early: true},
 			{Command: command.Command{
 				Name: "GETKEYSANDFLAGS", Group: "server", Since: "7.0.0", Complexity: "O(N) where N is the number of arguments to the command",
 				Syntax:  "command [arg [arg ...]]",
-				Summary: "Tells which arguments of a command are keys, and what is done with them.",
+				Summary: "Returns the keys of a command and how it accesses each one.",
 				Flags:   alwaysFlags, Categories: command.CatConnection,
 			}, run: func(s *session, c *engine.Call) { s.srv.table.ReplyGetKeysAndFlags(c.Out, c.Args[2:]) }, early: true},
 			{Command: command.Command{
 				Name: "INFO", Group: "server", Since: "2.8.13", Complexity: "O(N) where N is the number of commands to look up",
 				Syntax:  "[command-name [command-name ...]]",
-				Summary: "Describes some commands.",
+				Summary: "Returns the arity, flags and key positions of the given commands.",
 				Flags:   alwaysFlags, Categories: command.CatConnection, Tips: []string{variesOrder},
 			}, run: func(s *session, c *engine.Call) { s.srv.table.ReplyInfo(c.Out, c.Args[2:]) }, early: true},
 			{Command: command.Command{

@@ -16,24 +16,24 @@ func logCommands() []local {
 	return []local{
 		{Command: command.Command{
 			Name: "COMMANDLOG", Group: "server", Since: "8.1.0", Family: "Valkey", Complexity: "Depends on subcommand.",
-			Summary: "Shows the commands that took long, or were large.",
+			Summary: "Inspects the logs of slow commands, large requests and large replies.",
 		}, sub: []local{
 			{Command: command.Command{
 				Name: "GET", Group: "server", Since: "8.1.0", Family: "Valkey", Complexity: "O(N) where N is the number of entries returned",
 				Syntax:  "count " + kind,
-				Summary: "Returns the last entries: number, time, microseconds or bytes, arguments, client, name.",
+				Summary: "Returns recent log entries, each with its ID, time, duration in microseconds or size in bytes, arguments, client address and client name.",
 				Flags:   flags, Tips: []string{allNodes, varies},
 			}, run: ofLog((*session).commandlogGet)},
 			{Command: command.Command{
 				Name: "LEN", Group: "server", Since: "8.1.0", Family: "Valkey", Complexity: "O(1)",
 				Syntax:  kind,
-				Summary: "Returns the number of entries.",
+				Summary: "Returns the number of entries in the log.",
 				Flags:   flags, Tips: []string{allNodes, sumOf, varies},
 			}, run: ofLog(func(_ *session, c *engine.Call, log *stats.CommandLog) { c.Out.Int(int64(log.Len())) })},
 			{Command: command.Command{
 				Name: "RESET", Group: "server", Since: "8.1.0", Family: "Valkey", Complexity: "O(N) where N is the number of entries",
 				Syntax:  kind,
-				Summary: "Forgets all entries.",
+				Summary: "Clears the log.",
 				Flags:   flags, Tips: []string{allNodes, allSucceeded},
 			}, run: ofLog(func(_ *session, c *engine.Call, log *stats.CommandLog) {
 				log.Reset()
@@ -42,22 +42,22 @@ func logCommands() []local {
 		}},
 		{Command: command.Command{
 			Name: "SLOWLOG", Group: "server", Since: "2.2.12", Complexity: "Depends on subcommand.",
-			Summary: "Shows the commands that took long.",
+			Summary: "Inspects the log of slow commands.",
 		}, sub: []local{
 			{Command: command.Command{
 				Name: "GET", Group: "server", Since: "2.2.12", Complexity: "O(N) where N is the number of entries returned",
 				Syntax:  "[count]",
-				Summary: "Returns the last entries: number, time, microseconds, arguments, client, name.",
+				Summary: "Returns recent slow commands, each with its ID, time, duration in microseconds, arguments, client address and client name.",
 				Flags:   alwaysFlags | command.Admin, Tips: []string{varies, allNodes},
 			}, run: (*session).slowlogGet},
 			{Command: command.Command{
 				Name: "LEN", Group: "server", Since: "2.2.12", Complexity: "O(1)",
-				Summary: "Returns the number of entries.",
+				Summary: "Returns the number of entries in the log.",
 				Flags:   alwaysFlags | command.Admin, Tips: []string{varies, allNodes, sumOf},
 			}, run: (*session).slowlogLen},
 			{Command: command.Command{
 				Name: "RESET", Group: "server", Since: "2.2.12", Complexity: "O(N) where N is the number of entries in the slowlog",
-				Summary: "Forgets all entries.",
+				Summary: "Clears the log.",
 				Flags:   alwaysFlags | command.Admin, Tips: []string{allNodes, allSucceeded},
 			}, run: (*session).slowlogReset},
 		}},

@@ -20,23 +20,23 @@ func configCommands() []local {
 			{Command: command.Command{
 				Name: "GET", Group: "server", Since: "2.0.0", Complexity: "O(N) where N is the number of settings",
 				Syntax:  "parameter [parameter ...]",
-				Summary: "Returns the settings whose names fit the patterns.",
+				Summary: "Returns the settings whose names match the patterns.",
 				Flags:   adminFlags,
 			}, run: (*session).configGet},
 			{Command: command.Command{
 				Name: "RESETSTAT", Group: "server", Since: "2.0.0", Complexity: "O(1)",
-				Summary: "Resets the figures of INFO.",
+				Summary: "Resets the counters reported by INFO.",
 				Flags:   adminFlags, Tips: []string{allNodes, allSucceeded},
 			}, run: (*session).configResetStat},
 			{Command: command.Command{
 				Name: "REWRITE", Group: "server", Since: "2.8.0", Complexity: "O(1)",
-				Summary: "Writes the settings in force to the configuration file.",
+				Summary: "Writes the current settings to the configuration file.",
 				Flags:   adminFlags, Tips: []string{allNodes, allSucceeded},
 			}, run: (*session).configRewrite},
 			{Command: command.Command{
 				Name: "SET", Group: "server", Since: "2.0.0", Complexity: "O(N) where N is the number of settings given",
 				Syntax:  "parameter value [parameter value ...]",
-				Summary: "Changes settings, all of them or none.",
+				Summary: "Changes one or more settings atomically.",
 				Flags:   adminFlags | command.Unbounded, Tips: []string{allNodes, allSucceeded},
 				Recent: func(args [][]byte) uint32 { return max(recentValue(args), setsNewEvents(args)) },
 			}, run: (*session).configSet, secret: secretSetting, names: namedSettings},

@@ -18,7 +18,7 @@ func connectionCommands() []local {
 		{Command: command.Command{
 			Name: "AUTH", Group: "connection", Since: "1.0.0", Complexity: "O(1)",
 			Syntax:  "[username] password",
-			Summary: "Proves who the client is.",
+			Summary: "Logs in with a password and an optional user name.",
 			Flags:   free,
 		}, run: (*session).auth, secret: secretOfAuth},
 		{Command: command.Command{
@@ -30,29 +30,29 @@ func connectionCommands() []local {
 		{Command: command.Command{
 			Name: "HELLO", Group: "connection", Since: "6.0.0", Complexity: "O(1)",
 			Syntax:  "[protover [AUTH username password] [SETNAME clientname]]",
-			Summary: "Opens a conversation: chooses RESP2 or RESP3, and may authenticate and name the client.",
+			Summary: "Selects RESP2 or RESP3, and optionally authenticates and names the connection.",
 			Flags:   free,
 		}, run: (*session).hello, secret: secretOfHello},
 		{Command: command.Command{
 			Name: "PING", Group: "connection", Since: "1.0.0", Complexity: "O(1)",
 			Syntax:  "[message]",
-			Summary: "Answers PONG, or the given text.",
+			Summary: "Returns PONG, or the given text.",
 			Flags:   command.Fast, Tips: []string{allShards, allSucceeded},
 		}, run: (*session).ping, listening: true},
 		{Command: command.Command{
 			Name: "QUIT", Group: "connection", Since: "1.0.0", Complexity: "O(1)",
-			Summary: "Closes the connection once the replies before it are sent.",
+			Summary: "Closes the connection after sending all pending replies.",
 			Flags:   free, Arity: -1,
 		}, run: (*session).quit, atOnce: true, listening: true},
 		{Command: command.Command{
 			Name: "RESET", Group: "connection", Since: "6.2.0", Complexity: "O(1)",
-			Summary: "Puts the connection back in the state of a fresh one.",
+			Summary: "Restores the connection to its initial state.",
 			Flags:   free,
 		}, run: (*session).reset, atOnce: true, listening: true},
 		{Command: command.Command{
 			Name: "SELECT", Group: "connection", Since: "1.0.0", Complexity: "O(1)",
 			Syntax:  "index",
-			Summary: "Chooses the database that later commands work on.",
+			Summary: "Selects the database for this connection.",
 			Flags:   command.Loading | command.Stale | command.Fast,
 		}, run: (*session).selectDB},
 	}

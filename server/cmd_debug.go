@@ -20,34 +20,34 @@ func debugCommands() []local {
 	ok := func(_ *session, c *engine.Call) { c.Out.OK() }
 	debug := local{Command: command.Command{
 		Name: "DEBUG", Group: "server", Since: "1.0.0", Complexity: "Depends on subcommand.",
-		Summary: "Does what only tests should want.",
+		Summary: "Provides operations for testing and debugging.",
 		Flags:   adminFlags | command.Protected,
 	}, sub: []local{
 		{Command: command.Command{
 			Name: "CHANGE-REPL-ID", Group: "server", Since: "1.0.0", Complexity: "Depends on subcommand.",
-			Summary: "Accepted; the node has no replicas to tell.",
+			Summary: "Accepted for compatibility; has no effect.",
 			Flags:   adminFlags | command.Protected,
 		}, run: ok},
 		{Command: command.Command{
 			Name: "DIGEST", Group: "server", Since: "1.0.0", Complexity: "Depends on subcommand.",
-			Summary: "Sums up what this node holds: equal content, equal digest.",
+			Summary: "Returns a checksum of all data on this node.",
 			Flags:   adminFlags | command.Protected | command.Unbounded,
 		}, run: (*session).debugDigest},
 		{Command: command.Command{
 			Name: "DIGEST-VALUE", Group: "server", Since: "1.0.0", Complexity: "Depends on subcommand.",
 			Syntax:  "key [key ...]",
-			Summary: "Sums up the value of each key: equal values, equal digests.",
+			Summary: "Returns a checksum of each given key's value.",
 			Flags:   adminFlags | command.Protected | command.Unbounded,
 		}, run: (*session).debugDigestValue},
 		{Command: command.Command{
 			Name: "ERROR", Group: "server", Since: "1.0.0", Complexity: "Depends on subcommand.",
 			Syntax:  "text",
-			Summary: "Answers the text as an error.",
+			Summary: "Returns the given text as an error.",
 			Flags:   adminFlags | command.Protected,
 		}, run: (*session).debugError},
 		{Command: command.Command{
 			Name: "LOADAOF", Group: "server", Since: "1.0.0", Complexity: "Depends on subcommand.",
-			Summary: "Empties the databases and reads the log of writes back.",
+			Summary: "Empties all databases and reloads the append-only file.",
 			Flags:   adminFlags | command.Protected | command.Unbounded,
 		}, run: (*session).debugLoadLog},
 		{Command: command.Command{
@@ -59,80 +59,80 @@ func debugCommands() []local {
 		{Command: command.Command{
 			Name: "OBJECT", Group: "server", Since: "1.0.0", Complexity: "Depends on subcommand.",
 			Syntax:  "key",
-			Summary: "Tells how a key's value is kept.",
+			Summary: "Describes how a key's value is stored.",
 			Flags:   adminFlags | command.Read | command.Protected | command.Unbounded,
 			Keys:    []command.KeySpec{{Flags: command.RO, Index: 2, Step: 1}},
 			Run:     debugObject,
 		}},
 		{Command: command.Command{
 			Name: "PANIC", Group: "server", Since: "1.0.0", Complexity: "Depends on subcommand.",
-			Summary: "Has a handler panic; the node goes on.",
+			Summary: "Triggers a panic in a command handler; the node keeps running.",
 			Flags:   adminFlags | command.Protected,
 			Run:     func(*command.Call) { panic("DEBUG PANIC") },
 		}},
 		{Command: command.Command{
 			Name: "PAUSE-CRON", Group: "server", Since: "1.0.0", Complexity: "Depends on subcommand.",
 			Syntax:  "<0 | 1>",
-			Summary: "Stops or resumes the background work.",
+			Summary: "Pauses or resumes background tasks.",
 			Flags:   adminFlags | command.Protected,
 		}, run: (*session).debugPauseCron},
 		{Command: command.Command{
 			Name: "POPULATE", Group: "server", Since: "1.0.0", Complexity: "Depends on subcommand.",
 			Syntax:  "count [prefix] [size]",
-			Summary: "Makes string keys named prefix:number.",
+			Summary: "Creates string keys named prefix:number.",
 			Flags:   adminFlags | command.Protected | command.Unbounded,
 		}, run: (*session).debugPopulate},
 		{Command: command.Command{
 			Name: "PROTOCOL", Group: "server", Since: "1.0.0", Complexity: "Depends on subcommand.",
 			Syntax:  "type",
-			Summary: "Answers with a reply of the given type.",
+			Summary: "Returns a sample reply of the given RESP type.",
 			Flags:   adminFlags | command.Protected,
 		}, run: (*session).debugProtocol, tested: true},
 		{Command: command.Command{
 			Name: "QUICKLIST-PACKED-THRESHOLD", Group: "server", Since: "1.0.0", Complexity: "Depends on subcommand.",
 			Syntax:  "size",
-			Summary: "Accepted; lists are packed by size alone.",
+			Summary: "Accepted for compatibility; lists are packed by size only.",
 			Flags:   adminFlags | command.Protected,
 		}, run: ok},
 		{Command: command.Command{
 			Name: "RELOAD", Group: "server", Since: "1.0.0", Complexity: "Depends on subcommand.",
 			Syntax:  "[NOSAVE] [NOFLUSH] [MERGE]",
-			Summary: "Saves the databases and reads them back.",
+			Summary: "Saves all databases and reloads them.",
 			Flags:   adminFlags | command.Protected | command.Unbounded,
 		}, run: (*session).debugReload},
 		{Command: command.Command{
 			Name: "REPLICATE", Group: "server", Since: "1.0.0", Complexity: "Depends on subcommand.",
 			Syntax:  "argument [argument ...]",
-			Summary: "Sends replicas a command as it stands; a node of a cluster has none.",
+			Summary: "Sends a command verbatim to the replicas of a standalone node.",
 			Flags:   adminFlags | command.Protected,
 		}, run: (*session).debugReplicate},
 		{Command: command.Command{
 			Name: "SET-ACTIVE-EXPIRE", Group: "server", Since: "1.0.0", Complexity: "Depends on subcommand.",
 			Syntax:  "<0 | 1>",
-			Summary: "Has expired keys stay until they are touched.",
+			Summary: "Turns background deletion of expired keys on or off.",
 			Flags:   adminFlags | command.Protected,
 		}, run: (*session).debugActiveExpire},
 		{Command: command.Command{
 			Name: "SET-DISABLE-DENY-SCRIPTS", Group: "server", Since: "1.0.0", Complexity: "Depends on subcommand.",
 			Syntax:  "<0 | 1>",
-			Summary: "Opens scripts to some commands that they may not call otherwise, such as CLIENT LIST.",
+			Summary: "Lets scripts call some commands that are normally denied, such as CLIENT LIST.",
 			Flags:   adminFlags | command.Protected,
 		}, run: (*session).debugOpenScripts},
 		{Command: command.Command{
 			Name: "SET-SKIP-CHECKSUM-VALIDATION", Group: "server", Since: "1.0.0", Complexity: "Depends on subcommand.",
 			Syntax:  "<0 | 1>",
-			Summary: "Accepted; checksums are always checked.",
+			Summary: "Accepted for compatibility; checksums are always verified.",
 			Flags:   adminFlags | command.Protected,
 		}, run: ok},
 		{Command: command.Command{
 			Name: "SLEEP", Group: "server", Since: "1.0.0", Complexity: "Depends on subcommand.",
 			Syntax:  "seconds",
-			Summary: "Keeps this connection waiting.",
+			Summary: "Blocks this connection for the given time.",
 			Flags:   adminFlags | command.Protected | command.Unbounded,
 		}, run: (*session).debugSleep, tested: true},
 		{Command: command.Command{
 			Name: "STRINGMATCH-TEST", Group: "server", Since: "1.0.0", Complexity: "Depends on subcommand.",
-			Summary: "Accepted; patterns are tested elsewhere.",
+			Summary: "Accepted for compatibility; has no effect.",
 			Flags:   adminFlags | command.Protected,
 		}, run: ok},
 	}}
@@ -140,7 +140,7 @@ func debugCommands() []local {
 		debug.sub = append(debug.sub, local{Command: command.Command{
 			Name: r.name, Group: "server", Since: "1.0.0", Complexity: "Depends on subcommand.",
 			Syntax:  r.syntax,
-			Summary: "Refused: the answer says why.",
+			Summary: "Not supported; the error reply gives the reason.",
 			Flags:   adminFlags | command.Protected,
 		}, run: func(_ *session, c *engine.Call) { c.Out.Error(r.why) }})
 	}

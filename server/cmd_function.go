@@ -17,7 +17,7 @@ import (
 func functionCommand() local {
 	return local{Command: command.Command{
 		Name: "FUNCTION", Group: "scripting", Since: "7.0.0", Complexity: "Depends on subcommand.",
-		Summary: "Keeps libraries of functions.",
+		Summary: "Manages libraries of Lua functions.",
 	}, sub: []local{
 		{Command: command.Command{
 			Name: "DELETE", Group: "scripting", Since: "7.0.0", Complexity: "O(1)",
@@ -27,7 +27,7 @@ func functionCommand() local {
 		}, run: (*session).functionDelete},
 		{Command: command.Command{
 			Name: "DUMP", Group: "scripting", Since: "7.0.0", Complexity: "O(N) where N is the number of functions",
-			Summary: "Returns all libraries in a form that FUNCTION RESTORE reads.",
+			Summary: "Serializes all libraries for FUNCTION RESTORE.",
 			Flags:   command.NoScript,
 		}, run: (*session).functionDump},
 		{Command: command.Command{
@@ -38,30 +38,30 @@ func functionCommand() local {
 		}, run: (*session).functionFlush},
 		{Command: command.Command{
 			Name: "KILL", Group: "scripting", Since: "7.0.0", Complexity: "O(1)",
-			Summary: "Ends the function that runs, if it has not written.",
+			Summary: "Stops the running function, unless it has already written data.",
 			Flags:   command.NoScript | command.AllowBusy, Tips: []string{allShards, "response_policy:one_succeeded"},
 		}, run: (*session).functionKill},
 		{Command: command.Command{
 			Name: "LIST", Group: "scripting", Since: "7.0.0", Complexity: "O(N) where N is the number of functions",
 			Syntax:  "[LIBRARYNAME library-name-pattern] [WITHCODE]",
-			Summary: "Describes libraries.",
+			Summary: "Lists libraries and their functions.",
 			Flags:   command.NoScript, Tips: []string{variesOrder},
 		}, run: (*session).functionList},
 		{Command: command.Command{
-			Name: "LOAD", Group: "scripting", Since: "7.0.0", Complexity: "O(1) (considering compilation time is redundant)",
+			Name: "LOAD", Group: "scripting", Since: "7.0.0", Complexity: "O(1), excluding compilation",
 			Syntax:  "[REPLACE] function-code",
-			Summary: "Adds a library.",
+			Summary: "Loads a library from its source code.",
 			Flags:   command.Write | command.DenyOOM | command.NoScript | command.Unbounded, Tips: []string{allShards, allSucceeded},
 		}, run: (*session).functionLoad},
 		{Command: command.Command{
 			Name: "RESTORE", Group: "scripting", Since: "7.0.0", Complexity: "O(N) where N is the number of functions",
 			Syntax:  "serialized-value [policy: FLUSH | APPEND | REPLACE]",
-			Summary: "Adds the libraries that FUNCTION DUMP returned.",
+			Summary: "Loads libraries from the output of FUNCTION DUMP.",
 			Flags:   command.Write | command.DenyOOM | command.NoScript | command.Unbounded, Tips: []string{allShards, allSucceeded},
 		}, run: (*session).functionRestore},
 		{Command: command.Command{
 			Name: "STATS", Group: "scripting", Since: "7.0.0", Complexity: "O(1)",
-			Summary: "Tells which function runs, and how many there are.",
+			Summary: "Reports the running function and the number of loaded functions.",
 			Flags:   command.NoScript | command.AllowBusy, Tips: []string{varies, allShards, special},
 		}, run: (*session).functionStats},
 	}}

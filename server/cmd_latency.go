@@ -12,41 +12,41 @@ func latencyCommands() []local {
 	return []local{
 		{Command: command.Command{
 			Name: "LATENCY", Group: "server", Since: "2.8.13", Complexity: "Depends on subcommand.",
-			Summary: "Tells which events took long, and when.",
+			Summary: "Inspects recorded latency spikes.",
 		}, sub: []local{
 			{Command: command.Command{
 				Name: "DOCTOR", Group: "server", Since: "2.8.13", Complexity: "O(1)",
-				Summary: "Explains the latencies seen, in plain words.",
+				Summary: "Explains the recorded latency spikes.",
 				Flags:   adminFlags, Tips: []string{varies, allNodes, special},
 			}, run: (*session).latencyDoctor},
 			{Command: command.Command{
 				Name: "GRAPH", Group: "server", Since: "2.8.13", Complexity: "O(1)",
 				Syntax:  "event",
-				Summary: "Draws an event's latencies.",
+				Summary: "Draws a text chart of an event's latency.",
 				Flags:   adminFlags, Tips: []string{varies, allNodes, special},
 			}, run: (*session).latencyGraph},
 			{Command: command.Command{
 				Name: "HISTOGRAM", Group: "server", Since: "7.0.0",
-				Complexity: "O(N) where N is the number of commands with latency information being retrieved.",
+				Complexity: "O(N) where N is the number of commands reported",
 				Syntax:     "[command [command ...]]",
-				Summary:    "Returns how often commands took how long.",
+				Summary:    "Returns a latency histogram for each command.",
 				Flags:      adminFlags, Tips: []string{varies, allNodes, special},
 			}, run: (*session).latencyHistogram},
 			{Command: command.Command{
 				Name: "HISTORY", Group: "server", Since: "2.8.13", Complexity: "O(1)",
 				Syntax:  "event",
-				Summary: "Returns an event's latencies with their times.",
+				Summary: "Returns an event's latency samples with timestamps.",
 				Flags:   adminFlags, Tips: []string{varies, allNodes, special},
 			}, run: (*session).latencyHistory},
 			{Command: command.Command{
 				Name: "LATEST", Group: "server", Since: "2.8.13", Complexity: "O(1)",
-				Summary: "Returns each event's last and worst latency.",
+				Summary: "Returns each event's latest and highest latency.",
 				Flags:   adminFlags, Tips: []string{varies, allNodes, special},
 			}, run: (*session).latencyLatest},
 			{Command: command.Command{
 				Name: "RESET", Group: "server", Since: "2.8.13", Complexity: "O(1)",
 				Syntax:  "[event [event ...]]",
-				Summary: "Forgets latencies, of all events or of some.",
+				Summary: "Clears the latency samples of the given events, or of all events.",
 				Flags:   adminFlags, Tips: []string{allNodes, allSucceeded},
 			}, run: (*session).latencyReset},
 		}},

@@ -34,8 +34,8 @@ func migrateCommands() []local {
 			Categories: command.CatDangerous,
 			Tips:       []string{varies},
 			Notes: []string{
-				"Not to be called from scripts, and refused in a cluster, which moves keys automatically.",
-				"Other clients are served meanwhile: a key that is changed on the way is sent again.",
+				"Not available in scripts, or in a cluster, which moves keys automatically.",
+				"Other clients are served during the transfer. A key that changes during the transfer is sent again.",
 			},
 		},
 		run:     (*session).migrate,

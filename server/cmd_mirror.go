@@ -18,36 +18,36 @@ func mirrorCommands() []local {
 	const flags = command.Admin | command.NoScript | command.NoMulti | command.Unbounded
 	return []local{{Command: command.Command{
 		Name: "MIRROR", Group: "mirror", Since: "7.2.0", Complexity: "Depends on subcommand.",
-		Summary: "Keeps copies of keys in another cluster.",
+		Summary: "Manages the mirroring of keys to another cluster.",
 	}, sub: []local{
 		{Command: command.Command{
 			Name: "ADD", Group: "mirror", Since: "7.2.0", Complexity: "O(1)",
 			Syntax:  "name addresses <PREFIX prefix [PREFIX prefix ...]> [MODE <VALUES | INVALIDATE>] [AUTH user password]",
-			Summary: "Has the keys with some prefixes copied to another cluster from now on, those that are there, too.",
+			Summary: "Starts mirroring existing and future keys with the given prefixes to another cluster.",
 			Flags:   flags,
-			Notes: []string{"Of a name that is taken the mirror is replaced.", "For both directions it is said on both sides.",
-				"MODE INVALIDATE: the other cluster gets no values, and drops what is changed or flushed here: for two caches of one database."},
+			Notes: []string{"An existing mirror with the same name is replaced.", "To mirror in both directions, run the command on both clusters.",
+				"With MODE INVALIDATE, no values are sent. The other cluster drops the keys that are changed or flushed here. Use this mode for two caches of one database."},
 		}, run: (*session).mirrorAdd, secret: mirrorSecret},
 		{Command: command.Command{
 			Name: "DEL", Group: "mirror", Since: "7.2.0", Complexity: "O(1)",
 			Syntax:  "name",
-			Summary: "Ends a mirror; the copies stay.",
+			Summary: "Removes a mirror; keys that were already copied remain in the other cluster.",
 			Flags:   flags,
 		}, run: (*session).mirrorDel},
 		{Command: command.Command{
 			Name: "HELLO", Group: "mirror", Since: "7.2.0", Complexity: "O(N) with N partitions",
-			Summary: "Tells another cluster which one this is, and its time.",
+			Summary: "Returns this cluster's identity and time to a mirroring cluster.",
 			Flags:   command.AnyUser | command.NoScript | command.NoMulti,
 		}, run: (*session).mirrorHello},
 		{Command: command.Command{
 			Name: "LIST", Group: "mirror", Since: "7.2.0", Complexity: "O(N) with N mirrors",
-			Summary: "Tells all mirrors, and how far they are behind.",
+			Summary: "Lists all mirrors and their lag.",
 			Flags:   flags,
 		}, run: (*session).mirrorList},
 		{Command: command.Command{
 			Name: "RESYNC", Group: "mirror", Since: "7.2.0", Complexity: "O(1)",
 			Syntax:  "name",
-			Summary: "Has all keys of a mirror sent once more.",
+			Summary: "Resends all keys of a mirror.",
 			Flags:   flags,
 		}, run: (*session).mirrorResync},
 	}}}

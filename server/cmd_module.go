@@ -12,29 +12,29 @@ func moduleCommands() []local {
 	return []local{
 		{Command: command.Command{
 			Name: "MODULE", Group: "server", Since: "4.0.0", Complexity: "Depends on subcommand.",
-			Summary: "Tells that there are no modules.",
+			Summary: "Exists for compatibility; cached does not support modules.",
 		}, sub: []local{
 			{Command: command.Command{
 				Name: "LIST", Group: "server", Since: "4.0.0", Complexity: "O(1)",
-				Summary: "Returns the modules: there are none.",
+				Summary: "Returns an empty list, because cached does not support modules.",
 				Flags:   command.Admin | command.NoScript, Tips: []string{variesOrder},
 			}, run: func(_ *session, c *engine.Call) { c.Out.Array(0) }},
 			{Command: command.Command{
 				Name: "LOAD", Group: "server", Since: "4.0.0", Complexity: "O(1)",
 				Syntax:  "path [arg [arg ...]]",
-				Summary: "Refused: modules are C libraries.",
+				Summary: "Not supported, because cached cannot load C modules.",
 				Flags:   command.Admin | command.NoScript | command.NoAsyncLoading,
 			}, run: refuse},
 			{Command: command.Command{
 				Name: "LOADEX", Group: "server", Since: "7.0.0", Complexity: "O(1)",
 				Syntax:  "path [CONFIG name value [CONFIG name value ...]] [ARGS arg [arg ...]]",
-				Summary: "Refused: modules are C libraries.",
+				Summary: "Not supported, because cached cannot load C modules.",
 				Flags:   command.Admin | command.NoScript | command.NoAsyncLoading,
 			}, run: refuse},
 			{Command: command.Command{
 				Name: "UNLOAD", Group: "server", Since: "4.0.0", Complexity: "O(1)",
 				Syntax:  "name",
-				Summary: "Refused: there are no modules.",
+				Summary: "Not supported, because cached has no modules.",
 				Flags:   command.Admin | command.NoScript | command.NoAsyncLoading,
 			}, run: refuse},
 		}},

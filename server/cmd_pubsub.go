@@ -14,7 +14,7 @@ func pubsubCommands() []local {
 		{Command: command.Command{
 			Name: "PSUBSCRIBE", Group: "pubsub", Since: "2.0.0", Complexity: "O(N) where N is the number of patterns",
 			Syntax:  "pattern [pattern ...]",
-			Summary: "Listens to all channels that match patterns.",
+			Summary: "Subscribes to all channels that match the given patterns.",
 			Flags:   clientFlags | command.PubSub, Channels: command.SubscribeFit,
 		}, run: (*session).psubscribe, listening: true, confirms: true},
 		{Command: command.Command{
@@ -26,7 +26,7 @@ func pubsubCommands() []local {
 		}, run: (*session).publishMessage},
 		{Command: command.Command{
 			Name: "PUBSUB", Group: "pubsub", Since: "2.8.0", Complexity: "Depends on subcommand.",
-			Summary: "Tells of channels and their subscribers.",
+			Summary: "Inspects channels and their subscribers.",
 		}, sub: []local{
 			{Command: command.Command{
 				Name: "CHANNELS", Group: "pubsub", Since: "2.8.0", Complexity: "O(N) where N is the number of channels",
@@ -61,7 +61,7 @@ func pubsubCommands() []local {
 		{Command: command.Command{
 			Name: "PUNSUBSCRIBE", Group: "pubsub", Since: "2.0.0", Complexity: "O(N) where N is the number of patterns",
 			Syntax:  "[pattern [pattern ...]]",
-			Summary: "Ends listening to patterns, or to all of them.",
+			Summary: "Unsubscribes from the given patterns, or from all patterns.",
 			Flags:   clientFlags | command.PubSub,
 		}, run: (*session).punsubscribe, listening: true, confirms: true},
 		{Command: command.Command{
@@ -74,27 +74,27 @@ func pubsubCommands() []local {
 		{Command: command.Command{
 			Name: "SSUBSCRIBE", Group: "pubsub", Since: "7.0.0", Complexity: "O(N) where N is the number of channels",
 			Syntax:  "shardchannel [shardchannel ...]",
-			Summary: "Listens to sharded channels.",
+			Summary: "Subscribes to the given sharded channels.",
 			Flags:   clientFlags | command.PubSub, Channels: command.SubscribeTo,
 			Keys: []command.KeySpec{{Flags: command.NotKey, Index: 1, Last: -1, Step: 1}},
 		}, run: (*session).ssubscribe, listening: true, confirms: true},
 		{Command: command.Command{
 			Name: "SUBSCRIBE", Group: "pubsub", Since: "2.0.0", Complexity: "O(N) where N is the number of channels",
 			Syntax:  "channel [channel ...]",
-			Summary: "Listens to channels.",
+			Summary: "Subscribes to the given channels.",
 			Flags:   clientFlags | command.PubSub, Channels: command.SubscribeTo,
 		}, run: (*session).subscribe, listening: true, confirms: true},
 		{Command: command.Command{
 			Name: "SUNSUBSCRIBE", Group: "pubsub", Since: "7.0.0", Complexity: "O(N) where N is the number of channels",
 			Syntax:  "[shardchannel [shardchannel ...]]",
-			Summary: "Ends listening to sharded channels, or to all of them.",
+			Summary: "Unsubscribes from the given sharded channels, or from all of them.",
 			Flags:   clientFlags | command.PubSub,
 			Keys:    []command.KeySpec{{Flags: command.NotKey, Index: 1, Last: -1, Step: 1}},
 		}, run: (*session).sunsubscribe, listening: true, confirms: true},
 		{Command: command.Command{
 			Name: "UNSUBSCRIBE", Group: "pubsub", Since: "2.0.0", Complexity: "O(N) where N is the number of channels",
 			Syntax:  "[channel [channel ...]]",
-			Summary: "Ends listening to channels, or to all of them.",
+			Summary: "Unsubscribes from the given channels, or from all channels.",
 			Flags:   clientFlags | command.PubSub,
 		}, run: (*session).unsubscribe, listening: true, confirms: true},
 	}

@@ -13,17 +13,17 @@ func readThroughCommands() []local {
 			Name: "HOTKEYS", Group: "read-through", Since: "7.2.0", Complexity: "O(1)",
 			Syntax: "[COUNT count | RESET | GET | STOP | START METRICS metrics [CPU] [NET] [COUNT count] [DURATION seconds] [SAMPLE ratio]" +
 				" [SLOTS numslots slot [slot ...]]]",
-			Summary: "Tells which keys are used most, or take most time or network bytes.",
+			Summary: "Reports the keys with the most accesses, CPU time or network traffic.",
 			Notes: []string{
-				"GET tells what START has found, in the form of Redis 8.6. Without START it tells which keys are used most, in the form of Valkey 9.2.",
-				"While START runs each command takes a lock that all share; SAMPLE does not change that.",
+				"After HOTKEYS START, HOTKEYS GET returns the results in the format of Redis 8.6. Otherwise it returns the most accessed keys in the format of Valkey 9.2.",
+				"While HOTKEYS START is collecting, every command takes a global lock, even with SAMPLE.",
 			},
 			Flags: adminFlags, Tips: []string{varies},
 		}, run: (*session).hotKeys},
 		{Command: command.Command{
 			Name: "INVALIDATIONS", Group: "read-through", Since: "7.2.0", Complexity: "O(N) with N changes since the cursor",
 			Syntax:  "[cursor] [COUNT count] [BLOCK milliseconds] [PREFIX prefix [PREFIX prefix ...]] [TAG tag [TAG tag ...]]",
-			Summary: "Reads the stream of what near caches must forget.",
+			Summary: "Reads the stream of invalidations for near caches.",
 			Flags:   command.Read | command.NoScript | command.NoMulti | command.Unbounded, Tips: []string{varies},
 		}, run: (*session).invalidations, lingers: true},
 	}

@@ -17,41 +17,41 @@ func replicaCommands() []local {
 		{Command: command.Command{
 			Name: "FAILOVER", Group: "server", Since: "6.2.0", Complexity: "O(1)",
 			Syntax:  "[TO host port [FORCE]] [ABORT] [TIMEOUT milliseconds]",
-			Summary: "Hands the lead over to a replica.",
+			Summary: "Hands the master role over to a replica.",
 			Flags:   command.Admin | command.NoScript | command.Stale,
 		}, run: (*session).noFailover},
 		{Command: command.Command{
 			Name: "PSYNC", Group: "server", Since: "2.8.0", Complexity: "O(1)",
 			Syntax:  "replicationid offset",
-			Summary: "Begins to send a replica what changes.",
+			Summary: "Starts or resumes the replication stream for a replica.",
 			Flags:   command.Admin | command.NoScript | command.NoAsyncLoading | command.NoMulti, Arity: -3,
 		}, run: (*session).psync},
 		{Command: command.Command{
 			Name: "REPLCONF", Group: "server", Since: "3.0.0", Complexity: "O(1)",
 			Syntax:  "[option value [option value ...]]",
-			Summary: "Is sent between a master and its replicas.",
+			Summary: "Exchanges replication options and offsets between a master and a replica.",
 			Flags:   adminFlags | command.AllowBusy,
 		}, run: (*session).replConf},
 		{Command: command.Command{
 			Name: "REPLICAOF", Group: "server", Since: "5.0.0", Complexity: "O(1)",
 			Syntax:  "<host port | NO ONE>",
-			Summary: "Makes the node follow another.",
+			Summary: "Starts or stops replicating from another server.",
 			Flags:   command.Admin | command.NoScript | command.Stale | command.NoAsyncLoading | command.Unbounded,
 		}, run: (*session).replicaOf, makesReplica: true},
 		{Command: command.Command{
 			Name: "ROLE", Group: "server", Since: "2.8.12", Complexity: "O(1)",
-			Summary: "Tells the node's place in replication.",
+			Summary: "Reports whether the node is a master or a replica.",
 			Flags:   clientFlags | command.Fast, Categories: command.CatAdmin | command.CatDangerous,
 		}, run: (*session).role, early: true},
 		{Command: command.Command{
 			Name: "SLAVEOF", Group: "server", Since: "1.0.0", Complexity: "O(1)",
 			Syntax:  "<host port | NO ONE>",
-			Summary: "Makes the node follow another; the old name of REPLICAOF.",
+			Summary: "Starts or stops replicating from another server; this is the old name of REPLICAOF.",
 			Flags:   command.Admin | command.NoScript | command.Stale | command.NoAsyncLoading | command.Unbounded,
 		}, run: (*session).replicaOf, makesReplica: true},
 		{Command: command.Command{
 			Name: "SYNC", Group: "server", Since: "1.0.0", Complexity: "O(1)",
-			Summary: "Sends a snapshot, and then what changes.",
+			Summary: "Sends a snapshot followed by the replication stream.",
 			Flags:   command.Admin | command.NoScript | command.NoAsyncLoading | command.NoMulti,
 		}, run: (*session).sync},
 	}

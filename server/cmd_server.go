@@ -19,13 +19,13 @@ func serverCommands() []local {
 		{Command: command.Command{
 			Name: "BGSAVE", Group: "server", Since: "1.0.0", Complexity: "O(1)",
 			Syntax:  "[SCHEDULE]",
-			Summary: "Saves the databases in the background.",
+			Summary: "Writes a snapshot in the background.",
 			Flags:   command.Admin | command.NoScript | command.NoAsyncLoading,
 		}, run: (*session).bgSave},
 		{Command: command.Command{
 			Name: "INFO", Group: "server", Since: "1.0.0", Complexity: "O(1)",
 			Syntax:  "[section [section ...]]",
-			Summary: "Returns figures and facts about the node.",
+			Summary: "Reports the node's state and statistics.",
 			Flags:   alwaysFlags, Categories: command.CatDangerous, Tips: []string{varies, allShards, special},
 		}, run: (*session).info, early: true, unlocked: infoIsUnlocked},
 		{Command: command.Command{
@@ -41,17 +41,17 @@ func serverCommands() []local {
 		}, run: (*session).lolwut},
 		{Command: command.Command{
 			Name: "MONITOR", Group: "server", Since: "1.0.0", Complexity: "O(1)",
-			Summary: "Shows every command that the node runs, as it runs.",
+			Summary: "Streams every command that the node runs.",
 			Flags:   adminFlags,
 		}, run: (*session).monitor},
 		{Command: command.Command{
 			Name: "SAVE", Group: "server", Since: "1.0.0", Complexity: "O(1)",
-			Summary: "Saves the databases and waits until that is done.",
+			Summary: "Writes a snapshot and waits for it to complete.",
 			Flags:   command.Admin | command.NoScript | command.NoAsyncLoading | command.NoMulti | command.Unbounded,
 		}, run: (*session).save},
 		{Command: command.Command{
 			Name: "TIME", Group: "server", Since: "2.6.0", Complexity: "O(1)",
-			Summary: "Returns the node's clock: seconds and microseconds.",
+			Summary: "Returns the node's Unix time as seconds and microseconds.",
 			Flags:   alwaysFlags | command.Fast, Tips: []string{varies},
 		}, run: (*session).clock, early: true},
 		{Command: command.Command{

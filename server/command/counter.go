@@ -11,33 +11,33 @@ var counterCommands = []Command{
 	{
 		Name: "DECR", Group: "string", Since: "1.0.0", Complexity: "O(1)",
 		Syntax:  "key",
-		Summary: "Takes one from the integer at a key; no key counts as 0.",
+		Summary: "Subtracts 1 from the integer at a key; a missing key counts as 0.",
 		Flags:   Write | DenyOOM | Fast, Keys: key(RW | Access | Update), Run: decr,
 	},
 	{
 		Name: "DECRBY", Group: "string", Since: "1.0.0", Complexity: "O(1)",
 		Syntax:  "key decrement",
-		Summary: "Takes a number from the integer at a key; no key counts as 0.",
+		Summary: "Subtracts an amount from the integer at a key; a missing key counts as 0.",
 		Flags:   Write | DenyOOM | Fast, Keys: key(RW | Access | Update), Run: decrBy,
 	},
 	{
 		Name: "INCR", Group: "string", Since: "1.0.0", Complexity: "O(1)",
 		Syntax:  "key",
-		Summary: "Adds one to the integer at a key; no key counts as 0.",
+		Summary: "Adds 1 to the integer at a key; a missing key counts as 0.",
 		Flags:   Write | DenyOOM | Fast, Keys: key(RW | Access | Update), Run: incr,
 	},
 	{
 		Name: "INCRBY", Group: "string", Since: "1.0.0", Complexity: "O(1)",
 		Syntax:  "key increment",
-		Summary: "Adds a number to the integer at a key; no key counts as 0.",
+		Summary: "Adds an amount to the integer at a key; a missing key counts as 0.",
 		Flags:   Write | DenyOOM | Fast, Keys: key(RW | Access | Update), Run: incrBy,
 	},
 	{
 		Name: "INCRBYFLOAT", Group: "string", Since: "2.6.0", Complexity: "O(1)",
 		Syntax:  "key increment:double",
-		Summary: "Adds a number, whole or not, to the number at a key; no key counts as 0.",
+		Summary: "Adds a floating-point amount to the number at a key; a missing key counts as 0.",
 		Flags:   Write | DenyOOM | Fast, Keys: key(RW | Access | Update), Run: incrByFloat,
-		Notes: []string{"Computed with 64 bits of mantissa on every machine, as Redis does on x86-64."},
+		Notes: []string{"The result is computed with a 64-bit mantissa on every platform, as in Redis on x86-64."},
 	},
 }
 

@@ -3,21 +3,21 @@ package command
 var databaseCommands = []Command{
 	{
 		Name: "DBSIZE", Group: "server", Since: "1.0.0", Complexity: "O(1)",
-		Summary: "Returns the number of keys in the database.",
+		Summary: "Counts the keys in the selected database.",
 		Flags:   Read | Fast | AllKeys, Categories: CatKeyspace, Run: dbSize,
 		Tips: []string{"request_policy:all_shards", "response_policy:agg_sum"},
 	},
 	{
-		Name: "FLUSHALL", Group: "server", Since: "1.0.0", Complexity: "O(1); the memory is freed later, in steps",
+		Name: "FLUSHALL", Group: "server", Since: "1.0.0", Complexity: "O(1); the memory is freed in the background",
 		Syntax:  "[flush-type: ASYNC | SYNC]",
-		Summary: "Deletes all keys of all databases.",
+		Summary: "Deletes every key in every database.",
 		Flags:   Write | AllKeys | AtOnce | Empties, Categories: CatKeyspace | CatDangerous, Run: flushAll,
 		Tips: []string{"request_policy:all_shards", "response_policy:all_succeeded"},
 	},
 	{
-		Name: "FLUSHDB", Group: "server", Since: "1.0.0", Complexity: "O(1); the memory is freed later, in steps",
+		Name: "FLUSHDB", Group: "server", Since: "1.0.0", Complexity: "O(1); the memory is freed in the background",
 		Syntax:  "[flush-type: ASYNC | SYNC]",
-		Summary: "Deletes all keys of the database.",
+		Summary: "Deletes every key in the selected database.",
 		Flags:   Write | AllKeys | AtOnce | Empties, Categories: CatKeyspace | CatDangerous, Run: flushDB,
 		Tips: []string{"request_policy:all_shards", "response_policy:all_succeeded"},
 	},

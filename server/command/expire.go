@@ -10,19 +10,19 @@ var expireCommands = []Command{
 	{
 		Name: "EXPIREAT", Group: "generic", Since: "1.2.0", Complexity: "O(1)",
 		Syntax:  "key unix-time-seconds [condition: NX | XX | GT | LT]",
-		Summary: "Sets when a key ends, as a Unix time in seconds.",
+		Summary: "Makes a key expire at a Unix time in seconds.",
 		Flags:   Write | Fast, Keys: key(RW | Update), Run: expireIn(exat),
 	},
 	{
 		Name: "EXPIRETIME", Group: "generic", Since: "7.0.0", Complexity: "O(1)",
 		Syntax:  "key",
-		Summary: "Returns when a key ends, as a Unix time in seconds.",
+		Summary: "Returns the Unix time in seconds at which a key expires.",
 		Flags:   Read | Fast, Keys: key(RO | Access), Run: ttlIn(exat),
 	},
 	{
 		Name: "PERSIST", Group: "generic", Since: "2.2.0", Complexity: "O(1)",
 		Syntax:  "key",
-		Summary: "Takes a key's time to live away.",
+		Summary: "Removes a key's time to live.",
 		Flags:   Write | Fast, Keys: key(RW | Update), Run: persist,
 	},
 	{
@@ -34,26 +34,26 @@ var expireCommands = []Command{
 	{
 		Name: "PEXPIREAT", Group: "generic", Since: "2.6.0", Complexity: "O(1)",
 		Syntax:  "key unix-time-milliseconds [condition: NX | XX | GT | LT]",
-		Summary: "Sets when a key ends, as a Unix time in milliseconds.",
+		Summary: "Makes a key expire at a Unix time in milliseconds.",
 		Flags:   Write | Fast, Keys: key(RW | Update), Run: expireIn(pxat),
 	},
 	{
 		Name: "PEXPIRETIME", Group: "generic", Since: "7.0.0", Complexity: "O(1)",
 		Syntax:  "key",
-		Summary: "Returns when a key ends, as a Unix time in milliseconds.",
+		Summary: "Returns the Unix time in milliseconds at which a key expires.",
 		Flags:   Read | Fast, Keys: key(RO | Access), Run: ttlIn(pxat),
 	},
 	{
 		Name: "PTTL", Group: "generic", Since: "2.6.0", Complexity: "O(1)",
 		Syntax:  "key",
-		Summary: "Returns a key's time to live in milliseconds; -1 if it has none, -2 if there is no key.",
+		Summary: "Returns a key's time to live in milliseconds, -1 if it never expires, or -2 if it does not exist.",
 		Flags:   Read | Fast, Keys: key(RO | Access), Run: ttlIn(px),
 		Tips: []string{"nondeterministic_output"},
 	},
 	{
 		Name: "TTL", Group: "generic", Since: "1.0.0", Complexity: "O(1)",
 		Syntax:  "key",
-		Summary: "Returns a key's time to live in seconds; -1 if it has none, -2 if there is no key.",
+		Summary: "Returns a key's time to live in seconds, -1 if it never expires, or -2 if it does not exist.",
 		Flags:   Read | Fast, Keys: key(RO | Access), Run: ttlIn(ex),
 		Tips: []string{"nondeterministic_output"},
 	},

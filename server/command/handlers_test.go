@@ -248,7 +248,7 @@ func (r *rig) scanAll(options []string) (keys []string) {
 func TestHelpIsMadeFromTheRows(t *testing.T) {
 	r := newRig(t)
 	got := r.line("OBJECT HELP")
-	for _, want := range []string{"OBJECT <subcommand> [<arg> [value] [opt] ...]. Subcommands are:", "ENCODING <key>", "Names the form", "HELP", "Prints this help."} {
+	for _, want := range []string{"OBJECT <subcommand> [<arg> [value] [opt] ...]. Subcommands are:", "ENCODING <key>", "storage encoding", "HELP", "Prints this help."} {
 		if !strings.Contains(got, want) {
 			t.Errorf("HELP lacks %q:\n%s", want, got)
 		}

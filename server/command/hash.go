@@ -11,13 +11,13 @@ var hashCommands = []Command{
 	{
 		Name: "HDEL", Group: "hash", Since: "2.0.0", Complexity: "O(N) with N fields",
 		Syntax:  "key field [field ...]",
-		Summary: "Deletes fields of a hash, and the hash with the last one.",
+		Summary: "Deletes fields from a hash; deleting the last field deletes the key.",
 		Flags:   Write | Fast, Keys: key(RW | Delete), Run: hdel,
 	},
 	{
 		Name: "HEXISTS", Group: "hash", Since: "2.0.0", Complexity: "O(1)",
 		Syntax:  "key field",
-		Summary: "Tells whether a hash has a field.",
+		Summary: "Checks whether a hash has a field.",
 		Flags:   Read | Fast, Keys: key(RO), Run: hexists,
 	},
 	{
@@ -36,13 +36,13 @@ var hashCommands = []Command{
 	{
 		Name: "HINCRBY", Group: "hash", Since: "2.0.0", Complexity: "O(1)",
 		Syntax:  "key field increment",
-		Summary: "Adds a number to the integer in a field of a hash; no field counts as 0.",
+		Summary: "Adds an amount to the integer in a hash field; a missing field counts as 0.",
 		Flags:   Write | DenyOOM | Fast, Keys: key(RW | Access | Update), Run: hincrBy,
 	},
 	{
 		Name: "HINCRBYFLOAT", Group: "hash", Since: "2.6.0", Complexity: "O(1)",
 		Syntax:  "key field increment:double",
-		Summary: "Adds a number, whole or not, to the number in a field of a hash; no field counts as 0.",
+		Summary: "Adds a floating-point amount to the number in a hash field; a missing field counts as 0.",
 		Flags:   Write | DenyOOM | Fast, Keys: key(RW | Access | Update), Run: hincrByFloat,
 	},
 	{
@@ -61,7 +61,7 @@ var hashCommands = []Command{
 	{
 		Name: "HMGET", Group: "hash", Since: "2.0.0", Complexity: "O(N) with N fields",
 		Syntax:  "key field [field ...]",
-		Summary: "Returns the values of several fields of a hash; null for one that is not there.",
+		Summary: "Returns the values of several hash fields, with null for each missing field.",
 		Flags:   Read | Fast, Keys: key(RO | Access), Run: hmget,
 	},
 	{
@@ -74,14 +74,14 @@ var hashCommands = []Command{
 	{
 		Name: "HRANDFIELD", Group: "hash", Since: "6.2.0", Complexity: "O(N) with N fields returned",
 		Syntax:  "key [count [WITHVALUES]]",
-		Summary: "Returns fields of a hash drawn at random.",
+		Summary: "Returns randomly chosen fields of a hash.",
 		Flags:   Read, Keys: key(RO | Access), Run: hrandField,
 		Tips: []string{"nondeterministic_output"},
 	},
 	{
-		Name: "HSCAN", Group: "hash", Since: "2.8.0", Complexity: "O(1) a call, O(N) for all N fields",
+		Name: "HSCAN", Group: "hash", Since: "2.8.0", Complexity: "O(1) per call, O(N) for all N fields",
 		Syntax:  "key cursor [MATCH pattern] [COUNT count] [NOVALUES]",
-		Summary: "Goes through the fields of a hash in small steps.",
+		Summary: "Scans the fields of a hash with a cursor.",
 		Flags:   Read, Keys: key(RO | Access), Run: hscan,
 		Tips: []string{"nondeterministic_output"},
 	},
@@ -94,13 +94,13 @@ var hashCommands = []Command{
 	{
 		Name: "HSETNX", Group: "hash", Since: "2.0.0", Complexity: "O(1)",
 		Syntax:  "key field value",
-		Summary: "Sets a field of a hash that is not there.",
+		Summary: "Sets a hash field, unless the field already exists.",
 		Flags:   Write | DenyOOM | Fast, Keys: key(RW | Insert), Run: hsetNX,
 	},
 	{
 		Name: "HSTRLEN", Group: "hash", Since: "3.2.0", Complexity: "O(1)",
 		Syntax:  "key field",
-		Summary: "Returns the length of the value of a field of a hash.",
+		Summary: "Returns the length in bytes of a hash field's value.",
 		Flags:   Read | Fast, Keys: key(RO), Run: hstrLen,
 	},
 	{

@@ -7,7 +7,7 @@ const helpName = "HELP"
 // helpRow is the HELP subcommand that every container gets.
 var helpRow = Command{
 	Name: helpName, Complexity: "O(1)",
-	Summary: "Tells the subcommands and what each does.",
+	Summary: "Lists and describes the subcommands.",
 	Flags:   Loading | Stale, Run: help,
 }
 

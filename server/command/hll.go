@@ -15,26 +15,26 @@ var hllCommands = []Command{
 	{
 		Name: "PFADD", Group: "hyperloglog", Since: "2.8.9", Complexity: "O(1) for each element",
 		Syntax:  "key [element ...]",
-		Summary: "Counts elements in a HyperLogLog, which is made if there is none.",
+		Summary: "Records elements in a HyperLogLog, creating it if needed.",
 		Flags:   Write | DenyOOM | Fast, Keys: key(RW | Insert), Run: pfadd,
 	},
 	{
-		Name: "PFCOUNT", Group: "hyperloglog", Since: "2.8.9", Complexity: "O(1) for one key whose count is known, else O(N) with N keys",
+		Name: "PFCOUNT", Group: "hyperloglog", Since: "2.8.9", Complexity: "O(1) for one key whose count is cached, otherwise O(N) with N keys",
 		Syntax:  "key [key ...]",
-		Summary: "Estimates how many different elements were counted in HyperLogLogs together.",
+		Summary: "Estimates the number of distinct elements across the given HyperLogLogs.",
 		Flags:   Read | MayReplicate, Run: pfcount,
 		Keys: noted(keys(RW|Access), "RW because it may change the internal representation of the key, and propagate to replicas"),
 	},
 	{
 		Name: "PFDEBUG", Group: "hyperloglog", Since: "2.8.9", Complexity: "O(1)",
 		Syntax:  "subcommand key",
-		Summary: "Shows the inside of a HyperLogLog.",
+		Summary: "Shows the internal state of a HyperLogLog.",
 		Flags:   Write | DenyOOM | Admin, Keys: keyAt(2, RW|Access), Run: pfdebug,
 	},
 	{
 		Name: "PFMERGE", Group: "hyperloglog", Since: "2.8.9", Complexity: "O(N) with N keys",
 		Syntax:  "destkey:key [sourcekey:key ...]",
-		Summary: "Makes a HyperLogLog count what others count as well.",
+		Summary: "Stores the union of HyperLogLogs in the destination key.",
 		Flags:   Write | DenyOOM, Run: pfmerge,
 		Keys: []KeySpec{
 			{Flags: RW | Access | Insert, Index: 1, Step: 1},
@@ -43,7 +43,7 @@ var hllCommands = []Command{
 	},
 	{
 		Name: "PFSELFTEST", Group: "hyperloglog", Since: "2.8.9", Complexity: "O(1)",
-		Summary: "Checks HyperLogLogs of its own against each other.",
+		Summary: "Runs a self-test of the HyperLogLog implementation.",
 		Flags:   Admin | Unbounded, Run: pfselftest,
 	},
 }

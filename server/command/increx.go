@@ -13,10 +13,10 @@ var incrExCommands = []Command{
 		Name: "INCREX", Group: "string", Since: "8.8.0", Complexity: "O(1)",
 		Syntax: "key [increment: BYFLOAT increment:double | BYINT increment] [SATURATE] [LBOUND lower-bound] [UBOUND upper-bound] " +
 			"[expiration: EX seconds | PX milliseconds | EXAT unix-time-seconds | PXAT unix-time-milliseconds | PERSIST] [ENX]",
-		Summary: "Adds to the number at a key within bounds, and sets or takes away its time to live.",
+		Summary: "Increments the number at a key within optional limits, and can set or remove its time to live.",
 		Flags:   Write | DenyOOM | Fast, Keys: key(RW | Access | Update), Run: incrEx, Recent: since(Redis8),
 		Notes: []string{
-			"Replies the number and what was added to it. A sum out of bounds changes nothing, unless SATURATE has it stop at the bound.",
+			"Returns the resulting value and the increment that was applied. If the result would exceed a limit, nothing changes; with SATURATE, the value is set to that limit.",
 			"ENX sets the time to live only if there is none.",
 		},
 	},

@@ -14,27 +14,27 @@ var listRangeCommands = []Command{
 		Flags:   Read, Keys: key(RO | Access), Run: lindex,
 	},
 	{
-		Name: "LINSERT", Group: "list", Since: "2.2.0", Complexity: "O(N) with N elements to be looked at",
+		Name: "LINSERT", Group: "list", Since: "2.2.0", Complexity: "O(N) with N elements examined",
 		Syntax:  "key <where: BEFORE | AFTER> pivot element",
-		Summary: "Puts an element before or after another one.",
+		Summary: "Inserts an element into a list, next to a given element.",
 		Flags:   Write | DenyOOM, Keys: key(RW | Insert), Run: linsert,
 	},
 	{
-		Name: "LPOS", Group: "list", Since: "6.0.6", Complexity: "O(N) with N elements to be looked at",
+		Name: "LPOS", Group: "list", Since: "6.0.6", Complexity: "O(N) with N elements examined",
 		Syntax:  "key element [RANK rank] [COUNT num-matches] [MAXLEN len]",
-		Summary: "Returns the indexes of the elements that equal one.",
+		Summary: "Finds the positions of a value in a list.",
 		Flags:   Read, Keys: key(RO | Access), Run: lpos,
 	},
 	{
 		Name: "LRANGE", Group: "list", Since: "1.0.0", Complexity: "O(log N+M) with M elements returned",
 		Syntax:  "key start stop",
-		Summary: "Returns a range of a list.",
+		Summary: "Returns the list elements in an index range.",
 		Flags:   Read, Keys: key(RO | Access), Run: lrange,
 	},
 	{
 		Name: "LREM", Group: "list", Since: "1.0.0", Complexity: "O(N+M log N) with M elements removed",
 		Syntax:  "key count element",
-		Summary: "Removes elements that equal one.",
+		Summary: "Removes occurrences of a value from a list.",
 		Flags:   Write, Keys: key(RW | Delete), Run: lrem,
 	},
 	{
@@ -46,7 +46,7 @@ var listRangeCommands = []Command{
 	{
 		Name: "LTRIM", Group: "list", Since: "1.0.0", Complexity: "O(N) with N elements removed",
 		Syntax:  "key start stop",
-		Summary: "Removes all elements outside a range.",
+		Summary: "Removes all list elements outside an index range.",
 		Flags:   Write, Keys: key(RW | Delete), Run: ltrim,
 	},
 }

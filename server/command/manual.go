@@ -23,9 +23,12 @@ func (t *Table) WriteManual(w io.Writer) error {
 	return err
 }
 
-const manualHead = `This page is made from the command table; do not edit it. Syntax: lower case is an
-argument, upper case is written as it stands, [ ] may be left out, | separates
-alternatives, ... repeats.`
+const manualHead = `This reference is generated from the command table; do not edit it by hand.
+
+In the syntax lines, lowercase words are arguments and uppercase words are keywords. Square brackets
+mark optional parts, angle brackets mark a required choice, | separates alternatives, and ... means
+that the preceding part can be repeated. Each entry ends with a version, the time complexity and the
+ACL categories.`
 
 // byGroup gives the commands that run, containers replaced by their subcommands,
 // in groups, both by name.

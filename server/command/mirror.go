@@ -16,17 +16,17 @@ import (
 // concerns the cluster, and stands in package server.
 var mirrorCommands = []Command{{
 	Name: "MIRROR", Group: "mirror", Since: "7.2.0", Complexity: "Depends on subcommand.",
-	Summary: "Keeps copies of keys in another cluster.",
+	Summary: "Manages the mirroring of keys to another cluster.",
 	Sub: []Command{{
 		Name: "APPLY", Group: "mirror", Since: "7.2.0", Complexity: "O(N) with N the size of the value",
 		Syntax:  "key from to stamp expires [payload [LEASED] [S2]]",
-		Summary: "Takes over a key as another cluster has it; without a payload it was deleted there.",
+		Summary: "Applies a change mirrored from another cluster; without a payload, it deletes the key.",
 		Flags:   Write | DenyOOM | NoScript | NoMulti | Marks, Keys: keyAt(2, OW|Update|Delete), Run: mirrorApply, Recent: since(Release4),
 		Categories: CatDangerous,
 		Notes: []string{
-			"The subcommands APPLY, DROP, INVALIDATE and TAG are called by clusters, not by people.",
-			"Answers 1 if the key is now as it is there, 0 if it was changed here later.",
-			"LEASED: the payload is a value of the read-through family. S2: it is compressed.",
+			"The subcommands APPLY, DROP, INVALIDATE and TAG are used internally between clusters.",
+			"Returns 1 if the key now matches the source cluster, or 0 if this cluster has a newer change.",
+			"LEASED marks the payload as a read-through value, and S2 marks it as compressed.",
 		},
 	}, {
 		Name: "DROP", Group: "mirror", Since: "7.2.0", Complexity: "O(N) with N the size of the value",
@@ -37,13 +37,13 @@ var mirrorCommands = []Command{{
 	}, {
 		Name: "INVALIDATE", Group: "mirror", Since: "7.2.0", Complexity: "O(1)",
 		Syntax:  "key",
-		Summary: "INVALIDATE for another cluster, which no third one hears of.",
+		Summary: "Applies an INVALIDATE from another cluster without mirroring it further.",
 		Flags:   Write | NoScript | NoMulti | Unmarked, Keys: keyAt(2, RM|Delete), Run: mirrorInvalidate, Recent: since(Release4),
 		Categories: CatDangerous,
 	}, {
 		Name: "TAG", Group: "mirror", Since: "7.2.0", Complexity: "O(N) with N tags",
 		Syntax:  "tag [tag ...]",
-		Summary: "INVALIDATETAG for another cluster, which no third one hears of.",
+		Summary: "Applies an INVALIDATETAG from another cluster without mirroring it further.",
 		Flags:   Write | AllKeys | AtOnce | Everywhere | NoScript | NoMulti | Unmarked, Run: mirrorTag, Recent: since(Release4),
 		Categories: CatDangerous,
 		Tips:       []string{"request_policy:all_shards", "response_policy:all_succeeded"},

@@ -5,30 +5,30 @@ import "github.com/cachedserver/cached/server/store"
 var objectCommands = []Command{
 	{
 		Name: "OBJECT", Group: "generic", Since: "2.2.3", Complexity: "Depends on subcommand.",
-		Summary: "Tells how a value is kept.",
+		Summary: "Inspects how a value is stored.",
 		Sub: []Command{
 			{
 				Name: "ENCODING", Group: "generic", Since: "2.2.3", Complexity: "O(1)",
 				Syntax:  "key",
-				Summary: "Names the form in which a value is kept.",
+				Summary: "Returns the name of a value's storage encoding.",
 				Flags:   Read, Keys: keyAt(2, RO), Run: objectEncoding,
 				Tips: []string{"nondeterministic_output"},
 			},
 			{
 				Name: "FREQ", Group: "generic", Since: "4.0.0", Complexity: "O(1)",
 				Syntax:  "key",
-				Summary: "Returns how often a value is used, on the scale of the eviction policy.",
+				Summary: "Returns a key's access frequency, as counted by the eviction policy.",
 				Flags:   Read, Keys: keyAt(2, RO), Run: objectFreq,
 				Tips:  []string{"nondeterministic_output"},
-				Notes: []string{"Answers under every policy that counts uses: lfu, adaptive, wtinylfu, gdsf."},
+				Notes: []string{"Available with every policy that counts accesses: lfu, adaptive, wtinylfu and gdsf."},
 			},
 			{
 				Name: "IDLETIME", Group: "generic", Since: "2.2.3", Complexity: "O(1)",
 				Syntax:  "key",
-				Summary: "Returns for how many seconds a value was not used.",
+				Summary: "Returns the number of seconds since a key was last used.",
 				Flags:   Read, Keys: keyAt(2, RO), Run: objectIdleTime,
 				Tips:  []string{"nondeterministic_output"},
-				Notes: []string{"Answers under every policy; Redis refuses it under an LFU policy."},
+				Notes: []string{"Available with every policy, whereas Redis rejects it under LFU."},
 			},
 			{
 				Name: "REFCOUNT", Group: "generic", Since: "2.2.3", Complexity: "O(1)",
@@ -41,12 +41,12 @@ var objectCommands = []Command{
 	},
 	{
 		Name: "MEMORY", Group: "server", Since: "4.0.0", Complexity: "Depends on subcommand.",
-		Summary: "Tells what memory is used for.",
+		Summary: "Reports memory usage.",
 		Sub: []Command{
 			{
 				Name: "USAGE", Group: "server", Since: "4.0.0", Complexity: "O(1)",
 				Syntax:  "key [SAMPLES count]",
-				Summary: "Returns the bytes that a key and its value take.",
+				Summary: "Returns the memory used by a key and its value, in bytes.",
 				Flags:   Read, Keys: keyAt(2, RO), Run: memoryUsage,
 			},
 		},

@@ -14,31 +14,31 @@ import (
 var prefixCommands = []Command{
 	{
 		Name: "PREFIX", Group: "read-through", Since: "7.2.0", Complexity: "Depends on subcommand.",
-		Summary: "Says what holds for all keys that begin with a name.",
+		Summary: "Manages rules for keys that share a prefix.",
 		Sub: []Command{
 			{
 				Name: "DEL", Group: "read-through", Since: "7.2.0", Complexity: "O(N) with N keys",
 				Syntax:  "prefix",
-				Summary: "Forgets a prefix; its keys stay.",
+				Summary: "Deletes the rule for a prefix, without deleting its keys.",
 				Flags:   Write | AllKeys | AtOnce | Everywhere | Agreed | Admin, Run: prefixDel,
 				Tips: []string{"request_policy:all_shards", "response_policy:agg_min"},
 			},
 			{
 				Name: "LIST", Group: "read-through", Since: "7.2.0", Complexity: "O(N) with N prefixes",
-				Summary: "Tells all prefixes and what was said of them.",
+				Summary: "Lists all prefixes and their rules.",
 				Flags:   Read | AllKeys | Admin, Run: prefixList,
 			},
 			{
 				Name: "SET", Group: "read-through", Since: "7.2.0", Complexity: "O(N) with N keys",
 				Syntax: "prefix [TTL milliseconds] [STALE stale-time] [IFERROR error-time] " +
 					"[LEVEL <LINEARIZABLE | LEASE | LOCAL | BOUNDED bound>] [QUOTA bytes-or-percent] [POLICY policy]",
-				Summary: "Counts the keys of a prefix, and says what they may take, how they are evicted and read, and what a fill has that says nothing itself.",
+				Summary: "Starts tracking a prefix and sets its quota, eviction policy, consistency level and read-through defaults.",
 				Flags:   Write | AllKeys | AtOnce | Everywhere | Agreed | Admin, Run: prefixSet, Recent: sinceIf(Release3, recentPolicy),
 				Tips: []string{"request_policy:all_shards", "response_policy:all_succeeded"},
 				Notes: []string{
-					"What is not named is none: SET replaces what was said of the prefix before.",
-					"LEVEL is how reads of the keys are done by connections that have not chosen themselves (CLIENT CONSISTENCY, READONLY).",
-					"QUOTA is bytes (with k, kb, m, mb, g or gb at the end: of 1024), or percent of maxmemory with % at the end. POLICY is a maxmemory-policy.",
+					"The command replaces the prefix's entire rule, so omitted options are cleared.",
+					"LEVEL is the read consistency for connections that have not chosen one with CLIENT CONSISTENCY or READONLY.",
+					"QUOTA is a size in bytes, or a percentage of maxmemory such as 10%. The suffixes k, kb, m, mb, g and gb are powers of 1024. POLICY takes the same values as maxmemory-policy.",
 				},
 			},
 		},

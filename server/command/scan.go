@@ -11,9 +11,9 @@ import (
 
 var scanCommands = []Command{
 	{
-		Name: "CLUSTERSCAN", Group: "cluster", Since: "9.1.0", Family: "Valkey", Complexity: "O(1) a call, O(N) for all N keys",
+		Name: "CLUSTERSCAN", Group: "cluster", Since: "9.1.0", Family: "Valkey", Complexity: "O(1) per call, O(N) for all N keys",
 		Syntax:  "cursor [MATCH pattern] [COUNT count] [TYPE type] [SLOT slot]",
-		Summary: "Goes through the names of all keys of a cluster in small steps.",
+		Summary: "Scans the keys of the whole cluster with a cursor.",
 		Flags:   Read | AllKeys | Everywhere, Categories: CatKeyspace, Run: clusterScan, Recent: since(Release3),
 		Keys: []KeySpec{{Flags: NotKey, Index: 1, Step: 1, None: isZero}},
 		Tips: []string{"nondeterministic_output", "request_policy:special", "response_policy:special"},
@@ -24,15 +24,15 @@ var scanCommands = []Command{
 		Summary: "Returns the names of all keys that match a pattern.",
 		Flags:   Read | AllKeys | Unbounded, Categories: CatDangerous, Run: keysLike,
 		Tips:  []string{"request_policy:all_shards", "nondeterministic_output_order"},
-		Notes: []string{"Keys that come or go while it runs may be in the answer or not."},
+		Notes: []string{"Keys that are created or deleted while the command runs may or may not be returned."},
 	},
 	{
-		Name: "SCAN", Group: "generic", Since: "2.8.0", Complexity: "O(1) a call, O(N) for all N keys",
+		Name: "SCAN", Group: "generic", Since: "2.8.0", Complexity: "O(1) per call, O(N) for all N keys",
 		Syntax:  "cursor [MATCH pattern] [COUNT count] [TYPE type]",
-		Summary: "Goes through the names of the keys in small steps.",
+		Summary: "Scans the keys of the selected database with a cursor.",
 		Flags:   Read | AllKeys, Run: scan,
 		Tips:  []string{"nondeterministic_output", "request_policy:special"},
-		Notes: []string{"One step looks at 4096 keys at most, whatever COUNT says."},
+		Notes: []string{"Each call examines at most 4096 keys, regardless of COUNT."},
 	},
 }
 

@@ -23,7 +23,7 @@ var setCommands = []Command{
 	{
 		Name: "SISMEMBER", Group: "set", Since: "1.0.0", Complexity: "O(log N) with N members in the set",
 		Syntax:  "key member",
-		Summary: "Tells whether a set has a member.",
+		Summary: "Checks whether a set contains a member.",
 		Flags:   Read | Fast, Keys: key(RO), Run: sisMember,
 	},
 	{
@@ -34,9 +34,9 @@ var setCommands = []Command{
 		Tips: []string{"nondeterministic_output_order"},
 	},
 	{
-		Name: "SMISMEMBER", Group: "set", Since: "6.2.0", Complexity: "O(M log N) for M members asked for, with N in the set",
+		Name: "SMISMEMBER", Group: "set", Since: "6.2.0", Complexity: "O(M log N) for M members requested, with N in the set",
 		Syntax:  "key member [member ...]",
-		Summary: "Tells for several members whether a set has them.",
+		Summary: "Checks whether a set contains each of the given members.",
 		Flags:   Read | Fast, Keys: key(RO | Access), Run: smisMember,
 	},
 	{
@@ -46,29 +46,29 @@ var setCommands = []Command{
 		Flags:   Write | Fast, Keys: twoKeys(RW|Access|Delete, RW|Insert), Run: smove,
 	},
 	{
-		Name: "SPOP", Group: "set", Since: "1.0.0", Complexity: "O(M log N) for M members taken, with N in the set",
+		Name: "SPOP", Group: "set", Since: "1.0.0", Complexity: "O(M log N) for M members removed, with N in the set",
 		Syntax:  "key [count]",
-		Summary: "Returns members of a set drawn at random and removes them.",
+		Summary: "Removes and returns randomly chosen members of a set.",
 		Flags:   Write | Fast | Chooses, Keys: key(RW | Access | Delete), Run: spop,
 		Tips: []string{"nondeterministic_output"},
 	},
 	{
 		Name: "SRANDMEMBER", Group: "set", Since: "1.0.0", Complexity: "O(M log N) for M members returned, with N in the set",
 		Syntax:  "key [count]",
-		Summary: "Returns members of a set drawn at random.",
+		Summary: "Returns randomly chosen members of a set.",
 		Flags:   Read, Keys: key(RO | Access), Run: srandMember,
 		Tips: []string{"nondeterministic_output"},
 	},
 	{
 		Name: "SREM", Group: "set", Since: "1.0.0", Complexity: "O(log N) for each member removed, with N members in the set",
 		Syntax:  "key member [member ...]",
-		Summary: "Removes members from a set, and the set with the last one.",
+		Summary: "Removes members from a set; removing the last member deletes the key.",
 		Flags:   Write | Fast, Keys: key(RW | Delete), Run: srem,
 	},
 	{
-		Name: "SSCAN", Group: "set", Since: "2.8.0", Complexity: "O(1) a call, O(N) for all N members",
+		Name: "SSCAN", Group: "set", Since: "2.8.0", Complexity: "O(1) per call, O(N) for all N members",
 		Syntax:  "key cursor [MATCH pattern] [COUNT count]",
-		Summary: "Goes through the members of a set in small steps.",
+		Summary: "Scans the members of a set with a cursor.",
 		Flags:   Read, Keys: key(RO | Access), Run: sscan,
 		Tips: []string{"nondeterministic_output"},
 	},

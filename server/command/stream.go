@@ -13,7 +13,7 @@ var streamCommands = []Command{
 	{
 		Name: "XADD", Group: "stream", Since: "5.0.0", Complexity: "O(1); O(N) with N entries trimmed",
 		Syntax:  "key [NOMKSTREAM] " + referencesSyntax + " [trim: " + streamTrimSyntax + "] <id-selector: * | id> field value [field value ...]",
-		Summary: "Appends an entry to a stream, which is made if there is none.",
+		Summary: "Appends an entry to a stream, creating the stream if needed.",
 		Flags:   Write | DenyOOM | Fast | Chooses, Run: xadd, Recent: sinceIf(Release3, refersInTrimming),
 		Keys: noted(key(RW|Update), "UPDATE instead of INSERT because of the optional trimming feature"),
 		Tips: []string{"nondeterministic_output"},
@@ -21,7 +21,7 @@ var streamCommands = []Command{
 	{
 		Name: "XDEL", Group: "stream", Since: "5.0.0", Complexity: "O(log N) for each entry",
 		Syntax:  "key id [id ...]",
-		Summary: "Deletes entries of a stream and returns how many were there.",
+		Summary: "Deletes stream entries and returns the number deleted.",
 		Flags:   Write | Fast, Keys: key(RW | Delete), Run: xdel,
 	},
 	{
@@ -39,19 +39,19 @@ var streamCommands = []Command{
 	{
 		Name: "XREVRANGE", Group: "stream", Since: "5.0.0", Complexity: "O(log N+M) with M entries returned",
 		Syntax:  "key end:string start:string [COUNT count]",
-		Summary: "Returns the entries of a stream with IDs in a range, the last first.",
+		Summary: "Returns the stream entries in an ID range, newest first.",
 		Flags:   Read, Keys: key(RO | Access), Run: xrevRange,
 	},
 	{
 		Name: "XSETID", Group: "stream", Since: "5.0.0", Complexity: "O(1)",
 		Syntax:  "key last-id [ENTRIESADDED entries-added:integer] [MAXDELETEDID max-deleted-id]",
-		Summary: "Changes what a stream remembers of its past.",
+		Summary: "Sets a stream's last ID and related metadata.",
 		Flags:   Write | DenyOOM | Fast, Keys: key(RW | Update), Run: xsetID,
 	},
 	{
 		Name: "XTRIM", Group: "stream", Since: "5.0.0", Complexity: "O(N) with N entries removed",
 		Syntax:  "key " + streamTrimSyntax + " " + referencesSyntax,
-		Summary: "Removes entries from the head of a stream.",
+		Summary: "Removes the oldest entries of a stream.",
 		Flags:   Write | Chooses, Keys: key(RW | Delete), Run: xtrim, Recent: sinceIf(Release3, refersInTrimming),
 		Tips: []string{"nondeterministic_output"},
 	},

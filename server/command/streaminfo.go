@@ -7,27 +7,27 @@ import (
 var streamInfoCommands = []Command{
 	{
 		Name: "XINFO", Group: "stream", Since: "5.0.0", Complexity: "Depends on subcommand.",
-		Summary: "Tells about streams, groups and consumers.",
+		Summary: "Inspects streams, consumer groups and consumers.",
 		Sub: []Command{
 			{
 				Name: "CONSUMERS", Group: "stream", Since: "5.0.0", Complexity: "O(N) with N consumers",
 				Syntax:  "key group",
-				Summary: "Tells about the consumers of a group.",
+				Summary: "Describes the consumers in a group.",
 				Flags:   Read, Keys: keyAt(2, RO|Access), Run: xinfoConsumers,
 				Tips: []string{"nondeterministic_output"},
 			},
 			{
 				Name: "GROUPS", Group: "stream", Since: "5.0.0", Complexity: "O(N) with N groups",
 				Syntax:  "key",
-				Summary: "Tells about the consumer groups of a stream.",
+				Summary: "Describes the consumer groups of a stream.",
 				Flags:   Read, Keys: keyAt(2, RO|Access), Run: xinfoGroups,
 			},
 			{
-				Name: "STREAM", Group: "stream", Since: "5.0.0", Complexity: "O(1); with FULL, O(N) with N entries, groups and consumers told of",
+				Name: "STREAM", Group: "stream", Since: "5.0.0", Complexity: "O(1); with FULL, O(N) with N entries, groups and consumers returned",
 				Syntax:  "key [full-block: FULL [COUNT count]]",
-				Summary: "Tells about a stream.",
+				Summary: "Describes a stream.",
 				Flags:   Read, Keys: keyAt(2, RO|Access), Run: xinfoStream,
-				Notes: []string{"`radix-tree-keys` is the number of blocks that the entries lie in."},
+				Notes: []string{"`radix-tree-keys` is the number of blocks that store the entries."},
 			},
 		},
 	},

@@ -17,13 +17,13 @@ var streamReferenceCommands = []Command{
 	{
 		Name: "XACKDEL", Group: "stream", Since: "8.2.0", Complexity: "O(log N) for each entry",
 		Syntax:  "key group " + streamIDsSyntax,
-		Summary: "Acknowledges entries and deletes them; returns for each 1, -1 if it was not pending, or 2 if it stays since a group refers to it.",
+		Summary: "Acknowledges and deletes stream entries; for each ID, it returns 1 (deleted), -1 (not pending) or 2 (kept because a group still references it).",
 		Flags:   Write | Fast, Keys: key(RW | Update | Delete), Run: xackDel, Recent: since(Release3),
 	},
 	{
 		Name: "XDELEX", Group: "stream", Since: "8.2.0", Complexity: "O(log N) for each entry",
 		Syntax:  "key " + streamIDsSyntax,
-		Summary: "Deletes entries of a stream; returns for each 1, -1 if there is none, or 2 if it stays since a group refers to it.",
+		Summary: "Deletes stream entries; for each ID, it returns 1 (deleted), -1 (not found) or 2 (kept because a group still references it).",
 		Flags:   Write | Fast, Keys: key(RW | Delete), Run: xdelEx, Recent: since(Release3),
 	},
 }

@@ -10,14 +10,14 @@ var tagCommands = []Command{
 	{
 		Name: "INVALIDATE", Group: "read-through", Since: "7.2.0", Complexity: "O(N) with N keys",
 		Syntax:  "key [key ...]",
-		Summary: "Drops values of keys, and refuses what is being loaded for them.",
+		Summary: "Invalidates keys and rejects the results of loads already in progress for them.",
 		Flags:   Write | Fast, Keys: keys(RM | Delete), Run: invalidate,
 		Tips: []string{"request_policy:multi_shard", "response_policy:agg_sum"},
 	},
 	{
 		Name: "INVALIDATETAG", Group: "read-through", Since: "7.2.0", Complexity: "O(N) with N tags, however many keys carry them",
 		Syntax:  "tag [tag ...]",
-		Summary: "Drops all values that carry a tag, and refuses what is being loaded and will carry it.",
+		Summary: "Invalidates all values with a given tag, including values that are still being loaded.",
 		Flags:   Write | AllKeys | AtOnce | Everywhere | DropsTags, Run: invalidateTag,
 		Tips: []string{"request_policy:all_shards", "response_policy:all_succeeded"},
 	},
