@@ -57,10 +57,10 @@ func TestABackupIsPutBack(t *testing.T) {
 	delete(want, "0 s:soon")
 
 	dir := filepath.Join(t.TempDir(), "b")
-	toolSays(t, true, fmt.Sprintf("%d keys of a node", len(want)), "backup", dir, "--addr", p.Addr)
-	toolSays(t, false, "exists already", "backup", dir, "--addr", p.Addr)
-	toolSays(t, true, fmt.Sprintf("is whole: %d keys", len(want)), "backup", "--verify", dir)
-	toolSays(t, false, "no node answers at", "backup", dir+"2", "--addr", "127.0.0.1:1")
+	toolSays(t, true, fmt.Sprintf("%d keys from a standalone node", len(want)), "backup", dir, "--addr", p.Addr)
+	toolSays(t, false, "already exists", "backup", dir, "--addr", p.Addr)
+	toolSays(t, true, fmt.Sprintf("is intact: %d keys", len(want)), "backup", "--verify", dir)
+	toolSays(t, false, "cannot connect to", "backup", dir+"2", "--addr", "127.0.0.1:1")
 	onlyOwnerReads(t, dir)
 
 	to, there := startCached(t)
@@ -83,7 +83,7 @@ func TestABackupIsPutBack(t *testing.T) {
 	if v := must(t, there, "GET", "tagged"); v != nil {
 		t.Errorf("a value whose tag was invalidated is %v", v)
 	}
-	toolSays(t, false, "keys of the backup already", "restore", dir, "--addr", to.Addr)
+	toolSays(t, false, "keys from the backup already", "restore", dir, "--addr", to.Addr)
 	if v := must(t, there, "GET", "tagged"); v != nil {
 		t.Errorf("a restore that was refused has written %v", v)
 	}
@@ -116,7 +116,7 @@ func TestABackupIsPutBack(t *testing.T) {
 	}
 
 	redis := dial(t, peer.Run(t, peer.Redis(realRedis(t))))
-	toolSays(t, true, "the server is no cached", "restore", dir, "--addr", redis.Conn().RemoteAddr().String())
+	toolSays(t, true, "not a cached server", "restore", dir, "--addr", redis.Conn().RemoteAddr().String())
 	sameContent(t, content(t, redis), want)
 }
 
@@ -186,7 +186,7 @@ func TestADamagedBackupIsRefused(t *testing.T) {
 		}
 		write(change(bytes.Clone(was)))
 		refused(name+" was changed", "damaged", nil, dir)
-		toolSays(t, false, "take another backup", "backup", "--verify", dir)
+		toolSays(t, false, "use another backup", "backup", "--verify", dir)
 		if err := os.Remove(path); err != nil {
 			t.Fatal(err)
 		}
@@ -246,7 +246,7 @@ func TestABackupIsPutIntoARedisCluster(t *testing.T) {
 	}
 	addr := masters[1].Conn().RemoteAddr().String()
 	toolSays(t, true, "500 keys restored", "restore", dir, "--addr", addr)
-	toolSays(t, false, "500 keys of the backup already", "restore", dir, "--addr", addr)
+	toolSays(t, false, "500 keys from the backup already", "restore", dir, "--addr", addr)
 	sum := int64(0)
 	for _, m := range masters {
 		n := must(t, m, "DBSIZE").(int64)

@@ -398,7 +398,7 @@ func TestAFileIsImportedIntoARunningServer(t *testing.T) {
 	must(t, theirs, "FUNCTION", "FLUSH")
 	must(t, theirs, "SAVE")
 	out, err := into(p.Addr)
-	if err != nil || !strings.Contains(out, "1 keys were there already") {
+	if err != nil || !strings.Contains(out, "1 existing keys were skipped") {
 		t.Errorf("%v: %s", err, out)
 	}
 	if v := text(must(t, c, "GET", "s:ttl")); v != "mine" {

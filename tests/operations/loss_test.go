@@ -102,14 +102,14 @@ func TestQuorumLostForGood(t *testing.T) {
 	if exit, out := r.tool("status", "--addr", last.addr()); exit != 3 || !strings.Contains(out, "has no majority") {
 		t.Errorf("cached status: %d %s", exit, out)
 	}
-	if exit, out := r.tool("recover", "--addr", last.addr(), "--lost", "n1,n3", "--yes"); exit != 1 || !strings.Contains(out, "n3 answers") {
+	if exit, out := r.tool("recover", "--addr", last.addr(), "--lost", "n1,n3", "--yes"); exit != 1 || !strings.Contains(out, "n3 is still responding") {
 		t.Errorf("recover of a living node: %d %s", exit, out)
 	}
-	if exit, out := r.tool("recover", "--addr", last.addr(), "--lost", "n1,n2"); exit != 1 || !strings.Contains(out, "nothing was done") ||
+	if exit, out := r.tool("recover", "--addr", last.addr(), "--lost", "n1,n2"); exit != 1 || !strings.Contains(out, "no changes were made") ||
 		!strings.Contains(out, "16 of 16 partitions") || !strings.Contains(out, "200 keys") || strings.Contains(out, "EMPTY") {
 		t.Errorf("recover without a confirmation: %d %s", exit, out)
 	}
-	if exit, out := r.tool("recover", "--addr", last.addr(), "--lost", "n1,n2", "--yes"); exit != 0 || !strings.Contains(out, "go on from the copies that were left, with 200 keys") {
+	if exit, out := r.tool("recover", "--addr", last.addr(), "--lost", "n1,n2", "--yes"); exit != 0 || !strings.Contains(out, "recovered from surviving replicas, with 200 keys") {
 		t.Fatalf("recover: %d %s", exit, out)
 	}
 	last.await("the last one leads all", 2*time.Minute, func(s *cluster.Status) bool { return s.Led == s.Count })
@@ -124,7 +124,7 @@ func TestQuorumLostForGood(t *testing.T) {
 	if got, err := r.boxes[0].client().Do("GET", "after"); err != nil || got != "1" {
 		t.Errorf("GET: %v, %v", got, err)
 	}
-	if exit, out := r.tool("recover", "--addr", last.addr(), "--lost", "n1", "--yes"); exit != 1 || !strings.Contains(out, "has its majority") {
+	if exit, out := r.tool("recover", "--addr", last.addr(), "--lost", "n1", "--yes"); exit != 1 || !strings.Contains(out, "has a majority") {
 		t.Errorf("recover of what is well: %d %s", exit, out)
 	}
 }

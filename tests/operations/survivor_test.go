@@ -63,7 +63,7 @@ func TestAMinorityThatIsLeftIsGoneOnFrom(t *testing.T) {
 	for _, b := range []*box{r.boxes[0], r.boxes[2], r.boxes[3]} {
 		b.admits(alone)
 	}
-	if exit, out := r.tool("remove", "n2", "--dead", "--yes", "--addr", first.addr()); exit != 0 || !strings.Contains(out, "most complete one that is left") {
+	if exit, out := r.tool("remove", "n2", "--dead", "--yes", "--addr", first.addr()); exit != 0 || !strings.Contains(out, "most complete surviving replica") {
 		t.Fatalf("%d partitions have no leader; remove --dead: %d %s", alone, exit, out)
 	}
 	first.await("all partitions have a leader", 2*time.Minute, func(s *cluster.Status) bool { return s.Led == s.Count })
@@ -116,7 +116,7 @@ func TestNoCopyIsLeft(t *testing.T) {
 	if s := first.status(); s.Meta.Leader == "" {
 		t.Skip("the meta group voted there") // see TestQuorumLostForGood
 	}
-	if exit, out := r.tool("remove", "n2", "--dead", "--yes", "--addr", first.addr()); exit != 1 || !strings.Contains(out, "--allow-empty") || !strings.Contains(out, "8 of 16 partitions have no copy left") {
+	if exit, out := r.tool("remove", "n2", "--dead", "--yes", "--addr", first.addr()); exit != 1 || !strings.Contains(out, "--allow-empty") || !strings.Contains(out, "8 of 16 partitions have no surviving replica") {
 		t.Fatalf("remove --dead: %d %s", exit, out)
 	}
 	if exit, out := r.tool("remove", "n2", "--dead", "--yes", "--allow-empty", "--addr", first.addr()); exit != 0 {

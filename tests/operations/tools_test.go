@@ -39,10 +39,10 @@ func TestToolsShowAndChangeACluster(t *testing.T) {
 	wants(0, []string{"drain", r.boxes[2].addr()}, "n3 is drained")
 	b.await("all is led by others", 2*time.Minute, func(s *cluster.Status) bool { return s.Led == s.Count })
 	wants(0, []string{"status"}, "draining", "note: node n3 is drained")
-	wants(0, []string{"drain", "n3", "--undo"}, "carries copies again")
+	wants(0, []string{"drain", "n3", "--undo"}, "can hold replicas again")
 	b.await("it carries again", 2*time.Minute, func(s *cluster.Status) bool { return s.Nodes[2].Replicas == s.Nodes[2].Wanted && len(s.Moves) == 0 })
-	wants(1, []string{"remove", "n3", "--dead", "--yes"}, "answers, so it is not dead")
-	wants(0, []string{"remove", "n3"}, "out of the cluster")
+	wants(1, []string{"remove", "n3", "--dead", "--yes"}, "is still responding, so it is not dead")
+	wants(0, []string{"remove", "n3"}, "removed from the cluster")
 	b.await("two nodes have all", 2*time.Minute, func(s *cluster.Status) bool { return len(s.Nodes) == 2 && s.State == "ok" })
 	_, out := r.tool("status", "--output", "json", "--addr", b.addr())
 	var s cluster.Status
@@ -60,9 +60,9 @@ func TestToolsAtANodeThatIsAlone(t *testing.T) {
 		args []string
 		want string
 	}{
-		{[]string{"status", "--addr", "127.0.0.1:1"}, "no node answers at 127.0.0.1:1"},
+		{[]string{"status", "--addr", "127.0.0.1:1"}, "cannot connect to 127.0.0.1:1"},
 		{[]string{"nodes", "--addr", alone.Addr}, "CACHED_PASSWORD"},
-		{[]string{"partitions", "--addr", alone.Addr, "--tls"}, "no encrypted connection"},
+		{[]string{"partitions", "--addr", alone.Addr, "--tls"}, "TLS connection to"},
 	} {
 		if exit, out := r.tool(x.args...); exit != 1 || !strings.Contains(out, x.want) {
 			t.Errorf("cached %v: %d %s", x.args, exit, out)

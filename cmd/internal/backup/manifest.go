@@ -82,20 +82,20 @@ const (
 func keysName(partition int) string { return fmt.Sprintf("keys-%04d.rdb", partition) }
 
 // ErrDamaged is wrapped by what is wrong with a backup's files.
-var ErrDamaged = errors.New("the backup is damaged")
+var ErrDamaged = errors.New("the backup is corrupt")
 
 func damaged(format string, args ...any) error {
-	return fmt.Errorf("%w: %s; nothing can be restored from it: take another backup", ErrDamaged, fmt.Sprintf(format, args...))
+	return fmt.Errorf("%w: %s; it cannot be restored, so use another backup", ErrDamaged, fmt.Sprintf(format, args...))
 }
 
 // readManifest reads a manifest, and sees that it names all that a backup has.
 func readManifest(b []byte) (*Manifest, error) {
 	var m Manifest
 	if err := json.Unmarshal(b, &m); err != nil {
-		return nil, damaged("%s cannot be read (%v)", manifestName, err)
+		return nil, damaged("cannot read %s (%v)", manifestName, err)
 	}
 	if m.Format > Format {
-		return nil, fmt.Errorf("the backup was made by cached %s in format %d, and this is a program for format %d: restore it by that release or a newer one", m.Release, m.Format, Format)
+		return nil, fmt.Errorf("the backup was written by cached %s in format %d, but this binary supports format %d: restore it with that release or a newer one", m.Release, m.Format, Format)
 	}
 	copied, shared, keys := make(map[int]bool), false, int64(0)
 	for _, f := range m.Files {
@@ -106,7 +106,7 @@ func readManifest(b []byte) (*Manifest, error) {
 		keys += f.Keys
 	}
 	if m.Format < 1 || m.Partitions < 1 || !shared || len(copied) != m.Partitions || len(m.Files) != m.Partitions+1 || keys != m.Keys {
-		return nil, damaged("%s does not name all files of %d partitions", manifestName, m.Partitions)
+		return nil, damaged("%s does not list the files of all %d partitions", manifestName, m.Partitions)
 	}
 	return &m, nil
 }

@@ -38,7 +38,7 @@ func Open(name string, in io.Reader) (*Backup, error) {
 	}
 	text, err := b.read(manifestName)
 	if errors.Is(err, os.ErrNotExist) {
-		err = fmt.Errorf("%s is no whole backup: it has no %s, which is written last", name, manifestName)
+		err = fmt.Errorf("%s is not a complete backup: %s, which is written last, is missing", name, manifestName)
 	}
 	if err == nil {
 		b.Manifest, err = readManifest(text)
@@ -86,7 +86,7 @@ func fromStream(in io.Reader) (*Backup, error) {
 	}
 	size, err := io.Copy(f, in)
 	if err != nil {
-		return nil, errors.Join(fmt.Errorf("a backup from a pipe is kept in a temporary file until all of it was checked (TMPDIR says where): %w", err), f.Close())
+		return nil, errors.Join(fmt.Errorf("cannot buffer the piped backup in a temporary file for verification (set TMPDIR to use another directory): %w", err), f.Close())
 	}
 	return fromTar(f, size)
 }
@@ -129,17 +129,17 @@ func notTar(f *os.File, err error) error {
 	var head [6]byte
 	f.ReadAt(head[:], 0) //nolint:errcheck // what is missing is zero
 	for magic, what := range map[string]string{
-		"\x28\xb5\x2f\xfd": "is compressed: unpack it on its way, by zstd -dc FILE | cached restore -",
-		"\x1f\x8b":         "is compressed: unpack it on its way, by gzip -dc FILE | cached restore -",
-		"\xfd7zXZ":         "is compressed: unpack it on its way, by xz -dc FILE | cached restore -",
-		"REDIS":            "is a snapshot: cached import-rdb puts it into a server",
-		"VALKEY":           "is a snapshot: cached import-rdb puts it into a server",
+		"\x28\xb5\x2f\xfd": "is compressed: decompress it with zstd -dc FILE | cached restore -",
+		"\x1f\x8b":         "is compressed: decompress it with gzip -dc FILE | cached restore -",
+		"\xfd7zXZ":         "is compressed: decompress it with xz -dc FILE | cached restore -",
+		"REDIS":            "is an RDB snapshot: load it with cached import-rdb",
+		"VALKEY":           "is an RDB snapshot: load it with cached import-rdb",
 	} {
 		if bytes.HasPrefix(head[:], []byte(magic)) {
-			return errors.New("what was given " + what)
+			return errors.New("the input " + what)
 		}
 	}
-	return damaged("it is cut off, or no tar stream (%v)", err)
+	return damaged("it is truncated or is not a tar stream (%v)", err)
 }
 
 // read returns a small file.
@@ -187,9 +187,9 @@ func (c *checked) verdict() error {
 	}
 	switch {
 	case c.n.bytes != c.file.Bytes:
-		return damaged("%s has %d bytes, not %d", c.file.Name, c.n.bytes, c.file.Bytes)
+		return damaged("%s has %d bytes, expected %d", c.file.Name, c.n.bytes, c.file.Bytes)
 	case hex.EncodeToString(c.sum.Sum(nil)) != c.file.SHA256:
-		return damaged("%s is not what was written", c.file.Name)
+		return damaged("checksum mismatch in %s", c.file.Name)
 	}
 	return nil
 }
@@ -244,7 +244,7 @@ func (b *Backup) checkKeys(file File, p *Progress, seen func(e *rdb.Entry) error
 		return wrong
 	}
 	if err != io.EOF || keys != file.Keys {
-		return damaged("%s has %d keys, not %d (%v)", file.Name, keys, file.Keys, err)
+		return damaged("%s has %d keys, expected %d (%v)", file.Name, keys, file.Keys, err)
 	}
 	return nil
 }
@@ -263,7 +263,7 @@ func (b *Backup) checkShared(file File) error {
 		return err
 	}
 	if err := json.Unmarshal(text, &b.Shared); err != nil {
-		return damaged("%s cannot be read (%v)", file.Name, err)
+		return damaged("cannot read %s (%v)", file.Name, err)
 	}
 	return nil
 }

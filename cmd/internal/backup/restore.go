@@ -87,7 +87,7 @@ func (x *existing) verdict() error {
 	if x.n == 0 {
 		return nil
 	}
-	return fmt.Errorf("%w: the server has %d keys of the backup already, such as %s; --missing leaves them and writes the others, --replace overwrites them", ErrThere, x.n, strings.Join(x.some, ", "))
+	return fmt.Errorf("%w: %d keys from the backup already exist on the server, such as %s; use --missing to skip them or --replace to overwrite them", ErrThere, x.n, strings.Join(x.some, ", "))
 }
 
 // Restore puts a backup there that Prepare has looked at.
@@ -110,7 +110,7 @@ func (d *Destination) Restore(ctx context.Context, b *Backup, p *Progress) (load
 		return count, err
 	}
 	if after, err := t.Evicted(); err == nil && after > before {
-		d.Notice(fmt.Sprintf("%d keys were evicted meanwhile, perhaps some of the backup's: the server has too little memory; raise maxmemory, and restore again with --replace", after-before))
+		d.Notice(fmt.Sprintf("%d keys were evicted during the restore, possibly including restored keys; raise maxmemory and restore again with --replace", after-before))
 	}
 	return count, s.end()
 }

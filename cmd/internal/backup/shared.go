@@ -40,7 +40,7 @@ func (s *sharing) begin() error {
 	}
 	if s.server.Cached == "" {
 		if len(s.of.Users)+len(s.of.Prefixes)+len(s.of.Settings) > 0 {
-			s.Notice("users, settings and prefixes were left out: the server is no cached. The users are in " + sharedName + ", in the form of an ACL file")
+			s.Notice("skipped users, settings and prefix rules because the target is not a cached server. The users are listed in " + sharedName + " in ACL file format")
 		}
 		return nil
 	}
@@ -53,7 +53,7 @@ func (s *sharing) begin() error {
 func (s *sharing) look() error {
 	r, err := s.target.Ask("BACKUP", "SHARED")
 	if err != nil {
-		return fmt.Errorf("the server does not tell what it has beside keys: if it is of an older release, upgrade it, or restore keys alone by --keys-only (%w)", err)
+		return fmt.Errorf("cannot read the users, settings and prefix rules of the server: upgrade it if it runs an older release, or use --keys-only (%w)", err)
 	}
 	return json.Unmarshal(r.Str, &s.have)
 }
@@ -69,10 +69,10 @@ func (s *sharing) functions() error {
 		switch {
 		case exists && old == string(code):
 		case exists && !s.Replace:
-			s.left("the library of functions "+name, "")
+			s.left("function library "+name, "")
 		default:
 			if err := s.target.AskMasters("FUNCTION", "LOAD", "REPLACE", string(code)); err != nil {
-				return fmt.Errorf("library of functions %s: %w", name, err)
+				return fmt.Errorf("function library %s: %w", name, err)
 			}
 		}
 	}
@@ -92,7 +92,7 @@ func (s *sharing) libraries() (map[string]string, error) {
 	}
 	r, err := s.target.Ask("FUNCTION", "LIST", "WITHCODE")
 	if err != nil {
-		return nil, fmt.Errorf("%w: the backup has functions, which Redis knows since 7.0; --keys-only leaves them out", err)
+		return nil, fmt.Errorf("%w: the backup contains functions, which require Redis 7.0 or later; use --keys-only to skip them", err)
 	}
 	for _, lib := range r.Elems {
 		said := map[string]string{}
@@ -119,11 +119,11 @@ func (s *sharing) prefixes() {
 	for _, p := range s.of.Prefixes {
 		i := slices.IndexFunc(s.have.Prefixes, func(have backup.Prefix) bool { return have.Name == p.Name })
 		if i >= 0 && s.have.Prefixes[i] != p && !s.Replace {
-			s.left(fmt.Sprintf("what is said of the prefix %q", p.Name), "")
+			s.left(fmt.Sprintf("the rule for prefix %q", p.Name), "")
 			continue
 		}
 		if _, err := s.target.Ask(append([]string{"PREFIX", "SET", string(p.Name)}, strings.Fields(p.Said)...)...); err != nil {
-			s.left(fmt.Sprintf("what is said of the prefix %q", p.Name), err.Error())
+			s.left(fmt.Sprintf("the rule for prefix %q", p.Name), err.Error())
 		}
 	}
 }
@@ -136,7 +136,7 @@ func (s *sharing) settings() {
 		case set && have == value:
 			continue
 		case slices.Contains(ownSettings, name):
-			s.left("the setting "+name, "it fits a machine; the backup has "+value)
+			s.left("the setting "+name, "it is machine-specific; the backup has "+value)
 			continue
 		case set && !s.Replace:
 			s.left("the setting "+name, "")
@@ -181,7 +181,7 @@ func (s *sharing) end() error {
 	if last == nil {
 		return nil
 	}
-	s.Notice("the default user has the password and the rights that the backup has for it")
+	s.Notice("restoring the password and permissions of the default user from the backup")
 	_, err := s.target.Ask(last...)
 	return err
 }
@@ -199,7 +199,7 @@ func userOf(line string) (name, rules string) {
 // left tells that something of the target stays as it is.
 func (s *sharing) left(what, why string) {
 	if why == "" {
-		why = "the server has another one, and keeps it without --replace"
+		why = "it differs on the server; use --replace to overwrite it"
 	}
-	s.Notice("left as it is: " + what + " (" + why + ")")
+	s.Notice("not restored: " + what + " (" + why + ")")
 }

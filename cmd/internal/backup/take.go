@@ -165,7 +165,7 @@ func (c *copying) partition(ctx context.Context, p int) (File, error) {
 			return f, err
 		case begun:
 			tries, since = tries+1, time.Now()
-			c.Notice(fmt.Sprintf("partition %d is copied again: %v", p, err))
+			c.Notice(fmt.Sprintf("retrying partition %d: %v", p, err))
 		}
 		if tries == copyTries || time.Since(since) > leaderPatience {
 			return f, err
@@ -331,7 +331,7 @@ func (n *node) answer() (protocol.Reply, error) {
 	case r.Kind != protocol.ErrorKind:
 		return r, nil
 	case strings.Contains(string(r.Str), "unknown command"):
-		return r, fmt.Errorf("%s is no node of cached, or of a release that makes no backups: upgrade it, or name another node by --addr", n.addr)
+		return r, fmt.Errorf("%s is not a cached node, or its release does not support backups: upgrade it, or select another node with --addr", n.addr)
 	}
 	return r, refusal{string(r.Str)}
 }

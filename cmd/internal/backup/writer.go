@@ -37,11 +37,11 @@ type directory struct {
 func NewDirectory(path string) (Writer, error) {
 	path = filepath.Clean(path)
 	if _, err := os.Lstat(path); err == nil {
-		return nil, fmt.Errorf("%s exists already: name a directory that does not, such as %s", path, filepath.Join(path, time.Now().Format("2006-01-02T15-04-05")))
+		return nil, fmt.Errorf("%s already exists: specify a new directory, such as %s", path, filepath.Join(path, time.Now().Format("2006-01-02T15-04-05")))
 	}
 	partial, err := os.MkdirTemp(filepath.Dir(path), filepath.Base(path)+".partial-") // for its owner alone
 	if err != nil {
-		return nil, fmt.Errorf("no backup can be written there: %w", err)
+		return nil, fmt.Errorf("cannot create the backup directory: %w", err)
 	}
 	return &directory{path, partial}, nil
 }
@@ -108,7 +108,7 @@ func (s *stream) Create(string) (*os.File, error) { return scratch() }
 func scratch() (*os.File, error) {
 	f, err := os.CreateTemp("", "cached-backup-")
 	if err != nil {
-		return nil, fmt.Errorf("a partition is kept in a temporary file until it is whole (TMPDIR says where): %w", err)
+		return nil, fmt.Errorf("cannot buffer a partition in a temporary file (set TMPDIR to use another directory): %w", err)
 	}
 	return f, os.Remove(f.Name())
 }

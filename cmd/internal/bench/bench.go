@@ -53,19 +53,19 @@ type Progress struct {
 func (l *Load) Check() error {
 	switch {
 	case l.Conns < 1, l.Depth < 1, l.Threads < 1, l.Keys < 1, l.Rounds < 1:
-		return errors.New("connections, pipeline, threads, keys and rounds are at least 1")
+		return errors.New("connections, pipeline, threads, keys and rounds must be at least 1")
 	case l.Keys > maxKeys:
-		return fmt.Errorf("at most %d keys", maxKeys)
+		return fmt.Errorf("the number of keys must be at most %d", maxKeys)
 	case l.Value < 1 || l.Value > 64<<20:
-		return errors.New("values have 1 byte to 64 MB")
+		return errors.New("the value size must be between 1 byte and 64 MB")
 	case l.Reads < 0 || l.Reads > 1:
-		return errors.New("the share of reads is from 0 to 100 percent")
+		return errors.New("the read percentage must be between 0 and 100")
 	case l.Rate < 0:
-		return errors.New("a rate is not below 0")
+		return errors.New("the rate must not be negative")
 	case l.Skew < 0 || l.Skew == 1:
-		return errors.New("the skew is 0 or more, and not exactly 1")
+		return errors.New("the skew must be at least 0 and must not be exactly 1")
 	case l.Duration/time.Duration(l.Rounds) < 50*time.Millisecond:
-		return errors.New("a round is too short to measure anything")
+		return errors.New("each round is too short to measure: raise --duration or lower --rounds")
 	}
 	return nil
 }

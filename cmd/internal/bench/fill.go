@@ -33,7 +33,7 @@ func (l *Load) clean(s Server) error {
 		return l.appendKeyArgument(append(b, "*2\r\n$6\r\nUNLINK\r\n"...), i)
 	})
 	if err != nil {
-		return fmt.Errorf("the keys of this run, which begin with %s, may be left: %w", l.Prefix, err)
+		return fmt.Errorf("cannot delete all benchmark keys (prefix %s): %w", l.Prefix, err)
 	}
 	return nil
 }
@@ -92,7 +92,7 @@ func (l *Load) exchange(c net.Conn, w *wire, buf []byte) error {
 		}
 	}
 	if protocol.Error(w.Err).Code() == "MOVED" {
-		return errors.New("this is a node of a Redis Cluster, whose redirections are not followed: measure a node that serves all keys, as each of cached does at its port")
+		return errors.New("the server replied with a Redis Cluster redirection, which the benchmark does not follow: use a port that serves all keys, such as the client port of any cached node")
 	}
 	if w.Errors > 0 {
 		return errors.New(w.Err)

@@ -50,7 +50,7 @@ func pin(cpus []int) error {
 		set.Set(cpu)
 	}
 	if set.Count() == 0 {
-		return errors.New("no processors named")
+		return errors.New("no CPUs specified")
 	}
 	return os.NewSyscallError("sched_setaffinity", unix.SchedSetaffinity(0, &set))
 }

@@ -4,7 +4,7 @@ package bench
 
 import "errors"
 
-var errPin = errors.New("only Linux keeps load and server on processors of their own")
+var errPin = errors.New("pinning the load generator and the server to separate CPUs requires Linux")
 
 func processors() ([][]int, error) { return nil, errPin }
 

@@ -41,14 +41,14 @@ func (t *target) addFlags(f *pflag.FlagSet) {
 		return pflag.NormalizedName(name)
 	})
 	c := pflag.NewFlagSet("", pflag.ContinueOnError)
-	c.StringVar(&t.addr, "addr", defaultAddr, "`host:port` of a node, of any in a cluster")
+	c.StringVar(&t.addr, "addr", defaultAddr, "`host:port` of the node (any node of a cluster)")
 	c.StringVar(&t.user, "user", "", "`name` of the user to authenticate as")
-	c.StringVar(&t.passwordFile, "password-file", "", "`file` with the password")
-	c.BoolVar(&t.tls, "tls", false, "the port is an encrypted one (tls-port)")
-	c.StringVar(&t.authority, "cacert", "", "`file` with the authority of the node's certificate (default: the system's)")
-	c.StringVar(&t.cert, "cert", "", "`file` with this client's certificate, where the node wants one")
-	c.StringVar(&t.key, "key", "", "`file` with the key of --cert")
-	c.BoolVar(&t.insecure, "insecure", false, "takes any certificate")
+	c.StringVar(&t.passwordFile, "password-file", "", "`file` containing the password")
+	c.BoolVar(&t.tls, "tls", false, "connect with TLS (to the node's tls-port)")
+	c.StringVar(&t.authority, "cacert", "", "CA certificate `file` for verifying the node (default: the system CAs)")
+	c.StringVar(&t.cert, "cert", "", "client certificate `file`, if the node requires one")
+	c.StringVar(&t.key, "key", "", "private key `file` for --cert")
+	c.BoolVar(&t.insecure, "insecure", false, "skip verification of the node's certificate")
 	c.VisitAll(func(flag *pflag.Flag) {
 		flag.Annotations = map[string][]string{ofConnection: {}}
 		f.AddFlag(flag)
@@ -74,7 +74,7 @@ func ofPackage(addr string) string {
 	if addr != defaultAddr {
 		return ""
 	}
-	return "; the service of the Debian package is at --addr :6380"
+	return "; the Debian package's service listens at --addr :6380"
 }
 
 func (t *target) dial() (*asked, error) {
@@ -86,7 +86,7 @@ func (t *target) dial() (*asked, error) {
 	}
 	conn, err := net.DialTimeout("tcp", addr, dialPatience)
 	if err != nil {
-		return nil, fmt.Errorf("no node answers at %s (%w): is it running there? another one is named by --addr host:port%s", addr, err, ofPackage(addr))
+		return nil, fmt.Errorf("cannot connect to %s (%w): check that the node is running, or select another with --addr host:port%s", addr, err, ofPackage(addr))
 	}
 	if t.tls {
 		if conn, err = t.encrypt(conn, addr); err != nil {
@@ -140,7 +140,7 @@ func (t *target) encrypt(conn net.Conn, addr string) (net.Conn, error) {
 	secure.SetDeadline(time.Now().Add(dialPatience)) //nolint:errcheck // a failure shows at once
 	if err := secure.Handshake(); err != nil {
 		conn.Close()
-		return nil, fmt.Errorf("no encrypted connection to %s (%w): is that its tls-port, and --cacert its authority?", addr, err)
+		return nil, fmt.Errorf("TLS connection to %s failed (%w): check that this is the node's tls-port and that --cacert contains its CA", addr, err)
 	}
 	return secure, nil
 }
@@ -154,7 +154,7 @@ func (t *target) tlsConfig(host string) (*tls.Config, error) {
 			return nil, fmt.Errorf("--cacert: %w", err)
 		}
 		if c.RootCAs = x509.NewCertPool(); !c.RootCAs.AppendCertsFromPEM(pem) {
-			return nil, fmt.Errorf("--cacert: %s holds no certificate in PEM form", t.authority)
+			return nil, fmt.Errorf("--cacert: %s contains no PEM certificate", t.authority)
 		}
 	}
 	if t.cert != "" {
@@ -179,13 +179,13 @@ func (a *asked) askFor(patience time.Duration, words ...string) (protocol.Reply,
 	switch {
 	case err == nil:
 	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF), errors.Is(err, os.ErrDeadlineExceeded), errors.Is(err, syscall.ECONNRESET):
-		err = fmt.Errorf("%s did not answer (%w): if its port is an encrypted one, add --tls; if it is a bus port, name the one for clients", a.addr, err)
+		err = fmt.Errorf("%s did not reply (%w): add --tls if this is a TLS port, or use the client port if this is a bus port", a.addr, err)
 	case strings.Contains(err.Error(), "malformed reply"):
-		err = fmt.Errorf("%s does not speak the Redis protocol (%w): name the port for clients (6379 unless port says another)", a.addr, err)
+		err = fmt.Errorf("%s does not speak the Redis protocol (%w): use the client port (6379 by default)", a.addr, err)
 	case strings.Contains(err.Error(), "NOAUTH"):
-		err = errors.New("the node wants a password: put it into CACHED_PASSWORD or --password-file (and name the user by --user)")
+		err = errors.New("the node requires a password: set CACHED_PASSWORD or use --password-file (and --user for an ACL user)")
 	case strings.Contains(err.Error(), "unknown command"), strings.Contains(err.Error(), "unknown subcommand"):
-		err = fmt.Errorf("%s is no node of cached, or of a release without this command (%w)%s", a.addr, err, ofPackage(a.addr))
+		err = fmt.Errorf("%s is not a cached node, or its release does not support this command (%w)%s", a.addr, err, ofPackage(a.addr))
 	}
 	return r, err
 }
@@ -245,7 +245,7 @@ func find(nodes []cluster.NodeStatus, name string) (*cluster.NodeStatus, error) 
 	case 0:
 		return nil, fmt.Errorf("no node %q in the cluster: its nodes are %s", name, strings.Join(names, ", "))
 	}
-	return nil, fmt.Errorf("more than one node begins with %q: write more of the name", name)
+	return nil, fmt.Errorf("more than one node id starts with %q: use a longer prefix", name)
 }
 
 func address(n *cluster.NodeStatus) string {

@@ -27,23 +27,24 @@ func newBackupCommand() *cobra.Command {
 	)
 	cmd := &cobra.Command{
 		Use:   "backup PATH",
-		Short: "copies all keys of a cluster, or of one node, while clients go on",
-		Long: `Copies all keys, with users, functions, prefixes and settings, into a new directory, or as a
-tar stream to standard output where PATH is -. Any node of a cluster can be named. Each
-partition is copied as it is at one instant; between partitions nothing is promised.
+		Short: "Back up a running cluster or standalone node",
+		Long: `Back up all keys, users, functions, prefix rules and settings to a new directory. If PATH is
+-, write a tar stream to standard output. You can connect to any node of a cluster. Each
+partition is a point-in-time snapshot, but different partitions are captured at different
+times.
 
-The files hold all data and the sums of passwords, never the cluster's secret. They are not
-encrypted: only their owner may read them.
+The files contain all data and password hashes, but never the cluster secret. They are
+unencrypted and readable only by their owner.
 
-cached restore puts a backup back.`,
+Use cached restore to restore a backup.`,
 		Example: `  cached backup /backups/monday
   cached backup - | zstd | ssh host 'cat > monday.tar.zst'
   cached backup --verify /backups/monday`,
 		Args: cobra.ExactArgs(1),
 	}
 	f := cmd.Flags()
-	f.BoolVar(&verify, "verify", false, "reads a backup that was written before, and tells whether it is whole")
-	f.IntVar(&parallel, "parallel", 1, "`number` of partitions that are copied at a time: more is faster, and slows clients down")
+	f.BoolVar(&verify, "verify", false, "verify the checksums and completeness of an existing backup")
+	f.IntVar(&parallel, "parallel", 1, "`number` of partitions to back up in parallel; higher is faster but slows clients down")
 	output := addOutput(f, "table", "json")
 	t.addFlags(f)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -106,7 +107,7 @@ func (w *watched) takeBackup(t *target, path string, parallel int) error {
 	s := backup.Source{Dial: t.dialAny, Addr: t.addr, Parallel: parallel, Progress: p, Notice: w.notice}
 	m, err := s.Take(ctx, to)
 	if ctx.Err() != nil {
-		err = errors.New("it was interrupted, and nothing of it is kept")
+		err = errors.New("interrupted; the partial backup was discarded")
 	}
 	end()
 	if err = errors.Join(err, to.Close()); err != nil {
@@ -115,7 +116,7 @@ func (w *watched) takeBackup(t *target, path string, parallel int) error {
 	if w.json {
 		return printJSON(report, m)
 	}
-	fmt.Fprintf(report, "%d keys of %s, %s, in %s: %s\n", m.Keys, partitionsOf(m), size(m.Bytes), m.Ended.Sub(m.Began).Round(time.Millisecond), path)
+	fmt.Fprintf(report, "%d keys from %s (%s) backed up in %s: %s\n", m.Keys, partitionsOf(m), size(m.Bytes), m.Ended.Sub(m.Began).Round(time.Millisecond), path)
 	return nil
 }
 
@@ -126,7 +127,7 @@ func (w *watched) writerOf(path string) (to backup.Writer, report io.Writer, err
 		return to, w.out, err
 	}
 	if node.IsTerminal(w.out) {
-		return nil, nil, usageError("a backup is no text for a terminal: send it to a file or a program, or name a directory")
+		return nil, nil, usageError("refusing to write a backup to a terminal: redirect the output or specify a directory")
 	}
 	return backup.NewStream(w.out), w.err, nil
 }
@@ -134,7 +135,7 @@ func (w *watched) writerOf(path string) (to backup.Writer, report io.Writer, err
 func partitionsOf(m *backup.Manifest) string {
 	switch {
 	case m.Cluster == "":
-		return "a node"
+		return "a standalone node"
 	case m.Partitions == 1:
 		return "1 partition"
 	}
@@ -166,7 +167,7 @@ func (w *watched) verifyBackup(path string) error {
 	if w.json {
 		return printJSON(w.out, m)
 	}
-	fmt.Fprintf(w.out, "%s is whole: %d keys of %s, %s in %d files whose sums are right\n", path, m.Keys, partitionsOf(m), size(m.Bytes), len(m.Files))
+	fmt.Fprintf(w.out, "%s is intact: %d keys from %s, %s in %d files with valid checksums\n", path, m.Keys, partitionsOf(m), size(m.Bytes), len(m.Files))
 	fmt.Fprintf(w.out, "taken %s, %s ago, by cached %s\n", m.Began.Local().Format(time.DateTime), time.Since(m.Began).Round(time.Second), m.Release)
 	return nil
 }

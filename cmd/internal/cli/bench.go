@@ -40,43 +40,43 @@ func newBenchCommand() *cobra.Command {
 	var b benchmark
 	cmd := &cobra.Command{
 		Use:   "bench",
-		Short: "measures how fast a server answers, alone or beside Redis and Valkey",
-		Long: `Measures how fast a server answers GET and SET: cached, Redis or Valkey. It writes keys of its
-own, which begin with cached-bench:, and deletes them afterwards; it refuses to begin if they
-would push other keys out of memory.
+		Short: "Benchmark a server, optionally against Redis or Valkey",
+		Long: `Measure the GET and SET performance of cached, Redis or Valkey. The benchmark writes keys with
+the prefix cached-bench: and deletes them afterwards. It refuses to start if they would cause
+other keys to be evicted.
 
-Without --rate each connection sends as soon as it has its replies, which finds the highest
-throughput. With --rate requests are due at fixed times, whatever the server does, and
-latencies count from then on: what had to wait while the server was busy is charged for
-that, as users would notice it. Use it to learn what latency a load has.
+Without --rate, each connection sends its next requests as soon as it has its replies, which
+measures peak throughput. With --rate, requests follow a fixed schedule and latency is
+measured from the scheduled time, so it includes queueing while the server is busy. Use --rate
+to measure latency at a given load.
 
-Servers named by --against take turns with the first in short rounds, so that whatever else the
-machine does hits all of them. Their ratios are the medians over these rounds.
+With --against, the servers take turns in short rounds so that background load affects them
+equally. The reported ratios are medians across the rounds.
 
---scale starts servers of its own on this machine and draws how throughput grows with
-connections and processors. Server and load have cores of their own.`,
+With --scale, the benchmark starts its own servers on this machine and charts throughput by
+number of connections and CPUs. The server and the load generator use separate cores.`,
 		Example: `  cached bench                                    # highest throughput
-  cached bench --rate 20000 --duration 1m         # latencies at 20,000 requests a second
+  cached bench --rate 20000 --duration 1m         # latencies at 20,000 requests per second
   cached bench --pipeline 16 --reads 50 --value-size 1kb
-  cached bench --against 127.0.0.1:6380           # a Redis there, interleaved
+  cached bench --against 127.0.0.1:6380           # compare with the Redis at that address
   cached bench --scale`,
 		Args: cobra.NoArgs,
 	}
 	f := cmd.Flags()
 	f.IntVar(&b.load.Conns, "connections", 50, "`number` of connections to each server")
-	f.IntVar(&b.load.Depth, "pipeline", 1, "`requests` that a connection sends at a time")
-	f.Float64Var(&b.load.Rate, "rate", 0, "`requests` a second in all; 0: as many as are answered")
-	f.DurationVar(&b.load.Duration, "duration", 10*time.Second, "`time` that each server is measured for")
+	f.IntVar(&b.load.Depth, "pipeline", 1, "pipeline depth, in `requests` per connection")
+	f.Float64Var(&b.load.Rate, "rate", 0, "total `requests` per second; 0 means unlimited")
+	f.DurationVar(&b.load.Duration, "duration", 10*time.Second, "measurement `time` per server")
 	f.Float64Var(&b.reads, "reads", 90, "`percent` of the requests that are GET")
 	f.IntVar(&b.load.Keys, "keys", 100_000, "`number` of keys")
 	b.load.Value = 64
-	f.Var((*byteCount)(&b.load.Value), "value-size", "`size` of a value, as 1kb")
-	f.Float64Var(&b.load.Skew, "skew", 0, "how much some keys are asked for more: 0 not at all, 0.99 as much as in many caches (Zipf's `exponent`)")
-	f.IntVar(&b.load.Threads, "threads", 0, "`number` of threads that send; 0: half as many as there are processors")
+	f.Var((*byteCount)(&b.load.Value), "value-size", "`size` of each value, such as 1kb")
+	f.Float64Var(&b.load.Skew, "skew", 0, "Zipf `exponent` of key popularity: 0 is uniform, 0.99 is typical of caches")
+	f.IntVar(&b.load.Threads, "threads", 0, "`number` of client threads; 0 means half the number of CPUs")
 	f.StringSliceVar(&b.against, "against", nil, "`host:port` of other servers to compare with")
-	f.IntVar(&b.load.Rounds, "rounds", 0, "`turns` that each server has (default 1, or 10 with --against)")
-	f.BoolVar(&b.crowd, "may-evict", false, "begins although other keys may be evicted")
-	f.BoolVar(&b.scale, "scale", false, "draws throughput over connections and processors")
+	f.IntVar(&b.load.Rounds, "rounds", 0, "`number` of rounds per server (default 1, or 10 with --against)")
+	f.BoolVar(&b.crowd, "may-evict", false, "run even if other keys may be evicted")
+	f.BoolVar(&b.scale, "scale", false, "chart throughput by number of connections and CPUs")
 	b.output = addOutput(f, "table", "json")
 	b.addFlags(f)
 	for _, other := range []string{"against", "rate", "connections", "threads", "addr"} {
@@ -195,7 +195,7 @@ func (b *benchmark) fits(info map[string]string) error {
 	most, used := number(info["maxmemory"]), number(info["used_memory"])
 	need := int64(b.load.Keys) * int64(b.load.Value+len(b.load.Prefix)+keyOverhead)
 	if most > 0 && used+need > most {
-		return fmt.Errorf("%d keys take about %s, and of maxmemory %s only %s are free: other keys would be evicted. Take fewer --keys, a smaller --value-size, or --may-evict if that does no harm",
+		return fmt.Errorf("%d keys need about %s, but maxmemory is %s with only %s free, so other keys would be evicted. Lower --keys or --value-size, or allow evictions with --may-evict",
 			b.load.Keys, size(need), size(most), size(max(most-used, 0)))
 	}
 	return nil

@@ -76,25 +76,25 @@ func newBenchReport(l *bench.Load, results []*bench.Result) *benchReport {
 		}
 		r.Servers = append(r.Servers, s)
 		if got.Busy > busy && l.Rate == 0 {
-			note("%s: the load itself took %.0f %% of its %d threads' time, so the server may be faster: add --threads, or send from another machine", got.Server, 100*got.Busy, l.Threads)
+			note("%s: the load generator was %.0f %% busy on %d threads and may be the bottleneck: raise --threads or run it on another machine", got.Server, 100*got.Busy, l.Threads)
 		}
 		if got.Errors > 0 {
-			note("%s answered %d requests with an error, the first: %s", got.Server, got.Errors, got.Error)
+			note("%s returned errors for %d requests; first error: %s", got.Server, got.Errors, got.Error)
 		}
 		if got.Missed > 0 {
-			note("%s: %d reads found nothing: keys were evicted, or expired", got.Server, got.Missed)
+			note("%s: %d reads missed because keys were evicted or expired", got.Server, got.Missed)
 		}
 		if got.Unsent > s.All.Count/100 { // a few may be due at the very end
-			note("%s did not keep up with the rate: %d requests were due and could not be sent. Each counts as long as it waited", got.Server, got.Unsent)
+			note("%s did not keep up with the rate: %d scheduled requests were never sent. Their waiting time counts as their latency", got.Server, got.Unsent)
 		}
 	}
 	return r
 }
 
 func (r *benchReport) writeTable(w io.Writer, look style) error {
-	how := "as many as are answered"
+	how := "unlimited rate"
 	if r.Load.Rate > 0 {
-		how = fmt.Sprintf("%.0f requests a second", r.Load.Rate)
+		how = fmt.Sprintf("%.0f requests per second", r.Load.Rate)
 	}
 	fmt.Fprintf(w, "%d connections, pipeline %d, %s; %.0f %% GET, %d keys, values of %s; %s each\n\n",
 		r.Load.Connections, r.Load.Pipeline, how, r.Load.Reads, r.Load.Keys, size(int64(r.Load.ValueSize)), seconds(r.Load.Seconds))

@@ -62,11 +62,11 @@ func (b *benchmark) startServer(cpus []int) (s bench.Server, stop func(), err er
 		c, err := dial()
 		if err == nil {
 			c.Close() //nolint:errcheck // nothing was sent
-			return bench.Server{Name: fmt.Sprintf("cached on %d processors", len(cpus)), Dial: dial}, stop, nil
+			return bench.Server{Name: fmt.Sprintf("cached on %d CPUs", len(cpus)), Dial: dial}, stop, nil
 		}
 		if time.Now().After(end) {
 			stop()
-			return s, nil, errors.Join(errors.New("the server does not start"), err)
+			return s, nil, errors.Join(errors.New("the server failed to start"), err)
 		}
 	}
 }
@@ -115,7 +115,7 @@ func (r *scaleReport) writeTable(w io.Writer, look style) error {
 	}
 	t.Flush()
 	if limited {
-		fmt.Fprint(w, "\n* the load took all of its cores there: the server may be faster\n")
+		fmt.Fprint(w, "\n* the load generator saturated its cores, so the server may be faster than shown\n")
 	}
 	if r.Short != "" {
 		fmt.Fprintf(w, "\n%s %s\n", look.paint(yellow, "note:"), r.Short)

@@ -28,21 +28,21 @@ func newSupportBundleCommand() *cobra.Command {
 	var profiles bool
 	cmd := &cobra.Command{
 		Use:   "support-bundle",
-		Short: "gathers what helps to find a fault in one archive, without keys, values and secrets",
-		Long: `Gathers in one archive what helps others to find a fault: how the cluster stands, and of each node
-INFO, settings, figures of the last hour, metrics, and times of slow commands. Of a node on this
-machine it adds the end of its log and its command line.
+		Short: "Collect diagnostics into an archive, excluding keys, values and secrets",
+		Long: `Collect diagnostics into one archive: the cluster status and each node's INFO, settings,
+statistics for the last hour, metrics and slow command timings. For a node on this machine,
+the archive also includes its command line and the end of its log.
 
-Keys, values, arguments of commands, names of clients, users and prefixes, and secrets are left
-out; of log lines, whatever stands in quotes. Names and addresses of machines are in it, so
-look through it before you publish it. It is sent nowhere.`,
+The archive excludes keys, values, command arguments, secrets, and the names of clients, users
+and prefixes. Quoted text is removed from log lines. Host names and addresses are included, so
+review the archive before you share it. Nothing is uploaded.`,
 		Example: `  cached support-bundle
   cached support-bundle --profiles --file - | tar tz`,
 		Args: cobra.NoArgs,
 	}
 	f := cmd.Flags()
 	f.StringVar(&to, "file", "", "`file` to write, - for standard output (default cached-support-TIME.tar.gz)")
-	f.BoolVar(&profiles, "profiles", false, "adds what each goroutine does, which stops a busy node for some milliseconds")
+	f.BoolVar(&profiles, "profiles", false, "include goroutine stacks; this pauses a busy node for a few milliseconds")
 	output := addOutput(f, "text", "json")
 	t.addFlags(f)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
@@ -73,7 +73,7 @@ type bundled struct {
 }
 
 func (b bundled) writeTable(w io.Writer, _ style) error {
-	fmt.Fprintf(w, "%s has %d files\n", b.File, len(b.Holds))
+	fmt.Fprintf(w, "%s contains %d files\n", b.File, len(b.Holds))
 	for _, m := range b.Missing {
 		fmt.Fprintf(w, "missing: %s\n", m)
 	}
@@ -291,7 +291,7 @@ func (b *bundle) here(name string, info map[string]string, settings origins) {
 			continue
 		}
 		if o.Value == "" {
-			b.missing = append(b.missing, name+"/log.txt: the log goes to standard output; add its end yourself (journalctl -u cached)")
+			b.missing = append(b.missing, name+"/log.txt: the node logs to standard output; attach the recent lines manually (journalctl -u cached)")
 			return
 		}
 		text, err := tail("/proc/"+info["process_id"]+"/cwd", o.Value, logEnd)

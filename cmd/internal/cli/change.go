@@ -44,18 +44,18 @@ func newDrainCommand() *cobra.Command {
 	var c change
 	cmd := &cobra.Command{
 		Use:   "drain NODE",
-		Short: "moves a node's leaders and copies to the others",
-		Long: `Moves all leaders and copies of a node to the others, which serve on meanwhile, and
-waits until nothing is left on it. The node stays a member: stop it, or let it carry
-again by --undo. NODE is its name, the beginning of one, or its host:port.
+		Short: "Move all leaders and replicas off a node",
+		Long: `Move all leaders and replicas from a node to the other nodes, and wait until it is empty. The
+cluster keeps serving requests. The node remains a member: stop it, or return it to service
+with --undo. NODE is a node id, a unique prefix of an id, or host:port.
 
-To restart a node nothing of this is needed: SIGTERM hands its leaders over.`,
+You do not need to drain a node to restart it, because SIGTERM transfers leadership.`,
 		Args: cobra.ExactArgs(1),
 		RunE: c.run((*change).drain),
 	}
 	f := cmd.Flags()
-	f.BoolVar(&c.undo, "undo", false, "lets the node carry copies again")
-	f.BoolVar(&c.noWait, "no-wait", false, "returns at once; cached status --watch shows what goes on")
+	f.BoolVar(&c.undo, "undo", false, "allow the node to hold replicas again")
+	f.BoolVar(&c.noWait, "no-wait", false, "return immediately; follow the progress with cached status --watch")
 	c.output = addOutput(f, "text", "json")
 	c.addFlags(f)
 	return cmd
@@ -65,21 +65,21 @@ func newRemoveCommand() *cobra.Command {
 	var c change
 	cmd := &cobra.Command{
 		Use:   "remove NODE",
-		Short: "takes a node out of a cluster for good",
-		Long: `Takes a node out of the cluster for good: as cached drain, and then out of the table.
-Stop its process afterwards and delete its folder: started again it would join anew.
+		Short: "Remove a node from the cluster permanently",
+		Long: `Drain a node and remove it from the cluster. Afterwards, stop its process and delete its data
+directory; otherwise it rejoins at its next start.
 
-With --dead it will never come back. Its copies count as lost at once, and what has lost
-a majority of its copies goes on from the most complete copy that is left. Refused while
-the node answers. Asks for confirmation.`,
+Use --dead for a node that is permanently lost. Its replicas are declared lost immediately,
+and partitions that lose their majority recover from the most complete surviving replica.
+--dead asks for confirmation and is refused while the node is reachable.`,
 		Args: cobra.ExactArgs(1),
 		RunE: c.run((*change).remove),
 	}
 	f := cmd.Flags()
-	f.BoolVar(&c.dead, "dead", false, "the node will never come back")
-	f.BoolVar(&c.allowEmpty, "allow-empty", false, "partitions of which no copy is left begin empty; without it nothing is done if there are any")
-	f.BoolVar(&c.yes, "yes", false, "does not ask")
-	f.BoolVar(&c.noWait, "no-wait", false, "returns at once")
+	f.BoolVar(&c.dead, "dead", false, "declare the node permanently lost")
+	f.BoolVar(&c.allowEmpty, "allow-empty", false, "recreate partitions empty if no replica survives (default: abort without changes)")
+	f.BoolVar(&c.yes, "yes", false, "skip the confirmation prompt")
+	f.BoolVar(&c.noWait, "no-wait", false, "return immediately")
 	c.output = addOutput(f, "text", "json")
 	c.addFlags(f)
 	return cmd
@@ -135,13 +135,13 @@ func (c *change) drain() error {
 			return err
 		}
 		c.outcome.State = "carrying"
-		fmt.Fprintf(c.std.out, "%s carries copies again\n", n.ID)
+		fmt.Fprintf(c.std.out, "%s can hold replicas again\n", n.ID)
 		return nil
 	}
 	if _, err := a.ask("NODE", "DRAIN", n.ID); err != nil {
 		return err
 	}
-	return c.follow(a, n.ID, "drained", "is drained: it carries nothing and can be stopped")
+	return c.follow(a, n.ID, "drained", "is drained: it holds no replicas and can be stopped")
 }
 
 func (c *change) remove() error {
@@ -152,17 +152,17 @@ func (c *change) remove() error {
 	defer a.close()
 	if !c.dead {
 		if !n.Answers {
-			fmt.Fprintf(c.std.err, "%s does not answer; if it will never come back, --dead replaces it at once\n", n.ID)
+			fmt.Fprintf(c.std.err, "%s is unreachable; if it is permanently lost, use --dead to replace it immediately\n", n.ID)
 		}
 		if _, err := a.ask("NODE", "REMOVE", n.ID); err != nil {
 			return err
 		}
-		return c.follow(a, n.ID, "removed", "is out of the cluster: stop its process and delete its folder")
+		return c.follow(a, n.ID, "removed", "was removed from the cluster: stop its process and delete its data directory")
 	}
 	if n.Answers {
-		return fmt.Errorf("%s answers, so it is not dead: stop it first, or remove it without --dead", n.ID)
+		return fmt.Errorf("%s is still responding, so it is not dead: stop it first, or remove it without --dead", n.ID)
 	}
-	fmt.Fprintf(c.std.out, "%s is given up: it must never come back with what it holds now.\n", n.ID)
+	fmt.Fprintf(c.std.out, "%s will be declared permanently lost. Never restart it with its current data.\n", n.ID)
 	loss, err := c.losses(a, s, []string{n.ID})
 	if err != nil {
 		return err
@@ -174,7 +174,7 @@ func (c *change) remove() error {
 	if _, err := a.ask("NODE", "REMOVE", n.ID, "DEAD"); err != nil {
 		return err
 	}
-	if err := c.follow(a, n.ID, "removed", "is out of the cluster"); err != nil || c.noWait {
+	if err := c.follow(a, n.ID, "removed", "was removed from the cluster"); err != nil || c.noWait {
 		return err
 	}
 	return c.kept(a, loss)
@@ -189,7 +189,7 @@ func (c *change) follow(a *asked, id, state, done string) error {
 	c.outcome.State = state
 	if c.noWait {
 		c.outcome.State = "begun"
-		fmt.Fprintf(c.std.out, "begun; cached status --watch shows it\n")
+		fmt.Fprintf(c.std.out, "started; follow the progress with cached status --watch\n")
 		return nil
 	}
 	look := style{terminal: node.IsTerminal(c.std.out)}
@@ -209,7 +209,7 @@ func (c *change) follow(a *asked, id, state, done string) error {
 		}
 		left := s.Nodes[i].Replicas
 		first = max(first, left)
-		if line := fmt.Sprintf("%s  %d of %d copies are left on %s", look.bar(int64(first-left), int64(first)), left, first, id); line != last {
+		if line := fmt.Sprintf("%s  %d of %d replicas remain on %s", look.bar(int64(first-left), int64(first)), left, first, id); line != last {
 			last, moved = line, time.Now()
 			c.tell(look, line)
 		}
@@ -229,7 +229,7 @@ const stuckAfter = 8 * time.Second
 func stuck(s *cluster.Status, id string) error {
 	for _, p := range s.Problems {
 		if p.Down {
-			return fmt.Errorf("what was begun for %s goes on by itself, but not before this is mended: %s. Remedy: %s", id, p.What, p.Remedy)
+			return fmt.Errorf("the operation on %s is blocked and will resume automatically once this problem is fixed: %s. Fix: %s", id, p.What, p.Remedy)
 		}
 	}
 	return nil
@@ -243,14 +243,14 @@ func (c *change) tell(look style, line string) {
 	}
 }
 
-var errNotConfirmed = errors.New("nothing was done")
+var errNotConfirmed = errors.New("no changes were made")
 
 // confirm has a person write a word, unless --yes was given.
 func (c *change) confirm(word string) error {
 	if c.yes {
 		return nil
 	}
-	fmt.Fprintf(c.std.out, "Write %s to go on: ", word)
+	fmt.Fprintf(c.std.out, "Type %s to continue: ", word)
 	line, err := bufio.NewReader(c.std.in).ReadString('\n')
 	if err != nil && line == "" || strings.TrimSpace(line) != word {
 		return errNotConfirmed

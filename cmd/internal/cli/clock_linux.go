@@ -7,8 +7,8 @@ func (d *diagnosis) clock() {
 	const unsynchronised = 5 // TIME_ERROR
 	state, err := unix.Adjtimex(&unix.Timex{})
 	if err == nil && state == unsynchronised {
-		d.warn("machine", "run chrony or systemd-timesyncd: keys expire by the clock, and nodes of a cluster must agree on it", "clock: nothing keeps it right")
+		d.warn("machine", "run chrony or systemd-timesyncd, because key expiry and cluster nodes depend on accurate clocks", "clock: not synchronized")
 		return
 	}
-	d.ok("machine", "clock: kept right")
+	d.ok("machine", "clock: synchronized")
 }

@@ -20,7 +20,7 @@ func newCompletionCommand() *cobra.Command {
 	}
 	return &cobra.Command{
 		Use:   "completion bash | zsh | fish | powershell",
-		Short: "writes what has a shell complete subcommands, flags and settings",
+		Short: "Generate a shell completion script",
 		Example: `  source <(cached completion bash)
   cached completion zsh > "${fpath[1]}/_cached"
   cached completion fish > ~/.config/fish/completions/cached.fish`,
@@ -102,7 +102,7 @@ func firstSentence(text string) string {
 func newManCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:    "man",
-		Short:  "writes the manual page; read it with: cached man | man -l -",
+		Short:  "Generate the man page (view it with: cached man | man -l -)",
 		Hidden: true, // packages have the page
 		Args:   cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {

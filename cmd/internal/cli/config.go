@@ -14,7 +14,7 @@ import (
 func newConfigCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "config",
-		Short: "shows settings, and where they come from",
+		Short: "Inspect settings",
 		Args:  cobra.NoArgs,
 		RunE:  func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
@@ -27,14 +27,13 @@ func newConfigShowCommand() *cobra.Command {
 	var all bool
 	cmd := &cobra.Command{
 		Use:   "show [SETTING ...] [-- FILE --SETTING VALUE ...]",
-		Short: "shows each value and where it comes from",
-		Long: `Shows the settings of a running node that are not at their defaults, and where each comes
-from: the file and its line, an environment variable, a flag, CONFIG SET, or the cluster,
-which keeps what CONFIG SET changed on any of its nodes. Of secrets it shows only that there
-is one.
+		Short: "Show the value and source of each setting",
+		Long: `Show the non-default settings of a running node and the source of each: a file and line, an
+environment variable, a flag, CONFIG SET, or the cluster (a CONFIG SET on any node). Secrets
+are masked.
 
-SETTING is a name or the beginning of one. Behind -- stands a command line of cached serve,
-which is read in the place of a running node.`,
+SETTING is a setting name or a prefix of one. To inspect a configuration without a running
+node, pass the arguments of cached serve after --.`,
 		Example: `  cached config show
   cached config show maxmemory tls
   cached config show --all --output json
@@ -51,7 +50,7 @@ which is read in the place of a running node.`,
 		return names, cobra.ShellCompDirectiveNoFileComp
 	}
 	f := cmd.Flags()
-	f.BoolVar(&all, "all", false, "shows also settings that are at their defaults")
+	f.BoolVar(&all, "all", false, "include settings that have their default value")
 	output := addOutput(f, "table", "json")
 	t.addFlags(f)
 	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {

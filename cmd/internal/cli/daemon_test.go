@@ -172,7 +172,7 @@ func TestMoreClientsThanFilesAreToldSo(t *testing.T) {
 		t.Errorf("SAVE: %q\n%s", got, p.out)
 	}
 	fmt.Fprint(first, "CONFIG SET maxclients 1000\r\n")
-	if got := read(t, first, make([]byte, 256)); !strings.Contains(got, "the limit of open files allows") {
+	if got := read(t, first, make([]byte, 256)); !strings.Contains(got, "the open file limit allows") {
 		t.Errorf("CONFIG SET maxclients: %q", got)
 	}
 }

@@ -16,15 +16,16 @@ func newDecryptCommand() *cobra.Command {
 	var keys string
 	cmd := &cobra.Command{
 		Use:   "decrypt FILE",
-		Short: "writes an encrypted snapshot or ACL file to standard output",
-		Long: `Writes an encrypted snapshot (dump.rdb) or ACL file to standard output, in the clear: for
-Redis, for cached import-rdb -, or to change users by hand. The node reads either form.`,
+		Short: "Decrypt a snapshot or ACL file to standard output",
+		Long: `Decrypt a snapshot (dump.rdb) or ACL file to standard output. Use the output to load the data
+into Redis or cached import-rdb -, or to edit users by hand. A node can read both encrypted
+and unencrypted files.`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return decryptFile(args[0], cmp.Or(keys, os.Getenv("CACHED_ENCRYPTION_KEY_FILE")), cmd.OutOrStdout())
 		},
 	}
-	cmd.Flags().StringVar(&keys, "encryption-key-file", "", "`file` with the keys (default CACHED_ENCRYPTION_KEY_FILE)")
+	cmd.Flags().StringVar(&keys, "encryption-key-file", "", "encryption key `file` (default CACHED_ENCRYPTION_KEY_FILE)")
 	return cmd
 }
 

@@ -18,16 +18,16 @@ func newDoctorCommand() *cobra.Command {
 	var t target
 	cmd := &cobra.Command{
 		Use:   "doctor",
-		Short: "looks for what is wrong with the machine, the configuration and the cluster",
-		Long: `Looks at the machine (memory, swap, open files, clock, processors, limits of the container), at
-the configuration of the running node, and at its cluster (releases, copies, zones, clocks,
-ports that are not reached), and tells the remedy of whatever is wrong. It changes nothing.
+		Short: "Check the machine, configuration and cluster for problems",
+		Long: `Check the machine (memory, swap, open files, clock, CPUs, container limits), the configuration
+of the running node, and its cluster (releases, replicas, zones, clocks, unreachable ports),
+and suggest a fix for each problem. This command changes nothing.
 
-Run it on the machine of the node: elsewhere it cannot see that machine. It connects to the
-ports that the nodes announce, and to nothing else.
+Run it on the node's machine; elsewhere, the machine checks are skipped. It connects only to
+the ports that the nodes announce.
 
-It exits with 0 when all is well, with 4 when something should be better, with 3 when something is
-not served or may soon not be.`,
+The exit code is 0 if all checks pass, 4 if there are warnings, and 3 if the service is partly
+unavailable or at risk of becoming so.`,
 		Example: `  cached doctor
   cached doctor --output json | jq '.findings[] | select(.level != "ok")'`,
 		Args: cobra.NoArgs,
@@ -98,13 +98,13 @@ func (d *diagnosis) writeTable(w io.Writer, look style) error {
 		}
 		fmt.Fprintf(w, "  %s%s %s\n", look.paint(colours[f.Level], f.Level), strings.Repeat(" ", len(levelWarning)-len(f.Level)), f.What)
 		if f.Remedy != "" {
-			fmt.Fprintf(w, "          remedy: %s\n", f.Remedy)
+			fmt.Fprintf(w, "          fix: %s\n", f.Remedy)
 		}
 		if f.Level != levelOK {
 			bad++
 		}
 	}
-	_, err := fmt.Fprintf(w, "\n%d of %d things looked at need attention\n", bad, len(d.Findings))
+	_, err := fmt.Fprintf(w, "\n%d of %d checks need attention\n", bad, len(d.Findings))
 	return err
 }
 
@@ -114,19 +114,19 @@ func examine(t *target) *diagnosis {
 	a, err := t.dial()
 	if err != nil {
 		d.machine(nil)
-		d.problem("configuration", "start the node, or name another by --addr; cached check-config looks at a configuration file", "%v", err)
+		d.problem("configuration", "start the node, or select another with --addr; to check a configuration file, run cached check-config", "%v", err)
 		return d
 	}
 	defer a.close()
 	info, err := a.info()
 	if err != nil {
-		d.problem("configuration", "name a user who may run INFO by --user", "%v", err)
+		d.problem("configuration", "use --user to select a user with permission to run INFO", "%v", err)
 		return d
 	}
 	d.machine(info)
 	var settings origins
 	if err := a.view(&settings, "NODE", "CONFIG"); err != nil {
-		d.warn("configuration", "upgrade the node, or name a user who may run NODE CONFIG", "the settings cannot be read: %v", err)
+		d.warn("configuration", "upgrade the node, or select a user with permission to run NODE CONFIG", "cannot read the settings: %v", err)
 	} else {
 		d.configuration(settings, info)
 	}
@@ -138,9 +138,9 @@ func examine(t *target) *diagnosis {
 			d.sharedMemory(s, config.MachineMemory())
 		}
 	case strings.Contains(err.Error(), "this node is alone"):
-		d.ok("cluster", "the node stands alone")
+		d.ok("cluster", "standalone node")
 	default:
-		d.problem("cluster", "ask another node", "%v", err)
+		d.problem("cluster", "connect to another node with --addr", "%v", err)
 	}
 	return d
 }
@@ -161,15 +161,15 @@ func (d *diagnosis) cluster(s *cluster.Status, reached func(addr string) error) 
 		}
 	}
 	if len(s.Problems) == 0 {
-		d.ok(about, "%d nodes, %d partitions: all have a leader and their copies", len(s.Nodes), s.Count)
+		d.ok(about, "%d nodes, %d partitions: every partition has a leader and all its replicas", len(s.Nodes), s.Count)
 	}
 	switch {
 	case s.Copies < 2:
-		d.warn(about, "CONFIG SET replicas 3, with as many nodes", "each key has one copy: what a node holds is gone when it is lost")
+		d.warn(about, "run at least 3 nodes and CONFIG SET replicas 3", "each partition has only one replica, so losing a node loses its keys")
 	case s.Copies > len(s.Nodes):
-		d.warn(about, fmt.Sprintf("add %d nodes by --join", s.Copies-len(s.Nodes)), "%d copies are wanted and there are %d nodes", s.Copies, len(s.Nodes))
+		d.warn(about, fmt.Sprintf("add %d nodes with --join", s.Copies-len(s.Nodes)), "replicas is %d, but the number of nodes is %d", s.Copies, len(s.Nodes))
 	default:
-		d.ok(about, "%d copies of each key", s.Copies)
+		d.ok(about, "%d replicas per partition", s.Copies)
 	}
 	releases, zones, nowhere := map[string]bool{}, map[string]bool{}, 0
 	for i := range s.Nodes {
@@ -182,7 +182,7 @@ func (d *diagnosis) cluster(s *cluster.Status, reached func(addr string) error) 
 			nowhere++
 		}
 		if off := time.Duration(n.ClockOff * float64(time.Second)); off.Abs() > clockWarning {
-			d.warn(about, "let chrony or systemd-timesyncd keep that machine's time: a node that is off by half a second leads nothing", "the clock of %s is off by %s", n.ID, off.Round(time.Millisecond))
+			d.warn(about, "run chrony or systemd-timesyncd on that machine; a node refuses leadership when its clock is off by 500 ms", "the clock of %s is off by %s", n.ID, off.Round(time.Millisecond))
 		}
 	}
 	d.sameEverywhere(releases, zones, nowhere, s)
@@ -204,19 +204,19 @@ func (d *diagnosis) sharedMemory(s *cluster.Status, machine int64) {
 		}
 	}
 	if nodes > 1 && all > machine {
-		d.warn("cluster", fmt.Sprintf("start each with its part, as --maxmemory %d%%", 75/nodes), "%d nodes share this machine's %s, and may take %s: the kernel may end them", nodes, size(machine), size(all))
+		d.warn("cluster", fmt.Sprintf("divide the memory between the nodes, for example with --maxmemory %d%%", 75/nodes), "%d nodes share this machine's %s, but their maxmemory totals %s: they risk being OOM-killed", nodes, size(machine), size(all))
 	}
 }
 
 func (d *diagnosis) sameEverywhere(releases, zones map[string]bool, nowhere int, s *cluster.Status) {
 	if len(releases) > 1 {
-		d.warn("cluster", "finish the upgrade: nodes use what is new when all know it", "nodes run %d releases", len(releases))
+		d.warn("cluster", "finish the upgrade; new features are enabled once all nodes support them", "nodes are running %d different releases", len(releases))
 	}
 	switch {
 	case nowhere > 0 && len(zones) > 1:
-		d.warn("cluster", "start them with --zone", "%d nodes say no zone, while others do: copies may come together in one", nowhere)
+		d.warn("cluster", "start them with --zone", "%d nodes have no zone while others do, so replicas of a partition may share a zone", nowhere)
 	case len(zones) > 1 && len(zones) < s.Copies:
-		d.warn("cluster", "spread the nodes over one more zone", "%d copies lie in %d zones: one of these may have most of them", s.Copies, len(zones))
+		d.warn("cluster", "spread the nodes over one more zone", "%d replicas are spread over only %d zones, so one zone may hold a majority", s.Copies, len(zones))
 	case len(zones) > 1:
 		d.ok("cluster", "%d zones", len(zones))
 	}
@@ -250,7 +250,7 @@ func (d *diagnosis) ports(s *cluster.Status, reached func(addr string) error) {
 	for _, t := range tries {
 		go func() {
 			if err := reached(t.addr); err != nil {
-				faults <- fmt.Sprintf("%s is not reached from here: %v", t.what, err)
+				faults <- fmt.Sprintf("%s is unreachable from this machine: %v", t.what, err)
 				return
 			}
 			faults <- ""
@@ -264,9 +264,9 @@ func (d *diagnosis) ports(s *cluster.Status, reached func(addr string) error) {
 	}
 	slices.Sort(bad)
 	for _, f := range bad {
-		d.warn("cluster", "open it in the firewall, or have the node announce another address by --advertise", "%s", f)
+		d.warn("cluster", "open the port in the firewall, or announce another address with --advertise", "%s", f)
 	}
 	if len(bad) == 0 {
-		d.ok("cluster", "%d ports of nodes are reached from here", len(tries))
+		d.ok("cluster", "%d node ports are reachable from this machine", len(tries))
 	}
 }

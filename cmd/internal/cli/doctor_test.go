@@ -51,7 +51,7 @@ func TestAMachineIsJudged(t *testing.T) {
 		return d
 	}
 	judge(nil).expect(t)
-	judge(map[string]string{"proc/7/status": "VmSwap:\t 2048 kB\n"}).expect(t, "2.0 MB of the node are in swap")
+	judge(map[string]string{"proc/7/status": "VmSwap:\t 2048 kB\n"}).expect(t, "2.0 MB of the node's memory is in swap")
 	judge(map[string]string{"sys/fs/cgroup/cached/memory.max": "4294967296\n"}).expect(t, "problem: maxmemory is 4.0 GB")
 	judge(map[string]string{"proc/7/limits": "Max open files  1024  4096  files\n"}).expect(t, "LimitNOFILE=20000")
 	judge(map[string]string{"sys/fs/cgroup/cached/cpu.stat": "nr_periods 1000\nnr_throttled 500\n"}).expect(t, "500 of 1000 periods")
@@ -87,16 +87,16 @@ func TestAClusterIsJudged(t *testing.T) {
 	}{
 		"healthy":      {func(*cluster.Status) {}, open, nil},
 		"clock":        {func(s *cluster.Status) { s.Nodes[1].ClockOff = -0.3 }, open, []string{"the clock of nb is off by -300ms"}},
-		"releases":     {func(s *cluster.Status) { s.Nodes[1].Release = "2" }, open, []string{"2 releases"}},
-		"zones":        {func(s *cluster.Status) { s.Nodes[1].Zone = "" }, open, []string{"1 nodes say no zone"}},
-		"copies":       {func(s *cluster.Status) { s.Copies = 1 }, open, []string{"each key has one copy"}},
+		"releases":     {func(s *cluster.Status) { s.Nodes[1].Release = "2" }, open, []string{"2 different releases"}},
+		"zones":        {func(s *cluster.Status) { s.Nodes[1].Zone = "" }, open, []string{"1 nodes have no zone"}},
+		"copies":       {func(s *cluster.Status) { s.Copies = 1 }, open, []string{"each partition has only one replica"}},
 		"own problems": {func(s *cluster.Status) { s.Problems = []cluster.Problem{{What: "x", Remedy: "y", Down: true}} }, open, []string{"problem: x | y"}},
 		"a closed port": {func(*cluster.Status) {}, func(addr string) error {
 			if addr == "hb:2" {
 				return errors.New("refused")
 			}
 			return nil
-		}, []string{"bus-port of nb is not reached from here: refused"}},
+		}, []string{"bus-port of nb is unreachable from this machine: refused"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s, d := healthy(), &diagnosis{}

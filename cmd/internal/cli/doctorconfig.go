@@ -46,14 +46,14 @@ func (d *diagnosis) configuration(settings origins, info map[string]string) {
 		}
 	}
 	if number(info["maxmemory"]) == 0 {
-		d.warn(about, "set maxmemory, as to 75% of the machine", "maxmemory is 0: the node grows until the kernel ends it")
+		d.warn(about, "set maxmemory, for example to 75% of the machine's memory", "maxmemory is 0: the node can grow until it is OOM-killed")
 	}
 	d.disk(settings, info)
 	if info["rdb_last_bgsave_status"] == "err" || info["aof_last_write_status"] == "err" {
-		d.problem(about, "see the end of the log for the reason: the disk may be full, or dir not writable", "the last snapshot or the log of writes could not be written")
+		d.problem(about, "check the node's log for the cause; the disk may be full or dir may not be writable", "the last write of a snapshot or the append-only log failed")
 	}
 	if len(faults)+len(warnings) == 0 {
-		d.ok(about, "the settings fit together")
+		d.ok(about, "the settings are consistent")
 	}
 }
 
@@ -71,9 +71,9 @@ func (d *diagnosis) disk(settings origins, info map[string]string) {
 	switch need := number(info["used_memory"]); {
 	case !known:
 	case free < need:
-		d.problem("machine", "free some, or name another folder by dir", "disk: %s are free in %s, and all keys take up to %s: the next snapshot or log may not fit", size(free), value["dir"], size(need))
+		d.problem("machine", "free disk space, or set dir to another directory", "disk: %s free in %s, but the dataset needs up to %s, so the next snapshot or log may not fit", size(free), value["dir"], size(need))
 	default:
-		d.ok("machine", "disk: %s are free in %s", size(free), value["dir"])
+		d.ok("machine", "disk: %s free in %s", size(free), value["dir"])
 	}
 }
 

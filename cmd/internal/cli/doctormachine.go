@@ -21,13 +21,13 @@ func isHere(info map[string]string) bool {
 func (d *diagnosis) machine(info map[string]string) {
 	const about = "machine"
 	if _, err := os.Stat("/proc/meminfo"); err != nil {
-		d.ok(about, "not looked at: only Linux tells")
+		d.ok(about, "skipped: machine checks require Linux")
 		return
 	}
 	m := machine{root: os.DirFS("/"), process: "self", info: info}
 	if info != nil {
 		if !isHere(info) {
-			d.ok(about, "not looked at: the node runs elsewhere, or in a container; run cached doctor there")
+			d.ok(about, "skipped: the node runs on another machine or in a container; run cached doctor there")
 			return
 		}
 		m.process = info["process_id"]
@@ -76,9 +76,9 @@ func (m *machine) memory(d *diagnosis) {
 	const beside = 24 << 20
 	switch bound := number(m.info["maxmemory"]); {
 	case bound > 0 && bound+beside > all:
-		d.problem("machine", "lower maxmemory, or give more memory", "maxmemory is %s, and the node may have %s: the kernel may end it", size(bound), size(all))
+		d.problem("machine", "lower maxmemory or add memory", "maxmemory is %s, but the node has only %s available and risks being OOM-killed", size(bound), size(all))
 	case bound > 0:
-		d.ok("machine", "memory: %s, of which maxmemory takes %s", size(all), size(bound))
+		d.ok("machine", "memory: %s, with maxmemory %s", size(all), size(bound))
 	default:
 		d.ok("machine", "memory: %s", size(all))
 	}
@@ -103,11 +103,11 @@ func (m *machine) limit() int64 {
 
 func (m *machine) swap(d *diagnosis) {
 	if own := m.field("proc/"+m.process+"/status", "VmSwap:") << 10; own > 0 {
-		d.warn("machine", "give the machine more memory, lower maxmemory, or keep the node out of swap (MemorySwapMax=0 in its unit)",
-			"%s of the node are in swap: a request for them waits for the disk", size(own))
+		d.warn("machine", "add memory, lower maxmemory, or disable swap for the node (MemorySwapMax=0 in its systemd unit)",
+			"%s of the node's memory is in swap, so some requests wait for the disk", size(own))
 		return
 	}
-	d.ok("machine", "swap: nothing of the node is in it")
+	d.ok("machine", "swap: not used by the node")
 }
 
 // reservedFiles are those that a node has open beside its clients'.
@@ -127,11 +127,11 @@ func (m *machine) files(d *diagnosis) {
 		clients = n
 	}
 	if soft > 0 && soft < clients+reservedFiles {
-		d.warn("machine", fmt.Sprintf("raise it (LimitNOFILE=%d in the unit, or ulimit -n), or lower maxclients", 2*clients),
-			"open files: %d are allowed, which is too few for %d clients", soft, clients)
+		d.warn("machine", fmt.Sprintf("raise the limit (LimitNOFILE=%d in the systemd unit, or ulimit -n), or lower maxclients", 2*clients),
+			"open files: the limit of %d is too low for %d clients", soft, clients)
 		return
 	}
-	d.ok("machine", "open files: %d are allowed, for %d clients", soft, clients)
+	d.ok("machine", "open files: the limit of %d is enough for %d clients", soft, clients)
 }
 
 // throttledMuch is the share of periods in which a container was stopped that users notice.
@@ -142,32 +142,32 @@ func (m *machine) processors(d *diagnosis) {
 	stat := group + "/cpu.stat"
 	periods, stopped := m.field(stat, "nr_periods"), m.field(stat, "nr_throttled")
 	if periods > 0 && float64(stopped) > throttledMuch*float64(periods) {
-		d.warn("machine", "raise the container's CPU limit, or remove it", "processors: the kernel has stopped the node in %d of %d periods, since it had used up its share", stopped, periods)
+		d.warn("machine", "raise the container's CPU limit, or remove it", "CPUs: the node was throttled in %d of %d periods because it used up its CPU quota", stopped, periods)
 		return
 	}
 	if f := strings.Fields(m.text(group + "/cpu.max")); len(f) == 2 && number(f[0]) > 0 {
-		d.ok("machine", "processors: %.1f by the container's limit", float64(number(f[0]))/float64(max(number(f[1]), 1)))
+		d.ok("machine", "CPUs: %.1f (container limit)", float64(number(f[0]))/float64(max(number(f[1]), 1)))
 		return
 	}
 	n := strings.Count(m.text("proc/cpuinfo"), "processor\t")
-	d.ok("machine", "processors: %d", n)
+	d.ok("machine", "CPUs: %d", n)
 }
 
 func (m *machine) kernel(d *diagnosis) {
 	if m.text("proc/sys/vm/overcommit_memory") == "2" {
-		d.warn("machine", "sysctl -w vm.overcommit_memory=0", "vm.overcommit_memory is 2: the kernel refuses memory although some is free, which ends the node")
+		d.warn("machine", "sysctl -w vm.overcommit_memory=0", "vm.overcommit_memory is 2: allocations can fail and crash the node even when memory is free")
 	} else {
-		d.ok("machine", "overcommit: the node gets memory that is free")
+		d.ok("machine", "overcommit: enabled")
 	}
 	// Its data is kept out of huge pages by the server itself.
 	if pages := m.text("sys/kernel/mm/transparent_hugepage/enabled"); pages != "" {
-		d.ok("machine", "transparent huge pages: %s; the node keeps its data out of them", between(pages, "[", "]"))
+		d.ok("machine", "transparent huge pages: %s; the node does not use them for its data", between(pages, "[", "]"))
 	}
 	const wanted = 511 // tcp-backlog's default
 	if n := number(m.text("proc/sys/net/core/somaxconn")); n > 0 && n < wanted {
-		d.warn("machine", "sysctl -w net.core.somaxconn=1024", "net.core.somaxconn is %d: of clients that connect at the same time some are refused", n)
+		d.warn("machine", "sysctl -w net.core.somaxconn=1024", "net.core.somaxconn is %d: some connections may be refused when many clients connect simultaneously", n)
 	} else {
-		d.ok("machine", "somaxconn: %d connections may wait to be accepted", n)
+		d.ok("machine", "somaxconn: the accept queue holds %d connections", n)
 	}
 }
 

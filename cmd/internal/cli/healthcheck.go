@@ -21,9 +21,9 @@ import (
 func newHealthcheckCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "healthcheck [FILE] [--SETTING VALUE ...]",
-		Short: "asks the node of this machine whether it lives, for containers without curl",
-		Long: `Asks /livez of the node that cached serve starts with the same settings and environment. It exits
-with 1 if the node does not answer that it lives.`,
+		Short: "Check that the local node is alive (for containers without curl)",
+		Long: `Request /livez from the local node. Pass the same settings and environment as for cached
+serve. The exit code is 1 if the check fails.`,
 		DisableFlagParsing: true,
 		ValidArgsFunction:  completeSettings,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -47,7 +47,7 @@ with 1 if the node does not answer that it lives.`,
 func healthOf(cfg *config.Config) (url string, err error) {
 	port, _ := cfg.HTTPPort()
 	if port == 0 {
-		return "", errors.New("http-port is 0: nobody can be asked")
+		return "", errors.New("http-port is 0, so /livez is unavailable: enable http-port to use healthcheck")
 	}
 	host := strings.TrimPrefix(cfg.HTTPBind(), "-")
 	switch addr, err := netip.ParseAddr(host); {

@@ -16,7 +16,7 @@ import (
 func newHelpCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "help [SUBCOMMAND | all]",
-		Short: "explains a subcommand, or the settings; all: also those that few people need",
+		Short: "Show help for a subcommand, or list the settings (all: include rare ones)",
 		Args:  cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			all := len(args) > 0 && strings.TrimPrefix(args[0], "--") == "all"
@@ -29,7 +29,7 @@ func newHelpCommand() *cobra.Command {
 					return c.Help()
 				}
 			}
-			return usageError(fmt.Sprintf("there is no subcommand %q", args[0]))
+			return usageError(fmt.Sprintf("unknown subcommand %q", args[0]))
 		},
 	}
 }
@@ -42,7 +42,7 @@ func writeOverview(w io.Writer, root *cobra.Command, all bool) {
 			fmt.Fprintf(w, "  cached %-14s %s\n", c.Name(), c.Short)
 		}
 	}
-	fmt.Fprint(w, "\ncached SUBCOMMAND --help tells more. Without a subcommand it serves.\n")
+	fmt.Fprint(w, "\nRun cached SUBCOMMAND --help for details. Without a subcommand, cached runs the server.\n")
 	fmt.Fprint(w, config.Usage(width(w), all))
 }
 
@@ -99,7 +99,7 @@ func writeUsage(w io.Writer, cmd *cobra.Command) {
 		fmt.Fprintf(w, "\nFlags:\n%s", own.FlagUsagesWrapped(width(w)))
 	}
 	if connection.HasAvailableFlags() {
-		fmt.Fprintf(w, "\nConnection:\n%s\nA password is taken from CACHED_PASSWORD, or REDISCLI_AUTH as for redis-cli, if no file is named.\n", connection.FlagUsagesWrapped(width(w)))
+		fmt.Fprintf(w, "\nConnection:\n%s\nWithout --password-file, the password is read from CACHED_PASSWORD or REDISCLI_AUTH.\n", connection.FlagUsagesWrapped(width(w)))
 	}
 }
 
@@ -108,7 +108,7 @@ func explanation(cmd *cobra.Command) string {
 	if cmd.Long != "" {
 		return strings.TrimSpace(cmd.Long)
 	}
-	return strings.ToUpper(cmd.Short[:1]) + cmd.Short[1:] + "."
+	return cmd.Short + "."
 }
 
 // width is the number of columns of a terminal, or what reads well elsewhere.

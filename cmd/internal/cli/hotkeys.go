@@ -17,10 +17,10 @@ func newHotKeysCommand() *cobra.Command {
 	var count int
 	cmd := &cobra.Command{
 		Use:   "hotkeys",
-		Short: "tells which keys a running server is asked for most",
-		Long: `Tells which keys a running server is asked for most: how often a second (estimated
-from a sample, halving every 30 seconds), their share of all uses, and how much of
-that writes.`,
+		Short: "Show the most frequently accessed keys",
+		Long: `Show the most frequently accessed keys of a running server, with their accesses per second,
+share of all accesses and percentage of writes. Rates are estimated from a sample and decay
+with a half-life of 30 seconds.`,
 		Args: cobra.NoArgs,
 	}
 	cmd.Flags().IntVar(&count, "count", 16, "`number` of keys, at most 512")
@@ -59,7 +59,7 @@ func (t *target) hotKeys(count int) (hotKeys, error) {
 	list := hotKeys{}
 	for _, row := range r.Elems {
 		if len(row.Elems) < 5 {
-			return nil, fmt.Errorf("HOTKEYS answers %s", protocol.Format(r))
+			return nil, fmt.Errorf("unexpected HOTKEYS reply: %s", protocol.Format(r))
 		}
 		var v [5]float64
 		for i := 1; i < len(v); i++ {
@@ -72,7 +72,7 @@ func (t *target) hotKeys(count int) (hotKeys, error) {
 
 func (l hotKeys) writeTable(out io.Writer, _ style) error {
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', tabwriter.AlignRight)
-	fmt.Fprintln(w, "per second\tat most less\tof all %\twrites %\t  key")
+	fmt.Fprintln(w, "per second\tmax overcount\tshare %\twrites %\t  key")
 	for _, k := range l {
 		fmt.Fprintf(w, "%.1f\t%.1f\t%.1f\t%.1f\t  \"%s\"\n", k.PerSecond, k.Error, k.Share, k.Writes, k.Key)
 	}

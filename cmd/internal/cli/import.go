@@ -20,9 +20,9 @@ func newImportCommand() *cobra.Command {
 	var o importOptions
 	cmd := &cobra.Command{
 		Use:   "import-rdb FILE",
-		Short: "puts the keys of an RDB file into a running server",
-		Long: `Puts what an RDB file of Redis 2.8 to 8.12 or Valkey up to 9.2 holds into a running
-server, a Redis too, key by key by RESTORE. FILE may be - for standard input.`,
+		Short: "Import an RDB file into a running server",
+		Long: `Import an RDB file from Redis 2.8 to 8.12 or Valkey up to 9.2 into a running cached or Redis
+server. Each key is written with RESTORE. If FILE is -, read standard input.`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			outliveReader()
@@ -30,7 +30,7 @@ server, a Redis too, key by key by RESTORE. FILE may be - for standard input.`,
 			return o.run(args[0], streamsOf(cmd))
 		},
 	}
-	cmd.Flags().BoolVar(&o.replace, "replace", false, "overwrites keys that are there; otherwise they are left alone")
+	cmd.Flags().BoolVar(&o.replace, "replace", false, "overwrite existing keys instead of skipping them")
 	o.output = addOutput(cmd.Flags(), "text", "json")
 	o.addFlags(cmd.Flags())
 	return cmd
@@ -92,21 +92,21 @@ type imported struct {
 
 func (c imported) writeTable(out io.Writer, _ style) error {
 	took := time.Duration(c.Seconds * float64(time.Second))
-	fmt.Fprintf(out, "%d keys imported into %s in %s (%.0f a second)\n", c.Keys, c.Server, took.Round(time.Millisecond), float64(c.Keys)/max(c.Seconds, 1e-3))
+	fmt.Fprintf(out, "%d keys imported into %s in %s (%.0f per second)\n", c.Keys, c.Server, took.Round(time.Millisecond), float64(c.Keys)/max(c.Seconds, 1e-3))
 	if c.There > 0 {
-		fmt.Fprintf(out, "%d keys were there already and left alone (--replace overwrites them)\n", c.There)
+		fmt.Fprintf(out, "%d existing keys were skipped (use --replace to overwrite them)\n", c.There)
 	}
 	if c.Expired > 0 {
 		fmt.Fprintf(out, "%d keys had expired\n", c.Expired)
 	}
 	if c.Libraries > 0 {
-		fmt.Fprintf(out, "%d libraries of functions loaded\n", c.Libraries)
+		fmt.Fprintf(out, "%d function libraries loaded\n", c.Libraries)
 	}
 	if c.LeftOut > 0 {
-		fmt.Fprintf(out, "%d keys left out, since cached does not have their types: %s\n", c.LeftOut, c.LeftTypes)
+		fmt.Fprintf(out, "%d keys were skipped because cached does not support their types: %s\n", c.LeftOut, c.LeftTypes)
 	}
 	if len(c.Modules) > 0 {
-		fmt.Fprintf(out, "passed over what modules keep beside keys: %s\n", strings.Join(c.Modules, ", "))
+		fmt.Fprintf(out, "skipped auxiliary data of these modules: %s\n", strings.Join(c.Modules, ", "))
 	}
 	return nil
 }

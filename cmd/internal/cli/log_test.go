@@ -85,7 +85,7 @@ func TestALogThatNobodyReadsBlocksNothing(t *testing.T) {
 	p.cmd.Process.Signal(syscall.SIGTERM)
 	missing, last := false, ""
 	for s := bufio.NewScanner(reader); s.Scan(); last = s.Text() {
-		missing = missing || strings.Contains(s.Text(), "log lines are missing here")
+		missing = missing || strings.Contains(s.Text(), "dropped log lines")
 	}
 	if !missing {
 		t.Error("nothing says that lines are missing")

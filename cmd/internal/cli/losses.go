@@ -37,7 +37,7 @@ func (c *change) losses(a *asked, s *cluster.Status, lost []string) (*losses, er
 	l := lossesOf(s, list, lost)
 	l.tell(c.std.out)
 	if len(l.Empty) > 0 && !c.allowEmpty {
-		return nil, fmt.Errorf("%w: start one of the lost nodes with its folder to keep these keys, or add --allow-empty to go on without them", errNotConfirmed)
+		return nil, fmt.Errorf("%w: restart one of the lost nodes with its data directory to keep these keys, or add --allow-empty to continue without them", errNotConfirmed)
 	}
 	return l, nil
 }
@@ -96,11 +96,12 @@ func lossesOf(s *cluster.Status, list []cluster.PartitionStatus, lost []string) 
 
 func (l *losses) tell(w io.Writer) {
 	if len(l.From)+len(l.Empty)+len(l.Waits) == 0 {
-		fmt.Fprintf(w, "No key is lost: each of the %d partitions keeps a majority of its copies, or the one of two that has everything.\n", l.Count)
+		fmt.Fprintf(w, "No keys will be lost: each of the %d partitions keeps a majority of its replicas, or one complete replica out of two.\n", l.Count)
 		return
 	}
 	if len(l.From) > 0 {
-		fmt.Fprintf(w, "%d of %d partitions lose the majority of their copies and go on from the most complete one that is left: %d keys, as of %s ago. What only lost nodes had is lost.\n",
+		fmt.Fprintf(w, "%d of %d partitions lose their majority and will recover from the most complete surviving replica: "+
+			"%d keys, as of %s ago. Writes that reached only the lost nodes will be lost.\n",
 			len(l.From), l.Count, l.Keys, time.Duration(l.Age)*time.Second)
 	}
 	if len(l.Waits) > 0 {
@@ -109,10 +110,10 @@ func (l *losses) tell(w io.Writer) {
 			names = append(names, id)
 		}
 		slices.Sort(names)
-		fmt.Fprintf(w, "Some partitions have their last copy on %s and wait for it to be started again.\n", strings.Join(names, ", "))
+		fmt.Fprintf(w, "Some partitions have their last replica on %s and stay unavailable until it is restarted.\n", strings.Join(names, ", "))
 	}
 	if len(l.Empty) > 0 {
-		fmt.Fprintf(w, "%d of %d partitions have no copy left and begin EMPTY: all their keys are lost.\n", len(l.Empty), l.Count)
+		fmt.Fprintf(w, "%d of %d partitions have no surviving replica and will restart EMPTY: all their keys will be lost.\n", len(l.Empty), l.Count)
 	}
 }
 
@@ -133,11 +134,11 @@ func (c *change) kept(a *asked, l *losses) error {
 			}
 		}
 		if led == len(l.From) {
-			fmt.Fprintf(c.std.out, "%d partitions go on from the copies that were left, with %d keys as of %s before.\n", led, keys, time.Duration(l.Age)*time.Second)
+			fmt.Fprintf(c.std.out, "%d partitions recovered from surviving replicas, with %d keys as of %s before the recovery.\n", led, keys, time.Duration(l.Age)*time.Second)
 			return nil
 		}
 		if time.Now().After(end) {
-			return fmt.Errorf("%d of %d partitions have no leader yet: cached status tells what is in the way", len(l.From)-led, len(l.From))
+			return fmt.Errorf("%d of %d partitions have no leader yet: run cached status to see why", len(l.From)-led, len(l.From))
 		}
 	}
 }

@@ -156,12 +156,12 @@ func withSubcommand(root *cobra.Command, args []string) ([]string, error) {
 	if strings.HasPrefix(args[0], "-") || strings.ContainsAny(args[0], `./\`) || exists(args[0]) {
 		return append([]string{"serve"}, args...), nil
 	}
-	hint := "cached help lists the subcommands"
+	hint := "run cached help to list the subcommands"
 	root.SuggestionsMinimumDistance = 2
 	if similar := root.SuggestionsFor(args[0]); len(similar) > 0 {
 		hint = "did you mean " + strings.Join(similar, " or ") + "?"
 	}
-	return nil, fmt.Errorf("there is no subcommand and no file %q: %s", args[0], hint)
+	return nil, fmt.Errorf("no subcommand or file named %q: %s", args[0], hint)
 }
 
 // meansFile keeps a configuration file that is called "config" working, which older releases

@@ -60,16 +60,16 @@ func TestWordsThatAreNoSubcommand(t *testing.T) {
 		want string
 	}{
 		{[]string{"statu"}, 2, "did you mean status?"},
-		{[]string{"backwards"}, 2, "cached help lists the subcommands"},
+		{[]string{"backwards"}, 2, "run cached help to list the subcommands"},
 		{[]string{"statsu"}, 1, "statsu:1"}, // a file of this name is there: it is read
 		{[]string{"config"}, 1, "config:1"}, // likewise, though there is a subcommand
 		{[]string{"config", "shwo"}, 2, `unknown command "shwo"`},
 		{[]string{"missing.conf"}, 1, "no such file"},
-		{[]string{"status", "-addr", "127.0.0.1:1"}, 1, "no node answers at 127.0.0.1:1"},
-		{[]string{"hotkeys", "--to=127.0.0.1:1"}, 1, "no node answers at 127.0.0.1:1"},
-		{[]string{"hotkeys", "--addr=1"}, 1, "no node answers at 127.0.0.1:1"},
-		{[]string{"status", "--addr", "127.0.0.1:1", "--password-file", "missing"}, 1, "no node answers"},
-		{[]string{"secret"}, 2, "--new and --rotate"},
+		{[]string{"status", "-addr", "127.0.0.1:1"}, 1, "cannot connect to 127.0.0.1:1"},
+		{[]string{"hotkeys", "--to=127.0.0.1:1"}, 1, "cannot connect to 127.0.0.1:1"},
+		{[]string{"hotkeys", "--addr=1"}, 1, "cannot connect to 127.0.0.1:1"},
+		{[]string{"status", "--addr", "127.0.0.1:1", "--password-file", "missing"}, 1, "cannot connect to"},
+		{[]string{"secret"}, 2, "--new or --rotate"},
 		{[]string{"recover"}, 2, "--lost"},
 		{[]string{"partitions", "--watch", "--verify"}, 2, "[verify watch]"},
 	} {

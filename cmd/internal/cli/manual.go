@@ -26,18 +26,18 @@ func manualPage(root *cobra.Command) string {
 	p.WriteString(".br\n")
 	p.synopsis("SUBCOMMAND ...")
 	p.section("DESCRIPTION")
-	p.text("Without a subcommand cached serves clients, on 127.0.0.1:6379 unless it is told otherwise. " +
-		"The other subcommands ask or change a running node or cluster.")
+	p.text("Without a subcommand, cached runs the server, by default on 127.0.0.1:6379. The " +
+		"other subcommands inspect or change a running node or cluster.")
 	p.section("SUBCOMMANDS")
 	for _, c := range tools(root) {
 		p.subcommand(c)
 	}
 	p.section("CONNECTION")
-	p.text("Subcommands that ask a node take these flags, too.")
+	p.text("Subcommands that connect to a node also accept these flags.")
 	connection(root).VisitAll(p.flag)
 	p.section("SETTINGS")
-	p.text("A flag wins over the environment (CACHED_MAXMEMORY for --maxmemory; CACHED_REQUIREPASS_FILE names a file " +
-		"with a secret), that over FILE, which has the form of redis.conf.")
+	p.text("Flags override environment variables, which override FILE. FILE uses the redis.conf format. The variable for --maxmemory " +
+		"is CACHED_MAXMEMORY; variables such as CACHED_REQUIREPASS_FILE name a file that contains a secret.")
 	for _, chapter := range config.Chapters() {
 		fmt.Fprintf(&p, ".SS %s\n", escaped(chapter.Title))
 		for _, s := range chapter.Settings {
@@ -48,10 +48,10 @@ func manualPage(root *cobra.Command) string {
 	}
 	p.section("EXIT STATUS")
 	p.item("0", "", "Success.")
-	p.item("1", "", "It failed.")
-	p.item("2", "", "The command line is wrong.")
-	p.item("3", "", "status, doctor: something is not served.")
-	p.item("4", "", "status --strict, doctor: something should be better.")
+	p.item("1", "", "The command failed.")
+	p.item("2", "", "The command line is invalid.")
+	p.item("3", "", "status, doctor: the service is partly or fully unavailable.")
+	p.item("4", "", "status --strict, doctor: the cluster is degraded or there are warnings.")
 	p.section("SEE ALSO")
 	p.text("redis-cli(1)")
 	return p.String()

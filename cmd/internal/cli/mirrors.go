@@ -16,10 +16,11 @@ func newMirrorsCommand() *cobra.Command {
 	var t target
 	cmd := &cobra.Command{
 		Use:   "mirrors",
-		Short: "tells which keys go to other clusters, and how far behind those are",
-		Long: `Tells which keys a cluster copies to others (MIRROR ADD), how far behind those are, how many
-changes are still to be sent, how many were sent, lost to newer ones over there, or could not
-be taken, and why a mirror stands still.`,
+		Short: "Show mirrors to other clusters and their lag",
+		Long: `Show the prefixes that this cluster mirrors to other clusters (see MIRROR ADD). For each
+mirror, show the lag and the number of changes that are pending, sent, lost (superseded by a
+newer write on the target) and dropped (rejected by the target). If a mirror is stalled, show
+the reason.`,
 		Args: cobra.NoArgs,
 	}
 	output := addOutput(cmd.Flags(), "table", "json")
@@ -92,7 +93,7 @@ func (l mirrors) writeTable(out io.Writer, _ style) error {
 	}
 	for _, m := range l {
 		if m.Fault != "" {
-			fmt.Fprintf(out, "%s stands still: %s\n", m.Name, strings.ToValidUTF8(m.Fault, "?"))
+			fmt.Fprintf(out, "%s is stalled: %s\n", m.Name, strings.ToValidUTF8(m.Fault, "?"))
 		}
 	}
 	return nil

@@ -27,7 +27,7 @@ var _ pflag.Value = (*choice)(nil)
 // addOutput declares --output, whose first word is the default.
 func addOutput(f *pflag.FlagSet, words ...string) *choice {
 	c := &choice{words[0], words}
-	f.Var(c, "output", "`form` of the output: "+strings.Join(words, ", "))
+	f.Var(c, "output", "output `format`: "+strings.Join(words, ", "))
 	return c
 }
 
@@ -42,7 +42,7 @@ func (c *choice) Set(text string) error {
 			return nil
 		}
 	}
-	return fmt.Errorf("it is one of %s", strings.Join(c.words, ", "))
+	return fmt.Errorf("must be one of %s", strings.Join(c.words, ", "))
 }
 
 func (c *choice) json() bool { return c.value == "json" }

@@ -22,7 +22,7 @@ func TestToolsTellPeopleAndPrograms(t *testing.T) {
 		{append([]string{"prefixes"}, at...), "quota"},
 		{append([]string{"top", "--once"}, at...), "requests/s"},
 		{append([]string{"config", "show"}, at...), "--maxmemory"},
-		{append([]string{"doctor"}, at...), "things looked at"},
+		{append([]string{"doctor"}, at...), "checks need attention"},
 		{append([]string{"bench", "--duration", "100ms", "--keys", "100"}, at...), "REQUESTS/S"},
 		{append([]string{"support-bundle", "--file", filepath.Join(t.TempDir(), "text")}, at...), "files"},
 		{[]string{"version"}, "cached 0."},

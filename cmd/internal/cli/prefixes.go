@@ -17,10 +17,9 @@ func newPrefixesCommand() *cobra.Command {
 	var t target
 	cmd := &cobra.Command{
 		Use:   "prefixes",
-		Short: "tells what the keys of each prefix come to, and what of their quota",
-		Long: `Tells what the keys of each prefix (PREFIX SET) come to on a running server: how many they
-are, their bytes and what of their quota that is, how often they are found, how many were
-evicted, and how many writes found no room.`,
+		Short: "Show memory use, quota and hit ratio by key prefix",
+		Long: `Show statistics for each prefix defined with PREFIX SET: key count, bytes, quota usage, hit
+ratio, evictions, and writes refused for lack of memory.`,
 		Args: cobra.NoArgs,
 	}
 	output := addOutput(cmd.Flags(), "table", "json")
@@ -83,7 +82,7 @@ func readPrefix(text string) prefix {
 
 func (l prefixes) writeTable(out io.Writer, _ style) error {
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', tabwriter.AlignRight)
-	fmt.Fprintln(w, "keys\tbytes\tquota\tof it %\tfound %\tevicted\trefused\tpolicy\t  prefix")
+	fmt.Fprintln(w, "keys\tbytes\tquota\tused %\thit %\tevicted\trefused\tpolicy\t  prefix")
 	for _, p := range l {
 		quota, used := "-", "-"
 		if p.Quota > 0 {

@@ -16,29 +16,30 @@ func newRecoverCommand() *cobra.Command {
 	var lost []string
 	cmd := &cobra.Command{
 		Use:   "recover --lost NODE[,NODE ...]",
-		Short: "has a cluster go on whose meta group lost its majority for good",
-		Long: `For a cluster whose meta group has lost its majority for good: the disks of most of its
-voters are gone. The metadata (who is a member, where partitions are, settings, users,
-functions) goes on from the newest copy among the nodes that answer; the nodes named are
-given up. What the lost nodes alone knew of it is lost. Partitions of which they
-held the majority go on from the most complete copy that is left, in memory or on disk; how
-many keys that has, and how old they are, is told before and after.
+		Short: "Recover a cluster whose metadata group has permanently lost its majority",
+		Long: `Recover a cluster after a majority of the metadata group's voters have lost their disks. The
+metadata (members, partition placement, settings, users and functions) is restored from the
+reachable node with the newest copy, and the nodes in --lost are removed. Metadata changes
+that reached only those nodes are lost.
 
-If the lost nodes can be started again with their folders, do that instead: nothing is
-lost then. Two halves of a cluster must never both be recovered: they would be two
-clusters that know nothing of each other. Stop for good what you give up.`,
+Partitions that lose their majority recover from the most complete surviving replica, in
+memory or on disk. The command reports their key count and age before and after recovery.
+
+If you can restart the lost nodes with their data directories, do that instead, because it
+loses nothing. Never recover both halves of a split cluster: that creates two independent
+clusters. Make sure that the nodes in --lost cannot start again.`,
 		Args: cobra.NoArgs,
 		RunE: c.run(func(c *change) error {
 			if len(lost) == 0 {
-				return usageError("name the nodes that will never come back by --lost")
+				return usageError("specify the permanently lost nodes with --lost")
 			}
 			return c.recover(lost)
 		}),
 	}
 	f := cmd.Flags()
-	f.StringSliceVar(&lost, "lost", nil, "`nodes` that will never come back")
-	f.BoolVar(&c.allowEmpty, "allow-empty", false, "partitions of which no copy is left begin empty; without it nothing is done if there are any")
-	f.BoolVar(&c.yes, "yes", false, "does not ask")
+	f.StringSliceVar(&lost, "lost", nil, "comma-separated `nodes` that are permanently lost")
+	f.BoolVar(&c.allowEmpty, "allow-empty", false, "recreate partitions empty if no replica survives (default: abort without changes)")
+	f.BoolVar(&c.yes, "yes", false, "skip the confirmation prompt")
 	c.output = addOutput(f, "text", "json")
 	c.addFlags(f)
 	return cmd
@@ -59,8 +60,8 @@ func (c *change) recover(names []string) error {
 		return err
 	}
 	best := newest(s)
-	fmt.Fprintf(c.std.out, "The metadata goes on from node %s, whose copy ends at entry %d of term %d.\n", best.ID, best.MetaIndex, best.MetaTerm)
-	fmt.Fprintf(c.std.out, "Given up: %s. Changes of members, settings and users that only they had are lost.\n", strings.Join(lost, ", "))
+	fmt.Fprintf(c.std.out, "The metadata will be recovered from node %s, whose log ends at entry %d of term %d.\n", best.ID, best.MetaIndex, best.MetaTerm)
+	fmt.Fprintf(c.std.out, "Nodes to remove: %s. Changes to members, settings and users that reached only these nodes will be lost.\n", strings.Join(lost, ", "))
 	loss, err := c.losses(a, s, lost)
 	if err != nil {
 		return err
@@ -74,7 +75,7 @@ func (c *change) recover(names []string) error {
 		there := c.target
 		there.addr = address(best)
 		if to, err = there.dial(); err != nil {
-			return fmt.Errorf("node %s has the newest copy: %w", best.ID, err)
+			return fmt.Errorf("cannot recover through node %s, which has the newest metadata: %w", best.ID, err)
 		}
 		defer to.close()
 	}
@@ -85,14 +86,14 @@ func (c *change) recover(names []string) error {
 		return err
 	}
 	c.led(to)
-	fmt.Fprintln(c.std.out, "Recovered. cached status --watch shows how copies are made; start new nodes with --join.")
+	fmt.Fprintln(c.std.out, "Recovered. Start replacement nodes with --join, and follow the resync with cached status --watch.")
 	return nil
 }
 
 // givenUp are the nodes named, if they may be given up.
 func givenUp(s *cluster.Status, names []string) (lost []string, err error) {
 	if s.Meta.Alive >= s.Meta.Needed && len(s.Meta.Voters) > 0 {
-		return nil, errors.New("the meta group has its majority, so nothing is to be recovered: single nodes that are lost for good are replaced by cached remove NODE --dead")
+		return nil, errors.New("the metadata group has a majority, so recovery is not needed: to replace a permanently lost node, run cached remove NODE --dead")
 	}
 	for _, name := range names {
 		n, err := find(s.Nodes, strings.TrimSpace(name))
@@ -100,7 +101,7 @@ func givenUp(s *cluster.Status, names []string) (lost []string, err error) {
 			return nil, err
 		}
 		if n.Answers {
-			return nil, fmt.Errorf("node %s answers: it is not lost", n.ID)
+			return nil, fmt.Errorf("node %s is still responding, so it is not lost: stop it or omit it from --lost", n.ID)
 		}
 		lost = append(lost, n.ID)
 	}

@@ -72,7 +72,7 @@ func redactLog(text []byte) []byte {
 		}
 		out.WriteByte('\n')
 	}
-	fmt.Fprintf(&out, "%d lines left out\n", left)
+	fmt.Fprintf(&out, "%d lines omitted\n", left)
 	return out.Bytes()
 }
 

@@ -17,32 +17,32 @@ func newRestoreCommand() *cobra.Command {
 	)
 	cmd := &cobra.Command{
 		Use:   "restore PATH",
-		Short: "puts a backup into a running cluster, node or Redis",
-		Long: `Puts what cached backup has written into a running cluster of any size, a single node, a
-Redis or a Redis Cluster. PATH is a directory, a file with the tar stream, or - for standard
-input. All of the backup is checked before anything is written.
+		Short: "Restore a backup into a running cluster, standalone node or Redis",
+		Long: `Restore the output of cached backup into a running cluster of any size, a standalone node,
+Redis or Redis Cluster. PATH is a directory, a tar file, or - for standard input. The entire
+backup is verified before anything is written.
 
-Without --replace nothing is written if the server has a key of the backup, and users,
-functions, prefixes and settings that it has stay as they are. Keys expire when they would
-have; those that have are left out.
+By default, nothing is written if any key in the backup already exists on the server. Existing
+users, functions, prefix rules and settings are kept unless you use --replace. Keys keep their
+original expiry times, and expired keys are skipped.
 
-After a cluster has lost some partitions, --missing brings back what is gone, and leaves what
-was written since as it is.`,
+After a cluster has lost some partitions, use --missing to restore the lost keys without
+overwriting newer writes.`,
 		Example: `  cached restore /backups/monday --addr 10.0.0.7
   cached restore /backups/monday --missing
   ssh host cat monday.tar.zst | zstd -d | cached restore -`,
 		Args: cobra.ExactArgs(1),
 	}
 	f := cmd.Flags()
-	f.BoolVar(&d.Replace, "replace", false, "overwrites what is there; keys that the backup has not stay")
-	f.BoolVar(&d.Missing, "missing", false, "writes only keys that are not there")
-	f.BoolVar(&d.KeysOnly, "keys-only", false, "leaves out users, functions, prefixes and settings")
-	f.IntVar(&d.Parallel, "parallel", 2, "`number` of partitions that are put back at a time")
+	f.BoolVar(&d.Replace, "replace", false, "overwrite existing data; keys that are not in the backup are kept")
+	f.BoolVar(&d.Missing, "missing", false, "restore only keys that do not exist on the server")
+	f.BoolVar(&d.KeysOnly, "keys-only", false, "skip users, functions, prefix rules and settings")
+	f.IntVar(&d.Parallel, "parallel", 2, "`number` of partitions to restore in parallel")
 	output := addOutput(f, "table", "json")
 	t.addFlags(f)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if d.Missing && d.Replace {
-			return usageError("--missing leaves keys that are there, --replace overwrites them: choose one")
+			return usageError("--missing skips existing keys and --replace overwrites them: choose one")
 		}
 		w := watched{streams: streamsOf(cmd), json: output.value == "json"}
 		d.Dial, d.Addr, d.Notice = t.dialAny, t.addr, w.notice
@@ -80,7 +80,7 @@ func (w *watched) restore(d *backup.Destination, path string) error {
 		if d.Missing {
 			with = ""
 		}
-		err = fmt.Errorf("%w; %d keys are there by now: go on by the same command%s", err, count.Keys, with)
+		err = fmt.Errorf("%w; %d keys were restored so far: to continue, rerun the command%s", err, count.Keys, with)
 	}
 	if err != nil {
 		return err
@@ -97,9 +97,9 @@ func (w *watched) restoredReport(d *backup.Destination, c *load.Count, took time
 		fmt.Fprintf(w.out, "%d keys had expired\n", c.Expired)
 	}
 	if c.There > 0 && d.Missing {
-		fmt.Fprintf(w.out, "%d keys were there, and were left alone\n", c.There)
+		fmt.Fprintf(w.out, "%d existing keys were skipped\n", c.There)
 	} else if c.There > 0 {
-		fmt.Fprintf(w.out, "%d keys were written by others meanwhile, and left alone\n", c.There)
+		fmt.Fprintf(w.out, "%d keys were skipped because other clients wrote them during the restore\n", c.There)
 	}
 	return nil
 }

@@ -16,13 +16,13 @@ func newSecretCommand() *cobra.Command {
 	var output *choice
 	cmd := &cobra.Command{
 		Use:   "secret --new | --rotate",
-		Short: "makes a secret that all nodes of a cluster have in common",
-		Long:  "What the nodes of a cluster prove to each other (docs/security.md, Between nodes).",
+		Short: "Generate or rotate the cluster secret",
+		Long:  "Generate or rotate the secret that cluster nodes use to authenticate each other. See\ndocs/security.md.",
 		Args:  cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			switch {
 			case fresh == rotate:
-				return usageError("name one of --new and --rotate")
+				return usageError("specify either --new or --rotate")
 			case fresh:
 				return output.print(cmd.OutOrStdout(), newSecret{secret.New().Text()})
 			}
@@ -30,12 +30,12 @@ func newSecretCommand() *cobra.Command {
 			if err := rotateSecret(&t); err != nil {
 				return err
 			}
-			return output.print(cmd.OutOrStdout(), outcome{State: "rotating", text: "the nodes change to a new secret; cached status tells if one is in the way"})
+			return output.print(cmd.OutOrStdout(), outcome{State: "rotating", text: "secret rotation started; cached status reports any node that delays it"})
 		},
 	}
 	f := cmd.Flags()
-	f.BoolVar(&fresh, "new", false, "prints a new secret: start all nodes with it as cluster-secret")
-	f.BoolVar(&rotate, "rotate", false, "has a cluster that made its secret itself change to a new one")
+	f.BoolVar(&fresh, "new", false, "print a new secret to use as cluster-secret on all nodes")
+	f.BoolVar(&rotate, "rotate", false, "rotate a secret that the cluster generated itself")
 	output = addOutput(f, "text", "json")
 	t.addFlags(f)
 	return cmd

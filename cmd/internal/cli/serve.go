@@ -18,9 +18,9 @@ import (
 func newServeCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "serve [FILE | -] [--SETTING VALUE ...]",
-		Short: "serves clients; what cached does when no subcommand is named",
-		Long: `Serves clients until a signal or SHUTDOWN ends it. FILE is a configuration file of Redis or
-cached, - reads it from standard input. cached help lists the settings, each of which is a flag.`,
+		Short: "Run the server (the default subcommand)",
+		Long: `Run the server until it receives a signal or SHUTDOWN. FILE is a Redis or cached configuration
+file, or - for standard input. Every setting is also a flag; run cached help to list them.`,
 		DisableFlagParsing: true, // values of settings may begin with a dash
 		ValidArgsFunction:  completeSettings,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -39,9 +39,10 @@ cached, - reads it from standard input. cached help lists the settings, each of 
 func newCheckConfigCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "check-config [--output json] [FILE | -] [--SETTING VALUE ...]",
-		Short: "tells whether serve would start with these settings",
-		Long: `Reads the settings as cached serve would, names each fault with its remedy, and tells what
-a start would do with the data on disk. Nothing is started. It exits with 1 if the server would not start.`,
+		Short: "Validate a configuration without starting the server",
+		Long: `Load the settings as cached serve would, report each error with a suggested fix, and describe
+what startup would do with the data on disk. The server is not started. The exit code is 1 if
+startup would fail.`,
 		DisableFlagParsing: true,
 		ValidArgsFunction:  completeSettings,
 		RunE: func(cmd *cobra.Command, args []string) error {

@@ -32,27 +32,26 @@ func newSimulateCommand() *cobra.Command {
 	var s simulation
 	cmd := &cobra.Command{
 		Use:   "simulate TRACE...",
-		Short: "plays traces through every eviction policy",
-		Long: `Plays traces of requests through caches of several sizes, under each eviction
-policy and under Belady's optimum (min), and tells what share of the requests
-would have been hits.
+		Short: "Compare eviction policies by replaying request traces",
+		Long: `Replay request traces against caches of several sizes, and report the hit ratio of each
+eviction policy and of Belady's optimum (min).
 
-A trace has a request a line, gzipped or not: key,size[,ttl-seconds,op], or just
-the key, or a line of ARC's .lis (first block, number of blocks, ...). op is g or
-get for a read, which stores the value when it misses, s or set for a write. Tables
-as spreadsheets save them are read, too: a header may name the columns key, size,
-ttl and op in any order, and the others are passed over.`,
+A trace is a plain or gzipped file with one request per line: key,size[,ttl-seconds,op], only
+the key, or ARC's .lis format (first block, number of blocks, ...). op is g or get for a read,
+which stores the value on a miss, and s or set for a write. Tables exported from spreadsheets
+also work: a header row can name the columns key, size, ttl and op in any order, and other
+columns are ignored.`,
 	}
 	f := cmd.Flags()
-	sizes := f.String("sizes", "0.1%,1%,10%,25%", "cache sizes: `list` of 1% (of the keys), 5000 (values), 8mb")
+	sizes := f.String("sizes", "0.1%,1%,10%,25%", "`list` of cache sizes, such as 1% (of the keys), 5000 (entries) or 8mb")
 	f.StringVar(&s.policies, "policies", "", "`list` of "+strings.Join(sim.Policies(), ", ")+" (default all; ttl only if the trace has TTLs)")
 	s.output = addOutput(f, "table", "text", "json", "markdown")
-	f.StringVar(&s.plot, "plot", "", "`file` for a picture of the miss ratio curves, .svg or .png")
-	f.BoolVar(&s.plain, "plain", false, "ignore TTLs, and take writes for reads")
-	f.Int64Var(&s.plan.Setup.Overhead, "overhead", 45, "`bytes` charged for each value beside its size, when sizes are in bytes")
-	f.IntVar(&s.plan.Setup.Instances, "instances", 1, "`number` of instances of the policy that share the cache, as stripes do")
-	f.IntVar(&s.plan.Setup.Rate, "rate", sim.DefaultRate, "requests a `second`, for TTLs")
-	f.Uint64Var(&s.plan.Setup.Seed, "seed", 1, "`number` from which policies draw")
+	f.StringVar(&s.plot, "plot", "", ".svg or .png `file` for a plot of the miss ratio curves")
+	f.BoolVar(&s.plain, "plain", false, "ignore TTLs and treat writes as reads")
+	f.Int64Var(&s.plan.Setup.Overhead, "overhead", 45, "overhead in `bytes` per entry, when cache sizes are in bytes")
+	f.IntVar(&s.plan.Setup.Instances, "instances", 1, "`number` of policy instances that share the cache, like the server's lock stripes")
+	f.IntVar(&s.plan.Setup.Rate, "rate", sim.DefaultRate, "simulated `requests` per second, used for TTLs")
+	f.Uint64Var(&s.plan.Setup.Seed, "seed", 1, "`number` that seeds the random choices of policies")
 	cmd.RunE = func(cmd *cobra.Command, traces []string) (err error) {
 		s.traces = traces
 		if s.plan.Sizes, err = sim.ParseSizes(*sizes); err != nil {
@@ -68,10 +67,10 @@ ttl and op in any order, and the others are passed over.`,
 
 func (s *simulation) check() error {
 	if len(s.traces) == 0 {
-		return errors.New("no trace named; see cached simulate --help")
+		return errors.New("no trace specified; see cached simulate --help")
 	}
 	if form := s.plotForm(); s.plot != "" && form != "svg" && form != "png" {
-		return fmt.Errorf("--plot wants a file that ends in .svg or .png, not %q", s.plot)
+		return fmt.Errorf("--plot requires a file name ending in .svg or .png, not %q", s.plot)
 	}
 	if s.policies != "" {
 		s.plan.Policies = strings.Split(s.policies, ",")
@@ -127,7 +126,7 @@ func (s *simulation) play(path string, bar *playProgress) ([]sim.Row, error) {
 		}
 	}
 	defer bar.end()
-	return sim.Run(context.Background(), t, plan, bar.begin("playing "+name))
+	return sim.Run(context.Background(), t, plan, bar.begin("replaying "+name))
 }
 
 func (s *simulation) draw(rows []sim.Row) (err error) {

@@ -53,7 +53,7 @@ func TestSimulateDrawsByTheFilesEnding(t *testing.T) {
 
 func TestSimulateSaysWhatIsWrong(t *testing.T) {
 	for args, want := range map[string]string{
-		"":                          "no trace named",
+		"":                          "no trace specified",
 		"nowhere.csv":               "no such file",
 		"x --sizes 3parsec":         `size "3parsec" is none`,
 		"x --policies lru,arc":      `no policy "arc"; there are adaptive`,

@@ -47,7 +47,7 @@ Press q to quit, s to change the sort column, and p to pause.`,
 	t.addFlags(f)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		if interval < 100*time.Millisecond {
-			return usageError("--interval is at least 100ms")
+			return usageError("--interval must be at least 100ms")
 		}
 		s := &topSource{target: &t, only: one, conns: map[string]*asked{}}
 		defer s.close()

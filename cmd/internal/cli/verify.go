@@ -81,13 +81,13 @@ func verifiedTable(w io.Writer, list []shard.Verification, look style) {
 		fmt.Fprintf(t, "%d\t%s\tentry %d\t%s\n", v.Partition, look.paint(colour, v.State), v.Index, strings.Join(all, "; "))
 	}
 	t.Flush()
-	fmt.Fprintf(w, "%d of %d partitions, %d keys: all copies have the same content\n", same, len(list), keys)
+	fmt.Fprintf(w, "%d of %d partitions, %d keys: all replicas have the same content\n", same, len(list), keys)
 }
 
 func verifiedReplica(r shard.VerifiedReplica) string {
 	switch {
 	case r.Anew:
-		return fmt.Sprintf("%s differs (%s) and is rebuilt", r.Node, r.What)
+		return fmt.Sprintf("%s differs (%s) and is being resynced", r.Node, r.What)
 	case r.What != "":
 		return fmt.Sprintf("%s differs (%s)", r.Node, r.What)
 	}

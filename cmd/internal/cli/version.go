@@ -15,7 +15,7 @@ import (
 func newVersionCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "version",
-		Short: "tells the release, the commit and its date, and Go",
+		Short: "Print the release, commit, commit date and Go version",
 		Args:  cobra.ArbitraryArgs,
 	}
 	output := addOutput(cmd.Flags(), "text", "json")

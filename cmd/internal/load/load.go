@@ -179,7 +179,7 @@ func (l *Loader) restored(key string, r protocol.Reply, again bool, version int)
 		l.Count.There++
 		return nil
 	case strings.Contains(text, "payload version"), strings.Contains(text, "Bad data format"):
-		return fmt.Errorf("%s: %s (the file is of version %d of the format; the server may be older)", about(key), text, version)
+		return fmt.Errorf("%s: %s (the file uses RDB version %d, which the server may not support)", about(key), text, version)
 	default:
 		return fmt.Errorf("%s: %s", about(key), text)
 	}
@@ -252,7 +252,7 @@ func bit(b bool) int {
 // nowhere is a sink that takes nothing.
 type nowhere struct{}
 
-var errKind = errors.New("its value is of another kind than its key says")
+var errKind = errors.New("the value does not match the type of its key")
 
 func (nowhere) Begin(rdb.Kind, int) error         { return errKind }
 func (nowhere) String([]byte) error               { return errKind }

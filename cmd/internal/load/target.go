@@ -244,7 +244,7 @@ func (t *Target) Flush() error {
 		case last.IsZero():
 			last = time.Now()
 		case time.Since(last) > tryFor:
-			return fmt.Errorf("%s: nobody takes it, tried for %v: %w", left[0].about, tryFor, why)
+			return fmt.Errorf("%s: no node accepted the write after retrying for %v: %w", left[0].about, tryFor, why)
 		}
 		if list = left; len(list) > 0 {
 			time.Sleep(tryEvery)
@@ -291,7 +291,7 @@ func (t *Target) serverOf(c *command) string {
 	return t.addrs[0]
 }
 
-var errMoved = errors.New("the key's slot is elsewhere")
+var errMoved = errors.New("another node owns the hash slot of the key")
 
 // exchangeWith sends commands to one server. An error is of a command that cannot be done.
 func (t *Target) exchangeWith(addr string, list []*command) (left []*command, why, err error) {

@@ -28,7 +28,7 @@ func limitClients(cfg *config.Config, logger *slog.Logger) error {
 	most := clientsWithin(files, cfg.Bool("cluster-enabled") || cfg.String("join") != "")
 	cfg.OnChange("maxclients", func(_, now *config.Value) error {
 		if now.Int() > most {
-			return fmt.Errorf("the limit of open files allows %d clients", most)
+			return fmt.Errorf("the open file limit allows only %d clients", most)
 		}
 		return nil
 	})
@@ -39,7 +39,7 @@ func limitClients(cfg *config.Config, logger *slog.Logger) error {
 	if slices.ContainsFunc(cfg.Changed(), func(p config.Pair) bool { return p.Name == "maxclients" }) {
 		log = logger.Warn // somebody counts on it
 	}
-	log("maxclients is lowered to what the limit of open files allows", "maxclients", most, "files", files,
+	log("lowered maxclients to fit the open file limit", "maxclients", most, "files", files,
 		"remedy", "raise the limit (ulimit -n, LimitNOFILE)")
 	return cfg.Put("maxclients", strconv.FormatInt(most, 10))
 }

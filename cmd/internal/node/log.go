@@ -55,7 +55,7 @@ func newLogger(cfg *config.Config, std Streams) (logger *slog.Logger, close func
 	}
 	queue := logqueue.New(out, func(dropped int) []byte {
 		var line bytes.Buffer
-		slog.New(lines(&line)).Warn("log lines are missing here: the log could not be written", "lines", dropped)
+		slog.New(lines(&line)).Warn("dropped log lines because the log could not be written", "lines", dropped)
 		return line.Bytes()
 	})
 	return slog.New(queue.Handler(lines(queue))), func() { queue.Close(lastLines) }, nil

@@ -144,7 +144,7 @@ func recovered(srv *server.Server, signals chan os.Signal) error {
 			signals <- sig
 			return <-done
 		}
-		return fmt.Errorf("ended by signal %s while reading the snapshot, which is as it was", sig)
+		return fmt.Errorf("interrupted by signal %s while loading the snapshot; the file is unchanged", sig)
 	}
 }
 
@@ -154,7 +154,7 @@ func wait(cfg *config.Config, srv *server.Server, signals chan os.Signal, logger
 	patience := time.Duration(cfg.Int("drain-timeout")) * time.Second
 	select {
 	case sig := <-signals:
-		logger.Info("shutting down: clients get the replies to what they have sent; again ends at once", "signal", sig.String())
+		logger.Info("shutting down after replying to in-flight requests; send the signal again to exit immediately", "signal", sig.String())
 	case <-srv.Done():
 		if srv.Hurried() {
 			patience = 0
@@ -162,7 +162,7 @@ func wait(cfg *config.Config, srv *server.Server, signals chan os.Signal, logger
 	}
 	go func() {
 		sig := again(signals, oneSignal)
-		logger.Warn("ended at once", "signal", sig.String())
+		logger.Warn("exiting immediately", "signal", sig.String())
 		os.Exit(1)
 	}()
 	return patience
@@ -208,7 +208,7 @@ func writePID(path string, parts *closers, logger *slog.Logger) {
 		return
 	}
 	if err := os.WriteFile(path, fmt.Appendln(nil, os.Getpid()), 0o644); err != nil {
-		logger.Warn("the pidfile cannot be written; going on without", "err", err)
+		logger.Warn("cannot write the pidfile; continuing without it", "err", err)
 		return
 	}
 	parts.add(func(context.Context) error { return os.Remove(path) })

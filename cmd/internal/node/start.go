@@ -108,7 +108,7 @@ func announce(cfg *config.Config, srv *server.Server, http string, logger *slog.
 		for _, p := range changed {
 			settings = append(settings, p.Name, p.Value)
 		}
-		logger.Info("settings that are not at their defaults", settings...)
+		logger.Info("non-default settings", settings...)
 	}
 }
 

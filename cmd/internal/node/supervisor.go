@@ -36,12 +36,12 @@ func newSupervisor(cfg *config.Config, logger *slog.Logger) *supervisor {
 	case how == "no" || how == "auto" && path == "":
 		return nil
 	case how == "upstart" || path == "":
-		logger.Warn("supervised: nobody listens; it takes systemd and Type=notify", "supervised", how)
+		logger.Warn("supervised has no effect: it requires systemd with Type=notify", "supervised", how)
 		return nil
 	}
 	conn, err := net.DialUnix("unixgram", nil, &net.UnixAddr{Name: path, Net: "unixgram"})
 	if err != nil {
-		logger.Warn("systemd cannot be told how the node is", "err", err)
+		logger.Warn("cannot send a status notification to systemd", "err", err)
 		return nil
 	}
 	return &supervisor{conn: conn, watchdog: watchdogTime(os.Getenv("WATCHDOG_USEC"), os.Getenv("WATCHDOG_PID"))}
@@ -116,7 +116,7 @@ func stopping(patience time.Duration) string {
 // status is a line for people, as systemctl status shows it.
 func status(srv *server.Server) string {
 	if srv.Loading() {
-		return "Reading the data on disk"
+		return "Loading data from disk"
 	}
 	if err := srv.TakesClients(); err != nil {
 		return "Not ready: " + err.Error()

@@ -54,7 +54,7 @@ func keepTrim(logger *slog.Logger) (stop func(context.Context) error) {
 				err = errors.Join(err, p.giveBack())
 			}
 			if err != nil {
-				logger.Debug("pages of the program stay in memory", "err", err)
+				logger.Debug("cannot release unused pages of the binary", "err", err)
 				return
 			}
 			select {
