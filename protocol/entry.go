@@ -53,10 +53,10 @@ func AppendEntry(dst []byte, e *Entry) []byte {
 // most 48 times len(b), two slice headers a byte, whatever b says.
 func DecodeEntry(b []byte) (*Entry, error) {
 	if len(b) < entryHeader {
-		return nil, fmt.Errorf("%w: %d bytes are no header", ErrEntry, len(b))
+		return nil, fmt.Errorf("%w: %d bytes is too short for a header", ErrEntry, len(b))
 	}
 	if b[0] == 0 || b[0] > EntryVersion {
-		return nil, fmt.Errorf("%w: version %d, this program knows 1 to %d", ErrEntry, b[0], EntryVersion)
+		return nil, fmt.Errorf("%w: version %d, but this binary supports 1 to %d", ErrEntry, b[0], EntryVersion)
 	}
 	e := &Entry{
 		Version: b[0],
@@ -70,7 +70,7 @@ func DecodeEntry(b []byte) (*Entry, error) {
 		e.Commands[i] = r.args()
 	}
 	if len(r.rest) > 0 {
-		r.fail("%d bytes too many", len(r.rest))
+		r.fail("%d trailing bytes", len(r.rest))
 	}
 	if r.err != nil {
 		return nil, r.err
@@ -103,15 +103,15 @@ func (r *entryReader) number(limit int) int {
 	v, n := binary.Uvarint(r.rest)
 	switch {
 	case n <= 0:
-		r.fail("cut off in a number")
+		r.fail("truncated varint")
 	case n > 1 && r.rest[n-1] == 0:
-		r.fail("a number is padded")
+		r.fail("non-canonical varint")
 	case v > uint64(limit):
-		r.fail("%d where %d is the most", v, limit)
+		r.fail("%d exceeds the limit of %d", v, limit)
 	default:
 		r.rest = r.rest[n:]
 		if int(v) > len(r.rest) && limit < 1<<32-1 {
-			r.fail("%d announced, %d bytes left", v, len(r.rest))
+			r.fail("length %d exceeds the remaining %d bytes", v, len(r.rest))
 			return 0
 		}
 		return int(v)

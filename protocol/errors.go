@@ -36,13 +36,15 @@ const (
 	ErrCrossSlot   = Error("CROSSSLOT Keys in request don't hash to the same slot")
 	ErrTooLong     = Error("ERR string exceeds maximum allowed size (proto-max-bulk-len)")
 
-	ErrOOM            = Error("OOM command not allowed when used memory > 'maxmemory'.")
-	ErrNoAuth         = Error("NOAUTH Authentication required.")
-	ErrNoAuthHello    = Error("NOAUTH HELLO must be called with the client already authenticated, otherwise the HELLO <proto> AUTH <user> <pass> option can be used to authenticate the client and select the RESP protocol version at the same time")
-	ErrNoPassword     = Error("ERR AUTH <password> called without any password configured for the default user. Are you sure your configuration is correct?")
-	ErrNoPerm         = Error("NOPERM this user has no permissions to run this command")
-	ErrUnblocked      = Error("UNBLOCKED client unblocked via CLIENT UNBLOCK")
-	ErrProtected      = Error("DENIED this server is in protected mode: it has no password and is reached from another machine. Ways out: set one with --requirepass; connect from this machine; bind to loopback only; or, if the network itself is trusted, start with --protected-mode no.")
+	ErrOOM         = Error("OOM command not allowed when used memory > 'maxmemory'.")
+	ErrNoAuth      = Error("NOAUTH Authentication required.")
+	ErrNoAuthHello = Error("NOAUTH HELLO must be called with the client already authenticated, otherwise the HELLO <proto> AUTH <user> <pass> option can be used to authenticate the client and select the RESP protocol version at the same time")
+	ErrNoPassword  = Error("ERR AUTH <password> called without any password configured for the default user. Are you sure your configuration is correct?")
+	ErrNoPerm      = Error("NOPERM this user has no permissions to run this command")
+	ErrUnblocked   = Error("UNBLOCKED client unblocked via CLIENT UNBLOCK")
+	ErrProtected   = Error("DENIED this server is in protected mode: it has no password, so it refuses connections from " +
+		"other machines. Set a password with --requirepass, connect from the same machine, bind to " +
+		"loopback only, or, on a trusted network, start with --protected-mode no.")
 	ErrWrongPass      = Error("WRONGPASS invalid username-password pair or user is disabled.")
 	ErrNoProto        = Error("NOPROTO unsupported protocol version")
 	ErrProtoNotInt    = Error("ERR Protocol version is not an integer or out of range")
@@ -57,7 +59,7 @@ const (
 
 // PrefixFull refuses a write to a prefix that has used up its quota, and says what to do.
 func PrefixFull(prefix string) Error {
-	return Errorf("OOM the keys of the prefix '%s' have used up its quota. Delete some, raise it (PREFIX SET, QUOTA), or give it a POLICY that lets old ones go.", []byte(prefix))
+	return Errorf("OOM the keys of the prefix '%s' have used up its quota. Delete keys, or use PREFIX SET to raise the QUOTA or choose an eviction POLICY.", []byte(prefix))
 }
 
 // Errorf makes an error reply from a format that begins with its code. Of a client's

@@ -99,7 +99,7 @@ func (d *Decoder) read(depth int) (Reply, error) {
 		if string(text) == "t" {
 			r.Int = 1
 		}
-		return r, check(string(text) == "t" || string(text) == "f", "truth value %q", line)
+		return r, check(string(text) == "t" || string(text) == "f", "boolean %q", line)
 	case BulkKind, BlobErrKind, VerbatimKind:
 		return d.blob(r, text)
 	case ArrayKind, SetKind, PushKind, MapKind, AttrKind:

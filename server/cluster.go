@@ -260,7 +260,7 @@ func (srv *Server) drain(ctx context.Context) {
 		return
 	}
 	if err := srv.Node().Drain(ctx); err != nil {
-		srv.logger.Warn("the node leaves before all that it holds is safe elsewhere", "err", err)
+		srv.logger.Warn("shutting down before the drain completed", "err", err)
 	}
 }
 

@@ -104,14 +104,14 @@ func (r *replicatedConfig) learn(node *cluster.Node, s *meta.State) {
 	if m := s.Nodes[node.ID()]; a.joining.Load() && m != nil && m.Incarnation == node.Incarnation() {
 		a.admit()
 		r.warnOfCopies(s)
-		r.srv.logger.Info("clients are served: what the cluster agreed upon is in force here", "version", s.Version)
+		r.srv.logger.Info("applied the cluster configuration; serving clients", "version", s.Version)
 	}
 }
 
 // warnOfCopies tells that the cluster keeps another number of copies than this node was told.
 func (r *replicatedConfig) warnOfCopies(s *meta.State) {
 	if r.replicas != 0 && s.Replicas != 0 && r.replicas != s.Replicas {
-		r.srv.logger.Warn("--replicas of this node does nothing, since the cluster keeps another number of copies: CONFIG SET replicas changes that",
+		r.srv.logger.Warn("ignoring --replicas because the cluster has a different replica count; change it with CONFIG SET replicas",
 			"replicas", r.replicas, "copies", s.Replicas)
 	}
 }

@@ -55,7 +55,7 @@ func TestAJoinersReplicasAreNotIgnoredInSilence(t *testing.T) {
 		s := meta.New()
 		s.Replicas = 1
 		srv.shared.replicated.warnOfCopies(s)
-		if warned := strings.Contains(out.String(), "--replicas of this node does nothing"); warned != x.warns {
+		if warned := strings.Contains(out.String(), "ignoring --replicas"); warned != x.warns {
 			t.Errorf("%q in a cluster of one copy: warned: %v: %s", x.flags, warned, out.String())
 		}
 	}

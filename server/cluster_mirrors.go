@@ -40,7 +40,7 @@ func (r *replicatedConfig) adoptMirrors(s *meta.State) {
 	for _, name := range slices.Sorted(maps.Keys(s.Mirrors)) {
 		t, err := readMirrorTarget(s.Mirrors[name])
 		if err != nil {
-			r.srv.logger.Error("the cluster's metadata has a mirror that this node cannot read", "mirror", name, "err", err)
+			r.srv.logger.Error("cannot parse a mirror definition in the cluster metadata", "mirror", name, "err", err)
 			continue
 		}
 		told = append(told, shard.Mirror{Name: name, Version: t.Version, Prefixes: t.Prefixes, Names: t.Mode == mirrorNames})
@@ -117,9 +117,9 @@ func (srv *Server) mirrorProblems() (list []cluster.Problem) {
 		what := fmt.Sprintf("mirror %s is %s behind", name, f.Lag.Round(time.Second))
 		switch {
 		case f.Fault != "":
-			list = append(list, cluster.Problem{What: what + ": " + f.Fault, Remedy: "have a node of the other cluster answer there, to a user with the rights that docs/mirrors.md names"})
+			list = append(list, cluster.Problem{What: what + ": " + f.Fault, Remedy: "check that the target cluster is reachable and that the mirror's user has the permissions listed in docs/mirrors.md"})
 		case f.Lag > stoodStill:
-			list = append(list, cluster.Problem{What: what, Remedy: "wait if it has just begun; else more is written than the link carries"})
+			list = append(list, cluster.Problem{What: what, Remedy: "wait if the mirror is new; otherwise the write rate exceeds the link's bandwidth"})
 		}
 	}
 	return list

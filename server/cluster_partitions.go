@@ -35,9 +35,9 @@ func (srv *Server) partitions() int {
 	if !known || has == want {
 		return want
 	}
-	srv.logger.Warn("the cluster has another number of partitions, which was fixed at its birth: it holds", "partitions", has, "configured", want)
+	srv.logger.Warn("ignoring --partitions because the partition count was fixed when the cluster was created", "partitions", has, "configured", want)
 	if err := srv.config.Put("partitions", strconv.Itoa(has)); err != nil {
-		srv.logger.Error("CONFIG GET shows another number of partitions than the cluster has", "err", err)
+		srv.logger.Error("cannot update the partitions setting; CONFIG GET will not match the cluster", "err", err)
 	}
 	return has
 }

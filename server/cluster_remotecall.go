@@ -87,7 +87,7 @@ func (s *session) pack(guards []engine.Guard, calls []queued, exec bool) []byte 
 	return b
 }
 
-var errRemoteCall = errors.New("server: what another node sent to be run is malformed, or of another version")
+var errRemoteCall = errors.New("server: a forwarded request is malformed or has an unsupported version")
 
 // serveRemoteCall runs a transaction or script for a session of another node, on a
 // goroutine that may wait, and returns what it replied.

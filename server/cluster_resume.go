@@ -27,8 +27,8 @@ func (srv *Server) resume() error {
 		return err
 	}
 	if m, lives := cluster.MemberIn(srv.clusterDir()); lives && !srv.clustered() {
-		srv.logger.Warn("this folder holds a member of a cluster: the node goes on as that, though it was not told to",
-			"dir", srv.clusterDir(), "node", m.Node, "cluster", m.Name, "remedy", "add cluster-enabled yes to its configuration; cluster-enabled no starts a node that stands alone")
+		srv.logger.Warn("the data directory belongs to a cluster member; resuming as that member although cluster-enabled is not set",
+			"dir", srv.clusterDir(), "node", m.Node, "cluster", m.Name, "remedy", "add cluster-enabled yes to the configuration, or cluster-enabled no to start a standalone node")
 		return cfg.Put("cluster-enabled", "yes")
 	} else if lives {
 		return nil
@@ -40,10 +40,12 @@ func (srv *Server) resume() error {
 	for _, other := range srv.membersBeside(port) {
 		switch {
 		case !srv.clustered():
-			return fmt.Errorf("dir %s holds %s: start this node with --port %d or --node-id %s to go on as that, with --join to add a node to its cluster, with --cluster-enabled no for one that stands alone, or with another --dir",
+			return fmt.Errorf("dir %s contains %s: use --port %d or --node-id %s to resume as that node, --join to add a node to "+
+				"its cluster, --cluster-enabled no to start a standalone node, or another --dir",
 				cfg.String("dir"), other.what, other.port, other.Node)
 		case !other.Running && other.Name == cfg.String("cluster-name"):
-			return fmt.Errorf("dir %s holds %s, which does not run: start this node with --port %d or --node-id %s to go on as that, with --join and no --bootstrap-expect to add a node to its cluster, or with another --dir or --cluster-name to begin a new one",
+			return fmt.Errorf("dir %s contains %s and is not running: use --port %d or --node-id %s to resume as that node, --join without "+
+				"--bootstrap-expect to add a node to its cluster, or another --dir or --cluster-name to create a new cluster",
 				cfg.String("dir"), other.what, other.port, other.Node)
 		}
 	}
@@ -64,9 +66,9 @@ func (srv *Server) bringFolder(port int) error {
 		old := filepath.Join(srv.config.String("dir"), config.ClusterFolder+strconv.Itoa(other.port))
 		_ = os.Remove(dir) // an empty one is in the way on some systems
 		if err := os.Rename(old, dir); err != nil {
-			return fmt.Errorf("node %s listened at port %d before, and its folder cannot follow: %w", id, other.port, err)
+			return fmt.Errorf("node %s previously used port %d, and its data directory cannot be renamed for the new port: %w", id, other.port, err)
 		}
-		srv.logger.Info("the node listens at another port than before: its folder follows", "node", id, "was", old, "dir", dir)
+		srv.logger.Info("renamed the node's data directory because its port changed", "node", id, "was", old, "dir", dir)
 		return nil
 	}
 	return nil
@@ -77,7 +79,7 @@ func (srv *Server) bringFolder(port int) error {
 func (srv *Server) warnOfNewcomer(port int) {
 	for _, other := range srv.membersBeside(port) {
 		if !other.Running && other.Name == srv.config.String("cluster-name") {
-			srv.logger.Warn("this node joins as a new one, and dir holds another, which does not run: if this is that one at another port, start it with its node-id",
+			srv.logger.Warn("joining as a new node although dir contains a stopped node; to resume that node on this port, restart with its node-id",
 				"dir", srv.config.String("dir"), "holds", other.what, "node-id", other.Node)
 		}
 	}
@@ -100,7 +102,7 @@ func (srv *Server) membersBeside(port int) (list []beside) {
 			continue
 		}
 		if m, lives := cluster.MemberIn(filepath.Join(dir, f.Name())); lives {
-			list = append(list, beside{m, other, fmt.Sprintf("node %s of cluster %q, which was started at port %d", m.Node, m.Name, other)})
+			list = append(list, beside{m, other, fmt.Sprintf("node %s of cluster %q, which was started on port %d", m.Node, m.Name, other)})
 		}
 	}
 	return list

@@ -113,9 +113,10 @@ func (p *nodePasswords) Of(user string) (proofs []*secret.Secret) {
 func (srv *Server) warnOfOpenBus(o *cluster.Options) {
 	switch {
 	case o.TLS != nil && o.Secrets != nil:
-		srv.o.Logger.Warn("cluster-secret is not used, since tls-cluster has nodes show certificates")
+		srv.o.Logger.Warn("ignoring cluster-secret because tls-cluster authenticates nodes with certificates")
 	case o.TLS == nil && o.Secrets == nil && o.Passwords == nil && !isLoopback(o.Bind[0]):
-		srv.o.Logger.Warn("whoever reaches the bus port of this node can join its cluster and read all keys: set a password (requirepass), the same cluster-secret on all nodes (`cached secret --new` makes one), or tls-cluster",
+		srv.o.Logger.Warn("anyone who can reach the bus port can join the cluster and read all keys: set a password (requirepass), the "+
+			"same cluster-secret on all nodes (generate one with `cached secret --new`), or tls-cluster",
 			"address", o.Bind[0])
 	}
 }

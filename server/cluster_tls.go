@@ -62,7 +62,7 @@ func (srv *Server) reloadCredentials() error {
 // signedBy checks a chain, which begins with the other side's own certificate.
 func signedBy(pool *x509.CertPool, chain []*x509.Certificate, usage x509.ExtKeyUsage) error {
 	if len(chain) == 0 {
-		return errors.New("server: the other side shows no certificate")
+		return errors.New("server: the peer presented no certificate")
 	}
 	between := x509.NewCertPool()
 	for _, c := range chain[1:] {

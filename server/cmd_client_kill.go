@@ -9,7 +9,7 @@ import (
 // Reasons that the server gives for closing a connection.
 var (
 	errKilled  = errors.New("server: killed by CLIENT KILL")
-	errEvicted = errors.New("server: evicted, since clients hold more than maxmemory-clients")
+	errEvicted = errors.New("server: client evicted because client buffers exceed maxmemory-clients")
 	errAttack  = errors.New("server: cross-protocol request")
 )
 

@@ -143,7 +143,7 @@ func (s *session) memoryDoctor(c *engine.Call) {
 func (srv *Server) diagnose() string {
 	v := srv.look()
 	if v.used < doctorEmpty {
-		return "There is little in memory yet, too little to judge. Ask again when the cache has filled.\n"
+		return "There is too little data in memory to analyze. Retry when the cache has filled.\n"
 	}
 	report := ""
 	find := func(wrong bool, text string) {
@@ -152,15 +152,17 @@ func (srv *Server) diagnose() string {
 		}
 	}
 	find(float64(srv.samples.peakBytes.Load()) > doctorPeak*float64(v.used),
-		"Peak: at its peak the node used more than 150% of what it uses now. Free pages are given back step by step; MEMORY PURGE gives them back at once.")
+		"Peak: peak memory use was more than 150% of current use. Free pages are released to the OS gradually; MEMORY PURGE releases them immediately.")
 	find(v.mem.Fragmentation() > doctorFrag && v.mem.Resident-v.mem.Used > doctorFragMin,
-		"Holes: pages hold more than 140% of what lies in them. Compaction is at work, and costs no entry; if this stays, values change size faster than pages can be packed.")
+		"Fragmentation: allocated pages take more than 140% of the size of their data. Compaction is running and does not "+
+			"evict keys. If this persists, values are changing size faster than pages can be compacted.")
 	find(v.proc.rss-v.mem.Resident > doctorFragMin && float64(v.proc.rss) > doctorFrag*float64(v.mem.Resident),
-		"Runtime: the process holds much more than its keyspace and clients. Look at /debug/pprof/heap on the http port.")
+		"Runtime: the process uses much more memory than its keys and clients account for. Inspect /debug/pprof/heap on the HTTP port.")
 	find(srv.clientBytes() > doctorPerClien*max(int64(srv.net.Len()), 1),
-		"Clients: they hold more than 200 KiB each in buffers. CLIENT LIST shows in omem who does not read its replies; maxmemory-clients bounds them all.")
+		"Clients: buffers average more than 200 KiB per client. The omem field of CLIENT LIST identifies "+
+			"clients that are not reading their replies; maxmemory-clients limits the total.")
 	if report == "" {
-		return "The use of memory is fine.\n"
+		return "No memory problems were found.\n"
 	}
-	return "The use of memory could be better:\n\n" + report
+	return "Possible memory problems:\n\n" + report
 }

@@ -10,9 +10,9 @@ import (
 // this node's own, and is logged.
 func (c *sharedConfig) enact(ch *change) {
 	if ch.replicas != 0 && int64(ch.replicas) != c.srv.config.Int("replicas") {
-		c.srv.logger.Info("the cluster keeps another number of copies of each partition", "replicas", ch.replicas)
+		c.srv.logger.Info("applying the cluster's replica count", "replicas", ch.replicas)
 		if err := c.srv.config.Put("replicas", strconv.Itoa(ch.replicas)); err != nil {
-			c.srv.logger.Error("CONFIG GET shows another number of replicas than the cluster has", "err", err)
+			c.srv.logger.Error("cannot update the replicas setting; CONFIG GET will not match the cluster", "err", err)
 		}
 	}
 	c.enactSettings(ch.settings)
@@ -25,7 +25,7 @@ func (c *sharedConfig) enact(ch *change) {
 	}
 	for sha, body := range ch.scripts { // order: they do not meet
 		if _, err := c.srv.scripts.Load(body); err != nil {
-			c.srv.logger.Error("a script cannot be loaded on this node", "script", sha, "err", err)
+			c.srv.logger.Error("cannot load a cluster script on this node", "script", sha, "err", err)
 		}
 	}
 }
@@ -36,7 +36,7 @@ func (c *sharedConfig) enactSettings(settings map[string]string) {
 	}
 	for _, name := range slices.Sorted(maps.Keys(settings)) {
 		if err := c.srv.config.Set([]string{name, settings[name]}, true); err != nil {
-			c.srv.logger.Error("a setting of the cluster cannot be put in force on this node", "setting", name, "err", err)
+			c.srv.logger.Error("cannot apply a cluster setting on this node", "setting", name, "err", err)
 		}
 	}
 	for _, w := range c.srv.config.Warnings() {
@@ -51,7 +51,7 @@ func (c *sharedConfig) enactUsers(users map[string]string, by *session) {
 	srv := c.srv
 	done, err := srv.users.Update(users)
 	if err != nil {
-		srv.logger.Error("users cannot be made on this node", "err", err)
+		srv.logger.Error("cannot apply the cluster's ACL users on this node", "err", err)
 	}
 	srv.closeUsers(by, done.Gone)
 	for _, change := range done.Changed {
@@ -69,7 +69,7 @@ func (c *sharedConfig) enactLibraries(ch *change) {
 		}
 	}
 	if err := c.srv.scripts.Update(remove, codes, ch.onlyLibraries); err != nil {
-		c.srv.logger.Error("libraries cannot be loaded on this node", "err", err)
+		c.srv.logger.Error("cannot load the cluster's function libraries on this node", "err", err)
 	}
 	c.srv.keepLibraries()
 }

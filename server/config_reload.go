@@ -14,17 +14,17 @@ import (
 // Reload reads again what lies in files: settings that may change while the node runs,
 // certificates, and users of the aclfile. What is faulty stays as it is, and is logged.
 func (srv *Server) Reload() {
-	srv.logger.Info("reading settings, certificates and users again")
+	srv.logger.Info("reloading settings, certificates and users")
 	if err := srv.reloadSettings(); err != nil {
-		srv.logger.Warn("the settings stay as they are", "err", err)
+		srv.logger.Warn("cannot reload the configuration; keeping the current settings", "err", err)
 	}
 	srv.certificates.renew(srv, true)
 	if err := srv.adoptKeys(); err != nil {
-		srv.logger.Warn("the keys of encryption-key-file stay as they are", "err", err)
+		srv.logger.Warn("cannot reload encryption-key-file; keeping the current keys", "err", err)
 	}
 	if path := aclFile(srv.config); path != "" {
 		if err := srv.shared.loadUsers(nil, path); err != nil {
-			srv.logger.Warn("the users stay as they are", "file", path, "err", err)
+			srv.logger.Warn("cannot reload the aclfile; keeping the current users", "file", path, "err", err)
 		}
 	}
 }
@@ -36,7 +36,7 @@ func (srv *Server) reloadSettings() error {
 		return err
 	}
 	if len(restart) > 0 {
-		srv.logger.Warn("these settings change when the node is started again", "settings", strings.Join(restart, " "))
+		srv.logger.Warn("some changed settings require a restart", "settings", strings.Join(restart, " "))
 	}
 	if len(pairs) == 0 {
 		return nil
@@ -98,10 +98,10 @@ func (c *certificates) renew(srv *Server, always bool) {
 	case err == nil:
 		c.inForce, c.faulty = look, ""
 		if !first || always {
-			srv.logger.Info("certificates were read again: new connections get them")
+			srv.logger.Info("reloaded TLS certificates; new connections will use them")
 		}
 	case always || c.faulty == look:
-		srv.logger.Error("the changed certificates cannot be taken: those in force stay", "err", err)
+		srv.logger.Error("cannot reload TLS certificates; keeping the current ones", "err", err)
 		c.inForce, c.faulty = look, ""
 	default:
 		c.faulty = look

@@ -39,7 +39,7 @@ func (srv *Server) openKeys() error {
 		return err
 	}
 	if path := srv.config.String("encryption-key-file"); path != "" && within(srv.config.String("dir"), path) {
-		srv.logger.Warn("the keys lie in the folder that they encrypt: who copies it can read it; keep encryption-key-file elsewhere", "file", path)
+		srv.logger.Warn("encryption-key-file is inside the directory it encrypts, so anyone who copies the directory can decrypt it; move the key file elsewhere", "file", path)
 	}
 	return nil
 }
@@ -64,7 +64,7 @@ func (srv *Server) adoptKeys() error {
 		}
 	}
 	if id := keys.ID(); id != e.keys.Keys().ID() && !e.looked.IsZero() { // the start tells its settings
-		srv.logger.Info("the first key of encryption-key-file encrypts what is written from now on; what is there follows", "key", id)
+		srv.logger.Info("encryption key changed; new writes use the first line of encryption-key-file and existing files are being rewritten", "key", id)
 	}
 	e.read = look
 	e.keys.Use(keys)
@@ -149,7 +149,7 @@ func (srv *Server) lookAfterKeys(now time.Time) {
 	e.mu.Unlock()
 	if changed {
 		if err := srv.adoptKeys(); err != nil {
-			srv.logger.Error("the changed encryption-key-file cannot be taken: the keys in force stay", "err", err)
+			srv.logger.Error("cannot load the changed encryption-key-file; keeping the current keys", "err", err)
 		}
 	}
 	if due && e.older.Load() > 0 {
@@ -168,7 +168,7 @@ func (srv *Server) renewACLFile() {
 		return
 	}
 	if err := acl.Renew(path, keys); err != nil {
-		srv.logger.Warn("the aclfile cannot be written again with the first key of encryption-key-file", "err", err)
+		srv.logger.Warn("cannot re-encrypt the aclfile with the first key of encryption-key-file", "err", err)
 	}
 }
 
@@ -183,14 +183,14 @@ func (srv *Server) countOlder(now time.Time) {
 	left := other(files, id)
 	e.older.Store(int64(len(left)))
 	if len(left) == 0 {
-		srv.logger.Info("all files follow the first line of encryption-key-file: nothing needs the others", "key", id)
+		srv.logger.Info("all files now use the first line of encryption-key-file; older keys can be removed", "key", id)
 		return
 	}
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if !e.since.IsZero() && now.Sub(e.since) > followWithin {
 		e.since = time.Time{}
-		srv.logger.Warn("these files do not follow the first line of encryption-key-file, being left over or moved aside: delete those that nobody needs, and keep the older keys for the others",
+		srv.logger.Warn("some leftover files do not use the first line of encryption-key-file; delete them, or keep the older keys while you need them",
 			"files", strings.Join(left[:min(len(left), 8)], " "), "count", len(left))
 	}
 }

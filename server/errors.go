@@ -31,35 +31,35 @@ const (
 	errUnblockReason    = protocol.Error("ERR CLIENT UNBLOCK reason should be TIMEOUT or ERROR")
 	errDebugOff         = protocol.Error("ERR DEBUG command not allowed. If the enable-debug-command option is set to \"local\", you can run it from a local connection, otherwise you need to set this option in the configuration file, and then restart the server.")
 	errNoShutdown       = protocol.Error("ERR No shutdown in progress.")
-	errNoHashTable      = protocol.Error("ERR not supported: keys and members lie in an index of pages, not in a hash table of Redis's")
-	errNoListpack       = protocol.Error("ERR not supported: small values are packed in a form of our own, not in listpacks")
-	errNoReplyBuffer    = protocol.Error("ERR not supported: reply buffers belong to network loops, not to clients")
-	errNoCrash          = protocol.Error("ERR not supported: no client ends or harms this process; kill it from outside, and let its supervisor restart it")
-	errNoPools          = protocol.Error("ERR not supported: clients are in no pools for eviction; CLIENT LIST shows what each holds")
-	errNoClusterLink    = protocol.Error("ERR not supported: nodes talk over a bus of their own, not over Redis's cluster links")
-	errNoForcedRewrite  = protocol.Error("ERR not supported: CONFIG REWRITE keeps the file's lines and adds what differs from the defaults")
-	errNoMalloc         = protocol.Error("ERR not supported: memory comes from no malloc that could be tuned; MEMORY STATS shows it")
-	errNoLog            = protocol.Error("ERR no append only file is kept: CONFIG SET appendonly yes begins one, but for a node of a cluster, whose partitions have logs that are compacted automatically")
-	errLogFails         = protocol.Error("MISCONF Errors writing to the AOF file: the log of the node says why")
+	errNoHashTable      = protocol.Error("ERR not supported: cached does not use Redis hash tables")
+	errNoListpack       = protocol.Error("ERR not supported: cached does not use listpacks")
+	errNoReplyBuffer    = protocol.Error("ERR not supported: reply buffers belong to event loops, not to clients")
+	errNoCrash          = protocol.Error("ERR not supported: clients cannot crash or restart the server; send it a signal and let its supervisor restart it")
+	errNoPools          = protocol.Error("ERR not supported: cached has no client eviction pools; CLIENT LIST shows the memory used by each client")
+	errNoClusterLink    = protocol.Error("ERR not supported: cached does not use Redis Cluster links")
+	errNoForcedRewrite  = protocol.Error("ERR not supported: CONFIG REWRITE keeps existing lines and adds only non-default settings")
+	errNoMalloc         = protocol.Error("ERR not supported: cached does not use a tunable malloc; see MEMORY STATS")
+	errNoLog            = protocol.Error("ERR no append only file is in use: on a standalone node, enable it with CONFIG SET appendonly yes; a cluster node compacts its WAL automatically")
+	errLogFails         = protocol.Error("MISCONF Errors writing to the AOF file: see the server log for the cause")
 	errRewriting        = protocol.Error("ERR Another child process is active (AOF?): can't BGSAVE right now. Use BGSAVE SCHEDULE in order to schedule a BGSAVE whenever possible.")
 	errSaving           = protocol.Error("ERR Background save already in progress")
-	errSaveFailed       = protocol.Error("ERR the snapshot was not written; the log says why")
+	errSaveFailed       = protocol.Error("ERR the snapshot was not written; see the server log for the cause")
 	errLoadFailed       = protocol.Error("ERR Error trying to load the RDB dump, check server logs")
 	errUnsaved          = protocol.Error("MISCONF Redis is configured to save RDB snapshots, but it's currently unable to persist to disk. Commands that may modify the data set are disabled, because this instance is configured to report errors during writes if RDB snapshotting fails (stop-writes-on-bgsave-error option). Please check the Redis logs for details about the RDB error.")
-	errNoFailover       = protocol.Error("ERR FAILOVER is not needed: pause writes, wait until the replica has all (WAIT), and give it the lead by REPLICAOF NO ONE; a cluster fails over automatically")
+	errNoFailover       = protocol.Error("ERR FAILOVER is not needed: a cluster fails over automatically; on a standalone node, pause writes, WAIT for the replica, then run REPLICAOF NO ONE on it")
 	errMasterPort       = protocol.Error("ERR Invalid master port")
 	errReadOnly         = protocol.Error("READONLY You can't write against a read only replica.")
 	errNowReplica       = protocol.Error("UNBLOCKED force unblock from blocking operation, instance state changed (master -> replica?)")
 	errMasterDown       = protocol.Error("MASTERDOWN Link with MASTER is down and replica-serve-stale-data is set to 'no'.")
-	errNoMasterLink     = protocol.Error("NOMASTERLINK Can't SYNC with a node that follows another itself: follow its master")
+	errNoMasterLink     = protocol.Error("NOMASTERLINK Can't SYNC with a node that is itself a replica: replicate from its master instead")
 	errFollowInCluster  = protocol.Error("ERR REPLICAOF not allowed in cluster mode.")
-	errDoorsOfMember    = protocol.Error("the nodes of a cluster know each other's addresses from when they joined: set it in the file and restart the node")
-	errLogOfMember      = protocol.Error("a node of a cluster begins and ends its log at a start: set it in the file, or as a flag, and restart the node")
-	errSyncInCluster    = protocol.Error("ERR a node of a cluster holds a part of the keys, and feeds no replicas: its partitions have copies of their own")
+	errDoorsOfMember    = protocol.Error("a cluster node cannot change its address at run time: change the configuration and restart the node")
+	errLogOfMember      = protocol.Error("a cluster node cannot enable or disable its WAL at run time: change the configuration and restart the node")
+	errSyncInCluster    = protocol.Error("ERR a cluster node does not support SYNC or PSYNC because it may hold only some partitions")
 	errSyncInMulti      = protocol.Error("ERR SYNC and PSYNC are not allowed inside MULTI")
 	errFewReplicas      = protocol.Error("NOREPLICAS Not enough good replicas to write.")
 	errWaitBehind       = protocol.Error("ERR WAIT cannot be used with replica instances. Please also note that since Redis 4.0 if a replica is configured to be writable (which is not the default) writes to replicas are just local and are not propagated.")
-	errRDBFilter        = protocol.Error("ERR rdb-filter-only: snapshots are sent as a whole")
+	errRDBFilter        = protocol.Error("ERR rdb-filter-only is not supported: only complete snapshots are sent")
 	errHotRuns          = protocol.Error("ERR hotkey tracking session in progress, stop tracking first")
 	errHotStarted       = protocol.Error("ERR hotkey tracking session already in progress")
 	errHotMetrics       = protocol.Error("ERR METRICS parameter is required")
@@ -79,9 +79,9 @@ const (
 	errMigrateConnect   = protocol.Error("IOERR error or timeout connecting to the client")
 	errMigrateWrite     = protocol.Error("IOERR error or timeout writing to target instance")
 	errMigrateRead      = protocol.Error("IOERR error or timeout reading from target instance")
-	errMigrateBusy      = protocol.Error("IOERR the key was changed again and again on its way, and is on both sides now: MIGRATE it once more with REPLACE")
-	errMigrateInCluster = protocol.Error("ERR MIGRATE is not for a cluster: partitions move automatically when nodes join and leave")
-	errModule           = protocol.Error("ERR modules are C libraries of Redis and cannot be loaded here: do without, or keep a Redis for what needs them")
+	errMigrateBusy      = protocol.Error("IOERR the key kept changing during the migration and now exists on both servers: retry MIGRATE with REPLACE")
+	errMigrateInCluster = protocol.Error("ERR MIGRATE is not supported in a cluster: partitions move automatically when nodes join and leave")
+	errModule           = protocol.Error("ERR modules are not supported: cached cannot load Redis C libraries")
 	errNoAOF            = protocol.Error("ERR WAITAOF cannot be used when numlocal is set but appendonly is disabled.")
 )
 
@@ -95,7 +95,7 @@ const (
 
 // errNotAllowed answers who connects from an address that a port's list does not name.
 func errNotAllowed(setting string) error {
-	return protocol.Errorf("DENIED your address is not among those that may connect to this port: add it by CONFIG SET %s", setting)
+	return protocol.Errorf("DENIED your address is not allowed to connect to this port: add it with CONFIG SET %s", setting)
 }
 
 // errDisk gives a fault of persistence its text. The node's log has the reasons.
@@ -126,9 +126,9 @@ func errMigrateRefused(text []byte) error {
 // errNotUpgraded names the nodes that do not know a command, or the options that it came with.
 func errNotUpgraded(cmd *command.Command, older []string) error {
 	if len(older) == 0 {
-		return protocol.Errorf("ERR the cluster is being upgraded: '%s' can be used so in a moment", cmd.FullName())
+		return protocol.Errorf("ERR the cluster is finishing an upgrade: retry '%s' in a moment", cmd.FullName())
 	}
-	return protocol.Errorf("ERR not all nodes of the cluster know this use of '%s': upgrade %s first", cmd.FullName(), strings.Join(older, ", "))
+	return protocol.Errorf("ERR some cluster nodes do not support this form of '%s': upgrade %s first", cmd.FullName(), strings.Join(older, ", "))
 }
 
 // errACL gives a refused change of users its code; the text is Redis's already.
@@ -251,7 +251,7 @@ const (
 )
 
 // errQueue is why a connection is closed that watches or queues more than it may send.
-var errQueue = errors.New("server: what WATCH and MULTI gathered is over client-query-buffer-limit")
+var errQueue = errors.New("server: watched keys and queued commands exceed client-query-buffer-limit")
 
 func errExecRefused(why error) error {
 	return protocol.Errorf("EXECABORT Transaction discarded because of: %s", strings.TrimPrefix(why.Error(), "ERR "))
@@ -276,14 +276,14 @@ const (
 	errScriptNoCluster = protocol.Error("ERR Can not run script on cluster, 'no-cluster' flag is set.")
 	errScriptStale     = protocol.Error("ERR Can not execute the command on a stale replica")
 	errScriptForbid    = protocol.Error("ERR This Redis command is not allowed from script")
-	errScriptDebug     = protocol.Error("ERR SCRIPT DEBUG is not supported: a debugger that stops a script would stop the node; try the script with redis.log and redis.breakpoint() removed")
+	errScriptDebug     = protocol.Error("ERR SCRIPT DEBUG is not supported because pausing a script would block the node; remove redis.breakpoint() and debug with redis.log")
 	errScriptDebugMode = protocol.Error("ERR Use SCRIPT DEBUG YES/SYNC/NO")
 	errFlushMode       = protocol.Error("ERR SCRIPT FLUSH only support SYNC|ASYNC option")
 	errFuncFlushMode   = protocol.Error("ERR FUNCTION FLUSH only supports SYNC|ASYNC option")
 	errUndeclared      = protocol.Error("ERR Script attempted to access a key that it did not declare")
-	errExecForeign     = protocol.Error("ERR The command may touch keys of other slots than the transaction's: not allowed within EXEC in a cluster")
-	errReloadPast      = protocol.Error("ERR DEBUG RELOAD is not allowed in a cluster: what it reads would be past the log that all replicas follow")
-	errScriptForeign   = protocol.Error("ERR Script attempted to access a key outside of the slot of those that it was given")
+	errExecForeign     = protocol.Error("ERR The command may access keys outside the slots of the transaction, which is not allowed within EXEC in a cluster")
+	errReloadPast      = protocol.Error("ERR DEBUG RELOAD is not allowed in a cluster because it would bypass replication")
+	errScriptForeign   = protocol.Error("ERR Script attempted to access a key outside of the slot of its declared keys")
 	errScriptSlots     = protocol.Error("ERR Script attempted to access keys that do not hash to the same slot")
 	errBadKeys         = protocol.Error("ERR Bad number of keys provided")
 	errNoLibrary       = protocol.Error("ERR Library not found")
@@ -305,9 +305,9 @@ func errFunctionArgument(word []byte) error {
 const (
 	errNoCluster       = protocol.Error("ERR This instance has cluster support disabled")
 	errClusterDown     = protocol.Error("CLUSTERDOWN Hash slot not served: its partition has no leader")
-	errOutside         = protocol.Error("CLUSTERDOWN This node is not a member of its cluster yet, so that it does not know what is agreed upon there; /readyz and its log tell why")
-	errNotInForce      = protocol.Error("what the cluster agreed upon is not in force here yet")
-	errCutOff          = protocol.Error("no majority of the cluster is reached from here")
+	errOutside         = protocol.Error("CLUSTERDOWN This node is not a member of its cluster yet; see /readyz or the server log for the reason")
+	errNotInForce      = protocol.Error("the cluster configuration has not been applied on this node yet")
+	errCutOff          = protocol.Error("this node cannot reach a majority of the cluster")
 	errSelectInCluster = protocol.Error("ERR SELECT is not allowed in cluster mode")
 	errSlotWord        = protocol.Error("ERR Invalid or out of range slot")
 	errSlotMetric      = protocol.Error("ERR Unrecognized sort metric for ORDERBY.")
@@ -317,7 +317,7 @@ const (
 	errSlotOrCount     = protocol.Error("ERR Invalid slot or number of keys")
 	errNotMaster       = protocol.Error("ERR The specified node is not a master")
 	errConsistency     = protocol.Error("ERR CLIENT CONSISTENCY must be LINEARIZABLE, LEASE, LOCAL or BOUNDED milliseconds")
-	errBound           = protocol.Error("ERR the bound of CLIENT CONSISTENCY BOUNDED is not a number of milliseconds from 1 to 86400000")
+	errBound           = protocol.Error("ERR CLIENT CONSISTENCY BOUNDED requires a number of milliseconds from 1 to 86400000")
 )
 
 // What to do instead of what CLUSTER does in Redis.
@@ -325,12 +325,12 @@ const (
 	insteadJoin   = "a node joins automatically when it is started with --join HOST:BUSPORT"
 	insteadSlots  = "slots are spread over the nodes automatically"
 	insteadMove   = "slots move automatically when a node joins or leaves, and stay readable and writable meanwhile"
-	insteadDrain  = "leaders change automatically; to have a node lead nothing, run: cached drain NODE"
-	insteadRemove = "a node that is gone for good is taken out by: cached remove NODE"
-	insteadCopies = "replicas are placed automatically; --replicas says how many"
-	insteadEpoch  = "epochs are given by the cluster itself"
-	insteadReset  = "a node leaves by: cached remove NODE; an empty dir makes it a new one"
-	insteadFile   = "what a node knows is kept in its dir whenever it changes"
+	insteadDrain  = "leaders change automatically; to move all leaders off a node, run: cached drain NODE"
+	insteadRemove = "to remove a node permanently, run: cached remove NODE"
+	insteadCopies = "replicas are placed automatically; --replicas sets their number"
+	insteadEpoch  = "the cluster assigns epochs automatically"
+	insteadReset  = "to reset a node, run cached remove NODE and restart it with an empty dir"
+	insteadFile   = "cluster state is saved to dir automatically on every change"
 )
 
 func errInstead(subcommand, instead string) error {
@@ -345,57 +345,58 @@ func errUnknownNode(id []byte) error { return protocol.Errorf("ERR Unknown node 
 
 // Texts about nodes of a cluster.
 const (
-	errAlone     = protocol.Error("ERR this node is alone, in no cluster: begin one by cached --cluster-enabled yes, join one by cached --join HOST:BUSPORT")
+	errAlone     = protocol.Error("ERR this node is alone (standalone mode): create a cluster with cached --cluster-enabled yes, or join one with cached --join HOST:BUSPORT")
 	errLeaving   = protocol.Error("leaving")
-	errNodeAlive = protocol.Error("ERR that node answers, so it is not dead: stop it first, or remove it without DEAD, which moves its copies away before")
-	errSecretSet = protocol.Error("ERR this cluster's secret was set by its owner: change cluster-secret on all nodes, first to \"NEW PRESENT\", then to NEW")
+	errNodeAlive = protocol.Error("ERR that node is still responding, so it is not dead: stop it first, or remove it without DEAD to drain its replicas")
+	errSecretSet = protocol.Error("ERR this cluster uses a configured secret: set cluster-secret on all nodes, first to \"NEW CURRENT\", then to NEW")
 )
 
 // errNode tells what the cluster said.
 func errNode(err error) error {
 	switch {
 	case errors.Is(err, meta.ErrNoNode):
-		return protocol.Errorf("ERR no such node in the cluster (%s): NODE LIST and `cached nodes` tell their names", err)
+		return protocol.Errorf("ERR no such node in the cluster (%s): list the nodes with NODE LIST or `cached nodes`", err)
 	case errors.Is(err, cluster.ErrNotLeader):
-		return protocol.Errorf("CLUSTERDOWN the meta group has no leader, so that nothing about nodes can change: start its voters again; `cached status` names them, `cached recover` is for when they are lost for good")
+		return protocol.Errorf("CLUSTERDOWN the metadata group has no leader, so membership cannot change: restart the voters that " +
+			"`cached status` lists, or run `cached recover` if they are permanently lost")
 	case errors.Is(err, cluster.ErrUnknown), errors.Is(err, cluster.ErrUnsent):
-		return protocol.Errorf("UNKNOWNOUTCOME the change may be done or not: look with `cached status` (%s)", err)
+		return protocol.Errorf("UNKNOWNOUTCOME the change may or may not have been applied: check with `cached status` (%s)", err)
 	}
 	return protocol.Errorf("ERR %s", err)
 }
 
 // Texts about changes that all nodes of a cluster make together.
 const (
-	errNobodyDecides   = protocol.Error("CLUSTERDOWN The nodes that decide for the cluster cannot be reached; nothing was changed")
-	errOlderNodes      = protocol.Error("ERR QUOTA and POLICY are off until all nodes of the cluster know of them: some are of an older release")
-	errMirrorFeature   = protocol.Error("ERR mirrors are off until all nodes of the cluster know of them: some are of an older release")
-	errMirrorAddress   = protocol.Error("ERR a mirror needs the address of a node of the other cluster, or several: host:port,host:port, of the ports for clients")
-	errMirrorPrefixes  = protocol.Error("ERR say which keys are to be mirrored: PREFIX, once for each prefix, 64 at most")
-	errMirrorName      = protocol.Error("ERR the name of a mirror is a word of up to 64 letters, digits, dots, dashes and underscores")
-	errMirrorCount     = protocol.Error("ERR a cluster has 16 mirrors at most: end one by MIRROR DEL")
-	errNoMirror        = protocol.Error("ERR there is no mirror of that name: MIRROR LIST tells all")
-	errUnknownDecision = protocol.Error("UNKNOWNOUTCOME The change may have been made, or may still be: who decides for the cluster was lost before it answered")
+	errNobodyDecides   = protocol.Error("CLUSTERDOWN The metadata group has no reachable leader; nothing was changed")
+	errOlderNodes      = protocol.Error("ERR QUOTA and POLICY are unavailable while some nodes run an older release: upgrade all nodes first")
+	errMirrorFeature   = protocol.Error("ERR mirrors are unavailable while some nodes run an older release: upgrade all nodes first")
+	errMirrorAddress   = protocol.Error("ERR a mirror needs the client address of at least one node of the target cluster: host:port[,host:port ...]")
+	errMirrorPrefixes  = protocol.Error("ERR a mirror needs 1 to 64 PREFIX arguments")
+	errMirrorName      = protocol.Error("ERR a mirror name must consist of 1 to 64 letters, digits, dots, dashes or underscores")
+	errMirrorCount     = protocol.Error("ERR the limit of 16 mirrors has been reached: remove one with MIRROR DEL")
+	errNoMirror        = protocol.Error("ERR no such mirror: see MIRROR LIST")
+	errUnknownDecision = protocol.Error("UNKNOWNOUTCOME The change may have been applied, or may still be: the leader of the metadata group was lost before it replied")
 )
 
 // Texts about backups.
 const (
-	errNoPartition = protocol.Error("ERR there is no such partition: BACKUP SHARED tells how many there are")
-	errCopyWaits   = protocol.Error("NOCOPY another snapshot of the keys is being written: begin when that is done")
-	errNoCopy      = protocol.Error("NOCOPY there is no such copy: it was read to its end, or by nobody for 30 s, or its node was restarted")
+	errNoPartition = protocol.Error("ERR no such partition: BACKUP SHARED returns the number of partitions")
+	errCopyWaits   = protocol.Error("NOCOPY another snapshot is in progress: retry when it has finished")
+	errNoCopy      = protocol.Error("NOCOPY no such snapshot: it was fully read, it was idle for 30 s, or its node restarted")
 )
 
 func errNobodyCopies(p int) error {
-	return protocol.Errorf("CLUSTERDOWN partition %d has no leader that can copy it now", p)
+	return protocol.Errorf("CLUSTERDOWN partition %d has no leader available to take a snapshot", p)
 }
 
 // errCopyLost is of a node that has not answered.
 func errCopyLost(node cluster.NodeID, err error) error {
-	return protocol.Errorf("CLUSTERDOWN node %s has not answered, which copies the partition (%s)", node, err)
+	return protocol.Errorf("CLUSTERDOWN node %s, which holds the snapshot of the partition, did not reply (%s)", node, err)
 }
 
 // errOlderLeader is of a node whose release knows nothing of backups.
 func errOlderLeader(p int, node cluster.NodeID, release string) error {
-	return protocol.Errorf("OLDRELEASE partition %d is led by node %s, whose release (%s) makes no backups: upgrade that node, or have others lead by `cached drain %s`, and begin again", p, node, release, node)
+	return protocol.Errorf("OLDRELEASE partition %d is led by node %s, whose release (%s) does not support backups: upgrade that node or run `cached drain %s`, then retry", p, node, release, node)
 }
 
 func errCopy(err error) error {
@@ -403,12 +404,12 @@ func errCopy(err error) error {
 	case errors.Is(err, backup.ErrGone):
 		return errNoCopy
 	case errors.Is(err, store.ErrOutrun):
-		return protocol.Error("NOCOPY the copy was given up: its keys are changed faster than it is read, and what had to be kept of them outgrew its bound; begin again when there is less to do, or read faster")
+		return protocol.Error("NOCOPY the snapshot was aborted because concurrent writes filled its copy-on-write buffer: retry under a lower write load, or read faster")
 	}
-	return protocol.Errorf("NOCOPY the copy was given up: %s", err)
+	return protocol.Errorf("NOCOPY the snapshot was aborted: %s", err)
 }
 
 // errParts tells that the keyspace could not be made in which commands combine keys of several partitions.
 func errParts(err error) protocol.Error {
-	return protocol.Errorf("ERR keys of several partitions cannot be brought together: %v", err)
+	return protocol.Errorf("ERR cannot gather keys from multiple partitions: %v", err)
 }

@@ -37,7 +37,7 @@ func TestQueuesThatThePolicyMayEvictAreWarnedOfOnce(t *testing.T) {
 	warned := func(want int) {
 		t.Helper()
 		srv.warnOfQueues()
-		if got := strings.Count(log.String(), "lists or streams"); got != want {
+		if got := strings.Count(log.String(), "lists and streams"); got != want {
 			t.Errorf("%d warnings, want %d: %s", got, want, &log)
 		}
 	}

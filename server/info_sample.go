@@ -65,7 +65,7 @@ func (srv *Server) warnOfQueues() {
 	if !srv.ks.Queues() || srv.ks.MaxMemory() == 0 || !strings.HasPrefix(policy, "allkeys-") {
 		return
 	}
-	srv.warnOnce("lists or streams are stored, and the policy may evict them when memory is full; "+
-		"if they are queues, choose a volatile- policy and give the other keys a time to live, or noeviction",
+	srv.warnOnce("the eviction policy can evict lists and streams when memory is full; if you use them as queues, "+
+		"choose noeviction, or a volatile-* policy with a TTL on all other keys",
 		"maxmemory-policy", policy)
 }

@@ -47,7 +47,7 @@ func (srv *Server) refusalAt(port string) func(from netip.Addr) []byte {
 			return nil
 		}
 		if n := srv.rejected.kept.Failed(from, time.Now()); n > 0 {
-			srv.logger.Warn("a client was refused by its address; an address is logged once a minute at most",
+			srv.logger.Warn("refused a client whose address is not allowed (logged at most once per minute per address)",
 				"client", from.String(), "list", allowSettings[port], "refused_since_last_line", n)
 		}
 		return text

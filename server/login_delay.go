@@ -71,7 +71,7 @@ func (srv *Server) loginFailed(remote, name string) {
 	if srv.users.Lookup(name) == nil {
 		name = "(unknown)"
 	}
-	srv.logger.Warn("a login failed; an address is logged once a minute at most", "client", remote, "user", name, "failed_since_last_line", n)
+	srv.logger.Warn("authentication failed (logged at most once per minute per address)", "client", remote, "user", name, "failed_since_last_line", n)
 }
 
 // guardHandshakes has failed TLS handshakes counted, logged and slowed down.
@@ -80,7 +80,7 @@ func (srv *Server) guardHandshakes(o *network.Options) {
 	o.HandshakeDelay = func(from netip.Addr) time.Duration { return l.Delay(from, time.Now()) }
 	o.HandshakeFailed = func(from netip.Addr, err error) {
 		if n := l.Failed(from, time.Now()); n > 0 {
-			srv.logger.Warn("a TLS client was refused, or refused this server's certificate; an address is logged once a minute at most",
+			srv.logger.Warn("TLS handshake with a client failed (logged at most once per minute per address)",
 				"client", from.String(), "err", err, "failed_since_last_line", n)
 		}
 	}

@@ -106,7 +106,7 @@ func (srv *Server) replicateFrom(host string, port int) (already bool, err error
 	f.halted.Store(false)
 	f.name(host, port)
 	f.put(replicate.Follow(srv.linkOptions(), f.lastPosition))
-	srv.logger.Warn("following a master: what this node holds gives way to what the master has", "master", f.master())
+	srv.logger.Warn("replicating from a master; its data will replace the data on this node", "master", f.master())
 	return false, srv.config.Put("replicaof", host, strconv.Itoa(port))
 }
 
@@ -143,7 +143,7 @@ func (srv *Server) promote() error {
 	if n := f.faults.Load(); n > 0 || loading {
 		log = srv.logger.Error
 	}
-	log("following no longer: this node takes writes", "master", f.master(), "offset", at.Offset,
+	log("replication stopped; this node now accepts writes", "master", f.master(), "offset", at.Offset,
 		"failed_commands", f.faults.Load(), "snapshot_cut_off", loading)
 	return srv.config.Put("replicaof", "no", "one")
 }
@@ -227,7 +227,7 @@ func (f *masterLink) Replay(in io.Reader) (whole int64, err error) {
 	limits := protocol.Limits{MaxBulk: int(max(f.srv.config.Int("proto-max-bulk-len"), mostOfMaster))}
 	whole, err = replicate.Replay(bufio.NewReaderSize(in, 1<<20), &limits, f.applyAll)
 	if n := f.faults.Load() - f.leftOut.Load(); err == nil && n > 0 {
-		err = fmt.Errorf("%d commands failed, the last one %s; nothing is served without them", n, *f.fault.Load())
+		err = fmt.Errorf("%d commands failed during replay, so the data is incomplete; last failure: %s", n, *f.fault.Load())
 	}
 	return whole, err
 }
@@ -272,9 +272,9 @@ func (f *masterLink) limitMemory() error {
 	}
 	bound := srv.ks.MaxMemory()
 	if over > bound/beyondShare {
-		return fmt.Errorf("server: what the master has does not fit: %d bytes over maxmemory %d; raise maxmemory, or set replica-ignore-maxmemory no to evict here", over, bound)
+		return fmt.Errorf("server: the master's data does not fit: %d bytes over maxmemory %d; raise maxmemory, or set replica-ignore-maxmemory no to evict on this node", over, bound)
 	}
-	srv.warnOnce("the master's data takes more than maxmemory here; up to a tenth more is taken, then the link ends")
+	srv.warnOnce("the master's data exceeds maxmemory on this node; replication stops if the excess passes 10 percent")
 	return nil
 }
 
@@ -284,7 +284,7 @@ const beyondShare = 10
 // Apply runs what the master has run: several commands at one instant.
 func (f *masterLink) Apply(db int, commands [][][]byte) error {
 	if f.halted.Load() {
-		return fmt.Errorf("server: a command of the master failed, and nothing is applied behind it: %s: REPLICAOF begins anew", *f.fault.Load())
+		return fmt.Errorf("server: replication stopped because a command from the master failed: %s; run REPLICAOF again to resync", *f.fault.Load())
 	}
 	if err := f.limitMemory(); err != nil {
 		return err
@@ -319,5 +319,5 @@ func (f *masterLink) applyAll(db int, commands [][][]byte) error {
 }
 
 func (f *masterLink) beyond(db int) error {
-	return fmt.Errorf("server: the master writes to database %d, and the node has %d (directive databases)", db, f.srv.ks.Databases())
+	return fmt.Errorf("server: the master writes to database %d, but this node has only %d: raise the databases setting", db, f.srv.ks.Databases())
 }

@@ -61,7 +61,7 @@ func (f *masterLink) unknown(args [][]byte, why error) error {
 		f.noteFault(args, why.Error())
 		return nil
 	}
-	return fmt.Errorf("%w: %s: %w; without it this node is no copy: REPLICAOF NO ONE and again copies all values anew, replica-skip-unknown-commands yes goes on without it", replicate.ErrUnread, shown(args), why)
+	return fmt.Errorf("%w: %s: %w; run REPLICAOF NO ONE and then REPLICAOF again for a full resync, or set replica-skip-unknown-commands yes to skip the command and let the data diverge", replicate.ErrUnread, shown(args), why)
 }
 
 // applyRecord applies a record of a cached's journal, just as it was applied there.
@@ -145,7 +145,7 @@ func (f *masterLink) applyCommand(args [][]byte, tx *engine.Tx) {
 		f.applyOwn(cmd, args)
 		return
 	case cmd.Flags&(command.Write|command.MayReplicate) == 0:
-		f.noteFault(args, "the command is no write")
+		f.noteFault(args, "not a write command")
 		return
 	}
 	now := time.Now().UnixMilli()
@@ -209,7 +209,7 @@ func (f *masterLink) reply() string {
 // channels need no client.
 func (f *masterLink) applyOwn(cmd *command.Command, args [][]byte) {
 	if cmd.Flags&(command.Write|command.MayReplicate) == 0 && cmd.Group != "scripting" && cmd.FullName() != "select" {
-		f.noteFault(args, "the command is no write")
+		f.noteFault(args, "not a write command")
 		return
 	}
 	c := f.call
@@ -223,7 +223,7 @@ func (f *masterLink) applyOwn(cmd *command.Command, args [][]byte) {
 		f.call.DB.Select(min(max(db, 0), f.srv.ks.Databases()-1))
 		return
 	case cmd.Is(command.NoMandatoryKeys):
-		f.noteFault(args, "scripts are not run for a master: it has to send their effects, which Redis does since version 5")
+		f.noteFault(args, "scripts from a master are not executed: the master must replicate their effects, as Redis 5 and later do")
 		return
 	}
 	f.sess.runOwn(f.srv.locals[cmd.ID()].run, &c)
@@ -239,7 +239,7 @@ func (f *masterLink) noteFault(args [][]byte, why string) {
 	f.fault.Store(&text)
 	n := f.faults.Add(1)
 	if n <= loudFaults || n%loudFaults == 0 {
-		f.srv.logger.Error("a command of the master failed here: this node is not a copy of it any more",
+		f.srv.logger.Error("a command from the master failed; this replica has diverged",
 			"command", shown(args), "err", why, "failed_so_far", n)
 	}
 	if f.srv.config.String("propagation-error-behavior") != "ignore" {

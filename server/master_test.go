@@ -109,7 +109,7 @@ func TestAHalfUnderstoodTransactionIsNotRepeated(t *testing.T) {
 	}
 	eventually(t, "the link ends for good", func() bool {
 		why := follows.master.current().Figures().Broken
-		return why != nil && strings.Contains(why.Error(), "REPLICAOF begins anew")
+		return why != nil && strings.Contains(why.Error(), "run REPLICAOF again to resync")
 	})
 	replica.expect("GET n", "1")
 }

@@ -91,7 +91,7 @@ func (srv *Server) adoptSync() error {
 // warnOfSave tells that save points do nothing in a cluster.
 func (srv *Server) warnOfSave() error {
 	if srv.shards != nil && len(srv.config.SaveRules()) > 0 && srv.config.AdoptedSavePoints() == "" {
-		srv.logger.Warn("save does nothing in a cluster: appendonly yes has each node keep what it holds, and BGSAVE writes a file to take elsewhere",
+		srv.logger.Warn("save has no effect in a cluster: use appendonly yes for persistence, or BGSAVE to export a snapshot",
 			"save", srv.config.String("save"))
 	}
 	return nil
@@ -103,7 +103,7 @@ func (srv *Server) savesAtEnd() bool {
 		return false
 	}
 	if srv.scripts.torn.Load() {
-		srv.logger.Error("a script had written and did not end in time: the last snapshot stays as it is, without the changes since", "file", srv.disk.SnapshotPath())
+		srv.logger.Error("skipping the final snapshot because a script that had written data did not finish in time; changes since the last snapshot are not saved", "file", srv.disk.SnapshotPath())
 		return false
 	}
 	return true

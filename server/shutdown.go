@@ -116,7 +116,7 @@ func (srv *Server) end(now, force bool, save int32) {
 	srv.shutdown.once.Do(func() {
 		srv.shutdown.save.Store(save)
 		srv.shutdown.force.Store(force)
-		srv.logger.Info("a client asked for shutdown")
+		srv.logger.Info("shutdown requested by a client")
 		srv.shutdown.now.Store(now)
 		close(srv.shutdown.done)
 	})

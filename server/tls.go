@@ -43,7 +43,7 @@ func authorities(cfg *config.Config) (*x509.CertPool, error) {
 		return nil, err
 	}
 	if !found {
-		return nil, errors.New("server: certificates of others are to be checked (tls-auth-clients, tls-cluster, tls-replication), and neither tls-ca-cert-file nor tls-ca-cert-dir names who signs them")
+		return nil, errors.New("server: tls-auth-clients, tls-cluster and tls-replication need a CA to verify peers: set tls-ca-cert-file or tls-ca-cert-dir")
 	}
 	return pool, nil
 }

@@ -39,7 +39,7 @@ func (srv *Server) openUsers() (err error) {
 	srv.refusals.SetMax(int(srv.config.Int("acllog-max-len")))
 	for _, u := range srv.users.List() {
 		if !u.Rules().Enabled() {
-			srv.logger.Info("a user is off: nobody can log in as it", "user", u.Name())
+			srv.logger.Info("ACL user is disabled and cannot log in", "user", u.Name())
 		}
 	}
 	return err
@@ -75,7 +75,7 @@ func usersOf(cfg *config.Config, table *command.Table, keys *atrest.Ring) (*acl.
 	if file != "" {
 		if _, err := users.Load(file, keys); err != nil {
 			if errors.Is(err, fs.ErrNotExist) {
-				err = fmt.Errorf("%w; make the file (an empty one has the default user alone), or name another by aclfile", err)
+				err = fmt.Errorf("%w; create the file (an empty file defines only the default user), or set aclfile to another path", err)
 			}
 			return users, fmt.Errorf("aclfile: %w", err)
 		}
@@ -96,7 +96,7 @@ func passwordUnused(file string) string {
 	if file != "" {
 		where = "the aclfile " + file
 	}
-	return "requirepass has no effect: " + where + " decides about the default user, who needs no password there; give it one by a line `user default on >PASSWORD ~* &* +@all`, or none to log in by `user default off`"
+	return "requirepass has no effect: " + where + " defines the default user without a password; set one with `user default on >PASSWORD ~* &* +@all`, or disable the user with `user default off`"
 }
 
 // aclFile is where the users are kept, "" for nowhere.

@@ -189,7 +189,7 @@ func TestATornEndIsCutOffAndDamageIsRefused(t *testing.T) {
 		if err != nil || n < 99 || n > 100 {
 			t.Errorf("%d elements (%v)", n, err)
 		}
-		logs(t, p, "torn and was cut off")
+		logs(t, p, "discarded an incomplete record")
 		must(t, c, "RPUSH", "l", "more")
 		if err := p.Stop(time.Minute); err != nil {
 			t.Fatal(err)

@@ -86,7 +86,7 @@ func TestTheSingleFileOfOldRedisIsReadToItsTornEnd(t *testing.T) {
 	}
 	p, c := again(t, logged(dir)...)
 	sameContent(t, content(t, c), want)
-	logs(t, p, "torn")
+	logs(t, p, "incomplete command")
 	p.Kill()
 	_, c = again(t, logged(dir)...)
 	sameContent(t, content(t, c), want)

@@ -406,7 +406,7 @@ func TestAReplicaThatIsNoCachedIsNotGivenWhatItDoesNotKnow(t *testing.T) {
 	linked(t, theirs)
 	must(t, c, "HEXPIRE", "h", "1000", "FIELDS", "1", "a")
 	for range looks {
-		if number(t, theirs, "replication", "master_link_status") == "down" && strings.Contains(master.Log(), "only cached knows") {
+		if number(t, theirs, "replication", "master_link_status") == "down" && strings.Contains(master.Log(), "not a cached node") {
 			return
 		}
 		time.Sleep(10 * time.Millisecond)

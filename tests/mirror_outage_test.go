@@ -327,7 +327,7 @@ func TestAClusterHasSixteenMirrorsAtMost(t *testing.T) {
 	for i := range 15 {
 		says(t, l.home, add(i), "OK")
 	}
-	says(t, l.home, add(15), "(error) ERR a cluster has 16 mirrors at most: end one by MIRROR DEL", add(0), "OK")
+	says(t, l.home, add(15), "(error) ERR the limit of 16 mirrors has been reached: remove one with MIRROR DEL", add(0), "OK")
 }
 
 // The user that docs/mirrors.md makes can take copies, and cannot have keys copied elsewhere.

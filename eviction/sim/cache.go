@@ -57,7 +57,7 @@ func ratio(a, b int64) float64 {
 // Play runs a trace through an empty cache.
 func Play(t *Trace, s Setup) (Result, error) {
 	if s.Capacity <= 0 {
-		return Result{}, fmt.Errorf("a cache of size %d holds nothing", s.Capacity)
+		return Result{}, fmt.Errorf("cache size %d is too small", s.Capacity)
 	}
 	if s.Policy == Belady {
 		return playBelady(t, s), nil

@@ -47,7 +47,7 @@ func newCanvas(form string, width, height float64) (canvas, error) {
 	case "png":
 		return newPNG(width, height)
 	}
-	return nil, fmt.Errorf("a plot is svg or png, not %q", form)
+	return nil, fmt.Errorf("the plot format must be svg or png, not %q", form)
 }
 
 // svg collects elements as text.

@@ -57,5 +57,5 @@ func ExampleParseSizes() {
 	fmt.Println(err)
 	// Output:
 	// [10% 1mb] false true <nil>
-	// size "much" is none; write 1% (of the keys), 5000 (values) or 8mb
+	// invalid size "much"; use a form such as 1% (of the keys), 5000 (entries) or 8mb
 }

@@ -39,7 +39,7 @@ func Policies() []string { return append(eviction.Names(), Belady) }
 func (p Plan) Check() error {
 	for _, name := range p.Policies {
 		if !slices.Contains(Policies(), name) {
-			return fmt.Errorf("no policy %q; there are %s", name, strings.Join(Policies(), ", "))
+			return fmt.Errorf("no policy %q; choose one of %s", name, strings.Join(Policies(), ", "))
 		}
 	}
 	return nil

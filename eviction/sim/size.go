@@ -62,7 +62,7 @@ func parseSize(text string) (Size, error) {
 	}
 	n, err := strconv.ParseFloat(digits, 64)
 	if err != nil || !(n > 0) || math.IsInf(n, 0) {
-		return Size{}, fmt.Errorf("size %q is none; write 1%% (of the keys), 5000 (values) or 8mb", text)
+		return Size{}, fmt.Errorf("invalid size %q; use a form such as 1%% (of the keys), 5000 (entries) or 8mb", text)
 	}
 	s.n = n
 	return s, nil

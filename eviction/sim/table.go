@@ -67,7 +67,7 @@ func named(fields [][]byte) (c columns, header bool, err error) {
 		return c, false, nil
 	}
 	if i := slices.IndexFunc(titles, func(title string) bool { return strings.Contains(title, "size") }); c.size < 0 && i >= 0 {
-		return c, true, fmt.Errorf("column %q: a column of sizes is called size, and has bytes", fields[i])
+		return c, true, fmt.Errorf("column %q: the size column must be named size and contain bytes", fields[i])
 	}
 	return c, true, nil
 }
@@ -79,7 +79,7 @@ func (t *table) line(b *builder, line []byte) error {
 	}
 	if t.sep == 0 && len(b.trace.Keys) == 1 {
 		if other, _, err := newTable(line, strings.ReplaceAll(b.separators, " ", "")); err == nil && other.sep != 0 {
-			return errors.New("it has columns, and the first line has none: remove that one, or put keys in quotes")
+			return errors.New("this line has columns but the first line does not: remove the first line, or put keys in quotes")
 		}
 	}
 	key := cell(fields, t.key)
@@ -87,10 +87,10 @@ func (t *table) line(b *builder, line []byte) error {
 		if len(bytes.Join(fields, nil)) == 0 {
 			return nil // an empty row of a spreadsheet
 		}
-		return errors.New("there is no key")
+		return errors.New("missing key")
 	}
 	if spoilt(key) {
-		return fmt.Errorf("key %q is what a spreadsheet leaves of a long number: have it keep the column as text", key)
+		return fmt.Errorf("key %q looks like a long number rounded by a spreadsheet: format the column as text and export it again", key)
 	}
 	size, ttl := uint32(1), uint32(0)
 	if t.size >= 0 {
@@ -177,14 +177,14 @@ func quoted(line []byte) (field, rest []byte, err error) {
 			return line[1:i], line[i+1:], nil
 		}
 	}
-	return nil, nil, errors.New(`a quote is not closed; a key that begins with one is written as """key"`)
+	return nil, nil, errors.New(`unclosed quote; write a key that starts with a quote as """key"`)
 }
 
 // number reads a whole number. Programs that keep numbers as fractions write 100.0, some of
 // them with a comma. Three digits behind it may be thousands.
 func number(what string, field []byte) (uint32, error) {
 	if len(field) == 0 {
-		return 0, fmt.Errorf("there is no %s: columns are key,size,ttl,op, or a line is a key, in quotes if it has blanks or commas", what)
+		return 0, fmt.Errorf("missing %s: each line must be key,size,ttl,op or a single key, quoted if it contains spaces or commas", what)
 	}
 	n, err := strconv.ParseUint(string(field), 10, 32)
 	if i := bytes.IndexAny(field, ".,"); err != nil && i > 0 && len(field)-i <= 3 && len(bytes.Trim(field[i+1:], "0")) == 0 {

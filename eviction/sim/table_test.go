@@ -69,16 +69,16 @@ func TestAKeyCalledKeyIsNoHeader(t *testing.T) {
 
 func TestReadRefusesWhatWouldBeMisread(t *testing.T) {
 	for text, want := range map[string]string{
-		"Requests of March,,\nkey,size\na,1\n": "line 1: there is no size",
-		"```\nkey,size\na,1\n```\n":            "line 2: it has columns, and the first line has none",
-		"\"a\nb\",1\nc,1\n":                    "line 2: it has columns",
+		"Requests of March,,\nkey,size\na,1\n": "line 1: missing size",
+		"```\nkey,size\na,1\n```\n":            "line 2: this line has columns but the first line does not",
+		"\"a\nb\",1\nc,1\n":                    "line 2: this line has columns",
 		"a;1\u00a0000\nb;1\n":                  `line 1: size "1\u00a0000"`,
-		"windows 7\nweather\n":                 "line 2: there is no size",
+		"windows 7\nweather\n":                 "line 2: missing size",
 		"a,1\nb,\"1,234\"\n":                   `line 2: size "1,234"`,
 		"a;1,000\nb;1\n":                       `line 1: size "1,000"`,
-		"a,1\n,5\n":                            "line 2: there is no key",
-		"a,1\n1.23457E+17,5\n":                 "line 2: key \"1.23457E+17\" is what a spreadsheet leaves",
-		"a,1\n\"b,5\n":                         "line 2: a quote is not closed",
+		"a,1\n,5\n":                            "line 2: missing key",
+		"a,1\n1.23457E+17,5\n":                 "line 2: key \"1.23457E+17\" looks like a long number rounded by a spreadsheet",
+		"a,1\n\"b,5\n":                         "line 2: unclosed quote",
 		"a,1,1,smembers\n":                     `op "smembers"`,
 		"key,Size (KB)\na,1\n":                 `line 1: column "Size (KB)"`,
 		"PK\x03\x04 and so on":                 "save the sheet as CSV",

@@ -19,13 +19,13 @@ func text(r io.Reader) (*bufio.Reader, error) {
 	case bytes.HasPrefix(head, []byte{0x1f, 0x8b}):
 		z, err := gzip.NewReader(in)
 		if err != nil {
-			return nil, fmt.Errorf("it is not whole: %w", err)
+			return nil, fmt.Errorf("the file is truncated or corrupt: %w", err)
 		}
 		return text(z)
 	case bytes.HasPrefix(head, []byte("PK\x03\x04")):
-		return nil, errors.New("it is a workbook or a zip archive: save the sheet as CSV, or unpack it")
+		return nil, errors.New("the file is a workbook or a zip archive: save the sheet as CSV, or unpack it")
 	case bytes.HasPrefix(head, []byte{0x28, 0xb5, 0x2f, 0xfd}):
-		return nil, errors.New("it is compressed by zstd: unpack it, or use gzip")
+		return nil, errors.New("zstd compression is not supported: unpack it, or use gzip")
 	}
 	return textfile.NewReader(in), nil
 }

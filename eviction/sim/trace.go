@@ -98,7 +98,7 @@ func Read(r io.Reader) (*Trace, error) {
 		return nil, fmt.Errorf("line %d: %w", n+1, err)
 	}
 	if len(b.trace.Keys) == 0 {
-		return nil, errors.New("no requests in it")
+		return nil, errors.New("the trace contains no requests")
 	}
 	b.trace.Distinct = len(b.keys)
 	return b.trace, nil
@@ -186,11 +186,11 @@ func isBlocks(line []byte) bool {
 func (blocks) line(b *builder, line []byte) error {
 	f := bytes.Fields(line)
 	if len(f) < 2 {
-		return fmt.Errorf("%q has no number of blocks", line)
+		return fmt.Errorf("%q is missing the number of blocks", line)
 	}
 	first, err := strconv.ParseUint(string(f[0]), 10, 64)
 	if err != nil {
-		return fmt.Errorf("first block %q is no number", f[0])
+		return fmt.Errorf("first block %q is not a number", f[0])
 	}
 	count, err := strconv.ParseUint(string(f[1]), 10, 64)
 	if err != nil || count > maxBlocks {

@@ -8,7 +8,7 @@ import (
 )
 
 // ErrProtocol is of an answer that is none of the Redis protocol, or that was not expected.
-var ErrProtocol = errors.New("the server's replies are not of the Redis protocol")
+var ErrProtocol = errors.New("the server's replies are not valid RESP")
 
 // Counter counts the replies on one connection.
 type Counter struct {

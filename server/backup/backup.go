@@ -35,7 +35,7 @@ const (
 )
 
 // ErrGone is of a copy that there is not, or not any more.
-var ErrGone = errors.New("backup: no such copy: it was read to its end, or by nobody for 30 s, or the node was restarted")
+var ErrGone = errors.New("backup: no such snapshot: it was fully read, it was idle for 30 s, or the node restarted")
 
 // Mark is what is known of a copy when it begins: what BACKUP BEGIN answers.
 type Mark struct {

@@ -2,4 +2,4 @@ package crosspartition
 
 import "github.com/cachedserver/cached/protocol"
 
-var errTooLong = protocol.Error("ERR the values of this command are too long to be brought together from several partitions")
+var errTooLong = protocol.Error("ERR the values are too large for a cross-partition command: give the keys the same {tag}")

@@ -70,7 +70,7 @@ func (m *Mirror) connect(ctx context.Context, addr string) (*link, error) {
 	return l, nil
 }
 
-var errItself = fmt.Errorf("the mirror leads to this cluster itself")
+var errItself = fmt.Errorf("the mirror's target is this cluster itself")
 
 func (l *link) login(user, password string) error {
 	switch {
@@ -85,7 +85,7 @@ func (l *link) login(user, password string) error {
 // refusal is an error that the other cluster has answered.
 type refusal string
 
-func (r refusal) Error() string { return "it answers: " + string(r) }
+func (r refusal) Error() string { return "the target replied: " + string(r) }
 
 // lasting tells whether the other cluster will never take what it has refused so.
 func (r refusal) lasting() bool {
@@ -198,7 +198,7 @@ func (l *link) read(m *Mirror, what answer, r protocol.Reply) error {
 	switch why := refusal(r.Str); {
 	case r.Kind == protocol.ErrorKind && what == toApply && why.lasting():
 		m.dropped.Add(1)
-		m.o.Logger.Warn("another cluster cannot take a value over", "mirror", m.o.Name, "why", string(why))
+		m.o.Logger.Warn("the mirror's target rejected a value", "mirror", m.o.Name, "why", string(why))
 		return nil
 	case r.Kind == protocol.ErrorKind:
 		return why
@@ -230,4 +230,4 @@ func (l *link) readHello(m *Mirror, r protocol.Reply) error {
 	return nil
 }
 
-var errLostKeys = fmt.Errorf("the other cluster has lost keys, or is another: it gets all again")
+var errLostKeys = fmt.Errorf("the target cluster lost keys or was replaced; resending all keys")

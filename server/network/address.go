@@ -71,13 +71,13 @@ func (d Endpoint) explain(bind string, err error) error {
 	}
 	switch {
 	case errors.Is(err, syscall.EADDRINUSE):
-		return fmt.Errorf("network: port %d of %s is in use by another process: stop it, or choose another port with --%s: %w",
+		return fmt.Errorf("network: port %d on %s is in use by another process: stop it, or choose another port with --%s: %w",
 			d.Port, bind, setting, err)
 	case errors.Is(err, syscall.EACCES):
-		return fmt.Errorf("network: port %d of %s needs more rights: choose one above 1023 with --%s: %w",
+		return fmt.Errorf("network: port %d on %s requires privileges: choose a port above 1023 with --%s: %w",
 			d.Port, bind, setting, err)
 	case isAny(err, unavailable):
-		return fmt.Errorf("network: this machine does not have the bind address %s (write -%s if it may be missing): %w",
+		return fmt.Errorf("network: this machine does not have the bind address %s (use -%s to make it optional): %w",
 			bind, strings.TrimPrefix(bind, "-"), err)
 	}
 	return fmt.Errorf("network: listen at %s port %d: %w", bind, d.Port, err)

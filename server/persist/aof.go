@@ -216,7 +216,7 @@ func (l *AOF) giveBack(rest []byte, next *increment, cut int, err error) {
 	l.buf = append(rest, l.buf...)
 	l.mu.Unlock()
 	if always := l.sync() == SyncAlways; !l.failing.Swap(true) || always { // told once, not each second
-		l.o.Fault(fmt.Errorf("persist: the log cannot be written: %w", err), always)
+		l.o.Fault(fmt.Errorf("persist: cannot write the append-only log: %w", err), always)
 	}
 }
 
@@ -229,7 +229,7 @@ func (l *AOF) fsync() {
 		return
 	}
 	if err := l.file.Sync(); err != nil {
-		l.o.Fault(fmt.Errorf("persist: the log cannot be synced: %w", err), true)
+		l.o.Fault(fmt.Errorf("persist: cannot fsync the append-only log: %w", err), true)
 		return
 	}
 	l.synced.Store(position)
@@ -241,7 +241,7 @@ func (l *AOF) switchTo(next *increment) {
 	defer l.syncing.Unlock()
 	if l.file == nil { // of a log that was just started
 	} else if err := errors.Join(l.file.Sync(), l.file.Close()); err != nil {
-		l.o.Fault(fmt.Errorf("persist: the log cannot be synced: %w", err), true)
+		l.o.Fault(fmt.Errorf("persist: cannot fsync the append-only log: %w", err), true)
 	}
 	l.file, l.good = next, next.head()
 }

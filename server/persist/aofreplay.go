@@ -154,9 +154,9 @@ func (l *AOF) replay(ctx context.Context, r *Recovery, p part, last bool) error 
 	case err != errTorn || !last:
 		return fmt.Errorf("at byte %d of %d: %w", rd.at, rd.size, err)
 	case !r.Torn:
-		return fmt.Errorf("the end is torn, from byte %d of %d on: to cut it off, set aof-load-truncated yes", rd.at, rd.size)
+		return fmt.Errorf("incomplete record at byte %d of %d: set aof-load-truncated yes to discard it", rd.at, rd.size)
 	}
-	r.Warn("the end of the log is torn and was cut off: what comes before is whole", "file", p.name, "at", rd.at, "lost_bytes", rd.size-rd.at)
+	r.Warn("discarded an incomplete record at the end of the append-only log; earlier records are intact", "file", p.name, "at", rd.at, "lost_bytes", rd.size-rd.at)
 	if rd.at == 0 {
 		return f.begin()
 	}
@@ -164,8 +164,8 @@ func (l *AOF) replay(ctx context.Context, r *Recovery, p part, last bool) error 
 }
 
 var (
-	errTorn   = errors.New("the record is cut off")
-	errDamage = errors.New("the record is damaged, and whole ones may follow: the file was changed, or the disk is faulty; restore it, or truncate it there")
+	errTorn   = errors.New("the record is truncated")
+	errDamage = errors.New("the record is corrupt and valid records may follow it; restore the file from a backup, or truncate it at this offset")
 )
 
 // records reads a file of the log.
@@ -191,10 +191,10 @@ func (r *records) magic() error {
 		if string(b[:n]) == aofMagic[:n] {
 			return errTorn
 		}
-		return errors.New("it is no log of cached")
+		return errors.New("not a cached append-only log")
 	}
 	if string(b[:]) != aofMagic {
-		return errors.New("it is no log of cached, or of another version")
+		return errors.New("not a cached append-only log, or an unsupported version")
 	}
 	r.at = int64(head + len(b))
 	return nil

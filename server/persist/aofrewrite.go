@@ -43,7 +43,7 @@ func (l *AOF) Rewrite(ctx context.Context, ks *store.Keyspace, s *Snapshot) (Wri
 		return Written{}, err
 	}
 	if l.Flush(); l.failing.Load() {
-		return Written{}, errors.Join(errors.New("persist: the log cannot be written, so that its files must stay"), os.Remove(s.Path))
+		return Written{}, errors.Join(errors.New("persist: cannot rewrite the append-only log while writes to it are failing"), os.Remove(s.Path))
 	}
 	return done, l.setParts(base, seq, done.Bytes)
 }

@@ -10,10 +10,10 @@ import (
 
 // Errors of Rewrite and of SetAppendOnly.
 var (
-	ErrNoAOF       = errors.New("persist: no append-only file is kept")
+	ErrNoAOF       = errors.New("persist: the append-only file is not enabled")
 	errSwitchedOff = errors.New("persist: the append-only file was switched off")
-	errClosing     = errors.New("the former log is still being closed; try again")
-	errRecovering  = errors.New("the node is reading its files; try again")
+	errClosing     = errors.New("the previous append-only log is still being closed; retry shortly")
+	errRecovering  = errors.New("the node is loading its data; retry shortly")
 )
 
 // keepsAOF tells whether the configuration asks for an append-only file. Partitions of a
@@ -53,14 +53,14 @@ func (d *Disk) aofOptions() AOFOptions {
 // aofFault is told by the file's writer.
 func (d *Disk) aofFault(err error, fatal bool) {
 	if err == nil {
-		d.o.Logger.Warn("the log can be written again")
+		d.o.Logger.Warn("writes to the append-only log are succeeding again")
 		d.failing.Store(false)
 		return
 	}
-	d.o.Logger.Error("the log of writes failed", "err", err)
+	d.o.Logger.Error("cannot write the append-only log", "err", err)
 	d.failing.Store(true)
 	if fatal {
-		d.o.Logger.Error("what is on disk cannot be known after a failed sync: the node ends")
+		d.o.Logger.Error("exiting because fsync failed and the state on disk is unknown")
 		d.o.Halt()
 	}
 }
@@ -114,7 +114,7 @@ func (d *Disk) beginAOF() error {
 		return err
 	}
 	d.put(f)
-	d.o.Logger.Info("a log of writes is begun: it counts when its base is whole")
+	d.o.Logger.Info("enabling the append-only log; it takes effect once its base snapshot is complete")
 	d.rewriteInBackground()
 	return nil
 }
@@ -130,10 +130,10 @@ func (d *Disk) endAOF(f *AOF) {
 	d.work.Go(func() {
 		d.awaitRewrite()
 		if err := f.Close(); err != nil {
-			d.o.Logger.Error("the log of writes was not closed in order", "err", err)
+			d.o.Logger.Error("cannot close the append-only log cleanly", "err", err)
 		}
 		d.closing.Store(false)
-		d.o.Logger.Info("the log of writes was switched off; its files stay")
+		d.o.Logger.Info("disabled the append-only log; its files are kept")
 	})
 }
 

@@ -127,7 +127,7 @@ func (d *Disk) Close(save, insist bool) error {
 		d.ctx = context.Background()
 		err = d.saveLast()
 		for err != nil && insist && !d.AppendOnly() && d.o.Cluster == nil {
-			d.o.Logger.Error("the node does not end before its data is on disk: make room or let it write there; another signal ends it at once, without what changed since the last snapshot",
+			d.o.Logger.Error("shutdown is blocked until the snapshot is written: free disk space or fix the permissions, or send another signal to exit and lose the changes since the last snapshot",
 				"file", d.SnapshotPath(), "again_in", retryAfter.String())
 			time.Sleep(retryAfter)
 			err = d.saveLast()

@@ -18,7 +18,7 @@ func (d *Disk) importAOF() (found bool, err error) {
 		return false, err
 	}
 	began := time.Now()
-	d.o.Logger.Warn("this log was written by Redis: it is read, and a log in the form of cached is begun; Redis's files stay", "files", files)
+	d.o.Logger.Warn("converting an append-only file written by Redis; the original files are kept", "files", files)
 	for i, path := range files {
 		if err := d.importPart(path, i == len(files)-1); err != nil {
 			return true, fmt.Errorf("persist: %s: %w", path, err)
@@ -35,7 +35,7 @@ func (d *Disk) importAOF() (found bool, err error) {
 	if err := d.rewriteNow(); err != nil {
 		return true, err
 	}
-	d.o.Logger.Info("Redis's log was converted", "keys", d.ks.Memory().Keys, "took", time.Since(began).Round(time.Millisecond).String())
+	d.o.Logger.Info("converted the Redis append-only file", "keys", d.ks.Memory().Keys, "took", time.Since(began).Round(time.Millisecond).String())
 	return true, nil
 }
 
@@ -61,15 +61,15 @@ func (d *Disk) importPart(path string, last bool) error {
 	lost := info.Size() - at - whole
 	switch {
 	case err != nil:
-		return fmt.Errorf("behind byte %d: %w", at, err)
+		return fmt.Errorf("after byte %d: %w", at, err)
 	case lost == 0:
 		return nil
 	case !last:
-		return fmt.Errorf("the end is torn, at byte %d of %d, and other files follow", at+whole, info.Size())
+		return fmt.Errorf("incomplete command at byte %d of %d, in a file that is not the last", at+whole, info.Size())
 	case !d.o.Config.Bool("aof-load-truncated"):
-		return fmt.Errorf("the end is torn, from byte %d of %d on: to leave it out, set aof-load-truncated yes", at+whole, info.Size())
+		return fmt.Errorf("incomplete command at byte %d of %d: set aof-load-truncated yes to discard it", at+whole, info.Size())
 	}
-	d.o.Logger.Warn("the end of Redis's log is torn and was left out: what comes before is whole", "file", path, "at", at+whole, "lost_bytes", lost)
+	d.o.Logger.Warn("skipped an incomplete command at the end of the Redis append-only file; earlier commands are intact", "file", path, "at", at+whole, "lost_bytes", lost)
 	return nil
 }
 

@@ -78,7 +78,7 @@ func (s *Snapshot) keepOriginal() (name string, err error) {
 		err = copyFile(s.Path, name)
 	}
 	if err != nil {
-		return "", fmt.Errorf("what %s wrote is to be kept, and cannot be: %w", h.Program, err)
+		return "", fmt.Errorf("cannot preserve the snapshot written by %s: %w", h.Program, err)
 	}
 	return name, nil
 }

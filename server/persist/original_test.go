@@ -139,14 +139,14 @@ func TestOutlookSaysWhatAStartDoes(t *testing.T) {
 		args                []string
 		want                []string
 	}{
-		{"memory only", "", "", nil, []string{"memory only, since save is empty"}},
-		{"memory only, with a snapshot", "redis-ver", "7.0.15", nil, []string{"memory only", "dump.rdb is not read"}},
-		{"save, and nothing there", "", "", []string{"--save", "60 1"}, []string{"begins empty", "by save 60 1"}},
-		{"save", "redis-ver", "", []string{"--save", "60 1"}, []string{"is read at the start", "by save 60 1"}},
-		{"Redis's", "redis-ver", "7.0.15", []string{"--save", "60 1"}, []string{"what Redis 7.0.15 wrote stays beside it, as dump.rdb.redis-*"}},
-		{"Valkey's", "valkey-ver", "8.1.0", []string{"--save", "60 1"}, []string{"what Valkey 8.1.0 wrote stays"}},
-		{"a log", "", "", []string{"--appendonly", "yes"}, []string{"appendonlydir is read"}},
-		{"a cluster", "redis-ver", "7.0.15", []string{"--join", "a", "--save", "60 1"}, []string{"is not read", "import-rdb"}},
+		{"memory only", "", "", nil, []string{"memory only because save is empty"}},
+		{"memory only, with a snapshot", "redis-ver", "7.0.15", nil, []string{"memory only", "dump.rdb is not loaded"}},
+		{"save, and nothing there", "", "", []string{"--save", "60 1"}, []string{"starts empty", "schedule save 60 1"}},
+		{"save", "redis-ver", "", []string{"--save", "60 1"}, []string{"is loaded at startup", "schedule save 60 1"}},
+		{"Redis's", "redis-ver", "7.0.15", []string{"--save", "60 1"}, []string{"the original written by Redis 7.0.15 is kept as dump.rdb.redis-*"}},
+		{"Valkey's", "valkey-ver", "8.1.0", []string{"--save", "60 1"}, []string{"the original written by Valkey 8.1.0 is kept"}},
+		{"a log", "", "", []string{"--appendonly", "yes"}, []string{"appendonlydir is replayed"}},
+		{"a cluster", "redis-ver", "7.0.15", []string{"--join", "a", "--save", "60 1"}, []string{"is not loaded", "import-rdb"}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			dir := t.TempDir()
@@ -172,8 +172,8 @@ func TestOutlookSaysWhatAStartDoes(t *testing.T) {
 
 func TestASnapshotThatCannotBeReadIsToldWithItsRemedy(t *testing.T) {
 	for text, want := range map[string]string{
-		"":          "move it away to begin empty",
-		"REDIS0010": "move it away to begin empty",
+		"":          "move it away to start empty",
+		"REDIS0010": "move it away to start empty",
 		"REDIS0018": "aof-use-rdb-preamble no",
 		"VALKEY083": "aof-use-rdb-preamble no",
 	} {

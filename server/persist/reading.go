@@ -93,7 +93,7 @@ func (r *Reading) From(ctx context.Context, in io.Reader) error {
 func (r *Reading) entry(l *rdb.Loader, rd *rdb.Reader, e *rdb.Entry, n int) error {
 	switch _, held := e.Type.Kind(); {
 	case e.Function != nil && r.Library == nil:
-		return errors.New("functions are not in this version")
+		return errors.New("functions are not supported in this version")
 	case e.Function != nil:
 		return r.Library(e.Function)
 	case e.ExpireAt != 0 && e.ExpireAt < r.Now && !r.outlives(e):
@@ -103,7 +103,7 @@ func (r *Reading) entry(l *rdb.Loader, rd *rdb.Reader, e *rdb.Entry, n int) erro
 		r.Progress.LeftOut.Add(1)
 		return rd.PassOver()
 	case e.DB >= l.DB.Databases():
-		return fmt.Errorf("is in database %d, and the node has %d (directive databases)", e.DB, l.DB.Databases())
+		return fmt.Errorf("is in database %d, but this node has only %d: raise the databases setting", e.DB, l.DB.Databases())
 	}
 	if r.Room != nil && (n%roomEach == 0 || r.Keyspace.Over() > 0) {
 		if err := r.Room(); err != nil {

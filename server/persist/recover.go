@@ -44,7 +44,7 @@ func (l *loading) end() { l.on.Store(false) }
 func (l *loading) took() time.Duration { return time.Since(time.UnixMilli(l.Began.Load())) }
 
 // ErrLoading refuses to read files while others are being read.
-var ErrLoading = errors.New("persist: a snapshot is being read already")
+var ErrLoading = errors.New("persist: a snapshot is already being loaded")
 
 // Loading tells whether the node is reading, or about to read, what it is to hold.
 func (d *Disk) Loading() bool { return d.loading.on.Load() }
@@ -61,20 +61,20 @@ func (d *Disk) expectFiles() {
 	_, err := os.Stat(path)
 	there := !errors.Is(err, fs.ErrNotExist)
 	if file := d.o.Config.AdoptedSavePoints(); file != "" && d.o.Cluster == nil {
-		log.Info("the configuration file is Redis's and does not say save: snapshots are read and written as by Redis; save \"\" keeps values in memory only",
+		log.Info("using the default Redis snapshot schedule because this Redis configuration file has no save directive; set save \"\" to keep values in memory only",
 			"config", file, "save", d.o.Config.String("save"), "file", path)
 	}
 	switch {
 	case d.o.Cluster != nil: // what a cluster keeps, its groups keep
 		if there && d.foreign(path) {
-			log.Warn("a snapshot of Redis is there and not read, since the nodes of a cluster keep its values: bring it in by import-rdb", "file", path)
+			log.Warn("ignoring a Redis snapshot in cluster mode; load it with cached import-rdb", "file", path)
 		}
 	case there && d.SavePoints(), d.keepsAOF():
 		d.loading.on.Store(true)
 	case there && d.foreign(path):
-		log.Warn("a snapshot of Redis is there and not read, since values are in memory only: set save to have it read and written, or use import-rdb", "file", path)
+		log.Warn("ignoring a Redis snapshot in memory-only mode; set save to load and update it, or use cached import-rdb", "file", path)
 	case err == nil:
-		log.Info("a snapshot is there and not read, since values are in memory only: set save to have it read and written, or use import-rdb", "file", path)
+		log.Info("ignoring a snapshot in memory-only mode; set save to load and update it, or use cached import-rdb", "file", path)
 	}
 }
 
@@ -113,12 +113,12 @@ func (d *Disk) recoverSnapshot(follows bool) (at Origin, err error) {
 	l.end()
 	d.warnLeftOut(r, d.SnapshotPath())
 	if r.Part != "" {
-		d.o.Logger.Warn("the snapshot is of one node of a cluster and has a part of its keys only", "file", d.SnapshotPath(), "part", r.Part)
+		d.o.Logger.Warn("the snapshot comes from one cluster node and contains only some partitions", "file", d.SnapshotPath(), "part", r.Part)
 	}
-	d.o.Logger.Info("snapshot read", "file", d.SnapshotPath(), "keys", l.Keys.Load(), "expired", l.Expired.Load(),
+	d.o.Logger.Info("snapshot loaded", "file", d.SnapshotPath(), "keys", l.Keys.Load(), "expired", l.Expired.Load(),
 		"empty", l.Empty.Load(), "took", l.took().Round(time.Millisecond).String())
 	if evicted := d.ks.Stats().Evicted; evicted > 0 {
-		d.o.Logger.Warn("maxmemory is too small for the snapshot: keys were evicted while it was read, and the next snapshot will lack them",
+		d.o.Logger.Warn("maxmemory is too small for the snapshot: keys were evicted during loading and will be missing from the next snapshot",
 			"evicted", evicted, "maxmemory", d.o.Config.String("maxmemory"))
 	}
 	return at, nil
@@ -127,7 +127,7 @@ func (d *Disk) recoverSnapshot(follows bool) (at Origin, err error) {
 // warnLeftOut tells which keys of a file or a master are not here.
 func (d *Disk) warnLeftOut(r *Reading, from string) {
 	if left := r.LeftOut; left.Keys > 0 {
-		d.o.Logger.Warn("keys were left out, since cached does not have their types", "from", from, "keys", left.Keys, "which", left.String())
+		d.o.Logger.Warn("skipped keys whose types cached does not support", "from", from, "keys", left.Keys, "which", left.String())
 	}
 }
 

@@ -19,7 +19,7 @@ func (d *Disk) recoverAOF() error {
 	}
 	d.loading.end()
 	l := &d.loading
-	d.o.Logger.Info("log read", "keys_and_entries", l.Keys.Load(), "took", l.took().Round(time.Millisecond).String())
+	d.o.Logger.Info("append-only log loaded", "keys_and_entries", l.Keys.Load(), "took", l.took().Round(time.Millisecond).String())
 	return nil
 }
 
@@ -49,12 +49,12 @@ func (d *Disk) openAOF() error {
 		Progress: &d.loading.Progress,
 	})
 	if err != nil {
-		return fmt.Errorf("persist: the log cannot be read; nothing is served without it: %w", err)
+		return fmt.Errorf("persist: cannot start because the append-only log cannot be read: %w", err)
 	}
 	d.put(f)
 	if fresh {
 		if err := d.readAll(d.loading.ctx, d.SnapshotPath()); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return fmt.Errorf("persist: the snapshot that the log would begin with cannot be read: %w", err)
+			return fmt.Errorf("persist: cannot read the snapshot to initialize the append-only log: %w", err)
 		}
 	}
 	d.o.Engine.Exclusive(func() { d.o.Engine.AddJournal(f) })
@@ -71,7 +71,7 @@ func (d *Disk) replayer() func(*protocol.Entry) error {
 	c := engine.Call{Call: command.Call{DB: d.ks.View(), Out: &out, NoWait: true}}
 	return func(e *protocol.Entry) error {
 		if int(e.DB) >= d.ks.Databases() {
-			return fmt.Errorf("an entry is of database %d, and the node has %d (directive databases)", e.DB, d.ks.Databases())
+			return fmt.Errorf("an entry uses database %d, but this node has only %d: raise the databases setting", e.DB, d.ks.Databases())
 		}
 		for _, args := range e.Commands {
 			if strings.EqualFold(string(args[0]), "FUNCTION") && len(args) > 1 {
@@ -82,7 +82,7 @@ func (d *Disk) replayer() func(*protocol.Entry) error {
 			}
 			cmd, err := d.o.Table.Resolve(args)
 			if err != nil || cmd.Run == nil || cmd.Flags&(command.Write|command.MayReplicate) == 0 {
-				return fmt.Errorf("an entry is no write that is known here: %.100q (%v)", args, err)
+				return fmt.Errorf("an entry is not a supported write command: %.100q (%v)", args, err)
 			}
 			c.Cmd, c.Args, c.Now, c.Rand = cmd, args, e.Now, command.NewRand(e.Seed)
 			c.Settings = d.o.Settings()

@@ -27,7 +27,7 @@ func (d *Disk) Replace(ctx context.Context, in io.Reader, clear func(), room fun
 	}
 	d.resumeAOF()
 	d.warnLeftOut(r, "the master")
-	d.o.Logger.Info("the master's snapshot was read", "keys", d.loading.Keys.Load(), "took", d.loading.took().Round(time.Millisecond).String())
+	d.o.Logger.Info("loaded the master's snapshot", "keys", d.loading.Keys.Load(), "took", d.loading.took().Round(time.Millisecond).String())
 	return r.Origin, nil
 }
 

@@ -94,7 +94,7 @@ func (d *Disk) rewriteIfDue(now time.Time) {
 	base, grown := f.Bytes()
 	percent := d.o.Config.Int("auto-aof-rewrite-percentage")
 	if scheduled || percent > 0 && base+grown >= d.o.Config.Int("auto-aof-rewrite-min-size") && grown*100/max(base, 1) >= percent {
-		d.o.Logger.Info("rewriting the log", "base_bytes", base, "grown_bytes", grown)
+		d.o.Logger.Info("rewriting the append-only log", "base_bytes", base, "grown_bytes", grown)
 		d.rewriteInBackground()
 	}
 }

@@ -18,7 +18,7 @@ type saves struct {
 // Errors of Save, BGSave and Reload.
 var (
 	ErrNotSaved  = errors.New("persist: the snapshot was not written")
-	ErrSaving    = errors.New("persist: a snapshot is being written already")
+	ErrSaving    = errors.New("persist: a snapshot is already in progress")
 	ErrRewriting = errors.New("persist: the append-only file is being rewritten")
 )
 
@@ -122,7 +122,7 @@ func (d *Disk) SnapshotOfPart(part string) *Snapshot {
 // acknowledged and have not come to its replicas.
 func (d *Disk) catchUp() {
 	if d.o.Cluster != nil && !d.o.Cluster.CatchUp() {
-		d.o.Logger.Warn("the snapshot may lack the latest writes: not every partition has a leader that tells how far it has got")
+		d.o.Logger.Warn("the snapshot may miss recent writes because some partition leaders did not report their commit index")
 	}
 }
 
@@ -155,17 +155,17 @@ func (d *Disk) logSaved(sn *Snapshot, done Written, err error) {
 	log := d.o.Logger
 	switch {
 	case errors.Is(err, context.Canceled):
-		log.Info("the snapshot being written was given up, since the node ends", "file", sn.Path)
+		log.Info("aborted the snapshot in progress because the node is shutting down", "file", sn.Path)
 		return
 	case err != nil:
 		log.Error("the snapshot was not written", "file", sn.Path, "err", err)
 		return
 	}
 	if sn.Original != "" {
-		log.Info("the snapshot takes the place of one that cached did not write, which is kept", "file", sn.Path, "kept", sn.Original)
+		log.Info("replaced a snapshot written by another program and kept the original", "file", sn.Path, "kept", sn.Original)
 	}
 	if sn.Part != "" {
-		log.Warn("the snapshot has a part of the cluster's keys only: this node has no copies of the others; save on each node to have all", "file", sn.Path, "part", sn.Part)
+		log.Warn("the snapshot contains only the partitions stored on this node; save on every node, or use cached backup, to capture all keys", "file", sn.Path, "part", sn.Part)
 	}
 	log.Info("snapshot written", "file", sn.Path, "keys", done.Keys, "bytes", done.Bytes,
 		"kept_at_most", done.Kept, "took", done.Took.Round(time.Millisecond).String())

@@ -59,7 +59,7 @@ func (r *Reader) unpack() error {
 	head[4] = 0
 	unpacked, err := unpacker(method, r.packed)
 	if err != nil || !bytes.Equal(head[:], []byte(compressedMagic+"\x01\x00\x00\x01")) {
-		return fmt.Errorf("%w: it is compressed in a way that is not known here: write it with rdbcompression yes", ErrVersion)
+		return fmt.Errorf("%w: unsupported compression; save the file again with rdbcompression yes", ErrVersion)
 	}
 	r.in.r = bufio.NewReaderSize(unpacked, 1<<16)
 	return nil
@@ -81,6 +81,6 @@ func (r *Reader) end() {
 		return
 	}
 	if _, err := r.in.r.ReadByte(); err != io.EOF {
-		r.in.fail(fmt.Errorf("%w: behind the end of what is compressed: %w", ErrFormat, err))
+		r.in.fail(fmt.Errorf("%w: after the end of the compressed data: %w", ErrFormat, err))
 	}
 }

@@ -119,11 +119,11 @@ func TestValuesThatEndTheReading(t *testing.T) {
 		"a draft of Redis 7.4":          {file(12, keyOf(22, "k", []byte{0})), "(type 22 of Redis)"},
 		"Redis of tomorrow":             {file(17, keyOf(40, "k", []byte{0})), "(type 40 of Redis)"},
 		"Valkey of tomorrow":            {valkeyFile(82, keyOf(24, "k", []byte{0})), "(type 24 of Valkey)"},
-		"writes among the keys":         {valkeyFile(81, []byte{opTemplate}, []byte("*1\r\n$4\r\nPING\r\n")), "write it by SAVE"},
+		"writes among the keys":         {valkeyFile(81, []byte{opTemplate}, []byte("*1\r\n$4\r\nPING\r\n")), "create the file with SAVE"},
 		"a template that is absent":     {file(15, keyOf(typeTemplateRef, "k", []byte{7}, str("1"))), ErrFormat.Error()},
 		"a template twice":              {file(15, []byte{opTemplate, 7, 1}, str("a"), []byte{opTemplate, 7, 1}, str("a")), ErrFormat.Error()},
-		"VALKEY with a number of Redis": {[]byte("VALKEY012\xff"), "no version"},
-		"REDIS with a number of Valkey": {[]byte("REDIS0080\xff"), "no version"},
+		"VALKEY with a number of Redis": {[]byte("VALKEY012\xff"), "invalid format version"},
+		"REDIS with a number of Valkey": {[]byte("REDIS0080\xff"), "invalid format version"},
 		"Valkey of the future":          {[]byte("VALKEY083\xff"), "version 83 of Valkey's format is newer than"},
 	} {
 		rd, err := NewReader(bytes.NewReader(c.file), Limits{})

@@ -415,7 +415,7 @@ func FuzzReader(f *testing.F) {
 
 func TestWhatIsNoSnapshotIsTold(t *testing.T) {
 	for text, want := range map[string]string{
-		"": "it is empty", "\x1f\x8b\x08": "it is compressed", "*2\r\n$6\r\nSELECT": "a log of commands",
+		"": "it is empty", "\x1f\x8b\x08": "it is compressed", "*2\r\n$6\r\nSELECT": "an append-only file",
 		"REDI": "does not begin with REDIS", "hello, world": "does not begin with REDIS",
 		"VALKEY083": "version 83 of Valkey's format is newer than", "REDIS0018": "version 18 of the format is newer than",
 	} {

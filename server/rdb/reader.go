@@ -75,14 +75,14 @@ func NewReader(r io.Reader, lim Limits) (*Reader, error) {
 	}
 	v, err := strconv.Atoi(string(number))
 	if err != nil || v < 1 || ofValkey(v) != isValkey && v <= newestValkey {
-		return nil, fmt.Errorf("rdb: %q is no version of the format", head)
+		return nil, fmt.Errorf("rdb: invalid format version %q", head)
 	}
 	if !readable(v) {
 		whose, last := "the", newest
 		if isValkey {
 			whose, last = "Valkey's", newestValkey
 		}
-		return nil, fmt.Errorf("rdb: version %d of %s format is %w, which knows %d", v, whose, ErrVersion, last)
+		return nil, fmt.Errorf("rdb: version %d of %s format is %w, which supports up to %d", v, whose, ErrVersion, last)
 	}
 	rd.in.version = v
 	return rd, nil
@@ -94,9 +94,9 @@ func instead(begin []byte) string {
 	case len(begin) == 0:
 		return "it is empty"
 	case bytes.HasPrefix(begin, []byte{0x1f, 0x8b}), bytes.HasPrefix(begin, []byte{0x28, 0xb5, 0x2f, 0xfd}), bytes.HasPrefix(begin, []byte("PK\x03\x04")):
-		return "it is compressed: unpack it"
+		return "it is compressed: decompress it first"
 	case begin[0] == '*':
-		return "it is a log of commands: put it into dir as appendfilename, and start with appendonly yes"
+		return "it is an append-only file: put it in dir under the name in appendfilename, and start with appendonly yes"
 	}
 	return "it does not begin with REDIS or VALKEY"
 }
@@ -203,14 +203,14 @@ func (r *Reader) operation(op byte) (done bool) {
 		r.entry.Function = in.string(nil)
 		return true
 	default:
-		in.fail(fmt.Errorf("rdb: unknown operation %d: %w", op, ErrFormat))
+		in.fail(fmt.Errorf("rdb: unknown opcode %d: %w", op, ErrFormat))
 	}
 	return false
 }
 
 // errUpdate is of a full sync by which Valkey sends writes among the keys. It does so to nodes
 // of its own release only.
-var errUpdate = errors.New("rdb: the file has commands among its keys, as Valkey 9.2 sends them to its own replicas: write it by SAVE")
+var errUpdate = errors.New("rdb: the file is a Valkey 9.2 replication stream with commands between its keys: create the file with SAVE instead")
 
 // valkeyOperation reads those whose numbers mean something else in files of Redis.
 func (r *Reader) valkeyOperation(op byte) {

@@ -11,12 +11,12 @@ import (
 var (
 	ErrFormat   = errors.New("rdb: malformed")
 	ErrTooLong  = errors.New("rdb: a string is longer than the limit")
-	ErrChecksum = errors.New("rdb: wrong checksum")
+	ErrChecksum = errors.New("rdb: checksum mismatch")
 	ErrVersion  = errors.New("newer than this release of cached")
-	ErrModule   = errors.New("rdb: a value of a module, which only that module can read")
-	ErrNoType   = errors.New("rdb: a value of a type that cached does not have")
-	ErrUnknown  = errors.New("rdb: a value in a form that is not known here, so that what stands behind it cannot be read: on the server that wrote it, copy this key by commands and delete it, and write the file again")
-	ErrEmpty    = fmt.Errorf("rdb: a collection without elements, which no key holds: %w", ErrFormat)
+	ErrModule   = errors.New("rdb: the value can be read only by the module that wrote it")
+	ErrNoType   = errors.New("rdb: unsupported value type")
+	ErrUnknown  = errors.New("rdb: unknown value encoding, so the rest of the file cannot be read: copy this key with ordinary commands, delete it on the source server, and save the file again")
+	ErrEmpty    = fmt.Errorf("rdb: empty collection: %w", ErrFormat)
 )
 
 // Versions of the format.

@@ -62,9 +62,9 @@ var phaseNames = [...]string{"wait_bgsave", "send_bulk", "online"}
 
 // Reasons to close the connection of a replica.
 var (
-	errFollowing = errors.New("server: this node follows another from now on")
-	errSilent    = errors.New("server: the replica was silent for repl-timeout")
-	errLags      = errors.New("server: the replica lags behind by more than client-output-buffer-limit replica")
+	errFollowing = errors.New("server: this node has become a replica")
+	errSilent    = errors.New("server: the replica did not respond within repl-timeout")
+	errLags      = errors.New("server: the replica's lag exceeds client-output-buffer-limit replica")
 )
 
 // language is which feed the replica gets.
@@ -133,7 +133,7 @@ func (r *Replica) serve(from replicate.Position) {
 	}
 	switch {
 	case r.ctx.Err() != nil:
-		r.set.o.Logger.Info("a replica left", "replica", r.name())
+		r.set.o.Logger.Info("replica disconnected", "replica", r.name())
 	case err != nil:
 		r.set.o.Logger.Warn("a replica was dropped", "replica", r.name(), "err", err)
 		r.conn.Kill(err)
@@ -148,7 +148,7 @@ func (r *Replica) begin(from replicate.Position) error {
 	if f := d.feeds[r.language()].Load(); f != nil && from.ID != "" {
 		if reader, ok := f.Resume(from); ok {
 			d.syncs.resumed.Add(1)
-			r.set.o.Logger.Info("a replica goes on where it stopped", "replica", r.name(), "offset", from.Offset)
+			r.set.o.Logger.Info("replica resumed with a partial resync", "replica", r.name(), "offset", from.Offset)
 			r.reader = reader
 			r.acked.Store(from.Offset)
 			return r.put(fmt.Appendf(nil, "+CONTINUE %s\r\n", f.Position().ID))
@@ -168,7 +168,7 @@ func (r *Replica) sendAll() error {
 	}
 	defer giveBack()
 	r.set.syncs.full.Add(1)
-	r.set.o.Logger.Info("sending a replica all", "replica", r.name(), "snapshot_alone", r.RDBOnly)
+	r.set.o.Logger.Info("starting a full resync of a replica", "replica", r.name(), "snapshot_alone", r.RDBOnly)
 	var at replicate.Position
 	sn.Plain = !r.Own && !r.RDBOnly
 	sn.AtMark = func() {

@@ -181,7 +181,7 @@ func (d *Set) Tick(now time.Time) {
 	for _, r := range all {
 		silent := now.Unix() - r.heard.Load()
 		if r.online.Load() && silent > patience {
-			d.o.Logger.Warn("a replica was silent for too long and is dropped", "replica", r.name(), "seconds", silent)
+			d.o.Logger.Warn("disconnecting a replica that timed out", "replica", r.name(), "seconds", silent)
 			r.conn.Kill(errSilent)
 		}
 	}
@@ -197,7 +197,7 @@ func (d *Set) Tick(now time.Time) {
 	case len(all) > 0 && ping:
 		d.Tell([]byte("PING"))
 	case len(all) == 0 && ttl > 0 && now.Sub(alone) > time.Duration(ttl)*time.Second:
-		d.o.Logger.Info("no replica came back: what was kept for it is let go")
+		d.o.Logger.Info("released the replication backlog because no replica reconnected")
 		for i := range languages {
 			d.endFeed(i)
 		}

@@ -60,7 +60,7 @@ const chunkSize = 64 << 10
 
 // ErrForeign ends a reader that is no cached when a command comes that no Redis up
 // to 7.2 knows.
-var ErrForeign = errors.New("replicate: a write came that only cached knows (expiring fields of hashes, or another command newer than Redis 7.2), and the replica is none")
+var ErrForeign = errors.New("replicate: cannot send a command newer than Redis 7.2 (such as hash field expiry) to a replica that is not a cached node")
 
 // NewFeed returns a feed that begins now.
 func NewFeed(o FeedOptions) *Feed {

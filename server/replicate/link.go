@@ -126,7 +126,7 @@ func (l *Link) End(take bool) {
 // errCopy is wrapped by what fails of taking a snapshot.
 var errCopy = errors.New("the master's snapshot")
 
-var errEnded = errors.New("replicate: the link was ended")
+var errEnded = errors.New("replicate: the link was closed")
 
 // hurry has a reader that waits look at ending.
 func (l *Link) hurry() {
@@ -231,7 +231,7 @@ func (l *Link) broke(err error) {
 	l.last = err
 	l.mu.Unlock()
 	if !again {
-		l.o.Log.Error("the link to the master broke; it is tried again", "err", err)
+		l.o.Log.Error("lost the connection to the master; retrying", "err", err)
 	}
 }
 
@@ -300,7 +300,7 @@ func (p patient) Read(b []byte) (int, error) {
 		p.l.heard.Store(time.Now().UnixMilli())
 	}
 	if errors.Is(err, os.ErrDeadlineExceeded) && !p.l.ending.Load() {
-		err = fmt.Errorf("replicate: the master was silent for %s: %w", wait, err)
+		err = fmt.Errorf("replicate: timeout after %s without data from the master: %w", wait, err)
 	}
 	return n, err
 }

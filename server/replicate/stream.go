@@ -85,7 +85,7 @@ func room(buf []byte, at, need int) []byte {
 func (s *session) over(err error, left int) error {
 	if s.ending.Load() && (err == nil || errors.Is(err, os.ErrDeadlineExceeded)) {
 		if left > 0 {
-			s.o.Log.Warn("a command of the master had come in part only, and was dropped with the link", "bytes", left)
+			s.o.Log.Warn("discarded a partially received command when the link to the master closed", "bytes", left)
 		}
 		return errEnded
 	}
@@ -102,7 +102,7 @@ func (s *session) late(till *time.Time) bool {
 		*till = time.Now().Add(patience)
 	}
 	if time.Now().After(*till) {
-		s.o.Log.Warn("the master goes on sending; what comes from now on is not taken", "offset", s.Position().Offset)
+		s.o.Log.Warn("stopping replication while the master is still sending; later writes are not applied", "offset", s.Position().Offset)
 		return true
 	}
 	return false
@@ -161,7 +161,7 @@ func (h *history) run(args [][]byte) error {
 func (h *history) turnTo(db []byte) error {
 	n, err := strconv.Atoi(string(db))
 	if err != nil {
-		return fmt.Errorf("replicate: the master selects database %q", db)
+		return fmt.Errorf("replicate: the master selected invalid database %q", db)
 	}
 	if h.multi && len(h.queue) > 0 {
 		h.queue = append(h.queue, copyOf([][]byte{[]byte("SELECT"), db}))

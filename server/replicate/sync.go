@@ -55,7 +55,7 @@ func (s *session) greet() error {
 	case err != nil:
 		return err
 	case refused(answer) && s.o.Password == "":
-		return fmt.Errorf("replicate: the master answers PING with %q", answer)
+		return fmt.Errorf("replicate: unexpected reply to PING from the master: %q", answer)
 	}
 	if s.o.Password != "" {
 		words := []string{"AUTH", s.o.Password}
@@ -65,7 +65,7 @@ func (s *session) greet() error {
 		if answer, err = s.ask(words...); err != nil {
 			return err
 		} else if refused(answer) {
-			return fmt.Errorf("replicate: the master refuses masteruser and masterauth: %s", answer)
+			return fmt.Errorf("replicate: the master rejected masteruser and masterauth: %s", answer)
 		}
 	}
 	options := [][]string{{"listening-port", strconv.Itoa(s.o.Port)}, {"capa", "eof", "capa", "psync2"}, {"capa", Own}, {"version", asValkey}}
@@ -108,16 +108,16 @@ func (s *session) sync(ctx context.Context) error {
 			s.moveTo(Position{ID: f[1], Offset: from.Offset, DB: from.DB})
 		}
 		s.partial.Add(1)
-		s.o.Log.Info("going on where the link to the master broke", "offset", from.Offset)
+		s.o.Log.Info("resuming replication with a partial resync", "offset", from.Offset)
 		return nil
 	case f[0] == "+FULLRESYNC" && len(f) == 3:
 		offset, err := strconv.ParseInt(f[2], 10, 64)
 		if err != nil {
-			return fmt.Errorf("replicate: the master answers PSYNC with %q", answer)
+			return fmt.Errorf("replicate: unexpected reply to PSYNC from the master: %q", answer)
 		}
 		return s.copyAll(ctx, Position{ID: f[1], Offset: offset})
 	}
-	return fmt.Errorf("replicate: the master answers PSYNC with %q", answer)
+	return fmt.Errorf("replicate: unexpected reply to PSYNC from the master: %q", answer)
 }
 
 // copyAll takes the master's snapshot, behind which its history goes on at p.
@@ -133,16 +133,16 @@ func (s *session) copyAll(ctx context.Context, p Position) error {
 		return err
 	}
 	began := time.Now()
-	s.o.Log.Info("taking the master's snapshot", "size", strings.TrimPrefix(head, "$"))
+	s.o.Log.Info("receiving the master's snapshot", "size", strings.TrimPrefix(head, "$"))
 	if p.DB, err = s.o.To.Load(ctx, in); err != nil {
 		return fmt.Errorf("replicate: %w: %w", errCopy, err)
 	}
 	if _, err := io.Copy(io.Discard, in); err != nil {
-		return fmt.Errorf("replicate: behind the master's snapshot: %w", err)
+		return fmt.Errorf("replicate: after the master's snapshot: %w", err)
 	}
 	s.moveTo(p)
 	s.full.Add(1)
-	s.o.Log.Info("the master's snapshot is here", "offset", p.Offset, "took", time.Since(began).Round(time.Millisecond).String())
+	s.o.Log.Info("full resync from the master completed", "offset", p.Offset, "took", time.Since(began).Round(time.Millisecond).String())
 	return nil
 }
 
@@ -154,7 +154,7 @@ func (s *session) body(head string) (io.Reader, error) {
 	}
 	size, err := strconv.ParseInt(strings.TrimPrefix(head, "$"), 10, 64)
 	if err != nil || head[0] != '$' || size < 0 {
-		return nil, fmt.Errorf("replicate: the master announces its snapshot by %q", head)
+		return nil, fmt.Errorf("replicate: invalid snapshot header from the master: %q", head)
 	}
 	return &sized{io.LimitedReader{R: s.in, N: size}}, nil
 }
@@ -190,7 +190,7 @@ func (r *marked) Read(b []byte) (int, error) {
 		if errors.Is(err, io.EOF) {
 			err = io.ErrUnexpectedEOF
 		}
-		return 0, fmt.Errorf("%w (%d bytes without the end)", err, len(have))
+		return 0, fmt.Errorf("%w (%d bytes without an end marker)", err, len(have))
 	}
 	have, _ := r.in.Peek(r.in.Buffered())
 	n := bytes.Index(have, r.mark)

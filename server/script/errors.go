@@ -12,7 +12,7 @@ import (
 // Why a run was ended from outside. The texts are what its caller reads.
 var (
 	errKilled = errors.New("Script killed by user with SCRIPT KILL...")
-	errSteps  = errors.New("script ended: it ran for more instructions than a script may")
+	errSteps  = errors.New("script aborted: it exceeded the limit on instructions")
 	errMemory = errors.New("not enough memory")
 )
 
@@ -73,7 +73,7 @@ func (f failure) where(what, source string) string {
 
 // Texts about scripts as a whole.
 const (
-	textReplyTooLong = code + "script returned more than a reply may hold"
+	textReplyTooLong = code + "script result exceeds the reply size limit"
 	textCompile      = code + "Error compiling script (new function): %s"
 	textShebang      = code + "Invalid script shebang"
 	textBadEngine    = code + "Invalid engine in script shebang"

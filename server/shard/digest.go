@@ -171,7 +171,7 @@ func (pt *partition) proposeDigest(number uint64, failed func(error)) (proposed 
 }
 
 // errDiffers is why a replica is made anew.
-var errDiffers = errors.New("shard: its content differs from the other replicas' after the same entry")
+var errDiffers = errors.New("shard: the replica's checksum differs from the other replicas at the same log index")
 
 func (l *Log) serveDiffers(_ cluster.NodeID, body []byte, _ func([]byte)) {
 	d := pack.Reader{Rest: body}

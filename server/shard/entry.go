@@ -74,13 +74,13 @@ func (e *entry) appendHead(dst []byte) []byte {
 	return binary.AppendUvarint(dst, e.limits.sparse)
 }
 
-var errMalformed = errors.New("shard: malformed: cut off, or a length that is not there")
+var errMalformed = errors.New("shard: malformed entry: truncated data or invalid length")
 
 // readEntry decodes an entry, whose body stays where it is.
 func readEntry(b []byte) (e entry, err error) {
 	d := pack.Reader{Rest: b}
 	if e.version = d.Byte(); e.version == 0 || e.version > protocol.EntryVersion {
-		return e, fmt.Errorf("shard: entry of version %d, this program knows 1 to %d", e.version, protocol.EntryVersion)
+		return e, fmt.Errorf("shard: the entry has version %d, but this binary supports 1 to %d", e.version, protocol.EntryVersion)
 	}
 	e.kind = d.Byte()
 	e.proposer = d.U64()

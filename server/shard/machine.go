@@ -104,7 +104,7 @@ func (pt *partition) commit(e *entry) (pr *proposal, err error) {
 	return pr, nil
 }
 
-var errOvertaken = fmt.Errorf("shard: another leader's entry came first")
+var errOvertaken = fmt.Errorf("shard: an entry from another leader was committed first")
 
 // apply runs what an entry says. pr, if it is ours, gets the answers.
 func (pt *partition) apply(e *entry, pr *proposal) {

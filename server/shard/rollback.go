@@ -41,7 +41,7 @@ func (pt *partition) rollBack(s *speculation, why error) {
 }
 
 // errNoRollback: a rollback has failed, and the replica must be made anew.
-var errNoRollback = errors.New("shard: what was run ahead cannot be taken back")
+var errNoRollback = errors.New("shard: cannot roll back speculatively applied writes")
 
 // rollBackTo leaves in the keyspace only what is committed of a speculation. Called with applyMu held.
 func (pt *partition) rollBackTo(s *speculation) error {
@@ -62,7 +62,7 @@ func (pt *partition) rollBackTo(s *speculation) error {
 	}
 	pt.speculated.Store(nil)
 	pt.log.background.begin(pt.wakeAll) // they wait for what they did not see, but which is there again
-	pt.log.o.Logger.Info("what a partition's leader ran ahead was not committed: it is taken back", "partition", pt.p)
+	pt.log.o.Logger.Info("speculatively applied writes were not committed; rolling them back", "partition", pt.p)
 	return nil
 }
 
@@ -86,4 +86,4 @@ func (pt *partition) restoreSavepoint(s *speculation) error {
 }
 
 // errAgain: we lead again, so all that was logged in earlier terms has come.
-var errAgain = errors.New("shard: it was not in the log of the term before")
+var errAgain = errors.New("shard: the entry was not committed in the previous term")

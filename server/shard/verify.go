@@ -208,14 +208,14 @@ func (c *comparison) propose(ctx context.Context, failed func(error)) bool {
 		}
 		select {
 		case <-ctx.Done():
-			c.v.Why = "other entries were always on their way"
+			c.v.Why = "the partition was too busy to start the comparison; retry later"
 			return false
 		case <-c.log.quit:
 			return false
 		case <-time.After(verifyLooks):
 		}
 	}
-	c.v.Why = "its leader has moved"
+	c.v.Why = "its leader changed"
 	return false
 }
 
@@ -232,7 +232,7 @@ func (c *comparison) hear(ctx context.Context, in chan digestAnswer, failed chan
 			}
 			c.heard[t.node] = t
 		case err := <-failed:
-			c.v.Why = fmt.Sprintf("its leader could not say it to the others: %v", err)
+			c.v.Why = fmt.Sprintf("its leader could not replicate the checksum request: %v", err)
 			return
 		case <-patience.C:
 			return
@@ -289,9 +289,9 @@ func (d digest) other(have digest) string {
 	case d.keys != have.keys:
 		return fmt.Sprintf("it has %d keys, the others have %d", have.keys, d.keys)
 	case d.content != have.content:
-		return "it has as many keys as the others, and other values"
+		return "it has the same number of keys as the others, but different contents"
 	}
-	return "its keys are those of the others, its leases, tags or remembered answers are not"
+	return "its keys match the others, but its leases, tags or cached replies differ"
 }
 
 // rebuild has a node's replica made anew: one in a comparison, for a majority must be left.
@@ -312,11 +312,11 @@ func (c *comparison) rebuild(node cluster.NodeID) bool {
 // reportDivergence tells loudly that a replica differs.
 func (c *comparison) reportDivergence(r *VerifiedReplica, t digestAnswer) {
 	c.log.digests.found.Add(1)
-	remedy := "it is rebuilt"
+	remedy := "resyncing the replica"
 	if !r.Anew {
-		remedy = "no majority agrees, or another replica is rebuilt: it stays as it is"
+		remedy = "not resyncing because no majority agrees or another replica is already resyncing"
 	}
-	c.log.o.Logger.Error("replicas of a partition have different contents after the same entry", "partition", c.p, "index", t.index,
+	c.log.o.Logger.Error("replicas of a partition have different contents at the same log index", "partition", c.p, "index", t.index,
 		"replica", r.Node, "what", r.What, "then", remedy)
 }
 

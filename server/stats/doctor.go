@@ -34,12 +34,12 @@ func (m *Monitor) Doctor() string {
 
 // advice by event.
 var advice = map[string]string{
-	"command":        "SLOWLOG GET names the commands; commands over many or large values take long, SCAN instead of KEYS does not.",
-	"fast-command":   "a command that should take microseconds waited: the machine may be short of CPU (steal, other processes, a container's quota).",
-	"expire-cycle":   "very many keys expire at once; spread their times to live.",
-	"eviction-cycle": "writes need more room than eviction frees between them; raise maxmemory or write smaller values.",
+	"command":        "use SLOWLOG GET to find the slow commands; avoid commands on many or large values, and use SCAN instead of KEYS.",
+	"fast-command":   "a fast command was delayed; the machine may be short of CPU (steal time, other processes or a container quota).",
+	"expire-cycle":   "many keys expire at the same time; add jitter to their TTLs.",
+	"eviction-cycle": "eviction is not keeping up with writes; raise maxmemory or write smaller values.",
 	"eviction-del":   "large values are evicted; UNLINK and lazyfree-lazy-eviction free them in the background.",
-	"maintenance":    "compaction or the freeing of large values took long in one step; please report it.",
+	"maintenance":    "a single step of compaction or of freeing a large value was slow; please report this as a bug.",
 }
 
 // average returns the mean of the spikes and their mean deviation, in ms.

@@ -33,7 +33,7 @@ import (
 // The errors of snapshots.
 var (
 	ErrBusy   = errors.New("store: another snapshot is being read")
-	ErrOutrun = errors.New("store: keys were changed faster than the snapshot could be read, and what had to be kept of them outgrew its bound")
+	ErrOutrun = errors.New("store: concurrent writes filled the snapshot's copy-on-write buffer")
 )
 
 // Snapshot reads the keyspace as it was. One goroutine may use it.

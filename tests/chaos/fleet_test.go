@@ -378,7 +378,7 @@ func (f *fleet) logs() (bad, back int) {
 		for _, sign := range []string{"DATA RACE", "panic:", "fatal error:", "replica is broken"} {
 			bad += strings.Count(string(b), sign)
 		}
-		back += strings.Count(string(b), "it is taken back")
+		back += strings.Count(string(b), "rolling them back")
 	}
 	return bad, back
 }

@@ -37,7 +37,7 @@ func TestAJoinerTakesTheClustersNumberOfPartitions(t *testing.T) {
 	r := newRack(t, 1, "--replicas", "1")
 	b := r.add("--partitions", "64")
 	b.awaitReady(time.Minute)
-	if !b.said("another number of partitions", `"configured":64`) {
+	if !b.said("ignoring --partitions", `"configured":64`) {
 		t.Errorf("it does not say so:\n%s", tail(b.log.String(), 2000))
 	}
 	if got := b.setting("partitions"); got != "[partitions 16]" {

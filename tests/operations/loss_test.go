@@ -94,7 +94,7 @@ func TestQuorumLostForGood(t *testing.T) {
 	}
 	s := last.await("the loss is told", 2*time.Minute, func(s *cluster.Status) bool { return s.State == "down" && s.Meta.Alive == 1 })
 	last.await("the node that is left tells that clients should not come", time.Minute, func(s *cluster.Status) bool {
-		return !s.Nodes[2].Ready && strings.Contains(s.Nodes[2].Why, "no majority of the cluster is reached")
+		return !s.Nodes[2].Ready && strings.Contains(s.Nodes[2].Why, "cannot reach a majority of the cluster")
 	})
 	if text := fmt.Sprint(s.Problems); !strings.Contains(text, "cached recover --lost n1,n2") {
 		t.Errorf("the remedy is missing in %s", text)

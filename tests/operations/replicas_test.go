@@ -40,7 +40,7 @@ func TestReplicasChangeUnderLoad(t *testing.T) {
 	if got := b.setting("replicas"); got != "[replicas 3]" {
 		t.Errorf("after a restart with --replicas 1: %q", got)
 	}
-	if !b.said("--replicas of this node does nothing", "CONFIG SET replicas") {
+	if !b.said("ignoring --replicas", "CONFIG SET replicas") {
 		t.Errorf("it does not say so:\n%s", tail(b.log.String(), 2000))
 	}
 }

@@ -56,7 +56,7 @@ func TestSimulateSaysWhatIsWrong(t *testing.T) {
 		"":                          "no trace specified",
 		"nowhere.csv":               "no such file",
 		"x --sizes 3parsec":         `size "3parsec" is none`,
-		"x --policies lru,arc":      `no policy "arc"; there are adaptive`,
+		"x --policies lru,arc":      `no policy "arc"; choose one of adaptive`,
 		"x --output xml":            "table, text, json, markdown",
 		"x --plot p.pdf":            ".svg or .png",
 		"x --rate 0":                "--rate is too small",

@@ -79,7 +79,7 @@ func rewrite(rows []sim.Row) error {
 	head, rest, found := bytes.Cut(text, []byte(begin))
 	_, tail, closed := bytes.Cut(rest, []byte(end))
 	if !found || !closed {
-		return fmt.Errorf("%s lacks a mark of the table", page)
+		return fmt.Errorf("%s is missing a table marker", page)
 	}
 	var b bytes.Buffer
 	b.Write(head)

@@ -59,7 +59,7 @@ func (p *pathParser) both(f *filter) { p.joined(f, and, "&&", p.condition) }
 
 func (p *pathParser) joined(f *filter, what relation, sign string, side func(*filter)) {
 	if p.nested++; p.nested > maxFilter {
-		p.fail("its filters are nested too deep")
+		p.fail("filters are nested too deeply")
 		return
 	}
 	defer func() { p.nested-- }()
@@ -87,7 +87,7 @@ func (p *pathParser) condition(f *filter) {
 	case p.peek() == '!':
 		p.at++
 		if p.nested++; p.nested > maxFilter {
-			p.fail("its filters are nested too deep")
+			p.fail("filters are nested too deeply")
 			return
 		}
 		var inner filter

@@ -7,7 +7,7 @@ import (
 )
 
 // ErrWork is of a path that looks at the same values again and again.
-var ErrWork = errors.New("the path looks at too many values")
+var ErrWork = errors.New("the path visits too many values")
 
 // search is one look for the values at a path.
 type search struct {

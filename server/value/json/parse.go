@@ -50,7 +50,7 @@ func (p *parser) compact(in []byte, size int) ([]byte, error) {
 	i, k := p.gap(0, 0)
 	i, k = p.value(i, k)
 	if i, _ = p.gap(i, k); i < size {
-		p.fail(i, "there is more behind the value")
+		p.fail(i, "unexpected data after the value")
 	}
 	if p.err != nil {
 		return nil, p.err
@@ -215,7 +215,7 @@ func (p *parser) parts(i, k, top, depth int) (int, int) {
 		}
 	}
 	if in[i] != end {
-		return p.fail(i, "a comma or the end of a container is missing"), k
+		return p.fail(i, "expected a comma or a closing bracket"), k
 	}
 	if shared != 0 && p.repeated(p.names[first:top]) {
 		p.twice = true
@@ -264,7 +264,7 @@ func (p *parser) flush(i int) {
 // name reads a name and colon that do not stand there in the usual way.
 func (p *parser) name(i, k, top int) (int, int) {
 	if p.in[i] != '"' {
-		return p.fail(i, "a name is missing"), k
+		return p.fail(i, "expected an object key"), k
 	}
 	from, begin := p.from, i
 	i, k = p.string(i, k)
@@ -288,9 +288,9 @@ func (p *parser) string(i, k int) (int, int) {
 		case c == '"':
 			return i + 1, k + 1
 		case i >= p.size:
-			return p.fail(i, "a string does not end"), k
+			return p.fail(i, "unterminated string"), k
 		case c != '\\':
-			return p.fail(i, "a control character stands in a string"), k
+			return p.fail(i, "unescaped control character in a string"), k
 		}
 		if i = p.escape(i); p.err != nil {
 			return p.size, k
@@ -311,7 +311,7 @@ func (p *parser) escape(i int) int {
 	case 'u':
 	case 0:
 		if i+1 >= p.size {
-			return p.fail(i+1, "a string does not end")
+			return p.fail(i+1, "unterminated string")
 		}
 		fallthrough
 	default:
@@ -331,7 +331,7 @@ func (p *parser) escape(i int) int {
 		i += 6
 	}
 	if r < 0 {
-		return p.fail(i, "a \\u escape in a string is no character")
+		return p.fail(i, "invalid \\u escape in a string")
 	}
 	p.flush(begin)
 	p.out = appendRune(p.out, r)
@@ -366,7 +366,7 @@ func (p *parser) scalar(i int) int {
 	case c == '-' || c >= '0' && c <= '9':
 		return p.number(i)
 	case c == 't' || c == 'f' || c == 'n':
-		return p.fail(i, "unknown word")
+		return p.fail(i, "invalid literal")
 	}
 	return p.fail(i, "a value is missing")
 }

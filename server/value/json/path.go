@@ -276,7 +276,7 @@ func (p *pathParser) slice(s *step, from int) {
 	p.space()
 	if p.take(":") && !ends() {
 		if s.slice.step = p.int(); s.slice.step < 1 {
-			p.fail("the step of a slice is from 1 on")
+			p.fail("the step of a slice must be at least 1")
 		}
 	}
 }
