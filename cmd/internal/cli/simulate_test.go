@@ -55,7 +55,7 @@ func TestSimulateSaysWhatIsWrong(t *testing.T) {
 	for args, want := range map[string]string{
 		"":                          "no trace specified",
 		"nowhere.csv":               "no such file",
-		"x --sizes 3parsec":         `size "3parsec" is none`,
+		"x --sizes 3parsec":         `invalid size "3parsec"`,
 		"x --policies lru,arc":      `no policy "arc"; choose one of adaptive`,
 		"x --output xml":            "table, text, json, markdown",
 		"x --plot p.pdf":            ".svg or .png",
