@@ -1,7 +1,10 @@
 package main
 
 import (
+	"errors"
+	"slices"
 	"strings"
+	"sync"
 	"time"
 )
 
@@ -12,7 +15,7 @@ const (
 	measuredTurnovers = 3
 )
 
-// steady measures the hit ratio of full caches, and saves each result when it is complete.
+// steady measures the hit ratio of full caches, and saves results as they complete.
 func (b *bench) steady() error {
 	for name := range strings.SplitSeq(b.full.workloads, ",") {
 		w, err := loadWorkload(name, b.traces, b.full.maxmemory())
@@ -38,28 +41,41 @@ func (b *bench) steadyWorkload(w workload) error {
 		if server == currentRedis {
 			policies = b.full.redisPolicies
 		}
-		for policy := range strings.SplitSeq(policies, ",") {
-			start := time.Now()
-			d, err := b.deploy(w, server, policy)
-			if err != nil {
-				return err
+		for group := range slices.Chunk(strings.Split(policies, ","), max(1, b.full.parallel)) {
+			results, errs := make([]cacheResult, len(group)), make([]error, len(group))
+			var running sync.WaitGroup
+			for i, policy := range group {
+				running.Go(func() { results[i], errs[i] = b.steadyResult(w, server, policy, warmUp, measured) })
 			}
-			err = d.measureSteadyState(warmUp, measured)
-			cpu, _ := d.servers.cpu() // only for the progress line
-			d.close()
-			if err != nil {
-				return d.withLogs(err)
+			running.Wait()
+			for i, r := range results {
+				if errs[i] == nil {
+					b.report.Steady = append(b.report.Steady, r)
+				}
 			}
-			r := d.result
-			say("%-44s %.2f %% hits after %.1f turnovers, data %.1f MiB, peak RSS %.1f MiB, %d errors (%.0f s, server CPU %.0f s)",
-				r.name(), r.HitPercent, r.Turnovers, r.DataMiB, r.PeakRSSMiB, r.Errors, time.Since(start).Seconds(), cpu.Seconds())
-			b.report.Steady = append(b.report.Steady, r)
-			if err := b.checkpoint(); err != nil {
+			if err := errors.Join(append(errs, b.checkpoint())...); err != nil {
 				return err
 			}
 		}
 	}
 	return nil
+}
+
+func (b *bench) steadyResult(w workload, server, policy string, warmUp, measured int) (cacheResult, error) {
+	start := time.Now()
+	d, err := b.deploy(w, server, policy)
+	if err != nil {
+		return cacheResult{}, err
+	}
+	defer d.close()
+	if err := d.measureSteadyState(warmUp, measured); err != nil {
+		return cacheResult{}, d.withLogs(err)
+	}
+	r := d.result
+	cpu, err := d.servers.cpu()
+	say("%-44s %.2f %% hits after %.1f turnovers, data %.1f MiB, peak RSS %.1f MiB, %d errors (%.0f s, server CPU %.0f s)",
+		r.name(), r.HitPercent, r.Turnovers, r.DataMiB, r.PeakRSSMiB, r.Errors, time.Since(start).Seconds(), cpu.Seconds())
+	return r, err
 }
 
 func (d *deployment) measureSteadyState(warmUp, measured int) error {
