@@ -301,6 +301,7 @@ func TestAWriteInDoubtStaysSo(t *testing.T) {
 		{idempotent, []string{lost, "LOADING"}, ErrAmbiguous, true},
 		{read, []string{lost, refused}, ErrNoQuorum, true},
 		{write, []string{refused}, ErrNoQuorum, true},
+		{write, []string{"TRYAGAIN The replication log is full"}, ErrUnavailable, true},
 		{write, []string{lost}, ErrAmbiguous, false},
 	} {
 		q, v := &request{name: "SET", kind: x.kind}, verdict{}

@@ -119,6 +119,7 @@ func (l *Log) addInflight(c *engine.Call, writes bool) (done bool) {
 	}
 	f := l.inflights.Get().(*inflight)
 	if !l.begin(f, c, writes) {
+		f.adoptArguments(c)
 		l.awaitInflight(f, c.Out)
 		return true
 	}

@@ -1,0 +1,58 @@
+package server
+
+import (
+	"testing"
+	"time"
+)
+
+// modelHeap is a heapRuntime whose contents a test sets.
+type modelHeap struct {
+	live, garbage     int64
+	percent, releases int
+}
+
+func (m *modelHeap) read() heapStats {
+	return heapStats{held: m.live + m.garbage, live: m.live, garbage: m.garbage}
+}
+
+func (m *modelHeap) setPercent(percent int) { m.percent = percent }
+
+func (m *modelHeap) release() time.Duration {
+	m.garbage = 0
+	m.releases++
+	return time.Millisecond
+}
+
+func TestHeapCharge(t *testing.T) {
+	const mib = 1 << 20
+	for _, c := range []struct {
+		name                         string
+		live, garbage, buffers, free int64 // MiB
+		least, most                  int64 // MiB charged
+		percent, releases            int
+	}{
+		{"a full cache collects garbage", 6, 40, 0, 0, 1, 5, 49, 1},
+		{"a full cache pays for live memory", 30, 0, 0, 0, 25, 25, 9, 1},
+		{"client buffers are charged once", 30, 0, 25, 0, 0, 0, 9, 0},
+		{"free memory absorbs garbage", 6, 40, 0, 100, 41, 41, 100, 0},
+		{"garbage beyond free memory is collected", 6, 40, 0, 20, 1, 5, 100, 1},
+	} {
+		m := &modelHeap{live: c.live * mib, garbage: c.garbage * mib}
+		h := heapCharge{runtime: m, maxPercent: collectPercentCluster}
+		charge := h.update(128*mib, c.free*mib, 0, func() int64 { return c.buffers * mib })
+		if charge < c.least*mib || charge > c.most*mib || m.percent != c.percent || m.releases != c.releases {
+			t.Errorf("%s: %d bytes charged, GOGC %d, %d collections", c.name, charge, m.percent, m.releases)
+		}
+	}
+}
+
+func TestIdleHeapIsCollectedWithBackoff(t *testing.T) {
+	m := &modelHeap{live: 50 << 20}
+	h := heapCharge{runtime: m, maxPercent: collectPercent}
+	for now := int64(0); now < 60_000; now += 100 {
+		h.charged.Store(h.update(128<<20, 0, now, func() int64 { return 0 }))
+	}
+	if m.releases < 2 || m.releases > 8 {
+		t.Errorf("%d forced collections in a minute, want 2 to 8", m.releases)
+	}
+}

@@ -1,0 +1,22 @@
+package shard
+
+import (
+	"bytes"
+	"testing"
+)
+
+func TestLargeBatchIsEnclosedInPlaceOnce(t *testing.T) {
+	b := &batch{origin: 7, seq: 1}
+	b.add([][]byte{[]byte("SET"), []byte("k"), bytes.Repeat([]byte("v"), largeBatch)})
+	want := append(b.append([]byte("first")), '1')
+	first := b.enclose([]byte("first"), []byte("1"))
+	if &first[len(first)-1-len(b.body)] != &b.body[0] {
+		t.Error("the commands were copied")
+	}
+	if retry := b.enclose([]byte("retry"), []byte("2")); !bytes.Equal(retry, append(b.append([]byte("retry")), '2')) {
+		t.Error("the retry is encoded incorrectly")
+	}
+	if !bytes.Equal(first, want) {
+		t.Error("the first message is incorrect after the retry")
+	}
+}
