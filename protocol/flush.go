@@ -52,16 +52,7 @@ func (w *Writer) Bytes() (b []byte, ok bool) {
 }
 
 // Drain returns all that is to be sent, copied, and leaves nothing.
-func (w *Writer) Drain() (all []byte) {
-	for !w.Empty() {
-		n := len(all)
-		for _, chunk := range w.Buffers(nil) {
-			all = append(all, chunk...)
-		}
-		w.Advance(len(all) - n)
-	}
-	return all
-}
+func (w *Writer) Drain() (all []byte) { return w.AppendTo(nil) }
 
 // Advance drops the next n bytes, which were sent, and releases the pinned
 // values among them.

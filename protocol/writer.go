@@ -18,7 +18,7 @@ type Pinned interface {
 // append-only buffer, with pinned chunks between its bytes. The zero value is
 // ready and speaks RESP2. It is not safe for use by two goroutines.
 //
-// A Writer never refuses: whoever fills it watches Len.
+// A Writer never refuses: whoever fills it watches Len, or sets a Meter.
 type Writer struct {
 	// buf[off:] waits to be sent; buf[:off] was sent. Pinned chunks lie
 	// between: pins[head:] are pending, ordered by at, and of the first one
@@ -35,6 +35,9 @@ type Writer struct {
 	lastError string
 	lastAsIs  bool // lastError is a script's: its first word is the code, whatever it is
 	counted   bool // lastError was counted when another command gave it
+
+	meter     Meter // see SetMeter
+	meterFrom int   // position in buf from which strings are metered
 }
 
 // pin is a chunk to be sent before buf[at].
@@ -69,6 +72,9 @@ func (w *Writer) Uint(n uint64) { w.buf = redcon.AppendUint(w.buf, n) }
 
 // Bulk writes a string of bytes.
 func (w *Writer) Bulk(b []byte) {
+	if w.omits(len(b)) {
+		return
+	}
 	if n := len(b); 10 <= n && n < 100 { // most values and members
 		w.buf = append(append(append(w.buf, '$', '0'+byte(n/10), '0'+byte(n%10), '\r', '\n'), b...), '\r', '\n')
 		return
@@ -79,12 +85,20 @@ func (w *Writer) Bulk(b []byte) {
 
 // BulkOf writes a string of bytes that comes in two parts.
 func (w *Writer) BulkOf(a, b []byte) {
+	if w.omits(len(a) + len(b)) {
+		return
+	}
 	w.header('$', len(a)+len(b))
 	w.buf = append(append(append(w.buf, a...), b...), "\r\n"...)
 }
 
 // BulkString writes a string of bytes.
-func (w *Writer) BulkString(s string) { w.buf = redcon.AppendBulkString(w.buf, s) }
+func (w *Writer) BulkString(s string) {
+	if w.omits(len(s)) {
+		return
+	}
+	w.buf = redcon.AppendBulkString(w.buf, s)
+}
 
 // Command writes an array of strings: a command as clients send it.
 func (w *Writer) Command(words ...string) {
@@ -286,6 +300,9 @@ func (w *Writer) LongDouble(x LongDouble) {
 // BulkPinned writes p's bytes as a string without copying them. p is released
 // when they are sent or dropped.
 func (w *Writer) BulkPinned(p Pinned) {
+	if w.omitsPinned(p) {
+		return
+	}
 	n := len(p.Bytes())
 	w.header('$', n)
 	w.pins = append(w.pins, pin{at: len(w.buf), p: p})

@@ -139,9 +139,11 @@ func (s *session) run(l *execContext, cmd *command.Command, args [][]byte) (done
 		if s.onWorker() && !s.replicateConfig(c) {
 			return true
 		}
+		c.Brief = cmd.Growth != nil && s.pending.Load() == nil && s.srv.shards == nil
 		if done = s.srv.log.Propose(c); done {
 			l.dirty += int64(c.Changes)
 		}
+		c.Brief = false
 		return done
 	}
 	c.Brief = s.pending.Load() == nil && s.srv.shards == nil

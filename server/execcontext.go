@@ -77,7 +77,7 @@ const (
 
 func (srv *Server) newExecContext(shard *stats.Shard) *execContext {
 	l := &execContext{times: stats.Run{Shard: shard}, seed: srv.entropy(), hot: &srv.hot}
-	l.call.DB = srv.ks.View()
+	l.call.DB, l.call.Budget.Node = srv.ks.View(), srv.ks
 	l.readAhead.args = make([][]byte, 0, readAheadArgs)
 	return l
 }
@@ -125,7 +125,7 @@ func (l *execContext) begin(s *session, out *protocol.Writer, now int64) {
 	c.Out, c.Now = out, now
 	c.DB.Select(int(s.db.Load()))
 	c.Settings = s.srv.settings.Load()
-	c.NoTouch = s.is(noTouch)
+	c.NoTouch, c.Budget.Copied = s.is(noTouch), s.remote != nil
 	c.Origin, c.Node = s.origin()
 	c.Age, c.Chosen, c.Home = s.age, s.chose, s.onClusterPort
 	l.measures, l.measured = s.srv.measures(now), measured{slot: -1}
@@ -150,6 +150,7 @@ func (l *execContext) releaseInput() {
 func (l *execContext) load(cmd *command.Command, args [][]byte) *engine.Call {
 	c := &l.call
 	c.Cmd, c.Args = cmd, args
+	c.Budget.BeginCall()
 	c.Rand = command.NewRand(l.seed)
 	l.seed += 0x9e3779b97f4a7c15
 	if l.until--; l.until > 2*stats.HotSample {

@@ -225,7 +225,10 @@ func (h *scriptHost) body(tx *engine.Tx) {
 	}
 	if h.session.execTx == nil {
 		h.call.Now = h.batch.Now // the log's time
+		h.call.Budget.BeginBatch()
 	}
+	budget, mark := &h.call.Budget, h.call.Out.Mark()
+	h.run.Limits.Reply, h.run.Limits.Held = budget.ReplyLimit(), budget.Held
 	sc, out := &h.session.srv.scripts, h.call.Out
 	failures := out.Errors()
 	if h.function != nil {
@@ -233,6 +236,7 @@ func (h *scriptHost) body(tx *engine.Tx) {
 	} else {
 		sc.Exec(h.script, h.keys, h.argv, &h.run, out)
 	}
+	budget.Held += int64(out.Mark() - mark)
 	if out.Errors() != failures {
 		h.settle(out)
 	}
@@ -489,7 +493,9 @@ func (h *scriptHost) Call(cmd *command.Command, args [][]byte, out *protocol.Wri
 	if c.DB == nil {
 		c.DB, c.Now, c.Rand, c.Settings = outer.DB, outer.Now, outer.Rand, outer.Settings
 		c.NoTouch, c.Origin, c.Node = outer.NoTouch, outer.Origin, outer.Node
+		c.Budget = outer.Budget
 	}
+	c.Budget.Held, c.Budget.Copied = 0, true // the reply becomes Lua values
 	c.Cmd, c.Args, c.Out, c.Scripted = cmd, args, out, true
 	failures := out.Errors()
 	if own := s.srv.locals[cmd.ID()].run; own != nil && publishes(cmd) && s.srv.shards != nil {

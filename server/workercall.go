@@ -183,6 +183,10 @@ func (w *workerCall) perform() {
 			return
 		}
 	}
+	if err := s.evictForResult(l); err != nil {
+		l.out.Error(err)
+		return
+	}
 	s.run(l, l.call.Cmd, l.call.Args)
 }
 

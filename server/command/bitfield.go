@@ -9,7 +9,7 @@ var bitfieldCommands = []Command{
 			" | [OVERFLOW <overflow-block: WRAP | SAT | FAIL>]" +
 			" <write-operation: SET encoding offset value:integer | INCRBY encoding offset increment> ...]",
 		Summary: "Reads, writes and counts in integers of any width inside a string.",
-		Flags:   Write | DenyOOM, Run: bitfield,
+		Flags:   Write | DenyOOM, Growth: bitfieldGrowth, Run: bitfield,
 		Keys: []KeySpec{{
 			Flags: RW | Access | Update | VariableFlags, Use: useOfBitfield, Index: 1, Step: 1,
 			Notes: "This command allows both access and modification of the key",

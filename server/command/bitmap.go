@@ -15,7 +15,7 @@ var bitmapCommands = []Command{
 		Name: "BITOP", Group: "bitmap", Since: "2.6.0", Complexity: "O(N) with N the length of the longest string",
 		Syntax:  "<operation: AND | OR | XOR | NOT | DIFF | DIFF1 | ANDOR | ONE> destkey:key key [key ...]",
 		Summary: "Combines strings bit by bit and stores the result.",
-		Flags:   Write | DenyOOM, Run: bitOp, Recent: sinceIf(Release3, recentBitOp),
+		Flags:   Write | DenyOOM, Growth: bitOpGrowth, Run: bitOp, Recent: sinceIf(Release3, recentBitOp),
 		Keys: []KeySpec{
 			{Flags: OW | Update, Index: 2, Step: 1},
 			{Flags: RO | Access, Index: 3, Last: -1, Step: 1},
@@ -37,7 +37,7 @@ var bitmapCommands = []Command{
 		Name: "SETBIT", Group: "bitmap", Since: "2.2.0", Complexity: "O(1)",
 		Syntax:  "key offset value:integer",
 		Summary: "Sets or clears a bit of the string at a key, which grows as needed, and returns what it was.",
-		Flags:   Write | DenyOOM, Keys: key(RW | Access | Update), Run: setBit,
+		Flags:   Write | DenyOOM, Keys: key(RW | Access | Update), Growth: setBitGrowth, Run: setBit,
 	},
 }
 

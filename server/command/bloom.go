@@ -38,7 +38,7 @@ var bloomCommands = []Command{
 		Name: "BF.INSERT", Group: "bloom", Since: "8.0.0", Complexity: "O(N) with N items",
 		Syntax:  "key [CAPACITY capacity:integer] [ERROR error:double] [EXPANSION expansion:integer] [NOCREATE] [NONSCALING] ITEMS item [item ...]",
 		Summary: "Adds items to a Bloom filter, which is made as told if there is none.",
-		Flags:   Write | DenyOOM, Keys: key(RW | Insert), Run: bfInsert, Recent: since(Release3),
+		Flags:   Write | DenyOOM, Keys: key(RW | Insert), Growth: bloomGrowth, Run: bfInsert, Recent: since(Release3),
 	},
 	{
 		Name: "BF.LOADCHUNK", Group: "bloom", Since: "8.0.0", Complexity: "O(N) with N the length of the data",
@@ -51,7 +51,7 @@ var bloomCommands = []Command{
 		Name: "BF.MADD", Group: "bloom", Since: "8.0.0", Complexity: "O(N) with N items",
 		Syntax:  "key item [item ...]",
 		Summary: "Adds items to a Bloom filter, which is made if there is none.",
-		Flags:   Write | DenyOOM, Keys: key(RW | Insert), Run: bfMAdd, Recent: since(Release3),
+		Flags:   Write | DenyOOM, Keys: key(RW | Insert), Growth: bloomGrowth, Run: bfMAdd, Recent: since(Release3),
 	},
 	{
 		Name: "BF.MEXISTS", Group: "bloom", Since: "8.0.0", Complexity: "O(N) with N items",
@@ -120,9 +120,10 @@ func bfMAdd(c *Call) {
 	}
 }
 
-func bfInsert(c *Call) {
+// readBloomInsert parses the arguments of BF.INSERT. If ok is false, it has replied with an error.
+func readBloomInsert(c *Call) (with value.BloomOptions, create bool, items [][]byte, ok bool) {
 	o := c.options(2)
-	with, create := defaultBloom, true
+	with, create = defaultBloom, true
 	for o.next() && !o.is("ITEMS") {
 		switch {
 		case o.is("NOCREATE"):
@@ -139,6 +140,14 @@ func bfInsert(c *Call) {
 		o.fail(c.errArity())
 	}
 	if o.failed() {
+		return with, false, nil, false
+	}
+	return with, create, c.Args[o.pos+1:], true
+}
+
+func bfInsert(c *Call) {
+	with, create, items, ok := readBloomInsert(c)
+	if !ok {
 		return
 	}
 	from := &with
@@ -147,7 +156,7 @@ func bfInsert(c *Call) {
 	}
 	if b, ok := c.bloomFor(from); ok {
 		mark := c.Out.Deferred()
-		c.Out.FillArray(mark, c.addItems(b, c.Args[o.pos+1:]))
+		c.Out.FillArray(mark, c.addItems(b, items))
 	}
 }
 

@@ -55,6 +55,9 @@ type Call struct {
 	// Alone: nobody needs the stripes after the handler has looked. See free.
 	Alone bool
 
+	// Budget limits the memory of the call when it is run by Execute.
+	Budget Budget
+
 	opened
 }
 
@@ -83,6 +86,8 @@ type opened struct {
 	blooms  value.Bloom   // the Bloom filter at hand
 	counted counted       // what HyperLogLogs counted
 	scratch []byte
+
+	geoEstimate *int64 // if set, a search stores nothing and reports its growth here
 }
 
 // Settings are those limits and choices of the configuration on which the outcome

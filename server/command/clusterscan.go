@@ -75,7 +75,7 @@ func clusterScan(c *Call) {
 	if slot, one := slotOfPattern(s.pattern); one && !s.oneSlot && (begins || at.slot == slot) {
 		s.slot, s.oneSlot = slot, true
 	}
-	var found keyList
+	found := keyList{c: c}
 	switch {
 	case !s.oneSlot:
 	case begins: // the client is to ask the slot's leader

@@ -47,6 +47,10 @@ type Command struct {
 	// must be run, nothing was replied. nil: there is no such way.
 	Quick func(*Call) bool
 
+	// Growth is set for writes whose result can be much larger than their arguments. It estimates
+	// the bytes that the call adds to the keyspace. It must not write; its reply is discarded.
+	Growth func(*Call) int64
+
 	Sub []Command // of a container; a container itself runs only if Run is set
 	Run func(*Call)
 

@@ -20,7 +20,7 @@ var dumpCommands = []Command{
 		Name: "RESTORE", Group: "generic", Since: "2.6.0", Complexity: "O(N) with N the size of the value",
 		Syntax:  restoreSyntax,
 		Summary: "Makes a key from what DUMP returned, here or by Redis.",
-		Flags:   Write | DenyOOM | Chooses, Keys: key(OW | Update), Run: restore, Recent: sinceIf(Release3, restoresModule),
+		Flags:   Write | DenyOOM | Chooses, Keys: key(OW | Update), Growth: restoreGrowth, Run: restore, Recent: sinceIf(Release3, restoresModule),
 		Categories: CatDangerous,
 		Notes:      []string{"IDLETIME and FREQ are checked and not used: how recently a key was used is each node's own affair."},
 	},
@@ -28,7 +28,7 @@ var dumpCommands = []Command{
 		Name: "RESTORE-ASKING", Group: "server", Since: "3.0.0", Complexity: "O(N) with N the size of the value",
 		Syntax:  restoreSyntax,
 		Summary: "RESTORE, as nodes of a Redis Cluster call it.",
-		Flags:   Write | DenyOOM | Asking | Chooses, Keys: key(OW | Update), Run: restore, Recent: sinceIf(Release3, restoresModule),
+		Flags:   Write | DenyOOM | Asking | Chooses, Keys: key(OW | Update), Growth: restoreGrowth, Run: restore, Recent: sinceIf(Release3, restoresModule),
 		Categories: CatKeyspace | CatDangerous,
 	},
 }
@@ -43,13 +43,14 @@ func dump(c *Call) {
 		c.Out.Null()
 		return
 	}
+	c.checkHeld()
 	if v.Kind() != store.String {
 		it, _, _ := c.DB.ReadItem(c.Args[1])
 		if c.Brief && rdb.SizeOf(v.Kind(), it) > dumpElements {
 			c.Later = true
 			return
 		}
-		c.payload(rdb.AppendPayload(nil, v.Kind(), it))
+		c.payload(rdb.AppendPayload(make([]byte, 0, v.Size()), v.Kind(), it))
 		return
 	}
 	switch {
@@ -59,9 +60,9 @@ func dump(c *Call) {
 		c.Later = true
 	default:
 		p := v.Pin()
+		defer p.Release()
 		c.free()
 		c.payload(rdb.AppendText(nil, p.Bytes()))
-		p.Release()
 	}
 }
 
@@ -77,7 +78,7 @@ func (c *Call) payload(b []byte) {
 		c.Out.Bulk(b)
 		return
 	}
-	c.Out.BulkPinned(made(b))
+	c.bulkOwned(b)
 }
 
 // made is a reply of its own memory.

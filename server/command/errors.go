@@ -355,3 +355,34 @@ func errSubcommandSyntax(c *Call) protocol.Error {
 	word := c.Args[1][:min(len(c.Args[1]), 128)]
 	return protocol.Errorf("ERR unknown subcommand or wrong number of arguments for '%s'. Try %s HELP.", word, c.Cmd.Parent().Name)
 }
+
+func errOverBudget(subject string, limit int64, advice string) protocol.Error {
+	return protocol.Error(fmt.Sprintf("OOM %s the %d bytes of working memory available under 'maxmemory'; %s", subject, limit, advice))
+}
+
+// ErrReplyMemory returns the error for a reply above the given limit.
+func ErrReplyMemory(limit int64) protocol.Error {
+	return errOverBudget("reply exceeds", limit, "request less data per command, transaction or pipeline")
+}
+
+func errReplyDropped(limit int64) protocol.Error {
+	return errOverBudget("reply exceeds", limit, "the command was executed")
+}
+
+// ErrWorkingMemory returns the error for a command whose temporary data exceeds the given limit.
+func ErrWorkingMemory(limit int64) protocol.Error {
+	return errOverBudget("command needs more than", limit, "nothing was changed")
+}
+
+// ErrEffectsMemory returns the error for a batch of writes above the given limit.
+func ErrEffectsMemory(limit int64) protocol.Error {
+	return errOverBudget("writes exceed", limit, "write less data per script, transaction or pipeline")
+}
+
+func errValueMemory(bytes, limit int64) protocol.Error {
+	return protocol.Error(fmt.Sprintf("OOM command needs %d bytes for its keys, which do not fit in 'maxmemory' (%d bytes); nothing was changed", bytes, limit))
+}
+
+func errNotEvictable(bytes, limit int64) protocol.Error {
+	return protocol.Error(fmt.Sprintf("OOM command needs %d bytes, more than the eviction policy can free under 'maxmemory' (%d bytes); nothing was changed", bytes, limit))
+}

@@ -61,6 +61,9 @@ const (
 	Empties
 	// Marks: gives its key the mark that comes with it; see store.Mark.
 	Marks
+	// Rereads: a write that replies with data that stays stored. A reply above the Budget is
+	// replaced by an error, although the write takes effect.
+	Rereads
 )
 
 // flagNames are the names that COMMAND INFO gives, in its order. Flags that are

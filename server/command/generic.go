@@ -10,7 +10,7 @@ var genericCommands = []Command{
 		Name: "COPY", Group: "generic", Since: "6.2.0", Complexity: "O(N) with N the size of the value",
 		Syntax:  "source destination [DB db] [REPLACE]",
 		Summary: "Copies a key's value and time to live to another key.",
-		Flags:   Write | DenyOOM, Keys: twoKeys(RO|Access, OW|Update), Run: copyKey, OtherDB: copyElsewhere,
+		Flags:   Write | DenyOOM, Keys: twoKeys(RO|Access, OW|Update), Growth: copyGrowth, Run: copyKey, OtherDB: copyElsewhere,
 	},
 	{
 		Name: "DEL", Group: "generic", Since: "1.0.0", Complexity: "O(N) with N keys; a large value is freed later, in steps",

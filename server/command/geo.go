@@ -52,14 +52,14 @@ var geoCommands = []Command{
 		Syntax:     "key longitude latitude radius:double " + geoUnits + " " + geoWith + " " + geoCount + " " + geoOrder + " " + geoStore,
 		Summary:    "Finds, and stores if wanted, the members within a distance of a position.",
 		Deprecated: "6.2.0", Instead: byRadius,
-		Flags: Write | DenyOOM, Keys: geoRadiusKeys(6), Run: geoRadiusCommand,
+		Flags: Write | DenyOOM, Keys: geoRadiusKeys(6), Growth: geoGrowth(1), Run: geoRadiusCommand,
 	},
 	{
 		Name: "GEORADIUSBYMEMBER", Group: "geo", Since: "3.2.0", Complexity: geoRadius,
 		Syntax:     "key member radius:double " + geoUnits + " " + geoWith + " " + geoCount + " " + geoOrder + " " + geoStore,
 		Summary:    "Finds, and stores if wanted, the members within a distance of one of them.",
 		Deprecated: "6.2.0", Instead: byMember,
-		Flags: Write | DenyOOM, Keys: geoRadiusKeys(5), Run: geoRadiusByMember,
+		Flags: Write | DenyOOM, Keys: geoRadiusKeys(5), Growth: geoGrowth(1), Run: geoRadiusByMember,
 	},
 	{
 		Name: "GEORADIUSBYMEMBER_RO", Group: "geo", Since: "3.2.10", Complexity: geoRadius,
@@ -86,7 +86,7 @@ var geoCommands = []Command{
 		Name: "GEOSEARCHSTORE", Group: "geo", Since: "6.2.0", Complexity: geoRadius,
 		Syntax:  "destination source " + geoNear + " " + geoWithin + " " + geoOrder + " " + geoCount + " [STOREDIST]",
 		Summary: "Stores the members inside a circle, a box or a polygon.",
-		Flags:   Write | DenyOOM, Keys: twoKeys(OW|Update, RO|Access), Run: geoSearchStore, Arity: -8,
+		Flags:   Write | DenyOOM, Keys: twoKeys(OW|Update, RO|Access), Growth: geoGrowth(2), Run: geoSearchStore, Arity: -8,
 		Recent: sinceIf(Release3, says("BYPOLYGON")),
 	},
 }

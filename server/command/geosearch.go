@@ -167,13 +167,8 @@ func (g *geoSearch) run(i int) {
 	if !g.options(i) || !g.check() {
 		return
 	}
-	found := g.search()
-	if g.order != 0 {
-		slices.SortStableFunc(found, func(a, b geoFound) int { return g.order * cmp.Compare(a.distance, b.distance) })
-	}
-	if g.count > 0 && int64(len(found)) > g.count {
-		found = found[:g.count]
-	}
+	g.c.Budget.readOnly = !g.storing
+	found := g.best(g.search())
 	if g.storing {
 		g.storeFound(found)
 		return
@@ -285,7 +280,22 @@ type geoFound struct {
 	distance float64 // metres from the centre
 }
 
+// best sorts found and cuts it to COUNT.
+func (g *geoSearch) best(found []geoFound) []geoFound {
+	if g.order != 0 {
+		slices.SortStableFunc(found, func(a, b geoFound) int { return g.order * cmp.Compare(a.distance, b.distance) })
+	}
+	if g.count > 0 && int64(len(found)) > g.count {
+		found = found[:g.count]
+	}
+	return found
+}
+
+// geoSurplus is how many matches beyond twice COUNT are collected before the worst are dropped.
+const geoSurplus = 4096
+
 func (g *geoSearch) search() (found []geoFound) {
+	reserved := 0
 	limit := math.MaxInt
 	if g.any {
 		limit = int(min(g.count, math.MaxInt))
@@ -297,6 +307,13 @@ func (g *geoSearch) search() (found []geoFound) {
 			}
 			if d, ok := g.shape.Contains(value.PointOf(score)); ok {
 				found = append(found, geoFound{string(m), score, d})
+			}
+			if len(found) > reserved {
+				reserved++
+				g.c.reserve(len(m) + perSliceElement)
+			}
+			if g.count > 0 && int64(len(found)-geoSurplus)/2 > g.count {
+				found = g.best(found)
 			}
 		}
 	}
@@ -325,6 +342,10 @@ func (g *geoSearch) reply(found []geoFound) {
 }
 
 func (g *geoSearch) storeFound(found []geoFound) {
+	if growth := g.c.geoEstimate; growth != nil {
+		*growth = g.c.sizeOf(g.set.key)/int64(max(g.set.len(), 1))*int64(len(found)) - g.c.sizeOf(g.store)
+		return
+	}
 	members := make([]scoredMember, len(found))
 	for i, f := range found {
 		members[i] = scoredMember{f.member, f.score}

@@ -36,7 +36,7 @@ var hashTTLCommands = []Command{
 		Name: "HGETEX", Group: "hash", Since: "8.0.0", Complexity: "O(N) with N fields",
 		Syntax:  "key [EX seconds | PX milliseconds | EXAT unix-time-seconds | PXAT unix-time-milliseconds | PERSIST] FIELDS numfields:integer field [field ...]",
 		Summary: "Returns the values of fields of a hash and sets, or takes away, their time to live.",
-		Flags:   Write | Fast, Keys: key(RW | Access | Update), Run: hgetEx,
+		Flags:   Write | Rereads | Fast, Keys: key(RW | Access | Update), Run: hgetEx,
 	},
 	{
 		Name: "HPERSIST", Group: "hash", Since: "7.4.0", Complexity: "O(N) with N fields",

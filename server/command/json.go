@@ -11,7 +11,7 @@ var jsonCommands = []Command{
 		Name: "JSON.SET", Group: "json", Since: "8.0.0", Complexity: "O(M+N) with M the length of the value and N that of what it replaces",
 		Syntax:  "key path value [condition: NX | XX] [FPHA type]",
 		Summary: "Sets the JSON value at a path of a document, or makes the document.",
-		Flags:   Write | DenyOOM, Keys: key(RW | Update), Run: jsonSet, Recent: since(Release3),
+		Flags:   Write | DenyOOM, Keys: key(RW | Update), Growth: jsonGrowth, Run: jsonSet, Recent: since(Release3),
 		Notes: []string{
 			"Replies null if the condition does not hold, or if there is nothing that the new value could be part of. A time to live stays.",
 			"FPHA tells Redis how to keep numbers; here they always keep 64 bits.",
@@ -21,14 +21,14 @@ var jsonCommands = []Command{
 		Name: "JSON.MSET", Group: "json", Since: "8.0.0", Complexity: "O(K*(M+N)) with K documents",
 		Syntax:  "key path value [key path value ...]",
 		Summary: "Sets JSON values in several documents at once.",
-		Flags:   Write | DenyOOM, Run: jsonMSet, Recent: since(Release3),
+		Flags:   Write | DenyOOM, Growth: jsonMSetGrowth, Run: jsonMSet, Recent: since(Release3),
 		Keys: []KeySpec{{Flags: RW | Update, Index: 1, Last: -1, Step: 3}},
 	},
 	{
 		Name: "JSON.MERGE", Group: "json", Since: "8.0.0", Complexity: "O(M+N) with M the length of the value and N that of what it changes",
 		Syntax:  "key path value",
 		Summary: "Merges a JSON value into those at a path: null deletes a field.",
-		Flags:   Write | DenyOOM, Keys: key(RW | Update), Run: jsonMerge, Recent: since(Release3),
+		Flags:   Write | DenyOOM, Keys: key(RW | Update), Growth: jsonGrowth, Run: jsonMerge, Recent: since(Release3),
 	},
 	{
 		Name: "JSON.GET", Group: "json", Since: "8.0.0", Complexity: "O(N) with N the length of the reply",

@@ -12,7 +12,7 @@ var jsonArrayCommands = []Command{
 		Name: "JSON.ARRAPPEND", Group: "json", Since: "8.0.0", Complexity: "O(N) with N the length of what the path leads through",
 		Syntax:  "key path value [value ...]",
 		Summary: "Appends values to the arrays at a path.",
-		Flags:   Write | DenyOOM, Keys: key(RW | Insert), Run: jsonArrAppend, Recent: since(Release3),
+		Flags:   Write | DenyOOM, Keys: key(RW | Insert), Growth: jsonGrowth, Run: jsonArrAppend, Recent: since(Release3),
 	},
 	{
 		Name: "JSON.ARRINDEX", Group: "json", Since: "8.0.0", Complexity: "O(N) with N the length of the arrays",
@@ -25,7 +25,7 @@ var jsonArrayCommands = []Command{
 		Name: "JSON.ARRINSERT", Group: "json", Since: "8.0.0", Complexity: "O(N) with N the length of what the path leads through",
 		Syntax:  "key path index value [value ...]",
 		Summary: "Inserts values into the arrays at a path.",
-		Flags:   Write | DenyOOM, Keys: key(RW | Insert), Run: jsonArrInsert, Recent: since(Release3),
+		Flags:   Write | DenyOOM, Keys: key(RW | Insert), Growth: jsonGrowth, Run: jsonArrInsert, Recent: since(Release3),
 	},
 	{
 		Name: "JSON.ARRLEN", Group: "json", Since: "8.0.0", Complexity: "O(N) with N the length of what the path leads through",

@@ -59,6 +59,7 @@ func (c *Call) isLaterJSON(d *json.Document) bool {
 // sent from where it lies, its own.
 func (c *Call) textRoom(d *json.Document) []byte {
 	if d.Len() >= store.PinMin/2 {
+		c.checkHeld()
 		return make([]byte, 0, d.Len()+2)
 	}
 	return c.scratch[:0]
@@ -67,7 +68,7 @@ func (c *Call) textRoom(d *json.Document) []byte {
 // replyText replies what textRoom gave room for.
 func (c *Call) replyText(text []byte) {
 	if len(text) >= store.PinMin {
-		c.Out.BulkPinned(made(text))
+		c.bulkOwned(text)
 		return
 	}
 	c.Out.Bulk(text)
@@ -102,9 +103,45 @@ func (g *jsonOutput) read(c *Call) bool {
 	return !o.failed()
 }
 
-// append appends the values asked for.
+// append appends the values asked for. A text that is much longer than the document is measured
+// and reserved before it is built.
 func (g *jsonOutput) append(c *Call, dst []byte, d *json.Document) (text []byte, err protocol.Error) {
 	limit := int(c.settings().MaxString)
+	text, err = g.appendCompact(dst, d, min(limit, d.Len()+unmetered))
+	if err == ErrTooLong {
+		size := g.compactLen(d, limit)
+		if size > limit {
+			return nil, ErrTooLong
+		}
+		c.reserve(size)
+		text, err = g.appendCompact(make([]byte, 0, size), d, limit)
+	}
+	if !g.spaced || err != "" {
+		return text, err
+	}
+	size := g.format.Len(text)
+	if size > int64(limit) {
+		return nil, ErrTooLong
+	}
+	c.reserve(int(size))
+	text, fits := g.format.Append(make([]byte, 0, size), text, limit)
+	return text, either(fits, "", ErrTooLong)
+}
+
+// compactLen returns about how many bytes appendCompact appends, or a number above limit.
+func (g *jsonOutput) compactLen(d *json.Document, limit int) (size int) {
+	for _, path := range g.paths {
+		size += len(path.text) + len(`{"":[]}`)
+		_ = d.Visit(path.Path, func(p json.Place) bool { // appendCompact reports the error
+			size += d.Length(p) + 1
+			return g.dollar && size <= limit
+		})
+	}
+	return size
+}
+
+// appendCompact appends the values without white space.
+func (g *jsonOutput) appendCompact(dst []byte, d *json.Document, limit int) (text []byte, err protocol.Error) {
 	switch len(g.paths) {
 	case 0:
 		dst = d.Append(dst, d.Root())
@@ -123,12 +160,6 @@ func (g *jsonOutput) append(c *Call, dst []byte, d *json.Document) (text []byte,
 			}
 		}
 		dst = append(dst, '}')
-	}
-	if g.spaced && err == "" {
-		var fits bool
-		if dst, fits = g.format.Append(nil, dst, limit); !fits {
-			err = ErrTooLong
-		}
 	}
 	return dst, err
 }
@@ -171,6 +202,7 @@ func jsonMGet(c *Call) {
 	if !ok {
 		return
 	}
+	g := jsonOutput{paths: []jsonPathArg{{c.Args[last], path}}, dollar: !path.Legacy}
 	c.Out.Array(last - 1)
 	for _, key := range c.Args[1:last] {
 		v, found := c.read(key)
@@ -180,7 +212,7 @@ func jsonMGet(c *Call) {
 		}
 		it, _, _ := c.DB.ReadItem(key)
 		c.json.Open(it)
-		text, err := appendJSON(c.textRoom(&c.json), &c.json, jsonPathArg{c.Args[last], path}, !path.Legacy, int(c.settings().MaxString))
+		text, err := g.append(c, c.textRoom(&c.json), &c.json)
 		if err != "" {
 			c.Out.Null()
 			continue

@@ -29,7 +29,7 @@ var jsonValueCommands = []Command{
 		Name: "JSON.STRAPPEND", Group: "json", Since: "8.0.0", Complexity: "O(N) with N the length of what the path leads through",
 		Syntax:  "key [path] value",
 		Summary: "Appends to the strings at a path.",
-		Flags:   Write | DenyOOM, Keys: key(RW | Update), Run: jsonStrAppend, Recent: since(Release3),
+		Flags:   Write | DenyOOM, Keys: key(RW | Update), Growth: jsonGrowth, Run: jsonStrAppend, Recent: since(Release3),
 	},
 	{
 		Name: "JSON.STRLEN", Group: "json", Since: "8.0.0", Complexity: "O(N) with N the length of what the path leads through",

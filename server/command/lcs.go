@@ -33,6 +33,11 @@ func lcs(c *Call) {
 		c.Out.Error(ErrLCSMemory)
 		return
 	}
+	rows := min(len(a), 256) // one bitmap for each distinct byte of a
+	if !l.length {
+		rows += len(a)
+	}
+	c.reserve(rows * ((len(b) + 63) / 64 * 8))
 	c.free()
 	t := newLCSTable(a, b, !l.length)
 	switch {

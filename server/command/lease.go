@@ -67,7 +67,7 @@ var leaseCommands = []Command{
 		Name: "MLEASE", Group: "read-through", Since: "7.2.0", Complexity: "O(N) with N keys",
 		Syntax:  "milliseconds key [key ...]",
 		Summary: "Reads several values, and tells for each that is missing who is to load it.",
-		Flags:   Write | Fast | Unmarked, Run: leaseMany,
+		Flags:   Write | Rereads | Fast | Unmarked, Run: leaseMany,
 		Keys: []KeySpec{{Flags: RW | Access, Index: 2, Last: -1, Step: 1}},
 		Tips: []string{"request_policy:multi_shard"},
 	},

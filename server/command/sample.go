@@ -33,6 +33,7 @@ func sparse(n, have int) bool { return n*16 < have }
 // chance (Floyd, "A sample of brilliance", CACM 30, 1987).
 func (c *Call) distinct(n, have int) iter.Seq[int] {
 	return func(yield func(int) bool) {
+		c.reserve(n * perMapElement / 2) // the map does not grow
 		drawn := make(map[int]struct{}, n)
 		for top := have - n; top < have; top++ {
 			i := c.Rand.IntN(top + 1)

@@ -63,7 +63,7 @@ func scan(c *Call) {
 	if !ok {
 		return
 	}
-	var found keyList
+	found := keyList{c: c}
 	next := c.DB.Scan(cursor, s.count, func(key []byte, v store.Value) {
 		if s.wants(key, v) {
 			found.add(key)
@@ -98,7 +98,7 @@ func (c *Call) scanOne(open func(key []byte) (there, ok bool), step func(cursor 
 	if !ok {
 		return
 	}
-	var found keyList
+	found := keyList{c: c}
 	if !there {
 		found.replyScan(c, 0)
 		return
@@ -196,9 +196,14 @@ func kindNamed(name string) store.Kind {
 type keyList struct {
 	bytes []byte
 	ends  []int
+
+	c       *Call
+	longest int
 }
 
 func (l *keyList) add(key []byte) {
+	l.c.reserve(2 * min(len(key), l.longest)) // as in a reply, the longest string does not count
+	l.longest = max(l.longest, len(key))
 	l.bytes = append(l.bytes, key...)
 	l.ends = append(l.ends, len(l.bytes))
 }

@@ -19,7 +19,7 @@ var setAlgebraCommands = []Command{
 		Name: "SDIFFSTORE", Group: "set", Since: "1.0.0", Complexity: "O(N) with N members of all sets",
 		Syntax:  "destination key [key ...]",
 		Summary: "Stores the members of the first set that are in none of the others.",
-		Flags:   Write | DenyOOM, Keys: destinationAndKeys(OW), Run: combineStore(sdiff, "sdiffstore"),
+		Flags:   Write | DenyOOM, Keys: destinationAndKeys(OW), Growth: setStoreGrowth(zsetDiff), Run: combineStore(sdiff, "sdiffstore"),
 	},
 	{
 		Name: "SINTER", Group: "set", Since: "1.0.0", Complexity: "O(N*M) with N members of the smallest of M sets",
@@ -38,7 +38,7 @@ var setAlgebraCommands = []Command{
 		Name: "SINTERSTORE", Group: "set", Since: "1.0.0", Complexity: "O(N*M) with N members of the smallest of M sets",
 		Syntax:  "destination key [key ...]",
 		Summary: "Stores the members that all sets have.",
-		Flags:   Write | DenyOOM, Keys: destinationAndKeys(RW), Run: combineStore(sinter, "sinterstore"),
+		Flags:   Write | DenyOOM, Keys: destinationAndKeys(RW), Growth: setStoreGrowth(zsetInter), Run: combineStore(sinter, "sinterstore"),
 	},
 	{
 		Name: "SUNION", Group: "set", Since: "1.0.0", Complexity: "O(N) with N members of all sets",
@@ -51,7 +51,7 @@ var setAlgebraCommands = []Command{
 		Name: "SUNIONSTORE", Group: "set", Since: "1.0.0", Complexity: "O(N) with N members of all sets",
 		Syntax:  "destination key [key ...]",
 		Summary: "Stores the members that any of the sets has.",
-		Flags:   Write | DenyOOM, Keys: destinationAndKeys(OW), Run: combineStore(sunion, "sunionstore"),
+		Flags:   Write | DenyOOM, Keys: destinationAndKeys(OW), Growth: setStoreGrowth(zsetUnion), Run: combineStore(sconcat, "sunionstore"),
 	},
 }
 
@@ -244,7 +244,7 @@ const fewSets = 4
 func sunion(sets []*openSet) func(func([]byte) bool) {
 	return func(yield func([]byte) bool) {
 		sets = present(sets)
-		if len(sets) > fewSets {
+		if len(sets) > fewSets && (len(sets) > maxProbedSets || fitsMap(sets)) {
 			manyUnion(sets, yield)
 			return
 		}
@@ -262,8 +262,31 @@ func manyUnion(sets []*openSet, yield func([]byte) bool) {
 			if _, again := seen[string(m)]; again {
 				return true
 			}
+			s.c.reserve(len(m) + perMapElement)
 			seen[string(m)] = struct{}{}
 			return yield(m)
 		})
+	}
+}
+
+// maxProbedSets is up to how many sets SUNION falls back to probing when memory is short.
+const maxProbedSets = 32
+
+// fitsMap reports whether a map of all members takes only a small part of the budget.
+func fitsMap(sets []*openSet) bool {
+	c, size := sets[0].c, int64(0)
+	for _, s := range sets {
+		size += c.sizeOf(s.key) + int64(s.Len())*perMapElement
+	}
+	return size <= c.Budget.Limit(1)/4
+}
+
+// sconcat yields the members of all sets, with duplicates. It is a union for a caller that adds
+// them to a set.
+func sconcat(sets []*openSet) func(func([]byte) bool) {
+	return func(yield func([]byte) bool) {
+		for _, s := range present(sets) {
+			s.Each(yield)
+		}
 	}
 }

@@ -22,7 +22,7 @@ var sortCommands = []Command{
 		Name: "SORT", Group: "generic", Since: "1.0.0", Complexity: "O(N+M*log(M)) with N elements of which M are returned",
 		Syntax:  "key [BY pattern] [LIMIT offset count] [GET pattern [GET pattern ...]] [ASC | DESC] [ALPHA] [STORE destination]",
 		Summary: "Returns or stores the elements of a list, set or sorted set in order.",
-		Flags:   Write | DenyOOM | AtOnce, Categories: sortCategories, Run: sortElements, Beyond: sortBeyond, Apart: sortApart,
+		Flags:   Write | DenyOOM | AtOnce, Categories: sortCategories, Growth: sortGrowth, Run: sortElements, Beyond: sortBeyond, Apart: sortApart,
 		Keys: []KeySpec{
 			{Flags: RO | Access, Index: 1, Step: 1},
 			{Flags: RO | Access, Unknown: true, Notes: sortByNotes},
@@ -49,6 +49,7 @@ func sortElements(c *Call) {
 	if !ok {
 		return
 	}
+	c.Budget.readOnly = q.store == nil
 	if !q.gather() {
 		return
 	}
@@ -72,6 +73,8 @@ type sorting struct {
 	offset, count int64  // count < 0: all
 	desc, alpha   bool
 	asIs          bool // BY names no key: leave the order
+
+	estimating bool // lookups record no access
 
 	elems []sortable
 	text  []byte // of elements and what they are compared by
@@ -117,12 +120,12 @@ func readSortOptions(c *Call) (*sorting, bool) {
 // something else, and the error is replied.
 func (q *sorting) gather() (ok bool) {
 	c := q.c
-	it, kind, found := c.DB.ReadItem(c.Args[1])
+	v, found := q.find(c.Args[1])
 	if !found {
 		c.Notify(NotifyKeyMiss, "keymiss", c.Args[1])
 		return true
 	}
-	switch kind {
+	switch it := c.DB.ItemOf(v); v.Kind() {
 	case store.List:
 		l := value.OpenList(it, c.settings().list())
 		from, to := q.window(l.Len())
@@ -169,13 +172,35 @@ func (q *sorting) take(elements func(func([]byte) bool), n int) {
 	if n == 0 {
 		return
 	}
+	q.c.reserve(n * sortableSize)
 	q.elems = make([]sortable, 0, n)
 	elements(func(e []byte) bool {
 		at := len(q.text)
-		q.text = append(q.text, e...)
+		q.keep(e)
 		q.elems = append(q.elems, sortable{from: at, to: len(q.text), keyFrom: at, keyTo: len(q.text)})
 		return len(q.elems) < n
 	})
+}
+
+// sortableSize is the size of a sortable in bytes.
+const sortableSize = 48
+
+// keep appends b to the text.
+func (q *sorting) keep(b []byte) {
+	if need := len(q.text) + len(b); need > cap(q.text) {
+		size := max(need+need/2, 256)
+		q.c.reserve(size - cap(q.text)/2) // the old buffer remains until it is collected
+		q.text = append(make([]byte, 0, size), q.text...)
+	}
+	q.text = append(q.text, b...)
+}
+
+// find looks up a key.
+func (q *sorting) find(key []byte) (store.Value, bool) {
+	if q.estimating {
+		return q.c.DB.Peek(key)
+	}
+	return q.c.DB.Get(key)
 }
 
 // skipping leaves out the first n.
@@ -235,7 +260,7 @@ func (q *sorting) rate(e *sortable) bool {
 	}
 	if q.by != nil {
 		e.keyFrom = len(q.text)
-		q.text = append(q.text, key...)
+		q.keep(key)
 		e.keyTo = len(q.text)
 	}
 	return true
@@ -300,7 +325,7 @@ func (q *sorting) lookup(pattern, element []byte) ([]byte, bool) {
 	if len(field) > 0 {
 		return q.lookupField(key, field)
 	}
-	v, found := q.c.DB.Get(key)
+	v, found := q.find(key)
 	if !found || v.Kind() != store.String {
 		return nil, false
 	}
@@ -308,11 +333,11 @@ func (q *sorting) lookup(pattern, element []byte) ([]byte, bool) {
 }
 
 func (q *sorting) lookupField(key, field []byte) ([]byte, bool) {
-	it, kind, found := q.c.DB.ReadItem(key)
-	if !found || kind != store.Hash {
+	v, found := q.find(key)
+	if !found || v.Kind() != store.Hash {
 		return nil, false
 	}
-	f, ok := q.c.openHash(key, it, true).get(field)
+	f, ok := q.c.openHash(key, q.c.DB.ItemOf(v), true).get(field)
 	return f.Value, ok
 }
 
@@ -336,6 +361,7 @@ func (q *sorting) reply() {
 	q.c.Out.Array(q.size())
 	q.results(func(v []byte, found bool) {
 		if !found {
+			q.c.reserve(len("$-1\r\n")) // the reply meter sees only strings
 			q.c.Out.Null()
 			return
 		}

@@ -20,7 +20,7 @@ var streamGroupCommands = []Command{
 		Name: "XAUTOCLAIM", Group: "stream", Since: "6.2.0", Complexity: "O(log N) for each entry looked at",
 		Syntax:  "key group consumer min-idle-time:string start:string [COUNT count] [JUSTID]",
 		Summary: "Gives a consumer entries that have been pending for long.",
-		Flags:   Write | Fast, Keys: key(RW | Delete), Run: xautoClaim,
+		Flags:   Write | Rereads | Fast, Keys: key(RW | Delete), Run: xautoClaim,
 		Tips: []string{"nondeterministic_output"},
 	},
 	{
@@ -28,7 +28,7 @@ var streamGroupCommands = []Command{
 		Syntax: "key group consumer min-idle-time:string id [id ...] [IDLE ms:integer] [TIME unix-time-milliseconds]" +
 			" [RETRYCOUNT count] [FORCE] [JUSTID] [LASTID lastid]",
 		Summary: "Gives a consumer entries that are pending of another.",
-		Flags:   Write | Fast, Keys: key(RW | Update), Run: xclaim,
+		Flags:   Write | Rereads | Fast, Keys: key(RW | Update), Run: xclaim,
 		Tips: []string{"nondeterministic_output"},
 	},
 	{

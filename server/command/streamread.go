@@ -266,6 +266,7 @@ func (r *streamRead) news(s *value.Stream, g *value.StreamGroup, who *value.Stre
 // history replies what the consumer was given before and has not acknowledged.
 func (r *streamRead) history(s *value.Stream, g *value.StreamGroup, who *value.StreamConsumer, after value.StreamID) {
 	c := r.c
+	c.Budget.rereads = true // pending entries can be read again
 	mark, n := c.Out.Deferred(), 0
 	from, ok := after.Next()
 	var again []value.StreamID

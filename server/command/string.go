@@ -22,7 +22,7 @@ var stringCommands = []Command{
 		Name: "GETEX", Group: "string", Since: "6.2.0", Complexity: "O(1)",
 		Syntax:  "key [expiration: EX seconds | PX milliseconds | EXAT unix-time-seconds | PXAT unix-time-milliseconds | PERSIST]",
 		Summary: "Returns the string stored at a key and sets, or takes away, its time to live.",
-		Flags:   Write | Fast, Keys: noted(key(RW|Access|Update), "RW and UPDATE because it changes the TTL"), Run: getEx,
+		Flags:   Write | Rereads | Fast, Keys: noted(key(RW|Access|Update), "RW and UPDATE because it changes the TTL"), Run: getEx,
 	},
 	{
 		Name: "GETSET", Group: "string", Since: "1.0.0", Complexity: "O(1)",

@@ -5,7 +5,7 @@ var stringRangeCommands = []Command{
 		Name: "APPEND", Group: "string", Since: "2.0.0", Complexity: "O(N) with N the length of the value; the string grows in place where it can",
 		Syntax:  "key value",
 		Summary: "Appends to the string at a key, which is made if there is none.",
-		Flags:   Write | DenyOOM | Fast, Keys: key(RW | Insert), Run: appendTo,
+		Flags:   Write | DenyOOM | Fast, Keys: key(RW | Insert), Growth: appendGrowth, Run: appendTo,
 	},
 	{
 		Name: "GETRANGE", Group: "string", Since: "2.4.0", Complexity: "O(N) with N the length of the answer",
@@ -17,7 +17,7 @@ var stringRangeCommands = []Command{
 		Name: "SETRANGE", Group: "string", Since: "2.2.0", Complexity: "O(N) with N the length of the value",
 		Syntax:  "key offset value",
 		Summary: "Overwrites a part of the string at a key, which grows as needed.",
-		Flags:   Write | DenyOOM, Keys: key(RW | Update), Run: setRange,
+		Flags:   Write | DenyOOM, Keys: key(RW | Update), Growth: setRangeGrowth, Run: setRange,
 	},
 	{
 		Name: "STRLEN", Group: "string", Since: "2.2.0", Complexity: "O(1)",

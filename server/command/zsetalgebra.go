@@ -2,6 +2,7 @@ package command
 
 import (
 	"github.com/cachedserver/cached/server/store"
+	"github.com/cachedserver/cached/server/value"
 )
 
 var zsetAlgebraCommands = []Command{
@@ -15,7 +16,7 @@ var zsetAlgebraCommands = []Command{
 		Name: "ZDIFFSTORE", Group: "sorted-set", Since: "6.2.0", Complexity: "O(L+N log N) with L members in all sets and N in the result",
 		Syntax:  "destination numkeys key [key ...]",
 		Summary: "Stores the members of the first sorted set that are in none of the others.",
-		Flags:   Write | DenyOOM, Keys: storeAndNumkeys(), Run: zdiffStore,
+		Flags:   Write | DenyOOM, Keys: storeAndNumkeys(), Growth: zsetStoreGrowth(zsetDiff), Run: zdiffStore,
 	},
 	{
 		Name: "ZINTER", Group: "sorted-set", Since: "6.2.0", Complexity: "O(N*K+M log M) with N members in the smallest of K sets and M in the result",
@@ -33,7 +34,7 @@ var zsetAlgebraCommands = []Command{
 		Name: "ZINTERSTORE", Group: "sorted-set", Since: "2.0.0", Complexity: "O(N*K+M log M) with N members in the smallest of K sets and M in the result",
 		Syntax:  "destination numkeys key [key ...] [WEIGHTS weight:integer [weight:integer ...]] [AGGREGATE <aggregate: SUM | MIN | MAX | COUNT>]",
 		Summary: "Stores the members that are in all of the sorted sets.",
-		Flags:   Write | DenyOOM, Keys: storeAndNumkeys(), Run: zinterStore, Recent: sinceIf(Release3, says("AGGREGATE", "COUNT")),
+		Flags:   Write | DenyOOM, Keys: storeAndNumkeys(), Growth: zsetStoreGrowth(zsetInter), Run: zinterStore, Recent: sinceIf(Release3, says("AGGREGATE", "COUNT")),
 	},
 	{
 		Name: "ZUNION", Group: "sorted-set", Since: "6.2.0", Complexity: "O(L+N log N) with L members in all sets and N in the result",
@@ -45,7 +46,7 @@ var zsetAlgebraCommands = []Command{
 		Name: "ZUNIONSTORE", Group: "sorted-set", Since: "2.0.0", Complexity: "O(L+N log N) with L members in all sets and N in the result",
 		Syntax:  "destination numkeys key [key ...] [WEIGHTS weight:integer [weight:integer ...]] [AGGREGATE <aggregate: SUM | MIN | MAX | COUNT>]",
 		Summary: "Stores the members that are in any of the sorted sets.",
-		Flags:   Write | DenyOOM, Keys: storeAndNumkeys(), Run: zunionStore, Recent: sinceIf(Release3, says("AGGREGATE", "COUNT")),
+		Flags:   Write | DenyOOM, Keys: storeAndNumkeys(), Growth: zsetStoreGrowth(zsetUnion), Run: zunionStore, Recent: sinceIf(Release3, says("AGGREGATE", "COUNT")),
 	},
 }
 
@@ -85,7 +86,7 @@ func (c *Call) replyZSetQuery(op zsetOp) {
 	if !ok {
 		return
 	}
-	found := q.run(c, op)
+	found := q.run(c, op, q.open(c))
 	f := membersOnly
 	if q.scores {
 		f = pairsInRESP3
@@ -101,7 +102,11 @@ func (c *Call) storeZSetQuery(op zsetOp, event string) {
 	if !ok {
 		return
 	}
-	c.storeZSet(c.Args[1], q.run(c, op), event)
+	if sources := q.open(c); fitsSorted(c, sources) {
+		c.storeZSet(c.Args[1], q.run(c, op, sources), event)
+	} else {
+		c.buildZSet(c.Args[1], event, func(z *value.ZSet) { q.fill(z, op, sources) })
+	}
 	if q.count {
 		c.keepAsRestored(c.Args[1])
 	}

@@ -14,6 +14,7 @@ type zsource struct {
 	item   store.Item // a copy: the view keeps only a few
 	zset   *value.ZSet
 	set    *value.Set
+	size   int64 // of the key, in bytes
 	weight float64
 	count  bool // each score is 1
 }
@@ -27,18 +28,23 @@ func (q *zsetQuery) open(c *Call) []*zsource {
 			s.weight = q.weights[i]
 		}
 		sources[i] = s
-		it, kind, found := c.DB.ReadItem(key)
+		v, found := c.DB.Get(key)
 		if !found {
 			c.Notify(NotifyKeyMiss, "keymiss", key)
 			continue
 		}
-		if s.item = *it; kind == store.ZSet {
-			s.zset = new(value.OpenZSet(&s.item, c.settings().zset()))
-		} else {
-			s.set = new(value.OpenSet(&s.item, c.settings().set()))
-		}
+		s.open(c, v)
 	}
 	return sources
+}
+
+// open makes v, a set or a sorted set, the operand.
+func (s *zsource) open(c *Call, v store.Value) {
+	if s.item, s.size = *c.DB.ItemOf(v), v.Size(); v.Kind() == store.ZSet {
+		s.zset = new(value.OpenZSet(&s.item, c.settings().zset()))
+	} else {
+		s.set = new(value.OpenSet(&s.item, c.settings().set()))
+	}
 }
 
 func (s *zsource) len() int {
@@ -97,21 +103,22 @@ func (s *zsource) each(yield func(m []byte, score float64) bool) {
 }
 
 // run computes the result, in the order of a sorted set.
-func (q *zsetQuery) run(c *Call, op zsetOp) (found []scoredMember) {
-	switch sources := q.open(c); op {
+func (q *zsetQuery) run(c *Call, op zsetOp, sources []*zsource) (found []scoredMember) {
+	switch op {
 	case zsetUnion:
-		found = q.union(sources)
+		found = q.union(c, sources)
 	case zsetInter:
-		found = collectScored(q.intersection(sources))
+		found = c.collectScored(q.intersection(sources))
 	case zsetDiff:
-		found = collectScored(q.difference(sources))
+		found = c.collectScored(q.difference(sources))
 	}
 	slices.SortFunc(found, lessScored)
 	return found
 }
 
-func collectScored(members iter.Seq2[[]byte, float64]) (all []scoredMember) {
+func (c *Call) collectScored(members iter.Seq2[[]byte, float64]) (all []scoredMember) {
 	for m, score := range members {
+		c.reserve(len(m) + perSliceElement)
 		all = append(all, scoredMember{string(m), score})
 	}
 	return all
@@ -123,7 +130,7 @@ func sortBySize(sources []*zsource) {
 	slices.SortStableFunc(sources, func(a, b *zsource) int { return a.len() - b.len() })
 }
 
-func (q *zsetQuery) union(sources []*zsource) (found []scoredMember) {
+func (q *zsetQuery) union(c *Call, sources []*zsource) (found []scoredMember) {
 	sortBySize(sources)
 	at := map[string]int{}
 	for _, s := range sources {
@@ -132,6 +139,7 @@ func (q *zsetQuery) union(sources []*zsource) (found []scoredMember) {
 				found[j].score = q.aggregate(found[j].score, score)
 				continue
 			}
+			c.reserve(len(m) + perSliceElement + perMapElement)
 			member := string(m)
 			at[member] = len(found)
 			found = append(found, scoredMember{member, score})
@@ -169,4 +177,56 @@ func (*zsetQuery) difference(sources []*zsource) iter.Seq2[[]byte, float64] {
 			return yield(m, score)
 		})
 	}
+}
+
+// fitsSorted reports whether the result is small enough to be sorted in temporary memory, which is
+// faster than fill and gives a denser tree.
+func fitsSorted(c *Call, sources []*zsource) bool {
+	var size int64
+	for _, s := range sources {
+		size += s.size + int64(s.len())*(perSliceElement+perMapElement)
+	}
+	return size <= c.Budget.Limit(1)/4
+}
+
+// fill computes the same result as run directly in z, without temporary memory.
+func (q *zsetQuery) fill(z *value.ZSet, op zsetOp, sources []*zsource) {
+	add := func(m []byte, score float64) bool {
+		old, there := z.Find(m)
+		if there {
+			score = q.aggregate(old, score)
+		}
+		z.SetFound(m, score, old, there)
+		return true
+	}
+	switch op {
+	case zsetUnion:
+		sortBySize(sources)
+		for _, s := range sources {
+			s.each(add)
+		}
+	case zsetInter:
+		q.intersection(sources)(add)
+	case zsetDiff:
+		q.difference(sources)(add)
+	}
+}
+
+// buildZSet stores the sorted set that fill builds, and replies with its size. fill may read the
+// old value of key.
+func (c *Call) buildZSet(key []byte, event string, fill func(*value.ZSet)) {
+	it := *c.DB.Scratch(key, store.ZSet, store.ListPack)
+	it.Resize(value.EmptyPacked)
+	z := value.NewZSet(&it, c.settings().zset())
+	fill(&z)
+	n := z.Len()
+	if n == 0 {
+		c.DB.Discard(&it)
+		c.storeZSet(key, nil, event)
+		return
+	}
+	c.replaces(key, store.ZSet)
+	c.DB.Adopt(key, &it)
+	c.Notify(NotifyZSet, event, key)
+	c.Out.Int(int64(n))
 }

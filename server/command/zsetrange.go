@@ -33,7 +33,7 @@ var zsetRangeCommands = []Command{
 		Name: "ZRANGESTORE", Group: "sorted-set", Since: "6.2.0", Complexity: "O(log N+M) with M members stored",
 		Syntax:  "dst:key src:key min max [sortby: BYSCORE | BYLEX] [REV] [LIMIT offset count]",
 		Summary: "Stores a range of members in a sorted set.",
-		Flags:   Write | DenyOOM, Keys: twoKeys(OW|Update, RO|Access), Run: zrangeStore,
+		Flags:   Write | DenyOOM, Keys: twoKeys(OW|Update, RO|Access), Growth: zrangeStoreGrowth, Run: zrangeStore,
 	},
 	{
 		Name: "ZREMRANGEBYLEX", Group: "sorted-set", Since: "2.8.9", Complexity: "O(log N+M) with M members removed",
@@ -144,14 +144,12 @@ func zrangeStore(c *Call) {
 	if !ok {
 		return
 	}
-	var found []scoredMember
-	if s.there {
-		from, n := q.window(s)
-		s.Walk(from, n, q.reverse, func(m []byte, score float64) {
-			found = append(found, scoredMember{string(m), score})
-		})
-	}
-	c.storeZSet(c.Args[1], found, "zrangestore")
+	c.buildZSet(c.Args[1], "zrangestore", func(z *value.ZSet) {
+		if s.there {
+			from, n := q.window(s)
+			s.Walk(from, n, q.reverse, func(m []byte, score float64) { z.Set(m, score) })
+		}
+	})
 }
 
 // read takes the ends of the range, which stand behind the key at argument at, and

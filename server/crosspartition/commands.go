@@ -85,7 +85,15 @@ const (
 // read replies the values of keys, up to a number of bytes in all.
 func read(c *command.Call) {
 	left, _ := protocol.ParseInt(c.Args[1])
-	mark := c.Out.Mark()
+	for _, key := range c.Args[3:] {
+		if v, found := c.DB.Peek(key); found {
+			left -= v.Size()
+		}
+	}
+	if left < 0 {
+		c.Out.Error(errTooLong)
+		return
+	}
 	c.Out.Array(len(c.Args) - 3)
 	for _, key := range c.Args[3:] {
 		v, found := c.DB.Get(key)
@@ -95,11 +103,6 @@ func read(c *command.Call) {
 			}
 			c.Out.Null()
 			continue
-		}
-		if left -= v.Size(); left < 0 {
-			c.Out.Truncate(mark)
-			c.Out.Error(errTooLong)
-			return
 		}
 		c.Out.Bulk(packValue(c.DB, key, v))
 	}
@@ -145,7 +148,7 @@ func packValue(db *store.DB, key []byte, v store.Value) []byte {
 		return append(head(formString), v.Bytes()...)
 	}
 	b := head(formDump)
-	return append(b, rdb.AppendPayload(nil, v.Kind(), db.ItemOf(v))...)
+	return append(b, rdb.AppendPayload(make([]byte, 0, v.Size()), v.Kind(), db.ItemOf(v))...)
 }
 
 // pack is the value that a key has in the runner's keyspace, for another partition.

@@ -26,10 +26,15 @@ func (c *call) runOnCopiesIn(to int) {
 			written = append(written, key)
 		}
 	}
-	left := c.limit
-	err := c.copyValues(home, read, tellMisses, &left)
+	limit := min(c.limit, c.Budget.Limit(copiesOfValue))
+	left := limit
+	err := c.copySources(home, read, &left)
 	if err == nil && c.Cmd.Beyond != nil {
-		err = c.copyValues(home, c.patternKeys(), quietly, &left)
+		err = c.copyPatternKeys(home, &left)
+	}
+	if isTooLong(err) && limit < c.limit {
+		c.Out.Error(command.ErrWorkingMemory(limit))
+		return
 	}
 	if err == nil {
 		err = c.standIns(to, slices.DeleteFunc(written, func(key []byte) (copied bool) {
@@ -56,17 +61,29 @@ func (c *call) keys() (keys [][]byte) {
 	return keys
 }
 
-// patternKeys are the keys that patterns of SORT make of the elements, whose list, set or sorted
+// copyPatternKeys copies the keys that patterns of SORT make of the elements, whose list, set or sorted
 // set is in the runner's keyspace.
-func (c *call) patternKeys() [][]byte {
+func (c *call) copyPatternKeys(db int, left *int64) (err []byte) {
 	var keys [][]byte
 	all := [][]byte{c.Args[0], c.Args[1], []byte("BY"), []byte("nosort")}
 	reply, _ := c.native(all)
+	if failed(reply) && protocol.Error(reply[1:]).Code() == protocol.ErrOOM.Code() {
+		return reply
+	}
+	budget := c.Budget.Limit(1)
+	names := int64(0)
 	for _, e := range protocol.Elements(reply) {
 		r, _, _ := protocol.DecodeReply(e)
+		before := len(keys)
 		keys = command.SortPatternKeys(c.Args, r.Str, keys)
+		for _, key := range keys[before:] {
+			names += int64(len(key)) + perPatternKey
+		}
+		if names > budget {
+			return errorReply(command.ErrWorkingMemory(budget))
+		}
 	}
-	return keys
+	return c.copyValues(db, keys, quietly, left)
 }
 
 // byPartition calls f for keys of one partition after the other, each key once, until it returns an
@@ -98,9 +115,7 @@ func (c *call) copyValues(db int, keys [][]byte, misses string, left *int64) (er
 		if failed(reply) {
 			return reply
 		}
-		bytes := 2 * int64(len(reply)) // here, and in the runner's keyspace
-		c.copied += bytes
-		c.charge(bytes)
+		c.account(2 * int64(len(reply))) // here, and in the runner's keyspace
 		for i, e := range protocol.Elements(reply) {
 			if r, _, _ := protocol.DecodeReply(e); r.Kind == protocol.BulkKind && r.Str != nil {
 				*left -= int64(len(r.Str))
@@ -110,6 +125,26 @@ func (c *call) copyValues(db int, keys [][]byte, misses string, left *int64) (er
 		return nil
 	})
 }
+
+const (
+	// copiesOfValue is how often a copied value is in memory: packed, in a message, and unpacked.
+	copiesOfValue = 3
+	// perPatternKey is the temporary memory of a key that SORT looks up, beside its name.
+	perPatternKey = 128
+)
+
+// account records the memory of a copy. Only free memory is charged, because the copy is gone
+// before an eviction could make room for it.
+func (c *call) account(bytes int64) {
+	charged := min(bytes, c.Budget.Free())
+	c.copied, c.charged = c.copied+bytes, c.charged+charged
+	c.charge(charged)
+}
+
+func errorReply(err protocol.Error) []byte { return []byte("-" + err + "\r\n") }
+
+// isTooLong reports whether reply is the error of ~READ for values above its limit.
+func isTooLong(reply []byte) bool { return string(reply) == string(errorReply(errTooLong)) }
 
 // place puts a copy of a value into the runner's keyspace.
 func (c *call) place(db int, key, packed []byte) {

@@ -35,6 +35,7 @@ type Runner struct {
 	placed     []placed // what the keyspace holds, or may hold
 	charge     func(bytes int64)
 	copied     int64 // bytes of the values that the last call has copied
+	charged    int64 // the part of copied that was charged
 }
 
 type placed struct {
@@ -98,10 +99,10 @@ func (r *Runner) with(c *command.Call, f func()) {
 	r.db.Begin(c.Now, true)
 	r.db.LockAll()
 	r.db.Select(c.DB.Index())
-	r.copied = 0
+	r.copied, r.charged = 0, 0
 	defer func() {
 		r.clear()
-		r.charge(-r.copied)
+		r.charge(-r.charged)
 		r.db.Unlock()
 		r.ks.Maintain(freedAtOnce)
 	}()
@@ -129,7 +130,8 @@ func (c *call) native(args [][]byte) (reply []byte, events []command.Event) {
 		Cmd: c.Cmd, Args: args, DB: c.db, Now: c.Now, Rand: c.Rand, Out: &out,
 		Settings: c.Settings, Scripted: c.Scripted, NoWait: true, Wanted: ^command.NotifyKeyMiss,
 	}
-	c.Cmd.Run(&own)
+	own.Budget = command.Budget{Node: c.Budget.Node, Held: c.Budget.Held, Copied: true}
+	own.Execute()
 	c.db.EachRemovedHidden(own.NotifyRemovedHidden)
 	for _, ev := range own.Events {
 		c.placed = append(c.placed, placed{ev.DB, ev.Key})

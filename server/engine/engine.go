@@ -88,13 +88,13 @@ func (e *Engine) call(c *Call, batch *[]byte) {
 	j := e.journals.Load()
 	if j == nil && batch == nil {
 		c.Kept, c.Instead, c.Behind = false, nil, nil // a call may be another's after one that was kept
-		c.Cmd.Run(&c.Call)
+		c.Execute()
 		notifyRemovedHidden(c)
 		return
 	}
 	c.Kept, c.Instead, c.Behind = true, nil, nil
 	seed := c.Rand.Seed()
-	c.Cmd.Run(&c.Call)
+	c.Execute()
 	notifyRemovedHidden(c)
 	if c.Changes > 0 && (c.Wait == nil || c.Instead != nil) && c.Cmd.Flags&(command.Write|command.MayReplicate) != 0 {
 		j.record(c, seed, batch)
@@ -127,6 +127,7 @@ func (e *Engine) conclude(c *Call, ready *readyKeys) {
 // within runs a call inside of another or of a batch, whose locks suffice for it.
 func (e *Engine) within(c *Call, ready *readyKeys) {
 	defer e.settle(c, c.Out.Mark())
+	c.Budget.Committed = false
 	e.call(c, ready.batch)
 	if len(c.Events) > 0 || c.Tracked {
 		e.tell(c, ready)

@@ -12,7 +12,7 @@ import (
 // the entry has seen to that.
 func (e *Engine) Replay(c *Call) {
 	defer e.settle(c, c.Out.Mark())
-	c.NoWait = true
+	c.NoWait, c.Budget.Committed = true, true
 	e.call(c, nil)
 	if len(c.Events) > 0 || c.Tracked {
 		e.tell(c, nil)
@@ -22,7 +22,7 @@ func (e *Engine) Replay(c *Call) {
 // ReplaySilently is Replay of a call whose events were told when it was run before.
 func (e *Engine) ReplaySilently(c *Call) {
 	defer e.settle(c, c.Out.Mark())
-	c.NoWait = true
+	c.NoWait, c.Budget.Committed = true, true
 	e.call(c, nil)
 	clear(c.Events)
 	c.Events = c.Events[:0]
@@ -41,7 +41,7 @@ func (e *Engine) LockAndReplay(c *Call) {
 // waits becomes a Waiter; those that it serves are part of it.
 func (e *Engine) Speculate(c *Call, kept *[]byte) {
 	defer e.settle(c, c.Out.Mark())
-	c.NoWait = false
+	c.NoWait, c.Budget.Committed = false, false
 	e.call(c, kept)
 	ready := readyKeys{batch: kept}
 	e.conclude(c, &ready)

@@ -53,6 +53,8 @@ type Batch struct {
 	// write beyond it is refused, and TooLong says how many there were: nothing of the batch
 	// is to count.
 	MaxEffects, TooLong int
+	// OverBudget is set with TooLong if the effects exceeded the memory budget instead.
+	OverBudget error
 
 	// Out is where the body replies; the log may drop what it wrote and have it run
 	// again, or run elsewhere.
@@ -253,6 +255,13 @@ func (tx *Tx) RunHere(c *Call) {
 		c.Out.Error(protocol.ErrChangesTooMuch)
 		return
 	}
+	if c.Scripted && c.Cmd.Is(command.Write) && tx.ready.batch != nil {
+		if err := tx.checkEffects(c); err != nil {
+			c.Changes = 0
+			c.Out.Error(err)
+			return
+		}
+	}
 	c.NoWait = true
 	if tx.batch.LockPerCall && lock(c) {
 		defer c.DB.Unlock()
@@ -268,4 +277,18 @@ func (tx *Tx) fits() bool {
 		b.TooLong = n
 	}
 	return b.TooLong == 0
+}
+
+// checkEffects returns an error if the logged effects of a script exceed its memory budget. They
+// are in memory three times: here, in the log and in the keyspace.
+func (tx *Tx) checkEffects(c *Call) error {
+	n, limit := len(*tx.ready.batch)-tx.begun, c.Budget.Limit(3)
+	if int64(n) <= limit {
+		return nil
+	}
+	err := command.ErrEffectsMemory(limit)
+	if b := tx.batch; b.MaxEffects > 0 {
+		b.TooLong, b.OverBudget = n, err
+	}
+	return err
 }

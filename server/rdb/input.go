@@ -31,6 +31,9 @@ type input struct {
 	read int64   // bytes taken
 	tee  *[]byte // takes a copy of all that is read; nil: none
 
+	expansion int64 // bytes that decompression adds to the strings so far
+	overLimit bool  // a compressed string was longer than limit
+
 	buf    [32]byte
 	packed []byte // compressed bytes of the string at hand
 	values values
@@ -192,6 +195,10 @@ func (in *input) int(n int) int64 {
 
 func (in *input) unpack(dst []byte) []byte {
 	n, size := in.length(), in.length()
+	if n <= uint64(len(in.rest)) && size <= lzfRatio*n {
+		in.expansion += int64(size) - int64(n)
+		in.overLimit = in.overLimit || size > uint64(in.limit)
+	}
 	if size > uint64(in.limit) || size > lzfRatio*n {
 		in.fail(ErrTooLong)
 		return dst

@@ -1,6 +1,7 @@
 package script
 
 import (
+	"math"
 	"runtime/metrics"
 )
 
@@ -10,6 +11,10 @@ type Limits struct {
 	Steps  int64 // instructions; 0: maxSteps
 	Memory int64 // bytes by which the Go heap may grow; 0: maxGrowth
 	Text   int   // longest string, bytes; 0: maxText
+
+	// Reply limits the bytes of the result, without its longest string; 0: no limit. Held of
+	// them are used by earlier replies of the same transaction.
+	Reply, Held int64
 }
 
 const (
@@ -34,6 +39,9 @@ func (l Limits) full() Limits {
 	}
 	if l.Memory == 0 {
 		l.Memory = maxGrowth
+	}
+	if l.Reply == 0 {
+		l.Reply = math.MaxInt64
 	}
 	if l.Text == 0 {
 		l.Text = maxText

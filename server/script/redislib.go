@@ -3,6 +3,7 @@ package script
 import (
 	"crypto/sha1"
 	"encoding/hex"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -82,7 +83,7 @@ func (vm *VM) arguments(l *lua.State) string {
 	if n == 0 {
 		return code + textNoArgs
 	}
-	vm.flat, vm.ends, vm.args = vm.flat[:0], vm.ends[:0], vm.args[:0]
+	vm.flat, vm.ends, vm.args = slices.Grow(vm.flat[:0], vm.argumentBytes(l)), vm.ends[:0], vm.args[:0]
 	for i := 1; i <= n; i++ {
 		v := l.Arg(i)
 		if s, ok := v.Str(); ok {
@@ -100,6 +101,20 @@ func (vm *VM) arguments(l *lua.State) string {
 		from = end
 	}
 	return ""
+}
+
+// argumentBytes returns the size of the string arguments, which are about to be copied. It stops
+// the script if they exceed its memory limit, which repeating one string does at no other cost.
+func (vm *VM) argumentBytes(l *lua.State) (size int) {
+	longest := 0
+	for i := 1; i <= l.Top(); i++ {
+		s, _ := l.Arg(i).Str()
+		size, longest = size+len(s), max(longest, len(s))
+	}
+	if int64(size-longest) > vm.run.Limits.Memory {
+		l.Stop(errMemory)
+	}
+	return size
 }
 
 // appendArgument is a number as commands get it: with all its digits.
@@ -140,8 +155,9 @@ func (vm *VM) execute(l *lua.State, cmd *command.Command) (v lua.Value, failed b
 	vm.run.Host.Call(cmd, vm.args, &vm.out)
 	b, plain := vm.out.Bytes()
 	if !plain {
-		b = joined(&vm.out)
+		b = vm.out.Drain()
 	}
+	vm.out.Reset(nil) // the script may be stopped while it reads b
 	l.Make(len(b))
 	r := replyReader{vm: vm, b: b}
 	v = r.value(0)
@@ -151,19 +167,6 @@ func (vm *VM) execute(l *lua.State, cmd *command.Command) (v lua.Value, failed b
 	}
 	vm.out.Reset(b[:0])
 	return v, failed
-}
-
-// joined is a reply with pinned values in one piece.
-func joined(w *protocol.Writer) (b []byte) {
-	for !w.Empty() {
-		n := 0
-		for _, chunk := range w.Buffers(nil) {
-			b = append(b, chunk...)
-			n += len(chunk)
-		}
-		w.Advance(n)
-	}
-	return b
 }
 
 // single is a table with one field.
@@ -227,6 +230,7 @@ func (vm *VM) log(l *lua.State) int {
 	if level < 0 || level > 3 {
 		return vm.raise(l, code+"Invalid debug level.")
 	}
+	vm.argumentBytes(l)
 	var words []string
 	for i := 2; i <= n; i++ {
 		if s, ok := l.Arg(i).Text(); ok {

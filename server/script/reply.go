@@ -7,6 +7,7 @@ import (
 	"github.com/cachedserver/cached/server/script/lua"
 
 	"github.com/cachedserver/cached/protocol"
+	"github.com/cachedserver/cached/server/command"
 )
 
 // replyReader turns a command's reply into Lua values. What it reads is our own
@@ -97,6 +98,7 @@ func (r *replyReader) array(depth int) lua.Value {
 	if n < 0 {
 		return lua.False
 	}
+	r.vm.L.Make(n * lua.ElementBytes)
 	t := lua.NewTable(n, 0)
 	for i := 1; i <= n; i++ {
 		t.SetInt(i, r.value(depth+1))
@@ -109,6 +111,7 @@ func (r *replyReader) array(depth int) lua.Value {
 func (r *replyReader) pairs(isMap bool, depth int) *lua.Table {
 	t := lua.NewTable(0, 0)
 	for range r.int() {
+		r.vm.L.Make(lua.EntryBytes)
 		k, v := r.value(depth+1), lua.True
 		if isMap {
 			v = r.value(depth + 1)
@@ -137,14 +140,53 @@ func (r *replyReader) field(name string, v lua.Value) *lua.Table {
 // maxReplyDepth is how deep tables may nest in what a script returns.
 const maxReplyDepth = 1000
 
-// reply writes what a script returned.
+// reply writes what a script returned. A table can refer to one value many times, so a large
+// result is measured first, and written only if it fits the limit.
 func (vm *VM) reply(out *protocol.Writer, v lua.Value) {
-	w := resultWriter{vm: vm, out: out}
-	mark := out.Mark()
+	w := resultWriter{vm: vm, out: out, mark: out.Mark(), measuring: true}
+	failures := out.Errors()
 	w.value(v, 0)
-	if w.values > maxReplyValues {
-		out.Truncate(mark)
+	size, tooLarge := w.size(), w.tooLarge()
+	if w.dropped == 0 && !tooLarge && w.values <= maxReplyValues {
+		return
+	}
+	out.Truncate(w.mark)
+	out.Excuse(failures)
+	switch {
+	case tooLarge:
+		out.Error(command.ErrReplyMemory(vm.run.Limits.Reply))
+	case w.values > maxReplyValues:
 		out.ErrorAsIs(textReplyTooLong)
+	default:
+		out.Grow(int(size))
+		w = resultWriter{vm: vm, out: out}
+		w.value(v, 0)
+	}
+}
+
+const (
+	// unmeasuredReply is the size up to which a result is written in one pass.
+	unmeasuredReply = 512 << 10
+	// shortReply is the size up to which a result is never refused.
+	shortReply = 256
+)
+
+// size returns the bytes of the result so far.
+func (w *resultWriter) size() int64 { return w.dropped + int64(w.out.Mark()-w.mark) }
+
+func (w *resultWriter) tooLarge() bool {
+	l := &w.vm.run.Limits
+	return w.size() > shortReply && l.Held+w.size()-w.longest > l.Reply
+}
+
+// measure discards the output of a large result and keeps its size.
+func (w *resultWriter) measure() {
+	if w.measuring && w.out.Mark()-w.mark > unmeasuredReply {
+		w.dropped = w.size()
+		w.out.Truncate(w.mark)
+		if w.tooLarge() {
+			w.values = maxReplyValues // ends the traversal
+		}
 	}
 }
 
@@ -156,9 +198,15 @@ type resultWriter struct {
 	vm     *VM
 	out    *protocol.Writer
 	values int
+
+	measuring bool  // this is the first pass
+	mark      int   // start of the result in out
+	dropped   int64 // bytes that measure discarded
+	longest   int64 // length of the longest string
 }
 
 func (w *resultWriter) value(v lua.Value, depth int) {
+	w.measure()
 	if w.values++; w.values > maxReplyValues {
 		return
 	}
@@ -166,6 +214,7 @@ func (w *resultWriter) value(v lua.Value, depth int) {
 	switch v.Kind() {
 	case lua.KindString:
 		s, _ := v.Str()
+		w.longest = max(w.longest, int64(len(s)))
 		w.out.BulkString(s)
 	case lua.KindNumber:
 		f, _ := v.Float()

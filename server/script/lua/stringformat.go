@@ -93,6 +93,7 @@ func (l *State) directive(b []byte, d *directive, verb byte, arg int) []byte {
 	case 'e', 'E', 'f', 'g', 'G':
 		return d.float(b, verb, l.Number(arg))
 	case 'q':
+		l.MakeText(len(b) + len(l.Text(arg)))
 		return appendQuoted(b, l.Text(arg))
 	case 's':
 		s := l.Text(arg)

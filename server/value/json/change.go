@@ -152,8 +152,7 @@ func (d *Document) Write(text []byte) {
 	}
 	d.tree, d.last = tree.NewSequence(d.it.Memory()), lookup{}
 	pieces := split(text, 0)
-	var room []byte
-	d.tree.Fill(len(pieces), func(i int) []byte { return pieces[i].element(text, &room) })
+	d.tree.Fill(pieces.count, func(int) []byte { return pieces.next() })
 	clear(d.it.Resize(value.ChunkHeader + tree.HeaderSize))
 	d.it.SetEncoding(value.Chunked)
 	d.chunked, d.text = true, nil
@@ -252,11 +251,10 @@ func (d *Document) replaceElements(elem, in int, text []byte, from int) {
 func (d *Document) insertElements(elem int, text []byte, from int) int {
 	parts := split(text, from)
 	d.last = lookup{}
-	var room []byte
-	for i := range parts {
-		d.tree.InsertAt(elem+i, parts[i].element(text, &room))
+	for i := range parts.count {
+		d.tree.InsertAt(elem+i, parts.next())
 	}
-	return len(parts)
+	return parts.count
 }
 
 // applyText makes changes within the text of one element.
@@ -350,6 +348,7 @@ func patch(e element, edits []edit) []byte {
 type piece struct {
 	at, to       int
 	open         bool
+	run          bool // several adjacent parts of one container, none of them open
 	parts, below int
 	size         int
 }
@@ -367,22 +366,63 @@ func (p *piece) element(text []byte, room *[]byte) []byte {
 	return *room
 }
 
+// division is a text divided into elements.
+type division struct {
+	text   []byte
+	pieces []piece
+	count  int // elements
+	room   []byte
+}
+
+// next returns the next element, which is valid until the following call.
+func (d *division) next() []byte {
+	p := &d.pieces[0]
+	if p.run {
+		end := skip(d.text, p.at)
+		if d.text[end] == ':' {
+			end = skip(d.text, end+1)
+		}
+		if at := p.at; end < p.to {
+			p.at = end + 1
+			return d.text[at:end]
+		}
+	}
+	d.pieces = d.pieces[1:]
+	return p.element(d.text, &d.room)
+}
+
+// maxSinglePieces is the number of pieces from which adjacent ones are joined into runs. A run is
+// scanned twice, but a piece for each element can take twenty times the memory of the text.
+const maxSinglePieces = 4096
+
+// appendLeaf appends an element that is not open.
+func appendLeaf(pieces []piece, at, to int) []piece {
+	if len(pieces) >= maxSinglePieces {
+		if last := &pieces[len(pieces)-1]; !last.open && last.to+1 == at {
+			last.to, last.run = to, true
+			return pieces
+		}
+	}
+	return append(pieces, piece{at: at, to: to})
+}
+
 // split divides the text of a value, which begins at from, into elements.
-func split(text []byte, from int) []piece {
+func split(text []byte, from int) division {
 	var pieces []piece
 	var stack [MaxDepth + 1]struct {
-		piece, from int
+		piece, from, count int
 	}
-	depth, at := 0, 0
+	depth, at, count := 0, 0, 0
 	for i := from; ; {
+		count++
 		if c := text[i]; c == '{' || c == '[' {
-			stack[depth].piece, stack[depth].from = len(pieces), i
+			stack[depth].piece, stack[depth].from, stack[depth].count = len(pieces), i, count
 			depth++
 			pieces = append(pieces, piece{at: at, to: i + 1, open: true})
 			i++
 		} else {
 			i = skip(text, i)
-			pieces = append(pieces, piece{at: at, to: i})
+			pieces = appendLeaf(pieces, at, i)
 			if depth > 0 {
 				pieces[stack[depth-1].piece].parts++
 			}
@@ -391,17 +431,16 @@ func split(text []byte, from int) []piece {
 			depth--
 			p := &pieces[stack[depth].piece]
 			p.size = i + 1 - stack[depth].from
-			p.below = len(pieces) - 1 - stack[depth].piece
+			p.below = count - stack[depth].count
 			if p.size <= maxLeaf {
-				*p = piece{at: p.at, to: i + 1}
-				pieces = pieces[:stack[depth].piece+1]
+				pieces, count = appendLeaf(pieces[:stack[depth].piece], p.at, i+1), stack[depth].count
 			}
 			if depth > 0 {
 				pieces[stack[depth-1].piece].parts++
 			}
 		}
 		if depth == 0 {
-			return pieces
+			return division{text: text, pieces: pieces, count: count}
 		}
 		if text[i] == ',' {
 			i++

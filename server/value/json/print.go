@@ -1,5 +1,7 @@
 package json
 
+import "math"
+
 // Append appends the text of a value.
 func (d *Document) Append(dst []byte, p Place) []byte {
 	e := d.element(p.elem)
@@ -84,6 +86,32 @@ func (w *Writer) close(dst *[]byte) bool {
 
 // Format is what stands between the parts of a text that people read.
 type Format struct{ Indent, Newline, Space []byte }
+
+// Len returns the length of a compact text after formatting.
+func (f *Format) Len(text []byte) int64 {
+	var lines, indents, spaces, depth int64
+	for i := 0; i < len(text); i++ {
+		switch text[i] {
+		case '{', '[':
+			if text[i+1] == '}' || text[i+1] == ']' {
+				i++
+				continue
+			}
+			depth++
+		case '}', ']':
+			depth--
+		case ',':
+		case ':':
+			spaces++
+			continue
+		default:
+			i = skip(text, i) - 1
+			continue
+		}
+		lines, indents = lines+1, min(indents+depth, math.MaxInt32) // the product below must not overflow
+	}
+	return int64(len(text)) + lines*int64(len(f.Newline)) + indents*int64(len(f.Indent)) + spaces*int64(len(f.Space))
+}
 
 // Append appends a compact text with white space, or what the caller takes for it. False: it would be
 // longer than limit.

@@ -1,0 +1,229 @@
+package server
+
+import (
+	"encoding/binary"
+	"fmt"
+	"runtime"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/cachedserver/cached/protocol"
+	"github.com/cachedserver/cached/server/rdb"
+)
+
+// emptyHeap is a Go heap that takes no memory.
+type emptyHeap struct{}
+
+func (emptyHeap) read() heapStats        { return heapStats{} }
+func (emptyHeap) setPercent(int)         {}
+func (emptyHeap) release() time.Duration { return 0 }
+
+// startIsolated starts a node that is not charged for the heap, which it shares with the tests.
+func startIsolated(t *testing.T, args ...string) *Server {
+	srv := build(t, args...)
+	srv.samples.heap.runtime = emptyHeap{}
+	if err := srv.Listen(); err != nil {
+		t.Fatal(err)
+	}
+	return srv
+}
+
+// startFull starts a node with 16 MiB and fills it until it evicts.
+func startFull(t *testing.T, policy string) *client {
+	c := dial(t, startIsolated(t, "--maxmemory", "16mb", "--maxmemory-policy", policy))
+	for i := range 200 {
+		c.do(fmt.Sprintf("SETRANGE fill%d 100000 x", i))
+	}
+	return c
+}
+
+// startWithValues starts a node with 64 MiB that has a value of about 100 kB of each type.
+func startWithValues(t *testing.T) *client {
+	c := dial(t, startIsolated(t, "--maxmemory", "64mb"))
+	long := strings.Repeat("x", 100_000)
+	for _, line := range []string{
+		"SET string " + long, "SET short " + long[:20_000], "HSET hash f " + long, "SADD set " + long, "ZADD zset 1 " + long,
+		"RPUSH list" + strings.Repeat(" string", 2000),
+		`JSON.SET doc $ '["` + long + `"]'`,
+		"JSON.SET many $ '[" + strings.Repeat(`[],"",`, 2000) + "0]'",
+		"XADD stream 1-1 f " + long, "XGROUP CREATE stream g 0", "XREADGROUP GROUP g c STREAMS stream >",
+		"BF.RESERVE bloom 0.001 1000000000",
+	} {
+		if r := c.do(line); r.Kind == protocol.ErrorKind {
+			t.Fatalf("%.40s: %s", line, r.Str)
+		}
+	}
+	return c
+}
+
+func wantOOM(t *testing.T, line string, r protocol.Reply) {
+	t.Helper()
+	if text := string(r.Str); r.Kind != protocol.ErrorKind || !strings.HasPrefix(text, "OOM ") || !strings.Contains(text, "maxmemory") {
+		t.Errorf("%.60s: got %.100q with %d elements, want an OOM error that names maxmemory", line, text, len(r.Elems))
+	}
+}
+
+// exec runs commands in a transaction and returns the reply of the last one.
+func (c *client) exec(lines ...string) protocol.Reply {
+	c.do("MULTI")
+	for _, line := range lines {
+		c.do(line)
+	}
+	r := c.do("EXEC")
+	if len(r.Elems) != len(lines) {
+		c.t.Fatalf("EXEC: %s", r.Str)
+	}
+	return r.Elems[len(lines)-1]
+}
+
+const callArguments = `EVAL "return redis.call(unpack(ARGV))" 0 `
+
+// compressedZeros returns a quoted DUMP payload of a string that decompresses to about size bytes.
+func compressedZeros(size int) string {
+	const longestMatch = 264
+	lzf := "\x00\x00" + strings.Repeat("\xe0\xff\x00", size/longestMatch)
+	b := binary.BigEndian.AppendUint32([]byte{0, 0xc3, 0x80}, uint32(len(lzf)))
+	b = binary.BigEndian.AppendUint32(append(b, 0x80), uint32(1+size/longestMatch*longestMatch))
+	quoted := []byte{'"'}
+	for _, x := range rdb.Seal(append(b, lzf...), rdb.Version) {
+		quoted = append(quoted, '\\', 'x', "0123456789abcdef"[x>>4], "0123456789abcdef"[x&15])
+	}
+	return string(quoted) + `"`
+}
+
+func TestWriteThatCannotFitIsRefusedWithoutEviction(t *testing.T) {
+	c := startWithValues(t)
+	c.do("SETRANGE half 34000000 x")
+	keys, text := c.text("DBSIZE"), ` '"`+strings.Repeat("y", 50_000)+`"'`
+	for _, line := range []string{
+		"SETRANGE a 500000000 x", "SETRANGE half 70000000 x", "SETBIT a 4000000000 1", "BITFIELD a SET u8 #500000000 1",
+		"COPY half a", "BITOP NOT a half", "SORT list BY nosort GET * STORE a", "RESTORE a 0 " + compressedZeros(70e6),
+		"JSON.SET many $[*]" + text, "JSON.MSET many $[*]" + text, "JSON.MERGE many $[*]" + text,
+		"JSON.ARRAPPEND many $[*]" + text, "JSON.ARRINSERT many $[*] 0" + text, "JSON.STRAPPEND many $[*]" + text,
+	} {
+		wantOOM(t, line, c.do(line))
+		wantOOM(t, "MULTI "+line, c.exec(line))
+		wantOOM(t, "EVAL "+line, c.do(callArguments+line))
+	}
+	var items strings.Builder
+	for i := range 20_000 {
+		fmt.Fprint(&items, " ", i)
+	}
+	for _, line := range []string{"BF.MADD bloom", "BF.INSERT a CAPACITY 1000000000 ITEMS"} {
+		wantOOM(t, line, c.do(line+items.String()))
+	}
+	c.expect("DBSIZE", keys)
+}
+
+func TestLargeWriteEvictsBeforeItRuns(t *testing.T) {
+	c := startFull(t, "allkeys-lru")
+	before := c.do("DBSIZE").Int
+	// Nothing can be evicted between the two commands.
+	if after := c.exec("SETRANGE a 2000000 x", "DBSIZE").Int; after > before-10 {
+		t.Errorf("%d of %d keys of 100 kB are left when 2 MB are written", after, before)
+	}
+	c.expect("COPY a b", "(integer) 1", "STRLEN b", "(integer) 2000001")
+}
+
+func TestLargeWriteIsRefusedIfPolicyCannotFreeEnough(t *testing.T) {
+	for _, policy := range []string{"noeviction", "volatile-lru"} {
+		c := dial(t, startIsolated(t, "--maxmemory", "128mb", "--maxmemory-policy", policy))
+		c.do("SETRANGE kept 60000000 x")
+		c.do("SET volatile v EX 1000")
+		wantOOM(t, policy, c.do("SETRANGE a 100000000 x"))
+		c.expect("DBSIZE", "(integer) 2")
+	}
+}
+
+func allocatedBytes() uint64 {
+	var m runtime.MemStats
+	runtime.ReadMemStats(&m)
+	return m.TotalAlloc
+}
+
+func TestOversizedReplyIsRefusedBeforeItIsBuilt(t *testing.T) {
+	c := startWithValues(t)
+	const table = `EVAL "local s, t = string.rep('x', 1e5), {} for i = 1, 2000 do t[i] = %s end return %s" 0`
+	for _, line := range []string{
+		"SRANDMEMBER set -2000", "HRANDFIELD hash -2000 WITHVALUES", "ZRANDMEMBER zset -2000",
+		"MGET" + strings.Repeat(" short", 5000), "HMGET hash" + strings.Repeat(" f", 2000),
+		"SORT list BY nosort GET *", "SORT_RO list BY nosort GET *",
+		"XREAD STREAMS" + strings.Repeat(" stream", 2000) + strings.Repeat(" 0", 2000),
+		"JSON.GET doc" + strings.Repeat(" $", 2000), "JSON.GET doc $[0" + strings.Repeat(",0", 2000) + "]",
+		"JSON.GET many INDENT " + strings.Repeat("x", 50_000),
+		callArguments + "MGET" + strings.Repeat(" string", 2000),
+		fmt.Sprintf(table, "s", "t"),
+	} {
+		before := allocatedBytes()
+		wantOOM(t, line, c.do(line))
+		if n := allocatedBytes() - before; n > 24<<20 {
+			t.Errorf("%.60s allocated %d bytes", line, n)
+		}
+	}
+	if got := c.text(fmt.Sprintf(table, "s", "redis.call('EXISTS', unpack(t))")); !strings.Contains(got, "not enough memory") {
+		t.Errorf("200 MB of arguments: %s", got)
+	}
+}
+
+func TestWorkingMemoryIsLimitedWhileItGrows(t *testing.T) {
+	for _, line := range []string{
+		"SORT list BY * ALPHA",
+		"JSON.MGET" + strings.Repeat(" doc", 2000) + " $",
+		"HGETEX hash FIELDS 2000" + strings.Repeat(" f", 2000),
+		"XCLAIM stream g c 0" + strings.Repeat(" 1-1", 2000),
+		"XREADGROUP GROUP g c STREAMS" + strings.Repeat(" stream", 2000) + strings.Repeat(" 0", 2000),
+		`EVAL "for i = 1, 2000 do redis.call('SETRANGE', i, 100000, 'x') end" 0`,
+	} {
+		t.Run(strings.Fields(line)[0], func(t *testing.T) {
+			c := startWithValues(t)
+			c.do("SETRANGE ballast 40000000 x")
+			wantOOM(t, line, c.do(line))
+		})
+	}
+}
+
+func TestTransactionSharesOneReplyBudget(t *testing.T) {
+	for _, line := range []string{"HGET hash f", "DUMP hash", "JSON.GET doc", callArguments + "GET string"} {
+		t.Run(strings.Fields(line)[0], func(t *testing.T) {
+			c := startWithValues(t)
+			c.do("SETRANGE ballast 45000000 x")
+			wantOOM(t, line, c.exec(slices.Repeat([]string{line}, 200)...))
+		})
+	}
+}
+
+func TestLargeReplyWithinBudgetIsComplete(t *testing.T) {
+	c := startWithValues(t)
+	for line, n := range map[string]int{
+		"SRANDMEMBER set -70":                  70,
+		callArguments + "ZRANDMEMBER zset -30": 30,
+		"SORT list BY nosort LIMIT 0 70 GET *": 70,
+	} {
+		r := c.do(line)
+		if len(r.Elems) != n || slices.ContainsFunc(r.Elems, func(e protocol.Reply) bool { return len(e.Str) != 100_000 }) {
+			t.Errorf("%s: %d elements, %s", line, len(r.Elems), r.Str)
+		}
+	}
+}
+
+func TestStoreCommandsGiveSameResultWhenMemoryIsShort(t *testing.T) {
+	short, unlimited := dial(t, startIsolated(t, "--maxmemory", "8mb", "--maxmemory-policy", "noeviction")), dial(t, startIsolated(t, "--maxmemory", "0"))
+	var members strings.Builder
+	for i := range 4000 {
+		members.WriteString(" 0." + strconv.Itoa(i) + " m" + strconv.Itoa(i))
+	}
+	keys := " 10" + strings.Repeat(" z s", 5)
+	for _, line := range []string{
+		"ZADD z" + members.String(), "SADD s" + members.String(),
+		"ZUNIONSTORE d" + keys, "ZINTERSTORE d" + keys + " AGGREGATE MIN", "ZDIFFSTORE d" + keys,
+		"ZDIFFSTORE d 11 s" + strings.Repeat(" z", 10), "ZUNIONSTORE d 10" + strings.Repeat(" d z", 5), "ZRANGESTORE d d 10 5000 REV",
+	} {
+		short.expect(line, unlimited.text(line))
+		if all := "ZRANGE d 0 -1 WITHSCORES"; short.text(all) != unlimited.text(all) {
+			t.Errorf("%.60s: the results differ", line)
+		}
+	}
+}

@@ -1,0 +1,237 @@
+package command
+
+import (
+	"math"
+
+	"github.com/cachedserver/cached/protocol"
+	"github.com/cachedserver/cached/server/store"
+)
+
+// Budget limits the memory of a call: its reply, its temporary data, and the growth of the
+// keyspace (growth.go). The zero value imposes no limit.
+//
+// The limits depend on the free memory of one node, so they must never decide whether a
+// committed write takes effect. They may change a reply, because replies are not replicated state.
+//
+// A handler that exceeds its budget is unwound by a panic, which Execute turns into an error
+// reply. That happens only before the handler's first write.
+type Budget struct {
+	Node      *store.Keyspace // the keyspace whose maxmemory applies; nil means no limit
+	Held      int64           // bytes of earlier replies that stay in memory until this one is sent
+	Copied    bool            // the reply will be copied, so its pinned values count too
+	Committed bool            // the call comes from the log, and its write cannot be refused
+
+	batch   bool  // the call is one of several that run without evictions in between
+	dataset int64 // size of the dataset when the batch began
+
+	callUsage
+}
+
+// callUsage is the memory of the running call.
+type callUsage struct {
+	mark      int   // start of the reply
+	omitted   int64 // bytes of the reply that were counted and not written
+	pinned    int64 // bytes of pinned strings that count
+	largest   int64 // longest string of the reply
+	temporary int64 // bytes passed to reserve
+	limit     int64 // limit of the reply; 0 until it is needed
+
+	readOnly bool // the call changes nothing, so it can be aborted or repeated
+	rereads  bool // this call behaves like a command with the flag Rereads
+	measured bool // this is the second run, and the buffer has room for the reply
+	missing  bool // Command.Growth depended on a key that does not exist
+}
+
+const (
+	// A call may always use 1/workShare of maxmemory plus workSlack, and at least minWork.
+	workShare = 8
+	workSlack = 1 << 20
+	minWork   = 8 << 20
+
+	// unmetered is how many bytes of replies or temporary data need no check.
+	unmetered = 256 << 10
+	// shortReply is the size up to which a reply is never refused.
+	shortReply = 256
+	// bulkFraming is the size of "$0\r\n\r\n".
+	bulkFraming = 6
+	// A reply above 1/measureShare of its limit is measured before it is built, because a
+	// buffer that grows by appending leaves about four times its size as garbage.
+	measureShare = 16
+)
+
+// guaranteedWork returns the working memory that a call may use on a full node.
+func guaranteedWork(ks *store.Keyspace) int64 {
+	return max(ks.MaxMemory()/workShare+workSlack, minWork)
+}
+
+func (b *Budget) limited() bool { return b.Node != nil && b.Node.MaxMemory() > 0 }
+
+// Free returns how many bytes the node can allocate without evicting.
+func (b *Budget) Free() int64 {
+	if !b.limited() {
+		return math.MaxInt64
+	}
+	return max(-b.Node.Over(), 0)
+}
+
+// Limit returns the size limit for data of which the given number of copies exist at once.
+func (b *Budget) Limit(copies int64) int64 {
+	if !b.limited() {
+		return math.MaxInt64
+	}
+	return max(guaranteedWork(b.Node), (b.Free()+minWork)/copies)
+}
+
+// ReplyLimit returns the size limit for a reply, including Held. The longest string of a reply
+// does not count, so that any stored value can be read.
+func (b *Budget) ReplyLimit() int64 {
+	if b.Copied {
+		return b.Limit(3)
+	}
+	return b.Limit(2)
+}
+
+// BeginBatch starts a sequence of calls that share one budget.
+func (b *Budget) BeginBatch() {
+	if b.Held = 0; b.Node != nil {
+		b.batch, b.dataset = true, b.Node.Dataset()
+	}
+}
+
+// BeginCall starts a call that has a budget of its own.
+func (b *Budget) BeginCall() { b.Held, b.batch = 0, false }
+
+// overBudget is the panic value that unwinds a handler.
+type overBudget struct{ err protocol.Error }
+
+// Execute runs the call's handler within its budget.
+func (c *Call) Execute() {
+	b := &c.Budget
+	if !b.limited() {
+		c.Cmd.Run(c)
+		return
+	}
+	b.callUsage = callUsage{mark: c.Out.Mark(), readOnly: c.Cmd.Is(Read)}
+	defer c.endExecute()
+	if c.Cmd.Is(DenyOOM) && !b.Committed && (c.Cmd.Growth != nil || c.Scripted) && !c.admitWrite() {
+		return
+	}
+	rand := c.Rand
+	c.Out.SetMeter((*replyMeter)(c), int(max(unmetered-b.Held, shortReply)))
+	c.Cmd.Run(c)
+	if b.omitted > 0 {
+		c.Rand = rand
+		c.replaceReply()
+	}
+	b.Held += int64(c.Out.Mark()-b.mark) + b.pinned
+}
+
+// replaceReply replaces a reply from which strings were omitted. A read fits its budget at this
+// point, and runs again with a buffer of the right size.
+func (c *Call) replaceReply() {
+	b := &c.Budget
+	size := c.Out.Mark() - b.mark + int(b.omitted)
+	c.Out.Truncate(b.mark)
+	if !b.readOnly {
+		b.pinned = 0
+		c.Out.Error(errReplyDropped(b.limit))
+		return
+	}
+	c.Out.Grow(size + shortReply)
+	b.callUsage = callUsage{mark: b.mark, limit: b.limit, readOnly: true, measured: true}
+	c.Events = c.Events[:0]
+	c.Cmd.Run(c)
+}
+
+func (c *Call) endExecute() {
+	c.Out.SetMeter(nil, 0)
+	if cause := recover(); cause != nil {
+		err := budgetError(cause)
+		c.Out.Truncate(c.Budget.mark)
+		c.Out.Error(err)
+	}
+}
+
+// budgetError returns the error of an overBudget panic, and resumes any other panic.
+func budgetError(cause any) protocol.Error {
+	over, ok := cause.(overBudget)
+	if !ok {
+		panic(cause)
+	}
+	return over.err
+}
+
+// reserve accounts for n bytes of temporary data that the handler is about to allocate. It does
+// not return if they exceed the budget and the call can still be refused.
+func (c *Call) reserve(n int) {
+	b := &c.Budget
+	if b.temporary += int64(n); b.temporary <= minWork || !b.readOnly && (b.Committed || c.DB.Wrote()) {
+		return
+	}
+	if limit := b.Limit(1); b.temporary > limit {
+		panic(overBudget{ErrWorkingMemory(limit)})
+	}
+}
+
+// Approximate temporary bytes per element, in addition to its own. They include the spare capacity
+// of growing slices and maps.
+const (
+	perSliceElement = 64
+	perMapElement   = 48
+)
+
+// replyMeter is a Call as the protocol.Meter of its reply.
+type replyMeter Call
+
+// Admit implements protocol.Meter.
+func (m *replyMeter) Admit(n int, pinned bool) bool {
+	if pinned && !m.Budget.Copied {
+		return true
+	}
+	return (*Call)(m).countString(n, pinned)
+}
+
+// countString adds a string of n bytes to the size of the reply, and reports whether to write it.
+func (c *Call) countString(n int, pinned bool) bool {
+	b := &c.Budget
+	if !b.readOnly && !b.rereads && !c.Cmd.Is(Rereads) { // the reply may be the only copy of removed data
+		return true
+	}
+	if b.limit == 0 {
+		b.limit = b.ReplyLimit()
+	}
+	b.largest = max(b.largest, int64(n))
+	size := int64(c.Out.Mark()-b.mark+n) + b.omitted + b.pinned - b.largest
+	over := b.Held+size > b.limit
+	switch {
+	case over && b.readOnly:
+		panic(overBudget{ErrReplyMemory(b.limit)})
+	case over:
+	case pinned:
+		b.pinned += int64(n)
+		return true
+	case !b.readOnly || b.measured || size-b.pinned <= b.limit/measureShare:
+		c.Out.Grow(n + shortReply)
+		return true
+	}
+	b.omitted += int64(n + bulkFraming)
+	for ; n >= 10; n /= 10 {
+		b.omitted++
+	}
+	return false
+}
+
+// checkHeld aborts a read before it builds a string, if earlier replies have used up the budget.
+func (c *Call) checkHeld() {
+	if b := &c.Budget; b.Held > minWork && b.Held > b.ReplyLimit() {
+		panic(overBudget{ErrReplyMemory(b.ReplyLimit())})
+	}
+}
+
+// bulkOwned replies with a string that the handler allocated, without copying it.
+func (c *Call) bulkOwned(b []byte) {
+	if c.Budget.limited() && !c.Budget.Copied { // the meter takes pinned strings for stored values
+		c.countString(len(b), true)
+	}
+	c.Out.BulkPinned(made(b))
+}

@@ -1,0 +1,157 @@
+package command
+
+import (
+	"strings"
+
+	"github.com/cachedserver/cached/protocol"
+	"github.com/cachedserver/cached/server/store"
+)
+
+// Admission of writes whose result can be much larger than their arguments. Command.Growth
+// estimates the result before the handler runs. A write that cannot fit is refused; for one that
+// can, the caller evicts first, guided by a Forecast.
+
+const (
+	// largeWrite is the growth from which memory is freed before a write instead of after it.
+	largeWrite = 256 << 10
+	// maxOvershoot is how far one write may exceed maxmemory when nothing can be evicted. As in
+	// Redis, the write that crosses the limit succeeds.
+	maxOvershoot = 4 << 20
+	// unusableShare is the part of maxmemory that the store leaves for fragmentation.
+	unusableShare = 40
+)
+
+// admitWrite reports whether the handler may run. Otherwise it has replied with an error, or set
+// Later because keys must be evicted first.
+func (c *Call) admitWrite() bool {
+	b := &c.Budget
+	growth, err := c.growth()
+	if err == "" && (growth > 0 || c.Scripted) && b.overrun() {
+		err = ErrEffectsMemory(guaranteedWork(b.Node))
+	}
+	if err != "" {
+		c.Out.Error(err)
+		return false
+	}
+	c.Later = c.Brief && growth >= largeWrite && growth > b.Free()
+	return !c.Later
+}
+
+// overrun reports whether the writes of a batch have taken the node too far above maxmemory. The
+// dataset shows that writes are the cause, and not buffers or a lowered limit.
+func (b *Budget) overrun() bool {
+	limit := guaranteedWork(b.Node)
+	return b.batch && b.Node.Over() > limit && b.Node.Dataset()-b.dataset > limit/2
+}
+
+// growth returns the bytes that the call would add to the keyspace, or the reason why they cannot
+// fit. It leaves no reply and no events.
+func (c *Call) growth() (bytes int64, err protocol.Error) {
+	if c.Cmd.Growth == nil {
+		return 0, ""
+	}
+	mark, failures, events, changes := c.Out.Mark(), c.Out.Errors(), len(c.Events), c.Changes
+	defer func() {
+		c.Out.Truncate(mark)
+		c.Out.Excuse(failures)
+		c.Events, c.Changes, c.Budget.temporary = c.Events[:events], changes, 0
+		if cause := recover(); cause != nil {
+			bytes, err = 0, budgetError(cause)
+		}
+	}()
+	if bytes = c.Cmd.Growth(c); bytes <= 0 {
+		return 0, ""
+	}
+	ks := c.Budget.Node
+	limit := ks.MaxMemory()
+	if total := bytes + c.sizeOfKeys(); total > max(limit-limit/unusableShare, largeWrite) {
+		return 0, errValueMemory(total, limit)
+	}
+	if bytes-maxOvershoot > c.Budget.Free() && !ks.Evicts() {
+		return 0, errNotEvictable(bytes, limit)
+	}
+	return bytes, ""
+}
+
+// sizeOfKeys returns the size of the call's keys, which must stay in memory while it runs.
+func (c *Call) sizeOfKeys() (size int64) {
+	if i := c.Cmd.OneKey(); i != 0 {
+		return c.sizeOf(c.Args[i])
+	}
+	seen := map[string]bool{}
+	for _, key := range c.Cmd.KeysOf(c.Args, nil) {
+		if !seen[string(key)] {
+			seen[string(key)] = true
+			size += c.sizeOf(key)
+		}
+	}
+	return size
+}
+
+// Forecast sums the growth of a sequence of writes before any of them runs.
+type Forecast struct {
+	Bytes int64 // memory to free for the writes that can fit
+
+	refused   bool             // a write cannot fit
+	dependent bool             // a write reads a key that an earlier one may create
+	byKey     map[string]int64 // largest growth of each key, because writes to one key overlap
+}
+
+// Add adds a call whose stripes are locked. first reports that no command precedes it.
+func (f *Forecast) Add(c *Call, first bool) {
+	if !c.Budget.limited() {
+		return
+	}
+	c.Budget.callUsage = callUsage{}
+	bytes, err := c.growth()
+	f.refused = f.refused || err != ""
+	f.dependent = f.dependent || c.Budget.missing && !first
+	if bytes < smallValue {
+		return
+	}
+	for _, key := range c.Cmd.KeysOf(c.Args, nil) {
+		c.DB.GetForWrite(key) // record an access, so that the eviction prefers other keys
+	}
+	if f.byKey == nil {
+		f.byKey = map[string]int64{}
+	}
+	c.Cmd.EachWritten(c.Args, func(key []byte) bool {
+		bytes = max(bytes-f.byKey[string(key)], 0)
+		f.byKey[string(key)] += bytes
+		return false
+	})
+	if f.Bytes == 0 || f.Bytes+bytes <= c.Budget.Node.MaxMemory()/2 {
+		f.Bytes += bytes
+	}
+}
+
+// Large reports whether memory should be freed before the writes run.
+func (f *Forecast) Large() bool { return f.Bytes >= largeWrite }
+
+// MayRefuse reports whether the budget may refuse one of the writes when it runs.
+func (f *Forecast) MayRefuse() bool { return f.refused || f.dependent || f.Large() }
+
+// CheckEvictable returns an error if a volatile policy cannot free enough memory for the writes.
+// It scans the keyspace, so the call must hold no lock.
+func (f *Forecast) CheckEvictable(c *Call) error {
+	ks := c.Budget.Node
+	if !strings.HasPrefix(ks.Policy(), "volatile") || ks.Bounded() {
+		return nil
+	}
+	missing := f.Bytes - maxOvershoot - c.Budget.Free()
+	visit := func(_ []byte, v store.Value) {
+		if v.ExpireAt() != 0 {
+			missing -= v.Allocated()
+		}
+	}
+	for n := range c.DB.Databases() {
+		db, cursor := c.DB.At(n), uint64(0)
+		for more := db.Expires() > 0; more && missing > 0; more = cursor != 0 {
+			cursor = db.Scan(cursor, scanStep, visit)
+		}
+	}
+	if missing > 0 {
+		return errNotEvictable(f.Bytes, ks.MaxMemory())
+	}
+	return nil
+}
