@@ -3,6 +3,7 @@ package main
 import (
 	"fmt"
 	"strings"
+	"time"
 
 	"github.com/cachedserver/cached/tests/peer"
 )
@@ -10,6 +11,8 @@ import (
 const (
 	headlineChapter = "headline"
 	bytesPerKey     = "RSS B/key"
+	// headlineBudget is the time per workload. It keeps the chapter below three minutes.
+	headlineBudget = 22 * time.Second
 )
 
 // rival is a current release of Redis or Valkey.
@@ -87,7 +90,7 @@ func (b *bench) headlineReplicated(rivals []rival) error {
 // headlineRows interleaves the sides for each workload. leads is set if the first side is a cluster.
 func (b *bench) headlineRows(sides []*contender, leads map[string]func(int) bool, ways ...way) error {
 	for _, w := range ways {
-		w.chapter = headlineChapter
+		w.chapter, w.budget = headlineChapter, headlineBudget
 		for _, s := range sides {
 			s.run, s.got = byDrive(aloneDrive(w, s.t.nodes[0].Addr)), [3][]float64{}
 		}

@@ -84,6 +84,8 @@ const (
 	// fewer is by what the requests of a pipelined way are divided where each waits for a
 	// replica: Redis handles them one after the other.
 	fewer = 8
+	// minPairs is the number of pairs that run even if they exceed a time budget.
+	minPairs = 3
 )
 
 // pairRows runs the pairs of one way, and adds its rows.
@@ -92,7 +94,11 @@ func (b *bench) pairRows(w way, sides []*contender) error {
 	if w.depth > 1 && w.delay == 0 && w.chapter == "" && !w.tool {
 		pairs *= morePairs
 	}
+	start := time.Now()
 	for i := range pairs {
+		if w.budget > 0 && i >= minPairs && time.Since(start) > w.budget {
+			break
+		}
 		for k := range sides {
 			s := sides[(k+i)%len(sides)]
 			total := w.total

@@ -62,6 +62,7 @@ type way struct {
 	conns, depth, total int
 	keys                int
 	delay               time.Duration // between nodes
+	budget              time.Duration // if set, no pair beyond minPairs starts after this time
 	away                bool          // through one node, for keys that others lead
 	tool                bool          // by redis-benchmark, not by a drive
 	relayed             bool          // a relay is among the peers
