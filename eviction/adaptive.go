@@ -48,6 +48,7 @@ type Adaptive struct {
 
 	target float64 // small's wanted length, in entries
 	victim uint32  // as named, or none
+	now    uint64  // the latest tick
 }
 
 // mark is what adaptive knows of an entry beside its place.
@@ -81,7 +82,8 @@ func NewAdaptive() *Adaptive {
 func (p *Adaptive) Add(slot uint32, e Entry) {
 	p.links.reach(slot)
 	p.marks.reach(slot)
-	p.turnover.add(e.Tick, p.Len())
+	p.now = max(p.now, e.Tick)
+	p.turnover.add(p.now, p.Len())
 	q, m := &p.small, mark(0)
 	if p.returned(e.Hash) {
 		q, m = &p.main, inMain
@@ -105,7 +107,8 @@ func (p *Adaptive) returned(hash uint64) bool {
 }
 
 // Hit counts, and learns if the entry was on trial.
-func (p *Adaptive) Hit(slot uint32, _, _ uint64) {
+func (p *Adaptive) Hit(slot uint32, _, tick uint64) {
+	p.now = max(p.now, tick)
 	at := p.marks.at(slot)
 	m := *at
 	if m&(gambled|idle) != 0 {
@@ -129,6 +132,11 @@ func (p *Adaptive) Update(slot uint32, e Entry) { p.Hit(slot, e.Hash, e.Tick) }
 
 // Remove takes the entry out of its queue. Nothing is learnt from it.
 func (p *Adaptive) Remove(slot uint32) {
+	p.unlink(slot)
+	p.turnover.remove(p.Len())
+}
+
+func (p *Adaptive) unlink(slot uint32) {
 	p.queueOf(slot).remove(&p.links, slot)
 	if slot == p.victim {
 		p.victim = none
@@ -175,6 +183,7 @@ func (p *Adaptive) choose() uint32 {
 		p.small.remove(&p.links, tail)
 		*p.marks.at(tail) = m
 		p.main.push(&p.links, tail)
+		p.turnover.renew(p.now, p.Len())
 		if p.small.len == 0 {
 			break
 		}
@@ -191,7 +200,8 @@ func (p *Adaptive) mainTail() uint32 {
 		if m&countBits == 0 {
 			return tail
 		}
-		if m&hitOnLap == 0 {
+		hit := m&hitOnLap != 0
+		if !hit {
 			p.lessons.failed(m & idle)
 			m |= idle
 		}
@@ -200,6 +210,9 @@ func (p *Adaptive) mainTail() uint32 {
 		*at = m
 		p.main.remove(&p.links, tail)
 		p.main.push(&p.links, tail)
+		if hit {
+			p.turnover.renew(p.now, p.Len())
+		}
 	}
 	return p.main.oldest
 }
@@ -207,7 +220,7 @@ func (p *Adaptive) mainTail() uint32 {
 // Evict takes the entry out and remembers it in the ghost of its queue.
 func (p *Adaptive) Evict(slot uint32, hash uint64) {
 	n, m := float64(p.Len()), *p.marks.at(slot)
-	p.Remove(slot)
+	p.unlink(slot)
 	if m&inMain == 0 {
 		p.early.put(hash, int(earlyShare*n))
 		return
@@ -217,10 +230,12 @@ func (p *Adaptive) Evict(slot uint32, hash uint64) {
 }
 
 // Coldness grows with the time that it took to add as many entries as there
-// are: instances come to renew themselves equally fast.
+// are: instances come to renew themselves equally fast. An entry that stays
+// because it was hit counts as added again, so an instance that is only read
+// does not look cold.
 func (p *Adaptive) Coldness() uint64 { return p.turnover.coldness(p.Len()) }
 
-// NeedsTick is false: only the ticks of Add are used.
+// NeedsTick is false: rough ticks are enough.
 func (p *Adaptive) NeedsTick() bool { return false }
 
 // Each yields small's entries, then main's, from the tails on.
@@ -238,5 +253,5 @@ func (p *Adaptive) Len() int { return p.small.len + p.main.len }
 
 // Bytes is the memory held for metadata and ghosts.
 func (p *Adaptive) Bytes() int {
-	return p.links.bytes() + p.marks.bytes() + p.early.bytes() + p.late.bytes() + len(p.turnover.ticks)*8
+	return p.links.bytes() + p.marks.bytes() + p.early.bytes() + p.late.bytes() + p.turnover.bytes()
 }

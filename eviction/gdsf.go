@@ -32,6 +32,8 @@ type GDSF struct {
 	cards  column[card]
 	floor  uint32
 	aged   uint64 // the floor without wrapping around
+
+	turnover turnover
 }
 
 type card struct {
@@ -55,6 +57,7 @@ func (p *GDSF) lower(a, b uint32) bool {
 
 // Add puts a new entry, used once, into the heap.
 func (p *GDSF) Add(slot uint32, e Entry) {
+	p.turnover.add(e.Tick, p.Len())
 	p.worths.reach(slot)
 	p.cards.reach(slot)
 	c := card{uses: 1, size: logSize(e.Size)}
@@ -102,7 +105,10 @@ func (p *GDSF) settle(slot uint32) {
 }
 
 // Remove takes the entry out of the heap.
-func (p *GDSF) Remove(slot uint32) { p.heap.remove(slot, p.lower) }
+func (p *GDSF) Remove(slot uint32) {
+	p.heap.remove(slot, p.lower)
+	p.turnover.remove(p.Len())
+}
 
 // Victim is the entry of the smallest worth.
 func (p *GDSF) Victim() (slot uint32, ok bool) {
@@ -121,15 +127,20 @@ func (p *GDSF) Victim() (slot uint32, ok bool) {
 // Evict takes the entry out and raises the floor to its worth.
 func (p *GDSF) Evict(slot uint32, _ uint64) {
 	worth, lowest := *p.worths.at(slot), p.heap.min() == slot
-	p.Remove(slot)
+	p.heap.remove(slot, p.lower)
 	if lowest {
 		p.aged += uint64(worth - p.floor)
 		p.floor = worth
 	}
 }
 
-// Coldness is larger the lower the victim's worth: all floors rise together.
+// Coldness grows with the time that it took to add as many entries as there are.
+// Without ticks it compares the victims' worths, which is only meaningful for
+// instances that were created together.
 func (p *GDSF) Coldness() uint64 {
+	if p.turnover.newest != 0 {
+		return p.turnover.coldness(p.Len())
+	}
 	slot, ok := p.Victim()
 	if !ok {
 		return 0
@@ -151,4 +162,6 @@ func (p *GDSF) Frequency(slot uint32) uint8 { return p.cards.at(slot).uses & mos
 func (p *GDSF) Len() int { return int(p.heap.len) }
 
 // Bytes is the memory held for metadata.
-func (p *GDSF) Bytes() int { return p.heap.bytes() + p.worths.bytes() + p.cards.bytes() }
+func (p *GDSF) Bytes() int {
+	return p.heap.bytes() + p.worths.bytes() + p.cards.bytes() + p.turnover.bytes()
+}

@@ -28,6 +28,12 @@ type LFU struct {
 	filled [4]uint64 // a bit for each queue with entries
 	floor  uint64    // every level is in [floor, floor+255]
 	len    int
+
+	// The ticks below date the victim for Coldness.
+	now      uint64 // the latest tick
+	raisedAt uint64 // when the floor last rose; new entries joined its level until then
+	openedAt uint64 // when new entries began to join that level
+	atFloor  int    // entries in that level when the floor reached it
 }
 
 // NewLFU returns an empty LFU.
@@ -43,6 +49,9 @@ func NewLFU() *LFU {
 func (p *LFU) Add(slot uint32, e Entry) {
 	p.links.reach(slot)
 	p.levels.reach(slot)
+	if p.now = max(p.now, e.Tick); p.len == 0 {
+		p.raisedAt = p.now
+	}
 	p.push(slot, uint8(p.floor+1))
 }
 
@@ -54,7 +63,8 @@ func (p *LFU) push(slot uint32, level uint8) {
 }
 
 // Hit raises the entry by a level.
-func (p *LFU) Hit(slot uint32, _, _ uint64) {
+func (p *LFU) Hit(slot uint32, _, tick uint64) {
+	p.now = max(p.now, tick)
 	above := p.Frequency(slot)
 	if above == 255 {
 		return
@@ -102,18 +112,34 @@ func (p *LFU) lowest() uint8 {
 func (p *LFU) Evict(slot uint32, _ uint64) {
 	above := p.Frequency(slot)
 	p.Remove(slot)
-	if p.len == 0 || above <= p.lowest() {
+	if above > 0 && (p.len == 0 || above <= p.lowest()) {
+		p.openedAt, p.raisedAt = p.victimTick(above), p.now
 		p.floor += uint64(above)
+		p.atFloor = p.queues[uint8(p.floor)].len
 	}
 }
 
-// Coldness is larger the closer the victim is to the level 0 of long ago, so
-// that the floors of all instances rise together.
+// Coldness grows with the time that the floor takes to rise by one level, so
+// that the floors of all instances rise equally fast, whenever each was created.
+// Without ticks it compares the levels themselves.
 func (p *LFU) Coldness() uint64 {
-	if p.len == 0 {
+	switch {
+	case p.len == 0:
 		return 0
+	case p.now == 0:
+		return ^(p.floor + uint64(p.lowest()))
 	}
-	return ^(p.floor + uint64(p.lowest()))
+	return ^p.victimTick(p.lowest())
+}
+
+// victimTick estimates when an unused entry was added that is as cold as a victim
+// at the given distance above the floor.
+func (p *LFU) victimTick(above uint8) uint64 {
+	if above > 0 {
+		return interpolate(p.raisedAt, p.now, uint64(above-1), uint64(above))
+	}
+	gone := p.atFloor - p.queues[uint8(p.floor)].len
+	return interpolate(p.openedAt, p.raisedAt, uint64(gone), uint64(p.atFloor))
 }
 
 // NeedsTick is false.

@@ -18,6 +18,8 @@ type Random struct {
 	len    uint32
 	state  uint64 // of the generator
 	victim uint32 // as named, or none
+
+	turnover turnover
 }
 
 // NewRandom returns an empty Random whose draws follow from seed.
@@ -25,6 +27,7 @@ func NewRandom(seed uint64) *Random { return &Random{state: seed, victim: none} 
 
 // Add puts a new entry at the row's end.
 func (p *Random) Add(slot uint32, e Entry) {
+	p.turnover.add(e.Tick, p.Len())
 	p.row.reach(p.len)
 	p.places.reach(slot)
 	*p.row.at(p.len) = slot
@@ -40,6 +43,11 @@ func (p *Random) Update(slot uint32, e Entry) {}
 
 // Remove moves the row's last slot to the entry's place.
 func (p *Random) Remove(slot uint32) {
+	p.unlink(slot)
+	p.turnover.remove(p.Len())
+}
+
+func (p *Random) unlink(slot uint32) {
 	p.len--
 	last, place := *p.row.at(p.len), *p.places.at(slot)
 	*p.row.at(place) = last
@@ -69,11 +77,12 @@ func (p *Random) draw() uint64 {
 	return x ^ x>>31
 }
 
-// Evict is a removal as any other.
-func (p *Random) Evict(slot uint32, _ uint64) { p.Remove(slot) }
+// Evict removes the entry from the row.
+func (p *Random) Evict(slot uint32, _ uint64) { p.unlink(slot) }
 
-// Coldness is the number of entries: instances stay equally full.
-func (p *Random) Coldness() uint64 { return uint64(p.len) }
+// Coldness grows with the time that it took to add as many entries as there are.
+// Without ticks it is the number of entries, which keeps instances equally full.
+func (p *Random) Coldness() uint64 { return p.turnover.coldness(p.Len()) }
 
 // NeedsTick is false.
 func (p *Random) NeedsTick() bool { return false }
@@ -91,4 +100,4 @@ func (p *Random) Each(yield func(slot uint32) bool) {
 func (p *Random) Len() int { return int(p.len) }
 
 // Bytes is the memory held for metadata.
-func (p *Random) Bytes() int { return p.row.bytes() + p.places.bytes() }
+func (p *Random) Bytes() int { return p.row.bytes() + p.places.bytes() + p.turnover.bytes() }

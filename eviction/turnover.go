@@ -8,7 +8,12 @@ import "math/bits"
 //
 // Additions are numbered. The tick of each step-th one is kept in a ring that
 // always reaches back over Len additions; between marks it is interpolated.
+//
+// An addition that replaces a deleted entry is not counted, because it brings
+// no other entry closer to eviction. Otherwise short-lived keys, such as locks,
+// would protect the cold entries of their part indefinitely.
 type turnover struct {
+	vacant int // deleted entries that no addition has replaced yet
 	adds   uint64
 	shift  uint // step = 1 << shift
 	newest uint64
@@ -17,6 +22,19 @@ type turnover struct {
 
 // add notes the tick of an addition to a part of n entries.
 func (t *turnover) add(tick uint64, n int) {
+	if t.vacant > 0 {
+		t.vacant--
+		return
+	}
+	t.renew(tick, n)
+}
+
+// remove records a deletion that leaves n entries. The vacancies are limited so
+// that entries added after a mass deletion do not inherit the old entries' age.
+func (t *turnover) remove(n int) { t.vacant = min(t.vacant+1, n/8) }
+
+// renew records that one of n entries starts a new stay in the cache.
+func (t *turnover) renew(tick uint64, n int) {
 	if n>>t.shift > len(t.ticks)-4 {
 		t.widen()
 	}
@@ -26,6 +44,8 @@ func (t *turnover) add(tick uint64, n int) {
 	t.adds++
 	t.newest = tick
 }
+
+func (t *turnover) bytes() int { return 8 * len(t.ticks) }
 
 // widen doubles the step: every second mark goes.
 func (t *turnover) widen() {
@@ -57,9 +77,14 @@ func (t *turnover) coldness(n int) uint64 {
 		to, span = t.ticks[next%uint64(len(t.ticks))], 1<<t.shift
 	}
 	if span > 0 {
-		high, low := bits.Mul64(to-from, min(back-i<<t.shift, span)) // ticks may be times, and far apart
-		part, _ := bits.Div64(high, low, span)
-		from += part
+		from = interpolate(from, to, back-i<<t.shift, span)
 	}
 	return ^from
+}
+
+// interpolate returns the tick that lies part/whole of the way between two ticks.
+func interpolate(from, to, part, whole uint64) uint64 {
+	high, low := bits.Mul64(to-from, min(part, whole)) // ticks may be times, and far apart
+	offset, _ := bits.Div64(high, low, whole)
+	return from + offset
 }

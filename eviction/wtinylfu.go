@@ -37,6 +37,8 @@ type WTinyLFU struct {
 	hill   climber
 	draws  uint64
 	victim uint32 // as named, or none
+
+	turnover turnover
 }
 
 const (
@@ -58,6 +60,7 @@ func NewWTinyLFU(seed uint64) *WTinyLFU {
 
 // Add puts a new entry into the window.
 func (p *WTinyLFU) Add(slot uint32, e Entry) {
+	p.turnover.add(e.Tick, p.Len())
 	p.links.reach(slot)
 	p.lists.reach(slot)
 	p.hashes.reach(slot)
@@ -114,6 +117,11 @@ func (p *WTinyLFU) Update(slot uint32, e Entry) { p.Hit(slot, e.Hash, e.Tick) }
 
 // Remove takes the entry out of its list.
 func (p *WTinyLFU) Remove(slot uint32) {
+	p.unlink(slot)
+	p.turnover.remove(p.Len())
+}
+
+func (p *WTinyLFU) unlink(slot uint32) {
 	p.queues[*p.lists.at(slot)].remove(&p.links, slot)
 	if slot == p.victim {
 		p.victim = none
@@ -159,10 +167,11 @@ func (p *WTinyLFU) admitted(newcomer, tail uint32) bool {
 }
 
 // Evict takes the entry out; the sketch remembers it.
-func (p *WTinyLFU) Evict(slot uint32, _ uint64) { p.Remove(slot) }
+func (p *WTinyLFU) Evict(slot uint32, _ uint64) { p.unlink(slot) }
 
-// Coldness is the number of entries: instances stay equally full.
-func (p *WTinyLFU) Coldness() uint64 { return uint64(p.Len()) }
+// Coldness grows with the time that it took to add as many entries as there are.
+// Without ticks it is the number of entries, which keeps instances equally full.
+func (p *WTinyLFU) Coldness() uint64 { return p.turnover.coldness(p.Len()) }
 
 // NeedsTick is false.
 func (p *WTinyLFU) NeedsTick() bool { return false }
@@ -188,5 +197,5 @@ func (p *WTinyLFU) Len() int {
 
 // Bytes is the memory held for metadata and the sketch.
 func (p *WTinyLFU) Bytes() int {
-	return p.links.bytes() + p.lists.bytes() + p.hashes.bytes() + p.sketch.bytes()
+	return p.links.bytes() + p.lists.bytes() + p.hashes.bytes() + p.sketch.bytes() + p.turnover.bytes()
 }
