@@ -63,7 +63,7 @@ func (e *Engine) EnforceQuotas(now int64, cmd *command.Command, args [][]byte) (
 
 func (e *Engine) enforceQuota(now int64, key []byte, need int64) (EvictStatus, string) {
 	for range victims {
-		fit, prefix, _ := e.ks.Fit(key, need, 0)
+		fit, prefix := e.ks.Fit(key, need)
 		switch {
 		case fit == store.Fits:
 			return EvictOK, ""
@@ -82,7 +82,7 @@ func (e *Engine) FullFor(cmd *command.Command, args [][]byte) (full string) {
 	}
 	need := NeedOf(args)
 	cmd.EachWritten(args, func(key []byte) bool {
-		if fit, prefix, _ := e.ks.Fit(key, need, 0); fit == store.Full {
+		if fit, prefix := e.ks.Fit(key, need); fit == store.Full {
 			full = prefix
 		}
 		return full == ""

@@ -11,9 +11,6 @@ import (
 // writes; of the reads it tells them some, so that who leads next does not begin with
 // the keys that are wanted most.
 
-// accessSamplesEvery is after how many ticks.
-const accessSamplesEvery = 10
-
 // sendAccessSamples tells the other replicas of what we lead, one message a node:
 //
 //	(partition uvarint | length uvarint | 32 bits of the hash of each)*

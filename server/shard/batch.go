@@ -7,6 +7,7 @@ import (
 
 	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/server/command"
+	"github.com/cachedserver/cached/server/shard/budget"
 
 	"github.com/cachedserver/cached/protocol/pack"
 )
@@ -42,7 +43,7 @@ type batch struct {
 	evict      *eviction    // instead of commands
 	again      *blockedCall // instead of commands: it is to be run again
 	optimistic bool         // a blocking pop that is proposed as any write: pop.go
-	patience   int64        // ms; how long it waits for memory
+	admitted   budget.Write // the memory that the planner has set aside for it
 
 	keys        *keyFilter // of a read at a shut gate; nil: it waits until that is open
 	interrupted bool       // a run has come between its beginning and its end

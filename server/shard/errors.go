@@ -46,3 +46,9 @@ func IsLongWrite(text string) bool { return strings.HasPrefix(text, textLongWrit
 func errLongWrite(bytes, bound int64) protocol.Error {
 	return protocol.Error(fmt.Sprintf(textLongWrite+"%d bytes is longer than the %d that cluster-max-write allows"+unchanged, bytes, bound))
 }
+
+// errNoRoom refuses a large write for which evictions cannot make room.
+func errNoRoom(needs, room int64) protocol.Error {
+	return protocol.Error(fmt.Sprintf("%s The write needs %d bytes, and at most %d can be made available. Write a smaller value or raise maxmemory.",
+		string(protocol.ErrOOM), needs, room))
+}

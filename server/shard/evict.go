@@ -3,10 +3,8 @@ package shard
 import (
 	"encoding/binary"
 	"slices"
-	"sync"
-	"time"
+	"sync/atomic"
 
-	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/protocol/pack"
 )
@@ -19,127 +17,83 @@ import (
 // right to evict it.
 
 const (
-	evictEvery = 10 * time.Millisecond
-	evictBytes = 256 << 10 // in one entry
-	evictKeys  = 512
+	evictKeys    = 512 // in one entry
+	maxEvictions = 4   // of one partition, queued or in flight
+	// A partition gives up its turn if no eviction has ended for evictionTimeout ms, for example behind a long
+	// script, and for evictionBackoff ms after an eviction that freed nothing.
+	evictionTimeout = 100
+	evictionBackoff = 20
 )
 
-// eviction is what a batch does instead of commands: keys of so many bytes are to go.
+// eviction is a batch that evicts keys instead of running commands.
 type eviction struct {
 	bytes  int64
-	prefix string     // that has a policy of its own; "": of the node's policy
-	freed  int64      // bytes of the victims, once they are chosen
-	chosen chan int64 // gets freed when they are, or 0 when they never will be; may be nil
+	prefix string       // of the group; "" for the node's policy
+	freed  atomic.Int64 // bytes of the victims, once they are chosen
 }
 
-// tell says how much was chosen, unless that was said.
-func (x *eviction) tell(freed int64) {
-	select {
-	case x.chosen <- freed:
-	default:
-	}
+// evictionState tracks the evictions of a partition that this node leads.
+type evictionState struct {
+	evictions  atomic.Int32             // queued or in flight
+	choosing   atomic.Pointer[eviction] // its victims are not chosen yet; nil: there is none
+	progressAt atomic.Int64             // ms; when an eviction last ended, or the first one began
+	failedAt   atomic.Int64             // ms
+	evictedTo  atomic.Uint64            // the last applied index when an eviction last succeeded
 }
 
-// evictLoop keeps the reserve, and lets those go on who wait: each evictEvery while there is something to do.
-func (l *Log) evictLoop() {
-	for {
-		select {
-		case <-l.quit:
-			return
-		case <-l.memory.wake:
-		}
-		pause := time.After(evictEvery)
-		l.evictPrefixes()
-		l.evictSome()
-		if waiting := l.readmit(); waiting || l.ks.Bounded() || l.nodesShort() != nil {
-			signal(l.memory.wake)
-		}
-		select {
-		case <-l.quit:
-			return
-		case <-pause:
-		}
-	}
+// takesEviction reports whether another eviction may be queued now.
+func (s *evictionState) takesEviction() bool {
+	return s.choosing.Load() == nil && s.evictions.Load() < maxEvictions
 }
 
-// nodesShort are the nodes that have less than their reserve, by how much.
-func (l *Log) nodesShort() map[cluster.NodeID]int64 {
-	l.memory.mu.Lock()
-	defer l.memory.mu.Unlock()
-	var short map[cluster.NodeID]int64
-	// order: it is a set.
-	for id, r := range l.memory.nodes {
-		if missing := r.reserve - r.available(); r.told && missing > 0 {
-			if short == nil {
-				short = map[cluster.NodeID]int64{}
-			}
-			short[id] = missing
-		}
-	}
-	return short
+// cannotEvict reports whether other partitions must evict in place of this one.
+func (pt *partition) cannotEvict(now int64) bool {
+	pt.mu.Lock()
+	defer pt.mu.Unlock()
+	return pt.logFull || pt.evictionStalled(now) || now-pt.failedAt.Load() < evictionBackoff
 }
 
-// evictSome lets the coldest keys go of our partitions on nodes that are short, and waits until that is committed.
-func (l *Log) evictSome() {
-	short := l.nodesShort()
-	if short == nil || !l.ks.Evicts() {
-		return
-	}
-	var inflight sync.WaitGroup
-	defer inflight.Wait()
-	topo := l.cluster.Topology()
-	missing := func(p int) (bytes int64) {
-		for _, r := range topo.Partitions[p].Replicas {
-			bytes = max(bytes, short[r.Node])
-		}
-		return bytes
-	}
-	for range maxInflight {
-		p, prefix := l.ks.Coldest(func(p int) bool { return l.leads(p) && p < len(topo.Partitions) && missing(p) > 0 })
-		if p < 0 {
-			return
-		}
-		x := &eviction{bytes: min(missing(p), evictBytes), prefix: prefix, chosen: make(chan int64, 1)}
-		inflight.Add(1)
-		b := l.parts[p].newEviction(x, inflight.Done)
-		b.deadline = nowMs() // where the log takes nothing, other partitions do not wait for this one
-		l.parts[p].push(b, false)
-		freed := <-x.chosen
-		if freed == 0 {
-			return
-		}
-		for _, r := range topo.Partitions[p].Replicas {
-			short[r.Node] -= freed
-		}
-	}
+func (s *evictionState) evictionStalled(now int64) bool {
+	return s.evictions.Load() > 0 && now-s.progressAt.Load() > evictionTimeout
 }
 
-// newEviction makes the batch of an eviction, which must be pushed. ended is called when it is committed, or has failed.
-func (pt *partition) newEviction(x *eviction, ended func()) *batch {
-	b, begun := newBatch(), nowMs()
+// newEviction returns the batch of an eviction, which the caller must push.
+func (pt *partition) newEviction(x *eviction) *batch {
+	b := newBatch()
 	b.p, b.flags, b.evict = pt.p, flagWrites, x
-	pt.evictions.Add(1)
+	pt.choosing.Store(x)
+	if pt.evictions.Add(1) == 1 {
+		pt.progressAt.Store(nowMs())
+	}
 	b.done = func(_ *batch, err error) {
+		pt.progressAt.Store(nowMs())
+		if err != nil || x.freed.Load() == 0 {
+			pt.failedAt.Store(nowMs())
+		} else {
+			pt.evictedTo.Store(pt.lastIndex.Load())
+		}
+		pt.choosing.CompareAndSwap(x, nil)
 		if pt.evictions.Add(-1) == 0 {
 			pt.log.ks.SpareVictims(pt.p)
 		}
-		if err == nil {
-			pt.log.creditEvicted(pt.p, x.freed, begun)
-		}
-		x.tell(0)
-		ended()
+		signal(pt.log.memory.wake)
 	}
 	return b
 }
 
-// creditEvicted gives back what an eviction has freed, before the nodes say so. A report that came since it
-// began may have it already.
-func (l *Log) creditEvicted(p int, bytes, begun int64) {
-	l.chargeNodes(p, func(r *nodeMemory) {
-		if r.at < begun {
-			r.freed += bytes
-		}
-	})
+// noteChosen records the size of an eviction's victims, which counts as free from now on.
+func (pt *partition) noteChosen(x *eviction, bytes int64) {
+	x.freed.Store(bytes)
+	pt.choosing.CompareAndSwap(x, nil)
+	signal(pt.log.memory.wake)
+}
+
+// publishEvictions logs an empty entry if the log ends with an eviction. Followers learn of a
+// commit from the next entry, and would otherwise keep the victims for up to two seconds.
+func (pt *partition) publishEvictions() {
+	if index := pt.evictedTo.Load(); index != 0 && index == pt.lastIndex.Load() && pt.leads.Load() {
+		pt.proposeTick()
+	}
 }
 
 // proposeEviction chooses the victims of a proposal of one eviction, and gives it to the log.
@@ -157,7 +111,7 @@ func (pt *partition) proposeEviction(pr *proposal) {
 	db := pt.log.ks.View()
 	db.RestrictTo(pt.p)
 	db.LockAll()
-	x.freed = db.ChooseVictims(pt.p, x.prefix, x.bytes, evictKeys, func(n int, key []byte) bool {
+	freed := db.ChooseVictims(pt.p, x.prefix, x.bytes, evictKeys, func(n int, key []byte) bool {
 		if named[string(key)] {
 			return false
 		}
@@ -165,7 +119,7 @@ func (pt *partition) proposeEviction(pr *proposal) {
 		return true
 	})
 	db.Unlock()
-	x.tell(x.freed)
+	pt.noteChosen(x, freed)
 	if len(entry) == empty {
 		pt.untrack(pr)
 		b.done(b, nil)
@@ -210,10 +164,10 @@ func (pt *partition) keysInFlight(last *proposal) (keys map[string]bool, known b
 func (pt *partition) runEvict(x *eviction, kept *[]byte) {
 	db := pt.call.DB
 	db.Begin(pt.call.Now, true)
-	x.freed = db.EvictIn(pt.p, x.prefix, x.bytes, evictKeys, func(n int, key []byte) {
+	freed := db.EvictIn(pt.p, x.prefix, x.bytes, evictKeys, func(n int, key []byte) {
 		*kept = appendEvicted(*kept, db.Version(), n, key)
 	})
-	x.tell(x.freed)
+	pt.noteChosen(x, freed)
 }
 
 // appendEvicted adds a victim to effects: a DEL without a time.

@@ -4,7 +4,7 @@ package shard
 func (l *Log) Heard() int {
 	l.memory.mu.Lock()
 	defer l.memory.mu.Unlock()
-	return len(l.memory.nodes)
+	return l.memory.planner.Limits()
 }
 
 // HoldNodeLocks takes the locks that all partitions of the node share.
@@ -39,7 +39,13 @@ func TxEntry(entry []byte) string {
 func (l *Log) Evict(p int, bytes int64) <-chan struct{} {
 	ended := make(chan struct{})
 	pt := &l.parts[p]
-	pt.push(pt.newEviction(&eviction{bytes: bytes}, func() { close(ended) }), false)
+	b := pt.newEviction(&eviction{bytes: bytes})
+	done := b.done
+	b.done = func(b *batch, err error) {
+		done(b, err)
+		close(ended)
+	}
+	pt.push(b, false)
 	return ended
 }
 

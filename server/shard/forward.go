@@ -30,6 +30,7 @@ const (
 	castAccessSamples                           // what was read of late where the sender leads
 	callCount                                   // how many keys are in partitions that you lead?
 	callTx                                      // of a transaction over several partitions: txcall.go
+	castUsage                                   // a report of package budget; replaces castMemory since meta.FeatureRelease6
 )
 
 // How a forwarded batch ended.

@@ -44,6 +44,7 @@ func (l *Log) Apply(p int, index, term uint64, raw []byte) {
 	}
 	leads := pt.leads.Load()
 	if leads {
+		pt.noteSize()
 		pt.advance()
 	}
 	if leads || pr != nil {
@@ -272,8 +273,8 @@ func (pt *partition) runCommand(c *engine.Call, b *batch, answer []byte) []byte 
 
 // resolve finds the command in pt.args, unless it is to be refused.
 func (pt *partition) resolve(b *batch) (*command.Command, error) {
-	if prefix := refusedFor(pt.args); prefix != nil {
-		return nil, protocol.PrefixFull(string(prefix))
+	if err := refusalError(pt.args); err != nil {
+		return nil, err
 	}
 	cmd, err := pt.log.o.Table.Resolve(pt.args)
 	switch {

@@ -6,15 +6,14 @@ import (
 	"github.com/cachedserver/cached/cluster"
 )
 
-// A report of a node's memory (memory.go) that says what the one before said is of use only to
-// clear charges, and to show that the node lives. So an idle node repeats it less often.
+// A report (memory.go) that repeats the previous one only shows that the node is alive, so an
+// idle node sends it less often.
 
 const (
-	// idleAfter is after how many ticks without a change reports become rare. It is more than it
-	// takes to clear all charges: a follower learns of a commit by a heartbeat, and two reports follow.
+	// idleAfter is the number of ticks without a change after which reports become rare.
 	idleAfter = 10
-	// idleReportEvery is the time between reports from then on, well below silent. Heartbeats leave
-	// at these moments, too.
+	// idleReportEvery is the time between reports from then on, well below their lifetime. Heartbeats
+	// leave at these moments, too.
 	idleReportEvery = 600 * time.Millisecond
 	// driftShare: an idle node's Go heap grows and shrinks. It is reported at once from a 1024th of
 	// the bound on, which is at most a 16th of the reserve.
@@ -29,7 +28,7 @@ type memoryReports struct {
 	period time.Time // of idleReportEvery, in which that was
 }
 
-// memoryState changes whenever a write may have been charged, or the shares of a node's room change.
+// memoryState changes whenever a write was applied, or the limit or the placement changes.
 type memoryState struct {
 	bound    int64
 	applied  uint64 // the sum of the indexes of the partitions' last entries

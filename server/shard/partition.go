@@ -36,9 +36,10 @@ type partition struct {
 	sequencer    sequencer // of the batches that go from here to this partition
 	transactions sequencer // of the transactions
 
-	evictions atomic.Int32 // queued or in flight
-	thinning  atomic.Bool  // keys of a prefix are about to go, for its quota
-	lacked    *[]Rule      // of tick: the rules of which some were lacking when it looked last
+	evictionState
+	measured measurement
+
+	lacked *[]Rule // of tick: the rules of which some were lacking when it looked last
 
 	follower followerState
 

@@ -160,7 +160,6 @@ func (pt *partition) enqueue(b *batch, later bool) {
 		b.done(b, nil)
 		return
 	case b.has(flagMemory) && !b.has(flagNoMemory) && pt.leads.Load():
-		pt.enforceQuota(b)
 		if !pt.log.admit(pt, b) {
 			return // it is pushed when there is memory
 		}

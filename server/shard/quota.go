@@ -1,140 +1,69 @@
 package shard
 
 import (
+	"math"
+	"slices"
+
 	"github.com/cachedserver/cached/protocol/pack"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
-	"github.com/cachedserver/cached/server/store"
+	"github.com/cachedserver/cached/server/shard/budget"
 )
 
-// Quotas of prefixes. Each partition has a share (store.Keyspace), so its leader judges
-// alone, when a batch comes to be proposed:
-//
-//	there is room       nothing happens
-//	keys have to go     an eviction of that prefix is queued before the batch
-//	none may go         the command is replaced by a refusal, so that all replicas
-//	                    answer the same
-//
-// What is judged is what was applied and the batch itself: a share may be passed by the
-// entries that are in flight then. That is rare, for the evictor keeps prefixes that let
-// keys go a little below their shares.
+// A prefix quota is a limit of the memory planner, like maxmemory, so writes wait for it and
+// leaders evict for it in the same way. This file finds the quotas that a write counts against.
 
-// refusal is the name of no command, in whose place it stands in a batch, before the
-// prefix that is full. No client can send it: it does not resolve.
-var refusal = []byte{}
+// writeOf returns the memory that a batch may need.
+func (pt *partition) writeOf(b *batch) budget.Write {
+	w := budget.Write{Partition: pt.p, Bytes: b.needs()}
+	if b.exclusive != nil || !pt.log.ks.Bounded() {
+		return w
+	}
+	var args [][]byte
+	var prefixes []string
+	for d := (pack.Reader{Rest: b.body}); d.More(); {
+		args = readArgs(&d, args)
+		if cmd := pt.growingCommand(args); cmd != nil {
+			prefixes = pt.quotaPrefixes(cmd, args, prefixes[:0])
+			for _, prefix := range prefixes {
+				w.AddPrefix(prefix, engine.NeedOf(args))
+			}
+		}
+	}
+	return w
+}
 
-// refusedFor is the prefix for whose quota a command was refused; nil: it was not.
-func refusedFor(args [][]byte) []byte {
-	if len(args) == 2 && len(args[0]) == 0 {
-		return args[1]
+// growingCommand returns the command that args call, or nil if it never needs memory.
+func (pt *partition) growingCommand(args [][]byte) *command.Command {
+	if cmd, err := pt.log.o.Table.Resolve(args); err == nil && cmd.Is(command.DenyOOM) {
+		return cmd
 	}
 	return nil
 }
 
-// prefixNeed is what a batch takes of a prefix.
-type prefixNeed struct {
-	prefix string
-	bytes  int64
-	excess int64 // what has to go before it
-}
-
-// enforceQuota has the commands of a batch keep to the quotas of their keys' prefixes.
-func (pt *partition) enforceQuota(b *batch) {
-	if b.exclusive != nil || !pt.log.ks.Bounded() {
-		return
-	}
-	var args [][]byte
-	var list []prefixNeed
-	kept := batch{}
-	refused := 0
-	for d := (pack.Reader{Rest: b.body}); d.More(); {
-		args = readArgs(&d, args)
-		cmd, err := pt.log.o.Table.Resolve(args)
-		full := ""
-		if err == nil && cmd.Is(command.DenyOOM) {
-			list, full = pt.quotaNeeds(list, cmd, args)
-		}
-		if full == "" {
-			kept.add(args)
-			continue
-		}
-		pt.log.ks.Refused(full)
-		refused++
-		kept.add([][]byte{refusal, []byte(full)})
-	}
-	if refused > 0 {
-		b.body = kept.body
-	}
-	for _, t := range list {
-		if t.excess > 0 {
-			pt.evictPrefix(t.prefix, t.excess)
-		}
-	}
-}
-
-// quotaNeeds adds what a command takes of the prefixes of its keys; full is one that has no room.
-func (pt *partition) quotaNeeds(list []prefixNeed, cmd *command.Command, args [][]byte) (_ []prefixNeed, full string) {
-	need := engine.NeedOf(args)
+// quotaPrefixes appends the distinct prefixes with a quota that a command writes to.
+func (pt *partition) quotaPrefixes(cmd *command.Command, args [][]byte, list []string) []string {
 	cmd.EachWritten(args, func(key []byte) bool {
-		fit, prefix, _ := pt.log.ks.Fit(key, need, 0)
-		if prefix == "" {
-			return true
+		if _, prefix := pt.log.ks.Fit(key, 0); prefix != "" && !slices.Contains(list, prefix) {
+			list = append(list, prefix)
 		}
-		i := 0
-		for i < len(list) && list[i].prefix != prefix {
-			i++
-		}
-		if i == len(list) {
-			list = append(list, prefixNeed{prefix: prefix})
-		}
-		t := &list[i]
-		var excess int64
-		if fit, _, excess = pt.log.ks.Fit(key, need, t.bytes); fit == store.Full {
-			full = prefix
-			return false
-		}
-		t.bytes += need
-		t.excess = max(t.excess, excess)
 		return true
 	})
-	return list, full
+	return list
 }
 
-// evictPrefix has keys of a prefix go, unless some are about to.
-func (pt *partition) evictPrefix(prefix string, bytes int64) {
-	if pt.thinning.Swap(true) {
-		return
-	}
-	x := &eviction{bytes: min(bytes, evictBytes), prefix: prefix}
-	pt.push(pt.newEviction(x, func() { pt.thinning.Store(false) }), true)
-}
-
-// evictPrefixes keeps the prefixes below their shares in the partitions that we lead.
-func (l *Log) evictPrefixes() {
+// publishQuotas tells the keyspace how much room each quota has. Scripts and transactions check
+// their commands there while they run. It must be called with memory.mu held.
+func (l *Log) publishQuotas(local budget.Local) {
 	if !l.ks.Bounded() {
 		return
 	}
-	for p := range l.parts {
-		if pt := &l.parts[p]; pt.leads.Load() {
-			l.ks.CrowdedIn(p, pt.evictPrefix)
-		}
-	}
-	l.groupCommit.soon()
-}
-
-// noteHosted tells the keyspace how many partitions share this node's memory, where prefixes have quotas.
-func (l *Log) noteHosted() {
-	if !l.ks.Bounded() {
-		return
-	}
-	signal(l.memory.wake) // for evictPrefixes
-	n := 0
-	for _, p := range l.cluster.Topology().Partitions {
-		for _, r := range p.Replicas {
-			if r.Node == l.cluster.ID() {
-				n++
+	l.ks.Hosted(len(local.Led) + len(local.Followed))
+	for _, p := range slices.Concat(local.Led, local.Followed) {
+		for _, u := range p.Groups[1:] {
+			if room := l.memory.planner.MaxWrite(p.ID, u.Prefix); room != math.MaxInt64 {
+				l.ks.SetPrefixRoom(p.ID, u.Prefix, u.Stored, room)
 			}
 		}
 	}
-	l.ks.Hosted(n)
 }

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/cachedserver/cached/server/command"
@@ -17,8 +18,12 @@ import (
 // alone, only of that prefix, and the same everywhere.
 func TestAPrefixKeepsToItsQuotaOnAllReplicasWhileLeadersMove(t *testing.T) {
 	suite.Extended(t)
+	synctest.Test(t, quotaHoldsWhileLeadersMove)
+}
+
+func quotaHoldsWhileLeadersMove(t *testing.T) {
 	f := newFake(t, 3, 100*time.Microsecond)
-	const quota, slack = parts * 4000, 2000 // of a share; in flight
+	const quota, slack = parts * 4000, parts * 500 // evictions and writes in flight
 	c := f.client(0)
 	if got := c.do(fmt.Sprint("PREFIX SET page: QUOTA ", quota, " POLICY allkeys-lru")); got != "+OK" {
 		t.Fatal(got)
@@ -45,11 +50,9 @@ func TestAPrefixKeepsToItsQuotaOnAllReplicasWhileLeadersMove(t *testing.T) {
 				if got := c.do("SET", fmt.Sprint("page:", g, ":", i), strings.Repeat("v", 150)); got != "+OK" {
 					t.Errorf("SET: %q", got)
 				}
-				for p := range parts {
-					if n := c.n.ks.PrefixBytes(p, "page:"); n > quota/parts+slack {
-						t.Errorf("partition %d holds %d bytes of the prefix", p, n)
-						return
-					}
+				if n := c.n.ks.PrefixUses()[0].Bytes; n > quota+slack {
+					t.Errorf("the prefix holds %d bytes", n)
+					return
 				}
 			}
 		})
@@ -84,10 +87,14 @@ func (f *fake) agreeSoon(t *testing.T) {
 }
 
 func TestAFullPrefixRefusesWritesOnAllReplicasAlike(t *testing.T) {
+	synctest.Test(t, fullPrefixRefusesWrites)
+}
+
+func fullPrefixRefusesWrites(t *testing.T) {
 	f := newFake(t, 3, 100*time.Microsecond)
 	c := f.client(1)
-	c.do("PREFIX SET s: QUOTA 16k POLICY noeviction")
-	c.do("PREFIX SET v: QUOTA 16k POLICY volatile-lru")
+	c.do("PREFIX SET s: QUOTA 1k POLICY noeviction")
+	c.do("PREFIX SET v: QUOTA 1k POLICY volatile-lru")
 	value := strings.Repeat("v", 400)
 	for _, prefix := range []string{"s:", "v:"} {
 		for i := range 2 {
@@ -102,22 +109,15 @@ func TestAFullPrefixRefusesWritesOnAllReplicasAlike(t *testing.T) {
 		"MSET o:{x} 1 s:{x}2 " + value:               full,
 		"SET s:{x}2 " + strings.Repeat(value, 3):     full,
 		"DEL s:{x}9":                                 ":0",
-		"SET s:{y} " + value:                         "+OK", // another partition
+		"SET s:{y} " + value:                         full, // another partition
 		"SET v:{x}2 " + value:                        "-OOM the keys of the prefix 'v:' have used up its quota.",
 		"COPY s:{x}0 o:{x}":                          ":1", // reads only of the prefix
 		"MSET s:{x}3 " + value + " o:{z} 1":          "-UNKNOWNOUTCOME Some of the partitions have done it, others have refused it: " + full[1:],
 		"MGET s:{x}2 v:{x}2":                         "*2 $-1 $-1",
 		"PREFIX SET s: QUOTA 1m POLICY noeviction x": "-ERR syntax error",
 	} {
-		for deadline := time.Now().Add(10 * time.Second); ; time.Sleep(5 * time.Millisecond) {
-			got := c.do(words)
-			if strings.HasPrefix(got, want) {
-				break
-			}
-			if !strings.HasPrefix(words, "SET v:") || time.Now().After(deadline) { // that none of v: may go is seen when one should
-				t.Fatalf("%.30s: %q, want %q", words, got, want)
-			}
-			c.do("DEL v:{x}2")
+		if got := c.do(words); !strings.HasPrefix(got, want) {
+			t.Errorf("%.30s: %q, want %q", words, got, want)
 		}
 	}
 	if n := f.leader(store.PartitionOf([]byte("x"), parts)).ks.PrefixUses()[0].Refused; n < 4 {

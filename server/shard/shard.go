@@ -11,6 +11,7 @@ import (
 	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/shard/budget"
 	"github.com/cachedserver/cached/server/store"
 )
 
@@ -163,12 +164,14 @@ func New(o Options) *Log {
 // Join has the log work with a cluster's node, which has not started yet.
 func (l *Log) Join(c Cluster) {
 	l.cluster = c
+	l.memory.planner = budget.New(c.ID(), l.origin, len(l.parts))
 	c.Handle(callBatches, l.serveBatches)
 	c.Handle(callTransact, l.serveTransact)
 	c.Await(callTransact) // see remoteCalls for what ends it
 	c.Handle(callWatch, l.serveWatch)
 	c.Handle(castCancel, l.serveCancel)
 	c.Handle(castMemory, l.serveMemory)
+	c.Handle(castUsage, l.serveUsage)
 	c.Handle(castAccessSamples, l.serveAccessSamples)
 	c.Handle(callApplied, l.serveApplied)
 	c.Handle(castDigest, l.serveDigest)
@@ -196,7 +199,7 @@ func (l *Log) Start() {
 	l.work.Go(l.watchLeaders)
 	l.work.Go(l.tick)
 	l.work.Go(func() { l.groupCommit.run(l.quit, &l.background, l.o.Exact) })
-	l.work.Go(l.evictLoop)
+	l.work.Go(l.memoryLoop)
 	l.work.Go(l.compareAll)
 }
 

@@ -307,7 +307,7 @@ func (pt *partition) runTransaction(e *entry, b *batch, kept *[]byte) {
 		pt.mustRollBack = pt.mustRollBack || t.Err != nil || co.last(b) && !co.prepare()
 	}
 	pt.mustRollBack = pt.mustRollBack || t.Cut || t.TooLong > 0
-	pt.log.chargeRest(pt.p, int64(len(*kept)-size)-t.Needs)
+	pt.noteSize()
 	b.answer = b.answer[:0]
 	if reply, whole := t.Out.Since(mark); whole && !t.Partial {
 		b.answer = pack.AppendBytes(b.answer, reply)

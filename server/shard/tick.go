@@ -32,19 +32,16 @@ func (l *Log) tick() {
 			l.parts[p].refuseBusy()
 			l.parts[p].endHeld(nowMs())
 			l.parts[p].tellMirrors()
+			l.parts[p].publishEvictions()
 		}
 		l.findLeaderless()
 		l.endRemote()
 		l.cancelAgain()
-		l.memory.forget(nowMs())
 		l.reportMemory(&reported)
-		l.noteHosted()
 		if n%ruleEvery == 0 {
 			l.sendMissingRules()
 		}
-		if n%accessSamplesEvery == 0 {
-			l.sendAccessSamples()
-		}
+		l.sendAccessSamples()
 		l.endGuards(time.Now())
 	}
 }

@@ -2,42 +2,68 @@ package store
 
 import "math/bits"
 
-// accessSamples are some of a stripe's accesses, of late, for its other replicas: they see
-// what is written, but not what is read, and whoever leads next chooses what to evict.
+// accessSamples is a lossy set of the keys that were read in a stripe. Followers see only
+// writes, so the leader sends them these samples to prepare their policies for a failover.
+//
+// The set is a direct-mapped table of hash fragments. A hot key takes one slot however often
+// it is read, which leaves room for the rarely read keys that are close to eviction.
 type accessSamples struct {
-	most  int // of frags
-	dice  uint32
-	frags []uint32
+	frags   []uint32 // 0: empty; nil until the first read
+	held    int      // slots in use
+	next    int      // where the last take stopped, so that no slot is favoured
+	evicted int64    // the stripe's eviction count at the last take
 }
 
 const (
-	sampleBits          = 3        // of 2^sampleBits accesses one is kept, drawn by lot,
-	maxSamples          = 256      // and so many of those, until they are taken,
-	maxPartitionSamples = 16 * 256 // or so many of all stripes of a partition; powers of two
+	sampleSlots    = 16 << 10 // of all stripes together
+	minSampleSlots = 64       // of one stripe
+	// A take returns samples for 1/baseSampleShare of the slots, plus samplesPerEviction for each key evicted
+	// since the last take. Followers therefore spend CPU time in proportion to the turnover, not to the reads.
+	baseSampleShare    = 32
+	samplesPerEviction = 4
 )
 
-func (t *accessSamples) note(frag uint32) {
-	t.dice = t.dice*1664525 + 1013904223
-	switch {
-	case t.dice>>(32-sampleBits) != 0:
-	case len(t.frags) < t.most:
-		t.frags = append(t.frags, frag)
-	default:
-		t.frags[int(t.dice>>(32-sampleBits-8))%t.most] = frag
+func (s *stripe) sampleAccess(frag uint32) {
+	t := &s.accesses
+	if t.frags == nil {
+		t.frags = make([]uint32, max(sampleSlots/len(s.ks.stripes), minSampleSlots))
 	}
+	slot := &t.frags[int(frag)&(len(t.frags)-1)]
+	if *slot == 0 {
+		t.held++
+	}
+	*slot = frag
+}
+
+// takeSamples removes samples from the set and passes them to visit.
+func (s *stripe) takeSamples(visit func(frag uint32)) {
+	t := &s.accesses
+	left := len(t.frags)/baseSampleShare + samplesPerEviction*int(max(s.evicted-t.evicted, 0))
+	t.evicted = s.evicted
+	for range t.frags {
+		if left == 0 || t.held == 0 {
+			return
+		}
+		t.next = (t.next + 1) % len(t.frags)
+		if slot := &t.frags[t.next]; *slot != 0 {
+			visit(*slot)
+			*slot, t.held, left = 0, t.held-1, left-1
+		}
+	}
+	t.held = 0
 }
 
 // AccessSamples appends some of the accesses that a partition had since the last call, each as
 // 32 bits of a key's hash, the same on all nodes of a cluster: those behind the bits that
-// name the partition, so that they begin with the stripe.
+// name the partition, so that they begin with the stripe. It skips stripes that are locked.
 func (ks *Keyspace) AccessSamples(p int, to []uint32) []uint32 {
-	n := bits.TrailingZeros(uint(ks.stripesPerPartition))
-	ks.eachOf(p, func(s *stripe) {
-		for _, frag := range s.accesses.frags {
-			to = append(to, uint32(uint64(s.number%ks.stripesPerPartition)<<(32-n))|frag>>n)
+	part, n := ks.of(p), bits.TrailingZeros(uint(ks.stripesPerPartition))
+	for i := range part {
+		if s := &part[i]; s.mu.TryLock() {
+			s.takeSamples(func(frag uint32) { to = append(to, uint32(uint64(i)<<(32-n))|frag>>n) })
+			s.mu.Unlock()
 		}
-		s.accesses.frags = s.accesses.frags[:0]
-	})
+	}
 	return to
 }
 

@@ -17,13 +17,17 @@ func TestAccessSamplesReachTheSameKeys(t *testing.T) {
 			here.SetString(key(i), []byte("v"), 0)
 			there.SetString(key(i), []byte("v"), 0)
 		}
-		for range 100 {
-			for i := range read {
+		p := PartitionOf(key(0), parts)
+		for i := range read {
+			for range 100 {
 				here.Get(key(i))
 			}
+			samples := a.AccessSamples(p, nil)
+			if len(samples) != 1 {
+				t.Errorf("%d partitions: %d samples of one key", parts, len(samples))
+			}
+			b.ApplyAccessSamples(p, samples, 1000)
 		}
-		p := PartitionOf(key(0), parts)
-		b.ApplyAccessSamples(p, a.AccessSamples(p, nil), 1000)
 		if left := a.AccessSamples(p, nil); len(left) != 0 {
 			t.Errorf("%d partitions: %d accesses are told again", parts, len(left))
 		}

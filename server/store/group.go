@@ -18,10 +18,8 @@ import (
 //	                      of the same name; and each prefix under another. A prefix
 //	                      under noeviction is in none
 //
-// A node that is alone compares a group's bytes with its quota. Of a cluster each
-// partition has a share of the quota, so that its leader can judge alone:
-// quota / partitions, or, where the quota is percent of maxmemory, that divided by the
-// partitions that the node carries. The sum of the shares is the quota.
+// A standalone node compares a group's bytes with its quota. In a cluster the leaders add up
+// the bytes of all partitions (usage.go).
 type prefixGroup struct {
 	name    string
 	users   int // stripes that count for it; guarded by groups.mu
@@ -34,8 +32,12 @@ type prefixGroup struct {
 
 // part is a stripe's part in a group.
 type part struct {
-	cold  atomic.Uint64 // as stripe.cold
-	bytes atomic.Int64
+	cold      atomic.Uint64 // as stripe.cold
+	bytes     atomic.Int64
+	protected atomic.Int64 // as stripe.protected
+	// elsewhere is added to the bytes of a partition when Fit compares them with the quota.
+	// SetPrefixRoom sets it in the first stripe of the partition.
+	elsewhere atomic.Int64
 }
 
 // rule is what was said of a prefix, as far as its group needs to know.

@@ -34,10 +34,11 @@ type index struct {
 	marks bool   // its entries are marks of keys
 	gone  uint64 // up to which fragment a flushed one is emptied
 
-	keys    int
-	expires int
-	ttls    int64 // sum of the times of expiry, modulo 2^64
-	dataset int64 // sum of the charges of its entries
+	keys     int
+	expires  int
+	ttls     int64 // sum of the times of expiry, modulo 2^64
+	dataset  int64 // sum of the charges of its entries
+	volatile int64 // the part of dataset that is in entries with a TTL
 }
 
 // segment is what is known of a segment beside its words.

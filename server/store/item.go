@@ -53,6 +53,7 @@ func (db *DB) Item(key []byte) (it *Item, kind Kind, ok bool) {
 	s.preserve(handle)
 	if !db.v.noTouch {
 		e.setClock(db.v.now)
+		s.advanceClock(db.v.now)
 		s.update(handle, e, hash) // a hit, and the size that it has grown to
 	}
 	it = db.v.itemOf(s, s.ids[e.index()], handle)
@@ -128,8 +129,11 @@ func (it *Item) Charge(delta int64) {
 func (it *Item) count(delta int64) {
 	if it.ix != nil {
 		it.ix.dataset += delta
+		if it.entry()[0]&hasTTL != 0 {
+			it.ix.volatile += delta
+		}
 		if it.s.prefixes != nil {
-			it.s.countKey(it.s.key(it.entry()), 0, delta)
+			it.s.countEntry(it.entry(), 0, delta)
 		}
 	}
 	if it.ix != nil && it.ix.db >= 0 {

@@ -118,9 +118,12 @@ type maintenance struct {
 type sums struct {
 	used     atomic.Int64
 	dataset  atomic.Int64
+	overhead atomic.Int64 // used - dataset, readable in one load
 	metadata atomic.Int64 // part of used that is not in the arena
 	external atomic.Int64
 	batch    atomic.Int64 // how far a stripe may be ahead of the sums
+
+	partitionSizes []atomic.Int64 // dataset, by partition
 }
 
 const (
@@ -158,6 +161,7 @@ func Open(o Options) (*Keyspace, error) {
 		stripes: make([]stripe, o.Stripes), arena: heap.NewArena(), pageBytes: largePages,
 	}
 	ks.stripesPerPartition = o.Stripes / max(o.Partitions, 1)
+	ks.partitionSizes = make([]atomic.Int64, max(o.Partitions, 1))
 	if o.Stripes == 1 && o.MaxMemory > 0 {
 		ks.pageBytes = smallPages
 	}

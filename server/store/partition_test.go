@@ -137,11 +137,17 @@ func nameVictims(t *testing.T, parts int) {
 	ks := partitioned(t, parts)
 	db := ks.View()
 	for i := range 1000 {
-		put(db, fmt.Sprint("{x}", i), "v", 0)
+		key := fmt.Append(nil, "{x}", i)
+		db.Begin(int64(1+i/64), false) // several partitions order their keys by time
+		db.LockKey(key)
+		db.SetString(key, []byte("v"), 0)
+		db.Unlock()
 	}
 	p := store.PartitionOf([]byte("x"), parts)
-	if got, _ := ks.Coldest(func(int) bool { return true }); got != p {
-		t.Fatalf("coldest is %d, want %d", got, p)
+	for other := range parts {
+		if got := ks.Coldness(other, ""); (got > 0) != (other == p) {
+			t.Fatalf("partition %d has coldness %d, and all keys are in %d", other, got, p)
+		}
 	}
 	db.RestrictTo(p)
 	db.Begin(1, true)

@@ -134,26 +134,36 @@ func (s *stripe) facts(p eviction.Policy, e entry, hash uint64) eviction.Entry {
 func (s *stripe) touch(handle uint32, e entry, hash uint64, now int64) {
 	e.setClock(now)
 	if p := s.policyOf(handle, e); p != nil {
+		s.advanceClock(now)
 		p.Hit(handle, hash, s.tick(p))
 		if s.ks.o.Partitions > 0 {
-			s.accesses.note(s.ks.frag(hash))
+			s.sampleAccess(s.ks.frag(hash))
 		}
 	}
 }
 
 // tick dates an access for a policy, so that stripes can compare their victims. The policies that are exact
 // over all stripes share one counter. The others need only rough times, and get the stripe's own clock: a
-// counter that all processors write would bound the writes of a large machine.
+// counter that all processors write would bound the writes of a large machine. Several partitions
+// are compared across nodes, which share no counter, so the exact policies get the time in milliseconds there.
 func (s *stripe) tick(p eviction.Policy) uint64 {
 	switch {
 	case len(s.ks.stripes) == 1 && !s.prefixPolicies:
 		return 0
+	case s.ticking && s.ks.o.Partitions > 1 && p.NeedsTick():
+		return s.clock / ticksPerMs * exactTicksPerMs
 	case s.ticking && p.NeedsTick():
 		return s.ks.ticks.Add(1)
 	}
 	s.clock++
 	return s.clock
 }
+
+// advanceClock moves the stripe's clock forward to a time in milliseconds.
+func (s *stripe) advanceClock(now int64) { s.clock = max(s.clock, uint64(now)*ticksPerMs) }
+
+// exactTicksPerMs is the resolution of the exact policies, which therefore compare ages of up to 49 days.
+const exactTicksPerMs = 64
 
 // ticksPerMs is how many accesses of a stripe its clock tells apart in a millisecond without running ahead.
 const ticksPerMs = 1 << 14

@@ -191,7 +191,7 @@ func (u *PrefixUse) add(h *stripePrefix, ks *Keyspace) {
 	u.Evicted += h.Evicted
 	if g := h.group; g != nil {
 		u.Refused = g.refused.Load()
-		u.Quota = ks.shareOf(g) * max(min(ks.hosted.Load(), int64(ks.o.Partitions)), 1)
+		u.Quota = ks.localQuota(g)
 		if !h.follow {
 			u.Policy = h.scheme.name
 		}

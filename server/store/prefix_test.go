@@ -59,12 +59,12 @@ func TestAPrefixOverItsQuotaLosesItsOwnKeysInItsOwnOrder(t *testing.T) {
 		for i := range 300 {
 			for _, prefix := range []string{"p:", "o:"} {
 				key := fmt.Appendf(nil, "%s%03d", prefix, i)
-				fit, name, _ := ks.Fit(key, charged(string(key), 50), 0)
+				fit, name := ks.Fit(key, charged(string(key), 50))
 				for fit == Crowded {
 					if name != "p:" || !ks.EvictPrefix(name, 1000) {
 						t.Fatalf("%q has nothing to evict", name)
 					}
-					fit, name, _ = ks.Fit(key, charged(string(key), 50), 0)
+					fit, name = ks.Fit(key, charged(string(key), 50))
 				}
 				if fit == Full {
 					t.Fatalf("no room for %s", key)
@@ -103,11 +103,11 @@ func TestAQuotaWithoutVictimsIsFull(t *testing.T) {
 	db.SetString([]byte("b:1"), make([]byte, 10_000), 0)
 	db.SetString([]byte("c:1"), make([]byte, 900), 0)
 	for key, want := range map[string]Fit{"a:2": Full, "b:2": Crowded, "c:2": Crowded, "d:2": Fits} {
-		if got, _, _ := ks.Fit([]byte(key), 900, 0); got != want {
+		if got, _ := ks.Fit([]byte(key), 900); got != want {
 			t.Errorf("%s: %v, want %v", key, got, want)
 		}
 	}
-	if got, name, _ := ks.Fit([]byte("c:2"), 1001, 0); got != Full || name != "c:" {
+	if got, name := ks.Fit([]byte("c:2"), 1001); got != Full || name != "c:" {
 		t.Errorf("a value above the quota: %v of %s", got, name)
 	}
 	if ks.EvictPrefix("b:", 1000) {
@@ -282,48 +282,21 @@ func TestQuotasTravelWithTheLedger(t *testing.T) {
 	})
 }
 
-func TestASharedQuotaIsDividedByPartitions(t *testing.T) {
-	ks, err := Open(Options{Partitions: 16, MaxMemory: 1 << 20, Policy: "allkeys-lru"})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer ks.Close()
-	db := ks.View()
-	db.Begin(1000, false)
+func TestFitCountsTheBytesOfOtherPartitions(t *testing.T) {
+	ks, db, _ := opened(t, Options{Partitions: 16})
 	setPrefix(t, db, Prefix{Name: "q", Quota: 16_000})
-	setPrefix(t, db, Prefix{Name: "r", Percent: 50})
-	ks.Hosted(4)
-	key, other := []byte("q{x}"), []byte("q{y}")
+	key := []byte("q{x}")
 	p := PartitionOf(key, 16)
-	db.SetString(key, make([]byte, 900), 0)
-	if fit, _, _ := ks.Fit(key, 200, 0); fit != Crowded {
-		t.Errorf("beyond a sixteenth of the quota: %v", fit)
+	db.SetString(key, make([]byte, 9000), 0)
+	if fit, _ := ks.Fit(key, 6000); fit != Fits {
+		t.Errorf("one partition cannot use the whole quota: %v", fit)
 	}
-	if fit, _, _ := ks.Fit(other, 200, 0); fit != Fits {
-		t.Errorf("in another partition: %v", fit)
-	}
-	if fit, _, _ := ks.Fit([]byte("r{x}"), 1<<17-5000, 0); fit != Fits {
-		t.Errorf("below half of maxmemory by four partitions: %v", fit)
-	}
-	if fit, _, _ := ks.Fit([]byte("r{x}"), 1<<17+1, 0); fit != Full {
-		t.Errorf("above it: %v", fit)
-	}
-	db.SetString([]byte("q2{x}"), make([]byte, 200), 0)
-	ks.CrowdedIn(p, func(name string, bytes int64) {
-		db.RestrictTo(p)
-		db.LockAll()
-		defer db.Unlock()
-		freed := db.EvictIn(p, name, bytes, 10, func(_ int, key []byte) {
-			if string(key) != "q{x}" {
-				t.Errorf("victim %s", key)
-			}
-		})
-		if name != "q" || bytes < 100 || freed < bytes {
-			t.Errorf("prefix %s is over by %d, %d were freed", name, bytes, freed)
+	ks.SetPrefixRoom(p, "q", ks.PrefixBytes(p, "q"), 1000)
+	db.SetString(key, make([]byte, 9400), 0)
+	for bytes, want := range map[int64]Fit{600: Fits, 601: Full} {
+		if fit, _ := ks.Fit(key, bytes); fit != want {
+			t.Errorf("%d bytes with room for 600: %v, want %v", bytes, fit, want)
 		}
-	})
-	if ks.PartitionKeys(p) != 1 {
-		t.Errorf("%d keys are left", ks.PartitionKeys(p))
 	}
 }
 
@@ -340,7 +313,7 @@ func TestNothingIsAllocatedForPrefixes(t *testing.T) {
 		db.SetString(key, val, 0)
 		if n := testing.AllocsPerRun(200, func() {
 			if ks.Bounded() {
-				ks.Fit(key, 100, 0)
+				ks.Fit(key, 100)
 			}
 			db.LockKey(key)
 			db.SetString(key, val, 0)

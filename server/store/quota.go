@@ -18,30 +18,32 @@ func (ks *Keyspace) Bounded() bool {
 	return gs != nil && gs.bounded
 }
 
-// Hosted tells a keyspace of partitions how many of them hold keys here: what the node's
-// part of a quota in percent of maxmemory is shared by.
+// Hosted tells a keyspace of partitions how many of them hold keys here, for PrefixUse.Quota.
 func (ks *Keyspace) Hosted(n int) { ks.hosted.Store(int64(n)) }
 
-// shareOf is how many bytes a group may have: here, or in each partition; 0: any.
-func (ks *Keyspace) shareOf(g *prefixGroup) int64 {
+// quotaOf returns the quota of a group in bytes, or 0 if it has none.
+func (ks *Keyspace) quotaOf(g *prefixGroup) int64 {
 	r := g.rule.Load()
-	n, shares := r.quota, int64(ks.o.Partitions)
 	if r.percent > 0 {
-		n = ks.MaxMemory() / 100 * r.percent
-		shares = min(shares, max(ks.hosted.Load(), 1))
+		return ks.MaxMemory() / 100 * r.percent
 	}
-	if n <= 0 {
-		return 0
-	}
-	return max(n/max(shares, 1), 1)
+	return r.quota
 }
 
-// heldIn is how many bytes are compared with a share: those of a stripe's partition.
-func (ks *Keyspace) heldIn(g *prefixGroup, stripe int) int64 {
-	if ks.stripesPerPartition == len(ks.stripes) {
-		return g.bytes.Load()
+// localQuota returns the part of a group's quota that evenly spread keys take on this node.
+func (ks *Keyspace) localQuota(g *prefixGroup) int64 {
+	if n := int64(ks.o.Partitions); n > 0 && g.rule.Load().percent == 0 {
+		return ks.quotaOf(g) * min(max(ks.hosted.Load(), 1), n) / n
 	}
-	return ks.bytesIn(g, stripe/ks.stripesPerPartition)
+	return ks.quotaOf(g)
+}
+
+// SetPrefixRoom records the largest write that the quota of a prefix admits in a partition. Only the
+// cluster knows the size of the prefix in other partitions. stored is the PrefixBytes that room is based on.
+func (ks *Keyspace) SetPrefixRoom(p int, name string, stored, room int64) {
+	if g := ks.groups.now.Load().find(name); g != nil {
+		g.parts[p*ks.stripesPerPartition].elsewhere.Store(ks.quotaOf(g) - stored - room)
+	}
 }
 
 // bytesIn is what a group has in a partition.
@@ -51,17 +53,6 @@ func (ks *Keyspace) bytesIn(g *prefixGroup, p int) (n int64) {
 		n += parts[i].bytes.Load()
 	}
 	return n
-}
-
-// nothingEvictable tells whether nothing of a group in a partition may go.
-func (ks *Keyspace) nothingEvictable(g *prefixGroup, p int) bool {
-	parts := g.parts[p*ks.stripesPerPartition : (p+1)*ks.stripesPerPartition]
-	for i := range parts {
-		if parts[i].cold.Load() != 0 {
-			return false
-		}
-	}
-	return true
 }
 
 // boundOf is the group that bounds a key, nil if none does, and the key's stripe.
@@ -78,25 +69,24 @@ func (ks *Keyspace) boundOf(key []byte) (g *prefixGroup, stripe int) {
 	return gs.find(p.Name), s.number
 }
 
-// Fit tells how a write of so many bytes fits into the quota of its key's prefix, which
-// it names, behind others of that prefix that are under way. Where keys have to go first,
-// excess is how many bytes: more than must, so that it is worth the while. It takes no lock.
-func (ks *Keyspace) Fit(key []byte, bytes, before int64) (fit Fit, name string, excess int64) {
+// Fit reports how a write of the given size fits into the quota of its key's prefix, and
+// returns the prefix. It takes no lock.
+func (ks *Keyspace) Fit(key []byte, bytes int64) (fit Fit, name string) {
 	g, stripe := ks.boundOf(key)
 	if g == nil {
-		return Fits, "", 0
+		return Fits, ""
 	}
-	limit := ks.shareOf(g)
-	excess = ks.heldIn(g, stripe) + before + bytes - limit
-	switch {
-	case limit == 0 || excess <= 0:
-		return Fits, g.name, 0
-	case bytes > limit || ks.schemeOf(g).kind == "":
-		return Full, g.name, 0
-	case ks.o.Partitions > 0 && ks.nothingEvictable(g, stripe/ks.stripesPerPartition):
-		return Full, g.name, 0 // all that is left has no TTL, and the policy spares it
+	limit, held := ks.quotaOf(g), g.bytes.Load()
+	if p := stripe / ks.stripesPerPartition; ks.o.Partitions > 0 {
+		held = ks.bytesIn(g, p) + g.parts[p*ks.stripesPerPartition].elsewhere.Load()
 	}
-	return Crowded, g.name, excess + limit/slackShare
+	switch sc := ks.schemeOf(g); {
+	case limit == 0 || held+bytes <= limit:
+		return Fits, g.name
+	case bytes > limit || sc.kind == "" || sc.volatile && ks.o.Partitions > 0:
+		return Full, g.name
+	}
+	return Crowded, g.name
 }
 
 // PrefixBytes is what the keys of a prefix that has a quota or policy take in a partition.
@@ -136,28 +126,9 @@ func (ks *Keyspace) EvictCrowded(now int64) bool {
 		return false
 	}
 	for _, g := range gs.all {
-		if limit := ks.shareOf(g); limit > 0 && g.bytes.Load() > limit && ks.schemeOf(g).kind != "" && ks.evictOf(g, now) {
+		if limit := ks.quotaOf(g); limit > 0 && g.bytes.Load() > limit && ks.schemeOf(g).kind != "" && ks.evictOf(g, now) {
 			return true
 		}
 	}
 	return false
 }
-
-// CrowdedIn calls f for the prefixes that take more than a share of their quota in a
-// partition, or nearly, with the bytes that they should lose.
-func (ks *Keyspace) CrowdedIn(p int, f func(name string, bytes int64)) {
-	gs := ks.groups.now.Load()
-	if gs == nil || !gs.bounded {
-		return
-	}
-	for _, g := range gs.all {
-		limit, have := ks.shareOf(g), ks.bytesIn(g, p)
-		if limit > 0 && have > limit-limit/32 && ks.schemeOf(g).kind != "" && !ks.nothingEvictable(g, p) {
-			f(g.name, have-limit+limit/slackShare)
-		}
-	}
-}
-
-// slackShare of a partition's share is how far below it a prefix is brought when keys of
-// it have to go.
-const slackShare = 16

@@ -41,6 +41,8 @@ type stripe struct {
 	due  atomic.Int64  // no entry is due before; read without the lock
 	cold atomic.Uint64 // coldness of the victim when last looked at
 
+	protected atomic.Int64 // last result of protectedBytes; read without the lock
+
 	_ [64]byte
 }
 
@@ -49,7 +51,7 @@ type nodePolicy struct {
 	scheme *scheme
 	policy eviction.Policy  // the scheme's; nil: noeviction
 	counts eviction.Counter // policy, if it keeps frequencies
-	clock  uint64           // ticksPerMs times the time of the last write, and the accesses since; see tick
+	clock  uint64           // ticksPerMs times the time of the last access, and the accesses since; see tick
 	change *policyChange    // from another policy; nil: none is under way
 
 	victims map[uint32]bool // entries that no policy knows, since they are about to be evicted: victims.go
@@ -92,7 +94,6 @@ type stripeSize struct {
 func (s *stripe) open(ks *Keyspace) {
 	s.ks = ks
 	s.chunks.s = s
-	s.accesses.most = min(maxSamples, maxPartitionSamples/ks.stripesPerPartition)
 	s.dbs = make([]*index, ks.indexes())
 	s.renew()
 }
@@ -220,19 +221,20 @@ func (s *stripe) charge(e entry) int64 {
 // enter adds an entry to the counts and the wheel; leave is its opposite. The
 // index and the policy are the callers' business.
 func (s *stripe) enter(ix *index, handle uint32, now int64) {
-	s.clock = max(s.clock, uint64(now)*ticksPerMs)
+	s.advanceClock(now)
 	e := entry(s.heap.Bytes(handle))
 	c := s.charge(e)
 	ix.dataset += c
 	ix.keys++
 	if s.prefixes != nil && !ix.marks {
-		s.countKey(s.key(e), 1, c)
+		s.countEntry(e, 1, c)
 	}
 	if ix.db >= 0 {
 		s.dataset += c
 	}
 	if at := e.expireAt(); at != 0 {
 		ix.expires++
+		ix.volatile += c
 		ix.ttls += at
 		s.wheel.start(now)
 		s.wheel.add(handle)
@@ -246,13 +248,14 @@ func (s *stripe) leave(ix *index, handle uint32) {
 	ix.dataset -= c
 	ix.keys--
 	if s.prefixes != nil && !ix.marks {
-		s.countKey(s.key(e), -1, -c)
+		s.countEntry(e, -1, -c)
 	}
 	if ix.db >= 0 {
 		s.dataset -= c
 	}
 	if at := e.expireAt(); at != 0 {
 		ix.expires--
+		ix.volatile -= c
 		ix.ttls -= at
 		s.wheel.remove(handle)
 		s.noteDue()
@@ -410,6 +413,8 @@ func (s *stripe) tell() {
 	u := s.used()
 	s.ks.used.Add(u - s.toldUsed)
 	s.ks.dataset.Add(s.dataset - s.toldDataset)
+	s.ks.overhead.Add(u - s.toldUsed - (s.dataset - s.toldDataset))
+	s.ks.partitionSizes[s.number/s.ks.stripesPerPartition].Add(s.dataset - s.toldDataset)
 	s.toldUsed, s.toldDataset = u, s.dataset
 	s.ks.updateTight()
 }

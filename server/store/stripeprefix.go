@@ -13,6 +13,8 @@ type stripePrefix struct {
 	follow bool          // it has no policy of its own, but the node's
 	scheme *scheme       // of policy
 	policy *prefixPolicy // its policy; nil: nothing of it is let go
+
+	volatile int64 // the part of Bytes that is in keys with a TTL
 }
 
 // stripePrefixes are those of a stripe, the longest names first; nil where there are none.
@@ -38,11 +40,20 @@ func (hs stripePrefixes) ofGroup(g *prefixGroup) *stripePrefix {
 	return nil
 }
 
-// countKey counts keys and bytes of a key.
-func (s *stripe) countKey(key []byte, keys, bytes int64) {
-	if h := s.prefixes.of(key); h != nil {
+// countEntry adds keys and bytes to the prefix of an entry.
+func (s *stripe) countEntry(e entry, keys, bytes int64) {
+	if h := s.prefixes.of(s.key(e)); h != nil {
 		s.count(h, keys, bytes)
+		if e[0]&hasTTL != 0 {
+			h.volatile += bytes
+		}
 	}
+}
+
+// resetCounts sets the keys and bytes of a prefix to zero.
+func (s *stripe) resetCounts(h *stripePrefix) {
+	s.count(h, -h.Keys, -h.Bytes)
+	h.volatile = 0
 }
 
 func (s *stripe) count(h *stripePrefix, keys, bytes int64) {
@@ -51,17 +62,6 @@ func (s *stripe) count(h *stripePrefix, keys, bytes int64) {
 	if h.group != nil {
 		h.group.bytes.Add(bytes)
 		h.group.parts[s.number].bytes.Add(bytes)
-	}
-}
-
-// read counts that a key was there, or not.
-func (hs stripePrefixes) read(key []byte, hit bool) {
-	switch h := hs.of(key); {
-	case h == nil:
-	case hit:
-		h.Hits++
-	default:
-		h.Misses++
 	}
 }
 
@@ -103,7 +103,7 @@ func (s *stripe) adoptPrefixes() {
 	}
 	old := s.prefixes
 	for i := range old {
-		s.count(&old[i], -old[i].Keys, -old[i].Bytes)
+		s.resetCounts(&old[i])
 	}
 	s.prefixes = s.newPrefixes(old)
 	s.reassign(old)
@@ -189,7 +189,7 @@ func (s *stripe) reassign(old stripePrefixes) {
 		if s.isMark(e) {
 			return
 		}
-		s.countKey(s.key(e), 1, s.charge(e))
+		s.countEntry(e, 1, s.charge(e))
 		if known[handle/64]>>(handle%64)&1 == 0 {
 			s.introduce(handle)
 		}
@@ -246,8 +246,7 @@ func (s *stripe) followPolicy(sc *scheme) {
 		return
 	}
 	for i := range s.prefixes {
-		h := &s.prefixes[i]
-		s.count(h, -h.Keys, -h.Bytes)
+		s.resetCounts(&s.prefixes[i])
 	}
 	s.reassign(old)
 }
@@ -257,7 +256,7 @@ func (s *stripe) clearPrefixes() {
 	s.slots = slots{}
 	for i := range s.prefixes {
 		h := &s.prefixes[i]
-		s.count(h, -h.Keys, -h.Bytes)
+		s.resetCounts(h)
 		if h.group == nil {
 			continue
 		}

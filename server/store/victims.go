@@ -108,7 +108,12 @@ func (db *DB) Evicted(key []byte) {
 	}
 	e := entry(s.heap.Bytes(handle))
 	s.removed(s.ids[e.index()], e, Evicted)
-	db.discard(s, handle, hash)
+	if p := s.policyOf(handle, e); p != nil {
+		p.Victim() // a follower's policy ages its entries as the leader's did
+	}
+	db.v.wrote = true
+	s.endCopies()
+	s.drop(s.ids[e.index()], handle, hash, true)
 }
 
 // SpareVictims gives the victims of a partition that are still there back to their policies.

@@ -1,0 +1,99 @@
+package budget
+
+import "math"
+
+// MaxWrite returns the size of the largest write to a partition that fits after evictions:
+// into the quota of a prefix, or for "" into the memory of all replicas.
+func (pl *Planner) MaxWrite(p int, prefix string) int64 {
+	most := int64(math.MaxInt64)
+	for i := range pl.limits {
+		if l := &pl.limits[i]; l.prefix == prefix && l.covers[p] {
+			most = min(most, l.maxWrite())
+		}
+	}
+	return most
+}
+
+// Feasible reports whether evictions can make room for a write.
+func (pl *Planner) Feasible(w Write) bool {
+	return pl.within(w, (*limit).maxWrite)
+}
+
+// Admit takes room for a write if that is safe without asking the other leaders.
+func (pl *Planner) Admit(w Write) bool {
+	return pl.take(w, func(l *limit) int64 {
+		hidden := max(l.unreported, 0) + l.admitted // the other leaders may be as far ahead of their reports
+		room := l.room() - (l.leaders-1)*hidden
+		for _, n := range pl.nodes {
+			room -= pl.announcedBy(n, l)
+		}
+		return room / l.leaders
+	})
+}
+
+// Announce asks the other leaders to make room for a write that has waited since the given
+// time, in ms. It replaces the previous announcement.
+func (pl *Planner) Announce(w Write, since int64) {
+	pl.self.announced, pl.self.since = w, since
+	pl.announcedWith = pl.Ask()
+}
+
+// Withdraw cancels the announcement.
+func (pl *Planner) Withdraw() {
+	pl.self.announced, pl.mustReport = Write{}, true
+}
+
+// AdmitAnnounced takes room for the announced write, if the other leaders have acknowledged it
+// and it fits beside their older announcements. The caller must then call Withdraw.
+func (pl *Planner) AdmitAnnounced() bool {
+	return pl.Answered(pl.announcedWith) && pl.take(pl.self.announced, func(l *limit) int64 {
+		room := l.room()
+		for _, n := range pl.nodes {
+			if n.since < pl.self.since || n.since == pl.self.since && n.id < pl.self.id {
+				room -= pl.announcedBy(n, l)
+			}
+		}
+		return room
+	})
+}
+
+// announcedBy returns how many bytes of a node's announced write count against a limit.
+func (pl *Planner) announcedBy(n *node, l *limit) int64 {
+	if pl.parts[n.announced.Partition].leader != n {
+		return 0
+	}
+	return l.bytesOf(n.announced)
+}
+
+// Tolerance returns by how many more bytes this node's partitions may change before Update
+// should be called again.
+func (pl *Planner) Tolerance() int64 {
+	least := int64(math.MaxInt64)
+	for i := range pl.limits {
+		l := &pl.limits[i]
+		least = min(least, l.tolerance()-l.admitted)
+	}
+	return least
+}
+
+// within reports whether a write is at most as large as every limit allows.
+func (pl *Planner) within(w Write, allows func(*limit) int64) bool {
+	for i := range pl.limits {
+		l := &pl.limits[i]
+		if bytes := l.bytesOf(w); bytes > 0 && bytes > allows(l) {
+			return false
+		}
+	}
+	return true
+}
+
+// take charges a write to all limits, or to none.
+func (pl *Planner) take(w Write, allows func(*limit) int64) bool {
+	if !pl.within(w, allows) {
+		return false
+	}
+	for i := range pl.limits {
+		pl.limits[i].admitted += pl.limits[i].bytesOf(w)
+	}
+	return true
+}

@@ -1,0 +1,145 @@
+package budget
+
+import (
+	"iter"
+	"math/bits"
+	"slices"
+)
+
+// Eviction tells the leader of a partition to evict the coldest keys of a group.
+type Eviction struct {
+	Partition int
+	Prefix    string
+	Bytes     int64
+}
+
+// shortfall returns how many bytes must be evicted under a limit. It covers only the largest
+// announced write, because announced writes are admitted one at a time.
+func (pl *Planner) shortfall(l *limit) int64 {
+	target := l.reserve
+	for _, n := range pl.nodes {
+		target = max(target, pl.announcedBy(n, l)+l.reserve/2)
+	}
+	return target - l.room()
+}
+
+// Short reports whether some leader should be evicting.
+func (pl *Planner) Short() bool {
+	for i := range pl.limits {
+		if l := &pl.limits[i]; pl.shortfall(l) > 0 && l.total.Evictable > 0 {
+			return true
+		}
+	}
+	return false
+}
+
+// Tight reports whether evictions are near, so that measurements must include the coldness.
+func (pl *Planner) Tight() bool {
+	for i := range pl.limits {
+		if l := &pl.limits[i]; pl.shortfall(l)+l.reserve > 0 {
+			return true
+		}
+	}
+	return false
+}
+
+// NextEviction returns an eviction if it is this node's turn. The caller reports it with Evicted.
+func (pl *Planner) NextEviction() (x Eviction, ours bool) {
+	var awaited []*node
+	for i := 0; i < len(pl.limits) && !ours; i++ {
+		var others []*node
+		x, ours, others = pl.evictionUnder(&pl.limits[i])
+		awaited = append(awaited, others...)
+	}
+	for _, n := range pl.nodes {
+		if !slices.Contains(awaited, n) {
+			n.turnAt = 0
+		} else if n.turnAt == 0 {
+			n.turnAt = pl.local.Now
+		}
+	}
+	return x, ours
+}
+
+// Evicted records that this node has taken its turn.
+func (pl *Planner) Evicted() {
+	pl.self.evictions++
+	pl.mustReport = true
+}
+
+// evictionUnder finds the next eviction under one limit, and the leaders with colder data than
+// this node. In place of an unresponsive leader, the others restore only half of the reserve.
+// That leader therefore still finds a shortfall when it recovers, and resumes evicting.
+func (pl *Planner) evictionUnder(l *limit) (x Eviction, ours bool, colder []*node) {
+	missing := pl.shortfall(l)
+	for threshold := int64(0); missing > threshold; threshold = l.reserve / 2 {
+		x, leader := pl.coldest(l, colder)
+		if leader == nil || leader == pl.self {
+			return x, leader != nil, colder
+		}
+		if colder = append(colder, leader); !pl.overdue(leader.turnAt) {
+			break
+		}
+	}
+	return Eviction{}, false, colder
+}
+
+// coldest returns the coldest group under a limit and its leader, which is nil if there is none.
+func (pl *Planner) coldest(l *limit, skipped []*node) (x Eviction, leader *node) {
+	candidates := pl.candidates(l, skipped)
+	pool, most := pl.drawPool(candidates), uint64(0)
+	for p, u := range candidates {
+		if u.Coldness > most && pl.poolOf(u.Prefix) == pool {
+			x, leader, most = Eviction{p, u.Prefix, l.step()}, pl.parts[p].leader, u.Coldness
+		}
+	}
+	return x, leader
+}
+
+// candidates yields the groups that can evict under a limit, with their partitions.
+func (pl *Planner) candidates(l *limit, skipped []*node) iter.Seq2[int, Usage] {
+	return func(yield func(int, Usage) bool) {
+		for id, p := range pl.parts {
+			if !l.covers[id] || p.leader == nil || slices.Contains(skipped, p.leader) {
+				continue
+			}
+			for _, u := range p.groups {
+				if l.counts(u) && u.Coldness > 0 && u.Evictable > 0 && !yield(id, u) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// drawPool chooses among pools, whose coldness cannot be compared, in proportion to their size.
+// The draw follows from the number of evictions in the cluster, so all leaders agree on it.
+func (pl *Planner) drawPool(candidates iter.Seq2[int, Usage]) string {
+	var turn, total uint64
+	for _, n := range pl.nodes {
+		turn += n.evictions
+	}
+	sizes := map[string]uint64{}
+	for _, u := range candidates {
+		sizes[u.Prefix] += uint64(u.Evictable)
+		total += uint64(u.Evictable)
+	}
+	const goldenRatio = 0x9E3779B97F4A7C15 // its multiples are spread evenly
+	at, _ := bits.Mul64(turn*goldenRatio, total)
+	for _, g := range pl.local.Groups {
+		if at < sizes[g.Prefix] {
+			return g.Pool
+		}
+		at -= sizes[g.Prefix]
+	}
+	return ""
+}
+
+func (pl *Planner) poolOf(prefix string) string {
+	for _, g := range pl.local.Groups {
+		if g.Prefix == prefix {
+			return g.Pool
+		}
+	}
+	return ""
+}

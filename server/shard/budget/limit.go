@@ -1,0 +1,147 @@
+package budget
+
+import (
+	"slices"
+
+	"github.com/cachedserver/cached/cluster"
+)
+
+const (
+	// reserveShare: evictions keep 1/64 of a limit free, so that writes rarely wait for them.
+	reserveShare = 64
+	// stepsPerReserve: one eviction frees 1/8 of the reserve, and at most maxStep bytes. Smaller
+	// steps follow the policy's order more closely and take more messages.
+	stepsPerReserve = 8
+	maxStep         = 1 << 20
+	// A write evicts at most 1/largestShare of maxmemory, or minLargest bytes if that is more. Every
+	// replica holds a write in its log as well, so a larger one would evict most of the cache.
+	largestShare = 4
+	minLargest   = 4 << 20
+)
+
+// limit is a maxmemory or a quota, together with the partitions that count against it.
+type limit struct {
+	prefix  string // "": all keys count
+	covers  []bool // by partition
+	size    int64
+	reserve int64
+	largest int64 // the largest write that may cause evictions
+
+	total      Usage // of the covered partitions
+	leaders    int64 // nodes that admit writes against it, at least 1
+	unreported int64 // growth of this node's partitions since its last report
+	admitted   int64 // since the last Update
+}
+
+func (l *limit) room() int64 { return l.size - l.total.Size() - l.admitted }
+
+func (l *limit) step() int64 { return min(max(l.reserve/stepsPerReserve, 1), maxStep) }
+
+// tolerance returns how much this node's partitions may change before the others must be told.
+func (l *limit) tolerance() int64 { return max(l.step(), (l.room()-l.reserve)/(4*l.leaders)) }
+
+// maxWrite returns the size of the largest write that fits after evictions.
+func (l *limit) maxWrite() int64 {
+	free := l.size - l.total.Stored
+	return min(free+l.total.Evictable, max(free, l.largest))
+}
+
+// counts reports whether a group counts against the limit.
+func (l *limit) counts(u Usage) bool { return l.prefix == "" || l.prefix == u.Prefix }
+
+// bytesOf returns how many bytes of a write count against the limit.
+func (l *limit) bytesOf(w Write) int64 {
+	if !l.covers[w.Partition] {
+		return 0
+	}
+	return w.BytesOf(l.prefix)
+}
+
+// sizeOf returns how many bytes of the given partitions count against the limit.
+func (l *limit) sizeOf(list []Partition) (bytes int64) {
+	for _, p := range list {
+		for _, u := range p.Groups {
+			if l.covers[p.ID] && l.counts(u) {
+				bytes += u.Size()
+			}
+		}
+	}
+	return bytes
+}
+
+// buildLimits lists the quotas first, because evicting for them also frees memory.
+func (pl *Planner) buildLimits() {
+	pl.limits = pl.limits[:0]
+	for _, g := range pl.local.Groups {
+		if g.Quota > 0 {
+			pl.addQuota(g.Prefix, g.Quota, slices.Repeat([]bool{true}, len(pl.parts)))
+		}
+		for _, n := range pl.nodes {
+			if g.Percent > 0 && n.maxMemory > 0 {
+				pl.addQuota(g.Prefix, n.maxMemory/100*g.Percent, pl.storedOn(n.id))
+			}
+		}
+	}
+	for _, n := range pl.nodes {
+		switch {
+		case n.legacy != nil:
+			pl.addLimit(pl.legacyLimit(n))
+		case n.maxMemory > 0:
+			pl.addLimit(limit{covers: pl.storedOn(n.id), size: n.capacity, reserve: n.maxMemory / reserveShare,
+				largest: max(n.maxMemory/largestShare, minLargest)})
+		}
+	}
+}
+
+func (pl *Planner) addQuota(prefix string, size int64, covers []bool) {
+	if pl.local.Legacy {
+		size = pl.legacyQuota(size, covers)
+	}
+	pl.addLimit(limit{prefix: prefix, covers: covers, size: size, reserve: size / reserveShare, largest: size})
+}
+
+// addLimit adds up the usage of a limit and puts it in force.
+func (pl *Planner) addLimit(l limit) {
+	leaders := make([]*node, 0, 8)
+	for id, p := range pl.parts {
+		if !l.covers[id] {
+			continue
+		}
+		if !slices.Contains(leaders, p.leader) {
+			leaders = append(leaders, p.leader)
+		}
+		for _, u := range p.groups {
+			if l.counts(u) {
+				l.total.Stored += u.Stored
+				l.total.Pending += u.Pending
+				l.total.Evictable += u.Evictable
+			}
+		}
+	}
+	l.leaders = int64(max(len(leaders), 1))
+	l.unreported = l.sizeOf(pl.self.partitions) - l.sizeOf(pl.sent.partitions)
+	pl.limits = append(pl.limits, l)
+}
+
+// storedOn returns the set of partitions that have a replica on a node.
+func (pl *Planner) storedOn(id cluster.NodeID) []bool {
+	set := make([]bool, len(pl.parts))
+	for p, part := range pl.local.Topology.Partitions {
+		set[p] = Stores(id, part)
+	}
+	return set
+}
+
+// Stores reports whether a node has a replica of a partition.
+func Stores(id cluster.NodeID, part cluster.Partition) bool {
+	return slices.ContainsFunc(part.Replicas, func(r cluster.Replica) bool { return r.Node == id })
+}
+
+// Margin returns the bytes that a node subtracts from its capacity, because its buffers grow
+// between two reports. A node that cannot evict has no way to correct that, and needs more.
+func Margin(maxMemory int64, evicts bool) int64 {
+	if evicts {
+		return maxMemory / reserveShare / stepsPerReserve
+	}
+	return min(max(maxMemory/reserveShare, 1<<20), maxMemory/8)
+}

@@ -1,0 +1,119 @@
+package budget
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/cachedserver/cached/cluster"
+	"github.com/cachedserver/cached/server/store"
+)
+
+const (
+	// reportLifetime is how long, in ms, a report is valid. A dead node must not cause evictions.
+	reportLifetime = 2000
+	// peerTimeout is how long, in ms, a leader waits for another leader to evict or to acknowledge.
+	peerTimeout = 200
+)
+
+// Local is a measurement of this node.
+type Local struct {
+	Now       int64 // ms
+	Topology  *cluster.Topology
+	Groups    []store.Group
+	MaxMemory int64 // 0: unlimited
+	Capacity  int64
+	Led       []Partition // the partitions that this node leads
+	Followed  []Partition // its other replicas; used while no leader reports them
+	Legacy    bool        // some members cannot read reports yet; see legacy.go
+}
+
+// Planner is one node's view of the cluster's memory. It is not safe for concurrent use.
+type Planner struct {
+	self   *node
+	nodes  []*node // by ID, including self
+	local  Local
+	parts  []partition
+	limits []limit
+
+	sent          report // the last report of this node
+	sentAt        int64  // ms
+	mustReport    bool
+	announcedWith uint64 // the round that announces self.announced
+}
+
+// node is the last report of a member, and what this node expects from it.
+type node struct {
+	id cluster.NodeID
+	report
+	legacy  *legacyReport // instead of report
+	heardAt int64         // ms
+	askedAt int64         // ms; since when it owes an acknowledgement; 0: it owes none
+	turnAt  int64         // ms; since when it is its turn to evict; 0: it is not
+}
+
+// partition is the best available knowledge of a partition.
+type partition struct {
+	leader *node // nil: no node reports it
+	groups []Usage
+}
+
+// New returns the planner of a node. origin must differ between restarts of the node.
+func New(self cluster.NodeID, origin uint64, partitions int) *Planner {
+	n := &node{id: self, report: report{origin: origin}}
+	return &Planner{self: n, nodes: []*node{n}, parts: make([]partition, partitions)}
+}
+
+// node returns the state of a member, and creates it if necessary.
+func (pl *Planner) node(id cluster.NodeID) *node {
+	i, found := slices.BinarySearchFunc(pl.nodes, id, func(n *node, id cluster.NodeID) int { return cmp.Compare(n.id, id) })
+	if !found {
+		pl.nodes = slices.Insert(pl.nodes, i, &node{id: id})
+	}
+	return pl.nodes[i]
+}
+
+// Update recalculates all limits from a new measurement and the reports received so far.
+// The measurement must include every write that was admitted. Update keeps its slices.
+func (pl *Planner) Update(local Local) {
+	pl.local = local
+	pl.self.maxMemory, pl.self.capacity, pl.self.partitions = local.MaxMemory, local.Capacity, local.Led
+	pl.self.heardAt = local.Now
+	if !local.Legacy {
+		pl.self.legacy = nil
+	}
+	pl.nodes = slices.DeleteFunc(pl.nodes, func(n *node) bool { return local.Now-n.heardAt > reportLifetime })
+	pl.mergePartitions()
+	pl.buildLimits()
+}
+
+// mergePartitions takes each partition's usage from its leader, or else from the local replica.
+// A partition without either keeps its last known size.
+func (pl *Planner) mergePartitions() {
+	for i := range pl.parts {
+		pl.parts[i].leader = nil
+	}
+	for _, p := range pl.local.Followed {
+		pl.parts[p.ID].groups = p.Groups
+	}
+	placement := pl.local.Topology.Partitions
+	for _, n := range pl.nodes {
+		for _, p := range n.partitions {
+			// After a failover, the last report of the old leader still claims the partition.
+			if pl.parts[p.ID].leader == nil || p.ID < len(placement) && placement[p.ID].Leader == n.id {
+				pl.parts[p.ID] = partition{n, p.Groups}
+			}
+		}
+	}
+	for _, p := range pl.local.Led {
+		pl.parts[p.ID] = partition{pl.self, p.Groups}
+	}
+}
+
+// Limits returns how many memory limits and quotas are in force.
+func (pl *Planner) Limits() int { return len(pl.limits) }
+
+// Knows reports whether the last Update had a group with exactly this quota and policy.
+func (pl *Planner) Knows(g store.Group) bool { return slices.Contains(pl.local.Groups, g) }
+
+// overdue reports whether a wait for a peer that began at the given time has timed out.
+func (pl *Planner) overdue(since int64) bool { return since != 0 && pl.local.Now-since > peerTimeout }

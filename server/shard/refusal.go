@@ -1,0 +1,81 @@
+package shard
+
+import (
+	"github.com/cachedserver/cached/cluster/meta"
+	"github.com/cachedserver/cached/protocol"
+	"github.com/cachedserver/cached/protocol/pack"
+	"github.com/cachedserver/cached/server/command"
+	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/shard/budget"
+)
+
+// The leader replaces a command that cannot fit by a refusal, so that all replicas return the
+// same error and none of them receives the value. A refusal has an empty name, which no client
+// can send:
+//
+//	"" prefix      the quota of the prefix is used up
+//	"" "" error    any other error; since meta.FeatureRelease6
+
+// refusalError returns the error that a refusal stands for, or nil if args are a command.
+func refusalError(args [][]byte) error {
+	switch {
+	case len(args) < 2 || len(args[0]) > 0:
+		return nil
+	case len(args) == 2:
+		return protocol.PrefixFull(string(args[1]))
+	}
+	return protocol.Error(args[2])
+}
+
+// refuseExcess replaces the commands of a batch that cannot fit, and returns the memory that
+// the others need. It must be called with memory.mu held.
+func (pt *partition) refuseExcess(b *batch) budget.Write {
+	if b.exclusive != nil {
+		return pt.writeOf(b)
+	}
+	var args [][]byte
+	var kept batch
+	w, grows := budget.Write{Partition: pt.p}, false
+	for d := (pack.Reader{Rest: b.body}); d.More(); {
+		args = readArgs(&d, args)
+		if cmd := pt.growingCommand(args); cmd == nil {
+			kept.add(args)
+		} else if refusal := pt.refusalOf(cmd, args, &w); refusal != nil {
+			kept.add(refusal)
+		} else {
+			kept.add(args)
+			grows = true
+		}
+	}
+	b.body, b.frame = kept.body, kept.frame
+	if grows {
+		w.Bytes = b.needs()
+	}
+	return w
+}
+
+// refusalOf returns the refusal of a command that does not fit behind w. Otherwise it returns
+// nil and adds the command to the prefixes of w.
+func (pt *partition) refusalOf(cmd *command.Command, args [][]byte, w *budget.Write) [][]byte {
+	l, need := pt.log, engine.NeedOf(args)
+	planner := l.memory.planner
+	if room := planner.MaxWrite(pt.p, ""); need > maxEntry && need+need/8 > room && l.cluster.Feature() >= meta.FeatureRelease6 {
+		return [][]byte{nil, nil, []byte(errNoRoom(need+need/8, max(room, 0)))}
+	}
+	prefixes := pt.quotaPrefixes(cmd, args, nil)
+	for _, prefix := range prefixes {
+		room := planner.MaxWrite(pt.p, prefix)
+		if !l.ks.Group(prefix).Evicts {
+			room -= w.BytesOf(prefix)
+		}
+		if need > room {
+			l.ks.Refused(prefix)
+			return [][]byte{nil, []byte(prefix)}
+		}
+	}
+	for _, prefix := range prefixes {
+		// A pipeline may be larger than a quota that evicts. The excess is evicted afterwards.
+		w.AddPrefix(prefix, min(need, planner.MaxWrite(pt.p, prefix)-w.BytesOf(prefix)))
+	}
+	return nil
+}
