@@ -185,7 +185,7 @@ func TestADamagedBackupIsRefused(t *testing.T) {
 			}
 		}
 		write(change(bytes.Clone(was)))
-		refused(name+" was changed", "damaged", nil, dir)
+		refused(name+" was changed", "corrupt", nil, dir)
 		toolSays(t, false, "use another backup", "backup", "--verify", dir)
 		if err := os.Remove(path); err != nil {
 			t.Fatal(err)

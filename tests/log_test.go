@@ -223,7 +223,7 @@ func TestATornEndIsCutOffAndDamageIsRefused(t *testing.T) {
 	damaged := append([]byte(nil), whole...)
 	damaged[len(whole)/2] ^= 1
 	put(damaged)
-	refused("damaged")
+	refused("corrupt")
 	if now, err := os.ReadFile(path); err != nil || len(now) != len(damaged) {
 		t.Errorf("a damaged file was changed (%v)", err)
 	}
