@@ -158,7 +158,7 @@ func (k *Cache[T]) result(ctx context.Context, id string, load Loader[T], o *out
 	return v, meta, err, false
 }
 
-var errSick = errors.New("the cache did not answer a moment ago")
+var errSick = errors.New("skipping the cache after a recent failure")
 
 // ask reads the key from the server. With a near cache the server is to tell of
 // changes, and the ticket was taken before.
@@ -272,7 +272,7 @@ func (k *Cache[T]) undecodable(ctx context.Context, id string, load Loader[T], w
 }
 
 func (k *Cache[T]) discard(ctx context.Context, why error, ids ...string) error {
-	k.c.opts.logger.WarnContext(ctx, "client: dropping what cannot be decoded", "cache", k.name, "values", len(ids), "err", why)
+	k.c.opts.logger.WarnContext(ctx, "client: discarding a cached value that cannot be decoded", "cache", k.name, "values", len(ids), "err", why)
 	if err := k.Invalidate(ctx, ids...); err != nil {
 		return errors.Join(why, err)
 	}
@@ -324,7 +324,7 @@ func (k *Cache[T]) fill(id string, got Loaded[T], took time.Duration) (*fill, er
 		return nil, fmt.Errorf("%w: %s: %w", ErrCodec, k.name, err)
 	}
 	if len(got.Tags) > maxTags {
-		return nil, fmt.Errorf("%w: %s: %d tags, more than %d", ErrCodec, k.name, len(got.Tags), maxTags)
+		return nil, fmt.Errorf("%w: %s: %d tags exceed the limit of %d", ErrCodec, k.name, len(got.Tags), maxTags)
 	}
 	p := &k.policy
 	ttl := got.TTL

@@ -39,10 +39,10 @@ func (r *KeyRing) Rotate(id string, key []byte) error {
 // Add adds a key that opens values.
 func (r *KeyRing) Add(id string, key []byte) error {
 	if len(id) == 0 || len(id) > 255 {
-		return fmt.Errorf("client: key ring: an id has 1 to 255 bytes, not %d", len(id))
+		return fmt.Errorf("client: key ring: key ID must be 1 to 255 bytes long, got %d", len(id))
 	}
 	if len(key) != 32 {
-		return fmt.Errorf("client: key ring: a key has 32 bytes, not %d", len(key))
+		return fmt.Errorf("client: key ring: key must be 32 bytes long, got %d", len(key))
 	}
 	block, err := aes.NewCipher(key)
 	if err != nil {
@@ -63,7 +63,7 @@ func (r *KeyRing) Drop(id string) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if id == r.current {
-		return fmt.Errorf("client: key ring: %q is the current key", id)
+		return fmt.Errorf("client: key ring: cannot drop the current key %q; switch to another key first", id)
 	}
 	delete(r.keys, id)
 	return nil
@@ -113,12 +113,12 @@ func (c *encrypted[T]) Append(b []byte, key string, v T) ([]byte, error) {
 
 func (c *encrypted[T]) Decode(key string, b []byte, v *T) error {
 	if len(b) < 2 || b[0] != sealedVersion || len(b) < 2+int(b[1])+12 {
-		return errors.New("encrypted: not a sealed value")
+		return errors.New("encrypted: value is not in the encrypted format")
 	}
 	id, rest := b[2:2+int(b[1])], b[2+int(b[1]):]
 	aead := c.keys.opening(id)
 	if aead == nil {
-		return fmt.Errorf("encrypted: no key %q", id)
+		return fmt.Errorf("encrypted: key %q is not in the key ring", id)
 	}
 	plain, err := aead.Open(nil, rest[:12], rest[12:], []byte(key))
 	if err != nil {

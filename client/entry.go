@@ -88,12 +88,12 @@ func parseEntry(b []byte) (*entry, error) {
 	}
 	at, err := strconv.ParseInt(string(b[idLen:idLen+timeLen]), 10, 64)
 	if err != nil {
-		return nil, errEntry("its time is no number")
+		return nil, errEntry("invalid timestamp")
 	}
 	e := &entry{fillID: string(b[:idLen]), filled: time.UnixMilli(at)}
 	r := reader{b: b[idLen+timeLen+2:]}
 	if version := b[idLen+timeLen]; version != entryVersion {
-		return nil, errEntry("version " + strconv.Itoa(int(version)))
+		return nil, errEntry("unsupported version " + strconv.Itoa(int(version)))
 	}
 	e.negative = b[idLen+timeLen+1]&flagNegative != 0
 	e.fresh, e.stale, e.ifError, e.took = r.millis(), r.millis(), r.millis(), r.millis()
@@ -107,7 +107,7 @@ func parseEntry(b []byte) (*entry, error) {
 		e.tags = append(e.tags, string(r.bytes(r.uvarint())))
 	}
 	if r.bad {
-		return nil, errEntry("cut off")
+		return nil, errEntry("truncated")
 	}
 	e.value = r.b
 	return e, nil

@@ -23,12 +23,12 @@ var (
 	// not run. It is an ErrUnavailable too.
 	ErrNoQuorum = errors.New("client: partition has no quorum")
 	// ErrTimeout: no answer within the client's command timeout.
-	ErrTimeout = errors.New("client: no answer in time")
+	ErrTimeout = errors.New("client: request timed out")
 	// ErrAmbiguous: a write was sent and its outcome is unknown. It is not
 	// repeated by the client, but for those that are Idempotent.
 	ErrAmbiguous = errors.New("client: outcome of the write is unknown")
 	// ErrConflict: a transaction's watched keys changed again and again.
-	ErrConflict = errors.New("client: watched keys kept changing")
+	ErrConflict = errors.New("client: transaction aborted because watched keys kept changing")
 	// ErrClosed: the client was closed.
 	ErrClosed = errors.New("client: closed")
 	// ErrGap: a subscription lost its connection: messages may be missing here.
@@ -39,10 +39,10 @@ var (
 	ErrLoaderPanic = errors.New("client: loader panicked")
 	// ErrOverloaded: the cache is down and all direct loads that Policy.OnDown
 	// allows are under way.
-	ErrOverloaded = errors.New("client: cache down and direct loads at their limit")
+	ErrOverloaded = errors.New("client: cache is unavailable and the limit on direct loads is reached")
 	// ErrInvalidate: Update's commit succeeded, but whether the cache heard of
 	// it is unknown: invalidate again.
-	ErrInvalidate = errors.New("client: committed, but not surely invalidated")
+	ErrInvalidate = errors.New("client: update committed, but cache invalidation may have failed")
 	// ErrCodec: a value cannot be encoded, or what is stored cannot be decoded.
 	ErrCodec = errors.New("client: codec")
 )

@@ -209,7 +209,7 @@ func (k *Cache[T]) tryFill(ctx context.Context, id string, t token, f *fill) boo
 	ok, err := l.leases.fill(ctx, k.key(id), t, f)
 	switch {
 	case err != nil:
-		k.c.opts.logger.WarnContext(ctx, "client: fill failed", "cache", k.name, "err", err)
+		k.c.opts.logger.WarnContext(ctx, "client: failed to cache a loaded value", "cache", k.name, "err", err)
 	case !ok:
 		k.c.stats.refused.add(1)
 	}
@@ -236,7 +236,7 @@ func (k *Cache[T]) giveUp(ctx context.Context, id string, t token) {
 		err = l.leases.giveUp(ctx, k.key(id), t, retryAfter)
 	}
 	if err != nil { // it ends by itself, a little later
-		k.c.opts.logger.WarnContext(ctx, "client: a lease could not be given up", "cache", k.name, "err", err)
+		k.c.opts.logger.WarnContext(ctx, "client: failed to release a lease", "cache", k.name, "err", err)
 	}
 }
 
@@ -359,9 +359,9 @@ func guard[T, R any](ctx context.Context, k *Cache[T], p *place, most time.Durat
 }
 
 var (
-	errGoexit = errors.New("the loader ended its goroutine")
-	errSlow   = fmt.Errorf("the loader has not ended yet: %w", context.DeadlineExceeded)
-	errDeaf   = fmt.Errorf("the loader did not end with its context: %w", context.DeadlineExceeded)
+	errGoexit = errors.New("the loader called runtime.Goexit")
+	errSlow   = fmt.Errorf("the loader is still running: %w", context.DeadlineExceeded)
+	errDeaf   = fmt.Errorf("the loader did not return when its context expired: %w", context.DeadlineExceeded)
 )
 
 // lastWord is how long a loader whose context has ended may take to say what came of it.

@@ -231,7 +231,7 @@ func readAnswer(v Value) (a answer, err error) {
 		return a, fmt.Errorf("client: LEASE: %w", err)
 	}
 	if len(parts) < 5 {
-		return a, fmt.Errorf("client: LEASE answered %d elements, want 5", len(parts))
+		return a, fmt.Errorf("client: LEASE returned %d elements, want 5", len(parts))
 	}
 	name, err := parts[0].ToString()
 	known := true
@@ -239,7 +239,7 @@ func readAnswer(v Value) (a answer, err error) {
 		a.state, known = states[name]
 	}
 	if err != nil || !known {
-		return a, fmt.Errorf("client: LEASE answered the state %q", name)
+		return a, fmt.Errorf("client: LEASE returned unknown state %q", name)
 	}
 	if a.value, err = optional(&parts[1]); err != nil {
 		return a, err

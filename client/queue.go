@@ -88,7 +88,7 @@ type DeadJob[T any] struct {
 }
 
 // ErrNoRetry: a handler's error that Is ErrNoRetry sends the job to the dead letters at once.
-var ErrNoRetry = errors.New("client: not to be tried again")
+var ErrNoRetry = errors.New("client: permanent failure, do not retry")
 
 // NewQueue makes a Queue. name is the prefix of its keys, which are in one slot: that
 // of name, or of what stands in braces in it.
@@ -201,7 +201,7 @@ func (q *Queue[T]) decode(e Entry) (j Job[T], err error) {
 	failed, wrong := strconv.Atoi(e.Fields["failed"])
 	at, wrongAt := strconv.ParseInt(e.Fields["at"], 10, 64)
 	if err := errors.Join(wrong, wrongAt); err != nil {
-		return j, fmt.Errorf("client: queue %s: entry %s is no job: %w", q.name, e.ID, err)
+		return j, fmt.Errorf("client: queue %s: entry %s is not a valid job: %w", q.name, e.ID, err)
 	}
 	j = Job[T]{ID: e.Fields["id"], Attempt: failed + 1, PutAt: time.UnixMilli(at)}
 	if err := q.codec.Decode(q.jobs, []byte(e.Fields["job"]), &j.Value); err != nil {

@@ -214,7 +214,7 @@ func (w *worker[T]) do(ctx context.Context, d delivery) {
 		err = fmt.Errorf("%w: %w", ErrNoRetry, err)
 	case j.Attempt > w.q.policy.Attempts:
 		j.Attempt--
-		err = fmt.Errorf("%w: the processes died that tried it last", ErrNoRetry)
+		err = fmt.Errorf("%w: no attempts remain after the job's worker died", ErrNoRetry)
 	default:
 		err = w.run(ctx, j)
 	}
@@ -224,10 +224,10 @@ func (w *worker[T]) do(ctx context.Context, d delivery) {
 	case ctx.Err() != nil: // it is no fault of the job's
 		w.tell(retryJob, keys, d.ID, w.name, strconv.Itoa(j.Attempt-1), "0")
 	case errors.Is(err, ErrNoRetry) || j.Attempt >= w.q.policy.Attempts:
-		w.q.c.opts.logger.Warn("client: a job has failed for good", "queue", w.q.name, "id", j.ID, "err", err)
+		w.q.c.opts.logger.Warn("client: job failed permanently", "queue", w.q.name, "id", j.ID, "err", err)
 		w.tell(buryJob, []string{w.q.jobs, w.q.dead}, d.ID, w.name, strconv.Itoa(j.Attempt), err.Error(), strconv.Itoa(w.q.policy.KeepDead))
 	default:
-		w.q.c.opts.logger.Info("client: a job has failed and will be tried again", "queue", w.q.name, "id", j.ID, "err", err)
+		w.q.c.opts.logger.Info("client: job failed and will be retried", "queue", w.q.name, "id", j.ID, "err", err)
 		w.tell(retryJob, keys, d.ID, w.name, strconv.Itoa(j.Attempt), ms(w.q.policy.pause(j.Attempt)))
 	}
 }
@@ -267,7 +267,7 @@ func (w *worker[T]) tell(s script, keys []string, args ...string) {
 			return
 		}
 		if !IsDown(err) || errors.Is(err, ErrClosed) || !sleep(ctx, queuePause) {
-			w.q.c.opts.logger.Warn("client: the outcome of a job could not be stored: it will be handled again", "queue", w.q.name, "err", err)
+			w.q.c.opts.logger.Warn("client: failed to record a job's result; the job will run again", "queue", w.q.name, "err", err)
 			return
 		}
 	}
@@ -286,7 +286,7 @@ func (w *worker[T]) note(err error) {
 	if err == nil || errors.Is(err, context.Canceled) || errors.As(err, &answer) && answer.Code == "NOGROUP" {
 		return
 	}
-	w.q.c.opts.logger.Warn("client: upkeep of a queue failed", "queue", w.q.name, "err", err)
+	w.q.c.opts.logger.Warn("client: queue maintenance failed", "queue", w.q.name, "err", err)
 }
 
 // keepRunning tells that the handlers live, and ends those whose jobs went to others.

@@ -221,7 +221,7 @@ func (c *Client) Do(ctx context.Context, args ...any) (Value, error) {
 // it takes for the dangerous case: a write whose first argument is the key.
 func newRequest(args []any) (*request, error) {
 	if len(args) == 0 {
-		return nil, fmt.Errorf("client: Do: no command")
+		return nil, fmt.Errorf("client: Do: missing command name")
 	}
 	words, err := make([]string, 0, len(args)+1), error(nil)
 	for i, a := range args {
@@ -230,14 +230,14 @@ func newRequest(args []any) (*request, error) {
 		}
 	}
 	if len(words) == 0 {
-		return nil, fmt.Errorf("client: Do: no command")
+		return nil, fmt.Errorf("client: Do: missing command name")
 	}
 	if name, sub, two := strings.Cut(words[0], " "); two {
 		words = append([]string{name, sub}, words[1:]...)
 	}
 	q := &request{name: strings.ToUpper(words[0]), args: words[1:]}
 	if strings.HasSuffix(q.name, "SUBSCRIBE") || q.name == "MONITOR" || q.name == "" {
-		return nil, fmt.Errorf("client: Do: %q changes the connection, which is shared; see Subscribe", words[0])
+		return nil, fmt.Errorf("client: Do: %q is not allowed because it changes the state of a shared connection; for pub/sub, use Subscribe", words[0])
 	}
 	q.kind = kindOf(q.name, q.args)
 	q.route = routeOf(q.name, q.args)
@@ -272,7 +272,7 @@ func word(a any) (string, error) {
 		}
 		return "0", nil
 	case time.Duration:
-		return "", fmt.Errorf("a duration has no unit on the wire: give a number of the command's unit")
+		return "", fmt.Errorf("cannot send a time.Duration; pass a number in the unit that the command expects")
 	}
-	return "", fmt.Errorf("cannot send a %T", a)
+	return "", fmt.Errorf("unsupported argument type %T", a)
 }

@@ -276,7 +276,7 @@ func (s scripted) leased(ctx context.Context, row Value, seen *entry, t token) (
 	case "bypass":
 		return answer{state: isBypass, left: span(&parts[2].m), age: -1}, nil
 	}
-	return answer{}, fmt.Errorf("client: lease script answered %q", what)
+	return answer{}, fmt.Errorf("client: lease script returned unexpected reply %q", what)
 }
 
 // again judges a value that was filled between the read and the asking. If it is
@@ -472,12 +472,12 @@ func (c *Client) measureTime(ctx context.Context, l *link) error {
 		return err
 	}
 	if len(parts) != 2 {
-		return fmt.Errorf("client: TIME answered %d elements", len(parts))
+		return fmt.Errorf("client: TIME returned %d elements, want 2", len(parts))
 	}
 	sec, err1 := strconv.ParseInt(parts[0], 10, 64)
 	us, err2 := strconv.ParseInt(parts[1], 10, 64)
 	if err1 != nil || err2 != nil {
-		return fmt.Errorf("client: TIME answered %q", parts)
+		return fmt.Errorf("client: TIME returned invalid time %q", parts)
 	}
 	middle := began.Add(c.opts.now().Sub(began) / 2)
 	l.offset.Store(time.Unix(sec, us*1000).Sub(middle).Milliseconds())

@@ -171,7 +171,7 @@ func (s *Sessions[T]) get(ctx context.Context, k *sessionKeys) (found Session[T]
 func (s *Sessions[T]) renew(ctx context.Context, k *sessionKeys) {
 	err := renewSession.run(ctx, s.c, []string{k.key}, []string{ms(s.policy.TTL), ms(s.policy.MaxAge)}, repeat)
 	if err != nil {
-		s.c.opts.logger.WarnContext(ctx, "client: a session was not renewed", "sessions", s.name, "err", err)
+		s.c.opts.logger.WarnContext(ctx, "client: failed to renew a session", "sessions", s.name, "err", err)
 	}
 }
 
@@ -182,7 +182,7 @@ func (s *Sessions[T]) decode(k *sessionKeys, stored []byte, into *Session[T]) (b
 	begun, wrong := strconv.ParseInt(string(began), 10, 64)
 	n, wrongLength := strconv.Atoi(string(length))
 	if wrong != nil || wrongLength != nil || n < 0 || n > len(rest) {
-		return 0, fmt.Errorf("%w: %s: what is stored is no session", ErrCodec, s.name)
+		return 0, fmt.Errorf("%w: %s: stored value is not a valid session", ErrCodec, s.name)
 	}
 	into.User, into.Begun = string(rest[:n]), time.UnixMicro(begun)
 	if err := s.codec.Decode(k.tag, rest[n:], &into.Value); err != nil {

@@ -43,7 +43,7 @@ func (f *feed) run(first chan struct{}) {
 			pause = feedPause
 		}
 		if f.c.life.Err() == nil {
-			f.c.opts.logger.Warn("client: the stream of invalidations broke", "node", f.last, "err", err)
+			f.c.opts.logger.Warn("client: invalidation stream interrupted", "node", f.last, "err", err)
 			sleep(f.c.life, pause)
 			pause = min(2*pause, feedMostIdle)
 		}
@@ -83,7 +83,7 @@ func (f *feed) pick() (rueidis.Client, error) {
 	return nil, errNoNodes
 }
 
-var errNoNodes = errors.New("client: no node is known")
+var errNoNodes = errors.New("client: no nodes discovered")
 
 // follow applies what the stream tells until it breaks.
 func (f *feed) follow(ctx context.Context, node rueidis.Client, cursor string) error {
@@ -124,7 +124,7 @@ func (f *feed) next(ctx context.Context, node rueidis.Client, args []string) (cu
 	}
 	parts, err := Value{m}.Array()
 	if err != nil || len(parts) != 3 {
-		return "", nil, fmt.Errorf("client: INVALIDATIONS answered %d parts: %w", len(parts), err)
+		return "", nil, fmt.Errorf("client: invalid INVALIDATIONS reply with %d elements: %w", len(parts), err)
 	}
 	if cursor, err = parts[0].Text(); err != nil {
 		return "", nil, err

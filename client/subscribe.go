@@ -60,7 +60,7 @@ func split(channels []string) (plain, patterns []string) {
 }
 
 // errEnough: the loop over the subscription was left.
-var errEnough = errNoNode("the loop over the subscription was left")
+var errEnough = errNoNode("the caller stopped reading the subscription")
 
 // listen holds one connection's subscription; began: it came to be.
 func (c *Client) listen(ctx context.Context, plain, patterns []string, yield func(Message, error) bool) (began bool, err error) {

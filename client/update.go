@@ -27,7 +27,7 @@ func (k *Cache[T]) Update(ctx context.Context, id string, commit func(context.Co
 	if l, up := k.c.up(ctx, &request{name: "LEASEHOLD"}); up == nil {
 		if err := l.leases.hold(ctx, k.key(id), k.policy.HoldTTL); err != nil {
 			// The database is the truth: a cache that is down does not stop writes.
-			k.c.opts.logger.WarnContext(ctx, "client: update goes on without a hold", "cache", k.name, "err", err)
+			k.c.opts.logger.WarnContext(ctx, "client: failed to place a hold on the key; continuing the update without it", "cache", k.name, "err", err)
 		}
 	}
 	k.forget(id)
@@ -37,7 +37,7 @@ func (k *Cache[T]) Update(ctx context.Context, id string, commit func(context.Co
 		case err == nil:
 			err = fmt.Errorf("%w: %s: %w", ErrInvalidate, k.name, e)
 		default: // ErrInvalidate would say that there is something new to be read
-			k.c.opts.logger.WarnContext(ctx, "client: not surely invalidated after a commit that failed", "cache", k.name, "err", e)
+			k.c.opts.logger.WarnContext(ctx, "client: failed to invalidate the key after a failed commit", "cache", k.name, "err", e)
 		}
 	}()
 	return commit(ctx)

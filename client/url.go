@@ -80,7 +80,7 @@ const defaultPort = "6379"
 
 func address(h string) (string, error) {
 	if h == "" {
-		return "", errors.New("an empty host")
+		return "", errors.New("missing host")
 	}
 	if host, port, err := net.SplitHostPort(h); err == nil {
 		n, err := strconv.Atoi(port)

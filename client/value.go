@@ -96,7 +96,7 @@ func as[T any](v Value, what string, get func() (T, error)) (T, error) {
 	got, err := get()
 	if err != nil {
 		why := strings.TrimPrefix(err.Error(), "rueidis: parse error: ")
-		return none, fmt.Errorf("client: the answer is not %s: %s", what, why)
+		return none, fmt.Errorf("client: reply is not %s: %s", what, why)
 	}
 	return got, nil
 }

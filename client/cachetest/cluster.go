@@ -85,7 +85,7 @@ func (c *Cluster) start(i int) {
 	if err := srv.OpenCluster(); err != nil {
 		c.tb.Fatalf("cachetest: %v", err)
 	}
-	c.await("a bus", func() bool { n.bus = busOf(srv); return n.bus != "" })
+	c.await("the node's bus address", func() bool { n.bus = busOf(srv); return n.bus != "" })
 }
 
 // busOf is where a node's bus listens, "" while it is not known.
@@ -234,7 +234,7 @@ func (c *Cluster) Leader(key string) int {
 // WaitLeader waits until a node that lives serves the key, and returns it.
 func (c *Cluster) WaitLeader(key string) int {
 	c.tb.Helper()
-	c.await("a leader of "+key, func() bool { return c.Leader(key) >= 0 })
+	c.await("the leader of key "+key, func() bool { return c.Leader(key) >= 0 })
 	return c.Leader(key)
 }
 
@@ -243,7 +243,7 @@ func (c *Cluster) WaitLeader(key string) int {
 // its copies then.
 func (c *Cluster) WaitReady() {
 	c.tb.Helper()
-	c.await("all nodes are ready", func() bool {
+	c.await("all nodes to be ready", func() bool {
 		for _, n := range c.nodes {
 			if n.srv != nil && !c.whole(n.srv) {
 				return false
@@ -268,7 +268,7 @@ func (c *Cluster) await(what string, is func() bool) {
 	c.tb.Helper()
 	for end := time.Now().Add(formed); !is(); time.Sleep(5 * time.Millisecond) {
 		if time.Now().After(end) {
-			c.tb.Fatalf("cachetest: not within %v: %s", formed, what)
+			c.tb.Fatalf("cachetest: timed out after %v waiting for %s", formed, what)
 		}
 	}
 }

@@ -34,7 +34,7 @@ type seat struct {
 	i int
 }
 
-var errCut = errors.New("cachetest: the link is cut")
+var errCut = errors.New("cachetest: simulated network partition")
 
 // open opens node i's bus on the fabric.
 func (f *fabric) open(i int) func(bus.Options) (*bus.Bus, error) {

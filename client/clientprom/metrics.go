@@ -34,10 +34,10 @@ var buckets = []float64{.0001, .00025, .0005, .001, .0025, .005, .01, .025, .05,
 func New() *Metrics {
 	return &Metrics{
 		commands: prometheus.NewHistogramVec(prometheus.HistogramOpts{
-			Name: "cached_client_command_seconds", Help: "Time that requests took, by command and outcome.", Buckets: buckets,
+			Name: "cached_client_command_seconds", Help: "Request duration, by command and outcome.", Buckets: buckets,
 		}, []string{"command", "outcome"}),
 		loads: prometheus.NewHistogramVec(prometheus.HistogramOpts{
-			Name: "cached_client_load_seconds", Help: "Time that loads of caches took, by cache and outcome.", Buckets: buckets,
+			Name: "cached_client_load_seconds", Help: "Loader duration, by cache and outcome.", Buckets: buckets,
 		}, []string{"cache", "outcome"}),
 	}
 }
@@ -88,22 +88,22 @@ func counter(name, help string, of func(*client.Stats) int64) figure {
 
 var figures = []figure{
 	counter("commands_total", "Requests made.", func(s *client.Stats) int64 { return s.Commands }),
-	counter("errors_total", "Requests that failed, misses left out.", func(s *client.Stats) int64 { return s.Errors }),
-	counter("retries_total", "Attempts beyond the first.", func(s *client.Stats) int64 { return s.Retries }),
-	counter("unavailable_total", "Requests that no server took.", func(s *client.Stats) int64 { return s.Unavailable }),
+	counter("errors_total", "Failed requests, excluding cache misses.", func(s *client.Stats) int64 { return s.Errors }),
+	counter("retries_total", "Request retries.", func(s *client.Stats) int64 { return s.Retries }),
+	counter("unavailable_total", "Requests that failed because no server was available.", func(s *client.Stats) int64 { return s.Unavailable }),
 	counter("ambiguous_total", "Writes whose outcome is unknown.", func(s *client.Stats) int64 { return s.Ambiguous }),
-	counter("near_hits_total", "Reads of caches answered by the process itself.", func(s *client.Stats) int64 { return s.NearHits }),
-	counter("near_misses_total", "Reads of near caches that went to the server.", func(s *client.Stats) int64 { return s.NearMisses }),
-	counter("near_drops_total", "Times that the near cache was dropped, word of changes being lost.", func(s *client.Stats) int64 { return s.NearDrops }),
-	counter("hits_total", "Reads of caches answered by the server.", func(s *client.Stats) int64 { return s.Hits }),
-	counter("misses_total", "Reads of caches that had to load or wait.", func(s *client.Stats) int64 { return s.Misses }),
-	counter("stale_total", "Reads of caches answered with a value past its TTL.", func(s *client.Stats) int64 { return s.Stale }),
-	counter("negative_total", "Reads of caches answered: there is none.", func(s *client.Stats) int64 { return s.Negative }),
+	counter("near_hits_total", "Cache reads served from the near cache.", func(s *client.Stats) int64 { return s.NearHits }),
+	counter("near_misses_total", "Near cache misses.", func(s *client.Stats) int64 { return s.NearMisses }),
+	counter("near_drops_total", "Times the near cache was cleared because invalidations may have been missed.", func(s *client.Stats) int64 { return s.NearDrops }),
+	counter("hits_total", "Cache reads served by the server.", func(s *client.Stats) int64 { return s.Hits }),
+	counter("misses_total", "Cache reads that ran a loader or waited for one.", func(s *client.Stats) int64 { return s.Misses }),
+	counter("stale_total", "Cache reads that returned a stale value.", func(s *client.Stats) int64 { return s.Stale }),
+	counter("negative_total", "Cache reads that returned a cached not-found result.", func(s *client.Stats) int64 { return s.Negative }),
 	counter("loads_total", "Loader calls.", func(s *client.Stats) int64 { return s.Loads }),
 	counter("load_failures_total", "Loader calls that failed.", func(s *client.Stats) int64 { return s.LoadFails }),
-	counter("direct_loads_total", "Loader calls made with the cache down.", func(s *client.Stats) int64 { return s.Direct }),
-	counter("refused_fills_total", "Fills refused, the key having changed while it was loaded.", func(s *client.Stats) int64 { return s.Refused }),
-	counter("lease_waits_total", "Times that another client's load was waited for.", func(s *client.Stats) int64 { return s.Waits }),
+	counter("direct_loads_total", "Loader calls made while the cache was unavailable.", func(s *client.Stats) int64 { return s.Direct }),
+	counter("refused_fills_total", "Loaded values rejected because the key changed during the load.", func(s *client.Stats) int64 { return s.Refused }),
+	counter("lease_waits_total", "Waits for another client's load.", func(s *client.Stats) int64 { return s.Waits }),
 	{
 		prometheus.NewDesc("cached_client_near_bytes", "Bytes held by the near cache.", nil, nil),
 		prometheus.GaugeValue, func(s *client.Stats) int64 { return s.NearBytes },
