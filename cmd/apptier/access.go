@@ -17,8 +17,8 @@ type credentials struct {
 func credentialFlags(f *flag.FlagSet, role string) credentials {
 	return credentials{
 		role: role,
-		dir:  f.String("cache-access", "", "`directory` with the cache's certificate and this role's password; empty: the URL of the cache says all"),
-		keys: f.String("value-keys", "", "`file` of keys, 64 hexadecimal digits each, that values with names of people are encrypted with in the cache; empty: they are not"),
+		dir:  f.String("cache-access", "", "`directory` with the cache's certificate and this role's password (default: use only the cache URL)"),
+		keys: f.String("value-keys", "", "`file` of keys (64 hexadecimal digits each) for encrypting cached values that contain personal names (default: no encryption)"),
 	}
 }
 

@@ -41,14 +41,14 @@ type backends struct {
 
 func backendFlags(f *flag.FlagSet, name string) *backends {
 	return &backends{
-		name:    f.String("name", name, "told in pages and logs"),
-		file:    f.String("database", "darkroom.db", "SQLite `file`, or URL of a PostgreSQL: postgres://user@host:port/name"),
-		region:  f.Int("region", 1, "whose cache it uses"),
-		delay:   f.Duration("database-delay", 0, "added to each statement, as a network would"),
-		cache:   f.String("cache", "redis://127.0.0.1:6379", "`URL` of the cache; empty: there is none"),
-		wait:    f.Duration("cache-timeout", 750*time.Millisecond, "how long the cache may take to answer before a page goes around it"),
-		space:   f.String("space", "", "what keys begin with"),
-		uploads: f.String("uploads", "pictures", "`directory` of the pictures, which all web servers and workers share"),
+		name:    f.String("name", name, "process name shown in pages and logs"),
+		file:    f.String("database", "darkroom.db", "SQLite `file` or PostgreSQL URL (postgres://user@host:port/name)"),
+		region:  f.Int("region", 1, "number of the region whose cache this process uses"),
+		delay:   f.Duration("database-delay", 0, "simulated network latency added to each SQL statement"),
+		cache:   f.String("cache", "redis://127.0.0.1:6379", "cache `URL`; leave empty to run without a cache"),
+		wait:    f.Duration("cache-timeout", 750*time.Millisecond, "cache request timeout, after which a page reads from the database"),
+		space:   f.String("space", "", "prefix for all cache keys"),
+		uploads: f.String("uploads", "pictures", "image `directory` shared by all web servers and workers"),
 
 		credentials: credentialFlags(f, name),
 	}

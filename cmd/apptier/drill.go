@@ -13,14 +13,14 @@ import (
 // runDrill runs one drill, or all one after the other.
 func runDrill(ctx context.Context, args []string, out io.Writer) error {
 	f := flags("drill", out)
-	list := f.Bool("list", false, "tell the drills")
-	all := f.Bool("all", false, "run all of them")
+	list := f.Bool("list", false, "list the drills")
+	all := f.Bool("all", false, "run all drills")
 	o := drill.Options{Out: out}
 	f.StringVar(&o.Cache, "cache", "", "`URL` of a cache to use instead of the embedded cluster")
-	f.StringVar(&o.DB, "db", "", "`URL` of an empty PostgreSQL to use instead of SQLite; \"postgres\": start a primary and a replica")
-	f.StringVar(&o.Dir, "dir", "", "keep database and logs of all processes in a new `directory` below this one")
-	f.BoolVar(&o.Open, "open", false, "leave the embedded cluster open to everybody, and nothing encrypted, to compare")
-	f.BoolVar(&o.Short, "short", false, "a tenth of the load")
+	f.StringVar(&o.DB, "db", "", "`URL` of an empty PostgreSQL database to use instead of SQLite, or \"postgres\" to start a primary and a replica")
+	f.StringVar(&o.Dir, "dir", "", "keep the database and logs in a new subdirectory of this `directory`")
+	f.BoolVar(&o.Open, "open", false, "disable authentication and encryption in the embedded cluster")
+	f.BoolVar(&o.Short, "short", false, "run with a tenth of the load")
 	names, err := parse(f, args)
 	if err != nil {
 		return err
@@ -34,13 +34,13 @@ func runDrill(ctx context.Context, args []string, out io.Writer) error {
 	case *all:
 		return runAll(ctx, o)
 	case len(names) == 0:
-		return errors.New("drill: which? see drill --list")
+		return errors.New("drill: missing drill name; see drill --list")
 	}
 	var drills []drill.Drill
 	for _, name := range names {
 		d, ok := drill.Find(name)
 		if !ok {
-			return fmt.Errorf("drill: there is no %q; see drill --list", name)
+			return fmt.Errorf("drill: unknown drill %q; see drill --list", name)
 		}
 		drills = append(drills, d)
 	}
@@ -67,7 +67,7 @@ func runAll(ctx context.Context, o drill.Options) (err error) {
 	for _, d := range drill.All() {
 		e := d.Run(ctx, o)
 		if errors.Is(e, drill.ErrNeedsNodes) {
-			fmt.Fprintln(o.Out, "  left out:", e)
+			fmt.Fprintln(o.Out, "  skipped:", e)
 			continue
 		}
 		err = errors.Join(err, e)

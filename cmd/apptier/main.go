@@ -33,12 +33,12 @@ type role struct {
 
 func roles() []role {
 	return []role{
-		{"up", "starts Darkroom on this machine, until ^C", up},
-		{"drill", "makes something happen, and holds the bounds; --list tells what", runDrill},
-		{"web", "one web server", runWeb},
-		{"worker", "makes pictures while nobody waits", runWorker},
-		{"front", "the load balancer", runFront},
-		{"postgres", "one server of a PostgreSQL, primary or replica", runPostgres},
+		{"up", "Run Darkroom on this machine until Ctrl-C", up},
+		{"drill", "Run a load or failure scenario and check the results (see --list)", runDrill},
+		{"web", "Run a web server", runWeb},
+		{"worker", "Run a background image worker", runWorker},
+		{"front", "Run the load balancer", runFront},
+		{"postgres", "Run a PostgreSQL primary or replica", runPostgres},
 	}
 }
 
@@ -71,7 +71,7 @@ func usage(out io.Writer) {
 	for _, r := range roles() {
 		fmt.Fprintf(out, "  apptier %-8s %s\n", r.name, r.does)
 	}
-	fmt.Fprintln(out, "  apptier cached   one node of the cache, with cached's own flags")
+	fmt.Fprintln(out, "  apptier cached   Run a cache node (accepts cached's flags)")
 }
 
 // flags makes a role's flag set.

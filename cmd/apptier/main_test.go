@@ -67,7 +67,7 @@ func TestADrillThatIsNotThereIsAClearError(t *testing.T) {
 func TestADrillThatKillsNodesNeedsOwnOnes(t *testing.T) {
 	for _, args := range [][]string{{"--cache", "redis://127.0.0.1:1", "kill-node"}, {"kill-node", "--cache", "redis://127.0.0.1:1"}} {
 		err := runDrill(context.Background(), args, io.Discard)
-		if err == nil || !strings.Contains(err.Error(), "not ours") {
+		if err == nil || !strings.Contains(err.Error(), "external cache") {
 			t.Errorf("%q: %v", args, err)
 		}
 	}
@@ -186,7 +186,7 @@ func (d *darkroom) lookAround() {
 	}{
 		{"/", "Fresh from the darkroom", 200}, {"/photo/7", "licences left", 200}, {"/u/ingrid", "Ingrid Solberg", 200},
 		{"/search?q=mountains", "mountains", 200}, {"/login", "Password", 200}, {"/ops", "Topology", 200},
-		{"/photo/9999", "no such page", 404}, {"/internal/figures", "not found", 404}, {"/img/7/s.jpg", "\xff\xd8", 200},
+		{"/photo/9999", "Page not found", 404}, {"/internal/figures", "not found", 404}, {"/img/7/s.jpg", "\xff\xd8", 200},
 	} {
 		status, body := fetch(d.t, d.site+p.path)
 		if status != p.status || !strings.Contains(body, p.want) {

@@ -36,9 +36,9 @@ func (b *backends) figures() []metrics.Figure {
 		return metrics.Figure{Name: "darkroom_" + name, Help: help, Total: total, Read: func(context.Context) (float64, error) { return float64(read()), nil }}
 	}
 	list := []metrics.Figure{
-		number("database_reads_total", "Queries of this process.", true, func() int64 { return b.db.Figures().Reads }),
-		number("database_writes_total", "Changes by this process.", true, func() int64 { return b.db.Figures().Writes }),
-		number("database_errors_total", "Statements that failed.", true, func() int64 { return b.db.Figures().Errors }),
+		number("database_reads_total", "Database reads by this process.", true, func() int64 { return b.db.Figures().Reads }),
+		number("database_writes_total", "Database writes by this process.", true, func() int64 { return b.db.Figures().Writes }),
+		number("database_errors_total", "Failed SQL statements.", true, func() int64 { return b.db.Figures().Errors }),
 	}
 	if b.client == nil {
 		return list
@@ -50,9 +50,9 @@ func (b *backends) figures() []metrics.Figure {
 		}}
 	}
 	return append(list,
-		job("uploads_waiting", "Pictures that no worker has begun with.", func(j shop.Jobs) float64 { return float64(j.Uploads.Waiting + j.Uploads.Delayed) }),
-		job("uploads_lag_seconds", "Since the oldest picture was sent that is not a photo yet.", func(j shop.Jobs) float64 { return j.Uploads.Oldest.Seconds() }),
-		job("renditions_waiting", "Files that pages wait for.", func(j shop.Jobs) float64 { return float64(j.Renditions.Waiting) }),
+		job("uploads_waiting", "Uploads waiting for a worker.", func(j shop.Jobs) float64 { return float64(j.Uploads.Waiting + j.Uploads.Delayed) }),
+		job("uploads_lag_seconds", "Age of the oldest unprocessed upload.", func(j shop.Jobs) float64 { return j.Uploads.Oldest.Seconds() }),
+		job("renditions_waiting", "Image rendering jobs waiting for a worker.", func(j shop.Jobs) float64 { return float64(j.Renditions.Waiting) }),
 	)
 }
 
@@ -65,9 +65,9 @@ func (b *backends) business() []metrics.Figure {
 			return float64(n), err
 		}
 	}
-	list := []metrics.Figure{{Name: "darkroom_revenue_cents", Help: "What all orders brought, as the database adds it up.", Read: of(b.db.Revenue)}}
+	list := []metrics.Figure{{Name: "darkroom_revenue_cents", Help: "Total revenue of all orders in the database.", Read: of(b.db.Revenue)}}
 	if b.client == nil {
 		return list
 	}
-	return append(list, metrics.Figure{Name: "darkroom_users_today", Help: "About how many users were signed in today.", Read: of(b.shop.UsersToday)})
+	return append(list, metrics.Figure{Name: "darkroom_users_today", Help: "Estimated number of users signed in today.", Read: of(b.shop.UsersToday)})
 }

@@ -126,8 +126,8 @@ func operate(t *testing.T, site, one string) {
 	o.mustPress("kill", "cache-1")
 	o.mustPress("kill", "web-2")
 	o.await(`tiles: Hit ratio</span><b>\d+\.\d %`, `tiles: Pages</span><b>[1-9]`, `topology: leads [1-9]\d* of \d+ partitions`,
-		`told: cache-1 killed`, `told: cache-1 does not answer; it led`, `topology: "cache-1" class="on">Start`,
-		`told: web-2 does not answer`, `topology: "web-2" class="on">Start`)
+		`told: cache-1 killed`, `told: cache-1 is unreachable; it led`, `topology: "cache-1" class="on">Start`,
+		`told: web-2 is unreachable`, `topology: "web-2" class="on">Start`)
 	if status, _ := fetch(t, site+"/photo/7"); status != http.StatusOK {
 		t.Errorf("a page with one web server and two nodes: status %d", status)
 	}
@@ -195,7 +195,7 @@ func TestTheFrontTellsWhichPagesFailed(t *testing.T) {
 	if err := json.Unmarshal(ask("/internal/front").Body.Bytes(), &figures); err != nil {
 		t.Fatal(err)
 	}
-	if len(figures.Faults) != 1 || figures.Faults[0].String() != "/photo/<b>7 failed: web-9 answered 503 Service Unavailable" {
+	if len(figures.Faults) != 1 || figures.Faults[0].String() != "/photo/<b>7 failed: web-9 returned 503 Service Unavailable" {
 		t.Errorf("%+v", figures.Faults)
 	}
 }

@@ -13,12 +13,12 @@ import (
 // runPostgres is one server of a PostgreSQL of one's own.
 func runPostgres(ctx context.Context, args []string, out io.Writer) error {
 	f := flags("postgres", out)
-	dir := f.String("dir", "", "`directory` of the server; those below the same one are a group, with one primary")
+	dir := f.String("dir", "", "data `directory`; servers with the same parent directory form a group with one primary")
 	if err := f.Parse(args); err != nil {
 		return err
 	}
 	if *dir == "" {
-		return errors.New("postgres: say where its data is with --dir")
+		return errors.New("postgres: missing data directory; set --dir")
 	}
 	stack.Leash(true)
 	abs, err := filepath.Abs(*dir)

@@ -23,9 +23,9 @@ func TestTheDrillSecurityNoticesAnOpenCache(t *testing.T) {
 	if !errors.Is(err, drill.ErrBound) {
 		t.Errorf("%v", err)
 	}
-	for _, bound := range []string{"GET without a password, port", "GET without a password, cluster port", "FLUSHALL by the user web", "GET by the user worker",
-		"GET by the user ops", "FLUSHALL by the user mirror", "values with a name in GET", "values with a name in DUMP", "files of the node with a name"} {
-		if _, line, _ := strings.Cut(out.String(), "  "+bound+" "); !strings.Contains(strings.SplitN(line, "\n", 2)[0], "BROKEN") {
+	for _, bound := range []string{"GET without a password, port", "GET without a password, cluster port", "FLUSHALL as user web", "GET as user worker",
+		"GET as user ops", "FLUSHALL as user mirror", "GET replies that expose a name", "DUMP replies that expose a name", "data files that expose a name"} {
+		if _, line, _ := strings.Cut(out.String(), "  "+bound+" "); !strings.Contains(strings.SplitN(line, "\n", 2)[0], "NOT MET") {
 			t.Errorf("%s: not noticed", bound)
 		}
 	}

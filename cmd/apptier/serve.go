@@ -24,11 +24,11 @@ import (
 // runWeb is one web server, from the database up.
 func runWeb(ctx context.Context, args []string, out io.Writer) error {
 	f := flags("web", out)
-	listen := f.String("listen", "127.0.0.1:7401", "`address` to serve at")
+	listen := f.String("listen", "127.0.0.1:7401", "listen `address`")
 	b := backendFlags(f, "web")
-	ttl := f.Duration("session-ttl", 2*time.Hour, "how long an unused session lasts")
-	key := f.String("session-key", "", "`file` with what signs sessions as long as there is no cache")
-	faults := f.Bool("faults", false, "open /internal/fault, for drills")
+	ttl := f.Duration("session-ttl", 2*time.Hour, "idle timeout of a session")
+	key := f.String("session-key", "", "`file` with the key that signs session cookies when there is no cache")
+	faults := f.Bool("faults", false, "enable /internal/fault for drills")
 	if err := f.Parse(args); err != nil {
 		return err
 	}
@@ -82,9 +82,9 @@ const noticed = 400 * time.Millisecond
 // runFront is the load balancer.
 func runFront(ctx context.Context, args []string, out io.Writer) error {
 	f := flags("front", out)
-	listen := f.String("listen", "127.0.0.1:7400", "`address` to serve at")
+	listen := f.String("listen", "127.0.0.1:7400", "listen `address`")
 	servers := f.String("servers", "127.0.0.1:7401,127.0.0.1:7402", "`addresses` of the web servers")
-	routes := f.String("routes", "", "`file` that lists the web servers instead, and is read again when it changes")
+	routes := f.String("routes", "", "`file` that lists the web servers; reloaded when it changes")
 	ops := f.String("ops", "", "`address` of the operations page")
 	if err := f.Parse(args); err != nil {
 		return err

@@ -15,22 +15,22 @@ import (
 func up(ctx context.Context, args []string, out io.Writer) error {
 	f := flags("up", out)
 	o := stack.Options{}
-	f.StringVar(&o.Dir, "dir", "", "`directory` for the database and logs; empty: a temporary one")
-	f.IntVar(&o.Stage, "stage", 0, "to begin with, as /ops numbers them: from 1, one web server and its database; with --cache 3")
-	regions := f.Int("regions", 1, "2: begin with the last stage")
+	f.StringVar(&o.Dir, "dir", "", "`directory` for the database and logs (default: a temporary directory)")
+	f.IntVar(&o.Stage, "stage", 0, "initial stage, as numbered on /ops (default 1, or 3 with --cache)")
+	regions := f.Int("regions", 1, "number of regions; 2 starts at the last stage")
 	f.StringVar(&o.Cache, "cache", "", "`URL` of a cache to use instead of the embedded cluster, redis://host:port")
-	f.BoolVar(&o.Open, "open", false, "leave the embedded cluster open to everybody, and nothing encrypted, to compare")
-	f.StringVar(&o.DB, "db", "", "`URL` of a PostgreSQL, postgres://user@host:port/name, instead of SQLite; its password may be in PGPASSWORD. \"postgres\": start a primary and a replica")
-	f.IntVar(&o.Port, "port", 7400, "of the site; the others follow. Free ones are taken where these are not")
-	f.IntVar(&o.Photos, "photos", 240, "in the catalogue of a new database")
-	f.StringVar(&o.MaxMemory, "maxmemory", "64mb", "of a node of the embedded cluster")
-	f.DurationVar(&o.DBDelay, "database-delay", 3*time.Millisecond, "added to each statement, as the way to a database that is not embedded")
+	f.BoolVar(&o.Open, "open", false, "disable authentication and encryption in the embedded cluster")
+	f.StringVar(&o.DB, "db", "", "PostgreSQL `URL` (postgres://user@host:port/name) to use instead of SQLite, or \"postgres\" to start a primary and a replica; PGPASSWORD can supply the password")
+	f.IntVar(&o.Port, "port", 7400, "port of the site; other processes use the ports above it, and a port in use is replaced by a free one")
+	f.IntVar(&o.Photos, "photos", 240, "number of photos in a new database")
+	f.StringVar(&o.MaxMemory, "maxmemory", "64mb", "memory limit of each embedded cache node")
+	f.DurationVar(&o.DBDelay, "database-delay", 3*time.Millisecond, "simulated network latency added to each SQL statement")
 	if err := f.Parse(args); err != nil {
 		return err
 	}
 	switch {
 	case *regions != 1 && *regions != 2:
-		return fmt.Errorf("up: --regions %d: there is one, or there are 2", *regions)
+		return fmt.Errorf("up: invalid --regions %d; use 1 or 2", *regions)
 	case *regions == 2:
 		o.Stage = len(stack.Stages())
 	case o.Stage == 0 && o.Cache != "":
@@ -54,7 +54,7 @@ func up(ctx context.Context, args []string, out io.Writer) error {
 }
 
 func announce(out io.Writer, s *stack.Stack, took time.Duration) {
-	fmt.Fprintf(out, "Darkroom is open after %s\n\n", took.Round(100*time.Millisecond))
+	fmt.Fprintf(out, "Darkroom started in %s\n\n", took.Round(100*time.Millisecond))
 	fmt.Fprintf(out, "  site        %s\n", s.URL())
 	fmt.Fprintf(out, "  operations  %s/ops\n", s.URL())
 	for _, p := range s.Webs() {
@@ -67,7 +67,7 @@ func announce(out io.Writer, s *stack.Stack, took time.Duration) {
 		fmt.Fprintf(out, "  %-11s %s\n", "cache", s.Cache(1))
 	}
 	if shell := s.Shell(); shell != "" {
-		fmt.Fprintf(out, "  %-11s %s\n", "look inside", shell)
+		fmt.Fprintf(out, "  %-11s %s\n", "connect", shell)
 	}
-	fmt.Fprintf(out, "  %-11s %s\n\n  sign in as ingrid, password %s; ^C closes\n", "files", s.Dir, stack.Password)
+	fmt.Fprintf(out, "  %-11s %s\n\n  Sign in as ingrid with password %s. Press Ctrl-C to stop.\n", "files", s.Dir, stack.Password)
 }

@@ -32,7 +32,7 @@ func TestAnUploadIsSoldAndFollowed(t *testing.T) {
 	d.refuseUploads(seller)
 	photo, id := d.upload(seller)
 	d.logged(id, "web-", "method=POST path=/upload status=202")
-	d.logged(id, "worker-", "an upload is published")
+	d.logged(id, "worker-", "upload published")
 	d.buy(photo, seller, 3)
 	for _, web := range []string{"web-1", "web-2"} {
 		d.measured(web, "darkroom_revenue_cents 3600") // three licences at 12 euros
@@ -96,7 +96,7 @@ func (d *darkroom) refuseUploads(cookie string) {
 		{cookie, nil, http.StatusBadRequest, "neither a JPEG nor a PNG"},
 		{cookie, []byte("<script>alert(1)</script>"), http.StatusBadRequest, "neither a JPEG nor a PNG"},
 		{cookie, make([]byte, picture.MostBytes+100_000), http.StatusRequestEntityTooLarge, "larger than 12 MB"},
-		{cookie, make([]byte, 14<<20), http.StatusRequestEntityTooLarge, "more than 13 MB"}, // the front says so
+		{cookie, make([]byte, 14<<20), http.StatusRequestEntityTooLarge, "limit of 13 MB"}, // the front says so
 	} {
 		resp, body := d.sendPicture(c.cookie, "<i>Title", c.file)
 		if resp.StatusCode != c.status || !strings.Contains(body, c.want) || strings.Contains(body, "<i>Title") {

@@ -13,14 +13,14 @@ import (
 // runWorker does what no visitor should wait for: it makes the pictures that pages show.
 func runWorker(ctx context.Context, args []string, out io.Writer) error {
 	f := flags("worker", out)
-	listen := f.String("listen", "127.0.0.1:0", "`address` of its health and figures; port 0: a free one")
-	faults := f.Bool("faults", false, "open /internal/fault, for drills")
+	listen := f.String("listen", "127.0.0.1:0", "listen `address` for health checks and metrics; port 0 picks a free port")
+	faults := f.Bool("faults", false, "enable /internal/fault for drills")
 	b := backendFlags(f, "worker")
 	if err := f.Parse(args); err != nil {
 		return err
 	}
 	if *b.cache == "" {
-		return errors.New("worker: its jobs are in the cache: say where that is with --cache")
+		return errors.New("worker: the job queue requires a cache; set --cache")
 	}
 	log, endLog := logger(out, *b.name)
 	defer endLog()

@@ -18,7 +18,7 @@ import (
 )
 
 // ErrAnswer: the site answered something else than it does when all is well.
-var ErrAnswer = errors.New("browser: unexpected answer")
+var ErrAnswer = errors.New("browser: unexpected response")
 
 // Browser is that of one visitor.
 type Browser struct {

@@ -79,7 +79,7 @@ func (d *DB) Publish(ctx context.Context, u Upload, width, height int, stain *St
 	return err == nil, err
 }
 
-var errAgain = errors.New("database: published before")
+var errAgain = errors.New("database: upload already published")
 
 // FailUpload says why an upload will not become a photo. One that is a photo stays one.
 func (d *DB) FailUpload(ctx context.Context, id, why string) error {

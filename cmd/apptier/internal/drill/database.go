@@ -46,19 +46,19 @@ func failover(r *run) error {
 	sleep(r.ctx, time.Second)
 	primary, replica := r.databases()
 	if primary == nil || replica == nil {
-		return fmt.Errorf("drill: %d database servers run, want a primary and a replica", len(r.stack.By(stack.RoleDatabase)))
+		return fmt.Errorf("drill: %d database servers are running, want a primary and a replica", len(r.stack.By(stack.RoleDatabase)))
 	}
 	killed := time.Now()
 	primary.Kill()
 	if err := b.sellsAgain(killed); err != nil {
 		return err
 	}
-	r.holdTime(primary.Name+" killed; "+replica.Name+" sells after", time.Since(killed), promoted)
+	r.holdTime(primary.Name+" killed; "+replica.Name+" accepts orders after", time.Since(killed), promoted)
 	alone, err := r.commits(db, "without")
 	if err != nil {
 		return err
 	}
-	r.note("a commit with the replica's word / without one", fmt.Sprintf("%s / %s", short(together), short(alone)))
+	r.note("commit latency with / without a replica", fmt.Sprintf("%s / %s", short(together), short(alone)))
 	if err := primary.Start(); err != nil {
 		return err
 	}
@@ -66,7 +66,7 @@ func failover(r *run) error {
 	if err := r.stack.WaitDatabase(r.ctx); err != nil {
 		return err
 	}
-	r.note(primary.Name+" is its replica after", short(time.Since(killed)))
+	r.note(primary.Name+" rejoined as a replica after", short(time.Since(killed)))
 	pages.stop()
 	pages.report(r)
 	if err := db.Restock(r.ctx, photo, 50); err != nil { // the last ones
@@ -212,6 +212,6 @@ func (b *buyers) check(db *database.DB, before int64) error {
 	b.r.hold("licences sold, orders, acknowledged orders", fmt.Sprintf("%d, %d, %d", sold-before, orders, told), "equal",
 		sold-before == told && orders == told)
 	b.r.hold("licences left when the photo is sold out", p.Left(), "0", p.Left() == 0)
-	b.r.hold("failures that buyers saw", b.failed.Load(), "0", b.failed.Load() == 0)
+	b.r.hold("errors seen by buyers", b.failed.Load(), "0", b.failed.Load() == 0)
 	return nil
 }

@@ -29,31 +29,31 @@ type Drill struct {
 func All() []Drill {
 	const near, far = 2 * time.Millisecond, 60 * time.Millisecond
 	return []Drill{
-		{"scale", "the site grows from one server to two regions: each stage brings what it is there for", true,
+		{"scale", "Grow from one server to two regions and measure the effect of each stage", true,
 			stack.Options{Stage: 1, DBDelay: near}, 2 * time.Minute, scale},
-		{"readthrough", "Zipf load on photo pages: hit ratio and database reads saved", false,
+		{"readthrough", "Measure the hit ratio and saved database reads under Zipf-distributed load", false,
 			stack.Options{Photos: 1000, DBDelay: near}, 2 * time.Minute, readthrough},
-		{"stampede", "1,000 at once want what nobody has: one query", false,
+		{"stampede", "Send 1,000 concurrent requests for an uncached photo; expect one query", false,
 			stack.Options{DBDelay: far, CacheWait: 15 * time.Second}, // the cache is there: however busy the machine, it is waited for
 			2 * time.Minute, stampede},
-		{"update", "profiles change under readers, and a web server dies after its commit", false,
+		{"update", "Update profiles during reads and crash a web server; measure staleness", false,
 			stack.Options{DBDelay: near}, time.Minute, update},
-		{"kill-node", "cache nodes are killed under load: no page fails", true,
+		{"kill-node", "Kill cache nodes under load; expect no failed pages", true,
 			stack.Options{DBDelay: near}, 2 * time.Minute, killNode},
-		{"all-cache-down", "the whole cache is killed: pages go on, queries stay capped", true,
+		{"all-cache-down", "Kill the whole cache; expect working pages and limited database load", true,
 			stack.Options{DBDelay: near}, 2 * time.Minute, allCacheDown},
-		{"sessions", "web servers and cache nodes are rolled: nobody is signed out", false,
+		{"sessions", "Restart web servers and cache nodes one by one; expect no lost sessions", false,
 			stack.Options{DBDelay: near}, 3 * time.Minute, sessions},
-		{"stock", "200 buyers want 50 licences: exactly 50 orders", false,
+		{"stock", "Let 200 buyers compete for 50 licences; expect exactly 50 orders", false,
 			stack.Options{DBDelay: near}, time.Minute, stock},
-		{"database", "the database's primary is killed while people look and buy: no page fails, no order is lost", false,
+		{"database", "Kill the database primary under load; expect no failed pages or lost orders", false,
 			stack.Options{DB: stack.OwnPostgres}, 2 * time.Minute, failover},
-		{"region", "one of two regions is lost: its visitors go on in the other", true,
+		{"region", "Kill one of two regions; expect its visitors to move to the other", true,
 			stack.Options{Stage: len(stack.Stages()), DB: stack.OwnIfInstalled(), DBDelay: near}, 2 * time.Minute, region},
-		{"queue", "200 pictures are uploaded while workers and a leader are killed: 200 photos", false,
+		{"queue", "Kill workers and the queue's leader during 200 uploads; expect 200 photos", false,
 			stack.Options{Stage: 5, DBDelay: near}, // the one with workers
 			3 * time.Minute, queue},
-		{"security", "the cache is looked into from outside: nobody gets in without a password, and nobody reads a name", true,
+		{"security", "Check that the cache requires authentication and exposes no personal names", true,
 			stack.Options{Stage: 2}, time.Minute, security},
 	}
 }
@@ -81,9 +81,9 @@ type Options struct {
 // Errors of drills.
 var (
 	// ErrBound: a bound was broken; what was measured has been printed.
-	ErrBound = errors.New("drill: a bound was broken")
+	ErrBound = errors.New("drill: a requirement was not met")
 	// ErrNeedsNodes: the drill kills nodes, and a cache from outside has none.
-	ErrNeedsNodes = errors.New("drill: it kills cache nodes, and those of a cache from outside are not ours")
+	ErrNeedsNodes = errors.New("drill: cannot kill the nodes of an external cache; run this drill without --cache")
 )
 
 // Run starts a stack, runs the drill on it, and closes it.
@@ -112,7 +112,7 @@ func (d Drill) Run(ctx context.Context, o Options) error {
 	r := newRun(ctx, s, o)
 	defer r.close()
 	go r.busy.watch(ctx)
-	r.note("up after", time.Since(began).Round(time.Millisecond))
+	r.note("startup time", time.Since(began).Round(time.Millisecond))
 	err = d.on(r)
 	if err != nil && o.Dir != "" {
 		s.Dump() // what was everybody doing?

@@ -60,7 +60,7 @@ func killNode(r *run) error {
 		if err := r.stack.WaitCache(r.ctx); err != nil {
 			return err
 		}
-		r.note(node.Name+" killed; whole again after its restart", short(time.Since(began)))
+		r.note(node.Name+" killed and restarted; healthy after", short(time.Since(began)))
 	}
 	l.stop()
 	f, err := r.figures()
@@ -68,7 +68,7 @@ func killNode(r *run) error {
 		return err
 	}
 	l.report(r)
-	r.note("loads around the cache meanwhile", f.Cache.Direct)
+	r.note("loads that bypassed the cache", f.Cache.Direct)
 	return nil
 }
 
@@ -92,9 +92,9 @@ func allCacheDown(r *run) error {
 	if err != nil {
 		return err
 	}
-	r.note("loads around the cache while it was down", f.Cache.Direct-before.Cache.Direct)
+	r.note("loads that bypassed the cache during the outage", f.Cache.Direct-before.Cache.Direct)
 	most := f.Database.MostRunning
-	r.hold("queries at once in a web server, at most", most, fmt.Sprintf("<= %d", perCache*caches), most <= perCache*caches)
+	r.hold("peak concurrent queries per web server", most, fmt.Sprintf("<= %d", perCache*caches), most <= perCache*caches)
 	if err := r.revive(); err != nil {
 		return err
 	}
@@ -126,8 +126,8 @@ func (r *run) revive() error {
 		}
 		hits = ratio(before, after)
 	}
-	r.note("hit ratio whole again after", short(time.Since(began)))
-	r.hold("hit ratio when it is back", fmt.Sprintf("%.1f %%", hits), ">= 90 %", hits >= 90)
+	r.note("hit ratio recovered after", short(time.Since(began)))
+	r.hold("hit ratio after recovery", fmt.Sprintf("%.1f %%", hits), ">= 90 %", hits >= 90)
 	return nil
 }
 

@@ -34,9 +34,9 @@ func sessions(r *run) error {
 		return err
 	}
 	watch.stop()
-	r.note("pages of signed-in people meanwhile", watch.asked.Load())
-	r.hold("of them told that they are not signed in", watch.lost.Load(), "0", watch.lost.Load() == 0)
-	r.hold("of them failed", watch.failed.Load(), "0", watch.failed.Load() == 0)
+	r.note("signed-in requests during the restarts", watch.asked.Load())
+	r.hold("requests wrongly treated as signed out", watch.lost.Load(), "0", watch.lost.Load() == 0)
+	r.hold("failed requests", watch.failed.Load(), "0", watch.failed.Load() == 0)
 
 	if err := r.overfill(); err != nil {
 		return err
@@ -66,7 +66,7 @@ func (r *run) overfill() error {
 		}
 	}
 	evicted := w.Health(r.ctx).Number("evicted_keys")
-	r.hold("keys evicted by more than the cache holds", evicted, "> 0", evicted > 0)
+	r.hold("keys evicted by overfilling the cache", evicted, "> 0", evicted > 0)
 	return nil
 }
 
@@ -130,7 +130,7 @@ func (r *run) roll() error {
 		if err := r.stack.WaitCache(r.ctx); err != nil {
 			return err
 		}
-		r.note(p.Name+" rolled", short(time.Since(began)))
+		r.note(p.Name+" restarted", short(time.Since(began)))
 	}
 	return nil
 }
@@ -163,7 +163,7 @@ func (r *run) rotation() error {
 	if err != nil {
 		return err
 	}
-	r.hold("the session before a new sign-in", lost, "over", lost == 1)
+	r.hold("old session revoked by a new sign-in", lost, "1", lost == 1)
 	if _, err := r.ask("POST", r.stack.URL(), "/logout-everywhere", second, url.Values{}); err != nil {
 		return err
 	}
@@ -171,7 +171,7 @@ func (r *run) rotation() error {
 	if err != nil {
 		return err
 	}
-	r.hold("sessions that ended by signing out everywhere", lost, "2 of 2", lost == 2)
+	r.hold("sessions revoked by signing out everywhere", lost, "2 of 2", lost == 2)
 	return nil
 }
 
@@ -226,17 +226,17 @@ func stock(r *run) error {
 		return err
 	}
 	if odd := oddity.Load(); odd != nil {
-		r.note("one of those who were told something else", odd)
+		r.note("example of an unexpected response", odd)
 	}
 	orders, sold, err := db.Sold(r.ctx, photo)
 	if err != nil {
 		return err
 	}
-	r.note("200 buyers answered after", short(time.Since(began)))
-	r.hold("told that they bought one", bought.Load(), "50", bought.Load() == licences)
-	r.hold("told that it is sold out", refused.Load(), "150", refused.Load() == buyers-licences)
-	r.hold("told something else", other.Load(), "0", other.Load() == 0)
+	r.note("time to serve 200 buyers", short(time.Since(began)))
+	r.hold("purchase confirmations", bought.Load(), "50", bought.Load() == licences)
+	r.hold("sold-out responses", refused.Load(), "150", refused.Load() == buyers-licences)
+	r.hold("unexpected responses", other.Load(), "0", other.Load() == 0)
 	r.hold("orders in the database", orders, "50", orders == licences)
-	r.hold("licences taken off the stock", sold-before, "50", sold-before == licences)
+	r.hold("licences deducted from stock", sold-before, "50", sold-before == licences)
 	return nil
 }

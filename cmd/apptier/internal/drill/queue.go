@@ -53,10 +53,10 @@ func queue(r *run) error {
 		return err
 	}
 	r.note("workers killed", k.killed)
-	r.note("all are photos after", short(time.Since(began)))
-	r.hold("uploads that became photos", uploads, strconv.Itoa(jobs), uploads == int64(jobs))
-	r.hold("that became two", photos-uploads, "0", photos == uploads)
-	r.hold("workers that died before they acknowledged", k.between, ">= 1", k.between > 0)
+	r.note("time to process all uploads", short(time.Since(began)))
+	r.hold("uploads published", uploads, strconv.Itoa(jobs), uploads == int64(jobs))
+	r.hold("uploads published twice", photos-uploads, "0", photos == uploads)
+	r.hold("workers that died before acknowledging a job", k.between, ">= 1", k.between > 0)
 	return nil
 }
 
@@ -88,7 +88,7 @@ func (u *uploader) send() error {
 		sleep(u.r.ctx, time.Until(began.Add(u.span*time.Duration(i)/time.Duration(u.jobs))))
 		a, err := people[i%len(people)].SendPicture(u.r.ctx, fmt.Sprint("Dune ", i), "Texel", file)
 		if err == nil && a.Status != http.StatusAccepted {
-			err = fmt.Errorf("drill: upload %d was answered %d", i, a.Status)
+			err = fmt.Errorf("drill: upload %d returned status %d", i, a.Status)
 		}
 		if err == nil {
 			u.answered.Add(1)
@@ -187,7 +187,7 @@ func leaderPort(ranges client.Value, slot int64) (int64, error) {
 	for _, one := range list {
 		r, err := one.Array()
 		if err != nil || len(r) < 3 {
-			return 0, errors.Join(err, errors.New("drill: CLUSTER SLOTS is not as it should be"))
+			return 0, errors.Join(err, errors.New("drill: unexpected CLUSTER SLOTS reply"))
 		}
 		from, _ := r[0].Int()
 		to, _ := r[1].Int()
@@ -195,7 +195,7 @@ func leaderPort(ranges client.Value, slot int64) (int64, error) {
 			return leader[1].Int()
 		}
 	}
-	return 0, fmt.Errorf("drill: nobody leads slot %d", slot)
+	return 0, fmt.Errorf("drill: slot %d has no leader", slot)
 }
 
 // swept is how long after the queue is empty an upload may wait whose job was not put, since the leader was being killed.
@@ -221,5 +221,5 @@ func (r *run) awaitJobs(db *database.DB, uploads int64) error {
 			return err
 		}
 	}
-	return fmt.Errorf("drill: there are jobs left: %w", r.ctx.Err())
+	return fmt.Errorf("drill: the queue still has jobs: %w", r.ctx.Err())
 }

@@ -18,7 +18,7 @@ func readthrough(r *run) error {
 			for range n / visitors {
 				a, err := r.ask("GET", r.stack.URL(), fmt.Sprintf("/photo/%d", z.Uint64()+1), "", nil, header...)
 				if err == nil && a.status != http.StatusOK {
-					err = fmt.Errorf("drill: a photo page is %d", a.status)
+					err = fmt.Errorf("drill: photo page returned status %d", a.status)
 				}
 				if err != nil {
 					return err
@@ -60,11 +60,11 @@ func readthrough(r *run) error {
 	reads := after.Database.Reads - between.Database.Reads
 	saved := 100 * (1 - float64(reads)/(perPage*float64(requests)))
 	hits := ratio(between, after)
-	r.note("pages, by Zipf over 1,000 photos", requests)
-	r.note("database reads a page without the cache", fmt.Sprintf("%.2f", perPage))
-	r.note("database reads with it, in all", reads)
-	r.note("answered by the web server's near cache", after.Cache.NearHits-between.Cache.NearHits)
-	r.note("p50 of a read from cache / database", fmt.Sprintf("%s / %s", r.latency(false), r.latency(true)))
+	r.note("page views (Zipf over 1,000 photos)", requests)
+	r.note("database reads per page without the cache", fmt.Sprintf("%.2f", perPage))
+	r.note("total database reads with the cache", reads)
+	r.note("reads served by the near cache", after.Cache.NearHits-between.Cache.NearHits)
+	r.note("p50 read latency, cache / database", fmt.Sprintf("%s / %s", r.latency(false), r.latency(true)))
 	r.hold("hit ratio", fmt.Sprintf("%.1f %%", hits), ">= 90 %", hits >= 90)
 	r.hold("database reads saved", fmt.Sprintf("%.1f %%", saved), ">= 90 %", saved >= 90)
 	return nil
@@ -90,7 +90,7 @@ func stampede(r *run) error {
 		if err := r.crowd(crowd, fmt.Sprintf("/api/photo/%d", 100+round), http.StatusOK, "one photo"); err != nil {
 			return err
 		}
-		if err := r.crowd(crowd, fmt.Sprintf("/api/photo/%d", 900100+round), http.StatusNotFound, "an id that there is not"); err != nil {
+		if err := r.crowd(crowd, fmt.Sprintf("/api/photo/%d", 900100+round), http.StatusNotFound, "a missing photo"); err != nil {
 			return err
 		}
 	}
@@ -118,7 +118,7 @@ func (r *run) crowd(n int, path string, want int, what string) error {
 		return err
 	}
 	reads := after.Database.Reads - before.Database.Reads
-	r.hold(fmt.Sprintf("%d requests for %s, answered right", n, what), right.Load(), "all", right.Load() == int64(n))
+	r.hold(fmt.Sprintf("%d requests for %s: correct replies", n, what), right.Load(), "all", right.Load() == int64(n))
 	r.hold("  queries", reads, "1", reads == 1)
 	return nil
 }

@@ -40,7 +40,7 @@ func region(r *run) error {
 	if err := r.stack.StartRegion(r.ctx, 1); err != nil {
 		return err
 	}
-	r.note("region 1 has visitors again after", short(time.Since(began)))
+	r.note("traffic returned to region 1 after", short(time.Since(began)))
 	stop()
 	stopped := time.Now()
 	if err := r.shares(); err != nil {
@@ -60,7 +60,7 @@ func region(r *run) error {
 			}
 		}
 	}
-	r.hold("of them unknown in region 1 when it is back", unknown, "0", unknown == 0)
+	r.hold("sessions missing in region 1 after recovery", unknown, "0", unknown == 0)
 	return nil
 }
 
@@ -73,7 +73,7 @@ func (r *run) awaitMirror(region int, written time.Time) error {
 			return nil
 		}
 		if sleep(r.ctx, 100*time.Millisecond); r.ctx.Err() != nil {
-			return fmt.Errorf("drill: the mirror of region %d does not catch up: %+v, %w", region, m, errors.Join(err, r.ctx.Err()))
+			return fmt.Errorf("drill: the mirror of region %d did not catch up: %+v, %w", region, m, errors.Join(err, r.ctx.Err()))
 		}
 	}
 }
@@ -107,7 +107,7 @@ func (r *run) shares() error {
 		}
 		sleep(r.ctx, time.Second)
 	}
-	r.hold("of new visitors in region 1", fmt.Sprintf("%.1f %%", part), fmt.Sprintf("%.0f %%, within 2 points", want), math.Abs(part-want) <= 2)
+	r.hold("share of new visitors sent to region 1", fmt.Sprintf("%.1f %%", part), fmt.Sprintf("%.0f %%, within 2 points", want), math.Abs(part-want) <= 2)
 	return nil
 }
 
@@ -233,9 +233,9 @@ func (c *crowd) lose(region int) error {
 	c.mu.Lock()
 	pages, failed, astray := c.pages, c.failed, c.astray
 	c.mu.Unlock()
-	r.holdTime("all pages come from the other region after", max(0, astray.Sub(killed)), 3*time.Second)
+	r.holdTime("time to fail over to the other region", max(0, astray.Sub(killed)), 3*time.Second)
 	r.note("pages", pages)
-	r.hold("of them failed", failed, "0", failed == 0)
+	r.hold("failed pages", failed, "0", failed == 0)
 
 	old, young := 0, 0
 	for _, v := range people {
@@ -252,8 +252,8 @@ func (c *crowd) lose(region int) error {
 			young++
 		}
 	}
-	r.note("people signed in / shown lag of the mirror", fmt.Sprintf("%d / %s", len(people), m.Lag))
-	r.hold("sessions lost that were older than that", old, "0", old == 0)
-	r.note("younger ones lost", young)
+	r.note("signed-in users / reported mirror lag", fmt.Sprintf("%d / %s", len(people), m.Lag))
+	r.hold("lost sessions older than the lag", old, "0", old == 0)
+	r.note("lost sessions newer than the lag", young)
 	return nil
 }

@@ -59,11 +59,11 @@ func (r *run) note(what string, value any) {
 
 // hold prints what was measured, and its bound.
 func (r *run) hold(what string, value any, bound string, held bool) {
-	word := "held"
+	word := "met"
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if !held {
-		word, r.broken = "BROKEN", true
+		word, r.broken = "NOT MET", true
 	}
 	fmt.Fprintf(r.out, "  %-46s %-12v %s (%s)\n", what, value, word, bound)
 }
@@ -256,9 +256,9 @@ func (l *load) report(r *run) {
 	f := l.took.Figures()
 	r.note("pages", l.pages.Load())
 	r.note("page p50 / p99 / slowest", fmt.Sprintf("%s / %s / %s", short(f.P50), short(f.P99), short(time.Duration(l.slowest.Load()))))
-	r.hold("pages that failed, or had no answer", l.failed.Load(), "0", l.failed.Load() == 0)
+	r.hold("failed or unanswered page requests", l.failed.Load(), "0", l.failed.Load() == 0)
 	if fault := l.lastFault.Load(); fault != nil {
-		r.note("the last of them", fault)
+		r.note("last failure", fault)
 	}
 }
 

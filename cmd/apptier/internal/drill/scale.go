@@ -21,11 +21,11 @@ type gain struct {
 // gains are those of the stages from the second on.
 func gains() []gain {
 	return []gain{
-		{"queries a page", (*run).queriesAPage, 0.2, false},
-		{"pages that fail while web-1 dies and comes back", (*run).killWeb, 0, false},
-		{"of 20 people signed out by the death of cache-1", (*run).killCache, 0, false},
-		{"ms that a photographer waits for an answer", (*run).uploadWait, 0.5, true},
-		{"pages that fail while region 1 is away", (*run).killRegion, 0, false},
+		{"queries per page", (*run).queriesAPage, 0.2, false},
+		{"failed pages while web-1 is killed and restarted", (*run).killWeb, 0, false},
+		{"users (of 20) signed out when cache-1 is killed", (*run).killCache, 0, false},
+		{"upload response time in ms", (*run).uploadWait, 0.5, true},
+		{"failed pages while region 1 is down", (*run).killRegion, 0, false},
 	}
 }
 
@@ -59,7 +59,7 @@ func scale(r *run) error {
 		}
 		gained := before > 0 && after <= g.share*before
 		if busy := r.busy.err(); g.timed && !gained && busy != nil {
-			r.note("  "+g.what, fmt.Sprintf("%.4g -> %.4g not judged: %v", before, after, busy))
+			r.note("  "+g.what, fmt.Sprintf("%.4g -> %.4g not checked: %v", before, after, busy))
 			continue
 		}
 		r.hold("  "+g.what, fmt.Sprintf("%.4g -> %.4g", before, after), fmt.Sprintf("<= %.0f %%", 100*g.share), gained)
@@ -67,9 +67,9 @@ func scale(r *run) error {
 	l.stop()
 	r.note("pages", l.pages.Load())
 	failed := l.failed.Load() - expected
-	r.hold("pages that failed while the site grew", failed, "0", failed == 0)
+	r.hold("failed pages while adding stages", failed, "0", failed == 0)
 	if fault := l.lastFault.Load(); fault != nil {
-		r.note("the last that failed", fault)
+		r.note("last failure", fault)
 	}
 	return nil
 }

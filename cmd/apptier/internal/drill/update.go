@@ -97,13 +97,13 @@ func update(r *run) error {
 	if err != nil {
 		return err
 	}
-	r.note("changes acknowledged", len(h.acked))
-	r.note("changes that had to be asked for again", again)
-	r.note("reads of the profile / of a photo page", fmt.Sprintf("%d / %d", profiles[0].reads+profiles[1].reads, photos[0].reads+photos[1].reads))
+	r.note("updates acknowledged", len(h.acked))
+	r.note("updates retried", again)
+	r.note("profile reads / photo page reads", fmt.Sprintf("%d / %d", profiles[0].reads+profiles[1].reads, photos[0].reads+photos[1].reads))
 	stale, _ := sum(profiles)
-	r.hold("profile reads older than what was acknowledged", stale, "0", stale == 0)
+	r.hold("stale profile reads", stale, "0", stale == 0)
 	_, longest := sum(photos)
-	r.holdTime("a photo page's name, longest out of date", longest, shop.MaxStale)
+	r.holdTime("maximum staleness of a photo page", longest, shop.MaxStale)
 	return r.crash(cookie, photo)
 }
 
@@ -153,7 +153,7 @@ func (r *run) rename(base, cookie string, version int) error {
 }
 
 // errTryAgain is what the site says while its cache answers too late to fence a change.
-var errTryAgain = errors.New("drill: rename: the site asks to try again")
+var errTryAgain = errors.New("drill: rename: the site is temporarily unavailable")
 
 // insist renames, and again when the site asks for that: a change to the same name twice
 // is one. It tells how often.
@@ -191,7 +191,7 @@ func (r *run) crash(cookie, photo string) error {
 	}
 	switch _, err := r.insist("http://"+first.Addr, cookie, version); err {
 	case nil:
-		return errors.New("drill: the server that was to crash answered")
+		return errors.New("drill: the web server replied instead of crashing")
 	case errTryAgain:
 		return err
 	}
@@ -204,7 +204,7 @@ func (r *run) crash(cookie, photo string) error {
 	for _, p := range []struct {
 		what, path string
 		bound      time.Duration
-	}{{"profile right after the crash", "/u/ingrid", slack}, {"photo page right after the crash", photo, repaired + slack}} {
+	}{{"profile staleness after the crash", "/u/ingrid", slack}, {"photo page staleness after the crash", photo, repaired + slack}} {
 		took, err := r.untilShown(second, p.path, version, crashed)
 		if err != nil {
 			return err

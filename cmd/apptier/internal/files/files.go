@@ -17,7 +17,7 @@ import (
 )
 
 // ErrNone: there is no file of that name.
-var ErrNone = errors.New("files: none")
+var ErrNone = errors.New("files: not found")
 
 // Store keeps files by name. A file that is there is whole.
 type Store interface {

@@ -58,9 +58,9 @@ type Fault struct {
 // String tells it in a line.
 func (f Fault) String() string {
 	if f.Server == "" {
-		return fmt.Sprintf("%s failed: no web server answered", f.Path)
+		return fmt.Sprintf("%s failed: no web server responded", f.Path)
 	}
-	return fmt.Sprintf("%s failed: %s answered %d %s", f.Path, f.Server, f.Status, http.StatusText(f.Status))
+	return fmt.Sprintf("%s failed: %s returned %d %s", f.Path, f.Server, f.Status, http.StatusText(f.Status))
 }
 
 // mostFaults are kept.
@@ -143,7 +143,7 @@ func (f *Front) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	switch path := r.URL.Path; {
 	case path == "/ops" || strings.HasPrefix(path, "/ops/"):
 		if !loopback(r.RemoteAddr) {
-			http.Error(w, "operations are for this machine only", http.StatusForbidden)
+			http.Error(w, "the operations page accepts only local connections", http.StatusForbidden)
 			return
 		}
 		f.ops.ServeHTTP(w, r)
@@ -168,13 +168,13 @@ func (f *Front) failure(w http.ResponseWriter, r *http.Request, err error) {
 		return // nobody waits
 	}
 	if tooLarge := (*http.MaxBytesError)(nil); errors.As(err, &tooLarge) {
-		http.Error(w, fmt.Sprintf("This is more than %d MB.", mostBody>>20), http.StatusRequestEntityTooLarge)
+		http.Error(w, fmt.Sprintf("The request exceeds the limit of %d MB.", mostBody>>20), http.StatusRequestEntityTooLarge)
 		return
 	}
 	f.fault(r, http.StatusBadGateway, "")
-	f.log.ErrorContext(r.Context(), "no web server answered", "method", r.Method, "path", r.URL.Path, "err", err)
+	f.log.ErrorContext(r.Context(), "no web server responded", "method", r.Method, "path", r.URL.Path, "err", err)
 	w.Header().Set("Retry-After", "1")
-	http.Error(w, "Darkroom is closed for a moment.", http.StatusBadGateway)
+	http.Error(w, "Darkroom is temporarily unavailable.", http.StatusBadGateway)
 }
 
 func (f *Front) figures(w http.ResponseWriter) {
@@ -224,7 +224,7 @@ func (f *Front) RoundTrip(r *http.Request) (*http.Response, error) {
 }
 
 // errNobody: there is no web server to ask.
-var errNobody = errors.New("front: there are no web servers")
+var errNobody = errors.New("front: no web servers configured")
 
 // keep reads a request's body, so that it can be sent again.
 func keep(r *http.Request) ([]byte, error) {

@@ -51,7 +51,7 @@ func (f *Front) read() {
 	}
 	b, err := os.ReadFile(f.file)
 	if err != nil {
-		f.log.Warn("routes stay as they are", "err", err)
+		f.log.Warn("failed to reload routes; keeping the current ones", "err", err)
 		return
 	}
 	if bytes.Equal(b, f.text) {
@@ -59,7 +59,7 @@ func (f *Front) read() {
 	}
 	var regions []Region
 	if err := json.Unmarshal(b, &regions); err != nil {
-		f.log.Warn("routes stay as they are", "err", err)
+		f.log.Warn("failed to reload routes; keeping the current ones", "err", err)
 		return
 	}
 	f.text = b

@@ -33,10 +33,10 @@ func New() *Metrics {
 	m := &Metrics{
 		Handler: promhttp.HandlerFor(r, promhttp.HandlerOpts{}), registry: r,
 		requests: prometheus.NewHistogramVec(prometheus.HistogramOpts{
-			Name: "darkroom_request_seconds", Help: "Time that requests took, by route and status.", Buckets: buckets,
+			Name: "darkroom_request_seconds", Help: "Request duration, by route and status.", Buckets: buckets,
 		}, []string{"route", "status"}),
 		jobs: prometheus.NewHistogramVec(prometheus.HistogramOpts{
-			Name: "darkroom_job_seconds", Help: "Time that attempts at jobs took, by queue and outcome.", Buckets: buckets,
+			Name: "darkroom_job_seconds", Help: "Duration of job attempts, by queue and outcome.", Buckets: buckets,
 		}, []string{"queue", "outcome"}),
 	}
 	r.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}), m.requests, m.jobs)

@@ -44,7 +44,7 @@ func (s *Server) do(w http.ResponseWriter, r *http.Request) {
 func (s *Server) process(action, name string) error {
 	i := slices.IndexFunc(s.killable(), func(p *stack.Process) bool { return p.Name == name })
 	if i < 0 {
-		return fmt.Errorf("ops: no process %q", name)
+		return fmt.Errorf("ops: unknown process %q", name)
 	}
 	p := s.killable()[i]
 	s.note(action+"ed", name)
@@ -75,7 +75,7 @@ func (s *Server) configure(p *stack.Process) {
 		err = s.stack.Configure(ctx)
 	}
 	if err != nil {
-		s.log.Warn("the cache is not configured", "err", err)
+		s.log.Warn("failed to configure the cache", "err", err)
 	}
 }
 
@@ -86,7 +86,7 @@ func (s *Server) killable() []*stack.Process { return s.stack.All() }
 func (s *Server) region(action, number string) error {
 	n, err := strconv.Atoi(number)
 	if err != nil || s.stack.Regions() < 2 || n < 1 || n > s.stack.Regions() {
-		return fmt.Errorf("ops: no region %q among several", number)
+		return fmt.Errorf("ops: region %q is unknown or is the only region", number)
 	}
 	if action == "kill-region" {
 		s.note("killed", "region "+number)
@@ -104,7 +104,7 @@ func (s *Server) region(action, number string) error {
 			s.tell("bad", "region %d: %v", n, err)
 			return
 		}
-		s.tell("good", "region %d has the sessions of the other, and visitors again", n)
+		s.tell("good", "region %d has resynced its sessions and is serving visitors again", n)
 	})
 	return nil
 }
@@ -131,7 +131,7 @@ func (s *Server) roll(p *stack.Process) {
 
 func (s *Server) setPolicy(ctx context.Context, name string) error {
 	if !slices.Contains(policies, name) {
-		return fmt.Errorf("ops: no policy %q", name)
+		return fmt.Errorf("ops: unknown eviction policy %q", name)
 	}
 	var failed error
 	taken := false
@@ -152,7 +152,7 @@ func (s *Server) setVisitors(rate string) error {
 	const most = 500
 	n, err := strconv.ParseInt(rate, 10, 64)
 	if err != nil || n < 0 || n > most {
-		return fmt.Errorf("ops: %q visitors a second: 0 to %d", rate, most)
+		return fmt.Errorf("ops: invalid rate %q; use 0 to %d visitors per second", rate, most)
 	}
 	s.visitors.rate.Store(n)
 	return nil

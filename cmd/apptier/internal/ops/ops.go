@@ -92,7 +92,7 @@ func (s *Server) nodes() (list []node) {
 		if s.watches[n.addr] == nil {
 			w, err := s.stack.NewWatch(n.addr)
 			if err != nil { // only an address that is none
-				s.log.Error("a node is not watched", "addr", n.addr, "err", err)
+				s.log.Error("cannot monitor a cache node", "addr", n.addr, "err", err)
 				continue
 			}
 			s.watches[n.addr] = w
@@ -146,7 +146,7 @@ func (s *Server) useCache(ctx context.Context) {
 	c, err := s.stack.Dial(ctx, 1, access.Ops, client.WithLazyDial(), client.WithName("ops"),
 		client.WithTimeouts(300*time.Millisecond, time.Second))
 	if err != nil {
-		s.log.Error("the cache is not tried", "err", err)
+		s.log.Error("cannot start the cache write probe", "err", err)
 		return
 	}
 	defer c.Close()
@@ -175,7 +175,7 @@ func local(next http.Handler) http.Handler {
 		}
 		from, _, _ := net.SplitHostPort(r.RemoteAddr)
 		if host != "localhost" && !isLoopback(host) || !isLoopback(from) {
-			http.Error(w, "operations are for this machine only", http.StatusForbidden)
+			http.Error(w, "the operations page accepts only local connections", http.StatusForbidden)
 			return
 		}
 		w.Header().Set("Content-Security-Policy", "default-src 'self'; style-src 'self' 'unsafe-inline'; frame-ancestors 'none'")

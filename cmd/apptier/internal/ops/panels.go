@@ -141,11 +141,11 @@ func (s *Server) tiles(rates []rate) string {
 		failed = "bad"
 	}
 	return render("tiles", []tile{
-		{"Hit ratio", hits, "of the last 10 s", "cache"},
-		{"Pages", fmt.Sprintf("%.0f /s", mean(func(r rate) float64 { return r.pages })), "by all web servers", ""},
-		{"Cache reads", fmt.Sprintf("%.0f /s", reads), "answered or loaded", ""},
-		{"Database reads", fmt.Sprintf("%.1f /s", db), "as its driver counts them", "database"},
-		{"Errors seen", fmt.Sprint(last.front.Failed), fmt.Sprintf("pages 5xx; %d retried in time", last.front.Retried), failed},
+		{"Hit ratio", hits, "over the last 10 s", "cache"},
+		{"Pages", fmt.Sprintf("%.0f /s", mean(func(r rate) float64 { return r.pages })), "across all web servers", ""},
+		{"Cache reads", fmt.Sprintf("%.0f /s", reads), "hits and misses", ""},
+		{"Database reads", fmt.Sprintf("%.1f /s", db), "counted by the SQL driver", "database"},
+		{"Failed pages", fmt.Sprint(last.front.Failed), fmt.Sprintf("HTTP 5xx; %d requests retried", last.front.Retried), failed},
 	})
 }
 
@@ -169,8 +169,8 @@ func (s *Server) latency() string {
 		return bar{label, class, pretty(d), math.Min(100, 100*decades/6)}
 	}
 	return render("latency", []bar{
-		row("with the cache, median", "cache", hit50), row("99 of 100", "cache", hit99),
-		row("without, median", "database", miss50), row("99 of 100", "database", miss99),
+		row("cache, median", "cache", hit50), row("p99", "cache", hit99),
+		row("database, median", "database", miss50), row("p99", "database", miss99),
 		row("one database query", "other", query),
 	})
 }

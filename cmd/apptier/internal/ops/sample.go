@@ -156,11 +156,11 @@ func (s *Server) notice(now sample) {
 		switch old, known := was.nodes[name]; {
 		case s.growing && !old.Whole: // it begins
 		case old.Up && !n.Up:
-			s.tell("bad", "%s does not answer; it led %d partitions", name, old.Leads)
+			s.tell("bad", "%s is unreachable; it led %d partitions", name, old.Leads)
 		case known && !old.Up && n.Up:
 			s.tell("good", "%s is back", name)
 		case old.Up && n.Up && n.Leads-old.Leads >= 5:
-			s.tell("", "%s takes over %d partitions, and leads %d", name, n.Leads-old.Leads, n.Leads)
+			s.tell("", "%s took over %d partitions and now leads %d", name, n.Leads-old.Leads, n.Leads)
 		}
 	}
 	for name, f := range now.webs {
@@ -168,16 +168,16 @@ func (s *Server) notice(now sample) {
 		switch up, before := f.Name != "", old.Name != ""; {
 		case s.growing: // it restarts servers
 		case before && !up:
-			s.tell("bad", "%s does not answer", name)
+			s.tell("bad", "%s is unreachable", name)
 		case known && up && !before:
 			s.tell("good", "%s is back", name)
 		}
 	}
 	if now.probe.began {
-		s.tell("bad", "writes fail")
+		s.tell("bad", "writes are failing")
 	}
 	if now.probe.outage > 0 {
-		s.tell("good", "writes work again, %s after the first that failed", now.probe.outage.Round(10*time.Millisecond))
+		s.tell("good", "writes recovered %s after the first failure", now.probe.outage.Round(10*time.Millisecond))
 	}
 	for _, f := range now.front.Faults {
 		if f.Number > was.front.Failed && was.front.Requests > 0 {

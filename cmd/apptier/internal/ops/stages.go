@@ -107,7 +107,7 @@ func (s *Server) grow() {
 	s.growing = false
 	if err != nil {
 		s.trouble = err.Error()
-		s.tell("bad", "it was not added: %v", err)
+		s.tell("bad", "failed to add the stage: %v", err)
 		return
 	}
 	s.tell("good", "added after %s: %s", time.Since(began).Round(100*time.Millisecond), stack.Stages()[s.stack.Stage()-1].Name)

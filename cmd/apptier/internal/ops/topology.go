@@ -53,7 +53,7 @@ func (s *Server) tiers(last sample, region, regions int) (webs []box, below [][]
 	var workers, nodes, databases []box
 	for _, p := range s.stack.Workers() {
 		if p.Region == region {
-			workers = append(workers, plainBox(p, "makes pictures"))
+			workers = append(workers, plainBox(p, "processes images"))
 		}
 	}
 	for _, n := range s.nodes() {
@@ -77,7 +77,7 @@ func (s *Server) tiers(last sample, region, regions int) (webs []box, below [][]
 func postgresBox(p *stack.Process, primary string) box {
 	b := plainBox(p, "replica, for reads")
 	if b.Up && p.Name == primary {
-		b.State = "primary, for changes"
+		b.State = "primary, for writes"
 	}
 	b.Addr = "PostgreSQL"
 	return b
@@ -85,25 +85,25 @@ func postgresBox(p *stack.Process, primary string) box {
 
 func mirrored(m stack.Mirror, to int) string {
 	if m.Fault != "" {
-		return fmt.Sprintf("sessions do not reach region %d: %s", to, m.Fault)
+		return fmt.Sprintf("cannot mirror sessions to region %d: %s", to, m.Fault)
 	}
 	if m.ToSend == 0 {
-		return fmt.Sprintf("region %d has all its sessions", to)
+		return fmt.Sprintf("session mirror to region %d is up to date", to)
 	}
-	return fmt.Sprintf("region %d has its sessions but for the last %s", to, m.Lag.Round(time.Millisecond))
+	return fmt.Sprintf("session mirror to region %d lags by %s", to, m.Lag.Round(time.Millisecond))
 }
 
 // frontBox tells what the front is for at this stage.
 func (s *Server) frontBox(regions int) box {
 	last := s.samples[len(s.samples)-1]
-	b := box{Name: "front", Addr: s.stack.Front.Addr, State: "has the site's address", Class: "good"}
+	b := box{Name: "front", Addr: s.stack.Front.Addr, State: "forwards requests to the web server", Class: "good"}
 	switch webs := len(s.stack.Webs()); {
 	case regions > 1:
-		b.State = "shares visitors out to regions, and moves them when one fails"
+		b.State = "routes visitors to regions and handles failover"
 	case webs > 1:
-		b.State = "balances the load, and asks again elsewhere"
+		b.State = "balances load and retries failed requests"
 	}
-	b.Facts = []string{fmt.Sprintf("%d pages passed on", last.front.Requests)}
+	b.Facts = []string{fmt.Sprintf("%d requests forwarded", last.front.Requests)}
 	return b
 }
 
@@ -114,10 +114,10 @@ func (s *Server) databaseBox(regions int) *box {
 		return nil
 	}
 	if s.stack.External() {
-		b.Addr, b.State = "PostgreSQL", "not started here"
+		b.Addr, b.State = "PostgreSQL", "managed externally"
 	}
 	if regions > 1 {
-		b.State += ", which both regions share: the loss of a region does not take it along"
+		b.State += ", shared by both regions and unaffected by a region failure"
 	}
 	if n := len(s.samples); n > 1 {
 		var r rate
@@ -137,7 +137,7 @@ func cacheBox(n node, h stack.Health) box {
 		b.Buttons, b.Up = true, n.process.Running()
 	}
 	if b.Up && !h.Up {
-		b.State, b.Class = "does not answer", "warn"
+		b.State, b.Class = "unreachable", "warn"
 	}
 	return b
 }
@@ -168,7 +168,7 @@ func webBox(p *stack.Process, f web.Figures, healthy bool) box {
 	}
 	b.State, b.Class = "serving", "good"
 	if !healthy {
-		b.State, b.Class = "out of the rotation", "warn"
+		b.State, b.Class = "out of rotation", "warn"
 	}
 	b.Facts = []string{fmt.Sprintf("%d pages, %d failed", f.Requests, f.Failed), fmt.Sprintf("%.1f MB near cache", float64(f.Cache.NearBytes)/(1<<20))}
 	return b

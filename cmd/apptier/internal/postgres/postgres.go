@@ -31,7 +31,7 @@ import (
 )
 
 // ErrMissing: there is no PostgreSQL here that could be started.
-var ErrMissing = errors.New("postgres: there is none to start")
+var ErrMissing = errors.New("postgres: cannot start a local server")
 
 // Name is that of the database, and of its only user.
 const Name = "darkroom"
@@ -39,7 +39,7 @@ const Name = "darkroom"
 // Programs returns the directory of PostgreSQL's programs, the newest that is installed.
 func Programs() (string, error) {
 	if !supported {
-		return "", fmt.Errorf("%w: it is done on Linux only", ErrMissing)
+		return "", fmt.Errorf("%w: supported only on Linux", ErrMissing)
 	}
 	found, err := filepath.Glob("/usr/lib/postgresql/*/bin/postgres")
 	if err == nil && len(found) > 0 {
@@ -49,7 +49,7 @@ func Programs() (string, error) {
 	if p, err := exec.LookPath("postgres"); err == nil {
 		return filepath.Dir(p), nil
 	}
-	return "", fmt.Errorf("%w: install Debian's package postgresql", ErrMissing)
+	return "", fmt.Errorf("%w: install the Debian package postgresql", ErrMissing)
 }
 
 func version(path string) int {
@@ -176,7 +176,7 @@ func owner() (*syscall.Credential, error) {
 		gid, _ := strconv.ParseUint(u.Gid, 10, 32)
 		return &syscall.Credential{Uid: uint32(uid), Gid: uint32(gid)}, nil
 	}
-	return nil, errors.New("postgres: it does not run as root, and there is neither a user postgres nor nobody")
+	return nil, errors.New("postgres: cannot run as root, and the users postgres and nobody do not exist; run as another user")
 }
 
 // run runs one of PostgreSQL's programs to its end, and returns what it printed.

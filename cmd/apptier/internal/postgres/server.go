@@ -49,7 +49,7 @@ func (s *Server) Run(ctx context.Context) (err error) {
 		return fmt.Errorf("postgres: %w", err)
 	}
 	if _, err := s.run(ctx, "postgres", "--version"); errors.Is(err, fs.ErrPermission) {
-		return fmt.Errorf("postgres: its user may not enter %s: choose another directory: %w", s.dir(), err)
+		return fmt.Errorf("postgres: the server's user cannot access %s; choose another directory: %w", s.dir(), err)
 	}
 	leader, err := s.Group.leads(s.Name)
 	if err != nil {
@@ -73,7 +73,7 @@ func (s *Server) Run(ctx context.Context) (err error) {
 	defer stop()
 	wg.Go(func() {
 		if err := s.attend(beside, leader); err != nil && beside.Err() == nil {
-			s.Log.Error("the server runs, but nobody attends to it", "err", err)
+			s.Log.Error("PostgreSQL is running, but its supervisor failed", "err", err)
 		}
 	})
 	return s.wait(ctx, ended)
@@ -96,7 +96,7 @@ func (s *Server) attend(ctx context.Context, leader string) error {
 		if err := s.confirm(ctx, s.Name, ""); err != nil {
 			return err
 		}
-		s.Log.Info("there is no replica: commits wait for none")
+		s.Log.Info("no replica is connected; committing without replication")
 		if err := until(ctx, func() (bool, error) { return s.Group.others(s.Name) > 0, nil }); err != nil {
 			return err
 		}
@@ -121,7 +121,7 @@ func (s *Server) place() error {
 	entries, _ := os.ReadDir(s.dir())
 	for _, e := range entries {
 		if e.Name() != "data" && e.Name() != "leader" && !strings.HasPrefix(e.Name(), ".s.PGSQL.") {
-			return fmt.Errorf("%s has other files, such as %s: choose another directory", s.dir(), e.Name())
+			return fmt.Errorf("%s contains other files, such as %s; choose another directory", s.dir(), e.Name())
 		}
 	}
 	if err := os.MkdirAll(s.dir(), 0o700); err != nil || s.owner == nil {
@@ -172,7 +172,7 @@ func (s *Server) copy(ctx context.Context, leader string) error {
 		_, err := s.run(ctx, "pg_basebackup", "--pgdata", s.data(), "--host", s.Group.socket(leader), "--username", Name,
 			"--write-recovery-conf", "--checkpoint", "fast", "--no-sync")
 		if err != nil {
-			s.Log.Info("the leader could not be copied", "leader", leader, "err", err)
+			s.Log.Info("base backup from the primary failed", "leader", leader, "err", err)
 		}
 		return err == nil, nil
 	})
@@ -219,7 +219,7 @@ func (s *Server) zombie() string {
 func (s *Server) wait(ctx context.Context, ended chan error) error {
 	select {
 	case err := <-ended:
-		return fmt.Errorf("postgres: ended: %w", err)
+		return fmt.Errorf("postgres: exited: %w", err)
 	case <-ctx.Done():
 	}
 	bounded, cancel := context.WithTimeout(context.Background(), 10*time.Second)
@@ -239,7 +239,7 @@ func (s *Server) follow(ctx context.Context, leader string) error {
 	if err := s.absent(ctx, func() bool { return !s.Group.dials(leader) }); err != nil {
 		return err
 	}
-	s.Log.Warn("the leader is gone: the replica takes its place", "leader", leader)
+	s.Log.Warn("the primary is down; promoting the replica", "leader", leader)
 	if err := s.Group.take(s.Name); err != nil {
 		return err
 	}

@@ -26,7 +26,7 @@ import (
 )
 
 // ErrNone: the token is of no session.
-var ErrNone = errors.New("session: none")
+var ErrNone = errors.New("session: not found")
 
 // Session is one browser's.
 type Session struct {

@@ -59,7 +59,7 @@ func (s *Shop) flushViews(ctx context.Context) {
 		p.Do("ZINCRBY", s.board, n, id)
 	}
 	if _, err := p.Exec(ctx); err != nil {
-		s.log.Debug("views were not counted", "err", err)
+		s.log.Debug("failed to count views", "err", err)
 	}
 }
 
@@ -139,6 +139,6 @@ func (s *Shop) seedBoard(ctx context.Context) {
 		args = append(args, n, id)
 	}
 	if _, err := s.client.Do(client.Idempotent(ctx), args...); err != nil {
-		s.log.DebugContext(ctx, "the leaderboard was not begun", "err", err)
+		s.log.DebugContext(ctx, "failed to initialize the leaderboard", "err", err)
 	}
 }

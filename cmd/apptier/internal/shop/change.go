@@ -47,7 +47,7 @@ func (s *Shop) change(ctx context.Context, stain *database.Stain, commit func(co
 		return nil
 	}, stain.Tags...)
 	if errors.Is(err, client.ErrInvalidate) {
-		s.log.WarnContext(ctx, "committed; the outbox will tell the cache", "cache", stain.Cache, "key", stain.Key, "err", err)
+		s.log.WarnContext(ctx, "update committed; invalidation will be retried from the outbox", "cache", stain.Cache, "key", stain.Key, "err", err)
 		return nil
 	}
 	if err == nil && stain.ID != 0 {
@@ -64,7 +64,7 @@ func (s *Shop) CrashAfterCommit() {
 
 func (s *Shop) clean(ctx context.Context, id int64) {
 	if err := s.db.Cleaned(context.WithoutCancel(ctx), id); err != nil {
-		s.log.WarnContext(ctx, "a stain stays in the outbox", "err", err) // it is told once more
+		s.log.WarnContext(ctx, "failed to delete an outbox row; its invalidation will be repeated", "err", err) // it is told once more
 	}
 }
 
@@ -134,16 +134,16 @@ func (s *Shop) Run(ctx context.Context) {
 func (s *Shop) repair(ctx context.Context) {
 	stains, err := s.db.Outbox(ctx, repairAfter)
 	if err != nil {
-		s.log.Warn("the outbox cannot be read", "err", err)
+		s.log.Warn("failed to read the outbox", "err", err)
 		return
 	}
 	for _, st := range stains {
 		if err := s.tell(ctx, st); err != nil {
-			s.log.Warn("the cache was not told; the next round tries again", "cache", st.Cache, "key", st.Key, "err", err)
+			s.log.Warn("cache invalidation failed; will retry", "cache", st.Cache, "key", st.Key, "err", err)
 			return
 		}
 		s.clean(ctx, st.ID)
-		s.log.Info("repaired from the outbox", "cache", st.Cache, "key", st.Key)
+		s.log.Info("completed pending invalidations from the outbox", "cache", st.Cache, "key", st.Key)
 	}
 }
 

@@ -116,7 +116,7 @@ func (s *Shop) render(ctx context.Context, r rendition) ([]byte, error) {
 		return nil, err
 	}
 	if err := s.files.Put(ctx, r.file(), b); err != nil {
-		s.log.WarnContext(ctx, "a picture was made and not stored", "photo", r.photo.ID, "err", err)
+		s.log.WarnContext(ctx, "failed to store a rendered image", "photo", r.photo.ID, "err", err)
 	}
 	return b, nil
 }

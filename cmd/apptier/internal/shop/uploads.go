@@ -59,7 +59,7 @@ func (s *Shop) Upload(ctx context.Context, u database.Upload, e picture.Edit, b 
 		return nil
 	}
 	if _, err := s.uploads.Put(client.Idempotent(ctx), uploadJob{request.ID(ctx), u.ID}, client.JobID(u.ID)); err != nil { // two jobs of one ID have one effect
-		s.log.WarnContext(ctx, "the queue does not answer; the upload waits in the database", "upload", u.ID, "err", err)
+		s.log.WarnContext(ctx, "queue unavailable; the upload is saved and will be queued later", "upload", u.ID, "err", err)
 	}
 	return nil
 }
@@ -74,7 +74,7 @@ func (s *Shop) Progress(ctx context.Context, id string) (u database.Upload, wait
 	if s.HasWorkers(ctx) {
 		stats, err := s.uploads.Stats(ctx)
 		if err != nil {
-			s.log.DebugContext(ctx, "the queue's length is not known", "err", err)
+			s.log.DebugContext(ctx, "failed to read the queue length", "err", err)
 		}
 		return u, stats.Waiting, nil
 	}
@@ -106,13 +106,13 @@ func (s *Shop) publish(ctx context.Context, id string) error {
 		return err
 	}
 	if u.Photo != 0 || u.Failed != "" {
-		s.log.InfoContext(ctx, "the upload was done before", "upload", id, "photo", u.Photo)
+		s.log.InfoContext(ctx, "upload already processed", "upload", id, "photo", u.Photo)
 		return nil
 	}
 	img, err := s.develop(ctx, u)
 	if errors.Is(err, errPicture) {
-		s.log.WarnContext(ctx, "an upload cannot be read", "upload", id, "err", err)
-		return s.db.FailUpload(ctx, id, "The picture could not be read. Is the file whole?")
+		s.log.WarnContext(ctx, "failed to read an upload", "upload", id, "err", err)
+		return s.db.FailUpload(ctx, id, "The picture could not be read. The file may be incomplete.")
 	}
 	if err != nil {
 		return err
@@ -145,7 +145,7 @@ func (s *Shop) list(ctx context.Context, u database.Upload, width, height int) e
 		return err
 	})
 	if first {
-		s.log.InfoContext(ctx, "an upload is published", "upload", u.ID, "photo", u.Photo)
+		s.log.InfoContext(ctx, "upload published", "upload", u.ID, "photo", u.Photo)
 	}
 	return err
 }

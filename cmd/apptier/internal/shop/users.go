@@ -35,7 +35,7 @@ func (s *Shop) flushUsers(ctx context.Context) {
 	p.Do(args...)
 	p.Do("PEXPIRE", key, usersKept.Milliseconds())
 	if _, err := p.Exec(client.Idempotent(ctx)); err != nil {
-		s.log.Debug("users were not counted", "err", err)
+		s.log.Debug("failed to count active users", "err", err)
 	}
 }
 

@@ -75,7 +75,7 @@ func (s *Shop) do(ctx context.Context, queue, id string, run func(context.Contex
 	began := time.Now()
 	err := run(ctx)
 	if err != nil {
-		s.log.WarnContext(ctx, "a job has failed", "queue", queue, "err", err)
+		s.log.WarnContext(ctx, "job failed", "queue", queue, "err", err)
 	}
 	if s.JobDone != nil {
 		s.JobDone(queue, time.Since(began), err)
@@ -95,14 +95,14 @@ func (s *Shop) makeRendition(ctx context.Context, j renditionJob) error {
 	if _, err := s.render(ctx, r); err != nil {
 		return err
 	}
-	s.log.InfoContext(ctx, "made a picture", "photo", p.ID, "size", r.size)
+	s.log.InfoContext(ctx, "image rendered", "photo", p.ID, "size", r.size)
 	return nil
 }
 
 func (s *Shop) keepAlive(ctx context.Context) {
 	each(ctx, aliveEvery, func() {
 		if err := s.client.Set(client.Idempotent(ctx), s.workers, []byte("alive"), aliveFor); err != nil && ctx.Err() == nil {
-			s.log.Warn("the cache was not told that a worker lives", "err", err)
+			s.log.Warn("failed to send the worker heartbeat", "err", err)
 		}
 	})
 }
@@ -130,7 +130,7 @@ const (
 func (s *Shop) keepSwept(ctx context.Context) {
 	each(ctx, sweepEvery, func() {
 		if err := s.sweep(ctx, sweepAfter); err != nil && ctx.Err() == nil {
-			s.log.Warn("uploads without a job were not looked for", "err", err)
+			s.log.Warn("failed to check for unqueued uploads", "err", err)
 		}
 	})
 }
@@ -154,7 +154,7 @@ func (s *Shop) sweep(ctx context.Context, age time.Duration) error {
 		if _, err := s.uploads.Put(ctx, uploadJob{Upload: id}, client.JobID(id)); err != nil {
 			return err
 		}
-		s.log.Info("an upload had no job", "upload", id)
+		s.log.Info("queued an upload that had no job", "upload", id)
 	}
 	return nil
 }
@@ -163,8 +163,7 @@ func (s *Shop) sweep(ctx context.Context, age time.Duration) error {
 func (s *Shop) giveUp(ctx context.Context) error {
 	for d, err := range s.uploads.Dead(ctx) {
 		if err == nil {
-			err = s.db.FailUpload(ctx, d.Value.Upload, "The picture could not be processed. We have looked at it "+
-				"several times.")
+			err = s.db.FailUpload(ctx, d.Value.Upload, "The picture could not be processed after several attempts.")
 		}
 		if err == nil {
 			err = s.uploads.Discard(ctx, d)

@@ -74,7 +74,7 @@ func (s *Stack) waitServers(ctx context.Context, so func() bool) error {
 		return ended != nil || so()
 	})
 	if ended != nil {
-		return fmt.Errorf("stack: %s ended; it said:\n%s", ended.Name, ended.LogTail())
+		return fmt.Errorf("stack: %s exited with this output:\n%s", ended.Name, ended.LogTail())
 	}
 	return err
 }

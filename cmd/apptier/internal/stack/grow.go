@@ -123,7 +123,7 @@ func (s *Stack) keepSessions(ctx context.Context, region int) error {
 		return err
 	}
 	defer w.Close()
-	return until(ctx, "sessions are kept from eviction", func() bool {
+	return until(ctx, "sessions are protected from eviction", func() bool {
 		_, err = w.Do(ctx, "PREFIX", "SET", sessions, "POLICY", "noeviction", "QUOTA", "10%")
 		return err == nil
 	})

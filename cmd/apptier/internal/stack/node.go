@@ -92,7 +92,7 @@ func (w *Watch) Unsettled(ctx context.Context, nodes int) string {
 	if s.Partitions > 0 && s.Led == s.Partitions && whole == s.Partitions && len(s.Moves) == 0 && ready >= nodes {
 		return ""
 	}
-	return fmt.Sprintf("of %d partitions %d are led and %d healthy, %d move; %d of %d nodes are ready and lead their share: %+v",
+	return fmt.Sprintf("%d partitions: %d with a leader, %d healthy, %d moving; %d of %d nodes are ready and balanced: %+v",
 		s.Partitions, s.Led, s.Healthy, len(s.Moves), ready, nodes, s.Nodes)
 }
 
@@ -124,7 +124,7 @@ func (s *Stack) settle(ctx context.Context, nodes []*Process) error {
 		watches = append(watches, w)
 	}
 	calm, last := 0, ""
-	err := until(ctx, "the cache is whole", func() bool {
+	err := until(ctx, "the cache is healthy", func() bool {
 		calm++
 		for i, w := range watches {
 			said := w.unwhole(ctx, len(watches))
@@ -139,7 +139,7 @@ func (s *Stack) settle(ctx context.Context, nodes []*Process) error {
 		return calm >= moments
 	})
 	if err != nil {
-		return fmt.Errorf("%w; at last %s", err, last)
+		return fmt.Errorf("%w; last status: %s", err, last)
 	}
 	return nil
 }

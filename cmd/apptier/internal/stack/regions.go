@@ -82,8 +82,8 @@ func (s *Stack) Configure(ctx context.Context) error {
 		}
 	}
 	const moments = 5 // a mirror that has just begun does not know yet what it has to send
-	calm, last := 0, errors.New("it has not answered")
-	err := until(ctx, "the regions have each other's sessions", func() bool {
+	calm, last := 0, errors.New("no response yet")
+	err := until(ctx, "sessions are mirrored between the regions", func() bool {
 		calm++
 		for from := 1; from <= regions; from++ {
 			var m Mirror
@@ -95,7 +95,7 @@ func (s *Stack) Configure(ctx context.Context) error {
 		return calm >= moments
 	})
 	if err != nil {
-		return fmt.Errorf("%w; at last: %w", err, last)
+		return fmt.Errorf("%w; last error: %w", err, last)
 	}
 	return nil
 }
@@ -114,7 +114,7 @@ func (s *Stack) addMirror(ctx context.Context, from int) error {
 	if err != nil {
 		return err
 	}
-	return until(ctx, fmt.Sprintf("region %d copies sessions to region %d", from, to), func() bool {
+	return until(ctx, fmt.Sprintf("region %d mirrors sessions to region %d", from, to), func() bool {
 		if _, err := w.Mirror(ctx, to); err == nil {
 			return true
 		}

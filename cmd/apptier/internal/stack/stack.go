@@ -203,7 +203,7 @@ func (s *Stack) Cache(region int) string {
 }
 
 // errClosed: the stack ends while something is to be started.
-var errClosed = errors.New("stack: it is closed")
+var errClosed = errors.New("stack: already closed")
 
 // Start adds a process, and waits until it is ready.
 func (s *Stack) Start(ctx context.Context, spec Spec) (*Process, error) {
@@ -217,10 +217,10 @@ func (s *Stack) Start(ctx context.Context, spec Spec) (*Process, error) {
 		return ready || !p.Running()
 	})
 	if err == nil && !ready {
-		err = fmt.Errorf("stack: %s has ended", p.Name)
+		err = fmt.Errorf("stack: %s has exited", p.Name)
 	}
 	if err != nil {
-		return p, fmt.Errorf("%w; it said:\n%s", err, p.LogTail())
+		return p, fmt.Errorf("%w; process output:\n%s", err, p.LogTail())
 	}
 	return p, nil
 }

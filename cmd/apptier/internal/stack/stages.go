@@ -21,17 +21,17 @@ type Stage struct {
 func Stages() []Stage {
 	return []Stage{
 		{Name: "One server", webs: 1, regions: 1,
-			Adds: "One web server and its database. Every page is made of queries."},
+			Adds: "One web server and its database. Every page queries the database."},
 		{Name: "A cache", nodes: 1, webs: 1, regions: 1,
-			Adds: "A cache keeps what the database has answered: most pages ask no query."},
+			Adds: "A cache stores query results, so most pages need no database query."},
 		{Name: "Two web servers", nodes: 1, webs: 2, regions: 1,
-			Adds: "A second web server, and the front balances the load. Restart or kill one of the two: the other answers."},
+			Adds: "The load balancer spreads requests over two web servers. Kill or restart one, and the other takes over."},
 		{Name: "Three cache nodes", nodes: 3, webs: 2, regions: 1, own: true,
-			Adds: "Two more cache nodes. Each value is on all three: kill one, and nobody is signed out."},
+			Adds: "Every value is replicated to three cache nodes. Kill one, and users stay signed in."},
 		{Name: "Workers", nodes: 3, webs: 2, workers: 2, regions: 1,
-			Adds: "Two workers make the pictures of what is uploaded, from a queue in the cache. No visitor waits for that."},
+			Adds: "Two workers process uploads from a queue in the cache, so visitors do not wait for image processing."},
 		{Name: "A second region", nodes: 3, webs: 2, workers: 2, regions: 2, own: true,
-			Adds: "The same once more, in a second region. Sessions are mirrored between the two: kill one region, and its visitors go on in the other."},
+			Adds: "A second region runs a copy of the site, with mirrored sessions. Kill one region, and its visitors move to the other."},
 	}
 }
 
@@ -60,7 +60,7 @@ func (s *Stack) Next() int {
 func (s *Stack) Grow(ctx context.Context) error {
 	next := s.Next()
 	if next == 0 {
-		return fmt.Errorf("stack: there is no stage behind %d", s.Stage())
+		return fmt.Errorf("stack: stage %d is the last stage", s.Stage())
 	}
 	return s.reach(ctx, next)
 }
@@ -68,11 +68,11 @@ func (s *Stack) Grow(ctx context.Context) error {
 // reach starts what a stage has and does not run yet.
 func (s *Stack) reach(ctx context.Context, number int) error {
 	if number < 1 || number > len(Stages()) {
-		return fmt.Errorf("stack: there is no stage %d: 1 to %d", number, len(Stages()))
+		return fmt.Errorf("stack: invalid stage %d; use 1 to %d", number, len(Stages()))
 	}
 	want, old := Stages()[number-1], s.Webs()
 	if want.regions > 1 && s.options.Cache != "" {
-		return errors.New("stack: two regions need two caches: leave out the one from outside")
+		return errors.New("stack: two regions cannot share an external cache; omit --cache")
 	}
 	s.mu.Lock()
 	firstCache := !s.cached && want.nodes > 0

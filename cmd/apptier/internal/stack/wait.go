@@ -61,7 +61,7 @@ func (s *Stack) waitReached(ctx context.Context) error {
 func (s *Stack) waitHTTP(ctx context.Context, p *Process, path string) error {
 	c := &http.Client{Timeout: 2 * time.Second}
 	defer c.CloseIdleConnections()
-	err := until(ctx, p.Name+" answers", func() bool {
+	err := until(ctx, p.Name+" responds", func() bool {
 		resp, err := c.Get("http://" + p.Addr + path)
 		if err != nil {
 			return false
@@ -70,7 +70,7 @@ func (s *Stack) waitHTTP(ctx context.Context, p *Process, path string) error {
 		return resp.StatusCode == http.StatusOK
 	})
 	if err != nil {
-		return fmt.Errorf("%w; it said:\n%s", err, p.LogTail())
+		return fmt.Errorf("%w; process output:\n%s", err, p.LogTail())
 	}
 	return nil
 }
@@ -79,7 +79,7 @@ func (s *Stack) waitHTTP(ctx context.Context, p *Process, path string) error {
 func (s *Stack) waitFront(ctx context.Context, webs ...*Process) error {
 	c := &http.Client{Timeout: 2 * time.Second}
 	defer c.CloseIdleConnections()
-	return until(ctx, "the front has seen the web servers", func() bool {
+	return until(ctx, "the load balancer has detected the web servers", func() bool {
 		resp, err := c.Get(s.URL() + "/internal/front")
 		if err != nil {
 			return false

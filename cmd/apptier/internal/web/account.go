@@ -15,7 +15,7 @@ import (
 
 var (
 	errSignIn  = errors.New("web: sign in first")
-	errBadForm = errors.New("Please fill in the form as it is meant.") //nolint:staticcheck // it is shown to people
+	errBadForm = errors.New("Some fields are missing or invalid. Please check the form.") //nolint:staticcheck // it is shown to people
 )
 
 const cookieName = "darkroom"
@@ -74,7 +74,7 @@ func (s *Server) login(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	if err != nil || !session.CheckPassword(a.Password, r.FormValue("password")) {
-		return s.loginForm(w, r, http.StatusForbidden, "No account has this name and password.")
+		return s.loginForm(w, r, http.StatusForbidden, "Incorrect name or password.")
 	}
 	t, err := s.Sessions.Begin(r.Context(), session.Session{User: a.ID, Handle: a.Handle, Hue: a.Hue, Generation: a.Generation}, token(r))
 	if err != nil {

@@ -42,7 +42,7 @@ func (s *Server) upload(w http.ResponseWriter, r *http.Request) error {
 	}
 	if !s.Shop.MayUpload(r.Context(), who.User) {
 		w.Header().Set("Retry-After", "60")
-		return s.uploadForm(w, r, http.StatusTooManyRequests, uploadForm{Wrong: fmt.Sprintf("These were %d pictures in a minute. Please wait a little.", shop.UploadsAMinute)})
+		return s.uploadForm(w, r, http.StatusTooManyRequests, uploadForm{Wrong: fmt.Sprintf("You can upload %d pictures per minute. Please wait and try again.", shop.UploadsAMinute)})
 	}
 	b, err := pictureOf(w, r)
 	f := uploadForm{Title: field(r, "title"), Place: field(r, "place"), Price: field(r, "price")}
@@ -61,7 +61,7 @@ func (s *Server) upload(w http.ResponseWriter, r *http.Request) error {
 		return errBadForm
 	}
 	if wrong != nil || price < 1 || price > 9999 || f.Title == "" || f.Place == "" {
-		f.Wrong = "A photo has a title, a place, and a price from 1 to 9999 euros."
+		f.Wrong = "Please enter a title, a place, and a price from 1 to 9999 euros."
 		return s.uploadForm(w, r, http.StatusBadRequest, f)
 	}
 	u := database.Upload{ID: uploadID(who.User, request), Artist: who.User, Title: f.Title, Place: f.Place, Price: 100 * int64(price)}
@@ -105,7 +105,7 @@ func wrongPicture(err error) string {
 	case errors.Is(err, picture.ErrPixels):
 		return fmt.Sprintf("The picture has more than %d megapixels.", picture.MostPixels/1_000_000)
 	case errors.Is(err, picture.ErrSmall):
-		return fmt.Sprintf("The picture is too small: it needs %d pixels each way.", picture.LeastSide)
+		return fmt.Sprintf("The picture must be at least %d pixels wide and high.", picture.LeastSide)
 	case errors.Is(err, picture.ErrFormat):
 		return "This is neither a JPEG nor a PNG picture."
 	}

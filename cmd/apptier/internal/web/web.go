@@ -139,7 +139,7 @@ func (s *Server) fail(w http.ResponseWriter, r *http.Request, err error) {
 	status, text := http.StatusInternalServerError, "Something went wrong on our side."
 	switch {
 	case errors.Is(err, shop.ErrNotFound):
-		status, text = http.StatusNotFound, "There is no such page in the album."
+		status, text = http.StatusNotFound, "Page not found."
 	case errors.Is(err, errSignIn):
 		http.Redirect(w, r, "/login?next="+urlQuery(pageOf(r)), http.StatusSeeOther)
 		return
@@ -151,12 +151,12 @@ func (s *Server) fail(w http.ResponseWriter, r *http.Request, err error) {
 		return // nobody waits
 	case client.IsDown(err), errors.Is(err, client.ErrOverloaded), errors.Is(err, context.DeadlineExceeded),
 		errors.Is(err, client.ErrLoader) && !errors.Is(err, client.ErrLoaderPanic): // the cache or the database is away, or slow
-		status, text = http.StatusServiceUnavailable, "We are short of breath. Please try again in a moment."
+		status, text = http.StatusServiceUnavailable, "The site is temporarily unavailable. Please try again in a moment."
 		w.Header().Set("Retry-After", "1")
 	}
 	if status >= 500 {
 		s.failed.Add(1)
-		text += " This was request " + request.ID(r.Context()) + "."
+		text += " Request ID: " + request.ID(r.Context()) + "."
 		s.Log.ErrorContext(r.Context(), "request failed", "path", r.URL.Path, "status", status, "err", err)
 	}
 	s.render(w, r, status, "message", view{Title: http.StatusText(status), Data: text}) //nolint:errcheck // its reader is gone

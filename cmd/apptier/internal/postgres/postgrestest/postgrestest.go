@@ -52,7 +52,7 @@ func Start(t *testing.T) postgres.Group {
 	defer done()
 	for !g.Ready(up, 2) {
 		if up.Err() != nil {
-			t.Fatal("PostgreSQL did not come up")
+			t.Fatal("PostgreSQL did not start")
 		}
 		time.Sleep(50 * time.Millisecond)
 	}
