@@ -28,6 +28,7 @@ func (l *Log) Apply(p int, index, term uint64, raw []byte) {
 		panic(fmt.Errorf("partition %d, entry %d: %w", p, index, err)) // of a version that this program must not join
 	}
 	e.index, e.term = index, term
+	l.collectBeforeApply(raw)
 	pr, err := pt.commit(&e)
 	if err != nil {
 		pt.breakDown(errors.Join(errOvertaken, err))
