@@ -8,7 +8,7 @@
 //
 // A block without a word there is a drawing, and has no command lines.
 //
-// README begins with nothing; on every other page a node of a cluster runs already. Each line
+// The README and the tutorial start their own nodes; other pages get a one-node cluster. Each line
 // is repeated until it succeeds, as a reader would wait for a cluster to form. Ports are
 // replaced by free ones, and "go test" and "make" are checked, not run.
 //

@@ -130,7 +130,8 @@ func TestCommandLinesOfTheDocumentsWork(t *testing.T) {
 	for page, list := range pages(t, dir) {
 		t.Run(page, func(t *testing.T) {
 			s := open(t, dir)
-			if page != "README.md" && slices.ContainsFunc(list, func(b block) bool { return b.reason == "" }) {
+			startsOwnNodes := page == "README.md" || page == "docs/tutorial.md"
+			if !startsOwnNodes && slices.ContainsFunc(list, func(b block) bool { return b.reason == "" }) {
 				s.run("cached --cluster-enabled yes &", nil)
 			}
 			for _, b := range list {

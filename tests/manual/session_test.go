@@ -34,6 +34,7 @@ type session struct {
 	bin   string
 	ports map[string]string // as documents say them -> free ones
 	jobs  []*job
+	token string // the latest lease token in a reply; it replaces the one that the page shows
 }
 
 type job struct {
@@ -133,7 +134,7 @@ type command struct {
 // run does what a line says, until it succeeds and answers what is wanted.
 func (s *session) run(line string, want []string) {
 	s.t.Helper()
-	w := words(line)
+	w := words(leaseToken.ReplaceAllLiteralString(line, s.token))
 	if w[0] == "kill" {
 		s.kill(w[1:])
 		return
@@ -156,6 +157,9 @@ func (s *session) run(line string, want []string) {
 	for end := time.Now().Add(patience); ; time.Sleep(100 * time.Millisecond) {
 		got, err := output(c.dir, c.name, c.args...)
 		if (err == nil || isFinding(c, err)) && answers(got, want) {
+			if token := leaseToken.FindString(got); token != "" {
+				s.token = token
+			}
 			return
 		}
 		if time.Now().After(end) {
@@ -201,13 +205,16 @@ func (s *session) command(w []string) (command, error) {
 		case !slices.Contains(w, "--addr") && s.asksNode(w[1:]):
 			c.args = append(c.args, "--addr", first)
 		}
-	case "redis-cli":
+	case "redis-cli", "redis-benchmark":
 		if _, err := exec.LookPath(c.name); err != nil {
-			s.t.Logf("not run without redis-cli: %s", w)
+			s.t.Logf("not run without %s: %s", c.name, w)
 			return c, errChecked
 		}
 		if c.args = w[1:]; !slices.Contains(w, "-p") {
 			c.args = append([]string{"-p", s.ports["6379"]}, c.args...)
+		}
+		if c.name == "redis-cli" {
+			c.args = append([]string{"--no-raw"}, c.args...) // format replies as on a terminal
 		}
 	case "go":
 		if w[1] != "run" { // the program is built already
@@ -280,6 +287,7 @@ func (s *session) await(j *job) {
 func (s *session) kill(args []string) {
 	s.t.Helper()
 	signal := syscall.SIGTERM
+	var signalled []*job
 	for _, a := range args {
 		if a == "-9" {
 			signal = syscall.SIGKILL
@@ -289,7 +297,15 @@ func (s *session) kill(args []string) {
 		if err != nil || n < 1 || n > len(s.jobs) {
 			s.t.Fatalf("kill %s: no such job", a)
 		}
-		s.jobs[n-1].end(signal)
+		s.jobs[n-1].cmd.Process.Signal(signal) //nolint:errcheck // it may have exited already
+		signalled = append(signalled, s.jobs[n-1])
+	}
+	for _, j := range signalled {
+		<-j.done
+	}
+	// A shell reuses the numbers of finished jobs at the end of its job table.
+	for len(s.jobs) > 0 && slices.Contains(signalled, s.jobs[len(s.jobs)-1]) {
+		s.jobs = s.jobs[:len(s.jobs)-1]
 	}
 }
 
@@ -298,8 +314,11 @@ func (j *job) end(with syscall.Signal) {
 	<-j.done
 }
 
+// leaseToken matches a token that LEASE returns.
+var leaseToken = regexp.MustCompile(`\b[0-9a-f]{8,}-[0-9a-f]+\b`)
+
 // variable is what differs from run to run: ids of nodes and clusters, amounts of memory.
-var variable = regexp.MustCompile(`\bn?[0-9a-f]{8,}\b|[0-9.]+ [KMG]?B\b|127\.0\.0\.1:[0-9]+| +`)
+var variable = regexp.MustCompile(leaseToken.String() + `|\bn?[0-9a-f]{8,}\b|[0-9.]+ [KMG]?B\b|127\.0\.0\.1:[0-9]+| +`)
 
 // answers tells whether each wanted line was printed, in this order; "..." stands for any.
 func answers(got string, want []string) bool {
@@ -309,7 +328,7 @@ func answers(got string, want []string) bool {
 		if w == "..." {
 			continue
 		}
-		i := slices.IndexFunc(rest, func(line string) bool { return plain(line) == plain(strings.Trim(w, `"`)) })
+		i := slices.IndexFunc(rest, func(line string) bool { return plain(line) == plain(w) })
 		if i < 0 {
 			return false
 		}
@@ -339,6 +358,7 @@ func check(root, line string) error {
 			return fmt.Errorf("%s", r)
 		}
 	case name == "cached", name == "redis-cli", name == "kill", name == "curl", name == "export", name == "umask", name == "openssl": // flags and subcommands are checked with all names
+	case name == "redis-benchmark", name == "sleep", name == "wait", name == "rm":
 	case name == "make":
 		if out, err := output(root, "make", append([]string{"-n"}, w[1:]...)...); err != nil {
 			return fmt.Errorf("%w: %s", err, out)
