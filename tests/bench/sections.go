@@ -23,7 +23,7 @@ Throughput differences below 15 % are within the noise. A cell such as "120 vs 1
 CPU time is the user and system time of all server threads, read from ` + "`/proc/PID/task/*/schedstat`" + `.
 `
 
-const pageCommands = "\n## Running the benchmarks\n\n```sh" + `
+const pageCommands = "\n## Running the benchmarks\n\n```sh not-run=long" + `
 make peers                            # install Redis, Valkey and memcached
 make bench                            # all chapters: about three hours, as root
 go run ./tests/bench -only headline   # one chapter; the others keep their results
