@@ -14,26 +14,26 @@ func memoryCommands() []local {
 	return []local{
 		{Command: command.Command{
 			Name: "MEMORY", Group: "server", Since: "4.0.0", Complexity: "Depends on subcommand.",
-			Summary: "Tells where the memory is.",
+			Summary: "Reports memory usage.",
 		}, sub: []local{
 			{Command: command.Command{
 				Name: "DOCTOR", Group: "server", Since: "4.0.0", Complexity: "O(1)",
-				Summary: "Says what is wrong with the use of memory, if anything is.",
+				Summary: "Diagnoses problems with memory usage.",
 				Tips:    []string{varies, allShards, special},
 			}, run: (*session).memoryDoctor},
 			{Command: command.Command{
 				Name: "MALLOC-STATS", Group: "server", Since: "4.0.0", Complexity: "O(1)",
-				Summary: "Returns the figures of the pages that values lie in.",
+				Summary: "Returns statistics for the pages that store values.",
 				Tips:    []string{varies, allShards, special},
 			}, run: (*session).memoryPages},
 			{Command: command.Command{
 				Name: "PURGE", Group: "server", Since: "4.0.0", Complexity: "O(1)",
-				Summary: "Gives free memory back to the system.",
+				Summary: "Releases free memory to the operating system.",
 				Flags:   command.Unbounded, Tips: []string{allShards, allSucceeded},
 			}, run: (*session).memoryPurge},
 			{Command: command.Command{
 				Name: "STATS", Group: "server", Since: "4.0.0", Complexity: "O(1)",
-				Summary: "Returns the use of memory part by part.",
+				Summary: "Returns memory usage by component.",
 				Tips:    []string{varies, allShards, special},
 			}, run: (*session).memoryStats},
 		}},

@@ -20,28 +20,28 @@ func multiCommands() []local {
 	return []local{
 		{Command: command.Command{
 			Name: "DISCARD", Group: "transactions", Since: "2.0.0", Complexity: "O(1)",
-			Summary: "Drops the queued commands and forgets the watched keys.",
+			Summary: "Cancels the transaction and stops watching all keys.",
 			Flags:   clientFlags | command.Fast | command.AllowBusy,
 		}, run: (*session).discard, atOnce: true},
 		{Command: command.Command{
 			Name: "EXEC", Group: "transactions", Since: "1.2.0", Complexity: "Depends on commands in the transaction",
-			Summary: "Runs the queued commands at one instant.",
+			Summary: "Runs the queued commands atomically.",
 			Flags:   clientFlags | command.SkipSlowlog,
 		}, run: (*session).exec, atOnce: true, exec: true},
 		{Command: command.Command{
 			Name: "MULTI", Group: "transactions", Since: "1.2.0", Complexity: "O(1)",
-			Summary: "Queues the commands that follow until EXEC.",
+			Summary: "Begins a transaction by queueing the following commands until EXEC.",
 			Flags:   clientFlags | command.Fast | command.AllowBusy,
 		}, run: (*session).multi, atOnce: true},
 		{Command: command.Command{
 			Name: "UNWATCH", Group: "transactions", Since: "2.2.0", Complexity: "O(1)",
-			Summary: "Forgets all keys that WATCH named.",
+			Summary: "Stops watching all keys.",
 			Flags:   clientFlags | command.Fast | command.AllowBusy,
 		}, run: (*session).unwatch},
 		{Command: command.Command{
 			Name: "WATCH", Group: "transactions", Since: "2.2.0", Complexity: "O(1) for every key.",
 			Syntax:  "key [key ...]",
-			Summary: "Has EXEC do nothing if one of the keys is changed before it.",
+			Summary: "Makes the next EXEC abort if any of the given keys changes first.",
 			Flags:   clientFlags | command.Fast | command.AllowBusy,
 			Keys:    []command.KeySpec{{Flags: command.RO, Index: 1, Last: -1, Step: 1}},
 		}, run: (*session).watch, atOnce: true},

@@ -73,7 +73,7 @@ func shutdownCommands() []local {
 	return []local{{Command: command.Command{
 		Name: "SHUTDOWN", Group: "server", Since: "1.0.0", Complexity: "O(1)",
 		Syntax:  "[NOSAVE | SAVE] [NOW] [FORCE] [ABORT]",
-		Summary: "Ends the node.",
+		Summary: "Stops the node.",
 		Flags:   command.Admin | command.NoScript | command.Loading | command.Stale | command.NoMulti | command.AllowBusy,
 	}, run: (*session).shutDown, early: true}}
 }

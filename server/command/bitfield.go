@@ -8,7 +8,7 @@ var bitfieldCommands = []Command{
 		Syntax: "key [operation: GET encoding offset" +
 			" | [OVERFLOW <overflow-block: WRAP | SAT | FAIL>]" +
 			" <write-operation: SET encoding offset value:integer | INCRBY encoding offset increment> ...]",
-		Summary: "Reads, writes and counts in integers of any width inside a string.",
+		Summary: "Reads, sets and increments integer bit fields in a string.",
 		Flags:   Write | DenyOOM, Growth: bitfieldGrowth, Run: bitfield,
 		Keys: []KeySpec{{
 			Flags: RW | Access | Update | VariableFlags, Use: useOfBitfield, Index: 1, Step: 1,
@@ -18,7 +18,7 @@ var bitfieldCommands = []Command{
 	{
 		Name: "BITFIELD_RO", Group: "bitmap", Since: "6.0.0", Complexity: "O(1) for each operation",
 		Syntax:  "key [GET encoding offset [GET encoding offset ...]]",
-		Summary: "Reads integers of any width inside a string.",
+		Summary: "Reads integer bit fields in a string.",
 		Flags:   Read | Fast, Keys: key(RO | Access), Run: bitfieldRO,
 	},
 }

@@ -10,24 +10,24 @@ var jsonCommands = []Command{
 	{
 		Name: "JSON.SET", Group: "json", Since: "8.0.0", Complexity: "O(M+N) with M the length of the value and N that of what it replaces",
 		Syntax:  "key path value [condition: NX | XX] [FPHA type]",
-		Summary: "Sets the JSON value at a path of a document, or makes the document.",
+		Summary: "Sets the JSON value at a path, or creates a document.",
 		Flags:   Write | DenyOOM, Keys: key(RW | Update), Growth: jsonGrowth, Run: jsonSet, Recent: since(Release3),
 		Notes: []string{
-			"Replies null if the condition does not hold, or if there is nothing that the new value could be part of. A time to live stays.",
-			"FPHA tells Redis how to keep numbers; here they always keep 64 bits.",
+			"Returns null if the condition is not met or the path's parent does not exist. The key keeps its time to live.",
+			"FPHA is accepted but ignored, because cached always stores numbers with 64 bits.",
 		},
 	},
 	{
 		Name: "JSON.MSET", Group: "json", Since: "8.0.0", Complexity: "O(K*(M+N)) with K documents",
 		Syntax:  "key path value [key path value ...]",
-		Summary: "Sets JSON values in several documents at once.",
+		Summary: "Sets JSON values in several documents.",
 		Flags:   Write | DenyOOM, Growth: jsonMSetGrowth, Run: jsonMSet, Recent: since(Release3),
 		Keys: []KeySpec{{Flags: RW | Update, Index: 1, Last: -1, Step: 3}},
 	},
 	{
 		Name: "JSON.MERGE", Group: "json", Since: "8.0.0", Complexity: "O(M+N) with M the length of the value and N that of what it changes",
 		Syntax:  "key path value",
-		Summary: "Merges a JSON value into those at a path: null deletes a field.",
+		Summary: "Merges a JSON value into the values at a path; a null value deletes a field.",
 		Flags:   Write | DenyOOM, Keys: key(RW | Update), Growth: jsonGrowth, Run: jsonMerge, Recent: since(Release3),
 	},
 	{
@@ -35,7 +35,7 @@ var jsonCommands = []Command{
 		Syntax:  "key [INDENT indent] [NEWLINE newline] [SPACE space] [path ...]",
 		Summary: "Returns the JSON values at one or more paths as text.",
 		Flags:   Read, Keys: key(RO | Access), Run: jsonGet, Recent: since(Release3),
-		Notes: []string{"A path that begins with $ finds any number of values and replies an array; any other replies the first value."},
+		Notes: []string{"A path that starts with $ returns an array of all matches. Any other path returns the first match."},
 	},
 	{
 		Name: "JSON.MGET", Group: "json", Since: "8.0.0", Complexity: "O(K*N) with K documents and N the length of a reply",
@@ -47,13 +47,13 @@ var jsonCommands = []Command{
 	{
 		Name: "JSON.DEL", Group: "json", Since: "8.0.0", Complexity: "O(N) with N the length of the document",
 		Syntax:  "key [path]",
-		Summary: "Deletes the JSON values at a path, or the document.",
+		Summary: "Deletes the JSON values at a path, or the whole document.",
 		Flags:   Write, Keys: key(RW | Delete), Run: jsonDel, Recent: since(Release3),
 	},
 	{
 		Name: "JSON.FORGET", Group: "json", Since: "8.0.0", Complexity: "O(N) with N the length of the document",
 		Syntax:  "key [path]",
-		Summary: "Deletes the JSON values at a path, or the document, by an older name.",
+		Summary: "Deletes the JSON values at a path, or the whole document (legacy alias).",
 		Flags:   Write, Keys: key(RW | Delete), Run: jsonDel, Recent: since(Release3),
 	},
 }

@@ -9,7 +9,7 @@ import (
 
 var jsonArrayCommands = []Command{
 	{
-		Name: "JSON.ARRAPPEND", Group: "json", Since: "8.0.0", Complexity: "O(N) with N the length of what the path leads through",
+		Name: "JSON.ARRAPPEND", Group: "json", Since: "8.0.0", Complexity: "O(N) with N the size of the values along the path",
 		Syntax:  "key path value [value ...]",
 		Summary: "Appends values to the arrays at a path.",
 		Flags:   Write | DenyOOM, Keys: key(RW | Insert), Growth: jsonGrowth, Run: jsonArrAppend, Recent: since(Release3),
@@ -19,30 +19,30 @@ var jsonArrayCommands = []Command{
 		Syntax:  "key path value [start [stop]]",
 		Summary: "Finds a value in the arrays at a path.",
 		Flags:   Read, Keys: key(RO | Access), Run: jsonArrIndex, Recent: since(Release3),
-		Notes: []string{"The search ends before `stop`; 0 is the end of the array. 1 and 1.0 are different values."},
+		Notes: []string{"The `stop` index is exclusive, and 0 means the end of the array. The numbers 1 and 1.0 are not equal."},
 	},
 	{
-		Name: "JSON.ARRINSERT", Group: "json", Since: "8.0.0", Complexity: "O(N) with N the length of what the path leads through",
+		Name: "JSON.ARRINSERT", Group: "json", Since: "8.0.0", Complexity: "O(N) with N the size of the values along the path",
 		Syntax:  "key path index value [value ...]",
 		Summary: "Inserts values into the arrays at a path.",
 		Flags:   Write | DenyOOM, Keys: key(RW | Insert), Growth: jsonGrowth, Run: jsonArrInsert, Recent: since(Release3),
 	},
 	{
-		Name: "JSON.ARRLEN", Group: "json", Since: "8.0.0", Complexity: "O(N) with N the length of what the path leads through",
+		Name: "JSON.ARRLEN", Group: "json", Since: "8.0.0", Complexity: "O(N) with N the size of the values along the path",
 		Syntax:  "key [path]",
 		Summary: "Returns the lengths of the arrays at a path.",
 		Flags:   Read, Keys: key(RO), Run: jsonArrLen, Recent: since(Release3),
 	},
 	{
-		Name: "JSON.ARRPOP", Group: "json", Since: "8.0.0", Complexity: "O(N) with N the length of what the path leads through",
+		Name: "JSON.ARRPOP", Group: "json", Since: "8.0.0", Complexity: "O(N) with N the size of the values along the path",
 		Syntax:  "key [path [index]]",
 		Summary: "Removes a value from the arrays at a path and returns it.",
 		Flags:   Write, Keys: key(RW | Access | Delete), Run: jsonArrPop, Recent: since(Release3),
 	},
 	{
-		Name: "JSON.ARRTRIM", Group: "json", Since: "8.0.0", Complexity: "O(N) with N the length of what the path leads through",
+		Name: "JSON.ARRTRIM", Group: "json", Since: "8.0.0", Complexity: "O(N) with N the size of the values along the path",
 		Syntax:  "key path start stop",
-		Summary: "Cuts the arrays at a path to a range, its last index included.",
+		Summary: "Trims the arrays at a path to an inclusive index range.",
 		Flags:   Write, Keys: key(RW | Delete), Run: jsonArrTrim, Recent: since(Release3),
 	},
 }

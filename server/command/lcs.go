@@ -13,7 +13,7 @@ var lcsCommands = []Command{
 		Syntax:  "key1 key2 [LEN] [IDX] [MINMATCHLEN min-match-len] [WITHMATCHLEN]",
 		Summary: "Finds the longest common subsequence of two strings.",
 		Flags:   Read | Unbounded, Keys: []KeySpec{{Flags: RO | Access, Index: 1, Last: 1, Step: 1}}, Run: lcs,
-		Notes: []string{"Refuses strings whose lengths' product is over a quarter of proto-max-bulk-len, as Redis does; it needs two bits for each pair of bytes where Redis needs four bytes."},
+		Notes: []string{"As in Redis, the product of the two lengths may not exceed a quarter of proto-max-bulk-len. The command uses two bits of memory per pair of bytes, whereas Redis uses four bytes."},
 	},
 }
 

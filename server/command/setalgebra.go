@@ -24,33 +24,33 @@ var setAlgebraCommands = []Command{
 	{
 		Name: "SINTER", Group: "set", Since: "1.0.0", Complexity: "O(N*M) with N members of the smallest of M sets",
 		Syntax:  "key [key ...]",
-		Summary: "Returns the members that all sets have.",
+		Summary: "Returns the members common to all the given sets.",
 		Flags:   Read, Keys: keys(RO | Access), Run: combine(sinter),
 		Tips: []string{"nondeterministic_output_order"},
 	},
 	{
 		Name: "SINTERCARD", Group: "set", Since: "7.0.0", Complexity: "O(N*M) with N members of the smallest of M sets",
 		Syntax:  "numkeys key [key ...] [LIMIT limit:integer]",
-		Summary: "Returns how many members all sets have, up to a limit.",
+		Summary: "Counts the members common to all the given sets, up to an optional limit.",
 		Flags:   Read | MovableKeys, Keys: numkeysAt(1, RO|Access), Run: sinterCard,
 	},
 	{
 		Name: "SINTERSTORE", Group: "set", Since: "1.0.0", Complexity: "O(N*M) with N members of the smallest of M sets",
 		Syntax:  "destination key [key ...]",
-		Summary: "Stores the members that all sets have.",
+		Summary: "Stores the members common to all the given sets.",
 		Flags:   Write | DenyOOM, Keys: destinationAndKeys(RW), Growth: setStoreGrowth(zsetInter), Run: combineStore(sinter, "sinterstore"),
 	},
 	{
 		Name: "SUNION", Group: "set", Since: "1.0.0", Complexity: "O(N) with N members of all sets",
 		Syntax:  "key [key ...]",
-		Summary: "Returns the members that any of the sets has.",
+		Summary: "Returns the members that are in any of the given sets.",
 		Flags:   Read, Keys: keys(RO | Access), Run: combine(sunion),
 		Tips: []string{"nondeterministic_output_order"},
 	},
 	{
 		Name: "SUNIONSTORE", Group: "set", Since: "1.0.0", Complexity: "O(N) with N members of all sets",
 		Syntax:  "destination key [key ...]",
-		Summary: "Stores the members that any of the sets has.",
+		Summary: "Stores the members that are in any of the given sets.",
 		Flags:   Write | DenyOOM, Keys: destinationAndKeys(OW), Growth: setStoreGrowth(zsetUnion), Run: combineStore(sconcat, "sunionstore"),
 	},
 }

@@ -13,13 +13,13 @@ var streamGroupCommands = []Command{
 	{
 		Name: "XACK", Group: "stream", Since: "5.0.0", Complexity: "O(log N) for each entry",
 		Syntax:  "key group id [id ...]",
-		Summary: "Tells that entries were dealt with and returns how many were pending.",
+		Summary: "Acknowledges stream entries and returns how many of them were pending.",
 		Flags:   Write | Fast, Keys: key(RW | Update), Run: xack,
 	},
 	{
-		Name: "XAUTOCLAIM", Group: "stream", Since: "6.2.0", Complexity: "O(log N) for each entry looked at",
+		Name: "XAUTOCLAIM", Group: "stream", Since: "6.2.0", Complexity: "O(log N) for each entry examined",
 		Syntax:  "key group consumer min-idle-time:string start:string [COUNT count] [JUSTID]",
-		Summary: "Gives a consumer entries that have been pending for long.",
+		Summary: "Transfers entries that have been pending for a minimum time to a consumer.",
 		Flags:   Write | Rereads | Fast, Keys: key(RW | Delete), Run: xautoClaim,
 		Tips: []string{"nondeterministic_output"},
 	},
@@ -27,30 +27,30 @@ var streamGroupCommands = []Command{
 		Name: "XCLAIM", Group: "stream", Since: "5.0.0", Complexity: "O(log N) for each entry",
 		Syntax: "key group consumer min-idle-time:string id [id ...] [IDLE ms:integer] [TIME unix-time-milliseconds]" +
 			" [RETRYCOUNT count] [FORCE] [JUSTID] [LASTID lastid]",
-		Summary: "Gives a consumer entries that are pending of another.",
+		Summary: "Transfers the given pending entries to a consumer.",
 		Flags:   Write | Rereads | Fast, Keys: key(RW | Update), Run: xclaim,
 		Tips: []string{"nondeterministic_output"},
 	},
 	{
 		Name: "XGROUP", Group: "stream", Since: "5.0.0", Complexity: "Depends on subcommand.",
-		Summary: "Makes and changes consumer groups.",
+		Summary: "Manages consumer groups.",
 		Sub: []Command{
 			{
 				Name: "CREATE", Group: "stream", Since: "5.0.0", Complexity: "O(1)",
 				Syntax:  "key group <id-selector: id | $> [MKSTREAM] [ENTRIESREAD entriesread:integer]",
-				Summary: "Makes a consumer group.",
+				Summary: "Adds a consumer group to a stream.",
 				Flags:   Write | DenyOOM, Keys: keyAt(2, RW|Insert), Run: xgroupCreate,
 			},
 			{
 				Name: "CREATECONSUMER", Group: "stream", Since: "6.2.0", Complexity: "O(1)",
 				Syntax:  "key group consumer",
-				Summary: "Makes a consumer of a group.",
+				Summary: "Adds a consumer to a group.",
 				Flags:   Write | DenyOOM, Keys: keyAt(2, RW|Insert), Run: xgroupCreateConsumer,
 			},
 			{
-				Name: "DELCONSUMER", Group: "stream", Since: "5.0.0", Complexity: "O(N) with N entries pending of it",
+				Name: "DELCONSUMER", Group: "stream", Since: "5.0.0", Complexity: "O(N) with N entries pending for the consumer",
 				Syntax:  "key group consumer",
-				Summary: "Deletes a consumer and what is pending of it.",
+				Summary: "Deletes a consumer and its list of pending entries.",
 				Flags:   Write, Keys: keyAt(2, RW|Delete), Run: xgroupDelConsumer,
 			},
 			{
@@ -62,15 +62,15 @@ var streamGroupCommands = []Command{
 			{
 				Name: "SETID", Group: "stream", Since: "5.0.0", Complexity: "O(1)",
 				Syntax:  "key group <id-selector: id | $> [ENTRIESREAD entriesread:integer]",
-				Summary: "Changes up to where a group has read.",
+				Summary: "Sets a consumer group's read position.",
 				Flags:   Write, Keys: keyAt(2, RW|Update), Run: xgroupSetID,
 			},
 		},
 	},
 	{
-		Name: "XPENDING", Group: "stream", Since: "5.0.0", Complexity: "O(log N+M) with M entries looked at",
+		Name: "XPENDING", Group: "stream", Since: "5.0.0", Complexity: "O(log N+M) with M entries examined",
 		Syntax:  "key group [filters: [IDLE min-idle-time:integer] start:string end:string count [consumer]]",
-		Summary: "Tells what was delivered and not acknowledged.",
+		Summary: "Reports the entries that were delivered to a group but not acknowledged.",
 		Flags:   Read, Keys: key(RO | Access), Run: xpending,
 		Tips: []string{"nondeterministic_output"},
 	},

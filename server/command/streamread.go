@@ -9,13 +9,13 @@ var streamReadCommands = []Command{
 	{
 		Name: "XREAD", Group: "stream", Since: "5.0.0", Complexity: "O(log N+M) for each stream, with M entries returned",
 		Syntax:  "[COUNT count] [BLOCK milliseconds] STREAMS key [key ...] id [id ...]",
-		Summary: "Returns the entries of streams behind given IDs, or the last one for +; waits for some if there are none.",
+		Summary: "Returns the stream entries after the given IDs, or the last entry for the ID +; with BLOCK, it waits for new entries.",
 		Flags:   Read | Blocking, Keys: streamKeys(1), Run: xread, Recent: sinceIf(Release3, readsLast),
 	},
 	{
 		Name: "XREADGROUP", Group: "stream", Since: "5.0.0", Complexity: "O(log N) for each entry returned",
 		Syntax:  "GROUP group consumer [COUNT count] [BLOCK milliseconds] [CLAIM min-idle-time:integer] [NOACK] STREAMS key [key ...] id [id ...]",
-		Summary: "Delivers entries of streams to a consumer of a group; waits for some if there are none.",
+		Summary: "Delivers stream entries to a consumer in a group; with BLOCK, it waits for new entries.",
 		Flags:   Write | Blocking, Keys: streamKeys(4), Run: xreadGroup, Recent: sinceIf(Release3, claimsInRead),
 	},
 }

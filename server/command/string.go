@@ -21,34 +21,34 @@ var stringCommands = []Command{
 	{
 		Name: "GETEX", Group: "string", Since: "6.2.0", Complexity: "O(1)",
 		Syntax:  "key [expiration: EX seconds | PX milliseconds | EXAT unix-time-seconds | PXAT unix-time-milliseconds | PERSIST]",
-		Summary: "Returns the string stored at a key and sets, or takes away, its time to live.",
+		Summary: "Returns the string at a key, and optionally sets or removes its time to live.",
 		Flags:   Write | Rereads | Fast, Keys: noted(key(RW|Access|Update), "RW and UPDATE because it changes the TTL"), Run: getEx,
 	},
 	{
 		Name: "GETSET", Group: "string", Since: "1.0.0", Complexity: "O(1)",
 		Syntax:     "key value",
-		Summary:    "Stores a string at a key and returns the one that was there.",
+		Summary:    "Stores a string at a key and returns the previous value.",
 		Deprecated: "6.2.0", Instead: "`SET` with `GET`",
 		Flags: Write | DenyOOM | Fast, Keys: key(RW | Access | Update), Run: getSet,
 	},
 	{
 		Name: "MGET", Group: "string", Since: "1.0.0", Complexity: "O(N) with N keys",
 		Syntax:  "key [key ...]",
-		Summary: "Returns the strings stored at several keys; null for a key that holds none.",
+		Summary: "Returns the strings at several keys, with null for each key that is missing or has another type.",
 		Flags:   Read | Fast, Keys: keys(RO | Access), Run: mget,
 		Tips: []string{"request_policy:multi_shard"},
 	},
 	{
 		Name: "MSET", Group: "string", Since: "1.0.1", Complexity: "O(N) with N keys",
 		Syntax:  "key value [key value ...]",
-		Summary: "Stores several strings at once.",
+		Summary: "Stores strings at several keys.",
 		Flags:   Write | DenyOOM, Keys: pairs(OW | Update), Run: mset,
 		Tips: []string{"request_policy:multi_shard", "response_policy:all_succeeded"},
 	},
 	{
 		Name: "MSETNX", Group: "string", Since: "1.0.1", Complexity: "O(N) with N keys",
 		Syntax:  "key value [key value ...]",
-		Summary: "Stores several strings at once, if none of the keys exists.",
+		Summary: "Stores strings at several keys, unless any of the keys exists.",
 		Flags:   Write | DenyOOM, Keys: pairs(OW | Insert), Run: msetNX,
 	},
 	{
@@ -61,7 +61,7 @@ var stringCommands = []Command{
 	{
 		Name: "SET", Group: "string", Since: "1.0.0", Complexity: "O(1)",
 		Syntax:  "key value [condition: NX | XX | IFEQ value | IFNE value | IFDEQ digest | IFDNE digest] [GET] [expiration: EX seconds | PX milliseconds | EXAT unix-time-seconds | PXAT unix-time-milliseconds | KEEPTTL]",
-		Summary: "Stores a string at a key, whatever the key held before.",
+		Summary: "Stores a string at a key, replacing any existing value.",
 		Flags:   Write | DenyOOM, Run: set, Recent: sinceIf(Redis8, comparesInSet),
 		Keys: []KeySpec{{
 			Flags: RW | Access | Update | VariableFlags, Use: useOfSet, Index: 1, Step: 1,
@@ -78,7 +78,7 @@ var stringCommands = []Command{
 	{
 		Name: "SETNX", Group: "string", Since: "1.0.0", Complexity: "O(1)",
 		Syntax:     "key value",
-		Summary:    "Stores a string at a key that does not exist.",
+		Summary:    "Stores a string at a key, unless the key already exists.",
 		Deprecated: "2.6.12", Instead: "`SET` with `NX`",
 		Flags: Write | DenyOOM | Fast, Keys: key(OW | Insert), Run: setNX,
 	},

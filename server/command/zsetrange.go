@@ -12,13 +12,13 @@ var zsetRangeCommands = []Command{
 	{
 		Name: "ZRANGE", Group: "sorted-set", Since: "1.2.0", Complexity: "O(log N+M) with M members returned",
 		Syntax:  "key start:string stop:string [sortby: BYSCORE | BYLEX] [REV] [LIMIT offset count] [WITHSCORES]",
-		Summary: "Returns a range of members, by rank, score or bytes.",
+		Summary: "Returns a range of members by rank, score or lexicographic order.",
 		Flags:   Read, Keys: key(RO | Access), Run: zrange,
 	},
 	{
 		Name: "ZRANGEBYLEX", Group: "sorted-set", Since: "2.8.9", Complexity: "O(log N+M) with M members returned",
 		Syntax:     "key min max [LIMIT offset count]",
-		Summary:    "Returns a range of members by bytes.",
+		Summary:    "Returns the members in a lexicographic range.",
 		Deprecated: "6.2.0", Instead: "`ZRANGE` with `BYLEX`",
 		Flags: Read, Keys: key(RO | Access), Run: zrangeByLex,
 	},
@@ -38,7 +38,7 @@ var zsetRangeCommands = []Command{
 	{
 		Name: "ZREMRANGEBYLEX", Group: "sorted-set", Since: "2.8.9", Complexity: "O(log N+M) with M members removed",
 		Syntax:  "key min max",
-		Summary: "Removes a range of members by bytes.",
+		Summary: "Removes the members in a lexicographic range.",
 		Flags:   Write, Keys: key(RW | Delete), Run: zremRangeByLex,
 	},
 	{
@@ -63,14 +63,14 @@ var zsetRangeCommands = []Command{
 	{
 		Name: "ZREVRANGEBYLEX", Group: "sorted-set", Since: "2.8.9", Complexity: "O(log N+M) with M members returned",
 		Syntax:     "key max min [LIMIT offset count]",
-		Summary:    "Returns a range of members by bytes, backwards.",
+		Summary:    "Returns the members in a lexicographic range, in descending order.",
 		Deprecated: "6.2.0", Instead: "`ZRANGE` with `REV` and `BYLEX`",
 		Flags: Read, Keys: key(RO | Access), Run: zrevRangeByLex,
 	},
 	{
 		Name: "ZREVRANGEBYSCORE", Group: "sorted-set", Since: "2.2.0", Complexity: "O(log N+M) with M members returned",
 		Syntax:     "key max:double min:double [WITHSCORES] [LIMIT offset count]",
-		Summary:    "Returns a range of members by score, backwards.",
+		Summary:    "Returns the members in a score range, in descending order.",
 		Deprecated: "6.2.0", Instead: "`ZRANGE` with `REV` and `BYSCORE`",
 		Flags: Read, Keys: key(RO | Access), Run: zrevRangeByScore,
 	},
