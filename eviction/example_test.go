@@ -85,7 +85,7 @@ func ExampleNew() {
 	fmt.Println(err)
 	// Output:
 	// 0 <nil>
-	// eviction: no policy "best"; there are adaptive, lru, lrm, lfu, fifo, random, ttl, wtinylfu, gdsf
+	// eviction: no policy "best"; choose one of adaptive, lru, lrm, lfu, fifo, random, ttl, wtinylfu, gdsf
 }
 
 func ExampleNames() {

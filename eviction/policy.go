@@ -112,7 +112,7 @@ func New(name string, o Options) (Policy, error) {
 			return p.new(o), nil
 		}
 	}
-	return nil, fmt.Errorf("eviction: no policy %q; there are %s", name, strings.Join(Names(), ", "))
+	return nil, fmt.Errorf("eviction: no policy %q; choose one of %s", name, strings.Join(Names(), ", "))
 }
 
 // Names lists the policies that New knows, the default first.

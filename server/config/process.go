@@ -34,7 +34,7 @@ func processSettings() []Setting {
 		{Name: "oom-score-adj", Kind: Enum("no", "yes", "relative", "absolute"), Default: "no",
 			Doc: "Adjusts the kernel's out-of-memory score.", NoEffect: "the score is not changed; set OOMScoreAdjust in the service manager"},
 		{Name: "oom-score-adj-values", Kind: OOMValues(), Default: "0 200 800",
-			Doc: "OOM scores for master, replica and child processes.", NoEffect: "the score is not changed"},
+			Doc: "Out-of-memory scores for master, replica and child processes.", NoEffect: "the score is not changed"},
 		{Name: "always-show-logo", Kind: Bool(), Default: "no", Fixed: true,
 			Doc: "Prints a logo at startup.", NoEffect: "there is no logo"},
 		{Name: "set-proc-title", Kind: Bool(), Default: "yes", Fixed: true,

@@ -10,7 +10,7 @@ import (
 // What clients are told.
 const (
 	errDown    = protocol.Error("CLUSTERDOWN The partition of the key has no leader" + unchanged)
-	errLocked  = protocol.Error("TRYAGAIN Not all partitions of the keys could be had in time: one has no leader, or other transactions hold it" + unchanged)
+	errLocked  = protocol.Error("TRYAGAIN Timeout locking the partitions of the keys: a partition has no leader or is locked by another transaction" + unchanged)
 	errUnknown = protocol.Error("UNKNOWNOUTCOME The write may have been applied, or may still be: its partition's leader was lost before it answered")
 	errLost    = protocol.Error("CLUSTERDOWN The partition of the key has no leader that answers")
 )
@@ -20,7 +20,7 @@ const (
 func SeveralSlots(refusal error, keys bool) protocol.Error {
 	way := "use a cluster with --partitions 1."
 	if keys {
-		way = "give them one {tag}, or " + way
+		way = "give the keys the same {tag}, or " + way
 	}
 	return protocol.Error(strings.TrimSuffix(refusal.Error(), ".") + "; " + way)
 }
@@ -34,7 +34,7 @@ var textUnknown = []byte("-UNKNOWNOUTCOME ")
 // errPart is of a write that some partitions have done, though another answers with a refusal.
 func errPart(refusal protocol.Error) protocol.Error {
 	why, _ := strings.CutSuffix(string(refusal), unchanged)
-	return protocol.Error("UNKNOWNOUTCOME Some of the partitions have done it, others have refused it: " + why)
+	return protocol.Error("UNKNOWNOUTCOME Some of the partitions applied the write and others refused it: " + why)
 }
 
 const textLongWrite = "ERR A write of "

@@ -11,7 +11,7 @@ import (
 // TestOneErrorIsTrueOfAllPartitions: clients repeat what CLUSTERDOWN says was not done, and
 // take OOM for a write that had no effect.
 func TestOneErrorIsTrueOfAllPartitions(t *testing.T) {
-	const partly = "UNKNOWNOUTCOME Some of the partitions have done it, others have refused it: "
+	const partly = "UNKNOWNOUTCOME Some of the partitions applied the write and others refused it: "
 	answers := map[string][]byte{
 		"done": pack.AppendBytes(nil, []byte("+OK\r\n")),
 		"down": refuse(1, errDown), "full": refuse(1, protocol.ErrOOM), "unknown": refuse(1, errUnknown), "lost": refuse(1, errLost),

@@ -149,7 +149,7 @@ func (pt *partition) breakDown(why error) {
 	pt.mu.Unlock()
 	if !was {
 		pt.notifyLeadership(0, false)
-		pt.log.o.Logger.Warn("what a partition's leader ran ahead was not committed: its replica is rebuilt", "partition", pt.p, "why", why)
+		pt.log.o.Logger.Warn("speculatively applied writes were not committed; resyncing the replica", "partition", pt.p, "why", why)
 		pt.log.cluster.Broken(pt.p, why)
 	}
 }

@@ -112,7 +112,7 @@ func fullPrefixRefusesWrites(t *testing.T) {
 		"SET s:{y} " + value:                         full, // another partition
 		"SET v:{x}2 " + value:                        "-OOM the keys of the prefix 'v:' have used up its quota.",
 		"COPY s:{x}0 o:{x}":                          ":1", // reads only of the prefix
-		"MSET s:{x}3 " + value + " o:{z} 1":          "-UNKNOWNOUTCOME Some of the partitions have done it, others have refused it: " + full[1:],
+		"MSET s:{x}3 " + value + " o:{z} 1":          "-UNKNOWNOUTCOME Some of the partitions applied the write and others refused it: " + full[1:],
 		"MGET s:{x}2 v:{x}2":                         "*2 $-1 $-1",
 		"PREFIX SET s: QUOTA 1m POLICY noeviction x": "-ERR syntax error",
 	} {

@@ -298,6 +298,6 @@ func (l *Log) adoptSeed() error {
 	return nil
 }
 
-var errNoSeed = errors.New("shard: a partition is to be filled before the cluster's key hash is known")
+var errNoSeed = errors.New("shard: cannot resync a partition before the cluster's key hash is known")
 
 func nowMs() int64 { return time.Now().UnixMilli() }

@@ -155,7 +155,7 @@ func (l *Log) Restore(p int, r io.Reader) error {
 	}
 	version := fixed[3]
 	if fixed[3] = snapshotVersion; [4]byte(fixed[:4]) != snapshotMagic || version < snapshotVersion || version > snapshotVersionMarks {
-		return fmt.Errorf("shard: snapshot of partition %d is of another version", p)
+		return fmt.Errorf("shard: the snapshot of partition %d has an unsupported version", p)
 	}
 	head := make([]byte, binary.LittleEndian.Uint32(fixed[4:]))
 	if _, err := io.ReadFull(in, head); err != nil {
@@ -232,7 +232,7 @@ func (pt *partition) load(in io.Reader) error {
 // hasDatabase refuses a database that this node does not have.
 func (pt *partition) hasDatabase(n int) error {
 	if n >= pt.db.Databases() {
-		return fmt.Errorf("a key is in database %d, and the node has %d (directive databases)", n, pt.db.Databases())
+		return fmt.Errorf("a key is in database %d, but this node has only %d: raise the databases setting", n, pt.db.Databases())
 	}
 	return nil
 }

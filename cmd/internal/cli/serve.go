@@ -19,7 +19,7 @@ func newServeCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "serve [FILE | -] [--SETTING VALUE ...]",
 		Short: "Run the server (the default subcommand)",
-		Long: `Run the server until it receives a signal or SHUTDOWN. FILE is a Redis or cached configuration
+		Long: `Run the server until it receives a signal or SHUTDOWN. FILE is a redis.conf-style configuration
 file, or - for standard input. Every setting is also a flag; run cached help to list them.`,
 		DisableFlagParsing: true, // values of settings may begin with a dash
 		ValidArgsFunction:  completeSettings,
