@@ -15,13 +15,21 @@ func (spilled) Release()        {}
 // accumulates for a slow reader then takes little more than its length, because the buffer
 // is not reallocated as it grows. Marks do not outlive Spill.
 func (w *Writer) Spill() {
-	at := w.off
+	if w.SpillAfter(w.off) && cap(w.buf) > 2*len(w.buf)+4*spillSize {
+		w.buf = bytes.Clone(w.buf)
+	}
+}
+
+// SpillAfter is Spill for the bytes after mark. That mark and earlier ones stay valid, and the
+// buffer keeps its capacity. It reports whether any bytes moved.
+func (w *Writer) SpillAfter(mark int) bool {
+	at := mark
 	if n := len(w.pins); n > w.head {
-		at = w.pins[n-1].at
+		at = max(at, w.pins[n-1].at)
 	}
 	rest := w.buf[at:]
 	if len(rest) <= spillSize {
-		return
+		return false
 	}
 	// At least one byte stays, so that the next mark is behind all chunks.
 	for ; len(rest) > spillSize; rest = rest[spillSize:] {
@@ -29,7 +37,6 @@ func (w *Writer) Spill() {
 		w.pinned += spillSize
 		w.spilled += spillSize
 	}
-	if w.buf = append(w.buf[:at], rest...); cap(w.buf) > 2*len(w.buf)+4*spillSize {
-		w.buf = bytes.Clone(w.buf)
-	}
+	w.buf = append(w.buf[:at], rest...)
+	return true
 }

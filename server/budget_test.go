@@ -8,23 +8,17 @@ import (
 	"strconv"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/rdb"
 )
 
-// emptyHeap is a Go heap that takes no memory.
-type emptyHeap struct{}
-
-func (emptyHeap) read() heapStats        { return heapStats{} }
-func (emptyHeap) setPercent(int)         {}
-func (emptyHeap) release() time.Duration { return 0 }
-
 // startIsolated starts a node that is not charged for the heap, which it shares with the tests.
 func startIsolated(t *testing.T, args ...string) *Server {
 	srv := build(t, args...)
-	srv.samples.heap.runtime = emptyHeap{}
+	srv.cron.stop()
+	srv.cron = startIdleCron(srv)
+	srv.ks.Charge(-srv.samples.heap.charged.Swap(0))
 	if err := srv.Listen(); err != nil {
 		t.Fatal(err)
 	}
@@ -146,7 +140,7 @@ func allocatedBytes() uint64 {
 
 func TestOversizedReplyIsRefusedBeforeItIsBuilt(t *testing.T) {
 	c := startWithValues(t)
-	const table = `EVAL "local s, t = string.rep('x', 1e5), {} for i = 1, 2000 do t[i] = %s end return %s" 0`
+	const table = `EVAL "local s, t = string.rep('x', 1e6), {} for i = 1, 200 do t[i] = s end return %s" 0`
 	for _, line := range []string{
 		"SRANDMEMBER set -2000", "HRANDFIELD hash -2000 WITHVALUES", "ZRANDMEMBER zset -2000",
 		"MGET" + strings.Repeat(" short", 5000), "HMGET hash" + strings.Repeat(" f", 2000),
@@ -155,7 +149,7 @@ func TestOversizedReplyIsRefusedBeforeItIsBuilt(t *testing.T) {
 		"JSON.GET doc" + strings.Repeat(" $", 2000), "JSON.GET doc $[0" + strings.Repeat(",0", 2000) + "]",
 		"JSON.GET many INDENT " + strings.Repeat("x", 50_000),
 		callArguments + "MGET" + strings.Repeat(" string", 2000),
-		fmt.Sprintf(table, "s", "t"),
+		fmt.Sprintf(table, "t"),
 	} {
 		before := allocatedBytes()
 		wantOOM(t, line, c.do(line))
@@ -163,8 +157,13 @@ func TestOversizedReplyIsRefusedBeforeItIsBuilt(t *testing.T) {
 			t.Errorf("%.60s allocated %d bytes", line, n)
 		}
 	}
-	if got := c.text(fmt.Sprintf(table, "s", "redis.call('EXISTS', unpack(t))")); !strings.Contains(got, "not enough memory") {
-		t.Errorf("200 MB of arguments: %s", got)
+	for _, use := range []string{
+		"redis.call('EXISTS', unpack(t))", "redis.log(0, unpack(t))", "#cmsgpack.pack(t)", "#cjson.encode(t)", "#table.concat(t)",
+	} {
+		runtime.GC() // the limit is relative to the heap at the start
+		if got := c.text(fmt.Sprintf(table, use)); !strings.Contains(got, "not enough memory") {
+			t.Errorf("%s of 200 MB: %s", use, got)
+		}
 	}
 }
 

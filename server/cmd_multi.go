@@ -315,10 +315,7 @@ func (x *execution) run(tx *transaction) {
 		x.tx, x.session.execTx = t, t
 		defer func() { x.session.execTx = nil }()
 		out.Array(len(tx.queue))
-		x.times.Start()
-		for _, q := range tx.queue {
-			x.runQueued(q)
-		}
+		x.runQueue(tx.queue, out)
 	}
 	mark, failures := out.Mark(), out.Errors()
 	reads := x.session.noteQueued(tx.queue)
@@ -394,6 +391,21 @@ func (x *execution) add(b *engine.Batch, cmd *command.Command, args [][]byte) {
 		b.All = true
 		b.Keys = cmd.KeysOf(args, b.Keys)
 		b.Want(args)
+	}
+}
+
+// spillReplies is the size from which the replies of a transaction are kept in chunks.
+const spillReplies = 512 << 10
+
+// runQueue runs the commands of the queue.
+func (x *execution) runQueue(queue []queued, out *protocol.Writer) {
+	start := out.Mark()
+	x.times.Start()
+	for _, q := range queue {
+		if x.call.Budget.Held > spillReplies {
+			out.SpillAfter(start)
+		}
+		x.runQueued(q)
 	}
 }
 

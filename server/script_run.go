@@ -197,7 +197,7 @@ func (h *scriptHost) runLocked(flags script.Flags) {
 	}
 }
 
-// Bounds of the memory that a script may take: a quarter of what the node has.
+// Bounds of the memory that a script may take: a quarter of maxmemory, or less on a full node.
 const (
 	minScriptMemory = 16 << 20
 	maxScriptMemory = 256 << 20
@@ -211,7 +211,8 @@ const inlineSteps = 20_000_000
 func (srv *Server) scriptLimits() script.Limits {
 	l := script.Limits{Memory: maxScriptMemory, Text: int(srv.settings.Load().MaxString)}
 	if bound := srv.ks.MaxMemory(); bound > 0 {
-		l.Memory = min(max(bound/4, minScriptMemory), maxScriptMemory)
+		budget := command.Budget{Node: srv.ks}
+		l.Memory = min(max(min(bound/4, budget.Limit(1)), minScriptMemory), maxScriptMemory)
 	}
 	return l
 }

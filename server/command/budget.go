@@ -221,6 +221,17 @@ func (c *Call) countString(n int, pinned bool) bool {
 	return false
 }
 
+// CountReply applies the budget to a reply that another partition built and that begins at mark.
+// The reply of a read is replaced by an error if earlier replies have used up the budget.
+func (c *Call) CountReply(mark int) {
+	b := &c.Budget
+	if limit := b.ReplyLimit(); b.Held > limit && c.Cmd.Is(Read) && c.Out.SizeSince(mark) > shortReply {
+		c.Out.Truncate(mark)
+		c.Out.Error(ErrReplyMemory(limit))
+	}
+	b.Held += int64(c.Out.SizeSince(mark))
+}
+
 // checkHeld aborts a read before it builds a string, if earlier replies have used up the budget.
 func (c *Call) checkHeld() {
 	if b := &c.Budget; b.Held > minWork && b.Held > b.ReplyLimit() {

@@ -231,6 +231,9 @@ func (c *Call) combinedSize(op zsetOp, keys [][]byte) (size int64) {
 		sources[i] = new(zsource)
 		if v, found := c.DB.Peek(key); found && (v.Kind() == store.Set || v.Kind() == store.ZSet) {
 			sources[i].open(c, v)
+			if v.Kind() == store.Set && c.Cmd.Group == "sorted-set" { // it stores each member and score twice
+				sources[i].size = 2 * (v.Size() + 8*int64(sources[i].len()))
+			}
 		} else if found {
 			return 0
 		}

@@ -104,11 +104,10 @@ func (vm *VM) jsonSparse(l *lua.State) int {
 
 // jsonWriter writes one value.
 type jsonWriter struct {
-	vm   *VM
-	L    *lua.State
-	o    *jsonOptions
-	b    []byte
-	paid int
+	vm *VM
+	L  *lua.State
+	o  *jsonOptions
+	output
 }
 
 func (vm *VM) jsonEncode(l *lua.State) int {
@@ -117,8 +116,7 @@ func (vm *VM) jsonEncode(l *lua.State) int {
 	}
 	w := jsonWriter{vm: vm, L: l, o: &vm.json}
 	w.value(l.Arg(1), 0)
-	l.Make(len(w.b) - w.paid)
-	return l.Return(lua.String(string(w.b)))
+	return l.Return(w.result(l))
 }
 
 func (w *jsonWriter) value(v lua.Value, depth int) {
@@ -140,15 +138,6 @@ func (w *jsonWriter) value(v lua.Value, depth int) {
 	}
 }
 
-// spend pays for what was written since the last time.
-func (w *jsonWriter) spend() {
-	if n := len(w.b) - w.paid; n > 4096 {
-		w.paid = len(w.b)
-		w.L.Make(2 * n) // it grows by being copied
-		w.L.Pay(n / 16)
-	}
-}
-
 // jsonStride is how many bytes of a string are written between two payments.
 const jsonStride = 64 << 10
 
@@ -161,7 +150,7 @@ func (w *jsonWriter) string(s string) {
 			w.b = appendJSONByte(w.b, s[i])
 		}
 		s = s[n:]
-		w.spend()
+		w.flush(w.L)
 	}
 	w.b = append(w.b, '"')
 }
@@ -246,7 +235,7 @@ func (w *jsonWriter) array(t *lua.Table, n, depth int) {
 			w.b = append(w.b, ',')
 		}
 		w.value(t.GetInt(i), depth)
-		w.spend()
+		w.flush(w.L)
 	}
 	w.b = append(w.b, ']')
 }
@@ -270,7 +259,7 @@ func (w *jsonWriter) object(t *lua.Table, depth int) {
 		}
 		w.b = append(w.b, ':')
 		w.value(v, depth)
-		w.spend()
+		w.flush(w.L)
 	}
 	w.b = append(w.b, '}')
 }

@@ -23,10 +23,9 @@ func (vm *VM) msgpackLib() *lua.Table {
 const packDepth = 16
 
 type packer struct {
-	vm   *VM
-	L    *lua.State
-	b    []byte
-	paid int
+	vm *VM
+	L  *lua.State
+	output
 }
 
 func (vm *VM) msgpackPack(l *lua.State) int {
@@ -38,15 +37,11 @@ func (vm *VM) msgpackPack(l *lua.State) int {
 	for i := 1; i <= n; i++ {
 		p.value(l.Arg(i), 0)
 	}
-	l.Make(len(p.b) - p.paid)
-	return l.Return(lua.String(string(p.b)))
+	return l.Return(p.result(l))
 }
 
 func (p *packer) value(v lua.Value, depth int) {
-	if n := len(p.b) - p.paid; n > 4096 {
-		p.paid = len(p.b)
-		p.L.Make(n)
-	}
+	p.flush(p.L)
 	p.L.Pay(1)
 	switch v.Kind() {
 	case lua.KindString:

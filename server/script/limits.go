@@ -29,7 +29,7 @@ const (
 
 	// heapBytes is how many bytes a script makes, and heapStrides how many strides
 	// it runs, before the heap is measured again.
-	heapBytes   = 4 << 20
+	heapBytes   = 1 << 20
 	heapStrides = 64
 )
 
@@ -53,6 +53,7 @@ func (l Limits) full() Limits {
 type budget struct {
 	run     *Run
 	steps   int64
+	bytes   int64 // allocated since the start
 	base    int64 // heap at the start; 0: not measured yet
 	strides int
 	sample  [1]metrics.Sample
@@ -89,8 +90,8 @@ func (b *budget) Steps(spent int64) (more int64, err error) {
 
 // Bytes is part of lua.Meter.
 func (b *budget) Bytes(spent int64) (more int64, err error) {
-	if spent < heapBytes && b.base == 0 {
-		return heapBytes - spent, nil // the first are free
+	if b.bytes += spent; b.bytes < heapBytes && b.base == 0 {
+		return heapBytes - b.bytes, nil // the first are free
 	}
 	return heapBytes, b.weigh(spent)
 }

@@ -195,6 +195,11 @@ func (co *coordinator) run(tx *engine.Tx, c *engine.Call) (ran bool) {
 	if len(c.Keys) == 0 {
 		return false
 	}
+	defer func(mark int) {
+		if ran {
+			c.CountReply(mark)
+		}
+	}(c.Out.Mark())
 	p := l.partOf(c.Keys[0])
 	if c.Cmd.Apart != nil && c.Cmd.Apart(c.Args) != nil || slices.ContainsFunc(c.Keys[1:], func(key []byte) bool { return l.partOf(key) != p }) {
 		co.runApart(tx, c)

@@ -60,3 +60,13 @@ func (l *Log) ProposeIn(p int, words ...string) {
 	b.add(args)
 	l.parts[p].push(b, false)
 }
+
+// Needs returns the memory that the leader of partition p reserves for a batch of calls.
+func (l *Log) Needs(p int, calls [][][]byte) int64 {
+	var b batch
+	for _, args := range calls {
+		b.add(args)
+	}
+	l.parts[p].forecast(&b)
+	return b.needs()
+}

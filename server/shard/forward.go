@@ -183,6 +183,7 @@ func (b *batch) answered(err error) {
 		l.retries.add(b) // an earlier attempt still waits there, or was served: its reply is to be had when the partition is free
 		return
 	case err == nil:
+		b.inflight.limitAnswer(b)
 		b.finish()
 		return
 	case !errors.Is(err, errNotLogged) && !errors.Is(err, cluster.ErrNotLeader):

@@ -21,6 +21,8 @@ type inflight struct {
 
 	left      atomic.Int32 // batches that are not answered, and 1 until all are sent
 	completed func()
+
+	answerBytes atomic.Int64 // see limitAnswer
 }
 
 // replySlot is where the reply of a call belongs.
@@ -176,6 +178,7 @@ func (f *inflight) clear() {
 	for _, b := range f.batches {
 		b.free()
 	}
+	f.answerBytes.Store(0)
 	clear(f.batches)
 	clear(f.slots)
 	f.batches, f.slots, f.completed = f.batches[:0], f.slots[:0], nil

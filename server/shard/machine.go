@@ -1,6 +1,7 @@
 package shard
 
 import (
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"time"
@@ -241,6 +242,7 @@ func (pt *partition) setClient(b *batch) {
 	c.DB.Select(b.db)
 	c.NoTouch = b.has(flagNoTouch)
 	c.Origin, c.Node = b.client, b.origin
+	c.Budget = pt.log.newBudget(0)
 	pt.out.SetProto(protoOf(b))
 }
 
@@ -294,11 +296,12 @@ func (pt *partition) flatten(out *protocol.Writer, answer []byte) []byte {
 	if b, whole := out.Bytes(); whole {
 		answer = pack.AppendBytes(answer, b)
 		out.Reset(b)
+		out.Shrink(maxEntry)
 		return answer
 	}
-	all := out.Drain()
+	answer = out.AppendTo(binary.AppendUvarint(answer, uint64(out.Len())))
 	out.Reset(nil)
-	return pack.AppendBytes(answer, all)
+	return answer
 }
 
 // refuse is an answer that gives n commands an error.

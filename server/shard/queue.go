@@ -160,6 +160,7 @@ func (pt *partition) enqueue(b *batch, later bool) {
 		b.done(b, nil)
 		return
 	case b.has(flagMemory) && !b.has(flagNoMemory) && pt.leads.Load():
+		pt.forecast(b)
 		if !pt.log.admit(pt, b) {
 			return // it is pushed when there is memory
 		}
@@ -169,11 +170,14 @@ func (pt *partition) enqueue(b *batch, later bool) {
 
 // push is enqueue of a batch that has memory, or needs none.
 func (pt *partition) push(b *batch, later bool) {
+	slow := b.growth >= LargeWrite
 	idle, err := pt.add(b)
 	switch {
 	case err != nil:
 		b.done(b, err)
 		return
+	case idle && slow: // it is speculated, and the caller may be a network loop
+		pt.advanceLater()
 	case idle:
 		pt.advance()
 	}

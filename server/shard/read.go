@@ -98,6 +98,7 @@ func (pt *partition) behindRuns(keys *keyFilter, then func()) {
 func (pt *partition) prepare(r *reader, b *batch) {
 	c := &r.call
 	c.Now, c.Settings = pt.now(), pt.log.o.Settings()
+	c.Budget = pt.log.newBudget(0)
 	c.DB.RestrictTo(pt.p)
 	c.DB.Select(b.db)
 	c.NoTouch = b.has(flagNoTouch)

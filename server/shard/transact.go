@@ -261,6 +261,8 @@ func (l *Log) takeTurn(p int, x *exclusiveRun) error {
 	pt.enqueue(b, false)
 	err := pt.awaitTurn(b, came, done, late)
 	switch {
+	case t.OverBudget != nil:
+		return t.OverBudget
 	case t.TooLong > 0:
 		return errLongWrite(int64(t.TooLong), int64(t.MaxEffects))
 	case err == nil && !b.exclusive.ran: // it was run before

@@ -115,6 +115,7 @@ func (l *Log) runTxCall(run func(*engine.Call), b *engine.Batch, x txCall, answe
 		Settings: l.o.Settings(), NoTouch: x.flags&txNoTouch != 0, Scripted: x.flags&txScripted != 0,
 	}}
 	c.Origin, c.Node = x.client, x.node
+	c.Budget = l.newBudget(len(answer))
 	cmd, err := l.resolveStep(x.args)
 	switch {
 	case err != nil:
@@ -127,5 +128,5 @@ func (l *Log) runTxCall(run func(*engine.Call), b *engine.Batch, x txCall, answe
 		run(&c)
 	}
 	answer = binary.AppendUvarint(answer, uint64(c.Changes))
-	return pack.AppendBytes(answer, out.Drain())
+	return out.AppendTo(binary.AppendUvarint(answer, uint64(out.Len())))
 }

@@ -18,24 +18,35 @@ func (l *State) tableConcat() int {
 		sep = l.Text(2)
 	}
 	first, last := l.OptInt(3, 1), l.OptInt(4, t.Len())
-	var b []byte
+	size := 0
+	for i := first; i <= last && size <= l.longest; i++ {
+		v := t.GetInt(i)
+		if v.isString() {
+			size += len(v.text())
+		} else if !v.isNumber() {
+			break
+		}
+		if i != last {
+			size += len(sep)
+		}
+	}
+	if size > l.longest {
+		l.Errorf("string length overflow")
+	}
+	l.Make(size)
+	b := make([]byte, 0, size)
 	for i := first; i <= last; i++ {
 		v := t.GetInt(i)
 		if v.isNumber() {
 			b = AppendNumber(b, v.float())
 		} else if v.isString() {
-			if len(b)+len(v.text()) > l.longest {
-				l.Errorf("string length overflow")
-			}
 			b = append(b, v.text()...)
-			l.Make(len(v.text()))
 		} else {
 			l.Errorf("invalid value (%s) at index %d in table for 'concat'", v.Type(), i)
 		}
 		l.Pay(1)
 		if i != last {
 			b = append(b, sep...)
-			l.Make(len(sep))
 		}
 	}
 	return l.Return(made(b))

@@ -1,0 +1,85 @@
+package shard
+
+import (
+	"github.com/cachedserver/cached/protocol/pack"
+	"github.com/cachedserver/cached/server/command"
+)
+
+// The memory budget of a command (command.Budget) depends on the free memory of one node, so it
+// cannot refuse a committed write. The leader therefore forecasts the growth of each batch, and
+// speculates a batch that the budget may refuse: only the writes that succeeded are replicated.
+
+// newBudget returns the budget of a batch whose answer already has held bytes.
+func (l *Log) newBudget(held int) command.Budget {
+	b := command.Budget{Node: l.ks, Copied: true}
+	b.BeginBatch()
+	b.Held = int64(held)
+	return b
+}
+
+// forecast sets the growth of a batch and decides whether to speculate it.
+func (pt *partition) forecast(b *batch) {
+	l := pt.log
+	if l.ks.MaxMemory() == 0 {
+		return
+	}
+	r := l.readers.Get().(*reader)
+	defer l.readers.Put(r)
+	var f command.Forecast
+	if x := b.exclusive; x != nil {
+		for _, args := range x.batch.Queue {
+			pt.forecastCall(&f, r, x.batch.DB.Index(), args, false)
+		}
+	}
+	for d, first := (pack.Reader{Rest: b.body}), true; d.More(); first = false {
+		r.args = readArgs(&d, r.args)
+		pt.forecastCall(&f, r, b.db, r.args, first)
+	}
+	clear(r.args[:cap(r.args)])
+	if b.growth = f.Bytes; f.MayRefuse() {
+		b.flags |= flagSpeculate
+	}
+}
+
+// forecastCall adds a call to f if all its keys are in this partition.
+func (pt *partition) forecastCall(f *command.Forecast, r *reader, db int, args [][]byte, first bool) {
+	l, c := pt.log, &r.call
+	if len(args) == 0 {
+		return
+	}
+	cmd := l.o.Table.Lookup(args[0])
+	if cmd == nil || cmd.Growth == nil || !cmd.Accepts(len(args)) {
+		return
+	}
+	if cmd.Apart != nil && !l.onePartition() && cmd.Apart(args) != nil {
+		return
+	}
+	c.Keys = cmd.KeysOf(args, c.Keys[:0])
+	defer clear(c.Keys)
+	for _, key := range c.Keys {
+		if l.partOf(key) != pt.p {
+			return
+		}
+	}
+	pt.prepare(r, &batch{db: db})
+	c.Cmd, c.Args = cmd, args
+	l.engine.Forecast(f, c, first)
+	c.Args = nil
+}
+
+// minLimitedAnswer is the size from which an answer counts against the limit of its session.
+const minLimitedAnswer = 64 << 10
+
+// limitAnswer replaces the answer of a read-only batch with errors if its session has collected too
+// much from all partitions together. Each leader limits only the answer of one batch.
+func (f *inflight) limitAnswer(b *batch) {
+	size := int64(len(b.answer))
+	if size < minLimitedAnswer || b.has(flagWrites) {
+		return
+	}
+	own := f.log.newBudget(0)
+	limit := max(own.ReplyLimit(), f.log.ks.MaxMemory()/3)
+	if total := f.answerBytes.Add(size); total > limit && total > size {
+		b.answer = refuse(b.n, command.ErrReplyMemory(limit))
+	}
+}
