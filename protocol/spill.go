@@ -40,3 +40,14 @@ func (w *Writer) SpillAfter(mark int) bool {
 	w.buf = append(w.buf[:at], rest...)
 	return true
 }
+
+// RawOwned is Raw for bytes that the caller never changes again. Long ones are not copied.
+func (w *Writer) RawOwned(b []byte) {
+	if n := len(b) - 1; n > 4*spillSize {
+		w.pins = append(w.pins, pin{at: len(w.buf), p: spilled(b[:n])})
+		w.pinned += n
+		w.spilled += n
+		b = b[n:] // one byte follows, so that the next mark is behind the chunk
+	}
+	w.Raw(b)
+}

@@ -5,7 +5,7 @@ import (
 )
 
 // On a single node, a write whose result is much larger than its arguments runs on a worker, which
-// evicts for the result first. In a cluster the leader does that (server/shard/needs.go).
+// evicts for the result first. In a cluster the leader does that (server/shard/budget.go).
 
 // forecast estimates the growth of a write, or of the queued writes if cmd is EXEC.
 func (s *session) forecast(l *execContext, cmd *command.Command, args [][]byte) (f command.Forecast) {
@@ -39,19 +39,12 @@ func (s *session) execNeedsEviction(l *execContext, cmd *command.Command, args [
 	return f.Large() && f.Bytes > l.call.Budget.Free()
 }
 
-// evictForResult frees the memory for the result of a worker's call. If the policy cannot free
-// enough, it evicts nothing and returns an error.
-func (s *session) evictForResult(l *execContext) error {
+// evictForResult frees the memory for the result of a worker's call, unless it cannot fit.
+func (s *session) evictForResult(l *execContext) {
 	c := &l.call
-	f := s.forecast(l, c.Cmd, c.Args)
-	if !f.Large() || f.Bytes <= c.Budget.Free() || !s.srv.ks.Evicts() {
-		return nil
+	if f := s.forecast(l, c.Cmd, c.Args); f.Large() && f.Bytes > c.Budget.Free() && s.srv.ks.Evicts() {
+		s.srv.ks.Charge(f.Bytes)
+		defer s.srv.ks.Charge(-f.Bytes)
+		s.srv.evictToLimit(c.Now)
 	}
-	if err := f.CheckEvictable(&c.Call); err != nil {
-		return s.failTransaction(c.Cmd, err)
-	}
-	s.srv.ks.Charge(f.Bytes)
-	defer s.srv.ks.Charge(-f.Bytes)
-	s.srv.evictToLimit(c.Now)
-	return nil
 }

@@ -183,10 +183,7 @@ func (w *workerCall) perform() {
 			return
 		}
 	}
-	if err := s.evictForResult(l); err != nil {
-		l.out.Error(err)
-		return
-	}
+	s.evictForResult(l)
 	s.run(l, l.call.Cmd, l.call.Args)
 }
 

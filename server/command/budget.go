@@ -140,6 +140,7 @@ func (c *Call) replaceReply() {
 	c.Out.Grow(size + shortReply)
 	b.callUsage = callUsage{mark: b.mark, limit: b.limit, readOnly: true, measured: true}
 	c.Events = c.Events[:0]
+	defer c.DB.MuteLookups(c.DB.MuteLookups(true))
 	c.Cmd.Run(c)
 }
 

@@ -1,10 +1,7 @@
 package command
 
 import (
-	"strings"
-
 	"github.com/cachedserver/cached/protocol"
-	"github.com/cachedserver/cached/server/store"
 )
 
 // Admission of writes whose result can be much larger than their arguments. Command.Growth
@@ -50,6 +47,7 @@ func (c *Call) growth() (bytes int64, err protocol.Error) {
 	if c.Cmd.Growth == nil {
 		return 0, ""
 	}
+	defer c.DB.MuteLookups(c.DB.MuteLookups(true))
 	mark, failures, events, changes := c.Out.Mark(), c.Out.Errors(), len(c.Events), c.Changes
 	defer func() {
 		c.Out.Truncate(mark)
@@ -67,10 +65,19 @@ func (c *Call) growth() (bytes int64, err protocol.Error) {
 	if total := bytes + c.sizeOfKeys(); total > max(limit-limit/unusableShare, largeWrite) {
 		return 0, errValueMemory(total, limit)
 	}
-	if bytes-maxOvershoot > c.Budget.Free() && !ks.Evicts() {
+	if !c.canFree(bytes - maxOvershoot) {
 		return 0, errNotEvictable(bytes, limit)
 	}
 	return bytes, ""
+}
+
+// canFree reports whether evictions can make the given number of bytes available.
+func (c *Call) canFree(bytes int64) bool {
+	ks, free := c.Budget.Node, c.Budget.Free()
+	if bytes <= free {
+		return true
+	}
+	return ks.Evicts() && float64(bytes-free) <= float64(ks.MaxMemory()-free)*(1-c.DB.ProtectedShare())
 }
 
 // sizeOfKeys returns the size of the call's keys, which must stay in memory while it runs.
@@ -130,28 +137,3 @@ func (f *Forecast) Large() bool { return f.Bytes >= largeWrite }
 
 // MayRefuse reports whether the budget may refuse one of the writes when it runs.
 func (f *Forecast) MayRefuse() bool { return f.refused || f.dependent || f.Large() }
-
-// CheckEvictable returns an error if a volatile policy cannot free enough memory for the writes.
-// It scans the keyspace, so the call must hold no lock.
-func (f *Forecast) CheckEvictable(c *Call) error {
-	ks := c.Budget.Node
-	if !strings.HasPrefix(ks.Policy(), "volatile") || ks.Bounded() {
-		return nil
-	}
-	missing := f.Bytes - maxOvershoot - c.Budget.Free()
-	visit := func(_ []byte, v store.Value) {
-		if v.ExpireAt() != 0 {
-			missing -= v.Allocated()
-		}
-	}
-	for n := range c.DB.Databases() {
-		db, cursor := c.DB.At(n), uint64(0)
-		for more := db.Expires() > 0; more && missing > 0; more = cursor != 0 {
-			cursor = db.Scan(cursor, scanStep, visit)
-		}
-	}
-	if missing > 0 {
-		return errNotEvictable(f.Bytes, ks.MaxMemory())
-	}
-	return nil
-}

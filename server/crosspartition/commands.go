@@ -104,9 +104,15 @@ func read(c *command.Call) {
 			c.Out.Null()
 			continue
 		}
-		c.Out.Bulk(packValue(c.DB, key, v))
+		c.Out.BulkPinned(ownedBytes(packValue(c.DB, key, v)))
 	}
 }
+
+// ownedBytes is a part of a reply that need not be copied.
+type ownedBytes []byte
+
+func (b ownedBytes) Bytes() []byte { return b }
+func (ownedBytes) Release()        {}
 
 // write gives a key a value, or removes it, and has the events of another command told.
 func write(c *command.Call) {

@@ -17,6 +17,10 @@ func (l *Log) newBudget(held int) command.Budget {
 	return b
 }
 
+// At most 1/reservedShare of maxmemory is evicted before a write, which is less than the planner's
+// limit for one write. The rest of a larger result is evicted afterwards.
+const reservedShare = 5
+
 // forecast sets the growth of a batch and decides whether to speculate it.
 func (pt *partition) forecast(b *batch) {
 	l := pt.log
@@ -36,7 +40,10 @@ func (pt *partition) forecast(b *batch) {
 		pt.forecastCall(&f, r, b.db, r.args, first)
 	}
 	clear(r.args[:cap(r.args)])
-	if b.growth = f.Bytes; f.MayRefuse() {
+	if b.growth = f.Bytes; l.ks.Evicts() {
+		b.growth = min(b.growth, l.ks.MaxMemory()/reservedShare)
+	}
+	if f.MayRefuse() {
 		b.flags |= flagSpeculate
 	}
 }

@@ -170,7 +170,11 @@ func (s *replySlot) write(out *protocol.Writer) (refused bool) {
 		return false
 	}
 	reply := s.b.reply(s.i)
-	out.Raw(reply)
+	if s.b.has(flagWrites) {
+		out.Raw(reply)
+	} else {
+		out.RawOwned(reply) // a long answer is not reused: see maxKept
+	}
 	return len(reply) > 0 && reply[0] == '-'
 }
 

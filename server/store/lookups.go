@@ -19,7 +19,11 @@ type lookupCount struct {
 }
 
 // MuteLookups stops or resumes the counting of hits and misses through this view.
-func (db *DB) MuteLookups(muted bool) { db.v.lookups.muted = muted }
+// It returns the previous state.
+func (db *DB) MuteLookups(muted bool) (was bool) {
+	was, db.v.lookups.muted = db.v.lookups.muted, muted
+	return was
+}
 
 // BeginLookups starts an attempt whose hits and misses EndLookups can retract.
 func (db *DB) BeginLookups() { db.v.lookups.tentative = true }
