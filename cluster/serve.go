@@ -62,6 +62,9 @@ func (n *Node) Await(kind uint8) { n.noTimeout[kind] = true }
 // CopyLimit is the length up to which the body of a call or reply is copied, so that its buffer can be reused.
 const CopyLimit = bus.CopyLimit
 
+// BorrowLimit is the length above which a body from another node belongs to its handler.
+const BorrowLimit = bus.BorrowLimit
+
 // longCall is how long an answer of a kind is waited for that may take long.
 const longCall = 365 * 24 * time.Hour
 

@@ -29,7 +29,7 @@ const (
 
 	// heapAllowance is the part of the Go heap that is not charged. With the runtime's metadata and the
 	// binary's pages it makes up the 24 MiB by which RSS may exceed maxmemory.
-	heapAllowance = 5 << 20
+	heapAllowance = 6 << 20
 	// heapOfTheRest is what the runtime's memory limit allows beyond client buffers.
 	heapOfTheRest = 20 << 20
 

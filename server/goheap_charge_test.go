@@ -32,9 +32,9 @@ func TestHeapCharge(t *testing.T) {
 		percent, releases            int
 	}{
 		{"a full cache collects garbage", 6, 40, 0, 0, 1, 5, 49, 1},
-		{"a full cache pays for live memory", 30, 0, 0, 0, 25, 25, 9, 1},
+		{"a full cache pays for live memory", 30, 0, 0, 0, 24, 24, 9, 1},
 		{"client buffers are charged once", 30, 0, 25, 0, 0, 0, 9, 0},
-		{"free memory absorbs garbage", 6, 40, 0, 100, 41, 41, 100, 0},
+		{"free memory absorbs garbage", 6, 40, 0, 100, 40, 40, 100, 0},
 		{"garbage beyond free memory is collected", 6, 40, 0, 20, 1, 5, 100, 1},
 	} {
 		m := &modelHeap{live: c.live * mib, garbage: c.garbage * mib}

@@ -28,10 +28,12 @@ type longCommand struct {
 	refusal error            // why its arguments are discarded; nil: they are kept
 	refs    atomic.Int32
 
-	srv      *Server
-	buffered int64 // bytes in the buffers of args; see countBuffers
-	reserved int64 // bytes charged in addition; see reserveForReplication
-	polls    int   // times that it has waited for evictions
+	srv       *Server
+	buffered  int64 // bytes in the buffers of args; see countBuffers
+	reserved  int64 // bytes charged in addition; see makeRoom
+	fitting   int64 // size that makeRoom has accepted
+	polls     int   // times that it has waited for evictions
+	forwarded bool  // its first argument is a key that another node leads
 }
 
 // longArgument is an argument that does not lie in the text of its command.
@@ -60,6 +62,7 @@ func (s *session) beginLong(in []byte) {
 	long.refs.Store(1)
 	if head := s.parser.Head(in); len(head) > 0 {
 		long.cmd, _ = s.srv.table.Resolve(head) // the number of arguments is checked at the end
+		long.forwarded = s.srv.shards != nil && len(head) > 1 && s.srv.shards.Forwards(head[1])
 		if long.cmd != nil && s.limited() && !s.user().Rules().MayBegin(long.cmd, head) {
 			long.refusal = errForbidden
 		}
@@ -78,10 +81,10 @@ func (s *session) serveLong(l *execContext, long *longCommand, in []byte) (used 
 		used += s.parseLong(l, long, in[used:])
 	}
 	if s.long.Load() == long {
+		s.makeRoom(long) // before ReadInto, because it may release the buffers
 		s.conn.ReadInto(long.next())
 		s.conn.SetHeld(long.held())
 		long.countBuffers()
-		s.reserveForReplication(long)
 	}
 	return used
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/network"
 	"github.com/cachedserver/cached/server/shard"
+	"github.com/cachedserver/cached/server/shard/budget"
 )
 
 const (
@@ -18,6 +19,8 @@ const (
 	// A write waits for evictions in steps of evictionPoll, at most maxEvictionPolls times.
 	evictionPoll     = 5 * time.Millisecond
 	maxEvictionPolls = 200
+	// maxDeletionPolls delays a refusal, because a follower applies deletions after they were acknowledged.
+	maxDeletionPolls = 40
 )
 
 // checkLongSize refuses a command as soon as its next argument is announced, if that makes it too large.
@@ -51,21 +54,67 @@ func (s *session) requestLimit() int64 {
 	return limit - requestSlack
 }
 
-// reserveForReplication makes room for a large write while it arrives. Every replica holds the value twice for
-// a moment, in the log entry and in the keyspace. Leaders evict asynchronously, so the session pauses until
-// they have caught up.
-func (s *session) reserveForReplication(long *longCommand) {
+// makeRoom prepares memory for a large write while it arrives, or refuses the write before keys are evicted in vain.
+//
+// In a cluster every replica holds the value twice for a moment, in the log entry and in the keyspace. Leaders
+// evict asynchronously, so the session pauses until they have caught up.
+func (s *session) makeRoom(long *longCommand) {
 	srv := s.srv
-	if srv.shards == nil || long.refusal != nil || long.missing == 0 || long.omitted < shard.LargeWrite ||
-		!long.cmd.Is(command.DenyOOM) || !srv.ks.Evicts() {
+	if long.refusal != nil || long.missing == 0 || long.omitted < shard.LargeWrite || !long.cmd.Is(command.DenyOOM) ||
+		srv.ks.MaxMemory() == 0 || !srv.ks.Evicts() || srv.loads() || srv.isReplica() {
 		return
 	}
-	long.reserve(min(2*int64(long.omitted), reserveAhead*long.buffered) - long.buffered)
-	if srv.ks.Over() > 0 && long.polls < maxEvictionPolls {
-		long.polls++
-		s.conn.Park()
-		time.AfterFunc(evictionPoll, s.conn.Wake)
+	size := int64(long.omitted)
+	if long.fitting < size {
+		if most := srv.largestWrite(long.buffered + long.reserved); size > most {
+			if srv.shards == nil || !s.pollMemory(long, maxDeletionPolls) {
+				long.refuse(protocol.Error(fmt.Sprintf("%s The write has %d bytes, and there is room for at most %d after evictions.",
+					string(protocol.ErrOOM), size, max(most, 0))))
+			}
+			return
+		}
+		long.fitting = size
 	}
+	if srv.shards != nil {
+		need := 2 * size
+		if long.forwarded { // this node also keeps the request for a retry
+			need += min(size, srv.ks.MaxMemory()/8)
+		}
+		long.reserve(min(need, reserveAhead*long.buffered) - long.buffered)
+		if srv.ks.Over() > 0 {
+			s.pollMemory(long, maxEvictionPolls)
+		}
+	}
+}
+
+// largestWrite returns the size of the largest write for which this node can make room. The write has been
+// charged so many bytes already.
+func (srv *Server) largestWrite(charged int64) int64 {
+	ks := srv.ks
+	free := charged - ks.Over()
+	evictable := ks.Dataset()
+	for _, g := range ks.Groups() {
+		for p := range max(ks.Partitions(), 1) {
+			evictable -= ks.Protected(p, g.Prefix)
+		}
+	}
+	if srv.shards == nil {
+		return free + evictable
+	}
+	// The leader admits a write with a margin of an eighth, while its log entry is in memory as well.
+	withEntry := func(room int64) int64 { return room * 8 / 17 }
+	return max(withEntry(free), min(withEntry(free+evictable), budget.LargestEviction(ks.MaxMemory())*8/9))
+}
+
+// pollMemory pauses the session briefly. It returns false if the command has paused the given number of times.
+func (s *session) pollMemory(long *longCommand, limit int) bool {
+	if long.polls >= limit {
+		return false
+	}
+	long.polls++
+	s.conn.Park()
+	time.AfterFunc(evictionPoll, s.conn.Wake)
+	return true
 }
 
 // reserve sets the bytes that are charged for the command in addition to its buffers.

@@ -2,11 +2,14 @@ package tests
 
 import (
 	"fmt"
+	"strconv"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
 	"github.com/cachedserver/cached/tests/peer"
+	"github.com/cachedserver/cached/tests/port"
 	"github.com/cachedserver/cached/tests/suite"
 )
 
@@ -48,5 +51,66 @@ func TestStalledSubscriberDisplacesLessThanAQuarter(t *testing.T) {
 	}
 	if n := kept(); n < 75 {
 		t.Errorf("%d %% of the keys are left, want 75 %%", n)
+	}
+}
+
+func TestValueThatCannotFitBesideProtectedKeysEvictsNothing(t *testing.T) {
+	t.Parallel()
+	p, c := startCached(t, "--maxmemory", "32mb", "--maxmemory-policy", "volatile-lru")
+	mustLoad(t, p, peer.Loader{Key: peer.Keys20, Value: peer.Fixed(1000)}, 0, 22_000)
+	must(t, c, "SET", "volatile", "v", "EX", "10000")
+	if _, err := c.Do("SET", "big", strings.Repeat("v", 14<<20)); !strings.HasPrefix(fmt.Sprint(err), "OOM ") {
+		t.Errorf("SET: %v", err)
+	}
+	if must(t, c, "EXISTS", "volatile") != int64(1) {
+		t.Error("the refused write evicted a key")
+	}
+}
+
+// startProcessCluster starts three nodes as processes, so that each has a Go heap of its own.
+func startProcessCluster(t *testing.T, maxMemory string) (nodes []*peer.Process) {
+	buses := []string{port.Addr(t), port.Addr(t), port.Addr(t)}
+	for _, bus := range buses {
+		p, _ := startCached(t, "--maxmemory", maxMemory, "--dir", t.TempDir(), "--cluster-port", "0", "--drain-timeout", "0",
+			"--bus-port", port.Of(bus), "--bootstrap-expect", "3", "--join", strings.Join(buses, ","))
+		nodes = append(nodes, p)
+	}
+	deadline := time.Now().Add(time.Minute)
+	for _, p := range nodes {
+		c := dial(t, p)
+		for _, err := c.Do("FLUSHALL"); err != nil; _, err = c.Do("FLUSHALL") {
+			if time.Now().After(deadline) {
+				t.Fatal(err)
+			}
+			time.Sleep(50 * time.Millisecond)
+		}
+	}
+	return nodes
+}
+
+func TestConcurrentLargeWritesDoNotEmptyCluster(t *testing.T) {
+	suite.Long(t)
+	nodes := startProcessCluster(t, "128mb")
+	value := strings.Repeat("v", 500_000)
+	var writers sync.WaitGroup
+	for w := range 50 {
+		c := dial(t, nodes[w%len(nodes)])
+		writers.Go(func() {
+			for i := range 8 {
+				if _, err := c.Do("SET", fmt.Sprint(w, ":", i), value); err != nil {
+					t.Errorf("SET: %v", err)
+					return
+				}
+			}
+		})
+	}
+	writers.Wait()
+	info, err := dial(t, nodes[0]).Info("memory")
+	if err != nil {
+		t.Fatal(err)
+	}
+	data, _ := strconv.ParseInt(info["used_memory_dataset"], 10, 64)
+	if t.Logf("%.0f MiB of data", mib(data)); data < 85<<20 {
+		t.Error("less than two thirds of maxmemory hold data")
 	}
 }

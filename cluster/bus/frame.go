@@ -69,6 +69,7 @@ type assemblies struct {
 
 const (
 	maxAssemblies = 8192
+	spareCapacity = 256     // see BorrowLimit
 	strangerLimit = 1 << 20 // longest message of a stranger
 )
 
@@ -86,7 +87,7 @@ func (a *assemblies) first(lane uint32, total uint64, chunk []byte) (message []b
 		return nil, errFrame
 	}
 	a.held += int(total)
-	as := &assembly{total: int(total), buf: make([]byte, 0, total)}
+	as := &assembly{total: int(total), buf: make([]byte, 0, total+spareCapacity)}
 	a.byLane[lane] = as
 	return a.add(lane, as, chunk)
 }

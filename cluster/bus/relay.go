@@ -297,7 +297,7 @@ func (b *Bus) serveRelayed(r Request) {
 	default:
 		r.From, r.Peer, r.Body = caller.Node, &caller, cur.Rest
 		h.handle(r)
-		spoil(r.Body)
+		r.endBorrow()
 	}
 }
 

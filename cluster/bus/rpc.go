@@ -20,7 +20,7 @@ type Peer struct {
 type Request struct {
 	From NodeID
 	Peer *Peer
-	Body []byte // valid until the handler returns
+	Body []byte // valid until the handler returns, unless it is longer than BorrowLimit
 
 	conn *conn
 	id   uint64 // 0: nobody waits
@@ -57,6 +57,17 @@ func (r Request) Respondable() bool { return r.conn != nil && r.id != 0 }
 // must never change.
 const CopyLimit = 32 << 10
 
+// BorrowLimit is the length above which a request's body belongs to its handler. Such a body spans several
+// frames, so it has an allocation of its own, with spare capacity that lets the handler reframe it in place.
+const BorrowLimit = maxFrame
+
+// endBorrow is called when the handler has returned.
+func (r Request) endBorrow() {
+	if len(r.Body) <= BorrowLimit {
+		spoil(r.Body)
+	}
+}
+
 type handler struct {
 	handle    func(Request)
 	strangers bool
@@ -85,7 +96,7 @@ func (b *Bus) called(r Request, kind uint8) {
 		r.Refuse("the nodes are not in the same cluster yet")
 	default:
 		h.handle(r)
-		spoil(r.Body)
+		r.endBorrow()
 	}
 }
 

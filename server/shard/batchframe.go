@@ -17,6 +17,15 @@ func (b *batch) reserve(n int) {
 	}
 }
 
+// adopt turns the message that holds the batch's commands into its frame, if there is room for the margins.
+func (b *batch) adopt(message []byte) {
+	if end := frameMargin + len(b.body); end+frameMargin <= cap(message) {
+		b.frame = message[:end+frameMargin]
+		copy(b.frame[frameMargin:], b.body)
+		b.body = b.frame[frameMargin:end:end]
+	}
+}
+
 // enclose returns head, the encoded batch and tail as one slice, which must not be modified. It uses the
 // margins only once, because the log or the bus may still hold the first result when a batch is retried.
 func (b *batch) enclose(head, tail []byte) []byte {

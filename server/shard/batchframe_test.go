@@ -2,7 +2,10 @@ package shard
 
 import (
 	"bytes"
+	"slices"
 	"testing"
+
+	"github.com/cachedserver/cached/protocol/pack"
 )
 
 func TestLargeBatchIsEnclosedInPlaceOnce(t *testing.T) {
@@ -18,5 +21,20 @@ func TestLargeBatchIsEnclosedInPlaceOnce(t *testing.T) {
 	}
 	if !bytes.Equal(first, want) {
 		t.Error("the first message is incorrect after the retry")
+	}
+}
+
+func TestForwardedBatchBecomesEntryInPlace(t *testing.T) {
+	var sent, received batch
+	sent.add([][]byte{[]byte("SET"), []byte("k"), bytes.Repeat([]byte("value"), largeBatch)})
+	message := slices.Grow(sent.append(nil), 2*frameMargin)
+	received.decode(&pack.Reader{Rest: message})
+	received.adopt(message)
+	entry := received.enclose([]byte("head"), nil)
+	if !bytes.Equal(entry, sent.append([]byte("head"))) {
+		t.Error("the entry is incorrect")
+	}
+	if &entry[len(entry)-len(sent.body)] != &message[frameMargin] {
+		t.Error("the entry does not use the message's memory")
 	}
 }

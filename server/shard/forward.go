@@ -349,16 +349,19 @@ func (l *Log) serveBatches(from cluster.NodeID, body []byte, reply func([]byte))
 		reply(nil)
 		return
 	}
+	owned := n == 1 && len(body) > cluster.BorrowLimit
 	s := &forwardedBatches{reply: reply, list: make([]*batch, 0, n), ends: make([]uint8, n)}
 	for range n {
 		b := newBatch()
 		b.p = int(d.Uvarint())
 		kept := b.body
 		b.decode(&d)
-		commands := b.body
-		b.body = kept[:0]
-		b.reserve(len(commands))
-		b.body = append(b.body, commands...)
+		if !owned {
+			commands := b.body
+			b.body = kept[:0]
+			b.reserve(len(commands))
+			b.body = append(b.body, commands...)
+		}
 		if d.Bad || b.p >= len(l.parts) {
 			reply(nil)
 			return
@@ -368,6 +371,9 @@ func (l *Log) serveBatches(from cluster.NodeID, body []byte, reply func([]byte))
 	}
 	for _, b := range s.list {
 		b.client = d.Uvarint()
+	}
+	if owned {
+		s.list[0].adopt(body)
 	}
 	s.left.Store(int32(n))
 	till := nowMs() + l.timeout().Milliseconds() // in a queue that stands still

@@ -13,6 +13,9 @@ const LargeWrite = 2 << 20
 // CheckWriteSize returns an error if a write of so many bytes exceeds cluster-max-write.
 func (l *Log) CheckWriteSize(bytes int64) error { return l.fits(bytes) }
 
+// Forwards reports whether a write to a key would be sent to another node.
+func (l *Log) Forwards(key []byte) bool { return l.up.Load() && !l.leads(l.partOf(key)) }
+
 // adoptArguments points a large call's arguments at their copy in its batch, so that the caller can free the
 // originals while the write is replicated. Batches of this size are never reused.
 func (f *inflight) adoptArguments(c *engine.Call) {
@@ -30,4 +33,22 @@ func (l *Log) collectBeforeApply(entry []byte) {
 	if size := int64(len(entry)); size >= 2*LargeWrite && l.ks.MaxMemory() > 0 && -l.ks.Over() < 3*size {
 		debug.FreeOSMemory()
 	}
+}
+
+// releaseEntry drops the scratch slices that point into the last entry, which would keep all of it in memory.
+// It must be called with applyMu held.
+func (pt *partition) releaseEntry() {
+	pt.args, pt.call.Keys, pt.call.Events = emptied(pt.args), emptied(pt.call.Keys), emptied(pt.call.Events)
+	pt.call.Args = nil
+	pt.prefetch.begin(pack.Reader{})
+}
+
+// emptied returns a scratch slice that refers to nothing. A long one is dropped instead of being cleared.
+func emptied[T any](scratch []T) []T {
+	const longest = 128
+	if cap(scratch) > longest {
+		return nil
+	}
+	clear(scratch[:cap(scratch)])
+	return scratch[:0]
 }

@@ -111,6 +111,7 @@ var errOvertaken = fmt.Errorf("shard: an entry from another leader was committed
 
 // apply runs what an entry says. pr, if it is ours, gets the answers.
 func (pt *partition) apply(e *entry, pr *proposal) {
+	defer pt.releaseEntry()
 	d := pack.Reader{Rest: e.body}
 	switch e.kind {
 	case kindBatches:

@@ -52,6 +52,7 @@ type blockedCall struct {
 func (pt *partition) speculate(pr *proposal) {
 	defer pt.wakeIfDeposed()
 	done, err := pt.execute(pr)
+	pt.releaseEntry()
 	pt.applyMu.Unlock() // an entry that comes now finds that we are ahead
 	switch {
 	case err != nil:

@@ -88,7 +88,7 @@ func (pl *Planner) buildLimits() {
 			pl.addLimit(pl.legacyLimit(n))
 		case n.maxMemory > 0:
 			pl.addLimit(limit{covers: pl.storedOn(n.id), size: n.capacity, reserve: n.maxMemory / reserveShare,
-				largest: max(n.maxMemory/largestShare, minLargest)})
+				largest: LargestEviction(n.maxMemory)})
 		}
 	}
 }
