@@ -1,6 +1,7 @@
 package server
 
 import (
+	"bytes"
 	"encoding/binary"
 	"fmt"
 	"runtime"
@@ -10,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/cachedserver/cached/protocol"
+	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/rdb"
 )
 
@@ -128,8 +130,18 @@ func TestLargeWriteIsRefusedIfPolicyCannotFreeEnough(t *testing.T) {
 		c.do("SETRANGE kept 60000000 x")
 		c.do("SET volatile v EX 1000")
 		wantOOM(t, policy, c.do("SETRANGE a 100000000 x"))
+		wantOOM(t, policy, c.do(callArguments+"SETRANGE a 100000000 x"))
 		c.expect("DBSIZE", "(integer) 2")
 	}
+}
+
+func TestWriteLargerThanQuotaIsRefusedWithoutEviction(t *testing.T) {
+	dial(t, startIsolated(t)).expect(
+		"PREFIX SET page: QUOTA 1000000 POLICY allkeys-lru", "OK",
+		"SETRANGE page:a 500000 x", "(integer) 500001",
+		"SETRANGE page:b 2000000 x", protocol.PrefixFull("page:").Error(),
+		"DBSIZE", "(integer) 1",
+	)
 }
 
 func allocatedBytes() uint64 {
@@ -225,4 +237,32 @@ func TestStoreCommandsGiveSameResultWhenMemoryIsShort(t *testing.T) {
 			t.Errorf("%.60s: the results differ", line)
 		}
 	}
+}
+
+func TestForecastMatchesResultAndChangesNothing(t *testing.T) {
+	srv := startIsolated(t)
+	c := dial(t, srv)
+	c.do(`EVAL "for i = 1, 6000 do local m = string.format('%060d', i)` +
+		` redis.call('GEOADD', 'z', i / 1000, 0, m) redis.call('SADD', 's', m) redis.call('SADD', 's' .. i % 2, m) end" 0`)
+	call := &srv.newExecContext(srv.stats.Shared()).call
+	call.Out = new(protocol.Writer)
+	for _, line := range []string{
+		"SUNIONSTORE d s s0 s1", "SINTERSTORE d s s0", "SINTERSTORE d s0 s1", "SDIFFSTORE d s s0", "COPY z d",
+		"ZUNIONSTORE d 2 s0 s1", "ZINTERSTORE d 2 z s0", "ZDIFFSTORE d 2 z s0", "ZRANGESTORE d z 0 999",
+		"SORT s LIMIT 0 1000 STORE d", "GEOSEARCHSTORE d z FROMLONLAT 0 0 BYRADIUS 200 km",
+		"GEORADIUS z 0 0 2000 km COUNT 500 STORE d",
+	} {
+		call.Args = bytes.Fields([]byte(line))
+		call.Cmd = srv.table.Lookup(call.Args[0])
+		var f command.Forecast
+		srv.engine.Forecast(&f, call, true)
+		c.expect("EXISTS d", "(integer) 0")
+		before := srv.ks.Memory().Dataset
+		c.do(line)
+		if grown := srv.ks.Memory().Dataset - before; f.Bytes < grown*2/3 || f.Bytes > grown*3/2 {
+			t.Errorf("%s: forecast %d bytes, stored %d", line, f.Bytes, grown)
+		}
+		c.do("DEL d")
+	}
+	c.expect("GEORADIUS z 0 0 2000 km COUNT 1", fmt.Sprintf(`1) "%060d"`, 1), "GEORADIUS z 0 0 2000 km COUNT 1 DESC", fmt.Sprintf(`1) "%060d"`, 6000))
 }

@@ -26,6 +26,9 @@ func (c *Call) admitWrite() bool {
 	if err == "" && (growth > 0 || c.Scripted) && b.overrun() {
 		err = ErrEffectsMemory(guaranteedWork(b.Node))
 	}
+	if b.fullPrefix != "" {
+		b.Node.Refused(b.fullPrefix)
+	}
 	if err != "" {
 		c.Out.Error(err)
 		return false
@@ -67,6 +70,15 @@ func (c *Call) growth() (bytes int64, err protocol.Error) {
 	}
 	if !c.canFree(bytes - maxOvershoot) {
 		return 0, errNotEvictable(bytes, limit)
+	}
+	if bytes >= smallValue && ks.Bounded() {
+		c.Cmd.EachWritten(c.Args, func(key []byte) bool {
+			c.Budget.fullPrefix = ks.CannotFit(key, c.sizeOf(key), bytes)
+			return false
+		})
+	}
+	if prefix := c.Budget.fullPrefix; prefix != "" {
+		return 0, protocol.PrefixFull(prefix)
 	}
 	return bytes, ""
 }

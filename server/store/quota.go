@@ -89,6 +89,16 @@ func (ks *Keyspace) Fit(key []byte, bytes int64) (fit Fit, name string) {
 	return Crowded, g.name
 }
 
+// CannotFit returns the prefix of a key of the given size if its quota does not let the key grow by
+// so many bytes, whatever is evicted. Otherwise it returns "". It takes no lock.
+func (ks *Keyspace) CannotFit(key []byte, size, growth int64) (prefix string) {
+	g, _ := ks.boundOf(key)
+	if fit, _ := ks.Fit(key, growth); g != nil && fit != Fits && (size+growth > ks.quotaOf(g) || ks.schemeOf(g).kind == "") {
+		return g.name
+	}
+	return ""
+}
+
 // PrefixBytes is what the keys of a prefix that has a quota or policy take in a partition.
 func (ks *Keyspace) PrefixBytes(p int, name string) int64 {
 	if g := ks.groups.now.Load().find(name); g != nil {
