@@ -2,6 +2,7 @@ package server
 
 import (
 	"errors"
+	"fmt"
 	"strings"
 
 	"github.com/cachedserver/cached/cluster"
@@ -412,4 +413,14 @@ func errCopy(err error) error {
 // errParts tells that the keyspace could not be made in which commands combine keys of several partitions.
 func errParts(err error) protocol.Error {
 	return protocol.Errorf("ERR cannot gather keys from multiple partitions: %v", err)
+}
+
+// errRequestTooLarge refuses a request that exceeds the clients' share of maxmemory.
+func errRequestTooLarge(size, limit, maxMemory int64) protocol.Error {
+	return protocol.Error(fmt.Sprintf("OOM request of %d bytes exceeds the limit of %d bytes for 'maxmemory' %d", size, limit, maxMemory))
+}
+
+// errWriteCannotFit refuses a write for which evictions cannot make room.
+func errWriteCannotFit(size, room int64) protocol.Error {
+	return protocol.ErrOOM + protocol.Error(fmt.Sprintf(" The write has %d bytes, and there is room for at most %d after evictions.", size, room))
 }

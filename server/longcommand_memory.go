@@ -1,10 +1,8 @@
 package server
 
 import (
-	"fmt"
 	"time"
 
-	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/network"
 	"github.com/cachedserver/cached/server/shard"
@@ -32,8 +30,7 @@ func (s *session) checkLongSize(long *longCommand) {
 	start, length, _ := s.parser.Pending()
 	values := int64(long.omitted + length)
 	if limit := s.requestLimit(); limit > 0 && values+int64(start) > limit {
-		long.refuse(protocol.Error(fmt.Sprintf("OOM request of %d bytes exceeds the limit of %d bytes for 'maxmemory' %d",
-			values+int64(start), limit, s.srv.ks.MaxMemory())))
+		long.refuse(errRequestTooLarge(values+int64(start), limit, s.srv.ks.MaxMemory()))
 	} else if s.srv.shards != nil && long.cmd.Is(command.Write) {
 		if err := s.srv.shards.CheckWriteSize(values); err != nil {
 			long.refuse(err)
@@ -68,8 +65,7 @@ func (s *session) makeRoom(long *longCommand) {
 	if long.fitting < size {
 		if most := srv.largestWrite(long.buffered + long.reserved); size > most {
 			if srv.shards == nil || !s.pollMemory(long, maxDeletionPolls) {
-				long.refuse(protocol.Error(fmt.Sprintf("%s The write has %d bytes, and there is room for at most %d after evictions.",
-					string(protocol.ErrOOM), size, max(most, 0))))
+				long.refuse(errWriteCannotFit(size, max(most, 0)))
 			}
 			return
 		}
