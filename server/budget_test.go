@@ -266,3 +266,17 @@ func TestForecastMatchesResultAndChangesNothing(t *testing.T) {
 	}
 	c.expect("GEORADIUS z 0 0 2000 km COUNT 1", fmt.Sprintf(`1) "%060d"`, 1), "GEORADIUS z 0 0 2000 km COUNT 1 DESC", fmt.Sprintf(`1) "%060d"`, 6000))
 }
+
+// A cross-partition command runs in a scratch keyspace, which has no eviction policy.
+func TestWriteOnCopiesIsJudgedByPolicyOfNode(t *testing.T) {
+	node, scratch := startIsolated(t), startIsolated(t, "--maxmemory-policy", "noeviction")
+	dial(t, node).do("SETRANGE evictable 125000000 x")
+	dial(t, scratch).do("SETRANGE a 16000000 x")
+	call := &scratch.newExecContext(scratch.stats.Shared()).call
+	call.Args, call.Out, call.Budget.Node = bytes.Fields([]byte("COPY a b")), new(protocol.Writer), node.ks
+	call.Cmd = scratch.table.Lookup(call.Args[0])
+	scratch.engine.Apply(call)
+	if got := string(call.Out.Drain()); got != ":1\r\n" {
+		t.Errorf("COPY: %q", got)
+	}
+}

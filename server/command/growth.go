@@ -89,7 +89,11 @@ func (c *Call) canFree(bytes int64) bool {
 	if bytes <= free {
 		return true
 	}
-	return ks.Evicts() && float64(bytes-free) <= float64(ks.MaxMemory()-free)*(1-c.DB.ProtectedShare())
+	db := c.DB
+	if db.Keyspace() != ks { // the call runs on copies from other partitions
+		db = ks.View()
+	}
+	return ks.Evicts() && float64(bytes-free) <= float64(ks.MaxMemory()-free)*(1-db.ProtectedShare())
 }
 
 // sizeOfKeys returns the size of the call's keys, which must stay in memory while it runs.

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/cachedserver/cached/protocol"
@@ -294,7 +295,12 @@ func (pt *partition) resolve(b *batch) (*command.Command, error) {
 
 // flatten moves what a writer holds behind an answer, as one reply.
 func (pt *partition) flatten(out *protocol.Writer, answer []byte) []byte {
-	if b, whole := out.Bytes(); whole {
+	b, whole := out.Bytes()
+	if whole && len(answer) == 0 && len(b) > maxEntry { // take over the buffer
+		out.Reset(nil)
+		return slices.Insert(b, 0, binary.AppendUvarint(nil, uint64(len(b)))...)
+	}
+	if whole {
 		answer = pack.AppendBytes(answer, b)
 		out.Reset(b)
 		out.Shrink(maxEntry)
