@@ -54,6 +54,8 @@ type Heap struct {
 	// Marks all get each handle that is given out again.
 	Marks []*Marks
 
+	stranded strandedShare
+
 	newest     uint32 // page number that new blocks are cut from when no hole fits
 	compacting bool
 	owning     bool // a payload was marked to own a run, once
@@ -225,6 +227,7 @@ func (h *Heap) cut(addr, have, want uint32) {
 
 // place finds room for a block, marks it as handle's, and returns where.
 func (h *Heap) place(want, handle uint32) uint32 {
+	h.ageStranded(want)
 	addr, n := h.fit(want)
 	if addr == 0 {
 		h.relieve()

@@ -104,15 +104,17 @@ func (h *Heap) Compact(spare int64) bool {
 	if !ok {
 		return false
 	}
+	pages := h.count
 	h.compacting = true
 	h.empty(p)
 	h.compacting = false
+	h.noteCompaction(pages - h.count)
 	return true
 }
 
 // emptiest returns the page that is worth most to compact.
 func (h *Heap) emptiest(spare int64) (p uint32, ok bool) {
-	if h.PageBytes()-h.live <= spare+2*int64(h.pageBytes()) {
+	if h.excessHoles() <= max(spare, h.Stranded()) {
 		return 0, false
 	}
 	for f := range fillLists - 1 {
