@@ -46,9 +46,10 @@ type Adaptive struct {
 
 	lessons lessons
 
-	target float64 // small's wanted length, in entries
-	victim uint32  // as named, or none
-	now    uint64  // the latest tick
+	target  float64 // small's wanted length, in entries
+	victim  uint32  // as named, or none
+	now     uint64  // the latest tick
+	returns float64 // moving average of the share of additions that a ghost knew
 }
 
 // mark is what adaptive knows of an entry beside its place.
@@ -71,22 +72,29 @@ const (
 )
 
 // NewAdaptive returns an empty Adaptive.
-func NewAdaptive() *Adaptive {
+func NewAdaptive() *Adaptive { return newAdaptive(1) }
+
+func newAdaptive(instances int) *Adaptive {
 	return &Adaptive{
 		small: newQueue(), main: newQueue(), victim: none,
-		target: -1, lessons: newLessons(),
+		target: -1, lessons: newLessons(instances),
 	}
 }
 
-// Add puts a new entry into small, or into main if a ghost knows it.
+// Add puts a new entry into small, or into main if a ghost knows it or it is restored.
 func (p *Adaptive) Add(slot uint32, e Entry) {
 	p.links.reach(slot)
 	p.marks.reach(slot)
 	p.now = max(p.now, e.Tick)
 	p.turnover.add(p.now, p.Len())
 	q, m := &p.small, mark(0)
-	if p.returned(e.Hash) {
+	returned := p.returned(e.Hash)
+	p.noteReturn(returned)
+	if returned || e.Restored {
 		q, m = &p.main, inMain
+	}
+	if e.Restored {
+		p.target = max(p.target, 0) // the initial share would be taken from main
 	}
 	*p.marks.at(slot) = m
 	q.push(&p.links, slot)
@@ -168,7 +176,7 @@ func (p *Adaptive) choose() uint32 {
 		p.target = initialShare * n
 	}
 	p.target = max(1, min(max(p.target, smallest*n), largest*n))
-	for range patience {
+	for moved := range patience {
 		if p.main.len > 0 && float64(p.small.len) <= p.target {
 			return p.mainTail()
 		}
@@ -183,7 +191,7 @@ func (p *Adaptive) choose() uint32 {
 		p.small.remove(&p.links, tail)
 		*p.marks.at(tail) = m
 		p.main.push(&p.links, tail)
-		p.turnover.renew(p.now, p.Len())
+		p.noteKept(moved)
 		if p.small.len == 0 {
 			break
 		}
@@ -193,7 +201,7 @@ func (p *Adaptive) choose() uint32 {
 
 // mainTail lets main's tail go round until one has no count left.
 func (p *Adaptive) mainTail() uint32 {
-	for range patience {
+	for moved := range patience {
 		tail := p.main.oldest
 		at := p.marks.at(tail)
 		m := *at
@@ -211,7 +219,7 @@ func (p *Adaptive) mainTail() uint32 {
 		p.main.remove(&p.links, tail)
 		p.main.push(&p.links, tail)
 		if hit {
-			p.turnover.renew(p.now, p.Len())
+			p.noteKept(moved)
 		}
 	}
 	return p.main.oldest
@@ -230,10 +238,40 @@ func (p *Adaptive) Evict(slot uint32, hash uint64) {
 }
 
 // Coldness grows with the time that it took to add as many entries as there
-// are: instances come to renew themselves equally fast. An entry that stays
-// because it was hit counts as added again, so an instance that is only read
-// does not look cold.
+// are: instances come to renew themselves equally fast.
+//
+// That alone would evict from an instance whose keys are all popular, such as
+// the partition of a hot hash tag, because it has few additions. So two signs
+// of popularity count as further additions: see noteKept and noteReturn. Both
+// have a threshold, because their noise costs hits when instances are alike.
 func (p *Adaptive) Coldness() uint64 { return p.turnover.coldness(p.Len()) }
+
+const (
+	usualSearch  = 32   // entries that are moved to find a victim
+	usualReturns = 0.5  // share of additions that a ghost knows
+	returnWeight = 48   // additions per unit of that share above usualReturns
+	returnWindow = 1024 // additions that the share is averaged over
+)
+
+// noteKept counts an entry that stays because it was hit, once the search for
+// a victim has moved unusually many.
+func (p *Adaptive) noteKept(moved int) {
+	if moved >= usualSearch {
+		p.turnover.renew(p.now, p.Len())
+	}
+}
+
+// noteReturn gives an addition more weight while most additions are of keys
+// that were just evicted.
+func (p *Adaptive) noteReturn(returned bool) {
+	p.returns -= p.returns / returnWindow
+	if returned {
+		p.returns += 1.0 / returnWindow
+	}
+	for range int(returnWeight * (p.returns - usualReturns)) {
+		p.turnover.renew(p.now, p.Len())
+	}
+}
 
 // NeedsTick is false: rough ticks are enough.
 func (p *Adaptive) NeedsTick() bool { return false }

@@ -1,5 +1,7 @@
 package eviction
 
+import "math"
+
 // Lessons are what Adaptive learns from entries on trial.
 //
 // Gambles answer loops. If keys return in a circle longer than the cache, no
@@ -21,6 +23,7 @@ type lessons struct {
 	odds    float64 // of a gamble, in [minOdds, maxOdds]
 	purse   float64 // odds gathered; a gamble costs 1
 	highest float64 // count, in [1, mostCount]; its whole part is used
+	pace    int     // how many times each trial counts
 }
 
 const (
@@ -34,7 +37,12 @@ const (
 	keptForNone = 0.002
 )
 
-func newLessons() lessons { return lessons{odds: 0.01, highest: 3} }
+// maxPace limits the steps of learning. Beyond it the odds oscillate.
+const maxPace = 4
+
+func newLessons(instances int) lessons {
+	return lessons{odds: 0.01, highest: 3, pace: min(int(math.Sqrt(float64(max(instances, 1)))), maxPace)}
+}
 
 func (l *lessons) highestCount() mark { return mark(l.highest) }
 
@@ -55,19 +63,23 @@ func (l *lessons) proved(m mark) {
 		if l.odds >= highOdds {
 			factor = luckyAgain
 		}
-		l.odds = min(l.odds*factor, maxOdds)
+		for range l.pace {
+			l.odds = min(l.odds*factor, maxOdds)
+		}
 	}
 	if m&idle != 0 {
-		l.highest = min(l.highest+wellKept, mostCount)
+		l.highest = min(l.highest+wellKept*float64(l.pace), mostCount)
 	}
 }
 
 // failed tells of an entry on trial whose time is over.
 func (l *lessons) failed(m mark) {
 	if m&gambled != 0 {
-		l.odds = max(l.odds*unlucky, minOdds)
+		for range l.pace {
+			l.odds = max(l.odds*unlucky, minOdds)
+		}
 	}
 	if m&idle != 0 {
-		l.highest = max(l.highest-keptForNone, 1)
+		l.highest = max(l.highest-keptForNone*float64(l.pace), 1)
 	}
 }

@@ -19,6 +19,9 @@ type Entry struct {
 	// stay 0 if there is one instance. If the policy's NeedsTick is false it may
 	// stay 0 as well, or be any clock that the instances have roughly in common.
 	Tick uint64
+	// Restored marks an entry that was copied from a cache that had kept it,
+	// for example from another replica. A policy need not put it on probation.
+	Restored bool
 }
 
 // Policy decides which entry of a full cache should go. It never deletes:
@@ -83,6 +86,9 @@ type Counter interface {
 type Options struct {
 	// Seed starts the policy's own random numbers, where it has any.
 	Seed uint64
+	// Instances is how many instances share one budget; 0 means one. Each sees
+	// only a part of the traffic, so a learning policy takes larger steps.
+	Instances int
 }
 
 // Default is the name of the policy to take without further knowledge.
@@ -93,7 +99,7 @@ var policies = []struct {
 	name string
 	new  func(Options) Policy
 }{
-	{"adaptive", func(Options) Policy { return NewAdaptive() }},
+	{"adaptive", func(o Options) Policy { return newAdaptive(o.Instances) }},
 	{"lru", func(Options) Policy { return NewLRU() }},
 	{"lrm", func(Options) Policy { return NewLRM() }},
 	{"lfu", func(Options) Policy { return NewLFU() }},

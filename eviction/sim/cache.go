@@ -106,7 +106,7 @@ func newCache(t *Trace, s Setup) (*cache, error) {
 	}
 	c := &cache{t: t, s: s, where: make([]place, t.Distinct)}
 	for i := range s.Instances {
-		p, err := eviction.New(s.Policy, eviction.Options{Seed: s.Seed + uint64(i)})
+		p, err := eviction.New(s.Policy, eviction.Options{Seed: s.Seed + uint64(i), Instances: max(s.Instances, 1)})
 		if err != nil {
 			return nil, err
 		}

@@ -18,7 +18,7 @@ import (
 
 const (
 	evictKeys    = 512 // in one entry
-	maxEvictions = 4   // of one partition, queued or in flight
+	maxEvictions = 6   // of one partition, queued or in flight
 	// A partition gives up its turn if no eviction has ended for evictionTimeout ms, for example behind a long
 	// script, and for evictionBackoff ms after an eviction that freed nothing.
 	evictionTimeout = 100

@@ -106,6 +106,14 @@ func (l *Log) BoundChanged() {
 	}
 }
 
+// dateRestoredKeys gives the keys of a snapshot the ages that they have at the leader, until end is called.
+func (l *Log) dateRestoredKeys(p int) (end func()) {
+	l.memory.mu.Lock()
+	bytes, coldness := l.memory.planner.Reported(p)
+	l.memory.mu.Unlock()
+	return l.ks.BeginRestore(p, bytes, coldness, nowMs())
+}
+
 func (l *Log) castAll(kind uint8, list []budget.Message) {
 	for _, m := range list {
 		l.cluster.Cast(m.To, kind, m.Body)

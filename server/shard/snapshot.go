@@ -171,6 +171,7 @@ func (l *Log) Restore(p int, r io.Reader) error {
 		return err
 	}
 	pt.latestEntryTime.Store(high)
+	defer l.dateRestoredKeys(p)()
 	if err := pt.load(in); err != nil {
 		return fmt.Errorf("shard: snapshot of partition %d: %w", p, err)
 	}

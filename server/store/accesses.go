@@ -82,6 +82,9 @@ func (ks *Keyspace) ApplyAccessSamples(p int, list []uint32, now int64) {
 
 // touchNear marks an access to the entries with one of so many fragments.
 func (s *stripe) touchNear(frag, width uint32, now int64) {
+	if s.restoring != nil {
+		return // the access would move the clock that dates the restored keys
+	}
 	for _, ix := range s.dbs[:s.ks.o.Databases] {
 		if ix == nil {
 			continue

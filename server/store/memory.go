@@ -153,7 +153,8 @@ func (s *stripe) payload() int64 {
 // not at none, so that a 40th of maxmemory is left for them, less the half
 // megabyte that the constant part of the promise has room for. Both fall by what an
 // eviction frees, at once and by just that, whatever holes it leaves; holes
-// never cause evictions, so that they cannot start a spiral.
+// that compaction can close never cause evictions, so that they cannot start a spiral.
+// Page ends that no block fits into count as used (heap.Stranded).
 const (
 	holeShare = 40
 	freeHoles = 512 << 10

@@ -36,11 +36,11 @@ func newScheme(name string, seed uint64) (*scheme, error) {
 }
 
 // policy returns a new instance, nil for none.
-func (sc *scheme) policy() eviction.Policy {
+func (sc *scheme) policy(instances int) eviction.Policy {
 	if sc.kind == "" {
 		return nil
 	}
-	p, err := eviction.New(sc.kind, eviction.Options{Seed: sc.seed})
+	p, err := eviction.New(sc.kind, eviction.Options{Seed: sc.seed, Instances: instances})
 	if err != nil {
 		panic(err) // newScheme has made one
 	}
@@ -53,7 +53,7 @@ func (ks *Keyspace) Policy() string { return ks.scheme.Load().name }
 // setPolicy gives the stripe a policy that knows nothing.
 func (s *stripe) setPolicy(sc *scheme) {
 	s.scheme, s.change = sc, nil
-	s.policy = sc.policy()
+	s.policy = sc.policy(len(s.ks.stripes))
 	s.counts, _ = s.policy.(eviction.Counter)
 	s.cold.Store(coldnessUnknown)
 	s.noteTicking()
@@ -127,7 +127,10 @@ func (s *stripe) update(handle uint32, e entry, hash uint64) {
 
 // facts is what a policy may know of an entry.
 func (s *stripe) facts(p eviction.Policy, e entry, hash uint64) eviction.Entry {
-	return eviction.Entry{Hash: hash, Size: s.size(e), Expire: e.expireAt(), Tick: s.tick(p)}
+	if s.restoring != nil {
+		s.advanceClock(s.restoring.timeAt(s.dataset))
+	}
+	return eviction.Entry{Hash: hash, Size: s.size(e), Expire: e.expireAt(), Tick: s.tick(p), Restored: s.restoring != nil}
 }
 
 // touch marks an access.

@@ -54,6 +54,8 @@ type nodePolicy struct {
 	clock  uint64           // ticksPerMs times the time of the last access, and the accesses since; see tick
 	change *policyChange    // from another policy; nil: none is under way
 
+	restoring *restoredAges // nil: no snapshot is being loaded
+
 	victims map[uint32]bool // entries that no policy knows, since they are about to be evicted: victims.go
 }
 
@@ -404,9 +406,10 @@ func (s *stripe) updateSums() {
 	}
 }
 
-// used is what the stripe needs, without the holes in its pages.
+// used is what the stripe needs, without the holes in its pages that compaction can close.
 func (s *stripe) used() int64 {
-	return s.heap.Live() + s.heap.TableBytes() + s.large + s.metadata - s.deletedBytes()
+	return s.heap.Live() + s.heap.TableBytes() + s.large + s.metadata - s.deletedBytes() +
+		max(s.heap.Stranded()-s.heap.Live()/holeShare, 0)
 }
 
 func (s *stripe) tell() {

@@ -85,7 +85,7 @@ func (h *stripePrefix) policyFor(e entry) eviction.Policy {
 // resetPolicy gives a prefix an empty policy.
 func (s *stripe) resetPolicy(h *stripePrefix, sc *scheme) {
 	h.scheme, h.policy = sc, nil
-	if p := sc.policy(); p != nil {
+	if p := sc.policy(len(s.ks.stripes)); p != nil {
 		h.policy = newPrefixPolicy(p, &s.slots)
 	}
 	h.group.parts[s.number].cold.Store(coldnessUnknown)

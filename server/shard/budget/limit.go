@@ -9,9 +9,10 @@ import (
 const (
 	// reserveShare: evictions keep 1/64 of a limit free, so that writes rarely wait for them.
 	reserveShare = 64
-	// stepsPerReserve: one eviction frees 1/8 of the reserve, and at most maxStep bytes. Smaller
-	// steps follow the policy's order more closely and take more messages.
-	stepsPerReserve = 8
+	// stepsPerReserve: one eviction frees 1/16 of the reserve, within minStep and maxStep bytes.
+	// Smaller steps follow the policy's order more closely and take more messages.
+	stepsPerReserve = 16
+	minStep         = 32 << 10 // or a quarter of the reserve, if that is less
 	maxStep         = 1 << 20
 	// A write evicts at most 1/largestShare of maxmemory, or minLargest bytes if that is more. Every
 	// replica holds a write in its log as well, so a larger one would evict most of the cache.
@@ -35,10 +36,12 @@ type limit struct {
 
 func (l *limit) room() int64 { return l.size - l.total.Size() - l.admitted }
 
-func (l *limit) step() int64 { return min(max(l.reserve/stepsPerReserve, 1), maxStep) }
+func (l *limit) step() int64 {
+	return min(max(l.reserve/stepsPerReserve, min(minStep, l.reserve/4), 1), maxStep)
+}
 
 // tolerance returns how much this node's partitions may change before the others must be told.
-func (l *limit) tolerance() int64 { return max(l.step(), (l.room()-l.reserve)/(4*l.leaders)) }
+func (l *limit) tolerance() int64 { return max(l.reserve/8, 1, (l.room()-l.reserve)/(4*l.leaders)) }
 
 // maxWrite returns the size of the largest write that fits after evictions.
 func (l *limit) maxWrite() int64 {

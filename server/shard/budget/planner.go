@@ -112,6 +112,19 @@ func (pl *Planner) mergePartitions() {
 // Limits returns how many memory limits and quotas are in force.
 func (pl *Planner) Limits() int { return len(pl.limits) }
 
+// Reported returns the size of a partition and the coldness under the node's policy, as another
+// node has reported them. Both are 0 if none has.
+func (pl *Planner) Reported(p int) (bytes int64, coldness uint64) {
+	if part := pl.parts[p]; part.leader != nil && part.leader != pl.self {
+		for _, u := range part.groups {
+			if bytes += u.Stored; u.Prefix == "" {
+				coldness = u.Coldness
+			}
+		}
+	}
+	return bytes, coldness
+}
+
 // Knows reports whether the last Update had a group with exactly this quota and policy.
 func (pl *Planner) Knows(g store.Group) bool { return slices.Contains(pl.local.Groups, g) }
 
