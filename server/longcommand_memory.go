@@ -72,9 +72,12 @@ func (s *session) makeRoom(long *longCommand) {
 		long.fitting = size
 	}
 	if srv.shards != nil {
-		need := 2 * size
+		need, extra := 2*size, min(size, srv.ks.MaxMemory()/8)
 		if long.forwarded { // this node also keeps the request for a retry
-			need += min(size, srv.ks.MaxMemory()/8)
+			need += extra
+		}
+		if srv.config.Bool("appendonly") { // the WAL copies the entry to write it or to read it back
+			need += extra
 		}
 		long.reserve(min(need, reserveAhead*long.buffered) - long.buffered)
 		if srv.ks.Over() > 0 {
