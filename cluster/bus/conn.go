@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/cluster/alarm"
+
+	"github.com/cachedserver/cached/internal/bufpool"
 )
 
 // errGone says that nothing was posted because the connection has ended: a new
@@ -163,7 +165,7 @@ func (c *conn) stamp(id, frame uint64) {
 
 func (c *conn) postShort(m *message) {
 	start := len(c.out)
-	c.out = append(beginFrame(c.out), formWhole)
+	c.out = append(beginFrame(bufpool.Grow(c.out, m.bulk()+frameRoom)), formWhole)
 	c.out = m.appendTo(c.out)
 	endFrame(c.out, start)
 	c.account(len(c.out) - start)

@@ -3,6 +3,8 @@ package bus
 import (
 	"encoding/binary"
 	"hash/crc32"
+
+	"github.com/cachedserver/cached/internal/bufpool"
 )
 
 // Sizes of frames.
@@ -87,7 +89,12 @@ func (a *assemblies) first(lane uint32, total uint64, chunk []byte) (message []b
 		return nil, errFrame
 	}
 	a.held += int(total)
-	as := &assembly{total: int(total), buf: make([]byte, 0, total+spareCapacity)}
+	as := &assembly{total: int(total)}
+	if len(chunk) > 0 && op(chunk[0]) == opReply { // conn.message recycles it
+		as.buf = bufpool.Get(as.total)
+	} else {
+		as.buf = make([]byte, 0, total+spareCapacity)
+	}
 	a.byLane[lane] = as
 	return a.add(lane, as, chunk)
 }

@@ -55,7 +55,7 @@ func (r Request) Respondable() bool { return r.conn != nil && r.id != 0 }
 // CopyLimit is the length up to which bodies are copied before the call
 // returns, so that the caller may use the buffer again at once. A longer body
 // must never change.
-const CopyLimit = 32 << 10
+const CopyLimit = wholeLimit
 
 // BorrowLimit is the length above which a request's body belongs to its handler. Such a body spans several
 // frames, so it has an allocation of its own, with spare capacity that lets the handler reframe it in place.

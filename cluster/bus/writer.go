@@ -3,12 +3,14 @@ package bus
 import (
 	"runtime"
 
+	"github.com/cachedserver/cached/internal/bufpool"
 	"github.com/cachedserver/cached/protocol/pack"
 )
 
 const (
-	piecesAtOnce = 4         // chunks of long messages in one write
-	keepBuffer   = 512 << 10 // a longer write buffer is not kept
+	piecesAtOnce = 3         // chunks of long messages in one write
+	keepBuffer   = 32 << 10  // a longer write buffer returns to the pool
+	frameRoom    = 256       // for the headers of a frame and its message
 	firstBuffer  = 8 << 10   // of a reader
 	maxBuffer    = 128 << 10 // a reader's buffer grows to this when reads fill it
 )
@@ -40,6 +42,7 @@ func (c *conn) write() {
 		}
 		batch, frames, pieces, taken := c.stage(spare)
 		c.mu.Unlock()
+		batch = bufpool.Grow(batch, taken-len(batch)+pieces.n*frameRoom)
 		for _, p := range pieces.list[:pieces.n] {
 			batch = p.append(batch)
 		}
@@ -49,6 +52,7 @@ func (c *conn) write() {
 		}
 		c.written(batch, frames+pieces.n, taken)
 		if spare = batch[:0]; cap(spare) > keepBuffer {
+			bufpool.Put(spare)
 			spare = nil
 		}
 	}
@@ -227,6 +231,9 @@ func (c *conn) message(b []byte, owned bool) error {
 		c.bus.called(Request{From: c.remote.Node, Peer: &c.remote, Body: cur.Rest, conn: c}, kind)
 	case opReply:
 		c.replied(id, kind, cur.Rest)
+		if owned {
+			bufpool.Put(b)
+		}
 	case opRaft:
 		return c.bus.raftArrived(c, c.remote, id, raftKind(kind), cur, owned)
 	default:

@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 
 	"github.com/cachedserver/cached/cluster"
+	"github.com/cachedserver/cached/internal/bufpool"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/shard/budget"
 
@@ -81,7 +82,11 @@ func newBatch() *batch { return batches.Get().(*batch) }
 
 // free gives a batch back that nobody has any more.
 func (b *batch) free() {
-	if cap(b.body) > maxKept || cap(b.answer) > maxKept {
+	if cap(b.answer) > maxKept {
+		bufpool.Put(b.answer)
+		b.answer = nil
+	}
+	if cap(b.body) > maxKept {
 		return
 	}
 	*b = batch{body: b.body[:0], answer: b.answer[:0]}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/cluster/meta"
+	"github.com/cachedserver/cached/internal/bufpool"
 	"github.com/cachedserver/cached/server/command"
 
 	"github.com/cachedserver/cached/protocol/pack"
@@ -147,7 +148,7 @@ func (l *Log) call(node cluster.NodeID, list []*batch) {
 			if call.parts[i].ended {
 				continue // the batch is on its way elsewhere, or free
 			}
-			b.answer = append(b.answer[:0], reply...)
+			b.answer = append(bufpool.Grow(b.answer[:0], len(reply)), reply...)
 			switch end {
 			case endDone:
 				b.done(b, nil)

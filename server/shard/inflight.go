@@ -144,6 +144,7 @@ func (f *inflight) Abandon() {
 
 // Complete writes the replies in order.
 func (f *inflight) Complete(out *protocol.Writer, each func(i int, out *protocol.Writer, mark int)) {
+	out.Grow(f.replyBytes())
 	for i := 0; i < len(f.slots); i++ {
 		s := &f.slots[i]
 		mark := out.Mark()
@@ -161,6 +162,20 @@ func (f *inflight) Complete(out *protocol.Writer, each func(i int, out *protocol
 	f.now.MoveTo(out)
 	f.clear()
 	f.log.inflights.Put(f)
+}
+
+// replyBytes returns about how many bytes Complete copies.
+func (f *inflight) replyBytes() int {
+	n := f.now.Len() - f.now.Pinned()
+	for _, b := range f.batches {
+		n += len(b.answer)
+	}
+	for i := range f.slots {
+		if w := f.slots[i].behind; w != nil {
+			n += w.Len() - w.Pinned()
+		}
+	}
+	return n
 }
 
 // write writes the reply of a slot, and tells whether a batch has answered with an error.

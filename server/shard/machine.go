@@ -307,7 +307,7 @@ func (pt *partition) flatten(out *protocol.Writer, answer []byte) []byte {
 		return answer
 	}
 	answer = out.AppendTo(binary.AppendUvarint(answer, uint64(out.Len())))
-	out.Reset(nil)
+	out.Shrink(maxEntry)
 	return answer
 }
 

@@ -1,6 +1,9 @@
 package shard
 
 import (
+	"encoding/binary"
+
+	"github.com/cachedserver/cached/internal/bufpool"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
@@ -123,6 +126,9 @@ func (pt *partition) readNow(r *reader, b *batch) {
 		} else {
 			c.Cmd, c.Args, c.Rand = cmd, r.args, command.NewRand(l.seed.Add(seedStep))
 			l.engine.Read(c)
+		}
+		if n := r.out.Len(); n <= maxEntry { // flatten takes over the buffer of a longer reply
+			b.answer = bufpool.Grow(b.answer, binary.MaxVarintLen32+n)
 		}
 		b.answer = pt.flatten(&r.out, b.answer)
 	}

@@ -26,6 +26,7 @@ const floors = `
 internal/textfile:
 internal/replies:
 internal/prefetch:
+internal/bufpool:
 eviction:        internal/textfile
 protocol:
 server/value:    internal/prefetch
@@ -46,8 +47,8 @@ server/tracking: protocol
 server/invalidations: protocol server/command
 server/broadcast:     cluster server/tracking server/invalidations server/command protocol
 server/script:   server/command +server/command
-cluster:         protocol cluster/secret cluster/atrest cluster/syncdir
-server/shard:    server/engine cluster +server/engine
+cluster:         internal/bufpool protocol cluster/secret cluster/atrest cluster/syncdir
+server/shard:    internal/bufpool server/engine cluster +server/engine
 server/mirror:   server/shard +server/shard
 server/slots:    protocol cluster
 server/replicate: protocol
