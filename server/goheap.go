@@ -29,7 +29,9 @@ const (
 
 	// heapAllowance is the part of the Go heap that is not charged. With the runtime's metadata and the
 	// binary's pages it makes up the 24 MiB by which RSS may exceed maxmemory.
-	heapAllowance = 6 << 20
+	// A cluster node runs more of the binary, and its heap changes faster between two updates.
+	heapAllowance    = 6 << 20
+	clusterSurcharge = 2 << 20
 	// heapOfTheRest is what the runtime's memory limit allows beyond client buffers.
 	heapOfTheRest = 20 << 20
 
@@ -59,7 +61,7 @@ func (srv *Server) chargeHeap(mem store.Memory, nowMs int64) {
 	if h.runtime == nil {
 		h.runtime, h.maxPercent = newGoRuntime(), collectPercent
 		if srv.clustered() {
-			h.maxPercent = collectPercentCluster
+			h.maxPercent, h.surcharge = collectPercentCluster, clusterSurcharge
 		}
 	}
 	charge := h.update(srv.ks.MaxMemory(), srv.freeMemory(), nowMs, func() int64 {
@@ -84,6 +86,7 @@ type heapCharge struct {
 
 	runtime             heapRuntime
 	percent, maxPercent int64
+	surcharge           int64 // subtracted from heapAllowance
 	cycles              int64 // heapStats.cycles at the last update
 	idleSince, idleWait int64 // ms
 	nextForced          int64 // ms; no collection is forced earlier
@@ -99,7 +102,8 @@ func (h *heapCharge) update(maxMemory, free, nowMs int64, buffers func() int64) 
 	headroom := max(minHeadroom, maxMemory/headroomShare, stats.scanned/2)
 	h.pace(stats.live, max(headroom, free/2))
 
-	due := stats.held - buffers() - heapAllowance
+	allowance := heapAllowance - h.surcharge
+	due := stats.held - buffers() - allowance
 	tolerated := headroom + headroom/4 // free pages are fragmented
 	evicts := due-charged >= free || free == 0
 	wasteful := due > charged+headroom/2 || due > 0 && stats.garbage > 2*headroom
@@ -111,7 +115,7 @@ func (h *heapCharge) update(maxMemory, free, nowMs int64, buffers func() int64) 
 			h.idleWait *= 2
 		}
 		stats = h.runtime.read()
-		due = min(due, stats.held+tolerated-buffers()-heapAllowance)
+		due = min(due, stats.held+tolerated-buffers()-allowance)
 	}
 	// A small drop is followed slowly, because the heap is likely to grow back before the next update.
 	return max(0, due, min(charged-headroom/64, due+headroom))

@@ -19,6 +19,8 @@ type inflight struct {
 	calls   []inflightCall
 	noted   []broadcast.Noted // what a client that caches reads
 
+	reads, readBytes int // calls that are reads, and the size of their replies
+
 	shard         *stats.Shard
 	began, waited int64 // ns: when they were submitted, and how long they were in flight
 	// Its methods as functions, made once.
@@ -62,6 +64,7 @@ func (f *inflight) release() {
 	clear(f.calls)
 	clear(f.noted)
 	f.calls, f.noted = f.calls[:0], f.noted[:0]
+	f.reads, f.readBytes = 0, 0
 	f.answers, f.session, f.shard = nil, nil, nil
 	inflights.Put(f)
 }
@@ -98,7 +101,10 @@ func (s *session) begin(l *execContext, cmd *command.Command) {
 	s.endCachingOption(cmd)
 	l.out = l.collects.Out()
 	l.call.Out = l.out
-	if l.begun.wait != nil {
+	if cmd.Is(command.Read) {
+		l.begun.reads++
+	}
+	if l.begun.wait != nil || s.window.full(l.begun.reads, s.srv.ks.MaxMemory()) {
 		s.conn.Park() // what follows waits, too
 	}
 }
@@ -164,6 +170,7 @@ func (f *inflight) reply(c *network.Conn) {
 	s, out := f.session, c.Out()
 	f.shard, f.waited = s.srv.statsOf(c), stats.Nanotime()-f.began
 	f.answers.Complete(out, f.each)
+	s.window.observe(f.reads, f.readBytes)
 	if f.wait != nil && f.wait.err == errNowReplica {
 		c.CloseAfterFlush()
 	}
@@ -194,6 +201,9 @@ func (f *inflight) account(i int, out *protocol.Writer, mark int) {
 		f.shard.RecordWaited(figureOf(t.cmd), t.ns, f.waited, outcomeOf(failed))
 	}
 	n := out.SizeSince(mark)
+	if t.cmd.Is(command.Read) {
+		f.readBytes += n
+	}
 	if t.measured != nil {
 		t.measured.done(f.shard, n)
 	}

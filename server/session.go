@@ -41,6 +41,7 @@ type session struct {
 	state    atomic.Uint32                     // bits below
 	db       atomic.Int32                      // selected database
 	proto    atomic.Int32                      // 2 or 3
+	window   readWindow
 	clusterPortState
 	consistency
 }
