@@ -47,6 +47,8 @@ type world struct {
 	ended chan struct{} // nil unless links are lossy
 
 	deadAfter time.Duration // 0: a minute
+	maxMemory int64         // of each node; 0: unlimited
+	policy    string        // maxmemory-policy
 
 	durable    bool                  // nodes keep their logs on disk
 	disks      map[int]*simdisk.Disk // of these; guarded by mu
@@ -94,7 +96,7 @@ func (w *world) open(i int) {
 		return entropy.Uint64()
 	}
 	parts := cmp.Or(w.parts, shares)
-	ks, err := store.Open(store.Options{Partitions: parts, Databases: w.databases, Seed: draw()})
+	ks, err := store.Open(store.Options{Partitions: parts, Databases: w.databases, Seed: draw(), MaxMemory: w.maxMemory, Policy: w.policy})
 	if err != nil {
 		w.t.Fatal(err)
 	}

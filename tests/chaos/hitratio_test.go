@@ -1,0 +1,163 @@
+package chaos
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/cespare/xxhash/v2"
+
+	"github.com/cachedserver/cached/eviction"
+	"github.com/cachedserver/cached/tests/suite"
+)
+
+// The hit ratio of a cluster may be this many percentage points below that of a single node.
+const (
+	steadyLoss   = 1.5
+	failoverLoss = 3.0
+)
+
+var mainPolicies = []string{"adaptive", "lru", "lfu", "fifo"}
+
+// taggedKey puts half of the keys into one partition.
+func taggedKey(rnd *rand.Rand) string {
+	rank := zipfRank(rnd)
+	return fmt.Sprint([]string{"k:", "{tag}"}[rank%2], rank)
+}
+
+// hotTagKey sends a fifth of the requests to one partition, whose keys fill a third of the cache.
+func hotTagKey(rnd *rand.Rand) string {
+	if rnd.IntN(5) == 0 {
+		return fmt.Sprint("{tag}", rnd.IntN(cacheBytes/meanValue/3))
+	}
+	return zipfKey(rnd)
+}
+
+func prefixedKey(rnd *rand.Rand) string {
+	rank := zipfRank(rnd)
+	return fmt.Sprint([]string{"k:", "page:"}[rank%2], rank)
+}
+
+// cacheCases are the conditions under which no policy may drift.
+var cacheCases = []struct {
+	name string
+	cacheCase
+}{
+	{"default", cacheCase{}},
+	{"volatile", cacheCase{ttl: func(key string) time.Duration {
+		return time.Duration(min(xxhash.Sum64String(key)>>32%50, 1)) * time.Hour
+	}}},
+	{"expiring", cacheCase{ttl: func(key string) time.Duration {
+		return time.Duration(1+xxhash.Sum64String(key)>>32%8) * time.Second
+	}}},
+	{"quota", cacheCase{key: prefixedKey, prefixes: [][]string{{"page:", "QUOTA", "5mb"}}}},
+	{"prefix policy", cacheCase{key: prefixedKey, prefixes: [][]string{{"page:", "POLICY", "allkeys-lrm"}}}},
+	{"appendonly", cacheCase{durable: true}},
+	{"five nodes", cacheCase{nodes: 5}},
+	{"large tag", cacheCase{key: taggedKey}},
+	{"hot tag", cacheCase{key: hotTagKey}},
+	{"uneven leaders", cacheCase{partitions: 4}}, // one node leads half of the data
+}
+
+func withLookAside(t *testing.T, c cacheCase, test func(t *testing.T, la *lookAside)) {
+	const seed = 1 // the bounds are statistical, so the requests are the same in every run
+	dir := shm(t)
+	synctest.Test(t, func(t *testing.T) { test(t, startLookAside(t, c, seed, dir)) })
+}
+
+func checkSteadyState(t *testing.T, c cacheCase) {
+	withLookAside(t, c, func(t *testing.T, la *lookAside) {
+		la.run(10)
+		h := la.run(4)
+		t.Logf("%v; loss %.2f; partitions in KiB: %v", h, h.loss(), la.partitionSizes())
+		if h.loss() > steadyLoss {
+			t.Errorf("the cluster loses more than %.1f points", steadyLoss)
+		}
+		time.Sleep(3 * time.Second)
+		for _, i := range la.w.running() {
+			if over := la.w.node(i).ks.Over(); over > 0 {
+				t.Errorf("%s is %d bytes over maxmemory", name(i), over)
+			}
+		}
+	})
+}
+
+func TestFullClusterHitRatioMatchesSingleNode(t *testing.T) {
+	checkSteadyState(t, cacheCase{policy: "allkeys-" + eviction.Default})
+}
+
+// TestNoPolicyDrifts runs three cases, or in a soak run all cases with all main policies.
+func TestNoPolicyDrifts(t *testing.T) {
+	suite.Long(t)
+	sample := map[string]string{"quota": "lru", "five nodes": "lfu", "hot tag": "adaptive"}
+	for _, c := range cacheCases {
+		policies, scope := mainPolicies, "allkeys-"
+		if c.name == "volatile" {
+			policies, scope = eviction.Names(), "volatile-"
+		}
+		for _, policy := range policies {
+			if c.policy = scope + policy; suite.IsSoak() || sample[c.name] == policy {
+				t.Run(c.name+"/"+policy, func(t *testing.T) { checkSteadyState(t, c.cacheCase) })
+			}
+		}
+	}
+}
+
+// TestHitRatioSurvivesRestarts measures every turnover during the faults, and three after them.
+func TestHitRatioSurvivesRestarts(t *testing.T) {
+	suite.Long(t)
+	faults := map[string]func(w *world, entry *atomic.Int64){
+		"failover": func(w *world, _ *atomic.Int64) {
+			w.crash(2)
+			time.Sleep(4 * time.Second)
+			w.open(2)
+			w.ready(time.Minute)
+		},
+		"rolling restart": func(w *world, entry *atomic.Int64) {
+			for i := range w.nodes {
+				entry.Store(int64(i+1) % 3)
+				time.Sleep(500 * time.Millisecond) // the client finishes its pipeline
+				w.leave(i)
+				w.ready(time.Minute)
+			}
+		},
+	}
+	policies := mainPolicies[:1]
+	if suite.IsSoak() {
+		policies = mainPolicies
+	}
+	for _, policy := range policies {
+		for name, fault := range faults {
+			t.Run(name+"/"+policy, func(t *testing.T) { checkFault(t, "allkeys-"+policy, fault) })
+		}
+	}
+}
+
+func checkFault(t *testing.T, policy string, fault func(*world, *atomic.Int64)) {
+	withLookAside(t, cacheCase{policy: policy}, func(t *testing.T, la *lookAside) {
+		la.run(10)
+		var entry atomic.Int64
+		la.entry = func() int { return int(entry.Load()) }
+		var over atomic.Bool
+		go func() {
+			defer over.Store(true)
+			fault(la.w, &entry)
+		}()
+		var losses []float64
+		for left := 3; left > 0; time.Sleep(time.Millisecond) {
+			if over.Load() {
+				left--
+			}
+			losses = append(losses, la.run(1).loss())
+		}
+		t.Logf("loss in each turnover: %.1f", losses)
+		for _, loss := range losses {
+			if loss > failoverLoss {
+				t.Fatalf("the cluster loses %.1f points, want at most %.1f", loss, failoverLoss)
+			}
+		}
+	})
+}
