@@ -34,10 +34,11 @@ func (vm *VM) msgpackPack(l *lua.State) int {
 		l.ArgError(0, "MessagePack pack needs input.")
 	}
 	p := packer{vm: vm, L: l}
-	for i := 1; i <= n; i++ {
-		p.value(l.Arg(i), 0)
-	}
-	return l.Return(p.result(l))
+	return l.Return(p.build(l, func() {
+		for i := 1; i <= n; i++ {
+			p.value(l.Arg(i), 0)
+		}
+	}))
 }
 
 func (p *packer) value(v lua.Value, depth int) {
@@ -113,6 +114,10 @@ func (p *packer) string(s string) {
 		p.b = binary.BigEndian.AppendUint16(append(p.b, 0xda), uint16(n))
 	default:
 		p.b = binary.BigEndian.AppendUint32(append(p.b, 0xdb), uint32(n))
+	}
+	for ; len(s) > outputChunk; s = s[outputChunk:] {
+		p.b = append(p.b, s[:outputChunk]...)
+		p.flush(p.L)
 	}
 	p.b = append(p.b, s...)
 }

@@ -6,30 +6,46 @@ import (
 	"github.com/cachedserver/cached/server/script/lua"
 )
 
-// output collects the result of an encoder. A long result is kept in chunks, because a buffer that
-// grows by appending leaves several times its size as garbage.
+// output collects the result of an encoder. A long result is measured first and then encoded again,
+// so it is allocated once, and not at all if it exceeds the script's memory limit.
 type output struct {
-	b      []byte // the encoder appends here
-	chunks []string
+	b        []byte // the encoder appends here
+	size     int    // bytes that the first pass has discarded
+	measured bool   // this is the second pass
+	text     strings.Builder
 }
 
-// outputChunk is the size from which bytes move into a chunk.
-const outputChunk = 32 << 10
+// outputChunk is the size from which a result is long.
+const outputChunk = 256 << 10
 
-// flush charges the script for the bytes in b once they fill a chunk.
+// flush empties b once it holds a chunk.
 func (o *output) flush(l *lua.State) {
 	if len(o.b) >= outputChunk {
-		l.Make(len(o.b))
-		l.Pay(len(o.b) / 16)
-		o.chunks, o.b = append(o.chunks, string(o.b)), o.b[:0]
+		o.drain(l)
 	}
 }
 
-// result returns everything that was written.
-func (o *output) result(l *lua.State) lua.Value {
-	l.Make(len(o.b))
-	if o.chunks == nil {
+func (o *output) drain(l *lua.State) {
+	if o.measured {
+		o.text.Write(o.b)
+	} else {
+		o.size += len(o.b)
+		l.Make(o.size) // checks that the heap has room for the whole result so far
+		l.Pay(len(o.b) / 16)
+	}
+	o.b = o.b[:0]
+}
+
+// build returns the bytes that encode writes. It may call encode twice.
+func (o *output) build(l *lua.State, encode func()) lua.Value {
+	if encode(); o.size == 0 {
+		l.Make(len(o.b))
 		return lua.String(string(o.b))
 	}
-	return lua.String(strings.Join(append(o.chunks, string(o.b)), ""))
+	o.drain(l)
+	o.measured = true
+	o.text.Grow(o.size)
+	encode()
+	o.drain(l)
+	return lua.String(o.text.String())
 }
