@@ -299,12 +299,16 @@ func (w *Writer) LongDouble(x LongDouble) {
 
 // BulkPinned writes p's bytes as a string without copying them. p is released
 // when they are sent or dropped.
-func (w *Writer) BulkPinned(p Pinned) {
+func (w *Writer) BulkPinned(p Pinned) { w.BulkPinnedOf(nil, p) }
+
+// BulkPinnedOf is BulkPinned for a string that consists of a short prefix and p's bytes.
+func (w *Writer) BulkPinnedOf(prefix []byte, p Pinned) {
 	if w.omitsPinned(p) {
 		return
 	}
 	n := len(p.Bytes())
-	w.header('$', n)
+	w.header('$', len(prefix)+n)
+	w.buf = append(w.buf, prefix...)
 	w.pins = append(w.pins, pin{at: len(w.buf), p: p})
 	w.pinned += n
 	w.buf = append(w.buf, "\r\n"...)

@@ -10,6 +10,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/klauspost/compress/s2"
+
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/rdb"
@@ -278,5 +280,57 @@ func TestWriteOnCopiesIsJudgedByPolicyOfNode(t *testing.T) {
 	scratch.engine.Apply(call)
 	if got := string(call.Out.Drain()); got != ":1\r\n" {
 		t.Errorf("COPY: %q", got)
+	}
+}
+
+func TestTransactionOnFullNodeGetsHalfOfWorkingMemory(t *testing.T) {
+	c := dial(t, startIsolated(t, "--maxmemory", "128mb"))
+	c.do("HSET hash f " + strings.Repeat("x", 100_000))
+	c.do("SETRANGE ballast 130000000 x")
+	if r := c.exec(slices.Repeat([]string{"HGET hash f"}, 80)...); len(r.Str) != 100_000 {
+		t.Errorf("8 MB of replies: %.100s", r.Str)
+	}
+	wantOOM(t, "10 MB of replies", c.exec(slices.Repeat([]string{"HGET hash f"}, 100)...))
+	c.expect(`EVAL "redis.call('SETRANGE', 'a', 16e6, 'x') redis.call('SET', 'b', 1) return redis.call('DEL', 'a')" 0`, "(integer) 1")
+	loop := `EVAL "for i = 1, 130 do redis.call('SETRANGE', i, 100000, 'x') end" 0`
+	wantOOM(t, loop, c.do(loop))
+}
+
+func TestConcurrentCommandsShareWorkingMemory(t *testing.T) {
+	srv := startIsolated(t, "--maxmemory", "16mb")
+	c := dial(t, srv)
+	c.do("SADD set " + strings.Repeat("x", 100_000))
+	c.do("SETRANGE string 100000 x")
+	c.do("RPUSH list" + strings.Repeat(" string", 40))
+	const others = 22 << 20
+	for _, line := range []string{"SRANDMEMBER set -40", "SORT list BY * ALPHA"} {
+		srv.ks.AddWorking(others)
+		wantOOM(t, line, c.do(line))
+		if r := c.do("SRANDMEMBER set -20"); len(r.Elems) != 20 {
+			t.Errorf("a reply below 2 MiB: %s", r.Str)
+		}
+		srv.ks.AddWorking(-others)
+		if r := c.do(line); len(r.Elems) != 40 {
+			t.Errorf("%s without concurrent commands: %s", line, r.Str)
+		}
+		if n := srv.ks.AddWorking(0); n != 0 {
+			t.Errorf("%s: %d bytes are still claimed", line, n)
+		}
+	}
+}
+
+func TestMirroredValueIsCheckedBeforeDecompression(t *testing.T) {
+	srv := startIsolated(t, "--maxmemory", "8mb")
+	call := &srv.newExecContext(srv.stats.Shared()).call
+	call.Args, call.Out = bytes.Fields([]byte("MIRROR APPLY a 1 2 3 0 payload S2")), new(protocol.Writer)
+	call.Cmd, _ = srv.table.Resolve(call.Args)
+	call.Args[7] = s2.Encode(nil, make([]byte, 1e6))
+	var f command.Forecast
+	if srv.engine.Forecast(&f, call, true); f.Bytes < 990_000 {
+		t.Errorf("forecast %d bytes for 1 MB", f.Bytes)
+	}
+	call.Args[7] = s2.Encode(nil, make([]byte, 5e6))
+	if srv.engine.Apply(call); call.Out.LastError() != string(command.ErrMirrorMemory) {
+		t.Errorf("5 MB: %q", call.Out.Drain())
 	}
 }

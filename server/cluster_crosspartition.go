@@ -1,12 +1,14 @@
 package server
 
 import (
+	"cmp"
 	"math"
 
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/crosspartition"
 	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/shard"
 )
 
 // At the plain port a command may have keys in several partitions. It runs on a worker, as a
@@ -80,13 +82,31 @@ func foundNothing(out *protocol.Writer, mark int) bool {
 	return ok && len(reply) > 1 && (reply[0] == '_' || reply[1] == '-' && reply[0] != ':')
 }
 
-// readStep reads something for a call, in its database, by one of crosspartition's own commands.
+// readStep reads something for a call, in its database. It accepts crosspartition's own commands too.
 func (s *session) readStep(c *engine.Call, args [][]byte) []byte {
 	var out protocol.Writer
-	read := engine.Call{Call: command.Call{Cmd: crosspartition.Command(args[0]), Args: args, DB: c.DB, Now: c.Now, Out: &out, Settings: c.Settings}}
+	cmd := cmp.Or(crosspartition.Command(args[0]), s.srv.table.Lookup(args[0]))
+	read := engine.Call{Call: command.Call{Cmd: cmd, Args: args, DB: c.DB, Now: c.Now, Out: &out, Settings: c.Settings}}
 	read.Chosen = true // the newest, whatever is said of the key's prefix
 	s.srv.log.Read(&read)
 	return out.Drain()
+}
+
+// copyMemory returns the memory to free before a large COPY. Each replica holds the value in a
+// log entry and in the keyspace. The size comes from the local replica, if there is one.
+func (s *session) copyMemory(c *engine.Call) int64 {
+	ks := s.srv.ks
+	if c.Cmd.Name != "COPY" || !ks.Evicts() {
+		return 0
+	}
+	var f command.Forecast
+	s.srv.engine.Forecast(&f, c, true)
+	need := min(2*f.Bytes, ks.MaxMemory()/5)
+	if f.Bytes < shard.LargeWrite || need <= c.Budget.Free() || need > s.srv.largestWrite(0) {
+		return 0
+	}
+	s.readStep(c, [][]byte{[]byte("TOUCH"), c.Args[1]}) // so that the source's leader evicts other keys
+	return need
 }
 
 // transactOne runs a call as a transaction.
@@ -97,6 +117,7 @@ func (s *session) transactOne(c *engine.Call) {
 	if c.Cmd.Apart != nil && c.Cmd.Apart(c.Args) != nil { // it finds further keys when it runs
 		b.All, b.Undeclared = true, true
 	}
+	b.Growth = s.copyMemory(c)
 	b.Encode = func() []byte { return s.pack(nil, []queued{call}, false) }
 	b.OutOfMemory = func() error { return protocol.ErrOOM }
 	s.identify(&b)

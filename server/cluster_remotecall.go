@@ -178,7 +178,7 @@ func (s *session) runFor(calls []queued, guards []engine.Guard, exec bool) ([]by
 	if s.remote.err != nil {
 		return nil, s.remote.err
 	}
-	return out.Drain(), nil
+	return out.AppendTo(make([]byte, 0, out.Len()+1)), nil // the log inserts a status byte
 }
 
 // execCall is the call that runs a transaction.

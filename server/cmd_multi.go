@@ -308,7 +308,7 @@ func (x *execution) run(tx *transaction) {
 			c.DB.Select(int(db))
 		}
 		c.Now = b.Now // the log's time
-		c.Budget.BeginBatch()
+		c.Budget.BeginTransaction()
 		x.deferred = nil
 		x.sent.rewind()
 		b.Partial = false

@@ -226,7 +226,7 @@ func (h *scriptHost) body(tx *engine.Tx) {
 	}
 	if h.session.execTx == nil {
 		h.call.Now = h.batch.Now // the log's time
-		h.call.Budget.BeginBatch()
+		h.call.Budget.BeginTransaction()
 	}
 	budget, mark := &h.call.Budget, h.call.Out.Mark()
 	h.run.Limits.Reply, h.run.Limits.Held = budget.ReplyLimit(), budget.Held

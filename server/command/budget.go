@@ -24,6 +24,10 @@ type Budget struct {
 	batch   bool  // the call is one of several that run without evictions in between
 	dataset int64 // size of the dataset when the batch began
 
+	transaction  bool  // the batch is a transaction or a script
+	grown        int64 // growth of the dataset at the batch's previous write
+	largestWrite int64 // largest growth between two writes of the batch
+
 	callUsage
 }
 
@@ -35,7 +39,9 @@ type callUsage struct {
 	largest   int64 // longest string of the reply
 	temporary int64 // bytes passed to reserve
 	limit     int64 // limit of the reply; 0 until it is needed
+	claimed   int64 // this call's part of the node's working memory
 
+	running  bool // this is the first run inside Execute, which releases the claim
 	readOnly bool // the call changes nothing, so it can be aborted or repeated
 	rereads  bool // this call behaves like a command with the flag Rereads
 	measured bool // this is the second run, and the buffer has room for the reply
@@ -49,6 +55,9 @@ const (
 	workShare = 8
 	workSlack = 1 << 20
 	minWork   = 8 << 20
+
+	// unshared is the working memory that a call may use regardless of concurrent calls.
+	unshared = 2 << 20
 
 	// unmetered is how many bytes of replies or temporary data need no check.
 	unmetered = 256 << 10
@@ -84,24 +93,55 @@ func (b *Budget) Limit(copies int64) int64 {
 	return max(guaranteedWork(b.Node), (b.Free()+minWork)/copies)
 }
 
+// TransactionLimit is Limit for the replies or writes that a transaction or script accumulates.
+// It is lower on a full node, because it need not leave room for the largest value.
+func (b *Budget) TransactionLimit(copies int64) int64 {
+	if !b.limited() {
+		return math.MaxInt64
+	}
+	return max(b.Limit(1), 2*minWork) / copies
+}
+
 // ReplyLimit returns the size limit for a reply, including Held. The longest string of a reply
 // does not count, so that any stored value can be read.
 func (b *Budget) ReplyLimit() int64 {
+	copies := int64(2)
 	if b.Copied {
-		return b.Limit(3)
+		copies = 3
 	}
-	return b.Limit(2)
+	if b.transaction {
+		return b.TransactionLimit(copies)
+	}
+	return b.Limit(copies)
+}
+
+// claim registers the call's temporary data and a reply of the given size with the node. It reports
+// whether they fit beside the working memory of concurrent calls.
+func (b *Budget) claim(reply int64) bool {
+	own := b.temporary + reply
+	if !b.running || own < b.claimed+unmetered {
+		return true
+	}
+	total := b.Node.AddWorking(own - b.claimed)
+	b.claimed = own
+	return own <= unshared || total == own || total <= b.Limit(1)
+}
+
+// BeginTransaction is BeginBatch for a transaction or a script.
+func (b *Budget) BeginTransaction() {
+	b.BeginBatch()
+	b.transaction = true
 }
 
 // BeginBatch starts a sequence of calls that share one budget.
 func (b *Budget) BeginBatch() {
 	if b.Held = 0; b.Node != nil {
-		b.batch, b.dataset = true, b.Node.Dataset()
+		b.batch, b.dataset, b.grown, b.largestWrite = true, b.Node.Dataset(), 0, 0
 	}
 }
 
 // BeginCall starts a call that has a budget of its own.
-func (b *Budget) BeginCall() { b.Held, b.batch = 0, false }
+func (b *Budget) BeginCall() { b.Held, b.batch, b.transaction = 0, false, false }
 
 // overBudget is the panic value that unwinds a handler.
 type overBudget struct{ err protocol.Error }
@@ -113,7 +153,7 @@ func (c *Call) Execute() {
 		c.Cmd.Run(c)
 		return
 	}
-	b.callUsage = callUsage{mark: c.Out.Mark(), readOnly: c.Cmd.Is(Read)}
+	b.callUsage = callUsage{mark: c.Out.Mark(), running: true, readOnly: c.Cmd.Is(Read)}
 	defer c.endExecute()
 	if c.Cmd.Is(DenyOOM) && !b.Committed && (c.Cmd.Growth != nil || c.Scripted) && !c.admitWrite() {
 		return
@@ -140,7 +180,7 @@ func (c *Call) replaceReply() {
 		return
 	}
 	c.Out.Grow(size + shortReply)
-	b.callUsage = callUsage{mark: b.mark, limit: b.limit, readOnly: true, measured: true}
+	b.callUsage = callUsage{mark: b.mark, limit: b.limit, claimed: b.claimed, readOnly: true, measured: true}
 	c.Events = c.Events[:0]
 	defer c.DB.MuteLookups(c.DB.MuteLookups(true))
 	c.Cmd.Run(c)
@@ -148,6 +188,10 @@ func (c *Call) replaceReply() {
 
 func (c *Call) endExecute() {
 	c.Out.SetMeter(nil, 0)
+	if c.Budget.claimed > 0 {
+		c.Budget.Node.AddWorking(-c.Budget.claimed)
+	}
+	c.Budget.claimed, c.Budget.running = 0, false
 	if cause := recover(); cause != nil {
 		err := budgetError(cause)
 		c.Out.Truncate(c.Budget.mark)
@@ -168,11 +212,15 @@ func budgetError(cause any) protocol.Error {
 // not return if they exceed the budget and the call can still be refused.
 func (c *Call) reserve(n int) {
 	b := &c.Budget
-	if b.temporary += int64(n); b.temporary <= minWork || !b.readOnly && (b.Committed || c.DB.Wrote()) {
+	b.temporary += int64(n)
+	fits := b.claim(0)
+	if fits && b.temporary <= minWork || !b.readOnly && (b.Committed || c.DB.Wrote()) {
 		return
 	}
 	if limit := b.Limit(1); b.temporary > limit {
 		panic(overBudget{ErrWorkingMemory(limit)})
+	} else if !fits {
+		panic(overBudget{errSharedMemory(limit)})
 	}
 }
 
@@ -210,6 +258,8 @@ func (c *Call) countString(n int, pinned bool) bool {
 	case over && b.readOnly:
 		panic(overBudget{ErrReplyMemory(b.limit)})
 	case over:
+	case !b.claim(size) && b.readOnly:
+		panic(overBudget{errSharedMemory(b.Limit(1))})
 	case pinned:
 		b.pinned += int64(n)
 		return true
@@ -237,7 +287,7 @@ func (c *Call) CountReply(mark int) {
 
 // checkHeld aborts a read before it builds a string, if earlier replies have used up the budget.
 func (c *Call) checkHeld() {
-	if b := &c.Budget; b.Held > minWork && b.Held > b.ReplyLimit() {
+	if b := &c.Budget; b.Held > unshared && b.Held > b.ReplyLimit() {
 		panic(overBudget{ErrReplyMemory(b.ReplyLimit())})
 	}
 }

@@ -374,6 +374,13 @@ func ErrWorkingMemory(limit int64) protocol.Error {
 	return errOverBudget("command needs more than", limit, "nothing was changed")
 }
 
+func errSharedMemory(limit int64) protocol.Error {
+	return errOverBudget("concurrent commands need more than", limit, "nothing was changed, retry later")
+}
+
+// ErrMirrorMemory refuses a mirrored value that this cluster can never store.
+const ErrMirrorMemory protocol.Error = "OOM the mirrored value is larger than half of 'maxmemory'"
+
 // ErrEffectsMemory returns the error for a batch of writes above the given limit.
 func ErrEffectsMemory(limit int64) protocol.Error {
 	return errOverBudget("writes exceed", limit, "write less data per script, transaction or pipeline")

@@ -23,8 +23,8 @@ const (
 func (c *Call) admitWrite() bool {
 	b := &c.Budget
 	growth, err := c.growth()
-	if err == "" && (growth > 0 || c.Scripted) && b.overrun() {
-		err = ErrEffectsMemory(guaranteedWork(b.Node))
+	if err == "" && (growth > 0 || c.Scripted) && b.batch {
+		err = b.checkOverrun(c.Scripted)
 	}
 	if b.fullPrefix != "" {
 		b.Node.Refused(b.fullPrefix)
@@ -37,11 +37,24 @@ func (c *Call) admitWrite() bool {
 	return !c.Later
 }
 
-// overrun reports whether the writes of a batch have taken the node too far above maxmemory. The
-// dataset shows that writes are the cause, and not buffers or a lowered limit.
-func (b *Budget) overrun() bool {
-	limit := guaranteedWork(b.Node)
-	return b.batch && b.Node.Over() > limit && b.Node.Dataset()-b.dataset > limit/2
+// checkOverrun returns an error if the writes of a batch have taken the node too far above
+// maxmemory. The dataset shows that writes are the cause, and not buffers or a lowered limit.
+func (b *Budget) checkOverrun(scripted bool) protocol.Error {
+	limit, grown := guaranteedWork(b.Node), b.Node.Dataset()-b.dataset
+	b.largestWrite, b.grown = max(b.largestWrite, grown-b.grown), grown
+	if scripted { // nothing was evicted in advance
+		limit = min(limit, b.TransactionLimit(2)+b.largestWrite)
+	}
+	if b.Node.Over() > limit && grown > limit/2 {
+		return ErrEffectsMemory(limit)
+	}
+	return ""
+}
+
+// CanDuplicate reports whether the node has room, after evictions, for a second copy of a value.
+func (c *Call) CanDuplicate(size int64) bool {
+	b := &c.Budget
+	return !b.limited() || size <= b.Node.MaxMemory()/3 && !b.Node.Bounded() && c.canFree(size-maxOvershoot)
 }
 
 // growth returns the bytes that the call would add to the keyspace, or the reason why they cannot

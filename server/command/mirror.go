@@ -2,6 +2,7 @@ package command
 
 import (
 	"bytes"
+	"slices"
 	"strconv"
 
 	"github.com/klauspost/compress/s2"
@@ -21,7 +22,7 @@ var mirrorCommands = []Command{{
 		Name: "APPLY", Group: "mirror", Since: "7.2.0", Complexity: "O(N) with N the size of the value",
 		Syntax:  "key from to stamp expires [payload [LEASED] [S2]]",
 		Summary: "Applies a change mirrored from another cluster; without a payload, it deletes the key.",
-		Flags:   Write | DenyOOM | NoScript | NoMulti | Marks, Keys: keyAt(2, OW|Update|Delete), Run: mirrorApply, Recent: since(Release4),
+		Flags:   Write | DenyOOM | NoScript | NoMulti | Marks, Keys: keyAt(2, OW|Update|Delete), Growth: mirrorGrowth, Run: mirrorApply, Recent: since(Release4),
 		Categories: CatDangerous,
 		Notes: []string{
 			"The subcommands APPLY, DROP, INVALIDATE and TAG are used internally between clusters.",
@@ -104,6 +105,21 @@ func (c *Call) unpack(b []byte) (payload []byte, ok bool) {
 	}
 	payload, err = s2.Decode(nil, b)
 	return payload, err == nil
+}
+
+// mirrorGrowth counts the bytes that decompression adds to a large payload.
+func mirrorGrowth(c *Call) int64 {
+	if len(c.Args) <= 8 || !slices.ContainsFunc(c.Args[8:], func(word []byte) bool { return bytes.EqualFold(word, []byte("S2")) }) {
+		return 0
+	}
+	n, err := s2.DecodedLen(c.Args[7])
+	if err != nil || n < largeWrite || int64(n) > c.settings().MaxString {
+		return 0
+	}
+	if int64(n) > c.Budget.Node.MaxMemory()/2 {
+		panic(overBudget{ErrMirrorMemory})
+	}
+	return int64(n-len(c.Args[7])) - c.sizeOf(c.Args[2])
 }
 
 func mirrorApply(c *Call) {

@@ -3,6 +3,7 @@ package crosspartition
 import (
 	"encoding/binary"
 	"errors"
+	"slices"
 	"strconv"
 
 	"github.com/cachedserver/cached/protocol"
@@ -104,7 +105,11 @@ func read(c *command.Call) {
 			c.Out.Null()
 			continue
 		}
-		c.Out.BulkPinned(ownedBytes(packValue(c.DB, key, v)))
+		if head := packHead(v); head[0] == formString || head[0] == formRaw {
+			c.Out.BulkPinnedOf(head, v.Pin())
+		} else {
+			c.Out.BulkPinned(ownedBytes(packValue(c.DB, key, v)))
+		}
 	}
 }
 
@@ -142,19 +147,31 @@ const (
 	formDump   = 'd' // what DUMP returns
 )
 
-func packValue(db *store.DB, key []byte, v store.Value) []byte {
-	head := func(form byte) []byte { return binary.LittleEndian.AppendUint64([]byte{form}, uint64(v.ExpireAt())) }
+// packHead returns the form and the expiry time with which a packed value begins.
+func packHead(v store.Value) []byte {
+	form := byte(formDump)
 	switch {
 	case v.Encoding() == store.Leased:
-		payload, _ := db.FindLeased(key, false)
-		return append(head(formLeased), bornElsewhere(payload)...)
+		form = formLeased
 	case v.Encoding() == store.Raw:
-		return append(head(formRaw), v.Bytes()...)
+		form = formRaw
 	case v.Kind() == store.String:
-		return append(head(formString), v.Bytes()...)
+		form = formString
 	}
-	b := head(formDump)
-	return append(b, rdb.AppendPayload(make([]byte, 0, v.Size()), v.Kind(), db.ItemOf(v))...)
+	return binary.LittleEndian.AppendUint64([]byte{form}, uint64(v.ExpireAt()))
+}
+
+func packValue(db *store.DB, key []byte, v store.Value) []byte {
+	head := packHead(v)
+	switch head[0] {
+	case formLeased:
+		payload, _ := db.FindLeased(key, false)
+		return append(head, bornElsewhere(payload)...)
+	case formDump:
+		b := rdb.AppendPayload(make([]byte, 0, v.Size()+int64(len(head))), v.Kind(), db.ItemOf(v))
+		return slices.Insert(b, 0, head...)
+	}
+	return append(head, v.Bytes()...)
 }
 
 // pack is the value that a key has in the runner's keyspace, for another partition.

@@ -115,7 +115,7 @@ func (c *call) copyValues(db int, keys [][]byte, misses string, left *int64) (er
 		if failed(reply) {
 			return reply
 		}
-		c.account(2 * int64(len(reply))) // here, and in the runner's keyspace
+		c.account(int64(len(reply))) // place accounts for the unpacked values
 		for i, e := range protocol.Elements(reply) {
 			if r, _, _ := protocol.DecodeReply(e); r.Kind == protocol.BulkKind && r.Str != nil {
 				*left -= int64(len(r.Str))
@@ -146,8 +146,16 @@ func errorReply(err protocol.Error) []byte { return []byte("-" + err + "\r\n") }
 // isTooLong reports whether reply is the error of ~READ for values above its limit.
 func isTooLong(reply []byte) bool { return string(reply) == string(errorReply(errTooLong)) }
 
-// place puts a copy of a value into the runner's keyspace.
+// place puts a copy of a value into the runner's keyspace. A long string that is only moved stays
+// packed, unless the command needs its size to decide whether it fits.
 func (c *call) place(db int, key, packed []byte) {
+	if c.moves && len(packed) >= store.PinMin && (packed[0] == formString || packed[0] == formRaw) &&
+		(c.Cmd.Growth == nil || c.CanDuplicate(int64(len(packed)))) {
+		c.moved = packed
+		c.at(db, func() { c.standIn(db, key, store.String.String()) })
+		return
+	}
+	c.account(int64(len(packed)))
 	c.placed = append(c.placed, placed{db, key})
 	if err := unpack(c.Call, c.db.At(db), key, packed); err != nil {
 		panic(err) // our own nodes packed it
@@ -226,6 +234,9 @@ func (c *call) write(events []command.Event) (err []byte) {
 			continue
 		}
 		args := [][]byte{[]byte(writeName), ev.Key, pack(c.db.At(ev.DB), ev.Key)}
+		if args[2] != nil && c.moved != nil {
+			args[2], c.moved = c.moved, nil
+		}
 		for _, o := range events[i:] {
 			if same(o) && o.Class != command.NotifyLease { // which ~WRITE has by itself
 				args = append(args, strconv.AppendUint(nil, uint64(o.Class), 10), []byte(o.Name))

@@ -72,6 +72,9 @@ type call struct {
 	*command.Call
 	step Step
 	refs []command.KeyRef
+
+	moves bool   // the command stores its source unchanged under another key
+	moved []byte // the packed source, if a stand-in represents it in the runner's keyspace
 }
 
 // Run runs a call whose keys lie in several partitions. False: the command has no such form; it
@@ -88,7 +91,7 @@ func (r *Runner) Run(c *command.Call, step Step) (done bool) {
 	}
 	r.with(c, func() {
 		c.Changes = 0
-		way(&call{r, c, step, refs})
+		way(&call{Runner: r, Call: c, step: step, refs: refs})
 	})
 	return true
 }

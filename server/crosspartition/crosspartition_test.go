@@ -513,6 +513,7 @@ func TestValuesWithBoundsGoToOtherPartitions(t *testing.T) {
 	n.line("SETRANGE s8 500000 x")
 	for _, key := range []string{"s1", "s2", "s5"} {
 		n.line("COPY s8 %s REPLACE", key)
+		n.line("BITOP NOT %s s8", key)
 	}
 	if n.charged != 0 || n.mostCharged < 1_000_000 {
 		t.Errorf("%d bytes are charged after all calls, %d at most", n.charged, n.mostCharged)

@@ -173,6 +173,7 @@ func (c *call) moveValue() {
 	}
 	to := events[len(events)-1].DB
 	c.clear()
+	c.moves = true
 	c.runOnCopiesIn(to)
 }
 

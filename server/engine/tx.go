@@ -44,6 +44,9 @@ type Batch struct {
 	// are. The log sets it; nil: there is no other.
 	Remote func(*Tx, *Call) (ran bool)
 
+	// Growth is memory that a log should free in addition to Needs before Body runs.
+	Growth int64
+
 	// Needs is about how many bytes of memory the batch may take. Where a log finds that
 	// there are none it asks OutOfMemory, once, before Body: an error refuses the batch.
 	Needs       int64
@@ -87,6 +90,10 @@ type Tx struct {
 	batch  *Batch
 	ready  readyKeys
 	begun  int // bytes that other effects had before
+
+	limit   int64 // of the effects; 0 until the first checkEffects
+	checked int   // bytes of effects at the last checkEffects
+	largest int   // bytes of the largest effect
 }
 
 // Cut says that the batch ends before its time.
@@ -280,10 +287,16 @@ func (tx *Tx) fits() bool {
 }
 
 // checkEffects returns an error if the logged effects of a script exceed its memory budget. They
-// are in memory three times: here, in the log and in the keyspace.
+// are in memory three times: here, in the log and in the keyspace. The largest effect, or the size of
+// the script's arguments, does not count.
 func (tx *Tx) checkEffects(c *Call) error {
-	n, limit := len(*tx.ready.batch)-tx.begun, c.Budget.Limit(3)
-	if int64(n) <= limit {
+	if tx.limit == 0 { // later, the script's own writes have reduced the free memory
+		tx.limit = c.Budget.TransactionLimit(3)
+	}
+	n, limit := len(*tx.ready.batch)-tx.begun, tx.limit
+	tx.largest, tx.checked = max(tx.largest, n-tx.checked), n
+	if left := limit - max(int64(n)-max(int64(tx.largest), tx.batch.Needs), 0); left >= 0 {
+		tx.growEffects(left)
 		return nil
 	}
 	err := command.ErrEffectsMemory(limit)
@@ -291,4 +304,15 @@ func (tx *Tx) checkEffects(c *Call) error {
 		b.TooLong, b.OverBudget = n, err
 	}
 	return err
+}
+
+// growEffects enlarges a long buffer of many effects in big steps, because append would leave four
+// times its size as garbage. The budget allows left more bytes.
+func (tx *Tx) growEffects(left int64) {
+	const long = 256 << 10
+	b := *tx.ready.batch
+	if tx.checked > max(long, 2*tx.largest) && cap(b)-len(b) < tx.largest {
+		more := int(min(left, 3*int64(len(b)))) + 2*tx.largest
+		*tx.ready.batch = append(make([]byte, 0, len(b)+more), b...)
+	}
 }

@@ -89,7 +89,8 @@ func (r refusal) Error() string { return "the target replied: " + string(r) }
 
 // lasting tells whether the other cluster will never take what it has refused so.
 func (r refusal) lasting() bool {
-	return r == refusal(command.ErrBadFormat) || r == refusal(command.ErrPayload) || shard.IsLongWrite(string(r))
+	return r == refusal(command.ErrBadFormat) || r == refusal(command.ErrPayload) || r == refusal(command.ErrMirrorMemory) ||
+		shard.IsLongWrite(string(r))
 }
 
 // size is how much is to be written.

@@ -31,6 +31,7 @@ func (pt *partition) forecast(b *batch) {
 	defer l.readers.Put(r)
 	var f command.Forecast
 	if x := b.exclusive; x != nil {
+		f.Bytes = x.batch.Growth
 		for _, args := range x.batch.Queue {
 			pt.forecastCall(&f, r, x.batch.DB.Index(), args, false)
 		}
@@ -55,6 +56,9 @@ func (pt *partition) forecastCall(f *command.Forecast, r *reader, db int, args [
 		return
 	}
 	cmd := l.o.Table.Lookup(args[0])
+	if cmd != nil && len(cmd.Sub) > 0 {
+		cmd, _ = l.o.Table.Resolve(args)
+	}
 	if cmd == nil || cmd.Growth == nil || !cmd.Accepts(len(args)) {
 		return
 	}

@@ -160,7 +160,7 @@ func (co *coordinator) ask(p int, body []byte) (txStatus, pack.Reader) {
 func (l *Log) askTx(p int, body []byte) ([]byte, error) {
 	answered := make(chan []byte, 2)
 	if l.leads(p) {
-		l.serveTx(l.cluster.ID(), body, func(b []byte) { answered <- append([]byte(nil), b...) })
+		l.handleTx(body, func(b []byte) { answered <- b })
 	} else {
 		node := l.remoteLeader(p)
 		if node == "" {
@@ -286,6 +286,7 @@ func (co *coordinator) call(p int, x txCall) (changes int, reply []byte) {
 	if co.planned != nil {
 		return co.takePlanned(p, x.args)
 	}
+	co.log.collectBeforeApply(x.longest())
 	status, d := co.ask(p, x.append(txHead(txCalls, co.id, p)))
 	if status != txDone {
 		return 0, errorReply(errDown)

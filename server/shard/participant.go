@@ -2,6 +2,7 @@ package shard
 
 import (
 	"errors"
+	"slices"
 	"sync"
 	"time"
 
@@ -66,7 +67,12 @@ const (
 
 // serveTx takes a message of a transaction.
 func (l *Log) serveTx(_ cluster.NodeID, body []byte, reply func([]byte)) {
-	d := pack.Reader{Rest: append([]byte(nil), body...)} // what came is used again
+	l.handleTx(append([]byte(nil), body...), reply) // the bus reuses body
+}
+
+// handleTx is serveTx for a message that it may keep. reply may keep the answer.
+func (l *Log) handleTx(body []byte, reply func([]byte)) {
+	d := pack.Reader{Rest: body}
 	r := txRequest{what: txDo(d.Byte()), reply: reply}
 	id, p := readTxID(&d), int(d.Uvarint())
 	if r.body = d; d.Bad || p >= len(l.parts) || id.home >= len(l.parts) {
@@ -190,19 +196,19 @@ func (x *participant) run() {
 	}
 }
 
-// reply answers the message at hand.
+// reply answers the message at hand. It takes ownership of rest.
 func (x *participant) reply(s txStatus, rest []byte) {
 	if x.request.reply == nil {
 		return
 	}
-	x.request.reply(append([]byte{byte(s)}, rest...))
-	x.request.reply = nil
+	x.request.reply(slices.Insert(rest, 0, byte(s)))
+	x.request, x.answer = txRequest{}, nil
 }
 
 // body runs calls as they come, until the transaction is to be prepared.
 func (x *participant) body(tx *engine.Tx) {
 	for {
-		x.answer = append(x.answer[:0], 0)
+		x.answer = make([]byte, 1, 64)
 		for x.request.what&txCalls != 0 && x.request.body.More() {
 			call := readTxCall(&x.request.body)
 			if x.request.body.Bad {

@@ -120,6 +120,7 @@ func (pt *partition) execute(pr *proposal) (done []*batch, err error) {
 	if !s.alone && !pr.mustRollBack {
 		pr.changed = keysOfEffects(pt.log.o.Table, kept)
 	}
+	pt.log.collectBeforeApply(kept)
 	pt.encode(pr, &e, part, kept)
 	pt.addRun(pr)
 	return nil, nil

@@ -365,7 +365,7 @@ func (l *Log) serveTransact(_ cluster.NodeID, body []byte, reply func([]byte)) {
 		answer, err := l.o.Run(what, p, origin, seq)
 		switch {
 		case err == nil:
-			reply(append([]byte{endDone}, answer...))
+			reply(slices.Insert(answer, 0, endDone))
 		case errors.Is(err, errHeld):
 			reply([]byte{endMoved, endHeld})
 		case errors.Is(err, errNotLogged), errors.Is(err, errDown):

@@ -2,6 +2,7 @@ package shard
 
 import (
 	"encoding/binary"
+	"slices"
 
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/protocol/pack"
@@ -84,10 +85,20 @@ func (x *txCall) append(b []byte) []byte {
 	b = binary.AppendUvarint(b, x.client)
 	b = binary.LittleEndian.AppendUint64(b, x.node)
 	b = binary.AppendUvarint(b, uint64(len(x.args)))
+	size := 0
+	for _, a := range x.args {
+		size += binary.MaxVarintLen32 + len(a)
+	}
+	b = slices.Grow(b, size)
 	for _, a := range x.args {
 		b = pack.AppendBytes(b, a)
 	}
 	return b
+}
+
+// longest returns the call's longest argument.
+func (x *txCall) longest() []byte {
+	return slices.MaxFunc(x.args, func(a, b []byte) int { return len(a) - len(b) })
 }
 
 func readTxCall(d *pack.Reader) txCall {
@@ -125,7 +136,11 @@ func (l *Log) runTxCall(run func(*engine.Call), b *engine.Batch, x txCall, answe
 	default:
 		b.DB.Select(x.db)
 		c.Cmd = cmd
+		l.collectBeforeApply(x.longest())
 		run(&c)
+	}
+	if n := out.Len(); n > len(answer) { // leave room for the numbers and the status byte
+		answer = slices.Grow(answer, n+2*binary.MaxVarintLen64+1)
 	}
 	answer = binary.AppendUvarint(answer, uint64(c.Changes))
 	return out.AppendTo(binary.AppendUvarint(answer, uint64(out.Len())))

@@ -121,6 +121,7 @@ type sums struct {
 	overhead atomic.Int64 // used - dataset, readable in one load
 	metadata atomic.Int64 // part of used that is not in the arena
 	external atomic.Int64
+	working  atomic.Int64 // see AddWorking
 	batch    atomic.Int64 // how far a stripe may be ahead of the sums
 
 	partitionSizes []atomic.Int64 // dataset, by partition

@@ -185,6 +185,10 @@ func (ks *Keyspace) Charge(delta int64) {
 	ks.updateTight()
 }
 
+// AddWorking adds to the working memory of all running commands and returns the sum. Unlike a
+// charge, it causes no evictions.
+func (ks *Keyspace) AddWorking(delta int64) int64 { return ks.working.Add(delta) }
+
 // Charged returns the sum of all charges.
 func (ks *Keyspace) Charged() int64 { return ks.external.Load() }
 
