@@ -27,7 +27,7 @@ func backupCommands() []local {
 		{Command: command.Command{
 			Name: "BEGIN", Group: "server", Since: "7.2.0", Complexity: "O(1)",
 			Syntax:  "partition",
-			Summary: "Starts a snapshot of a partition and returns its node and ID as JSON.",
+			Summary: "Starts a snapshot of a partition, and returns JSON with the snapshot's ID and the node that holds it.",
 			Flags:   flags,
 		}, run: (*session).backupBegin, lingers: true},
 		{Command: command.Command{

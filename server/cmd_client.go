@@ -77,13 +77,13 @@ func clientCommands() []local {
 			{Command: command.Command{
 				Name: "NO-EVICT", Group: "connection", Since: "7.0.0", Complexity: "O(1)",
 				Syntax:  "<ON | OFF>",
-				Summary: "Sets whether this connection is exempt from being closed when clients use too much memory.",
+				Summary: "Turns on or off this connection's protection from being closed when clients use too much memory.",
 				Flags:   adminFlags,
 			}, run: (*session).clientNoEvict},
 			{Command: command.Command{
 				Name: "NO-TOUCH", Group: "connection", Since: "7.2.0", Complexity: "O(1)",
 				Syntax:  "<ON | OFF>",
-				Summary: "Sets whether this connection's reads leave the eviction order of keys unchanged.",
+				Summary: "When ON, stops this connection's reads from counting as key accesses for eviction.",
 				Flags:   clientFlags,
 			}, run: (*session).clientNoTouch},
 			{Command: command.Command{

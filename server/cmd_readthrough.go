@@ -16,14 +16,14 @@ func readThroughCommands() []local {
 			Summary: "Reports the keys with the most accesses, CPU time or network traffic.",
 			Notes: []string{
 				"After HOTKEYS START, HOTKEYS GET returns the results in the format of Redis 8.6. Otherwise it returns the most accessed keys in the format of Valkey 9.2.",
-				"While HOTKEYS START is collecting, every command takes a global lock, even with SAMPLE.",
+				"While a measurement started by `HOTKEYS START` is running, every command takes a global lock, even if the `SAMPLE` option is used.",
 			},
 			Flags: adminFlags, Tips: []string{varies},
 		}, run: (*session).hotKeys},
 		{Command: command.Command{
 			Name: "INVALIDATIONS", Group: "read-through", Since: "7.2.0", Complexity: "O(N) with N changes since the cursor",
 			Syntax:  "[cursor] [COUNT count] [BLOCK milliseconds] [PREFIX prefix [PREFIX prefix ...]] [TAG tag [TAG tag ...]]",
-			Summary: "Reads the stream of invalidations for near caches.",
+			Summary: "Returns the keys and tags that have changed, so that a client can drop them from its in-process cache.",
 			Flags:   command.Read | command.NoScript | command.NoMulti | command.Unbounded, Tips: []string{varies},
 		}, run: (*session).invalidations, lingers: true},
 	}

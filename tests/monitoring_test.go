@@ -243,7 +243,7 @@ func TestTheManualHasTheAlerts(t *testing.T) {
 	if !found || !closed {
 		t.Fatalf("%s has no place for the alerts", page)
 	}
-	table := "| alert | when | remedy |\n|---|---|---|\n"
+	table := "| Alert | Condition | Action |\n|---|---|---|\n"
 	tested := readFile(t, "../deploy/prometheus/alerts_test.yml")
 	all := alertsOf(t)
 	for _, a := range all {

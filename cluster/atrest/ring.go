@@ -89,7 +89,7 @@ func (r *Ring) Open(b []byte, name string) (*Cipher, error) {
 		return nil, nil
 	}
 	if len(b) < HeaderSize {
-		return nil, fmt.Errorf("%s: %w", name, ErrDamaged)
+		return nil, fmt.Errorf("%s: %w: the header has only %d of %d bytes; restore the file from a backup", name, ErrDamaged, len(b), HeaderSize)
 	}
 	id := hex.EncodeToString(b[len(magic) : len(magic)+idSize])
 	keys := r.Keys()
@@ -141,7 +141,7 @@ var ErrDamaged = errors.New("encrypted data is corrupt or truncated")
 func (c *Cipher) Unseal(dst, sealed, place []byte) ([]byte, error) {
 	b, err := c.aead.Open(dst, nil, sealed, place)
 	if err != nil {
-		return nil, ErrDamaged
+		return nil, fmt.Errorf("%w: a block failed its integrity check with key %s; restore the file from a backup", ErrDamaged, c.id)
 	}
 	return b, nil
 }

@@ -147,7 +147,7 @@ func (g *gossip) receive() {
 			continue
 		}
 		if g.bus.encrypted() {
-			g.bus.refuse("packet: in the clear", Peer{Addr: from.String()}, "a packet")
+			g.bus.refuse("packet: unencrypted", Peer{Addr: from.String()}, "this node accepts only encrypted gossip; check that tls-cluster and cluster-secret are the same on all nodes")
 			continue
 		}
 		g.accept(buf[:n], from, time.Now())

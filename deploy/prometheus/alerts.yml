@@ -61,7 +61,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} found replicas of a partition with different contents"
           remedy: "Report this as a bug and include the log message. A replica that differs from the majority is resynced automatically."
-          runbook_url: https://github.com/cachedserver/cached/blob/main/docs/operations.md#what-the-log-says
+          runbook_url: https://github.com/cachedserver/cached/blob/main/docs/operations.md#log-messages
 
       - alert: CachedFollowersBehind
         expr: cached_cluster_followers_behind > 0
@@ -71,7 +71,7 @@ groups:
         annotations:
           summary: "{{ $value }} replicas are lagging behind their leader on {{ $labels.instance }}"
           remedy: "Run `cached partitions` to find the lagging node, then check its CPU, disk and network."
-          runbook_url: https://github.com/cachedserver/cached/blob/main/docs/operations.md#what-the-log-says
+          runbook_url: https://github.com/cachedserver/cached/blob/main/docs/operations.md#log-messages
 
       - alert: CachedClockOff
         expr: abs(cached_cluster_clock_off_seconds) > 0.25
@@ -81,7 +81,7 @@ groups:
         annotations:
           summary: "The clock of {{ $labels.instance }} is off by {{ printf \"%.2f\" $value }} s; at 0.5 s the node gives up leadership"
           remedy: "Correct the clock and check time synchronization (chrony or systemd-timesyncd)."
-          runbook_url: https://github.com/cachedserver/cached/blob/main/docs/operations.md#what-the-log-says
+          runbook_url: https://github.com/cachedserver/cached/blob/main/docs/operations.md#log-messages
 
       # A restart causes a few elections, so alert only if they continue.
       - alert: CachedElectionsGoOn
@@ -92,7 +92,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} keeps winning elections; leadership is unstable"
           remedy: "Check for hung nodes, CPU starvation and network failures. The log names the unreachable nodes."
-          runbook_url: https://github.com/cachedserver/cached/blob/main/docs/operations.md#what-the-log-says
+          runbook_url: https://github.com/cachedserver/cached/blob/main/docs/operations.md#log-messages
 
       - alert: CachedCommandsForwarded
         expr: rate(cached_cluster_commands_forwarded_total[10m]) > 0.5 * rate(redis_commands_processed_total[10m])

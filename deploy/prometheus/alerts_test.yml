@@ -129,7 +129,7 @@ tests:
             exp_annotations:
               summary: "bad found replicas of a partition with different contents"
               remedy: "Report this as a bug and include the log message. A replica that differs from the majority is resynced automatically."
-              runbook_url: https://github.com/cachedserver/cached/blob/main/docs/operations.md#what-the-log-says
+              runbook_url: https://github.com/cachedserver/cached/blob/main/docs/operations.md#log-messages
 
   - interval: 10s
     input_series:
@@ -149,7 +149,7 @@ tests:
             exp_annotations:
               summary: "4 replicas are lagging behind their leader on bad"
               remedy: "Run `cached partitions` to find the lagging node, then check its CPU, disk and network."
-              runbook_url: https://github.com/cachedserver/cached/blob/main/docs/operations.md#what-the-log-says
+              runbook_url: https://github.com/cachedserver/cached/blob/main/docs/operations.md#log-messages
 
   - interval: 10s
     input_series:
@@ -169,7 +169,7 @@ tests:
             exp_annotations:
               summary: "The clock of bad is off by 0.30 s; at 0.5 s the node gives up leadership"
               remedy: "Correct the clock and check time synchronization (chrony or systemd-timesyncd)."
-              runbook_url: https://github.com/cachedserver/cached/blob/main/docs/operations.md#what-the-log-says
+              runbook_url: https://github.com/cachedserver/cached/blob/main/docs/operations.md#log-messages
 
   - interval: 10s
     input_series:
@@ -189,7 +189,7 @@ tests:
             exp_annotations:
               summary: "bad keeps winning elections; leadership is unstable"
               remedy: "Check for hung nodes, CPU starvation and network failures. The log names the unreachable nodes."
-              runbook_url: https://github.com/cachedserver/cached/blob/main/docs/operations.md#what-the-log-says
+              runbook_url: https://github.com/cachedserver/cached/blob/main/docs/operations.md#log-messages
 
   - interval: 10s
     input_series:

@@ -64,7 +64,7 @@ var bloomCommands = []Command{
 		Syntax:  "key error-rate:double capacity:integer [EXPANSION expansion:integer] [NONSCALING]",
 		Summary: "Creates an empty Bloom filter.",
 		Flags:   Write | DenyOOM | Fast, Keys: key(OW | Insert), Run: bfReserve, Recent: since(Release3),
-		Notes: []string{"Memory is allocated as items are added, regardless of the capacity."},
+		Notes: []string{"The filter allocates memory as items are added, instead of reserving its full capacity in advance."},
 	},
 	{
 		Name: "BF.SCANDUMP", Group: "bloom", Since: "8.0.0", Complexity: "O(N) with N the length of the data",

@@ -16,8 +16,8 @@ var incrExCommands = []Command{
 		Summary: "Increments the number at a key within optional limits, and can set or remove its time to live.",
 		Flags:   Write | DenyOOM | Fast, Keys: key(RW | Access | Update), Run: incrEx, Recent: since(Redis8),
 		Notes: []string{
-			"Returns the resulting value and the increment that was applied. If the result would exceed a limit, nothing changes; with SATURATE, the value is set to that limit.",
-			"ENX sets the time to live only if there is none.",
+			"Returns the resulting value and the increment that was applied. If the result would be below `LBOUND` or above `UBOUND`, the key is left unchanged. With the `SATURATE` option, it is set to that bound instead.",
+			"With the `ENX` option, the given expiry is applied only if the key does not already have a time to live.",
 		},
 	},
 }

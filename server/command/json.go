@@ -8,13 +8,13 @@ import (
 
 var jsonCommands = []Command{
 	{
-		Name: "JSON.SET", Group: "json", Since: "8.0.0", Complexity: "O(M+N) with M the length of the value and N that of what it replaces",
+		Name: "JSON.SET", Group: "json", Since: "8.0.0", Complexity: "O(M+N) with M the length of the value and N the size of the replaced values",
 		Syntax:  "key path value [condition: NX | XX] [FPHA type]",
 		Summary: "Sets the JSON value at a path, or creates a document.",
 		Flags:   Write | DenyOOM, Keys: key(RW | Update), Growth: jsonGrowth, Run: jsonSet, Recent: since(Release3),
 		Notes: []string{
 			"Returns null if the condition is not met or the path's parent does not exist. The key keeps its time to live.",
-			"FPHA is accepted but ignored, because cached always stores numbers with 64 bits.",
+			"The `FPHA` option (floating-point precision) is accepted but ignored, because cached always stores numbers with 64 bits.",
 		},
 	},
 	{
@@ -25,7 +25,7 @@ var jsonCommands = []Command{
 		Keys: []KeySpec{{Flags: RW | Update, Index: 1, Last: -1, Step: 3}},
 	},
 	{
-		Name: "JSON.MERGE", Group: "json", Since: "8.0.0", Complexity: "O(M+N) with M the length of the value and N that of what it changes",
+		Name: "JSON.MERGE", Group: "json", Since: "8.0.0", Complexity: "O(M+N) with M the length of the value and N the size of the changed values",
 		Syntax:  "key path value",
 		Summary: "Merges a JSON value into the values at a path; a null value deletes a field.",
 		Flags:   Write | DenyOOM, Keys: key(RW | Update), Growth: jsonGrowth, Run: jsonMerge, Recent: since(Release3),

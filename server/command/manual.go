@@ -27,8 +27,8 @@ const manualHead = `This reference is generated from the command table; do not e
 
 In the syntax lines, lowercase words are arguments and uppercase words are keywords. Square brackets
 mark optional parts, angle brackets mark a required choice, | separates alternatives, and ... means
-that the preceding part can be repeated. Each entry ends with a version, the time complexity and the
-ACL categories.`
+that the preceding part can be repeated. Each entry ends with the Redis or Valkey version that
+introduced the command (or "cached only"), its time complexity and its ACL categories.`
 
 // byGroup gives the commands that run, containers replaced by their subcommands,
 // in groups, both by name.
@@ -57,10 +57,23 @@ func (c *Command) writeManual(b *strings.Builder) {
 	for _, n := range c.Notes {
 		fmt.Fprintf(b, "%s\n\n", n)
 	}
-	facts := []string{"since " + cmp.Or(c.Family, "Redis") + " " + c.Since}
+	facts := []string{c.manualOrigin()}
 	if c.Complexity != "" {
 		facts = append(facts, c.Complexity)
 	}
 	facts = append(facts, "@"+strings.Join(c.AllCategories().Names(), " @"))
 	fmt.Fprintf(b, "*%s*\n", strings.Join(facts, " · "))
+}
+
+// manualOrigin names the server that introduced the command. For cached's own commands,
+// Since is only the version that COMMAND DOCS reports to clients.
+func (c *Command) manualOrigin() string {
+	container, _, _ := strings.Cut(c.full, "|")
+	switch {
+	case container == "hotkeys":
+		return "since Redis 8.6.0, extended by cached"
+	case c.Group == "read-through", c.Group == "mirror", container == "node", container == "backup", c.full == "client|consistency":
+		return "cached only"
+	}
+	return "since " + cmp.Or(c.Family, "Redis") + " " + c.Since
 }

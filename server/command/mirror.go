@@ -27,12 +27,12 @@ var mirrorCommands = []Command{{
 		Notes: []string{
 			"The subcommands APPLY, DROP, INVALIDATE and TAG are used internally between clusters.",
 			"Returns 1 if the key now matches the source cluster, or 0 if this cluster has a newer change.",
-			"LEASED marks the payload as a read-through value, and S2 marks it as compressed.",
+			"The `LEASED` option marks the payload as a read-through value, and the `S2` option marks it as compressed.",
 		},
 	}, {
 		Name: "DROP", Group: "mirror", Since: "7.2.0", Complexity: "O(N) with N the size of the value",
 		Syntax:  "key from until",
-		Summary: "Deletes the copy of a key that another cluster no longer has.",
+		Summary: "Deletes a mirrored key because the source cluster no longer has it.",
 		Flags:   Write | NoScript | NoMulti | Marks, Keys: keyAt(2, RM|Delete), Run: mirrorDrop, Recent: since(Release4),
 		Categories: CatDangerous,
 	}, {

@@ -28,7 +28,7 @@ var sortCommands = []Command{
 			{Flags: RO | Access, Unknown: true, Notes: sortByNotes},
 			{Flags: OW | Update, Unknown: true, At: sortDestination, Notes: sortStoreNotes},
 		},
-		Notes: []string{"ALPHA compares bytes and ignores the locale."},
+		Notes: []string{"The `ALPHA` option compares bytes and ignores the locale."},
 	},
 	{
 		Name: "SORT_RO", Group: "generic", Since: "7.0.0", Complexity: "O(N+M*log(M)) with N elements of which M are returned",

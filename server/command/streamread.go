@@ -9,7 +9,7 @@ var streamReadCommands = []Command{
 	{
 		Name: "XREAD", Group: "stream", Since: "5.0.0", Complexity: "O(log N+M) for each stream, with M entries returned",
 		Syntax:  "[COUNT count] [BLOCK milliseconds] STREAMS key [key ...] id [id ...]",
-		Summary: "Returns the stream entries after the given IDs, or the last entry for the ID +; with BLOCK, it waits for new entries.",
+		Summary: "Returns the stream entries after the given IDs (the special ID '+' selects the last entry); with BLOCK, it waits for new entries.",
 		Flags:   Read | Blocking, Keys: streamKeys(1), Run: xread, Recent: sinceIf(Release3, readsLast),
 	},
 	{

@@ -109,7 +109,7 @@ func (c *Command) complete() error {
 	if c.Arity == 0 {
 		c.Arity = derived
 	} else if c.Arity == derived {
-		return fault(c, "arity %d is what the syntax says: leave it out", derived)
+		return fault(c, "arity %d is already derived from the syntax: remove the Arity field", derived)
 	}
 	c.keyPos = c.onlyKey()
 	if c.movable() {

@@ -2,6 +2,8 @@ package config
 
 import (
 	"fmt"
+	"regexp"
+	"slices"
 	"strings"
 )
 
@@ -16,16 +18,16 @@ const markdownHead = "# Configuration\n\n" +
 	"**By default, `cached` evicts keys.** `maxmemory` is half of the memory of the machine or container, and the eviction policy is `allkeys-adaptive`. For Redis's defaults, set `maxmemory 0` and `maxmemory-policy noeviction`.\n\n" +
 	"Every Redis 7.2 directive is recognized. The *state* column shows what happens when you set a non-default value:\n\n" +
 	"* **honoured**: the setting takes effect.\n" +
-	"* **no effect**: the setting does not apply to `cached` and is accepted with a warning.\n" +
+	"* **no effect**: the setting does not apply to `cached` and is accepted with a warning. The table gives its meaning in Redis or Valkey, followed by the reason why `cached` ignores it.\n" +
 	"* **refused**: startup fails, because ignoring the setting would be unsafe.\n\n" +
-	"Sizes are in bytes, or a number with a unit: k (1000), kb or Ki (1024), m, mb, Mi, g, gb, Gi. Fractions such as 1.5gb are allowed.\n"
+	"Sizes are in bytes, or a number with a unit: `k`, `m` and `g` are powers of 1000, while `kb`, `mb`, `gb`, `Ki`, `Mi` and `Gi` are powers of 1024. Fractions such as `1.5gb` are allowed.\n"
 
 // Markdown returns docs/configuration.md.
 func Markdown() string {
 	var b strings.Builder
 	b.WriteString(markdownHead)
 	for _, chapter := range Chapters() {
-		fmt.Fprintf(&b, "\n## %s\n\n| setting | default | live | state | meaning |\n|---|---|---|---|---|\n", chapter.Title)
+		fmt.Fprintf(&b, "\n## %s\n\n| setting | default | live | state | meaning | allowed values |\n|---|---|---|---|---|---|\n", chapter.Title)
 		for i := range chapter.Settings {
 			b.WriteString(markdownRow(&chapter.Settings[i]))
 		}
@@ -51,21 +53,55 @@ func markdownRow(s *Setting) string {
 	if s.Default != "" {
 		shown = "`" + s.Default + "`"
 	}
-	meaning := s.Doc + " *" + sentence(s.Kind.Allowed())
-	if s.Unit != "" {
-		meaning += " In " + s.Unit + "."
-	}
-	meaning += "*"
+	meaning := markLiterals(s.Doc)
 	if why := s.Why(); why != "" {
-		meaning += " " + sentence(why)
+		label := "Ignored"
+		if s.State() == Refused {
+			label = "Refused"
+		}
+		meaning += " **" + label + " by `cached`:** " + markLiterals(why) + "."
 	}
-	cells := []string{name, shown, live, s.State().String(), meaning}
+	cells := []string{name, shown, live, s.State().String(), meaning, allowedValues(s)}
 	for i, cell := range cells {
 		cells[i] = strings.ReplaceAll(cell, "|", "\\|")
 	}
 	return "| " + strings.Join(cells, " | ") + " |\n"
 }
 
-func sentence(text string) string {
-	return strings.ToUpper(text[:1]) + text[1:] + "."
+// allowedValues returns the "allowed values" cell of a setting.
+func allowedValues(s *Setting) string {
+	if choices := s.Choices(); choices != nil {
+		return "`" + strings.Join(choices, "`, `") + "`"
+	}
+	text := markLiterals(s.Kind.Allowed())
+	if s.Unit != "" {
+		text += " (" + s.Unit + ")"
+	}
+	return text
+}
+
+// literalCandidate matches a code span, a quoted value, or a word that may be a setting's name.
+var literalCandidate = regexp.MustCompile("`[^`]*`" + `|"[^"]*"|[\w-]+`)
+
+// markLiterals formats quoted values and hyphenated setting names as code. One-word names
+// such as "port" are also ordinary words, so descriptions put them in quotes.
+func markLiterals(text string) string {
+	return literalCandidate.ReplaceAllStringFunc(text, func(word string) string {
+		switch {
+		case word[0] == '"' && word != `""`:
+			return "`" + strings.Trim(word, `"`) + "`"
+		case word == `""`, word == "maxmemory", strings.Contains(word, "-") && isSettingName(word):
+			return "`" + word + "`"
+		}
+		return word
+	})
+}
+
+func isSettingName(name string) bool {
+	for _, chapter := range Chapters() {
+		if slices.ContainsFunc(chapter.Settings, func(s Setting) bool { return s.Name == name }) {
+			return true
+		}
+	}
+	return false
 }

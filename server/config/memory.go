@@ -11,7 +11,7 @@ var policies = []string{
 const (
 	exactPolicies = "eviction policies are exact and do not sample"
 	freed         = "large values are always freed incrementally in the background"
-	compaction    = "compaction always runs incrementally"
+	compaction    = "memory is always defragmented automatically, in small steps"
 )
 
 func memorySettings() []Setting {
@@ -19,17 +19,17 @@ func memorySettings() []Setting {
 		{Name: "maxmemory", Kind: MachineShare(), Default: "50%", Common: true, Local: true,
 			Doc: "Memory limit for the entire process, in bytes or as a percentage of the machine's or container's memory. 0 means no limit. (Redis's default is 0.)"},
 		{Name: "maxmemory-policy", Kind: Enum(policies...), Default: "allkeys-adaptive", Common: true,
-			Doc: "Eviction policy used when maxmemory is reached. The allkeys policies can evict any key; the volatile policies evict only keys with a TTL. (Redis's default is noeviction.)"},
+			Doc: "Eviction policy used when maxmemory is reached. The \"allkeys-*\" policies can evict any key; the \"volatile-*\" policies evict only keys with a TTL. (Redis's default is \"noeviction\".)"},
 		{Name: "lfu-decay-time", Kind: Int(0, maxInt), Default: "1", Unit: "minutes",
 			Doc: "Decay period of Redis's LFU counters.", NoEffect: "LFU counters decay by number of accesses, not by time"},
 		{Name: "lfu-log-factor", Kind: Int(0, maxInt), Default: "10",
-			Doc: "Logarithmic factor of Redis's LFU counters.", NoEffect: "LFU counters are exact up to their maximum"},
+			Doc: "Logarithmic factor of Redis's LFU counters.", NoEffect: "LFU counters count every access until they reach their maximum"},
 		{Name: "maxmemory-samples", Kind: Int(1, maxInt), Default: "5",
 			Doc: "Number of keys that Redis samples per eviction.", NoEffect: exactPolicies},
 		{Name: "maxmemory-eviction-tenacity", Kind: Int(0, 100), Default: "10",
-			Doc: "Effort of one eviction cycle in Redis.", NoEffect: "each write evicts only as much as it needs before it runs"},
+			Doc: "Controls how long Redis may spend evicting keys before it serves clients again.", NoEffect: "before each write, the node evicts just enough keys to make room for it"},
 		{Name: "active-expire-effort", Kind: Int(1, 10), Default: "1",
-			Doc: "Effort of Redis's sampling for expired keys.", NoEffect: "a timer wheel finds expired keys without sampling"},
+			Doc: "Controls how much CPU time Redis spends searching for expired keys.", NoEffect: "keys are indexed by expiry time, so no search is needed"},
 		{Name: "lazyfree-lazy-eviction", Kind: Bool(), Default: "no",
 			Doc: "Frees evicted values in the background.", Harmless: always, NoEffect: freed},
 		{Name: "lazyfree-lazy-expire", Kind: Bool(), Default: "no",
@@ -39,7 +39,7 @@ func memorySettings() []Setting {
 		{Name: "lazyfree-lazy-user-del", Kind: Bool(), Default: "no",
 			Doc: "Makes DEL behave as UNLINK."},
 		{Name: "lazyfree-lazy-user-flush", Kind: Bool(), Default: "no",
-			Doc: "Makes FLUSHDB and FLUSHALL without SYNC or ASYNC run in the background."},
+			Doc: "Makes ASYNC the default mode of FLUSHDB and FLUSHALL."},
 		{Name: "activedefrag", Kind: Bool(), Default: "no",
 			Doc: "Enables Redis's active defragmentation.", NoEffect: compaction},
 		{Name: "active-defrag-cycle-min", Kind: Int(1, 99), Default: "1", Unit: "percent",

@@ -9,15 +9,15 @@ import (
 func persistenceSettings() []Setting {
 	return []Setting{
 		{Name: "save", Kind: Save(), Default: "", Common: true,
-			Doc: "Snapshot schedule, as pairs of seconds and number of changes. If set, the snapshot is also loaded " +
-				"at startup and written at shutdown. Empty disables snapshots. A Redis configuration file without " +
-				"this directive gets Redis's default, 3600 1 300 100 60 10000."},
+			Doc: "Snapshot schedule, as pairs of numbers. For example, \"300 100\" takes a snapshot after 300 seconds if there were at least 100 changes. If a schedule is set, the snapshot is also loaded " +
+				"at startup and written at shutdown. An empty value disables snapshots. A Redis configuration file without " +
+				"this directive gets Redis's default, \"3600 1 300 100 60 10000\"."},
 		{Name: "dir", Kind: folder(), Default: ".", Protected: true,
-			Doc: "Data directory for snapshots, logs and cluster metadata. CONFIG GET returns the absolute path."},
+			Doc: "Directory under which the node stores its files. A cluster node keeps its metadata and write-ahead log in the subdirectory \"cluster-PORT\", which is called its data directory. CONFIG GET returns the absolute path."},
 		{Name: "dbfilename", Kind: fileName(), Default: "dump.rdb", Protected: true,
-			Doc: "File name of the snapshot in dir."},
+			Doc: "File name of the snapshot in the \"dir\" directory."},
 		{Name: "stop-writes-on-bgsave-error", Kind: Bool(), Default: "yes",
-			Doc: "Refuses writes while snapshots fail."},
+			Doc: "Refuses writes after a snapshot has failed, until a snapshot succeeds."},
 		{Name: "rdbcompression", Kind: Bool(), Default: "yes",
 			Doc: "Compresses strings in snapshots."},
 		{Name: "rdbchecksum", Kind: Bool(), Default: "yes", Fixed: true,
@@ -27,21 +27,21 @@ func persistenceSettings() []Setting {
 		{Name: "rdb-del-sync-files", Kind: Bool(), Default: "no",
 			Doc: "Deletes snapshots that were created only for replication.", NoEffect: "replication writes no such files"},
 		{Name: "encryption-key-file", Kind: Text("a path, or empty"), Ours: true, Common: true,
-			Doc: "File of keys for encrypting the data in dir, one per line with the newest first. Each key is 64 hexadecimal " +
+			Doc: "File of keys for encrypting the data on disk, one per line with the newest first. Each key is 64 hexadecimal " +
 				"digits (`openssl rand -hex 32`). To rotate, add a new key as the first line, and keep the older keys until " +
 				"encryption_older_files in INFO is 0. To turn encryption off, add `none` as the first line."},
 		{Name: "appendonly", Kind: Bool(), Default: "no", Common: true,
 			Doc: "Records every write in an on-disk log that is replayed at startup. Only a standalone node can change this at run time."},
 		{Name: "appendfsync", Kind: Enum("everysec", "always", "no"), Default: "everysec",
-			Doc: "When to fsync the append-only log or WAL."},
+			Doc: "When to fsync the append-only log or, in a cluster, the write-ahead log (WAL)."},
 		{Name: "appendfilename", Kind: fileName(), Default: "appendonly.aof", Fixed: true,
 			Doc: "Base name of the append-only log files."},
 		{Name: "appenddirname", Kind: fileName(), Default: "appendonlydir", Fixed: true,
-			Doc: "Directory for the append-only log, inside dir."},
+			Doc: "Directory for the append-only log, inside the \"dir\" directory."},
 		{Name: "no-appendfsync-on-rewrite", Kind: Bool(), Default: "no",
 			Doc: "Skips fsync while the append-only log is being rewritten.", NoEffect: "the log is not rewritten by a forked child"},
 		{Name: "auto-aof-rewrite-percentage", Kind: Int(0, maxInt), Default: "100",
-			Doc: "Growth percentage that triggers a rewrite of the append-only log."},
+			Doc: "Rewrites the append-only log when it has grown by this percentage since the last rewrite."},
 		{Name: "auto-aof-rewrite-min-size", Kind: Memory(0, maxInt64), Default: "64mb",
 			Doc: "Minimum size of the append-only log for an automatic rewrite."},
 		{Name: "aof-rewrite-incremental-fsync", Kind: Bool(), Default: "yes",

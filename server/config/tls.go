@@ -9,7 +9,7 @@ func tlsSettings() []Setting {
 	path := Text("a path, or empty")
 	return []Setting{
 		{Name: "tls-port", Kind: Int(0, 65535), Default: "0", Local: true, Common: true,
-			Doc: "Port for TLS clients; 0 disables it. Set port 0 to serve only TLS. Only a standalone node can change this at run time."},
+			Doc: "Port for TLS clients; 0 disables it. To accept only TLS connections, also set \"port 0\". Only a standalone node can change this at run time."},
 		{Name: "tls-cert-file", Kind: path, Volatile: true, Common: true,
 			Doc: "Server certificate and chain, in PEM format."},
 		{Name: "tls-key-file", Kind: path, Volatile: true, Common: true,
@@ -24,7 +24,7 @@ func tlsSettings() []Setting {
 		{Name: "tls-auth-clients", Kind: Enum("no", "yes", "optional"), Default: "yes",
 			Doc: "Whether clients must present a certificate."},
 		{Name: "tls-auth-clients-user", Kind: Enum("off", "CN", "URI"), Default: "off",
-			Doc: "Authenticates a client without a password, as the user named in its certificate's common name (CN) or subject alternative name (URI)."},
+			Doc: "Certificate field that holds a client's ACL user name: the common name (\"CN\") or a subject alternative name (\"URI\"). The client is logged in as that user without a password."},
 		{Name: "tls-protocols", Kind: Words("TLSv1.2, TLSv1.3", 0, checkProtocols),
 			Doc: "Allowed TLS versions. Empty means TLSv1.2 and TLSv1.3."},
 		{Name: "tls-ciphers", Kind: Text("a list in OpenSSL format"),

@@ -3,7 +3,7 @@ package config
 // valkeySettings are those that Valkey has and Redis 7.2 has not.
 func valkeySettings() []Setting {
 	const (
-		announced = "use advertise to set the address announced to cluster clients"
+		announced = "use \"advertise\" to set the address announced to cluster clients"
 		ownWays   = "the event loops tune this automatically"
 		testing   = "used only by Valkey's test suite"
 	)
@@ -15,7 +15,7 @@ func valkeySettings() []Setting {
 		{Name: "extended-redis-compatibility", Kind: Bool(), Default: "no", Hidden: true,
 			Doc: "Identifies the server as Redis to clients.", NoEffect: "the server always replies as Redis does"},
 		{Name: "availability-zone", Kind: Text("a name"), Hidden: true,
-			Doc: "Availability zone of the node.", NoEffect: "use zone instead"},
+			Doc: "Availability zone of the node.", NoEffect: "use the \"zone\" setting instead"},
 		{Name: "client-default-resp", Kind: Int(2, 3), Default: "2", Fixed: true, Hidden: true,
 			Doc: "Default RESP version for new connections.", NoEffect: "clients select the version with HELLO"},
 		{Name: "cluster-announce-client-ipv4", Kind: Text("an address"), Hidden: true,

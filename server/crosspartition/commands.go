@@ -3,6 +3,7 @@ package crosspartition
 import (
 	"encoding/binary"
 	"errors"
+	"fmt"
 	"slices"
 	"strconv"
 
@@ -183,12 +184,17 @@ func pack(db *store.DB, key []byte) []byte {
 	return packValue(db, key, v)
 }
 
-var errPacked = errors.New("crosspartition: a packed value is malformed")
+var errPacked = errors.New("crosspartition: a value copied from another partition is malformed")
+
+// malformedValue returns errPacked with the value's size and the next step.
+func malformedValue(packed []byte) error {
+	return fmt.Errorf("%w (%d bytes): report this as a bug and attach the archive from cached support-bundle", errPacked, len(packed))
+}
 
 // unpack gives a key a packed value.
 func unpack(c *command.Call, db *store.DB, key, packed []byte) error {
 	if len(packed) < 9 {
-		return errPacked
+		return malformedValue(packed)
 	}
 	at, b := int64(binary.LittleEndian.Uint64(packed[1:])), packed[9:]
 	switch packed[0] {
@@ -204,7 +210,7 @@ func unpack(c *command.Call, db *store.DB, key, packed []byte) error {
 		return nil
 	case formLeased:
 		if !db.RestoreLeased(key, b) {
-			return errPacked
+			return malformedValue(packed)
 		}
 		return nil
 	case formDump:
@@ -219,7 +225,7 @@ func unpack(c *command.Call, db *store.DB, key, packed []byte) error {
 		l := rdb.Loader{DB: db, Key: key, ExpireAt: at, Packing: s.Packing()}
 		return l.End(p.Read(rdb.Limits{String: int(s.MaxString)}, &l))
 	}
-	return errPacked
+	return malformedValue(packed)
 }
 
 // bornElsewhere makes a value with a lease one that any invalidation of its tags takes away which the

@@ -18,7 +18,7 @@ const pageIntro = `# Benchmarks
 Clients and servers run on the same machine and connect over loopback. cached and its baseline are measured in pairs of
 consecutive runs, in alternating order. The baseline is Redis unless a section names another one.
 
-A cell such as "50,000 (1.20×)" shows cached's median, followed by the median of the pairs' ratios of cached to the baseline.
+A cell such as "50,000 (1.20×)" shows cached's median result and, in parentheses, how it compares with the baseline. That ratio is calculated for each pair of runs, and the median is shown.
 Throughput differences below 15 % are within the noise. A cell such as "120 vs 180" shows cached's result and the baseline's.
 CPU time is the user and system time of all server threads, read from ` + "`/proc/PID/task/*/schedstat`" + `.
 `
@@ -45,7 +45,7 @@ var sections = map[string]section{
 	"steady": {
 		title: "Hit ratio of a full cache",
 		method: "A look-aside client pipelines 200 GETs and then sets the keys that missed. Every deployment receives the same requests. " +
-			"The cluster has three replicas of 16 partitions, and the client sends its batches to each node's plain port in turn. " +
+			"The cluster has three replicas of 16 partitions, and the client sends its batches to each node's client port in turn. " +
 			"Measurement starts after the client has written at least ten times `maxmemory`.\n\n" +
 			"The zipf workload draws keys from a Zipf 0.9 distribution, with log-uniform value sizes from 50 B to 64 KiB. " +
 			"Recorded traces are looped, and their values are scaled and capped at 64 KiB. Each working set is about ten times `maxmemory`.",
@@ -54,7 +54,7 @@ var sections = map[string]section{
 	},
 	"failover": {
 		title: "Hit ratio during a failover",
-		method: "The look-aside client replays a workload at a fixed rate against all deployments in lockstep. The first third of the run is warm-up. " +
+		method: "The look-aside client replays a workload at a fixed rate and sends the same requests to all deployments at the same pace. The first third of the run is warm-up. " +
 			"Halfway through, one cluster node is killed with SIGKILL while writes are in flight. It restarts without data at the end of the shaded period. " +
 			"The client uses the two surviving nodes until the restarted node leads partitions again, and it never retries a request.",
 	},
@@ -62,7 +62,7 @@ var sections = map[string]section{
 		title:  "Single-node throughput",
 		method: "`redis-benchmark` reads and writes 100,000 existing keys and reports throughput and p99 latency. Both servers stay running during all pairs.",
 		notes: "Without pipelining, cached is no faster than Redis. Both servers spend 90 % of their time in one `recv` and one `send` per request, " +
-			"and the client limits the rate. io_uring saves only 4 % of CPU time, so cached does not use it. " +
+			"and the benchmark client is the bottleneck. io_uring saves only 4 % of CPU time, so cached does not use it. " +
 			"`io-coalescing yes` waits briefly to handle more requests per poll. It is off by default because it adds about 60 µs to the median latency at a fixed request rate.",
 		chart: true,
 		omit:  `500 conns|1024 B, 50 conns(;|, pipeline 16)|64 B.*pipeline 64`,
@@ -70,8 +70,8 @@ var sections = map[string]section{
 	"families": {
 		title:  "Collections",
 		method: "`redis-benchmark` runs one command at a time. Commands that add elements start with an empty collection; commands that remove elements start with a full one.",
-		notes: "The client limits pipelined LPUSH and ZRANGE: a stub server that returns a constant reply is no faster. " +
-			"A large collection is a tree of pages. This takes about half of Redis's memory, but each tree level costs another memory access.",
+		notes: "For pipelined LPUSH and ZRANGE, the benchmark client is the bottleneck: even a stub server that returns a constant reply is no faster. " +
+			"A large collection is stored as a tree of compact memory pages, and each level of the tree adds one memory access to a lookup.",
 		chart: true,
 		omit:  `.`,
 	},
@@ -102,7 +102,7 @@ var sections = map[string]section{
 	},
 	"stalls": {
 		title: "Latency during background work",
-		method: "A probe sends a GET every millisecond while another connection triggers the work. Requests that a stall prevented from being sent count as delayed. " +
+		method: "A probe sends a GET every millisecond while another connection triggers the work. If a stall keeps the probe from sending a request on time, that delay is included in the request's latency. " +
 			"The last column is the CPU time of the longest event loop iteration, as reported by INFO.",
 		notes: "On a machine with few cores, the highest percentiles include delays from the kernel's scheduler.",
 	},
@@ -126,29 +126,29 @@ var sections = map[string]section{
 		title: "Three nodes",
 		method: "A default three-node cluster is compared with a Redis primary that has two replicas. " +
 			"A single-threaded client uses 100,000 keys and sends each request to the key's leader, unless the row says otherwise. " +
-			"It replaces `redis-benchmark`, which is slower and cannot send WAIT. A SET and its `WAIT 1` count as one operation; " +
-			"WAIT is either sent after the SET's reply or pipelined with the SET. Pipelined workloads run three times as many pairs because their p99 varies more. " +
-			"The minimal relay shows the limit of the machine: it stores nothing, forwards requests to two followers, and replies after the first acknowledgement.",
+			"This client is used because `redis-benchmark` is slower and cannot send WAIT. A SET and its `WAIT 1` count as one operation; " +
+			"WAIT is either sent after the SET's reply or pipelined with the SET. Pipelined workloads are measured three times as often, because their p99 varies more. " +
+			"The *minimal relay* is a test server that shows the highest replication rate that this machine can reach. It stores nothing, forwards requests to two followers, and replies after the first acknowledgement.",
 		notes: "A replicated write costs more than in Redis, because cached waits for a majority and Redis replicates asynchronously. " +
-			"With 50 connections, the nodes spend half of their CPU time in the kernel, a sixth applying each write three times, and a twentieth in Raft's main loop.\n\n" +
+			"With 50 connections, the nodes spend about 50 % of their CPU time in the kernel. Applying the writes on all three replicas takes about 17 %, and Raft's main loop takes about 5 %.\n\n" +
 			"The p99 of linearizable GET is high because three busy nodes and the client share two cores. " +
-			"With one partition, only one node serves reads, which lowers both that p99 and pipelined read throughput. One partition also needs fewer log entries and messages for writes.",
+			"With one partition, only one node serves reads. This improves the p99 latency, but reduces the throughput of pipelined reads. One partition also needs fewer log entries and messages for writes.",
 		omit: `^redis-benchmark|16,384|one conn;.*(relay|pipelined)|^SET.*pipeline 16(, |;.*WAIT)`,
 	},
 	"distance": {
 		title: "Three nodes with network delay",
 		method: "Each server runs in its own network namespace. A benchmark thread delays every packet between servers, in both directions, but not the client's packets. " +
 			"That thread shares the cores, and its CPU time is not counted. The table omits asynchronous Redis, which does not wait for the network and is faster.",
-		notes: "Unpipelined writes spread over 16 partitions rarely share a log entry, so CPU time limits their rate. Waiting longer to fill an entry does not help. " +
-			"A script also runs on the leader before it is replicated, and evictions add log entries. RPUSH followed by BLPOP is two replicated writes.",
+		notes: "Without pipelining, each of the 16 partitions receives few writes at a time. Most writes therefore need their own log entry, and CPU time becomes the bottleneck. Waiting longer to batch more writes does not help. " +
+			"Scripts cost more because the leader runs them before it replicates their writes. Writes to a full cache cost more because evictions add log entries. RPUSH followed by BLPOP is two replicated writes.",
 		omit: `; redis$|relay|0\.2 ms|^SET 100 B, (50 conns|one conn), 1 ms.*pipelined|(one conn|pipeline 16), 5 ms`,
 	},
 	"transactions": {
 		title: "Transactions across partitions",
 		method: "Each request writes two keys in a default three-node cluster. The baseline gives both keys the same `{tag}`. " +
-			"In the row with network delay, the two partitions have different leaders and the client connects to the coordinator.",
+			"In the row with network delay, the two partitions have different leaders and the client connects to the node that coordinates the transaction.",
 		notes: "An EXEC across two partitions needs three log entries and three round trips instead of one. " +
-			"Scripts are slower still, because each call to another partition is a round trip. For that reason, they do not share a group commit as EXECs do.",
+			"Scripts are slower still, because each call to another partition is a round trip. For that reason, each script is committed separately, whereas concurrent transactions are committed in batches.",
 	},
 	"durable": {
 		title:  "Durable writes",
@@ -162,7 +162,7 @@ var sections = map[string]section{
 	"join": {
 		title: "Adding a node",
 		method: "A fourth node joins three nodes that hold 1 GiB of 1 KiB values. Meanwhile, 50 connections send 100-byte GETs and SETs at a fixed rate, 30 % of the cluster's capacity. " +
-			"Latency counts from each request's scheduled time. Afterwards, the benchmark verifies all acknowledged writes and compares the replicas. " +
+			"Latency is measured from the time at which each request was scheduled to be sent. Afterwards, the benchmark verifies all acknowledged writes and compares the replicas. " +
 			"As the baseline, a third replica joins a Redis primary under the same load, using diskless sync without delay or compression.",
 		notes: "A resync raises client latency more than in Redis, which sends its snapshot from a separate process and never makes writes wait for a replica. " +
 			"`fill-rate` limits the transfer to leave CPU time for clients. Without that limit, the receiver spends half of its time in the kernel allocating memory on this virtual machine.",

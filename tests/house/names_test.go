@@ -413,7 +413,7 @@ func TestPagesThatSourcesNameExist(t *testing.T) {
 
 // TestLogLinesInTheManualAreWritten looks for each line that the table of log lines explains.
 func TestLogLinesInTheManualAreWritten(t *testing.T) {
-	const title = "## What the log says"
+	const title = "## Log messages"
 	_, section, _ := strings.Cut(pages(t)["docs/operations.md"], title)
 	section, _, _ = strings.Cut(section, "\n## ")
 	rows := regexp.MustCompile("(?m)^\\| `([^`]+)` \\|").FindAllStringSubmatch(section, -1)

@@ -29,7 +29,7 @@ func newBackupCommand() *cobra.Command {
 		Use:   "backup PATH",
 		Short: "Back up a running cluster or standalone node",
 		Long: `Back up all keys, users, functions, prefix rules and settings to a new directory. If PATH is
--, write a tar stream to standard output. You can connect to any node of a cluster. Each
+"-", write a tar stream to standard output. You can connect to any node of a cluster. Each
 partition is a point-in-time snapshot, but different partitions are captured at different
 times.
 

@@ -42,7 +42,7 @@ func newBenchCommand() *cobra.Command {
 		Use:   "bench",
 		Short: "Benchmark a server, optionally against Redis or Valkey",
 		Long: `Measure the GET and SET performance of cached, Redis or Valkey. The benchmark writes keys with
-the prefix cached-bench: and deletes them afterwards. It refuses to start if they would cause
+the prefix "cached-bench:" and deletes them afterwards. It refuses to start if they would cause
 other keys to be evicted.
 
 Without --rate, each connection sends its next requests as soon as it has its replies, which

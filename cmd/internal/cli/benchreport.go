@@ -85,7 +85,7 @@ func newBenchReport(l *bench.Load, results []*bench.Result) *benchReport {
 			note("%s: %d reads missed because keys were evicted or expired", got.Server, got.Missed)
 		}
 		if got.Unsent > s.All.Count/100 { // a few may be due at the very end
-			note("%s did not keep up with the rate: %d scheduled requests were never sent. Their waiting time counts as their latency", got.Server, got.Unsent)
+			note("%s did not keep up with the rate: %d scheduled requests were never sent. The time that they spent waiting is included in the latency figures", got.Server, got.Unsent)
 		}
 	}
 	return r

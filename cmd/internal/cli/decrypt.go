@@ -17,9 +17,9 @@ func newDecryptCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "decrypt FILE",
 		Short: "Decrypt a snapshot or ACL file to standard output",
-		Long: `Decrypt a snapshot (dump.rdb) or ACL file to standard output. Use the output to load the data
-into Redis or cached import-rdb -, or to edit users by hand. A node can read both encrypted
-and unencrypted files.`,
+		Long: `Decrypt a snapshot (dump.rdb) or ACL file to standard output. You can load a decrypted snapshot
+into Redis or pipe it to "cached import-rdb -". You can edit a decrypted ACL file by hand. A
+node can read both encrypted and unencrypted files.`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return decryptFile(args[0], cmp.Or(keys, os.Getenv("CACHED_ENCRYPTION_KEY_FILE")), cmd.OutOrStdout())

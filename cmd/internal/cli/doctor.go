@@ -165,9 +165,9 @@ func (d *diagnosis) cluster(s *cluster.Status, reached func(addr string) error) 
 	}
 	switch {
 	case s.Copies < 2:
-		d.warn(about, "run at least 3 nodes and CONFIG SET replicas 3", "each partition has only one replica, so losing a node loses its keys")
+		d.warn(about, "run at least 3 nodes, then send CONFIG SET replicas 3", "each partition has only one replica, so losing a node loses its keys")
 	case s.Copies > len(s.Nodes):
-		d.warn(about, fmt.Sprintf("add %d nodes with --join", s.Copies-len(s.Nodes)), "replicas is %d, but the number of nodes is %d", s.Copies, len(s.Nodes))
+		d.warn(about, fmt.Sprintf("add %d nodes with --join", s.Copies-len(s.Nodes)), "the \"replicas\" setting is %d, but the number of nodes is %d", s.Copies, len(s.Nodes))
 	default:
 		d.ok(about, "%d replicas per partition", s.Copies)
 	}
@@ -214,9 +214,9 @@ func (d *diagnosis) sameEverywhere(releases, zones map[string]bool, nowhere int,
 	}
 	switch {
 	case nowhere > 0 && len(zones) > 1:
-		d.warn("cluster", "start them with --zone", "%d nodes have no zone while others do, so replicas of a partition may share a zone", nowhere)
+		d.warn("cluster", "restart the nodes that have no zone with --zone NAME", "%d nodes have no zone while others do, so replicas of a partition may share a zone", nowhere)
 	case len(zones) > 1 && len(zones) < s.Copies:
-		d.warn("cluster", "spread the nodes over one more zone", "%d replicas are spread over only %d zones, so one zone may hold a majority", s.Copies, len(zones))
+		d.warn("cluster", "run nodes in at least as many zones as each partition has replicas, and set --zone on each node", "each partition's %d replicas are spread over only %d zones, so the failure of one zone may take down a majority of them", s.Copies, len(zones))
 	case len(zones) > 1:
 		d.ok("cluster", "%d zones", len(zones))
 	}

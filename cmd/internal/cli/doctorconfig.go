@@ -50,7 +50,7 @@ func (d *diagnosis) configuration(settings origins, info map[string]string) {
 	}
 	d.disk(settings, info)
 	if info["rdb_last_bgsave_status"] == "err" || info["aof_last_write_status"] == "err" {
-		d.problem(about, "check the node's log for the cause; the disk may be full or dir may not be writable", "the last write of a snapshot or the append-only log failed")
+		d.problem(about, "check the node's log for the cause; the disk may be full or the --dir directory may not be writable", "the last write of a snapshot or the append-only log failed")
 	}
 	if len(faults)+len(warnings) == 0 {
 		d.ok(about, "the settings are consistent")
@@ -71,7 +71,7 @@ func (d *diagnosis) disk(settings origins, info map[string]string) {
 	switch need := number(info["used_memory"]); {
 	case !known:
 	case free < need:
-		d.problem("machine", "free disk space, or set dir to another directory", "disk: %s free in %s, but the dataset needs up to %s, so the next snapshot or log may not fit", size(free), value["dir"], size(need))
+		d.problem("machine", "free disk space, or set --dir to a directory on a larger disk", "disk: %s free in %s, but the dataset needs up to %s, so the next snapshot or log may not fit", size(free), value["dir"], size(need))
 	default:
 		d.ok("machine", "disk: %s free in %s", size(free), value["dir"])
 	}

@@ -142,7 +142,7 @@ func (m *machine) processors(d *diagnosis) {
 	stat := group + "/cpu.stat"
 	periods, stopped := m.field(stat, "nr_periods"), m.field(stat, "nr_throttled")
 	if periods > 0 && float64(stopped) > throttledMuch*float64(periods) {
-		d.warn("machine", "raise the container's CPU limit, or remove it", "CPUs: the node was throttled in %d of %d periods because it used up its CPU quota", stopped, periods)
+		d.warn("machine", "raise the container's CPU limit, or remove it", "CPUs: the node was throttled in %d of %d scheduling periods because it used up its CPU quota", stopped, periods)
 		return
 	}
 	if f := strings.Fields(m.text(group + "/cpu.max")); len(f) == 2 && number(f[0]) > 0 {

@@ -22,7 +22,7 @@ func newImportCommand() *cobra.Command {
 		Use:   "import-rdb FILE",
 		Short: "Import an RDB file into a running server",
 		Long: `Import an RDB file from Redis 2.8 to 8.12 or Valkey up to 9.2 into a running node or Redis
-server. Each key is written with RESTORE. If FILE is -, read standard input.`,
+server. Each key is written with RESTORE. If FILE is "-", read standard input.`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			outliveReader()

@@ -23,11 +23,16 @@ reachable node with the newest copy, and the nodes in --lost are removed. Metada
 that reached only those nodes are lost.
 
 Partitions that lose their majority recover from the most complete surviving replica, in
-memory or on disk. The command reports their key count and age before and after recovery.
+memory or on disk. Before and after recovery, the command reports how many keys these replicas
+hold and how recent their data is.
 
-If you can restart the lost nodes with their data directories, do that instead, because it
-loses nothing. Never recover both halves of a split cluster: that creates two independent
-clusters. Make sure that the nodes in --lost cannot start again.`,
+If you can restart the lost nodes with their data directories, do that instead. Nodes with
+"appendonly yes" reload their keys from disk. Memory-only nodes restart without keys, so writes
+that reached only those nodes are lost either way, even if they were acknowledged.
+
+Do not restart a surviving node, because its memory may hold the only copy of the data. Never
+recover both halves of a split cluster: that creates two independent clusters. Make sure that
+the nodes in --lost cannot start again.`,
 		Args: cobra.NoArgs,
 		RunE: c.run(func(c *change) error {
 			if len(lost) == 0 {

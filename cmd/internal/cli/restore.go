@@ -19,7 +19,7 @@ func newRestoreCommand() *cobra.Command {
 		Use:   "restore PATH",
 		Short: "Restore a backup into a running cluster, standalone node or Redis",
 		Long: `Restore the output of cached backup into a running cluster of any size, a standalone node,
-Redis or Redis Cluster. PATH is a directory, a tar file, or - for standard input. The entire
+Redis or Redis Cluster. PATH is a directory, a tar file, or "-" for standard input. The entire
 backup is verified before anything is written.
 
 By default, nothing is written if any key in the backup already exists on the server. Existing

@@ -20,7 +20,7 @@ func newServeCommand() *cobra.Command {
 		Use:   "serve [FILE | -] [--SETTING VALUE ...]",
 		Short: "Run the server (the default subcommand)",
 		Long: `Run the server until it receives a signal or SHUTDOWN. FILE is a redis.conf-style configuration
-file, or - for standard input. Every setting is also a flag; run cached help to list them.`,
+file, or "-" for standard input. Every setting is also a flag; run cached help to list them.`,
 		DisableFlagParsing: true, // values of settings may begin with a dash
 		ValidArgsFunction:  completeSettings,
 		RunE: func(cmd *cobra.Command, args []string) error {

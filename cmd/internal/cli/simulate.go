@@ -34,11 +34,12 @@ func newSimulateCommand() *cobra.Command {
 		Use:   "simulate TRACE...",
 		Short: "Compare eviction policies by replaying request traces",
 		Long: `Replay request traces against caches of several sizes, and report the hit ratio of each
-eviction policy and of Belady's optimum (min).
+eviction policy and of the theoretical optimum (Belady's algorithm, shown as "min").
 
-A trace is a plain or gzipped file with one request per line: key,size[,ttl-seconds,op], only
-the key, or ARC's .lis format (first block, number of blocks, ...). op is g or get for a read,
-which stores the value on a miss, and s or set for a write. Tables exported from spreadsheets
+A trace is a plain or gzipped file with one request per line. A line contains either only a
+key, or "key,size[,ttl-seconds,op]". The op field is "g" or "get" for a read, which stores the
+value on a miss, and "s" or "set" for a write. The .lis format of the ARC traces (first block,
+number of blocks, ...) is supported too. Tables exported from spreadsheets
 also work: a header row can name the columns key, size, ttl and op in any order, and other
 columns are ignored.`,
 	}
@@ -49,7 +50,7 @@ columns are ignored.`,
 	f.StringVar(&s.plot, "plot", "", ".svg or .png `file` for a plot of the miss ratio curves")
 	f.BoolVar(&s.plain, "plain", false, "ignore TTLs and treat writes as reads")
 	f.Int64Var(&s.plan.Setup.Overhead, "overhead", 45, "overhead in `bytes` per entry, when cache sizes are in bytes")
-	f.IntVar(&s.plan.Setup.Instances, "instances", 1, "`number` of policy instances that share the cache, like the server's lock stripes")
+	f.IntVar(&s.plan.Setup.Instances, "instances", 1, "`number` of shards to split the cache into; as in the server, each shard has its own instance of the policy")
 	f.IntVar(&s.plan.Setup.Rate, "rate", sim.DefaultRate, "simulated `requests` per second, used for TTLs")
 	f.Uint64Var(&s.plan.Setup.Seed, "seed", 1, "`number` that seeds the random choices of policies")
 	cmd.RunE = func(cmd *cobra.Command, traces []string) (err error) {

@@ -30,8 +30,8 @@ func newStatusCommand() *cobra.Command {
 any problems with a suggested fix. You can connect to any node; it queries the others.
 
 The exit code is 0 if all partitions are available and 3 if the cluster is down. A degraded
-cluster serves all keys but tolerates fewer failures than usual. Its exit code is 0, or 4 with
---strict.`
+cluster serves all keys but tolerates fewer failures than usual. For a degraded cluster, the
+exit code is 0 by default and 4 with --strict.`
 	cmd.Example = `  cached status --watch
   cached status --strict > /dev/null || echo "look at the cluster"`
 	cmd.Flags().Bool("strict", false, "exit with code 4 if the cluster is degraded")
@@ -49,7 +49,8 @@ func newPartitionsCommand() *cobra.Command {
 	cmd := newShowCommand(shown{"PARTITIONS", writePartitions})
 	cmd.Use, cmd.Short = "partitions", "Show the leader, size, replication lag and evictions of each partition"
 	cmd.Long = `Show the leader, size, replicas and evictions of each partition. Lag is given in log entries.
-EVICTED counts the keys evicted since the leader's process started or ran CONFIG RESETSTAT.
+The EVICTED column counts the keys evicted since the leader's node started, or since the last
+CONFIG RESETSTAT on that node.
 
 With --verify, all replicas of each partition compute a checksum at the same log position while
 they keep serving clients. A replica that differs from the majority is resynced. The exit code

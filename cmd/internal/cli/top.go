@@ -28,8 +28,9 @@ func newTopCommand() *cobra.Command {
 the hottest keys and recent slow commands. In a cluster, top connects to every node at its
 advertised address.
 
-Latency is measured until the reply is written and includes waiting for other nodes. TIME SHARE
-excludes that wait. For a cluster, top shows the latency of the slowest node.
+Latency is measured until the reply is written and includes waiting for other nodes. The
+TIME SHARE column, which shows each command's share of execution time, excludes that wait.
+For a cluster, top shows the latency of the slowest node.
 
 Press q to quit, s to change the sort column, and p to pause.`,
 		Example: `  cached top
