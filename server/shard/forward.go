@@ -351,7 +351,8 @@ func (l *Log) serveBatches(from cluster.NodeID, body []byte, reply func([]byte))
 		return
 	}
 	owned := n == 1 && len(body) > cluster.BorrowLimit
-	s := &forwardedBatches{reply: reply, list: make([]*batch, 0, n), ends: make([]uint8, n)}
+	s := &forwardedBatches{reply: reply, list: make([]*batch, 0, n), ends: make([]uint8, n),
+		marksHeld: l.cluster.Feature() >= meta.FeatureRelease6}
 	for range n {
 		b := newBatch()
 		b.p = int(d.Uvarint())
@@ -396,7 +397,7 @@ func (l *Log) serveBatches(from cluster.NodeID, body []byte, reply func([]byte))
 func (s *forwardedBatches) end(i int, err error) {
 	switch {
 	case err == nil:
-	case errors.Is(err, errHeld):
+	case errors.Is(err, errHeld) && s.marksHeld:
 		s.ends[i] = endHeld
 	case errors.Is(err, errNotLogged), errors.Is(err, cluster.ErrNotLeader):
 		s.ends[i] = endMoved

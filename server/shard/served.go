@@ -18,6 +18,8 @@ type forwardedBatches struct {
 	list  []*batch
 	ends  []uint8
 	left  atomic.Int32
+
+	marksHeld bool // all members know endHeld
 }
 
 // blocked are the blocking calls that go from here, and those that wait here.

@@ -366,7 +366,7 @@ func (l *Log) serveTransact(_ cluster.NodeID, body []byte, reply func([]byte)) {
 		switch {
 		case err == nil:
 			reply(slices.Insert(answer, 0, endDone))
-		case errors.Is(err, errHeld):
+		case errors.Is(err, errHeld) && l.cluster.Feature() >= meta.FeatureRelease6:
 			reply([]byte{endMoved, endHeld})
 		case errors.Is(err, errNotLogged), errors.Is(err, errDown):
 			reply([]byte{endMoved})
