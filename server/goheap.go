@@ -65,7 +65,8 @@ func (srv *Server) chargeHeap(mem store.Memory, nowMs int64) {
 		}
 	}
 	charge := h.update(srv.ks.MaxMemory(), srv.freeMemory(), nowMs, func() int64 {
-		return max(0, srv.ks.Charged()-h.charged.Load()-mem.Pinned-srv.clientMemory.offHeap.Load())
+		// The keyspace already counts its eviction metadata, which is on the Go heap.
+		return mem.Policy + max(0, srv.ks.Charged()-h.charged.Load()-mem.Pinned-srv.clientMemory.offHeap.Load())
 	})
 	srv.ks.Charge(charge - h.charged.Swap(charge))
 }
