@@ -23,7 +23,7 @@ import (
 
 // Bounds of the memory for the logs of all partitions: a share of maxmemory.
 const (
-	logShare = 24
+	logShare = 32
 	leastLog = 2 << 20
 	mostLog  = 64 << 20
 )

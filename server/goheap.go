@@ -25,7 +25,7 @@ const (
 
 	// A full cache leaves the collector 1/headroomShare of maxmemory, and at least minHeadroom.
 	headroomShare = 80
-	minHeadroom   = 3 << 20
+	minHeadroom   = 2 << 20
 
 	// heapAllowance is the part of the Go heap that is not charged. With the runtime's metadata and the
 	// binary's pages it makes up the 24 MiB by which RSS may exceed maxmemory.

@@ -16,7 +16,7 @@ const (
 	// leave at these moments, too.
 	idleReportEvery = 600 * time.Millisecond
 	// driftShare: an idle node's Go heap grows and shrinks. It is reported at once from a 1024th of
-	// the bound on, which is at most a 16th of the reserve.
+	// the bound on, which is an eighth of the reserve.
 	driftShare = 1024
 )
 

@@ -17,6 +17,9 @@ import (
 // legacyUnlimited is reported as the free bytes of a node without a maxmemory.
 const legacyUnlimited = 1 << 62
 
+// legacyReserveShare is reserveShare for reports that arrive only every 100 ms.
+const legacyReserveShare = 64
+
 type legacyReport struct {
 	free, reserve int64
 	stored        []int64 // by partition, at the first Update after the report
@@ -36,7 +39,7 @@ func (pl *Planner) ReceiveLegacy(from cluster.NodeID, body []byte, now int64) er
 
 // LegacyReports is Reports in the format of earlier releases. dataset is the size of this node's keyspace.
 func (pl *Planner) LegacyReports(dataset int64) (list []Message) {
-	r := &legacyReport{free: pl.local.Capacity - dataset, reserve: pl.local.MaxMemory / reserveShare}
+	r := &legacyReport{free: pl.local.Capacity - dataset, reserve: pl.local.MaxMemory / legacyReserveShare}
 	if pl.local.MaxMemory == 0 {
 		r.free = legacyUnlimited
 	}

@@ -7,11 +7,11 @@ import (
 )
 
 const (
-	// reserveShare: evictions keep 1/64 of a limit free, so that writes rarely wait for them.
-	reserveShare = 64
-	// stepsPerReserve: one eviction frees 1/16 of the reserve, within minStep and maxStep bytes.
+	// reserveShare: evictions keep 1/128 of a limit free, so that writes rarely wait for them.
+	reserveShare = 128
+	// stepsPerReserve: one eviction frees 1/8 of the reserve, within minStep and maxStep bytes.
 	// Smaller steps follow the policy's order more closely and take more messages.
-	stepsPerReserve = 16
+	stepsPerReserve = 8
 	minStep         = 32 << 10 // or a quarter of the reserve, if that is less
 	maxStep         = 1 << 20
 	// A write evicts at most 1/largestShare of maxmemory, or minLargest bytes if that is more. Every
@@ -41,7 +41,7 @@ func (l *limit) step() int64 {
 }
 
 // tolerance returns how much this node's partitions may change before the others must be told.
-func (l *limit) tolerance() int64 { return max(l.reserve/8, 1, (l.room()-l.reserve)/(4*l.leaders)) }
+func (l *limit) tolerance() int64 { return max(l.reserve/4, 1, (l.room()-l.reserve)/(4*l.leaders)) }
 
 // maxWrite returns the size of the largest write that fits after evictions.
 func (l *limit) maxWrite() int64 {
@@ -146,5 +146,5 @@ func Margin(maxMemory int64, evicts bool) int64 {
 	if evicts {
 		return maxMemory / reserveShare / stepsPerReserve
 	}
-	return min(max(maxMemory/reserveShare, 1<<20), maxMemory/8)
+	return min(max(maxMemory/64, 1<<20), maxMemory/8)
 }
