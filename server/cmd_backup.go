@@ -27,7 +27,8 @@ func backupCommands() []local {
 		{Command: command.Command{
 			Name: "BEGIN", Group: "server", Since: "7.2.0", Complexity: "O(1)",
 			Syntax:  "partition",
-			Summary: "Starts a snapshot of a partition, and returns JSON with the snapshot's ID and the node that holds it.",
+			Summary: "Starts a snapshot of a partition.",
+			Notes:   []string{"The JSON reply contains the snapshot's ID and the node that holds the snapshot."},
 			Flags:   flags,
 		}, run: (*session).backupBegin, lingers: true},
 		{Command: command.Command{
@@ -39,12 +40,13 @@ func backupCommands() []local {
 		{Command: command.Command{
 			Name: "READ", Group: "server", Since: "7.2.0", Complexity: "O(N) with N the size of a chunk",
 			Syntax:  "node copy",
-			Summary: "Returns the next chunk of a snapshot in RDB format, or no data at the end.",
+			Summary: "Returns the next chunk of a snapshot in RDB format.",
+			Notes:   []string{"After the last chunk, the reply contains no data."},
 			Flags:   flags,
 		}, run: (*session).backupRead, lingers: true},
 		{Command: command.Command{
 			Name: "SHARED", Group: "server", Since: "7.2.0", Complexity: "O(N) with N users, functions and prefixes",
-			Summary: "Returns the settings, users, functions and prefix rules for a backup as JSON.",
+			Summary: "Exports settings, users, functions and prefix rules as JSON, for use in a backup.",
 			Flags:   flags,
 		}, run: (*session).backupShared},
 	}}}

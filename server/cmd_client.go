@@ -71,19 +71,20 @@ func clientCommands() []local {
 			{Command: command.Command{
 				Name: "MAINT_NOTIFICATIONS", Group: "connection", Since: "8.4.0", Complexity: "O(1)",
 				Syntax:  "<ON | OFF> [MOVING-ENDPOINT-TYPE <INTERNAL-IP | INTERNAL-FQDN | EXTERNAL-IP | EXTERNAL-FQDN | NONE>]",
-				Summary: "Sets whether this connection is told where to reconnect before the node restarts or leaves the cluster.",
+				Summary: "Turns maintenance notifications on or off for this connection.",
+				Notes:   []string{"Before the node restarts or leaves the cluster, a notification tells the client where to reconnect."},
 				Flags:   clientFlags | command.AnyUser,
 			}, run: (*session).clientMaintNotifications},
 			{Command: command.Command{
 				Name: "NO-EVICT", Group: "connection", Since: "7.0.0", Complexity: "O(1)",
 				Syntax:  "<ON | OFF>",
-				Summary: "Turns on or off this connection's protection from being closed when clients use too much memory.",
+				Summary: "Sets whether this connection is exempt from client eviction (maxmemory-clients).",
 				Flags:   adminFlags,
 			}, run: (*session).clientNoEvict},
 			{Command: command.Command{
 				Name: "NO-TOUCH", Group: "connection", Since: "7.2.0", Complexity: "O(1)",
 				Syntax:  "<ON | OFF>",
-				Summary: "When ON, stops this connection's reads from counting as key accesses for eviction.",
+				Summary: "Sets whether the eviction policy ignores this connection's reads.",
 				Flags:   clientFlags,
 			}, run: (*session).clientNoTouch},
 			{Command: command.Command{

@@ -108,12 +108,12 @@ func clusterCommands() []local {
 		}, replacedCommands()...)},
 		{Command: command.Command{
 			Name: "READONLY", Group: "cluster", Since: "3.0.0", Complexity: "O(1)",
-			Summary: "Lets followers serve this connection's reads, with data no older than readonly-max-age.",
+			Summary: "Lets this connection read from followers whose lag is within readonly-max-age.",
 			Flags:   alwaysFlags | command.Fast, Categories: command.CatConnection,
 		}, run: inCluster((*session).readOnly)},
 		{Command: command.Command{
 			Name: "READWRITE", Group: "cluster", Since: "3.0.0", Complexity: "O(1)",
-			Summary: "Sends this connection's reads to leaders again after READONLY.",
+			Summary: "Cancels READONLY, so that this connection reads from leaders again.",
 			Flags:   alwaysFlags | command.Fast, Categories: command.CatConnection,
 		}, run: inCluster((*session).readWrite)},
 	}

@@ -27,7 +27,7 @@ func commandCommands() []local {
 			{Command: command.Command{
 				Name: "GETKEYS", Group: "server", Since: "2.8.13", Complexity: "O(N) where N is the number of arguments to the command",
 				Syntax:  "command [arg [arg ...]]",
-				Summary: "Returns the arguments of a command that are keys.",
+				Summary: "Returns the keys that the given command would access.",
 				Flags:   alwaysFlags, Categories: command.CatConnection,
 			}, run: func(s *session, c *engine.Call) { s.srv.table.ReplyGetKeys(c.Out, c.Args[2:]) }, early: true},
 			{Command: command.Command{

@@ -21,7 +21,8 @@ func logCommands() []local {
 			{Command: command.Command{
 				Name: "GET", Group: "server", Since: "8.1.0", Family: "Valkey", Complexity: "O(N) where N is the number of entries returned",
 				Syntax:  "count " + kind,
-				Summary: "Returns recent log entries, each with its ID, time, duration in microseconds or size in bytes, arguments, client address and client name.",
+				Summary: "Returns recent entries from the command log.",
+				Notes:   []string{"Each entry has an ID, timestamp, measurement, arguments, client address and client name. The measurement is a duration in microseconds or a size in bytes."},
 				Flags:   flags, Tips: []string{allNodes, varies},
 			}, run: ofLog((*session).commandlogGet)},
 			{Command: command.Command{
@@ -47,7 +48,8 @@ func logCommands() []local {
 			{Command: command.Command{
 				Name: "GET", Group: "server", Since: "2.2.12", Complexity: "O(N) where N is the number of entries returned",
 				Syntax:  "[count]",
-				Summary: "Returns recent slow commands, each with its ID, time, duration in microseconds, arguments, client address and client name.",
+				Summary: "Returns recent slow commands.",
+				Notes:   []string{"Each entry has an ID, timestamp, duration in microseconds, arguments, client address and client name."},
 				Flags:   alwaysFlags | command.Admin, Tips: []string{varies, allNodes},
 			}, run: (*session).slowlogGet},
 			{Command: command.Command{

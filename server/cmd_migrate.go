@@ -34,7 +34,7 @@ func migrateCommands() []local {
 			Categories: command.CatDangerous,
 			Tips:       []string{varies},
 			Notes: []string{
-				"Not available in scripts, or in a cluster, which moves keys automatically.",
+				"Scripts cannot call MIGRATE. The command is also unavailable in a cluster, where keys move automatically.",
 				"Other clients are served during the transfer. A key that changes during the transfer is sent again.",
 			},
 		},

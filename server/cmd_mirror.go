@@ -23,20 +23,21 @@ func mirrorCommands() []local {
 		{Command: command.Command{
 			Name: "ADD", Group: "mirror", Since: "7.2.0", Complexity: "O(1)",
 			Syntax:  "name addresses <PREFIX prefix [PREFIX prefix ...]> [MODE <VALUES | INVALIDATE>] [AUTH user password]",
-			Summary: "Starts mirroring existing and future keys with the given prefixes to another cluster.",
+			Summary: "Starts mirroring the given key prefixes to another cluster, including keys that already exist.",
 			Flags:   flags,
 			Notes: []string{"An existing mirror with the same name is replaced.", "To mirror in both directions, run the command on both clusters.",
-				"With MODE INVALIDATE, no values are sent. The other cluster drops the keys that are changed or flushed here. Use this mode for two caches of one database."},
+				"With MODE INVALIDATE, no values are sent. When a key is changed or flushed in the source cluster, the target cluster deletes its copy. Use MODE INVALIDATE when both clusters cache the same database."},
 		}, run: (*session).mirrorAdd, secret: mirrorSecret},
 		{Command: command.Command{
 			Name: "DEL", Group: "mirror", Since: "7.2.0", Complexity: "O(1)",
 			Syntax:  "name",
-			Summary: "Removes a mirror; keys that were already copied remain in the other cluster.",
+			Summary: "Removes a mirror; keys that were already copied remain in the target cluster.",
 			Flags:   flags,
 		}, run: (*session).mirrorDel},
 		{Command: command.Command{
 			Name: "HELLO", Group: "mirror", Since: "7.2.0", Complexity: "O(N) with N partitions",
-			Summary: "Returns this cluster's identity and time to a mirroring cluster.",
+			Summary: "Returns this cluster's ID and current time.",
+			Notes:   []string{"A mirror's source cluster sends this command to the target cluster."},
 			Flags:   command.AnyUser | command.NoScript | command.NoMulti,
 		}, run: (*session).mirrorHello},
 		{Command: command.Command{

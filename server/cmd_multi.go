@@ -30,7 +30,7 @@ func multiCommands() []local {
 		}, run: (*session).exec, atOnce: true, exec: true},
 		{Command: command.Command{
 			Name: "MULTI", Group: "transactions", Since: "1.2.0", Complexity: "O(1)",
-			Summary: "Begins a transaction by queueing the following commands until EXEC.",
+			Summary: "Begins a transaction; later commands are queued until EXEC.",
 			Flags:   clientFlags | command.Fast | command.AllowBusy,
 		}, run: (*session).multi, atOnce: true},
 		{Command: command.Command{
@@ -41,7 +41,7 @@ func multiCommands() []local {
 		{Command: command.Command{
 			Name: "WATCH", Group: "transactions", Since: "2.2.0", Complexity: "O(1) for every key.",
 			Syntax:  "key [key ...]",
-			Summary: "Makes the next EXEC abort if any of the given keys changes first.",
+			Summary: "Watches keys, so that the next EXEC aborts if any of them has changed.",
 			Flags:   clientFlags | command.Fast | command.AllowBusy,
 			Keys:    []command.KeySpec{{Flags: command.RO, Index: 1, Last: -1, Step: 1}},
 		}, run: (*session).watch, atOnce: true},

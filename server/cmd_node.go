@@ -58,7 +58,8 @@ func nodeCommands() []local {
 			{Command: command.Command{
 				Name: "RECOVER", Group: "cluster", Since: "7.2.0", Complexity: "O(N) with N partitions",
 				Syntax:  "[node [node ...]]",
-				Summary: "Recovers from quorum loss using this node's metadata, and declares the lost nodes permanently dead.",
+				Summary: "Recovers a cluster that has lost its quorum.",
+				Notes:   []string{"Recovery uses this node's metadata and declares the lost nodes permanently dead."},
 				Flags:   adminFlags | command.NoMulti | command.Unbounded,
 			}, run: (*session).nodeRecover},
 			{Command: command.Command{
@@ -85,7 +86,8 @@ func nodeCommands() []local {
 			}, run: (*session).nodeUndrain},
 			{Command: command.Command{
 				Name: "VERIFY", Group: "cluster", Since: "7.2.0", Complexity: "O(N) with N partitions",
-				Summary: "Compares each partition's replicas at the same log index and returns the result as JSON; a replica that differs from the majority is rebuilt.",
+				Summary: "Checks that each partition's replicas hold the same data, and returns the result as JSON.",
+				Notes:   []string{"Replicas are compared at the same log index. A replica that differs from the majority is rebuilt."},
 				Flags:   adminFlags | command.NoMulti | command.Unbounded,
 			}, run: (*session).nodeVerify},
 		}},

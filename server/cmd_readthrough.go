@@ -15,8 +15,8 @@ func readThroughCommands() []local {
 				" [SLOTS numslots slot [slot ...]]]",
 			Summary: "Reports the keys with the most accesses, CPU time or network traffic.",
 			Notes: []string{
-				"After HOTKEYS START, HOTKEYS GET returns the results in the format of Redis 8.6. Otherwise it returns the most accessed keys in the format of Valkey 9.2.",
-				"While a measurement started by `HOTKEYS START` is running, every command takes a global lock, even if the `SAMPLE` option is used.",
+				"HOTKEYS START begins a measurement, and HOTKEYS GET returns its results in the format of Redis 8.6. If no measurement was started, HOTKEYS GET returns the most accessed keys in the format of Valkey 9.2.",
+				"During a measurement, every command takes a global lock. The `SAMPLE` option does not avoid this lock.",
 			},
 			Flags: adminFlags, Tips: []string{varies},
 		}, run: (*session).hotKeys},

@@ -57,7 +57,7 @@ func serverCommands() []local {
 		{Command: command.Command{
 			Name: "WAIT", Group: "connection", Since: "3.0.0", Complexity: "O(1)",
 			Syntax:  "numreplicas timeout",
-			Summary: "Waits until replicas have this connection's writes.",
+			Summary: "Waits until replicas have received this connection's writes.",
 			Tips:    []string{allShards, leastOf},
 		}, run: (*session).wait},
 		{Command: command.Command{

@@ -30,7 +30,7 @@ var bitmapCommands = []Command{
 	{
 		Name: "GETBIT", Group: "bitmap", Since: "2.2.0", Complexity: "O(1)",
 		Syntax:  "key offset",
-		Summary: "Returns a bit of the string at a key.",
+		Summary: "Returns the bit at the given offset in a string.",
 		Flags:   Read | Fast, Keys: key(RO | Access), Run: getBit,
 	},
 	{

@@ -22,7 +22,7 @@ var dumpCommands = []Command{
 		Summary: "Creates a key from a DUMP payload produced by cached or Redis.",
 		Flags:   Write | DenyOOM | Chooses, Keys: key(OW | Update), Growth: restoreGrowth, Run: restore, Recent: sinceIf(Release3, restoresModule),
 		Categories: CatDangerous,
-		Notes:      []string{"IDLETIME and FREQ are validated but ignored, because each node tracks key usage itself."},
+		Notes:      []string{"IDLETIME and FREQ are validated but ignored, because each node keeps its own access statistics."},
 	},
 	{
 		Name: "RESTORE-ASKING", Group: "server", Since: "3.0.0", Complexity: "O(N) with N the size of the value",

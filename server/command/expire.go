@@ -46,14 +46,16 @@ var expireCommands = []Command{
 	{
 		Name: "PTTL", Group: "generic", Since: "2.6.0", Complexity: "O(1)",
 		Syntax:  "key",
-		Summary: "Returns a key's time to live in milliseconds, -1 if it never expires, or -2 if it does not exist.",
+		Summary: "Returns a key's time to live in milliseconds.",
+		Notes:   []string{"A result of -1 means no expiry, and -2 means not found."},
 		Flags:   Read | Fast, Keys: key(RO | Access), Run: ttlIn(px),
 		Tips: []string{"nondeterministic_output"},
 	},
 	{
 		Name: "TTL", Group: "generic", Since: "1.0.0", Complexity: "O(1)",
 		Syntax:  "key",
-		Summary: "Returns a key's time to live in seconds, -1 if it never expires, or -2 if it does not exist.",
+		Summary: "Returns a key's time to live in seconds.",
+		Notes:   []string{"A result of -1 means no expiry, and -2 means not found."},
 		Flags:   Read | Fast, Keys: key(RO | Access), Run: ttlIn(ex),
 		Tips: []string{"nondeterministic_output"},
 	},

@@ -85,7 +85,7 @@ var geoCommands = []Command{
 	{
 		Name: "GEOSEARCHSTORE", Group: "geo", Since: "6.2.0", Complexity: geoRadius,
 		Syntax:  "destination source " + geoNear + " " + geoWithin + " " + geoOrder + " " + geoCount + " [STOREDIST]",
-		Summary: "Stores the members inside a circle, a box or a polygon.",
+		Summary: "Finds the members inside a circle, box or polygon, and stores them in the destination key.",
 		Flags:   Write | DenyOOM, Keys: twoKeys(OW|Update, RO|Access), Growth: geoGrowth(2), Run: geoSearchStore, Arity: -8,
 		Recent: sinceIf(Release3, says("BYPOLYGON")),
 	},

@@ -65,7 +65,8 @@ var hashTTLCommands = []Command{
 	{
 		Name: "HPTTL", Group: "hash", Since: "7.4.0", Complexity: "O(N) with N fields",
 		Syntax:  "key FIELDS numfields:integer field [field ...]",
-		Summary: "Returns each given hash field's time to live in milliseconds, -1 if it never expires, or -2 if it does not exist.",
+		Summary: "Returns each given hash field's time to live in milliseconds.",
+		Notes:   []string{"A result of -1 means no expiry, and -2 means not found."},
 		Flags:   Read | Fast, Keys: key(RO | Access), Run: httlIn(px),
 		Tips: []string{"nondeterministic_output"},
 	},
@@ -79,7 +80,8 @@ var hashTTLCommands = []Command{
 	{
 		Name: "HTTL", Group: "hash", Since: "7.4.0", Complexity: "O(N) with N fields",
 		Syntax:  "key FIELDS numfields:integer field [field ...]",
-		Summary: "Returns each given hash field's time to live in seconds, -1 if it never expires, or -2 if it does not exist.",
+		Summary: "Returns each given hash field's time to live in seconds.",
+		Notes:   []string{"A result of -1 means no expiry, and -2 means not found."},
 		Flags:   Read | Fast, Keys: key(RO | Access), Run: httlIn(ex),
 		Tips: []string{"nondeterministic_output"},
 	},

@@ -13,7 +13,7 @@ var jsonCommands = []Command{
 		Summary: "Sets the JSON value at a path, or creates a document.",
 		Flags:   Write | DenyOOM, Keys: key(RW | Update), Growth: jsonGrowth, Run: jsonSet, Recent: since(Release3),
 		Notes: []string{
-			"Returns null if the condition is not met or the path's parent does not exist. The key keeps its time to live.",
+			"Returns null if the NX or XX condition fails. Also returns null if the path's parent does not exist. The key keeps its time to live.",
 			"The `FPHA` option (floating-point precision) is accepted but ignored, because cached always stores numbers with 64 bits.",
 		},
 	},
@@ -27,7 +27,8 @@ var jsonCommands = []Command{
 	{
 		Name: "JSON.MERGE", Group: "json", Since: "8.0.0", Complexity: "O(M+N) with M the length of the value and N the size of the changed values",
 		Syntax:  "key path value",
-		Summary: "Merges a JSON value into the values at a path; a null value deletes a field.",
+		Summary: "Merges the given JSON into each value that matches a path.",
+		Notes:   []string{"Setting a field to null deletes the field."},
 		Flags:   Write | DenyOOM, Keys: key(RW | Update), Growth: jsonGrowth, Run: jsonMerge, Recent: since(Release3),
 	},
 	{
@@ -40,7 +41,7 @@ var jsonCommands = []Command{
 	{
 		Name: "JSON.MGET", Group: "json", Since: "8.0.0", Complexity: "O(K*N) with K documents and N the length of a reply",
 		Syntax:  "key [key ...] path",
-		Summary: "Returns the JSON values at a path of several documents.",
+		Summary: "Reads the same JSON path from several documents.",
 		Flags:   Read, Run: jsonMGet, Recent: since(Release3),
 		Keys: []KeySpec{{Flags: RO | Access, Index: 1, Last: -2, Step: 1}},
 	},

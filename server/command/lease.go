@@ -16,11 +16,11 @@ var leaseCommands = []Command{
 	{
 		Name: "LEASE", Group: "read-through", Since: "7.2.0", Complexity: "O(1)",
 		Syntax:  "key [FOR lease-time] [WAIT wait-time] [TAGS] [BRIEF]",
-		Summary: "Returns a value or, on a miss, grants exactly one caller a lease to load it.",
+		Summary: "Returns a key's value; on a miss, exactly one caller gets a lease to load the value.",
 		Flags:   Write | Fast | Blocking | Unmarked, Keys: key(RW | Access), Run: leaseRead, Quick: leaseQuick,
 		Notes: []string{
-			"Times are in milliseconds. WAIT 0 waits indefinitely.",
-			"With BRIEF, a hit may be returned as a single string: the value, followed by 8 bytes that hold its age in milliseconds.",
+			"Times are in milliseconds. A wait-time of 0 means no timeout.",
+			"With the BRIEF option, a cache hit may be returned as a single string. The string contains the value, followed by the value's age in milliseconds (8 bytes).",
 		},
 	},
 	{
@@ -33,20 +33,21 @@ var leaseCommands = []Command{
 		Name: "LEASEFILL", Group: "read-through", Since: "7.2.0", Complexity: "O(N) with N the size of the value and the number of tags",
 		Syntax: "key token <content: VALUE value | NEGATIVE> [expiration: EX seconds | PX milliseconds] [JITTER percent] " +
 			"[STALE stale-time] [IFERROR error-time] [EARLY load-time] [BETA hundredths] [TAGS numtags tag [tag ...]]",
-		Summary: "Stores a loaded value, unless its key or one of its tags was invalidated after the lease was granted.",
+		Summary: "Stores the value that a lease holder has loaded.",
 		Flags:   Write | DenyOOM | Fast | Fills, Keys: key(OW | Update), Run: leaseFill,
-		Notes: []string{"Returns 1 if the value was stored, or 0 if it was rejected."},
+		Notes: []string{"The value is rejected if its key or any of its tags was invalidated during the lease. Returns 1 if the value was stored, or 0 if it was rejected."},
 	},
 	{
 		Name: "LEASEGIVEUP", Group: "read-through", Since: "7.2.0", Complexity: "O(N) with N the size of the value kept",
 		Syntax:  "key token [RETRY milliseconds]",
-		Summary: "Releases a lease without storing a value, so that another caller can load it.",
+		Summary: "Releases a lease without storing a value, so that another caller can load the key.",
 		Flags:   Write | Fast | Unmarked, Keys: key(RW), Run: leaseGiveUp,
 	},
 	{
 		Name: "LEASEHOLD", Group: "read-through", Since: "7.2.0", Complexity: "O(N) with N keys",
 		Syntax:  "milliseconds key [key ...]",
-		Summary: "Deletes values and prevents them from being refilled until INVALIDATE is called or the hold expires.",
+		Summary: "Deletes keys and blocks read-through loads of those keys for the given time.",
+		Notes:   []string{"To unblock a key earlier, call INVALIDATE."},
 		Flags:   Write | DenyOOM | Fast, Run: leaseHold,
 		Keys: []KeySpec{{Flags: OW | Delete, Index: 2, Last: -1, Step: 1}},
 		Tips: []string{"request_policy:multi_shard", "response_policy:agg_sum"},
@@ -66,7 +67,7 @@ var leaseCommands = []Command{
 	{
 		Name: "MLEASE", Group: "read-through", Since: "7.2.0", Complexity: "O(N) with N keys",
 		Syntax:  "milliseconds key [key ...]",
-		Summary: "Reads several values and requests a lease for each missing one.",
+		Summary: "Reads several values and requests a lease for each missing key.",
 		Flags:   Write | Rereads | Fast | Unmarked, Run: leaseMany,
 		Keys: []KeySpec{{Flags: RW | Access, Index: 2, Last: -1, Step: 1}},
 		Tips: []string{"request_policy:multi_shard"},

@@ -40,7 +40,7 @@ var listRangeCommands = []Command{
 	{
 		Name: "LSET", Group: "list", Since: "1.0.0", Complexity: "O(log N) with N elements",
 		Syntax:  "key index element",
-		Summary: "Replaces an element of a list by its index.",
+		Summary: "Replaces the list element at the given index.",
 		Flags:   Write | DenyOOM, Keys: key(RW | Update), Run: lset,
 	},
 	{

@@ -17,7 +17,7 @@ var listCommands = []Command{
 	{
 		Name: "LMOVE", Group: "list", Since: "6.2.0", Complexity: "O(1)",
 		Syntax:  "source destination <wherefrom: LEFT | RIGHT> <whereto: LEFT | RIGHT>",
-		Summary: "Moves an element from one end of a list to an end of another and returns it.",
+		Summary: "Pops an element from the source list, pushes it onto the destination list and returns it.",
 		Flags:   Write | DenyOOM, Keys: twoKeys(RW|Access|Delete, RW|Insert), Run: lmove,
 	},
 	{

@@ -21,13 +21,13 @@ var mirrorCommands = []Command{{
 	Sub: []Command{{
 		Name: "APPLY", Group: "mirror", Since: "7.2.0", Complexity: "O(N) with N the size of the value",
 		Syntax:  "key from to stamp expires [payload [LEASED] [S2]]",
-		Summary: "Applies a change mirrored from another cluster; without a payload, it deletes the key.",
+		Summary: "Writes a key received from the source cluster, or deletes the key if no payload is given.",
 		Flags:   Write | DenyOOM | NoScript | NoMulti | Marks, Keys: keyAt(2, OW|Update|Delete), Growth: mirrorGrowth, Run: mirrorApply, Recent: since(Release4),
 		Categories: CatDangerous,
 		Notes: []string{
 			"The subcommands APPLY, DROP, INVALIDATE and TAG are used internally between clusters.",
-			"Returns 1 if the key now matches the source cluster, or 0 if this cluster has a newer change.",
-			"The `LEASED` option marks the payload as a read-through value, and the `S2` option marks it as compressed.",
+			"Returns 1 if the key now matches the source cluster. Returns 0 if the target cluster has a newer change.",
+			"The `LEASED` option marks the payload as a read-through value. The `S2` option marks the payload as compressed.",
 		},
 	}, {
 		Name: "DROP", Group: "mirror", Since: "7.2.0", Complexity: "O(N) with N the size of the value",

@@ -10,7 +10,8 @@ var msetExCommands = []Command{
 		Name: "MSETEX", Group: "string", Since: "8.4.0", Complexity: "O(N) with N keys",
 		Syntax: "numkeys key value [key value ...] [condition: NX | XX] " +
 			"[expiration: EX seconds | PX milliseconds | EXAT unix-time-seconds | PXAT unix-time-milliseconds | KEEPTTL]",
-		Summary: "Stores several strings with the same expiration; NX requires that none of the keys exists, and XX that all exist.",
+		Summary: "Stores several strings with the same expiration.",
+		Notes:   []string{"With NX, the command succeeds only if none of the keys exists. With XX, all the keys must exist."},
 		Flags:   Write | DenyOOM, Run: msetEx, Recent: since(Redis8),
 		Keys: []KeySpec{{Flags: OW | Update, Index: 1, Counted: true, First: 1, Step: 2}},
 	},

@@ -32,12 +32,12 @@ var prefixCommands = []Command{
 				Name: "SET", Group: "read-through", Since: "7.2.0", Complexity: "O(N) with N keys",
 				Syntax: "prefix [TTL milliseconds] [STALE stale-time] [IFERROR error-time] " +
 					"[LEVEL <LINEARIZABLE | LEASE | LOCAL | BOUNDED bound>] [QUOTA bytes-or-percent] [POLICY policy]",
-				Summary: "Starts tracking a prefix and sets its quota, eviction policy, consistency level and read-through defaults.",
+				Summary: "Defines the rule for a key prefix: its quota, eviction policy, consistency level and read-through defaults.",
 				Flags:   Write | AllKeys | AtOnce | Everywhere | Agreed | Admin, Run: prefixSet, Recent: sinceIf(Release3, recentPolicy),
 				Tips: []string{"request_policy:all_shards", "response_policy:all_succeeded"},
 				Notes: []string{
-					"The command replaces the prefix's entire rule, so omitted options are cleared.",
-					"LEVEL is the read consistency for connections that have not chosen one with CLIENT CONSISTENCY or READONLY.",
+					"The server tracks statistics for every prefix that has a rule. The command replaces the prefix's entire rule, so omitted options are cleared.",
+					"LEVEL sets the prefix's default read consistency. A connection can override that default with CLIENT CONSISTENCY or READONLY.",
 					"QUOTA is a size in bytes, or a percentage of maxmemory such as 10%. The suffixes k, kb, m, mb, g and gb are powers of 1024. POLICY takes the same values as maxmemory-policy.",
 				},
 			},

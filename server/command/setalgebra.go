@@ -11,14 +11,14 @@ var setAlgebraCommands = []Command{
 	{
 		Name: "SDIFF", Group: "set", Since: "1.0.0", Complexity: "O(N) with N members of all sets",
 		Syntax:  "key [key ...]",
-		Summary: "Returns the members of the first set that are in none of the others.",
+		Summary: "Subtracts the other sets from the first set and returns the result.",
 		Flags:   Read, Keys: keys(RO | Access), Run: combine(sdiff),
 		Tips: []string{"nondeterministic_output_order"},
 	},
 	{
 		Name: "SDIFFSTORE", Group: "set", Since: "1.0.0", Complexity: "O(N) with N members of all sets",
 		Syntax:  "destination key [key ...]",
-		Summary: "Stores the members of the first set that are in none of the others.",
+		Summary: "Subtracts the other sets from the first set and stores the result.",
 		Flags:   Write | DenyOOM, Keys: destinationAndKeys(OW), Growth: setStoreGrowth(zsetDiff), Run: combineStore(sdiff, "sdiffstore"),
 	},
 	{

@@ -21,7 +21,7 @@ var sortCommands = []Command{
 	{
 		Name: "SORT", Group: "generic", Since: "1.0.0", Complexity: "O(N+M*log(M)) with N elements of which M are returned",
 		Syntax:  "key [BY pattern] [LIMIT offset count] [GET pattern [GET pattern ...]] [ASC | DESC] [ALPHA] [STORE destination]",
-		Summary: "Returns or stores the elements of a list, set or sorted set in order.",
+		Summary: "Sorts a list, set or sorted set, and returns or stores the result.",
 		Flags:   Write | DenyOOM | AtOnce, Categories: sortCategories, Growth: sortGrowth, Run: sortElements, Beyond: sortBeyond, Apart: sortApart,
 		Keys: []KeySpec{
 			{Flags: RO | Access, Index: 1, Step: 1},

@@ -19,7 +19,7 @@ var streamGroupCommands = []Command{
 	{
 		Name: "XAUTOCLAIM", Group: "stream", Since: "6.2.0", Complexity: "O(log N) for each entry examined",
 		Syntax:  "key group consumer min-idle-time:string start:string [COUNT count] [JUSTID]",
-		Summary: "Makes a consumer the owner of entries that have been pending for at least the given time.",
+		Summary: "Finds pending entries that have been idle for at least min-idle-time, and transfers them to a consumer.",
 		Flags:   Write | Rereads | Fast, Keys: key(RW | Delete), Run: xautoClaim,
 		Tips: []string{"nondeterministic_output"},
 	},

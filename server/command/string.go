@@ -34,7 +34,8 @@ var stringCommands = []Command{
 	{
 		Name: "MGET", Group: "string", Since: "1.0.0", Complexity: "O(N) with N keys",
 		Syntax:  "key [key ...]",
-		Summary: "Returns the strings at several keys, with null for each key that is missing or has another type.",
+		Summary: "Returns the strings at several keys.",
+		Notes:   []string{"The result is null for each key that does not hold a string."},
 		Flags:   Read | Fast, Keys: keys(RO | Access), Run: mget,
 		Tips: []string{"request_policy:multi_shard"},
 	},

@@ -10,7 +10,8 @@ var tagCommands = []Command{
 	{
 		Name: "INVALIDATE", Group: "read-through", Since: "7.2.0", Complexity: "O(N) with N keys",
 		Syntax:  "key [key ...]",
-		Summary: "Invalidates keys and rejects the results of loads already in progress for them.",
+		Summary: "Invalidates the given keys.",
+		Notes:   []string{"If a client is already loading one of the keys, the loaded value is rejected."},
 		Flags:   Write | Fast, Keys: keys(RM | Delete), Run: invalidate,
 		Tips: []string{"request_policy:multi_shard", "response_policy:agg_sum"},
 	},

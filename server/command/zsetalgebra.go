@@ -9,13 +9,13 @@ var zsetAlgebraCommands = []Command{
 	{
 		Name: "ZDIFF", Group: "sorted-set", Since: "6.2.0", Complexity: "O(L+N log N) with L members in all sets and N in the result",
 		Syntax:  "numkeys key [key ...] [WITHSCORES]",
-		Summary: "Returns the members of the first sorted set that are in none of the others.",
+		Summary: "Subtracts the other sorted sets from the first and returns the result.",
 		Flags:   Read, Keys: numkeysAt(1, RO|Access), Run: zdiff,
 	},
 	{
 		Name: "ZDIFFSTORE", Group: "sorted-set", Since: "6.2.0", Complexity: "O(L+N log N) with L members in all sets and N in the result",
 		Syntax:  "destination numkeys key [key ...]",
-		Summary: "Stores the members of the first sorted set that are in none of the others.",
+		Summary: "Subtracts the other sorted sets from the first and stores the result.",
 		Flags:   Write | DenyOOM, Keys: storeAndNumkeys(), Growth: zsetStoreGrowth(zsetDiff), Run: zdiffStore,
 	},
 	{

@@ -32,7 +32,7 @@ var zsetRangeCommands = []Command{
 	{
 		Name: "ZRANGESTORE", Group: "sorted-set", Since: "6.2.0", Complexity: "O(log N+M) with M members stored",
 		Syntax:  "dst:key src:key min max [sortby: BYSCORE | BYLEX] [REV] [LIMIT offset count]",
-		Summary: "Stores a range of members in a sorted set.",
+		Summary: "Copies a range of members from one sorted set to another.",
 		Flags:   Write | DenyOOM, Keys: twoKeys(OW|Update, RO|Access), Growth: zrangeStoreGrowth, Run: zrangeStore,
 	},
 	{

@@ -69,5 +69,5 @@ func tooManyFiles(files []string) Faults {
 	if len(paths) < 2 {
 		return nil
 	}
-	return Faults{{Where: paths[1], Problem: "only one configuration file is allowed", Remedy: "use include in " + paths[0]}}
+	return Faults{{Where: paths[1], Problem: "only one configuration file is allowed", Remedy: "to load more files, add include lines to " + paths[0]}}
 }

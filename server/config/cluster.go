@@ -13,19 +13,16 @@ func clusterSettings() []Setting {
 		{Name: "join", Kind: Text("a comma-separated list of \"host\", \"host:busport\", DNS SRV names or \"file:PATH\""), Fixed: true, Ours: true,
 			Doc: "Addresses of nodes in the cluster that this node should join. Setting this also turns on cluster-enabled."},
 		{Name: "bootstrap-expect", Kind: Int(0, maxInt), Default: "0", Fixed: true, Ours: true,
-			Doc: "Creates a new cluster as soon as this many nodes are running. Give all of them the same \"join\" list. The value 0 disables this way of creating a cluster."},
+			Doc: "Creates a new cluster as soon as this many nodes are running. Give every node the same \"join\" list. The value 0 turns this setting off."},
 		{Name: "replicas", Kind: Int(1, 7), Default: "3", Ours: true,
-			Doc: "Number of replicas of each partition, including the leader. Change it in a running cluster with CONFIG SET; replicas are added or removed in the background."},
+			Doc: "Number of replicas of each partition, including the leader. Use CONFIG SET to change the number in a running cluster. Replicas are then added or removed in the background."},
 		{Name: "partitions", Kind: Int(1, 4096), Default: "16", Fixed: true, Ours: true,
-			Doc: "Number of keyspace partitions, fixed when the cluster is created: 1, or a power of two of at least 16. With one partition, commands, " +
-				"transactions and scripts can combine any keys exactly as on a standalone Redis. Each partition adds network and CPU " +
-				"overhead on the nodes that hold it, so use 64 to 1024 only for more than about 16 nodes."},
+			Doc: "Number of keyspace partitions. Use 1, or a power of two from 16 to 4096. The number cannot change after the cluster is created. A single partition lets commands, transactions and scripts combine any keys, exactly as on a standalone Redis. Each partition adds network and CPU " +
+				"overhead on the nodes that hold it. Use 64 to 1024 partitions only in clusters of more than about 16 nodes."},
 		{Name: "cluster-name", Kind: Text("a name"), Default: "cached", Fixed: true, Ours: true,
 			Doc: "Name that all nodes of a cluster must share."},
 		{Name: "cluster-secret", Kind: clusterSecret{Text("the output of `cached secret --new`")}, Ours: true, Secret: true, Private: true, Local: true, Common: true,
-			Doc: "Shared secret that nodes use to authenticate each other over TLS. Set the same value on all nodes or on none. A running " +
-				"cluster starts requiring it once every node has been restarted with it. The secret is ignored if tls-cluster is enabled. To rotate it without a " +
-				"restart, first set the value \"NEW OLD\" (both secrets) on every node, and then set \"NEW\" on every node."},
+			Doc: "Shared secret that nodes use to authenticate each other over TLS. Set the same value on all nodes or on none. To add a secret to a running cluster, restart each node with the secret. The cluster requires the secret after the last restart. The secret is ignored if tls-cluster is enabled. To rotate the secret without a restart, first set both secrets (\"NEW OLD\") on every node. Then set only the new secret on every node."},
 		{Name: "node-id", Kind: Text("a name"), Fixed: true, Ours: true,
 			Doc: "Permanent id of this node. If empty, a random id is generated and stored in the data directory."},
 		{Name: "zone", Kind: Text("a name"), Fixed: true, Ours: true,
@@ -35,20 +32,20 @@ func clusterSettings() []Setting {
 		{Name: "dead-after", Kind: Seconds(1, maxInt), Default: "5m", Fixed: true, Ours: true,
 			Doc: "Time a node can be unreachable before its replicas are reassigned to other nodes."},
 		{Name: "cluster-write-timeout", Kind: Seconds(1, 3600), Default: "2s", Fixed: true, Ours: true,
-			Doc: "Timeout for a request that is waiting for a leader and a majority. The default is long enough for a failover. " +
-				"By default, requests fail sooner if their partition has been without a leader for a while. If you set this timeout explicitly, every request can wait for the full time."},
+			Doc: "How long a request can wait for its partition's leader and a majority of replicas. The default is long enough for a failover. " +
+				"By default, requests fail before the timeout if their partition has already been leaderless for a while. If you set this timeout explicitly, every request can wait for the full time."},
 		{Name: "cluster-max-write", Kind: Memory(1<<20, 512<<20), Default: "64mb", Ours: true,
-			Doc: "Maximum size of a single write, a transaction or a script's changes in a cluster. Larger writes " +
+			Doc: "Maximum amount of data that one command, transaction or script can write in a cluster. Larger writes " +
 				"are refused. A value can still grow beyond this size with APPEND or SETRANGE."},
 		{Name: "strict-reads", Kind: Bool(), Default: "no", Fixed: true, Ours: true,
-			Doc: "Confirms leadership with a majority for every linearizable read, so that correctness does not depend on clocks."},
+			Doc: "Makes the leader contact a majority of replicas for every linearizable read. Read consistency then does not depend on clocks."},
 		{Name: "readonly-max-age", Kind: Int(1, 86400000), Default: "1000", Unit: "milliseconds", Ours: true,
-			Doc: "How far a replica may lag behind its leader and still serve reads to clients that have sent READONLY."},
+			Doc: "Maximum replication lag at which a replica still serves READONLY clients."},
 		{Name: "fill-rate", Kind: Memory(0, maxInt), Default: "68mb", Ours: true,
 			Doc: "Maximum total bytes per second that a node sends to resync replicas on other nodes. 0 means no limit. A " +
-				"joining node resyncs from several nodes in parallel and receives at most twice this rate."},
+				"joining node resyncs from several nodes in parallel. In total, a joining node receives data at up to twice the fill-rate."},
 		{Name: "drain-timeout", Kind: Seconds(0, maxInt), Default: "30s", Ours: true,
-			Doc: "Timeout for a graceful shutdown. During this time, the node sends its pending replies and waits until each of its partitions has a majority on the other nodes."},
+			Doc: "Timeout for a graceful shutdown. Before it exits, the node sends its pending replies. The node also waits until each of its partitions has a quorum without it."},
 	}
 }
 

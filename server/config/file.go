@@ -45,7 +45,7 @@ func (c *Config) readPath(name, abs string, from source, open []string) Faults {
 	}
 	for _, o := range open {
 		if o == real {
-			return Faults{{Where: name, Problem: "includes itself through " + strings.Join(open, ", "), Remedy: "remove one of these include lines"}}
+			return Faults{{Where: name, Problem: "circular include: " + strings.Join(open, ", "), Remedy: "remove one of these include lines"}}
 		}
 	}
 	f, err := os.Open(real)

@@ -76,7 +76,7 @@ func Output() Kind { return outputKind{} }
 
 func (outputKind) Name() string { return "list" }
 func (outputKind) Allowed() string {
-	return "a client class (\"normal\", \"replica\" or \"pubsub\") followed by its hard limit, its soft limit and a number of seconds; 0 means no limit"
+	return "\"CLASS HARD-LIMIT SOFT-LIMIT SECONDS\", where CLASS is \"normal\", \"replica\" or \"pubsub\"; 0 means no limit"
 }
 
 func (k outputKind) parse(words []string, e env) (*Value, error) {

@@ -10,10 +10,9 @@ func observationSettings() []Setting {
 		{Name: "logfile", Kind: Text(`a path, or "" for standard output`), Fixed: true,
 			Doc: "File to append the log to. If empty, the log goes to standard output."},
 		{Name: "audit-log", Kind: Bool(), Default: "no", Ours: true,
-			Doc: "Logs administrative commands (see ACL CAT admin) and denied commands with the user, address and command " +
-				"name, but never keys or values. Requires \"loglevel notice\" or a more verbose level."},
+			Doc: "Logs administrative commands (see ACL CAT admin) and denied commands. Each entry has the user, address and command name, but never keys or values. Requires \"loglevel notice\" or a more verbose level."},
 		{Name: "syslog-enabled", Kind: Bool(), Default: "no", Fixed: true,
-			Doc: "Logs to syslog.", NoEffect: "let the service manager collect standard output"},
+			Doc: "Logs to syslog.", NoEffect: "syslog is not used; collect the log from standard output instead"},
 		{Name: "syslog-ident", Kind: Text("a name"), Default: "redis", Fixed: true,
 			Doc: "Syslog identity.", NoEffect: "syslog is not used"},
 		{Name: "syslog-facility", Kind: Enum("user", "local0", "local1", "local2", "local3", "local4", "local5", "local6", "local7"), Default: "local0", Fixed: true,

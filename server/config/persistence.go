@@ -10,10 +10,9 @@ func persistenceSettings() []Setting {
 	return []Setting{
 		{Name: "save", Kind: Save(), Default: "", Common: true,
 			Doc: "Snapshot schedule, as pairs of numbers. For example, \"300 100\" takes a snapshot after 300 seconds if there were at least 100 changes. If a schedule is set, the snapshot is also loaded " +
-				"at startup and written at shutdown. An empty value disables snapshots. A Redis configuration file without " +
-				"this directive gets Redis's default, \"3600 1 300 100 60 10000\"."},
+				"at startup and written at shutdown. An empty value disables snapshots. If you load a Redis configuration file that omits \"save\", the schedule is Redis's default: \"3600 1 300 100 60 10000\"."},
 		{Name: "dir", Kind: folder(), Default: ".", Protected: true,
-			Doc: "Directory under which the node stores its files. A cluster node keeps its metadata and write-ahead log in the subdirectory \"cluster-PORT\", which is called its data directory. CONFIG GET returns the absolute path."},
+			Doc: "Directory under which the node stores its files. A cluster node keeps its metadata and write-ahead log in the subdirectory \"cluster-PORT\". That subdirectory is the node's data directory. CONFIG GET returns the absolute path."},
 		{Name: "dbfilename", Kind: fileName(), Default: "dump.rdb", Protected: true,
 			Doc: "File name of the snapshot in the \"dir\" directory."},
 		{Name: "stop-writes-on-bgsave-error", Kind: Bool(), Default: "yes",
@@ -25,21 +24,20 @@ func persistenceSettings() []Setting {
 		{Name: "rdb-save-incremental-fsync", Kind: Bool(), Default: "yes",
 			Doc: "Fsyncs a snapshot incrementally while writing it."},
 		{Name: "rdb-del-sync-files", Kind: Bool(), Default: "no",
-			Doc: "Deletes snapshots that were created only for replication.", NoEffect: "replication writes no such files"},
+			Doc: "Deletes snapshots that were created only for replication.", NoEffect: "replication does not write snapshot files"},
 		{Name: "encryption-key-file", Kind: Text("a path, or empty"), Ours: true, Common: true,
-			Doc: "File of keys for encrypting the data on disk, one per line with the newest first. Each key is 64 hexadecimal " +
-				"digits (`openssl rand -hex 32`). To rotate, add a new key as the first line, and keep the older keys until " +
-				"encryption_older_files in INFO is 0. To turn encryption off, add `none` as the first line."},
+			Doc: "File that holds the encryption keys for data on disk. List one key per line, newest first. Each key is 64 hexadecimal " +
+				"digits (`openssl rand -hex 32`). To rotate keys, add a new key as the first line. Keep the older keys until INFO reports \"encryption_older_files:0\". To turn encryption off, add `none` as the first line."},
 		{Name: "appendonly", Kind: Bool(), Default: "no", Common: true,
-			Doc: "Records every write in an on-disk log that is replayed at startup. Only a standalone node can change this at run time."},
+			Doc: "Records every write in an on-disk log that is replayed at startup. Only a standalone node can change this setting at run time."},
 		{Name: "appendfsync", Kind: Enum("everysec", "always", "no"), Default: "everysec",
-			Doc: "When to fsync the append-only log or, in a cluster, the write-ahead log (WAL)."},
+			Doc: "Controls when the append-only log is fsynced. In a cluster, the setting applies to the write-ahead log (WAL)."},
 		{Name: "appendfilename", Kind: fileName(), Default: "appendonly.aof", Fixed: true,
 			Doc: "Base name of the append-only log files."},
 		{Name: "appenddirname", Kind: fileName(), Default: "appendonlydir", Fixed: true,
 			Doc: "Directory for the append-only log, inside the \"dir\" directory."},
 		{Name: "no-appendfsync-on-rewrite", Kind: Bool(), Default: "no",
-			Doc: "Skips fsync while the append-only log is being rewritten.", NoEffect: "the log is not rewritten by a forked child"},
+			Doc: "Skips fsync while the append-only log is being rewritten.", NoEffect: "cached rewrites the log without forking"},
 		{Name: "auto-aof-rewrite-percentage", Kind: Int(0, maxInt), Default: "100",
 			Doc: "Rewrites the append-only log when it has grown by this percentage since the last rewrite."},
 		{Name: "auto-aof-rewrite-min-size", Kind: Memory(0, maxInt64), Default: "64mb",

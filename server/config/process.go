@@ -8,9 +8,9 @@ import (
 
 func processSettings() []Setting {
 	const (
-		pinning  = "threads are placed by Go's scheduler; use taskset or a cpuset"
+		pinning  = "Go schedules the threads; restrict CPUs with taskset or a cpuset"
 		stopping = "shutdown always closes the ports, sends pending replies and exits"
-		noTitle  = "the process keeps its command line as title"
+		noTitle  = "the process title is always the command line"
 	)
 	return []Setting{
 		{Name: "include", Kind: Lines("a path or glob, relative to the including file", 0), FileOnly: true, Fixed: true,
@@ -18,7 +18,7 @@ func processSettings() []Setting {
 		{Name: "daemonize", Kind: Bool(), Default: "no", Fixed: true,
 			Doc: "Runs in the background.", NoEffect: "the process stays in the foreground; let a service manager run it (systemd: Type=notify with --supervised systemd)"},
 		{Name: "supervised", Kind: Enum("no", "upstart", "systemd", "auto"), Default: "no", Fixed: true,
-			Doc: "Reports readiness, status and shutdown to systemd and sends watchdog keepalives (Type=notify). The value \"auto\" enables this only when the node runs under systemd."},
+			Doc: "Notifies systemd of the node's readiness, status and shutdown (Type=notify). The node also sends watchdog keepalives. The value \"auto\" enables notifications only when the node runs under systemd."},
 		{Name: "pidfile", Kind: Text("a path, or empty"), Fixed: true,
 			Doc: "File that holds the process id while the server runs."},
 		{Name: "hz", Kind: Int(0, maxInt), Default: "10", Local: true, Unit: "runs per second",

@@ -52,7 +52,7 @@ func someDoor(v view) Faults {
 	if v.int("port") != 0 || v.int("tls-port") != 0 || v.string("unixsocket") != "" {
 		return nil
 	}
-	return Faults{v.fault("port", "no client could connect: port and tls-port are 0 and unixsocket is empty", "set one of the three")}
+	return Faults{v.fault("port", "no client could connect: port and tls-port are 0 and unixsocket is empty", "set port, tls-port or unixsocket")}
 }
 
 // portsDiffer compares doors that were given; a derived http port gives way by
@@ -66,7 +66,7 @@ func portsDiffer(v view) Faults {
 			continue
 		}
 		if other := seen[n]; other != "" {
-			faults = append(faults, v.fault(name, "the same port as "+other, "use a different port for each, or 0 to disable one"))
+			faults = append(faults, v.fault(name, "the same port as "+other, "change one of the two ports, or set it to 0"))
 		}
 		seen[n] = name
 	}
@@ -101,7 +101,7 @@ func exposed(v view) Faults {
 			continue
 		}
 		return Faults{v.fault("bind", fmt.Sprintf("anyone who can reach %s could use the server because no password is set", strings.TrimPrefix(word, "-")),
-			"set requirepass (or CACHED_REQUIREPASS_FILE), require client certificates with port 0 and tls-port, bind 127.0.0.1, or set protected-mode no on a trusted network")}
+			"set requirepass (or CACHED_REQUIREPASS_FILE), or bind to 127.0.0.1. Alternatively, require client certificates (set tls-port and port 0). On a trusted network, you can set protected-mode no")}
 	}
 	return nil
 }
@@ -111,7 +111,7 @@ func tlsNeeds(v view) (faults Faults) {
 	if v.int("tls-port") != 0 {
 		faults = append(faults, ownCertificate(v, "tls-port", "tls-port 0")...)
 		if v.string("tls-auth-clients") != "no" && !trusted {
-			faults = append(faults, v.fault("tls-port", "needs tls-ca-cert-file or tls-ca-cert-dir to check client certificates", "set one, or tls-auth-clients no"))
+			faults = append(faults, v.fault("tls-port", "needs tls-ca-cert-file or tls-ca-cert-dir to check client certificates", "provide a CA certificate, or set tls-auth-clients no"))
 		}
 	}
 	if v.bool("http-tls") {
@@ -127,7 +127,7 @@ func tlsNeeds(v view) (faults Faults) {
 			faults = append(faults, v.fault("tls-cluster-cert-file", "needs tls-cluster-key-file", "set both or neither"))
 		}
 		if !trusted && v.string("tls-cluster-ca-cert-file") == "" {
-			faults = append(faults, v.fault("tls-cluster", "needs tls-cluster-ca-cert-file, tls-ca-cert-file or tls-ca-cert-dir to check other nodes' certificates", "set one, or tls-cluster no"))
+			faults = append(faults, v.fault("tls-cluster", "needs tls-cluster-ca-cert-file, tls-ca-cert-file or tls-ca-cert-dir to check other nodes' certificates", "provide a CA certificate, or set tls-cluster no"))
 		}
 	}
 	return faults
@@ -137,7 +137,7 @@ func tlsNeeds(v view) (faults Faults) {
 func ownCertificate(v view, setting, without string) (faults Faults) {
 	for _, name := range []string{"tls-cert-file", "tls-key-file"} {
 		if v.string(name) == "" {
-			faults = append(faults, v.fault(setting, "needs "+name, "set it, or "+without))
+			faults = append(faults, v.fault(setting, "needs "+name, "add that setting, or set "+without))
 		}
 	}
 	return faults
@@ -148,13 +148,13 @@ func cautions(v view) []string {
 	var list []string
 	bound, machine := v.int("maxmemory"), v.c.env.memory
 	if machine > 0 && bound > machine {
-		list = append(list, fmt.Sprintf("maxmemory %s is more than the %d bytes available to the machine or container, so the process risks being OOM-killed", v.value("maxmemory").written, machine))
+		list = append(list, fmt.Sprintf("maxmemory %s is more than the %d bytes available to the machine or container; the process may be OOM-killed", v.value("maxmemory").written, machine))
 	}
 	if v.int("proto-max-bulk-len") > v.int("client-query-buffer-limit") {
-		list = append(list, "proto-max-bulk-len exceeds client-query-buffer-limit, so clients that send the largest allowed arguments are disconnected")
+		list = append(list, "proto-max-bulk-len exceeds client-query-buffer-limit, so a large argument can disconnect its client; raise client-query-buffer-limit")
 	}
 	if v.bool("tls-cluster") && v.string("tls-cluster-ca-cert-file") == "" && v.int("tls-port") != 0 && v.string("tls-auth-clients") != "no" {
-		list = append(list, "anyone with a client certificate can join the cluster as a node: use a separate CA for nodes with tls-cluster-ca-cert-file")
+		list = append(list, "anyone with a client certificate can join the cluster as a node: set tls-cluster-ca-cert-file to a separate CA for nodes")
 	}
 	return append(list, httpCautions(v)...)
 }
@@ -185,7 +185,7 @@ func clusterNeeds(v view) Faults {
 		faults = append(faults, v.fault("partitions", "must be 1 or a power of two of at least 16", "use 1, or 16, 32, 64 ... 4096"))
 	}
 	if v.int("bootstrap-expect") > 0 && v.string("join") == "" {
-		faults = append(faults, v.fault("bootstrap-expect", "needs join, with the addresses of the nodes", "set join to the same list on all nodes"))
+		faults = append(faults, v.fault("bootstrap-expect", "needs the node addresses in the join setting", "set join to the same list on all nodes"))
 	}
 	if words := v.value("replicaof").Words(); len(words) == 2 && !strings.EqualFold(words[0], "no") {
 		faults = append(faults, v.fault("replicaof", "a cluster node cannot replicate from a master", "remove this setting, or remove cluster-enabled and join"))
@@ -206,7 +206,7 @@ func joinList(v view) (faults Faults) {
 		n, wrong := strconv.Atoi(port)
 		if strings.Contains(entry, "/") || err == nil && (wrong != nil || n < 1 || n > 65535) {
 			faults = append(faults, v.fault("join", fmt.Sprintf("%q is not a valid node address", entry),
-				"use host or host:busport (the bus port is the node's port + 10000), an SRV name or file:PATH"))
+				"use host, host:busport, an SRV name or file:PATH (the default bus port is the client port + 10000)"))
 		}
 	}
 	return faults

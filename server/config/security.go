@@ -3,7 +3,7 @@ package config
 func securitySettings() []Setting {
 	return []Setting{
 		{Name: "protected-mode", Kind: Bool(), Default: "yes", Common: true,
-			Doc: "Refuses to listen on non-loopback addresses unless clients must authenticate with a password or a certificate."},
+			Doc: "Allows the node to listen on non-loopback addresses only if a password or client certificate is required."},
 		{Name: "requirepass", Kind: password("a password, or empty for none"), Secret: true, Common: true,
 			Doc: "Password that clients must send with AUTH or HELLO. If empty, no password is required."},
 		{Name: "rename-command", Kind: Lines(`a command and its new name, "" to remove it`, 2), FileOnly: true, Fixed: true,
@@ -12,7 +12,7 @@ func securitySettings() []Setting {
 		{Name: "user", Kind: Lines("an ACL user and its rules", 0), FileOnly: true, Fixed: true, Secret: true,
 			Doc: "Defines an ACL user with the syntax of ACL SETUSER. Cannot be combined with the \"aclfile\" setting."},
 		{Name: "aclfile", Kind: Text("a path"), Fixed: true,
-			Doc: "File of ACL users, read at startup and by ACL LOAD, and written by ACL SAVE. A relative path is resolved against the \"dir\" directory."},
+			Doc: "File that defines ACL users. The node reads the file at startup and on ACL LOAD. ACL SAVE writes the file. A relative path is resolved against the \"dir\" directory."},
 		{Name: "acl-pubsub-default", Kind: Enum("allchannels", "resetchannels"), Default: "resetchannels",
 			Doc: "Default channel permissions of a new ACL user."},
 		{Name: "acllog-max-len", Kind: Int(0, maxInt64), Default: "128",

@@ -7,7 +7,7 @@ func structureSettings() []Setting {
 		{Name: "hash-max-listpack-value", Alias: "hash-max-ziplist-value", Kind: Memory(0, maxInt64), Default: "64",
 			Doc: "Maximum field or value length in a hash with the compact encoding."},
 		{Name: "list-max-listpack-size", Alias: "list-max-ziplist-size", Kind: Int(-maxInt-1, maxInt), Default: "-2",
-			Doc: "Maximum number of elements per list node. The values -1 to -5 limit a node's size instead, to 4, 8, 16, 32 or 64 KiB."},
+			Doc: "Maximum number of elements per list node. Negative values set a size limit instead: -1 to -5 mean 4, 8, 16, 32 and 64 KiB."},
 		{Name: "list-compress-depth", Kind: Int(0, maxInt), Default: "0",
 			Doc: "Number of uncompressed nodes at each end of a list. 0 disables compression.", NoEffect: "lists are not compressed"},
 		{Name: "set-max-intset-entries", Kind: Int(0, maxInt64), Default: "512",

@@ -4,14 +4,14 @@ package config
 func valkeySettings() []Setting {
 	const (
 		announced = "use \"advertise\" to set the address announced to cluster clients"
-		ownWays   = "the event loops tune this automatically"
+		ownWays   = "the event loops need no manual tuning"
 		testing   = "used only by Valkey's test suite"
 	)
 	return []Setting{
 		{Name: "hide-user-data-from-log", Kind: Bool(), Default: "yes", Hidden: true,
-			Doc: "Keeps keys, values and names of users out of the log.", NoEffect: "the log never contains values"},
+			Doc: "Omits keys, values and user names from the log.", NoEffect: "the log never contains values"},
 		{Name: "dual-channel-replication-enabled", Kind: Bool(), Default: "no", Hidden: true,
-			Doc: "Uses separate connections for a full sync and the replication stream.", NoEffect: "one connection carries both"},
+			Doc: "Uses separate connections for a full sync and the replication stream.", NoEffect: "the full sync and the replication stream share one connection"},
 		{Name: "extended-redis-compatibility", Kind: Bool(), Default: "no", Hidden: true,
 			Doc: "Identifies the server as Redis to clients.", NoEffect: "the server always replies as Redis does"},
 		{Name: "availability-zone", Kind: Text("a name"), Hidden: true,
@@ -33,7 +33,7 @@ func valkeySettings() []Setting {
 		{Name: "log-timestamp-format", Kind: Enum("legacy", "iso8601", "milliseconds"), Default: "legacy", Hidden: true,
 			Doc: "Format of log timestamps.", NoEffect: "log timestamps always use RFC 3339"},
 		{Name: "unixsocketgroup", Kind: Text("a group"), Fixed: true, Hidden: true,
-			Doc: "Group that owns the socket's file.", NoEffect: "the file belongs to the process's own group; unixsocketperm sets its mode"},
+			Doc: "Group that owns the socket's file.", NoEffect: "the socket file belongs to the server's group; set its permissions with unixsocketperm"},
 		{Name: "enable-debug-assert", Kind: Bool(), Default: "no", Fixed: true, Hidden: true,
 			Doc: "Enables additional run-time assertions.", NoEffect: testing},
 		{Name: "debug-context", Kind: Text("any text"), Hidden: true,
