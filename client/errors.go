@@ -39,7 +39,7 @@ var (
 	ErrLoaderPanic = errors.New("client: loader panicked")
 	// ErrOverloaded: the cache is down and all direct loads that Policy.OnDown
 	// allows are under way.
-	ErrOverloaded = errors.New("client: cache is unavailable and the limit on direct loads is reached")
+	ErrOverloaded = errors.New("client: cache is unavailable and too many loaders are already running")
 	// ErrInvalidate: Update's commit succeeded, but whether the cache heard of
 	// it is unknown: invalidate again.
 	ErrInvalidate = errors.New("client: update committed, but cache invalidation may have failed")

@@ -214,7 +214,7 @@ func (w *worker[T]) do(ctx context.Context, d delivery) {
 		err = fmt.Errorf("%w: %w", ErrNoRetry, err)
 	case j.Attempt > w.q.policy.Attempts:
 		j.Attempt--
-		err = fmt.Errorf("%w: no attempts remain after the job's worker died", ErrNoRetry)
+		err = fmt.Errorf("%w: the job's worker died during the last allowed attempt", ErrNoRetry)
 	default:
 		err = w.run(ctx, j)
 	}

@@ -61,7 +61,7 @@ func (b *addressBook) load() {
 		n.me.moved = append(n.me.moved, moved)
 	}
 	n.log.Warn("the saved peer list is unusable", "file", path, "why", err, "moved_to", moved,
-		"remedy", "none: the list is rewritten once peers respond; if no peer responds, specify running nodes with --join")
+		"remedy", "if no peer responds, specify running nodes with --join; otherwise the list is rebuilt automatically")
 }
 
 // readPeers reads the addresses that a dir has of a node's peers.

@@ -89,7 +89,7 @@ func (n *Node) checkTwin(s *meta.State, applicant *meta.Node) error {
 	if err != nil || json.Unmarshal(b, &h) != nil || h.Node != known.ID || h.Incarnation != known.Incarnation {
 		return nil
 	}
-	return fmt.Errorf("%w: node id %s is in use at %s: choose another --node-id, and do not copy a node's data directory", meta.ErrRefused, known.ID, addressOf(known))
+	return fmt.Errorf("%w: node id %s is in use at %s: choose another --node-id. Do not copy data directories between nodes", meta.ErrRefused, known.ID, addressOf(known))
 }
 
 // admitToMeta makes the node a learner of the meta group. The same node on

@@ -45,7 +45,7 @@ func (n *Node) bootstrap(heard []hello) error {
 			return fmt.Errorf("%s at %s expects %d nodes, but this node expects %d: use the same --bootstrap-expect on all nodes", h.Node, h.addr, h.Expect, expect)
 		}
 		if h.Partitions != 0 && h.Partitions != n.options.Partitions {
-			return fmt.Errorf("%s at %s was started with %d partitions, this node with %d: use the same --partitions on all nodes", h.Node, h.addr, h.Partitions, n.options.Partitions)
+			return fmt.Errorf("%s at %s was started with %d partitions, but this node with %d: use the same --partitions on all nodes", h.Node, h.addr, h.Partitions, n.options.Partitions)
 		}
 		ids[h.Node] = h
 	}

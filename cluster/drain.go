@@ -77,7 +77,7 @@ func (n *Node) allVote(s *meta.State) (bool, string) {
 		}
 	}
 	if waiting > 0 {
-		return false, fmt.Sprintf("%d of %d replicas are resyncing or waiting for promotion to voter", waiting, carried)
+		return false, fmt.Sprintf("%d of %d replicas are resyncing or waiting to become voters", waiting, carried)
 	}
 	// A node that has just come back carries nothing until replicas are assigned
 	// to it again: it is not ready while partitions are short of copies.

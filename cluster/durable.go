@@ -118,7 +118,7 @@ func (n *Node) startOver(why string, damaged bool) error {
 	}
 	if had {
 		n.log.Warn("WAL is unusable; moved it aside and resyncing from peers", "why", why, "moved_to", to,
-			"remedy", "none if other nodes have the data; otherwise restore a copy of the entire data directory, or delete the moved WAL to start empty")
+			"remedy", "no action is needed if other nodes have the data. Otherwise, restore a copy of the entire data directory. To start empty instead, delete the moved WAL")
 	}
 	if err := os.MkdirAll(path, 0o700); err != nil {
 		return fmt.Errorf("cluster: %w", err)

@@ -174,14 +174,15 @@ func (me *identity) checkMeta(log *slog.Logger, f *metaFacts, fault error) error
 	case f.disk != me.Disk:
 		fault = errors.New("it belongs to another node")
 	case f.opened < me.Opened || f.term < w.MetaTerm || f.index < w.MetaIndex:
-		fault = errors.New("it predates this node's last start or is truncated")
+		fault = errors.New("the metadata is truncated or is older than this node's last start")
 	default:
 		return nil
 	}
 	return me.loseMeta(log, fault)
 }
 
-const metaRemedy = "none if a majority of nodes is running; otherwise restore a copy of the entire data directory, or move the directory away to create a new cluster"
+const metaRemedy = "no action is needed if a majority of nodes is running. Otherwise, restore a copy of the entire data directory. " +
+	"To create a new cluster instead, move the directory away"
 
 // loseMeta moves the metadata aside and makes the dir another disk.
 func (me *identity) loseMeta(log *slog.Logger, why error) error {

@@ -285,7 +285,7 @@ func (n *Node) logLosses() {
 	last := s.Lost[len(s.Lost)-1]
 	what := "partitions were recreated empty; all their keys were lost"
 	if last.From != "" {
-		what = "partitions were recreated from the most complete surviving replica; writes that had not reached it were lost"
+		what = "partitions were recreated from the most complete surviving replica; any writes missing from that replica were lost"
 	}
 	n.log.Warn(what, "partitions", lost, "of", len(s.Partitions), "last", last.Partition, "epoch", last.Epoch, "from", last.From, "why", last.Why)
 }

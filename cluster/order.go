@@ -116,7 +116,7 @@ func (r *replica) removeServer(ctx context.Context, o order) (uint64, error) {
 	case target == "":
 		return 0, nil
 	case votes && healthy < voters/2+1:
-		return 0, errors.New("the remaining replicas would not form a caught-up majority")
+		return 0, errors.New("too few of the remaining replicas are caught up to form a majority")
 	}
 	return r.group.Remove(ctx, target, o.Config)
 }

@@ -69,7 +69,7 @@ func (n *Node) SetSecrets(r secret.Ring) error {
 	}
 	r = n.withFormer(r)
 	if id := n.Meta().Secret; id != "" && !r.Has(id) && r.ID() != id {
-		return errors.New("other nodes still use the current cluster-secret: first set the new secret followed by the current one on all nodes, then retry after a second")
+		return errors.New("other nodes still use the current cluster-secret. First set cluster-secret to \"NEW CURRENT\" (both secrets) on all nodes, then retry after a second")
 	}
 	n.knowSecrets(r)
 	return nil
@@ -99,11 +99,12 @@ func (n *Node) resumeSecret() (allowClear bool, err error) {
 	switch id := n.secretID(); {
 	case n.options.TLS != nil || known.Has(n.me.Secret):
 	case id == "" && n.me.OwnSecret != "":
-		return false, errors.New("cluster: this cluster authenticates nodes with a generated secret: start this node as before, with a password and a non-loopback bind address")
+		return false, errors.New("cluster: this cluster authenticates nodes with a generated secret: start this node with a password and a non-loopback bind address")
 	case id == "":
 		return false, errors.New("cluster: this cluster requires authentication between nodes: start this node with the same cluster-secret as the others")
 	default:
-		n.log.Warn("this node's cluster-secret differs from the secret that the cluster last used; restart this node with that secret, or all nodes with the new one")
+		n.log.Warn("this node's cluster-secret differs from the secret that the cluster last used. " +
+			"Restart this node with the previous secret, or restart all nodes with the new secret")
 	}
 	return false, nil
 }

@@ -73,7 +73,7 @@ var errOtherShape = errors.New("restart the node to adopt the cluster's partitio
 // cluster; 0: it did not say.
 func (n *Node) fits(id NodeID, partitions int) error {
 	if have := len(n.Meta().Partitions); partitions != 0 && have != partitions {
-		return fmt.Errorf("node %s was started with %d partitions, the cluster has %d: %w", id, partitions, have, errOtherShape)
+		return fmt.Errorf("node %s was started with %d partitions, but the cluster has %d: %w", id, partitions, have, errOtherShape)
 	}
 	return nil
 }

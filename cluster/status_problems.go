@@ -51,7 +51,7 @@ func (g *statusBuilder) judgeMeta() {
 		g.problem(true, "start the missing nodes; this node's log shows what it is waiting for", "the cluster is not formed yet")
 	case m.Alive < m.Needed:
 		g.problem(false, fmt.Sprintf("restart %s; only if they are permanently lost, run cached recover --lost %s", strings.Join(missing, " or "), strings.Join(missing, ",")),
-			"the metadata group has no majority (%d of %d voters reachable, %d needed): nodes cannot join or be replaced, and settings and users cannot be changed", m.Alive, len(m.Voters), m.Needed)
+			"the metadata group has no majority (%d of %d voters reachable, %d needed). Changes to membership, settings and users are blocked", m.Alive, len(m.Voters), m.Needed)
 	case m.Leader == "":
 		g.problem(false, "wait a second and check again", "the metadata group is electing a leader")
 	case len(m.Voters) < m.Wanted && len(g.accounts) >= m.Wanted:
@@ -135,7 +135,7 @@ func (g *statusBuilder) judgeNodes() {
 		case !n.Answers && n.State == "dead":
 			g.problem(false, "restart it, or run cached remove "+n.ID+" if it is permanently lost", "node %s has been unreachable for longer than dead-after: its replicas are reassigned to other nodes", n.ID)
 		case !n.Answers:
-			g.problem(false, fmt.Sprintf("restart it; otherwise it is replaced after being unreachable for %s (dead-after)", g.node.options.DeadAfter),
+			g.problem(false, fmt.Sprintf("restart it; the node is replaced automatically if it stays unreachable for %s (dead-after)", g.node.options.DeadAfter),
 				"node %s is unreachable", n.ID)
 		case n.DiskFault != "":
 			g.problem(false, "free space on that disk; restart the node if it does not resume automatically",
@@ -193,7 +193,7 @@ func (g *statusBuilder) noteMemory() {
 		}
 	}
 	if least != nil {
-		g.note("with one partition every replica holds all keys, so the smallest maxmemory limits the cluster: %d MB on node %s", least.MemoryMax>>20, least.ID)
+		g.note("the smallest maxmemory limits the cluster: %d MB on node %s. The cluster has one partition, so every replica holds all keys", least.MemoryMax>>20, least.ID)
 	}
 }
 
@@ -278,6 +278,7 @@ func (g *statusBuilder) noteSecretChange() {
 		}
 	}
 	if changes && len(former) > 0 {
-		g.note("secret rotation is waiting for these nodes to receive the new secret: %s (restart any that are down, or run cached remove NODE --dead if they are permanently lost)", strings.Join(former, ", "))
+		g.note("secret rotation is waiting for these nodes to receive the new secret: %s. "+
+			"Restart any node that is down. If a node is permanently lost, run cached remove NODE --dead", strings.Join(former, ", "))
 	}
 }

@@ -35,7 +35,7 @@ func (t *votelessLog) tell(log *slog.Logger, now votelessReplicas) {
 	case text == "":
 		log.Info("replica promotions are no longer blocked")
 	default:
-		log.Warn("cannot promote resynced replicas while voters are unreachable, because a larger quorum would reduce fault tolerance",
+		log.Warn("cannot promote resynced replicas while voters are unreachable; adding voters now would reduce fault tolerance",
 			"copies", copies, "who", text, "remedy", "restart the unreachable nodes, or run cached remove NODE --dead")
 	}
 	t.text = text
@@ -70,6 +70,6 @@ func (g *statusBuilder) judgeVotes() {
 	if held > 0 {
 		who := strings.Join(sortedIDs(missing), ", ")
 		g.problem(false, fmt.Sprintf("restart %s; if they are permanently lost, run cached remove NODE --dead", who),
-			"resynced replicas of %d partitions cannot be promoted while the voters on %s are unreachable, because a larger quorum would reduce fault tolerance", held, who)
+			"resynced replicas of %d partitions cannot be promoted while the voters on %s are unreachable. Adding voters now would reduce fault tolerance", held, who)
 	}
 }

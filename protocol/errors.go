@@ -42,14 +42,13 @@ const (
 	ErrNoPassword  = Error("ERR AUTH <password> called without any password configured for the default user. Are you sure your configuration is correct?")
 	ErrNoPerm      = Error("NOPERM this user has no permissions to run this command")
 	ErrUnblocked   = Error("UNBLOCKED client unblocked via CLIENT UNBLOCK")
-	ErrProtected   = Error("DENIED this server is in protected mode: it has no password, so it refuses connections from " +
-		"other machines. Set a password with --requirepass, connect from the same machine, bind to " +
-		"loopback only, or, on a trusted network, start with --protected-mode no.")
+	ErrProtected   = Error("DENIED this server is in protected mode: it has no password, so it refuses connections from other machines. " +
+		"Set a password with --requirepass, connect from the same machine, or bind to loopback only. On a trusted network, you can instead start with --protected-mode no.")
 	ErrWrongPass      = Error("WRONGPASS invalid username-password pair or user is disabled.")
 	ErrNoProto        = Error("NOPROTO unsupported protocol version")
 	ErrProtoNotInt    = Error("ERR Protocol version is not an integer or out of range")
 	ErrLoading        = Error("LOADING Redis is loading the dataset in memory")
-	ErrChangesTooMuch = Error("ERR The script or transaction changes more than cluster-max-write allows")
+	ErrChangesTooMuch = Error("ERR The script or transaction changes more data than cluster-max-write allows")
 	ErrBusy           = Error("BUSY Redis is busy running a script. You can only call SCRIPT KILL or SHUTDOWN NOSAVE.")
 	ErrReadOnly       = Error("READONLY You can't write against a read only replica.")
 	ErrExecAbort      = Error("EXECABORT Transaction discarded because of previous errors.")

@@ -119,7 +119,7 @@ func (srv *Server) mirrorProblems() (list []cluster.Problem) {
 		case f.Fault != "":
 			list = append(list, cluster.Problem{What: what + ": " + f.Fault, Remedy: "check that the target cluster is reachable and that the mirror's user has the permissions listed in docs/mirrors.md"})
 		case f.Lag > stoodStill:
-			list = append(list, cluster.Problem{What: what, Remedy: "wait if the mirror is new; otherwise the write rate exceeds the link's bandwidth"})
+			list = append(list, cluster.Problem{What: what, Remedy: "a new mirror needs time to catch up. If the mirror is not new, the write rate exceeds the link's bandwidth"})
 		}
 	}
 	return list

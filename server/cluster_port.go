@@ -68,7 +68,7 @@ func (srv *Server) listenSlots() error {
 	}
 	addrs, err := srv.net.Listen(d)
 	if err != nil && !asked && errors.Is(err, syscall.EADDRINUSE) {
-		srv.logger.Warn("the cluster port is in use, so Redis Cluster clients are directed to the client port; set cluster-port to a free port", "port", port)
+		srv.logger.Warn("the cluster port is in use; set cluster-port to a free port. Until then, Redis Cluster clients are directed to the client port", "port", port)
 		return nil
 	}
 	srv.listeners.slots = addrs

@@ -189,7 +189,7 @@ func (srv *Server) execCall() queued {
 			return queued{cmd, [][]byte{[]byte(cmd.Name)}}
 		}
 	}
-	panic("server: no command runs transactions")
+	panic("server: no command is registered to execute transactions")
 }
 
 // failRemoteCall notes that a batch which came from elsewhere was not run to its end.

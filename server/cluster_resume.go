@@ -27,7 +27,7 @@ func (srv *Server) resume() error {
 		return err
 	}
 	if m, lives := cluster.MemberIn(srv.clusterDir()); lives && !srv.clustered() {
-		srv.logger.Warn("the data directory belongs to a cluster member; resuming as that member although cluster-enabled is not set",
+		srv.logger.Warn("the data directory belongs to a cluster member; resuming as that member. Note that cluster-enabled is not set",
 			"dir", srv.clusterDir(), "node", m.Node, "cluster", m.Name, "remedy", "add cluster-enabled yes to the configuration, or cluster-enabled no to start a standalone node")
 		return cfg.Put("cluster-enabled", "yes")
 	} else if lives {
@@ -40,12 +40,12 @@ func (srv *Server) resume() error {
 	for _, other := range srv.membersBeside(port) {
 		switch {
 		case !srv.clustered():
-			return fmt.Errorf("dir %s contains %s: use --port %d or --node-id %s to resume as that node, --join to add a node to "+
-				"its cluster, --cluster-enabled no to start a standalone node, or another --dir",
+			return fmt.Errorf("dir %s contains %s: use --port %d or --node-id %s to resume as that node. "+
+				"To add a node to that cluster, use --join. To start a standalone node, use --cluster-enabled no or another --dir",
 				cfg.String("dir"), other.what, other.port, other.Node)
 		case !other.Running && other.Name == cfg.String("cluster-name"):
-			return fmt.Errorf("dir %s contains %s and is not running: use --port %d or --node-id %s to resume as that node, --join without "+
-				"--bootstrap-expect to add a node to its cluster, or another --dir or --cluster-name to create a new cluster",
+			return fmt.Errorf("dir %s contains %s and is not running: use --port %d or --node-id %s to resume as that node. "+
+				"To add a node to that cluster, use --join without --bootstrap-expect. To create a new cluster, use another --dir or --cluster-name",
 				cfg.String("dir"), other.what, other.port, other.Node)
 		}
 	}
@@ -79,7 +79,7 @@ func (srv *Server) bringFolder(port int) error {
 func (srv *Server) warnOfNewcomer(port int) {
 	for _, other := range srv.membersBeside(port) {
 		if !other.Running && other.Name == srv.config.String("cluster-name") {
-			srv.logger.Warn("joining as a new node although dir contains a stopped node; to resume that node on this port, restart with its node-id",
+			srv.logger.Warn("joining as a new node although dir contains a stopped node's data. To resume the stopped node instead, restart with its node-id",
 				"dir", srv.config.String("dir"), "holds", other.what, "node-id", other.Node)
 		}
 	}

@@ -115,8 +115,8 @@ func (srv *Server) warnOfOpenBus(o *cluster.Options) {
 	case o.TLS != nil && o.Secrets != nil:
 		srv.o.Logger.Warn("ignoring cluster-secret because tls-cluster authenticates nodes with certificates")
 	case o.TLS == nil && o.Secrets == nil && o.Passwords == nil && !isLoopback(o.Bind[0]):
-		srv.o.Logger.Warn("anyone who can reach the bus port can join the cluster and read all keys: set a password (requirepass), the "+
-			"same cluster-secret on all nodes (generate one with `cached secret --new`), or tls-cluster",
+		srv.o.Logger.Warn("anyone who can reach the bus port can join the cluster and read all keys. "+
+			"Set a password (requirepass), enable tls-cluster, or set the same cluster-secret on all nodes. To generate a secret, run `cached secret --new`",
 			"address", o.Bind[0])
 	}
 }

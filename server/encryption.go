@@ -39,7 +39,7 @@ func (srv *Server) openKeys() error {
 		return err
 	}
 	if path := srv.config.String("encryption-key-file"); path != "" && within(srv.config.String("dir"), path) {
-		srv.logger.Warn("encryption-key-file is inside the directory it encrypts, so anyone who copies the directory can decrypt it; move the key file elsewhere", "file", path)
+		srv.logger.Warn("encryption-key-file is inside the directory it encrypts; move the key file elsewhere. Anyone who copies the directory can decrypt the data", "file", path)
 	}
 	return nil
 }
@@ -64,7 +64,7 @@ func (srv *Server) adoptKeys() error {
 		}
 	}
 	if id := keys.ID(); id != e.keys.Keys().ID() && !e.looked.IsZero() { // the start tells its settings
-		srv.logger.Info("encryption key changed; new writes use the first line of encryption-key-file and existing files are being rewritten", "key", id)
+		srv.logger.Info("encryption key changed; re-encrypting existing files. New writes use the key on the first line of encryption-key-file", "key", id)
 	}
 	e.read = look
 	e.keys.Use(keys)
@@ -190,7 +190,7 @@ func (srv *Server) countOlder(now time.Time) {
 	defer e.mu.Unlock()
 	if !e.since.IsZero() && now.Sub(e.since) > followWithin {
 		e.since = time.Time{}
-		srv.logger.Warn("some leftover files do not use the first line of encryption-key-file; delete them, or keep the older keys while you need them",
+		srv.logger.Warn("some leftover files are not encrypted with the current key. Keep the older keys in encryption-key-file until you delete these files",
 			"files", strings.Join(left[:min(len(left), 8)], " "), "count", len(left))
 	}
 }

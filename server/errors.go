@@ -91,7 +91,8 @@ const (
 	errGenPass   = protocol.Error("ERR ACL GENPASS argument must be the number of bits for the output password, a positive number up to 4096")
 	errNoACLFile = protocol.Error("ERR This Redis instance is not configured to use an ACL file. You may want to specify users via the ACL SETUSER command and then issue a CONFIG REWRITE (assuming you have a Redis configuration file set) in order to store users in the Redis configuration.")
 	errACLSave   = protocol.Error("ERR There was an error trying to save the ACLs. Please check the server logs for more information")
-	errProtected = protocol.Error("DENIED cached is running in protected mode, because protected-mode is yes and the default user needs no password. In this mode connections are only accepted from this machine. Set a password for the default user (requirepass, or ACL SETUSER default), or on a closed network CONFIG SET protected-mode no.")
+	errProtected = protocol.Error("DENIED cached is running in protected mode, because protected-mode is yes and the default user needs no password. In this mode connections are only accepted from this machine. " +
+		"Set a password for the default user (requirepass, or ACL SETUSER default). On a trusted network, you can instead run CONFIG SET protected-mode no.")
 )
 
 // errNotAllowed answers who connects from an address that a port's list does not name.
@@ -349,7 +350,8 @@ const (
 	errAlone     = protocol.Error("ERR this node is alone (standalone mode): create a cluster with cached --cluster-enabled yes, or join one with cached --join HOST:BUSPORT")
 	errLeaving   = protocol.Error("leaving")
 	errNodeAlive = protocol.Error("ERR that node is still responding, so it is not dead: stop it first, or remove it without DEAD to drain its replicas")
-	errSecretSet = protocol.Error("ERR this cluster uses a configured secret: set cluster-secret on all nodes, first to \"NEW CURRENT\", then to NEW")
+	errSecretSet = protocol.Error("ERR this cluster uses a configured secret. " +
+		"To rotate it, set cluster-secret to \"NEW CURRENT\" (both secrets) on all nodes. Then set cluster-secret to NEW on all nodes")
 )
 
 // errNode tells what the cluster said.
@@ -358,8 +360,8 @@ func errNode(err error) error {
 	case errors.Is(err, meta.ErrNoNode):
 		return protocol.Errorf("ERR no such node in the cluster (%s): list the nodes with NODE LIST or `cached nodes`", err)
 	case errors.Is(err, cluster.ErrNotLeader):
-		return protocol.Errorf("CLUSTERDOWN the metadata group has no leader, so membership cannot change: restart the voters that " +
-			"`cached status` lists, or run `cached recover` if they are permanently lost")
+		return protocol.Errorf("CLUSTERDOWN the metadata group has no leader, so membership cannot change. " +
+			"Restart the voters that `cached status` lists. If those voters are permanently lost, run `cached recover`")
 	case errors.Is(err, cluster.ErrUnknown), errors.Is(err, cluster.ErrUnsent):
 		return protocol.Errorf("UNKNOWNOUTCOME the change may or may not have been applied: check with `cached status` (%s)", err)
 	}
@@ -405,7 +407,7 @@ func errCopy(err error) error {
 	case errors.Is(err, backup.ErrGone):
 		return errNoCopy
 	case errors.Is(err, store.ErrOutrun):
-		return protocol.Error("NOCOPY the snapshot was aborted because concurrent writes filled its copy-on-write buffer: retry under a lower write load, or read faster")
+		return protocol.Error("NOCOPY the snapshot was aborted because concurrent writes filled its copy-on-write buffer: retry under a lower write load, or read the snapshot faster")
 	}
 	return protocol.Errorf("NOCOPY the snapshot was aborted: %s", err)
 }

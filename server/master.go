@@ -274,7 +274,7 @@ func (f *masterLink) limitMemory() error {
 	if over > bound/beyondShare {
 		return fmt.Errorf("server: the master's data does not fit: %d bytes over maxmemory %d; raise maxmemory, or set replica-ignore-maxmemory no to evict on this node", over, bound)
 	}
-	srv.warnOnce("the master's data exceeds maxmemory on this node; replication stops if the excess passes 10 percent")
+	srv.warnOnce("the master's data exceeds maxmemory on this node; replication stops if the data grows more than 10 percent over the limit")
 	return nil
 }
 

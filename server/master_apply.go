@@ -61,7 +61,8 @@ func (f *masterLink) unknown(args [][]byte, why error) error {
 		f.noteFault(args, why.Error())
 		return nil
 	}
-	return fmt.Errorf("%w: %s: %w; run REPLICAOF NO ONE and then REPLICAOF again for a full resync, or set replica-skip-unknown-commands yes to skip the command and let the data diverge", replicate.ErrUnread, shown(args), why)
+	return fmt.Errorf("%w: %s: %w; run REPLICAOF NO ONE and then REPLICAOF again for a full resync. "+
+		"To skip such commands instead, set replica-skip-unknown-commands yes. Skipping lets the data diverge", replicate.ErrUnread, shown(args), why)
 }
 
 // applyRecord applies a record of a cached's journal, just as it was applied there.
@@ -223,7 +224,7 @@ func (f *masterLink) applyOwn(cmd *command.Command, args [][]byte) {
 		f.call.DB.Select(min(max(db, 0), f.srv.ks.Databases()-1))
 		return
 	case cmd.Is(command.NoMandatoryKeys):
-		f.noteFault(args, "scripts from a master are not executed: the master must replicate their effects, as Redis 5 and later do")
+		f.noteFault(args, "cannot run a script sent by the master: use Redis 5 or later, which replicates a script's effects as ordinary writes")
 		return
 	}
 	f.sess.runOwn(f.srv.locals[cmd.ID()].run, &c)

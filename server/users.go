@@ -67,7 +67,7 @@ func usersOf(cfg *config.Config, table *command.Table, keys *atrest.Ring) (*acl.
 	users.SetDefaultPassword(cfg.String("requirepass"))
 	lines, file := cfg.Lines("user"), aclFile(cfg)
 	if len(lines) > 0 && file != "" {
-		return users, errors.New("users are declared both by user lines and in the aclfile: keep one of the two")
+		return users, errors.New("users are declared both by user lines and in the aclfile: remove either the user lines or the aclfile setting")
 	}
 	if err := users.Declare(lines); err != nil {
 		return users, err

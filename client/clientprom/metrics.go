@@ -94,7 +94,7 @@ var figures = []figure{
 	counter("ambiguous_total", "Writes whose outcome is unknown.", func(s *client.Stats) int64 { return s.Ambiguous }),
 	counter("near_hits_total", "Cache reads served from the near cache.", func(s *client.Stats) int64 { return s.NearHits }),
 	counter("near_misses_total", "Near cache misses.", func(s *client.Stats) int64 { return s.NearMisses }),
-	counter("near_drops_total", "Times the near cache was cleared because invalidations may have been missed.", func(s *client.Stats) int64 { return s.NearDrops }),
+	counter("near_drops_total", "Number of near cache clears caused by possibly missed invalidations.", func(s *client.Stats) int64 { return s.NearDrops }),
 	counter("hits_total", "Cache reads served by the server.", func(s *client.Stats) int64 { return s.Hits }),
 	counter("misses_total", "Cache reads that ran a loader or waited for one.", func(s *client.Stats) int64 { return s.Misses }),
 	counter("stale_total", "Cache reads that returned a stale value.", func(s *client.Stats) int64 { return s.Stale }),
@@ -103,7 +103,7 @@ var figures = []figure{
 	counter("load_failures_total", "Loader calls that failed.", func(s *client.Stats) int64 { return s.LoadFails }),
 	counter("direct_loads_total", "Loader calls made while the cache was unavailable.", func(s *client.Stats) int64 { return s.Direct }),
 	counter("refused_fills_total", "Loaded values rejected because the key changed during the load.", func(s *client.Stats) int64 { return s.Refused }),
-	counter("lease_waits_total", "Waits for another client's load.", func(s *client.Stats) int64 { return s.Waits }),
+	counter("lease_waits_total", "Number of times this client waited for another client to load a value.", func(s *client.Stats) int64 { return s.Waits }),
 	{
 		prometheus.NewDesc("cached_client_near_bytes", "Bytes held by the near cache.", nil, nil),
 		prometheus.GaugeValue, func(s *client.Stats) int64 { return s.NearBytes },

@@ -276,7 +276,7 @@ func (b *Bus) explainNoAnswer(err error) error {
 	case b.opts.TLS != nil && errors.As(err, &clear):
 		return fmt.Errorf("%w; the peer does not use TLS: tls-cluster must be the same on all nodes", err)
 	case !errors.Is(err, os.ErrDeadlineExceeded):
-		return fmt.Errorf("%w; tls-cluster must be the same on all nodes, and the peer's bus-port-allow must include this node's address", err)
+		return fmt.Errorf("%w; tls-cluster must be the same on all nodes. Also check that the peer's bus-port-allow includes this node's address", err)
 	}
 	return err
 }

@@ -11,7 +11,7 @@ var (
 	ErrUnsent = errors.New("bus: not sent")
 	// ErrUnknown says that a call was sent and not answered: it may have been
 	// handled, or may still be.
-	ErrUnknown = errors.New("bus: sent, but not answered")
+	ErrUnknown = errors.New("bus: the request was sent, but no reply arrived")
 	// ErrClosed is the reason when the bus or the transport was closed.
 	ErrClosed = errors.New("bus: closed")
 	// ErrBusy is the reason when too many bytes wait for the peer already.
@@ -20,7 +20,8 @@ var (
 	// cluster, another version, another node than meant.
 	ErrRefused = errors.New("bus: refused by the peer")
 	// ErrUnproven is ErrRefused by a peer that wants another secret proven, or one at all.
-	ErrUnproven = fmt.Errorf("%w: the cluster requires authentication: start this node with the same cluster-secret or, if the cluster has none, the same password (requirepass)", ErrRefused)
+	ErrUnproven = fmt.Errorf("%w: the cluster requires authentication: start this node with the same cluster-secret. "+
+		"If the cluster has no cluster-secret, use the same password (requirepass)", ErrRefused)
 	// ErrBroken says that a snapshot stream ended before its end mark, or that a
 	// chunk of it was damaged.
 	ErrBroken = errors.New("bus: stream broken")

@@ -46,7 +46,7 @@ func (g *Group) ForceConfiguration(voters []ServerID) error {
 		g.fail(fmt.Errorf("group: force a configuration: %w", err))
 		return err
 	}
-	g.opts.Logger.Warn("Raft group resumed with a forced configuration", "group", g.opts.ID, "voters", voters, "index", g.Applied())
+	g.opts.Logger.Warn("Raft group resumed after a forced membership change", "group", g.opts.ID, "voters", voters, "index", g.Applied())
 	return nil
 }
 

@@ -282,7 +282,7 @@ func (pl *planner) recoverLeaderless(p int, part *Partition, g *Group) (Step, bo
 		c.Why = "a majority of its replicas was permanently lost, so the most complete surviving replica was used"
 	} else {
 		c.Table = [][]NodeID{pl.desired[p]}
-		c.Why = "no replica survived because nodes restarted without their data or were removed"
+		c.Why = "all replicas were lost: their nodes were removed or restarted without data"
 	}
 	return Step{Action: Commit, Why: c.Why, Command: c}, true
 }

@@ -31,7 +31,7 @@ func (w *WAL) renew() error {
 	left := !w.opts.Keys.Newest(w.segments[0].cipher)
 	w.mu.Unlock()
 	if left {
-		return fmt.Errorf("%w: no new segment could be created in %s; check its free space and permissions, and keep the old key in the key file", errNotRenewed, w.opts.Dir)
+		return fmt.Errorf("%w: no new segment could be created in %s; check the directory's free space and permissions. For now, keep the old key in the key file", errNotRenewed, w.opts.Dir)
 	}
 	for _, k := range w.Keys() {
 		if err := w.Snapshots(k).renew(); err != nil {

@@ -18,7 +18,7 @@ func credentialFlags(f *flag.FlagSet, role string) credentials {
 	return credentials{
 		role: role,
 		dir:  f.String("cache-access", "", "`directory` with the cache's certificate and this role's password (default: use only the cache URL)"),
-		keys: f.String("value-keys", "", "`file` of keys (64 hexadecimal digits each) for encrypting cached values that contain personal names (default: no encryption)"),
+		keys: f.String("value-keys", "", "`file` of encryption keys, 64 hexadecimal digits each. The keys encrypt cached values that contain personal names (default: no encryption)"),
 	}
 }
 

@@ -43,10 +43,10 @@ func backendFlags(f *flag.FlagSet, name string) *backends {
 	return &backends{
 		name:    f.String("name", name, "process name shown in pages and logs"),
 		file:    f.String("database", "darkroom.db", "SQLite `file` or PostgreSQL URL (postgres://user@host:port/name)"),
-		region:  f.Int("region", 1, "number of the region whose cache this process uses"),
+		region:  f.Int("region", 1, "region number; this process uses that region's cache"),
 		delay:   f.Duration("database-delay", 0, "simulated network latency added to each SQL statement"),
 		cache:   f.String("cache", "redis://127.0.0.1:6379", "cache `URL`; leave empty to run without a cache"),
-		wait:    f.Duration("cache-timeout", 750*time.Millisecond, "cache request timeout, after which a page reads from the database"),
+		wait:    f.Duration("cache-timeout", 750*time.Millisecond, "timeout for cache requests; after a timeout, the page is read from the database"),
 		space:   f.String("space", "", "prefix for all cache keys"),
 		uploads: f.String("uploads", "pictures", "image `directory` shared by all web servers and workers"),
 

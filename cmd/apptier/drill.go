@@ -17,7 +17,7 @@ func runDrill(ctx context.Context, args []string, out io.Writer) error {
 	all := f.Bool("all", false, "run all drills")
 	o := drill.Options{Out: out}
 	f.StringVar(&o.Cache, "cache", "", "`URL` of a cache to use instead of the embedded cluster")
-	f.StringVar(&o.DB, "db", "", "`URL` of an empty PostgreSQL database to use instead of SQLite, or \"postgres\" to start a primary and a replica")
+	f.StringVar(&o.DB, "db", "", "`URL` of an empty PostgreSQL database to use instead of SQLite. Pass \"postgres\" to start a primary and a replica")
 	f.StringVar(&o.Dir, "dir", "", "keep the database and logs in a new subdirectory of this `directory`")
 	f.BoolVar(&o.Open, "open", false, "disable authentication and encryption in the embedded cluster")
 	f.BoolVar(&o.Short, "short", false, "run with a tenth of the load")

@@ -27,7 +27,7 @@ func runWeb(ctx context.Context, args []string, out io.Writer) error {
 	listen := f.String("listen", "127.0.0.1:7401", "listen `address`")
 	b := backendFlags(f, "web")
 	ttl := f.Duration("session-ttl", 2*time.Hour, "idle timeout of a session")
-	key := f.String("session-key", "", "`file` with the key that signs session cookies when there is no cache")
+	key := f.String("session-key", "", "key `file` for signing session cookies; used only when there is no cache")
 	faults := f.Bool("faults", false, "enable /internal/fault for drills")
 	if err := f.Parse(args); err != nil {
 		return err

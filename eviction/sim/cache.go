@@ -191,7 +191,7 @@ func (c *cache) makeRoom(need int64) {
 		in := c.coldest()
 		slot, ok := in.policy.Victim()
 		if !ok {
-			panic("sim: a full cache has no victim")
+			panic("sim: the cache is full, but the policy found no entry to evict")
 		}
 		key := in.keys[slot]
 		in.policy.Evict(slot, hashOf(key))

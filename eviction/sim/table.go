@@ -184,7 +184,7 @@ func quoted(line []byte) (field, rest []byte, err error) {
 // them with a comma. Three digits behind it may be thousands.
 func number(what string, field []byte) (uint32, error) {
 	if len(field) == 0 {
-		return 0, fmt.Errorf("missing %s: each line must be key,size,ttl,op or a single key, quoted if it contains spaces or commas", what)
+		return 0, fmt.Errorf("missing %s: each line must be key,size,ttl,op or a single key. Quote a key that contains spaces or commas", what)
 	}
 	n, err := strconv.ParseUint(string(field), 10, 32)
 	if i := bytes.IndexAny(field, ".,"); err != nil && i > 0 && len(field)-i <= 3 && len(bytes.Trim(field[i+1:], "0")) == 0 {

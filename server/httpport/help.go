@@ -26,10 +26,10 @@ var ownHelp = map[string]string{
 	"cached_cluster_partitions_leaderless":        "Partitions without a leader, as seen by this node.",
 	"cached_cluster_partitions_led":               "Partitions that this node leads.",
 	"cached_cluster_partitions_lost_total":        "Partitions recreated after losing their quorum, since the cluster was created.",
-	"cached_cluster_unserved_seconds_total":       "Time without a leader reachable from this node, summed over all partitions.",
+	"cached_cluster_unserved_seconds_total":       "Time during which this node could not reach a partition's leader, summed over all partitions.",
 	"cached_cluster_replicas":                     "Partition replicas stored on this node.",
 	"cached_cluster_replicas_filling":             "Replicas on this node that are resyncing.",
-	"cached_cluster_replicas_differed_total":      "Replicas whose data was found to differ during verification.",
+	"cached_cluster_replicas_differed_total":      "Replicas that failed verification because their data differed from the other replicas.",
 	"cached_cluster_copies_wanted":                "Configured number of replicas per partition.",
 	"cached_cluster_copies_fewest":                "Lowest number of replicas of any partition.",
 	"cached_cluster_followers_behind":             "Followers that are not caught up, in partitions that this node leads.",
@@ -65,7 +65,7 @@ var ownHelp = map[string]string{
 	"redis_prefix_refused_total": "Writes rejected because the prefix reached its quota.",
 
 	"cached_mirror_lag_seconds":          "Age of the oldest change that the target cluster has not acknowledged.",
-	"cached_mirror_keys_to_send":         "Upper estimate of the changes that the target cluster has not acknowledged.",
+	"cached_mirror_keys_to_send":         "Estimated number of changes that the target cluster has not acknowledged. The estimate may be too high.",
 	"cached_mirror_keys_sent_total":      "Keys that the target cluster has acknowledged.",
 	"cached_mirror_conflicts_lost_total": "Mirrored writes that the target cluster ignored because it had a newer version of the key.",
 	"cached_mirror_dropped_total":        "Values dropped because the target cluster cannot store them.",
@@ -73,7 +73,7 @@ var ownHelp = map[string]string{
 
 	"cached_event_loops":             "Event loops that serve clients.",
 	"cached_longest_loop_usec":       "Longest iteration of an event loop since the last CONFIG RESETSTAT, in microseconds of CPU time.",
-	"cached_last_load_keys_left_out": "Keys that this server could not load from the most recently loaded file.",
+	"cached_last_load_keys_left_out": "Keys skipped when this server last loaded a data file.",
 	"cached_last_save_partial":       "1 if the last snapshot contains only some of the partitions.",
 
 	"cached_master_failed_commands": "Commands replicated from the master that failed on this node.",

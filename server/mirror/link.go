@@ -70,7 +70,7 @@ func (m *Mirror) connect(ctx context.Context, addr string) (*link, error) {
 	return l, nil
 }
 
-var errItself = fmt.Errorf("the mirror's target is this cluster itself")
+var errItself = fmt.Errorf("a cluster cannot mirror to itself")
 
 func (l *link) login(user, password string) error {
 	switch {

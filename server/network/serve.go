@@ -82,7 +82,7 @@ func (c *Conn) overOutputLimit(now int64) bool {
 		return false
 	}
 	c.srv.counts.outputCuts.Add(1)
-	c.srv.log.Warn("network: closing a client that reads too slowly: output buffer limit",
+	c.srv.log.Warn("network: closing a client that reads too slowly and reached the output buffer limit",
 		"client", c.RemoteAddr(), "id", c.id, "bytes", pending, "soft", soft)
 	return true
 }

@@ -24,7 +24,7 @@ func Outlook(cfg *config.Config, keys *atrest.Ring, version string) (string, err
 	case clustered:
 		return fmt.Sprintf("%s is not loaded in cluster mode: import it with cached import-rdb", path), nil
 	case cfg.Bool("appendonly"):
-		return fmt.Sprintf("the append-only log in %s is replayed at startup; if there is none, it is created from %s", filepath.Join(cfg.String("dir"), cfg.String("appenddirname")), path), nil
+		return fmt.Sprintf("the append-only log in %s is replayed at startup; a missing log is created from %s", filepath.Join(cfg.String("dir"), cfg.String("appenddirname")), path), nil
 	case !saves && there:
 		return fmt.Sprintf("values are in memory only; %s is not loaded because save is empty", path), nil
 	case !saves:
@@ -32,7 +32,7 @@ func Outlook(cfg *config.Config, keys *atrest.Ring, version string) (string, err
 	case !there:
 		return fmt.Sprintf("the node starts empty; %s is written %s", path, savePoints(cfg)), nil
 	case errors.Is(err, fs.ErrPermission):
-		return fmt.Sprintf("%s is loaded at startup, but the current user has no permission to check it", path), nil
+		return fmt.Sprintf("%s is loaded at startup; the file was not checked because the current user has no permission to read it", path), nil
 	case err != nil:
 		return "", unreadable(err)
 	}
@@ -59,7 +59,8 @@ func unreadable(err error) error {
 	case errors.Is(err, fs.ErrPermission):
 		remedy = "give read permission to the user that runs cached"
 	case errors.Is(err, rdb.ErrVersion):
-		remedy = "create a command-only AOF on the source server (CONFIG SET aof-use-rdb-preamble no, CONFIG SET appendonly yes), then start cached in that directory with appendonly yes"
+		remedy = "on the source server, run CONFIG SET aof-use-rdb-preamble no and CONFIG SET appendonly yes. " +
+			"Then start cached in that server's data directory with appendonly yes"
 	case errors.Is(err, rdb.ErrUnknown):
 		return fmt.Errorf("persist: cannot start because the snapshot cannot be read: %w", err)
 	}

@@ -61,7 +61,7 @@ func (d *Disk) expectFiles() {
 	_, err := os.Stat(path)
 	there := !errors.Is(err, fs.ErrNotExist)
 	if file := d.o.Config.AdoptedSavePoints(); file != "" && d.o.Cluster == nil {
-		log.Info("using the default Redis snapshot schedule because this Redis configuration file has no save directive; set save \"\" to keep values in memory only",
+		log.Info("this Redis configuration file has no save directive; using the default Redis snapshot schedule. To keep values in memory only, set save \"\"",
 			"config", file, "save", d.o.Config.String("save"), "file", path)
 	}
 	switch {
@@ -72,9 +72,9 @@ func (d *Disk) expectFiles() {
 	case there && d.SavePoints(), d.keepsAOF():
 		d.loading.on.Store(true)
 	case there && d.foreign(path):
-		log.Warn("ignoring a Redis snapshot in memory-only mode; set save to load and update it, or use cached import-rdb", "file", path)
+		log.Warn("ignoring a Redis snapshot in memory-only mode. To load the snapshot, configure a save schedule or use cached import-rdb", "file", path)
 	case err == nil:
-		log.Info("ignoring a snapshot in memory-only mode; set save to load and update it, or use cached import-rdb", "file", path)
+		log.Info("ignoring a snapshot in memory-only mode. To load the snapshot, configure a save schedule or use cached import-rdb", "file", path)
 	}
 }
 

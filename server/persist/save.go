@@ -165,7 +165,7 @@ func (d *Disk) logSaved(sn *Snapshot, done Written, err error) {
 		log.Info("replaced a snapshot written by another program and kept the original", "file", sn.Path, "kept", sn.Original)
 	}
 	if sn.Part != "" {
-		log.Warn("the snapshot contains only the partitions stored on this node; save on every node, or use cached backup, to capture all keys", "file", sn.Path, "part", sn.Part)
+		log.Warn("the snapshot contains only the partitions stored on this node. To capture all keys, use cached backup or run BGSAVE on every node", "file", sn.Path, "part", sn.Part)
 	}
 	log.Info("snapshot written", "file", sn.Path, "keys", done.Keys, "bytes", done.Bytes,
 		"kept_at_most", done.Kept, "took", done.Took.Round(time.Millisecond).String())

@@ -96,7 +96,7 @@ func instead(begin []byte) string {
 	case bytes.HasPrefix(begin, []byte{0x1f, 0x8b}), bytes.HasPrefix(begin, []byte{0x28, 0xb5, 0x2f, 0xfd}), bytes.HasPrefix(begin, []byte("PK\x03\x04")):
 		return "it is compressed: decompress it first"
 	case begin[0] == '*':
-		return "it is an append-only file: put it in dir under the name in appendfilename, and start with appendonly yes"
+		return "it is an append-only file: copy the file to the data directory, set appendfilename to its name, and start with appendonly yes"
 	}
 	return "it does not begin with REDIS or VALKEY"
 }
@@ -210,7 +210,7 @@ func (r *Reader) operation(op byte) (done bool) {
 
 // errUpdate is of a full sync by which Valkey sends writes among the keys. It does so to nodes
 // of its own release only.
-var errUpdate = errors.New("rdb: the file is a Valkey 9.2 replication stream with commands between its keys: create the file with SAVE instead")
+var errUpdate = errors.New("rdb: the file is a Valkey 9.2 replication stream, not a plain snapshot: create the file with SAVE instead")
 
 // valkeyOperation reads those whose numbers mean something else in files of Redis.
 func (r *Reader) valkeyOperation(op byte) {

@@ -15,8 +15,9 @@ var (
 	ErrVersion  = errors.New("newer than this release of cached")
 	ErrModule   = errors.New("rdb: the value can be read only by the module that wrote it")
 	ErrNoType   = errors.New("rdb: unsupported value type")
-	ErrUnknown  = errors.New("rdb: unknown value encoding, so the rest of the file cannot be read: copy this key with ordinary commands, delete it on the source server, and save the file again")
-	ErrEmpty    = fmt.Errorf("rdb: empty collection: %w", ErrFormat)
+	ErrUnknown  = errors.New("rdb: unknown value encoding, so the rest of the file cannot be read. " +
+		"First copy this key with ordinary commands. Then delete it on the source server and save the file again")
+	ErrEmpty = fmt.Errorf("rdb: empty collection: %w", ErrFormat)
 )
 
 // Versions of the format.

@@ -41,7 +41,7 @@ func (pt *partition) rollBack(s *speculation, why error) {
 }
 
 // errNoRollback: a rollback has failed, and the replica must be made anew.
-var errNoRollback = errors.New("shard: cannot roll back speculatively applied writes")
+var errNoRollback = errors.New("shard: cannot roll back uncommitted writes")
 
 // rollBackTo leaves in the keyspace only what is committed of a speculation. Called with applyMu held.
 func (pt *partition) rollBackTo(s *speculation) error {
@@ -62,7 +62,7 @@ func (pt *partition) rollBackTo(s *speculation) error {
 	}
 	pt.speculated.Store(nil)
 	pt.log.background.begin(pt.wakeAll) // they wait for what they did not see, but which is there again
-	pt.log.o.Logger.Info("speculatively applied writes were not committed; rolling them back", "partition", pt.p)
+	pt.log.o.Logger.Info("this replica applied writes that were never committed; rolling them back", "partition", pt.p)
 	return nil
 }
 

@@ -90,7 +90,7 @@ func (l *Log) verifyAt(ctx context.Context, leader cluster.NodeID, p int) Verifi
 			err = json.Unmarshal(b, &v)
 		}
 		if err != nil {
-			v.Why = fmt.Sprintf("its leader did not answer: %v", err)
+			v.Why = fmt.Sprintf("the partition's leader did not answer: %v", err)
 		}
 		answer <- v
 	})
@@ -98,7 +98,7 @@ func (l *Log) verifyAt(ctx context.Context, leader cluster.NodeID, p int) Verifi
 	case v := <-answer:
 		return v
 	case <-ctx.Done():
-		return Verification{Partition: p, Leader: leader, State: Unfinished, Why: "its leader did not answer in time"}
+		return Verification{Partition: p, Leader: leader, State: Unfinished, Why: "the partition's leader did not answer in time"}
 	}
 }
 
@@ -232,7 +232,7 @@ func (c *comparison) hear(ctx context.Context, in chan digestAnswer, failed chan
 			}
 			c.heard[t.node] = t
 		case err := <-failed:
-			c.v.Why = fmt.Sprintf("its leader could not replicate the checksum request: %v", err)
+			c.v.Why = fmt.Sprintf("the partition's leader could not replicate the checksum request: %v", err)
 			return
 		case <-patience.C:
 			return
@@ -287,11 +287,11 @@ func (c *comparison) judge() {
 func (d digest) other(have digest) string {
 	switch {
 	case d.keys != have.keys:
-		return fmt.Sprintf("it has %d keys, the others have %d", have.keys, d.keys)
+		return fmt.Sprintf("this replica has %d keys, but the other replicas have %d", have.keys, d.keys)
 	case d.content != have.content:
-		return "it has the same number of keys as the others, but different contents"
+		return "this replica has the same number of keys as the other replicas, but different contents"
 	}
-	return "its keys match the others, but its leases, tags or cached replies differ"
+	return "this replica has the same keys as the other replicas, but its leases, tags or cached replies differ"
 }
 
 // rebuild has a node's replica made anew: one in a comparison, for a majority must be left.
@@ -314,7 +314,7 @@ func (c *comparison) reportDivergence(r *VerifiedReplica, t digestAnswer) {
 	c.log.digests.found.Add(1)
 	remedy := "resyncing the replica"
 	if !r.Anew {
-		remedy = "not resyncing because no majority agrees or another replica is already resyncing"
+		remedy = "not resyncing this replica: either no majority of replicas has matching data, or another replica is already resyncing"
 	}
 	c.log.o.Logger.Error("replicas of a partition have different contents at the same log index", "partition", c.p, "index", t.index,
 		"replica", r.Node, "what", r.What, "then", remedy)

@@ -39,7 +39,7 @@ var advice = map[string]string{
 	"expire-cycle":   "many keys expire at the same time; add jitter to their TTLs.",
 	"eviction-cycle": "eviction is not keeping up with writes; raise maxmemory or write smaller values.",
 	"eviction-del":   "large values are evicted; UNLINK and lazyfree-lazy-eviction free them in the background.",
-	"maintenance":    "a single step of compaction or of freeing a large value was slow; please report this as a bug.",
+	"maintenance":    "compacting memory or freeing a large value caused a long pause; please report this as a bug.",
 }
 
 // average returns the mean of the spikes and their mean deviation, in ms.

@@ -125,7 +125,7 @@ func (ix *index) widen(frag uint32) {
 	case n >= splitAt && sg.depth < maxDepth:
 		ix.split(frag)
 	case n >= segMost:
-		panic("store: two thousand keys with one hash")
+		panic("store: too many keys have the same hash")
 	default:
 		more := min(max(n/4, 4), segGrow)
 		ix.heap.Resize(sg.handle, segBytes(n+more), segBytes(n))

@@ -49,16 +49,16 @@ func (r *Record) Payload() []byte { return r.payload }
 func (r *Record) Memory() tree.Memory { return (*snapshotMemory)(r.chunks) }
 
 // Resize must not be called.
-func (*Record) Resize(int) []byte { panic("store: a snapshot does not change") }
+func (*Record) Resize(int) []byte { panic("store: cannot modify a snapshot") }
 
 // SetEncoding must not be called.
-func (*Record) SetEncoding(uint8) { panic("store: a snapshot does not change") }
+func (*Record) SetEncoding(uint8) { panic("store: cannot modify a snapshot") }
 
 // FreeChunks must not be called.
-func (*Record) FreeChunks([]byte) { panic("store: a snapshot does not change") }
+func (*Record) FreeChunks([]byte) { panic("store: cannot modify a snapshot") }
 
 // Charge must not be called.
-func (*Record) Charge(int64) { panic("store: a snapshot does not change") }
+func (*Record) Charge(int64) { panic("store: cannot modify a snapshot") }
 
 var _ value.Item = (*Record)(nil)
 

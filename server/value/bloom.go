@@ -46,8 +46,8 @@ const (
 
 // The reasons why an item is not added.
 var (
-	ErrBloomFull = errors.New("value: a filter that does not scale is full")
-	ErrBloomEnd  = errors.New("value: a filter has as many layers as it can have")
+	ErrBloomFull = errors.New("value: the non-scaling Bloom filter is full")
+	ErrBloomEnd  = errors.New("value: the Bloom filter has reached the maximum number of layers")
 )
 
 // ErrBloomFormat is of bytes that no filter gave.

@@ -95,7 +95,7 @@ func readManifest(b []byte) (*Manifest, error) {
 		return nil, damaged("cannot read %s (%v)", manifestName, err)
 	}
 	if m.Format > Format {
-		return nil, fmt.Errorf("the backup was written by cached %s in format %d, but this binary supports format %d: restore it with that release or a newer one", m.Release, m.Format, Format)
+		return nil, fmt.Errorf("the backup was written by cached %s in format %d, but this binary supports format %d. Use the release that wrote the backup, or a newer release", m.Release, m.Format, Format)
 	}
 	copied, shared, keys := make(map[int]bool), false, int64(0)
 	for _, f := range m.Files {

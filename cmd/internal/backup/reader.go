@@ -38,7 +38,7 @@ func Open(name string, in io.Reader) (*Backup, error) {
 	}
 	text, err := b.read(manifestName)
 	if errors.Is(err, os.ErrNotExist) {
-		err = fmt.Errorf("%s is not a complete backup: %s, which is written last, is missing", name, manifestName)
+		err = fmt.Errorf("%s is not a complete backup: its final file, %s, is missing", name, manifestName)
 	}
 	if err == nil {
 		b.Manifest, err = readManifest(text)
@@ -86,7 +86,7 @@ func fromStream(in io.Reader) (*Backup, error) {
 	}
 	size, err := io.Copy(f, in)
 	if err != nil {
-		return nil, errors.Join(fmt.Errorf("cannot buffer the piped backup in a temporary file for verification (set TMPDIR to use another directory): %w", err), f.Close())
+		return nil, errors.Join(fmt.Errorf("cannot copy the piped backup to a temporary file (set TMPDIR to use another directory): %w", err), f.Close())
 	}
 	return fromTar(f, size)
 }

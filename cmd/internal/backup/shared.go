@@ -53,7 +53,7 @@ func (s *sharing) begin() error {
 func (s *sharing) look() error {
 	r, err := s.target.Ask("BACKUP", "SHARED")
 	if err != nil {
-		return fmt.Errorf("cannot read the users, settings and prefix rules of the server: upgrade it if it runs an older release, or use --keys-only (%w)", err)
+		return fmt.Errorf("cannot read the users, settings and prefix rules of the server (%w). Use --keys-only to skip them, or upgrade the server if it runs an older release", err)
 	}
 	return json.Unmarshal(r.Str, &s.have)
 }
@@ -136,7 +136,7 @@ func (s *sharing) settings() {
 		case set && have == value:
 			continue
 		case slices.Contains(ownSettings, name):
-			s.left("the setting "+name, "it is machine-specific; the backup has "+value)
+			s.left("the setting "+name, "this setting is specific to each machine; the backup has "+value)
 			continue
 		case set && !s.Replace:
 			s.left("the setting "+name, "")
@@ -199,7 +199,7 @@ func userOf(line string) (name, rules string) {
 // left tells that something of the target stays as it is.
 func (s *sharing) left(what, why string) {
 	if why == "" {
-		why = "it differs on the server; use --replace to overwrite it"
+		why = "the server has a different definition; use --replace to overwrite it"
 	}
 	s.Notice("not restored: " + what + " (" + why + ")")
 }

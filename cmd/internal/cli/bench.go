@@ -42,11 +42,11 @@ func newBenchCommand() *cobra.Command {
 		Use:   "bench",
 		Short: "Benchmark a server, optionally against Redis or Valkey",
 		Long: `Measure the GET and SET performance of cached, Redis or Valkey. The benchmark writes keys with
-the prefix "cached-bench:" and deletes them afterwards. It refuses to start if they would cause
-other keys to be evicted.
+the prefix "cached-bench:" and deletes them afterwards. The benchmark refuses to start if
+it would cause other keys to be evicted.
 
-Without --rate, each connection sends its next requests as soon as it has its replies, which
-measures peak throughput. With --rate, requests follow a fixed schedule and latency is
+Without --rate, each connection sends its next requests as soon as the replies arrive. This
+measures peak throughput. With --rate, requests follow a fixed schedule. Latency is then
 measured from the scheduled time, so it includes queueing while the server is busy. Use --rate
 to measure latency at a given load.
 

@@ -85,7 +85,7 @@ func newBenchReport(l *bench.Load, results []*bench.Result) *benchReport {
 			note("%s: %d reads missed because keys were evicted or expired", got.Server, got.Missed)
 		}
 		if got.Unsent > s.All.Count/100 { // a few may be due at the very end
-			note("%s did not keep up with the rate: %d scheduled requests were never sent. The time that they spent waiting is included in the latency figures", got.Server, got.Unsent)
+			note("%s did not keep up with the rate: %d scheduled requests were never sent. The reported latencies include the waiting time of these requests", got.Server, got.Unsent)
 		}
 	}
 	return r
@@ -108,7 +108,7 @@ func (r *benchReport) writeTable(w io.Writer, look style) error {
 	}
 	t.Flush()
 	for _, s := range r.Servers[1:] {
-		fmt.Fprintf(w, "\n%s has %.2f times the throughput of %s, and %.2f times its p99\n", s.Name, s.Throughput, r.Servers[0].Name, s.P99Ratio)
+		fmt.Fprintf(w, "\n%s has %.2f times the throughput of %s, and %.2f times its p99 latency\n", s.Name, s.Throughput, r.Servers[0].Name, s.P99Ratio)
 	}
 	for _, n := range r.Notes {
 		fmt.Fprintf(w, "\n%s %s\n", look.paint(yellow, "note:"), n)

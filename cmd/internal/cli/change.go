@@ -69,15 +69,15 @@ func newRemoveCommand() *cobra.Command {
 		Long: `Drain a node and remove it from the cluster. Afterwards, stop its process and delete its data
 directory; otherwise it rejoins at its next start.
 
-Use --dead for a node that is permanently lost. Its replicas are declared lost immediately,
-and partitions that lose their majority recover from the most complete surviving replica.
+Use --dead for a node that is permanently lost. Its replicas are declared lost immediately.
+Partitions that lose their majority recover from the most complete surviving replica.
 --dead asks for confirmation and is refused while the node is reachable.`,
 		Args: cobra.ExactArgs(1),
 		RunE: c.run((*change).remove),
 	}
 	f := cmd.Flags()
 	f.BoolVar(&c.dead, "dead", false, "declare the node permanently lost")
-	f.BoolVar(&c.allowEmpty, "allow-empty", false, "recreate partitions empty if no replica survives (default: abort without changes)")
+	f.BoolVar(&c.allowEmpty, "allow-empty", false, "if a partition has no surviving replica, recreate it empty (default: abort without changes)")
 	f.BoolVar(&c.yes, "yes", false, "skip the confirmation prompt")
 	f.BoolVar(&c.noWait, "no-wait", false, "return immediately")
 	c.output = addOutput(f, "text", "json")

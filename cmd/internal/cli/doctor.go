@@ -19,15 +19,16 @@ func newDoctorCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "doctor",
 		Short: "Check the machine, configuration and cluster for problems",
-		Long: `Check the machine (memory, swap, open files, clock, CPUs, container limits), the configuration
-of the running node, and its cluster (releases, replicas, zones, clocks, unreachable ports),
-and suggest a fix for each problem. This command changes nothing.
+		Long: `Check a running node's machine, configuration and cluster, and suggest a fix for each problem.
+The machine checks cover memory, swap, open files, the clock, CPUs and container limits. The
+cluster checks cover releases, replicas, zones, clocks and unreachable ports.
+This command changes nothing.
 
-Run it on the node's machine; elsewhere, the machine checks are skipped. It connects only to
-the ports that the nodes announce.
+The machine checks are skipped unless you run the command on the node's machine. The command
+connects only to the ports that the nodes announce.
 
-The exit code is 0 if all checks pass, 4 if there are warnings, and 3 if the service is partly
-unavailable or at risk of becoming so.`,
+The exit code is 0 if all checks pass and 4 if there are warnings. Exit code 3 means that the
+service is partly unavailable or is at risk of an outage.`,
 		Example: `  cached doctor
   cached doctor --output json | jq '.findings[] | select(.level != "ok")'`,
 		Args: cobra.NoArgs,
@@ -214,9 +215,9 @@ func (d *diagnosis) sameEverywhere(releases, zones map[string]bool, nowhere int,
 	}
 	switch {
 	case nowhere > 0 && len(zones) > 1:
-		d.warn("cluster", "restart the nodes that have no zone with --zone NAME", "%d nodes have no zone while others do, so replicas of a partition may share a zone", nowhere)
+		d.warn("cluster", "restart the nodes that have no zone with --zone NAME", "%d nodes have no zone configured, so replicas of a partition may share a zone", nowhere)
 	case len(zones) > 1 && len(zones) < s.Copies:
-		d.warn("cluster", "run nodes in at least as many zones as each partition has replicas, and set --zone on each node", "each partition's %d replicas are spread over only %d zones, so the failure of one zone may take down a majority of them", s.Copies, len(zones))
+		d.warn("cluster", "set --zone on each node, and use at least one zone for each replica of a partition", "each partition's %d replicas are spread over only %d zones. One zone failure may take down a majority of the replicas", s.Copies, len(zones))
 	case len(zones) > 1:
 		d.ok("cluster", "%d zones", len(zones))
 	}

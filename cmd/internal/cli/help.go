@@ -16,7 +16,7 @@ import (
 func newHelpCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "help [SUBCOMMAND | all]",
-		Short: "Show help for a subcommand, or list the settings (all: include rare ones)",
+		Short: "Show help for a subcommand, or list the settings (help all lists every setting)",
 		Args:  cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			all := len(args) > 0 && strings.TrimPrefix(args[0], "--") == "all"

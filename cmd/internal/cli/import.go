@@ -21,8 +21,9 @@ func newImportCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "import-rdb FILE",
 		Short: "Import an RDB file into a running server",
-		Long: `Import an RDB file from Redis 2.8 to 8.12 or Valkey up to 9.2 into a running node or Redis
-server. Each key is written with RESTORE. If FILE is "-", read standard input.`,
+		Long: `Import an RDB file into a running node or Redis server. The file can come from Redis 2.8 to
+8.12, or from Valkey up to 9.2. Each key is written with RESTORE.
+If FILE is "-", read standard input.`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			outliveReader()

@@ -37,7 +37,7 @@ func (c *change) losses(a *asked, s *cluster.Status, lost []string) (*losses, er
 	l := lossesOf(s, list, lost)
 	l.tell(c.std.out)
 	if len(l.Empty) > 0 && !c.allowEmpty {
-		return nil, fmt.Errorf("%w: restart one of the lost nodes with its data directory to keep these keys, or add --allow-empty to continue without them", errNotConfirmed)
+		return nil, fmt.Errorf("%w. To keep these keys, restart one of the lost nodes with its data directory. To discard the keys, add --allow-empty", errNotConfirmed)
 	}
 	return l, nil
 }
@@ -96,7 +96,7 @@ func lossesOf(s *cluster.Status, list []cluster.PartitionStatus, lost []string) 
 
 func (l *losses) tell(w io.Writer) {
 	if len(l.From)+len(l.Empty)+len(l.Waits) == 0 {
-		fmt.Fprintf(w, "No keys will be lost: each of the %d partitions keeps a majority of its replicas, or one complete replica out of two.\n", l.Count)
+		fmt.Fprintf(w, "No keys will be lost: each of the %d partitions keeps a majority of its replicas (or one complete replica, if it has only two).\n", l.Count)
 		return
 	}
 	if len(l.From) > 0 {
@@ -110,7 +110,7 @@ func (l *losses) tell(w io.Writer) {
 			names = append(names, id)
 		}
 		slices.Sort(names)
-		fmt.Fprintf(w, "Some partitions have their last replica on %s and stay unavailable until it is restarted.\n", strings.Join(names, ", "))
+		fmt.Fprintf(w, "Some partitions have their last replica on %s. To make these partitions available, restart each listed node.\n", strings.Join(names, ", "))
 	}
 	if len(l.Empty) > 0 {
 		fmt.Fprintf(w, "%d of %d partitions have no surviving replica and will restart EMPTY: all their keys will be lost.\n", len(l.Empty), l.Count)

@@ -36,8 +36,8 @@ func manualPage(root *cobra.Command) string {
 	p.text("Subcommands that connect to a node also accept these flags.")
 	connection(root).VisitAll(p.flag)
 	p.section("SETTINGS")
-	p.text("Flags override environment variables, which override FILE. FILE uses the redis.conf format. The variable for --maxmemory " +
-		"is CACHED_MAXMEMORY; variables such as CACHED_REQUIREPASS_FILE name a file that contains a secret.")
+	p.text("Flags override environment variables, which override FILE. FILE uses the redis.conf format. " +
+		"The variable for --maxmemory is CACHED_MAXMEMORY. Variables such as CACHED_REQUIREPASS_FILE name a file that contains a secret.")
 	for _, chapter := range config.Chapters() {
 		fmt.Fprintf(&p, ".SS %s\n", escaped(chapter.Title))
 		for _, s := range chapter.Settings {

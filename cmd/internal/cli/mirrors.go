@@ -18,9 +18,9 @@ func newMirrorsCommand() *cobra.Command {
 		Use:   "mirrors",
 		Short: "Show mirrors to other clusters and their lag",
 		Long: `Show the prefixes that this cluster mirrors to other clusters (see MIRROR ADD). For each
-mirror, show the lag and the number of changes that are pending, sent, lost (superseded by a
-newer write on the target) and dropped (rejected by the target). If a mirror is stalled, show
-the reason.`,
+mirror, show the lag and the number of changes that are pending, sent, lost and dropped.
+"Lost" means that the target had a newer write. "Dropped" means that the target rejected the
+change. If a mirror is stalled, show the reason.`,
 		Args: cobra.NoArgs,
 	}
 	output := addOutput(cmd.Flags(), "table", "json")

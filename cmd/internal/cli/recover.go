@@ -18,17 +18,17 @@ func newRecoverCommand() *cobra.Command {
 		Use:   "recover --lost NODE[,NODE ...]",
 		Short: "Recover a cluster whose metadata group has permanently lost its majority",
 		Long: `Recover a cluster after a majority of the metadata group's voters have lost their disks. The
-metadata (members, partition placement, settings, users and functions) is restored from the
-reachable node with the newest copy, and the nodes in --lost are removed. Metadata changes
-that reached only those nodes are lost.
+metadata consists of members, partition placement, settings, users and functions. The command
+restores the newest reachable copy of the metadata and removes the nodes in --lost. Metadata
+changes that reached only the removed nodes are lost.
 
 Partitions that lose their majority recover from the most complete surviving replica, in
 memory or on disk. Before and after recovery, the command reports how many keys these replicas
 hold and how recent their data is.
 
 If you can restart the lost nodes with their data directories, do that instead. Nodes with
-"appendonly yes" reload their keys from disk. Memory-only nodes restart without keys, so writes
-that reached only those nodes are lost either way, even if they were acknowledged.
+"appendonly yes" reload their keys from disk. Memory-only nodes restart without keys. Writes
+held only by those nodes cannot be recovered, even if they were acknowledged.
 
 Do not restart a surviving node, because its memory may hold the only copy of the data. Never
 recover both halves of a split cluster: that creates two independent clusters. Make sure that
@@ -98,7 +98,7 @@ func (c *change) recover(names []string) error {
 // givenUp are the nodes named, if they may be given up.
 func givenUp(s *cluster.Status, names []string) (lost []string, err error) {
 	if s.Meta.Alive >= s.Meta.Needed && len(s.Meta.Voters) > 0 {
-		return nil, errors.New("the metadata group has a majority, so recovery is not needed: to replace a permanently lost node, run cached remove NODE --dead")
+		return nil, errors.New("the metadata group has a majority, so recovery is not needed. To replace a permanently lost node, run cached remove NODE --dead")
 	}
 	for _, name := range names {
 		n, err := find(s.Nodes, strings.TrimSpace(name))

@@ -22,9 +22,9 @@ func newRestoreCommand() *cobra.Command {
 Redis or Redis Cluster. PATH is a directory, a tar file, or "-" for standard input. The entire
 backup is verified before anything is written.
 
-By default, nothing is written if any key in the backup already exists on the server. Existing
-users, functions, prefix rules and settings are kept unless you use --replace. Keys keep their
-original expiry times, and expired keys are skipped.
+By default, the restore aborts without changes if a key in the backup already exists.
+Existing users, functions, prefix rules and settings are kept unless you use --replace. Keys
+keep their original expiry times, and expired keys are skipped.
 
 After a cluster has lost some partitions, use --missing to restore the lost keys without
 overwriting newer writes.`,

@@ -35,7 +35,7 @@ func newSecretCommand() *cobra.Command {
 	}
 	f := cmd.Flags()
 	f.BoolVar(&fresh, "new", false, "print a new secret to use as cluster-secret on all nodes")
-	f.BoolVar(&rotate, "rotate", false, "rotate a secret that the cluster generated itself")
+	f.BoolVar(&rotate, "rotate", false, "rotate the cluster's automatically generated secret")
 	output = addOutput(f, "text", "json")
 	t.addFlags(f)
 	return cmd

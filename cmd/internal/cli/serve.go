@@ -40,9 +40,9 @@ func newCheckConfigCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "check-config [--output json] [FILE | -] [--SETTING VALUE ...]",
 		Short: "Validate a configuration without starting the server",
-		Long: `Load the settings as cached serve would, report each error with a suggested fix, and describe
-what startup would do with the data on disk. The server is not started. The exit code is 1 if
-startup would fail.`,
+		Long: `Load the settings as cached serve would, and report each error with a suggested fix. The report
+also describes what startup would do with the data on disk. The server is not started. The exit
+code is 1 if startup would fail.`,
 		DisableFlagParsing: true,
 		ValidArgsFunction:  completeSettings,
 		RunE: func(cmd *cobra.Command, args []string) error {

@@ -33,26 +33,26 @@ func newSimulateCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "simulate TRACE...",
 		Short: "Compare eviction policies by replaying request traces",
-		Long: `Replay request traces against caches of several sizes, and report the hit ratio of each
+		Long: `Replay request traces against caches of several sizes. The report shows the hit ratio of each
 eviction policy and of the theoretical optimum (Belady's algorithm, shown as "min").
 
 A trace is a plain or gzipped file with one request per line. A line contains either only a
-key, or "key,size[,ttl-seconds,op]". The op field is "g" or "get" for a read, which stores the
-value on a miss, and "s" or "set" for a write. The .lis format of the ARC traces (first block,
-number of blocks, ...) is supported too. Tables exported from spreadsheets
-also work: a header row can name the columns key, size, ttl and op in any order, and other
+key, or "key,size[,ttl-seconds,op]". The op field is "g" or "get" for a read, and "s" or "set"
+for a write. A read that misses stores the value. The .lis format of the ARC traces (first
+block, number of blocks, ...) is supported too. Tables exported from spreadsheets also work.
+A header row can name the columns key, size, ttl and op in any order. Other
 columns are ignored.`,
 	}
 	f := cmd.Flags()
 	sizes := f.String("sizes", "0.1%,1%,10%,25%", "`list` of cache sizes, such as 1% (of the keys), 5000 (entries) or 8mb")
-	f.StringVar(&s.policies, "policies", "", "`list` of "+strings.Join(sim.Policies(), ", ")+" (default all; ttl only if the trace has TTLs)")
+	f.StringVar(&s.policies, "policies", "", "`list` of "+strings.Join(sim.Policies(), ", ")+" (default all; the ttl policy is included only if the trace has TTLs)")
 	s.output = addOutput(f, "table", "text", "json", "markdown")
 	f.StringVar(&s.plot, "plot", "", ".svg or .png `file` for a plot of the miss ratio curves")
 	f.BoolVar(&s.plain, "plain", false, "ignore TTLs and treat writes as reads")
 	f.Int64Var(&s.plan.Setup.Overhead, "overhead", 45, "overhead in `bytes` per entry, when cache sizes are in bytes")
-	f.IntVar(&s.plan.Setup.Instances, "instances", 1, "`number` of shards to split the cache into; as in the server, each shard has its own instance of the policy")
-	f.IntVar(&s.plan.Setup.Rate, "rate", sim.DefaultRate, "simulated `requests` per second, used for TTLs")
-	f.Uint64Var(&s.plan.Setup.Seed, "seed", 1, "`number` that seeds the random choices of policies")
+	f.IntVar(&s.plan.Setup.Instances, "instances", 1, "`number` of cache shards; each shard evicts independently, as in the server")
+	f.IntVar(&s.plan.Setup.Rate, "rate", sim.DefaultRate, "simulated `requests` per second; determines when TTLs expire")
+	f.Uint64Var(&s.plan.Setup.Seed, "seed", 1, "random seed (a `number`) for the eviction policies")
 	cmd.RunE = func(cmd *cobra.Command, traces []string) (err error) {
 		s.traces = traces
 		if s.plan.Sizes, err = sim.ParseSizes(*sizes); err != nil {

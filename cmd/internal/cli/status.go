@@ -26,8 +26,8 @@ type shown struct {
 func newStatusCommand() *cobra.Command {
 	cmd := newShowCommand(shown{"STATUS", writeStatus})
 	cmd.Use, cmd.Short = "status", "Show cluster health, hit ratio, problems and suggested fixes"
-	cmd.Long = `Show the cluster's health, hit ratio, data size and nodes, any replicas that are being moved, and
-any problems with a suggested fix. You can connect to any node; it queries the others.
+	cmd.Long = `Show the cluster's health, hit ratio, data size and nodes. The output also lists replica moves
+in progress, and suggests a fix for each problem. You can connect to any node of the cluster.
 
 The exit code is 0 if all partitions are available and 3 if the cluster is down. A degraded
 cluster serves all keys but tolerates fewer failures than usual. For a degraded cluster, the
@@ -52,9 +52,9 @@ func newPartitionsCommand() *cobra.Command {
 The EVICTED column counts the keys evicted since the leader's node started, or since the last
 CONFIG RESETSTAT on that node.
 
-With --verify, all replicas of each partition compute a checksum at the same log position while
-they keep serving clients. A replica that differs from the majority is resynced. The exit code
-is 3 if a replica differs, and 1 if some replicas could not be compared.`
+With --verify, all replicas of each partition compute a checksum at the same log position.
+The replicas keep serving clients. A replica that differs from the majority is resynced. The
+exit code is 3 if a replica differs, and 1 if some replicas could not be compared.`
 	cmd.Flags().Bool("verify", false, "compare the data of all replicas")
 	cmd.MarkFlagsMutuallyExclusive("verify", "watch")
 	return cmd

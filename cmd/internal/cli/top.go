@@ -24,12 +24,12 @@ func newTopCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "top",
 		Short: "Show live request rates, latency, hit ratio, hot keys and memory",
-		Long: `Show live request rates, latency, hit ratio and memory, the commands that take the most time,
-the hottest keys and recent slow commands. In a cluster, top connects to every node at its
-advertised address.
+		Long: `Show live request rates, latency, hit ratio and memory. The display also lists the most
+time-consuming commands, the hottest keys and recent slow commands. In a cluster, top connects
+to every node at its advertised address.
 
 Latency is measured until the reply is written and includes waiting for other nodes. The
-TIME SHARE column, which shows each command's share of execution time, excludes that wait.
+TIME SHARE column shows each command's share of execution time, without the waiting time.
 For a cluster, top shows the latency of the slowest node.
 
 Press q to quit, s to change the sort column, and p to pause.`,

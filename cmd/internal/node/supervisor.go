@@ -36,7 +36,7 @@ func newSupervisor(cfg *config.Config, logger *slog.Logger) *supervisor {
 	case how == "no" || how == "auto" && path == "":
 		return nil
 	case how == "upstart" || path == "":
-		logger.Warn("supervised has no effect: it requires systemd with Type=notify", "supervised", how)
+		logger.Warn("the supervised setting has no effect: it requires systemd with Type=notify", "supervised", how)
 		return nil
 	}
 	conn, err := net.DialUnix("unixgram", nil, &net.UnixAddr{Name: path, Net: "unixgram"})

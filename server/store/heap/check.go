@@ -33,13 +33,13 @@ func (h *Heap) checkPage(p uint32) (live, free int64, err error) {
 		switch handle := uint32(w>>ownerPos) & MaxHandles; {
 		case err != nil:
 		case before != (w&prevFree != 0):
-			err = fmt.Errorf("heap: block %#x: wrong mark of the block before", addr)
+			err = fmt.Errorf("heap: block %#x: the flag for the previous block's state is wrong", addr)
 		case isFree && before:
-			err = fmt.Errorf("heap: block %#x: two free blocks touch", addr)
+			err = fmt.Errorf("heap: block %#x: adjacent free blocks were not merged", addr)
 		case isFree && uint32(*h.word(addr, uintptr(n-1))>>tagPos) != n:
-			err = fmt.Errorf("heap: block %#x: wrong length at its end", addr)
+			err = fmt.Errorf("heap: block %#x: the footer has the wrong length", addr)
 		case !isFree && *h.slot(handle) != addr:
-			err = fmt.Errorf("heap: block %#x: handle %d is elsewhere", addr, handle)
+			err = fmt.Errorf("heap: block %#x: handle %d points to a different block", addr, handle)
 		}
 		if isFree {
 			free += int64(n) << 3

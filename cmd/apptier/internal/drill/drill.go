@@ -48,7 +48,7 @@ func All() []Drill {
 			stack.Options{DBDelay: near}, time.Minute, stock},
 		{"database", "Kill the database primary under load; expect no failed pages or lost orders", false,
 			stack.Options{DB: stack.OwnPostgres}, 2 * time.Minute, failover},
-		{"region", "Kill one of two regions; expect its visitors to move to the other", true,
+		{"region", "Kill one of two regions; expect its visitors to move to the remaining region", true,
 			stack.Options{Stage: len(stack.Stages()), DB: stack.OwnIfInstalled(), DBDelay: near}, 2 * time.Minute, region},
 		{"queue", "Kill workers and the queue's leader during 200 uploads; expect 200 photos", false,
 			stack.Options{Stage: 5, DBDelay: near}, // the one with workers

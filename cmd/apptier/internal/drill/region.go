@@ -253,7 +253,7 @@ func (c *crowd) lose(region int) error {
 		}
 	}
 	r.note("signed-in users / reported mirror lag", fmt.Sprintf("%d / %s", len(people), m.Lag))
-	r.hold("lost sessions older than the lag", old, "0", old == 0)
-	r.note("lost sessions newer than the lag", young)
+	r.hold("lost sessions older than the mirror lag", old, "0", old == 0)
+	r.note("lost sessions newer than the mirror lag", young)
 	return nil
 }

@@ -23,7 +23,7 @@ func gains() []gain {
 	return []gain{
 		{"queries per page", (*run).queriesAPage, 0.2, false},
 		{"failed pages while web-1 is killed and restarted", (*run).killWeb, 0, false},
-		{"users (of 20) signed out when cache-1 is killed", (*run).killCache, 0, false},
+		{"users who lost their session when cache-1 was killed (out of 20)", (*run).killCache, 0, false},
 		{"upload response time in ms", (*run).uploadWait, 0.5, true},
 		{"failed pages while region 1 is down", (*run).killRegion, 0, false},
 	}

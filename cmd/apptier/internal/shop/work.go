@@ -130,7 +130,7 @@ const (
 func (s *Shop) keepSwept(ctx context.Context) {
 	each(ctx, sweepEvery, func() {
 		if err := s.sweep(ctx, sweepAfter); err != nil && ctx.Err() == nil {
-			s.log.Warn("failed to check for unqueued uploads", "err", err)
+			s.log.Warn("failed to check for uploads missing from the job queue", "err", err)
 		}
 	})
 }
@@ -154,7 +154,7 @@ func (s *Shop) sweep(ctx context.Context, age time.Duration) error {
 		if _, err := s.uploads.Put(ctx, uploadJob{Upload: id}, client.JobID(id)); err != nil {
 			return err
 		}
-		s.log.Info("queued an upload that had no job", "upload", id)
+		s.log.Info("an upload was missing from the job queue; added it to the queue", "upload", id)
 	}
 	return nil
 }

@@ -31,7 +31,7 @@ func Stages() []Stage {
 		{Name: "Workers", nodes: 3, webs: 2, workers: 2, regions: 1,
 			Adds: "Two workers process uploads from a queue in the cache, so visitors do not wait for image processing."},
 		{Name: "A second region", nodes: 3, webs: 2, workers: 2, regions: 2, own: true,
-			Adds: "A second region runs a copy of the site, with mirrored sessions. Kill one region, and its visitors move to the other."},
+			Adds: "A second region runs a copy of the site, with mirrored sessions. Kill one region, and its visitors move to the remaining region."},
 	}
 }
 
