@@ -50,7 +50,7 @@ func (g *statusBuilder) judgeMeta() {
 	case !g.state.Born():
 		g.problem(true, "start the missing nodes; this node's log shows what it is waiting for", "the cluster is not formed yet")
 	case m.Alive < m.Needed:
-		g.problem(false, fmt.Sprintf("restart %s; only if they are permanently lost, run cached recover --lost %s", strings.Join(missing, " or "), strings.Join(missing, ",")),
+		g.problem(false, fmt.Sprintf("restart %s; only if those nodes are permanently lost, run cached recover --lost %s", strings.Join(missing, " or "), strings.Join(missing, ",")),
 			"the metadata group has no majority (%d of %d voters reachable, %d needed). Changes to membership, settings and users are blocked", m.Alive, len(m.Voters), m.Needed)
 	case m.Leader == "":
 		g.problem(false, "wait a second and check again", "the metadata group is electing a leader")
@@ -95,7 +95,7 @@ func (g *statusBuilder) judgeLeaders() {
 		if m := g.out.Meta; m.Alive < m.Needed {
 			last = "cached recover"
 		}
-		remedy = "restart " + strings.Join(sortedIDs(needed), ", ") + "; if they are permanently lost, run " + last + " (docs/operations.md, Quorum loss)"
+		remedy = "restart " + strings.Join(sortedIDs(needed), ", ") + "; if those nodes are permanently lost, run " + last + " (docs/operations.md, Quorum loss)"
 	}
 	g.problem(true, remedy, "%d of %d partitions have no leader (%s): reads and writes of their keys fail with CLUSTERDOWN",
 		len(leaderless), g.out.Count, ranges(leaderless))

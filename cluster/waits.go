@@ -69,7 +69,7 @@ func (g *statusBuilder) judgeVotes() {
 	}
 	if held > 0 {
 		who := strings.Join(sortedIDs(missing), ", ")
-		g.problem(false, fmt.Sprintf("restart %s; if they are permanently lost, run cached remove NODE --dead", who),
+		g.problem(false, fmt.Sprintf("restart %s; if those nodes are permanently lost, run cached remove NODE --dead", who),
 			"resynced replicas of %d partitions cannot be promoted while the voters on %s are unreachable. Adding voters now would reduce fault tolerance", held, who)
 	}
 }

@@ -33,15 +33,15 @@ func clusterCommands() []local {
 			}, run: inCluster((*session).clusterReports)},
 			{Command: command.Command{
 				Name: "COUNTKEYSINSLOT", Group: "cluster", Since: "3.0.0",
-				Complexity: "O(N) where N is the number of keys of the slot's partition",
+				Complexity: "O(N) where N is the number of keys in the partition that contains the slot",
 				Syntax:     "slot",
-				Summary:    "Counts the keys that this node has in a slot.",
+				Summary:    "Counts this node's keys in the given hash slot.",
 				Flags:      command.Stale | command.Unbounded,
 			}, run: inCluster((*session).clusterCountKeys)},
 			{Command: command.Command{
-				Name: "GETKEYSINSLOT", Group: "cluster", Since: "3.0.0", Complexity: "O(N) where N is the number of keys of the slot's partition",
+				Name: "GETKEYSINSLOT", Group: "cluster", Since: "3.0.0", Complexity: "O(N) where N is the number of keys in the partition that contains the slot",
 				Syntax:  "slot count",
-				Summary: "Returns keys that this node has in a slot.",
+				Summary: "Returns this node's keys in the given hash slot.",
 				Flags:   command.Stale | command.Unbounded, Tips: []string{varies},
 			}, run: inCluster((*session).clusterKeys)},
 			{Command: command.Command{
@@ -94,7 +94,7 @@ func clusterCommands() []local {
 				Deprecated: "5.0.0", Instead: "CLUSTER REPLICAS",
 			}, run: inCluster((*session).clusterReplicas)},
 			{Command: command.Command{
-				Name: "SLOT-STATS", Group: "cluster", Since: "8.0.0", Family: "Valkey", Complexity: "O(N) where N is the number of keys of the slots' partitions",
+				Name: "SLOT-STATS", Group: "cluster", Since: "8.0.0", Family: "Valkey", Complexity: "O(N) where N is the number of keys in the partitions that contain the slots",
 				Syntax:  "<SLOTSRANGE start-slot end-slot | ORDERBY metric [LIMIT limit] [ASC | DESC]>",
 				Summary: "Returns key counts and resource usage for this node's slots.",
 				Flags:   alwaysFlags | command.Unbounded, Tips: []string{varies, allShards},

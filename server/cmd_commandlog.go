@@ -28,7 +28,7 @@ func logCommands() []local {
 			{Command: command.Command{
 				Name: "LEN", Group: "server", Since: "8.1.0", Family: "Valkey", Complexity: "O(1)",
 				Syntax:  kind,
-				Summary: "Returns the number of entries in the log.",
+				Summary: "Returns the number of entries in the command log.",
 				Flags:   flags, Tips: []string{allNodes, sumOf, varies},
 			}, run: ofLog(func(_ *session, c *engine.Call, log *stats.CommandLog) { c.Out.Int(int64(log.Len())) })},
 			{Command: command.Command{
@@ -54,7 +54,7 @@ func logCommands() []local {
 			}, run: (*session).slowlogGet},
 			{Command: command.Command{
 				Name: "LEN", Group: "server", Since: "2.2.12", Complexity: "O(1)",
-				Summary: "Returns the number of entries in the log.",
+				Summary: "Returns the number of entries in the command log.",
 				Flags:   alwaysFlags | command.Admin, Tips: []string{varies, allNodes, sumOf},
 			}, run: (*session).slowlogLen},
 			{Command: command.Command{

@@ -48,7 +48,7 @@ func mirrorCommands() []local {
 		{Command: command.Command{
 			Name: "RESYNC", Group: "mirror", Since: "7.2.0", Complexity: "O(1)",
 			Syntax:  "name",
-			Summary: "Resends all keys of a mirror.",
+			Summary: "Resends all mirrored keys to the target cluster.",
 			Flags:   flags,
 		}, run: (*session).mirrorResync},
 	}}}

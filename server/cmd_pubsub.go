@@ -87,7 +87,7 @@ func pubsubCommands() []local {
 		{Command: command.Command{
 			Name: "SUNSUBSCRIBE", Group: "pubsub", Since: "7.0.0", Complexity: "O(N) where N is the number of channels",
 			Syntax:  "[shardchannel [shardchannel ...]]",
-			Summary: "Unsubscribes from the given sharded channels, or from all of them.",
+			Summary: "Unsubscribes from the given sharded channels, or from all sharded channels.",
 			Flags:   clientFlags | command.PubSub,
 			Keys:    []command.KeySpec{{Flags: command.NotKey, Index: 1, Last: -1, Step: 1}},
 		}, run: (*session).sunsubscribe, listening: true, confirms: true},

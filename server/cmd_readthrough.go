@@ -16,7 +16,7 @@ func readThroughCommands() []local {
 			Summary: "Reports the keys with the most accesses, CPU time or network traffic.",
 			Notes: []string{
 				"HOTKEYS START begins a measurement, and HOTKEYS GET returns its results in the format of Redis 8.6. If no measurement was started, HOTKEYS GET returns the most accessed keys in the format of Valkey 9.2.",
-				"During a measurement, every command takes a global lock. The `SAMPLE` option does not avoid this lock.",
+				"During a hot-key measurement, every command takes a global lock. The `SAMPLE` option does not avoid this lock.",
 			},
 			Flags: adminFlags, Tips: []string{varies},
 		}, run: (*session).hotKeys},

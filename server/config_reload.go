@@ -20,7 +20,7 @@ func (srv *Server) Reload() {
 	}
 	srv.certificates.renew(srv, true)
 	if err := srv.adoptKeys(); err != nil {
-		srv.logger.Warn("cannot reload encryption-key-file; keeping the current keys", "err", err)
+		srv.logger.Warn("cannot reload encryption-key-file; keeping the current encryption keys", "err", err)
 	}
 	if path := aclFile(srv.config); path != "" {
 		if err := srv.shared.loadUsers(nil, path); err != nil {

@@ -39,7 +39,7 @@ func (s *session) dispatch(l *execContext, args [][]byte) (taken bool) {
 var (
 	errWait   = errors.New("server: the session was suspended before the command was read")
 	errQueued = errors.New("server: the command is queued until EXEC")
-	errWorker = errors.New("server: the command runs on a worker")
+	errWorker = errors.New("server: the command runs on a worker goroutine")
 )
 
 // check asks the checks in Redis's order: the first that does not return nil decides. Before each

@@ -149,7 +149,7 @@ func (srv *Server) lookAfterKeys(now time.Time) {
 	e.mu.Unlock()
 	if changed {
 		if err := srv.adoptKeys(); err != nil {
-			srv.logger.Error("cannot load the changed encryption-key-file; keeping the current keys", "err", err)
+			srv.logger.Error("cannot load the changed encryption-key-file; keeping the current encryption keys", "err", err)
 		}
 	}
 	if due && e.older.Load() > 0 {
@@ -183,7 +183,7 @@ func (srv *Server) countOlder(now time.Time) {
 	left := other(files, id)
 	e.older.Store(int64(len(left)))
 	if len(left) == 0 {
-		srv.logger.Info("all files now use the first line of encryption-key-file; older keys can be removed", "key", id)
+		srv.logger.Info("all files now use the key on the first line of encryption-key-file; older keys can be removed", "key", id)
 		return
 	}
 	e.mu.Lock()

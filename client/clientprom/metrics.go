@@ -94,7 +94,7 @@ var figures = []figure{
 	counter("ambiguous_total", "Writes whose outcome is unknown.", func(s *client.Stats) int64 { return s.Ambiguous }),
 	counter("near_hits_total", "Cache reads served from the near cache.", func(s *client.Stats) int64 { return s.NearHits }),
 	counter("near_misses_total", "Near cache misses.", func(s *client.Stats) int64 { return s.NearMisses }),
-	counter("near_drops_total", "Number of near cache clears caused by possibly missed invalidations.", func(s *client.Stats) int64 { return s.NearDrops }),
+	counter("near_drops_total", "Number of times the near cache was cleared because it may have missed an invalidation.", func(s *client.Stats) int64 { return s.NearDrops }),
 	counter("hits_total", "Cache reads served by the server.", func(s *client.Stats) int64 { return s.Hits }),
 	counter("misses_total", "Cache reads that ran a loader or waited for one.", func(s *client.Stats) int64 { return s.Misses }),
 	counter("stale_total", "Cache reads that returned a stale value.", func(s *client.Stats) int64 { return s.Stale }),

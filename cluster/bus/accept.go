@@ -100,7 +100,7 @@ func (b *Bus) readHello(raw net.Conn) (net.Conn, hello, Peer, error) {
 	case errors.Is(err, io.EOF): // it closed without a byte: a check whether the port is open
 		return nil, h, Peer{}, err
 	case err != nil:
-		b.refuse("not the bus's protocol", stranger, err.Error())
+		b.refuse("the peer does not use the cluster bus protocol", stranger, err.Error())
 		return nil, h, Peer{}, err
 	}
 	peer := stranger

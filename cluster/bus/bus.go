@@ -214,7 +214,7 @@ func (b *Bus) SetClusterID(id string) {
 		return
 	}
 	for _, c := range b.openConns() {
-		c.fail(errors.New("reconnecting with the cluster id"))
+		c.fail(errors.New("reconnecting because this node now knows its cluster id"))
 	}
 }
 
@@ -235,7 +235,7 @@ func (b *Bus) SetSnapshotRate(bytesPerSecond int64) {
 func (b *Bus) Forget(node NodeID) {
 	for _, c := range b.openConns() {
 		if c.to == node {
-			c.fail(errors.New("connection closed to resolve the peer's address again"))
+			c.fail(errors.New("connection closed so that the peer's address is looked up again"))
 		}
 	}
 }

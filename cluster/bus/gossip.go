@@ -158,7 +158,7 @@ func (g *gossip) receive() {
 func (g *gossip) accept(packet []byte, from net.Addr, now time.Time) {
 	body, cause := g.bus.packetBody(packet)
 	if cause != "" {
-		g.bus.refuse(cause, Peer{Addr: from.String()}, "a packet")
+		g.bus.refuse(cause, Peer{Addr: from.String()}, "dropped a gossip packet")
 		return
 	}
 	g.bus.stats.packetsIn.Add(1)
@@ -175,15 +175,15 @@ func (b *Bus) packetBody(p []byte) (body []byte, cause string) {
 	switch {
 	case len(p) <= packetHeader || p[0] != 'c' || p[1] != 'B':
 		b.stats.malformed.Add(1)
-		return nil, "packet: not the bus's protocol"
+		return nil, "packet: does not use the cluster bus protocol"
 	case p[2] != packetVersion:
-		return nil, "packet: version"
+		return nil, "packet: uses an unsupported protocol version"
 	case binary.LittleEndian.Uint32(p[3:]) != binary.LittleEndian.Uint32(want[3:]):
-		return nil, "packet: name"
+		return nil, "packet: the sender has a different cluster-name"
 	}
 	theirs, ours := binary.LittleEndian.Uint64(p[7:]), binary.LittleEndian.Uint64(want[7:])
 	if theirs != 0 && ours != 0 && theirs != ours {
-		return nil, "packet: cluster"
+		return nil, "packet: the sender belongs to another cluster"
 	}
 	return p[packetHeader:], ""
 }

@@ -21,10 +21,10 @@ const (
 )
 
 var (
-	errBehind   = errors.New("the target is not catching up")
-	errIgnored  = errors.New("the target did not take over in time")
-	errNoTarget = errors.New("the target is not a voter")
-	errHanding  = errors.New("a transfer is already in progress")
+	errBehind   = errors.New("the target replica is not catching up")
+	errIgnored  = errors.New("the target replica did not take over leadership in time")
+	errNoTarget = errors.New("the target replica is not a voter")
+	errHanding  = errors.New("a leadership transfer is already in progress")
 )
 
 // TransferLeadership hands leadership to a voter; "" picks the first that

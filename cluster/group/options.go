@@ -153,7 +153,7 @@ func (t Timings) Validate() error {
 func (o Options) validate() error {
 	switch {
 	case o.Local == "":
-		return errors.New("group: no local server id")
+		return errors.New("group: the local server id is not set")
 	case o.Transport == nil:
 		return errors.New("group: no transport")
 	case o.Machine == nil:

@@ -52,7 +52,7 @@ func (a *applier) applyRest() error {
 		a.move(position{e.Index, e.Term})
 	}
 	if a.at.index == 0 {
-		return errors.New("no state to recover from")
+		return errors.New("the replica has no state to recover from")
 	}
 	return nil
 }

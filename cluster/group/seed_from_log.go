@@ -15,11 +15,11 @@ import (
 // It is done when the snapshot is: after a crash before that, fresh is empty as it was.
 func SeedFromLog(old Disk, m Machine, fresh Disk, local ServerID) error {
 	if err := replayDisk(old, m); err != nil {
-		return fmt.Errorf("group: seed from a log: %w", err)
+		return fmt.Errorf("group: cannot rebuild the replica from its old log: %w", err)
 	}
 	s, err := m.Snapshot()
 	if err != nil {
-		return fmt.Errorf("group: seed from a log: %w", err)
+		return fmt.Errorf("group: cannot rebuild the replica from its old log: %w", err)
 	}
 	defer s.Close()
 	c := raft.Configuration{Servers: []raft.Server{{ID: raft.ServerID(local), Address: raft.ServerAddress(local)}}}
@@ -28,7 +28,7 @@ func SeedFromLog(old Disk, m Machine, fresh Disk, local ServerID) error {
 		err = persistable{s}.Persist(sink)
 	}
 	if err != nil {
-		return fmt.Errorf("group: seed from a log: %w", err)
+		return fmt.Errorf("group: cannot rebuild the replica from its old log: %w", err)
 	}
 	return nil
 }

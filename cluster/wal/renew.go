@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 )
 
-var errNotRenewed = errors.New("wal: cannot rewrite the log with the new encryption key")
+var errNotRenewed = errors.New("wal: cannot rewrite the WAL with the new encryption key")
 
 // Renew rewrites what is not encrypted as new files are, once Options.Keys has changed. It
 // returns when that is done; the log is used meanwhile.
@@ -18,7 +18,7 @@ func (w *WAL) Renew() error {
 	case w.renewals <- done:
 		return <-done
 	case <-w.stop:
-		return fmt.Errorf("%w: the log in %s is closed; keep the old key in the key file for the next start", errNotRenewed, w.opts.Dir)
+		return fmt.Errorf("%w: the WAL in %s is closed; keep the old key in encryption-key-file, because the node needs it to restart", errNotRenewed, w.opts.Dir)
 	}
 }
 
@@ -31,11 +31,11 @@ func (w *WAL) renew() error {
 	left := !w.opts.Keys.Newest(w.segments[0].cipher)
 	w.mu.Unlock()
 	if left {
-		return fmt.Errorf("%w: no new segment could be created in %s; check the directory's free space and permissions. For now, keep the old key in the key file", errNotRenewed, w.opts.Dir)
+		return fmt.Errorf("%w: no new segment could be created in %s; check the directory's free space and permissions. For now, keep the old key in encryption-key-file", errNotRenewed, w.opts.Dir)
 	}
 	for _, k := range w.Keys() {
 		if err := w.Snapshots(k).renew(); err != nil {
-			return fmt.Errorf("wal: cannot rewrite a snapshot with the new encryption key, so keep the old key in the key file: %w", err)
+			return fmt.Errorf("wal: cannot rewrite a snapshot with the new encryption key, so keep the old key in encryption-key-file: %w", err)
 		}
 	}
 	return nil

@@ -13,7 +13,7 @@ import (
 // runPostgres is one server of a PostgreSQL of one's own.
 func runPostgres(ctx context.Context, args []string, out io.Writer) error {
 	f := flags("postgres", out)
-	dir := f.String("dir", "", "data `directory`; servers whose data directories share a parent directory replicate from one primary")
+	dir := f.String("dir", "", "data `directory`; servers share one primary if their data directories have the same parent")
 	if err := f.Parse(args); err != nil {
 		return err
 	}

@@ -26,13 +26,13 @@ var geoCommands = []Command{
 	{
 		Name: "GEOADD", Group: "geo", Since: "3.2.0", Complexity: "O(log N) for each position",
 		Syntax:  "key [condition: NX | XX] [change: CH] longitude latitude member [longitude latitude member ...]",
-		Summary: "Adds members with positions to a sorted set.",
+		Summary: "Adds members with their longitude and latitude to a sorted set.",
 		Flags:   Write | DenyOOM, Keys: key(RW | Update), Run: geoAdd,
 	},
 	{
 		Name: "GEODIST", Group: "geo", Since: "3.2.0", Complexity: "O(1)",
 		Syntax:  "key member1 member2 [unit: M | KM | FT | MI]",
-		Summary: "Returns the distance between two members.",
+		Summary: "Returns the geographic distance between two members.",
 		Flags:   Read, Keys: key(RO | Access), Run: geoDist,
 	},
 	{
@@ -44,7 +44,7 @@ var geoCommands = []Command{
 	{
 		Name: "GEOPOS", Group: "geo", Since: "3.2.0", Complexity: "O(1) for each member",
 		Syntax:  "key [member ...]",
-		Summary: "Returns the positions of members.",
+		Summary: "Returns the longitude and latitude of each given member.",
 		Flags:   Read, Keys: key(RO | Access), Run: geoPos,
 	},
 	{

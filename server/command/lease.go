@@ -33,7 +33,7 @@ var leaseCommands = []Command{
 		Name: "LEASEFILL", Group: "read-through", Since: "7.2.0", Complexity: "O(N) with N the size of the value and the number of tags",
 		Syntax: "key token <content: VALUE value | NEGATIVE> [expiration: EX seconds | PX milliseconds] [JITTER percent] " +
 			"[STALE stale-time] [IFERROR error-time] [EARLY load-time] [BETA hundredths] [TAGS numtags tag [tag ...]]",
-		Summary: "Stores the value that a lease holder has loaded.",
+		Summary: "Stores a loaded value if the caller still holds the key's lease.",
 		Flags:   Write | DenyOOM | Fast | Fills, Keys: key(OW | Update), Run: leaseFill,
 		Notes: []string{"The value is rejected if its key or any of its tags was invalidated during the lease. Returns 1 if the value was stored, or 0 if it was rejected."},
 	},
@@ -46,7 +46,7 @@ var leaseCommands = []Command{
 	{
 		Name: "LEASEHOLD", Group: "read-through", Since: "7.2.0", Complexity: "O(N) with N keys",
 		Syntax:  "milliseconds key [key ...]",
-		Summary: "Deletes keys and blocks read-through loads of those keys for the given time.",
+		Summary: "Deletes keys and blocks read-through clients from refilling them for the given time.",
 		Notes:   []string{"To unblock a key earlier, call INVALIDATE."},
 		Flags:   Write | DenyOOM | Fast, Run: leaseHold,
 		Keys: []KeySpec{{Flags: OW | Delete, Index: 2, Last: -1, Step: 1}},

@@ -38,13 +38,13 @@ var mirrorCommands = []Command{{
 	}, {
 		Name: "INVALIDATE", Group: "mirror", Since: "7.2.0", Complexity: "O(1)",
 		Syntax:  "key",
-		Summary: "Applies an INVALIDATE from another cluster without mirroring it further.",
+		Summary: "Applies an INVALIDATE command received from another cluster; the command is not mirrored again.",
 		Flags:   Write | NoScript | NoMulti | Unmarked, Keys: keyAt(2, RM|Delete), Run: mirrorInvalidate, Recent: since(Release4),
 		Categories: CatDangerous,
 	}, {
 		Name: "TAG", Group: "mirror", Since: "7.2.0", Complexity: "O(N) with N tags",
 		Syntax:  "tag [tag ...]",
-		Summary: "Applies an INVALIDATETAG from another cluster without mirroring it further.",
+		Summary: "Applies an INVALIDATETAG command received from another cluster; the command is not mirrored again.",
 		Flags:   Write | AllKeys | AtOnce | Everywhere | NoScript | NoMulti | Unmarked, Run: mirrorTag, Recent: since(Release4),
 		Categories: CatDangerous,
 		Tips:       []string{"request_policy:all_shards", "response_policy:all_succeeded"},

@@ -20,7 +20,7 @@ var objectCommands = []Command{
 				Summary: "Returns a key's access frequency, as counted by the eviction policy.",
 				Flags:   Read, Keys: keyAt(2, RO), Run: objectFreq,
 				Tips:  []string{"nondeterministic_output"},
-				Notes: []string{"Available with every policy that counts accesses: lfu, adaptive, wtinylfu and gdsf."},
+				Notes: []string{"The command works with every eviction policy that counts accesses: lfu, adaptive, wtinylfu and gdsf."},
 			},
 			{
 				Name: "IDLETIME", Group: "generic", Since: "2.2.3", Complexity: "O(1)",

@@ -34,7 +34,7 @@ var setCommands = []Command{
 		Tips: []string{"nondeterministic_output_order"},
 	},
 	{
-		Name: "SMISMEMBER", Group: "set", Since: "6.2.0", Complexity: "O(M log N) for M members requested, with N in the set",
+		Name: "SMISMEMBER", Group: "set", Since: "6.2.0", Complexity: "O(M log N) for M members requested, with N members in the set",
 		Syntax:  "key member [member ...]",
 		Summary: "Checks whether a set contains each of the given members.",
 		Flags:   Read | Fast, Keys: key(RO | Access), Run: smisMember,
@@ -46,14 +46,14 @@ var setCommands = []Command{
 		Flags:   Write | Fast, Keys: twoKeys(RW|Access|Delete, RW|Insert), Run: smove,
 	},
 	{
-		Name: "SPOP", Group: "set", Since: "1.0.0", Complexity: "O(M log N) for M members removed, with N in the set",
+		Name: "SPOP", Group: "set", Since: "1.0.0", Complexity: "O(M log N) for M members removed, with N members in the set",
 		Syntax:  "key [count]",
 		Summary: "Removes and returns randomly chosen members of a set.",
 		Flags:   Write | Fast | Chooses, Keys: key(RW | Access | Delete), Run: spop,
 		Tips: []string{"nondeterministic_output"},
 	},
 	{
-		Name: "SRANDMEMBER", Group: "set", Since: "1.0.0", Complexity: "O(M log N) for M members returned, with N in the set",
+		Name: "SRANDMEMBER", Group: "set", Since: "1.0.0", Complexity: "O(M log N) for M members returned, with N members in the set",
 		Syntax:  "key [count]",
 		Summary: "Returns randomly chosen members of a set.",
 		Flags:   Read, Keys: key(RO | Access), Run: srandMember,

@@ -198,7 +198,7 @@ func appendWord(seq []Arg, w string) ([]Arg, error) {
 	case !typed:
 		arg.Type = typeByName(name)
 	case !slices.Contains(valueTypes, arg.Type):
-		return nil, fmt.Errorf("%q: no such type; the name of a group stands inside it", w)
+		return nil, fmt.Errorf("%q: no such type; to name a group, put the name inside its brackets", w)
 	}
 	if last := len(seq) - 1; last >= 0 && seq[last].bareToken() {
 		arg.Token = seq[last].Token

@@ -126,7 +126,7 @@ func (c *Command) check() error {
 	case c.parent == nil && len(c.Name) > maxName:
 		return fault(c, "name is longer than %d bytes", maxName)
 	case c.Run != nil && len(c.Keys) > 0 && c.Is(Write) == c.Is(Read):
-		return fault(c, "with keys it must be either Read or Write")
+		return fault(c, "a command with keys must be either Read or Write")
 	case slices.ContainsFunc(c.Keys, func(s KeySpec) bool { return s.Step < 1 && !s.Unknown }):
 		return fault(c, "a key specification without a step")
 	case c.Is(Write | Read):

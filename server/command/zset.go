@@ -8,7 +8,7 @@ import (
 
 var zsetCommands = []Command{
 	{
-		Name: "ZADD", Group: "sorted-set", Since: "1.2.0", Complexity: "O(log N) for each of the members added, N the size of the sorted set",
+		Name: "ZADD", Group: "sorted-set", Since: "1.2.0", Complexity: "O(log N) for each member added, with N members in the sorted set",
 		Syntax:  "key [condition: NX | XX] [comparison: GT | LT] [CH] [INCR] score member [score member ...]",
 		Summary: "Sets the scores of sorted set members, adding any that are missing.",
 		Flags:   Write | DenyOOM | Fast, Keys: key(RW | Update), Run: zadd,

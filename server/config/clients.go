@@ -26,6 +26,6 @@ func clientSettings() []Setting {
 			Doc:      "Number of I/O threads in Redis.",
 			NoEffect: "the number of event loops follows the number of CPUs; set GOMAXPROCS to limit it"},
 		{Name: "io-threads-do-reads", Kind: Bool(), Default: "no", Fixed: true,
-			Doc: "Whether Redis's I/O threads also handle reads.", NoEffect: "every event loop reads and writes"},
+			Doc: "Whether Redis's I/O threads also handle reads.", NoEffect: "every event loop handles both reads and writes"},
 	}
 }

@@ -40,11 +40,11 @@ func observationSettings() []Setting {
 		{Name: "crash-log-enabled", Kind: Bool(), Default: "yes",
 			Doc: "Logs registers and stacks when the process crashes.", NoEffect: ownPanic},
 		{Name: "crash-memcheck-enabled", Kind: Bool(), Default: "yes",
-			Doc: "Tests the memory after a crash.", NoEffect: ownPanic},
+			Doc: "Runs a memory test after a crash.", NoEffect: ownPanic},
 		{Name: "use-exit-on-panic", Kind: Bool(), Default: "no", Hidden: true,
 			Doc: "Calls exit() instead of abort() after a crash.", NoEffect: ownPanic},
 		{Name: "watchdog-period", Kind: Int(0, maxInt), Default: "0", Unit: "milliseconds", Hidden: true,
-			Doc: "Logs where the main thread is stuck.", NoEffect: "see /debug/pprof on http-port"},
+			Doc: "Logs a stack trace when the main thread is blocked for this long.", NoEffect: "see /debug/pprof on http-port"},
 		{Name: "ignore-warnings", Kind: Text("a name"), Default: "",
 			Doc: "System warnings that Redis should ignore at startup.", NoEffect: "system warnings never prevent startup"},
 	}

@@ -3,10 +3,10 @@ package config
 func securitySettings() []Setting {
 	return []Setting{
 		{Name: "protected-mode", Kind: Bool(), Default: "yes", Common: true,
-			Doc: "Allows the node to listen on non-loopback addresses only if a password or client certificate is required."},
+			Doc: "Prevents the node from listening on non-loopback addresses unless clients must authenticate with a password or certificate."},
 		{Name: "requirepass", Kind: password("a password, or empty for none"), Secret: true, Common: true,
 			Doc: "Password that clients must send with AUTH or HELLO. If empty, no password is required."},
-		{Name: "rename-command", Kind: Lines(`a command and its new name, "" to remove it`, 2), FileOnly: true, Fixed: true,
+		{Name: "rename-command", Kind: Lines(`a command and its new name; the name "" disables the command`, 2), FileOnly: true, Fixed: true,
 			Doc:     "Renames or disables a command.",
 			Refused: "commands cannot be renamed; remove the line and restrict access with ACL rules, bind, requirepass or TLS"},
 		{Name: "user", Kind: Lines("an ACL user and its rules", 0), FileOnly: true, Fixed: true, Secret: true,

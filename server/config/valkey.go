@@ -9,7 +9,7 @@ func valkeySettings() []Setting {
 	)
 	return []Setting{
 		{Name: "hide-user-data-from-log", Kind: Bool(), Default: "yes", Hidden: true,
-			Doc: "Omits keys, values and user names from the log.", NoEffect: "the log never contains values"},
+			Doc: "Omits keys, values and user names from the log.", NoEffect: "the server log never contains values"},
 		{Name: "dual-channel-replication-enabled", Kind: Bool(), Default: "no", Hidden: true,
 			Doc: "Uses separate connections for a full sync and the replication stream.", NoEffect: "the full sync and the replication stream share one connection"},
 		{Name: "extended-redis-compatibility", Kind: Bool(), Default: "no", Hidden: true,
@@ -37,7 +37,7 @@ func valkeySettings() []Setting {
 		{Name: "enable-debug-assert", Kind: Bool(), Default: "no", Fixed: true, Hidden: true,
 			Doc: "Enables additional run-time assertions.", NoEffect: testing},
 		{Name: "debug-context", Kind: Text("any text"), Hidden: true,
-			Doc: "Text for a crash report.", NoEffect: testing},
+			Doc: "Text to include in crash reports.", NoEffect: testing},
 		{Name: "req-res-logfile", Kind: Text("a path"), Fixed: true, Hidden: true,
 			Doc: "File that records all requests and replies.", NoEffect: testing},
 	}

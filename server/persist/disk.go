@@ -127,7 +127,7 @@ func (d *Disk) Close(save, insist bool) error {
 		d.ctx = context.Background()
 		err = d.saveLast()
 		for err != nil && insist && !d.AppendOnly() && d.o.Cluster == nil {
-			d.o.Logger.Error("shutdown is blocked until the snapshot is written: free disk space or fix the permissions. "+
+			d.o.Logger.Error("shutdown is blocked until the snapshot is written: free up disk space or fix the permissions. "+
 				"To exit now, send another signal; changes since the last snapshot will be lost",
 				"file", d.SnapshotPath(), "again_in", retryAfter.String())
 			time.Sleep(retryAfter)

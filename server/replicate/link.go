@@ -126,7 +126,7 @@ func (l *Link) End(take bool) {
 // errCopy is wrapped by what fails of taking a snapshot.
 var errCopy = errors.New("the master's snapshot")
 
-var errEnded = errors.New("replicate: the link was closed")
+var errEnded = errors.New("replicate: the replication link was closed")
 
 // hurry has a reader that waits look at ending.
 func (l *Link) hurry() {

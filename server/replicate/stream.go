@@ -33,7 +33,7 @@ func (s *session) stream() error {
 	for {
 		n, more, err := p.Next(buf[at:], args[:0], &s.o.Limits)
 		if err != nil {
-			return fmt.Errorf("replicate: the master's stream at %d: %w", s.Position().Offset, err)
+			return fmt.Errorf("replicate: cannot parse the master's stream at offset %d: %w", s.Position().Offset, err)
 		}
 		args = more
 		if n > 0 {
@@ -89,7 +89,7 @@ func (s *session) over(err error, left int) error {
 		}
 		return errEnded
 	}
-	return fmt.Errorf("replicate: the link at offset %d: %w", s.Position().Offset, err)
+	return fmt.Errorf("replicate: the replication link failed at offset %d: %w", s.Position().Offset, err)
 }
 
 // late tells whether a link that ends has waited long enough for its master to be

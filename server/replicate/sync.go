@@ -138,7 +138,7 @@ func (s *session) copyAll(ctx context.Context, p Position) error {
 		return fmt.Errorf("replicate: %w: %w", errCopy, err)
 	}
 	if _, err := io.Copy(io.Discard, in); err != nil {
-		return fmt.Errorf("replicate: after the master's snapshot: %w", err)
+		return fmt.Errorf("replicate: cannot read to the end of the master's snapshot: %w", err)
 	}
 	s.moveTo(p)
 	s.full.Add(1)

@@ -44,7 +44,7 @@ func IsLongWrite(text string) bool { return strings.HasPrefix(text, textLongWrit
 
 // errLongWrite is of a write over the bound that SetLargestWrite has set.
 func errLongWrite(bytes, bound int64) protocol.Error {
-	return protocol.Error(fmt.Sprintf(textLongWrite+"%d bytes is longer than the %d that cluster-max-write allows"+unchanged, bytes, bound))
+	return protocol.Error(fmt.Sprintf(textLongWrite+"%d bytes is longer than the %d bytes that cluster-max-write allows"+unchanged, bytes, bound))
 }
 
 // errNoRoom refuses a large write for which evictions cannot make room.

@@ -208,7 +208,7 @@ func (c *comparison) propose(ctx context.Context, failed func(error)) bool {
 		}
 		select {
 		case <-ctx.Done():
-			c.v.Why = "the partition was too busy to start the comparison; retry later"
+			c.v.Why = "the partition was too busy to start the comparison of its replicas; retry later"
 			return false
 		case <-c.log.quit:
 			return false
@@ -314,7 +314,7 @@ func (c *comparison) reportDivergence(r *VerifiedReplica, t digestAnswer) {
 	c.log.digests.found.Add(1)
 	remedy := "resyncing the replica"
 	if !r.Anew {
-		remedy = "not resyncing this replica: either no majority of replicas has matching data, or another replica is already resyncing"
+		remedy = "not resyncing this replica: either too few replicas agree on the data, or another replica is already resyncing"
 	}
 	c.log.o.Logger.Error("replicas of a partition have different contents at the same log index", "partition", c.p, "index", t.index,
 		"replica", r.Node, "what", r.What, "then", remedy)

@@ -38,7 +38,7 @@ var advice = map[string]string{
 	"fast-command":   "a fast command was delayed; the machine may be short of CPU (steal time, other processes or a container quota).",
 	"expire-cycle":   "many keys expire at the same time; add jitter to their TTLs.",
 	"eviction-cycle": "eviction is not keeping up with writes; raise maxmemory or write smaller values.",
-	"eviction-del":   "large values are evicted; UNLINK and lazyfree-lazy-eviction free them in the background.",
+	"eviction-del":   "evicting large values caused a delay; UNLINK and lazyfree-lazy-eviction free large values in the background.",
 	"maintenance":    "compacting memory or freeing a large value caused a long pause; please report this as a bug.",
 }
 

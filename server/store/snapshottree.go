@@ -128,8 +128,8 @@ func (o *snapshotMemory) Bytes(handle uint32) []byte {
 	return chunkOf(o.p.heap, o.p.s.ks.arena, handle)
 }
 
-func (*snapshotMemory) Alloc(int) uint32 { panic("store: a snapshot does not change") }
+func (*snapshotMemory) Alloc(int) uint32 { panic("store: cannot modify a snapshot") }
 
-func (*snapshotMemory) Resize(uint32, int) []byte { panic("store: a snapshot does not change") }
+func (*snapshotMemory) Resize(uint32, int) []byte { panic("store: cannot modify a snapshot") }
 
-func (*snapshotMemory) Free(uint32) { panic("store: a snapshot does not change") }
+func (*snapshotMemory) Free(uint32) { panic("store: cannot modify a snapshot") }

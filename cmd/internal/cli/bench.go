@@ -67,7 +67,7 @@ number of connections and CPUs. The server and the load generator use separate c
 	f.IntVar(&b.load.Depth, "pipeline", 1, "pipeline depth, in `requests` per connection")
 	f.Float64Var(&b.load.Rate, "rate", 0, "total `requests` per second; 0 means unlimited")
 	f.DurationVar(&b.load.Duration, "duration", 10*time.Second, "measurement `time` per server")
-	f.Float64Var(&b.reads, "reads", 90, "`percent` of the requests that are GET")
+	f.Float64Var(&b.reads, "reads", 90, "`percent` of requests that are GET commands")
 	f.IntVar(&b.load.Keys, "keys", 100_000, "`number` of keys")
 	b.load.Value = 64
 	f.Var((*byteCount)(&b.load.Value), "value-size", "`size` of each value, such as 1kb")
@@ -76,7 +76,7 @@ number of connections and CPUs. The server and the load generator use separate c
 	f.StringSliceVar(&b.against, "against", nil, "`host:port` of other servers to compare with")
 	f.IntVar(&b.load.Rounds, "rounds", 0, "`number` of rounds per server (default 1, or 10 with --against)")
 	f.BoolVar(&b.crowd, "may-evict", false, "run even if other keys may be evicted")
-	f.BoolVar(&b.scale, "scale", false, "chart throughput by number of connections and CPUs")
+	f.BoolVar(&b.scale, "scale", false, "plot throughput against the number of connections and CPUs")
 	b.output = addOutput(f, "table", "json")
 	b.addFlags(f)
 	for _, other := range []string{"against", "rate", "connections", "threads", "addr"} {

@@ -77,7 +77,7 @@ Partitions that lose their majority recover from the most complete surviving rep
 	}
 	f := cmd.Flags()
 	f.BoolVar(&c.dead, "dead", false, "declare the node permanently lost")
-	f.BoolVar(&c.allowEmpty, "allow-empty", false, "if a partition has no surviving replica, recreate it empty (default: abort without changes)")
+	f.BoolVar(&c.allowEmpty, "allow-empty", false, "if a partition has no surviving replica, recreate it with no keys (default: abort without changes)")
 	f.BoolVar(&c.yes, "yes", false, "skip the confirmation prompt")
 	f.BoolVar(&c.noWait, "no-wait", false, "return immediately")
 	c.output = addOutput(f, "text", "json")

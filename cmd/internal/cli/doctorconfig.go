@@ -71,7 +71,7 @@ func (d *diagnosis) disk(settings origins, info map[string]string) {
 	switch need := number(info["used_memory"]); {
 	case !known:
 	case free < need:
-		d.problem("machine", "free disk space, or set --dir to a directory on a larger disk", "disk: %s free in %s, but the dataset needs up to %s. The next snapshot or log may not fit", size(free), value["dir"], size(need))
+		d.problem("machine", "free up disk space, or set --dir to a directory on a larger disk", "disk: %s free in %s, but the dataset needs up to %s. The next snapshot or log may not fit", size(free), value["dir"], size(need))
 	default:
 		d.ok("machine", "disk: %s free in %s", size(free), value["dir"])
 	}

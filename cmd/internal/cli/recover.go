@@ -43,7 +43,7 @@ the nodes in --lost cannot start again.`,
 	}
 	f := cmd.Flags()
 	f.StringSliceVar(&lost, "lost", nil, "comma-separated `nodes` that are permanently lost")
-	f.BoolVar(&c.allowEmpty, "allow-empty", false, "recreate partitions empty if no replica survives (default: abort without changes)")
+	f.BoolVar(&c.allowEmpty, "allow-empty", false, "if a partition has no surviving replica, recreate it with no keys (default: abort without changes)")
 	f.BoolVar(&c.yes, "yes", false, "skip the confirmation prompt")
 	c.output = addOutput(f, "text", "json")
 	c.addFlags(f)

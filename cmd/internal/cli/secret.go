@@ -30,7 +30,7 @@ func newSecretCommand() *cobra.Command {
 			if err := rotateSecret(&t); err != nil {
 				return err
 			}
-			return output.print(cmd.OutOrStdout(), outcome{State: "rotating", text: "secret rotation started; cached status reports any node that delays it"})
+			return output.print(cmd.OutOrStdout(), outcome{State: "rotating", text: "secret rotation started; cached status reports any node that delays the rotation"})
 		},
 	}
 	f := cmd.Flags()

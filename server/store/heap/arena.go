@@ -240,7 +240,7 @@ func (a *Arena) grow(pages uint32) {
 		mem, err = reserve(size)
 	}
 	if err != nil {
-		panic(fmt.Sprintf("heap: reserve %d bytes of address space: %v", size, err))
+		panic(fmt.Sprintf("heap: cannot reserve %d bytes of address space: %v", size, err))
 	}
 	n := uint32(size / a.page)
 	rec, err := reserve(int(n) * 12)

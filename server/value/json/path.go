@@ -285,7 +285,7 @@ func (p *pathParser) slice(s *step, from int) {
 func (p *pathParser) quoted() []byte {
 	end := p.peek()
 	if end != '"' && end != '\'' {
-		p.fail("a name in quotation marks is missing")
+		p.fail("a quoted field name is missing")
 		return nil
 	}
 	p.at++
@@ -308,7 +308,7 @@ func (p *pathParser) quoted() []byte {
 	}
 	compact, err := Compact(nil, append(text, '"'))
 	if err != nil || p.at == len(p.in) {
-		p.fail("a name in quotation marks is malformed")
+		p.fail("a quoted field name is malformed")
 		return nil
 	}
 	p.at++

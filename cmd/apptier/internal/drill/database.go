@@ -66,7 +66,7 @@ func failover(r *run) error {
 	if err := r.stack.WaitDatabase(r.ctx); err != nil {
 		return err
 	}
-	r.note(primary.Name+" rejoined as a replica after", short(time.Since(killed)))
+	r.note(primary.Name+": time to rejoin as a replica", short(time.Since(killed)))
 	pages.stop()
 	pages.report(r)
 	if err := db.Restock(r.ctx, photo, 50); err != nil { // the last ones

@@ -31,12 +31,12 @@ func All() []Drill {
 	return []Drill{
 		{"scale", "Grow from one server to two regions and measure the effect of each stage", true,
 			stack.Options{Stage: 1, DBDelay: near}, 2 * time.Minute, scale},
-		{"readthrough", "Measure the hit ratio and saved database reads under Zipf-distributed load", false,
+		{"readthrough", "Measure the hit ratio and the reduction in database reads under Zipf-distributed load", false,
 			stack.Options{Photos: 1000, DBDelay: near}, 2 * time.Minute, readthrough},
 		{"stampede", "Send 1,000 concurrent requests for an uncached photo; expect one query", false,
 			stack.Options{DBDelay: far, CacheWait: 15 * time.Second}, // the cache is there: however busy the machine, it is waited for
 			2 * time.Minute, stampede},
-		{"update", "Update profiles during reads and crash a web server; measure staleness", false,
+		{"update", "Update profiles while they are being read, then crash a web server; measure staleness", false,
 			stack.Options{DBDelay: near}, time.Minute, update},
 		{"kill-node", "Kill cache nodes under load; expect no failed pages", true,
 			stack.Options{DBDelay: near}, 2 * time.Minute, killNode},
@@ -53,7 +53,7 @@ func All() []Drill {
 		{"queue", "Kill workers and the queue's leader during 200 uploads; expect 200 photos", false,
 			stack.Options{Stage: 5, DBDelay: near}, // the one with workers
 			3 * time.Minute, queue},
-		{"security", "Check that the cache requires authentication and exposes no personal names", true,
+		{"security", "Check that the cache requires authentication and does not reveal users' names", true,
 			stack.Options{Stage: 2}, time.Minute, security},
 	}
 }

@@ -60,7 +60,7 @@ func killNode(r *run) error {
 		if err := r.stack.WaitCache(r.ctx); err != nil {
 			return err
 		}
-		r.note(node.Name+" killed and restarted; healthy after", short(time.Since(began)))
+		r.note(node.Name+": time to recover after being killed", short(time.Since(began)))
 	}
 	l.stop()
 	f, err := r.figures()
@@ -126,7 +126,7 @@ func (r *run) revive() error {
 		}
 		hits = ratio(before, after)
 	}
-	r.note("hit ratio recovered after", short(time.Since(began)))
+	r.note("time until the hit ratio recovered", short(time.Since(began)))
 	r.hold("hit ratio after recovery", fmt.Sprintf("%.1f %%", hits), ">= 90 %", hits >= 90)
 	return nil
 }

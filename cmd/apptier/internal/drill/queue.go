@@ -141,7 +141,7 @@ func (r *run) killLeader() error {
 	if err != nil {
 		return err
 	}
-	r.note("killed the leader of the queue", node.Name)
+	r.note("node killed (leader of the queue's partition)", node.Name)
 	node.Kill()
 	<-node.Done()
 	return node.Start()

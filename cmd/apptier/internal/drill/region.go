@@ -40,7 +40,7 @@ func region(r *run) error {
 	if err := r.stack.StartRegion(r.ctx, 1); err != nil {
 		return err
 	}
-	r.note("traffic returned to region 1 after", short(time.Since(began)))
+	r.note("time until traffic returned to region 1", short(time.Since(began)))
 	stop()
 	stopped := time.Now()
 	if err := r.shares(); err != nil {
