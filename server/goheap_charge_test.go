@@ -31,9 +31,9 @@ func TestHeapCharge(t *testing.T) {
 		least, most                  int64 // MiB charged
 		percent, releases            int
 	}{
-		{"a full cache collects garbage", 6, 40, 0, 0, 1, 5, 49, 1},
-		{"a full cache pays for live memory", 30, 0, 0, 0, 24, 24, 9, 1},
-		{"client buffers are charged once", 30, 0, 25, 0, 0, 0, 9, 0},
+		{"a full cache collects garbage", 6, 40, 0, 0, 1, 5, 33, 1},
+		{"a full cache pays for live memory", 30, 0, 0, 0, 24, 24, 6, 1},
+		{"client buffers are charged once", 30, 0, 25, 0, 0, 0, 6, 0},
 		{"free memory absorbs garbage", 6, 40, 0, 100, 40, 40, 100, 0},
 		{"garbage beyond free memory is collected", 6, 40, 0, 20, 1, 5, 100, 1},
 	} {

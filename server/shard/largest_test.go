@@ -20,7 +20,7 @@ func TestAWriteOverTheBoundIsRefusedAtOnce(t *testing.T) {
 		n.log.SetLargestWrite(1000)
 		c, key := f.client(i), fmt.Sprint("k", i)
 		for _, words := range [][]string{{"SET", key, piece + piece}, {"APPEND", key, piece + piece}, {"MSET", "{x}a", piece, "{x}b", piece}} {
-			if got := c.do(words...); !strings.Contains(got, "longer than the 1000 that cluster-max-write allows; nothing was changed") {
+			if got := c.do(words...); !strings.Contains(got, "longer than the 1000 bytes that cluster-max-write allows; nothing was changed") {
 				t.Errorf("%s on node %d: %s", words[0], i, got)
 			}
 		}
