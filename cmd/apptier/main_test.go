@@ -114,7 +114,7 @@ func TestUpBeginsWithOneServerAndGrows(t *testing.T) {
 	if who := d.me(cookie); !strings.Contains(who, "ingrid") {
 		t.Errorf("who signed in before the cache was there is %s", who)
 	}
-	o.await(`stages: (?s)<tr class="now"><th>2 A cache</th>.*?<td>0</td></tr>`, `tiles: (?s)Errors seen</span><b>0<`)
+	o.await(`stages: (?s)<tr class="now"><th>2 A cache</th>.*?<td>0</td></tr>`, `tiles: (?s)Failed pages</span><b>0<`)
 	d.end()
 }
 
