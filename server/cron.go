@@ -57,6 +57,7 @@ func (c *cron) period() time.Duration {
 
 func (c *cron) run() {
 	defer close(c.done)
+	defer c.srv.samples.heap.stopPacing()
 	wait := alarm.UntilNext(c.period())
 	for {
 		select {

@@ -132,6 +132,13 @@ func (h *heapCharge) pace(live, headroom int64) {
 	}
 }
 
+// stopPacing undoes the low GOGC of a full cache, because a program that embeds the server outlives it.
+func (h *heapCharge) stopPacing() {
+	if h.runtime != nil && h.percent < h.maxPercent {
+		h.runtime.setPercent(int(h.maxPercent))
+	}
+}
+
 // heapRuntime is the part of the Go runtime that heapCharge uses.
 type heapRuntime interface {
 	read() heapStats

@@ -43,6 +43,9 @@ func TestHeapCharge(t *testing.T) {
 		if charge < c.least*mib || charge > c.most*mib || m.percent != c.percent || m.releases != c.releases {
 			t.Errorf("%s: %d bytes charged, GOGC %d, %d collections", c.name, charge, m.percent, m.releases)
 		}
+		if h.stopPacing(); m.percent != collectPercentCluster {
+			t.Errorf("%s: GOGC is %d after the server has stopped", c.name, m.percent)
+		}
 	}
 }
 
