@@ -183,7 +183,7 @@ func TestPrefixesOutliveTheirPartitions(t *testing.T) {
 		}
 	}
 	a.await("both lead", a.led(2))
-	for _, line := range []string{"PREFIX SET page: TTL 90000", "PREFIX SET small: QUOTA 32k POLICY noeviction", "PREFIX SET gone: TTL 1", "PREFIX DEL gone:"} {
+	for _, line := range []string{"PREFIX SET page: TTL 90000", "PREFIX SET small: QUOTA 2k POLICY noeviction", "PREFIX SET gone: TTL 1", "PREFIX DEL gone:"} {
 		if got := b.do(words(line)...); got != "OK" && got != "1" {
 			t.Fatalf("%s: %s", line, got)
 		}
