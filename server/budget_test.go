@@ -22,6 +22,7 @@ func startIsolated(t *testing.T, args ...string) *Server {
 	srv := build(t, args...)
 	srv.cron.stop()
 	srv.cron = startIdleCron(srv)
+	srv.ks.SetMakeRoom(nil)
 	srv.ks.Charge(-srv.samples.heap.charged.Swap(0))
 	if err := srv.Listen(); err != nil {
 		t.Fatal(err)

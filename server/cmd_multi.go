@@ -404,6 +404,7 @@ func (x *execution) runQueue(queue []queued, out *protocol.Writer) {
 	for _, q := range queue {
 		if x.call.Budget.Held > spillReplies {
 			out.SpillAfter(start)
+			x.call.Budget.CoverReplies()
 		}
 		x.runQueued(q)
 	}

@@ -5,6 +5,7 @@ import (
 	"os"
 	"runtime/debug"
 	"runtime/metrics"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -58,15 +59,51 @@ func limitHeap(clients int64) {
 // chargeHeap paces the collector and charges the Go heap to maxmemory. Only cron calls it.
 func (srv *Server) chargeHeap(mem store.Memory, nowMs int64) {
 	h := &srv.samples.heap
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.policy, h.pinned, h.postponed = mem.Policy, mem.Pinned, 0
+	srv.updateHeapCharge(srv.freeMemory(), nowMs)
+}
+
+// chargeHeapNow is chargeHeap for a command that is about to allocate coming bytes. It takes no stripe, and
+// returns the growth of the charge. The command waits for its own collections, so they need no pause.
+func (srv *Server) chargeHeapNow(coming int64) (grown int64) {
+	h := &srv.samples.heap
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	before, nextForced := h.charged.Load(), h.nextForced
+	h.charged.Add(h.postponed)
+	srv.ks.Charge(h.postponed)
+	h.postponed, h.nextForced = 0, 0
+	srv.updateHeapCharge(max(srv.freeMemory()-coming, 0), time.Since(srv.started).Milliseconds())
+	h.nextForced = nextForced
+	return max(h.charged.Load()-before, 0)
+}
+
+// postponeHeapCharge takes back a charge for which nothing could be evicted. The memory is probably garbage by
+// the time that evictions are possible, so the next chargeHeap collects it first.
+func (srv *Server) postponeHeapCharge(bytes int64) {
+	h := &srv.samples.heap
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	bytes = min(bytes, h.charged.Load())
+	h.postponed += bytes
+	h.charged.Add(-bytes)
+	srv.ks.Charge(-bytes)
+}
+
+// updateHeapCharge must be called with heapCharge.mu held.
+func (srv *Server) updateHeapCharge(free, nowMs int64) {
+	h := &srv.samples.heap
 	if h.runtime == nil {
 		h.runtime, h.maxPercent = newGoRuntime(), collectPercent
 		if srv.clustered() {
 			h.maxPercent, h.surcharge = collectPercentCluster, clusterSurcharge
 		}
 	}
-	charge := h.update(srv.ks.MaxMemory(), srv.freeMemory(), nowMs, func() int64 {
+	charge := h.update(srv.ks.MaxMemory(), free, nowMs, func() int64 {
 		// The keyspace already counts its eviction metadata, which is on the Go heap.
-		return mem.Policy + max(0, srv.ks.Charged()-h.charged.Load()-mem.Pinned-srv.clientMemory.offHeap.Load())
+		return h.policy + max(0, srv.ks.Charged()-h.charged.Load()-h.pinned-srv.clientMemory.offHeap.Load())
 	})
 	srv.ks.Charge(charge - h.charged.Swap(charge))
 }
@@ -85,6 +122,9 @@ func (srv *Server) freeMemory() int64 {
 type heapCharge struct {
 	charged atomic.Int64 // any goroutine may read it
 
+	mu                  sync.Mutex // guards the following fields
+	policy, pinned      int64      // of the last store.Memory
+	postponed           int64      // see postponeHeapCharge
 	runtime             heapRuntime
 	percent, maxPercent int64
 	surcharge           int64 // subtracted from heapAllowance
@@ -134,6 +174,8 @@ func (h *heapCharge) pace(live, headroom int64) {
 
 // stopPacing undoes the low GOGC of a full cache, because a program that embeds the server outlives it.
 func (h *heapCharge) stopPacing() {
+	h.mu.Lock()
+	defer h.mu.Unlock()
 	if h.runtime != nil && h.percent < h.maxPercent {
 		h.runtime.setPercent(int(h.maxPercent))
 	}

@@ -230,6 +230,7 @@ func (h *scriptHost) body(tx *engine.Tx) {
 	}
 	budget, mark := &h.call.Budget, h.call.Out.Mark()
 	h.run.Limits.Reply, h.run.Limits.Held = budget.ReplyLimit(), budget.Held
+	h.run.Budget = budget
 	sc, out := &h.session.srv.scripts, h.call.Out
 	failures := out.Errors()
 	if h.function != nil {
@@ -505,7 +506,12 @@ func (h *scriptHost) Call(cmd *command.Command, args [][]byte, out *protocol.Wri
 		own(s, c)
 	} else {
 		c.Tracked = s.tracks(cmd)
+		if h.changes != 0 {
+			outer.Budget.CoverWrites(s.srv.shards != nil)
+		}
+		c.Budget.Room = outer.Budget.Room
 		h.tx.Run(c)
+		outer.Budget.Room = c.Budget.Room
 		if cmd.Is(command.Write) {
 			h.changes += int64(c.Changes)
 		}

@@ -137,6 +137,7 @@ func (srv *Server) build() (err error) {
 	})
 	srv.openMasterLink()
 	srv.activity.open()
+	srv.ks.SetMakeRoom(srv.makeWorkingRoom)
 	srv.cron = startCron(srv)
 	srv.followConfig()
 	return nil

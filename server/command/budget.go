@@ -20,6 +20,7 @@ type Budget struct {
 	Held      int64           // bytes of earlier replies that stay in memory until this one is sent
 	Copied    bool            // the reply will be copied, so its pinned values count too
 	Committed bool            // the call comes from the log, and its write cannot be refused
+	Room      Room            // shared by the calls of a batch
 
 	batch   bool  // the call is one of several that run without evictions in between
 	dataset int64 // size of the dataset when the batch began
@@ -40,6 +41,8 @@ type callUsage struct {
 	temporary int64 // bytes passed to reserve
 	limit     int64 // limit of the reply; 0 until it is needed
 	claimed   int64 // this call's part of the node's working memory
+	covered   int64 // size of the call when it last made room
+	foreseen  int64 // temporary bytes that Command.Growth predicts for the handler
 
 	running  bool // this is the first run inside Execute, which releases the claim
 	readOnly bool // the call changes nothing, so it can be aborted or repeated
@@ -90,7 +93,11 @@ func (b *Budget) Limit(copies int64) int64 {
 	if !b.limited() {
 		return math.MaxInt64
 	}
-	return max(guaranteedWork(b.Node), (b.Free()+minWork)/copies)
+	free := b.Free()
+	if b.Room.begun { // the call's own charge and evictions must not move its limit
+		free = max(b.Room.free-b.written(), 0)
+	}
+	return max(guaranteedWork(b.Node), (free+minWork)/copies)
 }
 
 // TransactionLimit is Limit for the replies or writes that a transaction or script accumulates.
@@ -135,13 +142,13 @@ func (b *Budget) BeginTransaction() {
 
 // BeginBatch starts a sequence of calls that share one budget.
 func (b *Budget) BeginBatch() {
-	if b.Held = 0; b.Node != nil {
+	if b.Held, b.Room = 0, (Room{}); b.Node != nil {
 		b.batch, b.dataset, b.grown, b.largestWrite = true, b.Node.Dataset(), 0, 0
 	}
 }
 
 // BeginCall starts a call that has a budget of its own.
-func (b *Budget) BeginCall() { b.Held, b.batch, b.transaction = 0, false, false }
+func (b *Budget) BeginCall() { b.Held, b.batch, b.transaction, b.Room = 0, false, false, Room{} }
 
 // overBudget is the panic value that unwinds a handler.
 type overBudget struct{ err protocol.Error }
@@ -155,7 +162,7 @@ func (c *Call) Execute() {
 	}
 	b.callUsage = callUsage{mark: c.Out.Mark(), running: true, readOnly: c.Cmd.Is(Read)}
 	defer c.endExecute()
-	if c.Cmd.Is(DenyOOM) && !b.Committed && (c.Cmd.Growth != nil || c.Scripted) && !c.admitWrite() {
+	if (c.Cmd.Growth != nil || c.Scripted && c.Cmd.Is(DenyOOM)) && !b.Committed && !c.admitWrite() {
 		return
 	}
 	rand := c.Rand
@@ -179,6 +186,7 @@ func (c *Call) replaceReply() {
 		c.Out.Error(errReplyDropped(b.limit))
 		return
 	}
+	b.coverCall(b.temporary+int64(size), int64(size))
 	c.Out.Grow(size + shortReply)
 	b.callUsage = callUsage{mark: b.mark, limit: b.limit, claimed: b.claimed, readOnly: true, measured: true}
 	c.Events = c.Events[:0]
@@ -211,6 +219,17 @@ func budgetError(cause any) protocol.Error {
 // reserve accounts for n bytes of temporary data that the handler is about to allocate. It does
 // not return if they exceed the budget and the call can still be refused.
 func (c *Call) reserve(n int) {
+	c.countTemporary(n)
+	c.Budget.coverCall(c.Budget.temporary, int64(n))
+}
+
+// foresee is reserve for a Growth function, which predicts the handler's data without allocating it.
+func (c *Call) foresee(n int) {
+	c.countTemporary(n)
+	c.Budget.foreseen += int64(n)
+}
+
+func (c *Call) countTemporary(n int) {
 	b := &c.Budget
 	b.temporary += int64(n)
 	fits := b.claim(0)

@@ -23,7 +23,7 @@ const (
 func (c *Call) admitWrite() bool {
 	b := &c.Budget
 	growth, err := c.growth()
-	if err == "" && (growth > 0 || c.Scripted) && b.batch {
+	if err == "" && (growth > 0 || c.Scripted && c.Cmd.Is(DenyOOM)) && b.batch {
 		err = b.checkOverrun(c.Scripted)
 	}
 	if b.fullPrefix != "" {
@@ -33,19 +33,35 @@ func (c *Call) admitWrite() bool {
 		c.Out.Error(err)
 		return false
 	}
+	growth += b.foreseenWork()
 	c.Later = c.Brief && growth >= largeWrite && growth > b.Free()
+	if !c.Later {
+		b.coverCall(b.foreseen, b.foreseen)
+	}
 	return !c.Later
+}
+
+// foreseenWork returns the temporary memory to free before the write runs.
+func (b *Budget) foreseenWork() int64 {
+	if b.foreseen < roomStep || !b.Node.Evicts() {
+		return 0
+	}
+	return b.foreseen
 }
 
 // checkOverrun returns an error if the writes of a batch have taken the node too far above
 // maxmemory. The dataset shows that writes are the cause, and not buffers or a lowered limit.
 func (b *Budget) checkOverrun(scripted bool) protocol.Error {
-	limit, grown := guaranteedWork(b.Node), b.Node.Dataset()-b.dataset
+	limit, grown := guaranteedWork(b.Node), b.written()
 	b.largestWrite, b.grown = max(b.largestWrite, grown-b.grown), grown
 	if scripted { // nothing was evicted in advance
 		limit = min(limit, b.TransactionLimit(2)+b.largestWrite)
 	}
-	if b.Node.Over() > limit && grown > limit/2 {
+	over := b.Node.Over()
+	if scripted && b.Room.evicted > 0 { // evictions must not let a runaway script replace the whole cache
+		over = max(over, grown-b.Room.free)
+	}
+	if over > limit && grown > limit/2 {
 		return ErrEffectsMemory(limit)
 	}
 	return ""
@@ -142,6 +158,9 @@ func (f *Forecast) Add(c *Call, first bool) {
 	bytes, err := c.growth()
 	f.refused = f.refused || err != ""
 	f.dependent = f.dependent || c.Budget.missing && !first
+	if err == "" {
+		bytes += c.Budget.foreseenWork()
+	}
 	if bytes < smallValue {
 		return
 	}

@@ -164,6 +164,14 @@ func jsonGrowth(c *Call) int64 {
 	return c.jsonGrowthAt(c.Args[1], c.Args[2], size, c.Cmd.Name == "JSON.SET")
 }
 
+// jsonEditGrowth is for commands of the form "key [path ...]" that need only temporary memory.
+func jsonEditGrowth(c *Call) int64 {
+	if c.argc() < 3 {
+		return 0
+	}
+	return c.jsonGrowthAt(c.Args[1], c.Args[2], 0, false)
+}
+
 func jsonMSetGrowth(c *Call) (size int64) {
 	for i := 1; i+2 < c.argc(); i += 3 {
 		size += c.jsonGrowthAt(c.Args[i], c.Args[i+1], len(c.Args[i+2]), true)
@@ -190,7 +198,7 @@ func (c *Call) jsonGrowthAt(key, pathText []byte, size int, replaces bool) (grow
 	}
 	c.json.Open(it)
 	_ = c.json.Visit(path, func(p json.Place) bool { // the handler reports the error
-		c.reserve(perJSONChange)
+		c.foresee(perJSONChange)
 		if growth += int64(size); replaces {
 			growth -= int64(c.json.Length(p))
 		}
@@ -199,7 +207,7 @@ func (c *Call) jsonGrowthAt(key, pathText []byte, size int, replaces bool) (grow
 	if growth > c.settings().MaxString && replaces {
 		return 0
 	}
-	c.reserve(int(max(growth, 0))) // the new text is built before it is stored
+	c.countTemporary(int(max(growth, 0))) // the new text is built before it is stored
 	return growth
 }
 

@@ -49,13 +49,13 @@ var jsonCommands = []Command{
 		Name: "JSON.DEL", Group: "json", Since: "8.0.0", Complexity: "O(N) with N the length of the document",
 		Syntax:  "key [path]",
 		Summary: "Deletes the JSON values at a path, or the whole document.",
-		Flags:   Write, Keys: key(RW | Delete), Run: jsonDel, Recent: since(Release3),
+		Flags:   Write, Keys: key(RW | Delete), Growth: jsonEditGrowth, Run: jsonDel, Recent: since(Release3),
 	},
 	{
 		Name: "JSON.FORGET", Group: "json", Since: "8.0.0", Complexity: "O(N) with N the length of the document",
 		Syntax:  "key [path]",
 		Summary: "Deletes the JSON values at a path, or the whole document (legacy alias).",
-		Flags:   Write, Keys: key(RW | Delete), Run: jsonDel, Recent: since(Release3),
+		Flags:   Write, Keys: key(RW | Delete), Growth: jsonEditGrowth, Run: jsonDel, Recent: since(Release3),
 	},
 }
 
@@ -341,6 +341,7 @@ func jsonDel(c *Call) {
 		return
 	}
 	places = d.Outermost(places)
+	d.Expect(len(places))
 	for _, p := range places {
 		d.Remove(p)
 	}

@@ -37,13 +37,13 @@ var jsonArrayCommands = []Command{
 		Name: "JSON.ARRPOP", Group: "json", Since: "8.0.0", Complexity: "O(N) with N the size of the values along the path",
 		Syntax:  "key [path [index]]",
 		Summary: "Removes and returns one element from each array that matches a JSON path.",
-		Flags:   Write, Keys: key(RW | Access | Delete), Run: jsonArrPop, Recent: since(Release3),
+		Flags:   Write, Keys: key(RW | Access | Delete), Growth: jsonEditGrowth, Run: jsonArrPop, Recent: since(Release3),
 	},
 	{
 		Name: "JSON.ARRTRIM", Group: "json", Since: "8.0.0", Complexity: "O(N) with N the size of the values along the path",
 		Syntax:  "key path start stop",
 		Summary: "Trims each matching JSON array to an inclusive index range.",
-		Flags:   Write, Keys: key(RW | Delete), Run: jsonArrTrim, Recent: since(Release3),
+		Flags:   Write, Keys: key(RW | Delete), Growth: jsonEditGrowth, Run: jsonArrTrim, Recent: since(Release3),
 	},
 }
 

@@ -16,14 +16,14 @@ var jsonValueCommands = []Command{
 		Name: "JSON.NUMINCRBY", Group: "json", Since: "8.0.0", Complexity: "O(N) with N the size of the values along the path",
 		Syntax:  "key path value:double",
 		Summary: "Increments each number that matches a JSON path by the given amount.",
-		Flags:   Write | DenyOOM, Keys: key(RW | Access | Update), Run: jsonNumIncrBy, Recent: since(Release3),
+		Flags:   Write | DenyOOM, Keys: key(RW | Access | Update), Growth: jsonEditGrowth, Run: jsonNumIncrBy, Recent: since(Release3),
 		Notes: []string{"An integer result remains an integer if it fits in 64 bits."},
 	},
 	{
 		Name: "JSON.NUMMULTBY", Group: "json", Since: "8.0.0", Complexity: "O(N) with N the size of the values along the path",
 		Syntax:  "key path value:double",
 		Summary: "Multiplies each number that matches a JSON path by the given factor.",
-		Flags:   Write | DenyOOM, Keys: key(RW | Access | Update), Run: jsonNumMultBy, Recent: since(Release3),
+		Flags:   Write | DenyOOM, Keys: key(RW | Access | Update), Growth: jsonEditGrowth, Run: jsonNumMultBy, Recent: since(Release3),
 	},
 	{
 		Name: "JSON.STRAPPEND", Group: "json", Since: "8.0.0", Complexity: "O(N) with N the size of the values along the path",
@@ -41,13 +41,13 @@ var jsonValueCommands = []Command{
 		Name: "JSON.TOGGLE", Group: "json", Since: "8.0.0", Complexity: "O(N) with N the size of the values along the path",
 		Syntax:  "key path",
 		Summary: "Inverts each boolean that matches a JSON path.",
-		Flags:   Write | DenyOOM, Keys: key(RW | Access | Update), Run: jsonToggle, Recent: since(Release3),
+		Flags:   Write | DenyOOM, Keys: key(RW | Access | Update), Growth: jsonEditGrowth, Run: jsonToggle, Recent: since(Release3),
 	},
 	{
 		Name: "JSON.CLEAR", Group: "json", Since: "8.0.0", Complexity: "O(N) with N the size of the values along the path",
 		Syntax:  "key [path]",
 		Summary: "Clears the values that match a JSON path: arrays and objects become empty, and numbers become 0.",
-		Flags:   Write, Keys: key(RW | Update), Run: jsonClear, Recent: since(Release3),
+		Flags:   Write, Keys: key(RW | Update), Growth: jsonEditGrowth, Run: jsonClear, Recent: since(Release3),
 	},
 	{
 		Name: "JSON.OBJKEYS", Group: "json", Since: "8.0.0", Complexity: "O(N) with N the size of the values along the path",
@@ -323,6 +323,8 @@ func (c *Call) changeJSON(path *json.Path, pathArg int, h *jsonChange) (results 
 		return nil, false
 	}
 	changed, other := false, ""
+	results = make([]jsonResult, 0, len(places))
+	d.Expect(len(places))
 	for _, p := range places {
 		r, err := h.change(d, p)
 		if err != "" {

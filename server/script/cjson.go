@@ -115,7 +115,7 @@ func (vm *VM) jsonEncode(l *lua.State) int {
 		l.ArgError(1, "expected 1 argument")
 	}
 	w := jsonWriter{vm: vm, L: l, o: &vm.json}
-	return l.Return(w.build(l, func() { w.value(l.Arg(1), 0) }))
+	return l.Return(w.build(l, vm.run.Limits.Memory, func() { w.value(l.Arg(1), 0) }))
 }
 
 func (w *jsonWriter) value(v lua.Value, depth int) {

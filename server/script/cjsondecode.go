@@ -174,7 +174,7 @@ func (r *jsonReader) down() {
 		r.L.Errorf("Found too many nested data structures (%d) at character %d", r.depth, r.pos+1)
 	}
 	r.pos++
-	r.L.Make(64)
+	r.L.Make(128)
 }
 
 func (r *jsonReader) object() lua.Value {

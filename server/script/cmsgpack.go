@@ -34,7 +34,7 @@ func (vm *VM) msgpackPack(l *lua.State) int {
 		l.ArgError(0, "MessagePack pack needs input.")
 	}
 	p := packer{vm: vm, L: l}
-	return l.Return(p.build(l, func() {
+	return l.Return(p.build(l, vm.run.Limits.Memory, func() {
 		for i := 1; i <= n; i++ {
 			p.value(l.Arg(i), 0)
 		}
@@ -286,7 +286,7 @@ func (u *unpacker) deeper(depth int) {
 	if depth >= maxUnpack {
 		u.L.Errorf("Bad data format in input.")
 	}
-	u.L.Make(64)
+	u.L.Make(128)
 }
 
 func (u *unpacker) array(n, depth int) lua.Value {

@@ -1,6 +1,7 @@
 package script
 
 import (
+	"fmt"
 	"math"
 	"runtime/metrics"
 )
@@ -31,6 +32,9 @@ const (
 	// it runs, before the heap is measured again.
 	heapBytes   = 1 << 20
 	heapStrides = 64
+
+	// freeBytes is the memory that a script may use before the node makes room for it.
+	freeBytes = 2 << 20
 )
 
 func (l Limits) full() Limits {
@@ -96,31 +100,36 @@ func (b *budget) Bytes(spent int64) (more int64, err error) {
 	return heapBytes, b.weigh(spent)
 }
 
-// weigh measures the heap. Bytes to come count as made.
+// weigh checks the growth of the heap, including coming bytes, and has the node make room for it.
 func (b *budget) weigh(coming int64) error {
-	metrics.Read(b.sample[:])
-	heap := int64(b.sample[0].Value.Uint64())
-	if b.base == 0 {
-		b.base = heap
-		heap += coming
-		if coming < b.run.Limits.Memory {
-			return nil
-		}
+	r := b.run
+	size := b.growth() + coming
+	if size > r.Limits.Memory && r.Collect != nil {
+		r.Collect()
+		size = b.growth() + coming
 	}
-	if heap+coming-b.base > b.run.Limits.Memory {
-		return b.overweight(coming)
+	if size > r.Limits.Memory {
+		return errMemoryLimit(r.Limits.Memory)
+	}
+	if r.Budget == nil || coming == 0 || size < freeBytes {
+		return nil
+	}
+	if limit := r.Budget.Overdraft(); r.Budget.MakeRoom(coming, true) > limit && b.growth()+coming > limit {
+		return errMemoryLimit(limit)
 	}
 	return nil
 }
 
-// overweight looks again after a collection: what the heap holds may be garbage.
-func (b *budget) overweight(coming int64) error {
-	if b.run.Collect != nil {
-		b.run.Collect()
-		metrics.Read(b.sample[:])
+// growth returns the growth of the heap since its first call.
+func (b *budget) growth() int64 {
+	metrics.Read(b.sample[:])
+	heap := int64(b.sample[0].Value.Uint64())
+	if b.base == 0 {
+		b.base = heap
 	}
-	if int64(b.sample[0].Value.Uint64())+coming-b.base > b.run.Limits.Memory {
-		return errMemory
-	}
-	return nil
+	return heap - b.base
+}
+
+func errMemoryLimit(limit int64) error {
+	return fmt.Errorf("%w: the script exceeds its limit of %d bytes, which depends on 'maxmemory'", errMemory, limit)
 }

@@ -11,6 +11,7 @@ import (
 type output struct {
 	b        []byte // the encoder appends here
 	size     int    // bytes that the first pass has discarded
+	limit    int64  // memory limit of the script
 	measured bool   // this is the second pass
 	text     strings.Builder
 }
@@ -30,19 +31,23 @@ func (o *output) drain(l *lua.State) {
 		o.text.Write(o.b)
 	} else {
 		o.size += len(o.b)
-		l.Make(o.size) // checks that the heap has room for the whole result so far
+		if int64(o.size) > o.limit {
+			l.Make(o.size) // ends the script
+		}
 		l.Pay(len(o.b) / 16)
 	}
 	o.b = o.b[:0]
 }
 
 // build returns the bytes that encode writes. It may call encode twice.
-func (o *output) build(l *lua.State, encode func()) lua.Value {
+func (o *output) build(l *lua.State, limit int64, encode func()) lua.Value {
+	o.limit = limit
 	if encode(); o.size == 0 {
 		l.Make(len(o.b))
 		return lua.String(string(o.b))
 	}
 	o.drain(l)
+	l.Make(o.size)
 	o.measured = true
 	o.text.Grow(o.size)
 	encode()

@@ -112,7 +112,7 @@ func (vm *VM) argumentBytes(l *lua.State) (size int) {
 		size, longest = size+len(s), max(longest, len(s))
 	}
 	if int64(size-longest) > vm.run.Limits.Memory {
-		l.Stop(errMemory)
+		l.Stop(errMemoryLimit(vm.run.Limits.Memory))
 	}
 	return size
 }

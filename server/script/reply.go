@@ -158,6 +158,9 @@ func (vm *VM) reply(out *protocol.Writer, v lua.Value) {
 	case w.values > maxReplyValues:
 		out.ErrorAsIs(textReplyTooLong)
 	default:
+		if b := vm.run.Budget; b != nil && size >= heapBytes {
+			b.MakeRoom(size, true)
+		}
 		out.Grow(int(size))
 		w = resultWriter{vm: vm, out: out}
 		w.value(v, 0)

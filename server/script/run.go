@@ -41,6 +41,8 @@ type Run struct {
 	// Collect, if not nil, collects garbage before a script is ended for want of
 	// memory.
 	Collect func()
+	// Budget, if not nil, makes room on the node for the values and the result of the script.
+	Budget *command.Budget
 
 	long     bool
 	function bool // a library's function, not a script

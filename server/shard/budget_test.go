@@ -53,3 +53,14 @@ func TestNeedsIncludesSizeOfResult(t *testing.T) {
 		}
 	}
 }
+
+func TestLeaderLimitsWorkingMemoryOfDeletion(t *testing.T) {
+	f := newFake(t, 3, 0)
+	f.client(0).do("JSON.SET", "a", "$", "[0"+strings.Repeat(",0", 99_999)+"]")
+	f.leader(store.PartitionOf([]byte("a"), parts)).ks.SetMaxMemory(8 << 20)
+	for i := range f.nodes {
+		if got := f.client(i).do("JSON.DEL a $[*]"); !strings.HasPrefix(got, "-OOM ") {
+			t.Errorf("node %d: %.80s", i, got)
+		}
+	}
+}

@@ -164,6 +164,10 @@ func (pt *partition) enqueue(b *batch, later bool) {
 		if !pt.log.admit(pt, b) {
 			return // it is pushed when there is memory
 		}
+	case b.exclusive == nil && !b.has(flagNoMemory) && pt.leads.Load(): // a deletion may need working memory
+		if pt.forecast(b); b.growth > 0 && !pt.log.admit(pt, b) {
+			return
+		}
 	}
 	pt.push(b, later)
 }

@@ -13,18 +13,20 @@ const coldnessUnknown = ^uint64(0)
 //
 // Where prefixes have policies of their own, the pool is drawn first: see group.
 func (ks *Keyspace) Evict(now int64) bool {
-	if ks.expireSome(now) {
-		return true
-	}
+	return ks.expireSome(now) || ks.tryPools(ks.evictFrom)
+}
+
+// tryPools draws a pool and calls evict for it, and for the following pools until evict succeeds.
+func (ks *Keyspace) tryPools(evict func(pool) bool) bool {
 	gs := ks.groups.now.Load()
 	if gs == nil {
 		ks.askPolicyAgain(nodePool)
-		return ks.evictFrom(nodePool)
+		return evict(nodePool)
 	}
 	first := gs.draw(ks.dataset.Load(), uint64(ks.draws.Add(1)))
 	for i := range gs.pools {
 		p := gs.pools[(first+i)%len(gs.pools)]
-		if ks.askPolicyAgain(p); ks.evictFrom(p) {
+		if ks.askPolicyAgain(p); evict(p) {
 			return true
 		}
 	}
@@ -55,7 +57,7 @@ func (ks *Keyspace) askPolicyAgain(p pool) {
 // evictFrom removes the coldest victim of a pool.
 func (ks *Keyspace) evictFrom(p pool) bool {
 	for {
-		s, g, next := ks.coldest(p)
+		s, g, next := ks.coldest(p, nil)
 		if s == nil {
 			return false
 		}
@@ -67,11 +69,12 @@ func (ks *Keyspace) evictFrom(p pool) bool {
 
 // coldest returns the stripe and the group of a pool that seem coldest, and how cold the
 // next is.
-func (ks *Keyspace) coldest(p pool) (best *stripe, of *prefixGroup, next uint64) {
+func (ks *Keyspace) coldest(p pool, skipped map[*stripe]bool) (best *stripe, of *prefixGroup, next uint64) {
 	var most uint64
 	for _, g := range p {
 		for i := range ks.stripes {
 			switch c := ks.coldOf(g, i).Load(); {
+			case skipped != nil && skipped[&ks.stripes[i]]:
 			case c > most:
 				best, of, most, next = &ks.stripes[i], g, c, most
 			case c > next:
@@ -86,6 +89,10 @@ func (ks *Keyspace) coldest(p pool) (best *stripe, of *prefixGroup, next uint64)
 func (s *stripe) evict(g *prefixGroup, next uint64) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	return s.evictLocked(g, next)
+}
+
+func (s *stripe) evictLocked(g *prefixGroup, next uint64) bool {
 	handle, cold := s.victimOf(g)
 	if handle == 0 || cold < next {
 		return false
@@ -237,6 +244,10 @@ const (
 func (s *stripe) maintain() (more bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	return s.maintainLocked()
+}
+
+func (s *stripe) maintainLocked() (more bool) {
 	more = s.dismantle()
 	more = s.freeDeleted() || more
 	more = s.advance() || more

@@ -122,7 +122,9 @@ type sums struct {
 	metadata atomic.Int64 // part of used that is not in the arena
 	external atomic.Int64
 	working  atomic.Int64 // see AddWorking
-	batch    atomic.Int64 // how far a stripe may be ahead of the sums
+
+	makeRoom func(coming int64, wait bool) int64 // see MakeRoom
+	batch    atomic.Int64                        // how far a stripe may be ahead of the sums
 
 	partitionSizes []atomic.Int64 // dataset, by partition
 }

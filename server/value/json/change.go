@@ -87,7 +87,17 @@ func (d *Document) TooDeep() bool {
 }
 
 // Forget forgets the noted changes.
-func (d *Document) Forget() { d.edits = d.edits[:0] }
+func (d *Document) Forget() {
+	if d.edits = d.edits[:0]; cap(d.edits) > keptEdits {
+		d.edits = nil
+	}
+}
+
+// keptEdits limits the buffer that a Document keeps for the next command.
+const keptEdits = 1024
+
+// Expect allocates the buffer for n changes at once, because growing it leaves garbage.
+func (d *Document) Expect(n int) { d.edits = slices.Grow(d.edits, n) }
 
 // Apply makes the changes that were noted. The root is none that may be removed.
 func (d *Document) Apply() {
@@ -118,7 +128,8 @@ func (d *Document) Apply() {
 
 // finish gives the document the form that it has by the length of its text.
 func (d *Document) finish() {
-	d.edits, d.around = d.edits[:0], d.around[:0]
+	d.Forget()
+	d.around = d.around[:0]
 	if !d.chunked {
 		return
 	}

@@ -1,0 +1,59 @@
+package store
+
+// This file frees memory for a running command. The command may hold stripes, so nothing here waits
+// for a stripe, and the keys of a locked stripe are neither evicted nor moved.
+
+// SetMakeRoom sets the function behind MakeRoom. It must be called before commands run.
+func (ks *Keyspace) SetMakeRoom(f func(coming int64, wait bool) (missing int64)) { ks.makeRoom = f }
+
+// MakeRoom asks the keyspace's owner to free memory for running commands and for coming more bytes.
+// It returns the bytes that could not be freed.
+func (ks *Keyspace) MakeRoom(coming int64, wait bool) (missing int64) {
+	if ks.makeRoom == nil {
+		return 0
+	}
+	return ks.makeRoom(coming, wait)
+}
+
+// EvictUnlocked evicts from unlocked stripes until it has freed the given bytes or the keyspace is within
+// maxmemory. It stops if most stripes are locked, because the rest would lose their hot keys.
+func (ks *Keyspace) EvictUnlocked(bytes int64) {
+	locked := map[*stripe]bool{}
+	evict := func(p pool) bool {
+		for 2*len(locked) <= len(ks.stripes) {
+			s, g, next := ks.coldest(p, locked)
+			if s == nil {
+				break
+			}
+			if !s.mu.TryLock() {
+				locked[s] = true
+				continue
+			}
+			before := s.dataset
+			evicted := s.evictLocked(g, next)
+			bytes -= before - s.dataset
+			s.mu.Unlock()
+			if evicted {
+				return true
+			}
+		}
+		return false
+	}
+	for bytes > 0 && ks.Over() > 0 && ks.tryPools(evict) {
+	}
+}
+
+// CompactUnlocked does one step of returning the free memory of unlocked stripes to the system.
+// It reports whether another step is useful.
+func (ks *Keyspace) CompactUnlocked() (more bool) {
+	if ks.updateTight(); !ks.tight.Load() {
+		return false
+	}
+	for i := range ks.stripes {
+		if s := &ks.stripes[i]; s.mu.TryLock() {
+			more = s.maintainLocked() || more
+			s.mu.Unlock()
+		}
+	}
+	return ks.arena.Release(releaseStep) || more
+}

@@ -1,0 +1,92 @@
+package server
+
+import (
+	"fmt"
+	"runtime"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// startFullWithHeap starts a full node with 64 MiB whose Go heap is a model. Cron does not run, so only
+// a running command can charge that heap. The key "hash" is the coldest.
+func startFullWithHeap(t *testing.T, heap *modelHeap) (*Server, *client) {
+	srv := build(t, "--maxmemory", "128mb", "--maxmemory-policy", "allkeys-lru")
+	srv.cron.stop()
+	srv.cron = startIdleCron(srv)
+	srv.ks.Charge(-srv.samples.heap.charged.Swap(0))
+	srv.samples.heap.runtime = heap
+	if err := srv.Listen(); err != nil {
+		t.Fatal(err)
+	}
+	c := dial(t, srv)
+	c.do("CONFIG SET maxmemory 64mb")
+	c.do("HSET hash f " + strings.Repeat("x", 100_000))
+	for i := 0; i < 1000 && srv.ks.Over() < -512<<10; i++ {
+		c.do(fmt.Sprintf("SETRANGE fill%d 100000 x", i))
+	}
+	runtime.GC() // a script's memory is relative to the heap at its start
+	return srv, c
+}
+
+func TestRunningCommandMakesRoomForWorkingMemory(t *testing.T) {
+	const mib = 1 << 20
+	live, garbage := modelHeap{live: heapAllowance + 6*mib}, modelHeap{garbage: 40 * mib}
+	eval := func(body string) func(*client) {
+		return func(c *client) { c.expect(`EVAL "`+body+` return 1" 1 hash`, "(integer) 1") }
+	}
+	allocate := eval("local s = string.rep('x', 3e6)")
+	for _, tc := range []struct {
+		name        string
+		heap        modelHeap
+		run         func(*client)
+		least, most int64 // MB evicted
+	}{
+		{"small script", live, eval("local s = string.rep('x', 5e5)"), 0, 0},
+		{"Lua values", live, allocate, 7, 10},
+		{"garbage", garbage, allocate, 2, 3},
+		{"all stripes locked", live, eval("redis.call('DBSIZE') local s = string.rep('x', 3e6)"), 0, 0},
+		{"script writes", garbage, eval("local s = string.rep('x', 1e5) for i = 1, 60 do redis.call('HSET', KEYS[1], i, s) end"), 4, 9},
+		{"EXEC reply", live, func(c *client) { c.exec(slices.Repeat([]string{"HGET hash f"}, 30)...) }, 5, 8},
+		{"refused reply", live, func(c *client) { c.do("HRANDFIELD hash -2000 WITHVALUES") }, 0, 0},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			srv, c := startFullWithHeap(t, &tc.heap)
+			tc.run(c)
+			if mb := srv.ks.Stats().Evicted / 10; mb < tc.least || mb > tc.most {
+				t.Errorf("%d MB evicted, want %d to %d", mb, tc.least, tc.most)
+			}
+			c.expect("HSTRLEN hash f", "(integer) 100000")
+		})
+	}
+}
+
+func TestRunawayScriptEvictsNoMoreThanItsLimit(t *testing.T) {
+	srv, c := startFullWithHeap(t, &modelHeap{})
+	line := `EVAL "local s = string.rep('x', 1e5) for i = 1, 1000 do redis.call('RPUSH', KEYS[1], s) end" 1 list`
+	wantOOM(t, line, c.do(line))
+	if n := srv.ks.Stats().Evicted; n > 120 {
+		t.Errorf("%d keys of 100 kB were evicted", n)
+	}
+}
+
+func TestScriptFailsIfNodeCannotMakeRoom(t *testing.T) {
+	_, c := startFullWithHeap(t, &modelHeap{})
+	const large = `EVAL "return #string.rep('x', 15e6)" 0`
+	c.expect("CONFIG SET maxmemory-policy noeviction", "OK", `EVAL "return #string.rep('x', 6e6)" 0`, "(integer) 6000000")
+	runtime.GC()
+	if got := c.text(large); !strings.Contains(got, "limit of 8388608 bytes") {
+		t.Errorf("on a full node: %s", got)
+	}
+	c.expect("CONFIG SET maxmemory 128mb", "OK", large, "(integer) 15000000")
+}
+
+func TestJSONEditsCountAsWorkingMemory(t *testing.T) {
+	_, c := startFullWithHeap(t, &modelHeap{})
+	c.do("JSON.SET doc $ [0" + strings.Repeat(",0", 99_999) + "]")
+	for _, line := range []string{"JSON.DEL doc $[*]", "JSON.NUMINCRBY doc $[*] 1", "JSON.CLEAR doc $[*]"} {
+		wantOOM(t, line, c.do(line))
+		wantOOM(t, "EVAL "+line, c.do(callArguments+line))
+	}
+	c.expect("JSON.DEL doc $[:10000]", "(integer) 10000", "JSON.ARRLEN doc", "(integer) 90000")
+}
