@@ -14,7 +14,7 @@ type NodeID = meta.NodeID
 // Machine is what the partitions' groups replicate. Calls for one partition
 // never overlap; calls for different ones do.
 type Machine interface {
-	// Apply runs one committed entry, which is valid during the call.
+	// Apply runs one committed entry, which is valid during the call. One above RecycleLimit stays valid.
 	Apply(p int, index, term uint64, entry []byte)
 	// Snapshot marks the state after the last Apply; it is read while Apply goes on.
 	Snapshot(p int) (Snapshot, error)

@@ -65,6 +65,9 @@ const CopyLimit = bus.CopyLimit
 // BorrowLimit is the length above which a body from another node belongs to its handler.
 const BorrowLimit = bus.BorrowLimit
 
+// RecycleLimit is the length above which a receiver may keep a body, an answer or a log entry.
+const RecycleLimit = bus.RecycleLimit
+
 // longCall is how long an answer of a kind is waited for that may take long.
 const longCall = 365 * 24 * time.Hour
 

@@ -8,7 +8,6 @@ import (
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/crosspartition"
 	"github.com/cachedserver/cached/server/engine"
-	"github.com/cachedserver/cached/server/shard"
 )
 
 // At the plain port a command may have keys in several partitions. It runs on a worker, as a
@@ -46,8 +45,8 @@ func (s *session) spans(cmd *command.Command, args [][]byte) bool {
 }
 
 // runInParts is what the log calls for a call of a transaction with keys in several partitions.
-func (srv *Server) runInParts(c *engine.Call, step engine.Step) (done bool) {
-	err := srv.parts.With(func(r *crosspartition.Runner) { done = r.Run(&c.Call, crosspartition.Step(step)) })
+func (srv *Server) runInParts(c *engine.Call, step engine.Step, makeRoom func(valueBytes int64)) (done bool) {
+	err := srv.parts.With(func(r *crosspartition.Runner) { done = r.RunWithRoom(&c.Call, crosspartition.Step(step), makeRoom) })
 	if err != nil {
 		c.Out.Error(errParts(err))
 		return true
@@ -92,23 +91,6 @@ func (s *session) readStep(c *engine.Call, args [][]byte) []byte {
 	return out.Drain()
 }
 
-// copyMemory returns the memory to free before a large COPY. Each replica holds the value in a
-// log entry and in the keyspace. The size comes from the local replica, if there is one.
-func (s *session) copyMemory(c *engine.Call) int64 {
-	ks := s.srv.ks
-	if c.Cmd.Name != "COPY" || !ks.Evicts() {
-		return 0
-	}
-	var f command.Forecast
-	s.srv.engine.Forecast(&f, c, true)
-	need := min(2*f.Bytes, ks.MaxMemory()/5)
-	if f.Bytes < shard.LargeWrite || need <= c.Budget.Free() || need > s.srv.largestWrite(0) {
-		return 0
-	}
-	s.readStep(c, [][]byte{[]byte("TOUCH"), c.Args[1]}) // so that the source's leader evicts other keys
-	return need
-}
-
 // transactOne runs a call as a transaction.
 func (s *session) transactOne(c *engine.Call) {
 	call := queued{c.Cmd, c.Args}
@@ -117,7 +99,6 @@ func (s *session) transactOne(c *engine.Call) {
 	if c.Cmd.Apart != nil && c.Cmd.Apart(c.Args) != nil { // it finds further keys when it runs
 		b.All, b.Undeclared = true, true
 	}
-	b.Growth = s.copyMemory(c)
 	b.Encode = func() []byte { return s.pack(nil, []queued{call}, false) }
 	b.OutOfMemory = func() error { return protocol.ErrOOM }
 	s.identify(&b)

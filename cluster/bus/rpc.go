@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"time"
+
+	"github.com/cachedserver/cached/internal/bufpool"
 )
 
 // Peer is the far end of a connection, as it presented itself.
@@ -60,6 +62,9 @@ const CopyLimit = wholeLimit
 // BorrowLimit is the length above which a request's body belongs to its handler. Such a body spans several
 // frames, so it has an allocation of its own, with spare capacity that lets the handler reframe it in place.
 const BorrowLimit = maxFrame
+
+// RecycleLimit is the length above which the buffer of a request or an answer is never reused.
+const RecycleLimit = max(BorrowLimit, bufpool.Largest)
 
 // endBorrow is called when the handler has returned.
 func (r Request) endBorrow() {
@@ -185,7 +190,9 @@ type asyncWaiter func([]byte, error)
 
 func (f asyncWaiter) answered(body []byte, err error) {
 	f(body, err)
-	spoil(body)
+	if len(body) <= RecycleLimit {
+		spoil(body)
+	}
 }
 
 // Cast sends a message that nobody answers; it may be lost.

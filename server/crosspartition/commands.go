@@ -21,6 +21,7 @@ const (
 	kindsName  = "~KINDS"
 	lastIDName = "~LASTID"
 	readName   = "~READ"
+	sizeName   = "~SIZE"
 	writeName  = "~WRITE"
 )
 
@@ -40,6 +41,10 @@ var own = []command.Command{
 	{
 		Name: readName, Group: "generic", Syntax: "limit misses key [key ...]",
 		Flags: command.Read, Keys: keysFrom(3, command.RO|command.Access), Run: read,
+	},
+	{
+		Name: sizeName, Group: "generic", Syntax: "key [key ...]",
+		Flags: command.Read, Keys: keysFrom(1, command.RO), Run: storedSize,
 	},
 	{
 		Name: writeName, Group: "generic", Syntax: "key value class event [class event ...]",

@@ -109,6 +109,7 @@ func (r *Runner) byPartition(keys [][]byte, f func(keys [][]byte) (err []byte)) 
 // copyValues reads values into the runner's keyspace, and takes their bytes off left. misses says
 // whether keys that are not there are events.
 func (c *call) copyValues(db int, keys [][]byte, misses string, left *int64) (err []byte) {
+	c.prepareCopy(db, keys, *left)
 	return c.byPartition(keys, func(keys [][]byte) []byte {
 		args := append([][]byte{[]byte(readName), strconv.AppendInt(nil, *left, 10), []byte(misses)}, keys...)
 		reply := c.step(db, args...)
@@ -146,13 +147,12 @@ func errorReply(err protocol.Error) []byte { return []byte("-" + err + "\r\n") }
 // isTooLong reports whether reply is the error of ~READ for values above its limit.
 func isTooLong(reply []byte) bool { return string(reply) == string(errorReply(errTooLong)) }
 
-// place puts a copy of a value into the runner's keyspace. A long string that is only moved stays
+// place puts a copy of a value into the runner's keyspace. A large value that is only moved stays
 // packed, unless the command needs its size to decide whether it fits.
 func (c *call) place(db int, key, packed []byte) {
-	if c.moves && len(packed) >= store.PinMin && (packed[0] == formString || packed[0] == formRaw) &&
-		(c.Cmd.Growth == nil || c.CanDuplicate(int64(len(packed)))) {
+	if c.staysPacked(packed) {
 		c.moved = packed
-		c.at(db, func() { c.standIn(db, key, store.String.String()) })
+		c.at(db, func() { c.standIn(db, key, c.movedKind.String()) })
 		return
 	}
 	c.account(int64(len(packed)))

@@ -73,13 +73,22 @@ type call struct {
 	step Step
 	refs []command.KeyRef
 
+	makeRoom func(valueBytes int64) // may be nil
+
+	movedKind store.Kind // of the source
+	movedSize int64      // stored bytes of a large source; 0 if it is small or was not measured
+
 	moves bool   // the command stores its source unchanged under another key
 	moved []byte // the packed source, if a stand-in represents it in the runner's keyspace
 }
 
 // Run runs a call whose keys lie in several partitions. False: the command has no such form; it
 // has done nothing and replied nothing.
-func (r *Runner) Run(c *command.Call, step Step) (done bool) {
+func (r *Runner) Run(c *command.Call, step Step) (done bool) { return r.RunWithRoom(c, step, nil) }
+
+// RunWithRoom is Run for a cluster that is short of memory. Before a write copies large values, it calls makeRoom
+// with their size. makeRoom must be nil unless all nodes know ~SIZE.
+func (r *Runner) RunWithRoom(c *command.Call, step Step, makeRoom func(valueBytes int64)) (done bool) {
 	way := wayOf(c.Cmd)
 	if way == nil {
 		return false
@@ -91,7 +100,7 @@ func (r *Runner) Run(c *command.Call, step Step) (done bool) {
 	}
 	r.with(c, func() {
 		c.Changes = 0
-		way(&call{Runner: r, Call: c, step: step, refs: refs})
+		way(&call{Runner: r, Call: c, step: step, refs: refs, makeRoom: makeRoom})
 	})
 	return true
 }

@@ -37,6 +37,8 @@ type node struct {
 	steps  int
 	copied int // bytes that steps replied
 
+	makeRoom func(valueBytes int64)
+
 	charged, mostCharged int64
 	log                  [][]byte
 }
@@ -100,7 +102,7 @@ func (n *node) do(args [][]byte) []byte {
 	}
 	c := n.call(cmd, args, &out)
 	if keys := cmd.KeysOf(args, nil); n.runner != nil && wayOf(cmd) != nil && (apart(keys) || cmd.Apart != nil && cmd.Apart(args) != nil) {
-		if !n.runner.Run(&c.Call, n.step) {
+		if !n.runner.RunWithRoom(&c.Call, n.step, n.makeRoom) {
 			n.t.Errorf("%q has no form for several partitions", args)
 		}
 		return out.Drain()

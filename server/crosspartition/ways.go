@@ -162,7 +162,9 @@ func (c *call) moveValue() {
 		return
 	}
 	src := c.keys()[:1]
-	if _, there := c.db.Peek(src[0]); !there && c.refs[0].Flags&command.RO != 0 {
+	if v, there := c.db.Peek(src[0]); there {
+		c.movedKind = v.Kind()
+	} else if c.refs[0].Flags&command.RO != 0 {
 		left := c.limit
 		c.copyValues(home, src, tellMisses, &left)
 	}
@@ -174,6 +176,12 @@ func (c *call) moveValue() {
 	to := events[len(events)-1].DB
 	c.clear()
 	c.moves = true
+	if c.movedSize = c.largeSize(home, src); c.movedSize > 0 {
+		if reply := c.declinedMove(home, to); reply != nil {
+			c.reply(reply)
+			return
+		}
+	}
 	c.runOnCopiesIn(to)
 }
 

@@ -44,9 +44,6 @@ type Batch struct {
 	// are. The log sets it; nil: there is no other.
 	Remote func(*Tx, *Call) (ran bool)
 
-	// Growth is memory that a log should free in addition to Needs before Body runs.
-	Growth int64
-
 	// Needs is about how many bytes of memory the batch may take. Where a log finds that
 	// there are none it asks OutOfMemory, once, before Body: an error refuses the batch.
 	Needs       int64

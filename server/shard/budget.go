@@ -31,7 +31,6 @@ func (pt *partition) forecast(b *batch) {
 	defer l.readers.Put(r)
 	var f command.Forecast
 	if x := b.exclusive; x != nil {
-		f.Bytes = x.batch.Growth
 		for _, args := range x.batch.Queue {
 			pt.forecastCall(&f, r, x.batch.DB.Index(), args, false)
 		}

@@ -234,7 +234,7 @@ func (co *coordinator) runApart(tx *engine.Tx, c *engine.Call) {
 			return
 		}
 	}
-	if l.o.Steps != nil && l.o.Steps(c, co.stepOf(tx, c)) {
+	if l.o.Steps != nil && l.o.Steps(c, co.stepOf(tx, c), co.roomMaker()) {
 		return
 	}
 	c.Out.Error(SeveralSlots(protocol.ErrCrossSlot, true))

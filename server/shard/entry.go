@@ -39,6 +39,7 @@ type entry struct {
 	limits     limits
 	body       []byte
 
+	raw         []byte // the encoding that readEntry decoded
 	index, term uint64 // in the log; not encoded
 }
 
@@ -89,7 +90,7 @@ func readEntry(b []byte) (e entry, err error) {
 	e.now = int64(d.U64())
 	e.seed = d.U64()
 	e.limits = limits{d.Uvarint(), d.Uvarint()}
-	e.body = d.Rest
+	e.body, e.raw = d.Rest, b
 	if d.Bad {
 		return e, errMalformed
 	}

@@ -67,7 +67,7 @@ const (
 
 // serveTx takes a message of a transaction.
 func (l *Log) serveTx(_ cluster.NodeID, body []byte, reply func([]byte)) {
-	l.handleTx(append([]byte(nil), body...), reply) // the bus reuses body
+	l.handleTx(retain(body), reply)
 }
 
 // handleTx is serveTx for a message that it may keep. reply may keep the answer.
@@ -217,6 +217,7 @@ func (x *participant) body(tx *engine.Tx) {
 			}
 			x.answer = x.log.runTxCall(tx.RunHere, &x.batch, call, x.answer)
 		}
+		x.request.body = pack.Reader{} // so that the message can be collected
 		if x.request.what&txPrepare != 0 {
 			return
 		}

@@ -63,7 +63,7 @@ func (e *entry) isVoid() bool {
 func (pt *partition) keepPrepared(e *entry, pr *proposal) {
 	d := pack.Reader{Rest: e.body}
 	id, _ := e.termOf(&d)
-	x := &preparedTx{id: id, entry: append(e.appendHead(make([]byte, 0, len(e.body)+128)), e.body...), since: nowMs()}
+	x := &preparedTx{id: id, entry: retain(e.raw), since: nowMs()}
 	if pr != nil {
 		x.served = slices.DeleteFunc(slices.Clone(pr.batches), func(b *batch) bool { return b.exclusive != nil })
 		pr.batches = slices.DeleteFunc(pr.batches, func(b *batch) bool { return b.exclusive == nil })

@@ -50,8 +50,8 @@ type Options struct {
 
 	// Steps runs a call of a transaction whose keys lie in several partitions by calls that
 	// have theirs in one each, and replies in its writer. False: there is no such way, and nothing
-	// was run. nil: there is none for any call.
-	Steps func(c *engine.Call, step engine.Step) (done bool)
+	// was run. nil: there is none for any call. makeRoom, if not nil, frees memory for copying large values.
+	Steps func(c *engine.Call, step engine.Step, makeRoom func(valueBytes int64)) (done bool)
 	// StepCommand is a command that only Steps calls, by its name; nil: it is one of Table.
 	StepCommand func(name []byte) *command.Command
 
@@ -96,6 +96,7 @@ type Log struct {
 	long      atomic.Uint64 // number of the last blocking call or transaction
 
 	participants  participants
+	rooms         roomRequests
 	spanning      atomic.Int32 // transactions over several partitions that clients of this node have under way
 	contendedTill atomic.Int64 // ms; see homeOf
 
@@ -180,6 +181,7 @@ func (l *Log) Join(c Cluster) {
 	c.Handle(callCount, l.serveCount)
 	c.Handle(callTx, l.serveTx)
 	c.Await(callTx)
+	c.Handle(callRoom, l.serveRoom)
 }
 
 // Start begins the work in the background. The node has started.

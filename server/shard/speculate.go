@@ -390,12 +390,20 @@ func (pt *partition) encode(pr *proposal, e *entry, part, kept []byte) {
 	pt.launch(pr)
 	pt.mu.Unlock()
 	e.proposalID = pr.proposalID
-	b := append(e.appendHead(make([]byte, 0, len(kept)+len(part)+128)), part...)
+	size, large := len(part)+128, len(kept) >= LargeWrite
+	if !large {
+		size += len(kept)
+	}
+	b := append(e.appendHead(make([]byte, 0, size)), part...)
 	b = binary.AppendUvarint(b, uint64(len(pr.batches)))
 	for _, d := range pr.batches {
 		b = binary.LittleEndian.AppendUint64(b, d.origin)
 		b = binary.AppendUvarint(b, d.seq)
 		b = pack.AppendBytes(b, d.answer[:min(len(d.answer), maxAnswer+1)]) // a longer one is not kept
+	}
+	if large && cap(kept)-len(kept) >= len(b) {
+		pr.entry = slices.Insert(kept, 0, b...) // in place
+		return
 	}
 	pr.entry = pack.AppendLong(b, kept)
 }

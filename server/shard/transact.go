@@ -341,7 +341,7 @@ func (l *Log) ask(node cluster.NodeID, p int, kind uint8, body []byte, till time
 		if l.remote.answered(call); call.parts[0].ended {
 			return
 		}
-		answer, err = append([]byte(nil), b...), e // what came is used again
+		answer, err = retain(b), e
 		close(done)
 	})
 	<-done
@@ -360,7 +360,7 @@ func (l *Log) serveTransact(_ cluster.NodeID, body []byte, reply func([]byte)) {
 		reply([]byte{endMoved})
 		return
 	}
-	what := append([]byte(nil), d.Rest...)
+	what := retain(d.Rest)
 	l.background.begin(func() {
 		answer, err := l.o.Run(what, p, origin, seq)
 		switch {
