@@ -104,7 +104,7 @@ func scanAnswer(v Value) (next string, keys []string, err error) {
 		return "", nil, err
 	}
 	if len(parts) != 2 {
-		return "", nil, &ServerError{Code: "ERR", Message: "client: invalid SCAN reply, want a cursor and a list of keys"}
+		return "", nil, &ServerError{Code: "ERR", Message: "client: invalid SCAN reply: expected a cursor and a list of keys"}
 	}
 	if next, err = parts[0].Text(); err != nil {
 		return "", nil, err

@@ -27,7 +27,7 @@ func (k *Cache[T]) Update(ctx context.Context, id string, commit func(context.Co
 	if l, up := k.c.up(ctx, &request{name: "LEASEHOLD"}); up == nil {
 		if err := l.leases.hold(ctx, k.key(id), k.policy.HoldTTL); err != nil {
 			// The database is the truth: a cache that is down does not stop writes.
-			k.c.opts.logger.WarnContext(ctx, "client: failed to block caching of the key during an update; continuing the update anyway", "cache", k.name, "err", err)
+			k.c.opts.logger.WarnContext(ctx, "client: failed to pause caching for a key that is being updated; the update continues", "cache", k.name, "err", err)
 		}
 	}
 	k.forget(id)

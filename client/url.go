@@ -34,7 +34,7 @@ func splitURL(raw string) (t target, err error) {
 	scheme, rest, ok := strings.Cut(raw, "://")
 	switch {
 	case !ok:
-		return t, errors.New("no scheme; want redis://host[:port] or rediss://host[:port]")
+		return t, errors.New("no scheme in the URL; use redis://host[:port] or rediss://host[:port]")
 	case scheme == "rediss":
 		t.tls = true
 	case scheme != "redis":

@@ -54,14 +54,14 @@ func (b *addressBook) load() {
 		b.saved = kept
 		return
 	case err == nil:
-		err = errors.New("it belongs to another node")
+		err = errors.New("the file belongs to another node")
 	}
 	if !errors.Is(err, os.ErrNotExist) {
 		moved, _ = setAside(path) //nolint:errcheck // it is written anew anyway
 		n.me.moved = append(n.me.moved, moved)
 	}
 	n.log.Warn("the saved peer list is unusable", "file", path, "why", err, "moved_to", moved,
-		"remedy", "if no peer responds, specify running nodes with --join; otherwise the list is rebuilt automatically")
+		"remedy", "the peer list is rebuilt automatically when a peer responds. If no peer responds, specify running nodes with --join")
 }
 
 // readPeers reads the addresses that a dir has of a node's peers.

@@ -17,7 +17,7 @@ const (
 	asideMost   = 5
 )
 
-var errTooManyAside = errors.New("too many old copies of cluster files have been set aside: delete the copies you no longer need and restart")
+var errTooManyAside = errors.New("the data directory holds too many old copies of cluster files. Delete the copies that you no longer need, then restart the node")
 
 // setAside moves a file or folder out of the way and tells its new name.
 func setAside(path string) (to string, err error) {

@@ -58,7 +58,7 @@ func (n *Node) Ready() (bool, string) {
 	case n.wal != nil && n.wal.Fault() != nil: // watchDisk has not seen it yet
 		return false, "cannot write the WAL: the last write failed"
 	case n.metadata.voters() < n.votesWanted(s):
-		return false, "the metadata group is waiting for its voters"
+		return false, "the metadata group is waiting for its voting members"
 	default:
 		return n.allVote(s)
 	}

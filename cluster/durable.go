@@ -72,7 +72,7 @@ func (n *Node) unfit(path string, sameBoot bool) (why string, damaged bool) {
 	case err != nil:
 		return err.Error(), true
 	case since != me.Lineage:
-		return "the WAL belongs to a different run or a different node", true
+		return "the WAL belongs to another node, or to another run of this node", true
 	case !synced && !sameBoot:
 		return "the machine rebooted before all writes were fsynced", false
 	case segment == 0 || segment < noted.Segment || segment == noted.Segment && bytes < noted.Bytes && noted.Boot == n.boot:
@@ -166,7 +166,7 @@ func (n *Node) openWAL() error {
 // sealGroup is no partition's: its part of the log says which start had it last.
 const sealGroup = meta.MaxPartitions + 1
 
-var errForeign = errors.New("the WAL predates this node's last start or belongs to another node")
+var errForeign = errors.New("the WAL is an outdated copy or belongs to another node")
 
 // openLog opens the log if it has all that it had, and notes that this start has it.
 func (n *Node) openLog() (*wal.WAL, error) {

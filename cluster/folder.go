@@ -174,7 +174,7 @@ func (me *identity) checkMeta(log *slog.Logger, f *metaFacts, fault error) error
 	case f.disk != me.Disk:
 		fault = errors.New("it belongs to another node")
 	case f.opened < me.Opened || f.term < w.MetaTerm || f.index < w.MetaIndex:
-		fault = errors.New("the metadata is truncated or is older than this node's last start")
+		fault = errors.New("the metadata is truncated or is an outdated copy")
 	default:
 		return nil
 	}
@@ -217,7 +217,7 @@ func (me *identity) restoreFromMeta(log *slog.Logger, there bool) error {
 	}
 	n := ownerOf(state, disk)
 	if n == nil {
-		return me.loadWithoutIdentity(log, errors.New("the metadata lists no node with this disk id"))
+		return me.loadWithoutIdentity(log, errors.New("no node in the cluster metadata has the disk id of this data directory"))
 	}
 	*me = identity{Node: n.ID, Disk: disk, Incarnation: max(n.Incarnation, opened), Cluster: state.ClusterID, Name: state.Name,
 		Partitions: len(state.Partitions), Lineage: n.Lineage, Promised: true, Opened: opened, dir: me.dir, keys: me.keys}
@@ -225,7 +225,7 @@ func (me *identity) restoreFromMeta(log *slog.Logger, there bool) error {
 	if moved != "" {
 		me.moved = []string{moved}
 	}
-	log.Warn("the node identity file was missing, corrupt, outdated or from another node; rebuilt it from the cluster metadata",
+	log.Warn("rebuilt the node identity file from the cluster metadata. The file was missing, corrupt, outdated or from another node",
 		"file", path, "moved_to", moved, "id", n.ID, "remedy", "nothing")
 	return nil
 }
@@ -263,7 +263,7 @@ func (me *identity) loadWithoutIdentity(log *slog.Logger, fault error) error {
 			return err
 		}
 	}
-	log.Warn("the data directory has cluster files but no usable node identity; this node will join as a new member and will not bootstrap a cluster",
+	log.Warn("the data directory has cluster files but no usable node identity. This node will join as a new member instead of creating a cluster",
 		"dir", dir, "found", left, "metadata", fault, "remedy", "specify running nodes with --join, or move the directory away to create a new cluster")
 	return nil
 }

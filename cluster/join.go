@@ -168,15 +168,15 @@ func errNobodyToJoin(join []string, heard []hello, silent error) error {
 	list := strings.Join(join, ",")
 	switch {
 	case len(heard) > 0:
-		return fmt.Errorf("%d nodes in --join %s respond, but none belongs to a cluster yet. "+
-			"Either start one with --cluster-enabled yes and no --join, or start all nodes with --bootstrap-expect", len(heard), list)
+		return fmt.Errorf("reached %d nodes from --join %s, but none belongs to a cluster yet. "+
+			"Either start one node with --cluster-enabled yes and no --join, or start all nodes with --bootstrap-expect", len(heard), list)
 	case silent == nil:
 		return fmt.Errorf("--join %s lists only this node: add other nodes. To create a cluster instead, use --cluster-enabled yes and no --join", list)
 	}
 	if errors.Is(silent, bus.ErrRefused) {
 		return fmt.Errorf("--join %s: %w", list, silent)
 	}
-	return fmt.Errorf("no node in --join %s is reachable (%w). Check that the nodes are running and that you gave their bus ports, by default port + 10000", list, silent)
+	return fmt.Errorf("no node in --join %s is reachable (%w). Check that the nodes are running and that --join lists their bus ports (by default, the client port + 10000)", list, silent)
 }
 
 // requestJoin asks for membership at an address.

@@ -75,9 +75,9 @@ func TestJoinAddressesAreResolvedEachTime(t *testing.T) {
 // TestJoinErrorsNameTheCause checks what a person reads who has made a mistake.
 func TestJoinErrorsNameTheCause(t *testing.T) {
 	for want, err := range map[string]error{
-		"the nodes are running and that you gave their bus ports, by default port + 10000": errNobodyToJoin([]string{"10.0.0.1:6379"}, nil, errors.New("connection refused")),
-		"lists only this node":                 errNobodyToJoin([]string{"10.0.0.1"}, nil, nil),
-		"start one with --cluster-enabled yes": errNobodyToJoin([]string{"10.0.0.1"}, []hello{{Node: "x"}}, nil),
+		"the nodes are running and that --join lists their bus ports (by default, the client port + 10000)": errNobodyToJoin([]string{"10.0.0.1:6379"}, nil, errors.New("connection refused")),
+		"lists only this node":                      errNobodyToJoin([]string{"10.0.0.1"}, nil, nil),
+		"start one node with --cluster-enabled yes": errNobodyToJoin([]string{"10.0.0.1"}, []hello{{Node: "x"}}, nil),
 	} {
 		if !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "%!") {
 			t.Errorf("no %q in %q", want, err)

@@ -48,7 +48,7 @@ func (n *Node) execute(o order, done func(error)) {
 	defer cancel()
 	r := n.replicaOf(o.Partition)
 	if r == nil || r.epoch != o.Epoch {
-		done(fmt.Errorf("%w: this node has no replica with epoch %d", ErrNotLeader, o.Epoch))
+		done(fmt.Errorf("%w: this node has no replica of the requested partition (epoch %d)", ErrNotLeader, o.Epoch))
 		return
 	}
 	err := r.step(ctx, o)
@@ -80,7 +80,7 @@ func (r *replica) step(ctx context.Context, o order) (err error) {
 func (r *replica) forceConfiguration(o order) error {
 	part := r.node.Meta().Partitions[r.p]
 	if leader, _ := r.group.Leader(); leader != "" || part.Sole != r.generation || part.Epoch != r.epoch {
-		return fmt.Errorf("%w: this replica is not the designated survivor", meta.ErrStale)
+		return fmt.Errorf("%w: this replica was not chosen to recover the partition", meta.ErrStale)
 	}
 	if voters := r.reportLeaderless().Voters; len(voters) == 1 && voters[0] == r.generation {
 		return nil // it does already and is about to be elected

@@ -13,7 +13,7 @@ import (
 // outdatedPatience bounds how long a start waits for peers that do not answer.
 const outdatedPatience = 500 * time.Millisecond
 
-var errOutdated = errors.New("the data directory is an outdated copy: this node has been restarted since the copy was made")
+var errOutdated = errors.New("the data directory is an outdated copy, such as an old disk snapshot")
 
 // outdated has this node come back as a new replica of everything, if its folder is such a
 // copy. A cluster that was put back as a whole knows of nothing later.

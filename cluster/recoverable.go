@@ -136,7 +136,7 @@ func (n *Node) removeRecoverableLogs() {
 		w.Close() //nolint:errcheck // nothing was written
 	}
 	if p := n.onlyHere(s); p >= 0 {
-		n.log.Warn("a partition was recreated empty, but the old WAL still has its data; keeping the old WAL until you delete it", "dir", dir, "partition", p)
+		n.log.Warn("keeping the old WAL because it has the data of a partition that restarted empty. Delete the old WAL if you do not need that data", "dir", dir, "partition", p)
 		return
 	}
 	if err := os.RemoveAll(dir); err != nil {

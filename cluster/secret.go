@@ -99,7 +99,7 @@ func (n *Node) resumeSecret() (allowClear bool, err error) {
 	switch id := n.secretID(); {
 	case n.options.TLS != nil || known.Has(n.me.Secret):
 	case id == "" && n.me.OwnSecret != "":
-		return false, errors.New("cluster: this cluster authenticates nodes with a generated secret: start this node with a password and a non-loopback bind address")
+		return false, errors.New("cluster: this cluster authenticates nodes with a generated secret. To use the secret, start this node with a password and a non-loopback bind address")
 	case id == "":
 		return false, errors.New("cluster: this cluster requires authentication between nodes: start this node with the same cluster-secret as the others")
 	default:
@@ -153,7 +153,7 @@ func (n *Node) followSecret(s *meta.State) {
 		n.bus.RequireSecret()
 		n.dropFormer(s.Secret)
 		if err := n.noteSecret(s.Secret); err != nil {
-			n.log.Warn("cannot record that bus authentication is required; retrying", "error", err)
+			n.log.Warn("cannot save the flag that makes authentication between nodes mandatory; retrying", "error", err)
 			return
 		}
 		n.secret.follows = s.Secret

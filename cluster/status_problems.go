@@ -133,7 +133,7 @@ func (g *statusBuilder) judgeNodes() {
 		switch {
 		case !n.Answers && n.State == meta.Removed.String():
 		case !n.Answers && n.State == "dead":
-			g.problem(false, "restart it, or run cached remove "+n.ID+" if it is permanently lost", "node %s has been unreachable for longer than dead-after: its replicas are reassigned to other nodes", n.ID)
+			g.problem(false, "restart it, or run cached remove "+n.ID+" if it is permanently lost", "node %s has been unreachable for longer than the dead-after timeout, so its replicas are reassigned to other nodes", n.ID)
 		case !n.Answers:
 			g.problem(false, fmt.Sprintf("restart it; the node is replaced automatically if it stays unreachable for %s (dead-after)", g.node.options.DeadAfter),
 				"node %s is unreachable", n.ID)
@@ -163,7 +163,7 @@ func (g *statusBuilder) judgeCopies() {
 	case short == 0:
 	case len(g.accounts) < active: // said of the nodes that do not answer
 	case active < g.state.Replicas:
-		g.problem(false, fmt.Sprintf("start %d more with cached --join HOST:BUSPORT, or run CONFIG SET replicas %d", g.state.Replicas-active, active),
+		g.problem(false, fmt.Sprintf("add nodes (%d needed) with cached --join HOST:BUSPORT, or run CONFIG SET replicas %d", g.state.Replicas-active, active),
 			"each partition should have %d replicas, but the number of active nodes is %d", g.state.Replicas, active)
 	default:
 		g.problem(false, "wait for the replicas to resync; cached status --watch shows the progress", "%d of %d partitions have fewer than %d caught-up replicas", short, g.out.Count, g.state.Replicas)
@@ -193,7 +193,7 @@ func (g *statusBuilder) noteMemory() {
 		}
 	}
 	if least != nil {
-		g.note("the smallest maxmemory limits the cluster: %d MB on node %s. The cluster has one partition, so every replica holds all keys", least.MemoryMax>>20, least.ID)
+		g.note("the cluster's capacity is limited to %d MB by the maxmemory of node %s. The cluster has one partition, so every replica holds all keys", least.MemoryMax>>20, least.ID)
 	}
 }
 

@@ -45,17 +45,17 @@ func (srv *Server) noteEvents(now *counters) {
 	if began, ended, n := r.evicting.look(now.at, uint64(now.view.ks.Evicted)); began {
 		r.events.Add(now.at, "started evicting keys (%s)", srv.config.String("maxmemory-policy"))
 	} else if ended {
-		r.events.Add(now.at, "stopped evicting after %d keys", n)
+		r.events.Add(now.at, "stopped evicting; %d keys were evicted", n)
 	}
 	if began, ended, n := r.full.look(now.at, srv.stats.Errors.Of("OOM")); began {
 		r.events.AddProblem(now.at, "rejecting writes with OOM because they do not fit in memory")
 	} else if ended {
-		r.events.Add(now.at, "stopped rejecting writes after %d OOM errors", n)
+		r.events.Add(now.at, "accepting writes again; %d writes were rejected with OOM", n)
 	}
 	if began, ended, n := r.refusing.look(now.at, now.view.net.Rejected); began {
 		r.events.AddProblem(now.at, "rejecting connections because maxclients is reached")
 	} else if ended {
-		r.events.Add(now.at, "stopped rejecting connections after %d rejections", n)
+		r.events.Add(now.at, "accepting connections again; %d connections were rejected", n)
 	}
 	if node := srv.Node(); node != nil {
 		topology := node.Topology()
@@ -87,7 +87,7 @@ func (srv *Server) noteOutages(at time.Time) {
 	r := &srv.activity
 	_, unserved := srv.outages.totalTime(at)
 	if unserved > r.unserved {
-		r.events.AddProblem(at, "%s of %d without a leader", partitions(unserved), len(r.topology.Partitions))
+		r.events.AddProblem(at, "no leader for %s out of %d", partitions(unserved), len(r.topology.Partitions))
 	}
 	r.unserved = unserved
 	if ended := srv.outages.takeEnded(); ended.longest >= shortestOutage {

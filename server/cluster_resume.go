@@ -27,7 +27,7 @@ func (srv *Server) resume() error {
 		return err
 	}
 	if m, lives := cluster.MemberIn(srv.clusterDir()); lives && !srv.clustered() {
-		srv.logger.Warn("the data directory belongs to a cluster member; resuming as that member. Note that cluster-enabled is not set",
+		srv.logger.Warn("starting in cluster mode because the data directory belongs to a cluster member, although cluster-enabled is not set",
 			"dir", srv.clusterDir(), "node", m.Node, "cluster", m.Name, "remedy", "add cluster-enabled yes to the configuration, or cluster-enabled no to start a standalone node")
 		return cfg.Put("cluster-enabled", "yes")
 	} else if lives {
@@ -40,11 +40,11 @@ func (srv *Server) resume() error {
 	for _, other := range srv.membersBeside(port) {
 		switch {
 		case !srv.clustered():
-			return fmt.Errorf("dir %s contains %s: use --port %d or --node-id %s to resume as that node. "+
+			return fmt.Errorf("dir %s contains the data of %s. Use --port %d or --node-id %s to resume as that node. "+
 				"To add a node to that cluster, use --join. To start a standalone node, use --cluster-enabled no or another --dir",
 				cfg.String("dir"), other.what, other.port, other.Node)
 		case !other.Running && other.Name == cfg.String("cluster-name"):
-			return fmt.Errorf("dir %s contains %s and is not running: use --port %d or --node-id %s to resume as that node. "+
+			return fmt.Errorf("dir %s contains the data of %s. That node is not running. Use --port %d or --node-id %s to resume as that node. "+
 				"To add a node to that cluster, use --join without --bootstrap-expect. To create a new cluster, use another --dir or --cluster-name",
 				cfg.String("dir"), other.what, other.port, other.Node)
 		}
@@ -79,7 +79,7 @@ func (srv *Server) bringFolder(port int) error {
 func (srv *Server) warnOfNewcomer(port int) {
 	for _, other := range srv.membersBeside(port) {
 		if !other.Running && other.Name == srv.config.String("cluster-name") {
-			srv.logger.Warn("joining as a new node although dir contains a stopped node's data. To resume the stopped node instead, restart with its node-id",
+			srv.logger.Warn("joining as a new node although the --dir directory contains a stopped node's data. To resume the stopped node instead, restart with its node-id",
 				"dir", srv.config.String("dir"), "holds", other.what, "node-id", other.Node)
 		}
 	}

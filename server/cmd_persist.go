@@ -13,7 +13,7 @@ import (
 func (s *session) save(c *engine.Call) {
 	part, err := s.srv.disk.Save()
 	if err == nil && part != "" {
-		c.Out.Simple("PARTIAL " + part + " were written: this node has no replicas of the others")
+		c.Out.Simple("PARTIAL " + part + " were written: this node has no replicas of the other partitions")
 		return
 	}
 	replyDone(c.Out, errDisk(err))

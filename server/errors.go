@@ -34,20 +34,20 @@ const (
 	errNoShutdown       = protocol.Error("ERR No shutdown in progress.")
 	errNoHashTable      = protocol.Error("ERR not supported: cached does not use Redis hash tables")
 	errNoListpack       = protocol.Error("ERR not supported: cached does not use listpacks")
-	errNoReplyBuffer    = protocol.Error("ERR not supported: reply buffers belong to event loops, not to clients")
-	errNoCrash          = protocol.Error("ERR not supported: clients cannot crash or restart the server; send it a signal and let its supervisor restart it")
+	errNoReplyBuffer    = protocol.Error("ERR not supported: cached has no per-client reply buffer to resize")
+	errNoCrash          = protocol.Error("ERR not supported: clients cannot crash or restart the server. Send a signal to the server process instead")
 	errNoPools          = protocol.Error("ERR not supported: cached has no client eviction pools; CLIENT LIST shows the memory used by each client")
 	errNoClusterLink    = protocol.Error("ERR not supported: cached does not use Redis Cluster links")
 	errNoForcedRewrite  = protocol.Error("ERR not supported: CONFIG REWRITE keeps existing lines and adds only non-default settings")
 	errNoMalloc         = protocol.Error("ERR not supported: cached does not use a tunable malloc; see MEMORY STATS")
-	errNoLog            = protocol.Error("ERR no append only file is in use: on a standalone node, enable it with CONFIG SET appendonly yes; a cluster node compacts its WAL automatically")
+	errNoLog            = protocol.Error("ERR no append only file is in use. On a standalone node, enable it with CONFIG SET appendonly yes. A cluster node needs no rewrite because it compacts its WAL automatically")
 	errLogFails         = protocol.Error("MISCONF Errors writing to the AOF file: see the server log for the cause")
 	errRewriting        = protocol.Error("ERR Another child process is active (AOF?): can't BGSAVE right now. Use BGSAVE SCHEDULE in order to schedule a BGSAVE whenever possible.")
 	errSaving           = protocol.Error("ERR Background save already in progress")
 	errSaveFailed       = protocol.Error("ERR the snapshot was not written; see the server log for the cause")
 	errLoadFailed       = protocol.Error("ERR Error trying to load the RDB dump, check server logs")
 	errUnsaved          = protocol.Error("MISCONF Redis is configured to save RDB snapshots, but it's currently unable to persist to disk. Commands that may modify the data set are disabled, because this instance is configured to report errors during writes if RDB snapshotting fails (stop-writes-on-bgsave-error option). Please check the Redis logs for details about the RDB error.")
-	errNoFailover       = protocol.Error("ERR FAILOVER is not needed: a cluster fails over automatically; on a standalone node, pause writes, WAIT for the replica, then run REPLICAOF NO ONE on it")
+	errNoFailover       = protocol.Error("ERR FAILOVER is not needed: a cluster fails over automatically. To fail over a standalone node, pause writes and run WAIT. Then run REPLICAOF NO ONE on the replica")
 	errMasterPort       = protocol.Error("ERR Invalid master port")
 	errReadOnly         = protocol.Error("READONLY You can't write against a read only replica.")
 	errNowReplica       = protocol.Error("UNBLOCKED force unblock from blocking operation, instance state changed (master -> replica?)")
@@ -349,7 +349,7 @@ func errUnknownNode(id []byte) error { return protocol.Errorf("ERR Unknown node 
 const (
 	errAlone     = protocol.Error("ERR this node is alone (standalone mode): create a cluster with cached --cluster-enabled yes, or join one with cached --join HOST:BUSPORT")
 	errLeaving   = protocol.Error("leaving")
-	errNodeAlive = protocol.Error("ERR that node is still responding, so it is not dead: stop it first, or remove it without DEAD to drain its replicas")
+	errNodeAlive = protocol.Error("ERR that node is still responding, so it is not dead. Stop the node first, or omit DEAD to drain the node before removing it")
 	errSecretSet = protocol.Error("ERR this cluster uses a configured secret. " +
 		"To rotate it, set cluster-secret to \"NEW CURRENT\" (both secrets) on all nodes. Then set cluster-secret to NEW on all nodes")
 )
@@ -378,14 +378,14 @@ const (
 	errMirrorName      = protocol.Error("ERR a mirror name must consist of 1 to 64 letters, digits, dots, dashes or underscores")
 	errMirrorCount     = protocol.Error("ERR the limit of 16 mirrors has been reached: remove one with MIRROR DEL")
 	errNoMirror        = protocol.Error("ERR no such mirror: see MIRROR LIST")
-	errUnknownDecision = protocol.Error("UNKNOWNOUTCOME The change may have been applied, or may still be: the leader of the metadata group was lost before it replied")
+	errUnknownDecision = protocol.Error("UNKNOWNOUTCOME The change may or may not take effect: the leader of the metadata group was lost before it replied")
 )
 
 // Texts about backups.
 const (
-	errNoPartition = protocol.Error("ERR no such partition: BACKUP SHARED returns the number of partitions")
+	errNoPartition = protocol.Error("ERR no such partition: run BACKUP SHARED to get the number of partitions")
 	errCopyWaits   = protocol.Error("NOCOPY another snapshot is in progress: retry when it has finished")
-	errNoCopy      = protocol.Error("NOCOPY no such snapshot: it was fully read, it was idle for 30 s, or its node restarted")
+	errNoCopy      = protocol.Error("NOCOPY no such snapshot. A snapshot is discarded after a complete read, after 30 s without reads, or when its node restarts")
 )
 
 func errNobodyCopies(p int) error {

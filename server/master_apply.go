@@ -61,7 +61,7 @@ func (f *masterLink) unknown(args [][]byte, why error) error {
 		f.noteFault(args, why.Error())
 		return nil
 	}
-	return fmt.Errorf("%w: %s: %w; run REPLICAOF NO ONE and then REPLICAOF again for a full resync. "+
+	return fmt.Errorf("%w: %s: %w. For a full resync, run REPLICAOF NO ONE and then REPLICAOF host port. "+
 		"To skip such commands instead, set replica-skip-unknown-commands yes. Skipping lets the data diverge", replicate.ErrUnread, shown(args), why)
 }
 

@@ -91,7 +91,7 @@ func (srv *Server) adoptSync() error {
 // warnOfSave tells that save points do nothing in a cluster.
 func (srv *Server) warnOfSave() error {
 	if srv.shards != nil && len(srv.config.SaveRules()) > 0 && srv.config.AdoptedSavePoints() == "" {
-		srv.logger.Warn("save has no effect in a cluster: use appendonly yes for persistence, or BGSAVE to export a snapshot",
+		srv.logger.Warn("the save setting has no effect in a cluster: use appendonly yes for persistence, or BGSAVE to export a snapshot",
 			"save", srv.config.String("save"))
 	}
 	return nil

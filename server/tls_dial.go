@@ -43,7 +43,7 @@ func outgoingTLS(cfg *config.Config) (*tls.Config, error) {
 	if cert != "" {
 		pair, err := tls.LoadX509KeyPair(cert, key)
 		if err != nil {
-			return nil, fmt.Errorf("server: client certificate for outgoing connections: %w", err)
+			return nil, fmt.Errorf("server: cannot load the client certificate for outgoing connections: %w", err)
 		}
 		c.Certificates = []tls.Certificate{pair}
 	}

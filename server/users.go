@@ -67,7 +67,7 @@ func usersOf(cfg *config.Config, table *command.Table, keys *atrest.Ring) (*acl.
 	users.SetDefaultPassword(cfg.String("requirepass"))
 	lines, file := cfg.Lines("user"), aclFile(cfg)
 	if len(lines) > 0 && file != "" {
-		return users, errors.New("users are declared both by user lines and in the aclfile: remove either the user lines or the aclfile setting")
+		return users, errors.New("users are defined both in the configuration and in the aclfile. Remove either the user directives or the aclfile setting")
 	}
 	if err := users.Declare(lines); err != nil {
 		return users, err

@@ -124,7 +124,7 @@ func TestFaultsOfUsersKeepTheNodeFromStarting(t *testing.T) {
 		t.Error(why)
 	}
 	conf := tempFile(t, "cached.conf", "aclfile "+file+"\nuser bob on\n")
-	if why := refusesToStart(t, conf); !strings.Contains(why, "both by user lines and in the aclfile") {
+	if why := refusesToStart(t, conf); !strings.Contains(why, "both in the configuration and in the aclfile") {
 		t.Error(why)
 	}
 }

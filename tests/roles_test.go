@@ -38,7 +38,7 @@ func TestRolesInOnePartition(t *testing.T) {
 	infoCountsWhatDBSIZEDoes(t, c)
 	says(t, dialWire(t, c.nodes[2].Addr()), "CONFIG SET maxmemory 300mb", "OK")
 	c.await("NODE STATUS names the node with the least memory", func() bool {
-		note := "the smallest maxmemory limits the cluster: 300 MB on node " + string(c.nodes[2].Node().ID())
+		note := "the cluster's capacity is limited to 300 MB by the maxmemory of node " + string(c.nodes[2].Node().ID())
 		return strings.Contains(dialWire(t, c.nodes[0].Addr()).do(t, "NODE STATUS"), note)
 	})
 	for i, n := range c.nodes {

@@ -178,7 +178,7 @@ func (k *Keys) Missing(id, name string) error {
 	}
 	remedy := "set encryption-key-file to the file that contains that key"
 	if k.path != "" {
-		remedy = fmt.Sprintf("add that key to %s on a new line after the first key", k.path)
+		remedy = fmt.Sprintf("add the missing key to %s, below the first key", k.path)
 	}
 	return &keyError{fmt.Sprintf("%s is encrypted with key %s, which is not configured: %s", name, id, remedy)}
 }

@@ -235,7 +235,7 @@ func (b *Bus) SetSnapshotRate(bytesPerSecond int64) {
 func (b *Bus) Forget(node NodeID) {
 	for _, c := range b.openConns() {
 		if c.to == node {
-			c.fail(errors.New("connection closed so that the peer's address is looked up again"))
+			c.fail(errors.New("closed the connection to look up the peer's address again"))
 		}
 	}
 }

@@ -287,13 +287,13 @@ func (b *Bus) serveRelayed(r Request) {
 	case cur.Bad || caller.Node == "" || caller.Node == b.opts.Self:
 		r.Refuse(errFrame.Error())
 	case life != b.opts.Incarnation:
-		r.Refuse("the request is addressed to a different incarnation of this node")
+		r.Refuse("the request is addressed to this node's id, but to a different process; this node may have restarted")
 	case kind == kindRaft && b.admits(caller) && b.replace(caller, serial):
 		b.raftRelayed(r, caller, cur)
 	case h == nil || h.strangers || kind >= ownKinds:
 		r.Refuse("this request type cannot be relayed")
 	case !b.admits(caller) || !b.replace(caller, serial):
-		r.Refuse("the caller has a newer connection or is not authorized")
+		r.Refuse("the calling node is not authorized, or it has opened a newer connection")
 	default:
 		r.From, r.Peer, r.Body = caller.Node, &caller, cur.Rest
 		h.handle(r)

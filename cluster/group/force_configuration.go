@@ -30,20 +30,20 @@ func (g *Group) ForceConfiguration(voters []ServerID) error {
 	err := g.raft().Shutdown().Error()
 	g.wire.ignoreClose.Store(false)
 	if err != nil {
-		return fmt.Errorf("group: force a configuration: %w", err)
+		return fmt.Errorf("group: cannot force a membership change: %w", err)
 	}
 	var c raft.Configuration
 	for _, id := range voters {
 		c.Servers = append(c.Servers, raft.Server{ID: raft.ServerID(id), Address: raft.ServerAddress(id)})
 	}
 	if err := g.applier.force(c); err != nil {
-		g.fail(fmt.Errorf("group: force a configuration: %w", err))
+		g.fail(fmt.Errorf("group: cannot force a membership change: %w", err))
 		return err
 	}
 	config := g.config()
 	config.NoSnapshotRestoreOnStart = true // the machine has it
 	if err := g.run(config); err != nil {
-		g.fail(fmt.Errorf("group: force a configuration: %w", err))
+		g.fail(fmt.Errorf("group: cannot force a membership change: %w", err))
 		return err
 	}
 	g.opts.Logger.Warn("Raft group resumed after a forced membership change", "group", g.opts.ID, "voters", voters, "index", g.Applied())

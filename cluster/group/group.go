@@ -286,7 +286,7 @@ func (g *Group) unreadable(err error) bool {
 	if !g.ready() {
 		return false
 	}
-	g.fail(fmt.Errorf("group: read the log: %w", err))
+	g.fail(fmt.Errorf("group: cannot read the log: %w", err))
 	return true
 }
 

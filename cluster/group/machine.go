@@ -158,7 +158,7 @@ func (a *applier) Restore(rc io.ReadCloser) error {
 		a.group.opts.Logger.Warn("resync was interrupted; waiting for the leader to retry", "group", a.group.opts.ID, "server", string(a.group.opts.Local), "error", err)
 		return err
 	}
-	a.group.fail(fmt.Errorf("group: restore a snapshot: %w", err))
+	a.group.fail(fmt.Errorf("group: cannot restore a snapshot: %w", err))
 	return err
 }
 

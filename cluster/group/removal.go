@@ -13,7 +13,7 @@ import (
 //
 // No commit needs that server from this entry on, and for Raft a request that is not sent is one that was lost.
 
-var errRemoved = errors.New("group: request not sent, so that a removed replica does not learn of its removal")
+var errRemoved = errors.New("group: skipped a request to a replica that has been removed")
 
 // removes reports whether one of the entries is the newest configuration, and lacks a server. Older ones
 // do not count: they may be from before it was added.

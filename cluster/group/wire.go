@@ -45,7 +45,7 @@ var (
 	errVoteLease = errors.New("group: vote refused while the leader's lease is valid")
 	errStale     = errors.New("group: request from a stale term")
 	errMayNot    = errors.New("group: this replica is not eligible for leadership")
-	errPhantoms  = errors.New("group: a snapshot replaced the end of the log")
+	errPhantoms  = errors.New("group: the latest log entries were replaced by a snapshot")
 	errDuplicate = errors.New("group: the snapshot is not newer than the current state")
 )
 

@@ -171,7 +171,7 @@ func (pl *planner) silences() {
 		case n.Silent && h.Alive:
 			kind, why = Heard, "the node is reachable again"
 		case !n.Silent && !h.Alive && h.DeadFor >= pl.seen.DeadAfter:
-			kind, why = Silence, "the node has been unreachable for longer than dead-after"
+			kind, why = Silence, "the node has been unreachable for longer than the dead-after timeout"
 		}
 		if kind != "" {
 			pl.steps = append(pl.steps, Step{Action: Commit, Partition: -1, Why: why,

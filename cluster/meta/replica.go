@@ -24,7 +24,7 @@ func (s *State) replica(c *Command) (*Partition, *Replica, error) {
 	}
 	r := p.Find(c.ID)
 	if r == nil || r.Generation != c.Generation {
-		return nil, nil, fmt.Errorf("%w: no replica of partition %d on %s with generation %d",
+		return nil, nil, fmt.Errorf("%w: replica not found (partition %d, node %s, generation %d)",
 			ErrStale, c.Partition, c.ID, c.Generation)
 	}
 	return p, r, nil
@@ -126,18 +126,18 @@ func (s *State) recreate(c *Command) error {
 		return fmt.Errorf("%w: partition %d has epoch %d", ErrStale, c.Partition, p.Epoch)
 	}
 	if s.soleLives(p) || s.survivor(p, c.LogEnds) != nil {
-		return fmt.Errorf("%w: a live replica of partition %d has all acknowledged writes", ErrRefused, c.Partition)
+		return fmt.Errorf("%w: partition %d does not need to be recreated because a live replica has all acknowledged writes", ErrRefused, c.Partition)
 	}
 	if !s.QuorumLost(p) && !s.quorumLostBy(p, c.LogEnds) {
-		return fmt.Errorf("%w: partition %d may still have a majority", ErrRefused, c.Partition)
+		return fmt.Errorf("%w: partition %d may still have a majority of its replicas", ErrRefused, c.Partition)
 	}
 	if c.ID != "" { // from the copy that a replica has or has left
 		r := p.Find(c.ID)
 		if r == nil || r.Generation != c.Generation || s.Feature < FeatureRelease2 && !s.Dead(r) || len(c.Table[0]) != 1 || c.Table[0][0] != c.ID {
-			return fmt.Errorf("%w: no replica of partition %d on %s with generation %d to recover from", ErrStale, c.Partition, c.ID, c.Generation)
+			return fmt.Errorf("%w: cannot recover partition %d: the chosen source replica (node %s, generation %d) is missing or unusable", ErrStale, c.Partition, c.ID, c.Generation)
 		}
 	} else if s.Feature >= FeatureRelease2 && s.copyMayLive(p, c.LogEnds) {
-		return fmt.Errorf("%w: a replica of partition %d may have survived", ErrRefused, c.Partition)
+		return fmt.Errorf("%w: cannot recreate partition %d without data because a replica may have survived", ErrRefused, c.Partition)
 	}
 	if err := s.begin(c.Partition, c.Table[0]); err != nil {
 		return err
@@ -171,7 +171,7 @@ func (s *State) promoteSurvivor(c *Command) error {
 		return err
 	}
 	if w := s.survivor(p, c.LogEnds); p.Epoch != c.Epoch || w == nil || w.Generation != r.Generation {
-		return fmt.Errorf("%w: the replica of partition %d on %s is not the only survivor", ErrRefused, c.Partition, c.ID)
+		return fmt.Errorf("%w: the replica of partition %d on %s is not the only surviving replica", ErrRefused, c.Partition, c.ID)
 	}
 	p.Sole = r.Generation
 	return nil

@@ -79,7 +79,7 @@ func (t *table) line(b *builder, line []byte) error {
 	}
 	if t.sep == 0 && len(b.trace.Keys) == 1 {
 		if other, _, err := newTable(line, strings.ReplaceAll(b.separators, " ", "")); err == nil && other.sep != 0 {
-			return errors.New("this line has columns but the first line does not: remove the first line, or put keys in quotes")
+			return errors.New("this line has several columns, but the first line has only one. If the first line is a title, remove it; otherwise, put keys in quotes")
 		}
 	}
 	key := cell(fields, t.key)
@@ -177,7 +177,7 @@ func quoted(line []byte) (field, rest []byte, err error) {
 			return line[1:i], line[i+1:], nil
 		}
 	}
-	return nil, nil, errors.New(`unclosed quote; write a key that starts with a quote as """key"`)
+	return nil, nil, errors.New(`unclosed quote; if a key contains a quote, double that quote and enclose the key in quotes`)
 }
 
 // number reads a whole number. Programs that keep numbers as fractions write 100.0, some of
@@ -215,7 +215,7 @@ func isWrite(op []byte) (bool, error) {
 	case "s", "set", "setex", "psetex", "setnx", "add", "replace", "cas", "w", "write":
 		return true, nil
 	}
-	return false, fmt.Errorf("op %q is neither g nor s: write g or get for a read, s or set for a write", op)
+	return false, fmt.Errorf("unknown op %q: use g or get for a read, s or set for a write", op)
 }
 
 // spoilt tells whether a key is a number whose last digits are gone, as 1.23457E+17.

@@ -70,8 +70,8 @@ func TestAKeyCalledKeyIsNoHeader(t *testing.T) {
 func TestReadRefusesWhatWouldBeMisread(t *testing.T) {
 	for text, want := range map[string]string{
 		"Requests of March,,\nkey,size\na,1\n": "line 1: missing size",
-		"```\nkey,size\na,1\n```\n":            "line 2: this line has columns but the first line does not",
-		"\"a\nb\",1\nc,1\n":                    "line 2: this line has columns",
+		"```\nkey,size\na,1\n```\n":            "line 2: this line has several columns, but the first line has only one",
+		"\"a\nb\",1\nc,1\n":                    "line 2: this line has several columns",
 		"a;1\u00a0000\nb;1\n":                  `line 1: size "1\u00a0000"`,
 		"windows 7\nweather\n":                 "line 2: missing size",
 		"a,1\nb,\"1,234\"\n":                   `line 2: size "1,234"`,

@@ -35,7 +35,7 @@ const (
 )
 
 // ErrGone is of a copy that there is not, or not any more.
-var ErrGone = errors.New("backup: no such snapshot: it was fully read, it was idle for 30 s, or the node restarted")
+var ErrGone = errors.New("backup: no such snapshot. A snapshot is discarded after a complete read, after 30 s without reads, or when the node restarts")
 
 // Mark is what is known of a copy when it begins: what BACKUP BEGIN answers.
 type Mark struct {

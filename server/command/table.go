@@ -128,7 +128,7 @@ func (c *Command) check() error {
 	case c.Run != nil && len(c.Keys) > 0 && c.Is(Write) == c.Is(Read):
 		return fault(c, "a command with keys must be either Read or Write")
 	case slices.ContainsFunc(c.Keys, func(s KeySpec) bool { return s.Step < 1 && !s.Unknown }):
-		return fault(c, "a key specification without a step")
+		return fault(c, "a key specification is missing its step")
 	case c.Is(Write | Read):
 		return fault(c, "both Read and Write")
 	}

@@ -209,7 +209,7 @@ func TestFaultsNamePlaceValueAndRemedy(t *testing.T) {
 		{"quotes", `logfile "abc`, `F:1: unbalanced quotes; close every quote and follow it with a space; use \" for a quote inside "..."`},
 		{"old TLS", "tls-protocols \"TLSv1.1 TLSv1.2\"", `F:1: tls-protocols "TLSv1.1 TLSv1.2": Invalid tls-protocols specified. Use a combination of 'TLSv1.2' and 'TLSv1.3'; allowed: TLSv1.2, TLSv1.3`},
 		{"missing include", "include nothere.conf", `F:1: include DIR/nothere.conf: cannot be read: no such file or directory; check the path`},
-		{"no door", "port 0", `F:1: port "0": no client could connect: port and tls-port are 0 and unixsocket is empty; set port, tls-port or unixsocket`},
+		{"no door", "port 0", `F:1: port "0": no client could connect because port, tls-port and unixsocket are all disabled; set port, tls-port or unixsocket`},
 		{"same port", "http-port 6379", `F:1: http-port "6379": the same port as port; change one of the two ports, or set it to 0`},
 		{"open to all", "bind *", `F:1: bind "*": anyone who can reach * could use the server because no password is set; set requirepass (or CACHED_REQUIREPASS_FILE), or bind to 127.0.0.1. Alternatively, require client certificates (set tls-port and port 0). On a trusted network, you can set protected-mode no`},
 		{"certificate", "tls-port 6380\ntls-auth-clients no", "F:1: tls-port \"6380\": needs tls-cert-file; add that setting, or set tls-port 0\nF:1: tls-port \"6380\": needs tls-key-file; add that setting, or set tls-port 0"},
@@ -242,7 +242,7 @@ func TestFaultsOfFlagsAndEnvironment(t *testing.T) {
 		{[]string{"-p", "1"}, nil, "-p: no such flag; flags have the form --name value; see cached --help\n1: cannot be read: no such file or directory; check the path"},
 		{[]string{"/a", "/b"}, nil, "/b: only one configuration file is allowed; to load more files, add include lines to /a\n/a: cannot be read: no such file or directory; check the path\n/b: cannot be read: no such file or directory; check the path"},
 		{nil, []string{"CACHED_MAXMEMROY=1gb"}, "CACHED_MAXMEMROY: no such setting; did you mean CACHED_MAXMEMORY?"},
-		{[]string{"--cluster-enabled", "--partitions", "48", "--port", "0"}, nil, `--port: "0": no client could connect: port and tls-port are 0 and unixsocket is empty; set port, tls-port or unixsocket
+		{[]string{"--cluster-enabled", "--partitions", "48", "--port", "0"}, nil, `--port: "0": no client could connect because port, tls-port and unixsocket are all disabled; set port, tls-port or unixsocket
 --partitions: "48": must be 1 or a power of two of at least 16; use 1, or 16, 32, 64 ... 4096`},
 		{nil, []string{"CACHED_HZ=fast"}, `CACHED_HZ: "fast": argument couldn't be parsed into an integer; allowed: 0 or more`},
 		{nil, []string{"CACHED_PORT_FILE=/x"}, "CACHED_PORT_FILE: only secrets can be read from files; set CACHED_PORT directly instead of using a file"},
@@ -271,7 +271,7 @@ func TestAPasswordOpensTheDoorsAndWarningsTellTheRest(t *testing.T) {
 	want := []string{
 		"stdin:5: io-threads has no effect: the number of event loops follows the number of CPUs; set GOMAXPROCS to limit it",
 		"maxmemory 20gb is more than the 10737418240 bytes available to the machine or container; the process may be OOM-killed",
-		"anyone who can reach * can read metrics and node names (but not keys) on http-port 9121: set http-auth yes and http-tls yes, or http-bind 127.0.0.1",
+		"anyone who can reach * can read metrics and node names (but not keys) on http-port 9121. To restrict access, set http-auth yes and http-tls yes, or set http-bind 127.0.0.1",
 	}
 	got := c.Warnings()
 	slices.Sort(got)

@@ -52,7 +52,7 @@ func someDoor(v view) Faults {
 	if v.int("port") != 0 || v.int("tls-port") != 0 || v.string("unixsocket") != "" {
 		return nil
 	}
-	return Faults{v.fault("port", "no client could connect: port and tls-port are 0 and unixsocket is empty", "set port, tls-port or unixsocket")}
+	return Faults{v.fault("port", "no client could connect because port, tls-port and unixsocket are all disabled", "set port, tls-port or unixsocket")}
 }
 
 // portsDiffer compares doors that were given; a derived http port gives way by
@@ -168,7 +168,7 @@ func httpCautions(v view) []string {
 	case !v.bool("http-auth") && v.string("http-port-allow") != "":
 		return nil
 	case !v.bool("http-auth"):
-		return []string{fmt.Sprintf("anyone who can reach %s can read metrics and node names (but not keys) on http-port %d: set http-auth yes and http-tls yes, or http-bind 127.0.0.1", strings.TrimPrefix(at, "-"), port)}
+		return []string{fmt.Sprintf("anyone who can reach %s can read metrics and node names (but not keys) on http-port %d. To restrict access, set http-auth yes and http-tls yes, or set http-bind 127.0.0.1", strings.TrimPrefix(at, "-"), port)}
 	case !v.bool("http-tls"):
 		return []string{"passwords are sent to http-port unencrypted: set http-tls yes, or http-bind 127.0.0.1"}
 	}
@@ -185,13 +185,13 @@ func clusterNeeds(v view) Faults {
 		faults = append(faults, v.fault("partitions", "must be 1 or a power of two of at least 16", "use 1, or 16, 32, 64 ... 4096"))
 	}
 	if v.int("bootstrap-expect") > 0 && v.string("join") == "" {
-		faults = append(faults, v.fault("bootstrap-expect", "needs the node addresses in the join setting", "set join to the same list on all nodes"))
+		faults = append(faults, v.fault("bootstrap-expect", "needs the addresses of the nodes, but the join setting is empty", "set join to the same list on all nodes"))
 	}
 	if words := v.value("replicaof").Words(); len(words) == 2 && !strings.EqualFold(words[0], "no") {
 		faults = append(faults, v.fault("replicaof", "a cluster node cannot replicate from a master", "remove this setting, or remove cluster-enabled and join"))
 	}
 	if v.int("bus-port") == 0 && v.basePort()+busOffset > 65535 {
-		faults = append(faults, v.fault("port", fmt.Sprintf("too high for the default bus port, which is port + %d", busOffset), "set bus-port, or choose a port below 55536"))
+		faults = append(faults, v.fault("port", fmt.Sprintf("too high: the default bus port (this port + %d) would exceed 65535", busOffset), "set bus-port, or choose a port below 55536"))
 	}
 	return append(faults, joinList(v)...)
 }

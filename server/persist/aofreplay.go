@@ -165,7 +165,7 @@ func (l *AOF) replay(ctx context.Context, r *Recovery, p part, last bool) error 
 
 var (
 	errTorn   = errors.New("the record is truncated")
-	errDamage = errors.New("the record is corrupt and valid records may follow it; restore the file from a backup, or truncate it at this offset")
+	errDamage = errors.New("the record is corrupt. Restore the file from a backup, or truncate the file at this offset. Truncating discards all later records")
 )
 
 // records reads a file of the log.

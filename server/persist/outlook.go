@@ -24,11 +24,11 @@ func Outlook(cfg *config.Config, keys *atrest.Ring, version string) (string, err
 	case clustered:
 		return fmt.Sprintf("%s is not loaded in cluster mode: import it with cached import-rdb", path), nil
 	case cfg.Bool("appendonly"):
-		return fmt.Sprintf("the append-only log in %s is replayed at startup; a missing log is created from %s", filepath.Join(cfg.String("dir"), cfg.String("appenddirname")), path), nil
+		return fmt.Sprintf("the append-only log in %s is replayed at startup. If the log does not exist, it is created from %s", filepath.Join(cfg.String("dir"), cfg.String("appenddirname")), path), nil
 	case !saves && there:
-		return fmt.Sprintf("values are in memory only; %s is not loaded because save is empty", path), nil
+		return fmt.Sprintf("values are in memory only; %s is not loaded because the save setting is empty", path), nil
 	case !saves:
-		return "values are in memory only because save is empty", nil
+		return "values are in memory only because the save setting is empty", nil
 	case !there:
 		return fmt.Sprintf("the node starts empty; %s is written %s", path, savePoints(cfg)), nil
 	case errors.Is(err, fs.ErrPermission):
@@ -45,7 +45,7 @@ func Outlook(cfg *config.Config, keys *atrest.Ring, version string) (string, err
 
 // savePoints tells when snapshots are written.
 func savePoints(cfg *config.Config) string {
-	text := "at shutdown and on the schedule save " + cfg.String("save")
+	text := "at shutdown and on the schedule set by save " + cfg.String("save")
 	if file := cfg.AdoptedSavePoints(); file != "" {
 		text += fmt.Sprintf(" (Redis's default, because %s is a Redis configuration file without a save directive)", file)
 	}

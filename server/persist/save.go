@@ -162,7 +162,7 @@ func (d *Disk) logSaved(sn *Snapshot, done Written, err error) {
 		return
 	}
 	if sn.Original != "" {
-		log.Info("replaced a snapshot written by another program and kept the original", "file", sn.Path, "kept", sn.Original)
+		log.Info("replaced a snapshot written by another program; the original file is kept under another name", "file", sn.Path, "kept", sn.Original)
 	}
 	if sn.Part != "" {
 		log.Warn("the snapshot contains only the partitions stored on this node. To capture all keys, use cached backup or run BGSAVE on every node", "file", sn.Path, "part", sn.Part)

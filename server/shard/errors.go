@@ -10,9 +10,9 @@ import (
 // What clients are told.
 const (
 	errDown    = protocol.Error("CLUSTERDOWN The partition of the key has no leader" + unchanged)
-	errLocked  = protocol.Error("TRYAGAIN Timeout locking the partitions of the keys: a partition has no leader or is locked by another transaction" + unchanged)
-	errUnknown = protocol.Error("UNKNOWNOUTCOME The write may have been applied, or may still be: its partition's leader was lost before it answered")
-	errLost    = protocol.Error("CLUSTERDOWN The partition of the key has no leader that answers")
+	errLocked  = protocol.Error("TRYAGAIN Timeout locking the partitions that hold the keys. One partition has no leader or is locked by another transaction" + unchanged)
+	errUnknown = protocol.Error("UNKNOWNOUTCOME The write may or may not take effect: the partition's leader was lost before it replied")
+	errLost    = protocol.Error("CLUSTERDOWN The partition of the key has no leader that is reachable")
 )
 
 // SeveralSlots adds to a refusal of keys in several slots what a client can do that does

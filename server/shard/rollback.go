@@ -86,4 +86,4 @@ func (pt *partition) restoreSavepoint(s *speculation) error {
 }
 
 // errAgain: we lead again, so all that was logged in earlier terms has come.
-var errAgain = errors.New("shard: the entry was not committed in the previous term")
+var errAgain = errors.New("shard: the leader's term ended before the log entry was committed")

@@ -90,7 +90,7 @@ func (l *Log) verifyAt(ctx context.Context, leader cluster.NodeID, p int) Verifi
 			err = json.Unmarshal(b, &v)
 		}
 		if err != nil {
-			v.Why = fmt.Sprintf("the partition's leader did not answer: %v", err)
+			v.Why = fmt.Sprintf("the partition's leader did not reply: %v", err)
 		}
 		answer <- v
 	})
@@ -98,7 +98,7 @@ func (l *Log) verifyAt(ctx context.Context, leader cluster.NodeID, p int) Verifi
 	case v := <-answer:
 		return v
 	case <-ctx.Done():
-		return Verification{Partition: p, Leader: leader, State: Unfinished, Why: "the partition's leader did not answer in time"}
+		return Verification{Partition: p, Leader: leader, State: Unfinished, Why: "the partition's leader did not reply in time"}
 	}
 }
 

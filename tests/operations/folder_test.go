@@ -110,7 +110,7 @@ func TestALoneStartInAMembersFolder(t *testing.T) {
 		close(done)
 	}(b.done)
 	b.awaitReady(30 * time.Second)
-	if now := b.status().Cluster; now != id || !b.said("resuming as that member", "cluster-enabled no") {
+	if now := b.status().Cluster; now != id || !b.said("the data directory belongs to a cluster member", "cluster-enabled no") {
 		t.Errorf("cluster %s, was %s", now, id)
 	}
 }

@@ -46,7 +46,7 @@ func TestAMinorityThatIsLeftIsGoneOnFrom(t *testing.T) {
 	t.Parallel()
 	r := newRack(t, 4, "--drain-timeout", "1")
 	r.write("k", 300)
-	if got, err := r.boxes[3].client().Do("SAVE"); err != nil || got != "PARTIAL 12 of 16 partitions were written: this node has no replicas of the others" {
+	if got, err := r.boxes[3].client().Do("SAVE"); err != nil || got != "PARTIAL 12 of 16 partitions were written: this node has no replicas of the other partitions" {
 		t.Errorf("SAVE of a node that has some partitions: %v, %v", got, err)
 	}
 	first := r.boxes[0]

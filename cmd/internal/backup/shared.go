@@ -136,7 +136,7 @@ func (s *sharing) settings() {
 		case set && have == value:
 			continue
 		case slices.Contains(ownSettings, name):
-			s.left("the setting "+name, "this setting is specific to each machine; the backup has "+value)
+			s.left("the setting "+name, "this setting is specific to each machine; its value in the backup is "+value)
 			continue
 		case set && !s.Replace:
 			s.left("the setting "+name, "")

@@ -160,7 +160,7 @@ func (c *change) remove() error {
 		return c.follow(a, n.ID, "removed", "was removed from the cluster: stop its process and delete its data directory")
 	}
 	if n.Answers {
-		return fmt.Errorf("%s is still responding, so it is not dead: stop it first, or remove it without --dead", n.ID)
+		return fmt.Errorf("%s is still responding, so it is not dead. Stop the node first, or omit --dead", n.ID)
 	}
 	fmt.Fprintf(c.std.out, "%s will be declared permanently lost. Never restart it with its current data.\n", n.ID)
 	loss, err := c.losses(a, s, []string{n.ID})

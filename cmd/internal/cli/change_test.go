@@ -45,7 +45,7 @@ func TestToolsKnowAWrongPort(t *testing.T) {
 			c.Close()
 		}
 	}()
-	if exit, _, said := tool("nodes", "--addr", bus.Addr().String()); exit != 1 || !strings.Contains(said, "if this is a bus port") {
+	if exit, _, said := tool("nodes", "--addr", bus.Addr().String()); exit != 1 || !strings.Contains(said, "If this is a cluster bus port") {
 		t.Errorf("a bus port: %d %s", exit, said)
 	}
 }

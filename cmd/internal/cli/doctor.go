@@ -217,7 +217,7 @@ func (d *diagnosis) sameEverywhere(releases, zones map[string]bool, nowhere int,
 	case nowhere > 0 && len(zones) > 1:
 		d.warn("cluster", "restart the nodes that have no zone with --zone NAME", "%d nodes have no zone configured, so replicas of a partition may share a zone", nowhere)
 	case len(zones) > 1 && len(zones) < s.Copies:
-		d.warn("cluster", "set --zone on each node, and use at least one zone for each replica of a partition", "each partition's %d replicas are spread over only %d zones. One zone failure may take down a majority of the replicas", s.Copies, len(zones))
+		d.warn("cluster", "set --zone on each node, and use at least as many zones as there are replicas per partition", "each partition's %d replicas are spread over only %d zones. One zone failure may take down a majority of the replicas", s.Copies, len(zones))
 	case len(zones) > 1:
 		d.ok("cluster", "%d zones", len(zones))
 	}

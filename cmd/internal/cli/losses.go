@@ -96,12 +96,12 @@ func lossesOf(s *cluster.Status, list []cluster.PartitionStatus, lost []string) 
 
 func (l *losses) tell(w io.Writer) {
 	if len(l.From)+len(l.Empty)+len(l.Waits) == 0 {
-		fmt.Fprintf(w, "No keys will be lost: each of the %d partitions keeps a majority of its replicas (or one complete replica, if it has only two).\n", l.Count)
+		fmt.Fprintf(w, "No keys will be lost: each of the %d partitions keeps enough replicas (a majority, or one complete replica out of two).\n", l.Count)
 		return
 	}
 	if len(l.From) > 0 {
-		fmt.Fprintf(w, "%d of %d partitions lose their majority and will recover from the most complete surviving replica: "+
-			"%d keys, as of %s ago. Writes that reached only the lost nodes will be lost.\n",
+		fmt.Fprintf(w, "%d of %d partitions will lose their majority. Each will recover from its most complete surviving replica. "+
+			"Those replicas hold %d keys, as of %s ago. Writes that reached only the lost nodes will be lost.\n",
 			len(l.From), l.Count, l.Keys, time.Duration(l.Age)*time.Second)
 	}
 	if len(l.Waits) > 0 {
@@ -110,7 +110,7 @@ func (l *losses) tell(w io.Writer) {
 			names = append(names, id)
 		}
 		slices.Sort(names)
-		fmt.Fprintf(w, "Some partitions have their last replica on %s. To make these partitions available, restart each listed node.\n", strings.Join(names, ", "))
+		fmt.Fprintf(w, "The only remaining replicas of some partitions are on %s. Restart each listed node to make these partitions available.\n", strings.Join(names, ", "))
 	}
 	if len(l.Empty) > 0 {
 		fmt.Fprintf(w, "%d of %d partitions have no surviving replica and will restart EMPTY: all their keys will be lost.\n", len(l.Empty), l.Count)
@@ -134,7 +134,7 @@ func (c *change) kept(a *asked, l *losses) error {
 			}
 		}
 		if led == len(l.From) {
-			fmt.Fprintf(c.std.out, "%d partitions recovered from surviving replicas, with %d keys as of %s before the recovery.\n", led, keys, time.Duration(l.Age)*time.Second)
+			fmt.Fprintf(c.std.out, "%d partitions recovered from surviving replicas, with %d keys. The data dates from %s before the recovery.\n", led, keys, time.Duration(l.Age)*time.Second)
 			return nil
 		}
 		if time.Now().After(end) {

@@ -102,7 +102,7 @@ func TestCheckConfigTellsWhatBecomesOfTheData(t *testing.T) {
 		exit     int
 		want     string
 	}{
-		{"", 0, "the node starts empty; " + dump + " is written at shutdown and on the schedule save 3600 1"},
+		{"", 0, "the node starts empty; " + dump + " is written at shutdown and on the schedule set by save 3600 1"},
 		{"REDIS0099", 1, "version 99 of the format is newer than"},
 	} {
 		if c.snapshot != "" {

@@ -17,10 +17,10 @@ func (h *Heap) Check() error {
 		live, free = live+l, free+f
 	}
 	if live != h.live {
-		return fmt.Errorf("heap: %d live bytes, %d counted", live, h.live)
+		return fmt.Errorf("heap: the counts of live bytes disagree (%d and %d)", live, h.live)
 	}
 	if binned := h.binned(); binned != free {
-		return fmt.Errorf("heap: %d free bytes, %d in bins", free, binned)
+		return fmt.Errorf("heap: %d bytes are free, but the free lists hold %d bytes", free, binned)
 	}
 	return nil
 }
@@ -33,7 +33,7 @@ func (h *Heap) checkPage(p uint32) (live, free int64, err error) {
 		switch handle := uint32(w>>ownerPos) & MaxHandles; {
 		case err != nil:
 		case before != (w&prevFree != 0):
-			err = fmt.Errorf("heap: block %#x: the flag for the previous block's state is wrong", addr)
+			err = fmt.Errorf("heap: block %#x: the header records the wrong state for the previous block", addr)
 		case isFree && before:
 			err = fmt.Errorf("heap: block %#x: adjacent free blocks were not merged", addr)
 		case isFree && uint32(*h.word(addr, uintptr(n-1))>>tagPos) != n:
@@ -49,7 +49,7 @@ func (h *Heap) checkPage(p uint32) (live, free int64, err error) {
 		before = isFree
 	})
 	if err == nil && uint32(live) != h.pages[p].live {
-		err = fmt.Errorf("heap: page %d: %d live bytes, %d counted", p, live, h.pages[p].live)
+		err = fmt.Errorf("heap: page %d: the counts of live bytes disagree (%d and %d)", p, live, h.pages[p].live)
 	}
 	return live, free, err
 }

@@ -46,7 +46,7 @@ func failover(r *run) error {
 	sleep(r.ctx, time.Second)
 	primary, replica := r.databases()
 	if primary == nil || replica == nil {
-		return fmt.Errorf("drill: %d database servers are running, want a primary and a replica", len(r.stack.By(stack.RoleDatabase)))
+		return fmt.Errorf("drill: %d database servers are running, but the drill needs a primary and a replica", len(r.stack.By(stack.RoleDatabase)))
 	}
 	killed := time.Now()
 	primary.Kill()

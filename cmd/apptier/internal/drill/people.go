@@ -62,7 +62,7 @@ func (r *run) overfill() error {
 	value := make([]byte, 64<<10)
 	for i := range 2000 {
 		if _, err := w.Do(r.ctx, "SET", fmt.Sprintf("ops:filler:%d", i), value, "EX", 60); err != nil {
-			return fmt.Errorf("drill: fill the cache: %w", err)
+			return fmt.Errorf("drill: cannot fill the cache: %w", err)
 		}
 	}
 	evicted := w.Health(r.ctx).Number("evicted_keys")

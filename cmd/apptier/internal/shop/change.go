@@ -58,7 +58,7 @@ func (s *Shop) change(ctx context.Context, stain *database.Stain, commit func(co
 
 // CrashAfterCommit ends the process between the next commit and its invalidation; drills do.
 func (s *Shop) CrashAfterCommit() {
-	s.log.Warn("crash requested: this process will exit after the next commit, before it invalidates the cache")
+	s.log.Warn("crash requested: this process will exit between the next database commit and its cache invalidation")
 	s.crash.Store(true)
 }
 
