@@ -6,6 +6,8 @@ import (
 )
 
 const (
+	// Running commands evict only while the heap that they share is below 1/workingShare of maxmemory.
+	workingShare = 4
 	// toleratedExcess is how far a running command may take the node above maxmemory without waiting.
 	toleratedExcess = 512 << 10
 	// A command waits for a cluster's evictions for at most maxEvictionPolls, and at most maxStalledPolls without
@@ -27,6 +29,10 @@ func (srv *Server) makeWorkingRoom(coming int64, wait bool) (missing int64) {
 		(srv.shards == nil || wait && srv.shards.Partitions() > 1)
 	grown := srv.chargeHeapNow(coming)
 	missing = srv.ks.Over() + coming
+	if heap := srv.samples.heap.charged.Load(); missing > 0 && heap > max(srv.ks.MaxMemory()/workingShare, minScriptMemory) {
+		srv.postponeHeapCharge(min(grown, missing))
+		return heap + coming // earlier evictions must not hide the shortage
+	}
 	if evicts && missing > 0 {
 		missing = srv.evictForWork(coming, grown)
 	}

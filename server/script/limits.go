@@ -58,7 +58,7 @@ type budget struct {
 	run     *Run
 	steps   int64
 	bytes   int64 // allocated since the start
-	base    int64 // heap at the start; 0: not measured yet
+	base    int64 // smallest heap so far; 0: not measured yet
 	strides int
 	sample  [1]metrics.Sample
 }
@@ -120,11 +120,11 @@ func (b *budget) weigh(coming int64) error {
 	return nil
 }
 
-// growth returns the growth of the heap since its first call.
+// growth returns the growth of the heap since its lowest measurement.
 func (b *budget) growth() int64 {
 	metrics.Read(b.sample[:])
 	heap := int64(b.sample[0].Value.Uint64())
-	if b.base == 0 {
+	if b.base == 0 || heap < b.base { // memory that others free must not raise the limit
 		b.base = heap
 	}
 	return heap - b.base
