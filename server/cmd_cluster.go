@@ -78,7 +78,7 @@ func clusterCommands() []local {
 			{Command: command.Command{
 				Name: "REPLICAS", Group: "cluster", Since: "5.0.0", Complexity: "O(N) where N is the number of nodes and slot ranges",
 				Syntax:  "node-id",
-				Summary: "Lists the nodes that replicate the partitions led by the given node.",
+				Summary: "Lists the nodes that replicate data from the given node.",
 				Flags:   command.Admin | command.Stale, Tips: []string{varies},
 			}, run: inCluster((*session).clusterReplicas)},
 			{Command: command.Command{
@@ -89,7 +89,7 @@ func clusterCommands() []local {
 			{Command: command.Command{
 				Name: "SLAVES", Group: "cluster", Since: "3.0.0", Complexity: "O(N) where N is the number of nodes and slot ranges",
 				Syntax:  "node-id",
-				Summary: "Lists the nodes that replicate the partitions led by the given node.",
+				Summary: "Lists the nodes that replicate data from the given node.",
 				Flags:   command.Admin | command.Stale, Tips: []string{varies},
 				Deprecated: "5.0.0", Instead: "CLUSTER REPLICAS",
 			}, run: inCluster((*session).clusterReplicas)},
@@ -108,7 +108,7 @@ func clusterCommands() []local {
 		}, replacedCommands()...)},
 		{Command: command.Command{
 			Name: "READONLY", Group: "cluster", Since: "3.0.0", Complexity: "O(1)",
-			Summary: "Lets this connection read from followers whose lag is within readonly-max-age.",
+			Summary: "Lets this connection read from followers; the readonly-max-age setting limits how stale the data may be.",
 			Flags:   alwaysFlags | command.Fast, Categories: command.CatConnection,
 		}, run: inCluster((*session).readOnly)},
 		{Command: command.Command{

@@ -37,7 +37,7 @@ func mirrorCommands() []local {
 		{Command: command.Command{
 			Name: "HELLO", Group: "mirror", Since: "7.2.0", Complexity: "O(N) with N partitions",
 			Summary: "Returns this cluster's ID and current time.",
-			Notes:   []string{"A mirror's source cluster sends this command to the target cluster."},
+			Notes:   []string{"This command is internal to mirroring. The source cluster sends it to the target cluster."},
 			Flags:   command.AnyUser | command.NoScript | command.NoMulti,
 		}, run: (*session).mirrorHello},
 		{Command: command.Command{

@@ -8,8 +8,8 @@ import (
 
 // What COMMAND INFO says of the keys of scripts.
 const (
-	worstRW = "We cannot tell how the keys will be used so we assume the worst, RW and UPDATE"
-	worstRO = "We cannot tell how the keys will be used so we assume the worst, RO and ACCESS"
+	worstRW = "A script may read or modify any key that is passed to it"
+	worstRO = "A read-only script may read any key that is passed to it"
 )
 
 // scriptingCommands run Lua and keep scripts.

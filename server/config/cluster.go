@@ -22,30 +22,30 @@ func clusterSettings() []Setting {
 		{Name: "cluster-name", Kind: Text("a name"), Default: "cached", Fixed: true, Ours: true,
 			Doc: "Name that all nodes of a cluster must share."},
 		{Name: "cluster-secret", Kind: clusterSecret{Text("the output of `cached secret --new`")}, Ours: true, Secret: true, Private: true, Local: true, Common: true,
-			Doc: "Shared secret that nodes use to authenticate each other over TLS. Set the same value on all nodes or on none. To add a secret to a running cluster, restart each node with the secret. The cluster requires the secret after the last restart. The secret is ignored if tls-cluster is enabled. To rotate the secret without a restart, first set both secrets (\"NEW OLD\") on every node. Then set only the new secret on every node."},
+			Doc: "Shared secret that nodes use to authenticate each other over TLS. Set the same value on all nodes or on none. To add a secret to a running cluster, restart each node with the secret. Once every node has restarted with the secret, the cluster rejects nodes that do not have it. The secret is ignored if tls-cluster is enabled. To rotate the secret without a restart, first set both secrets (\"NEW OLD\") on every node. Then set only the new secret on every node."},
 		{Name: "node-id", Kind: Text("a name"), Fixed: true, Ours: true,
 			Doc: "Permanent id of this node. If empty, a random id is generated and stored in the data directory."},
 		{Name: "zone", Kind: Text("a name"), Fixed: true, Ours: true,
 			Doc: "Availability zone or rack of this node. Replicas of a partition are placed in different zones."},
 		{Name: "advertise", Kind: Text("a host"), Fixed: true, Ours: true,
-			Doc: "Host that other nodes and clients use to reach this node. If empty, an address of this machine is used."},
+			Doc: "Host name or IP address that other nodes and clients use to reach this node. If empty, an address of this machine is used."},
 		{Name: "dead-after", Kind: Seconds(1, maxInt), Default: "5m", Fixed: true, Ours: true,
-			Doc: "Time a node can be unreachable before its replicas are reassigned to other nodes."},
+			Doc: "How long the cluster waits for an unreachable node before it rebuilds that node's replicas on other nodes."},
 		{Name: "cluster-write-timeout", Kind: Seconds(1, 3600), Default: "2s", Fixed: true, Ours: true,
 			Doc: "How long a request can wait for its partition's leader and a majority of replicas. The default is long enough for a failover. " +
-				"By default, requests fail before the timeout if their partition has already been leaderless for a while. If you set this timeout explicitly, every request can wait for the full time."},
+				"By default, requests fail early when a partition has too few reachable replicas to elect a leader. If you set this timeout explicitly, those requests also wait until the timeout expires."},
 		{Name: "cluster-max-write", Kind: Memory(1<<20, 512<<20), Default: "64mb", Ours: true,
 			Doc: "Maximum amount of data that one command, transaction or script can write in a cluster. Larger writes " +
 				"are refused. A value can still grow beyond this size with APPEND or SETRANGE."},
 		{Name: "strict-reads", Kind: Bool(), Default: "no", Fixed: true, Ours: true,
-			Doc: "Makes the leader contact a majority of replicas for every linearizable read. Read consistency then does not depend on clocks."},
+			Doc: "Makes the leader contact a majority of replicas for every linearizable read. With this setting, reads stay consistent even if the nodes' clocks are unreliable."},
 		{Name: "readonly-max-age", Kind: Int(1, 86400000), Default: "1000", Unit: "milliseconds", Ours: true,
 			Doc: "Maximum replication lag at which a replica still serves READONLY clients."},
 		{Name: "fill-rate", Kind: Memory(0, maxInt), Default: "68mb", Ours: true,
 			Doc: "Maximum total bytes per second that a node sends to resync replicas on other nodes. 0 means no limit. A " +
-				"joining node resyncs from several nodes in parallel. In total, a joining node receives data at up to twice the fill-rate."},
+				"joining node resyncs from several nodes in parallel. The combined rate at which a joining node receives data is limited to twice the fill-rate."},
 		{Name: "drain-timeout", Kind: Seconds(0, maxInt), Default: "30s", Ours: true,
-			Doc: "Timeout for a graceful shutdown. Before it exits, the node sends its pending replies. The node also waits until each of its partitions has a quorum without it."},
+			Doc: "Timeout for a graceful shutdown. Before it exits, the node sends its pending replies. The node also waits until the remaining nodes can form a majority for every partition that it stores."},
 	}
 }
 

@@ -12,7 +12,7 @@ func networkSettings() []Setting {
 			Default: "127.0.0.1 -::1", Local: true, Common: true,
 			Doc: "Addresses to listen on. A leading dash, as in \"-::1\", marks an address as optional. The node skips optional addresses that the machine does not have. Only a standalone node can change this setting at run time."},
 		{Name: "port", Kind: Int(0, 65535), Default: "6379", Local: true, Common: true,
-			Doc: "TCP port that Redis clients connect to. The value 0 disables the port. Only a standalone node can change this setting at run time. Changing the client port at run time does not change derived ports such as http-port."},
+			Doc: "TCP port that Redis clients connect to. The value 0 disables the port. Only a standalone node can change this setting at run time. A change at run time does not affect the ports whose defaults are based on the client port, such as http-port."},
 		{Name: "cluster-port", Kind: AutoPort(), Default: "auto", Fixed: true,
 			Doc: "Port for Redis Cluster clients on a cluster node. The value \"auto\" selects the client port plus 1000, if that port is free. The value 0 disables the cluster port. (In Redis, this setting is the port for traffic between nodes. In cached, traffic between nodes uses bus-port.)"},
 		{Name: "bus-port", Kind: Int(0, 65535), Default: "0", Fixed: true, Ours: true,

@@ -33,7 +33,7 @@ var ownHelp = map[string]string{
 	"cached_cluster_copies_wanted":                "Configured number of replicas per partition.",
 	"cached_cluster_copies_fewest":                "Replica count of the partition that has the fewest replicas.",
 	"cached_cluster_followers_behind":             "Number of lagging followers in the partitions that this node leads.",
-	"cached_cluster_follower_lag_entries":         "Highest follower lag in log entries, in partitions that this node leads.",
+	"cached_cluster_follower_lag_entries":         "Number of log entries by which the slowest follower lags. Only partitions that this node leads are included.",
 	"cached_cluster_elections_won_total":          "Elections that this node has won.",
 	"cached_cluster_log_bytes":                    "Bytes of Raft log entries retained for replication.",
 	"cached_cluster_log_bound_bytes":              "Maximum size of the Raft log (cached_cluster_log_bytes). Writes wait while the log is full.",
@@ -86,7 +86,7 @@ var ownHelp = map[string]string{
 	"cached_memory_handles":  "Bytes used by the tables that map entries to their memory locations.",
 	"cached_memory_index":    "Bytes used by the key index.",
 	"cached_memory_policy":   "Bytes used by the eviction policy's metadata.",
-	"cached_memory_pinned":   "Bytes of deleted values that are still being sent to clients.",
+	"cached_memory_pinned":   "Bytes held by deleted values that cannot be freed yet, because they are still being sent to clients.",
 	"cached_memory_external": "Bytes of client buffers and Go heap that count against maxmemory.",
 	"cached_memory_go_heap":  "Bytes used by the Go heap.",
 }

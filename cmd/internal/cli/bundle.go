@@ -29,9 +29,10 @@ func newSupportBundleCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "support-bundle",
 		Short: "Collect diagnostics into an archive, excluding keys, values and secrets",
-		Long: `Collect diagnostics into one archive. The archive contains the cluster status and, for each
-node, INFO, settings, statistics for the last hour, metrics and slow command timings. For a
-node on this machine, the archive also includes the command line and the end of the log.
+		Long: `Collect diagnostics into one archive. The archive contains the cluster status. It also
+contains each node's INFO output, settings, metrics, slow command timings and statistics for
+the last hour. For a node on this machine, the archive also includes the command line and the
+end of the log.
 
 The archive excludes keys, values, command arguments, secrets, and the names of clients, users
 and prefixes. Quoted text is removed from log lines. Host names and addresses are included, so

@@ -29,8 +29,8 @@ func newConfigShowCommand() *cobra.Command {
 		Use:   "show [SETTING ...] [-- FILE --SETTING VALUE ...]",
 		Short: "Show the value and source of each setting",
 		Long: `Show the non-default settings of a running node, with the source of each value. A source is a
-line in a file, an environment variable, a flag, CONFIG SET, or the cluster. Values from the
-cluster were set with CONFIG SET on any node. Secrets are masked.
+line in a file, an environment variable, a flag, CONFIG SET, or the cluster. When CONFIG SET
+changes a setting for all nodes, its source is the cluster. Secrets are masked.
 
 SETTING is a setting name or a prefix of one. To inspect a configuration without a running
 node, pass the arguments of cached serve after --.`,

@@ -17,10 +17,12 @@ func newRecoverCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "recover --lost NODE[,NODE ...]",
 		Short: "Recover a cluster whose metadata group has permanently lost its majority",
-		Long: `Recover a cluster after a majority of the metadata group's voters have lost their disks. The
-metadata consists of members, partition placement, settings, users and functions. The command
-restores the newest reachable copy of the metadata and removes the nodes in --lost. Metadata
-changes that reached only the removed nodes are lost.
+		Long: `Recover a cluster that can no longer change its metadata. This happens when a majority of the
+nodes that vote on metadata changes have lost their disks.
+
+The metadata consists of members, partition placement, settings, users and functions. The command
+restores the newest reachable copy of the metadata and removes the nodes in --lost. A recent
+metadata change is lost if none of the surviving nodes received it.
 
 Partitions that lose their majority recover from the most complete surviving replica, in
 memory or on disk. Before and after recovery, the command reports how many keys these replicas

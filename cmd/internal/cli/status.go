@@ -49,8 +49,8 @@ func newPartitionsCommand() *cobra.Command {
 	cmd := newShowCommand(shown{"PARTITIONS", writePartitions})
 	cmd.Use, cmd.Short = "partitions", "Show the leader, size, replication lag and evictions of each partition"
 	cmd.Long = `Show the leader, size, replicas and evictions of each partition. Lag is given in log entries.
-The EVICTED column counts the keys evicted since the leader's node started, or since the last
-CONFIG RESETSTAT on that node.
+The EVICTED column shows the number of evicted keys, as counted by the partition's leader.
+Restarting the leader's node or running CONFIG RESETSTAT on it resets the count.
 
 With --verify, all replicas of each partition compute a checksum at the same log position.
 The replicas keep serving clients. A replica that differs from the majority is resynced. The
