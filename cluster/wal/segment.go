@@ -74,18 +74,22 @@ func createSegment(fs FS, dir string, number uint64, keys *atrest.Ring) (*segmen
 }
 
 // write puts bytes at the end. If it fails, nothing of them stays.
-func (s *segment) write(b []byte) error {
+func (s *segment) write(parts ...[]byte) error {
 	if s.torn {
 		if err := s.file.Truncate(s.size); err != nil {
 			return err
 		}
 		s.torn, s.reserved = false, 0
 	}
-	if _, err := s.file.WriteAt(b, s.size); err != nil {
-		s.torn, s.reserved = s.file.Truncate(s.size) != nil, 0
-		return err
+	end := s.size
+	for _, b := range parts {
+		if _, err := s.file.WriteAt(b, end); err != nil {
+			s.torn, s.reserved = s.file.Truncate(s.size) != nil, 0
+			return err
+		}
+		end += int64(len(b))
 	}
-	s.size += int64(len(b))
+	s.size = end
 	return nil
 }
 

@@ -112,23 +112,22 @@ func (s *Store) StoreLogs(entries []*raft.Log) error {
 		b = appendDelete(b, s.key, from, to)
 	}
 	head := len(b)
+	r, sizes := records{encoded: b}, make([]int, 0, 64)
 	for _, e := range entries {
-		b = appendEntry(b, s.key, e)
+		sizes = append(sizes, r.addEntry(s.key, e))
 	}
-	if cap(b) <= maxBuffer {
-		*buf = b
+	if cap(r.encoded) <= maxBuffer {
+		*buf = r.encoded
 	}
-	return s.wal.append(b, asTold, func(p place) {
+	return s.wal.appendParts(r.appendParts(make([][]byte, 0, 1)), asTold, func(p place) {
 		if to > 0 {
 			s.cut(from, to)
 			p.at += p.segment.stored(int64(head))
 		}
-		rest := b[head:]
-		for _, e := range entries {
-			n := recordSize(rest)
-			p.size = p.segment.stored(int64(n))
+		for i, e := range entries {
+			p.size = p.segment.stored(int64(sizes[i]))
 			s.put(e.Index, p)
-			p.at, rest = p.at+p.size, rest[n:]
+			p.at += p.size
 		}
 	})
 }

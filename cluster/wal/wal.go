@@ -1,6 +1,7 @@
 package wal
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -170,8 +171,13 @@ const (
 // append writes whole records. placed is called with the first one's place, with
 // mu held, before anybody can read past it; then it waits for the sync.
 func (w *WAL) append(b []byte, safe haste, placed func(place)) error {
+	return w.appendParts([][]byte{b}, safe, placed)
+}
+
+// appendParts is append for records that are split over several slices.
+func (w *WAL) appendParts(parts [][]byte, safe haste, placed func(place)) error {
 	w.mu.Lock()
-	p, err := w.write(b)
+	p, err := w.write(parts...)
 	if err != nil {
 		w.mu.Unlock()
 		return err
@@ -187,26 +193,33 @@ func (w *WAL) append(b []byte, safe haste, placed func(place)) error {
 
 // write puts bytes at the head's end. It must be called with mu held. After an error
 // nothing of them stays, and the next write may succeed.
-func (w *WAL) write(b []byte) (place, error) {
+func (w *WAL) write(parts ...[]byte) (place, error) {
 	head, err := w.writable()
-	if err == nil {
-		b = head.seal(w.sealed[:0], b)
-		err = head.write(b)
-	}
 	if err != nil {
 		return place{}, w.fail(err)
 	}
-	if w.sync == Always {
-		head.reserve(len(b), w.opts.Segment)
+	if head.cipher != nil {
+		b := parts[0]
+		if len(parts) > 1 { // the cipher needs each record in one piece
+			b = bytes.Join(parts, nil)
+		}
+		if b = head.seal(w.sealed[:0], b); cap(b) <= maxBuffer {
+			w.sealed = b
+		}
+		parts = [][]byte{b}
 	}
-	if head.cipher != nil && cap(b) <= maxBuffer {
-		w.sealed = b
+	at := head.size
+	if err := head.write(parts...); err != nil {
+		return place{}, w.fail(err)
+	}
+	if w.sync == Always {
+		head.reserve(int(head.size-at), w.opts.Segment)
 	}
 	if w.opts.Spare == nil {
 		w.fault.Store(nil)
 	}
-	w.written += int64(len(b))
-	return place{segment: head, at: head.size - int64(len(b))}, nil
+	w.written += head.size - at
+	return place{segment: head, at: at}, nil
 }
 
 // maxBuffer bounds a buffer that is kept for later writes.
