@@ -34,6 +34,8 @@ type longCommand struct {
 	fitting   int64 // size that makeRoom has accepted
 	polls     int   // times that it has waited for evictions
 	forwarded bool  // its first argument is a key that another node leads
+
+	spooled *spooledRequest // holds the text while the request may be too large; usually nil
 }
 
 // longArgument is an argument that does not lie in the text of its command.
@@ -77,7 +79,9 @@ func (s *session) beginLong(in []byte) {
 func (s *session) serveLong(l *execContext, long *longCommand, in []byte) (used int) {
 	used = long.write(in)
 	s.checkLongMemory(l, long)
-	if long.missing == 0 && used < len(in) {
+	if long.spooled != nil {
+		used = s.serveSpooled(l, long, in)
+	} else if long.missing == 0 && used < len(in) {
 		used += s.parseLong(l, long, in[used:])
 	}
 	if s.long.Load() == long {
@@ -110,6 +114,8 @@ func (s *session) parseLong(l *execContext, long *longCommand, in []byte) (used 
 		if s.awaitsLong(long.text) {
 			s.checkLongSize(long)
 			long.divert(&s.parser, s.srv.ks)
+		} else if start, _, _ := s.parser.Pending(); start > 0 && s.mayExceedLimit(long.text, long.omitted) {
+			s.beginSpool(long, long.text) // it takes all of a text that ends inside an argument
 		}
 		return len(in)
 	case !s.conn.More() || !s.dispatchLong(l, long, args, n+long.omitted):
@@ -155,6 +161,7 @@ func (s *session) rejectLong(l *execContext, long *longCommand, args [][]byte) {
 // endLong has the session read ordinary commands again. The client stays charged for a command on a worker.
 func (s *session) endLong(long *longCommand) {
 	s.long.Store(nil)
+	long.closeSpool()
 	long.reserve(0)
 	held := 0
 	if s.onWorker() && long.refs.Load() > 1 {
@@ -224,7 +231,14 @@ func (long *longCommand) next() []byte {
 
 // held is the memory that the command takes.
 func (long *longCommand) held() int {
-	n := cap(long.text)
+	n := cap(long.text) + long.bufferBytes()
+	if long.spooled != nil {
+		n += long.spooled.inMemory
+	}
+	return n
+}
+
+func (long *longCommand) bufferBytes() (n int) {
 	for _, a := range long.args {
 		if a.buffer != nil {
 			n += a.buffer.Held()

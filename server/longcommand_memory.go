@@ -76,14 +76,17 @@ func (s *session) makeRoom(long *longCommand) {
 		if long.forwarded { // this node also keeps the request for a retry
 			need += extra
 		}
-		if srv.config.Bool("appendonly") { // the WAL copies the entry to write it or to read it back
+		if srv.config.Bool("appendonly") && srv.config.String("encryption-key-file") != "" { // the WAL encrypts a copy
 			need += extra
 		}
-		long.reserve(min(need, reserveAhead*long.buffered) - long.buffered)
-		if srv.ks.Over() > 0 {
-			s.pollMemory(long, maxEvictionPolls)
-		}
+		s.awaitsRoom(long, min(need, reserveAhead*long.buffered)-long.buffered)
 	}
+}
+
+// awaitsRoom reserves memory for the command, and reports whether the session pauses for evictions.
+func (s *session) awaitsRoom(long *longCommand, bytes int64) bool {
+	long.reserve(bytes)
+	return s.srv.ks.Over() > 0 && s.pollMemory(long, maxEvictionPolls)
 }
 
 // largestWrite returns the size of the largest write for which this node can make room. The write has been
@@ -125,7 +128,7 @@ func (long *longCommand) reserve(bytes int64) {
 
 // countBuffers updates the count of bytes in the command's buffers, which are outside the Go heap.
 func (long *longCommand) countBuffers() {
-	bytes := int64(long.held() - cap(long.text))
+	bytes := int64(long.bufferBytes())
 	long.srv.clientMemory.offHeap.Add(bytes - long.buffered)
 	long.buffered = bytes
 }

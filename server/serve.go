@@ -85,6 +85,11 @@ func (s *session) serveShort(l *execContext, in []byte) (used int) {
 			s.beginLong(in[used:])
 			break
 		}
+		if c.size == 0 && s.mayExceedLimit(in[used:], 0) {
+			s.beginLong(in[used:])
+			used = len(in) - s.beginSpool(s.long.Load(), in[used:])
+			break
+		}
 		if c.size == 0 {
 			s.conn.Expect(s.parser.Need())
 			break
@@ -148,6 +153,7 @@ func (s *session) close(error) {
 	s.endTurn()
 	if long := s.long.Swap(nil); long != nil {
 		long.reserve(0)
+		long.closeSpool()
 		long.release()
 	}
 	if r := s.replica.Load(); r != nil {
