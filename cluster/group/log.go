@@ -377,7 +377,7 @@ func (l *log) trimTo(most int64) {
 func (l *log) kept() (bytes int64, from uint64) {
 	bytes, from = l.budget.idleLimit(), l.applied+1
 	if l.disk != nil {
-		return bytes, l.last() // all is on disk, also what is held (DeleteRange)
+		return bytes, l.neededSoon() // all is on disk, also what is held (DeleteRange)
 	}
 	r := l.retention(l.first, l.applied)
 	if r.from != 0 {
@@ -390,6 +390,26 @@ func (l *log) kept() (bytes int64, from uint64) {
 		from = min(from, h.from)
 	}
 	return bytes, from
+}
+
+// neededSoon returns the first entry that a log on disk keeps in memory, because reading it back would make a
+// second copy. Raft reads an entry to apply it, to send it, and for its term when it sends the next one.
+// Apart from that first entry, the log stays within its idle limit. It must be called with mu held.
+func (l *log) neededSoon() uint64 {
+	if l.entries.n == 0 {
+		return 0
+	}
+	needed := l.applied
+	if r := l.retention(l.first, l.applied); r.from != 0 {
+		needed = min(needed, r.from-1)
+	}
+	from, room := l.last(), l.budget.idleLimit()
+	for ; from > max(needed, l.first); from-- {
+		if room -= cost(l.entries.at(int(from - l.first))); room < 0 {
+			break
+		}
+	}
+	return from
 }
 
 // reached says that the machine has applied so far.
