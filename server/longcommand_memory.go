@@ -76,8 +76,13 @@ func (s *session) makeRoom(long *longCommand) {
 		if long.forwarded { // this node also keeps the request for a retry
 			need += extra
 		}
-		if srv.config.Bool("appendonly") && srv.config.String("encryption-key-file") != "" { // the WAL encrypts a copy
+		if srv.config.Bool("appendonly") { // the WAL copies the entry to encrypt it or to read it back
 			need += extra
+		}
+		// A transaction also holds its encoded commands and their effects. EXEC makes all copies of the
+		// queued values at once.
+		if s.inMulti() || s.scripted(long.cmd) || srv.handles[long.cmd.ID()] {
+			need += min(2*size, srv.ks.MaxMemory()/16) + min(4*s.queueBytes(), srv.ks.MaxMemory()/4)
 		}
 		s.awaitsRoom(long, min(need, reserveAhead*long.buffered)-long.buffered)
 	}
