@@ -78,6 +78,14 @@ func (s *session) pack(guards []engine.Guard, calls []queued, exec bool) []byte 
 		b = guards[i].Append(b)
 	}
 	b = binary.AppendUvarint(b, uint64(len(calls)))
+	size := 0
+	for _, q := range calls {
+		size += (1 + len(q.args)) * binary.MaxVarintLen32
+		for _, a := range q.args {
+			size += len(a)
+		}
+	}
+	b = append(make([]byte, 0, len(b)+size), b...) // growing in steps would copy large values repeatedly
 	for _, q := range calls {
 		b = binary.AppendUvarint(b, uint64(len(q.args)))
 		for _, a := range q.args {
