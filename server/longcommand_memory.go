@@ -76,7 +76,7 @@ func (s *session) makeRoom(long *longCommand) {
 		if long.forwarded { // this node also keeps the request for a retry
 			need += extra
 		}
-		if srv.config.Bool("appendonly") { // the WAL copies the entry to encrypt it or to read it back
+		if srv.config.Bool("appendonly") { // snapshots, encryption and reads of the WAL copy the value
 			need += extra
 		}
 		// A transaction also holds its encoded commands and their effects. EXEC makes all copies of the
