@@ -84,7 +84,7 @@
 //   - Short sleeps are hidden from Go's scheduler. epoll_wait of up to 8 ms is a raw system call: the thread
 //     keeps its P, else the runtime moves the loop to another thread every few requests (+15 to 50 % CPU).
 //     The collector's preemption signal ends the call with EINTR. Price: up to 8 ms in which an idle loop's
-//     P is not available; where loops are more than half as many as Ps (fewProcessors), they yield before
+//     P is not available; where the process's loops are more than half as many as Ps (fewProcessors), they yield before
 //     they sleep, and wait by the runtime's poller.
 //   - A loop does not wait for more requests, unless Limits.Coalesce says so. With 50 connections without
 //     pipelines it finds 1.3 an iteration; pauses of 60 us save a seventh of the CPU. Their price: at

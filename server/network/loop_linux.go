@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"runtime"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -125,10 +126,21 @@ func (s *Server) startLoops(n int) error {
 	}
 	s.SetProcessors(runtime.GOMAXPROCS(0))
 	for _, l := range s.loops {
-		s.running.Go(l.run)
+		runningLoops.Add(1)
+		s.running.Go(func() {
+			defer runningLoops.Add(-1)
+			l.run()
+		})
 	}
 	return nil
 }
+
+// runningLoops counts the loops of all servers in the process, because they share its processors.
+var runningLoops atomic.Int32
+
+// fewProcessors reports whether loops could occupy more than half of the processors. A loop that kept
+// its processor while it sleeps would then delay other goroutines.
+func (s *Server) fewProcessors() bool { return 2*runningLoops.Load() > s.processors.Load() }
 
 func newLoop(s *Server, id int) (*loop, error) {
 	epoll, err := unix.EpollCreate1(unix.EPOLL_CLOEXEC)
@@ -266,7 +278,7 @@ func (l *loop) waitEvents(last int) int {
 		return n
 	}
 	sleep := shortSleep
-	if l.srv.fewProcessors.Load() {
+	if l.srv.fewProcessors() {
 		runtime.Gosched()
 		sleep = shortSleepOfFew
 	}

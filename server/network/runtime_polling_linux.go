@@ -60,7 +60,7 @@ func (s *runtimePolling) idle(now time.Time) bool { return now.Sub(s.last) >= ru
 
 // use tells whether the loop is to wait beside others, and has it ready for that.
 func (s *runtimePolling) use(l *loop) bool {
-	wanted := l.srv.fewProcessors.Load() || !s.idle(l.began)
+	wanted := l.srv.fewProcessors() || !s.idle(l.began)
 	switch {
 	case wanted && s.file.Load() == nil:
 		return s.attach(l) == nil

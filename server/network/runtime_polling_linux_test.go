@@ -42,3 +42,18 @@ func TestALoopIsRungWhicheverWayItWaits(t *testing.T) {
 		t.Errorf("it waited beside others %d times, and its own way %d times", ways[true], ways[false])
 	}
 }
+
+func TestLoopsOfAllServersShareTheProcessors(t *testing.T) {
+	options := Options{Loops: 1, Limits: DefaultLimits()}
+	first := start(t, options).srv
+	first.SetProcessors(2)
+	t.Run("two servers", func(t *testing.T) {
+		start(t, options)
+		if !first.fewProcessors() {
+			t.Error("two sleeping loops may keep both processors")
+		}
+	})
+	if first.fewProcessors() {
+		t.Error("the loop of a closed server is still counted")
+	}
+}

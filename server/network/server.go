@@ -31,9 +31,7 @@ type Server struct {
 	limits atomic.Pointer[Limits]
 	loops  []*loop // empty where connections have goroutines
 
-	// crowded: loops are more than half as many as processors, so that
-	// other goroutines depend on what the loops leave them.
-	fewProcessors atomic.Bool
+	processors atomic.Int32 // see SetProcessors
 
 	counts  counts
 	nextID  atomic.Uint64
@@ -118,7 +116,7 @@ func New(o Options) (*Server, error) {
 }
 
 // SetProcessors tells how many processors the process has from now on.
-func (s *Server) SetProcessors(n int) { s.fewProcessors.Store(2*len(s.loops) > n) }
+func (s *Server) SetProcessors(n int) { s.processors.Store(int32(n)) }
 
 // Listen opens an endpoint and returns the addresses it is bound to.
 func (s *Server) Listen(d Endpoint) ([]string, error) {
