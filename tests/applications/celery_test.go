@@ -1,6 +1,8 @@
 package applications
 
 import (
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -10,9 +12,13 @@ import (
 
 // TestCelery has 200 jobs and a chord done by a worker that is killed and by another, which
 // restores the jobs that the first had. A worker that is connected to a follower works on
-// while the leader dies. One whose connections are cut is the one that is killed: Celery's
-// library kombu, before its version 5.4, connects again but fetches no more jobs. It holds
-// jobs then, and fetches none: kombu loses a job between two commands that fetch it.
+// while the leader dies. The order of events avoids two ways in which Celery stalls with any server:
+//
+//   - The first worker is killed while it sends nothing, so before its connections are cut. A worker that
+//     reconnects locks unacked_mutex and fetches jobs. Killing it then blocks all restores for five
+//     minutes, or loses the job that it has just popped.
+//   - The chord ends after the failover. The client waits for its result in a pub/sub message,
+//     which a dying node may not deliver.
 func TestCelery(t *testing.T) {
 	suite.Applications(t)
 	t.Parallel()
@@ -27,15 +33,18 @@ func TestCelery(t *testing.T) {
 		first, client := worker("first"), run(t, dir, env, py, "celery_client.py")
 		work.await(t, "done", 50)
 		if cut {
-			work.whileHeld(t, 2, func() { s.killLeader(); first.kill() })
+			work.whileHeld(t, 2, func() { first.kill(); s.killLeader() })
 		} else {
-			work.whileHeld(t, 2, first.kill) // a job that it has popped and not yet noted would be lost, with any server
+			work.whileHeld(t, 2, first.kill)
 		}
 		time.Sleep(3 * time.Second) // the visibility timeout: a worker that starts sooner restores nothing
 		worker("second")
 		if !cut {
 			work.await(t, "done", 210)
 			s.killLeader()
+		}
+		if err := os.WriteFile(filepath.Join(dir, "failed-over"), nil, 0o600); err != nil {
+			t.Fatal(err)
 		}
 		if got := strings.TrimSpace(client.wait()); got != "2646700 878470" {
 			t.Errorf("the squares of 0 to 199, and of 200 to 219, have the sums %s", got)

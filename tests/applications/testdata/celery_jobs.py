@@ -1,5 +1,6 @@
 """Jobs of Celery that run once more when a worker dies with them."""
 import os
+import time
 
 from celery import Celery
 
@@ -18,4 +19,6 @@ def square(n):
 
 @app.task
 def total(numbers):
+    while not os.path.exists("failed-over"):
+        time.sleep(0.01)
     return sum(numbers)
