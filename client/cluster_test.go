@@ -21,6 +21,9 @@ import (
 func TestAClusterIsOneCache(t *testing.T) {
 	suite.Long(t)
 	t.Parallel()
+	if suite.RunsAlone(t) {
+		return
+	}
 	cl := cachetest.NewCluster(t, 3, cachetest.WithZones(zones...), cachetest.WithDirective("readonly-max-age", "3600000"))
 	t.Run("routing finds out what can be reached", func(t *testing.T) { findsWhatCanBeReached(t, cl) })
 	t.Run("the nearest reads are of the client's zone", func(t *testing.T) { readsFromItsZone(t, cl) })

@@ -16,6 +16,9 @@ import (
 func TestNearCachesOfAClusterHearOfChangesOnAllNodes(t *testing.T) {
 	suite.Long(t)
 	t.Parallel()
+	if suite.RunsAlone(t) {
+		return
+	}
 	cl := cachetest.NewCluster(t, 3, cachetest.WithDirective("strict-reads", "yes"))
 	writer := cl.Client()
 	for name, opts := range map[string][]client.Option{

@@ -8,7 +8,6 @@ import (
 	"net"
 	"os"
 	"regexp"
-	"runtime"
 	"slices"
 	"strings"
 	"sync"
@@ -74,6 +73,9 @@ func (c *trio) listen(args ...string) *server.Server { return c.listenIn("", arg
 // listenIn is listen for a node that keeps who it is in a folder.
 func (c *trio) listenIn(dir string, args ...string) *server.Server {
 	c.t.Helper()
+	if !suite.IsAlone() {
+		c.t.Fatal("a test with cluster nodes in its process must start with suite.RunsAlone")
+	}
 	cfg := config.New()
 	args = append([]string{"--port", "1", "--http-port", "0", "--maxmemory", "1gb", "--maxmemory-policy", "noeviction",
 		"--enable-debug-command", "yes", "--partitions", "16", "--dir", c.t.TempDir(), "--drain-timeout", "0"}, args...)
@@ -515,11 +517,8 @@ func fills(t *testing.T, what string, write func(n int) string) {
 func TestAFullClusterRefusesWrites(t *testing.T) {
 	suite.Long(t)
 	t.Parallel()
-	if suite.RunsAlone(t) {
-		return
-	}
-	c := startTrio(t, "--maxmemory", "64mb")
-	w := dialWire(t, c.nodes[1].Addr())
+	nodes := startProcessCluster(t, "64mb", "--maxmemory-policy", "noeviction", "--cluster-write-timeout", "60")
+	w := dialWire(t, nodes[1].Addr)
 	value := strings.Repeat("x", 4000)
 	refused, i := 0, 0
 	for ; i < 20000 && refused == 0; i += 100 { // soon, until the first is refused
@@ -545,12 +544,13 @@ func TestAFullClusterRefusesWrites(t *testing.T) {
 		t.Error("80 MB were taken")
 	}
 	awaitWithinBound := func() {
-		for i, n := range c.nodes {
-			look := dialWire(t, n.Addr())
-			c.await(fmt.Sprintf("node %d is within its bound", i), func() bool {
-				runtime.GC() // the three share a Go heap, whose garbage each of them counts
-				return usedBy(t, look) <= 67<<20
-			})
+		for i, n := range nodes {
+			look := dialWire(t, n.Addr)
+			for end := time.Now().Add(2 * time.Minute); usedBy(t, look) > 67<<20; time.Sleep(10 * time.Millisecond) {
+				if time.Now().After(end) {
+					t.Fatalf("node %d uses %d bytes", i, usedBy(t, look))
+				}
+			}
 		}
 	}
 	awaitWithinBound()
@@ -575,5 +575,5 @@ func TestAFullClusterRefusesWrites(t *testing.T) {
 		t.Errorf("a read is refused: %.100s", got)
 	}
 	w.do(t, "FLUSHALL")
-	c.await("writes are taken again", func() bool { return w.do(t, "SET a 1") == "OK" })
+	w.awaitReply(t, "SET a 1", "OK")
 }

@@ -80,6 +80,9 @@ func eachLookupIsCountedOnce(t *testing.T, c *trio) {
 func TestEveryNodeShowsClusterHitRatioAndPartitionEvictions(t *testing.T) {
 	suite.Long(t)
 	t.Parallel()
+	if suite.RunsAlone(t) {
+		return
+	}
 	c := &trio{t: t, heartbeat: 2 * time.Second}
 	c.begin()
 	w, key := dialWire(t, c.nodes[0].Addr()), c.keyOf(1, "far")

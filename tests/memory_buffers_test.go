@@ -68,11 +68,11 @@ func TestValueThatCannotFitBesideProtectedKeysEvictsNothing(t *testing.T) {
 }
 
 // startProcessCluster starts three nodes as processes, so that each has a Go heap of its own.
-func startProcessCluster(t *testing.T, maxMemory string) (nodes []*peer.Process) {
+func startProcessCluster(t *testing.T, maxMemory string, args ...string) (nodes []*peer.Process) {
 	buses := []string{port.Addr(t), port.Addr(t), port.Addr(t)}
 	for _, bus := range buses {
-		p, _ := startCached(t, "--maxmemory", maxMemory, "--dir", t.TempDir(), "--cluster-port", "0", "--drain-timeout", "0",
-			"--bus-port", port.Of(bus), "--bootstrap-expect", "3", "--join", strings.Join(buses, ","))
+		p, _ := startCached(t, append([]string{"--maxmemory", maxMemory, "--dir", t.TempDir(), "--cluster-port", "0", "--drain-timeout", "0",
+			"--bus-port", port.Of(bus), "--bootstrap-expect", "3", "--join", strings.Join(buses, ",")}, args...)...)
 		nodes = append(nodes, p)
 	}
 	deadline := time.Now().Add(time.Minute)

@@ -71,6 +71,9 @@ func (d *detour) join(in net.Conn) {
 func TestMirrorAfterAnOutage(t *testing.T) {
 	suite.Long(t)
 	t.Parallel()
+	if suite.RunsAlone(t) {
+		return
+	}
 	a, b, another := lone(t), lone(t), lone(t)
 	way := newDetour(t, b.nodes[0].Addr())
 	wa, wb := dialWire(t, a.nodes[0].Addr()), dialWire(t, b.nodes[0].Addr())
@@ -148,6 +151,9 @@ func (w *wire) each(t testing.TB, n int, format string) {
 func TestMirrorDropsCopiesOfKeysThatExpiredEarly(t *testing.T) {
 	suite.Long(t)
 	t.Parallel()
+	if suite.RunsAlone(t) {
+		return
+	}
 	l := newMirrored(t)
 	l.settle(t) // keys get marks from here on
 	says(t, l.home, "SET session:0 x", "OK", "SET session:1 x", "OK", "SET session:2 x EX 1000", "OK", "SET session:stays x", "OK")
@@ -167,6 +173,9 @@ func TestMirrorDropsCopiesOfKeysThatExpiredEarly(t *testing.T) {
 func TestMirrorDropsCopiesOfOlderKeysThatExpiredEarly(t *testing.T) {
 	suite.Long(t)
 	t.Parallel()
+	if suite.RunsAlone(t) {
+		return
+	}
 	const create = `redis.call('set', KEYS[1], 'y') return redis.call('pexpire', KEYS[1], 1)`
 	for name, write := range map[string][]string{
 		"PEXPIRE": {"PEXPIRE", "cart:{1}:old", "1"},
@@ -207,6 +216,9 @@ const roundEvery = 100 * time.Millisecond
 func TestMirrorAfterMoreDeletionsThanMarks(t *testing.T) {
 	suite.Long(t)
 	t.Parallel()
+	if suite.RunsAlone(t) {
+		return
+	}
 	const deleted, kept = 1<<16 + 9000, 1000
 	for name, interrupt := range map[string]func(*testing.T, *mirrored) (resume func()){
 		"down": func(_ *testing.T, l *mirrored) func() {
@@ -244,6 +256,9 @@ func TestMirrorAfterMoreDeletionsThanMarks(t *testing.T) {
 func TestMirrorSendsNothingThatIsRolledBack(t *testing.T) {
 	suite.Long(t)
 	t.Parallel()
+	if suite.RunsAlone(t) {
+		return
+	}
 	l := newMirrored(t, "--cluster-max-write", "1mb")
 	const script = `redis.call('set', KEYS[1], 'rolled back') for i = 1, 3e7 do end redis.call('set', KEYS[2], string.rep('x', 2^21)) redis.call('set', KEYS[2], 1)`
 	for i := range 5 {
@@ -263,6 +278,9 @@ var mirrorApplies = regexp.MustCompile(`cmdstat_mirror\|apply:calls=(\d+)`)
 func TestMirrorDuringARollingRestart(t *testing.T) {
 	suite.Long(t)
 	t.Parallel()
+	if suite.RunsAlone(t) {
+		return
+	}
 	const old = 30_000
 	a, b := &trio{t: t}, lone(t)
 	dirs := []string{t.TempDir(), t.TempDir(), t.TempDir()}
@@ -322,6 +340,9 @@ func TestMirrorDuringARollingRestart(t *testing.T) {
 func TestAClusterHasSixteenMirrorsAtMost(t *testing.T) {
 	suite.Long(t)
 	t.Parallel()
+	if suite.RunsAlone(t) {
+		return
+	}
 	l := newMirrored(t)
 	add := func(i int) string { return fmt.Sprintf("MIRROR ADD m%d %s PREFIX other:", i, l.way.Addr()) }
 	for i := range 15 {
@@ -334,6 +355,9 @@ func TestAClusterHasSixteenMirrorsAtMost(t *testing.T) {
 func TestMirrorWithTheRightsOfTheManual(t *testing.T) {
 	suite.Long(t)
 	t.Parallel()
+	if suite.RunsAlone(t) {
+		return
+	}
 	l := newMirrored(t)
 	says(t, l.away, "ACL SETUSER mirror on >secret +mirror|apply +mirror|drop +mirror|tag +scan +select ~session:* ~cart:*", "OK")
 	says(t, l.home, "CONFIG SET slowlog-log-slower-than 0", "OK",

@@ -11,11 +11,11 @@ import (
 	"github.com/cachedserver/cached/tests/suite"
 )
 
-// lone is a cluster of one node.
+// lone is a cluster of one node. Its requests outlast the stalls of a busy machine.
 func lone(t testing.TB, args ...string) *trio {
 	t.Helper()
 	c := &trio{t: t}
-	c.start(append([]string{"--cluster-enabled", "yes", "--replicas", "1"}, args...)...)
+	c.start(append([]string{"--cluster-enabled", "yes", "--replicas", "1", "--cluster-write-timeout", "60"}, args...)...)
 	c.await("all partitions have a leader", func() bool { return c.whole(1) })
 	return c
 }
@@ -43,6 +43,9 @@ func (w *wire) awaitReply(t testing.TB, line, want string) {
 
 func TestMirrorKeepsKeysOfTwoClustersAlike(t *testing.T) {
 	t.Parallel()
+	if suite.RunsAlone(t) {
+		return
+	}
 	a, b := lone(t), lone(t)
 	wa, wb := dialWire(t, a.nodes[0].Addr()), dialWire(t, b.nodes[0].Addr())
 	wa.do(t, "SET session:old before")
@@ -88,7 +91,10 @@ func TestMirrorKeepsKeysOfTwoClustersAlike(t *testing.T) {
 func TestMirrorConverges(t *testing.T) {
 	suite.Long(t)
 	t.Parallel()
-	a, b := startTrio(t), lone(t)
+	if suite.RunsAlone(t) {
+		return
+	}
+	a, b := startTrio(t, "--cluster-write-timeout", "60"), lone(t)
 	a.mirrorTo("b", b)
 	b.mirrorTo("a", a)
 	seed := suite.Seed(t)
@@ -208,6 +214,9 @@ func (c *trio) close() {
 func TestMirrorRing(t *testing.T) {
 	suite.Long(t)
 	t.Parallel()
+	if suite.RunsAlone(t) {
+		return
+	}
 	all := []*trio{lone(t), lone(t), lone(t)}
 	var wires []*wire
 	for i, c := range all {
@@ -233,6 +242,9 @@ func TestMirrorRing(t *testing.T) {
 func TestMirrorLag(t *testing.T) {
 	suite.Long(t)
 	t.Parallel()
+	if suite.RunsAlone(t) {
+		return
+	}
 	a, b := lone(t), lone(t)
 	a.mirrorTo("b", b)
 	w := dialWire(t, a.nodes[0].Addr())
@@ -252,6 +264,9 @@ func TestMirrorLag(t *testing.T) {
 func TestMirrorAheadOfTheClock(t *testing.T) {
 	suite.Long(t)
 	t.Parallel()
+	if suite.RunsAlone(t) {
+		return
+	}
 	c := lone(t)
 	w := dialWire(t, c.nodes[0].Addr())
 	ahead := time.Now().Add(5 * time.Second).UnixMilli()
@@ -273,6 +288,9 @@ func TestMirrorAheadOfTheClock(t *testing.T) {
 func TestMirrorOfCaches(t *testing.T) {
 	suite.Long(t)
 	t.Parallel()
+	if suite.RunsAlone(t) {
+		return
+	}
 	a, values, names := lone(t), lone(t), lone(t)
 	w, v, n := dialWire(t, a.nodes[0].Addr()), dialWire(t, values.nodes[0].Addr()), dialWire(t, names.nodes[0].Addr())
 	fill := func(w *wire, key, value string) {

@@ -38,7 +38,8 @@ type series struct {
 
 const pipelined = 16
 
-// startLoad begins so many writers.
+// startLoad starts the writers. Unless downs is set, any error reply fails the test, so the nodes need a
+// cluster-write-timeout that outlasts the stalls of a busy machine.
 func (r *rack) startLoad(writers int, downs bool) *load {
 	l := &load{rack: r, stop: make(chan struct{}), downs: downs}
 	for i := range writers {

@@ -30,6 +30,9 @@ func TestWhatTheClientSaysIsOneOrder(t *testing.T) {
 		t.Skip("starts a cluster: left out with -short")
 	}
 	alongside(t)
+	if suite.RunsAlone(t) {
+		return
+	}
 	h := &history{t: t, cl: cachetest.NewCluster(t, 3), began: time.Now()}
 	d := lasts(t)
 	ctx, cancel := context.WithCancel(context.Background())

@@ -22,6 +22,9 @@ import (
 func TestReadsShowWhatWasInvalidated(t *testing.T) {
 	suite.Long(t)
 	alongside(t)
+	if suite.RunsAlone(t) {
+		return
+	}
 	d := lasts(t)
 	if d == 0 {
 		newRace(t, "race", true, true).run(4 * time.Second)
@@ -160,7 +163,7 @@ func (r *race) run(d time.Duration) {
 	var wg sync.WaitGroup
 	loop := func(step func(n int) error) {
 		wg.Go(func() {
-			for n := 0; ctx.Err() == nil || !r.enough() && time.Since(began) < d+time.Minute; n++ {
+			for n := 0; ctx.Err() == nil || !r.enough() && time.Since(began) < d+5*time.Minute; n++ {
 				r.allow(step(n))
 				time.Sleep(time.Duration(rand.IntN(1000)) * time.Microsecond)
 			}
@@ -196,7 +199,7 @@ func (r *race) run(d time.Duration) {
 }
 
 // enough tells whether the race has shown anything. It goes on until it has, whatever the
-// machine's speed, but not for more than a minute longer.
+// machine's speed, but not for more than five minutes longer.
 func (r *race) enough() bool {
 	return r.reads.Load() >= 100 && r.writes.Load() >= 50 && r.nearHits.Load() >= 20 && (!r.crashes || r.crashed.Load() > 0)
 }

@@ -45,6 +45,9 @@ func alongside(t *testing.T) {
 func TestLeases(t *testing.T) {
 	suite.Long(t)
 	alongside(t)
+	if suite.RunsAlone(t) {
+		return
+	}
 	cl := cachetest.NewCluster(t, 3)
 	each := suite.Rounds(500, 3334)
 	t.Run("one of thousands loads", func(t *testing.T) { oneOfThousandsLoads(t, cl, each) })
