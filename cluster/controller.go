@@ -128,6 +128,7 @@ func (c *controller) run() {
 			tick.Reset(alarm.UntilNext(planEvery))
 		}
 		if !n.metadata.leads() {
+			clear(c.held.since)
 			continue
 		}
 		c.plan()
@@ -145,7 +146,7 @@ func (c *controller) plan() {
 	seen, held := c.observe(state), votelessReplicas{}
 	seen.Waits = held.note
 	steps := meta.Plan(state, seen)
-	c.held.tell(c.node.log, held)
+	c.held.tell(c.node.log, held, time.Now())
 	var batch []meta.Command
 	for _, s := range steps {
 		if s.Action == meta.Commit {
@@ -165,7 +166,8 @@ func (c *controller) plan() {
 	ctx, cancel := context.WithTimeout(c.node.ctx, 5*time.Second)
 	defer cancel()
 	err := c.node.proposeMeta(ctx, meta.Command{Kind: meta.Many, Batch: batch})
-	if err != nil && !errors.Is(err, meta.ErrStale) && c.node.ctx.Err() == nil {
+	deposed := errors.Is(err, ErrNotLeader) || !c.node.metadata.leads() // the next leader plans again
+	if err != nil && !errors.Is(err, meta.ErrStale) && !deposed && c.node.ctx.Err() == nil {
 		c.node.log.Warn("cannot commit a placement change", "error", err)
 	}
 	if err == nil {

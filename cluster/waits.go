@@ -1,11 +1,13 @@
 package cluster
 
 import (
+	"cmp"
 	"fmt"
 	"log/slog"
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/cachedserver/cached/cluster/meta"
 )
@@ -21,17 +23,33 @@ func (w votelessReplicas) note(_ int, copy NodeID, voters []NodeID) {
 	w["replicas on "+copy+" wait for "+strings.Join(voters, ", ")]++
 }
 
-// votelessLog is what was said last of such copies.
-type votelessLog struct{ text string }
+// votelessGrace is how long a promotion must be blocked before it is logged. A new leader has not heard
+// from its voters yet, so short waits are part of every rolling restart.
+const votelessGrace = 5 * time.Second
 
-// tell logs who waits for whom when that has changed, and when nobody does any more.
-func (t *votelessLog) tell(log *slog.Logger, now votelessReplicas) {
-	text, copies := strings.Join(slices.Sorted(maps.Keys(now)), "; "), 0
-	for _, n := range now { // order: a sum
-		copies += n
+// votelessLog logs promotions that stay blocked.
+type votelessLog struct {
+	text  string               // logged last
+	since map[string]time.Time // when each current wait began
+}
+
+// tell logs the waits that have lasted for votelessGrace, whenever that set changes.
+func (t *votelessLog) tell(log *slog.Logger, waits votelessReplicas, now time.Time) {
+	var lasting []string
+	since, copies := map[string]time.Time{}, 0
+	for _, wait := range slices.Sorted(maps.Keys(waits)) {
+		since[wait] = cmp.Or(t.since[wait], now)
+		if now.Sub(since[wait]) >= votelessGrace {
+			lasting = append(lasting, wait)
+			copies += waits[wait]
+		}
 	}
+	t.since = since
+	text := strings.Join(lasting, "; ")
 	switch {
 	case text == t.text:
+	case text == "" && len(waits) > 0:
+		return // still blocked, by other voters
 	case text == "":
 		log.Info("replica promotions are no longer blocked")
 	default:

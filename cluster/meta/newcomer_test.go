@@ -152,6 +152,10 @@ func TestALearnerWithoutVoteHasAReason(t *testing.T) {
 	if len(heard) != 2 || heard[0] != "d" || heard[1] != "c" {
 		t.Errorf("told: %q, want d waits for c", heard)
 	}
+	g.Servers[2].Contact, heard = true, nil
+	if step, ok := v.learners(); ok || heard != nil {
+		t.Errorf("with a reachable voter that lags: step %+v, reported %q", step, heard)
+	}
 	g.Servers[2].CaughtUp, g.Servers[2].Contact, heard = true, true, nil
 	if step, ok := v.learners(); !ok || step.Command.Role != Promoting || heard != nil {
 		t.Errorf("when it is heard again: %+v, %q", step, heard)

@@ -183,11 +183,13 @@ func (v *view) waits(r *Replica) {
 	}
 	var missing []NodeID
 	for i := range v.group.Servers {
-		if s := &v.group.Servers[i]; s.Voter && !(s.CaughtUp && s.Contact) {
+		if s := &v.group.Servers[i]; s.Voter && !s.Contact {
 			missing = append(missing, s.Node)
 		}
 	}
-	v.seen.Waits(v.p, r.Node, missing)
+	if len(missing) > 0 { // a voter that only lags catches up without an operator
+		v.seen.Waits(v.p, r.Node, missing)
+	}
 }
 
 // silent says that neither the leader nor anybody else hears a server.
