@@ -34,7 +34,7 @@ func TestNoFileShowsWhatAClusterHolds(t *testing.T) {
 	bin := peer.Binary(t)
 	_, secret := (&rack{t: t, bin: bin}).tool("secret", "--new")
 	secret = strings.TrimSpace(secret)
-	r := newRackOf(t, bin, 3, "--appendonly", "yes", "--encryption-key-file", keys, "--cluster-secret", secret, "--cluster-write-timeout", "60")
+	r := newRackOf(t, bin, 3, "--appendonly", "yes", "--encryption-key-file", keys, "--cluster-secret", secret)
 	c := r.boxes[0].client()
 	for i := range 100 {
 		expect(t, c, "OK", "SET", fmt.Sprint("planted-key", i), "planted-value")

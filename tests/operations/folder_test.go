@@ -20,7 +20,7 @@ import (
 func TestADeletedLogFoundsNothing(t *testing.T) {
 	suite.Long(t)
 	t.Parallel()
-	r := newRack(t, 3, "--appendonly", "yes", "--appendfsync", "always")
+	r := newRack(t, 3, "--appendonly", "yes", "--appendfsync", "always", "--cluster-write-timeout", "2") // it sends requests without a quorum
 	r.write("k", 200)
 	for _, b := range r.boxes {
 		b.kill()

@@ -38,8 +38,7 @@ type series struct {
 
 const pipelined = 16
 
-// startLoad starts the writers. Unless downs is set, any error reply fails the test, so the nodes need a
-// cluster-write-timeout that outlasts the stalls of a busy machine.
+// startLoad begins so many writers.
 func (r *rack) startLoad(writers int, downs bool) *load {
 	l := &load{rack: r, stop: make(chan struct{}), downs: downs}
 	for i := range writers {

@@ -25,7 +25,7 @@ func newFarRack(t *testing.T, program, password string, args ...string) *rack {
 	t.Helper()
 	r := &rack{t: t, bin: program, host: far}
 	r.password.Store(&password)
-	r.form(3, append([]string{"--requirepass", password, "--cluster-write-timeout", "60"}, args...)...)
+	r.form(3, append([]string{"--requirepass", password}, args...)...)
 	return r
 }
 

@@ -31,7 +31,7 @@ func (r *rack) buses() string {
 func TestAllNodesMoveToNewAddressesAtOnce(t *testing.T) {
 	suite.Long(t)
 	t.Parallel()
-	r := newRack(t, 3, "--appendonly", "yes", "--drain-timeout", "0", "--cluster-write-timeout", "60")
+	r := newRack(t, 3, "--appendonly", "yes", "--drain-timeout", "0")
 	l := r.startLoad(4, false)
 	l.wrote(1000)
 	l.end()
@@ -67,7 +67,7 @@ func TestAllNodesMoveToNewAddressesAtOnce(t *testing.T) {
 func TestNodesMoveToNewAddressesOneByOne(t *testing.T) {
 	suite.Long(t)
 	t.Parallel()
-	r := newRack(t, 3, "--cluster-write-timeout", "60")
+	r := newRack(t, 3)
 	l := r.startLoad(4, false)
 	l.wrote(1000)
 	for i, b := range r.boxes {

@@ -16,7 +16,7 @@ import (
 // the older replicas must have it when they lead.
 func TestNewCommandsWaitForTheLastNode(t *testing.T) {
 	suite.Long(t)
-	r := newRackOf(t, earlier(t, "de90049"), 3, "--cluster-write-timeout", "60")
+	r := newRackOf(t, earlier(t, "de90049"), 3)
 	l := r.startLoad(4, false)
 	r.bin = peer.Binary(t)
 	upgrade := func(b *box) {

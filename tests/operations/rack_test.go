@@ -104,7 +104,8 @@ func newRackOf(t *testing.T, program string, nodes int, args ...string) *rack {
 // form starts so many nodes and waits until each is ready.
 func (r *rack) form(nodes int, args ...string) {
 	r.t.Helper()
-	r.args = append([]string{"--maxmemory", "128mb", "--partitions", "16", "--maxmemory-policy", "noeviction"}, args...)
+	r.args = append([]string{"--maxmemory", "128mb", "--partitions", "16", "--maxmemory-policy", "noeviction",
+		"--cluster-write-timeout", "60"}, args...) // a busy machine can stall for longer than the default
 	began := time.Now()
 	for range nodes {
 		r.add()

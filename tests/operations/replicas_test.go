@@ -14,7 +14,7 @@ import (
 func TestReplicasChangeUnderLoad(t *testing.T) {
 	suite.Long(t)
 	t.Parallel()
-	r := newRack(t, 4, "--cluster-write-timeout", "60")
+	r := newRack(t, 4)
 	l := r.startLoad(4, false)
 	l.wrote(1000)
 	for i, copies := range []int{2, 1, 4, 3} {

@@ -16,7 +16,7 @@ import (
 func TestARollingRestartUnderLoad(t *testing.T) {
 	suite.Long(t)
 	t.Parallel()
-	r := newRack(t, 3, "--cluster-write-timeout", "60") // a busy machine may be without a leader for longer than the default
+	r := newRack(t, 3)
 	l := r.startLoad(6, false)
 	judges := []func(){r.use(r.sdk()), r.use(r.clusterClient())}
 	time.Sleep(500 * time.Millisecond)

@@ -20,7 +20,7 @@ func TestAnUpgradeUnderLoad(t *testing.T) {
 	for _, durable := range []string{"no", "yes"} {
 		t.Run("appendonly "+durable, func(t *testing.T) {
 			t.Parallel()
-			r := newRackOf(t, earlier, 3, "--appendonly", durable, "--cluster-write-timeout", "60")
+			r := newRackOf(t, earlier, 3, "--appendonly", durable)
 			l := r.startLoad(6, false)
 			for _, step := range []struct {
 				node    int
