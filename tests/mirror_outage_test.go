@@ -282,7 +282,7 @@ func TestMirrorDuringARollingRestart(t *testing.T) {
 		return
 	}
 	const old = 30_000
-	a, b := &trio{t: t}, lone(t)
+	a, b := &trio{t: t, heartbeat: 2 * time.Second}, lone(t) // an election during the first writes would resend them
 	dirs := []string{t.TempDir(), t.TempDir(), t.TempDir()}
 	start := func(dir string, args ...string) { // on a busy machine a write may take longer than the default allows
 		a.enter(a.listenIn(dir, append(args, "--drain-timeout", "30", "--cluster-write-timeout", "30")...))
