@@ -29,7 +29,7 @@ func TestCallsOnOneKeyAllocateNothing(t *testing.T) {
 			db.LockKey(key)
 			call()
 			db.Unlock()
-		}); n > 0 && !lendsCopies {
+		}); n > 0 {
 			t.Errorf("%s: %.0f allocations", what, n)
 		}
 	}

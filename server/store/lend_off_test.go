@@ -1,5 +1,0 @@
-//go:build !invariants
-
-package store
-
-const lendsCopies = false

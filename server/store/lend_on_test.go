@@ -1,6 +1,0 @@
-//go:build invariants
-
-package store
-
-// lendsCopies: Bytes allocates in the debug build.
-const lendsCopies = true
