@@ -108,8 +108,8 @@ func (n *simulated) transact(b *engine.Batch, t *transaction) {
 }
 
 // runInParts runs a call whose keys lie in several partitions.
-func (n *simulated) runInParts(c *engine.Call, step engine.Step) (done bool) {
-	if err := n.parts.With(func(r *crosspartition.Runner) { done = r.Run(&c.Call, crosspartition.Step(step)) }); err != nil {
+func (n *simulated) runInParts(c *engine.Call, step engine.Step, makeRoom func(valueBytes int64)) (done bool) {
+	if err := n.parts.With(func(r *crosspartition.Runner) { done = r.RunWithRoom(&c.Call, crosspartition.Step(step), makeRoom) }); err != nil {
 		panic(err)
 	}
 	return done
