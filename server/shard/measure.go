@@ -39,7 +39,7 @@ func (l *Log) updatePlanner() (legacy bool) {
 func (l *Log) measure(ranked bool) budget.Local {
 	local := budget.Local{Now: nowMs(), Topology: l.cluster.Topology(), Groups: l.ks.Groups(),
 		MaxMemory: l.ks.MaxMemory(), Legacy: l.cluster.Feature() < meta.FeatureRelease6}
-	local.Capacity = l.ks.Capacity() - budget.Margin(local.MaxMemory, l.ks.Evicts())
+	local.Capacity = l.ks.Capacity() - budget.Margin(local.MaxMemory, l.ks.Charged(), l.ks.Evicts())
 	for p, part := range local.Topology.Partitions {
 		switch pt := &l.parts[p]; {
 		case pt.leads.Load():

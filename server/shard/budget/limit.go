@@ -140,11 +140,17 @@ func Stores(id cluster.NodeID, part cluster.Partition) bool {
 	return slices.ContainsFunc(part.Replicas, func(r cluster.Replica) bool { return r.Node == id })
 }
 
+// bufferGrowth is how much a node's buffers and Go heap can grow before evictions follow. It does
+// not shrink with maxmemory, so the reserve of a small node is not enough to absorb it.
+const bufferGrowth = 3 << 19
+
 // Margin returns the bytes that a node subtracts from its capacity, because its buffers grow
 // between two reports. A node that cannot evict has no way to correct that, and needs more.
-func Margin(maxMemory int64, evicts bool) int64 {
+// buffers is their current size; small buffers are assumed to double at most.
+func Margin(maxMemory, buffers int64, evicts bool) int64 {
 	if evicts {
-		return maxMemory / reserveShare / stepsPerReserve
+		reserve := maxMemory / reserveShare
+		return max(reserve/stepsPerReserve, min(bufferGrowth, buffers, maxMemory/16)-reserve)
 	}
 	return min(max(maxMemory/64, 1<<20), maxMemory/8)
 }
