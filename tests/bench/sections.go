@@ -43,11 +43,11 @@ var sections = map[string]section{
 	},
 	"steady": {
 		title: "Hit ratio of a full cache",
-		method: "A look-aside client pipelines 200 GETs and then sets the keys that missed. Every deployment receives the same requests. " +
+		method: "The client uses the look-aside pattern: it pipelines 200 GETs, then sends a SET for each key that missed. Every deployment receives the same requests. " +
 			"The cluster has 16 partitions with three replicas each. The client sends its batches to each node's client port in turn. " +
 			"Measurement starts after the client has written at least ten times `maxmemory`.\n\n" +
 			"The zipf workload draws keys from a Zipf 0.9 distribution. Value sizes are log-uniform, from 50 B to 64 KiB. " +
-			"Recorded traces are looped, and their values are scaled and capped at 64 KiB. Each working set is about ten times `maxmemory`.",
+			"Recorded traces are replayed repeatedly. Their value sizes are scaled, up to a maximum of 64 KiB. Each working set is about ten times `maxmemory`.",
 		notes: "This replay runs at full speed, which puts Redis at a disadvantage. Redis's LRU clock has a resolution of one second, and its LFU counters decay once per minute. " +
 			"The failover benchmark sends requests at a fixed rate instead.",
 	},
@@ -61,7 +61,7 @@ var sections = map[string]section{
 		title:  "Single-node throughput",
 		method: "`redis-benchmark` reads and writes 100,000 existing keys and reports throughput and p99 latency. Neither server is restarted between runs.",
 		notes: "Without pipelining, cached is no faster than Redis. Both servers spend 90 % of their time in system calls: one `recv` and one `send` per request. The benchmark client is the bottleneck. io_uring saves only 4 % of CPU time, so cached does not use it. " +
-			"`io-coalescing yes` waits briefly to handle more requests per poll. At a fixed request rate, coalescing adds about 60 µs to the median latency. The setting is therefore off by default.",
+			"`io-coalescing yes` makes the server wait briefly, so that it can handle more requests at once. At a fixed request rate, coalescing adds about 60 µs to the median latency. The setting is therefore off by default.",
 		chart: true,
 		omit:  `500 conns|1024 B, 50 conns(;|, pipeline 16)|64 B.*pipeline 64`,
 	},
@@ -81,8 +81,8 @@ var sections = map[string]section{
 	},
 	"scripts": {
 		title:  "Scripts",
-		method: "`redis-benchmark` calls each script with EVALSHA. In the lock test, 70 % of the locks are held.",
-		notes:  "Pure computation is slower than in Redis. cached runs scripts in parallel if they use different keys. Long scripts therefore reach a higher throughput than in Redis.",
+		method: "`redis-benchmark` calls each script with EVALSHA. In the test that releases locks, 70 % of the locks are held.",
+		notes:  "Scripts that only do calculations run more slowly than in Redis. cached runs scripts in parallel if they use different keys. Long scripts therefore reach a higher throughput than in Redis.",
 	},
 	"idle": {
 		title:  "Idle connections",
@@ -107,11 +107,11 @@ var sections = map[string]section{
 	"large": {
 		title:  "Large values",
 		method: "A probe sends a GET every millisecond while another connection runs one large command.",
-		notes:  "cached stores a large string without copying it out of the receive buffer. Other types are copied under a lock, so a large HSET delays other clients.",
+		notes:  "cached stores a large string without copying it out of the receive buffer. For other data types, cached holds a lock while it copies the value, so a large HSET delays other clients.",
 	},
 	"sdk": {
 		title:  "Go client",
-		method: "The benchmark process reads 100-byte values with the `client` package. Unlike `Get`, `GetOrLoad` also fetches the value's age and requests a lease on a miss. `GetOrLoad` tracks concurrent callers so that they can share one load.",
+		method: "The benchmark process reads 100-byte values with the `client` package. Unlike `Get`, `GetOrLoad` also fetches the value's age and requests a lease on a miss. `GetOrLoad` tracks concurrent callers so that a missing value is loaded only once.",
 	},
 	"trace": {
 		title: "Hit ratio over the wire",
@@ -122,7 +122,7 @@ var sections = map[string]section{
 	"cluster": {
 		title: "Three nodes",
 		method: "A default three-node cluster is compared with a Redis primary that has two replicas. " +
-			"A single-threaded client uses 100,000 keys. Each request goes to the key's leader unless the row says otherwise. The benchmark has its own client because `redis-benchmark` is slower and cannot send WAIT. A SET and its `WAIT 1` count as one operation. WAIT is either sent after the SET's reply or pipelined with the SET. Pipelined workloads get three times as many runs, because their p99 varies more. " +
+			"A single-threaded client uses 100,000 keys. Each request goes to the key's leader unless the row says otherwise. The benchmark has its own client because `redis-benchmark` is slower and cannot send WAIT. A SET and its `WAIT 1` count as one operation. In rows marked *then WAIT 1*, the client sends WAIT after it receives the reply to SET. In rows marked *pipelined WAIT 1*, the client sends both commands together. Pipelined workloads are run three times as often as other workloads, because their p99 latency varies more. " +
 			"The *minimal relay* is a test server that measures the machine's maximum replication rate. The relay stores nothing, forwards requests to two followers, and replies after the first acknowledgement.",
 		notes: "A replicated write costs more than in Redis, because cached waits for a majority and Redis replicates asynchronously. " +
 			"With 50 connections, the nodes spend about 50 % of their CPU time in the kernel. Applying the writes on all three replicas takes about 17 % of the CPU time. Raft's main loop takes about 5 %.\n\n" +
@@ -139,10 +139,10 @@ var sections = map[string]section{
 	},
 	"transactions": {
 		title: "Transactions across partitions",
-		method: "Each request writes two keys in a default three-node cluster. The baseline gives both keys the same `{tag}`. " +
-			"The test with network delay uses two partitions with different leaders. In that test, the client connects directly to the transaction coordinator.",
+		method: "Each request writes two keys in a default three-node cluster. In the baseline, both keys are in one partition because they have the same `{tag}`. " +
+			"The test with network delay uses two partitions with different leaders. In that test, the client connects directly to the node that coordinates the transaction.",
 		notes: "An EXEC across two partitions needs three log entries and three round trips instead of one. " +
-			"Scripts are slower still, because each call to another partition is a round trip. Each script is therefore committed separately. Concurrent MULTI transactions are committed in batches.",
+			"Scripts are slower than transactions, because each command that a script sends to another partition needs a round trip. Each script is therefore committed separately. Concurrent MULTI transactions are committed in batches.",
 	},
 	"durable": {
 		title:  "Durable writes",
@@ -158,8 +158,8 @@ var sections = map[string]section{
 		method: "A fourth node joins three nodes that hold 1 GiB of 1 KiB values. Meanwhile, 50 connections send 100-byte GETs and SETs at a fixed rate. The rate is 30 % of the cluster's capacity. " +
 			"Latency is measured from the time at which each request was scheduled to be sent. Afterwards, the benchmark verifies all acknowledged writes and compares the replicas. " +
 			"As the baseline, a third replica joins a Redis primary under the same load. Redis uses diskless sync without delay or compression.",
-		notes: "A resync raises client latency more in cached than in Redis. Redis sends its snapshot from a separate process, and its writes never wait for a replica. " +
-			"`fill-rate` limits the transfer to leave CPU time for clients. In the test with `fill-rate 0`, kernel memory allocation took half of the joining node's time. The test ran on a virtual machine.",
+		notes: "Copying data to a new node raises client latency more in cached than in Redis. Redis sends its snapshot from a separate process, and its writes never wait for a replica. " +
+			"`fill-rate` limits the transfer to leave CPU time for clients. In the test with `fill-rate 0`, the joining node spent half of its time allocating memory in the kernel. The test ran on a virtual machine.",
 		omit: `relative to|0.: (time to first|client p99 before)`,
 	},
 	"mirrors": {
@@ -169,6 +169,6 @@ var sections = map[string]section{
 	},
 	"unmirrored": {
 		title:  "Mirror overhead for other keys",
-		method: "Three nodes mirror one prefix, and the client writes only keys outside that prefix.",
+		method: "A three-node cluster mirrors the keys with one prefix to another cluster. The client writes only keys that are not mirrored.",
 	},
 }
