@@ -34,6 +34,8 @@ func TestSimulationIsDeterministic(t *testing.T) {
 	}
 	first, seeds := number("SEED", 1), number("SEEDS", 200)
 	const group = "../../cluster/group"
+	// Simulations of one package share a binary; go links it only once.
+	programs := map[string]string{group: filepath.Join(t.TempDir(), "group"), ".": filepath.Join(t.TempDir(), "chaos")}
 	for _, s := range []simulation{
 		{group, "TestShortHistories", "GROUP_SEED", "GROUP_SHORT", seeds},
 		{group, "TestHistoriesUnderFaultsAreLinearizable", "GROUP_SEED", "GROUP_SEEDS", max(seeds/10, 2)},
@@ -45,7 +47,7 @@ func TestSimulationIsDeterministic(t *testing.T) {
 		{".", "TestWhatAPartialFailureCosts", "CHAOS_SIM_SEED", "CHAOS_SIM", max(seeds/40, 5)},
 	} {
 		t.Run(s.test, func(t *testing.T) {
-			program := filepath.Join(t.TempDir(), "simulation")
+			program := programs[s.folder]
 			if out, err := exec.Command("go", "run", "../seeded", "test", "-pgo=off", "-c", "-o", program, s.folder).CombinedOutput(); err != nil {
 				t.Fatalf("%v: %s", err, out)
 			}

@@ -85,6 +85,7 @@ func goCompat(t *testing.T, dir string) string {
 	if _, out, err := output(t, compat, nil, "go", "mod", "download"); err != nil {
 		notHere(t, "the modules cannot be had here", err, out)
 	}
+	defer suite.Lock("cached-build-compat")() // parallel tests would each compile the clients
 	bin := filepath.Join(dir, "compat.test")
 	if _, out, err := output(t, compat, nil, "go", "test", "-c", "-o", bin, "."); err != nil {
 		t.Fatalf("%v: %s", err, out)

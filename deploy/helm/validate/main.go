@@ -9,10 +9,12 @@ import (
 	"io"
 	"os"
 
+	apps "k8s.io/api/apps/v1"
+	core "k8s.io/api/core/v1"
+	policy "k8s.io/api/policy/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/serializer/json"
 	"k8s.io/apimachinery/pkg/util/yaml"
-	"k8s.io/client-go/kubernetes/scheme"
 )
 
 func main() {
@@ -28,7 +30,13 @@ func main() {
 }
 
 func validate(manifests io.Reader) (n int, err error) {
-	strict := json.NewSerializerWithOptions(json.DefaultMetaFactory, scheme.Scheme, scheme.Scheme, json.SerializerOptions{Yaml: true, Strict: true})
+	// Only the chart's API groups are registered, because compiling all of them takes minutes.
+	// A manifest of another group is an error.
+	scheme := runtime.NewScheme()
+	if err := errors.Join(core.AddToScheme(scheme), apps.AddToScheme(scheme), policy.AddToScheme(scheme)); err != nil {
+		return 0, err
+	}
+	strict := json.NewSerializerWithOptions(json.DefaultMetaFactory, scheme, scheme, json.SerializerOptions{Yaml: true, Strict: true})
 	for documents := yaml.NewYAMLReader(bufio.NewReader(manifests)); ; {
 		text, err := documents.Read()
 		if err == io.EOF {
