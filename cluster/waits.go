@@ -53,7 +53,7 @@ func (t *votelessLog) tell(log *slog.Logger, waits votelessReplicas, now time.Ti
 	case text == "":
 		log.Info("replica promotions are no longer blocked")
 	default:
-		log.Warn("cannot promote resynced replicas while voters are unreachable; adding voters now would reduce fault tolerance",
+		log.Warn("resynced replicas cannot become voters while existing voters are unreachable. Adding voters now would reduce fault tolerance",
 			"copies", copies, "who", text, "remedy", "restart the unreachable nodes, or run cached remove NODE --dead")
 	}
 	t.text = text
@@ -88,6 +88,6 @@ func (g *statusBuilder) judgeVotes() {
 	if held > 0 {
 		who := strings.Join(sortedIDs(missing), ", ")
 		g.problem(false, fmt.Sprintf("restart %s; if those nodes are permanently lost, run cached remove NODE --dead", who),
-			"resynced replicas of %d partitions cannot be promoted while the voters on %s are unreachable. Adding voters now would reduce fault tolerance", held, who)
+			"in %d partitions, resynced replicas cannot become voters because these nodes are unreachable: %s. Adding voters now would reduce fault tolerance", held, who)
 	}
 }

@@ -69,6 +69,11 @@ func rows(c *client) map[string]map[string]string {
 	add = func(list []protocol.Reply) {
 		for _, row := range list {
 			m := make(map[string]string)
+			for _, spec := range row.Elems[8].Elems {
+				if string(spec.Elems[0].Str) == "notes" { // prose, which is worded differently
+					spec.Elems[1].Str = nil
+				}
+			}
 			for i, f := range fields {
 				m[f] = sortedLines(protocol.Format(row.Elems[i]))
 			}

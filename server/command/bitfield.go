@@ -12,7 +12,7 @@ var bitfieldCommands = []Command{
 		Flags:   Write | DenyOOM, Growth: bitfieldGrowth, Run: bitfield,
 		Keys: []KeySpec{{
 			Flags: RW | Access | Update | VariableFlags, Use: useOfBitfield, Index: 1, Step: 1,
-			Notes: "This command allows both access and modification of the key",
+			Notes: "The subcommands decide whether the key is read, written or both",
 		}},
 	},
 	{

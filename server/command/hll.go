@@ -23,7 +23,7 @@ var hllCommands = []Command{
 		Syntax:  "key [key ...]",
 		Summary: "Estimates the number of distinct elements across the given HyperLogLogs.",
 		Flags:   Read | MayReplicate, Run: pfcount,
-		Keys: noted(keys(RW|Access), "RW because it may change the internal representation of the key, and propagate to replicas"),
+		Keys: noted(keys(RW|Access), "Marked RW because a count may be cached in the value"),
 	},
 	{
 		Name: "PFDEBUG", Group: "hyperloglog", Since: "2.8.9", Complexity: "O(1)",

@@ -142,6 +142,11 @@ func TestRowsAgreeWithRedis(t *testing.T) {
 
 func compareInfo(t *testing.T, name string, ours, theirs []protocol.Reply) {
 	t.Helper()
+	for _, spec := range slices.Concat(ours[8].Elems, theirs[8].Elems) {
+		if string(spec.Elems[0].Str) == "notes" { // prose, which is worded differently
+			spec.Elems[1].Str = nil
+		}
+	}
 	for i, field := range []string{"name", "arity", "flags", "first", "last", "step", "categories", "tips", "keys"} {
 		o, th := canonical(ours[i]), canonical(theirs[i])
 		if _, ok := meant[name+" "+field]; o != th && !ok {

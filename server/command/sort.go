@@ -13,8 +13,8 @@ import (
 )
 
 const (
-	sortByNotes    = "For the optional BY/GET keyword. It is marked 'unknown' because the key names derive from the content of the key we sort"
-	sortStoreNotes = "For the optional STORE keyword. It is marked 'unknown' because the keyword can appear anywhere in the argument array"
+	sortByNotes    = "BY and GET build key names from the sorted elements, so these keys are not known in advance"
+	sortStoreNotes = "The destination follows STORE, which has no fixed position"
 )
 
 var sortCommands = []Command{

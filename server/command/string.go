@@ -22,7 +22,7 @@ var stringCommands = []Command{
 		Name: "GETEX", Group: "string", Since: "6.2.0", Complexity: "O(1)",
 		Syntax:  "key [expiration: EX seconds | PX milliseconds | EXAT unix-time-seconds | PXAT unix-time-milliseconds | PERSIST]",
 		Summary: "Returns the string at a key, and optionally sets or removes its time to live.",
-		Flags:   Write | Rereads | Fast, Keys: noted(key(RW|Access|Update), "RW and UPDATE because it changes the TTL"), Run: getEx,
+		Flags:   Write | Rereads | Fast, Keys: noted(key(RW|Access|Update), "Setting or removing the expiry counts as a write"), Run: getEx,
 	},
 	{
 		Name: "GETSET", Group: "string", Since: "1.0.0", Complexity: "O(1)",
@@ -66,7 +66,7 @@ var stringCommands = []Command{
 		Flags:   Write | DenyOOM, Run: set, Recent: sinceIf(Redis8, comparesInSet),
 		Keys: []KeySpec{{
 			Flags: RW | Access | Update | VariableFlags, Use: useOfSet, Index: 1, Step: 1,
-			Notes: "RW and ACCESS due to the optional `GET` argument",
+			Notes: "The old value is read only with the GET option",
 		}},
 	},
 	{

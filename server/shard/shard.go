@@ -300,6 +300,6 @@ func (l *Log) adoptSeed() error {
 	return nil
 }
 
-var errNoSeed = errors.New("shard: cannot resync a partition before the cluster's key hash is known")
+var errNoSeed = errors.New("shard: cannot resync a partition until this node knows how the cluster hashes keys")
 
 func nowMs() int64 { return time.Now().UnixMilli() }

@@ -71,7 +71,7 @@ directory; otherwise it rejoins at its next start.
 
 Use --dead for a node that is permanently lost. Its replicas are declared lost immediately.
 Partitions that lose their majority recover from the most complete surviving replica.
---dead asks for confirmation and is refused while the node is reachable.`,
+With --dead, the command asks for confirmation. It fails if the node is still reachable.`,
 		Args: cobra.ExactArgs(1),
 		RunE: c.run((*change).remove),
 	}
