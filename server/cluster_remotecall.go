@@ -9,6 +9,7 @@ import (
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/network"
+	"github.com/cachedserver/cached/server/shard"
 
 	"github.com/cachedserver/cached/protocol/pack"
 )
@@ -78,7 +79,7 @@ func (s *session) pack(guards []engine.Guard, calls []queued, exec bool) []byte 
 		b = guards[i].Append(b)
 	}
 	b = binary.AppendUvarint(b, uint64(len(calls)))
-	size := 0
+	size := shard.ForwardHeader
 	for _, q := range calls {
 		size += (1 + len(q.args)) * binary.MaxVarintLen32
 		for _, a := range q.args {
@@ -182,6 +183,7 @@ func (s *session) runFor(calls []queued, guards []engine.Guard, exec bool) ([]by
 	if len(calls) != 1 {
 		return nil, errRemoteCall
 	}
+	s.makeBatchRoom(calls...)
 	s.run(l, calls[0].cmd, calls[0].args)
 	if s.remote.err != nil {
 		return nil, s.remote.err

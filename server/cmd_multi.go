@@ -142,6 +142,7 @@ func (s *session) queueInMulti(l *execContext, cmd *command.Command, args [][]by
 		s.conn.Kill(errQueue)
 		return
 	}
+	s.throttleQueue(tx.bytes.Load()-size, tx.bytes.Load())
 	mark := l.out.Mark()
 	l.out.Simple("QUEUED")
 	if s.mutes(nil) {
@@ -255,14 +256,27 @@ func (s *session) exec(c *engine.Call) {
 	}
 	s.execLen.Store(tx.n.Load() + 1)
 	defer s.execLen.Store(0)
-	for i, q := range tx.queue {
+	for _, q := range tx.queue {
 		s.audit(q.cmd, q.args)
-		if tx.long != nil && s.srv.log.MayBlock() {
-			tx.queue[i].args = copyArgs(q.args) // a cluster may keep a batch after it has answered
-		}
+	}
+	s.makeBatchRoom(tx.queue...)
+	if tx.long != nil && s.srv.log.MayBlock() {
+		tx.detachArguments() // a cluster may keep a batch after it has answered
+		s.srv.cron.wakeNow() // it returns the buffers' pages to the system
 	}
 	x := execution{session: s, call: c, times: stats.Run{Shard: s.srv.stats.Shared()}}
 	x.run(tx)
+}
+
+// detachArguments copies the queue's arguments to the Go heap, and releases the buffers that held them.
+func (tx *transaction) detachArguments() {
+	for i, q := range tx.queue {
+		tx.queue[i].args = copyArgs(q.args)
+	}
+	for _, long := range tx.long {
+		long.release()
+	}
+	tx.long = nil
 }
 
 // execution is EXEC under way.

@@ -57,11 +57,17 @@ func (s *session) requestLimit() int64 {
 // evict asynchronously, so the session pauses until they have caught up.
 func (s *session) makeRoom(long *longCommand) {
 	srv := s.srv
-	if long.refusal != nil || long.missing == 0 || long.omitted < shard.LargeWrite || !long.cmd.Is(command.DenyOOM) ||
+	if long.refusal != nil || long.missing == 0 || long.omitted < shard.LargeWrite ||
 		srv.ks.MaxMemory() == 0 || !srv.ks.Evicts() || srv.loads() || srv.isReplica() {
 		return
 	}
 	size := int64(long.omitted)
+	if !long.cmd.Is(command.DenyOOM) {
+		if srv.shards != nil && s.scripted(long.cmd) { // it may not write at all, so it is not refused
+			s.awaitsRoom(long, min(size, reserveAhead*long.buffered)-long.buffered)
+		}
+		return
+	}
 	if long.fitting < size {
 		if most := srv.largestWrite(long.buffered + long.reserved); size > most {
 			if srv.shards == nil || !s.pollMemory(long, maxDeletionPolls) {
@@ -78,11 +84,6 @@ func (s *session) makeRoom(long *longCommand) {
 		}
 		if srv.config.Bool("appendonly") { // snapshots, encryption and reads of the WAL copy the value
 			need += extra
-		}
-		// A transaction also holds its encoded commands and their effects. EXEC makes all copies of the
-		// queued values at once.
-		if s.inMulti() || s.scripted(long.cmd) || srv.handles[long.cmd.ID()] {
-			need += min(2*size, srv.ks.MaxMemory()/16) + min(4*s.queueBytes(), srv.ks.MaxMemory()/4)
 		}
 		s.awaitsRoom(long, min(need, reserveAhead*long.buffered)-long.buffered)
 	}

@@ -165,7 +165,9 @@ func (w *workerCall) completed() {
 func (w *workerCall) perform() {
 	s, l := w.session, w.exec
 	if w.long != nil && s.srv.log.MayBlock() && s.runsBatch(l.call.Cmd, l.call.Args) {
-		l.call.Args = copyArgs(l.call.Args) // a cluster may keep a batch after it has answered
+		s.makeBatchRoom(queued{l.call.Cmd, l.call.Args})
+		l.call.Args, l.call.Keys = copyArgs(l.call.Args), nil // a cluster may keep a batch after it has answered
+		w.releaseArguments()
 	} else if w.long != nil && l.call.Cmd.Run != nil {
 		l.call.ReleaseArgs = w.releaseArguments
 		defer func() { l.call.ReleaseArgs = nil }()

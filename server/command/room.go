@@ -18,6 +18,8 @@ type Room struct {
 	free    int64 // free memory before the call's own growth
 	evicted int64 // bytes by which MakeRoom has shrunk the dataset
 	covered int64 // size of the batch at its last stop
+
+	Moved int64 // bytes of large values moved between partitions, which stay in memory until the batch ends
 }
 
 // MakeRoom frees memory for the working memory in use, and for coming bytes that the caller is about to

@@ -1,6 +1,7 @@
 package crosspartition
 
 import (
+	"bytes"
 	"slices"
 	"strconv"
 
@@ -26,7 +27,10 @@ func (c *call) runOnCopiesIn(to int) {
 			written = append(written, key)
 		}
 	}
-	limit := min(c.limit, c.Budget.Limit(copiesOfValue))
+	limit := min(c.limit, c.Budget.TransactionLimit(copiesOfOperand))
+	if c.moves { // any value that can be stored can be moved
+		limit = min(c.limit, max(c.Budget.Limit(copiesOfValue)-c.Budget.Room.Moved, largeCopy))
+	}
 	left := limit
 	err := c.copySources(home, read, &left)
 	if err == nil && c.Cmd.Beyond != nil {
@@ -109,25 +113,46 @@ func (r *Runner) byPartition(keys [][]byte, f func(keys [][]byte) (err []byte)) 
 // copyValues reads values into the runner's keyspace, and takes their bytes off left. misses says
 // whether keys that are not there are events.
 func (c *call) copyValues(db int, keys [][]byte, misses string, left *int64) (err []byte) {
-	c.prepareCopy(db, keys, *left)
+	all, limit := keys, *left
+	withheld := c.withheld(limit)
 	return c.byPartition(keys, func(keys [][]byte) []byte {
-		args := append([][]byte{[]byte(readName), strconv.AppendInt(nil, *left, 10), []byte(misses)}, keys...)
-		reply := c.step(db, args...)
+		read := func() []byte {
+			head := [][]byte{[]byte(readName), strconv.AppendInt(nil, max(*left-withheld, 0), 10), []byte(misses)}
+			return c.step(db, append(head, keys...)...)
+		}
+		reply := read()
+		if withheld > 0 && isTooLong(reply) {
+			c.prepareCopy(db, all, limit)
+			withheld = 0
+			reply = read()
+		}
 		if failed(reply) {
 			return reply
 		}
 		c.account(int64(len(reply))) // place accounts for the unpacked values
 		for i, e := range protocol.Elements(reply) {
-			if r, _, _ := protocol.DecodeReply(e); r.Kind == protocol.BulkKind && r.Str != nil {
-				*left -= int64(len(r.Str))
-				c.place(db, keys[i], r.Str)
+			if packed := bulkOf(e); packed != nil {
+				*left -= int64(len(packed))
+				c.place(db, keys[i], packed)
 			}
 		}
 		return nil
 	})
 }
 
+// bulkOf returns the content of an encoded bulk string without copying it, or nil for any other reply.
+func bulkOf(reply []byte) []byte {
+	const crlf = "\r\n"
+	_, content, _ := bytes.Cut(reply, []byte(crlf))
+	if len(content) < len(crlf) || reply[0] != '$' {
+		return nil
+	}
+	return slices.Clip(content[:len(content)-len(crlf)])
+}
+
 const (
+	// copiesOfOperand also counts the result that is computed from the value.
+	copiesOfOperand = 4
 	// copiesOfValue is how often a copied value is in memory: packed, in a message, and unpacked.
 	copiesOfValue = 3
 	// perPatternKey is the temporary memory of a key that SORT looks up, beside its name.

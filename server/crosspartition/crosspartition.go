@@ -86,7 +86,7 @@ type call struct {
 // has done nothing and replied nothing.
 func (r *Runner) Run(c *command.Call, step Step) (done bool) { return r.RunWithRoom(c, step, nil) }
 
-// RunWithRoom is Run for a cluster that is short of memory. Before a write copies large values, it calls makeRoom
+// RunWithRoom is Run for a cluster that is short of memory. Before a command copies large values, it calls makeRoom
 // with their size. makeRoom must be nil unless all nodes know ~SIZE.
 func (r *Runner) RunWithRoom(c *command.Call, step Step, makeRoom func(valueBytes int64)) (done bool) {
 	way := wayOf(c.Cmd)

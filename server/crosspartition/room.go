@@ -5,7 +5,7 @@ import (
 	"github.com/cachedserver/cached/server/store"
 )
 
-// A write measures its sources before it copies them, so that the nodes can free memory first.
+// A command measures large sources before it copies them, so that the nodes can free memory first.
 
 // largeCopy is the size from which memory is freed before a copy.
 const largeCopy = 2 << 20
@@ -21,9 +21,9 @@ func storedSize(c *command.Call) {
 	c.Out.Int(size)
 }
 
-// largeSize returns the total size of a write's sources, or 0 if no memory is freed for them.
+// largeSize returns the total size of a command's sources, or 0 if no memory is freed for them.
 func (c *call) largeSize(db int, keys [][]byte) (size int64) {
-	if c.makeRoom == nil || !c.Cmd.Is(command.Write) || len(c.refs) < 2 { // SORT without STORE names one key
+	if c.makeRoom == nil {
 		return 0
 	}
 	err := c.byPartition(keys, func(keys [][]byte) []byte {
@@ -40,18 +40,29 @@ func (c *call) largeSize(db int, keys [][]byte) (size int64) {
 	return size
 }
 
+// withheld returns the part of a copy limit that may be used only after prepareCopy. Small copies stay
+// below it, and so need no round trip to measure them.
+func (c *call) withheld(limit int64) int64 {
+	if c.makeRoom == nil {
+		return 0
+	}
+	return max(limit-largeCopy, 0)
+}
+
 // prepareCopy frees memory for copying the values of keys, unless the command may be refused for their size.
 func (c *call) prepareCopy(db int, keys [][]byte, limit int64) {
-	if limit < largeCopy {
-		return
-	}
 	size := c.movedSize
 	if !c.moves {
 		size = c.largeSize(db, keys)
 	}
-	if size > 0 && size <= limit && c.canStore(size) {
-		c.makeRoom(size)
+	if size == 0 || size > limit || !c.canStore(size) {
+		return
 	}
+	if !c.moves && c.Cmd.Is(command.Write) {
+		size *= 2 // the result is copied, too
+	}
+	c.Budget.Room.Moved += c.movedSize
+	c.makeRoom(size)
 }
 
 // canStore reports whether a result of the given size is certain to be accepted.

@@ -9,12 +9,12 @@ import (
 	"github.com/cachedserver/cached/server/store"
 )
 
-func TestRoomIsMadeOnlyBeforeLargeWrites(t *testing.T) {
+func TestRoomIsMadeOnlyBeforeLargeCopies(t *testing.T) {
 	const size = 3_000_000
 	for line, want := range map[string]int{
 		"COPY a b": 1, "RENAME a b": 1, "BITOP NOT b a": 1, "SUNIONSTORE b {a}set": 1, "SORT {a}set ALPHA STORE b": 1,
 		"COPY a small": 0, "RENAMENX a small": 0, "COPY small b": 0, "COPY huge b": 0,
-		"SUNION {a}set b": 0, "SINTERSTORE b {a}set small": 0, "SORT {a}set BY w*": 0,
+		"SUNION {a}set b": 1, "SINTERSTORE b {a}set small": 0, "SORT {a}set BY w*": 1,
 	} {
 		n, calls := newPartitioned(t), 0
 		n.runner.limit = 2 * size

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"unsafe"
 
 	"github.com/cachedserver/cached/server/script/lua"
 
@@ -77,6 +78,10 @@ func (vm *VM) command(l *lua.State, protected bool) int {
 	return l.Return(v)
 }
 
+// sharedArgument is the length from which a string is passed to a command without being copied. Commands
+// do not modify their arguments.
+const sharedArgument = 1 << 20
+
 // arguments gathers the command's arguments in vm.args; else it returns an error.
 func (vm *VM) arguments(l *lua.State) string {
 	n := l.Top()
@@ -87,7 +92,9 @@ func (vm *VM) arguments(l *lua.State) string {
 	for i := 1; i <= n; i++ {
 		v := l.Arg(i)
 		if s, ok := v.Str(); ok {
-			vm.flat = append(vm.flat, s...)
+			if len(s) < sharedArgument {
+				vm.flat = append(vm.flat, s...)
+			}
 		} else if f, ok := v.Float(); ok {
 			vm.flat = appendArgument(vm.flat, f)
 		} else {
@@ -96,25 +103,33 @@ func (vm *VM) arguments(l *lua.State) string {
 		vm.ends = append(vm.ends, len(vm.flat))
 	}
 	from := 0
-	for _, end := range vm.ends {
-		vm.args = append(vm.args, vm.flat[from:end:end])
-		from = end
+	for i, end := range vm.ends {
+		arg := vm.flat[from:end:end]
+		if from == end {
+			if s, _ := l.Arg(i + 1).Str(); s != "" {
+				arg, vm.shared = unsafe.Slice(unsafe.StringData(s), len(s)), true
+			}
+		}
+		vm.args, from = append(vm.args, arg), end
 	}
 	return ""
 }
 
-// argumentBytes returns the size of the string arguments, which are about to be copied. It stops
-// the script if they exceed its memory limit, which repeating one string does at no other cost.
-func (vm *VM) argumentBytes(l *lua.State) (size int) {
-	longest := 0
+// argumentBytes returns the size of the string arguments that are about to be copied. It stops
+// the script if all of them exceed its memory limit, which repeating one string does at no other cost.
+func (vm *VM) argumentBytes(l *lua.State) (copied int) {
+	size, longest := 0, 0
 	for i := 1; i <= l.Top(); i++ {
 		s, _ := l.Arg(i).Str()
 		size, longest = size+len(s), max(longest, len(s))
+		if len(s) < sharedArgument {
+			copied += len(s)
+		}
 	}
 	if int64(size-longest) > vm.run.Limits.Memory {
 		l.Stop(errMemoryLimit(vm.run.Limits.Memory))
 	}
-	return size
+	return copied
 }
 
 // appendArgument is a number as commands get it: with all its digits.

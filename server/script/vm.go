@@ -25,9 +25,10 @@ type VM struct {
 	keys, argv *lua.Table      // KEYS and ARGV, to be used again
 	texts      []byte          // see text
 
-	args [][]byte // scratch: a command's arguments
-	flat []byte   // their bytes
-	ends []int
+	args   [][]byte // scratch: a command's arguments
+	flat   []byte   // their bytes
+	ends   []int
+	shared bool // args has pointed into a Lua string, which it would keep alive
 
 	json jsonOptions
 	null lua.Value  // cjson.null
@@ -85,8 +86,8 @@ func (vm *VM) end() {
 	if cap(vm.flat) > maxScratch {
 		vm.flat = nil
 	}
-	if cap(vm.args) > maxScratch/64 {
-		vm.args, vm.ends = nil, nil
+	if cap(vm.args) > maxScratch/64 || vm.shared {
+		vm.args, vm.ends, vm.shared = nil, nil, false
 	}
 }
 

@@ -123,6 +123,11 @@ func (co *coordinator) joinText(what txDo, p int, needs int64, guards []engine.G
 	for i := range guards {
 		body = guards[i].Append(body)
 	}
+	size := 0
+	for _, x := range calls {
+		size += x.call.size()
+	}
+	body = slices.Grow(body, size)
 	for _, x := range calls {
 		body = x.call.append(body)
 	}

@@ -30,7 +30,7 @@ func (f *inflight) adoptArguments(c *engine.Call) {
 // collectBeforeApply frees the messages that carried a large entry before the keyspace makes another copy of
 // it, if memory is short.
 func (l *Log) collectBeforeApply(entry []byte) {
-	if size := int64(len(entry)); size >= 2*LargeWrite && l.ks.MaxMemory() > 0 && -l.ks.Over() < 3*size {
+	if size := int64(len(entry)); size >= LargeWrite && l.ks.MaxMemory() > 0 && -l.ks.Over() < 3*size {
 		debug.FreeOSMemory()
 	}
 }

@@ -300,6 +300,9 @@ func (pt *partition) awaitTurn(b *batch, came <-chan *proposal, done <-chan erro
 	}
 }
 
+// ForwardHeader is the spare capacity with which the result of Batch.Encode is sent without another copy.
+const ForwardHeader = 3 * binary.MaxVarintLen64
+
 // transactThere has another node run a batch.
 func (l *Log) transactThere(t *engine.Batch, p int, till time.Time) error {
 	node := l.remoteLeader(p)
@@ -309,7 +312,7 @@ func (l *Log) transactThere(t *engine.Batch, p int, till time.Time) error {
 	body := binary.AppendUvarint(nil, uint64(p))
 	body = binary.LittleEndian.AppendUint64(body, t.Origin)
 	body = binary.AppendUvarint(body, t.Seq)
-	body = append(body, t.Encode()...)
+	body = slices.Insert(t.Encode(), 0, body...)
 	l.traffic.sent.Add(1)
 	answer, err := l.ask(node, p, callTransact, body, till)
 	switch {

@@ -80,16 +80,21 @@ func (l *Log) callOf(c *engine.Call, args [][]byte) txCall {
 	return x
 }
 
+// size returns an upper bound of the call's encoded size.
+func (x *txCall) size() int {
+	size := 1 + 4*binary.MaxVarintLen64
+	for _, a := range x.args {
+		size += binary.MaxVarintLen32 + len(a)
+	}
+	return size
+}
+
 func (x *txCall) append(b []byte) []byte {
+	b = slices.Grow(b, x.size())
 	b = binary.AppendUvarint(append(b, x.flags), uint64(x.db))
 	b = binary.AppendUvarint(b, x.client)
 	b = binary.LittleEndian.AppendUint64(b, x.node)
 	b = binary.AppendUvarint(b, uint64(len(x.args)))
-	size := 0
-	for _, a := range x.args {
-		size += binary.MaxVarintLen32 + len(a)
-	}
-	b = slices.Grow(b, size)
 	for _, a := range x.args {
 		b = pack.AppendBytes(b, a)
 	}
