@@ -10,6 +10,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"os"
 	"os/exec"
@@ -32,6 +33,10 @@ type Spec struct {
 	Name string   // for people: "cached", "redis"
 	Bin  string   // path of the program
 	Args []string // without the port
+
+	Dir    string    // working directory; "": a temporary one
+	Output io.Writer // if set, receives a copy of all output
+
 	port func(port int) []string
 	at   int // the port, or 0 for any
 
@@ -114,6 +119,7 @@ type Process struct {
 
 	spec Spec
 	cmd  *exec.Cmd
+	temp string        // temporary working directory, or ""
 	log  lockedBuffer  // of all runs
 	done chan struct{} // closed when the process has ended
 	err  error         // of Wait; read after done
@@ -132,7 +138,7 @@ func KillAll() {
 	defer running.Unlock()
 	for p := range running.all {
 		p.cmd.Process.Kill() //nolint:errcheck // gone already is fine
-		os.RemoveAll(p.cmd.Dir)
+		os.RemoveAll(p.temp)
 	}
 }
 
@@ -169,12 +175,37 @@ func Start(s Spec) (*Process, error) {
 // Restart runs a server again that has ended, with the port and the settings it had, and
 // waits until it accepts connections.
 func (p *Process) Restart() error {
-	dir, err := os.MkdirTemp("", "peer")
-	if err != nil {
-		return fmt.Errorf("peer: %w", err)
+	if err := p.launch(); err != nil {
+		return err
+	}
+	if err := p.await(time.Minute); err != nil {
+		p.Kill()
+		return fmt.Errorf("peer: start %s: %w; it said: %s", p.Name, err, p.Log())
+	}
+	return nil
+}
+
+// Launch runs a server whose arguments already make it listen on addr. It does not wait for the server.
+func Launch(s Spec, addr string) (*Process, error) {
+	p := &Process{Name: s.Name, Addr: addr, spec: s}
+	if err := p.launch(); err != nil {
+		return nil, err
+	}
+	return p, nil
+}
+
+func (p *Process) launch() (err error) {
+	if p.spec.Dir == "" {
+		if p.temp, err = os.MkdirTemp("", "peer"); err != nil {
+			return fmt.Errorf("peer: %w", err)
+		}
+	}
+	var out io.Writer = &p.log
+	if p.spec.Output != nil {
+		out = io.MultiWriter(out, p.spec.Output)
 	}
 	cmd, done := suite.EndWithParent(p.spec.command()), make(chan struct{})
-	cmd.Stdout, cmd.Stderr, cmd.Env, cmd.Dir = &p.log, &p.log, Env(), dir
+	cmd.Stdout, cmd.Stderr, cmd.Env, cmd.Dir = out, out, Env(), cmp.Or(p.spec.Dir, p.temp)
 	if err := cmd.Start(); err != nil {
 		return fmt.Errorf("peer: start %s: %w", p.Name, err)
 	}
@@ -185,10 +216,6 @@ func (p *Process) Restart() error {
 		p.enlist(false)
 		close(done)
 	}()
-	if err := p.await(time.Minute); err != nil {
-		p.Kill()
-		return fmt.Errorf("peer: start %s: %w; it said: %s", p.Name, err, p.Log())
-	}
 	return nil
 }
 
@@ -228,10 +255,18 @@ func (p *Process) Crash() string { return p.log.crashText() }
 // Ended is closed when the process has ended.
 func (p *Process) Ended() <-chan struct{} { return p.done }
 
+// Signal sends a signal to the process.
+func (p *Process) Signal(s os.Signal) error { return p.cmd.Process.Signal(s) }
+
 // Stop asks the process to end and waits; its exit status is the error.
 func (p *Process) Stop(limit time.Duration) error {
-	defer os.RemoveAll(p.cmd.Dir)
-	p.cmd.Process.Signal(syscall.SIGTERM) //nolint:errcheck // gone already is fine
+	p.Signal(syscall.SIGTERM) //nolint:errcheck // gone already is fine
+	return p.Wait(limit)
+}
+
+// Wait waits for the process to exit and returns its exit status. It kills the process after the limit.
+func (p *Process) Wait(limit time.Duration) error {
+	defer os.RemoveAll(p.temp)
 	select {
 	case <-p.done:
 		return p.err
@@ -245,7 +280,7 @@ func (p *Process) Stop(limit time.Duration) error {
 func (p *Process) Kill() {
 	p.cmd.Process.Kill() //nolint:errcheck // gone already is fine
 	<-p.done
-	os.RemoveAll(p.cmd.Dir)
+	os.RemoveAll(p.temp)
 }
 
 // Run starts a server for a test and kills it when the test ends.

@@ -1,0 +1,122 @@
+package testcluster
+
+import (
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/cachedserver/cached/cluster"
+)
+
+const pollInterval = 50 * time.Millisecond
+
+// await polls until check succeeds for all nodes in one pass. It fails early if a node exits.
+func await(nodes []*Node, what string, timeout time.Duration, check func(*Node) error) error {
+	if len(nodes) == 0 {
+		return fmt.Errorf("waiting for %s: no node is running", what)
+	}
+	for deadline := time.Now().Add(timeout); ; time.Sleep(pollInterval) {
+		if i := slices.IndexFunc(nodes, (*Node).exited); i >= 0 {
+			return nodes[i].withLog(fmt.Errorf("waiting for %s: the process has exited", what))
+		}
+		var err error
+		failed := slices.IndexFunc(nodes, func(n *Node) bool {
+			err = check(n)
+			return err != nil
+		})
+		if failed < 0 {
+			return nil
+		}
+		if time.Now().After(deadline) {
+			return nodes[failed].withLog(fmt.Errorf("waiting for %s: timed out after %s: %w", what, timeout, err))
+		}
+	}
+}
+
+func (n *Node) exited() bool {
+	if !n.Running() {
+		return true
+	}
+	select {
+	case <-n.Process().Ended():
+		return true
+	default:
+		return false
+	}
+}
+
+// Await polls until check succeeds for every running node that is not paused.
+// The description what appears in the error.
+func (c *Cluster) Await(what string, timeout time.Duration, check func(*Node) error) error {
+	return await(c.responsive(), what, timeout, check)
+}
+
+func (c *Cluster) responsive() []*Node { return slices.DeleteFunc(c.Running(), (*Node).isPaused) }
+
+// AwaitReady waits until the node's /readyz succeeds.
+func (n *Node) AwaitReady(timeout time.Duration) error {
+	return await([]*Node{n}, "readiness", timeout, (*Node).checkReady)
+}
+
+func (n *Node) checkReady() error {
+	if code, body := n.Get("/readyz"); code != http.StatusOK {
+		return errors.New(body)
+	}
+	return nil
+}
+
+// AwaitStatus waits until the status that this node reports satisfies ok.
+func (n *Node) AwaitStatus(what string, timeout time.Duration, ok func(*cluster.Status) bool) error {
+	return await([]*Node{n}, what, timeout, func(n *Node) error { return n.checkStatus(ok) })
+}
+
+func (n *Node) checkStatus(ok func(*cluster.Status) bool) error {
+	s, err := n.Status()
+	if err == nil && !ok(s) {
+		return fmt.Errorf("status is %+v", *s)
+	}
+	return err
+}
+
+// AwaitReady waits until every running node is ready, knows the others and knows a leader of each partition.
+func (c *Cluster) AwaitReady(timeout time.Duration) error {
+	return c.Await("readiness", timeout, c.checkServing)
+}
+
+func (c *Cluster) checkServing(n *Node) error {
+	if err := n.checkReady(); err != nil || c.options.Mode == Standalone {
+		return err
+	}
+	client, err := n.Dial()
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	info, err := client.Info("cluster")
+	if err != nil {
+		return err
+	}
+	known, _ := strconv.Atoi(info["cluster_known_nodes"]) // a missing field counts as too few
+	if want := len(c.Running()); known < want || info["cluster_state"] != "ok" {
+		return fmt.Errorf("cluster_state is %q with %d of %d nodes known", info["cluster_state"], known, want)
+	}
+	return nil
+}
+
+// AwaitHealthy is AwaitReady, and also waits until the members are exactly the running nodes and no
+// replica or metadata voter is missing. New nodes are ready earlier, before the cluster can survive a failure.
+func (c *Cluster) AwaitHealthy(timeout time.Duration) error {
+	return c.Await("a healthy cluster", timeout, c.checkHealthy)
+}
+
+func (c *Cluster) checkHealthy(n *Node) error {
+	if err := c.checkServing(n); err != nil || c.options.Mode == Standalone {
+		return err
+	}
+	return n.checkStatus(func(s *cluster.Status) bool {
+		return s.State == "ok" && len(s.Nodes) == len(c.Running()) && s.Healthy == s.Count && len(s.Meta.Voters) == s.Meta.Wanted
+	})
+}

@@ -1,0 +1,77 @@
+package testcluster
+
+import (
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+	"time"
+
+	"github.com/cachedserver/cached/cluster"
+	"github.com/cachedserver/cached/tests/peer"
+)
+
+// httpClient uses no proxy and leaves no connection open on a node.
+var httpClient = http.Client{Timeout: 5 * time.Second, Transport: &http.Transport{DisableKeepAlives: true}}
+
+// Dial connects to the client port and authenticates if the cluster has a password.
+func (n *Node) Dial() (*peer.Client, error) {
+	c, err := peer.Dial(n.Addr())
+	if err != nil {
+		return nil, err
+	}
+	n.cluster.mu.Lock()
+	password := n.cluster.password
+	n.cluster.mu.Unlock()
+	if password != "" {
+		if _, err := c.Do("AUTH", password); err != nil {
+			c.Close()
+			return nil, err
+		}
+	}
+	return c, nil
+}
+
+// Do runs one command on a new connection.
+func (n *Node) Do(args ...string) (any, error) {
+	c, err := n.Dial()
+	if err != nil {
+		return nil, err
+	}
+	defer c.Close()
+	return c.Do(args...)
+}
+
+// Get requests a path from the HTTP port. If the request fails, it returns 0 and the error's text.
+func (n *Node) Get(path string) (code int, body string) {
+	r, err := httpClient.Get("http://" + n.HTTPAddr() + path)
+	if err != nil {
+		return 0, err.Error()
+	}
+	defer r.Body.Close()
+	text, err := io.ReadAll(r.Body)
+	if err != nil {
+		return 0, err.Error()
+	}
+	return r.StatusCode, string(text)
+}
+
+// Status returns the cluster's status as this node reports it, without the list of partitions.
+func (n *Node) Status() (s *cluster.Status, err error) {
+	err = n.getJSON("/api/v1/status", &s)
+	return s, err
+}
+
+// Partitions returns the partitions as this node reports them.
+func (n *Node) Partitions() (list []cluster.PartitionStatus, err error) {
+	err = n.getJSON("/api/v1/partitions", &list)
+	return list, err
+}
+
+func (n *Node) getJSON(path string, v any) error {
+	code, body := n.Get(path)
+	if code != http.StatusOK {
+		return fmt.Errorf("GET %s from %s: %d %s", path, n.ID, code, body)
+	}
+	return json.Unmarshal([]byte(body), v)
+}
