@@ -1,11 +1,14 @@
 .DEFAULT_GOAL := help
-.PHONY: help build release run test test-long test-apptier test-root race fuzz bench pgo sim docs soak chaos outages applications clients programs seeds proof peers
+.PHONY: help build release run test test-long test-apptier test-root race fuzz bench pgo sim docs soak chaos outages applications clients programs seeds proof peers differential writerules settings
 
 help: ## Show this list
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | awk -F':.*## ' '{printf "  make %-12s %s\n", $$1, $$2}'
 
-build: ## Build a static binary, bin/cached
-	CGO_ENABLED=0 go build -trimpath -o bin/cached ./cmd/cached
+# The profile is not named default.pgo, because go would then compile every package twice for ./...
+PROFILE = cmd/cached/cpu.pgo
+
+build: ## Build a static binary with profile-guided optimization, bin/cached
+	CGO_ENABLED=0 go build -trimpath -pgo=$(PROFILE) -o bin/cached ./cmd/cached
 
 release: ## Build archives, Debian packages, SBOMs and checksums in dist/
 	deploy/release.sh
@@ -22,8 +25,8 @@ test: ## Run the fast tests and lint checks
 test-long: ## Run the long tests, and repeated tests at their full iteration count
 	$(SOME) long -timeout 30m
 
-test-apptier: ## Run the tests of the example application (not included in ./...)
-	$(SOME) $$(find cmd/apptier -name '*_test.go' -exec dirname {} ';' | sort -u | sed 's|^|./|')
+test-apptier: ## Run the tests of the example application, including the long ones
+	TESTS=long $(SOME) -timeout 30m ./cmd/apptier/...
 
 test-root: ## Run the network partition tests (requires root)
 	$(SOME) root -timeout 30m
@@ -39,7 +42,7 @@ fuzz: ## Fuzz each parser for 30 s
 	    echo "== $$target $$f"; go test $$target -run '^$$' -fuzz "^$$f$$" -fuzztime 30s || exit 1; done; done
 
 # What Debian calls the servers that ours is compared with, those that run beside it, promtool and a browser, and the applications that run on it.
-PEERS = redis-server redis-tools memcached prometheus chromium postgresql haproxy nginx
+PEERS = redis-server redis-tools memcached prometheus chromium postgresql haproxy nginx systemd
 # Newer ones than Debian's, from conda-forge, each in a folder of its own.
 NEWER = redis-server valkey-server
 APPLICATIONS = python3-celery python3-redis python3-rq python3-django-redis python3-channels-redis ruby-sidekiq rspamd
@@ -56,7 +59,7 @@ bench: ## Benchmark against other servers and update docs/benchmarks.md (require
 	go run ./tests/bench
 
 pgo: ## Regenerate the CPU profile for profile-guided optimization
-	go run ./tests/bench -pgo cmd/cached/default.pgo
+	go run ./tests/bench -pgo $(PROFILE)
 
 sim: ## Update the hit ratios in docs/eviction.md from the traces in $CACHED_TRACES
 	go run ./eviction/sim/hitratios
@@ -69,6 +72,18 @@ soak: ## Run the soak tests: memory, malformed input, lock hold times and new ra
 
 chaos: ## Inject faults into real clusters under load (CHAOS=200 runs, CHAOS_MINUTES=120 limit)
 	CHAOS=$${CHAOS:-200} CHAOS_MINUTES=$${CHAOS_MINUTES:-120} $(SOME) -timeout 150m -run 'TestChaos|TestFailover' -v ./tests/chaos
+
+DURATION ?= 15m
+GENERATED = TESTS=long DURATION=$(DURATION) $(SOME) -timeout 0 -v ./tests/$@
+
+differential: ## Compare generated commands with Redis 8 (DURATION=15m)
+	$(GENERATED)
+
+writerules: ## Check that every write path obeys ACLs, quotas and the other rules (DURATION=15m)
+	$(GENERATED)
+
+settings: ## Change every setting on a standalone node and in a cluster (DURATION=15m)
+	$(GENERATED)
 
 outages: ## Measure write downtime per fault (OUTAGES=20 runs, OUTAGES_FAULTS="kill stop isolate direction link")
 	OUTAGES=$${OUTAGES:-20} $(SOME) -timeout 150m -run TestOutages -v ./tests/chaos

@@ -32,7 +32,7 @@ rm -rf "$dist"
 mkdir -p "$dist" "$work/common/completion"
 
 # The manual page and completion come from the program itself: one for this machine writes them.
-go build -pgo=off -o "$work/cached" ./cmd/cached
+go build -o "$work/cached" ./cmd/cached
 "$work/cached" man >"$work/common/cached.1"
 "$work/cached" completion bash >"$work/common/completion/cached.bash"
 "$work/cached" completion zsh >"$work/common/completion/_cached"
@@ -64,7 +64,7 @@ for target in "${targets[@]}"; do
   name="cached-$version-$system-$arch"
   echo "release: $name"
   cp -r "$work/common" "$work/$name"
-  GOOS="$system" GOARCH="$arch" go build -ldflags='-s -w' -o "$work/$name/cached" ./cmd/cached
+  GOOS="$system" GOARCH="$arch" go build -pgo=cmd/cached/cpu.pgo -ldflags='-s -w' -o "$work/$name/cached" ./cmd/cached
   deploy/archive.sh "$work/$name" "$dist"
   "$work/cyclonedx-gomod" bin -json -noserial -notimestamp -std -version "v$version" \
     -output "$dist/$name.cdx.json" "$work/$name/cached" 2>"$work/log" || { cat "$work/log" >&2; exit 1; }

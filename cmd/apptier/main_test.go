@@ -85,9 +85,7 @@ func TestNoDrillRunsWhenOneIsNotThere(t *testing.T) {
 // TestUpServesPagesAndClosesCleanly starts all as a user does, looks at each page, kills
 // and restarts, and ends it by the signal of ^C: no child stays.
 func TestUpServesPagesAndClosesCleanly(t *testing.T) {
-	if testing.Short() {
-		t.Skip("starts a cluster and web servers: left out with -short")
-	}
+	suite.Long(t)
 	d := startUp(t, "--stage", "4")
 	d.lookAround()
 	d.signInOnTheWay()
@@ -98,9 +96,7 @@ func TestUpServesPagesAndClosesCleanly(t *testing.T) {
 // TestUpBeginsWithOneServerAndGrows presses Next once: visitors keep the address and their
 // sessions, and none sees an error.
 func TestUpBeginsWithOneServerAndGrows(t *testing.T) {
-	if testing.Short() {
-		t.Skip("starts web servers and a node: left out with -short")
-	}
+	suite.Long(t)
 	d := startUp(t)
 	d.lookAround()
 	cookie := d.signIn()
@@ -120,9 +116,7 @@ func TestUpBeginsWithOneServerAndGrows(t *testing.T) {
 
 // TestUpRunsOnAPlainRedis: pages are the same, and so are the bounds.
 func TestUpRunsOnAPlainRedis(t *testing.T) {
-	if testing.Short() {
-		t.Skip("starts web servers: left out with -short")
-	}
+	suite.Long(t)
 	bin, err := exec.LookPath("redis-server")
 	if err != nil {
 		t.Skip("there is no redis-server on the PATH")

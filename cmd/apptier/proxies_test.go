@@ -24,6 +24,7 @@ import (
 
 // TestHAProxy runs the file of deploy/ before a site whose servers are restarted and killed.
 func TestHAProxy(t *testing.T) {
+	suite.Long(t)
 	program := installed(t, "haproxy")
 	s, err := stack.Up(t.Context(), stack.Options{Photos: 20, Open: true})
 	if err != nil {
@@ -246,6 +247,7 @@ func (a *asked) end(t *testing.T, least int64) {
 
 // TestNginxKeepsImages runs the file of deploy/ before a site that counts what it is asked for.
 func TestNginxKeepsImages(t *testing.T) {
+	suite.Long(t)
 	program := installed(t, "nginx")
 	var loads atomic.Int64
 	var deleted atomic.Bool

@@ -7,13 +7,12 @@ import (
 	"testing"
 
 	"github.com/cachedserver/cached/cmd/apptier/internal/drill"
+	"github.com/cachedserver/cached/tests/suite"
 )
 
 // TestTheDrillSecurityNoticesAnOpenCache: each of its bounds can be broken.
 func TestTheDrillSecurityNoticesAnOpenCache(t *testing.T) {
-	if testing.Short() {
-		t.Skip("starts a web server and a node: left out with -short")
-	}
+	suite.Long(t)
 	d, ok := drill.Find("security")
 	if !ok {
 		t.Fatal("there is no such drill")

@@ -18,14 +18,13 @@ import (
 	"github.com/cachedserver/cached/cmd/apptier/internal/access"
 	"github.com/cachedserver/cached/cmd/apptier/internal/picture"
 	"github.com/cachedserver/cached/cmd/apptier/internal/request"
+	"github.com/cachedserver/cached/tests/suite"
 )
 
 // TestAnUploadIsSoldAndFollowed sends a picture, buys it, and follows the requests through logs, metrics and the
 // cache's list of clients.
 func TestAnUploadIsSoldAndFollowed(t *testing.T) {
-	if testing.Short() {
-		t.Skip("starts a cluster, web servers and workers: left out with -short")
-	}
+	suite.Long(t)
 	d := startUp(t, "--stage", "5")
 	session := d.signIn()
 	seller := session.Name + "=" + session.Value

@@ -8,7 +8,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"sort"
 	"strings"
 	"testing"
@@ -39,13 +38,7 @@ func TestEveryFileIsFormatted(t *testing.T) {
 // TestVet runs the whole of go vet; go test runs only a part of it by itself.
 func TestVet(t *testing.T) {
 	suite.Long(t)
-	args := []string{"vet", "-pgo=off", "./..."}
-	for _, f := range sources(t, notTest) {
-		if dir := "./" + f.dir; under(f.dir, "cmd") && !slices.Contains(args, dir) { // ./... leaves some out
-			args = append(args, dir)
-		}
-	}
-	cmd := exec.Command("go", args...)
+	cmd := exec.Command("go", "vet", "./...")
 	cmd.Dir = filepath.Join("..", "..")
 	if out, err := cmd.CombinedOutput(); err != nil {
 		t.Errorf("go vet: %v\n%s", err, out)

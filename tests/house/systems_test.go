@@ -28,7 +28,7 @@ func TestEverySupportedSystemCompiles(t *testing.T) {
 	suite.CollectSeldom()
 	for _, system := range systems {
 		t.Run(system, func(t *testing.T) {
-			list := packagesOn(t, system, "./...", "./cmd/cached")
+			list := packagesOn(t, system, "./...")
 			if len(list) < 500 {
 				t.Errorf("only %d packages were found", len(list))
 			}
@@ -71,8 +71,7 @@ type listed struct {
 func packagesOn(t *testing.T, system string, patterns ...string) (list []listed) {
 	t.Helper()
 	goos, arch, _ := strings.Cut(system, "/")
-	args := []string{"list", "-pgo=off", "-e", // with a profile packages are listed twice, unsafe too
-		"-deps", "-test", "-json=Dir,ImportPath,Standard,GoFiles,ImportMap,Error"}
+	args := []string{"list", "-e", "-deps", "-test", "-json=Dir,ImportPath,Standard,GoFiles,ImportMap,Error"}
 	cmd := suite.EndWithParent(exec.CommandContext(t.Context(), "go", append(args, patterns...)...))
 	cmd.Dir = filepath.Join("..", "..")
 	cmd.Env = append(os.Environ(), "GOOS="+goos, "GOARCH="+arch, "CGO_ENABLED=0")

@@ -15,7 +15,7 @@ import (
 // path. root is the module's folder.
 func Build(root, dir string) (string, error) {
 	bin := filepath.Join(dir, "cached")
-	cmd := exec.Command("go", "build", "-o", bin, "./cmd/cached")
+	cmd := exec.Command("go", "build", "-pgo=cmd/cached/cpu.pgo", "-o", bin, "./cmd/cached")
 	cmd.Dir = root
 	cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
 	if out, err := cmd.CombinedOutput(); err != nil {
@@ -79,10 +79,9 @@ func buildOnce() {
 		return
 	}
 	// go run keeps what it has linked: of all packages that test the program only one links it,
-	// the others wait and copy it. No profile: go has compiled every package without one for the
-	// tests.
+	// the others wait and copy it.
 	defer suite.Lock("cached-build")()
-	cmd := suite.EndWithParent(exec.Command("go", "run", "-pgo=off", "-exec", "cp", "./cmd/cached", program()))
+	cmd := suite.EndWithParent(exec.Command("go", "run", "-exec", "cp", "./cmd/cached", program()))
 	cmd.Dir = root
 	if out, err := cmd.CombinedOutput(); err != nil {
 		built.err = fmt.Errorf("peer: build: %w: %s", err, out)

@@ -32,7 +32,7 @@ func TestGoInstallWorksFromTheModulePath(t *testing.T) {
 	cmd := suite.EndWithParent(exec.CommandContext(t.Context(), "go", "install", path+"/cmd/cached@latest"))
 	cmd.Dir = t.TempDir()
 	cmd.Env = append(os.Environ(), "GOBIN="+bin, "GOSUMDB=off", "GOMODCACHE="+t.TempDir(),
-		"GOFLAGS="+goenv(t, "GOFLAGS")+" -trimpath -pgo=off -modcacherw", // so that dependencies come from the build cache
+		"GOFLAGS="+goenv(t, "GOFLAGS")+" -trimpath -modcacherw", // so that dependencies come from the build cache
 		"GOPROXY=file://"+proxy+",file://"+filepath.Join(goenv(t, "GOMODCACHE"), "cache/download"))
 	if out, err := cmd.CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)

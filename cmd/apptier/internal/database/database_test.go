@@ -11,6 +11,7 @@ import (
 
 	"github.com/cachedserver/cached/cmd/apptier/internal/database"
 	"github.com/cachedserver/cached/cmd/apptier/internal/postgres/postgrestest"
+	"github.com/cachedserver/cached/tests/suite"
 )
 
 func open(t *testing.T, file string) *database.DB {
@@ -87,6 +88,7 @@ func asks() []ask {
 var times = regexp.MustCompile(`"(Joined|Created|When|Sent)":"[^"]*"`)
 
 func TestPostgreSQL(t *testing.T) {
+	suite.Long(t)
 	servers := postgrestest.Start(t)
 	url := servers.URL("db-1", "db-2")
 	t.Run("answers as SQLite does", func(t *testing.T) { alike(t, open(t, url)) })
