@@ -2,6 +2,7 @@ name: CI
 on:
   push: {branches: [main]}
   pull_request:
+  workflow_call: # by the release workflow
 permissions:
   contents: read
 concurrency:
@@ -13,9 +14,10 @@ jobs:
     timeout-minutes: 60
     steps:
       - uses: actions/checkout@v4
-        with: {fetch-depth: 0} # .ci/lint asks which files are new
+        with: {fetch-depth: 0} # the linter, the API check and the upgrade tests need earlier commits
       - uses: actions/setup-go@v5
-        with: {go-version-file: go.mod}
+        with: {go-version: "1.26", check-latest: true}
+      - uses: mamba-org/setup-micromamba@v2
       # As root, for the tests with networks of their own.
       - run: sudo --preserve-env=HOME env "PATH=$PATH" .ci/run
   image:
@@ -28,4 +30,10 @@ jobs:
         env: {CACHED_PASSWORD: secret}
         run: |
           docker compose --file deploy/docker/compose.yaml up --detach --wait --wait-timeout 120
-          docker compose --file deploy/docker/compose.yaml exec -T node-1 /usr/bin/cached status
+          # A node is healthy before the cluster has formed, so wait for the status to become ok.
+          for _ in $(seq 60); do
+            docker compose --file deploy/docker/compose.yaml exec -T --env "CACHED_PASSWORD=$CACHED_PASSWORD" \
+              node-1 /usr/bin/cached status && exit 0
+            sleep 1
+          done
+          exit 1

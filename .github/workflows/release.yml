@@ -3,16 +3,21 @@ name: Release
 on:
   push: {tags: ["v*"]}
 permissions:
-  contents: write
-  packages: write
+  contents: read
 jobs:
+  test:
+    uses: ./.github/workflows/ci.yml
   release:
+    needs: test
+    permissions:
+      contents: write
+      packages: write
     runs-on: ubuntu-24.04
     timeout-minutes: 60
     steps:
       - uses: actions/checkout@v4
       - uses: actions/setup-go@v5
-        with: {go-version-file: go.mod}
+        with: {go-version: "1.26", check-latest: true}
       - run: make release
         env: {TAG: "${{ github.ref_name }}"}
       - run: gh release create "$GITHUB_REF_NAME" --verify-tag --generate-notes dist/*

@@ -1,0 +1,37 @@
+# Checks that take too long for every commit, or whose result can change without a commit.
+name: Nightly
+on:
+  schedule: [{cron: "17 2 * * *"}]
+  workflow_dispatch:
+permissions:
+  contents: read
+jobs:
+  test:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 180
+    strategy:
+      fail-fast: false
+      matrix:
+        target: [fuzz, soak, differential, writerules, settings]
+    steps:
+      - uses: actions/checkout@v4
+        with: {fetch-depth: 0} # the upgrade tests build earlier releases
+      - uses: actions/setup-go@v5
+        with: {go-version: "1.26", check-latest: true}
+      - uses: mamba-org/setup-micromamba@v2
+      - run: sudo --preserve-env=HOME,CI env "PATH=$PATH" make peers "$TARGET"
+        env: {TARGET: "${{ matrix.target }}"}
+      - uses: actions/upload-artifact@v4
+        if: failure() && matrix.target == 'fuzz'
+        with: {name: fuzz-inputs, path: "**/testdata/fuzz"}
+  govulncheck:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@v4
+        with: {fetch-depth: 0}
+      - uses: actions/setup-go@v5
+        with: {go-version: "1.26", check-latest: true}
+      - uses: mamba-org/setup-micromamba@v2
+      - run: .ci/lint
+        env: {VULNDB: "https://vuln.go.dev"}
