@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Checks the files of deploy/ and .github/ by the tools that others have for them. A tool that is
-# missing is installed from conda-forge where micromamba is there, and else its check is left out.
+# missing is installed from conda-forge where micromamba is there, and otherwise the check fails.
 # shellcheck disable=SC2317,SC2329 # check runs the functions that nothing seems to call
 set -uo pipefail
 cd "$(dirname "$0")/.." || exit 1
@@ -17,7 +17,8 @@ have() {
     PATH="$PATH:$tools/$1/bin"
     return
   fi
-  echo "deploy: $1 is not installed; skipping its check"
+  echo "deploy: $1 is missing and cannot be installed"
+  failed=1
   return 1
 }
 
@@ -51,7 +52,7 @@ chart() {
 }
 
 have shellcheck shellcheck &&
-  check scripts shellcheck .ci/run .ci/lint deploy/*.sh deploy/debian/{build.sh,postinst,prerm,postrm}
+  check scripts shellcheck .ci/{run,lint,api} deploy/*.sh deploy/debian/{build.sh,postinst,prerm,postrm}
 have systemd-analyze && check 'systemd unit' unit
 have helm kubernetes-helm && check 'helm chart' chart
 have actionlint actionlint && check 'GitHub actions' actionlint .github/workflows/*.yml

@@ -50,13 +50,18 @@ func expected(t *testing.T, file, world string) []*expectation {
 }
 
 // judgeOutcomes compares outcomes with what is expected: each test fails that is listed, and no other.
-// again runs tests that failed once more, since those of others may judge by time.
-func judgeOutcomes(t *testing.T, got outcomes, want []*expectation, again func(names []string) outcomes) {
+// A failed test is retried once, by again, only if it is listed as timing-sensitive.
+func judgeOutcomes(t *testing.T, got outcomes, want, timingSensitive []*expectation, again func(names []string) outcomes) {
 	t.Helper()
 	failed, passed := unexpected(t, got, want)
-	if len(failed) > 0 {
-		t.Logf("run again: %s", strings.Join(slices.Sorted(maps.Keys(failed)), "; "))
-		failed, _ = unexpected(t, again(slices.Sorted(maps.Keys(failed))), want)
+	for _, name := range slices.Sorted(maps.Keys(failed)) {
+		if slices.ContainsFunc(timingSensitive, func(x *expectation) bool { return x.names.MatchString(name) }) {
+			t.Logf("retrying timing-sensitive test %s: %s", name, failed[name])
+			if _, n := unexpected(t, again([]string{name}), want); n == 1 {
+				delete(failed, name)
+				passed++
+			}
+		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(failed)) {
 		t.Errorf("%s: %s", name, failed[name])

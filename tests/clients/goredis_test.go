@@ -83,7 +83,8 @@ func runGoRedis(t *testing.T, world string) {
 	if _, out, err := output(t, compat, nil, "go", "test", "-c", "-o", bin, goRedis); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
-	judgeOutcomes(t, specs(t, bin, goRedisSpecs), expected(t, "goredis.txt", world), func(names []string) outcomes {
+	failures, timingSensitive := expected(t, "goredis.txt", world), expected(t, "goredis-timing.txt", world)
+	judgeOutcomes(t, specs(t, bin, goRedisSpecs), failures, timingSensitive, func(names []string) outcomes {
 		for i, name := range names {
 			names[i] = regexp.QuoteMeta(name)
 		}

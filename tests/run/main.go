@@ -4,7 +4,6 @@
 //	go run ./tests/run root                                # those that call suite.Root
 //	go run ./tests/run applications                        # those that call suite.Applications
 //	go run ./tests/run -run TestChaos ./tests/chaos        # any others: flags and packages of go test
-//	go run ./tests/run again LOG -short                    # what failed by a log of go test, once more
 //
 // It prints what failed, a line a package, and the outcome. With -v it prints everything.
 package main
@@ -32,10 +31,7 @@ func main() {
 
 func run(args []string, to io.Writer) error {
 	if len(args) == 0 {
-		return errors.New("usage: go run ./tests/run long | root | applications | again LOG FLAGS | FLAGS PACKAGES, with the flags of go test")
-	}
-	if args[0] == "again" && len(args) > 1 {
-		return again(args[1], args[2:], to)
+		return errors.New("usage: go run ./tests/run long | root | applications | FLAGS PACKAGES, with the flags of go test")
 	}
 	title, env := "tests", os.Environ()
 	if calls, ok := suites[args[0]]; ok {
