@@ -6,13 +6,18 @@ import (
 	"fmt"
 )
 
-// EntryVersion is the version of an entry's meaning that this program writes.
-// A change of what a command does with the same entry needs a new one:
+// LatestEntryVersion is the newest version of an entry's semantics. Changing the result of a
+// write command requires a new version:
 //
 //	1  a key or field is gone from the millisecond of its expiry on
 //	2  it is gone after that millisecond, as in Redis
+//	3  edge cases of several commands follow Redis 8.8; docs/protocol.md lists them
 //
-// In a cluster version 2 is written once all members know it.
+// A cluster writes a version only after all its members support it.
+const LatestEntryVersion = 3
+
+// EntryVersion is the version with which a write is recorded unless its result depends on the
+// rules of a later version.
 const EntryVersion = 2
 
 // Entry is what is replicated: commands that are applied together, with the
@@ -55,8 +60,8 @@ func DecodeEntry(b []byte) (*Entry, error) {
 	if len(b) < entryHeader {
 		return nil, fmt.Errorf("%w: %d bytes is too short for a header", ErrEntry, len(b))
 	}
-	if b[0] == 0 || b[0] > EntryVersion {
-		return nil, fmt.Errorf("%w: version %d, but this binary supports 1 to %d", ErrEntry, b[0], EntryVersion)
+	if b[0] == 0 || b[0] > LatestEntryVersion {
+		return nil, fmt.Errorf("%w: version %d, but this binary supports 1 to %d", ErrEntry, b[0], LatestEntryVersion)
 	}
 	e := &Entry{
 		Version: b[0],

@@ -167,8 +167,8 @@ func sameShape(a, b Reply) bool {
 
 func TestEntriesReadBackAsTheyWere(t *testing.T) {
 	for _, e := range []Entry{
-		{Version: EntryVersion, Commands: [][][]byte{}},
-		{Version: EntryVersion, Now: -5, Seed: 1 << 63, DB: 15, Commands: [][][]byte{{[]byte("SET"), []byte("k"), {}}, {[]byte("DEL"), bytes.Repeat([]byte("k"), 300)}}},
+		{Version: LatestEntryVersion, Commands: [][][]byte{}},
+		{Version: LatestEntryVersion, Now: -5, Seed: 1 << 63, DB: 15, Commands: [][][]byte{{[]byte("SET"), []byte("k"), {}}, {[]byte("DEL"), bytes.Repeat([]byte("k"), 300)}}},
 	} {
 		b := AppendEntry([]byte("before"), &e)
 		got, err := DecodeEntry(b[len("before"):])
@@ -179,7 +179,7 @@ func TestEntriesReadBackAsTheyWere(t *testing.T) {
 }
 
 func TestMalformedEntriesAreRefused(t *testing.T) {
-	good := AppendEntry(nil, &Entry{Version: EntryVersion, DB: 300, Commands: [][][]byte{{[]byte("GET"), []byte("k")}}})
+	good := AppendEntry(nil, &Entry{Version: LatestEntryVersion, DB: 300, Commands: [][][]byte{{[]byte("GET"), []byte("k")}}})
 	for n := range good {
 		if _, err := DecodeEntry(good[:n]); !errors.Is(err, ErrEntry) {
 			t.Errorf("cut off at %d: %v", n, err)
@@ -188,7 +188,7 @@ func TestMalformedEntriesAreRefused(t *testing.T) {
 	header := good[:entryHeader]
 	for name, b := range map[string][]byte{
 		"version 0":         append([]byte{0}, good[1:]...),
-		"version unknown":   append([]byte{EntryVersion + 1}, good[1:]...),
+		"version unknown":   append([]byte{LatestEntryVersion + 1}, good[1:]...),
 		"bytes too many":    append(bytes.Clone(good), 0),
 		"a padded number":   append(bytes.Clone(header), 0x80, 0x00, 0x00),
 		"database too high": append(bytes.Clone(header), 0xff, 0xff, 0xff, 0xff, 0x7f, 0x00),
@@ -201,7 +201,7 @@ func TestMalformedEntriesAreRefused(t *testing.T) {
 }
 
 func FuzzEntry(f *testing.F) {
-	f.Add(AppendEntry(nil, &Entry{Version: EntryVersion, Now: 1, Seed: 2, DB: 3, Commands: [][][]byte{{[]byte("SET"), []byte("k"), []byte("v")}, {}}}))
+	f.Add(AppendEntry(nil, &Entry{Version: LatestEntryVersion, Now: 1, Seed: 2, DB: 3, Commands: [][][]byte{{[]byte("SET"), []byte("k"), []byte("v")}, {}}}))
 	f.Add([]byte{})
 	f.Fuzz(func(t *testing.T, b []byte) {
 		e, err := DecodeEntry(b)

@@ -115,12 +115,14 @@ func (f *masterLink) understandEntries(entries []*protocol.Entry) error {
 	return nil
 }
 
-// applyEntry runs what an entry holds, at its time and with its seed.
+// applyEntry runs what an entry holds, with its time, seed and version.
 func (f *masterLink) applyEntry(e *protocol.Entry, tx *engine.Tx) error {
 	if int(e.DB) >= f.srv.ks.Databases() {
 		return f.beyond(int(e.DB))
 	}
 	f.call.DB.Select(int(e.DB))
+	f.call.DB.SetVersion(e.Version)
+	defer f.call.DB.SetVersion(0)
 	for _, args := range e.Commands {
 		cmd, err := f.srv.table.Resolve(args)
 		switch {

@@ -155,6 +155,7 @@ type overBudget struct{ err protocol.Error }
 
 // Execute runs the call's handler within its budget.
 func (c *Call) Execute() {
+	c.followed = 0
 	b := &c.Budget
 	if !b.limited() {
 		c.Cmd.Run(c)

@@ -43,6 +43,8 @@ type Call struct {
 	Instead [][]byte
 	Behind  [][][]byte
 
+	followed uint8 // the newest entry version whose rules the result depends on; see follows
+
 	// Wait is set by Block: the call found nothing and is to be run again. NoWait
 	// forbids it.
 	Wait   *Wait

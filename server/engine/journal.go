@@ -84,7 +84,7 @@ func (j *journals) record(c *Call, seed uint64, batch *[]byte) {
 		args = c.Instead
 	}
 	e := protocol.Entry{
-		Version: c.DB.Version(), Now: c.Now, Seed: seed, DB: uint32(c.DB.Index()),
+		Version: c.EntryVersion(), Now: c.Now, Seed: seed, DB: uint32(c.DB.Index()),
 		Commands: append([][][]byte{args}, c.Behind...),
 	}
 	j.put(&e, batch)

@@ -241,7 +241,7 @@ func TestReplicaSyncKeepsScheduledSave(t *testing.T) {
 // key is gone in the millisecond of its expiry already.
 func TestEntriesOfTheFirstReleaseReplayAlike(t *testing.T) {
 	const at = 4_000_000_000_000
-	for version, want := range map[uint8][2]string{1: {"1", "1"}, protocol.EntryVersion: {"8", "2"}} {
+	for version, want := range map[uint8][2]string{1: {"1", "1"}, 2: {"8", "2"}, protocol.LatestEntryVersion: {"8", "2"}} {
 		r := newRig(t, t.TempDir(), "--save", "")
 		apply := r.disk.replayer()
 		for _, step := range []struct {

@@ -29,7 +29,7 @@ import (
 //	                                     it is committed
 //	finish    transaction, committed u8  what was prepared counts, or is dropped
 type entry struct {
-	version    uint8 // protocol.EntryVersion: of the commands' meaning
+	version    uint8 // protocol.LatestEntryVersion: of the commands' meaning
 	kind       uint8
 	proposer   uint64 // incarnation of the node
 	proposalID uint64 // number of the entry there
@@ -80,8 +80,8 @@ var errMalformed = errors.New("shard: malformed entry: truncated data or invalid
 // readEntry decodes an entry, whose body stays where it is.
 func readEntry(b []byte) (e entry, err error) {
 	d := pack.Reader{Rest: b}
-	if e.version = d.Byte(); e.version == 0 || e.version > protocol.EntryVersion {
-		return e, fmt.Errorf("shard: the entry has version %d, but this binary supports 1 to %d", e.version, protocol.EntryVersion)
+	if e.version = d.Byte(); e.version == 0 || e.version > protocol.LatestEntryVersion {
+		return e, fmt.Errorf("shard: the entry has version %d, but this binary supports 1 to %d", e.version, protocol.LatestEntryVersion)
 	}
 	e.kind = d.Byte()
 	e.proposer = d.U64()

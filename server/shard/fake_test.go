@@ -44,6 +44,7 @@ type fake struct {
 	epochs  [parts]uint64 // guarded by mu; further ones
 	topo    atomic.Pointer[cluster.Topology]
 	quit    context.CancelFunc
+	feature atomic.Uint32                                                             // if not 0, the feature level of the cluster
 	old     atomic.Bool                                                               // a member knows the first release only
 	ahead   atomic.Bool                                                               // transactions tell their calls before
 	busy    atomic.Int64                                                              // how long a transaction may take before others are refused

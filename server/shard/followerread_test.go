@@ -17,6 +17,9 @@ func (n *node) Applied(p int) uint64 { return n.applied[p].Load() }
 func (n *node) Epoch(p int) uint64   { return 1 }
 
 func (n *node) Feature() uint32 {
+	if level := n.fake.feature.Load(); level != 0 {
+		return level
+	}
 	if n.fake.old.Load() {
 		return meta.FeaturePrefixes
 	}

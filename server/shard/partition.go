@@ -100,11 +100,25 @@ func (pt *partition) open(l *Log, p int) {
 // version is that of entries which all members know.
 func (l *Log) version() uint8 {
 	v := l.ks.Version()
-	if v < protocol.EntryVersion && l.cluster.Feature() >= meta.FeatureRelease2 {
-		v = protocol.EntryVersion
-		l.ks.SetVersion(v)
+	if v == protocol.LatestEntryVersion {
+		return v
+	}
+	if supported := entryVersionAt(l.cluster.Feature()); supported > v {
+		l.ks.SetVersion(supported)
+		return supported
 	}
 	return v
+}
+
+// entryVersionAt returns the newest entry version that nodes of a feature level can apply.
+func entryVersionAt(feature uint32) uint8 {
+	switch {
+	case feature >= meta.FeatureRelease6:
+		return 3
+	case feature >= meta.FeatureRelease2:
+		return 2
+	}
+	return 1
 }
 
 // setEntryVersion has calls mean what they mean in an entry of a version. Other views of the

@@ -94,7 +94,7 @@ func (db *DB) Now() int64 { return db.v.now }
 func (db *DB) ExpiryCutoff() int64 { return db.v.cutoff }
 
 // SetVersion has calls through this view mean what they mean in entries of a version
-// (protocol.EntryVersion); 0: of the keyspace's.
+// (protocol.LatestEntryVersion); 0: of the keyspace's.
 func (db *DB) SetVersion(v uint8) { db.v.version = v }
 
 // Version is the version of entries whose meaning holds in this view.

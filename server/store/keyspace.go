@@ -36,7 +36,7 @@ type Options struct {
 // first key is written.
 func (ks *Keyspace) Expiring(f func(db int, key []byte, fields iter.Seq[[]byte])) { ks.expiring = f }
 
-// SetVersion has calls mean what they mean in entries of a version (protocol.EntryVersion).
+// SetVersion has calls mean what they mean in entries of a version (protocol.LatestEntryVersion).
 // At first that is the newest, or the oldest where others have partitions, too.
 func (ks *Keyspace) SetVersion(v uint8) { ks.version.Store(uint32(v)) }
 
@@ -168,7 +168,7 @@ func Open(o Options) (*Keyspace, error) {
 	if o.Stripes == 1 && o.MaxMemory > 0 {
 		ks.pageBytes = smallPages
 	}
-	ks.SetVersion(protocol.EntryVersion)
+	ks.SetVersion(protocol.LatestEntryVersion)
 	if o.Partitions > 0 {
 		ks.hash.slotted = uint8(bits.TrailingZeros(uint(o.Partitions)))
 		ks.SetVersion(1)

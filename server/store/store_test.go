@@ -304,7 +304,7 @@ func play(t testing.TB, seed uint64, o Options, steps int) {
 		t.Fatal(err)
 	}
 	defer ks.Close()
-	ks.SetVersion(protocol.EntryVersion) // of partitions it is the oldest at first
+	ks.SetVersion(protocol.LatestEntryVersion) // of partitions it is the oldest at first
 	h := &history{t: t, rng: rand.New(rand.NewPCG(seed, 7)), ks: ks, db: ks.View(), m: newModel(3)}
 	h.m.now = 1_700_000_000_000
 	h.db.Begin(h.m.now, false)

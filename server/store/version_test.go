@@ -16,7 +16,7 @@ func TestAKeyLivesThroughTheMillisecondOfItsExpiry(t *testing.T) {
 		lives   bool
 	}{
 		{1, at - 1, true}, {1, at, false},
-		{protocol.EntryVersion, at, true}, {protocol.EntryVersion, at + 1, false},
+		{protocol.LatestEntryVersion, at, true}, {protocol.LatestEntryVersion, at + 1, false},
 		{0, at, true}, {0, at + 1, false},
 	} {
 		ks, err := Open(Options{Stripes: 1})
