@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/tests/suite"
+	"github.com/cachedserver/cached/tests/testcluster"
 )
 
 // plan is what a seed chooses.
@@ -69,7 +70,7 @@ func play(t *testing.T, p plan) {
 			os.RemoveAll(dir)
 		}
 	})
-	f := newFleet(t, dir, p.nodes, append(p.args, "--cluster-write-timeout", "4")...)
+	f, wires := startCluster(t, dir, p.nodes, append(p.args, "--cluster-write-timeout", "4")...)
 	notes, books := newNotes(), newLedger()
 	d, combining := &diary{notes: notes}, 0
 	if p.one {
@@ -77,7 +78,7 @@ func play(t *testing.T, p plan) {
 	}
 	stop := crew(8, combining, p.seed, f, notes, books, d)
 	defer stop()
-	n := &nemesis{t: t, fleet: f, notes: notes, rnd: rand.New(rand.NewPCG(p.seed, 2)), disk: p.disk, lazy: p.lazy}
+	n := &nemesis{cluster: f, wires: wires, notes: notes, rnd: rand.New(rand.NewPCG(p.seed, 2)), disk: p.disk, lazy: p.lazy}
 	var trouble []string
 	for _, name := range p.faults {
 		n.between(100*time.Millisecond, time.Second)
@@ -92,7 +93,8 @@ func play(t *testing.T, p plan) {
 	time.Sleep(300 * time.Millisecond)
 	stop()
 	trouble = append(trouble, verdict(f, notes, books, d)...)
-	bad, back := f.logs()
+	bad := countLogged(f, "DATA RACE", "panic:", "fatal error:", "replica is broken")
+	back := countLogged(f, "rolling them back")
 	if bad > 0 {
 		trouble = append(trouble, fmt.Sprintf("the logs tell of %d panics, data races or broken replicas", bad))
 	}
@@ -101,8 +103,10 @@ func play(t *testing.T, p plan) {
 	if len(trouble) == 0 {
 		return
 	}
-	f.stacks()
-	f.keepFolders()
+	f.DumpStacks()
+	if wires != nil {
+		keepDisks(t, f)
+	}
 	d.save(dir)
 	for i, x := range trouble {
 		if i == 20 {
@@ -125,7 +129,7 @@ func struck(n *notes) (names []string) {
 }
 
 // verdict looks at everything when the cluster is whole again.
-func verdict(f *fleet, n *notes, l *ledger, d *diary) (trouble []string) {
+func verdict(f *testcluster.Cluster, n *notes, l *ledger, d *diary) (trouble []string) {
 	d.finish(newWorker(1, 0, f, n, l)) // at the port for any key
 	keys := map[string]bool{}
 	for _, c := range n.calls {

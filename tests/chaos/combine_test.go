@@ -17,7 +17,7 @@ redis.call('decrby', ARGV[1], ARGV[3]) redis.call('incrby', ARGV[2], ARGV[3]) re
 
 // combine works until stop is closed.
 func (w *worker) combine(d *diary, stop chan struct{}) {
-	w.door = 0
+	w.slots = false
 	defer w.drop()
 	for ; ; w.seq++ {
 		select {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/protocol"
+	"github.com/cachedserver/cached/tests/testcluster"
 )
 
 // shares is how many partitions the cluster of the measurement has.
@@ -19,10 +20,10 @@ const shares = 16
 // tells when the first one that began after a moment was acknowledged, and how long it
 // went without an acknowledgement later on.
 type pulse struct {
-	key   string
-	fleet *fleet
-	books *ledger
-	seq   int
+	key     string
+	cluster *testcluster.Cluster
+	books   *ledger
+	seq     int
 
 	mu    sync.Mutex
 	since time.Time // zero: nobody asks
@@ -50,8 +51,8 @@ func (p *pulse) run(first int, stop chan struct{}) {
 		case <-time.After(10 * time.Millisecond):
 		}
 		if c == nil {
-			at = (at + 1) % p.fleet.size()
-			c, _ = dial(p.fleet.addr(at, 0))
+			at = (at + 1) % p.cluster.Size()
+			c, _ = dial(p.cluster.Node(at).Addr())
 			continue
 		}
 		element := fmt.Sprint(p.key, ".", p.seq)
@@ -105,8 +106,8 @@ func (p *pulse) longest() time.Duration {
 }
 
 // ledBy is how many partitions node i leads.
-func ledBy(f *fleet, i int) (n int) {
-	c, err := dial(f.addr(i, 0))
+func ledBy(f *testcluster.Cluster, i int) (n int) {
+	c, err := dial(f.Node(i).Addr())
 	if err != nil {
 		return 0
 	}
@@ -130,13 +131,13 @@ func TestFailover(t *testing.T) {
 	if kills == 0 {
 		t.Skip("the long form is asked for by CHAOS_KILLS=30 (make chaos)")
 	}
-	f := newFleet(t, t.TempDir(), 3, "--partitions", fmt.Sprint(shares))
+	f, _ := startCluster(t, t.TempDir(), 3, "--partitions", fmt.Sprint(shares))
 	books := newLedger()
 	stop := make(chan struct{})
 	var all sync.WaitGroup
 	var pulses []*pulse
 	for p := range shares {
-		x := &pulse{key: keyIn(p), fleet: f, books: books}
+		x := &pulse{key: keyIn(p), cluster: f, books: books}
 		pulses = append(pulses, x)
 		all.Go(func() { x.run(p, stop) })
 	}
@@ -172,14 +173,16 @@ func TestFailover(t *testing.T) {
 }
 
 // strikeDown kills node i, measures, and brings the node back.
-func strikeDown(t *testing.T, f *fleet, pulses []*pulse, i int) (worst time.Duration) {
+func strikeDown(t *testing.T, f *testcluster.Cluster, pulses []*pulse, i int) (worst time.Duration) {
 	t.Helper()
 	for end := time.Now().Add(time.Minute); ledBy(f, i) == 0; time.Sleep(50 * time.Millisecond) {
 		if time.Now().After(end) {
 			t.Fatalf("node %d leads nothing", i)
 		}
 	}
-	f.signal(i, 9)
+	if err := f.Node(i).Signal(os.Kill); err != nil {
+		t.Fatal(err)
+	}
 	killed := time.Now()
 	for _, p := range pulses {
 		p.ask(killed)
@@ -193,13 +196,13 @@ func strikeDown(t *testing.T, f *fleet, pulses []*pulse, i int) (worst time.Dura
 		}
 		worst = max(worst, p.answer().Round(time.Millisecond))
 	}
-	f.reap(i, 10*time.Second)
+	f.Node(i).Kill()            // waits for the exit
 	time.Sleep(2 * time.Second) // those that are left make the best of it, which nobody may notice
-	if err := f.start(i); err != nil {
+	if err := f.Node(i).Start(); err != nil {
 		t.Fatal(err)
 	}
-	if err := f.ready(time.Minute); err != nil {
-		f.stacks()
+	if err := f.AwaitReady(time.Minute); err != nil {
+		f.DumpStacks()
 		t.Fatal(err)
 	}
 	return worst

@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"github.com/cachedserver/cached/protocol"
+	"github.com/cachedserver/cached/tests/testcluster"
 )
 
 // ledger counts what was put into collections, to the last element.
@@ -176,7 +177,7 @@ func (l *ledger) checkSum(what string, r protocol.Reply) {
 }
 
 // check compares the collections at the end with what was put in.
-func (l *ledger) check(f *fleet) []string {
+func (l *ledger) check(f *testcluster.Cluster) []string {
 	for key, put := range l.put {
 		var found []string
 		switch name, _, _ := strings.Cut(key, ":"); name {
@@ -200,7 +201,7 @@ func (l *ledger) check(f *fleet) []string {
 }
 
 // read is the elements of a collection at the end.
-func (l *ledger) read(f *fleet, key, command string, rest ...string) (found []string) {
+func (l *ledger) read(f *testcluster.Cluster, key, command string, rest ...string) (found []string) {
 	r, err := finally(f, append([]string{command, key}, rest...)...)
 	if err != nil {
 		l.fault("%s: %v", key, err)

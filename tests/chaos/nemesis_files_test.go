@@ -25,7 +25,7 @@ func (w *wires) disk(dir string) error {
 // fullDisk leaves a node no room to write for a while.
 func (n *nemesis) fullDisk() error {
 	i := n.any()
-	ballast := filepath.Join(n.fleet.home(i), "ballast")
+	ballast := filepath.Join(n.cluster.Node(i).Dir(), "ballast")
 	f, err := os.Create(ballast)
 	if err != nil {
 		return err
@@ -63,10 +63,10 @@ func (n *nemesis) cutFile() error {
 func (n *nemesis) tampered(do func(name string, size int64) error) error {
 	i := n.any()
 	n.notes.fault("kill %d", i)
-	n.fleet.kill(i)
+	n.cluster.Node(i).Kill()
 	var names []string
 	var sizes []int64
-	err := filepath.WalkDir(n.fleet.home(i), func(name string, d fs.DirEntry, err error) error {
+	err := filepath.WalkDir(n.cluster.Node(i).Dir(), func(name string, d fs.DirEntry, err error) error {
 		if err == nil && d.Type().IsRegular() && d.Name() != "boot_id" {
 			info, err := d.Info()
 			if err != nil {
@@ -77,49 +77,43 @@ func (n *nemesis) tampered(do func(name string, size int64) error) error {
 		return err
 	})
 	if err != nil || len(names) == 0 {
-		return errors.Join(err, n.fleet.start(i))
+		return errors.Join(err, n.cluster.Node(i).Start())
 	}
 	which := n.rnd.IntN(len(names))
 	if err := do(names[which], sizes[which]); err != nil {
 		return err
 	}
 	n.notes.fault("start %d", i)
-	return n.fleet.start(i)
+	return n.cluster.Node(i).Start()
 }
 
 // oldFiles starts a node with its files of an earlier life, as from a backup.
 func (n *nemesis) oldFiles() error {
 	i := n.any()
-	home, kept := n.fleet.home(i), n.fleet.home(i)+".kept"
+	home, kept := n.cluster.Node(i).Dir(), n.cluster.Node(i).Dir()+".kept"
 	defer os.RemoveAll(kept)
 	n.notes.fault("kill %d", i)
-	n.fleet.kill(i)
+	n.cluster.Node(i).Kill()
 	if err := copyAll(home, kept); err != nil {
 		return err
 	}
 	n.notes.fault("start %d", i)
-	if err := n.fleet.start(i); err != nil {
+	if err := n.cluster.Node(i).Start(); err != nil {
 		return err
 	}
-	if err := n.fleet.ready(time.Minute); err != nil {
+	if err := n.cluster.AwaitReady(time.Minute); err != nil {
 		return err
 	}
 	n.between(100*time.Millisecond, 3*time.Second)
 	n.notes.fault("kill %d, start it with what it had before", i)
-	n.fleet.kill(i)
-	old, err := filepath.Glob(filepath.Join(home, "*"))
-	if err != nil {
+	n.cluster.Node(i).Kill()
+	if err := n.cluster.Node(i).Wipe(); err != nil {
 		return err
-	}
-	for _, name := range old {
-		if err := os.RemoveAll(name); err != nil {
-			return err
-		}
 	}
 	if err := copyAll(kept, home); err != nil {
 		return err
 	}
-	return n.fleet.start(i)
+	return n.cluster.Node(i).Start()
 }
 
 func copyAll(from, to string) error {

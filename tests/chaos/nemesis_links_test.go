@@ -3,19 +3,18 @@ package chaos
 import (
 	"os/exec"
 	"time"
-
-	"github.com/cachedserver/cached/tests/suite"
 )
 
 // hang stops a node for longer than an election takes, and than clients wait.
 func (n *nemesis) hang() error {
 	i := n.any()
 	n.notes.fault("stop %d", i)
-	n.fleet.signal(i, suite.Halt)
+	if err := n.cluster.Node(i).Pause(); err != nil {
+		return err
+	}
 	n.between(3*time.Second, 9*time.Second)
 	n.notes.fault("go on %d", i)
-	n.fleet.signal(i, suite.Resume)
-	return nil
+	return n.cluster.Node(i).Resume()
 }
 
 // link cuts one link, both ways; the ends reach all others.
@@ -31,14 +30,14 @@ func (n *nemesis) link() error {
 func (n *nemesis) slow() error {
 	i := n.any()
 	rate := []string{"300kbit", "1mbit", "4mbit"}[n.rnd.IntN(3)]
-	if err := n.fleet.wires.slow(i, rate); err != nil {
+	if err := n.wires.slow(i, rate); err != nil {
 		n.notes.fault("links cannot be slowed here (%v)", err)
 		return n.pause()
 	}
 	n.notes.fault("slow %d: %s", i, rate)
 	n.between(time.Second, 6*time.Second)
 	n.notes.fault("fast %d", i)
-	return exec.Command("tc", "-n", n.fleet.wires.space(i), "qdisc", "del", "dev", "eth0", "root").Run()
+	return exec.Command("tc", "-n", n.wires.space(i), "qdisc", "del", "dev", "eth0", "root").Run()
 }
 
 // slow lets node i send so much a second.

@@ -1,28 +1,30 @@
 package chaos
 
 import (
+	"errors"
 	"fmt"
 	"math/rand/v2"
-	"os"
+	"os/exec"
 	"slices"
-	"syscall"
-	"testing"
 	"time"
 
 	"github.com/cachedserver/cached/cluster"
-	"github.com/cachedserver/cached/tests/suite"
+	"github.com/cachedserver/cached/tests/testcluster"
 )
 
 // nemesis brings trouble, one seeded fault after the other. It never takes away more
 // than the promise allows: a process whose memory is gone is given back, and is ready,
 // before the next is killed. Stops and cuts may come on top of anything.
 type nemesis struct {
-	t     testing.TB
-	fleet *fleet
-	notes *notes
-	rnd   *rand.Rand
-	disk  bool // values are on disk: all may be killed at once
-	lazy  bool // but not all of them are synced: who finds its machine restarted is empty
+	cluster *testcluster.Cluster
+	wires   *wires // nil: all nodes are on loopback, and no link can be cut
+	notes   *notes
+	rnd     *rand.Rand
+	disk    bool // values are on disk: all may be killed at once
+	lazy    bool // but not all of them are synced: who finds its machine restarted is empty
+
+	joined int // nodes added so far
+	boots  int // reboots simulated so far
 }
 
 // faults by name; those that need wires are left out where there are none.
@@ -70,16 +72,16 @@ var (
 // choose is the next fault.
 func (n *nemesis) choose() string {
 	names := always
-	if n.fleet.wires != nil {
+	if n.wires != nil {
 		names = append(names[:len(names):len(names)], onWires...)
 	}
 	if n.disk {
 		names = append(names[:len(names):len(names)], onDisk...)
-		if n.fleet.wires != nil { // with the rights for the one come those for the other
+		if n.wires != nil { // with the rights for the one come those for the other
 			names = append(names, onSmall...)
 		}
 	}
-	if n.lazy && n.fleet.wires != nil { // as above
+	if n.lazy && n.wires != nil { // as above
 		names = append(names[:len(names):len(names)], onLazy...)
 	}
 	return names[n.rnd.IntN(len(names))]
@@ -87,7 +89,7 @@ func (n *nemesis) choose() string {
 
 // strike does a fault and waits until the cluster is whole again.
 func (n *nemesis) strike(name string) error {
-	if n.fleet.wires == nil && slices.Contains(append(onSmall, onWires...), name) {
+	if n.wires == nil && slices.Contains(append(onSmall, onWires...), name) {
 		name = "pause" // no link can be cut here, and no disk be made small
 	}
 	n.notes.fault("%s", name)
@@ -95,22 +97,30 @@ func (n *nemesis) strike(name string) error {
 		return fmt.Errorf("%s: %w", name, err)
 	}
 	n.notes.fault("%s is over", name)
-	if err := n.fleet.ready(90 * time.Second); err != nil {
+	if err := n.cluster.AwaitReady(90 * time.Second); err != nil {
 		return fmt.Errorf("after %s: %w", name, err)
 	}
 	n.notes.fault("ready")
 	return nil
 }
 
+// running returns the indexes of the running nodes.
+func (n *nemesis) running() (indexes []int) {
+	for _, node := range n.cluster.Running() {
+		indexes = append(indexes, node.Index)
+	}
+	return indexes
+}
+
 // any is a node that runs.
 func (n *nemesis) any() int {
-	all := n.fleet.running()
+	all := n.running()
 	return all[n.rnd.IntN(len(all))]
 }
 
 // two are two nodes that run.
 func (n *nemesis) two() (int, int) {
-	all := n.fleet.running()
+	all := n.running()
 	n.rnd.Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] })
 	return all[0], all[1]
 }
@@ -125,13 +135,15 @@ func (n *nemesis) wipe() error { return n.killed(n.any(), !n.disk) }
 
 func (n *nemesis) killed(i int, wipe bool) error {
 	n.notes.fault("kill %d, wipe %v", i, wipe)
-	n.fleet.kill(i)
+	n.cluster.Node(i).Kill()
 	n.between(0, 3*time.Second)
 	if wipe {
-		os.RemoveAll(n.fleet.home(i))
+		if err := n.cluster.Node(i).Wipe(); err != nil {
+			return err
+		}
 	}
 	n.notes.fault("start %d", i)
-	return n.fleet.start(i)
+	return n.cluster.Node(i).Start()
 }
 
 // twice: the same node fails again while it is being filled.
@@ -147,11 +159,12 @@ func (n *nemesis) twice() error {
 func (n *nemesis) pause() error {
 	i := n.any()
 	n.notes.fault("stop %d", i)
-	n.fleet.signal(i, suite.Halt)
+	if err := n.cluster.Node(i).Pause(); err != nil {
+		return err
+	}
 	n.between(50*time.Millisecond, 4*time.Second)
 	n.notes.fault("go on %d", i)
-	n.fleet.signal(i, suite.Resume)
-	return nil
+	return n.cluster.Node(i).Resume()
 }
 
 // pauseMost stops nodes one after the other, and lets them go on in another order.
@@ -159,12 +172,16 @@ func (n *nemesis) pauseMost() error {
 	a, b := n.two()
 	for _, i := range []int{a, b} {
 		n.notes.fault("stop %d", i)
-		n.fleet.signal(i, suite.Halt)
+		if err := n.cluster.Node(i).Pause(); err != nil {
+			return err
+		}
 		n.between(10*time.Millisecond, 1500*time.Millisecond)
 	}
 	for _, i := range []int{a, b} {
 		n.notes.fault("go on %d", i)
-		n.fleet.signal(i, suite.Resume)
+		if err := n.cluster.Node(i).Resume(); err != nil {
+			return err
+		}
 		n.between(10*time.Millisecond, 1500*time.Millisecond)
 	}
 	return nil
@@ -175,34 +192,44 @@ func (n *nemesis) pauseMost() error {
 func (n *nemesis) pauseKill() error {
 	a, b := n.two()
 	n.notes.fault("stop %d", a)
-	n.fleet.signal(a, suite.Halt)
+	if err := n.cluster.Node(a).Pause(); err != nil {
+		return err
+	}
 	n.between(100*time.Millisecond, 2*time.Second)
 	err := n.killed(b, false)
 	n.between(0, time.Second)
 	n.notes.fault("go on %d", a)
-	n.fleet.signal(a, suite.Resume)
-	return err
+	return errors.Join(err, n.cluster.Node(a).Resume())
 }
 
 func (n *nemesis) leave() error { return n.left(n.any()) }
 
 func (n *nemesis) left(i int) error {
 	n.notes.fault("end %d", i)
-	if !n.fleet.end(i) {
-		return fmt.Errorf("node %d did not end in time", i)
+	if err := n.terminate(i); err != nil {
+		return err
 	}
 	n.between(0, time.Second)
 	n.notes.fault("start %d", i)
-	return n.fleet.start(i)
+	return n.cluster.Node(i).Start()
+}
+
+// terminate stops node i, which must exit in time. Any exit status is accepted.
+func (n *nemesis) terminate(i int) error {
+	err := n.cluster.Node(i).Stop(30 * time.Second)
+	if _, exited := errors.AsType[*exec.ExitError](err); exited {
+		return nil
+	}
+	return err
 }
 
 // roll restarts all nodes, each when the one before is ready.
 func (n *nemesis) roll() error {
-	for _, i := range n.fleet.running() {
+	for _, i := range n.running() {
 		if err := n.left(i); err != nil {
 			return err
 		}
-		if err := n.fleet.ready(60 * time.Second); err != nil {
+		if err := n.cluster.AwaitReady(60 * time.Second); err != nil {
 			return err
 		}
 	}
@@ -211,12 +238,13 @@ func (n *nemesis) roll() error {
 
 // join adds a node, up to two more than there were.
 func (n *nemesis) join() error {
-	if n.fleet.size() >= n.fleet.first+2 {
+	if n.joined == 2 {
 		return n.kill()
 	}
-	i := n.fleet.place(n.t)
-	n.notes.fault("join %d", i)
-	return n.fleet.start(i)
+	n.joined++
+	n.notes.fault("join %d", n.cluster.Size())
+	_, err := n.cluster.Add()
+	return err
 }
 
 // drain has the others take over all that a node holds, and gives it back.
@@ -226,10 +254,10 @@ func (n *nemesis) drain() error {
 		return err
 	}
 	n.notes.fault("undrain %d", i)
-	if _, err := finally(n.fleet, "NODE", "UNDRAIN", string(name(i))); err != nil {
+	if _, err := finally(n.cluster, "NODE", "UNDRAIN", string(name(i))); err != nil {
 		return err
 	}
-	return n.fleet.formed(time.Minute)
+	return n.cluster.AwaitHealthy(time.Minute)
 }
 
 // remove takes a node out of the cluster; it joins anew.
@@ -238,24 +266,27 @@ func (n *nemesis) remove() error {
 	if err := n.freed(i, "REMOVE"); err != nil {
 		return err
 	}
-	if !n.fleet.end(i) {
-		return fmt.Errorf("node %d did not end in time", i)
-	}
-	os.RemoveAll(n.fleet.home(i))
-	n.notes.fault("start %d", i)
-	if err := n.fleet.start(i); err != nil {
+	if err := n.terminate(i); err != nil {
 		return err
 	}
-	return n.fleet.formed(time.Minute)
+	if err := n.cluster.Node(i).Wipe(); err != nil {
+		return err
+	}
+	n.notes.fault("start %d", i)
+	if err := n.cluster.Node(i).Start(); err != nil {
+		return err
+	}
+	return n.cluster.AwaitHealthy(time.Minute)
 }
 
 // freed asks for node i to be emptied, and waits until it is.
 func (n *nemesis) freed(i int, how string) error {
 	n.notes.fault("%s %d", how, i)
-	if _, err := finally(n.fleet, "NODE", how, string(name(i))); err != nil {
+	if _, err := finally(n.cluster, "NODE", how, string(name(i))); err != nil {
 		return err
 	}
-	return n.fleet.await("node without copies", time.Minute, func(st *cluster.Status) bool {
+	other := n.cluster.Node((i + 1) % n.cluster.Size())
+	return other.AwaitStatus("node without copies", time.Minute, func(st *cluster.Status) bool {
 		return !slices.ContainsFunc(st.Nodes, func(x cluster.NodeStatus) bool {
 			return x.ID == name(i) && (x.Replicas > 0 || how == "REMOVE")
 		})
@@ -271,24 +302,25 @@ func (n *nemesis) reboot() error { return n.down(true) }
 
 func (n *nemesis) rebootOne() error {
 	i := n.any()
-	n.fleet.member(i).boot++
+	if err := n.changeBootID(i); err != nil {
+		return err
+	}
 	return n.killed(i, false)
 }
 
 func (n *nemesis) down(reboot bool) error {
-	all := n.fleet.running()
+	all := n.running()
 	n.notes.fault("kill all")
+	n.cluster.Kill()
 	for _, i := range all {
-		n.fleet.signal(i, syscall.SIGKILL)
-	}
-	for _, i := range all {
-		n.fleet.reap(i, 10*time.Second)
 		if reboot {
-			n.fleet.member(i).boot++
+			if err := n.changeBootID(i); err != nil {
+				return err
+			}
 		}
 	}
 	for _, i := range all {
-		if err := n.fleet.start(i); err != nil {
+		if err := n.cluster.Node(i).Start(); err != nil {
 			return err
 		}
 	}
@@ -303,7 +335,7 @@ func (n *nemesis) cut(from, to []int) error {
 				continue
 			}
 			n.notes.fault("cut %d -> %d", i, j)
-			if err := n.fleet.wires.cut(i, j); err != nil {
+			if err := n.wires.cut(i, j); err != nil {
 				return err
 			}
 		}
@@ -317,18 +349,18 @@ func (n *nemesis) held(err error) error {
 		n.between(300*time.Millisecond, 5*time.Second)
 	}
 	n.notes.fault("heal")
-	n.fleet.wires.heal()
+	n.wires.heal()
 	return err
 }
 
 func (n *nemesis) sides(k int) (one, other []int) {
-	all := n.fleet.running()
+	all := n.running()
 	n.rnd.Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] })
 	return all[:k], all[k:]
 }
 
 func (n *nemesis) split() error {
-	one, other := n.sides(max(1, (len(n.fleet.running())-1)/2))
+	one, other := n.sides(max(1, (len(n.running())-1)/2))
 	if err := n.cut(one, other); err != nil {
 		return n.held(err)
 	}
@@ -356,7 +388,7 @@ func (n *nemesis) oneWay() error {
 
 // ring lets each node hear its predecessor alone, and be heard by its successor.
 func (n *nemesis) ring() error {
-	all, _ := n.sides(len(n.fleet.running()))
+	all, _ := n.sides(len(n.running()))
 	for k, i := range all {
 		for d := 2; d < len(all); d++ {
 			if err := n.cut([]int{i}, []int{all[(k+d)%len(all)]}); err != nil {
@@ -381,7 +413,7 @@ func (n *nemesis) flap() error {
 			return n.held(err)
 		}
 		n.between(50*time.Millisecond, 800*time.Millisecond)
-		n.fleet.wires.heal()
+		n.wires.heal()
 		n.notes.fault("heal")
 		n.between(50*time.Millisecond, 800*time.Millisecond)
 	}
@@ -390,7 +422,7 @@ func (n *nemesis) flap() error {
 
 // cutAndKill: a node dies while two others do not hear each other.
 func (n *nemesis) cutAndKill() error {
-	all, _ := n.sides(len(n.fleet.running()))
+	all, _ := n.sides(len(n.running()))
 	if err := n.cut(all[:1], all[1:2]); err != nil {
 		return n.held(err)
 	}

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/cachedserver/cached/tests/suite"
+	"github.com/cachedserver/cached/tests/testcluster"
 )
 
 // What an outage may last. A run that takes longer is reported, not failed: the machine
@@ -32,38 +32,38 @@ type outage struct {
 	wires bool // links are cut
 	down  bool // the first node dies, hangs or is cut off: only replies count of the clients there
 	hangs bool // it does not reply
-	begin func(f *fleet, a, b int) error
-	end   func(f *fleet, a, b int) error
+	begin func(f *testcluster.Cluster, links *wires, a, b int) error
+	end   func(f *testcluster.Cluster, links *wires, a, b int) error
 }
 
 var outages = []outage{
 	{name: "kill", down: true, hangs: true,
-		begin: func(f *fleet, a, _ int) error { f.kill(a); return nil },
-		end:   func(f *fleet, a, _ int) error { return f.start(a) }},
+		begin: func(f *testcluster.Cluster, _ *wires, a, _ int) error { f.Node(a).Kill(); return nil },
+		end:   func(f *testcluster.Cluster, _ *wires, a, _ int) error { return f.Node(a).Start() }},
 	{name: "stop", down: true, hangs: true,
-		begin: func(f *fleet, a, _ int) error { f.signal(a, suite.Halt); return nil },
-		end:   func(f *fleet, a, _ int) error { f.signal(a, suite.Resume); return nil }},
+		begin: func(f *testcluster.Cluster, _ *wires, a, _ int) error { return f.Node(a).Pause() },
+		end:   func(f *testcluster.Cluster, _ *wires, a, _ int) error { return f.Node(a).Resume() }},
 	{name: "isolate", wires: true, down: true, begin: isolated, end: healed},
 	{name: "direction", wires: true, end: healed,
-		begin: func(f *fleet, a, b int) error { return f.wires.cut(a, b) }},
+		begin: func(_ *testcluster.Cluster, links *wires, a, b int) error { return links.cut(a, b) }},
 	{name: "link", wires: true, begin: unlinked, end: healed},
 }
 
-func healed(f *fleet, _, _ int) error { f.wires.heal(); return nil }
+func healed(_ *testcluster.Cluster, links *wires, _, _ int) error { links.heal(); return nil }
 
-func unlinked(f *fleet, a, b int) error {
-	if err := f.wires.cut(a, b); err != nil {
+func unlinked(_ *testcluster.Cluster, links *wires, a, b int) error {
+	if err := links.cut(a, b); err != nil {
 		return err
 	}
-	return f.wires.cut(b, a)
+	return links.cut(b, a)
 }
 
-func isolated(f *fleet, a, _ int) error {
-	for b := range f.size() {
+func isolated(f *testcluster.Cluster, links *wires, a, _ int) error {
+	for b := range f.Size() {
 		if b == a {
 			continue
 		}
-		if err := unlinked(f, a, b); err != nil {
+		if err := unlinked(f, links, a, b); err != nil {
 			return err
 		}
 	}
@@ -96,17 +96,17 @@ func (m *measured) String() string {
 }
 
 func (o outage) measure(t *testing.T, runs int) {
-	f := newFleet(t, t.TempDir(), 3, "--partitions", fmt.Sprint(shares))
-	if o.wires && f.wires == nil {
+	f, links := startCluster(t, t.TempDir(), 3, "--partitions", fmt.Sprint(shares))
+	if o.wires && links == nil {
 		t.Skip("no link can be cut here: that takes root and the program ip")
 	}
 	books, lists := newLedger(), &lengths{of: map[string]int64{}}
 	stop := make(chan struct{})
 	var all sync.WaitGroup
 	var writers []*writer
-	for home := range f.size() {
+	for home := range f.Size() {
 		for _, slots := range []bool{false, true} {
-			w := &writer{id: fmt.Sprintf("w%d%t", home, slots), home: home, slots: slots, lists: lists, books: books, fleet: f,
+			w := &writer{id: fmt.Sprintf("w%d%t", home, slots), home: home, slots: slots, lists: lists, books: books, cluster: f,
 				conns: map[int]*client{}, way: map[string]int{}, last: time.Now()}
 			w.begin(-1)
 			writers = append(writers, w)
@@ -117,8 +117,8 @@ func (o outage) measure(t *testing.T, runs int) {
 	defer end()
 	figures := map[bool]*measured{false: {}, true: {}}
 	for run := range runs {
-		if err := o.once(f, writers, run, figures); err != nil {
-			f.stacks()
+		if err := o.once(f, links, writers, run, figures); err != nil {
+			f.DumpStacks()
 			t.Fatalf("run %d: %v", run, err)
 		}
 	}
@@ -133,7 +133,7 @@ func (o outage) measure(t *testing.T, runs int) {
 
 // once has the fault strike, waits until all partitions take writes again, and notes the
 // worst figure of each kind of client.
-func (o outage) once(f *fleet, writers []*writer, run int, figures map[bool]*measured) error {
+func (o outage) once(f *testcluster.Cluster, links *wires, writers []*writer, run int, figures map[bool]*measured) error {
 	a, b := run%3, (run+1+run/3%2)%3
 	if err := leads(f, a); err != nil {
 		return err
@@ -149,7 +149,7 @@ func (o outage) once(f *fleet, writers []*writer, run int, figures map[bool]*mea
 	for _, w := range writers {
 		w.begin(hung)
 	}
-	if err := o.begin(f, a, b); err != nil {
+	if err := o.begin(f, links, a, b); err != nil {
 		return err
 	}
 	held := time.After(heldFor)
@@ -170,14 +170,14 @@ func (o outage) once(f *fleet, writers []*writer, run int, figures map[bool]*mea
 		m := figures[slots]
 		m.gaps, m.replies = append(m.gaps, gap.Round(time.Millisecond)), append(m.replies, late.Round(time.Millisecond))
 	}
-	if err := o.end(f, a, b); err != nil {
+	if err := o.end(f, links, a, b); err != nil {
 		return err
 	}
-	return f.ready(time.Minute)
+	return f.AwaitReady(time.Minute)
 }
 
 // leads waits until node i leads something.
-func leads(f *fleet, i int) error {
+func leads(f *testcluster.Cluster, i int) error {
 	for end := time.Now().Add(30 * time.Second); time.Now().Before(end); time.Sleep(50 * time.Millisecond) {
 		if ledBy(f, i) > 0 {
 			return nil

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/server/shard"
+	"github.com/cachedserver/cached/tests/testcluster"
 )
 
 // verifyFor is how long the replicas may take to become the same: copies may be under
@@ -15,7 +16,7 @@ const verifyFor = 30 * time.Second
 // replicasDiffer has the nodes compare all replicas of all partitions, each at one
 // place of its log. One that differs is trouble at once; one that cannot be compared
 // yet is asked again.
-func replicasDiffer(f *fleet) (trouble []string) {
+func replicasDiffer(f *testcluster.Cluster) (trouble []string) {
 	for end := time.Now().Add(verifyFor); ; time.Sleep(100 * time.Millisecond) {
 		list, err := verified(f)
 		if err != nil {
@@ -37,7 +38,7 @@ func replicasDiffer(f *fleet) (trouble []string) {
 	}
 }
 
-func verified(f *fleet) (list []shard.Verification, err error) {
+func verified(f *testcluster.Cluster) (list []shard.Verification, err error) {
 	r, err := finally(f, "NODE", "VERIFY")
 	if err != nil {
 		return nil, err

@@ -8,28 +8,29 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/protocol"
+	"github.com/cachedserver/cached/tests/testcluster"
 )
 
 // worker is one client at work. It stays at a node until that fails it or sends it to
 // another, or until it feels like one.
 type worker struct {
-	id     int
-	door   int // that of any key, or clusterDoor
-	fleet  *fleet
-	notes  *notes
-	ledger *ledger
-	rnd    *rand.Rand
-	conn   *client
-	db     int // of the connection
-	node   int
-	seq    int
-	last   map[string]string // what it saw of registers
+	id      int
+	slots   bool // it uses the cluster port
+	cluster *testcluster.Cluster
+	notes   *notes
+	ledger  *ledger
+	rnd     *rand.Rand
+	conn    *client
+	db      int // of the connection
+	node    int
+	seq     int
+	last    map[string]string // what it saw of registers
 }
 
-func newWorker(id int, seed uint64, f *fleet, n *notes, l *ledger) *worker {
-	w := &worker{id: id, fleet: f, notes: n, ledger: l, rnd: rand.New(rand.NewPCG(seed, uint64(id))), last: map[string]string{}}
+func newWorker(id int, seed uint64, f *testcluster.Cluster, n *notes, l *ledger) *worker {
+	w := &worker{id: id, cluster: f, notes: n, ledger: l, rnd: rand.New(rand.NewPCG(seed, uint64(id))), last: map[string]string{}}
 	if id%2 == 0 {
-		w.door = clusterDoor
+		w.slots = true
 	}
 	return w
 }
@@ -39,7 +40,7 @@ func (w *worker) connect() bool {
 	if w.conn != nil && w.rnd.IntN(30) > 0 {
 		return true
 	}
-	if !w.visit(w.rnd.IntN(w.fleet.size())) {
+	if !w.visit(w.rnd.IntN(w.cluster.Size())) {
 		time.Sleep(20 * time.Millisecond)
 		return false
 	}
@@ -49,7 +50,7 @@ func (w *worker) connect() bool {
 // visit has the worker talk to another node.
 func (w *worker) visit(node int) bool {
 	w.drop()
-	c, err := dial(w.fleet.addr(node, w.door))
+	c, err := dial(clientAddr(w.cluster.Node(node), w.slots))
 	if err != nil {
 		return false
 	}
@@ -60,21 +61,29 @@ func (w *worker) visit(node int) bool {
 // moved goes where an answer of the cluster port says; false: none says so, or nobody is there.
 func (w *worker) moved(replies ...protocol.Reply) bool {
 	for _, r := range replies {
-		if to, moved := w.fleet.movedTo(r, w.door); moved {
+		if to, moved := movedTo(w.cluster, r, w.slots); moved {
 			return w.visit(to)
 		}
 	}
 	return false
 }
 
+// clientAddr returns the node's address for a client that routes by slot, or for one that does not.
+func clientAddr(n *testcluster.Node, slots bool) string {
+	if slots {
+		return n.ClusterAddr()
+	}
+	return n.Addr()
+}
+
 // movedTo is the node that a reply sends its client to.
-func (f *fleet) movedTo(r protocol.Reply, door int) (node int, moved bool) {
+func movedTo(f *testcluster.Cluster, r protocol.Reply, slots bool) (node int, moved bool) {
 	words := strings.Fields(string(r.Str))
 	if r.Kind != protocol.ErrorKind || len(words) != 3 || words[0] != "MOVED" {
 		return 0, false
 	}
-	for i := range f.size() {
-		if f.addr(i, door) == words[2] {
+	for i := range f.Size() {
+		if clientAddr(f.Node(i), slots) == words[2] {
 			return i, true
 		}
 	}
@@ -164,7 +173,7 @@ func (w *worker) run(stop chan struct{}) {
 
 // crew starts n workers, the last of which combine keys of any slots; the function returned
 // stops them.
-func crew(n, combining int, seed uint64, f *fleet, notes *notes, l *ledger, d *diary) (stop func()) {
+func crew(n, combining int, seed uint64, f *testcluster.Cluster, notes *notes, l *ledger, d *diary) (stop func()) {
 	quit := make(chan struct{})
 	var all sync.WaitGroup
 	for i := range n {
@@ -179,11 +188,11 @@ func crew(n, combining int, seed uint64, f *fleet, notes *notes, l *ledger, d *d
 }
 
 // finally does a call until it is answered, at any node.
-func finally(f *fleet, words ...string) (protocol.Reply, error) {
+func finally(f *testcluster.Cluster, words ...string) (protocol.Reply, error) {
 	var last error
 	for end := time.Now().Add(30 * time.Second); time.Now().Before(end); time.Sleep(50 * time.Millisecond) {
-		for _, i := range f.running() {
-			c, err := dial(f.addr(i, 0))
+		for _, node := range f.Running() {
+			c, err := dial(node.Addr())
 			if err != nil {
 				last = err
 				continue
@@ -193,7 +202,7 @@ func finally(f *fleet, words ...string) (protocol.Reply, error) {
 			if judge(r, err) == done {
 				return r, nil
 			}
-			last = fmt.Errorf("node %d: %s: %w: %s", i, words[0], errWrong, r.Str)
+			last = fmt.Errorf("node %d: %s: %w: %s", node.Index, words[0], errWrong, r.Str)
 		}
 	}
 	return protocol.Reply{}, last

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/protocol"
+	"github.com/cachedserver/cached/tests/testcluster"
 )
 
 // hungFor is how long a cluster client waits for a node that does not reply before it
@@ -15,14 +16,14 @@ const hungFor = time.Second
 // writer appends to one list a partition, one after the other. It stays at a list until
 // that took an element, so that no partition's outage is hidden by the others.
 type writer struct {
-	id    string
-	home  int  // the node it is connected to, or where a cluster client asks for the way
-	slots bool // it is a cluster client
-	lists *lengths
-	books *ledger
-	fleet *fleet
-	conns map[int]*client
-	way   map[string]int // a cluster client's slot map: key -> node
+	id      string
+	home    int  // the node it is connected to, or where a cluster client asks for the way
+	slots   bool // it is a cluster client
+	lists   *lengths
+	books   *ledger
+	cluster *testcluster.Cluster
+	conns   map[int]*client
+	way     map[string]int // a cluster client's slot map: key -> node
 
 	mu     sync.Mutex // guards what follows
 	hung   int        // node that cannot reply now; -1 none
@@ -113,7 +114,7 @@ func (w *writer) do(key string, words ...string) (protocol.Reply, outcome) {
 	}
 	for range 5 {
 		r, o := w.ask(at, words)
-		to, moved := w.fleet.movedTo(r, clusterDoor)
+		to, moved := movedTo(w.cluster, r, true)
 		if !moved {
 			if o != done {
 				delete(w.way, key)
@@ -129,12 +130,8 @@ func (w *writer) do(key string, words ...string) (protocol.Reply, outcome) {
 func (w *writer) ask(at int, words []string) (protocol.Reply, outcome) {
 	c := w.conns[at]
 	if c == nil {
-		door := 0
-		if w.slots {
-			door = clusterDoor
-		}
 		var err error
-		if c, err = dial(w.fleet.addr(at, door)); err != nil {
+		if c, err = dial(clientAddr(w.cluster.Node(at), w.slots)); err != nil {
 			return protocol.Reply{}, nothing
 		}
 		w.conns[at] = c

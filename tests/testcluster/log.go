@@ -5,6 +5,8 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"syscall"
+	"time"
 )
 
 // logTailBytes is how much of a log goes into an error or the output of a failed test.
@@ -33,11 +35,19 @@ func (n *Node) Crash() string {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	for _, p := range n.runs {
-		if report := p.Crash(); report != "" {
+		if report := p.Crash(); report != "" && !strings.HasPrefix(report, "SIGQUIT") { // see DumpStacks
 			return report
 		}
 	}
 	return ""
+}
+
+// DumpStacks makes every running node write its goroutine stacks to its log and exit.
+func (c *Cluster) DumpStacks() {
+	for _, n := range c.Running() {
+		_ = n.Signal(syscall.SIGQUIT) // fails only if the process has already exited
+		_ = n.Wait(5 * time.Second)   // SIGQUIT causes a nonzero exit status
+	}
 }
 
 func (n *Node) logTail() string {

@@ -1,0 +1,102 @@
+package chaos
+
+import (
+	"fmt"
+	"os"
+	"strings"
+	"testing"
+
+	"github.com/cachedserver/cached/tests/peer"
+	"github.com/cachedserver/cached/tests/suite"
+	"github.com/cachedserver/cached/tests/testcluster"
+)
+
+func TestMain(m *testing.M) {
+	suite.CollectSeldom()
+	if os.Getenv("CHAOS_RACE") != "" { // peer.Binary builds with GOFLAGS
+		if err := os.Setenv("GOFLAGS", os.Getenv("GOFLAGS")+" -race"); err != nil {
+			panic(err)
+		}
+	}
+	code := m.Run()
+	peer.Clean()
+	os.Exit(code)
+}
+
+// startCluster starts a cluster in which each node has its own network namespace and small disk.
+// Without the permission to create them, the nodes run on loopback and the wires are nil.
+func startCluster(t testing.TB, dir string, nodes int, args ...string) (*testcluster.Cluster, *wires) {
+	t.Helper()
+	w, err := newWires()
+	if err == nil {
+		t.Cleanup(w.close)
+	}
+	return testcluster.Run(t, testcluster.Options{
+		Nodes: nodes, Mode: testcluster.Bootstrap, Dir: dir,
+		Args: append([]string{"--protected-mode", "no", "--maxmemory", "64mb", "--maxmemory-policy", "noeviction",
+			"--drain-timeout", "15"}, args...),
+		DefaultWriteTimeout: true, // it is part of the outages that these tests measure
+		Setup: func(n *testcluster.Node) error {
+			n.ID = string(name(n.Index))
+			if w == nil {
+				return nil
+			}
+			return w.attach(n)
+		},
+	}), w
+}
+
+// attach gives a node its network namespace and disk.
+func (w *wires) attach(n *testcluster.Node) error {
+	for w.nodes <= n.Index {
+		if err := w.add(); err != nil {
+			return err
+		}
+	}
+	n.SetEndpoint(testcluster.DerivedEndpoint(w.host(n.Index), 7510))
+	if n.Index%2 == 1 { // the usual setting for a node with its own machine or container
+		n.Args = append(n.Args, "--bind", "0.0.0.0")
+	} else {
+		n.Args = append(n.Args, "--advertise", w.host(n.Index))
+	}
+	n.Wrap = func(argv []string) []string {
+		return append([]string{"ip", "netns", "exec", w.space(n.Index)}, withBootID(n, argv)...)
+	}
+	return w.disk(n.Dir())
+}
+
+func bootIDFile(n *testcluster.Node) string { return n.Dir() + ".boot_id" }
+
+// changeBootID makes node i see a rebooted machine at its next start.
+func (n *nemesis) changeBootID(i int) error {
+	n.boots++
+	return os.WriteFile(bootIDFile(n.cluster.Node(i)), fmt.Appendf(nil, "00000000-0000-0000-0000-%012d\n", n.boots), 0o644)
+}
+
+// withBootID runs a command line with the boot ID from changeBootID, if there is one.
+func withBootID(n *testcluster.Node, argv []string) []string {
+	if _, err := os.Stat(bootIDFile(n)); err != nil {
+		return argv
+	}
+	return append([]string{"unshare", "-m", "sh", "-c", `mount --bind "$0" /proc/sys/kernel/random/boot_id && exec "$@"`, bootIDFile(n)}, argv...)
+}
+
+// countLogged returns how often the strings occur in the logs of all nodes.
+func countLogged(c *testcluster.Cluster, texts ...string) (count int) {
+	for _, n := range c.Nodes() {
+		log := n.Log()
+		for _, text := range texts {
+			count += strings.Count(log, text)
+		}
+	}
+	return count
+}
+
+// keepDisks copies the data directories from the file systems that are unmounted after the run.
+func keepDisks(t testing.TB, c *testcluster.Cluster) {
+	for _, n := range c.Nodes() {
+		if err := copyAll(n.Dir(), n.Dir()+".kept"); err != nil {
+			t.Log(err)
+		}
+	}
+}
