@@ -70,3 +70,11 @@ func (l *Log) Needs(p int, calls [][][]byte) int64 {
 	l.parts[p].forecast(&b)
 	return b.needs()
 }
+
+// TryLock has transaction n lock partition p out of order and reserve memory there. It reports
+// whether it got the lock, which lasts for coordinatorSilent.
+func (l *Log) TryLock(n uint64, p int, needs int64) bool {
+	co := coordinator{log: l, id: txID{n: n}}
+	answer, err := l.askTx(p, co.joinText(txJoin|txTry, p, needs, nil, nil))
+	return err == nil && txStatus(answer[0]) == txDone
+}

@@ -293,9 +293,10 @@ func (pt *partition) awaitTurn(b *batch, came <-chan *proposal, done <-chan erro
 				late = time.After(x.patience())
 				continue
 			}
-			if late = nil; len(pt.drain(func(other *batch) bool { return other == b })) > 0 {
+			if pt.log.cancelWaiting(b) || len(pt.drain(func(other *batch) bool { return other == b })) > 0 {
 				return errNotLogged
 			}
+			late = time.After(atOnceWithin) // the batch may be between admission and the queue
 		}
 	}
 }

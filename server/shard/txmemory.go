@@ -3,6 +3,7 @@ package shard
 import (
 	"bytes"
 	"encoding/binary"
+	"slices"
 	"sync"
 	"time"
 
@@ -95,4 +96,19 @@ func (l *Log) serveRoom(_ cluster.NodeID, body []byte, reply func([]byte)) {
 	if d.Bad || need == 0 || !l.up.Load() || !l.background.begin(serve) {
 		reply(nil)
 	}
+}
+
+// cancelWaiting removes a batch that waits for memory, and reports whether it was waiting. A participant
+// must give up that wait in time, because the partitions that its transaction has locked cannot evict.
+func (l *Log) cancelWaiting(b *batch) bool {
+	m := &l.memory
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	i := slices.IndexFunc(m.waiting, func(w *waitingWrite) bool { return w.batch == b })
+	if i < 0 {
+		return false
+	}
+	m.withdraw(m.waiting[i])
+	m.waiting = slices.Delete(m.waiting, i, i+1)
+	return true
 }
