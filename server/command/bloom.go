@@ -206,17 +206,23 @@ func errBloom(err error) protocol.Error {
 	return ErrBloomLayers
 }
 
-func bfExists(c *Call) {
-	if b, found, ok := c.readBloom(c.Args[1]); ok {
-		c.Out.Bool(found && b.Has(c.Args[2]))
+// bloomToQuery opens the filter at key. As in Redis, a key of another type counts as missing.
+func (c *Call) bloomToQuery(key []byte) (b *value.Bloom, found bool) {
+	it, kind, found := c.DB.ReadItem(key)
+	if !found {
+		c.Notify(NotifyKeyMiss, "keymiss", key)
 	}
+	found = found && kind == store.Bloom
+	return c.openBloom(it, found), found
+}
+
+func bfExists(c *Call) {
+	b, found := c.bloomToQuery(c.Args[1])
+	c.Out.Bool(found && b.Has(c.Args[2]))
 }
 
 func bfMExists(c *Call) {
-	b, found, ok := c.readBloom(c.Args[1])
-	if !ok {
-		return
-	}
+	b, found := c.bloomToQuery(c.Args[1])
 	c.Out.Array(c.argc() - 2)
 	for _, item := range c.Args[2:] {
 		c.Out.Bool(found && b.Has(item))

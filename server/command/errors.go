@@ -94,6 +94,7 @@ const (
 	ErrArrayBounds = protocol.Error("ERR index out of bounds")
 	ErrJSONNumber  = protocol.Error("ERR value is not a JSON number")
 	ErrJSONString  = protocol.Error("ERR value is not a JSON string")
+	ErrJSONRange   = protocol.Error("ERR numeric overflow")
 	ErrJSONResult  = protocol.Error("ERR result is not a number")
 )
 
@@ -157,13 +158,22 @@ const (
 
 // Errors of commands on the expiry of fields.
 const (
-	ErrExpireNegative    = protocol.Error("ERR invalid expire time, must be >= 0")
-	ErrFieldsMissing     = protocol.Error("ERR Mandatory argument FIELDS is missing or not at the right position")
-	ErrNumFields         = protocol.Error("ERR Parameter `numFields` should be greater than 0")
-	ErrFieldCount        = protocol.Error("ERR The `numfields` parameter must match the number of arguments")
-	ErrOneFieldCondition = protocol.Error("ERR Only one of FXX or FNX arguments can be specified")
-	ErrOneLifeOrKeep     = protocol.Error("ERR Only one of EX, PX, EXAT, PXAT or KEEPTTL arguments can be specified")
-	ErrOneLifeOrPersist  = protocol.Error("ERR Only one of EX, PX, EXAT, PXAT or PERSIST arguments can be specified")
+	ErrExpireNegative     = protocol.Error("ERR invalid expire time, must be >= 0")
+	ErrFieldsMissing      = protocol.Error("ERR Mandatory argument FIELDS is missing or not at the right position")
+	ErrNumFields          = protocol.Error("ERR Parameter `numFields` should be greater than 0")
+	ErrFieldCount         = protocol.Error("ERR The `numfields` parameter must match the number of arguments")
+	ErrFieldsNotPositive  = protocol.Error("ERR Number of fields must be a positive integer")
+	ErrInvalidNumFields   = protocol.Error("ERR invalid number of fields")
+	ErrTooFewFields       = protocol.Error("ERR wrong number of arguments")
+	ErrNoFields           = protocol.Error("ERR missing FIELDS argument")
+	ErrFieldsRepeated     = protocol.Error("ERR FIELDS keyword specified multiple times")
+	ErrFieldsIncomplete   = protocol.Error("ERR FIELDS requires at least numfields and one field argument")
+	ErrMultipleConditions = protocol.Error("ERR Multiple condition flags specified")
+	ErrExpireMissing      = protocol.Error("ERR missing expire time")
+	ErrFieldSyntaxTooNew  = protocol.Error("ERR upgrade all nodes to use options after FIELDS, repeated conditions or an expire time of 0")
+	ErrOneFieldCondition  = protocol.Error("ERR Only one of FXX or FNX arguments can be specified")
+	ErrOneLifeOrKeep      = protocol.Error("ERR Only one of EX, PX, EXAT, PXAT or KEEPTTL arguments can be specified")
+	ErrOneLifeOrPersist   = protocol.Error("ERR Only one of EX, PX, EXAT, PXAT or PERSIST arguments can be specified")
 )
 
 // Errors of commands on sorted sets.
@@ -392,4 +402,8 @@ func errValueMemory(bytes, limit int64) protocol.Error {
 
 func errNotEvictable(bytes, limit int64) protocol.Error {
 	return protocol.Error(fmt.Sprintf("OOM command needs %d bytes, more than the eviction policy can free under 'maxmemory' (%d bytes); nothing was changed", bytes, limit))
+}
+
+func errUnknownArgument(word []byte) protocol.Error {
+	return protocol.Errorf("ERR unknown argument: %.128s", word)
 }

@@ -1,7 +1,6 @@
 package command
 
 import (
-	"math"
 	"slices"
 
 	"github.com/cachedserver/cached/protocol"
@@ -106,20 +105,19 @@ func hexpireIn(u timeUnit) func(*Call) {
 			return
 		}
 		at, err := c.fieldTime(u, c.Args[2])
-		o := c.options(3)
-		o.fail(err)
-		var cond expireCondition
-		if o.err == "" && o.next() && !cond.read(&o) {
-			o.pos--
-		}
-		fields := o.fields(1)
-		if o.failed() {
+		if err != "" {
+			c.Out.Error(err)
 			return
 		}
-		c.Out.Array(len(fields))
+		var o fieldOptions
+		if !o.readExpire(c) {
+			return
+		}
+		o.record(c, 3, 1)
+		c.Out.Array(len(o.fields))
 		var done [fieldDeleted + 1]fieldList
-		for _, field := range fields {
-			n := h.expire(field, at, cond)
+		for _, field := range o.fields {
+			n := h.expire(field, at, o.cond)
 			if n >= 0 {
 				done[n].add(c, field)
 			}
@@ -145,9 +143,8 @@ func (c *Call) fieldTime(u timeUnit, arg []byte) (int64, protocol.Error) {
 	return at, ""
 }
 
-// fields reads FIELDS numfields:integer field..., which end the arguments; each field has
-// width words.
-func (o *options) fields(width int) [][]byte {
+// fields reads FIELDS numfields:integer field..., which end the arguments.
+func (o *options) fields() [][]byte {
 	if !o.next() || !o.is("FIELDS") {
 		o.fail(ErrFieldsMissing)
 		return nil
@@ -158,9 +155,9 @@ func (o *options) fields(width int) [][]byte {
 	}
 	rest := o.c.Args[o.pos+1:]
 	switch {
-	case !ok || n < 1 || n > math.MaxInt32:
-		o.fail(ErrNumFields)
-	case n*int64(width) != int64(len(rest)):
+	case !ok || n < 1:
+		o.fail(ErrFieldsNotPositive)
+	case n != int64(len(rest)):
 		o.fail(ErrFieldCount)
 	}
 	return rest
@@ -202,7 +199,7 @@ func httlIn(u timeUnit) func(*Call) {
 			return
 		}
 		o := c.options(2)
-		fields := o.fields(1)
+		fields := o.fields()
 		if o.failed() {
 			return
 		}
@@ -237,7 +234,7 @@ func hpersist(c *Call) {
 		return
 	}
 	o := c.options(2)
-	fields := o.fields(1)
+	fields := o.fields()
 	if o.failed() {
 		return
 	}
@@ -273,7 +270,7 @@ func hgetDel(c *Call) {
 		return
 	}
 	o := c.options(2)
-	fields := o.fields(1)
+	fields := o.fields()
 	if o.failed() {
 		return
 	}
@@ -293,42 +290,27 @@ func hgetEx(c *Call) {
 	if !ok {
 		return
 	}
-	var life expiry
-	persist := false
-	o := c.options(2)
-	for o.next() && !o.is("FIELDS") {
-		switch {
-		case !life.given() && !persist && o.is("PERSIST"):
-			persist = true
-		case !life.given() && !persist && life.read(&o):
-		case o.isLife() || o.is("PERSIST"):
-			o.fail(ErrOneLifeOrPersist)
-		default:
-			o.fail(ErrFieldsMissing)
-		}
-	}
-	o.pos--
-	fields := o.fields(1)
-	at := o.fieldLife(&life)
-	if o.failed() {
+	var o fieldOptions
+	if !o.readGetEx(c) {
 		return
 	}
-	c.Out.Array(len(fields))
+	o.record(c, 2, 1)
+	c.Out.Array(len(o.fields))
 	var done [fieldDeleted + 1]fieldList
-	for _, field := range fields {
+	for _, field := range o.fields {
 		h.reply(field)
 		n := fieldRefused
 		switch {
-		case life.given():
-			n = h.expire(field, at, expireCondition{})
-		case persist:
+		case o.at != 0:
+			n = h.expire(field, o.at, expireCondition{})
+		case o.persist:
 			n = h.persist(field)
 		}
 		if n >= 0 {
 			done[n].add(c, field)
 		}
 	}
-	if persist && done[fieldSet].n > 0 {
+	if o.persist && done[fieldSet].n > 0 {
 		c.notifyFields("hpersist", h.key, done[fieldSet])
 		return
 	}
@@ -345,31 +327,12 @@ func (o *options) isLife() bool {
 	return false
 }
 
-// fieldLife is the time of death of fields that was given; 0 for none.
-func (o *options) fieldLife(e *expiry) int64 {
-	if o.err != "" || !e.given() {
-		return 0
-	}
-	n, ok := ParseInt(e.arg)
-	switch {
-	case !ok:
-		o.fail(ErrNotInteger)
-		return 0
-	case n <= 0:
-		o.fail(o.c.errExpire())
-		return 0
-	}
-	at, err := o.c.fieldTime(e.unit, e.arg)
-	o.fail(err)
-	return at
-}
-
 func hsetEx(c *Call) {
-	h, ok := c.findHash(c.Args[1])
-	if !ok {
+	var s fieldOptions
+	if !s.readSetEx(c) {
 		return
 	}
-	s, ok := readHSetExOptions(c)
+	h, ok := c.findHash(c.Args[1])
 	if !ok {
 		return
 	}
@@ -378,79 +341,35 @@ func hsetEx(c *Call) {
 		return
 	}
 	s.set(h)
-	if c.Kept && (s.nx || s.xx) { // only Valkey knows them, since 9.1
-		at := fieldsAt(c.Args)
-		options := slices.DeleteFunc(slices.Clone(c.Args[2:at]), isKeyCondition)
-		c.Instead = slices.Concat(c.Args[:2], options, c.Args[at:])
-	}
+	s.record(c, 2, 2)
 	c.Out.Int(1)
 }
 
 // isKeyCondition tells whether an option of HSETEX is about the key.
 func isKeyCondition(option []byte) bool { return equalFold(option, "NX") || equalFold(option, "XX") }
 
-// hsetExOptions are the arguments of HSETEX.
-type hsetExOptions struct {
-	nx, xx   bool // only if the key is not there, or is
-	fnx, fxx bool // only if none, or all, of the fields are there
-	keepTTL  bool
-	at       int64    // when the fields end; 0: never
-	pairs    [][]byte // field, value...
-}
-
-func readHSetExOptions(c *Call) (s hsetExOptions, ok bool) {
-	var life expiry
-	o := c.options(2)
-	for o.next() && !o.is("FIELDS") {
-		switch {
-		case isKeyCondition(o.word()):
-			s.nx, s.xx = s.nx || o.is("NX"), s.xx || o.is("XX")
-			if s.nx && s.xx {
-				o.fail(ErrSyntax)
-			}
-		case !s.fxx && !s.fnx && o.is("FNX"):
-			s.fnx = true
-		case !s.fnx && !s.fxx && o.is("FXX"):
-			s.fxx = true
-		case !life.given() && !s.keepTTL && o.is("KEEPTTL"):
-			s.keepTTL = true
-		case !life.given() && !s.keepTTL && life.read(&o):
-		case o.is("FNX") || o.is("FXX"):
-			o.fail(ErrOneFieldCondition)
-		case o.isLife() || o.is("KEEPTTL"):
-			o.fail(ErrOneLifeOrKeep)
-		default:
-			o.fail(ErrFieldsMissing)
-		}
-	}
-	o.pos--
-	s.pairs = o.fields(2)
-	s.at = o.fieldLife(&life)
-	return s, !o.failed()
-}
-
 // allowed tells whether the conditions hold.
-func (s *hsetExOptions) allowed(h *openHash) bool {
+func (s *fieldOptions) allowed(h *openHash) bool {
 	if s.nx && h.there || s.xx && !h.there {
 		return false
 	}
-	for i := 0; i < len(s.pairs) && (s.fnx || s.fxx); i += 2 {
-		if _, there := h.get(s.pairs[i]); there == s.fnx {
+	for i := 0; i < len(s.fields) && (s.fnx || s.fxx); i += 2 {
+		if _, there := h.get(s.fields[i]); there == s.fnx {
 			return false
 		}
 	}
 	return true
 }
 
-func (s *hsetExOptions) set(h *openHash) {
+func (s *fieldOptions) set(h *openHash) {
 	past := s.at != 0 && s.at <= h.c.Now
 	if past && !h.there {
 		return
 	}
 	h.make()
 	var given, deleted fieldList
-	for i := 0; i < len(s.pairs); i += 2 {
-		field, v := s.pairs[i], s.pairs[i+1]
+	for i := 0; i < len(s.fields); i += 2 {
+		field, v := s.fields[i], s.fields[i+1]
 		at := s.at
 		if s.keepTTL {
 			f, _ := h.get(field)

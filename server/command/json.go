@@ -28,7 +28,7 @@ var jsonCommands = []Command{
 		Name: "JSON.MERGE", Group: "json", Since: "8.0.0", Complexity: "O(M+N) with M the length of the value and N the size of the changed values",
 		Syntax:  "key path value",
 		Summary: "Merges the given JSON into each value that matches a path.",
-		Notes:   []string{"Setting a field to null deletes the field."},
+		Notes:   []string{"A null member of the given object deletes that member from an existing value. Returns null if the path's parent does not exist."},
 		Flags:   Write | DenyOOM, Keys: key(RW | Update), Growth: jsonGrowth, Run: jsonMerge, Recent: since(Release3),
 	},
 	{
@@ -49,6 +49,7 @@ var jsonCommands = []Command{
 		Name: "JSON.DEL", Group: "json", Since: "8.0.0", Complexity: "O(N) with N the length of the document",
 		Syntax:  "key [path]",
 		Summary: "Deletes the JSON values at a path, or the whole document.",
+		Notes:   []string{"Deleting the last member or element of the root deletes the key."},
 		Flags:   Write, Keys: key(RW | Delete), Growth: jsonEditGrowth, Run: jsonDel, Recent: since(Release3),
 	},
 	{
@@ -284,36 +285,60 @@ func jsonMerge(c *Call) {
 		c.Out.Error(ErrWrongType)
 		return
 	}
+	var done bool
 	var err protocol.Error
-	if !found {
-		w.text = json.Merged(w.text)
-		_, err = c.setJSON(key, &w)
+	if found {
+		done, err = c.mergeJSON(d, &w)
 	} else {
-		err = c.mergeJSON(d, &w)
+		w.text = c.patchAsNewValue(w.text)
+		done, err = c.setJSON(key, &w)
 	}
-	if err != "" {
+	switch {
+	case err != "":
 		c.Out.Error(err)
-		return
+	case !done && c.follows(3):
+		c.Out.Null()
+	default:
+		c.Notify(NotifyModule, "json.merge", key)
+		c.Out.OK()
 	}
-	c.Notify(NotifyModule, "json.merge", key)
-	c.Out.OK()
 }
 
-func (c *Call) mergeJSON(d *json.Document, w *jsonWrite) protocol.Error {
+// patchAsNewValue returns the value that JSON.MERGE stores at a path that has none. Entry versions
+// before 3 drop the patch's null members.
+func (c *Call) patchAsNewValue(patch []byte) []byte {
+	if stripped := json.Merged(patch); len(stripped) < len(patch) && !c.follows(3) {
+		return stripped
+	}
+	return patch
+}
+
+// mergeJSON merges a patch into an existing document. It is not done if the path has no parent object.
+func (c *Call) mergeJSON(d *json.Document, w *jsonWrite) (done bool, err protocol.Error) {
 	places, fault := d.Find(nil, w.path)
 	if fault != nil {
-		return errJSON(fault)
+		return false, errJSON(fault)
 	}
 	if len(places) == 0 {
-		w.text = json.Merged(w.text)
-		if _, err := w.noteNew(d); err != "" {
-			return err
+		w.text = c.patchAsNewValue(w.text)
+		if done, err = w.noteNew(d); err != "" {
+			return false, err
+		}
+		if _, name := w.path.Last(); name == nil && c.follows(3) {
+			return false, ErrArrayRange
+		}
+		if !done {
+			return false, ""
 		}
 	}
 	for _, p := range places {
-		d.Merge(p, w.text)
+		if string(w.text) == "null" && c.follows(3) { // only a null inside the patch deletes
+			d.Replace(p, w.text)
+		} else {
+			d.Merge(p, w.text)
+		}
 	}
-	return c.applyJSON(d)
+	return true, c.applyJSON(d)
 }
 
 func jsonDel(c *Call) {
@@ -347,6 +372,9 @@ func jsonDel(c *Call) {
 	}
 	if len(places) > 0 {
 		d.Apply()
+		if d.Len() == len("{}") && c.follows(3) { // the root is an empty object or array
+			c.DB.Delete(c.Args[1])
+		}
 		c.Notify(NotifyModule, "json.del", c.Args[1])
 	}
 	c.Out.Int(int64(len(places)))

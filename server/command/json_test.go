@@ -172,8 +172,15 @@ func (m *jsonModel) change() []string {
 		p.set(at + "more")
 		return []string{"JSON.STRAPPEND", "k", p.path, `"more"`}
 	}
+	if m.IntN(8) == 0 {
+		p.set(nil)
+		return []string{"JSON.MERGE", "k", p.path, "null"}
+	}
 	if p.drop != nil && m.IntN(2) == 0 {
 		p.drop()
+		if reflect.ValueOf(m.root).Len() == 0 { // JSON.DEL would delete the key
+			return []string{"JSON.CLEAR", "k", "$"}
+		}
 		return []string{"JSON.DEL", "k", p.path}
 	}
 	p.set(v)

@@ -17,7 +17,7 @@ var jsonValueCommands = []Command{
 		Syntax:  "key path value:double",
 		Summary: "Increments each number that matches a JSON path by the given amount.",
 		Flags:   Write | DenyOOM, Keys: key(RW | Access | Update), Growth: jsonEditGrowth, Run: jsonNumIncrBy, Recent: since(Release3),
-		Notes: []string{"An integer result remains an integer if it fits in 64 bits."},
+		Notes: []string{"The sum of two integers is an integer. The command fails if that sum overflows a signed 64-bit integer."},
 	},
 	{
 		Name: "JSON.NUMMULTBY", Group: "json", Since: "8.0.0", Complexity: "O(N) with N the size of the values along the path",
@@ -427,7 +427,11 @@ func (c *Call) calculateJSON(event string, op func(a, b json.Number) (json.Numbe
 			if !json.IsNumber(old) {
 				return r, ""
 			}
-			n, finite := op(json.ParseNumber(old), by)
+			was := json.ParseNumber(old)
+			n, finite := op(was, by)
+			if was.Integer && by.Integer && !n.Integer && c.follows(3) {
+				return r, ErrJSONRange
+			}
 			if !finite {
 				return r, ErrJSONResult
 			}
