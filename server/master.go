@@ -242,7 +242,7 @@ func (f *masterLink) Origin() func(mark func()) persist.Origin {
 	return func(mark func()) (o persist.Origin) {
 		link.Still(func(at replicate.Position) {
 			mark()
-			o = persist.Origin{ID: at.ID, Offset: at.Offset, DB: at.DB}
+			o = persist.Origin{ID: at.ID, Offset: at.Offset, DB: at.DB, SourceMajor: f.srv.disk.SourceMajor()}
 		})
 		return o
 	}

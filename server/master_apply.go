@@ -17,7 +17,7 @@ import (
 func (f *masterLink) applyBatch(commands [][][]byte) {
 	b := engine.Batch{DB: f.call.DB}
 	for _, args := range commands {
-		if cmd, err := f.srv.table.Resolve(args); err == nil && f.srv.locals[cmd.ID()].run == nil {
+		if cmd, err := f.srv.table.ResolveFromMaster(args); err == nil && f.srv.locals[cmd.ID()].run == nil {
 			b.Add(cmd, args)
 		}
 	}
@@ -37,7 +37,7 @@ func (f *masterLink) understand(commands [][][]byte) (known [][][]byte, err erro
 	for i, args := range commands {
 		out, changed, err := replicate.Translate(args)
 		if err == nil && !changed {
-			_, err = f.srv.table.Resolve(args)
+			_, err = f.srv.table.ResolveFromMaster(args)
 			out = commands[i : i+1]
 		}
 		switch {
@@ -140,7 +140,7 @@ func (f *masterLink) applyEntry(e *protocol.Entry, tx *engine.Tx) error {
 
 // applyCommand runs one command of the master, within a transaction if there is one.
 func (f *masterLink) applyCommand(args [][]byte, tx *engine.Tx) {
-	cmd, err := f.srv.table.Resolve(args)
+	cmd, err := f.srv.table.ResolveFromMaster(args)
 	switch {
 	case err != nil: // understand left it out
 		return
@@ -157,6 +157,10 @@ func (f *masterLink) applyCommand(args [][]byte, tx *engine.Tx) {
 	c.Args, _ = command.Plain(cmd, args, now)
 	if c.Now = 0; cmd.Group == "stream" {
 		c.Now = now // when entries were delivered
+	}
+	if (cmd.Name == "JSON.DEL" || cmd.Name == "JSON.FORGET") && f.srv.disk.SourceMajor() < 8 {
+		c.DB.SetVersion(2) // the master keeps an emptied document, and may write to it again
+		defer c.DB.SetVersion(0)
 	}
 	f.run(tx)
 }

@@ -1,7 +1,9 @@
 package persist
 
 import (
+	"cmp"
 	"strconv"
+	"strings"
 
 	"github.com/cachedserver/cached/server/rdb"
 )
@@ -13,12 +15,15 @@ type Origin struct {
 	ID     string // of the history; "": the snapshot is no replica's
 	Offset int64
 	DB     int // selected by the master's stream at the offset
+
+	SourceMajor int64 // is saved so that Disk.SourceMajor survives a restart
 }
 
 const (
 	auxReplID     = "repl-id"
 	auxReplOffset = "repl-offset"
 	auxReplDB     = "repl-stream-db"
+	auxReplMajor  = "cached-master-major"
 )
 
 func (o Origin) write(w *rdb.Writer) {
@@ -28,6 +33,7 @@ func (o Origin) write(w *rdb.Writer) {
 	w.AuxInt(auxReplDB, int64(o.DB))
 	w.Aux(auxReplID, o.ID)
 	w.AuxInt(auxReplOffset, o.Offset)
+	w.AuxInt(auxReplMajor, o.SourceMajor)
 }
 
 // originOf is what a file notes; the zero Origin if it lacks a part. The database alone
@@ -42,4 +48,14 @@ func originOf(r *rdb.Reader) Origin {
 		return Origin{DB: db}
 	}
 	return Origin{ID: r.Aux(auxReplID), Offset: offset, DB: db}
+}
+
+// SourceMajor returns the major Redis version of the server whose snapshot was loaded last, or 0 if
+// the snapshot names none. The commands that follow the snapshot have that version's semantics.
+func (d *Disk) SourceMajor() int64 { return d.loading.sourceMajor.Load() }
+
+func sourceMajorOf(r *rdb.Reader) int64 {
+	major, _, _ := strings.Cut(cmp.Or(r.Aux(auxReplMajor), r.Aux("redis-ver")), ".")
+	n, _ := strconv.ParseInt(major, 10, 64) // 0 if absent
+	return n
 }

@@ -38,6 +38,8 @@ type Progress struct {
 	Total, Done          atomic.Int64 // bytes
 	Keys, Expired, Empty atomic.Int64
 	LeftOut              atomic.Int64 // keys of types that cached does not have
+
+	sourceMajor atomic.Int64 // see Disk.SourceMajor
 }
 
 // roomEach is after how many keys room is made.
@@ -78,6 +80,7 @@ func (r *Reading) From(ctx context.Context, in io.Reader) error {
 		switch {
 		case err == io.EOF:
 			r.Origin, r.Part, r.LeftOut = originOf(rd), rd.Aux(auxPart), rd.LeftOut()
+			r.Progress.sourceMajor.Store(sourceMajorOf(rd))
 			return nil
 		case err != nil:
 			return fmt.Errorf("at byte %d: %w", rd.Offset(), err)

@@ -2,6 +2,7 @@ package rdb
 
 import (
 	"encoding/binary"
+	"errors"
 	"fmt"
 
 	"github.com/cachedserver/cached/server/store"
@@ -18,6 +19,9 @@ import (
 
 // idJSON is "ReJSON-RL", version 3.
 const idJSON = 0x45e25238df912c03
+
+// idJSONCBOR is version 4, in which Redis 8.8 saves CBOR instead of text. It is only read.
+const idJSONCBOR = idJSON + 1
 
 // Parts of a module's value.
 const (
@@ -37,7 +41,7 @@ func (t Type) number() byte {
 func (in *input) typeOfModule(t Type) Type {
 	if t == typeModule2 {
 		switch in.peekID() {
-		case idJSON:
+		case idJSON, idJSONCBOR:
 			return typeJSON
 		case idBloom:
 			return typeBloom
@@ -59,7 +63,7 @@ func (in *input) peekID() uint64 {
 }
 
 func (v *values) json() {
-	v.length()
+	id := v.length()
 	if v.length() != partText {
 		v.fail(ErrFormat)
 		return
@@ -68,10 +72,31 @@ func (v *values) json() {
 	if v.length() != partEnd {
 		v.fail(ErrFormat)
 	}
+	if id == idJSONCBOR && v.err == nil {
+		v.a = v.jsonFromCBOR(v.a)
+	}
 	v.begin(1)
 	if v.err == nil {
 		v.give(v.sink.Element(v.a))
 	}
+}
+
+// jsonFromCBOR converts a document to text, under the same limit and accounting as decompression.
+func (in *input) jsonFromCBOR(cbor []byte) []byte {
+	text, err := json.FromCBOR(cbor, in.limit)
+	if err != nil {
+		in.overLimit = errors.Is(err, json.ErrTooLong)
+		in.fail(fmt.Errorf("%w: %w", ErrFormat, err))
+		return nil
+	}
+	in.expansion += int64(len(text) - len(cbor))
+	return text
+}
+
+// holdsCBOR reports whether a non-empty payload holds a document in the format of Redis 8.8.
+func holdsCBOR(payload []byte) bool {
+	in := input{rest: payload[1:]}
+	return Type(payload[0]) == typeModule2 && in.peekID() == idJSONCBOR
 }
 
 // beginJSON appends what stands before a document's text.

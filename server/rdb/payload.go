@@ -44,7 +44,7 @@ func versionOf(payload []byte) int {
 
 // Newer tells whether a payload is of a version above that of Redis 7.2.
 func Newer(payload []byte) bool {
-	return len(payload) >= footerLength && versionOf(payload) >= VersionFields
+	return len(payload) >= footerLength && (versionOf(payload) >= VersionFields || holdsCBOR(payload))
 }
 
 // Read reads the value into a sink; nil only checks it.

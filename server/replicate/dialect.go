@@ -3,7 +3,6 @@ package replicate
 import (
 	"errors"
 	"fmt"
-	"math"
 	"slices"
 	"strconv"
 )
@@ -20,7 +19,6 @@ var ErrUnread = errors.New("unsupported command from the master")
 //	XADD, XTRIM ... = threshold LIMIT  the same without LIMIT, which Redis leaves there though it tells the
 //	                                   length that came of it
 //	XADD ... IDMP, IDMPAUTO            XADD; none if the ID is *, for the entry was there already
-//	XNACK                              XCLAIM for the consumer without a name; see StreamConsumer in server/rdb
 //	XCFGSET, XIDMPRECORD               none: they are about adding entries once
 //
 // changed is false for all others, which stand as they are.
@@ -43,8 +41,6 @@ func Translate(args [][]byte) (out [][][]byte, changed bool, err error) {
 		t.xadd()
 	case "XTRIM":
 		t.xtrim()
-	case "XNACK":
-		t.xnack()
 	case "XCFGSET", "XIDMPRECORD":
 	default:
 		return nil, false, nil
@@ -194,42 +190,4 @@ func (t *translation) threshold() (kept [][]byte) {
 		}
 	}
 	return kept
-}
-
-// ids reads IDS, how many, and them.
-func (t *translation) ids() [][]byte {
-	t.bad = t.bad || !t.word("IDS")
-	return t.take(t.number())
-}
-
-// xnack gives entries back. How often they were delivered stays (FAIL), is the most that there is
-// (FATAL), or is told; one less (SILENT) is not known without a look.
-func (t *translation) xnack() {
-	keyAndGroup := t.take(2)
-	count, silent := "", false
-	switch {
-	case t.word("FATAL"):
-		count = strconv.FormatInt(math.MaxInt64, 10)
-	case t.word("SILENT"):
-		silent = true
-	default:
-		t.bad = t.bad || !t.word("FAIL")
-	}
-	words := append(append(keyAndGroup, nil, []byte("0")), t.ids()...)
-	words = append(words, []byte("TIME"), []byte("0"), []byte("JUSTID"))
-	for len(t.words) > 0 && !t.bad {
-		switch {
-		case t.word("FORCE"):
-			words = append(words, []byte("FORCE"))
-		case t.word("RETRYCOUNT"):
-			count = strconv.Itoa(t.number())
-		default:
-			t.bad = true
-		}
-	}
-	if count != "" {
-		words = append(words, []byte("RETRYCOUNT"), []byte(count))
-	}
-	t.bad = t.bad || silent && count == ""
-	t.add("XCLAIM", words...)
 }
