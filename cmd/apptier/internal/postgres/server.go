@@ -72,7 +72,7 @@ func (s *Server) Run(ctx context.Context) (err error) {
 	beside, stop := context.WithCancel(ctx)
 	defer stop()
 	wg.Go(func() {
-		if err := s.attend(beside, leader); err != nil && beside.Err() == nil {
+		if err := s.attend(beside, leader); beside.Err() == nil {
 			s.Log.Error("PostgreSQL is running, but its supervisor failed", "err", err)
 		}
 	})
