@@ -133,7 +133,7 @@ func (d *Disk) warnLeftOut(r *Reading, from string) {
 
 // reading is how files are read into this node.
 func (d *Disk) reading() *Reading {
-	s, now := d.o.Settings(), time.Now().UnixMilli()
+	s, now := d.o.Settings().ForStoredData(), time.Now().UnixMilli()
 	return &Reading{
 		Keyspace: d.ks,
 		Keys:     d.o.Keys,

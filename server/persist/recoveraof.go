@@ -68,7 +68,7 @@ func (d *Disk) openAOF() error {
 // again just what they did.
 func (d *Disk) replayer() func(*protocol.Entry) error {
 	var out protocol.Writer
-	c := engine.Call{Call: command.Call{DB: d.ks.View(), Out: &out, NoWait: true}}
+	c := engine.Call{Call: command.Call{DB: d.ks.View(), Out: &out, NoWait: true, Settings: d.o.Settings().ForStoredData()}}
 	return func(e *protocol.Entry) error {
 		if int(e.DB) >= d.ks.Databases() {
 			return fmt.Errorf("an entry uses database %d, but this node has only %d: raise the databases setting", e.DB, d.ks.Databases())
@@ -85,7 +85,6 @@ func (d *Disk) replayer() func(*protocol.Entry) error {
 				return fmt.Errorf("an entry is not a supported write command: %.100q (%v)", args, err)
 			}
 			c.Cmd, c.Args, c.Now, c.Rand = cmd, args, e.Now, command.NewRand(e.Seed)
-			c.Settings = d.o.Settings()
 			c.DB.Select(int(e.DB))
 			c.DB.SetVersion(e.Version)
 			d.o.Engine.Apply(&c)

@@ -197,7 +197,7 @@ func (pt *partition) readAsides(d *pack.Reader, version uint8) error {
 
 // load reads the keys.
 func (pt *partition) load(in io.Reader) error {
-	rd, err := rdb.NewReader(in, rdb.Limits{String: int(pt.log.o.Settings().MaxString), Carried: true})
+	rd, err := rdb.NewReader(in, rdb.Limits{String: int(pt.log.o.Settings().ForStoredData().MaxString), Carried: true})
 	if err != nil {
 		return err
 	}
