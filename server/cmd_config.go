@@ -95,7 +95,10 @@ func (s *session) configResetStat(c *engine.Call) {
 }
 
 func (s *session) configRewrite(c *engine.Call) {
-	err := s.srv.config.Rewrite(config.Kept{Name: "user", Lines: s.srv.userLines()})
+	err := s.srv.disk.CheckDir()
+	if err == nil {
+		err = s.srv.config.Rewrite(config.Kept{Name: "user", Lines: s.srv.userLines()})
+	}
 	switch {
 	case errors.Is(err, config.ErrNoFile):
 		c.Out.Error(errConfigSet(err))

@@ -24,7 +24,7 @@ func (srv *Server) openDisk() {
 		Config: srv.config, Engine: srv.engine, Table: srv.table, Logger: srv.logger, Keys: &srv.encryption.keys,
 		Settings: func() *command.Settings { return srv.settings.Load() },
 		Changes:  srv.changes, Evict: func(now int64) { srv.evictToLimit(now) }, Halt: func() { srv.halt() }, Version: redisVersion,
-		Functions: functionStore{srv}, Master: &srv.master,
+		Functions: functionStore{srv}, Master: &srv.master, Torn: srv.scripts.torn.Load,
 	}
 	if srv.shards != nil {
 		o.Cluster = clusterSnapshots{srv}

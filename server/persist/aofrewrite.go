@@ -17,6 +17,9 @@ import (
 // until the snapshot is whole, the new file is not part of it, and the state that is
 // brought back after a crash is that of the old ones.
 func (l *AOF) Rewrite(ctx context.Context, ks *store.Keyspace, s *Snapshot) (Written, error) {
+	if l.IsStale() {
+		l.Flush() // completes the rotation of an aborted rewrite; a new log has no other file
+	}
 	seq := l.nextSeq()
 	next, err := l.create(l.incrPart(seq))
 	if err != nil {

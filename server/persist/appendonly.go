@@ -114,6 +114,7 @@ func (d *Disk) beginAOF() error {
 		return err
 	}
 	d.put(f)
+	d.enabled.Store(!d.Loading())
 	d.o.Logger.Info("enabling the append-only log; it takes effect once its base snapshot is complete")
 	d.rewriteInBackground()
 	return nil
@@ -147,6 +148,7 @@ func (d *Disk) suspendAOF() {
 	d.awaitRewrite()
 	d.o.Engine.Exclusive(func() { d.o.Engine.RemoveJournal(f) })
 	f.Stale()
+	d.enabled.Store(false)
 }
 
 // resumeAOF begins the file again with what there is now.
@@ -154,6 +156,19 @@ func (d *Disk) resumeAOF() {
 	if d.AppendOnly() {
 		d.rewriteInBackground()
 	}
+}
+
+// completeAOF writes the base snapshot of a log that was enabled just before shutdown.
+// Without it, a restart would load an older log or no data.
+func (d *Disk) completeAOF() error {
+	if f := d.aof.Load(); f == nil || !f.IsStale() || !d.enabled.Load() || d.o.Torn != nil && d.o.Torn() {
+		return nil
+	}
+	sn := d.beginRewrite()
+	if sn == nil {
+		return ErrSaving
+	}
+	return d.rewrite(d.final(sn))
 }
 
 // closeAOF writes what is left.

@@ -3,6 +3,7 @@ package persist
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"log/slog"
 	"path/filepath"
@@ -29,6 +30,7 @@ type Options struct {
 	Changes  func() int64    // how often the keyspace changed since the start
 	Evict    func(now int64) // evicts until the node is within maxmemory, if it may
 	Halt     func()          // ends the process: what is on disk cannot be known
+	Torn     func() bool     // reports whether an aborted script left partial writes; may be nil
 	Version  string          // of Redis, noted in snapshots
 
 	Functions Functions
@@ -74,8 +76,12 @@ type Disk struct {
 
 	aof     atomic.Pointer[AOF] // nil: none is kept
 	closing atomic.Bool         // one that was switched off is being closed
+	enabled atomic.Bool         // it was enabled at run time, and no resync has emptied the keyspace since
 	failing atomic.Bool         // it cannot be written now
-	unsaved atomic.Bool         // the last snapshot failed, and writes are to be refused
+	unsaved atomic.Bool         // the last snapshot failed while save points were set
+
+	progress atomic.Int64 // see SaveProgress
+	startDir string       // the dir setting at startup
 
 	ctx  context.Context // of what is written; ends with the node
 	stop context.CancelFunc
@@ -92,7 +98,7 @@ type Disk struct {
 
 // Open returns the Disk of a node. Loading says whether there is anything to Recover.
 func Open(o Options) *Disk {
-	d := &Disk{o: o, ks: o.Engine.Keyspace()}
+	d := &Disk{o: o, ks: o.Engine.Keyspace(), startDir: o.Config.String("dir")}
 	d.ctx, d.stop = context.WithCancel(context.Background())
 	d.loading.ctx, d.loading.stop = context.WithCancel(context.Background())
 	d.saves.last, d.saves.took, d.rewrites.took = time.Now(), never, never
@@ -103,6 +109,23 @@ func Open(o Options) *Disk {
 // SnapshotPath is where snapshots are written and read.
 func (d *Disk) SnapshotPath() string {
 	return filepath.Join(d.o.Config.String("dir"), d.o.Config.String("dbfilename"))
+}
+
+// CheckDir returns an error if a restart with the current dir setting would not find the
+// node's data. Changing dir redirects snapshots, but moves neither an open append-only log
+// nor a cluster node's data directory.
+func (d *Disk) CheckDir() error {
+	dir := d.o.Config.String("dir")
+	inUse := dir
+	if d.o.Cluster != nil {
+		inUse = d.startDir
+	} else if f := d.aof.Load(); f != nil && f.o.Folder != d.aofOptions().Folder {
+		inUse = filepath.Dir(f.o.Folder)
+	}
+	if inUse != dir {
+		return fmt.Errorf("dir has changed, so a restart would not find the node's data; set dir back to %q first", inUse)
+	}
+	return nil
 }
 
 // Tick begins what is due: a snapshot, a rewrite of the append-only file.
@@ -122,9 +145,9 @@ func (d *Disk) Close(save, insist bool) error {
 	d.loading.stop()
 	d.stop()
 	d.work.Wait()
+	d.ctx = context.Background()
 	var err error
 	if save && !d.Loading() {
-		d.ctx = context.Background()
 		err = d.saveLast()
 		for err != nil && insist && !d.AppendOnly() && d.o.Cluster == nil {
 			d.o.Logger.Error("shutdown is blocked until the snapshot is written: free up disk space or fix the permissions. "+
@@ -134,7 +157,7 @@ func (d *Disk) Close(save, insist bool) error {
 			err = d.saveLast()
 		}
 	}
-	return errors.Join(err, d.closeAOF())
+	return errors.Join(err, d.completeAOF(), d.closeAOF())
 }
 
 // What keeps a node from taking writes.
@@ -146,7 +169,7 @@ var (
 // Fault is why writes are to be refused now; nil: they may be taken.
 func (d *Disk) Fault() error {
 	switch {
-	case d.unsaved.Load():
+	case d.unsaved.Load() && d.SavePoints() && d.o.Config.Bool("stop-writes-on-bgsave-error"):
 		return ErrUnsaved
 	case d.failing.Load():
 		return ErrFailing

@@ -32,6 +32,7 @@ func (d *Disk) Save() (part string, err error) {
 		return "", err
 	}
 	d.catchUp()
+	sn.progress = &d.progress
 	err = d.save(sn, false)
 	if err != nil {
 		err = errors.Join(ErrNotSaved, err)
@@ -147,7 +148,7 @@ func (d *Disk) save(sn *Snapshot, background bool) error {
 	if sn.Original != "" {
 		d.renewal = renewal{} // it may have another key
 	}
-	d.unsaved.Store(v.failed() && d.SavePoints() && d.o.Config.Bool("stop-writes-on-bgsave-error"))
+	d.unsaved.Store(v.failed() && d.SavePoints())
 	return err
 }
 
@@ -202,8 +203,20 @@ func (d *Disk) saveLast() error {
 	if err != nil {
 		return err
 	}
-	return d.save(sn, false)
+	return d.save(d.final(sn), false)
 }
+
+// final prepares a snapshot that Close writes. It is fsynced incrementally because one long
+// fsync at the end would look like a hang.
+func (d *Disk) final(sn *Snapshot) *Snapshot {
+	d.progress.Add(1)
+	sn.progress, sn.Steadily = &d.progress, true
+	return sn
+}
+
+// SaveProgress returns a counter that grows while Save or Close writes a snapshot, and each
+// time that Close retries one.
+func (d *Disk) SaveProgress() int64 { return d.progress.Load() }
 
 // Lend makes a snapshot for others the present one, when no other is being written: that a
 // replica gets. Whoever asked writes it, and gives it back then.

@@ -43,6 +43,8 @@ type Snapshot struct {
 
 	origin Origin // of the state that is written
 
+	progress *atomic.Int64 // counts writes to the file; may be nil
+
 	// Original is set when the snapshot took the place of one that Redis wrote: where that is now.
 	Original string
 
@@ -70,7 +72,7 @@ func (s *Snapshot) Write(ctx context.Context, ks *store.Keyspace) (Written, erro
 	if err != nil {
 		return Written{}, fmt.Errorf("persist: %w", err)
 	}
-	out := s.Keys.NewWriter(&syncedWriter{f: f, steadily: s.Steadily})
+	out := s.Keys.NewWriter(&syncedWriter{f: f, steadily: s.Steadily, progress: s.progress})
 	bytes, err := s.put(ctx, out, sn)
 	if err == nil {
 		err = out.Close()
@@ -207,10 +209,14 @@ type syncedWriter struct {
 	f        *os.File
 	steadily bool
 	waiting  int
+	progress *atomic.Int64
 }
 
 func (s *syncedWriter) Write(b []byte) (int, error) {
 	n, err := s.f.Write(b)
+	if s.progress != nil {
+		s.progress.Add(1)
+	}
 	if s.waiting += n; s.steadily && s.waiting >= syncStep && err == nil {
 		s.waiting = 0
 		err = s.f.Sync()
