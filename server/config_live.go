@@ -103,7 +103,7 @@ func (srv *Server) adoptSettings() error {
 
 func (srv *Server) adoptFigures() error {
 	cfg, st := srv.config, srv.stats
-	st.Slowlog.SetThreshold(cfg.Int("slowlog-log-slower-than"))
+	st.Slowlog.SetThreshold(cfg.Duration("slowlog-log-slower-than", time.Microsecond).Microseconds())
 	st.Slowlog.SetMax(int(cfg.Int("slowlog-max-len")))
 	st.LargeRequests.SetThreshold(cfg.Int("commandlog-request-larger-than"))
 	st.LargeRequests.SetMax(int(cfg.Int("commandlog-large-request-max-len")))

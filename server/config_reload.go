@@ -31,17 +31,20 @@ func (srv *Server) Reload() {
 
 // reloadSettings does what CONFIG SET would for each setting that the file has a new value for.
 func (srv *Server) reloadSettings() error {
-	pairs, restart, err := srv.config.Reload()
+	pairs, restart, applied, err := srv.config.Reload()
 	if err != nil {
 		return err
+	}
+	if len(pairs) > 0 {
+		err = srv.shared.set(pairs, true)
+	}
+	if err == nil {
+		applied()
 	}
 	if len(restart) > 0 {
 		srv.logger.Warn("some changed settings require a restart", "settings", strings.Join(restart, " "))
 	}
-	if len(pairs) == 0 {
-		return nil
-	}
-	if err := srv.shared.set(pairs, true); err != nil {
+	if err != nil || len(pairs) == 0 {
 		return err
 	}
 	var names []string

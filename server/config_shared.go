@@ -6,8 +6,10 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"unicode/utf8"
 
 	"github.com/cachedserver/cached/server/acl"
+	"github.com/cachedserver/cached/server/config"
 	"github.com/cachedserver/cached/server/script"
 )
 
@@ -66,7 +68,10 @@ func (c *sharedConfig) set(pairs []string, local bool) error {
 	shared := map[string]string{}
 	for i := 0; i < len(pairs); i += 2 {
 		if name := cfg.Shared(pairs[i]); name != "" {
-			shared[name] = cfg.ForAllReleases(name, pairs[i+1])
+			if !utf8.ValidString(pairs[i+1]) { // the metadata is stored as JSON
+				return &config.SetError{Setting: name, Reason: "a cluster-wide setting must be valid UTF-8"}
+			}
+			shared[name] = cfg.ForAllReleases(name, cfg.Complete(name, pairs[i+1]))
 		} else {
 			own = append(own, pairs[i], pairs[i+1])
 		}

@@ -15,7 +15,7 @@ import (
 
 // busyAfter is how long a script may take before others are refused; 0: for ever.
 func (srv *Server) busyAfter() time.Duration {
-	return time.Duration(srv.config.Int("busy-reply-threshold")) * time.Millisecond
+	return srv.config.Duration("busy-reply-threshold", time.Millisecond)
 }
 
 func (srv *Server) serveKill(_ cluster.NodeID, body []byte, reply func([]byte)) {

@@ -45,7 +45,7 @@ func clusterSettings() []Setting {
 			Doc: "Maximum total bytes per second that a node sends to resync replicas on other nodes. 0 means no limit. A " +
 				"joining node resyncs from several nodes in parallel. The combined rate at which a joining node receives data is limited to twice the fill-rate."},
 		{Name: "drain-timeout", Kind: Seconds(0, maxInt), Default: "30s", Ours: true,
-			Doc: "Timeout for a graceful shutdown. Before it exits, the node sends its pending replies. The node also waits until the remaining nodes can form a majority for every partition that it stores."},
+			Doc: "Timeout for a graceful shutdown. Before it exits, the node sends its pending replies. The node also waits until the remaining nodes can form a majority for every partition that it stores. A shutdown that is stuck 20 seconds after this timeout is aborted with exit code 1."},
 	}
 }
 

@@ -20,6 +20,7 @@ import (
 	"fmt"
 	"strings"
 	"sync"
+	"time"
 )
 
 // source is where a value comes from; a higher one wins.
@@ -39,11 +40,16 @@ type Config struct {
 	refs  []*Ref          // in the order of the chapters
 	index map[string]*Ref // lower-case names and aliases
 
+	// changing serializes Set and Rewrite, and is taken before mu. Callbacks never run
+	// under mu and readers never take changing, so a callback can read anything.
+	changing sync.Mutex
+
 	mu       sync.Mutex // guards what follows, and all writing of refs
 	file     string     // absolute path of the file loaded; "" none
 	warnings []string
 	notes    []string
 	hooks    []hook
+	checks   []hook // registered by OnCheck
 	sources  sources
 	author   authorship
 	loaded   []*Value // what Load and Reload have read, by refs
@@ -110,6 +116,11 @@ func (c *Config) Ref(name string) *Ref {
 
 // Int returns a setting's number: bytes of a memory value, seconds of a time.
 func (c *Config) Int(name string) int64 { return c.Ref(name).Int() }
+
+// Duration returns a setting's number multiplied by unit. It saturates instead of overflowing.
+func (c *Config) Duration(name string, unit time.Duration) time.Duration {
+	return min(time.Duration(c.Int(name)), maxInt64/unit) * unit
+}
 
 // Bool reports whether a setting is yes.
 func (c *Config) Bool(name string) bool { return c.Ref(name).Bool() }

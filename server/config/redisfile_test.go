@@ -88,7 +88,7 @@ func TestReloadOfRedissFileKeepsItsSavePoints(t *testing.T) {
 	if err := c.Load([]string{write(t, "redis.conf", "hz 10\n")}, nil, nil); err != nil {
 		t.Fatal(err)
 	}
-	if pairs, restart, err := c.Reload(); len(pairs)+len(restart) > 0 || err != nil {
+	if pairs, restart, _, err := c.Reload(); len(pairs)+len(restart) > 0 || err != nil {
 		t.Errorf("got %q %q %v", pairs, restart, err)
 	}
 }

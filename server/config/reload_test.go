@@ -18,15 +18,16 @@ func TestReloadTellsWhatTheFileSaysAnew(t *testing.T) {
 	reload := func(text, want string) {
 		t.Helper()
 		os.WriteFile(file, []byte(text), 0o600)
-		pairs, restart, err := c.Reload()
+		pairs, restart, applied, err := c.Reload()
 		if got := strings.Join(append(pairs, restart...), "|"); err != nil || got != want {
-			t.Errorf("%q, %v; want %q", got, err, want)
+			t.Fatalf("%q, %v; want %q", got, err, want)
 		}
 		if len(pairs) > 0 {
 			if err := c.Set(pairs, false); err != nil {
 				t.Errorf("CONFIG SET %q: %v", pairs, err)
 			}
 		}
+		applied()
 	}
 	// hz is a flag's, slowlog-max-len is as it was in the file, databases is fixed.
 	reload("timeout 2\nhz 12\nsave 60 5\nsave 30 9\ndatabases 4\nmaxmemory 128mb\nslowlog-max-len 5\n",
@@ -37,7 +38,7 @@ func TestReloadTellsWhatTheFileSaysAnew(t *testing.T) {
 	reload("", "timeout|0|maxmemory|50%|save||slowlog-max-len|128|databases")
 	reload("", "")
 	os.WriteFile(file, []byte("timeout x\n"), 0o600)
-	if _, _, err := c.Reload(); err == nil || !strings.Contains(err.Error(), "a.conf:1") {
+	if _, _, _, err := c.Reload(); err == nil || !strings.Contains(err.Error(), "a.conf:1") {
 		t.Errorf("a fault in the file: %v", err)
 	}
 }

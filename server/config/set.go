@@ -20,7 +20,7 @@ type hook struct {
 // OnChange has apply called when Set changed the setting: the new value is in
 // force for readers already. An error takes every change of that call back,
 // and apply is called again with the values exchanged, whose error is ignored.
-// Hooks run one at a time, and must not call Set, Rewrite or Load.
+// Hooks run one at a time. They may read the Config, but must not call Set, Rewrite or Load.
 func (c *Config) OnChange(name string, apply func(old, new *Value) error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -40,11 +40,21 @@ func (c *Config) OnChanges(names []string, after func() error) {
 	c.hooks = append(c.hooks, h)
 }
 
+// OnCheck registers a check that Set and Check run on a new value before it takes effect.
+// A cluster commits a shared setting before any hook runs, so only a check can refuse it.
+func (c *Config) OnCheck(name string, check func(old, new *Value) error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.checks = append(c.checks, hook{refs: []*Ref{c.Ref(name)}, apply: check})
+}
+
 // change is one setting's step in a Set.
 type change struct {
 	ref      *Ref
 	name     string // as the caller spelled it, in lower case
 	old, new *Value
+	from     source // origin of old
+	where    string
 }
 
 // SetError is why Set changed nothing. Its text is Redis's without the ERR.
@@ -66,8 +76,8 @@ func (e *SetError) Error() string {
 // tells that the client is on this machine, which enable-protected-configs may
 // ask for.
 func (c *Config) Set(pairs []string, local bool) error {
-	c.mu.Lock()
-	defer c.mu.Unlock()
+	c.changing.Lock()
+	defer c.changing.Unlock()
 	changes, err := c.checked(pairs, local)
 	if err != nil {
 		return err
@@ -76,6 +86,8 @@ func (c *Config) Set(pairs []string, local bool) error {
 	if err := c.commit(changes); err != nil {
 		return err
 	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
 	for _, ch := range changes {
 		c.warnOf(ch.ref)
 	}
@@ -89,8 +101,6 @@ func (c *Config) Set(pairs []string, local bool) error {
 
 // Check tells what Set would say of the pairs themselves, and changes nothing.
 func (c *Config) Check(pairs []string, local bool) error {
-	c.mu.Lock()
-	defer c.mu.Unlock()
 	_, err := c.checked(pairs, local)
 	return err
 }
@@ -100,11 +110,24 @@ func (c *Config) checked(pairs []string, local bool) ([]change, error) {
 	if len(pairs) == 0 || len(pairs)%2 != 0 {
 		return nil, ErrPairs
 	}
+	c.mu.Lock()
 	changes, err := c.changes(pairs, local)
+	if err == nil {
+		err = c.check(changes)
+	}
+	checks := c.checks
+	c.mu.Unlock()
 	if err != nil {
 		return nil, err
 	}
-	return changes, c.check(changes)
+	for _, h := range checks {
+		for _, ch := range h.concerned(changes) {
+			if err := h.run(ch.old, ch.new); err != nil {
+				return nil, &SetError{Setting: ch.name, Reason: err.Error()}
+			}
+		}
+	}
+	return changes, nil
 }
 
 // Shared is the name of a setting, given by its name or alias, which all nodes of a
@@ -129,6 +152,18 @@ func (c *Config) ForAllReleases(name, value string) string {
 	return value
 }
 
+// Complete returns a value for Set that does not depend on earlier values. A value of
+// client-output-buffer-limit may omit classes; the result has their current limits.
+func (c *Config) Complete(name, value string) string {
+	r := c.lookup(name)
+	if k, ok := r.set.Kind.(outputKind); ok {
+		if v, err := k.add(r.Value(), strings.Fields(value), c.env); err == nil {
+			return v.written
+		}
+	}
+	return value
+}
+
 // Secret tells whether a setting's value is for nobody to see.
 func (c *Config) Secret(name string) bool {
 	r := c.lookup(name)
@@ -147,7 +182,7 @@ func (c *Config) changes(pairs []string, local bool) ([]change, error) {
 		if reason := c.barred(r, list, local); reason != "" {
 			return nil, &SetError{Setting: pairs[i], Reason: reason}
 		}
-		list = append(list, change{ref: r, name: strings.ToLower(pairs[i]), old: r.v.Load()})
+		list = append(list, change{ref: r, name: strings.ToLower(pairs[i]), old: r.v.Load(), from: r.from, where: r.where})
 	}
 	for i := range list {
 		v, err := c.parse(list[i].ref, []string{pairs[2*i+1]}, fromSet)
@@ -205,30 +240,39 @@ func blame(setting string, changes []change) string {
 // commit makes the values visible and runs the hooks; a hook's error takes all
 // back, in reverse order.
 func (c *Config) commit(changes []change) error {
+	c.mu.Lock()
 	for _, ch := range changes {
 		ch.ref.v.Store(ch.new)
+		ch.ref.from, ch.ref.where = fromSet, "CONFIG SET"
 	}
+	hooks := c.hooks
+	c.mu.Unlock()
 	var undo []func()
-	for _, h := range c.hooks {
+	for _, h := range hooks {
 		for _, ch := range h.concerned(changes) {
 			err := h.run(ch.old, ch.new)
 			if err == nil {
 				undo = append(undo, func() { h.run(ch.new, ch.old) })
 				continue
 			}
-			for _, ch := range changes {
-				ch.ref.v.Store(ch.old)
-			}
+			c.restore(changes)
 			for _, back := range slices.Backward(undo) {
 				back()
 			}
 			return &SetError{Setting: ch.name, Reason: err.Error()}
 		}
 	}
-	for _, ch := range changes {
-		ch.ref.from, ch.ref.where = fromSet, "CONFIG SET"
-	}
 	return nil
+}
+
+// restore puts back the old values and their origins.
+func (c *Config) restore(changes []change) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, ch := range changes {
+		ch.ref.v.Store(ch.old)
+		ch.ref.from, ch.ref.where = ch.from, ch.where
+	}
 }
 
 // concerned returns the changes to run h for: the first only when h is for

@@ -240,7 +240,7 @@ func TestSecretsAmongTheFlagsArePointedOutOnce(t *testing.T) {
 	if got := c.Warnings(); !slices.Equal(got, []string{want}) {
 		t.Errorf("got %q", got)
 	}
-	if _, _, err := c.Reload(); err != nil || c.Warnings() != nil {
+	if _, _, _, err := c.Reload(); err != nil || c.Warnings() != nil {
 		t.Errorf("said again at a reload (%v)", err)
 	}
 	quiet := fresh(t)

@@ -192,11 +192,11 @@ func (d *Set) Tick(now time.Time) {
 		d.pinged = now
 	}
 	d.mu.Unlock()
-	ttl := cfg.Int("repl-backlog-ttl")
+	ttl := cfg.Duration("repl-backlog-ttl", time.Second)
 	switch {
 	case len(all) > 0 && ping:
 		d.Tell([]byte("PING"))
-	case len(all) == 0 && ttl > 0 && now.Sub(alone) > time.Duration(ttl)*time.Second:
+	case len(all) == 0 && ttl > 0 && now.Sub(alone) > ttl:
 		d.o.Logger.Info("released the replication backlog because no replica reconnected")
 		for i := range languages {
 			d.endFeed(i)

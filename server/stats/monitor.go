@@ -46,7 +46,7 @@ func (m *Monitor) Threshold() int64 { return m.threshold.Load() }
 // Slow tells whether something of ns nanoseconds is a spike.
 func (m *Monitor) Slow(ns int64) bool {
 	t := m.threshold.Load()
-	return t > 0 && ns >= t*1e6
+	return t > 0 && ns/1e6 >= t
 }
 
 // Add records a spike of an event ("command", "fast-command", "expire-cycle",

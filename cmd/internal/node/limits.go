@@ -26,7 +26,7 @@ func limitClients(cfg *config.Config, logger *slog.Logger) error {
 		return nil
 	}
 	most := clientsWithin(files, cfg.Bool("cluster-enabled") || cfg.String("join") != "")
-	cfg.OnChange("maxclients", func(_, now *config.Value) error {
+	cfg.OnCheck("maxclients", func(_, now *config.Value) error {
 		if now.Int() > most {
 			return fmt.Errorf("the open file limit allows only %d clients", most)
 		}
