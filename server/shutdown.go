@@ -49,6 +49,10 @@ func (srv *Server) Done() <-chan struct{} { return srv.shutdown.done }
 // Hurried tells whether that client asked not to wait for others (SHUTDOWN NOW).
 func (srv *Server) Hurried() bool { return srv.shutdown.now.Load() }
 
+// SaveProgress returns a counter that grows while a snapshot that Close waits for is being
+// written or retried. It takes no locks.
+func (srv *Server) SaveProgress() int64 { return srv.disk.SaveProgress() }
+
 // Leave makes the node ready to go: it tells that it wants no new clients, and
 // hands over to others what it leads, in a cluster. It serves until Close.
 func (srv *Server) Leave(ctx context.Context) error {

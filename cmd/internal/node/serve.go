@@ -39,8 +39,6 @@ func Serve(args []string, std Streams) (exit int) {
 // run makes the parts in order, waits, and closes them in reverse.
 func run(args []string, std Streams) (err error) {
 	began := time.Now()
-	var parts closers
-	defer func() { err = errors.Join(err, parts.close()) }()
 
 	// What to do: flags over environment over file over defaults.
 	cfg := config.New()
@@ -57,7 +55,9 @@ func run(args []string, std Streams) (err error) {
 	if err != nil {
 		return err
 	}
-	parts.add(func(context.Context) error { closeLog(); return nil })
+	defer closeLog()
+	parts := closers{logger: logger, stacks: std.Err, progress: func() int64 { return 0 }}
+	defer func() { err = errors.Join(err, parts.close()) }()
 	slog.SetDefault(logger)
 	for _, w := range append(cfg.Warnings(), warnings...) {
 		logger.Warn(w)
@@ -79,8 +79,9 @@ func run(args []string, std Streams) (err error) {
 		return err
 	}
 	boss, ready := newSupervisor(cfg, logger), make(chan struct{})
-	parts.add(boss.attend(srv, ready))
-	parts.add(srv.Close)
+	parts.progress, parts.supervisor = srv.SaveProgress, boss
+	parts.add("stop systemd notifications", boss.attend(srv, ready))
+	parts.add("close the server", srv.Close)
 	if err := srv.Listen(); err != nil {
 		return err
 	}
@@ -100,7 +101,7 @@ func run(args []string, std Streams) (err error) {
 	if err != nil {
 		return err
 	}
-	parts.add(httpPort.Close)
+	parts.add("close the HTTP port", httpPort.Close)
 
 	// As many processors as the cluster's work needs. A log on disk needs one more: a thread
 	// that waits for the disk keeps its own for some time.
@@ -109,20 +110,20 @@ func run(args []string, std Streams) (err error) {
 		if cfg.Bool("appendonly") {
 			least = 2
 		}
-		parts.add(keepProcessors(least, srv.SetProcessors))
+		parts.add("stop CPU scaling", keepProcessors(least, srv.SetProcessors))
 	}
 
 	// Less of the program in memory than the kernel would map.
-	parts.add(keepTrim(logger))
+	parts.add("stop memory trimming", keepTrim(logger))
 
 	// First of all when it ends: no new clients, and others lead, while the http
 	// port still tells so.
-	parts.add(srv.Leave)
+	parts.add("drain", srv.Leave)
 
 	// Its process id, for those who look for it in a file.
 	writePID(cfg.String("pidfile"), &parts, logger)
 
-	parts.add(reloadAt(reloads, srv, boss))
+	parts.add("finish the configuration reload", reloadAt(reloads, srv, boss))
 	announce(cfg, srv, httpPort.Addr(), logger, time.Since(began))
 	close(ready)
 	parts.patience = wait(cfg, srv, signals, logger)
@@ -151,21 +152,20 @@ func recovered(srv *server.Server, signals chan os.Signal) error {
 // wait returns when the node is to end, and how long clients may take to get
 // their last replies. Another signal then ends the process at once.
 func wait(cfg *config.Config, srv *server.Server, signals chan os.Signal, logger *slog.Logger) time.Duration {
-	patience := time.Duration(cfg.Int("drain-timeout")) * time.Second
 	select {
 	case sig := <-signals:
 		logger.Info("shutting down after replying to in-flight requests; send the signal again to exit immediately", "signal", sig.String())
 	case <-srv.Done():
-		if srv.Hurried() {
-			patience = 0
-		}
 	}
 	go func() {
 		sig := again(signals, oneSignal)
 		logger.Warn("exiting immediately", "signal", sig.String())
 		os.Exit(1)
 	}()
-	return patience
+	if srv.Hurried() {
+		return 0
+	}
+	return time.Duration(cfg.Int("drain-timeout")) * time.Second
 }
 
 // oneSignal is how far apart two signals are that were meant to be two: timeout(1) and
@@ -181,26 +181,6 @@ func again(signals <-chan os.Signal, echo time.Duration) os.Signal {
 	}
 }
 
-// closers are the parts of a node in the order in which they were made.
-type closers struct {
-	list     []func(context.Context) error
-	patience time.Duration
-}
-
-func (c *closers) add(close func(context.Context) error) { c.list = append(c.list, close) }
-
-// close closes the parts in reverse order, which may take patience in all.
-func (c *closers) close() (err error) {
-	ctx, cancel := context.WithTimeout(context.Background(), c.patience)
-	defer cancel()
-	for i := len(c.list) - 1; i >= 0; i-- {
-		if e := c.list[i](ctx); e != nil && !errors.Is(e, context.DeadlineExceeded) {
-			err = errors.Join(err, e)
-		}
-	}
-	return err
-}
-
 // writePID tells the process id in a file. Without it the node is as good, so
 // that it cannot be written is only said, as by Redis.
 func writePID(path string, parts *closers, logger *slog.Logger) {
@@ -211,5 +191,5 @@ func writePID(path string, parts *closers, logger *slog.Logger) {
 		logger.Warn("cannot write the pidfile; continuing without it", "err", err)
 		return
 	}
-	parts.add(func(context.Context) error { return os.Remove(path) })
+	parts.add("remove the pidfile", func(context.Context) error { return os.Remove(path) })
 }

@@ -1,0 +1,96 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"runtime/pprof"
+	"slices"
+	"strings"
+	"time"
+)
+
+const (
+	// shutdownGrace is how long a shutdown may continue after drain-timeout, and after the
+	// last progress of a snapshot. It is shorter than the 30 s that the deployments add to
+	// drain-timeout, so the node can report a hang before it is killed.
+	shutdownGrace = 20 * time.Second
+	// progressInterval is how often a shutdown checks its deadline.
+	progressInterval = time.Second
+	// maxStackBytes keeps the stack dump within the capacity of a logqueue.Queue.
+	maxStackBytes = 200 << 10
+)
+
+var errShutdownDeadline = errors.New("shutdown deadline exceeded")
+
+// closers shuts down the parts of a node within a deadline.
+type closers struct {
+	steps      []closeStep   // in the order in which the parts were created
+	patience   time.Duration // timeout for draining, shared by all steps
+	progress   func() int64  // changes while a snapshot is being written; must not block
+	supervisor *supervisor
+	logger     *slog.Logger
+	stacks     io.Writer // receives the goroutine stacks if the deadline passes
+}
+
+type closeStep struct {
+	name string
+	run  func(context.Context) error
+}
+
+func (c *closers) add(name string, run func(context.Context) error) {
+	c.steps = append(c.steps, closeStep{name, run})
+}
+
+// close runs the steps in reverse order. If the deadline passes, it leaves the current step
+// running and returns errShutdownDeadline. The process must then exit.
+func (c *closers) close() (err error) {
+	ctx, cancel := context.WithTimeout(context.Background(), c.patience)
+	defer cancel()
+	expired, stop := make(chan struct{}), make(chan struct{})
+	defer close(stop)
+	go c.watch(expired, stop)
+	for _, step := range slices.Backward(c.steps) {
+		done := make(chan error, 1)
+		go func() { done <- step.run(ctx) }()
+		select {
+		case e := <-done:
+			if !errors.Is(e, context.DeadlineExceeded) {
+				err = errors.Join(err, e)
+			}
+		case <-expired:
+			c.reportHang(step.name)
+			return errors.Join(err, fmt.Errorf("%w in step %q", errShutdownDeadline, step.name))
+		}
+	}
+	return err
+}
+
+// watch closes expired when the deadline passes. It counts intervals instead of reading the
+// clock, so that time spent suspended does not count against the process.
+func (c *closers) watch(expired chan<- struct{}, stop <-chan struct{}) {
+	seen := c.progress()
+	for left := c.patience + shutdownGrace; left > 0; {
+		select {
+		case <-stop:
+			return
+		case <-time.After(progressInterval):
+			left -= progressInterval
+		}
+		if now := c.progress(); now != seen {
+			seen, left = now, max(left, shutdownGrace)
+			c.supervisor.tell(stopping(left))
+		}
+	}
+	close(expired)
+}
+
+func (c *closers) reportHang(step string) {
+	c.logger.Error("shutdown deadline exceeded; writing goroutine stacks to standard error and exiting",
+		"step", step, "drain_timeout", c.patience.String(), "grace", shutdownGrace.String())
+	var dump strings.Builder
+	_ = pprof.Lookup("goroutine").WriteTo(&dump, 1) // a Builder cannot fail
+	say(c.stacks, dump.String()[:min(dump.Len(), maxStackBytes)])
+}
