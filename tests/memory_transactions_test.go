@@ -1,0 +1,157 @@
+package tests
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"runtime"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/cachedserver/cached/tests/peer"
+	"github.com/cachedserver/cached/tests/suite"
+	"github.com/cachedserver/cached/tests/testcluster"
+)
+
+func TestLargeTransactionsOnAFullClusterStayWithinMaxMemory(t *testing.T) {
+	suite.Long(t)
+	if runtime.GOOS != "linux" {
+		t.Skip("reads the peak RSS from /proc")
+	}
+	const (
+		maxMemory = 128 << 20
+		maxRSS    = maxMemory + 24<<20
+		a, b, c   = "large:{a}", "large:{b}", "large:{c}" // in partitions 15, 3 and 7
+	)
+	nodes := testcluster.Run(t, testcluster.Options{Nodes: 3, Args: []string{"--maxmemory", fmt.Sprint(maxMemory)}})
+	if err := nodes.AwaitSettled(testcluster.Timeout); err != nil {
+		t.Fatal(err)
+	}
+	cache := &fullCache{t: t, client: nodes.Node(0).Client(t)}
+	checkPeak := func(step string) {
+		t.Helper()
+		var peaks []int64
+		for _, n := range nodes.Nodes() {
+			peak, err := n.Process().PeakRSS()
+			if err != nil {
+				t.Fatal(err)
+			}
+			if peaks = append(peaks, peak>>20); peak > maxRSS {
+				t.Errorf("after %s, the peak RSS of %s is %d KiB, want at most %d", step, n.ID, peak>>10, maxRSS>>10)
+			}
+		}
+		t.Logf("peak RSS after %s: %d MiB", step, peaks)
+	}
+	random := make([]byte, 16_000_000)
+	_, _ = rand.NewChaCha8([32]byte{}).Read(random) // never fails
+	value := string(random)
+
+	cache.expect("OK", "PREFIX", "SET", "large:", "POLICY", "noeviction")
+	cache.expect("OK", "SET", a, value)
+	cache.fill()
+	checkPeak("filling")
+
+	keys := cache.stableSize()
+	if reply, err := cache.client.Do("BITOP", "NOT", b, a); err == nil || !strings.HasPrefix(err.Error(), "OOM ") {
+		t.Fatalf("BITOP = %v, %v; want OOM", reply, err)
+	}
+	if left := cache.stableSize(); left != keys {
+		t.Errorf("a refused BITOP changed the number of keys from %d to %d", keys, left)
+	}
+	checkPeak("BITOP")
+
+	cache.expect("1", "COPY", a, b)
+	checkPeak("COPY")
+	cache.checkAndDelete(b, value)
+
+	cache.fill()
+	cache.expect("OK", "RENAME", a, b)
+	checkPeak("RENAME")
+	cache.expect("0", "EXISTS", a)
+	cache.checkAndDelete(b, value)
+
+	cache.fill()
+	part := func(i int) string { return value[i*5_000_000:][:5_000_000] }
+	cache.expect("OK", "MULTI")
+	for i, key := range []string{a, b, c} {
+		cache.expect("QUEUED", "SET", key, part(i))
+	}
+	cache.expect("[OK OK OK]", "EXEC")
+	checkPeak("EXEC")
+	for i, key := range []string{a, b, c} {
+		cache.checkAndDelete(key, part(i))
+	}
+
+	cache.fill()
+	cache.expect("OK", "EVAL", "return redis.call('SET', KEYS[1], ARGV[1])", "1", a, value)
+	cache.checkAndDelete(a, value)
+	checkPeak("EVAL")
+}
+
+// fullCache is a client that keeps a cluster at maxmemory.
+type fullCache struct {
+	t       *testing.T
+	client  *peer.Client
+	written int // filler keys
+}
+
+func (f *fullCache) expect(want string, args ...string) {
+	f.t.Helper()
+	if reply, err := f.client.Do(args...); err != nil || fmt.Sprint(reply) != want {
+		f.t.Fatalf("%.20q = %.20q, %v; want %.20q", args, fmt.Sprint(reply), err, want)
+	}
+}
+
+// checkAndDelete reads in small ranges, so that the replies do not raise the peak RSS.
+func (f *fullCache) checkAndDelete(key, want string) {
+	f.t.Helper()
+	const step = 250_000
+	f.expect(fmt.Sprint(len(want)), "STRLEN", key)
+	for at := 0; at < len(want); at += step {
+		f.expect(want[at:min(at+step, len(want))], "GETRANGE", key, fmt.Sprint(at), fmt.Sprint(at+step-1))
+	}
+	f.expect("1", "DEL", key)
+}
+
+func (f *fullCache) size() int64 {
+	f.t.Helper()
+	n, err := f.client.Int("DBSIZE")
+	if err != nil {
+		f.t.Fatal(err)
+	}
+	return n
+}
+
+// fill writes until a round of new keys no longer increases the number of keys.
+func (f *fullCache) fill() {
+	f.t.Helper()
+	value := strings.Repeat("x", 50_000)
+	for range 200 {
+		before := f.size()
+		for range 10 {
+			args := []string{"MSET"}
+			for range 10 {
+				f.written++
+				args = append(args, fmt.Sprint("filler:", f.written), value)
+			}
+			f.expect("OK", args...)
+		}
+		if f.size() <= before {
+			return
+		}
+	}
+	f.t.Fatal("the cluster does not evict")
+}
+
+// stableSize waits until background eviction has stopped, and returns the number of keys.
+func (f *fullCache) stableSize() int64 {
+	f.t.Helper()
+	for range 60 {
+		before := f.size()
+		if time.Sleep(time.Second); f.size() == before {
+			return before
+		}
+	}
+	f.t.Fatal("an idle cluster keeps evicting")
+	return 0
+}
