@@ -23,6 +23,8 @@ type plan struct {
 	disk   bool
 	lazy   bool // appendfsync everysec
 	one    bool // partition: transactions may combine any keys
+
+	fullMemory bool
 }
 
 // planOf chooses a cluster and so many faults.
@@ -48,6 +50,9 @@ func planOf(seed uint64, rounds int) plan {
 	case 1:
 		p.args = append(p.args, "--dead-after", "3")
 	}
+	if useFullMemory(seed%5 == 1) { // includes the second run of TestChaos, which has 16 partitions
+		return p.withFullMemory()
+	}
 	return p
 }
 
@@ -72,26 +77,28 @@ func play(t *testing.T, p plan) {
 	})
 	f, wires := startCluster(t, dir, p.nodes, append(p.args, "--cluster-write-timeout", "4")...)
 	notes, books := newNotes(), newLedger()
-	d, combining := &diary{notes: notes}, 0
-	if p.one {
+	d, combining := &diary{notes: notes, apart: !p.one}, 0
+	if p.one || p.fullMemory {
 		combining = 4
 	}
-	stop := crew(8, combining, p.seed, f, notes, books, d)
-	defer stop()
 	n := &nemesis{cluster: f, wires: wires, notes: notes, rnd: rand.New(rand.NewPCG(p.seed, 2)), disk: p.disk, lazy: p.lazy}
 	var trouble []string
-	for _, name := range p.faults {
-		n.between(100*time.Millisecond, time.Second)
-		if name == "" {
-			name = n.choose()
+	violations := p.underPressure(t, f, notes, func() {
+		stop := crew(8, combining, p.seed, f, notes, books, d)
+		defer stop()
+		for _, name := range p.faults {
+			n.between(100*time.Millisecond, time.Second)
+			if name == "" {
+				name = n.choose()
+			}
+			if err := n.strike(name); err != nil {
+				trouble = append(trouble, err.Error())
+				break
+			}
 		}
-		if err := n.strike(name); err != nil {
-			trouble = append(trouble, err.Error())
-			break
-		}
-	}
-	time.Sleep(300 * time.Millisecond)
-	stop()
+		time.Sleep(300 * time.Millisecond)
+	})
+	trouble = append(trouble, violations...)
 	trouble = append(trouble, verdict(f, notes, books, d)...)
 	bad := countLogged(f, "DATA RACE", "panic:", "fatal error:", "replica is broken")
 	back := countLogged(f, "rolling them back")

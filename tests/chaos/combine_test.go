@@ -8,8 +8,7 @@ import (
 	"github.com/cachedserver/cached/protocol"
 )
 
-// Workers that combine keys of any slots, through the port for any key of a cluster with one
-// partition.
+// Workers that combine keys of any slots, through the port for any key.
 
 // spendScript names no keys.
 const spendScript = `if tonumber(redis.call('get', ARGV[1]) or 0) < ARGV[3] - 9 then return 0 end

@@ -22,6 +22,7 @@ func TestScriptsInFlightTogether(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				w := newWorldOf(t, uint64(seed), dir, 0, 5)
 				w.parts, w.databases, w.brief = 1, databases, true
+				w.chooseMemoryMode()
 				defer w.end()
 				w.start()
 				counters := make([]counter, 8)

@@ -25,6 +25,10 @@
 //	MULTI/EXEC, with WATCH or without, EVAL that names no keys, BLPOP of several lists,
 //	RENAME, MSETNX, MOVE, SWAPDB, LMOVE, SMOVE, SINTERSTORE
 //
+// A fifth of the runs and simulations use full-memory mode, in which the cluster evicts and expires
+// keys during the faults (see docs/reliability.md). In these runs, clients also combine keys of
+// several partitions. CHAOS_FULL_MEMORY=1 selects the mode for every seed, and 0 for none.
+//
 // A call whose outcome is unknown may have happened at any later time, or never; one that was
 // refused must not have. At the end all replicas of all partitions are compared.
 //

@@ -11,7 +11,8 @@ import (
 
 // notes is all that clients and the nemesis wrote down in a run.
 type notes struct {
-	began time.Time
+	began      time.Time
+	fullMemory bool // set before the clients start
 
 	mu     sync.Mutex
 	calls  []call

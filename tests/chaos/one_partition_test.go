@@ -78,6 +78,7 @@ func combined(t *testing.T, seed uint64, parts int, brief bool, play func(*world
 			w.contention = 1
 		}
 		d = &diary{notes: w.notes, apart: parts > 1}
+		w.chooseMemoryMode()
 		defer w.end()
 		w.start()
 		play(w, d)

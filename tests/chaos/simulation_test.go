@@ -50,6 +50,9 @@ type world struct {
 	maxMemory int64         // of each node; 0: unlimited
 	policy    string        // maxmemory-policy
 
+	rules    []shard.Rule    // prefix rules, which a server reads from the cluster metadata
+	pressure *memoryPressure // nil unless the seed runs in full-memory mode
+
 	durable    bool                  // nodes keep their logs on disk
 	disks      map[int]*simdisk.Disk // of these; guarded by mu
 	logBytes   int64                 // bound of the logs in memory; small ones have replicas filled all the time
@@ -123,6 +126,9 @@ func (w *world) open(i int) {
 	}
 	if n.node, err = cluster.New(o); err != nil {
 		w.t.Fatal(err)
+	}
+	if w.rules != nil {
+		n.log.SetRules(w.rules)
 	}
 	n.log.Join(n.node)
 	if err := n.node.Start(); err != nil {
@@ -414,6 +420,9 @@ func (w *world) trouble() {
 		w.open(w.place())
 	}
 	time.Sleep(last)
+	if kind == "disk error" {
+		w.disk(all[0]).FailAt(0, simdisk.Error) // cancels a pending error, which would coincide with the next fault
+	}
 	w.net.HealAll()
 	if !w.brief {
 		w.ready(60 * time.Second)
@@ -560,6 +569,10 @@ func (w *world) resetConnections() {
 
 // storm has clients at work, each with a number from 1 on, during so many faults.
 func (w *world) storm(rounds, clients int, work func(id int, stop chan struct{})) {
+	w.underPressure(func() { w.injectFaults(rounds, clients, work) })
+}
+
+func (w *world) injectFaults(rounds, clients int, work func(id int, stop chan struct{})) {
 	stop := make(chan struct{})
 	var all sync.WaitGroup
 	for id := range clients {
@@ -584,9 +597,11 @@ func simulate(t *testing.T, seed uint64, rounds int) {
 	dir := shm(t)
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, seed, dir)
+		w.chooseMemoryMode()
 		defer w.end()
 		w.start()
 		w.storm(rounds, 6, w.visitor)
+		w.compareReplicas()
 		w.judge()
 		if len(w.nodes) == 5 && !w.lossy { // a lost message puts any write in doubt
 			w.halve()
@@ -658,9 +673,13 @@ func (w *world) judge() {
 
 // conclude tells what a seed brought; history is what must come again with it.
 func (w *world) conclude(history any) {
-	w.t.Logf("seed %d: %d nodes, %s of virtual time, %d calls answered, %d in doubt, %d refused, print %x", w.seed, len(w.nodes),
+	mode := ""
+	if w.pressure != nil {
+		mode = fmt.Sprintf("; %s, %v", w.policy, w.pressure)
+	}
+	w.t.Logf("seed %d: %d nodes, %s of virtual time, %d calls answered, %d in doubt, %d refused, print %x%s", w.seed, len(w.nodes),
 		w.notes.now().Round(time.Second), w.notes.counts[done], w.notes.counts[unknown], w.notes.counts[nothing],
-		xxhash.Sum64String(fmt.Sprint(w.notes.faults, history)))
+		xxhash.Sum64String(fmt.Sprint(w.notes.faults, history)), mode)
 }
 
 // keep makes a directory for what tells of a failure.

@@ -135,8 +135,8 @@ func (w *worker) pipeline(commands [][]string) ([]protocol.Reply, []outcome) {
 			outcomes[i] = unknown
 			continue
 		}
-		if outcomes[i] = judge(replies[i], nil); outcomes[i] == wrong {
-			w.notes.strange("node %d: %q: %s", w.node, commands[i], replies[i].Str)
+		if outcomes[i] = w.judge(replies[i]); outcomes[i] == wrong {
+			w.notes.strange("node %d: %.80q: %s", w.node, commands[i], replies[i].Str)
 		}
 	}
 	if err != nil {
@@ -144,6 +144,15 @@ func (w *worker) pipeline(commands [][]string) ([]protocol.Reply, []outcome) {
 		replies = append(replies, make([]protocol.Reply, len(commands)-len(replies))...)
 	}
 	return replies, outcomes
+}
+
+// judge also accepts OOM from a full cluster, where a write's wait for memory times out if a
+// process stalls. The checks then verify that the write had no effect.
+func (w *worker) judge(r protocol.Reply) outcome {
+	if w.notes.fullMemory && r.Kind == protocol.ErrorKind && strings.HasPrefix(string(r.Str), protocol.ErrOOM.Error()) {
+		return nothing
+	}
+	return judge(r, nil)
 }
 
 // run works until stop is closed.

@@ -1,0 +1,66 @@
+package chaos
+
+import (
+	"cmp"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"github.com/cachedserver/cached/server/shard"
+)
+
+const (
+	simulatedMaxMemory = 2 << 20
+	simulatedValueSize = 4 << 10
+)
+
+// chooseMemoryMode puts every fifth seed in full-memory mode. It must be called before start.
+func (w *world) chooseMemoryMode() {
+	if !useFullMemory(w.seed%5 == 0) {
+		return
+	}
+	w.maxMemory, w.policy, w.logBytes = simulatedMaxMemory, evictionPolicy(w.seed), cmp.Or(w.logBytes, simulatedMaxMemory/8)
+	for _, prefix := range protectedPrefixes {
+		w.rules = append(w.rules, shard.Rule{Prefix: prefix, Said: "SET POLICY noeviction"})
+	}
+	w.pressure = &memoryPressure{removals: w.removals}
+	for id := range 3 {
+		rnd := rand.New(rand.NewPCG(w.seed, uint64(id)+500))
+		w.pressure.clients = append(w.pressure.clients, newCacheClient(id, w.seed, simulatedValueSize, func() stage {
+			w.mu.Lock()
+			defer w.mu.Unlock()
+			return &visit{w: w, node: rnd.IntN(len(w.nodes)), rnd: rnd}
+		}))
+	}
+}
+
+// underPressure runs faults, with full memory if the seed uses that mode.
+func (w *world) underPressure(faults func()) {
+	if w.pressure == nil {
+		faults()
+		return
+	}
+	if err := w.pressure.fill(); err != nil {
+		w.t.Error(err)
+		return
+	}
+	for _, violation := range w.pressure.during(faults) {
+		w.t.Error(violation)
+	}
+	overLimit := func(i int) bool { return w.node(i).ks.Over() > 0 }
+	for end := time.Now().Add(10 * time.Second); slices.ContainsFunc(w.running(), overLimit); time.Sleep(100 * time.Millisecond) {
+		if time.Now().After(end) {
+			w.t.Error("a node stays above maxmemory after the last write")
+			return
+		}
+	}
+}
+
+func (w *world) removals() (sum removals) {
+	for _, i := range w.running() {
+		stats := w.node(i).ks.Stats()
+		sum.evicted += stats.Evicted
+		sum.expired += stats.Expired
+	}
+	return sum
+}
