@@ -10,7 +10,7 @@ import (
 // time takes the time of the call that has just ended. Calls of one short
 // command that follow each other share a reading of the clock.
 func (s *session) time(l *execContext, cmd *command.Command, failed bool) {
-	if failed || l.measures || !cmd.Is(command.Fast) && cmd.OneKey() == 0 || cmd.Is(command.Protected) {
+	if failed || l.measures || !sharesClock(cmd) {
 		ns := l.times.Lap()
 		s.account(l, ns, ns, failed)
 		return
@@ -18,6 +18,11 @@ func (s *session) time(l *execContext, cmd *command.Command, failed bool) {
 	if ns := l.times.Note(cmd.ID()); ns > 0 {
 		s.noteSlow(l, ns)
 	}
+}
+
+// sharesClock reports whether a command is usually too short to be worth timing by itself.
+func sharesClock(cmd *command.Command) bool {
+	return (cmd.Is(command.Fast) || cmd.OneKey() != 0) && !cmd.Is(command.Protected)
 }
 
 // endRun records the calls that have shared a reading of the clock.
@@ -60,15 +65,19 @@ func (s *session) noteSlow(l *execContext, ns int64) {
 }
 
 func (s *session) noteSlowCall(cmd *command.Command, args [][]byte, now, ns int64) {
-	if st := s.srv.stats; st.Slowlog.Slow(ns) || st.Latency.Slow(ns) {
-		s.accountSlow(cmd, args, now, ns)
+	if s.srv.isSlow(ns) {
+		s.accountSlow(cmd, stats.SavedArgs(nil).Append(s.srv.redact(cmd, args)), now, ns)
 	}
 }
 
-func (s *session) accountSlow(cmd *command.Command, args [][]byte, now, ns int64) {
+func (srv *Server) isSlow(ns int64) bool {
+	return srv.stats.Slowlog.Slow(ns) || srv.stats.Latency.Slow(ns)
+}
+
+func (s *session) accountSlow(cmd *command.Command, args stats.SavedArgs, now, ns int64) {
 	st := s.srv.stats
-	if st.Slowlog.Slow(ns) {
-		s.logCommand(&st.Slowlog, cmd, args, now, ns/1000)
+	if st.Slowlog.Slow(ns) && !cmd.Is(command.SkipSlowlog) {
+		st.Slowlog.AddSaved(now/1000, ns/1000, args, s.conn.RemoteAddr(), s.identity.Load().name)
 	}
 	if st.Latency.Slow(ns) {
 		event := "command"

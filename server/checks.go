@@ -75,12 +75,9 @@ func (s *session) checkMulti(cmd *command.Command) error {
 
 // checkMemory evicts for a write, and refuses it if nothing more may be evicted. What a loop
 // cannot wait for is left to a worker.
-func (s *session) checkMemory(l *execContext, cmd *command.Command, args [][]byte) error {
+func (s *session) checkMemory(l *execContext, cmd *command.Command) error {
 	if !l.evictForWrite(s.srv) || s.clusterFull(cmd) {
 		return protocol.ErrOOM
-	}
-	if s.srv.ks.Bounded() {
-		return s.enforceQuotas(l, cmd, args)
 	}
 	return nil
 }
@@ -99,7 +96,13 @@ func (l *execContext) evictForWrite(srv *Server) bool {
 
 // clusterFull tells whether a cluster has no memory for a command that no leader judges now.
 func (s *session) clusterFull(cmd *command.Command) bool {
-	return s.srv.shards != nil && (s.inMulti() || s.srv.locals[cmd.ID()].run != nil) && s.srv.shards.Full()
+	switch {
+	case s.srv.shards == nil:
+		return false
+	case s.srv.locals[cmd.ID()].run != nil && cmd.Is(command.DenyOOM): // every node stores a function library
+		return s.srv.shards.AnyFull()
+	}
+	return s.inMulti() && s.srv.shards.Full()
 }
 
 // checkSubscriber refuses, in RESP2, commands whose reply nobody could tell from a message.

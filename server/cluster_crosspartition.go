@@ -101,6 +101,7 @@ func (s *session) transactOne(c *engine.Call) {
 	}
 	b.Encode = func() []byte { return s.pack(nil, []queued{call}, false) }
 	b.OutOfMemory = func() error { return protocol.ErrOOM }
+	b.Writes = s.quotaWrites(call)
 	s.identify(&b)
 	b.Body = func(t *engine.Tx) {
 		c.Now = b.Now // the log's time

@@ -1,6 +1,8 @@
 package server
 
 import (
+	"errors"
+
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
 )
@@ -28,11 +30,20 @@ func (s *session) proposeExec(l *execContext, cmd *command.Command, args [][]byt
 	muted := l.begun.calls[0].muted
 	for _, q := range tx.queue {
 		s.audit(q.cmd, q.args)
-		l.begun.calls = append(l.begun.calls, inflightCall{cmd: q.cmd, muted: muted})
+		l.begun.add(inflightCall{cmd: q.cmd, muted: muted}, q.args)
 	}
 	srv.dropTransaction(s.tx.Swap(nil))
 	s.conn.Park() // what follows waits, as behind any EXEC
 	return true
+}
+
+// abortsExec reports whether err refuses a whole transaction because of memory or a busy script.
+func abortsExec(err error) bool {
+	if err == nil {
+		return false
+	}
+	var reply protocol.Error
+	return errors.As(err, &reply) && (reply == protocol.ErrBusy || reply.Code() == protocol.ErrOOM.Code())
 }
 
 // wrapInExecAbort rewrites an OOM or BUSY reply that begins at mark as EXECABORT, as Redis refuses an EXEC.
@@ -41,7 +52,7 @@ func wrapInExecAbort(out *protocol.Writer, mark int) {
 	if len(reply) == 0 || reply[0] != '-' {
 		return
 	}
-	if why := protocol.Error(reply[1 : len(reply)-2]); why == protocol.ErrOOM || why == protocol.ErrBusy {
+	if why := protocol.Error(reply[1 : len(reply)-2]); abortsExec(why) {
 		out.Truncate(mark)
 		out.Error(errExecRefused(why))
 	}

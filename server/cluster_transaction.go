@@ -45,14 +45,16 @@ func (srv *Server) runsThere(queue []queued) []queued {
 }
 
 // completeHere completes a transaction that ran elsewhere, whose reply was written from mark on.
-func (x *execution) completeHere(queue []queued, mark int) {
+// It took ns, of which each command is attributed an equal share.
+func (x *execution) completeHere(queue []queued, mark int, ns int64) {
 	srv, out := x.session.srv, x.call.Out
 	written, _ := out.Since(mark)
 	if len(written) == 0 || written[0] != '*' || bytes.HasPrefix(written, []byte("*-")) {
 		return // it was refused, or a watched key had changed
 	}
+	share := ns / int64(max(len(queue), 1))
 	if !slices.ContainsFunc(queue, func(q queued) bool { return srv.answersHere(q.cmd) }) {
-		x.show(queue...)
+		x.show(share, queue...)
 		return
 	}
 	theirs := protocol.Elements(bytes.Clone(written))
@@ -72,7 +74,7 @@ func (x *execution) completeHere(queue []queued, mark int) {
 			continue
 		}
 		out.Raw(reply)
-		x.show(q)
+		x.show(share, q)
 	}
 }
 
@@ -89,10 +91,12 @@ func (x *execution) runHere(q queued) {
 	x.account(q, c.Out, c.Out.Errors() != failures)
 }
 
-// show tells monitors of commands that another node ran.
-func (x *execution) show(queue ...queued) {
-	if s := x.session; s.srv.monitors.any() {
-		for _, q := range queue {
+// show reports commands that another node ran, in ns each, to the slow log and to monitors.
+func (x *execution) show(ns int64, queue ...queued) {
+	s := x.session
+	for _, q := range queue {
+		s.noteSlowCall(q.cmd, q.args, x.call.Now, ns)
+		if s.srv.monitors.any() {
 			s.srv.monitors.show(s, q.cmd, q.args)
 		}
 	}

@@ -2,7 +2,6 @@ package server
 
 import (
 	"bytes"
-	"errors"
 	"slices"
 	"sync/atomic"
 	"unsafe"
@@ -306,6 +305,7 @@ func (x *execution) run(tx *transaction) {
 	b := engine.Batch{DB: c.DB, Now: c.Now, Guards: tx.guards, Out: out, OneSlot: x.session.oneSlot()}
 	b.Encode = func() []byte { return x.session.pack(tx.guards, x.session.srv.runsThere(tx.queue), true) }
 	b.OutOfMemory = func() error { return errExecRefused(protocol.ErrOOM) }
+	b.Writes = x.session.quotaWrites(tx.queue...)
 	b.MayRunLong = slices.ContainsFunc(tx.queue, func(q queued) bool {
 		return q.cmd.Is(command.Unbounded) || x.session.mayRunLong(q.cmd, q.args)
 	})
@@ -333,12 +333,13 @@ func (x *execution) run(tx *transaction) {
 	}
 	mark, failures := out.Mark(), out.Errors()
 	reads := x.session.noteQueued(tx.queue)
+	began := stats.Nanotime()
 	x.session.srv.log.Transact(&b)
 	x.session.srv.notifier.Check(reads)
 	if b.Err == protocol.ErrCrossSlot {
 		b.Err = x.session.severalSlots(b.Err)
 	}
-	if errors.Is(b.Err, protocol.ErrBusy) {
+	if abortsExec(b.Err) {
 		b.Err = errExecRefused(b.Err)
 	}
 	if b.Err != nil {
@@ -348,10 +349,10 @@ func (x *execution) run(tx *transaction) {
 		return
 	}
 	if b.Elsewhere {
-		if countFailure(out, mark) {
+		if wrapInExecAbort(out, mark); countFailure(out, mark) {
 			return
 		}
-		x.completeHere(tx.queue, mark)
+		x.completeHere(tx.queue, mark, stats.Nanotime()-began)
 		out.Excuse(failures)
 		return
 	}
@@ -372,8 +373,7 @@ func (s *session) plainCalls(queue []queued) (calls [][][]byte) {
 		return nil
 	}
 	for _, q := range queue {
-		if s.srv.locals[q.cmd.ID()].run != nil || s.limited() && !s.may(q.cmd, q.args) ||
-			s.checkOneSlot(q.cmd, q.args) != nil || s.srv.checkQuota(q.cmd, q.args) != nil {
+		if s.srv.locals[q.cmd.ID()].run != nil || s.limited() && !s.may(q.cmd, q.args) || s.checkOneSlot(q.cmd, q.args) != nil {
 			return nil
 		}
 		calls = append(calls, q.args)
@@ -439,10 +439,6 @@ func (x *execution) runQueued(q queued) {
 		c.Out.Error(s.severalSlots(errExecForeign))
 		return
 	}
-	if err := s.srv.checkQuota(q.cmd, q.args); err != nil {
-		c.Out.Error(err)
-		return
-	}
 	own := s.srv.locals[q.cmd.ID()].run
 	if own != nil && mayWait(q.cmd) {
 		last := &deferredCall{queued: q}
@@ -462,7 +458,9 @@ func (x *execution) runQueued(q queued) {
 		own(s, c)
 	} else {
 		c.Tracked = s.tracks(q.cmd)
+		c.Budget.QuotaAdmitted = true
 		x.tx.Run(c)
+		c.Budget.QuotaAdmitted = false
 		if q.cmd.Is(command.Write) {
 			s.srv.borrowed.Add(int64(c.Changes))
 		}

@@ -64,7 +64,8 @@ func (s *session) check(l *execContext, cmd *command.Command, args [][]byte) (er
 	case l.flags&command.Write != 0 && stops(&err, srv.checkWritable()):
 	case srv.isReplica() && stops(&err, srv.checkReplica(l.flags)):
 	case inMulti && stops(&err, s.checkMulti(cmd)):
-	case l.flags&command.DenyOOM != 0 && stops(&err, s.checkMemory(l, cmd, args)):
+	case l.flags&command.DenyOOM != 0 && stops(&err, s.checkMemory(l, cmd)):
+	case (cmd.Is(command.Write) || l.flags&command.DenyOOM != 0) && srv.ks.Bounded() && stops(&err, s.enforceQuotas(l, cmd, args)):
 	case s.subs.Load() != nil && stops(&err, s.checkSubscriber(cmd)):
 	case srv.pauses.on() && stops(&err, s.checkPause(l, cmd, args)):
 	case l.begun != nil && stops(&err, s.checkInflight(l, cmd, args)):

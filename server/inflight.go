@@ -17,6 +17,7 @@ type inflight struct {
 	pending
 	answers answers
 	calls   []inflightCall
+	args    stats.SavedArgs   // of the calls, for the slow log; data commands have no secrets
 	noted   []broadcast.Noted // what a client that caches reads
 
 	reads, readBytes int // calls that are reads, and the size of their replies
@@ -39,6 +40,7 @@ type answers interface {
 type inflightCall struct {
 	cmd       *command.Command
 	ns        int64 // it took here
+	argsAt    int   // offset in inflight.args
 	muted     bool  // nobody wants the reply
 	*measured       // nil: nobody asks
 }
@@ -58,12 +60,12 @@ func newInflight() *inflight {
 
 // release gives back one whose calls are answered.
 func (f *inflight) release() {
-	if f.wait != nil || cap(f.calls) > callsKept || cap(f.noted) > callsKept {
+	if f.wait != nil || cap(f.calls) > callsKept || cap(f.noted) > callsKept || cap(f.args) > argBytesKept {
 		return
 	}
 	clear(f.calls)
 	clear(f.noted)
-	f.calls, f.noted = f.calls[:0], f.noted[:0]
+	f.calls, f.noted, f.args = f.calls[:0], f.noted[:0], f.args[:0]
 	f.reads, f.readBytes = 0, 0
 	f.answers, f.session, f.shard = nil, nil, nil
 	inflights.Put(f)
@@ -71,6 +73,15 @@ func (f *inflight) release() {
 
 // callsKept bounds the list that is kept for the next submission.
 const callsKept = 256
+
+// argBytesKept is the same limit for the saved arguments.
+const argBytesKept = 64 << 10
+
+// add appends a call and saves its arguments.
+func (f *inflight) add(call inflightCall, args [][]byte) {
+	call.argsAt = len(f.args)
+	f.calls, f.args = append(f.calls, call), f.args.Append(args)
+}
 
 // openInflight has the execution context's next calls collected if they cannot be answered at once.
 func (l *execContext) openInflight(log engine.Log) {
@@ -89,7 +100,7 @@ func (s *session) begin(l *execContext, cmd *command.Command) {
 	if l.begun == nil {
 		l.begun = s.beginInflight(cmd, l.call.Args)
 	}
-	l.begun.calls = append(l.begun.calls, inflightCall{cmd: cmd, ns: l.times.Lap(), muted: s.mutes(cmd)})
+	l.begun.add(inflightCall{cmd: cmd, ns: l.times.Lap(), muted: s.mutes(cmd)}, l.call.Args)
 	if l.measures {
 		m := l.measured
 		m.ns = l.begun.calls[len(l.begun.calls)-1].ns
@@ -199,6 +210,10 @@ func (f *inflight) account(i int, out *protocol.Writer, mark int) {
 		f.wait.account(f, served, failed)
 	} else {
 		f.shard.RecordWaited(figureOf(t.cmd), t.ns, f.waited, outcomeOf(failed))
+		// The calls share the wait, or one delay would put a whole pipeline into the slow log.
+		if s, ns := f.session, t.ns+f.waited/int64(len(f.calls)); s.srv.isSlow(ns) {
+			s.accountSlow(t.cmd, f.args[t.argsAt:], s.conn.Now(), ns)
+		}
 	}
 	n := out.SizeSince(mark)
 	if t.cmd.Is(command.Read) {

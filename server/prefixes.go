@@ -2,6 +2,7 @@ package server
 
 import (
 	"net/url"
+	"slices"
 	"strconv"
 
 	"github.com/cachedserver/cached/protocol"
@@ -12,6 +13,12 @@ import (
 // enforceQuotas evicts for a write within the quotas of its keys' prefixes. What a loop cannot
 // wait for is left to a worker.
 func (s *session) enforceQuotas(l *execContext, cmd *command.Command, args [][]byte) error {
+	if s.srv.locals[cmd.ID()].exec { // the log judges the arguments, but results can be larger
+		if full := s.forecast(l, cmd, args).FullPrefix; full != "" {
+			s.srv.ks.Refused(full)
+			return protocol.PrefixFull(full)
+		}
+	}
 	status, full := s.srv.log.EnforceQuotas(l.call.Now, cmd, args)
 	if status == engine.EvictFailed {
 		return protocol.PrefixFull(full)
@@ -32,16 +39,19 @@ func (srv *Server) enforceQuotas(now int64, cmd *command.Command, args [][]byte)
 	}
 }
 
-// checkQuota refuses a write within a script or transaction, which can let nothing go, to a
-// prefix that has no room.
-func (srv *Server) checkQuota(cmd *command.Command, args [][]byte) error {
-	if !cmd.Is(command.DenyOOM) || !srv.ks.Bounded() {
+// quotaWrites returns the calls of a transaction that count against prefix quotas. A script without
+// flags may only read or delete, so it counts only beside a call that is known to need memory.
+func (s *session) quotaWrites(calls ...queued) (writes []engine.Write) {
+	if !s.srv.ks.Bounded() {
 		return nil
 	}
-	if full := srv.engine.FullFor(cmd, args); full != "" {
-		return protocol.PrefixFull(full)
+	grows := slices.ContainsFunc(calls, func(q queued) bool { return s.flagsOfCall(q.cmd, q.args)&command.DenyOOM != 0 })
+	for _, q := range calls {
+		if q.cmd.Is(command.Write) || grows && s.flagsOfCall(q.cmd, q.args)&command.MayReplicate != 0 {
+			writes = append(writes, engine.Write{Cmd: q.cmd, Args: q.args})
+		}
 	}
-	return nil
+	return writes
 }
 
 // prefixes tells what the keys of each prefix come to. Names are escaped as in URLs,

@@ -435,8 +435,8 @@ func (h *scriptHost) Refuse(cmd *command.Command, args [][]byte) error {
 		return errScriptSlots
 	case h.tx != nil && (h.tx.TouchesOtherKeys(cmd, args) || publishes(cmd) && h.tx.Probes(args[1])):
 		return s.severalSlots(errScriptForeign)
-	case h.changes == 0:
-		return s.srv.checkQuota(cmd, args)
+	case h.tx != nil && h.changes == 0 && s.srv.ks.Bounded():
+		return h.tx.AdmitQuotas(cmd, args)
 	}
 	return nil
 }
@@ -500,6 +500,11 @@ func (h *scriptHost) Call(cmd *command.Command, args [][]byte, out *protocol.Wri
 	c.Budget.Held, c.Budget.Copied = 0, true // the reply becomes Lua values
 	c.Cmd, c.Args, c.Out, c.Scripted = cmd, args, out, true
 	failures := out.Errors()
+	var began int64
+	timed := !sharesClock(cmd) || s.srv.stats.Exact()
+	if timed {
+		began = stats.Nanotime()
+	}
 	if own := s.srv.locals[cmd.ID()].run; own != nil && publishes(cmd) && s.srv.shards != nil {
 		h.sent.send(args, out, func() { own(s, c) })
 	} else if own != nil {
@@ -515,6 +520,9 @@ func (h *scriptHost) Call(cmd *command.Command, args [][]byte, out *protocol.Wri
 		if cmd.Is(command.Write) {
 			h.changes += int64(c.Changes)
 		}
+	}
+	if timed {
+		s.noteSlowCall(cmd, args, c.Now, stats.Nanotime()-began)
 	}
 	failed := out.Errors() != failures
 	if failed {

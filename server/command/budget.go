@@ -16,6 +16,9 @@ import (
 // A handler that exceeds its budget is unwound by a panic, which Execute turns into an error
 // reply. That happens only before the handler's first write.
 type Budget struct {
+	// QuotaAdmitted is set for a call whose transaction the prefix quotas have admitted as a whole.
+	QuotaAdmitted bool
+
 	Node      *store.Keyspace // the keyspace whose maxmemory applies; nil means no limit
 	Held      int64           // bytes of earlier replies that stay in memory until this one is sent
 	Copied    bool            // the reply will be copied, so its pinned values count too

@@ -1,6 +1,8 @@
 package command
 
 import (
+	"cmp"
+
 	"github.com/cachedserver/cached/protocol"
 )
 
@@ -100,7 +102,7 @@ func (c *Call) growth() (bytes int64, err protocol.Error) {
 	if !c.canFree(bytes - maxOvershoot) {
 		return 0, errNotEvictable(bytes, limit)
 	}
-	if bytes >= smallValue && ks.Bounded() {
+	if bytes >= smallValue && ks.Bounded() && !c.Budget.QuotaAdmitted {
 		c.Cmd.EachWritten(c.Args, func(key []byte) bool {
 			c.Budget.fullPrefix = ks.CannotFit(key, c.sizeOf(key), bytes)
 			return false
@@ -142,7 +144,8 @@ func (c *Call) sizeOfKeys() (size int64) {
 
 // Forecast sums the growth of a sequence of writes before any of them runs.
 type Forecast struct {
-	Bytes int64 // memory to free for the writes that can fit
+	Bytes      int64  // memory to free for the writes that can fit
+	FullPrefix string // a prefix whose quota has no room for one of the writes
 
 	refused   bool             // a write cannot fit
 	dependent bool             // a write reads a key that an earlier one may create
@@ -157,6 +160,7 @@ func (f *Forecast) Add(c *Call, first bool) {
 	c.Budget.callUsage = callUsage{}
 	bytes, err := c.growth()
 	f.refused = f.refused || err != ""
+	f.FullPrefix = cmp.Or(f.FullPrefix, c.Budget.fullPrefix)
 	f.dependent = f.dependent || c.Budget.missing && !first
 	if err == "" {
 		bytes += c.Budget.foreseenWork()

@@ -17,7 +17,7 @@ var leaseCommands = []Command{
 		Name: "LEASE", Group: "read-through", Since: "7.2.0", Complexity: "O(1)",
 		Syntax:  "key [FOR lease-time] [WAIT wait-time] [TAGS] [BRIEF]",
 		Summary: "Returns a key's value; on a miss, exactly one caller gets a lease to load the value.",
-		Flags:   Write | Fast | Blocking | Unmarked, Keys: key(RW | Access), Run: leaseRead, Quick: leaseQuick,
+		Flags:   Write | Fast | Blocking | Unmarked, Keys: key(RW | Access | Update), Run: leaseRead, Quick: leaseQuick,
 		Notes: []string{
 			"Times are in milliseconds. A wait-time of 0 means no timeout.",
 			"With the BRIEF option, a cache hit may be returned as a single string. The string contains the value, followed by the value's age in milliseconds (8 bytes).",
@@ -27,7 +27,7 @@ var leaseCommands = []Command{
 		Name: "LEASEEXTEND", Group: "read-through", Since: "7.2.0", Complexity: "O(N) with N the size of the value",
 		Syntax:  "key token milliseconds",
 		Summary: "Extends a lease.",
-		Flags:   Write | Fast | Unmarked, Keys: key(RW), Run: leaseExtend,
+		Flags:   Write | Fast | Unmarked, Keys: key(RW | Update), Run: leaseExtend,
 	},
 	{
 		Name: "LEASEFILL", Group: "read-through", Since: "7.2.0", Complexity: "O(N) with N the size of the value and the number of tags",
@@ -41,7 +41,7 @@ var leaseCommands = []Command{
 		Name: "LEASEGIVEUP", Group: "read-through", Since: "7.2.0", Complexity: "O(N) with N the size of the value kept",
 		Syntax:  "key token [RETRY milliseconds]",
 		Summary: "Releases a lease without storing a value, so that another caller can load the key.",
-		Flags:   Write | Fast | Unmarked, Keys: key(RW), Run: leaseGiveUp,
+		Flags:   Write | Fast | Unmarked, Keys: key(RW | Update), Run: leaseGiveUp,
 	},
 	{
 		Name: "LEASEHOLD", Group: "read-through", Since: "7.2.0", Complexity: "O(N) with N keys",
@@ -69,7 +69,7 @@ var leaseCommands = []Command{
 		Syntax:  "milliseconds key [key ...]",
 		Summary: "Reads several values and requests a lease for each missing key.",
 		Flags:   Write | Rereads | Fast | Unmarked, Run: leaseMany,
-		Keys: []KeySpec{{Flags: RW | Access, Index: 2, Last: -1, Step: 1}},
+		Keys: []KeySpec{{Flags: RW | Access | Update, Index: 2, Last: -1, Step: 1}},
 		Tips: []string{"request_policy:multi_shard"},
 	},
 }

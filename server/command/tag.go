@@ -43,11 +43,11 @@ func (c *Call) invalidate(key []byte) (held bool) {
 		l := c.findLeased(key, false)
 		held = l.alive(c.Now)
 	}
-	if !c.DB.Delete(key) {
-		c.DB.EachRemovedHidden(func(int, []byte) {})
-	} else {
-		held = true
+	if c.DB.Delete(key) {
+		c.Notify(NotifyGeneric, "del", key)
+		return true
 	}
+	c.DB.EachRemovedHidden(func(int, []byte) {})
 	c.Notify(NotifyLease, "invalidate", key)
 	return held
 }

@@ -142,7 +142,7 @@ func (c *call) native(args [][]byte) (reply []byte, events []command.Event) {
 		Cmd: c.Cmd, Args: args, DB: c.db, Now: c.Now, Rand: c.Rand, Out: &out,
 		Settings: c.Settings, Scripted: c.Scripted, NoWait: true, Wanted: ^command.NotifyKeyMiss,
 	}
-	own.Budget = command.Budget{Node: c.Budget.Node, Held: c.Budget.Held, Copied: true}
+	own.Budget = command.Budget{Node: c.Budget.Node, Held: c.Budget.Held, Copied: true, QuotaAdmitted: c.Budget.QuotaAdmitted}
 	own.Execute()
 	c.db.EachRemovedHidden(own.NotifyRemovedHidden)
 	for _, ev := range own.Events {

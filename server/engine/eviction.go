@@ -47,14 +47,11 @@ func (e *Engine) evictStep(now int64) EvictStatus {
 // one step's worth of the prefix's own keys. EvictFailed: full is a prefix that has no
 // room. Called with no stripe locked.
 func (e *Engine) EnforceQuotas(now int64, cmd *command.Command, args [][]byte) (status EvictStatus, full string) {
-	if !e.ks.Bounded() {
-		return EvictOK, ""
+	for _, n := range e.AddQuotaNeeds(make([]QuotaNeed, 0, 2), 0, cmd, args) {
+		if status, full = e.enforceQuota(now, n.key, n.Bytes); status != EvictOK {
+			break
+		}
 	}
-	need := NeedOf(args)
-	cmd.EachWritten(args, func(key []byte) bool {
-		status, full = e.enforceQuota(now, key, need)
-		return status == EvictOK
-	})
 	if status == EvictFailed {
 		e.ks.Refused(full)
 	}
@@ -72,25 +69,6 @@ func (e *Engine) enforceQuota(now int64, key []byte, need int64) (EvictStatus, s
 		}
 	}
 	return EvictRunning, ""
-}
-
-// FullFor names a prefix that has no room for a write, whatever of it is let go; "": each
-// has. It takes no lock.
-func (e *Engine) FullFor(cmd *command.Command, args [][]byte) (full string) {
-	if !e.ks.Bounded() {
-		return ""
-	}
-	need := NeedOf(args)
-	cmd.EachWritten(args, func(key []byte) bool {
-		if fit, prefix := e.ks.Fit(key, need); fit == store.Full {
-			full = prefix
-		}
-		return full == ""
-	})
-	if full != "" {
-		e.ks.Refused(full)
-	}
-	return full
 }
 
 // NeedOf is the memory by which a call is judged beforehand: its arguments, as one key

@@ -83,8 +83,13 @@ func (s Solo) Read(c *Call) bool {
 	return true
 }
 
-// Transact runs the batch.
-func (s Solo) Transact(b *Batch) { s.Engine.Transact(b) }
+// Transact runs the batch, unless a quota refuses it.
+func (s Solo) Transact(b *Batch) {
+	s.PlanQuotas(b, 0)
+	if b.Err = s.checkQuotas(b.Quotas...); b.Err == nil {
+		s.Engine.Transact(b)
+	}
+}
 
 // Watch guards a key.
 func (s Solo) Watch(db *store.DB, now int64, key []byte) (Guard, error) {

@@ -48,6 +48,10 @@ type Batch struct {
 	// there are none it asks OutOfMemory, once, before Body: an error refuses the batch.
 	Needs       int64
 	OutOfMemory func() error
+	// Writes are the calls that count against prefix quotas. The log sums them up in Quotas. If a
+	// quota has no room, it sets Err and does not run Body.
+	Writes []Write
+	Quotas []QuotaNeed
 
 	// MaxEffects bounds the bytes that the batch's effects have in the log; 0: nothing does. A
 	// write beyond it is refused, and TooLong says how many there were: nothing of the batch
@@ -75,7 +79,8 @@ type Batch struct {
 	Cut bool
 	// Origin and Seq are by what the log knows a batch that came from another node.
 	Origin, Seq uint64
-	// Home is the partition that such a batch was sent to, which names no keys.
+	// Home is the partition that such a batch was sent to, which names no keys. Once a batch
+	// is queued, it is the partition that runs it.
 	Home int
 
 	tx Tx // what Body is given
@@ -87,6 +92,8 @@ type Tx struct {
 	batch  *Batch
 	ready  readyKeys
 	begun  int // bytes that other effects had before
+
+	admitted []string // prefixes that AdmitQuotas has accepted
 
 	limit   int64 // of the effects; 0 until the first checkEffects
 	checked int   // bytes of effects at the last checkEffects
@@ -266,12 +273,12 @@ func (tx *Tx) RunHere(c *Call) {
 			return
 		}
 	}
-	c.NoWait = true
+	c.NoWait, c.Budget.QuotaAdmitted = true, !c.Scripted
 	if tx.batch.LockPerCall && lock(c) {
 		defer c.DB.Unlock()
 	}
 	tx.engine.within(c, &tx.ready)
-	c.NoWait = false
+	c.NoWait, c.Budget.QuotaAdmitted = false, false
 }
 
 // fits tells whether the batch's effects are within their bound.

@@ -14,6 +14,14 @@ type waitingWrite struct {
 	round uint64 // of reports that must confirm that it cannot fit; 0: not asked
 }
 
+// needsAdmission forecasts a batch, and reports whether it takes memory or a part of a quota.
+func (pt *partition) needsAdmission(b *batch) bool {
+	if b.has(flagMemory) || b.exclusive == nil { // a deletion may need working memory
+		pt.forecast(b)
+	}
+	return !b.has(flagNoMemory) && (b.has(flagMemory) || b.growth > 0 || len(pt.quotaNeeds(b)) > 0)
+}
+
 // admit reports whether a batch may be queued now. Otherwise memoryLoop queues it later, either
 // admitted or marked as refused. Refusals go through the log, because the batch may be the
 // retry of one that was applied, and because its other commands still run.
@@ -107,15 +115,26 @@ func (m *memory) withdraw(w *waitingWrite) {
 // Full tells whether a write that needs memory would be refused. It is for commands that are judged
 // before a leader sees them, or that none sees: those that MULTI queues, scripts, and the server's
 // own. Of several partitions only a leader can tell.
-func (l *Log) Full() bool {
-	if !l.onePartition() || l.ks.Evicts() || !l.up.Load() {
+func (l *Log) Full() bool { return l.onePartition() && l.AnyFull() }
+
+// AnyFull reports whether any partition would refuse a write that needs memory.
+func (l *Log) AnyFull() bool {
+	if l.ks.Evicts() || !l.up.Load() {
 		return false
 	}
 	l.memory.mu.Lock()
 	defer l.memory.mu.Unlock()
-	if l.memory.planner.MaxWrite(0, "") > 0 {
+	full := func() bool {
+		for p := range l.parts {
+			if l.memory.planner.MaxWrite(p, "") <= 0 {
+				return true
+			}
+		}
+		return false
+	}
+	if !full() {
 		return false
 	}
 	l.updatePlanner() // keys may have been deleted since the last update
-	return l.memory.planner.MaxWrite(0, "") <= 0
+	return full()
 }

@@ -40,6 +40,10 @@ func (pt *partition) forecast(b *batch) {
 		pt.forecastCall(&f, r, b.db, r.args, first)
 	}
 	clear(r.args[:cap(r.args)])
+	if f.FullPrefix != "" && b.isTransaction() {
+		pt.refuseTransaction(b, f.FullPrefix)
+		return
+	}
 	if b.growth = f.Bytes; l.ks.Evicts() {
 		b.growth = min(b.growth, l.ks.MaxMemory()/reservedShare)
 	}

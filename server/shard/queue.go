@@ -159,14 +159,9 @@ func (pt *partition) enqueue(b *batch, later bool) {
 	case b.has(flagBlocks) && pt.quick(b):
 		b.done(b, nil)
 		return
-	case b.has(flagMemory) && !b.has(flagNoMemory) && pt.leads.Load():
-		pt.forecast(b)
-		if !pt.log.admit(pt, b) {
+	case !b.has(flagNoMemory) && pt.leads.Load():
+		if pt.needsAdmission(b) && !pt.log.admit(pt, b) {
 			return // it is pushed when there is memory
-		}
-	case b.exclusive == nil && !b.has(flagNoMemory) && pt.leads.Load(): // a deletion may need working memory
-		if pt.forecast(b); b.growth > 0 && !pt.log.admit(pt, b) {
-			return
 		}
 	}
 	pt.push(b, later)

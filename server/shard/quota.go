@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/cachedserver/cached/protocol/pack"
-	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/shard/budget"
 )
@@ -15,54 +14,59 @@ import (
 
 // writeOf returns the memory that a batch may need.
 func (pt *partition) writeOf(b *batch) budget.Write {
-	w := budget.Write{Partition: pt.p, Bytes: b.needs()}
-	if b.exclusive != nil || !pt.log.ks.Bounded() {
-		return w
+	w := budget.Write{Partition: pt.p}
+	if b.has(flagMemory) || b.growth > 0 { // otherwise it only moves data between prefixes
+		w.Bytes = b.needs()
 	}
-	var args [][]byte
-	var prefixes []string
-	for d := (pack.Reader{Rest: b.body}); d.More(); {
-		args = readArgs(&d, args)
-		if cmd := pt.growingCommand(args); cmd != nil {
-			prefixes = pt.quotaPrefixes(cmd, args, prefixes[:0])
-			for _, prefix := range prefixes {
-				w.AddPrefix(prefix, engine.NeedOf(args))
-			}
-		}
+	for _, n := range pt.quotaNeeds(b) {
+		w.AddPrefix(n.Prefix, n.Bytes)
 	}
 	return w
 }
 
-// growingCommand returns the command that args call, or nil if it never needs memory.
-func (pt *partition) growingCommand(args [][]byte) *command.Command {
-	if cmd, err := pt.log.o.Table.Resolve(args); err == nil && cmd.Is(command.DenyOOM) {
-		return cmd
+// quotaNeeds returns what a batch takes from quotas. The home of a transaction over several
+// partitions accounts for all of them.
+func (pt *partition) quotaNeeds(b *batch) (needs []engine.QuotaNeed) {
+	l := pt.log
+	switch {
+	case !l.ks.Bounded():
+		return nil
+	case b.exclusive != nil:
+		return b.exclusive.batch.Quotas
 	}
-	return nil
-}
-
-// quotaPrefixes appends the distinct prefixes with a quota that a command writes to.
-func (pt *partition) quotaPrefixes(cmd *command.Command, args [][]byte, list []string) []string {
-	cmd.EachWritten(args, func(key []byte) bool {
-		if _, prefix := pt.log.ks.Fit(key, 0); prefix != "" && !slices.Contains(list, prefix) {
-			list = append(list, prefix)
+	var args [][]byte
+	for d := (pack.Reader{Rest: b.body}); d.More(); {
+		args = readArgs(&d, args)
+		switch cmd, err := l.o.Table.Resolve(args); {
+		case err != nil:
+		case b.isAtomic():
+			needs = l.engine.AddQuotaNeeds(needs, pt.p, cmd, args)
+		default: // each command of a pipeline counts in full
+			needs = append(needs, l.engine.AddQuotaNeeds(needs[len(needs):], pt.p, cmd, args)...)
 		}
-		return true
-	})
-	return list
+	}
+	return needs
 }
 
-// publishQuotas tells the keyspace how much room each quota has. Scripts and transactions check
+// publishQuotas tells the keyspace how much room each quota has. Scripts check
 // their commands there while they run. It must be called with memory.mu held.
 func (l *Log) publishQuotas(local budget.Local) {
 	if !l.ks.Bounded() {
 		return
 	}
 	l.ks.Hosted(len(local.Led) + len(local.Followed))
+	stored := make([][]budget.Usage, len(local.Topology.Partitions))
 	for _, p := range slices.Concat(local.Led, local.Followed) {
-		for _, u := range p.Groups[1:] {
-			if room := l.memory.planner.MaxWrite(p.ID, u.Prefix); room != math.MaxInt64 {
-				l.ks.SetPrefixRoom(p.ID, u.Prefix, u.Stored, room)
+		stored[p.ID] = p.Groups
+	}
+	for p, usage := range stored { // a script also writes to partitions that have no replica here
+		for i := 1; i < len(local.Groups); i++ {
+			prefix, bytes := local.Groups[i].Prefix, int64(0)
+			if usage != nil {
+				bytes = usage[i].Stored
+			}
+			if room := l.memory.planner.MaxWrite(p, prefix); room != math.MaxInt64 {
+				l.ks.SetPrefixRoom(p, prefix, bytes, room)
 			}
 		}
 	}

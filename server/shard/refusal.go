@@ -28,23 +28,30 @@ func refusalError(args [][]byte) error {
 }
 
 // refuseExcess replaces the commands of a batch that cannot fit, and returns the memory that
-// the others need. It must be called with memory.mu held.
+// the others need. A transaction is refused as a whole. It must be called with memory.mu held.
 func (pt *partition) refuseExcess(b *batch) budget.Write {
-	if b.exclusive != nil {
-		return pt.writeOf(b)
+	if b.isTransaction() {
+		w := pt.writeOf(b)
+		for _, p := range w.Prefixes {
+			if p.Bytes > pt.log.memory.planner.MaxWrite(pt.p, p.Prefix) {
+				pt.refuseTransaction(b, p.Prefix)
+				return budget.Write{Partition: pt.p}
+			}
+		}
+		return w
 	}
 	var args [][]byte
 	var kept batch
 	w, grows := budget.Write{Partition: pt.p}, false
 	for d := (pack.Reader{Rest: b.body}); d.More(); {
 		args = readArgs(&d, args)
-		if cmd := pt.growingCommand(args); cmd == nil {
+		if cmd, err := pt.log.o.Table.Resolve(args); err != nil {
 			kept.add(args)
 		} else if refusal := pt.refusalOf(cmd, args, &w); refusal != nil {
 			kept.add(refusal)
 		} else {
 			kept.add(args)
-			grows = true
+			grows = grows || cmd.Is(command.DenyOOM)
 		}
 	}
 	b.body, b.frame = kept.body, kept.frame
@@ -54,16 +61,34 @@ func (pt *partition) refuseExcess(b *batch) budget.Write {
 	return w
 }
 
+func (b *batch) isTransaction() bool { return b.exclusive != nil || b.isAtomic() }
+
+// refuseTransaction makes a whole transaction fail because the quota of a prefix is used up.
+func (pt *partition) refuseTransaction(b *batch, prefix string) {
+	pt.log.ks.Refused(prefix)
+	b.flags |= flagNoMemory
+	if b.exclusive != nil {
+		b.exclusive.fullPrefix = prefix
+		return
+	}
+	var refusals batch
+	for range b.n { // the first one replaces beginAtomic, whose reply stands for the whole batch
+		refusals.add([][]byte{nil, []byte(prefix)})
+	}
+	b.body, b.frame = refusals.body, refusals.frame
+}
+
 // refusalOf returns the refusal of a command that does not fit behind w. Otherwise it returns
 // nil and adds the command to the prefixes of w.
 func (pt *partition) refusalOf(cmd *command.Command, args [][]byte, w *budget.Write) [][]byte {
 	l, need := pt.log, engine.NeedOf(args)
 	planner := l.memory.planner
-	if room := planner.MaxWrite(pt.p, ""); need > maxEntry && need+need/8 > room && l.cluster.Feature() >= meta.FeatureRelease6 {
+	if room := planner.MaxWrite(pt.p, ""); cmd.Is(command.DenyOOM) && need > maxEntry && need+need/8 > room && l.cluster.Feature() >= meta.FeatureRelease6 {
 		return [][]byte{nil, nil, []byte(errNoRoom(need+need/8, max(room, 0)))}
 	}
-	prefixes := pt.quotaPrefixes(cmd, args, nil)
-	for _, prefix := range prefixes {
+	quotas := l.engine.AddQuotaNeeds(nil, pt.p, cmd, args)
+	for _, q := range quotas {
+		prefix := q.Prefix
 		room := planner.MaxWrite(pt.p, prefix)
 		if !l.ks.Group(prefix).Evicts {
 			room -= w.BytesOf(prefix)
@@ -73,9 +98,9 @@ func (pt *partition) refusalOf(cmd *command.Command, args [][]byte, w *budget.Wr
 			return [][]byte{nil, []byte(prefix)}
 		}
 	}
-	for _, prefix := range prefixes {
+	for _, q := range quotas {
 		// A pipeline may be larger than a quota that evicts. The excess is evicted afterwards.
-		w.AddPrefix(prefix, min(need, planner.MaxWrite(pt.p, prefix)-w.BytesOf(prefix)))
+		w.AddPrefix(q.Prefix, min(need, planner.MaxWrite(pt.p, q.Prefix)-w.BytesOf(q.Prefix)))
 	}
 	return nil
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/cluster"
+	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
 
@@ -23,6 +24,8 @@ type exclusiveRun struct {
 	myTurn chan *proposal // gets what it is part of, if this is the first transaction in it
 	ran    bool
 	void   bool // its guards are broken: it was run before, or never is
+
+	fullPrefix string // the prefix whose quota has refused it
 
 	grouped bool // it was run with others: one that fails may not be the one to blame
 	single  bool // it is not to be
@@ -282,10 +285,14 @@ func (pt *partition) runTransaction(e *entry, b *batch, kept *[]byte) {
 	}
 	pt.since.Store(nowMs())
 	defer pt.since.Store(0)
-	if b.has(flagNoMemory) && t.OutOfMemory != nil {
-		if t.Err = t.OutOfMemory(); t.Err != nil {
-			return
-		}
+	if prefix := b.exclusive.fullPrefix; prefix != "" {
+		t.Err = protocol.PrefixFull(prefix)
+	} else if b.has(flagNoMemory) && t.OutOfMemory != nil {
+		t.Err = t.OutOfMemory()
+	}
+	if b.has(flagNoMemory) && t.Err != nil {
+		b.answer = refuse(1, protocol.Error(t.Err.Error())) // for a retry whose first answer was lost
+		return
 	}
 	t.MaxEffects, t.TooLong = int(pt.log.largest.Load()), 0
 	co := b.exclusive.coordinator

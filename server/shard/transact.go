@@ -243,6 +243,7 @@ func (l *Log) transactHere(t *engine.Batch, p int, others []int) error {
 // ever counts that was guarded then.
 func (l *Log) takeTurn(p int, x *exclusiveRun) error {
 	pt, t := &l.parts[p], x.batch
+	l.engine.PlanQuotas(t, p)
 	x.void = slices.ContainsFunc(t.Guards, func(g engine.Guard) bool { return g.Home != l.origin || g.Term != pt.leadTerm() })
 	done := make(chan error, 1)
 	b := newBatch()

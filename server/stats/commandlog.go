@@ -1,7 +1,6 @@
 package stats
 
 import (
-	"fmt"
 	"math"
 	"sync"
 	"sync/atomic"
@@ -50,7 +49,12 @@ func (l *CommandLog) Limit() int {
 
 // Add logs a command. The arguments are copied.
 func (l *CommandLog) Add(now, amount int64, args [][]byte, client, name string) {
-	e := LoggedCommand{Time: now, Amount: amount, Args: trimArgs(args), Client: client, Name: name}
+	l.AddSaved(now, amount, SavedArgs(nil).Append(args), client, name)
+}
+
+// AddSaved logs the first command of args.
+func (l *CommandLog) AddSaved(now, amount int64, args SavedArgs, client, name string) {
+	e := LoggedCommand{Time: now, Amount: amount, Args: args.first(), Client: client, Name: name}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	e.ID = l.nextID
@@ -109,24 +113,4 @@ func (l *CommandLog) trim() {
 	}
 	clear(l.ring[:over])
 	l.ring = l.ring[over:]
-}
-
-// trimArgs copies the arguments with Redis's limits and remarks.
-func trimArgs(args [][]byte) []string {
-	n := min(len(args), slowlogArgs)
-	out := make([]string, n)
-	for i := range out {
-		out[i] = trimArg(args[i])
-	}
-	if len(args) > slowlogArgs {
-		out[n-1] = fmt.Sprintf("... (%d more arguments)", len(args)-slowlogArgs+1)
-	}
-	return out
-}
-
-func trimArg(a []byte) string {
-	if len(a) <= slowlogBytes {
-		return string(a)
-	}
-	return fmt.Sprintf("%s... (%d more bytes)", a[:slowlogBytes], len(a)-slowlogBytes)
 }

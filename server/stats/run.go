@@ -30,7 +30,7 @@ func (r *Run) Note(cmd int) (ns int64) {
 		ns = r.End()
 	}
 	r.cmd = cmd
-	if r.calls++; r.calls == runMax || r.Shard.owner.exact() {
+	if r.calls++; r.calls == runMax || r.Shard.owner.Exact() {
 		ns = max(ns, r.End())
 	}
 	return ns
@@ -55,8 +55,8 @@ func (r *Run) End() (ns int64) {
 	return ns
 }
 
-// exact tells whether somebody looks at single calls.
-func (s *Stats) exact() bool {
+// Exact tells whether somebody looks at single calls.
+func (s *Stats) Exact() bool {
 	slow := s.Slowlog.threshold.Load()
 	return slow >= 0 && slow < 1000 || s.Latency.threshold.Load() > 0
 }

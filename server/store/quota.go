@@ -62,17 +62,43 @@ func (ks *Keyspace) boundOf(key []byte) (g *prefixGroup, stripe int) {
 		return nil, 0
 	}
 	s := ks.stripe(ks.hash.sum(key))
-	p := s.ledger.PrefixOf(key)
-	if p == nil || p.Quota == 0 && p.Percent == 0 {
+	p := s.quotaRule(key)
+	if p == nil {
 		return nil, 0
 	}
 	return gs.find(p.Name), s.number
+}
+
+func (s *stripe) quotaRule(key []byte) *Prefix {
+	if p := s.ledger.PrefixOf(key); p != nil && (p.Quota != 0 || p.Percent != 0) {
+		return p
+	}
+	return nil
+}
+
+// QuotaPrefix returns the prefix whose quota limits a key, by the rules of the given partition. That
+// need not be the key's partition, whose replica on this node may lag or be missing. It takes no lock.
+func (ks *Keyspace) QuotaPrefix(partition int, key []byte) (name string) {
+	if p := ks.stripes[partition*ks.stripesPerPartition].quotaRule(key); p != nil {
+		return p.Name
+	}
+	return ""
+}
+
+// FitPrefix is Fit for a key whose prefix is known.
+func (ks *Keyspace) FitPrefix(name string, key []byte, bytes int64) Fit {
+	fit, _ := ks.fit(ks.groups.now.Load().find(name), ks.stripe(ks.hash.sum(key)).number, bytes)
+	return fit
 }
 
 // Fit reports how a write of the given size fits into the quota of its key's prefix, and
 // returns the prefix. It takes no lock.
 func (ks *Keyspace) Fit(key []byte, bytes int64) (fit Fit, name string) {
 	g, stripe := ks.boundOf(key)
+	return ks.fit(g, stripe, bytes)
+}
+
+func (ks *Keyspace) fit(g *prefixGroup, stripe int, bytes int64) (fit Fit, name string) {
 	if g == nil {
 		return Fits, ""
 	}

@@ -1,0 +1,102 @@
+package engine
+
+import (
+	"slices"
+
+	"github.com/cachedserver/cached/protocol"
+	"github.com/cachedserver/cached/server/command"
+	"github.com/cachedserver/cached/server/store"
+)
+
+// This file decides which prefix quotas a write counts against, for every write path. The log
+// admits a command or a whole batch by these needs before any of it runs.
+
+// QuotaNeed is the estimated memory that writes take from the quota of one prefix.
+type QuotaNeed struct {
+	Prefix string
+	Bytes  int64
+	key    []byte // one of the written keys
+}
+
+// Write is a call of a batch that may count against quotas.
+type Write struct {
+	Cmd  *command.Command
+	Args [][]byte
+}
+
+// PlanQuotas sets the home of a batch, and computes its Quotas from its Writes.
+func (e *Engine) PlanQuotas(b *Batch, home int) {
+	b.Home, b.Quotas = home, nil
+	for _, w := range b.Writes {
+		b.Quotas = e.AddQuotaNeeds(b.Quotas, home, w.Cmd, w.Args)
+	}
+}
+
+// AddQuotaNeeds adds a call to needs, which has one element per prefix. home is the partition
+// that admits the call, or 0 on a standalone node. It takes no lock.
+//
+// The caller decides whether a script counts. It is assumed to write to all of its declared keys.
+func (e *Engine) AddQuotaNeeds(needs []QuotaNeed, home int, cmd *command.Command, args [][]byte) []QuotaNeed {
+	counted := make([]string, 0, 4)
+	switch {
+	case !e.ks.Bounded():
+		return needs
+	case cmd.Is(command.DenyOOM), cmd.Group == "scripting":
+	case movesData(cmd): // only a destination under another prefix grows
+		counted = append(counted, e.ks.QuotaPrefix(home, args[cmd.Keys[0].Index]))
+	default:
+		return needs
+	}
+	cmd.EachWritten(args, func(key []byte) bool {
+		prefix := e.ks.QuotaPrefix(home, key)
+		if prefix == "" || slices.Contains(counted, prefix) {
+			return true
+		}
+		counted = append(counted, prefix)
+		switch i, bytes := indexOfPrefix(needs, prefix), NeedOf(args); {
+		case i < 0:
+			needs = append(needs, QuotaNeed{prefix, bytes, key})
+		case e.ks.Group(prefix).Evicts: // each call must fit; the excess of their sum is evicted afterwards
+			needs[i].Bytes = max(needs[i].Bytes, bytes)
+		default:
+			needs[i].Bytes += bytes
+		}
+		return true
+	})
+	return needs
+}
+
+// movesData reports whether a command moves data from its first key to its second, like RENAME.
+func movesData(cmd *command.Command) bool {
+	return cmd.Run != nil && len(cmd.Keys) == 2 && cmd.Keys[0].Flags&command.Delete != 0
+}
+
+func indexOfPrefix(needs []QuotaNeed, prefix string) int {
+	return slices.IndexFunc(needs, func(n QuotaNeed) bool { return n.Prefix == prefix })
+}
+
+// checkQuotas returns an error if no eviction can make room for one of the needs.
+func (e *Engine) checkQuotas(needs ...QuotaNeed) error {
+	for _, n := range needs {
+		if e.ks.FitPrefix(n.Prefix, n.key, n.Bytes) == store.Full {
+			e.ks.Refused(n.Prefix)
+			return protocol.PrefixFull(n.Prefix)
+		}
+	}
+	return nil
+}
+
+// AdmitQuotas checks a call that was unknown when the batch was admitted, such as a script's.
+// A prefix that has admitted a part of the batch also admits the rest.
+func (tx *Tx) AdmitQuotas(cmd *command.Command, args [][]byte) error {
+	for _, n := range tx.engine.AddQuotaNeeds(make([]QuotaNeed, 0, 2), tx.batch.Home, cmd, args) {
+		if indexOfPrefix(tx.batch.Quotas, n.Prefix) >= 0 || slices.Contains(tx.admitted, n.Prefix) {
+			continue
+		}
+		if err := tx.engine.checkQuotas(n); err != nil {
+			return err
+		}
+		tx.admitted = append(tx.admitted, n.Prefix)
+	}
+	return nil
+}
