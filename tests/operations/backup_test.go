@@ -17,6 +17,7 @@ import (
 	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/tests/peer"
 	"github.com/cachedserver/cached/tests/suite"
+	"github.com/cachedserver/cached/tests/testcluster"
 )
 
 // counting is a client that counts a key up, whatever nodes are lost.
@@ -25,9 +26,9 @@ type counting struct {
 	acked, sent atomic.Int64
 }
 
-func (c *counting) run(r *rack, at int, stop chan struct{}) {
+func (c *counting) run(r *testcluster.Cluster, at int, stop chan struct{}) {
 	for ; ; at++ {
-		conn, err := r.boxes[at%len(r.boxes)].dial()
+		conn, err := r.Node(at % r.Size()).Dial()
 		for err == nil {
 			select {
 			case <-stop:
@@ -56,13 +57,13 @@ func (c *counting) run(r *rack, at int, stop chan struct{}) {
 func TestABackupOfAClusterThatLosesANode(t *testing.T) {
 	suite.Long(t)
 	t.Parallel()
-	r := newRack(t, 3)
+	r := testcluster.Run(t, options(3))
 	const keys = 60_000
 	steady := peer.Loader{Key: peer.Keys20, Value: func(i int) string { return strings.Repeat(strconv.Itoa(i), 20) }}
-	if err := steady.Load(r.boxes[0].addr(), 0, keys); err != nil {
+	if err := steady.Load(r.Node(0).Addr(), 0, keys); err != nil {
 		t.Fatal(err)
 	}
-	c := r.boxes[0].client()
+	c := r.Node(0).Client(t)
 	for _, words := range [][]string{
 		{"FUNCTION", "LOAD", "#!lua name=lib\nredis.register_function('f', function() return 7 end)"},
 		{"ACL", "SETUSER", "ada", "on", ">secret", "~*", "+@all"},
@@ -81,24 +82,24 @@ func TestABackupOfAClusterThatLosesANode(t *testing.T) {
 		work.Go(func() { counters[i].run(r, i, stop) })
 	}
 	var least [4]int64
-	r.boxes[0].await("each client has written", time.Minute, func(*cluster.Status) bool {
+	noError(t, r.Node(0).AwaitStatus("each client has written", time.Minute, func(*cluster.Status) bool {
 		for i := range counters {
 			if least[i] = counters[i].acked.Load(); least[i] == 0 {
 				return false
 			}
 		}
 		return true
-	})
+	}))
 	path := filepath.Join(t.TempDir(), "b.tar")
-	r.backupWithLoss(path, r.boxes[1])
+	backupWithLoss(t, path, r.Node(1))
 	close(stop)
 	work.Wait()
 
-	to := newRack(t, 2, "--partitions", "64", "--replicas", "2")
-	if exit, out := to.tool("restore", path, "--addr", to.boxes[1].addr()); exit != 0 {
+	to := testcluster.Run(t, options(2, "--partitions", "64", "--replicas", "2"))
+	if exit, out := tool(t, "restore", path, "--addr", to.Node(1).Addr()); exit != 0 {
 		t.Fatalf("cached restore: %s", out)
 	}
-	there := to.boxes[0].client()
+	there := to.Node(0).Client(t)
 	if n, err := there.Int("DBSIZE"); err != nil || n != keys+int64(len(counters)) {
 		t.Errorf("%d keys were restored, %v", n, err)
 	}
@@ -140,30 +141,30 @@ func TestABackupOfAClusterThatLosesANode(t *testing.T) {
 
 // backupWithLoss takes a backup of which nobody reads more than the beginning until a node was
 // killed: most partitions are copied after that.
-func (r *rack) backupWithLoss(path string, victim *box) {
-	r.t.Helper()
-	cmd := suite.EndWithParent(exec.Command(r.bin, "backup", "-", "--addr", victim.addr(), "--parallel", "1"))
+func backupWithLoss(t *testing.T, path string, victim *testcluster.Node) {
+	t.Helper()
+	cmd := suite.EndWithParent(exec.Command(victim.Binary, "backup", "-", "--addr", victim.Addr(), "--parallel", "1"))
 	var said bytes.Buffer
 	cmd.Env, cmd.Stderr = peer.Env(), &said
 	out, err := cmd.StdoutPipe()
 	if err != nil {
-		r.t.Fatal(err)
+		t.Fatal(err)
 	}
 	f, err := os.Create(path)
 	if err != nil {
-		r.t.Fatal(err)
+		t.Fatal(err)
 	}
 	defer f.Close()
 	if err := cmd.Start(); err != nil {
-		r.t.Fatal(err)
+		t.Fatal(err)
 	}
 	if _, err := io.CopyN(f, out, 100); err != nil {
-		r.t.Fatalf("cached backup: %v: %s", err, said.String())
+		t.Fatalf("cached backup: %v: %s", err, said.String())
 	}
-	victim.kill()
+	victim.Kill()
 	_, err = io.Copy(f, out)
 	if wrong := cmd.Wait(); wrong != nil || err != nil {
-		r.t.Fatalf("cached backup: %v, %v: %s", wrong, err, said.String())
+		t.Fatalf("cached backup: %v, %v: %s", wrong, err, said.String())
 	}
-	r.t.Logf("cached backup: %s", said.String())
+	t.Logf("cached backup: %s", said.String())
 }

@@ -15,6 +15,7 @@ import (
 
 	"github.com/cachedserver/cached/tests/peer"
 	"github.com/cachedserver/cached/tests/suite"
+	"github.com/cachedserver/cached/tests/testcluster"
 )
 
 // TestNoFileShowsWhatAClusterHolds plants keys, values, a user, a function and a secret in a
@@ -31,11 +32,10 @@ func TestNoFileShowsWhatAClusterHolds(t *testing.T) {
 		}
 	}
 	write(old)
-	bin := peer.Binary(t)
-	_, secret := (&rack{t: t, bin: bin}).tool("secret", "--new")
+	_, secret := tool(t, "secret", "--new")
 	secret = strings.TrimSpace(secret)
-	r := newRackOf(t, bin, 3, "--appendonly", "yes", "--encryption-key-file", keys, "--cluster-secret", secret)
-	c := r.boxes[0].client()
+	r := testcluster.Run(t, options(3, "--appendonly", "yes", "--encryption-key-file", keys, "--cluster-secret", secret))
+	c := r.Node(0).Client(t)
 	for i := range 100 {
 		expect(t, c, "OK", "SET", fmt.Sprint("planted-key", i), "planted-value")
 	}
@@ -44,27 +44,27 @@ func TestNoFileShowsWhatAClusterHolds(t *testing.T) {
 	digest := sha256.Sum256([]byte("planted-password"))
 	words := []string{"planted", hex.EncodeToString(digest[:]), string(digest[:]), secret}
 
-	id := r.awaitKey(t, "")
-	l := r.startLoad(4, false)
+	id := awaitKey(t, r, "")
+	l := startLoad(t, r, 4, false)
 	write(next, old)
-	r.awaitKey(t, id)
+	awaitKey(t, r, id)
 	write(next)
 	l.end()
-	l.check(r.boxes[0])
+	l.check(r.Node(0))
 	if n := l.reconnects.Load(); n > 0 {
 		t.Errorf("%d connections ended while the key changed", n)
 	}
-	for _, b := range r.boxes {
-		expect(t, b.client(), "OK", "SAVE")
-		b.shows(t, words)
-		b.stop(time.Minute)
-		b.shows(t, words)
-		b.start()
-		b.awaitReady(2 * time.Minute)
+	for _, b := range r.Nodes() {
+		expect(t, b.Client(t), "OK", "SAVE")
+		checkNotInFiles(t, b, words)
+		noError(t, b.Stop(time.Minute))
+		checkNotInFiles(t, b, words)
+		noError(t, b.Start())
+		noError(t, b.AwaitReady(2*time.Minute))
 	}
-	for _, b := range r.boxes {
-		expect(t, b.client(), "planted-value", "GET", "planted-key7")
-		b.shows(t, words)
+	for _, b := range r.Nodes() {
+		expect(t, b.Client(t), "planted-value", "GET", "planted-key7")
+		checkNotInFiles(t, b, words)
 	}
 }
 
@@ -77,17 +77,17 @@ func expect(t *testing.T, c *peer.Client, want string, args ...string) {
 
 // awaitKey waits until all files of all nodes are encrypted with another key than a former
 // one, and returns its ID.
-func (r *rack) awaitKey(t *testing.T, former string) (id string) {
+func awaitKey(t *testing.T, r *testcluster.Cluster, former string) (id string) {
 	t.Helper()
 	for end := time.Now().Add(2 * time.Minute); time.Now().Before(end); time.Sleep(100 * time.Millisecond) {
 		done := 0
-		for _, b := range r.boxes {
-			info, err := b.client().Info("persistence")
+		for _, b := range r.Nodes() {
+			info, err := b.Client(t).Info("persistence")
 			if id = info["encryption_key"]; err == nil && id != former && info["encryption_older_files"] == "0" {
 				done++
 			}
 		}
-		if done == len(r.boxes) {
+		if done == r.Size() {
 			return id
 		}
 	}
@@ -95,11 +95,11 @@ func (r *rack) awaitKey(t *testing.T, former string) (id string) {
 	return ""
 }
 
-// shows fails for each file of a node that has one of the words in it.
-func (b *box) shows(t *testing.T, words []string) {
+// checkNotInFiles fails for each file of a node that has one of the words in it.
+func checkNotInFiles(t *testing.T, b *testcluster.Node, words []string) {
 	t.Helper()
 	files := 0
-	err := filepath.WalkDir(b.dir, func(path string, d fs.DirEntry, err error) error {
+	err := filepath.WalkDir(b.Dir(), func(path string, d fs.DirEntry, err error) error {
 		if err != nil || d.IsDir() {
 			return gone(err)
 		}
@@ -113,7 +113,7 @@ func (b *box) shows(t *testing.T, words []string) {
 		return gone(err)
 	})
 	if err != nil || files < 5 {
-		t.Errorf("%d files in %s, %v", files, b.dir, err)
+		t.Errorf("%d files in %s, %v", files, b.Dir(), err)
 	}
 }
 

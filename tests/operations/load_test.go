@@ -7,15 +7,18 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"testing"
 	"time"
 
 	"github.com/cachedserver/cached/tests/peer"
+	"github.com/cachedserver/cached/tests/testcluster"
 )
 
 // load is plain clients that write pipelines through all nodes, reconnecting when a
 // connection ends, and remember what was acknowledged.
 type load struct {
-	rack       *rack
+	t          *testing.T
+	cluster    *testcluster.Cluster
 	stop       chan struct{}
 	writers    sync.WaitGroup
 	acked      atomic.Int64
@@ -39,8 +42,8 @@ type series struct {
 const pipelined = 16
 
 // startLoad begins so many writers.
-func (r *rack) startLoad(writers int, downs bool) *load {
-	l := &load{rack: r, stop: make(chan struct{}), downs: downs}
+func startLoad(t *testing.T, r *testcluster.Cluster, writers int, downs bool) *load {
+	l := &load{t: t, cluster: r, stop: make(chan struct{}), downs: downs}
 	for i := range writers {
 		s := &series{id: i}
 		l.sets = append(l.sets, s)
@@ -66,8 +69,8 @@ func (l *load) ended() bool {
 // write goes on over as many connections as it takes.
 func (l *load) write(s *series) {
 	for at := s.id; !l.ended(); at++ {
-		b := l.rack.boxes[at%len(l.rack.boxes)]
-		c, err := b.dial()
+		b := l.cluster.Node(at % l.cluster.Size())
+		c, err := b.Dial()
 		if err != nil {
 			time.Sleep(20 * time.Millisecond)
 			continue
@@ -130,8 +133,8 @@ func (s *series) key(k int) string { return fmt.Sprintf("set:%d:%d", s.id, k) }
 func (s *series) counter() string  { return fmt.Sprintf("count:%d", s.id) }
 
 // check counts: nothing acknowledged is lost, nothing was applied twice.
-func (l *load) check(b *box) {
-	t := l.rack.t
+func (l *load) check(b *testcluster.Node) {
+	t := l.t
 	t.Helper()
 	t.Logf("%d writes acknowledged, %d reconnects, slowest pipeline %s", l.acked.Load(), l.reconnects.Load(), time.Duration(l.slowest.Load()).Round(time.Millisecond))
 	for i, e := range l.errs {
@@ -139,7 +142,7 @@ func (l *load) check(b *box) {
 			t.Errorf("a reply was %q", e)
 		}
 	}
-	c := b.client()
+	c := b.Client(t)
 	for _, s := range l.sets {
 		for k := range pipelined {
 			got, err := c.Do("GET", s.key(k))

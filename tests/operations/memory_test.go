@@ -9,6 +9,7 @@ import (
 
 	"github.com/cachedserver/cached/tests/peer"
 	"github.com/cachedserver/cached/tests/suite"
+	"github.com/cachedserver/cached/tests/testcluster"
 )
 
 // beside is what a process takes beside maxmemory: its program and its runtime.
@@ -21,8 +22,8 @@ func TestTheSmallestNodeBoundsThemAll(t *testing.T) {
 	suite.Long(t)
 	t.Parallel()
 	const bound = 32 << 20
-	r := newRack(t, 3)
-	first, small := r.boxes[0].client(), r.boxes[1].client()
+	r := testcluster.Run(t, options(3))
+	first, small := r.Node(0).Client(t), r.Node(1).Client(t)
 	figure := func(name string) int64 {
 		info, err := small.Info("memory", "cluster")
 		if err != nil {
@@ -34,7 +35,7 @@ func TestTheSmallestNodeBoundsThemAll(t *testing.T) {
 		}
 		return n
 	}
-	third, err := peer.Dial(fmt.Sprint("127.0.0.1:", r.boxes[2].port+1000)) // answers MOVED for what others lead
+	third, err := peer.Dial(r.Node(2).ClusterAddr()) // answers MOVED for what others lead
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -54,7 +55,7 @@ func TestTheSmallestNodeBoundsThemAll(t *testing.T) {
 			t.Run(own+" "+policy, func(t *testing.T) {
 				must(t, small, "CONFIG", "SET", "maxmemory", fmt.Sprint(bound))
 				must(t, first, "CONFIG", "SET", "maxmemory", own, "maxmemory-policy", policy)
-				must(t, r.boxes[2].client(), "CONFIG", "SET", "maxmemory", own)
+				must(t, r.Node(2).Client(t), "CONFIG", "SET", "maxmemory", own)
 				for end := time.Now().Add(5 * time.Second); figure("used_memory") > bound/2 && time.Now().Before(end); {
 					time.Sleep(10 * time.Millisecond) // what was flushed goes
 				}

@@ -1,29 +1,22 @@
 package operations
 
 import (
-	"strings"
 	"testing"
 	"time"
 
-	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/tests/suite"
+	"github.com/cachedserver/cached/tests/testcluster"
 )
 
 // elsewhere are addresses at which no other test's nodes listen.
 var elsewhere = []string{"127.0.0.2", "127.0.0.3", "127.0.0.4"}
 
 // moveTo gives a node other ports, at another address.
-func (b *box) moveTo(host string) {
-	b.moved.Store(&place{host, freePorts(b.rack.t)})
-}
-
-// buses are the addresses that a join list has for all nodes.
-func (r *rack) buses() string {
-	var list []string
-	for _, b := range r.boxes {
-		list = append(list, b.at(10000))
-	}
-	return strings.Join(list, ",")
+func moveTo(t *testing.T, b *testcluster.Node, host string) {
+	t.Helper()
+	e, err := testcluster.FreeEndpoint(host)
+	noError(t, err)
+	b.SetEndpoint(e)
 }
 
 // TestAllNodesMoveToNewAddressesAtOnce stops a cluster and starts it elsewhere, so that nobody lives
@@ -31,34 +24,34 @@ func (r *rack) buses() string {
 func TestAllNodesMoveToNewAddressesAtOnce(t *testing.T) {
 	suite.Long(t)
 	t.Parallel()
-	r := newRack(t, 3, "--appendonly", "yes", "--drain-timeout", "0")
-	l := r.startLoad(4, false)
+	r := testcluster.Run(t, options(3, "--appendonly", "yes", "--drain-timeout", "0"))
+	l := startLoad(t, r, 4, false)
 	l.wrote(1000)
 	l.end()
 	for _, move := range []func(){
 		func() {
-			for i, b := range r.boxes {
-				b.moveTo(elsewhere[i])
+			for i, b := range r.Nodes() {
+				moveTo(t, b, elsewhere[i])
 			}
 		},
 		func() {
-			a, b, c := r.boxes[0], r.boxes[1], r.boxes[2]
-			first := a.moved.Load()
-			a.moved.Store(b.moved.Load())
-			b.moved.Store(c.moved.Load())
-			c.moved.Store(first)
+			a, b, c := r.Node(0), r.Node(1), r.Node(2)
+			first := a.Endpoint()
+			a.SetEndpoint(b.Endpoint())
+			b.SetEndpoint(c.Endpoint())
+			c.SetEndpoint(first)
 		},
 	} {
-		for _, b := range r.boxes {
-			b.stop(time.Minute)
+		for _, b := range r.Nodes() {
+			noError(t, b.Stop(time.Minute))
 		}
 		move()
-		for _, b := range r.boxes {
-			b.start("--join", r.buses())
+		for _, b := range r.Nodes() {
+			noError(t, b.Start("--join", testcluster.JoinList(r.Nodes())))
 		}
-		r.awaitReady(2 * time.Minute)
-		r.isWhole()
-		l.check(r.boxes[0])
+		noError(t, r.AwaitReady(2*time.Minute))
+		noError(t, r.AwaitHealthy(time.Minute))
+		l.check(r.Node(0))
 	}
 }
 
@@ -67,25 +60,17 @@ func TestAllNodesMoveToNewAddressesAtOnce(t *testing.T) {
 func TestNodesMoveToNewAddressesOneByOne(t *testing.T) {
 	suite.Long(t)
 	t.Parallel()
-	r := newRack(t, 3)
-	l := r.startLoad(4, false)
+	r := testcluster.Run(t, options(3))
+	l := startLoad(t, r, 4, false)
 	l.wrote(1000)
-	for i, b := range r.boxes {
-		b.stop(time.Minute)
-		b.moveTo(elsewhere[i])
-		b.start("--join", r.buses())
-		b.awaitReady(2 * time.Minute)
+	for i, b := range r.Nodes() {
+		noError(t, b.Stop(time.Minute))
+		moveTo(t, b, elsewhere[i])
+		noError(t, b.Start("--join", testcluster.JoinList(r.Nodes())))
+		noError(t, b.AwaitReady(2*time.Minute))
 	}
 	l.wrote(1000)
 	l.end()
-	l.check(r.boxes[0])
-	r.isWhole()
-}
-
-// isWhole waits until the cluster is one of three nodes, and has all copies.
-func (r *rack) isWhole() {
-	r.t.Helper()
-	r.boxes[0].await("the same cluster", time.Minute, func(s *cluster.Status) bool {
-		return s.State == "ok" && len(s.Nodes) == 3 && s.Healthy == s.Count
-	})
+	l.check(r.Node(0))
+	noError(t, r.AwaitHealthy(time.Minute))
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/cachedserver/cached/tests/peer"
 	"github.com/cachedserver/cached/tests/suite"
+	"github.com/cachedserver/cached/tests/testcluster"
 )
 
 // TestNewCommandsWaitForTheLastNode has nodes that do not know SET with IFEQ, DELEX and their like
@@ -16,17 +17,17 @@ import (
 // the older replicas must have it when they lead.
 func TestNewCommandsWaitForTheLastNode(t *testing.T) {
 	suite.Long(t)
-	r := newRackOf(t, earlier(t, "de90049"), 3)
-	l := r.startLoad(4, false)
-	r.bin = peer.Binary(t)
-	upgrade := func(b *box) {
-		b.stop(time.Minute)
-		b.start()
-		b.awaitReady(2 * time.Minute)
+	o := options(3)
+	o.Binary = earlier(t, "de90049")
+	r := testcluster.Run(t, o)
+	l := startLoad(t, r, 4, false)
+	upgrade := func(b *testcluster.Node) {
+		b.Binary = peer.Binary(t)
+		noError(t, b.Restart())
 	}
-	upgrade(r.boxes[0])
+	upgrade(r.Node(0))
 
-	c := r.boxes[0].client()
+	c := r.Node(0).Client(t)
 	for _, line := range []string{"SET k v IFEQ w", "DELEX k IFEQ w", "DIGEST k", "MSETEX 1 k v", "INCREX k"} {
 		if _, err := c.Do(strings.Fields(line)...); err == nil || !strings.Contains(err.Error(), "upgrade ") {
 			t.Errorf("%s: %v, want an error that says what to upgrade", line, err)
@@ -44,7 +45,7 @@ func TestNewCommandsWaitForTheLastNode(t *testing.T) {
 		t.Error("no script was told what to upgrade")
 	}
 
-	older, want, taken := r.boxes[1].client(), map[string]string{}, 0
+	older, want, taken := r.Node(1).Client(t), map[string]string{}, 0
 	for i := range 200 {
 		key := fmt.Sprint("compared:", i)
 		if _, err := older.Do("SET", key, "old"); err != nil {
@@ -60,18 +61,18 @@ func TestNewCommandsWaitForTheLastNode(t *testing.T) {
 	if taken == 0 {
 		t.Error("no upgraded node led a key: what was tested?")
 	}
-	r.boxes[0].stop(time.Minute) // the older replicas lead
+	noError(t, r.Node(0).Stop(time.Minute)) // the older replicas lead
 	for key, value := range want {
 		if got, err := older.Do("GET", key); err != nil || got != value {
 			t.Errorf("%s on a replica of the earlier release: %q, want %q; %v", key, got, value, err)
 		}
 	}
-	r.boxes[0].start()
-	r.boxes[0].awaitReady(2 * time.Minute)
-	upgrade(r.boxes[1])
-	upgrade(r.boxes[2])
+	noError(t, r.Node(0).Start())
+	noError(t, r.Node(0).AwaitReady(2*time.Minute))
+	upgrade(r.Node(1))
+	upgrade(r.Node(2))
 
-	c = r.boxes[0].client()
+	c = r.Node(0).Client(t)
 	for end := time.Now().Add(time.Minute); ; time.Sleep(10 * time.Millisecond) {
 		_, err := c.Do("SET", "last", "v", "IFNE", "w")
 		if err == nil {
@@ -82,5 +83,5 @@ func TestNewCommandsWaitForTheLastNode(t *testing.T) {
 		}
 	}
 	l.end()
-	l.check(r.boxes[0])
+	l.check(r.Node(0))
 }

@@ -19,6 +19,7 @@ import (
 
 	"github.com/cachedserver/cached/tests/peer"
 	"github.com/cachedserver/cached/tests/suite"
+	"github.com/cachedserver/cached/tests/testcluster"
 )
 
 // outside is where strangers come from.
@@ -113,23 +114,23 @@ func TestPortScanFindsRefusalsOnly(t *testing.T) {
 	certificates := t.TempDir()
 	peer.Authority(t, certificates)
 	password := "planted-password"
-	r := &rack{t: t, bin: peer.Binary(t), host: far}
-	r.password.Store(&password)
-	tlsPort := freePorts(t)
-	b := r.add("--bind", "0.0.0.0", "--requirepass", password, "--http-auth", "yes", "--tls-port", fmt.Sprint(tlsPort),
-		"--tls-cert-file", certificates+"/cert.pem", "--tls-key-file", certificates+"/key.pem", "--tls-ca-cert-file", certificates+"/cert.pem")
-	b.awaitReady(time.Minute)
-	if _, err := b.client().Do("SET", "planted-key", "planted-value"); err != nil {
+	const base, tlsPort = 7000, 7001 // the network is private
+	b := testcluster.Prepare(t, testcluster.Options{Nodes: 1, Password: password}).Node(0)
+	b.SetEndpoint(testcluster.DerivedEndpoint(far, base))
+	noError(t, b.Start("--bind", "0.0.0.0", "--requirepass", password, "--http-auth", "yes", "--tls-port", fmt.Sprint(tlsPort),
+		"--tls-cert-file", certificates+"/cert.pem", "--tls-key-file", certificates+"/key.pem", "--tls-ca-cert-file", certificates+"/cert.pem"))
+	noError(t, b.AwaitReady(time.Minute))
+	if _, err := b.Client(t).Do("SET", "planted-key", "planted-value"); err != nil {
 		t.Fatal(err)
 	}
 
-	want := []int{b.port, b.port + 1000, b.port + 2742, b.port + 10000, tlsPort}
+	want := []int{base, base + 1000, base + 2742, base + 10000, tlsPort}
 	slices.Sort(want)
 	ports := openPorts(t, "tcp", far)
 	if !slices.Equal(ports, want) {
 		t.Errorf("TCP ports %v are open, want %v", ports, want)
 	}
-	if udp := openPorts(t, "udp", far); !slices.Equal(udp, []int{b.port + 10000}) {
+	if udp := openPorts(t, "udp", far); !slices.Equal(udp, []int{base + 10000}) {
 		t.Errorf("UDP ports %v are open, want that of the bus", udp)
 	}
 
@@ -190,18 +191,18 @@ func TestPortScanFindsRefusalsOnly(t *testing.T) {
 		defer c.Close()
 		return exchange(c, ping()) != ""
 	}
-	if answers(b.at(10000)) {
+	if answers(b.BusAddr()) {
 		t.Error("gossip is answered")
 	}
-	open := &rack{t: t, bin: r.bin, host: far}
-	o := open.add("--protected-mode", "no")
-	o.awaitReady(time.Minute)
-	for end := time.Now().Add(time.Minute); !answers(o.at(10000)); {
+	o := testcluster.Prepare(t, testcluster.Options{Nodes: 1, Host: far}).Node(0)
+	noError(t, o.Start("--protected-mode", "no"))
+	noError(t, o.AwaitReady(time.Minute))
+	for end := time.Now().Add(time.Minute); !answers(o.BusAddr()); {
 		if time.Now().After(end) {
 			t.Fatal("an open node does not answer either: what was tested?")
 		}
 	}
-	if c, err := dialFromOutside("tcp", o.at(0)); err != nil {
+	if c, err := dialFromOutside("tcp", o.Addr()); err != nil {
 		t.Error(err)
 	} else if got := exchange(c, []byte("PING\r\n")); refusals.MatchString(got) {
 		t.Errorf("an open node answers %q", got)

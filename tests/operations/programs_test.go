@@ -3,7 +3,6 @@ package operations
 import (
 	"context"
 	"errors"
-	"net"
 	"strconv"
 	"strings"
 	"sync"
@@ -13,6 +12,7 @@ import (
 	"github.com/redis/rueidis"
 
 	"github.com/cachedserver/cached/client"
+	"github.com/cachedserver/cached/tests/testcluster"
 )
 
 // library is a client that programs use, which repeats by itself what may be repeated.
@@ -26,15 +26,15 @@ type library struct {
 }
 
 // sdk is ours, at the any-key ports.
-func (r *rack) sdk() library {
-	r.t.Helper()
+func sdk(t *testing.T, r *testcluster.Cluster) library {
+	t.Helper()
 	var addrs []string
-	for _, b := range r.boxes {
-		addrs = append(addrs, b.addr())
+	for _, b := range r.Nodes() {
+		addrs = append(addrs, b.Addr())
 	}
-	c, err := client.Dial(r.t.Context(), "redis://"+strings.Join(addrs, ","))
+	c, err := client.Dial(t.Context(), "redis://"+strings.Join(addrs, ","))
 	if err != nil {
-		r.t.Fatal(err)
+		t.Fatal(err)
 	}
 	return library{
 		name: "SDK",
@@ -55,15 +55,15 @@ func (r *rack) sdk() library {
 }
 
 // clusterClient is rueidis, at the cluster ports.
-func (r *rack) clusterClient() library {
-	r.t.Helper()
+func clusterClient(t *testing.T, r *testcluster.Cluster) library {
+	t.Helper()
 	var o rueidis.ClientOption
-	for _, b := range r.boxes {
-		o.InitAddress = append(o.InitAddress, net.JoinHostPort("127.0.0.1", strconv.Itoa(b.port+1000)))
+	for _, b := range r.Nodes() {
+		o.InitAddress = append(o.InitAddress, b.ClusterAddr())
 	}
 	c, err := rueidis.NewClient(o)
 	if err != nil {
-		r.t.Fatal(err)
+		t.Fatal(err)
 	}
 	return library{
 		name: "rueidis",
@@ -87,7 +87,7 @@ func (r *rack) clusterClient() library {
 // use has programs work with a library until the function returned is called, which
 // judges: what may be repeated never failed, and what may not was done once, or is in
 // doubt because a connection ended.
-func (r *rack) use(l library) (judge func()) {
+func use(t *testing.T, l library) (judge func()) {
 	const programs = 4
 	var work sync.WaitGroup
 	stop := make(chan struct{})
@@ -101,13 +101,13 @@ func (r *rack) use(l library) (judge func()) {
 				case <-stop:
 					return
 				case <-time.After(time.Millisecond):
-					p.step(r.t)
+					p.step(t)
 				}
 			}
 		})
 	}
 	return func() {
-		r.t.Helper()
+		t.Helper()
 		close(stop)
 		work.Wait()
 		defer l.close()
@@ -115,9 +115,9 @@ func (r *rack) use(l library) (judge func()) {
 		for i := range all {
 			rounds, doubts = rounds+all[i].rounds, doubts+all[i].doubts
 		}
-		r.t.Logf("%s: %d rounds, %d writes in doubt", l.name, rounds, doubts)
+		t.Logf("%s: %d rounds, %d writes in doubt", l.name, rounds, doubts)
 		if rounds < 100 {
-			r.t.Errorf("%s: next to nothing went on", l.name)
+			t.Errorf("%s: next to nothing went on", l.name)
 		}
 	}
 }

@@ -8,40 +8,41 @@ import (
 
 	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/tests/suite"
+	"github.com/cachedserver/cached/tests/testcluster"
 )
 
 // TestReplicasChangeUnderLoad has a running cluster keep fewer copies, and more again.
 func TestReplicasChangeUnderLoad(t *testing.T) {
 	suite.Long(t)
 	t.Parallel()
-	r := newRack(t, 4)
-	l := r.startLoad(4, false)
+	r := testcluster.Run(t, options(4))
+	l := startLoad(t, r, 4, false)
 	l.wrote(1000)
 	for i, copies := range []int{2, 1, 4, 3} {
-		b := r.boxes[i]
-		if _, err := b.client().Do("CONFIG", "SET", "replicas", strconv.Itoa(copies)); err != nil {
+		b := r.Node(i)
+		if _, err := b.Client(t).Do("CONFIG", "SET", "replicas", strconv.Itoa(copies)); err != nil {
 			t.Fatal(err)
 		}
-		r.boxes[0].await(strconv.Itoa(copies)+" copies of each partition", 2*time.Minute, func(s *cluster.Status) bool { return hasCopies(s, copies) })
+		noError(t, r.Node(0).AwaitStatus(strconv.Itoa(copies)+" copies of each partition", 2*time.Minute, func(s *cluster.Status) bool { return hasCopies(s, copies) }))
 		l.wrote(1000)
-		for _, b := range r.boxes {
-			if got := b.setting("replicas"); got != fmt.Sprintf("[replicas %d]", copies) {
-				t.Errorf("%s says %q", b.name, got)
+		for _, b := range r.Nodes() {
+			if got := configGet(t, b, "replicas"); got != fmt.Sprintf("[replicas %d]", copies) {
+				t.Errorf("%s says %q", b.ID, got)
 			}
 		}
 	}
 	l.steady()
 
 	// A restart brings the cluster's number, whatever the node is told.
-	b := r.boxes[3]
-	b.stop(time.Minute)
-	b.start("--replicas", "1")
-	b.awaitReady(time.Minute)
-	if got := b.setting("replicas"); got != "[replicas 3]" {
+	b := r.Node(3)
+	noError(t, b.Stop(time.Minute))
+	noError(t, b.Start("--replicas", "1"))
+	noError(t, b.AwaitReady(time.Minute))
+	if got := configGet(t, b, "replicas"); got != "[replicas 3]" {
 		t.Errorf("after a restart with --replicas 1: %q", got)
 	}
-	if !b.said("ignoring --replicas", "CONFIG SET replicas") {
-		t.Errorf("it does not say so:\n%s", tail(b.log.String(), 2000))
+	if !b.Logged("ignoring --replicas", "CONFIG SET replicas") {
+		t.Error("it does not say so")
 	}
 }
 
@@ -54,12 +55,12 @@ func hasCopies(s *cluster.Status, copies int) bool {
 	return s.Copies == copies && carried == copies*s.Count && s.Healthy == s.Count && len(s.Moves) == 0 && s.State == "ok"
 }
 
-// setting is what a node says of a setting.
-func (b *box) setting(name string) string {
-	b.rack.t.Helper()
-	v, err := b.client().Do("CONFIG", "GET", name)
+// configGet is what a node says of a setting.
+func configGet(t *testing.T, b *testcluster.Node, name string) string {
+	t.Helper()
+	v, err := b.Client(t).Do("CONFIG", "GET", name)
 	if err != nil {
-		b.rack.t.Fatal(err)
+		t.Fatal(err)
 	}
 	return fmt.Sprintf("%s", v)
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/tests/suite"
+	"github.com/cachedserver/cached/tests/testcluster"
 )
 
 // TestARollingRestartUnderLoad restarts all nodes of three, with three copies in
@@ -16,17 +17,17 @@ import (
 func TestARollingRestartUnderLoad(t *testing.T) {
 	suite.Long(t)
 	t.Parallel()
-	r := newRack(t, 3)
-	l := r.startLoad(6, false)
-	judges := []func(){r.use(r.sdk()), r.use(r.clusterClient())}
+	r := testcluster.Run(t, options(3))
+	l := startLoad(t, r, 6, false)
+	judges := []func(){use(t, sdk(t, r)), use(t, clusterClient(t, r))}
 	time.Sleep(500 * time.Millisecond)
-	for i, b := range r.boxes {
+	for i, b := range r.Nodes() {
 		began, before := time.Now(), l.acked.Load()
-		b.stop(30 * time.Second)
+		noError(t, b.Stop(30*time.Second))
 		gone := time.Since(began)
-		b.start()
-		b.awaitReady(2 * time.Minute)
-		t.Logf("%s: gone after %s, ready again after %s, %d writes meanwhile", b.name, gone.Round(time.Millisecond),
+		noError(t, b.Start())
+		noError(t, b.AwaitReady(2*time.Minute))
+		t.Logf("%s: gone after %s, ready again after %s, %d writes meanwhile", b.ID, gone.Round(time.Millisecond),
 			time.Since(began).Round(time.Millisecond), l.acked.Load()-before)
 		if l.acked.Load() == before {
 			t.Errorf("nothing was written while node %d was away", i)
@@ -37,20 +38,20 @@ func TestARollingRestartUnderLoad(t *testing.T) {
 	for _, judge := range judges {
 		judge()
 	}
-	l.check(r.boxes[0])
+	l.check(r.Node(0))
 	if l.reconnects.Load() == 0 {
 		t.Error("no connection ended: what was tested?")
 	}
-	r.checkLogs()
+	checkLogs(t, r)
 }
 
 // checkLogs: starts and restarts that went well warn of nothing.
-func (r *rack) checkLogs() {
-	r.t.Helper()
-	for _, b := range r.boxes {
-		for line := range strings.Lines(b.log.String()) {
+func checkLogs(t *testing.T, r *testcluster.Cluster) {
+	t.Helper()
+	for _, b := range r.Nodes() {
+		for line := range strings.Lines(b.Log()) {
 			if strings.Contains(line, `"level":"WARN"`) || strings.Contains(line, `"level":"ERROR"`) {
-				r.t.Errorf("%s logged %s", b.name, line)
+				t.Errorf("%s logged %s", b.ID, line)
 			}
 		}
 	}
@@ -62,20 +63,22 @@ func (r *rack) checkLogs() {
 func TestLeavingWaitsForALiveMajority(t *testing.T) {
 	suite.Long(t)
 	t.Parallel()
-	r := newRack(t, 3)
-	first, second := r.boxes[0], r.boxes[1]
-	c := first.client()
+	r := testcluster.Run(t, options(3))
+	first, second := r.Node(0), r.Node(1)
+	c := first.Client(t)
 	if _, err := c.Do("SET", "k", "v"); err != nil {
 		t.Fatal(err)
 	}
-	second.kill()
+	second.Kill()
 	stopped := make(chan struct{})
 	go func() {
-		first.stop(30 * time.Second)
+		if err := first.Stop(30 * time.Second); err != nil {
+			t.Error(err)
+		}
 		close(stopped)
 	}()
 	for end := time.Now().Add(time.Minute); ; time.Sleep(10 * time.Millisecond) {
-		if code, _ := first.get("/readyz"); code == http.StatusServiceUnavailable {
+		if code, _ := first.Get("/readyz"); code == http.StatusServiceUnavailable {
 			break
 		}
 		if time.Now().After(end) {
@@ -87,16 +90,13 @@ func TestLeavingWaitsForALiveMajority(t *testing.T) {
 			t.Fatalf("while it waits: %v, %v", got, err)
 		}
 	}
-	second.start("--join", "127.0.0.1:"+third(r)) // the first may be gone
+	noError(t, second.Start("--join", r.Node(2).BusAddr())) // the first may be gone
 	select {
 	case <-stopped:
 	case <-time.After(time.Minute):
 		t.Fatal("it does not go when the other is back")
 	}
-	if got, err := r.boxes[2].client().Do("GET", "k"); err != nil || got != "v" {
+	if got, err := r.Node(2).Client(t).Do("GET", "k"); err != nil || got != "v" {
 		t.Errorf("afterwards: %v, %v", got, err)
-		for _, b := range r.boxes {
-			t.Logf("%s said:\n%s", b.name, tail(b.log.String(), 12000))
-		}
 	}
 }

@@ -11,17 +11,18 @@ import (
 	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/tests/peer"
 	"github.com/cachedserver/cached/tests/suite"
+	"github.com/cachedserver/cached/tests/testcluster"
 )
 
 // TestToolsShowAndChangeACluster drains a node, takes it back, and removes it.
 func TestToolsShowAndChangeACluster(t *testing.T) {
 	suite.Long(t)
 	t.Parallel()
-	r := newRack(t, 3, "--replicas", "2")
-	b := r.boxes[0]
+	r := testcluster.Run(t, options(3, "--replicas", "2"))
+	b := r.Node(0)
 	wants := func(exit int, args []string, words ...string) {
 		t.Helper()
-		got, out := r.tool(append(args, "--addr", b.addr())...)
+		got, out := tool(t, append(args, "--addr", b.Addr())...)
 		for _, w := range words {
 			if !strings.Contains(out, w) {
 				t.Errorf("cached %v does not say %q: %s", args, w, out)
@@ -32,19 +33,19 @@ func TestToolsShowAndChangeACluster(t *testing.T) {
 		}
 	}
 	wants(0, []string{"status"}, ": ok", "3 of 3 voters reachable", "hit ratio ", "per partition", "16 of 16 have a leader", "n1", "n2", "n3")
-	wants(0, []string{"nodes"}, "MEMORY", "PROTOCOL", r.boxes[2].addr(), fmt.Sprint(r.boxes[2].port+2742))
+	wants(0, []string{"nodes"}, "MEMORY", "PROTOCOL", r.Node(2).Addr(), fmt.Sprint(r.Node(2).Endpoint().HTTPPort))
 	wants(0, []string{"partitions"}, "15360-16383", "(leader)")
 	wants(1, []string{"drain", "n7"}, "no node", "n1, n2, n3")
 	wants(2, []string{"drain"}, "usage: cached drain")
-	wants(0, []string{"drain", r.boxes[2].addr()}, "n3 is drained")
-	b.await("all is led by others", 2*time.Minute, func(s *cluster.Status) bool { return s.Led == s.Count })
+	wants(0, []string{"drain", r.Node(2).Addr()}, "n3 is drained")
+	noError(t, b.AwaitStatus("all is led by others", 2*time.Minute, func(s *cluster.Status) bool { return s.Led == s.Count }))
 	wants(0, []string{"status"}, "draining", "note: node n3 is drained")
 	wants(0, []string{"drain", "n3", "--undo"}, "can hold replicas again")
-	b.await("it carries again", 2*time.Minute, func(s *cluster.Status) bool { return s.Nodes[2].Replicas == s.Nodes[2].Wanted && len(s.Moves) == 0 })
+	noError(t, b.AwaitStatus("it carries again", 2*time.Minute, func(s *cluster.Status) bool { return s.Nodes[2].Replicas == s.Nodes[2].Wanted && len(s.Moves) == 0 }))
 	wants(1, []string{"remove", "n3", "--dead", "--yes"}, "is still responding, so it is not dead")
 	wants(0, []string{"remove", "n3"}, "removed from the cluster")
-	b.await("two nodes have all", 2*time.Minute, func(s *cluster.Status) bool { return len(s.Nodes) == 2 && s.State == "ok" })
-	_, out := r.tool("status", "--output", "json", "--addr", b.addr())
+	noError(t, b.AwaitStatus("two nodes have all", 2*time.Minute, func(s *cluster.Status) bool { return len(s.Nodes) == 2 && s.State == "ok" }))
+	_, out := tool(t, "status", "--output", "json", "--addr", b.Addr())
 	var s cluster.Status
 	if err := json.Unmarshal([]byte(out), &s); err != nil || s.Count != 16 || s.Nodes[0].MemoryMax != 128<<20 {
 		t.Errorf("as JSON: %v %s", err, out)
@@ -55,7 +56,6 @@ func TestToolsShowAndChangeACluster(t *testing.T) {
 // tells its keys.
 func TestToolsAtANodeThatIsAlone(t *testing.T) {
 	alone := peer.Run(t, peer.Cached(peer.Binary(t), "--requirepass", "secret"))
-	r := &rack{t: t, bin: peer.Binary(t)}
 	for _, x := range []struct {
 		args []string
 		want string
@@ -64,12 +64,12 @@ func TestToolsAtANodeThatIsAlone(t *testing.T) {
 		{[]string{"nodes", "--addr", alone.Addr}, "CACHED_PASSWORD"},
 		{[]string{"partitions", "--addr", alone.Addr, "--tls"}, "TLS connection to"},
 	} {
-		if exit, out := r.tool(x.args...); exit != 1 || !strings.Contains(out, x.want) {
+		if exit, out := tool(t, x.args...); exit != 1 || !strings.Contains(out, x.want) {
 			t.Errorf("cached %v: %d %s", x.args, exit, out)
 		}
 	}
 	t.Setenv("REDISCLI_AUTH", "secret")
-	if exit, out := r.tool("status", "--addr", alone.Addr); exit != 1 || !strings.Contains(out, "--cluster-enabled yes") {
+	if exit, out := tool(t, "status", "--addr", alone.Addr); exit != 1 || !strings.Contains(out, "--cluster-enabled yes") {
 		t.Errorf("of a node that is alone: %d %s", exit, out)
 	}
 	c, err := peer.Dial(alone.Addr)
@@ -90,7 +90,7 @@ func TestToolsAtANodeThatIsAlone(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if exit, out := r.tool("hotkeys", "--to", alone.Addr, "--count", "1"); exit != 0 || !strings.HasSuffix(strings.Join(strings.Fields(out), " "), ` 0.0 100.0 0.0 "page:hot"`) {
+	if exit, out := tool(t, "hotkeys", "--to", alone.Addr, "--count", "1"); exit != 0 || !strings.HasSuffix(strings.Join(strings.Fields(out), " "), ` 0.0 100.0 0.0 "page:hot"`) {
 		t.Errorf("cached hotkeys: %d %s", exit, out)
 	}
 }
@@ -103,14 +103,16 @@ var halfDone = regexp.MustCompile(`n[45] has +[1-9]\d? % of its replicas`)
 func TestCopiesGoToDifferentZones(t *testing.T) {
 	suite.Long(t)
 	t.Parallel()
-	r := newRack(t, 3, "--dead-after", "2s")
-	r.add("--zone", "east")
-	r.add("--zone", "west")
-	b := r.boxes[1]
-	b.await("status shows the moves", 2*time.Minute, func(*cluster.Status) bool {
-		_, out := r.tool("status", "--addr", b.addr())
+	r := testcluster.Run(t, options(3, "--dead-after", "2s"))
+	for _, zone := range []string{"east", "west"} {
+		_, err := r.Add("--zone", zone)
+		noError(t, err)
+	}
+	b := r.Node(1)
+	noError(t, b.AwaitStatus("status shows the moves", 2*time.Minute, func(*cluster.Status) bool {
+		_, out := tool(t, "status", "--addr", b.Addr())
 		return strings.Contains(out, "replicas are being moved or resynced:") && halfDone.MatchString(out)
-	})
+	}))
 	zoned := func(nodes int) func(*cluster.Status) bool {
 		return func(s *cluster.Status) bool {
 			zones := map[cluster.NodeID]string{}
@@ -119,7 +121,7 @@ func TestCopiesGoToDifferentZones(t *testing.T) {
 					zones[n.ID] = n.Zone
 				}
 			}
-			_, out := r.tool("partitions", "--output", "json", "--addr", b.addr())
+			_, out := tool(t, "partitions", "--output", "json", "--addr", b.Addr())
 			var partitions []cluster.PartitionStatus
 			if err := json.Unmarshal([]byte(out), &partitions); err != nil || len(partitions) != 16 {
 				t.Fatalf("%d partitions, %v: %s", len(partitions), err, out)
@@ -138,7 +140,7 @@ func TestCopiesGoToDifferentZones(t *testing.T) {
 			return len(zones) == nodes && len(s.Moves) == 0
 		}
 	}
-	b.await("a copy in each zone", 2*time.Minute, zoned(5))
-	r.boxes[0].kill()
-	b.await("a copy in each zone without the node that died", 2*time.Minute, zoned(4))
+	noError(t, b.AwaitStatus("a copy in each zone", 2*time.Minute, zoned(5)))
+	r.Node(0).Kill()
+	noError(t, b.AwaitStatus("a copy in each zone without the node that died", 2*time.Minute, zoned(4)))
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/cluster"
+	"github.com/cachedserver/cached/tests/peer"
 )
 
 const pollInterval = 50 * time.Millisecond
@@ -55,6 +56,17 @@ func (c *Cluster) Await(what string, timeout time.Duration, check func(*Node) er
 }
 
 func (c *Cluster) responsive() []*Node { return slices.DeleteFunc(c.Running(), (*Node).isPaused) }
+
+// AwaitListening waits until the client port accepts connections, which can be long before the node is ready.
+func (n *Node) AwaitListening(timeout time.Duration) error {
+	return await([]*Node{n}, "the client port", timeout, func(n *Node) error {
+		c, err := peer.Dial(n.Addr())
+		if err != nil {
+			return err
+		}
+		return c.Close()
+	})
+}
 
 // AwaitReady waits until the node's /readyz succeeds.
 func (n *Node) AwaitReady(timeout time.Duration) error {
