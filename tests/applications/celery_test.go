@@ -23,7 +23,7 @@ func TestCelery(t *testing.T) {
 	suite.Applications(t)
 	t.Parallel()
 	py := python(t, "python3-celery", "celery", "redis")
-	onEach(t, func(t *testing.T, s *servers, cut bool) {
+	onEach(t, func(t *testing.T, s *scenario, cut bool) {
 		dir := folder(t, "jobs.py", "celery_jobs.py", "celery_client.py")
 		work := jobs(dir)
 		env := []string{"REDIS=" + s.url()}

@@ -14,7 +14,7 @@ import (
 func TestClient(t *testing.T) {
 	suite.Applications(t)
 	t.Parallel()
-	onEach(t, func(t *testing.T, s *servers, cut bool) {
+	onEach(t, func(t *testing.T, s *scenario, cut bool) {
 		stop, ended := make(chan struct{}), make(chan int)
 		go func() {
 			done := 0
@@ -47,7 +47,7 @@ func TestClient(t *testing.T) {
 
 // count is a transaction on a connection of its own. It does not run if another node began
 // to lead after WATCH.
-func (s *servers) count() (ran bool, err error) {
+func (s *scenario) count() (ran bool, err error) {
 	c, err := peer.Dial(s.addr)
 	if err != nil {
 		return false, err

@@ -12,7 +12,7 @@ func TestDjango(t *testing.T) {
 	suite.Applications(t)
 	t.Parallel()
 	py := python(t, "python3-django-redis", "django_redis")
-	onEach(t, func(t *testing.T, s *servers, cut bool) {
+	onEach(t, func(t *testing.T, s *scenario, cut bool) {
 		dir := folder(t, "django_client.py")
 		client := run(t, dir, []string{"REDIS=" + s.url()}, py, "django_client.py")
 		jobs(dir).await(t, "done", 30)
@@ -30,7 +30,7 @@ func TestChannels(t *testing.T) {
 	suite.Applications(t)
 	t.Parallel()
 	py := python(t, "python3-channels-redis", "channels_redis")
-	onEach(t, func(t *testing.T, s *servers, cut bool) {
+	onEach(t, func(t *testing.T, s *scenario, cut bool) {
 		dir := folder(t, "channels_client.py")
 		client := run(t, dir, []string{"REDIS=" + s.url()}, py, "channels_client.py")
 		jobs(dir).await(t, "done", 30)

@@ -8,17 +8,18 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/tests/peer"
+	"github.com/cachedserver/cached/tests/testcluster"
 )
 
 // forwarder is the one address that an application knows. It forwards each connection to
 // the first of the nodes that replies to PING.
 type forwarder struct {
 	addr  string
-	nodes []*peer.Process
+	nodes []*testcluster.Node
 	cut   atomic.Int32 // connections that a node ended
 }
 
-func forward(t *testing.T, nodes []*peer.Process) *forwarder {
+func forward(t *testing.T, nodes []*testcluster.Node) *forwarder {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -63,10 +64,10 @@ func (f *forwarder) serve(client net.Conn) {
 func (f *forwarder) dial() net.Conn {
 	for end := time.Now().Add(5 * time.Second); time.Now().Before(end); time.Sleep(20 * time.Millisecond) {
 		for _, n := range f.nodes {
-			if !answers(n.Addr) {
+			if !answers(n.Addr()) {
 				continue
 			}
-			if c, err := net.Dial("tcp", n.Addr); err == nil {
+			if c, err := net.Dial("tcp", n.Addr()); err == nil {
 				return c
 			}
 		}

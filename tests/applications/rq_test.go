@@ -11,7 +11,7 @@ func TestRQ(t *testing.T) {
 	suite.Applications(t)
 	t.Parallel()
 	py := python(t, "python3-rq", "rq")
-	onEach(t, func(t *testing.T, s *servers, cut bool) {
+	onEach(t, func(t *testing.T, s *scenario, cut bool) {
 		dir := folder(t, "jobs.py", "rq_client.py")
 		work := jobs(dir)
 		env := []string{"REDIS=" + s.url()}

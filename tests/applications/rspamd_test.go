@@ -27,7 +27,7 @@ func TestRspamd(t *testing.T) {
 	suite.Applications(t)
 	t.Parallel()
 	needs(t, "rspamd", "rspamd")
-	onEach(t, func(t *testing.T, s *servers, cut bool) {
+	onEach(t, func(t *testing.T, s *scenario, cut bool) {
 		f := startFilter(t, s.addr)
 		learned := make(chan int, 40)
 		go func() {

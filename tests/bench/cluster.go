@@ -2,22 +2,20 @@ package main
 
 import (
 	"fmt"
-	"os"
 	"slices"
-	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/cachedserver/cached/tests/peer"
-	"github.com/cachedserver/cached/tests/port"
+	"github.com/cachedserver/cached/tests/testcluster"
 )
 
-// trio is three nodes of ours, or a Redis primary with two replicas.
-type trio struct {
-	nodes []*peer.Process
-	doors []int // of ours: the ports for cluster clients
-	http  []int // of ours, if they are to be profiled
-	close func()
+// target is the set of processes that one side of a comparison measures: cached, Redis or relays.
+type target struct {
+	nodes   []*peer.Process
+	cluster *testcluster.Cluster // nil unless the nodes are a cached cluster
+	close   func()
 }
 
 func (b *bench) cluster() error {
@@ -87,7 +85,7 @@ func (b *bench) clusterTable(ways []way, delay time.Duration, settings ...string
 
 // both are a cluster and its peer.
 type both struct {
-	ours, theirs trio
+	ours, theirs target
 	leads        map[string]func(slot int) bool
 }
 
@@ -146,7 +144,7 @@ func (b *bench) fullMemory() error {
 }
 
 // openNetwork makes a network if there is a delay; else n is nil. It sets t.close, which ends servers and network.
-func (t *trio) openNetwork(delay time.Duration) (n *network, err error) {
+func (t *target) openNetwork(delay time.Duration) (n *network, err error) {
 	if delay > 0 {
 		if n, err = newNetwork(delay); err != nil {
 			return nil, err
@@ -163,73 +161,58 @@ func (t *trio) openNetwork(delay time.Duration) (n *network, err error) {
 	return n, nil
 }
 
-// closeWith has close end one more server.
-func (t *trio) closeWith(p *peer.Process) {
+// closeWith makes close call stop first.
+func (t *target) closeWith(stop func()) {
 	closeOthers := t.close
 	t.close = func() {
-		p.Kill()
+		stop()
 		closeOthers()
 	}
 }
 
-// addrOf is the address of another port of node i.
-func (t trio) addrOf(i, port int) string {
-	host, _, _ := strings.Cut(t.nodes[i].Addr, ":")
-	return fmt.Sprintf("%s:%d", host, port)
+// clusters has every cluster of this run as a key, so that an interrupt can remove their directories.
+var clusters sync.Map
+
+func closeClusters() {
+	for c := range clusters.Range {
+		c.(*testcluster.Cluster).Close()
+	}
 }
 
-// threeNodes starts a cluster, with further settings, and waits until each node leads its
-// share, or one all if there is one partition.
-func (b *bench) threeNodes(delay time.Duration, settings ...string) (t trio, err error) {
+// threeNodes starts a cluster of the default size.
+func (b *bench) threeNodes(delay time.Duration, settings ...string) (target, error) {
+	return b.startCluster(3, delay, settings...)
+}
+
+// startCluster starts a cluster with a delay between its nodes and waits until the leaders have settled.
+func (b *bench) startCluster(nodes int, delay time.Duration, settings ...string) (t target, err error) {
 	network, err := t.openNetwork(delay)
 	if err != nil {
 		return t, err
 	}
-	more, leading := []string{"--cluster-enabled", "yes"}, 3
-	if slices.Contains(settings, "--partitions") {
-		leading = 1
+	t.cluster, err = testcluster.New(testcluster.Options{Nodes: nodes, Binary: b.cached, DefaultWriteTimeout: true,
+		Args: append([]string{"--loglevel", "warning"}, settings...), Setup: network.placeNode})
+	if err != nil {
+		t.close()
+		return t, err
 	}
-	for i := range 3 {
-		ports, err := freePorts(3)
-		if err != nil {
-			t.close()
-			return t, err
-		}
-		own := []string{"--cluster-port", strconv.Itoa(ports[0]), "--bus-port", strconv.Itoa(ports[1])}
-		if b.nodeDirs != "" {
-			dir, err := os.MkdirTemp(b.nodeDirs, "node")
-			if err != nil {
-				t.close()
-				return t, err
-			}
-			own = append(own, "--dir", dir)
-		}
-		if b.profiles {
-			own, t.http = append(own, "--http-port", strconv.Itoa(ports[2])), append(t.http, ports[2])
-		}
-		p, err := peer.Start(network.place(i, peer.Cached(b.cached, slices.Concat(own, settings, more)...)))
-		if err != nil {
-			t.close()
-			return t, err
-		}
-		t.nodes, t.doors = append(t.nodes, p), append(t.doors, ports[0])
-		if i == 0 {
-			more = []string{"--join", t.addrOf(0, ports[1])}
-		}
+	clusters.Store(t.cluster, nil)
+	t.closeWith(t.cluster.Close)
+	if err = t.cluster.Start(); err == nil {
+		err = t.cluster.AwaitSettled(testcluster.Timeout)
 	}
-	for end := time.Now().Add(30 * time.Second); ; time.Sleep(200 * time.Millisecond) {
-		if leads, err := leaders(t); err == nil && len(leads) == leading && least(leads) >= 16384/4 {
-			time.Sleep(2 * time.Second) // leaders settle
-			return t, nil
-		} else if time.Now().After(end) {
-			t.close()
-			return t, fmt.Errorf("the cluster does not form: %w", err)
-		}
+	if err != nil {
+		t.close()
+		return t, err
 	}
+	for _, n := range t.cluster.Nodes() {
+		t.nodes = append(t.nodes, n.Process())
+	}
+	return t, nil
 }
 
 // primary starts Redis with two replicas, with further settings.
-func (b *bench) primary(delay time.Duration, settings ...string) (t trio, err error) {
+func (b *bench) primary(delay time.Duration, settings ...string) (t target, err error) {
 	network, err := t.openNetwork(delay)
 	if err != nil {
 		return t, err
@@ -261,36 +244,9 @@ func (b *bench) primary(delay time.Duration, settings ...string) (t trio, err er
 	}
 }
 
-// freePorts finds ports that nobody listens on.
-func freePorts(n int) (ports []int, err error) {
-	for range n {
-		p, err := port.Free()
-		if err != nil {
-			return nil, err
-		}
-		ports = append(ports, p)
-	}
-	return ports, nil
-}
-
-// least is how many slots the node leads that leads the fewest.
-func least(leads map[string]func(slot int) bool) int {
-	fewest := 16384
-	for _, leads := range leads {
-		n := 0
-		for slot := range 16384 {
-			if leads(slot) {
-				n++
-			}
-		}
-		fewest = min(fewest, n)
-	}
-	return fewest
-}
-
 // leaders tells, by the address of a node's ordinary port, which slots it leads.
-func leaders(t trio) (map[string]func(slot int) bool, error) {
-	c, err := peer.Dial(t.addrOf(0, t.doors[0]))
+func leaders(t target) (map[string]func(slot int) bool, error) {
+	c, err := peer.Dial(t.cluster.Node(0).ClusterAddr())
 	if err != nil {
 		return nil, err
 	}
@@ -307,11 +263,11 @@ func leaders(t trio) (map[string]func(slot int) bool, error) {
 			return nil, fmt.Errorf("slots %v to %v have %d replicas", f[0], f[1], len(f)-2)
 		}
 		node := f[2].([]any)
-		i := slices.Index(t.doors, int(node[1].(int64)))
+		i := slices.IndexFunc(t.cluster.Nodes(), func(n *testcluster.Node) bool { return node[1] == int64(n.Endpoint().ClusterPort) })
 		if i < 0 {
 			return nil, fmt.Errorf("CLUSTER SLOTS names port %v, which is none of ours", node[1])
 		}
-		addr := t.nodes[i].Addr
+		addr := t.cluster.Node(i).Addr()
 		if owned[addr] == nil {
 			owned[addr] = new([16384]bool)
 		}
@@ -327,7 +283,7 @@ func leaders(t trio) (map[string]func(slot int) bool, error) {
 }
 
 // measure runs a load of so many requests once, and tells what it took of all servers.
-func (t trio) measure(requests int, run func() (outcome, error)) (o outcome, err error) {
+func (t target) measure(requests int, run func() (outcome, error)) (o outcome, err error) {
 	before, err := t.cpu()
 	if err != nil {
 		return o, err
@@ -340,7 +296,7 @@ func (t trio) measure(requests int, run func() (outcome, error)) (o outcome, err
 	return o, err
 }
 
-func (t trio) cpu() (sum time.Duration, err error) {
+func (t target) cpu() (sum time.Duration, err error) {
 	for _, p := range t.nodes {
 		c, err := p.CPU()
 		if err != nil {

@@ -117,7 +117,7 @@ func (b *bench) compareBeside(x beside, depth int, p *peer.Process) error {
 		sides[i] = &drive{servers: []string{p.Addr}, conns: 50, depth: depth, total: total, distinct: x.distinct, request: func(_, i int) [][]string { return request(i) }}
 	}
 	var got [2][2][]float64 // of each side: ops/s and processor time
-	one := trio{nodes: []*peer.Process{p}}
+	one := target{nodes: []*peer.Process{p}}
 	for i := range b.pairs {
 		for k := range sides {
 			side := (i + k) % 2

@@ -41,7 +41,7 @@ func (b *bench) durableAlone(ways []way, settings []string) error {
 	for _, w := range ways {
 		w = b.scaled(w)
 		side := func(name string, p *peer.Process) *contender {
-			return &contender{name: name, t: trio{nodes: []*peer.Process{p}}, run: byDrive(aloneDrive(w, p.Addr))}
+			return &contender{name: name, t: target{nodes: []*peer.Process{p}}, run: byDrive(aloneDrive(w, p.Addr))}
 		}
 		if err := b.pairRows(w, []*contender{side("", ours), side("redis", theirs)}); err != nil {
 			return err

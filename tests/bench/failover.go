@@ -3,7 +3,6 @@ package main
 import (
 	"errors"
 	"fmt"
-	"os"
 	"slices"
 	"strings"
 	"time"
@@ -82,13 +81,6 @@ func (b *bench) failover() error {
 	if err != nil {
 		return err
 	}
-	if b.nodeDirs, err = os.MkdirTemp("", "cached-failover"); err != nil {
-		return err
-	}
-	defer func() {
-		os.RemoveAll(b.nodeDirs)
-		b.nodeDirs = ""
-	}()
 	policy, _, _ := strings.Cut(b.full.policies, ",")
 	setups := []cacheSetup{{Server: singleNode, Policy: policy}, {Server: threeNodes, Policy: policy}}
 	for policy := range strings.SplitSeq(b.full.redisPolicies, ",") {
@@ -155,7 +147,10 @@ func (f *failoverRun) beginInterval(interval int) error {
 		return f.cluster.client.connect(nodes[:2])
 	case interval == restartInterval:
 		say("restarting %s", nodes[2].Addr)
-		return nodes[2].Restart()
+		node := f.cluster.servers.cluster.Node(2)
+		err := node.Start()
+		nodes[2] = node.Process()
+		return err
 	case interval > restartInterval && !f.result.Rejoined:
 		if leads, err := leaders(f.cluster.servers); err == nil && leads[nodes[2].Addr] != nil {
 			say("%s has rejoined", nodes[2].Addr)
@@ -175,7 +170,7 @@ func (f *failoverRun) batch(kill bool) error {
 			return d.withLogs(err)
 		}
 		if kill && d == f.cluster {
-			d.servers.nodes[2].Kill()
+			d.servers.cluster.Node(2).Kill()
 		}
 		if err := d.client.finishBatch(); err != nil {
 			return d.withLogs(err)

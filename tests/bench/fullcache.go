@@ -115,7 +115,7 @@ func (r cacheResult) violations(others []cacheResult) (missed []string) {
 
 // deployment is a running cache and the client that replays a workload against it.
 type deployment struct {
-	servers trio
+	servers target
 	client  lookaside
 	result  cacheResult
 }
@@ -149,12 +149,12 @@ func (b *bench) deploy(w workload, server, policy string) (d *deployment, err er
 	return d, nil
 }
 
-func startStandalone(s peer.Spec) (trio, error) {
+func startStandalone(s peer.Spec) (target, error) {
 	p, err := peer.Start(s)
 	if err != nil {
-		return trio{}, err
+		return target{}, err
 	}
-	return trio{nodes: []*peer.Process{p}, close: p.Kill}, nil
+	return target{nodes: []*peer.Process{p}, close: p.Kill}, nil
 }
 
 // findCurrent returns the binary of a current release of "Redis" or "Valkey", and its name with the version.

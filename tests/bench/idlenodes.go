@@ -7,7 +7,7 @@ const idlePause = 6 * time.Second
 
 // idleShares returns the percent of a core that each server takes in the same idlePause, of ours and theirs.
 func (p both) idleShares() (percent [2]float64, err error) {
-	sides := [2]trio{p.ours, p.theirs}
+	sides := [2]target{p.ours, p.theirs}
 	var before [2]time.Duration
 	for i, t := range sides {
 		if before[i], err = t.cpu(); err != nil {

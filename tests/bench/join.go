@@ -2,16 +2,15 @@ package main
 
 import (
 	"cmp"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
 	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/tests/peer"
+	"github.com/cachedserver/cached/tests/testcluster"
 )
 
 // The join chapter: a fourth node comes to three that hold data, while clients go on.
@@ -85,18 +84,18 @@ func (b *bench) joinCluster(keys int, rate float64, settings ...string) (run joi
 	if err != nil {
 		return run, err
 	}
-	defer func() { t.close() }()
+	defer t.close()
 	if err := fill(t, keys); err != nil {
 		return run, err
 	}
-	if run, err = underLoad(t, rate, func() (moved, error) { return b.fourth(&t, settings) }); err != nil {
+	if run, err = underLoad(t, rate, func() (moved, error) { return fourth(t.cluster) }); err != nil {
 		return run, err
 	}
-	return run, verifyReplicas(t)
+	return run, t.cluster.VerifyReplicas(testcluster.Timeout)
 }
 
 // underLoad has clients call the nodes of t before and during a join.
-func underLoad(t trio, rate float64, join func() (moved, error)) (run joinRun, err error) {
+func underLoad(t target, rate float64, join func() (moved, error)) (run joinRun, err error) {
 	open := startOpenLoop(t, rate)
 	time.Sleep(joinBefore)
 	run.before = open.cut()
@@ -125,7 +124,7 @@ func halfAndHalf(leads map[string]func(int) bool) *drive {
 func joinKey(i int) string { return fmt.Sprintf("data:%09d", i) }
 
 // fill writes the data that will be moved, by some connections to all nodes.
-func fill(t trio, keys int) error {
+func fill(t target, keys int) error {
 	const loaders, depth = 6, 64
 	value := strings.Repeat("v", joinValue)
 	errs := make(chan error, loaders)
@@ -166,41 +165,21 @@ type moved struct {
 }
 
 // fourth starts one more node and waits until it has its share.
-func (b *bench) fourth(t *trio, settings []string) (m moved, err error) {
-	ports, err := freePorts(2)
-	if err != nil {
-		return m, err
-	}
-	var buses []string
-	c, err := peer.Dial(t.nodes[0].Addr)
-	if err != nil {
-		return m, err
-	}
-	defer c.Close()
-	st, err := askStatus(c)
-	if err != nil {
-		return m, err
-	}
-	old := map[string]bool{}
-	for _, n := range st.Nodes {
-		old[n.ID] = true
-		buses = append(buses, fmt.Sprintf("127.0.0.1:%d", n.BusPort))
-	}
+func fourth(c *testcluster.Cluster) (m moved, err error) {
 	start := time.Now()
-	own := []string{"--join", strings.Join(buses, ","), "--cluster-port", strconv.Itoa(ports[0]), "--bus-port", strconv.Itoa(ports[1])}
-	p, err := peer.Start(peer.Cached(b.cached, slices.Concat(own, settings)...))
+	added, err := c.Add()
 	if err != nil {
 		return m, err
 	}
-	t.closeWith(p)
+	var st *cluster.Status
 	for ; time.Since(start) < joinLimit; time.Sleep(50 * time.Millisecond) {
-		if st, err = askStatus(c); err != nil {
+		if st, err = c.Node(0).Status(); err != nil {
 			return m, err
 		}
 		if m.begun == 0 && len(st.Moves) > 0 {
 			m.begun = time.Since(start)
 		}
-		i := slices.IndexFunc(st.Nodes, func(n cluster.NodeStatus) bool { return !old[n.ID] })
+		i := slices.IndexFunc(st.Nodes, func(n cluster.NodeStatus) bool { return n.ID == added.ID })
 		if i < 0 || st.Nodes[i].Replicas == 0 {
 			continue
 		}
@@ -210,15 +189,6 @@ func (b *bench) fourth(t *trio, settings []string) (m moved, err error) {
 		}
 	}
 	return m, fmt.Errorf("after %s the new node has not its share: %+v", joinLimit, st.Moves)
-}
-
-func askStatus(c *peer.Client) (*cluster.Status, error) {
-	r, err := c.Do("NODE", "STATUS")
-	if err != nil {
-		return nil, err
-	}
-	var st cluster.Status
-	return &st, json.Unmarshal([]byte(r.(string)), &st)
 }
 
 // reportJoins adds the rows of one kind of our joins, with a label before each.
@@ -258,22 +228,4 @@ func (b *bench) reportJoins(label string, ours, theirs []joinRun, rate float64) 
 		r.Target, r.Met = limit(r.Ours, 0, 0)
 		b.report.add(r)
 	}
-}
-
-// verifyReplicas has all replicas compared.
-func verifyReplicas(t trio) error {
-	c, err := peer.Dial(t.nodes[0].Addr)
-	if err != nil {
-		return err
-	}
-	defer c.Close()
-	r, err := c.Do("NODE", "VERIFY")
-	if err != nil {
-		return err
-	}
-	if n := strings.Count(r.(string), `"state":"differs"`); n > 0 {
-		return fmt.Errorf("%d replicas and partitions differ: %s", n, r)
-	}
-	say("replicas are the same: %d partitions", strings.Count(r.(string), `"leader"`))
-	return nil
 }

@@ -20,7 +20,7 @@ func (b *bench) joinRedis(keys int, rate float64) (run joinRun, err error) {
 		return run, err
 	}
 	defer func() { t.close() }()
-	primary := trio{nodes: t.nodes[:1]}
+	primary := target{nodes: t.nodes[:1]}
 	if err := fill(primary, keys); err != nil {
 		return run, err
 	}
@@ -33,7 +33,7 @@ func (b *bench) joinRedis(keys int, rate float64) (run joinRun, err error) {
 		if err != nil {
 			return m, err
 		}
-		t.closeWith(replica)
+		t.closeWith(replica.Kill)
 		m.begun = time.Since(start)
 		err = fullSync(replica, t.nodes[0], keys)
 		m.done, m.dataset = time.Since(start), int64(keys)*int64(len(joinKey(0))+joinValue)

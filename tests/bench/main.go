@@ -41,12 +41,9 @@ type bench struct {
 	quick  bool
 	traces string // folder of the traces
 
-	profiles bool // the servers are run for their profiles
-
 	cached, redis, memcached, redisBenchmark string // programs
 
-	full     fullCacheOptions
-	nodeDirs string // if set, cluster nodes keep their directories here, across restarts
+	full fullCacheOptions
 
 	out        string   // path of the page; "" for standard output
 	started    []string // chapters of this run so far
@@ -94,6 +91,7 @@ func main() {
 	go func() {
 		<-interrupted
 		peer.KillAll()
+		closeClusters()
 		os.Exit(1)
 	}()
 	if err := run(); err != nil {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/tests/peer"
+	"github.com/cachedserver/cached/tests/port"
 )
 
 // The mirror chapter: three nodes send copies of their sessions to another cluster, of one node.
@@ -26,15 +27,15 @@ const (
 
 // regions are a cluster and the one that it mirrors to.
 type regions struct {
-	home  trio
-	away  *peer.Process
+	home  target
+	away  target
 	proxy *proxy // between them
 	at    string // where the proxy listens
 }
 
 func (r *regions) close() {
 	r.home.close()
-	r.away.Kill()
+	r.away.close()
 	if r.proxy != nil {
 		r.proxy.close()
 	}
@@ -46,11 +47,10 @@ func (b *bench) startRegions() (r *regions, err error) {
 	if r.home, err = b.threeNodes(0, bound...); err != nil {
 		return nil, err
 	}
-	ports, err := freePorts(3)
+	proxyPort, err := port.Free()
 	if err == nil {
-		r.away, err = peer.Start(peer.Cached(b.cached, "--cluster-enabled", "yes", "--replicas", "1", bound[0], bound[1],
-			"--cluster-port", strconv.Itoa(ports[0]), "--bus-port", strconv.Itoa(ports[1])))
-		r.at = fmt.Sprintf("127.0.0.1:%d", ports[2])
+		r.at = fmt.Sprintf("127.0.0.1:%d", proxyPort)
+		r.away, err = b.startCluster(1, 0, append(bound, "--replicas", "1")...)
 	}
 	if err != nil {
 		r.home.close()
@@ -63,7 +63,7 @@ func (r *regions) join(delay time.Duration) (err error) {
 	if r.proxy != nil {
 		r.proxy.close()
 	}
-	if r.proxy, err = listenFor(r.away.Addr, r.at, delay); err != nil {
+	if r.proxy, err = listenFor(r.away.nodes[0].Addr, r.at, delay); err != nil {
 		return err
 	}
 	return r.ask("MIRROR", "ADD", "away", r.at, "PREFIX", "session:")
@@ -112,7 +112,7 @@ func (r *regions) lateness() (late latencies, err error) {
 		return late, err
 	}
 	defer writer.Close()
-	reader, err := peer.Dial(r.away.Addr)
+	reader, err := peer.Dial(r.away.nodes[0].Addr)
 	if err != nil {
 		return late, err
 	}
@@ -174,7 +174,7 @@ func (b *bench) apart(r *regions) error {
 		return err
 	}
 	r.proxy.close()
-	away, err := peer.Dial(r.away.Addr)
+	away, err := peer.Dial(r.away.nodes[0].Addr)
 	if err != nil {
 		return err
 	}
@@ -197,7 +197,7 @@ func (b *bench) apart(r *regions) error {
 			return err
 		}
 	}
-	if r.proxy, err = listenFor(r.away.Addr, r.at, 0); err != nil {
+	if r.proxy, err = listenFor(r.away.nodes[0].Addr, r.at, 0); err != nil {
 		return err
 	}
 	took, err := r.settled()
@@ -227,7 +227,7 @@ func (r *regions) watchMemory() (peak func() [2]int64) {
 	go func() {
 		var seen [2]int64
 		for {
-			for i, p := range append(slices.Clone(r.home.nodes), r.away) {
+			for i, p := range slices.Concat(r.home.nodes, r.away.nodes) {
 				rss, _ := p.RSS() // a node that has ended fails the run elsewhere
 				seen[i/len(r.home.nodes)] = max(seen[i/len(r.home.nodes)], rss)
 			}
@@ -304,7 +304,7 @@ func (b *bench) besideMirror() error {
 	w := b.scaled(newWay("set", 50, 16, 300_000))
 	w.chapter, w.where = "unmirrored", ", unmirrored keys"
 	var sides []*contender
-	for _, t := range []trio{r.home, plain} {
+	for _, t := range []target{r.home, plain} {
 		leads, err := leaders(t)
 		if err != nil {
 			return err

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/tests/peer"
+	"github.com/cachedserver/cached/tests/testcluster"
 )
 
 // network is three network namespaces, one for each server. Each has a link to this process without
@@ -109,6 +110,21 @@ func (n *network) place(i int, s peer.Spec) peer.Spec {
 		return s
 	}
 	return s.InNamespace(n.servers[i].path(), n.host(i))
+}
+
+// placeNode is place for a cluster node.
+func (n *network) placeNode(node *testcluster.Node) error {
+	if n == nil {
+		return nil
+	}
+	e := node.Endpoint()
+	e.Host = n.host(node.Index)
+	node.SetEndpoint(e)
+	node.Args = append(node.Args, "--protected-mode", "no") // only this machine can reach the network
+	node.Wrap = func(argv []string) []string {
+		return append([]string{"nsenter", "--net=" + n.servers[node.Index].path()}, argv...)
+	}
+	return nil
 }
 
 // close ends the network. It returns an error if packets were lost in it.

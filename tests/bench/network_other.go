@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/tests/peer"
+	"github.com/cachedserver/cached/tests/testcluster"
 )
 
 // network needs Linux's namespaces.
@@ -17,5 +18,7 @@ func checkNamespaces() error { return errors.New("network namespaces need Linux"
 func newNetwork(time.Duration) (*network, error) { return nil, checkNamespaces() }
 
 func (*network) place(_ int, s peer.Spec) peer.Spec { return s }
+
+func (*network) placeNode(*testcluster.Node) error { return nil }
 
 func (*network) close() error { return nil }

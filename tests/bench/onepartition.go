@@ -4,7 +4,7 @@ package main
 const sixteen = "cached with 16 partitions"
 
 // onePartition sets a cluster whose keys are all in one partition beside one of 16.
-func (b *bench) onePartition(many trio, leads map[string]func(slot int) bool) error {
+func (b *bench) onePartition(many target, leads map[string]func(slot int) bool) error {
 	one, err := b.threeNodes(0, "--partitions", "1")
 	if err != nil {
 		return err

@@ -55,7 +55,7 @@ type posed struct {
 	value int // 0: a read
 }
 
-func startOpenLoop(t trio, rate float64) *openLoop {
+func startOpenLoop(t target, rate float64) *openLoop {
 	l := &openLoop{}
 	for i := range joinClients {
 		conn, err := peer.Dial(t.nodes[i%len(t.nodes)].Addr)

@@ -12,7 +12,7 @@ import (
 // contender is one side of the pairs of a way.
 type contender struct {
 	name string // "": ours
-	t    trio
+	t    target
 	run  func(total int) (outcome, error)
 	got  [3][]float64
 }
@@ -33,8 +33,8 @@ func byDrive(d *drive) func(total int) (outcome, error) {
 
 // contenders are ours, Redis asynchronous and with WAIT 1, and for the forwarded path our
 // leaders.
-func (b *bench) contenders(w way, ours, theirs trio, leads map[string]func(int) bool) (all []*contender) {
-	add := func(name string, t trio, run func(int) (outcome, error)) {
+func (b *bench) contenders(w way, ours, theirs target, leads map[string]func(int) bool) (all []*contender) {
+	add := func(name string, t target, run func(int) (outcome, error)) {
 		all = append(all, &contender{name: name, t: t, run: run})
 	}
 	primary := theirs.nodes[0].Addr
@@ -44,7 +44,7 @@ func (b *bench) contenders(w way, ours, theirs trio, leads map[string]func(int) 
 				return b.redisBench(load{op: w.op, bytes: len(hundredBytes), conns: w.conns, depth: w.depth, requests: total}, port, more...)
 			}
 		}
-		add("", ours, tool(strconv.Itoa(ours.doors[0]), "--cluster", "--threads", "1"))
+		add("", ours, tool(strconv.Itoa(ours.cluster.Node(0).Endpoint().ClusterPort), "--cluster", "--threads", "1"))
 		_, port, _ := strings.Cut(primary, ":")
 		add("redis", theirs, tool(port))
 		return all

@@ -29,7 +29,6 @@ const others = "incr,rpop"
 // record writes a processor profile of our server under the loads of this benchmark, alone
 // and in a cluster: what cmd/cached is built by.
 func (b *bench) record(file string) error {
-	b.profiles = true
 	dir, err := os.MkdirTemp("", "pgo")
 	if err != nil {
 		return err
@@ -82,7 +81,7 @@ func (b *bench) profileCluster() ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	return profileWhile(t.http[0], func(ctx context.Context) error {
+	return profileWhile(t.cluster.Node(0).Endpoint().HTTPPort, func(ctx context.Context) error {
 		failed := 0 // a busy machine may change leaders now and then
 		for ctx.Err() == nil {
 			for _, w := range []way{

@@ -15,7 +15,7 @@ const relayPeer = "minimal relay"
 const relayCommand = "relay"
 
 // threeRelays starts two followers and their leader, which is the last node.
-func threeRelays(delay time.Duration) (t trio, err error) {
+func threeRelays(delay time.Duration) (t target, err error) {
 	self, err := os.Executable()
 	if err != nil {
 		return t, err

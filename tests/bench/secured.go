@@ -10,7 +10,7 @@ import (
 const inTheClear = "unencrypted cached"
 
 // secured sets a cluster with a secret, whose nodes speak TLS, beside one without.
-func (b *bench) secured(plain trio, leads map[string]func(slot int) bool) error {
+func (b *bench) secured(plain target, leads map[string]func(slot int) bool) error {
 	text, err := exec.Command(b.cached, "secret", "--new").Output()
 	if err != nil {
 		return fmt.Errorf("make a cluster secret: %w", err)

@@ -17,47 +17,28 @@ import (
 	"github.com/cachedserver/cached/tests/peer"
 	"github.com/cachedserver/cached/tests/port"
 	"github.com/cachedserver/cached/tests/suite"
+	"github.com/cachedserver/cached/tests/testcluster"
 )
 
-// flock is processes on this machine that are one cluster, for clients of others.
-type flock struct {
-	t     *testing.T
-	nodes []*peer.Process
-	doors []string // the cluster port of each node
-	join  string   // the bus port of the first
+// startCluster starts three nodes and waits until CLUSTER SLOTS shows each as a leader and a replica of all slots.
+func startCluster(t *testing.T, mode testcluster.Mode) *testcluster.Cluster {
+	t.Helper()
+	c := testcluster.Run(t, testcluster.Options{Nodes: 3, Mode: mode,
+		Args: []string{"--partitions", "16", "--maxmemory", "128mb", "--maxmemory-policy", "noeviction"}})
+	awaitSlots(t, c, "three leaders and replicas", time.Minute, spreadOverThree)
+	return c
 }
 
-// startFlock starts so many nodes and waits until each has a copy of everything.
-func startFlock(t *testing.T, nodes int) *flock {
-	f := &flock{t: t}
-	for range nodes {
-		f.add()
+func spreadOverThree(ranges []slotRange) bool {
+	return !slices.ContainsFunc(ranges, func(r slotRange) bool { return len(r.nodes) != 3 }) && leading(ranges) == 3
+}
+
+// clusterAddrs returns the cluster ports of the running nodes.
+func clusterAddrs(c *testcluster.Cluster) (addrs []string) {
+	for _, n := range c.Running() {
+		addrs = append(addrs, n.ClusterAddr())
 	}
-	f.await("a whole cluster", 30*time.Second, func(ranges []slotRange) bool {
-		return !slices.ContainsFunc(ranges, func(r slotRange) bool { return len(r.nodes) != nodes }) && leading(ranges) == nodes
-	})
-	return f
-}
-
-// add starts one more node; the first begins the cluster.
-func (f *flock) add() {
-	f.t.Helper()
-	door, bus := port.Addr(f.t), port.Addr(f.t)
-	args := []string{"--cluster-port", port.Of(door), "--bus-port", port.Of(bus), "--partitions", "16",
-		"--maxmemory", "128mb", "--maxmemory-policy", "noeviction", "--drain-timeout", "0", "--cluster-enabled", "yes"}
-	if f.join == "" {
-		f.join = bus
-	} else {
-		args = append(args, "--join", f.join)
-	}
-	f.nodes = append(f.nodes, peer.Run(f.t, peer.Cached(peer.Binary(f.t), args...)))
-	f.doors = append(f.doors, door)
-}
-
-// kill is kill -9 of a node, which is none of the flock any more.
-func (f *flock) kill(i int) {
-	f.nodes[i].Kill()
-	f.nodes, f.doors = slices.Delete(f.nodes, i, i+1), slices.Delete(f.doors, i, i+1)
+	return addrs
 }
 
 // slotRange is a row of CLUSTER SLOTS, its nodes by their cluster ports, leader first.
@@ -99,48 +80,35 @@ func leading(ranges []slotRange) int {
 	return len(all)
 }
 
-// await waits until every node says that all slots are served by nodes that live, in
-// the way that is asked for.
-func (f *flock) await(what string, limit time.Duration, is func([]slotRange) bool) {
-	f.t.Helper()
-	for end := time.Now().Add(limit); !f.agree(is); time.Sleep(20 * time.Millisecond) {
-		if time.Now().After(end) {
-			ranges, err := slotsOf(f.nodes[0].Addr)
-			f.t.Fatalf("no %s within %s: %v, %v", what, limit, ranges, err)
-		}
-	}
-}
-
-func (f *flock) agree(is func([]slotRange) bool) bool {
-	for _, n := range f.nodes {
-		ranges, err := slotsOf(n.Addr)
+// awaitSlots waits until CLUSTER SLOTS on every node assigns all slots to running nodes and satisfies ok.
+func awaitSlots(t *testing.T, c *testcluster.Cluster, what string, timeout time.Duration, ok func([]slotRange) bool) {
+	t.Helper()
+	err := c.Await(what, timeout, func(n *testcluster.Node) error {
+		ranges, err := slotsOf(n.Addr())
 		if err != nil {
-			return false
+			return err
 		}
-		slots := int64(0)
+		served := int64(0)
 		for _, r := range ranges {
-			slots += r.to - r.from + 1
-			if !slices.Contains(f.doors, r.nodes[0]) {
-				return false
+			if slices.Contains(clusterAddrs(c), r.nodes[0]) {
+				served += r.to - r.from + 1
 			}
 		}
-		if slots != 16384 || !is(ranges) {
-			return false
+		if served != 16384 || !ok(ranges) {
+			return fmt.Errorf("CLUSTER SLOTS is %v", ranges)
 		}
+		return nil
+	})
+	if err != nil {
+		t.Fatal(err)
 	}
-	return true
 }
 
 // mastersLive tells whether CLUSTER NODES has no master that is dead. CLUSTER SLOTS names a
 // replica in its place at once.
-func (f *flock) mastersLive() bool {
-	for _, n := range f.nodes {
-		c, err := peer.Dial(n.Addr)
-		if err != nil {
-			return false
-		}
-		text, err := c.Do("CLUSTER", "NODES")
-		c.Close()
+func mastersLive(c *testcluster.Cluster) bool {
+	for _, n := range c.Running() {
+		text, err := n.Do("CLUSTER", "NODES")
 		if err != nil || strings.Contains(text.(string), "master,fail") {
 			return false
 		}
@@ -153,12 +121,12 @@ func (f *flock) mastersLive() bool {
 func TestClusterClientsRunUnchanged(t *testing.T) {
 	t.Parallel()
 	suite.Long(t)
-	f := startFlock(t, 3)
+	f := startCluster(t, testcluster.JoinFirst)
 	var loads []load
 	dir := t.TempDir()
 	t.Run("go-redis and rueidis", func(t *testing.T) {
 		bin := goCompat(t, dir)
-		text, _, err := output(t, compat, f.env(), bin, "-test.v", "-test.run", "^TestCluster")
+		text, _, err := output(t, compat, compatEnv(f), bin, "-test.v", "-test.run", "^TestCluster")
 		judge(t, text, err, goVerdict, 3)
 		for _, name := range []string{"TestLoadGoRedis", "TestLoadRueidis"} {
 			loads = append(loads, load{name, compat, []string{bin, "-test.v", "-test.run", "^" + name + "$"}, goVerdict})
@@ -169,7 +137,7 @@ func TestClusterClientsRunUnchanged(t *testing.T) {
 		words := func(pattern string) []string {
 			return []string{"node", "--test", "--test-reporter", "tap", "--test-force-exit", "--test-name-pattern", pattern, "cluster.test.mjs"}
 		}
-		text, _, err := output(t, dir, f.env(), words("^cluster: ")[0], words("^cluster: ")[1:]...)
+		text, _, err := output(t, dir, compatEnv(f), words("^cluster: ")[0], words("^cluster: ")[1:]...)
 		judge(t, text, err, nodeVerdict, 2)
 		for _, name := range []string{"load: ioredis", "load: node-redis"} {
 			loads = append(loads, load{name, dir, words("^" + name + "$"), nodeVerdict})
@@ -180,16 +148,16 @@ func TestClusterClientsRunUnchanged(t *testing.T) {
 	failoverAndJoin(t, f, loads)
 }
 
-// env is what the programs in compat are told.
-func (f *flock) env(more ...string) []string {
-	return append(more, "COMPAT_CLUSTER="+strings.Join(f.doors, " "))
+// compatEnv is what the programs in compat are told.
+func compatEnv(f *testcluster.Cluster, more ...string) []string {
+	return append(more, "COMPAT_CLUSTER="+strings.Join(clusterAddrs(f), " "))
 }
 
 // redirected is what redis-cli -c says when it follows.
 var redirected = regexp.MustCompile(`-> Redirected to slot \[\d+\] located at \S+\n`)
 
 // cliFollows has redis-cli -c follow MOVED from one node to another.
-func cliFollows(t *testing.T, f *flock) {
+func cliFollows(t *testing.T, f *testcluster.Cluster) {
 	needsProgram(t, "redis-cli")
 	var in, want strings.Builder
 	for i := range 100 {
@@ -198,7 +166,7 @@ func cliFollows(t *testing.T, f *flock) {
 	}
 	in.WriteString("MULTI\nINCR {cli}a\nINCR {cli}a\nEXEC\nEVAL \"return redis.call('incrby',KEYS[1],ARGV[1])\" 1 {cli}b 5\n")
 	want.WriteString("OK\nQUEUED\nQUEUED\n1\n2\n5\n")
-	for _, door := range f.doors {
+	for _, door := range clusterAddrs(f) {
 		got := cli(t, door, in.String()+"DEL {cli}a {cli}b\n", "-c")
 		moved := redirected.FindAllString(got, -1)
 		if got := redirected.ReplaceAllString(got, ""); got != want.String()+"2\n" || len(moved) < 20 {
@@ -215,9 +183,9 @@ func needsProgram(t *testing.T, name string) {
 	}
 }
 
-func benchmarkAll(t *testing.T, f *flock) {
+func benchmarkAll(t *testing.T, f *testcluster.Cluster) {
 	needsProgram(t, "redis-benchmark")
-	for _, door := range f.doors {
+	for _, door := range clusterAddrs(f) {
 		if err := benchmark(t, door); err != nil {
 			t.Error(err)
 		}
@@ -243,13 +211,13 @@ type load struct {
 }
 
 // failoverAndJoin kills a node and lets another join while all loads go on.
-func failoverAndJoin(t *testing.T, f *flock, loads []load) {
+func failoverAndJoin(t *testing.T, f *testcluster.Cluster, loads []load) {
 	flag := filepath.Join(t.TempDir(), "load")
 	if err := os.WriteFile(flag, nil, 0o644); err != nil {
 		t.Fatal(err)
 	}
 	verdicts := make([]func(*testing.T), len(loads))
-	env := f.env("COMPAT_LOAD=" + flag)
+	env := compatEnv(f, "COMPAT_LOAD="+flag)
 	var all sync.WaitGroup
 	for i, x := range loads {
 		all.Go(func() {
@@ -258,27 +226,29 @@ func failoverAndJoin(t *testing.T, f *flock, loads []load) {
 		})
 	}
 	awaitFiles(t, flag, len(loads))
-	programs := f.clis()
-	f.kill(1)
-	f.meanwhile(programs, func() {
-		f.await("other leader for what the dead one led", 20*time.Second, func(ranges []slotRange) bool {
-			return leading(ranges) == 2 && f.mastersLive()
+	programs := clis(t, f.Node(0).ClusterAddr())
+	f.Node(1).Kill()
+	meanwhile(t, programs, func() {
+		awaitSlots(t, f, "other leader for what the dead one led", 20*time.Second, func(ranges []slotRange) bool {
+			return leading(ranges) == 2 && mastersLive(f)
 		})
 	})
 	// redis-benchmark waits for ever for a master that is dead, of Redis as well: it begins now.
 	programs = append(programs, program{"redis-benchmark --cluster", func(int) (err error) {
 		for range 3 { // it ends when it is sent to a node that joined after its start
-			if err = benchmark(t, f.doors[0]); err == nil || !strings.Contains(err.Error(), "in current configuration") {
+			if err = benchmark(t, f.Node(0).ClusterAddr()); err == nil || !strings.Contains(err.Error(), "in current configuration") {
 				break
 			}
 		}
 		return err
 	}})
-	f.meanwhile(programs, func() {
+	meanwhile(t, programs, func() {
 		time.Sleep(3 * time.Second)
 		began := time.Now()
-		f.add()
-		f.await("a lead for the new node", 40*time.Second, func(ranges []slotRange) bool { return leading(ranges) == 3 })
+		if _, err := f.Add(); err != nil {
+			t.Fatal(err)
+		}
+		awaitSlots(t, f, "a lead for the new node", 40*time.Second, func(ranges []slotRange) bool { return leading(ranges) == 3 })
 		t.Logf("the fourth node leads after %s", time.Since(began).Round(time.Millisecond))
 		time.Sleep(2 * time.Second)
 	})

@@ -10,9 +10,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/cachedserver/cached/tests/peer"
-	"github.com/cachedserver/cached/tests/port"
 	"github.com/cachedserver/cached/tests/suite"
+	"github.com/cachedserver/cached/tests/testcluster"
 )
 
 // goRedis is the module whose own tests are run, as tests/compat/go.mod has it.
@@ -30,7 +29,7 @@ func TestGoRedisPassesItsOwnTests(t *testing.T) {
 	if onGoRedisNetwork(t) {
 		return
 	}
-	peer.Run(t, goRedisServer(t))
+	testcluster.Run(t, goRedisOptions(1, testcluster.Standalone))
 	runGoRedis(t, "single")
 }
 
@@ -41,18 +40,8 @@ func TestGoRedisPassesItsOwnTestsOnACluster(t *testing.T) {
 	if onGoRedisNetwork(t) {
 		return
 	}
-	f := &flock{t: t}
-	buses := []string{port.Addr(t), port.Addr(t), port.Addr(t)}
-	for i, bus := range buses {
-		f.doors = append(f.doors, port.Addr(t))
-		spec := goRedisServer(t, "--cluster-port", port.Of(f.doors[i]), "--bus-port", port.Of(bus), "--partitions", "1",
-			"--bootstrap-expect", "3", "--join", strings.Join(buses, ","))
-		if i > 0 {
-			spec = spec.At(0)
-		}
-		f.nodes = append(f.nodes, peer.Run(t, spec))
-	}
-	f.await("a replica on each node", time.Minute, func(ranges []slotRange) bool { return len(ranges[0].nodes) == len(buses) })
+	f := testcluster.Run(t, goRedisOptions(3, testcluster.Bootstrap, "--partitions", "1"))
+	awaitSlots(t, f, "a replica on each node", time.Minute, func(ranges []slotRange) bool { return len(ranges[0].nodes) == f.Size() })
 	runGoRedis(t, "cluster")
 }
 
@@ -68,13 +57,19 @@ func onGoRedisNetwork(t *testing.T) bool {
 	return suite.RunsOnNetwork(t)
 }
 
-// goRedisServer is at the port that the tests know, and has a file that they rewrite.
-func goRedisServer(t *testing.T, more ...string) peer.Spec {
-	file := filepath.Join(t.TempDir(), "cached.conf")
-	if err := os.WriteFile(file, []byte("maxmemory 512mb\nmaxmemory-policy noeviction\nenable-debug-command yes\n"), 0o600); err != nil {
-		t.Fatal(err)
+// goRedisOptions puts the first node on the port that the tests expect, with a file that they can rewrite.
+func goRedisOptions(nodes int, mode testcluster.Mode, args ...string) testcluster.Options {
+	return testcluster.Options{
+		Nodes: nodes, Mode: mode, Args: args,
+		Config: "maxmemory 512mb\nmaxmemory-policy noeviction\nenable-debug-command yes\n",
+		Setup: func(n *testcluster.Node) error {
+			if e := n.Endpoint(); n.Index == 0 {
+				e.Port = 6379
+				n.SetEndpoint(e)
+			}
+			return nil
+		},
 	}
-	return peer.Cached(peer.Binary(t), more...).WithFile(file).At(6379)
 }
 
 // runGoRedis runs the tests against the server that is there.

@@ -14,6 +14,7 @@ import (
 
 	"github.com/cachedserver/cached/tests/peer"
 	"github.com/cachedserver/cached/tests/suite"
+	"github.com/cachedserver/cached/tests/testcluster"
 )
 
 // compat is the folder of the programs, a module of their own.
@@ -68,7 +69,7 @@ func TestNodeClientsCallWhatRedis8Added(t *testing.T) {
 	suite.Long(t)
 	dir := nodeCompat(t)
 	single := peer.Run(t, peer.Cached(peer.Binary(t), "--maxmemory", "256mb", "--maxmemory-policy", "noeviction"))
-	text, _, err := output(t, dir, startFlock(t, 3).env("COMPAT_ADDR="+single.Addr),
+	text, _, err := output(t, dir, compatEnv(startCluster(t, testcluster.JoinFirst), "COMPAT_ADDR="+single.Addr),
 		"node", "--test", "--test-reporter", "tap", "--test-force-exit", "redis8.test.mjs")
 	judge(t, text, err, nodeVerdict, 20)
 }

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"testing"
 	"time"
 
 	"github.com/cachedserver/cached/tests/port"
@@ -20,23 +21,23 @@ type talk struct {
 	counts [100]int
 }
 
-// talk begins at a door of a node that will live.
-func (f *flock) talk(door string) *talk {
-	f.t.Helper()
-	cmd := exec.CommandContext(f.t.Context(), "redis-cli", "-c", "-p", port.Of(door))
+// startTalk begins at a door of a node that will live.
+func startTalk(t *testing.T, door string) *talk {
+	t.Helper()
+	cmd := exec.CommandContext(t.Context(), "redis-cli", "-c", "-p", port.Of(door))
 	in, err := cmd.StdinPipe()
 	if err != nil {
-		f.t.Fatal(err)
+		t.Fatal(err)
 	}
 	out, err := cmd.StdoutPipe()
 	if err != nil {
-		f.t.Fatal(err)
+		t.Fatal(err)
 	}
 	cmd.Stderr = cmd.Stdout
 	if err := cmd.Start(); err != nil {
-		f.t.Fatal(err)
+		t.Fatal(err)
 	}
-	f.t.Cleanup(func() { in.Close(); cmd.Wait() }) //nolint:errcheck // what it said was looked at
+	t.Cleanup(func() { in.Close(); cmd.Wait() }) //nolint:errcheck // what it said was looked at
 	return &talk{in: in, out: bufio.NewScanner(out)}
 }
 
@@ -63,12 +64,12 @@ type program struct {
 }
 
 // clis are redis-cli -c that goes on, and others that begin anew, at a node that will live.
-func (f *flock) clis() []program {
-	x, door := f.talk(f.doors[0]), f.doors[0]
+func clis(t *testing.T, door string) []program {
+	x := startTalk(t, door)
 	return []program{
 		{"redis-cli -c that goes on", func(i int) error { return x.count(i % len(x.counts)) }},
 		{"redis-cli -c anew", func(i int) error {
-			text, bad, err := output(f.t, ".", nil, "redis-cli", "-c", "-p", port.Of(door), "SET", fmt.Sprint("anew:", i), "1")
+			text, bad, err := output(t, ".", nil, "redis-cli", "-c", "-p", port.Of(door), "SET", fmt.Sprint("anew:", i), "1")
 			if err != nil || strings.TrimSpace(redirected.ReplaceAllString(text+bad, "")) != "OK" {
 				return fmt.Errorf("redis-cli -c: %w: %s%s", err, text, bad)
 			}
@@ -78,18 +79,18 @@ func (f *flock) clis() []program {
 }
 
 // meanwhile runs programs while something is waited for.
-func (f *flock) meanwhile(programs []program, wait func()) {
+func meanwhile(t *testing.T, programs []program, wait func()) {
 	var over atomic.Bool
 	var all sync.WaitGroup
 	for _, p := range programs {
 		all.Go(func() {
 			for i := 0; ; i++ {
 				if err := p.run(i); err != nil {
-					f.t.Error(err)
+					t.Error(err)
 					return
 				}
 				if over.Load() {
-					f.t.Logf("%s: %d times", p.name, i+1)
+					t.Logf("%s: %d times", p.name, i+1)
 					return
 				}
 				time.Sleep(5 * time.Millisecond)

@@ -38,7 +38,6 @@ type Spec struct {
 	Output io.Writer // if set, receives a copy of all output
 
 	port func(port int) []string
-	at   int // the port, or 0 for any
 
 	host      string // "": loopback
 	namespace string // path of a network namespace; "": ours
@@ -79,12 +78,6 @@ func Subcommand(bin, name string) Spec {
 func (s Spec) WithFile(path string) Spec {
 	port := s.port
 	s.port = func(p int) []string { return append([]string{path}, port(p)...) }
-	return s
-}
-
-// At has the server listen on this port: for clients that know no other.
-func (s Spec) At(port int) Spec {
-	s.at = port
 	return s
 }
 
@@ -157,12 +150,9 @@ func (p *Process) enlist(on bool) {
 
 // Start runs a server and waits until it accepts connections.
 func Start(s Spec) (*Process, error) {
-	at := s.at
-	if at == 0 {
-		var err error
-		if at, err = port.Free(); err != nil {
-			return nil, fmt.Errorf("peer: %w", err)
-		}
+	at, err := port.Free()
+	if err != nil {
+		return nil, fmt.Errorf("peer: %w", err)
 	}
 	s.Args = append(s.port(at), s.Args...)
 	p := &Process{Name: s.Name, Addr: net.JoinHostPort(cmp.Or(s.host, "127.0.0.1"), strconv.Itoa(at)), spec: s}

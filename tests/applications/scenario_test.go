@@ -1,0 +1,154 @@
+// Package applications runs applications that were written for a single Redis, as
+// Debian packages them, on a cluster with one partition and on one with 16, and kills a leader meanwhile.
+// An application has one address, that of a forwarder, as behind a proxy.
+package applications
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"testing"
+	"time"
+
+	"github.com/cachedserver/cached/tests/peer"
+	"github.com/cachedserver/cached/tests/suite"
+	"github.com/cachedserver/cached/tests/testcluster"
+)
+
+func TestMain(m *testing.M) {
+	suite.Waiting()
+	code := m.Run()
+	peer.Clean()
+	os.Exit(code)
+}
+
+// nodes is how many the cluster has. A single one, for comparison, keeps its data on disk.
+var nodes = number("APPLICATIONS_NODES", 3)
+
+func number(variable string, or int) int {
+	if n, err := strconv.Atoi(os.Getenv(variable)); err == nil {
+		return n
+	}
+	return or
+}
+
+// scenario is an application's route to the cluster, and the node failure that it must survive.
+type scenario struct {
+	t       *testing.T
+	cluster *testcluster.Cluster
+	victim  *testcluster.Node // the node to kill if there are several partitions
+	*forwarder
+}
+
+// onEach runs a test with an application that is connected to the node that will die, and
+// with one that is connected to another node. The first sees its connections cut, the
+// second only that commands take longer. With several partitions all nodes lead some, and what
+// combines keys of several is committed in each.
+func onEach(t *testing.T, run func(t *testing.T, s *scenario, cut bool)) {
+	for _, x := range []struct {
+		name  string
+		parts int
+		cut   bool
+	}{
+		{"connected to the leader", 1, true},
+		{"connected to a follower", 1, false},
+		{"16 partitions on the node that dies", 16, true},
+		{"16 partitions on another node", 16, false},
+	} {
+		t.Run(x.name, func(t *testing.T) {
+			if nodes == 1 && (!x.cut || x.parts > 1) {
+				t.Skip("there is a single node")
+			}
+			t.Parallel()
+			s := newScenario(t, x.parts, x.cut)
+			run(t, s, x.cut)
+			if n := s.cut.Load(); !x.cut && n > 0 {
+				t.Errorf("%d connections were cut", n)
+			}
+		})
+	}
+}
+
+// newScenario starts a cluster and a forwarder. The victim leads the first partition. The forwarder
+// prefers the victim if viaVictim is set, and otherwise another node.
+func newScenario(t *testing.T, partitions int, viaVictim bool) *scenario {
+	t.Helper()
+	o := testcluster.Options{Nodes: nodes, Args: []string{"--maxmemory", "128mb", "--maxmemory-policy", "noeviction"}}
+	if nodes == 1 {
+		o.Mode, o.Args = testcluster.Standalone, append(o.Args, "--appendonly", "yes", "--appendfsync", "always")
+	} else {
+		o.Args = append(o.Args, "--partitions", strconv.Itoa(partitions))
+	}
+	c := testcluster.Run(t, o)
+	if err := c.AwaitSettled(patience); err != nil {
+		t.Fatal(err)
+	}
+	leaders, err := c.Leaders()
+	if err != nil {
+		t.Fatal(err)
+	}
+	first := leaders[0].Index
+	if !viaVictim {
+		first = (first + 1) % nodes
+	}
+	return &scenario{t, c, leaders[0], forward(t, slices.Concat(c.Nodes()[first:], c.Nodes()[:first]))}
+}
+
+// killLeader kills a leader and starts it again once other nodes have taken over.
+func (s *scenario) killLeader() {
+	s.t.Helper()
+	leaders, err := s.cluster.Leaders()
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	victim := s.victim
+	if len(leaders) == 1 {
+		victim = leaders[0]
+	}
+	began := time.Now()
+	victim.Kill()
+	if _, err := s.cluster.Leaders(); err != nil {
+		s.t.Fatal(err)
+	}
+	s.t.Logf("failover took %s", time.Since(began).Round(time.Millisecond))
+	if err := victim.Start(); err != nil {
+		s.t.Fatal(err)
+	}
+	if err := victim.AwaitListening(patience); err != nil {
+		s.t.Fatal(err)
+	}
+}
+
+// number asks for a number that an application has stored.
+func (s *scenario) number(args ...string) int {
+	s.t.Helper()
+	c, err := peer.Dial(s.addr)
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	defer c.Close()
+	reply, err := c.Do(args...)
+	n, bad := strconv.Atoi(fmt.Sprint(reply))
+	if err != nil || bad != nil {
+		s.t.Errorf("%v: %v, %v", args, reply, err)
+	}
+	return n
+}
+
+// folder has copies of the files of an application.
+func folder(t *testing.T, names ...string) string {
+	t.Helper()
+	dir := t.TempDir()
+	for _, name := range names {
+		text, err := os.ReadFile(filepath.Join("testdata", name))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := os.WriteFile(filepath.Join(dir, name), text, 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return dir
+}
