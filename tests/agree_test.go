@@ -9,6 +9,7 @@ import (
 
 	"github.com/cachedserver/cached/server"
 	"github.com/cachedserver/cached/tests/suite"
+	"github.com/cachedserver/cached/tests/testcluster"
 )
 
 const doubling = "#!lua name=sums\nredis.register_function('double', function(keys, args) return args[1] * 2 end)"
@@ -26,8 +27,8 @@ func TestSettingsUsersAndFunctionsAreTheClusters(t *testing.T) {
 	if suite.RunsAlone(t) {
 		return
 	}
-	c := startTrio(t)
-	a, b := dialWire(t, c.nodes[1].Addr()), dialWire(t, c.nodes[2].Addr())
+	c := testcluster.RunInProcess(t)
+	a, b := dialWire(t, c.Nodes[1].Addr()), dialWire(t, c.Nodes[2].Addr())
 	sha := strings.Trim(a.eval(t, "SCRIPT", "LOAD", "return 7"), `"`)
 	for _, x := range [][2]string{
 		{a.do(t, "CONFIG SET hash-max-listpack-entries 77 maxmemory 923mb fill-rate 3mb"), "OK"},
@@ -49,28 +50,28 @@ func TestSettingsUsersAndFunctionsAreTheClusters(t *testing.T) {
 		t.Errorf("a library twice: %s", got)
 	}
 	dir := t.TempDir()
-	comes := func() *server.Server { return c.listenIn(dir, "--join", c.bus(0)) }
+	comes := func() *server.Server { return c.Listen(dir, "--join", c.BusAddr(0)) }
 	fourth := comes()
 	d := early(t, fourth, "CONFIG GET hash-max-listpack-entries", "CONFIG GET maxmemory", "FCALL double 0 4", "EVALSHA "+sha+" 0")
-	c.enter(fourth)
+	c.Join(fourth)
 	d.answers(t, "1) \"hash-max-listpack-entries\"\n2) \"77\"", "1) \"maxmemory\"\n2) \"1073741824\"", "(integer) 8", "(integer) 7")
 	for _, x := range [][2]string{{"AUTH bob secret", "OK"}, {"SET b:1 x", "OK"}, {"SET c:1 x", "(error) NOPERM No permissions to access a key"}} {
 		says(t, d, x[0], x[1])
 	}
 
 	// A node that comes back asks again: what it knew when it went may be true no more.
-	c.await("the fourth node is ready", func() bool { return fourth.Ready() == nil })
+	c.Await("the fourth node is ready", func() bool { return fourth.Ready() == nil })
 	gone, cancel := context.WithTimeout(t.Context(), 30*time.Second)
 	defer cancel()
 	if err := fourth.Close(gone); err != nil {
 		t.Fatal(err)
 	}
-	c.nodes = c.nodes[:3]
+	c.Nodes = c.Nodes[:3]
 	says(t, a, "ACL SETUSER bob resetpass >other", "OK")
 	says(t, a, "CONFIG SET hash-max-listpack-entries 78", "OK")
 	fourth = comes()
 	d = early(t, fourth, "CONFIG GET hash-max-listpack-entries")
-	c.enter(fourth)
+	c.Join(fourth)
 	d.answers(t, "1) \"hash-max-listpack-entries\"\n2) \"78\"")
 	if got := d.do(t, "AUTH bob secret"); !strings.HasPrefix(got, "(error) WRONGPASS") {
 		t.Errorf("the old password: %s", got)
@@ -85,7 +86,7 @@ func TestSettingsUsersAndFunctionsAreTheClusters(t *testing.T) {
 			t.Error(x)
 		}
 	}
-	c.await("no script is left", func() bool {
+	c.Await("no script is left", func() bool {
 		return a.do(t, fmt.Sprint("SCRIPT EXISTS ", sha)) == "1) (integer) 0" && a.do(t, "FUNCTION LIST") == "(empty array)"
 	})
 }

@@ -2,7 +2,6 @@ package tests
 
 import (
 	"bytes"
-	"context"
 	"crypto/tls"
 	"log/slog"
 	"net"
@@ -12,9 +11,9 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/server"
-	"github.com/cachedserver/cached/server/config"
 	"github.com/cachedserver/cached/tests/peer"
 	"github.com/cachedserver/cached/tests/suite"
+	"github.com/cachedserver/cached/tests/testcluster"
 )
 
 // credentialsOf are the settings of a node that shows the certificate of a folder.
@@ -34,9 +33,9 @@ func TestNodesKnowEachOtherByCertificates(t *testing.T) {
 	pool, _ := peer.Authority(t, ours)
 	_, client := peer.Authority(t, clients)
 	_, stranger := peer.Authority(t, theirs)
-	c := startTrio(t, append(credentialsOf(clients), "--tls-cluster-cert-file", ours+"/cert.pem",
+	c := testcluster.RunInProcess(t, append(credentialsOf(clients), "--tls-cluster-cert-file", ours+"/cert.pem",
 		"--tls-cluster-key-file", ours+"/key.pem", "--tls-cluster-ca-cert-file", ours+"/cert.pem")...)
-	for i, n := range c.nodes {
+	for i, n := range c.Nodes {
 		w := dialWire(t, n.Addr())
 		for k := range 10 {
 			if got := w.do(t, strings.Join([]string{"SET", "tls" + string(rune('0'+k)), "v" + string(rune('0'+i))}, " ")); got != "OK" {
@@ -44,7 +43,7 @@ func TestNodesKnowEachOtherByCertificates(t *testing.T) {
 			}
 		}
 	}
-	if got := dialWire(t, c.nodes[0].Addr()).do(t, "GET tls7"); got != `"v2"` {
+	if got := dialWire(t, c.Nodes[0].Addr()).do(t, "GET tls7"); got != `"v2"` {
 		t.Errorf("GET: %s", got)
 	}
 	for what, conf := range map[string]*tls.Config{
@@ -53,14 +52,14 @@ func TestNodesKnowEachOtherByCertificates(t *testing.T) {
 		"another's":            {RootCAs: pool, ServerName: "localhost", Certificates: []tls.Certificate{stranger}},
 		"another's, unchecked": {InsecureSkipVerify: true, Certificates: []tls.Certificate{stranger}},
 	} {
-		if said := knock(t, c.bus(0), conf); said != "" {
+		if said := knock(t, c.BusAddr(0), conf); said != "" {
 			t.Errorf("with %s the bus says %q", what, said)
 		}
 	}
-	if log := joinAttempt(t, c.bus(0)); !strings.Contains(log, "tls-cluster") {
+	if log := joinAttempt(t, c.BusAddr(0)); !strings.Contains(log, "tls-cluster") {
 		t.Errorf("a node that joins in the clear says nothing of why it cannot: %s", log)
 	}
-	if n := len(c.nodes[0].Node().Topology().Nodes); n != 3 {
+	if n := len(c.Nodes[0].Node().Topology().Nodes); n != 3 {
 		t.Errorf("%d nodes", n)
 	}
 }
@@ -88,27 +87,11 @@ func knock(t *testing.T, addr string, conf *tls.Config) string {
 // joinAttempt has a node without TLS join until it says why it cannot, and returns its log.
 func joinAttempt(t *testing.T, bus string) string {
 	t.Helper()
-	cfg := config.New()
-	if err := cfg.Load([]string{"--port", "1", "--http-port", "0", "--join", bus, "--dir", t.TempDir(), "--drain-timeout", "0"}, nil, nil); err != nil {
-		t.Fatal(err)
-	}
 	var out lockedBuffer
-	srv, err := server.New(cfg, server.Options{Logger: slog.New(slog.NewTextHandler(&out, nil)), AnyPort: true})
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := srv.Listen(); err != nil {
-		t.Fatal(err)
-	}
-	if err := srv.OpenCluster(); err != nil {
-		t.Fatal(err)
-	}
-	for end := time.Now().Add(20 * time.Second); time.Now().Before(end) && !strings.Contains(out.String(), "not a member yet"); {
-		time.Sleep(10 * time.Millisecond)
-	}
-	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
-	defer cancel()
-	srv.Close(ctx) //nolint:errcheck // it has joined nothing
+	c := &testcluster.InProcess{T: t, Options: server.Options{Logger: slog.New(slog.NewTextHandler(&out, nil))}}
+	srv := c.Add("--join", bus)
+	c.Await("the node logs why it cannot join", func() bool { return strings.Contains(out.String(), "not a member yet") })
+	testcluster.CloseServers(time.Second, srv)
 	return out.String()
 }
 

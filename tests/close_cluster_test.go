@@ -14,6 +14,7 @@ import (
 	"github.com/cachedserver/cached/server"
 	"github.com/cachedserver/cached/tests/peer"
 	"github.com/cachedserver/cached/tests/suite"
+	"github.com/cachedserver/cached/tests/testcluster"
 )
 
 // Nodes end while they are written to, hand batches to one another, have calls that
@@ -25,13 +26,13 @@ func TestNodesEndInTheMidstOfEverything(t *testing.T) {
 	if suite.RunsAlone(t) {
 		return
 	}
-	c := startTrio(t)
+	c := testcluster.RunInProcess(t)
 	quit := make(chan struct{})
 	var load sync.WaitGroup
 	var served atomic.Int64
 	for i := range 12 {
 		load.Go(func() {
-			conn, err := peer.Dial(c.nodes[i%3].Addr())
+			conn, err := peer.Dial(c.Nodes[i%3].Addr())
 			if err != nil {
 				t.Error(err)
 				return
@@ -48,10 +49,10 @@ func TestNodesEndInTheMidstOfEverything(t *testing.T) {
 			}
 		})
 	}
-	c.await("load", func() bool { return served.Load() > 10 })
-	for i := range c.nodes {
+	c.Await("load", func() bool { return served.Load() > 10 })
+	for i := range c.Nodes {
 		ctx, cancel := context.WithTimeout(context.Background(), 100*time.Millisecond)
-		c.nodes[i].Close(ctx)
+		c.Nodes[i].Close(ctx)
 		cancel()
 	}
 	close(quit)
@@ -92,17 +93,17 @@ func TestAScriptIsWholeThoughItsNodeCloses(t *testing.T) {
 }
 
 func closeUnderAScript(t *testing.T) (ran bool) {
-	c := startTrio(t)
+	c := testcluster.RunInProcess(t)
 	const key = "k"
-	partitions := c.nodes[0].Node().Topology().Partitions
+	partitions := c.Nodes[0].Node().Topology().Partitions
 	leader := partitions[int(protocol.Slot([]byte(key)))*len(partitions)/protocol.Slots].Leader
-	lead := slices.IndexFunc(c.nodes, func(srv *server.Server) bool { return srv.Node().ID() == leader })
-	w := dialWire(t, c.nodes[(lead+1)%3].Addr())
+	lead := slices.IndexFunc(c.Nodes, func(srv *server.Server) bool { return srv.Node().ID() == leader })
+	w := dialWire(t, c.Nodes[(lead+1)%3].Addr())
 	w.send("EVAL", "redis.call('SET',KEYS[1],'half') for i=1,1e7 do end redis.call('SET',KEYS[1],'whole') return 'done'", "1", key)
 	time.Sleep(200 * time.Millisecond) // it works
 	ctx, cancel := context.WithCancel(context.Background())
 	cancel() // no patience
-	c.nodes[lead].Close(ctx)
+	c.Nodes[lead].Close(ctx)
 	want := `"whole"`
 	switch got := w.reply(t); {
 	case got == `"done"`:
@@ -113,7 +114,7 @@ func closeUnderAScript(t *testing.T) (ran bool) {
 		t.Errorf("the script: %s", got)
 	}
 	var left string
-	c.await("the key is read", func() bool {
+	c.Await("the key is read", func() bool {
 		left = w.do(t, "GET "+key)
 		return !strings.HasPrefix(left, "(error) CLUSTERDOWN")
 	})

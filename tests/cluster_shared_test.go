@@ -6,7 +6,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cachedserver/cached/server"
 	"github.com/cachedserver/cached/tests/suite"
+	"github.com/cachedserver/cached/tests/testcluster"
 )
 
 // TestThreeNodes is what leaves a cluster as it was: all of it is tried on one.
@@ -15,11 +17,11 @@ func TestThreeNodes(t *testing.T) {
 	if suite.RunsAlone(t) {
 		return
 	}
-	c := &trio{t: t, heartbeat: 2 * time.Second}
-	c.begin()
+	c := &testcluster.InProcess{T: t, Options: server.Options{Heartbeat: 2 * time.Second}}
+	c.Start(3)
 	for _, part := range []struct {
 		name string
-		run  func(*testing.T, *trio)
+		run  func(*testing.T, *testcluster.InProcess)
 	}{
 		{"ThreeNodesServeEveryKeyThroughAnyNode", threeNodesServeEveryKeyThroughAnyNode},
 		{"RepliesOfAPipelineComeInOrder", repliesOfAPipelineComeInOrder},
@@ -48,35 +50,35 @@ func TestThreeNodes(t *testing.T) {
 		{"DashboardsAndAlertsAskForWhatIsThere", dashboardsAndAlertsAskForWhatIsThere},
 	} {
 		t.Run(part.name, func(t *testing.T) {
-			c.t = t
-			says(t, dialWire(t, c.nodes[0].Addr()), "FLUSHALL", "OK")
+			c.T = t
+			says(t, dialWire(t, c.Nodes[0].Addr()), "FLUSHALL", "OK")
 			part.run(t, c)
 		})
-		c.t = t
+		c.T = t
 	}
 }
 
-// figure is a number that INFO cluster tells.
-func (c *trio) figure(i int, name string) (n int) {
-	_, rest, _ := strings.Cut(dialWire(c.t, c.nodes[i].Addr()).do(c.t, "INFO cluster"), "cached_cluster_"+name+":")
+// clusterMetric is a number that INFO cluster tells.
+func clusterMetric(c *testcluster.InProcess, i int, name string) (n int) {
+	_, rest, _ := strings.Cut(dialWire(c.T, c.Nodes[i].Addr()).do(c.T, "INFO cluster"), "cached_cluster_"+name+":")
 	fmt.Sscan(rest, &n)
 	return n
 }
 
-func forwardedCommandsAreCounted(t *testing.T, c *trio) {
+func forwardedCommandsAreCounted(t *testing.T, c *testcluster.InProcess) {
 	const sent, received = "commands_forwarded_total", "commands_received_total"
-	key := c.keyOf(1, "far")
-	before, beforeThere := c.figure(0, sent), c.figure(1, received)
+	key := keyLedBy(c, 1, "far")
+	before, beforeThere := clusterMetric(c, 0, sent), clusterMetric(c, 1, received)
 	for range 7 {
-		says(t, dialWire(t, c.nodes[0].Addr()), "INCR "+key, "...")
+		says(t, dialWire(t, c.Nodes[0].Addr()), "INCR "+key, "...")
 	}
-	there, back := c.figure(0, sent)-before, c.figure(1, received)-beforeThere
-	before = c.figure(1, sent)
+	there, back := clusterMetric(c, 0, sent)-before, clusterMetric(c, 1, received)-beforeThere
+	before = clusterMetric(c, 1, sent)
 	for range 7 {
-		says(t, dialWire(t, c.nodes[1].Addr()), "INCR "+key, "...")
+		says(t, dialWire(t, c.Nodes[1].Addr()), "INCR "+key, "...")
 	}
-	home := c.figure(1, sent) - before
-	if c.ownerOf(key) != 1 {
+	home := clusterMetric(c, 1, sent) - before
+	if c.Leader(key) != 1 {
 		t.Skip("the leader has moved")
 	}
 	if there < 7 || back < 7 {
@@ -89,8 +91,8 @@ func forwardedCommandsAreCounted(t *testing.T, c *trio) {
 
 // An acknowledged write is on one copy beside the leader's: who asks for that, or for
 // more than can be known, is told at once.
-func waitNeedNotWait(t *testing.T, c *trio) {
-	for _, n := range c.nodes {
+func waitNeedNotWait(t *testing.T, c *testcluster.InProcess) {
+	for _, n := range c.Nodes {
 		w := dialWire(t, n.Addr())
 		says(t, w, "SET waited v", "OK")
 		says(t, w, "WAIT 1 0", "(integer) 1")

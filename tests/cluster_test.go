@@ -1,12 +1,8 @@
 package tests
 
 import (
-	"context"
 	"fmt"
-	"io"
-	"log/slog"
 	"net"
-	"os"
 	"regexp"
 	"slices"
 	"strings"
@@ -16,149 +12,10 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/protocol"
-	"github.com/cachedserver/cached/server"
-	"github.com/cachedserver/cached/server/config"
 	"github.com/cachedserver/cached/tests/script"
 	"github.com/cachedserver/cached/tests/suite"
+	"github.com/cachedserver/cached/tests/testcluster"
 )
-
-// trio is three servers in this process that are one cluster.
-type trio struct {
-	t     testing.TB
-	nodes []*server.Server
-
-	// heartbeat is how long followers wait for their leader before they vote for another; 0: as
-	// always. It is longer where a test needs leaders that stay, also on a busy machine.
-	heartbeat time.Duration
-}
-
-// startTrio starts a cluster and waits until each partition has a leader and all its
-// replicas.
-func startTrio(t testing.TB, args ...string) *trio {
-	t.Helper()
-	c := &trio{t: t}
-	c.begin(args...)
-	return c
-}
-
-func (c *trio) begin(args ...string) {
-	c.t.Helper()
-	c.start(append([]string{"--cluster-enabled", "yes"}, args...)...)
-	for range 2 {
-		c.start(append([]string{"--join", c.bus(0)}, args...)...)
-	}
-	c.await("all partitions have three voters and a leader everywhere", func() bool { return c.whole(3) })
-}
-
-func (c *trio) start(args ...string) *server.Server {
-	c.t.Helper()
-	srv := c.listen(args...)
-	c.enter(srv)
-	return srv
-}
-
-// enter has a node that listens join, or begin, its cluster.
-func (c *trio) enter(srv *server.Server) {
-	c.t.Helper()
-	if err := srv.OpenCluster(); err != nil {
-		c.t.Fatal(err)
-	}
-	c.nodes = append(c.nodes, srv)
-}
-
-// listen makes a node that knows of no cluster yet; clients may dial it. It may hold far
-// more than the tests write: each node here counts the Go heap of all of them as its own.
-func (c *trio) listen(args ...string) *server.Server { return c.listenIn("", args...) }
-
-// listenIn is listen for a node that keeps who it is in a folder.
-func (c *trio) listenIn(dir string, args ...string) *server.Server {
-	c.t.Helper()
-	if !suite.IsAlone() {
-		c.t.Fatal("a test with cluster nodes in its process must start with suite.RunsAlone")
-	}
-	cfg := config.New()
-	args = append([]string{"--port", "1", "--http-port", "0", "--maxmemory", "1gb", "--maxmemory-policy", "noeviction",
-		"--enable-debug-command", "yes", "--partitions", "16", "--dir", c.t.TempDir(), "--drain-timeout", "0"}, args...)
-	if err := cfg.Load(args, nil, nil); err != nil {
-		c.t.Fatal(err)
-	}
-	var out io.Writer = io.Discard
-	if os.Getenv("CACHED_LOG") != "" {
-		out = os.Stderr
-	}
-	srv, err := server.New(cfg, server.Options{Logger: slog.New(slog.NewTextHandler(out, nil)), AnyPort: true, ClusterDir: dir, Heartbeat: c.heartbeat})
-	if err != nil {
-		c.t.Fatal(err)
-	}
-	if err := srv.Listen(); err != nil {
-		c.t.Fatal(err)
-	}
-	c.t.Cleanup(func() {
-		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
-		defer cancel()
-		srv.Close(ctx)
-	})
-	return srv
-}
-
-// bus is where a node's bus listens.
-func (c *trio) bus(i int) string {
-	var port int
-	c.await("a bus port", func() bool {
-		topo := c.nodes[i].Node().Topology()
-		for _, n := range topo.Nodes {
-			if n.ID == c.nodes[i].Node().ID() {
-				port = n.BusPort
-			}
-		}
-		return port != 0
-	})
-	return fmt.Sprint("127.0.0.1:", port)
-}
-
-func (c *trio) await(what string, is func() bool) {
-	c.t.Helper()
-	for end := time.Now().Add(2 * time.Minute); !is(); time.Sleep(10 * time.Millisecond) {
-		if time.Now().After(end) {
-			for _, n := range c.nodes {
-				if n.Node() != nil {
-					_, why := n.Node().Ready()
-					c.t.Logf("%s (%s): %+v", n.Node().ID(), why, n.Node().Topology().Partitions)
-				}
-			}
-			c.t.Fatalf("no: %s", what)
-		}
-	}
-}
-
-// whole tells whether all nodes know a leader of each partition with so many replicas.
-func (c *trio) whole(replicas int) bool {
-	for _, n := range c.nodes {
-		topo := n.Node().Topology()
-		if len(topo.Partitions) == 0 {
-			return false
-		}
-		for _, p := range topo.Partitions {
-			if p.Leader == "" || len(p.Replicas) != replicas {
-				return false
-			}
-		}
-		if ready, _ := n.Node().Ready(); !ready {
-			return false
-		}
-	}
-	return true
-}
-
-// leads is how many partitions a node leads.
-func (c *trio) leads(i int) (n int) {
-	for _, p := range c.nodes[i].Node().Topology().Partitions {
-		if p.Leader == c.nodes[i].Node().ID() {
-			n++
-		}
-	}
-	return n
-}
 
 // wire is a plain client.
 type wire struct {
@@ -199,8 +56,8 @@ func (w *wire) do(t testing.TB, line string) string {
 	return w.reply(t)
 }
 
-func threeNodesServeEveryKeyThroughAnyNode(t *testing.T, c *trio) {
-	for i, n := range c.nodes {
+func threeNodesServeEveryKeyThroughAnyNode(t *testing.T, c *testcluster.InProcess) {
+	for i, n := range c.Nodes {
 		w := dialWire(t, n.Addr())
 		for _, x := range [][2]string{
 			{fmt.Sprintf("SET key:%d %d", i, i), "OK"}, {fmt.Sprintf("GET key:%d", i), fmt.Sprintf("%q", fmt.Sprint(i))},
@@ -209,18 +66,18 @@ func threeNodesServeEveryKeyThroughAnyNode(t *testing.T, c *trio) {
 			{fmt.Sprintf("DEL a%d b%d c%d x", i, i, i), "(integer) 3"},
 		} {
 			if got := w.do(t, x[0]); strings.TrimSpace(got) != x[1] {
-				t.Errorf("node %d (leads %d): %s: %q, want %q", i, c.leads(i), x[0], got, x[1])
+				t.Errorf("node %d (leads %d): %s: %q, want %q", i, c.PartitionsLed(i), x[0], got, x[1])
 			}
 		}
 	}
-	w := dialWire(t, c.nodes[2].Addr())
+	w := dialWire(t, c.Nodes[2].Addr())
 	if got := w.do(t, "DBSIZE"); got != "(integer) 4" {
 		t.Errorf("DBSIZE: %s", got)
 	}
 }
 
-func repliesOfAPipelineComeInOrder(t *testing.T, c *trio) {
-	w := dialWire(t, c.nodes[1].Addr())
+func repliesOfAPipelineComeInOrder(t *testing.T, c *testcluster.InProcess) {
+	w := dialWire(t, c.Nodes[1].Addr())
 	var want []string
 	for i := range 300 {
 		key := fmt.Sprint("k", i%37)
@@ -238,10 +95,10 @@ func repliesOfAPipelineComeInOrder(t *testing.T, c *trio) {
 	}
 }
 
-// lesser is the index of the node that leads the fewest partitions.
-func (c *trio) lesser() (least int) {
-	for i := range c.nodes {
-		if c.leads(i) < c.leads(least) {
+// leastLeading is the index of the node that leads the fewest partitions.
+func leastLeading(c *testcluster.InProcess) (least int) {
+	for i := range c.Nodes {
+		if c.PartitionsLed(i) < c.PartitionsLed(least) {
 			least = i
 		}
 	}
@@ -256,8 +113,8 @@ func TestCommandsOnPartitions(t *testing.T) {
 	if suite.RunsAlone(t) {
 		return
 	}
-	c := startTrio(t)
-	w, err := script.WireWorld("partitions", c.nodes[c.lesser()].Addr())
+	c := testcluster.RunInProcess(t)
+	w, err := script.WireWorld("partitions", c.Nodes[leastLeading(c)].Addr())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -273,13 +130,13 @@ func TestCommandsOnCluster(t *testing.T) {
 	if suite.RunsAlone(t) {
 		return
 	}
-	c := startTrio(t)
-	runScriptsIn(t, clusterWorld(t, c.nodes[c.lesser()].Addr()))
+	c := testcluster.RunInProcess(t)
+	runScriptsIn(t, clusterWorld(t, c.Nodes[leastLeading(c)].Addr()))
 }
 
-func transactionsAndScriptsRunWhereTheirKeysAre(t *testing.T, c *trio) {
-	for i, n := range c.nodes {
-		w, other := dialWire(t, n.Addr()), dialWire(t, c.nodes[(i+1)%3].Addr())
+func transactionsAndScriptsRunWhereTheirKeysAre(t *testing.T, c *testcluster.InProcess) {
+	for i, n := range c.Nodes {
+		w, other := dialWire(t, n.Addr()), dialWire(t, c.Nodes[(i+1)%3].Addr())
 		for k := range 6 {
 			key := fmt.Sprint("tx", i, "-", k)
 			for _, x := range [][2]string{
@@ -308,8 +165,8 @@ func transactionsAndScriptsRunWhereTheirKeysAre(t *testing.T, c *trio) {
 // What touches all keys, or may touch keys of other slots, runs neither past the log nor
 // in a part of it.
 // aTransactionOfPlainCommandsAnswersAndCountsAsAnyOther: all replicas run it, and no worker does.
-func aTransactionOfPlainCommandsAnswersAndCountsAsAnyOther(t *testing.T, c *trio) {
-	for i, n := range c.nodes { // one leads the key
+func aTransactionOfPlainCommandsAnswersAndCountsAsAnyOther(t *testing.T, c *testcluster.InProcess) {
+	for i, n := range c.Nodes { // one leads the key
 		w, key := dialWire(t, n.Addr()), fmt.Sprint("{plain}", i)
 		says(t, w, "CONFIG RESETSTAT", "OK")
 		var got []string
@@ -334,8 +191,8 @@ func aTransactionOfPlainCommandsAnswersAndCountsAsAnyOther(t *testing.T, c *trio
 	}
 }
 
-func nothingWritesPastTheLog(t *testing.T, c *trio) {
-	w := dialWire(t, c.nodes[0].Addr())
+func nothingWritesPastTheLog(t *testing.T, c *testcluster.InProcess) {
+	w := dialWire(t, c.Nodes[0].Addr())
 	for i := range 30 {
 		w.do(t, fmt.Sprint("SET past", i, " 1"))
 	}
@@ -352,16 +209,16 @@ func nothingWritesPastTheLog(t *testing.T, c *trio) {
 			t.Errorf("%s: %q, want %q", x[0], got, x[1])
 		}
 	}
-	for i := range c.nodes {
-		if got := dialWire(t, c.nodes[i].Addr()).do(t, "DBSIZE"); got != "(integer) 136" {
+	for i := range c.Nodes {
+		if got := dialWire(t, c.Nodes[i].Addr()).do(t, "DBSIZE"); got != "(integer) 136" {
 			t.Errorf("node %d: %s keys", i, got)
 		}
 	}
 }
 
-func blockingCallsWaitAtTheLeader(t *testing.T, c *trio) {
-	for i := range c.nodes {
-		w, other := dialWire(t, c.nodes[i].Addr()), dialWire(t, c.nodes[(i+1)%3].Addr())
+func blockingCallsWaitAtTheLeader(t *testing.T, c *testcluster.InProcess) {
+	for i := range c.Nodes {
+		w, other := dialWire(t, c.Nodes[i].Addr()), dialWire(t, c.Nodes[(i+1)%3].Addr())
 		for k := range 6 {
 			key := fmt.Sprint("list", k)
 			w.send("BLPOP", key, "0")
@@ -389,13 +246,13 @@ func TestAKilledLeaderLosesAndDoublesNothing(t *testing.T) {
 	if suite.RunsAlone(t) {
 		return
 	}
-	c := startTrio(t)
+	c := testcluster.RunInProcess(t)
 	const keys = 40
 	var acked, unclear atomic.Int64
 	var load sync.WaitGroup
 	stop := make(chan struct{})
 	for g := range 6 {
-		w := dialWire(t, c.nodes[1+g%2].Addr())
+		w := dialWire(t, c.Nodes[1+g%2].Addr())
 		load.Go(func() {
 			for i := 0; ; i++ {
 				select {
@@ -416,12 +273,12 @@ func TestAKilledLeaderLosesAndDoublesNothing(t *testing.T) {
 	}
 	time.Sleep(500 * time.Millisecond)
 	before := acked.Load()
-	c.nodes[0].Node().Close()
+	c.Nodes[0].Node().Close()
 	killed := time.Now()
-	c.nodes = c.nodes[1:]
-	c.await("others lead", func() bool {
-		for _, p := range c.nodes[0].Node().Topology().Partitions {
-			if p.Leader != c.nodes[0].Node().ID() && p.Leader != c.nodes[1].Node().ID() {
+	c.Nodes = c.Nodes[1:]
+	c.Await("others lead", func() bool {
+		for _, p := range c.Nodes[0].Node().Topology().Partitions {
+			if p.Leader != c.Nodes[0].Node().ID() && p.Leader != c.Nodes[1].Node().ID() {
 				return false
 			}
 		}
@@ -432,7 +289,7 @@ func TestAKilledLeaderLosesAndDoublesNothing(t *testing.T) {
 	close(stop)
 	load.Wait()
 	var sum int64
-	w := dialWire(t, c.nodes[0].Addr())
+	w := dialWire(t, c.Nodes[0].Addr())
 	for i := range keys {
 		var n int64
 		fmt.Sscanf(w.do(t, fmt.Sprint("INCRBY n", i, " 0")), "(integer) %d", &n)
@@ -445,11 +302,11 @@ func TestAKilledLeaderLosesAndDoublesNothing(t *testing.T) {
 	if acked.Load() < before+100 {
 		t.Error("nothing went on")
 	}
-	c.nodes[0].Node().Close()
-	last := c.nodes[1]
-	c.await("a node that is left alone says that it is not ready", func() bool { return last.Ready() != nil })
+	c.Nodes[0].Node().Close()
+	last := c.Nodes[1]
+	c.Await("a node that is left alone says that it is not ready", func() bool { return last.Ready() != nil })
 	w = dialWire(t, last.Addr())
-	c.await("a write is surely not done there", func() bool { // one that went to the dead node may be
+	c.Await("a write is surely not done there", func() bool { // one that went to the dead node may be
 		return strings.HasPrefix(w.do(t, "INCR n0"), "(error) CLUSTERDOWN")
 	})
 }
@@ -468,14 +325,14 @@ func TestNoNodeHoldsMoreThanItsBound(t *testing.T) {
 		return
 	}
 	const bound = 96 << 20 // the three share a Go heap, which each of them counts
-	c := startTrio(t, "--maxmemory", "96mb", "--maxmemory-policy", "allkeys-lru")
+	c := testcluster.RunInProcess(t, "--maxmemory", "96mb", "--maxmemory-policy", "allkeys-lru")
 	value := strings.Repeat("x", 1000)
 	var most int64
 	var looks []*wire
-	for _, n := range c.nodes {
+	for _, n := range c.Nodes {
 		looks = append(looks, dialWire(t, n.Addr()))
 	}
-	w := dialWire(t, c.nodes[0].Addr())
+	w := dialWire(t, c.Nodes[0].Addr())
 	for i := 0; i < 120_000; i += 100 {
 		for k := range 100 {
 			w.send("SET", fmt.Sprint("key:", i+k), value)
@@ -517,8 +374,9 @@ func fills(t *testing.T, what string, write func(n int) string) {
 func TestAFullClusterRefusesWrites(t *testing.T) {
 	suite.Long(t)
 	t.Parallel()
-	nodes := startProcessCluster(t, "64mb", "--maxmemory-policy", "noeviction", "--cluster-write-timeout", "60")
-	w := dialWire(t, nodes[1].Addr)
+	nodes := testcluster.Run(t, testcluster.Options{Nodes: 3, Mode: testcluster.Bootstrap,
+		Args: []string{"--maxmemory", "64mb", "--maxmemory-policy", "noeviction"}}).Nodes()
+	w := dialWire(t, nodes[1].Addr())
 	value := strings.Repeat("x", 4000)
 	refused, i := 0, 0
 	for ; i < 20000 && refused == 0; i += 100 { // soon, until the first is refused
@@ -545,7 +403,7 @@ func TestAFullClusterRefusesWrites(t *testing.T) {
 	}
 	awaitWithinBound := func() {
 		for i, n := range nodes {
-			look := dialWire(t, n.Addr)
+			look := dialWire(t, n.Addr())
 			for end := time.Now().Add(2 * time.Minute); usedBy(t, look) > 67<<20; time.Sleep(10 * time.Millisecond) {
 				if time.Now().After(end) {
 					t.Fatalf("node %d uses %d bytes", i, usedBy(t, look))

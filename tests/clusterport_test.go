@@ -8,21 +8,14 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/protocol"
-	"github.com/cachedserver/cached/server"
 	"github.com/cachedserver/cached/tests/suite"
+	"github.com/cachedserver/cached/tests/testcluster"
 )
 
-// ownerOf is the node that leads a key's slot.
-func (c *trio) ownerOf(key string) (i int) {
-	topo := c.nodes[0].Node().Topology()
-	leader := topo.Partitions[topo.PartitionOf(int(protocol.Slot([]byte(key))))].Leader
-	return slices.IndexFunc(c.nodes, func(n *server.Server) bool { return n.Node().ID() == leader })
-}
-
-// keyOf is a key that a node leads.
-func (c *trio) keyOf(i int, name string) string {
+// keyLedBy is a key that a node leads.
+func keyLedBy(c *testcluster.InProcess, i int, name string) string {
 	for k := 0; ; k++ {
-		if key := fmt.Sprintf("{%s%d}", name, k); c.ownerOf(key) == i {
+		if key := fmt.Sprintf("{%s%d}", name, k); c.Leader(key) == i {
 			return key
 		}
 	}
@@ -39,10 +32,10 @@ func says(t *testing.T, w *wire, pairs ...string) {
 	}
 }
 
-func theClusterPortSendsClientsToTheLeader(t *testing.T, c *trio) {
-	own, foreign := c.keyOf(0, "own"), c.keyOf(1, "foreign")
-	moved := fmt.Sprintf("(error) MOVED %d %s", protocol.Slot([]byte(foreign)), c.nodes[1].AddrCluster())
-	w := dialWire(t, c.nodes[0].AddrCluster())
+func theClusterPortSendsClientsToTheLeader(t *testing.T, c *testcluster.InProcess) {
+	own, foreign := keyLedBy(c, 0, "own"), keyLedBy(c, 1, "foreign")
+	moved := fmt.Sprintf("(error) MOVED %d %s", protocol.Slot([]byte(foreign)), c.Nodes[1].AddrCluster())
+	w := dialWire(t, c.Nodes[0].AddrCluster())
 	says(t, w,
 		"SET "+own+" 1", "OK", "GET "+own, `"1"`, "SET "+foreign+" 1", moved, "GET "+foreign, moved,
 		"MGET "+own+" "+own+"x", "1) \"1\"\n2) (nil)", "MGET "+own+" "+foreign, "(error) CROSSSLOT Keys in request don't hash to the same slot",
@@ -57,27 +50,27 @@ func theClusterPortSendsClientsToTheLeader(t *testing.T, c *trio) {
 		"WATCH "+own, "OK", "MULTI", "OK", "INCR "+own, "QUEUED", "EXEC", "1) (integer) 5")
 	// What is behind a refused command is refused as well: it is sent again after it.
 	fmt.Fprintf(w.conn, "GET %s\r\nPING\r\nGET %s\r\n", foreign, own)
-	here := fmt.Sprintf("(error) MOVED %d %s", protocol.Slot([]byte(own)), c.nodes[0].AddrCluster())
+	here := fmt.Sprintf("(error) MOVED %d %s", protocol.Slot([]byte(own)), c.Nodes[0].AddrCluster())
 	if got := []string{w.reply(t), w.reply(t), w.reply(t)}; !slices.Equal(got, []string{moved, "PONG", here}) {
 		t.Errorf("a pipeline whose first command belongs elsewhere: %q", got)
 	}
 	if got := w.do(t, "HELLO 3"); !strings.Contains(got, `"cluster"`) {
 		t.Errorf("HELLO on the cluster port: %s", got)
 	}
-	plain := dialWire(t, c.nodes[0].Addr())
+	plain := dialWire(t, c.Nodes[0].Addr())
 	says(t, plain, "GET "+foreign, "(nil)", "SET "+foreign+" 1", "OK", "SELECT 1", "OK", "SELECT 0", "OK")
 	if got := plain.do(t, "HELLO 3"); !strings.Contains(got, `"standalone"`) {
 		t.Errorf("HELLO on the port for any key: %s", got)
 	}
 }
 
-func callsAboutAllKeysAreAboutWhatTheNodeLeads(t *testing.T, c *trio) {
-	w := dialWire(t, c.nodes[0].Addr())
+func callsAboutAllKeysAreAboutWhatTheNodeLeads(t *testing.T, c *testcluster.InProcess) {
+	w := dialWire(t, c.Nodes[0].Addr())
 	for i := range 200 {
 		w.do(t, fmt.Sprint("SET key:", i, " x"))
 	}
 	sum, seen := 0, map[string]int{}
-	for _, n := range c.nodes {
+	for _, n := range c.Nodes {
 		w := dialWire(t, n.AddrCluster())
 		var size int
 		fmt.Sscanf(w.do(t, "DBSIZE"), "(integer) %d", &size)
@@ -99,11 +92,11 @@ func callsAboutAllKeysAreAboutWhatTheNodeLeads(t *testing.T, c *trio) {
 	if sum != 200 || len(seen) != 200 {
 		t.Errorf("%d keys counted, %d seen of 200", sum, len(seen))
 	}
-	if seen := c.clusterScan(t); len(seen) != 200 {
+	if seen := clusterScan(t, c); len(seen) != 200 {
 		t.Errorf("CLUSTERSCAN: %d keys seen of 200", len(seen))
 	}
 	says(t, w, "DBSIZE", "(integer) 200")
-	for _, n := range c.nodes {
+	for _, n := range c.Nodes {
 		says(t, dialWire(t, n.AddrCluster()), "FLUSHALL", "OK", "DBSIZE", "(integer) 0")
 	}
 	says(t, w, "DBSIZE", "(integer) 0")
@@ -111,8 +104,8 @@ func callsAboutAllKeysAreAboutWhatTheNodeLeads(t *testing.T, c *trio) {
 
 // clusterScan goes through all keys as a client of Redis Cluster does: it sends a cursor to the node that it is told
 // to send it to.
-func (c *trio) clusterScan(t *testing.T) map[string]bool {
-	addr, seen, moved := c.nodes[0].AddrCluster(), map[string]bool{}, 0
+func clusterScan(t *testing.T, c *testcluster.InProcess) map[string]bool {
+	addr, seen, moved := c.Nodes[0].AddrCluster(), map[string]bool{}, 0
 	for cursor := "0"; ; {
 		w := dialWire(t, addr)
 		w.send("CLUSTERSCAN", cursor, "COUNT", "10")
@@ -141,10 +134,10 @@ func (c *trio) clusterScan(t *testing.T) map[string]bool {
 	return seen
 }
 
-func slotsTellWhatTheyTake(t *testing.T, c *trio) {
-	own, foreign := c.keyOf(0, "own"), c.keyOf(1, "foreign")
+func slotsTellWhatTheyTake(t *testing.T, c *testcluster.InProcess) {
+	own, foreign := keyLedBy(c, 0, "own"), keyLedBy(c, 1, "foreign")
 	slot := func(key string) string { return fmt.Sprint(protocol.Slot([]byte(key))) }
-	w := dialWire(t, c.nodes[0].AddrCluster())
+	w := dialWire(t, c.Nodes[0].AddrCluster())
 	w.do(t, "SET "+own+" 1")
 	w.do(t, "SET "+own+"x 1")
 	w.do(t, "SET "+own+"y 1")
@@ -178,12 +171,12 @@ func slotsTellWhatTheyTake(t *testing.T, c *trio) {
 	}
 }
 
-func allNodesShowTheSameCluster(t *testing.T, c *trio) {
-	for _, n := range c.nodes {
+func allNodesShowTheSameCluster(t *testing.T, c *testcluster.InProcess) {
+	for _, n := range c.Nodes {
 		w := dialWire(t, n.Addr())
-		c.await("all nodes are linked", func() bool { return strings.Count(w.do(t, "CLUSTER NODES"), "disconnected") == 0 })
-		one := dialWire(t, c.nodes[0].Addr())
-		c.await("all nodes say who leads what", func() bool { return slotRanges(t, w) == slotRanges(t, one) })
+		c.Await("all nodes are linked", func() bool { return strings.Count(w.do(t, "CLUSTER NODES"), "disconnected") == 0 })
+		one := dialWire(t, c.Nodes[0].Addr())
+		c.Await("all nodes say who leads what", func() bool { return slotRanges(t, w) == slotRanges(t, one) })
 		me := strings.Trim(strings.TrimSpace(w.do(t, "CLUSTER MYID")), `"`)
 		if nodes := w.do(t, "CLUSTER NODES"); !strings.Contains(nodes, me) || !strings.Contains(nodes, "myself,master") || strings.Count(nodes, "connected") != 3 {
 			t.Errorf("CLUSTER NODES of %s: %s", me, nodes)
@@ -222,22 +215,22 @@ func fieldsOf(r protocol.Reply) map[string]protocol.Reply {
 }
 
 // What CLUSTER tells in several ways is the same in all of them.
-func allOfClusterAgrees(t *testing.T, c *trio) {
+func allOfClusterAgrees(t *testing.T, c *testcluster.InProcess) {
 	slot, differ := fmt.Sprint(protocol.Slot([]byte("{in}"))), ""
 	defer func() {
 		if differ != "" {
 			t.Log(differ)
 		}
 	}()
-	says(t, dialWire(t, c.nodes[0].Addr()), "MSET {in}1 a {in}2 b {in}3 c", "OK")
-	for _, n := range c.nodes {
+	says(t, dialWire(t, c.Nodes[0].Addr()), "MSET {in}1 a {in}2 b {in}3 c", "OK")
+	for _, n := range c.Nodes {
 		w := dialWire(t, n.Addr())
 		me := string(w.ask(t, "CLUSTER", "MYID").Str)
-		c.await("SHARDS tells what SLOTS does", func() bool { // a leader may move in between
+		c.Await("SHARDS tells what SLOTS does", func() bool { // a leader may move in between
 			differ = shardsAndSlots(t, w)
 			return differ == ""
 		})
-		c.await("SHARDS and INFO tell the same offset", func() bool {
+		c.Await("SHARDS and INFO tell the same offset", func() bool {
 			return strings.Contains(w.do(t, "INFO replication"), fmt.Sprint("master_repl_offset:", offsetInShards(t, w, me), "\\r"))
 		})
 		nodes := w.do(t, "CLUSTER NODES")
@@ -259,7 +252,7 @@ func allOfClusterAgrees(t *testing.T, c *trio) {
 		if len(replicas) != 2 || len(to) != 2 {
 			t.Errorf("%d replicas, links to %d nodes", len(replicas), len(to))
 		}
-		c.await("the copy has the slot's keys", func() bool { return w.do(t, "CLUSTER COUNTKEYSINSLOT "+slot) == "(integer) 3" })
+		c.Await("the copy has the slot's keys", func() bool { return w.do(t, "CLUSTER COUNTKEYSINSLOT "+slot) == "(integer) 3" })
 		if some, all := w.ask(t, "CLUSTER", "GETKEYSINSLOT", slot, "2"), protocol.Format(w.ask(t, "CLUSTER", "GETKEYSINSLOT", slot, "9")); len(some.Elems) != 2 ||
 			!strings.Contains(all, "{in}1") || !strings.Contains(all, "{in}2") || !strings.Contains(all, "{in}3") {
 			t.Errorf("keys of the slot: %s of %s", protocol.Format(some), all)
@@ -310,17 +303,17 @@ func offsetInShards(t *testing.T, w *wire, id string) int64 {
 	return -1
 }
 
-func readsOfReplicasKeepTheirBound(t *testing.T, c *trio) {
-	key := c.keyOf(1, "k")
-	p := c.nodes[0].Node().Topology().PartitionOf(int(protocol.Slot([]byte(key))))
-	leader, w := dialWire(t, c.nodes[1].AddrCluster()), dialWire(t, c.nodes[0].AddrCluster())
+func readsOfReplicasKeepTheirBound(t *testing.T, c *testcluster.InProcess) {
+	key := keyLedBy(c, 1, "k")
+	p := c.Nodes[0].Node().Topology().PartitionOf(int(protocol.Slot([]byte(key))))
+	leader, w := dialWire(t, c.Nodes[1].AddrCluster()), dialWire(t, c.Nodes[0].AddrCluster())
 	says(t, leader, "SET "+key+" 0", "OK")
 	if got := w.do(t, "GET "+key); !strings.HasPrefix(got, "(error) MOVED") {
 		t.Errorf("without READONLY: %s", got)
 	}
 	says(t, w, "READONLY", "OK")
-	c.await("a read is answered by the replica", func() bool { return w.do(t, "GET "+key) == `"0"` })
-	if c.nodes[0].Node().Leads(p) != 0 {
+	c.Await("a read is answered by the replica", func() bool { return w.do(t, "GET "+key) == `"0"` })
+	if c.Nodes[0].Node().Leads(p) != 0 {
 		t.Skip("the leader has moved")
 	}
 	if got := w.do(t, "SET "+key+" 1"); !strings.HasPrefix(got, "(error) MOVED") {
@@ -328,7 +321,7 @@ func readsOfReplicasKeepTheirBound(t *testing.T, c *trio) {
 	}
 	says(t, w, "READWRITE", "OK", "GET "+key, "(error) MOVED...")
 	// What was acknowledged longer ago than the bound is always seen.
-	writer, bounded := dialWire(t, c.nodes[1].Addr()), dialWire(t, c.nodes[0].Addr()) // the leader may move
+	writer, bounded := dialWire(t, c.Nodes[1].Addr()), dialWire(t, c.Nodes[0].Addr()) // the leader may move
 	const bound = 100 * time.Millisecond
 	says(t, bounded, fmt.Sprint("CLIENT CONSISTENCY BOUNDED ", bound.Milliseconds()), "OK")
 	type written struct {
@@ -353,19 +346,19 @@ func readsOfReplicasKeepTheirBound(t *testing.T, c *trio) {
 	}
 }
 
-func messagesReachTheClientsOfAllNodes(t *testing.T, c *trio) {
+func messagesReachTheClientsOfAllNodes(t *testing.T, c *testcluster.InProcess) {
 	var subs []*wire
-	for _, n := range c.nodes {
+	for _, n := range c.Nodes {
 		for _, addr := range []string{n.Addr(), n.AddrCluster()} {
 			w := dialWire(t, addr)
 			w.do(t, "SUBSCRIBE news")
 			subs = append(subs, w)
 		}
 	}
-	channel := c.keyOf(2, "shard")
-	sharded := dialWire(t, c.nodes[2].AddrCluster())
+	channel := keyLedBy(c, 2, "shard")
+	sharded := dialWire(t, c.Nodes[2].AddrCluster())
 	sharded.do(t, "SSUBSCRIBE "+channel)
-	for i, n := range c.nodes {
+	for i, n := range c.Nodes {
 		says(t, dialWire(t, n.Addr()), fmt.Sprint("PUBLISH news ", i), "(integer) 2")
 		dialWire(t, n.Addr()).do(t, fmt.Sprint("SPUBLISH ", channel, " ", i))
 		for _, w := range subs {
@@ -387,12 +380,12 @@ func TestCommandsOfAClusterPortOutliveALeader(t *testing.T) {
 	if suite.RunsAlone(t) {
 		return
 	}
-	c := startTrio(t)
-	key := c.keyOf(0, "k")
-	w := dialWire(t, c.nodes[1].AddrCluster())
-	c.nodes[0].Node().Close()
+	c := testcluster.RunInProcess(t)
+	key := keyLedBy(c, 0, "k")
+	w := dialWire(t, c.Nodes[1].AddrCluster())
+	c.Nodes[0].Node().Close()
 	began, moves := time.Now(), 0
-	c.nodes = c.nodes[1:]
+	c.Nodes = c.Nodes[1:]
 	for {
 		got := w.do(t, "INCR "+key)
 		if got == "(integer) 1" {
@@ -402,8 +395,8 @@ func TestCommandsOfAClusterPortOutliveALeader(t *testing.T) {
 			t.Fatalf("INCR: %s after %s", got, time.Since(began))
 		}
 		moves++ // to the one that is gone, or to the new leader
-		if c.ownerOf(key) == 1 {
-			w = dialWire(t, c.nodes[1].AddrCluster())
+		if c.Leader(key) == 1 {
+			w = dialWire(t, c.Nodes[1].AddrCluster())
 		}
 		time.Sleep(time.Millisecond)
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/cachedserver/cached/tests/peer"
 	"github.com/cachedserver/cached/tests/script"
 	"github.com/cachedserver/cached/tests/suite"
+	"github.com/cachedserver/cached/tests/testcluster"
 )
 
 // TestRandomHistoriesOnAClusterAgreeWithRedis is the short form of the histories for a
@@ -21,8 +22,8 @@ func TestRandomHistoriesOnAClusterAgreeWithRedis(t *testing.T) {
 	}
 	bin, seed := redisAndSeed(t)
 	theirs := peer.Run(t, peer.Redis(bin, append(slices.Clone(smallPacked), "--maxmemory", "256mb", "--maxmemory-policy", "noeviction")...)).Addr
-	c := startTrio(t, smallPacked...)
-	ours := c.nodes[c.lesser()].Addr()
+	c := testcluster.RunInProcess(t, smallPacked...)
+	ours := c.Nodes[leastLeading(c)].Addr()
 	conn, err := clusterWorld(t, ours).Connect()
 	if err != nil {
 		t.Fatal(err)

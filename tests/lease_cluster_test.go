@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/tests/suite"
+	"github.com/cachedserver/cached/tests/testcluster"
 )
 
 // leased is an answer of LEASE: its state and its token.
@@ -56,12 +56,12 @@ func TestOneOfThousandsLoads(t *testing.T) {
 	if suite.RunsAlone(t) {
 		return
 	}
-	c := startTrio(t, "--maxclients", "20000")
+	c := testcluster.RunInProcess(t, "--maxclients", "20000")
 	const clients, each = 500, 20 // callers: each of the clients asks for a key in turn
 	var wg sync.WaitGroup
 	var loads [each]atomic.Int64
 	for i := range clients {
-		w := dialWire(t, c.nodes[i%3].Addr())
+		w := dialWire(t, c.Nodes[i%3].Addr())
 		wg.Go(func() {
 			for k := range each {
 				if v := w.load(t, fmt.Sprint("stampede", k), 10000, &loads[k], 20*time.Millisecond); v != "v1" {
@@ -78,18 +78,6 @@ func TestOneOfThousandsLoads(t *testing.T) {
 	}
 }
 
-// leaderOf is the index of the node that leads a key's partition.
-func (c *trio) leaderOf(key string) int {
-	topo := c.nodes[0].Node().Topology()
-	leader := topo.Partitions[topo.PartitionOf(int(protocol.Slot([]byte(key))))].Leader
-	for i, n := range c.nodes {
-		if n.Node().ID() == leader {
-			return i
-		}
-	}
-	return -1
-}
-
 // TestOneTokenIsGoodThoughTheLeaderDies kills the leader while one caller loads and
 // others wait. Who asks afterwards may be told to load; only one fill is taken.
 func TestOneTokenIsGoodThoughTheLeaderDies(t *testing.T) {
@@ -98,12 +86,12 @@ func TestOneTokenIsGoodThoughTheLeaderDies(t *testing.T) {
 	if suite.RunsAlone(t) {
 		return
 	}
-	c := startTrio(t)
+	c := testcluster.RunInProcess(t)
 	key := "k"
-	for i := 0; c.leaderOf(key) != 0; i++ {
+	for i := 0; c.Leader(key) != 0; i++ {
 		key = fmt.Sprint("k", i)
 	}
-	holder, rival := dialWire(t, c.nodes[1].Addr()), dialWire(t, c.nodes[2].Addr())
+	holder, rival := dialWire(t, c.Nodes[1].Addr()), dialWire(t, c.Nodes[2].Addr())
 	state, token := leasedAnswer(holder.do(t, "LEASE "+key+" FOR 20000"))
 	if state != "load" {
 		t.Fatalf("the first caller: %s", state)
@@ -111,18 +99,18 @@ func TestOneTokenIsGoodThoughTheLeaderDies(t *testing.T) {
 	var loads atomic.Int64
 	got := make(chan string, 20)
 	for i := range 20 {
-		w := dialWire(t, c.nodes[1+i%2].Addr())
+		w := dialWire(t, c.Nodes[1+i%2].Addr())
 		go func() { got <- w.load(t, key, 20000, &loads, 0) }()
 	}
 	time.Sleep(100 * time.Millisecond)
-	c.nodes[0].Node().Close()
+	c.Nodes[0].Node().Close()
 	var said string
 	defer func() {
 		if t.Failed() {
-			t.Logf("DBSIZE: %s; %s was closed", said, c.nodes[0].Node().ID())
+			t.Logf("DBSIZE: %s; %s was closed", said, c.Nodes[0].Node().ID())
 		}
 	}()
-	c.await("another leads", func() bool {
+	c.Await("another leads", func() bool {
 		said = rival.do(t, "DBSIZE")
 		_, err := fmt.Sscanf(said, "(integer) %d", new(int))
 		return err == nil
@@ -156,8 +144,8 @@ func TestAnotherLoadsWhenTheLoaderIsDead(t *testing.T) {
 	if suite.RunsAlone(t) {
 		return
 	}
-	c := startTrio(t)
-	dead, w := dialWire(t, c.nodes[0].Addr()), dialWire(t, c.nodes[1].Addr())
+	c := testcluster.RunInProcess(t)
+	dead, w := dialWire(t, c.Nodes[0].Addr()), dialWire(t, c.Nodes[1].Addr())
 	for k := range 5 {
 		key := fmt.Sprint("dead", k)
 		began := time.Now()
@@ -178,8 +166,8 @@ func TestATagIsInvalidatedInAllPartitions(t *testing.T) {
 	if suite.RunsAlone(t) {
 		return
 	}
-	c := startTrio(t)
-	w, other := dialWire(t, c.nodes[0].Addr()), dialWire(t, c.nodes[1].Addr())
+	c := testcluster.RunInProcess(t)
+	w, other := dialWire(t, c.Nodes[0].Addr()), dialWire(t, c.Nodes[1].Addr())
 	const keys = 60
 	fill := func() {
 		for k := range keys {
@@ -192,14 +180,14 @@ func TestATagIsInvalidatedInAllPartitions(t *testing.T) {
 	fill()
 	kill := func() {
 		time.Sleep(20 * time.Millisecond)
-		c.nodes[2].Node().Close()
+		c.Nodes[2].Node().Close()
 	}
 	for round := range 2 {
 		if round == 1 {
 			go kill()
 			time.Sleep(30 * time.Millisecond)
 		}
-		c.await("the tag is invalidated", func() bool { return other.do(t, "INVALIDATETAG red") == "OK" })
+		c.Await("the tag is invalidated", func() bool { return other.do(t, "INVALIDATETAG red") == "OK" })
 		for k := range keys {
 			if state, _ := leasedAnswer(w.do(t, fmt.Sprint("LEASE t", k))); state == "hit" {
 				t.Errorf("t%d is still there in round %d", k, round)

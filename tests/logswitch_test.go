@@ -10,6 +10,7 @@ import (
 
 	"github.com/cachedserver/cached/tests/peer"
 	"github.com/cachedserver/cached/tests/suite"
+	"github.com/cachedserver/cached/tests/testcluster"
 )
 
 // writeLog has a real Redis write a log, and returns what it holds.
@@ -147,9 +148,9 @@ func TestTheLogOfAMemberIsSwitchedAtItsStart(t *testing.T) {
 		return
 	}
 	for was, other := range map[string]string{"yes": "no", "no": "yes"} {
-		c, dir := &trio{t: t}, t.TempDir()
-		srv := c.listenIn(dir, "--cluster-enabled", "yes", "--replicas", "1", "--appendonly", was)
-		c.enter(srv)
+		c, dir := &testcluster.InProcess{T: t}, t.TempDir()
+		srv := c.Listen(dir, "--cluster-enabled", "yes", "--replicas", "1", "--appendonly", was)
+		c.Join(srv)
 		w := dialWire(t, srv.Addr())
 		if got := w.do(t, "CONFIG SET appendonly "+other); !strings.HasPrefix(got, "(error)") || !strings.Contains(got, "restart the node") {
 			t.Errorf("appendonly %s: %s", other, got)

@@ -6,13 +6,15 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cachedserver/cached/server"
 	"github.com/cachedserver/cached/server/store"
 	"github.com/cachedserver/cached/tests/suite"
+	"github.com/cachedserver/cached/tests/testcluster"
 )
 
 // infoSum adds up an INFO field over all nodes.
-func (c *trio) infoSum(section, field string) (sum int) {
-	for _, n := range c.nodes {
+func infoSum(c *testcluster.InProcess, section, field string) (sum int) {
+	for _, n := range c.Nodes {
 		for _, f := range n.Info(section)[0].Fields {
 			var v int
 			if _, err := fmt.Sscan(f.Value, &v); err == nil && f.Name == field {
@@ -23,16 +25,16 @@ func (c *trio) infoSum(section, field string) (sum int) {
 	return sum
 }
 
-func eachLookupIsCountedOnce(t *testing.T, c *trio) {
-	a, b := c.keyOf(0, "a"), c.keyOf(1, "b")
+func eachLookupIsCountedOnce(t *testing.T, c *testcluster.InProcess) {
+	a, b := keyLedBy(c, 0, "a"), keyLedBy(c, 1, "b")
 	keys := strings.NewReplacer("{a}", a, "{b}", b)
 	var clients []*wire
-	for _, n := range c.nodes {
+	for _, n := range c.Nodes {
 		clients = append(clients, dialWire(t, n.Addr()))
 	}
 	says(t, clients[0], "MSET "+a+" 1 "+b+" 1", "OK", "SADD "+a+"set x", "...", "SADD "+b+"set x", "...")
 	counted := func() [2]int {
-		return [2]int{c.infoSum("stats", "keyspace_hits"), c.infoSum("stats", "keyspace_misses")}
+		return [2]int{infoSum(c, "stats", "keyspace_hits"), infoSum(c, "stats", "keyspace_misses")}
 	}
 	want := counted()
 	for _, test := range []struct {
@@ -71,7 +73,7 @@ func eachLookupIsCountedOnce(t *testing.T, c *trio) {
 		}
 	}
 	says(t, clients[0], "FLUSHALL", "OK")
-	c.await("all replicas have applied the log", func() bool { return c.infoSum("memory", "used_memory_dataset") == 0 })
+	c.Await("all replicas have applied the log", func() bool { return infoSum(c, "memory", "used_memory_dataset") == 0 })
 	if got := counted(); got != want {
 		t.Errorf("after the followers caught up, hits and misses are %v, want %v", got, want)
 	}
@@ -83,15 +85,15 @@ func TestEveryNodeShowsClusterHitRatioAndPartitionEvictions(t *testing.T) {
 	if suite.RunsAlone(t) {
 		return
 	}
-	c := &trio{t: t, heartbeat: 2 * time.Second}
-	c.begin()
-	w, key := dialWire(t, c.nodes[0].Addr()), c.keyOf(1, "far")
+	c := &testcluster.InProcess{T: t, Options: server.Options{Heartbeat: 2 * time.Second}}
+	c.Start(3)
+	w, key := dialWire(t, c.Nodes[0].Addr()), keyLedBy(c, 1, "far")
 	says(t, w, "SET "+key+" 1", "OK", "MGET "+key+" "+key+" "+key+" "+key+"none", "...")
-	for i, n := range c.nodes {
-		c.await("the node knows all lookups", func() bool {
+	for i, n := range c.Nodes {
+		c.Await("the node knows all lookups", func() bool {
 			s, err := n.Status(t.Context())
 			return err == nil && s.Lookups != nil && s.Lookups.Hits > 0 && s.Lookups.Misses > 0 &&
-				c.figure(i, "keyspace_hits_total") == 3 && c.figure(i, "keyspace_misses_total") == 1
+				clusterMetric(c, i, "keyspace_hits_total") == 3 && clusterMetric(c, i, "keyspace_misses_total") == 1
 		})
 	}
 
@@ -101,12 +103,12 @@ func TestEveryNodeShowsClusterHitRatioAndPartitionEvictions(t *testing.T) {
 		says(t, w, fmt.Sprintf("SET %s%d %s", key, i, strings.Repeat("v", 10_000)), "OK")
 	}
 	p := store.PartitionOf([]byte(key), 16)
-	c.await("status and metrics account for every key", func() bool {
-		s, err := c.nodes[0].Status(t.Context())
+	c.Await("status and metrics account for every key", func() bool {
+		s, err := c.Nodes[0].Status(t.Context())
 		if err != nil {
 			t.Fatal(err)
 		}
-		part, metrics := s.Partitions[p], c.scrape(t)
+		part, metrics := s.Partitions[p], scrapeNode(t, c)
 		return part.Evicted > 0 && part.Evicted+part.Keys == written && s.Partitions[p^1].Evicted == 0 &&
 			strings.Contains(metrics, fmt.Sprintf("cached_partition_evicted_keys_total{partition=\"%d\"} %d\n", p, part.Evicted)) &&
 			strings.Contains(metrics, fmt.Sprintf("cached_partition_bytes{partition=\"%d\"} %g\n", p, float64(part.Bytes)))

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/tests/peer"
-	"github.com/cachedserver/cached/tests/port"
 	"github.com/cachedserver/cached/tests/suite"
+	"github.com/cachedserver/cached/tests/testcluster"
 )
 
 // startFull starts a standalone node and fills it. kept returns the percentage of those keys that is left.
@@ -67,34 +67,13 @@ func TestValueThatCannotFitBesideProtectedKeysEvictsNothing(t *testing.T) {
 	}
 }
 
-// startProcessCluster starts three nodes as processes, so that each has a Go heap of its own.
-func startProcessCluster(t *testing.T, maxMemory string, args ...string) (nodes []*peer.Process) {
-	buses := []string{port.Addr(t), port.Addr(t), port.Addr(t)}
-	for _, bus := range buses {
-		p, _ := startCached(t, append([]string{"--maxmemory", maxMemory, "--dir", t.TempDir(), "--cluster-port", "0", "--drain-timeout", "0",
-			"--bus-port", port.Of(bus), "--bootstrap-expect", "3", "--join", strings.Join(buses, ",")}, args...)...)
-		nodes = append(nodes, p)
-	}
-	deadline := time.Now().Add(time.Minute)
-	for _, p := range nodes {
-		c := dial(t, p)
-		for _, err := c.Do("FLUSHALL"); err != nil; _, err = c.Do("FLUSHALL") {
-			if time.Now().After(deadline) {
-				t.Fatal(err)
-			}
-			time.Sleep(50 * time.Millisecond)
-		}
-	}
-	return nodes
-}
-
 func TestConcurrentLargeWritesDoNotEmptyCluster(t *testing.T) {
 	suite.Long(t)
-	nodes := startProcessCluster(t, "128mb")
+	nodes := testcluster.Run(t, testcluster.Options{Nodes: 3, Mode: testcluster.Bootstrap, Args: []string{"--maxmemory", "128mb"}}).Nodes()
 	value := strings.Repeat("v", 500_000)
 	var writers sync.WaitGroup
 	for w := range 50 {
-		c := dial(t, nodes[w%len(nodes)])
+		c := nodes[w%len(nodes)].Client(t)
 		writers.Go(func() {
 			for i := range 8 {
 				if _, err := c.Do("SET", fmt.Sprint(w, ":", i), value); err != nil {
@@ -105,7 +84,7 @@ func TestConcurrentLargeWritesDoNotEmptyCluster(t *testing.T) {
 		})
 	}
 	writers.Wait()
-	info, err := dial(t, nodes[0]).Info("memory")
+	info, err := nodes[0].Client(t).Info("memory")
 	if err != nil {
 		t.Fatal(err)
 	}

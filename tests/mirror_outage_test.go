@@ -12,7 +12,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cachedserver/cached/server"
 	"github.com/cachedserver/cached/tests/suite"
+	"github.com/cachedserver/cached/tests/testcluster"
 )
 
 // detour is an address behind which a test chooses who answers.
@@ -75,10 +77,10 @@ func TestMirrorAfterAnOutage(t *testing.T) {
 		return
 	}
 	a, b, another := lone(t), lone(t), lone(t)
-	way := newDetour(t, b.nodes[0].Addr())
-	wa, wb := dialWire(t, a.nodes[0].Addr()), dialWire(t, b.nodes[0].Addr())
+	way := newDetour(t, b.Nodes[0].Addr())
+	wa, wb := dialWire(t, a.Nodes[0].Addr()), dialWire(t, b.Nodes[0].Addr())
 	wa.do(t, fmt.Sprintf("MIRROR ADD m %s PREFIX session:", way.Addr()))
-	b.mirrorTo("a", a)
+	mirrorTo(b, "a", a)
 	for i := range 300 {
 		wa.do(t, fmt.Sprintf("SET session:%d 0", i))
 	}
@@ -86,7 +88,7 @@ func TestMirrorAfterAnOutage(t *testing.T) {
 	wa.awaitReply(t, "GET session:theirs", `"1"`)
 	wb.awaitReply(t, "DBSIZE", "(integer) 301")
 
-	for _, to := range []*trio{b, another} {
+	for _, to := range []*testcluster.InProcess{b, another} {
 		sent := wa.mirrorFigure(t, "sent")
 		way.lead("")
 		for turn := 1; turn <= 10; turn++ {
@@ -95,12 +97,12 @@ func TestMirrorAfterAnOutage(t *testing.T) {
 			}
 		}
 		wa.do(t, "SET session:299 last")
-		way.lead(to.nodes[0].Addr())
-		w := dialWire(t, to.nodes[0].Addr())
+		way.lead(to.Nodes[0].Addr())
+		w := dialWire(t, to.Nodes[0].Addr())
 		w.awaitReply(t, "GET session:299", `"last"`)
 		w.awaitReply(t, "DBSIZE", "(integer) 301")
 		w.awaitReply(t, "GET session:theirs", `"1"`) // written by the other cluster
-		a.await("no lag", func() bool { return wa.mirrorFigure(t, "lag-ms") == 0 })
+		a.Await("no lag", func() bool { return wa.mirrorFigure(t, "lag-ms") == 0 })
 		if n := wa.mirrorFigure(t, "sent") - sent; n < 300 || n > 301 {
 			t.Errorf("%d keys were sent for 301", n)
 		}
@@ -109,7 +111,7 @@ func TestMirrorAfterAnOutage(t *testing.T) {
 
 // mirrored are two clusters of one node, the first of which mirrors its sessions over a detour.
 type mirrored struct {
-	from, to   *trio
+	from, to   *testcluster.InProcess
 	way        *detour
 	home, away *wire
 }
@@ -117,15 +119,15 @@ type mirrored struct {
 func newMirrored(t *testing.T, args ...string) *mirrored {
 	t.Helper()
 	l := &mirrored{from: lone(t, args...), to: lone(t)}
-	l.way = newDetour(t, l.to.nodes[0].Addr())
-	l.home, l.away = dialWire(t, l.from.nodes[0].Addr()), dialWire(t, l.to.nodes[0].Addr())
+	l.way = newDetour(t, l.to.Nodes[0].Addr())
+	l.home, l.away = dialWire(t, l.from.Nodes[0].Addr()), dialWire(t, l.to.Nodes[0].Addr())
 	says(t, l.home, fmt.Sprintf("MIRROR ADD m %s PREFIX session:", l.way.Addr()), "OK")
 	return l
 }
 
 func (l *mirrored) settle(t *testing.T) {
 	t.Helper()
-	l.from.await("nothing is left to send", func() bool { return l.home.mirrorFigure(t, "to-send") == 0 })
+	l.from.Await("nothing is left to send", func() bool { return l.home.mirrorFigure(t, "to-send") == 0 })
 }
 
 // each sends a command for the numbers from 0 to n, in pipelines.
@@ -164,7 +166,7 @@ func TestMirrorDropsCopiesOfKeysThatExpiredEarly(t *testing.T) {
 	l.way.lead("")
 	says(t, l.home, "PEXPIRE session:1 1000", "(integer) 1", "PEXPIRE session:1 1", "(integer) 1", "SET session:2 y PX 1", "OK")
 	l.home.awaitReply(t, "EXISTS session:1 session:2", "(integer) 0")
-	l.way.lead(l.to.nodes[0].Addr())
+	l.way.lead(l.to.Nodes[0].Addr())
 	l.away.awaitReply(t, "KEYS *", `1) "session:stays"`)
 }
 
@@ -195,7 +197,7 @@ func TestMirrorDropsCopiesOfOlderKeysThatExpiredEarly(t *testing.T) {
 					t.Fatal(got)
 				}
 				time.Sleep(3 * roundEvery) // the key expires, and the mirror finds its link gone
-				l.way.lead(l.to.nodes[0].Addr())
+				l.way.lead(l.to.Nodes[0].Addr())
 				l.settle(t)
 			}
 			says(t, l.home, "FLUSHDB", "OK", "SELECT 0", "OK")
@@ -223,7 +225,7 @@ func TestMirrorAfterMoreDeletionsThanMarks(t *testing.T) {
 	for name, interrupt := range map[string]func(*testing.T, *mirrored) (resume func()){
 		"down": func(_ *testing.T, l *mirrored) func() {
 			l.way.lead("")
-			return func() { l.way.lead(l.to.nodes[0].Addr()) }
+			return func() { l.way.lead(l.to.Nodes[0].Addr()) }
 		},
 		"hangs": func(t *testing.T, l *mirrored) func() {
 			says(t, l.away, "CLIENT PAUSE 100000 WRITE", "OK")
@@ -282,37 +284,37 @@ func TestMirrorDuringARollingRestart(t *testing.T) {
 		return
 	}
 	const old = 30_000
-	a, b := &trio{t: t, heartbeat: 2 * time.Second}, lone(t) // an election during the first writes would resend them
+	a, b := &testcluster.InProcess{T: t, Options: server.Options{Heartbeat: 2 * time.Second}}, lone(t) // an election during the first writes would resend them
 	dirs := []string{t.TempDir(), t.TempDir(), t.TempDir()}
 	start := func(dir string, args ...string) { // on a busy machine a write may take longer than the default allows
-		a.enter(a.listenIn(dir, append(args, "--drain-timeout", "30", "--cluster-write-timeout", "30")...))
+		a.Join(a.Listen(dir, append(args, "--drain-timeout", "30", "--cluster-write-timeout", "30")...))
 	}
 	start(dirs[0], "--cluster-enabled", "yes")
 	for _, dir := range dirs[1:] {
-		start(dir, "--join", a.bus(0))
+		start(dir, "--join", a.BusAddr(0))
 	}
-	a.await("three voters everywhere", func() bool { return a.whole(3) })
-	a.mirrorTo("b", b)
-	w, away := dialWire(t, a.nodes[0].Addr()), dialWire(t, b.nodes[0].Addr())
+	a.Await("three voters everywhere", func() bool { return a.Healthy(3) })
+	mirrorTo(a, "b", b)
+	w, away := dialWire(t, a.Nodes[0].Addr()), dialWire(t, b.Nodes[0].Addr())
 	w.each(t, old, "SET session:old:%d x")
 	away.awaitReply(t, "DBSIZE", fmt.Sprint("(integer) ", old))
 	time.Sleep(3 * time.Second) // the cursors are logged once a second, and nothing shows when
 
 	written := old
 	for _, dir := range dirs {
-		w = dialWire(t, a.nodes[1].Addr())
+		w = dialWire(t, a.Nodes[1].Addr())
 		back := make(chan struct{})
 		go func() {
 			defer close(back)
 			ctx, stop := context.WithTimeout(context.Background(), time.Minute)
 			defer stop()
-			a.nodes[0].Close(ctx)
+			a.Nodes[0].Close(ctx)
 		}()
 		write := func() {
 			written++
 			w.awaitReply(t, fmt.Sprintf("SET session:%d x", written), "OK")
 		}
-		a.await("the node has left", func() bool {
+		a.Await("the node has left", func() bool {
 			write()
 			select {
 			case <-back:
@@ -321,9 +323,9 @@ func TestMirrorDuringARollingRestart(t *testing.T) {
 				return false
 			}
 		})
-		a.nodes = a.nodes[1:]
-		start(dir, "--join", a.bus(0))
-		a.await("the node is back", func() bool { write(); return a.nodes[2].Ready() == nil && a.whole(3) })
+		a.Nodes = a.Nodes[1:]
+		start(dir, "--join", a.BusAddr(0))
+		a.Await("the node is back", func() bool { write(); return a.Nodes[2].Ready() == nil && a.Healthy(3) })
 	}
 	away.awaitReply(t, "DBSIZE", fmt.Sprint("(integer) ", written))
 	m := mirrorApplies.FindStringSubmatch(away.do(t, "INFO commandstats"))

@@ -9,23 +9,23 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/tests/suite"
+	"github.com/cachedserver/cached/tests/testcluster"
 )
 
 // lone is a cluster of one node. Its requests outlast the stalls of a busy machine.
-func lone(t testing.TB, args ...string) *trio {
+func lone(t testing.TB, args ...string) *testcluster.InProcess {
 	t.Helper()
-	c := &trio{t: t}
-	c.start(append([]string{"--cluster-enabled", "yes", "--replicas", "1", "--cluster-write-timeout", "60"}, args...)...)
-	c.await("all partitions have a leader", func() bool { return c.whole(1) })
+	c := &testcluster.InProcess{T: t}
+	c.Start(1, append([]string{"--replicas", "1", "--cluster-write-timeout", "60"}, args...)...)
 	return c
 }
 
 // mirrorTo has the keys session:* and cart:* copied to another cluster.
-func (c *trio) mirrorTo(name string, other *trio) {
-	c.t.Helper()
-	w := dialWire(c.t, c.nodes[0].Addr())
-	if got := w.do(c.t, fmt.Sprintf("MIRROR ADD %s %s PREFIX session: PREFIX cart:", name, other.nodes[0].Addr())); got != "OK" {
-		c.t.Fatal(got)
+func mirrorTo(c *testcluster.InProcess, name string, other *testcluster.InProcess) {
+	c.T.Helper()
+	w := dialWire(c.T, c.Nodes[0].Addr())
+	if got := w.do(c.T, fmt.Sprintf("MIRROR ADD %s %s PREFIX session: PREFIX cart:", name, other.Nodes[0].Addr())); got != "OK" {
+		c.T.Fatal(got)
 	}
 }
 
@@ -47,11 +47,11 @@ func TestMirrorKeepsKeysOfTwoClustersAlike(t *testing.T) {
 		return
 	}
 	a, b := lone(t), lone(t)
-	wa, wb := dialWire(t, a.nodes[0].Addr()), dialWire(t, b.nodes[0].Addr())
+	wa, wb := dialWire(t, a.Nodes[0].Addr()), dialWire(t, b.Nodes[0].Addr())
 	wa.do(t, "SET session:old before")
 	wa.do(t, "SET other:old before")
-	a.mirrorTo("b", b)
-	b.mirrorTo("a", a)
+	mirrorTo(a, "b", b)
+	mirrorTo(b, "a", a)
 	wb.awaitReply(t, "GET session:old", `"before"`)
 
 	for _, line := range []string{
@@ -94,15 +94,15 @@ func TestMirrorConverges(t *testing.T) {
 	if suite.RunsAlone(t) {
 		return
 	}
-	a, b := startTrio(t, "--cluster-write-timeout", "60"), lone(t)
-	a.mirrorTo("b", b)
-	b.mirrorTo("a", a)
+	a, b := testcluster.RunInProcess(t, "--cluster-write-timeout", "60"), lone(t)
+	mirrorTo(a, "b", b)
+	mirrorTo(b, "a", a)
 	seed := suite.Seed(t)
 	r := rand.New(rand.NewPCG(seed, 1))
-	clusters := []*trio{a, b}
+	clusters := []*testcluster.InProcess{a, b}
 	var wires []*wire
 	for _, c := range clusters {
-		wires = append(wires, dialWire(t, c.nodes[0].Addr()))
+		wires = append(wires, dialWire(t, c.Nodes[0].Addr()))
 	}
 	for i := range 2000 {
 		w := wires[r.IntN(2)]
@@ -139,9 +139,9 @@ func TestMirrorConverges(t *testing.T) {
 		}
 		if i == 1000 {
 			ctx, stop := context.WithTimeout(context.Background(), time.Minute)
-			a.nodes[2].Close(ctx)
+			a.Nodes[2].Close(ctx)
 			stop()
-			a.nodes = a.nodes[:2]
+			a.Nodes = a.Nodes[:2]
 		}
 	}
 	var differ []string
@@ -202,14 +202,6 @@ func (w *wire) mirrorFigure(t testing.TB, name string) int64 {
 	return 0
 }
 
-func (c *trio) close() {
-	ctx, stop := context.WithTimeout(context.Background(), time.Minute)
-	defer stop()
-	for _, n := range c.nodes {
-		n.Close(ctx)
-	}
-}
-
 // TestMirrorRing has three clusters mirror to each other: a write makes two messages.
 func TestMirrorRing(t *testing.T) {
 	suite.Long(t)
@@ -217,12 +209,12 @@ func TestMirrorRing(t *testing.T) {
 	if suite.RunsAlone(t) {
 		return
 	}
-	all := []*trio{lone(t), lone(t), lone(t)}
+	all := []*testcluster.InProcess{lone(t), lone(t), lone(t)}
 	var wires []*wire
 	for i, c := range all {
-		c.mirrorTo("next", all[(i+1)%3])
-		c.mirrorTo("previous", all[(i+2)%3])
-		wires = append(wires, dialWire(t, c.nodes[0].Addr()))
+		mirrorTo(c, "next", all[(i+1)%3])
+		mirrorTo(c, "previous", all[(i+2)%3])
+		wires = append(wires, dialWire(t, c.Nodes[0].Addr()))
 	}
 	for i, w := range wires {
 		w.do(t, fmt.Sprintf("SET session:%d x", i))
@@ -246,14 +238,14 @@ func TestMirrorLag(t *testing.T) {
 		return
 	}
 	a, b := lone(t), lone(t)
-	a.mirrorTo("b", b)
-	w := dialWire(t, a.nodes[0].Addr())
+	mirrorTo(a, "b", b)
+	w := dialWire(t, a.Nodes[0].Addr())
 	w.awaitReply(t, "SET session:1 x", "OK")
-	dialWire(t, b.nodes[0].Addr()).awaitReply(t, "GET session:1", `"x"`)
-	a.await("no lag", func() bool { return w.mirrorFigure(t, "lag-ms") == 0 })
-	b.close()
+	dialWire(t, b.Nodes[0].Addr()).awaitReply(t, "GET session:1", `"x"`)
+	a.Await("no lag", func() bool { return w.mirrorFigure(t, "lag-ms") == 0 })
+	testcluster.CloseServers(time.Minute, b.Nodes...)
 	began := time.Now()
-	a.await("lag", func() bool { return w.mirrorFigure(t, "lag-ms") > 0 })
+	a.Await("lag", func() bool { return w.mirrorFigure(t, "lag-ms") > 0 })
 	t.Logf("seen after %s", time.Since(began))
 	if got := w.do(t, "NODE STATUS"); !strings.Contains(got, "mirror b is") {
 		t.Errorf("NODE STATUS says nothing of it: %s", got)
@@ -268,7 +260,7 @@ func TestMirrorAheadOfTheClock(t *testing.T) {
 		return
 	}
 	c := lone(t)
-	w := dialWire(t, c.nodes[0].Addr())
+	w := dialWire(t, c.Nodes[0].Addr())
 	ahead := time.Now().Add(5 * time.Second).UnixMilli()
 	w.do(t, "SET k old")
 	for _, x := range [][2]string{
@@ -292,7 +284,7 @@ func TestMirrorOfCaches(t *testing.T) {
 		return
 	}
 	a, values, names := lone(t), lone(t), lone(t)
-	w, v, n := dialWire(t, a.nodes[0].Addr()), dialWire(t, values.nodes[0].Addr()), dialWire(t, names.nodes[0].Addr())
+	w, v, n := dialWire(t, a.Nodes[0].Addr()), dialWire(t, values.Nodes[0].Addr()), dialWire(t, names.Nodes[0].Addr())
 	fill := func(w *wire, key, value string) {
 		t.Helper()
 		if got := w.do(t, fmt.Sprintf("LEASEFILL %s * VALUE %s EX 1000 STALE 1000 TAGS 2 city:oslo %s", key, value, key)); got != "(integer) 1" {
@@ -302,8 +294,8 @@ func TestMirrorOfCaches(t *testing.T) {
 	fill(n, "page:before", "theirs")
 	fill(n, "other:1", "theirs")
 	for line, want := range map[string]string{
-		fmt.Sprintf("MIRROR ADD values %s PREFIX page:", values.nodes[0].Addr()):               "OK",
-		fmt.Sprintf("MIRROR ADD names %s PREFIX page: MODE invalidate", names.nodes[0].Addr()): "OK",
+		fmt.Sprintf("MIRROR ADD values %s PREFIX page:", values.Nodes[0].Addr()):               "OK",
+		fmt.Sprintf("MIRROR ADD names %s PREFIX page: MODE invalidate", names.Nodes[0].Addr()): "OK",
 	} {
 		if got := w.do(t, line); got != want {
 			t.Fatal(got)
@@ -315,7 +307,7 @@ func TestMirrorOfCaches(t *testing.T) {
 		key := fmt.Sprint("page:", i)
 		fill(w, key, value)
 		v.awaitReply(t, "GET "+key, fmt.Sprintf("%q", value))
-		a.await("the names have gone", func() bool { return w.mirrorFigure(t, "to-send") == 0 })
+		a.Await("the names have gone", func() bool { return w.mirrorFigure(t, "to-send") == 0 })
 		fill(n, key, "theirs")
 	}
 	n.do(t, "SET page:2 theirs")

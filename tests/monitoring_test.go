@@ -15,6 +15,7 @@ import (
 
 	"github.com/cachedserver/cached/server/httpport"
 	"github.com/cachedserver/cached/tests/suite"
+	"github.com/cachedserver/cached/tests/testcluster"
 )
 
 const (
@@ -43,14 +44,14 @@ var asExporter = regexp.MustCompile(`^redis_(aof_(current|last)_rewrite_duration
 	`memory_used_vm_total|migrate_cached_sockets_total|rdb_(current|last)_bgsave_duration_sec|rdb_saves_total|total_error_replies|` +
 	`total_(reads|writes)_processed|unexpected_error_replies)$`)
 
-// scrape is the answer of /metrics at the first node, after some traffic.
-func (c *trio) scrape(t *testing.T) string {
+// scrapeNode is the answer of /metrics at the first node, after some traffic.
+func scrapeNode(t *testing.T, c *testcluster.InProcess) string {
 	t.Helper()
-	client, key := dialWire(t, c.nodes[0].Addr()), c.keyOf(0, "scraped")
+	client, key := dialWire(t, c.Nodes[0].Addr()), keyLedBy(c, 0, "scraped")
 	for _, line := range []string{"SET " + key + " 1", "GET " + key, "GET nosuch", "INCR a x"} {
 		client.do(t, line)
 	}
-	srv := c.nodes[0]
+	srv := c.Nodes[0]
 	d, err := httpport.Open(httpport.Options{
 		Addr: "127.0.0.1:0", Source: srv, Stats: srv.Stats(), Replies: srv.Replies, Log: slog.New(slog.DiscardHandler),
 	})
@@ -66,8 +67,8 @@ func (c *trio) scrape(t *testing.T) string {
 	return text
 }
 
-func metricsAreWellFormed(t *testing.T, c *trio) {
-	text := c.scrape(t)
+func metricsAreWellFormed(t *testing.T, c *testcluster.InProcess) {
+	text := scrapeNode(t, c)
 	if vague := regexp.MustCompile(`(?m)^# HELP \w+ INFO field .*`).FindString(text); vague != "" {
 		t.Errorf("%q explains nothing: add it to server/httpport/help.go", vague)
 	}
@@ -154,8 +155,8 @@ func (q query) faultsOf(have map[string]map[string]bool) (faults []string) {
 	return faults
 }
 
-func dashboardsAndAlertsAskForWhatIsThere(t *testing.T, c *trio) {
-	have := labelsOf(c.scrape(t))
+func dashboardsAndAlertsAskForWhatIsThere(t *testing.T, c *testcluster.InProcess) {
+	have := labelsOf(scrapeNode(t, c))
 	files, _ := filepath.Glob(dashboards)
 	if len(files) < 2 {
 		t.Fatalf("only %d dashboards", len(files))

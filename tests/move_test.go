@@ -11,6 +11,7 @@ import (
 	"github.com/cachedserver/cached/server"
 	"github.com/cachedserver/cached/tests/peer"
 	"github.com/cachedserver/cached/tests/suite"
+	"github.com/cachedserver/cached/tests/testcluster"
 )
 
 // TestAClusterMovesToAnotherNumberOfPartitions does what the manual says: writes are paused
@@ -23,57 +24,57 @@ func TestAClusterMovesToAnotherNumberOfPartitions(t *testing.T) {
 		return
 	}
 	bin := peer.Binary(t) // before anybody waits
-	many, one := startTrio(t), startTrio(t, "--partitions", "1")
-	old := dialNode(t, many.nodes[0])
+	many, one := testcluster.RunInProcess(t), testcluster.RunInProcess(t, "--partitions", "1")
+	old := dialNode(t, many.Nodes[0])
 	fillAll(t, old)
 	must(t, old, "FUNCTION", "LOAD", "#!lua name=lib\nredis.register_function('f', function() return 7 end)")
-	many.moveTo(t, one, bin)
-	if r := must(t, dialNode(t, one.nodes[1]), "FCALL", "f", "0"); r != int64(7) {
+	moveData(t, many, one, bin)
+	if r := must(t, dialNode(t, one.Nodes[1]), "FCALL", "f", "0"); r != int64(7) {
 		t.Errorf("a function in the new cluster answers %v", r)
 	}
 	if !suite.IsLong() {
 		return
 	}
 	must(t, old, "FLUSHALL")
-	one.moveTo(t, many, bin)
+	moveData(t, one, many, bin)
 }
 
-// moveTo moves all that a cluster has to another, while its clients write, and compares.
-func (c *trio) moveTo(t *testing.T, to *trio, bin string) {
+// moveData moves all that a cluster has to another, while its clients write, and compares.
+func moveData(t *testing.T, c *testcluster.InProcess, to *testcluster.InProcess, bin string) {
 	t.Helper()
 	var clients [3]counter
 	defer func() {
-		for _, n := range c.nodes {
+		for _, n := range c.Nodes {
 			must(t, dialNode(t, n), "CLIENT", "UNPAUSE")
 		}
 		for i := range clients {
 			clients[i].end()
 		}
 	}()
-	for i, n := range c.nodes {
+	for i, n := range c.Nodes {
 		clients[i].start(t, dialWire(t, n.Addr()), fmt.Sprint("counter:", i))
 	}
-	c.await("each client writes", func() bool {
+	c.Await("each client writes", func() bool {
 		return min(clients[0].acked.Load(), clients[1].acked.Load(), clients[2].acked.Load()) > 50
 	})
-	for _, n := range c.nodes {
+	for _, n := range c.Nodes {
 		must(t, dialNode(t, n), "CLIENT", "PAUSE", "600000", "WRITE")
 	}
-	c.await("writes that were under way are answered", func() bool {
+	c.Await("writes that were under way are answered", func() bool {
 		for i := range clients {
-			if text(must(t, dialNode(t, c.nodes[0]), "GET", fmt.Sprint("counter:", i))) != fmt.Sprint(clients[i].acked.Load()) {
+			if text(must(t, dialNode(t, c.Nodes[0]), "GET", fmt.Sprint("counter:", i))) != fmt.Sprint(clients[i].acked.Load()) {
 				return false
 			}
 		}
 		return true
 	})
-	w := dialWire(t, c.nodes[2].Addr())
+	w := dialWire(t, c.Nodes[2].Addr())
 	says(t, w, "SAVE", "OK")
-	out, err := exec.Command(bin, "import-rdb", dirOf(t, w)+"/dump.rdb", "--to", to.nodes[1].Addr()).CombinedOutput()
+	out, err := exec.Command(bin, "import-rdb", dirOf(t, w)+"/dump.rdb", "--to", to.Nodes[1].Addr()).CombinedOutput()
 	if err != nil {
 		t.Fatalf("import-rdb: %v: %s", err, out)
 	}
-	sameContent(t, content(t, dialNode(t, to.nodes[2])), content(t, dialNode(t, c.nodes[0])))
+	sameContent(t, content(t, dialNode(t, to.Nodes[2])), content(t, dialNode(t, c.Nodes[0])))
 }
 
 // counter is a client that increments a key without end.

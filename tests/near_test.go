@@ -8,6 +8,7 @@ import (
 
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/tests/suite"
+	"github.com/cachedserver/cached/tests/testcluster"
 )
 
 // caching is a client that caches what it reads, as CLIENT TRACKING lets it.
@@ -17,11 +18,11 @@ type caching struct {
 	cache map[string]string
 }
 
-func (c *trio) caching(i int, how ...string) *caching {
-	w := &caching{dialWire(c.t, c.nodes[i].Addr()), c.t, map[string]string{}}
-	w.do(c.t, "HELLO 3")
-	if got := w.do(c.t, strings.TrimSpace("CLIENT TRACKING ON "+strings.Join(how, " "))); got != "OK" {
-		c.t.Fatalf("CLIENT TRACKING: %s", got)
+func dialCaching(c *testcluster.InProcess, i int, how ...string) *caching {
+	w := &caching{dialWire(c.T, c.Nodes[i].Addr()), c.T, map[string]string{}}
+	w.do(c.T, "HELLO 3")
+	if got := w.do(c.T, strings.TrimSpace("CLIENT TRACKING ON "+strings.Join(how, " "))); got != "OK" {
+		c.T.Fatalf("CLIENT TRACKING: %s", got)
 	}
 	return w
 }
@@ -72,25 +73,25 @@ func TestNearCachesHearOfChangesOnOtherNodes(t *testing.T) {
 	if suite.RunsAlone(t) {
 		return
 	}
-	c := startTrio(t)
-	for i := range c.nodes {
-		near, far := c.caching(i), dialWire(t, c.nodes[(i+1)%3].Addr())
+	c := testcluster.RunInProcess(t)
+	for i := range c.Nodes {
+		near, far := dialCaching(c, i), dialWire(t, c.Nodes[(i+1)%3].Addr())
 		for k := range 30 {
 			key := fmt.Sprint("near", i, "-", k)
 			far.do(t, "SET "+key+" old")
-			c.await("a read can be kept", func() bool { // once the news of the SET is through
+			c.Await("a read can be kept", func() bool { // once the news of the SET is through
 				near.get(key)
 				near.settle()
 				return near.cache[key] != ""
 			})
 			far.do(t, "SET "+key+" new")
-			c.await("the new value is seen", func() bool {
+			c.Await("the new value is seen", func() bool {
 				near.settle()
 				return near.get(key) == `"new"`
 			})
 		}
 	}
-	chooser := c.caching(0, "OPTIN")
+	chooser := dialCaching(c, 0, "OPTIN")
 	ask := func(words ...string) string { chooser.send(words...); return chooser.next() }
 	for k := range 30 { // some are read here, and some elsewhere
 		ask("CLIENT", "CACHING", "YES")
@@ -107,13 +108,13 @@ func TestNearCachesByPrefixHearOfChangesOnOtherNodes(t *testing.T) {
 	if suite.RunsAlone(t) {
 		return
 	}
-	c := startTrio(t)
-	near, far := c.caching(0, "BCAST", "PREFIX", "b:"), dialWire(t, c.nodes[1].Addr())
+	c := testcluster.RunInProcess(t)
+	near, far := dialCaching(c, 0, "BCAST", "PREFIX", "b:"), dialWire(t, c.Nodes[1].Addr())
 	for k := range 20 {
 		key := fmt.Sprint("b:", k)
 		near.cache[key] = "old"
 		far.do(t, "SET "+key+" new")
-		c.await("a push", func() bool { near.settle(); return near.cache[key] == "" })
+		c.Await("a push", func() bool { near.settle(); return near.cache[key] == "" })
 	}
 }
 
@@ -127,8 +128,8 @@ func TestNoLoopHoldsOnEveryNode(t *testing.T) {
 	if suite.RunsAlone(t) {
 		return
 	}
-	c := startTrio(t)
-	near, other, far := c.caching(0, "NOLOOP"), c.caching(1), dialWire(t, c.nodes[2].Addr())
+	c := testcluster.RunInProcess(t)
+	near, other, far := dialCaching(c, 0, "NOLOOP"), dialCaching(c, 1), dialWire(t, c.Nodes[2].Addr())
 	ways := map[string]struct{ before, own []string }{
 		"SET":   {own: []string{"SET %s x"}},
 		"SPOP":  {[]string{"SADD %s a b c"}, []string{"SPOP %s"}}, // its effects are replicated, and not it
@@ -137,7 +138,7 @@ func TestNoLoopHoldsOnEveryNode(t *testing.T) {
 		"EVAL":  {own: []string{`EVAL "return redis.call('SET', KEYS[1], 'x')" 1 %s`}},
 	}
 	holds := func(w *caching, keys ...string) {
-		c.await("what is read can be kept", func() bool {
+		c.Await("what is read can be kept", func() bool {
 			for _, key := range keys {
 				w.send("TYPE", key)
 				w.cache[key] = w.next()
@@ -160,9 +161,9 @@ func TestNoLoopHoldsOnEveryNode(t *testing.T) {
 			near.send(words...)
 			near.next()
 		}
-		c.await("another client is told", func() bool { other.settle(); return len(other.cache) == 0 })
+		c.Await("another client is told", func() bool { other.settle(); return len(other.cache) == 0 })
 		far.do(t, "SET "+mark+" x")
-		c.await("the client is told of the mark", func() bool { near.settle(); return near.cache[mark] == "" })
+		c.Await("the client is told of the mark", func() bool { near.settle(); return near.cache[mark] == "" })
 		return near.cache[key] == ""
 	}
 	for way := range ways {
@@ -185,15 +186,15 @@ func TestNearCachesForgetALostLeadersKeys(t *testing.T) {
 	if suite.RunsAlone(t) {
 		return
 	}
-	c := startTrio(t)
-	near, far := c.caching(1), dialWire(t, c.nodes[2].Addr())
+	c := testcluster.RunInProcess(t)
+	near, far := dialCaching(c, 1), dialWire(t, c.Nodes[2].Addr())
 	const keys = 60
 	for k := range keys {
 		far.do(t, fmt.Sprint("SET k", k, " 0"))
 	}
 	for round := 1; round <= 40; round++ {
 		if round == 10 {
-			c.nodes[0].Node().Close()
+			c.Nodes[0].Node().Close()
 		}
 		for k := range keys {
 			near.get(fmt.Sprint("k", k))
@@ -240,11 +241,11 @@ func TestEventsOfKeysAreToldOnceOnEveryNode(t *testing.T) {
 	if suite.RunsAlone(t) {
 		return
 	}
-	c := startTrio(t)
-	w := dialWire(t, c.nodes[0].Addr())
+	c := testcluster.RunInProcess(t)
+	w := dialWire(t, c.Nodes[0].Addr())
 	w.do(t, "CONFIG SET notify-keyspace-events KEA")
 	var ears []*wire
-	for _, n := range c.nodes {
+	for _, n := range c.Nodes {
 		ear := dialWire(t, n.Addr())
 		ear.do(t, "PSUBSCRIBE __keyevent@0__:*")
 		ears = append(ears, ear)

@@ -10,18 +10,19 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/tests/suite"
+	"github.com/cachedserver/cached/tests/testcluster"
 )
 
-// apart are keys of partitions that each node leads, with a name before them.
-func (c *trio) apart(name string) (a, b, z string) {
-	return c.keyOf(0, name), c.keyOf(1, name), c.keyOf(2, name)
+// keysApart are keys of partitions that each node leads, with a name before them.
+func keysApart(c *testcluster.InProcess, name string) (a, b, z string) {
+	return keyLedBy(c, 0, name), keyLedBy(c, 1, name), keyLedBy(c, 2, name)
 }
 
 // TestCommandsOnPartitions has all of these; here is one of each way in which they run.
-func commandsUseKeysOfSeveralPartitions(t *testing.T, c *trio) {
-	a, b, z := c.apart("k")
-	for i := range c.nodes {
-		w := dialWire(t, c.nodes[i].Addr())
+func commandsUseKeysOfSeveralPartitions(t *testing.T, c *testcluster.InProcess) {
+	a, b, z := keysApart(c, "k")
+	for i := range c.Nodes {
+		w := dialWire(t, c.Nodes[i].Addr())
 		said := func(pairs ...string) {
 			t.Helper()
 			r := strings.NewReplacer("$a", a, "$b", b, "$z", z)
@@ -40,24 +41,24 @@ func commandsUseKeysOfSeveralPartitions(t *testing.T, c *trio) {
 
 // callsBlockOnKeysOfSeveralPartitions has many wait at all nodes for elements of three keys: each is
 // taken once, and none is left when somebody waits.
-func callsBlockOnKeysOfSeveralPartitions(t *testing.T, c *trio) {
-	a, b, z := c.apart("q")
-	w := dialWire(t, c.nodes[0].Addr())
+func callsBlockOnKeysOfSeveralPartitions(t *testing.T, c *testcluster.InProcess) {
+	a, b, z := keysApart(c, "q")
+	w := dialWire(t, c.Nodes[0].Addr())
 	says(t, w, fmt.Sprintf("BLPOP %s %s %s 0.01", a, b, z), "(nil)")
-	waits := dialWire(t, c.nodes[1].Addr())
+	waits := dialWire(t, c.Nodes[1].Addr())
 	waits.send("BLPOP", a, b, z, "0")
-	c.awaitBlocked(1, 1)
+	awaitBlocked(c, 1, 1)
 	says(t, w, "MULTI", "OK", "RPUSH "+z+" last", "QUEUED", "RPUSH "+b+" first", "QUEUED", "EXEC", "...")
 	if got, want := waits.reply(t), fmt.Sprintf("1) %q\n2) \"first\"", b); got != want {
 		t.Errorf("with two keys that have an element: %s, want %s", got, want)
 	}
 	says(t, w, "LLEN "+z, "(integer) 1", "DEL "+z, "(integer) 1")
 
-	gone := dialWire(t, c.nodes[2].Addr())
+	gone := dialWire(t, c.Nodes[2].Addr())
 	gone.send("BLPOP", a, b, "0")
-	c.awaitBlocked(2, 1)
+	awaitBlocked(c, 2, 1)
 	gone.conn.Close()
-	c.awaitBlocked(2, 0)
+	awaitBlocked(c, 2, 0)
 	says(t, w, "RPUSH "+a+" x", "(integer) 1", "LLEN "+a, "(integer) 1", "DEL "+a, "(integer) 1")
 
 	const clients, elements = 9, 45
@@ -65,7 +66,7 @@ func callsBlockOnKeysOfSeveralPartitions(t *testing.T, c *trio) {
 	taken := map[string]int{}
 	var all sync.WaitGroup
 	for i := range clients {
-		w := dialWire(t, c.nodes[i%3].Addr())
+		w := dialWire(t, c.Nodes[i%3].Addr())
 		all.Go(func() {
 			for {
 				w.send("BLPOP", a, b, z, "0")
@@ -97,25 +98,25 @@ func callsBlockOnKeysOfSeveralPartitions(t *testing.T, c *trio) {
 
 // callsTakeNothingForClientsThatLeft has clients leave while their calls wait for a partition that a script holds: what
 // the calls take then is put back. Their list had a TTL, so that it shows: one that is made anew has none.
-func callsTakeNothingForClientsThatLeft(t *testing.T, c *trio) {
-	a, b, _ := c.apart("gone")
-	w, busy, held := dialWire(t, c.nodes[0].Addr()), dialWire(t, c.nodes[1].Addr()), dialWire(t, c.nodes[1].Addr())
+func callsTakeNothingForClientsThatLeft(t *testing.T, c *testcluster.InProcess) {
+	a, b, _ := keysApart(c, "gone")
+	w, busy, held := dialWire(t, c.Nodes[0].Addr()), dialWire(t, c.Nodes[1].Addr()), dialWire(t, c.Nodes[1].Addr())
 	says(t, held, "SUBSCRIBE held", "...")
 	leaves := func(call, list string) (served bool) {
 		says(t, w, "RPUSH "+a+" "+list, "...", "EXPIRE "+a+" 1000", "(integer) 1")
 		before := w.do(t, "LRANGE "+a+" 0 -1")
 		busy.send("EVAL", "redis.call('PUBLISH', 'held', '') while true do end", "1", b)
 		held.reply(t)
-		gone := dialWire(t, c.nodes[2].Addr())
+		gone := dialWire(t, c.Nodes[2].Addr())
 		args := strings.Fields(strings.NewReplacer("$a", a, "$b", b).Replace(call))
 		gone.send(args...)
 		there := func() bool {
-			return strings.Contains(dialWire(t, c.nodes[2].Addr()).do(t, "CLIENT LIST"), "cmd="+strings.ToLower(args[0]))
+			return strings.Contains(dialWire(t, c.Nodes[2].Addr()).do(t, "CLIENT LIST"), "cmd="+strings.ToLower(args[0]))
 		}
-		c.await("the call", there)
+		c.Await("the call", there)
 		gone.conn.(*net.TCPConn).CloseWrite()
 		reply, _ := io.ReadAll(gone.conn)
-		c.await("the end of its client", func() bool { return !there() })
+		c.Await("the end of its client", func() bool { return !there() })
 		says(t, w, "SCRIPT KILL", "OK")
 		busy.reply(t)
 		if len(reply) > 0 { // it was served before the script held the partition
@@ -138,11 +139,11 @@ func callsTakeNothingForClientsThatLeft(t *testing.T, c *trio) {
 }
 
 // awaitBlocked waits until so many clients of a node block.
-func (c *trio) awaitBlocked(node, n int) {
-	c.t.Helper()
-	w := dialWire(c.t, c.nodes[node].Addr())
-	c.await("clients that block", func() bool {
-		return strings.Contains(w.do(c.t, "INFO clients"), fmt.Sprintf("blocked_clients:%d\\r", n))
+func awaitBlocked(c *testcluster.InProcess, node, n int) {
+	c.T.Helper()
+	w := dialWire(c.T, c.Nodes[node].Addr())
+	c.Await("clients that block", func() bool {
+		return strings.Contains(w.do(c.T, "INFO clients"), fmt.Sprintf("blocked_clients:%d\\r", n))
 	})
 }
 
@@ -152,5 +153,5 @@ func TestQueuesInSeveralPartitionsSurviveALostLeader(t *testing.T) {
 	if suite.RunsAlone(t) {
 		return
 	}
-	survivesItsLeader(t, startTrio(t))
+	survivesItsLeader(t, testcluster.RunInProcess(t))
 }

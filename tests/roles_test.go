@@ -13,13 +13,14 @@ import (
 	"github.com/cachedserver/cached/tests/peer"
 	"github.com/cachedserver/cached/tests/port"
 	"github.com/cachedserver/cached/tests/suite"
+	"github.com/cachedserver/cached/tests/testcluster"
 )
 
 // eachNodeIsAMaster is what a cluster of many partitions tells: every node leads some.
-func eachNodeIsAMaster(t *testing.T, c *trio) {
-	for _, n := range c.nodes {
-		c.showsMaster(t, n.Addr(), 0)
-		c.showsMaster(t, n.AddrCluster(), 0)
+func eachNodeIsAMaster(t *testing.T, c *testcluster.InProcess) {
+	for _, n := range c.Nodes {
+		showsMaster(t, c, n.Addr(), 0)
+		showsMaster(t, c, n.AddrCluster(), 0)
 	}
 }
 
@@ -31,24 +32,24 @@ func TestRolesInOnePartition(t *testing.T) {
 	if suite.RunsAlone(t) {
 		return
 	}
-	c := startTrio(t, "--partitions", "1")
-	leader := c.ownerOf("any")
-	at := c.nodes[leader].AddrCluster()
+	c := testcluster.RunInProcess(t, "--partitions", "1")
+	leader := c.Leader("any")
+	at := c.Nodes[leader].AddrCluster()
 	clusterPortRefuses(t, at)
 	infoCountsWhatDBSIZEDoes(t, c)
-	says(t, dialWire(t, c.nodes[2].Addr()), "CONFIG SET maxmemory 300mb", "OK")
-	c.await("NODE STATUS names the node with the least memory", func() bool {
-		note := "the cluster's capacity is limited to 300 MB by the maxmemory of node " + string(c.nodes[2].Node().ID())
-		return strings.Contains(dialWire(t, c.nodes[0].Addr()).do(t, "NODE STATUS"), note)
+	says(t, dialWire(t, c.Nodes[2].Addr()), "CONFIG SET maxmemory 300mb", "OK")
+	c.Await("NODE STATUS names the node with the least memory", func() bool {
+		note := "the cluster's capacity is limited to 300 MB by the maxmemory of node " + string(c.Nodes[2].Node().ID())
+		return strings.Contains(dialWire(t, c.Nodes[0].Addr()).do(t, "NODE STATUS"), note)
 	})
-	for i, n := range c.nodes {
-		c.showsMaster(t, n.Addr(), 0)
+	for i, n := range c.Nodes {
+		showsMaster(t, c, n.Addr(), 0)
 		if i == leader {
-			c.showsMaster(t, at, 2)
+			showsMaster(t, c, at, 2)
 			continue
 		}
 		w := dialWire(t, n.AddrCluster())
-		c.await("a follower names the leader", func() bool {
+		c.Await("a follower names the leader", func() bool {
 			return strings.HasPrefix(w.do(t, "INFO replication"), fmt.Sprintf(`"# Replication\r\nrole:slave\r\nmaster_host:127.0.0.1\r\nmaster_port:%s\r\nmaster_link_status:up\r\nconnected_slaves:0\r\n`, port.Of(at)))
 		})
 		role := w.ask(t, "ROLE").Elems
@@ -66,10 +67,10 @@ func TestRolesInOnePartition(t *testing.T) {
 
 // showsMaster waits until INFO and ROLE tell of a master with so many replicas, each of
 // which has all, and looks at HELLO.
-func (c *trio) showsMaster(t *testing.T, addr string, replicas int) {
+func showsMaster(t *testing.T, c *testcluster.InProcess, addr string, replicas int) {
 	t.Helper()
 	w := dialWire(t, addr)
-	c.await(fmt.Sprintf("%s is a master of %d", addr, replicas), func() bool {
+	c.Await(fmt.Sprintf("%s is a master of %d", addr, replicas), func() bool {
 		info, role := w.do(t, "INFO replication"), w.ask(t, "ROLE").Elems
 		return strings.Contains(info, fmt.Sprintf(`role:master\r\nconnected_slaves:%d\r\n`, replicas)) &&
 			strings.Count(info, "slave") == 1+replicas && strings.Count(info, "state=online") == replicas &&
@@ -83,8 +84,8 @@ func (c *trio) showsMaster(t *testing.T, addr string, replicas int) {
 
 // A node of a cluster follows nobody, and says so before EXEC: what Sentinel sends behind
 // REPLICAOF closes the connections of all clients.
-func replicaOfSpoilsATransaction(t *testing.T, c *trio) {
-	w := dialWire(t, c.nodes[0].Addr())
+func replicaOfSpoilsATransaction(t *testing.T, c *testcluster.InProcess) {
+	w := dialWire(t, c.Nodes[0].Addr())
 	const refused = "(error) ERR REPLICAOF not allowed in cluster mode."
 	says(t, w, "REPLICAOF NO ONE", refused, "MULTI", "OK", "SLAVEOF 127.0.0.1 1", refused,
 		"CLIENT KILL TYPE normal", "QUEUED", "EXEC", "(error) EXECABORT...", "PING", "PONG")
@@ -102,18 +103,18 @@ func TestSentinelLeavesClientsAlone(t *testing.T) {
 	for _, partitions := range []string{"1", "16"} {
 		t.Run(partitions, func(t *testing.T) {
 			t.Parallel()
-			c := startTrio(t, "--partitions", partitions)
+			c := testcluster.RunInProcess(t, "--partitions", partitions)
 			known := ""
-			for _, n := range c.nodes[1:] {
+			for _, n := range c.Nodes[1:] {
 				known += fmt.Sprintf("sentinel known-replica told 127.0.0.1 %s\n", port.Of(n.Addr()))
 			}
 			file := filepath.Join(t.TempDir(), "sentinel.conf")
-			text := fmt.Sprintf("sentinel monitor finds 127.0.0.1 %[1]s 1\nsentinel monitor told 127.0.0.1 %[1]s 1\n%[2]s", port.Of(c.nodes[0].Addr()), known)
+			text := fmt.Sprintf("sentinel monitor finds 127.0.0.1 %[1]s 1\nsentinel monitor told 127.0.0.1 %[1]s 1\n%[2]s", port.Of(c.Nodes[0].Addr()), known)
 			if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 				t.Fatal(err)
 			}
 			var clients []*wire
-			for _, n := range c.nodes {
+			for _, n := range c.Nodes {
 				clients = append(clients, dialWire(t, n.Addr()), dialWire(t, n.AddrCluster()))
 			}
 			sentinel := peer.Run(t, peer.Sentinel(bin, file))
@@ -140,16 +141,16 @@ func TestSentinelLeavesClientsAlone(t *testing.T) {
 
 // infoCountsWhatDBSIZEDoes: INFO keyspace has each write that was acknowledged, through
 // whichever node it went, in all databases.
-func infoCountsWhatDBSIZEDoes(t *testing.T, c *trio) {
-	says(t, dialWire(t, c.nodes[0].Addr()), "FLUSHALL", "OK")
+func infoCountsWhatDBSIZEDoes(t *testing.T, c *testcluster.InProcess) {
+	says(t, dialWire(t, c.Nodes[0].Addr()), "FLUSHALL", "OK")
 	for round := range 20 {
-		writer := dialWire(t, c.nodes[round%3].Addr())
+		writer := dialWire(t, c.Nodes[round%3].Addr())
 		want := `"# Keyspace\r\n`
 		for _, db := range []int{0, 3, 15} {
 			says(t, writer, fmt.Sprint("SELECT ", db), "OK", fmt.Sprint("SET a", round, " 1"), "OK", fmt.Sprint("SET b", round, " 1 EX 1000"), "OK", "DBSIZE", fmt.Sprintf("(integer) %d", 2*(round+1)))
 			want += fmt.Sprintf(`db%d:keys=%d,expires=%d,avg_ttl=`, db, 2*(round+1), round+1) + `*\r\n`
 		}
-		for _, n := range c.nodes {
+		for _, n := range c.Nodes {
 			w := dialWire(t, n.Addr())
 			if got := averages.ReplaceAllString(w.do(t, "INFO keyspace"), "avg_ttl=*"); got != want+`"` {
 				t.Fatalf("INFO keyspace: %s, want %s", got, want)
@@ -160,7 +161,7 @@ func infoCountsWhatDBSIZEDoes(t *testing.T, c *trio) {
 		}
 	}
 	keys := 0
-	for _, n := range c.nodes { // the cluster port tells of what the node leads, as DBSIZE does there
+	for _, n := range c.Nodes { // the cluster port tells of what the node leads, as DBSIZE does there
 		w := dialWire(t, n.AddrCluster())
 		var size, told int
 		fmt.Sscanf(w.do(t, "DBSIZE"), "(integer) %d", &size)
@@ -174,7 +175,7 @@ func infoCountsWhatDBSIZEDoes(t *testing.T, c *trio) {
 	if keys != 40 {
 		t.Errorf("the cluster ports tell of %d keys of 40", keys)
 	}
-	says(t, dialWire(t, c.nodes[0].Addr()), "MULTI", "OK", "INFO keyspace", "QUEUED", "EXEC", "1) \"# Keyspace...", "FLUSHALL", "OK", "INFO keyspace", `"# Keyspace\r\n"`)
+	says(t, dialWire(t, c.Nodes[0].Addr()), "MULTI", "OK", "INFO keyspace", "QUEUED", "EXEC", "1) \"# Keyspace...", "FLUSHALL", "OK", "INFO keyspace", `"# Keyspace\r\n"`)
 }
 
 var averages = regexp.MustCompile(`avg_ttl=\d+`)

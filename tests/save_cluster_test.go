@@ -14,6 +14,7 @@ import (
 	"github.com/cachedserver/cached/server"
 	"github.com/cachedserver/cached/server/config"
 	"github.com/cachedserver/cached/tests/suite"
+	"github.com/cachedserver/cached/tests/testcluster"
 )
 
 // SAVE on a node of a cluster writes all copies that the node has, as a replica's in Redis
@@ -24,14 +25,14 @@ func TestANodeOfAClusterSavesItsCopies(t *testing.T) {
 	if suite.RunsAlone(t) {
 		return
 	}
-	c := startTrio(t, "--save", "1 1")
-	w := dialWire(t, c.nodes[0].Addr())
+	c := testcluster.RunInProcess(t, "--save", "1 1")
+	w := dialWire(t, c.Nodes[0].Addr())
 	for i := range 300 {
 		says(t, w, fmt.Sprintf("SET k%d v%d", i, i), "OK")
 	}
 	says(t, w, "RPUSH list a b c", "(integer) 3")
-	first := c.nodes[0].Node()
-	c.await("the first node has copies of all keys", func() bool { // INFO counts those of the cluster
+	first := c.Nodes[0].Node()
+	c.Await("the first node has copies of all keys", func() bool { // INFO counts those of the cluster
 		return slices.ContainsFunc(first.Status(t.Context()).Nodes, func(n cluster.NodeStatus) bool { return n.ID == first.ID() && n.Keys == 301 })
 	})
 	dir := dirOf(t, w)
@@ -57,13 +58,13 @@ func TestANodeOfAClusterSavesItsCopies(t *testing.T) {
 	}
 	says(t, dialWire(t, srv.Addr()), "DBSIZE", "(integer) 301", "GET k7", `"v7"`, "LRANGE list 0 -1", "1) \"a\"\n2) \"b\"\n3) \"c\"")
 
-	last := dialWire(t, c.nodes[2].Addr())
+	last := dialWire(t, c.Nodes[2].Addr())
 	dir = dirOf(t, last)
 	last.send("SHUTDOWN", "SAVE")
-	<-c.nodes[2].Done()
+	<-c.Nodes[2].Done()
 	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
 	defer cancel()
-	c.nodes[2].Close(ctx)
+	c.Nodes[2].Close(ctx)
 	if _, err := os.Stat(dir + "/dump.rdb"); err != nil {
 		t.Errorf("SHUTDOWN SAVE: %v", err)
 	}

@@ -8,6 +8,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/cachedserver/cached/tests/testcluster"
 )
 
 // queue is a way in which applications hand work to each other. In a command # stands for an
@@ -132,12 +134,12 @@ func inDatabase(t *testing.T, addr string) *wire {
 
 // survivesItsLeader kills the leader while others wait for elements, put them and take
 // them: none is lost, none is taken twice, and no client is stuck.
-func survivesItsLeader(t *testing.T, c *trio) {
+func survivesItsLeader(t *testing.T, c *testcluster.InProcess) {
 	leader := 0
-	for c.leads(leader) == 0 {
+	for c.PartitionsLed(leader) == 0 {
 		leader++
 	}
-	others := []string{c.nodes[(leader+1)%3].Addr(), c.nodes[(leader+2)%3].Addr()}
+	others := []string{c.Nodes[(leader+1)%3].Addr(), c.Nodes[(leader+2)%3].Addr()}
 	first := inDatabase(t, others[0])
 	says(t, first, "XGROUP CREATE s g $ MKSTREAM", "OK")
 	first.send("FUNCTION", "LOAD", "REPLACE", giveAndFetch)
@@ -166,7 +168,7 @@ func survivesItsLeader(t *testing.T, c *trio) {
 		for i, k := range all {
 			from[i] = k.put.Load()
 		}
-		c.await("all queues are used", func() bool {
+		c.Await("all queues are used", func() bool {
 			for i, k := range all {
 				if k.put.Load() < from[i]+more {
 					return false
@@ -176,8 +178,8 @@ func survivesItsLeader(t *testing.T, c *trio) {
 		})
 	}
 	enough(30)
-	c.nodes[leader].Node().Close()
-	c.nodes = append(c.nodes[:leader:leader], c.nodes[leader+1:]...)
+	c.Nodes[leader].Node().Close()
+	c.Nodes = append(c.Nodes[:leader:leader], c.Nodes[leader+1:]...)
 	enough(30)
 	close(stop)
 	putting.Wait()

@@ -7,6 +7,7 @@ import (
 
 	"github.com/cachedserver/cached/tests/script"
 	"github.com/cachedserver/cached/tests/suite"
+	"github.com/cachedserver/cached/tests/testcluster"
 )
 
 // TestOnePartition is what a cluster of one partition does through the plain port of a
@@ -17,10 +18,10 @@ func TestOnePartition(t *testing.T) {
 	if suite.RunsAlone(t) {
 		return
 	}
-	c := startTrio(t, "--partitions", "1")
+	c := testcluster.RunInProcess(t, "--partitions", "1")
 	for _, part := range []struct {
 		name string
-		run  func(*testing.T, *trio)
+		run  func(*testing.T, *testcluster.InProcess)
 	}{
 		{"CombinesAllKeys", combinesAllKeys},
 		{"TellsOfAllDatabases", tellsOfAllDatabases},
@@ -31,11 +32,11 @@ func TestOnePartition(t *testing.T) {
 		{"SurvivesItsLeader", survivesItsLeader}, // last: one of the nodes ends
 	} {
 		t.Run(part.name, func(t *testing.T) {
-			c.t = t
-			says(t, dialWire(t, c.nodes[0].Addr()), "FLUSHALL", "OK")
+			c.T = t
+			says(t, dialWire(t, c.Nodes[0].Addr()), "FLUSHALL", "OK")
 			part.run(t, c)
 		})
-		c.t = t
+		c.T = t
 	}
 }
 
@@ -47,8 +48,8 @@ func TestCommandsOnOnePartition(t *testing.T) {
 	if suite.RunsAlone(t) {
 		return
 	}
-	c := startTrio(t, "--partitions", "1")
-	w, err := script.WireWorld("replicated", c.nodes[c.lesser()].Addr())
+	c := testcluster.RunInProcess(t, "--partitions", "1")
+	w, err := script.WireWorld("replicated", c.Nodes[leastLeading(c)].Addr())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -56,8 +57,8 @@ func TestCommandsOnOnePartition(t *testing.T) {
 	runScriptsIn(t, w)
 }
 
-func combinesAllKeys(t *testing.T, c *trio) {
-	w := dialWire(t, c.nodes[c.lesser()].Addr())
+func combinesAllKeys(t *testing.T, c *testcluster.InProcess) {
+	w := dialWire(t, c.Nodes[leastLeading(c)].Addr())
 	for _, x := range [][2]string{
 		{"CONFIG SET min-replicas-to-write 1", "OK"}, {"SET a 1", "OK"}, {"CONFIG SET min-replicas-to-write 0", "OK"},
 		{"MSET a 1 b 2 c 3", "OK"}, {"RENAME a d", "OK"}, {"MSETNX e 1 b 2", "(integer) 0"},
@@ -77,8 +78,8 @@ func combinesAllKeys(t *testing.T, c *trio) {
 }
 
 // heedsANewBoundAtOnce: the leader judges a write by what the nodes say of their memory.
-func heedsANewBoundAtOnce(t *testing.T, c *trio) {
-	w, other := dialWire(t, c.nodes[c.lesser()].Addr()), dialWire(t, c.nodes[c.lesser()].Addr())
+func heedsANewBoundAtOnce(t *testing.T, c *testcluster.InProcess) {
+	w, other := dialWire(t, c.Nodes[leastLeading(c)].Addr()), dialWire(t, c.Nodes[leastLeading(c)].Addr())
 	bound, policy := strings.Fields(w.do(t, "CONFIG GET maxmemory")), strings.Fields(w.do(t, "CONFIG GET maxmemory-policy"))
 	says(t, w, "CONFIG SET maxmemory-policy noeviction", "OK")
 	for range 5 {
@@ -94,13 +95,13 @@ func heedsANewBoundAtOnce(t *testing.T, c *trio) {
 
 // endsScriptsOfAnyNode: a script runs where its keys are led. Meanwhile others are told so, and
 // any node can end it.
-func endsScriptsOfAnyNode(t *testing.T, c *trio) {
-	w := dialWire(t, c.nodes[0].Addr())
+func endsScriptsOfAnyNode(t *testing.T, c *testcluster.InProcess) {
+	w := dialWire(t, c.Nodes[0].Addr())
 	says(t, w, "CONFIG SET busy-reply-threshold 100", "OK")
-	for i := range c.nodes {
-		runs, other, third := dialWire(t, c.nodes[i].Addr()), dialWire(t, c.nodes[(i+1)%3].Addr()), dialWire(t, c.nodes[(i+2)%3].Addr())
+	for i := range c.Nodes {
+		runs, other, third := dialWire(t, c.Nodes[i].Addr()), dialWire(t, c.Nodes[(i+1)%3].Addr()), dialWire(t, c.Nodes[(i+2)%3].Addr())
 		runs.send("EVAL", "while true do redis.call('get', 'x') end", "0")
-		c.await("others are answered BUSY", func() bool { return strings.HasPrefix(other.do(t, "GET x"), "(error) BUSY") })
+		c.Await("others are answered BUSY", func() bool { return strings.HasPrefix(other.do(t, "GET x"), "(error) BUSY") })
 		says(t, other, "MULTI", "OK", "SET x 1", "QUEUED", "EXEC", "(error) EXECABORT Transaction discarded because of: BUSY...")
 		says(t, third, "SCRIPT KILL", "OK")
 		if got := runs.reply(t); !strings.Contains(got, "Script killed by user") {
@@ -114,8 +115,8 @@ func endsScriptsOfAnyNode(t *testing.T, c *trio) {
 
 // countsErrorsOfScripts: the node that a client is connected to counts the errors that it gets,
 // wherever its script ran.
-func countsErrorsOfScripts(t *testing.T, c *trio) {
-	w := dialWire(t, c.nodes[c.lesser()].Addr())
+func countsErrorsOfScripts(t *testing.T, c *testcluster.InProcess) {
+	w := dialWire(t, c.Nodes[leastLeading(c)].Addr())
 	says(t, w, "SET x text", "OK", "CONFIG RESETSTAT", "OK", "EVAL return(redis.call('lpush','x',1)) 1 x", "(error) WRONGTYPE...")
 	info := w.do(t, "INFO commandstats errorstats")
 	for _, want := range []string{"errorstat_WRONGTYPE:count=1", "rejected_calls=0,failed_calls=1"} {
@@ -125,13 +126,13 @@ func countsErrorsOfScripts(t *testing.T, c *trio) {
 	}
 }
 
-func pausesTheClientsOfAllNodes(t *testing.T, c *trio) {
-	for i := range c.nodes {
-		asks, other := dialWire(t, c.nodes[i].Addr()), dialWire(t, c.nodes[(i+1)%3].Addr())
+func pausesTheClientsOfAllNodes(t *testing.T, c *testcluster.InProcess) {
+	for i := range c.Nodes {
+		asks, other := dialWire(t, c.Nodes[i].Addr()), dialWire(t, c.Nodes[(i+1)%3].Addr())
 		says(t, other, "SET x before", "OK")
 		says(t, asks, "CLIENT PAUSE 100000 WRITE", "OK")
 		other.send("SET", "x", "after")
-		third := dialWire(t, c.nodes[(i+2)%3].Addr())
+		third := dialWire(t, c.Nodes[(i+2)%3].Addr())
 		for range 5 {
 			says(t, third, "GET x", "\"before\"")
 		}
@@ -144,16 +145,16 @@ func pausesTheClientsOfAllNodes(t *testing.T, c *trio) {
 }
 
 // tellsOfAllDatabases: keyspace notifications and invalidations, on every node.
-func tellsOfAllDatabases(t *testing.T, c *trio) {
-	w := dialWire(t, c.nodes[c.lesser()].Addr())
+func tellsOfAllDatabases(t *testing.T, c *testcluster.InProcess) {
+	w := dialWire(t, c.Nodes[leastLeading(c)].Addr())
 	says(t, w, "CONFIG SET notify-keyspace-events KEA", "OK")
 	var ears []*wire
 	var near []*caching
-	for i, n := range c.nodes {
+	for i, n := range c.Nodes {
 		ear := dialWire(t, n.Addr())
 		ear.do(t, "PSUBSCRIBE __keyspace@*__:told")
 		ears = append(ears, ear)
-		cache := c.caching(i)
+		cache := dialCaching(c, i)
 		says(t, cache.wire, "SELECT 3", "OK")
 		near = append(near, cache)
 	}
@@ -172,7 +173,7 @@ func tellsOfAllDatabases(t *testing.T, c *trio) {
 		for i, cache := range near {
 			value := fmt.Sprintf("\"%d-%d\"", round, i)
 			says(t, w, "SET told "+value[1:len(value)-1], "OK")
-			c.await("a near cache is told of a change in its database", func() bool {
+			c.Await("a near cache is told of a change in its database", func() bool {
 				cache.settle()
 				return cache.get("told") == value
 			})
@@ -189,20 +190,20 @@ func TestAReplicaIsFilledWithAllDatabases(t *testing.T) {
 	if suite.RunsAlone(t) {
 		return
 	}
-	c := &trio{t: t}
-	c.start("--cluster-enabled", "yes", "--partitions", "1")
-	c.await("the first node leads", func() bool { return c.whole(1) })
-	first := dialWire(t, c.nodes[0].Addr())
+	c := &testcluster.InProcess{T: t}
+	c.Add("--cluster-enabled", "yes", "--partitions", "1")
+	c.Await("the first node leads", func() bool { return c.Healthy(1) })
+	first := dialWire(t, c.Nodes[0].Addr())
 	for _, db := range []int{0, 3, 15} {
 		says(t, first, fmt.Sprint("SELECT ", db), "OK", fmt.Sprint("SET text ", db), "OK", "SET brief x EX 1000", "OK",
 			"RPUSH list a b", "(integer) 2", "HSET hash f v", "(integer) 1", "SADD set a", "(integer) 1",
 			"ZADD sorted 1 a", "(integer) 1", "XADD stream 1-1 f v", "\"1-1\"")
 	}
 	says(t, first, "SWAPDB 3 4", "OK")
-	c.start("--join", c.bus(0), "--partitions", "1")
-	c.await("the second node has a replica", func() bool { return c.whole(2) })
+	c.Add("--join", c.BusAddr(0), "--partitions", "1")
+	c.Await("the second node has a replica", func() bool { return c.Healthy(2) })
 	want := first.do(t, "DEBUG DIGEST")
-	if got := dialWire(t, c.nodes[1].Addr()).do(t, "DEBUG DIGEST"); got != want || strings.Trim(got, "0") == "" {
+	if got := dialWire(t, c.Nodes[1].Addr()).do(t, "DEBUG DIGEST"); got != want || strings.Trim(got, "0") == "" {
 		t.Errorf("the second node sums up to %s, the first to %s", got, want)
 	}
 }

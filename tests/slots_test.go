@@ -3,16 +3,18 @@ package tests
 import (
 	"strings"
 	"testing"
+
+	"github.com/cachedserver/cached/tests/testcluster"
 )
 
 // Of clients at the port for any key few know slots.
-func whatSlotsForbidIsRefusedWithAWayOut(t *testing.T, c *trio) {
+func whatSlotsForbidIsRefusedWithAWayOut(t *testing.T, c *testcluster.InProcess) {
 	const (
 		cross = "(error) CROSSSLOT Keys in request don't hash to the same slot"
 		way   = "use a cluster with --partitions 1."
 		sort  = " option of SORT denied in cluster mode when keys formed by the pattern may be in different slots"
 	)
-	plain, slotted := dialWire(t, c.nodes[0].Addr()), dialWire(t, c.nodes[0].AddrCluster())
+	plain, slotted := dialWire(t, c.Nodes[0].Addr()), dialWire(t, c.Nodes[0].AddrCluster())
 	for _, command := range []string{"RENAME a b", "MSETNX a 1 b 2", "MSETEX 2 a 1 b 2", "BLPOP a b 1", "XREAD BLOCK 1 STREAMS a b 0 0", "SINTERSTORE a b c"} {
 		says(t, slotted, command, cross)
 	}
@@ -30,7 +32,7 @@ func whatSlotsForbidIsRefusedWithAWayOut(t *testing.T, c *trio) {
 	if got := plain.reply(t); got != noCluster {
 		t.Errorf("a script for single nodes: %s", got)
 	}
-	own := c.keyOf(0, "l")
+	own := keyLedBy(c, 0, "l")
 	says(t, slotted, "SORT "+own+" BY w_*", "(error) ERR BY"+sort+".", "SWAPDB 0 1", "(error) ERR SWAPDB is not allowed in cluster mode",
 		"MULTI", "OK", "SET "+own+" 1", "QUEUED", "SET a 2", "...", "EXEC", "(error) ...", "GET "+own, "(nil)")
 }

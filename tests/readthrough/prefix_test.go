@@ -1,9 +1,7 @@
 package readthrough
 
 import (
-	"context"
 	"fmt"
-	"log/slog"
 	"maps"
 	"path/filepath"
 	"slices"
@@ -14,48 +12,37 @@ import (
 	"github.com/cachedserver/cached/client"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server"
-	"github.com/cachedserver/cached/server/config"
 	"github.com/cachedserver/cached/tests/suite"
+	"github.com/cachedserver/cached/tests/testcluster"
 )
 
 // member is a node of a cluster whose partitions have one copy each.
 type member struct {
-	t   *testing.T
-	srv *server.Server
-	dir string
-	c   *client.Client
+	t    *testing.T
+	host *testcluster.InProcess // runs only srv
+	srv  *server.Server
+	dir  string
+	c    *client.Client
 }
 
 // enter starts a node in a folder, which begins a cluster or joins a member's. older: it is
 // of a release that knows nothing of quotas.
 func enter(t *testing.T, dir string, other *member, older bool) *member {
 	t.Helper()
-	args := []string{"--port", "1", "--http-port", "0", "--maxmemory", "64mb", "--maxmemory-policy", "allkeys-lru",
-		"--cluster-enabled", "yes", "--partitions", "16", "--replicas", "1", "--drain-timeout", "0", "--dir", dir}
+	args := []string{"--maxmemory", "64mb", "--maxmemory-policy", "allkeys-lru", "--cluster-enabled", "yes", "--replicas", "1", "--dir", dir}
 	if other != nil {
-		args = append(args, "--join", other.bus())
+		args = append(args, "--join", other.host.BusAddr(0))
 	}
-	cfg := config.New()
-	if err := cfg.Load(args, nil, nil); err != nil {
-		t.Fatal(err)
-	}
-	o := server.Options{Logger: slog.New(slog.DiscardHandler), AnyPort: true, ClusterDir: filepath.Join(dir, "cluster")}
+	host := &testcluster.InProcess{T: t}
 	if older {
-		o.Protocol = 1
+		host.Options.Protocol = 1
 	}
-	srv, err := server.New(cfg, o)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := srv.Listen(); err != nil {
-		t.Fatal(err)
-	}
-	if err := srv.OpenCluster(); err != nil {
-		t.Fatal(err)
-	}
-	m := &member{t: t, srv: srv, dir: dir}
+	srv := host.Listen(filepath.Join(dir, "cluster"), args...)
+	host.Join(srv)
+	m := &member{t: t, host: host, srv: srv, dir: dir}
 	t.Cleanup(m.leave)
-	m.await("it is ready", func() bool { return srv.Ready() == nil })
+	host.Await("it is ready", func() bool { return srv.Ready() == nil })
+	var err error
 	m.c, err = client.Dial(t.Context(), "redis://"+srv.Addr(), client.WithRouting(client.Single))
 	if err != nil {
 		t.Fatal(err)
@@ -65,33 +52,10 @@ func enter(t *testing.T, dir string, other *member, older bool) *member {
 
 // leave ends the process, as far as others can tell.
 func (m *member) leave() {
-	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
-	defer cancel()
 	if m.c != nil {
 		m.c.Close()
 	}
-	m.srv.Close(ctx)
-}
-
-func (m *member) bus() (addr string) {
-	m.await("a bus", func() bool {
-		for _, n := range m.srv.Node().Topology().Nodes {
-			if n.ID == m.srv.Node().ID() && n.BusPort != 0 {
-				addr = fmt.Sprint("127.0.0.1:", n.BusPort)
-			}
-		}
-		return addr != ""
-	})
-	return addr
-}
-
-func (m *member) await(what string, is func() bool) {
-	m.t.Helper()
-	for end := time.Now().Add(time.Minute); !is(); time.Sleep(10 * time.Millisecond) {
-		if time.Now().After(end) {
-			m.t.Fatalf("no: %s", what)
-		}
-	}
+	testcluster.CloseServers(time.Second, m.srv)
 }
 
 // do is what a command answers, an error's text included.
@@ -182,7 +146,7 @@ func TestPrefixesOutliveTheirPartitions(t *testing.T) {
 			}
 		}
 	}
-	a.await("both lead", a.led(2))
+	a.host.Await("both lead", a.led(2))
 	for _, line := range []string{"PREFIX SET page: TTL 90000", "PREFIX SET small: QUOTA 2k POLICY noeviction", "PREFIX SET gone: TTL 1", "PREFIX DEL gone:"} {
 		if got := b.do(words(line)...); got != "OK" && got != "1" {
 			t.Fatalf("%s: %s", line, got)
@@ -193,12 +157,12 @@ func TestPrefixesOutliveTheirPartitions(t *testing.T) {
 
 	id := b.srv.Node().ID()
 	b.leave()
-	a.await("its end is seen", func() bool { return a.do("NODE", "REMOVE", id, "DEAD") == "OK" })
-	a.await("the other leads all", a.led(1))
+	a.host.Await("its end is seen", func() bool { return a.do("NODE", "REMOVE", id, "DEAD") == "OK" })
+	a.host.Await("the other leads all", a.led(1))
 	everyHolds("when its node was given up")
 
 	c := enter(t, t.TempDir(), a, false)
-	a.await("the new one leads, too", a.led(2))
+	a.host.Await("the new one leads, too", a.led(2))
 	everyHolds("with a new node")
 	if got := c.do("PREFIX", "LIST"); got != said || !strings.Contains(got, "page:") {
 		t.Errorf("the new node says %s, want %s", got, said)
@@ -222,7 +186,7 @@ func TestQuotasAreOffUntilAllNodesKnowThem(t *testing.T) {
 	}
 	older := enter(t, t.TempDir(), nil, true)
 	newer := enter(t, t.TempDir(), older, false)
-	newer.await("both lead", newer.led(2))
+	newer.host.Await("both lead", newer.led(2))
 	for _, line := range []string{"PREFIX SET page: QUOTA 10%", "PREFIX SET page: TTL 5 POLICY allkeys-lru"} {
 		if got := newer.do(words(line)...); !strings.Contains(got, "older release") {
 			t.Errorf("%s among older nodes: %s", line, got)
@@ -236,11 +200,11 @@ func TestQuotasAreOffUntilAllNodesKnowThem(t *testing.T) {
 	}
 	older.leave()
 	older = enter(t, older.dir, newer, false)
-	newer.await("all know it", func() bool { return newer.do("PREFIX", "SET", "small:", "QUOTA", "10%") == "OK" })
-	newer.await("the cluster has learnt what was said before", func() bool {
+	newer.host.Await("all know it", func() bool { return newer.do("PREFIX", "SET", "small:", "QUOTA", "10%") == "OK" })
+	newer.host.Await("the cluster has learnt what was said before", func() bool {
 		return len(newer.srv.Node().Meta().Prefixes) == 2
 	})
-	older.await("both lead again", older.led(2))
+	older.host.Await("both lead again", older.led(2))
 	for p := range older.leaders() { // those of the older one were made anew
 		key := older.keyIn(p, "page:")
 		if older.do("LEASEFILL", key, "*", "VALUE", "v"); len(older.do("PTTL", key)) < 5 {

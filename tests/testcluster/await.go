@@ -19,22 +19,38 @@ func await(nodes []*Node, what string, timeout time.Duration, check func(*Node) 
 	if len(nodes) == 0 {
 		return fmt.Errorf("waiting for %s: no node is running", what)
 	}
-	for deadline := time.Now().Add(timeout); ; time.Sleep(pollInterval) {
+	var err error
+	var failed *Node
+	finished := poll(timeout, pollInterval, func() bool {
 		if i := slices.IndexFunc(nodes, (*Node).exited); i >= 0 {
-			return nodes[i].withLog(fmt.Errorf("waiting for %s: the process has exited", what))
+			failed, err = nodes[i], errors.New("the process has exited")
+			return true
 		}
-		var err error
-		failed := slices.IndexFunc(nodes, func(n *Node) bool {
-			err = check(n)
-			return err != nil
-		})
-		if failed < 0 {
-			return nil
+		for _, n := range nodes {
+			if err = check(n); err != nil {
+				failed = n
+				return false
+			}
 		}
+		return true
+	})
+	if err == nil {
+		return nil
+	}
+	if !finished {
+		err = fmt.Errorf("timed out after %s: %w", timeout, err)
+	}
+	return failed.withLog(fmt.Errorf("waiting for %s: %w", what, err))
+}
+
+// poll reports whether done returned true before the timeout.
+func poll(timeout, interval time.Duration, done func() bool) bool {
+	for deadline := time.Now().Add(timeout); !done(); time.Sleep(interval) {
 		if time.Now().After(deadline) {
-			return nodes[failed].withLog(fmt.Errorf("waiting for %s: timed out after %s: %w", what, timeout, err))
+			return false
 		}
 	}
+	return true
 }
 
 func (n *Node) exited() bool {

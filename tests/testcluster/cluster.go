@@ -5,6 +5,8 @@
 //
 // Methods return errors, so they work in any goroutine and outside tests. Only the functions that
 // take a testing.TB fail a test. A package that calls Run or Prepare calls peer.Clean in TestMain.
+//
+// InProcess is the alternative for tests that need the race detector or the Go API of the servers.
 package testcluster
 
 import (
