@@ -17,9 +17,9 @@ import (
 // A transaction or script runs on the node that leads the partition of its keys. What
 // a session there needs to know to run it for one here:
 //
-//	flags u8 | protocol u8 | database | user | client | guards, guard* | commands, (arguments, (length, bytes)*)*
+//	flags u8 | protocol u8 | database | user | client | guards, guard* | commands, (arguments, (length, bytes)*)* | (length, script)*
 //
-// with the numbers that have no width as varints.
+// with the numbers that have no width as varints. Nodes before meta.FeatureRelease6 ignore the scripts.
 
 const (
 	remoteExec        uint8 = 1 << iota // the commands are a transaction; else there is one
@@ -93,6 +93,9 @@ func (s *session) pack(guards []engine.Guard, calls []queued, exec bool) []byte 
 			b = pack.AppendBytes(b, a)
 		}
 	}
+	if exec {
+		b = s.srv.appendScripts(b, calls)
+	}
 	return b
 }
 
@@ -118,7 +121,7 @@ func (srv *Server) serveRemoteCall(body []byte, home int, origin, seq uint64) (r
 	s.identity.Store(&identity{user: user})
 	s.remote.client = u.Uvarint()
 	calls, guards, ok := srv.unpackCalls(&u)
-	if !ok {
+	if !ok || !srv.unpackScripts(&u) {
 		return nil, errRemoteCall
 	}
 	defer s.unsubscribeAll() // nodes of the first release send SUBSCRIBE, too
