@@ -153,7 +153,9 @@ func verdict(f *testcluster.Cluster, n *notes, l *ledger, d *diary) (trouble []s
 	}
 	trouble = append(trouble, n.odd...)
 	trouble = append(trouble, l.check(f)...)
-	trouble = append(trouble, replicasDiffer(f)...)
+	if err := f.VerifyReplicas(30 * time.Second); err != nil {
+		trouble = append(trouble, err.Error())
+	}
 	trouble = append(trouble, d.check()...)
 	return append(trouble, n.checkRegisters()...)
 }

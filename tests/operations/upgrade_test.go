@@ -104,13 +104,13 @@ func fillUntilEviction(t *testing.T, n *testcluster.Node, next int, allowOOM boo
 	const batch = 1000
 	filler := peer.Loader{Key: peer.Keys20, Value: peer.Fixed(4000), Depth: 50}
 	client := n.Client(t)
-	for deadline := time.Now().Add(testcluster.Timeout); time.Now().Before(deadline); {
+	for range 200 { // about 14 batches fill the memory
 		before, err := client.Int("DBSIZE")
 		noError(t, err)
 		err = filler.Load(n.Addr(), next, next+batch)
 		next += batch
 		if allowOOM && err != nil && isOOM(err.Error()) {
-			time.Sleep(100 * time.Millisecond)
+			time.Sleep(500 * time.Millisecond)
 			continue
 		}
 		noError(t, err)
