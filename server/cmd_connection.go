@@ -120,7 +120,7 @@ func (s *session) reset(c *engine.Call) {
 	s.conn.SetClass(network.Normal)
 	s.resetState()
 	s.rename(func(who *identity) { who.name, who.user = "", s.srv.root })
-	c.Out.SetProto(2)
+	setReplyProto(c, 2)
 	c.Out.Simple("RESET")
 }
 
@@ -161,7 +161,7 @@ func (s *session) hello(c *engine.Call) {
 	}
 	if h.proto != 0 {
 		s.proto.Store(int32(h.proto))
-		c.Out.SetProto(int(h.proto))
+		setReplyProto(c, int(h.proto))
 	}
 	s.replyHello(c.Out)
 }
@@ -244,4 +244,13 @@ func (s *session) replyHello(out *protocol.Writer) {
 	out.BulkString(s.replicationRole())
 	out.BulkString("modules")
 	out.Array(0)
+}
+
+// setReplyProto sets the protocol of all later replies. In a cluster, the replies that follow a
+// submitted call in the same pipeline go to a separate writer.
+func setReplyProto(c *engine.Call, version int) {
+	c.Out.SetProto(version)
+	if calls, ok := c.Inflight.(engine.Inflight); ok {
+		calls.Out().SetProto(version)
+	}
 }
