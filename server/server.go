@@ -150,6 +150,7 @@ func (srv *Server) storeOptions() store.Options {
 	}
 	return store.Options{
 		Partitions: partitions,
+		Clock:      func() int64 { return srv.now().UnixMilli() },
 		Databases:  int(srv.config.Int("databases")),
 		MaxMemory:  srv.config.Int("maxmemory"),
 		Policy:     srv.config.String("maxmemory-policy"),

@@ -18,6 +18,7 @@ type DB struct {
 type instant struct {
 	now    int64 // ms
 	cutoff int64 // what expires until then is gone; see ExpiryCutoff
+	access int64 // recorded as the last use of a key; see Options.Clock
 }
 
 // view is what a DB and its At share.
@@ -85,6 +86,9 @@ func (db *DB) At(n int) *DB {
 func (db *DB) Begin(now int64, noTouch bool) {
 	db.v.now, db.v.noTouch, db.v.wrote, db.v.opened = now, noTouch, false, false
 	db.v.cutoff = ExpiryCutoff(db.Version(), now)
+	if db.v.access = now; now == 0 && db.v.ks.o.Clock != nil {
+		db.v.access = db.v.ks.o.Clock()
+	}
 }
 
 // Now is the time of the call in ms.
@@ -290,6 +294,9 @@ func (db *DB) Peek(key []byte) (Value, bool) {
 func (db *DB) touched(s *stripe, handle uint32, hash uint64, e entry) (Value, bool) {
 	if !db.v.noTouch {
 		s.touch(handle, e, hash, db.v.now)
+		if db.v.now == 0 {
+			e.setClock(db.v.access)
+		}
 	}
 	return Value{db.v, s, heap.Lend(e, handle)}, true
 }

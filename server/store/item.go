@@ -52,7 +52,7 @@ func (db *DB) Item(key []byte) (it *Item, kind Kind, ok bool) {
 	}
 	s.preserve(handle)
 	if !db.v.noTouch {
-		e.setClock(db.v.now)
+		e.setClock(db.v.access)
 		s.advanceClock(db.v.now)
 		s.update(handle, e, hash) // a hit, and the size that it has grown to
 	}

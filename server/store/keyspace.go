@@ -25,6 +25,10 @@ type Options struct {
 	MaxMemory  int64  // bytes; 0: no bound
 	Policy     string // a maxmemory-policy name; "": noeviction
 	Seed       uint64 // of the key hash: random, and secret lest keys be made to collide
+
+	// Clock, if set, returns the current time in ms. Loading and replication run at time 0, so that no
+	// key expires. They take the time of a key's last use from Clock, which affects only Value.Idle.
+	Clock func() int64
 	// Removed, if set, is told of each key that expires, is evicted or loses
 	// expired fields, under its stripe's lock: it must be quick, and keep no
 	// slice of key.

@@ -295,7 +295,7 @@ func (s *stripe) write(ix *index, hash uint64, key []byte, sh *shape, at instant
 		s.release(e)
 		s.heap.Resize(handle, n, 0)
 	}
-	s.fill(handle, key, sh, n, large, at.now)
+	s.fill(handle, key, sh, n, large, at.access)
 	s.enter(ix, handle, at.now)
 	if fresh {
 		ix.insert(s.ks.frag(hash), handle)

@@ -77,7 +77,7 @@ func (db *DB) edit(key []byte, kind Kind, enc Encoding, n int) []byte {
 	}
 	s.preserve(handle)
 	e := entry(s.heap.Bytes(handle))
-	e.setClock(db.v.now)
+	e.setClock(db.v.access)
 	switch {
 	case e[0]&formBits == intString:
 		db.expandInt(key, e)
