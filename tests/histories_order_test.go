@@ -94,7 +94,7 @@ func restore(args []string, r *protocol.Reply) {
 		}
 	case "XINFO":
 		dropConsumers(r)
-		dropFields(r, "consumers", "idle", "inactive", "seen-time", "active-time", "radix-tree-keys", "radix-tree-nodes")
+		dropFields(r, "consumers", "entries-read", "lag", "idle", "inactive", "seen-time", "active-time", "radix-tree-keys", "radix-tree-nodes")
 	}
 }
 

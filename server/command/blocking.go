@@ -122,11 +122,11 @@ func (c *Call) blockingMove(from, to end, timeout []byte) {
 }
 
 func blmpop(c *Call) {
-	till, ok := c.Timeout(c.Args[1])
+	m, ok := c.readMPop(2, "LEFT", "RIGHT")
 	if !ok {
 		return
 	}
-	if m, ok := c.readMPop(2, "LEFT", "RIGHT"); ok && !c.lmpop(m) {
+	if till, ok := c.Timeout(c.Args[1]); ok && !c.lmpop(m) {
 		c.await(Wait{Keys: m.keys, Kind: store.List, Till: till})
 	}
 }
@@ -158,11 +158,11 @@ func (c *Call) blockingZPop(high bool) {
 }
 
 func bzmpop(c *Call) {
-	till, ok := c.Timeout(c.Args[1])
+	m, ok := c.readMPop(2, "MIN", "MAX")
 	if !ok {
 		return
 	}
-	if m, ok := c.readMPop(2, "MIN", "MAX"); ok && !c.zmpop(m) {
+	if till, ok := c.Timeout(c.Args[1]); ok && !c.zmpop(m) {
 		c.await(Wait{Keys: m.keys, Kind: store.ZSet, Till: till})
 	}
 }

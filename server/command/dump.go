@@ -167,7 +167,7 @@ func (r *restoreOptions) restore(c *Call, p rdb.Payload, ttl int64, taken bool) 
 	if ttl > 0 && !r.absolute {
 		ttl += c.Now
 	}
-	if ttl > 0 && ttl <= c.Now {
+	if ttl > 0 && ttl <= c.Now || ttl < 0 && c.follows(3) { // a time that overflows is in the past, as in Redis
 		if taken {
 			c.DB.Delete(key)
 			c.Notify(NotifyGeneric, "del", key)

@@ -325,11 +325,11 @@ const (
 )
 
 func errUnbalanced(cmd *Command, group bool) protocol.Error {
-	sign := '$'
+	ids := "an ID, '+', or '$'"
 	if group {
-		sign = '>'
+		ids = "an ID or '>'"
 	}
-	return protocol.Errorf("ERR Unbalanced '%s' list of streams: for each stream key an ID or '%c' must be specified.", cmd.FullName(), sign)
+	return protocol.Errorf("ERR Unbalanced '%s' list of streams: for each stream key %s must be specified.", cmd.FullName(), ids)
 }
 
 func errNoGroup(_ *Call, key, group []byte) protocol.Error {

@@ -67,13 +67,14 @@ type bounded[T any] struct{ by, low, high T }
 
 // read reads the words. False: the error is replied.
 func (q *increment) read(c *Call) bool {
+	q.ints.by = 1
 	o := c.options(2)
 	for o.next() {
 		switch {
 		case q.by == nil && o.is("BYINT"):
-			q.by = o.arg()
+			q.readIncrement(&o, false)
 		case q.by == nil && o.is("BYFLOAT"):
-			q.float, q.by = true, o.arg()
+			q.readIncrement(&o, true)
 		case q.low == nil && o.is("LBOUND"):
 			q.low = o.arg()
 		case q.high == nil && o.is("UBOUND"):
@@ -89,15 +90,30 @@ func (q *increment) read(c *Call) bool {
 			o.fail(ErrSyntax)
 		}
 	}
-	if q.enx && !q.life.given() {
-		o.fail(ErrEnxAlone)
-	}
 	if q.float {
 		q.parseFloats(&o)
 	} else {
 		q.parseInts(&o)
 	}
+	if q.enx && !q.life.given() {
+		o.fail(ErrEnxAlone)
+	}
 	return !o.failed()
+}
+
+// readIncrement reads the argument of BYINT or BYFLOAT.
+func (q *increment) readIncrement(o *options, float bool) {
+	q.float, q.by = float, o.arg()
+	var ok bool
+	if !float {
+		if q.ints.by, ok = ParseInt(q.by); !ok {
+			o.fail(ErrIncrementInt)
+		}
+	} else if q.floats.by, ok = protocol.ParseLongDouble(q.by); !ok {
+		o.fail(ErrIncrementFloat)
+	} else if q.floats.by.IsInf() {
+		o.fail(ErrIncrementInf)
+	}
 }
 
 func (q *increment) parseInts(o *options) {
@@ -111,7 +127,6 @@ func (q *increment) parseInts(o *options) {
 		}
 		return n
 	}
-	q.ints.by = parse(q.by, 1, ErrIncrementInt)
 	q.ints.low = parse(q.low, math.MinInt64, ErrLowInt)
 	q.ints.high = parse(q.high, math.MaxInt64, ErrHighInt)
 	if q.ints.low > q.ints.high {
@@ -132,13 +147,9 @@ func (q *increment) parseFloats(o *options) {
 		return x
 	}
 	most := protocol.MaxLongDouble()
-	q.floats.by = parse(q.by, protocol.LongDoubleOf(1), ErrIncrementFloat)
 	q.floats.low = parse(q.low, most.Neg(), ErrLowFloat)
 	q.floats.high = parse(q.high, most, ErrHighFloat)
-	switch {
-	case q.floats.by.IsInf():
-		o.fail(ErrIncrementInf)
-	case q.floats.low.Cmp(q.floats.high) > 0:
+	if q.floats.low.Cmp(q.floats.high) > 0 {
 		o.fail(ErrBounds)
 	}
 }

@@ -2,6 +2,7 @@ package command
 
 import (
 	"bytes"
+	"math"
 
 	"github.com/cachedserver/cached/server/value"
 )
@@ -215,6 +216,10 @@ func lrange(c *Call) {
 func lrem(c *Call) {
 	count, ok := c.int(2)
 	if !ok {
+		return
+	}
+	if count == math.MinInt64 && c.follows(3) {
+		c.Out.Error(ErrRankRange)
 		return
 	}
 	key := c.Args[1]

@@ -118,7 +118,7 @@ func plainRestore(args [][]byte, now int64) [][]byte {
 		return args
 	}
 	out := append(slices.Clone(args), []byte("ABSTTL"))
-	out[2] = strconv.AppendInt(nil, now+ttl, 10)
+	out[2] = strconv.AppendInt(nil, max(now+ttl, 1), 10) // an overflow is in the past
 	return out
 }
 

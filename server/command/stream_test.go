@@ -177,8 +177,9 @@ func TestStreamsAgreeWithRedis(t *testing.T) {
 	}, func(reply string) string { return consumers.ReplaceAllString(reply, "") })
 }
 
-// consumers: before 7.2, XREADGROUP made only those that got something.
-var consumers = regexp.MustCompile(`"consumers"\n *\d+\) \(integer\) \d+`)
+// consumers: before 7.2, XREADGROUP made only those that got something. The read counter and the lag
+// follow Redis 8, and tests/differential compares them.
+var consumers = regexp.MustCompile(`"(consumers|entries-read|lag)"\n.*`)
 
 // TestNewerStreamCommandsAgreeWithRedis compares with Redis 8.4 or later.
 func TestNewerStreamCommandsAgreeWithRedis(t *testing.T) {

@@ -371,6 +371,10 @@ func xgroupCreate(c *Call) {
 		c.Out.Error(ErrGroupKey)
 		return
 	}
+	if c.argc() > 8 && c.follows(3) {
+		c.Out.Error(errSubcommandSyntax(c))
+		return
+	}
 	var last value.StreamID
 	if string(c.Args[4]) != "$" {
 		if last, ok = c.streamID(4); !ok {
@@ -387,13 +391,21 @@ func xgroupCreate(c *Call) {
 		c.Out.Error(ErrGroupExists)
 		return
 	}
-	s.CreateGroup(name, last, read)
+	s.CreateGroup(name, last, c.limitEntriesRead(s, read))
 	if found {
 		c.notifyAside("xgroup-create", key)
 	} else {
 		c.Notify(NotifyStream, "xgroup-create", key)
 	}
 	c.Out.OK()
+}
+
+// limitEntriesRead limits a group's counter to the number of entries ever added, so that its lag is not negative.
+func (c *Call) limitEntriesRead(s *value.Stream, read int64) int64 {
+	if read > 0 && uint64(read) > s.Added() && c.follows(3) {
+		return int64(s.Added())
+	}
+	return read
 }
 
 // groupOptions reads the options of XGROUP CREATE and SETID.
@@ -472,6 +484,10 @@ func xgroupSetID(c *Call) {
 	if !ok {
 		return
 	}
+	if c.argc() > 7 && c.follows(3) {
+		c.Out.Error(errSubcommandSyntax(c))
+		return
+	}
 	last := s.Last()
 	if string(c.Args[4]) != "$" {
 		id, _, ok := parseBoundID(c.Args[4], 0)
@@ -481,7 +497,7 @@ func xgroupSetID(c *Call) {
 		}
 		last = id
 	}
-	g.Last, g.Read = last, read
+	g.Last, g.Read = last, c.limitEntriesRead(s, read)
 	g.Save()
 	c.notifyAside("xgroup-setid", c.Args[2])
 	c.Out.OK()

@@ -243,8 +243,12 @@ func (r *streamRead) deliver(i int, key []byte) {
 func (r *streamRead) news(s *value.Stream, g *value.StreamGroup, who *value.StreamConsumer, most int64) (n int) {
 	c := r.c
 	from, _ := g.Last.Next()
+	first := s.First()
 	for e := range s.Range(from, value.MaxStreamID) {
-		s.CountRead(g, e.ID)
+		read := s.ReadAfter(g, e.ID, first)
+		if s.CountRead(g, e.ID); g.Read != read && c.follows(3) {
+			g.Read = read
+		}
 		g.Last = e.ID
 		if r.claims {
 			c.replyClaimed(e, 0, 0)

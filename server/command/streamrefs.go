@@ -96,6 +96,10 @@ type deletion struct {
 // Not ok: all is replied.
 func (d *deletion) options(i int) (ids []value.StreamID, ok bool) {
 	c := d.c
+	s, found, ok := c.findStream(c.Args[1])
+	if !ok {
+		return nil, false
+	}
 	from, n := 0, int64(0)
 	o := c.options(i)
 	for o.next() {
@@ -119,10 +123,6 @@ func (d *deletion) options(i int) (ids []value.StreamID, ok bool) {
 		o.fail(ErrSyntax)
 	}
 	if o.failed() {
-		return nil, false
-	}
-	s, found, ok := c.findStream(c.Args[1])
-	if !ok {
 		return nil, false
 	}
 	if found && i == 3 {

@@ -375,7 +375,11 @@ func zrank(c *Call) { c.replyRank(false) }
 func zrevRank(c *Call) { c.replyRank(true) }
 
 func (c *Call) replyRank(reverse bool) {
-	if c.argc() > 4 || c.argc() == 4 && !equalFold(c.Args[3], "WITHSCORE") {
+	if c.argc() > 4 {
+		c.Out.Error(c.errArity())
+		return
+	}
+	if c.argc() == 4 && !equalFold(c.Args[3], "WITHSCORE") {
 		c.Out.Error(ErrSyntax)
 		return
 	}

@@ -196,12 +196,16 @@ type bound struct {
 	open  bool // the score itself is outside
 }
 
-func parseBound(b []byte) (bound, bool) {
+func (c *Call) parseBound(b []byte) (bound, bool) {
 	open := len(b) > 0 && b[0] == '('
 	if open {
 		b = b[1:]
 	}
 	score, ok := parseScore(b)
+	if !ok && c.follows(3) { // as strtod does, skip leading white space and read an empty bound as 0
+		score, ok = parseScore(bytes.TrimLeft(b, " \t\n\v\f\r"))
+		ok = ok || len(b) == 0
+	}
 	return bound{score, open}, ok
 }
 
@@ -211,8 +215,8 @@ type scoreRange struct{ min, max bound }
 // scoreRange reads the range whose ends are the arguments at min and max.
 func (c *Call) scoreRange(min, max int) (r scoreRange, ok bool) {
 	var ok1, ok2 bool
-	r.min, ok1 = parseBound(c.Args[min])
-	r.max, ok2 = parseBound(c.Args[max])
+	r.min, ok1 = c.parseBound(c.Args[min])
+	r.max, ok2 = c.parseBound(c.Args[max])
 	if !ok1 || !ok2 {
 		c.Out.Error(ErrScoreRange)
 	}

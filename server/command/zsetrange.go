@@ -160,9 +160,11 @@ func (q *rangeQuery) read(c *Call, at int, scores, free bool) bool {
 		switch {
 		case scores && o.is("WITHSCORES"):
 			q.scores = true
-		case o.is("LIMIT") && (free || q.by != byRank) && len(c.Args)-o.pos > 2:
+		case o.is("LIMIT") && len(c.Args)-o.pos > 2:
 			q.limited = true
 			q.offset, q.count = o.int(), o.int()
+		case (q.reverse && o.is("REV") || q.by != byRank && (o.is("BYLEX") || o.is("BYSCORE"))) && c.follows(3):
+			o.fail(ErrSyntax)
 		case free && o.is("REV"):
 			q.reverse = true
 		case free && o.is("BYLEX"):
@@ -175,6 +177,8 @@ func (q *rangeQuery) read(c *Call, at int, scores, free bool) bool {
 	}
 	switch {
 	case o.err != "":
+	case q.limited && q.by == byRank && q.count == -1 && c.follows(3):
+		q.limited = false // Redis ignores the offset too
 	case q.limited && q.by == byRank:
 		o.fail(ErrRangeLimit)
 	case q.scores && q.by == byLex:

@@ -47,7 +47,7 @@ func (l *Log) scanEnd(c *engine.Call, p int) (end int) {
 
 // scanCount is COUNT, as far as it can be read.
 func scanCount(args [][]byte) int {
-	for i := 2; i+1 < len(args); i++ {
+	for i := len(args) - 2; i >= 2; i -= 2 { // every option has one argument, and the last COUNT applies
 		if bytes.EqualFold(args[i], []byte("COUNT")) {
 			n, _ := protocol.ParseInt(args[i+1])
 			return int(min(n, 1<<20))

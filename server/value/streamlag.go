@@ -4,8 +4,25 @@ package value
 // that it has read; the difference is the group's lag as long as nothing in between
 // was deleted. After a deletion the count is known again only at some places.
 
-// CountRead moves a group's count of entries read on to the one with an ID above the
-// group's Last, which is being delivered.
+// ReadAfter returns a group's count of entries read after the delivery of its next entry, id.
+// The caller passes the stream's First, which is the same for all entries of one read.
+func (s *Stream) ReadAfter(g *StreamGroup, id, first StreamID) int64 {
+	if g.Read != UnknownRead && g.Last.Compare(first) >= 0 && !s.gapFrom(g.Last) {
+		return g.Read + 1
+	}
+	return s.estimateRead(id)
+}
+
+// estimateRead is ReadAt, except that the count is unknown for an ID before a deleted entry.
+func (s *Stream) estimateRead(id StreamID) int64 {
+	if id != (StreamID{}) && id.Compare(s.fig.maxDeleted) < 0 {
+		return UnknownRead
+	}
+	return s.ReadAt(id)
+}
+
+// CountRead updates a group's count of entries read by the rule of entry versions 1 and 2. Unlike
+// ReadAfter, it overlooks entries that were deleted or trimmed between the group's Last and id.
 func (s *Stream) CountRead(g *StreamGroup, id StreamID) {
 	switch {
 	case g.Read != UnknownRead && !s.gapFrom(id):
@@ -18,13 +35,16 @@ func (s *Stream) CountRead(g *StreamGroup, id StreamID) {
 // Lag returns how many entries a group has still to read. Not ok: nobody knows.
 func (s *Stream) Lag(g *StreamGroup) (lag int64, ok bool) {
 	added := int64(s.fig.added)
-	if added == 0 {
+	if added == 0 || s.fig.length == 0 {
 		return 0, true
+	}
+	if first := s.First(); g.Last.Compare(first) < 0 && s.fig.maxDeleted.Compare(first) < 0 {
+		return int64(s.fig.length), true
 	}
 	if g.Read != UnknownRead && !s.gapFrom(g.Last) {
 		return added - g.Read, true
 	}
-	read := s.ReadAt(g.Last)
+	read := s.estimateRead(g.Last)
 	return added - read, read != UnknownRead
 }
 
