@@ -30,9 +30,9 @@ func TestRandomHistoriesOnAClusterAgreeWithRedis(t *testing.T) {
 	}
 	t.Cleanup(func() { conn.Close() })
 	known := commandsOf(t, ours)
-	for _, f := range families() {
-		if f.name == "transaction" || f.name == "sort" {
-			continue // their calls that touch all keys are refused
+	for _, f := range sessionFamilies() {
+		if f.name == "transaction" {
+			continue // its calls that touch all keys are refused
 		}
 		t.Run(f.name, func(t *testing.T) {
 			shapes := f.known(t, known)

@@ -66,15 +66,12 @@ func TestRandomHistoriesAgreeWithRedis(t *testing.T) {
 	theirs := peer.Run(t, peer.Redis(bin, settings...)).Addr
 	ours := peer.Run(t, peer.Cached(peer.Binary(t), settings...)).Addr
 	known := commandsOf(t, ours)
-	for _, f := range families() {
+	for _, f := range sessionFamilies() {
 		t.Run(f.name, func(t *testing.T) {
 			shapes := f.known(t, known)
 			w := &twins{t: t, readBack: readBack(known), addrs: map[string]string{"redis": theirs, "cached": ours}, redis: dialWorld(t, "redis", theirs), ours: dialWorld(t, "server", ours)}
 			r := rand.New(rand.NewPCG(seed, 0))
 			count := cmp.Or(*historyCount, suite.Rounds(20, 300))
-			if f.slow {
-				count /= 10
-			}
 			for range count {
 				w.proto = pick(r, "2", "3")
 				if !w.agree(history(r, shapes, 1+r.IntN(*historyLength))) {
@@ -83,6 +80,14 @@ func TestRandomHistoriesAgreeWithRedis(t *testing.T) {
 			}
 		})
 	}
+}
+
+// sessionFamilies returns the families that tests/differential does not generate: Lua programs,
+// function libraries, subscriptions and WATCH.
+func sessionFamilies() []family {
+	return slices.DeleteFunc(families(), func(f family) bool {
+		return !slices.Contains([]string{"script", "function", "pubsub", "transaction"}, f.name)
+	})
 }
 
 // commandsOf are the names that a server knows, in capitals.

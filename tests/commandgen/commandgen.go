@@ -38,6 +38,8 @@ type Generator struct {
 	// misplaced option, or a wrong number of arguments. Other calls follow the syntax, but the
 	// server may still reject their combination of options.
 	Unusual float64
+	// SortPatterns lets SORT read other keys: those whose last character is replaced by an element.
+	SortPatterns bool
 
 	cmd     *command.Command
 	unusual bool

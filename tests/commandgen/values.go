@@ -28,7 +28,7 @@ const (
 
 var (
 	texts = pool{
-		usual:   []string{"a", "b", "c", "a", "b", "d", "e", "1", "2", "10", "-5", "1.5", "hello world", strings.Repeat("long", 20)},
+		usual:   []string{"a", "b", "c", "a", "b", "d", "e", "1", "2", "10", "-5", "1.5", "hello world", strings.Repeat("long", 17)},
 		unusual: []string{"", "-0", "01", " 1", "1e2", "\xff\x00\r\n", maxInt, minInt},
 	}
 	integers = values("0 1 2 3 -1 -2 10", "x 1.0 -100 "+maxInt+" "+minInt)
@@ -39,10 +39,17 @@ var (
 	anyRange = pool{unusual: []string{"x", "(1", "[a", "0"}, generate: func(g *Generator) string {
 		return g.pick([]pool{integers, ranges, lexical}[g.repeats-1].usual...) // both ends have the same kind
 	}}
-	ids      = values("1-1 2-1 3-1 4-1 5-1 2 0 9-0", "x 0-1 - + "+maxID)
-	idRanges = "1-1 (1-1 2 3-1 (4-1 9"
-	lengths  = pool{unusual: []string{"0", "-1", "x", "100"}, generate: func(g *Generator) string { return strconv.Itoa(g.repeats) }}
-	millis   = pool{unusual: strings.Fields(badTimes), generate: func(g *Generator) string { return g.seconds() + "000" }}
+	ids          = values("1-1 2-1 3-1 4-1 5-1 2 0 9-0", "x 0-1 - + "+maxID)
+	idRanges     = "1-1 (1-1 2 3-1 (4-1 9"
+	lengths      = pool{unusual: []string{"0", "-1", "x", "100"}, generate: func(g *Generator) string { return strconv.Itoa(g.repeats) }}
+	millis       = pool{unusual: strings.Fields(badTimes), generate: func(g *Generator) string { return g.seconds() + "000" }}
+	sortPatterns = pool{generate: func(g *Generator) string {
+		if !g.SortPatterns {
+			return g.pick("#", "nosort")
+		}
+		key := g.Key(g.cmd.Group)
+		return g.pick("#", "nosort", key[:len(key)-1]+"*", key[:len(key)-1]+"*->a")
+	}}
 	dbs      = values("0 1", "-1 16 x")
 	distance = values("10 200 500 1000", "0 -1 x")
 )
@@ -80,7 +87,7 @@ var pools = map[string]pool{
 
 	"min": ranges, "max": ranges, "zincrby increment": scores, "weight": scores,
 	"zrange start": anyRange, "zrange stop": anyRange, "zrangestore min": anyRange, "zrangestore max": anyRange,
-	"sort pattern": values("# nosort", ""), "sort_ro pattern": values("# nosort", ""),
+	"sort pattern": sortPatterns, "sort_ro pattern": sortPatterns,
 
 	"longitude": {unusual: []string{"181", "x"}, generate: func(g *Generator) string { return g.coordinate(12) }},
 	"latitude":  {unusual: []string{"-86", "x"}, generate: func(g *Generator) string { return g.coordinate(36) }},

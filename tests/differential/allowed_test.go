@@ -1,0 +1,201 @@
+package differential
+
+import (
+	"math"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/cachedserver/cached/protocol"
+)
+
+// difference is a known difference from Redis 8.
+type difference struct {
+	documented string // a quotation from docs/compatibility.md
+	scope      scope
+	matches    func(exchange) bool
+}
+
+// scope states what a difference affects.
+type scope int
+
+const (
+	replyOnly    scope = iota
+	replyAndData       // if the call is a write
+)
+
+var allowedDifferences = []difference{
+	{"Transactions and scripts cannot contain `KEYS`, `SCAN`, `DBSIZE`, `RANDOMKEY`, `FLUSHDB`, `FLUSHALL` or `SWAPDB`.", replyAndData, func(e exchange) bool {
+		return e.target.partitions > 1 && e.context.atomic() &&
+			e.call.is("KEYS", "SCAN", "DBSIZE", "RANDOMKEY", "FLUSHDB", "FLUSHALL", "SWAPDB") && failsWith(e.cached, "partition")
+	}},
+	{"PFCOUNT caches its result inside the string value.", replyOnly, func(e exchange) bool {
+		redis, cached := string(e.redis.Str), string(e.cached.Str)
+		return e.call.is("GET") && strings.HasPrefix(redis, "HYLL") && strings.Contains(e.call[1], hllMarker) &&
+			len(redis) == len(cached) && redis[:8] == cached[:8] && redis[16:] == cached[16:]
+	}},
+	{"`HELP` subcommands are worded differently.", replyOnly, func(e exchange) bool {
+		return e.call.has("HELP") && len(e.redis.Elems) > 0 && len(e.cached.Elems) > 0
+	}},
+	{"`DUMP` payloads and the sizes from `MEMORY USAGE` differ", replyOnly, func(e exchange) bool {
+		return e.call.is("DUMP", "MEMORY") && e.redis.Kind == e.cached.Kind && !isError(e.redis)
+	}},
+	{"`OBJECT FREQ` also works with the default eviction policy.", replyOnly, func(e exchange) bool {
+		return failsWith(e.redis, "An LFU maxmemory policy is not selected") && e.cached.Kind == protocol.IntKind
+	}},
+	{"Valkey's options `GEOSEARCH BYPOLYGON`, `ZSCAN NOSCORES` and `HSETEX NX` or `XX` are accepted.", replyAndData, func(e exchange) bool {
+		return isError(e.redis) && (e.call.has("BYPOLYGON", "NOSCORES") || e.call.is("HSETEX") && e.call.has("NX", "XX"))
+	}},
+	{"Coordinates have 17 decimal places, as in Redis 7.2.", replyOnly, func(e exchange) bool {
+		return (e.call.is("GEOPOS") || e.call.has("WITHCOORD")) && e.sameNumbers(1e-15)
+	}},
+	{"`XINFO STREAM` omits the fields for `IDMP` and `XNACK`, and its `radix-tree-*` values differ.", replyOnly, func(e exchange) bool {
+		return e.call.is("XINFO") && e.equalWithout(internalStreamFields...)
+	}},
+	{"`SET` accepts only one condition.", replyAndData, func(e exchange) bool {
+		return e.call.is("SET") && e.call.has("IFEQ", "IFNE", "IFDEQ", "IFDNE") &&
+			e.call.count("NX", "XX", "IFEQ", "IFNE", "IFDEQ", "IFDNE") > 1 && failsWith(e.cached, "syntax error")
+	}},
+	{"A digest argument must have 16 hexadecimal digits, even if the key does not exist.", replyAndData, func(e exchange) bool {
+		return e.call.has("IFDEQ", "IFDNE") && e.call.has("X") && failsWith(e.cached, "hexadecimal")
+	}},
+	{"`SWAPDB` is also rejected outside transactions and scripts.", replyAndData, func(e exchange) bool {
+		return e.target.partitions > 1 && failsWith(e.cached, "SWAPDB is not allowed in cluster mode")
+	}},
+	{"`OBJECT ENCODING` can name a different encoding of the same type.", replyOnly, func(e exchange) bool {
+		return e.call.has("ENCODING") && slices.Contains(encodingPairs, string(e.redis.Str)+" "+string(e.cached.Str))
+	}},
+	{"`LSET` and `LINDEX` use all 64 bits of an index.", replyAndData, func(e exchange) bool {
+		return e.origin.is("LSET", "LINDEX") && len(e.origin) > 2 && len(e.origin[2]) > 10 && !isError(e.redis) &&
+			(failsWith(e.cached, "index out of range") || e.cached.Kind == protocol.NullKind || string(e.cached.Str) == "nil")
+	}},
+	{"`XREADGROUP CLAIM` claims pending entries in ID order if they were delivered in the same millisecond.", replyOnly, func(e exchange) bool {
+		if !e.call.has("CLAIM") {
+			return false
+		}
+		for _, reply := range []*protocol.Reply{&e.redis, &e.cached} {
+			walk(reply, func(r *protocol.Reply) {
+				if len(r.Elems) > 0 && len(r.Elems[0].Elems) == 4 {
+					sortGroups(r.Elems, 1)
+				}
+			})
+		}
+		e.normalize()
+		return equal(e.redis, e.cached)
+	}},
+	{"`XREADGROUP CLAIM` applies to every stream with the ID `>`.", replyAndData, func(e exchange) bool {
+		ids := e.call[len(e.call)-len(e.call.keys()):]
+		explicit := slices.IndexFunc(ids, func(id string) bool { return id != ">" })
+		return e.call.has("CLAIM") && explicit >= 0 && ids[explicit:].has(">") && !isError(e.redis) && !isError(e.cached)
+	}},
+	{"Trimming a stream with `~` can keep a different number of entries.", replyAndData, func(e exchange) bool {
+		return e.origin.has("~") && !e.call.is("XADD") && !isError(e.redis) && !isError(e.cached)
+	}},
+	{"Distances stored by `STOREDIST` can differ in their last digits", replyAndData, func(e exchange) bool {
+		return e.origin.has("STOREDIST") && e.call.is("ZRANGE") && e.sameNumbers(1e-9)
+	}},
+	{"Both options are validated but ignored", replyAndData, func(e exchange) bool {
+		restored := e.origin.is("RESTORE", "RESTORE-ASKING") || e.target.replica != nil
+		return restored && e.call.is("OBJECT") && e.call.has("IDLETIME") && e.redis.Kind == e.cached.Kind && e.redis.Int > e.cached.Int
+	}},
+	{"`max-deleted-entry-id` changes from `0-0` to `0-1`", replyAndData, func(e exchange) bool {
+		return e.call.is("XINFO") && strings.Contains(show(e.cached), `"max-deleted-entry-id" "0-1"`) &&
+			e.equalWithout(append([]string{"max-deleted-entry-id"}, internalStreamFields...)...)
+	}},
+	{"the `BY` and `GET` patterns of `SORT` must have the hash tag of the sorted key.", replyAndData, func(e exchange) bool {
+		return e.target.partitions > 1 && e.context.atomic() && e.call.is("SORT", "SORT_RO") &&
+			strings.Contains(e.call.String(), "*") && !strings.Contains(e.call[1], "{") && failsWith(e.cached, "the same {tag}")
+	}},
+	{"entries released by `XNACK` belong to a consumer whose name is the empty string.", replyOnly, func(e exchange) bool {
+		return e.target.replica != nil && e.call.is("XINFO", "XPENDING") && e.equalWithoutUnnamedConsumer()
+	}},
+}
+
+// encodingPairs holds the encodings that Redis and cached may report for the same value.
+var encodingPairs = []string{"skiplist listpack", "embstr int"}
+
+var internalStreamFields = []string{
+	"radix-tree-keys", "radix-tree-nodes", "idmp-duration", "idmp-maxsize", "pids-tracked", "iids-tracked", "iids-added", "iids-duplicates", "nacked-count",
+}
+
+// equalWithout reports whether the replies are equal apart from the named fields, at any depth.
+func (e exchange) equalWithout(fields ...string) bool {
+	return equal(without(e.redis, fields), without(e.cached, fields))
+}
+
+func without(r protocol.Reply, fields []string) protocol.Reply {
+	var kept []protocol.Reply
+	for i := 0; i < len(r.Elems); i++ {
+		if slices.Contains(fields, string(r.Elems[i].Str)) {
+			i++
+		} else {
+			kept = append(kept, without(r.Elems[i], fields))
+		}
+	}
+	r.Elems = kept
+	return r
+}
+
+func (e exchange) equalWithoutUnnamedConsumer() bool {
+	e.redis, e.cached = without(e.redis, internalStreamFields), without(e.cached, internalStreamFields)
+	walk(&e.cached, func(r *protocol.Reply) {
+		r.Elems = slices.DeleteFunc(r.Elems, func(consumer protocol.Reply) bool {
+			for pair := range slices.Chunk(consumer.Elems, 2) {
+				if len(pair) == 2 && show(pair[0])+show(pair[1]) == `"name"""` || e.call.is("XPENDING") && show(pair[0]) == `""` {
+					return true
+				}
+			}
+			return false
+		})
+	})
+	field := ""
+	walkBoth(&e.redis, &e.cached, func(redis, cached *protocol.Reply) {
+		if field == "consumers" && cached.Int == redis.Int+1 { // XINFO GROUPS only counts them
+			cached.Int--
+		}
+		field = string(redis.Str)
+	})
+	e.normalize()
+	return equal(e.redis, e.cached)
+}
+
+// sameNumbers reports whether the replies are equal if their strings are read as numbers.
+func (e exchange) sameNumbers(relativeError float64) bool {
+	clone := without(e.cached, nil)
+	walkBoth(&e.redis, &clone, func(redis, cached *protocol.Reply) {
+		x, errX := strconv.ParseFloat(string(redis.Str), 64)
+		y, errY := strconv.ParseFloat(string(cached.Str), 64)
+		if errX == nil && errY == nil && math.Abs(x-y) <= relativeError*math.Abs(x) {
+			cached.Str = redis.Str
+		}
+	})
+	return equal(e.redis, clone)
+}
+
+// TestAllowedDifferencesMatchTheManual checks that every entry is documented, and that every item
+// of the manual's section on Redis 8 has an entry.
+func TestAllowedDifferencesMatchTheManual(t *testing.T) {
+	page, err := os.ReadFile("../../docs/compatibility.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	text := strings.ReplaceAll(string(page), "\n  ", " ")
+	for _, d := range allowedDifferences {
+		if !strings.Contains(text, d.documented) {
+			t.Errorf("docs/compatibility.md does not contain %q", d.documented)
+		}
+	}
+	_, section, found := strings.Cut(text, "\n## Compared with Redis 8\n")
+	if !found {
+		t.Fatal("docs/compatibility.md has no section on Redis 8")
+	}
+	section, _, _ = strings.Cut(section, "\n## ")
+	for line := range strings.Lines(section) {
+		listed := slices.ContainsFunc(allowedDifferences, func(d difference) bool { return strings.Contains(line, d.documented) })
+		if strings.HasPrefix(line, "* ") && !listed {
+			t.Errorf("allowedDifferences has no entry for %q", line)
+		}
+	}
+}

@@ -1,0 +1,171 @@
+package differential
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/cachedserver/cached/protocol"
+)
+
+// hllMarker is in the name of keys that only HyperLogLog commands use.
+const hllMarker = "hll"
+
+// deterministic returns calls that run c in such a way that any two correct servers hold the same
+// data afterwards. A command that picks random elements follows a command that lists the candidates.
+func deterministic(c call) []call {
+	if c.row() == nil {
+		return []call{c}
+	}
+	switch {
+	case c.is("SPOP"):
+		return []call{{"SMEMBERS", c[1]}, c, {"SCARD", c[1]}, {"DEL", c[1]}}
+	case c.is("SRANDMEMBER"):
+		return []call{{"SMEMBERS", c[1]}, c}
+	case c.is("HRANDFIELD"):
+		return []call{{"HGETALL", c[1]}, c}
+	case c.is("ZRANDMEMBER"):
+		return []call{{"ZRANGE", c[1], "0", "-1", "WITHSCORES"}, c}
+	case c.is("SORT", "SORT_RO") && c.has("BY"): // with ALPHA, equal weights have no order
+		return []call{{"TYPE", c[1]}, slices.DeleteFunc(slices.Clone(c), func(word string) bool { return strings.EqualFold(word, "ALPHA") })}
+	case c.is("RANDOMKEY"):
+		return []call{{"KEYS", "*"}, c}
+	case c.is("SCAN", "HSCAN", "SSCAN", "ZSCAN"): // one call finishes the iteration
+		return []call{slices.Concat(c, call{"COUNT", "100000"})}
+	case c.is("XREADGROUP") && c.has("CLAIM"): // delivery times decide which entries fall within COUNT
+		streams := slices.IndexFunc(c, func(word string) bool { return strings.EqualFold(word, "STREAMS") })
+		return []call{slices.Concat(c[:streams], call{"COUNT", "0"}, c[streams:])}
+	case c.is("XADD") && c.has("*"): // an ID in the future makes the next ID independent of the clock
+		return []call{{"XADD", c[1], "99999999999999-0", "a", "1"}, c, {"XINFO", "STREAM", c[1]}}
+	case c.has("STOREDIST"): // this case and the next two expose an allowed difference in the call that causes it
+		calls := []call{c}
+		for _, arg := range c {
+			if strings.HasPrefix(arg, keyPrefix) {
+				calls = append(calls, call{"ZRANGE", arg, "0", "-1", "WITHSCORES"})
+			}
+		}
+		return calls
+	case c.is("RESTORE", "RESTORE-ASKING") && c.has("IDLETIME"):
+		return []call{c, {"OBJECT", "IDLETIME", c[1]}}
+	case c.is("XADD", "XTRIM") && c.has("~", "ACKED"):
+		return []call{c, {"XINFO", "STREAM", c[1]}}
+	case strings.Contains(c[0], "LEX") && c[0][0] == 'Z' || c.has("BYLEX"): // defined only if all scores are equal
+		key := c.keys()[len(c.keys())-1]
+		return []call{{"ZUNIONSTORE", key, "1", key, "AGGREGATE", "COUNT"}, c}
+	case c.is("PFCOUNT") && len(c) == 2 && !strings.Contains(c[1], hllMarker):
+		return []call{{"PFCOUNT", c[1], c[1]}} // Redis would cache the count where string commands see it
+	}
+	return []call{c}
+}
+
+// normalize removes from both replies the parts that depend on chance, hash order or the clock.
+func (e *exchange) normalize() {
+	if isError(e.redis) || isError(e.cached) {
+		return
+	}
+	for _, r := range []*protocol.Reply{&e.redis, &e.cached} {
+		e.sort(r)
+	}
+	switch e.call[0] {
+	case "SPOP", "SRANDMEMBER", "HRANDFIELD", "ZRANDMEMBER", "RANDOMKEY":
+		candidates := map[string]bool{}
+		walk(&e.previous, func(r *protocol.Reply) { candidates[string(r.Str)] = true })
+		walkBoth(&e.redis, &e.cached, func(redis, cached *protocol.Reply) {
+			if candidates[string(cached.Str)] {
+				cached.Str = redis.Str
+			}
+		})
+	case "SORT", "SORT_RO": // BY can leave a set in hash order
+		if e.call.has("BY") && e.call.has("#", "NOSORT") && string(e.previous.Str) == "set" && len(e.redis.Elems) == len(e.cached.Elems) {
+			e.cached.Elems = e.redis.Elems
+		}
+	case "TTL", "HTTL", "EXPIRETIME", "HEXPIRETIME":
+		walkBoth(&e.redis, &e.cached, e.alignTime(time.Second))
+	case "PTTL", "HPTTL", "PEXPIRETIME", "HPEXPIRETIME":
+		walkBoth(&e.redis, &e.cached, e.alignTime(time.Millisecond))
+	case "HELLO": // it describes the server, so only its RESP type is compared
+		e.cached.Elems = e.redis.Elems
+	case "OBJECT":
+		if e.call.has("IDLETIME") {
+			e.alignTime(time.Second)(&e.redis, &e.cached)
+		}
+	case "XPENDING", "XINFO", "XREADGROUP":
+		redis, cached := streamTimes(&e.redis), streamTimes(&e.cached)
+		for i := range min(len(redis), len(cached)) {
+			e.alignTime(time.Millisecond)(redis[i], cached[i])
+		}
+	}
+}
+
+func (e *exchange) sort(r *protocol.Reply) {
+	if e.context.scripted() { // maps and sets pass through Lua tables
+		walk(r, func(r *protocol.Reply) {
+			if r.Kind == protocol.MapKind {
+				sortGroups(r.Elems, 2)
+			}
+		})
+	}
+	switch c := e.call; {
+	case c.is("KEYS", "SMEMBERS", "SINTER", "SUNION", "SDIFF", "HKEYS", "HVALS"):
+		sortGroups(r.Elems, 1)
+	case c.is("HGETALL"):
+		sortGroups(r.Elems, 2)
+	case len(r.Elems) != 2:
+	case c.is("SCAN", "SSCAN") || c.has("NOVALUES"):
+		sortGroups(r.Elems[1].Elems, 1)
+	case c.is("HSCAN", "ZSCAN"):
+		sortGroups(r.Elems[1].Elems, 2)
+	}
+}
+
+// alignTime returns a function that makes two times equal if the duration of the sequence explains
+// their difference. Negative status codes and the generator's absolute times must match exactly.
+func (e *exchange) alignTime(unit time.Duration) func(redis, cached *protocol.Reply) {
+	const firstAbsoluteTime = 33177117420
+	limit, tolerance := firstAbsoluteTime*int64(time.Second/unit), int64((e.elapsed+time.Second)/unit)
+	return func(redis, cached *protocol.Reply) {
+		low, high := min(redis.Int, cached.Int), max(redis.Int, cached.Int)
+		if low >= 0 && high-low <= tolerance && (high < limit || strings.HasSuffix(e.call[0], "TTL")) {
+			cached.Int = redis.Int
+		}
+	}
+}
+
+// streamTimes returns the idle and delivery times in a reply about a stream.
+func streamTimes(reply *protocol.Reply) (times []*protocol.Reply) {
+	walk(reply, func(r *protocol.Reply) {
+		// A pending entry ends with a time and a delivery count.
+		if n := len(r.Elems); n >= 3 && r.Elems[n-1].Kind == protocol.IntKind && r.Elems[n-2].Kind == protocol.IntKind {
+			times = append(times, &r.Elems[n-2])
+		}
+		for i := 0; i+1 < len(r.Elems); i += 2 {
+			switch string(r.Elems[i].Str) {
+			case "idle", "inactive", "seen-time", "active-time":
+				times = append(times, &r.Elems[i+1])
+			}
+		}
+	})
+	return times
+}
+
+// sortGroups sorts elems in groups of the given width.
+func sortGroups(elems []protocol.Reply, width int) {
+	groups := slices.Collect(slices.Chunk(elems, width))
+	slices.SortStableFunc(groups, func(a, b []protocol.Reply) int { return strings.Compare(show(a[0]), show(b[0])) })
+	copy(elems, slices.Concat(groups...))
+}
+
+func walk(r *protocol.Reply, visit func(*protocol.Reply)) {
+	visit(r)
+	for i := range r.Elems {
+		walk(&r.Elems[i], visit)
+	}
+}
+
+// walkBoth visits the elements that have the same position in both replies.
+func walkBoth(a, b *protocol.Reply, visit func(a, b *protocol.Reply)) {
+	visit(a, b)
+	for i := range min(len(a.Elems), len(b.Elems)) {
+		walkBoth(&a.Elems[i], &b.Elems[i], visit)
+	}
+}
