@@ -128,6 +128,7 @@ func (n *simulated) backUp(p int, pause time.Duration) {
 		return // it leads no more, or a replica is being filled
 	}
 	sn.WithMarks = false
+	pause /= time.Duration(1 + sn.Keys()/16) // limits the total time, because a resync waits for the backup
 	if want, got := sn.Keys(), readAll(n.world.t, sn, pause); got != want {
 		n.world.t.Errorf("a backup of partition %d has %d keys of %d", p, got, want)
 	}

@@ -198,7 +198,7 @@ func (c *cacheClient) send(ops ...cacheOp) bool {
 	at.received = time.Now().UnixMilli()
 	failed := func(r protocol.Reply) bool { return judge(r, nil) != done }
 	if o == wrong || o == done && (len(replies) != len(ops) || slices.ContainsFunc(replies, failed)) {
-		c.violation("%.30q: unexpected reply %.300s", calls, protocol.Format(protocol.Reply{Kind: protocol.ArrayKind, Elems: replies}))
+		c.violation("unexpected reply %.300s to %.30q", protocol.Format(protocol.Reply{Kind: protocol.ArrayKind, Elems: replies}), calls)
 		o = unknown
 	}
 	for i, op := range ops {

@@ -20,6 +20,9 @@ func (w *world) chooseMemoryMode() {
 		return
 	}
 	w.maxMemory, w.policy, w.logBytes = simulatedMaxMemory, evictionPolicy(w.seed), cmp.Or(w.logBytes, simulatedMaxMemory/8)
+	if !w.brief { // a long history uses more databases, whose indexes count against maxmemory
+		w.maxMemory *= 3
+	}
 	for _, prefix := range protectedPrefixes {
 		w.rules = append(w.rules, shard.Rule{Prefix: prefix, Said: "SET POLICY noeviction"})
 	}
