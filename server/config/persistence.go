@@ -66,8 +66,9 @@ func (k folderKind) parse(words []string, e env) (*Value, error) {
 	if err != nil {
 		return nil, err
 	}
-	if v.text, err = filepath.Abs(v.text); err != nil {
-		return nil, err
+	// Abs fails if the working directory was deleted, which must not crash a reload.
+	if abs, err := filepath.Abs(v.text); err == nil {
+		v.text = abs
 	}
 	return v, nil
 }
