@@ -32,6 +32,8 @@ type Engine struct {
 
 	beforeWrite atomic.Pointer[func(*Call)] // see BeforeWrite; nil: nobody looks
 
+	pacer atomic.Pointer[store.Snapshot] // see PaceEvictions
+
 	// broken is told of a handler's panic, after the stripes are free again.
 	broken func(HandlerPanic)
 }

@@ -33,6 +33,9 @@ func (e *Engine) PerformEvictions(now int64) EvictStatus {
 
 func (e *Engine) evictStep(now int64) EvictStatus {
 	for range victims {
+		if status, paced := e.pace(); paced {
+			return status
+		}
 		if !e.ks.Evict(now) {
 			return EvictFailed
 		}

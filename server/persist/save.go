@@ -85,6 +85,9 @@ func (d *Disk) beginSave() (*Snapshot, error) {
 func (d *Disk) take(r *runs) *Snapshot {
 	r.running, r.began = true, time.Now()
 	d.current = d.snapshot()
+	if d.o.Cluster == nil { // in a cluster, the partitions' leaders evict
+		d.current.pace = d.o.Engine.PaceEvictions
+	}
 	return d.current
 }
 

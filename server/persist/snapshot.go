@@ -43,7 +43,8 @@ type Snapshot struct {
 
 	origin Origin // of the state that is written
 
-	progress *atomic.Int64 // counts writes to the file; may be nil
+	pace     func(*store.Snapshot) // see engine.Engine.PaceEvictions; may be nil
+	progress *atomic.Int64         // counts writes to the file; may be nil
 
 	// Original is set when the snapshot took the place of one that Redis wrote: where that is now.
 	Original string
@@ -67,6 +68,7 @@ func (s *Snapshot) Write(ctx context.Context, ks *store.Keyspace) (Written, erro
 	if err != nil {
 		return Written{}, err
 	}
+	defer s.paced(sn)()
 	defer sn.Close()
 	f, err := createTemp(s.Path)
 	if err != nil {
@@ -94,6 +96,7 @@ func (s *Snapshot) Stream(ctx context.Context, ks *store.Keyspace, out func() (i
 	if err != nil {
 		return Written{}, err
 	}
+	defer s.paced(sn)()
 	defer sn.Close()
 	w, err := out()
 	if err != nil {
@@ -118,6 +121,15 @@ func (s *Snapshot) mark(ks *store.Keyspace) (sn *store.Snapshot, err error) {
 	}
 	s.origin = s.Origin(func() { sn, err = ks.SnapshotAt(s.AtMark) })
 	return sn, err
+}
+
+// paced makes eviction keep pace with sn until stop is called.
+func (s *Snapshot) paced(sn *store.Snapshot) (stop func()) {
+	if s.pace == nil {
+		return func() {}
+	}
+	s.pace(sn)
+	return func() { s.pace(nil) }
 }
 
 // put writes a snapshot's file.

@@ -40,6 +40,8 @@ var (
 type Snapshot struct {
 	// WithMarks has Next return marks, too: see MarkedDatabase. To be set before it is called.
 	WithMarks bool
+	// DrainAt, if not zero, replaces drainAt while memory is full. Set it before calling Next.
+	DrainAt int64
 
 	ks     *Keyspace
 	lo, hi int // stripes
@@ -131,6 +133,9 @@ func (sn *Snapshot) Keys() int { return sn.keys }
 // Kept is the most bytes that were kept for the snapshot at once.
 func (sn *Snapshot) Kept() int64 { return sn.most }
 
+// Copies returns the bytes that are kept for the snapshot now. Any goroutine may call it.
+func (sn *Snapshot) Copies() int64 { return sn.kept.Load() }
+
 // charge counts what is kept.
 func (sn *Snapshot) charge(n int64) {
 	sn.ks.Charge(n)
@@ -208,7 +213,7 @@ const drainAt = 4 << 20
 func (sn *Snapshot) step() bool {
 	kept := sn.kept.Load()
 	sn.most = max(sn.most, kept)
-	if kept > drainAt {
+	if kept > drainAt || sn.DrainAt > 0 && kept > sn.DrainAt && sn.ks.Over() > 0 {
 		for i := sn.at; i < len(sn.views); i++ {
 			sn.records = append(sn.records, sn.views[i].takeSaved()...)
 		}

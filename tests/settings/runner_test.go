@@ -37,6 +37,7 @@ type runner struct {
 func run(t *testing.T, nodes int, steps []step) (int, error) {
 	r := &runner{t: t, dir: fixtures(t), pending: map[string]string{}}
 	conf := directive("tls-cert-file", r.dir+"/tls/cert.pem") + directive("tls-key-file", r.dir+"/tls/key.pem") +
+		directive("tls-cluster-cert-file", r.dir+"/tls/cert.pem") + directive("tls-cluster-key-file", r.dir+"/tls/key.pem") +
 		directive("tls-ca-cert-file", r.dir+"/tls/cert.pem") + "maxclients 200\n"
 	var err error
 	r.cluster, err = testcluster.New(options(t, nodes, conf))

@@ -63,6 +63,30 @@ func TestReloadFollowsANewInclude(t *testing.T) {
 	expect(t, n, "[hz 20]", "CONFIG", "GET", "hz")
 }
 
+func TestReloadSurvivesADeletedWorkingDirectory(t *testing.T) {
+	n := startNode(t, "")
+	noError(t, os.RemoveAll(n.Dir()))
+	expectReload(t, n, "hz", "20", true)
+	expect(t, n, "OK", "CONFIG", "REWRITE")
+}
+
+func TestSnapshotDoesNotEmptyAFullNode(t *testing.T) {
+	r := &runner{t: t}
+	r.client, r.want = r.connect(startNode(t, ""))
+	noError(t, r.fill())
+	before, err := r.client.Int("DBSIZE")
+	noError(t, err)
+	_, err = r.client.Do("CONFIG", "SET", "appendonly", "yes")
+	noError(t, err)
+	for range 30 {
+		_, err := r.write(16)
+		noError(t, err)
+	}
+	if after, err := r.client.Int("DBSIZE"); err != nil || after < before/2 {
+		t.Errorf("%d of %d keys are left: %v", after, before, err)
+	}
+}
+
 func TestClusterRefusesValuesThatItCannotApply(t *testing.T) {
 	n := startNode(t, oneMember)
 	expect(t, n, "UTF-8", "CONFIG", "SET", "requirepass", "\xff")
