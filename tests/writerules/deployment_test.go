@@ -39,13 +39,14 @@ type connID struct {
 	name string
 }
 
-func deploy(t *testing.T, nodes int, r *rand.Rand) *deployment {
+func deploy(t *testing.T, nodes int, r *rand.Rand, args ...string) *deployment {
 	o := testcluster.Options{Nodes: nodes, Mode: testcluster.Bootstrap, Args: []string{
 		"--appendonly", "yes", "--maxmemory", ampleMemory, "--maxmemory-policy", "noeviction",
 		"--notify-keyspace-events", "KA", "--databases", strconv.Itoa(databases),
 		"--slowlog-log-slower-than", "0", "--slowlog-max-len", "10000",
 		"--maxmemory-clients", "128mb", // by default, it and the limit of the Go heap shrink with maxmemory
 	}}
+	o.Args = append(o.Args, args...)
 	if nodes == 1 {
 		o.Mode = testcluster.Standalone
 	}

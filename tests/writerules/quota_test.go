@@ -1,10 +1,24 @@
 package writerules
 
 import (
+	"math/rand/v2"
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/cachedserver/cached/tests/suite"
 )
+
+// With one replica, the node that coordinates a write does not store the other partitions or their prefix rules.
+func TestQuotasApplyToPartitionsOnOtherNodes(t *testing.T) {
+	suite.Long(t)
+	d := deploy(t, 3, rand.New(rand.NewPCG(1, 1)), "--replicas", "1")
+	for range d.tags {
+		d.tags = append(d.tags[1:], d.tags[0])
+		d.settle()
+		d.checkQuotaLimit(t)
+	}
+}
 
 // checkQuotaLimit checks the cases that a generated trial cannot reach: transactions of which only a
 // part fits into a quota, and moves between prefixes.

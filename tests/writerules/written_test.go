@@ -76,6 +76,10 @@ var exemptions = []struct {
 }
 
 func (s *scenario) exempt(rule string) bool {
+	// As in Redis, a BITFIELD whose writes all overflow still extends the string, without an event.
+	if rule == ruleEvents && s.name == "bitfield" && slices.ContainsFunc(s.call, func(a string) bool { return strings.EqualFold(a, "FAIL") }) {
+		return true
+	}
 	for _, e := range exemptions {
 		if slices.Contains(e.rules, rule) && slices.Contains(strings.Fields(e.commands), s.name) {
 			return true
