@@ -11,6 +11,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -31,6 +32,9 @@ func TestEverySupportedSystemCompiles(t *testing.T) {
 			list := packagesOn(t, system, "./...")
 			if len(list) < 500 {
 				t.Errorf("only %d packages were found", len(list))
+			}
+			if strings.HasPrefix(system, "windows/") { // the example application needs Unix process groups
+				list = slices.DeleteFunc(list, func(p listed) bool { return strings.Contains(p.ImportPath, "/cmd/apptier") })
 			}
 			told := map[string]bool{} // a package and its test variant have the same faults
 			for _, fault := range typeFaults(system, list) {
