@@ -115,7 +115,11 @@ func (srv *Server) freeMemory() int64 {
 	if limit == 0 {
 		return math.MaxInt64
 	}
-	return max(0, -srv.ks.Over()-limit/32)
+	free := -srv.ks.Over() - limit/32
+	if srv.shards != nil {
+		free -= srv.shards.Backlog()
+	}
+	return max(0, free)
 }
 
 // heapCharge decides how much of the Go heap is charged, and when the heap is collected.

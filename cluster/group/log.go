@@ -132,7 +132,10 @@ func (l *log) GetLog(index uint64, out *raft.Log) error {
 	case l.lastPhantom > 0 && index >= l.firstPhantom && index <= l.lastPhantom:
 		*out = raft.Log{Index: index, Type: phantomType}
 	default:
-		return l.getOld(index, out)
+		if err := l.getOld(index, out); err != nil {
+			return err
+		}
+		unloadForQueue(out)
 	}
 	return nil
 }

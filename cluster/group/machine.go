@@ -70,6 +70,11 @@ func (a *applier) apply(e *raft.Log) {
 	if g.broken.Load() || g.witness.Load() {
 		return
 	}
+	e, err := g.log.reload(e)
+	if err != nil {
+		g.fail(fmt.Errorf("group: cannot read a committed entry: %w", err))
+		return
+	}
 	switch {
 	case e.Type == raft.LogConfiguration:
 		a.setConfiguration(e.Index, raft.DecodeConfiguration(e.Data))

@@ -68,19 +68,3 @@ func (f systemFile) Size() (int64, error) {
 	}
 	return info.Size(), nil
 }
-
-// readFile returns all of a file.
-func readFile(fs FS, name string) ([]byte, error) {
-	f, err := fs.OpenFile(name, os.O_RDONLY)
-	if err != nil {
-		return nil, err
-	}
-	defer f.Close() //nolint:errcheck // it was only read
-	size, err := f.Size()
-	if err != nil {
-		return nil, err
-	}
-	b := make([]byte, size)
-	n, err := io.ReadFull(f, b)
-	return b[:n], err
-}

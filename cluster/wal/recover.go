@@ -85,9 +85,15 @@ func (w *WAL) unwritten(path string) (bool, error) {
 }
 
 func (w *WAL) recoverSegment(path string, last bool) error {
-	b, err := readFile(w.opts.FS, path)
+	source, err := w.opts.FS.OpenFile(path, os.O_RDONLY)
 	if err != nil {
 		return fmt.Errorf("wal: %w", err)
+	}
+	defer source.Close() //nolint:errcheck // it was only read
+	scan := newScanner(source)
+	b := scan.bytes(0, int64(headerSize+atrest.HeaderSize))
+	if scan.err != nil {
+		return fmt.Errorf("wal: %w", scan.err)
 	}
 	var number uint64
 	if _, err := fmt.Sscanf(filepath.Base(path), "%016x.wal", &number); err != nil {
@@ -113,10 +119,10 @@ func (w *WAL) recoverSegment(path string, last bool) error {
 	}
 	s.file = f
 	w.segments = append(w.segments, s)
-	for int(s.size) < len(b) {
-		body, size, err := next(b[s.size:])
+	for s.size < scan.size {
+		body, size, err := scan.record(s.size)
 		if err != nil {
-			return w.recoverEnd(s, b, size, err, last)
+			return w.recoverEnd(s, scan, size, err, last)
 		}
 		r, err := s.decode(body, s.size)
 		if err != nil {
@@ -130,8 +136,11 @@ func (w *WAL) recoverSegment(path string, last bool) error {
 
 // recoverEnd cuts off a record that was not written to its end. One that is
 // whole and wrong, with good ones behind it, was not cut short but damaged.
-func (w *WAL) recoverEnd(s *segment, b []byte, size int, why error, last bool) error {
-	rest := written(b[s.size:])
+func (w *WAL) recoverEnd(s *segment, scan *scanner, size int, why error, last bool) error {
+	rest := scan.rest(s.size)
+	if scan.err != nil { // an unreadable record must not be cut off
+		return fmt.Errorf("wal: %w", scan.err)
+	}
 	if !last || s.damaged(rest, size) {
 		return fmt.Errorf("%w: %s at offset %d: %w", ErrCorrupt, s.path, s.size, why)
 	}

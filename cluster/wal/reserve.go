@@ -3,6 +3,7 @@ package wal
 import (
 	"bytes"
 	"fmt"
+	"os"
 	"path/filepath"
 	"slices"
 
@@ -61,30 +62,36 @@ func LastSegment(fs FS, dir string) (number uint64, end int64) {
 	names, _ := fs.ReadDir(dir) //nolint:errcheck // none, then
 	for _, name := range slices.Backward(names) {
 		if _, err := fmt.Sscanf(name, "%016x.wal", &number); err == nil {
-			b, _ := readFile(fs, filepath.Join(dir, name)) //nolint:errcheck // what there is of it
-			return number, recordsEnd(b)
+			return number, recordsEnd(fs, filepath.Join(dir, name))
 		}
 	}
 	return 0, 0
 }
 
 // recordsEnd is the length of a segment without what is reserved.
-func recordsEnd(b []byte) int64 {
-	at := min(headerSize, len(b))
-	if atrest.Encrypted(b) {
-		at = min(headerSize+atrest.HeaderSize, len(b))
+func recordsEnd(fs FS, path string) int64 {
+	f, err := fs.OpenFile(path, os.O_RDONLY)
+	if err != nil {
+		return 0
 	}
-	for at < len(b) {
-		_, size, err := next(b[at:])
+	defer f.Close() //nolint:errcheck // it was only read
+	scan := newScanner(f)
+	head := scan.bytes(0, int64(headerSize+atrest.HeaderSize))
+	at := int64(min(headerSize, len(head)))
+	if atrest.Encrypted(head) {
+		at = int64(len(head))
+	}
+	for at < scan.size {
+		_, size, err := scan.record(at)
 		if err != nil {
-			if len(written(b[at:])) == 0 {
+			if len(scan.rest(at)) == 0 {
 				break
 			}
-			return int64(len(b))
+			return scan.size
 		}
-		at += size
+		at += int64(size)
 	}
-	return int64(at)
+	return at
 }
 
 // End is what LastSegment will find.

@@ -30,9 +30,19 @@ func (l *Log) updatePlanner() (legacy bool) {
 		m.updates.Add(1)
 	}
 	m.tolerance.Store(m.planner.Tolerance())
+	var backlog int64
+	for _, p := range local.Followed {
+		reported, _ := m.planner.Reported(p.ID)
+		backlog += max(reported-l.ks.PartitionSize(p.ID), 0)
+	}
+	m.backlog.Store(backlog)
 	l.publishQuotas(local)
 	return local.Legacy
 }
+
+// Backlog returns the bytes by which this node's replicas will grow when they catch up with their
+// leaders. The leaders already count these bytes against the node's memory.
+func (l *Log) Backlog() int64 { return l.memory.backlog.Load() }
 
 // measure describes this node. Asking a policy for its victim reorders its queues, so the
 // coldness is measured only if ranked is set.

@@ -25,6 +25,7 @@ type memory struct {
 
 	updates   atomic.Uint64 // counts the planner's updates that invalidate credits
 	tolerance atomic.Int64  // Planner.Tolerance at the last update
+	backlog   atomic.Int64  // see Log.Backlog
 	wake      chan struct{}
 }
 

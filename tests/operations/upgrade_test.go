@@ -4,10 +4,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
-	"strings"
 	"testing"
-	"time"
 
 	"github.com/cachedserver/cached/tests/peer"
 	"github.com/cachedserver/cached/tests/suite"
@@ -48,16 +45,22 @@ func TestAnUpgradeUnderLoad(t *testing.T) {
 	suite.Long(t)
 	released, current := earlier(t, lastRelease), peer.Binary(t)
 	evicting := []string{"--maxmemory", "64mb", "--maxmemory-policy", "allkeys-adaptive"}
+	type step struct {
+		node   int
+		binary string
+	}
+	direct := []step{{0, current}, {1, current}, {2, current}}
+	withRollback := []step{{0, current}, {1, current}, {0, released}, {0, current}, {2, current}}
 	for _, tc := range []struct {
-		name           string
-		args           []string
-		full, allowOOM bool
+		name  string
+		args  []string
+		full  bool
+		steps []step
 	}{
-		{name: "full memory", args: evicting, full: true},
-		{name: "appendonly", args: []string{"--appendonly", "yes"}},
-		// Known bug, also in the released binary: the memory that a restarted node uses to replay its
-		// WAL counts against maxmemory, so a small, full cluster can refuse writes during the replay.
-		{name: "full memory and appendonly", args: append([]string{"--appendonly", "yes"}, evicting...), full: true, allowOOM: true},
+		{"full memory", evicting, true, withRollback},
+		{"appendonly", []string{"--appendonly", "yes"}, false, withRollback},
+		// No rollback here, because the released binary exceeds a small maxmemory while it replays its WAL.
+		{"full memory and appendonly", append([]string{"--appendonly", "yes"}, evicting...), true, direct},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
@@ -69,37 +72,29 @@ func TestAnUpgradeUnderLoad(t *testing.T) {
 			}
 			next := 0
 			if tc.full {
-				next = fillUntilEviction(t, c.Node(0), next, false)
+				next = fillUntilEviction(t, c.Node(0), next)
 			}
 			l := startLoad(t, c, 6, false)
 			l.wrote(1000)
-			for _, step := range []struct {
-				node   int
-				binary string
-			}{{0, current}, {1, current}, {0, released}, {0, current}, {2, current}} {
+			for _, step := range tc.steps {
 				n := c.Node(step.node)
 				n.Binary = step.binary
 				noError(t, n.Restart())
 				if tc.full {
-					next = fillUntilEviction(t, n, next, tc.allowOOM)
+					next = fillUntilEviction(t, n, next)
 				}
 				l.wrote(1000)
 				noError(t, c.VerifyReplicas(testcluster.Timeout))
 			}
 			l.end()
-			if tc.allowOOM {
-				l.errs = slices.DeleteFunc(l.errs, isOOM)
-			}
 			l.check(c.Node(0))
 		})
 	}
 }
 
-func isOOM(reply string) bool { return strings.HasPrefix(reply, "OOM ") }
-
 // fillUntilEviction writes batches of new keys, numbered from next, until a batch causes evictions.
 // It returns the next unused number.
-func fillUntilEviction(t *testing.T, n *testcluster.Node, next int, allowOOM bool) int {
+func fillUntilEviction(t *testing.T, n *testcluster.Node, next int) int {
 	t.Helper()
 	const batch = 1000
 	filler := peer.Loader{Key: peer.Keys20, Value: peer.Fixed(4000), Depth: 50}
@@ -107,13 +102,8 @@ func fillUntilEviction(t *testing.T, n *testcluster.Node, next int, allowOOM boo
 	for range 200 { // about 14 batches fill the memory
 		before, err := client.Int("DBSIZE")
 		noError(t, err)
-		err = filler.Load(n.Addr(), next, next+batch)
+		noError(t, filler.Load(n.Addr(), next, next+batch))
 		next += batch
-		if allowOOM && err != nil && isOOM(err.Error()) {
-			time.Sleep(500 * time.Millisecond)
-			continue
-		}
-		noError(t, err)
 		after, err := client.Int("DBSIZE")
 		noError(t, err)
 		if after < before+batch {

@@ -1,0 +1,57 @@
+package group
+
+import (
+	"bytes"
+	"io"
+	"testing"
+	"testing/synctest"
+
+	"github.com/hashicorp/raft"
+)
+
+// queueRecorder is a raft.FSM that passes on the entries of Raft's queue.
+type queueRecorder struct {
+	raft.FSM
+	entries chan *raft.Log
+}
+
+func (r queueRecorder) Apply(e *raft.Log) any {
+	r.entries <- e
+	return nil
+}
+
+func TestBacklogIsQueuedWithoutItsData(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		check := func(err error) {
+			t.Helper()
+			if err != nil {
+				t.Fatal(err)
+			}
+		}
+		config, disk, snapshots := raft.DefaultConfig(), raft.NewInmemStore(), raft.NewInmemSnapshotStore()
+		config.LocalID, config.LogOutput = "a", io.Discard
+		_, transport := raft.NewInmemTransport("a")
+		check(raft.BootstrapCluster(config, disk, disk, snapshots, transport, raft.Configuration{Servers: []raft.Server{{ID: "a", Address: "a"}}}))
+		data := bytes.Repeat([]byte("x"), 1000)
+		check(disk.StoreLog(&raft.Log{Index: 2, Term: 1, Data: data}))
+		l, fsm := newLog(NewBudget(4096), disk), queueRecorder{entries: make(chan *raft.Log, 1)}
+		defer l.close()
+		r, err := raft.NewRaft(config, fsm, l, disk, snapshots, transport)
+		check(err)
+		defer func() { check(r.Shutdown().Error()) }()
+
+		queued := <-fsm.entries
+		if queued.Data != nil {
+			t.Error("the queued entry holds its data")
+		}
+		applied, err := l.reload(queued)
+		check(err)
+		var sent raft.Log
+		check(l.GetLog(2, &sent))
+		for _, e := range []*raft.Log{applied, &sent} {
+			if !bytes.Equal(e.Data, data) || e.Extensions != nil {
+				t.Errorf("entry has %d bytes and extensions %v", len(e.Data), e.Extensions)
+			}
+		}
+	})
+}
