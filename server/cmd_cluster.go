@@ -18,7 +18,7 @@ func clusterCommands() []local {
 	return []local{
 		{Command: command.Command{
 			Name: "ASKING", Group: "cluster", Since: "3.0.0", Complexity: "O(1)",
-			Summary: "Has no effect, because cached never sends ASK redirections.",
+			Summary: "Has no effect, because this server never sends ASK redirections.",
 			Flags:   command.Fast, Categories: command.CatConnection,
 		}, run: inCluster((*session).asking)},
 		{Command: command.Command{
@@ -28,7 +28,7 @@ func clusterCommands() []local {
 			{Command: command.Command{
 				Name: "COUNT-FAILURE-REPORTS", Group: "cluster", Since: "3.0.0", Complexity: "O(1)",
 				Syntax:  "node-id",
-				Summary: "Always returns 0, because cached does not use failure reports.",
+				Summary: "Always returns 0, because this server does not use failure reports.",
 				Flags:   command.Admin | command.Stale, Tips: []string{varies},
 			}, run: inCluster((*session).clusterReports)},
 			{Command: command.Command{

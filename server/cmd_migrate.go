@@ -34,7 +34,7 @@ func migrateCommands() []local {
 			Categories: command.CatDangerous,
 			Tips:       []string{varies},
 			Notes: []string{
-				"Scripts cannot call MIGRATE. The command is also unavailable in a cluster, where keys move automatically.",
+				"Scripts cannot call MIGRATE. Cluster nodes reject MIGRATE, because a cluster rebalances its keys automatically.",
 				"Other clients are served during the transfer. A key that changes during the transfer is sent again.",
 			},
 		},

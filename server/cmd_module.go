@@ -16,25 +16,25 @@ func moduleCommands() []local {
 		}, sub: []local{
 			{Command: command.Command{
 				Name: "LIST", Group: "server", Since: "4.0.0", Complexity: "O(1)",
-				Summary: "Returns an empty list, because cached does not support modules.",
+				Summary: "Returns an empty list, because this server does not support modules.",
 				Flags:   command.Admin | command.NoScript, Tips: []string{variesOrder},
 			}, run: func(_ *session, c *engine.Call) { c.Out.Array(0) }},
 			{Command: command.Command{
 				Name: "LOAD", Group: "server", Since: "4.0.0", Complexity: "O(1)",
 				Syntax:  "path [arg [arg ...]]",
-				Summary: "Not supported, because cached cannot load C modules.",
+				Summary: "Not supported, because this server cannot load C modules.",
 				Flags:   command.Admin | command.NoScript | command.NoAsyncLoading,
 			}, run: refuse},
 			{Command: command.Command{
 				Name: "LOADEX", Group: "server", Since: "7.0.0", Complexity: "O(1)",
 				Syntax:  "path [CONFIG name value [CONFIG name value ...]] [ARGS arg [arg ...]]",
-				Summary: "Not supported, because cached cannot load C modules.",
+				Summary: "Not supported, because this server cannot load C modules.",
 				Flags:   command.Admin | command.NoScript | command.NoAsyncLoading,
 			}, run: refuse},
 			{Command: command.Command{
 				Name: "UNLOAD", Group: "server", Since: "4.0.0", Complexity: "O(1)",
 				Syntax:  "name",
-				Summary: "Not supported, because cached has no modules.",
+				Summary: "Not supported, because this server has no modules.",
 				Flags:   command.Admin | command.NoScript | command.NoAsyncLoading,
 			}, run: refuse},
 		}},

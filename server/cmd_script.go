@@ -70,7 +70,7 @@ func scriptCommand() local {
 		{Command: command.Command{
 			Name: "DEBUG", Group: "scripting", Since: "3.2.0", Complexity: "O(1)",
 			Syntax:  "<YES | SYNC | NO>",
-			Summary: "Accepts only NO, because cached has no script debugger.",
+			Summary: "Accepts only NO, because this server has no script debugger.",
 			Flags:   command.NoScript,
 		}, run: (*session).scriptDebug},
 		{Command: command.Command{

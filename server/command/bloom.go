@@ -45,7 +45,7 @@ var bloomCommands = []Command{
 		Syntax:  "key iterator:integer data",
 		Summary: "Loads one chunk of a serialized Bloom filter.",
 		Flags:   Write | DenyOOM, Keys: key(RW | Update), Run: bfLoadChunk, Recent: since(Release3),
-		Notes: []string{"Chunks from Redis are rejected, because its filters use a different format."},
+		Notes: []string{"Chunks dumped by Redis are rejected, because Redis uses a different Bloom filter format."},
 	},
 	{
 		Name: "BF.MADD", Group: "bloom", Since: "8.0.0", Complexity: "O(N) with N items",

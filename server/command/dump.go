@@ -19,7 +19,7 @@ var dumpCommands = []Command{
 	{
 		Name: "RESTORE", Group: "generic", Since: "2.6.0", Complexity: "O(N) with N the size of the value",
 		Syntax:  restoreSyntax,
-		Summary: "Creates a key from a DUMP payload produced by cached or Redis.",
+		Summary: "Creates a key from a DUMP payload produced by this server or by Redis.",
 		Flags:   Write | DenyOOM | Chooses, Keys: key(OW | Update), Growth: restoreGrowth, Run: restore, Recent: sinceIf(Release3, restoresModule),
 		Categories: CatDangerous,
 		Notes:      []string{"IDLETIME and FREQ are validated but ignored, because each node keeps its own access statistics."},

@@ -14,7 +14,7 @@ var jsonCommands = []Command{
 		Flags:   Write | DenyOOM, Keys: key(RW | Update), Growth: jsonGrowth, Run: jsonSet, Recent: since(Release3),
 		Notes: []string{
 			"Returns null if the NX or XX condition fails. Also returns null if the path's parent does not exist. The key keeps its time to live.",
-			"The `FPHA` option (floating-point precision) is accepted but ignored, because cached always stores numbers with 64 bits.",
+			"The `FPHA` option (floating-point precision) is accepted but ignored, because this server always stores numbers with 64 bits.",
 		},
 	},
 	{
@@ -28,7 +28,7 @@ var jsonCommands = []Command{
 		Name: "JSON.MERGE", Group: "json", Since: "8.0.0", Complexity: "O(M+N) with M the length of the value and N the size of the changed values",
 		Syntax:  "key path value",
 		Summary: "Merges the given JSON into each value that matches a path.",
-		Notes:   []string{"A null member of the given object deletes that member from an existing value. Returns null if the path's parent does not exist."},
+		Notes:   []string{"To delete a field from the stored object, set the field to null in the patch. Returns null if the path's parent does not exist."},
 		Flags:   Write | DenyOOM, Keys: key(RW | Update), Growth: jsonGrowth, Run: jsonMerge, Recent: since(Release3),
 	},
 	{
@@ -36,7 +36,7 @@ var jsonCommands = []Command{
 		Syntax:  "key [INDENT indent] [NEWLINE newline] [SPACE space] [path ...]",
 		Summary: "Returns the JSON values at one or more paths as text.",
 		Flags:   Read, Keys: key(RO | Access), Run: jsonGet, Recent: since(Release3),
-		Notes: []string{"A path that starts with $ returns an array of all matches. Any other path returns the first match."},
+		Notes: []string{"A path that starts with $ returns an array of all matches. A path without a leading $ returns only the first match."},
 	},
 	{
 		Name: "JSON.MGET", Group: "json", Since: "8.0.0", Complexity: "O(K*N) with K documents and N the length of a reply",
@@ -49,7 +49,7 @@ var jsonCommands = []Command{
 		Name: "JSON.DEL", Group: "json", Since: "8.0.0", Complexity: "O(N) with N the length of the document",
 		Syntax:  "key [path]",
 		Summary: "Deletes the JSON values at a path, or the whole document.",
-		Notes:   []string{"Deleting the last member or element of the root deletes the key."},
+		Notes:   []string{"If the top-level object or array becomes empty, the key is deleted."},
 		Flags:   Write, Keys: key(RW | Delete), Growth: jsonEditGrowth, Run: jsonDel, Recent: since(Release3),
 	},
 	{

@@ -26,7 +26,7 @@ var mirrorCommands = []Command{{
 		Categories: CatDangerous,
 		Notes: []string{
 			"The subcommands APPLY, DROP, INVALIDATE and TAG are used internally between clusters.",
-			"Returns 1 if the key now matches the source cluster. Returns 0 if the target cluster has a newer change.",
+			"Returns 1 if the key is now in sync with the source cluster. Returns 0 if the key was changed more recently in the target cluster.",
 			"The `LEASED` option marks the payload as a read-through value. The `S2` option marks the payload as compressed.",
 		},
 	}, {
@@ -38,13 +38,13 @@ var mirrorCommands = []Command{{
 	}, {
 		Name: "INVALIDATE", Group: "mirror", Since: "7.2.0", Complexity: "O(1)",
 		Syntax:  "key",
-		Summary: "Applies an INVALIDATE command received from another cluster; the command is not mirrored again.",
+		Summary: "Applies an INVALIDATE command from another cluster, without forwarding it to other mirrors.",
 		Flags:   Write | NoScript | NoMulti | Unmarked, Keys: keyAt(2, RM|Delete), Run: mirrorInvalidate, Recent: since(Release4),
 		Categories: CatDangerous,
 	}, {
 		Name: "TAG", Group: "mirror", Since: "7.2.0", Complexity: "O(N) with N tags",
 		Syntax:  "tag [tag ...]",
-		Summary: "Applies an INVALIDATETAG command received from another cluster; the command is not mirrored again.",
+		Summary: "Applies an INVALIDATETAG command from another cluster, without forwarding it to other mirrors.",
 		Flags:   Write | AllKeys | AtOnce | Everywhere | NoScript | NoMulti | Unmarked, Run: mirrorTag, Recent: since(Release4),
 		Categories: CatDangerous,
 		Tips:       []string{"request_policy:all_shards", "response_policy:all_succeeded"},

@@ -28,7 +28,7 @@ var objectCommands = []Command{
 				Summary: "Returns the number of seconds since a key was last used.",
 				Flags:   Read, Keys: keyAt(2, RO), Run: objectIdleTime,
 				Tips:  []string{"nondeterministic_output"},
-				Notes: []string{"The command works with every eviction policy. Redis rejects the command when an LFU policy is set."},
+				Notes: []string{"The command works with every eviction policy. In Redis, by contrast, OBJECT IDLETIME fails under an LFU policy."},
 			},
 			{
 				Name: "REFCOUNT", Group: "generic", Since: "2.2.3", Complexity: "O(1)",

@@ -37,7 +37,7 @@ var prefixCommands = []Command{
 				Tips: []string{"request_policy:all_shards", "response_policy:all_succeeded"},
 				Notes: []string{
 					"The server tracks statistics for every prefix that has a rule. The command replaces the prefix's entire rule, so omitted options are cleared.",
-					"LEVEL sets the prefix's default read consistency. A connection can override that default with CLIENT CONSISTENCY or READONLY.",
+					"LEVEL sets the prefix's default read consistency. A client can override the prefix's consistency level with CLIENT CONSISTENCY or READONLY.",
 					"QUOTA is a size in bytes, or a percentage of maxmemory such as 10%. The suffixes k, kb, m, mb, g and gb are powers of 1024. POLICY takes the same values as maxmemory-policy.",
 				},
 			},

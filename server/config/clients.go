@@ -3,7 +3,7 @@ package config
 func clientSettings() []Setting {
 	return []Setting{
 		{Name: "maxclients", Kind: Int(1, 1<<32-1), Default: "10000", Common: true,
-			Doc: "Maximum number of connected clients. Lowered automatically to fit the open file limit."},
+			Doc: "Maximum number of connected clients. The server lowers this value if the open file limit is too small."},
 		{Name: "client-output-buffer-limit", Kind: Output(), Default: "normal 0 0 0 replica 268435456 67108864 60 pubsub 33554432 8388608 60",
 			Doc: "Output buffer limits per client class. A client is disconnected when its buffer exceeds the hard limit. A client is also disconnected if its buffer stays above the soft limit for the given number of seconds."},
 		{Name: "client-query-buffer-limit", Kind: Memory(1<<20, maxInt64), Default: "1gb",
@@ -21,7 +21,7 @@ func clientSettings() []Setting {
 		{Name: "busy-reply-threshold", Alias: "lua-time-limit", Kind: Int(0, maxInt64), Default: "5000", Unit: "milliseconds",
 			Doc: "Time a script can run before other clients receive BUSY errors. 0 disables BUSY errors."},
 		{Name: "io-coalescing", Kind: Bool(), Default: "no", Ours: true, Local: true,
-			Doc: "Lets a busy event loop pause for 60 microseconds to batch requests. A loop is busy when it receives over 20,000 requests per second from many clients. Batching reduces the loop's CPU time by about 14 percent. The median latency rises by the length of the pause."},
+			Doc: "Lets a busy event loop pause for 60 microseconds to batch requests. An event loop counts as busy when it receives over 20,000 requests per second from many clients. Batching reduces the loop's CPU time by about 14 percent. Coalescing adds about 60 microseconds to the median latency."},
 		{Name: "io-threads", Kind: Int(1, 128), Default: "1", Fixed: true,
 			Doc:      "Number of I/O threads in Redis.",
 			NoEffect: "the number of event loops follows the number of CPUs; set GOMAXPROCS to limit it"},

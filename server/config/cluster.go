@@ -15,14 +15,14 @@ func clusterSettings() []Setting {
 		{Name: "bootstrap-expect", Kind: Int(0, maxInt), Default: "0", Fixed: true, Ours: true,
 			Doc: "Creates a new cluster as soon as this many nodes are running. Give every node the same \"join\" list. The value 0 turns this setting off."},
 		{Name: "replicas", Kind: Int(1, 7), Default: "3", Ours: true,
-			Doc: "Number of replicas of each partition, including the leader. Use CONFIG SET to change the number in a running cluster. Replicas are then added or removed in the background."},
+			Doc: "Number of replicas of each partition, including the leader. Use CONFIG SET to change the number in a running cluster. When the number changes, the cluster adds or removes replicas in the background."},
 		{Name: "partitions", Kind: Int(1, 4096), Default: "16", Fixed: true, Ours: true,
-			Doc: "Number of keyspace partitions. Use 1, or a power of two from 16 to 4096. The number cannot change after the cluster is created. A single partition lets commands, transactions and scripts combine any keys, exactly as on a standalone Redis. Each partition adds network and CPU " +
+			Doc: "Number of keyspace partitions. Use 1, or a power of two from 16 to 4096. The number of partitions cannot change after the cluster is created. With one partition, multi-key commands, transactions and scripts can use any keys, as on a standalone Redis. Each partition adds network and CPU " +
 				"overhead on the nodes that hold it. Use 64 to 1024 partitions only in clusters of more than about 16 nodes."},
 		{Name: "cluster-name", Kind: Text("a name"), Default: "cached", Fixed: true, Ours: true,
 			Doc: "Name that all nodes of a cluster must share."},
 		{Name: "cluster-secret", Kind: clusterSecret{Text("the output of `cached secret --new`")}, Ours: true, Secret: true, Private: true, Local: true, Common: true,
-			Doc: "Shared secret that nodes use to authenticate each other over TLS. Set the same value on all nodes or on none. To add a secret to a running cluster, restart each node with the secret. Once every node has restarted with the secret, the cluster rejects nodes that do not have it. The secret is ignored if tls-cluster is enabled. To rotate the secret without a restart, first set both secrets (\"NEW OLD\") on every node. Then set only the new secret on every node."},
+			Doc: "Shared secret that nodes use to authenticate each other over TLS. Set the same value on all nodes or on none. To add a secret to a running cluster, restart each node with the secret. Once every node has restarted with the secret, the cluster rejects nodes that do not have it. The secret is ignored if tls-cluster is enabled. To rotate the secret without a restart, first set both secrets (\"NEW OLD\") on every node. To finish the rotation, remove the old secret from every node."},
 		{Name: "node-id", Kind: Text("a name"), Fixed: true, Ours: true,
 			Doc: "Permanent id of this node. If empty, a random id is generated and stored in the data directory."},
 		{Name: "zone", Kind: Text("a name"), Fixed: true, Ours: true,
@@ -32,8 +32,8 @@ func clusterSettings() []Setting {
 		{Name: "dead-after", Kind: Seconds(1, maxInt), Default: "5m", Fixed: true, Ours: true,
 			Doc: "How long the cluster waits for an unreachable node before it rebuilds that node's replicas on other nodes."},
 		{Name: "cluster-write-timeout", Kind: Seconds(1, 3600), Default: "2s", Fixed: true, Ours: true,
-			Doc: "How long a request can wait for its partition's leader and a majority of replicas. The default is long enough for a failover. " +
-				"By default, requests fail early when a partition has too few reachable replicas to elect a leader. If you set this timeout explicitly, those requests also wait until the timeout expires."},
+			Doc: "How long a request can wait for a partition to have a leader and reach a quorum. The default timeout is long enough for a failover to complete. " +
+				"By default, requests fail fast when a partition has too few reachable replicas to elect a leader. Setting this timeout explicitly disables fail-fast behavior, so requests wait for the full timeout."},
 		{Name: "cluster-max-write", Kind: Memory(1<<20, 512<<20), Default: "64mb", Ours: true,
 			Doc: "Maximum amount of data that one command, transaction or script can write in a cluster. Larger writes " +
 				"are refused. A value can still grow beyond this size with APPEND or SETRANGE."},
@@ -43,9 +43,9 @@ func clusterSettings() []Setting {
 			Doc: "Maximum replication lag at which a replica still serves READONLY clients."},
 		{Name: "fill-rate", Kind: Memory(0, maxInt), Default: "68mb", Ours: true,
 			Doc: "Maximum total bytes per second that a node sends to resync replicas on other nodes. 0 means no limit. A " +
-				"joining node resyncs from several nodes in parallel. The combined rate at which a joining node receives data is limited to twice the fill-rate."},
+				"joining node resyncs from several nodes in parallel. In total, a joining node receives data at no more than twice the fill-rate."},
 		{Name: "drain-timeout", Kind: Seconds(0, maxInt), Default: "30s", Ours: true,
-			Doc: "Timeout for a graceful shutdown. Before it exits, the node sends its pending replies. The node also waits until the remaining nodes can form a majority for every partition that it stores. A shutdown that is stuck 20 seconds after this timeout is aborted with exit code 1."},
+			Doc: "Timeout for a graceful shutdown. Before it exits, the node sends its pending replies. The node also delays its exit until each of its partitions has a quorum on the other nodes. A shutdown that is stuck 20 seconds after this timeout is aborted with exit code 1."},
 	}
 }
 

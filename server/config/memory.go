@@ -29,7 +29,7 @@ func memorySettings() []Setting {
 		{Name: "maxmemory-eviction-tenacity", Kind: Int(0, 100), Default: "10",
 			Doc: "Controls how long Redis may spend evicting keys before it serves clients again.", NoEffect: "the node evicts keys as needed to make room for each write"},
 		{Name: "active-expire-effort", Kind: Int(1, 10), Default: "1",
-			Doc: "Controls how much CPU time Redis spends searching for expired keys.", NoEffect: "keys are indexed by expiry time, so cached does not search for expired keys"},
+			Doc: "Controls how much CPU time Redis spends searching for expired keys.", NoEffect: "keys are indexed by expiry time, so the server does not search for expired keys"},
 		{Name: "lazyfree-lazy-eviction", Kind: Bool(), Default: "no",
 			Doc: "Frees evicted values in the background.", Harmless: always, NoEffect: freed},
 		{Name: "lazyfree-lazy-expire", Kind: Bool(), Default: "no",

@@ -11,7 +11,7 @@ func replicationSettings() []Setting {
 	)
 	return []Setting{
 		{Name: "replicaof", Alias: "slaveof", Kind: Words("a host and a port, or \"no one\"", 2, checkReplicaOf), Fixed: true,
-			Doc: "Host and port of a master to replicate from: Redis, Valkey or another cached."},
+			Doc: "Host and port of a master to replicate from: Redis, Valkey or another \"cached\" server."},
 		{Name: "masterauth", Valkey: "primaryauth", Kind: password("a password"), Secret: true,
 			Doc: "Password for authenticating to the master."},
 		{Name: "masteruser", Valkey: "primaryuser", Kind: Text("a name"),
@@ -25,7 +25,7 @@ func replicationSettings() []Setting {
 		{Name: "replica-read-only", Alias: "slave-read-only", Kind: Bool(), Default: "yes",
 			Doc: "Refuses writes on replicas."},
 		{Name: "replica-ignore-maxmemory", Alias: "slave-ignore-maxmemory", Kind: Bool(), Default: "yes",
-			Doc: "Disables eviction on a replica, so that only the master evicts keys. With the value \"no\", this node also evicts according to its own maxmemory-policy."},
+			Doc: "Disables eviction on a replica, so that only the master evicts keys. With the value \"no\", the replica also evicts keys, using its own maxmemory-policy."},
 		{Name: "replica-ignore-disk-write-errors", Kind: Bool(), Default: "no",
 			Doc: "Continues replicating after a disk write error.", NoEffect: "a replica always keeps replicating and reports the error"},
 		{Name: "replica-lazy-flush", Alias: "slave-lazy-flush", Kind: Bool(), Default: "no",

@@ -41,9 +41,9 @@ func (f *failoverResult) markdown() string {
 	var b strings.Builder
 	setup, seconds := f.Series[0], f.Seconds[intervals-1]
 	fmt.Fprintf(&b, "\n![Hit ratio over time for one node, three nodes and Redis](%s)\n%s", chartPath("failover"), t.markdown())
-	fmt.Fprintf(&b, "\nThis run replayed %s for %.0f minutes at %s GETs per second. With `maxmemory %dmb`, cached's RSS limit is %d MiB. ",
+	fmt.Fprintf(&b, "\nThis run replayed the %s workload for %.0f minutes at %s GETs per second. With `maxmemory %dmb`, each `cached` node must stay within %d MiB of RSS. ",
 		setup.Workload, seconds/60, number(float64(f.Requests)/seconds), setup.MaxmemoryMiB, setup.MaxmemoryMiB+rssAllowanceMiB)
-	fmt.Fprintf(&b, "After a node was killed, the cluster's hit ratio fell below that of the standalone node by at most %.1f percentage points. Hit ratios were compared in %.0f-second intervals. The cluster's slowest batch of requests took %.1f s.\n",
+	fmt.Fprintf(&b, "After a node was killed, the cluster's hit ratio was at most %.1f percentage points lower than a standalone node's. Hit ratios were compared in %.0f-second intervals. The cluster's slowest batch of requests took %.1f s.\n",
 		max(0, slices.Max(f.gaps()[killInterval:])), seconds/intervals, f.LongestBatch)
 	return b.String()
 }

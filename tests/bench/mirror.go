@@ -94,11 +94,11 @@ func (b *bench) mirrors() error {
 		if err != nil {
 			return err
 		}
-		what := "lag on loopback"
+		what := "no network delay"
 		if delay > 0 {
-			what = fmt.Sprintf("lag with a delay of %d ms each way", delay.Milliseconds())
+			what = fmt.Sprintf("a one-way network delay of %d ms", delay.Milliseconds())
 		}
-		w := row{Chapter: "mirrors", What: what + ", 5,000 writes per second, p99", Unit: "ms", Ours: late.quantile(99), Note: fmt.Sprintf("p50 %.0f ms", late.quantile(50))}
+		w := row{Chapter: "mirrors", What: "p99 mirroring lag at 5,000 writes per second, with " + what, Unit: "ms", Ours: late.quantile(99), Note: fmt.Sprintf("median lag: %.0f ms", late.quantile(50))}
 		w.Target, w.Met = limit(w.Ours, float64((time.Second + 2*delay).Milliseconds()), 0)
 		b.report.add(w)
 	}
@@ -208,12 +208,12 @@ func (b *bench) apart(r *regions) error {
 	if err != nil {
 		return err
 	}
-	w := row{Chapter: "mirrors", What: fmt.Sprintf("transfers per key after the outage, for %d keys that were changed %d times", keys, mirrorTimes), Unit: "x",
-		Ours: float64(after-before) / float64(keys), Note: fmt.Sprintf("in %.1f s", took.Seconds())}
+	w := row{Chapter: "mirrors", What: fmt.Sprintf("updates sent per key after an outage in which %d keys were each overwritten %d times", keys, mirrorTimes), Unit: "x",
+		Ours: float64(after-before) / float64(keys), Note: fmt.Sprintf("catch-up took %.1f s", took.Seconds())}
 	w.Target, w.Met = limit(w.Ours, 1.01, 0)
 	b.report.add(w)
 	for i, rss := range peak() {
-		w := row{Chapter: "mirrors", What: "peak memory of a node that " + []string{"sends", "receives"}[i], Unit: "RSS MiB", Ours: float64(rss) / (1 << 20)}
+		w := row{Chapter: "mirrors", What: "peak memory per node in the " + []string{"source", "target"}[i] + " cluster", Unit: "RSS MiB", Ours: float64(rss) / (1 << 20)}
 		w.Target, w.Met = limit(w.Ours, mirrorMemory>>20+24, 0)
 		b.report.add(w)
 	}

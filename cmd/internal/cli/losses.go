@@ -100,8 +100,8 @@ func (l *losses) tell(w io.Writer) {
 		return
 	}
 	if len(l.From) > 0 {
-		fmt.Fprintf(w, "%d of %d partitions will lose their majority. Each will recover from its most complete surviving replica. "+
-			"Those replicas hold %d keys, as of %s ago. Writes that reached only the lost nodes will be lost.\n",
+		fmt.Fprintf(w, "%d of %d partitions have lost their majority. Each will recover from its most complete surviving replica. "+
+			"Those replicas hold %d keys. The recovery point is %s ago: later writes that reached only the lost nodes will be lost.\n",
 			len(l.From), l.Count, l.Keys, time.Duration(l.Age)*time.Second)
 	}
 	if len(l.Waits) > 0 {
