@@ -10,7 +10,7 @@
 //
 // cached backup reads each partition as an RDB file, piece by piece, by commands of its own: any
 // node is asked and passes on what the partition's leader copies, so one reachable address is
-// enough, and who is slow holds up nothing but the copy. PSYNC was rejected for it: it takes over
+// enough, and a slow reader delays writes only on a full standalone node. PSYNC was rejected for it: it takes over
 // the connection, and a node behind another address cannot be reached. The leader confirms its
 // lead before it marks, so all acknowledged writes are in the copy. A copy rests as long as it
 // works. Price: half the speed on a machine with nothing else to do; while a partition is read its

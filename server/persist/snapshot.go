@@ -109,6 +109,7 @@ func (s *Snapshot) Stream(ctx context.Context, ks *store.Keyspace, out func() (i
 // StreamMarked writes keys that were marked before to out, and ends the mark.
 func (s *Snapshot) StreamMarked(ctx context.Context, sn *store.Snapshot, out io.Writer) (Written, error) {
 	began := time.Now()
+	defer s.paced(sn)()
 	defer sn.Close()
 	bytes, err := s.put(ctx, out, sn)
 	return Written{int(s.Done.Load()), bytes, sn.Kept(), time.Since(began)}, err
