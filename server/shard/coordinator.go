@@ -236,8 +236,10 @@ func (co *coordinator) runApart(tx *engine.Tx, c *engine.Call) {
 				c.Changes += changes
 			}
 			g.write(c.Out)
-			return
+		} else {
+			c.Out.Error(protocol.WrongArity(c.Cmd.FullName())) // a key has no value
 		}
+		return
 	}
 	if l.o.Steps != nil && l.o.Steps(c, co.stepOf(tx, c), co.roomMaker()) {
 		return
