@@ -31,6 +31,14 @@ var allowedDifferences = []difference{
 		return e.target.partitions > 1 && e.context.atomic() &&
 			e.call.is("KEYS", "SCAN", "DBSIZE", "RANDOMKEY", "FLUSHDB", "FLUSHALL", "SWAPDB") && failsWith(e.cached, "partition")
 	}},
+	{"An expired key is invisible immediately, and a timer deletes it.", replyOnly, func(e exchange) bool {
+		return e.call.is("DBSIZE") && e.redis.Kind == e.cached.Kind &&
+			e.sequenceHas(func(c call) bool { return strings.Contains(strings.ToUpper(c.String())+" ", "XAT 1 ") })
+	}},
+	{"`cached` loads this timestamp but does not save it.", replyOnly, func(e exchange) bool {
+		return e.target.partitions > 0 && e.call.is("XINFO") && !e.equalWithout(internalStreamFields...) &&
+			e.equalWithout(append([]string{"active-time", "inactive"}, internalStreamFields...)...)
+	}},
 	{"PFCOUNT caches its result inside the string value.", replyOnly, func(e exchange) bool {
 		redis, cached := string(e.redis.Str), string(e.cached.Str)
 		return e.call.is("GET") && strings.HasPrefix(redis, "HYLL") && strings.Contains(e.call[1], hllMarker) &&
@@ -47,6 +55,10 @@ var allowedDifferences = []difference{
 	}},
 	{"Valkey's options `GEOSEARCH BYPOLYGON`, `ZSCAN NOSCORES` and `HSETEX NX` or `XX` are accepted.", replyAndData, func(e exchange) bool {
 		return isError(e.redis) && (e.call.has("BYPOLYGON", "NOSCORES") || e.call.is("HSETEX") && e.call.has("NX", "XX"))
+	}},
+	{"`SORT` reads an empty string as 0 and skips leading spaces in a number", replyAndData, func(e exchange) bool {
+		return failsWith(e.redis, "can't be converted into double") && !isError(e.cached) &&
+			e.sequenceHas(func(c call) bool { return c.has("", " 1") || c.has("STORE") && c.has("GET") })
 	}},
 	{"Coordinates have 17 decimal places, as in Redis 7.2.", replyOnly, func(e exchange) bool {
 		return (e.call.is("GEOPOS") || e.call.has("WITHCOORD")) && e.sameNumbers(1e-15)
@@ -65,7 +77,9 @@ var allowedDifferences = []difference{
 		return e.target.partitions > 1 && failsWith(e.cached, "SWAPDB is not allowed in cluster mode")
 	}},
 	{"`OBJECT ENCODING` can name a different encoding of the same type.", replyOnly, func(e exchange) bool {
-		return e.call.has("ENCODING") && slices.Contains(encodingPairs, string(e.redis.Str)+" "+string(e.cached.Str))
+		return e.call.has("ENCODING") && e.call.is("OBJECT") && slices.ContainsFunc(encodingsByType, func(names []string) bool {
+			return slices.Contains(names, string(e.redis.Str)) && slices.Contains(names, string(e.cached.Str))
+		})
 	}},
 	{"`LSET` and `LINDEX` use all 64 bits of an index.", replyAndData, func(e exchange) bool {
 		return e.origin.is("LSET", "LINDEX") && len(e.origin) > 2 && len(e.origin[2]) > 10 && !isError(e.redis) &&
@@ -113,11 +127,17 @@ var allowedDifferences = []difference{
 	}},
 }
 
-// encodingPairs holds the encodings that Redis and cached may report for the same value.
-var encodingPairs = []string{"skiplist listpack", "embstr int"}
+var encodingsByType = [][]string{
+	{"int", "embstr", "raw"}, {"listpack", "quicklist"}, {"listpack", "skiplist"},
+	{"intset", "listpack", "hashtable"}, {"listpack", "listpackex", "hashtable"},
+}
 
 var internalStreamFields = []string{
 	"radix-tree-keys", "radix-tree-nodes", "idmp-duration", "idmp-maxsize", "pids-tracked", "iids-tracked", "iids-added", "iids-duplicates", "nacked-count",
+}
+
+func (e exchange) sequenceHas(match func(call) bool) bool {
+	return slices.ContainsFunc(e.sequence, func(op operation) bool { return !op.changesLeader() && match(op.call) })
 }
 
 // equalWithout reports whether the replies are equal apart from the named fields, at any depth.
@@ -154,6 +174,9 @@ func (e exchange) equalWithoutUnnamedConsumer() bool {
 	walkBoth(&e.redis, &e.cached, func(redis, cached *protocol.Reply) {
 		if field == "consumers" && cached.Int == redis.Int+1 { // XINFO GROUPS only counts them
 			cached.Int--
+		}
+		if e.call.is("XPENDING") && field == "" && redis.Int == -1 { // the idle time follows the consumer's name
+			cached.Int = -1
 		}
 		field = string(redis.Str)
 	})

@@ -20,6 +20,7 @@ type exchange struct {
 	redis, cached protocol.Reply
 	previous      protocol.Reply // Redis's reply to the preceding call
 	elapsed       time.Duration  // since the sequence started
+	sequence      []operation
 }
 
 // mismatch is a difference that ends a sequence.
@@ -85,8 +86,9 @@ func show(r protocol.Reply) string {
 // comparison runs sequences on Redis and on one target.
 type comparison struct {
 	*target
-	started time.Time
-	scripts int
+	sequence []operation // the one that is running
+	started  time.Time
+	scripts  int
 
 	replies, errors, leaderChanges int
 	succeeded                      map[string]bool // commands that both servers ran without an error
@@ -107,7 +109,7 @@ func (c *comparison) check(sequence []operation) ([]operation, *mismatch) {
 
 func (c *comparison) run(sequence []operation) *mismatch {
 	c.reset()
-	c.started = time.Now()
+	c.sequence, c.started = sequence, time.Now()
 	for start, end := 0, 0; start < len(sequence); start = end {
 		first := sequence[start]
 		for end < len(sequence) && sequence[end].batch == first.batch {
@@ -147,7 +149,7 @@ func (c *comparison) replicateBatch(b batch, ops []operation) *mismatch {
 	var writes, preparations, reads []call
 	for _, op := range ops {
 		if !op.call.readOnly() {
-			writes = append(writes, op.call)
+			writes = append(writes, replicable(op.call)...)
 			continue
 		}
 		for _, args := range deterministic(op.call) {
@@ -158,7 +160,10 @@ func (c *comparison) replicateBatch(b batch, ops []operation) *mismatch {
 			}
 		}
 	}
-	c.replica.master.send(b, append(writes, preparations...), scriptBody(b.resp, 0))
+	c.replica.master.send(b, writes, scriptBody(b.resp, 0))
+	if len(preparations) > 0 {
+		c.replica.master.use(b).pipeline(preparations...)
+	}
 	if err := c.replica.catchUp(); err != nil {
 		return c.replicationFailure(err, ops)
 	}
@@ -196,7 +201,7 @@ func (c *comparison) compare(b batch, calls, origins []call) *mismatch {
 		calls, redis, cached = append(calls, again), append(redis, c.redis.pipeline(again)...), append(cached, node.pipeline(again)...)
 	}
 	for i, args := range calls {
-		e := exchange{args, origins[min(i, last)], b.context, c.target, redis[i], cached[i], redis[max(i-1, 0)], time.Since(c.started)}
+		e := exchange{args, origins[min(i, last)], b.context, c.target, redis[i], cached[i], redis[max(i-1, 0)], time.Since(c.started), c.sequence}
 		if m := c.judge(e); m != nil {
 			m.index = min(i, last)
 			return m

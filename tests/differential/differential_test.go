@@ -65,6 +65,7 @@ func TestAgainstRedis(t *testing.T) {
 				t.Skip("takes long: make test-long runs it")
 			}
 			c := &comparison{target: tc.start(t, startRedis(t)), succeeded: map[string]bool{}, allowedCounts: map[string]int{}}
+			c.checkRegressions(t)
 			reported, rounds := map[string]bool{}, 0
 			for ; (rounds < max(tc.rounds, 1) || time.Now().Before(deadline)) && len(reported) < maxReports; rounds++ {
 				c.runRound(t, seed+uint64(rounds), reported)

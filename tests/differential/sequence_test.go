@@ -59,6 +59,10 @@ func (c call) count(words ...string) (n int) {
 
 func (c call) has(words ...string) bool { return c.count(words...) > 0 }
 
+func (c call) without(option string) call {
+	return slices.DeleteFunc(slices.Clone(c), func(word string) bool { return strings.EqualFold(word, option) })
+}
+
 // String formats the call as input for redis-cli.
 func (c call) String() string {
 	words := slices.Clone(c)

@@ -27,7 +27,9 @@ func deterministic(c call) []call {
 	case c.is("ZRANDMEMBER"):
 		return []call{{"ZRANGE", c[1], "0", "-1", "WITHSCORES"}, c}
 	case c.is("SORT", "SORT_RO") && c.has("BY"): // with ALPHA, equal weights have no order
-		return []call{{"TYPE", c[1]}, slices.DeleteFunc(slices.Clone(c), func(word string) bool { return strings.EqualFold(word, "ALPHA") })}
+		return []call{{"TYPE", c[1]}, c.without("ALPHA")}
+	case c.is("SET") && c.has("IFDEQ", "IFDNE") && c.has("X"): // with GET and an invalid digest, Redis 8.8 replies twice
+		return []call{c.without("GET")}
 	case c.is("RANDOMKEY"):
 		return []call{{"KEYS", "*"}, c}
 	case c.is("SCAN", "HSCAN", "SSCAN", "ZSCAN"): // one call finishes the iteration
@@ -51,12 +53,33 @@ func deterministic(c call) []call {
 		return []call{c, {"XINFO", "STREAM", c[1]}}
 	case strings.Contains(c[0], "LEX") && c[0][0] == 'Z' || c.has("BYLEX"): // defined only if all scores are equal
 		key := c.keys()[len(c.keys())-1]
-		return []call{{"ZUNIONSTORE", key, "1", key, "AGGREGATE", "COUNT"}, c}
+		return []call{equalizeScores(key), c}
 	case c.is("PFCOUNT") && len(c) == 2 && !strings.Contains(c[1], hllMarker):
 		return []call{{"PFCOUNT", c[1], c[1]}} // Redis would cache the count where string commands see it
 	}
 	return []call{c}
 }
+
+// replicable is deterministic for a write that goes to a master. Redis replicates the effects of SPOP
+// and stream commands, but each replica computes the results of other commands itself.
+func replicable(c call) []call {
+	if c.row() == nil || c.is("SPOP") || c.row().Group == "stream" {
+		return []call{c}
+	}
+	calls := deterministic(c)
+	for i, word := range c {
+		switch { // stored distances differ in their last digits
+		case !strings.EqualFold(word, "STOREDIST"):
+		case c.is("GEOSEARCHSTORE"):
+			calls = append(calls, equalizeScores(c[1]))
+		case i+1 < len(c):
+			calls = append(calls, equalizeScores(c[i+1]))
+		}
+	}
+	return calls
+}
+
+func equalizeScores(key string) call { return call{"ZUNIONSTORE", key, "1", key, "AGGREGATE", "COUNT"} }
 
 // normalize removes from both replies the parts that depend on chance, hash order or the clock.
 func (e *exchange) normalize() {
