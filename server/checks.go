@@ -117,7 +117,8 @@ func (s *session) checkSubscriber(cmd *command.Command) error {
 // MULTI or can be submitted with them.
 func (s *session) checkInflight(l *execContext, cmd *command.Command, args [][]byte) error {
 	own := &s.srv.locals[cmd.ID()]
-	if s.inMulti() && !own.atOnce || own.run == nil && l.flags&(command.Unbounded|command.Blocking) == 0 && !l.evictFirst && !s.spans(cmd, args) && !s.mayRunLong(cmd, args) {
+	if s.inMulti() && !own.atOnce || own.run == nil && l.flags&(command.Unbounded|command.Blocking|command.Agreed) == 0 &&
+		!l.evictFirst && !s.spans(cmd, args) && !s.mayRunLong(cmd, args) {
 		return nil
 	}
 	s.conn.Park()

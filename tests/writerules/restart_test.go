@@ -1,0 +1,28 @@
+package writerules
+
+import (
+	"math/rand/v2"
+	"strconv"
+	"testing"
+
+	"github.com/cachedserver/cached/tests/suite"
+)
+
+// A rule must also reach the cluster's metadata, because a new leader restores the rules from there.
+func TestPipelinedPrefixRulesSurviveARestart(t *testing.T) {
+	suite.Long(t)
+	const rules = 10
+	d := deploy(t, 3, rand.New(rand.NewPCG(1, 1)))
+	for i := range rules {
+		prefix := strconv.Itoa(i) + ":"
+		d.admin().must("PREFIX", "DEL", prefix)
+		replies := d.admin().pipeline(call{"INCR", prefix}, call{"PREFIX", "SET", prefix, "TTL", "1000"}, call{"INCR", prefix})
+		if got := text(replies...); got != "1 OK 2" {
+			t.Errorf("the pipeline returned %q, want 1 OK 2", got)
+		}
+	}
+	d.crash()
+	if got := len(d.admin().must("PREFIX", "LIST").Elems); got != rules {
+		t.Errorf("%d of %d rules are left", got, rules)
+	}
+}
