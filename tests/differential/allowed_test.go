@@ -60,6 +60,9 @@ var allowedDifferences = []difference{
 		return failsWith(e.redis, "can't be converted into double") && !isError(e.cached) &&
 			e.sequenceHas(func(c call) bool { return c.has("", " 1") || c.has("STORE") && c.has("GET") })
 	}},
+	{"A score of `-0` can be returned as `0`", replyOnly, func(e exchange) bool {
+		return strings.Contains(e.call[0], "Z") && strings.Contains(show(e.redis)+show(e.cached), "-0") && e.sameNumbers(0)
+	}},
 	{"Coordinates have 17 decimal places, as in Redis 7.2.", replyOnly, func(e exchange) bool {
 		return (e.call.is("GEOPOS") || e.call.has("WITHCOORD")) && e.sameNumbers(1e-15)
 	}},

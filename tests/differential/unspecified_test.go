@@ -94,7 +94,7 @@ func (e *exchange) normalize() {
 		candidates := map[string]bool{}
 		walk(&e.previous, func(r *protocol.Reply) { candidates[string(r.Str)] = true })
 		walkBoth(&e.redis, &e.cached, func(redis, cached *protocol.Reply) {
-			if candidates[string(cached.Str)] {
+			if candidates[string(cached.Str)] || string(cached.Str) == "0" && candidates["-0"] {
 				cached.Str = redis.Str
 			}
 		})
