@@ -88,7 +88,7 @@ var allowedDifferences = []difference{
 		return e.origin.is("LSET", "LINDEX") && len(e.origin) > 2 && len(e.origin[2]) > 10 && !isError(e.redis) &&
 			(failsWith(e.cached, "index out of range") || e.cached.Kind == protocol.NullKind || string(e.cached.Str) == "nil")
 	}},
-	{"`XREADGROUP CLAIM` claims pending entries in ID order if they were delivered in the same millisecond.", replyOnly, func(e exchange) bool {
+	{"`XREADGROUP CLAIM` claims them in ID order.", replyOnly, func(e exchange) bool {
 		if !e.call.has("CLAIM") {
 			return false
 		}

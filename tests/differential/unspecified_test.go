@@ -39,15 +39,9 @@ func deterministic(c call) []call {
 		return []call{slices.Concat(c[:streams], call{"COUNT", "0"}, c[streams:])}
 	case c.is("XADD") && c.has("*"): // an ID in the future makes the next ID independent of the clock
 		return []call{{"XADD", c[1], "99999999999999-0", "a", "1"}, c, {"XINFO", "STREAM", c[1]}}
-	case c.has("STOREDIST"): // this case and the next two expose an allowed difference in the call that causes it
-		calls := []call{c}
-		for _, arg := range c {
-			if strings.HasPrefix(arg, keyPrefix) {
-				calls = append(calls, call{"ZRANGE", arg, "0", "-1", "WITHSCORES"})
-			}
-		}
-		return calls
-	case c.is("RESTORE", "RESTORE-ASKING") && c.has("IDLETIME"):
+	case c.row().Group == "geo" && !c.is("GEOADD"):
+		return deterministicGeo(c)
+	case c.is("RESTORE", "RESTORE-ASKING") && c.has("IDLETIME"): // this case and the next expose an allowed difference immediately
 		return []call{c, {"OBJECT", "IDLETIME", c[1]}}
 	case c.is("XADD", "XTRIM") && c.has("~", "ACKED"):
 		return []call{c, {"XINFO", "STREAM", c[1]}}
@@ -58,6 +52,22 @@ func deterministic(c call) []call {
 		return []call{{"PFCOUNT", c[1], c[1]}} // Redis would cache the count where string commands see it
 	}
 	return []call{c}
+}
+
+// deterministicGeo first removes members whose score is not a 52-bit geohash, because their position
+// is undefined. It reads stored distances back, so that a difference is attributed to c.
+func deterministicGeo(c call) []call {
+	source := c[1]
+	if c.is("GEOSEARCHSTORE") {
+		source = c[2]
+	}
+	calls := []call{{"ZREMRANGEBYSCORE", source, "-inf", "(0"}, {"ZREMRANGEBYSCORE", source, "4503599627370496", "+inf"}, c}
+	for _, arg := range c {
+		if c.has("STOREDIST") && strings.HasPrefix(arg, keyPrefix) {
+			calls = append(calls, call{"ZRANGE", arg, "0", "-1", "WITHSCORES"})
+		}
+	}
+	return calls
 }
 
 // replicable is deterministic for a write that goes to a master. Redis replicates the effects of SPOP
