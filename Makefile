@@ -88,7 +88,7 @@ settings: ## Change every setting on a standalone node and in a cluster (DURATIO
 outages: ## Measure write downtime per fault (OUTAGES=20 runs, OUTAGES_FAULTS="kill stop isolate direction link")
 	OUTAGES=$${OUTAGES:-20} $(SOME) -timeout 150m -run TestOutages -v ./tests/chaos
 
-applications: ## Test Celery, Sidekiq, RQ, rspamd, Django and Channels during failovers, and run the go-redis suite
+applications: ## Test Celery, Sidekiq, RQ, rspamd, Django and Channels during failovers
 	$(SOME) applications -timeout 20m
 
 clients: ## Run the go-redis test suite against a node and a cluster (requires root)

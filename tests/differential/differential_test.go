@@ -59,7 +59,7 @@ func TestAgainstRedis(t *testing.T) {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
 			seed := uint64(1)
-			if duration(t) > 0 || os.Getenv("TEST_SEED") != "" {
+			if duration(t) > 0 {
 				seed = suite.Seed(t)
 			} else if tc.rounds == 0 {
 				t.Skip("takes long: make test-long runs it")
@@ -115,7 +115,7 @@ func (c *comparison) runRound(t *testing.T, seed uint64, reported map[string]boo
 			m = again
 			return true
 		})
-		t.Errorf("TEST_SEED=%d, minimal sequence:\n%s%v", seed, format(sequence), m)
+		t.Errorf("DURATION=1ns TEST_SEED=%d, minimal sequence:\n%s%v", seed, format(sequence), m)
 	}
 }
 

@@ -15,7 +15,7 @@
 // Seeds are fixed by default. To run new seeds, or to repeat the round that reported a failure:
 //
 //	DURATION=15m go test -v -timeout 0 ./tests/differential
-//	TEST_SEED=123 go test ./tests/differential
+//	DURATION=1ns TEST_SEED=123 go test ./tests/differential
 //
 // GROUPS_ONLY=stream,generic concentrates a run on some groups of commands.
 package differential

@@ -8,6 +8,6 @@
 //
 // By default, the test makes one change to each honoured setting that can change at run time.
 // TESTS=long changes all settings in both ways. DURATION=15m runs new seeds for that long, and
-// TEST_SEED repeats a seed.
+// DURATION=1ns TEST_SEED=n repeats a seed.
 // SETTINGS="save hz" limits a run to the named settings.
 package settings

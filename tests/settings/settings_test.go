@@ -119,7 +119,7 @@ func TestEverySetting(t *testing.T) {
 		duration, err = time.ParseDuration(text)
 		noError(t, err)
 	}
-	random := duration > 0 || os.Getenv("TEST_SEED") != ""
+	random := duration > 0
 	passes := suite.Rounds(1, 2)
 	if random {
 		passes = 4

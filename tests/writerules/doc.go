@@ -13,5 +13,5 @@
 // leases must notice those keys, SLOWLOG must list the call, and the change must survive SIGKILL.
 //
 // By default, each scenario takes a sample of the cluster's paths, and a larger one with TESTS=long.
-// DURATION=15m takes all paths with one new seed after another, and TEST_SEED=n repeats such a seed.
+// DURATION=15m takes all paths with one new seed after another. DURATION=1ns TEST_SEED=n repeats such a seed.
 package writerules

@@ -32,7 +32,7 @@ func TestEveryWritePathObeysEveryRule(t *testing.T) {
 	rounds, checks := 0, map[string]int{}
 	for ; rounds == 0 || time.Now().Before(deadline) && !t.Failed(); rounds++ {
 		seed := uint64(1)
-		if duration != "" || os.Getenv("TEST_SEED") != "" {
+		if duration != "" {
 			seed, paths = suite.Seed(t), allPaths
 		}
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) { runRound(t, seed, paths, checks) })
