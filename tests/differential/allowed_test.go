@@ -50,6 +50,9 @@ var allowedDifferences = []difference{
 	{"`DUMP` payloads and the sizes from `MEMORY USAGE` differ", replyOnly, func(e exchange) bool {
 		return e.call.is("DUMP", "MEMORY") && e.redis.Kind == e.cached.Kind && !isError(e.redis)
 	}},
+	{"OBJECT REFCOUNT is always 1, because values are not shared.", replyOnly, func(e exchange) bool {
+		return e.call.is("OBJECT") && e.call.has("REFCOUNT") && e.redis.Int > 1 && e.cached.Int == 1
+	}},
 	{"`OBJECT FREQ` also works with the default eviction policy.", replyOnly, func(e exchange) bool {
 		return failsWith(e.redis, "An LFU maxmemory policy is not selected") && e.cached.Kind == protocol.IntKind
 	}},
@@ -109,6 +112,10 @@ var allowedDifferences = []difference{
 	}},
 	{"Trimming a stream with `~` can keep a different number of entries.", replyAndData, func(e exchange) bool {
 		return e.origin.has("~") && !e.call.is("XADD") && !isError(e.redis) && !isError(e.cached)
+	}},
+	{"Trimming with `ACKED` can remove more acknowledged entries than in Redis.", replyAndData, func(e exchange) bool {
+		return e.origin.is("XADD", "XTRIM") && e.origin.has("ACKED") && e.redis.Kind == e.cached.Kind &&
+			(e.call.is("XTRIM") && e.cached.Int > e.redis.Int || e.call.is("XLEN") && e.cached.Int < e.redis.Int)
 	}},
 	{"Distances stored by `STOREDIST` can differ in their last digits", replyAndData, func(e exchange) bool {
 		return e.origin.has("STOREDIST") && e.call.is("ZRANGE") && e.sameNumbers(1e-9)

@@ -167,6 +167,14 @@ func (c *comparison) replicateBatch(b batch, ops []operation) *mismatch {
 	if err := c.replica.catchUp(); err != nil {
 		return c.replicationFailure(err, ops)
 	}
+	for i, op := range ops { // attributes a difference in trimming to its call
+		if op.call.is("XADD", "XTRIM") && op.call.has("ACKED") {
+			if m := c.compare(b, []call{{"XLEN", op.call[1]}}, []call{op.call}); m != nil {
+				m.index = i
+				return m
+			}
+		}
+	}
 	return c.compare(b, reads, reads)
 }
 

@@ -44,7 +44,7 @@ func deterministic(c call) []call {
 	case c.is("RESTORE", "RESTORE-ASKING") && c.has("IDLETIME"): // this case and the next expose an allowed difference immediately
 		return []call{c, {"OBJECT", "IDLETIME", c[1]}}
 	case c.is("XADD", "XTRIM") && c.has("~", "ACKED"):
-		return []call{c, {"XINFO", "STREAM", c[1]}}
+		return []call{c, {"XLEN", c[1]}, {"XINFO", "STREAM", c[1]}}
 	case strings.Contains(c[0], "LEX") && c[0][0] == 'Z' || c.has("BYLEX"): // defined only if all scores are equal
 		key := c.keys()[len(c.keys())-1]
 		return []call{equalizeScores(key), c}
@@ -75,6 +75,9 @@ func deterministicGeo(c call) []call {
 func replicable(c call) []call {
 	if c.row() == nil || c.is("SPOP") || c.row().Group == "stream" {
 		return []call{c}
+	}
+	if c.is("MSETEX") && c.count("EX", "PX", "EXAT", "PXAT") > 1 { // Redis 8.8 replicates it in a form that its own replicas reject
+		return []call{{"PING"}}
 	}
 	calls := deterministic(c)
 	for i, word := range c {
