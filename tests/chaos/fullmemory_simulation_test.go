@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/shard"
 )
 
@@ -57,6 +58,12 @@ func (w *world) underPressure(faults func()) {
 			return
 		}
 	}
+}
+
+// timedOutForMemory reports whether a write was refused after it had waited for evictions for half of the
+// write timeout. A fault can stop the evicting partitions for that long. Any earlier OOM is a bug.
+func (w *world) timedOutForMemory(r protocol.Reply, waited time.Duration) bool {
+	return w.pressure != nil && waited >= time.Second && r.Kind == protocol.ErrorKind && string(r.Str) == protocol.ErrOOM.Error()
 }
 
 func (w *world) removals() (sum removals) {

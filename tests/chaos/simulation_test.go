@@ -248,12 +248,16 @@ func (w *world) at(i int, ask func(*simulated, *protocol.Writer)) (r protocol.Re
 	}
 	defer n.calls.Done()
 	var out protocol.Writer
+	began := time.Now()
 	ask(n, &out)
 	if n.isDead() { // a dead process says nothing
 		return r, unknown
 	}
 	b, _ := out.Bytes()
 	r, err := protocol.NewDecoder(newReader(b)).Read()
+	if w.timedOutForMemory(r, time.Since(began)) {
+		return r, nothing
+	}
 	return r, judge(r, err)
 }
 
