@@ -190,7 +190,7 @@ func (blocks) line(b *builder, line []byte) error {
 	}
 	first, err := strconv.ParseUint(string(f[0]), 10, 64)
 	if err != nil {
-		return fmt.Errorf("first block %q is not a number", f[0])
+		return fmt.Errorf("the starting block number %q is not a number", f[0])
 	}
 	count, err := strconv.ParseUint(string(f[1]), 10, 64)
 	if err != nil || count > maxBlocks {

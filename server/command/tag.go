@@ -16,7 +16,7 @@ var tagCommands = []Command{
 		Tips: []string{"request_policy:multi_shard", "response_policy:agg_sum"},
 	},
 	{
-		Name: "INVALIDATETAG", Group: "read-through", Since: "7.2.0", Complexity: "O(N) with N tags, however many keys carry them",
+		Name: "INVALIDATETAG", Group: "read-through", Since: "7.2.0", Complexity: "O(N) with N tags, regardless of the number of tagged keys",
 		Syntax:  "tag [tag ...]",
 		Summary: "Invalidates all values with a given tag, including values that are still being loaded.",
 		Flags:   Write | AllKeys | AtOnce | Everywhere | DropsTags, Run: invalidateTag,
