@@ -51,7 +51,7 @@ func (n *Node) Ready() (bool, string) {
 		return false, "cannot write the WAL: " + n.diskFault()
 	case !s.Born() && n.bus.ClusterID() == "": // not me.Cluster, which joinLoop writes
 		return n.options.BootstrapExpect > 0, "not a member of a cluster yet: see the node's log for the reason"
-	case !n.isMember():
+	case !s.Born() || !n.isMember(): // isMember may see a newer state than s
 		return false, "not a member of the cluster yet"
 	case s.Partitions[0].Epoch == 0:
 		return true, ""

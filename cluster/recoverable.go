@@ -117,7 +117,7 @@ func (r *replica) seedFromLog(part *meta.Partition, local group.ServerID) error 
 // have nowhere else is kept for a person. The reconcile loop calls it.
 func (n *Node) removeRecoverableLogs() {
 	s := n.Meta()
-	if !n.isMember() || s.Partitions[0].Epoch == 0 {
+	if !s.Born() || !n.isMember() || s.Partitions[0].Epoch == 0 {
 		return
 	}
 	n.tidyMeta()
