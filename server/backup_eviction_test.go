@@ -31,4 +31,14 @@ func TestBackupPausesEvictionOnAFullNode(t *testing.T) {
 	if after := c.do("DBSIZE").Int; after == before || after < before*2/3 {
 		t.Errorf("%d of %d keys are left", after, before)
 	}
+
+	// A script now waits for the reader, so the reader must not wait for the script.
+	script := dial(t, srv)
+	script.send("EVAL return(1) 0")
+	eventually(t, "the script waits", func() bool { return srv.scripts.active.Load() != 0 })
+	for len(c.do(fmt.Sprintf(`BACKUP READ "" %d`, mark.Copy)).Str) > 0 {
+	}
+	if after := c.do("DBSIZE").Int; after < before/2 {
+		t.Errorf("%d of %d keys are left after the backup", after, before)
+	}
 }

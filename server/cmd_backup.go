@@ -35,14 +35,14 @@ func backupCommands() []local {
 			Name: "END", Group: "server", Since: "7.2.0", Complexity: "O(1)",
 			Syntax:  "node copy",
 			Summary: "Cancels a snapshot that has not been read completely.",
-			Flags:   flags,
+			Flags:   flags | command.AllowBusy,
 		}, run: (*session).backupEnd, lingers: true},
 		{Command: command.Command{
 			Name: "READ", Group: "server", Since: "7.2.0", Complexity: "O(N) with N the size of a chunk",
 			Syntax:  "node copy",
 			Summary: "Returns the next chunk of a snapshot in RDB format.",
 			Notes:   []string{"After the last chunk, the reply contains no data."},
-			Flags:   flags,
+			Flags:   flags | command.AllowBusy, // a script on a full node may be waiting for the reader
 		}, run: (*session).backupRead, lingers: true},
 		{Command: command.Command{
 			Name: "SHARED", Group: "server", Since: "7.2.0", Complexity: "O(N) with N users, functions and prefixes",
