@@ -60,7 +60,7 @@ func (srv *Server) openShards() {
 		Engine: srv.engine, Table: srv.ofNodes, Steps: srv.runInParts, StepCommand: crosspartition.Command, Entropy: srv.entropy, Logger: srv.logger,
 		Settings: func() *command.Settings { return srv.settings.Load() },
 		Run:      srv.serveRemoteCall, Led: srv.leadershipChanged, Unknown: srv.shared.replicated.unknownRules,
-		Marked:  srv.mirrors.Marked,
+		Marked: srv.mirrors.Marked, Publish: srv.notifyOf,
 		Timeout: srv.callTimeout(), Forming: srv.clientPatience(admitFor), Waits: srv.config.Given("cluster-write-timeout"),
 		Strict: srv.config.Bool("strict-reads"), Busy: srv.busyAfter, Exact: true,
 		Synced: srv.config.Bool("appendonly") && srv.config.String("appendfsync") == "always",
@@ -69,7 +69,7 @@ func (srv *Server) openShards() {
 	srv.openCrossPartition()
 	srv.broker = broadcast.New(broadcast.Options{
 		Partitions: srv.shards.Partitions(), Shards: srv.shards, Tracking: srv.tracking, Stale: srv.stale,
-		Heed: srv.engine.Track, Publish: srv.notifyOf,
+		Heed: srv.engine.Track, Publish: srv.notifyWhenCommitted,
 	})
 	srv.log, srv.notifier = srv.shards, srv.broker
 	srv.outages.open(srv.shards.Partitions())

@@ -38,6 +38,13 @@ func (e events) Read(c *engine.Call) {
 	}
 }
 
+// notifyWhenCommitted is notifyOf for a cluster, where a change can still be rolled back.
+func (srv *Server) notifyWhenCommitted(ev *command.Event) {
+	if command.NotifyClass(srv.notify.Load())&ev.Class != 0 {
+		srv.shards.Publish(ev)
+	}
+}
+
 // notifyOf publishes an event, if its class is wanted, under the key's name, the event's, and what
 // else notify-keyspace-events names.
 func (srv *Server) notifyOf(ev *command.Event) {

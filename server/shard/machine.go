@@ -100,6 +100,7 @@ func (pt *partition) commit(e *entry) (pr *proposal, err error) {
 		pt.rememberCommitted(ahead)
 		pt.adopt(e, pr)            // the marks come before the gate opens
 		if e.kind != kindPrepare { // else it is ahead until the transaction is finished
+			pt.releaseEvents(allRuns)
 			pt.dropSpeculation(ahead)
 			defer pt.openGate(ranAhead)
 		}

@@ -30,6 +30,7 @@ type partition struct {
 	writeQueue
 
 	speculated    atomic.Pointer[speculation] // what our keyspace has already; nil: nothing
+	events        heldEvents                  // of the speculation
 	latestRunTime atomic.Int64                // highest Now of a run, which may have removed what had expired by then
 	since         atomic.Int64                // ms; when the transaction that runs here began; 0: none does
 

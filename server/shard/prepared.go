@@ -115,6 +115,9 @@ func (pt *partition) finish(x *preparedTx, committed bool) error {
 	case committed && ahead != nil:
 		pt.remember(&was, &d)
 		pt.markEffects(&was, d)
+		if pt.leads.Load() { // otherwise the new leader publishes them
+			pt.releaseEvents(allRuns)
+		}
 		pt.dropSpeculation(ahead)
 	case committed:
 		pt.begin(&was)

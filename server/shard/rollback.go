@@ -49,6 +49,7 @@ func (pt *partition) rollBackTo(s *speculation) error {
 		return errNoRollback
 	}
 	pt.endSpeculation(s)
+	pt.releaseEvents(len(s.committed))
 	if err := pt.restoreSavepoint(s); err != nil {
 		return err
 	}
@@ -58,7 +59,7 @@ func (pt *partition) rollBackTo(s *speculation) error {
 		d := pack.Reader{Rest: e.body}
 		eachAnswer(&d, func(uint64, uint64, []byte) {})
 		pt.begin(&e)
-		pt.replayEffects(&e, &d, (*engine.Engine).ReplaySilently) // its events were sent when it was run
+		pt.replayEffects(&e, &d, (*engine.Engine).ReplaySilently) // its events are sent already
 	}
 	pt.speculated.Store(nil)
 	pt.log.background.begin(pt.wakeAll) // they wait for what they did not see, but which is there again

@@ -52,6 +52,8 @@ type Options struct {
 	// have theirs in one each, and replies in its writer. False: there is no such way, and nothing
 	// was run. nil: there is none for any call. makeRoom, if not nil, frees memory for copying large values.
 	Steps func(c *engine.Call, step engine.Step, makeRoom func(valueBytes int64)) (done bool)
+	// Publish sends a keyspace event to subscribers. Only callers of Log.Publish need to set it.
+	Publish func(*command.Event)
 	// StepCommand is a command that only Steps calls, by its name; nil: it is one of Table.
 	StepCommand func(name []byte) *command.Command
 

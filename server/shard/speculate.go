@@ -139,6 +139,7 @@ func (pt *partition) beginRun(pr *proposal) *speculation {
 	pt.mu.Lock()
 	pt.shutGate(ranAhead)
 	pt.mu.Unlock()
+	pt.events.begin()
 	alone := pr.batches[0].alone()
 	pr.speculation = &speculation{savepoint: pt.log.ks.Savepoint(pt.p), alone: alone, closed: alone, running: true}
 	return pr.speculation

@@ -72,6 +72,7 @@ func (pt *partition) setRunning(s *speculation, running bool) {
 // addRun ends a run whose entry is made. It must be called with applyMu held.
 func (pt *partition) addRun(pr *proposal) {
 	s := pr.speculation
+	pt.events.endRun()
 	pt.mu.Lock()
 	defer pt.mu.Unlock()
 	s.runs, s.bytes = append(s.runs, pr), s.bytes+len(pr.entry)
@@ -99,6 +100,7 @@ func (pt *partition) endUnchanged(s *speculation, done []*batch, err error) ([]*
 	pt.mu.Unlock()
 	if inFlight == 0 {
 		pt.rememberCommitted(s)
+		pt.releaseEvents(allRuns)
 		pt.dropSpeculation(s)
 		pt.openGate(ranAhead) // with applyMu held: a partition that is dropped then begins with an open one
 	}
@@ -169,6 +171,7 @@ func (pt *partition) endSpeculation(s *speculation) {
 // dropSpeculation lets go of one: all of it is committed, or the state is replaced. It must be called with applyMu
 // held.
 func (pt *partition) dropSpeculation(s *speculation) {
+	pt.releaseEvents(0)
 	if s == nil {
 		return
 	}
