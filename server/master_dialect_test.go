@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/cachedserver/cached/protocol"
@@ -21,9 +22,16 @@ func applyFromMaster(t *testing.T, srv *Server, lines ...string) {
 }
 
 // recordedWrites is a journal that keeps its records in memory.
-type recordedWrites struct{ records [][]byte }
+type recordedWrites struct {
+	mu      sync.Mutex
+	records [][]byte
+}
 
-func (j *recordedWrites) Append(record []byte) { j.records = append(j.records, bytes.Clone(record)) }
+func (j *recordedWrites) Append(record []byte) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	j.records = append(j.records, bytes.Clone(record))
+}
 
 func recordWrites(srv *Server) *recordedWrites {
 	j := new(recordedWrites)
@@ -35,6 +43,8 @@ func recordWrites(srv *Server) *recordedWrites {
 func (j *recordedWrites) replica(t *testing.T) *client {
 	t.Helper()
 	srv := start(t)
+	j.mu.Lock()
+	defer j.mu.Unlock()
 	for _, record := range j.records {
 		if err := srv.master.applyRecord(record); err != nil {
 			t.Fatal(err)
