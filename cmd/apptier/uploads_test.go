@@ -227,20 +227,21 @@ func (d *darkroom) findCall(cookie string) {
 		resp, _ := d.send(http.MethodGet, "/me", cookie, "", nil)
 		answered <- resp.Header.Get(request.Header)
 	}()
-	call, found := regexp.MustCompile(` name=web-\d:(\S+) .* cmd=lease `), []string(nil)
-	for range 200 {
+	call, found := regexp.MustCompile(` name=web-\d:(\S+) .* cmd=lease `), map[string]bool{}
+	for range 200 { // simulated visitors wait for other leases, so the first match may not be this request
 		for _, c := range nodes {
-			if text, _ := do(c, "CLIENT", "LIST").Text(); found == nil {
-				found = call.FindStringSubmatch(text)
+			text, _ := do(c, "CLIENT", "LIST").Text()
+			for _, match := range call.FindAllStringSubmatch(text, -1) {
+				found[match[1]] = true
 			}
 		}
-		if found != nil {
+		if len(answered) > 0 {
 			break
 		}
 		time.Sleep(20 * time.Millisecond)
 	}
 	do(nodes[0], "LEASEGIVEUP", key, token)
-	if id := <-answered; found == nil || found[1] != id {
-		d.t.Errorf("CLIENT LIST has %q for request %s", found, id)
+	if id := <-answered; !found[id] {
+		d.t.Errorf("CLIENT LIST has %v for request %s", found, id)
 	}
 }

@@ -60,7 +60,8 @@ func (s *Server) uploads(stage int) int {
 
 func (s *Server) upload(ctx context.Context) (time.Duration, error) {
 	b := browser.New(s.stack.URL(), s.http.Transport)
-	if err := b.SignIn(ctx, database.HandleOf(rand.IntN(database.People())), stack.Password); err != nil {
+	person := 1 + rand.IntN(database.People()-1) // the first account is left to the person who tries the site
+	if err := b.SignIn(ctx, database.HandleOf(person), stack.Password); err != nil {
 		return 0, err
 	}
 	subject := subjects[rand.IntN(len(subjects))]
