@@ -42,10 +42,10 @@ func (n *Node) bootstrap(heard []hello) error {
 	ids := map[NodeID]hello{}
 	for _, h := range heard {
 		if h.Expect != expect {
-			return fmt.Errorf("%s at %s expects %d nodes, but this node expects %d: use the same --bootstrap-expect on all nodes", h.Node, h.addr, h.Expect, expect)
+			return fmt.Errorf("node %s at %s expects %d nodes, but this node expects %d: use the same --bootstrap-expect on all nodes", h.Node, h.addr, h.Expect, expect)
 		}
 		if h.Partitions != 0 && h.Partitions != n.options.Partitions {
-			return fmt.Errorf("%s at %s was started with %d partitions, but this node with %d: use the same --partitions on all nodes", h.Node, h.addr, h.Partitions, n.options.Partitions)
+			return fmt.Errorf("node %s at %s was started with %d partitions, but this node was started with %d: use the same --partitions on all nodes", h.Node, h.addr, h.Partitions, n.options.Partitions)
 		}
 		ids[h.Node] = h
 	}
@@ -58,7 +58,7 @@ func (n *Node) bootstrap(heard []hello) error {
 		}
 	}
 	if !n.voteForSelf() {
-		return fmt.Errorf("this node has voted for another node to bootstrap the cluster")
+		return fmt.Errorf("this node has already agreed that another node will bootstrap the cluster")
 	}
 	ask := bootstrapVoteRequest{Founder: n.me.Node, Incarnation: n.me.Incarnation, Expect: expect}
 	for _, h := range ids {
@@ -118,7 +118,7 @@ func (n *Node) answerBootstrapVote(ask bootstrapVoteRequest) bootstrapVoteAnswer
 	case n.bus.ClusterID() != "":
 		return bootstrapVoteAnswer{Why: "already belongs to a cluster"}
 	case n.me.lost:
-		return bootstrapVoteAnswer{Why: "its data directory contains files from an earlier cluster"}
+		return bootstrapVoteAnswer{Why: "the node's data directory contains files from an earlier cluster"}
 	case ask.Expect != n.options.BootstrapExpect:
 		return bootstrapVoteAnswer{Why: fmt.Sprintf("expects %d nodes", n.options.BootstrapExpect)}
 	case !n.grantBootstrapVote(ask.Founder, ask.Incarnation):

@@ -49,7 +49,7 @@ func TestAFullDiskHarmsOneNode(t *testing.T) {
 	})
 	told := false
 	for _, p := range all[1].Status(t.Context()).Problems {
-		told = told || strings.Contains(p.What, "node small cannot write its WAL") && strings.Contains(p.Remedy, "free space")
+		told = told || strings.Contains(p.What, "node small cannot write its WAL") && strings.Contains(p.Remedy, "free up disk space")
 	}
 	if !told {
 		t.Errorf("the status of another tells nothing of it: %+v", all[1].Status(t.Context()).Problems)

@@ -58,7 +58,7 @@ func (n *Node) Ready() (bool, string) {
 	case n.wal != nil && n.wal.Fault() != nil: // watchDisk has not seen it yet
 		return false, "cannot write the WAL: the last write failed"
 	case n.metadata.voters() < n.votesWanted(s):
-		return false, "the metadata group is waiting for its voting members"
+		return false, "the Raft group that stores cluster metadata does not have all its voting members yet"
 	default:
 		return n.allVote(s)
 	}
@@ -189,7 +189,7 @@ func (r *replica) handOver(ctx context.Context) string {
 	case voters == 1:
 		return r.alone()
 	case healthy < needed:
-		return fmt.Sprintf("partition %d would have only %d of %d replicas available and needs %d", r.p, healthy, voters, needed)
+		return fmt.Sprintf("without this node, partition %d would have only %d of %d replicas available, but it needs %d", r.p, healthy, voters, needed)
 	}
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()

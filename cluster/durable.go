@@ -72,7 +72,7 @@ func (n *Node) unfit(path string, sameBoot bool) (why string, damaged bool) {
 	case err != nil:
 		return err.Error(), true
 	case since != me.Lineage:
-		return "the WAL belongs to another node, or to another run of this node", true
+		return "the WAL belongs to another node, or does not match the identity file of this node", true
 	case !synced && !sameBoot:
 		return "the machine rebooted before all writes were fsynced", false
 	case segment == 0 || segment < noted.Segment || segment == noted.Segment && bytes < noted.Bytes && noted.Boot == n.boot:
@@ -117,7 +117,7 @@ func (n *Node) startOver(why string, damaged bool) error {
 		return fmt.Errorf("cluster: %w", err)
 	}
 	if had {
-		n.log.Warn("WAL is unusable; moved it aside and resyncing from peers", "why", why, "moved_to", to,
+		n.log.Warn("WAL is unusable and was moved aside; resyncing from peers", "why", why, "moved_to", to,
 			"remedy", "no action is needed if other nodes have the data. Otherwise, restore a copy of the entire data directory. To start empty instead, delete the moved WAL")
 	}
 	if err := os.MkdirAll(path, 0o700); err != nil {

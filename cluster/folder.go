@@ -172,7 +172,7 @@ func (me *identity) checkMeta(log *slog.Logger, f *metaFacts, fault error) error
 	case !f.there:
 		fault = errors.New("missing")
 	case f.disk != me.Disk:
-		fault = errors.New("it belongs to another node")
+		fault = errors.New("the metadata belongs to another node")
 	case f.opened < me.Opened || f.term < w.MetaTerm || f.index < w.MetaIndex:
 		fault = errors.New("the metadata is truncated or is an outdated copy")
 	default:
@@ -217,7 +217,7 @@ func (me *identity) restoreFromMeta(log *slog.Logger, there bool) error {
 	}
 	n := ownerOf(state, disk)
 	if n == nil {
-		return me.loadWithoutIdentity(log, errors.New("no node in the cluster metadata has the disk id of this data directory"))
+		return me.loadWithoutIdentity(log, errors.New("this data directory does not belong to any node listed in the cluster metadata"))
 	}
 	*me = identity{Node: n.ID, Disk: disk, Incarnation: max(n.Incarnation, opened), Cluster: state.ClusterID, Name: state.Name,
 		Partitions: len(state.Partitions), Lineage: n.Lineage, Promised: true, Opened: opened, dir: me.dir, keys: me.keys}

@@ -104,7 +104,7 @@ func (n *Node) isMember() bool {
 }
 
 var (
-	errNoMetaLeader = errors.New("the metadata group has no leader: a majority of its voters is needed")
+	errNoMetaLeader = errors.New("the metadata group has no leader; electing one requires a majority of its voting nodes")
 	errNoPeers      = errors.New("the data directory has lost its cluster metadata and peer addresses: specify running nodes with --join")
 )
 
@@ -168,7 +168,7 @@ func errNobodyToJoin(join []string, heard []hello, silent error) error {
 	list := strings.Join(join, ",")
 	switch {
 	case len(heard) > 0:
-		return fmt.Errorf("reached %d nodes from --join %s, but none belongs to a cluster yet. "+
+		return fmt.Errorf("%d nodes listed in --join %s are reachable, but none belongs to a cluster yet. "+
 			"Either start one node with --cluster-enabled yes and no --join, or start all nodes with --bootstrap-expect", len(heard), list)
 	case silent == nil:
 		return fmt.Errorf("--join %s lists only this node: add other nodes. To create a cluster instead, use --cluster-enabled yes and no --join", list)

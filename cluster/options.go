@@ -105,12 +105,12 @@ func (o *Options) validate() error {
 	}
 	fault(o.Machine == nil, "no state machine")
 	fault(o.Partitions > 4096 || bits.OnesCount(uint(o.Partitions)) != 1,
-		"partitions is %d, but must be a power of two up to 4096", o.Partitions) // the setting wants 1, or 16 and more: few are for simulations
-	fault(o.Replicas < 1 || o.Replicas > 7, "replicas is %d, but must be between 1 and 7", o.Replicas)
+		"the \"partitions\" setting is %d, but must be a power of two up to 4096", o.Partitions) // the setting wants 1, or 16 and more: few are for simulations
+	fault(o.Replicas < 1 || o.Replicas > 7, "the \"replicas\" setting is %d, but must be between 1 and 7", o.Replicas)
 	fault(o.Heartbeat < 10*time.Millisecond, "heartbeat timeout %s is below 10ms", o.Heartbeat)
 	fault(o.BootstrapExpect > 0 && len(o.Join) == 0, "bootstrap-expect requires a join list")
 	_, known := syncs[o.Sync]
-	fault(!known, "sync is %q, but must be always, everysec or no", o.Sync)
+	fault(!known, "the fsync policy is %q, but must be always, everysec or no", o.Sync)
 	fault(o.BootstrapExpect < 0, "bootstrap-expect %d is out of range", o.BootstrapExpect)
 	return errors.Join(faults...)
 }

@@ -136,7 +136,7 @@ func (n *Node) removeRecoverableLogs() {
 		w.Close() //nolint:errcheck // nothing was written
 	}
 	if p := n.onlyHere(s); p >= 0 {
-		n.log.Warn("keeping the old WAL because it has the data of a partition that restarted empty. Delete the old WAL if you do not need that data", "dir", dir, "partition", p)
+		n.log.Warn("a partition restarted empty, but its earlier data is still in the old WAL. The old WAL is kept; delete it if you do not need that data", "dir", dir, "partition", p)
 		return
 	}
 	if err := os.RemoveAll(dir); err != nil {

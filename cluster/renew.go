@@ -32,7 +32,7 @@ func (n *Node) renewLoop() {
 		}
 		tried = now
 		if failed = n.renewFiles(); failed != nil && n.ctx.Err() == nil {
-			n.log.Warn("cannot re-encrypt all files with the first key of encryption-key-file; keep the older keys while this node retries", "dir", n.me.dir, "error", failed)
+			n.log.Warn("cannot re-encrypt some files with the new key; retrying. Keep the older keys in encryption-key-file for now", "dir", n.me.dir, "error", failed)
 		}
 	}
 }

@@ -117,7 +117,7 @@ func (n *Node) noteBegun(s *meta.State) {
 		n.openedGeneration = newest
 	}
 	if err := n.metadata.mayBegin(newest); err != nil {
-		n.log.Warn("cannot save the list of this node's opened replicas", "error", err)
+		n.log.Warn("cannot record on disk which replicas this node has started", "error", err)
 	}
 }
 

@@ -69,7 +69,7 @@ func (n *Node) SetSecrets(r secret.Ring) error {
 	}
 	r = n.withFormer(r)
 	if id := n.Meta().Secret; id != "" && !r.Has(id) && r.ID() != id {
-		return errors.New("other nodes still use the current cluster-secret. First set cluster-secret to \"NEW CURRENT\" (both secrets) on all nodes, then retry after a second")
+		return errors.New("other nodes still use the current cluster-secret. First give all nodes both secrets by setting cluster-secret to \"NEW CURRENT\". Then retry after a second")
 	}
 	n.knowSecrets(r)
 	return nil
@@ -153,7 +153,7 @@ func (n *Node) followSecret(s *meta.State) {
 		n.bus.RequireSecret()
 		n.dropFormer(s.Secret)
 		if err := n.noteSecret(s.Secret); err != nil {
-			n.log.Warn("cannot save the flag that makes authentication between nodes mandatory; retrying", "error", err)
+			n.log.Warn("cannot record on disk that the cluster now requires authentication; retrying", "error", err)
 			return
 		}
 		n.secret.follows = s.Secret
@@ -280,7 +280,7 @@ func (n *Node) askSecretAt(addr string) (string, error) {
 func (n *Node) serveSecret(r bus.Request) {
 	known := n.knownSecrets()
 	if r.Peer == nil || r.Peer.Proven == "" || n.passwords() == nil || known == nil || n.bus.ClusterID() == "" {
-		r.Refuse("this node cannot share the cluster secret on this connection")
+		r.Refuse("the cluster secret cannot be sent over this connection")
 		return
 	}
 	r.Reply([]byte(known.Text()))

@@ -55,7 +55,7 @@ func (g *statusBuilder) judgeMeta() {
 	case m.Leader == "":
 		g.problem(false, "wait a second and check again", "the metadata group is electing a leader")
 	case len(m.Voters) < m.Wanted && len(g.accounts) >= m.Wanted:
-		g.problem(false, "wait while nodes are promoted to voters one at a time", "the metadata group has %d of %d voters", len(m.Voters), m.Wanted)
+		g.problem(false, "wait while nodes are promoted to voters one at a time", "the Raft group that stores cluster metadata has %d voting nodes but should have %d", len(m.Voters), m.Wanted)
 	}
 }
 
@@ -133,12 +133,12 @@ func (g *statusBuilder) judgeNodes() {
 		switch {
 		case !n.Answers && n.State == meta.Removed.String():
 		case !n.Answers && n.State == "dead":
-			g.problem(false, "restart it, or run cached remove "+n.ID+" if it is permanently lost", "node %s has been unreachable for longer than the dead-after timeout, so its replicas are reassigned to other nodes", n.ID)
+			g.problem(false, "restart it, or run cached remove "+n.ID+" if it is permanently lost", "node %s has been unreachable for longer than the \"dead-after\" setting allows. Its replicas are reassigned to other nodes", n.ID)
 		case !n.Answers:
 			g.problem(false, fmt.Sprintf("restart it; the node is replaced automatically if it stays unreachable for %s (dead-after)", g.node.options.DeadAfter),
 				"node %s is unreachable", n.ID)
 		case n.DiskFault != "":
-			g.problem(false, "free space on that disk; restart the node if it does not resume automatically",
+			g.problem(false, "free up disk space on the node; restart the node if it does not resume automatically",
 				"node %s cannot write its WAL (%s): it refuses leadership and its replicas are falling behind", n.ID, n.DiskFault)
 		case max(off, -off) > clockBound:
 			g.problem(false, "synchronize its clock with NTP", "the clock of node %s differs from the other nodes by %s, so it refuses leadership", n.ID, off.Round(time.Millisecond))
@@ -212,7 +212,7 @@ func (g *statusBuilder) notes() {
 		g.note("nodes are running %d different releases", len(releases))
 	}
 	if len(protocols) > 1 {
-		g.note("the cluster uses protocol %d until all nodes support a newer version", g.out.Feature)
+		g.note("the cluster keeps using protocol version %d until all nodes support a newer version", g.out.Feature)
 	}
 	g.noteSecret()
 	if n := len(g.out.Lost); n > 0 {
@@ -221,7 +221,7 @@ func (g *statusBuilder) notes() {
 		if last.From != "" {
 			how = "from node " + last.From + "'s replica"
 		}
-		g.note("partitions recreated after data loss: %d. Most recently, partition %d (epoch %d) restarted %s: %s", n, last.Partition, last.Epoch, how, last.Why)
+		g.note("partitions recreated after data loss: %d. The latest was partition %d (epoch %d). It restarted %s. Cause: %s", n, last.Partition, last.Epoch, how, last.Why)
 		if last.From == "" && !g.node.options.Durable {
 			g.note("this node runs in memory-only mode; set appendonly yes on all nodes to keep data across a full restart")
 		}
@@ -258,7 +258,7 @@ func (g *statusBuilder) noteSecret() {
 		slices.Sort(groups)
 		g.note("%s: nodes were started with different cluster-secrets (%s)", open, strings.Join(groups, "; "))
 	case len(known) == 1 && len(without) > 0:
-		g.note("%s until %s are restarted with the same cluster-secret as the other nodes", open, strings.Join(without, ", "))
+		g.note("%s. These nodes have no cluster-secret: %s. Restart them with the same cluster-secret as the other nodes", open, strings.Join(without, ", "))
 	case len(known) == 0 && far:
 		g.note("%s: start all nodes with a password, or with the same cluster-secret (generate one with cached secret --new)", open)
 	}

@@ -76,7 +76,7 @@ func (c *controller) tendMeta() {
 	}
 	n.log.Info("changing metadata group membership", "do", who, "config", config.Index)
 	if err := do(ctx, g, config.Index); err != nil {
-		n.log.Warn("metadata group membership change failed", "do", who, "error", err)
+		n.log.Warn("cannot change the members of the metadata Raft group", "do", who, "error", err)
 	}
 }
 

@@ -53,7 +53,7 @@ func (t *votelessLog) tell(log *slog.Logger, waits votelessReplicas, now time.Ti
 	case text == "":
 		log.Info("replica promotions are no longer blocked")
 	default:
-		log.Warn("resynced replicas cannot become voters while existing voters are unreachable. Adding voters now would reduce fault tolerance",
+		log.Warn("some voting replicas are unreachable, so resynced replicas cannot become voters yet. Adding voters now would reduce fault tolerance",
 			"copies", copies, "who", text, "remedy", "restart the unreachable nodes, or run cached remove NODE --dead")
 	}
 	t.text = text

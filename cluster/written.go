@@ -65,6 +65,6 @@ func (n *Node) noteWritten() {
 		err = os.Rename(path+".new", path)
 	}
 	if err != nil {
-		n.log.Debug("cannot record the write position of the data files", "error", err)
+		n.log.Debug("cannot save the file that tracks the current size of the WAL", "file", path, "error", err)
 	}
 }

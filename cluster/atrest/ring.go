@@ -176,7 +176,7 @@ func (k *Keys) Missing(id, name string) error {
 	if id == "" || k.find(id) != nil {
 		return nil
 	}
-	remedy := "set encryption-key-file to the file that contains that key"
+	remedy := "set encryption-key-file to a file that contains the missing key"
 	if k.path != "" {
 		remedy = fmt.Sprintf("add the missing key to %s, below the first key", k.path)
 	}

@@ -51,7 +51,7 @@ func (b *Bus) accept() {
 const (
 	notAdmitted       = "the address is not in the allowlist"
 	causeFlood        = "flood"
-	tooManyHandshakes = "handshake concurrency or rate limit exceeded"
+	tooManyHandshakes = "too many handshakes at once or per second"
 )
 
 func (b *Bus) mayConnect(from net.Addr) bool {

@@ -104,7 +104,7 @@ func (g *gossip) WriteToAddress(b []byte, addr memberlist.Address) (time.Time, e
 // memberlist begin with the node's id.
 func (g *gossip) castTo(addr memberlist.Address, packet []byte) error {
 	if addr.Name == "" {
-		return errors.New("bus: with TLS, packets must be addressed by node name")
+		return errors.New("bus: cannot send a gossip packet over TLS without the name of the destination node")
 	}
 	g.bus.stats.packetsOut.Add(1)
 	m := message{op: opCast, class: CallRequest, kind: kindPacket, lane: laneCalls, body: packet}

@@ -287,7 +287,7 @@ func (b *Bus) serveRelayed(r Request) {
 	case cur.Bad || caller.Node == "" || caller.Node == b.opts.Self:
 		r.Refuse(errFrame.Error())
 	case life != b.opts.Incarnation:
-		r.Refuse("the request is addressed to this node's id, but to a different process; this node may have restarted")
+		r.Refuse("the request was meant for another process with the same node id; this node may have restarted")
 	case kind == kindRaft && b.admits(caller) && b.replace(caller, serial):
 		b.raftRelayed(r, caller, cur)
 	case h == nil || h.strangers || kind >= ownKinds:

@@ -57,7 +57,7 @@ type membership struct {
 // requires tells whether connections can be made to prove anything.
 func (o *Options) requires() bool { return o.TLS == nil && (o.Secrets != nil || o.Passwords != nil) }
 
-var errRetired = errors.New("the connection authenticated with a cluster secret that has been retired")
+var errRetired = errors.New("the connection uses an old cluster secret that is no longer accepted")
 
 // SetSecrets sets what this node knows from now on. Connections that proved another secret end.
 func (b *Bus) SetSecrets(r secret.Ring) {

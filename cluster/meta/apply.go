@@ -14,7 +14,7 @@ var (
 	// ErrNoNode: no such member.
 	ErrNoNode = errors.New("meta: no such node")
 	// ErrOlder: a newer incarnation of the node is known.
-	ErrOlder = errors.New("meta: the request comes from an outdated instance of this node")
+	ErrOlder = errors.New("meta: the node that sent the request has since been restarted or removed")
 	// ErrRefused: the command would break an invariant.
 	ErrRefused = errors.New("meta: refused")
 )

@@ -137,7 +137,7 @@ func (s *State) recreate(c *Command) error {
 			return fmt.Errorf("%w: cannot recover partition %d: the chosen source replica (node %s, generation %d) is missing or unusable", ErrStale, c.Partition, c.ID, c.Generation)
 		}
 	} else if s.Feature >= FeatureRelease2 && s.copyMayLive(p, c.LogEnds) {
-		return fmt.Errorf("%w: cannot recreate partition %d without data because a replica may have survived", ErrRefused, c.Partition)
+		return fmt.Errorf("%w: a replica of partition %d may have survived, so the partition cannot be recreated empty", ErrRefused, c.Partition)
 	}
 	if err := s.begin(c.Partition, c.Table[0]); err != nil {
 		return err
@@ -171,7 +171,7 @@ func (s *State) promoteSurvivor(c *Command) error {
 		return err
 	}
 	if w := s.survivor(p, c.LogEnds); p.Epoch != c.Epoch || w == nil || w.Generation != r.Generation {
-		return fmt.Errorf("%w: the replica of partition %d on %s is not the only surviving replica", ErrRefused, c.Partition, c.ID)
+		return fmt.Errorf("%w: partition %d cannot continue on node %s alone, because another replica may have survived", ErrRefused, c.Partition, c.ID)
 	}
 	p.Sole = r.Generation
 	return nil

@@ -35,7 +35,7 @@ func (w *WAL) renew() error {
 	}
 	for _, k := range w.Keys() {
 		if err := w.Snapshots(k).renew(); err != nil {
-			return fmt.Errorf("wal: cannot rewrite a snapshot with the new encryption key, so keep the old key in encryption-key-file: %w", err)
+			return fmt.Errorf("wal: cannot rewrite a snapshot with the new encryption key (%w). Keep the old key in encryption-key-file", err)
 		}
 	}
 	return nil

@@ -92,7 +92,7 @@ func (l *Load) exchange(c net.Conn, w *wire, buf []byte) error {
 		}
 	}
 	if protocol.Error(w.Err).Code() == "MOVED" {
-		return errors.New("the benchmark cannot follow this server's Redis Cluster redirection. Use a port that serves all keys, such as the client port of any cached node")
+		return errors.New("the server sent a Redis Cluster redirection, which the benchmark does not support. Use a port that serves all keys, such as the client port of any cached node")
 	}
 	if w.Errors > 0 {
 		return errors.New(w.Err)

@@ -96,7 +96,7 @@ func (r *benchReport) writeTable(w io.Writer, look style) error {
 	if r.Load.Rate > 0 {
 		how = fmt.Sprintf("%.0f requests per second", r.Load.Rate)
 	}
-	fmt.Fprintf(w, "%d connections, pipeline %d, %s; %.0f %% GET, %d keys, values of %s; %s each\n\n",
+	fmt.Fprintf(w, "%d connections, pipeline %d, %s; %.0f %% GET, %d keys, values of %s; %s per server\n\n",
 		r.Load.Connections, r.Load.Pipeline, how, r.Load.Reads, r.Load.Keys, size(int64(r.Load.ValueSize)), seconds(r.Load.Seconds))
 	t := table(w)
 	fmt.Fprintln(t, "SERVER\tREQUESTS/S\tp50 ms\tp90\tp99\tp99.9\tMAX")

@@ -205,7 +205,7 @@ func (d *diagnosis) sharedMemory(s *cluster.Status, machine int64) {
 		}
 	}
 	if nodes > 1 && all > machine {
-		d.warn("cluster", fmt.Sprintf("divide the memory between the nodes, for example with --maxmemory %d%%", 75/nodes), "%d nodes share this machine's %s, but their maxmemory totals %s: they risk being OOM-killed", nodes, size(machine), size(all))
+		d.warn("cluster", fmt.Sprintf("divide the memory between the nodes, for example with --maxmemory %d%%", 75/nodes), "%d nodes share this machine's %s of memory, but their maxmemory settings total %s. The nodes risk being OOM-killed", nodes, size(machine), size(all))
 	}
 }
 
@@ -215,7 +215,7 @@ func (d *diagnosis) sameEverywhere(releases, zones map[string]bool, nowhere int,
 	}
 	switch {
 	case nowhere > 0 && len(zones) > 1:
-		d.warn("cluster", "restart the nodes that have no zone with --zone NAME", "%d nodes have no zone configured, so replicas of a partition may share a zone", nowhere)
+		d.warn("cluster", "add --zone NAME to each node that has no zone, and restart it", "%d nodes have no zone configured, so replicas of a partition may share a zone", nowhere)
 	case len(zones) > 1 && len(zones) < s.Copies:
 		d.warn("cluster", "set --zone on each node, and use at least as many zones as there are replicas per partition", "each partition's %d replicas are spread over only %d zones. One zone failure may take down a majority of the replicas", s.Copies, len(zones))
 	case len(zones) > 1:

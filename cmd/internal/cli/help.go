@@ -16,7 +16,7 @@ import (
 func newHelpCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "help [SUBCOMMAND | all]",
-		Short: "Show help for a subcommand, or list the settings (help all lists every setting)",
+		Short: "Show help for a subcommand, or list the main settings (\"help all\" lists them all)",
 		Args:  cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			all := len(args) > 0 && strings.TrimPrefix(args[0], "--") == "all"

@@ -101,7 +101,7 @@ func (l *losses) tell(w io.Writer) {
 	}
 	if len(l.From) > 0 {
 		fmt.Fprintf(w, "%d of %d partitions have lost their majority. Each will recover from its most complete surviving replica. "+
-			"Those replicas hold %d keys. The recovery point is %s ago: later writes that reached only the lost nodes will be lost.\n",
+			"Those replicas hold %d keys. The recovery point is %s ago. Later writes will be lost unless they reached a surviving replica.\n",
 			len(l.From), l.Count, l.Keys, time.Duration(l.Age)*time.Second)
 	}
 	if len(l.Waits) > 0 {

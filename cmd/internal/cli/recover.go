@@ -16,7 +16,7 @@ func newRecoverCommand() *cobra.Command {
 	var lost []string
 	cmd := &cobra.Command{
 		Use:   "recover --lost NODE[,NODE ...]",
-		Short: "Recover a cluster whose metadata group has permanently lost its majority",
+		Short: "Recover a cluster that has permanently lost a majority of its voting nodes",
 		Long: `Recover a cluster that can no longer change its metadata. This happens when a majority of the
 nodes that vote on metadata changes have lost their disks.
 
@@ -82,7 +82,7 @@ func (c *change) recover(names []string) error {
 		there := c.target
 		there.addr = address(best)
 		if to, err = there.dial(); err != nil {
-			return fmt.Errorf("cannot recover through node %s, which has the newest metadata: %w", best.ID, err)
+			return fmt.Errorf("recovery failed on node %s (the node with the newest metadata): %w", best.ID, err)
 		}
 		defer to.close()
 	}

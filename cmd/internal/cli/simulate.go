@@ -49,7 +49,7 @@ columns are ignored.`,
 	s.output = addOutput(f, "table", "text", "json", "markdown")
 	f.StringVar(&s.plot, "plot", "", ".svg or .png `file` for a plot of the miss ratio curves")
 	f.BoolVar(&s.plain, "plain", false, "ignore TTLs and treat writes as reads")
-	f.Int64Var(&s.plan.Setup.Overhead, "overhead", 45, "overhead in `bytes` per entry, when cache sizes are in bytes")
+	f.Int64Var(&s.plan.Setup.Overhead, "overhead", 45, "memory overhead per entry, in `bytes`; applies only to cache sizes such as 8mb")
 	f.IntVar(&s.plan.Setup.Instances, "instances", 1, "`number` of cache shards; each shard evicts independently, as in the server")
 	f.IntVar(&s.plan.Setup.Rate, "rate", sim.DefaultRate, "simulated `requests` per second; determines when TTLs expire")
 	f.Uint64Var(&s.plan.Setup.Seed, "seed", 1, "random seed (a `number`) for the eviction policies")
