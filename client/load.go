@@ -361,7 +361,7 @@ func guard[T, R any](ctx context.Context, k *Cache[T], p *place, most time.Durat
 var (
 	errGoexit = errors.New("the loader called runtime.Goexit")
 	errSlow   = fmt.Errorf("the loader is still running: %w", context.DeadlineExceeded)
-	errDeaf   = fmt.Errorf("the loader did not return when its context expired: %w", context.DeadlineExceeded)
+	errDeaf   = fmt.Errorf("the loader kept running after its context expired: %w", context.DeadlineExceeded)
 )
 
 // lastWord is how long a loader whose context has ended may take to say what came of it.

@@ -37,7 +37,7 @@ func (k *Cache[T]) Update(ctx context.Context, id string, commit func(context.Co
 		case err == nil:
 			err = fmt.Errorf("%w: %s: %w", ErrInvalidate, k.name, e)
 		default: // ErrInvalidate would say that there is something new to be read
-			k.c.opts.logger.WarnContext(ctx, "client: failed to invalidate the key after a failed commit", "cache", k.name, "err", e)
+			k.c.opts.logger.WarnContext(ctx, "client: the commit failed, and invalidating the cached key also failed", "cache", k.name, "err", e)
 		}
 	}()
 	return commit(ctx)

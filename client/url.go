@@ -68,10 +68,10 @@ func splitURL(raw string) (t target, err error) {
 func credentials(s string) (user, pass string, err error) {
 	u, p, _ := strings.Cut(s, ":")
 	if user, err = url.PathUnescape(u); err != nil {
-		return "", "", errors.New("user is not properly escaped")
+		return "", "", errors.New("username has invalid percent-encoding")
 	}
 	if pass, err = url.PathUnescape(p); err != nil {
-		return "", "", errors.New("password is not properly escaped")
+		return "", "", errors.New("password has invalid percent-encoding")
 	}
 	return user, pass, nil
 }

@@ -17,8 +17,8 @@ type credentials struct {
 func credentialFlags(f *flag.FlagSet, role string) credentials {
 	return credentials{
 		role: role,
-		dir:  f.String("cache-access", "", "`directory` with the cache's certificate and this role's password (default: use only the cache URL)"),
-		keys: f.String("value-keys", "", "`file` of encryption keys, 64 hexadecimal digits each. The keys encrypt cached values that contain personal names (default: no encryption)"),
+		dir:  f.String("cache-access", "", "`directory` with the TLS certificate and password for connecting to the cache (default: use only the cache URL)"),
+		keys: f.String("value-keys", "", "`file` with the keys for encrypting cached values that contain users' names. Each key is 64 hexadecimal digits (default: no encryption)"),
 	}
 }
 

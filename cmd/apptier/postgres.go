@@ -13,7 +13,7 @@ import (
 // runPostgres is one server of a PostgreSQL of one's own.
 func runPostgres(ctx context.Context, args []string, out io.Writer) error {
 	f := flags("postgres", out)
-	dir := f.String("dir", "", "data `directory`; servers share one primary if their data directories have the same parent")
+	dir := f.String("dir", "", "PostgreSQL data `directory`. To run a primary with replicas, put their data directories in the same parent directory")
 	if err := f.Parse(args); err != nil {
 		return err
 	}

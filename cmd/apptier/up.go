@@ -16,13 +16,13 @@ func up(ctx context.Context, args []string, out io.Writer) error {
 	f := flags("up", out)
 	o := stack.Options{}
 	f.StringVar(&o.Dir, "dir", "", "`directory` for the database and logs (default: a temporary directory)")
-	f.IntVar(&o.Stage, "stage", 0, "number of the stage to start at; the /ops page lists the stages (default 1, or 3 with --cache)")
+	f.IntVar(&o.Stage, "stage", 0, "initial deployment stage, as numbered on the /ops page (default 1, or 3 with --cache)")
 	regions := f.Int("regions", 1, "number of regions; with 2 regions, the site starts with all stages enabled")
 	f.StringVar(&o.Cache, "cache", "", "`URL` of a cache to use instead of the embedded cluster, redis://host:port")
 	f.BoolVar(&o.Open, "open", false, "disable authentication and encryption in the embedded cluster")
 	f.StringVar(&o.DB, "db", "", "PostgreSQL `URL` (postgres://user@host:port/name) to use instead of SQLite. "+
 		"Pass \"postgres\" to start a primary and a replica. PGPASSWORD can supply the password")
-	f.IntVar(&o.Port, "port", 7400, "port of the site. The other processes use the next higher ports. If a port is in use, a free port is chosen")
+	f.IntVar(&o.Port, "port", 7400, "HTTP port of the site. Backend processes use the ports that follow. If a port is in use, a free port is chosen")
 	f.IntVar(&o.Photos, "photos", 240, "number of photos in a new database")
 	f.StringVar(&o.MaxMemory, "maxmemory", "64mb", "memory limit of each embedded cache node")
 	f.DurationVar(&o.DBDelay, "database-delay", 3*time.Millisecond, "simulated network latency added to each SQL statement")

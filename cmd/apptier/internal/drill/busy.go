@@ -42,7 +42,7 @@ func (b *busyness) err() error {
 	if late < tooLate {
 		return nil
 	}
-	return fmt.Errorf("%w: a sleep of %s took %s; retry when the load is lower", ErrBusy, nap, short(nap+late))
+	return fmt.Errorf("%w: a timer set for %s fired after %s; retry when the load is lower", ErrBusy, nap, short(nap+late))
 }
 
 // mostWanted is how many threads may want each processor. A drill's own are woken in time however many others compute,

@@ -209,7 +209,7 @@ func (b *buyers) check(db *database.DB, before int64) error {
 	}
 	told := int64(len(b.orders))
 	b.r.hold("acknowledged orders lost", fmt.Sprintf("%d of %d", lost, told), "0", lost == 0 && told > 0)
-	b.r.hold("licences sold, orders, acknowledged orders", fmt.Sprintf("%d, %d, %d", sold-before, orders, told), "equal",
+	b.r.hold("licences sold, orders stored, orders acknowledged", fmt.Sprintf("%d, %d, %d", sold-before, orders, told), "equal",
 		sold-before == told && orders == told)
 	b.r.hold("licences left when the photo is sold out", p.Left(), "0", p.Left() == 0)
 	b.r.hold("errors seen by buyers", b.failed.Load(), "0", b.failed.Load() == 0)

@@ -171,7 +171,7 @@ func (r *run) rotation() error {
 	if err != nil {
 		return err
 	}
-	r.hold("sessions revoked by signing out everywhere", lost, "2 of 2", lost == 2)
+	r.hold("sessions revoked when a user signed out of all devices", lost, "2 of 2", lost == 2)
 	return nil
 }
 

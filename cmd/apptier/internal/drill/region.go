@@ -253,7 +253,7 @@ func (c *crowd) lose(region int) error {
 		}
 	}
 	r.note("signed-in users / reported mirror lag", fmt.Sprintf("%d / %s", len(people), m.Lag))
-	r.hold("lost sessions older than the mirror lag", old, "0", old == 0)
-	r.note("lost sessions newer than the mirror lag", young)
+	r.hold("sessions lost that should already have been mirrored", old, "0", old == 0)
+	r.note("recent sessions lost because of mirror lag", young)
 	return nil
 }

@@ -176,8 +176,8 @@ func (r *run) readValues(c *client.Client, names [][]byte) error {
 		}
 	}
 	r.hold("profiles in the cache", profiles, "all", profiles == database.People())
-	r.hold("GET replies that expose a name of a site user", fmt.Sprintf("%d of %d", got, read), "0", got == 0)
-	r.hold("DUMP replies that expose a name of a site user", fmt.Sprintf("%d of %d", dumped, read), "0", dumped == 0)
+	r.hold("GET replies that expose a user's name", fmt.Sprintf("%d of %d", got, read), "0", got == 0)
+	r.hold("DUMP replies that expose a user's name", fmt.Sprintf("%d of %d", dumped, read), "0", dumped == 0)
 	return nil
 }
 
@@ -206,7 +206,7 @@ func (r *run) readFiles(c *client.Client, node *stack.Process, names [][]byte) e
 		err = look(filepath.Join(r.stack.Dir, node.Name+".log"))
 	}
 	r.hold("the node has written a snapshot", snapshot, "true", snapshot)
-	r.hold("data files that expose a name of a site user", fmt.Sprintf("%d of %d", len(found), files), "0", len(found) == 0)
+	r.hold("data files that expose a user's name", fmt.Sprintf("%d of %d", len(found), files), "0", len(found) == 0)
 	return err
 }
 

@@ -153,7 +153,7 @@ func (r *run) rename(base, cookie string, version int) error {
 }
 
 // errTryAgain is what the site says while its cache answers too late to fence a change.
-var errTryAgain = errors.New("drill: rename: the site is temporarily unavailable")
+var errTryAgain = errors.New("drill: cannot rename the user because the site is temporarily unavailable")
 
 // insist renames, and again when the site asks for that: a change to the same name twice
 // is one. It tells how often.
@@ -191,7 +191,7 @@ func (r *run) crash(cookie, photo string) error {
 	}
 	switch _, err := r.insist("http://"+first.Addr, cookie, version); err {
 	case nil:
-		return errors.New("drill: the web server replied instead of crashing")
+		return errors.New("drill: expected the web server to crash, but it replied")
 	case errTryAgain:
 		return err
 	}

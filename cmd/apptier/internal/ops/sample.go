@@ -177,7 +177,7 @@ func (s *Server) notice(now sample) {
 		s.tell("bad", "writes are failing")
 	}
 	if now.probe.outage > 0 {
-		s.tell("good", "writes recovered %s after the first failure", now.probe.outage.Round(10*time.Millisecond))
+		s.tell("good", "writes recovered after an outage of %s", now.probe.outage.Round(10*time.Millisecond))
 	}
 	for _, f := range now.front.Faults {
 		if f.Number > was.front.Failed && was.front.Requests > 0 {

@@ -49,7 +49,7 @@ func (s *Server) Run(ctx context.Context) (err error) {
 		return fmt.Errorf("postgres: %w", err)
 	}
 	if _, err := s.run(ctx, "postgres", "--version"); errors.Is(err, fs.ErrPermission) {
-		return fmt.Errorf("postgres: the server's user cannot access %s; choose another directory: %w", s.dir(), err)
+		return fmt.Errorf("postgres: the OS user that runs PostgreSQL cannot access %s; choose another directory: %w", s.dir(), err)
 	}
 	leader, err := s.Group.leads(s.Name)
 	if err != nil {
@@ -121,7 +121,7 @@ func (s *Server) place() error {
 	entries, _ := os.ReadDir(s.dir())
 	for _, e := range entries {
 		if e.Name() != "data" && e.Name() != "leader" && !strings.HasPrefix(e.Name(), ".s.PGSQL.") {
-			return fmt.Errorf("%s contains other files, such as %s; choose another directory", s.dir(), e.Name())
+			return fmt.Errorf("directory %s already contains other files, such as %s; choose another directory", s.dir(), e.Name())
 		}
 	}
 	if err := os.MkdirAll(s.dir(), 0o700); err != nil || s.owner == nil {
