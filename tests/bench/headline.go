@@ -134,5 +134,6 @@ func (r *report) headlineTable() string {
 		return ""
 	}
 	return t.markdown() + "\nThroughput ratios are medians over paired runs ([method](docs/benchmarks.md#method)). With three nodes, cached waits for a\n" +
-		"majority, while Redis and Valkey replicate asynchronously.\n"
+		"majority, while Redis and Valkey replicate asynchronously. The client and all servers share the same cores. Absolute rates vary\n" +
+		"between measurements, [by more than a factor of two](docs/benchmarks.md#three-nodes) for three nodes.\n"
 }

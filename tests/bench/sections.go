@@ -20,6 +20,8 @@ Clients and servers run on the same machine and connect over loopback. Runs come
 In a cell such as "50,000 (1.20×)", the first number is the median result for ` + "`cached`" + `. The number in parentheses is the result for ` + "`cached`" + ` divided by the result for the baseline server. The tables show the median ratio over all pairs of runs.
 Throughput differences below 15 % are within the noise. A cell such as "120 vs 180" means 120 for ` + "`cached`" + ` and 180 for the baseline.
 CPU time is the user and system time of all server threads, read from ` + "`/proc/PID/task/*/schedstat`" + `.
+
+**Do not compare absolute rates between sections.** The sections are measured at different times and with different builds. The speed of the virtual machine also varies: the same Redis version has run the same workload up to 1.7 times as fast in one measurement as in another. Paired ratios vary less, because both servers run under the same conditions.
 `
 
 const pageCommands = "\n## Running the benchmarks\n\n```sh not-run=long" + `
@@ -39,6 +41,7 @@ var sections = map[string]section{
 		title: "Comparison with current Redis and Valkey",
 		method: "The benchmark alternates between `cached`, Redis and Valkey. Each server uses its default thread settings and has persistence turned off. " +
 			"The benchmark client is single-threaded and spreads its requests over 100,000 keys. Three `cached` nodes are compared with a primary that has two asynchronous replicas. " +
+			"The client sends each request directly to the leader of the key's partition. " +
 			"Memory is measured once, as described in [Memory per key](#memory-per-key).",
 	},
 	"steady": {
@@ -124,11 +127,14 @@ var sections = map[string]section{
 		method: "A default three-node cluster is compared with a Redis primary that has two replicas. " +
 			"The benchmark client is single-threaded and spreads its requests over 100,000 keys. Unless the table says otherwise, the client sends each request directly to the leader of the key's partition. The benchmark has its own client because `redis-benchmark` is slower and cannot send WAIT. A SET and its `WAIT 1` count as one operation. In rows marked *then WAIT 1*, the client sends WAIT after it receives the reply to SET. In rows marked *pipelined WAIT 1*, the client sends SET and WAIT together. Pipelined workloads have a noisier p99 latency, so they get three times as many runs. " +
 			"The *minimal relay* is a stub server that gives an upper bound for replication throughput on this machine. The relay stores nothing, forwards requests to two followers, and replies after the first acknowledgement.",
-		notes: "A replicated write costs more than in Redis, because `cached` waits for a majority and Redis replicates asynchronously. " +
+		notes: "For SET with 50 connections against asynchronous replication, see the [comparison with current Redis and Valkey](#comparison-with-current-redis-and-valkey), which the README quotes. " +
+			"That section runs the same workload but was measured separately, and all of its servers were slower: `cached` by a factor of 2.4, and Redis by a factor of 1.9. " +
+			"The [varying speed of the machine](#method) is the likely cause of most of this difference, but that section also uses newer versions of both servers. Plan capacity with the lower rate.\n\n" +
+			"A replicated write costs more than in Redis, because `cached` waits for a majority and Redis replicates asynchronously. " +
 			"With 50 connections, the nodes spend about 50 % of their CPU time in the kernel. Applying the writes on all three replicas takes about 17 % of the CPU time. Raft's main loop takes about 5 % of the CPU time.\n\n" +
 			"The p99 of linearizable GET is high because three busy nodes and the client share two cores. " +
 			"With one partition, only one node serves reads. A single-partition cluster has a lower p99 read latency, but also a lower throughput for pipelined reads. A single-partition cluster also needs fewer log entries and messages for writes.",
-		omit: `^redis-benchmark|16,384|one conn;.*(relay|pipelined)|^SET.*pipeline 16(, |;.*WAIT)`,
+		omit: `^redis-benchmark|16,384|one conn;.*(relay|pipelined)|^SET.*pipeline 16|^SET 100 B, 50 conns; redis$`,
 	},
 	"distance": {
 		title:  "Three nodes with network delay",
