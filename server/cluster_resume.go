@@ -27,8 +27,8 @@ func (srv *Server) resume() error {
 		return err
 	}
 	if m, lives := cluster.MemberIn(srv.clusterDir()); lives && !srv.clustered() {
-		srv.logger.Warn("starting in cluster mode because the data directory belongs to a cluster member, although cluster-enabled is not set",
-			"dir", srv.clusterDir(), "node", m.Node, "cluster", m.Name, "remedy", "add cluster-enabled yes to the configuration, or cluster-enabled no to start a standalone node")
+		srv.logger.Warn("cluster-enabled is not set, but the data directory belongs to a cluster member; starting in cluster mode",
+			"dir", srv.clusterDir(), "node", m.Node, "cluster", m.Name, "remedy", "add cluster-enabled yes to the configuration. For a standalone node, add cluster-enabled no instead")
 		return cfg.Put("cluster-enabled", "yes")
 	} else if lives {
 		return nil
@@ -79,7 +79,7 @@ func (srv *Server) bringFolder(port int) error {
 func (srv *Server) warnOfNewcomer(port int) {
 	for _, other := range srv.membersBeside(port) {
 		if !other.Running && other.Name == srv.config.String("cluster-name") {
-			srv.logger.Warn("joining as a new node although the --dir directory contains a stopped node's data. To resume the stopped node instead, restart with its node-id",
+			srv.logger.Warn("found a stopped node's data in --dir, but joining as a new node. To use that data, restart with --node-id set to the stopped node's ID",
 				"dir", srv.config.String("dir"), "holds", other.what, "node-id", other.Node)
 		}
 	}

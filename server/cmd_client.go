@@ -27,7 +27,7 @@ func clientCommands() []local {
 			{Command: command.Command{
 				Name: "CACHING", Group: "connection", Since: "6.0.0", Complexity: "O(1)",
 				Syntax:  "<YES | NO>",
-				Summary: "Sets whether the next command's keys are tracked for client-side caching.",
+				Summary: "Turns key tracking (client-side caching) on or off for the next command.",
 				Flags:   clientFlags,
 			}, run: (*session).clientCaching},
 			{Command: command.Command{

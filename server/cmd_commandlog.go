@@ -54,7 +54,7 @@ func logCommands() []local {
 			}, run: (*session).slowlogGet},
 			{Command: command.Command{
 				Name: "LEN", Group: "server", Since: "2.2.12", Complexity: "O(1)",
-				Summary: "Returns the number of entries in the command log.",
+				Summary: "Returns the number of entries in the slow log.",
 				Flags:   alwaysFlags | command.Admin, Tips: []string{varies, allNodes, sumOf},
 			}, run: (*session).slowlogLen},
 			{Command: command.Command{

@@ -157,7 +157,7 @@ func (srv *Server) diagnose() string {
 		"Fragmentation: allocated pages take more than 140% of the size of their data. Compaction is running and does not "+
 			"evict keys. If this persists, values are changing size faster than pages can be compacted.")
 	find(v.proc.rss-v.mem.Resident > doctorFragMin && float64(v.proc.rss) > doctorFrag*float64(v.mem.Resident),
-		"Runtime: the process uses much more memory than its keys and clients account for. Inspect /debug/pprof/heap on the HTTP port.")
+		"Runtime: the process uses much more memory than is needed for its keys and clients. Inspect /debug/pprof/heap on the HTTP port.")
 	find(srv.clientBytes() > doctorPerClien*max(int64(srv.net.Len()), 1),
 		"Clients: buffers average more than 200 KiB per client. The omem field of CLIENT LIST identifies "+
 			"clients that are not reading their replies; maxmemory-clients limits the total.")

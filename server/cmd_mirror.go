@@ -26,7 +26,7 @@ func mirrorCommands() []local {
 			Summary: "Starts mirroring the given key prefixes to another cluster, including keys that already exist.",
 			Flags:   flags,
 			Notes: []string{"An existing mirror with the same name is replaced.", "To mirror in both directions, run the command on both clusters.",
-				"With MODE INVALIDATE, no values are sent. In INVALIDATE mode, changing or flushing a key in the source cluster deletes that key from the target cluster. Use MODE INVALIDATE when both clusters are caches for the same backend database."},
+				"With MODE INVALIDATE, no values are sent. When a key is changed or flushed in the source cluster, the target cluster deletes its copy. Use MODE INVALIDATE when both clusters are caches for the same backend database."},
 		}, run: (*session).mirrorAdd, secret: mirrorSecret},
 		{Command: command.Command{
 			Name: "DEL", Group: "mirror", Since: "7.2.0", Complexity: "O(1)",

@@ -59,7 +59,7 @@ func nodeCommands() []local {
 				Name: "RECOVER", Group: "cluster", Since: "7.2.0", Complexity: "O(N) with N partitions",
 				Syntax:  "[node [node ...]]",
 				Summary: "Recovers a cluster that has lost its quorum.",
-				Notes:   []string{"The cluster continues with this node's copy of the metadata. The lost nodes are declared permanently dead."},
+				Notes:   []string{"After recovery, the cluster uses this node's copy of the cluster metadata. The lost nodes are declared permanently dead."},
 				Flags:   adminFlags | command.NoMulti | command.Unbounded,
 			}, run: (*session).nodeRecover},
 			{Command: command.Command{
@@ -87,7 +87,7 @@ func nodeCommands() []local {
 			{Command: command.Command{
 				Name: "VERIFY", Group: "cluster", Since: "7.2.0", Complexity: "O(N) with N partitions",
 				Summary: "Checks that each partition's replicas hold the same data, and returns the result as JSON.",
-				Notes:   []string{"The replicas are compared at the same position in the replication log, so they have applied the same writes. A replica that differs from the majority is rebuilt."},
+				Notes:   []string{"The command compares the replicas after they have applied the same writes (at the same log index). A replica that differs from the majority is rebuilt."},
 				Flags:   adminFlags | command.NoMulti | command.Unbounded,
 			}, run: (*session).nodeVerify},
 		}},

@@ -15,7 +15,7 @@ func readThroughCommands() []local {
 				" [SLOTS numslots slot [slot ...]]]",
 			Summary: "Reports the keys with the most accesses, CPU time or network traffic.",
 			Notes: []string{
-				"HOTKEYS START begins a measurement, and HOTKEYS GET returns its results in the format of Redis 8.6. If you have not run HOTKEYS START, HOTKEYS GET behaves as in Valkey 9.2 and lists the most frequently accessed keys.",
+				"HOTKEYS START begins a measurement, and HOTKEYS GET returns its results in the format of Redis 8.6. If no measurement was started, HOTKEYS GET lists the most frequently accessed keys, as in Valkey 9.2.",
 				"During a hot-key measurement, every command takes a global lock. The `SAMPLE` option does not reduce locking.",
 			},
 			Flags: adminFlags, Tips: []string{varies},

@@ -183,7 +183,7 @@ func (srv *Server) countOlder(now time.Time) {
 	left := other(files, id)
 	e.older.Store(int64(len(left)))
 	if len(left) == 0 {
-		srv.logger.Info("all files now use the key on the first line of encryption-key-file; older keys can be removed", "key", id)
+		srv.logger.Info("all files are now encrypted with the first key in encryption-key-file; older keys can be removed", "key", id)
 		return
 	}
 	e.mu.Lock()

@@ -56,7 +56,7 @@ const (
 	errFollowInCluster  = protocol.Error("ERR REPLICAOF not allowed in cluster mode.")
 	errDoorsOfMember    = protocol.Error("a cluster node cannot change its address at run time: change the configuration and restart the node")
 	errLogOfMember      = protocol.Error("a cluster node cannot enable or disable its WAL at run time: change the configuration and restart the node")
-	errSyncInCluster    = protocol.Error("ERR a cluster node does not support SYNC or PSYNC because it may hold only some partitions")
+	errSyncInCluster    = protocol.Error("ERR a cluster node does not support SYNC or PSYNC because one node might not hold all the keys")
 	errSyncInMulti      = protocol.Error("ERR SYNC and PSYNC are not allowed inside MULTI")
 	errFewReplicas      = protocol.Error("NOREPLICAS Not enough good replicas to write.")
 	errWaitBehind       = protocol.Error("ERR WAIT cannot be used with replica instances. Please also note that since Redis 4.0 if a replica is configured to be writable (which is not the default) writes to replicas are just local and are not propagated.")
@@ -326,13 +326,13 @@ const (
 const (
 	insteadJoin   = "a node joins automatically when it is started with --join HOST:BUSPORT"
 	insteadSlots  = "slots are spread over the nodes automatically"
-	insteadMove   = "slots move automatically when a node joins or leaves, and stay readable and writable meanwhile"
+	insteadMove   = "slots move automatically when a node joins or leaves. Keys stay readable and writable during the move"
 	insteadDrain  = "leaders change automatically; to move all leaders off a node, run: cached drain NODE"
 	insteadRemove = "to remove a node permanently, run: cached remove NODE"
 	insteadCopies = "replicas are placed automatically; --replicas sets their number"
 	insteadEpoch  = "the cluster assigns epochs automatically"
-	insteadReset  = "to reset a node, run cached remove NODE and restart it with an empty dir"
-	insteadFile   = "cluster state is saved to dir automatically on every change"
+	insteadReset  = "to reset a node, run `cached remove NODE`, then restart the node with an empty data directory"
+	insteadFile   = "cluster state is saved to the data directory automatically on every change"
 )
 
 func errInstead(subcommand, instead string) error {
@@ -349,9 +349,9 @@ func errUnknownNode(id []byte) error { return protocol.Errorf("ERR Unknown node 
 const (
 	errAlone     = protocol.Error("ERR this node is alone (standalone mode): create a cluster with cached --cluster-enabled yes, or join one with cached --join HOST:BUSPORT")
 	errLeaving   = protocol.Error("leaving")
-	errNodeAlive = protocol.Error("ERR that node is still responding, so it is not dead. Stop the node first, or omit DEAD to drain the node before removing it")
+	errNodeAlive = protocol.Error("ERR that node is still responding, so it is not dead. Stop the node first. To drain and remove a running node, omit the DEAD option")
 	errSecretSet = protocol.Error("ERR this cluster uses a configured secret. " +
-		"To rotate it, set cluster-secret to \"NEW CURRENT\" (both secrets) on all nodes. Then set cluster-secret to NEW on all nodes")
+		"To rotate it, first put both secrets in cluster-secret on all nodes, as \"NEW CURRENT\". Then remove the second secret on all nodes")
 )
 
 // errNode tells what the cluster said.
@@ -361,7 +361,7 @@ func errNode(err error) error {
 		return protocol.Errorf("ERR no such node in the cluster (%s): list the nodes with NODE LIST or `cached nodes`", err)
 	case errors.Is(err, cluster.ErrNotLeader):
 		return protocol.Errorf("CLUSTERDOWN the metadata group has no leader, so membership cannot change. " +
-			"Restart the voters that `cached status` lists. If those voters are permanently lost, run `cached recover`")
+			"Run `cached status` to list the voting nodes, and restart any that are down. If those nodes are permanently lost, run `cached recover`")
 	case errors.Is(err, cluster.ErrUnknown), errors.Is(err, cluster.ErrUnsent):
 		return protocol.Errorf("UNKNOWNOUTCOME the change may or may not have been applied: check with `cached status` (%s)", err)
 	}
@@ -385,7 +385,7 @@ const (
 const (
 	errNoPartition = protocol.Error("ERR no such partition: run BACKUP SHARED to get the number of partitions")
 	errCopyWaits   = protocol.Error("NOCOPY another snapshot is in progress: retry when it has finished")
-	errNoCopy      = protocol.Error("NOCOPY no such snapshot. A snapshot is discarded after a complete read, after 30 s without reads, or when its node restarts")
+	errNoCopy      = protocol.Error("NOCOPY no such snapshot. A snapshot is discarded once it has been fully read or has been idle for 30 s. A node restart also discards it")
 )
 
 func errNobodyCopies(p int) error {
@@ -399,7 +399,7 @@ func errCopyLost(node cluster.NodeID, err error) error {
 
 // errOlderLeader is of a node whose release knows nothing of backups.
 func errOlderLeader(p int, node cluster.NodeID, release string) error {
-	return protocol.Errorf("OLDRELEASE partition %d is led by node %s, whose release (%s) does not support backups: upgrade that node or run `cached drain %s`, then retry", p, node, release, node)
+	return protocol.Errorf("OLDRELEASE partition %d is led by node %s. Its release (%s) does not support backups: upgrade that node or run `cached drain %s`, then retry", p, node, release, node)
 }
 
 func errCopy(err error) error {
@@ -419,7 +419,7 @@ func errParts(err error) protocol.Error {
 
 // errRequestTooLarge refuses a request that exceeds the clients' share of maxmemory.
 func errRequestTooLarge(size, limit, maxMemory int64) protocol.Error {
-	return protocol.Error(fmt.Sprintf("OOM request of %d bytes exceeds the limit of %d bytes for 'maxmemory' %d", size, limit, maxMemory))
+	return protocol.Error(fmt.Sprintf("OOM request of %d bytes exceeds the limit of %d bytes. The limit depends on 'maxmemory', which is %d", size, limit, maxMemory))
 }
 
 // errWriteCannotFit refuses a write for which evictions cannot make room.

@@ -272,7 +272,7 @@ func (f *masterLink) limitMemory() error {
 	}
 	bound := srv.ks.MaxMemory()
 	if over > bound/beyondShare {
-		return fmt.Errorf("server: the master's data does not fit: %d bytes over maxmemory %d; raise maxmemory, or set replica-ignore-maxmemory no to evict on this node", over, bound)
+		return fmt.Errorf("server: the master's data does not fit: it is %d bytes over maxmemory (%d bytes). Either raise maxmemory, or let this node evict keys by setting replica-ignore-maxmemory no", over, bound)
 	}
 	srv.warnOnce("the master's data exceeds maxmemory on this node; replication stops if the data grows more than 10 percent over the limit")
 	return nil
@@ -319,5 +319,5 @@ func (f *masterLink) applyAll(db int, commands [][][]byte) error {
 }
 
 func (f *masterLink) beyond(db int) error {
-	return fmt.Errorf("server: the master writes to database %d, but this node has only %d: raise the databases setting", db, f.srv.ks.Databases())
+	return fmt.Errorf("server: the master writes to database %d, but this node has only %d databases: raise the databases setting", db, f.srv.ks.Databases())
 }

@@ -185,7 +185,7 @@ func allNodesShowTheSameCluster(t *testing.T, c *testcluster.InProcess) {
 			"CLUSTER KEYSLOT foo", "(integer) 12182", "CLUSTER COUNTKEYSINSLOT 99999", "(error) ERR Invalid slot",
 			"CLUSTER MEET 127.0.0.1 1", "(error) ERR CLUSTER MEET is not needed here: a node joins automatically when it is started with --join HOST:BUSPORT",
 			"CLUSTER ADDSLOTS 1 2", "(error) ERR CLUSTER ADDSLOTS is not needed here: slots are spread over the nodes automatically",
-			"CLUSTER SETSLOT 1 STABLE", "(error) ERR CLUSTER SETSLOT is not needed here: slots move automatically when a node joins or leaves, and stay readable and writable meanwhile")
+			"CLUSTER SETSLOT 1 STABLE", "(error) ERR CLUSTER SETSLOT is not needed here: slots move automatically when a node joins or leaves. Keys stay readable and writable during the move")
 		if info := w.do(t, "CLUSTER INFO"); !strings.Contains(info, "cluster_state:ok") || !strings.Contains(info, "cluster_size:3") {
 			t.Errorf("CLUSTER INFO: %s", info)
 		} else if strings.Contains(info, "messages_sent:0\\r") || strings.Contains(info, "messages_received:0\\r") {

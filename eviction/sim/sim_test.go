@@ -202,7 +202,7 @@ func TestReadSaysWhatIsWrongWhere(t *testing.T) {
 		"a,1\nb,x\n":             "line 2: size \"x\"",
 		"a,1,-1\n":               "line 1: ttl",
 		"a,1,1,q\n":              `unknown op "q"`,
-		"1 2 0 1\n1 z 0 2\n":     "line 2: number of blocks \"z\"",
+		"1 2 0 1\n1 z 0 2\n":     "line 2: invalid number of blocks \"z\"",
 		"1 2 0 1\n1 99999 0 2\n": "number of blocks \"99999\"",
 		"\x1f\x8b garbage":       "gzip",
 		strings.Repeat("a", 2e6): "line 1: bufio.Scanner: token too long",

@@ -67,7 +67,7 @@ func named(fields [][]byte) (c columns, header bool, err error) {
 		return c, false, nil
 	}
 	if i := slices.IndexFunc(titles, func(title string) bool { return strings.Contains(title, "size") }); c.size < 0 && i >= 0 {
-		return c, true, fmt.Errorf("column %q: the size column must be named size and contain bytes", fields[i])
+		return c, true, fmt.Errorf("column %q: if this column holds sizes, rename it to \"size\" and give the sizes in bytes", fields[i])
 	}
 	return c, true, nil
 }
@@ -177,7 +177,7 @@ func quoted(line []byte) (field, rest []byte, err error) {
 			return line[1:i], line[i+1:], nil
 		}
 	}
-	return nil, nil, errors.New(`unclosed quote; if a key contains a quote, double that quote and enclose the key in quotes`)
+	return nil, nil, errors.New(`unclosed quote; escape quotes as in CSV: write the key a"b as "a""b"`)
 }
 
 // number reads a whole number. Programs that keep numbers as fractions write 100.0, some of

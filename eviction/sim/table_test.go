@@ -82,7 +82,7 @@ func TestReadRefusesWhatWouldBeMisread(t *testing.T) {
 		"a,1,1,smembers\n":                     `op "smembers"`,
 		"key,Size (KB)\na,1\n":                 `line 1: column "Size (KB)"`,
 		"PK\x03\x04 and so on":                 "save the sheet as CSV",
-		"\x28\xb5\x2f\xfd and so on":           "unpack it",
+		"\x28\xb5\x2f\xfd and so on":           "decompress the file",
 	} {
 		if tr, err := Read(strings.NewReader(text)); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: %+v, %v, it should say %q", text, tr, err, want)

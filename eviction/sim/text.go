@@ -23,9 +23,9 @@ func text(r io.Reader) (*bufio.Reader, error) {
 		}
 		return text(z)
 	case bytes.HasPrefix(head, []byte("PK\x03\x04")):
-		return nil, errors.New("the file is a workbook or a zip archive: save the sheet as CSV, or unpack it")
+		return nil, errors.New("the file is a workbook or a zip archive: save the sheet as CSV, or unpack the archive")
 	case bytes.HasPrefix(head, []byte{0x28, 0xb5, 0x2f, 0xfd}):
-		return nil, errors.New("zstd compression is not supported: unpack it, or use gzip")
+		return nil, errors.New("zstd compression is not supported: decompress the file, or use gzip")
 	}
 	return textfile.NewReader(in), nil
 }

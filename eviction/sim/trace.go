@@ -190,11 +190,11 @@ func (blocks) line(b *builder, line []byte) error {
 	}
 	first, err := strconv.ParseUint(string(f[0]), 10, 64)
 	if err != nil {
-		return fmt.Errorf("the starting block number %q is not a number", f[0])
+		return fmt.Errorf("the starting block %q is not a number", f[0])
 	}
 	count, err := strconv.ParseUint(string(f[1]), 10, 64)
 	if err != nil || count > maxBlocks {
-		return fmt.Errorf("number of blocks %q is not a number from 0 to %d", f[1], maxBlocks)
+		return fmt.Errorf("invalid number of blocks %q: expected 0 to %d", f[1], maxBlocks)
 	}
 	var key [20]byte
 	for i := range count {

@@ -23,7 +23,7 @@ var hllCommands = []Command{
 		Syntax:  "key [key ...]",
 		Summary: "Estimates the number of distinct elements across the given HyperLogLogs.",
 		Flags:   Read | MayReplicate, Run: pfcount,
-		Keys: noted(keys(RW|Access), "Marked RW because a count may be cached in the value"),
+		Keys: noted(keys(RW|Access), "The key has the RW flag because the command may cache its result in the HyperLogLog"),
 	},
 	{
 		Name: "PFDEBUG", Group: "hyperloglog", Since: "2.8.9", Complexity: "O(1)",

@@ -19,7 +19,7 @@ var jsonArrayCommands = []Command{
 		Syntax:  "key path value [start [stop]]",
 		Summary: "Returns the index of a value in each array that matches a JSON path.",
 		Flags:   Read, Keys: key(RO | Access), Run: jsonArrIndex, Recent: since(Release3),
-		Notes: []string{"The `stop` index is exclusive, and 0 means the end of the array. The numbers 1 and 1.0 are not equal."},
+		Notes: []string{"The `stop` index is exclusive, and 0 means the end of the array. The search treats 1 and 1.0 as different values."},
 	},
 	{
 		Name: "JSON.ARRINSERT", Group: "json", Since: "8.0.0", Complexity: "O(N) with N the size of the values along the path",

@@ -20,7 +20,7 @@ var leaseCommands = []Command{
 		Flags:   Write | Fast | Blocking | Unmarked, Keys: key(RW | Access | Update), Run: leaseRead, Quick: leaseQuick,
 		Notes: []string{
 			"Times are in milliseconds. A wait-time of 0 means no timeout.",
-			"With the BRIEF option, a cache hit may be returned as a single string. A BRIEF reply is the value followed by 8 bytes that hold its age in milliseconds.",
+			"With the BRIEF option, a cache hit may be returned as a single string. The string starts with the value. The last 8 bytes hold the value's age in milliseconds.",
 		},
 	},
 	{
@@ -35,7 +35,7 @@ var leaseCommands = []Command{
 			"[STALE stale-time] [IFERROR error-time] [EARLY load-time] [BETA hundredths] [TAGS numtags tag [tag ...]]",
 		Summary: "Caches a value after a miss, if the client still holds the lease on the key.",
 		Flags:   Write | DenyOOM | Fast | Fills, Keys: key(OW | Update), Run: leaseFill,
-		Notes: []string{"LEASEFILL rejects the value if the key, or one of the value's tags, was invalidated after the lease was granted. Returns 1 if the value was stored, or 0 if it was rejected."},
+		Notes: []string{"LEASEFILL rejects the value if the key was invalidated during the lease. It also rejects the value if one of its tags was invalidated during the lease. Returns 1 if the value was stored, or 0 if it was rejected."},
 	},
 	{
 		Name: "LEASEGIVEUP", Group: "read-through", Since: "7.2.0", Complexity: "O(N) with N the size of the value kept",
@@ -46,8 +46,8 @@ var leaseCommands = []Command{
 	{
 		Name: "LEASEHOLD", Group: "read-through", Since: "7.2.0", Complexity: "O(N) with N keys",
 		Syntax:  "milliseconds key [key ...]",
-		Summary: "Deletes keys and, for the given time, prevents read-through clients from caching them again.",
-		Notes:   []string{"To unblock a key earlier, call INVALIDATE."},
+		Summary: "Deletes keys and prevents read-through clients from caching them until the given time has passed.",
+		Notes:   []string{"To allow caching of a key again before the time has passed, call INVALIDATE."},
 		Flags:   Write | DenyOOM | Fast, Run: leaseHold,
 		Keys: []KeySpec{{Flags: OW | Delete, Index: 2, Last: -1, Step: 1}},
 		Tips: []string{"request_policy:multi_shard", "response_policy:agg_sum"},

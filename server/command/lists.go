@@ -53,7 +53,7 @@ var listCommands = []Command{
 	{
 		Name: "RPOPLPUSH", Group: "list", Since: "1.2.0", Complexity: "O(1)",
 		Syntax:     "source destination",
-		Summary:    "Moves the tail of one list to the head of another and returns it.",
+		Summary:    "Moves the last element of one list to the head of another list, and returns the element.",
 		Deprecated: "6.2.0", Instead: "`LMOVE` with `RIGHT` and `LEFT`",
 		Flags: Write | DenyOOM, Keys: twoKeys(RW|Access|Delete, RW|Insert), Run: rpopLpush,
 	},

@@ -13,8 +13,8 @@ import (
 )
 
 const (
-	sortByNotes    = "BY and GET build key names from the sorted elements, so these keys are not known in advance"
-	sortStoreNotes = "The destination follows STORE, which has no fixed position"
+	sortByNotes    = "The keys that the BY and GET options read are not known in advance, because their names depend on the sorted elements"
+	sortStoreNotes = "The destination key is the argument after the STORE keyword, so its position varies"
 )
 
 var sortCommands = []Command{

@@ -15,7 +15,7 @@ var streamCommands = []Command{
 		Syntax:  "key [NOMKSTREAM] " + referencesSyntax + " [trim: " + streamTrimSyntax + "] <id-selector: * | id> field value [field value ...]",
 		Summary: "Appends an entry to a stream, creating the stream if needed.",
 		Flags:   Write | DenyOOM | Fast | Chooses, Run: xadd, Recent: sinceIf(Release3, refersInTrimming),
-		Keys: noted(key(RW|Update), "Marked UPDATE because MAXLEN and MINID remove entries"),
+		Keys: noted(key(RW|Update), "The key has the UPDATE flag because the MAXLEN and MINID options remove entries"),
 		Tips: []string{"nondeterministic_output"},
 	},
 	{

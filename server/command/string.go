@@ -66,7 +66,7 @@ var stringCommands = []Command{
 		Flags:   Write | DenyOOM, Run: set, Recent: sinceIf(Redis8, comparesInSet),
 		Keys: []KeySpec{{
 			Flags: RW | Access | Update | VariableFlags, Use: useOfSet, Index: 1, Step: 1,
-			Notes: "The old value is read only with the GET option",
+			Notes: "The command reads the old value only if the GET option is given",
 		}},
 	},
 	{

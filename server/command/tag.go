@@ -11,7 +11,7 @@ var tagCommands = []Command{
 		Name: "INVALIDATE", Group: "read-through", Since: "7.2.0", Complexity: "O(N) with N keys",
 		Syntax:  "key [key ...]",
 		Summary: "Invalidates the given keys.",
-		Notes:   []string{"Outstanding leases on the keys are revoked, so a load that is in progress cannot cache a stale value."},
+		Notes:   []string{"The command revokes all leases on the keys. As a result, clients that are still loading those keys cannot cache stale values."},
 		Flags:   Write | Fast, Keys: keys(RM | Delete), Run: invalidate,
 		Tips: []string{"request_policy:multi_shard", "response_policy:agg_sum"},
 	},

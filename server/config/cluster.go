@@ -11,7 +11,7 @@ func clusterSettings() []Setting {
 		{Name: "cluster-enabled", Kind: Bool(), Default: "no", Fixed: true,
 			Doc: "Creates a new cluster, or rejoins the cluster recorded in the node's data directory."},
 		{Name: "join", Kind: Text("a comma-separated list of \"host\", \"host:busport\", DNS SRV names or \"file:PATH\""), Fixed: true, Ours: true,
-			Doc: "Addresses of nodes in the cluster that this node should join. Setting this also turns on cluster-enabled."},
+			Doc: "Addresses of nodes in the cluster that this node should join. This setting implies \"cluster-enabled yes\"."},
 		{Name: "bootstrap-expect", Kind: Int(0, maxInt), Default: "0", Fixed: true, Ours: true,
 			Doc: "Creates a new cluster as soon as this many nodes are running. Give every node the same \"join\" list. The value 0 turns this setting off."},
 		{Name: "replicas", Kind: Int(1, 7), Default: "3", Ours: true,
@@ -33,7 +33,7 @@ func clusterSettings() []Setting {
 			Doc: "How long the cluster waits for an unreachable node before it rebuilds that node's replicas on other nodes."},
 		{Name: "cluster-write-timeout", Kind: Seconds(1, 3600), Default: "2s", Fixed: true, Ours: true,
 			Doc: "How long a request can wait for a partition to have a leader and reach a quorum. The default timeout is long enough for a failover to complete. " +
-				"By default, requests fail fast when a partition has too few reachable replicas to elect a leader. Setting this timeout explicitly disables fail-fast behavior, so requests wait for the full timeout."},
+				"By default, a request fails early if too few replicas are reachable to elect a leader. If you configure a timeout yourself, such a request waits for the full timeout."},
 		{Name: "cluster-max-write", Kind: Memory(1<<20, 512<<20), Default: "64mb", Ours: true,
 			Doc: "Maximum amount of data that one command, transaction or script can write in a cluster. Larger writes " +
 				"are refused. A value can still grow beyond this size with APPEND or SETRANGE."},
@@ -45,7 +45,7 @@ func clusterSettings() []Setting {
 			Doc: "Maximum total bytes per second that a node sends to resync replicas on other nodes. 0 means no limit. A " +
 				"joining node resyncs from several nodes in parallel. In total, a joining node receives data at no more than twice the fill-rate."},
 		{Name: "drain-timeout", Kind: Seconds(0, maxInt), Default: "30s", Ours: true,
-			Doc: "Timeout for a graceful shutdown. Before it exits, the node sends its pending replies. The node also delays its exit until each of its partitions has a quorum on the other nodes. A shutdown that is stuck 20 seconds after this timeout is aborted with exit code 1."},
+			Doc: "Timeout for a graceful shutdown. During shutdown, the node sends its pending replies. It also waits until its partitions can keep a quorum without it. If the node is still running 20 seconds after the timeout expires, it exits with code 1."},
 	}
 }
 

@@ -59,8 +59,8 @@ func TestCheckReportsAndExits(t *testing.T) {
 		code       int
 	}{
 		{good, "F: ok\n", 0},
-		{warned, "warning: F:2: io-threads has no effect: the number of event loops follows the number of CPUs; set GOMAXPROCS to limit it\nF: ok, 1 warning\n", 0},
-		{bad, "error:   F:1: prot: no such setting; did you mean port?\nerror:   F:3: hz \"x\": argument couldn't be parsed into an integer; allowed: 0 or more\nwarning: F:2: io-threads has no effect: the number of event loops follows the number of CPUs; set GOMAXPROCS to limit it\nF: 2 errors, 1 warning\n", 1},
+		{warned, "warning: F:2: io-threads has no effect: the number of event loops depends on the CPU count; to run fewer loops, set GOMAXPROCS\nF: ok, 1 warning\n", 0},
+		{bad, "error:   F:1: prot: no such setting; did you mean port?\nerror:   F:3: hz \"x\": argument couldn't be parsed into an integer; allowed: 0 or more\nwarning: F:2: io-threads has no effect: the number of event loops depends on the CPU count; to run fewer loops, set GOMAXPROCS\nF: 2 errors, 1 warning\n", 1},
 	} {
 		r := Check([]string{tt.file}, nil, nil)
 		if got := strings.ReplaceAll(r.String(), tt.file, "F"); got != tt.want || r.ExitCode() != tt.code {

@@ -107,7 +107,7 @@ func (c *Config) readLine(where, line string, from source, open []string) Faults
 	words, err := lineWords(line)
 	switch {
 	case err != nil:
-		return Faults{{Where: where, Problem: err.Error(), Remedy: `close every quote and follow it with a space; use \" for a quote inside "..."`}}
+		return Faults{{Where: where, Problem: err.Error(), Remedy: `close every quote, and put a space after the closing quote. Inside a quoted value, escape double quotes with a backslash`}}
 	case len(words) == 0:
 		return nil
 	case strings.EqualFold(words[0], "include"):

@@ -206,11 +206,11 @@ func TestFaultsNamePlaceValueAndRemedy(t *testing.T) {
 		{"memory", "maxmemory 1zb", `F:1: maxmemory "1zb": argument must be a memory value; allowed: bytes, optionally with the unit k, kb, Ki, m, mb, Mi, g, gb or Gi; or 1% to 100% of the machine's or container's memory; 0 means no limit`},
 		{"percent", "maxmemory 160%", `F:1: maxmemory "160%": percentage argument must be less or equal to 100; allowed: bytes, optionally with the unit k, kb, Ki, m, mb, Mi, g, gb or Gi; or 1% to 100% of the machine's or container's memory; 0 means no limit`},
 		{"comment behind", "hz 10 # often", `F:1: hz "10 # often": wrong number of arguments; allowed: 0 or more; quote values that contain spaces, and put comments on their own line`},
-		{"quotes", `logfile "abc`, `F:1: unbalanced quotes; close every quote and follow it with a space; use \" for a quote inside "..."`},
+		{"quotes", `logfile "abc`, `F:1: unbalanced quotes; close every quote, and put a space after the closing quote. Inside a quoted value, escape double quotes with a backslash`},
 		{"old TLS", "tls-protocols \"TLSv1.1 TLSv1.2\"", `F:1: tls-protocols "TLSv1.1 TLSv1.2": Invalid tls-protocols specified. Use a combination of 'TLSv1.2' and 'TLSv1.3'; allowed: TLSv1.2, TLSv1.3`},
 		{"missing include", "include nothere.conf", `F:1: include DIR/nothere.conf: cannot be read: no such file or directory; check the path`},
 		{"no door", "port 0", `F:1: port "0": no client could connect because port, tls-port and unixsocket are all disabled; set port, tls-port or unixsocket`},
-		{"same port", "http-port 6379", `F:1: http-port "6379": the same port as port; change one of the two ports, or set it to 0`},
+		{"same port", "http-port 6379", `F:1: http-port "6379": the same port as port; change one of the two ports, or disable one by setting it to 0`},
 		{"open to all", "bind *", `F:1: bind "*": anyone who can reach * could use the server because no password is set; set requirepass (or CACHED_REQUIREPASS_FILE), or bind to 127.0.0.1. Alternatively, require client certificates (set tls-port and port 0). On a trusted network, you can set protected-mode no`},
 		{"certificate", "tls-port 6380\ntls-auth-clients no", "F:1: tls-port \"6380\": needs tls-cert-file; add that setting, or set tls-port 0\nF:1: tls-port \"6380\": needs tls-key-file; add that setting, or set tls-port 0"},
 		{"authority", "tls-port 6380\ntls-cert-file c\ntls-key-file k", `F:1: tls-port "6380": needs tls-ca-cert-file or tls-ca-cert-dir to check client certificates; provide a CA certificate, or set tls-auth-clients no`},
@@ -269,7 +269,7 @@ func TestAPasswordOpensTheDoorsAndWarningsTellTheRest(t *testing.T) {
 		t.Fatal(err)
 	}
 	want := []string{
-		"stdin:5: io-threads has no effect: the number of event loops follows the number of CPUs; set GOMAXPROCS to limit it",
+		"stdin:5: io-threads has no effect: the number of event loops depends on the CPU count; to run fewer loops, set GOMAXPROCS",
 		"maxmemory 20gb is more than the 10737418240 bytes available to the machine or container; the process may be OOM-killed",
 		"anyone who can reach * can read metrics and node names (but not keys) on http-port 9121. To restrict access, set http-auth yes and http-tls yes, or set http-bind 127.0.0.1",
 	}

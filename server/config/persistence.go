@@ -12,7 +12,7 @@ func persistenceSettings() []Setting {
 			Doc: "Snapshot schedule, as pairs of numbers. For example, \"300 100\" takes a snapshot after 300 seconds if there were at least 100 changes. If a schedule is set, the snapshot is also loaded " +
 				"at startup and written at shutdown. An empty value disables snapshots. If you load a Redis configuration file that omits \"save\", the schedule is Redis's default: \"3600 1 300 100 60 10000\"."},
 		{Name: "dir", Kind: folder(), Default: ".", Protected: true,
-			Doc: "Directory under which the node stores its files. A cluster node keeps its metadata and write-ahead log in the subdirectory \"cluster-PORT\". This documentation calls \"cluster-PORT\" the data directory. CONFIG GET returns the absolute path."},
+			Doc: "Directory under which the node stores its files. A cluster node keeps its metadata and write-ahead log in a subdirectory named \"cluster-PORT\" (the node's data directory). CONFIG GET returns the absolute path."},
 		{Name: "dbfilename", Kind: fileName(), Default: "dump.rdb", Protected: true,
 			Doc: "File name of the snapshot in the \"dir\" directory."},
 		{Name: "stop-writes-on-bgsave-error", Kind: Bool(), Default: "yes",

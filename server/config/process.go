@@ -54,7 +54,7 @@ func processSettings() []Setting {
 		{Name: "rdb-key-save-delay", Kind: Int(-maxInt-1, maxInt), Default: "0", Unit: "microseconds", Hidden: true,
 			Doc: "Adds a delay per key while a snapshot is saved.", NoEffect: "used only by Redis's test suite"},
 		{Name: "loading-process-events-interval-bytes", Kind: Int(1024, maxInt), Default: "2097152", Hidden: true,
-			Doc: "Number of bytes loaded between checks for client requests.", NoEffect: "used only by Redis's test suite"},
+			Doc: "While Redis loads data, it checks for client requests each time it has read this many bytes.", NoEffect: "used only by Redis's test suite"},
 	}
 }
 

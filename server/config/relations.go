@@ -66,7 +66,7 @@ func portsDiffer(v view) Faults {
 			continue
 		}
 		if other := seen[n]; other != "" {
-			faults = append(faults, v.fault(name, "the same port as "+other, "change one of the two ports, or set it to 0"))
+			faults = append(faults, v.fault(name, "the same port as "+other, "change one of the two ports, or disable one by setting it to 0"))
 		}
 		seen[n] = name
 	}
@@ -185,7 +185,7 @@ func clusterNeeds(v view) Faults {
 		faults = append(faults, v.fault("partitions", "must be 1 or a power of two of at least 16", "use 1, or 16, 32, 64 ... 4096"))
 	}
 	if v.int("bootstrap-expect") > 0 && v.string("join") == "" {
-		faults = append(faults, v.fault("bootstrap-expect", "needs the addresses of the nodes, but the join setting is empty", "set join to the same list on all nodes"))
+		faults = append(faults, v.fault("bootstrap-expect", "needs the addresses of the nodes, but the join setting is empty", "list the same addresses in the join setting of every node"))
 	}
 	if words := v.value("replicaof").Words(); len(words) == 2 && !strings.EqualFold(words[0], "no") {
 		faults = append(faults, v.fault("replicaof", "a cluster node cannot replicate from a master", "remove this setting, or remove cluster-enabled and join"))

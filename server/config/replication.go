@@ -69,7 +69,7 @@ func replicationSettings() []Setting {
 		{Name: "cluster-allow-replica-migration", Kind: Bool(), Default: "yes",
 			Doc: "Lets replicas move to other masters.", NoEffect: placed},
 		{Name: "cluster-replica-validity-factor", Alias: "cluster-slave-validity-factor", Kind: Int(0, maxInt), Default: "10",
-			Doc: "Limits how stale a replica can be and still be promoted.", NoEffect: majority},
+			Doc: "Prevents the promotion of a replica whose data is too stale.", NoEffect: majority},
 		{Name: "cluster-replica-no-failover", Alias: "cluster-slave-no-failover", Kind: Bool(), Default: "no",
 			Doc: "Prevents automatic promotion of a replica.", NoEffect: placed},
 		{Name: "cluster-require-full-coverage", Kind: Bool(), Default: "yes",
@@ -88,13 +88,13 @@ func replicationSettings() []Setting {
 		{Name: "cluster-announce-human-nodename", Kind: Text("a name"),
 			Doc: "Node name shown in logs.", NoEffect: "use node-id instead"},
 		{Name: "cluster-announce-port", Kind: Int(0, 65535), Default: "0", Fixed: true,
-			Doc: "Port announced to cluster clients. With 0, the node announces its cluster-port."},
+			Doc: "Port announced to cluster clients. If the value is 0, the node announces its cluster-port."},
 		{Name: "cluster-announce-tls-port", Kind: Int(0, 65535), Default: "0",
 			Doc: "TLS port announced to cluster clients.", NoEffect: "each node has one cluster port; use cluster-announce-port"},
 		{Name: "cluster-announce-bus-port", Kind: Int(0, 65535), Default: "0",
 			Doc: "Bus port announced to other nodes.", NoEffect: "nodes always announce their bus-port"},
 		{Name: "cluster-preferred-endpoint-type", Kind: Enum("ip", "hostname", "unknown-endpoint"), Default: "ip",
-			Doc: "Endpoint type returned by CLUSTER SLOTS.", NoEffect: "clients always receive the host from the \"advertise\" setting"},
+			Doc: "Endpoint type returned by CLUSTER SLOTS.", NoEffect: "the \"advertise\" setting always determines the host that is announced to clients"},
 	}
 }
 

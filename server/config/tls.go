@@ -60,7 +60,7 @@ func tlsSettings() []Setting {
 		{Name: "tls-cluster", Kind: Bool(), Default: "no", Fixed: true,
 			Doc: "Uses mutual TLS for all traffic between nodes, including gossip. Host names are not verified. Must be the same on all nodes."},
 		{Name: "tls-cluster-ca-cert-file", Kind: path, Volatile: true, Ours: true,
-			Doc: "CA certificates for verifying other nodes, in PEM format. If empty, tls-ca-cert-file and tls-ca-cert-dir are used. Without a separate CA for nodes, anyone with a client certificate can join as a node."},
+			Doc: "CA certificates for verifying other nodes, in PEM format. If empty, tls-ca-cert-file and tls-ca-cert-dir are used. If nodes and clients share a CA, anyone with a client certificate can join as a node."},
 		{Name: "tls-cluster-cert-file", Kind: path, Volatile: true, Ours: true,
 			Doc: "Certificate presented to other nodes, in PEM format. If empty, tls-cert-file is used."},
 		{Name: "tls-cluster-key-file", Kind: path, Volatile: true, Ours: true,

@@ -194,7 +194,7 @@ func (r *records) magic() error {
 		return errors.New("not a cached append-only log")
 	}
 	if string(b[:]) != aofMagic {
-		return errors.New("not a cached append-only log, or an unsupported version")
+		return errors.New("the file is not in this server's append-only log format, or its version is unsupported")
 	}
 	r.at = int64(head + len(b))
 	return nil

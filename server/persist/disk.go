@@ -123,7 +123,7 @@ func (d *Disk) CheckDir() error {
 		inUse = filepath.Dir(f.o.Folder)
 	}
 	if inUse != dir {
-		return fmt.Errorf("dir has changed, so a restart would not find the node's data; set dir back to %q first", inUse)
+		return fmt.Errorf("the dir setting has changed, so the node would not find its data after a restart; set dir back to %q first", inUse)
 	}
 	return nil
 }

@@ -172,8 +172,8 @@ func TestOutlookSaysWhatAStartDoes(t *testing.T) {
 
 func TestASnapshotThatCannotBeReadIsToldWithItsRemedy(t *testing.T) {
 	for text, want := range map[string]string{
-		"":          "move it away to start empty",
-		"REDIS0010": "move it away to start empty",
+		"":          "move the file away to start with no data",
+		"REDIS0010": "move the file away to start with no data",
 		"REDIS0018": "aof-use-rdb-preamble no",
 		"VALKEY083": "aof-use-rdb-preamble no",
 	} {

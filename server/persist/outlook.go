@@ -32,7 +32,7 @@ func Outlook(cfg *config.Config, keys *atrest.Ring, version string) (string, err
 	case !there:
 		return fmt.Sprintf("the node starts empty; %s is written %s", path, savePoints(cfg)), nil
 	case errors.Is(err, fs.ErrPermission):
-		return fmt.Sprintf("%s is loaded at startup; the file was not checked because the current user has no permission to read it", path), nil
+		return fmt.Sprintf("%s is loaded at startup. The current user has no permission to read the file, so it was not checked", path), nil
 	case err != nil:
 		return "", unreadable(err)
 	}
@@ -54,7 +54,7 @@ func savePoints(cfg *config.Config) string {
 
 // unreadable is why a start ends that would read a snapshot, and what helps.
 func unreadable(err error) error {
-	remedy := "replace it with an intact copy, or move it away to start empty"
+	remedy := "replace the file with an intact copy, or move the file away to start with no data"
 	switch {
 	case errors.Is(err, fs.ErrPermission):
 		remedy = "give read permission to the user that runs cached"

@@ -127,7 +127,7 @@ func (d *Disk) recoverSnapshot(follows bool) (at Origin, err error) {
 // warnLeftOut tells which keys of a file or a master are not here.
 func (d *Disk) warnLeftOut(r *Reading, from string) {
 	if left := r.LeftOut; left.Keys > 0 {
-		d.o.Logger.Warn("skipped keys whose types cached does not support", "from", from, "keys", left.Keys, "which", left.String())
+		d.o.Logger.Warn("skipped keys with unsupported data types", "from", from, "keys", left.Keys, "which", left.String())
 	}
 }
 

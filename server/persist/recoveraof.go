@@ -71,7 +71,7 @@ func (d *Disk) replayer() func(*protocol.Entry) error {
 	c := engine.Call{Call: command.Call{DB: d.ks.View(), Out: &out, NoWait: true, Settings: d.o.Settings().ForStoredData()}}
 	return func(e *protocol.Entry) error {
 		if int(e.DB) >= d.ks.Databases() {
-			return fmt.Errorf("an entry uses database %d, but this node has only %d: raise the databases setting", e.DB, d.ks.Databases())
+			return fmt.Errorf("an entry uses database %d, but this node has only %d databases: raise the databases setting", e.DB, d.ks.Databases())
 		}
 		for _, args := range e.Commands {
 			if strings.EqualFold(string(args[0]), "FUNCTION") && len(args) > 1 {

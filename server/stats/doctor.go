@@ -38,8 +38,8 @@ var advice = map[string]string{
 	"fast-command":   "a fast command was delayed; the machine may be short of CPU (steal time, other processes or a container quota).",
 	"expire-cycle":   "many keys expire at the same time; add jitter to their TTLs.",
 	"eviction-cycle": "eviction is not keeping up with writes; raise maxmemory or write smaller values.",
-	"eviction-del":   "evicting large values caused a delay; UNLINK and lazyfree-lazy-eviction free large values in the background.",
-	"maintenance":    "compacting memory or freeing a large value caused a long pause; please report this as a bug.",
+	"eviction-del":   "evicting large values caused a delay. To free large values in the background, use UNLINK or enable lazyfree-lazy-eviction.",
+	"maintenance":    "the server paused for a long time to compact memory or to free a large value; please report this as a bug.",
 }
 
 // average returns the mean of the spikes and their mean deviation, in ms.
