@@ -341,7 +341,11 @@ func (s *stripe) copyRun(d desc, skip, old, n int) {
 	d.set(uint32(r), a.Pages(room), n)
 	s.commit(a.Pages(skip + n))
 	keep := skip + min(old, n)
-	copy(a.Bytes(r, keep), a.Bytes(heap.Run(was.run()), keep))
+	if from := heap.Run(was.run()); was.shared() && s.ks.pins.pinned(from) {
+		copy(a.Bytes(r, keep), a.Bytes(from, keep))
+	} else {
+		a.Move(r, from, keep)
+	}
 	s.dropRun(was, skip+old)
 }
 

@@ -168,6 +168,17 @@ func (a *Arena) Trim(r Run, from, to int) {
 	}
 }
 
+// Move copies n bytes between runs. It releases the source's pages as it goes, so that a large value is never
+// resident twice.
+func (a *Arena) Move(to, from Run, n int) {
+	dst, src := a.Bytes(to, n), a.Bytes(from, n)
+	for ; len(src) > lazyBytes; dst, src = dst[lazyBytes:], src[lazyBytes:] {
+		copy(dst, src[:lazyBytes])
+		release(src[:lazyBytes])
+	}
+	copy(dst, src)
+}
+
 // Release gives up to max bytes of queued runs back to the system and tells
 // whether more wait.
 func (a *Arena) Release(max int) (more bool) {
