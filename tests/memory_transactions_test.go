@@ -84,8 +84,19 @@ func TestLargeTransactionsOnAFullClusterStayWithinMaxMemory(t *testing.T) {
 
 	cache.fill()
 	cache.expect("OK", "EVAL", "return redis.call('SET', KEYS[1], ARGV[1])", "1", a, value)
-	cache.checkAndDelete(a, value)
 	checkPeak("EVAL")
+
+	for _, n := range nodes.Nodes() { // two of them forward the read
+		cache.fill()
+		reader := &fullCache{t: t, client: n.Client(t)}
+		reader.expect(value, "GET", a)
+		checkPeak("GET through " + n.ID)
+	}
+
+	cache.fill()
+	cache.expect(fmt.Sprint(len(value)+100_000), "APPEND", a, value[:100_000])
+	checkPeak("APPEND")
+	cache.checkAndDelete(a, value+value[:100_000])
 }
 
 // fullCache is a client that keeps a cluster at maxmemory.

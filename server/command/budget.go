@@ -25,6 +25,8 @@ type Budget struct {
 	Committed bool            // the call comes from the log, and its write cannot be refused
 	Room      Room            // shared by the calls of a batch
 
+	Postponement Postponement
+
 	batch   bool  // the call is one of several that run without evictions in between
 	dataset int64 // size of the dataset when the batch began
 
@@ -207,7 +209,9 @@ func (c *Call) endExecute() {
 	if cause := recover(); cause != nil {
 		err := budgetError(cause)
 		c.Out.Truncate(c.Budget.mark)
-		c.Out.Error(err)
+		if err != "" { // a postponed read has no reply
+			c.Out.Error(err)
+		}
 	}
 }
 
@@ -287,6 +291,7 @@ func (c *Call) countString(n int, pinned bool) bool {
 		b.pinned += int64(n)
 		return true
 	case !b.readOnly || b.measured || size-b.pinned <= b.limit/measureShare:
+		b.coverCall(int64(n), int64(n))
 		c.Out.Grow(n + shortReply)
 		return true
 	}

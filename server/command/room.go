@@ -9,12 +9,16 @@ const (
 	// Nothing is evicted for a call above 1/roomShare of maxmemory. Otherwise each retry of an oversized
 	// call would find more free memory, get a higher limit, and evict more.
 	roomShare = 4
+	// A call stops waiting for evictions after maxStalls failures. One can be caused by another call's locks.
+	maxStalls = 3
+	// A read relies on only 1/freeMargin of the free memory, because the latest garbage has not been charged yet.
+	freeMargin = 4
 )
 
 // Room records the memory that was freed for a call, or for all calls of a batch.
 type Room struct {
 	begun   bool  // MakeRoom was called
-	stalled bool  // waiting did not help, so the call does not wait again
+	stalls  int   // waits that did not free enough
 	free    int64 // free memory before the call's own growth
 	evicted int64 // bytes by which MakeRoom has shrunk the dataset
 	covered int64 // size of the batch at its last stop
@@ -36,9 +40,11 @@ func (b *Budget) MakeRoom(coming int64, wait bool) (missing int64) {
 		r.begun, r.free = true, max(b.written()-b.Node.Over(), 0)
 	}
 	before := b.Node.Dataset()
-	missing = b.Node.MakeRoom(coming, wait && !r.stalled)
+	missing = b.Node.MakeRoom(coming, wait && r.stalls < maxStalls)
 	r.evicted += max(before-b.Node.Dataset(), 0)
-	r.stalled = r.stalled || wait && missing > 0
+	if wait && missing > 0 {
+		r.stalls++
+	}
 	return missing
 }
 
@@ -67,9 +73,28 @@ func (b *Budget) deservesRoom(size int64) bool {
 // coverCall makes room inside a handler whose memory is about to reach size by growing coming bytes.
 func (b *Budget) coverCall(size, coming int64) {
 	if size >= b.covered+roomStep && b.running && b.deservesRoom(size) {
+		if b.readOnly && b.Postpone(size) {
+			panic(overBudget{})
+		}
 		b.covered = size
 		b.MakeRoom(coming, false)
 	}
+}
+
+// Postponement lets a read stop without a reply, so that its caller can free memory and run it again.
+type Postponement struct {
+	Allowed bool
+	Freed   int64 // bytes freed after earlier attempts
+	Needed  int64 // bytes to free before the next attempt; 0 if the read did not stop
+}
+
+// Postpone reports whether a read has stopped, or must stop before its memory reaches size.
+func (b *Budget) Postpone(size int64) bool {
+	p := &b.Postponement
+	if p.Allowed && size > p.Freed+unshared && size > b.Free()/freeMargin && b.Node.Evicts() && b.deservesRoom(size) {
+		p.Needed = max(p.Needed, size)
+	}
+	return p.Allowed && p.Needed > 0
 }
 
 // CoverReplies makes room for the replies of a transaction, between two of its commands.

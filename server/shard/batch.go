@@ -49,7 +49,8 @@ type batch struct {
 	keys        *keyFilter // of a read at a shut gate; nil: it waits until that is open
 	interrupted bool       // a run has come between its beginning and its end
 
-	growth int64 // estimated size of results beyond the arguments: budget.go
+	growth int64                // estimated size of results beyond the arguments: budget.go
+	room   command.Postponement // memory of a large read: readmemory.go
 
 	sending
 	deadline int64 // ms; also of what waits for a log that takes nothing

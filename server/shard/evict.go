@@ -23,6 +23,8 @@ const (
 	// script, and for evictionBackoff ms after an eviction that freed nothing.
 	evictionTimeout = 100
 	evictionBackoff = 20
+	// A partition gets no turn while a transaction has held it for more than longTransaction ms.
+	longTransaction = 20
 )
 
 // eviction is a batch that evicts keys instead of running commands.
@@ -48,6 +50,9 @@ func (s *evictionState) takesEviction() bool {
 
 // cannotEvict reports whether other partitions must evict in place of this one.
 func (pt *partition) cannotEvict(now int64) bool {
+	if since := pt.since.Load(); since != 0 && now-since > longTransaction {
+		return true
+	}
 	pt.mu.Lock()
 	defer pt.mu.Unlock()
 	return pt.logFull || pt.evictionStalled(now) || now-pt.failedAt.Load() < evictionBackoff

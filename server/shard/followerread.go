@@ -62,7 +62,13 @@ func (l *Log) readStale(c *engine.Call) bool {
 	if c.Age == command.Newest || c.Age == command.ByLease || c.Cmd.Is(command.AllKeys) || c.Cmd.Flags&(command.MayReplicate|command.Blocking) != 0 {
 		return false
 	}
-	return l.lookStale(c, readIt)
+	return l.lookStale(c, func(e *engine.Engine, c *engine.Call) bool {
+		if p := l.partOf(c.Keys[0]); l.leads(p) || l.remoteLeader(p) != "" {
+			return readIfRoom(e, c)
+		}
+		e.Read(c) // a postponed read needs a leader
+		return true
+	})
 }
 
 // lookStale is readStale by the given way of the engine's, which may say no itself.

@@ -149,7 +149,11 @@ func (l *Log) call(node cluster.NodeID, list []*batch) {
 			if call.parts[i].ended {
 				continue // the batch is on its way elsewhere, or free
 			}
-			b.answer = append(bufpool.Grow(b.answer[:0], len(reply)), reply...)
+			if len(reply) > cluster.RecycleLimit {
+				b.answer = slices.Clip(reply)
+			} else {
+				b.answer = append(bufpool.Grow(b.answer[:0], len(reply)), reply...)
+			}
 			switch end {
 			case endDone:
 				b.done(b, nil)
@@ -414,7 +418,14 @@ func (s *forwardedBatches) end(i int, err error) {
 	}
 	scratch := messageBuffers.Get().(*[cluster.CopyLimit]byte)
 	defer messageBuffers.Put(scratch)
-	out := slices.Grow(scratch[:0], size)
+	// A long answer with enough spare capacity becomes the message.
+	host := slices.IndexFunc(s.list, func(b *batch) bool {
+		return len(b.answer) > cluster.RecycleLimit && cap(b.answer) >= size && !b.has(flagWrites)
+	})
+	out := scratch[:0]
+	if host < 0 {
+		out = slices.Grow(out, size)
+	}
 	for i, b := range s.list {
 		if out = append(out, s.ends[i]); s.ends[i] == endHeld {
 			out[len(out)-1] = endMoved
@@ -422,7 +433,11 @@ func (s *forwardedBatches) end(i int, err error) {
 		if s.ends[i] != endDone {
 			b.answer = b.answer[:0]
 		}
-		out = pack.AppendBytes(out, b.answer)
+		if i == host {
+			out = slices.Insert(b.answer, 0, binary.AppendUvarint(out, uint64(len(b.answer)))...)
+		} else {
+			out = pack.AppendBytes(out, b.answer)
+		}
 		b.free()
 	}
 	if slices.Contains(s.ends, endHeld) {

@@ -102,16 +102,21 @@ func (g *gather) ok(out *protocol.Writer) { out.OK() }
 
 // elements puts those of the parts' arrays where their keys stand in the call.
 func (g *gather) elements(out *protocol.Writer) {
-	all := make([][]byte, g.n)
+	type answer struct {
+		from  *batch
+		reply []byte
+	}
+	all := make([]answer, g.n)
 	for _, p := range g.parts {
 		_, rest := arrayOf(p.b.last)
 		for _, pos := range p.pos {
-			all[pos], rest = element(rest)
+			all[pos].from = p.b
+			all[pos].reply, rest = element(rest)
 		}
 	}
 	out.Array(g.n)
 	for _, e := range all {
-		out.Raw(e)
+		e.from.writeReply(out, e.reply)
 	}
 }
 
@@ -125,7 +130,7 @@ func (g *gather) concat(out *protocol.Writer) {
 	out.Array(n)
 	for _, p := range g.parts {
 		_, rest := arrayOf(p.b.last)
-		out.Raw(rest)
+		p.b.writeReply(out, rest)
 	}
 }
 

@@ -3,6 +3,7 @@ package shard
 import (
 	"sync/atomic"
 
+	"github.com/cachedserver/cached/internal/bufpool"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/engine"
 
@@ -168,7 +169,9 @@ func (f *inflight) Complete(out *protocol.Writer, each func(i int, out *protocol
 func (f *inflight) replyBytes() int {
 	n := f.now.Len() - f.now.Pinned()
 	for _, b := range f.batches {
-		n += len(b.answer)
+		if !b.donatesAnswer() {
+			n += len(b.answer)
+		}
 	}
 	for i := range f.slots {
 		if w := f.slots[i].behind; w != nil {
@@ -185,12 +188,20 @@ func (s *replySlot) write(out *protocol.Writer) (refused bool) {
 		return false
 	}
 	reply := s.b.reply(s.i)
-	if s.b.has(flagWrites) {
-		out.Raw(reply)
-	} else {
-		out.RawOwned(reply) // a long answer is not reused: see maxKept
-	}
+	s.b.writeReply(out, reply)
 	return len(reply) > 0 && reply[0] == '-'
+}
+
+// donatesAnswer reports whether a connection may keep the answer after the batch is freed. Shorter buffers are recycled.
+func (b *batch) donatesAnswer() bool { return cap(b.answer) > bufpool.Largest && !b.has(flagWrites) }
+
+// writeReply writes a part of the batch's answer.
+func (b *batch) writeReply(out *protocol.Writer, reply []byte) {
+	if b.donatesAnswer() {
+		out.RawOwned(reply)
+	} else {
+		out.Raw(reply)
+	}
 }
 
 func (f *inflight) clear() {

@@ -30,8 +30,13 @@ func (f *inflight) adoptArguments(c *engine.Call) {
 // collectBeforeApply frees the messages that carried a large entry before the keyspace makes another copy of
 // it, if memory is short.
 func (l *Log) collectBeforeApply(entry []byte) {
-	if size := int64(len(entry)); size >= LargeWrite && l.ks.MaxMemory() > 0 && -l.ks.Over() < 3*size {
+	size := int64(len(entry))
+	switch {
+	case size < maxEntry*3/2 || l.ks.MaxMemory() == 0:
+	case size >= LargeWrite && -l.ks.Over() < 3*size:
 		debug.FreeOSMemory()
+	default: // such entries create garbage faster than the periodic accounting notices it
+		l.ks.MakeRoom(size, false)
 	}
 }
 

@@ -307,6 +307,9 @@ func (pt *partition) flatten(out *protocol.Writer, answer []byte) []byte {
 		out.Shrink(maxEntry)
 		return answer
 	}
+	if n := out.Len(); n > maxEntry {
+		answer = slices.Grow(answer, n+answerMargin)
+	}
 	answer = out.AppendTo(binary.AppendUvarint(answer, uint64(out.Len())))
 	out.Shrink(maxEntry)
 	return answer

@@ -32,7 +32,7 @@ func (pt *partition) read(b *batch) {
 	if admitted && pt.log.cluster.Readable(pt.p) && !b.has(flagNoLease) {
 		var valid bool
 		if admitted, valid = pt.readAt(gate, b, true); valid {
-			b.done(b, nil)
+			pt.finishRead(b)
 			return
 		}
 	}
@@ -53,8 +53,17 @@ func (pt *partition) read(b *batch) {
 			pt.behind(b)
 			return
 		}
-		b.done(b, nil)
+		pt.finishRead(b)
 	})
+}
+
+// finishRead answers a batch that has run, unless it stopped for lack of memory.
+func (pt *partition) finishRead(b *batch) {
+	if b.room.Needed > 0 {
+		pt.postponeRead(b)
+		return
+	}
+	b.done(b, nil)
 }
 
 // readAt is readNow that tells whether the gate has stayed as it was. If not, the batch waits for an open one
@@ -66,7 +75,7 @@ func (pt *partition) readAt(gate uint64, b *batch, needsLease bool) (stable, val
 	pt.readNow(r, b)
 	stable = pt.gate.Load() == gate
 	valid = stable && (!needsLease || pt.log.cluster.LeaseHolds(pt.p))
-	r.call.DB.EndLookups(valid)
+	r.call.DB.EndLookups(valid && b.room.Needed == 0)
 	pt.log.readers.Put(r)
 	if !stable {
 		b.keys, b.interrupted = nil, true
@@ -113,6 +122,7 @@ func (pt *partition) readNow(r *reader, b *batch) {
 	l := pt.log
 	pt.prepare(r, b)
 	c := &r.call
+	c.Budget.Postponement = command.Postponement{Allowed: true, Freed: b.room.Freed}
 	b.answer = b.answer[:0]
 	d := pack.Reader{Rest: b.body}
 	for d.More() {
@@ -127,10 +137,14 @@ func (pt *partition) readNow(r *reader, b *batch) {
 			c.Cmd, c.Args, c.Rand = cmd, r.args, command.NewRand(l.seed.Add(seedStep))
 			l.engine.Read(c)
 		}
+		if c.Budget.Postpone(int64(len(b.answer) + r.out.Pinned())) {
+			r.out.Reset(nil)
+			break
+		}
 		if n := r.out.Len(); n <= maxEntry { // flatten takes over the buffer of a longer reply
 			b.answer = bufpool.Grow(b.answer, binary.MaxVarintLen32+n)
 		}
 		b.answer = pt.flatten(&r.out, b.answer)
 	}
-	c.Args = nil
+	c.Args, b.room = nil, c.Budget.Postponement
 }

@@ -69,12 +69,7 @@ func (l *Log) partOf(key []byte) int { return store.PartitionOf(key, len(l.parts
 
 // readHere runs a read of a partition on the spot. False: it was not to be, and has
 // left no trace.
-func (l *Log) readHere(c *engine.Call, p int) bool { return l.lookHere(c, p, readIt) }
-
-func readIt(e *engine.Engine, c *engine.Call) bool {
-	e.Read(c)
-	return true
-}
+func (l *Log) readHere(c *engine.Call, p int) bool { return l.lookHere(c, p, readIfRoom) }
 
 // lookHere is readHere by another way of the engine's, which may say no itself.
 func (l *Log) lookHere(c *engine.Call, p int, look func(*engine.Engine, *engine.Call) bool) bool {

@@ -81,16 +81,21 @@ func (co *coordinator) makeRoom(valueBytes int64) {
 // roomRequests serves one callRoom at a time, because the sum of concurrent ones could empty the cache.
 type roomRequests struct{ mu sync.Mutex }
 
+// freeMemory evicts until need more bytes fit, unless the request has waited too long for its turn.
+func (l *Log) freeMemory(need int64, received time.Time) {
+	l.rooms.mu.Lock()
+	defer l.rooms.mu.Unlock()
+	if time.Since(received) < roomWithin {
+		l.ks.MakeRoom(need, true)
+	}
+}
+
 // serveRoom frees memory for a transaction's copies, and then answers.
 func (l *Log) serveRoom(_ cluster.NodeID, body []byte, reply func([]byte)) {
 	d := pack.Reader{Rest: body}
 	need, received := l.transitMemory(d.Uvarint()), time.Now()
 	serve := func() {
-		l.rooms.mu.Lock()
-		defer l.rooms.mu.Unlock()
-		if time.Since(received) < roomWithin {
-			l.ks.MakeRoom(need, true)
-		}
+		l.freeMemory(need, received)
 		reply(nil)
 	}
 	if d.Bad || need == 0 || !l.up.Load() || !l.background.begin(serve) {
