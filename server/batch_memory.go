@@ -38,7 +38,7 @@ func (s *session) makeBatchRoom(calls ...queued) {
 		}
 		size, need = size+n, need+copies*n
 	}
-	if ks := s.srv.ks; size >= shard.LargeWrite && size <= ks.MaxMemory()/batchShare {
+	if ks := s.srv.ks; need >= shard.LargeWrite && size <= ks.MaxMemory()/batchShare {
 		ks.MakeRoom(need, true)
 	}
 }

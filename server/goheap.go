@@ -33,6 +33,11 @@ const (
 	// A cluster node runs more of the binary, and its heap changes faster between two updates.
 	heapAllowance    = 6 << 20
 	clusterSurcharge = 2 << 20
+	// Large values arrive faster than a cluster evicts. For burstPeriod after one, a cluster node
+	// keeps 1/burstShare of maxmemory free, and at most maxBurstMargin.
+	burstPeriod    = 3000 // ms
+	burstShare     = 32
+	maxBurstMargin = 4 << 20
 	// heapOfTheRest is what the runtime's memory limit allows beyond client buffers.
 	heapOfTheRest = 20 << 20
 
@@ -66,7 +71,7 @@ func (srv *Server) chargeHeap(mem store.Memory, nowMs int64) {
 }
 
 // chargeHeapNow is chargeHeap for a command that is about to allocate coming bytes. It takes no stripe, and
-// returns the growth of the charge. The command waits for its own collections, so they need no pause.
+// returns the growth of the charge. A large command waits for its own collections, so they need no pause.
 func (srv *Server) chargeHeapNow(coming int64) (grown int64) {
 	h := &srv.samples.heap
 	h.mu.Lock()
@@ -74,10 +79,23 @@ func (srv *Server) chargeHeapNow(coming int64) (grown int64) {
 	before, nextForced := h.charged.Load(), h.nextForced
 	h.charged.Add(h.postponed)
 	srv.ks.Charge(h.postponed)
-	h.postponed, h.nextForced = 0, 0
-	srv.updateHeapCharge(max(srv.freeMemory()-coming, 0), time.Since(srv.started).Milliseconds())
-	h.nextForced = nextForced
+	h.postponed = 0
+	nowMs := time.Since(srv.started).Milliseconds()
+	h.burstUntil, h.burstMargin = nowMs+burstPeriod, srv.burstMargin()
+	if coming >= minHeadroom/2 {
+		h.nextForced = 0
+		defer func() { h.nextForced = nextForced }()
+	}
+	srv.updateHeapCharge(max(srv.freeMemory()-coming, 0), nowMs)
 	return max(h.charged.Load()-before, 0)
+}
+
+// burstMargin returns the memory to keep free while large values arrive.
+func (srv *Server) burstMargin() int64 {
+	if !srv.clustered() || !srv.ks.Evicts() {
+		return 0
+	}
+	return min(srv.ks.MaxMemory()/burstShare, maxBurstMargin)
 }
 
 // postponeHeapCharge takes back a charge for which nothing could be evicted. The memory is probably garbage by
@@ -132,6 +150,8 @@ type heapCharge struct {
 	runtime             heapRuntime
 	percent, maxPercent int64
 	surcharge           int64 // subtracted from heapAllowance
+	burstUntil          int64 // ms; see burstPeriod
+	burstMargin         int64 // charged until then
 	cycles              int64 // heapStats.cycles at the last update
 	idleSince, idleWait int64 // ms
 	nextForced          int64 // ms; no collection is forced earlier
@@ -148,6 +168,9 @@ func (h *heapCharge) update(maxMemory, free, nowMs int64, buffers func() int64) 
 	h.pace(stats.live, max(headroom, free/2))
 
 	allowance := heapAllowance - h.surcharge
+	if nowMs < h.burstUntil {
+		allowance -= h.burstMargin
+	}
 	due := stats.held - buffers() - allowance
 	tolerated := headroom + headroom/4 // free pages are fragmented
 	evicts := due-charged >= free || free == 0

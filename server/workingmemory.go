@@ -29,7 +29,7 @@ func (srv *Server) makeWorkingRoom(coming int64, wait bool) (missing int64) {
 		(srv.shards == nil || wait && srv.shards.Partitions() > 1)
 	grown := srv.chargeHeapNow(coming)
 	missing = srv.ks.Over() + coming
-	if heap := srv.samples.heap.charged.Load(); missing > 0 && heap > max(srv.ks.MaxMemory()/workingShare, minScriptMemory) {
+	if heap := srv.samples.heap.charged.Load() - srv.burstMargin(); missing > 0 && heap > max(srv.ks.MaxMemory()/workingShare, minScriptMemory) {
 		srv.postponeHeapCharge(min(grown, missing))
 		return heap + coming // earlier evictions must not hide the shortage
 	}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math"
 	"runtime/metrics"
+	"sync/atomic"
 )
 
 // Limits bound one run. A script that passes one ends with an error that no
@@ -33,7 +34,7 @@ const (
 	heapBytes   = 1 << 20
 	heapStrides = 64
 
-	// freeBytes is the memory that a script may use before the node makes room for it.
+	// freeBytes is the memory that a script may use before the node makes room for it, if no large script runs.
 	freeBytes = 2 << 20
 )
 
@@ -60,6 +61,7 @@ type budget struct {
 	bytes   int64 // allocated since the start
 	base    int64 // smallest heap so far; 0: not measured yet
 	strides int
+	large   bool // counted in largeRuns
 	sample  [1]metrics.Sample
 }
 
@@ -111,13 +113,41 @@ func (b *budget) weigh(coming int64) error {
 	if size > r.Limits.Memory {
 		return errMemoryLimit(r.Limits.Memory)
 	}
-	if r.Budget == nil || coming == 0 || size < freeBytes {
+	if r.Budget == nil || coming == 0 || size < freeBytes && largeRuns.Load() == 0 {
 		return nil
 	}
-	if limit := r.Budget.Overdraft(); r.Budget.MakeRoom(coming, true) > limit && b.growth()+coming > limit {
+	if !b.large {
+		b.large = true
+		largeRuns.Add(1)
+	}
+	if uncollected.Swap(false) && r.Collect != nil {
+		r.Collect()
+	}
+	missing, limit := r.Budget.MakeRoom(coming, true), r.Budget.Overdraft()
+	if largeRuns.Load() > 1 { // the overdraft is enough for one script
+		limit = freeBytes
+	}
+	if missing > limit && b.growth()+coming > limit {
 		return errMemoryLimit(limit)
 	}
 	return nil
+}
+
+// largeRuns counts the running scripts for which the node makes room. They share the heap of the process.
+var largeRuns atomic.Int32
+
+// uncollected reports that a script has ended with more than its overdraft. The runtime takes that memory
+// for live data until its next collection.
+var uncollected atomic.Bool
+
+func (b *budget) end() {
+	if b.large {
+		if b.growth() > b.run.Budget.Overdraft() && b.run.Budget.Free() < b.growth() {
+			uncollected.Store(true)
+		}
+		b.large = false
+		largeRuns.Add(-1)
+	}
 }
 
 // growth returns the growth of the heap since its lowest measurement.

@@ -74,6 +74,7 @@ func (vm *VM) begin(r *Run) {
 
 // end lets go of what belonged to the run.
 func (vm *VM) end() {
+	vm.budget.end()
 	vm.L.End()
 	vm.run, vm.budget.run = nil, nil
 	if vm.keys != nil && !vm.keys.Reset() {
