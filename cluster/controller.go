@@ -144,7 +144,7 @@ func (c *controller) run() {
 func (c *controller) plan() {
 	state := c.node.Meta()
 	seen, held := c.observe(state), votelessReplicas{}
-	seen.Waits = held.note
+	seen.Waits, seen.MetaVoters = held.note, c.node.metadata.electorate()
 	steps := meta.Plan(state, seen)
 	c.held.tell(c.node.log, held, time.Now())
 	var batch []meta.Command
@@ -228,7 +228,8 @@ func (c *controller) health(id NodeID, now time.Time) meta.Health {
 	if c.node.gossipAlive(id) {
 		return meta.Health{Alive: true, MayLead: h.mayLead}
 	}
-	return meta.Health{Alive: heard && silence < c.node.silentAfter(), DeadFor: silence, MayLead: h.mayLead}
+	exited := c.node.Meta().IsStopped(id) // it announced its shutdown, and gossip has lost it
+	return meta.Health{Alive: heard && !exited && silence < c.node.silentAfter(), DeadFor: silence, MayLead: h.mayLead}
 }
 
 // witnesses are what was reported lately of a group without a leader.

@@ -32,7 +32,8 @@ type departure struct {
 	leaving bool
 	decided bool // it goes now
 	round   uint64
-	others  map[NodeID]bool // that leave or have left, and were not heard to stay since
+	others  map[NodeID]bool      // that leave or have left, and were not heard to stay since
+	askedAt map[NodeID]time.Time // when each member last asked to leave
 }
 
 // The stages of a departure, as they are told.
@@ -62,6 +63,34 @@ func (d *departure) decide(round uint64) bool {
 	defer d.mu.Unlock()
 	d.decided = d.decided || d.round == round
 	return d.decided
+}
+
+func (d *departure) hasDecided() bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.decided
+}
+
+// noteRequest records that a member is asking to leave now.
+func (d *departure) noteRequest(by NodeID) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.askedAt == nil {
+		d.askedAt = map[NodeID]time.Time{}
+	}
+	d.askedAt[by] = time.Now()
+}
+
+// leftSince returns the nodes that asked to leave after t.
+func (d *departure) leftSince(t time.Time) (nodes []NodeID) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for id, at := range d.askedAt { // order: used as a set
+		if at.After(t) {
+			nodes = append(nodes, id)
+		}
+	}
+	return nodes
 }
 
 // asked answers one that leaves; if that one goes first, the present round is void.
@@ -102,6 +131,7 @@ func (n *Node) untilAllLeave(ctx context.Context) (until context.Context, stop f
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
+		n.hearStopped()
 		n.present(until) // tells the others that this node leaves
 		for until.Err() == nil {
 			if n.departure.allLeave(n.peers()) {
@@ -119,11 +149,25 @@ func (n *Node) untilAllLeave(ctx context.Context) (until context.Context, stop f
 	return until, func() { end(nil); <-done }
 }
 
+// hearStopped counts the stopped members as leaving. They may have exited before this node started.
+func (n *Node) hearStopped() {
+	n.departure.mu.Lock()
+	defer n.departure.mu.Unlock()
+	for _, id := range n.peers() {
+		if n.Meta().IsStopped(id) {
+			n.departure.hear(id, leaving)
+		}
+	}
+}
+
 var errAllLeave = errors.New("cluster: all members are shutting down")
 
 // serveLeave answers a node that wants to leave: whether this one stays, and since when
 // its data is there.
 func (n *Node) serveLeave(r bus.Request) {
+	if n.Meta().Nodes[r.From] != nil {
+		n.departure.noteRequest(r.From)
+	}
 	stage := n.departure.asked(r.From, r.From < n.me.Node)
 	r.Reply(binary.LittleEndian.AppendUint64([]byte{stage}, n.lineage))
 }

@@ -1,7 +1,9 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -60,9 +62,10 @@ func (n *Node) Drain(ctx context.Context) error {
 	n.applyMayLead()
 	ctx, stop := n.untilAllLeave(ctx)
 	defer stop()
+	scale := n.newScaleDown(ctx)
 	why := ""
 	for {
-		if why = n.handOver(ctx); why == "" {
+		if why = n.handOver(ctx, scale); why == "" {
 			return nil
 		}
 		select {
@@ -80,11 +83,11 @@ func (n *Node) Drain(ctx context.Context) error {
 }
 
 // handOver transfers what is led here and returns what still holds the node, or "".
-func (n *Node) handOver(ctx context.Context) string {
-	s := n.Meta()
-	if !s.Born() || len(s.Nodes) < 2 {
+func (n *Node) handOver(ctx context.Context, scale *scaleDown) string {
+	if s := n.Meta(); !s.Born() || len(s.Nodes) < 2 {
 		return ""
 	}
+	moving := scale.step(ctx)
 	why := ""
 	n.each(func(r *replica) {
 		if !r.group.Readable() {
@@ -97,8 +100,8 @@ func (n *Node) handOver(ctx context.Context) string {
 	if why == "" {
 		why = n.handMetaOver(ctx)
 	}
-	if why == "" {
-		why = n.leave(ctx, s)
+	if why = cmp.Or(moving, why); why == "" {
+		why = n.leave(ctx, n.Meta())
 	}
 	if why == "" {
 		why = n.elected()
@@ -140,10 +143,25 @@ func (r *replica) handOver(ctx context.Context) string {
 	}
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
-	if err := r.group.TransferLeadership(ctx, ""); err != nil {
+	if err := r.node.transferLeadership(ctx, r.group); err != nil {
 		return fmt.Sprintf("this node still leads partition %d: %v", r.p, err)
 	}
 	return ""
+}
+
+// transferLeadership passes a group's leadership to a voter that is not shutting down. A voter
+// that is shutting down would decline, and writes would wait until the transfer timed out.
+func (n *Node) transferLeadership(ctx context.Context, g *group.Group) error {
+	var targets []group.ServerID
+	for _, s := range g.Configuration().Servers {
+		if node, _ := serverOf(s.ID); s.Voter && node != n.me.Node && !n.Meta().IsStopped(node) {
+			targets = append(targets, s.ID)
+		}
+	}
+	if len(targets) == 0 {
+		return errors.New("all other voters are shutting down")
+	}
+	return g.TransferLeadership(ctx, targets...)
 }
 
 // alone is what stands against leaving with the only copy: a move that would
@@ -173,7 +191,7 @@ func (n *Node) handMetaOver(ctx context.Context) string {
 	}
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
-	if err := g.TransferLeadership(ctx, ""); err != nil {
+	if err := n.transferLeadership(ctx, g); err != nil {
 		return "this node still leads the metadata group: " + err.Error()
 	}
 	return ""

@@ -38,7 +38,7 @@ func votesWanted(members, heard int) int {
 func (n *Node) votesWanted(s *meta.State) int {
 	members, heard := 0, 0
 	for id, m := range s.Nodes { // order: counted
-		if m.State == meta.Removed {
+		if m.State == meta.Removed || m.Retired {
 			continue
 		}
 		members++
@@ -55,6 +55,7 @@ type candidate struct {
 	node     NodeID
 	member   bool // the table has it, with this disk
 	voter    bool
+	retired  bool
 	fit      bool // alive, caught up and meant to stay
 	silence  time.Duration
 	itself   bool
@@ -89,7 +90,7 @@ func (c *controller) patience() time.Duration { return min(voterPatience, c.node
 func (c *controller) votesWanted(all []candidate) int {
 	members, heard := 0, 0
 	for i := range all {
-		if !all[i].member {
+		if !all[i].member || all[i].retired {
 			continue
 		}
 		members++
@@ -116,7 +117,10 @@ func (c *controller) candidates(s *meta.State, g *group.Group, config group.Conf
 		if k.member {
 			h := o.Nodes[node]
 			p, known := progress[srv.ID]
-			k.silence = h.DeadFor
+			k.silence, k.retired = h.DeadFor, m.Retired
+			if m.Stopped && !k.itself { // Raft notices its exit before gossip does
+				k.silence = max(k.silence, p.Contact)
+			}
 			k.fit = m.State == meta.Active && h.Alive && (k.itself || (known && p.CaughtUp))
 			if k.voter {
 				zones[m.Zone]++
@@ -185,7 +189,7 @@ func (c *controller) extraVoter(all []candidate, want, fitVoters int) (metaAct, 
 	for i := range all {
 		if k := &all[i]; k.itself && !k.fit && fitVoters >= 1 {
 			return func(ctx context.Context, g *group.Group, _ uint64) error {
-				return g.TransferLeadership(ctx, "")
+				return c.node.transferLeadership(ctx, g)
 			}, "transfer leadership"
 		}
 	}
@@ -198,7 +202,7 @@ func mayVote(voters, fit int) bool { return fit == voters || fit >= (voters+1)/2
 
 // losesVote says that a voter is to lose its vote once another has one.
 func (c *controller) losesVote(k *candidate) bool {
-	return k != nil && !k.itself && (k.silence > c.patience() || k.silence < c.node.silentAfter())
+	return k != nil && !k.itself && (k.retired || k.silence > c.patience() || k.silence < c.node.silentAfter())
 }
 
 // memberOutside is a member of the table that is not in the group: its vote was taken

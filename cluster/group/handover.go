@@ -27,7 +27,7 @@ var (
 	errHanding  = errors.New("a leadership transfer is already in progress")
 )
 
-// TransferLeadership hands leadership to a voter; "" picks the first that
+// TransferLeadership hands leadership to the first of the given voters ("": any voter) that
 // answers and has nearly all of the log. The lease ends before the order is sent to it. If
 // that fails afterwards, reads of this term need barriers. For the last entries and the
 // order proposals are refused with ErrBusy, and wait where they are queued.
@@ -37,7 +37,7 @@ var (
 // leadership is lost while a second transfer waits for the place, it waits for
 // ever, and Raft refuses every entry and every change of the configuration in all
 // later terms of this replica, while it goes on to beat as their leader.
-func (g *Group) TransferLeadership(ctx context.Context, to ServerID) error {
+func (g *Group) TransferLeadership(ctx context.Context, targets ...ServerID) error {
 	term := g.Leads()
 	if term == 0 {
 		return g.notLeading()
@@ -49,7 +49,7 @@ func (g *Group) TransferLeadership(ctx context.Context, to ServerID) error {
 	g.background.Add(1)
 	go func() {
 		defer g.background.Done()
-		ended <- g.handOver(ctx, term, to)
+		ended <- g.handOver(ctx, term, targets)
 	}()
 	var err error
 	select {
@@ -68,11 +68,11 @@ func (g *Group) TransferLeadership(ctx context.Context, to ServerID) error {
 // handOver returns when this replica leads no more, or why it still does. Nothing waits
 // before the one that takes over has shown that it lives and is near: a node that has
 // just died is offered leadership like any other until its death is noticed.
-func (g *Group) handOver(ctx context.Context, term uint64, to ServerID) error {
+func (g *Group) handOver(ctx context.Context, term uint64, targets []ServerID) error {
 	defer g.handing.Store(false)
 	voters := g.otherVoters()
-	if to != "" {
-		voters = slices.DeleteFunc(voters, func(id ServerID) bool { return id != to })
+	if !slices.Contains(targets, "") {
+		voters = slices.DeleteFunc(voters, func(id ServerID) bool { return !slices.Contains(targets, id) })
 	}
 	if len(voters) == 0 {
 		return errNoTarget

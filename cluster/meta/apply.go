@@ -71,6 +71,8 @@ func (s *State) apply(c *Command) error {
 			return fmt.Errorf("%w: node %s", ErrStale, c.ID)
 		}
 		return s.setNode(c.ID, c.Kind)
+	case Stop, Retire, Depart:
+		return s.applyShutdown(c)
 	case Assign:
 		return s.assign(c)
 	case SetRole:
@@ -175,7 +177,9 @@ func (s *State) join(n *Node) error {
 	}
 	next := *n
 	next.State, next.Remove, next.Silent = Active, false, false
-	if old := s.Nodes[n.ID]; old != nil && (old.State != Removed || n.Incarnation == old.Incarnation) {
+	if old := s.Nodes[n.ID]; old != nil && n.Incarnation == old.Incarnation {
+		next.State, next.Remove, next.Stopped, next.Retired = old.State, old.Remove, old.Stopped, old.Retired
+	} else if old != nil && old.State != Removed && !old.Retired {
 		next.State, next.Remove = old.State, old.Remove
 	}
 	delete(s.Gone, n.ID)
@@ -236,6 +240,9 @@ func (s *State) setNode(id NodeID, k Kind) error {
 		n.State, n.Remove = Draining, true
 	case k == GiveUp:
 		n.State, n.Remove = Removed, true
+	}
+	if k != Silence && k != Heard {
+		n.Retired = false // an operator's decision replaces the automatic one
 	}
 	s.Nodes[id] = &n
 	return nil

@@ -31,6 +31,7 @@ type Command struct {
 	LogEnds    []LogEnd          `json:"witnesses,omitempty"`
 	Batch      []Command         `json:"batch,omitempty"`
 	Secret     string            `json:"secret,omitempty"`
+	Keep       int               `json:"keep,omitempty"`
 }
 
 // Kind says what a command does.
@@ -47,6 +48,9 @@ const (
 	Silence          Kind = "silence"      // ID, Generation (its incarnation): not heard for too long
 	Heard            Kind = "heard"        // ID: heard again
 	GiveUp           Kind = "giveup"       // ID: an operator's word that this incarnation is dead
+	Stop             Kind = "stop"         // ID, Generation (its incarnation): the node is shutting down; since FeatureRelease6
+	Retire           Kind = "retire"       // ID, Generation, Keep: drain a stopped node if Keep active nodes remain; since FeatureRelease6
+	Depart           Kind = "depart"       // ID, Generation: take an empty retired node out of the table; since FeatureRelease6
 	Assign           Kind = "assign"       // Partition, Epoch, ID, Replaces: a learner, under the next generation
 	SetRole          Kind = "role"         // Partition, ID, Generation, From, Role, Config
 	Unassign         Kind = "unassign"     // Partition, ID, Generation, Config: the replica is out of its group

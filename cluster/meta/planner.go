@@ -13,6 +13,7 @@ type Observations struct {
 	Nodes      map[NodeID]Health
 	Partitions []Group // by partition
 	DeadAfter  time.Duration
+	MetaVoters []NodeID
 	Paused     bool // no new moves, what is begun is finished
 
 	Told            map[NodeID]bool  // nodes whose reports were heard
@@ -128,7 +129,9 @@ func Plan(s *State, o *Observations) []Step {
 	}
 	pl.desired = pl.place()
 	pl.taking = pl.incoming()
+	pl.urgent = pl.hasUrgentMoves()
 	pl.silences()
+	pl.retirements()
 	for p := range s.Partitions {
 		if step, ok := pl.partition(p); ok {
 			step.Partition, step.Epoch = p, s.Partitions[p].Epoch
@@ -145,6 +148,7 @@ type planner struct {
 	desired [][]NodeID
 	fills   map[NodeID]int
 	taking  map[NodeID]int // replicas that are still to come to a node, or are being filled
+	urgent  bool           // see hasUrgentMoves
 	steps   []Step
 }
 

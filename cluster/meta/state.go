@@ -89,6 +89,8 @@ type Node struct {
 	State       NodeState `json:"state"`
 	Silent      bool      `json:"silent"`                 // unheard for longer than dead-after: its replicas are replaced, until it is heard again
 	Remove      bool      `json:"remove"`                 // leaves the table once it carries nothing
+	Stopped     bool      `json:"stopped,omitempty"`      // this incarnation is shutting down, or has shut down cleanly
+	Retired     bool      `json:"retired,omitempty"`      // Draining because of a scale-down; a restart makes it Active again
 	TakesSecret bool      `json:"takes_secret,omitempty"` // it uses the secret that the metadata has
 	Secret      string    `json:"secret,omitempty"`       // which cluster secret it knows, by ID; "": none
 }

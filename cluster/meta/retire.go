@@ -1,0 +1,111 @@
+package meta
+
+import (
+	"fmt"
+	"slices"
+)
+
+// A node that shuts down cleanly is first marked Stopped, which moves nothing because most
+// shutdowns are restarts. If the shutdown turns out to be a scale-down, the node is Retired: it
+// is drained, and leaves the table after it has exited. A restart undoes both marks.
+
+// MinNodes returns the number of nodes needed for all replicas and three metadata voters.
+func (s *State) MinNodes() int { return max(s.Replicas, 3) }
+
+// CanRetire reports whether a node is stopped and active, and at least keep other active nodes exist.
+func (s *State) CanRetire(id NodeID, keep int) bool {
+	others := 0
+	for _, n := range s.Nodes { // order: counted
+		if n.ID != id && n.State == Active && !n.Silent {
+			others++
+		}
+	}
+	n := s.Nodes[id]
+	return n != nil && n.Stopped && n.State == Active && others >= max(keep, 1)
+}
+
+// IsStopped reports whether a member is shutting down or has shut down cleanly.
+func (s *State) IsStopped(id NodeID) bool { return s.Nodes[id] != nil && s.Nodes[id].Stopped }
+
+// IsRetired reports whether a member is being removed by a scale-down.
+func (s *State) IsRetired(id NodeID) bool { return s.Nodes[id] != nil && s.Nodes[id].Retired }
+
+// NeedsRetired reports whether a Raft group with these voters has no majority without the retired nodes.
+func (s *State) NeedsRetired(voters []NodeID) bool {
+	retired := 0
+	for _, id := range voters {
+		if s.IsRetired(id) {
+			retired++
+		}
+	}
+	return retired > 0 && 2*retired >= len(voters)
+}
+
+// PartitionNeedsRetired is NeedsRetired for a partition. It assumes the worse case for a replica
+// whose vote is changing.
+func (s *State) PartitionNeedsRetired(p *Partition) bool {
+	var voters []NodeID
+	for _, r := range p.Replicas {
+		if r.Role == Voter || r.Role == Leaving || r.Role != Learner && s.IsRetired(r.Node) {
+			voters = append(voters, r.Node)
+		}
+	}
+	return s.NeedsRetired(voters)
+}
+
+// applyShutdown applies Stop, Retire or Depart.
+func (s *State) applyShutdown(c *Command) error {
+	if s.Feature < FeatureRelease6 {
+		return fmt.Errorf("%w: some nodes do not support automatic scale-down; upgrade all nodes first", ErrRefused)
+	}
+	old := s.Nodes[c.ID]
+	if old == nil || old.Incarnation != c.Generation {
+		return fmt.Errorf("%w: node %s has restarted or was removed", ErrStale, c.ID)
+	}
+	n := *old
+	switch {
+	case c.Kind == Stop:
+		n.Stopped = true
+	case c.Kind == Retire && s.CanRetire(c.ID, c.Keep):
+		n.State, n.Retired = Draining, true
+	case c.Kind == Depart && n.Retired && s.Carries(c.ID) == 0:
+		n.Remove = true
+	default:
+		return fmt.Errorf("%w: node %s cannot leave the cluster now", ErrStale, c.ID)
+	}
+	s.Nodes[c.ID] = &n
+	return nil
+}
+
+// retirements retires stopped nodes that have not returned within dead-after, and removes
+// retired nodes that have exited and hold neither a replica nor a vote.
+func (pl *planner) retirements() {
+	s := pl.state
+	for _, id := range s.NodeIDs() {
+		n := s.Nodes[id]
+		step := Step{Action: Commit, Partition: -1, Command: Command{ID: id, Generation: n.Incarnation}}
+		switch {
+		case pl.seen.Nodes[id].Alive:
+			continue
+		case n.Silent && s.CanRetire(id, s.MinNodes()):
+			step.Command.Kind, step.Command.Keep = Retire, s.MinNodes()
+			step.Why = "the node was shut down and has not restarted within the dead-after timeout"
+		case n.Retired && s.Carries(id) == 0 && !slices.Contains(pl.seen.MetaVoters, id):
+			step.Command.Kind, step.Why = Depart, "the node was shut down and its replicas have moved"
+		default:
+			continue
+		}
+		pl.steps = append(pl.steps, step)
+	}
+}
+
+// hasUrgentMoves reports whether a working partition would lose its majority if the retired
+// nodes exited now. Those nodes have a deadline, so other partitions start no resync meanwhile.
+func (pl *planner) hasUrgentMoves() bool {
+	for p, part := range pl.state.Partitions {
+		if pl.group(p).Leader != "" && pl.state.PartitionNeedsRetired(part) {
+			return true
+		}
+	}
+	return false
+}
