@@ -27,6 +27,7 @@ type hello struct {
 	Partitions  int    `json:"partitions"` // of its cluster, or that it would begin one with
 	Knows       uint64 `json:"knows"`      // the newest incarnation that it knows of the node that asks; 0: none
 	addr        string // where it answered
+	member      bool   // it belongs to a cluster, even if it has not loaded the metadata yet
 }
 
 // joinRequest asks to be taken as a member, or to be known under a new incarnation.
@@ -135,6 +136,7 @@ func (n *Node) tryJoin() error {
 			continue
 		}
 		if err := n.requestJoin(a, h.addr); err != nil {
+			n.discovery.recordJoin(h.addr, err)
 			errs = append(errs, err)
 			continue
 		}
@@ -299,13 +301,14 @@ func (n *Node) helloAll() (heard []hello, silent error) {
 		}()
 	}
 	wait.Wait()
+	n.discovery.recordHellos(addrs, answers, errs)
 	return slices.DeleteFunc(answers, func(h hello) bool { return h.Node == "" || h.Node == n.me.Node }), errors.Join(errs...)
 }
 
 func (n *Node) hello(addr string) (h hello, err error) {
 	ctx, cancel := context.WithTimeout(n.ctx, joinTimeout)
 	defer cancel()
-	b, _, err := n.bus.CallAddr(ctx, addr, kindHello, nil)
+	b, peer, err := n.bus.CallAddr(ctx, addr, kindHello, nil)
 	if err != nil {
 		n.log.Debug("no reply from a candidate peer", "addr", addr, "error", err)
 		return hello{}, err
@@ -313,7 +316,7 @@ func (n *Node) hello(addr string) (h hello, err error) {
 	if err := json.Unmarshal(b, &h); err != nil {
 		return hello{}, fmt.Errorf("%s: %w", addr, err)
 	}
-	h.addr = addr
+	h.addr, h.member = addr, h.Cluster != "" || peer.ClusterID != ""
 	n.book.heard(h.Node, h.Incarnation, addr)
 	return h, nil
 }

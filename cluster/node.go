@@ -39,6 +39,8 @@ type Node struct {
 	book       *addressBook
 	leaders    *leaderTable
 	probes     probes
+	discovery  discovery
+	startup    startup
 	controller *controller   // plans while this node leads the meta group
 	reportDue  chan struct{} // a report should not wait
 
@@ -150,7 +152,11 @@ func (n *Node) Start() error {
 		return err
 	}
 	n.replaced = n.me.moved
+	if n.options.BootstrapExpect > 0 && n.me.Cluster == "" {
+		n.helloAll() // Ready must know from its first call whether a cluster exists
+	}
 	n.loop(n.reconcileLoop)
+	n.loop(n.startupLoop)
 	n.loop(n.joinLoop)
 	n.loop(n.reportLoop)
 	n.loop(n.gossipLoop)

@@ -2,59 +2,188 @@ package cluster
 
 import (
 	"fmt"
+	"slices"
+	"sync/atomic"
+	"time"
 
 	"github.com/cachedserver/cached/cluster/meta"
 )
 
-// Ready says whether all replicas assigned to this node surely have their votes and
-// no partition waits for one here; else why not: whoever restarts one node after the
-// other goes on by it. Before the cluster is first formed a node is ready: others may
-// be waiting for it to be started.
+// Readiness has two users. A rolling restart must know that a starting node has restored
+// the redundancy that its restart took away. A load balancer must know whether a node can
+// serve. So a node checks its replicas only until they have all caught up once. After that,
+// a replica that resyncs does not matter, because commands are forwarded to its leader.
+
+// startupCheckEvery is how often a starting node checks its replicas.
+const startupCheckEvery = 100 * time.Millisecond
+
+// startup is the progress of a node towards its first readiness.
+type startup struct {
+	joinedAt atomic.Pointer[time.Time] // when the replicas were first checked
+	complete atomic.Bool
+}
+
+// Ready reports whether this node should receive clients, and the reason if it should not.
+// A node that waits for the first bootstrap is ready, because a supervisor may start the
+// next node only after that.
 func (n *Node) Ready() (bool, string) {
-	switch s := n.Meta(); {
+	why := n.unreadyReason()
+	return why == "", why
+}
+
+func (n *Node) unreadyReason() string {
+	s := n.Meta()
+	switch self := s.Nodes[n.me.Node]; {
 	case n.draining.Load():
-		return false, "leaving"
+		return "leaving"
 	case n.bus == nil:
-		return false, "not started"
+		return "not started"
 	case n.diskFault() != "":
-		return false, "cannot write the WAL: " + n.diskFault()
+		return "cannot write the WAL: " + n.diskFault()
 	case !s.Born() && n.bus.ClusterID() == "": // not me.Cluster, which joinLoop writes
-		return n.options.BootstrapExpect > 0, "not a member of a cluster yet: see the node's log for the reason"
-	case !s.Born() || !n.isMember(): // isMember may see a newer state than s
-		return false, "not a member of the cluster yet"
+		return n.outsiderReason()
+	case n.wasRemoved(s):
+		return "this node was removed from the cluster"
+	case self == nil || self.Incarnation != n.me.Incarnation:
+		return "not a member of the cluster yet"
 	case s.Partitions[0].Epoch == 0:
-		return true, ""
+		return ""
 	case n.wal != nil && n.wal.Fault() != nil: // watchDisk has not seen it yet
-		return false, "cannot write the WAL: the last write failed"
-	case n.metadata.voters() < n.votesWanted(s):
-		return false, "the Raft group that stores cluster metadata does not have all its voting members yet"
-	default:
-		return n.allVote(s)
+		return "cannot write the WAL: the last write failed"
+	case n.startup.complete.Load():
+		return ""
+	}
+	now := time.Now()
+	n.startup.joinedAt.CompareAndSwap(nil, &now)
+	voting, why := n.allVote(s)
+	if voting {
+		n.startup.complete.Store(true)
+	}
+	return why
+}
+
+// outsiderReason is unreadyReason for a node that belongs to no cluster.
+func (n *Node) outsiderReason() string {
+	if n.discovery.refusal() != nil {
+		return "not a member of a cluster yet: a peer refused this node; see the node's log for the reason"
+	}
+	if n.options.BootstrapExpect == 0 || n.me.lost || n.discovery.foundCluster.Load() {
+		return "not a member of a cluster yet: see the node's log for the reason"
+	}
+	return ""
+}
+
+// wasRemoved reports whether this incarnation has lost its membership.
+func (n *Node) wasRemoved(s *meta.State) bool {
+	if self := s.Nodes[n.me.Node]; self != nil {
+		return self.Incarnation == n.me.Incarnation && self.State == meta.Removed
+	}
+	return s.Gone[n.me.Node] == n.me.Incarnation
+}
+
+// startupLoop completes the startup even if nobody calls Ready.
+func (n *Node) startupLoop() {
+	for n.ctx.Err() == nil && !n.startup.complete.Load() {
+		n.Ready()
+		n.sleepOrStop(startupCheckEvery)
 	}
 }
 
+// allVote reports whether every replica that this node has or will get is a caught-up voter.
 func (n *Node) allVote(s *meta.State) (bool, string) {
-	waiting, carried := 0, 0
-	for p, part := range s.Partitions {
-		r := part.Find(n.me.Node)
-		if r == nil {
+	waiting, total, elsewhere := 0, 0, 0
+	for p, desired := range meta.Desired(s) {
+		r, wanted := s.Partitions[p].Find(n.me.Node), slices.Contains(desired, n.me.Node)
+		if r == nil && !wanted {
+			if n.startedEmpty() && n.isBeingRebuilt(s, p, desired) {
+				elsewhere++
+			}
 			continue
 		}
-		carried++
-		if r.Role == meta.Learner || r.Role == meta.Promoting || n.replicaOf(p) == nil || s.Dead(r) {
+		total++
+		if r == nil || !isVoter(s, r) || !n.caughtUp(s, p, r) {
 			waiting++
 		}
 	}
-	if waiting > 0 {
-		return false, fmt.Sprintf("%d of %d replicas are resyncing or waiting to become voters", waiting, carried)
-	}
-	// A node that has just come back carries nothing until replicas are assigned
-	// to it again: it is not ready while partitions are short of copies.
-	want := copiesWanted(s)
-	for p, part := range s.Partitions {
-		if len(part.Replicas) < want {
-			return false, fmt.Sprintf("partition %d has %d of %d replicas", p, len(part.Replicas), want)
-		}
+	voters := n.metadata.electorate()
+	switch {
+	case waiting > 0:
+		return false, fmt.Sprintf("%d of %d replicas are resyncing or waiting to become voters", waiting, total)
+	case elsewhere > 0:
+		return false, fmt.Sprintf("%d partitions are rebuilding a lost replica on another node", elsewhere)
+	case len(voters) < n.votesWanted(s) && !slices.Contains(voters, n.me.Node) && s.Nodes[n.me.Node].State == meta.Active:
+		return false, "this node is waiting to become a voter of the Raft group that stores cluster metadata"
 	}
 	return true, ""
+}
+
+func isVoter(s *meta.State, r *meta.Replica) bool {
+	return (r.Role == meta.Voter || r.Role == meta.Leaving) && !s.Dead(r)
+}
+
+func (n *Node) startedEmpty() bool { return n.lineage == n.me.Incarnation }
+
+// isBeingRebuilt reports whether partition p lacks a voter that a reachable node will provide.
+// Placement may give a replica that this node lost in its restart to another node.
+func (n *Node) isBeingRebuilt(s *meta.State, p int, desired []NodeID) bool {
+	part, voters := s.Partitions[p], 0
+	for i := range part.Replicas {
+		if isVoter(s, &part.Replicas[i]) {
+			voters++
+		}
+	}
+	return voters < len(desired) && n.reachesQuorum(s, part) && slices.ContainsFunc(desired, func(id NodeID) bool {
+		r := part.Find(id)
+		return (r == nil || !isVoter(s, r)) && n.mayBeAlive(id)
+	})
+}
+
+// caughtUp reports whether this node's voter of partition p has applied what its leader committed.
+func (n *Node) caughtUp(s *meta.State, p int, r *meta.Replica) bool {
+	local := n.replicaOf(p)
+	if local == nil || local.generation != r.Generation {
+		return false
+	}
+	if n.startedEmpty() { // it founded the group, or was promoted because it had caught up
+		return true
+	}
+	if age, known := local.group.Fresh(); known && age < n.silentAfter() {
+		return true
+	}
+	// Without a quorum there is no leader to catch up with, and the other partitions need this node.
+	return !n.reachesQuorum(s, s.Partitions[p])
+}
+
+// reachesQuorum reports whether a majority of a partition's voters may be running.
+func (n *Node) reachesQuorum(s *meta.State, part *meta.Partition) bool {
+	voters, alive := 0, 0
+	for i := range part.Replicas {
+		if r := &part.Replicas[i]; r.Role != meta.Learner {
+			voters++
+			if !s.Dead(r) && n.mayBeAlive(r.Node) {
+				alive++
+			}
+		}
+	}
+	return 2*alive > voters
+}
+
+// mayBeAlive reports whether a starting node has heard from a member, or has not had time to.
+func (n *Node) mayBeAlive(id NodeID) bool {
+	return id == n.me.Node || n.book.alive(id) || time.Since(*n.startup.joinedAt.Load()) < n.silentAfter()
+}
+
+// ReachesMajority reports whether most members or most metadata voters respond to this node.
+// If they do, missing leaders are no sign that this node is isolated.
+func (n *Node) ReachesMajority() bool {
+	mostRespond := func(nodes []NodeID) bool {
+		responding := 0
+		for _, id := range nodes {
+			if id != "" && n.Responds(id) {
+				responding++
+			}
+		}
+		return 2*responding > len(nodes)
+	}
+	return mostRespond(n.metadata.electorate()) || mostRespond(n.Meta().NodeIDs())
 }

@@ -10,12 +10,14 @@ import (
 	"log/slog"
 	"maps"
 	"os"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
 	"time"
 
 	"github.com/cachedserver/cached/cluster/bus/sim"
+	"github.com/cachedserver/cached/cluster/meta"
 )
 
 // toy is a Machine of counters: an entry "name\x00id" adds one to the name, once
@@ -194,9 +196,12 @@ func formed(copies int, peers ...*peer) func() string {
 				if part.Leader == "" {
 					return fmt.Sprintf("%s: partition %d has no leader", n.ID(), p)
 				}
-				if len(part.Replicas) != copies {
+				if len(part.Replicas) != copies || slices.ContainsFunc(part.Replicas, func(r Replica) bool { return r.Role < meta.Voter }) {
 					return fmt.Sprintf("%s: partition %d has replicas %+v", n.ID(), p, part.Replicas)
 				}
+			}
+			if n.metadata.voters() < n.votesWanted(n.Meta()) {
+				return n.ID() + ": the metadata group lacks a voter"
 			}
 			if ok, why := n.Ready(); !ok {
 				return n.ID() + ": " + why

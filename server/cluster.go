@@ -163,10 +163,10 @@ func (srv *Server) reachable() error {
 // cutOff tells whether this node reaches no majority of its cluster: neither the meta group
 // nor a third of the partitions have a leader that responds to it. Where the meta group
 // alone has lost its majority, or a few partitions theirs, other nodes serve no more than
-// this one does, and it stays ready.
+// this one does, and it stays ready. It also stays ready while the majority elects new leaders.
 func (srv *Server) cutOff() bool {
 	node := srv.Node()
-	if node.MetaLeader() != "" {
+	if node.MetaLeader() != "" || node.ReachesMajority() {
 		return false
 	}
 	lost, topo := 0, node.Topology()

@@ -274,9 +274,9 @@ func (b *Bus) explainNoAnswer(err error) error {
 	err = withoutPorts(err)
 	switch {
 	case b.opts.TLS != nil && errors.As(err, &clear):
-		return fmt.Errorf("%w; the peer does not use TLS: tls-cluster must be the same on all nodes", err)
+		return fmt.Errorf("%w: %w; the peer does not use TLS: tls-cluster must be the same on all nodes", ErrHandshake, err)
 	case !errors.Is(err, os.ErrDeadlineExceeded):
-		return fmt.Errorf("%w; tls-cluster must be the same on all nodes. Also check that the peer's bus-port-allow includes this node's address", err)
+		return fmt.Errorf("%w: %w; tls-cluster must be the same on all nodes. Also check that the peer's bus-port-allow includes this node's address", ErrHandshake, err)
 	}
 	return err
 }

@@ -22,6 +22,9 @@ var (
 	// ErrUnproven is ErrRefused by a peer that wants another secret proven, or one at all.
 	ErrUnproven = fmt.Errorf("%w: the cluster requires authentication: start this node with the same cluster-secret. "+
 		"If the cluster has no cluster-secret, use the same password (requirepass)", ErrRefused)
+	// ErrHandshake is the reason when the peer accepted the connection but ended the handshake
+	// without a reply, as it does for a wrong TLS setting or an address that is not allowed.
+	ErrHandshake = errors.New("handshake failed")
 	// ErrBroken says that a snapshot stream ended before its end mark, or that a
 	// chunk of it was damaged.
 	ErrBroken = errors.New("bus: stream broken")

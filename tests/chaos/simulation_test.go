@@ -223,7 +223,8 @@ func (w *world) unready() string {
 			return fmt.Sprintf("%s knows %d nodes", name(i), len(top.Nodes))
 		}
 		for p, part := range top.Partitions {
-			if part.Leader == "" || len(part.Replicas) < min(3, len(all)) {
+			resyncing := slices.ContainsFunc(n.Meta().Partitions[p].Replicas, func(r meta.Replica) bool { return r.Role < meta.Voter || n.Meta().Dead(&r) })
+			if part.Leader == "" || len(part.Replicas) < min(3, len(all)) || resyncing {
 				return fmt.Sprintf("%s: partition %d: %+v", name(i), p, part)
 			}
 		}

@@ -10,6 +10,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cachedserver/cached/cluster"
+	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server"
 	"github.com/cachedserver/cached/server/config"
@@ -145,7 +147,7 @@ func (c *InProcess) Healthy(replicas int) bool {
 	for _, srv := range c.Nodes {
 		partitions := srv.Node().Topology().Partitions
 		for _, p := range partitions {
-			if p.Leader == "" || len(p.Replicas) != replicas {
+			if p.Leader == "" || len(p.Replicas) != replicas || slices.ContainsFunc(p.Replicas, isResyncing) {
 				return false
 			}
 		}
@@ -155,6 +157,8 @@ func (c *InProcess) Healthy(replicas int) bool {
 	}
 	return true
 }
+
+func isResyncing(r cluster.Replica) bool { return r.Role == meta.Learner || r.Role == meta.Promoting }
 
 // Leader returns the index of the node that leads the key's partition according to node 0, or -1.
 func (c *InProcess) Leader(key string) int {

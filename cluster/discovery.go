@@ -1,0 +1,75 @@
+package cluster
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	"github.com/cachedserver/cached/cluster/bus"
+	"github.com/cachedserver/cached/cluster/meta"
+)
+
+// discovery is the evidence that a cluster already exists at the join addresses. It keeps a
+// node with bootstrap-expect from mistaking a refusal for the absence of a cluster.
+//
+// A peer that refuses a connection does not reveal whether it belongs to a cluster, so every
+// refusal counts. It stands even if the peer becomes unreachable, until the same address
+// replies that it belongs to no cluster. A failed handshake counts only until the next round,
+// because a peer that exits at that moment looks the same.
+type discovery struct {
+	foundCluster atomic.Bool // a member of a cluster has replied
+
+	mu        sync.Mutex       // guards what follows
+	refusals  map[string]error // by address
+	handshake error            // of the latest round
+}
+
+// recordHellos records one round of hello calls. The three slices correspond by index.
+func (d *discovery) recordHellos(addrs []string, replies []hello, errs []error) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.handshake = nil
+	for i, err := range errs {
+		switch {
+		case errors.Is(err, bus.ErrRefused):
+			d.addRefusal(addrs[i], err)
+		case errors.Is(err, bus.ErrHandshake):
+			d.handshake = err
+		case err != nil:
+		case replies[i].member:
+			d.foundCluster.Store(true)
+		default:
+			delete(d.refusals, addrs[i])
+		}
+	}
+}
+
+// recordJoin records the failure of a join request.
+func (d *discovery) recordJoin(addr string, err error) {
+	if errors.Is(err, meta.ErrRefused) || errors.Is(err, meta.ErrOlder) {
+		d.mu.Lock()
+		defer d.mu.Unlock()
+		d.addRefusal(addr, err)
+	}
+}
+
+// addRefusal requires mu.
+func (d *discovery) addRefusal(addr string, err error) {
+	if d.refusals == nil {
+		d.refusals = map[string]error{}
+	}
+	d.refusals[addr] = fmt.Errorf("%s refused this node: %w", addr, err)
+}
+
+// refusal returns one of the standing refusals, or nil.
+func (d *discovery) refusal() error {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if len(d.refusals) == 0 {
+		return d.handshake
+	}
+	return d.refusals[slices.Min(slices.Collect(maps.Keys(d.refusals)))]
+}
