@@ -43,8 +43,8 @@ fuzz: ## Fuzz each parser for 30 s
 
 # What Debian calls the servers that ours is compared with, those that run beside it, promtool and a browser, and the applications that run on it.
 PEERS = redis-server redis-tools memcached prometheus chromium postgresql haproxy nginx systemd
-# Newer ones than Debian's, from conda-forge, each in a folder of its own.
-NEWER = redis-server valkey-server
+# Programs that Debian lacks or has only in older versions. Each is installed from conda-forge in its own directory.
+NEWER = redis-server valkey-server kubernetes-helm
 APPLICATIONS = python3-celery python3-redis python3-rq python3-django-redis python3-channels-redis ruby-sidekiq rspamd
 
 peers: ## Install the servers and applications used by tests and benchmarks (Debian)

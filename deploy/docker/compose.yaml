@@ -6,9 +6,7 @@ name: cached
 
 x-node: &node
   image: cached
-  build:
-    context: ../..
-    dockerfile: deploy/docker/Dockerfile
+  pull_policy: never # node-1 builds the image for all nodes
   # All nodes use the same command and can start in any order.
   command: ["--join", "node-1,node-2,node-3", "--bootstrap-expect", "3"]
   environment:
@@ -22,6 +20,9 @@ x-node: &node
 services:
   node-1:
     <<: *node
+    build:
+      context: ../..
+      dockerfile: deploy/docker/Dockerfile
     hostname: node-1
     ports: ["127.0.0.1:6379:6379", "127.0.0.1:9121:9121"]
     volumes: ["node-1:/data"]

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"testing"
 
@@ -15,6 +14,7 @@ import (
 
 // TestPodsKeepTheirKeysAtOtherAddresses has three nodes with the chart's command line form a
 // cluster, in memory, and starts each again at another address, as a rolling update does.
+// The update also changes the password.
 func TestPodsKeepTheirKeysAtOtherAddresses(t *testing.T) {
 	suite.Root(t)
 	var addresses []string
@@ -24,12 +24,13 @@ func TestPodsKeepTheirKeysAtOtherAddresses(t *testing.T) {
 	if suite.RunsOnNetwork(t, addresses...) {
 		return
 	}
+	rendered := renderChart(t, "{auth: {password: secret}, settings: {maxmemory: 64mb}}")
 	names := filepath.Join(t.TempDir(), "nodes") // what the headless service is in Kubernetes
 	c := testcluster.Prepare(t, testcluster.Options{Nodes: 3, Password: "secret", Setup: func(n *testcluster.Node) error {
 		n.ID = fmt.Sprint("cached-", n.Index)
 		n.SetEndpoint(testcluster.DerivedEndpoint(addresses[n.Index], 6379))
 		n.Wrap = func([]string) []string {
-			return append([]string{"env", "CACHED_REQUIREPASS=secret", "CACHED_PASSWORD=secret", n.Binary}, chartArguments(t, n, names)...)
+			return rendered.command(n, "file:"+names)
 		}
 		return nil
 	}})
@@ -58,6 +59,8 @@ func TestPodsKeepTheirKeysAtOtherAddresses(t *testing.T) {
 		_, err := c.Node(i%3).Do("SET", peer.Keys20(i), "v")
 		noError(err)
 	}
+	rendered = renderChart(t, "{auth: {password: changed}, settings: {maxmemory: 64mb}}")
+	c.SetPassword("changed")
 	for i, n := range c.Nodes() {
 		noError(n.Stop(testcluster.Timeout))
 		n.SetEndpoint(testcluster.DerivedEndpoint(addresses[3+i], 6379))
@@ -69,26 +72,4 @@ func TestPodsKeepTheirKeysAtOtherAddresses(t *testing.T) {
 			t.Fatalf("key %d is %v after the update: %v", i, got, err)
 		}
 	}
-}
-
-// chartArguments reads a pod's command line from the chart.
-func chartArguments(t *testing.T, n *testcluster.Node, names string) []string {
-	t.Helper()
-	text, err := os.ReadFile(filepath.Join(root, "deploy/helm/cached/templates/statefulset.yaml"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	values := strings.NewReplacer(
-		"0.0.0.0", n.Endpoint().Host, // the pods of this test share a network
-		"=/data", "="+n.Dir(), "$(POD_NAME)", n.ID, "$(POD_IP)", n.Endpoint().Host, "$(ZONE)", "",
-		`{{ include "cached.name" . }}-nodes`, "file:"+names,
-		"{{ min 3 .Values.nodes }}", "3", "{{ .Values.drainSeconds }}", "30")
-	var args []string
-	for _, m := range regexp.MustCompile(`(?m)^ +- (--.+)$`).FindAllStringSubmatch(string(text), -1) {
-		args = append(args, values.Replace(m[1]))
-	}
-	if all := strings.Join(args, " "); len(args) < 8 || strings.ContainsAny(all, "{$") {
-		t.Fatalf("the chart's command line is not understood: %s", all)
-	}
-	return append(args, "--maxmemory=64mb")
 }

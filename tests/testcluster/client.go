@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"net/url"
 	"time"
 
 	"github.com/cachedserver/cached/cluster"
@@ -20,16 +21,19 @@ func (n *Node) Dial() (*peer.Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	n.cluster.mu.Lock()
-	password := n.cluster.password
-	n.cluster.mu.Unlock()
-	if password != "" {
+	if password := n.password(); password != "" {
 		if _, err := c.Do("AUTH", password); err != nil {
 			c.Close()
 			return nil, err
 		}
 	}
 	return c, nil
+}
+
+func (n *Node) password() string {
+	n.cluster.mu.Lock()
+	defer n.cluster.mu.Unlock()
+	return n.cluster.password
 }
 
 // Do runs one command on a new connection.
@@ -44,7 +48,11 @@ func (n *Node) Do(args ...string) (any, error) {
 
 // Get requests a path from the HTTP port. If the request fails, it returns 0 and the error's text.
 func (n *Node) Get(path string) (code int, body string) {
-	r, err := httpClient.Get("http://" + n.HTTPAddr() + path)
+	base := url.URL{Scheme: "http", Host: n.HTTPAddr()}
+	if password := n.password(); password != "" {
+		base.User = url.UserPassword("default", password) // for http-auth
+	}
+	r, err := httpClient.Get(base.String() + path)
 	if err != nil {
 		return 0, err.Error()
 	}

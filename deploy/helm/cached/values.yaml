@@ -8,11 +8,12 @@ image:
 
 auth:
   # Password of the default user. If empty, one is generated on install and kept across upgrades.
+  # Put the password in quotes, because YAML reads text such as 0123 or 1e3 as a different number.
   password: ""
   # Name of an existing Secret with the key "password".
   existingSecret: ""
 
-# Additional cached settings, for example {maxmemory-policy: allkeys-lru}
+# Additional cached settings, for example {maxmemory-policy: allkeys-lru, appendonly: yes}
 settings: {}
 
 resources:

@@ -16,3 +16,38 @@ app.kubernetes.io/instance: {{ .Release.Name }}
 {{- define "cached.secret" -}}
 {{- .Values.auth.existingSecret | default (include "cached.name" .) }}
 {{- end }}
+
+{{/* cached.value formats a value as in cached.conf. Helm reads yes as a boolean and all numbers as floats. */}}
+{{- define "cached.value" -}}
+{{- if kindIs "bool" . }}
+  {{- ternary "yes" "no" . }}
+{{- else if kindIs "slice" . }}
+  {{- range $i, $item := . }}{{ if $i }} {{ end }}{{ include "cached.value" $item }}{{ end }}
+{{- else if kindIs "float64" . }}
+  {{- if or (ge . 9007199254740992.0) (le . -9007199254740992.0) }}
+    {{- fail "a number in the values is too large for Helm to read exactly: put it in quotes" }}
+  {{- end }}
+  {{- toJson . }}
+{{- else if not (kindIs "invalid" .) }}
+  {{- . }}
+{{- end }}
+{{- end }}
+
+{{/*
+cached.password is the configured password, or else the one in the Secret, or else a new one.
+A new password is stored in .Values so that all templates see the same one.
+*/}}
+{{- define "cached.password" -}}
+{{- $auth := .Values.auth }}
+{{- $stored := lookup "v1" "Secret" .Release.Namespace (include "cached.secret" .) | default dict | dig "data" "password" "" | b64dec }}
+{{- if $auth.existingSecret }}
+  {{- $stored }}
+{{- else }}
+  {{- $text := include "cached.value" $auth.password }}
+  {{- if not (or (kindIs "string" $auth.password) (regexMatch "^-?[0-9]*$" $text)) }}
+    {{- fail "auth.password is not a string or an integer: put it in quotes, or use --set-string" }}
+  {{- end }}
+  {{- $_ := set $auth "password" ($text | default $stored | default (randAlphaNum 32)) }}
+  {{- $auth.password }}
+{{- end }}
+{{- end }}

@@ -14,9 +14,12 @@ spec:
   template:
     metadata:
       labels: {{- include "cached.labels" . | nindent 8 }}
-      {{- with .Values.podAnnotations }}
-      annotations: {{- toYaml . | nindent 8 }}
-      {{- end }}
+      annotations:
+        # Nodes read the password at startup, so a new password must restart the pods.
+        checksum/password: {{ list .Release.Namespace .Release.Name (include "cached.password" .) | join "/" | sha256sum | trunc 8 | quote }}
+        {{- with .Values.podAnnotations }}
+        {{- toYaml . | nindent 8 }}
+        {{- end }}
     spec:
       terminationGracePeriodSeconds: {{ add .Values.drainSeconds .Values.stopDelaySeconds 30 }}
       securityContext:
@@ -36,7 +39,7 @@ spec:
         {{- end }}
       containers:
         - name: cached
-          image: "{{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}"
+          image: "{{ .Values.image.repository }}:{{ include "cached.value" .Values.image.tag | default .Chart.AppVersion }}"
           imagePullPolicy: {{ .Values.image.pullPolicy }}
           args:
             - --bind=0.0.0.0
@@ -46,10 +49,15 @@ spec:
             - --zone=$(ZONE)
             - --join={{ include "cached.name" . }}-nodes
             - --bootstrap-expect={{ min 3 .Values.nodes }}
-            - --drain-timeout={{ .Values.drainSeconds }}
+            - --drain-timeout={{ include "cached.value" .Values.drainSeconds }}
             - --http-auth=yes
             {{- range $name, $value := .Values.settings }}
-            - {{ printf "--%s=%v" $name $value | quote }}
+            {{- if not (kindIs "invalid" $value) }}
+            {{- $text := include "cached.value" $value }}
+            {{- /* YAML reads both off and no as false. Only this setting spells it off. */}}
+            {{- if and (eq $name "tls-auth-clients-user") (eq $text "no") }}{{ $text = "off" }}{{ end }}
+            - {{ printf "--%s=%s" $name $text | quote }}
+            {{- end }}
             {{- end }}
           env:
             - name: CACHED_REQUIREPASS
@@ -109,4 +117,4 @@ spec:
         {{- with .Values.storage.className }}
         storageClassName: {{ . }}
         {{- end }}
-        resources: {requests: {storage: {{ .Values.storage.size }}}}
+        resources: {requests: {storage: {{ include "cached.value" .Values.storage.size }}}}

@@ -1,0 +1,147 @@
+package release
+
+import (
+	"encoding/base64"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/cachedserver/cached/tests/suite"
+	"github.com/cachedserver/cached/tests/testcluster"
+)
+
+// helmTemplate renders the chart with the given values file. It uses the helm on the PATH, or
+// the one that make peers installs.
+func helmTemplate(t *testing.T, values string, flags ...string) (string, error) {
+	t.Helper()
+	helm, err := exec.LookPath("helm")
+	if err != nil {
+		cache, _ := os.UserCacheDir() // without it, the lookup fails
+		helm, err = exec.LookPath(filepath.Join(cache, "cached-peers/kubernetes-helm/bin/helm"))
+	}
+	if err != nil {
+		if os.Getenv("CI") != "" {
+			t.Fatal("helm is missing: ", err)
+		}
+		t.Skip("helm is missing: make peers installs it if micromamba is available")
+	}
+	cmd := exec.Command(helm, append([]string{"template", "cached", filepath.Join(root, "deploy/helm/cached"), "--values", "-"}, flags...)...)
+	cmd.Stdin = strings.NewReader(values)
+	out, err := cmd.CombinedOutput()
+	return string(out), err
+}
+
+// chart holds parts of the rendered manifests.
+type chart struct {
+	args        []string
+	password    string
+	podTemplate string // Kubernetes restarts the pods when it changes
+}
+
+func renderChart(t *testing.T, values string, flags ...string) chart {
+	t.Helper()
+	manifests, err := helmTemplate(t, values, flags...)
+	if err != nil {
+		t.Fatalf("helm template: %v\n%s", err, manifests)
+	}
+	find := func(pattern string) string {
+		m := regexp.MustCompile(pattern).FindStringSubmatch(manifests)
+		if m == nil {
+			t.Fatalf("no match for %s in:\n%s", pattern, manifests)
+		}
+		return m[1]
+	}
+	password, err := base64.StdEncoding.DecodeString(find(`\n  password: "(.*)"`))
+	if err != nil {
+		t.Fatal(err)
+	}
+	c := chart{password: string(password), podTemplate: find(`\n  template:\n((?:    .*\n)+)`)}
+	for line := range strings.Lines(find(` args:\n((?: +- .*\n)+)`)) {
+		arg := strings.TrimPrefix(strings.TrimSpace(line), "- ")
+		if unquoted, err := strconv.Unquote(arg); err == nil {
+			arg = unquoted
+		}
+		c.args = append(c.args, arg)
+	}
+	return c
+}
+
+// command returns a pod's command line, with local replacements for its address, its volume
+// and the headless Service.
+func (c chart) command(n *testcluster.Node, join string) []string {
+	host := n.Endpoint().Host
+	local := strings.NewReplacer("0.0.0.0", host, "=/data", "="+n.Dir(), "=cached-nodes", "="+join,
+		"$(POD_NAME)", n.ID, "$(POD_IP)", host, "$(ZONE)", "")
+	argv := []string{"env", "CACHED_REQUIREPASS=" + c.password, "CACHED_PASSWORD=" + c.password, n.Binary}
+	for _, arg := range c.args {
+		argv = append(argv, local.Replace(arg))
+	}
+	return argv
+}
+
+func TestRenderedChartStartsACluster(t *testing.T) {
+	suite.Long(t)
+	rendered := renderChart(t, `
+auth: {password: 123456789}
+settings:
+  appendonly: yes
+  appendfsync: no
+  maxmemory: 536870912
+  slowlog-log-slower-than: -1
+  slowlog-max-len: 0
+  tls-auth-clients-user: off
+  latency-tracking-info-percentiles: [50, 99.9]
+  save: ""
+  timeout: null
+`)
+	c := testcluster.Prepare(t, testcluster.Options{Nodes: 3, Password: "123456789"})
+	for _, n := range c.Nodes() {
+		n.Wrap = func([]string) []string {
+			return slices.Concat(rendered.command(n, testcluster.JoinList(c.Nodes())), n.Endpoint().Flags())
+		}
+		if err := n.Start(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := c.AwaitHealthy(testcluster.Timeout); err != nil {
+		t.Fatal(err)
+	}
+	for name, want := range map[string]string{
+		"appendonly": "yes", "appendfsync": "no", "maxmemory": "536870912", "slowlog-log-slower-than": "-1",
+		"slowlog-max-len": "0", "tls-auth-clients-user": "off", "latency-tracking-info-percentiles": "50 99.9",
+	} {
+		if got, err := c.Node(0).Do("CONFIG", "GET", name); err != nil || fmt.Sprint(got) != "["+name+" "+want+"]" {
+			t.Errorf("CONFIG GET %s = %v, %v; want %s", name, got, err, want)
+		}
+	}
+}
+
+func TestChartRestartsPodsWhenThePasswordChanges(t *testing.T) {
+	suite.Long(t)
+	installed := renderChart(t, "")
+	if scaled := renderChart(t, "nodes: 6", "--set-string", "auth.password="+installed.password); scaled.podTemplate != installed.podTemplate {
+		t.Error("scaling with the same password changes the pod template")
+	}
+	changed := renderChart(t, "", "--set", "auth.password=0")
+	if changed.password != "0" {
+		t.Errorf("password = %q, want 0", changed.password)
+	}
+	if changed.podTemplate == installed.podTemplate {
+		t.Error("a new password does not change the pod template")
+	}
+}
+
+func TestChartRefusesValuesThatYAMLHasAltered(t *testing.T) {
+	suite.Long(t)
+	for _, values := range []string{"auth: {password: on}", "auth: {password: 1.50}", "auth: {password: 12345678901234567890123}"} {
+		if out, err := helmTemplate(t, values); err == nil || !strings.Contains(out, "in quotes") {
+			t.Errorf("%s: error %v, want a request for quotes in:\n%s", values, err, out)
+		}
+	}
+}
