@@ -260,7 +260,7 @@ func (b *Bus) logRefusal(what, cause string, who Peer, detail string) {
 	}
 	if b.shouldLog(key) {
 		b.opts.Log.Warn("bus: "+what+" refused (this message is rate-limited)", slog.String("cause", cause),
-			slog.String("detail", detail), slog.String("address", who.Addr), slog.String("node", clip(who.Node)))
+			slog.String("detail", detail), slog.String("address", who.Addr), slog.String("peer", clip(who.Node)))
 	}
 }
 

@@ -50,7 +50,7 @@ func redactMetrics(text []byte) []byte {
 }
 
 // logFields are those of log lines that are kept. Texts lose what stands in quotes: errors quote what clients sent.
-var logFields = []string{"time", "level", "msg", "err", "cause", "why", "remedy", "node", "cluster", "partition", "partitions", "term", "epoch", "version", "pid", "port",
+var logFields = []string{"time", "level", "msg", "err", "cause", "why", "remedy", "node", "peer", "cluster", "partition", "partitions", "term", "epoch", "version", "pid", "port",
 	"listen", "http", "maxmemory", "policy", "started_in", "took", "signal", "lines", "from", "to", "lag", "bytes", "entries", "replicas", "configured", "has"}
 
 // userTexts begin messages that clients write themselves.

@@ -58,7 +58,7 @@ func newLogger(cfg *config.Config, std Streams) (logger *slog.Logger, close func
 		slog.New(lines(&line)).Warn("dropped log lines because the log could not be written", "lines", dropped)
 		return line.Bytes()
 	})
-	return slog.New(queue.Handler(lines(queue))), func() { queue.Close(lastLines) }, nil
+	return slog.New(queue.Handler(withUniqueKeys(lines(queue)))), func() { queue.Close(lastLines) }, nil
 }
 
 // say writes a line to an output that may be stuck.
