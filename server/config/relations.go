@@ -198,7 +198,7 @@ func clusterNeeds(v view) Faults {
 
 // joinList finds entries of join that can never be an address.
 func joinList(v view) (faults Faults) {
-	for _, entry := range strings.FieldsFunc(v.string("join"), func(r rune) bool { return r == ',' || r == ' ' }) {
+	for _, entry := range splitJoin(v.string("join")) {
 		if strings.HasPrefix(entry, "file:") || strings.HasPrefix(entry, "_") {
 			continue
 		}
