@@ -138,7 +138,7 @@ func (k *known) addWords(n ast.Node) bool {
 }
 
 // declaring are the methods of flag.FlagSet and pflag.FlagSet that declare a flag.
-var declaring = regexp.MustCompile(`^((String|StringSlice|Int|Int64|Uint|Uint64|Bool|Duration|Float64|Text)(Var)?(P)?|Var|Func|BoolFunc)$`)
+var declaring = regexp.MustCompile(`^((String|StringSlice|Int|Int64|Uint|Uint16|Uint64|Bool|Duration|Float64|Text)(Var)?(P)?|VarP?|Func|BoolFunc)$`)
 
 // addFlag notes the name in flags.String("name", ...) and f.StringVar(&x, "name", ...).
 func (k *known) addFlag(call *ast.CallExpr) {

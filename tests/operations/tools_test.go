@@ -69,7 +69,10 @@ func TestToolsAtANodeThatIsAlone(t *testing.T) {
 		}
 	}
 	t.Setenv("REDISCLI_AUTH", "secret")
-	if exit, out := tool(t, "status", "--addr", alone.Addr); exit != 1 || !strings.Contains(out, "--cluster-enabled yes") {
+	if exit, out := tool(t, "status", "--addr", alone.Addr); exit != 0 || !strings.Contains(out, "(standalone): ok") {
+		t.Errorf("status of a standalone node: %d %s", exit, out)
+	}
+	if exit, out := tool(t, "nodes", "--addr", alone.Addr); exit != 1 || !strings.Contains(out, "--cluster-enabled yes") {
 		t.Errorf("of a node that is alone: %d %s", exit, out)
 	}
 	c, err := peer.Dial(alone.Addr)

@@ -10,7 +10,6 @@ import (
 	"io"
 	"net"
 	"os"
-	"strconv"
 	"strings"
 	"syscall"
 	"time"
@@ -26,6 +25,9 @@ type target struct {
 	addr, user, passwordFile string
 	tls, insecure            bool
 	authority, cert, key     string // files
+	port                     uint16
+	pass                     string
+	endpoint                 endpoint // the address as the user gave it; flags override its credentials
 }
 
 // ofConnection marks the flags that all tools have in common.
@@ -41,7 +43,11 @@ func (t *target) addFlags(f *pflag.FlagSet) {
 		return pflag.NormalizedName(name)
 	})
 	c := pflag.NewFlagSet("", pflag.ContinueOnError)
-	c.StringVar(&t.addr, "addr", defaultAddr, "`host:port` of the node (any node of a cluster)")
+	c.VarP(addressFlag{t}, "uri", "u", "`URL` of the node: redis://[[user]:password@]host[:port], or rediss://... for TLS")
+	t.addr = defaultAddr
+	c.Var(addressFlag{t}, "addr", "`host:port` or URL of the node (any node of a cluster)")
+	c.Uint16VarP(&t.port, "port", "p", 0, "`port` of the node; overrides the port in --addr")
+	c.StringVarP(&t.pass, "pass", "a", "", "`password` to authenticate with; other users of this machine can see it in the process list")
 	c.StringVar(&t.user, "user", "", "`name` of the user to authenticate as")
 	c.StringVar(&t.passwordFile, "password-file", "", "`file` containing the password")
 	c.BoolVar(&t.tls, "tls", false, "connect with TLS (to the node's tls-port)")
@@ -67,8 +73,6 @@ const (
 	askPatience  = 30 * time.Second
 )
 
-const defaultAddr = "127.0.0.1:6379"
-
 // ofPackage is a hint for who names no node: there may be a Redis, or nothing.
 func ofPackage(addr string) string {
 	if addr != defaultAddr {
@@ -79,19 +83,14 @@ func ofPackage(addr string) string {
 
 func (t *target) dial() (*asked, error) {
 	addr := t.addr
-	if _, err := strconv.ParseUint(addr, 10, 16); err == nil {
-		addr = net.JoinHostPort("127.0.0.1", addr)
-	} else if _, _, err := net.SplitHostPort(addr); err != nil {
-		addr = net.JoinHostPort(strings.Trim(addr, "[]"), "6379")
+	host, _, _ := net.SplitHostPort(addr)
+	conn, err := t.connect(host)
+	// An address without a host means this machine, whose certificate may use either name.
+	if t.endpoint.host == "" && host == defaultHost && errors.As(err, new(x509.HostnameError)) {
+		conn, err = t.connect("localhost")
 	}
-	conn, err := net.DialTimeout("tcp", addr, dialPatience)
 	if err != nil {
-		return nil, fmt.Errorf("cannot connect to %s (%w): check that the node is running, or select another with --addr host:port%s", addr, err, ofPackage(addr))
-	}
-	if t.tls {
-		if conn, err = t.encrypt(conn, addr); err != nil {
-			return nil, err
-		}
+		return nil, err
 	}
 	a := &asked{conn, protocol.NewDecoder(conn), addr}
 	if err := a.authenticate(t); err != nil {
@@ -101,23 +100,38 @@ func (t *target) dial() (*asked, error) {
 	return a, nil
 }
 
+// connect opens a connection to t.addr. With TLS, the certificate must be valid for serverName.
+func (t *target) connect(serverName string) (net.Conn, error) {
+	conn, err := net.DialTimeout("tcp", t.addr, dialPatience)
+	if err != nil {
+		return nil, fmt.Errorf("cannot connect to %s (%w): check that the node is running, or select another with --addr host:port%s", t.addr, err, ofPackage(t.addr))
+	}
+	if t.tls || t.endpoint.tls {
+		return t.encrypt(conn, serverName)
+	}
+	return conn, nil
+}
+
 func (a *asked) authenticate(t *target) error {
 	password, err := t.password()
 	if err != nil || password == "" {
 		return err
 	}
 	words := []string{"AUTH", password}
-	if t.user != "" {
-		words = []string{"AUTH", t.user, password}
+	if user := t.username(); user != "" {
+		words = []string{"AUTH", user, password}
 	}
 	_, err = a.ask(words...)
 	return err
 }
 
-// password is the one in the file or the environment; empty: none.
+func (t *target) username() string { return cmp.Or(t.user, t.endpoint.user) }
+
+// password returns the password from -a, --password-file, the URL or the environment, in that
+// order. It returns "" if there is none.
 func (t *target) password() (string, error) {
-	if t.passwordFile == "" {
-		return cmp.Or(os.Getenv("CACHED_PASSWORD"), os.Getenv("REDISCLI_AUTH")), nil
+	if t.pass != "" || t.passwordFile == "" {
+		return cmp.Or(t.pass, t.endpoint.password, os.Getenv("CACHED_PASSWORD"), os.Getenv("REDISCLI_AUTH")), nil
 	}
 	text, err := os.ReadFile(t.passwordFile)
 	if err != nil {
@@ -130,9 +144,8 @@ func (t *target) password() (string, error) {
 	return password, nil
 }
 
-func (t *target) encrypt(conn net.Conn, addr string) (net.Conn, error) {
-	host, _, _ := net.SplitHostPort(addr)
-	c, err := t.tlsConfig(host)
+func (t *target) encrypt(conn net.Conn, serverName string) (net.Conn, error) {
+	c, err := t.tlsConfig(serverName)
 	if err != nil {
 		return nil, err
 	}
@@ -140,7 +153,7 @@ func (t *target) encrypt(conn net.Conn, addr string) (net.Conn, error) {
 	secure.SetDeadline(time.Now().Add(dialPatience)) //nolint:errcheck // a failure shows at once
 	if err := secure.Handshake(); err != nil {
 		conn.Close()
-		return nil, fmt.Errorf("TLS connection to %s failed (%w): check that this is the node's tls-port and that --cacert contains its CA", addr, err)
+		return nil, fmt.Errorf("TLS connection to %s failed (%w): check that this is the node's tls-port and that --cacert contains its CA", t.addr, err)
 	}
 	return secure, nil
 }
@@ -200,7 +213,9 @@ func ask(conn net.Conn, dec *protocol.Decoder, words ...string) (protocol.Reply,
 	}
 	r, err := dec.Read()
 	if err == nil && r.Kind == protocol.ErrorKind {
-		err = fmt.Errorf("%s: %s", words[0], r.Str)
+		// The error for an unknown command repeats the arguments, which may include a password.
+		message, _, _ := strings.Cut(string(r.Str), ", with args beginning with")
+		err = fmt.Errorf("%s: %s", words[0], message)
 	}
 	return r, err
 }

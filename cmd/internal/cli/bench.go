@@ -73,13 +73,13 @@ number of connections and CPUs. The server and the load generator use separate c
 	f.Var((*byteCount)(&b.load.Value), "value-size", "`size` of each value, such as 1kb")
 	f.Float64Var(&b.load.Skew, "skew", 0, "Zipf `exponent` of key popularity: 0 is uniform, 0.99 is typical of caches")
 	f.IntVar(&b.load.Threads, "threads", 0, "`number` of client threads; 0 means half the number of CPUs")
-	f.StringSliceVar(&b.against, "against", nil, "`host:port` of other servers to compare with")
+	f.StringSliceVar(&b.against, "against", nil, "`host:port` or URL of other servers to compare with")
 	f.IntVar(&b.load.Rounds, "rounds", 0, "`number` of rounds per server (default 1, or 10 with --against)")
 	f.BoolVar(&b.crowd, "may-evict", false, "run even if other keys may be evicted")
 	f.BoolVar(&b.scale, "scale", false, "plot throughput against the number of connections and CPUs")
 	b.output = addOutput(f, "table", "json")
 	b.addFlags(f)
-	for _, other := range []string{"against", "rate", "connections", "threads", "addr"} {
+	for _, other := range []string{"against", "rate", "connections", "threads", "addr", "uri", "port"} {
 		cmd.MarkFlagsMutuallyExclusive("scale", other)
 	}
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
@@ -142,9 +142,20 @@ func (b *benchmark) run(ctx context.Context) error {
 	if b.scale {
 		return b.runScale(ctx)
 	}
+	endpoints := []endpoint{b.endpoint}
+	for _, addr := range b.against {
+		e, err := parseEndpoint(addr)
+		if err == nil && e.database != 0 {
+			err = errURLDatabase
+		}
+		if err != nil {
+			return usageError("--against: " + err.Error())
+		}
+		endpoints = append(endpoints, e)
+	}
 	var servers []bench.Server
-	for _, addr := range append([]string{b.addr}, b.against...) {
-		s, err := b.server(addr)
+	for _, e := range endpoints {
+		s, err := b.server(e)
 		if err != nil {
 			return err
 		}
@@ -159,9 +170,9 @@ func (b *benchmark) run(ctx context.Context) error {
 }
 
 // server finds out what a server is, and whether the keys fit into it.
-func (b *benchmark) server(addr string) (s bench.Server, err error) {
+func (b *benchmark) server(e endpoint) (s bench.Server, err error) {
 	t := b.target
-	t.addr = addr
+	t.setEndpoint(e)
 	a, err := t.dial()
 	if err != nil {
 		return s, err
@@ -172,9 +183,9 @@ func (b *benchmark) server(addr string) (s bench.Server, err error) {
 		return s, err
 	}
 	if err := b.fits(info); err != nil && !b.crowd {
-		return s, fmt.Errorf("%s: %w", addr, err)
+		return s, fmt.Errorf("%s: %w", t.addr, err)
 	}
-	dial := func() (net.Conn, error) { return t.dialAny(addr) }
+	dial := func() (net.Conn, error) { return t.dialAny(t.addr) }
 	return bench.Server{Name: serverName(info) + " at " + a.addr, Dial: dial}, nil
 }
 

@@ -251,7 +251,7 @@ func (t *target) fetch(url string) ([]byte, error) {
 		return nil, err
 	}
 	if password, err := t.password(); err == nil && password != "" {
-		user := t.user
+		user := t.username()
 		if user == "" {
 			user = "default"
 		}

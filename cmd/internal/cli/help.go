@@ -99,7 +99,7 @@ func writeUsage(w io.Writer, cmd *cobra.Command) {
 		fmt.Fprintf(w, "\nFlags:\n%s", own.FlagUsagesWrapped(width(w)))
 	}
 	if connection.HasAvailableFlags() {
-		fmt.Fprintf(w, "\nConnection:\n%s\nWithout --password-file, the password is read from CACHED_PASSWORD or REDISCLI_AUTH.\n", connection.FlagUsagesWrapped(width(w)))
+		fmt.Fprintf(w, "\nConnection:\n%s\nIf no flag or URL gives a password, it is read from CACHED_PASSWORD or REDISCLI_AUTH.\n", connection.FlagUsagesWrapped(width(w)))
 	}
 }
 

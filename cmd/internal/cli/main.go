@@ -35,7 +35,7 @@ func Main() {
 // newRootCommand has all subcommands. Each has a file of its own.
 func newRootCommand() *cobra.Command {
 	cobra.EnableCommandSorting = false
-	root := &cobra.Command{Use: "cached", SilenceErrors: true, SilenceUsage: true}
+	root := &cobra.Command{Use: "cached", SilenceErrors: true, SilenceUsage: true, PersistentPreRunE: resolveTarget}
 	root.SetHelpFunc(writeHelp)
 	root.SetHelpCommand(newHelpCommand())
 	root.AddCommand(
@@ -75,7 +75,7 @@ func run(args []string, std streams) (exit int) {
 	root.SetIn(std.in)
 	root.SetOut(std.out)
 	root.SetErr(std.err)
-	args, err := withSubcommand(root, args)
+	args, err := withSubcommand(root, subcommandFirst(root, args))
 	if err != nil {
 		fmt.Fprintln(std.err, "cached:", err)
 		return exitMisused
@@ -115,10 +115,10 @@ func execute(root *cobra.Command, args []string, stderr io.Writer) (exit int) {
 	case errors.As(err, &status):
 		return int(status)
 	case began && !errors.As(err, &misuse):
-		fmt.Fprintf(stderr, "cached: %s: %v\n", toolName(cmd), err)
+		fmt.Fprintf(stderr, "cached: %s: %v\n", toolName(cmd), redactURLs(err))
 		return exitFailed
 	}
-	fmt.Fprintf(stderr, "cached: %s: %v\n\n", toolName(cmd), err)
+	fmt.Fprintf(stderr, "cached: %s: %v\n\n", toolName(cmd), redactURLs(err))
 	writeUsage(stderr, cmd)
 	return exitMisused
 }

@@ -106,6 +106,9 @@ func (p *page) flag(f *pflag.Flag) {
 	if f.DefValue != "" && f.DefValue != "false" && f.DefValue != "0" && f.DefValue != "[]" {
 		meaning += " [" + f.DefValue + "]"
 	}
+	if f.Shorthand != "" {
+		meaning += " (short form: -" + f.Shorthand + ")"
+	}
 	p.item("--"+f.Name, value, meaning)
 }
 

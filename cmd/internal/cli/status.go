@@ -25,13 +25,17 @@ type shown struct {
 
 func newStatusCommand() *cobra.Command {
 	cmd := newShowCommand(shown{"STATUS", writeStatus})
-	cmd.Use, cmd.Short = "status", "Show cluster health, hit ratio, problems and suggested fixes"
+	cmd.Use, cmd.Short = "status", "Show cluster or node health, hit ratio, problems and suggested fixes"
 	cmd.Long = `Show the cluster's health, hit ratio, data size and nodes. The output also lists replica moves
 in progress, and suggests a fix for each problem. You can connect to any node of the cluster.
 
 The exit code is 0 if all partitions are available and 3 if the cluster is down. A degraded
 cluster serves all keys but tolerates fewer failures than usual. For a degraded cluster, the
-exit code is 0 by default and 4 with --strict.`
+exit code is 0 by default and 4 with --strict.
+
+The command also works on a standalone node, with the same exit codes. A standalone node is
+down if it cannot write its append-only log. It is degraded if its last snapshot failed or if
+the link to its master is down.`
 	cmd.Example = `  cached status --watch
   cached status --strict > /dev/null || echo "look at the cluster"`
 	cmd.Flags().Bool("strict", false, "exit with code 4 if the cluster is degraded")
@@ -107,7 +111,7 @@ func (t *target) show(s shown, watch bool, look style, out io.Writer) (state str
 	}
 	defer a.close()
 	for {
-		r, err := a.ask("NODE", s.what)
+		reply, err := a.nodeJSON(s.what)
 		if err != nil {
 			return "", err
 		}
@@ -115,7 +119,7 @@ func (t *target) show(s shown, watch bool, look style, out io.Writer) (state str
 		if watch && look.terminal {
 			page.WriteString(clearScreen)
 		}
-		if state, err = s.write(&page, r.Str, look); err != nil {
+		if state, err = s.write(&page, reply, look); err != nil {
 			return "", fmt.Errorf("%s: %w", a.addr, err)
 		}
 		if _, err := out.Write(page.Bytes()); err != nil || !watch {
@@ -138,6 +142,11 @@ func writeJSON(w io.Writer, reply []byte, _ style) (state string, err error) {
 }
 
 func writeStatus(w io.Writer, reply []byte, look style) (state string, err error) {
+	var single standaloneStatus
+	if json.Unmarshal(reply, &single) == nil && single.Mode == modeStandalone {
+		single.write(w, look)
+		return single.State, nil
+	}
 	var s cluster.Status
 	if err := json.Unmarshal(reply, &s); err != nil {
 		return "", err
@@ -153,13 +162,17 @@ func writeStatus(w io.Writer, reply []byte, look style) (state string, err error
 	fmt.Fprintln(w)
 	nodeTable(w, s.Nodes)
 	moveTable(w, &s, look)
-	for _, p := range s.Problems {
-		fmt.Fprintf(w, "\n%s %s\n  fix: %s\n", look.mark(p.Down), p.What, p.Remedy)
-	}
+	writeProblems(w, s.Problems, look)
 	for _, n := range s.Notes {
 		fmt.Fprintf(w, "\nnote: %s\n", n)
 	}
 	return s.State, nil
+}
+
+func writeProblems(w io.Writer, problems []cluster.Problem, look style) {
+	for _, p := range problems {
+		fmt.Fprintf(w, "\n%s %s\n  fix: %s\n", look.mark(p.Down), p.What, p.Remedy)
+	}
 }
 
 // writeCacheSummary writes the hit ratio and the distribution of data. Older releases report neither.

@@ -1,0 +1,109 @@
+package cli
+
+import (
+	"encoding/json"
+	"fmt"
+	"io"
+	"net"
+	"strings"
+	"time"
+
+	"github.com/cachedserver/cached/cluster"
+)
+
+const modeStandalone = "standalone"
+
+// standaloneStatus is the status of a node outside a cluster. It is derived from INFO, so it
+// works with every release. State and Problems have the same meaning as in cluster.Status.
+type standaloneStatus struct {
+	Mode       string            `json:"mode"`
+	State      string            `json:"state"`
+	Addr       string            `json:"addr"`
+	Master     string            `json:"master,omitempty"`
+	Uptime     int64             `json:"uptime_seconds"`
+	Clients    int64             `json:"clients"`
+	Keys       int64             `json:"keys"`
+	MemoryUsed int64             `json:"memory_used"`
+	MemoryMax  int64             `json:"memory_max"`
+	Hits       int64             `json:"hits"`
+	Misses     int64             `json:"misses"`
+	Evicted    int64             `json:"evicted_keys"`
+	Problems   []cluster.Problem `json:"problems"`
+}
+
+// nodeJSON returns the reply to a NODE subcommand. For STATUS on a standalone node, it returns
+// a standaloneStatus instead of the node's error.
+func (a *asked) nodeJSON(subcommand string) ([]byte, error) {
+	r, err := a.ask("NODE", subcommand)
+	if err == nil || subcommand != "STATUS" || !strings.Contains(err.Error(), "this node is alone") {
+		return r.Str, err
+	}
+	info, err := a.info()
+	if err != nil {
+		return nil, err
+	}
+	return json.Marshal(newStandaloneStatus(a.addr, info))
+}
+
+func newStandaloneStatus(addr string, info map[string]string) *standaloneStatus {
+	s := &standaloneStatus{
+		Mode: modeStandalone, State: "ok", Addr: addr, Problems: []cluster.Problem{},
+		Uptime: number(info["uptime_in_seconds"]), Clients: number(info["connected_clients"]),
+		MemoryUsed: number(info["used_memory"]), MemoryMax: number(info["maxmemory"]),
+		Hits: number(info["keyspace_hits"]), Misses: number(info["keyspace_misses"]), Evicted: number(info["evicted_keys"]),
+	}
+	for name, value := range info {
+		if counts, ok := strings.CutPrefix(value, "keys="); ok && strings.HasPrefix(name, "db") {
+			keys, _, _ := strings.Cut(counts, ",")
+			s.Keys += number(keys)
+		}
+	}
+	if host := info["master_host"]; host != "" {
+		s.Master = net.JoinHostPort(host, info["master_port"])
+	}
+	const checkDisk = "check the node's log for the cause; the disk may be full or the --dir directory may not be writable"
+	if info["loading"] == "1" {
+		s.add(cluster.Problem{What: "the node is loading its data", Remedy: "wait for loading to finish", Down: true})
+	}
+	if info["aof_last_write_status"] == "err" {
+		s.add(cluster.Problem{What: "the node cannot write its append-only log and refuses writes", Remedy: checkDisk, Down: true})
+	}
+	if info["rdb_last_bgsave_status"] == "err" {
+		s.add(cluster.Problem{What: "the last snapshot failed, so the node may refuse writes (see stop-writes-on-bgsave-error)", Remedy: checkDisk})
+	}
+	if info["master_link_status"] == "down" {
+		s.add(cluster.Problem{What: "the replication link to " + s.Master + " is down", Remedy: "check that the master is running, and check this node's log for the cause"})
+	}
+	return s
+}
+
+func (s *standaloneStatus) add(p cluster.Problem) {
+	s.Problems = append(s.Problems, p)
+	if p.Down {
+		s.State = "down"
+	} else if s.State == "ok" {
+		s.State = "degraded"
+	}
+}
+
+func (s *standaloneStatus) write(w io.Writer, look style) {
+	fmt.Fprintf(w, "node        %s (standalone): %s\n", s.Addr, look.state(s.State))
+	if s.Master != "" {
+		fmt.Fprintf(w, "replica of  %s\n", s.Master)
+	}
+	fmt.Fprintf(w, "uptime      %s\n", time.Duration(s.Uptime)*time.Second)
+	fmt.Fprintf(w, "clients     %d\n", s.Clients)
+	if total := s.Hits + s.Misses; total > 0 {
+		fmt.Fprintf(w, "hit ratio   %.1f %% of %d lookups\n", 100*float64(s.Hits)/float64(total), total)
+	} else {
+		fmt.Fprintln(w, "hit ratio   no lookups yet")
+	}
+	fmt.Fprintf(w, "data        %d keys\n", s.Keys)
+	if s.MemoryMax > 0 {
+		fmt.Fprintf(w, "memory      %s of %s\n", size(s.MemoryUsed), size(s.MemoryMax))
+	} else {
+		fmt.Fprintf(w, "memory      %s, no limit\n", size(s.MemoryUsed))
+	}
+	fmt.Fprintf(w, "evictions   %d keys\n", s.Evicted)
+	writeProblems(w, s.Problems, look)
+}
