@@ -29,6 +29,7 @@ func (c *Config) Load(args, environ []string, stdin io.Reader) error {
 		return append(faults, c.refused()...)
 	}
 	c.loaded = c.values()
+	c.warnOfEmptyFiles()
 	return c.faults(c.view()).err()
 }
 

@@ -6,6 +6,8 @@ type Origin struct {
 	Value   string `json:"value"`   // as CONFIG GET shows it; of a secret only that there is one
 	Default string `json:"default"` // likewise
 	From    string `json:"from"`    // "default", "cached.conf:12", "CACHED_PORT", "--port", "CONFIG SET"
+
+	Warning string `json:"warning,omitempty"` // a problem with the source that the value does not show
 }
 
 // Changed reports whether the value is not the default.
@@ -16,11 +18,11 @@ func (c *Config) Origins() []Origin {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	var list []Origin
-	for _, r := range c.refs {
+	for i, r := range c.refs {
 		if r.set.Hidden || r.set.FileOnly && r.from == fromDefault {
 			continue
 		}
-		o := Origin{Name: r.set.Name, Value: shown(r.set, r.v.Load()), Default: shown(r.set, r.set.initial), From: r.where}
+		o := Origin{Name: r.set.Name, Value: shown(r.set, r.v.Load()), Default: shown(r.set, r.set.initial), From: r.where, Warning: c.emptyFileWarning(i)}
 		if r.from == fromDefault {
 			o.From = "default"
 		}

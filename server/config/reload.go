@@ -47,6 +47,9 @@ func (c *Config) Reload() (pairs, restart []string, applied func(), err error) {
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		c.loaded = now
+		if len(pairs) > 0 {
+			c.warnOfEmptyFiles()
+		}
 	}, nil
 }
 

@@ -17,6 +17,9 @@ func (d *diagnosis) configuration(settings origins, info map[string]string) {
 	for _, o := range settings {
 		name := "CACHED_" + strings.ToUpper(strings.ReplaceAll(o.Name, "-", "_"))
 		from[name] = o.From
+		if o.Warning != "" {
+			c.Warn(o.Warning)
+		}
 		if !o.Changed() || slices.Contains(unread, o.Name) {
 			continue
 		}
