@@ -56,10 +56,20 @@ func (n *Node) execute(o order, done func(error)) {
 	done(err)
 }
 
+// resyncPreparer is a Machine that must free memory on a node before a partition is copied there.
+type resyncPreparer interface {
+	PrepareResync(ctx context.Context, p int, to NodeID) error
+}
+
 func (r *replica) step(ctx context.Context, o order) (err error) {
 	id := serverID(o.Replica)
 	switch o.Action {
 	case meta.AddLearner:
+		if m, ok := r.node.options.Machine.(resyncPreparer); ok {
+			if err := m.PrepareResync(ctx, r.p, o.Replica.Node); err != nil {
+				return err
+			}
+		}
 		_, err = r.group.AddLearner(ctx, id, o.Config)
 	case meta.Promote:
 		_, err = r.group.Promote(ctx, id, o.Config)

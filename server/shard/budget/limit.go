@@ -22,8 +22,9 @@ const (
 
 // limit is a maxmemory or a quota, together with the partitions that count against it.
 type limit struct {
-	prefix  string // "": all keys count
-	covers  []bool // by partition
+	node    cluster.NodeID // whose maxmemory it is; "" for a quota or a legacy report
+	prefix  string         // "": all keys count
+	covers  []bool         // by partition
 	size    int64
 	reserve int64
 	largest int64 // the largest write that may cause evictions
@@ -36,8 +37,11 @@ type limit struct {
 
 func (l *limit) room() int64 { return l.size - l.total.Size() - l.admitted }
 
+// step returns the size of one eviction. Writes wait while a limit is exceeded, for example after a
+// scale-down, so a partition then evicts its share of the excess in one step.
 func (l *limit) step() int64 {
-	return min(max(l.reserve/stepsPerReserve, min(minStep, l.reserve/4), 1), maxStep)
+	share := (min(l.total.Stored, l.total.Size()) - l.size) / int64(len(l.covers))
+	return max(min(max(l.reserve/stepsPerReserve, min(minStep, l.reserve/4), 1), maxStep), share)
 }
 
 // tolerance returns how much this node's partitions may change before the others must be told.
@@ -90,7 +94,7 @@ func (pl *Planner) buildLimits() {
 		case n.legacy != nil:
 			pl.addLimit(pl.legacyLimit(n))
 		case n.maxMemory > 0:
-			pl.addLimit(limit{covers: pl.storedOn(n.id), size: n.capacity, reserve: n.maxMemory / reserveShare,
+			pl.addLimit(limit{node: n.id, covers: pl.storedOn(n.id), size: n.capacity, reserve: n.maxMemory / reserveShare,
 				largest: LargestEviction(n.maxMemory)})
 		}
 	}
@@ -124,6 +128,17 @@ func (pl *Planner) addLimit(l limit) {
 	l.leaders = int64(max(len(leaders), 1))
 	l.unreported = l.sizeOf(pl.self.partitions) - l.sizeOf(pl.sent.partitions)
 	pl.limits = append(pl.limits, l)
+}
+
+// Excess returns the evictable bytes by which a node's replicas exceed its memory, ignoring an
+// excess as small as the reserve. known is false until partition p counts against that node's limit.
+func (pl *Planner) Excess(id cluster.NodeID, p int) (bytes int64, known bool) {
+	for i := range pl.limits {
+		if l := &pl.limits[i]; l.node == id {
+			return max(min(l.total.Stored-l.size, l.total.Evictable)-l.reserve, 0), p < len(l.covers) && l.covers[p]
+		}
+	}
+	return 0, true
 }
 
 // storedOn returns the set of partitions that have a replica on a node.
