@@ -36,7 +36,16 @@ var syncs = map[string]wal.Sync{"always": wal.Always, "everysec": wal.EverySecon
 // what was synced, however this one is going to sync. Else a new lineage begins, empty.
 func (n *Node) inherit() error {
 	me, path := n.me, filepath.Join(n.me.dir, walDir)
-	n.lineage = me.Incarnation
+	if err := n.findSaved(); err != nil {
+		return err
+	}
+	n.lineage = n.lineageWithoutWAL()
+	if since, _, err := readLineage(path); n.saved != nil && err == nil && since == n.lineage {
+		// The last start created this WAL for the saved replicas, but stopped before loading them.
+		if err := os.RemoveAll(path); err != nil {
+			return fmt.Errorf("cluster: %w", err)
+		}
+	}
 	if !n.options.Durable || me.dir == "" {
 		if me.Lineage != 0 {
 			n.log.Warn("running in memory-only mode; the existing WAL is kept but not loaded",
@@ -95,7 +104,7 @@ func readLineage(path string) (since uint64, synced bool, err error) {
 // startOver moves the log aside, if there is any, and begins a new lineage.
 func (n *Node) startOver(why string, damaged bool) error {
 	me, path := n.me, filepath.Join(n.me.dir, walDir)
-	n.lineage = me.Incarnation
+	n.lineage = n.lineageWithoutWAL()
 	if damaged {
 		me.Aside = me.Lineage
 	}
@@ -182,7 +191,7 @@ func (n *Node) openLog() (*wal.WAL, error) {
 
 func (n *Node) checkLog(w *wal.WAL) error {
 	me, seal := n.me, w.Store(wal.Key{Group: sealGroup})
-	if n.lineage != me.Incarnation {
+	if n.lineage != n.lineageWithoutWAL() {
 		opened, _ := seal.GetUint64(openedKey) //nolint:errcheck // 0: not noted
 		if me.Opened != 0 && (opened < me.Opened || opened > me.last) {
 			return errForeign

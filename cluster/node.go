@@ -53,6 +53,7 @@ type Node struct {
 	noTimeout [256]bool // by kind; see Await
 
 	diskState
+	savedState
 	lifecycle
 	subscribers
 	clockState
@@ -309,20 +310,22 @@ func (n *Node) sleepOrStop(d time.Duration) {
 // Close leaves the bus and stops all groups, without waiting for a good moment. When it
 // returns, whoever called it first, the machine is not called any more.
 func (n *Node) Close() error {
-	n.closing.Do(func() { n.closeErr = n.close() })
+	n.closing.Do(func() { n.closeErr = n.close(func() error { return nil }) })
 	return n.closeErr
 }
 
-func (n *Node) close() error {
+// close calls save while the node still holds the lock on its data directory.
+func (n *Node) close(save func() error) error {
 	if n.bus == nil {
 		return nil
 	}
 	n.stop()
 	n.loops.Wait()
 	n.closePool()
+	err := save()
 	n.closeReplicas()
 	n.book.save() // a node that ends soon after it has joined must find its peers, too
-	err := errors.Join(n.metadata.close(), n.closeWAL())
+	err = errors.Join(err, n.metadata.close(), n.closeWAL())
 	n.noteWritten()
 	err = errors.Join(err, n.bus.Close())
 	n.background.Wait() // the bus begins no more

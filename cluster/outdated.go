@@ -26,7 +26,13 @@ func (n *Node) outdated() error {
 			return err
 		}
 	}
+	if n.saved != nil {
+		if err := n.rejectSaved(errOutdated.Error()); err != nil {
+			return err
+		}
+	}
 	if !n.options.Durable || n.lineage == n.me.Incarnation {
+		n.lineage = n.me.Incarnation
 		return n.me.save()
 	}
 	return n.startOver(errOutdated.Error(), false)

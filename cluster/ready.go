@@ -38,6 +38,8 @@ func (n *Node) unreadyReason() string {
 		return "leaving"
 	case n.bus == nil:
 		return "not started"
+	case n.loadFault.Load() != nil:
+		return *n.loadFault.Load()
 	case n.diskFault() != "":
 		return "cannot write the WAL: " + n.diskFault()
 	case !s.Born() && n.bus.ClusterID() == "": // not me.Cluster, which joinLoop writes

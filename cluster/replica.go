@@ -21,6 +21,8 @@ import (
 type replicaPlace struct {
 	open   atomic.Pointer[replica]
 	newest uint64 // generation that was opened last; the reconcile loop's own
+
+	suspended *group.Suspended // the saved state of generation newest, between loading and opening it
 }
 
 // replica is one hosted copy of a partition: the group and its way to the Machine.
@@ -31,6 +33,7 @@ type replica struct {
 	generation uint64
 	group      *group.Group
 	broken     atomic.Bool
+	resumed    atomic.Bool   // see mayBeOutdated
 	ledIn      atomic.Uint64 // the last term in which it led; 0: none
 	ledUntil   atomic.Int64  // until when, in ns since the epoch; 0: not yet, or it leads
 }
@@ -72,6 +75,9 @@ func (n *Node) reconcileReplicas(s *meta.State) {
 	// node is history.
 	current := self != nil && self.Incarnation == n.me.Incarnation
 	if current {
+		if !n.loadSaved(s) {
+			return
+		}
 		n.noteBegun(s)
 	}
 	if current && !n.swept {
@@ -164,13 +170,23 @@ func (n *Node) change(p int, place *replicaPlace, part *meta.Partition, want *me
 	if want == nil {
 		return
 	}
-	if want.Generation <= place.newest {
+	suspended := place.suspended
+	place.suspended = nil
+	if want.Generation <= place.newest && suspended == nil {
 		n.requestRebuild(p, want.Generation, "the replica was closed and cannot be reopened")
 		return
 	}
-	place.newest = want.Generation
 	r := &replica{node: n, p: p, epoch: part.Epoch, generation: want.Generation}
-	if err := r.start(*want, part, seed); err != nil {
+	if suspended != nil && want.Generation != place.newest {
+		end := suspended.Finish(r)
+		seed, suspended = &end, nil
+	}
+	place.newest = want.Generation
+	r.resumed.Store(suspended != nil)
+	if err := r.start(*want, part, seed, suspended); err != nil {
+		if suspended != nil {
+			n.options.Machine.Drop(p)
+		}
 		n.log.Error("cannot open a replica", "partition", p, "error", err)
 		n.requestRebuild(p, want.Generation, err.Error())
 		return
@@ -215,14 +231,14 @@ func (n *Node) askAgain() {
 	})
 }
 
-func (r *replica) start(want meta.Replica, part *meta.Partition, seed *group.Seed) error {
+func (r *replica) start(want meta.Replica, part *meta.Partition, seed *group.Seed, suspended *group.Suspended) error {
 	n := r.node
 	var founders []group.ServerID
 	for _, f := range part.Founders {
 		founders = append(founders, serverID(f))
 	}
 	local := serverID(want)
-	if !contains(part.Founders, want.Generation) {
+	if !contains(part.Founders, want.Generation) || suspended != nil {
 		founders = nil
 	}
 	if part.SeedGeneration != 0 && founders != nil && seed == nil {
@@ -231,14 +247,14 @@ func (r *replica) start(want meta.Replica, part *meta.Partition, seed *group.See
 		}
 	}
 	disk := n.disk(r.p, want.Generation)
-	if disk != nil && want.Generation <= n.openedGeneration && want.Role != meta.Learner {
+	if disk != nil && suspended == nil && want.Generation <= n.openedGeneration && want.Role != meta.Learner {
 		if _, last, err := disk.End(); err != nil || last == 0 {
 			return cmp.Or(err, errEmptied)
 		}
 	}
 	id := uint64(r.p) + 1
 	g, err := group.Open(group.Options{
-		ID: id, Local: local, Epoch: part.Epoch, Founders: founders, Seed: seed, Machine: r, Disk: disk, Strict: n.options.Strict,
+		ID: id, Local: local, Epoch: part.Epoch, Founders: founders, Seed: seed, Resume: suspended, Machine: r, Disk: disk, Strict: n.options.Strict,
 		Transport: n.bus.Transport(id, raft.ServerID(local), part.Epoch),
 		Timings:   n.timings(), Budget: n.budget, Logger: n.log.With("partition", r.p), Now: n.bus.Now,
 		Events: group.Events{Lead: r.lead, Room: r.room, Leader: r.leader, Broken: r.breaks},

@@ -143,6 +143,7 @@ func (n *Node) report() (r *report, changing bool) {
 func (r *replica) reportLeaderless() leaderlessReport {
 	t := leaderlessReport{Partition: r.p, Epoch: r.epoch, LogEnd: meta.LogEnd{Node: r.node.me.Node, Generation: r.generation}}
 	t.Term, t.Index = r.group.End()
+	t.Resumed = r.mayBeOutdated()
 	for _, s := range r.group.Latest().Servers {
 		if s.Voter {
 			_, generation := serverOf(s.ID)

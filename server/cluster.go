@@ -295,5 +295,5 @@ func (srv *Server) closeCluster() error {
 		return nil
 	}
 	srv.broker.Close()
-	return srv.Node().Close()
+	return srv.closeNode()
 }

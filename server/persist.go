@@ -88,13 +88,22 @@ func (srv *Server) adoptSync() error {
 	return nil
 }
 
-// warnOfSave tells that save points do nothing in a cluster.
+// warnOfSave logs that a cluster does not follow the save schedule.
 func (srv *Server) warnOfSave() error {
-	if srv.shards != nil && len(srv.config.SaveRules()) > 0 && srv.config.AdoptedSavePoints() == "" {
-		srv.logger.Warn("the save setting has no effect in a cluster: use appendonly yes for persistence, or BGSAVE to export a snapshot",
+	if srv.shards != nil && srv.config.SavesReplicas() {
+		srv.logger.Warn("a cluster node saves its data only at a clean shutdown, not on the save schedule. To keep data when all nodes crash, set appendonly yes",
 			"save", srv.config.String("save"))
 	}
 	return nil
+}
+
+// closeNode closes the cluster node, and saves its replicas if the save setting asks for that.
+func (srv *Server) closeNode() error {
+	if !srv.config.SavesReplicas() || !srv.shutdown.saves(true) {
+		return srv.Node().Close()
+	}
+	srv.disk.CancelBackground() // a partition allows one snapshot at a time
+	return srv.Node().SaveAndClose(!srv.shutdown.force.Load())
 }
 
 // savesAtEnd tells whether the node's last act is a snapshot.

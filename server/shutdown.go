@@ -51,7 +51,13 @@ func (srv *Server) Hurried() bool { return srv.shutdown.now.Load() }
 
 // SaveProgress returns a counter that grows while a snapshot that Close waits for is being
 // written or retried. It takes no locks.
-func (srv *Server) SaveProgress() int64 { return srv.disk.SaveProgress() }
+func (srv *Server) SaveProgress() int64 {
+	progress := srv.disk.SaveProgress()
+	if node := srv.Node(); node != nil {
+		progress += node.SaveProgress()
+	}
+	return progress
+}
 
 // Leave makes the node ready to go: it tells that it wants no new clients, and
 // hands over to others what it leads, in a cluster. It serves until Close.

@@ -94,19 +94,27 @@ func (g *Group) assemble() {
 }
 
 func (g *Group) start() error {
+	resumed := g.opts.Resume != nil
+	if resumed {
+		if err := g.resume(g.opts.Resume); err != nil {
+			return err
+		}
+	}
 	fresh, err := g.bootstrap(g.stable)
 	if err != nil {
 		return err
 	}
-	if !fresh && g.opts.Disk != nil {
+	if !fresh {
 		// What this replica promised before it stopped it has forgotten.
 		g.voteLease.grant(0, "", g.opts.Now(), g.opts.Timings.VoteLease)
+	}
+	if !fresh && g.opts.Disk != nil {
 		if err := g.discardUnbootstrapped(); err != nil {
 			return err
 		}
 	}
 	config := g.config()
-	config.NoSnapshotRestoreOnStart = g.opts.Seed != nil // the machine has it
+	config.NoSnapshotRestoreOnStart = g.opts.Seed != nil || resumed // the machine has it
 	if err := g.run(config); err != nil {
 		return err
 	}
@@ -310,7 +318,10 @@ func (g *Group) fail(why error) {
 
 // Close stops the replica and waits for its goroutines. What is on its way
 // ends with ErrUnknown. The transport is closed too.
-func (g *Group) Close() error {
+func (g *Group) Close() error { return g.stop(func() {}) }
+
+// stop closes the replica once. It calls stopped when the state is final, before releasing the log.
+func (g *Group) stop(stopped func()) error {
 	var err error
 	g.closing.Do(func() {
 		g.forcing.Lock()
@@ -322,6 +333,7 @@ func (g *Group) Close() error {
 		g.leadership.wg.Wait()
 		g.proposals.close()
 		g.background.Wait()
+		stopped()
 		g.log.close()
 	})
 	return err

@@ -365,9 +365,9 @@ func (l *log) trimTo(most int64) {
 		bytes -= cost(l.entries.at(n))
 		n++
 	}
-	if l.disk == nil && n == 1 && l.first == l.base+1 {
+	if l.disk == nil && n > 0 && l.first+uint64(n)-1 == l.base+1 {
 		// The first entry behind a snapshot may be asked for to be sent: it goes with the next.
-		if n = 2; n > l.entries.n || l.first+1 >= end {
+		if n++; n > l.entries.n || l.base+2 >= end {
 			return
 		}
 	}

@@ -262,3 +262,15 @@ func TestARingIsASlice(t *testing.T) {
 		}
 	}
 }
+
+// A resumed log also has entries before its snapshot. Raft would send the anchor as a no-op.
+func TestResumedLogNeverAnchorsRightAfterItsSnapshot(t *testing.T) {
+	l := newLog(NewBudget(64<<10), nil)
+	l.base = 15
+	fill(t, l, 1, 100, 1, 1000)
+	l.reached(16)
+	var e raft.Log
+	if err := l.GetLog(16, &e); err == nil && len(e.Data) != 1000 {
+		t.Fatalf("entry 16 has type %d and %d bytes", e.Type, len(e.Data))
+	}
+}

@@ -84,8 +84,9 @@ type Options struct {
 	// Founders are the voters of a fresh group, the same list on all of them; it
 	// is ignored where the log is not empty. Empty: the replica waits to be added.
 	Founders []ServerID
-	Seed     *Seed // a fresh group of one, in memory, begins with what the machine holds; nil: empty
-	Strict   bool  // clocks are never trusted: LeaseHolds is false
+	Seed     *Seed      // a fresh group of one, in memory, begins with what the machine holds; nil: empty
+	Resume   *Suspended // the state in which the replica stopped, with the machine already restored; may be nil
+	Strict   bool       // clocks are never trusted: LeaseHolds is false
 	Timings  Timings
 	Logger   *slog.Logger
 	Now      func() time.Duration // nil: boottime.Now; tests may stop it

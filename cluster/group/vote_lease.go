@@ -66,7 +66,8 @@ func (p *voteLease) observe(commit, applied uint64, now time.Duration) {
 }
 
 func (p *voteLease) serve(applied uint64) {
-	if p.heard.at > 0 && applied >= p.heard.commit {
+	// A leader that has just restarted sends 0 until it knows the commit index.
+	if p.heard.at > 0 && p.heard.commit > 0 && applied >= p.heard.commit {
 		p.served = p.heard
 	}
 }

@@ -50,6 +50,9 @@ type LogEnd struct {
 	Voters     []uint64 `json:"voters"` // generations
 	Term       uint64   `json:"term"`   // of the last entry in its log
 	Index      uint64   `json:"index"`  // of the last entry in its log
+
+	// Resumed is set if the replica was loaded from a save and has not caught up since (FeatureRelease6).
+	Resumed bool `json:"resumed,omitempty"`
 }
 
 // votesFor says whether w may vote for x, by Raft's rule.
@@ -322,7 +325,7 @@ func (pl *planner) bestCopy(p int, part *Partition, g *Group) (best *LogEnd, wai
 func (pl *planner) survivors(part *Partition, g *Group) (list []LogEnd) {
 	for _, w := range g.LogEnds {
 		r := part.Find(w.Node)
-		if r != nil && r.Generation == w.Generation && !pl.state.Dead(r) && w.Index > 0 && pl.state.Feature >= FeatureRelease2 {
+		if r != nil && r.Generation == w.Generation && !pl.state.Dead(r) && w.Index > 0 && pl.state.Feature >= FeatureRelease2 && !pl.state.superseded(part, w) {
 			list = append(list, w)
 		}
 	}

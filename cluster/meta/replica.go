@@ -155,7 +155,9 @@ func (s *State) recreate(c *Command) error {
 func (s *State) copyMayLive(p *Partition, witnesses []LogEnd) bool {
 	for i := range p.Replicas {
 		r := &p.Replicas[i]
-		empty := func(w LogEnd) bool { return w.Node == r.Node && w.Generation == r.Generation && w.Index == 0 }
+		empty := func(w LogEnd) bool {
+			return w.Node == r.Node && w.Generation == r.Generation && (w.Index == 0 || s.superseded(p, w))
+		}
 		if !s.Dead(r) && !slices.ContainsFunc(witnesses, empty) {
 			return true
 		}
@@ -304,6 +306,9 @@ func (s *State) changedUnseen(p *Partition, x *LogEnd) bool {
 	for i := range p.Replicas {
 		m := &p.Replicas[i]
 		in := slices.Contains(x.Voters, m.Generation)
+		if x.Resumed && !in && (m.Role == Voter || m.Role == Leaving) {
+			return true // m was promoted while x was stopped
+		}
 		if !(m.Role == Promoting && !in) && !(m.Role == Expelling && in) {
 			continue
 		}

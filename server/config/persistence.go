@@ -10,7 +10,7 @@ func persistenceSettings() []Setting {
 	return []Setting{
 		{Name: "save", Kind: Save(), Default: "", Common: true,
 			Doc: "Snapshot schedule, as pairs of numbers. For example, \"300 100\" takes a snapshot after 300 seconds if there were at least 100 changes. If a schedule is set, the snapshot is also loaded " +
-				"at startup and written at shutdown. An empty value disables snapshots. If you load a Redis configuration file that omits \"save\", the schedule is Redis's default: \"3600 1 300 100 60 10000\"."},
+				"at startup and written at shutdown. A cluster node ignores the schedule and saves only at a clean shutdown. An empty value disables snapshots. If you load a Redis configuration file that omits \"save\", the schedule is Redis's default: \"3600 1 300 100 60 10000\"."},
 		{Name: "dir", Kind: folder(), Default: ".", Protected: true,
 			Doc: "Directory under which the node stores its files. A cluster node keeps its metadata and write-ahead log in a subdirectory named \"cluster-PORT\" (the node's data directory). CONFIG GET returns the absolute path."},
 		{Name: "dbfilename", Kind: fileName(), Default: "dump.rdb", Protected: true,

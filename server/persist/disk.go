@@ -143,8 +143,7 @@ func (d *Disk) Tick(now time.Time) {
 // what it would hold is nowhere else, unless an append-only file or a cluster has it.
 func (d *Disk) Close(save, insist bool) error {
 	d.loading.stop()
-	d.stop()
-	d.work.Wait()
+	d.CancelBackground()
 	d.ctx = context.Background()
 	var err error
 	if save && !d.Loading() {
@@ -158,6 +157,12 @@ func (d *Disk) Close(save, insist bool) error {
 		}
 	}
 	return errors.Join(err, d.completeAOF(), d.closeAOF())
+}
+
+// CancelBackground cancels background snapshots and waits for them. Only Close may follow it.
+func (d *Disk) CancelBackground() {
+	d.stop()
+	d.work.Wait()
 }
 
 // What keeps a node from taking writes.

@@ -1,0 +1,167 @@
+package cluster
+
+import (
+	"bufio"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strconv"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/cachedserver/cached/cluster/group"
+	"github.com/cachedserver/cached/cluster/meta"
+)
+
+// A memory-only node can save its replicas when it stops, and resume them at its next start
+// (resume.go). See "Saved replicas" in DESIGN.md for the safety argument.
+
+const (
+	savedDir      = "saved"
+	manifestFile  = "manifest.json"
+	saveRetry     = time.Second
+	saveSyncBytes = 32 << 20 // one long fsync at the end would look like a hung shutdown
+)
+
+// savedManifest makes the files in savedDir valid. It is written last and deleted first.
+type savedManifest struct {
+	Node        NodeID    `json:"node"`
+	Incarnation uint64    `json:"incarnation"` // of the last start that wrote or accepted the manifest
+	Lineage     uint64    `json:"lineage"`
+	SavedBy     uint64    `json:"saved_by"` // the incarnation in the names of the files
+	SavedAt     time.Time `json:"saved_at"`
+	Generations []uint64  `json:"generations"` // by partition: the last replica opened, whether or not it has a file
+}
+
+func (n *Node) savedPath(name string) string { return filepath.Join(n.me.dir, savedDir, name) }
+
+func (m *savedManifest) fileName(p int) string {
+	return "partition-" + strconv.Itoa(p) + "." + strconv.FormatUint(m.SavedBy, 16)
+}
+
+func (n *Node) writeManifest(m *savedManifest) error {
+	m.Incarnation = n.me.Incarnation
+	b, err := json.Marshal(m)
+	if err != nil {
+		return fmt.Errorf("cluster: %w", err)
+	}
+	return writeFile(n.savedPath(manifestFile), b)
+}
+
+// SaveAndClose closes the node and saves its in-memory replicas for the next start.
+// If retry is set, it repeats a failed write until the write succeeds.
+func (n *Node) SaveAndClose(retry bool) error {
+	n.closing.Do(func() { n.closeErr = n.close(func() error { return n.saveReplicas(retry) }) })
+	return n.closeErr
+}
+
+// SaveProgress returns a counter that grows while replicas are being saved or loaded.
+func (n *Node) SaveProgress() int64 { return n.saveProgress.Load() }
+
+// saveReplicas stops all replicas and saves them. The reconcile loop must have stopped.
+func (n *Node) saveReplicas(retry bool) error {
+	if n.wal != nil || n.me.dir == "" || !n.swept {
+		return nil // if no replica was opened, the files of the previous stop are still valid
+	}
+	if n.Meta().Feature < meta.FeatureRelease6 {
+		n.log.Warn("not saving this node's replicas, because some nodes run an older release")
+		return nil
+	}
+	places := *n.replicas.Load()
+	m := &savedManifest{Node: n.me.Node, Lineage: n.lineage, SavedBy: n.me.Incarnation, SavedAt: time.Now()}
+	for p := range places {
+		m.Generations = append(m.Generations, places[p].newest)
+	}
+	unsaved := n.suspendReplicas(len(places))
+	for {
+		n.saveProgress.Add(1)
+		err := n.writeSaved(m, unsaved)
+		if err == nil {
+			n.log.Info("saved this node's replicas", "dir", n.savedPath(""), "took", time.Since(m.SavedAt).Round(time.Millisecond).String())
+			return nil
+		}
+		if !retry {
+			return fmt.Errorf("cluster: cannot save the replicas: %w", err)
+		}
+		n.log.Error("shutdown is blocked until the replicas are saved: free up disk space or fix the permissions. "+
+			"To exit now and lose this node's copy of the data, send another signal", "dir", n.savedPath(""), "error", err)
+		time.Sleep(saveRetry)
+	}
+}
+
+func (n *Node) suspendReplicas(partitions int) []*group.Suspended {
+	states := make([]*group.Suspended, partitions)
+	var stopping sync.WaitGroup
+	n.each(func(r *replica) {
+		stopping.Go(func() {
+			var err error
+			if states[r.p], err = r.group.Suspend(); err != nil {
+				n.log.Warn("cannot close a replica", "partition", r.p, "error", err)
+			}
+		})
+	})
+	stopping.Wait()
+	return states
+}
+
+// writeSaved writes the replicas in unsaved, removing each one that is done, and then the manifest.
+func (n *Node) writeSaved(m *savedManifest, unsaved []*group.Suspended) error {
+	if err := os.MkdirAll(n.savedPath(""), 0o700); err != nil {
+		return err
+	}
+	for p, state := range unsaved {
+		if state == nil {
+			continue
+		}
+		if err := n.writeReplica(n.savedPath(m.fileName(p)), state); errors.Is(err, group.ErrBroken) {
+			n.log.Warn("not saving a failed replica; it will resync after the restart", "partition", p)
+		} else if err != nil {
+			return fmt.Errorf("partition %d: %w", p, err)
+		}
+		unsaved[p] = nil
+	}
+	if err := errors.Join(syncDir(n.savedPath("")), syncDir(n.me.dir)); err != nil {
+		return err
+	}
+	return n.writeManifest(m)
+}
+
+func (n *Node) writeReplica(path string, state *group.Suspended) error {
+	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
+	if err != nil {
+		return err
+	}
+	buffered := bufio.NewWriter(&savedFile{file: f, progress: &n.saveProgress})
+	sealed := n.options.Keys.NewWriter(buffered)
+	if err = state.Save(sealed); err == nil {
+		err = errors.Join(sealed.Close(), buffered.Flush(), f.Sync())
+	}
+	if err = errors.Join(err, f.Close()); err != nil {
+		return errors.Join(err, os.Remove(path))
+	}
+	return nil
+}
+
+// savedFile counts reads and writes as progress, and fsyncs incrementally.
+type savedFile struct {
+	file     *os.File
+	progress *atomic.Int64
+	unsynced int
+}
+
+func (f *savedFile) Read(b []byte) (int, error) {
+	f.progress.Add(1)
+	return f.file.Read(b)
+}
+
+func (f *savedFile) Write(b []byte) (int, error) {
+	f.progress.Add(1)
+	n, err := f.file.Write(b)
+	if f.unsynced += n; err == nil && f.unsynced >= saveSyncBytes {
+		f.unsynced, err = 0, f.file.Sync()
+	}
+	return n, err
+}
