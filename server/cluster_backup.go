@@ -5,7 +5,6 @@ import (
 	"encoding/binary"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"io"
 	"net"
 	"net/url"
@@ -21,7 +20,7 @@ import (
 // A partition is copied by the node that leads it. Other nodes ask it for what their clients
 // want of the copy:
 //
-//	question: u8 what | uvarint partition or number of the copy
+//	question: u8 what | uvarint partition, number of the copy, or ID of the cut
 //	answer:   what was asked for | u8 copyFailed, copyGoes or copyEnded
 
 // Questions about copies.
@@ -29,6 +28,11 @@ const (
 	askBegin uint8 = iota // answered by a backup.Mark in JSON
 	askPiece
 	askEnd
+
+	// These require meta.FeatureRelease6.
+	askCut    // answered by a list of nodes in JSON
+	askStream // answered by a backup.Stream in JSON
+	askDiscard
 )
 
 // What stands behind an answer, where a piece has room for it.
@@ -136,12 +140,18 @@ func (srv *Server) serveCopy(_ cluster.NodeID, body []byte, reply func([]byte)) 
 func (srv *Server) answerCopy(what uint8, n uint64) ([]byte, error) {
 	switch what {
 	case askBegin:
-		mark, err := srv.copyPartition(int(n))
+		return copyAnswer(srv.copyPartition(int(n)))
+	case askCut:
+		nodes, err := srv.shards.Cut(n)
 		if err != nil {
-			return nil, err
+			return nil, errCopy(err)
 		}
-		b, err := json.Marshal(mark)
-		return append(b, copyGoes), err
+		return copyAnswer(nodes, nil)
+	case askStream:
+		return copyAnswer(srv.streamCut(n))
+	case askDiscard:
+		srv.shards.DiscardCut(n)
+		return []byte{copyEnded}, nil
 	case askPiece:
 		piece, err := srv.copies.Next(n)
 		if err != nil {
@@ -156,6 +166,14 @@ func (srv *Server) answerCopy(what uint8, n uint64) ([]byte, error) {
 	return []byte{copyEnded}, nil
 }
 
+func copyAnswer(result any, err error) ([]byte, error) {
+	if err != nil {
+		return nil, err
+	}
+	b, err := json.Marshal(result)
+	return append(b, copyGoes), err
+}
+
 // copyPartition begins a copy of a partition that this node leads.
 func (srv *Server) copyPartition(p int) (backup.Mark, error) {
 	if p >= srv.shards.Partitions() {
@@ -167,7 +185,7 @@ func (srv *Server) copyPartition(p int) (backup.Mark, error) {
 	if err != nil {
 		return backup.Mark{}, errNobodyCopies(p)
 	}
-	sn := srv.disk.SnapshotOfPart(fmt.Sprintf("partition %d of %d", p, srv.shards.Partitions()))
+	sn := srv.disk.SnapshotOfPart(srv.partitionLabel(p))
 	sn.Past = srv.now().UnixMilli()
 	number, err := srv.copies.Begin(func(ctx context.Context, out io.Writer) error {
 		_, err := sn.StreamMarked(ctx, marked, out)

@@ -28,8 +28,9 @@ func backupCommands() []local {
 			Name: "BEGIN", Group: "server", Since: "7.2.0", Complexity: "O(1)",
 			Syntax:  "partition",
 			Summary: "Starts a snapshot of a partition.",
-			Notes:   []string{"The JSON reply contains the snapshot's ID and the node that holds the snapshot."},
-			Flags:   flags,
+			Notes: []string{"The JSON reply contains the snapshot's ID and the node that holds the snapshot.",
+				"In a cluster, pass ALL as the partition to take a snapshot of all partitions at one point in time. The reply then lists one snapshot per node, which interleaves the RDB files of that node's partitions."},
+			Flags: flags,
 		}, run: (*session).backupBegin, lingers: true},
 		{Command: command.Command{
 			Name: "END", Group: "server", Since: "7.2.0", Complexity: "O(1)",
@@ -53,6 +54,15 @@ func backupCommands() []local {
 }
 
 func (s *session) backupBegin(c *engine.Call) {
+	if s.srv.shards != nil && strings.EqualFold(string(c.Args[2]), "ALL") {
+		streams, err := clusterCopier{s.srv}.beginAll()
+		if err != nil {
+			c.Out.Error(err)
+			return
+		}
+		replyJSON(c.Out, streams)
+		return
+	}
 	p, ok := protocol.ParseInt(c.Args[2])
 	if !ok || p < 0 || p >= int64(s.srv.copiedPartitions()) {
 		c.Out.Error(errNoPartition)

@@ -383,9 +383,10 @@ const (
 
 // Texts about backups.
 const (
-	errNoPartition = protocol.Error("ERR no such partition: run BACKUP SHARED to get the number of partitions")
-	errCopyWaits   = protocol.Error("NOCOPY another snapshot is in progress: retry when it has finished")
-	errNoCopy      = protocol.Error("NOCOPY no such snapshot. A snapshot is discarded once it has been fully read or has been idle for 30 s. A node restart also discards it")
+	errNoPartition    = protocol.Error("ERR no such partition: run BACKUP SHARED to get the number of partitions")
+	errCutUnsupported = protocol.Error("OLDRELEASE a snapshot of all partitions requires every node to be upgraded")
+	errCopyWaits      = protocol.Error("NOCOPY another snapshot is in progress: retry when it has finished")
+	errNoCopy         = protocol.Error("NOCOPY no such snapshot. A snapshot is discarded once it has been fully read or has been idle for 30 s. A node restart also discards it")
 )
 
 func errNobodyCopies(p int) error {

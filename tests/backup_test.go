@@ -120,6 +120,19 @@ func TestABackupIsPutBack(t *testing.T) {
 	sameContent(t, content(t, redis), want)
 }
 
+func TestRestoreDoesNotRemoveAPassword(t *testing.T) {
+	t.Parallel()
+	p, c := startCached(t)
+	must(t, c, "SET", "k", "v")
+	dir := filepath.Join(t.TempDir(), "b")
+	toolSays(t, true, "1 keys", "backup", dir, "--addr", p.Addr)
+	must(t, c, "CONFIG", "SET", "requirepass", "secret")
+	toolSays(t, true, "not restored: the user default", "restore", dir, "--addr", p.Addr, "--pass", "secret", "--replace")
+	if _, err := dial(t, p).Do("GET", "k"); err == nil || !strings.Contains(err.Error(), "NOAUTH") {
+		t.Errorf("GET without a password: %v", err)
+	}
+}
+
 func onlyOwnerReads(t *testing.T, dir string) {
 	t.Helper()
 	files, err := os.ReadDir(dir)

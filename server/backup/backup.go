@@ -13,8 +13,9 @@
 // enough, and a slow reader delays writes only on a full standalone node. PSYNC was rejected for it: it takes over
 // the connection, and a node behind another address cannot be reached. The leader confirms its
 // lead before it marks, so all acknowledged writes are in the copy. A copy rests as long as it
-// works. Price: half the speed on a machine with nothing else to do; while a partition is read its
-// replicas are neither filled nor compared, and what was run ahead there cannot be rolled back.
+// works. Price: half the speed on a machine with nothing else to do.
+//
+// A point-in-time backup of a cluster reads one Stream per node instead of one copy per partition.
 package backup
 
 import (
@@ -73,6 +74,11 @@ func New(first uint64, charge func(int64)) *Copies {
 
 // Begin has write write a copy, and returns its number. write ends early when ctx does.
 func (c *Copies) Begin(write func(ctx context.Context, out io.Writer) error) (number uint64, err error) {
+	return c.BeginUrgent(func() bool { return false }, write)
+}
+
+// BeginUrgent is like Begin, but the writer does not pause between pieces while urgent returns true.
+func (c *Copies) BeginUrgent(urgent func() bool, write func(ctx context.Context, out io.Writer) error) (number uint64, err error) {
 	ctx, stop := context.WithCancel(context.Background())
 	r := &reading{pieces: make(chan []byte, ahead), stop: stop}
 	c.mu.Lock()
@@ -89,7 +95,7 @@ func (c *Copies) Begin(write func(ctx context.Context, out io.Writer) error) (nu
 	c.work.Go(func() {
 		defer c.charge(-(ahead + 1) * PieceSize)
 		defer close(r.pieces)
-		out := pieceWriter{ctx: ctx, out: r.pieces, since: time.Now()}
+		out := pieceWriter{ctx: ctx, out: r.pieces, urgent: urgent, since: time.Now()}
 		if r.err = write(ctx, &out); r.err == nil {
 			r.err = out.flush()
 		}
@@ -146,10 +152,11 @@ func (c *Copies) Close() {
 // pieceWriter cuts what is written to it into pieces. Between them it rests for as long as it has
 // worked, so that a copy takes half a processor at most, and less where clients keep them busy.
 type pieceWriter struct {
-	ctx   context.Context
-	out   chan<- []byte
-	next  []byte
-	since time.Time // when the work at the next piece began
+	ctx    context.Context
+	out    chan<- []byte
+	urgent func() bool
+	next   []byte
+	since  time.Time // when the work at the next piece began
 }
 
 // Write adds a copy of b.
@@ -182,8 +189,12 @@ func (w *pieceWriter) flush() error {
 	case <-w.ctx.Done():
 		return w.ctx.Err()
 	}
+	pause := done.Sub(w.since) - time.Since(done) // it may have waited for the reader already
+	if w.urgent() {
+		pause = 0
+	}
 	select {
-	case <-time.After(done.Sub(w.since) - time.Since(done)): // it may have waited for the reader already
+	case <-time.After(pause):
 	case <-w.ctx.Done():
 		return w.ctx.Err()
 	}

@@ -108,6 +108,14 @@ func (w *Writer) flush() {
 	}
 }
 
+// SwapBuffers flushes two writers and exchanges their buffers and compressors. Files that are
+// written in turns thus need the memory of only one writer.
+func (w *Writer) SwapBuffers(other *Writer) {
+	w.flush()
+	other.flush()
+	w.a, other.a = other.a, w.a
+}
+
 func (w *Writer) emit(b []byte) {
 	if w.err != nil {
 		return

@@ -8,8 +8,7 @@ import (
 	"github.com/cachedserver/cached/server/store"
 )
 
-// markEvery is how often a partition is tried again whose state is being read already: a
-// replica is filled from it, or replicas are compared.
+// markEvery is how often Mark retries a partition that has a prepared transaction or too many backups.
 const markEvery = 20 * time.Millisecond
 
 // Mark marks the keys of a partition that this node leads, for a backup. All writes that were
@@ -41,7 +40,7 @@ func (pt *partition) markForBackup() (*store.Snapshot, error) {
 	pt.applyMu.Lock()
 	sn, err := (*store.Snapshot)(nil), store.ErrBusy
 	if pt.prepared.Load() == nil { // else what a home has committed already may be missing
-		sn, err = pt.markCommitted()
+		sn, err = pt.markCommitted(func() (*store.Snapshot, error) { return pt.log.ks.NewSnapshotSet().Add(pt.p) })
 	}
 	pt.applyMu.Unlock()
 	pt.advance() // somebody may have found applyMu held

@@ -59,7 +59,7 @@ func (l *Log) balanceMemory() (unfinished bool) {
 		reports = m.planner.Reports(false)
 	}
 	x, evict := m.planner.NextEviction()
-	if evict = evict && l.parts[x.Partition].takesEviction(); evict {
+	if evict = evict && l.parts[x.Partition].takesEviction() && !l.evictionPaused(nowMs()); evict {
 		m.planner.Evicted()
 	}
 	unfinished = len(m.waiting) > 0 || m.planner.Short()

@@ -215,7 +215,15 @@ func (x *participant) body(tx *engine.Tx) {
 				tx.Cut()
 				return
 			}
-			x.answer = x.log.runTxCall(tx.RunHere, &x.batch, call, x.answer)
+			switch {
+			case call.flags&txCut == 0:
+				x.answer = x.log.runTxCall(tx.RunHere, &x.batch, call, x.answer)
+			case x.log.addToCut(call.client, x.p):
+				x.answer = append(x.answer, x.log.cluster.ID()...)
+			default:
+				tx.Cut()
+				return
+			}
 		}
 		x.request.body = pack.Reader{} // so that the message can be collected
 		if x.request.what&txPrepare != 0 {

@@ -98,6 +98,7 @@ type Log struct {
 	long      atomic.Uint64 // number of the last blocking call or transaction
 
 	participants  participants
+	cuts          localCuts
 	rooms         roomRequests
 	spanning      atomic.Int32 // transactions over several partitions that clients of this node have under way
 	contendedTill atomic.Int64 // ms; see homeOf

@@ -56,7 +56,7 @@ func (l *Log) Snapshot(p int) (cluster.Snapshot, error) {
 func (pt *partition) snapshot() (*snapshot, error) {
 	pt.applyMu.Lock()
 	defer pt.applyMu.Unlock()
-	sn, err := pt.markCommitted()
+	sn, err := pt.markCommitted(pt.mark)
 	if err != nil {
 		return nil, err
 	}
@@ -79,14 +79,14 @@ func (pt *partition) snapshot() (*snapshot, error) {
 
 // markCommitted marks what is committed of the partition's keys: what was speculated is rolled
 // back before. Called with applyMu held.
-func (pt *partition) markCommitted() (*store.Snapshot, error) {
+func (pt *partition) markCommitted(mark func() (*store.Snapshot, error)) (*store.Snapshot, error) {
 	if s := pt.speculated.Load(); s != nil {
 		if err := pt.rollBackTo(s); err != nil {
 			return nil, err
 		}
 		pt.openGate(ranAhead)
 	}
-	return pt.mark()
+	return mark()
 }
 
 // mark marks the partition's state, marks of mirrored keys included.

@@ -60,6 +60,7 @@ const (
 	txRESP3 uint8 = 1 << iota
 	txNoTouch
 	txScripted
+	txCut // runs no command, but adds the partition to the cut whose ID is in client
 )
 
 // callOf is a call with the arguments given, which may be fewer than its own.

@@ -23,7 +23,8 @@ import (
 // A heap that is thrown away whole by a flush is left to the snapshot until it has
 // read it.
 //
-// A stripe may have a savepoint (savepoint.go) beside a snapshot. Each has a view of its own. They share only what
+// A stripe may have a savepoint (savepoint.go) and backups (snapshotset.go) beside a snapshot.
+// Each has a view of its own. They share only what
 // is left to them unchanged, deleted chunks and heaps, and the last to end frees it.
 //
 // Costs: a bit for each handle; what writers change faster than the reader writes,
@@ -44,7 +45,8 @@ type Snapshot struct {
 	DrainAt int64
 
 	ks     *Keyspace
-	lo, hi int // stripes
+	set    *SnapshotSet // nil unless a set took the snapshot
+	lo, hi int          // stripes
 	views  []snapshotView
 	at     int // the view that is walked
 	keys   int // at the mark
@@ -139,6 +141,9 @@ func (sn *Snapshot) Copies() int64 { return sn.kept.Load() }
 // charge counts what is kept.
 func (sn *Snapshot) charge(n int64) {
 	sn.ks.Charge(n)
+	if sn.set != nil && sn.set.kept.Add(n) > sn.set.limit {
+		sn.set.Abort()
+	}
 	if now := sn.kept.Add(n); n > 0 && now > sn.limit {
 		sn.outrun.Store(true)
 	}
@@ -154,7 +159,7 @@ func (sn *Snapshot) Close() {
 	for i := range sn.records {
 		sn.release(&sn.records[i])
 	}
-	sn.records = nil
+	sn.records, sn.copies = nil, nil
 	for i := range sn.views {
 		p := &sn.views[i]
 		p.s.mu.Lock()
@@ -163,6 +168,10 @@ func (sn *Snapshot) Close() {
 	}
 	for _, m := range sn.ledgers {
 		m.end()
+	}
+	if sn.set != nil {
+		sn.ks.stripes[sn.lo].openSets.Add(-1)
+		return
 	}
 	sn.ks.countSnapshots(sn.lo, sn.hi, -1)
 }
@@ -175,11 +184,11 @@ func (sn *Snapshot) Next() (*Record, error) {
 	for {
 		sn.releaseLast()
 		for len(sn.records) == 0 {
-			if sn.outrun.Load() {
-				return nil, ErrOutrun
+			if err := sn.Err(); err != nil {
+				return nil, err
 			}
 			if !sn.step() {
-				return nil, nil
+				return nil, sn.Err() // the last step may have missed keys
 			}
 		}
 		sn.last = &sn.records[0]

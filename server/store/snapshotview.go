@@ -94,7 +94,7 @@ func (p *snapshotView) wants(handle uint32) bool {
 		return false
 	}
 	p.marks.Set(handle)
-	return !p.sn.outrun.Load()
+	return p.sn.Err() == nil
 }
 
 // dbOf is the database that an entry was in at the mark.

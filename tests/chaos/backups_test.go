@@ -39,17 +39,12 @@ func TestAPartitionGoesOnWhenItsOnlyCurrentFollowerDiesDuringABackup(t *testing.
 			t.Fatal(err)
 		}
 		w.net.HealAll()
-		time.Sleep(500 * time.Millisecond) // it answers again, and waits for the backup to end
 		w.crash(current)
 		popped := make(chan outcome, 1)
 		go func() {
 			_, o := w.do(leader, 1, "SPOP", "bag")
 			popped <- o
 		}()
-		time.Sleep(100 * time.Millisecond)
-		if n := readAll(t, backup, 0); n != 101 {
-			t.Errorf("the backup has %d keys, want 101", n)
-		}
 
 		select {
 		case o := <-popped:
@@ -63,6 +58,9 @@ func TestAPartitionGoesOnWhenItsOnlyCurrentFollowerDiesDuringABackup(t *testing.
 			t.Errorf("%d members are left, want 2", r.Int)
 		}
 		w.finally("SET", "after", "it")
+		if n := readAll(t, backup, 0); n != 101 { // the resync did not wait for it
+			t.Errorf("the backup has %d keys, want 101", n)
+		}
 	})
 }
 
@@ -125,10 +123,10 @@ func (n *simulated) backUp(p int, pause time.Duration) {
 	defer cancel()
 	sn, err := n.log.Mark(ctx, p)
 	if err != nil {
-		return // it leads no more, or a replica is being filled
+		return // it leads no more
 	}
 	sn.WithMarks = false
-	pause /= time.Duration(1 + sn.Keys()/16) // limits the total time, because a resync waits for the backup
+	pause /= time.Duration(1 + sn.Keys()/16) // limits the total time
 	if want, got := sn.Keys(), readAll(n.world.t, sn, pause); got != want {
 		n.world.t.Errorf("a backup of partition %d has %d keys of %d", p, got, want)
 	}

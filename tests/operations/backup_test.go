@@ -143,7 +143,7 @@ func TestABackupOfAClusterThatLosesANode(t *testing.T) {
 // killed: most partitions are copied after that.
 func backupWithLoss(t *testing.T, path string, victim *testcluster.Node) {
 	t.Helper()
-	cmd := suite.EndWithParent(exec.Command(victim.Binary, "backup", "-", "--addr", victim.Addr(), "--parallel", "1"))
+	cmd := suite.EndWithParent(exec.Command(victim.Binary, "backup", "-", "--addr", victim.Addr(), "--per-partition"))
 	var said bytes.Buffer
 	cmd.Env, cmd.Stderr = peer.Env(), &said
 	out, err := cmd.StdoutPipe()

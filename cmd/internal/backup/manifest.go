@@ -14,8 +14,8 @@
 //
 // Files that others read. Keys are RDB files, with the functions, so that a partition can be
 // loaded by any Redis from 7.0 on without this program. A stream is a tar of the same files: tar x
-// makes the directory, tar c the stream. Price: a stream cannot take back what it has sent, so a
-// partition is kept in a temporary file until it is whole.
+// makes the directory, tar c the stream. Price: a stream cannot take back what it has sent, so the
+// partitions of a snapshot are kept in temporary files until all are complete.
 //
 // The manifest is last, and a directory gets its name after that. What lacks it is no backup,
 // whatever else it has. It has a sum for each file, which all are compared with before anything is
@@ -61,7 +61,13 @@ type Manifest struct {
 	Keys       int64     `json:"keys"`
 	Bytes      int64     `json:"bytes"`
 	Files      []File    `json:"files"`
+
+	// PointInTime is set if all partitions were captured together. Older releases omit it.
+	PointInTime bool `json:"point_in_time"`
 }
+
+// MaySplitTransactions reports whether the backup can contain only a part of a transaction.
+func (m *Manifest) MaySplitTransactions() bool { return m.Partitions > 1 && !m.PointInTime }
 
 // File is one file of a backup.
 type File struct {

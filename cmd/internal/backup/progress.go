@@ -57,6 +57,13 @@ func (p *Progress) Show(out io.Writer, terminal bool) (stop func()) {
 	}
 }
 
+// reset discards the progress of a failed attempt.
+func (p *Progress) reset() {
+	for _, n := range []*atomic.Int64{&p.Begun, &p.Done, &p.Total, &p.Keys} {
+		n.Store(0)
+	}
+}
+
 // share is how much is done. Partitions that were not begun are taken to be like the others.
 func (p *Progress) share() float64 {
 	total := float64(p.Total.Load()) * float64(p.Parts.Load())

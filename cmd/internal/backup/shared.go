@@ -170,6 +170,8 @@ func (s *sharing) end() error {
 		case exists && old == rules:
 		case exists && !s.Replace && !(name == defaultUser && strings.Contains(" "+old+" ", " nopass ")):
 			s.left("the user "+name, "")
+		case exists && passwordless(rules) && !passwordless(old):
+			s.left("the user "+name, "the backup would let this user log in without a password; use ACL SETUSER if you want that")
 		case name == defaultUser:
 			last = setUser(name, rules)
 		default:
@@ -184,6 +186,12 @@ func (s *sharing) end() error {
 	s.Notice("restoring the password and permissions of the default user from the backup")
 	_, err := s.target.Ask(last...)
 	return err
+}
+
+// passwordless reports whether ACL rules let a user log in without a password.
+func passwordless(rules string) bool {
+	words := strings.Fields(rules)
+	return slices.Contains(words, "nopass") && !slices.Contains(words, "off")
 }
 
 func setUser(name, rules string) []string {

@@ -20,11 +20,12 @@ import (
 
 // Source is what a backup is taken of: a cluster, by any of its nodes, or a node that is alone.
 type Source struct {
-	Dial     load.Dial
-	Addr     string
-	Parallel int // partitions that are copied at a time
-	Progress *Progress
-	Notice   func(text string) // is told what did not go as usual
+	Dial         load.Dial
+	Addr         string
+	Parallel     int  // partitions that are copied at a time
+	PerPartition bool // take a separate snapshot of each partition
+	Progress     *Progress
+	Notice       func(text string) // is told what did not go as usual
 
 	addrs  []string // Addr, and the other nodes
 	shared backup.Shared
@@ -36,10 +37,11 @@ const (
 	copyTries      = 5 // how often a copy of a partition may break off
 	againEvery     = 200 * time.Millisecond
 	answerPatience = 30 * time.Second
+	endTimeout     = 2 * time.Second // for BACKUP END, whose target may be unresponsive
 )
 
-// Take makes a backup. Each partition is copied as it is at one instant; one whose leader is lost
-// meanwhile is copied again from the next.
+// Take makes a backup. It is a point-in-time snapshot of all keys, unless PerPartition is set or
+// a node runs an older release.
 func (s *Source) Take(ctx context.Context, to Writer) (*Manifest, error) {
 	m := &Manifest{Format: Format, Began: time.Now().UTC().Truncate(time.Millisecond)}
 	if err := s.describe(); err != nil {
@@ -47,7 +49,7 @@ func (s *Source) Take(ctx context.Context, to Writer) (*Manifest, error) {
 	}
 	m.Release, m.Cluster, m.Partitions = s.shared.Release, s.shared.Cluster, s.shared.Partitions
 	s.Progress.Parts.Store(int64(m.Partitions))
-	copied, err := s.copyAll(ctx, to)
+	copied, err := s.copyKeys(ctx, to, m)
 	if err != nil {
 		return nil, err
 	}
@@ -61,6 +63,20 @@ func (s *Source) Take(ctx context.Context, to Writer) (*Manifest, error) {
 	}
 	m.Ended = time.Now().UTC().Truncate(time.Millisecond)
 	return m, to.Finish(m)
+}
+
+// copyKeys copies all partitions, and records in m whether they are from one point in time.
+func (s *Source) copyKeys(ctx context.Context, to Writer, m *Manifest) ([]File, error) {
+	if m.Partitions > 1 && !s.PerPartition {
+		files, err := s.copyPointInTime(ctx, to)
+		if !isOlderRelease(err) {
+			m.PointInTime = true
+			return files, err
+		}
+		s.Notice("not all nodes have been upgraded to a release that supports point-in-time backups; copying each partition separately")
+	}
+	m.PointInTime = m.Partitions == 1
+	return s.copyAll(ctx, to)
 }
 
 // describe asks what belongs to the backup beside keys, and who else can be asked.
@@ -151,24 +167,33 @@ func (c *copying) close() {
 }
 
 // partition copies a partition until it is whole.
-func (c *copying) partition(ctx context.Context, p int) (File, error) {
+func (c *copying) partition(ctx context.Context, p int) (f File, err error) {
+	err = c.retry(ctx, fmt.Sprint("partition ", p), func() (begun bool, err error) {
+		f, begun, err = c.try(ctx, p)
+		return begun, err
+	})
+	return f, err
+}
+
+// retry calls try until it succeeds or fails permanently. try reports whether a snapshot was taken.
+func (c *copying) retry(ctx context.Context, what string, try func() (begun bool, err error)) error {
 	since := time.Now()
 	for tries := 0; ; {
-		f, begun, err := c.try(ctx, p)
+		begun, err := try()
 		var said refusal
 		switch {
 		case err == nil:
-			return f, nil
+			return nil
 		case ctx.Err() != nil:
-			return f, context.Cause(ctx)
+			return context.Cause(ctx)
 		case errors.As(err, &said) && !said.passes():
-			return f, err
+			return err
 		case begun:
 			tries, since = tries+1, time.Now()
-			c.Notice(fmt.Sprintf("retrying partition %d: %v", p, err))
+			c.Notice(fmt.Sprintf("retrying %s: %v", what, err))
 		}
 		if tries == copyTries || time.Since(since) > leaderPatience {
-			return f, err
+			return err
 		}
 		if !errors.As(err, &said) { // the node is lost, and not the partition
 			c.close()
@@ -183,21 +208,12 @@ func (c *copying) partition(ctx context.Context, p int) (File, error) {
 
 // try copies a partition once. begun: its leader had begun to.
 func (c *copying) try(ctx context.Context, p int) (as File, begun bool, err error) {
-	if c.node == nil {
-		if c.node, err = c.connect(c.addrs[c.at%len(c.addrs)]); err != nil {
-			return as, false, err
-		}
+	var mark backup.Mark
+	if err := c.begin(ctx, strconv.Itoa(p), &mark); err != nil {
+		return as, false, err
 	}
 	asked := c.node
 	defer context.AfterFunc(ctx, func() { asked.Close() })() // which ends what waits
-	r, err := asked.ask("BACKUP", "BEGIN", strconv.Itoa(p))
-	if err != nil {
-		return as, false, err
-	}
-	var mark backup.Mark
-	if err := json.Unmarshal(r.Str, &mark); err != nil {
-		return as, false, err
-	}
 	c.Progress.Total.Add(mark.Keys)
 	c.Progress.Begun.Add(1)
 	at := time.UnixMilli(mark.Time).UTC()
@@ -215,7 +231,7 @@ func (c *copying) try(ctx context.Context, p int) (as File, begun bool, err erro
 		c.Progress.Keys.Add(-as.Keys)
 		f.Close()
 		c.close() // a piece may be on its way
-		c.end(&mark)
+		c.end(mark.Node, mark.Copy)
 		return as, true, err
 	}
 	c.Progress.Total.Add(as.Keys - mark.Keys) // without those that had expired
@@ -228,13 +244,14 @@ func (c *copying) try(ctx context.Context, p int) (as File, begun bool, err erro
 
 // end has a node give up a copy that nobody will read: it would wait, and nobody could save
 // meanwhile. If that fails, the node gives it up later.
-func (c *copying) end(mark *backup.Mark) {
+func (c *copying) end(holder string, number uint64) {
 	n, err := c.connect(c.addrs[c.at%len(c.addrs)])
 	if err != nil {
 		return
 	}
 	defer n.Close()
-	n.ask("BACKUP", "END", mark.Node, strconv.FormatUint(mark.Copy, 10)) //nolint:errcheck // see above
+	defer time.AfterFunc(endTimeout, func() { n.Close() }).Stop()
+	n.ask("BACKUP", "END", holder, strconv.FormatUint(number, 10)) //nolint:errcheck // see above
 }
 
 // count reads a copy to its end, and so sees that it is whole.

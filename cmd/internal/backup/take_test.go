@@ -24,6 +24,8 @@ type fleet struct {
 	mu    sync.Mutex
 	begun map[string]int // guarded by mu; how often a copy of a partition was begun
 
+	// refuseAll is the reply to BACKUP BEGIN ALL.
+	refuseAll protocol.Error
 	// begin answers the n-th BACKUP BEGIN of a partition; "": it is copied.
 	begin func(partition string, n int) (refusal string)
 	// cut tells whether that copy breaks off, with the connection.
@@ -31,7 +33,7 @@ type fleet struct {
 }
 
 func startFleet(t *testing.T, nodes int) *fleet {
-	f := &fleet{t: t, begun: map[string]int{}, begin: func(string, int) string { return "" }, cut: func(string, int) bool { return false }}
+	f := &fleet{t: t, refuseAll: "ERR there is no such partition", begun: map[string]int{}, begin: func(string, int) string { return "" }, cut: func(string, int) bool { return false }}
 	for range nodes {
 		l, err := net.Listen("tcp", "127.0.0.1:0")
 		if err != nil {
@@ -66,6 +68,10 @@ func (f *fleet) serve(c net.Conn) {
 			out.Bulk(b)
 		case "BEGIN":
 			partition, piece = string(r.Elems[2].Str), 0
+			if partition == "ALL" {
+				out.Error(f.refuseAll)
+				break
+			}
 			f.mu.Lock()
 			f.begun[partition]++
 			n = f.begun[partition]
@@ -133,7 +139,7 @@ func TestACopyThatBreaksOffIsMadeAgain(t *testing.T) {
 	}
 	dir := filepath.Join(t.TempDir(), "b")
 	m, notices, err := f.take(dir, 2)
-	if err != nil || m.Keys != 6 || len(notices) != 2 {
+	if err != nil || m.Keys != 6 || len(notices) != 3 { // the fallback and two retries
 		t.Fatalf("%v: %+v, %q", err, m, notices)
 	}
 	if f.begun["0"] != 1 || f.begun["1"] != 2 || f.begun["2"] != 3 {
@@ -146,6 +152,17 @@ func TestACopyThatBreaksOffIsMadeAgain(t *testing.T) {
 	defer b.Close()
 	if err := b.Check(&Progress{}, nil); err != nil || b.Shared.Cluster != "c" || b.Shared.Members != nil {
 		t.Errorf("%v: %+v", err, b.Shared)
+	}
+}
+
+func TestMixedVersionBackupIsNotReportedAsPointInTime(t *testing.T) {
+	for _, reply := range []protocol.Error{"ERR there is no such partition", "OLDRELEASE upgrade every node"} {
+		f := startFleet(t, 1)
+		f.refuseAll = reply
+		m, notices, err := f.take(filepath.Join(t.TempDir(), "b"), 1)
+		if err != nil || m.Keys != 6 || !m.MaySplitTransactions() || len(notices) != 1 {
+			t.Errorf("%s: manifest %+v, notices %q, error %v", reply, m, notices, err)
+		}
 	}
 }
 

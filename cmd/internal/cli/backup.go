@@ -21,17 +21,20 @@ import (
 
 func newBackupCommand() *cobra.Command {
 	var (
-		t        target
-		verify   bool
-		parallel int
+		t      target
+		verify bool
+		source backup.Source
 	)
 	cmd := &cobra.Command{
 		Use:   "backup PATH",
 		Short: "Back up a running cluster or standalone node",
 		Long: `Back up all keys, users, functions, prefix rules and settings to a new directory. If PATH is
-"-", write a tar stream to standard output. You can connect to any node of a cluster. Each
-partition is a point-in-time snapshot, but different partitions are captured at different
-times.
+"-", write a tar stream to standard output. You can connect to any node of a cluster.
+
+The keys are captured at one point in time, so the backup contains each transaction completely
+or not at all. This does not hold with --per-partition, or while a node runs a release without
+point-in-time backups; the command then prints a note. A tar stream is buffered in TMPDIR, which
+needs space for the entire backup.
 
 The files contain all data and password hashes, but never the cluster secret. They are
 unencrypted and readable only by their owner.
@@ -44,7 +47,8 @@ Use cached restore to restore a backup.`,
 	}
 	f := cmd.Flags()
 	f.BoolVar(&verify, "verify", false, "verify the checksums and completeness of an existing backup")
-	f.IntVar(&parallel, "parallel", 1, "`number` of partitions to back up in parallel; higher is faster but slows clients down")
+	f.IntVar(&source.Parallel, "parallel", 1, "`number` of partitions to back up in parallel with --per-partition; higher is faster but slows clients down")
+	f.BoolVar(&source.PerPartition, "per-partition", false, "capture each partition separately; needs less memory and temporary space, but may split transactions")
 	output := addOutput(f, "table", "json")
 	t.addFlags(f)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -52,7 +56,7 @@ Use cached restore to restore a backup.`,
 		if verify {
 			return w.verifyBackup(args[0])
 		}
-		return w.takeBackup(&t, args[0], parallel)
+		return w.takeBackup(&t, args[0], &source)
 	}
 	return cmd
 }
@@ -73,6 +77,12 @@ func (w *watched) begin(verb string) (ctx context.Context, p *backup.Progress, e
 }
 
 func (w *watched) notice(text string) { fmt.Fprintf(w.err, "%snote: %s\n", clearLine(w.err), text) }
+
+func (w *watched) noteSplitTransactions(m *backup.Manifest) {
+	if m.MaySplitTransactions() {
+		w.notice("the partitions in this backup were captured at different times, so a transaction that spans partitions may be incomplete")
+	}
+}
 
 // clearLine wipes a progress bar, if there may be one.
 func clearLine(out io.Writer) string {
@@ -98,13 +108,13 @@ func (t *target) dialAny(addr string) (net.Conn, error) {
 	return a.conn, a.conn.SetDeadline(time.Time{})
 }
 
-func (w *watched) takeBackup(t *target, path string, parallel int) error {
+func (w *watched) takeBackup(t *target, path string, s *backup.Source) error {
 	to, report, err := w.writerOf(path)
 	if err != nil {
 		return err
 	}
 	ctx, p, end := w.begin("copied")
-	s := backup.Source{Dial: t.dialAny, Addr: t.addr, Parallel: parallel, Progress: p, Notice: w.notice}
+	s.Dial, s.Addr, s.Progress, s.Notice = t.dialAny, t.addr, p, w.notice
 	m, err := s.Take(ctx, to)
 	if ctx.Err() != nil {
 		err = errors.New("interrupted; the partial backup was discarded")
@@ -113,6 +123,7 @@ func (w *watched) takeBackup(t *target, path string, parallel int) error {
 	if err = errors.Join(err, to.Close()); err != nil {
 		return err
 	}
+	w.noteSplitTransactions(m)
 	if w.json {
 		return printJSON(report, m)
 	}
@@ -164,6 +175,7 @@ func (w *watched) verifyBackup(path string) error {
 		return err
 	}
 	m := b.Manifest
+	w.noteSplitTransactions(m)
 	if w.json {
 		return printJSON(w.out, m)
 	}

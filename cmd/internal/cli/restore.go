@@ -65,6 +65,7 @@ func (w *watched) restore(d *backup.Destination, path string) error {
 		return err
 	}
 	defer b.Close()
+	w.noteSplitTransactions(b.Manifest)
 	_, p, end := w.begin("checked")
 	err = d.Prepare(b, p)
 	end()

@@ -1,0 +1,82 @@
+package store
+
+import (
+	"math"
+	"sync/atomic"
+)
+
+// maxSets limits the sets that include one partition, because each adds work to every write.
+const maxSets = 4
+
+// SnapshotSet holds the partition snapshots of one backup. They share one limit on their
+// copy-on-write memory. Unlike SnapshotOf, a set neither waits for other snapshots nor delays them.
+type SnapshotSet struct {
+	ks      *Keyspace
+	limit   int64
+	kept    atomic.Int64
+	aborted atomic.Bool
+}
+
+// NewSnapshotSet returns an empty set, with the same limit as a single snapshot.
+func (ks *Keyspace) NewSnapshotSet() *SnapshotSet {
+	return &SnapshotSet{ks: ks, limit: max(leastKept, ks.dataset.Load()/2)}
+}
+
+// Add takes a snapshot of a partition, which must hold no uncommitted changes. The caller closes
+// the snapshot. Add returns ErrBusy if the partition is in too many sets.
+func (set *SnapshotSet) Add(p int) (*Snapshot, error) {
+	db := set.ks.View()
+	db.RestrictTo(p)
+	db.LockAll()
+	defer db.Unlock()
+	sets := &set.ks.stripes[db.v.lo].openSets
+	if sets.Load() >= maxSets {
+		return nil, ErrBusy
+	}
+	sets.Add(1)
+	sn := set.ks.mark(db.v.lo, db.v.hi, math.MaxInt64)
+	sn.set = set
+	return sn, nil
+}
+
+// Behind reports whether the reader should release copies with EachCopy before it continues.
+func (set *SnapshotSet) Behind() bool { return set.kept.Load() > 256<<10 }
+
+// Copies returns the bytes of copy-on-write memory that the set holds.
+func (set *SnapshotSet) Copies() int64 { return set.kept.Load() }
+
+// Abort stops all copying for the set. Its snapshots then fail with ErrOutrun.
+func (set *SnapshotSet) Abort() { set.aborted.Store(true) }
+
+// Aborted reports whether Abort was called or the set has exceeded its limit.
+func (set *SnapshotSet) Aborted() bool { return set.aborted.Load() }
+
+// EachCopy visits and releases the keys that have been copied for the snapshot so far. Next does
+// not return these keys again.
+func (sn *Snapshot) EachCopy(visit func(*Record) error) error {
+	sn.releaseLast()
+	for i := sn.at; i < len(sn.views); i++ {
+		sn.records = append(sn.records, sn.views[i].takeSaved()...)
+	}
+	for len(sn.records) > 0 {
+		r := &sn.records[0]
+		sn.last, sn.records = r, sn.records[1:]
+		if sn.WithMarks || !sn.ks.isMarks(r.DB) {
+			if err := visit(r); err != nil {
+				return err
+			}
+		}
+		sn.releaseLast()
+		*r = Record{} // lets the garbage collector free the copy
+	}
+	sn.records = nil
+	return sn.Err()
+}
+
+// Err returns ErrOutrun if the snapshot has exceeded its limit or was aborted, and nil otherwise.
+func (sn *Snapshot) Err() error {
+	if sn.outrun.Load() || sn.set != nil && sn.set.Aborted() {
+		return ErrOutrun
+	}
+	return nil
+}
