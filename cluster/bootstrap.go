@@ -13,7 +13,8 @@ import (
 // id among those that answer asks the others for their vote, and begins the
 // cluster only with the votes of all N-1 others. A node votes for one founder at
 // a time and begins nothing while its vote stands, so that of N nodes never two
-// begin; the others then join the one that did.
+// begin; the others then join the one that did. Nodes with standalone data take
+// precedence over the others, because only the founder imports its data.
 
 // bootstrapVote is the vote that a node has given to a founder.
 type bootstrapVote struct {
@@ -55,8 +56,9 @@ func (n *Node) bootstrap(heard []hello) error {
 	if len(ids)+1 < expect {
 		return fmt.Errorf("found %d of %d expected nodes", len(ids)+1, expect)
 	}
-	for id := range ids {
-		if id < n.me.Node {
+	hasData := n.importer() != ""
+	for id, h := range ids {
+		if h.HasData && !hasData || h.HasData == hasData && id < n.me.Node {
 			return fmt.Errorf("waiting for node %s to bootstrap the cluster", id)
 		}
 	}

@@ -24,8 +24,9 @@ type hello struct {
 	Incarnation uint64 `json:"incarnation"`
 	Cluster     string `json:"cluster"` // "" when it belongs to none yet
 	Expect      int    `json:"expect"`
-	Partitions  int    `json:"partitions"` // of its cluster, or that it would begin one with
-	Knows       uint64 `json:"knows"`      // the newest incarnation that it knows of the node that asks; 0: none
+	Partitions  int    `json:"partitions"`         // of its cluster, or that it would begin one with
+	Knows       uint64 `json:"knows"`              // the newest incarnation that it knows of the node that asks; 0: none
+	HasData     bool   `json:"has_data,omitempty"` // it would import standalone data as the founder
 	addr        string // where it answered
 	member      bool   // it belongs to a cluster, even if it has not loaded the metadata yet
 }
@@ -55,6 +56,9 @@ const (
 func (n *Node) createCluster() error {
 	n.me.Cluster, n.me.Name, n.me.Founder, n.me.Partitions = randomHex(16), n.options.Name, true, n.options.Partitions
 	n.beginSecret()
+	if n.importer() != "" {
+		n.recordImport(ImportPending)
+	}
 	if err := n.me.save(); err != nil {
 		return err
 	}
@@ -234,7 +238,7 @@ func (n *Node) joinAsLeader() error {
 		birth := &meta.Birth{
 			ClusterID: n.me.Cluster, Name: n.options.Name, Partitions: n.options.Partitions,
 			Replicas: n.options.Replicas, HashSeed: randomUint64(), Expect: n.options.BootstrapExpect,
-			Secret: n.secretID(), SecretText: n.me.OwnSecret,
+			Secret: n.secretID(), SecretText: n.me.OwnSecret, Importer: n.importer(),
 		}
 		if err := n.proposeMeta(ctx, meta.Command{Kind: meta.Born, Birth: birth}); err != nil {
 			return err
@@ -322,7 +326,7 @@ func (n *Node) hello(addr string) (h hello, err error) {
 }
 
 func (n *Node) serveHello(r bus.Request) {
-	h := hello{Node: n.me.Node, Incarnation: n.me.Incarnation, Expect: n.options.BootstrapExpect, Partitions: n.options.Partitions}
+	h := hello{Node: n.me.Node, Incarnation: n.me.Incarnation, Expect: n.options.BootstrapExpect, Partitions: n.options.Partitions, HasData: n.importer() != ""}
 	if s := n.Meta(); s.Born() {
 		h.Cluster, h.Partitions = s.ClusterID, len(s.Partitions)
 		if asks := s.Nodes[r.From]; asks != nil {

@@ -15,6 +15,9 @@ type Member struct {
 	Node    NodeID // "" if that cannot be read
 	Name    string // of its cluster
 	Running bool   // a process has the folder open
+	Import  ImportState
+	Saved   bool // its last stop saved its in-memory replicas
+	HasWAL  bool // the node last ran with Options.Durable
 }
 
 // MemberIn tells whether a node that belongs to a cluster keeps itself in a folder
@@ -30,6 +33,9 @@ func MemberIn(dir string) (m Member, lives bool) {
 	b, err := os.ReadFile(filepath.Join(dir, identityFile))
 	if err == nil && json.Unmarshal(b, &me) == nil && me.Node != "" {
 		m.Node, m.Name, lives = me.Node, me.Name, me.Cluster != ""
+		m.Import, m.HasWAL = readImportState(dir), me.Lineage != 0
+		_, err := os.Stat(filepath.Join(dir, savedDir, manifestFile))
+		m.Saved = err == nil
 	} else {
 		lives = metadata // it tells who the node is
 	}

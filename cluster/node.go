@@ -65,6 +65,7 @@ type Node struct {
 type diskState struct {
 	wal              *wal.WAL                // of all partitions; nil in memory
 	syncing          sync.Mutex              // one SetSync at a time
+	seeding          sync.Mutex              // imported partitions are written one at a time, to limit buffer memory
 	logWrittenAt     time.Time               // when the log on disk was written to last before this start; zero: there was none
 	swept            bool                    // the reconcile loop's own
 	replaced         []string                // files of the metadata that were moved aside, and are not needed once this node is a member; the reconcile loop's own

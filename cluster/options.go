@@ -40,6 +40,7 @@ type Options struct {
 
 	Join            []string // host[:busport], SRV name, or file:PATH; empty: begin a cluster, or come back to Dir's
 	BootstrapExpect int      // N nodes with the same Join list form one cluster with no first node
+	HasData         bool     // a cluster that this node bootstraps waits for Node.Import
 
 	Partitions int // 16; a power of two, 16 to 4096; fixed at birth
 	Replicas   int // 3; copies of each partition

@@ -73,7 +73,7 @@ func (n *Node) reconcileReplicas(s *meta.State) {
 	self := s.Nodes[n.me.Node]
 	// Before this incarnation's own entry was applied, what the log says of this
 	// node is history.
-	current := self != nil && self.Incarnation == n.me.Incarnation
+	current := self != nil && self.Incarnation == n.me.Incarnation && !n.loadsImport(s)
 	if current {
 		if !n.loadSaved(s) {
 			return
@@ -243,6 +243,12 @@ func (r *replica) start(want meta.Replica, part *meta.Partition, seed *group.See
 	}
 	if part.SeedGeneration != 0 && founders != nil && seed == nil {
 		if err := r.seedFromLog(part, local); err != nil {
+			return err
+		}
+	}
+	if r.holdsImport() {
+		var err error
+		if seed, err = r.seedFromImport(local); err != nil {
 			return err
 		}
 	}

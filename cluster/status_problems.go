@@ -21,6 +21,7 @@ const (
 // judge says in words what is wrong and what helps.
 func (g *statusBuilder) judge() {
 	g.judgeMeta()
+	g.judgeImport()
 	g.judgeLeaders()
 	g.judgeNodes()
 	g.judgeCopies()

@@ -18,6 +18,7 @@ import (
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/crosspartition"
 	"github.com/cachedserver/cached/server/mirror"
+	"github.com/cachedserver/cached/server/persist"
 	"github.com/cachedserver/cached/server/shard"
 )
 
@@ -112,6 +113,8 @@ func (srv *Server) OpenCluster() error {
 		return err
 	}
 	srv.warnOfOpenBus(&options)
+	files := persist.FindFiles(srv.config, &srv.encryption.keys)
+	options.HasData = files.Source != ""
 	node, err := cluster.New(options)
 	if err != nil {
 		return fmt.Errorf("server: %w", err)
@@ -135,6 +138,7 @@ func (srv *Server) OpenCluster() error {
 	node.OnTopology(func(t *cluster.Topology) { srv.outages.note(t, time.Now()) })
 	srv.shards.Start()
 	srv.broker.Start()
+	srv.startImport(node, files)
 	return nil
 }
 
@@ -153,6 +157,9 @@ func (srv *Server) Ready() error {
 func (srv *Server) reachable() error {
 	if srv.Node().Meta().Born() && srv.admission.joining.Load() {
 		return errNotInForce
+	}
+	if srv.loads() {
+		return errImporting
 	}
 	if srv.cutOff() {
 		return errCutOff

@@ -250,6 +250,9 @@ func (r *replicatedConfig) adopt(next *meta.State) {
 		return
 	}
 	r.state = next
+	if was.Importing() != next.Importing() {
+		r.srv.disk.SetImporting(next.Importing())
+	}
 	if r.srv.admission.joining.Load() {
 		defer r.srv.closeChanged(r.srv.rulesByUser())
 	}

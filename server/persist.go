@@ -3,10 +3,8 @@ package server
 import (
 	"fmt"
 
-	"github.com/cachedserver/cached/cluster/atrest"
 	"github.com/cachedserver/cached/server/backup"
 	"github.com/cachedserver/cached/server/command"
-	"github.com/cachedserver/cached/server/config"
 	"github.com/cachedserver/cached/server/persist"
 	"github.com/cachedserver/cached/server/replicate"
 )
@@ -34,27 +32,14 @@ func (srv *Server) openDisk() {
 	_ = srv.warnOfSave()                                      // it has no other
 }
 
-// CheckData notes what a start with a configuration does with the data on disk. The error is
-// one with which it would end.
-func CheckData(cfg *config.Config) error {
-	keys, err := atrest.ReadKeys(cfg.String("encryption-key-file"))
-	if err != nil {
-		return err //nolint:wrapcheck // it names the file
-	}
-	ring := &atrest.Ring{}
-	ring.Use(keys)
-	text, err := persist.Outlook(cfg, ring, redisVersion)
-	if err == nil {
-		cfg.Note("data:    " + text)
-	}
-	return err //nolint:wrapcheck // it names the file
-}
-
 // Recover reads what the node left in files, if it keeps any. Doors may be open: they
 // answer LOADING.
 //
 // A node that is told to follow a master begins to when this is done.
 func (srv *Server) Recover() error {
+	if err := srv.dataImport.await(); err != nil {
+		return err
+	}
 	at, err := srv.disk.Recover(srv.configuredMaster() != nil)
 	if err != nil {
 		return fmt.Errorf("server: %w", err)
@@ -69,7 +54,7 @@ func (srv *Server) Recover() error {
 func (srv *Server) loads() bool { return srv.disk.Loading() }
 
 // Loading tells whether the node is reading, or about to read, what it held before.
-func (srv *Server) Loading() bool { return srv.loads() }
+func (srv *Server) Loading() bool { return srv.loads() || srv.dataImport.delaysStartup.Load() }
 
 // adoptAppendOnly puts appendonly in force.
 func (srv *Server) adoptAppendOnly() error {

@@ -24,7 +24,10 @@ func (l functionStore) Load(code []byte) error {
 }
 
 // Flush deletes all libraries.
-func (l functionStore) Flush() { l.srv.scripts.UndefineAll() }
+func (l functionStore) Flush() error {
+	l.srv.scripts.UndefineAll()
+	return nil
+}
 
 // keepLibraries puts the libraries into the journals, if there are any.
 func (srv *Server) keepLibraries() {

@@ -54,6 +54,7 @@ type Server struct {
 	suspendedSessions
 	redisReplication
 	membership
+	dataImport dataImport
 
 	figures
 	clientMemory clientMemory
@@ -203,7 +204,7 @@ func (srv *Server) names() []string {
 // until ctx ends, then everything is given back, in the reverse order of New.
 // Once is enough; again gives the same answer.
 func (srv *Server) Close(ctx context.Context) error {
-	srv.shutdown.closed.Do(func() { srv.shutdown.err = srv.close(ctx) })
+	srv.shutdown.closed.Do(func() { srv.shutdown.err = cmp.Or(srv.dataImport.stop(), srv.close(ctx)) })
 	return srv.shutdown.err
 }
 

@@ -154,6 +154,9 @@ func (g *Group) bootstrap(stable raft.StableStore) (fresh bool, err error) {
 		c.Servers = append(c.Servers, raft.Server{ID: raft.ServerID(id), Address: raft.ServerAddress(id)})
 	}
 	switch {
+	case has && g.opts.Seed != nil: // SeedFromMachine has written the snapshot
+		g.applier.startAt(*g.opts.Seed, c)
+		return true, nil
 	case has:
 		return false, g.bootstrapAgain(stable, c)
 	case g.opts.Seed != nil:

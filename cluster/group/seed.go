@@ -63,14 +63,18 @@ func (g *Group) applySeed(s Seed) error {
 	if err := g.stable.SetUint64([]byte("CurrentTerm"), s.Term); err != nil {
 		return err
 	}
-	a := &g.applier
+	c := raft.Configuration{Servers: []raft.Server{{ID: raft.ServerID(g.opts.Local), Address: raft.ServerAddress(g.opts.Local)}}}
+	g.applier.startAt(s, c)
+	g.snapshots.forced = &raft.SnapshotMeta{Version: 1, ID: nowID, Index: s.Index, Term: s.Term, Configuration: c, ConfigurationIndex: s.Index}
+	return g.log.installed(position{s.Index, s.Term})
+}
+
+// startAt records that the machine already holds the state at s.
+func (a *applier) startAt(s Seed, c raft.Configuration) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	c := raft.Configuration{Servers: []raft.Server{{ID: raft.ServerID(g.opts.Local), Address: raft.ServerAddress(g.opts.Local)}}}
 	a.move(position{s.Index, s.Term})
 	a.setConfiguration(s.Index, c)
-	g.snapshots.forced = &raft.SnapshotMeta{Version: 1, ID: nowID, Index: s.Index, Term: s.Term, Configuration: c, ConfigurationIndex: s.Index}
-	return g.log.installed(a.at)
 }
 
 // Replay brings all that a replica's disk has into a machine, committed or not.

@@ -17,9 +17,15 @@ func SeedFromLog(old Disk, m Machine, fresh Disk, local ServerID) error {
 	if err := replayDisk(old, m); err != nil {
 		return fmt.Errorf("group: cannot rebuild the replica from its old log: %w", err)
 	}
+	return SeedFromMachine(m, fresh, local)
+}
+
+// SeedFromMachine writes the machine's state to fresh as the first snapshot of a new group with one voter.
+// The snapshot has term 1 and index 1. Given that position as Options.Seed, Open does not reload it.
+func SeedFromMachine(m Machine, fresh Disk, local ServerID) error {
 	s, err := m.Snapshot()
 	if err != nil {
-		return fmt.Errorf("group: cannot rebuild the replica from its old log: %w", err)
+		return fmt.Errorf("group: cannot take the replica's first snapshot: %w", err)
 	}
 	defer s.Close()
 	c := raft.Configuration{Servers: []raft.Server{{ID: raft.ServerID(local), Address: raft.ServerAddress(local)}}}
@@ -28,7 +34,7 @@ func SeedFromLog(old Disk, m Machine, fresh Disk, local ServerID) error {
 		err = persistable{s}.Persist(sink)
 	}
 	if err != nil {
-		return fmt.Errorf("group: cannot rebuild the replica from its old log: %w", err)
+		return fmt.Errorf("group: cannot write the replica's first snapshot: %w", err)
 	}
 	return nil
 }

@@ -30,6 +30,7 @@ func Apply(s *State, cmd Command) (*State, error) {
 		return s, fmt.Errorf("%s: %w", cmd.Kind, err)
 	}
 	next.settle()
+	next.cancelOrphanedImport()
 	next.Version++
 	return next, nil
 }
@@ -62,6 +63,10 @@ func (s *State) apply(c *Command) error {
 		return s.born(c.Birth)
 	case Join:
 		return s.join(c.Node)
+	case SeedPartitions:
+		return s.seedPartitions(c)
+	case FinishImport:
+		return s.finishImport(c)
 	case CreatePartitions:
 		return s.found(c.Table)
 	case Drain, Undrain, Remove, GiveUp, Heard:
@@ -146,6 +151,9 @@ func (s *State) born(b *Birth) error {
 	}
 	s.ClusterID, s.Name, s.Replicas, s.HashSeed, s.Expect = b.ClusterID, b.Name, b.Replicas, b.HashSeed, b.Expect
 	s.Secret, s.SecretText = b.Secret, b.SecretText
+	if b.Importer != "" {
+		s.Import = &Import{Node: b.Importer}
+	}
 	s.Partitions = make([]*Partition, b.Partitions)
 	for p := range s.Partitions {
 		s.Partitions[p] = &Partition{}

@@ -42,6 +42,8 @@ const (
 	Born             Kind = "born"         // Birth: the cluster gets its identity
 	Join             Kind = "join"         // Node: a member, or a newer incarnation of one
 	CreatePartitions Kind = "found"        // Table: the partitions are made, empty
+	SeedPartitions   Kind = "seed"         // ID, Generation (its incarnation): the partitions start from that node's imported data; since FeatureRelease6
+	FinishImport     Kind = "imported"     // ID, Generation (its incarnation): clients may use the imported data; since FeatureRelease6
 	Drain            Kind = "drain"        // ID: to be freed of leaders and replicas
 	Undrain          Kind = "undrain"      // ID: may carry again
 	Remove           Kind = "remove"       // ID: to be freed, then taken out of the table
@@ -80,6 +82,7 @@ type Birth struct {
 	Expect     int    `json:"expect"`
 	Secret     string `json:"secret,omitempty"`      // that connections prove from the start, by ID
 	SecretText string `json:"secret_text,omitempty"` // of the same, if the cluster made it itself
+	Importer   NodeID `json:"importer,omitempty"`    // the node whose standalone data the cluster starts with
 }
 
 const commandFormat = 1

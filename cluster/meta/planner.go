@@ -113,7 +113,7 @@ const (
 // Plan names the next steps, at most one a partition; carrying out any subset of
 // them, in any order, at any time while they are still valid, is safe.
 func Plan(s *State, o *Observations) []Step {
-	if !s.Born() {
+	if !s.Born() || s.AwaitsSeed() {
 		return nil
 	}
 	pl := &planner{state: s, seen: o, fills: map[NodeID]int{}}

@@ -14,6 +14,9 @@ func (s *State) MinNodes() int { return max(s.Replicas, 3) }
 
 // CanRetire reports whether a node is stopped and active, and at least keep other active nodes exist.
 func (s *State) CanRetire(id NodeID, keep int) bool {
+	if s.Importing() && s.Import.Node == id { // its departure would cancel the import
+		return false
+	}
 	others := 0
 	for _, n := range s.Nodes { // order: counted
 		if n.ID != id && n.State == Active && !n.Silent {

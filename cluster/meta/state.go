@@ -129,6 +129,7 @@ type State struct {
 	SecretText string       `json:"secret_text,omitempty"`        // the secret that the cluster made itself; not to be shown. "": none
 	Secret     string       `json:"secret,omitempty"`             // which cluster secret all connections prove, by ID; "": they need not
 	Partitions []*Partition `json:"partitions"`
+	Import     *Import      `json:"import,omitempty"` // nil if the cluster started empty
 
 	Nodes     map[NodeID]*Node  `json:"nodes"`
 	Gone      map[NodeID]uint64 `json:"gone"`      // incarnations of nodes taken out of the table

@@ -53,6 +53,8 @@ type AOF struct {
 	stale  atomic.Bool            // the files do not lead to the present state
 	keyID  atomic.Pointer[string] // of the key that all files are encrypted with; nil: not known, or they differ
 
+	readOnly bool // the files are only replayed, so a torn end is not repaired
+
 	policy  atomic.Int32
 	added   atomic.Uint64
 	written atomic.Uint64

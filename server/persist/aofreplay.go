@@ -157,6 +157,9 @@ func (l *AOF) replay(ctx context.Context, r *Recovery, p part, last bool) error 
 		return fmt.Errorf("incomplete record at byte %d of %d: set aof-load-truncated yes to discard it", rd.at, rd.size)
 	}
 	r.Warn("discarded an incomplete record at the end of the append-only log; earlier records are intact", "file", p.name, "at", rd.at, "lost_bytes", rd.size-rd.at)
+	if l.readOnly {
+		return nil
+	}
 	if rd.at == 0 {
 		return f.begin()
 	}

@@ -42,7 +42,7 @@ type Options struct {
 type Functions interface {
 	Codes() [][]byte
 	Load(code []byte) error
-	Flush()
+	Flush() error
 }
 
 // Master is the one that the node follows, if it follows any.
@@ -102,6 +102,7 @@ func Open(o Options) *Disk {
 	d.ctx, d.stop = context.WithCancel(context.Background())
 	d.loading.ctx, d.loading.stop = context.WithCancel(context.Background())
 	d.saves.last, d.saves.took, d.rewrites.took = time.Now(), never, never
+	d.loading.functions, d.loading.evict = o.Functions, o.Evict
 	d.expectFiles()
 	return d
 }

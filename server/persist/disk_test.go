@@ -25,7 +25,7 @@ type lone struct{}
 
 func (lone) Codes() [][]byte                        { return nil }
 func (lone) Load([]byte) error                      { return nil }
-func (lone) Flush()                                 {}
+func (lone) Flush() error                           { return nil }
 func (lone) Origin() func(func()) Origin            { return nil }
 func (lone) Replay(in io.Reader) (n int64, e error) { return io.Copy(io.Discard, in) }
 

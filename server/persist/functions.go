@@ -18,8 +18,7 @@ func RecordFunctions(e *engine.Engine, codes [][]byte) {
 // replayFunctions runs a command of an entry that RecordFunctions made.
 func (d *Disk) replayFunctions(args [][]byte) error {
 	if len(args) == 3 {
-		return d.o.Functions.Load(args[2])
+		return d.loading.functions.Load(args[2])
 	}
-	d.o.Functions.Flush()
-	return nil
+	return d.loading.functions.Flush()
 }

@@ -19,10 +19,8 @@ func (d *Disk) importAOF() (found bool, err error) {
 	}
 	began := time.Now()
 	d.o.Logger.Warn("converting an append-only file written by Redis; the original files are kept", "files", files)
-	for i, path := range files {
-		if err := d.importPart(path, i == len(files)-1); err != nil {
-			return true, fmt.Errorf("persist: %s: %w", path, err)
-		}
+	if err := d.importParts(files); err != nil {
+		return true, err
 	}
 	f, err := BeginAOF(d.aofOptions())
 	if err == nil {
@@ -37,6 +35,16 @@ func (d *Disk) importAOF() (found bool, err error) {
 	}
 	d.o.Logger.Info("converted the Redis append-only file", "keys", d.ks.Memory().Keys, "took", time.Since(began).Round(time.Millisecond).String())
 	return true, nil
+}
+
+// importParts replays the files of a Redis append-only log in order.
+func (d *Disk) importParts(files []string) error {
+	for i, path := range files {
+		if err := d.importPart(path, i == len(files)-1); err != nil {
+			return fmt.Errorf("persist: %s: %w", path, err)
+		}
+	}
+	return nil
 }
 
 // importPart reads one file: a snapshot, commands, or commands behind a snapshot.
@@ -57,7 +65,7 @@ func (d *Disk) importPart(path string, last bool) error {
 	if _, err := f.Seek(at, io.SeekStart); err != nil {
 		return err
 	}
-	whole, err := d.o.Master.Replay(f)
+	whole, err := d.o.Master.Replay(untilDone{d.loading.ctx, f})
 	lost := info.Size() - at - whole
 	switch {
 	case err != nil:

@@ -59,7 +59,11 @@ func (f *increment) seal(dst, records []byte, at int64) []byte {
 
 // openIncrement opens a file of the log.
 func (l *AOF) openIncrement(p part) (*increment, error) {
-	f, err := os.OpenFile(l.path(p.name), os.O_RDWR, 0)
+	mode := os.O_RDWR
+	if l.readOnly {
+		mode = os.O_RDONLY
+	}
+	f, err := os.OpenFile(l.path(p.name), mode, 0)
 	if err != nil {
 		return nil, fmt.Errorf("persist: %w", err)
 	}

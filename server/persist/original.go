@@ -15,6 +15,7 @@ import (
 // Head is what can be told of a snapshot without reading it through.
 type Head struct {
 	Program string // that wrote it, with its release, as "Redis 7.0.15"; "": cached did
+	Cluster bool   // a cluster node wrote it
 	Size    int64
 	Time    time.Time // when it was written
 }
@@ -43,6 +44,7 @@ func HeadOf(path string, keys *atrest.Ring, version string) (h Head, err error) 
 		return h, err
 	}
 	h.Program = program(rd, version)
+	h.Cluster = rd.Aux(auxCluster) != "" || rd.Aux(auxPart) != ""
 	return h, nil
 }
 
@@ -61,17 +63,22 @@ func program(rd *rdb.Reader, version string) string {
 }
 
 // keepOriginal gives a snapshot that is about to be replaced a name for good, if cached did not
-// write it: our files may hold what no Redis reads. It returns that name; "": there is
+// write it: our files may hold what no Redis reads. A cluster node also keeps a standalone
+// node's snapshot, which may be the only copy of its keys. It returns that name; "": there is
 // nothing to keep.
 func (s *Snapshot) keepOriginal() (name string, err error) {
 	h, err := HeadOf(s.Path, s.Keys, s.Version)
-	if errors.Is(err, fs.ErrNotExist) || err == nil && h.Program == "" {
+	if errors.Is(err, fs.ErrNotExist) || err == nil && h.Program == "" && (h.Cluster || !s.Cluster) {
 		return "", nil
 	}
 	if h.Time.IsZero() {
 		return "", err // it is there, and cannot even be opened
 	}
-	name = s.Path + originals + h.Time.UTC().Format("20060102-150405")
+	infix := originals
+	if h.Program == "" {
+		infix, h.Program = standaloneOriginals, "a standalone node"
+	}
+	name = s.Path + infix + h.Time.UTC().Format("20060102-150405")
 	if err = os.Link(s.Path, name); errors.Is(err, fs.ErrExist) {
 		return name, nil
 	} else if err != nil { // not all file systems have links
@@ -85,6 +92,9 @@ func (s *Snapshot) keepOriginal() (name string, err error) {
 
 // originals stands between a snapshot's name and the time at which another program wrote it.
 const originals = ".redis-"
+
+// standaloneOriginals replaces originals for a snapshot that cached wrote in standalone mode.
+const standaloneOriginals = ".standalone-"
 
 // copyFile makes a copy that is whole or not there.
 func copyFile(from, to string) error {

@@ -146,7 +146,6 @@ func TestOutlookSaysWhatAStartDoes(t *testing.T) {
 		{"Redis's", "redis-ver", "7.0.15", []string{"--save", "60 1"}, []string{"the original written by Redis 7.0.15 is kept as dump.rdb.redis-*"}},
 		{"Valkey's", "valkey-ver", "8.1.0", []string{"--save", "60 1"}, []string{"the original written by Valkey 8.1.0 is kept"}},
 		{"a log", "", "", []string{"--appendonly", "yes"}, []string{"appendonlydir is replayed"}},
-		{"a cluster", "redis-ver", "7.0.15", []string{"--join", "a", "--save", "60 1"}, []string{"is not loaded", "import-rdb"}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			dir := t.TempDir()

@@ -11,19 +11,20 @@ import (
 	"github.com/cachedserver/cached/server/rdb"
 )
 
-// Outlook says what a node will do with the data in dir, for people who are about to start it.
+// Outlook says what a standalone node will do with the data in dir, for people who are about to start it.
 // The error is one with which that start would end.
 func Outlook(cfg *config.Config, keys *atrest.Ring, version string) (string, error) {
 	path := filepath.Join(cfg.String("dir"), cfg.String("dbfilename"))
 	h, err := HeadOf(path, keys, version)
 	there := !errors.Is(err, fs.ErrNotExist)
 	saves := len(cfg.SaveRules()) > 0
-	switch clustered := cfg.Bool("cluster-enabled") || cfg.String("join") != ""; {
-	case clustered && !there:
-		return "data is stored in the cluster's replicas", nil
-	case clustered:
-		return fmt.Sprintf("%s is not loaded in cluster mode: import it with cached import-rdb", path), nil
-	case cfg.Bool("appendonly"):
+	logs, log := cfg.Bool("appendonly"), FindFiles(cfg, keys).Log
+	switch {
+	case logs && log != "" && there:
+		return fmt.Sprintf("the append-only log in %s is replayed at startup; %s is not loaded, even if it is newer", log, path), nil
+	case logs && there && err != nil && !errors.Is(err, fs.ErrPermission):
+		return "", unreadable(err)
+	case logs:
 		return fmt.Sprintf("the append-only log in %s is replayed at startup. If the log does not exist, it is created from %s", filepath.Join(cfg.String("dir"), cfg.String("appenddirname")), path), nil
 	case !saves && there:
 		return fmt.Sprintf("values are in memory only; %s is not loaded because the save setting is empty", path), nil

@@ -18,6 +18,9 @@ type loading struct {
 	on         atomic.Bool
 	fromMaster atomic.Bool // what is read replaces what there was
 
+	functions Functions       // receives the libraries that are read
+	evict     func(now int64) // keeps a snapshot within maxmemory
+
 	ctx  context.Context
 	stop context.CancelFunc
 }
@@ -66,9 +69,6 @@ func (d *Disk) expectFiles() {
 	}
 	switch {
 	case d.o.Cluster != nil: // what a cluster keeps, its groups keep
-		if there && d.foreign(path) {
-			log.Warn("ignoring a Redis snapshot in cluster mode; load it with cached import-rdb", "file", path)
-		}
 	case there && d.SavePoints(), d.keepsAOF():
 		d.loading.on.Store(true)
 	case there && d.foreign(path):
@@ -89,14 +89,18 @@ func (d *Disk) foreign(path string) bool {
 // it returns the place in the master's history, if the snapshot has one; what seems to have
 // expired stays there, for the master may have prolonged it.
 func (d *Disk) Recover(follows bool) (Origin, error) {
-	if !d.Loading() {
+	if !d.Loading() || d.o.Cluster != nil {
 		return Origin{}, nil
 	}
 	d.loading.restart()
 	if d.keepsAOF() {
 		return Origin{}, d.recoverAOF()
 	}
-	return d.recoverSnapshot(follows)
+	at, err := d.recoverSnapshot(follows)
+	if err == nil {
+		d.loading.end()
+	}
+	return at, err
 }
 
 func (d *Disk) recoverSnapshot(follows bool) (at Origin, err error) {
@@ -110,7 +114,6 @@ func (d *Disk) recoverSnapshot(follows bool) (at Origin, err error) {
 	if follows {
 		at = r.Origin
 	}
-	l.end()
 	d.warnLeftOut(r, d.SnapshotPath())
 	if r.Part != "" {
 		d.o.Logger.Warn("the snapshot comes from one cluster node and contains only some partitions", "file", d.SnapshotPath(), "part", r.Part)
@@ -141,9 +144,9 @@ func (d *Disk) reading() *Reading {
 		Limits:   rdb.Limits{String: int(s.MaxString)},
 		Now:      now,
 		Progress: &d.loading.Progress,
-		Library:  d.o.Functions.Load,
+		Library:  d.loading.functions.Load,
 		Room: func() error {
-			d.o.Evict(now) // a full node that may not evict reads on, as Redis does
+			d.loading.evict(now) // a full node that may not evict reads on, as Redis does
 			return nil
 		},
 	}

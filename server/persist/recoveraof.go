@@ -41,13 +41,7 @@ func (d *Disk) openAOF() error {
 	if found, err := d.importAOF(); found || err != nil {
 		return err
 	}
-	f, fresh, err := OpenAOF(d.loading.ctx, d.aofOptions(), Recovery{
-		Base:     d.readAll,
-		Apply:    d.replayer(),
-		Torn:     d.o.Config.Bool("aof-load-truncated"),
-		Warn:     d.o.Logger.Warn,
-		Progress: &d.loading.Progress,
-	})
+	f, fresh, err := OpenAOF(d.loading.ctx, d.aofOptions(), d.recovery())
 	if err != nil {
 		return fmt.Errorf("persist: cannot start because the append-only log cannot be read: %w", err)
 	}
@@ -62,6 +56,16 @@ func (d *Disk) openAOF() error {
 		return d.rewriteNow()
 	}
 	return nil
+}
+
+func (d *Disk) recovery() Recovery {
+	return Recovery{
+		Base:     d.readAll,
+		Apply:    d.replayer(),
+		Torn:     d.o.Config.Bool("aof-load-truncated"),
+		Warn:     d.o.Logger.Warn,
+		Progress: &d.loading.Progress,
+	}
 }
 
 // replayer applies entries of the append-only file: with their own time and seed they do

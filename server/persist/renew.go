@@ -25,6 +25,7 @@ func FileKeys(c *config.Config) (map[string]string, error) {
 	logs := filepath.Join(dir, c.String("appenddirname"))
 	for _, pattern := range []string{
 		filepath.Join(dir, c.String("dbfilename")), filepath.Join(dir, c.String("dbfilename")+originals+"*"), filepath.Join(dir, "temp-*.rdb"), filepath.Join(dir, c.String("appendfilename")),
+		filepath.Join(dir, c.String("dbfilename")+standaloneOriginals+"*"),
 		filepath.Join(logs, c.String("appendfilename")+".*"), filepath.Join(logs, "temp-*.rdb"),
 	} {
 		files, _ := filepath.Glob(pattern) //nolint:errcheck // a name that is no pattern is no file of ours
@@ -87,8 +88,9 @@ func (d *Disk) renewIfDue(now time.Time) {
 
 // behind names a snapshot that another key encrypts; "": there is none.
 func (d *Disk) behind(id string) string {
-	old, _ := filepath.Glob(d.SnapshotPath() + originals + "*") //nolint:errcheck // a name that is no pattern has none
-	for _, path := range append(old, d.SnapshotPath()) {
+	old, _ := filepath.Glob(d.SnapshotPath() + originals + "*")                  //nolint:errcheck // a name that is no pattern has none
+	standalone, _ := filepath.Glob(d.SnapshotPath() + standaloneOriginals + "*") //nolint:errcheck // likewise
+	for _, path := range append(append(old, standalone...), d.SnapshotPath()) {
 		if had, err := atrest.KeyOf(path); !errors.Is(err, fs.ErrNotExist) && (err != nil || had != id) {
 			return path
 		}

@@ -104,6 +104,7 @@ func (d *Disk) snapshot() *Snapshot {
 		Version:  d.o.Version,
 		Memory:   d.ks.Memory().Used,
 		Part:     d.part(),
+		Cluster:  d.o.Cluster != nil,
 		Library:  d.o.Functions.Codes,
 	}
 }
@@ -166,7 +167,7 @@ func (d *Disk) logSaved(sn *Snapshot, done Written, err error) {
 		return
 	}
 	if sn.Original != "" {
-		log.Info("replaced a snapshot written by another program; the original file is kept under another name", "file", sn.Path, "kept", sn.Original)
+		log.Info("replaced a snapshot written by another program or in standalone mode; the original file is kept under another name", "file", sn.Path, "kept", sn.Original)
 	}
 	if sn.Part != "" {
 		log.Warn("the snapshot contains only the partitions stored on this node. To capture all keys, use cached backup or run BGSAVE on every node", "file", sn.Path, "part", sn.Part)

@@ -31,6 +31,7 @@ type Snapshot struct {
 	Logged   bool            // it is the base of an AOF
 	Plain    bool            // it is for a Redis up to 7.2, which knows no expiring fields
 	Part     string          // which part of a cluster's data it is, noted in the file; "": all
+	Cluster  bool            // a cluster node writes it, which is noted in the file
 	Past     int64           // ms: what has expired by then is left out; 0: all is written
 
 	// Origin is set on a node that follows a master: it calls mark while nothing of the
@@ -46,7 +47,7 @@ type Snapshot struct {
 	pace     func(*store.Snapshot) // see engine.Engine.PaceEvictions; may be nil
 	progress *atomic.Int64         // counts writes to the file; may be nil
 
-	// Original is set when the snapshot took the place of one that Redis wrote: where that is now.
+	// Original is set when the snapshot took the place of one that keepOriginal preserves: where that is now.
 	Original string
 
 	Done  atomic.Int64 // keys written
@@ -147,6 +148,9 @@ func (s *Snapshot) put(ctx context.Context, out io.Writer, sn *store.Snapshot) (
 // auxPart is the name under which a snapshot notes that it is a part.
 const auxPart = "cached-part"
 
+// auxCluster marks a snapshot that a cluster node wrote.
+const auxCluster = "cached-cluster"
+
 // notes are what Redis notes in its files, under its names.
 func (s *Snapshot) notes(w *rdb.Writer, now time.Time) {
 	w.Aux("redis-ver", s.Version)
@@ -160,6 +164,9 @@ func (s *Snapshot) notes(w *rdb.Writer, now time.Time) {
 	}
 	if s.Part != "" {
 		w.Aux(auxPart, s.Part)
+	}
+	if s.Cluster {
+		w.AuxInt(auxCluster, 1)
 	}
 	s.origin.write(w)
 	if s.Library == nil {

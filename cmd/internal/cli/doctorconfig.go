@@ -52,6 +52,7 @@ func (d *diagnosis) configuration(settings origins, info map[string]string) {
 		d.warn(about, "set maxmemory, for example to 75% of the machine's memory", "maxmemory is 0: the node can grow until it is OOM-killed")
 	}
 	d.disk(settings, info)
+	d.data(c, settings, info)
 	if info["rdb_last_bgsave_status"] == "err" || info["aof_last_write_status"] == "err" {
 		d.problem(about, "check the node's log for the cause; the disk may be full or the --dir directory may not be writable", "the last write of a snapshot or the append-only log failed")
 	}

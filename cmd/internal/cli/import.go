@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"strings"
 	"time"
 
@@ -19,11 +18,15 @@ import (
 func newImportCommand() *cobra.Command {
 	var o importOptions
 	cmd := &cobra.Command{
-		Use:   "import-rdb FILE",
-		Short: "Import an RDB file into a running server",
+		Use:   "import-rdb FILE|DIR",
+		Short: "Import an RDB file or append-only log into a running server",
 		Long: `Import an RDB file into a running node or Redis server. The file can come from Redis 2.8 to
 8.12, or from Valkey up to 9.2. Each key is written with RESTORE.
-If FILE is "-", read standard input.`,
+If FILE is "-", read standard input.
+
+You can also import an append-only directory written by cached or Redis, or a Redis file whose
+name ends in ".aof". This command first replays the log in its own memory, so the whole dataset
+must fit there. The source files are not changed.`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			outliveReader()
@@ -32,6 +35,7 @@ If FILE is "-", read standard input.`,
 		},
 	}
 	cmd.Flags().BoolVar(&o.replace, "replace", false, "overwrite existing keys instead of skipping them")
+	o.source.addFlags(cmd.Flags())
 	o.output = addOutput(cmd.Flags(), "text", "json")
 	o.addFlags(cmd.Flags())
 	return cmd
@@ -40,24 +44,18 @@ If FILE is "-", read standard input.`,
 // importOptions are one import.
 type importOptions struct {
 	target
+	source  importSource
 	replace bool
 	output  *choice
 	out     io.Writer
 }
 
 func (o *importOptions) run(file string, std streams) error {
-	in, size := std.in, int64(0)
-	if file != "-" {
-		f, err := os.Open(file)
-		if err != nil {
-			return err
-		}
-		defer f.Close()
-		if info, err := f.Stat(); err == nil {
-			size = info.Size()
-		}
-		in = f
+	in, size, err := o.source.open(file, std.in, o.out)
+	if err != nil {
+		return err
 	}
+	defer in.Close()
 	rd, err := rdb.NewReader(in, rdb.Limits{})
 	if err != nil {
 		return err

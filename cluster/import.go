@@ -1,0 +1,186 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/cachedserver/cached/cluster/group"
+	"github.com/cachedserver/cached/cluster/meta"
+)
+
+// A node with standalone data (Options.HasData) brings it into the cluster that it bootstraps:
+//
+//  1. The cluster's first metadata entry names the node as the importer.
+//  2. The node loads its files directly into the Machine, with no replica open.
+//  3. SeedPartitions makes the node the only voter of every partition. Each Raft group starts
+//     from the Machine's contents, and other nodes receive them through an ordinary resync.
+//  4. FinishImport lets all nodes serve keys.
+//
+// A restart before step 4 resumes at step 2. After step 4 the files are never read again.
+// Seeding, unlike replaying writes, needs no second copy in memory and has no limit on value size.
+
+// ImportState is the progress of a node's own import.
+type ImportState string
+
+// The states of an import. A node that did not bootstrap its cluster with data has neither.
+const (
+	ImportPending ImportState = "pending"
+	ImportDone    ImportState = "done"
+)
+
+const (
+	importFile = "import" // holds the ImportState for use before the metadata, which decides, is known
+	importPoll = 20 * time.Millisecond
+)
+
+var errSeedLost = errors.New("cluster: a replica failed during the import; see the log for the cause")
+
+// Import waits until the node is a member. If the cluster is waiting for this node's data, Import
+// calls load to fill the Machine and replicates the result. It reports whether the cluster has
+// imported this node's data, now or earlier. Call it once, after Start.
+func (n *Node) Import(ctx context.Context, load func() error) (imported bool, err error) {
+	if err := pollUntil(ctx, func() bool { return n.isMember() && n.Topology().ClusterID != "" }); err != nil {
+		return false, err
+	}
+	if s := n.Meta(); s.Importing() && s.Import.Node == n.me.Node {
+		if err := n.runImport(ctx, load); err != nil {
+			return false, err
+		}
+	}
+	if i := n.Meta().Import; i == nil || i.Node != n.me.Node {
+		n.recordImport("")
+		return false, nil
+	}
+	n.recordImport(ImportDone)
+	return true, nil
+}
+
+func (n *Node) runImport(ctx context.Context, load func() error) error {
+	if err := load(); err != nil {
+		return err
+	}
+	propose := func(kind meta.Kind) {
+		ctx, cancel := context.WithTimeout(ctx, joinTimeout)
+		defer cancel()
+		if err := n.proposeMeta(ctx, meta.Command{Kind: kind, ID: n.me.Node, Generation: n.me.Incarnation}); err != nil {
+			n.log.Debug("cannot record the progress of the import; retrying", "error", err)
+		}
+	}
+	var failed error
+	err := pollUntil(ctx, func() bool {
+		switch s := n.Meta(); {
+		case !s.Importing():
+			return true
+		case s.AwaitsSeed():
+			if len(s.Nodes)+len(s.Gone) >= s.Expect {
+				propose(meta.SeedPartitions)
+			}
+		case !s.SeedsIntact():
+			failed = errSeedLost
+		case n.importReplicated(s):
+			propose(meta.FinishImport)
+		}
+		return failed != nil
+	})
+	return errors.Join(err, failed)
+}
+
+// importReplicated reports whether every partition has a leader and as many voters as it would
+// have started with in an empty cluster. The first write is then as safe as any later one.
+func (n *Node) importReplicated(s *meta.State) bool {
+	topology := n.Topology()
+	usable := 0
+	for _, node := range topology.Nodes {
+		if node.State == "alive" || node.State == "suspected" {
+			usable++
+		}
+	}
+	want := min(s.Expect, s.Replicas, usable)
+	for p, part := range s.Partitions {
+		voters := 0
+		for _, r := range part.Replicas {
+			if isVoter(s, &r) {
+				voters++
+			}
+		}
+		if seen := topology.Partitions[p]; voters < max(want, 1) || seen.Epoch != part.Epoch || seen.Leader == "" {
+			return false
+		}
+	}
+	return true
+}
+
+// importer returns the node whose data a cluster bootstrapped by this node starts with, if any.
+func (n *Node) importer() NodeID {
+	if !n.options.HasData || n.options.Protocol < meta.FeatureRelease6 {
+		return ""
+	}
+	return n.me.Node
+}
+
+// loadsImport reports whether the import owns the Machine, so that no replica may be opened.
+func (n *Node) loadsImport(s *meta.State) bool { return s.AwaitsSeed() && s.Import.Node == n.me.Node }
+
+// holdsImport reports whether the replica starts from the imported data in the Machine.
+func (r *replica) holdsImport() bool {
+	s, me := r.node.Meta(), r.node.me
+	return s.Importing() && s.Import.Node == me.Node && s.Import.Incarnation == me.Incarnation && r.generation <= s.Import.Generation
+}
+
+// seedFromImport makes the Machine's contents the initial state of the replica's group.
+func (r *replica) seedFromImport(local group.ServerID) (*group.Seed, error) {
+	seed := &group.Seed{Term: 1, Index: 1}
+	disk := r.node.disk(r.p, r.generation)
+	if disk == nil {
+		return seed, nil
+	}
+	r.node.seeding.Lock()
+	defer r.node.seeding.Unlock()
+	return seed, group.SeedFromMachine(r, *disk, local)
+}
+
+// ImportPending reports whether the node's directory records an unfinished import.
+func (n *Node) ImportPending() bool {
+	return n.me.dir != "" && !n.me.lost && readImportState(n.me.dir) == ImportPending
+}
+
+func (n *Node) recordImport(state ImportState) {
+	if n.me.dir == "" || readImportState(n.me.dir) == state {
+		return
+	}
+	if err := writeFile(filepath.Join(n.me.dir, importFile), []byte(state)); err != nil {
+		n.log.Warn("cannot record the state of the import; check-config may report an outdated state", "error", err)
+	}
+}
+
+func readImportState(dir string) ImportState {
+	state, _ := os.ReadFile(filepath.Join(dir, importFile)) //nolint:errcheck // most nodes have no such file
+	return ImportState(state)
+}
+
+// judgeImport reports an unfinished import, which keeps the whole cluster from serving keys.
+func (g *statusBuilder) judgeImport() {
+	if !g.state.Importing() {
+		return
+	}
+	id := g.state.Import.Node
+	remedy := "keep all nodes running until the import finishes"
+	if _, reachable := g.accounts[id]; !reachable {
+		remedy = "restart " + id + " to resume the import; only if that node is permanently lost, run cached recover --lost " + id
+	}
+	g.problem(true, remedy, "node %s has not finished importing its standalone data; commands fail with LOADING", id)
+}
+
+func pollUntil(ctx context.Context, done func() bool) error {
+	for !done() {
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-time.After(importPoll):
+		}
+	}
+	return nil
+}

@@ -1,0 +1,29 @@
+package cli
+
+import (
+	"github.com/cachedserver/cached/server"
+	"github.com/cachedserver/cached/server/config"
+)
+
+// data reports what happens to a running node's keys at a restart, and which of its files are unused.
+func (d *diagnosis) data(cfg *config.Config, settings origins, info map[string]string) {
+	const about = "configuration"
+	var dir string
+	for _, o := range settings {
+		if o.Name == "dir" {
+			dir = o.Value
+		}
+		if (o.Name == "save" || o.Name == "appendonly") && o.From == "CONFIG SET" {
+			d.warn(about, "make sure that the node's configuration file or flags have the same value, then run cached check-config",
+				"%s was changed with CONFIG SET, but the startup settings decide which data a restart loads", o.Name)
+		}
+	}
+	clustered := info["cluster_enabled"] == "1"
+	d.ok(about, "data: %s", server.Durability(cfg, clustered))
+	if !isHere(info) || dir == "" || cfg.Put("dir", dir) != nil {
+		return
+	}
+	for _, text := range server.UnusedData(cfg, clustered) {
+		d.warn(about, "", "%s", text)
+	}
+}

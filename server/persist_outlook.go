@@ -1,0 +1,169 @@
+package server
+
+import (
+	"fmt"
+	"path/filepath"
+	"strconv"
+
+	"github.com/cachedserver/cached/cluster"
+	"github.com/cachedserver/cached/cluster/atrest"
+	"github.com/cachedserver/cached/server/config"
+	"github.com/cachedserver/cached/server/persist"
+)
+
+// dataDir is the data that a configuration's dir holds, in both standalone and cluster form.
+type dataDir struct {
+	cfg        *config.Config
+	keys       atrest.Ring
+	files      persist.Files
+	clusterDir string
+	member     cluster.Member
+	isMember   bool
+}
+
+func inspectDir(cfg *config.Config) (*dataDir, error) {
+	keys, err := atrest.ReadKeys(cfg.String("encryption-key-file"))
+	if err != nil {
+		return nil, err //nolint:wrapcheck // it names the file
+	}
+	d := &dataDir{cfg: cfg, clusterDir: filepath.Join(cfg.String("dir"), config.ClusterFolder+strconv.Itoa(cfg.BasePort()))}
+	d.keys.Use(keys)
+	d.files = persist.FindFiles(cfg, &d.keys)
+	d.member, d.isMember = cluster.MemberIn(d.clusterDir)
+	return d, nil
+}
+
+// CheckData adds notes and warnings to cfg about what a start does with the data on disk.
+// It returns an error if that start would fail.
+func CheckData(cfg *config.Config) error {
+	d, err := inspectDir(cfg)
+	if err != nil {
+		return err
+	}
+	clustered := cfg.Bool("cluster-enabled") || cfg.String("join") != "" || d.isMember && !cfg.Given("cluster-enabled")
+	text, err := persist.Outlook(cfg, &d.keys, redisVersion)
+	if err != nil && (!clustered || d.imports()) {
+		return err //nolint:wrapcheck // it names the file
+	}
+	if d.member.Import == cluster.ImportPending && clustered {
+		if err := checkImportSource(d.files); err != nil {
+			return err
+		}
+	}
+	if clustered {
+		cfg.Note("data:    " + d.clusterStart())
+		text = Durability(cfg, true)
+	}
+	cfg.Note("data:    " + text)
+	for _, text := range d.unused(clustered) {
+		cfg.Warn(text)
+	}
+	return nil
+}
+
+// UnusedData describes the data in dir that a node with these settings does not load.
+// It returns nothing if the encryption keys cannot be read.
+func UnusedData(cfg *config.Config, clustered bool) []string {
+	d, err := inspectDir(cfg)
+	if err != nil {
+		return nil
+	}
+	return d.unused(clustered)
+}
+
+// Durability describes which restarts the keys survive with these settings.
+func Durability(cfg *config.Config, clustered bool) string {
+	logs, saves := cfg.Bool("appendonly"), len(cfg.SaveRules()) > 0
+	switch {
+	case clustered && logs:
+		return "with appendonly yes on all nodes, keys survive a stop or crash of the whole cluster"
+	case clustered && cfg.SavesReplicas():
+		return "with save on all nodes, keys survive a clean stop of the whole cluster. They are lost if all nodes crash, " +
+			"because a cluster takes no scheduled snapshots; set appendonly yes to prevent that"
+	case clustered:
+		return "keys are in memory only and are lost when all nodes stop; set appendonly yes to keep them"
+	case logs:
+		return "keys survive a restart or crash in the append-only log"
+	case saves:
+		return "keys survive a clean restart; a crash loses the writes since the last snapshot"
+	}
+	return "keys are in memory only and are lost when the node stops"
+}
+
+// imports reports whether a start in cluster mode may import the standalone data.
+func (d *dataDir) imports() bool {
+	if d.isMember {
+		return d.files.Source != "" && d.member.Import == cluster.ImportPending
+	}
+	return d.files.Source != "" && (d.cfg.String("join") == "" || d.cfg.Int("bootstrap-expect") > 0)
+}
+
+// clusterStart describes where a node that starts in cluster mode gets its keys.
+func (d *dataDir) clusterStart() string {
+	joins := d.cfg.String("join") != ""
+	switch {
+	case d.imports() && d.isMember:
+		return fmt.Sprintf("the unfinished import of %s starts over; the original is kept", d.files.Source)
+	case d.imports() && joins:
+		return fmt.Sprintf("%s is imported once if this node bootstraps the cluster; the original is kept. "+
+			"It is not loaded if the cluster already exists or another node with data bootstraps it. In that case, %s", d.files.Source, importAdvice(d.cfg, d.files.Source))
+	case d.imports():
+		return fmt.Sprintf("%s is imported once into the new cluster; the original is kept", d.files.Source)
+	case d.member.Import == cluster.ImportDone && d.files.Standalone() != "":
+		return fmt.Sprintf("%s. Its standalone data was already imported, so %s is not loaded again", d.memberStart(), d.files.Standalone())
+	case d.isMember:
+		return d.memberStart()
+	case joins:
+		return "the node receives its keys from the cluster that it joins"
+	}
+	return "the node bootstraps an empty cluster"
+}
+
+func (d *dataDir) memberStart() string {
+	text := fmt.Sprintf("the node resumes as a member of cluster %q", d.member.Name)
+	switch {
+	case d.member.Saved:
+		return text + " and loads the replicas that it saved at shutdown"
+	case d.member.HasWAL && d.cfg.Bool("appendonly"):
+		return text + " and loads its write-ahead log"
+	case d.member.Running: // it may still save its replicas
+		return text
+	}
+	return text + " and has only the keys that other nodes can send it"
+}
+
+const resyncAdvice = "this node starts empty and resyncs from other nodes. " +
+	"Change one node at a time. If no other node has the keys, use cached backup and cached restore"
+
+// unused returns a warning for each kind of data that a start leaves behind.
+func (d *dataDir) unused(clustered bool) (warnings []string) {
+	warn := func(format string, args ...any) { warnings = append(warnings, fmt.Sprintf(format, args...)) }
+	logs := d.cfg.Bool("appendonly")
+	switch path := d.files.Standalone(); {
+	case clustered && d.member.Import == cluster.ImportDone:
+	case clustered && !d.imports() && path != "":
+		warn("the standalone data in %s is kept but is not loaded into the cluster: %s", path, importAdvice(d.cfg, path))
+	case !logs && d.files.Log != "":
+		warn("the append-only log in %s is not loaded because appendonly is no", d.files.Log)
+	}
+	switch {
+	case !d.isMember:
+	case !clustered:
+		warn("the cluster data in %s is not loaded in standalone mode. To keep the cluster's keys, use cached backup and cached restore", d.clusterDir)
+	case d.member.Import == cluster.ImportPending, d.member.Saved:
+	case d.member.Running && !d.member.HasWAL && logs:
+		warn("appendonly has changed. Unless the running node has save configured and stops cleanly, " + resyncAdvice)
+	case d.member.HasWAL != logs:
+		warn("appendonly has changed, so " + resyncAdvice)
+	}
+	return warnings
+}
+
+// importAdvice explains how to import the standalone data at path into a running cluster.
+func importAdvice(cfg *config.Config, path string) string {
+	command := fmt.Sprintf("cached import-rdb %q --addr HOST:%d", path, cfg.BasePort())
+	if keys := cfg.String("encryption-key-file"); keys != "" {
+		command += fmt.Sprintf(" --encryption-key-file %q", keys)
+	}
+	return "import it with " + command + ", or move it away if you no longer need it"
+}
