@@ -24,7 +24,7 @@ func newImportCommand() *cobra.Command {
 8.12, or from Valkey up to 9.2. Each key is written with RESTORE.
 If FILE is "-", read standard input.
 
-You can also import an append-only directory written by cached or Redis, or a Redis file whose
+You can also import an append-only directory from this server or Redis, or a Redis file whose
 name ends in ".aof". This command first replays the log in its own memory, so the whole dataset
 must fit there. The source files are not changed.`,
 		Args: cobra.ExactArgs(1),
