@@ -220,6 +220,9 @@ func (srv *Server) close(ctx context.Context) error {
 	srv.stale.Close()
 	srv.readers.Wait()
 	err := srv.net.Close(ctx)
+	if srv.shards != nil {
+		srv.shards.AbandonRequests()
+	}
 	srv.closeScripting()
 	srv.workers.Wait()
 	err = errors.Join(err, srv.closeCluster())

@@ -238,6 +238,8 @@ type retries struct {
 	wake chan struct{} // the list is not empty any more
 	news chan struct{} // somebody else leads
 	work sync.WaitGroup
+
+	abandoned atomic.Bool // see AbandonRequests
 }
 
 // retryEvery is how long batches wait before they are sent again, if nothing is heard.

@@ -47,5 +47,9 @@ func (l *Log) findLeaderless() {
 
 // noMajority tells whether a partition can have no leader soon.
 func (l *Log) noMajority(p int) bool {
-	return l.parts[p].looksWithoutMajority.Load() >= noMajorityAfter
+	return l.parts[p].looksWithoutMajority.Load() >= noMajorityAfter || l.retries.abandoned.Load()
 }
+
+// AbandonRequests fails the requests that wait for other nodes, without waiting for their timeouts.
+// A stopping node calls it when its clients are gone, because the other nodes may have stopped too.
+func (l *Log) AbandonRequests() { l.retries.abandoned.Store(true) }

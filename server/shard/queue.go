@@ -480,7 +480,8 @@ func (pt *partition) advanceLater() {
 // endHeld refuses what has waited until its deadline for a log that takes nothing, or for a transaction whose home
 // has nobody to say how it ended.
 func (pt *partition) endHeld(now int64) {
-	over := func(b *batch) bool { return b.deadline != 0 && b.deadline <= now }
+	abandoned := pt.log.retries.abandoned.Load()
+	over := func(b *batch) bool { return b.deadline != 0 && (b.deadline <= now || abandoned) }
 	undecided := pt.prepared.Load() != nil
 	late := pt.drain(func(b *batch) bool { return (pt.logFull || undecided) && over(b) })
 	why := errHeld

@@ -165,7 +165,8 @@ func (l *Log) endRemote() {
 	silent := l.probe(now)
 	ended := l.remote.overdue(func(node cluster.NodeID, part *remotePart) bool {
 		leader := l.leader(part.p)
-		return leader != "" && leader != node || silent[node] && part.deadline != 0 && (part.deadline <= now || l.noMajority(part.p))
+		hopeless := silent[node] || l.retries.abandoned.Load()
+		return leader != "" && leader != node || hopeless && part.deadline != 0 && (part.deadline <= now || l.noMajority(part.p))
 	})
 	for _, e := range ended {
 		e.call.end(e.i, cluster.ErrUnknown)

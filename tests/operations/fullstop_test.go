@@ -1,0 +1,86 @@
+package operations
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/cachedserver/cached/tests/peer"
+	"github.com/cachedserver/cached/tests/suite"
+	"github.com/cachedserver/cached/tests/testcluster"
+)
+
+// TestSaveKeepsTransactionsAcrossAFullStop stops four nodes together while clients run
+// cross-partition transactions that each increment three counters.
+func TestSaveKeepsTransactionsAcrossAFullStop(t *testing.T) {
+	suite.Long(t)
+	t.Parallel()
+	c := testcluster.Run(t, options(4, "--save", "3600 1", "--drain-timeout", "2"))
+	counters := func(client int) []string { return strings.Fields(fmt.Sprintf("a%d b%[1]d c%[1]d", client)) }
+	acknowledged := make([]atomic.Int64, c.Size())
+	var work sync.WaitGroup
+	for i, n := range c.Nodes() {
+		conn := n.Client(t)
+		work.Go(func() {
+			for incrementAll(conn, counters(i)) {
+				acknowledged[i].Add(1)
+			}
+		})
+	}
+	noError(t, c.Await("every client has written", time.Minute, func(n *testcluster.Node) error {
+		if count := acknowledged[slices.Index(c.Nodes(), n)].Load(); count < 20 {
+			return fmt.Errorf("only %d transactions", count)
+		}
+		return nil
+	}))
+	for _, n := range c.Nodes() {
+		work.Go(func() {
+			if err := n.Stop(time.Minute); err != nil {
+				t.Error(err)
+			}
+		})
+	}
+	work.Wait()
+
+	for _, n := range slices.Backward(c.Nodes()) {
+		noError(t, n.Start())
+	}
+	noError(t, c.AwaitHealthy(time.Minute))
+	conn := c.Node(0).Client(t)
+	for i := range acknowledged {
+		var got []int64
+		for _, key := range counters(i) {
+			value, err := conn.Int("INCRBY", key, "0")
+			noError(t, err)
+			got = append(got, value)
+		}
+		// The outcome of the last transaction is unknown.
+		if want := acknowledged[i].Load(); slices.Min(got) != slices.Max(got) || got[0] < want || got[0] > want+1 {
+			t.Errorf("client %d: counters are %v after %d acknowledged transactions", i, got, want)
+		}
+	}
+	if lost := mustStatus(t, c.Node(0)).Lost; len(lost) > 0 {
+		t.Errorf("partitions were recreated: %+v", lost)
+	}
+	noError(t, c.VerifyReplicas(time.Minute))
+}
+
+// incrementAll reports whether a transaction that increments keys was acknowledged.
+func incrementAll(conn *peer.Client, keys []string) bool {
+	_, err := conn.Do("MULTI")
+	for _, key := range keys {
+		if err == nil {
+			_, err = conn.Do("INCR", key)
+		}
+	}
+	if err != nil {
+		return false
+	}
+	reply, err := conn.Do("EXEC")
+	results, _ := reply.([]any)
+	return err == nil && len(results) == len(keys)
+}
