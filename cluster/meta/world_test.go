@@ -251,7 +251,7 @@ func (w *world) witnesses(g *simGroup, part *Partition) (all []LogEnd) {
 	}
 	for _, s := range known {
 		if w.lives(s) {
-			all = append(all, LogEnd{s.node, s.generation, s.voters, s.term, s.have})
+			all = append(all, LogEnd{Node: s.node, Generation: s.generation, Voters: s.voters, Term: s.term, Index: s.have})
 		}
 	}
 	return all
