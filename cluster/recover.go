@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/cachedserver/cached/cluster/group"
@@ -30,8 +31,9 @@ func (n *Node) Recover(ctx context.Context, lost []NodeID) error {
 	if g == nil || !s.Born() {
 		return errors.New("cluster: recover: this node has no copy of the metadata")
 	}
+	voters, _ := n.metaMembers() // a removed node may still be one
 	for _, id := range lost {
-		if id == n.me.Node || s.Nodes[id] == nil {
+		if id == n.me.Node || s.Nodes[id] == nil && !slices.Contains(voters, id) {
 			return fmt.Errorf("cluster: recover: %w: %s", meta.ErrNoNode, id)
 		}
 	}

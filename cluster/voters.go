@@ -55,11 +55,49 @@ type candidate struct {
 	node     NodeID
 	member   bool // the table has it, with this disk
 	voter    bool
-	retired  bool
+	retired  bool // scaled down or declared dead
+	caughtUp bool // it responds and has the log, whether or not it is meant to stay
 	fit      bool // alive, caught up and meant to stay
 	silence  time.Duration
 	itself   bool
 	zoneMate bool // a voter of its zone is there already
+}
+
+// available reports whether the candidate can help to commit an entry.
+func (k *candidate) available() bool { return k.fit || k.caughtUp }
+
+// worseThan orders unfit voters by which should lose its vote first.
+func (k *candidate) worseThan(other *candidate) bool {
+	switch {
+	case k.available() != other.available():
+		return other.available()
+	case k.member != other.member:
+		return other.member
+	case k.retired != other.retired:
+		return k.retired
+	case k.itself != other.itself:
+		return other.itself
+	}
+	return k.silence > other.silence
+}
+
+// countVoters returns the number of voters other than except, and how many of them are available.
+func countVoters(all []candidate, except group.ServerID) (voters, available int) {
+	for i := range all {
+		if k := &all[i]; k.voter && k.id != except {
+			voters++
+			if k.available() {
+				available++
+			}
+		}
+	}
+	return voters, available
+}
+
+// dispensable reports whether the leader can remove k and keep an available majority.
+func dispensable(all []candidate, k *candidate) bool {
+	voters, available := countVoters(all, k.id)
+	return !k.itself && 2*available > voters
 }
 
 // tendMeta does the next step for the meta group's members, if there is one.
@@ -114,14 +152,16 @@ func (c *controller) candidates(s *meta.State, g *group.Group, config group.Conf
 		m := s.Nodes[node]
 		k := candidate{id: srv.ID, node: node, voter: srv.Voter, itself: node == c.node.me.Node}
 		k.member = m != nil && metaServer(m.ID, m.Disk) == srv.ID
+		p := progress[srv.ID]
+		k.caughtUp = k.itself || p.CaughtUp
 		if k.member {
+			c.forgetStranger(string(k.id))
 			h := o.Nodes[node]
-			p, known := progress[srv.ID]
-			k.silence, k.retired = h.DeadFor, m.Retired
+			k.silence, k.retired = h.DeadFor, m.Retired || m.State == meta.Removed
 			if m.Stopped && !k.itself { // Raft notices its exit before gossip does
 				k.silence = max(k.silence, p.Contact)
 			}
-			k.fit = m.State == meta.Active && h.Alive && (k.itself || (known && p.CaughtUp))
+			k.fit = m.State == meta.Active && h.Alive && k.caughtUp
 			if k.voter {
 				zones[m.Zone]++
 			}
@@ -140,7 +180,7 @@ func (c *controller) candidates(s *meta.State, g *group.Group, config group.Conf
 // then votes too many or of the silent are taken.
 func (c *controller) metaStep(all []candidate, want int) (metaAct, string) {
 	for _, k := range all {
-		if !k.member && c.strangerSince(string(k.id)) > strangerPatience {
+		if !k.member && c.strangerSince(string(k.id)) > strangerPatience && dispensable(all, &k) {
 			return remove(k), "remove " + string(k.id)
 		}
 	}
@@ -151,43 +191,68 @@ func (c *controller) metaStep(all []candidate, want int) (metaAct, string) {
 			return err
 		}, "add " + string(id)
 	}
-	voters, fitVoters := 0, 0
+	voters, available := countVoters(all, "")
+	fitVoters := 0
 	var next, worst *candidate
 	for i := range all {
 		k := &all[i]
-		if k.voter {
-			voters++
-		}
 		switch {
 		case k.voter && k.fit:
 			fitVoters++
-		case k.voter && (worst == nil || k.silence > worst.silence):
+		case k.voter && (worst == nil || k.worseThan(worst)):
 			worst = k
 		case !k.voter && k.fit && (next == nil || (next.zoneMate && !k.zoneMate)):
 			next = k
 		}
 	}
-	if fitVoters < want && next != nil && (mayVote(voters, fitVoters) || c.losesVote(worst)) {
+	if next == nil {
+		next = drainedSubstitute(all, want)
+	}
+	if fitVoters < want && next != nil && (mayVote(voters, available) || c.losesVote(worst)) {
 		id := next.id
 		return func(ctx context.Context, g *group.Group, prev uint64) error {
 			_, err := g.Promote(ctx, id, prev)
 			return err
 		}, "promote " + string(id)
 	}
-	if worst != nil && !worst.itself && (fitVoters >= want || voters%2 == 0) { // of an even number it only hinders
+	if worst != nil && dispensable(all, worst) && (voters > want || voters%2 == 0) { // of an even number it only hinders
 		return demote(*worst), "demote " + string(worst.id)
 	}
 	return c.extraVoter(all, want, fitVoters)
 }
 
+// drainedSubstitute returns a drained member to promote if only such members can fill the missing
+// votes. They count towards the number of voters wanted, so they must be able to vote.
+func drainedSubstitute(all []candidate, want int) (substitute *candidate) {
+	voters, substitutes := 0, 0
+	for i := range all {
+		switch k := &all[i]; {
+		case !k.member || k.retired:
+		case k.voter:
+			voters++
+		case k.available():
+			substitute = k
+			substitutes++
+		}
+	}
+	if voters >= want || voters+substitutes < want {
+		return nil
+	}
+	return substitute
+}
+
 func (c *controller) extraVoter(all []candidate, want, fitVoters int) (metaAct, string) {
 	for i := range all {
-		if k := &all[i]; fitVoters > want && k.voter && k.fit && !k.itself {
+		if k := &all[i]; fitVoters > want && k.voter && k.fit && dispensable(all, k) {
 			return demote(*k), "demote " + string(k.id)
 		}
 	}
 	for i := range all {
-		if k := &all[i]; k.itself && !k.fit && fitVoters >= 1 {
+		k := &all[i]
+		if !k.itself || k.fit {
+			continue
+		}
+		if _, others := countVoters(all, k.id); fitVoters >= 1 || !k.member && others >= 1 {
 			return func(ctx context.Context, g *group.Group, _ uint64) error {
 				return c.node.transferLeadership(ctx, g)
 			}, "transfer leadership"
@@ -238,6 +303,13 @@ func demote(k candidate) metaAct {
 		}
 		return err
 	}
+}
+
+// forgetStranger resets strangerSince for a server that has become a member.
+func (c *controller) forgetStranger(id string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	delete(c.conflicts, id)
 }
 
 // strangerSince says how long a stranger has been seen.

@@ -27,6 +27,11 @@ func TestANewcomersVoteMakesTheMetaGroupNoWeaker(t *testing.T) {
 	voter.voter = true
 	gone := candidate{id: "e", member: true, silence: 2 * time.Minute}
 	young := candidate{id: "e", member: true, silence: time.Second}
+	drained := candidate{id: "f", member: true, caughtUp: true}
+	drainedLeader := candidate{id: "a", member: true, voter: true, caughtUp: true, itself: true}
+	removed := candidate{id: "g", voter: true, caughtUp: true}
+	lost := candidate{id: "h", voter: true}
+	c.conflicts = map[string]time.Time{"g": {}}
 	for _, x := range []struct {
 		name string
 		all  []candidate
@@ -39,6 +44,10 @@ func TestANewcomersVoteMakesTheMetaGroupNoWeaker(t *testing.T) {
 		{"though five are wanted", []candidate{a, dead(20 * time.Second), third, voter, young}, "demote b"},
 		{"a group that grows", []candidate{a, third, learner}, "promote d"},
 		{"members that are gone count for nothing", []candidate{a, third, voter, gone, dead(2 * time.Minute)}, "demote b"},
+		{"a drained member fills a missing vote", []candidate{a, third, drained}, "promote f"},
+		{"but an active one is preferred", []candidate{a, third, drained, learner}, "promote d"},
+		{"a drained sole voter gets a successor", []candidate{drainedLeader, learner}, "promote d"},
+		{"a removed voter stays while the majority needs it", []candidate{removed, a, third, lost, dead(time.Second)}, "demote h"},
 		{"at rest", []candidate{a, third, voter, gone}, ""},
 	} {
 		if _, what := c.metaStep(x.all, c.votesWanted(x.all)); what != x.want {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/cachedserver/cached/cluster"
@@ -103,7 +104,13 @@ func givenUp(s *cluster.Status, names []string) (lost []string, err error) {
 		return nil, errors.New("the metadata group has a majority, so recovery is not needed. To replace a permanently lost node, run cached remove NODE --dead")
 	}
 	for _, name := range names {
-		n, err := find(s.Nodes, strings.TrimSpace(name))
+		name = strings.TrimSpace(name)
+		isMember := slices.ContainsFunc(s.Nodes, func(n cluster.NodeStatus) bool { return n.ID == name })
+		if !isMember && slices.Contains(s.Meta.Voters, name) { // removed, but stopped before it lost its vote
+			lost = append(lost, name)
+			continue
+		}
+		n, err := find(s.Nodes, name)
 		if err != nil {
 			return nil, err
 		}
