@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"encoding/json"
+	"slices"
 	"sync"
 	"time"
 
@@ -12,22 +13,23 @@ import (
 // nodeAccount is what a node says of itself when it is asked how it stands. Whoever
 // is asked for a Status asks all members for theirs.
 type nodeAccount struct {
-	Ready     bool             `json:"ready"`
-	Why       string           `json:"why"`
-	Vitals    Vitals           `json:"vitals"`
-	Uptime    int64            `json:"uptime"`    // s
-	ClockOff  int64            `json:"clock_off"` // ns
-	Durable   bool             `json:"durable"`
-	Fault     string           `json:"disk_fault,omitempty"`
-	LogBytes  int64            `json:"log_bytes"`
-	LogBound  int64            `json:"log_bound"`
-	Elections uint64           `json:"elections"`
-	MetaTerm  uint64           `json:"meta_term"`
-	MetaIndex uint64           `json:"meta_index"`
-	Led       []groupAccount   `json:"led"`
-	Copies    []replicaAccount `json:"copies,omitempty"` // of partitions without a leader
-	Voters    []NodeID         `json:"voters,omitempty"` // of the meta group, by its leader
-	Learners  []NodeID         `json:"learners,omitempty"`
+	Ready      bool             `json:"ready"`
+	Why        string           `json:"why"`
+	Vitals     Vitals           `json:"vitals"`
+	Uptime     int64            `json:"uptime"`    // s
+	ClockOff   int64            `json:"clock_off"` // ns
+	Durable    bool             `json:"durable"`
+	Fault      string           `json:"disk_fault,omitempty"`
+	LogBytes   int64            `json:"log_bytes"`
+	LogBound   int64            `json:"log_bound"`
+	Elections  uint64           `json:"elections"`
+	MetaTerm   uint64           `json:"meta_term"`
+	MetaIndex  uint64           `json:"meta_index"`
+	Led        []groupAccount   `json:"led"`
+	Copies     []replicaAccount `json:"copies,omitempty"`     // of partitions without a leader
+	Unreadable []int            `json:"unreadable,omitempty"` // partitions whose old WAL cannot be read
+	Voters     []NodeID         `json:"voters,omitempty"`     // of the meta group, by its leader
+	Learners   []NodeID         `json:"learners,omitempty"`
 }
 
 // groupAccount is what a leader says of its partition.
@@ -72,6 +74,11 @@ func (n *Node) account() nodeAccount {
 		}
 	})
 	a.Copies = n.copies()
+	for _, r := range n.reportRecoverable() {
+		if r.Index == 0 {
+			a.Unreadable = append(a.Unreadable, r.Partition)
+		}
+	}
 	if n.metadata.leads() {
 		a.Voters, a.Learners = n.metaMembers()
 	}
@@ -129,7 +136,14 @@ func (n *Node) accounts(ctx context.Context) map[NodeID]nodeAccount {
 	var mu sync.Mutex
 	all := map[NodeID]nodeAccount{n.me.Node: n.account()}
 	var asked sync.WaitGroup
-	for _, peer := range n.peers() {
+	peers := n.peers()
+	voters, _ := n.metaMembers()
+	for _, id := range voters { // a removed node may still vote
+		if id != n.me.Node && !slices.Contains(peers, id) {
+			peers = append(peers, id)
+		}
+	}
+	for _, peer := range peers {
 		asked.Go(func() {
 			var a nodeAccount
 			b, err := n.bus.Call(ctx, peer, kindAccount, nil)

@@ -218,6 +218,9 @@ func TestALostLogIsNotBegunEmpty(t *testing.T) {
 			if ready, _ := b.Ready(); ready || b.Meta().Partitions[0].Epoch != 1 {
 				t.Errorf("the partitions were begun empty, epoch %d, ready: %v", b.Meta().Partitions[0].Epoch, ready)
 			}
+			if p := b.Status(t.Context()).Problems[0]; !strings.Contains(p.Remedy, "delete its "+recoverableDir) {
+				t.Errorf("status advises %q", p.Remedy)
+			}
 			b.Close()
 			if err := os.RemoveAll(filepath.Join(a.opts.Dir, recoverableDir)); err != nil { // the decision
 				t.Fatal(err)

@@ -61,7 +61,7 @@ func TestNodeThatWasGivenUpComesBackAfterARotation(t *testing.T) {
 		}
 		eventually(t, 30*time.Second, "the status names the node that is away", func() string {
 			notes := strings.Join(all[1].Status(t.Context()).Notes, "\n")
-			if !strings.Contains(notes, "secret rotation is waiting for these nodes to receive the new secret: "+away.ID()+" (") {
+			if !strings.Contains(notes, "secret rotation is waiting for these nodes to receive the new secret: "+away.ID()+".") {
 				return notes
 			}
 			return ""

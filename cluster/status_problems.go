@@ -20,6 +20,12 @@ const (
 
 // judge says in words what is wrong and what helps.
 func (g *statusBuilder) judge() {
+	if g.node.wasRemoved(g.state) && !g.node.metadata.leads() {
+		g.out.State = statusDown
+		g.problem(true, "run cached status on another node. Stop this node, or restart it to rejoin the cluster",
+			"this node was removed from the cluster, so its view of the cluster may be outdated")
+		return
+	}
 	g.judgeMeta()
 	g.judgeImport()
 	g.judgeLeaders()
@@ -55,8 +61,8 @@ func (g *statusBuilder) judgeMeta() {
 			"the metadata group has no majority (%d of %d voters reachable, %d needed). Changes to membership, settings and users are blocked", m.Alive, len(m.Voters), m.Needed)
 	case m.Leader == "":
 		g.problem(false, "wait a second and check again", "the metadata group is electing a leader")
-	case len(m.Voters) < m.Wanted && len(g.accounts) >= m.Wanted:
-		g.problem(false, "wait while nodes are promoted to voters one at a time", "the Raft group that stores cluster metadata has %d voting nodes but should have %d", len(m.Voters), m.Wanted)
+	case len(m.Voters) < m.Wanted && g.answeringMembers() >= m.Wanted:
+		g.problem(false, g.waitUnlessBlocked("wait while nodes are promoted to voters one at a time"), "the Raft group that stores cluster metadata has %d voting nodes but should have %d", len(m.Voters), m.Wanted)
 	}
 }
 
@@ -85,12 +91,12 @@ func (g *statusBuilder) judgeLeaders() {
 		}
 	}
 	if g.state.Born() && g.state.Partitions[0].Epoch == 0 {
-		g.problem(true, "wait a moment; with --bootstrap-expect N, all N nodes must be running", "the partitions have not been created yet")
+		g.problem(true, g.creationRemedy(), "the partitions have not been created yet")
 	}
 	if len(leaderless) == 0 {
 		return
 	}
-	remedy := "wait a few seconds for leader elections to finish"
+	remedy := g.electionRemedy(leaderless)
 	if len(needed) > 0 {
 		last := "cached remove NODE --dead for each node"
 		if m := g.out.Meta; m.Alive < m.Needed {
@@ -135,6 +141,8 @@ func (g *statusBuilder) judgeNodes() {
 		case !n.Answers && n.State == meta.Removed.String():
 		case !n.Answers && n.State == "dead":
 			g.problem(false, "restart it, or run cached remove "+n.ID+" if it is permanently lost", "node %s has been unreachable for longer than the \"dead-after\" setting allows. Its replicas are reassigned to other nodes", n.ID)
+		case !n.Answers && !g.isReplaceable(n.ID):
+			g.problem(false, "restart it, or run cached remove "+n.ID+" if it is permanently lost", "node %s is unreachable", n.ID)
 		case !n.Answers:
 			g.problem(false, fmt.Sprintf("restart it; the node is replaced automatically if it stays unreachable for %s (dead-after)", g.node.options.DeadAfter),
 				"node %s is unreachable", n.ID)
@@ -148,12 +156,7 @@ func (g *statusBuilder) judgeNodes() {
 }
 
 func (g *statusBuilder) judgeCopies() {
-	active := 0
-	for _, n := range g.state.Nodes {
-		if n.State == meta.Active && !n.Silent {
-			active++
-		}
-	}
+	active := len(g.activeNodes())
 	short := 0
 	for p, part := range g.state.Partitions {
 		if part.Epoch != 0 && g.copiesOf(p) < g.state.Replicas {
@@ -162,12 +165,15 @@ func (g *statusBuilder) judgeCopies() {
 	}
 	switch {
 	case short == 0:
-	case len(g.accounts) < active: // said of the nodes that do not answer
+	case len(g.silent(g.activeNodes())) > 0: // said of the nodes that do not answer
 	case active < g.state.Replicas:
-		g.problem(false, fmt.Sprintf("add nodes (%d needed) with cached --join HOST:BUSPORT, or run CONFIG SET replicas %d", g.state.Replicas-active, active),
-			"each partition should have %d replicas, but the number of active nodes is %d", g.state.Replicas, active)
+		remedy := g.addNodesRemedy(g.state.Replicas - active)
+		if active > 0 {
+			remedy += fmt.Sprintf(", or run CONFIG SET replicas %d", active)
+		}
+		g.problem(false, remedy, "each partition should have %d replicas, but the number of active nodes is %d", g.state.Replicas, active)
 	default:
-		g.problem(false, "wait for the replicas to resync; cached status --watch shows the progress", "%d of %d partitions have fewer than %d caught-up replicas", short, g.out.Count, g.state.Replicas)
+		g.problem(false, g.resyncRemedy(), "%d of %d partitions have fewer than %d caught-up replicas", short, g.out.Count, g.state.Replicas)
 	}
 }
 

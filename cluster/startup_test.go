@@ -1,0 +1,73 @@
+package cluster
+
+import (
+	"testing"
+	"time"
+
+	"github.com/cachedserver/cached/cluster/secret"
+	"github.com/cachedserver/cached/cluster/wal/simdisk"
+)
+
+func TestRestartedVoterIsReadyOnlyAfterCatchingUp(t *testing.T) {
+	virtual(t, func(t *testing.T) {
+		var all []*peer
+		join := []string{network(t).Addr("a"), network(t).Addr("b"), network(t).Addr("c")}
+		for _, id := range []NodeID{"a", "b", "c"} {
+			all = append(all, start(t, Options{NodeID: id, Dir: t.TempDir(), Join: join, BootstrapExpect: 3,
+				Partitions: 1, Durable: true, Sync: "always", LogFS: simdisk.New()}))
+		}
+		eventually(t, time.Minute, "three nodes", formed(3, all...))
+		all[2].Close()
+		const writes = 100
+		for range writes {
+			add(t, all[:2], 0, "missed")
+		}
+		c := start(t, all[2].opts)
+		eventually(t, time.Minute, "readiness", c.unreadyReason)
+		if got := c.toy.get(0, "missed"); got != writes {
+			t.Errorf("ready with %d of %d writes", got, writes)
+		}
+	})
+}
+
+func TestRefusalPreventsBootstrapUntilThePeerHasNoCluster(t *testing.T) {
+	virtual(t, func(t *testing.T) {
+		old := start(t, Options{NodeID: "a", Partitions: 1, Secrets: secret.Ring{secret.New()}})
+		eventually(t, time.Minute, "one node", formed(1, old))
+		o := Options{Partitions: 1, BootstrapExpect: 2, Secrets: secret.Ring{secret.New()},
+			Join: []string{old.Addr(), network(t).Addr("b"), network(t).Addr("c")}}
+		startAs := func(id NodeID) *peer { o.NodeID = id; return start(t, o) }
+
+		refused := startAs("c")
+		if ready, _ := refused.Ready(); ready {
+			t.Error("a refused node is ready right after its start")
+		}
+		old.Close()
+		unaware := startAs("b")
+		time.Sleep(3 * time.Second)
+		if ready, _ := refused.Ready(); ready || refused.Meta().Born() || unaware.Meta().Born() {
+			t.Fatal("the refusal was forgotten when the cluster became unreachable")
+		}
+		eventually(t, time.Minute, "a new cluster", formed(3, startAs("a"), unaware, refused))
+	})
+}
+
+func TestReachesMajorityUntilMostNodesAreGone(t *testing.T) {
+	virtual(t, func(t *testing.T) {
+		all := trio(t, fast(Options{}))
+		all[0].Close()
+		for range 100 {
+			if !all[1].ReachesMajority() || !all[2].ReachesMajority() {
+				t.Fatal("a survivor considers itself isolated during the elections")
+			}
+			time.Sleep(10 * time.Millisecond)
+		}
+		all[1].Close()
+		eventually(t, time.Minute, "isolation", func() string {
+			if all[2].ReachesMajority() {
+				return "the last node reaches a majority"
+			}
+			return ""
+		})
+	})
+}

@@ -1,0 +1,97 @@
+package cluster
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/cachedserver/cached/cluster/meta"
+)
+
+// A remedy advises waiting only if the cluster can make progress without an operator.
+
+// activeNodes returns the members that placement may give replicas to.
+func (g *statusBuilder) activeNodes() []NodeID {
+	return slices.DeleteFunc(g.state.NodeIDs(), func(id NodeID) bool {
+		n := g.state.Nodes[id]
+		return n.State != meta.Active || n.Silent
+	})
+}
+
+// isReplaceable reports whether other nodes will take over from an active node after dead-after.
+func (g *statusBuilder) isReplaceable(id NodeID) bool {
+	active := g.activeNodes()
+	return slices.Contains(active, id) && len(active)-len(g.silent(active)) >= g.state.Replicas
+}
+
+// answeringMembers counts the reachable members that may get a metadata vote.
+func (g *statusBuilder) answeringMembers() (count int) {
+	for _, n := range g.out.Nodes {
+		if m := g.state.Nodes[n.ID]; n.Answers && m.State != meta.Removed && !m.Retired {
+			count++
+		}
+	}
+	return count
+}
+
+// addNodesRemedy explains how to get more active nodes.
+func (g *statusBuilder) addNodesRemedy(needed int) string {
+	remedy := fmt.Sprintf("add nodes (%d needed) with cached --join HOST:BUSPORT", needed)
+	for _, n := range g.out.Nodes {
+		if m := g.state.Nodes[n.ID]; n.Answers && m.State == meta.Draining && !m.Stopped {
+			return remedy + ", or run cached drain --undo " + n.ID
+		}
+	}
+	return remedy
+}
+
+// creationRemedy is for a cluster whose partitions do not exist yet.
+func (g *statusBuilder) creationRemedy() string {
+	if needed := max(g.state.Expect, 1) - len(g.activeNodes()); needed > 0 {
+		return "start all nodes that --bootstrap-expect counts, or " + g.addNodesRemedy(needed)
+	}
+	return g.waitUnlessBlocked("wait a moment and check again")
+}
+
+// electionRemedy is for leaderless partitions whose surviving replicas are all reachable.
+func (g *statusBuilder) electionRemedy(leaderless []int) string {
+	for _, n := range g.out.Nodes {
+		for _, p := range g.accounts[n.ID].Unreadable {
+			if slices.Contains(leaderless, p) && g.out.Partitions[p].Copy == nil {
+				return fmt.Sprintf("restore the data directory of node %s, whose WAL is unreadable. "+
+					"To continue with empty partitions instead, delete its %s directory and restart it", n.ID, recoverableDir)
+			}
+		}
+	}
+	if len(g.activeNodes()) == 0 {
+		return g.addNodesRemedy(1)
+	}
+	for _, n := range g.out.Nodes {
+		if n.Replicas > 0 && time.Duration(n.ClockOff*float64(time.Second)).Abs() > clockBound {
+			return "synchronize the clock of node " + n.ID + " with NTP"
+		}
+	}
+	return g.waitUnlessBlocked("wait a few seconds for leader elections to finish")
+}
+
+// resyncRemedy is for partitions that lack replicas although there are enough nodes.
+func (g *statusBuilder) resyncRemedy() string {
+	if g.out.Led < g.out.Count {
+		return "first fix the partitions that have no leader, because replicas resync from their leader"
+	}
+	return g.waitUnlessBlocked("wait for the replicas to resync; cached status --watch shows the progress")
+}
+
+// waitUnlessBlocked returns the advice to wait, unless a problem prevents automatic repairs.
+func (g *statusBuilder) waitUnlessBlocked(advice string) string {
+	if m := g.out.Meta; m.Alive < m.Needed {
+		return "restart " + strings.Join(g.silent(m.Voters), " or ") + "; automatic repairs need a majority of the metadata group"
+	}
+	for _, n := range g.out.Nodes {
+		if n.DiskFault != "" && n.Replicas > 0 {
+			return "free up disk space on node " + n.ID + ", or run cached drain " + n.ID
+		}
+	}
+	return advice
+}
