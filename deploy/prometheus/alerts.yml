@@ -45,6 +45,16 @@ groups:
           remedy: "Run `cached nodes` to find the unreachable nodes. Restart them, or remove them with `cached remove NODE`."
           runbook_url: https://github.com/cachedserver/cached/blob/main/docs/operations.md#drain-remove-replace
 
+      - alert: CachedNodeNotReady
+        expr: cached_cluster_ready == 0
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} is not ready to serve clients"
+          remedy: "Request `/readyz` on the node's HTTP port to see the reason. If the node is resyncing, follow the progress with `cached status --watch`."
+          runbook_url: https://github.com/cachedserver/cached/blob/main/docs/operations.md#readiness
+
       - alert: CachedPartitionsLost
         expr: increase(cached_cluster_partitions_lost_total[1h]) > 0
         labels:

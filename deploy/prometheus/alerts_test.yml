@@ -91,6 +91,26 @@ tests:
               remedy: "Run `cached nodes` to find the unreachable nodes. Restart them, or remove them with `cached remove NODE`."
               runbook_url: https://github.com/cachedserver/cached/blob/main/docs/operations.md#drain-remove-replace
 
+  - interval: 1m
+    input_series:
+      - series: cached_cluster_ready{instance="bad"}
+        values: "0x20"
+      - series: cached_cluster_ready{instance="good"}
+        values: "0x5 1x15"
+    alert_rule_test:
+      - alertname: CachedNodeNotReady
+        eval_time: 14m
+      - alertname: CachedNodeNotReady
+        eval_time: 16m
+        exp_alerts:
+          - exp_labels:
+              severity: warning
+              instance: bad
+            exp_annotations:
+              summary: "bad is not ready to serve clients"
+              remedy: "Request `/readyz` on the node's HTTP port to see the reason. If the node is resyncing, follow the progress with `cached status --watch`."
+              runbook_url: https://github.com/cachedserver/cached/blob/main/docs/operations.md#readiness
+
   - interval: 10s
     input_series:
       - series: cached_cluster_partitions_lost_total{instance="bad"}
