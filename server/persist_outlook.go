@@ -115,6 +115,8 @@ func (d *dataDir) clusterStart() string {
 		return d.memberStart()
 	case joins:
 		return "the node receives its keys from the cluster that it joins"
+	case d.files.Standalone() != "":
+		return "the node bootstraps an empty cluster. To import its standalone data at startup, set appendonly yes"
 	}
 	return "the node bootstraps an empty cluster"
 }
