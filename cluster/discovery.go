@@ -21,6 +21,7 @@ import (
 // because a peer that exits at that moment looks the same.
 type discovery struct {
 	foundCluster atomic.Bool // a member of a cluster has replied
+	ports        portProbes
 
 	mu        sync.Mutex       // guards what follows
 	refusals  map[string]error // by address

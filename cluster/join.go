@@ -315,6 +315,7 @@ func (n *Node) hello(addr string) (h hello, err error) {
 	b, peer, err := n.bus.CallAddr(ctx, addr, kindHello, nil)
 	if err != nil {
 		n.log.Debug("no reply from a candidate peer", "addr", addr, "error", err)
+		n.checkClientPort(addr, err)
 		return hello{}, err
 	}
 	if err := json.Unmarshal(b, &h); err != nil {

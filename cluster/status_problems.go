@@ -55,7 +55,7 @@ func (g *statusBuilder) judgeMeta() {
 	missing := g.silent(m.Voters)
 	switch {
 	case !g.state.Born():
-		g.problem(true, "start the missing nodes; this node's log shows what it is waiting for", "the cluster is not formed yet")
+		g.judgeJoin()
 	case m.Alive < m.Needed:
 		g.problem(false, fmt.Sprintf("restart %s; only if those nodes are permanently lost, run cached recover --lost %s", strings.Join(missing, " or "), strings.Join(missing, ",")),
 			"the metadata group has no majority (%d of %d voters reachable, %d needed). Changes to membership, settings and users are blocked", m.Alive, len(m.Voters), m.Needed)

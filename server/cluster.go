@@ -201,7 +201,7 @@ func (srv *Server) clusterOptions() cluster.Options {
 		Machine: srv.shards, Logger: srv.logger, Release: version,
 		NodeID: cluster.NodeID(cfg.String("node-id")), Name: cfg.String("cluster-name"), Zone: cfg.String("zone"),
 		Bind: []string{busHost(cfg.Words("bind"))}, Advertise: cmp.Or(cfg.String("advertise"), cfg.String("cluster-announce-hostname"), cfg.String("cluster-announce-ip")),
-		Join: commaList(cfg.String("join")), BootstrapExpect: int(cfg.Int("bootstrap-expect")),
+		Join: cfg.Join(), BootstrapExpect: int(cfg.Int("bootstrap-expect")),
 		Partitions: srv.shards.Partitions(), Replicas: int(cfg.Int("replicas")),
 		Secrets: srv.clusterSecrets(), Passwords: srv.nodePasswords(), Keys: &srv.encryption.keys, Durable: cfg.Bool("appendonly"), Sync: cfg.String("appendfsync"),
 		FillRate: cfg.Int("fill-rate"), LogBytes: srv.logBytes(),
@@ -236,23 +236,6 @@ func (srv *Server) vitals() cluster.Vitals {
 		MemoryUsed: m.Used, MemoryMax: srv.ks.MaxMemory(), Dataset: m.Dataset, Keys: keys,
 		Commands: last[activity.Commands], P99: last[activity.P99], Unready: unready,
 	}
-}
-
-func commaList(text string) (list []string) {
-	for len(text) > 0 {
-		word := text
-		for i := range text {
-			if text[i] == ',' || text[i] == ' ' {
-				word = text[:i]
-				break
-			}
-		}
-		if word != "" {
-			list = append(list, word)
-		}
-		text = text[min(len(word)+1, len(text)):]
-	}
-	return list
 }
 
 func portOf(addr string) int {

@@ -23,7 +23,7 @@ func (srv *Server) partitions() int {
 	}
 	o := cluster.Options{
 		Logger: srv.logger, Name: srv.config.String("cluster-name"), Bind: []string{busHost(srv.config.Words("bind"))},
-		Join: commaList(srv.config.String("join")), Dir: srv.clusterDir(), TLS: secure, Secrets: srv.clusterSecrets(), Passwords: srv.nodePasswords(),
+		Join: srv.config.Join(), Dir: srv.clusterDir(), TLS: secure, Secrets: srv.clusterSecrets(), Passwords: srv.nodePasswords(),
 	}
 	has, known := cluster.PartitionsOf(o)
 	// The first node may be starting beside this one, which was not told the number either.
