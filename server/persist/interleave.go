@@ -2,10 +2,8 @@ package persist
 
 import (
 	"context"
-	"fmt"
 	"io"
 	"runtime"
-	"strconv"
 	"time"
 
 	"github.com/cachedserver/cached/server/rdb"
@@ -104,16 +102,4 @@ func (w *setWriter) switchTo(f *SetFile) {
 		w.notes(f.w, time.Now())
 		f.Keys.EachLedger(f.w.Ledger)
 	}
-}
-
-// record writes a key unless it has expired.
-func (s *Snapshot) record(w *rdb.Writer, r *store.Record) error {
-	if r.ExpireAt != 0 && r.ExpireAt <= s.Past {
-		return nil
-	}
-	if err := w.Record(r); err != nil {
-		return fmt.Errorf("key %s: %w", strconv.Quote(string(r.Key[:min(len(r.Key), 100)])), err)
-	}
-	s.Done.Add(1)
-	return nil
 }

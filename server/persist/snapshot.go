@@ -191,14 +191,23 @@ func (s *Snapshot) keys(ctx context.Context, w *rdb.Writer, sn *store.Snapshot) 
 			return nil
 		case ctx.Err() != nil:
 			return ctx.Err()
-		case r.ExpireAt != 0 && r.ExpireAt <= s.Past:
-			continue
 		}
-		if err := w.Record(r); err != nil {
-			return fmt.Errorf("key %s: %w", strconv.Quote(string(r.Key[:min(len(r.Key), 100)])), err)
+		if err := s.record(w, r); err != nil {
+			return err
 		}
-		s.Done.Add(1)
 	}
+}
+
+// record writes a key unless it has expired.
+func (s *Snapshot) record(w *rdb.Writer, r *store.Record) error {
+	if r.ExpireAt != 0 && r.ExpireAt <= s.Past {
+		return nil
+	}
+	if err := w.Record(r); err != nil {
+		return fmt.Errorf("key %s: %w", strconv.Quote(string(r.Key[:min(len(r.Key), 100)])), err)
+	}
+	s.Done.Add(1)
+	return nil
 }
 
 // yieldEach is after how many keys who has other work goes first: a loop that answers clients
