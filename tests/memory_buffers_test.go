@@ -27,7 +27,7 @@ func TestOversizedValueGetsErrorAndEvictsNothing(t *testing.T) {
 	mustLoad(t, p, peer.Loader{Key: peer.Keys20, Value: peer.Fixed(1000)}, 0, 24_000)
 	for _, size := range []int{16 << 20, 40 << 20} {
 		_, err := c.Do("SET", "big", strings.Repeat("v", size))
-		if text := fmt.Sprint(err); !strings.HasPrefix(text, "OOM ") || !strings.Contains(text, "'maxmemory' 33554432") {
+		if text := fmt.Sprint(err); !strings.HasPrefix(text, "OOM ") || !strings.Contains(text, "'maxmemory', which is 33554432") {
 			t.Errorf("SET of %d bytes: %v", size, err)
 		}
 	}
