@@ -7,6 +7,8 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"github.com/cachedserver/cached/tests/suite"
 )
 
 // wireBench sends the same bytes over a socket again and again, with memory of
@@ -39,6 +41,7 @@ const (
 )
 
 func TestFrequentCommandsAllocateNothing(t *testing.T) {
+	suite.Long(t)
 	srv := start(t)
 	srv.cron.stop() // it allocates now and then
 	srv.cron = startIdleCron(srv)

@@ -27,6 +27,7 @@ func TestADeadLeaderIsFollowedAtOnce(t *testing.T) {
 
 // TestAFollowerThatHearsItsLeaderGivesNoVote: one follower hears nothing any more, and asks for votes.
 func TestAFollowerThatHearsItsLeaderGivesNoVote(t *testing.T) {
+	suite.Extended(t)
 	bubble(t, func(t *testing.T, l *lab) {
 		all := l.found(abc...)
 		lead := l.leader(all)

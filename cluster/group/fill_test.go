@@ -338,6 +338,7 @@ func TestAnIdleFollowerLearnsTheLastWrite(t *testing.T) {
 // TestNoSnapshotIsKeptOpenForAReplicaThatIsCutOff: while a snapshot is open, the node fills
 // no other replica, and the partition cannot be backed up.
 func TestNoSnapshotIsKeptOpenForAReplicaThatIsCutOff(t *testing.T) {
+	suite.Extended(t)
 	bubble(t, func(t *testing.T, l *lab) {
 		l.budget = 64 << 10
 		all := l.found(abc...)

@@ -193,6 +193,7 @@ type end struct {
 // another change fail each time, in each way. Nothing that was acknowledged is lost, a step
 // that failed succeeds when it is done again, and the log always opens.
 func TestEachChangeOfTheDiskMayFail(t *testing.T) {
+	suite.Long(t)
 	t.Parallel()
 	for _, e := range []end{
 		{name: "an error, then power is lost", fault: simdisk.Error, machine: true},

@@ -6,9 +6,11 @@ import (
 	"testing"
 
 	"github.com/cachedserver/cached/server/store"
+	"github.com/cachedserver/cached/tests/suite"
 )
 
 func TestLongStringMovesWithoutBeingUnpacked(t *testing.T) {
+	suite.Long(t)
 	const size = 300_000
 	whole, parts := newNode(t, store.Options{}), newPartitioned(t)
 	for _, source := range []string{"SET a " + strings.Repeat("x", size) + " PX 5000", "SETRANGE a 299999 y"} {

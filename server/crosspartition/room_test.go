@@ -7,9 +7,11 @@ import (
 	"testing"
 
 	"github.com/cachedserver/cached/server/store"
+	"github.com/cachedserver/cached/tests/suite"
 )
 
 func TestRoomIsMadeOnlyBeforeLargeCopies(t *testing.T) {
+	suite.Long(t)
 	const size = 3_000_000
 	for line, want := range map[string]int{
 		"COPY a b": 1, "RENAME a b": 1, "BITOP NOT b a": 1, "SUNIONSTORE b {a}set": 1, "SORT {a}set ALPHA STORE b": 1,
@@ -35,6 +37,7 @@ func TestRoomIsMadeOnlyBeforeLargeCopies(t *testing.T) {
 }
 
 func TestLargeCollectionMovesWithoutBeingUnpacked(t *testing.T) {
+	suite.Long(t)
 	const elements, length = 25, 100_000
 	for _, add := range []string{"RPUSH a %d%s", "SADD a %d%s", "HSET a %d %s", "ZADD a 1 %d%s", "XADD a 1-%d f %s"} {
 		whole, parts := newNode(t, store.Options{}), newPartitioned(t)

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/cachedserver/cached/tests/suite"
 )
 
 // hurry lets time pass for the server, and has it sweep, until the test ends.
@@ -55,6 +57,7 @@ func backlogLimits() Limits {
 }
 
 func TestAPipelineThatIsWrittenWholeBeforeAnythingIsReadIsAnswered(t *testing.T) {
+	suite.Extended(t)
 	pipeline := echoes(longPipeline)
 	eachPathWith(t, backlogLimits(), func(w *world) {
 		w.toy.backlogs.Store(true)
@@ -80,6 +83,7 @@ func TestAPipelineThatIsWrittenWholeBeforeAnythingIsReadIsAnswered(t *testing.T)
 
 // TestAClientThatReadsALittleAndWritesOnStallsAgain leaves fewer replies unread than Unread, but too many to be served.
 func TestAClientThatReadsALittleAndWritesOnStallsAgain(t *testing.T) {
+	suite.Extended(t)
 	pipeline := echoes(longPipeline)
 	eachPath(t, func(w *world) {
 		w.toy.backlogs.Store(true)

@@ -18,6 +18,7 @@ import (
 // changes its way of waiting. CACHED_SOAK=1 plays 100,000 rounds on each path, SEED=n
 // plays one seed again.
 func TestEachParkedConnectionIsWoken(t *testing.T) {
+	suite.Extended(t)
 	rounds := 1000
 	if os.Getenv("CACHED_SOAK") != "" {
 		rounds = 100_000

@@ -122,6 +122,7 @@ func (r *reading) rollBack(t *testing.T, ks *Keyspace) {
 // TestSavepointsBesideASnapshot: savepoints begin, are rolled back and are given up while a snapshot is read.
 // Each has the state at its own mark, whichever ends first.
 func TestSavepointsBesideASnapshot(t *testing.T) {
+	suite.Extended(t)
 	seed := suite.Seed(t)
 	for round := range uint64(suite.Rounds(2, 12)) {
 		ks, err := Open(Options{Partitions: 1, Seed: seed, Databases: 2, Policy: "allkeys-lru"})

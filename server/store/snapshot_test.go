@@ -225,6 +225,7 @@ func (v *vandal) collect(key []byte, kind Kind) {
 }
 
 func TestASnapshotIsTheStateAtItsMark(t *testing.T) {
+	suite.Extended(t)
 	seed := suite.Seed(t)
 	for round := range uint64(5) {
 		o := Options{Stripes: 1 << (round % 3), Seed: seed, Databases: 2, Policy: "allkeys-lru"}

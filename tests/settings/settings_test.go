@@ -113,6 +113,7 @@ func liveFirst(settings []config.Setting) (live int) {
 }
 
 func TestEverySetting(t *testing.T) {
+	suite.Long(t)
 	var duration time.Duration
 	if text := os.Getenv("DURATION"); text != "" {
 		var err error

@@ -49,6 +49,7 @@ func TestStartReportsWhyANodeExited(t *testing.T) {
 }
 
 func TestConfigOverridesWriteTimeout(t *testing.T) {
+	suite.Long(t)
 	n := Run(t, Options{Nodes: 1, Config: "replicas 1\ncluster-write-timeout 7\n"}).Node(0)
 	expect(t, n, "CONFIG GET cluster-write-timeout", "[cluster-write-timeout 7]")
 }

@@ -22,6 +22,7 @@ func TestMain(m *testing.M) {
 const allPaths = 20
 
 func TestEveryWritePathObeysEveryRule(t *testing.T) {
+	suite.Long(t)
 	paths, deadline := suite.Rounds(1, 6), time.Now()
 	duration := os.Getenv("DURATION")
 	if duration != "" {
