@@ -57,7 +57,7 @@ func (c *closers) close() (err error) {
 		go func() { done <- step.run(ctx) }()
 		select {
 		case e := <-done:
-			if !errors.Is(e, context.DeadlineExceeded) {
+			if !onlyTimedOut(e) {
 				err = errors.Join(err, e)
 			}
 		case <-expired:
@@ -66,6 +66,17 @@ func (c *closers) close() (err error) {
 		}
 	}
 	return err
+}
+
+// onlyTimedOut reports whether err holds nothing but the end of the drain timeout, which is not a failure.
+func onlyTimedOut(err error) bool {
+	if joined, ok := errors.AsType[interface {
+		error
+		Unwrap() []error
+	}](err); ok {
+		return !slices.ContainsFunc(joined.Unwrap(), func(e error) bool { return !onlyTimedOut(e) })
+	}
+	return errors.Is(err, context.DeadlineExceeded)
 }
 
 // watch closes expired when the deadline passes. It counts intervals instead of reading the

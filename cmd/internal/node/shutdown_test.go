@@ -49,3 +49,13 @@ func TestShutdownDeadline(t *testing.T) {
 		})
 	}
 }
+
+func TestADrainTimeoutDoesNotHideAFailedSave(t *testing.T) {
+	timeout := errors.Join(errors.Join(context.DeadlineExceeded), nil)
+	if !onlyTimedOut(timeout) {
+		t.Error("a drain timeout counts as a failure")
+	}
+	if onlyTimedOut(errors.Join(timeout, errors.New("disk full"))) {
+		t.Error("a failed save counts as a drain timeout")
+	}
+}
