@@ -41,7 +41,7 @@ func (srv *Server) openCrossPartition() {
 // spans tells whether a command runs as a transaction, since its keys are in several partitions.
 func (s *session) spans(cmd *command.Command, args [][]byte) bool {
 	srv := s.srv
-	return srv.shards != nil && srv.handles[cmd.ID()] && !s.oneSlot() && srv.shards.Spans(cmd, args)
+	return srv.shards != nil && !s.oneSlot() && (srv.handles[cmd.ID()] && srv.shards.Spans(cmd, args) || s.needsAtomicity(cmd, args))
 }
 
 // runInParts is what the log calls for a call of a transaction with keys in several partitions.
@@ -98,6 +98,9 @@ func (s *session) transactOne(c *engine.Call) {
 	b.Add(call.cmd, call.args)
 	if c.Cmd.Apart != nil && c.Cmd.Apart(c.Args) != nil { // it finds further keys when it runs
 		b.All, b.Undeclared = true, true
+	}
+	if s.needsAtomicity(c.Cmd, c.Args) { // each partition's share is known, so it can be sent ahead
+		b.Queue, b.Caller = [][][]byte{c.Args}, c
 	}
 	b.Encode = func() []byte { return s.pack(nil, []queued{call}, false) }
 	b.OutOfMemory = func() error { return protocol.ErrOOM }

@@ -17,6 +17,8 @@ type liveSettings struct {
 	settings atomic.Pointer[command.Settings]
 	limits   atomic.Pointer[requestLimits]
 	notify   atomic.Uint32 // classes of events to publish
+
+	strictOrder atomic.Bool
 }
 
 // requestLimits are what the parser allows clients that proved who they are,
@@ -67,6 +69,7 @@ func (srv *Server) followConfig() {
 	on([]string{"cluster-secret"}, srv.adoptSecrets)
 	on([]string{"encryption-key-file"}, srv.adoptKeys)
 	on([]string{"cluster-max-write"}, srv.adoptLargestWrite)
+	on([]string{"strict-order"}, srv.adoptStrictOrder)
 	on([]string{"save"}, srv.warnOfSave)
 	on([]string{"appendonly"}, srv.adoptAppendOnly)
 	on([]string{"notify-keyspace-events"}, srv.adoptEvents)
@@ -76,6 +79,7 @@ func (srv *Server) followConfig() {
 	srv.adoptFigures()
 	_ = srv.adoptAllowLists() // it has no other
 	srv.adoptClientBound()
+	_ = srv.adoptStrictOrder()  // it cannot fail
 	_ = srv.adoptLargestWrite() // it has no other
 }
 

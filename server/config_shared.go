@@ -76,6 +76,9 @@ func (c *sharedConfig) set(pairs []string, local bool) error {
 			own = append(own, pairs[i], pairs[i+1])
 		}
 	}
+	if err := c.srv.checkStrictOrder(shared); err != nil {
+		return err
+	}
 	if len(own) > 0 {
 		if err := cfg.Set(own, local); err != nil {
 			return err

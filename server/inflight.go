@@ -21,6 +21,7 @@ type inflight struct {
 	noted   []broadcast.Noted // what a client that caches reads
 
 	reads, readBytes int // calls that are reads, and the size of their replies
+	writes           writeRun
 
 	shard         *stats.Shard
 	began, waited int64 // ns: when they were submitted, and how long they were in flight
@@ -66,7 +67,7 @@ func (f *inflight) release() {
 	clear(f.calls)
 	clear(f.noted)
 	f.calls, f.noted, f.args = f.calls[:0], f.noted[:0], f.args[:0]
-	f.reads, f.readBytes = 0, 0
+	f.reads, f.readBytes, f.writes = 0, 0, writeRun{}
 	f.answers, f.session, f.shard = nil, nil, nil
 	inflights.Put(f)
 }
@@ -79,6 +80,7 @@ const argBytesKept = 64 << 10
 
 // add appends a call and saves its arguments.
 func (f *inflight) add(call inflightCall, args [][]byte) {
+	f.writes.add(call.cmd)
 	call.argsAt = len(f.args)
 	f.calls, f.args = append(f.calls, call), f.args.Append(args)
 }

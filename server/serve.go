@@ -21,6 +21,7 @@ func (d connHandler) Serve(c *network.Conn, in []byte) (used int) {
 		c.Park() // woken for something else: its call is not over
 		return 0
 	}
+	s.strictOrder = d.srv.strictOrder.Load()
 	l := d.srv.enter(c)
 	l.iteration.Add(1)
 	defer l.iteration.Add(1)

@@ -64,6 +64,11 @@ const (
 	// Rereads: a write that replies with data that stays stored. A reply above the Budget is
 	// replaced by an error, although the write takes effect.
 	Rereads
+	// HandsOff: may hand work to another client, as a push onto a queue does. In a cluster it
+	// takes effect only after the connection's earlier writes.
+	HandsOff
+	// BulkLoads: consecutive calls of this HandsOff command do not wait for each other.
+	BulkLoads
 )
 
 // flagNames are the names that COMMAND INFO gives, in its order. Flags that are

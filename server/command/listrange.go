@@ -18,7 +18,7 @@ var listRangeCommands = []Command{
 		Name: "LINSERT", Group: "list", Since: "2.2.0", Complexity: "O(N) with N elements examined",
 		Syntax:  "key <where: BEFORE | AFTER> pivot element",
 		Summary: "Inserts an element into a list, next to a given element.",
-		Flags:   Write | DenyOOM, Keys: key(RW | Insert), Run: linsert,
+		Flags:   Write | DenyOOM | HandsOff, Keys: key(RW | Insert), Run: linsert,
 	},
 	{
 		Name: "LPOS", Group: "list", Since: "6.0.6", Complexity: "O(N) with N elements examined",

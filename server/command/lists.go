@@ -18,7 +18,7 @@ var listCommands = []Command{
 		Name: "LMOVE", Group: "list", Since: "6.2.0", Complexity: "O(1)",
 		Syntax:  "source destination <wherefrom: LEFT | RIGHT> <whereto: LEFT | RIGHT>",
 		Summary: "Pops an element from the source list, pushes it onto the destination list and returns it.",
-		Flags:   Write | DenyOOM, Keys: twoKeys(RW|Access|Delete, RW|Insert), Run: lmove,
+		Flags:   Write | DenyOOM | HandsOff, Keys: twoKeys(RW|Access|Delete, RW|Insert), Run: lmove,
 	},
 	{
 		Name: "LMPOP", Group: "list", Since: "7.0.0", Complexity: "O(N+M) with N keys and M elements returned",
@@ -36,13 +36,13 @@ var listCommands = []Command{
 		Name: "LPUSH", Group: "list", Since: "1.0.0", Complexity: "O(N) with N elements pushed",
 		Syntax:  "key element [element ...]",
 		Summary: "Adds elements to the head of a list, creating the list if needed.",
-		Flags:   Write | DenyOOM | Fast, Keys: key(RW | Insert), Run: lpush,
+		Flags:   Write | DenyOOM | Fast | HandsOff | BulkLoads, Keys: key(RW | Insert), Run: lpush,
 	},
 	{
 		Name: "LPUSHX", Group: "list", Since: "2.2.0", Complexity: "O(N) with N elements pushed",
 		Syntax:  "key element [element ...]",
 		Summary: "Adds elements to the head of an existing list.",
-		Flags:   Write | DenyOOM | Fast, Keys: key(RW | Insert), Run: lpushX,
+		Flags:   Write | DenyOOM | Fast | HandsOff | BulkLoads, Keys: key(RW | Insert), Run: lpushX,
 	},
 	{
 		Name: "RPOP", Group: "list", Since: "1.0.0", Complexity: "O(N) with N elements returned",
@@ -55,19 +55,19 @@ var listCommands = []Command{
 		Syntax:     "source destination",
 		Summary:    "Moves the last element of one list to the head of another list, and returns the element.",
 		Deprecated: "6.2.0", Instead: "`LMOVE` with `RIGHT` and `LEFT`",
-		Flags: Write | DenyOOM, Keys: twoKeys(RW|Access|Delete, RW|Insert), Run: rpopLpush,
+		Flags: Write | DenyOOM | HandsOff, Keys: twoKeys(RW|Access|Delete, RW|Insert), Run: rpopLpush,
 	},
 	{
 		Name: "RPUSH", Group: "list", Since: "1.0.0", Complexity: "O(N) with N elements pushed",
 		Syntax:  "key element [element ...]",
 		Summary: "Adds elements to the tail of a list, creating the list if needed.",
-		Flags:   Write | DenyOOM | Fast, Keys: key(RW | Insert), Run: rpush,
+		Flags:   Write | DenyOOM | Fast | HandsOff | BulkLoads, Keys: key(RW | Insert), Run: rpush,
 	},
 	{
 		Name: "RPUSHX", Group: "list", Since: "2.2.0", Complexity: "O(N) with N elements pushed",
 		Syntax:  "key element [element ...]",
 		Summary: "Adds elements to the tail of an existing list.",
-		Flags:   Write | DenyOOM | Fast, Keys: key(RW | Insert), Run: rpushX,
+		Flags:   Write | DenyOOM | Fast | HandsOff | BulkLoads, Keys: key(RW | Insert), Run: rpushX,
 	},
 }
 

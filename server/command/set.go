@@ -12,7 +12,7 @@ var setCommands = []Command{
 		Name: "SADD", Group: "set", Since: "1.0.0", Complexity: "O(log N) for each member added, with N members in the set",
 		Syntax:  "key member [member ...]",
 		Summary: "Adds members to a set and returns how many are new.",
-		Flags:   Write | DenyOOM | Fast, Keys: key(RW | Insert), Run: sadd,
+		Flags:   Write | DenyOOM | Fast | HandsOff | BulkLoads, Keys: key(RW | Insert), Run: sadd,
 	},
 	{
 		Name: "SCARD", Group: "set", Since: "1.0.0", Complexity: "O(1)",
@@ -43,7 +43,7 @@ var setCommands = []Command{
 		Name: "SMOVE", Group: "set", Since: "1.0.0", Complexity: "O(log N)",
 		Syntax:  "source destination member",
 		Summary: "Moves a member from one set to another.",
-		Flags:   Write | Fast, Keys: twoKeys(RW|Access|Delete, RW|Insert), Run: smove,
+		Flags:   Write | Fast | HandsOff, Keys: twoKeys(RW|Access|Delete, RW|Insert), Run: smove,
 	},
 	{
 		Name: "SPOP", Group: "set", Since: "1.0.0", Complexity: "O(M log N) for M members removed, with N members in the set",

@@ -14,7 +14,7 @@ var streamCommands = []Command{
 		Name: "XADD", Group: "stream", Since: "5.0.0", Complexity: "O(1); O(N) with N entries trimmed",
 		Syntax:  "key [NOMKSTREAM] " + referencesSyntax + " [trim: " + streamTrimSyntax + "] <id-selector: * | id> field value [field value ...]",
 		Summary: "Appends an entry to a stream, creating the stream if needed.",
-		Flags:   Write | DenyOOM | Fast | Chooses, Run: xadd, Recent: sinceIf(Release3, refersInTrimming),
+		Flags:   Write | DenyOOM | Fast | Chooses | HandsOff | BulkLoads, Run: xadd, Recent: sinceIf(Release3, refersInTrimming),
 		Keys: noted(key(RW|Update), "The key has the UPDATE flag because the MAXLEN and MINID options remove entries"),
 		Tips: []string{"nondeterministic_output"},
 	},

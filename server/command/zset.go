@@ -11,7 +11,7 @@ var zsetCommands = []Command{
 		Name: "ZADD", Group: "sorted-set", Since: "1.2.0", Complexity: "O(log N) for each member added, with N members in the sorted set",
 		Syntax:  "key [condition: NX | XX] [comparison: GT | LT] [CH] [INCR] score member [score member ...]",
 		Summary: "Sets the scores of sorted set members, adding any that are missing.",
-		Flags:   Write | DenyOOM | Fast, Keys: key(RW | Update), Run: zadd,
+		Flags:   Write | DenyOOM | Fast | HandsOff | BulkLoads, Keys: key(RW | Update), Run: zadd,
 	},
 	{
 		Name: "ZCARD", Group: "sorted-set", Since: "1.2.0", Complexity: "O(1)",

@@ -39,6 +39,8 @@ func clusterSettings() []Setting {
 				"are refused. A value can still grow beyond this size with APPEND or SETRANGE."},
 		{Name: "strict-reads", Kind: Bool(), Default: "no", Fixed: true, Ours: true,
 			Doc: "Makes the leader contact a majority of replicas for every linearizable read. With this setting, reads stay consistent even if the nodes' clocks are unreliable."},
+		{Name: "strict-order", Kind: Bool(), Default: "no", Ours: true,
+			Doc: "Makes all commands of a connection take effect in the order sent, and makes MSET, DEL and UNLINK atomic across partitions. Pipelines and multi-key commands that use several partitions become much slower."},
 		{Name: "readonly-max-age", Kind: Int(1, 86400000), Default: "1000", Unit: "milliseconds", Ours: true,
 			Doc: "Maximum replication lag at which a replica still serves READONLY clients."},
 		{Name: "fill-rate", Kind: Memory(0, maxInt), Default: "68mb", Ours: true,

@@ -1,0 +1,63 @@
+package server
+
+import (
+	"strings"
+
+	"github.com/cachedserver/cached/cluster/meta"
+	"github.com/cachedserver/cached/server/command"
+	"github.com/cachedserver/cached/server/config"
+)
+
+// A session submits the commands of a pipeline together, and partitions run their shares
+// concurrently. It reads no further command until all are answered. To order a command after the
+// earlier ones, the session therefore leaves it for the next submission, at the cost of a round trip.
+//
+// This file decides which data commands wait in that way. PUBLISH, EXEC, scripts, blocking commands
+// and commands that span partitions always wait (checkInflight).
+
+// writeRun records whether all writes of a submission are calls of the same command.
+type writeRun struct {
+	last  *command.Command
+	mixed bool
+}
+
+func (r *writeRun) add(cmd *command.Command) {
+	if cmd != r.last && cmd.Is(command.Write) {
+		r.last, r.mixed = cmd, r.last != nil
+	}
+}
+
+// continuedBy reports whether cmd continues a bulk load, whose commands need no order among themselves.
+func (r *writeRun) continuedBy(cmd *command.Command) bool {
+	return cmd == r.last && !r.mixed && cmd.Is(command.BulkLoads)
+}
+
+// waitsForOrder reports whether a data command must wait for the calls that l has collected.
+func (s *session) waitsForOrder(l *execContext, cmd *command.Command, args [][]byte) bool {
+	ordered := s.strictOrder || cmd.Is(command.HandsOff) && !l.begun.writes.continuedBy(cmd)
+	return ordered && s.srv.shards != nil && s.srv.shards.MayOvertake(l.collects, cmd, args, !s.strictOrder)
+}
+
+// needsAtomicity reports whether strict-order makes a transaction of a command that is otherwise
+// split by partition. Reads are included, because a split MGET could see the second of two
+// consecutive SETs and miss the first. A connection that accepts stale reads keeps them.
+func (s *session) needsAtomicity(cmd *command.Command, args [][]byte) bool {
+	if !s.strictOrder && s.remote == nil { // for a forwarded call, the client's node has decided
+		return false
+	}
+	stale := cmd.Is(command.Read) && s.age != command.Newest && s.age != command.ByLease
+	return !stale && s.srv.shards.Scatters(cmd, args)
+}
+
+func (srv *Server) adoptStrictOrder() error {
+	srv.strictOrder.Store(srv.config.Bool("strict-order"))
+	return nil
+}
+
+// checkStrictOrder refuses to enable strict-order while some nodes would ignore it.
+func (srv *Server) checkStrictOrder(settings map[string]string) error {
+	if node := srv.Node(); node != nil && strings.EqualFold(settings["strict-order"], "yes") && node.Feature() < meta.FeatureRelease6 {
+		return &config.SetError{Setting: "strict-order", Reason: "some cluster nodes do not support this setting: upgrade all nodes first"}
+	}
+	return nil
+}

@@ -1,0 +1,47 @@
+package shard
+
+import (
+	"slices"
+
+	"github.com/cachedserver/cached/cluster/meta"
+	"github.com/cachedserver/cached/server/command"
+	"github.com/cachedserver/cached/server/engine"
+)
+
+// MayOvertake reports whether a command could take effect before one of the collected calls if they
+// were submitted together. The calls for one partition form a batch, which runs in order, but the
+// batches of different partitions run concurrently. If writesOnly is set, reads may be overtaken.
+func (l *Log) MayOvertake(calls engine.Inflight, cmd *command.Command, args [][]byte, writesOnly bool) bool {
+	p, one := l.solePartition(cmd, args)
+	return slices.ContainsFunc(calls.(*inflight).batches, func(b *batch) bool {
+		return (!one || b.p != p) && (!writesOnly || b.has(flagWrites))
+	})
+}
+
+// Scatters reports whether Propose or Read would split a command such as MSET among several
+// partitions. It returns false until every node can run such a command as a forwarded transaction.
+func (l *Log) Scatters(cmd *command.Command, args [][]byte) bool {
+	if gatherOf(cmd) == nil {
+		return false
+	}
+	_, one := l.solePartition(cmd, args)
+	return !one && l.cluster.Feature() >= meta.FeatureRelease6
+}
+
+// solePartition returns the partition of a command's keys, and whether there is exactly one.
+func (l *Log) solePartition(cmd *command.Command, args [][]byte) (p int, one bool) {
+	switch {
+	case l.onePartition():
+		return 0, true
+	case cmd.Is(command.AllKeys):
+		return 0, false
+	case cmd.OneKey() != 0:
+		return l.partOf(args[cmd.OneKey()]), true
+	}
+	keys := cmd.KeysOf(args, nil)
+	if len(keys) == 0 {
+		return 0, false
+	}
+	p = l.partOf(keys[0])
+	return p, !slices.ContainsFunc(keys[1:], func(key []byte) bool { return l.partOf(key) != p })
+}
