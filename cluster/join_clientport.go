@@ -71,7 +71,8 @@ func (n *Node) probeClientPort(addr string) string {
 		return ""
 	}
 	context.AfterFunc(ctx, func() { conn.Close() })
-	if _, err := io.WriteString(conn, "CLUSTER NODES\r\nQUIT\r\n"); err != nil {
+	// With port-mode standalone, only cached's own clients get a reply to CLUSTER NODES.
+	if _, err := io.WriteString(conn, "CLIENT SETINFO LIB-NAME cached-node\r\nCLUSTER NODES\r\nQUIT\r\n"); err != nil {
 		return ""
 	}
 	return clientPortFix(addr, io.LimitReader(conn, portProbeMaxLen))
@@ -83,7 +84,10 @@ var ownBusPort = regexp.MustCompile(`@([1-9]\d{0,4})\S* myself`)
 // clientPortFix derives a portProbe's fix from the reply of addr to CLUSTER NODES.
 func clientPortFix(addr string, reply io.Reader) string {
 	lines := bufio.NewScanner(reply)
-	if !lines.Scan() || strings.IndexAny(lines.Text(), "$-") != 0 {
+	if lines.Scan() && lines.Text() == "+OK" { // the reply to CLIENT SETINFO
+		lines.Scan()
+	}
+	if strings.IndexAny(lines.Text(), "$-") != 0 {
 		return ""
 	}
 	fix := "restart this node with --join "

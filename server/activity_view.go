@@ -130,7 +130,7 @@ func (srv *Server) addClients(to *activity.Now) {
 	for _, s := range all[:min(len(all), rowsShown)] {
 		who := s.identity.Load()
 		to.Clients = append(to.Clients, activity.Client{
-			ID: s.conn.ID(), Address: s.conn.RemoteAddr(), Name: activity.Text(who.name), User: activity.Text(who.user.Name()),
+			ID: s.publicID(), Address: s.conn.RemoteAddr(), Name: activity.Text(who.name), User: activity.Text(who.user.Name()),
 			Library: activity.Text(who.libName), Command: s.lastName(), Age: (now - s.created) / 1000,
 			Idle: max(now-s.conn.LastActive(), 0) / 1000, Memory: memory[s],
 		})

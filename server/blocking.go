@@ -215,11 +215,14 @@ func (s *session) clientUnblock(c *engine.Call) {
 		c.Out.Error(protocol.ErrNotInteger)
 		return
 	}
-	if s.srv.unblock(uint64(id), err) {
+	switch local := s.srv.localClientID(uint64(id)); {
+	case s.srv.unblock(local, err):
 		c.Out.Int(1)
-		return
+	case local >= clientIDsPerNode && s.coversAllNodes(c.Cmd):
+		s.unblockElsewhere(c, uint64(id), err != "")
+	default:
+		c.Out.Int(0)
 	}
-	c.Out.Int(0)
 }
 
 func (srv *Server) unblock(id uint64, err protocol.Error) bool {

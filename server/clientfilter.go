@@ -69,6 +69,7 @@ type filterReader struct {
 	srv     *Server
 	now     int64                    // ms
 	listing bool                     // CLIENT LIST, which has its own answer to a faulty ID
+	remote  bool                     // another node sent the options, so local client IDs match nothing
 	ids     map[bool]map[uint64]bool // of ID and, under true, of NOT-ID
 }
 
@@ -135,7 +136,9 @@ func (r *filterReader) readIDs(args [][]byte, negated bool) (n int, err error) {
 		if !r.listing && (id < 1 || id == math.MaxInt64) {
 			return 0, errKillID
 		}
-		ids[uint64(id)] = true
+		if !r.remote || id >= clientIDsPerNode {
+			ids[r.srv.localClientID(uint64(id))] = true
+		}
 	}
 	switch {
 	case n > 0:

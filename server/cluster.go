@@ -38,6 +38,8 @@ type membership struct {
 	reach   reach
 	shared  sharedConfig // what all nodes have in common
 	crossPartition
+
+	clientIDBase atomic.Uint64 // see clientid.go; 0 until the cluster has numbered this node
 }
 
 // logBytes is what the logs may hold: their memory is counted, too.
@@ -126,6 +128,7 @@ func (srv *Server) OpenCluster() error {
 	node.Handle(castLookups, srv.serveLookups)
 	node.Handle(callKill, srv.serveKill)
 	node.Handle(callPause, srv.servePause)
+	node.Handle(callClients, srv.serveClients)
 	node.Handle(callCopy, srv.serveCopy)
 	node.Handle(callMirrors, srv.serveMirrors)
 	if err := node.Start(); err != nil {

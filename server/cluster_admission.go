@@ -77,7 +77,7 @@ func (a *admission) park(s *session) bool {
 func (s *session) checkMember(cmd *command.Command) error {
 	a := &s.srv.admission
 	switch {
-	case s.srv.locals[cmd.ID()].early:
+	case s.srv.locals[cmd.ID()].early && !s.needsNodeNumber(cmd):
 		return nil
 	case a.park(s):
 		return errWait
@@ -100,6 +100,7 @@ func (srv *Server) unsure(err error) error {
 // stands in it.
 func (r *replicatedConfig) learn(node *cluster.Node, s *meta.State) {
 	r.adopt(s)
+	r.srv.adoptNodeNumber(node, s)
 	a := &r.srv.admission
 	if m := s.Nodes[node.ID()]; a.joining.Load() && m != nil && m.Incarnation == node.Incarnation() {
 		a.admit()

@@ -15,6 +15,7 @@ const (
 	callCopy  = cluster.KindUser + 45 // copy a partition for a backup (cluster_backup.go)
 
 	callMirrors = cluster.KindUser + 46 // how do your mirrors do (cluster_mirrors.go)
+	callClients = cluster.KindUser + 57 // list, kill or unblock clients (cluster_clients.go); since meta.FeatureRelease6
 )
 
 // askTimeout is how long the answers of other nodes are waited for.
@@ -26,14 +27,19 @@ func (srv *Server) hasOtherNodes() bool {
 }
 
 // askOtherNodes asks all other nodes, and shows take their answers until it has enough, or the
-// time is up. A node that does not answer is passed over.
+// time is up. A node that does not answer is passed over. A node that is considered dead is
+// asked, but not waited for.
 func (srv *Server) askOtherNodes(kind uint8, question []byte, take func(answer []byte) (enough bool)) {
 	node := srv.Node()
 	nodes := node.Topology().Nodes
 	answers := make(chan []byte, len(nodes))
 	asked := 0
 	for i := range nodes {
-		if id := nodes[i].ID; id != node.ID() {
+		switch id := nodes[i].ID; {
+		case id == node.ID():
+		case nodes[i].State == "dead":
+			node.CallAsync(id, kind, question, func([]byte, error) {})
+		default:
 			asked++
 			node.CallAsync(id, kind, question, func(answer []byte, err error) {
 				if err != nil {

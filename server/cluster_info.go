@@ -19,8 +19,8 @@ import (
 
 // cluster writes INFO's cluster section.
 func (v *infoView) cluster(f *fields) {
-	f.ints("cluster_enabled", one(v.srv.shards != nil))
-	if v.srv.shards == nil {
+	f.ints("cluster_enabled", one(v.showsCluster()))
+	if !v.showsCluster() {
 		return
 	}
 	for _, fact := range v.srv.slotView().Facts() {

@@ -61,13 +61,13 @@ func clientCommands() []local {
 				Syntax:  "<address | <" + clientFilterSyntax + ">>",
 				Summary: "Closes the connections that match all the filters.",
 				Flags:   adminFlags | command.Unbounded, Arity: -3,
-			}, run: (*session).clientKill},
+			}, run: (*session).clientKill, allNodes: true},
 			{Command: command.Command{
 				Name: "LIST", Group: "connection", Since: "2.4.0", Complexity: "O(N) where N is the number of client connections",
 				Syntax:  clientFilterSyntax,
 				Summary: "Lists the connections that match all the filters, one per line.",
 				Flags:   adminFlags | command.Unbounded, Tips: []string{varies},
-			}, run: (*session).clientList, tested: true},
+			}, run: (*session).clientList, tested: true, allNodes: true},
 			{Command: command.Command{
 				Name: "MAINT_NOTIFICATIONS", Group: "connection", Since: "8.4.0", Complexity: "O(1)",
 				Syntax:  "<ON | OFF> [MOVING-ENDPOINT-TYPE <INTERNAL-IP | INTERNAL-FQDN | EXTERNAL-IP | EXTERNAL-FQDN | NONE>]",
@@ -127,7 +127,7 @@ func clientCommands() []local {
 				Syntax:  "client-id [TIMEOUT | ERROR]",
 				Summary: "Interrupts another client's blocking command.",
 				Flags:   adminFlags,
-			}, run: (*session).clientUnblock},
+			}, run: (*session).clientUnblock, allNodes: true},
 			{Command: command.Command{
 				Name: "UNPAUSE", Group: "connection", Since: "6.2.0", Complexity: "O(1)",
 				Summary: "Cancels CLIENT PAUSE.",
@@ -137,7 +137,7 @@ func clientCommands() []local {
 	}
 }
 
-func (s *session) clientID(c *engine.Call) { c.Out.Uint(s.conn.ID()) }
+func (s *session) clientID(c *engine.Call) { c.Out.Uint(s.publicID()) }
 
 func (s *session) clientGetName(c *engine.Call) {
 	if name := s.identity.Load().name; name != "" {

@@ -16,39 +16,46 @@ var (
 // clientKill has two forms: the old one names an address and may hit the caller
 // itself, the new one has filters and answers how many were hit.
 func (s *session) clientKill(c *engine.Call) {
-	r := filterReader{srv: s.srv, now: c.Now}
-	args := c.Args[2:]
-	if len(args) == 1 {
-		if err := r.readOption("ADDR", false, args[0]); err != nil || s.kill(&r.clientFilter) == 0 {
-			c.Out.Error(errNoSuchClient)
-			return
-		}
-		c.Out.OK()
-		return
+	filter := c.Args[2:]
+	byAddress := len(filter) == 1
+	if byAddress {
+		filter = [][]byte{[]byte("ADDR"), filter[0]}
 	}
-	r.skipMe = true
-	if err := r.read(args); err != nil {
+	r := filterReader{srv: s.srv, now: c.Now}
+	r.skipMe = !byAddress
+	if err := r.read(filter); err != nil {
 		c.Out.Error(err)
 		return
 	}
-	c.Out.Int(int64(s.kill(&r.clientFilter)))
+	n := s.srv.killClients(&r.clientFilter, s)
+	if s.coversAllNodes(c.Cmd) && (n == 0 || !byAddress) {
+		n += s.srv.killClientsElsewhere(filter)
+	}
+	switch {
+	case !byAddress:
+		c.Out.Int(int64(n))
+	case n == 0:
+		c.Out.Error(errNoSuchClient)
+	default:
+		c.Out.OK()
+	}
 }
 
-// kill closes the sessions that fit, the caller's own when its reply is sent, and the
-// connection to a master, which is then made again.
-func (s *session) kill(f *clientFilter) (n int) {
-	for _, o := range s.srv.sessions() {
+// killClients closes the sessions that fit, the caller's own when its reply is sent, and the
+// connection to a master, which is then made again. caller is nil if it is on another node.
+func (srv *Server) killClients(f *clientFilter, caller *session) (n int) {
+	for _, o := range srv.sessions() {
 		switch {
-		case !f.fits(o.connected()), o == s && f.skipMe:
+		case !f.fits(o.connected()), o == caller && f.skipMe:
 			continue
-		case o == s:
-			s.set(closing)
+		case o == caller:
+			o.set(closing)
 		default:
 			o.conn.Kill(errKilled)
 		}
 		n++
 	}
-	l := s.srv.master.current()
+	l := srv.master.current()
 	if l != nil && l.Break(func(remote, local string) bool { return f.fits(connected{remote, local, classMaster, nil}) }) {
 		n++
 	}

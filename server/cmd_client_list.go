@@ -12,10 +12,13 @@ import (
 
 // describe appends the line by which CLIENT LIST and CLIENT INFO show a
 // session. Any goroutine may call it.
-func (s *session) describe(b []byte, now int64) []byte {
+func (s *session) describe(b []byte, now int64) []byte { return s.describeAs(b, s.publicID(), now) }
+
+// describeAs is describe with the given client ID.
+func (s *session) describeAs(b []byte, id uint64, now int64) []byte {
 	c, who := s.conn, s.identity.Load()
 	in, out := c.InputSize(), c.OutputSize()
-	b = strconv.AppendUint(append(b, "id="...), c.ID(), 10)
+	b = strconv.AppendUint(append(b, "id="...), id, 10)
 	b = appendText(b, "addr", c.RemoteAddr())
 	b = appendText(b, "laddr", c.LocalAddr())
 	b = appendField(b, "fd", int64(c.FD()))
@@ -146,13 +149,22 @@ func (s *session) clientList(c *engine.Call) {
 		c.Out.Error(err)
 		return
 	}
-	var b []byte
-	for _, o := range s.srv.sessions() {
-		if r.fits(o.connected()) && !(o == s && r.skipMe) {
-			b = append(o.describe(b, c.Now), '\n')
+	lines := s.srv.listClients(&r, s, s.srv.publicIDBase())
+	if !c.Scripted && s.coversAllNodes(c.Cmd) {
+		lines = s.srv.mergeClientLists(lines, c.Args[2:])
+	}
+	c.Out.Verbatim("txt", string(lines))
+}
+
+// listClients returns a line for each matching session of this node, with idBase added to its ID.
+// caller is nil if it is on another node.
+func (srv *Server) listClients(r *filterReader, caller *session, idBase uint64) (lines []byte) {
+	for _, o := range srv.sessions() {
+		if r.fits(o.connected()) && !(o == caller && r.skipMe) {
+			lines = append(o.describeAs(lines, idBase+o.conn.ID(), r.now), '\n')
 		}
 	}
-	c.Out.Verbatim("txt", string(b))
+	return lines
 }
 
 // connected is the session as filters see it.

@@ -152,10 +152,10 @@ func replacedCommands() (list []local) {
 	return list
 }
 
-// inCluster has a node that is alone say so.
+// inCluster wraps a command that a standalone Redis refuses.
 func inCluster(run func(*session, *engine.Call)) func(*session, *engine.Call) {
 	return func(s *session, c *engine.Call) {
-		if s.srv.shards == nil {
+		if !s.mayDiscoverCluster() {
 			c.Out.Error(errNoCluster)
 			return
 		}

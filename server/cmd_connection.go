@@ -237,7 +237,7 @@ func (s *session) replyHello(out *protocol.Writer) {
 	out.BulkString("proto")
 	out.Int(int64(s.proto.Load()))
 	out.BulkString("id")
-	out.Uint(s.conn.ID())
+	out.Uint(s.publicID())
 	out.BulkString("mode")
 	out.BulkString(s.mode())
 	out.BulkString("role")

@@ -440,7 +440,7 @@ func (x *execution) runQueued(q queued) {
 		return
 	}
 	own := s.srv.locals[q.cmd.ID()].run
-	if own != nil && mayWait(q.cmd) {
+	if own != nil && (mayWait(q.cmd) || s.coversAllNodes(q.cmd)) {
 		last := &deferredCall{queued: q}
 		x.deferred = append(x.deferred, last)
 		x.partial()

@@ -77,7 +77,7 @@ func (s *session) info(c *engine.Call) {
 		if !c.Scripted { // what scripts may ask for needs no more
 			v = s.srv.look()
 		}
-		v.clusterPort = s.onClusterPort
+		v.clusterPort, v.standalone = s.onClusterPort, s.seesOneServer()
 		if counts {
 			v.ks.Databases = s.srv.shards.Databases(s.onClusterPort)
 		}

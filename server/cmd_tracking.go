@@ -98,7 +98,7 @@ func (s *session) endCachingOption(cmd *command.Command) {
 	}
 }
 
-// ID is the client's, by which CLIENT and tracking name it.
+// ID returns the local client ID, by which tracking identifies the client.
 func (s *session) ID() uint64 { return s.conn.ID() }
 
 // Listens tells whether the client listens to a channel. Any goroutine may ask.
@@ -109,7 +109,7 @@ func (s *session) Listens(channel string) bool {
 
 // caching finds a client that caches, or whom one named; nil: it is gone.
 func (srv *Server) caching(id uint64) tracking.Client {
-	if conn := srv.net.ByID(id); conn != nil {
+	if conn := srv.net.ByID(srv.localClientID(id)); conn != nil {
 		if s, ok := conn.Session.(*session); ok {
 			return s
 		}

@@ -21,6 +21,7 @@ type local struct {
 	confirms     bool // what it answers are pushes, which CLIENT REPLY OFF does not mute
 	early        bool // answered before the node is a member of its cluster
 	makesReplica bool // makes the node follow another, which none of a cluster does
+	allNodes     bool // waits for the other nodes with port-mode standalone
 
 	// tested: scripts may call it after DEBUG SET-DISABLE-DENY-SCRIPTS 1. It must neither wait for
 	// stripes, which the script holds, nor change its session.
@@ -102,11 +103,11 @@ type localHandler struct {
 
 	unlocked func(srv *Server, args [][]byte) bool
 
-	atOnce, exec, listening, lingers, confirms, early, makesReplica, tested bool
+	atOnce, exec, listening, lingers, confirms, early, makesReplica, allNodes, tested bool
 }
 
 func (c local) body() localHandler {
-	return localHandler{c.run, c.secret, c.names, c.unlocked, c.atOnce, c.exec, c.listening, c.lingers, c.confirms, c.early || c.Group == "connection" || c.Group == "cluster", c.makesReplica, c.tested}
+	return localHandler{c.run, c.secret, c.names, c.unlocked, c.atOnce, c.exec, c.listening, c.lingers, c.confirms, c.early || c.Group == "connection" || c.Group == "cluster", c.makesReplica, c.allNodes, c.tested}
 }
 
 // newTable joins the data commands with the server's own, and returns for each

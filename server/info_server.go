@@ -14,7 +14,7 @@ func (v *infoView) server(f *fields) {
 	f.text("redis_git_sha1", "00000000")
 	f.text("redis_git_dirty", "0")
 	f.text("redis_build_id", "0")
-	f.text("redis_mode", map[bool]string{true: "cluster", false: "standalone"}[s.shards != nil])
+	f.text("redis_mode", map[bool]string{true: "cluster", false: "standalone"}[v.showsCluster()])
 	f.text("cached_version", Version)
 	f.text("os", systemName())
 	f.ints("arch_bits", strconv.IntSize)

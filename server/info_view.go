@@ -19,6 +19,7 @@ type infoView struct {
 	proc process
 
 	clusterPort bool // asked by the cluster port
+	standalone  bool // asked by a client that port-mode hides the cluster from
 	dashboard   bool // asked by the http port
 
 	heap int64 // bytes of live and not yet swept Go objects

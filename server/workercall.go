@@ -90,7 +90,7 @@ func (s *session) putAside(c *engine.Call, work func(out *protocol.Writer, gone 
 // workersOf are the workers that a command runs on: those who wait long have some of
 // their own.
 func (srv *Server) workersOf(cmd *command.Command) *engine.Workers {
-	if srv.locals[cmd.ID()].lingers {
+	if own := &srv.locals[cmd.ID()]; own.lingers || own.allNodes && srv.standalonePort() {
 		return srv.readers
 	}
 	return srv.workers

@@ -31,6 +31,7 @@ func Apply(s *State, cmd Command) (*State, error) {
 	}
 	next.settle()
 	next.cancelOrphanedImport()
+	next.numberNodes()
 	next.Version++
 	return next, nil
 }
@@ -184,9 +185,10 @@ func (s *State) join(n *Node) error {
 		return err
 	}
 	next := *n
-	next.State, next.Remove, next.Silent = Active, false, false
+	next.State, next.Remove, next.Silent, next.Number = Active, false, false, 0
 	if old := s.Nodes[n.ID]; old != nil && n.Incarnation == old.Incarnation {
 		next.State, next.Remove, next.Stopped, next.Retired = old.State, old.Remove, old.Stopped, old.Retired
+		next.Number = old.Number
 	} else if old != nil && old.State != Removed && !old.Retired {
 		next.State, next.Remove = old.State, old.Remove
 	}

@@ -93,6 +93,7 @@ type Node struct {
 	Retired     bool      `json:"retired,omitempty"`      // Draining because of a scale-down; a restart makes it Active again
 	TakesSecret bool      `json:"takes_secret,omitempty"` // it uses the secret that the metadata has
 	Secret      string    `json:"secret,omitempty"`       // which cluster secret it knows, by ID; "": none
+	Number      int       `json:"number,omitempty"`       // unique among the members, new for each incarnation; 0 before FeatureRelease6
 }
 
 // Replica is one copy of a partition.
@@ -129,7 +130,8 @@ type State struct {
 	SecretText string       `json:"secret_text,omitempty"`        // the secret that the cluster made itself; not to be shown. "": none
 	Secret     string       `json:"secret,omitempty"`             // which cluster secret all connections prove, by ID; "": they need not
 	Partitions []*Partition `json:"partitions"`
-	Import     *Import      `json:"import,omitempty"` // nil if the cluster started empty
+	Import     *Import      `json:"import,omitempty"`      // nil if the cluster started empty
+	LastNumber int          `json:"last_number,omitempty"` // the most recently assigned Node.Number
 
 	Nodes     map[NodeID]*Node  `json:"nodes"`
 	Gone      map[NodeID]uint64 `json:"gone"`      // incarnations of nodes taken out of the table

@@ -13,6 +13,8 @@ func networkSettings() []Setting {
 			Doc: "Addresses to listen on. A leading dash, as in \"-::1\", marks an address as optional. The node skips optional addresses that the machine does not have. Only a standalone node can change this setting at run time."},
 		{Name: "port", Kind: Int(0, 65535), Default: "6379", Local: true, Common: true,
 			Doc: "TCP port that Redis clients connect to. The value 0 disables the port. Only a standalone node can change this setting at run time. Such a change does not affect other ports, such as http-port."},
+		{Name: "port-mode", Kind: Enum("auto", "standalone"), Default: "auto", Ours: true,
+			Doc: "How a cluster presents itself on the client port, the TLS port and the Unix socket. With \"auto\", INFO and CLUSTER describe the cluster, and CLIENT LIST covers one node. With \"standalone\", INFO and CLUSTER reply as a standalone Redis does, and CLIENT LIST, CLIENT KILL and CLIENT UNBLOCK cover all nodes."},
 		{Name: "cluster-port", Kind: AutoPort(), Default: "auto", Fixed: true,
 			Doc: "Port that cluster-aware Redis clients connect to (cluster mode only). The value \"auto\" selects the client port plus 1000, if that port is free. The value 0 disables the cluster port. In Redis, this setting is the cluster bus port. To set the bus port on this server, use bus-port."},
 		{Name: "bus-port", Kind: Int(0, 65535), Default: "0", Fixed: true, Ours: true,

@@ -127,6 +127,9 @@ func (c *Cluster) checkServing(n *Node) error {
 	if err != nil {
 		return err
 	}
+	if info["cluster_enabled"] == "0" { // port-mode standalone
+		return n.checkStatus(func(s *cluster.Status) bool { return len(s.Nodes) >= len(c.Running()) && s.Led == s.Count })
+	}
 	known, _ := strconv.Atoi(info["cluster_known_nodes"]) // a missing field counts as too few
 	if want := len(c.Running()); known < want || info["cluster_state"] != "ok" {
 		return fmt.Errorf("cluster_state is %q with %d of %d nodes known", info["cluster_state"], known, want)

@@ -18,7 +18,8 @@ func (d *diagnosis) data(cfg *config.Config, settings origins, info map[string]s
 				"%s was changed with CONFIG SET, but the startup settings decide which data a restart loads", o.Name)
 		}
 	}
-	clustered := info["cluster_enabled"] == "1"
+	// With port-mode standalone, INFO hides the cluster.
+	clustered := info["cluster_enabled"] == "1" || cfg.Bool("cluster-enabled") || cfg.String("join") != ""
 	d.ok(about, "data: %s", server.Durability(cfg, clustered))
 	if !isHere(info) || dir == "" || cfg.Put("dir", dir) != nil {
 		return

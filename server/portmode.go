@@ -1,0 +1,49 @@
+package server
+
+import (
+	"github.com/cachedserver/cached/cluster/meta"
+	"github.com/cachedserver/cached/server/command"
+)
+
+// With port-mode standalone, a cluster presents itself as one standalone Redis on every client
+// listener except the cluster port. This file decides which sessions and commands that affects.
+
+// standalonePort reports whether this is a cluster node with port-mode standalone.
+func (srv *Server) standalonePort() bool {
+	return srv.shards != nil && srv.config.String("port-mode") == "standalone"
+}
+
+// seesOneServer reports whether port-mode hides the cluster from the session's client.
+func (s *session) seesOneServer() bool { return !s.oneSlot() && s.srv.standalonePort() }
+
+// showsCluster reports whether INFO describes the node as a member of a cluster.
+func (v *infoView) showsCluster() bool { return v.srv.shards != nil && !v.standalone }
+
+// mayDiscoverCluster reports whether the session can use CLUSTER, READONLY, READWRITE and ASKING.
+//
+// The Go SDK and a joining node can do so in either port mode. An SDK client with one seed address
+// would otherwise lose failover and replica reads. It is recognized by its library name, because
+// every released version sends that name.
+func (s *session) mayDiscoverCluster() bool {
+	if s.seesOneServer() {
+		library := s.identity.Load().libName
+		return library == "cached-go" || library == "cached-node"
+	}
+	return s.srv.shards != nil
+}
+
+// coversAllNodes reports whether cmd applies to the clients of the other nodes too.
+func (s *session) coversAllNodes(cmd *command.Command) bool {
+	if !s.srv.locals[cmd.ID()].allNodes || !s.seesOneServer() {
+		return false
+	}
+	node := s.srv.Node()
+	return node != nil && node.Feature() >= meta.FeatureRelease6
+}
+
+// needsNodeNumber reports whether cmd must wait until the node has joined its cluster, because
+// its result would contain client IDs that are not unique yet, or omit the other nodes.
+func (s *session) needsNodeNumber(cmd *command.Command) bool {
+	name := cmd.FullName()
+	return s.seesOneServer() && (s.srv.locals[cmd.ID()].allNodes || name == "client|id" || name == "client|info")
+}
