@@ -33,7 +33,7 @@ func (srv *Server) openCrossPartition() {
 	})
 	srv.handles = make([]bool, srv.table.Len())
 	for _, cmd := range srv.table.All() {
-		srv.handles[cmd.ID()] = srv.locals[cmd.ID()].run == nil && crosspartition.Handles(cmd)
+		srv.handles[cmd.ID()] = srv.locals[cmd.ID()].run == nil && (crosspartition.Handles(cmd) || cmd.Apart != nil)
 	}
 	srv.signals.srv = srv
 }
@@ -96,9 +96,6 @@ func (s *session) transactOne(c *engine.Call) {
 	call := queued{c.Cmd, c.Args}
 	b := engine.Batch{DB: c.DB, Now: c.Now, Out: c.Out, OneSlot: s.oneSlot()}
 	b.Add(call.cmd, call.args)
-	if c.Cmd.Apart != nil && c.Cmd.Apart(c.Args) != nil { // it finds further keys when it runs
-		b.All, b.Undeclared = true, true
-	}
 	if s.needsAtomicity(c.Cmd, c.Args) { // each partition's share is known, so it can be sent ahead
 		b.Queue, b.Caller = [][][]byte{c.Args}, c
 	}

@@ -303,7 +303,15 @@ func (x *execution) run(tx *transaction) {
 	out, cmd, args := c.Out, c.Cmd, c.Args
 	defer func() { c.Out, c.Cmd, c.Args, c.Tracked = out, cmd, args, false }()
 	b := engine.Batch{DB: c.DB, Now: c.Now, Guards: tx.guards, Out: out, OneSlot: x.session.oneSlot()}
-	b.Encode = func() []byte { return x.session.pack(tx.guards, x.session.srv.runsThere(tx.queue), true) }
+	db := x.session.db.Load()
+	rewind := func() { // undoes what a discarded run did to the session
+		c.Out = out
+		x.session.restoreDB(c, db)
+	}
+	b.Encode = func() []byte {
+		rewind()
+		return x.session.pack(tx.guards, x.session.srv.runsThere(tx.queue), true)
+	}
 	b.OutOfMemory = func() error { return errExecRefused(protocol.ErrOOM) }
 	b.Writes = x.session.quotaWrites(tx.queue...)
 	b.MayRunLong = slices.ContainsFunc(tx.queue, func(q queued) bool {
@@ -315,12 +323,8 @@ func (x *execution) run(tx *transaction) {
 	}
 	b.Queue, b.Caller = x.session.plainCalls(tx.queue), c
 	x.partial = func() { b.Partial = true }
-	db := x.session.db.Load()
 	b.Body = func(t *engine.Tx) {
-		if x.session.db.Load() != db { // an earlier run, which does not count, has changed it
-			x.session.db.Store(db)
-			c.DB.Select(int(db))
-		}
+		rewind()
 		c.Now = b.Now // the log's time
 		c.Budget.BeginTransaction()
 		x.deferred = nil
@@ -336,6 +340,9 @@ func (x *execution) run(tx *transaction) {
 	began := stats.Nanotime()
 	x.session.srv.log.Transact(&b)
 	x.session.srv.notifier.Check(reads)
+	if b.Err != nil || b.Elsewhere || b.Broken {
+		rewind()
+	}
 	if b.Err == protocol.ErrCrossSlot {
 		b.Err = x.session.severalSlots(b.Err)
 	}
@@ -364,6 +371,14 @@ func (x *execution) run(tx *transaction) {
 		x.runDeferred(l, out)
 	}
 	out.Excuse(failures)
+}
+
+// restoreDB selects the database in which a transaction or script began.
+func (s *session) restoreDB(c *engine.Call, db int32) {
+	if s.db.Load() != db {
+		s.db.Store(db)
+		c.DB.Select(int(db))
+	}
 }
 
 // plainCalls is the arguments of a queue whose commands touch nothing but keys, and may all run; nil: it

@@ -188,10 +188,7 @@ func (h *scriptHost) runLocked(flags script.Flags) {
 			countFailure(c.Out, mark)
 		}
 	}
-	if s.db.Load() != db { // a script's SELECT ends with it
-		s.db.Store(db)
-		c.DB.Select(int(db))
-	}
+	s.restoreDB(c, db) // a script's SELECT ends with it
 	if h.changes != 0 {
 		s.srv.borrowed.Add(h.changes)
 	}
@@ -252,10 +249,7 @@ func (h *scriptHost) body(tx *engine.Tx) {
 func (h *scriptHost) restart() {
 	h.changes, h.counted, h.sub.DB = 0, "", nil
 	h.sent.rewind()
-	if s := h.session; s.db.Load() != h.db {
-		s.db.Store(h.db)
-		h.call.DB.Select(int(h.db))
-	}
+	h.session.restoreDB(h.call, h.db)
 }
 
 // undeclared is where it is remembered that the script touches keys which it does not name.
@@ -368,7 +362,10 @@ func newHost() any {
 }
 
 // encoded is the call as another node takes it.
-func (h *scriptHost) encoded() []byte { return h.session.pack(nil, []queued{h.portableCall()}, false) }
+func (h *scriptHost) encoded() []byte {
+	h.session.restoreDB(h.call, h.db) // a discarded run may have called SELECT
+	return h.session.pack(nil, []queued{h.portableCall()}, false)
+}
 
 func (s *session) host(c *engine.Call) *scriptHost {
 	h := s.srv.scripts.hosts.Get().(*scriptHost)

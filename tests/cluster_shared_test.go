@@ -27,6 +27,8 @@ func TestThreeNodes(t *testing.T) {
 		{"RepliesOfAPipelineComeInOrder", repliesOfAPipelineComeInOrder},
 		{"TransactionsAndScriptsRunWhereTheirKeysAre", transactionsAndScriptsRunWhereTheirKeysAre},
 		{"ATransactionOfPlainCommandsAnswersAndCountsAsAnyOther", aTransactionOfPlainCommandsAnswersAndCountsAsAnyOther},
+		{"TransactionsUseTheWholeKeyspace", transactionsUseTheWholeKeyspace},
+		{"KeyspaceWritesReachOtherClients", keyspaceWritesReachOtherClients},
 		{"NothingWritesPastTheLog", nothingWritesPastTheLog},
 		{"BlockingCallsWaitAtTheLeader", blockingCallsWaitAtTheLeader},
 		{"TheClusterPortSendsClientsToTheLeader", theClusterPortSendsClientsToTheLeader},

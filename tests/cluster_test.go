@@ -197,10 +197,10 @@ func nothingWritesPastTheLog(t *testing.T, c *testcluster.InProcess) {
 		w.do(t, fmt.Sprint("SET past", i, " 1"))
 	}
 	for _, x := range [][2]string{
-		{"MULTI", "OK"}, {"FLUSHALL", "QUEUED"}, {"EXEC", "not allowed within EXEC"},
-		{"MULTI", "OK"}, {"DBSIZE", "QUEUED"}, {"INCR past1", "QUEUED"}, {"EXEC", "1) (error) ERR The command may access keys outside the slots of the transaction, which is not allowed within EXEC in a cluster; give the keys the same {tag}, or use a cluster with --partitions 1.\n2) (integer) 2"},
+		{"MULTI", "OK"}, {"PREFIX DEL past", "QUEUED"}, {"EXEC", "not allowed within EXEC"},
+		{"MULTI", "OK"}, {"DBSIZE", "QUEUED"}, {"INCR past1", "QUEUED"}, {"EXEC", "1) (integer) 30\n2) (integer) 2"},
 		{"MULTI", "OK"}, {"GET past2", "QUEUED"}, {"EVAL redis.call('set','elsewhere',1) 0", "QUEUED"}, {"EXEC", "1) \"1\"\n2) (nil)"},
-		{"RPUSH {l}l 2 1", "2"}, {"MULTI", "OK"}, {"SORT {l}l BY w_*", "QUEUED"}, {"EXEC", "not allowed within EXEC"},
+		{"RPUSH {l}l 2 1", "2"}, {"MULTI", "OK"}, {"SORT {l}l BY w_*", "QUEUED"}, {"EXEC", "1) 1) \"1\"\n   2) \"2\""},
 		{"MSET {l}w_1 9 {l}w_2 3", "OK"}, {"SORT {l}l BY {l}w_* STORE {l}d", "2"}, {"LRANGE {l}d 0 -1", "1) \"2\"\n2) \"1\""},
 		{"MULTI", "OK"}, {"SORT {l}l STORE {l}e", "QUEUED"}, {"EXEC", "1) (integer) 2"},
 		{"DEBUG RELOAD", "not allowed in a cluster"}, {"DEBUG POPULATE 100 made 10", "OK"},

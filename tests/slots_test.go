@@ -11,7 +11,6 @@ import (
 func whatSlotsForbidIsRefusedWithAWayOut(t *testing.T, c *testcluster.InProcess) {
 	const (
 		cross = "(error) CROSSSLOT Keys in request don't hash to the same slot"
-		way   = "use a cluster with --partitions 1."
 		sort  = " option of SORT denied in cluster mode when keys formed by the pattern may be in different slots"
 	)
 	plain, slotted := dialWire(t, c.Nodes[0].Addr()), dialWire(t, c.Nodes[0].AddrCluster())
@@ -25,7 +24,7 @@ func whatSlotsForbidIsRefusedWithAWayOut(t *testing.T, c *testcluster.InProcess)
 		"EVAL return(redis.call('mget','a','b','none')) 1 a", "1) \"2\"\n2) \"-2\"\n3) (nil)", "EVAL return({redis.call('incr','b'),redis.call('decr','a')}) 0", "1) (integer) -1\n2) (integer) 1",
 		"EVAL return({redis.call('decr','b'),redis.call('incr','a')}) 1 c", "1) (integer) -2\n2) (integer) 2",
 		"RPUSH l x y", "(integer) 2", "MSET w_x 2 w_y 1", "OK", "SORT l BY w_* GET # GET w_*", "1) \"y\"\n2) \"1\"\n3) \"x\"\n4) \"2\"",
-		"SWAPDB 0 1", "(error) ERR SWAPDB is not allowed in cluster mode; "+way,
+		"SWAPDB 0 1", "OK", "DBSIZE", "(integer) 0", "SWAPDB 0 1", "OK",
 		"WATCH a b c", "OK", "MULTI", "OK", "INCR a", "QUEUED", "DEL b", "QUEUED", "MGET a b", "QUEUED", "EXEC", "1) (integer) 3\n2) (integer) 1\n3) 1) \"3\"\n   2) (nil)",
 		"WATCH a b", "OK", "SET b 1", "OK", "MULTI", "OK", "SET a 9", "QUEUED", "EXEC", "(nil)", "DEL a b", "(integer) 2")
 	plain.send("EVAL", "#!lua flags=no-cluster\nreturn 1", "0")

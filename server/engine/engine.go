@@ -45,7 +45,7 @@ func New(ks *store.Keyspace, broken func(HandlerPanic)) *Engine {
 		broken = func(HandlerPanic) {}
 	}
 	e := &Engine{ks: ks, broken: broken}
-	e.watches.open(ks.Databases())
+	e.watches.open(ks.Partitions(), ks.Databases())
 	ks.Expiring(e.expiring)
 	return e
 }

@@ -62,7 +62,7 @@ func (e *Engine) wanted() command.NotifyClass {
 func (e *Engine) tell(c *Call, ready *readyKeys) {
 	for i := range c.Events {
 		ev := &c.Events[i]
-		e.watches.note(ev)
+		e.watches.note(ev, c.DB.Partition())
 		if l := e.hearing.listener; l != nil {
 			l.Changed(c, ev)
 		}
@@ -123,7 +123,7 @@ func (e *Engine) tellRemoved(db int, key []byte, why store.Removal) {
 	ev := removals[why]
 	ev.DB, ev.Key = db, key
 	if why == store.FieldsExpired {
-		e.watches.note(&ev) // of a key that went, guards see that it is gone
+		e.watches.note(&ev, -1) // of a key that went, guards see that it is gone
 	}
 	told := why == store.FieldsExpired && e.wantsFields()
 	if l := e.hearing.listener; l != nil && !told {

@@ -28,6 +28,9 @@ type Batch struct {
 	Undeclared bool
 	// Touched is the first such key.
 	Touched []byte
+	// Wide is set if the body has a call whose keys may be in any partition, such as SCAN or SORT BY.
+	// The log sets AllowWide while it can run such calls.
+	Wide, AllowWide bool
 	// Probe says that the body is run to see whether it touches any key: it is to do nothing else either.
 	Probe bool
 
@@ -194,10 +197,16 @@ func (b *Batch) Add(cmd *command.Command, args [][]byte) {
 	if cmd.Flags&(command.AllKeys|command.AtOnce) != 0 {
 		b.All = true
 	}
+	b.Wide = b.Wide || isWide(cmd, args)
 	b.Keys = cmd.KeysOf(args, b.Keys)
 	if cmd.Is(command.DenyOOM) {
 		b.Want(args)
 	}
+}
+
+// isWide reports whether a call may access keys in partitions that its arguments do not identify.
+func isWide(cmd *command.Command, args [][]byte) bool {
+	return cmd.Is(command.AllKeys) || cmd.Apart != nil && cmd.Apart(args) != nil
 }
 
 // Want adds the memory of a call with these arguments to what the batch needs.
@@ -217,8 +226,12 @@ func (tx *Tx) TouchesOtherKeys(cmd *command.Command, args [][]byte) bool {
 	if within == nil {
 		return false
 	}
-	if cmd.Is(command.AllKeys) || cmd.Apart != nil && cmd.Apart(args) != nil {
+	if cmd.Is(command.Agreed) { // it changes the cluster's metadata, which cannot be rolled back
 		return true
+	}
+	if b := tx.batch; isWide(cmd, args) {
+		b.Wide, b.Undeclared = true, true
+		return !b.AllowWide
 	}
 	for _, key := range cmd.KeysOf(args, nil) {
 		if !within(key) {

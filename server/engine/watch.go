@@ -24,7 +24,7 @@ const watchSlots = 1 << 16
 type watches struct {
 	live  atomic.Int64 // guards that exist
 	index atomic.Pointer[[watchSlots]atomic.Uint32]
-	swaps []atomic.Uint32 // by database: how often SWAPDB exchanged it
+	swaps [][]atomic.Uint32 // by partition and database: how often SWAPDB exchanged it
 }
 
 // Guard is a key as it was when a client began to watch it.
@@ -59,8 +59,17 @@ func ReadGuard(r *pack.Reader) (g Guard) {
 	return g
 }
 
-func (w *watches) open(databases int) {
-	w.swaps = make([]atomic.Uint32, databases)
+func (w *watches) open(partitions, databases int) {
+	w.swaps = make([][]atomic.Uint32, max(partitions, 1))
+	for p := range w.swaps {
+		w.swaps[p] = make([]atomic.Uint32, databases)
+	}
+}
+
+// swapsOf returns how often a key's database was swapped. Partitions are counted separately, because
+// a node applies a SWAPDB later in the partitions that it only follows.
+func (w *watches) swapsOf(db int, key []byte) uint32 {
+	return w.swaps[store.PartitionOf(key, len(w.swaps))][db].Load()
 }
 
 // slot is the modification index of a key.
@@ -73,14 +82,14 @@ func (w *watches) slot(db int, key []byte) *atomic.Uint32 {
 	return &table[(xxhash.Sum64(key)+uint64(db)*0x9e3779b97f4a7c15)%watchSlots]
 }
 
-// note records that a key, or all of a database, was modified.
-func (w *watches) note(ev *command.Event) {
+// note records that a key, or all of a database in partition p, was modified. A standalone node passes -1.
+func (w *watches) note(ev *command.Event, p int) {
 	switch {
 	case w.live.Load() == 0 || ev.Aside:
 	case ev.Key != nil:
 		w.slot(ev.DB, ev.Key).Add(1)
 	case ev.Name == command.Swapped:
-		w.swaps[ev.DB].Add(1)
+		w.swaps[max(p, 0)][ev.DB].Add(1)
 	}
 }
 
@@ -95,7 +104,7 @@ func (e *Engine) Watch(db *store.DB, now int64, key []byte) Guard {
 	n := db.Index()
 	return Guard{
 		Key: append([]byte(nil), key...), DB: n, there: there,
-		index: e.watches.slot(n, key).Load(), swaps: e.watches.swaps[n].Load(),
+		index: e.watches.slot(n, key).Load(), swaps: e.watches.swapsOf(n, key),
 	}
 }
 
@@ -120,7 +129,7 @@ func (e *Engine) intact(db *store.DB, g *Guard) bool {
 		return false
 	}
 	_, there := db.At(g.DB).Peek(g.Key)
-	switch swaps := e.watches.swaps[g.DB].Load() - g.swaps; swaps {
+	switch swaps := e.watches.swapsOf(g.DB, g.Key) - g.swaps; swaps {
 	case 0:
 		return there || !g.there
 	case 1:

@@ -39,6 +39,8 @@ type heldPartition struct {
 	p     int
 	ended bool // its run has ended: what was changed is prepared
 	free  bool // nothing was, and others may be there again
+
+	deletes deferredDeletes
 }
 
 // coordinate makes a coordinator for a transaction of a home that this node leads. The guards of other
@@ -58,6 +60,7 @@ func (l *Log) coordinate(x *exclusiveRun, home int, others []int) *coordinator {
 	t.Guards, t.Remote = mine, co.run
 	if co.plan(); l.mayFindKeys(t) {
 		t.Within = func([]byte) bool { return true }
+		t.AllowWide = l.allowsWide()
 	}
 	return co
 }
@@ -92,7 +95,7 @@ func (co *coordinator) join(p int, guards []engine.Guard, how txDo, calls []plan
 			what |= txPrepare
 		}
 	}
-	for needs := max(co.batch.Needs, co.needs()); ; needs = 0 {
+	for needs := co.needsIn(p); ; needs = 0 {
 		body := co.joinText(what, p, needs, guards, calls)
 		h := &heldPartition{p: p, ended: what&txPrepare != 0}
 		co.held = append(co.held, h)
@@ -114,6 +117,17 @@ func (co *coordinator) join(p int, guards []engine.Guard, how txDo, calls []plan
 			return false
 		}
 	}
+}
+
+// needsIn returns the memory to reserve in partition p. A wide transaction reserves it only at home
+// and where it names keys. It would otherwise evict once per partition, and its own locks would
+// leave nothing to evict.
+func (co *coordinator) needsIn(p int) int64 {
+	t := co.batch
+	if t.Wide && !slices.ContainsFunc(t.Keys, func(key []byte) bool { return co.log.partOf(key) == p }) {
+		return 0
+	}
+	return max(t.Needs, co.needs())
 }
 
 // joinText is the message that has a run begin.
@@ -196,15 +210,19 @@ func (co *coordinator) run(tx *engine.Tx, c *engine.Call) (ran bool) {
 		c.Out.Error(errDown)
 		return true
 	}
-	c.Keys = c.Cmd.KeysOf(c.Args, c.Keys[:0])
-	if len(c.Keys) == 0 {
-		return false
-	}
 	defer func(mark int) {
 		if ran {
 			c.CountReply(mark)
 		}
 	}(c.Out.Mark())
+	if c.Cmd.Is(command.AllKeys) {
+		co.runOnKeyspace(tx, c)
+		return true
+	}
+	c.Keys = c.Cmd.KeysOf(c.Args, c.Keys[:0])
+	if len(c.Keys) == 0 {
+		return false
+	}
 	p := l.partOf(c.Keys[0])
 	if c.Cmd.Apart != nil && c.Cmd.Apart(c.Args) != nil || slices.ContainsFunc(c.Keys[1:], func(key []byte) bool { return l.partOf(key) != p }) {
 		co.runApart(tx, c)
@@ -213,14 +231,26 @@ func (co *coordinator) run(tx *engine.Tx, c *engine.Call) (ran bool) {
 	if p == co.id.home {
 		return false
 	}
+	if co.deferDelete(p, c) {
+		c.Changes = 1
+		c.Out.Int(1)
+		return true
+	}
 	changes, reply := co.call(p, l.callOf(c, c.Args))
 	c.Changes = changes
-	if len(reply) > 0 && reply[0] == '-' {
-		c.Out.ErrorAsIs(string(reply[1 : len(reply)-len("\r\n")]))
-	} else {
-		c.Out.Raw(reply)
-	}
+	relayReply(c.Out, reply)
 	return true
+}
+
+func isError(reply []byte) bool { return len(reply) > 0 && reply[0] == '-' }
+
+// relayReply writes a partition's reply so that out counts it if it is an error.
+func relayReply(out *protocol.Writer, reply []byte) {
+	if isError(reply) {
+		out.ErrorAsIs(string(reply[1 : len(reply)-len("\r\n")]))
+	} else {
+		out.Raw(reply)
+	}
 }
 
 // runApart runs a call whose keys lie in several partitions.
@@ -294,11 +324,10 @@ func (co *coordinator) call(p int, x txCall) (changes int, reply []byte) {
 		return co.takePlanned(p, x.args)
 	}
 	co.log.collectBeforeApply(x.longest())
-	status, d := co.ask(p, x.append(txHead(txCalls, co.id, p)))
-	if status != txDone {
+	d, ok := co.send(co.heldAs(p), &x)
+	if !ok {
 		return 0, errorReply(errDown)
 	}
-	d.Byte()
 	return int(d.Uvarint()), d.Bytes()
 }
 
@@ -329,8 +358,14 @@ func errorReply(err protocol.Error) []byte {
 }
 
 // holds tells whether a partition is locked for the transaction.
-func (co *coordinator) holds(p int) bool {
-	return slices.ContainsFunc(co.held, func(h *heldPartition) bool { return h.p == p })
+func (co *coordinator) holds(p int) bool { return co.heldAs(p) != nil }
+
+// heldAs returns the state of a locked partition other than the home, or nil.
+func (co *coordinator) heldAs(p int) *heldPartition {
+	if i := slices.IndexFunc(co.held, func(h *heldPartition) bool { return h.p == p }); i >= 0 {
+		return co.held[i]
+	}
+	return nil
 }
 
 // lose notes that the home is not locked any more: nothing else may be run there.
@@ -342,7 +377,7 @@ func (co *coordinator) failed() bool { return co.err != nil || co.refusal != nil
 // prepare has the other partitions log what was changed there. False: nothing is to count.
 func (co *coordinator) prepare() bool {
 	t := co.batch
-	if co.failed() || t.Cut || t.TooLong > 0 || t.Err != nil {
+	if co.failed() || t.Cut || t.TooLong > 0 || t.Err != nil || !co.sendDeferred() {
 		return false
 	}
 	for _, left := range co.planned { // order: any is too much

@@ -219,24 +219,30 @@ func (l *Log) takeApart(c *engine.Call, join func(*gather, *protocol.Writer), wr
 	return g, args
 }
 
-// beginAll takes a call that may touch any key to all partitions.
-func (l *Log) beginAll(f *inflight, c *engine.Call, writes bool) (done bool) {
-	g := &gather{wrote: writes}
-	tips := c.Cmd.Tips
-	switch {
-	case !slices.Contains(tips, allShards):
-		return l.beginCursor(f, c, writes)
+// gatherAll returns the gather for a call that runs in every partition.
+func gatherAll(c *engine.Call) *gather {
+	g := &gather{wrote: c.Cmd.Is(command.Write)}
+	switch tips := c.Cmd.Tips; {
 	case slices.Contains(tips, sumOf):
 		g.join = (*gather).sum
 	case slices.Contains(tips, leastOf):
 		g.join = (*gather).least
-	case slices.Contains(tips, allOK):
+	case slices.Contains(tips, allOK), c.Cmd.Is(command.Empties):
 		g.join = (*gather).ok
 	case slices.Contains(tips, specialOf):
 		g.join, g.pick = (*gather).any, c.Rand.Uint64()
 	default:
 		g.join = (*gather).concat
 	}
+	return g
+}
+
+// beginAll takes a call that may touch any key to all partitions.
+func (l *Log) beginAll(f *inflight, c *engine.Call, writes bool) (done bool) {
+	if !slices.Contains(c.Cmd.Tips, allShards) {
+		return l.beginCursor(f, c, writes)
+	}
+	g := gatherAll(c)
 	home := c.Home && !c.Cmd.Is(command.Everywhere)
 	for p := range l.parts {
 		if home && l.leader(p) != l.cluster.ID() {
@@ -250,7 +256,7 @@ func (l *Log) beginAll(f *inflight, c *engine.Call, writes bool) (done bool) {
 }
 
 // beginCursor takes SCAN to the partition that its cursor names. A write of this kind
-// happens everywhere at one instant: with several partitions it is refused (apart).
+// happens everywhere at one instant: with several partitions it runs as a transaction (Spans).
 func (l *Log) beginCursor(f *inflight, c *engine.Call, writes bool) (done bool) {
 	if writes {
 		f.add(c, 0, c.Args, writes)

@@ -8,6 +8,7 @@ import (
 	"github.com/cachedserver/cached/protocol/pack"
 	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/rdb"
+	"github.com/cachedserver/cached/server/store"
 )
 
 // What was speculated and is not committed is rolled back: the partition gets a savepoint
@@ -69,21 +70,47 @@ func (pt *partition) rollBackTo(s *speculation) error {
 
 // restoreSavepoint puts the keyspace back as it was before a speculation.
 func (pt *partition) restoreSavepoint(s *speculation) error {
-	var was bytes.Buffer // what was changed; all only where a database was emptied or swapped
-	narrow := s.savepoint.Narrow()
-	err := writeKeys(rdb.NewWriter(&was, rdb.Options{}), s.savepoint)
-	if err == nil && narrow {
-		s.savepoint.DropNewer()
-	}
-	s.savepoint.Close()
+	sn := s.savepoint
 	s.savepoint = nil
+	if !sn.Narrow() {
+		return pt.reload(sn)
+	}
+	var was bytes.Buffer // what was changed
+	err := writeKeys(rdb.NewWriter(&was, rdb.Options{}), sn)
+	if err == nil {
+		sn.DropNewer()
+	}
+	sn.Close()
 	if err != nil {
 		return fmt.Errorf("%w: %w", errNoRollback, err)
 	}
-	if !narrow {
-		pt.log.ks.Clear(pt.p)
-	}
 	return pt.load(&was)
+}
+
+// reloadStep is how many bytes of a savepoint reload encodes at a time.
+const reloadStep = 256 << 10
+
+// reload replaces the whole partition with a savepoint, which it closes. The partition is in memory
+// twice until then, so a node reloads only one at a time.
+func (pt *partition) reload(sn *store.Snapshot) error {
+	pt.log.reloading.Lock()
+	defer pt.log.reloading.Unlock()
+	defer sn.Close()
+	pt.log.ks.Clear(pt.p) // the savepoint keeps the old heap
+	var step bytes.Buffer
+	out := rdb.NewWriter(&step, rdb.Options{})
+	sn.EachLedger(out.Ledger)
+	for {
+		more, err := writeSomeKeys(out, sn, reloadStep)
+		if err != nil {
+			return fmt.Errorf("%w: %w", errNoRollback, err)
+		}
+		if err := pt.load(&step); err != nil || !more {
+			return err
+		}
+		step.Reset()
+		out = rdb.NewWriter(&step, rdb.Options{})
+	}
 }
 
 // errAgain: we lead again, so all that was logged in earlier terms has come.

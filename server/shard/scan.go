@@ -27,13 +27,18 @@ func (l *Log) cursorAt(cmd *command.Command, p int) []byte {
 
 // beginClusterScan takes CLUSTERSCAN to the partition of its cursor's slot.
 func (l *Log) beginClusterScan(f *inflight, c *engine.Call) {
-	at, _ := command.ReadClusterCursor(c.Args[1]) // the handler refuses a faulty one, anywhere
-	p := at.Slot() * len(l.parts) / protocol.Slots
+	p := l.clusterScanPartition(c.Args[1])
 	if end := l.scanEnd(c, p); end > p+1 && !command.ScansOneSlot(c.Args) {
 		l.beginScans(f, c, p, end)
 		return
 	}
 	f.add(c, p, c.Args, false)
+}
+
+// clusterScanPartition returns the partition of a CLUSTERSCAN cursor.
+func (l *Log) clusterScanPartition(cursor []byte) int {
+	at, _ := command.ReadClusterCursor(cursor) // the handler refuses a faulty one, anywhere
+	return at.Slot() * len(l.parts) / protocol.Slots
 }
 
 // scanEnd is the partition before which a call that begins at p should end.

@@ -100,6 +100,7 @@ type Log struct {
 	participants  participants
 	cuts          localCuts
 	rooms         roomRequests
+	reloading     sync.Mutex   // held by partition.reload
 	spanning      atomic.Int32 // transactions over several partitions that clients of this node have under way
 	contendedTill atomic.Int64 // ms; see homeOf
 

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 
 	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/server/rdb"
@@ -113,13 +114,19 @@ func (s *snapshot) WriteTo(w io.Writer) (int64, error) {
 // writeKeys writes the RDB file of a snapshot.
 func writeKeys(out *rdb.Writer, sn *store.Snapshot) error {
 	sn.EachLedger(out.Ledger)
-	for {
+	_, err := writeSomeKeys(out, sn, math.MaxInt64)
+	return err
+}
+
+// writeSomeKeys writes a snapshot's next keys, about limit bytes of them, and ends the RDB file.
+func writeSomeKeys(out *rdb.Writer, sn *store.Snapshot, limit int64) (more bool, err error) {
+	for out.Bytes() < limit {
 		r, err := sn.Next()
 		if err != nil {
-			return err
+			return false, err
 		}
 		if r == nil {
-			return out.Close()
+			return false, out.Close()
 		}
 		if n, marks := sn.MarkedDatabase(r.DB); marks {
 			out.Mark(n, r)
@@ -128,9 +135,10 @@ func writeKeys(out *rdb.Writer, sn *store.Snapshot) error {
 			err = out.Record(r)
 		}
 		if err != nil {
-			return err
+			return false, err
 		}
 	}
+	return true, out.Close()
 }
 
 // Close ends the snapshot.

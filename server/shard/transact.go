@@ -53,14 +53,14 @@ func (l *Log) Transact(t *engine.Batch) {
 }
 
 // transactKeyless runs a batch that names no keys: here, unless it is found to touch some. Then the first of them
-// says where it is run.
+// says where it is run. A wide batch runs in partition 0, so that it locks the others in ascending order.
 func (l *Log) transactKeyless(t *engine.Batch) {
 	if !t.All {
 		l.engine.Transact(t)
 		return
 	}
 	home := t.Home
-	if t.Seq == 0 {
+	if t.Seq == 0 && !(t.Wide && l.mayFindKeys(t)) {
 		several, mark := t.Undeclared, t.Out.Mark()
 		t.All, t.Probe, t.Undeclared = false, l.mayFindKeys(t), false
 		t.Within = func([]byte) bool { return false }
@@ -71,6 +71,9 @@ func (l *Log) transactKeyless(t *engine.Batch) {
 		}
 		t.Out.Truncate(mark)
 		home, t.Undeclared = l.partOf(t.Touched), several
+		if t.Wide {
+			home = 0
+		}
 	}
 	t.Within = func(key []byte) bool { return l.partOf(key) == home }
 	l.transact(t, home, nil)
@@ -83,13 +86,19 @@ func (l *Log) mayFindKeys(t *engine.Batch) bool {
 }
 
 // findsKeys tells whether a batch does.
-func (l *Log) findsKeys(t *engine.Batch) bool { return t.Undeclared && l.mayFindKeys(t) }
+func (l *Log) findsKeys(t *engine.Batch) bool { return (t.Undeclared || t.Wide) && l.mayFindKeys(t) }
+
+// allowsWide reports whether all members can run wide transactions (engine.Batch.Wide).
+func (l *Log) allowsWide() bool { return l.cluster.Feature() >= meta.FeatureRelease6 }
 
 // Spans tells whether a call has keys of several partitions that must be used at one instant: Transact runs
 // it then. Calls that may be taken apart, as MGET outside of transactions, are none.
 func (l *Log) Spans(cmd *command.Command, args [][]byte) bool {
-	if cmd.OneKey() != 0 && cmd.Apart == nil || l.onePartition() || cmd.Is(command.AllKeys) || gatherOf(cmd) != nil {
+	if cmd.OneKey() != 0 && cmd.Apart == nil || l.onePartition() || gatherOf(cmd) != nil {
 		return false
+	}
+	if cmd.Is(command.AllKeys) {
+		return cmd.Apart != nil && l.allowsWide() // SWAPDB
 	}
 	if cmd.Apart != nil && cmd.Apart(args) != nil { // it finds further keys when it runs
 		return l.mayLockSeveral()
@@ -187,7 +196,7 @@ func (l *Log) transact(t *engine.Batch, p int, others []int) {
 	switch {
 	case maybe:
 		t.Err = errUnknown
-	case len(others) > 0:
+	case len(others) > 0 || t.Wide && l.mayFindKeys(t):
 		t.Err = errLocked
 	default:
 		t.Err = errDown
@@ -209,7 +218,7 @@ func (l *Log) transactHere(t *engine.Batch, p int, others []int) error {
 		}
 	}
 	guards, within := t.Guards, t.Within
-	defer func() { t.Guards, t.Within, t.Remote = guards, within, nil }()
+	defer func() { t.Guards, t.Within, t.Remote, t.AllowWide = guards, within, nil, false }()
 	failed := 0 // of those that it was run with
 	for range mostTurns {
 		t.Out.Truncate(mark)
@@ -229,6 +238,10 @@ func (l *Log) transactHere(t *engine.Batch, p int, others []int) error {
 		}
 		if co.missing < 0 {
 			return err
+		}
+		if t.Wide {
+			others = l.allExcept(p)
+			continue
 		}
 		others = append(slices.Clone(others), co.missing) // it was run in vain, since that was taken
 		slices.Sort(others)

@@ -1,0 +1,116 @@
+package shard
+
+import (
+	"slices"
+	"strconv"
+
+	"github.com/cachedserver/cached/protocol/pack"
+	"github.com/cachedserver/cached/server/command"
+	"github.com/cachedserver/cached/server/engine"
+)
+
+// A transaction runs commands such as KEYS, SCAN and FLUSHDB in one partition after another. Each
+// partition stays locked until the transaction ends, so the result is that of a single keyspace.
+
+// txScanCount is the default COUNT of SCAN in a transaction. It is higher than Redis's 10, because
+// each call takes a round trip while other clients wait.
+const txScanCount = "256"
+
+// runOnKeyspace runs a command that has the flag AllKeys.
+func (co *coordinator) runOnKeyspace(tx *engine.Tx, c *engine.Call) {
+	c.Changes = 0
+	switch {
+	case c.Cmd.Is(command.Write) || slices.Contains(c.Cmd.Tips, allShards):
+		co.runEverywhere(tx, c)
+	case c.Cmd.HasKeys():
+		_, reply := co.runIn(tx, co.log.clusterScanPartition(c.Args[1]), co.log.callOf(c, c.Args))
+		relayReply(c.Out, reply)
+	default:
+		co.scan(tx, c)
+	}
+}
+
+// runEverywhere runs a call in every partition and joins the replies.
+func (co *coordinator) runEverywhere(tx *engine.Tx, c *engine.Call) {
+	// Rolling back a flush reloads the partition, so a write starts only when it has all locks.
+	if c.Cmd.Is(command.Write) && !co.lockRemaining() {
+		c.Out.Error(errDown)
+		return
+	}
+	g, call := gatherAll(c), co.log.callOf(c, c.Args)
+	size, limit := int64(0), c.Budget.ReplyLimit()
+	for p := range co.log.parts {
+		changes, reply := co.runIn(tx, p, call)
+		if isError(reply) { // either the arguments are invalid, or nothing will be committed
+			relayReply(c.Out, reply)
+			return
+		}
+		if size += int64(len(reply)); size > limit {
+			c.Out.Error(command.ErrReplyMemory(limit))
+			return
+		}
+		if c.Cmd.Name == "KEYS" {
+			co.noteListed(p, call.db, reply)
+		}
+		c.Changes = max(c.Changes, changes)
+		g.parts = append(g.parts, part{b: &batch{answer: pack.AppendBytes(nil, reply)}})
+	}
+	g.write(c.Out)
+}
+
+// lockRemaining locks every partition that the transaction does not hold yet, and reports success.
+func (co *coordinator) lockRemaining() bool {
+	for _, p := range co.log.allExcept(co.id.home) {
+		if !co.holds(p) && !co.reach(p, nil) {
+			return false
+		}
+	}
+	return true
+}
+
+// allExcept returns all partitions except home, in ascending order.
+func (l *Log) allExcept(home int) (list []int) {
+	for p := range l.parts {
+		if p != home {
+			list = append(list, p)
+		}
+	}
+	return list
+}
+
+// scan runs SCAN. It continues in the next partition if one ends before COUNT keys are found.
+func (co *coordinator) scan(tx *engine.Tx, c *engine.Call) {
+	l := co.log
+	cursor, valid := command.Cursor(c.Args[1])
+	p := l.ks.PartitionAt(cursor)
+	if !valid || p >= len(l.parts) { // every partition gives the same reply
+		_, reply := co.runIn(tx, co.id.home, l.callOf(c, c.Args))
+		relayReply(c.Out, reply)
+		return
+	}
+	count := []byte("COUNT") // the last one applies
+	args := slices.Concat(c.Args[:2], [][]byte{count, []byte(txScanCount)}, c.Args[2:])
+	want, found := scanCount(args), 0
+	var next, keys []byte
+	for {
+		_, reply := co.runIn(tx, p, l.callOf(c, args))
+		if isError(reply) {
+			relayReply(c.Out, reply)
+			return
+		}
+		_, page := arrayOf(reply)
+		next, page = element(page)
+		co.noteListed(p, c.DB.Index(), page)
+		n, names := arrayOf(page)
+		found, keys = found+n, append(keys, names...)
+		if p++; found >= want || len(keys) > maxEntry || !slices.Equal(bulk(next), l.cursorAt(c.Cmd, p)) {
+			break
+		}
+		args = slices.Concat(c.Args, [][]byte{count, []byte(strconv.Itoa(want - found))})
+		args[1] = bulk(next)
+	}
+	c.Out.Array(2)
+	c.Out.Raw(next)
+	c.Out.Array(found)
+	c.Out.Raw(keys)
+}
