@@ -45,14 +45,19 @@ fuzz: ## Fuzz each parser for 30 s
 PEERS = redis-server redis-tools memcached prometheus chromium postgresql haproxy nginx systemd
 # Programs that Debian lacks or has only in older versions. Each is installed from conda-forge in its own directory.
 NEWER = redis-server valkey-server kubernetes-helm
-APPLICATIONS = python3-celery python3-redis python3-rq python3-django-redis python3-channels-redis ruby-sidekiq rspamd
+APPLICATIONS = python3-celery python3-redis python3-rq python3-django-redis python3-channels-redis ruby-sidekiq rspamd php-cli php-redis php-symfony-cache
+# Debian's npm conflicts with other distributions of Node.js.
+APPLICATIONS += $(shell command -v npm >/dev/null || echo nodejs npm)
+PEERS_DIR = $${XDG_CACHE_HOME:-$$HOME/.cache}/cached-peers
 
 peers: ## Install the servers and applications used by tests and benchmarks (Debian)
 	@policy=/usr/sbin/policy-rc.d; test -e $$policy || { trap "rm -f $$policy" EXIT; printf '#!/bin/sh\nexit 101\n' >$$policy && chmod 755 $$policy; }; : Debian starts none of them; \
 	for group in "$(PEERS)" "$(APPLICATIONS)"; do dpkg -s $$group >/dev/null 2>&1 || \
 	  { apt-get update -qq && apt-get install -y -qq --no-install-recommends $$group >/dev/null; } || failed="$$failed $$group"; done; \
 	command -v micromamba >/dev/null && for program in $(NEWER); do \
-	  micromamba create -y -q -p "$${XDG_CACHE_HOME:-$$HOME/.cache}/cached-peers/$$program" -c conda-forge $$program >/dev/null || failed="$$failed newer $$program"; done; \
+	  micromamba create -y -q -p "$(PEERS_DIR)/$$program" -c conda-forge $$program >/dev/null || failed="$$failed newer $$program"; done; \
+	( mkdir -p "$(PEERS_DIR)/npm" && cp tests/applications/testdata/package*.json "$(PEERS_DIR)/npm" && cd "$(PEERS_DIR)/npm" && \
+	  npm ci --omit=optional --ignore-scripts --no-audit --no-fund >/dev/null && cp package-lock.json node_modules/.installed-lock ) || failed="$$failed npm packages"; \
 	test -z "$$failed" || { echo "installation failed; tests that need these packages will be skipped:$$failed"; exit 1; }
 
 bench: ## Benchmark against other servers and update docs/benchmarks.md (requires root)
@@ -88,7 +93,7 @@ settings: ## Change every setting on a standalone node and in a cluster (DURATIO
 outages: ## Measure write downtime per fault (OUTAGES=20 runs, OUTAGES_FAULTS="kill stop isolate direction link")
 	OUTAGES=$${OUTAGES:-20} $(SOME) -timeout 150m -run TestOutages -v ./tests/chaos
 
-applications: ## Test Celery, Sidekiq, RQ, rspamd, Django and Channels during failovers
+applications: ## Test the frameworks in docs/frameworks.md during failovers
 	$(SOME) applications -timeout 20m
 
 clients: ## Run the go-redis test suite against a node and a cluster (requires root)

@@ -3,6 +3,7 @@ package applications
 import (
 	"bytes"
 	"io"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
@@ -89,7 +90,7 @@ func (p *program) wait() string {
 	return strings.TrimSpace(p.out.String())
 }
 
-// python returns an interpreter that has these modules, or skips the test.
+// python returns an interpreter that has these modules, or calls missing.
 func python(t *testing.T, debian string, modules ...string) string {
 	t.Helper()
 	for _, name := range []string{"python3", "/usr/bin/python3"} {
@@ -97,14 +98,40 @@ func python(t *testing.T, debian string, modules ...string) string {
 			return name
 		}
 	}
-	t.Skipf("no python3 here has %s; Debian's package is %s", strings.Join(modules, ", "), debian)
+	missing(t, "no python3 here has %s; Debian's package is %s", strings.Join(modules, ", "), debian)
 	return ""
 }
 
-// needs skips the test if a program is missing.
+// missing fails the test in CI and skips it elsewhere.
+func missing(t *testing.T, format string, args ...any) {
+	t.Helper()
+	if os.Getenv("CI") != "" {
+		t.Fatalf(format, args...)
+	}
+	t.Skipf(format, args...)
+}
+
+// nodePath returns the environment variable with which Node.js finds the libraries that
+// `make peers` installed. It calls missing unless they match testdata/package-lock.json.
+func nodePath(t *testing.T) string {
+	t.Helper()
+	needs(t, "nodejs", "node")
+	want, err := os.ReadFile("testdata/package-lock.json")
+	if err != nil {
+		t.Fatal(err)
+	}
+	cache, _ := os.UserCacheDir() // without it, the lookup fails
+	modules := filepath.Join(cache, "cached-peers", "npm", "node_modules")
+	if got, err := os.ReadFile(filepath.Join(modules, ".installed-lock")); err != nil || !bytes.Equal(got, want) {
+		missing(t, "the npm packages in %s are missing or outdated; run make peers", modules)
+	}
+	return "NODE_PATH=" + modules
+}
+
+// needs calls missing unless the program is on the PATH.
 func needs(t *testing.T, debian, program string) {
 	t.Helper()
 	if _, err := exec.LookPath(program); err != nil {
-		t.Skipf("there is no %s on the PATH; Debian's package is %s", program, debian)
+		missing(t, "there is no %s on the PATH; Debian's package is %s", program, debian)
 	}
 }

@@ -1,6 +1,6 @@
-// Package applications runs applications that were written for a single Redis, as
-// Debian packages them, on a cluster with one partition and on one with 16, and kills a leader meanwhile.
-// An application has one address, that of a forwarder, as behind a proxy.
+// Package applications runs applications that were written for a single Redis on a cluster, and
+// kills a leader meanwhile. Each instance of an application has one address, that of a forwarder,
+// as behind a proxy. docs/frameworks.md lists the applications and the settings that they need.
 package applications
 
 import (
@@ -72,8 +72,8 @@ func onEach(t *testing.T, run func(t *testing.T, s *scenario, cut bool)) {
 }
 
 // newScenario starts a cluster and a forwarder. The victim leads the first partition. The forwarder
-// prefers the victim if viaVictim is set, and otherwise another node.
-func newScenario(t *testing.T, partitions int, viaVictim bool) *scenario {
+// prefers the victim if viaVictim is set, and otherwise another node. The flags override the defaults.
+func newScenario(t *testing.T, partitions int, viaVictim bool, flags ...string) *scenario {
 	t.Helper()
 	o := testcluster.Options{Nodes: nodes, Args: []string{"--maxmemory", "128mb", "--maxmemory-policy", "noeviction"}}
 	if nodes == 1 {
@@ -81,6 +81,7 @@ func newScenario(t *testing.T, partitions int, viaVictim bool) *scenario {
 	} else {
 		o.Args = append(o.Args, "--partitions", strconv.Itoa(partitions))
 	}
+	o.Args = append(o.Args, flags...)
 	c := testcluster.Run(t, o)
 	if err := c.AwaitSettled(patience); err != nil {
 		t.Fatal(err)
