@@ -49,6 +49,9 @@ type batch struct {
 	keys        *keyFilter // of a read at a shut gate; nil: it waits until that is open
 	interrupted bool       // a run has come between its beginning and its end
 
+	hashes keyHashes // of a read at a shut gate: writeset.go
+	check  readCheck // splitread.go
+
 	growth int64                // estimated size of results beyond the arguments: budget.go
 	room   command.Postponement // memory of a large read: readmemory.go
 

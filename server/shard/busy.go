@@ -2,6 +2,7 @@ package shard
 
 import (
 	"bytes"
+	"slices"
 
 	"github.com/cachedserver/cached/protocol"
 )
@@ -17,10 +18,11 @@ func (pt *partition) refuseBusy() {
 	if since == 0 || pt.log.o.Busy == nil {
 		return
 	}
-	if patience := pt.log.o.Busy().Milliseconds(); patience == 0 || nowMs()-since < patience {
+	patience := pt.log.o.Busy().Milliseconds()
+	if patience == 0 || nowMs()-since < patience {
 		return
 	}
-	for _, b := range pt.takeWaiting() {
+	for _, b := range pt.takeWaiting(patience) {
 		if b.exclusive != nil {
 			b.done(b, protocol.ErrBusy)
 			continue
@@ -31,11 +33,19 @@ func (pt *partition) refuseBusy() {
 }
 
 // takeWaiting takes what clients wait for out of the queue, and those who read. What the
-// node does of its own accord stays.
-func (pt *partition) takeWaiting() []*batch {
+// node does of its own accord stays. So do reads that can run at the transaction's next pause, unless it has
+// not paused for patience ms.
+func (pt *partition) takeWaiting(patience int64) []*batch {
 	pt.mu.Lock()
-	readers := pt.waitingReads
-	pt.waitingReads = nil
+	var readers []*batch
+	s, now := pt.speculated.Load(), nowMs()
+	pt.waitingReads = slices.DeleteFunc(pt.waitingReads, func(b *batch) bool {
+		if s.spares(b) && (!s.running || now-s.resumed < patience) {
+			return false
+		}
+		readers = append(readers, b)
+		return true
+	})
 	pt.mu.Unlock()
 	return append(readers, pt.drain(func(b *batch) bool { return b.seq != 0 || b.exclusive != nil })...)
 }

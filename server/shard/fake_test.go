@@ -46,6 +46,7 @@ type fake struct {
 	quit    context.CancelFunc
 	feature atomic.Uint32                                                             // if not 0, the feature level of the cluster
 	old     atomic.Bool                                                               // a member knows the first release only
+	lag     atomic.Int64                                                              // forwarded batches take this long to arrive
 	ahead   atomic.Bool                                                               // transactions tell their calls before
 	busy    atomic.Int64                                                              // how long a transaction may take before others are refused
 	answers atomic.Int64                                                              // how long an answer is awaited; 0: for ever
@@ -358,7 +359,7 @@ func (n *node) CallAsync(to cluster.NodeID, kind uint8, body []byte, done func([
 		}
 		if other.id == to {
 			done := n.fake.inTime(done)
-			n.fake.serve(other.handlers[kind], n.id, append([]byte(nil), body...), func(answer []byte) {
+			n.fake.serve(n.fake.lagged(kind, other.handlers[kind]), n.id, append([]byte(nil), body...), func(answer []byte) {
 				if other.mute.Load() {
 					return
 				}

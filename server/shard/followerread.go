@@ -2,6 +2,7 @@ package shard
 
 import (
 	"encoding/binary"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -63,7 +64,7 @@ func (l *Log) readStale(c *engine.Call) bool {
 		return false
 	}
 	return l.lookStale(c, func(e *engine.Engine, c *engine.Call) bool {
-		if p := l.partOf(c.Keys[0]); l.leads(p) || l.remoteLeader(p) != "" {
+		if l.hasLeader(l.partOf(c.Keys[0])) {
 			return readIfRoom(e, c)
 		}
 		e.Read(c) // a postponed read needs a leader
@@ -77,7 +78,7 @@ func (l *Log) lookStale(c *engine.Call, look func(*engine.Engine, *engine.Call) 
 	if len(c.Keys) == 0 {
 		return false
 	}
-	turns := make([]uint64, 0, 8)
+	turns, partitions := make([]uint64, 0, 8), make([]int, 0, 16)
 	now := c.Now
 	for _, key := range c.Keys {
 		p := l.partOf(key)
@@ -87,13 +88,21 @@ func (l *Log) lookStale(c *engine.Call, look func(*engine.Engine, *engine.Call) 
 			return false
 		}
 		turns = append(turns, turn+redoing)
+		if !slices.Contains(partitions, p) {
+			partitions = append(partitions, p)
+		}
 		c.Now = max(c.Now, l.parts[p].latestEntryTime.Load())
 	}
 	defer func() { c.Now = now }()
 	mark, keys := c.Out.Mark(), append([][]byte(nil), c.Keys...)
 	c.DB.BeginLookups()
 	defer func() { c.DB.EndLookups(done) }()
-	if !look(l.engine, c) {
+	var complete time.Duration
+	split := len(partitions) > 1
+	if split {
+		complete = l.completeUntil(partitions)
+	}
+	if !look(l.engine, c) || split && !l.acceptsStaleSplit(partitions, keys, c.Age, complete) {
 		c.Out.Truncate(mark)
 		return false
 	}

@@ -44,7 +44,7 @@ const (
 	endHeld          // the log is full; sent as endMoved followed by a mark that earlier releases ignore
 )
 
-// heldMarks returns the end of an answer to n batches: nothing, or one byte per batch if any is endHeld.
+// heldMarks returns the end of an answer to n batches: nothing, or one byte per batch, and then any read checks.
 func heldMarks(answer []byte, n int) []byte {
 	d := pack.Reader{Rest: answer}
 	for range n {
@@ -106,17 +106,22 @@ var messageBuffers = sync.Pool{New: func() any { return new([cluster.CopyLimit]b
 
 // encodeBatches returns the body of a callBatches message, in scratch if it fits:
 //
-//	how many | (partition, batch)* | the client of each
+//	how many | (partition, batch)* | the client of each | optional read checks (see checkSize)
 func encodeBatches(scratch *[cluster.CopyLimit]byte, list []*batch) []byte {
-	if b := list[0]; len(list) == 1 && b.frame != nil {
+	if b := list[0]; len(list) == 1 && b.frame != nil && !wantsCheck(b) {
 		return b.enclose(binary.AppendUvarint([]byte{1}, uint64(b.p)), binary.AppendUvarint(nil, b.client))
 	}
-	body := binary.AppendUvarint(slices.Grow(scratch[:0], 8+sizeOf(list)+8*len(list)), uint64(len(list)))
+	body := binary.AppendUvarint(slices.Grow(scratch[:0], 8+sizeOf(list)+(8+checkSize)*len(list)), uint64(len(list)))
 	for _, b := range list {
 		body = b.append(binary.AppendUvarint(body, uint64(b.p)))
 	}
 	for _, b := range list {
 		body = binary.AppendUvarint(body, b.client)
+	}
+	if slices.ContainsFunc(list, wantsCheck) {
+		for _, b := range list {
+			body = b.check.appendRequest(body)
+		}
 	}
 	return body
 }
@@ -156,6 +161,9 @@ func (l *Log) call(node cluster.NodeID, list []*batch) {
 			}
 			switch end {
 			case endDone:
+				if wantsCheck(b) {
+					l.readCheckResult(b, answer, len(list)-i)
+				}
 				b.done(b, nil)
 			case endMoved:
 				b.done(b, whyNotLogged(heldMarks(answer, len(list)), i))
@@ -181,6 +189,10 @@ func (l *Log) awaitBatches(node cluster.NodeID, list []*batch) *remoteCall {
 	return call
 }
 
+// heldPastDeadline (ms) identifies a batch that a live leader kept waiting for a transaction, because
+// any other attempt ends at its deadline. Such a batch gets a new timeout to find the next leader.
+const heldPastDeadline = 500
+
 // answered is how a batch of this node's own comes back.
 func (b *batch) answered(err error) {
 	l := b.inflight.log
@@ -189,6 +201,7 @@ func (b *batch) answered(err error) {
 		l.retries.add(b) // an earlier attempt still waits there, or was served: its reply is to be had when the partition is free
 		return
 	case err == nil:
+		l.checkRead(b)
 		b.inflight.limitAnswer(b)
 		b.finish()
 		return
@@ -199,6 +212,10 @@ func (b *batch) answered(err error) {
 		l.renumber(b)
 	}
 	full := errors.Is(err, errHeld) && !b.maybeLogged
+	held := nowMs() > b.deadline+heldPastDeadline
+	if held && b.tries == 0 {
+		b.deadline = nowMs() + l.timeout().Milliseconds()
+	}
 	if b.tries++; !l.closed.Load() && (!full && nowMs() < b.deadline && !l.noMajority(b.p) || b.has(flagBlocks)) {
 		l.retries.add(b)
 		return
@@ -207,6 +224,8 @@ func (b *batch) answered(err error) {
 	switch {
 	case b.maybeLogged && b.has(flagWrites):
 		why = errUnknown
+	case b.maybeLogged && held && !l.closed.Load() && l.hasLeader(b.p): // the bus timed out
+		why = errLocked
 	case b.maybeLogged:
 		why = errLost
 	case full:
@@ -381,13 +400,21 @@ func (l *Log) serveBatches(from cluster.NodeID, body []byte, reply func([]byte))
 	for _, b := range s.list {
 		b.client = d.Uvarint()
 	}
+	if d.More() {
+		for _, b := range s.list {
+			b.check.readRequest(&d)
+		}
+	}
 	if owned {
 		s.list[0].adopt(body)
 	}
 	s.left.Store(int32(n))
 	till := nowMs() + l.timeout().Milliseconds() // in a queue that stands still
 	for i, b := range s.list {
-		b.done = func(b *batch, err error) { s.end(i, err) }
+		b.done = func(b *batch, err error) {
+			l.checkRead(b)
+			s.end(i, err)
+		}
 		b.from, b.deadline = from, till
 		if !l.leads(b.p) {
 			b.done(b, errNotLogged)
@@ -416,7 +443,7 @@ func (s *forwardedBatches) end(i int, err error) {
 	}
 	size := 0
 	for _, b := range s.list {
-		size += len(b.answer) + 6
+		size += len(b.answer) + 7 + checkSize
 	}
 	scratch := messageBuffers.Get().(*[cluster.CopyLimit]byte)
 	defer messageBuffers.Put(scratch)
@@ -440,10 +467,16 @@ func (s *forwardedBatches) end(i int, err error) {
 		} else {
 			out = pack.AppendBytes(out, b.answer)
 		}
-		b.free()
 	}
-	if slices.Contains(s.ends, endHeld) {
+	checked := slices.ContainsFunc(s.list, wantsCheck)
+	if checked || slices.Contains(s.ends, endHeld) {
 		out = append(out, s.ends...)
+	}
+	for _, b := range s.list {
+		if checked {
+			out = b.check.appendResult(out)
+		}
+		b.free()
 	}
 	s.reply(out)
 }

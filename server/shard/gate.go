@@ -85,7 +85,9 @@ func (pt *partition) admitBatch(b *batch) (gate uint64, ok bool) {
 	if b.keys == nil && !b.interrupted {
 		b.keys = keysOfBatch(pt.log.o.Table, b)
 	}
-	return pt.admitKeys(b.keys)
+	pt.mu.Lock()
+	defer pt.mu.Unlock()
+	return pt.gate.Load(), pt.areCommitted(b.keys) || pt.passesTransaction(b)
 }
 
 // admitWaiting lets those read whose keys hold committed values by now.
@@ -93,7 +95,7 @@ func (pt *partition) admitWaiting() {
 	var readers []*batch
 	pt.mu.Lock()
 	pt.waitingReads = slices.DeleteFunc(pt.waitingReads, func(b *batch) bool {
-		if !pt.areCommitted(b.keys) {
+		if !pt.areCommitted(b.keys) && !pt.passesTransaction(b) {
 			return false
 		}
 		readers = append(readers, b)

@@ -24,6 +24,9 @@ type inflight struct {
 	completed func()
 
 	answerBytes atomic.Int64 // see limitAnswer
+
+	hasSplitRead bool     // see splitread.go
+	readSlots    *slotSet // hash slots of the split reads, if there are any
 }
 
 // replySlot is where the reply of a call belongs.
@@ -34,6 +37,9 @@ type replySlot struct {
 	behind *protocol.Writer // replies of calls that were done at once; nil: none
 
 	elements int // of the head of an atomic batch: so many slots follow, which have no replies if it is an error
+
+	// repeatable marks a split read, or a later read of its hash slots, which must not return older data.
+	repeatable bool
 }
 
 func newInflight(l *Log) *inflight { return &inflight{log: l, now: new(protocol.Writer)} }
@@ -129,7 +135,11 @@ func (pt *partition) number(b *batch) bool {
 
 // batchDone is called for each batch that is answered.
 func (f *inflight) batchDone() {
-	if f.left.Add(-1) == 0 {
+	switch {
+	case f.left.Add(-1) != 0:
+	case f.mayBeTorn():
+		f.reread()
+	default:
 		f.completed()
 	}
 }
@@ -209,6 +219,7 @@ func (f *inflight) clear() {
 		b.free()
 	}
 	f.answerBytes.Store(0)
+	f.hasSplitRead = false
 	clear(f.batches)
 	clear(f.slots)
 	f.batches, f.slots, f.completed = f.batches[:0], f.slots[:0], nil

@@ -28,7 +28,7 @@ func filterOf(key []byte) *keyFilter {
 
 // add adds the keys of a call. False: it may touch others.
 func (f *keyFilter) add(cmd *command.Command, args [][]byte) bool {
-	if cmd.Flags&(command.AllKeys|command.AtOnce) != 0 || !cmd.HasKeys() {
+	if !namesItsKeys(cmd) {
 		return false
 	}
 	var room [4][]byte
@@ -36,6 +36,10 @@ func (f *keyFilter) add(cmd *command.Command, args [][]byte) bool {
 		f.addKey(key)
 	}
 	return true
+}
+
+func namesItsKeys(cmd *command.Command) bool {
+	return cmd.Flags&(command.AllKeys|command.AtOnce) == 0 && cmd.HasKeys()
 }
 
 func (f *keyFilter) addKey(key []byte) {
@@ -55,22 +59,27 @@ func (f *keyFilter) overlaps(other *keyFilter) bool {
 
 // keysOfEffects returns the keys that effects may change.
 func keysOfEffects(table *command.Table, effects []byte) *keyFilter {
-	if len(effects) > maxEntry {
+	keys := new(keyFilter)
+	if len(effects) > maxEntry || !eachEffect(table, effects, keys.add) {
 		return &everyKey
 	}
-	keys := new(keyFilter)
+	return keys
+}
+
+// eachEffect visits the commands of effects. It returns false if visit does, or if one cannot be decoded.
+func eachEffect(table *command.Table, effects []byte, visit func(*command.Command, [][]byte) bool) bool {
 	for d := (pack.Reader{Rest: effects}); d.More(); {
 		e, err := protocol.DecodeEntry(d.Bytes())
 		if err != nil {
-			return &everyKey
+			return false
 		}
 		for _, args := range e.Commands {
-			if cmd, err := table.Resolve(args); err != nil || !keys.add(cmd, args) {
-				return &everyKey
+			if cmd, err := table.Resolve(args); err != nil || !visit(cmd, args) {
+				return false
 			}
 		}
 	}
-	return keys
+	return true
 }
 
 // keysOfBatch returns the keys that a batch may read; nil: it may read any.

@@ -428,6 +428,7 @@ func (pt *partition) reset() {
 	pt.lastIndex.Store(0)
 	pt.compared = 0
 	pt.forgetTx()
+	pt.recordTx(&everyKey) // a snapshot may follow, which can contain any transaction
 	pt.forgetMarks()
 	pt.mu.Lock()
 	defer pt.mu.Unlock()

@@ -8,8 +8,8 @@ import (
 // asks the leader of the transaction's home.
 
 const (
-	askOutcomeAfter = 200  // ms; the coordinator tells it much sooner
-	askOutcomeAgain = 1000 // ms; an answer may be lost
+	askOutcomeAfter = 200 // ms; the coordinator tells it much sooner
+	askOutcomeAgain = 200 // ms; an answer may be lost
 )
 
 // askOutcome has the home asked about what is prepared here, if that has been so for a while.
@@ -20,10 +20,24 @@ func (pt *partition) askOutcome(now int64) {
 	}
 	x.asked = now
 	pt.log.askHome(x.id, pt.p, func(s txStatus) {
+		if s != txMoved {
+			x.heard.Store(nowMs())
+		}
 		if s == txCommitted || s == txAborted {
 			pt.proposeFinish(x, s == txCommitted)
 		}
 	})
+}
+
+// homeIsDown reports whether the partition is held by a prepared transaction whose home has no
+// majority, or has not answered for longer than an election takes.
+func (pt *partition) homeIsDown(now int64) bool {
+	l, x := pt.log, pt.prepared.Load()
+	if x == nil {
+		return false
+	}
+	silence := now - max(x.since, x.heard.Load())
+	return l.noMajority(x.id.home) || !x.finishing.Load() && silence > max(l.timeout(), coordinatorLost).Milliseconds()
 }
 
 // askHome asks the leader of a transaction's home about its outcome; told gets txMoved if nobody

@@ -265,13 +265,16 @@ func (x *participant) next() bool {
 		if time.Since(heard) > coordinatorLost || !x.log.leads(x.p) {
 			return false
 		}
+		ask.Reset(coordinatorSilent)
+		if !x.id.hasHome() {
+			continue
+		}
 		x.log.askHome(x.id, x.p, func(s txStatus) {
 			select {
 			case x.verdict <- s:
 			default:
 			}
 		})
-		ask.Reset(coordinatorSilent)
 	}
 }
 

@@ -93,6 +93,7 @@ type applyState struct {
 
 func (pt *partition) open(l *Log, p int) {
 	pt.log, pt.p = l, p
+	pt.history.base = l.origin
 	pt.db = l.ks.View()
 	pt.db.RestrictTo(p)
 	pt.call.DB, pt.call.Out = pt.db, &pt.out
@@ -217,7 +218,8 @@ func (pt *partition) becomeLeader(term uint64) {
 	pt.mu.Lock()
 	defer pt.mu.Unlock()
 	pt.term, pt.logFull = term, false
-	if pt.prepared.Load() != nil {
+	if x := pt.prepared.Load(); x != nil {
+		x.heard.Store(nowMs()) // a follower does not ask the home
 		pt.shutGate(undecided)
 	}
 	if rules := pt.log.rules.Load(); rules != nil {

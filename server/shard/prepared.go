@@ -22,6 +22,9 @@ type txState struct {
 
 	unprepared atomic.Bool // a transaction runs here that may wait for other partitions
 
+	history       txHistory
+	leaderVersion atomic.Uint64 // of the remote leader's history, as last reported
+
 	txMu      sync.Mutex
 	committed map[int]txID      // guarded by txMu; replicated: by partition, the last one that this home has committed with it
 	underway  map[txID]struct{} // guarded by txMu; those that this leader coordinates and has not decided
@@ -32,9 +35,10 @@ type preparedTx struct {
 	id    txID
 	entry []byte // that prepared it
 
-	served    []*batch // blocking calls of this leader's that it has served; under applyMu
-	since     int64    // ms; when this node came to know it
-	asked     int64    // ms; when its home was asked last; the ticking goroutine's own
+	served    []*batch     // blocking calls of this leader's that it has served; under applyMu
+	since     int64        // ms; when this node came to know it
+	asked     int64        // ms; when its home was asked last; the ticking goroutine's own
+	heard     atomic.Int64 // ms; when its home was last known to have a majority
 	finishing atomic.Bool
 }
 
@@ -90,6 +94,13 @@ func (pt *partition) noteDecided(e *entry, d *pack.Reader) {
 			pt.committed[p] = id
 		}
 	}
+	pt.recordTx(pt.keysAfterAnswers(*d))
+}
+
+// keysAfterAnswers returns the keys changed by an entry's effects. d is at the answers that precede them.
+func (pt *partition) keysAfterAnswers(d pack.Reader) *keyFilter {
+	eachAnswer(&d, func(uint64, uint64, []byte) {})
+	return keysOfEffects(pt.log.o.Table, d.Rest)
 }
 
 // finishes is the prepared transaction that an entry ends; nil: there is none, or no more.
@@ -110,6 +121,9 @@ func (pt *partition) finish(x *preparedTx, committed bool) error {
 	was := pt.ownEntry(x.entry)
 	d := pack.Reader{Rest: was.body}
 	was.termOf(&d)
+	if committed {
+		pt.recordTx(pt.keysAfterAnswers(d))
+	}
 	ahead := pt.speculated.Load()
 	switch {
 	case committed && ahead != nil:

@@ -482,10 +482,10 @@ func (pt *partition) advanceLater() {
 func (pt *partition) endHeld(now int64) {
 	abandoned := pt.log.retries.abandoned.Load()
 	over := func(b *batch) bool { return b.deadline != 0 && (b.deadline <= now || abandoned) }
-	undecided := pt.prepared.Load() != nil
-	late := pt.drain(func(b *batch) bool { return (pt.logFull || undecided) && over(b) })
+	down := pt.homeIsDown(now)
+	late := pt.drain(func(b *batch) bool { return (pt.logFull || down) && over(b) })
 	why := errHeld
-	if undecided {
+	if down {
 		why = errNotLogged
 		pt.mu.Lock()
 		for _, b := range pt.waitingReads {

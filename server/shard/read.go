@@ -75,7 +75,7 @@ func (pt *partition) readAt(gate uint64, b *batch, needsLease bool) (stable, val
 	pt.readNow(r, b)
 	stable = pt.gate.Load() == gate
 	valid = stable && (!needsLease || pt.log.cluster.LeaseHolds(pt.p))
-	r.call.DB.EndLookups(valid && b.room.Needed == 0)
+	r.call.DB.EndLookups(valid && b.room.Needed == 0 && b.check.mode != checkRepeat)
 	pt.log.readers.Put(r)
 	if !stable {
 		b.keys, b.interrupted = nil, true
@@ -85,8 +85,11 @@ func (pt *partition) readAt(gate uint64, b *batch, needsLease bool) (stable, val
 
 // behind puts a read behind what is speculated.
 func (pt *partition) behind(b *batch) {
+	if b.hashes == nil {
+		b.hashes = hashesOfBatch(pt.log.o.Table, b)
+	}
 	pt.mu.Lock()
-	if !pt.areCommitted(b.keys) && pt.leads.Load() {
+	if !pt.areCommitted(b.keys) && (b.interrupted || !pt.passesTransaction(b)) && pt.leads.Load() {
 		pt.waitingReads = append(pt.waitingReads, b)
 		pt.mu.Unlock()
 		return

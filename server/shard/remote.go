@@ -155,6 +155,9 @@ func (l *Log) remoteLeader(p int) cluster.NodeID {
 	return node
 }
 
+// hasLeader reports whether this node or a responsive other node leads a partition.
+func (l *Log) hasLeader(p int) bool { return l.leads(p) || l.remoteLeader(p) != "" }
+
 // endRemote ends what waits for nodes that were replaced, or for too long for one that does
 // not respond.
 func (l *Log) endRemote() {

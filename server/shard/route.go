@@ -138,7 +138,10 @@ func (l *Log) begin(f *inflight, c *engine.Call, writes bool) (done bool) {
 		return false
 	}
 	if c.Cmd.Is(command.AllKeys) {
-		return l.beginAll(f, c, writes)
+		if done = l.beginAll(f, c, writes); !done && !writes && !c.Home && readsAllAtOnce(c.Cmd) {
+			f.markSplitRead(nil)
+		}
+		return done
 	}
 	c.Keys = c.Cmd.KeysOf(c.Args, c.Keys[:0])
 	if len(c.Keys) == 0 { // the handler refuses it, or needs no key
@@ -157,7 +160,10 @@ func (l *Log) begin(f *inflight, c *engine.Call, writes bool) (done bool) {
 		c.Out.Error(SeveralSlots(protocol.ErrCrossSlot, true))
 		return true
 	}
-	return l.scatter(f, c, how, writes)
+	if done = l.scatter(f, c, how, writes); !done && !writes {
+		f.markSplitRead(c.Keys)
+	}
+	return done
 }
 
 // together tells whether keys can be used at one instant.
@@ -177,7 +183,7 @@ func (l *Log) together(keys [][]byte) bool {
 // add takes a whole call.
 func (f *inflight) add(c *engine.Call, p int, args [][]byte, writes bool) {
 	b, i := f.put(c, p, args, writes)
-	f.addSlot(replySlot{b: b, i: i})
+	f.addSlot(replySlot{b: b, i: i, repeatable: !writes && !c.Cmd.Is(command.AllKeys) && f.followsSplitRead(c.Cmd, args)})
 }
 
 // put appends a command to the batch of a partition.

@@ -93,7 +93,10 @@ func (pt *partition) execute(pr *proposal) (done []*batch, err error) {
 	s := pt.beginRun(pr)
 	e := pt.head(kindEffects, 0)
 	pt.latestRunTime.Store(e.now)
+	var kept []byte
 	if s.alone {
+		s.written.effects = &kept
+		defer func() { s.written.effects = nil }()
 		pt.unprepared.Store(true)
 		defer pt.unprepared.Store(false)
 		first := pr.batches[0].exclusive
@@ -103,7 +106,6 @@ func (pt *partition) execute(pr *proposal) (done []*batch, err error) {
 		}
 	}
 	pt.servedBlocked, pt.mustRollBack = nil, false
-	var kept []byte
 	done = append(pt.runBatches(&e, pr.batches, &kept), pt.servedBlocked...)
 	pt.servedBlocked = nil
 	if s.savepoint == nil { // rolled back while it waited for others
@@ -111,6 +113,7 @@ func (pt *partition) execute(pr *proposal) (done []*batch, err error) {
 	}
 	var part []byte
 	if s.alone { // else the first batch may be answered by now, and another's
+		pt.updateWriteSet(&s.written)
 		part = pt.partOfTx(&e, pr.batches[0], len(kept) > 0)
 	}
 	if len(kept) == 0 && e.kind == kindEffects {
@@ -159,9 +162,11 @@ func (x *exclusiveRun) yield(wait func()) (open bool) {
 		return false
 	}
 	pt.speculated.Store(s)
+	pt.pause(s)
 	pt.applyMu.Unlock()
 	wait()
 	pt.applyMu.Lock()
+	pt.resume(s)
 	return s.savepoint != nil
 }
 

@@ -21,12 +21,14 @@ type speculation struct {
 	savepoint  *store.Snapshot // guarded by applyMu; nil: it was rolled back, or has ended
 	remembered int             // guarded by applyMu; how many of committed are in the reply cache
 	alone      bool            // it is a transaction over several partitions
+	written    writeSet        // of such a transaction
 
 	// These are guarded by the partition's mu.
 	runs      []*proposal // that are not committed yet, in order
 	committed [][]byte    // the entries of the others
 	bytes     int         // of all entries
 	running   bool        // a run is executing
+	resumed   int64       // ms; when a cross-partition transaction last stopped waiting for another node
 	closed    bool        // no run may follow
 	failed    bool        // the entry of a run may be lost, or leadership is
 	ended     bool        // it is being rolled back or dropped

@@ -29,6 +29,7 @@ func (l *Log) tick() {
 		for p := range l.parts {
 			l.parts[p].tick()
 			l.parts[p].askOutcome(nowMs())
+			l.parts[p].admitWaiting() // reads that a transaction interrupted just before a long pause
 			l.parts[p].refuseBusy()
 			l.parts[p].endHeld(nowMs())
 			l.parts[p].tellMirrors()

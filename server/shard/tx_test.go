@@ -180,6 +180,7 @@ func transfer(t *testing.T) {
 		defer close(done)
 		all.Wait()
 	}()
+	defer f.auditSum(t, keys, accounts*each)()
 	for i := 0; ; i++ {
 		select {
 		case <-done:
@@ -204,6 +205,7 @@ func findKeys(t *testing.T) {
 	for _, key := range keys {
 		f.client(0).do("SET", key, "100")
 	}
+	defer f.auditSum(t, keys, accounts*100)()
 	var all sync.WaitGroup
 	for client := range 5 {
 		all.Go(func() {

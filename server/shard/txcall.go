@@ -60,7 +60,8 @@ const (
 	txRESP3 uint8 = 1 << iota
 	txNoTouch
 	txScripted
-	txCut // runs no command, but adds the partition to the cut whose ID is in client
+	txCut    // runs no command, but adds the partition to the cut whose ID is in client
+	txRepeat // repeats a read whose hits and misses are already counted
 )
 
 // callOf is a call with the arguments given, which may be fewer than its own.
@@ -143,6 +144,9 @@ func (l *Log) runTxCall(run func(*engine.Call), b *engine.Batch, x txCall, answe
 		b.DB.Select(x.db)
 		c.Cmd = cmd
 		l.collectBeforeApply(x.longest())
+		if x.flags&txRepeat != 0 {
+			defer b.DB.MuteLookups(b.DB.MuteLookups(true))
+		}
 		run(&c)
 	}
 	if n := out.Len(); n > len(answer) { // leave room for the numbers and the status byte

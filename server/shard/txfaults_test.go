@@ -73,8 +73,10 @@ func loseAt(t *testing.T, step, fault string, ahead bool) {
 	if step == "calls" { // the first comes with the lock
 		commands, ok = append(commands, commands[1]), "*3 +OK +OK +OK"
 	}
+	stop := f.audit(t, "MGET "+a+" "+b, func(got string) bool { return got == "*2 $3 new $3 new" || got == "*2 $3 old $3 old" })
 	got := f.exec(2, commands...)
 	now := f.exec(1, "GET "+a, "GET "+b)
+	stop()
 	committed, aborted := "*2 $3 new $3 new", "*2 $3 old $3 old"
 	switch {
 	case now != committed && now != aborted:

@@ -44,6 +44,9 @@ func (l *Log) Watch(db *store.DB, now int64, key []byte) (engine.Guard, error) {
 		if g, ok := l.watchThere(db.Index(), p, key, end); ok {
 			return g, nil
 		}
+		if time.Now().After(end) && l.hasLeader(p) {
+			return engine.Guard{}, errLocked
+		}
 		if time.Now().After(end) || l.noMajority(p) || l.closed.Load() {
 			return engine.Guard{}, errDown
 		}

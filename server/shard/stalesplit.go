@@ -1,0 +1,50 @@
+package shard
+
+import (
+	"math"
+	"slices"
+	"time"
+
+	"github.com/cachedserver/cached/server/command"
+)
+
+// A node's replicas apply their shares of a transaction independently. A stale read of several of
+// them sees whole transactions if each replica has caught up with a mark (followerread.go) that is
+// newer than the last transaction on the keys. Otherwise the read goes to the leaders.
+
+// completeUntil returns a time such that the local replicas of the partitions have applied every
+// transaction that committed earlier.
+func (l *Log) completeUntil(partitions []int) time.Duration {
+	until := time.Duration(math.MaxInt64)
+	for _, p := range partitions {
+		m := l.parts[p].follower.mark.Load()
+		if m == nil || m.epoch != l.cluster.Epoch(p) || l.cluster.Applied(p) < m.index {
+			return math.MinInt64
+		}
+		until = min(until, m.at)
+	}
+	return until
+}
+
+// acceptsStaleSplit reports whether a finished read of keys in several local replicas may be
+// returned. complete is the result of completeUntil from before the read.
+func (l *Log) acceptsStaleSplit(partitions []int, keys [][]byte, age command.Age, complete time.Duration) bool {
+	var filter keyFilter
+	for _, key := range keys {
+		filter.addKey(key)
+	}
+	for _, p := range partitions {
+		last, changed := l.parts[p].history.changedSince(complete, &filter)
+		if !changed {
+			continue
+		}
+		for _, q := range partitions {
+			if m := l.parts[q].follower.mark.Load(); m == nil || m.at <= last || m.epoch != l.cluster.Epoch(q) {
+				l.askApplied(q)
+			}
+		}
+		// LOCAL reads must stay available without a leader.
+		return age == command.AnyAge && slices.ContainsFunc(partitions, func(q int) bool { return !l.hasLeader(q) })
+	}
+	return true
+}

@@ -1,0 +1,106 @@
+package shard
+
+import (
+	"slices"
+
+	"github.com/cespare/xxhash/v2"
+
+	"github.com/cachedserver/cached/protocol/pack"
+	"github.com/cachedserver/cached/server/command"
+)
+
+// A cross-partition script can hold a partition for seconds, mostly waiting for other nodes. While it
+// waits, the keys that it has not changed hold committed values, and reads of them pass the gate.
+
+// maxWriteSet limits the memory of a writeSet. A transaction that changes more keys in one partition blocks all reads there.
+const maxWriteSet = 1 << 17
+
+// writeSet is the set of keys that a cross-partition transaction has changed in one partition.
+// Unlike a keyFilter, it stays selective with many thousands of keys.
+type writeSet struct {
+	effects *[]byte // guarded by applyMu; of the transaction, while it runs
+	scanned int     // guarded by applyMu; bytes of effects that are in hashes
+
+	hashes map[uint64]struct{} // guarded by the partition's mu
+	all    bool                // guarded by the partition's mu; any key may have changed
+}
+
+// keyHashes is a list of hashed keys.
+type keyHashes []uint64
+
+// add adds the keys of a call. It returns false if the call may use other keys too.
+func (h *keyHashes) add(cmd *command.Command, args [][]byte) bool {
+	if !namesItsKeys(cmd) || cmd.Apart != nil {
+		return false
+	}
+	for _, key := range cmd.KeysOf(args, nil) {
+		*h = append(*h, xxhash.Sum64(key))
+	}
+	return true
+}
+
+// hashesOfBatch returns the keys that a batch may read, or nil if it may read any.
+func hashesOfBatch(table *command.Table, b *batch) (hashes keyHashes) {
+	var args [][]byte
+	for d := (pack.Reader{Rest: b.body}); d.More(); {
+		args = readArgs(&d, args)
+		if cmd, err := table.Resolve(args); err != nil || !hashes.add(cmd, args) {
+			return nil
+		}
+	}
+	return hashes
+}
+
+// updateWriteSet adds the transaction's new effects to its write set. It must be called with applyMu held.
+func (pt *partition) updateWriteSet(w *writeSet) {
+	var added keyHashes
+	named := eachEffect(pt.log.o.Table, (*w.effects)[w.scanned:], added.add)
+	w.scanned = len(*w.effects)
+	pt.mu.Lock()
+	defer pt.mu.Unlock()
+	if w.all = w.all || !named || pt.mustRollBack || len(w.hashes)+len(added) > maxWriteSet; w.all {
+		w.hashes = nil
+		return
+	}
+	if w.hashes == nil && len(added) > 0 {
+		w.hashes = map[uint64]struct{}{}
+	}
+	for _, h := range added {
+		w.hashes[h] = struct{}{}
+	}
+}
+
+// pause admits reads of unchanged keys until resume. Both must be called with applyMu held.
+func (pt *partition) pause(s *speculation) {
+	pt.updateWriteSet(&s.written)
+	pt.mu.Lock()
+	pt.setRunning(s, false)
+	pt.mu.Unlock()
+	pt.admitWaiting()
+}
+
+func (pt *partition) resume(s *speculation) {
+	pt.mu.Lock()
+	defer pt.mu.Unlock()
+	s.resumed = nowMs()
+	pt.setRunning(s, true)
+}
+
+// spares reports whether s is a cross-partition transaction that had changed none of a batch's keys
+// when it last paused. s may be nil. It must be called with the partition's mu held.
+func (s *speculation) spares(b *batch) bool {
+	if s == nil || !s.alone || s.failed || s.ended || s.written.all || b.hashes == nil {
+		return false
+	}
+	return !slices.ContainsFunc(b.hashes, func(h uint64) bool {
+		_, changed := s.written.hashes[h]
+		return changed
+	})
+}
+
+// passesTransaction reports whether a batch may read now although a cross-partition transaction
+// holds the partition. It must be called with mu held.
+func (pt *partition) passesTransaction(b *batch) bool {
+	s := pt.speculated.Load()
+	return s.spares(b) && !s.running
+}
