@@ -1,11 +1,7 @@
 package server
 
 import (
-	"strings"
-
-	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/server/command"
-	"github.com/cachedserver/cached/server/config"
 )
 
 // A session submits the commands of a pipeline together, and partitions run their shares
@@ -55,13 +51,5 @@ func (s *session) needsAtomicity(cmd *command.Command, args [][]byte) bool {
 
 func (srv *Server) adoptStrictOrder() error {
 	srv.strictOrder.Store(srv.config.Bool("strict-order"))
-	return nil
-}
-
-// checkStrictOrder refuses to enable strict-order while some nodes would ignore it.
-func (srv *Server) checkStrictOrder(settings map[string]string) error {
-	if node := srv.Node(); node != nil && strings.EqualFold(settings["strict-order"], "yes") && node.Feature() < meta.FeatureRelease6 {
-		return &config.SetError{Setting: "strict-order", Reason: "some cluster nodes do not support this setting: upgrade all nodes first"}
-	}
 	return nil
 }

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/config"
 	"github.com/cachedserver/cached/tests/suite"
@@ -19,6 +20,8 @@ func TestNewCommandsWaitForRollingUpgrade(t *testing.T) {
 		"DELIFEQ k v":         command.Redis8,
 		"BITOP ONE {k}a {k}b": command.Release3,
 		"MIRROR INVALIDATE k": command.Release4,
+
+		"CONFIG SET port-mode standalone": meta.FeatureRelease6,
 	}
 	for version := uint32(command.Redis8 - 1); version <= command.LatestFeature; version++ {
 		c := dial(t, startWithProtocol(t, version))

@@ -76,7 +76,7 @@ func (c *sharedConfig) set(pairs []string, local bool) error {
 			own = append(own, pairs[i], pairs[i+1])
 		}
 	}
-	if err := c.srv.checkStrictOrder(shared); err != nil {
+	if err := c.srv.checkSettingsUpgraded(shared); err != nil {
 		return err
 	}
 	if len(own) > 0 {
