@@ -22,9 +22,9 @@ type Script struct {
 
 	Undeclared atomic.Bool // it was seen to touch keys that it did not name
 
-	proto *lua.Proto
-	used  atomic.Uint32 // counts runs, for the cache to look at now and then
-	spot  *list.Element // in the cache's order; nil if it was loaded to stay
+	proto  *lua.Proto
+	usedAt uint64        // cache.added when it was last moved; guarded by cache.mu
+	spot   *list.Element // in the cache's order; nil if it was loaded to stay
 }
 
 // maxEvalScripts is how many scripts are kept that came by EVAL alone, as in
@@ -44,6 +44,7 @@ type cache struct {
 	bytes  int                // of the texts of those
 	total  int                // of all texts
 	gone   int64              // evicted
+	added  uint64             // scripts ever added to order
 }
 
 func (c *cache) init() {
@@ -58,8 +59,19 @@ func (it *Interpreter) Find(sha []byte) *Script {
 	if s == nil && len(sha) == 40 {
 		s = c.byName[strings.ToLower(string(sha))]
 	}
+	stale := c.needsRefresh(s)
 	c.mu.RUnlock()
+	if stale {
+		c.use(s.SHA, false)
+	}
 	return s
+}
+
+// needsRefresh reports whether a lookup must move s to the end of the eviction order. Moving it once
+// per added script keeps it ahead of unused scripts and spares most lookups the write lock.
+// The caller holds mu.
+func (c *cache) needsRefresh(s *Script) bool {
+	return s != nil && s.spot != nil && s.usedAt != c.added
 }
 
 // Loaded returns the texts of the scripts that are to stay until Flush, by their names' order.
@@ -80,9 +92,9 @@ func (it *Interpreter) FindBody(body []byte) *Script {
 	c := &it.scripts
 	c.mu.RLock()
 	s := c.byBody[string(body)]
-	mayGo := s != nil && s.spot != nil
+	stale := c.needsRefresh(s)
 	c.mu.RUnlock()
-	if mayGo && s.used.Add(1)&63 == 0 {
+	if stale {
 		c.use(s.SHA, false)
 	}
 	return s
@@ -124,6 +136,7 @@ func (c *cache) use(sha string, stay bool) *Script {
 		return s
 	}
 	c.order.MoveToBack(s.spot)
+	s.usedAt = c.added
 	return s
 }
 
@@ -146,6 +159,7 @@ func (c *cache) add(s *Script, stay bool) *Script {
 		return s
 	}
 	s.spot = c.order.PushBack(s)
+	c.added++
 	c.bytes += len(s.Body)
 	for c.order.Len() > maxEvalScripts || c.bytes > maxEvalBytes && c.order.Len() > 1 {
 		c.evict(c.order.Front())
