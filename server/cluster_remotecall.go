@@ -3,12 +3,14 @@ package server
 import (
 	"encoding/binary"
 	"errors"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/network"
+	"github.com/cachedserver/cached/server/script"
 	"github.com/cachedserver/cached/server/shard"
 
 	"github.com/cachedserver/cached/protocol/pack"
@@ -35,6 +37,8 @@ type remoteCall struct {
 	client      uint64 // on the node of origin
 	oneSlot     bool   // it is at the cluster port
 	err         error  // the batch was not run to its end
+
+	scripts map[string]*script.Script // sent with the batch, by hash
 }
 
 // identify gives a batch that came from elsewhere its number.
@@ -55,8 +59,12 @@ func (s *session) origin() (client, node uint64) {
 	return s.conn.ID(), 0
 }
 
-// pack describes what is to run elsewhere.
+// pack describes what is to run elsewhere. If the calls may publish, it first waits for the
+// delivery of the session's earlier messages.
 func (s *session) pack(guards []engine.Guard, calls []queued, exec bool) []byte {
+	if s.published && slices.ContainsFunc(calls, mayPublish) {
+		s.awaitPublished()
+	}
 	flags := uint8(0)
 	if exec {
 		flags |= remoteExec
@@ -121,10 +129,11 @@ func (srv *Server) serveRemoteCall(body []byte, home int, origin, seq uint64) (r
 	s.identity.Store(&identity{user: user})
 	s.remote.client = u.Uvarint()
 	calls, guards, ok := srv.unpackCalls(&u)
-	if !ok || !srv.unpackScripts(&u) {
+	if !ok || !s.unpackScripts(&u) {
 		return nil, errRemoteCall
 	}
 	defer s.unsubscribeAll() // nodes of the first release send SUBSCRIBE, too
+	defer s.awaitPublished()
 	return s.runFor(calls, guards, flags&remoteExec != 0)
 }
 

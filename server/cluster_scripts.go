@@ -2,6 +2,7 @@ package server
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/cachedserver/cached/protocol/pack"
 	"github.com/cachedserver/cached/server/script"
@@ -19,7 +20,7 @@ func (srv *Server) appendScripts(b []byte, calls []queued) []byte {
 		switch q.cmd.FullName() {
 		case "evalsha", "evalsha_ro":
 			hashes = q.args[1:2]
-		case "script|exists":
+		case "script|exists", "script|show":
 			hashes = q.args[2:]
 		}
 		for _, hash := range hashes {
@@ -32,28 +33,44 @@ func (srv *Server) appendScripts(b []byte, calls []queued) []byte {
 	return b
 }
 
-// unpackScripts caches the scripts written by appendScripts. It reports whether they were intact.
-func (srv *Server) unpackScripts(u *pack.Reader) bool {
-	for u.More() && !u.Bad {
-		if body := u.Bytes(); !u.Bad {
-			srv.cacheScript(body)
+// unpackScripts compiles the scripts written by appendScripts. It reports whether they were intact.
+// The session keeps them, because the cache may evict them before the transaction runs.
+func (s *session) unpackScripts(u *pack.Reader) bool {
+	if u.More() {
+		s.remote.scripts = map[string]*script.Script{}
+	}
+	for u.More() {
+		body := u.Bytes()
+		if u.Bad {
+			break
+		}
+		if sc, err := s.srv.scripts.Eval(body); err == nil {
+			s.remote.scripts[sc.SHA] = sc
 		}
 	}
 	return !u.Bad
 }
 
-// cacheEvaluated caches the scripts that a transaction has run with EVAL on another node.
+// findScript returns the script with the given hash, or nil.
+func (s *session) findScript(hash []byte) *script.Script {
+	if sc := s.srv.scripts.Find(hash); sc != nil || s.remote == nil {
+		return sc
+	}
+	return s.remote.scripts[strings.ToLower(string(hash))]
+}
+
+// cacheEvaluated caches the EVAL scripts of a transaction that did not run on this node. That includes
+// a transaction that failed in a failover, because ioredis sends a body only once per connection.
 func (srv *Server) cacheEvaluated(queue []queued) {
+	if srv.shards == nil {
+		return
+	}
 	for _, q := range slices.Backward(queue) {
 		switch q.cmd.FullName() {
 		case "eval", "eval_ro":
-			srv.cacheScript(q.args[1])
+			_, _ = srv.scripts.Eval(q.args[1]) // the call that runs the script reports a compile error
 		case "script|flush":
 			return
 		}
 	}
-}
-
-func (srv *Server) cacheScript(body []byte) {
-	_, _ = srv.scripts.Eval(body) // the call that runs the script reports a compile error
 }

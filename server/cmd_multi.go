@@ -330,8 +330,8 @@ func (x *execution) run(tx *transaction) {
 		x.deferred = nil
 		x.sent.rewind()
 		b.Partial = false
-		x.tx, x.session.execTx = t, t
-		defer func() { x.session.execTx = nil }()
+		x.tx, x.session.execTx, x.session.execSent = t, t, &x.sent
+		defer func() { x.session.execTx, x.session.execSent = nil, nil }()
 		out.Array(len(tx.queue))
 		x.runQueue(tx.queue, out)
 	}
@@ -353,10 +353,12 @@ func (x *execution) run(tx *transaction) {
 		out.Truncate(mark)
 		out.Error(b.Err)
 		x.session.failRemoteCall(b.Err)
+		x.session.srv.cacheEvaluated(tx.queue)
 		return
 	}
 	if b.Elsewhere {
 		if wrapInExecAbort(out, mark); countFailure(out, mark) {
+			x.session.srv.cacheEvaluated(tx.queue)
 			return
 		}
 		x.completeHere(tx.queue, mark, stats.Nanotime()-began)

@@ -35,7 +35,7 @@ func pubsubCommands() []local {
 				Flags:   alwaysFlags | command.PubSub,
 			}, run: (*session).pubsubChannels},
 			{Command: command.Command{
-				Name: "NUMPAT", Group: "pubsub", Since: "2.8.0", Complexity: "O(1)",
+				Name: "NUMPAT", Group: "pubsub", Since: "2.8.0", Complexity: "O(1); in a cluster, O(N log N) where N is the number of patterns",
 				Summary: "Counts the patterns that have subscribers.",
 				Flags:   alwaysFlags | command.PubSub,
 			}, run: (*session).pubsubNumPat},
@@ -184,7 +184,8 @@ func (s *session) publishToShard(c *engine.Call) { s.publishTo(c, true) }
 
 func (s *session) publishTo(c *engine.Call, sharded bool) {
 	m := pubsub.Message{Channel: c.Args[1], Payload: c.Args[2], Sharded: sharded}
-	c.Out.Int(int64(s.srv.pubsub.Publish(m)))
+	c.Out.Int(int64(s.subscribers().Publish(m)))
+	s.published = true
 	s.srv.replicas.Tell(c.Args...)
 }
 
@@ -194,7 +195,7 @@ func (s *session) pubsubNumSub(c *engine.Call)        { s.countSubscribers(c, fa
 func (s *session) pubsubShardNumSub(c *engine.Call)   { s.countSubscribers(c, true) }
 
 func (s *session) pubsubNumPat(c *engine.Call) {
-	c.Out.Int(int64(s.srv.pubsub.Len(pubsub.Patterns)))
+	c.Out.Int(int64(s.subscribers().NumPatterns()))
 }
 
 func (s *session) listChannels(c *engine.Call, sharded bool) {
@@ -206,7 +207,7 @@ func (s *session) listChannels(c *engine.Call, sharded bool) {
 	if len(c.Args) == 3 {
 		pattern = c.Args[2]
 	}
-	names := s.srv.pubsub.Names(sharded, pattern)
+	names := s.subscribers().Names(sharded, pattern)
 	c.Out.Array(len(names))
 	for _, name := range names {
 		c.Out.BulkString(name)
@@ -217,8 +218,33 @@ func (s *session) countSubscribers(c *engine.Call, sharded bool) {
 	c.Out.Array(2 * (len(c.Args) - 2))
 	for _, name := range c.Args[2:] {
 		c.Out.Bulk(name)
-		c.Out.Int(int64(s.srv.pubsub.Count(sharded, name)))
+		c.Out.Int(int64(s.subscribers().Count(sharded, name)))
 	}
+}
+
+// subscribers returns the subscribers that the session's replies count. As in Redis Cluster, the
+// cluster port counts only those of one node.
+func (s *session) subscribers() pubsub.View {
+	if s.oneSlot() {
+		return s.srv.pubsub.Local()
+	}
+	return s.srv.pubsub.Cluster()
+}
+
+// pubsubMayRunLong reports whether a pub/sub command visits too many names to run on an event loop.
+func (s *session) pubsubMayRunLong(cmd *command.Command, args [][]byte) bool {
+	if publishes(cmd) {
+		return s.subscribers().SlowToPublish(args[1])
+	}
+	switch cmd.FullName() {
+	case "pubsub|channels":
+		return s.subscribers().SlowToList(pubsub.Channels)
+	case "pubsub|shardchannels":
+		return s.subscribers().SlowToList(pubsub.Shards)
+	case "pubsub|numpat":
+		return s.subscribers().SlowToList(pubsub.Patterns)
+	}
+	return false
 }
 
 // subscriptions returns the session's, made if there are none.

@@ -108,7 +108,7 @@ func scriptCommand() local {
 }
 
 func (s *session) scriptShow(c *engine.Call) {
-	known := s.srv.scripts.Find(c.Args[2])
+	known := s.findScript(c.Args[2])
 	if known == nil {
 		c.Out.Error(errNoSuchScript)
 		return
@@ -119,7 +119,7 @@ func (s *session) scriptShow(c *engine.Call) {
 func (s *session) scriptExists(c *engine.Call) {
 	c.Out.Array(len(c.Args) - 2)
 	for _, sha := range c.Args[2:] {
-		if s.srv.scripts.Find(sha) != nil {
+		if s.findScript(sha) != nil {
 			c.Out.Int(1)
 			continue
 		}
@@ -131,6 +131,9 @@ func (s *session) scriptFlush(c *engine.Call) {
 	if !flushMode(c) {
 		c.Out.Error(errFlushMode)
 		return
+	}
+	if s.remote != nil {
+		s.remote.scripts = nil
 	}
 	if err := s.srv.shared.flushScripts(); err != nil {
 		c.Out.Error(err)

@@ -2,6 +2,7 @@ package server
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"log/slog"
 	"runtime"
@@ -27,8 +28,8 @@ const longText = 1 << 20
 // mayRunLong tells whether a command runs a script that may take long, writes long arguments, reads a long text,
 // or matches very many patterns, so that it must run on a worker.
 func (s *session) mayRunLong(cmd *command.Command, args [][]byte) bool {
-	if cmd.Channels == command.PublishTo && cmd.Group == "pubsub" {
-		return s.srv.pubsub.Floods(args[1])
+	if cmd.Group == "pubsub" {
+		return s.pubsubMayRunLong(cmd, args)
 	}
 	long := s.long.Load() != nil
 	if long && cmd.Run != nil && cmd.Is(command.Write) && !cmd.Is(command.Blocking) {
@@ -91,7 +92,7 @@ func (s *session) eval(c *engine.Call) {
 }
 
 func (s *session) evalSHA(c *engine.Call) {
-	sc := s.srv.scripts.Find(c.Args[1])
+	sc := s.findScript(c.Args[1])
 	if sc == nil {
 		s.runNoScript(c, errNoScript)
 		return
@@ -503,7 +504,7 @@ func (h *scriptHost) Call(cmd *command.Command, args [][]byte, out *protocol.Wri
 		began = stats.Nanotime()
 	}
 	if own := s.srv.locals[cmd.ID()].run; own != nil && publishes(cmd) && s.srv.shards != nil {
-		h.sent.send(args, out, func() { own(s, c) })
+		cmp.Or(s.execSent, &h.sent).send(args, out, func() { own(s, c) })
 	} else if own != nil {
 		own(s, c)
 	} else {

@@ -165,7 +165,7 @@ func (srv *Server) storeOptions() store.Options {
 func (srv *Server) hubOptions() pubsub.Options {
 	o := pubsub.Options{Charge: srv.charge}
 	if srv.clustered() {
-		o.Spread = srv.spread
+		o.Spread, o.ChargeRemote = srv.spread, srv.ks.Charge
 	}
 	return o
 }

@@ -359,7 +359,7 @@ func messagesReachTheClientsOfAllNodes(t *testing.T, c *testcluster.InProcess) {
 	sharded := dialWire(t, c.Nodes[2].AddrCluster())
 	sharded.do(t, "SSUBSCRIBE "+channel)
 	for i, n := range c.Nodes {
-		says(t, dialWire(t, n.Addr()), fmt.Sprint("PUBLISH news ", i), "(integer) 2")
+		says(t, dialWire(t, n.AddrCluster()), fmt.Sprint("PUBLISH news ", i), "(integer) 2")
 		dialWire(t, n.Addr()).do(t, fmt.Sprint("SPUBLISH ", channel, " ", i))
 		for _, w := range subs {
 			if got := w.reply(t); got != fmt.Sprintf("1) \"message\"\n2) \"news\"\n3) \"%d\"", i) {

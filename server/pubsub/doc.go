@@ -10,6 +10,10 @@
 // under the channel's lock. That lock is below all others: keyspace events are announced
 // while stripes are locked.
 //
+// Each hub streams its subscriber counts to the other nodes (report.go), which keep a table per
+// sender (remote.go). A View adds these tables to the local counts without a round trip. Delivery
+// does not depend on the tables, so a late update cannot lose a message.
+//
 // Left to others: the commands and what they answer (server), and how bytes reach a
 // client without waiting for it (Client).
 package pubsub

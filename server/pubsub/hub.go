@@ -22,6 +22,9 @@ const (
 type Options struct {
 	Charge func(delta int64)    // is told how the memory of subscriptions changes
 	Spread func(encoded []byte) // takes a message to the hubs of other nodes; nil: there are none
+
+	// ChargeRemote is Charge for the subscriber counts of other nodes, which belong to no client.
+	ChargeRemote func(delta int64)
 }
 
 // Hub is who listens to what on a node.
@@ -30,11 +33,13 @@ type Hub struct {
 	channels, shards audience
 	patterns         patterns
 	async            asyncPublisher
+	reporters        reporters
+	remotes          remotes
 }
 
 // NewHub returns a hub that nobody listens to.
 func NewHub(o Options) *Hub {
-	h := &Hub{o: o}
+	h := &Hub{o: o, remotes: remotes{nodes: map[string]*remote{}}}
 	h.async.init(h.Publish)
 	return h
 }
@@ -44,6 +49,7 @@ type roll interface {
 	add(name string, s *Subscriber)
 	remove(name string, s *Subscriber)
 	has(name string, s *Subscriber) bool
+	count(name []byte) int
 	len() int
 }
 
@@ -129,4 +135,4 @@ func (h *Hub) deliverShard(m Message) int {
 }
 
 // Floods tells whether to publish in a channel takes too long for an event loop.
-func (h *Hub) Floods(channel []byte) bool { return h.patterns.floods(channel) }
+func (h *Hub) Floods(channel []byte) bool { return h.Local().SlowToPublish(channel) }

@@ -56,6 +56,12 @@ func (p *patterns) has(pattern string, s *Subscriber) bool {
 
 func (p *patterns) len() int { return int(p.n.Load()) }
 
+func (p *patterns) count(pattern []byte) int {
+	p.mu.RLock()
+	defer p.mu.RUnlock()
+	return len(p.subs[string(pattern)])
+}
+
 // all are the patterns that somebody listens to.
 func (p *patterns) all() []string {
 	p.mu.RLock()
@@ -92,10 +98,6 @@ func (p *patterns) matching(channel []byte) (found []string) {
 // mostMatching is up to how much a loop matches at a time: the lengths of all patterns
 // times that of the name.
 const mostMatching = 1 << 20
-
-func (p *patterns) floods(channel []byte) bool {
-	return p.len() != 0 && p.bytes.Load()*int64(len(channel)) > mostMatching
-}
 
 // send gives a message to those who listen to patterns that matched.
 func (p *patterns) send(matched []string, m Message) (n int) {

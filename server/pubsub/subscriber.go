@@ -43,6 +43,7 @@ func (s *Subscriber) Add(k Kind, name string) {
 	s.counts[k].Add(1)
 	s.charge(cost(name))
 	s.hub.roll(k).add(name, s)
+	s.hub.reporters.changed(topic{k, name})
 }
 
 // Remove ceases to listen. What is sent before it returns may still be on its way.
@@ -53,6 +54,7 @@ func (s *Subscriber) Remove(k Kind, name string) {
 	delete(s.names[k], name)
 	s.counts[k].Add(-1)
 	s.hub.roll(k).remove(name, s)
+	s.hub.reporters.changed(topic{k, name})
 	s.charge(-cost(name))
 }
 
