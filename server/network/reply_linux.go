@@ -64,12 +64,23 @@ func (l *loop) flush(c *Conn) bool {
 		if errno == syscall.EAGAIN {
 			break
 		}
-		if errno != 0 {
+		if c.discardsReplies(errno) {
+			c.out.Advance(c.out.Len())
+		} else if errno != 0 {
 			l.close(c, reasonOf(errno))
 			return false
 		}
 	}
 	return c.out.Empty() || l.awaitWritable(c)
+}
+
+// discardsReplies reports whether a connection stays open after a failed write, because commands
+// that were received may still have to run. A client may send a pipeline and close without reading.
+func (c *Conn) discardsReplies(errno syscall.Errno) bool {
+	if errno != syscall.EPIPE && errno != syscall.ECONNRESET || c.state&outputLimited != 0 {
+		return false
+	}
+	return len(c.in) > 0 && c.state&(parked|yielded) != 0
 }
 
 // transmit writes once.
@@ -214,6 +225,9 @@ func (l *loop) sendReply(c *Conn, b []byte) {
 		}
 		if n == len(b) {
 			l.closeIfDone(c)
+			return
+		}
+		if c.discardsReplies(errno) {
 			return
 		}
 		if errno != 0 && errno != syscall.EAGAIN {

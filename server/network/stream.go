@@ -267,7 +267,9 @@ func (st *stream) returnWriter() {
 		c.blockedSince.Store(0)
 		st.srv.counts.sent(int(n))
 		st.writer.Advance(int(n))
-		if err != nil {
+		if err != nil && c.state&parked != 0 && c.keepHungUp() {
+			st.writer.Advance(st.writer.Len()) // the commands that were received still run
+		} else if err != nil {
 			st.end(err)
 			break
 		}
