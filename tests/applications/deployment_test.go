@@ -29,7 +29,7 @@ func newDeployment(t *testing.T, flags ...string) *deployment {
 	if nodes < 3 {
 		t.Skip("the test needs at least three nodes")
 	}
-	defaults := []string{"--maxmemory", "64mb", "--maxmemory-policy", "allkeys-adaptive"}
+	defaults := []string{"--maxmemory", "32mb", "--maxmemory-policy", "allkeys-adaptive"}
 	d := &deployment{scenario: newScenario(t, 16, true, slices.Concat(defaults, flags)...)}
 	for i := 1; i < nodes; i++ {
 		d.survivors = append(d.survivors, forward(t, d.nodes[i:i+1]))
@@ -41,9 +41,9 @@ func newDeployment(t *testing.T, flags ...string) *deployment {
 // keepFull writes as many bytes as maxmemory, and then continues slowly until the test ends.
 // The keys have a TTL so that volatile policies can evict them.
 func (d *deployment) keepFull() {
-	const size, count, batch = 8 << 10, 8 << 10, 8
+	const size, count, batch = 16 << 10, 2 << 10, 4
 	t, addr := d.t, d.nodes[1].Addr()
-	filler := peer.Loader{Key: peer.Keys20, Value: peer.Fixed(size), TTL: func(int) time.Duration { return time.Hour }, Depth: 64}
+	filler := peer.Loader{Key: peer.Keys20, Value: peer.Fixed(size), TTL: func(int) time.Duration { return time.Hour }, Depth: 32}
 	if err := filler.Load(addr, 0, count); err != nil {
 		t.Fatalf("filling the memory: %v", err)
 	}

@@ -1,0 +1,16 @@
+package applications
+
+import (
+	"testing"
+
+	"github.com/cachedserver/cached/tests/suite"
+)
+
+// TestSocketIO runs one socket.io server per node. The servers must find each other, and
+// broadcasts between the surviving nodes must arrive exactly once and in order.
+func TestSocketIO(t *testing.T) {
+	suite.Applications(t)
+	t.Parallel()
+	env := []string{nodePath(t)}
+	newDeployment(t).run(folder(t, "deployment.cjs", "socketio_app.cjs"), env, "node", "socketio_app.cjs")
+}
