@@ -150,10 +150,14 @@ func (b *budget) end() {
 	}
 }
 
-// growth returns the growth of the heap since its lowest measurement.
+// growth returns the growth of the heap since its lowest measurement. It excludes the copies that
+// snapshots and rollbacks need, which would otherwise limit how much data a script can delete.
 func (b *budget) growth() int64 {
 	metrics.Read(b.sample[:])
 	heap := int64(b.sample[0].Value.Uint64())
+	if budget := b.run.Budget; budget != nil && budget.Node != nil {
+		heap -= budget.Node.SnapshotHeap()
+	}
 	if b.base == 0 || heap < b.base { // memory that others free must not raise the limit
 		b.base = heap
 	}

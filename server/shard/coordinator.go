@@ -387,27 +387,27 @@ func (co *coordinator) prepare() bool {
 		}
 	}
 	var all sync.WaitGroup
-	answers, wait := make([]txStatus, len(co.held)), false
+	answers, wait := make([][]byte, len(co.held)), false
 	for i, h := range co.held {
 		if h.ended {
 			continue
 		}
 		wait = true
-		all.Go(func() {
-			answer, err := co.log.askTx(h.p, txHead(txPrepare, co.id, h.p))
-			if err != nil || len(answer) < 2 {
-				answers[i] = txMoved
-				return
-			}
-			answers[i], h.free = txStatus(answer[0]), answer[1] == 0
-		})
+		all.Go(func() { answers[i], _ = co.log.askTx(h.p, txHead(txPrepare, co.id, h.p)) }) // no answer after an error
 	}
 	if wait && !co.turn.yield(all.Wait) {
 		co.lose()
 		return false
 	}
 	for i, h := range co.held {
-		if answers[i] != txDone {
+		switch answer := answers[i]; {
+		case h.ended:
+		case len(answer) > 1 && txStatus(answer[0]) == txDone:
+			h.free = answer[1] == 0
+		case len(answer) > 1 && txStatus(answer[0]) == txRefused:
+			co.refusal = protocol.Error(answer[1:])
+			return false
+		default:
 			co.err = errNotLogged
 			return false
 		}

@@ -140,3 +140,20 @@ func TestDeletesOfListedKeysShareAMessage(t *testing.T) {
 		}
 	})
 }
+
+func TestWriteLimitOfAParticipantRollsBackAFlush(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFakeOf(t, 3, 2, time.Millisecond, 0).servesExec()
+		k := keysAmong(2, 2)
+		f.exec(0, "SET "+k[0]+" old", "SET "+k[1]+" old")
+		f.leader(1).log.SetLargestWrite(1000)
+		set := "SET " + k[1] + " " + strings.Repeat("v", 600)
+		if got := f.exec(2, unnamed, "FLUSHALL", set, set, set); !strings.HasPrefix(got, "-ERR A write of ") {
+			t.Errorf("EXEC: %s", got)
+		}
+		if got := f.exec(1, "GET "+k[0], "GET "+k[1]); got != "*2 $3 old $3 old" {
+			t.Errorf("afterwards: %s", got)
+		}
+		checkReplicasEqual(t, f)
+	})
+}

@@ -83,6 +83,8 @@ type Keyspace struct {
 	maintenance
 	snapshots struct {
 		mu sync.Mutex // guards the stripes' reading
+
+		heap atomic.Int64 // see SnapshotHeap
 	}
 	queues atomic.Bool // a list or stream was created
 

@@ -25,6 +25,15 @@ type Record struct {
 
 func (r *Record) bytes() int64 { return int64(len(r.Key)+len(r.payload)) + 96 }
 
+// heapBytes estimates the Go heap of a kept record, including the allocator's rounding.
+func (r *Record) heapBytes() int64 {
+	n := r.kept
+	if r.pin != nil {
+		n -= int64(len(r.payload))
+	}
+	return n + n/8
+}
+
 // release gives back what was kept for the record. If it is in chunks its stripe is
 // locked.
 func (r *Record) release(sn *Snapshot) {
@@ -32,7 +41,7 @@ func (r *Record) release(sn *Snapshot) {
 		r.pin.Release()
 	}
 	if r.kept != 0 {
-		sn.charge(-r.kept)
+		sn.charge(-r.kept, -r.heapBytes())
 	}
 	if r.chunks != nil {
 		r.chunks.end()

@@ -138,8 +138,12 @@ func (sn *Snapshot) Kept() int64 { return sn.most }
 // Copies returns the bytes that are kept for the snapshot now. Any goroutine may call it.
 func (sn *Snapshot) Copies() int64 { return sn.kept.Load() }
 
-// charge counts what is kept.
-func (sn *Snapshot) charge(n int64) {
+// SnapshotHeap estimates the bytes of Go heap that hold the copies of all snapshots and savepoints.
+func (ks *Keyspace) SnapshotHeap() int64 { return ks.snapshots.heap.Load() }
+
+// charge counts n bytes that are kept, which occupy onHeap bytes of the Go heap.
+func (sn *Snapshot) charge(n, onHeap int64) {
+	sn.ks.snapshots.heap.Add(onHeap)
 	sn.ks.Charge(n)
 	if sn.set != nil && sn.set.kept.Add(n) > sn.set.limit {
 		sn.set.Abort()

@@ -76,7 +76,7 @@ func (c *snapshotTree) end() {
 			c.p.s.tell()
 		}
 	}
-	c.p.sn.charge(-c.bytes)
+	c.p.sn.charge(-c.bytes, -c.bytes)
 	c.owner, c.old, c.bytes, c.removed = 0, nil, 0, nil
 }
 
@@ -96,7 +96,7 @@ func (g *snapshotGuard) keep(handle uint32) {
 			b := bytes.Clone(g.s.chunks.Bytes(handle))
 			c.old[handle] = b
 			c.bytes += int64(len(b))
-			p.sn.charge(int64(len(b)))
+			p.sn.charge(int64(len(b)), int64(len(b)))
 		}
 	}
 }

@@ -84,7 +84,7 @@ func (p *snapshotView) preserve(handle uint32) {
 	}
 	r, _ := p.record(nil, handle, e, db)
 	r.kept = r.bytes()
-	p.sn.charge(r.kept)
+	p.sn.charge(r.kept, r.heapBytes())
 	p.saved = append(p.saved, r)
 }
 
