@@ -157,6 +157,9 @@ func (l *Log) transact(t *engine.Batch, p int, others []int) {
 			err = l.transactThere(t, p, end)
 		}
 		if err == nil {
+			if t.Err != nil { // a participant can refuse after the body has replied
+				t.Out.Truncate(mark)
+			}
 			return
 		}
 		if t.TooLong > 0 {

@@ -49,13 +49,16 @@ func changeLeaderDuring(t *testing.T, write, step string, p int) {
 		return true
 	}
 	f.steps.Store(&move)
-	if got := f.exec(2, "DBSIZE", write, "INCR "+k[0]); got != "*3 :2 +OK :1" || !moved.Load() {
-		t.Errorf("EXEC: %s; leader changed: %v", got, moved.Load())
+	if got := f.exec(2, "DBSIZE", write, "INCR "+k[0]); got != "*3 :2 +OK :1" {
+		t.Errorf("EXEC: %s", got)
 	}
 	if got := f.exec(1, "DBSIZE", "GET "+k[0]); got != "*2 :1 $1 1" {
 		t.Errorf("afterwards: %s", got)
 	}
 	checkReplicasEqual(t, f)
+	if !moved.Load() { // the last steps can follow the reply
+		t.Error("the step never occurred")
+	}
 }
 
 func TestAbortedKeyspaceWritesRestoreLargePartitions(t *testing.T) {
@@ -148,8 +151,10 @@ func TestWriteLimitOfAParticipantRollsBackAFlush(t *testing.T) {
 		f.exec(0, "SET "+k[0]+" old", "SET "+k[1]+" old")
 		f.leader(1).log.SetLargestWrite(1000)
 		set := "SET " + k[1] + " " + strings.Repeat("v", 600)
-		if got := f.exec(2, unnamed, "FLUSHALL", set, set, set); !strings.HasPrefix(got, "-ERR A write of ") {
-			t.Errorf("EXEC: %s", got)
+		for node := range f.nodes {
+			if got := f.exec(node, unnamed, "FLUSHALL", set, set, set); !strings.HasPrefix(got, "-ERR A write of ") {
+				t.Errorf("EXEC on node %d: %s", node, got)
+			}
 		}
 		if got := f.exec(1, "GET "+k[0], "GET "+k[1]); got != "*2 $3 old $3 old" {
 			t.Errorf("afterwards: %s", got)
