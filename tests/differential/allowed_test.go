@@ -27,10 +27,6 @@ const (
 )
 
 var allowedDifferences = []difference{
-	{"Transactions and scripts cannot contain `KEYS`, `SCAN`, `DBSIZE`, `RANDOMKEY`, `FLUSHDB`, `FLUSHALL` or `SWAPDB`.", replyAndData, func(e exchange) bool {
-		return e.target.partitions > 1 && e.context.atomic() &&
-			e.call.is("KEYS", "SCAN", "DBSIZE", "RANDOMKEY", "FLUSHDB", "FLUSHALL", "SWAPDB") && failsWith(e.cached, "partition")
-	}},
 	{"An expired key is invisible immediately, and a timer deletes it.", replyOnly, func(e exchange) bool {
 		return e.call.is("DBSIZE") && e.redis.Kind == e.cached.Kind &&
 			e.sequenceHas(func(c call) bool { return strings.Contains(strings.ToUpper(c.String())+" ", "XAT 1 ") })
@@ -79,9 +75,6 @@ var allowedDifferences = []difference{
 	{"A digest argument must have 16 hexadecimal digits, even if the key does not exist.", replyAndData, func(e exchange) bool {
 		return e.call.has("IFDEQ", "IFDNE") && e.call.has("X") && failsWith(e.cached, "hexadecimal")
 	}},
-	{"`SWAPDB` is also rejected outside transactions and scripts.", replyAndData, func(e exchange) bool {
-		return e.target.partitions > 1 && failsWith(e.cached, "SWAPDB is not allowed in cluster mode")
-	}},
 	{"`OBJECT ENCODING` can name a different encoding of the same type.", replyOnly, func(e exchange) bool {
 		return e.call.has("ENCODING") && e.call.is("OBJECT") && slices.ContainsFunc(encodingsByType, func(names []string) bool {
 			return slices.Contains(names, string(e.redis.Str)) && slices.Contains(names, string(e.cached.Str))
@@ -127,10 +120,6 @@ var allowedDifferences = []difference{
 	{"`max-deleted-entry-id` changes from `0-0` to `0-1`", replyAndData, func(e exchange) bool {
 		return e.call.is("XINFO") && strings.Contains(show(e.cached), `"max-deleted-entry-id" "0-1"`) &&
 			e.equalWithout(append([]string{"max-deleted-entry-id"}, internalStreamFields...)...)
-	}},
-	{"the `BY` and `GET` patterns of `SORT` must have the hash tag of the sorted key.", replyAndData, func(e exchange) bool {
-		return e.target.partitions > 1 && e.context.atomic() && e.call.is("SORT", "SORT_RO") &&
-			strings.Contains(e.call.String(), "*") && !strings.Contains(e.call[1], "{") && failsWith(e.cached, "the same {tag}")
 	}},
 	{"entries released by `XNACK` belong to a consumer whose name is the empty string.", replyOnly, func(e exchange) bool {
 		return e.target.replica != nil && e.call.is("XINFO", "XPENDING") && e.equalWithoutUnnamedConsumer()

@@ -27,8 +27,6 @@ var contexts = []context{plain, pipelined, multi, script, scriptInMulti}
 
 func (c context) scripted() bool { return c == script || c == scriptInMulti }
 
-func (c context) atomic() bool { return c == multi || c.scripted() }
-
 // timeout limits every wait. It is reached only if a server hangs.
 const timeout = time.Minute
 
