@@ -508,7 +508,7 @@ func (h *scriptHost) Call(cmd *command.Command, args [][]byte, out *protocol.Wri
 	} else if own != nil {
 		own(s, c)
 	} else {
-		c.Tracked = s.tracks(cmd)
+		c.Tracked, c.ReplyUnused = s.tracks(cmd), h.run.ReplyUnused()
 		if h.changes != 0 {
 			outer.Budget.CoverWrites(s.srv.shards != nil)
 		}

@@ -29,6 +29,8 @@ func TestThreeNodes(t *testing.T) {
 		{"ATransactionOfPlainCommandsAnswersAndCountsAsAnyOther", aTransactionOfPlainCommandsAnswersAndCountsAsAnyOther},
 		{"TransactionsUseTheWholeKeyspace", transactionsUseTheWholeKeyspace},
 		{"KeyspaceWritesReachOtherClients", keyspaceWritesReachOtherClients},
+		{"MultiKeyReadsSeeWholeScripts", multiKeyReadsSeeWholeScripts},
+		{"IgnoredDeletesKeepTheirOrder", ignoredDeletesKeepTheirOrder},
 		{"NothingWritesPastTheLog", nothingWritesPastTheLog},
 		{"BlockingCallsWaitAtTheLeader", blockingCallsWaitAtTheLeader},
 		{"TheClusterPortSendsClientsToTheLeader", theClusterPortSendsClientsToTheLeader},

@@ -167,6 +167,7 @@ func (vm *VM) admit(l *lua.State) (*command.Command, string) {
 func (vm *VM) execute(l *lua.State, cmd *command.Command) (v lua.Value, failed bool) {
 	vm.out.SetProto(vm.resp)
 	l.Pay(20)
+	vm.run.replyUnused = l.DiscardsResults()
 	vm.run.Host.Call(cmd, vm.args, &vm.out)
 	b, plain := vm.out.Bytes()
 	if !plain {

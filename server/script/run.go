@@ -44,10 +44,14 @@ type Run struct {
 	// Budget, if not nil, makes room on the node for the values and the result of the script.
 	Budget *command.Budget
 
-	long     bool
-	function bool // a library's function, not a script
-	state    atomic.Int32
+	replyUnused bool
+	long        bool
+	function    bool // a library's function, not a script
+	state       atomic.Int32
 }
+
+// ReplyUnused reports, during Host.Call, whether the script ignores the reply unless it is an error.
+func (r *Run) ReplyUnused() bool { return r.replyUnused }
 
 // States of a run: the first two to come decide.
 const (

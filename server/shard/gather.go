@@ -203,6 +203,9 @@ func (l *Log) takeApart(c *engine.Call, join func(*gather, *protocol.Writer), wr
 		return nil, nil // an argument too few
 	}
 	g = &gather{join: join, n: len(refs), wrote: writes}
+	most := min(len(refs), len(l.parts))
+	g.parts, args = make([]part, 0, most), make([][][]byte, 0, most)
+	share := refs[0].Pos + step*(len(refs)/most+1) // the expected arguments of a part
 	byPart := map[int]int{}
 	for i, r := range refs {
 		p := l.partOf(c.Args[r.Pos])
@@ -210,7 +213,7 @@ func (l *Log) takeApart(c *engine.Call, join func(*gather, *protocol.Writer), wr
 		if !there {
 			at = len(args)
 			byPart[p] = at
-			args = append(args, append([][]byte(nil), c.Args[:refs[0].Pos]...))
+			args = append(args, append(make([][]byte, 0, share), c.Args[:refs[0].Pos]...))
 			g.parts = append(g.parts, part{i: p})
 		}
 		args[at] = append(args[at], c.Args[r.Pos:r.Pos+step]...)

@@ -262,6 +262,16 @@ func (s *State) callNative(fn *Function, at, top int) (n int) {
 	return n
 }
 
+// DiscardsResults reports whether the running native function was called as a statement.
+func (s *State) DiscardsResults() bool {
+	caller := s.frame.prev
+	if caller == nil || caller.fn == nil || caller.fn.proto == nil || caller.pc == 0 {
+		return false
+	}
+	i := caller.fn.proto.code[caller.pc-1]
+	return i.op() == opCall && i.c() == 1 && caller.base+int(i.a()) == s.frame.ret
+}
+
 // settle moves the n results below the top to where the caller wants them.
 func (s *State) settle(at, n, want int) {
 	from := s.top - n
