@@ -33,6 +33,9 @@ type Batch struct {
 	Wide, AllowWide bool
 	// Probe says that the body is run to see whether it touches any key: it is to do nothing else either.
 	Probe bool
+	// MayPublish, if the log sets it, is called before the body publishes a message. It completes the
+	// earlier writes, and returns false if this run will be discarded.
+	MayPublish func() bool
 
 	Body func(*Tx)
 
@@ -255,7 +258,7 @@ func (tx *Tx) Probes(name []byte) bool {
 	if tx.batch.Probe {
 		tx.touch(name)
 	}
-	return tx.batch.Probe
+	return tx.batch.Probe || tx.batch.MayPublish != nil && !tx.batch.MayPublish()
 }
 
 // Step runs one call whose keys lie in one partition as a part of a transaction, in a database of the

@@ -215,7 +215,11 @@ const mostTurns = 8
 // transactHere runs a batch in a partition that this node leads, and in the others that it needs.
 func (l *Log) transactHere(t *engine.Batch, p int, others []int) error {
 	mark := t.Out.Mark()
+	defer func() { t.MayPublish = nil }()
 	if len(others) == 0 && !l.findsKeys(t) {
+		if l.mayFindKeys(t) {
+			t.MayPublish = func() bool { return !l.findsKeys(t) }
+		}
 		if err := l.takeTurn(p, &exclusiveRun{batch: t}); !l.findsKeys(t) {
 			return err
 		}
@@ -228,7 +232,7 @@ func (l *Log) transactHere(t *engine.Batch, p int, others []int) error {
 		t.Guards, t.Broken, t.Elsewhere, t.Cut = guards, false, false, false
 		x := &exclusiveRun{batch: t, single: failed > 1}
 		co := l.coordinate(x, p, others)
-		x.coordinator = co
+		x.coordinator, t.MayPublish = co, co.sendDeferred
 		err := errNotLogged
 		if co.lockBelow() {
 			err = l.takeTurn(p, x)

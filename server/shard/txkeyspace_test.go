@@ -1,6 +1,7 @@
 package shard_test
 
 import (
+	"bytes"
 	"fmt"
 	"slices"
 	"strings"
@@ -11,6 +12,7 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/protocol"
+	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
 )
 
@@ -160,5 +162,29 @@ func TestWriteLimitOfAParticipantRollsBackAFlush(t *testing.T) {
 			t.Errorf("afterwards: %s", got)
 		}
 		checkReplicasEqual(t, f)
+	})
+}
+
+func TestMessageIsPublishedAfterEarlierDeletes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFakeOf(t, 3, 2, time.Millisecond, 0)
+		k, home := keysAmong(2, 2), f.leader(0)
+		f.client(0).do("SET", k[1], "v")
+		var keysLeft []int // at each message
+		b := &engine.Batch{DB: home.ks.View(), Keys: [][]byte{[]byte(k[0])}, All: true, Out: new(protocol.Writer)}
+		b.Body = func(tx *engine.Tx) { // ignores refusals, as a script with redis.pcall does
+			for _, line := range []string{"KEYS *", "DEL " + k[1]} {
+				args := bytes.Fields([]byte(line))
+				if cmd := table.Lookup(args[0]); !tx.TouchesOtherKeys(cmd, args) {
+					tx.Run(&engine.Call{Call: command.Call{Cmd: cmd, Args: args, DB: b.DB, Now: b.Now, Out: b.Out, Settings: settings}})
+				}
+			}
+			if !tx.Probes([]byte("channel")) {
+				keysLeft = append(keysLeft, f.leader(1).ks.PartitionKeys(1))
+			}
+		}
+		if home.log.Transact(b); b.Err != nil || !slices.Equal(keysLeft, []int{0}) {
+			t.Errorf("keys left at each message: %v, want [0]; error: %v", keysLeft, b.Err)
+		}
 	})
 }
