@@ -2,7 +2,9 @@ package tests
 
 import (
 	"crypto/sha1"
+	"errors"
 	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/cachedserver/cached/tests/peer"
@@ -13,7 +15,7 @@ import (
 func TestEvalSHAWorksOnEveryPartitionAfterEval(t *testing.T) {
 	suite.Long(t)
 	t.Parallel()
-	nodes := testcluster.Run(t, testcluster.Options{Nodes: 3})
+	nodes := testcluster.Run(t, testcluster.Options{Nodes: 3, Args: []string{"--cluster-max-write", "1mb"}})
 	if err := nodes.AwaitSettled(testcluster.Timeout); err != nil {
 		t.Fatal(err)
 	}
@@ -37,4 +39,61 @@ func TestEvalSHAWorksOnEveryPartitionAfterEval(t *testing.T) {
 			t.Errorf("EVAL in MULTI: %v, EVALSHA in MULTI: %v: got %v, want %d", evalInMulti, evalSHAInMulti, got, i)
 		}
 	}
+
+	const body = "return #KEYS"
+	hash := fmt.Sprintf("%x", sha1.Sum([]byte(body)))
+	runsEverywhere := func(when string) {
+		for i := range 64 {
+			if got := run(limited, i&1 != 0, "EVALSHA", hash, "2", fmt.Sprint("a", i), fmt.Sprint("a", i&^2)); got != int64(2) {
+				t.Fatalf("%s: EVALSHA returned %v", when, got)
+			}
+		}
+	}
+	must(t, admin, "EVAL", body, "0")
+	for i := range 600 {
+		must(t, admin, "EVAL", fmt.Sprint("return ", i), "0")
+		must(t, admin, "EVALSHA", hash, "0")
+	}
+	runsEverywhere("after other scripts have filled the cache")
+
+	remote := keyLedByNode(t, nodes, 1)
+	must(t, admin, "MULTI")
+	for i := range 600 { // evicts the forwarded script from the leader's cache
+		must(t, admin, "EVAL", fmt.Sprint("return -", i), "1", remote)
+	}
+	must(t, admin, "EVALSHA", hash, "1", remote)
+	if got := must(t, admin, "EXEC").([]any)[600]; got != int64(1) {
+		t.Errorf("EVALSHA after an eviction on the leader returned %v", got)
+	}
+
+	must(t, admin, "SCRIPT", "FLUSH")
+	must(t, admin, "MULTI")
+	must(t, admin, "EVAL", body, "1", remote)
+	for range 3 {
+		must(t, admin, "SET", remote, strings.Repeat("x", 512<<10))
+	}
+	if got, err := admin.Do("EXEC"); err == nil {
+		t.Fatalf("EXEC above cluster-max-write returned %v", got)
+	}
+	runsEverywhere("after the cluster has rejected the transaction with EVAL")
+
+	nodes.Node(1).Kill()
+	runsEverywhere("during a failover")
+	if err := errors.Join(nodes.Node(1).Start(), nodes.AwaitSettled(testcluster.Timeout)); err != nil {
+		t.Fatal(err)
+	}
+	runsEverywhere("after a leader has restarted with an empty cache")
+}
+
+// keyLedByNode returns a key whose partition node i leads.
+func keyLedByNode(t *testing.T, nodes *testcluster.Cluster, i int) string {
+	t.Helper()
+	for n := range 200 {
+		key := fmt.Sprint("key", n)
+		if leader, err := nodes.Leader(key); err == nil && leader == nodes.Node(i) {
+			return key
+		}
+	}
+	t.Fatalf("node %d leads no partition", i)
+	return ""
 }
