@@ -38,7 +38,7 @@ type membership struct {
 	reach   reach
 	shared  sharedConfig // what all nodes have in common
 	crossPartition
-	pubsubPeers pubsubPeers
+	subscriberReports subscriberReports
 
 	clientIDBase atomic.Uint64 // see clientid.go; 0 until the cluster has numbered this node
 }
@@ -125,7 +125,8 @@ func (srv *Server) OpenCluster() error {
 	srv.shards.Join(node)
 	srv.shared.replicated.join(node)
 	srv.broker.Join(node)
-	srv.pubsubPeers.join(node, srv.pubsub)
+	node.Handle(callSubscribers, srv.serveSubscribers)
+	node.Handle(callDelivered, serveDelivered)
 	node.Handle(castMessage, srv.serveMessage)
 	node.Handle(castLookups, srv.serveLookups)
 	node.Handle(callKill, srv.serveKill)
@@ -141,7 +142,7 @@ func (srv *Server) OpenCluster() error {
 		return err
 	}
 	node.OnTopology(func(t *cluster.Topology) { srv.outages.note(t, time.Now()) })
-	node.OnTopology(srv.pubsubPeers.follow)
+	node.OnTopology(srv.reportSubscribers)
 	srv.shards.Start()
 	srv.broker.Start()
 	srv.startImport(node, files)
@@ -291,6 +292,6 @@ func (srv *Server) closeCluster() error {
 		return nil
 	}
 	srv.broker.Close()
-	srv.pubsubPeers.close()
+	srv.subscriberReports.close()
 	return srv.closeNode()
 }

@@ -1,10 +1,17 @@
 package server
 
-import "github.com/cachedserver/cached/cluster"
+import (
+	"github.com/cachedserver/cached/cluster"
+	"github.com/cachedserver/cached/cluster/meta"
+)
 
 // castMessage is the kind of a message of pub/sub on the bus: the node that takes one
 // sends it once to each other node. Between two nodes messages keep their order.
 const castMessage = cluster.KindUser + 32
+
+// callDelivered confirms the caller's earlier castMessage casts, because the bus handles the calls and
+// casts of one sender in order. It requires meta.FeatureRelease6.
+const callDelivered = cluster.KindUser + 34
 
 // spread sends a message of pub/sub to the other nodes.
 func (srv *Server) spread(encoded []byte) {
@@ -29,13 +36,16 @@ func (srv *Server) serveMessage(_ cluster.NodeID, body []byte, _ func([]byte)) {
 // To keep a connection's order, a node therefore waits for the delivery of the connection's messages
 // before it forwards such a call, and before it replies to one.
 
-// awaitPublished waits until the session's messages have reached the other nodes.
+// awaitPublished waits until the session's messages have reached the other nodes. An unreachable
+// node delays it only until the bus has detected the failure.
 func (s *session) awaitPublished() {
-	if s.published {
-		s.published = false
-		s.srv.pubsubPeers.awaitDelivery()
+	if srv := s.srv; s.published && srv.hasOtherNodes() && srv.Node().Feature() >= meta.FeatureRelease6 {
+		srv.askOtherNodes(callDelivered, nil, func([]byte) bool { return false })
 	}
+	s.published = false
 }
+
+func serveDelivered(_ cluster.NodeID, _ []byte, reply func([]byte)) { reply(nil) }
 
 // mayPublish reports whether a call can publish a message.
 func mayPublish(q queued) bool { return q.cmd.Group == "scripting" || publishes(q.cmd) }
