@@ -39,7 +39,7 @@ type bootstrapVoteAnswer struct {
 
 // bootstrap begins the cluster if all expected nodes are there and this is the one to do it.
 func (n *Node) bootstrap(heard []hello) error {
-	if err := n.discovery.refusal(); err != nil {
+	if err := n.discovery.existingCluster(); err != nil {
 		return fmt.Errorf("not bootstrapping, because a cluster may already exist: %w. If that peer is permanently gone, restart this node", err)
 	}
 	expect := n.options.BootstrapExpect
@@ -124,8 +124,8 @@ func (n *Node) answerBootstrapVote(ask bootstrapVoteRequest) bootstrapVoteAnswer
 		return bootstrapVoteAnswer{Why: "already belongs to a cluster"}
 	case n.me.lost:
 		return bootstrapVoteAnswer{Why: "the node's data directory contains files from an earlier cluster"}
-	case n.discovery.refusal() != nil:
-		return bootstrapVoteAnswer{Why: "a peer that may belong to a running cluster has refused the node"}
+	case n.discovery.existingCluster() != nil:
+		return bootstrapVoteAnswer{Why: "the node has contacted a peer that may belong to a running cluster"}
 	case ask.Expect != n.options.BootstrapExpect:
 		return bootstrapVoteAnswer{Why: fmt.Sprintf("expects %d nodes", n.options.BootstrapExpect)}
 	case !n.grantBootstrapVote(ask.Founder, ask.Incarnation):

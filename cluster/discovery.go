@@ -6,7 +6,6 @@ import (
 	"maps"
 	"slices"
 	"sync"
-	"sync/atomic"
 
 	"github.com/cachedserver/cached/cluster/bus"
 	"github.com/cachedserver/cached/cluster/meta"
@@ -19,13 +18,16 @@ import (
 // refusal counts. It stands even if the peer becomes unreachable, until the same address
 // replies that it belongs to no cluster. A failed handshake counts only until the next round,
 // because a peer that exits at that moment looks the same.
+//
+// A reply from a cluster member also stands, until the same address or node ID replies that it
+// belongs to no cluster. Nodes without disks can therefore form a new cluster after all restart.
 type discovery struct {
-	foundCluster atomic.Bool // a member of a cluster has replied
-	ports        portProbes
+	ports portProbes
 
-	mu        sync.Mutex       // guards what follows
-	refusals  map[string]error // by address
-	handshake error            // of the latest round
+	mu        sync.Mutex        // guards what follows
+	members   map[string]NodeID // by address: peers that replied as members of a cluster
+	refusals  map[string]error  // by address
+	handshake error             // of the latest round
 }
 
 // recordHellos records one round of hello calls. The three slices correspond by index.
@@ -41,9 +43,13 @@ func (d *discovery) recordHellos(addrs []string, replies []hello, errs []error) 
 			d.handshake = err
 		case err != nil:
 		case replies[i].member:
-			d.foundCluster.Store(true)
+			if d.members == nil {
+				d.members = map[string]NodeID{}
+			}
+			d.members[addrs[i]] = replies[i].Node
 		default:
 			delete(d.refusals, addrs[i])
+			maps.DeleteFunc(d.members, func(addr string, id NodeID) bool { return addr == addrs[i] || id == replies[i].Node })
 		}
 	}
 }
@@ -73,4 +79,18 @@ func (d *discovery) refusal() error {
 		return d.handshake
 	}
 	return d.refusals[slices.Min(slices.Collect(maps.Keys(d.refusals)))]
+}
+
+// existingCluster returns the evidence that forbids a bootstrap, or nil if there is none.
+func (d *discovery) existingCluster() error {
+	if err := d.refusal(); err != nil {
+		return err
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if len(d.members) == 0 {
+		return nil
+	}
+	addr := slices.Min(slices.Collect(maps.Keys(d.members)))
+	return fmt.Errorf("node %s at %s belonged to a cluster when it last replied", d.members[addr], addr)
 }

@@ -71,3 +71,25 @@ func TestReachesMajorityUntilMostNodesAreGone(t *testing.T) {
 		})
 	})
 }
+
+func TestFailedJoinPreventsBootstrapUntilTheMemberLosesItsCluster(t *testing.T) {
+	for _, id := range [][2]NodeID{{"x", "y"}, {"y", "x"}} { // x would bootstrap, and y would vote
+		t.Run(id[0], func(t *testing.T) {
+			virtual(t, func(t *testing.T) {
+				old := savingTrio(t, Options{})
+				stopWithoutSaving(old[1:]...) // a replies, but cannot accept a join
+				o := Options{Partitions: savedPartitions, BootstrapExpect: 2, Join: []string{old[0].Addr(), network(t).Addr("x"), network(t).Addr("y")}}
+				startAs := func(id NodeID) *peer { o.NodeID = id; return start(t, o) }
+
+				witness := startAs(id[0])
+				old[0].Close()
+				unaware := startAs(id[1])
+				time.Sleep(10 * time.Second)
+				if witness.Meta().Born() || unaware.Meta().Born() {
+					t.Fatal("a second cluster was bootstrapped")
+				}
+				eventually(t, time.Minute, "a new cluster", formed(3, startAs("a"), unaware, witness))
+			})
+		})
+	}
+}
