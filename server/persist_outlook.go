@@ -149,6 +149,8 @@ func (d *dataDir) unused(clustered bool) (warnings []string) {
 		warn("the append-only log in %s is not loaded because appendonly is no", d.files.Log)
 	}
 	switch {
+	case !d.isMember && clustered && d.files.Export != "":
+		warn("%s is not loaded because a cluster node wrote it, so it may be incomplete or outdated: %s", d.files.Export, importAdvice(d.cfg, d.files.Export))
 	case !d.isMember:
 	case !clustered:
 		warn("the cluster data in %s is not loaded in standalone mode. To keep the cluster's keys, use cached backup and cached restore", d.clusterDir)

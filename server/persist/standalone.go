@@ -16,19 +16,21 @@ import (
 
 // Files lists the snapshot and the append-only log in a node's dir. The path of a missing file is empty.
 type Files struct {
-	Snapshot string
+	Snapshot string // written by a standalone server
+	Export   string // a snapshot written by a cluster node, which may hold only some partitions
 	Log      string // a directory, or the single file that Redis wrote before version 7
-	Source   string // the one that a standalone node with these settings loads
-
-	exported bool // a cluster node wrote Snapshot
+	Source   string // the one of Log and Snapshot that a standalone node with these settings loads
 }
 
 // FindFiles looks for data files without changing them.
 func FindFiles(cfg *config.Config, keys *atrest.Ring) (f Files) {
 	dir, name := cfg.String("dir"), cfg.String("appendfilename")
 	if path := filepath.Join(dir, cfg.String("dbfilename")); mayExist(path) {
-		head, err := HeadOf(path, keys, "")
-		f.Snapshot, f.exported = path, err == nil && head.Cluster
+		if head, err := HeadOf(path, keys, ""); err == nil && head.Cluster {
+			f.Export = path
+		} else {
+			f.Snapshot = path
+		}
 	}
 	if path := filepath.Join(dir, cfg.String("appenddirname")); mayExist(filepath.Join(path, name+".manifest")) {
 		f.Log = path
@@ -51,9 +53,6 @@ func mayExist(path string) bool {
 
 // Standalone returns the path of the data that a standalone server left, or "" if there is none.
 func (f Files) Standalone() string {
-	if f.exported {
-		return f.Log
-	}
 	return cmp.Or(f.Source, f.Log, f.Snapshot)
 }
 

@@ -224,3 +224,19 @@ func TestJoiningNodeLeavesItsDataToImportRDB(t *testing.T) {
 		t.Error("the append-only directory changed")
 	}
 }
+
+func TestNewClusterDoesNotImportAClusterNodesSnapshot(t *testing.T) {
+	suite.Long(t)
+	t.Parallel()
+	c := testcluster.Run(t, testcluster.Options{Nodes: 1, Args: []string{"--save", "3600 1", "--replicas", "1"}})
+	n := c.Node(0)
+	wantReply(t, n, "SET k old", "OK")
+	wantReply(t, n, "SAVE", "OK")
+	n.Kill()
+	for path := range fileContents(t, n, "cluster-*/node.json") {
+		noError(t, os.RemoveAll(filepath.Dir(path)))
+	}
+	wantCheckConfig(t, n, "--cluster-enabled yes", "dump.rdb is not loaded because a cluster node wrote it")
+	noError(t, c.Start())
+	wantReply(t, n, "DBSIZE", "0")
+}
