@@ -13,23 +13,24 @@ import (
 // nodeAccount is what a node says of itself when it is asked how it stands. Whoever
 // is asked for a Status asks all members for theirs.
 type nodeAccount struct {
-	Ready      bool             `json:"ready"`
-	Why        string           `json:"why"`
-	Vitals     Vitals           `json:"vitals"`
-	Uptime     int64            `json:"uptime"`    // s
-	ClockOff   int64            `json:"clock_off"` // ns
-	Durable    bool             `json:"durable"`
-	Fault      string           `json:"disk_fault,omitempty"`
-	LogBytes   int64            `json:"log_bytes"`
-	LogBound   int64            `json:"log_bound"`
-	Elections  uint64           `json:"elections"`
-	MetaTerm   uint64           `json:"meta_term"`
-	MetaIndex  uint64           `json:"meta_index"`
-	Led        []groupAccount   `json:"led"`
-	Copies     []replicaAccount `json:"copies,omitempty"`     // of partitions without a leader
-	Unreadable []int            `json:"unreadable,omitempty"` // partitions whose old WAL cannot be read
-	Voters     []NodeID         `json:"voters,omitempty"`     // of the meta group, by its leader
-	Learners   []NodeID         `json:"learners,omitempty"`
+	Ready      bool               `json:"ready"`
+	Why        string             `json:"why"`
+	Vitals     Vitals             `json:"vitals"`
+	Uptime     int64              `json:"uptime"`    // s
+	ClockOff   int64              `json:"clock_off"` // ns
+	Durable    bool               `json:"durable"`
+	Fault      string             `json:"disk_fault,omitempty"`
+	LogBytes   int64              `json:"log_bytes"`
+	LogBound   int64              `json:"log_bound"`
+	Elections  uint64             `json:"elections"`
+	MetaTerm   uint64             `json:"meta_term"`
+	MetaIndex  uint64             `json:"meta_index"`
+	Led        []groupAccount     `json:"led"`
+	Copies     []replicaAccount   `json:"copies,omitempty"`     // of partitions without a leader
+	LogEnds    []leaderlessReport `json:"log_ends,omitempty"`   // of replicas without a leader
+	Unreadable []int              `json:"unreadable,omitempty"` // partitions whose old WAL cannot be read
+	Voters     []NodeID           `json:"voters,omitempty"`     // of the meta group, by its leader
+	Learners   []NodeID           `json:"learners,omitempty"`
 }
 
 // groupAccount is what a leader says of its partition.
@@ -71,6 +72,8 @@ func (n *Node) account() nodeAccount {
 	n.each(func(r *replica) {
 		if r.group.Readable() {
 			a.Led = append(a.Led, r.account())
+		} else if leader, _ := r.group.Leader(); leader == "" {
+			a.LogEnds = append(a.LogEnds, r.reportLeaderless())
 		}
 	})
 	a.Copies = n.copies()

@@ -98,6 +98,7 @@ func (n *Node) periodic() {
 	n.passLeadersOn()
 	n.book.save()
 	n.checkClock()
+	n.warnOfSaved()
 }
 
 func (n *Node) sendReport(r *report) {

@@ -18,9 +18,10 @@ import (
 
 // savedState tracks the replicas that the previous run saved (save.go).
 type savedState struct {
-	saved        *savedManifest         // nil if there is nothing left to load; owned by the reconcile loop after Start
-	loadFault    atomic.Pointer[string] // why the saved replicas cannot be loaded
-	saveProgress atomic.Int64
+	saved         *savedManifest         // nil if there is nothing left to load; owned by the reconcile loop after Start
+	loadFault     atomic.Pointer[string] // why the saved replicas cannot be loaded
+	saveProgress  atomic.Int64
+	warnedOfSaved bool // owned by the report loop
 }
 
 // findSaved accepts the saved replicas if this node cannot have run a replica since it saved them.

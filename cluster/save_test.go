@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -123,20 +124,37 @@ func TestSavedReplicasAreLoadedOnlyOnce(t *testing.T) {
 	})
 }
 
-func TestOutdatedSaveIsNotUsedAfterTheOthersCrash(t *testing.T) {
-	virtual(t, func(t *testing.T) {
-		all := savingTrio(t, Options{})
-		saveAndStop(t, all[0])
-		increment(t, all[1:])
-		stopWithoutSaving(all[1:]...)
-		restartAll(t, all[:2])
-		eventually(t, time.Minute, "the saved replica is open", hasReplica(all[0]))
-		if index := all[0].Applied(0); index != 0 {
-			t.Errorf("Applied = %d, which allows follower reads of the outdated replica", index)
-		}
-		restartAll(t, all[2:])
-		wantCounter(t, all, 0)
-	})
+func TestOutdatedSaveWaitsForTheOperatorAfterTheOthersCrash(t *testing.T) {
+	for keep, want := range map[bool]int{true: 1, false: 0} {
+		t.Run(fmt.Sprint("keep=", keep), func(t *testing.T) {
+			virtual(t, func(t *testing.T) {
+				all := savingTrio(t, Options{})
+				time.Sleep(time.Second) // every follower receives the write
+				if err := all[0].RecoverSaved(t.Context(), keep); err == nil {
+					t.Error("RecoverSaved succeeded in a healthy cluster")
+				}
+				saveAndStop(t, all[0])
+				increment(t, all[1:])
+				stopWithoutSaving(all[1:]...)
+				restartAll(t, all)
+				time.Sleep(5 * time.Second)
+				saveAndStop(t, all[0]) // the copy survives another restart
+				restartAll(t, all[:1])
+				time.Sleep(5 * time.Second)
+				if index := all[0].Applied(0); index != 0 {
+					t.Errorf("Applied = %d, which allows follower reads of the outdated replica", index)
+				}
+				if st := all[1].Status(t.Context()); st.Led != 0 || st.Problems[0].Remedy != savedRemedy {
+					t.Fatal(describeStatus(st))
+				}
+				if err := all[1].RecoverSaved(t.Context(), keep); err != nil {
+					t.Fatal(err)
+				}
+				eventually(t, time.Minute, "all replicas are back", formed(3, all...))
+				wantCounter(t, all, want)
+			})
+		})
+	}
 }
 
 func TestOperatorCanRecoverFromOneSavedNode(t *testing.T) {

@@ -103,17 +103,18 @@ type Vitals struct {
 
 // PartitionStatus is one partition's.
 type PartitionStatus struct {
-	ID       int             `json:"partition"`
-	Slots    [2]int          `json:"slots"`  // the first and the last
-	Leader   NodeID          `json:"leader"` // "" while there is none
-	Term     uint64          `json:"term"`
-	Epoch    uint64          `json:"epoch"`
-	Index    uint64          `json:"index"` // of the last applied entry, by its leader
-	Bytes    int64           `json:"bytes"` // of data, by its leader
-	Keys     int64           `json:"keys"`
-	Evicted  int64           `json:"evicted_keys"` // since the leader's process started
-	Replicas []ReplicaStatus `json:"replicas"`
-	Copy     *CopyStatus     `json:"copy,omitempty"` // the most complete one that is left, while there is no leader
+	ID        int             `json:"partition"`
+	Slots     [2]int          `json:"slots"`  // the first and the last
+	Leader    NodeID          `json:"leader"` // "" while there is none
+	Term      uint64          `json:"term"`
+	Epoch     uint64          `json:"epoch"`
+	Index     uint64          `json:"index"` // of the last applied entry, by its leader
+	Bytes     int64           `json:"bytes"` // of data, by its leader
+	Keys      int64           `json:"keys"`
+	Evicted   int64           `json:"evicted_keys"` // since the leader's process started
+	Replicas  []ReplicaStatus `json:"replicas"`
+	Copy      *CopyStatus     `json:"copy,omitempty"`       // the most complete one that is left, while there is no leader
+	OnlySaved bool            `json:"only_saved,omitempty"` // it waits for Node.RecoverSaved
 }
 
 // ReplicaStatus is one copy's. Lag and what follows are known of partitions

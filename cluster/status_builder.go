@@ -87,6 +87,7 @@ func (g *statusBuilder) partitions() {
 			g.addData(&st)
 		} else {
 			st.Copy = g.copyOf(p, part.Epoch)
+			st.OnlySaved = g.state.SavedCopy(part, logEnds(g.accounts, p, part.Epoch)) != nil
 		}
 		whole := led && len(part.Replicas) >= g.state.Replicas
 		for i := range part.Replicas {

@@ -29,6 +29,7 @@ func (g *statusBuilder) judge() {
 	g.judgeMeta()
 	g.judgeImport()
 	g.judgeLeaders()
+	g.judgeSaved()
 	g.judgeNodes()
 	g.judgeCopies()
 	g.judgeVotes()
@@ -80,7 +81,7 @@ func (g *statusBuilder) judgeLeaders() {
 	var leaderless []int
 	needed := map[NodeID]bool{}
 	for _, p := range g.out.Partitions {
-		if p.Leader != "" || p.Epoch == 0 {
+		if p.Leader != "" || p.Epoch == 0 || p.OnlySaved {
 			continue
 		}
 		leaderless = append(leaderless, p.ID)

@@ -63,6 +63,13 @@ func nodeCommands() []local {
 				Flags:   adminFlags | command.NoMulti | command.Unbounded,
 			}, run: (*session).nodeRecover},
 			{Command: command.Command{
+				Name: "RECOVERSAVED", Group: "cluster", Since: "7.2.0", Complexity: "O(N) with N partitions",
+				Syntax:  "<KEEP | DISCARD>",
+				Summary: "Recovers the partitions whose only surviving replicas were saved at a shutdown.",
+				Notes:   []string{"KEEP uses the saved keys, which may have old values. DISCARD restarts the partitions empty."},
+				Flags:   adminFlags | command.NoMulti | command.Unbounded,
+			}, run: (*session).nodeRecoverSaved},
+			{Command: command.Command{
 				Name: "REMOVE", Group: "cluster", Since: "7.2.0", Complexity: "O(N) with N partitions",
 				Syntax:  "node [DEAD]",
 				Summary: "Drains a node and removes it from the cluster; use DEAD for a node that will never return.",
@@ -216,4 +223,19 @@ func (s *session) nodeRecover(c *engine.Call) {
 	ctx, cancel := context.WithTimeout(context.Background(), 4*nodePatience)
 	defer cancel()
 	verdict(c, s.srv.Node().Recover(ctx, lost))
+}
+
+func (s *session) nodeRecoverSaved(c *engine.Call) {
+	switch keep := equalFold(c.Args[2], "KEEP"); {
+	case !keep && !equalFold(c.Args[2], "DISCARD"):
+		c.Out.Error(protocol.ErrSyntax)
+	case s.srv.Node() == nil:
+		c.Out.Error(errAlone)
+	case s.srv.admission.joining.Load():
+		c.Out.Error(errOutside)
+	default:
+		ctx, cancel := context.WithTimeout(context.Background(), nodePatience)
+		defer cancel()
+		verdict(c, s.srv.Node().RecoverSaved(ctx, keep))
+	}
 }

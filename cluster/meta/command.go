@@ -32,6 +32,7 @@ type Command struct {
 	Batch      []Command         `json:"batch,omitempty"`
 	Secret     string            `json:"secret,omitempty"`
 	Keep       int               `json:"keep,omitempty"`
+	Discard    bool              `json:"discard,omitempty"` // Recreate may destroy superseded replicas; since FeatureRelease6
 }
 
 // Kind says what a command does.

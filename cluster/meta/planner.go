@@ -306,7 +306,7 @@ func (pl *planner) bestCopy(p int, part *Partition, g *Group) (best *LogEnd, wai
 		}
 	}
 	if best == nil {
-		return nil, pl.state.copyMayLive(part, g.LogEnds) || pl.unread(p, part)
+		return nil, pl.state.copyMayLive(part, g.LogEnds, false) || pl.unread(p, part)
 	}
 	if g.Leaderless > copyPatience {
 		return best, false

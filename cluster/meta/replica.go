@@ -136,7 +136,7 @@ func (s *State) recreate(c *Command) error {
 		if r == nil || r.Generation != c.Generation || s.Feature < FeatureRelease2 && !s.Dead(r) || len(c.Table[0]) != 1 || c.Table[0][0] != c.ID {
 			return fmt.Errorf("%w: cannot recover partition %d: the chosen source replica (node %s, generation %d) is missing or unusable", ErrStale, c.Partition, c.ID, c.Generation)
 		}
-	} else if s.Feature >= FeatureRelease2 && s.copyMayLive(p, c.LogEnds) {
+	} else if s.Feature >= FeatureRelease2 && s.copyMayLive(p, c.LogEnds, c.Discard) {
 		return fmt.Errorf("%w: a replica of partition %d may have survived, so the partition cannot be recreated empty", ErrRefused, c.Partition)
 	}
 	if err := s.begin(c.Partition, c.Table[0]); err != nil {
@@ -152,11 +152,12 @@ func (s *State) recreate(c *Command) error {
 
 // copyMayLive says whether a replica may have data that is not proven dead: one that has not
 // said that it has none. Without its node's answer that stays open, however long it is silent.
-func (s *State) copyMayLive(p *Partition, witnesses []LogEnd) bool {
+// With ignoreSuperseded, a superseded replica counts as empty.
+func (s *State) copyMayLive(p *Partition, witnesses []LogEnd, ignoreSuperseded bool) bool {
 	for i := range p.Replicas {
 		r := &p.Replicas[i]
 		empty := func(w LogEnd) bool {
-			return w.Node == r.Node && w.Generation == r.Generation && (w.Index == 0 || s.superseded(p, w))
+			return w.Node == r.Node && w.Generation == r.Generation && (w.Index == 0 || ignoreSuperseded && s.superseded(p, w))
 		}
 		if !s.Dead(r) && !slices.ContainsFunc(witnesses, empty) {
 			return true

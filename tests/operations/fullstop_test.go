@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/tests/peer"
 	"github.com/cachedserver/cached/tests/suite"
 	"github.com/cachedserver/cached/tests/testcluster"
@@ -83,4 +84,34 @@ func incrementAll(conn *peer.Client, keys []string) bool {
 	reply, err := conn.Do("EXEC")
 	results, _ := reply.([]any)
 	return err == nil && len(results) == len(keys)
+}
+
+// awaitAllKeys waits until the first node's replicas have applied the given number of keys.
+func awaitAllKeys(t *testing.T, c *testcluster.Cluster, keys int64) {
+	t.Helper()
+	noError(t, c.Node(0).AwaitStatus("the first node has all keys", time.Minute, func(s *cluster.Status) bool { return s.Nodes[0].Keys == keys }))
+}
+
+func TestRecoverKeepsTheOnlySavedReplicas(t *testing.T) {
+	suite.Long(t)
+	t.Parallel()
+	c := testcluster.Run(t, options(3, "--save", "3600 1"))
+	writeKeys(t, c, "k", 200)
+	awaitAllKeys(t, c, 200)
+	noError(t, c.Node(0).Stop(time.Minute))
+	c.Kill()
+	for _, n := range c.Nodes() {
+		noError(t, n.Start())
+	}
+	noError(t, c.Node(1).AwaitStatus("status names the command", time.Minute, func(s *cluster.Status) bool {
+		text := fmt.Sprint(s.Problems)
+		return strings.Contains(text, "16 of 16 partitions are unavailable") && strings.Contains(text, "cached recover --saved keep")
+	}))
+	if exit, out := tool(t, "recover", "--addr", c.Node(1).Addr(), "--saved", "discard"); exit != 1 || !strings.Contains(out, "Their 200 keys") {
+		t.Errorf("recover without a confirmation: %d %s", exit, out)
+	}
+	if exit, out := tool(t, "recover", "--addr", c.Node(1).Addr(), "--saved", "keep", "--yes"); exit != 0 {
+		t.Fatal(out)
+	}
+	checkKeys(t, c.Node(1), "k", 200)
 }

@@ -15,8 +15,9 @@ import (
 func newRecoverCommand() *cobra.Command {
 	var c change
 	var lost []string
+	var saved string
 	cmd := &cobra.Command{
-		Use:   "recover --lost NODE[,NODE ...]",
+		Use:   "recover --lost NODE[,NODE ...] | --saved keep|discard",
 		Short: "Recover a cluster that has permanently lost a majority of its voting nodes",
 		Long: `Recover a cluster that can no longer change its metadata. This happens when a majority of the
 nodes that vote on metadata changes have lost their disks.
@@ -35,10 +36,18 @@ held only by those nodes cannot be recovered, even if they were acknowledged.
 
 Do not restart a surviving node, because its memory may hold the only copy of the data. Never
 recover both halves of a split cluster: that creates two independent clusters. Make sure that
-the nodes in --lost cannot start again.`,
+the nodes in --lost cannot start again.
+
+Use --saved instead of --lost when cached status advises it. In that case, the only surviving
+replicas of some partitions were saved at a shutdown, and may lack later writes.`,
 		Args: cobra.NoArgs,
 		RunE: c.run(func(c *change) error {
-			if len(lost) == 0 {
+			switch {
+			case saved != "" && len(lost) > 0:
+				return usageError("use either --lost or --saved")
+			case saved != "":
+				return c.recoverSaved(saved)
+			case len(lost) == 0:
 				return usageError("specify the permanently lost nodes with --lost")
 			}
 			return c.recover(lost)
@@ -46,6 +55,7 @@ the nodes in --lost cannot start again.`,
 	}
 	f := cmd.Flags()
 	f.StringSliceVar(&lost, "lost", nil, "comma-separated `nodes` that are permanently lost")
+	f.StringVar(&saved, "saved", "", "`action` for partitions that have only saved replicas: keep or discard their keys")
 	f.BoolVar(&c.allowEmpty, "allow-empty", false, "if a partition has no surviving replica, recreate it with no keys (default: abort without changes)")
 	f.BoolVar(&c.yes, "yes", false, "skip the confirmation prompt")
 	c.output = addOutput(f, "text", "json")

@@ -1,0 +1,81 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/cachedserver/cached/cluster/meta"
+)
+
+// A partition waits for an operator if its only surviving replicas were saved at a shutdown.
+// Using them could bring back old values, and starting empty would destroy the last copy.
+
+const savedRemedy = "run cached recover --saved keep to use the saved keys, which may have old values, or cached recover --saved discard to continue without them"
+
+// RecoverSaved recreates the partitions of which only saved replicas survive. With keep, each
+// starts from its most complete saved replica. Otherwise it starts empty.
+func (n *Node) RecoverSaved(ctx context.Context, keep bool) error {
+	asking, cancel := context.WithTimeout(ctx, accountPatience)
+	defer cancel()
+	s, accounts := n.Meta(), n.accounts(asking)
+	desired := meta.Desired(s)
+	var batch []meta.Command
+	for p, part := range s.Partitions {
+		c := meta.Command{Kind: meta.Recreate, Partition: p, Epoch: part.Epoch, LogEnds: logEnds(accounts, p, part.Epoch)}
+		switch best := s.SavedCopy(part, c.LogEnds); {
+		case best == nil:
+			continue
+		case keep:
+			c.Table, c.ID, c.Generation = [][]NodeID{{best.Node}}, best.Node, best.Generation
+			c.Why = "only a saved replica survived, and an operator kept it"
+		default:
+			c.Table, c.Discard = [][]NodeID{desired[p]}, true
+			c.Why = "only a saved replica survived, and an operator discarded it"
+		}
+		batch = append(batch, c)
+	}
+	if len(batch) == 0 {
+		return errors.New("cluster: no partition is waiting for a decision about saved replicas")
+	}
+	if err := n.proposeMeta(ctx, meta.Command{Kind: meta.Many, Batch: batch}); err != nil {
+		return fmt.Errorf("cluster: recover: %w", err)
+	}
+	return nil
+}
+
+// logEnds collects the reports of the leaderless replicas of one partition.
+func logEnds(accounts map[NodeID]nodeAccount, p int, epoch uint64) (ends []meta.LogEnd) {
+	for _, a := range accounts { // order: used as a set
+		for _, r := range a.LogEnds {
+			if r.Partition == p && r.Epoch == epoch {
+				ends = append(ends, r.LogEnd)
+			}
+		}
+	}
+	return ends
+}
+
+func (g *statusBuilder) judgeSaved() {
+	var waiting []int
+	for _, p := range g.out.Partitions {
+		if p.OnlySaved {
+			waiting = append(waiting, p.ID)
+		}
+	}
+	if len(waiting) > 0 {
+		g.problem(true, savedRemedy, "%d of %d partitions are unavailable (%s), because their only surviving replicas were saved at a shutdown and may lack later writes",
+			len(waiting), g.out.Count, ranges(waiting))
+	}
+}
+
+// warnOfSaved logs once that a saved replica on this node is the last copy of its partition.
+func (n *Node) warnOfSaved() {
+	s := n.Meta()
+	n.each(func(r *replica) {
+		if !n.warnedOfSaved && r.mayBeOutdated() && s.SavedCopy(s.Partitions[r.p], []meta.LogEnd{r.reportLeaderless().LogEnd}) != nil {
+			n.warnedOfSaved = true
+			n.log.Warn("some partitions are unavailable because only this node's saved replicas survive; do not kill this node", "remedy", savedRemedy)
+		}
+	})
+}

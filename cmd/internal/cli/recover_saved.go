@@ -1,0 +1,52 @@
+package cli
+
+import (
+	"errors"
+	"fmt"
+	"time"
+)
+
+// recoverSaved keeps or discards the saved replicas that are the last copies of their partitions.
+func (c *change) recoverSaved(action string) error {
+	if action != "keep" && action != "discard" {
+		return usageError("--saved must be keep or discard")
+	}
+	a, err := c.dial()
+	if err != nil {
+		return err
+	}
+	defer a.close()
+	list, err := a.partitions()
+	if err != nil {
+		return err
+	}
+	loss := &losses{Count: len(list)}
+	for _, p := range list {
+		if p.OnlySaved && p.Copy != nil {
+			loss.From, loss.Keys, loss.Age = append(loss.From, p.ID), loss.Keys+max(p.Copy.Keys, 0), max(loss.Age, p.Copy.Age)
+		}
+	}
+	if len(loss.From) == 0 {
+		return errors.New("no partition is waiting for a decision about saved replicas: run cached status")
+	}
+	if action == "keep" {
+		loss.tell(c.std.out)
+	} else {
+		fmt.Fprintf(c.std.out, "%d of %d partitions will restart EMPTY. Their %d keys, saved %s ago, will be lost.\n",
+			len(loss.From), loss.Count, loss.Keys, time.Duration(loss.Age)*time.Second)
+		loss = &losses{Count: loss.Count, Empty: loss.From}
+	}
+	if err := c.confirm(action); err != nil {
+		return err
+	}
+	if _, err := a.ask("NODE", "RECOVERSAVED", action); err != nil {
+		return err
+	}
+	if err := c.kept(a, loss); err != nil {
+		return err
+	}
+	c.led(a)
+	c.outcome = outcome{State: "recovered", Losses: loss}
+	fmt.Fprintln(c.std.out, "Recovered. Follow the resync with cached status --watch.")
+	return nil
+}
