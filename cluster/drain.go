@@ -87,6 +87,10 @@ func (n *Node) handOver(ctx context.Context, scale *scaleDown) string {
 	if s := n.Meta(); !s.Born() || len(s.Nodes) < 2 {
 		return ""
 	}
+	if n.Meta().InFullStop(n.me.Node) {
+		n.log.Info("the whole cluster is being stopped; skipping leadership transfer")
+		return ""
+	}
 	moving := scale.step(ctx)
 	why := ""
 	n.each(func(r *replica) {

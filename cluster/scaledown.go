@@ -12,7 +12,8 @@ import (
 // SIGTERM does not say whether a node is being restarted, scaled away or stopped with the whole
 // cluster. Only a scale-down should move data, so a node first tries to leave without moving any.
 // If other stopped nodes prevent that, it retires them and itself (see meta.Retire), and keeps
-// running while the controller moves their replicas and votes.
+// running while the controller moves their replicas and votes. A slow stop of the whole cluster
+// looks the same, so the operator announces it first (meta.PrepareStop).
 
 const (
 	// scaleDownDelay lets the signals of a full cluster shutdown arrive before any replica moves.
@@ -116,7 +117,8 @@ func (d *scaleDown) retire(ctx context.Context, s *meta.State) {
 		if d.propose(ctx, meta.Command{Kind: meta.Retire, ID: id, Generation: s.Nodes[id].Incarnation, Keep: keep}) != nil {
 			return // the next step retries
 		}
-		n.log.Info("scaling down: moving a stopped node's replicas to the remaining nodes", "stopped", id)
+		n.log.Warn("scaling down: moving a stopped node's replicas to the remaining nodes, which evict keys if the data does not fit. "+
+			"To stop the whole cluster instead, run cached prepare-stop before you stop more nodes", "stopped", id)
 	}
 }
 

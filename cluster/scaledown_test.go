@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/tests/suite"
 )
 
@@ -145,5 +146,32 @@ func TestStoppedNodeIsRemovedAfterDeadAfter(t *testing.T) {
 		terminate(t, 0, all[3])
 		awaitMembers(t, all[:3])
 		checkKept(t, all[:3], 1)
+	})
+}
+
+func TestPreparedSequentialStopMovesNothing(t *testing.T) {
+	suite.Long(t)
+	virtual(t, func(t *testing.T) {
+		all := filledCluster(t, 6, Options{Durable: true})
+		assignments := all[0].Meta().Generation
+		if err := all[0].proposeMeta(t.Context(), meta.Command{Kind: meta.PrepareStop}); err != nil {
+			t.Fatal(err)
+		}
+		for _, n := range all {
+			if took := terminate(t, 0, n); took >= scaleDownDelay {
+				t.Errorf("stopping %s took %s", n.ID(), took)
+			}
+			time.Sleep(3 * time.Second)
+		}
+		for i, n := range all {
+			all[i] = start(t, n.opts)
+		}
+		awaitMembers(t, all)
+		checkKept(t, all, 1)
+		if moved := all[0].Meta().Generation - assignments; moved != 0 {
+			t.Errorf("%d replicas moved", moved)
+		}
+		terminate(t, 0, all[3:]...) // the restart has enabled scaling down again
+		awaitMembers(t, all[:3])
 	})
 }

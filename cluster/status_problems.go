@@ -222,6 +222,9 @@ func (g *statusBuilder) notes() {
 	if len(protocols) > 1 {
 		g.note("the cluster keeps using protocol version %d until all nodes support a newer version", g.out.Feature)
 	}
+	if ids := slices.DeleteFunc(g.state.NodeIDs(), func(id NodeID) bool { return !g.state.InFullStop(id) }); len(ids) > 0 {
+		g.note("these nodes are prepared for a stop of the whole cluster and exit without a handover: %s. To cancel, run cached prepare-stop --undo", strings.Join(ids, ", "))
+	}
 	g.noteSecret()
 	if n := len(g.out.Lost); n > 0 {
 		last := g.out.Lost[n-1]

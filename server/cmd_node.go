@@ -56,6 +56,12 @@ func nodeCommands() []local {
 				Flags:   adminFlags | command.NoMulti | command.Unbounded,
 			}, run: (*session).nodePartitions},
 			{Command: command.Command{
+				Name: "PREPARESTOP", Group: "cluster", Since: "7.2.0", Complexity: "O(N) with N nodes",
+				Syntax:  "[UNDO]",
+				Summary: "Announces a stop of the whole cluster, so that stopping its nodes moves no data.",
+				Flags:   adminFlags | command.NoMulti | command.Unbounded,
+			}, run: (*session).nodePrepareStop},
+			{Command: command.Command{
 				Name: "RECOVER", Group: "cluster", Since: "7.2.0", Complexity: "O(N) with N partitions",
 				Syntax:  "[node [node ...]]",
 				Summary: "Recovers a cluster that has lost its quorum.",
@@ -165,6 +171,17 @@ func (s *session) nodeRemove(c *engine.Call) {
 			return
 		}
 		s.changeNode(c, meta.GiveUp)
+	default:
+		c.Out.Error(protocol.ErrSyntax)
+	}
+}
+
+func (s *session) nodePrepareStop(c *engine.Call) {
+	switch {
+	case len(c.Args) == 2:
+		s.changeMeta(c, meta.Command{Kind: meta.PrepareStop})
+	case len(c.Args) == 3 && equalFold(c.Args[2], "UNDO"):
+		s.changeMeta(c, meta.Command{Kind: meta.CancelStop})
 	default:
 		c.Out.Error(protocol.ErrSyntax)
 	}

@@ -71,15 +71,17 @@ func UnusedData(cfg *config.Config, clustered bool) []string {
 	return d.unused(clustered)
 }
 
+const fullStopAdvice = ". Run cached prepare-stop before you stop all nodes; otherwise the cluster may scale down and evict keys"
+
 // Durability describes which restarts the keys survive with these settings.
 func Durability(cfg *config.Config, clustered bool) string {
 	logs, saves := cfg.Bool("appendonly"), len(cfg.SaveRules()) > 0
 	switch {
 	case clustered && logs:
-		return "with appendonly yes on all nodes, keys survive a stop or crash of the whole cluster"
+		return "with appendonly yes on all nodes, keys survive a stop or crash of the whole cluster" + fullStopAdvice
 	case clustered && cfg.SavesReplicas():
 		return "with save on all nodes, keys survive a clean stop of the whole cluster. They are lost if all nodes crash, " +
-			"because a cluster takes no scheduled snapshots; set appendonly yes to prevent that"
+			"because a cluster takes no scheduled snapshots; set appendonly yes to prevent that" + fullStopAdvice
 	case clustered:
 		return "keys are in memory only and are lost when all nodes stop; set appendonly yes to keep them"
 	case logs:

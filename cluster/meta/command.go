@@ -54,6 +54,8 @@ const (
 	Stop             Kind = "stop"         // ID, Generation (its incarnation): the node is shutting down; since FeatureRelease6
 	Retire           Kind = "retire"       // ID, Generation, Keep: drain a stopped node if Keep active nodes remain; since FeatureRelease6
 	Depart           Kind = "depart"       // ID, Generation: take an empty retired node out of the table; since FeatureRelease6
+	PrepareStop      Kind = "preparestop"  // the whole cluster is about to be stopped; since FeatureRelease6
+	CancelStop       Kind = "cancelstop"   // undoes PrepareStop; since FeatureRelease6
 	Assign           Kind = "assign"       // Partition, Epoch, ID, Replaces: a learner, under the next generation
 	SetRole          Kind = "role"         // Partition, ID, Generation, From, Role, Config
 	Unassign         Kind = "unassign"     // Partition, ID, Generation, Config: the replica is out of its group

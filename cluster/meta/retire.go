@@ -80,6 +80,22 @@ func (s *State) applyShutdown(c *Command) error {
 	return nil
 }
 
+// InFullStop reports whether a member will be stopped together with the whole cluster.
+func (s *State) InFullStop(id NodeID) bool { return s.Nodes[id] != nil && s.Nodes[id].FullStop }
+
+// markFullStop sets or clears FullStop on all members. A restart also clears a member's mark.
+func (s *State) markFullStop(on bool) error {
+	if s.Feature < FeatureRelease6 {
+		return fmt.Errorf("%w: some nodes run an older release, so the cluster does not scale down automatically and needs no preparation", ErrRefused)
+	}
+	for _, id := range s.NodeIDs() {
+		n := *s.Nodes[id]
+		n.FullStop = on
+		s.Nodes[id] = &n
+	}
+	return nil
+}
+
 // retirements retires stopped nodes that have not returned within dead-after, and removes
 // retired nodes that have exited and hold neither a replica nor a vote.
 func (pl *planner) retirements() {

@@ -57,6 +57,7 @@ func newRootCommand() *cobra.Command {
 		newBenchCommand(),
 		newDrainCommand(),
 		newRemoveCommand(),
+		newPrepareStopCommand(),
 		newRecoverCommand(),
 		newSecretCommand(),
 		newDecryptCommand(),

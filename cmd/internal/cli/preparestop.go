@@ -1,0 +1,48 @@
+package cli
+
+import (
+	"fmt"
+
+	"github.com/spf13/cobra"
+)
+
+func newPrepareStopCommand() *cobra.Command {
+	var c change
+	cmd := &cobra.Command{
+		Use:   "prepare-stop",
+		Short: "Prepare the cluster for stopping all of its nodes",
+		Long: `Announce that you are about to stop all nodes. Each node then exits on SIGTERM without moving
+data or waiting for quorum. The announcement applies to each node until that node restarts.
+The command itself stops no node.
+
+Without this command, stopping the nodes one after another scales the cluster down. The
+remaining nodes receive all the data, and evict keys if it does not fit.`,
+		Args: cobra.NoArgs,
+		RunE: c.run((*change).prepareStop),
+	}
+	f := cmd.Flags()
+	f.BoolVar(&c.undo, "undo", false, "cancel the announcement")
+	c.output = addOutput(f, "text", "json")
+	c.addFlags(f)
+	return cmd
+}
+
+func (c *change) prepareStop() error {
+	a, err := c.dial()
+	if err != nil {
+		return err
+	}
+	defer a.close()
+	words, state := []string{"NODE", "PREPARESTOP"}, "prepared"
+	text := "Stop all nodes now, in any order. The keys survive only if the nodes use appendonly yes or save."
+	if c.undo {
+		words, state = append(words, "UNDO"), "canceled"
+		text = "Canceled. Nodes transfer leadership and wait for quorum before they exit."
+	}
+	if _, err := a.ask(words...); err != nil {
+		return err
+	}
+	c.outcome.State = state
+	fmt.Fprintln(c.std.out, text)
+	return nil
+}
