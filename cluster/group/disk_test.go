@@ -7,6 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hashicorp/raft"
+
 	"github.com/cachedserver/cached/cluster/bus/sim"
 	"github.com/cachedserver/cached/cluster/group"
 	"github.com/cachedserver/cached/cluster/wal"
@@ -147,6 +149,28 @@ func TestForceConfigurationKeepsTheSurvivorsData(t *testing.T) {
 		l.eventually("the new one has all", 5*time.Second, func() bool { return next.hasAll(101) })
 		if c := next.Latest(); len(c.Servers) != 2 || c.Index == 0 {
 			t.Fatalf("%+v", c)
+		}
+	})
+}
+
+func TestNewDurableReplicaGetsASnapshotInsteadOfTheWholeLog(t *testing.T) {
+	bubble(t, func(t *testing.T, l *lab) {
+		l.budget = 32 << 10
+		onDisk := func(o *group.Options) {
+			store := raft.NewInmemStore()
+			o.Disk = &group.Disk{Log: store, Stable: store, Snapshots: raft.NewInmemSnapshotStore(), SnapshotBytes: 1 << 30}
+		}
+		all := []*replica{l.open("a", 1, ids("a"), onDisk)}
+		for i := range 100 {
+			l.must(all, op{Kind: "set", Key: fmt.Sprint("w", i), Value: strings.Repeat("x", 1000)})
+		}
+		learner := l.open("b", 1, nil, onDisk)
+		if _, err := all[0].AddLearner(within(t, time.Minute), learner.id, 0); err != nil {
+			t.Fatal(err)
+		}
+		l.eventually("the resync", time.Minute, func() bool { return learner.hasAll(100) })
+		if all[0].machine.taken.Load() == 0 {
+			t.Error("the learner replayed the log from its first entry")
 		}
 	})
 }

@@ -74,6 +74,7 @@ func (g *Group) assemble() {
 	}
 	g.stable = &stable{StableStore: disk.Stable, group: g}
 	g.log = newLog(g.opts.Budget, disk.Log)
+	g.log.hidesFirst = g.opts.ID != 0 // the metadata is small
 	g.log.due = disk.SnapshotBytes
 	g.applier = applier{group: g, machine: g.opts.Machine}
 	g.snapshots = snapshots{group: g, disk: disk.Snapshots, arriving: map[uint64]*arrival{}}

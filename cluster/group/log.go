@@ -39,6 +39,9 @@ const entryOverhead = 128
 type log struct {
 	budget *Budget
 	disk   raft.LogStore // nil: in memory only
+	// hidesFirst makes Raft send a new replica a snapshot although the disk has the whole log. Replaying the
+	// log would pass through earlier states, which may need more memory than the replica's node has.
+	hidesFirst bool
 	// storing: Raft's main thread writes entries to the disk, and does nothing else.
 	storing   atomic.Bool
 	room      func()            // bytes went: who waits for room may go on
@@ -161,6 +164,9 @@ func (l *log) storedEnd() uint64 {
 // and only where the entry itself is nowhere: it would be sent, or applied, as one that
 // does nothing.
 func (l *log) getOld(index uint64, out *raft.Log) error {
+	if index == 1 && l.hidesFirst && l.applied >= minTrim {
+		return raft.ErrLogNotFound
+	}
 	if l.disk != nil {
 		switch err := l.disk.GetLog(index, out); {
 		case err == nil:

@@ -23,7 +23,7 @@ func (pl *Planner) Feasible(w Write) bool {
 func (pl *Planner) Admit(w Write) bool {
 	return pl.take(w, func(l *limit) int64 {
 		hidden := max(l.unreported, 0) + l.admitted // the other leaders may be as far ahead of their reports
-		room := l.room() - (l.leaders-1)*hidden
+		room := l.room() + l.overdraft - (l.leaders-1)*hidden
 		for _, n := range pl.nodes {
 			room -= pl.announcedBy(n, l)
 		}
@@ -47,7 +47,7 @@ func (pl *Planner) Withdraw() {
 // and it fits beside their older announcements. The caller must then call Withdraw.
 func (pl *Planner) AdmitAnnounced() bool {
 	return pl.Answered(pl.announcedWith) && pl.take(pl.self.announced, func(l *limit) int64 {
-		room := l.room()
+		room := l.room() + l.overdraft
 		for _, n := range pl.nodes {
 			if n.since < pl.self.since || n.since == pl.self.since && n.id < pl.self.id {
 				room -= pl.announcedBy(n, l)

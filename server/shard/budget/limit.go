@@ -33,11 +33,12 @@ type limit struct {
 	leaders    int64 // nodes that admit writes against it, at least 1
 	unreported int64 // growth of this node's partitions since its last report
 	admitted   int64 // since the last Update
+	overdraft  int64 // extra room for writes; evictions ignore it
 }
 
 func (l *limit) room() int64 { return l.size - l.total.Size() - l.admitted }
 
-// step returns the size of one eviction. Writes wait while a limit is exceeded, for example after a
+// step returns the size of one eviction. Resyncs wait while a limit is exceeded, for example after a
 // scale-down, so a partition then evicts its share of the excess in one step.
 func (l *limit) step() int64 {
 	share := (min(l.total.Stored, l.total.Size()) - l.size) / int64(len(l.covers))
@@ -96,6 +97,7 @@ func (pl *Planner) buildLimits() {
 		case n.maxMemory > 0:
 			pl.addLimit(limit{node: n.id, covers: pl.storedOn(n.id), size: n.capacity, reserve: n.maxMemory / reserveShare,
 				largest: LargestEviction(n.maxMemory)})
+			pl.updateOverdraft(n, &pl.limits[len(pl.limits)-1])
 		}
 	}
 }

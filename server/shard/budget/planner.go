@@ -49,6 +49,8 @@ type node struct {
 	heardAt int64         // ms
 	askedAt int64         // ms; since when it owes an acknowledgement; 0: it owes none
 	turnAt  int64         // ms; since when it is its turn to evict; 0: it is not
+
+	overdraft overdraft
 }
 
 // partition is the best available knowledge of a partition.
