@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/cluster/bus"
+	"github.com/cachedserver/cached/cluster/meta"
 )
 
 // nodeAccount is what a node says of itself when it is asked how it stands. Whoever
@@ -19,6 +20,7 @@ type nodeAccount struct {
 	Uptime     int64              `json:"uptime"`    // s
 	ClockOff   int64              `json:"clock_off"` // ns
 	Durable    bool               `json:"durable"`
+	Lineage    uint64             `json:"lineage,omitempty"`
 	Fault      string             `json:"disk_fault,omitempty"`
 	LogBytes   int64              `json:"log_bytes"`
 	LogBound   int64              `json:"log_bound"`
@@ -58,7 +60,7 @@ type peerAccount struct {
 func (n *Node) account() nodeAccount {
 	a := nodeAccount{
 		Uptime: int64(time.Since(n.started) / time.Second), ClockOff: n.clockOff.Load(), Durable: n.wal != nil,
-		LogBytes: n.budget.Used(), LogBound: n.budget.Total(), Elections: n.elections.Load(),
+		LogBytes: n.budget.Used(), LogBound: n.budget.Total(), Elections: n.elections.Load(), Lineage: n.lineage,
 	}
 	a.Ready, a.Why = n.Ready()
 	a.Fault = n.diskFault()
@@ -109,7 +111,11 @@ func (n *Node) metaMembers() (voters, learners []NodeID) {
 	if g == nil {
 		return nil, nil
 	}
-	for _, s := range g.Configuration().Servers {
+	c := g.Configuration()
+	if n.awaitsMetaLeader() {
+		c = g.Latest()
+	}
+	for _, s := range c.Servers {
 		if node, _ := serverOf(s.ID); s.Voter {
 			voters = append(voters, node)
 		} else {
@@ -135,11 +141,11 @@ func (n *Node) Answers(id NodeID) bool {
 }
 
 // accounts asks all members, and waits for those that answer before ctx ends.
-func (n *Node) accounts(ctx context.Context) map[NodeID]nodeAccount {
+func (n *Node) accounts(ctx context.Context, s *meta.State) map[NodeID]nodeAccount {
 	var mu sync.Mutex
 	all := map[NodeID]nodeAccount{n.me.Node: n.account()}
 	var asked sync.WaitGroup
-	peers := n.peers()
+	peers := slices.DeleteFunc(s.NodeIDs(), func(id NodeID) bool { return id == n.me.Node })
 	voters, _ := n.metaMembers()
 	for _, id := range voters { // a removed node may still vote
 		if id != n.me.Node && !slices.Contains(peers, id) {

@@ -27,7 +27,7 @@ func (n *Node) MetaEnd() (term, index uint64) {
 // that have lost their majority with them go on from the most complete copy that is left.
 func (n *Node) Recover(ctx context.Context, lost []NodeID) error {
 	g := n.metadata.group.Load()
-	s := n.Meta()
+	s := n.StoredMeta()
 	if g == nil || !s.Born() {
 		return errors.New("cluster: recover: this node has no copy of the metadata")
 	}

@@ -18,8 +18,8 @@ const savedRemedy = "run cached recover --saved keep to use the saved keys, whic
 func (n *Node) RecoverSaved(ctx context.Context, keep bool) error {
 	asking, cancel := context.WithTimeout(ctx, accountPatience)
 	defer cancel()
-	s, accounts := n.Meta(), n.accounts(asking)
-	desired := meta.Desired(s)
+	s := n.Meta()
+	accounts, desired := n.accounts(asking, s), meta.Desired(s)
 	var batch []meta.Command
 	for p, part := range s.Partitions {
 		c := meta.Command{Kind: meta.Recreate, Partition: p, Epoch: part.Epoch, LogEnds: logEnds(accounts, p, part.Epoch)}

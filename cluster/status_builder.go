@@ -30,8 +30,11 @@ type ledBy struct {
 func (n *Node) Status(ctx context.Context) *Status {
 	ctx, cancel := context.WithTimeout(ctx, accountPatience)
 	defer cancel()
-	s := n.Meta()
-	g := &statusBuilder{node: n, state: s, accounts: n.accounts(ctx), led: map[int]ledBy{}}
+	s := n.StoredMeta()
+	g := &statusBuilder{node: n, state: s, accounts: n.accounts(ctx, s), led: map[int]ledBy{}}
+	for _, id := range s.NodeIDs() {
+		g.state = withLineage(g.state, id, g.accounts[id].Lineage)
+	}
 	g.out = &Status{
 		Cluster: s.ClusterID, Name: s.Name, Asked: n.me.Node, Feature: s.Feature, Copies: s.Replicas,
 		Nodes: []NodeStatus{}, Moves: []Move{}, Problems: []Problem{}, Notes: []string{}, Lost: s.Lost, Count: len(s.Partitions),

@@ -4,6 +4,8 @@ import (
 	"os"
 	"path/filepath"
 	"time"
+
+	"github.com/cachedserver/cached/cluster/meta"
 )
 
 // CopyStatus is a copy of a partition that has no leader, as its node tells of it: what the
@@ -42,7 +44,15 @@ func (n *Node) copies() (list []replicaAccount) {
 		}
 		list = append(list, c)
 	})
-	s := n.Meta()
+	s := n.StoredMeta()
+	if n.awaitsMetaLeader() { // its replicas are on disk and not open yet
+		for p, part := range s.Partitions {
+			if r := part.Find(n.me.Node); r != nil && r.Role != meta.Learner && !s.Dead(r) {
+				list = append(list, replicaAccount{Partition: p, Epoch: part.Epoch,
+					CopyStatus: CopyStatus{Node: n.me.Node, Keys: -1, Age: seconds(time.Since(n.logWrittenAt))}})
+			}
+		}
+	}
 	for _, k := range n.reportRecoverable() {
 		if k.Index == 0 || k.Partition >= len(s.Partitions) {
 			continue

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -136,4 +137,36 @@ func TestADeadLeaderIsNotInTheTopology(t *testing.T) {
 			return ""
 		})
 	})
+}
+
+func TestRecoverAfterARestartWithoutAMajority(t *testing.T) {
+	for name, x := range map[string]struct {
+		options Options
+		save    bool
+		want    int
+	}{
+		"memory": {},
+		"saved":  {save: true, want: 1},
+		"WAL":    {options: Options{Durable: true}, want: 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			virtual(t, func(t *testing.T) {
+				all := savingTrio(t, x.options)
+				time.Sleep(time.Second) // every follower receives the write
+				if x.save {
+					saveAndStop(t, all[0])
+				}
+				stopWithoutSaving(all...)
+				restartAll(t, all[:1])
+				st := all[0].Status(t.Context())
+				if !strings.Contains(st.Problems[0].Remedy, "cached recover --lost b,c") || (st.Partitions[0].Copy != nil) != (x.want > 0) {
+					t.Fatal(describeStatus(st))
+				}
+				if err := all[0].Recover(t.Context(), []NodeID{"b", "c"}); err != nil {
+					t.Fatal(err)
+				}
+				wantCounter(t, all[:1], x.want)
+			})
+		})
+	}
 }

@@ -3,6 +3,8 @@ package server
 import (
 	"context"
 	"encoding/json"
+	"maps"
+	"net"
 	"time"
 
 	"github.com/cachedserver/cached/cluster"
@@ -233,6 +235,10 @@ func (s *session) nodeRecover(c *engine.Call) {
 		c.Out.Error(errAlone)
 		return
 	}
+	if !s.mayRecover() {
+		c.Out.Error(errRecoverRemotely)
+		return
+	}
 	var lost []cluster.NodeID
 	for _, id := range c.Args[2:] {
 		lost = append(lost, cluster.NodeID(id))
@@ -240,6 +246,18 @@ func (s *session) nodeRecover(c *engine.Call) {
 	ctx, cancel := context.WithTimeout(context.Background(), 4*nodePatience)
 	defer cancel()
 	verdict(c, s.srv.Node().Recover(ctx, lost))
+}
+
+// mayRecover reports whether the client's permission to recover can be trusted. A restarted node
+// may have users or a password in metadata that it cannot apply yet. It then trusts only its own host.
+func (s *session) mayRecover() bool {
+	applied, stored := s.srv.Node().Meta(), s.srv.Node().StoredMeta()
+	if maps.Equal(applied.Users, stored.Users) && applied.Settings["requirepass"] == stored.Settings["requirepass"] {
+		return true
+	}
+	local, _, _ := net.SplitHostPort(s.conn.LocalAddr())
+	remote, _, _ := net.SplitHostPort(s.conn.RemoteAddr())
+	return s.onThisMachine() || local == remote
 }
 
 func (s *session) nodeRecoverSaved(c *engine.Call) {

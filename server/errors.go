@@ -354,6 +354,8 @@ const (
 		"To rotate it, first put both secrets in cluster-secret on all nodes, as \"NEW CURRENT\". Then remove the second secret on all nodes")
 )
 
+var errRecoverRemotely = protocol.Errorf("ERR this node cannot check your permissions, because it restarted without a metadata majority: run `cached recover` on the host of this node")
+
 // errNode tells what the cluster said.
 func errNode(err error) error {
 	switch {

@@ -81,3 +81,22 @@ func (a *applier) forceDisk(meta *raft.SnapshotMeta) error {
 	}
 	return persistable{s}.Persist(sink)
 }
+
+// Unapplied returns the commands that ForceConfiguration would apply. They may be uncommitted.
+// It calls before while the machine is in the state that precedes them.
+func (g *Group) Unapplied(before func()) (commands [][]byte, err error) {
+	a := &g.applier
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	before()
+	for i, end := a.at.index+1, g.log.tail().index; i <= end; i++ {
+		var e raft.Log
+		if err := g.log.GetLog(i, &e); err != nil {
+			return nil, fmt.Errorf("group: cannot read entry %d: %w", i, err)
+		}
+		if e.Type == raft.LogCommand && len(e.Extensions) == 0 {
+			commands = append(commands, e.Data)
+		}
+	}
+	return commands, nil
+}

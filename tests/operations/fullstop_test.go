@@ -115,3 +115,26 @@ func TestRecoverKeepsTheOnlySavedReplicas(t *testing.T) {
 	}
 	checkKeys(t, c.Node(1), "k", 200)
 }
+
+func TestRecoverTheOnlyNodeThatReturnsFromAFullStop(t *testing.T) {
+	suite.Long(t)
+	t.Parallel()
+	c := testcluster.Run(t, options(3, "--appendonly", "yes"))
+	last := c.Node(0)
+	writeKeys(t, c, "k", 200)
+	awaitAllKeys(t, c, 200)
+	if exit, out := tool(t, "prepare-stop", "--addr", last.Addr()); exit != 0 {
+		t.Fatal(out)
+	}
+	for _, n := range c.Nodes() {
+		noError(t, n.Stop(time.Minute))
+	}
+	noError(t, last.Start())
+	noError(t, last.AwaitStatus("status names the command", time.Minute, func(s *cluster.Status) bool {
+		return strings.Contains(fmt.Sprint(s.Problems), "cached recover --lost n2,n3")
+	}))
+	if exit, out := tool(t, "recover", "--addr", last.Addr(), "--lost", "n2,n3", "--yes"); exit != 0 || !strings.Contains(out, "number of keys is unknown") {
+		t.Fatal(out)
+	}
+	checkKeys(t, last, "k", 200)
+}

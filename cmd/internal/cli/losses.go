@@ -18,6 +18,8 @@ type losses struct {
 	Keys  int64           `json:"keys"`        // in the copies of From, as far as it is known
 	Age   int64           `json:"age_seconds"` // the oldest of these copies has all that was acknowledged so long ago
 	Waits map[string]bool `json:"wait_for"`    // silent nodes that may have the only copy
+
+	uncounted bool // Keys omits copies that are not loaded yet
 }
 
 // losses finds out what is lost with nodes, and says it. It is an error if partitions would
@@ -80,6 +82,7 @@ func lossesOf(s *cluster.Status, list []cluster.PartitionStatus, lost []string) 
 		case p.Copy != nil && !slices.Contains(lost, p.Copy.Node):
 			l.From = append(l.From, p.ID)
 			l.Keys += max(p.Copy.Keys, 0)
+			l.uncounted = l.uncounted || p.Copy.Keys < 0
 			l.Age = max(l.Age, p.Copy.Age)
 		case len(there) > 0:
 			l.From = append(l.From, p.ID)
@@ -100,9 +103,13 @@ func (l *losses) tell(w io.Writer) {
 		return
 	}
 	if len(l.From) > 0 {
+		keys := fmt.Sprintf("Those replicas hold %d keys", l.Keys)
+		if l.uncounted {
+			keys = "The number of keys is unknown until the replicas are loaded from disk"
+		}
 		fmt.Fprintf(w, "%d of %d partitions have lost their majority. Each will recover from its most complete surviving replica. "+
-			"Those replicas hold %d keys. The recovery point is %s ago. Later writes will be lost unless they reached a surviving replica.\n",
-			len(l.From), l.Count, l.Keys, time.Duration(l.Age)*time.Second)
+			"%s. The recovery point is %s ago. Later writes will be lost unless they reached a surviving replica.\n",
+			len(l.From), l.Count, keys, time.Duration(l.Age)*time.Second)
 	}
 	if len(l.Waits) > 0 {
 		var names []string

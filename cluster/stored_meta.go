@@ -1,0 +1,47 @@
+package cluster
+
+import (
+	"maps"
+
+	"github.com/cachedserver/cached/cluster/meta"
+)
+
+// A restarted node applies its metadata log only when a leader reports what is committed. Without
+// a majority that never happens, so status and recovery read the log instead.
+
+// awaitsMetaLeader reports whether the node has not rejoined its cluster and sees no metadata leader.
+func (n *Node) awaitsMetaLeader() bool {
+	return n.metadata.group.Load() != nil && !n.isMember() && !n.wasRemoved(n.Meta()) && n.metadata.leader() == ""
+}
+
+// StoredMeta returns Meta, except on a restarted node without a metadata leader. There it returns
+// the state that Recover would start from, which may include uncommitted changes.
+func (n *Node) StoredMeta() *meta.State {
+	s := n.Meta()
+	if !n.awaitsMetaLeader() {
+		return s
+	}
+	entries, err := n.metadata.group.Load().Unapplied(func() { s = n.Meta() })
+	if err != nil {
+		n.log.Warn("cannot read the metadata log", "error", err)
+	}
+	for _, data := range entries {
+		if cmd, err := meta.Decode(data[min(8, len(data)):]); err == nil { // see metadata.Apply for the format
+			s, _ = meta.Apply(s, cmd) //nolint:errcheck // a refused command changes nothing
+		}
+	}
+	return withLineage(s, n.me.Node, n.lineage)
+}
+
+// withLineage returns s with the lineage that a restarted node will register when it rejoins,
+// so that the replicas it has lost count as dead. A lineage of 0 is unknown.
+func withLineage(s *meta.State, id NodeID, lineage uint64) *meta.State {
+	if s.Nodes[id] == nil || lineage == 0 || s.Nodes[id].Lineage == lineage {
+		return s
+	}
+	next, node := *s, *s.Nodes[id]
+	node.Lineage = lineage
+	next.Nodes = maps.Clone(s.Nodes)
+	next.Nodes[id] = &node
+	return &next
+}
