@@ -40,7 +40,8 @@ type heldPartition struct {
 	ended bool // its run has ended: what was changed is prepared
 	free  bool // nothing was, and others may be there again
 
-	deletes deferredDeletes
+	deletes     deferredDeletes
+	blocksReads bool // see coordinator.blockReads
 }
 
 // coordinate makes a coordinator for a transaction of a home that this node leads. The guards of other

@@ -216,6 +216,8 @@ func (x *participant) body(tx *engine.Tx) {
 				return
 			}
 			switch {
+			case call.flags&txBlockReads != 0:
+				x.turn.blockReads()
 			case call.flags&txCut == 0:
 				x.answer = x.log.runTxCall(tx.RunHere, &x.batch, call, x.answer)
 			case x.log.addToCut(call.client, x.p):

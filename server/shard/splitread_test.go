@@ -177,3 +177,22 @@ func TestUnrelatedReadsPassALongTransaction(t *testing.T) {
 		}
 	})
 }
+
+func TestSubscriberSeesWritesThatFollowTheMessage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFakeOf(t, 3, 2, time.Millisecond, 0).servesExec()
+		k := keysAmong(2, 2)
+		f.delayStep("calls", 100*time.Millisecond)
+		var all sync.WaitGroup
+		defer all.Wait()
+		all.Go(func() { f.exec(0, publishing+" "+k[1]+" 0 0", "GET "+k[1], "SET "+k[0]+" new", "SET "+k[1]+" new") })
+		time.Sleep(150 * time.Millisecond)
+		for _, key := range k {
+			all.Go(func() {
+				if got := f.client(2).look("GET " + key); got != "$3 new" {
+					t.Errorf("GET %s: %s", key, got)
+				}
+			})
+		}
+	})
+}

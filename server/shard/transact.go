@@ -181,6 +181,8 @@ func (l *Log) transact(t *engine.Batch, p int, others []int) {
 		}
 		if busy { // perhaps with an earlier attempt, whose reply is to be had when it is over
 			end = time.Now().Add(l.timeout())
+		} else if tries == 0 && errors.Is(err, errNotLogged) && nowMs() > end.UnixMilli()+heldPastDeadline {
+			end = time.Now().Add(l.timeout())
 		} else if !errors.Is(err, errNotLogged) {
 			maybe = true
 			if time.Since(begun) > l.timeout()/2 { // it ran for long, and there is to be time for a failover
@@ -199,7 +201,7 @@ func (l *Log) transact(t *engine.Batch, p int, others []int) {
 	switch {
 	case maybe:
 		t.Err = errUnknown
-	case len(others) > 0 || t.Wide && l.mayFindKeys(t):
+	case len(others) > 0 || t.Wide && l.mayFindKeys(t) || l.hasLeader(p) && (t.Seq == 0 || l.mayFindKeys(t)):
 		t.Err = errLocked
 	default:
 		t.Err = errDown
@@ -232,7 +234,7 @@ func (l *Log) transactHere(t *engine.Batch, p int, others []int) error {
 		t.Guards, t.Broken, t.Elsewhere, t.Cut = guards, false, false, false
 		x := &exclusiveRun{batch: t, single: failed > 1}
 		co := l.coordinate(x, p, others)
-		x.coordinator, t.MayPublish = co, co.sendDeferred
+		x.coordinator, t.MayPublish = co, co.blockReads
 		err := errNotLogged
 		if co.lockBelow() {
 			err = l.takeTurn(p, x)

@@ -37,6 +37,9 @@ func (f *fake) servesExec() *fake {
 	return f
 }
 
+// publishing is a command before which a transaction behaves as if it published a message.
+const publishing = "SUBSTR"
+
 // unnamed stands before commands whose keys a transaction does not name.
 const unnamed = "unnamed"
 
@@ -82,6 +85,9 @@ func (n *node) exec(b *engine.Batch, commands []string) {
 			if tx.TouchesOtherKeys(c.Cmd, c.Args) {
 				b.Out.Error(protocol.ErrCrossSlot)
 				return
+			}
+			if c.Cmd.Name == publishing {
+				tx.Probes(c.Args[1])
 			}
 			c.Now = b.Now
 			tx.Run(c)

@@ -60,8 +60,9 @@ const (
 	txRESP3 uint8 = 1 << iota
 	txNoTouch
 	txScripted
-	txCut    // runs no command, but adds the partition to the cut whose ID is in client
-	txRepeat // repeats a read whose hits and misses are already counted
+	txCut        // runs no command, but adds the partition to the cut whose ID is in client
+	txRepeat     // repeats a read whose hits and misses are already counted
+	txBlockReads // runs no command, but makes all reads of the partition wait for the transaction
 )
 
 // callOf is a call with the arguments given, which may be fewer than its own.

@@ -5,6 +5,7 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
+	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/protocol/pack"
 	"github.com/cachedserver/cached/server/command"
 )
@@ -54,7 +55,8 @@ func hashesOfBatch(table *command.Table, b *batch) (hashes keyHashes) {
 // updateWriteSet adds the transaction's new effects to its write set. It must be called with applyMu held.
 func (pt *partition) updateWriteSet(w *writeSet) {
 	var added keyHashes
-	named := eachEffect(pt.log.o.Table, (*w.effects)[w.scanned:], added.add)
+	// An older coordinator would publish without calling blockReads.
+	named := pt.log.cluster.Feature() >= meta.FeatureRelease6 && eachEffect(pt.log.o.Table, (*w.effects)[w.scanned:], added.add)
 	w.scanned = len(*w.effects)
 	pt.mu.Lock()
 	defer pt.mu.Unlock()
@@ -68,6 +70,29 @@ func (pt *partition) updateWriteSet(w *writeSet) {
 	for _, h := range added {
 		w.hashes[h] = struct{}{}
 	}
+}
+
+// blockReads makes all reads of the locked partitions wait for the transaction, and reports whether
+// the transaction can continue. It is called before a message is published, because a subscriber may
+// react by reading a key that the transaction has yet to change.
+func (co *coordinator) blockReads() bool {
+	if co.log.cluster.Feature() < meta.FeatureRelease6 {
+		return co.sendDeferred()
+	}
+	co.turn.blockReads()
+	for _, h := range co.held {
+		if !h.blocksReads && !h.ended && !co.failed() {
+			_, h.blocksReads = co.send(h, &txCall{flags: txBlockReads, args: [][]byte{nil}})
+		}
+	}
+	return co.sendDeferred()
+}
+
+func (x *exclusiveRun) blockReads() {
+	pt := x.open.part
+	pt.mu.Lock()
+	defer pt.mu.Unlock()
+	x.open.speculation.written.all = true
 }
 
 // pause admits reads of unchanged keys until resume. Both must be called with applyMu held.
