@@ -38,7 +38,7 @@ func buildTableNames() string {
 	for _, t := range buildTables {
 		names = append(names, t.name)
 	}
-	return strings.Join(names, ",")
+	return strings.Join(append(names, "ordering"), ",")
 }
 
 // anotherBuild is the name of the peer where builds are compared.
@@ -56,6 +56,10 @@ func (b *bench) compareBuilds(beside, only string) error {
 		if err := b.compareTable(t, other); err != nil {
 			return fmt.Errorf("%s: %w", t.name, err)
 		}
+	}
+	if chosen(only, "ordering") {
+		fmt.Println("== ordering")
+		return b.compareOrdering(orderingLoads, other, anotherBuild)
 	}
 	return nil
 }

@@ -11,7 +11,7 @@
 // some tables of -beside.
 //
 // Each chapter is a file: headline, steady, failover, throughput, families, documents, scripts, idle, perkey, drift, stalls, large, sdk, trace,
-// cluster (with distance), transactions, durable, idlenodes, join, mirrors. A chapter starts the servers it needs and ends them; what it finds are rows of
+// cluster (with distance), transactions, ordering, durable, idlenodes, join, mirrors. A chapter starts the servers it needs and ends them; what it finds are rows of
 // one table, each with our figure, the peer's, and the target if the project
 // has set one. Results are saved after each chapter. The steady and failover chapters also make
 // the command fail if a limit in fullcache.go is missed.
@@ -77,6 +77,7 @@ func chapters() []chapter {
 		{"cluster", (*bench).cluster},
 		{"distance", (*bench).distance},
 		{"transactions", (*bench).transactions},
+		{"ordering", (*bench).ordering},
 		{"durable", (*bench).durableWrites},
 		{"idlenodes", (*bench).idleNodes},
 		{"join", (*bench).join},

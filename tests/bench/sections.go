@@ -150,6 +150,13 @@ var sections = map[string]section{
 		notes: "An EXEC across two partitions needs three Raft log entries and three round trips. A single-partition EXEC needs one of each. " +
 			"Scripts are slower than transactions, because each command that a script sends to another partition needs a round trip. Because of these round trips, scripts are committed one at a time. Concurrent MULTI transactions are committed in batches.",
 	},
+	"ordering": {
+		title: "Cost of strict order",
+		method: "A three-node cluster with [`strict-order yes`](consistency.md#strict-order) is compared with a default cluster. " +
+			"The connections are spread over the nodes' client ports, and each connection uses keys in all 16 partitions. A SET and the SADD that follows it count as one operation.",
+		notes: "With `strict-order yes`, a pipeline over many partitions is about as fast as the same commands without pipelining. " +
+			"A pipeline that alternates SET and SADD loses less, because each SADD waits for the preceding SET even by default.",
+	},
 	"durable": {
 		title:  "Durable writes",
 		method: "All servers run with `appendonly yes`. A standalone `cached` node is compared with a standalone Redis server. A three-node cluster is compared with a Redis primary that has two replicas.",

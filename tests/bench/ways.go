@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
@@ -59,6 +60,7 @@ var kilobyte, twentyKilobytes = strings.Repeat("x", 1000), strings.Repeat("x", 2
 type way struct {
 	chapter             string // "": cluster
 	op                  string // of operations
+	what                string // names a workload that is not in operations
 	conns, depth, total int
 	keys                int
 	delay               time.Duration // between nodes
@@ -102,6 +104,7 @@ func (w way) byRedisBenchmark() way {
 // name is that of the way's rows.
 func (w way) name() string {
 	op := operations[w.op]
+	op.what = cmp.Or(w.what, op.what)
 	s := op.what + ", one conn"
 	if w.conns > 1 {
 		s = fmt.Sprintf("%s, %d conns", op.what, w.conns)
