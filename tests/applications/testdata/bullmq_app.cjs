@@ -1,4 +1,5 @@
-// Each round adds a flow: three children square a number each, and their parent adds up the results.
+// Each round runs four flows concurrently. In a flow, three children square a number each, and
+// their parent adds up the results.
 const assert = require('node:assert/strict');
 const { FlowProducer, Queue, QueueEvents, Worker } = require('bullmq');
 const { connections, eventually, onError, rounds } = require('./deployment.cjs');
@@ -37,16 +38,20 @@ async function main() {
     }
   };
 
-  await findWorkers();
-  const flows = await rounds(async (round) => {
-    const numbers = [round, round + 1, round + 2];
-    const { job } = await producers[round % 2].add({
+  let flows = 0;
+  const runFlow = async () => {
+    const id = flows++;
+    const numbers = [id, id + 1, id + 2];
+    const { job } = await producers[id % 2].add({
       name: 'sum',
       queueName: 'sums',
       children: numbers.map((n, i) => ({ name: 'square', queueName: 'squares', data: { n }, opts: { priority: i } })),
     });
     assert.equal(await job.waitUntilFinished(events), sum(numbers.map((n) => n ** 2)));
-  });
+  };
+
+  await findWorkers();
+  await rounds(() => Promise.all(Array.from({ length: 4 }, runFlow)));
   await findWorkers();
 
   for (const [queue, completed] of [[sums, flows], [squares[0], 3 * flows]]) {
