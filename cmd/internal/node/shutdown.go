@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/cachedserver/cached/server/network"
 )
 
 const (
@@ -76,7 +78,7 @@ func onlyTimedOut(err error) bool {
 	}](err); ok {
 		return !slices.ContainsFunc(joined.Unwrap(), func(e error) bool { return !onlyTimedOut(e) })
 	}
-	return errors.Is(err, context.DeadlineExceeded)
+	return errors.Is(err, context.DeadlineExceeded) || errors.Is(err, network.ErrClosed) // clients were disconnected at the timeout
 }
 
 // watch closes expired when the deadline passes. It counts intervals instead of reading the

@@ -9,6 +9,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/cachedserver/cached/server/network"
 )
 
 func TestShutdownDeadline(t *testing.T) {
@@ -51,7 +53,7 @@ func TestShutdownDeadline(t *testing.T) {
 }
 
 func TestADrainTimeoutDoesNotHideAFailedSave(t *testing.T) {
-	timeout := errors.Join(errors.Join(context.DeadlineExceeded), nil)
+	timeout := errors.Join(errors.Join(network.ErrClosed, context.DeadlineExceeded), nil)
 	if !onlyTimedOut(timeout) {
 		t.Error("a drain timeout counts as a failure")
 	}
