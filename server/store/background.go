@@ -210,9 +210,13 @@ func (ks *Keyspace) maintainStep(i uint32) (more bool) {
 func (s *stripe) compactBefore(n int) {
 	for i := 0; i <= min(n/s.ks.pageBytes, reliefMax) && s.ks.tight.Load() && !s.heap.Quiet; i++ {
 		if !s.heap.Compact(s.heap.Live() / holeShare) {
-			return
+			break
 		}
 		s.ks.updateTight()
+	}
+	// The evictions for a large value leave holes in all stripes, and background compaction may get no CPU.
+	for i := 0; i < min(n, releaseStep)/s.ks.pageBytes && s.ks.tight.Load() && !s.heap.Quiet; i++ {
+		s.ks.compactAnother(s)
 	}
 }
 
@@ -223,6 +227,11 @@ func (ks *Keyspace) helpMaintain(s *stripe) {
 		return
 	}
 	ks.empty(pagesStep / 2)
+	ks.compactAnother(s)
+}
+
+// compactAnother compacts one page of the next stripe, unless that stripe is s or is locked.
+func (ks *Keyspace) compactAnother(s *stripe) {
 	other := &ks.stripes[ks.turn.Add(1)%uint32(len(ks.stripes))]
 	if other != s && other.mu.TryLock() { // not Lock: the order is by number
 		other.heap.Compact(other.heap.Live() / holeShare)
