@@ -110,6 +110,16 @@ func memoryOf(t *testing.T, p *peer.Process, c *peer.Client) (used, rss int64) {
 	if used, err = strconv.ParseInt(info["used_memory"], 10, 64); err != nil {
 		t.Fatal(err)
 	}
+	// Memory outside the keyspace depends on timing, not on the number of elements.
+	buffers, ours := info["cached_memory_external"]
+	if !ours {
+		buffers = info["mem_clients_normal"]
+	}
+	outside, err := strconv.ParseInt(buffers, 10, 64)
+	if err != nil {
+		t.Fatal(err)
+	}
+	used -= outside
 	if rss, err = p.RSS(); err != nil {
 		t.Fatal(err)
 	}
