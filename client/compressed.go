@@ -51,7 +51,7 @@ func (c *compressed[T]) Append(b []byte, key string, v T) ([]byte, error) {
 
 func (c *compressed[T]) Decode(key string, b []byte, v *T) error {
 	if len(b) == 0 {
-		return errors.New("compressed: missing format byte")
+		return errors.New("compressed: cannot decompress the cached value because it is empty")
 	}
 	switch b[0] {
 	case plainForm:
@@ -63,5 +63,5 @@ func (c *compressed[T]) Decode(key string, b []byte, v *T) error {
 		}
 		return c.inner.Decode(key, plain, v)
 	}
-	return fmt.Errorf("compressed: unknown format %d", b[0])
+	return fmt.Errorf("compressed: the cached value has unknown format %d", b[0])
 }

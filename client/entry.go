@@ -114,7 +114,7 @@ func parseEntry(b []byte) (*entry, error) {
 }
 
 func errEntry(what string) error {
-	return fmt.Errorf("%w: stored entry: %s", ErrCodec, what)
+	return fmt.Errorf("%w: cannot decode the cached entry: %s", ErrCodec, what)
 }
 
 // id names the fill; "" when there is none.

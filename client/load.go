@@ -46,7 +46,7 @@ func (k *Cache[T]) refresh(ctx context.Context, id string, load Loader[T], a ans
 	k.background(f, func() {
 		k.loadLeased(ctx, f, load, a)
 		if f.err != nil && !errors.Is(f.err, ErrNotFound) {
-			k.c.opts.logger.WarnContext(ctx, "client: refresh failed", "cache", k.name, "err", f.err)
+			k.c.opts.logger.WarnContext(ctx, "client: background refresh of a cached value failed", "cache", k.name, "err", f.err)
 		}
 	})
 }
@@ -236,7 +236,7 @@ func (k *Cache[T]) giveUp(ctx context.Context, id string, t token) {
 		err = l.leases.giveUp(ctx, k.key(id), t, retryAfter)
 	}
 	if err != nil { // it ends by itself, a little later
-		k.c.opts.logger.WarnContext(ctx, "client: failed to release a lease", "cache", k.name, "err", err)
+		k.c.opts.logger.WarnContext(ctx, "client: failed to release a lease; other clients cannot load the key until the lease expires", "cache", k.name, "err", err)
 	}
 }
 

@@ -177,7 +177,7 @@ func (w *worker[T]) pardon(ctx context.Context, err error) error {
 	if err == nil || errors.Is(err, ErrClosed) || !IsDown(err) && errors.As(err, &answer) {
 		return err
 	}
-	w.q.c.opts.logger.Warn("client: a worker cannot reach its queue", "queue", w.q.name, "err", err)
+	w.q.c.opts.logger.Warn("client: a worker cannot fetch jobs from its queue", "queue", w.q.name, "err", err)
 	sleep(ctx, queuePause)
 	return nil
 }

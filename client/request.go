@@ -198,7 +198,7 @@ func (c *Client) up(ctx context.Context, q *request) (*link, error) {
 
 var (
 	errClosedCall = fmt.Errorf("the call was made after Close")
-	errNotReached = fmt.Errorf("the client has not connected to any server since Dial was called")
+	errNotReached = fmt.Errorf("the client has not connected to any server yet")
 )
 
 // Do runs any command: its name, then its arguments as strings, []byte, numbers

@@ -43,7 +43,7 @@ func (f *feed) run(first chan struct{}) {
 			pause = feedPause
 		}
 		if f.c.life.Err() == nil {
-			f.c.opts.logger.Warn("client: invalidation stream interrupted", "node", f.last, "err", err)
+			f.c.opts.logger.Warn("client: cannot receive cache invalidations from the server; reconnecting", "node", f.last, "err", err)
 			sleep(f.c.life, pause)
 			pause = min(2*pause, feedMostIdle)
 		}
@@ -83,7 +83,7 @@ func (f *feed) pick() (rueidis.Client, error) {
 	return nil, errNoNodes
 }
 
-var errNoNodes = errors.New("client: no nodes discovered")
+var errNoNodes = errors.New("client: no server is available to deliver cache invalidations")
 
 // follow applies what the stream tells until it breaks.
 func (f *feed) follow(ctx context.Context, node rueidis.Client, cursor string) error {

@@ -27,7 +27,7 @@ func (k *Cache[T]) Update(ctx context.Context, id string, commit func(context.Co
 	if l, up := k.c.up(ctx, &request{name: "LEASEHOLD"}); up == nil {
 		if err := l.leases.hold(ctx, k.key(id), k.policy.HoldTTL); err != nil {
 			// The database is the truth: a cache that is down does not stop writes.
-			k.c.opts.logger.WarnContext(ctx, "client: failed to pause caching for a key that is being updated; the update continues", "cache", k.name, "err", err)
+			k.c.opts.logger.WarnContext(ctx, "client: failed to pause caching of a key during a database update; the update continues anyway", "cache", k.name, "err", err)
 		}
 	}
 	k.forget(id)
@@ -37,7 +37,7 @@ func (k *Cache[T]) Update(ctx context.Context, id string, commit func(context.Co
 		case err == nil:
 			err = fmt.Errorf("%w: %s: %w", ErrInvalidate, k.name, e)
 		default: // ErrInvalidate would say that there is something new to be read
-			k.c.opts.logger.WarnContext(ctx, "client: the commit failed, and invalidating the cached key also failed", "cache", k.name, "err", e)
+			k.c.opts.logger.WarnContext(ctx, "client: the database commit failed, and the cached key could not be invalidated", "cache", k.name, "err", e)
 		}
 	}()
 	return commit(ctx)

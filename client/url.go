@@ -38,7 +38,7 @@ func splitURL(raw string) (t target, err error) {
 	case scheme == "rediss":
 		t.tls = true
 	case scheme != "redis":
-		return t, fmt.Errorf("scheme %q is neither redis nor rediss", scheme)
+		return t, fmt.Errorf("unsupported scheme %q; use redis:// or rediss://", scheme)
 	}
 	if i := strings.LastIndexByte(rest, '@'); i >= 0 {
 		if t.user, t.pass, err = credentials(rest[:i]); err != nil {

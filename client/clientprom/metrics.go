@@ -37,7 +37,7 @@ func New() *Metrics {
 			Name: "cached_client_command_seconds", Help: "Request duration, by command and outcome.", Buckets: buckets,
 		}, []string{"command", "outcome"}),
 		loads: prometheus.NewHistogramVec(prometheus.HistogramOpts{
-			Name: "cached_client_load_seconds", Help: "Loader duration, by cache and outcome.", Buckets: buckets,
+			Name: "cached_client_load_seconds", Help: "Time spent loading values after cache misses, by cache and outcome.", Buckets: buckets,
 		}, []string{"cache", "outcome"}),
 	}
 }
@@ -87,25 +87,25 @@ func counter(name, help string, of func(*client.Stats) int64) figure {
 }
 
 var figures = []figure{
-	counter("commands_total", "Requests made.", func(s *client.Stats) int64 { return s.Commands }),
+	counter("commands_total", "Requests that this client made to the cache.", func(s *client.Stats) int64 { return s.Commands }),
 	counter("errors_total", "Failed requests, excluding cache misses.", func(s *client.Stats) int64 { return s.Errors }),
 	counter("retries_total", "Request retries.", func(s *client.Stats) int64 { return s.Retries }),
 	counter("unavailable_total", "Requests that failed because no server was available.", func(s *client.Stats) int64 { return s.Unavailable }),
-	counter("ambiguous_total", "Writes whose outcome is unknown.", func(s *client.Stats) int64 { return s.Ambiguous }),
-	counter("near_hits_total", "Cache reads served from the near cache.", func(s *client.Stats) int64 { return s.NearHits }),
-	counter("near_misses_total", "Near cache misses.", func(s *client.Stats) int64 { return s.NearMisses }),
-	counter("near_drops_total", "Number of times the near cache was cleared because it may have missed an invalidation.", func(s *client.Stats) int64 { return s.NearDrops }),
+	counter("ambiguous_total", "Writes that the server may or may not have applied.", func(s *client.Stats) int64 { return s.Ambiguous }),
+	counter("near_hits_total", "Cache reads served from the client's in-process (near) cache.", func(s *client.Stats) int64 { return s.NearHits }),
+	counter("near_misses_total", "Misses in the client's in-process (near) cache.", func(s *client.Stats) int64 { return s.NearMisses }),
+	counter("near_drops_total", "Number of times the client cleared its in-process (near) cache because it may have missed an invalidation message.", func(s *client.Stats) int64 { return s.NearDrops }),
 	counter("hits_total", "Cache reads served by the server.", func(s *client.Stats) int64 { return s.Hits }),
-	counter("misses_total", "Cache reads that ran a loader or waited for one.", func(s *client.Stats) int64 { return s.Misses }),
+	counter("misses_total", "Cache reads that had to wait for the value to be loaded.", func(s *client.Stats) int64 { return s.Misses }),
 	counter("stale_total", "Cache reads that returned a stale value.", func(s *client.Stats) int64 { return s.Stale }),
 	counter("negative_total", "Cache reads that returned a cached not-found result.", func(s *client.Stats) int64 { return s.Negative }),
-	counter("loads_total", "Loader calls.", func(s *client.Stats) int64 { return s.Loads }),
-	counter("load_failures_total", "Loader calls that failed.", func(s *client.Stats) int64 { return s.LoadFails }),
-	counter("direct_loads_total", "Loader calls made while the cache was unavailable.", func(s *client.Stats) int64 { return s.Direct }),
-	counter("refused_fills_total", "Loaded values rejected because the key changed during the load.", func(s *client.Stats) int64 { return s.Refused }),
+	counter("loads_total", "Calls to the application's loader function.", func(s *client.Stats) int64 { return s.Loads }),
+	counter("load_failures_total", "Failed calls to the application's loader function.", func(s *client.Stats) int64 { return s.LoadFails }),
+	counter("direct_loads_total", "Calls to the application's loader function while the cache was unavailable.", func(s *client.Stats) int64 { return s.Direct }),
+	counter("refused_fills_total", "Values that were not cached because their key changed while they were being loaded.", func(s *client.Stats) int64 { return s.Refused }),
 	counter("lease_waits_total", "Number of times this client waited for another client to load a value.", func(s *client.Stats) int64 { return s.Waits }),
 	{
-		prometheus.NewDesc("cached_client_near_bytes", "Bytes held by the near cache.", nil, nil),
+		prometheus.NewDesc("cached_client_near_bytes", "Size in bytes of the client's in-process (near) cache.", nil, nil),
 		prometheus.GaugeValue, func(s *client.Stats) int64 { return s.NearBytes },
 	},
 }
