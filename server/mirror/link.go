@@ -199,7 +199,7 @@ func (l *link) read(m *Mirror, what answer, r protocol.Reply) error {
 	switch why := refusal(r.Str); {
 	case r.Kind == protocol.ErrorKind && what == toApply && why.lasting():
 		m.dropped.Add(1)
-		m.o.Logger.Warn("the mirror's target rejected a value", "mirror", m.o.Name, "why", string(why))
+		m.o.Logger.Warn("the mirror's target cluster rejected a value, so the value was not mirrored", "mirror", m.o.Name, "why", string(why))
 		return nil
 	case r.Kind == protocol.ErrorKind:
 		return why

@@ -126,7 +126,7 @@ func (m *Mirror) Run(ctx context.Context) {
 func (m *Mirror) fail(addr string, err error) {
 	text := addr + ": " + err.Error()
 	if was := m.fault.Swap(&text); was == nil || *was != text {
-		m.o.Logger.Warn("mirror stalled", "mirror", m.o.Name, "why", text)
+		m.o.Logger.Warn("mirror stalled: cannot send changes to the target cluster; retrying", "mirror", m.o.Name, "why", text)
 	}
 }
 
@@ -152,7 +152,7 @@ func (m *Mirror) serve(ctx context.Context, addr string) (worked bool, err error
 		if !worked {
 			worked = true
 			if m.fault.Swap(nil) != nil {
-				m.o.Logger.Info("mirror resumed", "mirror", m.o.Name)
+				m.o.Logger.Info("mirror resumed sending changes to the target cluster", "mirror", m.o.Name)
 			}
 		}
 		if time.Since(saved) >= saveEvery {

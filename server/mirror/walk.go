@@ -203,7 +203,7 @@ func (m *Mirror) send(p int, l *link, c *change) (ok bool) {
 	}
 	if len(v.payload) > mostValue {
 		m.dropped.Add(1)
-		m.o.Logger.Warn("mirror skipped a value that is too large", "mirror", m.o.Name, "bytes", len(v.payload))
+		m.o.Logger.Warn("mirror skipped a value that is too large to send to the target cluster", "mirror", m.o.Name, "bytes", len(v.payload))
 		return true
 	}
 	if v.leased {
