@@ -29,7 +29,7 @@ func backupCommands() []local {
 			Syntax:  "partition",
 			Summary: "Starts a snapshot of a partition.",
 			Notes: []string{"The JSON reply contains the snapshot's ID and the node that holds the snapshot.",
-				"In a cluster, pass ALL as the partition to take a snapshot of all partitions at one point in time. The reply then lists one snapshot per node, which interleaves the RDB files of that node's partitions."},
+				"In a cluster, pass ALL as the partition to take a snapshot of all partitions at one point in time. The reply then lists one snapshot per node. Each of these snapshots is a single stream that interleaves the RDB files of the node's partitions."},
 			Flags: flags,
 		}, run: (*session).backupBegin, lingers: true},
 		{Command: command.Command{
@@ -39,7 +39,7 @@ func backupCommands() []local {
 			Flags:   flags | command.AllowBusy,
 		}, run: (*session).backupEnd, lingers: true},
 		{Command: command.Command{
-			Name: "READ", Group: "server", Since: "7.2.0", Complexity: "O(N) with N the size of a chunk",
+			Name: "READ", Group: "server", Since: "7.2.0", Complexity: "O(N) where N is the size of a chunk",
 			Syntax:  "node copy",
 			Summary: "Returns the next chunk of a snapshot in RDB format.",
 			Notes:   []string{"After the last chunk, the reply contains no data."},

@@ -84,7 +84,7 @@ func clientCommands() []local {
 			{Command: command.Command{
 				Name: "NO-TOUCH", Group: "connection", Since: "7.2.0", Complexity: "O(1)",
 				Syntax:  "<ON | OFF>",
-				Summary: "Sets whether the eviction policy ignores this connection's reads.",
+				Summary: "Sets whether this connection's reads count as key accesses for eviction.",
 				Flags:   clientFlags,
 			}, run: (*session).clientNoTouch},
 			{Command: command.Command{

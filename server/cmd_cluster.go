@@ -67,7 +67,7 @@ func clusterCommands() []local {
 			}, run: inCluster((*session).clusterMyID)},
 			{Command: command.Command{
 				Name: "MYSHARDID", Group: "cluster", Since: "7.2.0", Complexity: "O(1)",
-				Summary: "Returns the ID of the shard that this node leads.",
+				Summary: "Returns this node's shard ID, as listed for Redis Cluster clients.",
 				Flags:   command.Stale, Tips: []string{varies},
 			}, run: inCluster((*session).clusterMyShard)},
 			{Command: command.Command{

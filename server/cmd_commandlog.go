@@ -22,7 +22,7 @@ func logCommands() []local {
 				Name: "GET", Group: "server", Since: "8.1.0", Family: "Valkey", Complexity: "O(N) where N is the number of entries returned",
 				Syntax:  "count " + kind,
 				Summary: "Returns recent entries from the command log.",
-				Notes:   []string{"Each entry has an ID, timestamp, measurement, arguments, client address and client name. The measurement is a duration in microseconds or a size in bytes."},
+				Notes:   []string{"Each entry has an ID, timestamp, measured value, arguments, client address and client name. In the SLOW log, the measured value is a duration in microseconds. In the other logs, it is a size in bytes."},
 				Flags:   flags, Tips: []string{allNodes, varies},
 			}, run: ofLog((*session).commandlogGet)},
 			{Command: command.Command{
@@ -34,7 +34,7 @@ func logCommands() []local {
 			{Command: command.Command{
 				Name: "RESET", Group: "server", Since: "8.1.0", Family: "Valkey", Complexity: "O(N) where N is the number of entries",
 				Syntax:  kind,
-				Summary: "Clears the log.",
+				Summary: "Clears the given command log.",
 				Flags:   flags, Tips: []string{allNodes, allSucceeded},
 			}, run: ofLog(func(_ *session, c *engine.Call, log *stats.CommandLog) {
 				log.Reset()
@@ -59,7 +59,7 @@ func logCommands() []local {
 			}, run: (*session).slowlogLen},
 			{Command: command.Command{
 				Name: "RESET", Group: "server", Since: "2.2.12", Complexity: "O(N) where N is the number of entries in the slowlog",
-				Summary: "Clears the log.",
+				Summary: "Clears the slow log.",
 				Flags:   alwaysFlags | command.Admin, Tips: []string{allNodes, allSucceeded},
 			}, run: (*session).slowlogReset},
 		}},

@@ -91,7 +91,7 @@ func debugCommands() []local {
 		{Command: command.Command{
 			Name: "QUICKLIST-PACKED-THRESHOLD", Group: "server", Since: "1.0.0", Complexity: "Depends on subcommand.",
 			Syntax:  "size",
-			Summary: "Accepted for compatibility; lists are packed by size only.",
+			Summary: "Accepted for compatibility; has no effect on how lists are stored.",
 			Flags:   adminFlags | command.Protected,
 		}, run: ok},
 		{Command: command.Command{
@@ -140,7 +140,7 @@ func debugCommands() []local {
 		debug.sub = append(debug.sub, local{Command: command.Command{
 			Name: r.name, Group: "server", Since: "1.0.0", Complexity: "Depends on subcommand.",
 			Syntax:  r.syntax,
-			Summary: "Not supported; the error reply gives the reason.",
+			Summary: "Not supported: this subcommand always returns an error that explains why.",
 			Flags:   adminFlags | command.Protected,
 		}, run: func(_ *session, c *engine.Call) { c.Out.Error(r.why) }})
 	}

@@ -22,7 +22,7 @@ func migrateCommands() []local {
 	const use = command.RW | command.Access | command.Delete
 	return []local{{
 		Command: command.Command{
-			Name: "MIGRATE", Group: "generic", Since: "2.6.0", Complexity: "O(N) with N the size of the values",
+			Name: "MIGRATE", Group: "generic", Since: "2.6.0", Complexity: "O(N) where N is the size of the values",
 			Syntax: "host port <key | \"\"> destination-db timeout [COPY] [REPLACE] " +
 				"[<AUTH password | AUTH2 username password>] [KEYS key [key ...]]",
 			Summary: "Moves keys to another server.",

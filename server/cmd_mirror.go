@@ -26,7 +26,7 @@ func mirrorCommands() []local {
 			Summary: "Starts mirroring the given key prefixes to another cluster, including keys that already exist.",
 			Flags:   flags,
 			Notes: []string{"An existing mirror with the same name is replaced.", "To mirror in both directions, run the command on both clusters.",
-				"With MODE INVALIDATE, no values are sent. When a key is changed or flushed in the source cluster, the target cluster deletes its copy. Use MODE INVALIDATE when both clusters are caches for the same backend database."},
+				"With the option MODE INVALIDATE, the mirror sends invalidations instead of values. When a key is changed or flushed in the source cluster, the target cluster deletes its copy. Use MODE INVALIDATE when both clusters are caches for the same backend database."},
 		}, run: (*session).mirrorAdd, secret: mirrorSecret},
 		{Command: command.Command{
 			Name: "DEL", Group: "mirror", Since: "7.2.0", Complexity: "O(1)",
@@ -35,13 +35,13 @@ func mirrorCommands() []local {
 			Flags:   flags,
 		}, run: (*session).mirrorDel},
 		{Command: command.Command{
-			Name: "HELLO", Group: "mirror", Since: "7.2.0", Complexity: "O(N) with N partitions",
+			Name: "HELLO", Group: "mirror", Since: "7.2.0", Complexity: "O(N) where N is the number of partitions",
 			Summary: "Returns this cluster's ID and current time.",
 			Notes:   []string{"This command is internal to mirroring. The source cluster sends MIRROR HELLO to the target cluster."},
 			Flags:   command.AnyUser | command.NoScript | command.NoMulti,
 		}, run: (*session).mirrorHello},
 		{Command: command.Command{
-			Name: "LIST", Group: "mirror", Since: "7.2.0", Complexity: "O(N) with N mirrors",
+			Name: "LIST", Group: "mirror", Since: "7.2.0", Complexity: "O(N) where N is the number of mirrors",
 			Summary: "Lists all mirrors and their lag.",
 			Flags:   flags,
 		}, run: (*session).mirrorList},

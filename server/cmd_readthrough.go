@@ -15,13 +15,13 @@ func readThroughCommands() []local {
 				" [SLOTS numslots slot [slot ...]]]",
 			Summary: "Reports the keys with the most accesses, CPU time or network traffic.",
 			Notes: []string{
-				"HOTKEYS START begins a measurement, and HOTKEYS GET returns its results in the format of Redis 8.6. If no measurement was started, HOTKEYS GET lists the most frequently accessed keys, as in Valkey 9.2.",
-				"During a hot-key measurement, every command takes a global lock. The `SAMPLE` option does not reduce locking.",
+				"HOTKEYS START begins measuring the load on each key. HOTKEYS GET returns the results in the same format as Redis 8.6. If no measurement was started, HOTKEYS GET lists the most frequently accessed keys, as in Valkey 9.2.",
+				"While a measurement is running, every command must take a global lock, even if you use the `SAMPLE` option.",
 			},
 			Flags: adminFlags, Tips: []string{varies},
 		}, run: (*session).hotKeys},
 		{Command: command.Command{
-			Name: "INVALIDATIONS", Group: "read-through", Since: "7.2.0", Complexity: "O(N) with N changes since the cursor",
+			Name: "INVALIDATIONS", Group: "read-through", Since: "7.2.0", Complexity: "O(N) where N is the number of changes since the cursor",
 			Syntax:  "[cursor] [COUNT count] [BLOCK milliseconds] [PREFIX prefix [PREFIX prefix ...]] [TAG tag [TAG tag ...]]",
 			Summary: "Returns the keys and tags that have changed, so that a client can drop them from its in-process cache.",
 			Flags:   command.Read | command.NoScript | command.NoMulti | command.Unbounded, Tips: []string{varies},

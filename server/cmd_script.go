@@ -75,13 +75,13 @@ func scriptCommand() local {
 		}, run: (*session).scriptDebug},
 		{Command: command.Command{
 			Name: "EXISTS", Group: "scripting", Since: "2.6.0",
-			Complexity: "O(N) with N scripts",
+			Complexity: "O(N) where N is the number of scripts",
 			Syntax:     "sha1 [sha1 ...]",
 			Summary:    "Checks which of the given scripts are loaded.",
 			Flags:      command.NoScript, Tips: []string{allShards, "response_policy:agg_logical_and"},
 		}, run: (*session).scriptExists},
 		{Command: command.Command{
-			Name: "FLUSH", Group: "scripting", Since: "2.6.0", Complexity: "O(N) with N loaded scripts",
+			Name: "FLUSH", Group: "scripting", Since: "2.6.0", Complexity: "O(N) where N is the number of loaded scripts",
 			Syntax:  "[ASYNC | SYNC]",
 			Summary: "Unloads all scripts.",
 			Flags:   command.NoScript | command.Unbounded, Tips: []string{allNodes, allSucceeded},
@@ -92,7 +92,7 @@ func scriptCommand() local {
 			Flags:   command.NoScript | command.AllowBusy, Tips: []string{allShards, "response_policy:one_succeeded"},
 		}, run: (*session).scriptKill},
 		{Command: command.Command{
-			Name: "LOAD", Group: "scripting", Since: "2.6.0", Complexity: "O(N) with N the length of the script",
+			Name: "LOAD", Group: "scripting", Since: "2.6.0", Complexity: "O(N) where N is the length of the script",
 			Syntax:  "script",
 			Summary: "Loads a script and returns its SHA1 hash.",
 			Flags:   command.NoScript | command.Stale | command.Unbounded, Tips: []string{allNodes, allSucceeded},

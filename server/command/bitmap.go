@@ -6,13 +6,13 @@ import (
 
 var bitmapCommands = []Command{
 	{
-		Name: "BITCOUNT", Group: "bitmap", Since: "2.6.0", Complexity: "O(N) with N the length of the range",
+		Name: "BITCOUNT", Group: "bitmap", Since: "2.6.0", Complexity: "O(N) where N is the length of the range",
 		Syntax:  "key [range: start end [unit: BYTE | BIT]]",
 		Summary: "Counts the bits that are set in a string, or in a part of it.",
 		Flags:   Read, Keys: key(RO | Access), Run: bitCount,
 	},
 	{
-		Name: "BITOP", Group: "bitmap", Since: "2.6.0", Complexity: "O(N) with N the length of the longest string",
+		Name: "BITOP", Group: "bitmap", Since: "2.6.0", Complexity: "O(N) where N is the length of the longest string",
 		Syntax:  "<operation: AND | OR | XOR | NOT | DIFF | DIFF1 | ANDOR | ONE> destkey:key key [key ...]",
 		Summary: "Combines strings bit by bit and stores the result.",
 		Flags:   Write | DenyOOM, Growth: bitOpGrowth, Run: bitOp, Recent: sinceIf(Release3, recentBitOp),
@@ -22,7 +22,7 @@ var bitmapCommands = []Command{
 		},
 	},
 	{
-		Name: "BITPOS", Group: "bitmap", Since: "2.8.7", Complexity: "O(N) with N the length of the range",
+		Name: "BITPOS", Group: "bitmap", Since: "2.8.7", Complexity: "O(N) where N is the length of the range",
 		Syntax:  "key bit [range: start [end-unit-block: end [unit: BYTE | BIT]]]",
 		Summary: "Returns the position of the first 1 or 0 bit in a string.",
 		Flags:   Read, Keys: key(RO | Access), Run: bitPos,

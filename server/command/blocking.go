@@ -18,13 +18,13 @@ var blockingCommands = []Command{
 		Flags:   Write | Blocking, Keys: numkeysAt(2, RW|Access|Delete), Run: blmpop,
 	},
 	{
-		Name: "BLPOP", Group: "list", Since: "2.0.0", Complexity: "O(N) with N keys",
+		Name: "BLPOP", Group: "list", Since: "2.0.0", Complexity: "O(N) where N is the number of keys",
 		Syntax:  "key [key ...] timeout",
 		Summary: "Pops the head of the first non-empty list, blocking while all are empty.",
 		Flags:   Write | Blocking, Keys: keysBeforeLast(RW | Access | Delete), Run: blpop,
 	},
 	{
-		Name: "BRPOP", Group: "list", Since: "2.0.0", Complexity: "O(N) with N keys",
+		Name: "BRPOP", Group: "list", Since: "2.0.0", Complexity: "O(N) where N is the number of keys",
 		Syntax:  "key [key ...] timeout",
 		Summary: "Pops the tail of the first non-empty list, blocking while all are empty.",
 		Flags:   Write | Blocking, Keys: keysBeforeLast(RW | Access | Delete), Run: brpop,

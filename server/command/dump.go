@@ -10,22 +10,22 @@ import (
 
 var dumpCommands = []Command{
 	{
-		Name: "DUMP", Group: "generic", Since: "2.6.0", Complexity: "O(N) with N the size of the value",
+		Name: "DUMP", Group: "generic", Since: "2.6.0", Complexity: "O(N) where N is the size of the value",
 		Syntax:  "key",
 		Summary: "Serializes a key's value for RESTORE.",
 		Flags:   Read, Keys: key(RO | Access), Run: dump,
 		Tips: []string{"nondeterministic_output"},
 	},
 	{
-		Name: "RESTORE", Group: "generic", Since: "2.6.0", Complexity: "O(N) with N the size of the value",
+		Name: "RESTORE", Group: "generic", Since: "2.6.0", Complexity: "O(N) where N is the size of the value",
 		Syntax:  restoreSyntax,
 		Summary: "Creates a key from a DUMP payload produced by this server or by Redis.",
 		Flags:   Write | DenyOOM | Chooses, Keys: key(OW | Update), Growth: restoreGrowth, Run: restore, Recent: sinceIf(Release3, restoresModule),
 		Categories: CatDangerous,
-		Notes:      []string{"IDLETIME and FREQ are validated but ignored, because each node keeps its own access statistics."},
+		Notes:      []string{"The IDLETIME and FREQ options are accepted but have no effect, because each node keeps its own access statistics."},
 	},
 	{
-		Name: "RESTORE-ASKING", Group: "server", Since: "3.0.0", Complexity: "O(N) with N the size of the value",
+		Name: "RESTORE-ASKING", Group: "server", Since: "3.0.0", Complexity: "O(N) where N is the size of the value",
 		Syntax:  restoreSyntax,
 		Summary: "Behaves like RESTORE; Redis Cluster nodes use this name when they migrate keys.",
 		Flags:   Write | DenyOOM | Asking | Chooses, Keys: key(OW | Update), Growth: restoreGrowth, Run: restore, Recent: sinceIf(Release3, restoresModule),

@@ -7,20 +7,20 @@ import (
 
 var genericCommands = []Command{
 	{
-		Name: "COPY", Group: "generic", Since: "6.2.0", Complexity: "O(N) with N the size of the value",
+		Name: "COPY", Group: "generic", Since: "6.2.0", Complexity: "O(N) where N is the size of the value",
 		Syntax:  "source destination [DB db] [REPLACE]",
 		Summary: "Copies a key's value and time to live to another key.",
 		Flags:   Write | DenyOOM, Keys: twoKeys(RO|Access, OW|Update), Growth: copyGrowth, Run: copyKey, OtherDB: copyElsewhere,
 	},
 	{
-		Name: "DEL", Group: "generic", Since: "1.0.0", Complexity: "O(N) with N keys; a large value is freed in the background",
+		Name: "DEL", Group: "generic", Since: "1.0.0", Complexity: "O(N) where N is the number of keys; a large value is freed in the background",
 		Syntax:  "key [key ...]",
 		Summary: "Deletes keys and returns the number deleted.",
 		Flags:   Write, Keys: keys(RM | Delete), Run: del,
 		Tips: []string{"request_policy:multi_shard", "response_policy:agg_sum"},
 	},
 	{
-		Name: "EXISTS", Group: "generic", Since: "1.0.0", Complexity: "O(N) with N keys",
+		Name: "EXISTS", Group: "generic", Since: "1.0.0", Complexity: "O(N) where N is the number of keys",
 		Syntax:  "key [key ...]",
 		Summary: "Counts how many of the given keys exist; a key given twice is counted twice.",
 		Flags:   Read | Fast, Keys: keys(RO), Run: exists,
@@ -39,19 +39,19 @@ var genericCommands = []Command{
 		Tips: []string{"request_policy:all_shards", "response_policy:special", "nondeterministic_output"},
 	},
 	{
-		Name: "RENAME", Group: "generic", Since: "1.0.0", Complexity: "O(N) with N the size of the value",
+		Name: "RENAME", Group: "generic", Since: "1.0.0", Complexity: "O(N) where N is the size of the value",
 		Syntax:  "key newkey",
 		Summary: "Renames a key, replacing any key that has the new name.",
 		Flags:   Write, Keys: twoKeys(RW|Access|Delete, OW|Update), Run: rename,
 	},
 	{
-		Name: "RENAMENX", Group: "generic", Since: "1.0.0", Complexity: "O(N) with N the size of the value",
+		Name: "RENAMENX", Group: "generic", Since: "1.0.0", Complexity: "O(N) where N is the size of the value",
 		Syntax:  "key newkey",
 		Summary: "Renames a key, unless the new name is already in use.",
 		Flags:   Write | Fast, Keys: twoKeys(RW|Access|Delete, OW|Insert), Run: renameNX,
 	},
 	{
-		Name: "TOUCH", Group: "generic", Since: "3.2.1", Complexity: "O(N) with N keys",
+		Name: "TOUCH", Group: "generic", Since: "3.2.1", Complexity: "O(N) where N is the number of keys",
 		Syntax:  "key [key ...]",
 		Summary: "Marks keys as recently used and returns how many of them exist.",
 		Flags:   Read | Fast | Touches, Keys: keys(RO), Run: touch,
@@ -64,7 +64,7 @@ var genericCommands = []Command{
 		Flags:   Read | Fast, Keys: key(RO), Run: typeOfKey,
 	},
 	{
-		Name: "UNLINK", Group: "generic", Since: "4.0.0", Complexity: "O(N) with N keys; values are freed in the background",
+		Name: "UNLINK", Group: "generic", Since: "4.0.0", Complexity: "O(N) where N is the number of keys; values are freed in the background",
 		Syntax:  "key [key ...]",
 		Summary: "Deletes keys and frees their values in the background.",
 		Flags:   Write | Fast, Keys: keys(RM | Delete), Run: unlink,

@@ -9,7 +9,7 @@ import (
 
 var hashCommands = []Command{
 	{
-		Name: "HDEL", Group: "hash", Since: "2.0.0", Complexity: "O(N) with N fields",
+		Name: "HDEL", Group: "hash", Since: "2.0.0", Complexity: "O(N) where N is the number of fields",
 		Syntax:  "key field [field ...]",
 		Summary: "Deletes fields from a hash; deleting the last field deletes the key.",
 		Flags:   Write | Fast, Keys: key(RW | Delete), Run: hdel,
@@ -27,7 +27,7 @@ var hashCommands = []Command{
 		Flags:   Read | Fast, Keys: key(RO | Access), Run: hget,
 	},
 	{
-		Name: "HGETALL", Group: "hash", Since: "2.0.0", Complexity: "O(N) with N fields",
+		Name: "HGETALL", Group: "hash", Since: "2.0.0", Complexity: "O(N) where N is the number of fields",
 		Syntax:  "key",
 		Summary: "Returns all fields of a hash with their values.",
 		Flags:   Read, Keys: key(RO | Access), Run: hgetAll,
@@ -46,7 +46,7 @@ var hashCommands = []Command{
 		Flags:   Write | DenyOOM | Fast, Keys: key(RW | Access | Update), Run: hincrByFloat,
 	},
 	{
-		Name: "HKEYS", Group: "hash", Since: "2.0.0", Complexity: "O(N) with N fields",
+		Name: "HKEYS", Group: "hash", Since: "2.0.0", Complexity: "O(N) where N is the number of fields",
 		Syntax:  "key",
 		Summary: "Returns the names of all fields of a hash.",
 		Flags:   Read, Keys: key(RO | Access), Run: hkeys,
@@ -59,20 +59,20 @@ var hashCommands = []Command{
 		Flags:   Read | Fast, Keys: key(RO), Run: hlen,
 	},
 	{
-		Name: "HMGET", Group: "hash", Since: "2.0.0", Complexity: "O(N) with N fields",
+		Name: "HMGET", Group: "hash", Since: "2.0.0", Complexity: "O(N) where N is the number of fields",
 		Syntax:  "key field [field ...]",
 		Summary: "Returns the values of several hash fields, with null for each missing field.",
 		Flags:   Read | Fast, Keys: key(RO | Access), Run: hmget,
 	},
 	{
-		Name: "HMSET", Group: "hash", Since: "2.0.0", Complexity: "O(N) with N fields",
+		Name: "HMSET", Group: "hash", Since: "2.0.0", Complexity: "O(N) where N is the number of fields",
 		Syntax:     "key field value [field value ...]",
 		Summary:    "Sets fields of a hash.",
 		Deprecated: "4.0.0", Instead: "`HSET` with multiple field-value pairs",
 		Flags: Write | DenyOOM | Fast, Keys: key(RW | Update), Run: hmset,
 	},
 	{
-		Name: "HRANDFIELD", Group: "hash", Since: "6.2.0", Complexity: "O(N) with N fields returned",
+		Name: "HRANDFIELD", Group: "hash", Since: "6.2.0", Complexity: "O(N) where N is the number of fields returned",
 		Syntax:  "key [count [WITHVALUES]]",
 		Summary: "Returns randomly chosen fields of a hash.",
 		Flags:   Read, Keys: key(RO | Access), Run: hrandField,
@@ -86,7 +86,7 @@ var hashCommands = []Command{
 		Tips: []string{"nondeterministic_output"},
 	},
 	{
-		Name: "HSET", Group: "hash", Since: "2.0.0", Complexity: "O(N) with N fields",
+		Name: "HSET", Group: "hash", Since: "2.0.0", Complexity: "O(N) where N is the number of fields",
 		Syntax:  "key field value [field value ...]",
 		Summary: "Sets fields of a hash and returns how many are new.",
 		Flags:   Write | DenyOOM | Fast, Keys: key(RW | Update), Run: hset,
@@ -104,7 +104,7 @@ var hashCommands = []Command{
 		Flags:   Read | Fast, Keys: key(RO), Run: hstrLen,
 	},
 	{
-		Name: "HVALS", Group: "hash", Since: "2.0.0", Complexity: "O(N) with N fields",
+		Name: "HVALS", Group: "hash", Since: "2.0.0", Complexity: "O(N) where N is the number of fields",
 		Syntax:  "key",
 		Summary: "Returns the values of all fields of a hash.",
 		Flags:   Read, Keys: key(RO | Access), Run: hvals,

@@ -32,7 +32,7 @@ var hllCommands = []Command{
 		Flags:   Write | DenyOOM | Admin, Keys: keyAt(2, RW|Access), Run: pfdebug,
 	},
 	{
-		Name: "PFMERGE", Group: "hyperloglog", Since: "2.8.9", Complexity: "O(N) with N keys",
+		Name: "PFMERGE", Group: "hyperloglog", Since: "2.8.9", Complexity: "O(N) where N is the number of keys",
 		Syntax:  "destkey:key [sourcekey:key ...]",
 		Summary: "Stores the union of HyperLogLogs in the destination key.",
 		Flags:   Write | DenyOOM, Run: pfmerge,

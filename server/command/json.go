@@ -18,7 +18,7 @@ var jsonCommands = []Command{
 		},
 	},
 	{
-		Name: "JSON.MSET", Group: "json", Since: "8.0.0", Complexity: "O(K*(M+N)) with K documents",
+		Name: "JSON.MSET", Group: "json", Since: "8.0.0", Complexity: "O(K*(M+N)) where K is the number of documents",
 		Syntax:  "key path value [key path value ...]",
 		Summary: "Sets JSON values in several documents.",
 		Flags:   Write | DenyOOM, Growth: jsonMSetGrowth, Run: jsonMSet, Recent: since(Release3),
@@ -32,7 +32,7 @@ var jsonCommands = []Command{
 		Flags:   Write | DenyOOM, Keys: key(RW | Update), Growth: jsonGrowth, Run: jsonMerge, Recent: since(Release3),
 	},
 	{
-		Name: "JSON.GET", Group: "json", Since: "8.0.0", Complexity: "O(N) with N the length of the reply",
+		Name: "JSON.GET", Group: "json", Since: "8.0.0", Complexity: "O(N) where N is the length of the reply",
 		Syntax:  "key [INDENT indent] [NEWLINE newline] [SPACE space] [path ...]",
 		Summary: "Returns the JSON values at one or more paths as text.",
 		Flags:   Read, Keys: key(RO | Access), Run: jsonGet, Recent: since(Release3),
@@ -46,16 +46,16 @@ var jsonCommands = []Command{
 		Keys: []KeySpec{{Flags: RO | Access, Index: 1, Last: -2, Step: 1}},
 	},
 	{
-		Name: "JSON.DEL", Group: "json", Since: "8.0.0", Complexity: "O(N) with N the length of the document",
+		Name: "JSON.DEL", Group: "json", Since: "8.0.0", Complexity: "O(N) where N is the length of the document",
 		Syntax:  "key [path]",
 		Summary: "Deletes the JSON values at a path, or the whole document.",
-		Notes:   []string{"If the top-level object or array becomes empty, the key is deleted."},
+		Notes:   []string{"If the deletion leaves the document as an empty object or array, the key is deleted too."},
 		Flags:   Write, Keys: key(RW | Delete), Growth: jsonEditGrowth, Run: jsonDel, Recent: since(Release3),
 	},
 	{
-		Name: "JSON.FORGET", Group: "json", Since: "8.0.0", Complexity: "O(N) with N the length of the document",
+		Name: "JSON.FORGET", Group: "json", Since: "8.0.0", Complexity: "O(N) where N is the length of the document",
 		Syntax:  "key [path]",
-		Summary: "Deletes the JSON values at a path, or the whole document (legacy alias).",
+		Summary: "Deletes the JSON values at a path, or the whole document; this is an alias of JSON.DEL.",
 		Flags:   Write, Keys: key(RW | Delete), Growth: jsonEditGrowth, Run: jsonDel, Recent: since(Release3),
 	},
 }

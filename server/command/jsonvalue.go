@@ -7,62 +7,62 @@ import (
 
 var jsonValueCommands = []Command{
 	{
-		Name: "JSON.TYPE", Group: "json", Since: "8.0.0", Complexity: "O(N) with N the length of the document",
+		Name: "JSON.TYPE", Group: "json", Since: "8.0.0", Complexity: "O(N) where N is the length of the document",
 		Syntax:  "key [path]",
 		Summary: "Returns the types of the JSON values at a path.",
 		Flags:   Read, Keys: key(RO), Run: jsonType, Recent: since(Release3),
 	},
 	{
-		Name: "JSON.NUMINCRBY", Group: "json", Since: "8.0.0", Complexity: "O(N) with N the size of the values along the path",
+		Name: "JSON.NUMINCRBY", Group: "json", Since: "8.0.0", Complexity: "O(N) where N is the size of the JSON values that the path passes through",
 		Syntax:  "key path value:double",
 		Summary: "Increments each number that matches a JSON path by the given amount.",
 		Flags:   Write | DenyOOM, Keys: key(RW | Access | Update), Growth: jsonEditGrowth, Run: jsonNumIncrBy, Recent: since(Release3),
 		Notes: []string{"The sum of two integers is an integer. The command fails if an integer result is outside the signed 64-bit range."},
 	},
 	{
-		Name: "JSON.NUMMULTBY", Group: "json", Since: "8.0.0", Complexity: "O(N) with N the size of the values along the path",
+		Name: "JSON.NUMMULTBY", Group: "json", Since: "8.0.0", Complexity: "O(N) where N is the size of the JSON values that the path passes through",
 		Syntax:  "key path value:double",
 		Summary: "Multiplies each number that matches a JSON path by the given factor.",
 		Flags:   Write | DenyOOM, Keys: key(RW | Access | Update), Growth: jsonEditGrowth, Run: jsonNumMultBy, Recent: since(Release3),
 	},
 	{
-		Name: "JSON.STRAPPEND", Group: "json", Since: "8.0.0", Complexity: "O(N) with N the size of the values along the path",
+		Name: "JSON.STRAPPEND", Group: "json", Since: "8.0.0", Complexity: "O(N) where N is the size of the JSON values that the path passes through",
 		Syntax:  "key [path] value",
 		Summary: "Appends text to each string that matches a JSON path.",
 		Flags:   Write | DenyOOM, Keys: key(RW | Update), Growth: jsonGrowth, Run: jsonStrAppend, Recent: since(Release3),
 	},
 	{
-		Name: "JSON.STRLEN", Group: "json", Since: "8.0.0", Complexity: "O(N) with N the size of the values along the path",
+		Name: "JSON.STRLEN", Group: "json", Since: "8.0.0", Complexity: "O(N) where N is the size of the JSON values that the path passes through",
 		Syntax:  "key [path]",
 		Summary: "Returns the length of each string that matches a JSON path.",
 		Flags:   Read, Keys: key(RO), Run: jsonStrLen, Recent: since(Release3),
 	},
 	{
-		Name: "JSON.TOGGLE", Group: "json", Since: "8.0.0", Complexity: "O(N) with N the size of the values along the path",
+		Name: "JSON.TOGGLE", Group: "json", Since: "8.0.0", Complexity: "O(N) where N is the size of the JSON values that the path passes through",
 		Syntax:  "key path",
 		Summary: "Inverts each boolean that matches a JSON path.",
 		Flags:   Write | DenyOOM, Keys: key(RW | Access | Update), Growth: jsonEditGrowth, Run: jsonToggle, Recent: since(Release3),
 	},
 	{
-		Name: "JSON.CLEAR", Group: "json", Since: "8.0.0", Complexity: "O(N) with N the size of the values along the path",
+		Name: "JSON.CLEAR", Group: "json", Since: "8.0.0", Complexity: "O(N) where N is the size of the JSON values that the path passes through",
 		Syntax:  "key [path]",
 		Summary: "Clears the values that match a JSON path: arrays and objects become empty, and numbers become 0.",
 		Flags:   Write, Keys: key(RW | Update), Growth: jsonEditGrowth, Run: jsonClear, Recent: since(Release3),
 	},
 	{
-		Name: "JSON.OBJKEYS", Group: "json", Since: "8.0.0", Complexity: "O(N) with N the size of the values along the path",
+		Name: "JSON.OBJKEYS", Group: "json", Since: "8.0.0", Complexity: "O(N) where N is the size of the JSON values that the path passes through",
 		Syntax:  "key [path]",
 		Summary: "Returns the field names of each object that matches a JSON path.",
 		Flags:   Read, Keys: key(RO | Access), Run: jsonObjKeys, Recent: since(Release3),
 	},
 	{
-		Name: "JSON.OBJLEN", Group: "json", Since: "8.0.0", Complexity: "O(N) with N the size of the values along the path",
+		Name: "JSON.OBJLEN", Group: "json", Since: "8.0.0", Complexity: "O(N) where N is the size of the JSON values that the path passes through",
 		Syntax:  "key [path]",
 		Summary: "Counts the fields of each object that matches a JSON path.",
 		Flags:   Read, Keys: key(RO), Run: jsonObjLen, Recent: since(Release3),
 	},
 	{
-		Name: "JSON.RESP", Group: "json", Since: "8.0.0", Complexity: "O(N) with N the length of the values",
+		Name: "JSON.RESP", Group: "json", Since: "8.0.0", Complexity: "O(N) where N is the length of the values",
 		Syntax:  "key [path]",
 		Summary: "Returns the JSON values at a path as RESP types.",
 		Flags:   Read, Keys: key(RO | Access), Run: jsonResp, Recent: since(Release3),
@@ -73,7 +73,7 @@ var jsonValueCommands = []Command{
 		Summary: "Inspects how a JSON document is stored.", Recent: since(Release3),
 		Sub: []Command{
 			{
-				Name: "MEMORY", Group: "json", Since: "8.0.0", Complexity: "O(N) with N the size of the values along the path",
+				Name: "MEMORY", Group: "json", Since: "8.0.0", Complexity: "O(N) where N is the size of the JSON values that the path passes through",
 				Syntax:  "key [path]",
 				Summary: "Returns the memory used by the JSON values at a path, in bytes.",
 				Flags:   Read, Keys: keyAt(2, RO), Run: jsonDebugMemory, Recent: since(Release3),

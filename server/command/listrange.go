@@ -9,25 +9,25 @@ import (
 
 var listRangeCommands = []Command{
 	{
-		Name: "LINDEX", Group: "list", Since: "1.0.0", Complexity: "O(log N) with N elements",
+		Name: "LINDEX", Group: "list", Since: "1.0.0", Complexity: "O(log N) where N is the number of elements",
 		Syntax:  "key index",
 		Summary: "Returns an element of a list by its index.",
 		Flags:   Read, Keys: key(RO | Access), Run: lindex,
 	},
 	{
-		Name: "LINSERT", Group: "list", Since: "2.2.0", Complexity: "O(N) with N elements examined",
+		Name: "LINSERT", Group: "list", Since: "2.2.0", Complexity: "O(N) where N is the number of elements examined",
 		Syntax:  "key <where: BEFORE | AFTER> pivot element",
 		Summary: "Inserts an element into a list, next to a given element.",
 		Flags:   Write | DenyOOM | HandsOff, Keys: key(RW | Insert), Run: linsert,
 	},
 	{
-		Name: "LPOS", Group: "list", Since: "6.0.6", Complexity: "O(N) with N elements examined",
+		Name: "LPOS", Group: "list", Since: "6.0.6", Complexity: "O(N) where N is the number of elements examined",
 		Syntax:  "key element [RANK rank] [COUNT num-matches] [MAXLEN len]",
 		Summary: "Finds the positions of a value in a list.",
 		Flags:   Read, Keys: key(RO | Access), Run: lpos,
 	},
 	{
-		Name: "LRANGE", Group: "list", Since: "1.0.0", Complexity: "O(log N+M) with M elements returned",
+		Name: "LRANGE", Group: "list", Since: "1.0.0", Complexity: "O(log N+M) where M is the number of elements returned",
 		Syntax:  "key start stop",
 		Summary: "Returns the list elements in an index range.",
 		Flags:   Read, Keys: key(RO | Access), Run: lrange,
@@ -39,13 +39,13 @@ var listRangeCommands = []Command{
 		Flags:   Write, Keys: key(RW | Delete), Run: lrem,
 	},
 	{
-		Name: "LSET", Group: "list", Since: "1.0.0", Complexity: "O(log N) with N elements",
+		Name: "LSET", Group: "list", Since: "1.0.0", Complexity: "O(log N) where N is the number of elements",
 		Syntax:  "key index element",
 		Summary: "Replaces the list element at the given index.",
 		Flags:   Write | DenyOOM, Keys: key(RW | Update), Run: lset,
 	},
 	{
-		Name: "LTRIM", Group: "list", Since: "1.0.0", Complexity: "O(N) with N elements removed",
+		Name: "LTRIM", Group: "list", Since: "1.0.0", Complexity: "O(N) where N is the number of elements removed",
 		Syntax:  "key start stop",
 		Summary: "Removes all list elements outside an index range.",
 		Flags:   Write, Keys: key(RW | Delete), Run: ltrim,

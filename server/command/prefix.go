@@ -17,28 +17,28 @@ var prefixCommands = []Command{
 		Summary: "Manages rules for keys that share a prefix.",
 		Sub: []Command{
 			{
-				Name: "DEL", Group: "read-through", Since: "7.2.0", Complexity: "O(N) with N keys",
+				Name: "DEL", Group: "read-through", Since: "7.2.0", Complexity: "O(N) where N is the number of keys",
 				Syntax:  "prefix",
 				Summary: "Deletes the rule for a prefix, without deleting its keys.",
 				Flags:   Write | AllKeys | AtOnce | Everywhere | Agreed | Admin, Run: prefixDel,
 				Tips: []string{"request_policy:all_shards", "response_policy:agg_min"},
 			},
 			{
-				Name: "LIST", Group: "read-through", Since: "7.2.0", Complexity: "O(N) with N prefixes",
+				Name: "LIST", Group: "read-through", Since: "7.2.0", Complexity: "O(N) where N is the number of prefixes",
 				Summary: "Lists all prefixes and their rules.",
 				Flags:   Read | AllKeys | Admin, Run: prefixList,
 			},
 			{
-				Name: "SET", Group: "read-through", Since: "7.2.0", Complexity: "O(N) with N keys",
+				Name: "SET", Group: "read-through", Since: "7.2.0", Complexity: "O(N) where N is the number of keys",
 				Syntax: "prefix [TTL milliseconds] [STALE stale-time] [IFERROR error-time] " +
 					"[LEVEL <LINEARIZABLE | LEASE | LOCAL | BOUNDED bound>] [QUOTA bytes-or-percent] [POLICY policy]",
-				Summary: "Defines the rule for a key prefix: its quota, eviction policy, consistency level and read-through defaults.",
+				Summary: "Configures all keys that start with a prefix. The rule can set a memory quota, an eviction policy, a consistency level and defaults for read-through caching.",
 				Flags:   Write | AllKeys | AtOnce | Everywhere | Agreed | Admin, Run: prefixSet, Recent: sinceIf(Release3, recentPolicy),
 				Tips: []string{"request_policy:all_shards", "response_policy:all_succeeded"},
 				Notes: []string{
 					"The server tracks statistics for every prefix that has a rule. The command replaces the prefix's entire rule, so omitted options are cleared.",
-					"LEVEL sets the prefix's default read consistency. A client can override the prefix's consistency level with CLIENT CONSISTENCY or READONLY.",
-					"QUOTA is a size in bytes, or a percentage of maxmemory such as 10%. The suffixes k, kb, m, mb, g and gb are powers of 1024. POLICY takes the same values as maxmemory-policy.",
+					"The LEVEL option sets the default consistency level for reads of these keys. A client can override that level with CLIENT CONSISTENCY or READONLY.",
+					"The QUOTA option takes a size in bytes, or a percentage of maxmemory such as 10%. The suffixes k, kb, m, mb, g and gb are powers of 1024. The POLICY option takes the same values as maxmemory-policy.",
 				},
 			},
 		},

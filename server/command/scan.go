@@ -19,7 +19,7 @@ var scanCommands = []Command{
 		Tips: []string{"nondeterministic_output", "request_policy:special", "response_policy:special"},
 	},
 	{
-		Name: "KEYS", Group: "generic", Since: "1.0.0", Complexity: "O(N) with N keys in the database",
+		Name: "KEYS", Group: "generic", Since: "1.0.0", Complexity: "O(N) where N is the number of keys in the database",
 		Syntax:  "pattern",
 		Summary: "Returns the names of all keys that match a pattern.",
 		Flags:   Read | AllKeys | Unbounded, Categories: CatDangerous, Run: keysLike,

@@ -21,13 +21,13 @@ var setCommands = []Command{
 		Flags:   Read | Fast, Keys: key(RO), Run: scard,
 	},
 	{
-		Name: "SISMEMBER", Group: "set", Since: "1.0.0", Complexity: "O(log N) with N members in the set",
+		Name: "SISMEMBER", Group: "set", Since: "1.0.0", Complexity: "O(log N) where N is the number of members in the set",
 		Syntax:  "key member",
 		Summary: "Checks whether a set contains a member.",
 		Flags:   Read | Fast, Keys: key(RO), Run: sisMember,
 	},
 	{
-		Name: "SMEMBERS", Group: "set", Since: "1.0.0", Complexity: "O(N) with N members",
+		Name: "SMEMBERS", Group: "set", Since: "1.0.0", Complexity: "O(N) where N is the number of members",
 		Syntax:  "key",
 		Summary: "Returns all members of a set.",
 		Flags:   Read, Keys: key(RO | Access), Run: smembers,

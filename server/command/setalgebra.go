@@ -9,14 +9,14 @@ import (
 
 var setAlgebraCommands = []Command{
 	{
-		Name: "SDIFF", Group: "set", Since: "1.0.0", Complexity: "O(N) with N members of all sets",
+		Name: "SDIFF", Group: "set", Since: "1.0.0", Complexity: "O(N) where N is the number of members of all sets",
 		Syntax:  "key [key ...]",
 		Summary: "Subtracts the other sets from the first set and returns the result.",
 		Flags:   Read, Keys: keys(RO | Access), Run: combine(sdiff),
 		Tips: []string{"nondeterministic_output_order"},
 	},
 	{
-		Name: "SDIFFSTORE", Group: "set", Since: "1.0.0", Complexity: "O(N) with N members of all sets",
+		Name: "SDIFFSTORE", Group: "set", Since: "1.0.0", Complexity: "O(N) where N is the number of members of all sets",
 		Syntax:  "destination key [key ...]",
 		Summary: "Subtracts the other sets from the first set and stores the result.",
 		Flags:   Write | DenyOOM, Keys: destinationAndKeys(OW), Growth: setStoreGrowth(zsetDiff), Run: combineStore(sdiff, "sdiffstore"),
@@ -41,14 +41,14 @@ var setAlgebraCommands = []Command{
 		Flags:   Write | DenyOOM, Keys: destinationAndKeys(RW), Growth: setStoreGrowth(zsetInter), Run: combineStore(sinter, "sinterstore"),
 	},
 	{
-		Name: "SUNION", Group: "set", Since: "1.0.0", Complexity: "O(N) with N members of all sets",
+		Name: "SUNION", Group: "set", Since: "1.0.0", Complexity: "O(N) where N is the number of members of all sets",
 		Syntax:  "key [key ...]",
 		Summary: "Returns the members that are in any of the given sets.",
 		Flags:   Read, Keys: keys(RO | Access), Run: combine(sunion),
 		Tips: []string{"nondeterministic_output_order"},
 	},
 	{
-		Name: "SUNIONSTORE", Group: "set", Since: "1.0.0", Complexity: "O(N) with N members of all sets",
+		Name: "SUNIONSTORE", Group: "set", Since: "1.0.0", Complexity: "O(N) where N is the number of members of all sets",
 		Syntax:  "destination key [key ...]",
 		Summary: "Stores the members that are in any of the given sets.",
 		Flags:   Write | DenyOOM, Keys: destinationAndKeys(OW), Growth: setStoreGrowth(zsetUnion), Run: combineStore(sconcat, "sunionstore"),

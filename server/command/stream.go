@@ -31,13 +31,13 @@ var streamCommands = []Command{
 		Flags:   Read | Fast, Keys: key(RO), Run: xlen,
 	},
 	{
-		Name: "XRANGE", Group: "stream", Since: "5.0.0", Complexity: "O(log N+M) with M entries returned",
+		Name: "XRANGE", Group: "stream", Since: "5.0.0", Complexity: "O(log N+M) where M is the number of entries returned",
 		Syntax:  "key start:string end:string [COUNT count]",
 		Summary: "Returns the entries of a stream with IDs in a range.",
 		Flags:   Read, Keys: key(RO | Access), Run: xrange,
 	},
 	{
-		Name: "XREVRANGE", Group: "stream", Since: "5.0.0", Complexity: "O(log N+M) with M entries returned",
+		Name: "XREVRANGE", Group: "stream", Since: "5.0.0", Complexity: "O(log N+M) where M is the number of entries returned",
 		Syntax:  "key end:string start:string [COUNT count]",
 		Summary: "Returns the stream entries in an ID range, newest first.",
 		Flags:   Read, Keys: key(RO | Access), Run: xrevRange,
@@ -49,7 +49,7 @@ var streamCommands = []Command{
 		Flags:   Write | DenyOOM | Fast, Keys: key(RW | Update), Run: xsetID,
 	},
 	{
-		Name: "XTRIM", Group: "stream", Since: "5.0.0", Complexity: "O(N) with N entries removed",
+		Name: "XTRIM", Group: "stream", Since: "5.0.0", Complexity: "O(N) where N is the number of entries removed",
 		Syntax:  "key " + streamTrimSyntax + " " + referencesSyntax,
 		Summary: "Removes the oldest entries of a stream.",
 		Flags:   Write | Chooses, Keys: key(RW | Delete), Run: xtrim, Recent: sinceIf(Release3, refersInTrimming),

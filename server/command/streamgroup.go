@@ -48,13 +48,13 @@ var streamGroupCommands = []Command{
 				Flags:   Write | DenyOOM, Keys: keyAt(2, RW|Insert), Run: xgroupCreateConsumer,
 			},
 			{
-				Name: "DELCONSUMER", Group: "stream", Since: "5.0.0", Complexity: "O(N) with N entries pending for the consumer",
+				Name: "DELCONSUMER", Group: "stream", Since: "5.0.0", Complexity: "O(N) where N is the number of entries pending for the consumer",
 				Syntax:  "key group consumer",
 				Summary: "Deletes a consumer and its list of pending entries.",
 				Flags:   Write, Keys: keyAt(2, RW|Delete), Run: xgroupDelConsumer,
 			},
 			{
-				Name: "DESTROY", Group: "stream", Since: "5.0.0", Complexity: "O(N) with N entries pending",
+				Name: "DESTROY", Group: "stream", Since: "5.0.0", Complexity: "O(N) where N is the number of entries pending",
 				Syntax:  "key group",
 				Summary: "Deletes a consumer group.",
 				Flags:   Write, Keys: keyAt(2, RW|Delete), Run: xgroupDestroy,
@@ -68,7 +68,7 @@ var streamGroupCommands = []Command{
 		},
 	},
 	{
-		Name: "XPENDING", Group: "stream", Since: "5.0.0", Complexity: "O(log N+M) with M entries examined",
+		Name: "XPENDING", Group: "stream", Since: "5.0.0", Complexity: "O(log N+M) where M is the number of entries examined",
 		Syntax:  "key group [filters: [IDLE min-idle-time:integer] start:string end:string count [consumer]]",
 		Summary: "Reports the entries that were delivered to a group but not acknowledged.",
 		Flags:   Read, Keys: key(RO | Access), Run: xpending,

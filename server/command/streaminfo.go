@@ -10,14 +10,14 @@ var streamInfoCommands = []Command{
 		Summary: "Inspects streams, consumer groups and consumers.",
 		Sub: []Command{
 			{
-				Name: "CONSUMERS", Group: "stream", Since: "5.0.0", Complexity: "O(N) with N consumers",
+				Name: "CONSUMERS", Group: "stream", Since: "5.0.0", Complexity: "O(N) where N is the number of consumers",
 				Syntax:  "key group",
 				Summary: "Describes the consumers in a group.",
 				Flags:   Read, Keys: keyAt(2, RO|Access), Run: xinfoConsumers,
 				Tips: []string{"nondeterministic_output"},
 			},
 			{
-				Name: "GROUPS", Group: "stream", Since: "5.0.0", Complexity: "O(N) with N groups",
+				Name: "GROUPS", Group: "stream", Since: "5.0.0", Complexity: "O(N) where N is the number of groups",
 				Syntax:  "key",
 				Summary: "Describes the consumer groups of a stream.",
 				Flags:   Read, Keys: keyAt(2, RO|Access), Run: xinfoGroups,
@@ -27,7 +27,7 @@ var streamInfoCommands = []Command{
 				Syntax:  "key [full-block: FULL [COUNT count]]",
 				Summary: "Describes a stream.",
 				Flags:   Read, Keys: keyAt(2, RO|Access), Run: xinfoStream,
-				Notes: []string{"`radix-tree-keys` is the number of blocks that store the entries."},
+				Notes: []string{"In the reply, `radix-tree-keys` is the number of internal blocks that store the stream's entries."},
 			},
 		},
 	},

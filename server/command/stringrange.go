@@ -2,19 +2,19 @@ package command
 
 var stringRangeCommands = []Command{
 	{
-		Name: "APPEND", Group: "string", Since: "2.0.0", Complexity: "O(N) with N the length of the value; the string grows in place where it can",
+		Name: "APPEND", Group: "string", Since: "2.0.0", Complexity: "O(N) where N is the length of the value; the string grows in place where it can",
 		Syntax:  "key value",
 		Summary: "Appends to the string at a key, creating the key if needed.",
 		Flags:   Write | DenyOOM | Fast, Keys: key(RW | Insert), Growth: appendGrowth, Run: appendTo,
 	},
 	{
-		Name: "GETRANGE", Group: "string", Since: "2.4.0", Complexity: "O(N) with N the length of the reply",
+		Name: "GETRANGE", Group: "string", Since: "2.4.0", Complexity: "O(N) where N is the length of the reply",
 		Syntax:  "key start end",
 		Summary: "Returns a part of the string at a key.",
 		Flags:   Read, Keys: key(RO | Access), Run: getRange,
 	},
 	{
-		Name: "SETRANGE", Group: "string", Since: "2.2.0", Complexity: "O(N) with N the length of the value",
+		Name: "SETRANGE", Group: "string", Since: "2.2.0", Complexity: "O(N) where N is the length of the value",
 		Syntax:  "key offset value",
 		Summary: "Overwrites part of a string, extending the string if needed.",
 		Flags:   Write | DenyOOM, Keys: key(RW | Update), Growth: setRangeGrowth, Run: setRange,
@@ -26,7 +26,7 @@ var stringRangeCommands = []Command{
 		Flags:   Read | Fast, Keys: key(RO), Run: strlen,
 	},
 	{
-		Name: "SUBSTR", Group: "string", Since: "1.0.0", Complexity: "O(N) with N the length of the reply",
+		Name: "SUBSTR", Group: "string", Since: "1.0.0", Complexity: "O(N) where N is the length of the reply",
 		Syntax:     "key start end",
 		Summary:    "Returns a part of the string at a key.",
 		Deprecated: "2.0.0", Instead: "`GETRANGE`",

@@ -8,10 +8,10 @@ import (
 // What takes values of the read-through family away.
 var tagCommands = []Command{
 	{
-		Name: "INVALIDATE", Group: "read-through", Since: "7.2.0", Complexity: "O(N) with N keys",
+		Name: "INVALIDATE", Group: "read-through", Since: "7.2.0", Complexity: "O(N) where N is the number of keys",
 		Syntax:  "key [key ...]",
-		Summary: "Invalidates the given keys.",
-		Notes:   []string{"The command revokes all leases on the keys. As a result, clients that are still loading those keys cannot cache stale values."},
+		Summary: "Deletes the cached values of the given keys, so that clients load them again.",
+		Notes:   []string{"The command also cancels any leases on the keys, so a client that is still loading an old value cannot store it."},
 		Flags:   Write | Fast, Keys: keys(RM | Delete), Run: invalidate,
 		Tips: []string{"request_policy:multi_shard", "response_policy:agg_sum"},
 	},

@@ -14,8 +14,8 @@ const markdownHead = "# Configuration\n\n" +
 	"2. An environment variable: `CACHED_MAXMEMORY=2gb` (upper case, with underscores for dashes). Secrets can be read from a file: `CACHED_REQUIREPASS_FILE=/run/secrets/cached`.\n" +
 	"3. A file in redis.conf format: `cached cached.conf`, or `cached -` to read it from standard input.\n" +
 	"4. The default.\n\n" +
-	"The *live* column shows whether `CONFIG SET` can change a setting at run time. In a cluster, settings marked *this node* change only on the node that receives the command. Settings marked *all nodes* change on every node, including nodes that join later. `CONFIG REWRITE` saves changes to the file. `cached check-config FILE` reports all errors in a file without starting the server.\n\n" +
-	"**By default, `cached` evicts keys.** `maxmemory` is half of the memory of the machine or container, and the eviction policy is `allkeys-adaptive`. For Redis's defaults, set `maxmemory 0` and `maxmemory-policy noeviction`.\n\n" +
+	"In the tables below, the column named *live* shows whether `CONFIG SET` can change a setting at run time. In a cluster, settings marked *this node* change only on the node that receives the command. Settings marked *all nodes* change on every node, including nodes that join later. `CONFIG REWRITE` saves run-time changes to the configuration file. `cached check-config FILE` reports all errors in a file without starting the server.\n\n" +
+	"**By default, `cached` evicts keys.** The default `maxmemory` is half of the machine's or container's memory, and the default eviction policy is `allkeys-adaptive`. To get Redis's default behavior, set `maxmemory 0` and `maxmemory-policy noeviction`.\n\n" +
 	"Every Redis 7.2 directive is recognized. The *state* column shows what happens when you set a non-default value:\n\n" +
 	"* **honoured**: the setting takes effect.\n" +
 	"* **no effect**: the setting does not apply to `cached` and is accepted with a warning. The table explains what the setting does in Redis or Valkey and why `cached` ignores it.\n" +

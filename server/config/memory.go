@@ -9,7 +9,7 @@ var policies = []string{
 }
 
 const (
-	exactPolicies = "eviction policies are exact and do not sample"
+	exactPolicies = "the eviction policies rank keys exactly, so they do not need to sample"
 	freed         = "large values are always freed incrementally in the background"
 	compaction    = "memory is always defragmented automatically, in small steps"
 )
@@ -23,7 +23,7 @@ func memorySettings() []Setting {
 		{Name: "lfu-decay-time", Kind: Int(0, maxInt), Default: "1", Unit: "minutes",
 			Doc: "Decay period of Redis's LFU counters.", NoEffect: "LFU counters decay as keys are accessed, not as time passes"},
 		{Name: "lfu-log-factor", Kind: Int(0, maxInt), Default: "10",
-			Doc: "Logarithmic factor of Redis's LFU counters.", NoEffect: "LFU counters are linear, up to a maximum value"},
+			Doc: "Logarithmic factor of Redis's LFU counters.", NoEffect: "an LFU counter grows by one per access until it reaches its maximum"},
 		{Name: "maxmemory-samples", Kind: Int(1, maxInt), Default: "5",
 			Doc: "Number of keys that Redis samples per eviction.", NoEffect: exactPolicies},
 		{Name: "maxmemory-eviction-tenacity", Kind: Int(0, 100), Default: "10",
@@ -59,6 +59,6 @@ func memorySettings() []Setting {
 		{Name: "jemalloc-bg-thread", Kind: Bool(), Default: "yes",
 			Doc: "Enables jemalloc's background thread.", NoEffect: "jemalloc is not used"},
 		{Name: "disable-thp", Kind: Bool(), Default: "yes", Fixed: true,
-			Doc: "Turns transparent huge pages off for the process.", NoEffect: "the store manages the page size of its own memory"},
+			Doc: "Turns transparent huge pages off for the process.", NoEffect: "the server chooses the page size for the memory that holds keys and values"},
 	}
 }

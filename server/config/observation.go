@@ -32,7 +32,7 @@ func observationSettings() []Setting {
 		{Name: "cluster-slot-stats-enabled", Kind: Bool(), Default: "no",
 			Doc: "Tracks CPU time and network bytes per slot for CLUSTER SLOT-STATS."},
 		{Name: "latency-monitor-threshold", Kind: Int(0, maxInt64), Default: "0", Unit: "milliseconds",
-			Doc: "Minimum duration of events recorded for LATENCY. 0 disables recording."},
+			Doc: "Events that take at least this long are recorded for the LATENCY command. 0 disables recording."},
 		{Name: "latency-tracking", Kind: Bool(), Default: "yes",
 			Doc: "Keeps a histogram of execution times for each command."},
 		{Name: "latency-tracking-info-percentiles", Kind: Percentiles(), Default: "50 99 99.9",
@@ -44,7 +44,7 @@ func observationSettings() []Setting {
 		{Name: "use-exit-on-panic", Kind: Bool(), Default: "no", Hidden: true,
 			Doc: "Calls exit() instead of abort() after a crash.", NoEffect: ownPanic},
 		{Name: "watchdog-period", Kind: Int(0, maxInt), Default: "0", Unit: "milliseconds", Hidden: true,
-			Doc: "Logs a stack trace when the main thread is blocked for this long.", NoEffect: "see /debug/pprof on http-port"},
+			Doc: "Logs a stack trace when the main thread has been blocked for the given time.", NoEffect: "get stack traces from /debug/pprof on the HTTP port instead"},
 		{Name: "ignore-warnings", Kind: Text("a name"), Default: "",
 			Doc: "System warnings that Redis should ignore at startup.", NoEffect: "system warnings never prevent startup"},
 	}

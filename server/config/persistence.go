@@ -27,7 +27,7 @@ func persistenceSettings() []Setting {
 			Doc: "Deletes snapshots that were created only for replication.", NoEffect: "replication does not write snapshot files"},
 		{Name: "encryption-key-file", Kind: Text("a path, or empty"), Ours: true, Common: true,
 			Doc: "File that holds the encryption keys for data on disk. List one key per line, newest first. Each key is 64 hexadecimal " +
-				"digits (`openssl rand -hex 32`). To rotate keys, add a new key as the first line. Keep the older keys until INFO reports \"encryption_older_files:0\". To turn encryption off, add `none` as the first line."},
+				"digits (`openssl rand -hex 32`). To rotate keys, add a new key as the first line. Keep the older keys until all files are re-encrypted, which INFO reports as \"encryption_older_files:0\". To turn encryption off, add `none` as the first line."},
 		{Name: "appendonly", Kind: Bool(), Default: "no", Common: true,
 			Doc: "Records every write in an on-disk log that is replayed at startup. Only a standalone node can change this setting at run time."},
 		{Name: "appendfsync", Kind: Enum("everysec", "always", "no"), Default: "everysec",
@@ -45,7 +45,7 @@ func persistenceSettings() []Setting {
 		{Name: "aof-rewrite-incremental-fsync", Kind: Bool(), Default: "yes",
 			Doc: "Fsyncs the append-only log incrementally during a rewrite."},
 		{Name: "aof-load-truncated", Kind: Bool(), Default: "yes",
-			Doc: "Allows startup when the end of the append-only log is truncated."},
+			Doc: "Lets the node start even if the last record of the append-only log is incomplete."},
 		{Name: "aof-use-rdb-preamble", Kind: Bool(), Default: "yes",
 			Doc: "Writes a snapshot at the start of each rewritten append-only log.", NoEffect: "a rewritten append-only log always begins with a snapshot"},
 		{Name: "aof-timestamp-enabled", Kind: Bool(), Default: "no",

@@ -16,13 +16,13 @@ func processSettings() []Setting {
 		{Name: "include", Kind: Lines("a path or glob, relative to the including file", 0), FileOnly: true, Fixed: true,
 			Doc: "Includes another configuration file at this point. A glob includes all matching files in name order."},
 		{Name: "daemonize", Kind: Bool(), Default: "no", Fixed: true,
-			Doc: "Runs in the background.", NoEffect: "the process stays in the foreground; let a service manager run it (systemd: Type=notify with --supervised systemd)"},
+			Doc: "Runs in the background.", NoEffect: "the process stays in the foreground; run it under a service manager. With systemd, use Type=notify and pass --supervised systemd"},
 		{Name: "supervised", Kind: Enum("no", "upstart", "systemd", "auto"), Default: "no", Fixed: true,
 			Doc: "Notifies systemd of the node's readiness, status and shutdown (Type=notify). The node also sends keepalives to the systemd watchdog. The value \"auto\" enables notifications only when the node runs under systemd."},
 		{Name: "pidfile", Kind: Text("a path, or empty"), Fixed: true,
 			Doc: "File that holds the process id while the server runs."},
 		{Name: "hz", Kind: Int(0, maxInt), Default: "10", Local: true, Unit: "runs per second",
-			Doc: "How often background tasks run. Values below 1 count as 1, and values above 500 count as 500."},
+			Doc: "How often background tasks run. The value is clamped to the range from 1 to 500."},
 		{Name: "dynamic-hz", Kind: Bool(), Default: "yes",
 			Doc: "Runs background tasks more often as the number of clients grows.", NoEffect: "background tasks run on a timer, regardless of the number of clients"},
 		{Name: "shutdown-timeout", Kind: Int(0, maxInt), Default: "10", Unit: "seconds",
@@ -54,7 +54,7 @@ func processSettings() []Setting {
 		{Name: "rdb-key-save-delay", Kind: Int(-maxInt-1, maxInt), Default: "0", Unit: "microseconds", Hidden: true,
 			Doc: "Adds a delay per key while a snapshot is saved.", NoEffect: "used only by Redis's test suite"},
 		{Name: "loading-process-events-interval-bytes", Kind: Int(1024, maxInt), Default: "2097152", Hidden: true,
-			Doc: "While Redis loads data, it checks for client requests each time it has read this many bytes.", NoEffect: "used only by Redis's test suite"},
+			Doc: "Number of bytes that Redis loads from a file between checks for client requests.", NoEffect: "used only by Redis's test suite"},
 	}
 }
 
