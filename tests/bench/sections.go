@@ -15,13 +15,13 @@ const pageIntro = `# Benchmarks
 
 ## Method
 
-Clients and servers run on the same machine and connect over loopback. Runs come in pairs: one for ` + "`cached`" + ` and one for a baseline server. The two servers take turns running first. The baseline is Redis unless a section says otherwise.
+Clients and servers run on the same machine and connect over loopback. Runs come in pairs: one for ` + "`cached`" + ` and one for a baseline server. The order of the two runs alternates from pair to pair. The baseline is Redis unless a section says otherwise.
 
-In a cell such as "50,000 (1.20×)", the first number is the median result for ` + "`cached`" + `. The number in parentheses is the result for ` + "`cached`" + ` divided by the result for the baseline server. The tables show the median ratio over all pairs of runs.
-Throughput differences below 15 % are within the noise. A cell such as "120 vs 180" means 120 for ` + "`cached`" + ` and 180 for the baseline.
+In a cell such as "50,000 (1.20×)", the first number is the median result for ` + "`cached`" + `. The number in parentheses is the result for ` + "`cached`" + ` divided by the result for the baseline server. This ratio is computed for each pair of runs, and the tables show the median.
+Differences in throughput of less than 15 % are within the measurement noise. A cell such as "120 vs 180" means 120 for ` + "`cached`" + ` and 180 for the baseline.
 CPU time is the user and system time of all server threads, read from ` + "`/proc/PID/task/*/schedstat`" + `.
 
-**Do not compare absolute rates between sections.** The sections are measured at different times and with different builds. The speed of the virtual machine also varies: the same Redis version has run the same workload up to 1.7 times as fast in one measurement as in another. Paired ratios vary less, because both servers run under the same conditions.
+**Do not compare absolute rates between sections.** The sections are measured at different times and with different builds. The speed of the virtual machine also varies. For example, Redis's throughput on one workload has varied by a factor of up to 1.7 between measurements. The ratios vary less, because both servers in a pair run under the same conditions.
 `
 
 const pageCommands = "\n## Running the benchmarks\n\n```sh not-run=long" + `
@@ -40,52 +40,52 @@ var sections = map[string]section{
 	"headline": {
 		title: "Comparison with current Redis and Valkey",
 		method: "The benchmark alternates between `cached`, Redis and Valkey. Each server uses its default thread settings and has persistence turned off. " +
-			"The benchmark client is single-threaded and spreads its requests over 100,000 keys. Three `cached` nodes are compared with a primary that has two asynchronous replicas. " +
+			"The benchmark client is single-threaded and spreads its requests over 100,000 keys. A three-node `cached` cluster is compared with a Redis or Valkey primary that has two asynchronous replicas. " +
 			"The client sends each request directly to the leader of the key's partition. " +
 			"Memory is measured once, as described in [Memory per key](#memory-per-key).",
 	},
 	"steady": {
 		title: "Hit ratio of a full cache",
 		method: "The client uses the cache-aside pattern: it pipelines 200 GETs, then sends a SET for each key that missed. Every deployment receives the same requests. " +
-			"The cluster has 16 partitions with three replicas each. The client sends batches of requests to the nodes round-robin, using their standard Redis ports. " +
+			"The cluster has 16 partitions with three replicas each. The client is not cluster-aware, and sends each batch of requests to the next node in turn. " +
 			"The cache is warmed up until the total data written is at least ten times `maxmemory`.\n\n" +
-			"The zipf workload draws keys from a Zipf 0.9 distribution. Value sizes are log-uniform, from 50 B to 64 KiB. " +
-			"The other workloads replay recorded traces in a loop. Value sizes in the traces are scaled, and capped at 64 KiB. Each working set is about ten times `maxmemory`.",
-		notes: "This benchmark sends requests as fast as possible, which makes Redis's time-based eviction less accurate. Redis's LRU clock has a resolution of one second, and its LFU counters decay once per minute. " +
+			"In the synthetic workload named zipf, key popularity follows a Zipf distribution with exponent 0.9. Its value sizes range from 50 B to 64 KiB, with a log-uniform distribution. " +
+			"The other workloads replay recorded request traces in a loop. The traces' value sizes are scaled, and no value exceeds 64 KiB. Each workload uses about ten times as much data as fits in `maxmemory`.",
+		notes: "This benchmark sends requests as fast as possible. A high request rate puts Redis at a disadvantage, because its eviction policies measure time coarsely. Redis's LRU clock has a resolution of one second, and its LFU counters decay once per minute. " +
 			"For hit ratios at a fixed request rate, see the next section.",
 	},
 	"failover": {
 		title: "Hit ratio during a failover",
 		method: "A cache-aside client replays a workload at a fixed rate. All deployments receive the same requests at the same rate. The first third of the run is warm-up. " +
 			"Halfway through, one cluster node is killed with SIGKILL while writes are in flight. The killed node is later restarted with no data. The shaded area in the chart shows when the node is down. " +
-			"The client avoids the restarted node until that node becomes a partition leader again. The client never retries a request.",
+			"The client sends no requests to the restarted node until that node leads a partition again. The client never retries a request.",
 	},
 	"throughput": {
 		title:  "Single-node throughput",
 		method: "`redis-benchmark` reads and writes 100,000 existing keys and reports throughput and p99 latency. Neither server is restarted between runs.",
-		notes: "Without pipelining, `cached` is no faster than Redis. Both servers spend 90 % of their time in system calls: one `recv` and one `send` per request. The benchmark client is the bottleneck. Switching to io_uring would save only 4 % of CPU time, so `cached` does not use it. " +
+		notes: "Without pipelining, `cached` is no faster than Redis. Both servers spend 90 % of their time in system calls: one `recv` and one `send` per request. The benchmark client is the bottleneck. `cached` does not use Linux's io_uring interface, because it would save only 4 % of the CPU time.\n\n" +
 			"`io-coalescing yes` makes the server wait briefly, so that it can handle more requests at once. At a fixed request rate, coalescing adds about 60 µs to the median latency. Because it adds latency, `io-coalescing` is off by default.",
 		chart: true,
 		omit:  `500 conns|1024 B, 50 conns(;|, pipeline 16)|64 B.*pipeline 64`,
 	},
 	"families": {
 		title:  "Collections",
-		method: "`redis-benchmark` measures each command separately. Insertion benchmarks start with an empty collection, and removal benchmarks start with a prefilled one.",
-		notes: "For pipelined LPUSH and ZRANGE, the benchmark client is the bottleneck. The client measures no higher throughput even against a stub server that does no work. " +
-			"A large collection is stored as a tree of compact memory pages. A lookup in a large collection costs one memory access per tree level.",
+		method: "`redis-benchmark` measures each command separately. Commands that add elements start with an empty collection. Commands that remove elements start with a prefilled collection.",
+		notes: "For pipelined LPUSH and ZRANGE, the benchmark client is the bottleneck. The client is no faster against a stub server that does no work. " +
+			"`cached` stores a large collection as a tree, so a lookup costs one memory access for each level of the tree.",
 		chart: true,
 		omit:  `.`,
 	},
 	"documents": {
 		title:  "JSON and Bloom filters",
-		method: "Each JSON or Bloom command is compared with its usual alternative, such as SET for JSON.SET. Both commands run on the same `cached` node. The test data consists of distinct 1 KB JSON documents that represent shop orders.",
+		method: "Each JSON or Bloom filter command is compared with the plain Redis command that you would otherwise use. For example, JSON.SET is compared with SET. Both commands run on the same `cached` node. The test data consists of distinct 1 KB JSON documents that represent shop orders.",
 		notes:  "JSON.SET is slower than SET because it parses and validates the document. The parsing overhead is more noticeable with pipelining.",
 		omit:   `pipeline 64|BF.*conns;`,
 	},
 	"scripts": {
 		title:  "Scripts",
-		method: "`redis-benchmark` calls each script with EVALSHA. In the benchmark of the lock release script, 70 % of the lock keys exist.",
-		notes:  "CPU-bound scripts run more slowly in `cached` than in Redis. `cached` runs scripts in parallel if they use different keys. For long scripts, parallel execution gives `cached` a higher throughput than Redis.",
+		method: "`redis-benchmark` calls each script with EVALSHA. When the script that releases a lock is measured, 70 % of the lock keys exist.",
+		notes:  "CPU-bound scripts run more slowly in `cached` than in Redis. However, `cached` runs scripts in parallel if they use different keys. Long scripts on separate keys therefore reach a higher total throughput than in Redis.",
 	},
 	"idle": {
 		title:  "Idle connections",
@@ -103,59 +103,57 @@ var sections = map[string]section{
 	},
 	"stalls": {
 		title: "Latency during background work",
-		method: "A probe sends a GET every millisecond while another connection triggers the background work. Latency is measured from each request's scheduled send time, so it includes any delay in sending. " +
-			"The last column is the CPU time of the longest event loop iteration, as reported by INFO.",
+		method: "One client measures latency by sending a GET every millisecond, while another client triggers the background work. Latency is counted from the time when a request was due to be sent, so it includes any delay in sending. " +
+			"The last column shows how much CPU time the slowest iteration of the server's event loop took, as reported by INFO.",
 		notes: "On a machine with few cores, the highest percentiles include delays from the kernel's scheduler.",
 	},
 	"large": {
 		title:  "Large values",
-		method: "A probe sends a GET every millisecond while another connection runs one large command.",
-		notes:  "`cached` stores a large string without copying it out of the receive buffer. Non-string values are copied under a lock, so a large HSET delays other clients.",
+		method: "One client measures latency by sending a GET every millisecond (the probe), while another client runs one command with a large value.",
+		notes:  "A large SET causes little delay, because `cached` stores the received string without copying it. A large HSET delays other clients, because `cached` holds a lock while it copies the value into the hash.",
 	},
 	"sdk": {
 		title:  "Go client",
-		method: "The benchmark process reads 100-byte values with the `client` package. Unlike `Get`, `GetOrLoad` also fetches the value's age and requests a lease on a miss. `GetOrLoad` tracks concurrent callers so that a missing value is loaded only once.",
+		method: "The benchmark process reads 100-byte values with the `client` package. The table compares the read-through method `GetOrLoad` with a plain `Get`. `GetOrLoad` does more work: it fetches the value's age, and it coordinates concurrent callers so that only one of them loads a missing value.",
 	},
 	"trace": {
 		title: "Hit ratio over the wire",
-		method: "Each request trace is replayed once, over a single connection. The node starts empty and has a small memory limit. After a miss, the client sends a SET together with the next GET. " +
+		method: "Each request trace is replayed once, over a single connection. The node starts empty and has a small memory limit. When a GET misses, the client stores the key with a SET, which it pipelines with the next GET. " +
 			"Redis uses `allkeys-lru` or `allkeys-lfu`, whichever has the higher hit ratio.",
-		notes: "memcached has a higher hit ratio on some traces. Where memcached wins, its RSS is about twice that of `cached`, although both have the same memory limit.",
+		notes: "memcached has a higher hit ratio on some traces. On those traces, however, memcached uses about twice as much memory (RSS) as `cached`, although both servers have the same memory limit.",
 	},
 	"cluster": {
 		title: "Three nodes",
 		method: "A default three-node cluster is compared with a Redis primary that has two replicas. " +
-			"The benchmark client is single-threaded and spreads its requests over 100,000 keys. Unless the table says otherwise, the client sends each request directly to the leader of the key's partition. The benchmark has its own client because `redis-benchmark` is slower and cannot send WAIT. A SET and its `WAIT 1` count as one operation. In rows marked *then WAIT 1*, the client sends WAIT after it receives the reply to SET. In rows marked *pipelined WAIT 1*, the client sends SET and WAIT together. Pipelined workloads have a noisier p99 latency, so they get three times as many runs. " +
-			"The *minimal relay* is a stub server that gives an upper bound for replication throughput on this machine. The relay stores nothing, forwards requests to two followers, and replies after the first acknowledgement.",
-		notes: "For SET with 50 connections against asynchronous replication, see the [comparison with current Redis and Valkey](#comparison-with-current-redis-and-valkey), which the README quotes. " +
-			"That section runs the same workload but was measured separately, and all of its servers were slower: `cached` by a factor of 2.4, and Redis by a factor of 1.9. " +
-			"The [varying speed of the machine](#method) is the likely cause of most of this difference, but that section also uses newer versions of both servers. Plan capacity with the lower rate.\n\n" +
-			"A replicated write costs more than in Redis, because `cached` waits for a majority and Redis replicates asynchronously. " +
+			"The benchmark client is single-threaded and spreads its requests over 100,000 keys. Unless the table says otherwise, the client sends each request directly to the leader of the key's partition. The benchmark uses a custom client, because `redis-benchmark` is slower and cannot send WAIT.\n\nIn some rows, the Redis client follows each SET with `WAIT 1`, which waits for one replica. The two commands count as one operation. In rows marked *then WAIT 1*, the client sends WAIT after it receives the reply to SET. In rows marked *pipelined WAIT 1*, the client sends SET and WAIT together. Workloads with pipelining are run three times as often as the others, because their p99 latency varies more.\n\nThe baseline named *minimal relay* is a stub server that shows the highest replication throughput possible on this machine. The stub stores nothing: it forwards each request to two followers, and replies as soon as one of them acknowledges it.",
+		notes: "The [comparison with current Redis and Valkey](#comparison-with-current-redis-and-valkey) shows the same SET workload with Redis replicating asynchronously, and the README quotes those results. " +
+			"That comparison was measured at a different time and shows lower rates. There, `cached` was 2.4 times slower than in this section, and Redis was 1.9 times slower. " +
+			"Most of the difference is probably due to the [varying speed of the machine](#method), although the comparison also used newer versions of both servers. When you plan capacity, use the lower of the two rates.\n\n" +
+			"A replicated write costs more in `cached` than in Redis. `cached` waits for a majority of the replicas before it replies, whereas Redis replicates asynchronously. " +
 			"With 50 connections, the nodes spend about 50 % of their CPU time in the kernel. Applying the writes on all three replicas takes about 17 % of the CPU time. Raft's main loop takes about 5 % of the CPU time.\n\n" +
-			"The p99 of linearizable GET is high because three busy nodes and the client share two cores. " +
+			"The p99 latency of GET is high in this test, because three busy nodes and the client share two cores. " +
 			"With one partition, only one node serves reads. A single-partition cluster has a lower p99 read latency, but also a lower throughput for pipelined reads. A single-partition cluster also needs fewer log entries and messages for writes.",
 		omit: `^redis-benchmark|16,384|one conn;.*(relay|pipelined)|^SET.*pipeline 16|^SET 100 B, 50 conns; redis$`,
 	},
 	"distance": {
 		title:  "Three nodes with network delay",
-		method: "Each server runs in its own network namespace. A benchmark thread delays every packet between servers, in both directions. Client traffic is not delayed. The thread that simulates network delay shares CPU cores with the servers. The CPU figures exclude that thread. In this table, the Redis baseline uses WAIT to wait for replication. Without WAIT, Redis is faster because it replicates asynchronously.",
-		notes: "Without pipelining, each of the 16 partitions has too few concurrent writes to batch them. Each unbatched write needs its own Raft log entry, which makes the CPU the bottleneck. Delaying writes to form larger batches does not improve throughput. " +
-			"Scripts cost more because the leader runs them before it replicates their writes. Writes to a full cache cost more because evictions must also be replicated. The RPUSH and BLPOP workload replicates two writes per operation.",
+		method: "Each server runs in its own network namespace. A benchmark thread delays every packet between servers, in both directions. Client traffic is not delayed. The thread that delays the packets shares CPU cores with the servers, but its CPU time is not included in the results. In this table, the Redis baseline uses WAIT to wait for replication. Without WAIT, Redis is faster because it replicates asynchronously.",
+		notes: "Without pipelining, the writes are spread too thinly over the 16 partitions to form batches. Each write then needs its own Raft log entry, so the CPU becomes the bottleneck. Delaying writes to form larger batches does not improve throughput. " +
+			"A script costs more than a plain SET, because the leader must run the script before it can replicate the script's writes. Writes to a full cache cost more because evictions must also be replicated. The RPUSH and BLPOP workload replicates two writes per operation.",
 		omit: `; redis$|relay|0\.2 ms|^SET 100 B, (50 conns|one conn), 1 ms.*pipelined|(one conn|pipeline 16), 5 ms`,
 	},
 	"transactions": {
 		title: "Transactions across partitions",
 		method: "Each request writes two keys in a default three-node cluster. In the baseline, both keys are in one partition because they have the same `{tag}`. " +
-			"When network delay is simulated, the two partitions have their leaders on different nodes. In the network delay test, the client connects directly to the transaction coordinator.",
-		notes: "An EXEC across two partitions needs three Raft log entries and three round trips. A single-partition EXEC needs one of each. " +
-			"Scripts are slower than transactions, because each command that a script sends to another partition needs a round trip. Because of these round trips, scripts are committed one at a time. Concurrent MULTI transactions are committed in batches.",
+			"When network delay is simulated, the two partitions have their leaders on different nodes. In that test, the client connects directly to the node that coordinates the transaction.",
+		notes: "An EXEC across two partitions needs three Raft log entries and three round trips. An EXEC within one partition needs only one log entry and one round trip. " +
+			"Scripts are slower than transactions, because each command that a script sends to another partition needs a round trip. These round trips also force such scripts to commit one at a time, whereas concurrent MULTI transactions commit in batches.",
 	},
 	"ordering": {
 		title: "Cost of strict order",
 		method: "A three-node cluster with [`strict-order yes`](consistency.md#strict-order) is compared with a default cluster. " +
 			"The connections are spread over the nodes' client ports, and each connection uses keys in all 16 partitions. A SET and the SADD that follows it count as one operation.",
-		notes: "With `strict-order yes`, a pipeline over many partitions is about as fast as the same commands without pipelining. " +
-			"A pipeline that alternates SET and SADD loses less, because each SADD waits for the preceding SET even by default.",
+		notes: "With `strict-order yes`, pipelining gives almost no speedup if the commands use many partitions. The setting has less effect on a pipeline that alternates SET and SADD, because each SADD waits for the preceding SET even with `strict-order no`.",
 	},
 	"durable": {
 		title:  "Durable writes",
@@ -164,7 +162,7 @@ var sections = map[string]section{
 	},
 	"idlenodes": {
 		title:  "Idle nodes",
-		method: "An idle three-node cluster is compared with an idle Redis primary that has two replicas. Measurement begins 12 seconds after startup. Both deployments are sampled simultaneously, for 6 seconds at a time.",
+		method: "An idle three-node cluster is compared with an idle Redis primary that has two replicas. Measurement begins 12 seconds after startup. The two deployments are measured at the same time, in 6-second samples.",
 	},
 	"join": {
 		title: "Adding a node",
@@ -177,7 +175,7 @@ var sections = map[string]section{
 	},
 	"mirrors": {
 		title: "Mirroring to another cluster",
-		method: "A three-node cluster mirrors 100-byte session values to a one-node cluster. Every node has `maxmemory 512mb`. To measure lag, a probe writes a key every 20 ms and polls the target every 20 ms. " +
+		method: "A three-node cluster mirrors 100-byte session values to a one-node cluster. Every node has `maxmemory 512mb`. To measure the mirroring lag, a client writes a key to the source cluster every 20 ms. The client polls the target cluster at the same interval to see when each write arrives. " +
 			"To simulate an outage, the benchmark disconnects the clusters for ten minutes and keeps overwriting the mirrored keys.",
 	},
 	"unmirrored": {
