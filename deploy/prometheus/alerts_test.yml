@@ -40,7 +40,7 @@ tests:
               instance: bad
             exp_annotations:
               summary: "The metadata group has no leader according to bad; nodes cannot join or be replaced, and shared settings cannot be changed"
-              remedy: "Run `cached status` to find the unreachable voters, and restart them with their data directories."
+              remedy: "Run `cached status` to find the unreachable nodes of the metadata group, and restart them with their data directories."
               runbook_url: https://github.com/cachedserver/cached/blob/main/docs/operations.md#quorum-loss
 
   - interval: 10s
@@ -128,7 +128,7 @@ tests:
               instance: bad
             exp_annotations:
               summary: "Partitions restarted empty according to bad; their keys were lost"
-              remedy: "The log names the partitions and the cause. Let the application refill the cache or, if you have a backup from `cached backup`, run `cached restore DIR --missing`. Set `appendonly yes` to keep data across a full restart."
+              remedy: "Check the log for the lost partitions and the cause. If you have a backup made with `cached backup`, run `cached restore DIR --missing`. Otherwise, let the application refill the cache. Set `appendonly yes` to keep data across a full restart."
               runbook_url: https://github.com/cachedserver/cached/blob/main/docs/operations.md#quorum-loss
 
   - interval: 10s
@@ -232,7 +232,7 @@ tests:
               instance: bad
             exp_annotations:
               summary: "bad forwards most commands to other nodes"
-              remedy: "Use a Redis Cluster client, which sends each command directly to the leader and saves a network hop."
+              remedy: "Use a Redis Cluster client, which saves a network hop by sending each command directly to the node that serves its key."
               runbook_url: https://github.com/cachedserver/cached/blob/main/docs/cluster-clients.md
 
   - interval: 10s
@@ -252,5 +252,5 @@ tests:
               instance: bad
             exp_annotations:
               summary: "bad refused connections on its bus port"
-              remedy: "Another cluster or an unauthenticated peer is connecting. Find its address in the log, and restrict access with `bus-port-allow`."
+              remedy: "An unauthenticated peer or a node of another cluster is connecting to the bus port. Find its address in the log, and restrict access with `bus-port-allow`."
               runbook_url: https://github.com/cachedserver/cached/blob/main/docs/security.md#between-nodes
