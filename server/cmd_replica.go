@@ -17,7 +17,7 @@ func replicaCommands() []local {
 		{Command: command.Command{
 			Name: "FAILOVER", Group: "server", Since: "6.2.0", Complexity: "O(1)",
 			Syntax:  "[TO host port [FORCE]] [ABORT] [TIMEOUT milliseconds]",
-			Summary: "Not supported: a cluster fails over automatically. To promote the replica of a standalone node, use REPLICAOF NO ONE.",
+			Summary: "Not supported: a cluster fails over automatically, and you can promote a standalone replica with REPLICAOF NO ONE.",
 			Flags:   command.Admin | command.NoScript | command.Stale,
 		}, run: (*session).noFailover},
 		{Command: command.Command{

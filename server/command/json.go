@@ -55,7 +55,8 @@ var jsonCommands = []Command{
 	{
 		Name: "JSON.FORGET", Group: "json", Since: "8.0.0", Complexity: "O(N) where N is the length of the document",
 		Syntax:  "key [path]",
-		Summary: "Deletes the JSON values at a path, or the whole document; this is an alias of JSON.DEL.",
+		Summary: "Deletes the JSON values at a path, or the whole document.",
+		Notes:   []string{"This command is an alias of JSON.DEL."},
 		Flags:   Write, Keys: key(RW | Delete), Growth: jsonEditGrowth, Run: jsonDel, Recent: since(Release3),
 	},
 }

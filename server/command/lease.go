@@ -16,7 +16,7 @@ var leaseCommands = []Command{
 	{
 		Name: "LEASE", Group: "read-through", Since: "7.2.0", Complexity: "O(1)",
 		Syntax:  "key [FOR lease-time] [WAIT wait-time] [TAGS] [BRIEF]",
-		Summary: "Returns a key's value. If the key is missing, exactly one caller gets a lease: the right to load the value and store it with LEASEFILL.",
+		Summary: "Returns a key's value; if the key is missing, exactly one caller gets a lease, which is the right to load and store the value.",
 		Flags:   Write | Fast | Blocking | Unmarked, Keys: key(RW | Access | Update), Run: leaseRead, Quick: leaseQuick,
 		Notes: []string{
 			"All durations are in milliseconds. With WAIT 0, the command waits without a timeout.",

@@ -21,7 +21,7 @@ var mirrorCommands = []Command{{
 	Sub: []Command{{
 		Name: "APPLY", Group: "mirror", Since: "7.2.0", Complexity: "O(N) where N is the size of the value",
 		Syntax:  "key from to stamp expires [payload [LEASED] [S2]]",
-		Summary: "Stores a key that another cluster has mirrored to this one. If the payload is omitted, the key is deleted instead.",
+		Summary: "Stores a key that another cluster has mirrored to this one, or deletes the key if the payload is omitted.",
 		Flags:   Write | DenyOOM | NoScript | NoMulti | Marks, Keys: keyAt(2, OW|Update|Delete), Growth: mirrorGrowth, Run: mirrorApply, Recent: since(Release4),
 		Categories: CatDangerous,
 		Notes: []string{
@@ -38,13 +38,13 @@ var mirrorCommands = []Command{{
 	}, {
 		Name: "INVALIDATE", Group: "mirror", Since: "7.2.0", Complexity: "O(1)",
 		Syntax:  "key",
-		Summary: "Invalidates a key on behalf of another cluster. The invalidation is not passed on to further clusters.",
+		Summary: "Invalidates a key on behalf of another cluster, without passing the invalidation on to further clusters.",
 		Flags:   Write | NoScript | NoMulti | Unmarked, Keys: keyAt(2, RM|Delete), Run: mirrorInvalidate, Recent: since(Release4),
 		Categories: CatDangerous,
 	}, {
 		Name: "TAG", Group: "mirror", Since: "7.2.0", Complexity: "O(N) where N is the number of tags",
 		Syntax:  "tag [tag ...]",
-		Summary: "Invalidates a tag on behalf of another cluster. The invalidation is not passed on to further clusters.",
+		Summary: "Invalidates a tag on behalf of another cluster, without passing the invalidation on to further clusters.",
 		Flags:   Write | AllKeys | AtOnce | Everywhere | NoScript | NoMulti | Unmarked, Run: mirrorTag, Recent: since(Release4),
 		Categories: CatDangerous,
 		Tips:       []string{"request_policy:all_shards", "response_policy:all_succeeded"},

@@ -32,7 +32,7 @@ var prefixCommands = []Command{
 				Name: "SET", Group: "read-through", Since: "7.2.0", Complexity: "O(N) where N is the number of keys",
 				Syntax: "prefix [TTL milliseconds] [STALE stale-time] [IFERROR error-time] " +
 					"[LEVEL <LINEARIZABLE | LEASE | LOCAL | BOUNDED bound>] [QUOTA bytes-or-percent] [POLICY policy]",
-				Summary: "Configures all keys that start with a prefix. The rule can set a memory quota, an eviction policy, a consistency level and defaults for read-through caching.",
+				Summary: "Defines a rule that sets the memory quota, eviction policy, consistency level and read-through defaults for all keys with a given prefix.",
 				Flags:   Write | AllKeys | AtOnce | Everywhere | Agreed | Admin, Run: prefixSet, Recent: sinceIf(Release3, recentPolicy),
 				Tips: []string{"request_policy:all_shards", "response_policy:all_succeeded"},
 				Notes: []string{
