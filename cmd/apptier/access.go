@@ -18,7 +18,7 @@ func credentialFlags(f *flag.FlagSet, role string) credentials {
 	return credentials{
 		role: role,
 		dir:  f.String("cache-access", "", "`directory` with the TLS certificate and password for connecting to the cache (default: use only the cache URL)"),
-		keys: f.String("value-keys", "", "`file` with the keys for encrypting cached values that contain users' names. Each key is 64 hexadecimal digits (default: no encryption)"),
+		keys: f.String("value-keys", "", "`file` of encryption keys, used for cached values that contain users' names. Each key is 64 hexadecimal digits (default: no encryption)"),
 	}
 }
 

@@ -106,7 +106,7 @@ func TestUpBeginsWithOneServerAndGrows(t *testing.T) {
 		t.Errorf("two stages at once: status %d", status)
 	}
 	o.mustPress("next", "2")
-	o.await(`stages: 2 of \d+: A cache`, `topology: <b>cache-1</b>.*\n<p class="state">up`, `told: added after .*: A cache`)
+	o.await(`stages: 2 of \d+: A cache`, `topology: <b>cache-1</b>.*\n<p class="state">up`, `told: stage added in .*: A cache`)
 	if who := d.me(cookie); !strings.Contains(who, "ingrid") {
 		t.Errorf("who signed in before the cache was there is %s", who)
 	}

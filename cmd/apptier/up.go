@@ -22,7 +22,7 @@ func up(ctx context.Context, args []string, out io.Writer) error {
 	f.BoolVar(&o.Open, "open", false, "disable authentication and encryption in the embedded cluster")
 	f.StringVar(&o.DB, "db", "", "PostgreSQL `URL` (postgres://user@host:port/name) to use instead of SQLite. "+
 		"Pass \"postgres\" to start a primary and a replica. PGPASSWORD can supply the password")
-	f.IntVar(&o.Port, "port", 7400, "HTTP port of the site. Backend processes use the ports that follow. If a port is in use, a free port is chosen")
+	f.IntVar(&o.Port, "port", 7400, "HTTP port of the site. Backend processes use the next higher ports. If a port is in use, a free port is chosen")
 	f.IntVar(&o.Photos, "photos", 240, "number of photos in a new database")
 	f.StringVar(&o.MaxMemory, "maxmemory", "64mb", "memory limit of each embedded cache node")
 	f.DurationVar(&o.DBDelay, "database-delay", 3*time.Millisecond, "simulated network latency added to each SQL statement")

@@ -53,7 +53,7 @@ func failover(r *run) error {
 	if err := b.sellsAgain(killed); err != nil {
 		return err
 	}
-	r.holdTime(primary.Name+" killed; "+replica.Name+" accepts orders after", time.Since(killed), promoted)
+	r.holdTime(primary.Name+" killed; "+replica.Name+" accepts orders again after", time.Since(killed), promoted)
 	alone, err := r.commits(db, "without")
 	if err != nil {
 		return err

@@ -29,7 +29,7 @@ type Drill struct {
 func All() []Drill {
 	const near, far = 2 * time.Millisecond, 60 * time.Millisecond
 	return []Drill{
-		{"scale", "Grow from one server to two regions and measure the effect of each stage", true,
+		{"scale", "Grow the site in stages from one server to two regions, and measure the effect of each stage", true,
 			stack.Options{Stage: 1, DBDelay: near}, 2 * time.Minute, scale},
 		{"readthrough", "Measure the hit ratio and the reduction in database reads under Zipf-distributed load", false,
 			stack.Options{Photos: 1000, DBDelay: near}, 2 * time.Minute, readthrough},
@@ -50,7 +50,7 @@ func All() []Drill {
 			stack.Options{DB: stack.OwnPostgres}, 2 * time.Minute, failover},
 		{"region", "Kill one of two regions; expect its visitors to move to the remaining region", true,
 			stack.Options{Stage: len(stack.Stages()), DB: stack.OwnIfInstalled(), DBDelay: near}, 2 * time.Minute, region},
-		{"queue", "Kill workers and the queue's leader during 200 uploads; expect 200 photos", false,
+		{"queue", "Kill workers and the job queue's cache node during 200 uploads; expect 200 photos", false,
 			stack.Options{Stage: 5, DBDelay: near}, // the one with workers
 			3 * time.Minute, queue},
 		{"security", "Check that the cache requires authentication and does not reveal users' names", true,

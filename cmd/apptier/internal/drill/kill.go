@@ -68,7 +68,7 @@ func killNode(r *run) error {
 		return err
 	}
 	l.report(r)
-	r.note("loads that bypassed the cache", f.Cache.Direct)
+	r.note("reads that bypassed the cache", f.Cache.Direct)
 	return nil
 }
 
@@ -92,7 +92,7 @@ func allCacheDown(r *run) error {
 	if err != nil {
 		return err
 	}
-	r.note("loads that bypassed the cache during the outage", f.Cache.Direct-before.Cache.Direct)
+	r.note("reads that bypassed the cache during the outage", f.Cache.Direct-before.Cache.Direct)
 	most := f.Database.MostRunning
 	r.hold("peak concurrent queries per web server", most, fmt.Sprintf("<= %d", perCache*caches), most <= perCache*caches)
 	if err := r.revive(); err != nil {

@@ -107,7 +107,7 @@ func (r *run) shares() error {
 		}
 		sleep(r.ctx, time.Second)
 	}
-	r.hold("share of new visitors sent to region 1", fmt.Sprintf("%.1f %%", part), fmt.Sprintf("%.0f %%, within 2 points", want), math.Abs(part-want) <= 2)
+	r.hold("share of new visitors sent to region 1", fmt.Sprintf("%.1f %%", part), fmt.Sprintf("%.0f %% +/- 2 percentage points", want), math.Abs(part-want) <= 2)
 	return nil
 }
 
@@ -253,7 +253,7 @@ func (c *crowd) lose(region int) error {
 		}
 	}
 	r.note("signed-in users / reported mirror lag", fmt.Sprintf("%d / %s", len(people), m.Lag))
-	r.hold("sessions lost that should already have been mirrored", old, "0", old == 0)
+	r.hold("lost sessions older than the mirror lag", old, "0", old == 0)
 	r.note("recent sessions lost because of mirror lag", young)
 	return nil
 }

@@ -52,7 +52,7 @@ func scale(r *run) error {
 			return err
 		}
 		name := stack.Stages()[r.stack.Stage()-1].Name
-		r.note(fmt.Sprintf("stage %d: %s, added in", r.stack.Stage(), name), short(time.Since(began)))
+		r.note(fmt.Sprintf("time to add stage %d: %s", r.stack.Stage(), name), short(time.Since(began)))
 		after, err := try()
 		if err != nil {
 			return err

@@ -110,7 +110,7 @@ func (s *Server) grow() {
 		s.tell("bad", "failed to add the stage: %v", err)
 		return
 	}
-	s.tell("good", "added after %s: %s", time.Since(began).Round(100*time.Millisecond), stack.Stages()[s.stack.Stage()-1].Name)
+	s.tell("good", "stage added in %s: %s", time.Since(began).Round(100*time.Millisecond), stack.Stages()[s.stack.Stage()-1].Name)
 }
 
 // step is a stage as it is shown.

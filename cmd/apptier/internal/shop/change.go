@@ -47,7 +47,7 @@ func (s *Shop) change(ctx context.Context, stain *database.Stain, commit func(co
 		return nil
 	}, stain.Tags...)
 	if errors.Is(err, client.ErrInvalidate) {
-		s.log.WarnContext(ctx, "update committed; invalidation will be retried from the outbox", "cache", stain.Cache, "key", stain.Key, "err", err)
+		s.log.WarnContext(ctx, "database update committed, but cache invalidation failed; it will be retried from the outbox table", "cache", stain.Cache, "key", stain.Key, "err", err)
 		return nil
 	}
 	if err == nil && stain.ID != 0 {
@@ -64,7 +64,7 @@ func (s *Shop) CrashAfterCommit() {
 
 func (s *Shop) clean(ctx context.Context, id int64) {
 	if err := s.db.Cleaned(context.WithoutCancel(ctx), id); err != nil {
-		s.log.WarnContext(ctx, "failed to delete an outbox row; its invalidation will be repeated", "err", err) // it is told once more
+		s.log.WarnContext(ctx, "failed to delete a completed cache invalidation from the outbox table; the invalidation will be repeated", "err", err) // it is told once more
 	}
 }
 
@@ -134,7 +134,7 @@ func (s *Shop) Run(ctx context.Context) {
 func (s *Shop) repair(ctx context.Context) {
 	stains, err := s.db.Outbox(ctx, repairAfter)
 	if err != nil {
-		s.log.Warn("failed to read the outbox", "err", err)
+		s.log.Warn("failed to read pending cache invalidations from the outbox table", "err", err)
 		return
 	}
 	for _, st := range stains {
@@ -143,7 +143,7 @@ func (s *Shop) repair(ctx context.Context) {
 			return
 		}
 		s.clean(ctx, st.ID)
-		s.log.Info("completed pending invalidations from the outbox", "cache", st.Cache, "key", st.Key)
+		s.log.Info("completed pending cache invalidations from the outbox table", "cache", st.Cache, "key", st.Key)
 	}
 }
 

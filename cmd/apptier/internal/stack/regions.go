@@ -167,7 +167,7 @@ func (w *Watch) Mirror(ctx context.Context, to int) (m Mirror, err error) {
 		m.Fault, _ = figures["fault"].Text()
 		return m, err
 	}
-	return m, fmt.Errorf("stack: %s is not mirrored", mirrorName(to))
+	return m, fmt.Errorf("stack: the cache has no mirror named %s", mirrorName(to))
 }
 
 // InRegion are all processes of a region, with its server of a PostgreSQL of one's own.
