@@ -62,7 +62,7 @@ func Run(ctx context.Context, t *Trace, p Plan, progress Progress) ([]Row, error
 		r, s := &rows[i], p.Setup
 		s.Policy, s.Capacity, s.Unit = r.Policy, r.Capacity, !r.Bytes
 		if r.Result, err = Play(t, s); err != nil {
-			return fmt.Errorf("%s at %s under %s: %w", t.Name, r.Size, r.Policy, err)
+			return fmt.Errorf("trace %s, cache size %s, policy %s: %w", t.Name, r.Size, r.Policy, err)
 		}
 		r.Hit, r.ByteHit = r.HitRatio(), r.ByteHitRatio()
 		return nil

@@ -62,7 +62,7 @@ func parseSize(text string) (Size, error) {
 	}
 	n, err := strconv.ParseFloat(digits, 64)
 	if err != nil || !(n > 0) || math.IsInf(n, 0) {
-		return Size{}, fmt.Errorf("invalid size %q; use a form such as 1%% (of the keys), 5000 (entries) or 8mb", text)
+		return Size{}, fmt.Errorf("invalid size %q; use a percentage of the keys (1%%), a number of entries (5000) or a memory size (8mb)", text)
 	}
 	s.n = n
 	return s, nil

@@ -79,7 +79,7 @@ func (t *table) line(b *builder, line []byte) error {
 	}
 	if t.sep == 0 && len(b.trace.Keys) == 1 {
 		if other, _, err := newTable(line, strings.ReplaceAll(b.separators, " ", "")); err == nil && other.sep != 0 {
-			return errors.New("this line has several columns, but the first line has only one. If the first line is a title, remove it; otherwise, put keys in quotes")
+			return errors.New("this line has several columns, but the first line has only one. If the first line is a title, remove it. If keys contain separators, put the keys in quotes")
 		}
 	}
 	key := cell(fields, t.key)

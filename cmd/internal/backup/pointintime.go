@@ -147,7 +147,7 @@ func (c *copying) receive(ctx context.Context, stream backup.Stream, outs []*sum
 		case err != nil:
 			return err
 		case i < 0 || p >= len(outs):
-			return fmt.Errorf("node %s sent unexpected data for partition %d", stream.Node, p)
+			return fmt.Errorf("node %s sent unexpected backup data for partition %d", stream.Node, p)
 		case length == 0:
 			pending = slices.Delete(pending, i, i+1)
 			finished <- p

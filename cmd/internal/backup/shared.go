@@ -40,7 +40,7 @@ func (s *sharing) begin() error {
 	}
 	if s.server.Cached == "" {
 		if len(s.of.Users)+len(s.of.Prefixes)+len(s.of.Settings) > 0 {
-			s.Notice("skipped users, settings and prefix rules because the target is not a cached server. The users are listed in " + sharedName + " in ACL file format")
+			s.Notice("did not restore users, settings and prefix rules, because the target is not a cached server. The users are listed in " + sharedName + " in ACL file format")
 		}
 		return nil
 	}
@@ -171,7 +171,7 @@ func (s *sharing) end() error {
 		case exists && !s.Replace && !(name == defaultUser && strings.Contains(" "+old+" ", " nopass ")):
 			s.left("the user "+name, "")
 		case exists && passwordless(rules) && !passwordless(old):
-			s.left("the user "+name, "the backup would let this user log in without a password; use ACL SETUSER if you want that")
+			s.left("the user "+name, "restoring this user would allow logins without a password; to allow that, use ACL SETUSER")
 		case name == defaultUser:
 			last = setUser(name, rules)
 		default:

@@ -73,7 +73,7 @@ func (s *Source) copyKeys(ctx context.Context, to Writer, m *Manifest) ([]File, 
 			m.PointInTime = true
 			return files, err
 		}
-		s.Notice("not all nodes have been upgraded to a release that supports point-in-time backups; copying each partition separately")
+		s.Notice("backing up each partition separately, because some nodes run an older release that does not support point-in-time backups")
 	}
 	m.PointInTime = m.Partitions == 1
 	return s.copyAll(ctx, to)

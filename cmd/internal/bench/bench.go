@@ -63,7 +63,7 @@ func (l *Load) Check() error {
 	case l.Rate < 0:
 		return errors.New("the rate must not be negative")
 	case l.Skew < 0 || l.Skew == 1:
-		return errors.New("the skew must be at least 0 and must not be exactly 1")
+		return errors.New("the skew (Zipf exponent) must be at least 0 and must not be exactly 1")
 	case l.Duration/time.Duration(l.Rounds) < 50*time.Millisecond:
 		return errors.New("each round is too short to measure: raise --duration or lower --rounds")
 	}

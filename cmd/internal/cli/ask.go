@@ -198,7 +198,7 @@ func (a *asked) askFor(patience time.Duration, words ...string) (protocol.Reply,
 	case strings.Contains(err.Error(), "NOAUTH"):
 		err = errors.New("the node requires a password: set CACHED_PASSWORD or use --password-file (and --user for an ACL user)")
 	case strings.Contains(err.Error(), "unknown command"), strings.Contains(err.Error(), "unknown subcommand"):
-		err = fmt.Errorf("%s is not a cached node, or its release does not support this command (%w)%s", a.addr, err, ofPackage(a.addr))
+		err = fmt.Errorf("%s is not a cached node, or runs a release that does not support this command (%w)%s", a.addr, err, ofPackage(a.addr))
 	}
 	return r, err
 }

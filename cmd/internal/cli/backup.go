@@ -48,7 +48,7 @@ Use cached restore to restore a backup.`,
 	f := cmd.Flags()
 	f.BoolVar(&verify, "verify", false, "verify the checksums and completeness of an existing backup")
 	f.IntVar(&source.Parallel, "parallel", 1, "`number` of partitions to back up in parallel with --per-partition; higher is faster but slows clients down")
-	f.BoolVar(&source.PerPartition, "per-partition", false, "capture each partition separately; needs less memory and temporary space, but may split transactions")
+	f.BoolVar(&source.PerPartition, "per-partition", false, "back up each partition separately; needs less memory and temporary space, but the backup may contain partial transactions")
 	output := addOutput(f, "table", "json")
 	t.addFlags(f)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -127,7 +127,7 @@ func (w *watched) takeBackup(t *target, path string, s *backup.Source) error {
 	if w.json {
 		return printJSON(report, m)
 	}
-	fmt.Fprintf(report, "%d keys from %s (%s) backed up in %s: %s\n", m.Keys, partitionsOf(m), size(m.Bytes), m.Ended.Sub(m.Began).Round(time.Millisecond), path)
+	fmt.Fprintf(report, "%d keys from %s (%s) backed up in %s to %s\n", m.Keys, partitionsOf(m), size(m.Bytes), m.Ended.Sub(m.Began).Round(time.Millisecond), path)
 	return nil
 }
 

@@ -85,7 +85,7 @@ func newBenchReport(l *bench.Load, results []*bench.Result) *benchReport {
 			note("%s: %d reads missed because keys were evicted or expired", got.Server, got.Missed)
 		}
 		if got.Unsent > s.All.Count/100 { // a few may be due at the very end
-			note("%s did not keep up with the rate: %d scheduled requests were never sent. The time that these requests spent waiting counts as latency", got.Server, got.Unsent)
+			note("%s did not keep up with the rate: %d scheduled requests were never sent. The reported latencies include the time that these requests waited", got.Server, got.Unsent)
 		}
 	}
 	return r

@@ -55,7 +55,7 @@ You do not need to drain a node to restart it, because SIGTERM transfers leaders
 	}
 	f := cmd.Flags()
 	f.BoolVar(&c.undo, "undo", false, "allow the node to hold replicas again")
-	f.BoolVar(&c.noWait, "no-wait", false, "return immediately; follow the progress with cached status --watch")
+	f.BoolVar(&c.noWait, "no-wait", false, "do not wait for the drain to finish; follow the progress with cached status --watch")
 	c.output = addOutput(f, "text", "json")
 	c.addFlags(f)
 	return cmd
@@ -77,9 +77,9 @@ With --dead, the command asks for confirmation. It fails if the node is still re
 	}
 	f := cmd.Flags()
 	f.BoolVar(&c.dead, "dead", false, "declare the node permanently lost")
-	f.BoolVar(&c.allowEmpty, "allow-empty", false, "if a partition has no surviving replica, recreate it with no keys (default: abort without changes)")
+	f.BoolVar(&c.allowEmpty, "allow-empty", false, "recreate partitions that have no surviving replica as empty partitions; without this flag, the command aborts and changes nothing")
 	f.BoolVar(&c.yes, "yes", false, "skip the confirmation prompt")
-	f.BoolVar(&c.noWait, "no-wait", false, "return immediately")
+	f.BoolVar(&c.noWait, "no-wait", false, "do not wait for the removal to finish")
 	c.output = addOutput(f, "text", "json")
 	c.addFlags(f)
 	return cmd

@@ -183,7 +183,7 @@ func (d *diagnosis) cluster(s *cluster.Status, reached func(addr string) error) 
 			nowhere++
 		}
 		if off := time.Duration(n.ClockOff * float64(time.Second)); off.Abs() > clockWarning {
-			d.warn(about, "run chrony or systemd-timesyncd on that machine; a node refuses leadership when its clock is off by 500 ms", "the clock of %s is off by %s", n.ID, off.Round(time.Millisecond))
+			d.warn(about, "run chrony or systemd-timesyncd on that machine; a node cannot be a leader while its clock is off by more than 500 ms", "the clock of %s is off by %s", n.ID, off.Round(time.Millisecond))
 		}
 	}
 	d.sameEverywhere(releases, zones, nowhere, s)

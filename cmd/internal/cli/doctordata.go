@@ -14,8 +14,8 @@ func (d *diagnosis) data(cfg *config.Config, settings origins, info map[string]s
 			dir = o.Value
 		}
 		if (o.Name == "save" || o.Name == "appendonly") && o.From == "CONFIG SET" {
-			d.warn(about, "make sure that the node's configuration file or flags have the same value, then run cached check-config",
-				"%s was changed with CONFIG SET, but the startup settings decide which data a restart loads", o.Name)
+			d.warn(about, "set the same value in the node's configuration file or flags, then run cached check-config",
+				"%s was changed with CONFIG SET, but a restart uses the value in the configuration file or flags to decide which data to load", o.Name)
 		}
 	}
 	// With port-mode standalone, INFO hides the cluster.

@@ -161,7 +161,7 @@ func (m *machine) kernel(d *diagnosis) {
 	}
 	// Its data is kept out of huge pages by the server itself.
 	if pages := m.text("sys/kernel/mm/transparent_hugepage/enabled"); pages != "" {
-		d.ok("machine", "transparent huge pages: %s; the node does not use them for its data", between(pages, "[", "]"))
+		d.ok("machine", "transparent huge pages: %s; this setting does not affect the node's data", between(pages, "[", "]"))
 	}
 	const wanted = 511 // tcp-backlog's default
 	if n := number(m.text("proc/sys/net/core/somaxconn")); n > 0 && n < wanted {

@@ -23,7 +23,7 @@ type importSource struct {
 
 func (s *importSource) addFlags(flags *pflag.FlagSet) {
 	flags.StringVar(&s.keyFile, "encryption-key-file", "", "key `file` for encrypted files (default CACHED_ENCRYPTION_KEY_FILE)")
-	flags.IntVar(&s.databases, "databases", 16, "`number` of databases of the server that wrote the append-only log")
+	flags.IntVar(&s.databases, "databases", 16, "`number` of databases that were configured on the source server (append-only logs only)")
 }
 
 // open returns the data at path in unencrypted RDB format, and its size, or 0 if that is unknown.

@@ -99,7 +99,7 @@ func lossesOf(s *cluster.Status, list []cluster.PartitionStatus, lost []string) 
 
 func (l *losses) tell(w io.Writer) {
 	if len(l.From)+len(l.Empty)+len(l.Waits) == 0 {
-		fmt.Fprintf(w, "No keys will be lost: each of the %d partitions keeps enough replicas (a majority, or one complete replica out of two).\n", l.Count)
+		fmt.Fprintf(w, "No keys will be lost: each of the %d partitions keeps enough replicas to continue.\n", l.Count)
 		return
 	}
 	if len(l.From) > 0 {
@@ -108,7 +108,7 @@ func (l *losses) tell(w io.Writer) {
 			keys = "The number of keys is unknown until the replicas are loaded from disk"
 		}
 		fmt.Fprintf(w, "%d of %d partitions have lost their majority. Each will recover from its most complete surviving replica. "+
-			"%s. The recovery point is %s ago. Later writes will be lost unless they reached a surviving replica.\n",
+			"%s. The recovery point is %s ago: earlier writes are safe. Later writes will be lost unless they reached a surviving replica.\n",
 			len(l.From), l.Count, keys, time.Duration(l.Age)*time.Second)
 	}
 	if len(l.Waits) > 0 {
@@ -141,7 +141,7 @@ func (c *change) kept(a *asked, l *losses) error {
 			}
 		}
 		if led == len(l.From) {
-			fmt.Fprintf(c.std.out, "%d partitions recovered from surviving replicas, with %d keys. The data dates from %s before the recovery.\n", led, keys, time.Duration(l.Age)*time.Second)
+			fmt.Fprintf(c.std.out, "%d partitions recovered from surviving replicas, with %d keys. Writes from the last %s before the recovery may be missing.\n", led, keys, time.Duration(l.Age)*time.Second)
 			return nil
 		}
 		if time.Now().After(end) {

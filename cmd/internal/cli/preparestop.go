@@ -37,7 +37,7 @@ func (c *change) prepareStop() error {
 	text := "Stop all nodes now, in any order. The keys survive only if the nodes use appendonly yes or save."
 	if c.undo {
 		words, state = append(words, "UNDO"), "canceled"
-		text = "Canceled. Nodes transfer leadership and wait for quorum before they exit."
+		text = "Canceled. Nodes will again transfer leadership and wait for quorum before they exit."
 	}
 	if _, err := a.ask(words...); err != nil {
 		return err

@@ -55,7 +55,7 @@ replicas of some partitions were saved at a shutdown, and may lack later writes.
 	}
 	f := cmd.Flags()
 	f.StringSliceVar(&lost, "lost", nil, "comma-separated `nodes` that are permanently lost")
-	f.StringVar(&saved, "saved", "", "`action` for partitions that have only saved replicas: keep or discard their keys")
+	f.StringVar(&saved, "saved", "", "`action` for partitions whose only surviving replicas were saved at a shutdown: keep or discard their keys")
 	f.BoolVar(&c.allowEmpty, "allow-empty", false, "if a partition has no surviving replica, recreate it with no keys (default: abort without changes)")
 	f.BoolVar(&c.yes, "yes", false, "skip the confirmation prompt")
 	c.output = addOutput(f, "text", "json")
@@ -78,8 +78,8 @@ func (c *change) recover(names []string) error {
 		return err
 	}
 	best := newest(s)
-	fmt.Fprintf(c.std.out, "The metadata will be recovered from node %s, whose log ends at entry %d of term %d.\n", best.ID, best.MetaIndex, best.MetaTerm)
-	fmt.Fprintf(c.std.out, "Nodes to remove: %s. Changes to members, settings and users that reached only these nodes will be lost.\n", strings.Join(lost, ", "))
+	fmt.Fprintf(c.std.out, "The metadata will be recovered from node %s, which has the newest copy (Raft log index %d, term %d).\n", best.ID, best.MetaIndex, best.MetaTerm)
+	fmt.Fprintf(c.std.out, "Nodes to remove: %s. If a change to members, settings or users reached only these nodes, that change will be lost.\n", strings.Join(lost, ", "))
 	loss, err := c.losses(a, s, lost)
 	if err != nil {
 		return err

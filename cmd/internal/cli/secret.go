@@ -30,7 +30,7 @@ func newSecretCommand() *cobra.Command {
 			if err := rotateSecret(&t); err != nil {
 				return err
 			}
-			return output.print(cmd.OutOrStdout(), outcome{State: "rotating", text: "secret rotation started; cached status reports any node that delays the rotation"})
+			return output.print(cmd.OutOrStdout(), outcome{State: "rotating", text: "secret rotation started; run cached status to see which nodes have not received the new secret yet"})
 		},
 	}
 	f := cmd.Flags()

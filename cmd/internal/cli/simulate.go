@@ -44,12 +44,12 @@ A header row can name the columns key, size, ttl and op in any order. Other
 columns are ignored.`,
 	}
 	f := cmd.Flags()
-	sizes := f.String("sizes", "0.1%,1%,10%,25%", "`list` of cache sizes, such as 1% (of the keys), 5000 (entries) or 8mb")
+	sizes := f.String("sizes", "0.1%,1%,10%,25%", "`list` of cache sizes; each is a percentage of the keys (1%), a number of entries (5000) or a memory size (8mb)")
 	f.StringVar(&s.policies, "policies", "", "`list` of "+strings.Join(sim.Policies(), ", ")+" (default all; the ttl policy is included only if the trace has TTLs)")
 	s.output = addOutput(f, "table", "text", "json", "markdown")
 	f.StringVar(&s.plot, "plot", "", ".svg or .png `file` for a plot of the miss ratio curves")
 	f.BoolVar(&s.plain, "plain", false, "ignore TTLs and treat writes as reads")
-	f.Int64Var(&s.plan.Setup.Overhead, "overhead", 45, "memory overhead per entry, in `bytes`; applies only to cache sizes such as 8mb")
+	f.Int64Var(&s.plan.Setup.Overhead, "overhead", 45, "memory overhead per entry, in `bytes`; applies only when the cache size is a memory size, such as 8mb")
 	f.IntVar(&s.plan.Setup.Instances, "instances", 1, "`number` of cache shards; each shard evicts independently, as in the server")
 	f.IntVar(&s.plan.Setup.Rate, "rate", sim.DefaultRate, "simulated `requests` per second; determines when TTLs expire")
 	f.Uint64Var(&s.plan.Setup.Seed, "seed", 1, "random seed (a `number`) for the eviction policies")

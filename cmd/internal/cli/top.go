@@ -41,7 +41,7 @@ Press q to quit, s to change the sort column, and p to pause.`,
 	f := cmd.Flags()
 	f.StringVar(&one, "node", "", "show only the node with this `name` or name prefix")
 	f.BoolVar(&once, "once", false, "print the statistics once and exit (the default if the output is not a terminal)")
-	f.DurationVar(&interval, "interval", time.Second, "`time` between refreshes")
+	f.DurationVar(&interval, "interval", time.Second, "`time` between screen refreshes")
 	order := &choice{topOrders[0], topOrders}
 	f.Var(order, "sort", "`column` by which commands are sorted: "+strings.Join(topOrders, ", "))
 	output := addOutput(f, "table", "json")

@@ -252,7 +252,7 @@ func bit(b bool) int {
 // nowhere is a sink that takes nothing.
 type nowhere struct{}
 
-var errKind = errors.New("the value does not match the type of its key")
+var errKind = errors.New("the data in the file does not match the key's data type")
 
 func (nowhere) Begin(rdb.Kind, int) error         { return errKind }
 func (nowhere) String([]byte) error               { return errKind }

@@ -157,7 +157,7 @@ func (v *longValue) push(words []string) error {
 		return err
 	}
 	if n.Int < v.pushed {
-		return fmt.Errorf("%s has %d elements, expected %d: another client is modifying it", about(v.key), n.Int, v.pushed)
+		return fmt.Errorf("%s has %d elements instead of %d, because another client is modifying the key", about(v.key), n.Int, v.pushed)
 	}
 	return v.do("LTRIM", v.key, "0", strconv.FormatInt(v.pushed-1, 10))
 }

@@ -40,7 +40,7 @@ func limitClients(cfg *config.Config, logger *slog.Logger) error {
 		log = logger.Warn // somebody counts on it
 	}
 	log("lowered maxclients to fit the open file limit", "maxclients", most, "files", files,
-		"remedy", "raise the limit (ulimit -n, LimitNOFILE)")
+		"remedy", "raise the open file limit with ulimit -n, or with LimitNOFILE in the systemd unit")
 	return cfg.Put("maxclients", strconv.FormatInt(most, 10))
 }
 

@@ -54,7 +54,7 @@ func keepTrim(logger *slog.Logger) (stop func(context.Context) error) {
 				err = errors.Join(err, p.giveBack())
 			}
 			if err != nil {
-				logger.Debug("cannot release unused pages of the binary", "err", err)
+				logger.Debug("cannot release the memory that holds unused parts of the cached binary", "err", err)
 				return
 			}
 			select {
