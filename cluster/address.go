@@ -60,8 +60,8 @@ func (b *addressBook) load() {
 		moved, _ = setAside(path) //nolint:errcheck // it is written anew anyway
 		n.me.moved = append(n.me.moved, moved)
 	}
-	n.log.Warn("the saved peer list is unusable", "file", path, "why", err, "moved_to", moved,
-		"remedy", "the peer list is rebuilt automatically when a peer responds. If no peer responds, specify running nodes with --join")
+	n.log.Warn("cannot use the file that lists the addresses of the other nodes", "file", path, "why", err, "moved_to", moved,
+		"remedy", "the file is rebuilt automatically when another node responds. If no node responds, specify running nodes with --join")
 }
 
 // readPeers reads the addresses that a dir has of a node's peers.
@@ -169,7 +169,7 @@ func (b *addressBook) save() {
 	b.mu.Unlock()
 	if changed {
 		if err := writeFile(filepath.Join(b.node.me.dir, peersFile), next); err != nil {
-			b.node.log.Warn("cannot save the peer list", "error", err)
+			b.node.log.Warn("cannot save the file that lists the addresses of the other nodes", "error", err)
 		}
 	}
 }

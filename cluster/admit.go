@@ -121,5 +121,5 @@ func (n *Node) admitToMeta(ctx context.Context, applicant *meta.Node) error {
 			n.sleepOrStop(20 * time.Millisecond)
 		}
 	}
-	return fmt.Errorf("%w: the metadata group's configuration keeps changing", ErrBusy)
+	return fmt.Errorf("%w: cannot add the node yet, because other membership changes are in progress", ErrBusy)
 }

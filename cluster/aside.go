@@ -46,5 +46,5 @@ func freeName(name string) error {
 		}
 		return nil
 	}
-	return fmt.Errorf("cluster: %s, %s.2 to %s.%d: %w", name, name, name, asideMost, errTooManyAside)
+	return fmt.Errorf("cluster: %s and %s.2 to %s.%d already exist: %w", name, name, name, asideMost, errTooManyAside)
 }

@@ -40,7 +40,7 @@ type bootstrapVoteAnswer struct {
 // bootstrap begins the cluster if all expected nodes are there and this is the one to do it.
 func (n *Node) bootstrap(heard []hello) error {
 	if err := n.discovery.existingCluster(); err != nil {
-		return fmt.Errorf("not bootstrapping, because a cluster may already exist: %w. If that peer is permanently gone, restart this node", err)
+		return fmt.Errorf("not creating a new cluster, because a cluster may already exist: %w. If that node is permanently gone, restart this node", err)
 	}
 	expect := n.options.BootstrapExpect
 	ids := map[NodeID]hello{}
@@ -95,14 +95,14 @@ func (n *Node) requestBootstrapVote(addr string, ask bootstrapVoteRequest) error
 	defer cancel()
 	b, _, err := n.bus.CallAddr(ctx, addr, kindBootstrapVote, encode(ask))
 	if err != nil {
-		return fmt.Errorf("bootstrap vote of %s: %w", addr, err)
+		return fmt.Errorf("cannot get the agreement of %s to bootstrap the cluster: %w", addr, err)
 	}
 	var a bootstrapVoteAnswer
 	if err := json.Unmarshal(b, &a); err != nil {
-		return fmt.Errorf("bootstrap vote of %s: %w", addr, err)
+		return fmt.Errorf("cannot get the agreement of %s to bootstrap the cluster: %w", addr, err)
 	}
 	if !a.Given {
-		return fmt.Errorf("bootstrap vote of %s: refused: %s", addr, a.Why)
+		return fmt.Errorf("%s refused to let this node bootstrap the cluster: %s", addr, a.Why)
 	}
 	return nil
 }
@@ -110,7 +110,7 @@ func (n *Node) requestBootstrapVote(addr string, ask bootstrapVoteRequest) error
 func (n *Node) serveBootstrapVote(r bus.Request) {
 	var ask bootstrapVoteRequest
 	if json.Unmarshal(r.Body, &ask) != nil {
-		r.Refuse("malformed bootstrap vote")
+		r.Refuse("malformed request to bootstrap a cluster")
 		return
 	}
 	r.Reply(encode(n.answerBootstrapVote(ask)))
@@ -121,15 +121,15 @@ func (n *Node) answerBootstrapVote(ask bootstrapVoteRequest) bootstrapVoteAnswer
 	defer n.mu.Unlock()
 	switch {
 	case n.bus.ClusterID() != "":
-		return bootstrapVoteAnswer{Why: "already belongs to a cluster"}
+		return bootstrapVoteAnswer{Why: "the node already belongs to a cluster"}
 	case n.me.lost:
 		return bootstrapVoteAnswer{Why: "the node's data directory contains files from an earlier cluster"}
 	case n.discovery.existingCluster() != nil:
 		return bootstrapVoteAnswer{Why: "the node has contacted a peer that may belong to a running cluster"}
 	case ask.Expect != n.options.BootstrapExpect:
-		return bootstrapVoteAnswer{Why: fmt.Sprintf("expects %d nodes", n.options.BootstrapExpect)}
+		return bootstrapVoteAnswer{Why: fmt.Sprintf("the node was started with --bootstrap-expect %d", n.options.BootstrapExpect)}
 	case !n.grantBootstrapVote(ask.Founder, ask.Incarnation):
-		return bootstrapVoteAnswer{Why: "has voted for " + n.bootstrapVote.to}
+		return bootstrapVoteAnswer{Why: "the node has already voted for " + n.bootstrapVote.to}
 	}
 	return bootstrapVoteAnswer{Given: true}
 }

@@ -168,7 +168,7 @@ func (c *controller) plan() {
 	err := c.node.proposeMeta(ctx, meta.Command{Kind: meta.Many, Batch: batch})
 	deposed := errors.Is(err, ErrNotLeader) || !c.node.metadata.leads() // the next leader plans again
 	if err != nil && !errors.Is(err, meta.ErrStale) && !deposed && c.node.ctx.Err() == nil {
-		c.node.log.Warn("cannot commit a placement change", "error", err)
+		c.node.log.Warn("cannot save a change of replica placement in the cluster metadata", "error", err)
 	}
 	if err == nil {
 		c.planSoon() // what follows from it need not wait for a report
@@ -273,7 +273,7 @@ func (c *controller) orderDone(s meta.Step, err error) {
 	pause := time.Now().Add(planPause)
 	if err != nil {
 		pause = time.Now().Add(250 * time.Millisecond)
-		c.node.log.Debug("placement step failed", "do", s.Action.String(), "partition", s.Partition,
+		c.node.log.Debug("cannot change a partition's replicas or leader; retrying", "do", s.Action.String(), "partition", s.Partition,
 			"replica", s.Replica.Node, "by", s.Leader, "why", err)
 	}
 	c.mu.Lock()

@@ -183,7 +183,7 @@ func (n *Node) leave(ctx context.Context, s *meta.State) string {
 		return why
 	}
 	if !n.departure.decide(round) {
-		return "another node is about to leave"
+		return "another node is about to shut down"
 	}
 	return ""
 }
@@ -239,7 +239,7 @@ func shortOfVotes(electorate []NodeID, without NodeID, there map[NodeID]uint64) 
 	if len(electorate) == 1 || !slices.Contains(electorate, without) || others >= neededOf(len(electorate), 2) {
 		return ""
 	}
-	return fmt.Sprintf("the metadata group would have only %d of %d voters available", others, len(electorate))
+	return fmt.Sprintf("without this node, the metadata group would have only %d of %d voters available", others, len(electorate))
 }
 
 // short says which partition would lose its live majority with a node.
@@ -251,7 +251,7 @@ func short(s *meta.State, without NodeID, there map[NodeID]uint64) string {
 			continue
 		}
 		if voters, others, unsure := tally(s, part, without, there); voters+unsure > 1 && others < neededOf(voters, copies) {
-			return fmt.Sprintf("partition %d would have only %d of %d voting replicas available", p, others, voters+unsure)
+			return fmt.Sprintf("without this node, partition %d would have only %d of %d voting replicas available", p, others, voters+unsure)
 		}
 	}
 	return ""

@@ -74,7 +74,7 @@ func (n *Node) Drain(ctx context.Context) error {
 				n.log.Info("all members are shutting down; skipping leadership transfer")
 				return nil
 			}
-			return fmt.Errorf("cluster: shutting down before the handover is complete: %s", why)
+			return fmt.Errorf("cluster: shutting down before other nodes have taken over from this node: %s", why)
 		case <-n.ctx.Done():
 			return ErrClosed
 		case <-time.After(drainStep):
@@ -163,7 +163,7 @@ func (n *Node) transferLeadership(ctx context.Context, g *group.Group) error {
 		}
 	}
 	if len(targets) == 0 {
-		return errors.New("all other voters are shutting down")
+		return errors.New("all nodes that could take over as leader are shutting down")
 	}
 	return g.TransferLeadership(ctx, targets...)
 }

@@ -75,7 +75,7 @@ func (n *Node) unfit(path string, sameBoot bool) (why string, damaged bool) {
 	case me.lost:
 		return "cannot determine which node wrote the WAL", false
 	case me.Lineage == 0:
-		return "this node has run in memory-only mode since the WAL was written", false
+		return "the WAL is outdated, because this node later ran without appendonly", false
 	case errors.Is(err, os.ErrNotExist):
 		return "part of the WAL is missing", true
 	case err != nil:
@@ -127,7 +127,7 @@ func (n *Node) startOver(why string, damaged bool) error {
 	}
 	if had {
 		n.log.Warn("WAL is unusable and was moved aside; resyncing from peers", "why", why, "moved_to", to,
-			"remedy", "no action is needed if other nodes have the data. Otherwise, restore a copy of the entire data directory. To start empty instead, delete the moved WAL")
+			"remedy", "no action is needed if other nodes have the data. If they do not, either restore this node's entire data directory from a backup, or delete the moved WAL to start with no data")
 	}
 	if err := os.MkdirAll(path, 0o700); err != nil {
 		return fmt.Errorf("cluster: %w", err)

@@ -117,7 +117,7 @@ func (me *identity) load(log *slog.Logger) error {
 	}
 	usable := fault == nil && facts.there
 	if known && (!usable || facts.disk == me.Disk) && me.belongsToOther() {
-		return me.loadWithoutIdentity(log, cmp.Or(fault, errors.New("the metadata and the identity file belong to another node")))
+		return me.loadWithoutIdentity(log, cmp.Or(fault, errors.New("the cluster metadata and the identity file in the data directory belong to another node")))
 	}
 	if known && usable {
 		known = !me.isOutdated(&facts)
@@ -172,16 +172,16 @@ func (me *identity) checkMeta(log *slog.Logger, f *metaFacts, fault error) error
 	case !f.there:
 		fault = errors.New("missing")
 	case f.disk != me.Disk:
-		fault = errors.New("the metadata belongs to another node")
+		fault = errors.New("the cluster metadata in the data directory belongs to another node")
 	case f.opened < me.Opened || f.term < w.MetaTerm || f.index < w.MetaIndex:
-		fault = errors.New("the metadata is truncated or is an outdated copy")
+		fault = errors.New("the cluster metadata in the data directory is truncated or is an outdated copy")
 	default:
 		return nil
 	}
 	return me.loseMeta(log, fault)
 }
 
-const metaRemedy = "no action is needed if a majority of nodes is running. Otherwise, restore a copy of the entire data directory. " +
+const metaRemedy = "no action is needed if a majority of nodes is running. Otherwise, restore this node's entire data directory from a backup. " +
 	"To create a new cluster instead, move the directory away"
 
 // loseMeta moves the metadata aside and makes the dir another disk.
@@ -196,7 +196,7 @@ func (me *identity) loseMeta(log *slog.Logger, why error) error {
 		}
 	}
 	me.Disk, me.Promised, me.Founder, me.moved = randomHex(8), false, false, append(me.moved, kept...)
-	log.Warn("local cluster metadata is unusable; rejoining the metadata group as a new replica",
+	log.Warn("local cluster metadata is unusable; fetching a new copy from the other nodes",
 		"file", filepath.Join(me.dir, metaFile), "why", why, "moved_to", kept, "remedy", metaRemedy)
 	return nil
 }
@@ -263,7 +263,7 @@ func (me *identity) loadWithoutIdentity(log *slog.Logger, fault error) error {
 			return err
 		}
 	}
-	log.Warn("the data directory has cluster files but no usable node identity. This node will join as a new member instead of creating a cluster",
+	log.Warn("the data directory has cluster files but no usable node identity file. This node will not create a cluster; it will join the existing cluster as a new member",
 		"dir", dir, "found", left, "metadata", fault, "remedy", "specify running nodes with --join, or move the directory away to create a new cluster")
 	return nil
 }

@@ -152,7 +152,7 @@ func (n *Node) recordImport(state ImportState) {
 		return
 	}
 	if err := writeFile(filepath.Join(n.me.dir, importFile), []byte(state)); err != nil {
-		n.log.Warn("cannot record the state of the import; check-config may report an outdated state", "error", err)
+		n.log.Warn("cannot record the status of the data import on disk; cached check-config may report an outdated status", "error", err)
 	}
 }
 
@@ -171,7 +171,7 @@ func (g *statusBuilder) judgeImport() {
 	if _, reachable := g.accounts[id]; !reachable {
 		remedy = "restart " + id + " to resume the import; only if that node is permanently lost, run cached recover --lost " + id
 	}
-	g.problem(true, remedy, "node %s has not finished importing its standalone data; commands fail with LOADING", id)
+	g.problem(true, remedy, "node %s has not finished importing its standalone data into the cluster. Until it finishes, commands fail with LOADING", id)
 }
 
 func pollUntil(ctx context.Context, done func() bool) error {

@@ -93,7 +93,7 @@ func (n *Node) joinLoop() {
 				if shape {
 					level = slog.LevelWarn // it does not pass without a person, or a supervisor
 				}
-				n.log.Log(n.ctx, level, "not a member yet; retrying", "why", told)
+				n.log.Log(n.ctx, level, "this node is not a member yet; retrying to join the cluster", "why", told)
 			}
 			if shape {
 				n.sleepOrStop(longJoinRetry)
@@ -109,8 +109,8 @@ func (n *Node) isMember() bool {
 }
 
 var (
-	errNoMetaLeader = errors.New("the metadata group has no leader; electing one requires a majority of its voting nodes")
-	errNoPeers      = errors.New("the data directory has lost its cluster metadata and peer addresses: specify running nodes with --join")
+	errNoMetaLeader = errors.New("the metadata group has no leader, and cannot elect one until a majority of its voting nodes are running")
+	errNoPeers      = errors.New("the cluster metadata and the addresses of the other nodes are missing from the data directory: specify running nodes with --join")
 )
 
 func (n *Node) tryJoin() error {
@@ -161,7 +161,7 @@ func (n *Node) tryJoin() error {
 		return errNoMetaLeader
 	}
 	if n.me.lost {
-		return errors.New("none of the saved peers is reachable: specify running nodes with --join. To create a new cluster instead, move the data directory away")
+		return errors.New("none of the nodes recorded in the data directory is reachable: specify running nodes with --join. To create a new cluster instead, move the data directory away")
 	}
 	if n.options.BootstrapExpect > 0 {
 		return n.bootstrap(heard)
@@ -314,7 +314,7 @@ func (n *Node) hello(addr string) (h hello, err error) {
 	defer cancel()
 	b, peer, err := n.bus.CallAddr(ctx, addr, kindHello, nil)
 	if err != nil {
-		n.log.Debug("no reply from a candidate peer", "addr", addr, "error", err)
+		n.log.Debug("no reply from a node while looking for a cluster to join", "addr", addr, "error", err)
 		n.checkClientPort(addr, err)
 		return hello{}, err
 	}

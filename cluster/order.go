@@ -29,7 +29,7 @@ type orderAnswer struct {
 func (n *Node) serveOrder(r bus.Request) {
 	var o order
 	if json.Unmarshal(r.Body, &o) != nil {
-		r.Refuse("malformed placement request")
+		r.Refuse("malformed request to change a partition's replicas")
 		return
 	}
 	go n.execute(o, func(err error) {
@@ -80,7 +80,7 @@ func (r *replica) step(ctx context.Context, o order) (err error) {
 	case meta.Salvage:
 		err = r.forceConfiguration(o)
 	default:
-		err = fmt.Errorf("%w: unknown placement action %d", meta.ErrRefused, o.Action)
+		err = fmt.Errorf("%w: the request to change a partition's replicas has unknown action %d", meta.ErrRefused, o.Action)
 	}
 	return err
 }
@@ -95,7 +95,7 @@ func (r *replica) forceConfiguration(o order) error {
 	if voters := r.reportLeaderless().Voters; len(voters) == 1 && voters[0] == r.generation {
 		return nil // it does already and is about to be elected
 	}
-	r.node.log.Warn("one of two replicas was lost; continuing with the survivor", "partition", r.p, "epoch", r.epoch)
+	r.node.log.Warn("one of a partition's two replicas was lost; continuing with the surviving replica", "partition", r.p, "epoch", r.epoch)
 	return r.group.ForceConfiguration([]group.ServerID{serverID(o.Replica)})
 }
 
@@ -126,7 +126,7 @@ func (r *replica) removeServer(ctx context.Context, o order) (uint64, error) {
 	case target == "":
 		return 0, nil
 	case votes && healthy < voters/2+1:
-		return 0, errors.New("too few of the remaining replicas are caught up to form a majority")
+		return 0, errors.New("the remaining replicas could not form a majority, because too few of them are caught up")
 	}
 	return r.group.Remove(ctx, target, o.Config)
 }

@@ -110,9 +110,9 @@ func (n *Node) allVote(s *meta.State) (bool, string) {
 	voters := n.metadata.electorate()
 	switch {
 	case waiting > 0:
-		return false, fmt.Sprintf("%d of %d replicas are resyncing or waiting to become voters", waiting, total)
+		return false, fmt.Sprintf("%d of %d replicas on this node are resyncing or waiting to become voters", waiting, total)
 	case elsewhere > 0:
-		return false, fmt.Sprintf("%d partitions are rebuilding a lost replica on another node", elsewhere)
+		return false, fmt.Sprintf("%d partitions have lost a replica, which is being rebuilt on another node", elsewhere)
 	case len(voters) < n.votesWanted(s) && !slices.Contains(voters, n.me.Node) && s.Nodes[n.me.Node].State == meta.Active:
 		return false, "this node is waiting to become a voter of the Raft group that stores cluster metadata"
 	}

@@ -11,7 +11,7 @@ import (
 // A partition waits for an operator if its only surviving replicas were saved at a shutdown.
 // Using them could bring back old values, and starting empty would destroy the last copy.
 
-const savedRemedy = "run cached recover --saved keep to use the saved keys, which may have old values, or cached recover --saved discard to continue without them"
+const savedRemedy = "to use the saved keys, which may have old values, run cached recover --saved keep. To restart these partitions empty, run cached recover --saved discard"
 
 // RecoverSaved recreates the partitions of which only saved replicas survive. With keep, each
 // starts from its most complete saved replica. Otherwise it starts empty.
@@ -28,10 +28,10 @@ func (n *Node) RecoverSaved(ctx context.Context, keep bool) error {
 			continue
 		case keep:
 			c.Table, c.ID, c.Generation = [][]NodeID{{best.Node}}, best.Node, best.Generation
-			c.Why = "only a saved replica survived, and an operator kept it"
+			c.Why = "the only surviving replica was saved at a shutdown, and an operator kept it"
 		default:
 			c.Table, c.Discard = [][]NodeID{desired[p]}, true
-			c.Why = "only a saved replica survived, and an operator discarded it"
+			c.Why = "the only surviving replica was saved at a shutdown, and an operator discarded it"
 		}
 		batch = append(batch, c)
 	}
@@ -75,7 +75,7 @@ func (n *Node) warnOfSaved() {
 	n.each(func(r *replica) {
 		if !n.warnedOfSaved && r.mayBeOutdated() && s.SavedCopy(s.Partitions[r.p], []meta.LogEnd{r.reportLeaderless().LogEnd}) != nil {
 			n.warnedOfSaved = true
-			n.log.Warn("some partitions are unavailable because only this node's saved replicas survive; do not kill this node", "remedy", savedRemedy)
+			n.log.Warn("some partitions are unavailable: their only surviving replicas were saved by this node at a shutdown and may be outdated. Do not kill this node", "remedy", savedRemedy)
 		}
 	})
 }

@@ -109,7 +109,7 @@ func (r *replica) seedFromLog(part *meta.Partition, local group.ServerID) error 
 		n.options.Machine.Drop(r.p)
 		return err
 	}
-	n.log.Warn("recovering a partition from this node's disk, which has the most complete surviving replica", "partition", r.p, "epoch", r.epoch, "term", term, "index", index)
+	n.log.Warn("recovering a partition from this node's disk, because it has the most complete surviving replica", "partition", r.p, "epoch", r.epoch, "term", term, "index", index)
 	return nil
 }
 
@@ -136,7 +136,7 @@ func (n *Node) removeRecoverableLogs() {
 		w.Close() //nolint:errcheck // nothing was written
 	}
 	if p := n.onlyHere(s); p >= 0 {
-		n.log.Warn("a partition restarted empty, but its earlier data is still in the old WAL. The old WAL is kept; delete it if you do not need that data", "dir", dir, "partition", p)
+		n.log.Warn("a partition restarted empty, but its earlier data is still in an old WAL on this node. Delete the old WAL if you do not need that data", "dir", dir, "partition", p)
 		return
 	}
 	if err := os.RemoveAll(dir); err != nil {
@@ -165,7 +165,7 @@ func (n *Node) onlyHere(s *meta.State) int {
 func (n *Node) tidyMeta() {
 	for _, path := range n.replaced {
 		if err := os.RemoveAll(path); err != nil {
-			n.log.Warn("cannot remove a file that was moved aside", "file", path, "error", err)
+			n.log.Warn("cannot delete an old, unused cluster file", "file", path, "error", err)
 		}
 	}
 	n.replaced = nil

@@ -216,7 +216,7 @@ func (n *Node) requestRebuild(p int, generation uint64, why string) {
 	cmd := meta.Command{Kind: meta.Rebuild, Partition: p, ID: n.me.Node, Generation: generation, Why: why}
 	n.ProposeMeta(cmd, func(err error) {
 		if err != nil {
-			n.log.Warn("cannot request a replica resync yet", "partition", p, "error", err)
+			n.log.Warn("the request to resync a replica failed", "partition", p, "error", err)
 		}
 	})
 }
@@ -274,7 +274,7 @@ func (r *replica) start(want meta.Replica, part *meta.Partition, seed *group.See
 }
 
 // errEmptied: a replica that ever had state begins no group.
-var errEmptied = errors.New("its WAL is missing")
+var errEmptied = errors.New("the replica's WAL is missing")
 
 func contains(replicas []meta.Replica, generation uint64) bool {
 	for _, r := range replicas {

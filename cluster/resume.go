@@ -36,13 +36,13 @@ func (n *Node) findSaved() error {
 	b, err := os.ReadFile(n.savedPath(manifestFile))
 	switch {
 	case errors.Is(err, os.ErrNotExist):
-		return n.rejectSaved("the save was interrupted, or the files have already been loaded")
+		return n.rejectSaved("the node did not finish saving its replicas at shutdown, or an earlier start has already loaded them")
 	case err != nil:
 		return fmt.Errorf("cluster: %w", err)
 	case json.Unmarshal(b, m) != nil || m.Lineage == 0:
-		return n.rejectSaved("the manifest is corrupt")
+		return n.rejectSaved("the manifest file of the saved replicas is corrupt")
 	case m.Node != me.Node || m.Incarnation < me.Opened || m.Incarnation > me.last:
-		return n.rejectSaved("the files were not written by the previous run of this node")
+		return n.rejectSaved("the replicas were not saved by this node at its most recent shutdown")
 	}
 	for p := range m.Generations { // a missing encryption key or permission fails the startup
 		if err := n.readSaved(m.fileName(p), func(io.Reader) error { return nil }); err != nil && !damage(err) {
@@ -60,7 +60,7 @@ func (n *Node) rejectSaved(why string) error {
 	if err := errors.Join(os.RemoveAll(to), os.Rename(n.savedPath(""), to)); err != nil {
 		return fmt.Errorf("cluster: %w", err)
 	}
-	n.log.Warn("the saved replicas are unusable; resyncing from peers", "why", why, "moved_to", to)
+	n.log.Warn("the replicas saved at shutdown are unusable; resyncing from peers", "why", why, "moved_to", to)
 	return syncDir(n.me.dir)
 }
 
@@ -105,7 +105,7 @@ func (n *Node) loadSaved(s *meta.State) bool {
 			"remedy", "fix the error and restart the node. To resync from peers instead, delete the directory before the restart")
 		return false
 	}
-	n.log.Info("loaded this node's saved replicas", "saved_at", n.saved.SavedAt)
+	n.log.Info("loaded this node's saved replicas from disk", "saved_at", n.saved.SavedAt)
 	n.saved = nil
 	if err := os.RemoveAll(n.savedPath("")); err != nil {
 		n.log.Warn("cannot delete the saved replicas after loading them", "error", err)

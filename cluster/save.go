@@ -67,7 +67,7 @@ func (n *Node) saveReplicas(retry bool) error {
 		return nil // if no replica was opened, the files of the previous stop are still valid
 	}
 	if n.Meta().Feature < meta.FeatureRelease6 {
-		n.log.Warn("not saving this node's replicas, because some nodes run an older release")
+		n.log.Warn("not saving this node's replicas to disk, because some nodes run an older release that does not support this")
 		return nil
 	}
 	places := *n.replicas.Load()
@@ -80,7 +80,7 @@ func (n *Node) saveReplicas(retry bool) error {
 		n.saveProgress.Add(1)
 		err := n.writeSaved(m, unsaved)
 		if err == nil {
-			n.log.Info("saved this node's replicas", "dir", n.savedPath(""), "took", time.Since(m.SavedAt).Round(time.Millisecond).String())
+			n.log.Info("saved this node's replicas to disk", "dir", n.savedPath(""), "took", time.Since(m.SavedAt).Round(time.Millisecond).String())
 			return nil
 		}
 		if !retry {

@@ -64,7 +64,7 @@ func (d *scaleDown) step(ctx context.Context) string {
 	// With fewer than three replicas, even the first node to exit takes a majority with it.
 	together, retiring := d.otherStops(s)
 	if s.CanRetire(n.me.Node, s.MinNodes()) && (retiring || s.Replicas < 3 && (early || together)) {
-		return "this node may be part of a scale-down"
+		return "waiting to see whether the cluster is being scaled down"
 	}
 	return ""
 }
@@ -117,8 +117,8 @@ func (d *scaleDown) retire(ctx context.Context, s *meta.State) {
 		if d.propose(ctx, meta.Command{Kind: meta.Retire, ID: id, Generation: s.Nodes[id].Incarnation, Keep: keep}) != nil {
 			return // the next step retries
 		}
-		n.log.Warn("scaling down: moving a stopped node's replicas to the remaining nodes, which evict keys if the data does not fit. "+
-			"To stop the whole cluster instead, run cached prepare-stop before you stop more nodes", "stopped", id)
+		n.log.Warn("scaling down: moving a stopped node's replicas to the remaining nodes. Keys are evicted if the data does not fit. "+
+			"If you meant to stop the whole cluster, run cached prepare-stop before you stop more nodes", "stopped", id)
 	}
 }
 
@@ -127,7 +127,7 @@ func (d *scaleDown) retire(ctx context.Context, s *meta.State) {
 func (d *scaleDown) pendingMoves(s *meta.State) string {
 	voters := d.node.metadata.electorate()
 	if s.NeedsRetired(voters) {
-		return "the remaining nodes do not have a majority of the metadata votes yet"
+		return "the remaining nodes do not form a majority of the metadata group yet"
 	}
 	if p := slices.IndexFunc(s.Partitions, s.PartitionNeedsRetired); p >= 0 {
 		return fmt.Sprintf("the remaining nodes do not have a majority of the replicas of partition %d yet", p)
@@ -137,7 +137,7 @@ func (d *scaleDown) pendingMoves(s *meta.State) string {
 	}
 	for _, id := range s.NodeIDs() {
 		if s.IsRetired(id) && (s.Carries(id) > 0 || slices.Contains(voters, id)) {
-			return fmt.Sprintf("stopped node %s still has replicas or a metadata vote", id)
+			return fmt.Sprintf("stopped node %s still holds replicas or is still a voter in the metadata group", id)
 		}
 	}
 	return ""

@@ -69,7 +69,7 @@ func (n *Node) SetSecrets(r secret.Ring) error {
 	}
 	r = n.withFormer(r)
 	if id := n.Meta().Secret; id != "" && !r.Has(id) && r.ID() != id {
-		return errors.New("other nodes still use the current cluster-secret. First give all nodes both secrets by setting cluster-secret to \"NEW CURRENT\". Then retry after a second")
+		return errors.New("other nodes still use the current cluster-secret. First set cluster-secret to both secrets (\"NEW CURRENT\") on every node. Then retry after a second")
 	}
 	n.knowSecrets(r)
 	return nil
@@ -99,7 +99,7 @@ func (n *Node) resumeSecret() (allowClear bool, err error) {
 	switch id := n.secretID(); {
 	case n.options.TLS != nil || known.Has(n.me.Secret):
 	case id == "" && n.me.OwnSecret != "":
-		return false, errors.New("cluster: this cluster authenticates nodes with a generated secret. To use the secret, start this node with a password and a non-loopback bind address")
+		return false, errors.New("cluster: this cluster authenticates nodes with a generated secret. This node uses that secret only if you start it with a password and a non-loopback bind address")
 	case id == "":
 		return false, errors.New("cluster: this cluster requires authentication between nodes: start this node with the same cluster-secret as the others")
 	default:

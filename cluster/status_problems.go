@@ -63,7 +63,7 @@ func (g *statusBuilder) judgeMeta() {
 	case m.Leader == "":
 		g.problem(false, "wait a second and check again", "the metadata group is electing a leader")
 	case len(m.Voters) < m.Wanted && g.answeringMembers() >= m.Wanted:
-		g.problem(false, g.waitUnlessBlocked("wait while nodes are promoted to voters one at a time"), "the Raft group that stores cluster metadata has %d voting nodes but should have %d", len(m.Voters), m.Wanted)
+		g.problem(false, g.waitUnlessBlocked("wait; the cluster adds the missing voting nodes automatically, one at a time"), "the Raft group that stores cluster metadata has %d voting nodes but should have %d", len(m.Voters), m.Wanted)
 	}
 }
 
@@ -149,9 +149,9 @@ func (g *statusBuilder) judgeNodes() {
 				"node %s is unreachable", n.ID)
 		case n.DiskFault != "":
 			g.problem(false, "free up disk space on the node; restart the node if it does not resume automatically",
-				"node %s cannot write its WAL (%s): it refuses leadership and its replicas are falling behind", n.ID, n.DiskFault)
+				"node %s cannot write its WAL (%s), so it cannot be a leader and its replicas are falling behind", n.ID, n.DiskFault)
 		case max(off, -off) > clockBound:
-			g.problem(false, "synchronize its clock with NTP", "the clock of node %s differs from the other nodes by %s, so it refuses leadership", n.ID, off.Round(time.Millisecond))
+			g.problem(false, "synchronize its clock with NTP", "the clock of node %s differs from the other nodes by %s, so the node cannot be a leader", n.ID, off.Round(time.Millisecond))
 		}
 	}
 }
@@ -223,7 +223,7 @@ func (g *statusBuilder) notes() {
 		g.note("the cluster keeps using protocol version %d until all nodes support a newer version", g.out.Feature)
 	}
 	if ids := slices.DeleteFunc(g.state.NodeIDs(), func(id NodeID) bool { return !g.state.InFullStop(id) }); len(ids) > 0 {
-		g.note("these nodes are prepared for a stop of the whole cluster and exit without a handover: %s. To cancel, run cached prepare-stop --undo", strings.Join(ids, ", "))
+		g.note("cached prepare-stop is in effect, so these nodes will not transfer leadership when they stop: %s. To cancel, run cached prepare-stop --undo", strings.Join(ids, ", "))
 	}
 	g.noteSecret()
 	if n := len(g.out.Lost); n > 0 {
@@ -232,7 +232,7 @@ func (g *statusBuilder) notes() {
 		if last.From != "" {
 			how = "from node " + last.From + "'s replica"
 		}
-		g.note("partitions recreated after data loss: %d. The latest was partition %d (epoch %d). It restarted %s. Cause: %s", n, last.Partition, last.Epoch, how, last.Why)
+		g.note("partitions recreated after data loss: %d. Most recently, partition %d (epoch %d) restarted %s. Cause: %s", n, last.Partition, last.Epoch, how, last.Why)
 		if last.From == "" && !g.node.options.Durable {
 			g.note("this node runs in memory-only mode; set appendonly yes on all nodes to keep data across a full restart")
 		}

@@ -49,7 +49,7 @@ func (g *statusBuilder) addNodesRemedy(needed int) string {
 // creationRemedy is for a cluster whose partitions do not exist yet.
 func (g *statusBuilder) creationRemedy() string {
 	if needed := max(g.state.Expect, 1) - len(g.activeNodes()); needed > 0 {
-		return "start all nodes that --bootstrap-expect counts, or " + g.addNodesRemedy(needed)
+		return "start as many nodes as --bootstrap-expect specifies, or " + g.addNodesRemedy(needed)
 	}
 	return g.waitUnlessBlocked("wait a moment and check again")
 }
@@ -86,7 +86,7 @@ func (g *statusBuilder) resyncRemedy() string {
 // waitUnlessBlocked returns the advice to wait, unless a problem prevents automatic repairs.
 func (g *statusBuilder) waitUnlessBlocked(advice string) string {
 	if m := g.out.Meta; m.Alive < m.Needed {
-		return "restart " + strings.Join(g.silent(m.Voters), " or ") + "; automatic repairs need a majority of the metadata group"
+		return "restart " + strings.Join(g.silent(m.Voters), " or ") + "; the cluster cannot repair itself until a majority of the metadata group is running"
 	}
 	for _, n := range g.out.Nodes {
 		if n.DiskFault != "" && n.Replicas > 0 {

@@ -53,7 +53,7 @@ func TestBlockedPromotionIsLoggedOnlyIfItLasts(t *testing.T) {
 		{1, "a", "replicas on c wait for a"},
 		{time.Second, "a", ""},
 		{time.Second, "b", ""},
-		{time.Second, "", "no longer blocked"},
+		{time.Second, "", "can become voters again"},
 	} {
 		waits := votelessReplicas{}
 		if step.voter != "" {

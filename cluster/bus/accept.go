@@ -51,7 +51,7 @@ func (b *Bus) accept() {
 const (
 	notAdmitted       = "the address is not in the allowlist"
 	causeFlood        = "flood"
-	tooManyHandshakes = "too many handshakes at once or per second"
+	tooManyHandshakes = "too many connection attempts are in progress, or they arrive too quickly"
 )
 
 func (b *Bus) mayConnect(from net.Addr) bool {
@@ -118,7 +118,7 @@ func (b *Bus) readHello(raw net.Conn) (net.Conn, hello, Peer, error) {
 		}
 	}
 	if refusal == "" && peer.ClusterID == "" && h.purpose == purposeStream {
-		refusal = "cluster: only members can exchange snapshots"
+		refusal = "cluster: a node must join the cluster before it can send or receive snapshots"
 	}
 	w := welcome{refusal: refusal}
 	switch {
@@ -276,7 +276,7 @@ func (b *Bus) explainNoAnswer(err error) error {
 	case b.opts.TLS != nil && errors.As(err, &clear):
 		return fmt.Errorf("%w: %w; the peer does not use TLS: tls-cluster must be the same on all nodes", ErrHandshake, err)
 	case !errors.Is(err, os.ErrDeadlineExceeded):
-		return fmt.Errorf("%w: %w; tls-cluster must be the same on all nodes. Also check that the peer's bus-port-allow includes this node's address", ErrHandshake, err)
+		return fmt.Errorf("%w: %w; tls-cluster must be the same on all nodes. Also check that this node's address is in the peer's bus-port-allow setting", ErrHandshake, err)
 	}
 	return err
 }
@@ -310,9 +310,9 @@ func (b *Bus) introduce(raw net.Conn, addr string, why purpose, want NodeID, pro
 	case w.refusal != "":
 		return nil, Peer{}, fmt.Errorf("%w: %s", ErrRefused, clip(w.refusal))
 	case want != "" && w.node != want:
-		return nil, Peer{}, fmt.Errorf("%w: the node at %s is %s, not %s", ErrRefused, addr, clip(w.node), want)
+		return nil, Peer{}, fmt.Errorf("%w: the node at %s has id %s, but id %s was expected", ErrRefused, addr, clip(w.node), want)
 	case w.version < oldestVersion || w.version > newestVersion:
-		return nil, Peer{}, fmt.Errorf("%w: the peer uses protocol version %d", ErrRefused, w.version)
+		return nil, Peer{}, fmt.Errorf("%w: the peer uses protocol version %d, which this node does not support", ErrRefused, w.version)
 	case w.id != "" && h.id != "" && w.id != h.id:
 		return nil, Peer{}, fmt.Errorf("%w: the peer belongs to another cluster", ErrRefused)
 	}

@@ -214,7 +214,7 @@ func (b *Bus) SetClusterID(id string) {
 		return
 	}
 	for _, c := range b.openConns() {
-		c.fail(errors.New("reconnecting because this node now knows its cluster id"))
+		c.fail(errors.New("reconnecting because this node has joined a cluster"))
 	}
 }
 

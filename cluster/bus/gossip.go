@@ -55,7 +55,7 @@ func (g *gossip) FinalAdvertiseAddr(ip string, port int) (net.IP, int, error) {
 	}
 	parsed := net.ParseIP(host)
 	if parsed == nil || parsed.IsUnspecified() {
-		return nil, 0, errors.New("bus: gossip needs an IP address to advertise")
+		return nil, 0, errors.New("bus: cannot start node discovery (gossip), because this node has no IP address to advertise")
 	}
 	if port == 0 {
 		port = portOf(g.bus.Addr())

@@ -48,8 +48,8 @@ const (
 )
 
 var (
-	errNoRelay   = errors.New("no other node can relay to the peer")
-	errRelayFull = errors.New("the relay is overloaded")
+	errNoRelay   = errors.New("the peer is unreachable, and no other node can relay requests to it")
+	errRelayFull = errors.New("the node that relays the request is overloaded")
 )
 
 // route is the way to a peer that cannot be reached directly.
@@ -287,13 +287,13 @@ func (b *Bus) serveRelayed(r Request) {
 	case cur.Bad || caller.Node == "" || caller.Node == b.opts.Self:
 		r.Refuse(errFrame.Error())
 	case life != b.opts.Incarnation:
-		r.Refuse("the request was meant for another process with the same node id; this node may have restarted")
+		r.Refuse("the request is addressed to another process with this node's id, probably because this node has restarted")
 	case kind == kindRaft && b.admits(caller) && b.replace(caller, serial):
 		b.raftRelayed(r, caller, cur)
 	case h == nil || h.strangers || kind >= ownKinds:
 		r.Refuse("this request type cannot be relayed")
 	case !b.admits(caller) || !b.replace(caller, serial):
-		r.Refuse("the calling node is not authorized, or it has opened a newer connection")
+		r.Refuse("cannot relay the request: the sender is not authorized, or it has reconnected since sending the request")
 	default:
 		r.From, r.Peer, r.Body = caller.Node, &caller, cur.Rest
 		h.handle(r)

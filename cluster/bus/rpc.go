@@ -98,7 +98,7 @@ func (b *Bus) called(r Request, kind uint8) {
 		r.Refuse(ErrUnhandled.Error())
 	case !r.conn.sameCluster() && !h.strangers:
 		b.stats.strangers.Add(1)
-		r.Refuse("the nodes are not in the same cluster yet")
+		r.Refuse("the sender and the receiver are not members of the same cluster yet")
 	default:
 		h.handle(r)
 		r.endBorrow()

@@ -307,7 +307,7 @@ func (g *Group) fail(why error) {
 	if g.broken.Swap(true) || g.closed.Load() {
 		return
 	}
-	g.opts.Logger.Error("replica is broken", "group", g.opts.ID, "server", string(g.opts.Local), "error", why)
+	g.opts.Logger.Error("a replica is broken on this node; stopping the replica", "group", g.opts.ID, "server", string(g.opts.Local), "error", why)
 	// Raft may be in the middle of the call that failed.
 	g.background.Add(1)
 	go func() {

@@ -21,9 +21,9 @@ const (
 )
 
 var (
-	errBehind   = errors.New("the target replica is not catching up")
-	errIgnored  = errors.New("the target replica did not take over leadership in time")
-	errNoTarget = errors.New("the target replica is not a voter")
+	errBehind   = errors.New("the replica chosen as the next leader is not catching up")
+	errIgnored  = errors.New("the replica chosen as the next leader did not take over in time")
+	errNoTarget = errors.New("the replica chosen as the next leader is not a voter")
 	errHanding  = errors.New("a leadership transfer is already in progress")
 )
 

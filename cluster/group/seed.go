@@ -28,7 +28,7 @@ func (g *Group) finish() (position, error) {
 	g.running.Store(false) // requests are refused from here on
 	g.leadership.lost()
 	if err := g.raft().Shutdown().Error(); err != nil {
-		return position{}, fmt.Errorf("group: finish: %w", err)
+		return position{}, fmt.Errorf("group: cannot stop Raft: %w", err)
 	}
 	a := &g.applier
 	a.mu.Lock()
@@ -109,7 +109,7 @@ func (d Disk) Whole() (last uint64, err error) {
 		return 0, fmt.Errorf("%w: entries %d to %d", ErrIncomplete, covered+1, first-1)
 	}
 	if term, err := d.Stable.GetUint64([]byte("CurrentTerm")); err != nil || term == 0 {
-		return 0, fmt.Errorf("%w: the current term", ErrIncomplete)
+		return 0, fmt.Errorf("%w: the current Raft term is not recorded", ErrIncomplete)
 	}
 	return max(last, covered), nil
 }

@@ -42,8 +42,8 @@ type streamer interface {
 
 var (
 	errMuted     = errors.New("group: this replica is paused")
-	errVoteLease = errors.New("group: vote refused while the leader's lease is valid")
-	errStale     = errors.New("group: request from a stale term")
+	errVoteLease = errors.New("group: refused to vote for a new leader, because the current leader's lease has not expired")
+	errStale     = errors.New("group: rejected a request from an outdated Raft term")
 	errMayNot    = errors.New("group: this replica is not eligible for leadership")
 	errPhantoms  = errors.New("group: the latest log entries were replaced by a snapshot")
 	errDuplicate = errors.New("group: the snapshot is not newer than the current state")

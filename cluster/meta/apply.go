@@ -57,7 +57,7 @@ func (s *State) copy() *State {
 
 func (s *State) apply(c *Command) error {
 	if !s.Born() && c.Kind != Born {
-		return fmt.Errorf("%w: no cluster yet", ErrStale)
+		return fmt.Errorf("%w: the cluster has not been created yet", ErrStale)
 	}
 	switch c.Kind {
 	case Born:
@@ -167,7 +167,7 @@ func (s *State) born(b *Birth) error {
 // Admits returns the error with which Join of a node would be refused.
 func (s *State) Admits(n *Node) error {
 	if n == nil || n.ID == "" || n.Incarnation == 0 || n.Lineage == 0 {
-		return fmt.Errorf("%w: the node has no identity", ErrRefused)
+		return fmt.Errorf("%w: the joining node did not identify itself completely", ErrRefused)
 	}
 	if n.Version < s.Feature {
 		return fmt.Errorf("%w: node %s supports protocol version %d, but the cluster requires %d: upgrade that node",
@@ -201,7 +201,7 @@ func (s *State) join(n *Node) error {
 
 func (s *State) found(table [][]NodeID) error {
 	if len(table) != len(s.Partitions) {
-		return fmt.Errorf("%w: the placement table has %d partitions, expected %d", ErrRefused, len(table), len(s.Partitions))
+		return fmt.Errorf("%w: the request places %d partitions, but the cluster has %d", ErrRefused, len(table), len(s.Partitions))
 	}
 	for p, row := range table {
 		if s.Partitions[p].Epoch != 0 {
@@ -264,7 +264,7 @@ func (s *State) setNode(id NodeID, k Kind) error {
 func edit(table *map[string]string, c *Command) error {
 	for name, was := range c.Was { // order: the same error whichever differs
 		if (*table)[name] != was {
-			return fmt.Errorf("%w: the value was changed concurrently", ErrStale)
+			return fmt.Errorf("%w: another request changed the value at the same time", ErrStale)
 		}
 	}
 	next := maps.Clone(*table)

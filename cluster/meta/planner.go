@@ -85,7 +85,7 @@ const (
 
 // String names the action.
 func (a Action) String() string {
-	return [...]string{"commit", "add learner", "promote", "expel", "transfer", "salvage"}[a]
+	return [...]string{"commit", "add non-voting replica", "promote", "expel", "transfer", "salvage"}[a]
 }
 
 // Step is one thing to do next.
@@ -286,10 +286,10 @@ func (pl *planner) recoverLeaderless(p int, part *Partition, g *Group) (Step, bo
 	c := Command{Kind: Recreate, Partition: p, Epoch: part.Epoch, LogEnds: g.LogEnds}
 	if best != nil {
 		c.Table, c.ID, c.Generation = [][]NodeID{{best.Node}}, best.Node, best.Generation
-		c.Why = "a majority of its replicas was permanently lost, so the most complete surviving replica was used"
+		c.Why = "a majority of the partition's replicas was permanently lost, so the most complete surviving replica was used"
 	} else {
 		c.Table = [][]NodeID{pl.desired[p]}
-		c.Why = "all replicas were lost: their nodes were removed or restarted without data"
+		c.Why = "all replicas were lost, because their nodes were removed or were restarted without data"
 	}
 	return Step{Action: Commit, Why: c.Why, Command: c}, true
 }

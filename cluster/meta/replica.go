@@ -38,13 +38,13 @@ func (s *State) assign(c *Command) error {
 	n := s.Nodes[c.ID]
 	switch {
 	case p.Epoch != c.Epoch || p.Epoch == 0:
-		return fmt.Errorf("%w: partition %d has epoch %d", ErrStale, c.Partition, p.Epoch)
+		return fmt.Errorf("%w: the request does not match the current version of partition %d (epoch %d)", ErrStale, c.Partition, p.Epoch)
 	case n == nil || n.State == Removed:
 		return fmt.Errorf("%w: %s", ErrNoNode, c.ID)
 	case p.Find(c.ID) != nil:
 		return fmt.Errorf("%w: %s already has a replica of partition %d", ErrStale, c.ID, c.Partition)
 	case len(p.Replicas) > MaxReplicas:
-		return fmt.Errorf("%w: partition %d has %d replicas", ErrRefused, c.Partition, len(p.Replicas))
+		return fmt.Errorf("%w: cannot add a replica, because partition %d already has %d replicas", ErrRefused, c.Partition, len(p.Replicas))
 	}
 	if c.Replaces != "" {
 		old := p.Find(c.Replaces)
@@ -80,7 +80,7 @@ func (s *State) setRole(c *Command) error {
 		return fmt.Errorf("%w: the replica of partition %d on %s now has role %s", ErrStale, c.Partition, c.ID, r.Role)
 	}
 	if !slices.Contains(mayFollow[r.Role], c.Role) {
-		return fmt.Errorf("%w: cannot change role from %s to %s", ErrRefused, r.Role, c.Role)
+		return fmt.Errorf("%w: cannot change the replica's role from %s to %s", ErrRefused, r.Role, c.Role)
 	}
 	r.Role = c.Role
 	if c.Role == Voter && r.Generation != p.Sole {
@@ -97,7 +97,7 @@ func (s *State) unassign(c *Command) error {
 		return err
 	}
 	if r.Role != Learner && r.Role != Expelling {
-		return fmt.Errorf("%w: the replica of partition %d on %s has role %s", ErrRefused, c.Partition, c.ID, r.Role)
+		return fmt.Errorf("%w: cannot remove the replica of partition %d on %s while its role is %s", ErrRefused, c.Partition, c.ID, r.Role)
 	}
 	p.Replicas = slices.DeleteFunc(p.Replicas, func(r Replica) bool { return r.Node == c.ID })
 	p.Config = max(p.Config, c.Config)
@@ -123,13 +123,13 @@ func (s *State) recreate(c *Command) error {
 		return err
 	}
 	if p.Epoch != c.Epoch || len(c.Table) != 1 {
-		return fmt.Errorf("%w: partition %d has epoch %d", ErrStale, c.Partition, p.Epoch)
+		return fmt.Errorf("%w: the request does not match the current version of partition %d (epoch %d)", ErrStale, c.Partition, p.Epoch)
 	}
 	if s.soleLives(p) || s.survivor(p, c.LogEnds) != nil {
 		return fmt.Errorf("%w: partition %d does not need to be recreated because a live replica has all acknowledged writes", ErrRefused, c.Partition)
 	}
 	if !s.QuorumLost(p) && !s.quorumLostBy(p, c.LogEnds) {
-		return fmt.Errorf("%w: partition %d may still have a majority of its replicas", ErrRefused, c.Partition)
+		return fmt.Errorf("%w: partition %d cannot be recreated, because a majority of its replicas may still exist", ErrRefused, c.Partition)
 	}
 	if c.ID != "" { // from the copy that a replica has or has left
 		r := p.Find(c.ID)
@@ -174,7 +174,7 @@ func (s *State) promoteSurvivor(c *Command) error {
 		return err
 	}
 	if w := s.survivor(p, c.LogEnds); p.Epoch != c.Epoch || w == nil || w.Generation != r.Generation {
-		return fmt.Errorf("%w: partition %d cannot continue on node %s alone, because another replica may have survived", ErrRefused, c.Partition, c.ID)
+		return fmt.Errorf("%w: cannot reduce partition %d to its replica on node %s, because another replica may have survived", ErrRefused, c.Partition, c.ID)
 	}
 	p.Sole = r.Generation
 	return nil

@@ -26,7 +26,7 @@ func Read(r io.Reader) (*State, error) {
 		return nil, fmt.Errorf("meta: the snapshot has format %d, but this binary supports format %d", s.Format, snapshotFormat)
 	}
 	if s.Nodes == nil || s.Gone == nil || s.Settings == nil || s.Users == nil || s.Functions == nil {
-		return nil, fmt.Errorf("meta: the snapshot is missing its tables")
+		return nil, fmt.Errorf("meta: the snapshot of the cluster metadata is incomplete")
 	}
 	for id, n := range s.Nodes {
 		if n == nil {

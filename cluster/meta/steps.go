@@ -39,7 +39,7 @@ func (v *view) strangers() (Step, bool) {
 			continue
 		}
 		if !s.Voter || v.quorumWithout(s.Node, s.Generation) {
-			return v.order(Expel, Replica{Node: s.Node, Generation: s.Generation}, "not in the placement table")
+			return v.order(Expel, Replica{Node: s.Node, Generation: s.Generation}, "the replica is not listed in the cluster metadata")
 		}
 	}
 	return Step{}, false
@@ -55,12 +55,12 @@ func (v *view) dead() (Step, bool) {
 		switch s := v.server(r); {
 		case r.Role != Learner:
 			if v.quorumWithout(r.Node, r.Generation) {
-				return v.commit(SetRole, r, Expelling, "permanently lost")
+				return v.commit(SetRole, r, Expelling, "the replica is permanently lost")
 			}
 		case s == nil:
-			return v.commit(Unassign, r, 0, "permanently lost")
+			return v.commit(Unassign, r, 0, "the replica is permanently lost")
 		default:
-			return v.order(Expel, *r, "permanently lost")
+			return v.order(Expel, *r, "the replica is permanently lost")
 		}
 	}
 	return Step{}, false
@@ -71,7 +71,7 @@ func (v *view) absent() (Step, bool) {
 	for i := range v.part.Replicas {
 		r := &v.part.Replicas[i]
 		if r.Role != Learner && r.Role != Expelling && v.server(r) == nil {
-			return v.commit(SetRole, r, Expelling, "no longer in the Raft group")
+			return v.commit(SetRole, r, Expelling, "the replica is no longer in the Raft group")
 		}
 	}
 	return Step{}, false
@@ -87,9 +87,9 @@ func (v *view) expelling() (Step, bool) {
 		s := v.server(r)
 		switch {
 		case s == nil:
-			return v.commit(Unassign, r, 0, "removed from the Raft group")
+			return v.commit(Unassign, r, 0, "the replica was removed from the Raft group")
 		case v.onlyVoter(s) && !v.state.Dead(r):
-			return v.commit(SetRole, r, Voter, "only surviving replica")
+			return v.commit(SetRole, r, Voter, "no other replica has survived")
 		case s.Voter && !v.mayGo(r):
 			continue
 		case r.Node == v.group.Leader:
@@ -97,7 +97,7 @@ func (v *view) expelling() (Step, bool) {
 				return v.order(Transfer, *to, "the leader's replica is being moved")
 			}
 		default:
-			return v.order(Expel, *r, "replica abandoned")
+			return v.order(Expel, *r, "the replica is marked for removal")
 		}
 	}
 	return Step{}, false
@@ -137,11 +137,11 @@ func (v *view) learners() (Step, bool) {
 		case r.Role == Promoting && s != nil && s.Voter:
 			return v.commit(SetRole, r, Voter, "promoted")
 		case r.Role == Promoting && (gone || s == nil):
-			return v.commit(SetRole, r, Expelling, "its node cannot resync")
+			return v.commit(SetRole, r, Expelling, "the replica's node cannot complete the resync")
 		case gone && s != nil:
-			return v.order(Expel, *r, "its node cannot resync")
+			return v.order(Expel, *r, "the replica's node cannot complete the resync")
 		case gone:
-			return v.commit(Unassign, r, 0, "its node cannot resync")
+			return v.commit(Unassign, r, 0, "the replica's node cannot complete the resync")
 		case s == nil:
 			return v.order(AddLearner, *r, "assigned")
 		case !s.CaughtUp || !s.Contact:
@@ -213,7 +213,7 @@ func (v *view) replacement() (Step, bool) {
 		s := v.server(r)
 		if (r.Role == Voter || r.Role == Leaving) && s != nil && s.Voter && voters > v.state.Replicas &&
 			v.silent(s) && v.quorumWithout(r.Node, r.Generation) {
-			return v.commit(SetRole, r, Expelling, "unreachable and replaced by another voter")
+			return v.commit(SetRole, r, Expelling, "the replica is unreachable, and another replica has replaced it")
 		}
 	}
 	return Step{}, false
@@ -327,13 +327,13 @@ func (v *view) begin() (Step, bool) {
 		case r == nil:
 			return v.assign(id, want)
 		case r.Role == Leaving:
-			return v.commit(SetRole, r, Voter, "move cancelled")
+			return v.commit(SetRole, r, Voter, "the replica's move was canceled")
 		}
 	}
 	for i := range v.part.Replicas {
 		r := &v.part.Replicas[i]
 		if r.Role == Voter && !slices.Contains(want, r.Node) && v.healthyOthers(r) >= v.needed(r) {
-			return v.commit(SetRole, r, Leaving, "assigned to another node")
+			return v.commit(SetRole, r, Leaving, "the replica is moving to another node")
 		}
 	}
 	return Step{}, false
@@ -356,7 +356,7 @@ func (v *view) assign(id NodeID, want []NodeID) (Step, bool) {
 		c.Replaces = v.replaced(want)
 	}
 	v.fills[id]++
-	return Step{Action: Commit, Command: c, Why: "assigned to this node"}, true
+	return Step{Action: Commit, Command: c, Why: "the partition needs a replica on this node"}, true
 }
 
 // replaced names the voter that a new replica stands in for, or "".
