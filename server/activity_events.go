@@ -87,7 +87,7 @@ func (srv *Server) noteOutages(at time.Time) {
 	r := &srv.activity
 	_, unserved := srv.outages.totalTime(at)
 	if unserved > r.unserved {
-		r.events.AddProblem(at, "no leader for %s out of %d", partitions(unserved), len(r.topology.Partitions))
+		r.events.AddProblem(at, "no leader for %s (of %d in total)", partitions(unserved), len(r.topology.Partitions))
 	}
 	r.unserved = unserved
 	if ended := srv.outages.takeEnded(); ended.longest >= shortestOutage {

@@ -90,7 +90,7 @@ func (srv *Server) evictClients() {
 		}
 		sum -= held[s]
 		srv.clientMemory.evicted.Add(1)
-		srv.logger.Info("client evicted", "client", s.conn.RemoteAddr(), "id", s.conn.ID(), "bytes", held[s])
+		srv.logger.Info("client evicted because client buffers exceed maxmemory-clients", "client", s.conn.RemoteAddr(), "id", s.conn.ID(), "bytes", held[s])
 		s.conn.Kill(errEvicted)
 	}
 }

@@ -257,7 +257,7 @@ func (srv *Server) drain(ctx context.Context) {
 		return
 	}
 	if err := srv.Node().Drain(ctx); err != nil {
-		srv.logger.Warn("shutting down before the drain completed", "err", err)
+		srv.logger.Warn("shutting down before other nodes have finished taking over from this node", "err", err)
 	}
 }
 

@@ -119,7 +119,7 @@ func (srv *Server) mirrorProblems() (list []cluster.Problem) {
 		case f.Fault != "":
 			list = append(list, cluster.Problem{What: what + ": " + f.Fault, Remedy: "check that the target cluster is reachable and that the mirror's user has the permissions listed in docs/mirrors.md"})
 		case f.Lag > stoodStill:
-			list = append(list, cluster.Problem{What: what, Remedy: "if the mirror is new, wait for it to catch up. Otherwise, lower the write rate or add bandwidth between the clusters"})
+			list = append(list, cluster.Problem{What: what, Remedy: "if the mirror is new, wait for it to catch up. If the lag keeps growing, lower the write rate or add bandwidth between the clusters"})
 		}
 	}
 	return list

@@ -37,7 +37,7 @@ func (srv *Server) partitions() int {
 	}
 	srv.logger.Warn("ignoring --partitions because the partition count was fixed when the cluster was created", "partitions", has, "configured", want)
 	if err := srv.config.Put("partitions", strconv.Itoa(has)); err != nil {
-		srv.logger.Error("cannot update the partitions setting; CONFIG GET will not match the cluster", "err", err)
+		srv.logger.Error("cannot update the partitions setting on this node; CONFIG GET will not show the cluster's actual partition count", "err", err)
 	}
 	return has
 }

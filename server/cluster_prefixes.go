@@ -126,7 +126,7 @@ func (r *replicatedConfig) unknownRules(rules []shard.Rule) {
 			return cmd, nil
 		})
 		if err != nil && !errors.Is(err, errNobodyDecides) {
-			r.srv.logger.Warn("cannot publish prefix rules to the cluster metadata yet", "err", err)
+			r.srv.logger.Warn("cannot save this node's prefix rules in the cluster metadata yet", "err", err)
 		}
 	})
 }

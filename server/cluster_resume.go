@@ -28,7 +28,7 @@ func (srv *Server) resume() error {
 	}
 	if m, lives := cluster.MemberIn(srv.clusterDir()); lives && !srv.clustered() {
 		srv.logger.Warn("cluster-enabled is not set, but the data directory belongs to a cluster member; starting in cluster mode",
-			"dir", srv.clusterDir(), "node", m.Node, "cluster", m.Name, "remedy", "add cluster-enabled yes to the configuration. For a standalone node, add cluster-enabled no instead")
+			"dir", srv.clusterDir(), "node", m.Node, "cluster", m.Name, "remedy", "to remove this warning, add cluster-enabled yes to the configuration. To run a standalone node instead, add cluster-enabled no")
 		return cfg.Put("cluster-enabled", "yes")
 	} else if lives {
 		return nil
@@ -79,7 +79,7 @@ func (srv *Server) bringFolder(port int) error {
 func (srv *Server) warnOfNewcomer(port int) {
 	for _, other := range srv.membersBeside(port) {
 		if !other.Running && other.Name == srv.config.String("cluster-name") {
-			srv.logger.Warn("found a stopped node's data in --dir, but joining as a new node. To use that data, restart with --node-id set to the stopped node's ID",
+			srv.logger.Warn("joining as a new node, although --dir contains the data of a stopped node. To use that data, restart with --node-id set to the stopped node's ID",
 				"dir", srv.config.String("dir"), "holds", other.what, "node-id", other.Node)
 		}
 	}

@@ -154,8 +154,8 @@ func (srv *Server) diagnose() string {
 	find(float64(srv.samples.peakBytes.Load()) > doctorPeak*float64(v.used),
 		"Peak: peak memory use was more than 150% of current use. Free pages are released to the OS gradually; MEMORY PURGE releases them immediately.")
 	find(v.mem.Fragmentation() > doctorFrag && v.mem.Resident-v.mem.Used > doctorFragMin,
-		"Fragmentation: allocated pages take more than 140% of the size of their data. Compaction is running and does not "+
-			"evict keys. If this persists, values are changing size faster than pages can be compacted.")
+		"Fragmentation: allocated pages take more than 140% of the size of their data. The server is compacting memory, which does not "+
+			"evict keys. If fragmentation stays high, values are changing size faster than the server can compact memory.")
 	find(v.proc.rss-v.mem.Resident > doctorFragMin && float64(v.proc.rss) > doctorFrag*float64(v.mem.Resident),
 		"Runtime: the process uses much more memory than is needed for its keys and clients. Inspect /debug/pprof/heap on the HTTP port.")
 	find(srv.clientBytes() > doctorPerClien*max(int64(srv.net.Len()), 1),

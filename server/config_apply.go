@@ -10,9 +10,9 @@ import (
 // this node's own, and is logged.
 func (c *sharedConfig) enact(ch *change) {
 	if ch.replicas != 0 && int64(ch.replicas) != c.srv.config.Int("replicas") {
-		c.srv.logger.Info("applying the cluster's replica count", "replicas", ch.replicas)
+		c.srv.logger.Info("changing this node's replicas setting to match the cluster", "replicas", ch.replicas)
 		if err := c.srv.config.Put("replicas", strconv.Itoa(ch.replicas)); err != nil {
-			c.srv.logger.Error("cannot update the replicas setting; CONFIG GET will not match the cluster", "err", err)
+			c.srv.logger.Error("cannot update the replicas setting on this node; CONFIG GET will not show the cluster's actual replica count", "err", err)
 		}
 	}
 	c.enactSettings(ch.settings)
@@ -25,7 +25,7 @@ func (c *sharedConfig) enact(ch *change) {
 	}
 	for sha, body := range ch.scripts { // order: they do not meet
 		if _, err := c.srv.scripts.Load(body); err != nil {
-			c.srv.logger.Error("cannot load a cluster script on this node", "script", sha, "err", err)
+			c.srv.logger.Error("this node cannot load a Lua script that is stored in the cluster", "script", sha, "err", err)
 		}
 	}
 }
@@ -36,7 +36,7 @@ func (c *sharedConfig) enactSettings(settings map[string]string) {
 	}
 	for _, name := range slices.Sorted(maps.Keys(settings)) {
 		if err := c.srv.config.Set([]string{name, settings[name]}, true); err != nil {
-			c.srv.logger.Error("cannot apply a cluster setting on this node", "setting", name, "err", err)
+			c.srv.logger.Error("cannot apply a cluster-wide setting on this node", "setting", name, "err", err)
 		}
 	}
 	for _, w := range c.srv.config.Warnings() {

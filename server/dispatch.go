@@ -37,7 +37,7 @@ func (s *session) dispatch(l *execContext, args [][]byte) (taken bool) {
 // What a check returns besides nil, which passes the command on, and the error that its client
 // reads.
 var (
-	errWait   = errors.New("server: the session was suspended before the command was read")
+	errWait   = errors.New("server: the client connection was suspended before the command was read")
 	errQueued = errors.New("server: the command is queued until EXEC")
 	errWorker = errors.New("server: the command runs on a worker goroutine")
 )

@@ -39,7 +39,7 @@ func (srv *Server) openKeys() error {
 		return err
 	}
 	if path := srv.config.String("encryption-key-file"); path != "" && within(srv.config.String("dir"), path) {
-		srv.logger.Warn("encryption-key-file is stored with the encrypted data, so anyone who copies the directory can decrypt the data. Move the key file elsewhere", "file", path)
+		srv.logger.Warn("encryption-key-file is in the same directory as the encrypted data, so anyone who copies the directory can decrypt the data. Move the key file elsewhere", "file", path)
 	}
 	return nil
 }

@@ -40,7 +40,7 @@ const (
 	errNoClusterLink    = protocol.Error("ERR not supported: cached does not use Redis Cluster links")
 	errNoForcedRewrite  = protocol.Error("ERR not supported: CONFIG REWRITE keeps existing lines and adds only non-default settings")
 	errNoMalloc         = protocol.Error("ERR not supported: cached does not use a tunable malloc; see MEMORY STATS")
-	errNoLog            = protocol.Error("ERR no append only file is in use. On a standalone node, enable it with CONFIG SET appendonly yes. A cluster node needs no rewrite because it compacts its WAL automatically")
+	errNoLog            = protocol.Error("ERR no append only file is in use. On a standalone node, enable it with CONFIG SET appendonly yes. On a cluster node, you do not need this command, because the write-ahead log is compacted automatically")
 	errLogFails         = protocol.Error("MISCONF Errors writing to the AOF file: see the server log for the cause")
 	errRewriting        = protocol.Error("ERR Another child process is active (AOF?): can't BGSAVE right now. Use BGSAVE SCHEDULE in order to schedule a BGSAVE whenever possible.")
 	errSaving           = protocol.Error("ERR Background save already in progress")
@@ -80,7 +80,7 @@ const (
 	errMigrateConnect   = protocol.Error("IOERR error or timeout connecting to the client")
 	errMigrateWrite     = protocol.Error("IOERR error or timeout writing to target instance")
 	errMigrateRead      = protocol.Error("IOERR error or timeout reading from target instance")
-	errMigrateBusy      = protocol.Error("IOERR the key kept changing during the migration and now exists on both servers: retry MIGRATE with REPLACE")
+	errMigrateBusy      = protocol.Error("IOERR other clients kept changing the key during the migration, so the key now exists on both servers: retry MIGRATE with REPLACE")
 	errMigrateInCluster = protocol.Error("ERR MIGRATE is not supported in a cluster: partitions move automatically when nodes join and leave")
 	errModule           = protocol.Error("ERR modules are not supported: cached cannot load Redis C libraries")
 	errNoAOF            = protocol.Error("ERR WAITAOF cannot be used when numlocal is set but appendonly is disabled.")
@@ -283,7 +283,7 @@ const (
 	errFlushMode       = protocol.Error("ERR SCRIPT FLUSH only support SYNC|ASYNC option")
 	errFuncFlushMode   = protocol.Error("ERR FUNCTION FLUSH only supports SYNC|ASYNC option")
 	errUndeclared      = protocol.Error("ERR Script attempted to access a key that it did not declare")
-	errExecForeign     = protocol.Error("ERR The command may access keys outside the slots of the transaction, which is not allowed within EXEC in a cluster")
+	errExecForeign     = protocol.Error("ERR The command may access keys outside the slots of the transaction, which is not allowed within EXEC in a cluster. Run the command outside MULTI")
 	errReloadPast      = protocol.Error("ERR DEBUG RELOAD is not allowed in a cluster because it would bypass replication")
 	errScriptForeign   = protocol.Error("ERR Script attempted to access a key outside of the slot of its declared keys")
 	errScriptSlots     = protocol.Error("ERR Script attempted to access keys that do not hash to the same slot")
@@ -351,10 +351,10 @@ const (
 	errLeaving   = protocol.Error("leaving")
 	errNodeAlive = protocol.Error("ERR that node is still responding, so it is not dead. Stop the node first. To drain and remove a running node, omit the DEAD option")
 	errSecretSet = protocol.Error("ERR this cluster uses a configured secret. " +
-		"To rotate it, first put both secrets in cluster-secret on all nodes, as \"NEW CURRENT\". Then remove the second secret on all nodes")
+		"To rotate it, first set cluster-secret to both secrets (\"NEW CURRENT\") on every node. Then set cluster-secret to only the new secret on every node")
 )
 
-var errRecoverRemotely = protocol.Errorf("ERR this node cannot check your permissions, because it restarted without a metadata majority: run `cached recover` on the host of this node")
+var errRecoverRemotely = protocol.Errorf("ERR this node cannot check your permissions, because it has not reached a majority of the metadata group since it restarted. Run `cached recover` on this node's machine")
 
 // errNode tells what the cluster said.
 func errNode(err error) error {
@@ -385,8 +385,8 @@ const (
 
 // Texts about backups.
 const (
-	errNoPartition    = protocol.Error("ERR no such partition: run BACKUP SHARED to get the number of partitions")
-	errCutUnsupported = protocol.Error("OLDRELEASE a snapshot of all partitions requires every node to be upgraded")
+	errNoPartition    = protocol.Error("ERR no such partition: the reply of BACKUP SHARED shows how many partitions exist")
+	errCutUnsupported = protocol.Error("OLDRELEASE cannot take a snapshot of all partitions, because some nodes run an older release: upgrade all nodes first")
 	errCopyWaits      = protocol.Error("NOCOPY another snapshot is in progress: retry when it has finished")
 	errNoCopy         = protocol.Error("NOCOPY no such snapshot. A snapshot is discarded once it has been fully read or has been idle for 30 s. A node restart also discards it")
 )
@@ -410,7 +410,7 @@ func errCopy(err error) error {
 	case errors.Is(err, backup.ErrGone):
 		return errNoCopy
 	case errors.Is(err, store.ErrOutrun):
-		return protocol.Error("NOCOPY the snapshot was aborted because concurrent writes filled its copy-on-write buffer: retry under a lower write load, or read the snapshot faster")
+		return protocol.Error("NOCOPY the snapshot was aborted because concurrent writes changed too much data while it was being read. Retry under a lower write load, or read the snapshot faster")
 	}
 	return protocol.Errorf("NOCOPY the snapshot was aborted: %s", err)
 }
@@ -422,10 +422,10 @@ func errParts(err error) protocol.Error {
 
 // errRequestTooLarge refuses a request that exceeds the clients' share of maxmemory.
 func errRequestTooLarge(size, limit, maxMemory int64) protocol.Error {
-	return protocol.Error(fmt.Sprintf("OOM request of %d bytes exceeds the limit of %d bytes. The limit depends on 'maxmemory', which is %d", size, limit, maxMemory))
+	return protocol.Error(fmt.Sprintf("OOM request of %d bytes exceeds the limit of %d bytes. The limit depends on 'maxmemory', which is %d bytes", size, limit, maxMemory))
 }
 
 // errWriteCannotFit refuses a write for which evictions cannot make room.
 func errWriteCannotFit(size, room int64) protocol.Error {
-	return protocol.ErrOOM + protocol.Error(fmt.Sprintf(" The write has %d bytes, and there is room for at most %d after evictions.", size, room))
+	return protocol.ErrOOM + protocol.Error(fmt.Sprintf(" The write needs %d bytes, but at most %d bytes would be free after evicting keys.", size, room))
 }

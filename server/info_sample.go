@@ -65,7 +65,7 @@ func (srv *Server) warnOfQueues() {
 	if !srv.ks.Queues() || srv.ks.MaxMemory() == 0 || !strings.HasPrefix(policy, "allkeys-") {
 		return
 	}
-	srv.warnOnce("the eviction policy can evict lists and streams when memory is full. If you use them as queues, choose noeviction. "+
-		"Alternatively, choose a volatile-* policy and set a TTL on every key except the queues",
+	srv.warnOnce("the eviction policy can evict lists and streams when memory is full. If you use them as queues, set maxmemory-policy to noeviction. "+
+		"Alternatively, choose a volatile-* policy and set a TTL only on keys that may be evicted",
 		"maxmemory-policy", policy)
 }

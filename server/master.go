@@ -274,7 +274,7 @@ func (f *masterLink) limitMemory() error {
 	if over > bound/beyondShare {
 		return fmt.Errorf("server: the master's data does not fit: it is %d bytes over maxmemory (%d bytes). Either raise maxmemory, or let this node evict keys by setting replica-ignore-maxmemory no", over, bound)
 	}
-	srv.warnOnce("the master's data exceeds maxmemory on this node; replication stops if the data grows more than 10 percent over the limit")
+	srv.warnOnce("the master's data exceeds maxmemory on this node; replication will stop if the data exceeds maxmemory by more than 10 percent")
 	return nil
 }
 

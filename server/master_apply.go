@@ -62,7 +62,7 @@ func (f *masterLink) unknown(args [][]byte, why error) error {
 		return nil
 	}
 	return fmt.Errorf("%w: %s: %w. For a full resync, run REPLICAOF NO ONE and then REPLICAOF host port. "+
-		"To skip such commands instead, set replica-skip-unknown-commands yes. Skipping lets the data diverge", replicate.ErrUnread, shown(args), why)
+		"To skip such commands instead, set replica-skip-unknown-commands yes; this replica's data may then differ from the master's", replicate.ErrUnread, shown(args), why)
 }
 
 // applyRecord applies a record of a cached's journal, just as it was applied there.

@@ -17,7 +17,7 @@ func nodeAuthorities(cfg *config.Config) (*x509.CertPool, error) {
 	if f := cfg.String(setting); f != "" {
 		pool, found, err := poolOf(setting, f)
 		if err == nil && !found {
-			err = fmt.Errorf("server: %s: %s has no certificate", setting, f)
+			err = fmt.Errorf("server: %s: the file %s has no certificate", setting, f)
 		}
 		return pool, err
 	}

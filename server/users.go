@@ -92,11 +92,11 @@ func usersOf(cfg *config.Config, table *command.Table, keys *atrest.Ring) (*acl.
 
 // passwordUnused warns of a requirepass that declared users leave without effect.
 func passwordUnused(file string) string {
-	where := "a user line"
+	where := "a user line in the configuration"
 	if file != "" {
 		where = "the aclfile " + file
 	}
-	return "requirepass has no effect: " + where + " defines the default user without a password; set one with `user default on >PASSWORD ~* &* +@all`, or disable the user with `user default off`"
+	return "requirepass has no effect: " + where + " defines the default user without a password. Set a password with `user default on >PASSWORD ~* &* +@all`, or disable the user with `user default off`"
 }
 
 // aclFile is where the users are kept, "" for nowhere.

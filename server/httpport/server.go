@@ -163,7 +163,7 @@ func ready(w http.ResponseWriter, why func() error) {
 func local(h http.HandlerFunc) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		if !fromHere(r) {
-			http.Error(w, "profiles are available only to clients on the same machine", http.StatusForbidden)
+			http.Error(w, "Go profiles (pprof) are available only to clients on the same machine", http.StatusForbidden)
 			return
 		}
 		h(w, r)

@@ -197,7 +197,7 @@ func (d *Set) Tick(now time.Time) {
 	case len(all) > 0 && ping:
 		d.Tell([]byte("PING"))
 	case len(all) == 0 && ttl > 0 && now.Sub(alone) > ttl:
-		d.o.Logger.Info("released the replication backlog because no replica reconnected")
+		d.o.Logger.Info("freed the replication backlog because no replica reconnected within repl-backlog-ttl")
 		for i := range languages {
 			d.endFeed(i)
 		}
