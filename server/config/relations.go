@@ -66,7 +66,7 @@ func portsDiffer(v view) Faults {
 			continue
 		}
 		if other := seen[n]; other != "" {
-			faults = append(faults, v.fault(name, "the same port as "+other, "change one of the two ports, or disable one by setting it to 0"))
+			faults = append(faults, v.fault(name, "uses the same port as the setting "+other, "change one of the two ports, or disable one by setting it to 0"))
 		}
 		seen[n] = name
 	}
@@ -137,7 +137,7 @@ func tlsNeeds(v view) (faults Faults) {
 func ownCertificate(v view, setting, without string) (faults Faults) {
 	for _, name := range []string{"tls-cert-file", "tls-key-file"} {
 		if v.string(name) == "" {
-			faults = append(faults, v.fault(setting, "needs "+name, "add that setting, or set "+without))
+			faults = append(faults, v.fault(setting, "needs "+name, "set "+name+", or set "+without))
 		}
 	}
 	return faults
@@ -151,7 +151,7 @@ func cautions(v view) []string {
 		list = append(list, fmt.Sprintf("maxmemory %s is more than the %d bytes available to the machine or container; the process may be OOM-killed", v.value("maxmemory").written, machine))
 	}
 	if v.int("proto-max-bulk-len") > v.int("client-query-buffer-limit") {
-		list = append(list, "proto-max-bulk-len exceeds client-query-buffer-limit, so a large argument can disconnect its client; raise client-query-buffer-limit")
+		list = append(list, "proto-max-bulk-len exceeds client-query-buffer-limit, so a client that sends a large argument can be disconnected; raise client-query-buffer-limit")
 	}
 	if v.bool("tls-cluster") && v.string("tls-cluster-ca-cert-file") == "" && v.int("tls-port") != 0 && v.string("tls-auth-clients") != "no" {
 		list = append(list, "anyone with a client certificate can join the cluster as a node: set tls-cluster-ca-cert-file to a separate CA for nodes")
