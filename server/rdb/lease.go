@@ -62,6 +62,8 @@ type Aside struct {
 	Ledger func(state []byte) error
 	Hidden func(db int, key, payload []byte) error
 	Mark   func(db int, key []byte, m store.Mark, expireAt int64) error
+
+	KeyAges func(store.KeyAges)
 }
 
 // aside takes a note of the family. false: it is another's.
@@ -79,6 +81,8 @@ func (r *Reader) aside(name string, text []byte) bool {
 		r.hidden(text)
 	case auxMark:
 		r.mark(text)
+	case auxAges:
+		r.keyAges(text)
 	default:
 		return false
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/server/shard/budget"
+	"github.com/cachedserver/cached/server/store"
 )
 
 // This file connects the memory planner (package budget) to the node. memoryLoop measures the
@@ -107,12 +108,12 @@ func (l *Log) BoundChanged() {
 	}
 }
 
-// dateRestoredKeys gives the keys of a snapshot the ages that they have at the leader, until end is called.
-func (l *Log) dateRestoredKeys(p int) (end func()) {
+// reportedKeyAges estimates the ages of a partition's keys from the report of its leader.
+func (l *Log) reportedKeyAges(p int) store.KeyAges {
 	l.memory.mu.Lock()
 	bytes, coldness := l.memory.planner.Reported(p)
 	l.memory.mu.Unlock()
-	return l.ks.BeginRestore(p, bytes, coldness, nowMs())
+	return l.ks.EstimateKeyAges(bytes, coldness, nowMs())
 }
 
 func (l *Log) castAll(kind uint8, list []budget.Message) {

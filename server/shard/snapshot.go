@@ -34,6 +34,7 @@ var snapshotMagic = [4]byte{'C', 'P', 'S', snapshotVersion}
 
 type snapshot struct {
 	head []byte
+	ages store.KeyAges
 	sn   *store.Snapshot
 }
 
@@ -75,7 +76,7 @@ func (pt *partition) snapshot() (*snapshot, error) {
 		head[3] = snapshotVersionTx
 	}
 	binary.LittleEndian.PutUint32(head[4:], uint32(len(head)-8))
-	return &snapshot{head, sn}, nil
+	return &snapshot{head, pt.log.ks.KeyAges(pt.p), sn}, nil
 }
 
 // markCommitted marks what is committed of the partition's keys: what was speculated is rolled
@@ -107,6 +108,7 @@ func (s *snapshot) WriteTo(w io.Writer) (int64, error) {
 		return int64(n), err
 	}
 	out := rdb.NewWriter(w, rdb.Options{})
+	out.KeyAges(s.ages)
 	err = writeKeys(out, s.sn)
 	return int64(n) + out.Bytes(), err
 }
@@ -179,7 +181,8 @@ func (l *Log) Restore(p int, r io.Reader) error {
 		return err
 	}
 	pt.latestEntryTime.Store(high)
-	defer l.dateRestoredKeys(p)()
+	l.ks.BeginRestore(p, l.reportedKeyAges(p)) // for a snapshot of an earlier release, which has no ages
+	defer l.ks.EndRestore(p)
 	if err := pt.load(in); err != nil {
 		return fmt.Errorf("shard: snapshot of partition %d: %w", p, err)
 	}
@@ -213,6 +216,8 @@ func (pt *partition) load(in io.Reader) error {
 		Ledger: func(state []byte) error { return pt.log.ks.RestoreLedger(pt.p, state) },
 		Hidden: pt.loadHidden,
 		Mark:   pt.loadMark,
+
+		KeyAges: func(ages store.KeyAges) { pt.log.ks.BeginRestore(pt.p, ages) },
 	}
 	s := pt.log.o.Settings()
 	l := rdb.Loader{DB: pt.db, Packing: rdb.Packing{Hash: s.Hash, Set: s.Set, ZSet: s.ZSet, List: s.List, Stream: s.Stream}}

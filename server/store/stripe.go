@@ -55,7 +55,7 @@ type nodePolicy struct {
 	clock  uint64           // ticksPerMs times the time of the last access, and the accesses since; see tick
 	change *policyChange    // from another policy; nil: none is under way
 
-	restoring *restoredAges // nil: no snapshot is being loaded
+	restoring *KeyAges // nil: no snapshot is being loaded
 
 	victims map[uint32]bool // entries that no policy knows, since they are about to be evicted: victims.go
 }
