@@ -119,6 +119,9 @@ func (srv *Server) updateHeapCharge(free, nowMs int64) {
 			h.maxPercent, h.surcharge = collectPercentCluster, clusterSurcharge
 		}
 	}
+	if h.excess = 0; !srv.ks.Evicts() {
+		h.excess = max(srv.ks.Over(), 0)
+	}
 	charge := h.update(srv.ks.MaxMemory(), free, nowMs, func() int64 {
 		// The keyspace already counts its eviction metadata, which is on the Go heap.
 		return h.policy + max(0, srv.ks.Charged()-h.charged.Load()-h.pinned-srv.clientMemory.offHeap.Load())
@@ -147,6 +150,7 @@ type heapCharge struct {
 	mu                  sync.Mutex // guards the following fields
 	policy, pinned      int64      // of the last store.Memory
 	postponed           int64      // see postponeHeapCharge
+	excess              int64      // bytes above maxmemory that no eviction will free
 	runtime             heapRuntime
 	percent, maxPercent int64
 	surcharge           int64 // subtracted from heapAllowance
@@ -165,6 +169,8 @@ func (h *heapCharge) update(maxMemory, free, nowMs int64, buffers func() int64) 
 	}
 	// The cost of a collection grows with the memory to scan, so the headroom does too.
 	headroom := max(minHeadroom, maxMemory/headroomShare, stats.scanned/2)
+	// If keys cannot make room for the garbage, the collector runs up to four times as often instead.
+	headroom = max(headroom-h.excess, headroom/4)
 	h.pace(stats.live, max(headroom, free/2))
 
 	allowance := heapAllowance - h.surcharge

@@ -49,6 +49,16 @@ func TestHeapCharge(t *testing.T) {
 	}
 }
 
+func TestUnevictableExcessShrinksTheHeadroom(t *testing.T) {
+	for excess, percent := range map[int64]int{0: 50, 1 << 20: 25, 100 << 20: 12} {
+		m := &modelHeap{live: 4<<20 - 1}
+		h := heapCharge{runtime: m, maxPercent: collectPercentCluster, excess: excess}
+		if h.update(64<<20, 0, 0, func() int64 { return 0 }); m.percent != percent {
+			t.Errorf("GOGC is %d with %d bytes in excess, want %d", m.percent, excess, percent)
+		}
+	}
+}
+
 func TestIdleHeapIsCollectedWithBackoff(t *testing.T) {
 	m := &modelHeap{live: 50 << 20}
 	h := heapCharge{runtime: m, maxPercent: collectPercent}
