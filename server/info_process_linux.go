@@ -8,24 +8,25 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// residentBytes is the process's RSS.
-func residentBytes() int64 {
+// residentBytes returns the process's RSS, and the part of it that maps files.
+func residentBytes() (rss, fileBacked int64) {
 	fd, err := unix.Open("/proc/self/statm", unix.O_RDONLY|unix.O_CLOEXEC, 0) // os.ReadFile makes ten system calls
 	if err != nil {
-		return 0
+		return 0, 0
 	}
 	defer unix.Close(fd)
 	var b [64]byte
 	n, err := unix.Read(fd, b[:])
 	if err != nil {
-		return 0
+		return 0, 0
 	}
 	f := strings.Fields(string(b[:n]))
-	if len(f) < 2 {
-		return 0
+	if len(f) < 3 {
+		return 0, 0
 	}
 	pages, _ := strconv.ParseInt(f[1], 10, 64)
-	return pages * int64(os.Getpagesize())
+	shared, _ := strconv.ParseInt(f[2], 10, 64)
+	return pages * int64(os.Getpagesize()), shared * int64(os.Getpagesize())
 }
 
 // systemName is the kernel's name, release and machine.

@@ -5,6 +5,6 @@ package server
 import "runtime"
 
 // residentBytes is unknown here.
-func residentBytes() int64 { return 0 }
+func residentBytes() (rss, fileBacked int64) { return 0, 0 }
 
 func systemName() string { return runtime.GOOS + " " + runtime.GOARCH }

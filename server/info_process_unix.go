@@ -10,9 +10,10 @@ import (
 
 // readProcess asks the system for our memory and time; zero where it does not say.
 func readProcess() process {
+	rss, _ := residentBytes()
 	var r unix.Rusage
 	if unix.Getrusage(unix.RUSAGE_SELF, &r) != nil {
-		return process{rss: residentBytes()}
+		return process{rss: rss}
 	}
-	return process{rss: residentBytes(), user: time.Duration(r.Utime.Nano()), sys: time.Duration(r.Stime.Nano())}
+	return process{rss: rss, user: time.Duration(r.Utime.Nano()), sys: time.Duration(r.Stime.Nano())}
 }

@@ -21,6 +21,7 @@ type figures struct {
 type samples struct {
 	peakBytes    atomic.Int64 // the largest use of memory seen
 	startupBytes int64        // memory in use before the first client
+	binary       binaryPages
 
 	heap heapCharge
 }
@@ -44,6 +45,7 @@ func (srv *Server) sample(nowMs int64) {
 	r.Sample(rateBusy, nowMs, n.BusyNs)
 	mem := srv.ks.Memory()
 	srv.samples.peak(mem.Used)
+	srv.limitBinaryPages()
 	srv.chargeHeap(mem, nowMs)
 	srv.warnOfQueues()
 }

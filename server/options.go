@@ -7,10 +7,14 @@ import (
 	"github.com/cachedserver/cached/cluster/bus"
 )
 
-// Options are what a node is made with beside its configuration. All but Logger are for
-// tests, which run many nodes side by side.
+// Options are what a node is made with beside its configuration. All but Logger and
+// ReleaseBinaryPages are for tests, which run many nodes side by side.
 type Options struct {
 	Logger *slog.Logger // nil: slog.Default()
+
+	// ReleaseBinaryPages, if set, is called when the resident pages of the binary put the
+	// limit on RSS at risk. It must not block.
+	ReleaseBinaryPages func()
 
 	// AnyPort has Listen take free ports instead of the configuration's.
 	AnyPort bool

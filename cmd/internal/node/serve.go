@@ -74,13 +74,21 @@ func run(args []string, std Streams) (err error) {
 	if err := limitClients(cfg, logger); err != nil {
 		return err
 	}
-	srv, err := server.New(cfg, server.Options{Logger: logger})
+	trimRequests := make(chan struct{}, 1)
+	srv, err := server.New(cfg, server.Options{Logger: logger, ReleaseBinaryPages: func() {
+		select {
+		case trimRequests <- struct{}{}:
+		default: // one is pending
+		}
+	}})
 	if err != nil {
 		return err
 	}
 	boss, ready := newSupervisor(cfg, logger), make(chan struct{})
 	parts.progress, parts.supervisor = srv.SaveProgress, boss
 	parts.add("stop systemd notifications", boss.attend(srv, ready))
+	// Trimming covers the loading and the final save, which both run with full memory.
+	parts.add("stop memory trimming", keepTrim(logger, ready, trimRequests))
 	parts.add("close the server", srv.Close)
 	if err := srv.Listen(); err != nil {
 		return err
@@ -112,9 +120,6 @@ func run(args []string, std Streams) (err error) {
 		}
 		parts.add("stop CPU scaling", keepProcessors(least, srv.SetProcessors))
 	}
-
-	// Less of the program in memory than the kernel would map.
-	parts.add("stop memory trimming", keepTrim(logger))
 
 	// First of all when it ends: no new clients, and others lead, while the http
 	// port still tells so.

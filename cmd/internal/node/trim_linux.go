@@ -27,22 +27,23 @@ const trimEvery = 20 * time.Second
 // The kernel maps sixteen pages around each that is touched, so that of code and of the
 // tables which Go's collector looks into one megabyte in use came back as six. It stays
 // within a mapping, though, so the program's mappings are cut into pieces. That costs
-// the kernel 200 bytes each, some 130 KB for this program.
-const piece = 16 << 10
+// the kernel 200 bytes each, some 600 KB for this program.
+var piece = uintptr(max(8<<10, os.Getpagesize()))
 
 // keepTrim gives back, now and then, the pages of the program's own file that were
 // needed once: tables of initialisers, flags, usage texts, and what lay beside. They are
 // clean copies of the file, and what is needed again comes back from the page cache by
-// itself. First of all it has Go give back what starting took. It takes a node with 8 MB
-// of data from 23 to 16 MB of resident memory.
+// itself. It takes a node with 8 MB of data from 23 to 16 MB of resident memory.
+//
+// The pages are also released on each receive from requests, and when ready is closed. At that
+// point the garbage of the startup is returned to the system too.
 //
 // A program that the loader moved holds pages it wrote addresses into, which
 // must not be lost; such a one is left alone.
-func keepTrim(logger *slog.Logger) (stop func(context.Context) error) {
+func keepTrim(logger *slog.Logger, ready, requests <-chan struct{}) (stop func(context.Context) error) {
 	quit, done := make(chan struct{}), make(chan struct{})
 	go func() {
 		defer close(done)
-		debug.FreeOSMemory()
 		next := time.NewTicker(trimEvery)
 		defer next.Stop()
 		parts, err := programParts()
@@ -61,6 +62,10 @@ func keepTrim(logger *slog.Logger) (stop func(context.Context) error) {
 			case <-quit:
 				return
 			case <-next.C:
+			case <-ready:
+				ready = nil
+				debug.FreeOSMemory()
+			case <-requests:
 			}
 		}
 	}()

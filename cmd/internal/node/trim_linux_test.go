@@ -78,7 +78,7 @@ func TestOnePieceComesBackForOnePage(t *testing.T) {
 	if b[300<<10] != 'c' {
 		t.Error("what was given back came back as something else")
 	}
-	if n := resident(t, p); n > piece {
+	if n := resident(t, p); n > int(piece) {
 		t.Errorf("%d bytes came back for one page", n)
 	}
 }

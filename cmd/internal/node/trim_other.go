@@ -8,6 +8,6 @@ import (
 )
 
 // keepTrim does nothing where the system has no such call.
-func keepTrim(*slog.Logger) (stop func(context.Context) error) {
+func keepTrim(_ *slog.Logger, _, _ <-chan struct{}) (stop func(context.Context) error) {
 	return func(context.Context) error { return nil }
 }

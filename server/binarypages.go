@@ -1,0 +1,36 @@
+package server
+
+// The binary's resident pages are the largest part of the 24 MiB by which RSS may exceed maxmemory. A page stays
+// resident after a single use, so startup, elections and resyncs can together map 15 MiB within seconds. Unlike the
+// Go heap, these pages can be released at any time without evicting keys. The pages in use then fault back in.
+const (
+	rssAllowance = 24 << 20
+	// rssLead is how far below the limit the pages are released. The Go heap can grow by this much between two samples.
+	rssLead = 2 * minHeadroom
+	// minBinaryPages is less than a node's working set, so releasing that little would only cause page faults.
+	minBinaryPages = 6 << 20
+)
+
+// binaryPages decides when the resident pages of the binary are released. Only cron uses it.
+type binaryPages struct {
+	anonymous int64 // the rest of RSS at the previous sample
+}
+
+// shouldRelease takes a sample. It assumes that the rest of RSS keeps growing for two more samples,
+// because a resync or an import can load tens of megabytes between them.
+func (b *binaryPages) shouldRelease(maxMemory, rss, fileBacked int64) bool {
+	growth := max(rss-fileBacked-b.anonymous, 0)
+	b.anonymous = rss - fileBacked
+	return fileBacked > minBinaryPages && rss+2*growth > maxMemory+rssAllowance-rssLead
+}
+
+// limitBinaryPages releases the binary's pages if RSS is about to exceed its limit.
+func (srv *Server) limitBinaryPages() {
+	limit := srv.ks.MaxMemory()
+	if srv.o.ReleaseBinaryPages == nil || limit == 0 {
+		return
+	}
+	if rss, fileBacked := residentBytes(); srv.samples.binary.shouldRelease(limit, rss, fileBacked) {
+		srv.o.ReleaseBinaryPages()
+	}
+}
