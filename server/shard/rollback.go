@@ -8,7 +8,6 @@ import (
 	"github.com/cachedserver/cached/protocol/pack"
 	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/rdb"
-	"github.com/cachedserver/cached/server/store"
 )
 
 // What was speculated and is not committed is rolled back: the partition gets a savepoint
@@ -68,35 +67,21 @@ func (pt *partition) rollBackTo(s *speculation) error {
 	return nil
 }
 
+// reloadStep is how many bytes of a savepoint restoreSavepoint encodes at a time.
+const reloadStep = 256 << 10
+
 // restoreSavepoint puts the keyspace back as it was before a speculation.
 func (pt *partition) restoreSavepoint(s *speculation) error {
 	sn := s.savepoint
 	s.savepoint = nil
-	if !sn.Narrow() {
-		return pt.reload(sn)
-	}
-	var was bytes.Buffer // what was changed
-	err := writeKeys(rdb.NewWriter(&was, rdb.Options{}), sn)
-	if err == nil {
+	if sn.Narrow() {
 		sn.DropNewer()
+	} else { // the partition is in memory twice until the savepoint is closed, so a node reloads one at a time
+		pt.log.reloading.Lock()
+		defer pt.log.reloading.Unlock()
+		pt.log.ks.Clear(pt.p) // the savepoint keeps the old heap
 	}
-	sn.Close()
-	if err != nil {
-		return fmt.Errorf("%w: %w", errNoRollback, err)
-	}
-	return pt.load(&was)
-}
-
-// reloadStep is how many bytes of a savepoint reload encodes at a time.
-const reloadStep = 256 << 10
-
-// reload replaces the whole partition with a savepoint, which it closes. The partition is in memory
-// twice until then, so a node reloads only one at a time.
-func (pt *partition) reload(sn *store.Snapshot) error {
-	pt.log.reloading.Lock()
-	defer pt.log.reloading.Unlock()
 	defer sn.Close()
-	pt.log.ks.Clear(pt.p) // the savepoint keeps the old heap
 	var step bytes.Buffer
 	out := rdb.NewWriter(&step, rdb.Options{})
 	sn.EachLedger(out.Ledger)
@@ -108,6 +93,7 @@ func (pt *partition) reload(sn *store.Snapshot) error {
 		if err := pt.load(&step); err != nil || !more {
 			return err
 		}
+		pt.log.ks.MakeRoom(0, false) // each step leaves garbage faster than the periodic accounting notices it
 		step.Reset()
 		out = rdb.NewWriter(&step, rdb.Options{})
 	}

@@ -3,8 +3,8 @@ package store
 import "math"
 
 // A savepoint is a snapshot that takes back what was done since its mark, at the cost of what was
-// changed and a look at each handle: Narrow, read it to the end, DropNewer, and write
-// what was read. Nobody else may change the partition meanwhile, but a snapshot may be read.
+// changed and a look at each handle: Narrow, DropNewer, and write back
+// what it gives. Nobody else may change the partition meanwhile, but a snapshot may be read.
 
 // Savepoint marks this instant of a partition, marks of mirrored keys included. Close must follow.
 //
@@ -17,7 +17,7 @@ func (ks *Keyspace) Savepoint(p int) *Snapshot {
 	db.LockAll()
 	defer db.Unlock()
 	sn := ks.mark(db.v.lo, db.v.hi, math.MaxInt64)
-	sn.WithMarks = true
+	sn.WithMarks, sn.savepoint = true, true
 	return sn
 }
 

@@ -52,7 +52,10 @@ type Snapshot struct {
 	keys   int // at the mark
 	closed bool
 
+	savepoint bool // see savepoint.go
+
 	kept    atomic.Int64 // bytes of what is kept for the reader
+	onHeap  atomic.Int64 // bytes of Go heap that hold them
 	limit   int64        // of kept
 	most    int64        // highest that kept was seen
 	outrun  atomic.Bool
@@ -60,6 +63,8 @@ type Snapshot struct {
 	records []Record // read, not yet handed out
 	last    *Record  // handed out
 	copies  []byte   // where records of the last step lie
+
+	stepRecords []Record // the buffer of records, reused by each step
 }
 
 // Snapshot marks this instant. Close must follow; one is read at a time.
@@ -138,11 +143,15 @@ func (sn *Snapshot) Kept() int64 { return sn.most }
 // Copies returns the bytes that are kept for the snapshot now. Any goroutine may call it.
 func (sn *Snapshot) Copies() int64 { return sn.kept.Load() }
 
+// HeapCopies estimates the bytes of Go heap that hold the snapshot's copies. Any goroutine may call it.
+func (sn *Snapshot) HeapCopies() int64 { return sn.onHeap.Load() }
+
 // SnapshotHeap estimates the bytes of Go heap that hold the copies of all snapshots and savepoints.
 func (ks *Keyspace) SnapshotHeap() int64 { return ks.snapshots.heap.Load() }
 
 // charge counts n bytes that are kept, which occupy onHeap bytes of the Go heap.
 func (sn *Snapshot) charge(n, onHeap int64) {
+	sn.onHeap.Add(onHeap)
 	sn.ks.snapshots.heap.Add(onHeap)
 	sn.ks.Charge(n)
 	if sn.set != nil && sn.set.kept.Add(n) > sn.set.limit {
@@ -163,7 +172,7 @@ func (sn *Snapshot) Close() {
 	for i := range sn.records {
 		sn.release(&sn.records[i])
 	}
-	sn.records, sn.copies = nil, nil
+	sn.records, sn.stepRecords, sn.copies = nil, nil, nil
 	for i := range sn.views {
 		p := &sn.views[i]
 		p.s.mu.Lock()

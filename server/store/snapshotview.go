@@ -19,6 +19,7 @@ type snapshotView struct {
 	from   uint64           // fragment where the walk goes on
 
 	saved    []Record                 // kept entries that are not yet read
+	retained []retainedEntry          // of a savepoint: see retain.go
 	trees    map[uint32]*snapshotTree // by the handle of their entries; made with the first
 	detached *detachedHeap            // nil: heap is the stripe's still
 }
@@ -54,6 +55,7 @@ func (p *snapshotView) end() {
 		p.saved[i].release(p.sn)
 	}
 	p.saved = nil
+	p.freeRetained(len(p.retained))
 	if i := slices.Index(p.s.snapshots, p); i >= 0 {
 		p.s.snapshots, p.heap.Marks = slices.Delete(p.s.snapshots, i, i+1), slices.Delete(p.heap.Marks, i, i+1)
 	}
@@ -140,7 +142,12 @@ func (p *snapshotView) step() (more bool) {
 		return true
 	}
 	sn.copies = sn.copies[:0]
-	sn.records = sn.records[:0:0]
+	sn.records = sn.stepRecords[:0]
+	defer func() { sn.stepRecords = sn.records }()
+	if len(p.retained) > 0 {
+		p.readRetained()
+		return true
+	}
 	for looked := 0; p.walk < len(p.dbs); p.walk, p.from = p.walk+1, 0 {
 		for p.from < 1<<32 {
 			if looked >= stepEntries || len(sn.copies) >= stepBytes {

@@ -286,7 +286,7 @@ func (s *stripe) write(ix *index, hash uint64, key []byte, sh *shape, at instant
 	if fresh {
 		handle = s.heap.Alloc(n)
 	} else {
-		s.preserve(handle)
+		savepoint := s.preserveRemoved(handle)
 		e := entry(s.heap.Bytes(handle))
 		was = s.policyOf(handle, e)
 		s.reportAbsent(ix, handle, e, at)
@@ -294,7 +294,13 @@ func (s *stripe) write(ix *index, hash uint64, key []byte, sh *shape, at instant
 		s.removeReminder(handle)
 		s.leaveChunksToSnapshots(handle, e)
 		s.release(e)
-		s.heap.Resize(handle, n, 0)
+		if savepoint.view != nil {
+			old := s.heap.Alloc(n)
+			s.heap.Swap(handle, old)
+			savepoint.retain(old)
+		} else {
+			s.heap.Resize(handle, n, 0)
+		}
 	}
 	s.fill(handle, key, sh, n, large, at.access)
 	s.enter(ix, handle, at.now)
@@ -341,7 +347,7 @@ func (s *stripe) size(e entry) uint32 {
 
 // drop removes an entry altogether. evicted: the policy has named it.
 func (s *stripe) drop(ix *index, handle uint32, hash uint64, evicted bool) {
-	s.preserve(handle)
+	savepoint := s.preserveRemoved(handle)
 	e := entry(s.heap.Bytes(handle))
 	switch p := s.policyOf(handle, e); {
 	case p == nil:
@@ -359,7 +365,11 @@ func (s *stripe) drop(ix *index, handle uint32, hash uint64, evicted bool) {
 	s.leaveChunksToSnapshots(handle, e)
 	s.release(e)
 	ix.remove(s.ks.frag(hash), handle)
-	s.heap.Free(handle)
+	if savepoint.view != nil {
+		savepoint.retain(handle)
+	} else {
+		s.heap.Free(handle)
+	}
 	if ix.keys == 0 && ix.db >= 0 && len(ix.dir) >= bigDir {
 		s.retire(ix)
 	}
