@@ -396,6 +396,11 @@ func ErrEffectsMemory(limit int64) protocol.Error {
 	return errOverBudget("writes exceed", limit, "write less data per script, transaction or pipeline")
 }
 
+// ErrRollbackMemory returns the error for a transaction that needs more than limit bytes to stay reversible.
+func ErrRollbackMemory(limit int64) protocol.Error {
+	return errOverBudget("uncommitted changes exceed", limit, "change fewer keys per script or transaction")
+}
+
 func errValueMemory(bytes, limit int64) protocol.Error {
 	return protocol.Error(fmt.Sprintf("OOM command needs %d bytes for its keys, which do not fit in 'maxmemory' (%d bytes); nothing was changed", bytes, limit))
 }

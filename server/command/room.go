@@ -26,6 +26,9 @@ type Room struct {
 	Moved int64 // bytes of large values moved between partitions, which stay in memory until the batch ends
 }
 
+// StopWaiting makes MakeRoom return without waiting, because the caller's own locks prevent evictions.
+func (r *Room) StopWaiting() { r.stalls = maxStalls }
+
 // MakeRoom frees memory for the working memory in use, and for coming bytes that the caller is about to
 // allocate. It returns the bytes that are still missing, and checks no limit.
 //

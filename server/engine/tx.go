@@ -63,8 +63,10 @@ type Batch struct {
 	// write beyond it is refused, and TooLong says how many there were: nothing of the batch
 	// is to count.
 	MaxEffects, TooLong int
-	// OverBudget is set with TooLong if the effects exceeded the memory budget instead.
+	// OverBudget is set with TooLong if the batch exceeded its memory budget instead.
 	OverBudget error
+	// Savepoint, if the log sets it, keeps the values that a rollback of the batch would restore.
+	Savepoint *store.Snapshot
 
 	// Out is where the body replies; the log may drop what it wrote and have it run
 	// again, or run elsewhere.
@@ -101,9 +103,7 @@ type Tx struct {
 
 	admitted []string // prefixes that AdmitQuotas has accepted
 
-	limit   int64 // of the effects; 0 until the first checkEffects
-	checked int   // bytes of effects at the last checkEffects
-	largest int   // bytes of the largest effect
+	txMemory
 }
 
 // Cut says that the batch ends before its time.
@@ -138,6 +138,7 @@ func (e *Engine) transact(b *Batch, kept *[]byte) {
 	if tx.ready.batch = kept; kept != nil {
 		tx.begun = len(*kept)
 	}
+	tx.copiesBefore = tx.savepointCopies()
 	b.Body(tx)
 	if len(tx.ready.list) > 0 && !b.Cut {
 		defer b.borrow()()
@@ -278,12 +279,8 @@ func (tx *Tx) Run(c *Call) {
 
 // RunHere is Run of a call whose keys are in the partition at hand.
 func (tx *Tx) RunHere(c *Call) {
-	if tx.batch.MaxEffects > 0 && c.Cmd.Is(command.Write) && !tx.fits() {
-		c.Out.Error(protocol.ErrChangesTooMuch)
-		return
-	}
-	if c.Scripted && c.Cmd.Is(command.Write) && tx.ready.batch != nil {
-		if err := tx.checkEffects(c); err != nil {
+	if c.Cmd.Is(command.Write) {
+		if err := tx.checkMemory(c); err != nil {
 			c.Changes = 0
 			c.Out.Error(err)
 			return
@@ -295,44 +292,4 @@ func (tx *Tx) RunHere(c *Call) {
 	}
 	tx.engine.within(c, &tx.ready)
 	c.NoWait, c.Budget.QuotaAdmitted = false, false
-}
-
-// fits tells whether the batch's effects are within their bound.
-func (tx *Tx) fits() bool {
-	b := tx.batch
-	if n := len(*tx.ready.batch) - tx.begun; n > b.MaxEffects {
-		b.TooLong = n
-	}
-	return b.TooLong == 0
-}
-
-// checkEffects returns an error if the logged effects of a script exceed its memory budget. They
-// are in memory three times: here, in the log and in the keyspace. The largest effect, or the size of
-// the script's arguments, does not count.
-func (tx *Tx) checkEffects(c *Call) error {
-	if tx.limit == 0 { // later, the script's own writes have reduced the free memory
-		tx.limit = c.Budget.TransactionLimit(3)
-	}
-	n, limit := len(*tx.ready.batch)-tx.begun, tx.limit
-	tx.largest, tx.checked = max(tx.largest, n-tx.checked), n
-	if left := limit - max(int64(n)-max(int64(tx.largest), tx.batch.Needs), 0); left >= 0 {
-		tx.growEffects(left)
-		return nil
-	}
-	err := command.ErrEffectsMemory(limit)
-	if b := tx.batch; b.MaxEffects > 0 {
-		b.TooLong, b.OverBudget = n, err
-	}
-	return err
-}
-
-// growEffects enlarges a long buffer of many effects in big steps, because append would leave four
-// times its size as garbage. The budget allows left more bytes.
-func (tx *Tx) growEffects(left int64) {
-	const long = 256 << 10
-	b := *tx.ready.batch
-	if tx.checked > max(long, 2*tx.largest) && cap(b)-len(b) < tx.largest {
-		more := int(min(left, 3*int64(len(b)))) + 2*tx.largest
-		*tx.ready.batch = append(make([]byte, 0, len(b)+more), b...)
-	}
 }

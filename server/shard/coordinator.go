@@ -32,6 +32,8 @@ type coordinator struct {
 	missing  int                   // a partition that it has come to need below others, and that was taken; -1: none
 	err      error                 // why it cannot go on, but may be run again; nil: it can
 	refusal  error                 // why it can never be run
+
+	txReservation
 }
 
 // heldPartition is another partition that a transaction has locked.
@@ -41,7 +43,8 @@ type heldPartition struct {
 	free  bool // nothing was, and others may be there again
 
 	deletes     deferredDeletes
-	blocksReads bool // see coordinator.blockReads
+	memory      int64 // engine.Tx.Memory as last reported
+	blocksReads bool  // see coordinator.blockReads
 }
 
 // coordinate makes a coordinator for a transaction of a home that this node leads. The guards of other
@@ -50,6 +53,7 @@ func (l *Log) coordinate(x *exclusiveRun, home int, others []int) *coordinator {
 	t := x.batch
 	co := &coordinator{log: l, id: l.parts[home].beginTx(), batch: t, turn: x, others: others, missing: -1,
 		guards: make([][]engine.Guard, len(others)), guarded: len(t.Guards) > 0}
+	co.free = max(-l.ks.Over()/freeShare, x.reserved)
 	var mine []engine.Guard
 	for _, g := range t.Guards {
 		if i := slices.Index(others, l.partOf(g.Key)); i >= 0 {
@@ -100,11 +104,11 @@ func (co *coordinator) join(p int, guards []engine.Guard, how txDo, calls []plan
 		body := co.joinText(what, p, needs, guards, calls)
 		h := &heldPartition{p: p, ended: what&txPrepare != 0}
 		co.held = append(co.held, h)
-		status, d := co.ask(p, body)
+		status, d := co.askWithUsage(h, body)
 		if status == txDone {
 			h.free = d.Byte() == 0 && h.ended
 			readPlanned(calls, &d)
-			return true
+			return !co.failed()
 		}
 		if status == txFull && len(co.group) > 0 { // one that needs less may still be run
 			co.err = errNotLogged
@@ -207,6 +211,12 @@ func (l *Log) askTx(p int, body []byte) ([]byte, error) {
 // run runs a call where its keys are; false: they are at home.
 func (co *coordinator) run(tx *engine.Tx, c *engine.Call) (ran bool) {
 	l := co.log
+	if co.atHome = tx.Memory(); !co.failed() {
+		co.checkMemory()
+	}
+	if co.holdsMost() {
+		c.Budget.Room.StopWaiting()
+	}
 	if co.failed() { // the home may not be locked any more
 		c.Out.Error(errDown)
 		return true

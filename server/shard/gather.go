@@ -79,11 +79,16 @@ func gatherOf(cmd *command.Command) func(*gather, *protocol.Writer) {
 	return nil
 }
 
+// integerOf returns the value of an integer reply, or 0 for any other reply.
+func integerOf(reply []byte) int64 {
+	n, _ := strconv.ParseInt(string(bytes.Trim(reply, ":\r\n")), 10, 64)
+	return n
+}
+
 func (g *gather) sum(out *protocol.Writer) {
 	var n int64
 	for _, p := range g.parts {
-		v, _ := strconv.ParseInt(string(bytes.TrimRight(p.b.last[1:], "\r\n")), 10, 64)
-		n += v
+		n += integerOf(p.b.last)
 	}
 	out.Int(n)
 }
@@ -92,8 +97,7 @@ func (g *gather) sum(out *protocol.Writer) {
 func (g *gather) least(out *protocol.Writer) {
 	least := int64(math.MaxInt64)
 	for _, p := range g.parts {
-		v, _ := strconv.ParseInt(string(bytes.TrimRight(p.b.last[1:], "\r\n")), 10, 64)
-		least = min(least, v)
+		least = min(least, integerOf(p.b.last))
 	}
 	out.Int(least)
 }

@@ -53,7 +53,8 @@ func (l *Log) measure(ranked bool) budget.Local {
 	for p, part := range local.Topology.Partitions {
 		switch pt := &l.parts[p]; {
 		case pt.leads.Load():
-			usage := pt.measureLed(local.Groups, local.Now)
+			usage, deleted := pt.measureLed(local.Groups, local.Now)
+			local.Capacity += deleted // the savepoint's memory is part of the partition's size already
 			pt.addEvictable(usage, local.Groups)
 			pt.addColdness(usage, ranked, local.Now)
 			local.Led = append(local.Led, budget.Partition{ID: p, Groups: usage})
@@ -78,18 +79,23 @@ func (pt *partition) storedUsage(groups []store.Group) []budget.Usage {
 	return usage
 }
 
-// measureLed returns the stored and the pending bytes of each group.
+// measureLed returns the stored and the pending bytes of each group. They include the bytes that a
+// cross-partition transaction has deleted, because every replica keeps those until the commit.
 //
 // The keyspace holds an unknown part of an entry that is being applied. Counting a large entry
 // twice would evict too much, and omitting it would admit too much. So a group keeps its
 // previous size, as far as that entry can explain the difference.
-func (pt *partition) measureLed(groups []store.Group, now int64) []budget.Usage {
+func (pt *partition) measureLed(groups []store.Group, now int64) (usage []budget.Usage, deleted int64) {
 	pt.mu.Lock()
 	defer pt.mu.Unlock()
-	usage := pt.storedUsage(groups)
+	usage = pt.storedUsage(groups)
+	if s := pt.speculated.Load(); s != nil && s.alone {
+		deleted = max(s.sizeBefore-pt.measured.stored.Load(), 0)
+		usage[0].Pending = deleted
+	}
 	for i := range usage {
 		u, applying := &usage[i], int64(0)
-		u.Pending = pendingBytes(pt.queued, u.Prefix)
+		u.Pending += pendingBytes(pt.queued, u.Prefix)
 		for _, pr := range pt.inflight {
 			switch {
 			case pr.effects: // the keyspace already has them
@@ -107,7 +113,7 @@ func (pt *partition) measureLed(groups []store.Group, now int64) []budget.Usage 
 		}
 	}
 	pt.measured.usage = usage
-	return usage
+	return usage, deleted
 }
 
 // pendingBytes returns by how much batches will change the size of a group.

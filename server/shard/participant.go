@@ -1,6 +1,7 @@
 package shard
 
 import (
+	"encoding/binary"
 	"errors"
 	"slices"
 	"sync"
@@ -218,6 +219,8 @@ func (x *participant) body(tx *engine.Tx) {
 			switch {
 			case call.flags&txBlockReads != 0:
 				x.turn.blockReads()
+			case call.flags&txUsage != 0:
+				x.answer = binary.LittleEndian.AppendUint64(x.answer, uint64(tx.Memory()))
 			case call.flags&txCut == 0:
 				x.answer = x.log.runTxCall(tx.RunHere, &x.batch, call, x.answer)
 			case x.log.addToCut(call.client, x.p):

@@ -26,6 +26,7 @@ type exclusiveRun struct {
 	void   bool // its guards are broken: it was run before, or never is
 
 	fullPrefix string // the prefix whose quota has refused it
+	reserved   int64  // bytes to free before it runs, in addition to batch.Needs; see txreserve.go
 
 	grouped bool // it was run with others: one that fails may not be the one to blame
 	single  bool // it is not to be
@@ -106,7 +107,7 @@ func (pt *partition) execute(pr *proposal) (done []*batch, err error) {
 		}
 	}
 	pt.servedBlocked, pt.mustRollBack = nil, false
-	done = append(pt.runBatches(&e, pr.batches, &kept), pt.servedBlocked...)
+	done = append(pt.runBatches(s, &e, pr.batches, &kept), pt.servedBlocked...)
 	pt.servedBlocked = nil
 	if s.savepoint == nil { // rolled back while it waited for others
 		return done, errNotLogged
@@ -144,7 +145,8 @@ func (pt *partition) beginRun(pr *proposal) *speculation {
 	pt.mu.Unlock()
 	pt.events.begin()
 	alone := pr.batches[0].alone()
-	pr.speculation = &speculation{savepoint: pt.log.ks.Savepoint(pt.p), alone: alone, closed: alone, running: true}
+	pr.speculation = &speculation{savepoint: pt.log.ks.Savepoint(pt.p), sizeBefore: pt.log.ks.PartitionSize(pt.p),
+		alone: alone, closed: alone, running: true}
 	return pr.speculation
 }
 
@@ -190,7 +192,7 @@ func (pt *partition) partOfTx(e *entry, b *batch, changed bool) (part []byte) {
 }
 
 // runBatches runs batches; it returns those that have their answers.
-func (pt *partition) runBatches(e *entry, list []*batch, kept *[]byte) (done []*batch) {
+func (pt *partition) runBatches(s *speculation, e *entry, list []*batch, kept *[]byte) (done []*batch) {
 	pt.begin(e)
 	pt.call.DB.LockAll()
 	defer pt.call.DB.Unlock()
@@ -200,7 +202,7 @@ func (pt *partition) runBatches(e *entry, list []*batch, kept *[]byte) (done []*
 			continue
 		}
 		if b.exclusive != nil {
-			pt.runTransaction(e, b, kept)
+			pt.runTransaction(s, e, b, kept)
 			done = append(done, b)
 			continue
 		}
@@ -267,7 +269,7 @@ func (pt *partition) answerDuplicate(b *batch, before []*batch) bool {
 }
 
 // runTransaction runs a transaction on the caller's view of the keyspace.
-func (pt *partition) runTransaction(e *entry, b *batch, kept *[]byte) {
+func (pt *partition) runTransaction(s *speculation, e *entry, b *batch, kept *[]byte) {
 	t := b.exclusive.batch
 	pt.call.DB.Unlock()
 	defer pt.call.DB.LockAll() // nobody else comes in between: the gate is shut
@@ -276,8 +278,8 @@ func (pt *partition) runTransaction(e *entry, b *batch, kept *[]byte) {
 	defer t.DB.RestrictTo(-1)
 	t.DB.SetVersion(e.version)
 	defer t.DB.SetVersion(0)
-	t.LockPerCall = true
-	defer func() { t.LockPerCall = false }()
+	t.LockPerCall, t.Savepoint = true, s.savepoint
+	defer func() { t.LockPerCall, t.Savepoint = false, nil }()
 	mark, size := t.Out.Mark(), len(*kept)
 	b.exclusive.ran = true
 	defer func() {

@@ -22,6 +22,7 @@ type speculation struct {
 	remembered int             // guarded by applyMu; how many of committed are in the reply cache
 	alone      bool            // it is a transaction over several partitions
 	written    writeSet        // of such a transaction
+	sizeBefore int64           // bytes of the partition at the savepoint
 
 	// These are guarded by the partition's mu.
 	runs      []*proposal // that are not committed yet, in order

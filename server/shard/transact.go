@@ -229,10 +229,11 @@ func (l *Log) transactHere(t *engine.Batch, p int, others []int) error {
 	guards, within := t.Guards, t.Within
 	defer func() { t.Guards, t.Within, t.Remote, t.AllowWide = guards, within, nil, false }()
 	failed := 0 // of those that it was run with
-	for range mostTurns {
+	var reserved int64
+	for turn := 0; turn < mostTurns; turn++ {
 		t.Out.Truncate(mark)
 		t.Guards, t.Broken, t.Elsewhere, t.Cut = guards, false, false, false
-		x := &exclusiveRun{batch: t, single: failed > 1}
+		x := &exclusiveRun{batch: t, single: failed > 1, reserved: reserved}
 		co := l.coordinate(x, p, others)
 		x.coordinator, t.MayPublish = co, co.blockReads
 		err := errNotLogged
@@ -243,6 +244,11 @@ func (l *Log) transactHere(t *engine.Batch, p int, others []int) error {
 		err = co.conclude(err)
 		if x.grouped && errors.Is(err, errNotLogged) {
 			failed++
+			continue
+		}
+		if co.shortOf > reserved {
+			reserved = co.shortOf
+			turn-- // reservations have a limit of their own
 			continue
 		}
 		if co.missing < 0 {
@@ -273,7 +279,7 @@ func (l *Log) takeTurn(p int, x *exclusiveRun) error {
 	x.myTurn = came
 	b.p, b.n, b.exclusive, b.flags = p, 1, x, flagWrites|flagSpeculate
 	b.deadline = nowMs() + l.timeout().Milliseconds()
-	if b.origin, b.seq = t.Origin, t.Seq; t.Needs > 0 && !x.void {
+	if b.origin, b.seq = t.Origin, t.Seq; t.Needs+x.reserved > 0 && !x.void {
 		b.flags |= flagMemory
 	}
 	b.done = func(_ *batch, err error) { done <- err }

@@ -63,6 +63,7 @@ const (
 	txCut        // runs no command, but adds the partition to the cut whose ID is in client
 	txRepeat     // repeats a read whose hits and misses are already counted
 	txBlockReads // runs no command, but makes all reads of the partition wait for the transaction
+	txUsage      // runs no command, but appends engine.Tx.Memory to the answer as a u64
 )
 
 // callOf is a call with the arguments given, which may be fewer than its own.

@@ -11,20 +11,42 @@ import (
 // Scripts that flush a cache call DEL once for each key that SCAN or KEYS has returned. Such a key
 // still exists, because its partition is locked and has a fixed time for the whole transaction. The
 // coordinator therefore replies 1 immediately and sends the DEL with the partition's next call.
-// It does the same for any other key if the script ignores the reply.
+// It does the same for any other key if the script ignores the reply. Consecutive deletes travel as one
+// command, because the log would otherwise spend more bytes on each command than on its key.
 
 const (
-	deletedOne = ":1\r\n"
-	// maxDeferredBytes limits the encoded deletes that wait for one partition.
+	// These limit the deletes that wait for one partition.
 	maxDeferredBytes = 64 << 10
+	maxDeferredKeys  = 1024
 )
 
 // deferredDeletes holds the deletes that a locked partition has not received yet.
 type deferredDeletes struct {
-	db      int
-	listed  []byte // keys known to exist in db, as RESP bulk strings; any other call clears them
-	calls   []byte // encoded txCalls
-	certain []bool // per call: the key was listed, so the reply must be 1
+	db     int
+	listed []byte // keys known to exist in db, as RESP bulk strings; any other call clears them
+
+	calls       []deferredDelete
+	keys, bytes int // of all calls
+}
+
+// deferredDelete is a DEL or UNLINK of one or more keys.
+type deferredDelete struct {
+	txCall
+	listed int // keys that are known to exist, and therefore the lowest possible reply
+}
+
+// add merges the deletion of one key into the last call, or starts a new call.
+func (d *deferredDeletes) add(x txCall, listed bool) {
+	name, key := x.args[0], bytes.Clone(x.args[1])
+	if n := len(d.calls); n == 0 || d.calls[n-1].db != x.db || d.calls[n-1].flags != x.flags || !bytes.Equal(d.calls[n-1].args[0], name) {
+		x.args = [][]byte{bytes.Clone(name)}
+		d.calls = append(d.calls, deferredDelete{txCall: x})
+	}
+	last := &d.calls[len(d.calls)-1]
+	if last.args = append(last.args, key); listed {
+		last.listed++
+	}
+	d.keys, d.bytes = d.keys+1, d.bytes+len(key)
 }
 
 // noteListed records a RESP array of keys that partition p has just returned.
@@ -47,8 +69,7 @@ func (co *coordinator) deferDelete(p int, c *engine.Call) bool {
 	if !listed && !c.ReplyUnused {
 		return false
 	}
-	call := co.log.callOf(c, c.Args)
-	if d.calls, d.certain = call.append(d.calls), append(d.certain, listed); len(d.calls) >= maxDeferredBytes {
+	if d.add(co.log.callOf(c, c.Args), listed); d.keys >= maxDeferredKeys || d.bytes >= maxDeferredBytes {
 		co.send(h, nil)
 	}
 	return true
@@ -69,7 +90,7 @@ func (d *deferredDeletes) takeListed(db int, key []byte) bool {
 // sendDeferred sends all remaining deletes, and reports whether they succeeded.
 func (co *coordinator) sendDeferred() bool {
 	for _, h := range co.held {
-		if len(h.deletes.certain) > 0 && !co.failed() {
+		if len(h.deletes.calls) > 0 && !co.failed() {
 			co.send(h, nil)
 		}
 	}
@@ -80,22 +101,25 @@ func (co *coordinator) sendDeferred() bool {
 // result of call. If ok is false, the transaction has failed.
 func (co *coordinator) send(h *heldPartition, call *txCall) (result pack.Reader, ok bool) {
 	d := &h.deletes
-	body, deletes := append(txHead(txCalls, co.id, h.p), d.calls...), d.certain
-	if d.calls, d.certain = d.calls[:0], d.certain[:0]; call != nil {
+	body, deletes := txHead(txCalls, co.id, h.p), d.calls
+	for i := range deletes {
+		body = deletes[i].append(body)
+	}
+	if d.calls, d.keys, d.bytes = nil, 0, 0; call != nil {
 		body, d.listed = call.append(body), nil
 	}
-	status, result := co.ask(h.p, body)
-	if status != txDone {
+	status, result := co.askWithUsage(h, body)
+	if status != txDone || co.failed() {
 		return result, false
 	}
 	result.Byte() // the prepared flag
-	for _, certain := range deletes {
+	for _, x := range deletes {
 		result.Uvarint() // the number of changes
 		switch reply := result.Bytes(); {
 		case isError(reply): // the effects exceed a limit
 			co.refusal = protocol.Error(bytes.TrimSpace(reply[1:]))
 			return result, false
-		case certain && string(reply) != deletedOne:
+		case integerOf(reply) < int64(x.listed):
 			co.err = errNotLogged
 			return result, false
 		}

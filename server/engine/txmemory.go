@@ -1,0 +1,127 @@
+package engine
+
+import (
+	"github.com/cachedserver/cached/protocol"
+	"github.com/cachedserver/cached/server/command"
+)
+
+// A batch accumulates two kinds of memory until it commits: the effects that will be logged, and in a
+// cluster the copies of modified values that a rollback needs. Both are checked before each write. The
+// largest write does not count, so that any single command that works alone also works in a batch.
+
+const (
+	// effectCopies counts an effect in the batch, in the log, and in the keyspace or a prepared transaction.
+	effectCopies = 3
+	// copyStep is the growth of the rollback copies after which a batch makes room for them.
+	copyStep = 1 << 20
+)
+
+// txMemory tracks the memory of a running batch.
+type txMemory struct {
+	effects, copies accumulation
+
+	copiesBefore int64 // bytes that the savepoint held for earlier batches
+	covered      int64 // bytes of copies when the batch last made room
+}
+
+// accumulation is a number of bytes that grows with each write.
+type accumulation struct {
+	total   int64
+	largest int64 // growth between two updates
+	limit   int64 // 0 until the first check; later, the batch's own writes have reduced the free memory
+}
+
+// update records a new total, and returns it without the largest write.
+func (a *accumulation) update(total int64) int64 {
+	a.total, a.largest = total, max(a.largest, total-a.total)
+	return max(total-a.largest, 0)
+}
+
+// Memory estimates the bytes that the batch's writes need on a node until they are committed.
+func (tx *Tx) Memory() int64 {
+	if tx.ready.batch == nil {
+		return 0
+	}
+	return effectCopies*tx.effects.update(tx.effectBytes()) + tx.copies.update(tx.savepointCopies())
+}
+
+func (tx *Tx) effectBytes() int64 { return int64(len(*tx.ready.batch) - tx.begun) }
+
+func (tx *Tx) savepointCopies() int64 {
+	if tx.batch.Savepoint == nil {
+		return 0
+	}
+	return tx.batch.Savepoint.HeapCopies() - tx.copiesBefore
+}
+
+// checkMemory returns an error if the batch must not run another write.
+func (tx *Tx) checkMemory(c *Call) error {
+	b := tx.batch
+	if tx.ready.batch == nil {
+		return nil
+	}
+	if n := int(tx.effectBytes()); b.MaxEffects > 0 && n > b.MaxEffects {
+		b.TooLong = n
+	}
+	if b.TooLong > 0 {
+		return protocol.ErrChangesTooMuch
+	}
+	err := tx.checkEffects(c)
+	if err == nil {
+		err = tx.checkCopies(c)
+	}
+	if err != nil && b.MaxEffects > 0 {
+		b.TooLong, b.OverBudget = int(tx.effectBytes()), err
+	}
+	return err
+}
+
+// checkEffects returns an error if the effects of a script exceed its memory budget. If the script's
+// arguments are larger than its largest effect, their size does not count instead.
+func (tx *Tx) checkEffects(c *Call) error {
+	e := &tx.effects
+	e.update(tx.effectBytes())
+	if !c.Scripted {
+		return nil
+	}
+	if e.limit == 0 {
+		e.limit = c.Budget.TransactionLimit(effectCopies)
+	}
+	left := e.limit - max(e.total-max(e.largest, tx.batch.Needs), 0)
+	if left < 0 {
+		return command.ErrEffectsMemory(e.limit)
+	}
+	tx.growEffects(left)
+	return nil
+}
+
+// growEffects enlarges a long buffer of many effects in big steps, because append would leave four
+// times its size as garbage. The budget allows left more bytes.
+func (tx *Tx) growEffects(left int64) {
+	const long = 256 << 10
+	b, largest := *tx.ready.batch, tx.effects.largest
+	if tx.effects.total > max(long, 2*largest) && int64(cap(b)-len(b)) < largest {
+		more := min(left, 3*int64(len(b))) + 2*largest
+		*tx.ready.batch = append(make([]byte, 0, int64(len(b))+more), b...)
+	}
+}
+
+// checkCopies makes room for the rollback copies, or returns an error if they exceed the budget.
+// A batch with a savepoint holds no stripe between its calls, so it may wait for evictions.
+func (tx *Tx) checkCopies(c *Call) error {
+	if tx.batch.Savepoint == nil {
+		return nil
+	}
+	if tx.copies.limit == 0 {
+		tx.copies.limit = c.Budget.TransactionLimit(1)
+	}
+	n := tx.copies.update(tx.savepointCopies())
+	if n > tx.copies.limit {
+		return command.ErrRollbackMemory(tx.copies.limit)
+	}
+	if n >= tx.covered+copyStep {
+		tx.covered = n
+		c.Budget.MakeRoom(copyStep, true)
+	}
+	return nil
+}
