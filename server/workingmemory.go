@@ -36,6 +36,7 @@ func (srv *Server) makeWorkingRoom(coming int64, wait bool) (missing int64) {
 	if evicts && missing > 0 {
 		missing = srv.evictForWork(coming, grown)
 	}
+	srv.compactForWork(coming)
 	if missing <= toleratedExcess {
 		return 0
 	}
@@ -55,10 +56,14 @@ func (srv *Server) evictForWork(coming, grown int64) (missing int64) {
 			runtime.Gosched()
 		}
 	}
-	missing = srv.ks.Over()
-	for i := 0; i < maxCompactionSteps && srv.ks.CompactUnlocked(); i++ {
+	return srv.ks.Over()
+}
+
+// compactForWork returns freed memory to the system until coming more bytes fit. Deleted and evicted keys
+// count as free immediately, so their pages may still be resident when a command is admitted in their place.
+func (srv *Server) compactForWork(coming int64) {
+	for i := 0; i < maxCompactionSteps && srv.ks.CompactUnlocked(coming); i++ {
 	}
-	return missing
 }
 
 // chargeOffHeap charges bytes that are not part of the Go heap.

@@ -6,7 +6,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/cachedserver/cached/tests/suite"
 	"github.com/cachedserver/cached/tests/testcluster"
 )
 
@@ -93,23 +92,4 @@ func keyspaceWritesReachOtherClients(t *testing.T, c *testcluster.InProcess) {
 		}
 	}
 	says(t, w, "DBSIZE", "(integer) 0")
-}
-
-// The rollback copies of the deleted keys are larger than the script's memory limit.
-func TestFlushScriptEmptiesAFullCluster(t *testing.T) {
-	suite.Long(t)
-	nodes := testcluster.Run(t, testcluster.Options{Nodes: 3, Args: []string{"--maxmemory", "96mb"}})
-	if err := nodes.AwaitSettled(testcluster.Timeout); err != nil {
-		t.Fatal(err)
-	}
-	w := dialWire(t, nodes.Node(1).Addr())
-	says(t, w, "PREFIX SET other: POLICY noeviction", "OK", "SET other:key v", "OK")
-	for i := range 200 {
-		w.each(t, 250, fmt.Sprint("SET wp:", i, ":%d ", strings.Repeat("v", 2000)))
-	}
-	w.send("EVAL", flushGroup, "0", "wp:*")
-	if got := w.reply(t); !strings.HasPrefix(got, "(integer) ") {
-		t.Fatalf("flush script: %s", got)
-	}
-	says(t, w, "DBSIZE", "(integer) 1", "GET other:key", `"v"`)
 }

@@ -20,7 +20,6 @@ func TestLargeTransactionsOnAFullClusterStayWithinMaxMemory(t *testing.T) {
 	}
 	const (
 		maxMemory = 128 << 20
-		maxRSS    = maxMemory + 24<<20
 		a, b, c   = "large:{a}", "large:{b}", "large:{c}" // in partitions 15, 3 and 7
 	)
 	nodes := testcluster.Run(t, testcluster.Options{Nodes: 3, Args: []string{"--maxmemory", fmt.Sprint(maxMemory)}})
@@ -30,17 +29,7 @@ func TestLargeTransactionsOnAFullClusterStayWithinMaxMemory(t *testing.T) {
 	cache := &fullCache{t: t, client: nodes.Node(0).Client(t)}
 	checkPeak := func(step string) {
 		t.Helper()
-		var peaks []int64
-		for _, n := range nodes.Nodes() {
-			peak, err := n.Process().PeakRSS()
-			if err != nil {
-				t.Fatal(err)
-			}
-			if peaks = append(peaks, peak>>20); peak > maxRSS {
-				t.Errorf("after %s, the peak RSS of %s is %d KiB, want at most %d", step, n.ID, peak>>10, maxRSS>>10)
-			}
-		}
-		t.Logf("peak RSS after %s: %d MiB", step, peaks)
+		checkPeakRSS(t, nodes, maxMemory, step)
 	}
 	random := make([]byte, 16_000_000)
 	_, _ = rand.NewChaCha8([32]byte{}).Read(random) // never fails
@@ -97,6 +86,91 @@ func TestLargeTransactionsOnAFullClusterStayWithinMaxMemory(t *testing.T) {
 	cache.expect(fmt.Sprint(len(value)+100_000), "APPEND", a, value[:100_000])
 	checkPeak("APPEND")
 	cache.checkAndDelete(a, value+value[:100_000])
+}
+
+// A script that uses SCAN locks every partition, so nothing can be evicted while it runs.
+func TestKeyspaceScriptsOnAFullClusterStayWithinMaxMemory(t *testing.T) {
+	suite.Long(t)
+	if runtime.GOOS != "linux" {
+		t.Skip("reads the peak RSS from /proc")
+	}
+	const maxMemory = 96 << 20
+	nodes := testcluster.Run(t, testcluster.Options{Nodes: 3, Args: []string{"--maxmemory", fmt.Sprint(maxMemory)}})
+	if err := nodes.AwaitSettled(testcluster.Timeout); err != nil {
+		t.Fatal(err)
+	}
+	w := dialWire(t, nodes.Node(1).Addr())
+	says(t, w, "PREFIX SET other: POLICY noeviction", "OK", "SET other:key v", "OK")
+	fill := func() {
+		for i := range 400 {
+			w.each(t, 250, fmt.Sprint("SET wp:", i, ":%d ", strings.Repeat("v", 1000)))
+		}
+	}
+
+	fill()
+	w.send("EVAL", flushGroup, "0", "wp:*")
+	if got := w.reply(t); !strings.HasPrefix(got, "(integer) ") {
+		t.Fatalf("flush script: %s", got)
+	}
+	says(t, w, "DBSIZE", "(integer) 1", "GET other:key", `"v"`)
+	checkPeakRSS(t, nodes, maxMemory, "deleting all keys")
+
+	fill()
+	w.send("EVAL", strings.Replace(flushGroup, "'DEL', key", "'EXPIRE', key, 1000", 1), "0", "wp:*")
+	if got := w.reply(t); !strings.HasPrefix(got, "(error) OOM uncommitted changes exceed") {
+		t.Fatalf("a script that needs a copy of every value: %s", got)
+	}
+	checkPeakRSS(t, nodes, maxMemory, "modifying all keys")
+	says(t, w, "DBSIZE", "(integer) ...") // unlike INFO, it waits until every partition has rolled back
+	if w.send("INFO", "keyspace"); !strings.Contains(w.reply(t), "expires=0,") {
+		t.Error("the refused script has set TTLs")
+	}
+}
+
+// A deleted collection counts as free immediately, although its pages are released in the background.
+func TestLargeWritesAfterALargeDeletionStayWithinMaxMemory(t *testing.T) {
+	suite.Long(t)
+	if runtime.GOOS != "linux" {
+		t.Skip("reads the peak RSS from /proc")
+	}
+	const maxMemory = 64 << 20
+	nodes := testcluster.Run(t, testcluster.Options{Nodes: 3, Args: []string{"--maxmemory", fmt.Sprint(maxMemory)}})
+	if err := nodes.AwaitSettled(testcluster.Timeout); err != nil {
+		t.Fatal(err)
+	}
+	w := dialWire(t, nodes.Node(1).Addr())
+	says(t, w, "PREFIX SET large: POLICY noeviction", "OK")
+	for i := range 100 {
+		w.each(t, 200, fmt.Sprint("HSET large:hash ", i, ":%d ", strings.Repeat("v", 1000)))
+	}
+	(&fullCache{t: t, client: nodes.Node(1).Client(t)}).fill()
+
+	says(t, w, "DEL large:hash", "(integer) 1")
+	for i := range 6 {
+		w.send("SET", fmt.Sprint("key", i), strings.Repeat("v", 3<<20))
+	}
+	for range 6 {
+		if got := w.reply(t); got != "OK" {
+			t.Errorf("SET: %s", got)
+		}
+	}
+	checkPeakRSS(t, nodes, maxMemory, "the writes")
+}
+
+func checkPeakRSS(t *testing.T, nodes *testcluster.Cluster, maxMemory int64, step string) {
+	t.Helper()
+	maxRSS := maxMemory + 24<<20
+	var peaks []int64
+	for _, n := range nodes.Nodes() {
+		peak, err := n.Process().PeakRSS()
+		if err != nil {
+			t.Fatal(err)
+		}
+		if peaks = append(peaks, peak>>10); peak > maxRSS {
+			t.Errorf("after %s, the peak RSS of %s is %d KiB, want at most %d", step, n.ID, peak>>10, maxRSS>>10)
+		}
+	}
+	t.Logf("peak RSS after %s: %d KiB", step, peaks)
 }
 
 // fullCache is a client that keeps a cluster at maxmemory.

@@ -35,6 +35,7 @@ func (l *Log) collectBeforeApply(entry []byte) {
 	case size < maxEntry*3/2 || l.ks.MaxMemory() == 0:
 	case size >= LargeWrite && -l.ks.Over() < 3*size:
 		debug.FreeOSMemory()
+		l.ks.MakeRoom(size, false)
 	default: // such entries create garbage faster than the periodic accounting notices it
 		l.ks.MakeRoom(size, false)
 	}

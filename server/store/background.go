@@ -253,15 +253,15 @@ const (
 func (s *stripe) maintain() (more bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.maintainLocked()
+	return s.maintainLocked(s.ks.tight.Load())
 }
 
-func (s *stripe) maintainLocked() (more bool) {
+func (s *stripe) maintainLocked(tight bool) (more bool) {
 	more = s.dismantle()
 	more = s.freeDeleted() || more
 	more = s.advance() || more
 	spare := s.heap.Live() / idleShare
-	if s.ks.tight.Load() {
+	if tight {
 		spare = s.heap.Live() / holeShare
 	}
 	return s.heap.Compact(spare) || more

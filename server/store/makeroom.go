@@ -44,16 +44,18 @@ func (ks *Keyspace) EvictUnlocked(bytes int64) {
 }
 
 // CompactUnlocked does one step of returning the free memory of unlocked stripes to the system.
-// It reports whether another step is useful.
-func (ks *Keyspace) CompactUnlocked() (more bool) {
-	if ks.updateTight(); !ks.tight.Load() {
+// It reports whether another step is useful to make coming more bytes fit.
+func (ks *Keyspace) CompactUnlocked(coming int64) (more bool) {
+	if limit := ks.maxMemory.Load(); limit == 0 || ks.resident()+coming < limit {
 		return false
 	}
+	ks.updateTight()
 	for i := range ks.stripes {
 		if s := &ks.stripes[i]; s.mu.TryLock() {
-			more = s.maintainLocked() || more
+			more = s.maintainLocked(true) || more
 			s.mu.Unlock()
 		}
 	}
+	more = ks.empty(pagesStep) || more
 	return ks.arena.Release(releaseStep) || more
 }
