@@ -44,7 +44,7 @@ func (srv *Server) startImport(node *cluster.Node, files persist.Files) {
 				close(srv.shutdown.done)
 			})
 		case imported && files.Source != "":
-			srv.logger.Info("the cluster has imported this node's standalone data; the original is kept and will not be loaded again", "path", files.Source)
+			srv.logger.Info("the cluster has imported this node's standalone data; the original files are kept but will not be loaded again", "path", files.Source)
 		case !imported && files.Standalone() != "":
 			srv.logger.Warn("this node's standalone data is not loaded into the cluster; the files are kept",
 				"path", files.Standalone(), "remedy", importAdvice(srv.config, files.Standalone()))
@@ -89,7 +89,7 @@ func (srv *Server) loadStandalone(ctx context.Context, files persist.Files) erro
 		return err
 	}
 	if files.Source == "" {
-		srv.logger.Warn("the files of an interrupted import are gone; the cluster starts empty")
+		srv.logger.Warn("cannot resume the interrupted import because its source files no longer exist; the cluster starts empty")
 		return nil
 	}
 	srv.logger.Info("importing standalone data into the new cluster", "path", files.Source)
@@ -118,7 +118,7 @@ func (srv *Server) makeRoomForReplication() {
 	defer srv.ks.Charge(-room)
 	srv.evictUnreplicated(srv.now().UnixMilli())
 	if evicted := srv.ks.Stats().Evicted - before; evicted > 0 {
-		srv.logger.Warn("evicted imported keys because replication needs part of maxmemory; the original files still contain them",
+		srv.logger.Warn("some imported keys were evicted, because a cluster reserves part of maxmemory for replication; the original files still contain these keys",
 			"evicted", evicted, "maxmemory", srv.config.String("maxmemory"))
 	}
 }
@@ -126,7 +126,7 @@ func (srv *Server) makeRoomForReplication() {
 // checkImportSource keeps a change of settings from turning an interrupted import into an empty one.
 func checkImportSource(files persist.Files) error {
 	if path := files.Standalone(); files.Source == "" && path != "" {
-		return fmt.Errorf("the import of %s is unfinished: restore the previous save and appendonly settings, or move that data away to start empty", path)
+		return fmt.Errorf("the import of %s is unfinished. To finish it, restore the previous save and appendonly settings. To start empty instead, move that data away", path)
 	}
 	return nil
 }

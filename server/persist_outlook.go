@@ -133,11 +133,11 @@ func (d *dataDir) memberStart() string {
 	case d.member.Running: // it may still save its replicas
 		return text
 	}
-	return text + " and has only the keys that other nodes can send it"
+	return text + ", starts empty, and resyncs its keys from the other nodes"
 }
 
 const resyncAdvice = "this node starts empty and resyncs from other nodes. " +
-	"Change one node at a time. If no other node has the keys, use cached backup and cached restore"
+	"Change the setting on one node at a time. If no other node has the keys, run cached backup before the restart and cached restore afterwards"
 
 // unused returns a warning for each kind of data that a start leaves behind.
 func (d *dataDir) unused(clustered bool) (warnings []string) {
@@ -158,7 +158,7 @@ func (d *dataDir) unused(clustered bool) (warnings []string) {
 		warn("the cluster data in %s is not loaded in standalone mode. To keep the cluster's keys, use cached backup and cached restore", d.clusterDir)
 	case d.member.Import == cluster.ImportPending, d.member.Saved:
 	case d.member.Running && !d.member.HasWAL && logs:
-		warn("appendonly has changed. Unless the running node has save configured and stops cleanly, " + resyncAdvice)
+		warn("appendonly has changed. The keys on this node are kept only if save is set and the node stops cleanly. Otherwise, " + resyncAdvice)
 	case d.member.HasWAL != logs:
 		warn("appendonly has changed, so " + resyncAdvice)
 	}

@@ -115,7 +115,7 @@ func (d *Disk) beginAOF() error {
 	}
 	d.put(f)
 	d.enabled.Store(!d.Loading())
-	d.o.Logger.Info("enabling the append-only log; it takes effect once its base snapshot is complete")
+	d.o.Logger.Info("enabling the append-only log; writes are not durable until the log's initial snapshot is complete")
 	d.rewriteInBackground()
 	return nil
 }

@@ -127,7 +127,7 @@ func (d *Disk) SnapshotOfPart(part string) *Snapshot {
 // acknowledged and have not come to its replicas.
 func (d *Disk) catchUp() {
 	if d.o.Cluster != nil && !d.o.Cluster.CatchUp() {
-		d.o.Logger.Warn("the snapshot may miss recent writes because some partition leaders did not report their commit index")
+		d.o.Logger.Warn("the snapshot may miss recent writes, because this node could not confirm with all partition leaders that its replicas are up to date")
 	}
 }
 
@@ -167,7 +167,7 @@ func (d *Disk) logSaved(sn *Snapshot, done Written, err error) {
 		return
 	}
 	if sn.Original != "" {
-		log.Info("replaced a snapshot written by another program or in standalone mode; the original file is kept under another name", "file", sn.Path, "kept", sn.Original)
+		log.Info("the previous snapshot was written by another program or in standalone mode, so it was renamed instead of being overwritten", "file", sn.Path, "kept", sn.Original)
 	}
 	if sn.Part != "" {
 		log.Warn("the snapshot contains only the partitions stored on this node. To capture all keys, use cached backup or run BGSAVE on every node", "file", sn.Path, "part", sn.Part)

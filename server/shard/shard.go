@@ -304,6 +304,6 @@ func (l *Log) adoptSeed() error {
 	return nil
 }
 
-var errNoSeed = errors.New("shard: cannot resync a partition until this node knows how the cluster hashes keys")
+var errNoSeed = errors.New("shard: cannot resync a partition until this node has received the cluster's metadata")
 
 func nowMs() int64 { return time.Now().UnixMilli() }

@@ -79,7 +79,7 @@ func (l *Log) VerifyAll(ctx context.Context) []Verification {
 func (l *Log) verifyAt(ctx context.Context, leader cluster.NodeID, p int) Verification {
 	switch leader {
 	case "":
-		return Verification{Partition: p, State: Unfinished, Why: "it has no leader"}
+		return Verification{Partition: p, State: Unfinished, Why: "the partition has no leader"}
 	case l.cluster.ID():
 		return l.verify(ctx, p)
 	}
@@ -215,7 +215,7 @@ func (c *comparison) propose(ctx context.Context, failed func(error)) bool {
 		case <-time.After(verifyLooks):
 		}
 	}
-	c.v.Why = "its leader changed"
+	c.v.Why = "the partition's leader changed during the comparison"
 	return false
 }
 
@@ -291,7 +291,7 @@ func (d digest) other(have digest) string {
 	case d.content != have.content:
 		return "this replica has the same number of keys as the other replicas, but different contents"
 	}
-	return "this replica has the same keys as the other replicas, but its leases, tags or cached replies differ"
+	return "this replica has the same keys as the other replicas, but different internal state (leases, tags or saved replies)"
 }
 
 // rebuild has a node's replica made anew: one in a comparison, for a majority must be left.

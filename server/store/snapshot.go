@@ -34,7 +34,7 @@ import (
 // The errors of snapshots.
 var (
 	ErrBusy   = errors.New("store: another snapshot is being read")
-	ErrOutrun = errors.New("store: concurrent writes filled the snapshot's copy-on-write buffer")
+	ErrOutrun = errors.New("store: concurrent writes changed too much data while the snapshot was being read")
 )
 
 // Snapshot reads the keyspace as it was. One goroutine may use it.

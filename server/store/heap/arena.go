@@ -256,7 +256,7 @@ func (a *Arena) grow(pages uint32) {
 	n := uint32(size / a.page)
 	rec, err := reserve(int(n) * 12)
 	if err != nil {
-		panic(fmt.Sprintf("heap: reserve run records: %v", err))
+		panic(fmt.Sprintf("heap: cannot reserve address space for the allocator's metadata: %v", err))
 	}
 	old := *a.spans.Load()
 	spans := append(old[:len(old):len(old)], &span{mem: mem, rec: recordsOf(rec), recs: rec})
