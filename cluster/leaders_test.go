@@ -41,12 +41,12 @@ func TestANodeThatLosesAReplicaKnowsTheLeaders(t *testing.T) {
 		if got := n.leaders.get(p); got.node == "" && got.term == was.term {
 			t.Errorf("who leads: %+v, before: %+v", got, was)
 		}
-		news := leadership{1, n.leaders.get(other).term + 100, "somebody"}
+		news := leadership{1, n.leaders.get(other).term + 100, all[0].ID()} // an unknown node counts as alive only just after startup
 		n.leaders.set(other, news)
 		n.reconcileSoon()
 		eventually(t, 5*time.Second, "who leads another partition is told meanwhile", func() string {
-			if got := n.Topology().Partitions[other].Leader; got != news.node {
-				return "told is " + got
+			if got := n.Topology().Partitions[other]; got.Leader != news.node || got.Term != news.term {
+				return "the leader is " + got.Leader + " in term " + strconv.FormatUint(got.Term, 10)
 			}
 			return ""
 		})
