@@ -54,7 +54,7 @@ func (b *addressBook) load() {
 		b.saved = kept
 		return
 	case err == nil:
-		err = errors.New("the file belongs to another node")
+		err = errors.New("the address file was written by another node")
 	}
 	if !errors.Is(err, os.ErrNotExist) {
 		moved, _ = setAside(path) //nolint:errcheck // it is written anew anyway

@@ -36,14 +36,14 @@ type Snapshot interface {
 // What went wrong with a proposal or a call, for errors.Is.
 var (
 	// ErrNotLeader: the entry was surely not logged; this node does not lead the partition.
-	ErrNotLeader = errors.New("cluster: not the leader of the partition")
+	ErrNotLeader = errors.New("cluster: this node is not the leader of the partition")
 	// ErrUnknown: the entry may be committed later, or the call may have been answered.
 	ErrUnknown = errors.New("cluster: outcome unknown")
 	// ErrUnsent: the call surely never left this node.
 	ErrUnsent = errors.New("cluster: not sent")
 	// ErrBusy: the entry was surely not logged, since the log is at its bound, or leadership is
 	// being transferred; try again soon.
-	ErrBusy = errors.New("cluster: the partition's log is not accepting entries right now")
+	ErrBusy = errors.New("cluster: the Raft log is temporarily not accepting writes; retry shortly")
 	// ErrUnhandled: the node called does not know the kind of call, for it is of an earlier release.
 	ErrUnhandled = bus.ErrUnhandled
 	// ErrClosed: the node is closing; nothing was done.

@@ -40,7 +40,7 @@ type bootstrapVoteAnswer struct {
 // bootstrap begins the cluster if all expected nodes are there and this is the one to do it.
 func (n *Node) bootstrap(heard []hello) error {
 	if err := n.discovery.existingCluster(); err != nil {
-		return fmt.Errorf("not creating a new cluster, because a cluster may already exist: %w. If that node is permanently gone, restart this node", err)
+		return fmt.Errorf("not creating a new cluster, because a cluster may already exist: %w. If the node named here is permanently gone, restart the local node", err)
 	}
 	expect := n.options.BootstrapExpect
 	ids := map[NodeID]hello{}
@@ -95,11 +95,11 @@ func (n *Node) requestBootstrapVote(addr string, ask bootstrapVoteRequest) error
 	defer cancel()
 	b, _, err := n.bus.CallAddr(ctx, addr, kindBootstrapVote, encode(ask))
 	if err != nil {
-		return fmt.Errorf("cannot get the agreement of %s to bootstrap the cluster: %w", addr, err)
+		return fmt.Errorf("cannot ask %s for permission to bootstrap the cluster: %w", addr, err)
 	}
 	var a bootstrapVoteAnswer
 	if err := json.Unmarshal(b, &a); err != nil {
-		return fmt.Errorf("cannot get the agreement of %s to bootstrap the cluster: %w", addr, err)
+		return fmt.Errorf("cannot ask %s for permission to bootstrap the cluster: %w", addr, err)
 	}
 	if !a.Given {
 		return fmt.Errorf("%s refused to let this node bootstrap the cluster: %s", addr, a.Why)

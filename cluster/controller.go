@@ -168,7 +168,7 @@ func (c *controller) plan() {
 	err := c.node.proposeMeta(ctx, meta.Command{Kind: meta.Many, Batch: batch})
 	deposed := errors.Is(err, ErrNotLeader) || !c.node.metadata.leads() // the next leader plans again
 	if err != nil && !errors.Is(err, meta.ErrStale) && !deposed && c.node.ctx.Err() == nil {
-		c.node.log.Warn("cannot save a change of replica placement in the cluster metadata", "error", err)
+		c.node.log.Warn("cannot record the new placement of replicas in the cluster metadata", "error", err)
 	}
 	if err == nil {
 		c.planSoon() // what follows from it need not wait for a report

@@ -196,7 +196,7 @@ func (n *Node) handMetaOver(ctx context.Context) string {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
 	if err := n.transferLeadership(ctx, g); err != nil {
-		return "this node still leads the metadata group: " + err.Error()
+		return "cannot transfer leadership of the cluster metadata to another node: " + err.Error()
 	}
 	return ""
 }

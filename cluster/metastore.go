@@ -173,14 +173,14 @@ func (s *metaStore) GetLog(index uint64, log *raft.Log) error {
 	return s.view(func(tx *bbolt.Tx) error {
 		b, err := s.text(logBucket, indexKey(index), tx.Bucket(logBucket).Get(indexKey(index)))
 		if err != nil {
-			return fmt.Errorf("cluster: entry %d of the metadata log: %w", index, err)
+			return fmt.Errorf("cluster: cannot read entry %d of the metadata Raft log: %w", index, err)
 		}
 		if len(b) < 13 {
 			return raft.ErrLogNotFound
 		}
 		ext := int(binary.BigEndian.Uint32(b[9:]))
 		if len(b) < 13+ext {
-			return fmt.Errorf("cluster: entry %d of the metadata log is truncated", index)
+			return fmt.Errorf("cluster: entry %d of the metadata Raft log is truncated", index)
 		}
 		*log = raft.Log{
 			Index: index, Term: binary.BigEndian.Uint64(b), Type: raft.LogType(b[8]),

@@ -90,7 +90,7 @@ func (r *replica) step(ctx context.Context, o order) (err error) {
 func (r *replica) forceConfiguration(o order) error {
 	part := r.node.Meta().Partitions[r.p]
 	if leader, _ := r.group.Leader(); leader != "" || part.Sole != r.generation || part.Epoch != r.epoch {
-		return fmt.Errorf("%w: this replica was not chosen to recover the partition", meta.ErrStale)
+		return fmt.Errorf("%w: this node's replica is not the one that was chosen for recovering the partition", meta.ErrStale)
 	}
 	if voters := r.reportLeaderless().Voters; len(voters) == 1 && voters[0] == r.generation {
 		return nil // it does already and is about to be elected
@@ -126,7 +126,7 @@ func (r *replica) removeServer(ctx context.Context, o order) (uint64, error) {
 	case target == "":
 		return 0, nil
 	case votes && healthy < voters/2+1:
-		return 0, errors.New("the remaining replicas could not form a majority, because too few of them are caught up")
+		return 0, errors.New("cannot remove the replica yet, because too few of the other replicas are caught up to form a majority")
 	}
 	return r.group.Remove(ctx, target, o.Config)
 }

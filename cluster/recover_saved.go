@@ -36,7 +36,7 @@ func (n *Node) RecoverSaved(ctx context.Context, keep bool) error {
 		batch = append(batch, c)
 	}
 	if len(batch) == 0 {
-		return errors.New("cluster: no partition is waiting for a decision about saved replicas")
+		return errors.New("cluster: no partition is waiting for an operator to keep or discard replicas that were saved at a shutdown")
 	}
 	if err := n.proposeMeta(ctx, meta.Command{Kind: meta.Many, Batch: batch}); err != nil {
 		return fmt.Errorf("cluster: recover: %w", err)
@@ -75,7 +75,7 @@ func (n *Node) warnOfSaved() {
 	n.each(func(r *replica) {
 		if !n.warnedOfSaved && r.mayBeOutdated() && s.SavedCopy(s.Partitions[r.p], []meta.LogEnd{r.reportLeaderless().LogEnd}) != nil {
 			n.warnedOfSaved = true
-			n.log.Warn("some partitions are unavailable: their only surviving replicas were saved by this node at a shutdown and may be outdated. Do not kill this node", "remedy", savedRemedy)
+			n.log.Warn("some partitions are unavailable, because their only surviving replicas may be outdated. This node saved those replicas to disk at an earlier shutdown. Do not kill this node", "remedy", savedRemedy)
 		}
 	})
 }

@@ -109,7 +109,7 @@ func (r *replica) seedFromLog(part *meta.Partition, local group.ServerID) error 
 		n.options.Machine.Drop(r.p)
 		return err
 	}
-	n.log.Warn("recovering a partition from this node's disk, because it has the most complete surviving replica", "partition", r.p, "epoch", r.epoch, "term", term, "index", index)
+	n.log.Warn("recovering a partition from this node's disk, because this node has the most complete surviving replica", "partition", r.p, "epoch", r.epoch, "term", term, "index", index)
 	return nil
 }
 
@@ -165,7 +165,7 @@ func (n *Node) onlyHere(s *meta.State) int {
 func (n *Node) tidyMeta() {
 	for _, path := range n.replaced {
 		if err := os.RemoveAll(path); err != nil {
-			n.log.Warn("cannot delete an old, unused cluster file", "file", path, "error", err)
+			n.log.Warn("cannot delete an old copy of the cluster metadata that this node no longer needs", "file", path, "error", err)
 		}
 	}
 	n.replaced = nil

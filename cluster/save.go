@@ -117,7 +117,7 @@ func (n *Node) writeSaved(m *savedManifest, unsaved []*group.Suspended) error {
 			continue
 		}
 		if err := n.writeReplica(n.savedPath(m.fileName(p)), state); errors.Is(err, group.ErrBroken) {
-			n.log.Warn("not saving a failed replica; it will resync after the restart", "partition", p)
+			n.log.Warn("a replica has failed, so it is not saved to disk at shutdown; it will resync after the node restarts", "partition", p)
 		} else if err != nil {
 			return fmt.Errorf("partition %d: %w", p, err)
 		}

@@ -51,9 +51,9 @@ func (t *votelessLog) tell(log *slog.Logger, waits votelessReplicas, now time.Ti
 	case text == "" && len(waits) > 0:
 		return // still blocked, by other voters
 	case text == "":
-		log.Info("resynced replicas can become voters again")
+		log.Info("unreachable nodes no longer prevent resynced replicas from counting towards their partition's majority")
 	default:
-		log.Warn("resynced replicas cannot become voters yet, because some existing voters are unreachable. A new voter would increase the majority that the partition needs",
+		log.Warn("resynced replicas do not count towards the majority yet, because other replicas are on unreachable nodes. Counting the resynced replicas now would increase the number of replicas needed for a majority",
 			"copies", copies, "who", text, "remedy", "restart the unreachable nodes, or run cached remove NODE --dead")
 	}
 	t.text = text
@@ -88,6 +88,6 @@ func (g *statusBuilder) judgeVotes() {
 	if held > 0 {
 		who := strings.Join(sortedIDs(missing), ", ")
 		g.problem(false, fmt.Sprintf("restart %s; if those nodes are permanently lost, run cached remove NODE --dead", who),
-			"in %d partitions, resynced replicas cannot become voters because these nodes are unreachable: %s. A new voter would increase the majority that each partition needs", held, who)
+			"in %d partitions, resynced replicas do not count towards the majority yet because these nodes are unreachable: %s. Counting the resynced replicas now would increase the number of replicas needed for a majority", held, who)
 	}
 }

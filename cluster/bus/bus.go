@@ -66,7 +66,7 @@ const maxLogged = 256
 func Open(opts Options) (*Bus, error) {
 	opts = opts.withDefaults()
 	if opts.Self == "" || strings.Contains(opts.Self, "#") || len(opts.Self)+len(opts.ClusterName) > maxHello/4 {
-		return nil, errors.New("bus: the node id is empty, too long or contains '#'")
+		return nil, errors.New("cluster bus: invalid node id: the id must not be empty or contain '#', and the id and cluster name must fit in a handshake message")
 	}
 	l, p, err := opts.Network.Listen(opts.Listen)
 	if err != nil {
@@ -259,7 +259,7 @@ func (b *Bus) logRefusal(what, cause string, who Peer, detail string) {
 		key += " " + hostOf(who.Addr)
 	}
 	if b.shouldLog(key) {
-		b.opts.Log.Warn("bus: "+what+" refused (this message is rate-limited)", slog.String("cause", cause),
+		b.opts.Log.Warn("cluster bus: "+what+" refused (this message is rate-limited)", slog.String("cause", cause),
 			slog.String("detail", detail), slog.String("address", who.Addr), slog.String("peer", clip(who.Node)))
 	}
 }

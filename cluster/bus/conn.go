@@ -15,7 +15,7 @@ import (
 
 // errGone says that nothing was posted because the connection has ended: a new
 // one may be tried.
-var errGone = errors.New("bus: connection closed")
+var errGone = errors.New("cluster bus: connection closed")
 
 var errReplaced = errors.New("the peer opened a newer connection")
 

@@ -8,17 +8,17 @@ import (
 var (
 	// ErrUnsent says that a call surely had no effect: it never left, or was
 	// refused before anybody handled it.
-	ErrUnsent = errors.New("bus: not sent")
+	ErrUnsent = errors.New("cluster bus: the request was not sent")
 	// ErrUnknown says that a call was sent and not answered: it may have been
 	// handled, or may still be.
-	ErrUnknown = errors.New("bus: the request was sent, but no reply arrived")
+	ErrUnknown = errors.New("cluster bus: the request was sent, but no reply arrived")
 	// ErrClosed is the reason when the bus or the transport was closed.
-	ErrClosed = errors.New("bus: closed")
+	ErrClosed = errors.New("cluster bus: closed")
 	// ErrBusy is the reason when too many bytes wait for the peer already.
-	ErrBusy = errors.New("bus: the send queue for this peer is full")
+	ErrBusy = errors.New("cluster bus: the send queue for this peer is full")
 	// ErrRefused is the reason when the peer will not talk to this node: another
 	// cluster, another version, another node than meant.
-	ErrRefused = errors.New("bus: refused by the peer")
+	ErrRefused = errors.New("cluster bus: refused by the peer")
 	// ErrUnproven is ErrRefused by a peer that wants another secret proven, or one at all.
 	ErrUnproven = fmt.Errorf("%w: the cluster requires authentication: start this node with the same cluster-secret. "+
 		"If the cluster has no cluster-secret, use the same password (requirepass)", ErrRefused)
@@ -27,16 +27,16 @@ var (
 	ErrHandshake = errors.New("handshake failed")
 	// ErrBroken says that a snapshot stream ended before its end mark, or that a
 	// chunk of it was damaged.
-	ErrBroken = errors.New("bus: stream broken")
+	ErrBroken = errors.New("cluster bus: stream broken")
 	// ErrTooLarge says that a message is longer than Options.MaxMessage.
-	ErrTooLarge = errors.New("bus: message too large")
+	ErrTooLarge = errors.New("cluster bus: message too large")
 
 	// ErrUnhandled is the reason when the peer does not know the kind of call: its program is of an
 	// earlier release. Its text is what goes over the wire.
 	ErrUnhandled = errors.New("nobody handles this kind of call here")
 
 	errTimeout = errors.New("timeout waiting for a reply")
-	errFrame   = errors.New("bus: malformed frame")
+	errFrame   = errors.New("cluster bus: malformed frame")
 )
 
 // unsent and unknown wrap the cause, so that errors.Is finds both.
@@ -45,5 +45,5 @@ func unsent(to string, why error) error {
 }
 
 func unknown(to string, why error) error {
-	return fmt.Errorf("%w by %s: %w", ErrUnknown, to, why)
+	return fmt.Errorf("%w from %s: %w", ErrUnknown, to, why)
 }

@@ -99,7 +99,7 @@ func (w *welcome) decode(b []byte) error {
 // writeGreeting sends a hello or welcome behind magic and length.
 func writeGreeting(w io.Writer, body []byte) error {
 	if len(body) > maxHello {
-		return fmt.Errorf("bus: handshake message of %d bytes is too large", len(body))
+		return fmt.Errorf("cluster bus: handshake message of %d bytes is too large", len(body))
 	}
 	out := append(make([]byte, 0, 6+len(body)), helloMagic...)
 	out = binary.LittleEndian.AppendUint16(out, uint16(len(body)))
@@ -107,7 +107,7 @@ func writeGreeting(w io.Writer, body []byte) error {
 	return err
 }
 
-var errNoBus = errors.New("bus: the peer does not use the cluster bus protocol")
+var errNoBus = errors.New("the peer does not use the cluster bus protocol")
 
 // readGreeting reads exactly one greeting, not a byte more.
 func readGreeting(r io.Reader) ([]byte, error) {

@@ -32,7 +32,7 @@ func (b *Bus) raftArrived(c *conn, sender Peer, id uint64, w raftKind, cur pack.
 	t := b.find(group, epoch, to)
 	if t == nil {
 		b.stats.misaddressed.Add(1)
-		c.refuse(id, "no such replica on this node")
+		c.refuse(id, "the receiving node does not have the requested replica")
 		return nil
 	}
 	w &^= whatNow
@@ -206,5 +206,5 @@ func appendReply(dst []byte, response any) ([]byte, error) {
 	case *raft.TimeoutNowResponse:
 		return appendVerdict(dst, r.ProtocolVersion, 0, true), nil
 	}
-	return dst, fmt.Errorf("bus: unexpected Raft response type %T", response)
+	return dst, fmt.Errorf("cluster bus: unexpected Raft response type %T", response)
 }

@@ -150,7 +150,7 @@ func (p *peer) setUnreachable(why error) bool {
 // follow looks for a relay, and for the peer itself.
 func (p *peer) follow(why error) {
 	p.bus.stats.lost.Add(1)
-	p.bus.opts.Log.Info("bus: peer is not directly reachable", slog.String("peer", p.node), slog.String("why", why.Error()))
+	p.bus.opts.Log.Info("cluster bus: cannot reach a peer directly; looking for another node to relay requests", slog.String("peer", p.node), slog.String("why", why.Error()))
 	p.findRelay()
 	if !p.bus.spawn(p.pingUntilReached) {
 		p.lost.Store(nil)
@@ -201,7 +201,7 @@ func (p *peer) reached(back bool) {
 	p.lost.Store(nil)
 	p.bus.stats.lost.Add(-1)
 	if back {
-		p.bus.opts.Log.Info("bus: peer is directly reachable again", slog.String("peer", p.node))
+		p.bus.opts.Log.Info("cluster bus: a peer is directly reachable again", slog.String("peer", p.node))
 	}
 }
 

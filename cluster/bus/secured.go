@@ -120,12 +120,12 @@ func (b *Bus) encrypted() bool { return b.opts.TLS != nil || b.membership.requir
 func anonymousTLS() (*tls.Config, error) {
 	public, private, err := ed25519.GenerateKey(rand.Reader)
 	if err != nil {
-		return nil, fmt.Errorf("bus: %w", err)
+		return nil, fmt.Errorf("cluster bus: %w", err)
 	}
 	form := x509.Certificate{SerialNumber: big.NewInt(1), NotAfter: time.Date(9999, 12, 31, 23, 59, 59, 0, time.UTC)}
 	cert, err := x509.CreateCertificate(rand.Reader, &form, &form, public, private)
 	if err != nil {
-		return nil, fmt.Errorf("bus: %w", err)
+		return nil, fmt.Errorf("cluster bus: %w", err)
 	}
 	return &tls.Config{
 		MinVersion: tls.VersionTLS13, InsecureSkipVerify: true, SessionTicketsDisabled: true, // the secret is what counts
@@ -201,7 +201,7 @@ func (b *Bus) greetSecured(raw net.Conn, h hello, what proves) (nc *tls.Conn, w 
 	}
 	key, err := keyingMaterial(nc)
 	if err != nil {
-		return nc, w, "", fmt.Errorf("bus: %w", err)
+		return nc, w, "", fmt.Errorf("cluster bus: %w", err)
 	}
 	own := b.ownCredential(key, what)
 	if own == nil {

@@ -210,7 +210,7 @@ func (b *Bus) installArrived(body []byte, peer Peer) (*Transport, *raft.InstallS
 	t := b.find(group, epoch, to)
 	if t == nil {
 		b.stats.misaddressed.Add(1)
-		return nil, nil, errors.New("no such replica on this node")
+		return nil, nil, errors.New("the receiving node does not have the requested replica")
 	}
 	req, err := decodeInstall(c.Rest)
 	if err != nil {

@@ -4,24 +4,24 @@ import "errors"
 
 var (
 	// ErrNotLeader says that this replica does not lead: what was proposed is surely not logged.
-	ErrNotLeader = errors.New("group: not the leader")
+	ErrNotLeader = errors.New("raft: this replica is not the leader")
 	// ErrUnknown says that leadership was lost with the entry on its way: it may be committed later, or never.
-	ErrUnknown = errors.New("group: the outcome is unknown")
+	ErrUnknown = errors.New("raft: leadership was lost, so the outcome of the request is unknown")
 	// ErrBusy says that the log is at its bound, or leadership is being transferred: surely
 	// not logged; try again when Events.Room is called.
-	ErrBusy = errors.New("group: the log is not accepting entries right now")
+	ErrBusy = errors.New("raft: the log is full or a leadership transfer is in progress; retry shortly")
 	// ErrTooLarge says that an entry has more than MaxEntry bytes: it is not logged.
-	ErrTooLarge = errors.New("group: the entry is too large")
+	ErrTooLarge = errors.New("raft: the write exceeds the maximum size of a Raft log entry")
 	// ErrClosed says that the group was closed: surely not logged.
-	ErrClosed = errors.New("group: closed")
+	ErrClosed = errors.New("raft: the replica is closed")
 	// ErrBroken says that this replica's state is not the group's: it must be rebuilt under a new identity.
-	ErrBroken = errors.New("group: the replica is broken")
+	ErrBroken = errors.New("raft: the replica is broken")
 	// ErrChanged says that the configuration is no longer the one that the step was made for, or that a change is still under way.
-	ErrChanged = errors.New("group: the configuration has changed")
+	ErrChanged = errors.New("raft: the membership has changed, or another change is in progress")
 	// ErrLagging says that a learner is too far behind to be given a vote.
-	ErrLagging = errors.New("group: the learner is not caught up")
+	ErrLagging = errors.New("raft: the new replica has not caught up with the leader yet")
 	// ErrStep says that the step is none: the server is not there, or there already, or is this leader itself.
-	ErrStep = errors.New("group: invalid membership change")
+	ErrStep = errors.New("raft: invalid membership change")
 	// ErrTransfer says that leadership could not be handed over.
-	ErrTransfer = errors.New("group: leadership transfer failed")
+	ErrTransfer = errors.New("raft: leadership transfer failed")
 )

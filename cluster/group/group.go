@@ -62,7 +62,7 @@ func Open(opts Options) (*Group, error) {
 	if err := g.start(); err != nil {
 		_ = g.wire.Close()
 		g.log.close()
-		return nil, fmt.Errorf("group: open %s: %w", opts.Local, err)
+		return nil, fmt.Errorf("raft: open %s: %w", opts.Local, err)
 	}
 	return g, nil
 }
@@ -298,7 +298,7 @@ func (g *Group) unreadable(err error) bool {
 	if !g.ready() {
 		return false
 	}
-	g.fail(fmt.Errorf("group: cannot read the log: %w", err))
+	g.fail(fmt.Errorf("raft: cannot read the log: %w", err))
 	return true
 }
 
@@ -307,7 +307,7 @@ func (g *Group) fail(why error) {
 	if g.broken.Swap(true) || g.closed.Load() {
 		return
 	}
-	g.opts.Logger.Error("a replica is broken on this node; stopping the replica", "group", g.opts.ID, "server", string(g.opts.Local), "error", why)
+	g.opts.Logger.Error("stopping a replica on this node because the replica has failed", "group", g.opts.ID, "server", string(g.opts.Local), "error", why)
 	// Raft may be in the middle of the call that failed.
 	g.background.Add(1)
 	go func() {

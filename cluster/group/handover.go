@@ -23,7 +23,7 @@ const (
 var (
 	errBehind   = errors.New("the replica chosen as the next leader is not catching up")
 	errIgnored  = errors.New("the replica chosen as the next leader did not take over in time")
-	errNoTarget = errors.New("the replica chosen as the next leader is not a voter")
+	errNoTarget = errors.New("the replica chosen as the next leader is not a voting member of its Raft group")
 	errHanding  = errors.New("a leadership transfer is already in progress")
 )
 

@@ -141,7 +141,7 @@ func (t Timings) Validate() error {
 	var faults []error
 	fault := func(bad bool, format string, args ...any) {
 		if bad {
-			faults = append(faults, fmt.Errorf("group: "+format, args...))
+			faults = append(faults, fmt.Errorf("raft: "+format, args...))
 		}
 	}
 	fault(t.Heartbeat < 10*time.Millisecond, "heartbeat timeout %s is below 10ms", t.Heartbeat)
@@ -154,11 +154,11 @@ func (t Timings) Validate() error {
 func (o Options) validate() error {
 	switch {
 	case o.Local == "":
-		return errors.New("group: the local server id is not set")
+		return errors.New("raft: the local server id is not set")
 	case o.Transport == nil:
-		return errors.New("group: no transport")
+		return errors.New("raft: no transport")
 	case o.Machine == nil:
-		return errors.New("group: no state machine")
+		return errors.New("raft: no state machine")
 	}
 	return o.Timings.Validate()
 }

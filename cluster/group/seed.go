@@ -28,7 +28,7 @@ func (g *Group) finish() (position, error) {
 	g.running.Store(false) // requests are refused from here on
 	g.leadership.lost()
 	if err := g.raft().Shutdown().Error(); err != nil {
-		return position{}, fmt.Errorf("group: cannot stop Raft: %w", err)
+		return position{}, fmt.Errorf("raft: cannot stop Raft: %w", err)
 	}
 	a := &g.applier
 	a.mu.Lock()
@@ -52,7 +52,7 @@ func (a *applier) applyRest() error {
 		a.move(position{e.Index, e.Term})
 	}
 	if a.at.index == 0 {
-		return errors.New("the replica has no state to recover from")
+		return errors.New("cannot recover from this replica, because it has no snapshot and no log entries")
 	}
 	return nil
 }
@@ -81,7 +81,7 @@ func (a *applier) startAt(s Seed, c raft.Configuration) {
 func (d Disk) Replay(m Machine) error { return replayDisk(d, m) }
 
 // ErrIncomplete says that a part of a replica's log or its snapshot is missing.
-var ErrIncomplete = errors.New("group: part of the log is missing")
+var ErrIncomplete = errors.New("raft: part of the replica's Raft log is missing")
 
 // Whole checks that a disk has all that a replica kept: a log that begins with its first
 // entry or goes on from a snapshot which can be read. It returns the index that it reaches.

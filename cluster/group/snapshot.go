@@ -62,8 +62,8 @@ const (
 )
 
 var (
-	errWriting    = errors.New("group: a local snapshot is being written")
-	errInstalling = errors.New("group: a leader's snapshot is being installed")
+	errWriting    = errors.New("raft: a local snapshot is being written")
+	errInstalling = errors.New("raft: this replica is busy loading a snapshot from the leader")
 )
 
 // List implements raft.SnapshotStore.
@@ -94,7 +94,7 @@ func (s *snapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 		return s.claim(handle)
 	}
 	if s.disk == nil {
-		return nil, nil, fmt.Errorf("group: no snapshot %q", id)
+		return nil, nil, fmt.Errorf("raft: no snapshot %q", id)
 	}
 	meta, r, err := s.disk.Open(id)
 	s.opened = meta
@@ -316,7 +316,7 @@ func (s *snapshots) claim(handle uint64) (*raft.SnapshotMeta, io.ReadCloser, err
 	defer s.mu.Unlock()
 	a := s.arriving[handle]
 	if a == nil || a.meta == nil {
-		return nil, nil, errors.New("group: the snapshot stream is no longer available")
+		return nil, nil, errors.New("raft: cannot load the leader's snapshot, because its transfer is no longer in progress")
 	}
 	s.opened = a.meta
 	return a.meta, io.NopCloser(a.stream), nil

@@ -41,12 +41,12 @@ type streamer interface {
 }
 
 var (
-	errMuted     = errors.New("group: this replica is paused")
-	errVoteLease = errors.New("group: refused to vote for a new leader, because the current leader's lease has not expired")
-	errStale     = errors.New("group: rejected a request from an outdated Raft term")
-	errMayNot    = errors.New("group: this replica is not eligible for leadership")
-	errPhantoms  = errors.New("group: the latest log entries were replaced by a snapshot")
-	errDuplicate = errors.New("group: the snapshot is not newer than the current state")
+	errMuted     = errors.New("raft: this replica is paused")
+	errVoteLease = errors.New("raft: refused to vote for a new leader, because the current leader's lease has not expired")
+	errStale     = errors.New("raft: rejected a request from an outdated Raft term")
+	errMayNot    = errors.New("raft: this replica is not eligible for leadership")
+	errPhantoms  = errors.New("raft: this replica cannot become the leader yet, because it does not hold its latest log entries")
+	errDuplicate = errors.New("raft: ignored a snapshot that is not newer than this replica's data")
 )
 
 func newWire(g *Group) *wire {
@@ -289,7 +289,7 @@ func (w *wire) RequestPreVote(id raft.ServerID, to raft.ServerAddress, args *raf
 	}
 	t, ok := w.Transport.(raft.WithPreVote)
 	if !ok {
-		return errors.New("group: the transport does not support pre-vote")
+		return errors.New("raft: cannot start an election, because the network transport does not support Raft pre-vote requests")
 	}
 	return t.RequestPreVote(id, to, args, resp)
 }

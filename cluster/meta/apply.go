@@ -10,13 +10,13 @@ import (
 // What a refused command says, for errors.Is.
 var (
 	// ErrStale: the command was meant for a state that is no more.
-	ErrStale = errors.New("meta: the request is based on stale metadata")
+	ErrStale = errors.New("cluster metadata: the request is outdated")
 	// ErrNoNode: no such member.
-	ErrNoNode = errors.New("meta: no such node")
+	ErrNoNode = errors.New("cluster metadata: no such node")
 	// ErrOlder: a newer incarnation of the node is known.
-	ErrOlder = errors.New("meta: the node that sent the request has since been restarted or removed")
+	ErrOlder = errors.New("cluster metadata: the node that sent the request has since been restarted or removed")
 	// ErrRefused: the command would break an invariant.
-	ErrRefused = errors.New("meta: refused")
+	ErrRefused = errors.New("cluster metadata: the change was refused")
 )
 
 // Apply returns the state after cmd. An error means that nothing changed, for
@@ -115,7 +115,7 @@ func (s *State) apply(c *Command) error {
 		return edit(&s.Mirrors, c)
 	case ShareSecret:
 		if !s.WantsSecret() {
-			return fmt.Errorf("%w: the cluster does not need a generated secret", ErrStale)
+			return fmt.Errorf("%w: the cluster does not need an automatically generated cluster secret", ErrStale)
 		}
 		s.SecretText = c.Secret
 		return nil
@@ -130,7 +130,7 @@ func (s *State) apply(c *Command) error {
 		return nil
 	case RequireSecret:
 		if c.Secret == "" || s.commonSecret() != c.Secret {
-			return fmt.Errorf("%w: some nodes do not have the secret yet", ErrStale)
+			return fmt.Errorf("%w: cannot require authentication yet, because some nodes do not have the cluster secret", ErrStale)
 		}
 		s.Secret, s.FormerText = c.Secret, ""
 		return nil
@@ -167,7 +167,7 @@ func (s *State) born(b *Birth) error {
 // Admits returns the error with which Join of a node would be refused.
 func (s *State) Admits(n *Node) error {
 	if n == nil || n.ID == "" || n.Incarnation == 0 || n.Lineage == 0 {
-		return fmt.Errorf("%w: the joining node did not identify itself completely", ErrRefused)
+		return fmt.Errorf("%w: the join request does not include the node's complete identity", ErrRefused)
 	}
 	if n.Version < s.Feature {
 		return fmt.Errorf("%w: node %s supports protocol version %d, but the cluster requires %d: upgrade that node",
@@ -201,7 +201,7 @@ func (s *State) join(n *Node) error {
 
 func (s *State) found(table [][]NodeID) error {
 	if len(table) != len(s.Partitions) {
-		return fmt.Errorf("%w: the request places %d partitions, but the cluster has %d", ErrRefused, len(table), len(s.Partitions))
+		return fmt.Errorf("%w: the request assigns nodes to %d partitions, but the cluster has %d partitions", ErrRefused, len(table), len(s.Partitions))
 	}
 	for p, row := range table {
 		if s.Partitions[p].Epoch != 0 {
@@ -217,7 +217,7 @@ func (s *State) found(table [][]NodeID) error {
 // begin makes a partition on the nodes of row under its next epoch, empty.
 func (s *State) begin(p int, row []NodeID) error {
 	if len(row) == 0 || len(row) > MaxReplicas {
-		return fmt.Errorf("%w: partition %d cannot be placed on %d nodes", ErrRefused, p, len(row))
+		return fmt.Errorf("%w: partition %d cannot have %d replicas", ErrRefused, p, len(row))
 	}
 	next := &Partition{Epoch: s.Partitions[p].Epoch + 1}
 	for _, id := range row {
@@ -264,7 +264,7 @@ func (s *State) setNode(id NodeID, k Kind) error {
 func edit(table *map[string]string, c *Command) error {
 	for name, was := range c.Was { // order: the same error whichever differs
 		if (*table)[name] != was {
-			return fmt.Errorf("%w: another request changed the value at the same time", ErrStale)
+			return fmt.Errorf("%w: another request changed the same item at the same time", ErrStale)
 		}
 	}
 	next := maps.Clone(*table)

@@ -94,7 +94,7 @@ const commandFormat = 1
 func (c *Command) Encode() []byte {
 	b, err := json.Marshal(c)
 	if err != nil {
-		panic(fmt.Sprintf("meta: cannot encode a command: %v", err)) // plain fields only
+		panic(fmt.Sprintf("cluster metadata: cannot encode a command: %v", err)) // plain fields only
 	}
 	return append([]byte{commandFormat}, b...)
 }
@@ -103,10 +103,10 @@ func (c *Command) Encode() []byte {
 func Decode(b []byte) (Command, error) {
 	var c Command
 	if len(b) == 0 || b[0] != commandFormat {
-		return c, fmt.Errorf("meta: the command is not in format %d", commandFormat)
+		return c, fmt.Errorf("cluster metadata: cannot decode a Raft log entry: expected format version %d", commandFormat)
 	}
 	if err := json.Unmarshal(b[1:], &c); err != nil {
-		return c, fmt.Errorf("meta: malformed command: %w", err)
+		return c, fmt.Errorf("cluster metadata: malformed command: %w", err)
 	}
 	return c, nil
 }

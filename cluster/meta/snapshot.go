@@ -10,7 +10,7 @@ import (
 func (s *State) WriteTo(w io.Writer) (int64, error) {
 	b, err := json.Marshal(s)
 	if err != nil {
-		return 0, fmt.Errorf("meta: %w", err)
+		return 0, fmt.Errorf("cluster metadata: %w", err)
 	}
 	n, err := w.Write(b)
 	return int64(n), err
@@ -20,22 +20,22 @@ func (s *State) WriteTo(w io.Writer) (int64, error) {
 func Read(r io.Reader) (*State, error) {
 	s := New()
 	if err := json.NewDecoder(r).Decode(s); err != nil {
-		return nil, fmt.Errorf("meta: snapshot: %w", err)
+		return nil, fmt.Errorf("cluster metadata: snapshot: %w", err)
 	}
 	if s.Format != snapshotFormat {
-		return nil, fmt.Errorf("meta: the snapshot has format %d, but this binary supports format %d", s.Format, snapshotFormat)
+		return nil, fmt.Errorf("cluster metadata: the snapshot has format %d, but this binary supports format %d", s.Format, snapshotFormat)
 	}
 	if s.Nodes == nil || s.Gone == nil || s.Settings == nil || s.Users == nil || s.Functions == nil {
-		return nil, fmt.Errorf("meta: the snapshot of the cluster metadata is incomplete")
+		return nil, fmt.Errorf("cluster metadata: the snapshot is incomplete")
 	}
 	for id, n := range s.Nodes {
 		if n == nil {
-			return nil, fmt.Errorf("meta: the snapshot is missing node %s", id)
+			return nil, fmt.Errorf("cluster metadata: the snapshot is missing node %s", id)
 		}
 	}
 	for p, part := range s.Partitions {
 		if part == nil {
-			return nil, fmt.Errorf("meta: the snapshot is missing partition %d", p)
+			return nil, fmt.Errorf("cluster metadata: the snapshot is missing partition %d", p)
 		}
 	}
 	return s, nil
