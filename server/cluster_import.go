@@ -126,7 +126,7 @@ func (srv *Server) makeRoomForReplication() {
 // checkImportSource keeps a change of settings from turning an interrupted import into an empty one.
 func checkImportSource(files persist.Files) error {
 	if path := files.Standalone(); files.Source == "" && path != "" {
-		return fmt.Errorf("the import of %s is unfinished. To finish it, restore the previous save and appendonly settings. To start empty instead, move that data away", path)
+		return fmt.Errorf("the import of standalone data from %s into the cluster was interrupted. To finish the import, restore the previous save and appendonly settings. To start with no keys instead, move that data to another directory", path)
 	}
 	return nil
 }

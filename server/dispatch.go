@@ -37,9 +37,9 @@ func (s *session) dispatch(l *execContext, args [][]byte) (taken bool) {
 // What a check returns besides nil, which passes the command on, and the error that its client
 // reads.
 var (
-	errWait   = errors.New("server: the client connection was suspended before the command was read")
-	errQueued = errors.New("server: the command is queued until EXEC")
-	errWorker = errors.New("server: the command runs on a worker goroutine")
+	errWait   = errors.New("server: the command must wait and will be retried when its connection resumes")
+	errQueued = errors.New("server: the command was queued and will run at EXEC")
+	errWorker = errors.New("server: the command was passed to a worker goroutine")
 )
 
 // check asks the checks in Redis's order: the first that does not return nil decides. Before each

@@ -385,7 +385,7 @@ const (
 
 // Texts about backups.
 const (
-	errNoPartition    = protocol.Error("ERR no such partition: the reply of BACKUP SHARED shows how many partitions exist")
+	errNoPartition    = protocol.Error("ERR no such partition: see the reply of BACKUP SHARED for the number of partitions")
 	errCutUnsupported = protocol.Error("OLDRELEASE cannot take a snapshot of all partitions, because some nodes run an older release: upgrade all nodes first")
 	errCopyWaits      = protocol.Error("NOCOPY another snapshot is in progress: retry when it has finished")
 	errNoCopy         = protocol.Error("NOCOPY no such snapshot. A snapshot is discarded once it has been fully read or has been idle for 30 s. A node restart also discards it")

@@ -61,7 +61,7 @@ const (
 	ErrPrefixes       = protocol.Error("ERR the limit of 64 prefixes has been reached: remove one with PREFIX DEL")
 	ErrJitter         = protocol.Error("ERR JITTER must be between 0 and 100 percent")
 	ErrTags           = protocol.Error("ERR the number of tags must be between 0 and 64")
-	ErrNegativeTTL    = protocol.Error("ERR NEGATIVE needs EX or PX")
+	ErrNegativeTTL    = protocol.Error("ERR the NEGATIVE option requires an expire time: add EX or PX")
 	errInt32Range     = protocol.Error("ERR value is out of range, value must between -2147483648 and 2147483647")
 )
 

@@ -332,7 +332,7 @@ func selfTestHLL(r *Rand) error {
 			return errors.New("sparse and dense registers differ")
 		}
 		if off := math.Abs(float64(a.Count()) - float64(i)); off > math.Ceil(standardError*6*float64(i)) {
-			return errors.New("the cardinality estimate is outside the allowed error")
+			return errors.New("the HyperLogLog cardinality estimate is outside the allowed error margin")
 		}
 	}
 	return nil

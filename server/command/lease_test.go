@@ -205,7 +205,7 @@ func TestAValueKeptForErrorsComesWithTheLease(t *testing.T) {
 func TestNegativeEntriesAreKnownToTheFamilyOnly(t *testing.T) {
 	r := newRig(t)
 	token := r.claimed("k", "load")
-	r.answers("(error) ERR NEGATIVE needs EX or PX", "LEASEFILL", "k", token, "NEGATIVE")
+	r.answers("(error) ERR the NEGATIVE option requires an expire time: add EX or PX", "LEASEFILL", "k", token, "NEGATIVE")
 	r.answers("(integer) 1", "LEASEFILL", "k", token, "NEGATIVE", "EX", "10", "TAGS", "1", "t")
 	r.state("k", "negative")
 	r.answers("(nil)", "GET", "k")

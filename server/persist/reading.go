@@ -106,7 +106,7 @@ func (r *Reading) entry(l *rdb.Loader, rd *rdb.Reader, e *rdb.Entry, n int) erro
 		r.Progress.LeftOut.Add(1)
 		return rd.PassOver()
 	case e.DB >= l.DB.Databases():
-		return fmt.Errorf("is in database %d, but this node has only %d databases: raise the databases setting", e.DB, l.DB.Databases())
+		return fmt.Errorf("the key is in database %d, but this node has only %d databases: raise the databases setting", e.DB, l.DB.Databases())
 	}
 	if r.Room != nil && (n%roomEach == 0 || r.Keyspace.Over() > 0) {
 		if err := r.Room(); err != nil {

@@ -127,7 +127,7 @@ func (d *Disk) SnapshotOfPart(part string) *Snapshot {
 // acknowledged and have not come to its replicas.
 func (d *Disk) catchUp() {
 	if d.o.Cluster != nil && !d.o.Cluster.CatchUp() {
-		d.o.Logger.Warn("the snapshot may miss recent writes, because this node could not confirm with all partition leaders that its replicas are up to date")
+		d.o.Logger.Warn("the snapshot may miss recent writes, because some partition leaders did not confirm that this node's replicas are up to date")
 	}
 }
 

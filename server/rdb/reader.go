@@ -82,7 +82,7 @@ func NewReader(r io.Reader, lim Limits) (*Reader, error) {
 		if isValkey {
 			whose, last = "Valkey's", newestValkey
 		}
-		return nil, fmt.Errorf("rdb: version %d of %s format is %w. The newest supported version is %d", v, whose, ErrVersion, last)
+		return nil, fmt.Errorf("rdb: %w: it is version %d of %s format, and the newest supported version is %d", ErrVersion, v, whose, last)
 	}
 	rd.in.version = v
 	return rd, nil

@@ -10,9 +10,9 @@ import (
 // The errors of reading.
 var (
 	ErrFormat   = errors.New("rdb: malformed")
-	ErrTooLong  = errors.New("rdb: a string is longer than the limit")
+	ErrTooLong  = errors.New("rdb: a string exceeds the maximum allowed length")
 	ErrChecksum = errors.New("rdb: checksum mismatch")
-	ErrVersion  = errors.New("newer than this release of cached")
+	ErrVersion  = errors.New("the file's format is too new for this release of cached")
 	ErrModule   = errors.New("rdb: the value can be read only by the module that wrote it")
 	ErrNoType   = errors.New("rdb: unsupported value type")
 	ErrUnknown  = errors.New("rdb: unknown value encoding, so the rest of the file cannot be read. " +

@@ -62,7 +62,7 @@ var phaseNames = [...]string{"wait_bgsave", "send_bulk", "online"}
 
 // Reasons to close the connection of a replica.
 var (
-	errFollowing = errors.New("server: this node has become a replica")
+	errFollowing = errors.New("server: disconnecting the replica, because this node has itself become a replica")
 	errSilent    = errors.New("server: the replica did not respond within repl-timeout")
 	errLags      = errors.New("server: the replica's lag exceeds the client-output-buffer-limit for replicas")
 )

@@ -60,7 +60,7 @@ const chunkSize = 64 << 10
 
 // ErrForeign ends a reader that is no cached when a command comes that no Redis up
 // to 7.2 knows.
-var ErrForeign = errors.New("replicate: the replica is not a cached node, so it cannot receive commands newer than Redis 7.2 (such as hash field expiry)")
+var ErrForeign = errors.New("replicate: cannot send a command that is newer than Redis 7.2 (such as hash field expiry) to a replica that is not a cached node")
 
 // NewFeed returns a feed that begins now.
 func NewFeed(o FeedOptions) *Feed {

@@ -190,7 +190,7 @@ func (r *marked) Read(b []byte) (int, error) {
 		if errors.Is(err, io.EOF) {
 			err = io.ErrUnexpectedEOF
 		}
-		return 0, fmt.Errorf("%w (the master's snapshot has no end marker; %d bytes were left over)", err, len(have))
+		return 0, fmt.Errorf("%w (the master's snapshot ended without an end marker; %d trailing bytes were not processed)", err, len(have))
 	}
 	have, _ := r.in.Peek(r.in.Buffered())
 	n := bytes.Index(have, r.mark)

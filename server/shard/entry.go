@@ -75,13 +75,13 @@ func (e *entry) appendHead(dst []byte) []byte {
 	return binary.AppendUvarint(dst, e.limits.sparse)
 }
 
-var errMalformed = errors.New("shard: malformed entry: truncated data or invalid length")
+var errMalformed = errors.New("shard: a Raft log entry is truncated or has an invalid length")
 
 // readEntry decodes an entry, whose body stays where it is.
 func readEntry(b []byte) (e entry, err error) {
 	d := pack.Reader{Rest: b}
 	if e.version = d.Byte(); e.version == 0 || e.version > protocol.LatestEntryVersion {
-		return e, fmt.Errorf("shard: the entry has version %d, but this binary supports 1 to %d", e.version, protocol.LatestEntryVersion)
+		return e, fmt.Errorf("shard: a Raft log entry has format version %d, but this release supports versions 1 to %d", e.version, protocol.LatestEntryVersion)
 	}
 	e.kind = d.Byte()
 	e.proposer = d.U64()

@@ -109,7 +109,7 @@ func (pt *partition) commit(e *entry) (pr *proposal, err error) {
 	return pr, nil
 }
 
-var errOvertaken = fmt.Errorf("shard: an entry from another leader was committed first")
+var errOvertaken = fmt.Errorf("shard: a write from another leader of the partition was committed before this write")
 
 // apply runs what an entry says. pr, if it is ours, gets the answers.
 func (pt *partition) apply(e *entry, pr *proposal) {

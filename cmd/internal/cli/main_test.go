@@ -103,7 +103,7 @@ func TestCheckConfigTellsWhatBecomesOfTheData(t *testing.T) {
 		want     string
 	}{
 		{"", 0, "the node starts empty; " + dump + " is written at shutdown and on the schedule set by save 3600 1"},
-		{"REDIS0099", 1, "version 99 of the format is newer than"},
+		{"REDIS0099", 1, "version 99 of the format, and the newest"},
 	} {
 		if c.snapshot != "" {
 			if err := os.WriteFile(dump, []byte(c.snapshot), 0o600); err != nil {
