@@ -186,11 +186,11 @@ func isBlocks(line []byte) bool {
 func (blocks) line(b *builder, line []byte) error {
 	f := bytes.Fields(line)
 	if len(f) < 2 {
-		return fmt.Errorf("%q is missing the number of blocks", line)
+		return fmt.Errorf("trace line %q is missing its second field, the number of blocks", line)
 	}
 	first, err := strconv.ParseUint(string(f[0]), 10, 64)
 	if err != nil {
-		return fmt.Errorf("the starting block %q is not a number", f[0])
+		return fmt.Errorf("the first field of the trace line (the starting block) must be a number, not %q", f[0])
 	}
 	count, err := strconv.ParseUint(string(f[1]), 10, 64)
 	if err != nil || count > maxBlocks {

@@ -27,7 +27,7 @@ func (c *change) recoverSaved(action string) error {
 		}
 	}
 	if len(loss.From) == 0 {
-		return errors.New("no partition is waiting for a decision about saved replicas: run cached status")
+		return errors.New("--saved has nothing to do: no partition is waiting for you to keep or discard replicas that were saved at a shutdown. Run cached status to check the partitions")
 	}
 	if action == "keep" {
 		loss.tell(c.std.out)

@@ -60,7 +60,7 @@ func (s *Stack) Next() int {
 func (s *Stack) Grow(ctx context.Context) error {
 	next := s.Next()
 	if next == 0 {
-		return fmt.Errorf("stack: stage %d is the last stage", s.Stage())
+		return fmt.Errorf("stack: cannot add a deployment stage, because stage %d is already the last one", s.Stage())
 	}
 	return s.reach(ctx, next)
 }
