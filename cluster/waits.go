@@ -53,7 +53,7 @@ func (t *votelessLog) tell(log *slog.Logger, waits votelessReplicas, now time.Ti
 	case text == "":
 		log.Info("unreachable nodes no longer prevent resynced replicas from counting towards their partition's majority")
 	default:
-		log.Warn("resynced replicas do not count towards the majority yet, because other replicas are on unreachable nodes. Counting the resynced replicas now would increase the number of replicas needed for a majority",
+		log.Warn("resynced replicas do not count towards the majority yet, because other replicas are on unreachable nodes. Adding voters during an outage would make a majority harder to reach",
 			"copies", copies, "who", text, "remedy", "restart the unreachable nodes, or run cached remove NODE --dead")
 	}
 	t.text = text
@@ -88,6 +88,6 @@ func (g *statusBuilder) judgeVotes() {
 	if held > 0 {
 		who := strings.Join(sortedIDs(missing), ", ")
 		g.problem(false, fmt.Sprintf("restart %s; if those nodes are permanently lost, run cached remove NODE --dead", who),
-			"in %d partitions, resynced replicas do not count towards the majority yet because these nodes are unreachable: %s. Counting the resynced replicas now would increase the number of replicas needed for a majority", held, who)
+			"in %d partitions, resynced replicas do not count towards the majority yet because these nodes are unreachable: %s. Adding voters during an outage would make a majority harder to reach", held, who)
 	}
 }
