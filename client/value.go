@@ -2,6 +2,8 @@ package client
 
 import (
 	"fmt"
+	"maps"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -24,16 +26,73 @@ func (v Value) Err() error {
 	return nil
 }
 
-// Bytes returns a string's bytes.
-func (v Value) Bytes() ([]byte, error) { return as(v, "bytes", v.m.AsBytes) }
+// Bytes returns a string's bytes, without the format marker of a verbatim string.
+func (v Value) Bytes() ([]byte, error) {
+	b, err := as(v, "bytes", v.m.AsBytes)
+	return withoutMarker(&v.m, b), err
+}
 
-// Text returns a string, or an integer in digits.
+// Text returns a string, or an integer in digits. It removes the format marker ("txt:")
+// from a verbatim string, such as the reply to INFO.
 func (v Value) Text() (string, error) {
 	if v.m.IsInt64() {
 		n, err := v.m.ToInt64()
 		return strconv.FormatInt(n, 10), err
 	}
-	return as(v, "text", v.m.ToString)
+	s, err := as(v, "text", v.m.ToString)
+	return withoutMarker(&v.m, s), err
+}
+
+// withoutMarker removes the format marker from s, the content of m, if m is a verbatim string.
+// The transport has no test for that type. The other types that are not IsString are numbers,
+// which contain no colon.
+func withoutMarker[S string | []byte](m *rueidis.RedisMessage, s S) S {
+	const marker = len("txt:")
+	if !m.IsString() && len(s) >= marker && s[marker-1] == ':' {
+		return s[marker:]
+	}
+	return s
+}
+
+// String formats the reply for people: a string or a number as it is, null as (nil), an array as
+// ["a" 1] and a map as {"a": 1}. The format may change; programs should use Text and the other methods.
+func (v Value) String() string {
+	switch {
+	case v.IsNull():
+		return "(nil)"
+	case v.Err() != nil:
+		return "(error) " + v.Err().Error()
+	case v.m.IsBool():
+		b, _ := v.Bool()
+		return strconv.FormatBool(b)
+	case v.m.IsArray():
+		elements, _ := v.Array()
+		parts := make([]string, len(elements))
+		for i, e := range elements {
+			parts[i] = e.quoted()
+		}
+		return "[" + strings.Join(parts, " ") + "]"
+	case v.m.IsMap():
+		m, err := v.Map()
+		if err != nil { // its keys are not strings
+			return v.m.String()
+		}
+		var parts []string
+		for _, name := range slices.Sorted(maps.Keys(m)) {
+			parts = append(parts, strconv.Quote(name)+": "+m[name].quoted())
+		}
+		return "{" + strings.Join(parts, ", ") + "}"
+	}
+	s, _ := v.Text()
+	return s
+}
+
+// quoted is String for an element of an array or a map.
+func (v Value) quoted() string {
+	if v.m.IsString() {
+		return strconv.Quote(v.String())
+	}
+	return v.String()
 }
 
 // Int returns an integer, or a string that holds one.
