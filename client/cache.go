@@ -43,7 +43,8 @@ func NewCache[T any](c *Client, name string, codec Codec[T], p Policy) *Cache[T]
 		k.adopt = own.adopt
 	}
 	k.under.init()
-	if c.near == nil {
+	if p.Near && c.near == nil {
+		c.opts.misuseLogger().Warn("client: Policy.Near has no effect because the client has no near cache; pass WithNearCache to Dial", "cache", name)
 		k.policy.Near = false
 	}
 	if k.policy.Near {
@@ -304,6 +305,9 @@ func (k *Cache[T]) Get(ctx context.Context, id string) (v T, err error) {
 // Put stores a value that the caller knows to be right now. Loads under way are
 // refused. Prefer Update, which orders the database and the cache.
 func (k *Cache[T]) Put(ctx context.Context, id string, v T, tags ...string) error {
+	if expired(k.policy.TTL) {
+		return k.Invalidate(ctx, id)
+	}
 	l, err := k.c.up(ctx, &request{name: "LEASEFILL"})
 	if err != nil {
 		return err
@@ -327,10 +331,7 @@ func (k *Cache[T]) fill(id string, got Loaded[T], took time.Duration) (*fill, er
 		return nil, fmt.Errorf("%w: %s: %d tags exceed the limit of %d", ErrCodec, k.name, len(got.Tags), maxTags)
 	}
 	p := &k.policy
-	ttl := got.TTL
-	if ttl <= 0 {
-		ttl = p.TTL
-	}
+	ttl := p.ttl(got.TTL)
 	f := &fill{value: b, ttl: ttl, tags: got.Tags}
 	if ttl > 0 {
 		f.jitter, f.stale, f.ifError, f.took, f.beta = p.Jitter, p.StaleFor, p.StaleIfError, took, p.RefreshAhead

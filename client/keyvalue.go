@@ -25,6 +25,7 @@ type SetOption func(*setting)
 type setting struct {
 	words   []string
 	exists  bool // words have a condition
+	keepTTL bool
 	ifEqual *string
 }
 
@@ -35,7 +36,9 @@ func NX() SetOption { return func(s *setting) { s.words, s.exists = append(s.wor
 func XX() SetOption { return func(s *setting) { s.words, s.exists = append(s.words, "XX"), true } }
 
 // KeepTTL leaves the key's time to live as it is.
-func KeepTTL() SetOption { return func(s *setting) { s.words = append(s.words, "KEEPTTL") } }
+func KeepTTL() SetOption {
+	return func(s *setting) { s.words, s.keepTTL = append(s.words, "KEEPTTL"), true }
+}
 
 // IfEqual stores only when the key holds just that.
 func IfEqual(v []byte) SetOption {
@@ -44,13 +47,19 @@ func IfEqual(v []byte) SetOption {
 
 // Set stores v at key, for ttl, or for good when ttl is 0. It returns
 // ErrNotStored when a condition among the options did not hold.
+//
+// A negative ttl, as time.Until returns for a past time, means that the value has already
+// expired: Set removes the key if the conditions hold. The exception is -1 (go-redis's
+// KeepTTL), which is the same as 0. To keep a key's TTL, use the option KeepTTL.
 func (c *Client) Set(ctx context.Context, key string, v []byte, ttl time.Duration, options ...SetOption) error {
 	var s setting
 	for _, o := range options {
 		o(&s)
 	}
 	args := append([]string{key, string(v)}, s.words...)
-	args = append(args, lifetime(ttl)...)
+	if ttl > 0 || !s.keepTTL {
+		args = append(args, lifetime(ttl)...)
+	}
 	var err error
 	switch {
 	case s.ifEqual != nil && s.exists: // SET takes one condition
@@ -67,9 +76,16 @@ func (c *Client) Set(ctx context.Context, key string, v []byte, ttl time.Duratio
 	return err
 }
 
+// expired reports whether a TTL has already passed. The value -1 has not: it is go-redis's
+// KeepTTL, and counts as no TTL.
+func expired(ttl time.Duration) bool { return ttl < -1 }
+
 // lifetime is a TTL as SET's words, in milliseconds, never less than one.
 func lifetime(ttl time.Duration) []string {
-	if ttl <= 0 {
+	switch {
+	case expired(ttl):
+		return []string{"PXAT", "1"} // unlike DEL, this obeys SET's conditions
+	case ttl <= 0:
 		return nil
 	}
 	return []string{"PX", strconv.FormatInt(millis(ttl), 10)}
@@ -129,7 +145,7 @@ func (c *Client) mget(ctx context.Context, keys []string, mayLag bool) (map[stri
 
 // MSet stores values, for ttl, or for good when ttl is 0. In a cluster it is
 // split by slot and not atomic as a whole. Before Redis 8.4 and Valkey 9.1 each key is set for
-// itself if there is a ttl.
+// itself if there is a ttl. A negative ttl removes the keys, as in Set.
 func (c *Client) MSet(ctx context.Context, values map[string][]byte, ttl time.Duration) error {
 	if len(values) == 0 {
 		return nil
@@ -139,7 +155,7 @@ func (c *Client) MSet(ctx context.Context, values map[string][]byte, ttl time.Du
 		keys = append(keys, k)
 	}
 	var qs []*request
-	if ttl > 0 {
+	if ttl > 0 || expired(ttl) {
 		if done, err := c.setTogether(ctx, keys, values, ttl); done {
 			return err
 		}

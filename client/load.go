@@ -160,6 +160,9 @@ func (k *Cache[T]) loadLeased(ctx context.Context, f *flight[T], load Loader[T],
 func (k *Cache[T]) settle(ctx context.Context, f *flight[T], a answer, got Loaded[T], took time.Duration, err error) {
 	meta := Meta{Source: FromLoad}
 	switch {
+	case err == nil && expired(k.policy.ttl(got.TTL)):
+		k.giveUp(ctx, f.id, a.token)
+		f.land(got.Value, meta, nil, false)
 	case err == nil:
 		fill, codecErr := k.fill(f.id, got, took)
 		if codecErr != nil {

@@ -27,6 +27,7 @@ type options struct {
 	nearStale   time.Duration
 	hooks       []Hook
 	logger      *slog.Logger
+	hasLogger   bool // WithLogger was given
 	name        string
 	callName    func(context.Context) string
 	db          int
@@ -99,8 +100,17 @@ func WithHook(h Hook) Option { return func(o *options) { o.hooks = append(o.hook
 
 // WithLogger has the client tell of what no caller hears: lost connections,
 // failed refreshes in the background. Where that comes of a call, the handler gets the values of its
-// context. The default is silence.
-func WithLogger(l *slog.Logger) Option { return func(o *options) { o.logger = l } }
+// context. The default is silence, except that the warning about Policy.Near without WithNearCache
+// goes to slog.Default.
+func WithLogger(l *slog.Logger) Option { return func(o *options) { o.logger, o.hasLogger = l, true } }
+
+// misuseLogger returns the logger for mistakes in the calling program, which must not go unnoticed.
+func (o *options) misuseLogger() *slog.Logger {
+	if o.hasLogger {
+		return o.logger
+	}
+	return slog.Default()
+}
 
 // WithDialer has connections made by f.
 func WithDialer(f func(ctx context.Context, network, addr string) (net.Conn, error)) Option {

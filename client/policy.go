@@ -6,6 +6,8 @@ import "time"
 // nothing stale and no misses remembered; New fills in what must not be zero.
 type Policy struct {
 	// TTL is how long a value is fresh; 0: until it is invalidated or evicted.
+	// If it is negative (other than -1, which is the same as 0), values have already
+	// expired and are not stored.
 	TTL time.Duration
 	// Jitter takes up to this share (0 to 1) off each TTL at random, so that what
 	// was loaded together does not end together.
@@ -37,7 +39,8 @@ type Policy struct {
 	// (default 10 s); it must be longer than commits take.
 	HoldTTL time.Duration
 	// Near keeps values in this process as well; see WithNearCache. Callers then
-	// share what a value points to and must not change it.
+	// share what a value points to and must not change it. If the client has no near
+	// cache, NewCache logs a warning and Near has no effect.
 	Near bool
 	// OnDown says what GetOrLoad does when the cache cannot be reached.
 	OnDown OnDown
@@ -82,8 +85,18 @@ func (p Policy) withDefaults() Policy {
 // Loaded is what a loader brings.
 type Loaded[T any] struct {
 	Value T
-	Tags  []string      // to invalidate it by, together with others
-	TTL   time.Duration // 0: the policy's
+	Tags  []string // to invalidate it by, together with others
+	// TTL overrides Policy.TTL unless it is 0 or -1. With any other negative TTL the value
+	// has already expired: callers receive it, but it is not stored.
+	TTL time.Duration
+}
+
+// ttl returns the TTL of a value whose loader returned the given one.
+func (p *Policy) ttl(loaded time.Duration) time.Duration {
+	if loaded > 0 || expired(loaded) {
+		return loaded
+	}
+	return p.TTL
 }
 
 // Source says where a value came from.
