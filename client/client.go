@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net"
 	"runtime"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -48,10 +49,16 @@ type link struct {
 	offset  atomic.Int64 // the server's clock less ours, in milliseconds
 }
 
-// Dial makes a Client for a URL of the form
-// redis[s]://[user:password@]host[:port][,host[:port]...][/db].
-// It returns once a server has answered, or with an error when ctx ends; see
-// WithLazyDial for programs that must start without their cache.
+// Dial makes a Client for a URL in one of these forms:
+//
+//	redis[s]://[user:password@]host[:port][,host[:port]...][/db][?option=value&...]
+//	unix://[user:password@]/path/to/socket[?option=value&...]
+//
+// The URL's options are those of go-redis, such as db and dial_timeout; opts override them.
+//
+// Dial returns once a server has answered, or with an error when ctx ends. IsDown is true
+// for the error if no server was available. See WithLazyDial for programs that must start
+// without their cache.
 func Dial(ctx context.Context, url string, opts ...Option) (*Client, error) {
 	t, err := parseURL(url)
 	if err != nil {
@@ -59,11 +66,14 @@ func Dial(ctx context.Context, url string, opts ...Option) (*Client, error) {
 	}
 	c := &Client{opts: defaults(), target: t}
 	c.opts.db = t.db
-	for _, set := range opts {
+	for _, set := range slices.Concat(t.options, opts) {
 		set(&c.opts)
 	}
 	if t.tls && c.opts.tls == nil {
-		c.opts.tls = &tls.Config{ServerName: t.host, MinVersion: tls.VersionTLS12}
+		c.opts.tls = t.tlsConfig()
+	}
+	if t.unix && c.opts.routing == Auto {
+		c.opts.routing = Single
 	}
 	c.budget = newBudget(c.opts.retry)
 	c.chain = newChain(c.opts.hooks)
@@ -91,7 +101,11 @@ func (c *Client) open(ctx context.Context) error {
 		return nil
 	}
 	c.Close()
-	return fmt.Errorf("client: dial %s: %w", strings.Join(c.target.addrs, ","), err)
+	op := "dial " + strings.Join(c.target.addrs, ",")
+	if outcome := dialOutcome(err); outcome != nil {
+		return &Error{op, outcome, err}
+	}
+	return fmt.Errorf("client: %s: %w", op, err)
 }
 
 // patience is how long Dial tries a cluster that has lost a node: its slots name
@@ -274,19 +288,17 @@ func (c *Client) behind(ctx context.Context, rc rueidis.Client) bool {
 			answers <- node.Do(ctx, node.B().Ping().Build()).Error()
 		})
 	}
-	failed := 0
 	for range nodes {
 		select {
 		case err := <-answers:
 			if err == nil {
 				return false
 			}
-			failed++
 		case <-ctx.Done():
-			return failed > 0
+			return true // dropped packets cause no error before the timeout
 		}
 	}
-	return failed > 0
+	return len(nodes) > 0
 }
 
 // single returns no client with its error: rueidis may return both.
@@ -373,17 +385,21 @@ func (c *Client) dialOne(ctx context.Context, first *opening, addr string, d *ne
 	if c.opts.dial != nil {
 		dial = c.opts.dial
 	}
-	conn, err := dial(ctx, "tcp", addr)
+	conn, err := dial(ctx, c.target.network(addr), addr)
 	if err != nil {
-		return nil, &dialError{err}
+		return nil, &dialError{err: err}
 	}
 	if t == nil {
 		return first.bind(c.polite(conn)), nil
 	}
+	if c.target.verifyNodeHost && t.ServerName == "" {
+		t = t.Clone()
+		t.ServerName, _, _ = net.SplitHostPort(addr)
+	}
 	secure := tls.Client(conn, t)
 	if err := secure.HandshakeContext(ctx); err != nil {
 		conn.Close()
-		return nil, &dialError{err}
+		return nil, &dialError{err: err, handshake: true}
 	}
 	return first.bind(c.polite(secure)), nil
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"os"
 	"strings"
@@ -84,10 +85,35 @@ func IsDown(err error) bool {
 }
 
 // dialError marks a connection that never came to be: nothing was sent on it.
-type dialError struct{ err error }
+type dialError struct {
+	err       error
+	handshake bool // the server was reached, but TLS failed
+}
 
 func (e *dialError) Error() string { return e.err.Error() }
 func (e *dialError) Unwrap() error { return e.err }
+
+// dialOutcome returns the sentinel for a failed Dial that may succeed later. It returns nil if
+// the caller canceled, or if the configuration is wrong, such as a password or a certificate.
+func dialOutcome(err error) error {
+	if re, answered := rueidis.IsRedisErr(err); answered {
+		var refusal *Error
+		if errors.As(judgeReply(&request{kind: read}, re.Error()).err, &refusal) {
+			return refusal.Outcome
+		}
+		return nil
+	}
+	var dial *dialError
+	var network *net.OpError
+	switch {
+	case errors.Is(err, context.Canceled):
+		return nil
+	case errors.As(err, &dial) && !dial.handshake, timedOut(err), errors.Is(err, io.EOF), errors.Is(err, rueidis.ErrNoSlot),
+		errors.As(err, &network) && (network.Op == "read" || network.Op == "write"):
+		return ErrUnavailable
+	}
+	return nil
+}
 
 // verdict is what a failed attempt means.
 type verdict struct {

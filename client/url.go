@@ -1,6 +1,8 @@
 package client
 
 import (
+	"cmp"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"net"
@@ -15,10 +17,31 @@ type target struct {
 	user, pass string
 	db         int
 	tls        bool
-	host       string // the first host's name, for TLS
+	unix       bool     // addrs holds the path of a socket
+	options    []Option // from the query
+
+	skipVerify     bool // accept any certificate
+	verifyNodeHost bool // verify each node's certificate against its own host, not the URL's first host
 }
 
-// parseURL reads redis[s]://[user[:password]@]host[:port][,host[:port]...][/db].
+// network returns the network of addr, which is the URL's or a cluster node's address.
+func (t *target) network(addr string) string {
+	if t.unix && addr == t.addrs[0] {
+		return "unix"
+	}
+	return "tcp"
+}
+
+// tlsConfig returns the configuration for a rediss:// URL.
+func (t *target) tlsConfig() *tls.Config {
+	config := &tls.Config{MinVersion: tls.VersionTLS12, InsecureSkipVerify: t.skipVerify}
+	if !t.verifyNodeHost {
+		config.ServerName, _, _ = net.SplitHostPort(t.addrs[0])
+	}
+	return config
+}
+
+// parseURL reads a URL in one of the forms that Dial documents.
 // net/url refuses several hosts, so only their names and the password go
 // through it.
 func parseURL(raw string) (target, error) {
@@ -32,35 +55,98 @@ func parseURL(raw string) (target, error) {
 
 func splitURL(raw string) (t target, err error) {
 	scheme, rest, ok := strings.Cut(raw, "://")
-	switch {
-	case !ok:
-		return t, errors.New("no scheme in the URL; use redis://host[:port] or rediss://host[:port]")
-	case scheme == "rediss":
+	if !ok {
+		return t, errors.New("no scheme in the URL; use redis://host[:port], rediss://host[:port] or unix:///path")
+	}
+	switch strings.ToLower(scheme) {
+	case "redis":
+	case "rediss":
 		t.tls = true
-	case scheme != "redis":
-		return t, fmt.Errorf("unsupported scheme %q; use redis:// or rediss://", scheme)
+	case "unix":
+		t.unix = true
+	default:
+		return t, fmt.Errorf("unsupported scheme %q; use redis://, rediss:// or unix://", scheme)
 	}
-	if i := strings.LastIndexByte(rest, '@'); i >= 0 {
-		if t.user, t.pass, err = credentials(rest[:i]); err != nil {
-			return t, err
+	rest, query := cutQuery(rest)
+	if rest, err = t.readCredentials(rest); err != nil {
+		return t, err
+	}
+	if t.unix {
+		err = t.readSocket(rest)
+	} else {
+		err = t.readHosts(rest, query != "")
+	}
+	if err != nil {
+		return t, err
+	}
+	return t, t.readQuery(query)
+}
+
+// cutQuery splits off the options. A password may contain an unescaped "?", and an option's
+// value an unescaped "@". Before the last "@", a "?" therefore counts only if an option follows it.
+func cutQuery(s string) (before, query string) {
+	at := strings.LastIndexByte(s, '@')
+	for i := range len(s) {
+		if s[i] != '?' {
+			continue
 		}
-		rest = rest[i+1:]
-	}
-	hosts, db, _ := strings.Cut(rest, "/")
-	if db != "" {
-		if t.db, err = strconv.Atoi(db); err != nil || t.db < 0 {
-			return t, fmt.Errorf("database %q is not a number", db)
+		if name, _, ok := strings.Cut(s[i+1:], "="); i > at || ok && knownURLOption(name) {
+			return s[:i], s[i+1:]
 		}
 	}
-	for _, h := range strings.Split(hosts, ",") {
+	return s, ""
+}
+
+// readCredentials reads the part before "@", if there is one, and returns the rest.
+func (t *target) readCredentials(s string) (rest string, err error) {
+	i := strings.LastIndexByte(s, '@')
+	if t.unix { // the socket's path may contain "@"
+		authority, _, _ := strings.Cut(s, "/")
+		i = strings.LastIndexByte(authority, '@')
+	}
+	if i >= 0 {
+		t.user, t.pass, err = credentials(s[:i])
+	}
+	return s[i+1:], err
+}
+
+// readSocket reads /path. Like go-redis, it accepts localhost before the path.
+func (t *target) readSocket(s string) error {
+	path, err := url.PathUnescape(strings.TrimPrefix(s, "localhost"))
+	if err != nil || len(path) < 2 || path[0] != '/' {
+		return errors.New("missing or invalid socket path; use unix:///path/to/socket")
+	}
+	t.addrs = []string{path}
+	return nil
+}
+
+// readHosts reads host[:port][,host[:port]...][/db]. The host may be omitted if a database or options follow.
+func (t *target) readHosts(s string, hasQuery bool) (err error) {
+	hosts, db, _ := strings.Cut(s, "/")
+	if db = strings.Trim(db, "/"); db != "" {
+		if t.db, err = database(db); err != nil {
+			return err
+		}
+	}
+	if hosts == "" && (db != "" || hasQuery) {
+		hosts = defaultHost
+	}
+	for h := range strings.SplitSeq(hosts, ",") {
 		addr, err := address(h)
 		if err != nil {
-			return t, err
+			return err
 		}
 		t.addrs = append(t.addrs, addr)
 	}
-	t.host, _, err = net.SplitHostPort(t.addrs[0])
-	return t, err
+	return nil
+}
+
+func database(s string) (int, error) {
+	db, err := strconv.Atoi(s)
+	if err != nil || db < 0 {
+		return 0, fmt.Errorf("database %q is not a number from 0 up", s)
+	}
+	return db, nil
 }
 
 // credentials reads user:password; a part alone is the password's, as in
@@ -76,21 +162,22 @@ func credentials(s string) (user, pass string, err error) {
 	return user, pass, nil
 }
 
-const defaultPort = "6379"
+const (
+	defaultHost = "127.0.0.1"
+	defaultPort = "6379"
+)
 
 func address(h string) (string, error) {
 	if h == "" {
 		return "", errors.New("missing host")
 	}
 	if host, port, err := net.SplitHostPort(h); err == nil {
+		port = cmp.Or(port, defaultPort)
 		n, err := strconv.Atoi(port)
 		if err != nil || n <= 0 || n > 65535 {
 			return "", fmt.Errorf("port %q of %s is not a number from 1 to 65535", port, host)
 		}
-		if host == "" {
-			host = "127.0.0.1"
-		}
-		return net.JoinHostPort(host, port), nil
+		return net.JoinHostPort(cmp.Or(host, defaultHost), port), nil
 	}
 	return net.JoinHostPort(strings.Trim(h, "[]"), defaultPort), nil
 }

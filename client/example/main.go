@@ -16,6 +16,11 @@ import (
 // User is a row of the database that the cache spares.
 type User struct{ Name string }
 
+const noServer = `No server is available. Start one in another terminal, then run the example again:
+	go run ./cmd/cached
+To use a server at another address, pass its URL:
+	go run ./client/example redis://host:port`
+
 func main() {
 	url := "redis://127.0.0.1:6379"
 	if len(os.Args) > 1 {
@@ -29,6 +34,9 @@ func main() {
 
 func run(ctx context.Context, url string) error {
 	c, err := client.Dial(ctx, url)
+	if client.IsDown(err) {
+		return fmt.Errorf("%w\n%s", err, noServer)
+	}
 	if err != nil {
 		return err
 	}
