@@ -26,6 +26,9 @@ func TestAClusterIsOneCache(t *testing.T) {
 	}
 	cl := cachetest.NewCluster(t, 3, cachetest.WithZones(zones...), cachetest.WithDirective("readonly-max-age", "3600000"))
 	t.Run("routing finds out what can be reached", func(t *testing.T) { findsWhatCanBeReached(t, cl) })
+	t.Run("Dial falls back when packets are dropped", func(t *testing.T) { fallsBackWhenPacketsAreDropped(t, cl) })
+	t.Run("pipelines route commands without keys", func(t *testing.T) { pipelinesRouteKeylessCommands(t, cl) })
+	t.Run("a negative TTL means expired", func(t *testing.T) { negativeTTLMeansExpiredInACluster(t, cl) })
 	t.Run("the nearest reads are of the client's zone", func(t *testing.T) { readsFromItsZone(t, cl) })
 	t.Run("calls", func(t *testing.T) {
 		c, ctx := cl.Client(), timeout(t)

@@ -3,6 +3,8 @@ package client
 import (
 	"context"
 	"errors"
+	"fmt"
+	"slices"
 
 	"github.com/redis/rueidis"
 )
@@ -46,15 +48,34 @@ func (r Result) Err() error {
 	return r.Value.Err()
 }
 
+// String formats the reply as Value.String does, or the error if the command failed.
+func (r Result) String() string {
+	if r.err != nil {
+		return "(error) " + r.err.Error()
+	}
+	return r.Value.String()
+}
+
 // Exec sends the commands, in a cluster each to its node, side by side, and
 // returns their answers in order, the pipeline being empty again. One node's
 // commands run in order, but other clients' may run between them; see Tx. The
 // error is the first of the results', so that it need not be looked for.
+//
+// A pipeline may change the state of its connection only if it also restores it, as a
+// complete block from MULTI to EXEC does. If the client routes by slot, all keys of such
+// a pipeline must be in one slot. Otherwise Exec sends nothing and returns an error.
 func (p *Pipeline) Exec(ctx context.Context) ([]Result, error) {
 	qs, err := p.qs, p.err
 	p.qs, p.err = nil, nil
 	if err != nil {
 		return nil, err
+	}
+	stateful, err := p.c.opts.checkState(qs...)
+	if err != nil {
+		return nil, err
+	}
+	for _, q := range qs {
+		q.bound = stateful
 	}
 	results := p.c.batch(ctx, qs)
 	for _, r := range results {
@@ -105,6 +126,10 @@ func (c *Client) sendBatch(ctx context.Context, qs []*request) []Result {
 		if len(again) == 0 {
 			break
 		}
+		if qs[0].bound && len(again) < len(qs) { // a part would run outside its transaction or database
+			c.stats.failed(results[again[0]].err)
+			break
+		}
 		first := verdict{results[again[0]].err, true}
 		if !c.retry(ctx, first, attempt) {
 			break
@@ -120,6 +145,13 @@ func (c *Client) attempt(ctx context.Context, qs []*request, open []int, results
 		return nil
 	}
 	l, err := c.up(ctx, qs[open[0]])
+	var home string
+	var spread bool
+	if err == nil && l.cluster {
+		if home, spread = spreadOverSlots(qs, open); spread && qs[0].bound {
+			err = fmt.Errorf("client: pipeline was not sent because it has a transaction or changes connection state, and not all of its keys are in the slot of %q; give the keys the same {hash tag}", home)
+		}
+	}
 	if err != nil {
 		for _, i := range open {
 			results[i] = Result{err: err}
@@ -130,6 +162,9 @@ func (c *Client) attempt(ctx context.Context, qs []*request, open []int, results
 	cmds := make(rueidis.Commands, len(open))
 	for j, i := range open {
 		cmds[j] = qs[i].build(rc.B())
+		if _, keyed := qs[i].home(); spread && !keyed {
+			cmds[j] = cmds[j].SetSlot(home)
+		}
 	}
 	for j, r := range rc.DoMulti(ctx, cmds...) {
 		i := open[j]
@@ -148,6 +183,25 @@ func (c *Client) attempt(ctx context.Context, qs []*request, open []int, results
 		}
 	}
 	return again
+}
+
+// spreadOverSlots reports whether the open requests mix commands without keys with keys of
+// several slots, and returns the first key. The transport panics on such a batch.
+func spreadOverSlots(qs []*request, open []int) (first string, spread bool) {
+	if !slices.ContainsFunc(open, func(i int) bool { _, keyed := qs[i].home(); return !keyed }) {
+		return "", false
+	}
+	found := false
+	for _, i := range open {
+		switch key, keyed := qs[i].home(); {
+		case !keyed:
+		case !found:
+			first, found = key, true
+		case Slot(key) != Slot(first):
+			return first, true
+		}
+	}
+	return first, false
 }
 
 // leastLagging is one that may not read copies, if there is one.

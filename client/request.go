@@ -22,6 +22,7 @@ type request struct {
 	// A read by the caller himself, which ReadFrom is about.
 	mayLag bool
 	doubt  bool          // an idempotent write, an attempt at which may have been run
+	bound  bool          // part of a pipeline whose commands depend on the state of one connection
 	keep   time.Duration // of a read: the server tells for so long when the key changes; 0: it does not
 }
 
@@ -205,8 +206,14 @@ var (
 // or bools (1 and 0). Lists ([]string, [][]byte), maps of strings (fields and values by turns) and
 // []Member stand for what they hold. A name of two words ("CLIENT LIST") may be given as one
 // string or as two arguments. A null answer is a Value that IsNull, not an error.
+//
+// Calls share connections, so Do refuses commands that change the state of a connection,
+// such as SELECT, AUTH, MULTI and CLIENT SETNAME. The error names the option to use instead.
 func (c *Client) Do(ctx context.Context, args ...any) (Value, error) {
 	q, err := newRequest(args)
+	if err == nil {
+		_, err = c.opts.checkState(q)
+	}
 	if err != nil {
 		return Value{}, err
 	}
@@ -236,8 +243,8 @@ func newRequest(args []any) (*request, error) {
 		words = append([]string{name, sub}, words[1:]...)
 	}
 	q := &request{name: strings.ToUpper(words[0]), args: words[1:]}
-	if strings.HasSuffix(q.name, "SUBSCRIBE") || q.name == "MONITOR" || q.name == "" {
-		return nil, fmt.Errorf("client: Do: %q is not allowed because it changes the state of a shared connection; for pub/sub, use Subscribe", words[0])
+	if q.name == "" {
+		return nil, fmt.Errorf("client: Do: missing command name")
 	}
 	q.kind = kindOf(q.name, q.args)
 	q.route = routeOf(q.name, q.args)

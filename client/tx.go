@@ -61,6 +61,9 @@ func (c *Client) tryTx(ctx context.Context, watch []string, fn func(*Tx) error) 
 	if err := errors.Join(fn(tx), tx.err); err != nil || len(tx.queued) == 0 {
 		return true, err
 	}
+	if err := c.opts.checkQueued(tx.queued); err != nil {
+		return true, err
+	}
 	done, err = tx.exec(ctx)
 	ran = err == nil
 	return done, err
@@ -119,8 +122,12 @@ func (tx *Tx) Get(ctx context.Context, key string) ([]byte, error) {
 }
 
 // Do runs a command now, before what is queued is run. Arguments are as to Client.Do.
+// WATCH adds keys to the watched ones. Other commands that change the connection's state are refused.
 func (tx *Tx) Do(ctx context.Context, args ...any) (Value, error) {
 	q, err := newRequest(args)
+	if err == nil && q.name != "WATCH" { // the end of the transaction unwatches all keys
+		_, err = tx.c.opts.checkState(q)
+	}
 	if err != nil {
 		return Value{}, err
 	}
