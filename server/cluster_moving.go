@@ -19,6 +19,10 @@ import (
 // at its base port, so any will do. Clients of the cluster port are sent to other nodes by MOVED, and
 // waited for in the same way: a write that is on its way when the connection closes has an unknown outcome.
 //
+// A node cannot tell whether a client came through a load balancer, and so whether the client can reach
+// other nodes. It therefore sends null unless the client is on the same machine or moving-address is set.
+// After null, go-redis waits for half of the seconds and reconnects to the address it was configured with.
+//
 // The node waits for who still sends, not for idle connections: a pool may keep such for hours. Price: a node leaves
 // up to five seconds later.
 
@@ -37,7 +41,9 @@ func (s *session) clientMaintNotifications(c *engine.Call) {
 		return
 	}
 	byIP, byName := true, true // which addresses it may be sent
+	external := false
 	if len(c.Args) == 5 {
+		external = equalFold(c.Args[4], "EXTERNAL-IP") || equalFold(c.Args[4], "EXTERNAL-FQDN")
 		switch kind := c.Args[4]; {
 		case equalFold(kind, "INTERNAL-IP"), equalFold(kind, "EXTERNAL-IP"):
 			byName = false
@@ -53,6 +59,7 @@ func (s *session) clientMaintNotifications(c *engine.Call) {
 	s.switchTo(movesOn, on)
 	s.switchTo(movesByIP, on && byIP)
 	s.switchTo(movesByName, on && byName)
+	s.switchTo(movesExternal, on && external)
 	c.Out.OK()
 	if on && s.srv.shutdown.leaving.Load() {
 		s.tellMoving(s.srv.otherNodes())
@@ -125,8 +132,8 @@ func (s *session) tellMoving(others []cluster.NodeInfo) bool {
 	return true
 }
 
-// moveTo is a node's address as the client wants it; "": there is none of the kind, or the client came
-// by another port than the one that nodes tell each other.
+// moveTo returns a node's address in the form that the client asked for. It returns "" if there
+// is no such address, or if the client may be unable to reach it.
 func (s *session) moveTo(n *cluster.NodeInfo) string {
 	kind := movesByName
 	if net.ParseIP(n.Host) != nil {
@@ -137,5 +144,16 @@ func (s *session) moveTo(n *cluster.NodeInfo) string {
 	if !s.is(kind) || !known || portOf(s.conn.LocalAddr()) != self.Port {
 		return ""
 	}
-	return net.JoinHostPort(n.Host, strconv.Itoa(n.Port))
+	addr := net.JoinHostPort(n.Host, strconv.Itoa(n.Port))
+	sameMachine := !s.is(movesExternal) && onLoopback(s.conn.RemoteAddr()) && onLoopback(addr)
+	if !sameMachine && !s.srv.config.Bool("moving-address") {
+		return ""
+	}
+	return addr
+}
+
+// onLoopback reports whether host:port is a loopback address.
+func onLoopback(addr string) bool {
+	host, _, _ := net.SplitHostPort(addr)
+	return isLoopback(host)
 }

@@ -87,6 +87,7 @@ const (
 	movesOn       // to be told before the node leaves: see cluster_moving.go
 	movesByIP     // it takes a node's address as that
 	movesByName   // likewise
+	movesExternal // it reported that it is outside the nodes' network
 )
 
 func (s *session) is(bits uint32) bool { return s.state.Load()&bits != 0 }
@@ -122,6 +123,6 @@ func (s *session) resetState() {
 	s.db.Store(0)
 	s.proto.Store(2)
 	s.age, s.chose = command.Newest, false
-	s.clear(noEvict | noTouch | monitoring | replyOff | replySkip | replySkipNext | movesOn | movesByIP | movesByName)
+	s.clear(noEvict | noTouch | monitoring | replyOff | replySkip | replySkipNext | movesOn | movesByIP | movesByName | movesExternal)
 	s.switchTo(authenticated, !s.srv.needsPassword())
 }

@@ -28,6 +28,8 @@ func clusterSettings() []Setting {
 			Doc: "Availability zone or rack of this node. Replicas of a partition are placed in different zones."},
 		{Name: "advertise", Kind: Text("a host"), Fixed: true, Ours: true,
 			Doc: "Host name or IP address that other nodes and clients use to reach this node. If empty, an address of this machine is used."},
+		{Name: "moving-address", Kind: Bool(), Default: "no", Ours: true, Local: true,
+			Doc: "Whether the MOVING notification that this node sends before it stops names another node's advertised address. Enable this setting only if all clients can reach every node directly. With \"no\", clients reconnect to the address that they were configured with, such as a load balancer. Clients that connect over loopback are sent another node's loopback address in either case."},
 		{Name: "dead-after", Kind: Seconds(1, maxInt), Default: "5m", Fixed: true, Ours: true,
 			Doc: "How long the cluster waits for an unreachable node before it rebuilds that node's replicas on other nodes."},
 		{Name: "cluster-write-timeout", Kind: Seconds(1, 3600), Default: "2s", Fixed: true, Ours: true,

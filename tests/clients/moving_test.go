@@ -48,17 +48,25 @@ func TestARollingRestartMovesClientsOfOneAddress(t *testing.T) {
 func TestClientsThatAskAreToldWhereToMove(t *testing.T) {
 	t.Parallel()
 	suite.Long(t)
+	t.Run("by default", func(t *testing.T) { checkMoving(t, "PING", "null") })
+	t.Run("with moving-address", func(t *testing.T) { checkMoving(t, "CONFIG SET moving-address yes", "address") })
+}
+
+// checkMoving sends the command setup to a node and stops it. external is the endpoint that a
+// client outside the nodes' network must receive.
+func checkMoving(t *testing.T, setup, external string) {
 	f := startCluster(t, testcluster.Bootstrap)
 	type client struct {
 		ask, want string // want: "address", "null", or "" for nothing
 		replies   *protocol.Decoder
 	}
 	clients := []client{
-		{ask: "PING"},
+		{ask: setup},
 		{ask: "CLIENT MAINT_NOTIFICATIONS OFF"},
 		{ask: "CLIENT MAINT_NOTIFICATIONS ON", want: "address"},
 		{ask: "CLIENT MAINT_NOTIFICATIONS ON moving-endpoint-type internal-ip", want: "address"},
 		{ask: "CLIENT MAINT_NOTIFICATIONS ON moving-endpoint-type internal-fqdn", want: "null"},
+		{ask: "CLIENT MAINT_NOTIFICATIONS ON moving-endpoint-type external-ip", want: external},
 		{ask: "CLIENT MAINT_NOTIFICATIONS ON moving-endpoint-type none", want: "null"},
 	}
 	for i := range clients {
