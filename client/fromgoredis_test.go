@@ -75,7 +75,7 @@ func TestThePageForUsersOfGoRedisIsTrue(t *testing.T) {
 		ctx := timeout(t)
 		c := w.dial(t)
 		moved(ctx, t, c)
-		cachedAsShown(ctx, t, c)
+		cachedAsShown(ctx, t, w.dial(t, client.WithNearCache(64<<20, 10*time.Second)))
 	})
 }
 
@@ -93,7 +93,7 @@ func lines(text string) (list []string) {
 func cachedAsShown(ctx context.Context, t *testing.T, c *client.Client) {
 	db, id := &profileTable{row: Profile{Name: "Ingrid", City: "Bergen"}}, "1"
 	profiles := client.NewCache(c, "profile", client.JSON[Profile](), client.Policy{
-		TTL: 5 * time.Minute, Jitter: 0.1,
+		TTL: 5 * time.Minute, Jitter: 0.1, Near: true,
 		StaleFor: time.Minute, StaleIfError: time.Hour, NegativeTTL: 10 * time.Second,
 		OnDown: client.LoadDirect(32),
 	})
