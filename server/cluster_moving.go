@@ -145,11 +145,16 @@ func (s *session) moveTo(n *cluster.NodeInfo) string {
 		return ""
 	}
 	addr := net.JoinHostPort(n.Host, strconv.Itoa(n.Port))
-	sameMachine := !s.is(movesExternal) && onLoopback(s.conn.RemoteAddr()) && onLoopback(addr)
-	if !sameMachine && !s.srv.config.Bool("moving-address") {
+	if !surelyReaches(s.conn.RemoteAddr(), addr, s.is(movesExternal)) && !s.srv.config.Bool("moving-address") {
 		return ""
 	}
 	return addr
+}
+
+// surelyReaches reports whether a client at peer is known to reach the node at addr. A private
+// address proves nothing, because a load balancer or a NAT gateway has one too.
+func surelyReaches(peer, addr string, external bool) bool {
+	return !external && onLoopback(peer) && onLoopback(addr)
 }
 
 // onLoopback reports whether host:port is a loopback address.
