@@ -17,13 +17,14 @@ import (
 // again. Its ID stays the same, so store the ID with the effect, in one transaction,
 // and do nothing for one that is there.
 //
-// The jobs lie in a stream. What a server promises for acknowledged writes holds for them;
-// keep their prefix (the queue's name) from eviction: docs/consistency.md tells how.
+// The jobs lie in a stream. What a server promises for acknowledged writes holds for them.
+// By default, a server that is out of memory evicts jobs. Set QueuePolicy.Protect to prevent that.
 type Queue[T any] struct {
 	c      *Client
 	name   string
 	codec  Codec[T]
 	policy QueuePolicy
+	guard  *evictionGuard
 
 	jobs  string // a stream: what waits, and what workers have at hand
 	later string // a sorted set by time: what is to be tried again, or was delayed
@@ -48,6 +49,14 @@ type QueuePolicy struct {
 	Grace time.Duration
 	// KeepDead is how many dead letters are kept, about (default 10,000).
 	KeepDead int
+	// Protect exempts the queue from eviction. Before its first write, the queue sets the policy
+	// noeviction for all keys that start with its name and a colon, and keeps the other options of
+	// an existing prefix rule. While the queue is in use, it restores a lost rule within 10 s.
+	//
+	// Protect needs a cached server and permission to run PREFIX. Otherwise, the queue works without
+	// protection. With or without Protect, the logger of WithLogger gets a warning if the server
+	// can evict the queue.
+	Protect bool
 }
 
 func (p QueuePolicy) withDefaults() QueuePolicy {
@@ -94,7 +103,12 @@ var ErrNoRetry = errors.New("client: permanent failure, do not retry")
 // of name, or of what stands in braces in it.
 func NewQueue[T any](c *Client, name string, codec Codec[T], p QueuePolicy) *Queue[T] {
 	key := tagged(name)
-	return &Queue[T]{c, name, codec, p.withDefaults(), key + ":jobs", key + ":later", key + ":dead"}
+	q := &Queue[T]{c: c, name: name, codec: codec, policy: p.withDefaults(), jobs: key + ":jobs", later: key + ":later", dead: key + ":dead"}
+	q.guard = &evictionGuard{
+		c: c, kind: "queue", name: name, keys: []string{q.jobs, q.later, q.dead}, protect: p.Protect,
+		checked: make(chan struct{}),
+	}
+	return q
 }
 
 // tagged is a prefix of keys in one slot that begins with name.
@@ -113,11 +127,12 @@ type putting struct {
 	delay time.Duration
 }
 
-// JobID gives the job an ID of the caller's instead of a random one. A job that is put again
-// because its first Put was ErrAmbiguous is then known by whoever stores IDs with effects.
+// JobID gives the job an ID of the caller's instead of a random one. It does not deduplicate: every
+// Put adds a job, so two calls with the same ID run the handler twice. Use it to retry a Put that
+// returned ErrAmbiguous, with a handler that records IDs and skips those that it has seen.
 func JobID(id string) PutOption { return func(p *putting) { p.id = id } }
 
-// Delay has the job wait for d before it is handled.
+// Delay has the job wait for d before it is handled. An idle worker starts it up to a second after that.
 func Delay(d time.Duration) PutOption { return func(p *putting) { p.delay = d } }
 
 // Put adds a job and returns its ID. The server has it for sure when there is no error.
@@ -130,6 +145,7 @@ func (q *Queue[T]) Put(ctx context.Context, v T, options ...PutOption) (id strin
 	if err != nil {
 		return "", fmt.Errorf("%w: %s: %w", ErrCodec, q.name, err)
 	}
+	q.guard.ensure(ctx)
 	_, err = putJob.call(ctx, q.c, []string{q.jobs, q.later}, []string{p.id, strconv.FormatInt(p.delay.Milliseconds(), 10), string(b)}, write)
 	return p.id, err
 }
@@ -187,6 +203,7 @@ func (q *Queue[T]) Dead(ctx context.Context) iter.Seq2[DeadJob[T], error] {
 
 // Requeue has a dead letter tried again, as if it was new.
 func (q *Queue[T]) Requeue(ctx context.Context, d DeadJob[T]) error {
+	q.guard.ensure(ctx)
 	return reviveJob.run(ctx, q.c, []string{q.dead, q.jobs}, []string{d.entry}, write)
 }
 

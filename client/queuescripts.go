@@ -36,10 +36,13 @@ local p = redis.call('XPENDING', KEYS[1], 'workers', ARGV[1], ARGV[1], 1)[1]
 if not p or p[2] ~= ARGV[2] then return 0 end
 `
 
-// packJob is before scripts that put a job into the sorted set.
+// packJob is before scripts that put a job into the sorted set. Identical jobs must remain separate
+// members, so a duplicate gets leading zeros, which every release reads as part of the first number.
 const packJob = `
 local function later(key, time, failed, at, id, job)
-  return redis.call('ZADD', key, time, failed .. ':' .. at .. ':' .. #id .. ':' .. id .. job)
+  local packed = failed .. ':' .. at .. ':' .. #id .. ':' .. id .. job
+  while redis.call('ZADD', key, 'NX', time, packed) == 0 do packed = '0' .. packed end
+  return 1
 end
 `
 
@@ -49,9 +52,17 @@ var (
 if ARGV[2] == '0' then return add(KEYS[1], 0, now, ARGV[1], ARGV[3]) end
 return later(KEYS[2], now + ARGV[2], 0, now, ARGV[1], ARGV[3])`)
 
-	// promoteJobs: the sorted set and the stream. It moves jobs whose time has come, and returns how many.
+	// createGroupWhenFull: the stream. A queue that filled its memory before the first worker started can
+	// only shrink once it has a group. Servers stop checking memory after a script's first write, so the
+	// script starts with two writes that cancel out.
+	createGroupWhenFull = newScript(`
+redis.call('PEXPIRE', KEYS[1], 3600000)
+redis.call('PERSIST', KEYS[1])
+return redis.call('XGROUP', 'CREATE', KEYS[1], 'workers', 0, 'MKSTREAM')`)
+
+	// promoteJobs: the sorted set and the stream; a limit. It moves jobs whose time has come, and returns how many.
 	promoteJobs = newScript(queueTime + addJob + `
-local due = redis.call('ZRANGEBYSCORE', KEYS[1], '-inf', now, 'LIMIT', 0, 100)
+local due = redis.call('ZRANGEBYSCORE', KEYS[1], '-inf', now, 'LIMIT', 0, ARGV[1])
 for _, packed in ipairs(due) do
   local failed, at, n, rest = string.match(packed, '^(%d+):(%d+):(%d+):(.*)$')
   redis.call('ZREM', KEYS[1], packed)

@@ -5,17 +5,21 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"maps"
 	"math"
 	mathrand "math/rand/v2"
 	"runtime/debug"
+	"slices"
 	"strconv"
+	"strings"
 	"sync"
 	"time"
 )
 
-// Work handles jobs until ctx ends, and returns when those at hand are done: then its error is nil. It
-// goes on while the server cannot be reached; what a server refuses for good (rights, the type
-// of a key) ends it.
+// Work handles jobs until ctx ends, and returns nil when the running handlers are done. It keeps
+// retrying while the server is unreachable or refuses commands temporarily, for example with BUSY,
+// LOADING, TRYAGAIN or OOM. It returns an error if the client is closed or the refusal is permanent,
+// such as NOPERM or WRONGTYPE.
 //
 // A handler that returns nil has done its job. Else, or when it panics, the job is tried again later. Its
 // context has the values of ctx. It ends Policy.Grace after ctx, and when the job went to
@@ -47,7 +51,7 @@ type worker[T any] struct {
 	free     chan struct{}   // has a token for each handler that runs
 	handlers sync.WaitGroup
 
-	promoted, tookOver time.Time // when receive did so last
+	promoted, tookOver time.Time // when receive last did so and left no backlog
 	doubt              bool      // what the server sent last may not have come: receive looks
 
 	mu      sync.Mutex
@@ -57,11 +61,14 @@ type worker[T any] struct {
 const (
 	queueBlock = time.Second // how long a worker waits for a job at a time, and for those whose time comes
 	queuePause = 100 * time.Millisecond
+
+	promoteBatch = 100 // limits the duration of one script, not the rate of promotion
 )
 
 // receive begins handlers until ctx ends.
 func (w *worker[T]) receive(ctx context.Context) error {
 	for w.takePlace(ctx) {
+		w.q.guard.ensure(ctx)
 		n := 1
 		for n < w.q.policy.Workers && w.tryPlace() {
 			n++
@@ -89,38 +96,59 @@ type delivery struct {
 // next returns up to n jobs: of workers that have died, its own that it does not know of, or new ones, for
 // which it waits a while. Before, jobs are put back into the stream whose time has come.
 func (w *worker[T]) next(n int) (list []delivery, err error) {
-	if now := time.Now(); now.Sub(w.promoted) >= queueBlock {
-		w.promoted = now
-		w.note(promoteJobs.run(w.values, w.q.c, []string{w.q.later, w.q.jobs}, nil, repeat))
-	}
+	backlog := w.promote()
 	if now := time.Now(); now.Sub(w.tookOver) >= w.q.policy.LockTTL/3 {
-		w.tookOver = now
+		running := w.runningNow()
 		list, err = w.takeOver(n)
-		if w.note(err); len(list) > 0 {
+		if w.note(err); len(list) < n {
+			w.tookOver = now
+		}
+		if list = without(list, running); len(list) > 0 {
 			return list, nil
 		}
 	}
 	if w.doubt {
-		entries, err := w.read(2*w.q.policy.Workers, "0")
+		running := w.runningNow()
+		list, err = w.read(len(running)+n, "0", false)
 		if err != nil {
 			return nil, err
 		}
-		w.mu.Lock()
-		defer w.mu.Unlock()
-		for _, e := range entries {
-			if w.running[e.ID] == nil && len(list) < n {
-				list = append(list, delivery{Entry: e})
-			}
-		}
+		list = without(list, running)
 		w.doubt = len(list) > 0 // there may be more
-		return list, nil
+		return list[:min(n, len(list))], nil
 	}
-	entries, err := w.read(n, ">")
+	list, err = w.read(n, ">", !backlog)
 	w.doubt = IsDown(err)
-	for _, e := range entries {
-		list = append(list, delivery{Entry: e})
-	}
 	return list, err
+}
+
+// promote moves a batch of due jobs into the stream, and reports whether more may be due. It polls
+// once per queueBlock, but does not wait between the batches of a backlog.
+func (w *worker[T]) promote() (backlog bool) {
+	now := time.Now()
+	if now.Sub(w.promoted) < queueBlock {
+		return false
+	}
+	m, err := promoteJobs.call(w.values, w.q.c, []string{w.q.later, w.q.jobs}, []string{strconv.Itoa(promoteBatch)}, repeat)
+	w.note(err)
+	if moved, _ := (Value{m}).Int(); err == nil && moved == promoteBatch {
+		return true
+	}
+	w.promoted = now
+	return false
+}
+
+// runningNow returns the entries whose handlers are running. Call it before asking the server for
+// pending jobs, because a handler may finish while the reply that lists its job is in flight.
+func (w *worker[T]) runningNow() []string {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return slices.Collect(maps.Keys(w.running))
+}
+
+// without removes the given entries from list.
+func without(list []delivery, entries []string) []delivery {
+	return slices.DeleteFunc(list, func(d delivery) bool { return slices.Contains(entries, d.ID) })
 }
 
 // takePlace waits until one more handler may run; false: ctx has ended.
@@ -146,18 +174,41 @@ func (w *worker[T]) tryPlace() bool {
 	}
 }
 
-// read reads up to n jobs, and waits a while for new ones. It does not end with the caller's context: what the server
-// has sent by then would wait for LockTTL.
-func (w *worker[T]) read(n int, from string) ([]Entry, error) {
+// read reads up to n jobs. If block is set, it waits a while for new ones. It does not end with the caller's
+// context: what the server has sent by then would wait for LockTTL.
+func (w *worker[T]) read(n int, from string, block bool) (list []delivery, err error) {
 	ctx, cancel := context.WithTimeout(w.values, queueBlock+w.q.c.opts.timeout)
 	defer cancel()
-	v, err := w.q.c.Do(ctx, "XREADGROUP", "GROUP", "workers", w.name,
-		"COUNT", n, "BLOCK", queueBlock.Milliseconds(), "STREAMS", w.q.jobs, from)
+	args := []any{"XREADGROUP", "GROUP", "workers", w.name, "COUNT", n}
+	if block {
+		args = append(args, "BLOCK", queueBlock.Milliseconds())
+	}
+	v, err := w.q.c.Do(ctx, append(args, "STREAMS", w.q.jobs, from)...)
 	if err != nil {
 		return nil, err
 	}
 	streams, err := v.Streams()
-	return streams[w.q.jobs], err
+	for _, e := range streams[w.q.jobs] {
+		list = append(list, delivery{Entry: e})
+	}
+	return list, err
+}
+
+// permanent reports whether a failed command would keep failing until somebody changes the
+// application or its permissions. All other errors describe a state of the server or the network.
+func permanent(err error) bool {
+	if errors.Is(err, ErrClosed) {
+		return true
+	}
+	var answer *ServerError
+	if IsDown(err) || !errors.As(err, &answer) {
+		return false
+	}
+	switch answer.Code {
+	case "BUSY", "OOM", "MISCONF", "NOREPLICAS":
+		return false
+	}
+	return !strings.HasPrefix(answer.Message, "ERR max number of clients")
 }
 
 // pardon does what an error asks for, and returns one that does not pass.
@@ -170,11 +221,14 @@ func (w *worker[T]) pardon(ctx context.Context, err error) error {
 		return nil
 	case errors.As(err, &answer) && answer.Code == "NOGROUP":
 		_, err = w.q.c.Do(w.values, "XGROUP", "CREATE", w.q.jobs, "workers", "0", "MKSTREAM")
+		if errors.As(err, &answer) && answer.Code == "OOM" {
+			err = createGroupWhenFull.run(w.values, w.q.c, []string{w.q.jobs}, nil, repeat)
+		}
 		if errors.As(err, &answer) && answer.Code == "BUSYGROUP" {
 			return nil
 		}
 	}
-	if err == nil || errors.Is(err, ErrClosed) || !IsDown(err) && errors.As(err, &answer) {
+	if err == nil || permanent(err) {
 		return err
 	}
 	w.q.c.opts.logger.Warn("client: a worker cannot fetch jobs from its queue", "queue", w.q.name, "err", err)
@@ -266,7 +320,7 @@ func (w *worker[T]) tell(s script, keys []string, args ...string) {
 		if err == nil {
 			return
 		}
-		if !IsDown(err) || errors.Is(err, ErrClosed) || !sleep(ctx, queuePause) {
+		if permanent(err) || !sleep(ctx, queuePause) {
 			w.q.c.opts.logger.Warn("client: failed to record a job's result; the job will run again", "queue", w.q.name, "err", err)
 			return
 		}
@@ -291,12 +345,7 @@ func (w *worker[T]) note(err error) {
 
 // keepRunning tells that the handlers live, and ends those whose jobs went to others.
 func (w *worker[T]) keepRunning(ctx context.Context) error {
-	args := []string{w.name}
-	w.mu.Lock()
-	for entry := range w.running {
-		args = append(args, entry)
-	}
-	w.mu.Unlock()
+	args := append([]string{w.name}, w.runningNow()...)
 	if len(args) == 1 {
 		return nil
 	}

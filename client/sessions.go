@@ -3,6 +3,7 @@ package client
 import (
 	"bytes"
 	"context"
+	"crypto/hmac"
 	"crypto/rand"
 	"crypto/sha256"
 	"encoding/base64"
@@ -16,12 +17,13 @@ import (
 // Policy.TTL from its last use. Tokens are random and go to browsers; the server stores only their
 // hashes, so that nobody signs in with what he reads there.
 //
-// Keep their prefix (the name) from eviction: docs/consistency.md tells how.
+// By default, a server that is out of memory evicts sessions. Set SessionPolicy.Protect to prevent that.
 type Sessions[T any] struct {
 	c      *Client
 	name   string
 	codec  Codec[T]
 	policy SessionPolicy
+	guard  *evictionGuard
 }
 
 // SessionPolicy says how long sessions last. Zero fields get the defaults.
@@ -34,6 +36,9 @@ type SessionPolicy struct {
 	// Grace is for how long the old token still works after Rotate (default 30 s): requests
 	// are under way with it, and the answer with the new one may be lost.
 	Grace time.Duration
+	// Protect exempts the sessions from eviction. It works like QueuePolicy.Protect, on all keys
+	// that start with the store's name and a colon.
+	Protect bool
 }
 
 // Session is one sign-in.
@@ -54,7 +59,11 @@ func NewSessions[T any](c *Client, name string, codec Codec[T], p SessionPolicy)
 	if p.Grace <= 0 {
 		p.Grace = 30 * time.Second
 	}
-	return &Sessions[T]{c, name, codec, p}
+	guard := &evictionGuard{
+		c: c, kind: "sessions", name: name, keys: []string{name + ":{"}, volatile: true, protect: p.Protect,
+		checked: make(chan struct{}),
+	}
+	return &Sessions[T]{c, name, codec, p, guard}
 }
 
 // A token is the hash of its user, then random bytes. The former is in the keys' slot tag, so that the
@@ -78,6 +87,18 @@ func (s *Sessions[T]) newToken(user []byte) string {
 	rand.Read(b[userBytes:]) //nolint:errcheck // it never fails
 	return tokenText.EncodeToString(b)
 }
+
+// successor derives the token that replaces token. The server stores only the salt, which is
+// useless without the old token.
+func successor(user []byte, token, salt string) string {
+	mac := hmac.New(sha256.New, []byte(salt))
+	b, _ := tokenText.DecodeString(token) // Sessions.keys has validated it
+	mac.Write(b)
+	return tokenText.EncodeToString(mac.Sum(bytes.Clone(user))[:userBytes+randomBytes])
+}
+
+// saltKey returns the key that holds the salt of a replaced token's successor.
+func saltKey(key string) string { return key + ":salt" }
 
 // sessionKeys is where a session lies, and the stamp that ends all of its user's.
 type sessionKeys struct {
@@ -114,6 +135,7 @@ func (s *Sessions[T]) Start(ctx context.Context, user string, v T) (token string
 	if err != nil {
 		return "", fmt.Errorf("%w: %s: %w", ErrCodec, s.name, err)
 	}
+	s.guard.ensure(ctx)
 	life := min(s.policy.TTL, s.policy.MaxAge)
 	if err = startSession.run(ctx, s.c, []string{k.key, k.stamp}, []string{string(b), ms(life)}, repeat); err != nil {
 		return "", err
@@ -136,10 +158,11 @@ const moved = '>'
 
 // get reads a session, and returns what is stored, too. k is then where it lies now.
 func (s *Sessions[T]) get(ctx context.Context, k *sessionKeys) (found Session[T], stored []byte, err error) {
+	s.guard.ensure(ctx)
 	p := s.c.Pipeline()
 	p.Do("MGET", k.key, k.stamp)
 	p.Do("PTTL", k.key)
-	results, err := p.Exec(ctx)
+	results, err := p.Exec(ReadingFrom(ctx, Leader)) // a replica may still have a session that has ended
 	if err != nil {
 		return found, nil, err
 	}
@@ -221,47 +244,66 @@ func (s *Sessions[T]) Update(ctx context.Context, token string, change func(v *T
 	return &Error{"SET", ErrConflict, errors.New("gave up after 16 attempts")}
 }
 
-// Rotate gives a session a new token, as after a change of password or rights. The old one works
-// for Policy.Grace; End ends it at once.
+// Rotate gives a session a new token, for example after its user's permissions change. The old
+// token works for SessionPolicy.Grace. During that time, rotating the old token again returns the
+// session's current token, so concurrent and retried requests all get a token that stays valid.
+//
+// To lock out somebody who may have stolen the token, call End or EndAll, and then Start.
 func (s *Sessions[T]) Rotate(ctx context.Context, token string) (fresh string, err error) {
-	old, err := s.keys(token)
-	if err != nil {
+	for mode := "rotate"; ; mode = "follow" {
+		proposed := rand.Text()
+		k, err := s.keys(token)
+		if err != nil {
+			return "", err
+		}
+		salt, err := s.replace(ctx, k, successor(k.user, token, proposed), proposed, mode)
+		switch {
+		case err != nil:
+			return "", err
+		case salt == "":
+			return token, nil
+		}
+		if token = successor(k.user, token, salt); salt == proposed {
+			return token, nil
+		}
+	}
+}
+
+// replace runs rotateSession on a session that has not ended, and returns the script's result.
+func (s *Sessions[T]) replace(ctx context.Context, old sessionKeys, fresh, salt, mode string) (string, error) {
+	current := old
+	if _, _, err := s.get(ctx, &current); err != nil {
 		return "", err
 	}
-	if _, _, err := s.get(ctx, &old); err != nil {
-		return "", err
-	}
-	fresh = s.newToken(old.user)
 	k, err := s.keys(fresh)
 	if err != nil {
 		return "", err
 	}
-	m, err := rotateSession.call(ctx, s.c, []string{old.key, k.key}, []string{ms(s.policy.Grace)}, repeat)
+	m, err := rotateSession.call(ctx, s.c, []string{old.key, saltKey(old.key), k.key, current.key},
+		[]string{salt, ms(s.policy.Grace), ms(s.policy.MaxAge), mode}, repeat)
 	if err != nil {
 		return "", err
 	}
-	if n, err := (Value{m}).Int(); err != nil || n == 0 {
-		return "", errors.Join(err, ErrNotFound)
-	}
-	return fresh, nil
+	return Value{m}.Text()
 }
 
-// End signs out.
+// End signs out. When it returns nil, no token of the session works, including a token that a
+// concurrent Rotate returns. End does nothing if token is unknown, or if it was replaced more than
+// SessionPolicy.Grace ago. It is safe to call End again after an error.
 func (s *Sessions[T]) End(ctx context.Context, token string) error {
 	k, err := s.keys(token)
 	if err != nil {
 		return nil //nolint:nilerr // there is no such session
 	}
-	for next := k.key; next != ""; { // the new one, too, if token was replaced
-		stored, err := s.c.Get(ctx, next)
+	var visited []string
+	for key := k.key; key != ""; {
+		visited = append([]string{key, saltKey(key)}, visited...)
+		m, err := endSession.call(ctx, s.c, visited, nil, repeat)
 		if err != nil {
-			return ignore(err, ErrNotFound)
-		}
-		if _, err = s.c.Del(Idempotent(ctx), next); err != nil {
 			return err
 		}
-		if next = ""; len(stored) > 0 && stored[0] == moved {
-			next = string(stored[1:])
+		if key, err = (Value{m}).Text(); err != nil {
+			return err
 		}
 	}
 	return nil
@@ -277,7 +319,8 @@ func (s *Sessions[T]) EndAll(ctx context.Context, user string) error {
 //	when it began, us:length of user:user value
 //
 // by the server's clock. It has ended if the user's stamp is not before that. A token that was replaced has
-// the new one's key instead, behind ">".
+// the new one's key instead, behind ">", and its saltKey holds the salt from which the new token is derived.
+// Earlier releases of this package read and write the same format, but store no salt.
 var (
 	// startSession: the session and the stamp; what stands behind the time, and the life in ms.
 	startSession = newScript(sessionTime + `
@@ -291,14 +334,43 @@ if not begun then return 0 end
 local left = math.floor((begun - now) / 1000) + ARGV[2]
 return redis.call('PEXPIRE', KEYS[1], math.floor(math.min(tonumber(ARGV[1]), left)))`)
 
-	// rotateSession: the old and the new key; the life of the old one in ms.
+	// rotateSession replaces a token at most once, and returns the salt of its successor. It returns
+	// nil if the token is unknown. In mode "follow", it leaves a current token alone and returns "".
+	//
+	// If an earlier release replaced the token, there is no salt, and moving the session again would
+	// invalidate the token that that release returned. The new key then becomes an alias: a pointer
+	// to the session that outlasts the grace period.
+	//
+	// KEYS: the old key, its saltKey, the new key, and the key at which the caller found the session.
+	// ARGV: the proposed salt, Grace and MaxAge in ms, and the mode.
 	rotateSession = newScript(`
-if redis.call('EXISTS', KEYS[2]) == 1 then return 1 end
-local left = redis.call('PTTL', KEYS[1])
-if left <= 0 then return 0 end
-redis.call('SET', KEYS[2], redis.call('GET', KEYS[1]), 'PX', left)
-redis.call('SET', KEYS[1], '>' .. KEYS[2], 'PX', math.min(left, ARGV[1]))
-return 1`)
+local stored = redis.call('GET', KEYS[1])
+if not stored then return false end
+local salt = redis.call('GET', KEYS[2])
+if salt then return salt end
+local life = redis.call('PTTL', KEYS[1])
+if life <= 0 then return false end
+local grace = math.min(life, tonumber(ARGV[2]))
+local pointer = string.sub(stored, 1, 1) == '>'
+local replaced = pointer and life == grace
+if ARGV[4] == 'follow' and not replaced then return '' end
+if pointer then
+  life = ARGV[3]
+  if KEYS[4] ~= KEYS[1] then stored = '>' .. KEYS[4] end
+end
+redis.call('SET', KEYS[3], stored, 'PX', life)
+redis.call('SET', KEYS[1], '>' .. KEYS[3], 'PX', grace)
+redis.call('SET', KEYS[2], ARGV[1], 'PX', grace)
+return ARGV[1]`)
+
+	// endSession returns the key that KEYS[1] points to. If KEYS[1] is not a pointer, the
+	// script deletes all KEYS and returns "". No pointer is deleted before the session, so a concurrent
+	// or retried End still finds the session.
+	endSession = newScript(`
+local stored = redis.call('GET', KEYS[1])
+if stored and string.sub(stored, 1, 1) == '>' then return string.sub(stored, 2) end
+for _, key in ipairs(KEYS) do redis.call('DEL', key) end
+return ''`)
 
 	// endSessions: the stamp; its life in ms.
 	endSessions = newScript(sessionTime + `

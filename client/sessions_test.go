@@ -1,6 +1,7 @@
 package client_test
 
 import (
+	"context"
 	"errors"
 	"strings"
 	"sync"
@@ -156,5 +157,63 @@ func TestRotateEndsTheOldTokenAfterItsGrace(t *testing.T) {
 		must(t, s.End(timeout(t), anew))
 		_, err = s.Get(timeout(t), last)
 		gone(t, "after End by the token before", err)
+	})
+}
+
+// Earlier releases rotate a token without storing a salt.
+func TestRotateKeepsTheTokenThatAnEarlierReleaseIssued(t *testing.T) {
+	t.Parallel()
+	clocked(t, func(t *testing.T, w world) {
+		ctx, c := timeout(t), w.dial(t)
+		s := baskets(c, client.SessionPolicy{})
+		old, err := s.Start(ctx, "ann", basket{})
+		must(t, err)
+		first, err := s.Rotate(ctx, old)
+		must(t, err)
+		for key, err := range c.Scan(ctx, "*:salt") {
+			must(t, err)
+			_, err = c.Del(ctx, key)
+			must(t, err)
+		}
+		second, err := s.Rotate(ctx, old)
+		must(t, err)
+		third, err := s.Rotate(ctx, old)
+		must(t, err)
+		equal(t, "token of a repeated Rotate", third, second)
+		w.pass(time.Hour)
+		_, err = s.Get(ctx, old)
+		gone(t, "the old token", err)
+		for _, token := range []string{first, second} {
+			_, err := s.Get(ctx, token)
+			must(t, err)
+		}
+		must(t, s.End(ctx, second))
+		_, err = s.Get(ctx, first)
+		gone(t, "after End", err)
+	})
+}
+
+func TestEndCanBeRetriedAfterAnyRoundTripFails(t *testing.T) {
+	t.Parallel()
+	servers(t, func(t *testing.T, w world) {
+		s := baskets(w.dial(t, client.WithHook(interrupter{})), client.SessionPolicy{Grace: time.Hour})
+		for failAt := 1; failAt <= 4; failAt++ {
+			old, err := s.Start(timeout(t), "ann", basket{})
+			must(t, err)
+			fresh, err := s.Rotate(timeout(t), old)
+			must(t, err)
+			ctx, cancel := context.WithCancel(timeout(t))
+			trips := 0
+			err = s.End(context.WithValue(ctx, interrupter{}, func() {
+				if trips++; trips == failAt {
+					cancel()
+				}
+			}), old)
+			if cancel(); err != nil {
+				must(t, s.End(timeout(t), old))
+			}
+			_, err = s.Get(timeout(t), fresh)
+			gone(t, "after End", err)
+		}
 	})
 }
