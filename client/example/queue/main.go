@@ -6,6 +6,7 @@ package main
 import (
 	"context"
 	"log"
+	"log/slog"
 	"os"
 	"os/signal"
 	"syscall"
@@ -17,11 +18,11 @@ import (
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	c, err := client.Dial(ctx, os.Args[1])
+	c, err := client.Dial(ctx, os.Args[1], client.WithLogger(slog.Default()))
 	if err != nil {
 		log.Fatal(err)
 	}
-	mail := client.NewQueue(c, "{mail}", client.Text(), client.QueuePolicy{Workers: 4, LockTTL: 5 * time.Second})
+	mail := client.NewQueue(c, "{mail}", client.Text(), client.QueuePolicy{Workers: 4, LockTTL: 5 * time.Second, Protect: true})
 	for _, letter := range os.Args[2:] {
 		if _, err := mail.Put(ctx, letter); err != nil {
 			log.Fatal(err)

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"log"
+	"log/slog"
 	"net/http"
 	"os"
 	"time"
@@ -16,11 +17,11 @@ import (
 )
 
 func main() {
-	c, err := client.Dial(context.Background(), os.Args[1])
+	c, err := client.Dial(context.Background(), os.Args[1], client.WithLogger(slog.Default()))
 	if err != nil {
 		log.Fatal(err)
 	}
-	sessions := client.NewSessions(c, "session", client.Text(), client.SessionPolicy{TTL: time.Hour})
+	sessions := client.NewSessions(c, "session", client.Text(), client.SessionPolicy{TTL: time.Hour, Protect: true})
 	http.HandleFunc("POST /signin", func(w http.ResponseWriter, r *http.Request) { // once the password was checked
 		token, err := sessions.Start(r.Context(), r.FormValue("user"), "an empty basket")
 		if err != nil {

@@ -13,8 +13,8 @@ import (
 // How the two queues are worked on. They are two, so that who waits for a missing picture does not wait for all
 // that was uploaded. A worker decodes one upload at a time: that may take 300 MB.
 var (
-	renditionJobs = client.QueuePolicy{Workers: 2, LockTTL: 3 * time.Second, Grace: 3 * time.Second}
-	uploadJobs    = client.QueuePolicy{Workers: 1, LockTTL: 3 * time.Second, Grace: 3 * time.Second}
+	renditionJobs = client.QueuePolicy{Workers: 2, LockTTL: 3 * time.Second, Grace: 3 * time.Second, Protect: true}
+	uploadJobs    = client.QueuePolicy{Workers: 1, LockTTL: 3 * time.Second, Grace: 3 * time.Second, Protect: true}
 )
 
 // A worker says so often that it lives, and counts as alive for so long after.
