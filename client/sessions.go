@@ -24,9 +24,15 @@ type Sessions[T any] struct {
 	codec  Codec[T]
 	policy SessionPolicy
 	guard  *evictionGuard
+
+	// startsExpired is set by a negative TTL or MaxAge. The policy then holds the defaults,
+	// because EndAll must still outlast the sessions that other processes start.
+	startsExpired bool
 }
 
 // SessionPolicy says how long sessions last. Zero fields get the defaults.
+// If TTL or MaxAge is negative (other than -1, which is the same as 0), Start returns
+// the token of a session that has already expired.
 type SessionPolicy struct {
 	// TTL is how long a session lasts after its last use (default 24 h). It is renewed
 	// at most once in a tenth of that, so that most uses write nothing.
@@ -50,6 +56,7 @@ type Session[T any] struct {
 
 // NewSessions makes a Sessions. name is the prefix of its keys.
 func NewSessions[T any](c *Client, name string, codec Codec[T], p SessionPolicy) *Sessions[T] {
+	startsExpired := expired(p.TTL) || expired(p.MaxAge)
 	if p.TTL <= 0 {
 		p.TTL = 24 * time.Hour
 	}
@@ -63,7 +70,7 @@ func NewSessions[T any](c *Client, name string, codec Codec[T], p SessionPolicy)
 		c: c, kind: "sessions", name: name, keys: []string{name + ":{"}, volatile: true, protect: p.Protect,
 		checked: make(chan struct{}),
 	}
-	return &Sessions[T]{c, name, codec, p, guard}
+	return &Sessions[T]{c, name, codec, p, guard, startsExpired}
 }
 
 // A token is the hash of its user, then random bytes. The former is in the keys' slot tag, so that the
@@ -134,6 +141,9 @@ func (s *Sessions[T]) Start(ctx context.Context, user string, v T) (token string
 	b, err := s.codec.Append(fmt.Appendf(nil, "%d:%s", len(user), user), k.tag, v)
 	if err != nil {
 		return "", fmt.Errorf("%w: %s: %w", ErrCodec, s.name, err)
+	}
+	if s.startsExpired {
+		return token, nil
 	}
 	s.guard.ensure(ctx)
 	life := min(s.policy.TTL, s.policy.MaxAge)

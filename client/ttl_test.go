@@ -68,6 +68,20 @@ func TestCacheDoesNotStoreExpiredValues(t *testing.T) {
 	})
 }
 
+func TestSessionsWithNegativeTTLStartExpired(t *testing.T) {
+	c, ctx := cachetest.NewServer(t).Client(), timeout(t)
+	for policy, want := range map[client.SessionPolicy]error{
+		{TTL: -time.Second}: client.ErrNotFound, {MaxAge: -time.Second}: client.ErrNotFound, {TTL: -1}: nil,
+	} {
+		sessions := client.NewSessions(c, "session", client.Text(), policy)
+		token, err := sessions.Start(ctx, "ada", "v")
+		must(t, err)
+		if _, err := sessions.Get(ctx, token); !errors.Is(err, want) {
+			t.Errorf("%+v: got %v, want %v", policy, err, want)
+		}
+	}
+}
+
 func negativeTTLMeansExpiredInACluster(t *testing.T, cl *cachetest.Cluster) {
 	c, ctx := cl.Client(client.WithRouting(client.Cluster)), timeout(t)
 	values := map[string][]byte{"ttl1": {1}, "ttl2": {2}, "ttl3": {3}}
