@@ -98,8 +98,8 @@ func (srv *Server) serveMirrors(_ cluster.NodeID, _ []byte, reply func([]byte)) 
 // mirrors tells how this node's part of each mirror does.
 func (v *infoView) mirrors(f *fields) {
 	for i, m := range v.srv.mirrors.Figures() {
-		f.format("mirror"+strconv.Itoa(i), "name=%s,lag_seconds=%.3f,to_send=%d,sent=%d,conflicts_lost=%d,dropped=%d,clock_off_seconds=%.3f",
-			m.Name, m.Lag.Seconds(), m.ToSend, m.Sent, m.Lost, m.Dropped, m.ClockOff.Seconds())
+		f.format("mirror"+strconv.Itoa(i), "name=%s,lag_seconds=%.3f,to_send=%d,sent=%d,conflicts_lost=%d,dropped=%d,clock_off_seconds=%.3f,refused=%d",
+			m.Name, m.Lag.Seconds(), m.ToSend, m.Sent, m.Lost, m.Dropped, m.ClockOff.Seconds(), m.Refused)
 	}
 }
 
@@ -120,6 +120,9 @@ func (srv *Server) mirrorProblems() (list []cluster.Problem) {
 			list = append(list, cluster.Problem{What: what + ": " + f.Fault, Remedy: "check that the target cluster is reachable and that the mirror's user has the permissions listed in docs/mirrors.md"})
 		case f.Lag > stoodStill:
 			list = append(list, cluster.Problem{What: what, Remedy: "if the mirror is new, wait for it to catch up. If the lag keeps growing, lower the write rate or add bandwidth between the clusters"})
+		case f.Refused > 0:
+			list = append(list, cluster.Problem{What: fmt.Sprintf("the target of mirror %s refuses %d keys: %s", name, f.Refused, f.Refusal),
+				Remedy: "raise the target's quota, maxmemory or number of databases, or grant the missing permission. The mirror retries the keys automatically"})
 		}
 	}
 	return list

@@ -183,7 +183,7 @@ func (s *session) mirrorList(c *engine.Call) {
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		t, _ := readMirrorTarget(all[name]) // one of a later release has its name and figures
 		f := figures[name]
-		out.Map(12)
+		out.Map(14)
 		text("name", name)
 		text("addresses", strings.Join(t.Addresses, ","))
 		out.BulkString("prefixes")
@@ -200,5 +200,7 @@ func (s *session) mirrorList(c *engine.Call) {
 		number("dropped", f.Dropped)
 		number("clock-off-ms", f.ClockOff.Round(time.Millisecond).Milliseconds())
 		text("fault", f.Fault)
+		number("refused", f.Refused)
+		text("refusal", f.Refusal)
 	}
 }

@@ -118,16 +118,22 @@ type mirrored struct {
 
 func newMirrored(t *testing.T, args ...string) *mirrored {
 	t.Helper()
-	l := &mirrored{from: lone(t, args...), to: lone(t)}
-	l.way = newDetour(t, l.to.Nodes[0].Addr())
-	l.home, l.away = dialWire(t, l.from.Nodes[0].Addr()), dialWire(t, l.to.Nodes[0].Addr())
+	l := connectClusters(t, lone(t, args...), lone(t))
 	says(t, l.home, fmt.Sprintf("MIRROR ADD m %s PREFIX session:", l.way.Addr()), "OK")
+	return l
+}
+
+// connectClusters is newMirrored without the mirror.
+func connectClusters(t *testing.T, from, to *testcluster.InProcess) *mirrored {
+	t.Helper()
+	l := &mirrored{from: from, to: to, way: newDetour(t, to.Nodes[0].Addr())}
+	l.home, l.away = dialWire(t, from.Nodes[0].Addr()), dialWire(t, to.Nodes[0].Addr())
 	return l
 }
 
 func (l *mirrored) settle(t *testing.T) {
 	t.Helper()
-	l.from.Await("nothing is left to send", func() bool { return l.home.mirrorFigure(t, "to-send") == 0 })
+	l.to.Await("nothing is left to send", func() bool { return l.home.mirrorFigure(t, "to-send") == 0 })
 }
 
 // each sends a command for the numbers from 0 to n, in pipelines.
@@ -237,9 +243,6 @@ func TestMirrorAfterMoreDeletionsThanMarks(t *testing.T) {
 			l.home.each(t, deleted, "SET session:{one}:%d x")
 			l.home.each(t, kept, "SET session:{one}:kept:%d x")
 			l.settle(t)
-			if name == "down" { // a new link goes on from the cursor in the log
-				time.Sleep(3 * time.Second) // the cursors are logged once a second, and nothing shows when
-			}
 			says(t, l.away, "SET session:{one}:theirs x", "OK")
 			sent := l.home.mirrorFigure(t, "sent")
 			resume := interrupt(t, l)

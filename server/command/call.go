@@ -35,6 +35,7 @@ type Call struct {
 	// Changes counts changes of the keyspace. 0 after a write: it had no effect,
 	// so there is nothing to log, to invalidate or to guard against.
 	Changes int
+	changes changeList // see ListChanges
 
 	// Kept: changes are kept in a log. A handler whose effect depends on how its
 	// value lies in memory then says what to keep instead of its arguments.

@@ -18,14 +18,14 @@ var databaseCommands = []Command{
 		Name: "FLUSHDB", Group: "server", Since: "1.0.0", Complexity: "O(1); the memory is freed in the background",
 		Syntax:  "[flush-type: ASYNC | SYNC]",
 		Summary: "Deletes every key in the selected database.",
-		Flags:   Write | AllKeys | AtOnce | Empties, Categories: CatKeyspace | CatDangerous, Run: flushDB,
+		Flags:   Write | AllKeys | AtOnce | Empties | EmptiesSelected, Categories: CatKeyspace | CatDangerous, Run: flushDB,
 		Tips: []string{"request_policy:all_shards", "response_policy:all_succeeded"},
 	},
 	{
 		Name: "SWAPDB", Group: "server", Since: "4.0.0", Complexity: "O(1)",
 		Syntax:  "index1 index2",
 		Summary: "Exchanges the contents of two databases.",
-		Flags:   Write | Fast | AllKeys | AtOnce | Empties, Categories: CatKeyspace | CatDangerous, Run: swapDB, Apart: swapApart,
+		Flags:   Write | Fast | AllKeys | AtOnce | Empties | Swaps, Categories: CatKeyspace | CatDangerous, Run: swapDB, Apart: swapApart,
 	},
 }
 
@@ -82,7 +82,11 @@ func swapDB(c *Call) {
 		c.Out.Error(ErrDBIndex)
 		return
 	}
+	c.listSwapped(a, b)
 	c.DB.Swap(a, b)
+	if c.DB.KeepsMarks() && !c.follows(ListsChangesFrom) {
+		c.DB.SwapMarks(a, b)
+	}
 	c.notifyWhole(Swapped, a)
 	c.notifyWhole(Swapped, b)
 	c.Out.OK()

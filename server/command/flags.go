@@ -69,6 +69,10 @@ const (
 	HandsOff
 	// BulkLoads: consecutive calls of this HandsOff command do not wait for each other.
 	BulkLoads
+	// EmptiesSelected: an Empties command that changes only the selected database.
+	EmptiesSelected
+	// Swaps: an Empties command that exchanges two databases, and lists their keys as changed.
+	Swaps
 )
 
 // flagNames are the names that COMMAND INFO gives, in its order. Flags that are

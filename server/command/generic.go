@@ -243,6 +243,8 @@ func (c *Call) remove(lazy bool) {
 		if gone {
 			c.Notify(NotifyGeneric, "del", key)
 			n++
+		} else { // another cluster may have the key
+			c.listChange(Change{DB: c.DB.Index(), Key: key})
 		}
 	}
 	c.Out.Int(n)

@@ -229,7 +229,7 @@ func (c *Call) claim(l *leased, a *answer, lasts int64) {
 // put stores a key of the family as it is now.
 func (c *Call) put(l *leased) {
 	c.DB.PutLeased(l.key, &l.Lease, l.val)
-	c.Changes++
+	c.countChange(l.key)
 	c.keep(l.key)
 }
 

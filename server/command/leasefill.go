@@ -186,7 +186,7 @@ func (c *Call) endClaim(l *leased) {
 func (c *Call) drop(key []byte) {
 	c.DB.Delete(key)
 	c.DB.EachRemovedHidden(func(int, []byte) {}) // known here
-	c.Changes++
+	c.countChange(key)
 	if c.Kept {
 		c.Instead = [][]byte{[]byte("DEL"), key}
 	}

@@ -31,10 +31,14 @@ var mirrorCommands = []Command{{
 		},
 	}, {
 		Name: "DROP", Group: "mirror", Since: "7.2.0", Complexity: "O(N) where N is the size of the value",
-		Syntax:  "key from until",
-		Summary: "Deletes a mirrored key because the source cluster no longer has it.",
+		Syntax:  "key from until [to]",
+		Summary: "Deletes a mirrored key because the source cluster no longer has it, or because this cluster cannot store its new value.",
 		Flags:   Write | NoScript | NoMulti | Marks, Keys: keyAt(2, RM|Delete), Run: mirrorDrop, Recent: since(Release4),
 		Categories: CatDangerous,
+		Notes: []string{
+			"Without `to`, the command deletes only a value that the source cluster wrote, and returns 1 if it did.",
+			"With `to`, the command deletes any value that is older than the source cluster's change. It returns 0 if the target cluster already has that change or a newer one, and 1 otherwise.",
+		},
 	}, {
 		Name: "INVALIDATE", Group: "mirror", Since: "7.2.0", Complexity: "O(1)",
 		Syntax:  "key",
@@ -135,11 +139,7 @@ func mirrorApply(c *Call) {
 		return
 	}
 	key := c.Args[2]
-	was, marked := c.DB.Mark(key)
-	_, found := c.DB.Peek(key)
-	if found && !marked { // it is older than the mirror
-		was = store.Mark{Stamp: 1, Writer: ch.self}
-	}
+	was, found := c.lastChange(key, ch.self)
 	if !ch.mark.Newer(was) {
 		c.truth(was.Stamp == ch.mark.Stamp && was.Writer == ch.mark.Writer)
 		return
@@ -150,6 +150,16 @@ func mirrorApply(c *Call) {
 	}
 	c.Changes++
 	c.truth(true)
+}
+
+// lastChange returns the mark that a mirrored change must be newer than, and whether the key exists.
+// self is this cluster's number.
+func (c *Call) lastChange(key []byte, self uint64) (was store.Mark, found bool) {
+	was, marked := c.DB.Mark(key)
+	if _, found = c.DB.Peek(key); found && !marked { // it is older than the mirror
+		was = store.Mark{Stamp: 1, Writer: self}
+	}
+	return was, found
 }
 
 // takeOverLeased is takeOver for a value of the read-through family, with its tags and times. Who may
@@ -172,6 +182,10 @@ func mirrorInvalidate(c *Call) { c.truth(c.invalidate(c.Args[2])) }
 func mirrorTag(c *Call) { c.invalidateTags(c.Args[2:]) }
 
 func mirrorDrop(c *Call) {
+	if c.argc() > 6 || c.argc() == 6 && !c.follows(ListsChangesFrom) { // the reply of older replicas
+		c.Out.Error(protocol.WrongArity(c.Cmd.FullName()))
+		return
+	}
 	from, err := strconv.ParseUint(string(c.Args[3]), 10, 64)
 	until, err2 := strconv.ParseInt(string(c.Args[4]), 10, 64)
 	switch {
@@ -180,6 +194,9 @@ func mirrorDrop(c *Call) {
 		return
 	case !c.DB.KeepsMarks():
 		c.Out.Error(ErrMirrorAlone)
+		return
+	case c.argc() == 6:
+		c.dropOlder(store.Mark{Stamp: until, Writer: from})
 		return
 	}
 	key := c.Args[2]
@@ -191,6 +208,24 @@ func mirrorDrop(c *Call) {
 	c.DB.DropMark(key)
 	c.Notify(NotifyGeneric, "del", key)
 	c.truth(true)
+}
+
+// dropOlder deletes a key if a change that this cluster has refused would have replaced it. It leaves
+// no mark, so it needs no memory and the change can be retried.
+func (c *Call) dropOlder(refused store.Mark) {
+	self, err := strconv.ParseUint(string(c.Args[5]), 10, 64)
+	if err != nil {
+		c.Out.Error(protocol.ErrNotInteger)
+		return
+	}
+	key := c.Args[2]
+	was, _ := c.lastChange(key, self)
+	older := refused.Newer(was)
+	if older && c.DB.Delete(key) {
+		c.DB.DropMark(key)
+		c.Notify(NotifyGeneric, "del", key)
+	}
+	c.truth(older)
 }
 
 // takeOver makes a key what it is in another cluster.

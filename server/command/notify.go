@@ -120,7 +120,7 @@ func (c *Call) Notify(class NotifyClass, event string, key []byte) {
 // notifyAt is Notify for a key of another database (COPY, MOVE).
 func (c *Call) notifyAt(class NotifyClass, event string, key []byte, db int) {
 	if class&NotifyAside == 0 {
-		c.Changes++
+		c.countChangeAt(db, key)
 	}
 	if c.Wanted&class != 0 {
 		c.Events = append(c.Events, Event{Class: class, Name: event, DB: db, Key: key})

@@ -69,7 +69,10 @@ func (r *streamRead) run() {
 	}
 	for i, key := range r.keys {
 		if r.group {
-			r.deliver(i, key)
+			before := r.c.Changes
+			if r.deliver(i, key); r.c.Changes > before {
+				r.c.listChange(Change{DB: r.c.DB.Index(), Key: key})
+			}
 		} else {
 			r.read(i, key)
 		}

@@ -30,7 +30,7 @@ type Engine struct {
 	waiters  waiters                  // blocking calls
 	journals atomic.Pointer[journals] // keep what changes the keyspace; nil: nothing does
 
-	beforeWrite atomic.Pointer[func(*Call)] // see BeforeWrite; nil: nobody looks
+	listed atomic.Pointer[func(key []byte) bool] // see ListChanges; nil: no key is
 
 	pacer atomic.Pointer[store.Snapshot] // see PaceEvictions
 
@@ -52,9 +52,6 @@ func New(ks *store.Keyspace, broken func(HandlerPanic)) *Engine {
 
 // Keyspace returns what the engine runs on.
 func (e *Engine) Keyspace() *store.Keyspace { return e.ks }
-
-// BeforeWrite sets a function that is called just before each call that may write. The call's stripes are locked then.
-func (e *Engine) BeforeWrite(look func(*Call)) { e.beforeWrite.Store(&look) }
 
 // Read runs a call that changes nothing.
 func (e *Engine) Read(c *Call) { e.run(c) }
@@ -84,9 +81,7 @@ func (e *Engine) call(c *Call, batch *[]byte) {
 	c.Changes, c.Wait, c.Events = 0, nil, c.Events[:0]
 	c.Wanted = e.wanted()
 	c.DB.Begin(c.Now, c.NoTouch && !c.Cmd.Is(command.Touches))
-	if look := e.beforeWrite.Load(); look != nil && c.Cmd.Is(command.Write) {
-		(*look)(c)
-	}
+	c.ListChanges(e.listedKeys())
 	j := e.journals.Load()
 	if j == nil && batch == nil {
 		c.Kept, c.Instead, c.Behind = false, nil, nil // a call may be another's after one that was kept
@@ -100,6 +95,9 @@ func (e *Engine) call(c *Call, batch *[]byte) {
 	notifyRemovedHidden(c)
 	if c.Changes > 0 && (c.Wait == nil || c.Instead != nil) && c.Cmd.Flags&(command.Write|command.MayReplicate) != 0 {
 		j.record(c, seed, batch)
+	}
+	if c.Wait == nil || c.Instead != nil {
+		appendChanges(batch, c)
 	}
 }
 

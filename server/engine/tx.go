@@ -292,4 +292,7 @@ func (tx *Tx) RunHere(c *Call) {
 	}
 	tx.engine.within(c, &tx.ready)
 	c.NoWait, c.Budget.QuotaAdmitted = false, false
+	if c.Cmd.Is(command.Swaps) { // its list of changes is not limited by its arguments
+		tx.checkLength()
+	}
 }

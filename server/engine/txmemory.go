@@ -60,10 +60,7 @@ func (tx *Tx) checkMemory(c *Call) error {
 	if tx.ready.batch == nil {
 		return nil
 	}
-	if n := int(tx.effectBytes()); b.MaxEffects > 0 && n > b.MaxEffects {
-		b.TooLong = n
-	}
-	if b.TooLong > 0 {
+	if tx.checkLength(); b.TooLong > 0 {
 		return protocol.ErrChangesTooMuch
 	}
 	err := tx.checkEffects(c)
@@ -74,6 +71,13 @@ func (tx *Tx) checkMemory(c *Call) error {
 		b.TooLong, b.OverBudget = int(tx.effectBytes()), err
 	}
 	return err
+}
+
+// checkLength sets the batch's TooLong if its effects exceed MaxEffects.
+func (tx *Tx) checkLength() {
+	if b := tx.batch; b.MaxEffects > 0 && tx.ready.batch != nil && int(tx.effectBytes()) > b.MaxEffects {
+		b.TooLong = int(tx.effectBytes())
+	}
 }
 
 // checkEffects returns an error if the effects of a script exceed its memory budget. If the script's

@@ -171,6 +171,7 @@ func (s *scrape) mirror(text string) {
 	send("keys_sent_total", prometheus.CounterValue, "sent")
 	send("conflicts_lost_total", prometheus.CounterValue, "conflicts_lost")
 	send("dropped_total", prometheus.CounterValue, "dropped")
+	send("keys_refused", prometheus.GaugeValue, "refused")
 	send("clock_off_seconds", prometheus.GaugeValue, "clock_off_seconds")
 }
 

@@ -82,9 +82,9 @@ func (g *Group) mirrors() []*Mirror {
 }
 
 // Marked is Mirror.Marked for all.
-func (g *Group) Marked(p, db int, key []byte, mark store.Mark, goneAt int64) {
+func (g *Group) Marked(p, db int, key []byte, mark store.Mark) {
 	for _, m := range g.mirrors() {
-		m.Marked(p, db, key, mark, goneAt)
+		m.Marked(p, db, key, mark)
 	}
 }
 

@@ -8,7 +8,8 @@
 //
 // There is no backlog that could overflow: the marks say what is still to be sent. Where a queue was
 // full, a connection was lost or a partition has a new leader, its marks are walked instead. So a key
-// that was written a thousand times while the link was down is sent once.
+// that was written a thousand times while the link was down is sent once. A change that the other
+// cluster refuses is retried without holding up the rest (refused.go).
 //
 // Promises: of two writes the one with the newer mark is kept in both clusters; what was sent twice
 // changes nothing; writers never wait for a mirror. Not promised: that nothing is lost with a
@@ -22,8 +23,10 @@ package mirror
 import (
 	"cmp"
 	"context"
+	"errors"
 	"log/slog"
 	"net"
+	"os"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -69,7 +72,10 @@ type Mirror struct {
 	db    *store.DB // of Run
 	began time.Time
 
-	tagged []sentValue // of Run: sent a moment ago
+	// These belong to Run.
+	tagged []sentValue   // sent a moment ago
+	stall  time.Duration // the timeout of the next link; see progressConn
+	warned time.Time     // when a refusal was last logged
 
 	figures
 }
@@ -82,6 +88,7 @@ type figures struct {
 	lost     atomic.Int64 // changes that were not taken over: there is a newer one there
 	dropped  atomic.Int64 // changes that the other cluster cannot take
 	fault    atomic.Pointer[string]
+	refusal  atomic.Pointer[string] // the target's last reply to a change that it refused
 }
 
 const (
@@ -94,7 +101,7 @@ const (
 
 // New returns a mirror that sends nothing before Run.
 func New(o Options) *Mirror {
-	m := &Mirror{o: o, db: o.Keyspace.View(), began: time.Now(), parts: make([]partition, o.Source.Partitions())}
+	m := &Mirror{o: o, db: o.Keyspace.View(), began: time.Now(), stall: stallFirst, parts: make([]partition, o.Source.Partitions())}
 	for p := range m.parts {
 		m.parts[p].p = p
 	}
@@ -146,6 +153,9 @@ func (m *Mirror) serve(ctx context.Context, addr string) (worked bool, err error
 	saved := time.Now()
 	for {
 		more, err := m.round(l)
+		if errors.Is(err, os.ErrDeadlineExceeded) {
+			m.stall = min(2*m.stall, stallMost)
+		}
 		if err != nil {
 			return worked, err
 		}
@@ -162,6 +172,7 @@ func (m *Mirror) serve(ctx context.Context, addr string) (worked bool, err error
 		if more {
 			continue
 		}
+		m.stall = stallFirst
 		select {
 		case <-ctx.Done():
 			return worked, ctx.Err()
@@ -189,7 +200,7 @@ func (m *Mirror) round(l *link) (more bool, err error) {
 	if err := l.exchange(m); err != nil {
 		return false, err
 	}
-	if slices.ContainsFunc(list, func(pt *partition) bool { return pt.sweep }) {
+	if slices.ContainsFunc(list, (*partition).sweeps) {
 		if err := m.sweep(l); err != nil {
 			return false, err
 		}
@@ -211,9 +222,9 @@ func (m *Mirror) save() {
 }
 
 // Marked hears of a key that was changed in a partition which this node leads: see shard.Options.
-func (m *Mirror) Marked(p, db int, key []byte, mark store.Mark, goneAt int64) {
+func (m *Mirror) Marked(p, db int, key []byte, mark store.Mark) {
 	if (m.covers(key) || db == m.o.Keyspace.Databases()) && !(m.o.Names && mark.Wrong != mark.Order) {
-		m.parts[p].add(change{db: db, key: string(key), mark: mark, goneAt: goneAt, at: time.Now().UnixMilli()})
+		m.parts[p].add(change{db: db, key: string(key), mark: mark, at: time.Now().UnixMilli()})
 	}
 }
 
@@ -227,6 +238,8 @@ type Figures struct {
 	Dropped  int64         `json:"dropped"`   // changes that the other cluster cannot take
 	ClockOff time.Duration `json:"clock_off"` // how far its clock is ahead
 	Fault    string        `json:"fault"`     // why nothing is sent; "": nothing is wrong
+	Refused  int64         `json:"refused"`   // changes that the other cluster has refused and that will be retried
+	Refusal  string        `json:"refusal"`   // its last reply to one of them
 }
 
 // Add joins the figures of two nodes.
@@ -239,6 +252,8 @@ func (f Figures) Add(other Figures) Figures {
 	if f.ClockOff.Abs() > other.ClockOff.Abs() {
 		other.ClockOff = f.ClockOff
 	}
+	other.Refused += f.Refused
+	other.Refusal = cmp.Or(other.Refusal, f.Refusal)
 	other.Fault = cmp.Or(other.Fault, f.Fault)
 	return other
 }
@@ -261,6 +276,7 @@ func (m *Mirror) Figures() Figures {
 		}
 		leads = true
 		since, n := m.parts[p].behind(s)
+		f.Refused += m.parts[p].refusedCount.Load()
 		if since == 0 {
 			since = m.began.UnixMilli()
 		}
@@ -268,6 +284,9 @@ func (m *Mirror) Figures() Figures {
 			f.ToSend += n
 			f.Lag = max(f.Lag, now.Sub(time.UnixMilli(since)))
 		}
+	}
+	if why := m.refusal.Load(); why != nil && f.Refused > 0 {
+		f.Refusal = *why
 	}
 	if quiet := now.Sub(time.UnixMilli(max(m.answered.Load(), m.began.UnixMilli()))); leads && quiet > silent {
 		f.Lag = max(f.Lag, quiet)

@@ -2,6 +2,7 @@ package mirror
 
 import (
 	"sync"
+	"sync/atomic"
 
 	"github.com/cachedserver/cached/server/shard"
 	"github.com/cachedserver/cached/server/store"
@@ -22,19 +23,27 @@ type partition struct {
 	listening bool         // guarded by mu; changes are queued
 	full      bool         // guarded by mu; some were not: the marks are to be walked again
 
+	refusedCount atomic.Int64 // of refused, as of the last confirm
+
 	// What follows belongs to Run.
-	next  shard.Cursor // confirmed, once all that was sent is answered
-	sweep bool         // the other cluster has keys that it may have to drop: see sweep.go
-	walk  *walk        // nil: the queue has all
+	owner   leadership   // in which cursor was confirmed
+	next    shard.Cursor // confirmed, once all that was sent is answered
+	sweep   bool         // the other cluster has keys that it may have to drop: see sweep.go
+	flushed []int        // the same, only in these databases
+	walk    *walk        // nil: the queue has all
+	refused refusedKeys
 }
+
+// leadership identifies one period in which this node leads a partition.
+type leadership struct{ epoch, term uint64 }
 
 // change is one of a key, as the queue has it.
 type change struct {
-	db     int
-	key    string
-	mark   store.Mark
-	goneAt int64 // ms; when it was deleted or expires; 0: never
-	at     int64 // ms
+	db      int
+	key     string
+	mark    store.Mark
+	at      int64 // ms
+	retried bool  // the target has refused it before
 }
 
 const (
@@ -80,7 +89,11 @@ func (pt *partition) putBack(list []change) {
 func (pt *partition) restart() {
 	pt.mu.Lock()
 	defer pt.mu.Unlock()
-	pt.term, pt.walk, pt.sweep = 0, nil, false
+	if !pt.refused.since.IsZero() {
+		pt.cursor = pt.refused.before
+	}
+	pt.term, pt.walk, pt.sweep, pt.flushed, pt.refused = 0, nil, false, nil, refusedKeys{}
+	pt.refusedCount.Store(0)
 	pt.queue, pt.bytes, pt.listening, pt.full = nil, 0, false, false
 }
 
@@ -91,6 +104,10 @@ func (pt *partition) confirm() {
 	if pt.term != 0 {
 		pt.cursor = pt.next
 	}
+	if pt.refused.count() == 0 {
+		pt.refused = refusedKeys{}
+	}
+	pt.refusedCount.Store(pt.refused.count())
 }
 
 // saveAfter is how old the time of a cursor may become while nothing changes: it tells whether marks
@@ -101,7 +118,9 @@ const saveAfter = 10 * 60 * 1000 // ms
 func (pt *partition) unsaved(known shard.Cursor) (c shard.Cursor, yes bool) {
 	pt.mu.Lock()
 	defer pt.mu.Unlock()
-	c = pt.cursor
+	if c = pt.cursor; !pt.refused.since.IsZero() {
+		c = pt.refused.before
+	}
 	return c, pt.term != 0 && c.Time != 0 && (c.Order != known.Order || c.Peer != known.Peer || c.Time-known.Time > saveAfter)
 }
 

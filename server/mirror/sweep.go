@@ -2,41 +2,69 @@ package mirror
 
 import (
 	"errors"
-	"strconv"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/cachedserver/cached/protocol"
+	"github.com/cachedserver/cached/server/shard"
 	"github.com/cachedserver/cached/server/store"
 )
 
-// A deleted key leaves its mark for an hour, and a partition has room for so many. Where the other
-// cluster may have missed one, for it was away for longer, too many keys were deleted, or a key
-// that is older than the mirror has expired early, it is asked for the names of its keys, and drops
-// those that came from here and are here no more.
+// A sweep scans the other cluster for changes that the marks no longer show. A mark may be gone because the
+// outage lasted longer than a tombstone, too many keys were deleted, or a changed key was evicted. The other
+// cluster then drops the keys that came from here and are here no more. As a side effect, it also drops the
+// copies of keys that were evicted or flushed here.
 //
-// One that gets names alone drops all of its keys then, and so it does when keys were flushed here:
-// what it has may be out of date.
-//
-// Price: keys that were evicted or flushed here go there, too. That is rare enough.
+// A mirror of invalidations drops all keys that the sweep finds, because any of them may be stale. It also
+// sweeps a database that was flushed here.
 
 const sweepCount = "10000"
 
-// sweep does so for the partitions that need it.
+// noteEmptied schedules a sweep of the databases that were emptied after the change with order since.
+func (pt *partition) noteEmptied(s shard.MirrorState, since uint64) {
+	pt.sweep = pt.sweep || s.Emptied > since
+	for db, order := range s.Flushed {
+		if order > since {
+			pt.flushed = append(pt.flushed, db)
+		}
+	}
+}
+
+func (pt *partition) sweeps() bool         { return pt.sweep || len(pt.flushed) > 0 }
+func (pt *partition) sweepsIn(db int) bool { return pt.sweep || slices.Contains(pt.flushed, db) }
+
+// sweep sweeps for the partitions that need it.
 func (m *Mirror) sweep(l *link) error {
 	for db := range m.o.Keyspace.Databases() {
-		if err := l.ask("SELECT", strconv.Itoa(db)); err != nil {
+		if err := m.sweepDatabase(l, db); err != nil {
 			return err
-		}
-		l.db = db
-		for _, prefix := range m.o.Prefixes {
-			if err := m.sweepPrefix(l, prefix); err != nil {
-				return err
-			}
 		}
 	}
 	for p := range m.parts {
-		m.parts[p].sweep = false
+		m.parts[p].sweep, m.parts[p].flushed = false, nil
+	}
+	return nil
+}
+
+func (m *Mirror) sweepDatabase(l *link, db int) error {
+	needed := false
+	for p := range m.parts {
+		needed = needed || m.parts[p].sweepsIn(db)
+	}
+	if !needed {
+		return nil
+	}
+	switch err := l.selectDB(db); {
+	case err == refusal(protocol.ErrDBIndex): // the target has fewer databases
+		return nil
+	case err != nil:
+		return err
+	}
+	for _, prefix := range m.o.Prefixes {
+		if err := m.sweepPrefix(l, prefix); err != nil {
+			return err
+		}
 	}
 	return nil
 }
@@ -55,10 +83,8 @@ func (m *Mirror) sweepPrefix(l *link, prefix string) error {
 				return err
 			}
 		}
-		if len(l.expected) > 0 {
-			if err := l.exchange(m); err != nil {
-				return err
-			}
+		if err := l.exchange(m); err != nil {
+			return err
 		}
 		if cursor = string(r.Elems[0].Str); cursor == "0" {
 			return nil
@@ -70,18 +96,17 @@ func (m *Mirror) sweepPrefix(l *link, prefix string) error {
 func (m *Mirror) dropCopy(l *link, key []byte) error {
 	pt := &m.parts[store.PartitionOf(key, len(m.parts))]
 	switch {
-	case !pt.sweep:
+	case !pt.sweepsIn(l.db):
 		return nil
 	case m.o.Names:
-		l.name("INVALIDATE", string(key))
+		l.invalidateKey(pt, change{db: l.db, key: string(key)})
 		return nil
 	}
 	there, err := m.has(pt.p, l.db, key)
 	if there || err != nil {
 		return err
 	}
-	l.out.Command("MIRROR", "DROP", string(key), strconv.FormatUint(m.o.Source.ClusterNumber(), 10), strconv.FormatInt(m.db.Now(), 10))
-	l.expected = append(l.expected, toDrop)
+	l.add(l.db, request{kind: dropSwept}).Command("MIRROR", "DROP", string(key), unsigned(m.o.Source.ClusterNumber()), signed(m.db.Now()))
 	return nil
 }
 
@@ -119,25 +144,4 @@ func literal(text string) string {
 		b.WriteByte(text[i])
 	}
 	return b.String()
-}
-
-// call sends one command alone.
-func (l *link) call(words ...string) (protocol.Reply, error) {
-	l.out.Command(words...)
-	l.conn.SetDeadline(time.Now().Add(answerFor)) //nolint:errcheck // the call fails then
-	_, err := l.conn.Write(l.out.Drain())
-	l.out.Reset(nil)
-	if err != nil {
-		return protocol.Reply{}, err
-	}
-	r, err := l.in.Read()
-	if err == nil && r.Kind == protocol.ErrorKind {
-		err = refusal(r.Str)
-	}
-	return r, err
-}
-
-func (l *link) ask(words ...string) error {
-	_, err := l.call(words...)
-	return err
 }

@@ -28,12 +28,16 @@ const (
 
 // begin begins with a partition, from what the other cluster has of it.
 func (m *Mirror) begin(pt *partition, s shard.MirrorState, life uint64) {
+	pt.restart()
 	pt.mu.Lock()
-	pt.term, pt.cursor = s.Term, s.Cursor
+	pt.term = s.Term
+	if owner := (leadership{s.Epoch, s.Term}); owner != pt.owner { // otherwise ours is more recent than the log's
+		pt.owner, pt.cursor = owner, s.Cursor
+	}
 	if pt.cursor.Peer != life {
 		pt.cursor = shard.Cursor{Peer: life}
 	}
-	pt.queue, pt.bytes, pt.full, pt.listening = nil, 0, false, true
+	pt.listening = true
 	pt.sweep = m.o.Names && pt.cursor.Time == 0
 	pt.next = pt.cursor
 	pt.mu.Unlock()
@@ -44,7 +48,7 @@ func (m *Mirror) begin(pt *partition, s shard.MirrorState, life uint64) {
 // are gone are left to a sweep.
 func (m *Mirror) startWalk(pt *partition) {
 	s := m.o.Source.MirrorState(pt.p, m.o.Name, m.o.Version)
-	if pt.next.Time != 0 && (pt.next.Order < s.Lost || s.Time-pt.next.Time > marksLast) {
+	if pt.next.Time != 0 && s.Time-pt.next.Time > marksLast {
 		pt.sweep = true
 	}
 	pt.walk = &walk{since: pt.next, end: shard.Cursor{Order: s.Changes, Time: s.Time, Peer: pt.next.Peer}}
@@ -60,16 +64,20 @@ func (m *Mirror) gather(pt *partition, l *link) (more bool) {
 	case !s.Known:
 		pt.restart()
 		return false
-	case s.Term != pt.term:
+	case s.Term != pt.term, pt.refused.needsWalk():
 		m.begin(pt, s, l.life)
 	}
-	if m.o.Names && s.Emptied > pt.next.Order {
-		pt.sweep = true
-	}
+	m.retryRefused(pt, l)
+	since := pt.next.Order
 	if pt.walk != nil {
-		return m.gatherWalk(pt, l)
+		more = m.gatherWalk(pt, l)
+	} else {
+		more = m.gatherQueue(pt, l, s)
 	}
-	return m.gatherQueue(pt, l, s)
+	if m.o.Names { // the state is read again, because pt.next may have passed s
+		pt.noteEmptied(m.o.Source.MirrorState(pt.p, m.o.Name, m.o.Version), since)
+	}
+	return more
 }
 
 // gatherQueue sends what is queued. s was read before.
@@ -80,7 +88,7 @@ func (m *Mirror) gatherQueue(pt *partition, l *link, s shard.MirrorState) (more 
 		return true
 	}
 	for i := range list {
-		if l.size() >= roundBytes || !m.send(pt.p, l, &list[i]) {
+		if l.size() >= roundBytes || !m.send(pt, l, list[i]) {
 			pt.putBack(list[i:])
 			return l.size() >= roundBytes
 		}
@@ -98,14 +106,15 @@ func (m *Mirror) gatherWalk(pt *partition, l *link) (more bool) {
 			if l.size() >= roundBytes {
 				return true
 			}
-			if !m.send(pt.p, l, &w.found[0]) {
+			if !m.send(pt, l, w.found[0]) {
 				return false // a transaction is under way: later
 			}
 			w.found = w.found[1:]
 		}
 		if w.db > m.o.Keyspace.Databases() { // the last is that of tags
-			if w.since.Order < m.o.Source.MirrorState(pt.p, m.o.Name, m.o.Version).Expired {
-				pt.sweep = true // asked now, since a key may expire before the walk comes to it
+			s := m.o.Source.MirrorState(pt.p, m.o.Name, m.o.Version)
+			if w.since.Order < s.Expired || w.since.Time != 0 && w.since.Order < s.Lost {
+				pt.sweep = true // asked now, since a mark may expire or be evicted before the walk comes to it
 			}
 			pt.walk, pt.next = nil, w.end
 			return true // to what was queued meanwhile
@@ -174,17 +183,16 @@ func (m *Mirror) covers(key []byte) bool {
 }
 
 // send adds a key to the round as it is now. False: it cannot be read at present.
-func (m *Mirror) send(p int, l *link, c *change) (ok bool) {
+func (m *Mirror) send(pt *partition, l *link, c change) (ok bool) {
 	switch {
 	case c.db == m.o.Keyspace.Databases():
-		l.name("TAG", c.key)
+		l.invalidateTag(pt, c)
 		return true
 	case m.o.Names:
-		l.selectDB(c.db)
-		l.name("INVALIDATE", c.key)
+		l.invalidateKey(pt, c)
 		return true
 	}
-	v, ok := m.read(p, c.db, c.key)
+	v, ok := m.read(pt.p, c.db, c.key)
 	if !ok {
 		return false
 	}
@@ -192,9 +200,7 @@ func (m *Mirror) send(p int, l *link, c *change) (ok bool) {
 	switch {
 	case queued && v.marked && v.mark != c.mark:
 		return true // it has changed again, and is queued again, or the other cluster has changed it
-	case queued && !v.marked && v.payload == nil && (c.goneAt == 0 || c.goneAt > m.db.Now()):
-		return true // evicted
-	case queued && !v.marked:
+	case queued && !v.marked: // if the key was evicted, the old copy is deleted
 		v.mark = c.mark
 	case !v.marked && v.payload == nil:
 		return true
@@ -204,12 +210,13 @@ func (m *Mirror) send(p int, l *link, c *change) (ok bool) {
 	if len(v.payload) > mostValue {
 		m.dropped.Add(1)
 		m.o.Logger.Warn("mirror skipped a value that is too large to send to the target cluster", "mirror", m.o.Name, "bytes", len(v.payload))
+		l.dropReplaced(request{part: pt, change: c, mark: v.mark}, false)
 		return true
 	}
 	if v.leased {
-		m.tagged = append(m.tagged, sentValue{p: p, db: c.db, key: c.key, mark: v.mark, at: time.Now()})
+		m.tagged = append(m.tagged, sentValue{p: pt.p, db: c.db, key: c.key, mark: v.mark, at: time.Now()})
 	}
-	l.apply(c.db, c.key, &v)
+	l.apply(pt, c, &v)
 	return true
 }
 
@@ -255,7 +262,7 @@ func (m *Mirror) recheck(l *link) {
 		if ok && v.payload == nil && (!v.marked || v.mark == t.mark) {
 			v.mark = t.mark
 			v.mark.Stamp++
-			l.apply(t.db, t.key, &v)
+			l.apply(&m.parts[t.p], change{db: t.db, key: t.key}, &v)
 		}
 	}
 	m.tagged = m.tagged[n:]

@@ -85,9 +85,7 @@ func (pt *partition) replayAtomic(e *entry, b *batch, answer []byte) []byte {
 	defer pt.call.DB.Unlock()
 	return pt.runAtomic(e, b, answer, func(c *engine.Call) {
 		pt.log.engine.Replay(c)
-		if pt.marked && c.Changes > 0 {
-			pt.markCommand(c.DB, c.Cmd, c.Args, c.Now, true)
-		}
+		pt.markCall(e, c, true)
 	})
 }
 

@@ -6,6 +6,7 @@ import (
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/protocol/pack"
 	"github.com/cachedserver/cached/server/command"
+	"github.com/cachedserver/cached/server/engine"
 )
 
 // keyFilter is a set of keys of any database, as one bit for each key's hash. It may hold more keys than were added.
@@ -74,6 +75,9 @@ func eachEffect(table *command.Table, effects []byte, visit func(*command.Comman
 			return false
 		}
 		for _, args := range e.Commands {
+			if engine.IsChangeList(args) {
+				continue
+			}
 			if cmd, err := table.Resolve(args); err != nil || !visit(cmd, args) {
 				return false
 			}

@@ -156,9 +156,6 @@ func (pt *partition) apply(e *entry, pr *proposal) {
 // begin prepares the call for an entry.
 func (pt *partition) begin(e *entry) {
 	pt.beginLeaseEpoch(e.epoch)
-	if pt.marked {
-		pt.unmarked.beginEntry()
-	}
 	c := &pt.call
 	pt.setEntryVersion(e.version)
 	c.Now, c.Settings = e.now, pt.settings(e.limits)
@@ -224,7 +221,7 @@ func (pt *partition) runBatch(e *entry, b *batch, answer []byte) []byte {
 		}
 		c.Rand = command.NewRand(e.seed)
 		e.seed += seedStep
-		answer = pt.runCommand(c, b, answer)
+		answer = pt.runCommand(e, c, b, answer)
 		if !whole {
 			continue
 		}
@@ -257,7 +254,7 @@ func protoOf(b *batch) int {
 }
 
 // runCommand runs the command in pt.args and appends its reply.
-func (pt *partition) runCommand(c *engine.Call, b *batch, answer []byte) []byte {
+func (pt *partition) runCommand(e *entry, c *engine.Call, b *batch, answer []byte) []byte {
 	cmd, err := pt.resolve(b)
 	if err != nil {
 		pt.out.Error(err)
@@ -270,9 +267,7 @@ func (pt *partition) runCommand(c *engine.Call, b *batch, answer []byte) []byte 
 			pt.log.engine.Replay(c)
 		}
 		pt.expectMark(cmd, pt.args)
-		if pt.marked && c.Changes > 0 {
-			pt.markCommand(c.DB, cmd, pt.args, c.Now, !several)
-		}
+		pt.markCall(e, c, !several)
 	}
 	return pt.flatten(&pt.out, answer)
 }

@@ -3,11 +3,11 @@ package shard
 import (
 	"cmp"
 	"encoding/binary"
+	"maps"
 	"math"
 	"slices"
 	"sync/atomic"
 
-	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/protocol/pack"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/store"
@@ -41,87 +41,18 @@ func (m *Mirror) Covers(key []byte) bool {
 
 // markState is what a partition's state has of mirrors beside the marks.
 type markState struct {
-	mirrors atomic.Pointer[[]Mirror] // by name; nil: there are none
-	changes atomic.Uint64            // order of the last change that was marked
-	lost    atomic.Uint64            // of a key deleted up to this change no mark may be left
-	emptied atomic.Uint64            // order of the last change that emptied a database, or exchanged it
-	marked  bool                     // a key may have a mark; under applyMu
-	others  bool                     // so may one that no mirror of this cluster covers; under applyMu
-	deletes deletedMarks             // under applyMu
+	mirrors atomic.Pointer[[]Mirror]       // by name; nil: there are none
+	changes atomic.Uint64                  // order of the last change that was marked
+	lost    atomic.Uint64                  // of a key deleted up to this change no mark may be left
+	emptied atomic.Uint64                  // order of the last change that may have emptied any database
+	flushed atomic.Pointer[map[int]uint64] // by database, the order of the last change that emptied only that one
+	marked  bool                           // a key may have a mark; under applyMu
+	others  atomic.Bool                    // so may one that no mirror of this cluster covers
 
-	unmarked unmarkedKeys
-}
+	deletes         deletedMarks  // under applyMu
+	fewerTombstones atomic.Uint32 // how far the limit on deletes is below mostDeleted
 
-const (
-	// deletedFor is how long the mark of a deleted key stays: an older write of another cluster that
-	// comes later does not bring the key back.
-	deletedFor = 3600 * 1000 // ms
-	// mostDeleted is of how many deleted keys a partition keeps marks.
-	mostDeleted = 1 << 16
-)
-
-// deletedMarks counts the marks that deleted keys have left, by the minute: never too few.
-type deletedMarks struct {
-	minute  int64 // of the newest count
-	byAge   [deletedFor/60000 + 1]uint32
-	present uint32 // their sum
-}
-
-// add counts one more; false: there are enough.
-func (d *deletedMarks) add(now int64) bool {
-	minute := now / 60000
-	for d.minute < minute {
-		if minute-d.minute > int64(len(d.byAge)) {
-			d.minute = minute - int64(len(d.byAge))
-		}
-		d.minute++
-		oldest := &d.byAge[d.minute%int64(len(d.byAge))]
-		d.present -= *oldest
-		*oldest = 0
-	}
-	if d.present >= mostDeleted {
-		return false
-	}
-	d.byAge[minute%int64(len(d.byAge))]++
-	d.present++
-	return true
-}
-
-// markCommand marks the keys that a command has changed. held: their stripes are locked.
-func (pt *partition) markCommand(db *store.DB, cmd *command.Command, args [][]byte, now int64, held bool) {
-	mark := pt.markKey
-	switch {
-	case !pt.marked || cmd.Is(command.Unmarked):
-		return
-	case cmd.Is(command.Marks):
-		mark = pt.countDeleted
-	case cmd.Is(command.Empties):
-		n := pt.changes.Load() + 1
-		pt.emptied.Store(n)
-		pt.changes.Store(n)
-		return
-	case cmd.Is(command.DropsTags):
-		pt.markTags(db, args[1:], now, held)
-		return
-	case cmd.IsFill(args):
-		mark = pt.markFill
-	}
-	cmd.EachChanged(args, func(key []byte) {
-		if held {
-			mark(db, key, now)
-			return
-		}
-		db.LockKey(key)
-		mark(db, key, now)
-		db.Unlock()
-	})
-}
-
-// countDeleted keeps the bound on marks of deleted keys for one that another cluster has deleted.
-func (pt *partition) countDeleted(db *store.DB, key []byte, now int64) {
-	if _, found := db.Peek(key); !found && !pt.deletes.add(now) {
-		db.DropMark(key)
-	}
+	shortLived shortLivedMarks
 }
 
 // markTags marks those tags that this partition is to tell of: every partition hears of all.
@@ -140,12 +71,12 @@ func (pt *partition) markTags(db *store.DB, tags [][]byte, now int64, held bool)
 		}
 		was, _ := db.Mark(tag)
 		m := pt.nextMark(was, now)
-		if pt.deletes.add(now) {
+		if pt.addTombstone(now) {
 			db.SetMark(tag, m, now+deletedFor)
 		} else {
 			pt.lost.Store(m.Order)
 		}
-		pt.announce(db, tag, m, now)
+		pt.announce(db, tag, m)
 		if !held {
 			db.Unlock()
 		}
@@ -158,35 +89,11 @@ func (pt *partition) nextMark(was store.Mark, now int64) store.Mark {
 }
 
 // announce reports a change to the mirrors: see Options.Marked.
-func (pt *partition) announce(db *store.DB, key []byte, m store.Mark, goneAt int64) {
+func (pt *partition) announce(db *store.DB, key []byte, m store.Mark) {
 	if f := pt.log.o.Marked; f != nil && pt.leads.Load() {
-		f(pt.p, db.Index(), key, m, goneAt)
+		f(pt.p, db.Index(), key, m)
 	}
 	pt.changes.Store(m.Order) // who sees it knows that Marked was told of all up to it
-}
-
-// markFill is markKey for a value that was loaded: where only names are sent nobody need hear of it.
-func (pt *partition) markFill(db *store.DB, key []byte, now int64) {
-	list := pt.mirrors.Load()
-	if list == nil || !slices.ContainsFunc(*list, func(m Mirror) bool { return !m.Names && m.Covers(key) }) {
-		return
-	}
-	was, _ := db.Mark(key)
-	m := pt.nextMark(was, now)
-	m.Wrong = was.Wrong
-	pt.keepMark(db, key, m, now)
-}
-
-// markKey notes that a key was changed here, if other clusters have a copy of it, or had one from
-// another.
-func (pt *partition) markKey(db *store.DB, key []byte, now int64) {
-	mirrored := pt.mirrored(key)
-	if !mirrored && !pt.others {
-		return
-	}
-	if was, there := db.Mark(key); there || mirrored {
-		pt.keepMark(db, key, pt.nextMark(was, now), now)
-	}
 }
 
 // expectMark notes that a command may bring a mark from another cluster.
@@ -198,51 +105,18 @@ func (pt *partition) expectMark(cmd *command.Command, args [][]byte) {
 
 // noteMark notes that a key may have a mark.
 func (pt *partition) noteMark(key []byte) {
-	pt.marked, pt.others = true, pt.others || !pt.mirrored(key)
+	pt.startMarking()
+	if !pt.mirrored(key) {
+		pt.others.Store(true)
+	}
 }
 
-// keepMark gives a key its mark, for as long as that is needed.
-func (pt *partition) keepMark(db *store.DB, key []byte, m store.Mark, now int64) {
-	v, found := db.Peek(key)
-	goneAt := now
-	switch {
-	case found:
-		goneAt = v.ExpireAt()
-		until := pt.markExpiry(db, key, m.Order, goneAt, now)
-		m.Outlives = until != goneAt
-		db.SetMark(key, m, until)
-	case pt.deletes.add(now):
-		m.Outlives = true
-		db.SetMark(key, m, now+deletedFor)
-	default:
-		pt.lost.Store(m.Order)
-		db.DropMark(key)
+// startMarking notes that some key of the partition may have a mark.
+func (pt *partition) startMarking() {
+	if !pt.marked {
+		pt.marked = true
+		pt.log.engine.ListChanges(pt.log.mayHaveMark)
 	}
-	pt.announce(db, key, m, goneAt)
-}
-
-// markExpiry is when the mark of a key expires that was changed and expires at expireAt. As a rule it is
-// the same time. But a change that shortens a key's life is like a deletion: until it is sent the copy
-// would outlive the key. So the mark stays as long as that copy, and no longer than that of a deleted key.
-func (pt *partition) markExpiry(db *store.DB, key []byte, order uint64, expireAt, now int64) int64 {
-	if expireAt == 0 || expireAt >= now+deletedFor {
-		return expireAt
-	}
-	was, until, there := db.MarkWithExpiry(key)
-	if until == 0 || until > now+deletedFor {
-		until = now + deletedFor
-	}
-	switch {
-	case !there:
-		pt.unmarked.noteShortLived(order, expireAt)
-		return expireAt
-	case until <= expireAt:
-		return expireAt
-	case was.Outlives || pt.deletes.add(now):
-		return until
-	}
-	pt.lost.Store(order)
-	return expireAt
 }
 
 // mirrored tells whether any mirror covers a key.
@@ -251,38 +125,25 @@ func (pt *partition) mirrored(key []byte) bool {
 	return list != nil && slices.ContainsFunc(*list, func(m Mirror) bool { return m.Covers(key) })
 }
 
-// markEffects marks what an entry's effects have changed, whether they were replayed or were there
-// already. d reads them.
-func (pt *partition) markEffects(e *entry, d pack.Reader) {
-	if !pt.marked {
-		return
+// mirroredAs reports whether a mirror of one mode covers a key; see Mirror.Names.
+func (pt *partition) mirroredAs(key []byte, names bool) bool {
+	list := pt.mirrors.Load()
+	return list != nil && slices.ContainsFunc(*list, func(m Mirror) bool { return m.Names == names && m.Covers(key) })
+}
+
+// flushedDatabases returns markState.flushed, which must not be modified.
+func (pt *partition) flushedDatabases() map[int]uint64 {
+	if flushed := pt.flushed.Load(); flushed != nil {
+		return *flushed
 	}
-	db := pt.call.DB
-	for d.More() {
-		was, err := protocol.DecodeEntry(d.Bytes())
-		if err != nil {
-			return // redo has looked at it
-		}
-		db.Select(int(was.DB))
-		db.Begin(e.now, true)
-		for _, args := range was.Commands {
-			if was.Now == 0 { // evicted: the copies stay
-				db.LockKey(args[1])
-				db.DropMark(args[1])
-				db.Unlock()
-				continue
-			}
-			if cmd, err := pt.log.o.Table.Resolve(args); err == nil {
-				pt.markCommand(db, cmd, args, e.now, false)
-			}
-		}
-	}
+	return nil
 }
 
 // entry kindMirrors has one of these.
 const (
-	mirrorsAre    = 1 // how many, (name, version, names, how many, prefix*)*: others are none any more
-	mirrorHasCome = 2 // name, order, time, peer
+	mirrorsAre       = 1 // how many, (name, version, names, how many, prefix*)*: others are none any more
+	mirrorHasCome    = 2 // name, order, time, peer
+	mirrorTombstones = 3 // markState.fewerTombstones; since meta.FeatureRelease6
 )
 
 // applyMirrors takes in what an entry says of mirrors.
@@ -313,8 +174,10 @@ func (pt *partition) applyMirrors(d *pack.Reader) {
 			was[i].Cursor = c
 			pt.setMirrors(was)
 			slowest := slices.MinFunc(was, func(a, b Mirror) int { return cmp.Compare(a.Cursor.Order, b.Cursor.Order) })
-			pt.unmarked.confirm(slowest.Cursor.Order)
+			pt.shortLived.confirm(slowest.Cursor.Order)
 		}
+	case mirrorTombstones:
+		pt.fewerTombstones.Store(uint32(min(d.Uvarint(), mostDeleted)))
 	}
 }
 
@@ -323,9 +186,8 @@ func (pt *partition) setMirrors(list []Mirror) {
 	if len(list) == 0 {
 		pt.mirrors.Store(nil)
 	} else {
-		pt.marked = true
+		pt.startMarking()
 		pt.mirrors.Store(&list)
-		pt.log.engine.BeforeWrite(pt.log.findUnmarked)
 	}
 	if was == nil {
 		return
@@ -367,9 +229,16 @@ func (c *Cursor) append(b []byte) []byte {
 // appendMarks encodes the state but for the marks themselves; nothing, if there was never any mirror:
 //
 //	changes | lost | emptied | minute | count of deletes* | how many mirrors, (mirror, cursor)*
+//	fewer tombstones | (flushed database, order)*
+//
+// The second line is omitted if it holds nothing, as it always does before meta.FeatureRelease6.
 func (pt *partition) appendMarks(b []byte) []byte {
-	list := pt.mirrors.Load()
-	if list == nil && pt.changes.Load() == 0 {
+	var list []Mirror
+	if all := pt.mirrors.Load(); all != nil {
+		list = *all
+	}
+	fewer, flushed := pt.fewerTombstones.Load(), pt.flushedDatabases()
+	if list == nil && pt.changes.Load() == 0 && fewer == 0 {
 		return b
 	}
 	b = binary.AppendUvarint(b, pt.changes.Load())
@@ -379,13 +248,16 @@ func (pt *partition) appendMarks(b []byte) []byte {
 	for _, n := range pt.deletes.byAge {
 		b = binary.AppendUvarint(b, uint64(n))
 	}
-	if list == nil {
-		return binary.AppendUvarint(b, 0)
+	b = binary.AppendUvarint(b, uint64(len(list)))
+	for i := range list {
+		b = list[i].Cursor.append(list[i].append(b))
 	}
-	b = binary.AppendUvarint(b, uint64(len(*list)))
-	for i := range *list {
-		m := &(*list)[i]
-		b = m.Cursor.append(m.append(b))
+	if fewer == 0 && len(flushed) == 0 {
+		return b
+	}
+	b = binary.AppendUvarint(b, uint64(fewer))
+	for _, db := range slices.Sorted(maps.Keys(flushed)) {
+		b = binary.AppendUvarint(binary.AppendUvarint(b, uint64(db)), flushed[db])
 	}
 	return b
 }
@@ -410,10 +282,20 @@ func (pt *partition) readMarks(d *pack.Reader) error {
 		}
 		list = append(list, m)
 	}
+	if d.More() {
+		pt.fewerTombstones.Store(uint32(min(d.Uvarint(), mostDeleted)))
+	}
+	flushed := map[int]uint64{}
+	for d.More() && !d.Bad {
+		db := int(d.Uvarint())
+		flushed[db] = d.Uvarint()
+	}
 	if d.Bad {
 		return errMalformed
 	}
+	pt.flushed.Store(&flushed)
 	pt.setMirrors(list)
+	pt.shortLived.note(pt.changes.Load(), 0) // any change in the snapshot may have lost its mark
 	return nil
 }
 
@@ -423,8 +305,11 @@ func (pt *partition) forgetMarks() {
 	pt.changes.Store(0)
 	pt.lost.Store(0)
 	pt.emptied.Store(0)
-	pt.unmarked.confirm(math.MaxUint64)
-	pt.marked, pt.others, pt.deletes = false, false, deletedMarks{}
+	pt.flushed.Store(nil)
+	pt.fewerTombstones.Store(0)
+	pt.shortLived.confirm(math.MaxUint64)
+	pt.others.Store(false)
+	pt.marked, pt.deletes = false, deletedMarks{}
 }
 
 // loadMark takes a mark of a snapshot.
@@ -438,7 +323,7 @@ func (pt *partition) loadMark(n int, key []byte, m store.Mark, expireAt int64) e
 	db.LockKey(key)
 	defer db.Unlock()
 	db.SetMark(key, m, expireAt)
-	pt.marked = true
+	pt.startMarking()
 	if n < db.Databases() {
 		pt.noteMark(key)
 	}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/protocol/pack"
+	"github.com/cachedserver/cached/server/command"
 )
 
 // What package mirror needs of the partitions that this node leads.
@@ -59,12 +60,14 @@ func (pt *partition) proposeMirrors(body []byte) {
 type MirrorState struct {
 	Term    uint64 // of our leadership; 0: we do not lead the partition
 	Known   bool   // the partition has heard of the mirror; else the rest says nothing
+	Epoch   uint64 // of the partition; terms and orders start again in a new one
 	Cursor  Cursor
-	Changes uint64 // order of the last change
-	Lost    uint64 // of a key deleted up to this change no mark may be left
-	Expired uint64 // a key that is older than the mirror, and was changed up to this change, may have expired with its mark
-	Emptied uint64 // order of the last change that emptied a database, or exchanged it
-	Time    int64  // ms; the partition's
+	Changes uint64         // order of the last change
+	Lost    uint64         // of a key deleted up to this change no mark may be left
+	Expired uint64         // the mark of a change up to this one may have expired before it was sent; see shortlived.go
+	Emptied uint64         // order of the last change that may have emptied any database
+	Flushed map[int]uint64 // by database, the order of the last change that emptied only that one; read-only
+	Time    int64          // ms; the partition's
 }
 
 // MirrorState tells how far a mirror of a version has come in a partition.
@@ -82,10 +85,14 @@ func (l *Log) MirrorState(p int, name string, version uint64) (s MirrorState) {
 	if i < 0 {
 		return s
 	}
-	return MirrorState{
-		Term: s.Term, Known: true, Cursor: (*list)[i].Cursor, Changes: pt.changes.Load(),
-		Lost: pt.lost.Load(), Expired: pt.unmarked.expired(pt.now()), Emptied: pt.emptied.Load(), Time: pt.now(),
+	s = MirrorState{
+		Term: s.Term, Known: true, Epoch: l.epoch(p), Cursor: (*list)[i].Cursor, Changes: pt.changes.Load(),
+		Lost: pt.lost.Load(), Emptied: pt.emptied.Load(), Flushed: pt.flushedDatabases(), Time: pt.now(),
 	}
+	if (*list)[i].Names || l.ks.Version() < command.ListsChangesFrom {
+		s.Expired = pt.shortLived.expired(s.Time)
+	}
+	return s
 }
 
 // Life tells apart lives of the cluster's partitions: it is another once one of them was rebuilt.

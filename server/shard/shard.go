@@ -62,8 +62,8 @@ type Options struct {
 	Led func(p int, term uint64, leads bool)
 
 	// Marked is told of keys that were changed in partitions which this node leads, and of which other
-	// clusters have a copy. goneAt is when a key was deleted or expires; 0: never. Its stripe is locked. nil: nobody is.
-	Marked func(p, db int, key []byte, m store.Mark, goneAt int64)
+	// clusters have a copy. Its stripe is locked. nil: nobody is.
+	Marked func(p, db int, key []byte, m store.Mark)
 
 	// Unknown is shown rules of partitions that SetRules did not name. nil: nobody is.
 	Unknown func([]Rule)

@@ -33,6 +33,7 @@ func (l *Log) tick() {
 			l.parts[p].refuseBusy()
 			l.parts[p].endHeld(nowMs())
 			l.parts[p].tellMirrors()
+			l.parts[p].tellTombstoneLimit()
 			l.parts[p].publishEvictions()
 		}
 		l.findLeaderless()

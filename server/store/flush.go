@@ -197,16 +197,15 @@ func (db *DB) FlushAll(async bool) {
 	db.v.eachStripe((*stripe).reset)
 }
 
-// Swap exchanges two databases. All stripes must be locked for others to see
-// both or neither.
+// Swap exchanges the keys of two databases, but not their marks. All stripes must be locked for
+// others to see both or neither.
 func (db *DB) Swap(a, b int) {
 	db.v.wrote = true
-	db.v.eachStripe(func(s *stripe) {
-		for at := 0; at+max(a, b) < len(s.dbs); at += db.v.ks.o.Databases { // keys, then marks
-			s.swap(at+a, at+b)
-		}
-	})
+	db.v.eachStripe(func(s *stripe) { s.swap(a, b) })
 }
+
+// SwapMarks exchanges the marks of two databases.
+func (db *DB) SwapMarks(a, b int) { db.Swap(a+db.Databases(), b+db.Databases()) }
 
 func (s *stripe) swap(a, b int) {
 	s.dbs[a], s.dbs[b] = s.dbs[b], s.dbs[a]

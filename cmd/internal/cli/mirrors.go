@@ -20,7 +20,8 @@ func newMirrorsCommand() *cobra.Command {
 		Long: `Show the prefixes that this cluster mirrors to other clusters (see MIRROR ADD). For each
 mirror, show the lag and the number of changes that are pending, sent, lost and dropped.
 "Lost" means that the target had a newer write. "Dropped" means that the target rejected the
-change. If a mirror is stalled, show the reason.`,
+change permanently. If a mirror is stalled, or is retrying keys that the target has refused,
+show the reason.`,
 		Args: cobra.NoArgs,
 	}
 	output := addOutput(cmd.Flags(), "table", "json")
@@ -45,6 +46,8 @@ type mirror struct {
 	Lost      int64    `json:"lost"`
 	Dropped   int64    `json:"dropped"`
 	Fault     string   `json:"fault,omitempty"`
+	Refused   int64    `json:"refused"`
+	Refusal   string   `json:"refusal,omitempty"`
 }
 
 type mirrors []mirror
@@ -75,6 +78,7 @@ func readMirror(row protocol.Reply) mirror {
 		Name: string(v["name"].Str), Addresses: string(v["addresses"].Str), Prefixes: []string{},
 		Lag:    (time.Duration(v["lag-ms"].Int) * time.Millisecond).Seconds(),
 		ToSend: v["to-send"].Int, Sent: v["sent"].Int, Lost: v["lost"].Int, Dropped: v["dropped"].Int, Fault: string(v["fault"].Str),
+		Refused: v["refused"].Int, Refusal: string(v["refusal"].Str),
 	}
 	for _, prefix := range v["prefixes"].Elems {
 		m.Prefixes = append(m.Prefixes, string(prefix.Str))
@@ -94,6 +98,9 @@ func (l mirrors) writeTable(out io.Writer, _ style) error {
 	for _, m := range l {
 		if m.Fault != "" {
 			fmt.Fprintf(out, "%s is stalled: %s\n", m.Name, strings.ToValidUTF8(m.Fault, "?"))
+		}
+		if m.Refused > 0 {
+			fmt.Fprintf(out, "%s is retrying %d refused keys: %s\n", m.Name, m.Refused, strings.ToValidUTF8(m.Refusal, "?"))
 		}
 	}
 	return nil

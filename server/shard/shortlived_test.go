@@ -4,12 +4,11 @@ import "testing"
 
 // Under a steady stream of such changes, those that were confirmed long ago must not count.
 func TestOnlyUnconfirmedShortLivesCountAsExpired(t *testing.T) {
-	var u unmarkedKeys
-	u.noteWrite(1, true)
+	var u shortLivedMarks
 	const life = 10
 	for order := uint64(1); order <= 100; order++ { // one change at each time
 		now := int64(order)
-		u.noteShortLived(order, now+life)
+		u.note(order, now+life)
 		u.confirm(order - 1)
 		if got := u.expired(now); got != 0 {
 			t.Fatalf("at %d change %d counts as expired", now, got)

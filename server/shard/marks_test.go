@@ -1,0 +1,92 @@
+package shard_test
+
+import (
+	"bytes"
+	"fmt"
+	"reflect"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/cachedserver/cached/cluster/meta"
+	"github.com/cachedserver/cached/server/shard"
+	"github.com/cachedserver/cached/server/store"
+)
+
+var markedPartition = store.PartitionOf([]byte("{k}"), parts)
+
+// newMirroredFake returns a cluster of a feature level that mirrors the keys {k}*, once setup has run.
+func newMirroredFake(t *testing.T, feature uint32, setup ...string) *fake {
+	f := newFake(t, 3, 0)
+	f.feature.Store(feature)
+	for _, line := range setup {
+		f.client(0).do(line)
+	}
+	for _, n := range f.nodes {
+		n.log.SetMirrors([]shard.Mirror{{Name: "m", Version: 1, Prefixes: []string{"{k}"}}})
+	}
+	for end := time.Now().Add(time.Minute); !f.mirrorState().Known; time.Sleep(time.Millisecond) {
+		if time.Now().After(end) {
+			t.Fatal("the partition has not logged the mirror")
+		}
+	}
+	return f
+}
+
+func (f *fake) mirrorState() shard.MirrorState {
+	return f.leader(markedPartition).log.MirrorState(markedPartition, "m", 1)
+}
+
+// marks lists the keys that have marks in databases 0 and 1. A plus sign follows a mark that outlives its key.
+func (n *node) marks() (list []string) {
+	db := n.ks.View()
+	db.Begin(time.Now().UnixMilli(), true)
+	for i := range 2 {
+		db.Select(i)
+		db.ScanMarks(0, 1<<20, func(key []byte, m store.Mark) {
+			list = append(list, fmt.Sprint(i, string(key), map[bool]string{true: "+"}[m.Outlives]))
+		})
+	}
+	slices.Sort(list)
+	return list
+}
+
+// Replicas of the previous release mark the keys that a command names, so all replicas must until they are gone.
+func TestMarksFollowTheEntryVersion(t *testing.T) {
+	for feature, want := range map[uint32][]string{
+		meta.FeatureRelease5: {"0{k}empty+", "0{k}list", "0{k}old", "0{k}to+"},
+		meta.FeatureRelease6: {"0{k}absent+", "0{k}list", "0{k}old+", "1{k}to"},
+	} {
+		f := newMirroredFake(t, feature, "SET {k}old x", "RPUSH {k}list a b c")
+		for _, line := range []string{"DEL {k}absent", "LMPOP 2 {k}empty {k}list LEFT", "COPY {k}list {k}to DB 1", "EXPIRE {k}old 1000"} {
+			f.client(0).do(line)
+		}
+		for _, n := range f.nodes {
+			if got := n.marks(); !slices.Equal(got, want) {
+				t.Errorf("feature level %d, node %s: marks %v, want %v", feature, n.id, got, want)
+			}
+		}
+	}
+}
+
+func TestSnapshotsKeepFlushedDatabases(t *testing.T) {
+	f := newMirroredFake(t, meta.FeatureRelease6)
+	f.client(0).do("FLUSHDB")
+	sn, err := f.leader(markedPartition).log.Snapshot(markedPartition)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer sn.Close()
+	var b bytes.Buffer
+	if _, err := sn.WriteTo(&b); err != nil {
+		t.Fatal(err)
+	}
+	next := (markedPartition + 1) % len(f.nodes)
+	if err := f.nodes[next].log.Restore(markedPartition, &b); err != nil {
+		t.Fatal(err)
+	}
+	f.move(markedPartition, next)
+	if s := f.mirrorState(); s.Emptied != 0 || !reflect.DeepEqual(s.Flushed, map[int]uint64{0: 1}) {
+		t.Errorf("after FLUSHDB and a restore: %+v", s)
+	}
+}

@@ -1,0 +1,69 @@
+package shard
+
+import (
+	"encoding/binary"
+
+	"github.com/cachedserver/cached/cluster/meta"
+)
+
+// A tombstone is a mark that outlives its key. Tombstones cannot be evicted, so their number is limited.
+
+const (
+	// deletedFor is how long the mark of a deleted key stays: an older write of another cluster that
+	// comes later does not bring the key back.
+	deletedFor = 3600 * 1000 // ms
+	// mostDeleted is the highest limit on the tombstones of a partition.
+	mostDeleted = 1 << 16
+
+	// With maxmemory set, tombstones of tombstoneBytes may use one tombstoneShare-th of it.
+	tombstoneBytes = 128
+	tombstoneShare = 10
+)
+
+// deletedMarks counts the marks that deleted keys have left, by the minute: never too few.
+type deletedMarks struct {
+	minute  int64 // of the newest count
+	byAge   [deletedFor/60000 + 1]uint32
+	present uint32 // their sum
+}
+
+// add counts one more, unless the count has reached limit.
+func (d *deletedMarks) add(now int64, limit uint32) bool {
+	minute := now / 60000
+	for d.minute < minute {
+		if minute-d.minute > int64(len(d.byAge)) {
+			d.minute = minute - int64(len(d.byAge))
+		}
+		d.minute++
+		oldest := &d.byAge[d.minute%int64(len(d.byAge))]
+		d.present -= *oldest
+		*oldest = 0
+	}
+	if d.present >= limit {
+		return false
+	}
+	d.byAge[minute%int64(len(d.byAge))]++
+	d.present++
+	return true
+}
+
+// addTombstone counts a new tombstone, and reports whether the partition may keep it.
+func (pt *partition) addTombstone(now int64) bool {
+	return pt.deletes.add(now, mostDeleted-pt.fewerTombstones.Load())
+}
+
+// tellTombstoneLimit logs the limit that follows from the leader's maxmemory, because all replicas
+// must keep the same tombstones.
+func (pt *partition) tellTombstoneLimit() {
+	l := pt.log
+	if !pt.leads.Load() || pt.mirrors.Load() == nil && !pt.others.Load() || l.cluster.Feature() < meta.FeatureRelease6 {
+		return
+	}
+	limit := int64(mostDeleted)
+	if memory := l.ks.MaxMemory(); memory > 0 {
+		limit = min(limit, memory/tombstoneShare/tombstoneBytes/int64(len(l.parts)))
+	}
+	if fewer := uint32(mostDeleted - limit); fewer != pt.fewerTombstones.Load() {
+		pt.proposeMirrors(binary.AppendUvarint([]byte{mirrorTombstones}, uint64(fewer)))
+	}
+}
