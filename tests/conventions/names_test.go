@@ -1,4 +1,4 @@
-package house
+package conventions
 
 import (
 	"go/ast"
@@ -36,7 +36,7 @@ var foreign = []string{
 	"MinIdleConns", "SetNX", "SetXX", "RouteByLatency", "AddHook", // go-redis
 }
 
-const self = "tests/house/names_test.go" // has names that must not exist
+const self = "tests/conventions/names_test.go" // has names that must not exist
 
 var (
 	span      = regexp.MustCompile("`([^`\n]+)`")
