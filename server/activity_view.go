@@ -12,6 +12,7 @@ import (
 	"github.com/cachedserver/cached/server/activity"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/internal/admin"
 	"github.com/cachedserver/cached/server/store"
 )
 
@@ -201,7 +202,7 @@ func (s *session) nodeHistory(c *engine.Call) { s.showJSON(c, s.srv.History()) }
 func (s *session) showJSON(c *engine.Call, view any) {
 	b, err := json.Marshal(view)
 	if err != nil {
-		c.Out.Error(errNode(err))
+		c.Out.Error(admin.ErrCluster(err))
 		return
 	}
 	c.Out.Bulk(b)

@@ -6,6 +6,7 @@ import (
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/acl"
 	"github.com/cachedserver/cached/server/command"
+	"github.com/cachedserver/cached/server/internal/argv"
 )
 
 // With audit-log the node's log tells of each administrative command before it runs, so that
@@ -18,7 +19,7 @@ import (
 func (s *session) audit(cmd *command.Command, args [][]byte) {
 	if cmd.Is(command.Admin) && s.replica.Load() == nil && s.srv.config.Bool("audit-log") {
 		s.srv.logger.Info("audit: command", "user", s.user().Name(), "client", s.conn.RemoteAddr(),
-			"command", cmd.FullName(), "of", strings.Join(s.srv.subjects(cmd, args), " "))
+			"command", cmd.FullName(), "of", strings.Join(s.subjects(cmd, args), " "))
 	}
 }
 
@@ -50,27 +51,27 @@ func (s *session) auditRejected(cmd *command.Command, err error) {
 }
 
 // subjects are the names that a command is about, as far as its row tells them.
-func (srv *Server) subjects(cmd *command.Command, args [][]byte) []string {
-	names := srv.locals[cmd.ID()].names
+func (s *session) subjects(cmd *command.Command, args [][]byte) []string {
+	names := s.srv.locals[cmd.ID()].names
 	if names == nil {
 		return nil
 	}
-	return names(srv, args)
+	return names(s, args)
 }
 
 // namedUsers are the users that ACL SETUSER and DELUSER change.
-func namedUsers(_ *Server, args [][]byte) []string {
-	if equalFold(args[1], "SETUSER") {
-		return texts(args[2:3]) // rules follow, with passwords
+func namedUsers(_ *session, args [][]byte) []string {
+	if argv.Is(args[1], "SETUSER") {
+		return argv.Strings(args[2:3]) // rules follow, with passwords
 	}
-	return texts(args[2:])
+	return argv.Strings(args[2:])
 }
 
 // namedSettings are those that CONFIG SET changes. What is no setting may be a value in the
 // wrong place.
-func namedSettings(srv *Server, args [][]byte) (names []string) {
+func namedSettings(caller *session, args [][]byte) (names []string) {
 	for i := 2; i < len(args); i += 2 {
-		if name := string(args[i]); srv.config.Known(name) {
+		if name := string(args[i]); caller.srv.config.Known(name) {
 			names = append(names, name)
 		}
 	}

@@ -8,6 +8,8 @@ import (
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/internal/admin"
+	"github.com/cachedserver/cached/server/internal/argv"
 	"github.com/cachedserver/cached/server/network"
 	"github.com/cachedserver/cached/server/stats"
 )
@@ -197,15 +199,15 @@ func (srv *Server) closeBlocked() {
 // clientUnblock ends another session's wait.
 func (s *session) clientUnblock(c *engine.Call) {
 	if len(c.Args) > 4 {
-		c.Out.Error(errSubcommand(c))
+		c.Out.Error(admin.ErrSubcommand(c))
 		return
 	}
 	var err protocol.Error
 	if len(c.Args) == 4 {
 		switch {
-		case equalFold(c.Args[3], "ERROR"):
+		case argv.Is(c.Args[3], "ERROR"):
 			err = protocol.ErrUnblocked
-		case !equalFold(c.Args[3], "TIMEOUT"):
+		case !argv.Is(c.Args[3], "TIMEOUT"):
 			c.Out.Error(errUnblockReason)
 			return
 		}

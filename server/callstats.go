@@ -66,7 +66,7 @@ func (s *session) noteSlow(l *execContext, ns int64) {
 
 func (s *session) noteSlowCall(cmd *command.Command, args [][]byte, now, ns int64) {
 	if s.srv.isSlow(ns) {
-		s.accountSlow(cmd, stats.SavedArgs(nil).Append(s.srv.redact(cmd, args)), now, ns)
+		s.accountSlow(cmd, stats.SavedArgs(nil).Append(s.redact(cmd, args)), now, ns)
 	}
 }
 
@@ -91,7 +91,7 @@ func (s *session) accountSlow(cmd *command.Command, args stats.SavedArgs, now, n
 // logCommand enters a command in one of the logs, without its secrets.
 func (s *session) logCommand(log *stats.CommandLog, cmd *command.Command, args [][]byte, now, amount int64) {
 	if !cmd.Is(command.SkipSlowlog) {
-		log.Add(now/1000, amount, s.srv.redact(cmd, args), s.conn.RemoteAddr(), s.identity.Load().name)
+		log.Add(now/1000, amount, s.redact(cmd, args), s.conn.RemoteAddr(), s.identity.Load().name)
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/cachedserver/cached/protocol"
+	"github.com/cachedserver/cached/server/internal/argv"
 )
 
 // clientFilter tells which connections CLIENT LIST and CLIENT KILL mean: those that pass all tests.
@@ -98,8 +99,8 @@ func (r *filterReader) read(args [][]byte) error {
 
 func (r *filterReader) readOption(option string, negated bool, value []byte) error {
 	if option == "SKIPME" && !negated {
-		r.skipMe = equalFold(value, "YES")
-		if !r.skipMe && !equalFold(value, "NO") {
+		r.skipMe = argv.Is(value, "YES")
+		if !r.skipMe && !argv.Is(value, "NO") {
 			return protocol.ErrSyntax
 		}
 		return nil

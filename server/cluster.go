@@ -17,6 +17,7 @@ import (
 	"github.com/cachedserver/cached/server/broadcast"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/crosspartition"
+	"github.com/cachedserver/cached/server/internal/membership"
 	"github.com/cachedserver/cached/server/mirror"
 	"github.com/cachedserver/cached/server/persist"
 	"github.com/cachedserver/cached/server/shard"
@@ -29,12 +30,12 @@ const (
 	mostLog  = 64 << 20
 )
 
-// membership is the node's part in a cluster.
-type membership struct {
-	mirrors mirror.Group                 // send copies of keys to other clusters
-	shards  *shard.Log                   // the log of writes; nil: the node is alone
-	node    atomic.Pointer[cluster.Node] // set while clients are served
-	outages leaderOutages                // of the partitions' leaders
+// clusterState is the node's part in a cluster.
+type clusterState struct {
+	mirrors mirror.Group // send copies of keys to other clusters
+	shards  *shard.Log   // the log of writes; nil: the node is alone
+	member  membership.Membership
+	outages leaderOutages // of the partitions' leaders
 	reach   reach
 	shared  sharedConfig // what all nodes have in common
 	crossPartition
@@ -125,19 +126,19 @@ func (srv *Server) OpenCluster() error {
 	srv.shards.Join(node)
 	srv.shared.replicated.join(node)
 	srv.broker.Join(node)
-	node.Handle(callSubscribers, srv.serveSubscribers)
-	node.Handle(callDelivered, serveDelivered)
-	node.Handle(castMessage, srv.serveMessage)
-	node.Handle(castLookups, srv.serveLookups)
-	node.Handle(callKill, srv.serveKill)
-	node.Handle(callPause, srv.servePause)
-	node.Handle(callClients, srv.serveClients)
-	node.Handle(callCopy, srv.serveCopy)
-	node.Handle(callMirrors, srv.serveMirrors)
+	node.Handle(membership.CallSubscribers, srv.serveSubscribers)
+	node.Handle(membership.CallDelivered, serveDelivered)
+	node.Handle(membership.CastMessage, srv.serveMessage)
+	node.Handle(membership.CastLookups, srv.serveLookups)
+	node.Handle(membership.CallKill, srv.serveKill)
+	node.Handle(membership.CallPause, srv.servePause)
+	node.Handle(membership.CallClients, srv.serveClients)
+	node.Handle(membership.CallCopy, srv.serveCopy)
+	node.Handle(membership.CallMirrors, srv.serveMirrors)
 	if err := node.Start(); err != nil {
 		return fmt.Errorf("server: %w", err)
 	}
-	srv.node.Store(node)
+	srv.member.Attach(node)
 	if err := srv.adoptSync(); err != nil { // a client may have changed it since the options were read
 		return err
 	}
@@ -197,7 +198,7 @@ func (srv *Server) cutOff() bool {
 const cutOffAfter = 500 * time.Millisecond
 
 // Node is this node of its cluster; nil: it is alone.
-func (srv *Server) Node() *cluster.Node { return srv.node.Load() }
+func (srv *Server) Node() *cluster.Node { return srv.member.Node() }
 
 // SetProcessors tells how many processors the process has from now on.
 func (srv *Server) SetProcessors(n int) { srv.net.SetProcessors(n) }

@@ -9,6 +9,7 @@ import (
 	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/server/acl"
 	"github.com/cachedserver/cached/server/command"
+	"github.com/cachedserver/cached/server/internal/admin"
 )
 
 // admission is the time before a node of a cluster is a member of it and all that was
@@ -82,7 +83,7 @@ func (s *session) checkMember(cmd *command.Command) error {
 	case a.park(s):
 		return errWait
 	case a.joining.Load():
-		return errOutside
+		return admin.ErrNotJoined
 	}
 	return nil
 }
@@ -91,7 +92,7 @@ func (s *session) checkMember(cmd *command.Command) error {
 // nobody can say that it is not one of them.
 func (srv *Server) unsure(err error) error {
 	if srv.admission.joining.Load() {
-		return errOutside
+		return admin.ErrNotJoined
 	}
 	return err
 }

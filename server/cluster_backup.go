@@ -15,6 +15,7 @@ import (
 	"github.com/cachedserver/cached/protocol/pack"
 	"github.com/cachedserver/cached/server/backup"
 	"github.com/cachedserver/cached/server/command"
+	"github.com/cachedserver/cached/server/internal/membership"
 )
 
 // A partition is copied by the node that leads it. Other nodes ask it for what their clients
@@ -100,7 +101,7 @@ func (c clusterCopier) ask(node cluster.NodeID, what uint8, n uint64) (answer []
 		err  error
 	}
 	answered := make(chan reply, 1)
-	here.CallAsync(node, callCopy, binary.AppendUvarint([]byte{what}, n), func(b []byte, err error) {
+	here.CallAsync(node, membership.CallCopy, binary.AppendUvarint([]byte{what}, n), func(b []byte, err error) {
 		if node != here.ID() { // it is the connection's
 			b = append([]byte(nil), b...)
 		}

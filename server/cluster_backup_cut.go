@@ -12,6 +12,7 @@ import (
 	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/server/backup"
+	"github.com/cachedserver/cached/server/internal/membership"
 	"github.com/cachedserver/cached/server/persist"
 )
 
@@ -46,10 +47,10 @@ func (c clusterCopier) beginAll() (streams []backup.Stream, err error) {
 func (c clusterCopier) abandon(id uint64, started []backup.Stream) {
 	here := c.srv.Node()
 	for _, n := range here.Topology().Nodes {
-		here.Cast(n.ID, callCopy, binary.AppendUvarint([]byte{askDiscard}, id))
+		here.Cast(n.ID, membership.CallCopy, binary.AppendUvarint([]byte{askDiscard}, id))
 	}
 	for _, s := range started {
-		here.Cast(s.Node, callCopy, binary.AppendUvarint([]byte{askEnd}, s.Copy))
+		here.Cast(s.Node, membership.CallCopy, binary.AppendUvarint([]byte{askEnd}, s.Copy))
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/crosspartition"
 	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/internal/argv"
 )
 
 // spanningWait is a blocking call with keys in several partitions that has found nothing. It waits for
@@ -76,11 +77,11 @@ func (w *spanningWait) begin() {
 // without a signal, so the call looks for them as often.
 func claimAfter(args [][]byte) time.Duration {
 	for i := range args[:len(args)-1] {
-		if equalFold(args[i], "CLAIM") {
+		if argv.Is(args[i], "CLAIM") {
 			ms, _ := protocol.ParseInt(args[i+1])
 			return time.Duration(max(ms, 10)) * time.Millisecond
 		}
-		if equalFold(args[i], "STREAMS") {
+		if argv.Is(args[i], "STREAMS") {
 			break
 		}
 	}

@@ -11,9 +11,10 @@ import (
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/protocol/pack"
 	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/internal/membership"
 )
 
-// Operations of a callClients request, which extends a CLIENT subcommand to another node. The
+// Operations of a membership.CallClients request, which extends a CLIENT subcommand to another node. The
 // caller's node has checked permissions and syntax. A request is one of these bytes followed by
 // its arguments. Numbers are uvarints, and a filter is a sequence of length-prefixed strings.
 // A node replies with no bytes to a request that it cannot evaluate.
@@ -39,7 +40,7 @@ func (srv *Server) mergeClientLists(own []byte, filter [][]byte) (merged []byte)
 		lines  []byte
 	}
 	lists := []list{{srv.clientIDBase.Load(), own}}
-	srv.askOtherNodes(callClients, filterRequest(clientsList, filter), func(reply []byte) bool {
+	srv.member.AskPeers(membership.CallClients, filterRequest(clientsList, filter), func(reply []byte) bool {
 		if idBase, n := binary.Uvarint(reply); n > 0 {
 			lists = append(lists, list{idBase, reply[n:]})
 		}
@@ -54,7 +55,7 @@ func (srv *Server) mergeClientLists(own []byte, filter [][]byte) (merged []byte)
 
 // killClientsElsewhere closes the matching connections of the other nodes, and returns how many they confirmed.
 func (srv *Server) killClientsElsewhere(filter [][]byte) (killed int) {
-	srv.askOtherNodes(callClients, filterRequest(clientsKill, filter), func(reply []byte) bool {
+	srv.member.AskPeers(membership.CallClients, filterRequest(clientsKill, filter), func(reply []byte) bool {
 		n, _ := binary.Uvarint(reply)
 		killed += int(n)
 		return false
@@ -70,7 +71,7 @@ func (s *session) unblockElsewhere(c *engine.Call, id uint64, withError bool) {
 	}
 	unblock := func(out *protocol.Writer, _ func() bool) {
 		var n uint64
-		s.srv.askOtherNodes(callClients, binary.AppendUvarint([]byte{op}, id), func(reply []byte) bool {
+		s.srv.member.AskPeers(membership.CallClients, binary.AppendUvarint([]byte{op}, id), func(reply []byte) bool {
 			n, _ = binary.Uvarint(reply)
 			return n > 0
 		})
@@ -83,7 +84,7 @@ func (s *session) unblockElsewhere(c *engine.Call, id uint64, withError bool) {
 	s.putAside(c, unblock)
 }
 
-// serveClients handles callClients on its own goroutine, because visiting all sessions would stall the bus.
+// serveClients handles membership.CallClients on its own goroutine, because visiting all sessions would stall the bus.
 func (srv *Server) serveClients(_ cluster.NodeID, body []byte, reply func([]byte)) {
 	request := bytes.Clone(body)
 	go func() { reply(srv.runClientsRequest(request)) }()

@@ -12,6 +12,7 @@ import (
 
 	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/cluster/meta"
+	"github.com/cachedserver/cached/server/internal/membership"
 )
 
 // replicatedConfig is the sharedConfig of a cluster. The meta group decides, whose state
@@ -46,13 +47,10 @@ func newReplicatedConfig(srv *Server) *replicatedConfig {
 	return r
 }
 
-// callAdopt asks a node to answer when a version of the metadata is in force there.
-const callAdopt = cluster.KindUser + 40
-
 // join has it work with a node, which has not started yet.
 func (r *replicatedConfig) join(node *cluster.Node) {
 	node.OnMetadata(func(s *meta.State) { r.learn(node, s) })
-	node.Handle(callAdopt, func(_ cluster.NodeID, body []byte, reply func([]byte)) { r.serveAdopt(node, body, reply) })
+	node.Handle(membership.CallAdopt, func(_ cluster.NodeID, body []byte, reply func([]byte)) { r.serveAdopt(node, body, reply) })
 }
 
 const (
@@ -113,7 +111,7 @@ func (r *replicatedConfig) everywhere(node *cluster.Node, version uint64) {
 			continue
 		}
 		asked++
-		node.CallAsync(n.ID, callAdopt, binary.AppendUvarint(nil, version), func([]byte, error) { done <- struct{}{} })
+		node.CallAsync(n.ID, membership.CallAdopt, binary.AppendUvarint(nil, version), func([]byte, error) { done <- struct{}{} })
 	}
 	late := time.After(everywhereFor)
 	for range asked {

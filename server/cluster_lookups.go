@@ -9,15 +9,13 @@ import (
 	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/protocol/pack"
 	"github.com/cachedserver/cached/server/activity"
+	"github.com/cachedserver/cached/server/internal/membership"
 )
 
 // A lookup is counted on the node that executes it, which is often not the client's node. So that
 // every node can show the hit ratio of the cluster, each node sends its new hits and misses to
 // the others once per second. Idle nodes send nothing. A lost message is not resent, because
 // it only removes one sample from a ratio.
-
-// castLookups has the body: hits uvarint | misses uvarint.
-const castLookups = cluster.KindUser + 47
 
 // hitRatioWindow is the period that the hit ratio in the cluster's status covers.
 const hitRatioWindow = time.Minute
@@ -45,7 +43,7 @@ func (srv *Server) shareLookups(previous, now *infoView) {
 	body := binary.AppendUvarint(binary.AppendUvarint(nil, hits), misses)
 	for _, peer := range node.Topology().Nodes {
 		if peer.ID != node.ID() {
-			node.Cast(peer.ID, castLookups, body)
+			node.Cast(peer.ID, membership.CastLookups, body)
 		}
 	}
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/cluster/meta"
+	"github.com/cachedserver/cached/server/internal/membership"
 	"github.com/cachedserver/cached/server/mirror"
 	"github.com/cachedserver/cached/server/shard"
 )
@@ -137,7 +138,7 @@ func (srv *Server) mirrorFigures() map[string]mirror.Figures {
 		}
 	}
 	add(srv.mirrors.Figures())
-	srv.askOtherNodes(callMirrors, nil, func(answer []byte) bool {
+	srv.member.AskPeers(membership.CallMirrors, nil, func(answer []byte) bool {
 		var list []mirror.Figures
 		if json.Unmarshal(answer, &list) == nil {
 			add(list)

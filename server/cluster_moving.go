@@ -9,6 +9,7 @@ import (
 	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/internal/argv"
 )
 
 // Before a node leaves, clients that asked for it (CLIENT MAINT_NOTIFICATIONS) are sent the push
@@ -35,21 +36,21 @@ const (
 
 // clientMaintNotifications answers OK also where nothing ever moves, for many clients ask each server.
 func (s *session) clientMaintNotifications(c *engine.Call) {
-	on := equalFold(c.Args[2], "ON")
-	if !on && !equalFold(c.Args[2], "OFF") || len(c.Args) == 4 || len(c.Args) == 5 && !equalFold(c.Args[3], "MOVING-ENDPOINT-TYPE") {
+	on := argv.Is(c.Args[2], "ON")
+	if !on && !argv.Is(c.Args[2], "OFF") || len(c.Args) == 4 || len(c.Args) == 5 && !argv.Is(c.Args[3], "MOVING-ENDPOINT-TYPE") {
 		c.Out.Error(protocol.ErrSyntax)
 		return
 	}
 	byIP, byName := true, true // which addresses it may be sent
 	external := false
 	if len(c.Args) == 5 {
-		external = equalFold(c.Args[4], "EXTERNAL-IP") || equalFold(c.Args[4], "EXTERNAL-FQDN")
+		external = argv.Is(c.Args[4], "EXTERNAL-IP") || argv.Is(c.Args[4], "EXTERNAL-FQDN")
 		switch kind := c.Args[4]; {
-		case equalFold(kind, "INTERNAL-IP"), equalFold(kind, "EXTERNAL-IP"):
+		case argv.Is(kind, "INTERNAL-IP"), argv.Is(kind, "EXTERNAL-IP"):
 			byName = false
-		case equalFold(kind, "INTERNAL-FQDN"), equalFold(kind, "EXTERNAL-FQDN"):
+		case argv.Is(kind, "INTERNAL-FQDN"), argv.Is(kind, "EXTERNAL-FQDN"):
 			byIP = false
-		case equalFold(kind, "NONE"):
+		case argv.Is(kind, "NONE"):
 			byIP, byName = false, false
 		default:
 			c.Out.Error(protocol.ErrSyntax)

@@ -8,6 +8,7 @@ import (
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/protocol/pack"
 	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/internal/membership"
 )
 
 // In a cluster CLIENT PAUSE holds up the clients of all nodes, since any of them may write
@@ -26,13 +27,13 @@ const (
 // pause begins or ends a pause here and, for a client of the plain port, on all nodes.
 func (s *session) pause(c *engine.Call, what uint8, d time.Duration) {
 	s.srv.pauseHere(what, d)
-	if s.onClusterPort || s.execTx != nil || s.conn == nil || !s.srv.hasOtherNodes() {
+	if s.onClusterPort || s.execTx != nil || s.conn == nil || !s.srv.member.HasPeers() {
 		c.Out.OK()
 		return
 	}
 	question := binary.AppendUvarint([]byte{what}, uint64(d.Milliseconds()))
 	s.putAside(c, func(out *protocol.Writer, _ func() bool) {
-		s.srv.askOtherNodes(callPause, question, func([]byte) bool { return false })
+		s.srv.member.AskPeers(membership.CallPause, question, func([]byte) bool { return false })
 		out.OK()
 	})
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/internal/argv"
 	"github.com/cachedserver/cached/server/shard"
 	"github.com/cachedserver/cached/server/store"
 )
@@ -84,7 +85,7 @@ func changePrefix(s *meta.State, name, said string) (meta.Command, error) {
 
 // saidBy is what PREFIX SET or DEL says; governed: of a quota or a policy.
 func saidBy(args [][]byte) (said string, governed bool, err error) {
-	if equalFold(args[1], command.PrefixDropped) {
+	if argv.Is(args[1], command.PrefixDropped) {
 		return command.PrefixDropped, false, nil
 	}
 	p, err := command.ReadPrefix(args)

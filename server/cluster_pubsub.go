@@ -3,15 +3,8 @@ package server
 import (
 	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/cluster/meta"
+	"github.com/cachedserver/cached/server/internal/membership"
 )
-
-// castMessage is the kind of a message of pub/sub on the bus: the node that takes one
-// sends it once to each other node. Between two nodes messages keep their order.
-const castMessage = cluster.KindUser + 32
-
-// callDelivered confirms the caller's earlier castMessage casts, because the bus handles the calls and
-// casts of one sender in order. It requires meta.FeatureRelease6.
-const callDelivered = cluster.KindUser + 34
 
 // spread sends a message of pub/sub to the other nodes.
 func (srv *Server) spread(encoded []byte) {
@@ -21,7 +14,7 @@ func (srv *Server) spread(encoded []byte) {
 	node := srv.Node()
 	for i, nodes := 0, node.Topology().Nodes; i < len(nodes); i++ {
 		if n := &nodes[i]; n.ID != node.ID() {
-			node.Cast(n.ID, castMessage, encoded)
+			node.Cast(n.ID, membership.CastMessage, encoded)
 		}
 	}
 }
@@ -39,8 +32,8 @@ func (srv *Server) serveMessage(_ cluster.NodeID, body []byte, _ func([]byte)) {
 // awaitPublished waits until the session's messages have reached the other nodes. An unreachable
 // node delays it only until the bus has detected the failure.
 func (s *session) awaitPublished() {
-	if srv := s.srv; s.published && srv.hasOtherNodes() && srv.Node().Feature() >= meta.FeatureRelease6 {
-		srv.askOtherNodes(callDelivered, nil, func([]byte) bool { return false })
+	if srv := s.srv; s.published && srv.member.HasPeers() && srv.Node().Feature() >= meta.FeatureRelease6 {
+		srv.member.AskPeers(membership.CallDelivered, nil, func([]byte) bool { return false })
 	}
 	s.published = false
 }

@@ -6,11 +6,8 @@ import (
 
 	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/cluster/meta"
+	"github.com/cachedserver/cached/server/internal/membership"
 )
-
-// callSubscribers carries an update of the caller's subscriber counts. An empty reply rejects the
-// update. It requires meta.FeatureRelease6.
-const callSubscribers = cluster.KindUser + 33
 
 // subscriberReports are the goroutines that report this node's subscriber counts, one per other member.
 type subscriberReports struct {
@@ -50,7 +47,7 @@ func (srv *Server) reportSubscribersTo(ctx context.Context, id cluster.NodeID) {
 		if node.Feature() < meta.FeatureRelease6 {
 			return false
 		}
-		reply, err := node.Call(ctx, id, callSubscribers, update)
+		reply, err := node.Call(ctx, id, membership.CallSubscribers, update)
 		return err == nil && len(reply) > 0
 	})
 }

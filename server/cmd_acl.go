@@ -8,6 +8,8 @@ import (
 	"github.com/cachedserver/cached/server/acl"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/internal/admin"
+	"github.com/cachedserver/cached/server/internal/argv"
 )
 
 // aclCommands is ACL: users are shown and changed, refusals are shown. What
@@ -22,76 +24,76 @@ func aclCommands() []local {
 				Name: "CAT", Group: "server", Since: "6.0.0", Complexity: "O(1)",
 				Syntax:  "[category]",
 				Summary: "Lists all ACL categories, or the commands in one category.",
-				Flags:   clientFlags,
+				Flags:   admin.ClientFlags,
 			}, run: (*session).aclCat},
 			{Command: command.Command{
 				Name: "DELUSER", Group: "server", Since: "6.0.0", Complexity: "O(1) amortized",
 				Syntax:  "username [username ...]",
 				Summary: "Removes users and closes their connections.",
-				Flags:   adminFlags | command.Unbounded, Tips: []string{allNodes, allSucceeded},
+				Flags:   admin.Flags | command.Unbounded, Tips: []string{admin.TipAllNodes, admin.TipAllSucceeded},
 			}, run: (*session).aclDelUser, names: namedUsers},
 			{Command: command.Command{
 				Name: "DRYRUN", Group: "server", Since: "7.0.0", Complexity: "O(1).",
 				Syntax:  "username command [arg [arg ...]]",
 				Summary: "Checks whether a user may run a command, without running it.",
-				Flags:   adminFlags,
+				Flags:   admin.Flags,
 			}, run: (*session).aclDryRun},
 			{Command: command.Command{
 				Name: "GENPASS", Group: "server", Since: "6.0.0", Complexity: "O(1)",
 				Syntax:  "[bits]",
 				Summary: "Generates a random password.",
-				Flags:   clientFlags,
+				Flags:   admin.ClientFlags,
 			}, run: (*session).aclGenPass},
 			{Command: command.Command{
 				Name: "GETUSER", Group: "server", Since: "6.0.0",
 				Complexity: "O(N) where N is the number of rules",
 				Syntax:     "username",
 				Summary:    "Shows the rules of a user.",
-				Flags:      adminFlags,
+				Flags:      admin.Flags,
 			}, run: (*session).aclGetUser},
 			{Command: command.Command{
 				Name: "LIST", Group: "server", Since: "6.0.0", Complexity: "O(N) where N is the number of users",
 				Summary: "Shows all users as lines of an ACL file.",
-				Flags:   adminFlags,
+				Flags:   admin.Flags,
 			}, run: (*session).aclList},
 			{Command: command.Command{
 				Name: "LOAD", Group: "server", Since: "6.0.0", Complexity: "O(N) where N is the number of users",
 				Summary: "Reloads all users from the ACL file; nothing changes if the file has an error.",
-				Flags:   adminFlags | command.Unbounded,
+				Flags:   admin.Flags | command.Unbounded,
 			}, run: (*session).aclLoad},
 			{Command: command.Command{
 				Name: "LOG", Group: "server", Since: "6.0.0", Complexity: "O(N) where N is the number of entries returned",
 				Syntax:  "[count | RESET]",
 				Summary: "Lists recently denied commands and failed logins.",
-				Flags:   adminFlags,
+				Flags:   admin.Flags,
 			}, run: (*session).aclShowLog},
 			{Command: command.Command{
 				Name: "SAVE", Group: "server", Since: "6.0.0", Complexity: "O(N) where N is the number of users",
 				Summary: "Writes the users to the ACL file.",
-				Flags:   adminFlags | command.Unbounded, Tips: []string{allNodes, allSucceeded},
+				Flags:   admin.Flags | command.Unbounded, Tips: []string{admin.TipAllNodes, admin.TipAllSucceeded},
 			}, run: (*session).aclSave},
 			{Command: command.Command{
 				Name: "SETUSER", Group: "server", Since: "6.0.0", Complexity: "O(N) where N is the number of rules",
 				Syntax:  "username [rule [rule ...]]",
 				Summary: "Creates a user or changes its rules.",
-				Flags:   adminFlags | command.Unbounded, Tips: []string{allNodes, allSucceeded},
+				Flags:   admin.Flags | command.Unbounded, Tips: []string{admin.TipAllNodes, admin.TipAllSucceeded},
 			}, run: (*session).aclSetUser, secret: secretOfUser, names: namedUsers},
 			{Command: command.Command{
 				Name: "USERS", Group: "server", Since: "6.0.0", Complexity: "O(N) where N is the number of users",
 				Summary: "Lists the names of all users.",
-				Flags:   adminFlags,
+				Flags:   admin.Flags,
 			}, run: (*session).aclUsers},
 			{Command: command.Command{
 				Name: "WHOAMI", Group: "server", Since: "6.0.0", Complexity: "O(1)",
 				Summary: "Returns the name of this connection's user.",
-				Flags:   clientFlags,
+				Flags:   admin.ClientFlags,
 			}, run: (*session).aclWhoAmI},
 		}},
 	}
 }
 
 // secretOfUser hides all that follows the subcommand.
-func secretOfUser(_ *Server, _ [][]byte, i int) bool { return i > 1 }
+func secretOfUser(_ *session, _ [][]byte, i int) bool { return i > 1 }
 
 func (s *session) aclCat(c *engine.Call) {
 	switch len(c.Args) {
@@ -111,7 +113,7 @@ func (s *session) aclCat(c *engine.Call) {
 		}
 		replyTexts(c.Out, names)
 	default:
-		c.Out.Error(errSubcommand(c))
+		c.Out.Error(admin.ErrSubcommand(c))
 	}
 }
 
@@ -123,7 +125,7 @@ func replyTexts(out *protocol.Writer, list []string) {
 }
 
 func (s *session) aclDelUser(c *engine.Call) {
-	n, err := s.srv.shared.deleteUsers(s, texts(c.Args[2:]))
+	n, err := s.srv.shared.deleteUsers(s, argv.Strings(c.Args[2:]))
 	if err != nil {
 		c.Out.Error(err)
 		return
@@ -158,7 +160,7 @@ func (s *session) aclGenPass(c *engine.Call) {
 	const most = 4096
 	bits := int64(256)
 	if len(c.Args) > 3 {
-		c.Out.Error(errSubcommand(c))
+		c.Out.Error(admin.ErrSubcommand(c))
 		return
 	}
 	if len(c.Args) == 3 {
@@ -251,7 +253,7 @@ func (s *session) aclSave(c *engine.Call) {
 }
 
 func (s *session) aclSetUser(c *engine.Call) {
-	if err := s.srv.shared.setUser(string(c.Args[2]), texts(c.Args[3:])); err != nil {
+	if err := s.srv.shared.setUser(string(c.Args[2]), argv.Strings(c.Args[3:])); err != nil {
 		c.Out.Error(err)
 		return
 	}
@@ -262,9 +264,9 @@ func (s *session) aclShowLog(c *engine.Call) {
 	count := int64(10)
 	switch {
 	case len(c.Args) > 3:
-		c.Out.Error(errSubcommand(c))
+		c.Out.Error(admin.ErrSubcommand(c))
 		return
-	case len(c.Args) == 3 && equalFold(c.Args[2], "RESET"):
+	case len(c.Args) == 3 && argv.Is(c.Args[2], "RESET"):
 		s.srv.refusals.Reset()
 		c.Out.OK()
 		return

@@ -13,6 +13,7 @@ import (
 	"github.com/cachedserver/cached/server/backup"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/internal/admin"
 )
 
 // backupCommands are what `cached backup` asks a running node. Any node of a cluster can be
@@ -108,7 +109,7 @@ func (s *session) backupShared(c *engine.Call) { replyJSON(c.Out, s.srv.sharedFo
 func replyJSON(out *protocol.Writer, v any) {
 	b, err := json.Marshal(v)
 	if err != nil {
-		out.Error(errNode(err))
+		out.Error(admin.ErrCluster(err))
 		return
 	}
 	out.Bulk(b)

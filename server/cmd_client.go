@@ -6,6 +6,8 @@ import (
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/internal/admin"
+	"github.com/cachedserver/cached/server/internal/argv"
 )
 
 // clientFilterSyntax are the options that clientfilter.go reads.
@@ -28,110 +30,110 @@ func clientCommands() []local {
 				Name: "CACHING", Group: "connection", Since: "6.0.0", Complexity: "O(1)",
 				Syntax:  "<YES | NO>",
 				Summary: "Turns key tracking (client-side caching) on or off for the next command.",
-				Flags:   clientFlags,
+				Flags:   admin.ClientFlags,
 			}, run: (*session).clientCaching},
 			{Command: command.Command{
 				Name: "CONSISTENCY", Group: "connection", Since: "7.2.0", Complexity: "O(1)",
 				Syntax:  "<LINEARIZABLE | LEASE | LOCAL | BOUNDED milliseconds>",
 				Summary: "Sets the consistency level of this connection's reads.",
-				Flags:   clientFlags,
+				Flags:   admin.ClientFlags,
 			}, run: (*session).clientConsistency},
 			{Command: command.Command{
 				Name: "GETNAME", Group: "connection", Since: "2.6.9", Complexity: "O(1)",
 				Summary: "Returns the connection's name.",
-				Flags:   clientFlags,
+				Flags:   admin.ClientFlags,
 			}, run: (*session).clientGetName, tested: true},
 			{Command: command.Command{
 				Name: "GETREDIR", Group: "connection", Since: "6.0.0", Complexity: "O(1)",
 				Summary: "Returns the ID of the client that receives this connection's invalidation messages.",
-				Flags:   clientFlags,
+				Flags:   admin.ClientFlags,
 			}, run: (*session).clientGetRedir},
 			{Command: command.Command{
 				Name: "ID", Group: "connection", Since: "5.0.0", Complexity: "O(1)",
 				Summary: "Returns this connection's ID.",
-				Flags:   clientFlags,
+				Flags:   admin.ClientFlags,
 			}, run: (*session).clientID, tested: true},
 			{Command: command.Command{
 				Name: "INFO", Group: "connection", Since: "6.2.0", Complexity: "O(1)",
 				Summary: "Describes this connection.",
-				Flags:   clientFlags, Tips: []string{varies},
+				Flags:   admin.ClientFlags, Tips: []string{admin.TipVaries},
 			}, run: (*session).clientInfo, tested: true},
 			{Command: command.Command{
 				Name: "KILL", Group: "connection", Since: "2.4.0", Complexity: "O(N) where N is the number of client connections",
 				Syntax:  "<address | <" + clientFilterSyntax + ">>",
 				Summary: "Closes the connections that match all the filters.",
-				Flags:   adminFlags | command.Unbounded, Arity: -3,
+				Flags:   admin.Flags | command.Unbounded, Arity: -3,
 			}, run: (*session).clientKill, allNodes: true},
 			{Command: command.Command{
 				Name: "LIST", Group: "connection", Since: "2.4.0", Complexity: "O(N) where N is the number of client connections",
 				Syntax:  clientFilterSyntax,
 				Summary: "Lists the connections that match all the filters, one per line.",
-				Flags:   adminFlags | command.Unbounded, Tips: []string{varies},
+				Flags:   admin.Flags | command.Unbounded, Tips: []string{admin.TipVaries},
 			}, run: (*session).clientList, tested: true, allNodes: true},
 			{Command: command.Command{
 				Name: "MAINT_NOTIFICATIONS", Group: "connection", Since: "8.4.0", Complexity: "O(1)",
 				Syntax:  "<ON | OFF> [MOVING-ENDPOINT-TYPE <INTERNAL-IP | INTERNAL-FQDN | EXTERNAL-IP | EXTERNAL-FQDN | NONE>]",
 				Summary: "Turns maintenance notifications on or off for this connection.",
 				Notes:   []string{"Before the node restarts or leaves the cluster, a notification tells the client where to reconnect."},
-				Flags:   clientFlags | command.AnyUser,
+				Flags:   admin.ClientFlags | command.AnyUser,
 			}, run: (*session).clientMaintNotifications},
 			{Command: command.Command{
 				Name: "NO-EVICT", Group: "connection", Since: "7.0.0", Complexity: "O(1)",
 				Syntax:  "<ON | OFF>",
 				Summary: "Sets whether this connection is exempt from client eviction (maxmemory-clients).",
-				Flags:   adminFlags,
+				Flags:   admin.Flags,
 			}, run: (*session).clientNoEvict},
 			{Command: command.Command{
 				Name: "NO-TOUCH", Group: "connection", Since: "7.2.0", Complexity: "O(1)",
 				Syntax:  "<ON | OFF>",
 				Summary: "Sets whether this connection's reads count as key accesses for eviction.",
-				Flags:   clientFlags,
+				Flags:   admin.ClientFlags,
 			}, run: (*session).clientNoTouch},
 			{Command: command.Command{
 				Name: "PAUSE", Group: "connection", Since: "3.0.0", Complexity: "O(1)",
 				Syntax:  "timeout [WRITE | ALL]",
 				Summary: "Delays all commands, or only writes, for the given number of milliseconds.",
-				Flags:   adminFlags,
+				Flags:   admin.Flags,
 			}, run: (*session).clientPause},
 			{Command: command.Command{
 				Name: "REPLY", Group: "connection", Since: "3.2.0", Complexity: "O(1)",
 				Syntax:  "<ON | OFF | SKIP>",
 				Summary: "Turns replies on or off, or skips the next reply.",
-				Flags:   clientFlags,
+				Flags:   admin.ClientFlags,
 			}, run: (*session).clientReply},
 			{Command: command.Command{
 				Name: "SETINFO", Group: "connection", Since: "7.2.0", Complexity: "O(1)",
 				Syntax:  "<LIB-NAME libname | LIB-VER libver>",
 				Summary: "Records the client library's name or version.",
-				Flags:   clientFlags,
+				Flags:   admin.ClientFlags,
 			}, run: (*session).clientSetInfo},
 			{Command: command.Command{
 				Name: "SETNAME", Group: "connection", Since: "2.6.9", Complexity: "O(1)",
 				Syntax:  "connection-name",
 				Summary: "Names the connection.",
-				Flags:   clientFlags,
+				Flags:   admin.ClientFlags,
 			}, run: (*session).clientSetName},
 			{Command: command.Command{
 				Name: "TRACKING", Group: "connection", Since: "6.0.0", Complexity: "O(1)",
 				Syntax:  "<ON | OFF> [REDIRECT client-id] [PREFIX prefix [PREFIX prefix ...]] [BCAST] [OPTIN] [OPTOUT] [NOLOOP]",
 				Summary: "Turns client-side caching on or off.",
-				Flags:   clientFlags,
+				Flags:   admin.ClientFlags,
 			}, run: (*session).clientTracking},
 			{Command: command.Command{
 				Name: "TRACKINGINFO", Group: "connection", Since: "6.2.0", Complexity: "O(1)",
 				Summary: "Returns this connection's client-side caching state.",
-				Flags:   clientFlags,
+				Flags:   admin.ClientFlags,
 			}, run: (*session).clientTrackingInfo},
 			{Command: command.Command{
 				Name: "UNBLOCK", Group: "connection", Since: "5.0.0", Complexity: "O(1)",
 				Syntax:  "client-id [TIMEOUT | ERROR]",
 				Summary: "Interrupts another client's blocking command.",
-				Flags:   adminFlags,
+				Flags:   admin.Flags,
 			}, run: (*session).clientUnblock, allNodes: true},
 			{Command: command.Command{
 				Name: "UNPAUSE", Group: "connection", Since: "6.2.0", Complexity: "O(1)",
 				Summary: "Cancels CLIENT PAUSE.",
-				Flags:   adminFlags,
+				Flags:   admin.Flags,
 			}, run: (*session).clientUnpause},
 		}},
 	}
@@ -159,8 +161,8 @@ func (s *session) clientSetName(c *engine.Call) {
 
 func (s *session) clientSetInfo(c *engine.Call) {
 	attr, value := c.Args[2], c.Args[3]
-	isName := equalFold(attr, "LIB-NAME")
-	if !isName && !equalFold(attr, "LIB-VER") {
+	isName := argv.Is(attr, "LIB-NAME")
+	if !isName && !argv.Is(attr, "LIB-VER") {
 		c.Out.Error(errInfoOption(attr))
 		return
 	}
@@ -182,9 +184,9 @@ func (s *session) clientSetInfo(c *engine.Call) {
 // replied, when it is neither.
 func onOff(c *engine.Call) (on, ok bool) {
 	switch arg := c.Args[2]; {
-	case equalFold(arg, "ON"):
+	case argv.Is(arg, "ON"):
 		return true, true
-	case equalFold(arg, "OFF"):
+	case argv.Is(arg, "OFF"):
 		return false, true
 	}
 	c.Out.Error(protocol.ErrSyntax)
@@ -208,12 +210,12 @@ func (s *session) clientNoTouch(c *engine.Call) {
 
 func (s *session) clientReply(c *engine.Call) {
 	switch mode := c.Args[2]; {
-	case equalFold(mode, "ON"):
+	case argv.Is(mode, "ON"):
 		s.clear(replyOff | replySkip | replySkipNext)
 		c.Out.OK()
-	case equalFold(mode, "OFF"):
+	case argv.Is(mode, "OFF"):
 		s.set(replyOff)
-	case equalFold(mode, "SKIP"):
+	case argv.Is(mode, "SKIP"):
 		s.switchTo(replySkipNext, !s.is(replyOff))
 	default:
 		c.Out.Error(protocol.ErrSyntax)
@@ -222,13 +224,13 @@ func (s *session) clientReply(c *engine.Call) {
 
 func (s *session) clientPause(c *engine.Call) {
 	if len(c.Args) > 4 {
-		c.Out.Error(errSubcommand(c))
+		c.Out.Error(admin.ErrSubcommand(c))
 		return
 	}
 	all := true
 	if len(c.Args) == 4 {
-		all = !equalFold(c.Args[3], "WRITE")
-		if all && !equalFold(c.Args[3], "ALL") {
+		all = !argv.Is(c.Args[3], "WRITE")
+		if all && !argv.Is(c.Args[3], "ALL") {
 			c.Out.Error(errPauseMode)
 			return
 		}
@@ -250,9 +252,9 @@ func pauseTime(arg []byte) (time.Duration, error) {
 	ms, ok := protocol.ParseInt(arg)
 	switch {
 	case !ok || ms > longest:
-		return 0, errTimeout
+		return 0, admin.ErrTimeout
 	case ms < 0:
-		return 0, errTimeoutSign
+		return 0, admin.ErrNegativeTimeout
 	}
 	return time.Duration(ms) * time.Millisecond, nil
 }

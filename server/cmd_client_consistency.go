@@ -4,6 +4,7 @@ import (
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/internal/argv"
 )
 
 // longestAge is the largest bound that a client may ask for, ms: a day.
@@ -21,12 +22,12 @@ func (s *session) mayBeOld(c *engine.Call, age command.Age) {
 func (s *session) clientConsistency(c *engine.Call) {
 	age, bounded := command.Newest, false
 	switch level := c.Args[2]; {
-	case equalFold(level, "LINEARIZABLE"):
-	case equalFold(level, "LEASE"):
+	case argv.Is(level, "LINEARIZABLE"):
+	case argv.Is(level, "LEASE"):
 		age = command.ByLease
-	case equalFold(level, "LOCAL"):
+	case argv.Is(level, "LOCAL"):
 		age = command.AnyAge
-	case equalFold(level, "BOUNDED"):
+	case argv.Is(level, "BOUNDED"):
 		bounded = true
 	default:
 		c.Out.Error(errConsistency)

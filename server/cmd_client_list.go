@@ -6,6 +6,7 @@ import (
 	"unsafe"
 
 	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/internal/argv"
 	"github.com/cachedserver/cached/server/network"
 	"github.com/cachedserver/cached/server/pubsub"
 )
@@ -193,13 +194,13 @@ const (
 
 func classOf(name []byte) (class string, ok bool) {
 	switch {
-	case equalFold(name, "NORMAL"):
+	case argv.Is(name, "NORMAL"):
 		return classNormal, true
-	case equalFold(name, "SLAVE"), equalFold(name, "REPLICA"):
+	case argv.Is(name, "SLAVE"), argv.Is(name, "REPLICA"):
 		return classReplica, true
-	case equalFold(name, "PUBSUB"):
+	case argv.Is(name, "PUBSUB"):
 		return classPubSub, true
-	case equalFold(name, "MASTER"), equalFold(name, "PRIMARY"):
+	case argv.Is(name, "MASTER"), argv.Is(name, "PRIMARY"):
 		return classMaster, true
 	}
 	return "", false

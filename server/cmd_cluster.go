@@ -9,6 +9,7 @@ import (
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/internal/admin"
 	"github.com/cachedserver/cached/server/slots"
 )
 
@@ -29,7 +30,7 @@ func clusterCommands() []local {
 				Name: "COUNT-FAILURE-REPORTS", Group: "cluster", Since: "3.0.0", Complexity: "O(1)",
 				Syntax:  "node-id",
 				Summary: "Always returns 0, because this server does not use failure reports.",
-				Flags:   command.Admin | command.Stale, Tips: []string{varies},
+				Flags:   command.Admin | command.Stale, Tips: []string{admin.TipVaries},
 			}, run: inCluster((*session).clusterReports)},
 			{Command: command.Command{
 				Name: "COUNTKEYSINSLOT", Group: "cluster", Since: "3.0.0",
@@ -42,12 +43,12 @@ func clusterCommands() []local {
 				Name: "GETKEYSINSLOT", Group: "cluster", Since: "3.0.0", Complexity: "O(N) where N is the number of keys in the partition that contains the slot",
 				Syntax:  "slot count",
 				Summary: "Returns this node's keys in the given hash slot.",
-				Flags:   command.Stale | command.Unbounded, Tips: []string{varies},
+				Flags:   command.Stale | command.Unbounded, Tips: []string{admin.TipVaries},
 			}, run: inCluster((*session).clusterKeys)},
 			{Command: command.Command{
 				Name: "INFO", Group: "cluster", Since: "3.0.0", Complexity: "O(N) where N is the number of nodes and slot ranges",
 				Summary: "Returns the cluster's state and statistics.",
-				Flags:   command.Stale, Tips: []string{varies},
+				Flags:   command.Stale, Tips: []string{admin.TipVaries},
 			}, run: inCluster((*session).clusterInfo)},
 			{Command: command.Command{
 				Name: "KEYSLOT", Group: "cluster", Since: "3.0.0", Complexity: "O(N) where N is the number of bytes in the key",
@@ -58,7 +59,7 @@ func clusterCommands() []local {
 			{Command: command.Command{
 				Name: "LINKS", Group: "cluster", Since: "7.0.0", Complexity: "O(N) where N is the number of nodes and slot ranges",
 				Summary: "Lists this node's connections to other nodes.",
-				Flags:   command.Stale, Tips: []string{varies},
+				Flags:   command.Stale, Tips: []string{admin.TipVaries},
 			}, run: inCluster((*session).clusterLinks)},
 			{Command: command.Command{
 				Name: "MYID", Group: "cluster", Since: "3.0.0", Complexity: "O(1)",
@@ -68,53 +69,53 @@ func clusterCommands() []local {
 			{Command: command.Command{
 				Name: "MYSHARDID", Group: "cluster", Since: "7.2.0", Complexity: "O(1)",
 				Summary: "Returns this node's shard ID, as listed for Redis Cluster clients.",
-				Flags:   command.Stale, Tips: []string{varies},
+				Flags:   command.Stale, Tips: []string{admin.TipVaries},
 			}, run: inCluster((*session).clusterMyShard)},
 			{Command: command.Command{
 				Name: "NODES", Group: "cluster", Since: "3.0.0", Complexity: "O(N) where N is the number of nodes and slot ranges",
 				Summary: "Lists the cluster's nodes, one per line.",
-				Flags:   command.Stale, Tips: []string{varies},
+				Flags:   command.Stale, Tips: []string{admin.TipVaries},
 			}, run: inCluster((*session).clusterNodes)},
 			{Command: command.Command{
 				Name: "REPLICAS", Group: "cluster", Since: "5.0.0", Complexity: "O(N) where N is the number of nodes and slot ranges",
 				Syntax:  "node-id",
 				Summary: "Lists the nodes that replicate data from the given node.",
-				Flags:   command.Admin | command.Stale, Tips: []string{varies},
+				Flags:   command.Admin | command.Stale, Tips: []string{admin.TipVaries},
 			}, run: inCluster((*session).clusterReplicas)},
 			{Command: command.Command{
 				Name: "SHARDS", Group: "cluster", Since: "7.0.0", Complexity: "O(N) where N is the number of nodes and slot ranges",
 				Summary: "Lists each shard's slot ranges and nodes.",
-				Flags:   command.Stale, Tips: []string{varies},
+				Flags:   command.Stale, Tips: []string{admin.TipVaries},
 			}, run: inCluster((*session).clusterShards)},
 			{Command: command.Command{
 				Name: "SLAVES", Group: "cluster", Since: "3.0.0", Complexity: "O(N) where N is the number of nodes and slot ranges",
 				Syntax:  "node-id",
 				Summary: "Lists the nodes that replicate data from the given node.",
-				Flags:   command.Admin | command.Stale, Tips: []string{varies},
+				Flags:   command.Admin | command.Stale, Tips: []string{admin.TipVaries},
 				Deprecated: "5.0.0", Instead: "CLUSTER REPLICAS",
 			}, run: inCluster((*session).clusterReplicas)},
 			{Command: command.Command{
 				Name: "SLOT-STATS", Group: "cluster", Since: "8.0.0", Family: "Valkey", Complexity: "O(N) where N is the number of keys in the partitions that contain the slots",
 				Syntax:  "<SLOTSRANGE start-slot end-slot | ORDERBY metric [LIMIT limit] [ASC | DESC]>",
 				Summary: "Returns key counts and resource usage for this node's slots.",
-				Flags:   alwaysFlags | command.Unbounded, Tips: []string{varies, allShards},
+				Flags:   admin.AlwaysFlags | command.Unbounded, Tips: []string{admin.TipVaries, admin.TipAllShards},
 			}, run: inCluster((*session).slotStats)},
 			{Command: command.Command{
 				Name: "SLOTS", Group: "cluster", Since: "3.0.0", Complexity: "O(N) where N is the number of nodes and slot ranges",
 				Summary: "Lists each slot range and the nodes that store it.",
-				Flags:   command.Stale, Tips: []string{varies},
+				Flags:   command.Stale, Tips: []string{admin.TipVaries},
 				Deprecated: "7.0.0", Instead: "CLUSTER SHARDS",
 			}, run: inCluster((*session).clusterSlots)},
 		}, replacedCommands()...)},
 		{Command: command.Command{
 			Name: "READONLY", Group: "cluster", Since: "3.0.0", Complexity: "O(1)",
 			Summary: "Lets this connection read from followers; the readonly-max-age setting limits how stale the data may be.",
-			Flags:   alwaysFlags | command.Fast, Categories: command.CatConnection,
+			Flags:   admin.AlwaysFlags | command.Fast, Categories: command.CatConnection,
 		}, run: inCluster((*session).readOnly)},
 		{Command: command.Command{
 			Name: "READWRITE", Group: "cluster", Since: "3.0.0", Complexity: "O(1)",
 			Summary: "Cancels READONLY, so that this connection reads from leaders again.",
-			Flags:   alwaysFlags | command.Fast, Categories: command.CatConnection,
+			Flags:   admin.AlwaysFlags | command.Fast, Categories: command.CatConnection,
 		}, run: inCluster((*session).readWrite)},
 	}
 }
@@ -145,7 +146,7 @@ func replacedCommands() (list []local) {
 		case "RESET":
 			row.Flags = command.Admin | command.NoScript | command.Stale
 		case "BUMPEPOCH":
-			row.Tips = []string{varies}
+			row.Tips = []string{admin.TipVaries}
 		}
 		list = append(list, local{Command: row, run: inCluster(func(_ *session, c *engine.Call) { c.Out.Error(errInstead(r.name, r.instead)) })})
 	}
@@ -240,7 +241,7 @@ func (s *session) clusterCountKeys(c *engine.Call) {
 	slot, ok := protocol.ParseInt(c.Args[2])
 	switch {
 	case !ok:
-		c.Out.Error(errSlotWord)
+		c.Out.Error(admin.ErrSlot)
 		return
 	case slot < 0 || slot >= protocol.Slots:
 		c.Out.Error(errSlotRange)
@@ -258,7 +259,7 @@ func (s *session) clusterCountKeys(c *engine.Call) {
 func (s *session) clusterKeys(c *engine.Call) {
 	slot, ok := protocol.ParseInt(c.Args[2])
 	if !ok {
-		c.Out.Error(errSlotWord)
+		c.Out.Error(admin.ErrSlot)
 		return
 	}
 	most, ok := protocol.ParseInt(c.Args[3])

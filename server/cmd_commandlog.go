@@ -6,13 +6,15 @@ import (
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/internal/admin"
+	"github.com/cachedserver/cached/server/internal/argv"
 	"github.com/cachedserver/cached/server/stats"
 )
 
 // logCommands are SLOWLOG, and COMMANDLOG with its three logs: the slow log, and those of large requests
 // and large replies.
 func logCommands() []local {
-	const flags, kind = alwaysFlags | command.Admin, "<SLOW | LARGE-REQUEST | LARGE-REPLY>"
+	const flags, kind = admin.AlwaysFlags | command.Admin, "<SLOW | LARGE-REQUEST | LARGE-REPLY>"
 	return []local{
 		{Command: command.Command{
 			Name: "COMMANDLOG", Group: "server", Since: "8.1.0", Family: "Valkey", Complexity: "Depends on subcommand.",
@@ -23,19 +25,19 @@ func logCommands() []local {
 				Syntax:  "count " + kind,
 				Summary: "Returns recent entries from the command log.",
 				Notes:   []string{"Each entry has an ID, timestamp, measured value, arguments, client address and client name. In the SLOW log, the measured value is a duration in microseconds. In the other logs, it is a size in bytes."},
-				Flags:   flags, Tips: []string{allNodes, varies},
+				Flags:   flags, Tips: []string{admin.TipAllNodes, admin.TipVaries},
 			}, run: ofLog((*session).commandlogGet)},
 			{Command: command.Command{
 				Name: "LEN", Group: "server", Since: "8.1.0", Family: "Valkey", Complexity: "O(1)",
 				Syntax:  kind,
 				Summary: "Returns the number of entries in the command log.",
-				Flags:   flags, Tips: []string{allNodes, sumOf, varies},
+				Flags:   flags, Tips: []string{admin.TipAllNodes, admin.TipSum, admin.TipVaries},
 			}, run: ofLog(func(_ *session, c *engine.Call, log *stats.CommandLog) { c.Out.Int(int64(log.Len())) })},
 			{Command: command.Command{
 				Name: "RESET", Group: "server", Since: "8.1.0", Family: "Valkey", Complexity: "O(N) where N is the number of entries",
 				Syntax:  kind,
 				Summary: "Clears the given command log.",
-				Flags:   flags, Tips: []string{allNodes, allSucceeded},
+				Flags:   flags, Tips: []string{admin.TipAllNodes, admin.TipAllSucceeded},
 			}, run: ofLog(func(_ *session, c *engine.Call, log *stats.CommandLog) {
 				log.Reset()
 				c.Out.OK()
@@ -50,17 +52,17 @@ func logCommands() []local {
 				Syntax:  "[count]",
 				Summary: "Returns recent slow commands.",
 				Notes:   []string{"Each entry has an ID, timestamp, duration in microseconds, arguments, client address and client name."},
-				Flags:   alwaysFlags | command.Admin, Tips: []string{varies, allNodes},
+				Flags:   admin.AlwaysFlags | command.Admin, Tips: []string{admin.TipVaries, admin.TipAllNodes},
 			}, run: (*session).slowlogGet},
 			{Command: command.Command{
 				Name: "LEN", Group: "server", Since: "2.2.12", Complexity: "O(1)",
 				Summary: "Returns the number of entries in the slow log.",
-				Flags:   alwaysFlags | command.Admin, Tips: []string{varies, allNodes, sumOf},
+				Flags:   admin.AlwaysFlags | command.Admin, Tips: []string{admin.TipVaries, admin.TipAllNodes, admin.TipSum},
 			}, run: (*session).slowlogLen},
 			{Command: command.Command{
 				Name: "RESET", Group: "server", Since: "2.2.12", Complexity: "O(N) where N is the number of entries in the slowlog",
 				Summary: "Clears the slow log.",
-				Flags:   alwaysFlags | command.Admin, Tips: []string{allNodes, allSucceeded},
+				Flags:   admin.AlwaysFlags | command.Admin, Tips: []string{admin.TipAllNodes, admin.TipAllSucceeded},
 			}, run: (*session).slowlogReset},
 		}},
 	}
@@ -71,11 +73,11 @@ func ofLog(run func(*session, *engine.Call, *stats.CommandLog)) func(*session, *
 	return func(s *session, c *engine.Call) {
 		st := s.srv.stats
 		switch kind := c.Args[len(c.Args)-1]; {
-		case equalFold(kind, "SLOW"):
+		case argv.Is(kind, "SLOW"):
 			run(s, c, &st.Slowlog)
-		case equalFold(kind, "LARGE-REQUEST"):
+		case argv.Is(kind, "LARGE-REQUEST"):
 			run(s, c, &st.LargeRequests)
-		case equalFold(kind, "LARGE-REPLY"):
+		case argv.Is(kind, "LARGE-REPLY"):
 			run(s, c, &st.LargeReplies)
 		default:
 			c.Out.Error(errLogKind)
@@ -87,7 +89,7 @@ func (s *session) commandlogGet(c *engine.Call, log *stats.CommandLog) { replyLo
 
 func (s *session) slowlogGet(c *engine.Call) {
 	if len(c.Args) > 3 {
-		c.Out.Error(errSubcommand(c))
+		c.Out.Error(admin.ErrSubcommand(c))
 		return
 	}
 	if len(c.Args) == 2 {

@@ -7,6 +7,8 @@ import (
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/config"
 	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/internal/admin"
+	"github.com/cachedserver/cached/server/internal/argv"
 )
 
 // configCommands is CONFIG: settings read and changed while the node runs. What
@@ -21,23 +23,23 @@ func configCommands() []local {
 				Name: "GET", Group: "server", Since: "2.0.0", Complexity: "O(N) where N is the number of settings",
 				Syntax:  "parameter [parameter ...]",
 				Summary: "Returns the settings whose names match the patterns.",
-				Flags:   adminFlags,
+				Flags:   admin.Flags,
 			}, run: (*session).configGet},
 			{Command: command.Command{
 				Name: "RESETSTAT", Group: "server", Since: "2.0.0", Complexity: "O(1)",
 				Summary: "Resets the counters reported by INFO.",
-				Flags:   adminFlags, Tips: []string{allNodes, allSucceeded},
+				Flags:   admin.Flags, Tips: []string{admin.TipAllNodes, admin.TipAllSucceeded},
 			}, run: (*session).configResetStat},
 			{Command: command.Command{
 				Name: "REWRITE", Group: "server", Since: "2.8.0", Complexity: "O(1)",
 				Summary: "Writes the current settings to the configuration file.",
-				Flags:   adminFlags, Tips: []string{allNodes, allSucceeded},
+				Flags:   admin.Flags, Tips: []string{admin.TipAllNodes, admin.TipAllSucceeded},
 			}, run: (*session).configRewrite},
 			{Command: command.Command{
 				Name: "SET", Group: "server", Since: "2.0.0", Complexity: "O(N) where N is the number of settings given",
 				Syntax:  "parameter value [parameter value ...]",
 				Summary: "Changes one or more settings atomically.",
-				Flags:   adminFlags | command.Unbounded, Tips: []string{allNodes, allSucceeded},
+				Flags:   admin.Flags | command.Unbounded, Tips: []string{admin.TipAllNodes, admin.TipAllSucceeded},
 				Recent: func(args [][]byte) uint32 { return max(recentValue(args), setsNewEvents(args)) },
 			}, run: (*session).configSet, secret: secretSetting, names: namedSettings},
 		}},
@@ -47,7 +49,7 @@ func configCommands() []local {
 // recentValue tells of a value for all nodes that those of an earlier release would not take.
 func recentValue(args [][]byte) uint32 {
 	for i := 2; i+1 < len(args); i += 2 {
-		if equalFold(args[i], "MAXMEMORY-POLICY") && (equalFold(args[i+1], "ALLKEYS-LRM") || equalFold(args[i+1], "VOLATILE-LRM")) {
+		if argv.Is(args[i], "MAXMEMORY-POLICY") && (argv.Is(args[i+1], "ALLKEYS-LRM") || argv.Is(args[i+1], "VOLATILE-LRM")) {
 			return command.Release3
 		}
 	}
@@ -55,20 +57,12 @@ func recentValue(args [][]byte) uint32 {
 }
 
 // secretSetting hides the values of passwords.
-func secretSetting(srv *Server, args [][]byte, i int) bool {
-	return i > 2 && i%2 == 1 && srv.config.Sensitive(string(args[i-1]))
-}
-
-func texts(args [][]byte) []string {
-	out := make([]string, len(args))
-	for i, a := range args {
-		out[i] = string(a)
-	}
-	return out
+func secretSetting(caller *session, args [][]byte, i int) bool {
+	return i > 2 && i%2 == 1 && caller.srv.config.Sensitive(string(args[i-1]))
 }
 
 func (s *session) configGet(c *engine.Call) {
-	pairs := s.srv.config.Get(texts(c.Args[2:])...)
+	pairs := s.srv.config.Get(argv.Strings(c.Args[2:])...)
 	c.Out.Map(len(pairs))
 	for _, p := range pairs {
 		c.Out.BulkString(p.Name)
@@ -77,7 +71,7 @@ func (s *session) configGet(c *engine.Call) {
 }
 
 func (s *session) configSet(c *engine.Call) {
-	if err := s.srv.shared.set(texts(c.Args[2:]), s.onThisMachine()); err != nil {
+	if err := s.srv.shared.set(argv.Strings(c.Args[2:]), s.onThisMachine()); err != nil {
 		c.Out.Error(errConfigSet(err))
 		return
 	}
@@ -113,7 +107,7 @@ func (s *session) configRewrite(c *engine.Call) {
 // setsNewEvents is for the cluster's older nodes, which refuse letters that they do not know.
 func setsNewEvents(args [][]byte) uint32 {
 	for i := 2; i+1 < len(args); i += 2 {
-		if equalFold(args[i], "notify-keyspace-events") && bytes.ContainsAny(args[i+1], "STIVoc") {
+		if argv.Is(args[i], "notify-keyspace-events") && bytes.ContainsAny(args[i+1], "STIVoc") {
 			return command.Release3
 		}
 	}

@@ -7,6 +7,8 @@ import (
 	"github.com/cachedserver/cached/server/acl"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/internal/admin"
+	"github.com/cachedserver/cached/server/internal/argv"
 	"github.com/cachedserver/cached/server/network"
 )
 
@@ -37,7 +39,7 @@ func connectionCommands() []local {
 			Name: "PING", Group: "connection", Since: "1.0.0", Complexity: "O(1)",
 			Syntax:  "[message]",
 			Summary: "Returns PONG, or the given text.",
-			Flags:   command.Fast, Tips: []string{allShards, allSucceeded},
+			Flags:   command.Fast, Tips: []string{admin.TipAllShards, admin.TipAllSucceeded},
 		}, run: (*session).ping, listening: true},
 		{Command: command.Command{
 			Name: "QUIT", Group: "connection", Since: "1.0.0", Complexity: "O(1)",
@@ -130,7 +132,7 @@ func (s *session) selectDB(c *engine.Call) {
 	case !ok:
 		c.Out.Error(protocol.ErrNotInteger)
 	case n != int64(int32(n)):
-		c.Out.Error(errBetween(math.MinInt32, math.MaxInt32))
+		c.Out.Error(admin.ErrRange(math.MinInt32, math.MaxInt32))
 	case s.onClusterPort && n != 0:
 		c.Out.Error(errSelectInCluster)
 	case n < 0 || n >= int64(s.srv.ks.Databases()):
@@ -187,10 +189,10 @@ func parseHello(args [][]byte) (h helloOptions, err error) {
 	h.proto = n
 	for args = args[1:]; len(args) > 0; {
 		switch opt := args[0]; {
-		case equalFold(opt, "AUTH") && len(args) > 2:
+		case argv.Is(opt, "AUTH") && len(args) > 2:
 			h.user, h.password = args[1], args[2]
 			args = args[3:]
-		case equalFold(opt, "SETNAME") && len(args) > 1:
+		case argv.Is(opt, "SETNAME") && len(args) > 1:
 			if !plain(args[1]) {
 				return h, errNameSpaces
 			}
@@ -204,11 +206,11 @@ func parseHello(args [][]byte) (h helloOptions, err error) {
 }
 
 // secretOfAuth hides all that follows the name.
-func secretOfAuth(_ *Server, _ [][]byte, i int) bool { return i > 0 }
+func secretOfAuth(_ *session, _ [][]byte, i int) bool { return i > 0 }
 
 // secretOfHello hides user and password.
-func secretOfHello(_ *Server, args [][]byte, i int) bool {
-	is := func(at int) bool { return at > 1 && equalFold(args[at], "AUTH") }
+func secretOfHello(_ *session, args [][]byte, i int) bool {
+	is := func(at int) bool { return at > 1 && argv.Is(args[at], "AUTH") }
 	return is(i-1) || is(i-2)
 }
 

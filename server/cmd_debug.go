@@ -10,6 +10,7 @@ import (
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/internal/admin"
 	"github.com/cachedserver/cached/server/rdb"
 	"github.com/cachedserver/cached/server/store"
 )
@@ -21,119 +22,119 @@ func debugCommands() []local {
 	debug := local{Command: command.Command{
 		Name: "DEBUG", Group: "server", Since: "1.0.0", Complexity: "Depends on subcommand.",
 		Summary: "Provides operations for testing and debugging.",
-		Flags:   adminFlags | command.Protected,
+		Flags:   admin.Flags | command.Protected,
 	}, sub: []local{
 		{Command: command.Command{
 			Name: "CHANGE-REPL-ID", Group: "server", Since: "1.0.0", Complexity: "Depends on subcommand.",
 			Summary: "Accepted for compatibility; has no effect.",
-			Flags:   adminFlags | command.Protected,
+			Flags:   admin.Flags | command.Protected,
 		}, run: ok},
 		{Command: command.Command{
 			Name: "DIGEST", Group: "server", Since: "1.0.0", Complexity: "Depends on subcommand.",
 			Summary: "Returns a checksum of all data on this node.",
-			Flags:   adminFlags | command.Protected | command.Unbounded,
+			Flags:   admin.Flags | command.Protected | command.Unbounded,
 		}, run: (*session).debugDigest},
 		{Command: command.Command{
 			Name: "DIGEST-VALUE", Group: "server", Since: "1.0.0", Complexity: "Depends on subcommand.",
 			Syntax:  "key [key ...]",
 			Summary: "Returns a checksum of each given key's value.",
-			Flags:   adminFlags | command.Protected | command.Unbounded,
+			Flags:   admin.Flags | command.Protected | command.Unbounded,
 		}, run: (*session).debugDigestValue},
 		{Command: command.Command{
 			Name: "ERROR", Group: "server", Since: "1.0.0", Complexity: "Depends on subcommand.",
 			Syntax:  "text",
 			Summary: "Returns the given text as an error.",
-			Flags:   adminFlags | command.Protected,
+			Flags:   admin.Flags | command.Protected,
 		}, run: (*session).debugError},
 		{Command: command.Command{
 			Name: "LOADAOF", Group: "server", Since: "1.0.0", Complexity: "Depends on subcommand.",
 			Summary: "Empties all databases and reloads the append-only file.",
-			Flags:   adminFlags | command.Protected | command.Unbounded,
+			Flags:   admin.Flags | command.Protected | command.Unbounded,
 		}, run: (*session).debugLoadLog},
 		{Command: command.Command{
 			Name: "LOG", Group: "server", Since: "1.0.0", Complexity: "Depends on subcommand.",
 			Syntax:  "message",
 			Summary: "Writes a line to the node's log.",
-			Flags:   adminFlags | command.Protected,
+			Flags:   admin.Flags | command.Protected,
 		}, run: (*session).debugLog},
 		{Command: command.Command{
 			Name: "OBJECT", Group: "server", Since: "1.0.0", Complexity: "Depends on subcommand.",
 			Syntax:  "key",
 			Summary: "Describes how a key's value is stored.",
-			Flags:   adminFlags | command.Read | command.Protected | command.Unbounded,
+			Flags:   admin.Flags | command.Read | command.Protected | command.Unbounded,
 			Keys:    []command.KeySpec{{Flags: command.RO, Index: 2, Step: 1}},
 			Run:     debugObject,
 		}},
 		{Command: command.Command{
 			Name: "PANIC", Group: "server", Since: "1.0.0", Complexity: "Depends on subcommand.",
 			Summary: "Triggers a panic in a command handler; the node keeps running.",
-			Flags:   adminFlags | command.Protected,
+			Flags:   admin.Flags | command.Protected,
 			Run:     func(*command.Call) { panic("DEBUG PANIC") },
 		}},
 		{Command: command.Command{
 			Name: "PAUSE-CRON", Group: "server", Since: "1.0.0", Complexity: "Depends on subcommand.",
 			Syntax:  "<0 | 1>",
 			Summary: "Pauses or resumes background tasks.",
-			Flags:   adminFlags | command.Protected,
+			Flags:   admin.Flags | command.Protected,
 		}, run: (*session).debugPauseCron},
 		{Command: command.Command{
 			Name: "POPULATE", Group: "server", Since: "1.0.0", Complexity: "Depends on subcommand.",
 			Syntax:  "count [prefix] [size]",
 			Summary: "Creates string keys named prefix:number.",
-			Flags:   adminFlags | command.Protected | command.Unbounded,
+			Flags:   admin.Flags | command.Protected | command.Unbounded,
 		}, run: (*session).debugPopulate},
 		{Command: command.Command{
 			Name: "PROTOCOL", Group: "server", Since: "1.0.0", Complexity: "Depends on subcommand.",
 			Syntax:  "type",
 			Summary: "Returns a sample reply of the given RESP type.",
-			Flags:   adminFlags | command.Protected,
+			Flags:   admin.Flags | command.Protected,
 		}, run: (*session).debugProtocol, tested: true},
 		{Command: command.Command{
 			Name: "QUICKLIST-PACKED-THRESHOLD", Group: "server", Since: "1.0.0", Complexity: "Depends on subcommand.",
 			Syntax:  "size",
 			Summary: "Accepted for compatibility; has no effect on how lists are stored.",
-			Flags:   adminFlags | command.Protected,
+			Flags:   admin.Flags | command.Protected,
 		}, run: ok},
 		{Command: command.Command{
 			Name: "RELOAD", Group: "server", Since: "1.0.0", Complexity: "Depends on subcommand.",
 			Syntax:  "[NOSAVE] [NOFLUSH] [MERGE]",
 			Summary: "Saves all databases and reloads them.",
-			Flags:   adminFlags | command.Protected | command.Unbounded,
+			Flags:   admin.Flags | command.Protected | command.Unbounded,
 		}, run: (*session).debugReload},
 		{Command: command.Command{
 			Name: "REPLICATE", Group: "server", Since: "1.0.0", Complexity: "Depends on subcommand.",
 			Syntax:  "argument [argument ...]",
 			Summary: "Sends a command verbatim to the replicas of a standalone node.",
-			Flags:   adminFlags | command.Protected,
+			Flags:   admin.Flags | command.Protected,
 		}, run: (*session).debugReplicate},
 		{Command: command.Command{
 			Name: "SET-ACTIVE-EXPIRE", Group: "server", Since: "1.0.0", Complexity: "Depends on subcommand.",
 			Syntax:  "<0 | 1>",
 			Summary: "Turns background deletion of expired keys on or off.",
-			Flags:   adminFlags | command.Protected,
+			Flags:   admin.Flags | command.Protected,
 		}, run: (*session).debugActiveExpire},
 		{Command: command.Command{
 			Name: "SET-DISABLE-DENY-SCRIPTS", Group: "server", Since: "1.0.0", Complexity: "Depends on subcommand.",
 			Syntax:  "<0 | 1>",
 			Summary: "Lets scripts call some commands that are normally denied, such as CLIENT LIST.",
-			Flags:   adminFlags | command.Protected,
+			Flags:   admin.Flags | command.Protected,
 		}, run: (*session).debugOpenScripts},
 		{Command: command.Command{
 			Name: "SET-SKIP-CHECKSUM-VALIDATION", Group: "server", Since: "1.0.0", Complexity: "Depends on subcommand.",
 			Syntax:  "<0 | 1>",
 			Summary: "Accepted for compatibility; checksums are always verified.",
-			Flags:   adminFlags | command.Protected,
+			Flags:   admin.Flags | command.Protected,
 		}, run: ok},
 		{Command: command.Command{
 			Name: "SLEEP", Group: "server", Since: "1.0.0", Complexity: "Depends on subcommand.",
 			Syntax:  "seconds",
 			Summary: "Blocks this connection for the given time.",
-			Flags:   adminFlags | command.Protected | command.Unbounded,
+			Flags:   admin.Flags | command.Protected | command.Unbounded,
 		}, run: (*session).debugSleep, tested: true},
 		{Command: command.Command{
 			Name: "STRINGMATCH-TEST", Group: "server", Since: "1.0.0", Complexity: "Depends on subcommand.",
 			Summary: "Accepted for compatibility; has no effect.",
-			Flags:   adminFlags | command.Protected,
+			Flags:   admin.Flags | command.Protected,
 		}, run: ok},
 	}}
 	for _, r := range refusedDebug {
@@ -141,7 +142,7 @@ func debugCommands() []local {
 			Name: r.name, Group: "server", Since: "1.0.0", Complexity: "Depends on subcommand.",
 			Syntax:  r.syntax,
 			Summary: "Not supported: this subcommand always returns an error that explains why.",
-			Flags:   adminFlags | command.Protected,
+			Flags:   admin.Flags | command.Protected,
 		}, run: func(_ *session, c *engine.Call) { c.Out.Error(r.why) }})
 	}
 	slices.SortFunc(debug.sub, func(a, b local) int { return strings.Compare(a.Name, b.Name) })

@@ -3,6 +3,7 @@ package server
 import (
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/internal/argv"
 )
 
 // samples of every type of reply, for client authors.
@@ -61,7 +62,7 @@ func samplePush(w *protocol.Writer) {
 }
 
 func (s *session) debugProtocol(c *engine.Call) {
-	sample := replySamples[lower(c.Args[2])]
+	sample := replySamples[argv.Lower(c.Args[2])]
 	if sample == nil {
 		c.Out.Error(errSampleType)
 		return

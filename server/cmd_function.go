@@ -8,6 +8,8 @@ import (
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/internal/admin"
+	"github.com/cachedserver/cached/server/internal/argv"
 	"github.com/cachedserver/cached/server/rdb"
 	"github.com/cachedserver/cached/server/script"
 )
@@ -23,7 +25,7 @@ func functionCommand() local {
 			Name: "DELETE", Group: "scripting", Since: "7.0.0", Complexity: "O(1)",
 			Syntax:  "library-name",
 			Summary: "Deletes a library.",
-			Flags:   command.Write | command.NoScript | command.Unbounded, Tips: []string{allShards, allSucceeded},
+			Flags:   command.Write | command.NoScript | command.Unbounded, Tips: []string{admin.TipAllShards, admin.TipAllSucceeded},
 		}, run: (*session).functionDelete},
 		{Command: command.Command{
 			Name: "DUMP", Group: "scripting", Since: "7.0.0", Complexity: "O(N) where N is the number of functions",
@@ -34,35 +36,35 @@ func functionCommand() local {
 			Name: "FLUSH", Group: "scripting", Since: "7.0.0", Complexity: "O(N) where N is the number of functions",
 			Syntax:  "[ASYNC | SYNC]",
 			Summary: "Deletes all libraries.",
-			Flags:   command.Write | command.NoScript | command.Unbounded, Tips: []string{allShards, allSucceeded},
+			Flags:   command.Write | command.NoScript | command.Unbounded, Tips: []string{admin.TipAllShards, admin.TipAllSucceeded},
 		}, run: (*session).functionFlush},
 		{Command: command.Command{
 			Name: "KILL", Group: "scripting", Since: "7.0.0", Complexity: "O(1)",
 			Summary: "Stops the running function, unless it has already written data.",
-			Flags:   command.NoScript | command.AllowBusy, Tips: []string{allShards, "response_policy:one_succeeded"},
+			Flags:   command.NoScript | command.AllowBusy, Tips: []string{admin.TipAllShards, "response_policy:one_succeeded"},
 		}, run: (*session).functionKill},
 		{Command: command.Command{
 			Name: "LIST", Group: "scripting", Since: "7.0.0", Complexity: "O(N) where N is the number of functions",
 			Syntax:  "[LIBRARYNAME library-name-pattern] [WITHCODE]",
 			Summary: "Lists libraries and their functions.",
-			Flags:   command.NoScript, Tips: []string{variesOrder},
+			Flags:   command.NoScript, Tips: []string{admin.TipVariesOrder},
 		}, run: (*session).functionList},
 		{Command: command.Command{
 			Name: "LOAD", Group: "scripting", Since: "7.0.0", Complexity: "O(1), excluding compilation",
 			Syntax:  "[REPLACE] function-code",
 			Summary: "Loads a library from its source code.",
-			Flags:   command.Write | command.DenyOOM | command.NoScript | command.Unbounded, Tips: []string{allShards, allSucceeded},
+			Flags:   command.Write | command.DenyOOM | command.NoScript | command.Unbounded, Tips: []string{admin.TipAllShards, admin.TipAllSucceeded},
 		}, run: (*session).functionLoad},
 		{Command: command.Command{
 			Name: "RESTORE", Group: "scripting", Since: "7.0.0", Complexity: "O(N) where N is the number of functions",
 			Syntax:  "serialized-value [policy: FLUSH | APPEND | REPLACE]",
 			Summary: "Loads libraries from the output of FUNCTION DUMP.",
-			Flags:   command.Write | command.DenyOOM | command.NoScript | command.Unbounded, Tips: []string{allShards, allSucceeded},
+			Flags:   command.Write | command.DenyOOM | command.NoScript | command.Unbounded, Tips: []string{admin.TipAllShards, admin.TipAllSucceeded},
 		}, run: (*session).functionRestore},
 		{Command: command.Command{
 			Name: "STATS", Group: "scripting", Since: "7.0.0", Complexity: "O(1)",
 			Summary: "Reports the running function and the number of loaded functions.",
-			Flags:   command.NoScript | command.AllowBusy, Tips: []string{varies, allShards, special},
+			Flags:   command.NoScript | command.AllowBusy, Tips: []string{admin.TipVaries, admin.TipAllShards, admin.TipSpecial},
 		}, run: (*session).functionStats},
 	}}
 }
@@ -91,7 +93,7 @@ func (s *session) fcall(c *engine.Call) {
 func (s *session) functionLoad(c *engine.Call) {
 	mode, last := script.Append, len(c.Args)-1
 	for _, option := range c.Args[2:last] {
-		if !equalFold(option, "REPLACE") {
+		if !argv.Is(option, "REPLACE") {
 			c.Out.Error(errFunctionOption(option))
 			return
 		}
@@ -115,7 +117,7 @@ func (s *session) functionDelete(c *engine.Call) {
 
 func (s *session) functionFlush(c *engine.Call) {
 	if len(c.Args) > 3 {
-		c.Out.Error(errSubcommand(c))
+		c.Out.Error(admin.ErrSubcommand(c))
 		return
 	}
 	if !flushMode(c) {
@@ -136,9 +138,9 @@ func (s *session) functionList(c *engine.Call) {
 	withCode := false
 	for i := 2; i < len(c.Args); i++ {
 		switch word := c.Args[i]; {
-		case equalFold(word, "WITHCODE") && !withCode:
+		case argv.Is(word, "WITHCODE") && !withCode:
 			withCode = true
-		case equalFold(word, "LIBRARYNAME") && pattern == nil:
+		case argv.Is(word, "LIBRARYNAME") && pattern == nil:
 			if i++; i == len(c.Args) {
 				c.Out.Error(errNoLibraryName)
 				return
@@ -262,17 +264,17 @@ func (s *session) functionDump(c *engine.Call) {
 
 func (s *session) functionRestore(c *engine.Call) {
 	if len(c.Args) > 4 {
-		c.Out.Error(errSubcommand(c))
+		c.Out.Error(admin.ErrSubcommand(c))
 		return
 	}
 	mode, flush := script.Append, false
 	if len(c.Args) > 3 {
 		switch policy := c.Args[3]; {
-		case equalFold(policy, "FLUSH"):
+		case argv.Is(policy, "FLUSH"):
 			flush = true
-		case equalFold(policy, "REPLACE"):
+		case argv.Is(policy, "REPLACE"):
 			mode = script.Replace
-		case !equalFold(policy, "APPEND"):
+		case !argv.Is(policy, "APPEND"):
 			c.Out.Error(errRestorePolicy)
 			return
 		}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/internal/argv"
 )
 
 // hotKeysDefault is how many keys HOTKEYS tells of.
@@ -21,24 +22,24 @@ func (s *session) hotKeys(c *engine.Call) {
 		return
 	}
 	switch word, alone := args[0], len(args) == 1; {
-	case equalFold(word, "COUNT") && len(args) > 1:
+	case argv.Is(word, "COUNT") && len(args) > 1:
 		s.countHotKeys(c)
-	case equalFold(word, "START"):
+	case argv.Is(word, "START"):
 		s.startHotSession(c, args[1:])
-	case equalFold(word, "STOP") && alone:
+	case argv.Is(word, "STOP") && alone:
 		if h := s.srv.hotSession.Load(); h.Active(c.Now) {
 			h.Stop(c.Now)
 			c.Out.OK()
 			return
 		}
 		c.Out.Null()
-	case equalFold(word, "GET") && alone:
+	case argv.Is(word, "GET") && alone:
 		if h := s.srv.hotSession.Load(); h != nil {
 			s.replyHotSession(c, h)
 			return
 		}
 		s.mostUsed(c)
-	case equalFold(word, "RESET") && alone:
+	case argv.Is(word, "RESET") && alone:
 		if s.srv.hotSession.Load().Active(c.Now) {
 			c.Out.Error(errHotRuns)
 			return
@@ -60,11 +61,11 @@ func (s *session) countHotKeys(c *engine.Call) {
 			count, isInt = protocol.ParseInt(args[1])
 		}
 		switch {
-		case equalFold(args[0], "RESET") && len(args) == 1:
+		case argv.Is(args[0], "RESET") && len(args) == 1:
 			s.srv.hot.Reset()
 			c.Out.OK()
 			return
-		case equalFold(args[0], "COUNT") && isInt && count > 0:
+		case argv.Is(args[0], "COUNT") && isInt && count > 0:
 			n, args = int(min(count, 512)), args[2:]
 		default:
 			c.Out.Error(protocol.ErrSyntax)

@@ -4,6 +4,8 @@ import (
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/internal/admin"
+	"github.com/cachedserver/cached/server/internal/argv"
 	"github.com/cachedserver/cached/server/stats"
 )
 
@@ -17,37 +19,37 @@ func latencyCommands() []local {
 			{Command: command.Command{
 				Name: "DOCTOR", Group: "server", Since: "2.8.13", Complexity: "O(1)",
 				Summary: "Explains the recorded latency spikes.",
-				Flags:   adminFlags, Tips: []string{varies, allNodes, special},
+				Flags:   admin.Flags, Tips: []string{admin.TipVaries, admin.TipAllNodes, admin.TipSpecial},
 			}, run: (*session).latencyDoctor},
 			{Command: command.Command{
 				Name: "GRAPH", Group: "server", Since: "2.8.13", Complexity: "O(1)",
 				Syntax:  "event",
 				Summary: "Draws a text chart of an event's latency.",
-				Flags:   adminFlags, Tips: []string{varies, allNodes, special},
+				Flags:   admin.Flags, Tips: []string{admin.TipVaries, admin.TipAllNodes, admin.TipSpecial},
 			}, run: (*session).latencyGraph},
 			{Command: command.Command{
 				Name: "HISTOGRAM", Group: "server", Since: "7.0.0",
 				Complexity: "O(N) where N is the number of commands reported",
 				Syntax:     "[command [command ...]]",
 				Summary:    "Returns a latency histogram for each command.",
-				Flags:      adminFlags, Tips: []string{varies, allNodes, special},
+				Flags:      admin.Flags, Tips: []string{admin.TipVaries, admin.TipAllNodes, admin.TipSpecial},
 			}, run: (*session).latencyHistogram},
 			{Command: command.Command{
 				Name: "HISTORY", Group: "server", Since: "2.8.13", Complexity: "O(1)",
 				Syntax:  "event",
 				Summary: "Returns an event's latency samples with timestamps.",
-				Flags:   adminFlags, Tips: []string{varies, allNodes, special},
+				Flags:   admin.Flags, Tips: []string{admin.TipVaries, admin.TipAllNodes, admin.TipSpecial},
 			}, run: (*session).latencyHistory},
 			{Command: command.Command{
 				Name: "LATEST", Group: "server", Since: "2.8.13", Complexity: "O(1)",
 				Summary: "Returns each event's latest and highest latency.",
-				Flags:   adminFlags, Tips: []string{varies, allNodes, special},
+				Flags:   admin.Flags, Tips: []string{admin.TipVaries, admin.TipAllNodes, admin.TipSpecial},
 			}, run: (*session).latencyLatest},
 			{Command: command.Command{
 				Name: "RESET", Group: "server", Since: "2.8.13", Complexity: "O(1)",
 				Syntax:  "[event [event ...]]",
 				Summary: "Clears the latency samples of the given events, or of all events.",
-				Flags:   adminFlags, Tips: []string{allNodes, allSucceeded},
+				Flags:   admin.Flags, Tips: []string{admin.TipAllNodes, admin.TipAllSucceeded},
 			}, run: (*session).latencyReset},
 		}},
 	}
@@ -89,7 +91,7 @@ func (s *session) latencyHistory(c *engine.Call) {
 }
 
 func (s *session) latencyReset(c *engine.Call) {
-	c.Out.Int(int64(s.srv.stats.Latency.Reset(texts(c.Args[2:])...)))
+	c.Out.Int(int64(s.srv.stats.Latency.Reset(argv.Strings(c.Args[2:])...)))
 }
 
 // latencyHistogram answers for all commands, or for those named and their

@@ -7,12 +7,13 @@ import (
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/internal/argv"
 )
 
 // lolwut draws a harmonograph: what two pendulums swinging in each direction
 // would draw, with frequencies and friction that nobody chose. No two are alike.
 func (s *session) lolwut(c *engine.Call) {
-	if len(c.Args) > 2 && equalFold(c.Args[1], "VERSION") {
+	if len(c.Args) > 2 && argv.Is(c.Args[1], "VERSION") {
 		if _, ok := protocol.ParseInt(c.Args[2]); !ok {
 			c.Out.Error(protocol.ErrNotInteger)
 			return

@@ -6,6 +6,7 @@ import (
 
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/internal/admin"
 )
 
 // memoryCommands is MEMORY without USAGE, which concerns a key and stands with
@@ -19,22 +20,22 @@ func memoryCommands() []local {
 			{Command: command.Command{
 				Name: "DOCTOR", Group: "server", Since: "4.0.0", Complexity: "O(1)",
 				Summary: "Diagnoses problems with memory usage.",
-				Tips:    []string{varies, allShards, special},
+				Tips:    []string{admin.TipVaries, admin.TipAllShards, admin.TipSpecial},
 			}, run: (*session).memoryDoctor},
 			{Command: command.Command{
 				Name: "MALLOC-STATS", Group: "server", Since: "4.0.0", Complexity: "O(1)",
 				Summary: "Returns statistics for the pages that store values.",
-				Tips:    []string{varies, allShards, special},
+				Tips:    []string{admin.TipVaries, admin.TipAllShards, admin.TipSpecial},
 			}, run: (*session).memoryPages},
 			{Command: command.Command{
 				Name: "PURGE", Group: "server", Since: "4.0.0", Complexity: "O(1)",
 				Summary: "Releases free memory to the operating system.",
-				Flags:   command.Unbounded, Tips: []string{allShards, allSucceeded},
+				Flags:   command.Unbounded, Tips: []string{admin.TipAllShards, admin.TipAllSucceeded},
 			}, run: (*session).memoryPurge},
 			{Command: command.Command{
 				Name: "STATS", Group: "server", Since: "4.0.0", Complexity: "O(1)",
 				Summary: "Returns memory usage by component.",
-				Tips:    []string{varies, allShards, special},
+				Tips:    []string{admin.TipVaries, admin.TipAllShards, admin.TipSpecial},
 			}, run: (*session).memoryStats},
 		}},
 	}

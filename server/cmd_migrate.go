@@ -11,6 +11,8 @@ import (
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/internal/admin"
+	"github.com/cachedserver/cached/server/internal/argv"
 )
 
 // migrateCommands is MIGRATE, which runs on a worker: it waits for another server.
@@ -32,7 +34,7 @@ func migrateCommands() []local {
 				{Flags: use | command.Incomplete, Keyword: "KEYS", From: -2, Instead: 3, Last: -1, Step: 1},
 			},
 			Categories: command.CatDangerous,
-			Tips:       []string{varies},
+			Tips:       []string{admin.TipVaries},
 			Notes: []string{
 				"Scripts cannot call MIGRATE. Cluster nodes reject MIGRATE, because a cluster rebalances its keys automatically.",
 				"Other clients are served during the transfer. A key that changes during the transfer is sent again.",
@@ -45,8 +47,8 @@ func migrateCommands() []local {
 }
 
 // migrateSecret hides what stands behind AUTH and AUTH2.
-func migrateSecret(_ *Server, args [][]byte, i int) bool {
-	behind := func(word string, n int) bool { return i-n > 5 && i-n < len(args) && equalFold(args[i-n], word) }
+func migrateSecret(_ *session, args [][]byte, i int) bool {
+	behind := func(word string, n int) bool { return i-n > 5 && i-n < len(args) && argv.Is(args[i-n], word) }
 	return behind("AUTH", 1) || behind("AUTH2", 1) || behind("AUTH2", 2)
 }
 
@@ -92,19 +94,19 @@ func (m *migration) read(args [][]byte) error {
 	for i := 6; i < len(args); i++ {
 		left := len(args) - 1 - i
 		switch word := args[i]; {
-		case equalFold(word, "COPY"):
+		case argv.Is(word, "COPY"):
 			m.copy = true
-		case equalFold(word, "REPLACE"):
+		case argv.Is(word, "REPLACE"):
 			m.replace = true
-		case equalFold(word, "AUTH") && left >= 1:
+		case argv.Is(word, "AUTH") && left >= 1:
 			m.auth = [][]byte{[]byte("AUTH"), args[i+1]}
 			i++
-		case equalFold(word, "AUTH2") && left >= 2:
+		case argv.Is(word, "AUTH2") && left >= 2:
 			m.auth = [][]byte{[]byte("AUTH"), args[i+1], args[i+2]}
 			i += 2
-		case equalFold(word, "KEYS") && len(args[3]) > 0:
+		case argv.Is(word, "KEYS") && len(args[3]) > 0:
 			return errMigrateKeys
-		case equalFold(word, "KEYS"):
+		case argv.Is(word, "KEYS"):
 			m.keys = args[i+1:]
 			i = len(args)
 		default:

@@ -11,6 +11,8 @@ import (
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/internal/admin"
+	"github.com/cachedserver/cached/server/internal/argv"
 )
 
 // mirrorCommands is MIRROR without what clusters send each other, which stands with the data commands.
@@ -55,8 +57,8 @@ func mirrorCommands() []local {
 }
 
 // mirrorSecret hides the password behind AUTH.
-func mirrorSecret(_ *Server, args [][]byte, i int) bool {
-	return i > 5 && equalFold(args[i-2], "AUTH")
+func mirrorSecret(_ *session, args [][]byte, i int) bool {
+	return i > 5 && argv.Is(args[i-2], "AUTH")
 }
 
 const (
@@ -77,13 +79,13 @@ func readMirror(args [][]byte) (t mirrorTarget, err error) {
 	for i := 4; i < len(args); i++ {
 		left := len(args) - 1 - i
 		switch {
-		case equalFold(args[i], "PREFIX") && left >= 1:
+		case argv.Is(args[i], "PREFIX") && left >= 1:
 			t.Prefixes = append(t.Prefixes, string(args[i+1]))
 			i++
-		case equalFold(args[i], "MODE") && left >= 1 && (equalFold(args[i+1], mirrorValues) || equalFold(args[i+1], mirrorNames)):
+		case argv.Is(args[i], "MODE") && left >= 1 && (argv.Is(args[i+1], mirrorValues) || argv.Is(args[i+1], mirrorNames)):
 			t.Mode = strings.ToLower(string(args[i+1]))
 			i++
-		case equalFold(args[i], "AUTH") && left >= 2:
+		case argv.Is(args[i], "AUTH") && left >= 2:
 			t.User, t.Password = string(args[i+1]), string(args[i+2])
 			i += 2
 		default:
@@ -140,7 +142,7 @@ func (s *session) changeMirror(c *engine.Call, err error, change func(was *mirro
 		err = badName
 	}
 	if s.srv.Node() == nil {
-		err = errAlone
+		err = admin.ErrStandalone
 	}
 	if err == nil {
 		err = s.srv.shared.replicated.setMirror(name, change)
@@ -157,7 +159,7 @@ func (s *session) changeMirror(c *engine.Call, err error, change func(was *mirro
 func (s *session) mirrorHello(c *engine.Call) {
 	switch {
 	case s.srv.Node() == nil:
-		c.Out.Error(errAlone)
+		c.Out.Error(admin.ErrStandalone)
 		return
 	case !s.srv.shards.Up() || len(s.srv.Node().Topology().Partitions) == 0:
 		c.Out.Error(protocol.ErrLoading)
@@ -171,7 +173,7 @@ func (s *session) mirrorHello(c *engine.Call) {
 
 func (s *session) mirrorList(c *engine.Call) {
 	if s.srv.Node() == nil {
-		c.Out.Error(errAlone)
+		c.Out.Error(admin.ErrStandalone)
 		return
 	}
 	all := s.srv.Node().Meta().Mirrors

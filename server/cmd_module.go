@@ -3,6 +3,7 @@ package server
 import (
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/internal/admin"
 )
 
 // moduleCommands is MODULE: Redis's modules are C libraries, which this node cannot
@@ -17,7 +18,7 @@ func moduleCommands() []local {
 			{Command: command.Command{
 				Name: "LIST", Group: "server", Since: "4.0.0", Complexity: "O(1)",
 				Summary: "Returns an empty list, because this server does not support modules.",
-				Flags:   command.Admin | command.NoScript, Tips: []string{variesOrder},
+				Flags:   command.Admin | command.NoScript, Tips: []string{admin.TipVariesOrder},
 			}, run: func(_ *session, c *engine.Call) { c.Out.Array(0) }},
 			{Command: command.Command{
 				Name: "LOAD", Group: "server", Since: "4.0.0", Complexity: "O(1)",

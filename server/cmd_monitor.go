@@ -48,19 +48,19 @@ func (m *monitors) show(s *session, cmd *command.Command, args [][]byte) {
 	if cmd.Is(command.SkipMonitor) || cmd.Is(command.Admin) {
 		return
 	}
-	m.feed(monitorLine(time.Now(), s, s.monitorSource(), s.srv.redact(cmd, args)))
+	m.feed(monitorLine(time.Now(), s, s.monitorSource(), s.redact(cmd, args)))
 }
 
 // showScript sends the command that runs a script, before those that the script
 // will call: its row keeps it from being shown after them.
 func (m *monitors) showScript(s *session, cmd *command.Command, args [][]byte) {
-	m.feed(monitorLine(time.Now(), s, s.monitorSource(), s.srv.redact(cmd, args)))
+	m.feed(monitorLine(time.Now(), s, s.monitorSource(), s.redact(cmd, args)))
 }
 
 // showCalled sends a command that a script called.
 func (m *monitors) showCalled(s *session, cmd *command.Command, args [][]byte) {
 	if !cmd.Is(command.SkipMonitor) && !cmd.Is(command.Admin) {
-		m.feed(monitorLine(time.Now(), s, "lua", s.srv.redact(cmd, args)))
+		m.feed(monitorLine(time.Now(), s, "lua", s.redact(cmd, args)))
 	}
 }
 

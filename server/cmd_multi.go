@@ -10,6 +10,7 @@ import (
 	"github.com/cachedserver/cached/server/broadcast"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/internal/admin"
 	"github.com/cachedserver/cached/server/stats"
 )
 
@@ -20,28 +21,28 @@ func multiCommands() []local {
 		{Command: command.Command{
 			Name: "DISCARD", Group: "transactions", Since: "2.0.0", Complexity: "O(1)",
 			Summary: "Cancels the transaction and stops watching all keys.",
-			Flags:   clientFlags | command.Fast | command.AllowBusy,
+			Flags:   admin.ClientFlags | command.Fast | command.AllowBusy,
 		}, run: (*session).discard, atOnce: true},
 		{Command: command.Command{
 			Name: "EXEC", Group: "transactions", Since: "1.2.0", Complexity: "Depends on commands in the transaction",
 			Summary: "Runs the queued commands atomically.",
-			Flags:   clientFlags | command.SkipSlowlog,
+			Flags:   admin.ClientFlags | command.SkipSlowlog,
 		}, run: (*session).exec, atOnce: true, exec: true},
 		{Command: command.Command{
 			Name: "MULTI", Group: "transactions", Since: "1.2.0", Complexity: "O(1)",
 			Summary: "Begins a transaction; later commands are queued until EXEC.",
-			Flags:   clientFlags | command.Fast | command.AllowBusy,
+			Flags:   admin.ClientFlags | command.Fast | command.AllowBusy,
 		}, run: (*session).multi, atOnce: true},
 		{Command: command.Command{
 			Name: "UNWATCH", Group: "transactions", Since: "2.2.0", Complexity: "O(1)",
 			Summary: "Stops watching all keys.",
-			Flags:   clientFlags | command.Fast | command.AllowBusy,
+			Flags:   admin.ClientFlags | command.Fast | command.AllowBusy,
 		}, run: (*session).unwatch},
 		{Command: command.Command{
 			Name: "WATCH", Group: "transactions", Since: "2.2.0", Complexity: "O(1) for every key.",
 			Syntax:  "key [key ...]",
 			Summary: "Watches keys, so that the next EXEC aborts if any of them has changed.",
-			Flags:   clientFlags | command.Fast | command.AllowBusy,
+			Flags:   admin.ClientFlags | command.Fast | command.AllowBusy,
 			Keys:    []command.KeySpec{{Flags: command.RO, Index: 1, Last: -1, Step: 1}},
 		}, run: (*session).watch, atOnce: true},
 	}

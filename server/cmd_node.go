@@ -13,6 +13,8 @@ import (
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/internal/admin"
+	"github.com/cachedserver/cached/server/internal/argv"
 )
 
 // nodePatience is how long NODE's changes wait for the meta group.
@@ -24,86 +26,86 @@ func nodeCommands() []local {
 		{Command: command.Command{
 			Name: "NODE", Group: "cluster", Since: "7.2.0", Complexity: "Depends on subcommand.",
 			Summary: "Inspects and manages the nodes of a cluster.",
-			Flags:   adminFlags | command.NoMulti | command.Unbounded,
+			Flags:   admin.Flags | command.NoMulti | command.Unbounded,
 		}, sub: []local{
 			{Command: command.Command{
 				Name: "ACTIVITY", Group: "cluster", Since: "7.2.0", Complexity: "O(N) where N is the number of connections",
 				Summary: "Returns this node's current activity as JSON.",
-				Flags:   adminFlags | command.NoMulti | command.Unbounded,
+				Flags:   admin.Flags | command.NoMulti | command.Unbounded,
 			}, run: (*session).nodeActivity},
 			{Command: command.Command{
 				Name: "CONFIG", Group: "cluster", Since: "7.2.0", Complexity: "O(N) where N is the number of settings",
 				Summary: "Returns this node's settings and the source of each value as JSON.",
-				Flags:   adminFlags | command.NoMulti | command.Unbounded,
+				Flags:   admin.Flags | command.NoMulti | command.Unbounded,
 			}, run: (*session).nodeConfig},
 			{Command: command.Command{
 				Name: "DRAIN", Group: "cluster", Since: "7.2.0", Complexity: "O(N) where N is the number of partitions",
 				Syntax:  "node",
 				Summary: "Moves all replicas off a node, but keeps the node in the cluster.",
-				Flags:   adminFlags | command.NoMulti | command.Unbounded,
+				Flags:   admin.Flags | command.NoMulti | command.Unbounded,
 			}, run: (*session).nodeDrain},
 			{Command: command.Command{
 				Name: "HISTORY", Group: "cluster", Since: "7.2.0", Complexity: "O(1)",
 				Summary: "Returns this node's metrics for the last hour as JSON.",
-				Flags:   adminFlags | command.NoMulti | command.Unbounded,
+				Flags:   admin.Flags | command.NoMulti | command.Unbounded,
 			}, run: (*session).nodeHistory},
 			{Command: command.Command{
 				Name: "LIST", Group: "cluster", Since: "7.2.0", Complexity: "O(N) where N is the number of partitions",
 				Summary: "Lists the nodes as JSON.",
-				Flags:   adminFlags | command.NoMulti | command.Unbounded,
+				Flags:   admin.Flags | command.NoMulti | command.Unbounded,
 			}, run: (*session).nodeList},
 			{Command: command.Command{
 				Name: "PARTITIONS", Group: "cluster", Since: "7.2.0", Complexity: "O(N) where N is the number of partitions",
 				Summary: "Lists the partitions and their replicas as JSON.",
-				Flags:   adminFlags | command.NoMulti | command.Unbounded,
+				Flags:   admin.Flags | command.NoMulti | command.Unbounded,
 			}, run: (*session).nodePartitions},
 			{Command: command.Command{
 				Name: "PREPARESTOP", Group: "cluster", Since: "7.2.0", Complexity: "O(N) where N is the number of nodes",
 				Syntax:  "[UNDO]",
 				Summary: "Prepares the whole cluster for shutdown, so that nodes exit without moving their data to other nodes.",
-				Flags:   adminFlags | command.NoMulti | command.Unbounded,
+				Flags:   admin.Flags | command.NoMulti | command.Unbounded,
 			}, run: (*session).nodePrepareStop},
 			{Command: command.Command{
 				Name: "RECOVER", Group: "cluster", Since: "7.2.0", Complexity: "O(N) where N is the number of partitions",
 				Syntax:  "[node [node ...]]",
 				Summary: "Recovers a cluster that has lost its quorum.",
 				Notes:   []string{"The cluster's metadata is rebuilt from the copy on the node that receives the command. The lost nodes are declared permanently dead."},
-				Flags:   adminFlags | command.NoMulti | command.Unbounded,
+				Flags:   admin.Flags | command.NoMulti | command.Unbounded,
 			}, run: (*session).nodeRecover},
 			{Command: command.Command{
 				Name: "RECOVERSAVED", Group: "cluster", Since: "7.2.0", Complexity: "O(N) where N is the number of partitions",
 				Syntax:  "<KEEP | DISCARD>",
 				Summary: "Recovers partitions whose data survives only in files that were saved during a shutdown.",
 				Notes:   []string{"With KEEP, the partitions resume with the saved keys, whose values may be outdated. With DISCARD, the partitions restart empty."},
-				Flags:   adminFlags | command.NoMulti | command.Unbounded,
+				Flags:   admin.Flags | command.NoMulti | command.Unbounded,
 			}, run: (*session).nodeRecoverSaved},
 			{Command: command.Command{
 				Name: "REMOVE", Group: "cluster", Since: "7.2.0", Complexity: "O(N) where N is the number of partitions",
 				Syntax:  "node [DEAD]",
 				Summary: "Drains a node and removes it from the cluster; use DEAD for a node that will never return.",
-				Flags:   adminFlags | command.NoMulti | command.Unbounded,
+				Flags:   admin.Flags | command.NoMulti | command.Unbounded,
 			}, run: (*session).nodeRemove},
 			{Command: command.Command{
 				Name: "ROTATESECRET", Group: "cluster", Since: "7.2.0", Complexity: "O(N) where N is the number of partitions",
 				Summary: "Generates a new cluster secret and distributes it to all nodes.",
-				Flags:   adminFlags | command.NoMulti | command.Unbounded,
+				Flags:   admin.Flags | command.NoMulti | command.Unbounded,
 			}, run: (*session).nodeRotateSecret},
 			{Command: command.Command{
 				Name: "STATUS", Group: "cluster", Since: "7.2.0", Complexity: "O(N) where N is the number of partitions",
 				Summary: "Returns the cluster's status as JSON.",
-				Flags:   adminFlags | command.NoMulti | command.Unbounded,
+				Flags:   admin.Flags | command.NoMulti | command.Unbounded,
 			}, run: (*session).nodeStatus},
 			{Command: command.Command{
 				Name: "UNDRAIN", Group: "cluster", Since: "7.2.0", Complexity: "O(N) where N is the number of partitions",
 				Syntax:  "node",
 				Summary: "Allows a drained node to hold replicas again.",
-				Flags:   adminFlags | command.NoMulti | command.Unbounded,
+				Flags:   admin.Flags | command.NoMulti | command.Unbounded,
 			}, run: (*session).nodeUndrain},
 			{Command: command.Command{
 				Name: "VERIFY", Group: "cluster", Since: "7.2.0", Complexity: "O(N) where N is the number of partitions",
 				Summary: "Checks that each partition's replicas hold the same data, and returns the result as JSON.",
 				Notes:   []string{"The command compares the replicas at a point where all of them have applied the same writes. A replica that differs from the majority is rebuilt."},
-				Flags:   adminFlags | command.NoMulti | command.Unbounded,
+				Flags:   admin.Flags | command.NoMulti | command.Unbounded,
 			}, run: (*session).nodeVerify},
 		}},
 	}
@@ -112,7 +114,7 @@ func nodeCommands() []local {
 // Status is how the cluster stands; an error says that this node is alone.
 func (srv *Server) Status(ctx context.Context) (*cluster.Status, error) {
 	if srv.Node() == nil {
-		return nil, errAlone
+		return nil, admin.ErrStandalone
 	}
 	st := srv.Node().Status(ctx)
 	st.Problems = append(st.Problems, srv.mirrorProblems()...)
@@ -133,12 +135,12 @@ func (s *session) nodePartitions(c *engine.Call) {
 // nodeVerify compares replicas by the logs of their partitions: no client waits for it.
 func (s *session) nodeVerify(c *engine.Call) {
 	if s.srv.Node() == nil {
-		c.Out.Error(errAlone)
+		c.Out.Error(admin.ErrStandalone)
 		return
 	}
 	b, err := json.Marshal(s.srv.shards.VerifyAll(context.Background()))
 	if err != nil {
-		c.Out.Error(errNode(err))
+		c.Out.Error(admin.ErrCluster(err))
 		return
 	}
 	c.Out.Bulk(b)
@@ -152,7 +154,7 @@ func (s *session) showStatus(c *engine.Call, part func(*cluster.Status) any) {
 	}
 	b, err := json.Marshal(part(st))
 	if err != nil {
-		c.Out.Error(errNode(err))
+		c.Out.Error(admin.ErrCluster(err))
 		return
 	}
 	c.Out.Bulk(b)
@@ -167,7 +169,7 @@ func (s *session) nodeRemove(c *engine.Call) {
 	switch {
 	case len(c.Args) == 3:
 		s.changeNode(c, meta.Remove)
-	case len(c.Args) == 4 && equalFold(c.Args[3], "DEAD"):
+	case len(c.Args) == 4 && argv.Is(c.Args[3], "DEAD"):
 		if s.srv.Node() != nil && s.srv.Node().Answers(cluster.NodeID(c.Args[2])) {
 			c.Out.Error(errNodeAlive)
 			return
@@ -182,7 +184,7 @@ func (s *session) nodePrepareStop(c *engine.Call) {
 	switch {
 	case len(c.Args) == 2:
 		s.changeMeta(c, meta.Command{Kind: meta.PrepareStop})
-	case len(c.Args) == 3 && equalFold(c.Args[2], "UNDO"):
+	case len(c.Args) == 3 && argv.Is(c.Args[2], "UNDO"):
 		s.changeMeta(c, meta.Command{Kind: meta.CancelStop})
 	default:
 		c.Out.Error(protocol.ErrSyntax)
@@ -205,11 +207,11 @@ func (s *session) changeNode(c *engine.Call, kind meta.Kind) {
 // changeMeta commits a change of the metadata, and answers how that went.
 func (s *session) changeMeta(c *engine.Call, change meta.Command) {
 	if s.srv.Node() == nil {
-		c.Out.Error(errAlone)
+		c.Out.Error(admin.ErrStandalone)
 		return
 	}
 	if s.srv.admission.joining.Load() { // who may do this is not known yet
-		c.Out.Error(errOutside)
+		c.Out.Error(admin.ErrNotJoined)
 		return
 	}
 	done := make(chan error, 1)
@@ -218,13 +220,13 @@ func (s *session) changeMeta(c *engine.Call, change meta.Command) {
 	case err := <-done:
 		verdict(c, err)
 	case <-time.After(nodePatience):
-		c.Out.Error(errNode(cluster.ErrUnknown))
+		c.Out.Error(admin.ErrCluster(cluster.ErrUnknown))
 	}
 }
 
 func verdict(c *engine.Call, err error) {
 	if err != nil {
-		c.Out.Error(errNode(err))
+		c.Out.Error(admin.ErrCluster(err))
 		return
 	}
 	c.Out.OK()
@@ -232,7 +234,7 @@ func verdict(c *engine.Call, err error) {
 
 func (s *session) nodeRecover(c *engine.Call) {
 	if s.srv.Node() == nil {
-		c.Out.Error(errAlone)
+		c.Out.Error(admin.ErrStandalone)
 		return
 	}
 	if !s.mayRecover() {
@@ -261,13 +263,13 @@ func (s *session) mayRecover() bool {
 }
 
 func (s *session) nodeRecoverSaved(c *engine.Call) {
-	switch keep := equalFold(c.Args[2], "KEEP"); {
-	case !keep && !equalFold(c.Args[2], "DISCARD"):
+	switch keep := argv.Is(c.Args[2], "KEEP"); {
+	case !keep && !argv.Is(c.Args[2], "DISCARD"):
 		c.Out.Error(protocol.ErrSyntax)
 	case s.srv.Node() == nil:
-		c.Out.Error(errAlone)
+		c.Out.Error(admin.ErrStandalone)
 	case s.srv.admission.joining.Load():
-		c.Out.Error(errOutside)
+		c.Out.Error(admin.ErrNotJoined)
 	default:
 		ctx, cancel := context.WithTimeout(context.Background(), nodePatience)
 		defer cancel()

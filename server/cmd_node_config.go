@@ -5,13 +5,14 @@ import (
 
 	"github.com/cachedserver/cached/server/config"
 	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/internal/admin"
 )
 
 // nodeConfig tells each setting and where its value comes from.
 func (s *session) nodeConfig(c *engine.Call) {
 	b, err := json.Marshal(s.srv.origins())
 	if err != nil {
-		c.Out.Error(errNode(err))
+		c.Out.Error(admin.ErrCluster(err))
 		return
 	}
 	c.Out.Bulk(b)

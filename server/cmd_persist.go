@@ -7,6 +7,7 @@ import (
 
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/internal/argv"
 	"github.com/cachedserver/cached/server/persist"
 )
 
@@ -28,7 +29,7 @@ func replyDone(out *protocol.Writer, err error) {
 }
 
 func (s *session) bgSave(c *engine.Call) {
-	if len(c.Args) == 2 && !equalFold(c.Args[1], "SCHEDULE") {
+	if len(c.Args) == 2 && !argv.Is(c.Args[1], "SCHEDULE") {
 		c.Out.Error(protocol.ErrSyntax)
 		return
 	}
@@ -63,11 +64,11 @@ func (s *session) debugReload(c *engine.Call) {
 	save, flush, merge := true, true, false
 	for _, word := range c.Args[2:] {
 		switch {
-		case equalFold(word, "NOSAVE"):
+		case argv.Is(word, "NOSAVE"):
 			save = false
-		case equalFold(word, "NOFLUSH"):
+		case argv.Is(word, "NOFLUSH"):
 			flush = false
-		case equalFold(word, "MERGE"):
+		case argv.Is(word, "MERGE"):
 			merge = true
 		default:
 			c.Out.Error(protocol.ErrSyntax)

@@ -4,6 +4,7 @@ import (
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/internal/admin"
 	"github.com/cachedserver/cached/server/network"
 	"github.com/cachedserver/cached/server/pubsub"
 )
@@ -15,14 +16,14 @@ func pubsubCommands() []local {
 			Name: "PSUBSCRIBE", Group: "pubsub", Since: "2.0.0", Complexity: "O(N) where N is the number of patterns",
 			Syntax:  "pattern [pattern ...]",
 			Summary: "Subscribes to all channels that match the given patterns.",
-			Flags:   clientFlags | command.PubSub, Channels: command.SubscribeFit,
+			Flags:   admin.ClientFlags | command.PubSub, Channels: command.SubscribeFit,
 		}, run: (*session).psubscribe, listening: true, confirms: true},
 		{Command: command.Command{
 			Name: "PUBLISH", Group: "pubsub", Since: "2.0.0",
 			Complexity: "O(N+M) where N is the number of subscribers and M the number of patterns of all clients",
 			Syntax:     "channel message",
 			Summary:    "Sends a message to all subscribers of a channel.",
-			Flags:      alwaysFlags | command.PubSub | command.Fast | command.MayReplicate, Channels: command.PublishTo,
+			Flags:      admin.AlwaysFlags | command.PubSub | command.Fast | command.MayReplicate, Channels: command.PublishTo,
 		}, run: (*session).publishMessage},
 		{Command: command.Command{
 			Name: "PUBSUB", Group: "pubsub", Since: "2.8.0", Complexity: "Depends on subcommand.",
@@ -32,70 +33,70 @@ func pubsubCommands() []local {
 				Name: "CHANNELS", Group: "pubsub", Since: "2.8.0", Complexity: "O(N) where N is the number of channels",
 				Syntax:  "[pattern]",
 				Summary: "Lists the channels that have subscribers.",
-				Flags:   alwaysFlags | command.PubSub,
+				Flags:   admin.AlwaysFlags | command.PubSub,
 			}, run: (*session).pubsubChannels},
 			{Command: command.Command{
 				Name: "NUMPAT", Group: "pubsub", Since: "2.8.0", Complexity: "O(1); in a cluster, O(N log N) where N is the number of patterns",
 				Summary: "Counts the patterns that have subscribers.",
-				Flags:   alwaysFlags | command.PubSub,
+				Flags:   admin.AlwaysFlags | command.PubSub,
 			}, run: (*session).pubsubNumPat},
 			{Command: command.Command{
 				Name: "NUMSUB", Group: "pubsub", Since: "2.8.0", Complexity: "O(N) where N is the number of channels",
 				Syntax:  "[channel [channel ...]]",
 				Summary: "Counts the subscribers of channels.",
-				Flags:   alwaysFlags | command.PubSub,
+				Flags:   admin.AlwaysFlags | command.PubSub,
 			}, run: (*session).pubsubNumSub},
 			{Command: command.Command{
 				Name: "SHARDCHANNELS", Group: "pubsub", Since: "7.0.0", Complexity: "O(N) where N is the number of sharded channels",
 				Syntax:  "[pattern]",
 				Summary: "Lists the sharded channels that have subscribers.",
-				Flags:   alwaysFlags | command.PubSub,
+				Flags:   admin.AlwaysFlags | command.PubSub,
 			}, run: (*session).pubsubShardChannels},
 			{Command: command.Command{
 				Name: "SHARDNUMSUB", Group: "pubsub", Since: "7.0.0", Complexity: "O(N) where N is the number of channels",
 				Syntax:  "[shardchannel [shardchannel ...]]",
 				Summary: "Counts the subscribers of sharded channels.",
-				Flags:   alwaysFlags | command.PubSub,
+				Flags:   admin.AlwaysFlags | command.PubSub,
 			}, run: (*session).pubsubShardNumSub},
 		}},
 		{Command: command.Command{
 			Name: "PUNSUBSCRIBE", Group: "pubsub", Since: "2.0.0", Complexity: "O(N) where N is the number of patterns",
 			Syntax:  "[pattern [pattern ...]]",
 			Summary: "Unsubscribes from the given patterns, or from all patterns.",
-			Flags:   clientFlags | command.PubSub,
+			Flags:   admin.ClientFlags | command.PubSub,
 		}, run: (*session).punsubscribe, listening: true, confirms: true},
 		{Command: command.Command{
 			Name: "SPUBLISH", Group: "pubsub", Since: "7.0.0", Complexity: "O(N) where N is the number of subscribers",
 			Syntax:  "shardchannel message",
 			Summary: "Sends a message to all subscribers of a sharded channel.",
-			Flags:   alwaysFlags | command.PubSub | command.Fast | command.MayReplicate, Channels: command.PublishTo,
+			Flags:   admin.AlwaysFlags | command.PubSub | command.Fast | command.MayReplicate, Channels: command.PublishTo,
 			Keys: []command.KeySpec{{Flags: command.NotKey, Index: 1, Step: 1}},
 		}, run: (*session).publishToShard},
 		{Command: command.Command{
 			Name: "SSUBSCRIBE", Group: "pubsub", Since: "7.0.0", Complexity: "O(N) where N is the number of channels",
 			Syntax:  "shardchannel [shardchannel ...]",
 			Summary: "Subscribes to the given sharded channels.",
-			Flags:   clientFlags | command.PubSub, Channels: command.SubscribeTo,
+			Flags:   admin.ClientFlags | command.PubSub, Channels: command.SubscribeTo,
 			Keys: []command.KeySpec{{Flags: command.NotKey, Index: 1, Last: -1, Step: 1}},
 		}, run: (*session).ssubscribe, listening: true, confirms: true},
 		{Command: command.Command{
 			Name: "SUBSCRIBE", Group: "pubsub", Since: "2.0.0", Complexity: "O(N) where N is the number of channels",
 			Syntax:  "channel [channel ...]",
 			Summary: "Subscribes to the given channels.",
-			Flags:   clientFlags | command.PubSub, Channels: command.SubscribeTo,
+			Flags:   admin.ClientFlags | command.PubSub, Channels: command.SubscribeTo,
 		}, run: (*session).subscribe, listening: true, confirms: true},
 		{Command: command.Command{
 			Name: "SUNSUBSCRIBE", Group: "pubsub", Since: "7.0.0", Complexity: "O(N) where N is the number of channels",
 			Syntax:  "[shardchannel [shardchannel ...]]",
 			Summary: "Unsubscribes from the given sharded channels, or from all sharded channels.",
-			Flags:   clientFlags | command.PubSub,
+			Flags:   admin.ClientFlags | command.PubSub,
 			Keys:    []command.KeySpec{{Flags: command.NotKey, Index: 1, Last: -1, Step: 1}},
 		}, run: (*session).sunsubscribe, listening: true, confirms: true},
 		{Command: command.Command{
 			Name: "UNSUBSCRIBE", Group: "pubsub", Since: "2.0.0", Complexity: "O(N) where N is the number of channels",
 			Syntax:  "[channel [channel ...]]",
 			Summary: "Unsubscribes from the given channels, or from all channels.",
-			Flags:   clientFlags | command.PubSub,
+			Flags:   admin.ClientFlags | command.PubSub,
 		}, run: (*session).unsubscribe, listening: true, confirms: true},
 	}
 }
@@ -200,7 +201,7 @@ func (s *session) pubsubNumPat(c *engine.Call) {
 
 func (s *session) listChannels(c *engine.Call, sharded bool) {
 	if len(c.Args) > 3 {
-		c.Out.Error(errSubcommand(c))
+		c.Out.Error(admin.ErrSubcommand(c))
 		return
 	}
 	var pattern []byte

@@ -3,6 +3,7 @@ package server
 import (
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/internal/admin"
 	"github.com/cachedserver/cached/server/invalidations"
 )
 
@@ -18,13 +19,13 @@ func readThroughCommands() []local {
 				"HOTKEYS START begins measuring the load on each key. HOTKEYS GET returns the results in the same format as Redis 8.6. If no measurement was started, HOTKEYS GET lists the most frequently accessed keys, as in Valkey 9.2.",
 				"While a measurement is running, every command must take a global lock, even if you use the `SAMPLE` option.",
 			},
-			Flags: adminFlags, Tips: []string{varies},
+			Flags: admin.Flags, Tips: []string{admin.TipVaries},
 		}, run: (*session).hotKeys},
 		{Command: command.Command{
 			Name: "INVALIDATIONS", Group: "read-through", Since: "7.2.0", Complexity: "O(N) where N is the number of changes since the cursor",
 			Syntax:  "[cursor] [COUNT count] [BLOCK milliseconds] [PREFIX prefix [PREFIX prefix ...]] [TAG tag [TAG tag ...]]",
 			Summary: "Returns the keys and tags that have changed, so that a client can drop them from its in-process cache.",
-			Flags:   command.Read | command.NoScript | command.NoMulti | command.Unbounded, Tips: []string{varies},
+			Flags:   command.Read | command.NoScript | command.NoMulti | command.Unbounded, Tips: []string{admin.TipVaries},
 		}, run: (*session).invalidations, lingers: true},
 	}
 }

@@ -7,6 +7,8 @@ import (
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/internal/admin"
+	"github.com/cachedserver/cached/server/internal/argv"
 	"github.com/cachedserver/cached/server/replicas"
 	"github.com/cachedserver/cached/server/replicate"
 )
@@ -30,7 +32,7 @@ func replicaCommands() []local {
 			Name: "REPLCONF", Group: "server", Since: "3.0.0", Complexity: "O(1)",
 			Syntax:  "[option value [option value ...]]",
 			Summary: "Exchanges replication options and offsets between a master and a replica.",
-			Flags:   adminFlags | command.AllowBusy,
+			Flags:   admin.Flags | command.AllowBusy,
 		}, run: (*session).replConf},
 		{Command: command.Command{
 			Name: "REPLICAOF", Group: "server", Since: "5.0.0", Complexity: "O(1)",
@@ -41,7 +43,7 @@ func replicaCommands() []local {
 		{Command: command.Command{
 			Name: "ROLE", Group: "server", Since: "2.8.12", Complexity: "O(1)",
 			Summary: "Reports whether the node is a master or a replica.",
-			Flags:   clientFlags | command.Fast, Categories: command.CatAdmin | command.CatDangerous,
+			Flags:   admin.ClientFlags | command.Fast, Categories: command.CatAdmin | command.CatDangerous,
 		}, run: (*session).role, early: true},
 		{Command: command.Command{
 			Name: "SLAVEOF", Group: "server", Since: "1.0.0", Complexity: "O(1)",
@@ -65,7 +67,7 @@ func (s *session) replicaOf(c *engine.Call) {
 		c.Out.Error(errFollowInCluster)
 		return
 	}
-	if equalFold(c.Args[1], "NO") && equalFold(c.Args[2], "ONE") {
+	if argv.Is(c.Args[1], "NO") && argv.Is(c.Args[2], "ONE") {
 		replyDone(c.Out, s.srv.promote())
 		return
 	}
@@ -162,23 +164,23 @@ func (s *session) replConf(c *engine.Call) {
 		word, value := c.Args[i], c.Args[i+1]
 		n, _ := protocol.ParseInt(value)
 		switch {
-		case equalFold(word, "LISTENING-PORT"):
+		case argv.Is(word, "LISTENING-PORT"):
 			r.Port = int(n)
-		case equalFold(word, "IP-ADDRESS"):
+		case argv.Is(word, "IP-ADDRESS"):
 			r.IP = string(value)
-		case equalFold(word, "CAPA"):
-			r.EOF = r.EOF || equalFold(value, "EOF")
-			r.Own = r.Own || equalFold(value, replicate.Own)
-		case equalFold(word, "RDB-ONLY"):
+		case argv.Is(word, "CAPA"):
+			r.EOF = r.EOF || argv.Is(value, "EOF")
+			r.Own = r.Own || argv.Is(value, replicate.Own)
+		case argv.Is(word, "RDB-ONLY"):
 			r.RDBOnly = n != 0
-		case equalFold(word, "ACK"):
+		case argv.Is(word, "ACK"):
 			r.Acknowledge(n)
 			return // nobody waits for a reply
-		case equalFold(word, "GETACK"), equalFold(word, "VERSION"):
-		case equalFold(word, "RDB-FILTER-ONLY") && len(value) > 0:
+		case argv.Is(word, "GETACK"), argv.Is(word, "VERSION"):
+		case argv.Is(word, "RDB-FILTER-ONLY") && len(value) > 0:
 			c.Out.Error(errRDBFilter)
 			return
-		case equalFold(word, "RDB-FILTER-ONLY"):
+		case argv.Is(word, "RDB-FILTER-ONLY"):
 		default:
 			c.Out.Error(errReplOption(word))
 			return

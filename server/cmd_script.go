@@ -4,6 +4,8 @@ import (
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/internal/admin"
+	"github.com/cachedserver/cached/server/internal/argv"
 )
 
 // What COMMAND INFO says of the keys of scripts.
@@ -78,24 +80,24 @@ func scriptCommand() local {
 			Complexity: "O(N) where N is the number of scripts",
 			Syntax:     "sha1 [sha1 ...]",
 			Summary:    "Checks which of the given scripts are loaded.",
-			Flags:      command.NoScript, Tips: []string{allShards, "response_policy:agg_logical_and"},
+			Flags:      command.NoScript, Tips: []string{admin.TipAllShards, "response_policy:agg_logical_and"},
 		}, run: (*session).scriptExists},
 		{Command: command.Command{
 			Name: "FLUSH", Group: "scripting", Since: "2.6.0", Complexity: "O(N) where N is the number of loaded scripts",
 			Syntax:  "[ASYNC | SYNC]",
 			Summary: "Unloads all scripts.",
-			Flags:   command.NoScript | command.Unbounded, Tips: []string{allNodes, allSucceeded},
+			Flags:   command.NoScript | command.Unbounded, Tips: []string{admin.TipAllNodes, admin.TipAllSucceeded},
 		}, run: (*session).scriptFlush},
 		{Command: command.Command{
 			Name: "KILL", Group: "scripting", Since: "2.6.0", Complexity: "O(1)",
 			Summary: "Stops the running script, unless it has already written data.",
-			Flags:   command.NoScript | command.AllowBusy, Tips: []string{allShards, "response_policy:one_succeeded"},
+			Flags:   command.NoScript | command.AllowBusy, Tips: []string{admin.TipAllShards, "response_policy:one_succeeded"},
 		}, run: (*session).scriptKill},
 		{Command: command.Command{
 			Name: "LOAD", Group: "scripting", Since: "2.6.0", Complexity: "O(N) where N is the length of the script",
 			Syntax:  "script",
 			Summary: "Loads a script and returns its SHA1 hash.",
-			Flags:   command.NoScript | command.Stale | command.Unbounded, Tips: []string{allNodes, allSucceeded},
+			Flags:   command.NoScript | command.Stale | command.Unbounded, Tips: []string{admin.TipAllNodes, admin.TipAllSucceeded},
 		}, run: (*session).scriptLoad},
 		{Command: command.Command{
 			Name: "SHOW", Group: "scripting", Since: "8.0.0", Family: command.Valkey, Complexity: "O(1)",
@@ -144,7 +146,7 @@ func (s *session) scriptFlush(c *engine.Call) {
 
 // flushMode checks ASYNC or SYNC, which are one here: forgetting takes no time.
 func flushMode(c *engine.Call) bool {
-	return len(c.Args) == 2 || len(c.Args) == 3 && (equalFold(c.Args[2], "ASYNC") || equalFold(c.Args[2], "SYNC"))
+	return len(c.Args) == 2 || len(c.Args) == 3 && (argv.Is(c.Args[2], "ASYNC") || argv.Is(c.Args[2], "SYNC"))
 }
 
 func (s *session) scriptLoad(c *engine.Call) {
@@ -160,7 +162,7 @@ func (s *session) scriptKill(c *engine.Call) { s.killRunning(c, false) }
 
 func (s *session) killRunning(c *engine.Call, function bool) {
 	err := s.srv.scripts.kill(function)
-	if err == nil || s.execTx != nil || !s.srv.hasOtherNodes() {
+	if err == nil || s.execTx != nil || !s.srv.member.HasPeers() {
 		killed(c.Out, err)
 		return
 	}
@@ -177,9 +179,9 @@ func killed(out *protocol.Writer, err error) {
 
 func (s *session) scriptDebug(c *engine.Call) {
 	switch mode := c.Args[2]; {
-	case equalFold(mode, "NO"):
+	case argv.Is(mode, "NO"):
 		c.Out.OK()
-	case equalFold(mode, "YES"), equalFold(mode, "SYNC"):
+	case argv.Is(mode, "YES"), argv.Is(mode, "SYNC"):
 		c.Out.Error(errScriptDebug)
 	default:
 		c.Out.Error(errScriptDebugMode)

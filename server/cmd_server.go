@@ -6,6 +6,8 @@ import (
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/internal/admin"
+	"github.com/cachedserver/cached/server/internal/argv"
 )
 
 // serverCommands are those about the process and its place among others.
@@ -26,12 +28,12 @@ func serverCommands() []local {
 			Name: "INFO", Group: "server", Since: "1.0.0", Complexity: "O(1)",
 			Syntax:  "[section [section ...]]",
 			Summary: "Reports the node's state and statistics.",
-			Flags:   alwaysFlags, Categories: command.CatDangerous, Tips: []string{varies, allShards, special},
+			Flags:   admin.AlwaysFlags, Categories: command.CatDangerous, Tips: []string{admin.TipVaries, admin.TipAllShards, admin.TipSpecial},
 		}, run: (*session).info, early: true, unlocked: infoIsUnlocked},
 		{Command: command.Command{
 			Name: "LASTSAVE", Group: "server", Since: "1.0.0", Complexity: "O(1)",
 			Summary: "Returns the time of the last successful save.",
-			Flags:   alwaysFlags | command.Fast, Categories: command.CatAdmin | command.CatDangerous, Tips: []string{varies},
+			Flags:   admin.AlwaysFlags | command.Fast, Categories: command.CatAdmin | command.CatDangerous, Tips: []string{admin.TipVaries},
 		}, run: (*session).lastSave},
 		{Command: command.Command{
 			Name: "LOLWUT", Group: "server", Since: "5.0.0", Complexity: "O(1)",
@@ -42,7 +44,7 @@ func serverCommands() []local {
 		{Command: command.Command{
 			Name: "MONITOR", Group: "server", Since: "1.0.0", Complexity: "O(1)",
 			Summary: "Streams every command that the node runs.",
-			Flags:   adminFlags,
+			Flags:   admin.Flags,
 		}, run: (*session).monitor},
 		{Command: command.Command{
 			Name: "SAVE", Group: "server", Since: "1.0.0", Complexity: "O(1)",
@@ -52,25 +54,25 @@ func serverCommands() []local {
 		{Command: command.Command{
 			Name: "TIME", Group: "server", Since: "2.6.0", Complexity: "O(1)",
 			Summary: "Returns the node's Unix time as seconds and microseconds.",
-			Flags:   alwaysFlags | command.Fast, Tips: []string{varies},
+			Flags:   admin.AlwaysFlags | command.Fast, Tips: []string{admin.TipVaries},
 		}, run: (*session).clock, early: true},
 		{Command: command.Command{
 			Name: "WAIT", Group: "connection", Since: "3.0.0", Complexity: "O(1)",
 			Syntax:  "numreplicas timeout",
 			Summary: "Waits until replicas have received this connection's writes.",
-			Tips:    []string{allShards, leastOf},
+			Tips:    []string{admin.TipAllShards, admin.TipMin},
 		}, run: (*session).wait},
 		{Command: command.Command{
 			Name: "WAITAOF", Group: "connection", Since: "7.2.0", Complexity: "O(1)",
 			Syntax:  "numlocal numreplicas timeout",
 			Summary: "Waits until this connection's writes are on disk.",
-			Flags:   command.Unbounded, Tips: []string{allShards, leastOf},
+			Flags:   command.Unbounded, Tips: []string{admin.TipAllShards, admin.TipMin},
 		}, run: (*session).waitAOF},
 	}
 }
 
 func (s *session) info(c *engine.Call) {
-	names := texts(c.Args[1:])
+	names := argv.Strings(c.Args[1:])
 	counts := s.srv.shards != nil && keyspaceSection.wanted(names)
 	reply := func(out *protocol.Writer, _ func() bool) {
 		v := &infoView{srv: s.srv, now: time.Now()}
@@ -121,7 +123,7 @@ func (s *session) waitAOF(c *engine.Call) {
 	case err != nil:
 		c.Out.Error(err)
 	case local > 1:
-		c.Out.Error(errBetween(0, 1))
+		c.Out.Error(admin.ErrRange(0, 1))
 	case c.Scripted: // it waits for nothing
 		c.Out.Array(2)
 		c.Out.Int(0)
@@ -146,11 +148,11 @@ func waitArgs(args [][]byte) (first int64, err error) {
 		timeout := i == len(args)-1
 		switch {
 		case !ok && timeout:
-			return 0, errTimeout
+			return 0, admin.ErrTimeout
 		case !ok:
 			return 0, protocol.ErrNotInteger
 		case n < 0 && timeout:
-			return 0, errTimeoutSign
+			return 0, admin.ErrNegativeTimeout
 		case n < 0 && len(args) == 3:
 			return 0, protocol.ErrNotPositive
 		}

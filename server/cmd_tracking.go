@@ -6,6 +6,7 @@ import (
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/internal/argv"
 	"github.com/cachedserver/cached/server/pubsub"
 	"github.com/cachedserver/cached/server/tracking"
 )
@@ -14,9 +15,9 @@ func (s *session) clientTracking(c *engine.Call) {
 	t, err := s.srv.tracking.Parse(c.Args[3:])
 	if err == nil {
 		switch mode := c.Args[2]; {
-		case equalFold(mode, "ON"):
+		case argv.Is(mode, "ON"):
 			err = s.track(t)
-		case equalFold(mode, "OFF"):
+		case argv.Is(mode, "OFF"):
 			s.untrack()
 		default:
 			err = protocol.ErrSyntax

@@ -5,6 +5,7 @@ import (
 
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/internal/admin"
 )
 
 // local is a command that concerns a connection or the process, not data: the
@@ -29,13 +30,13 @@ type local struct {
 
 	// unlocked tells calls that look at no key, so that a script, which holds them, may make
 	// them; nil: none.
-	unlocked func(srv *Server, args [][]byte) bool
+	unlocked func(s *session, args [][]byte) bool
 
 	// secret tells whether argument i must not be shown by MONITOR and SLOWLOG; nil: none.
-	secret func(srv *Server, args [][]byte, i int) bool
+	secret func(s *session, args [][]byte, i int) bool
 
 	// names are what the audit log may show of the arguments; nil: nothing.
-	names func(srv *Server, args [][]byte) []string
+	names func(s *session, args [][]byte) []string
 }
 
 // locals are the rows of all such commands, by family.
@@ -66,25 +67,32 @@ func locals() []local {
 	)
 }
 
-// Flags that many of these commands share.
-const (
-	alwaysFlags = command.Loading | command.Stale // answered whatever the state of the keyspace
-	clientFlags = alwaysFlags | command.NoScript
-	adminFlags  = clientFlags | command.Admin
-)
-
-// Tips that tell clients of a cluster and its proxies whom to ask and how to
-// join the answers.
-const (
-	varies       = "nondeterministic_output"
-	variesOrder  = "nondeterministic_output_order"
-	allNodes     = "request_policy:all_nodes"
-	allShards    = "request_policy:all_shards"
-	allSucceeded = "response_policy:all_succeeded"
-	special      = "response_policy:special"
-	leastOf      = "response_policy:agg_min"
-	sumOf        = "response_policy:agg_sum"
-)
+// adminRows turns a component's commands into rows. handler builds their receiver for one call.
+func adminRows[H any](commands []admin.Command[H], handler func(*session) H) []local {
+	rows := make([]local, len(commands))
+	for i, c := range commands {
+		has := func(t admin.Traits) bool { return c.Traits&t != 0 }
+		row := local{
+			Command: c.Command, sub: adminRows(c.Subcommands, handler),
+			early: has(admin.Early), lingers: has(admin.Lingers), makesReplica: has(admin.MakesReplica),
+			allNodes: has(admin.AllNodes), tested: has(admin.ScriptableInTests),
+		}
+		if c.Run != nil {
+			row.run = func(s *session, call *engine.Call) { c.Run(handler(s), call) }
+		}
+		if c.Secret != nil {
+			row.secret = func(s *session, args [][]byte, i int) bool { return c.Secret(handler(s), args, i) }
+		}
+		if c.Subjects != nil {
+			row.names = func(s *session, args [][]byte) []string { return c.Subjects(handler(s), args) }
+		}
+		if c.Unlocked != nil {
+			row.unlocked = func(s *session, args [][]byte) bool { return c.Unlocked(handler(s), args) }
+		}
+		rows[i] = row
+	}
+	return rows
+}
 
 // row is the declaration alone, subcommands included.
 func (c local) row() command.Command {
@@ -98,10 +106,10 @@ func (c local) row() command.Command {
 // localHandler is what the server knows of its own commands besides their rows.
 type localHandler struct {
 	run    func(*session, *engine.Call) // nil: a data command
-	secret func(srv *Server, args [][]byte, i int) bool
-	names  func(srv *Server, args [][]byte) []string
+	secret func(s *session, args [][]byte, i int) bool
+	names  func(s *session, args [][]byte) []string
 
-	unlocked func(srv *Server, args [][]byte) bool
+	unlocked func(s *session, args [][]byte) bool
 
 	atOnce, exec, listening, lingers, confirms, early, makesReplica, allNodes, tested bool
 }
@@ -133,14 +141,14 @@ func newTable() (*command.Table, []localHandler, error) {
 }
 
 // redact returns the arguments as others may see them.
-func (srv *Server) redact(cmd *command.Command, args [][]byte) [][]byte {
-	secret := srv.locals[cmd.ID()].secret
+func (s *session) redact(cmd *command.Command, args [][]byte) [][]byte {
+	secret := s.srv.locals[cmd.ID()].secret
 	if secret == nil {
 		return args
 	}
 	shown := slices.Clone(args)
 	for i := range shown {
-		if secret(srv, args, i) {
+		if secret(s, args, i) {
 			shown[i] = []byte("(redacted)")
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/internal/argv"
 	"github.com/cachedserver/cached/server/stats"
 )
 
@@ -203,7 +204,7 @@ func (s *session) skipsReply(cmd *command.Command) bool {
 // crossProtocol recognises a web browser that was made to talk to us: it
 // ignores our answers and goes on sending what its page wants run.
 func crossProtocol(name []byte) bool {
-	return equalFold(name, "POST") || equalFold(name, "HOST:")
+	return argv.Is(name, "POST") || argv.Is(name, "HOST:")
 }
 
 // drop closes the connection without an answer.

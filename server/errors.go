@@ -6,12 +6,11 @@ import (
 	"strings"
 
 	"github.com/cachedserver/cached/cluster"
-	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/acl"
 	"github.com/cachedserver/cached/server/backup"
 	"github.com/cachedserver/cached/server/command"
-	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/internal/argv"
 	"github.com/cachedserver/cached/server/persist"
 	"github.com/cachedserver/cached/server/store"
 )
@@ -27,8 +26,6 @@ const (
 	errClientID         = protocol.Error("ERR Invalid client ID")
 	errKillID           = protocol.Error("ERR client-id should be greater than 0")
 	errPauseMode        = protocol.Error("ERR CLIENT PAUSE mode must be WRITE or ALL")
-	errTimeout          = protocol.Error("ERR timeout is not an integer or out of range")
-	errTimeoutSign      = protocol.Error("ERR timeout is negative")
 	errUnblockReason    = protocol.Error("ERR CLIENT UNBLOCK reason should be TIMEOUT or ERROR")
 	errDebugOff         = protocol.Error("ERR DEBUG command not allowed. If the enable-debug-command option is set to \"local\", you can run it from a local connection, otherwise you need to set this option in the configuration file, and then restart the server.")
 	errNoShutdown       = protocol.Error("ERR No shutdown in progress.")
@@ -158,11 +155,11 @@ func errScriptDenied(why string) error {
 }
 
 func errReplOption(name []byte) error {
-	return protocol.Errorf("ERR Unrecognized REPLCONF option: %s", cut(name, 128))
+	return protocol.Errorf("ERR Unrecognized REPLCONF option: %s", argv.Cut(name, 128))
 }
 
 func errNoCategory(name []byte) error {
-	return protocol.Errorf("ERR Unknown category '%s'", cut(name, 128))
+	return protocol.Errorf("ERR Unknown category '%s'", argv.Cut(name, 128))
 }
 
 func errUserNotFound(name []byte) error {
@@ -176,20 +173,6 @@ func errCommandNotFound(name []byte) error {
 func errHelloOption(opt []byte) error {
 	return protocol.Errorf("ERR Syntax error in HELLO option '%s'", opt)
 }
-
-// errSubcommand answers a subcommand that has optional arguments, but not so
-// many.
-func errSubcommand(c *engine.Call) error {
-	return protocol.Errorf("ERR unknown subcommand or wrong number of arguments for '%s'. Try %s HELP.",
-		cut(c.Args[1], 128), strings.ToUpper(c.Cmd.Parent().FullName()))
-}
-
-// errBetween answers a number that is none, or not within its bounds.
-func errBetween(low, high int64) error {
-	return protocol.Errorf("ERR value is out of range, value must between %d and %d", low, high)
-}
-
-func cut(b []byte, n int) []byte { return b[:min(len(b), n)] }
 
 func errClientType(name []byte) error {
 	return protocol.Errorf("ERR Unknown client type '%s'", name)
@@ -307,11 +290,9 @@ func errFunctionArgument(word []byte) error {
 const (
 	errNoCluster       = protocol.Error("ERR This instance has cluster support disabled")
 	errClusterDown     = protocol.Error("CLUSTERDOWN Hash slot not served: its partition has no leader")
-	errOutside         = protocol.Error("CLUSTERDOWN This node is not a member of its cluster yet; see /readyz or the server log for the reason")
 	errNotInForce      = protocol.Error("the cluster configuration has not been applied on this node yet")
 	errCutOff          = protocol.Error("this node cannot reach a majority of the cluster")
 	errSelectInCluster = protocol.Error("ERR SELECT is not allowed in cluster mode")
-	errSlotWord        = protocol.Error("ERR Invalid or out of range slot")
 	errSlotMetric      = protocol.Error("ERR Unrecognized sort metric for ORDERBY.")
 	errSlotLimit       = protocol.Error("ERR Limit has to lie in between 1 and 16384 (maximum number of slots).")
 	errSlotTwice       = protocol.Error("ERR Multiple filters of the same type are disallowed.")
@@ -343,11 +324,12 @@ func errMoved(slot int, host string, port int) error {
 	return protocol.Errorf("MOVED %d %s:%d", slot, host, port)
 }
 
-func errUnknownNode(id []byte) error { return protocol.Errorf("ERR Unknown node %s", cut(id, 128)) }
+func errUnknownNode(id []byte) error {
+	return protocol.Errorf("ERR Unknown node %s", argv.Cut(id, 128))
+}
 
 // Texts about nodes of a cluster.
 const (
-	errAlone     = protocol.Error("ERR this node is alone (standalone mode): create a cluster with cached --cluster-enabled yes, or join one with cached --join HOST:BUSPORT")
 	errLeaving   = protocol.Error("leaving")
 	errNodeAlive = protocol.Error("ERR that node is still responding, so it is not dead. Stop the node first. To drain and remove a running node, omit the DEAD option")
 	errSecretSet = protocol.Error("ERR this cluster uses a configured secret. " +
@@ -355,20 +337,6 @@ const (
 )
 
 var errRecoverRemotely = protocol.Errorf("ERR this node cannot check your permissions, because it has not reached a majority of the metadata group since it restarted. Run `cached recover` on this node's machine")
-
-// errNode tells what the cluster said.
-func errNode(err error) error {
-	switch {
-	case errors.Is(err, meta.ErrNoNode):
-		return protocol.Errorf("ERR no such node in the cluster (%s): list the nodes with NODE LIST or `cached nodes`", err)
-	case errors.Is(err, cluster.ErrNotLeader):
-		return protocol.Errorf("CLUSTERDOWN the metadata group has no leader, so membership cannot change. " +
-			"Run `cached status` to list the voting nodes, and restart any that are down. If those nodes are permanently lost, run `cached recover`")
-	case errors.Is(err, cluster.ErrUnknown), errors.Is(err, cluster.ErrUnsent):
-		return protocol.Errorf("UNKNOWNOUTCOME the change may or may not have been applied: check with `cached status` (%s)", err)
-	}
-	return protocol.Errorf("ERR %s", err)
-}
 
 // Texts about changes that all nodes of a cluster make together.
 const (

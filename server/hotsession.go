@@ -5,6 +5,8 @@ import (
 
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/internal/admin"
+	"github.com/cachedserver/cached/server/internal/argv"
 	"github.com/cachedserver/cached/server/stats"
 )
 
@@ -29,7 +31,7 @@ func (s *session) startHotSession(c *engine.Call, args [][]byte) {
 
 func readHotMetrics(args [][]byte) (o stats.HotOptions, rest [][]byte, err error) {
 	o = stats.HotOptions{Keys: 10, Sample: 1}
-	if len(args) < 2 || !equalFold(args[0], "METRICS") {
+	if len(args) < 2 || !argv.Is(args[0], "METRICS") {
 		return o, nil, errHotMetrics
 	}
 	n, ok := protocol.ParseInt(args[1])
@@ -39,9 +41,9 @@ func readHotMetrics(args [][]byte) (o stats.HotOptions, rest [][]byte, err error
 	named := int64(0)
 	for rest = args[2:]; len(rest) > 0; rest = rest[1:] {
 		metric := &o.CPU
-		if equalFold(rest[0], "NET") {
+		if argv.Is(rest[0], "NET") {
 			metric = &o.Net
-		} else if !equalFold(rest[0], "CPU") {
+		} else if !argv.Is(rest[0], "CPU") {
 			break
 		}
 		if *metric {
@@ -60,22 +62,22 @@ func (s *session) readHotOptions(o *stats.HotOptions, args [][]byte) error {
 	for ; len(args) > 1; args = args[2:] {
 		n, ok := protocol.ParseInt(args[1])
 		switch option := args[0]; {
-		case equalFold(option, "COUNT"):
+		case argv.Is(option, "COUNT"):
 			if !ok || n < 1 || n > 64 {
 				return errHotCount
 			}
 			o.Keys = int(n)
-		case equalFold(option, "DURATION"):
+		case argv.Is(option, "DURATION"):
 			if !ok || n < 1 || n > 1_000_000 {
 				return errHotDuration
 			}
 			o.Seconds = n
-		case equalFold(option, "SAMPLE"):
+		case argv.Is(option, "SAMPLE"):
 			if !ok || n < 1 {
 				return errHotSample
 			}
 			o.Sample = uint64(n)
-		case equalFold(option, "SLOTS"):
+		case argv.Is(option, "SLOTS"):
 			if s.srv.shards == nil {
 				return errHotNoSlots
 			}
@@ -103,7 +105,7 @@ func readHotSlots(o *stats.HotOptions, args [][]byte) error {
 	for _, a := range args {
 		slot, ok := protocol.ParseInt(a)
 		if !ok || slot < 0 || slot >= protocol.Slots {
-			return errSlotWord
+			return admin.ErrSlot
 		}
 		o.Slots = append(o.Slots, int(slot))
 	}

@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/cachedserver/cached/server/internal/argv"
 	"github.com/cachedserver/cached/server/stats"
 )
 
@@ -67,10 +68,10 @@ func (v *infoView) sections(names []string) []stats.Section {
 
 // infoIsUnlocked tells whether INFO is asked only for sections that have nothing of the
 // keyspace. In a cluster the figures of replication come from its partitions.
-func infoIsUnlocked(srv *Server, args [][]byte) bool {
-	names := texts(args[1:])
+func infoIsUnlocked(caller *session, args [][]byte) bool {
+	names := argv.Strings(args[1:])
 	return !slices.ContainsFunc(infoSections, func(s infoSection) bool {
-		return s.wanted(names) && s.name != "Server" && (s.name != "Replication" || srv.shards != nil)
+		return s.wanted(names) && s.name != "Server" && (s.name != "Replication" || caller.srv.shards != nil)
 	})
 }
 

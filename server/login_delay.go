@@ -34,7 +34,7 @@ func (s *session) checkLoginDelay(cmd *command.Command, args [][]byte) error {
 		return nil
 	}
 	from := addressOf(s.conn.RemoteAddr())
-	if !from.IsValid() || !s.srv.givesSecret(cmd, args) {
+	if !from.IsValid() || !s.givesSecret(cmd, args) {
 		return nil
 	}
 	now := time.Now()
@@ -52,13 +52,13 @@ func (s *session) checkLoginDelay(cmd *command.Command, args [][]byte) error {
 }
 
 // givesSecret tells whether a command has an argument that nobody may see.
-func (srv *Server) givesSecret(cmd *command.Command, args [][]byte) bool {
-	secret := srv.locals[cmd.ID()].secret
+func (s *session) givesSecret(cmd *command.Command, args [][]byte) bool {
+	secret := s.srv.locals[cmd.ID()].secret
 	if secret == nil {
 		return false
 	}
 	i := 0
-	return slices.ContainsFunc(args, func([]byte) bool { i++; return secret(srv, args, i-1) })
+	return slices.ContainsFunc(args, func([]byte) bool { i++; return secret(s, args, i-1) })
 }
 
 // loginFailed counts a wrong password, and logs some of them. A name that no user has is not

@@ -15,6 +15,7 @@ import (
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/internal/argv"
 	"github.com/cachedserver/cached/server/persist"
 	"github.com/cachedserver/cached/server/replicas"
 	"github.com/cachedserver/cached/server/replicate"
@@ -194,7 +195,7 @@ func (srv *Server) openMasterLink() {
 // configuredMaster is the master that the configuration names; nil: none.
 func (srv *Server) configuredMaster() []string {
 	words := srv.config.Words("replicaof")
-	if len(words) != 2 || equalFold([]byte(words[0]), "NO") {
+	if len(words) != 2 || argv.Is([]byte(words[0]), "NO") {
 		return nil
 	}
 	return words

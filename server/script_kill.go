@@ -5,6 +5,7 @@ import (
 
 	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/protocol"
+	"github.com/cachedserver/cached/server/internal/membership"
 )
 
 // A script runs on the node that leads its keys, so SCRIPT KILL and FUNCTION KILL ask all
@@ -33,7 +34,7 @@ func (srv *Server) killElsewhere(function bool, here error) error {
 	if function {
 		question[0] = 1
 	}
-	srv.askOtherNodes(callKill, question, func(answer []byte) (enough bool) {
+	srv.member.AskPeers(membership.CallKill, question, func(answer []byte) (enough bool) {
 		switch text := protocol.Error(answer); text {
 		case "":
 			here = nil

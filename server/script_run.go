@@ -443,7 +443,7 @@ func (h *scriptHost) Refuse(cmd *command.Command, args [][]byte) error {
 func (h *scriptHost) blocks(cmd *command.Command, args [][]byte) bool {
 	own := &h.session.srv.locals[cmd.ID()]
 	return own.run != nil && mayWait(cmd) && cmd.Flags&(command.Fast|command.NoScript) == 0 &&
-		(own.unlocked == nil || !own.unlocked(h.session.srv, args))
+		(own.unlocked == nil || !own.unlocked(h.session, args))
 }
 
 // allowedInTests tells whether a command flagged noscript may run in scripts that were opened to such.

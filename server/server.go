@@ -53,7 +53,7 @@ type Server struct {
 	messaging
 	suspendedSessions
 	redisReplication
-	membership
+	clusterState
 	dataImport dataImport
 
 	figures

@@ -9,6 +9,7 @@ import (
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/internal/argv"
 )
 
 // shutdown is how the command SHUTDOWN reaches whoever started the node.
@@ -93,15 +94,15 @@ func (s *session) shutDown(c *engine.Call) {
 	var save, nosave, abort, now, force bool
 	for _, word := range c.Args[1:] {
 		switch {
-		case equalFold(word, "SAVE"):
+		case argv.Is(word, "SAVE"):
 			save = true
-		case equalFold(word, "NOW"):
+		case argv.Is(word, "NOW"):
 			now = true
-		case equalFold(word, "ABORT"):
+		case argv.Is(word, "ABORT"):
 			abort = true
-		case equalFold(word, "NOSAVE"):
+		case argv.Is(word, "NOSAVE"):
 			nosave = true
-		case equalFold(word, "FORCE"):
+		case argv.Is(word, "FORCE"):
 			force = true
 		default:
 			c.Out.Error(protocol.ErrSyntax)

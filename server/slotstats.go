@@ -7,6 +7,8 @@ import (
 	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/internal/admin"
+	"github.com/cachedserver/cached/server/internal/argv"
 	"github.com/cachedserver/cached/server/stats"
 )
 
@@ -31,12 +33,12 @@ func (s *session) slotStats(c *engine.Call) {
 	var q slotQuery
 	var err error
 	switch args := c.Args[3:]; {
-	case equalFold(c.Args[2], "SLOTSRANGE") && len(args) == 2:
+	case argv.Is(c.Args[2], "SLOTSRANGE") && len(args) == 2:
 		q, err = readSlotRange(args)
-	case equalFold(c.Args[2], "ORDERBY"):
+	case argv.Is(c.Args[2], "ORDERBY"):
 		q, err = readSlotOrder(args, metrics)
 	default:
-		err = errSubcommand(c)
+		err = admin.ErrSubcommand(c)
 	}
 	if err != nil {
 		c.Out.Error(err)
@@ -69,7 +71,7 @@ func readSlotRange(args [][]byte) (q slotQuery, err error) {
 	last, ok2 := protocol.ParseInt(args[1])
 	switch {
 	case !ok || !ok2 || min(first, last) < 0 || max(first, last) >= protocol.Slots:
-		return q, errSlotWord
+		return q, admin.ErrSlot
 	case first > last:
 		return q, errSlotOrder(first, last)
 	}
@@ -78,13 +80,13 @@ func readSlotRange(args [][]byte) (q slotQuery, err error) {
 
 func readSlotOrder(args [][]byte, metrics []string) (q slotQuery, err error) {
 	q = slotQuery{last: protocol.Slots - 1, limit: protocol.Slots}
-	if q.by = slices.IndexFunc(metrics, func(name string) bool { return equalFold(args[0], name) }); q.by < 0 {
+	if q.by = slices.IndexFunc(metrics, func(name string) bool { return argv.Is(args[0], name) }); q.by < 0 {
 		return q, errSlotMetric
 	}
 	limited, ordered := false, false
 	for args = args[1:]; len(args) > 0; args = args[1:] {
 		switch {
-		case equalFold(args[0], "LIMIT") && len(args) > 1:
+		case argv.Is(args[0], "LIMIT") && len(args) > 1:
 			n, ok := protocol.ParseInt(args[1])
 			if !ok || n < 1 || n > protocol.Slots {
 				return q, errSlotLimit
@@ -93,11 +95,11 @@ func readSlotOrder(args [][]byte, metrics []string) (q slotQuery, err error) {
 				return q, errSlotTwice
 			}
 			q.limit, limited, args = int(n), true, args[1:]
-		case equalFold(args[0], "ASC"), equalFold(args[0], "DESC"):
+		case argv.Is(args[0], "ASC"), argv.Is(args[0], "DESC"):
 			if ordered {
 				return q, errSlotTwice
 			}
-			q.ascending, ordered = equalFold(args[0], "ASC"), true
+			q.ascending, ordered = argv.Is(args[0], "ASC"), true
 		default:
 			return q, protocol.ErrSyntax
 		}

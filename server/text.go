@@ -1,17 +1,8 @@
 package server
 
 import (
-	"bytes"
 	"strconv"
 )
-
-// equalFold compares an argument with a word in capitals, ASCII case ignored.
-func equalFold(arg []byte, word string) bool {
-	return len(arg) == len(word) && bytes.EqualFold(arg, []byte(word))
-}
-
-// lower is an argument as a lookup key.
-func lower(arg []byte) string { return string(bytes.ToLower(arg)) }
 
 // plain tells whether a name may appear in CLIENT LIST as it is: no blanks, no
 // control characters.

@@ -8,7 +8,8 @@ import (
 
 // floors is the policy: a package may import those named behind it and,
 // by "+", all that the packages of an earlier line may. Everything else of the
-// project is refused. A directory stands for itself and all below it.
+// project is refused. A directory stands for itself and all below it, and a
+// name that ends with "*" for every package with that prefix.
 //
 //	floor 5   cmd
 //	floor 4   server
@@ -58,7 +59,10 @@ server/replicas: server/replicate server/network server/persist server/config +s
 server/httpport: server/stats
 server/ratelimit:
 server/backup:
-server:          server/crosspartition server/mirror server/backup server/replicate server/replicas server/shard server/slots cluster cluster/secret server/script server/acl server/persist cluster/atrest server/engine server/pubsub server/tracking server/invalidations server/broadcast server/network server/httpport server/ratelimit server/config server/stats server/activity +server/engine
+server/internal/argv:
+server/internal/membership: cluster
+server/internal/admin: server/internal/argv server/internal/membership cluster server/engine +server/engine
+server:          server/internal/* server/crosspartition server/mirror server/backup server/replicate server/replicas server/shard server/slots cluster cluster/secret server/script server/acl server/persist cluster/atrest server/engine server/pubsub server/tracking server/invalidations server/broadcast server/network server/httpport server/ratelimit server/config server/stats server/activity +server/engine
 client:
 client/cachetest: client server server/config cluster
 client/clientotel: client
@@ -138,7 +142,7 @@ func (p policy) permits(from, to string) bool {
 		return true
 	}
 	for _, may := range p.allowed[from] {
-		if may == "*" || may == to {
+		if prefix, all := strings.CutSuffix(may, "*"); may == to || all && strings.HasPrefix(to, prefix) {
 			return true
 		}
 	}

@@ -1,0 +1,18 @@
+package membership
+
+import "github.com/cachedserver/cached/cluster"
+
+// The kinds of the messages that components exchange between nodes. The numbers are part of the
+// protocol. Packages shard and broadcast declare their own.
+const (
+	CastMessage     = cluster.KindUser + 32 // a pub/sub message
+	CallSubscribers = cluster.KindUser + 33 // a node's subscriber counts
+	CallDelivered   = cluster.KindUser + 34 // confirms that earlier messages were delivered
+	CallAdopt       = cluster.KindUser + 40 // waits until a node has applied the shared configuration
+	CallKill        = cluster.KindUser + 43 // stops a running script
+	CallPause       = cluster.KindUser + 44 // pauses or resumes clients
+	CallCopy        = cluster.KindUser + 45 // snapshots a partition for a backup
+	CallMirrors     = cluster.KindUser + 46 // the statistics of a node's mirrors
+	CastLookups     = cluster.KindUser + 47 // a node's hits and misses
+	CallClients     = cluster.KindUser + 57 // lists, kills or unblocks clients; since meta.FeatureRelease6
+)

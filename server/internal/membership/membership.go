@@ -1,0 +1,72 @@
+// Package membership gives the components of a node access to its cluster.
+//
+// Components are constructed before the node joins, because the cluster node needs their handlers. They
+// therefore hold a Membership, which package server attaches to the cluster node once that has started.
+package membership
+
+import (
+	"sync/atomic"
+	"time"
+
+	"github.com/cachedserver/cached/cluster"
+	"github.com/cachedserver/cached/cluster/meta"
+)
+
+// askTimeout limits how long AskPeers waits for answers.
+const askTimeout = 2 * time.Second
+
+// Membership is a node's connection to its cluster. The zero value is not attached to a cluster.
+type Membership struct {
+	node atomic.Pointer[cluster.Node]
+}
+
+// Attach makes a started cluster node available to the components.
+func (m *Membership) Attach(node *cluster.Node) { m.node.Store(node) }
+
+// Node returns the cluster node. It returns nil before Attach, and always on a standalone node.
+func (m *Membership) Node() *cluster.Node { return m.node.Load() }
+
+// Supports reports whether the node is attached and all members support a protocol version.
+func (m *Membership) Supports(feature uint32) bool {
+	node := m.Node()
+	return node != nil && node.Feature() >= feature
+}
+
+// HasPeers reports whether AskPeers may be used. Nodes of the first release do not support its calls.
+func (m *Membership) HasPeers() bool { return m.Supports(meta.FeatureRelease2) }
+
+// AskPeers sends a request to all other nodes and passes each answer to take, until take returns true
+// or askTimeout expires. Nodes that fail are skipped. Dead nodes are asked, but not waited for.
+func (m *Membership) AskPeers(kind uint8, request []byte, take func(answer []byte) (enough bool)) {
+	node := m.Node()
+	nodes := node.Topology().Nodes
+	answers := make(chan []byte, len(nodes))
+	asked := 0
+	for i := range nodes {
+		switch id := nodes[i].ID; {
+		case id == node.ID():
+		case nodes[i].State == "dead":
+			node.CallAsync(id, kind, request, func([]byte, error) {})
+		default:
+			asked++
+			node.CallAsync(id, kind, request, func(answer []byte, err error) {
+				if err != nil {
+					answers <- nil
+					return
+				}
+				answers <- append([]byte{}, answer...)
+			})
+		}
+	}
+	late := time.After(askTimeout)
+	for range asked {
+		select {
+		case answer := <-answers:
+			if answer != nil && take(answer) {
+				return
+			}
+		case <-late:
+			return
+		}
+	}
+}
