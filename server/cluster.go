@@ -16,9 +16,9 @@ import (
 	"github.com/cachedserver/cached/server/activity"
 	"github.com/cachedserver/cached/server/broadcast"
 	"github.com/cachedserver/cached/server/command"
-	"github.com/cachedserver/cached/server/crosspartition"
 	"github.com/cachedserver/cached/server/internal/membership"
 	"github.com/cachedserver/cached/server/mirror"
+	"github.com/cachedserver/cached/server/multikey"
 	"github.com/cachedserver/cached/server/persist"
 	"github.com/cachedserver/cached/server/shard"
 )
@@ -60,9 +60,9 @@ func (srv *Server) clustered() bool {
 // openShards makes the log of a node in a cluster. Until OpenCluster it refuses.
 func (srv *Server) openShards() {
 	srv.shared.replicated = newReplicatedConfig(srv)
-	srv.ofNodes = srv.table.With(crosspartition.Commands)
+	srv.ofNodes = srv.table.With(multikey.Commands)
 	srv.shards = shard.New(shard.Options{
-		Engine: srv.engine, Table: srv.ofNodes, Steps: srv.runInParts, StepCommand: crosspartition.Command, Entropy: srv.entropy, Logger: srv.logger,
+		Engine: srv.engine, Table: srv.ofNodes, Steps: srv.runInParts, StepCommand: multikey.Command, Entropy: srv.entropy, Logger: srv.logger,
 		Settings: func() *command.Settings { return srv.settings.Load() },
 		Run:      srv.serveRemoteCall, Led: srv.leadershipChanged, Unknown: srv.shared.replicated.unknownRules,
 		Marked: srv.mirrors.Marked, Publish: srv.notifyOf,

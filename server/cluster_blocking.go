@@ -6,9 +6,9 @@ import (
 
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
-	"github.com/cachedserver/cached/server/crosspartition"
 	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/internal/argv"
+	"github.com/cachedserver/cached/server/multikey"
 )
 
 // spanningWait is a blocking call with keys in several partitions that has found nothing. It waits for
@@ -19,7 +19,7 @@ type spanningWait struct {
 	cmd     *command.Command
 	args    [][]byte
 	db      int
-	wait    crosspartition.Wait
+	wait    multikey.Wait
 	signals []*signal // one a key, from begin on
 	done    func()    // has the session take the reply
 	claims  time.Duration
@@ -43,7 +43,7 @@ const (
 	waitOver
 )
 
-func (s *session) newSpanningWait(c *engine.Call, w crosspartition.Wait) *spanningWait {
+func (s *session) newSpanningWait(c *engine.Call, w multikey.Wait) *spanningWait {
 	return &spanningWait{session: s, cmd: c.Cmd, args: c.Args, db: c.DB.Index(), wait: w}
 }
 

@@ -6,17 +6,17 @@ import (
 
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
-	"github.com/cachedserver/cached/server/crosspartition"
 	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/multikey"
 )
 
 // At the plain port a command may have keys in several partitions. It runs on a worker, as a
-// transaction of one call, which package crosspartition takes apart. At the cluster port the rule
+// transaction of one call, which package multikey takes apart. At the cluster port the rule
 // of Redis Cluster holds: one slot.
 
 // crossPartition is what a node has for such commands.
 type crossPartition struct {
-	parts   *crosspartition.Pool
+	parts   *multikey.Pool
 	handles []bool         // by Command.ID: what can be taken apart
 	ofNodes *command.Table // with the commands that nodes alone send
 	signals signals
@@ -27,13 +27,13 @@ func (srv *Server) openCrossPartition() {
 	if limit == 0 {
 		limit = math.MaxInt64
 	}
-	srv.parts = crosspartition.NewPool(crosspartition.Options{
+	srv.parts = multikey.NewPool(multikey.Options{
 		Table: srv.table, Partitions: srv.shards.Partitions(), Databases: srv.ks.Databases(), Limit: limit,
 		Charge: srv.ks.Charge,
 	})
 	srv.handles = make([]bool, srv.table.Len())
 	for _, cmd := range srv.table.All() {
-		srv.handles[cmd.ID()] = srv.locals[cmd.ID()].run == nil && (crosspartition.Handles(cmd) || cmd.Apart != nil)
+		srv.handles[cmd.ID()] = srv.locals[cmd.ID()].run == nil && (multikey.Handles(cmd) || cmd.Apart != nil)
 	}
 	srv.signals.srv = srv
 }
@@ -46,7 +46,7 @@ func (s *session) spans(cmd *command.Command, args [][]byte) bool {
 
 // runInParts is what the log calls for a call of a transaction with keys in several partitions.
 func (srv *Server) runInParts(c *engine.Call, step engine.Step, makeRoom func(valueBytes int64)) (done bool) {
-	err := srv.parts.With(func(r *crosspartition.Runner) { done = r.RunWithRoom(&c.Call, crosspartition.Step(step), makeRoom) })
+	err := srv.parts.With(func(r *multikey.Runner) { done = r.RunWithRoom(&c.Call, multikey.Step(step), makeRoom) })
 	if err != nil {
 		c.Out.Error(errParts(err))
 		return true
@@ -61,14 +61,14 @@ func (s *session) runSpanning(c *engine.Call) {
 		s.transactOne(c)
 		return
 	}
-	crosspartition.LastIDs(&c.Call, func(call [][]byte) []byte { return s.readStep(c, call) })
+	multikey.LastIDs(&c.Call, func(call [][]byte) []byte { return s.readStep(c, call) })
 	mark := c.Out.Mark()
 	if s.transactOne(c); !c.Cmd.Is(command.Blocking) || !foundNothing(c.Out, mark) {
 		return
 	}
-	var w crosspartition.Wait
+	var w multikey.Wait
 	waits := false
-	err := s.srv.parts.With(func(r *crosspartition.Runner) { w, waits = r.WaitOf(&c.Call) })
+	err := s.srv.parts.With(func(r *multikey.Runner) { w, waits = r.WaitOf(&c.Call) })
 	if err == nil && waits {
 		c.Out.Truncate(mark)
 		c.Ticket = s.newSpanningWait(c, w)
@@ -81,10 +81,10 @@ func foundNothing(out *protocol.Writer, mark int) bool {
 	return ok && len(reply) > 1 && (reply[0] == '_' || reply[1] == '-' && reply[0] != ':')
 }
 
-// readStep reads something for a call, in its database. It accepts crosspartition's own commands too.
+// readStep reads something for a call, in its database. It accepts multikey's own commands too.
 func (s *session) readStep(c *engine.Call, args [][]byte) []byte {
 	var out protocol.Writer
-	cmd := cmp.Or(crosspartition.Command(args[0]), s.srv.table.Lookup(args[0]))
+	cmd := cmp.Or(multikey.Command(args[0]), s.srv.table.Lookup(args[0]))
 	read := engine.Call{Call: command.Call{Cmd: cmd, Args: args, DB: c.DB, Now: c.Now, Out: &out, Settings: c.Settings}}
 	read.Chosen = true // the newest, whatever is said of the key's prefix
 	s.srv.log.Read(&read)

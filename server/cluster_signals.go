@@ -12,7 +12,7 @@ import (
 )
 
 // signals tell calls that block on keys of several partitions when a key may have something for
-// them. For each key there is one call at the leader of its partition (crosspartition.WaitOf says
+// them. For each key there is one call at the leader of its partition (multikey.WaitOf says
 // which), however many wait for it here. When it ends, those who wait try again: one after the other
 // where each would take something, in order of arrival, so that an element costs a transaction a
 // node and not one for each who waits.

@@ -11,7 +11,7 @@ import (
 	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
-	"github.com/cachedserver/cached/server/crosspartition"
+	"github.com/cachedserver/cached/server/multikey"
 )
 
 type handler = func(cluster.NodeID, []byte, func([]byte))
@@ -80,8 +80,8 @@ func TestOtherMultiKeyReadsAreTransactions(t *testing.T) {
 	split := map[string]bool{"MGET": true, "EXISTS": true, "TOUCH": true}
 	for _, cmd := range table.All() {
 		several := cmd.Is(command.Read) && cmd.HasKeys() && cmd.OneKey() == 0 && !cmd.Is(command.AllKeys)
-		if several && crosspartition.Handles(cmd) == split[strings.ToUpper(cmd.FullName())] {
-			t.Errorf("%s: runs as a transaction: %v", cmd.FullName(), crosspartition.Handles(cmd))
+		if several && multikey.Handles(cmd) == split[strings.ToUpper(cmd.FullName())] {
+			t.Errorf("%s: runs as a transaction: %v", cmd.FullName(), multikey.Handles(cmd))
 		}
 	}
 }

@@ -22,8 +22,8 @@ import (
 	"github.com/cachedserver/cached/cluster/wal/simdisk"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
-	"github.com/cachedserver/cached/server/crosspartition"
 	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/multikey"
 	"github.com/cachedserver/cached/server/shard"
 	"github.com/cachedserver/cached/server/store"
 	"github.com/cachedserver/cached/server/value"
@@ -75,7 +75,7 @@ type simulated struct {
 	log   *shard.Log
 	ks    *store.Keyspace
 	world *world
-	parts *crosspartition.Pool
+	parts *multikey.Pool
 	calls sync.WaitGroup // those that use the keyspace; time goes on while they are waited for
 
 	mu   sync.Mutex
@@ -104,13 +104,13 @@ func (w *world) open(i int) {
 		w.t.Fatal(err)
 	}
 	n := &simulated{ks: ks, world: w}
-	n.parts = crosspartition.NewPool(crosspartition.Options{Table: w.table, Partitions: parts, Databases: w.databases, Limit: 1 << 30, Charge: ks.Charge})
+	n.parts = multikey.NewPool(multikey.Options{Table: w.table, Partitions: parts, Databases: w.databases, Limit: 1 << 30, Charge: ks.Charge})
 	quiet := slog.New(slog.DiscardHandler)
 	if os.Getenv("CHAOS_LOG") != "" {
 		quiet = slog.New(slog.NewTextHandler(os.Stderr, nil)).With("on", name(i))
 	}
 	n.log = shard.New(shard.Options{Engine: engine.New(ks, func(b engine.HandlerPanic) { panic(b) }), Table: w.table,
-		Settings: func() *command.Settings { return plainSettings }, Entropy: draw, Timeout: 2 * time.Second, Logger: quiet, Run: n.runFor, Steps: n.runInParts, StepCommand: crosspartition.Command, Contention: w.contention})
+		Settings: func() *command.Settings { return plainSettings }, Entropy: draw, Timeout: 2 * time.Second, Logger: quiet, Run: n.runFor, Steps: n.runInParts, StepCommand: multikey.Command, Contention: w.contention})
 	o := cluster.Options{Machine: n.log, Logger: quiet, Dir: w.folder(i), NodeID: name(i), OpenBus: w.net.Open,
 		Partitions: parts, DeadAfter: cmp.Or(w.deadAfter, time.Minute), DrainTimeout: 10 * time.Second, Durable: w.durable, Sync: "always", BootID: "one", LogBytes: w.logBytes}
 	if w.durable {

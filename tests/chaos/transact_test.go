@@ -9,8 +9,8 @@ import (
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/protocol/pack"
 	"github.com/cachedserver/cached/server/command"
-	"github.com/cachedserver/cached/server/crosspartition"
 	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/multikey"
 )
 
 // Transactions of simulated nodes. They go the way of EXEC and EVAL in package server: a batch
@@ -109,7 +109,7 @@ func (n *simulated) transact(b *engine.Batch, t *transaction) {
 
 // runInParts runs a call whose keys lie in several partitions.
 func (n *simulated) runInParts(c *engine.Call, step engine.Step, makeRoom func(valueBytes int64)) (done bool) {
-	if err := n.parts.With(func(r *crosspartition.Runner) { done = r.RunWithRoom(&c.Call, crosspartition.Step(step), makeRoom) }); err != nil {
+	if err := n.parts.With(func(r *multikey.Runner) { done = r.RunWithRoom(&c.Call, multikey.Step(step), makeRoom) }); err != nil {
 		panic(err)
 	}
 	return done
@@ -119,7 +119,7 @@ func (n *simulated) runInParts(c *engine.Call, step engine.Step, makeRoom func(v
 func (n *simulated) spans(words []string) bool {
 	args := toArgs(words)
 	cmd, err := n.world.table.Resolve(args)
-	return err == nil && crosspartition.Handles(cmd) && n.log.Spans(cmd, args)
+	return err == nil && multikey.Handles(cmd) && n.log.Spans(cmd, args)
 }
 
 // step runs a call of a transaction.

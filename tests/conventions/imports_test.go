@@ -40,7 +40,7 @@ server/activity:
 server/store:    eviction protocol server/value internal/prefetch
 server/rdb:      server/store +server/store
 server/command:  server/rdb +server/rdb
-server/crosspartition: server/command +server/command
+server/multikey: server/command +server/command
 server/engine:   server/command +server/command
 server/persist:  cluster/atrest cluster/syncdir server/config server/engine +server/engine
 server/pubsub:   protocol server/command
@@ -62,7 +62,7 @@ server/backup:
 server/internal/argv:
 server/internal/membership: cluster
 server/internal/admin: server/internal/argv server/internal/membership cluster server/engine +server/engine
-server:          server/internal/* server/crosspartition server/mirror server/backup server/replicate server/replicas server/shard server/slots cluster cluster/secret server/script server/acl server/persist cluster/atrest server/engine server/pubsub server/tracking server/invalidations server/broadcast server/network server/httpport server/ratelimit server/config server/stats server/activity +server/engine
+server:          server/internal/* server/multikey server/mirror server/backup server/replicate server/replicas server/shard server/slots cluster cluster/secret server/script server/acl server/persist cluster/atrest server/engine server/pubsub server/tracking server/invalidations server/broadcast server/network server/httpport server/ratelimit server/config server/stats server/activity +server/engine
 client:
 client/cachetest: client server server/config cluster
 client/clientotel: client

@@ -1,6 +1,5 @@
-// Package crosspartition runs one command whose keys lie in several partitions, as calls with
-// keys of one partition each. It gives the reply, the keys and the events that the command
-// gives where all keys are together.
+// Package multikey runs a multi-key command whose keys are in several partitions as a sequence of
+// single-partition steps. The reply, the resulting keys and the events are the same as in one keyspace.
 //
 // The life of RENAME a b: the transaction that the call is part of holds the partitions of both
 // keys. Run asks each what kind of value its key holds, and runs the command on stand-ins in a
@@ -9,9 +8,9 @@
 // So the handlers are those of package command, and errors, replies and events are theirs. Commands
 // that move elements, or take them from the first key that has any, copy no values: see ways.go.
 //
-// It leaves to others: to keep everybody else out of the partitions, to undo what was done if one
-// of them is lost (server/shard), and rights, quotas and memory (server).
-package crosspartition
+// The caller makes the steps atomic: locking the partitions, rollback and two-phase commit are in
+// server/shard. Package server checks permissions, quotas and memory.
+package multikey
 
 import (
 	"github.com/cachedserver/cached/protocol"

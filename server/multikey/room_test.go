@@ -1,4 +1,4 @@
-package crosspartition
+package multikey
 
 import (
 	"fmt"

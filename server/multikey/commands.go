@@ -1,4 +1,4 @@
-package crosspartition
+package multikey
 
 import (
 	"encoding/binary"
@@ -189,7 +189,7 @@ func pack(db *store.DB, key []byte) []byte {
 	return packValue(db, key, v)
 }
 
-var errPacked = errors.New("crosspartition: a value copied from another partition is malformed")
+var errPacked = errors.New("multikey: a value copied from another partition is malformed")
 
 // malformedValue returns errPacked with the value's size and the next step.
 func malformedValue(packed []byte) error {
