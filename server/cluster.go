@@ -70,7 +70,7 @@ func (srv *Server) openShards() {
 		Strict: srv.config.Bool("strict-reads"), Busy: srv.busyAfter, Exact: true,
 		Synced: srv.config.Bool("appendonly") && srv.config.String("appendfsync") == "always",
 	})
-	srv.mirrors.Options = mirror.Options{Source: srv.shards, Keyspace: srv.ks, Dial: srv.dial, Logger: srv.logger}
+	srv.mirrors.Options = mirror.Options{Source: srv.shards, Keyspace: srv.ks, Dial: srv.certs.Dial, Logger: srv.logger}
 	srv.openCrossPartition()
 	srv.broker = broadcast.New(broadcast.Options{
 		Partitions: srv.shards.Partitions(), Shards: srv.shards, Tracking: srv.tracking, Stale: srv.stale,
@@ -113,7 +113,7 @@ func (srv *Server) OpenCluster() error {
 	}
 	options := srv.clusterOptions()
 	var err error
-	if options.TLS, err = srv.busTLS(); err != nil {
+	if options.TLS, err = srv.certs.ForBus(); err != nil {
 		return err
 	}
 	srv.warnOfOpenBus(&options)

@@ -17,7 +17,7 @@ const waitForFirstNode = 3 * time.Second
 // one of, whatever the configuration says.
 func (srv *Server) partitions() int {
 	want := int(srv.config.Int("partitions"))
-	secure, err := srv.busTLS()
+	secure, err := srv.certs.ForBus()
 	if err != nil {
 		return want // OpenCluster tells why
 	}

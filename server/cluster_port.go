@@ -64,7 +64,7 @@ func (srv *Server) listenSlots() error {
 		Backlog: int(srv.config.Int("tcp-backlog")), Refusal: srv.refusalAt("cluster-port"),
 	}
 	if srv.config.Int("port") == 0 {
-		d.TLS = srv.listenerTLS()
+		d.TLS = srv.certs.ForClients()
 	}
 	addrs, err := srv.net.Listen(d)
 	if err != nil && !asked && errors.Is(err, syscall.EADDRINUSE) {

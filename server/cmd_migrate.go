@@ -256,7 +256,7 @@ func (m *migration) connect() error {
 	}
 	ctx, stop := context.WithTimeout(context.Background(), m.timeout)
 	defer stop()
-	conn, err := m.srv.dial(ctx, m.addr)
+	conn, err := m.srv.certs.Dial(ctx, m.addr)
 	if errors.Is(err, syscall.ECONNREFUSED) {
 		return errMigrateWrite // as Redis says it, which notices by its first write
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/config"
+	"github.com/cachedserver/cached/server/internal/certs"
 	"github.com/cachedserver/cached/server/network"
 )
 
@@ -61,7 +62,7 @@ func (srv *Server) followConfig() {
 	})
 	on([]string{"slowlog-log-slower-than", "slowlog-max-len", "commandlog-request-larger-than", "commandlog-large-request-max-len",
 		"commandlog-reply-larger-than", "commandlog-large-reply-max-len", "cluster-slot-stats-enabled", "latency-monitor-threshold", "latency-tracking"}, srv.adoptFigures)
-	on([]string{"tls-cert-file", "tls-key-file", "tls-ca-cert-file", "tls-ca-cert-dir", "tls-cluster-cert-file", "tls-cluster-key-file", "tls-cluster-ca-cert-file", "tls-auth-clients", "tls-protocols", "tls-session-caching"}, srv.reloadTLS)
+	on(certs.Settings(), srv.certs.Load)
 	on([]string{"bind", "port", "tls-port"}, srv.moveListeners)
 	on(slices.Collect(maps.Values(allowSettings)), srv.adoptAllowLists)
 	on([]string{"appendfsync"}, srv.adoptSync)

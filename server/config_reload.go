@@ -1,14 +1,7 @@
 package server
 
 import (
-	"crypto/tls"
-	"fmt"
-	"os"
-	"path/filepath"
 	"strings"
-	"sync"
-	"sync/atomic"
-	"time"
 )
 
 // Reload reads again what lies in files: settings that may change while the node runs,
@@ -18,7 +11,7 @@ func (srv *Server) Reload() {
 	if err := srv.reloadSettings(); err != nil {
 		srv.logger.Warn("cannot reload the configuration; keeping the current settings", "err", err)
 	}
-	srv.certificates.renew(srv, true)
+	srv.certs.Reload()
 	if err := srv.adoptKeys(); err != nil {
 		srv.logger.Warn("cannot reload encryption-key-file; keeping the current encryption keys", "err", err)
 	}
@@ -56,81 +49,4 @@ func (srv *Server) reloadSettings() error {
 		srv.logger.Warn(w)
 	}
 	return nil
-}
-
-// certificates are those of this node. It notices that their files were replaced.
-type certificates struct {
-	clients atomic.Pointer[tls.Config]  // for connections to come
-	http    atomic.Pointer[tls.Config]  // for the http port's, where http-tls is yes
-	nodes   atomic.Pointer[credentials] // for other nodes, where tls-cluster is yes
-
-	mu      sync.Mutex // guards what follows
-	looked  time.Time
-	inForce string // what the files looked like when they were read; "": not known yet
-	faulty  string // the same of files that could not be taken
-}
-
-// renewEvery is how often the files are looked at.
-const renewEvery = 5 * time.Second
-
-// checkCertificates takes renewed ones within renewEvery.
-func (srv *Server) checkCertificates(now time.Time) {
-	c := &srv.certificates
-	c.mu.Lock()
-	due := now.Sub(c.looked) >= renewEvery
-	if due {
-		c.looked = now
-	}
-	c.mu.Unlock()
-	if due {
-		c.renew(srv, false)
-	}
-}
-
-// renew reads the files if they have changed, or at all costs. Certificate and key are
-// replaced one after the other, so a fault is logged when it is still there at the next look.
-func (c *certificates) renew(srv *Server, always bool) {
-	look := srv.certificateFiles()
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if look == "" || look == c.inForce && !always {
-		return
-	}
-	first := c.inForce == ""
-	switch err := srv.reloadTLS(); {
-	case err == nil:
-		c.inForce, c.faulty = look, ""
-		if !first || always {
-			srv.logger.Info("reloaded TLS certificates; new connections will use them")
-		}
-	case always || c.faulty == look:
-		srv.logger.Error("cannot reload TLS certificates; keeping the current ones", "err", err)
-		c.inForce, c.faulty = look, ""
-	default:
-		c.faulty = look
-	}
-}
-
-// certificateFiles tells the files of TLS apart from others in their place; "": there is
-// no TLS.
-func (srv *Server) certificateFiles() string {
-	cfg := srv.config
-	if cfg.Int("tls-port") == 0 && !cfg.Bool("tls-cluster") && !cfg.Bool("http-tls") {
-		return ""
-	}
-	var files []string
-	for _, name := range []string{"tls-cert-file", "tls-key-file", "tls-ca-cert-file", "tls-cluster-cert-file", "tls-cluster-key-file", "tls-cluster-ca-cert-file"} {
-		files = append(files, cfg.String(name))
-	}
-	if dir := cfg.String("tls-ca-cert-dir"); dir != "" {
-		more, _ := filepath.Glob(filepath.Join(dir, "*"))
-		files = append(files, more...)
-	}
-	var look strings.Builder
-	for _, f := range files {
-		if info, err := os.Stat(f); err == nil {
-			fmt.Fprintln(&look, f, info.Size(), info.ModTime().UnixNano())
-		}
-	}
-	return look.String()
 }

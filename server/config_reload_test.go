@@ -49,18 +49,18 @@ func TestRenewedCertificatesAreTaken(t *testing.T) {
 	}
 	now := time.Now()
 	later := func() time.Time { now = now.Add(time.Hour); return now }
-	srv.checkCertificates(later())
+	srv.certs.Tick(later())
 	before := shown()
 
 	if err := os.WriteFile(key, []byte("half of"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	srv.checkCertificates(later())
+	srv.certs.Tick(later())
 	if shown() != before {
 		t.Error("a torn file took the certificate away")
 	}
 	peer.Authority(t, dir)
-	srv.checkCertificates(later())
+	srv.certs.Tick(later())
 	if shown() == before {
 		t.Error("new connections are shown the old certificate")
 	}

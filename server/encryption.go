@@ -29,6 +29,9 @@ type encryption struct {
 	looked time.Time
 }
 
+// keyCheckInterval is how often the key file is checked for changes.
+const keyCheckInterval = 5 * time.Second
+
 // followWithin is how long files usually take to follow a new first key.
 const followWithin = time.Minute
 
@@ -138,7 +141,7 @@ func within(dir, path string) bool {
 func (srv *Server) lookAfterKeys(now time.Time) {
 	e, path := &srv.encryption, srv.config.String("encryption-key-file")
 	e.mu.Lock()
-	due, look := now.Sub(e.looked) >= renewEvery, ""
+	due, look := now.Sub(e.looked) >= keyCheckInterval, ""
 	if due {
 		e.looked, look = now, lookOf(path)
 	}

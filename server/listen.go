@@ -3,15 +3,12 @@ package server
 import (
 	"crypto/tls"
 	"errors"
-	"fmt"
 	"io/fs"
 	"net"
 	"net/netip"
 	"slices"
-	"strings"
 	"sync"
 
-	"github.com/cachedserver/cached/server/config"
 	"github.com/cachedserver/cached/server/network"
 )
 
@@ -51,6 +48,9 @@ func (srv *Server) AddrTLS() string {
 	_, secure := srv.listeners.both()
 	return first(secure)
 }
+
+// HTTPTLS returns the TLS configuration of the HTTP port, or nil if that port is unencrypted.
+func (srv *Server) HTTPTLS() (*tls.Config, error) { return srv.certs.ForHTTP() }
 
 func (d *listeners) both() (plain, secure []string) {
 	d.mu.Lock()
@@ -99,7 +99,7 @@ func (srv *Server) listenPlain() error {
 func (srv *Server) listenTLS() error {
 	d := srv.endpointOf("tls-port")
 	if d != nil {
-		if err := srv.reloadTLS(); err != nil {
+		if err := srv.certs.Load(); err != nil {
 			return err
 		}
 	}
@@ -147,16 +147,9 @@ func (srv *Server) endpointOf(setting string) *network.Endpoint {
 		Backlog: int(srv.config.Int("tcp-backlog")), Refusal: srv.refusalAt(setting),
 	}
 	if setting == "tls-port" {
-		d.TLS = srv.listenerTLS()
+		d.TLS = srv.certs.ForClients()
 	}
 	return d
-}
-
-// listenerTLS is for a listener; what is in force may be replaced while that is open.
-func (srv *Server) listenerTLS() *tls.Config {
-	return &tls.Config{GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) {
-		return srv.certificates.clients.Load(), nil
-	}}
 }
 
 func (srv *Server) listenUnix() error {
@@ -201,87 +194,4 @@ func (srv *Server) listening() (lines []string) {
 		lines = append(lines, "name=unix,bind="+srv.listeners.unix)
 	}
 	return lines
-}
-
-// reloadTLS reads the certificates anew; connections to come get them.
-func (srv *Server) reloadTLS() error {
-	if srv.config.Bool("tls-cluster") {
-		if err := srv.reloadCredentials(); err != nil {
-			return err
-		}
-	}
-	if srv.config.Bool("http-tls") {
-		c, err := ownTLS(srv.config)
-		if err != nil {
-			return err
-		}
-		srv.certificates.http.Store(c)
-	}
-	if srv.config.Int("tls-port") == 0 {
-		return nil
-	}
-	c, err := serverTLS(srv.config)
-	if err == nil {
-		srv.certificates.clients.Store(c)
-	}
-	return err
-}
-
-// HTTPTLS is for the http port; nil: it is in the clear.
-func (srv *Server) HTTPTLS() (*tls.Config, error) {
-	if !srv.config.Bool("http-tls") {
-		return nil, nil
-	}
-	if err := srv.reloadTLS(); err != nil {
-		return nil, err
-	}
-	return &tls.Config{GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) {
-		return srv.certificates.http.Load(), nil
-	}}, nil
-}
-
-// serverTLS is what clients meet at tls-port: certificate, key, and the authorities of theirs.
-func serverTLS(cfg *config.Config) (*tls.Config, error) {
-	c, err := ownTLS(cfg)
-	if err != nil {
-		return nil, err
-	}
-	c.ClientAuth = map[string]tls.ClientAuthType{
-		"no": tls.NoClientCert, "optional": tls.VerifyClientCertIfGiven, "yes": tls.RequireAndVerifyClientCert,
-	}[cfg.String("tls-auth-clients")]
-	if c.ClientAuth == tls.NoClientCert {
-		return c, nil
-	}
-	c.ClientCAs, err = authorities(cfg)
-	return c, err
-}
-
-// ownTLS shows this node's certificate, and asks for none.
-func ownTLS(cfg *config.Config) (*tls.Config, error) {
-	cert, err := tls.LoadX509KeyPair(cfg.String("tls-cert-file"), cfg.String("tls-key-file"))
-	if err != nil {
-		return nil, fmt.Errorf("server: tls-cert-file and tls-key-file: %w", err)
-	}
-	c := &tls.Config{Certificates: []tls.Certificate{cert}, MinVersion: tls.VersionTLS12,
-		SessionTicketsDisabled: !cfg.Bool("tls-session-caching")}
-	if protocols := cfg.Words("tls-protocols"); len(protocols) > 0 {
-		if c.MinVersion, c.MaxVersion, err = tlsVersions(protocols); err != nil {
-			return nil, err
-		}
-	}
-	return c, nil
-}
-
-func tlsVersions(words []string) (lowest, highest uint16, err error) {
-	for _, w := range words {
-		v := map[string]uint16{"tlsv1.2": tls.VersionTLS12, "tlsv1.3": tls.VersionTLS13}[strings.ToLower(w)]
-		if v == 0 {
-			return 0, 0, fmt.Errorf("server: tls-protocols: %s is not supported: use TLSv1.2, TLSv1.3 or both", w)
-		}
-		if lowest == 0 || v < lowest {
-			lowest = v
-		}
-		highest = max(highest, v)
-	}
-	return lowest, highest, nil
 }

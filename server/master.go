@@ -167,7 +167,7 @@ func (srv *Server) linkOptions() replicate.Options {
 		port = int(cfg.Int("port"))
 	}
 	return replicate.Options{
-		Dial:     func(ctx context.Context) (net.Conn, error) { return srv.dial(ctx, addr) },
+		Dial:     func(ctx context.Context) (net.Conn, error) { return srv.certs.Dial(ctx, addr) },
 		User:     cfg.String("masteruser"),
 		Password: cfg.String("masterauth"),
 		Port:     port,

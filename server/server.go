@@ -18,6 +18,7 @@ import (
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/config"
 	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/internal/certs"
 	"github.com/cachedserver/cached/server/invalidations"
 	"github.com/cachedserver/cached/server/network"
 	"github.com/cachedserver/cached/server/pubsub"
@@ -45,7 +46,7 @@ type Server struct {
 	net       *network.Server
 	listeners listeners
 	liveSettings
-	certificates certificates
+	certs *certs.Store
 	access
 	executors
 
@@ -90,6 +91,7 @@ func New(cfg *config.Config, o Options) (*Server, error) {
 
 // build makes the parts, each upon those before it.
 func (srv *Server) build() (err error) {
+	srv.certs = certs.New(srv.config, srv.logger)
 	if err = srv.openKeys(); err != nil {
 		return err
 	}

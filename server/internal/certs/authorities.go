@@ -1,4 +1,4 @@
-package server
+package certs
 
 import (
 	"crypto/x509"
@@ -10,12 +10,12 @@ import (
 	"github.com/cachedserver/cached/server/config"
 )
 
-// nodeAuthorities are those that may have signed the certificate of another node: of their own, if
-// there are any, so that clients' certificates let nobody into the cluster.
+// nodeAuthorities returns the CAs that may sign another node's certificate. With a separate
+// tls-cluster-ca-cert-file, a client's certificate does not grant access to the cluster.
 func nodeAuthorities(cfg *config.Config) (*x509.CertPool, error) {
 	const setting = "tls-cluster-ca-cert-file"
 	if f := cfg.String(setting); f != "" {
-		pool, found, err := poolOf(setting, f)
+		pool, found, err := readPool(setting, f)
 		if err == nil && !found {
 			err = fmt.Errorf("server: %s: the file %s has no certificate", setting, f)
 		}
@@ -24,8 +24,7 @@ func nodeAuthorities(cfg *config.Config) (*x509.CertPool, error) {
 	return authorities(cfg)
 }
 
-// authorities are those that may have signed the certificate of a client, or of a server that
-// this one connects to: the file, the files of the directory, or both.
+// authorities returns the CAs that may sign the certificate of a client, or of a server that this node dials.
 func authorities(cfg *config.Config) (*x509.CertPool, error) {
 	var files []string
 	if f := cfg.String("tls-ca-cert-file"); f != "" {
@@ -38,7 +37,7 @@ func authorities(cfg *config.Config) (*x509.CertPool, error) {
 		}
 		files = append(files, more...)
 	}
-	pool, found, err := poolOf("tls-ca-cert-file", files...)
+	pool, found, err := readPool("tls-ca-cert-file", files...)
 	if err != nil {
 		return nil, err
 	}
@@ -48,8 +47,8 @@ func authorities(cfg *config.Config) (*x509.CertPool, error) {
 	return pool, nil
 }
 
-// poolOf has the certificates of some files; found: there are any.
-func poolOf(setting string, files ...string) (pool *x509.CertPool, found bool, err error) {
+// readPool reads PEM files and reports whether they contain any certificate.
+func readPool(setting string, files ...string) (pool *x509.CertPool, found bool, err error) {
 	pool = x509.NewCertPool()
 	for _, f := range files {
 		pem, err := os.ReadFile(f)
@@ -59,4 +58,17 @@ func poolOf(setting string, files ...string) (pool *x509.CertPool, found bool, e
 		found = pool.AppendCertsFromPEM(pem) || found
 	}
 	return pool, found, nil
+}
+
+// verifyChain verifies a chain that starts with the peer's own certificate. It ignores host names.
+func verifyChain(pool *x509.CertPool, chain []*x509.Certificate, usage x509.ExtKeyUsage) error {
+	if len(chain) == 0 {
+		return errors.New("server: the peer presented no certificate")
+	}
+	intermediates := x509.NewCertPool()
+	for _, c := range chain[1:] {
+		intermediates.AddCert(c)
+	}
+	_, err := chain[0].Verify(x509.VerifyOptions{Roots: pool, Intermediates: intermediates, KeyUsages: []x509.ExtKeyUsage{usage}})
+	return err
 }

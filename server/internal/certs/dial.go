@@ -1,4 +1,4 @@
-package server
+package certs
 
 import (
 	"context"
@@ -10,31 +10,30 @@ import (
 	"github.com/cachedserver/cached/server/config"
 )
 
-// dial connects to another server, a master or one that MIGRATE names: from the
-// address, and with the certificate, that the settings name.
-func (srv *Server) dial(ctx context.Context, addr string) (net.Conn, error) {
+// Dial connects to another server, such as a master or the target of MIGRATE. It binds to bind-source-addr,
+// and uses TLS if tls-replication is yes.
+func (s *Store) Dial(ctx context.Context, addr string) (net.Conn, error) {
 	var dialer net.Dialer
-	if from := srv.config.String("bind-source-addr"); from != "" {
+	if from := s.cfg.String("bind-source-addr"); from != "" {
 		local, err := net.ResolveTCPAddr("tcp", net.JoinHostPort(from, "0"))
 		if err != nil {
 			return nil, fmt.Errorf("server: bind-source-addr: %w", err)
 		}
 		dialer.LocalAddr = local
 	}
-	if !srv.config.Bool("tls-replication") {
+	if !s.cfg.Bool("tls-replication") {
 		return dialer.DialContext(ctx, "tcp", addr)
 	}
-	c, err := outgoingTLS(srv.config)
+	c, err := dialConfig(s.cfg)
 	if err != nil {
 		return nil, err
 	}
 	return (&tls.Dialer{NetDialer: &dialer, Config: c}).DialContext(ctx, "tcp", addr)
 }
 
-// outgoingTLS is how this node shows itself to other servers, and whom it takes them
-// for: as in Redis any whose certificate the authorities signed, whatever its name,
-// since servers are mostly named by their addresses.
-func outgoingTLS(cfg *config.Config) (*tls.Config, error) {
+// dialConfig accepts any server certificate that a trusted CA signed. Like Redis, it does not verify
+// the host name, because servers are usually identified by IP address.
+func dialConfig(cfg *config.Config) (*tls.Config, error) {
 	cert, key := cfg.String("tls-client-cert-file"), cfg.String("tls-client-key-file")
 	if cert == "" {
 		cert, key = cfg.String("tls-cert-file"), cfg.String("tls-key-file")
@@ -52,7 +51,7 @@ func outgoingTLS(cfg *config.Config) (*tls.Config, error) {
 		return nil, err
 	}
 	c.VerifyConnection = func(state tls.ConnectionState) error {
-		return signedBy(pool, state.PeerCertificates, x509.ExtKeyUsageServerAuth)
+		return verifyChain(pool, state.PeerCertificates, x509.ExtKeyUsageServerAuth)
 	}
 	return c, nil
 }
