@@ -116,7 +116,7 @@ func (srv *Server) pointSince(was, now *counters) (p activity.Point) {
 	p[activity.P999] = usecOf(&calls.Times, 99.9)
 	if srv.Node() != nil {
 		f := srv.Node().Figures()
-		_, unserved := srv.outages.totalTime(now.at)
+		_, unserved := srv.outages.Total(now.at)
 		p[activity.Leaderless], p[activity.Lag] = float32(unserved), float32(f.Lag)
 	}
 	return p

@@ -85,13 +85,13 @@ const shortestOutage = 100 * time.Millisecond
 // noteOutages notes partitions without a leader, and how long that took when it is over.
 func (srv *Server) noteOutages(at time.Time) {
 	r := &srv.activity
-	_, unserved := srv.outages.totalTime(at)
+	_, unserved := srv.outages.Total(at)
 	if unserved > r.unserved {
 		r.events.AddProblem(at, "no leader for %s (of %d in total)", partitions(unserved), len(r.topology.Partitions))
 	}
 	r.unserved = unserved
-	if ended := srv.outages.takeEnded(); ended.longest >= shortestOutage {
-		r.events.AddProblem(at, "%s had no leader for up to %.1f s", partitions(ended.partitions), ended.longest.Seconds())
+	if ended := srv.outages.TakeEnded(); ended.Longest >= shortestOutage {
+		r.events.AddProblem(at, "%s had no leader for up to %.1f s", partitions(ended.Partitions), ended.Longest.Seconds())
 	}
 }
 

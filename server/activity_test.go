@@ -78,44 +78,6 @@ func TestTheHTTPPortShowsKeysToUsersWhoMayAskForThem(t *testing.T) {
 	may(srv.RightsOfNobody(here, true), false, "a client that gave no password")
 }
 
-func TestOutagesLastUntilALeaderIsReached(t *testing.T) {
-	at := func(ms int) time.Time { return time.UnixMilli(int64(1000 + ms)) }
-	led := func(ids ...cluster.NodeID) *cluster.Topology {
-		topology := new(cluster.Topology)
-		for _, id := range ids {
-			topology.Partitions = append(topology.Partitions, cluster.Partition{Leader: id})
-		}
-		return topology
-	}
-	reached := map[cluster.NodeID]bool{"n1": true, "n2": true}
-	linked := func(id cluster.NodeID) (linked, known bool) { return reached[id], true }
-	var l leaderOutages
-	l.open(3)
-	expect := func(ms int, total time.Duration, present int, ended endedOutages) {
-		t.Helper()
-		if sum, n := l.totalTime(at(ms)); sum != total*time.Millisecond || n != present {
-			t.Errorf("after %d ms: %s in all, %d now; want %d ms, %d", ms, sum, n, total, present)
-		}
-		if got := l.takeEnded(); got != ended {
-			t.Errorf("after %d ms: ended %v, want %v", ms, got, ended)
-		}
-	}
-	l.note(led("", "", ""), at(0))
-	l.note(led("n1", "n1", "n2"), at(500))
-	expect(600, 0, 0, endedOutages{}) // a node that starts knows of no leader: that is no outage
-	reached["n1"] = false
-	l.look(at(1000), linked)
-	expect(1100, 200, 2, endedOutages{})
-	l.note(led("n2", "n1", "n2"), at(1500))
-	expect(2000, 1500, 1, endedOutages{1, 500 * time.Millisecond})
-	reached["n1"] = true
-	l.look(at(2000), linked)
-	expect(3000, 1500, 0, endedOutages{1, time.Second})
-	l.note(led("n2", "", "n2"), at(3000))
-	l.look(at(3100), linked)
-	expect(3200, 1700, 1, endedOutages{})
-}
-
 func TestAnEpisodeHasABeginningAndAnEnd(t *testing.T) {
 	var s episode
 	at := time.Unix(1000, 0)

@@ -17,6 +17,7 @@ import (
 	"github.com/cachedserver/cached/server/broadcast"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/internal/membership"
+	"github.com/cachedserver/cached/server/internal/outage"
 	"github.com/cachedserver/cached/server/mirror"
 	"github.com/cachedserver/cached/server/multikey"
 	"github.com/cachedserver/cached/server/persist"
@@ -35,13 +36,14 @@ type clusterState struct {
 	mirrors mirror.Group // send copies of keys to other clusters
 	shards  *shard.Log   // the log of writes; nil: the node is alone
 	member  membership.Membership
-	outages leaderOutages // of the partitions' leaders
-	reach   reach
+	outages *outage.Tracker
 	shared  sharedConfig // what all nodes have in common
 	crossPartition
 	subscriberReports subscriberReports
 
 	clientIDBase atomic.Uint64 // see clientid.go; 0 until the cluster has numbered this node
+
+	pauseRedirect func(wake func()) // calls wake after redirectPause; tests replace it
 }
 
 // logBytes is what the logs may hold: their memory is counted, too.
@@ -77,7 +79,8 @@ func (srv *Server) openShards() {
 		Heed: srv.engine.Track, Publish: srv.notifyWhenCommitted,
 	})
 	srv.log, srv.notifier = srv.shards, srv.broker
-	srv.outages.open(srv.shards.Partitions())
+	srv.outages = outage.New(srv.shards, &srv.member)
+	srv.pauseRedirect = func(wake func()) { time.AfterFunc(redirectPause, wake) }
 	srv.admission.begin(srv.clientPatience(admitFor))
 }
 
@@ -142,7 +145,7 @@ func (srv *Server) OpenCluster() error {
 	if err := srv.adoptSync(); err != nil { // a client may have changed it since the options were read
 		return err
 	}
-	node.OnTopology(func(t *cluster.Topology) { srv.outages.note(t, time.Now()) })
+	node.OnTopology(srv.outages.Observe)
 	node.OnTopology(srv.reportSubscribers)
 	srv.shards.Start()
 	srv.broker.Start()
@@ -169,33 +172,11 @@ func (srv *Server) reachable() error {
 	if srv.loads() {
 		return errImporting
 	}
-	if srv.cutOff() {
+	if srv.outages.CutOff() {
 		return errCutOff
 	}
 	return nil
 }
-
-// cutOff tells whether this node reaches no majority of its cluster: neither the meta group
-// nor a third of the partitions have a leader that responds to it. Where the meta group
-// alone has lost its majority, or a few partitions theirs, other nodes serve no more than
-// this one does, and it stays ready. It also stays ready while the majority elects new leaders.
-func (srv *Server) cutOff() bool {
-	node := srv.Node()
-	if node.MetaLeader() != "" || node.ReachesMajority() {
-		return false
-	}
-	lost, topo := 0, node.Topology()
-	for p := range topo.Partitions {
-		leader := topo.Partitions[p].Leader
-		if leader == "" && srv.outages.longer(p, cutOffAfter) || leader != "" && leader != node.ID() && !srv.reach.linked(srv, leader) {
-			lost++
-		}
-	}
-	return lost > 0 && lost*3 >= len(topo.Partitions)
-}
-
-// cutOffAfter outlasts most elections.
-const cutOffAfter = 500 * time.Millisecond
 
 // Node is this node of its cluster; nil: it is alone.
 func (srv *Server) Node() *cluster.Node { return srv.member.Node() }

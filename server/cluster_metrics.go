@@ -30,7 +30,7 @@ func (v *infoView) clusterFigures(f *fields) {
 		"cached_cluster_keyspace_hits_total", v.srv.activity.lookups.hits.Load(),
 		"cached_cluster_keyspace_misses_total", v.srv.activity.lookups.misses.Load(),
 	)
-	unserved, _ := v.srv.outages.totalTime(v.now)
+	unserved, _ := v.srv.outages.Total(v.now)
 	f.format("cached_cluster_unserved_seconds_total", "%.3f", unserved.Seconds())
 	f.format("cached_cluster_clock_off_seconds", "%.3f", n.ClockOff.Seconds())
 }

@@ -35,7 +35,7 @@ type clusterListener struct{ connHandler }
 // Opened makes the session of a new connection.
 func (d clusterListener) Opened(c *network.Conn) (any, []byte) {
 	s := d.srv.newSession(c)
-	s.onClusterPort, s.lossesSeen = true, d.srv.outages.losses.Load()
+	s.onClusterPort, s.lossesSeen = true, d.srv.outages.Losses()
 	return s, d.srv.protectedModeRefusal(c)
 }
 
@@ -157,9 +157,9 @@ func (s *session) redirect(slot int, need command.Flags) error {
 	case leader == node.ID(): // its client is to look at its map, or to send this again
 	case s.age != command.Newest && need&command.Write == 0 && srv.shards.MayRead(p, s.age):
 		return nil
-	case leader == "" && srv.outages.longer(p, srv.clientPatience(leaderlessFor)):
+	case leader == "" && srv.outages.Leaderless(p, srv.clientPatience(leaderlessFor)):
 		return errClusterDown
-	case leader != "" && srv.reach.linked(srv, leader):
+	case leader != "" && srv.outages.Linked(leader):
 	case s.redirecting == redirectNow:
 		leader = node.ID()
 	default:
@@ -236,11 +236,9 @@ func (srv *Server) slotView() *slots.View {
 		return &slots.View{Me: -1}
 	}
 	v := slots.Of(srv.Node().Topology(), func(n *cluster.NodeInfo) bool {
-		linked, known := srv.reach.look(srv, n.ID)
+		linked, known := srv.outages.Link(n.ID)
 		return n.ID == srv.Node().ID() || linked || !known && n.Alive
 	})
-	if n := len(srv.outages.since); n > 0 {
-		v.Failed = srv.outages.count(leaderlessFor) * (cluster.Slots / n)
-	}
+	v.Failed = srv.outages.LeaderlessSlots(leaderlessFor)
 	return v
 }

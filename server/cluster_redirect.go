@@ -33,12 +33,12 @@ const (
 // mustRedirect tells whether the client is to be told by a command that could be served here, and
 // suspends the session first. A transaction is not broken for it.
 func (s *session) mustRedirect() bool {
-	if s.redirecting != 0 || s.tx.Load() != nil || s.lossesSeen == s.srv.outages.losses.Load() {
+	if s.redirecting != 0 || s.tx.Load() != nil || s.lossesSeen == s.srv.outages.Losses() {
 		return s.redirecting != 0
 	}
 	s.redirecting = redirectSoon
 	s.conn.Park()
-	s.srv.outages.pause(s.conn.Wake)
+	s.srv.pauseRedirect(s.conn.Wake)
 	return true
 }
 
@@ -54,4 +54,4 @@ func (s *session) endRedirectPause(all bool) {
 }
 
 // endRedirect ends it, until another leader is lost.
-func (s *session) endRedirect() { s.lossesSeen, s.redirecting = s.srv.outages.losses.Load(), 0 }
+func (s *session) endRedirect() { s.lossesSeen, s.redirecting = s.srv.outages.Losses(), 0 }

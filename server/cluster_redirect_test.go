@@ -55,10 +55,10 @@ func TestALostLeaderIsToldOnceToEachConnection(t *testing.T) {
 	srv, c := member(t)
 	moved := func(key string) string { return "MOVED " + fmt.Sprint(slotOfKey(key)) + " " + srv.AddrCluster() }
 	c.expect("DEL list", "(integer) 0")
-	srv.outages.losses.Add(1)
+	srv.outages.CountLoss()
 	c.expect("PING", "PONG", "GET warm", moved("warm"), "GET warm", "1")
 
-	srv.outages.losses.Add(1)
+	srv.outages.CountLoss()
 	batch := []string{"DEL list", "RPUSH list a", "PING", "RPUSH list b"}
 	c.send(batch...)
 	if got, want := c.replies(4), []string{moved("list"), moved("list"), "PONG", moved("list")}; fmt.Sprint(got) != fmt.Sprint(want) {
@@ -70,10 +70,10 @@ func TestALostLeaderIsToldOnceToEachConnection(t *testing.T) {
 	}
 
 	other := dial(t, srv)
-	srv.outages.losses.Add(1)
+	srv.outages.CountLoss()
 	other.expect("GET warm", "1") // any node serves any key there
 	c.expect("MULTI", "OK")       // nothing is broken for it
-	srv.outages.losses.Add(1)
+	srv.outages.CountLoss()
 	c.expect("INCR n", "QUEUED")
 	c.do("EXEC")
 	c.expect("GET warm", moved("warm"), "GET warm", "1")
@@ -87,8 +87,8 @@ func TestAPipelineInPiecesKeepsItsOrder(t *testing.T) {
 	srv, c := member(t)
 	for _, length := range []int{10, 2 * onePiece} {
 		paused := make(chan func(), 1)
-		srv.outages.pause = func(wake func()) { paused <- wake }
-		srv.outages.losses.Add(1)
+		srv.pauseRedirect = func(wake func()) { paused <- wake }
+		srv.outages.CountLoss()
 		c.send("RPUSH list a")
 		wake := <-paused
 		c.send("RPUSH list " + strings.Repeat("x", length))
@@ -113,7 +113,7 @@ func TestRedirectedCommandsPassTheOtherChecks(t *testing.T) {
 	t.Parallel()
 	srv, c := member(t)
 	c.expect("CONFIG SET maxmemory-policy noeviction maxmemory 1", "OK")
-	srv.outages.losses.Add(1)
+	srv.outages.CountLoss()
 	if got := c.text("SET k v"); !strings.HasPrefix(got, "MOVED") {
 		t.Errorf("SET after a leader was lost: %s", got)
 	}

@@ -77,7 +77,7 @@ func (c *cron) run() {
 func (c *cron) work(now time.Time) (more bool) {
 	more = c.steps(now)
 	c.srv.evictClients()
-	c.srv.noteLosses()
+	c.srv.outages.Tick()
 	c.srv.replicas.Tick(now)
 	c.srv.disk.Tick(now)
 	c.srv.certs.Tick(now)

@@ -19,6 +19,7 @@ import (
 	"github.com/cachedserver/cached/server/config"
 	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/internal/certs"
+	"github.com/cachedserver/cached/server/internal/outage"
 	"github.com/cachedserver/cached/server/invalidations"
 	"github.com/cachedserver/cached/server/network"
 	"github.com/cachedserver/cached/server/pubsub"
@@ -120,6 +121,7 @@ func (srv *Server) build() (err error) {
 	srv.pubsub = pubsub.NewHub(srv.hubOptions())
 	srv.tracking = tracking.New(tracking.Options{Charge: srv.ks.Charge, Heed: srv.engine.Track, Find: srv.caching})
 	srv.log, srv.notifier, srv.shared.srv = engine.Solo{Engine: srv.engine}, localNotifier{srv}, srv
+	srv.outages = new(outage.Tracker)
 	if srv.clustered() {
 		srv.openShards()
 	}
