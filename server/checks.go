@@ -38,16 +38,12 @@ func checkLoading(flags command.Flags) error {
 	return protocol.ErrLoading
 }
 
-// checkWritable refuses writes while the disk fails or replicas are missing. In a cluster a
-// majority has each write, and these replicas are none of those.
+// checkWritable refuses writes while the disk fails or replicas are missing.
 func (srv *Server) checkWritable() error {
 	if err := srv.disk.Fault(); err != nil {
 		return errDisk(err)
 	}
-	if srv.shards == nil && !srv.isReplica() && !srv.replicas.Enough() {
-		return errFewReplicas
-	}
-	return nil
+	return srv.mode.checkReplicas()
 }
 
 // checkReplica refuses what a replica does not serve.
@@ -61,22 +57,18 @@ func (srv *Server) checkReplica(flags command.Flags) error {
 	return nil
 }
 
-// checkMulti refuses what cannot be queued. REPLICAOF in a cluster is refused here and not by
-// EXEC, for Sentinel queues CLIENT KILL behind it.
+// checkMulti refuses a command that cannot be queued.
 func (s *session) checkMulti(cmd *command.Command) error {
-	switch {
-	case cmd.Is(command.NoMulti):
+	if cmd.Is(command.NoMulti) {
 		return errNoMulti
-	case s.srv.locals[cmd.ID()].makesReplica && s.srv.clustered():
-		return errFollowInCluster
 	}
-	return nil
+	return s.srv.mode.checkQueueable(cmd)
 }
 
 // checkMemory evicts for a write, and refuses it if nothing more may be evicted. What a loop
 // cannot wait for is left to a worker.
 func (s *session) checkMemory(l *execContext, cmd *command.Command) error {
-	if !l.evictForWrite(s.srv) || s.clusterFull(cmd) {
+	if !l.evictForWrite(s.srv) || s.srv.mode.fullFor(s, cmd) {
 		return protocol.ErrOOM
 	}
 	return nil
@@ -92,17 +84,6 @@ func (l *execContext) evictForWrite(srv *Server) bool {
 	status := srv.log.PerformEvictions(l.call.Now)
 	l.evictFirst = status == engine.EvictRunning
 	return status != engine.EvictFailed
-}
-
-// clusterFull tells whether a cluster has no memory for a command that no leader judges now.
-func (s *session) clusterFull(cmd *command.Command) bool {
-	switch {
-	case s.srv.shards == nil:
-		return false
-	case s.srv.locals[cmd.ID()].run != nil && cmd.Is(command.DenyOOM): // every node stores a function library
-		return s.srv.shards.AnyFull()
-	}
-	return s.inMulti() && s.srv.shards.Full()
 }
 
 // checkSubscriber refuses, in RESP2, commands whose reply nobody could tell from a message.

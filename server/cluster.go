@@ -101,13 +101,6 @@ func (srv *Server) clientPatience(usual time.Duration) time.Duration {
 // leadershipChanged is told when this node begins to lead a partition, or ceases to.
 func (srv *Server) leadershipChanged(p int, term uint64, leads bool) { srv.broker.Led(p, term, leads) }
 
-// flushCluster sends what an iteration has brought for other nodes.
-func (srv *Server) flushCluster() {
-	if srv.shards != nil {
-		srv.shards.Flush()
-	}
-}
-
 // OpenCluster has the node join its cluster, or begin one, if the configuration names
 // one. Clients are served.
 func (srv *Server) OpenCluster() error {
@@ -142,7 +135,7 @@ func (srv *Server) OpenCluster() error {
 		return fmt.Errorf("server: %w", err)
 	}
 	srv.member.Attach(node)
-	if err := srv.adoptSync(); err != nil { // a client may have changed it since the options were read
+	if err := srv.adoptWALSync(); err != nil { // a client may have changed it since the options were read
 		return err
 	}
 	node.OnTopology(srv.outages.Observe)
@@ -151,6 +144,14 @@ func (srv *Server) OpenCluster() error {
 	srv.broker.Start()
 	srv.startImport(node, files)
 	return nil
+}
+
+// adoptWALSync applies appendfsync to the WAL.
+func (srv *Server) adoptWALSync() error {
+	if node := srv.Node(); node != nil {
+		return node.SetSync(srv.config.String("appendfsync"))
+	}
+	return nil // OpenCluster reads the setting
 }
 
 // Ready says why this node should get no clients yet; nil: it may have them.
@@ -264,9 +265,6 @@ func (srv *Server) majorityCopies() int64 {
 
 // closeCluster leaves the cluster.
 func (srv *Server) closeCluster() error {
-	if srv.shards == nil {
-		return nil
-	}
 	srv.mirrors.Close()
 	srv.shards.Close()
 	srv.parts.Close()

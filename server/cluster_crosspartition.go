@@ -38,10 +38,8 @@ func (srv *Server) openCrossPartition() {
 	srv.signals.srv = srv
 }
 
-// spans tells whether a command runs as a transaction, since its keys are in several partitions.
 func (s *session) spans(cmd *command.Command, args [][]byte) bool {
-	srv := s.srv
-	return srv.shards != nil && !s.oneSlot() && (srv.handles[cmd.ID()] && srv.shards.Spans(cmd, args) || s.needsAtomicity(cmd, args))
+	return s.srv.mode.spans(s, cmd, args)
 }
 
 // runInParts is what the log calls for a call of a transaction with keys in several partitions.

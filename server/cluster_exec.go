@@ -11,7 +11,7 @@ import (
 // (server/shard/atomic.go). False: the command is no EXEC, or needs a worker.
 func (s *session) proposeExec(l *execContext, cmd *command.Command, args [][]byte) bool {
 	srv := s.srv
-	if srv.shards == nil || !srv.locals[cmd.ID()].exec || !s.inMulti() || l.call.Inflight == nil {
+	if !srv.locals[cmd.ID()].exec || !s.inMulti() || l.call.Inflight == nil {
 		return false
 	}
 	if l.measures || l.evictFirst || srv.monitors.any() || s.tracker.Load() != nil { // they look at each call where it runs

@@ -30,9 +30,6 @@ func (r *writeRun) continuedBy(cmd *command.Command) bool {
 
 // waitsForOrder reports whether a data command must wait for the calls that l has collected.
 func (s *session) waitsForOrder(l *execContext, cmd *command.Command, args [][]byte) bool {
-	if s.srv.shards == nil {
-		return false
-	}
 	ordered := s.strictOrder || cmd.Is(command.HandsOff) && !l.begun.writes.continuedBy(cmd)
 	return ordered && s.srv.shards.MayOvertake(l.collects, cmd, args, !s.strictOrder) ||
 		s.srv.shards.OverwritesRead(l.collects, cmd, args)

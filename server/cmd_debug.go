@@ -357,7 +357,7 @@ const populateAtOnce = 1000
 func (s *session) settle(f engine.Inflight, out *protocol.Writer) {
 	completed := make(chan struct{})
 	f.Submit(func() { close(completed) })
-	s.srv.flushCluster() // the iteration does not end before all has completed
+	s.srv.mode.flush() // the iteration does not end before all has completed
 	<-completed
 	f.Complete(out, func(int, *protocol.Writer, int) {})
 }

@@ -322,7 +322,7 @@ func (x *execution) run(tx *transaction) {
 	for _, q := range tx.queue {
 		x.add(&b, q.cmd, q.args)
 	}
-	b.Queue, b.Caller = x.session.plainCalls(tx.queue), c
+	b.Queue, b.Caller = x.session.srv.mode.planCalls(x.session, tx.queue), c
 	x.partial = func() { b.Partial = true }
 	b.Body = func(t *engine.Tx) {
 		rewind()
@@ -387,9 +387,6 @@ func (s *session) restoreDB(c *engine.Call, db int32) {
 // plainCalls is the arguments of a queue whose commands touch nothing but keys, and may all run; nil: it
 // has others.
 func (s *session) plainCalls(queue []queued) (calls [][][]byte) {
-	if s.srv.shards == nil {
-		return nil
-	}
 	for _, q := range queue {
 		if s.srv.locals[q.cmd.ID()].run != nil || s.limited() && !s.may(q.cmd, q.args) || s.checkOneSlot(q.cmd, q.args) != nil {
 			return nil
@@ -470,8 +467,8 @@ func (x *execution) runQueued(q queued) {
 	failures := c.Out.Errors()
 	c.Cmd, c.Args = q.cmd, q.args
 	c.Rand = command.NewRand(c.Rand.Uint64())
-	if own != nil && publishes(q.cmd) && s.srv.shards != nil {
-		x.sent.send(q.args, c.Out, func() { own(s, c) })
+	if own != nil && publishes(q.cmd) {
+		s.srv.mode.publishOnce(&x.sent, q.args, c.Out, func() { own(s, c) })
 	} else if own != nil {
 		own(s, c)
 	} else {

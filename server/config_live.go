@@ -44,16 +44,7 @@ func (srv *Server) followConfig() {
 		srv.net.SetLimits(srv.networkLimits())
 		return nil
 	})
-	on([]string{"maxmemory"}, func() error {
-		srv.ks.SetMaxMemory(srv.config.Int("maxmemory"))
-		if srv.shards != nil {
-			srv.shards.BoundChanged()
-		}
-		if n := srv.Node(); n != nil {
-			n.SetLogBytes(srv.logBytes())
-		}
-		return nil
-	})
+	on([]string{"maxmemory"}, srv.mode.adoptMaxMemory)
 	on([]string{"maxmemory", "maxmemory-clients"}, srv.adoptClientBound)
 	on([]string{"requirepass"}, srv.adoptPassword)
 	on([]string{"acl-pubsub-default", "acllog-max-len"}, srv.adoptACL)
@@ -63,16 +54,11 @@ func (srv *Server) followConfig() {
 	on([]string{"slowlog-log-slower-than", "slowlog-max-len", "commandlog-request-larger-than", "commandlog-large-request-max-len",
 		"commandlog-reply-larger-than", "commandlog-large-reply-max-len", "cluster-slot-stats-enabled", "latency-monitor-threshold", "latency-tracking"}, srv.adoptFigures)
 	on(certs.Settings(), srv.certs.Load)
-	on([]string{"bind", "port", "tls-port"}, srv.moveListeners)
 	on(slices.Collect(maps.Values(allowSettings)), srv.adoptAllowLists)
-	on([]string{"appendfsync"}, srv.adoptSync)
-	on([]string{"fill-rate"}, srv.adoptFillRate)
 	on([]string{"cluster-secret"}, srv.adoptSecrets)
 	on([]string{"encryption-key-file"}, srv.adoptKeys)
-	on([]string{"cluster-max-write"}, srv.adoptLargestWrite)
 	on([]string{"strict-order"}, srv.adoptStrictOrder)
-	on([]string{"save"}, srv.warnOfSave)
-	on([]string{"appendonly"}, srv.adoptAppendOnly)
+	srv.mode.followConfig() // after TLS and the encryption keys, which new listeners and logs use
 	on([]string{"notify-keyspace-events"}, srv.adoptEvents)
 	on([]string{"tracking-table-max-keys"}, srv.adoptTracking)
 	srv.adoptEvents()
@@ -80,8 +66,7 @@ func (srv *Server) followConfig() {
 	srv.adoptFigures()
 	_ = srv.adoptAllowLists() // it has no other
 	srv.adoptClientBound()
-	_ = srv.adoptStrictOrder()  // it cannot fail
-	_ = srv.adoptLargestWrite() // it has no other
+	_ = srv.adoptStrictOrder() // it cannot fail
 }
 
 // adoptSettings puts in place what each command reads.
@@ -174,18 +159,3 @@ func (srv *Server) adoptClientBound() error {
 	return nil
 }
 
-// adoptLargestWrite has no say where there is no cluster.
-func (srv *Server) adoptLargestWrite() error {
-	if srv.shards != nil {
-		srv.shards.SetLargestWrite(srv.config.Int("cluster-max-write"))
-	}
-	return nil
-}
-
-// adoptFillRate throttles the copies that are being sent, too.
-func (srv *Server) adoptFillRate() error {
-	if n := srv.Node(); n != nil {
-		n.SetFillRate(srv.config.Int("fill-rate"))
-	}
-	return nil
-}

@@ -26,7 +26,7 @@ func (s *session) dispatch(l *execContext, args [][]byte) (taken bool) {
 	case errQueued:
 		s.queueInMulti(l, cmd, args)
 	case errWorker:
-		if !s.proposeExec(l, cmd, args) {
+		if !s.srv.mode.proposeExec(s, l, cmd, args) {
 			s.runOnWorker(l, cmd, args)
 		}
 	default:
@@ -59,7 +59,7 @@ func (s *session) check(l *execContext, cmd *command.Command, args [][]byte) (er
 	case cmd.Is(command.Protected) && stops(&err, s.checkDebug()):
 	case !s.is(authenticated) && stops(&err, s.checkLogin(cmd)):
 	case s.limited() && stops(&err, s.checkACL(l, cmd, args)):
-	case cmd.Recent != nil && srv.shards != nil && stops(&err, srv.checkUpgraded(cmd, args)):
+	case cmd.Recent != nil && stops(&err, srv.checkUpgraded(cmd, args)):
 	case s.onClusterPort && stops(&err, s.checkSlot(cmd, args, l.flags)):
 	case srv.loads() && stops(&err, checkLoading(l.flags)):
 	case l.flags&command.Write != 0 && stops(&err, srv.checkWritable()):
@@ -141,14 +141,14 @@ func (s *session) run(l *execContext, cmd *command.Command, args [][]byte) (done
 		if s.onWorker() && !s.replicateConfig(c) {
 			return true
 		}
-		c.Brief = cmd.Growth != nil && s.pending.Load() == nil && s.srv.shards == nil
+		c.Brief = cmd.Growth != nil && s.pending.Load() == nil && s.srv.runsInline
 		if done = s.srv.log.Propose(c); done {
 			l.dirty += int64(c.Changes)
 		}
 		c.Brief = false
 		return done
 	}
-	c.Brief = s.pending.Load() == nil && s.srv.shards == nil
+	c.Brief = s.pending.Load() == nil && s.srv.runsInline
 	done = s.srv.log.Read(c)
 	c.Brief = false
 	return done

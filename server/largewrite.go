@@ -9,9 +9,6 @@ import (
 
 // forecast estimates the growth of a write, or of the queued writes if cmd is EXEC.
 func (s *session) forecast(l *execContext, cmd *command.Command, args [][]byte) (f command.Forecast) {
-	if s.srv.shards != nil {
-		return f
-	}
 	calls := []queued{{cmd, args}}
 	if s.srv.locals[cmd.ID()].exec && s.inMulti() {
 		tx := s.tx.Load()
@@ -35,14 +32,14 @@ func (s *session) execNeedsEviction(l *execContext, cmd *command.Command, args [
 	if !s.srv.locals[cmd.ID()].exec {
 		return false
 	}
-	f := s.forecast(l, cmd, args)
+	f := s.srv.mode.forecast(s, l, cmd, args)
 	return f.Large() && f.Bytes > l.call.Budget.Free()
 }
 
 // evictForResult frees the memory for the result of a worker's call, unless it cannot fit.
 func (s *session) evictForResult(l *execContext) {
 	c := &l.call
-	if f := s.forecast(l, c.Cmd, c.Args); f.Large() && f.Bytes > c.Budget.Free() && s.srv.ks.Evicts() {
+	if f := s.srv.mode.forecast(s, l, c.Cmd, c.Args); f.Large() && f.Bytes > c.Budget.Free() && s.srv.ks.Evicts() {
 		s.srv.ks.Charge(f.Bytes)
 		defer s.srv.ks.Charge(-f.Bytes)
 		s.srv.evictToLimit(c.Now)

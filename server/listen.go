@@ -109,9 +109,6 @@ func (srv *Server) listenTLS() error {
 // moveListeners follows CONFIG SET of bind, port and tls-port: afterwards both ports stand
 // where the settings say or, with an error, where they stood.
 func (srv *Server) moveListeners() error {
-	if srv.clustered() {
-		return errDoorsOfMember
-	}
 	d := &srv.listeners
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -64,7 +64,7 @@ func (s *session) beginLong(in []byte) {
 	long.refs.Store(1)
 	if head := s.parser.Head(in); len(head) > 0 {
 		long.cmd, _ = s.srv.table.Resolve(head) // the number of arguments is checked at the end
-		long.forwarded = s.srv.shards != nil && len(head) > 1 && s.srv.shards.Forwards(head[1])
+		long.forwarded = len(head) > 1 && s.srv.mode.forwards(head[1])
 		if long.cmd != nil && s.limited() && !s.user().Rules().MayBegin(long.cmd, head) {
 			long.refusal = errForbidden
 		}

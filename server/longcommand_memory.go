@@ -6,7 +6,6 @@ import (
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/network"
 	"github.com/cachedserver/cached/server/shard"
-	"github.com/cachedserver/cached/server/shard/budget"
 )
 
 const (
@@ -31,8 +30,8 @@ func (s *session) checkLongSize(long *longCommand) {
 	values := int64(long.omitted + length)
 	if limit := s.requestLimit(); limit > 0 && values+int64(start) > limit {
 		long.refuse(errRequestTooLarge(values+int64(start), limit, s.srv.ks.MaxMemory()))
-	} else if s.srv.shards != nil && long.cmd.Is(command.Write) {
-		if err := s.srv.shards.CheckWriteSize(values); err != nil {
+	} else if long.cmd.Is(command.Write) {
+		if err := s.srv.mode.checkWriteSize(values); err != nil {
 			long.refuse(err)
 		}
 	}
@@ -52,41 +51,13 @@ func (s *session) requestLimit() int64 {
 }
 
 // makeRoom prepares memory for a large write while it arrives, or refuses the write before keys are evicted in vain.
-//
-// In a cluster every replica holds the value twice for a moment, in the log entry and in the keyspace. Leaders
-// evict asynchronously, so the session pauses until they have caught up.
 func (s *session) makeRoom(long *longCommand) {
 	srv := s.srv
 	if long.refusal != nil || long.missing == 0 || long.omitted < shard.LargeWrite ||
 		srv.ks.MaxMemory() == 0 || !srv.ks.Evicts() || srv.loads() || srv.isReplica() {
 		return
 	}
-	size := int64(long.omitted)
-	if !long.cmd.Is(command.DenyOOM) {
-		if srv.shards != nil && s.scripted(long.cmd) { // it may not write at all, so it is not refused
-			s.awaitsRoom(long, min(size, reserveAhead*long.buffered)-long.buffered)
-		}
-		return
-	}
-	if long.fitting < size {
-		if most := srv.largestWrite(long.buffered + long.reserved); size > most {
-			if srv.shards == nil || !s.pollMemory(long, maxDeletionPolls) {
-				long.refuse(errWriteCannotFit(size, max(most, 0)))
-			}
-			return
-		}
-		long.fitting = size
-	}
-	if srv.shards != nil {
-		need, extra := 2*size, min(size, srv.ks.MaxMemory()/8)
-		if long.forwarded { // this node also keeps the request for a retry
-			need += extra
-		}
-		if srv.config.Bool("appendonly") { // snapshots, encryption and reads of the WAL copy the value
-			need += extra
-		}
-		s.awaitsRoom(long, min(need, reserveAhead*long.buffered)-long.buffered)
-	}
+	srv.mode.makeRoom(s, long)
 }
 
 // awaitsRoom reserves memory for the command, and reports whether the session pauses for evictions.
@@ -95,23 +66,17 @@ func (s *session) awaitsRoom(long *longCommand, bytes int64) bool {
 	return s.srv.ks.Over() > 0 && s.pollMemory(long, maxEvictionPolls)
 }
 
-// largestWrite returns the size of the largest write for which this node can make room. The write has been
-// charged so many bytes already.
-func (srv *Server) largestWrite(charged int64) int64 {
-	ks := srv.ks
-	free := charged - ks.Over()
-	evictable := ks.Dataset()
+// room returns the bytes that are free for the command, including those that it has been charged, and the
+// bytes that can be evicted.
+func (long *longCommand) room() (free, evictable int64) {
+	ks := long.srv.ks
+	free, evictable = long.buffered+long.reserved-ks.Over(), ks.Dataset()
 	for _, g := range ks.Groups() {
 		for p := range max(ks.Partitions(), 1) {
 			evictable -= ks.Protected(p, g.Prefix)
 		}
 	}
-	if srv.shards == nil {
-		return free + evictable
-	}
-	// The leader admits a write with a margin of an eighth, while its log entry is in memory as well.
-	withEntry := func(room int64) int64 { return room * 8 / 17 }
-	return max(withEntry(free), min(withEntry(free+evictable), budget.LargestEviction(ks.MaxMemory())*8/9))
+	return free, evictable
 }
 
 // pollMemory pauses the session briefly. It returns false if the command has paused the given number of times.

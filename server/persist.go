@@ -24,12 +24,9 @@ func (srv *Server) openDisk() {
 		Changes:  srv.changes, Evict: func(now int64) { srv.evictToLimit(now) }, Halt: func() { srv.halt() }, Version: redisVersion,
 		Functions: functionStore{srv}, Master: &srv.master, Torn: srv.scripts.torn.Load,
 	}
-	if srv.shards != nil {
-		o.Cluster = clusterSnapshots{srv}
-	}
+	srv.mode.configureDisk(&o)
 	srv.disk = persist.Open(o)
 	srv.copies = backup.New(srv.entropy()>>16, srv.ks.Charge) // short to write
-	_ = srv.warnOfSave()                                      // it has no other
 }
 
 // Recover reads what the node left in files, if it keeps any. Doors may be open: they
@@ -55,32 +52,6 @@ func (srv *Server) loads() bool { return srv.disk.Loading() }
 
 // Loading tells whether the node is reading, or about to read, what it held before.
 func (srv *Server) Loading() bool { return srv.loads() || srv.dataImport.delaysStartup.Load() }
-
-// adoptAppendOnly puts appendonly in force.
-func (srv *Server) adoptAppendOnly() error {
-	if srv.clustered() {
-		return errLogOfMember
-	}
-	return srv.disk.SetAppendOnly(srv.config.Bool("appendonly"))
-}
-
-// adoptSync puts appendfsync in force.
-func (srv *Server) adoptSync() error {
-	if n := srv.Node(); n != nil {
-		return n.SetSync(srv.config.String("appendfsync"))
-	}
-	srv.disk.SetSync()
-	return nil
-}
-
-// warnOfSave logs that a cluster does not follow the save schedule.
-func (srv *Server) warnOfSave() error {
-	if srv.shards != nil && srv.config.SavesReplicas() {
-		srv.logger.Warn("a cluster node saves its data only at a clean shutdown, not on the save schedule. To keep data when all nodes crash, set appendonly yes",
-			"save", srv.config.String("save"))
-	}
-	return nil
-}
 
 // closeNode closes the cluster node, and saves its replicas if the save setting asks for that.
 func (srv *Server) closeNode() error {

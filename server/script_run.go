@@ -242,7 +242,7 @@ func (h *scriptHost) body(tx *engine.Tx) {
 	}
 	if h.run.Aborted() {
 		tx.Cut()
-		sc.torn.Store(h.session.srv.shards == nil)
+		h.session.srv.mode.scriptAborted()
 	}
 }
 
@@ -265,7 +265,7 @@ func (h *scriptHost) undeclared() *atomic.Bool {
 // that a command with such flags would.
 func (h *scriptHost) checkFlags() error {
 	s, c := h.session, h.call
-	if h.flags&script.NoCluster != 0 && s.severalOwners() {
+	if h.flags&script.NoCluster != 0 && s.srv.mode.sharded(s) {
 		return errScriptNoCluster
 	}
 	if h.flags&(script.Plain|script.NoWrites) == 0 {
@@ -286,12 +286,6 @@ func (h *scriptHost) checkFlags() error {
 		return h.refuseForMemory()
 	}
 	return nil
-}
-
-// severalOwners tells whether the session sees a cluster whose nodes own a part of the keys
-// each. One of a single partition is a single node to all but clients of the cluster port.
-func (s *session) severalOwners() bool {
-	return s.srv.shards != nil && (s.onClusterPort || s.srv.shards.Partitions() > 1)
 }
 
 // refuseForMemory takes note that there is no memory to be had; an error: so the script must not
@@ -318,7 +312,7 @@ func (h *scriptHost) brief() bool {
 // evictForScript makes room before a script, which may write what nobody can
 // foresee. On a loop one step must do.
 func (srv *Server) evictForScript(now int64, wait bool) bool {
-	if srv.shards != nil && srv.shards.Full() {
+	if srv.mode.fullForScripts() {
 		return false
 	}
 	if wait {
@@ -408,7 +402,7 @@ func (h *scriptHost) Refuse(cmd *command.Command, args [][]byte) error {
 	if err := s.checkOneSlot(cmd, args); err != nil {
 		return err
 	}
-	if cmd.Recent != nil && s.srv.shards != nil {
+	if cmd.Recent != nil {
 		if err := s.srv.checkUpgraded(cmd, args); err != nil {
 			return err
 		}
@@ -503,14 +497,14 @@ func (h *scriptHost) Call(cmd *command.Command, args [][]byte, out *protocol.Wri
 	if timed {
 		began = stats.Nanotime()
 	}
-	if own := s.srv.locals[cmd.ID()].run; own != nil && publishes(cmd) && s.srv.shards != nil {
-		cmp.Or(s.execSent, &h.sent).send(args, out, func() { own(s, c) })
+	if own := s.srv.locals[cmd.ID()].run; own != nil && publishes(cmd) {
+		s.srv.mode.publishOnce(cmp.Or(s.execSent, &h.sent), args, out, func() { own(s, c) })
 	} else if own != nil {
 		own(s, c)
 	} else {
 		c.Tracked, c.ReplyUnused = s.tracks(cmd), h.run.ReplyUnused()
 		if h.changes != 0 {
-			outer.Budget.CoverWrites(s.srv.shards != nil)
+			s.srv.mode.coverWrites(&outer.Budget)
 		}
 		c.Budget.Room = outer.Budget.Room
 		h.tx.Run(c)

@@ -31,7 +31,7 @@ func (d connHandler) Serve(c *network.Conn, in []byte) (used int) {
 	used = s.serve(l, in)
 	s.submit(l)
 	if c.Loop() >= len(d.srv.loops) {
-		d.srv.flushCluster() // a thread of its own has no iterations
+		d.srv.mode.flush() // a thread of its own has no iterations
 	}
 	if len(in) > maxIdleInput {
 		l.releaseInput()

@@ -40,9 +40,11 @@ type Server struct {
 	ks     *store.Keyspace
 	engine *engine.Engine
 	storage
-	log    engine.Log // orders writes
-	table  *command.Table
-	locals []localHandler // by command ID
+	mode       mode
+	log        engine.Log // orders writes
+	runsInline bool       // the log runs a call on the caller's thread, so a slow one must move to a worker
+	table      *command.Table
+	locals     []localHandler // by command ID
 
 	net       *network.Server
 	listeners listeners
@@ -99,6 +101,7 @@ func (srv *Server) build() (err error) {
 	if err = srv.resume(); err != nil {
 		return err
 	}
+	srv.mode = srv.chooseMode()
 	if srv.table, srv.locals, err = newTable(); err != nil {
 		return err
 	}
@@ -120,11 +123,9 @@ func (srv *Server) build() (err error) {
 	srv.readers = engine.NewWorkers(mostReaders)
 	srv.pubsub = pubsub.NewHub(srv.hubOptions())
 	srv.tracking = tracking.New(tracking.Options{Charge: srv.ks.Charge, Heed: srv.engine.Track, Find: srv.caching})
-	srv.log, srv.notifier, srv.shared.srv = engine.Solo{Engine: srv.engine}, localNotifier{srv}, srv
+	srv.shared.srv = srv
 	srv.outages = new(outage.Tracker)
-	if srv.clustered() {
-		srv.openShards()
-	}
+	srv.mode.openLog()
 	srv.openDisk()
 	srv.openScripting()
 	srv.workers = engine.NewWorkers(max(minWorkers, runtime.GOMAXPROCS(0)))
@@ -149,28 +150,23 @@ func (srv *Server) build() (err error) {
 }
 
 func (srv *Server) storeOptions() store.Options {
-	partitions := 0
-	if srv.clustered() {
-		partitions = srv.partitions()
-	}
-	return store.Options{
-		Partitions: partitions,
-		Clock:      func() int64 { return srv.now().UnixMilli() },
-		Databases:  int(srv.config.Int("databases")),
-		MaxMemory:  srv.config.Int("maxmemory"),
-		Policy:     srv.config.String("maxmemory-policy"),
-		Seed:       srv.entropy(),
+	o := store.Options{
+		Clock:     func() int64 { return srv.now().UnixMilli() },
+		Databases: int(srv.config.Int("databases")),
+		MaxMemory: srv.config.Int("maxmemory"),
+		Policy:    srv.config.String("maxmemory-policy"),
+		Seed:      srv.entropy(),
 		Removed: func(db int, key []byte, why store.Removal) {
 			srv.engine.Removed(db, key, why) // made after the keyspace, before any key
 		},
 	}
+	srv.mode.configureStore(&o)
+	return o
 }
 
 func (srv *Server) hubOptions() pubsub.Options {
 	o := pubsub.Options{Charge: srv.charge}
-	if srv.clustered() {
-		o.Spread, o.ChargeRemote = srv.spread, srv.ks.Charge
-	}
+	srv.mode.configureHub(&o)
 	return o
 }
 
@@ -184,9 +180,7 @@ func (srv *Server) networkOptions() network.Options {
 		Now:      srv.now,
 	}
 	srv.guardHandshakes(&o)
-	if srv.shards != nil {
-		o.HandedOver = srv.shards.Flush
-	}
+	srv.mode.configureNetwork(&o)
 	return o
 }
 
@@ -224,15 +218,10 @@ func (srv *Server) close(ctx context.Context) error {
 	srv.stale.Close()
 	srv.readers.Wait()
 	err := srv.net.Close(ctx)
-	if srv.shards != nil {
-		srv.shards.AbandonRequests()
-	}
+	srv.mode.abandonRequests()
 	srv.closeScripting()
 	srv.workers.Wait()
-	err = errors.Join(err, srv.closeCluster())
-	if srv.shards != nil {
-		srv.shards.Wait()
-	}
+	err = errors.Join(err, srv.mode.closeLog())
 	srv.cron.stop()
 	srv.replicas.Close()
 	return errors.Join(err, srv.disk.Close(srv.savesAtEnd(), !srv.shutdown.force.Load()), srv.ks.Close())

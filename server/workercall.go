@@ -233,8 +233,8 @@ func (w *workerCall) abandon() {
 }
 
 func (w *workerCall) release() {
-	if c := &w.exec.call; w.blocks && c.Ticket == nil && w.session.srv.shards != nil {
-		w.session.srv.putBack(c.DB.Index(), c.Cmd, c.Args, w.out.Drain())
+	if c := &w.exec.call; w.blocks && c.Ticket == nil {
+		w.session.srv.mode.putBack(c.DB.Index(), c.Cmd, c.Args, &w.out)
 	}
 	w.out.Reset(nil)
 	if waiter, waits := w.exec.call.Ticket.(*engine.Waiter); waits {
