@@ -3,7 +3,6 @@ package server
 import (
 	"bytes"
 	"cmp"
-	"encoding/json"
 	"math/rand/v2"
 	"slices"
 	"sync"
@@ -11,8 +10,6 @@ import (
 
 	"github.com/cachedserver/cached/server/activity"
 	"github.com/cachedserver/cached/server/command"
-	"github.com/cachedserver/cached/server/engine"
-	"github.com/cachedserver/cached/server/internal/admin"
 	"github.com/cachedserver/cached/server/store"
 )
 
@@ -191,22 +188,6 @@ func (srv *Server) drawKeys() (drawn []activity.Sample) {
 
 // prefixMost is what is looked at of a key.
 const prefixMost = 128
-
-// nodeActivity answers with what the session's user may see.
-func (s *session) nodeActivity(c *engine.Call) {
-	s.showJSON(c, s.srv.Activity(s.mayRun))
-}
-
-func (s *session) nodeHistory(c *engine.Call) { s.showJSON(c, s.srv.History()) }
-
-func (s *session) showJSON(c *engine.Call, view any) {
-	b, err := json.Marshal(view)
-	if err != nil {
-		c.Out.Error(admin.ErrCluster(err))
-		return
-	}
-	c.Out.Bulk(b)
-}
 
 // mayRun reports whether the user's rights allow a command that names no key.
 func (s *session) mayRun(words string) bool {

@@ -19,6 +19,7 @@ import (
 	"github.com/cachedserver/cached/server/config"
 	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/internal/certs"
+	"github.com/cachedserver/cached/server/internal/clusteradmin"
 	"github.com/cachedserver/cached/server/internal/outage"
 	"github.com/cachedserver/cached/server/invalidations"
 	"github.com/cachedserver/cached/server/network"
@@ -58,7 +59,8 @@ type Server struct {
 	suspendedSessions
 	redisReplication
 	clusterState
-	dataImport dataImport
+	clusterAdmin *clusteradmin.Cluster
+	dataImport   dataImport
 
 	figures
 	clientMemory clientMemory
@@ -143,6 +145,7 @@ func (srv *Server) build() (err error) {
 	})
 	srv.openMasterLink()
 	srv.activity.open()
+	srv.openClusterAdmin()
 	srv.ks.SetMakeRoom(srv.makeWorkingRoom)
 	srv.cron = startCron(srv)
 	srv.followConfig()

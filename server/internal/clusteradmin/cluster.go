@@ -1,10 +1,11 @@
-package server
+package clusteradmin
 
 import (
 	"fmt"
 	"strings"
 	"time"
 
+	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/cluster/bus"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
@@ -13,116 +14,115 @@ import (
 	"github.com/cachedserver/cached/server/slots"
 )
 
-// clusterCommands are CLUSTER, by which clients learn who leads what, and those that
-// only the cluster port gives a meaning.
-func clusterCommands() []local {
-	return []local{
+// ClusterCommands returns CLUSTER and the connection commands of Redis Cluster.
+func ClusterCommands() []admin.Command[Handler] {
+	return gated([]admin.Command[Handler]{
 		{Command: command.Command{
 			Name: "ASKING", Group: "cluster", Since: "3.0.0", Complexity: "O(1)",
 			Summary: "Has no effect, because this server never sends ASK redirections.",
 			Flags:   command.Fast, Categories: command.CatConnection,
-		}, run: inCluster((*session).asking)},
+		}, Run: Handler.asking},
 		{Command: command.Command{
 			Name: "CLUSTER", Group: "cluster", Since: "3.0.0", Complexity: "Depends on subcommand.",
 			Summary: "Describes the cluster to Redis Cluster clients.",
-		}, sub: append([]local{
+		}, Subcommands: append([]admin.Command[Handler]{
 			{Command: command.Command{
 				Name: "COUNT-FAILURE-REPORTS", Group: "cluster", Since: "3.0.0", Complexity: "O(1)",
 				Syntax:  "node-id",
 				Summary: "Always returns 0, because this server does not use failure reports.",
 				Flags:   command.Admin | command.Stale, Tips: []string{admin.TipVaries},
-			}, run: inCluster((*session).clusterReports)},
+			}, Run: Handler.clusterReports},
 			{Command: command.Command{
 				Name: "COUNTKEYSINSLOT", Group: "cluster", Since: "3.0.0",
 				Complexity: "O(N) where N is the number of keys in the partition that contains the slot",
 				Syntax:     "slot",
 				Summary:    "Counts this node's keys in the given hash slot.",
 				Flags:      command.Stale | command.Unbounded,
-			}, run: inCluster((*session).clusterCountKeys)},
+			}, Run: Handler.clusterCountKeys},
 			{Command: command.Command{
 				Name: "GETKEYSINSLOT", Group: "cluster", Since: "3.0.0", Complexity: "O(N) where N is the number of keys in the partition that contains the slot",
 				Syntax:  "slot count",
 				Summary: "Returns this node's keys in the given hash slot.",
 				Flags:   command.Stale | command.Unbounded, Tips: []string{admin.TipVaries},
-			}, run: inCluster((*session).clusterKeys)},
+			}, Run: Handler.clusterKeys},
 			{Command: command.Command{
 				Name: "INFO", Group: "cluster", Since: "3.0.0", Complexity: "O(N) where N is the number of nodes and slot ranges",
 				Summary: "Returns the cluster's state and statistics.",
 				Flags:   command.Stale, Tips: []string{admin.TipVaries},
-			}, run: inCluster((*session).clusterInfo)},
+			}, Run: Handler.clusterInfo},
 			{Command: command.Command{
 				Name: "KEYSLOT", Group: "cluster", Since: "3.0.0", Complexity: "O(N) where N is the number of bytes in the key",
 				Syntax:  "key",
 				Summary: "Returns the slot of a key.",
 				Flags:   command.Stale,
-			}, run: inCluster((*session).clusterKeySlot)},
+			}, Run: Handler.clusterKeySlot},
 			{Command: command.Command{
 				Name: "LINKS", Group: "cluster", Since: "7.0.0", Complexity: "O(N) where N is the number of nodes and slot ranges",
 				Summary: "Lists this node's connections to other nodes.",
 				Flags:   command.Stale, Tips: []string{admin.TipVaries},
-			}, run: inCluster((*session).clusterLinks)},
+			}, Run: Handler.clusterLinks},
 			{Command: command.Command{
 				Name: "MYID", Group: "cluster", Since: "3.0.0", Complexity: "O(1)",
 				Summary: "Returns this node's ID.",
 				Flags:   command.Stale,
-			}, run: inCluster((*session).clusterMyID)},
+			}, Run: Handler.clusterMyID},
 			{Command: command.Command{
 				Name: "MYSHARDID", Group: "cluster", Since: "7.2.0", Complexity: "O(1)",
 				Summary: "Returns this node's shard ID, as listed for Redis Cluster clients.",
 				Flags:   command.Stale, Tips: []string{admin.TipVaries},
-			}, run: inCluster((*session).clusterMyShard)},
+			}, Run: Handler.clusterMyShard},
 			{Command: command.Command{
 				Name: "NODES", Group: "cluster", Since: "3.0.0", Complexity: "O(N) where N is the number of nodes and slot ranges",
 				Summary: "Lists the cluster's nodes, one per line.",
 				Flags:   command.Stale, Tips: []string{admin.TipVaries},
-			}, run: inCluster((*session).clusterNodes)},
+			}, Run: Handler.clusterNodes},
 			{Command: command.Command{
 				Name: "REPLICAS", Group: "cluster", Since: "5.0.0", Complexity: "O(N) where N is the number of nodes and slot ranges",
 				Syntax:  "node-id",
 				Summary: "Lists the nodes that replicate data from the given node.",
 				Flags:   command.Admin | command.Stale, Tips: []string{admin.TipVaries},
-			}, run: inCluster((*session).clusterReplicas)},
+			}, Run: Handler.clusterReplicas},
 			{Command: command.Command{
 				Name: "SHARDS", Group: "cluster", Since: "7.0.0", Complexity: "O(N) where N is the number of nodes and slot ranges",
 				Summary: "Lists each shard's slot ranges and nodes.",
 				Flags:   command.Stale, Tips: []string{admin.TipVaries},
-			}, run: inCluster((*session).clusterShards)},
+			}, Run: Handler.clusterShards},
 			{Command: command.Command{
 				Name: "SLAVES", Group: "cluster", Since: "3.0.0", Complexity: "O(N) where N is the number of nodes and slot ranges",
 				Syntax:  "node-id",
 				Summary: "Lists the nodes that replicate data from the given node.",
 				Flags:   command.Admin | command.Stale, Tips: []string{admin.TipVaries},
 				Deprecated: "5.0.0", Instead: "CLUSTER REPLICAS",
-			}, run: inCluster((*session).clusterReplicas)},
+			}, Run: Handler.clusterReplicas},
 			{Command: command.Command{
 				Name: "SLOT-STATS", Group: "cluster", Since: "8.0.0", Family: "Valkey", Complexity: "O(N) where N is the number of keys in the partitions that contain the slots",
 				Syntax:  "<SLOTSRANGE start-slot end-slot | ORDERBY metric [LIMIT limit] [ASC | DESC]>",
 				Summary: "Returns key counts and resource usage for this node's slots.",
 				Flags:   admin.AlwaysFlags | command.Unbounded, Tips: []string{admin.TipVaries, admin.TipAllShards},
-			}, run: inCluster((*session).slotStats)},
+			}, Run: Handler.slotStats},
 			{Command: command.Command{
 				Name: "SLOTS", Group: "cluster", Since: "3.0.0", Complexity: "O(N) where N is the number of nodes and slot ranges",
 				Summary: "Lists each slot range and the nodes that store it.",
 				Flags:   command.Stale, Tips: []string{admin.TipVaries},
 				Deprecated: "7.0.0", Instead: "CLUSTER SHARDS",
-			}, run: inCluster((*session).clusterSlots)},
+			}, Run: Handler.clusterSlots},
 		}, replacedCommands()...)},
 		{Command: command.Command{
 			Name: "READONLY", Group: "cluster", Since: "3.0.0", Complexity: "O(1)",
 			Summary: "Lets this connection read from followers; the readonly-max-age setting limits how stale the data may be.",
 			Flags:   admin.AlwaysFlags | command.Fast, Categories: command.CatConnection,
-		}, run: inCluster((*session).readOnly)},
+		}, Run: Handler.readOnly},
 		{Command: command.Command{
 			Name: "READWRITE", Group: "cluster", Since: "3.0.0", Complexity: "O(1)",
 			Summary: "Cancels READONLY, so that this connection reads from leaders again.",
 			Flags:   admin.AlwaysFlags | command.Fast, Categories: command.CatConnection,
-		}, run: inCluster((*session).readWrite)},
-	}
+		}, Run: Handler.readWrite},
+	})
 }
 
-// replacedCommands are subcommands of CLUSTER that the cluster does by itself; they
-// say what there is instead.
-func replacedCommands() (list []local) {
+// replacedCommands returns the CLUSTER subcommands whose work is automatic here. Each replies with
+// an error that names the alternative.
+func replacedCommands() (list []admin.Command[Handler]) {
 	const flags = command.Admin | command.NoAsyncLoading | command.Stale
 	for _, r := range []struct{ name, since, syntax, instead string }{
 		{"ADDSLOTS", "3.0.0", "slot [slot ...]", insteadSlots},
@@ -148,59 +148,70 @@ func replacedCommands() (list []local) {
 		case "BUMPEPOCH":
 			row.Tips = []string{admin.TipVaries}
 		}
-		list = append(list, local{Command: row, run: inCluster(func(_ *session, c *engine.Call) { c.Out.Error(errInstead(r.name, r.instead)) })})
+		list = append(list, admin.Command[Handler]{Command: row, Run: func(_ Handler, c *engine.Call) { c.Out.Error(errInstead(r.name, r.instead)) }})
 	}
 	return list
 }
 
-// inCluster wraps a command that a standalone Redis refuses.
-func inCluster(run func(*session, *engine.Call)) func(*session, *engine.Call) {
-	return func(s *session, c *engine.Call) {
-		if !s.mayDiscoverCluster() {
-			c.Out.Error(errNoCluster)
-			return
+// gated makes the commands and their subcommands fail, as in a standalone Redis, for clients that do
+// not see a cluster.
+func gated(commands []admin.Command[Handler]) []admin.Command[Handler] {
+	for i := range commands {
+		gated(commands[i].Subcommands)
+		if run := commands[i].Run; run != nil {
+			commands[i].Run = func(h Handler, c *engine.Call) {
+				if !h.Conn.SeesCluster() {
+					c.Out.Error(errNoCluster)
+					return
+				}
+				run(h, c)
+			}
 		}
-		run(s, c)
 	}
+	return commands
 }
 
-func (s *session) asking(c *engine.Call) { c.Out.OK() }
+func (h Handler) asking(c *engine.Call) { c.Out.OK() }
 
-func (s *session) readOnly(c *engine.Call) {
-	s.mayBeOld(c, command.Age(s.srv.config.Int("readonly-max-age")))
+func (h Handler) readOnly(c *engine.Call) {
+	h.Conn.SetReadAge(c, command.Age(h.config.Int("readonly-max-age")))
 	c.Out.OK()
 }
 
-func (s *session) readWrite(c *engine.Call) {
-	s.mayBeOld(c, command.Newest)
+func (h Handler) readWrite(c *engine.Call) {
+	h.Conn.SetReadAge(c, command.Newest)
 	c.Out.OK()
 }
 
-func (s *session) clusterSlots(c *engine.Call) { s.srv.slotView().Slots(c.Out) }
+func (h Handler) clusterSlots(c *engine.Call) { h.reports.Slots().Slots(c.Out) }
 
-func (s *session) clusterShards(c *engine.Call) {
-	applied, behind := s.srv.replication()
-	s.srv.slotView().Shards(c.Out, func(n *slots.Node) uint64 {
+func (h Handler) clusterShards(c *engine.Call) {
+	var applied uint64
+	var behind map[cluster.NodeID]cluster.Behind
+	if node := h.member.Node(); node != nil {
+		applied, behind = node.Replication()
+	}
+	h.reports.Slots().Shards(c.Out, func(n *slots.Node) uint64 {
 		b, follows := behind[n.Name]
-		if !follows && n.Name != s.srv.Node().ID() {
-			return 0 // it has no copy of what is led here, so that nothing is known of it
+		if !follows && n.Name != h.member.Node().ID() {
+			return 0 // the offset is unknown, because n replicates no partition that this node leads
 		}
 		return applied - b.Entries
 	})
 }
 
-func (s *session) clusterNodes(c *engine.Call) {
-	c.Out.Verbatim("txt", s.srv.slotView().Lines())
+func (h Handler) clusterNodes(c *engine.Call) {
+	c.Out.Verbatim("txt", h.reports.Slots().Lines())
 }
 
-func (s *session) clusterInfo(c *engine.Call) {
+func (h Handler) clusterInfo(c *engine.Call) {
 	const end = "\x0d\x0a"
 	var b strings.Builder
-	for _, f := range s.srv.slotView().Facts() {
+	for _, f := range h.reports.Slots().Facts() {
 		fmt.Fprint(&b, f.Name, ":", f.Value, end)
 	}
 	var messages bus.Stats
-	if node := s.srv.Node(); node != nil {
+	if node := h.member.Node(); node != nil {
 		messages = node.Figures().Bus
 	}
 	fmt.Fprint(&b, "cluster_stats_messages_sent:", messages.FramesOut+messages.PacketsOut, end)
@@ -209,35 +220,35 @@ func (s *session) clusterInfo(c *engine.Call) {
 	c.Out.Verbatim("txt", b.String())
 }
 
-func (s *session) clusterKeySlot(c *engine.Call) { c.Out.Int(int64(protocol.Slot(c.Args[2]))) }
+func (h Handler) clusterKeySlot(c *engine.Call) { c.Out.Int(int64(protocol.Slot(c.Args[2]))) }
 
-func (s *session) clusterMyID(c *engine.Call) { c.Out.BulkString(s.srv.slotID(slots.ID)) }
+func (h Handler) clusterMyID(c *engine.Call) { c.Out.BulkString(h.slotID(slots.ID)) }
 
-func (s *session) clusterMyShard(c *engine.Call) { c.Out.BulkString(s.srv.slotID(slots.ShardID)) }
+func (h Handler) clusterMyShard(c *engine.Call) { c.Out.BulkString(h.slotID(slots.ShardID)) }
 
-// slotID is an ID of this node's; before it has a name, one of no node.
-func (srv *Server) slotID(of func(string) string) string {
-	if !srv.shards.Up() {
+// slotID derives a Redis Cluster ID from the node's name. It returns zeros until the node has started.
+func (h Handler) slotID(of func(string) string) string {
+	if !h.partitions.Up() {
 		return strings.Repeat("0", 40)
 	}
-	return of(srv.Node().ID())
+	return of(h.member.Node().ID())
 }
 
-func (s *session) clusterReplicas(c *engine.Call) {
-	if !s.srv.slotView().Replicas(strings.ToLower(string(c.Args[2])), c.Out) {
+func (h Handler) clusterReplicas(c *engine.Call) {
+	if !h.reports.Slots().Replicas(strings.ToLower(string(c.Args[2])), c.Out) {
 		c.Out.Error(errUnknownNode(c.Args[2]))
 	}
 }
 
-func (s *session) clusterReports(c *engine.Call) {
-	if !s.srv.slotView().Has(strings.ToLower(string(c.Args[2]))) {
+func (h Handler) clusterReports(c *engine.Call) {
+	if !h.reports.Slots().Has(strings.ToLower(string(c.Args[2]))) {
 		c.Out.Error(errUnknownNode(c.Args[2]))
 		return
 	}
 	c.Out.Int(0)
 }
 
-func (s *session) clusterCountKeys(c *engine.Call) {
+func (h Handler) clusterCountKeys(c *engine.Call) {
 	slot, ok := protocol.ParseInt(c.Args[2])
 	switch {
 	case !ok:
@@ -256,40 +267,40 @@ func (s *session) clusterCountKeys(c *engine.Call) {
 	c.Out.Int(n)
 }
 
-func (s *session) clusterKeys(c *engine.Call) {
+func (h Handler) clusterKeys(c *engine.Call) {
 	slot, ok := protocol.ParseInt(c.Args[2])
 	if !ok {
 		c.Out.Error(admin.ErrSlot)
 		return
 	}
-	most, ok := protocol.ParseInt(c.Args[3])
+	limit, ok := protocol.ParseInt(c.Args[3])
 	if !ok {
 		c.Out.Error(protocol.ErrNotInteger)
 		return
 	}
-	if slot < 0 || slot >= protocol.Slots || most < 0 {
+	if slot < 0 || slot >= protocol.Slots || limit < 0 {
 		c.Out.Error(errSlotOrCount)
 		return
 	}
 	mark, n := c.Out.Deferred(), 0
 	c.DB.Begin(c.Now, true)
-	if most > 0 {
+	if limit > 0 {
 		c.DB.InSlot(uint16(slot), func(key []byte) bool {
 			c.Out.Bulk(key)
 			n++
-			return int64(n) < most
+			return int64(n) < limit
 		})
 	}
 	c.Out.FillArray(mark, n)
 }
 
-// clusterLinks lists the connections of the bus.
-func (s *session) clusterLinks(c *engine.Call) {
-	if !s.srv.shards.Up() {
+// clusterLinks lists the connections of the cluster bus.
+func (h Handler) clusterLinks(c *engine.Call) {
+	if !h.partitions.Up() {
 		c.Out.Array(0)
 		return
 	}
-	links := s.srv.Node().Links()
+	links := h.member.Node().Links()
 	c.Out.Array(len(links))
 	for _, l := range links {
 		direction := "to"

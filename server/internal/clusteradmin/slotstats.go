@@ -1,4 +1,4 @@
-package server
+package clusteradmin
 
 import (
 	"cmp"
@@ -12,31 +12,28 @@ import (
 	"github.com/cachedserver/cached/server/stats"
 )
 
-// CLUSTER SLOT-STATS tells of the slots that the node leads, and at the first port, where every node serves every key,
-// of all that it has copies of. Keys are counted when it is asked. What commands take is counted while
-// cluster-slot-stats-enabled is on, where the client is connected: clients of Redis Cluster send them to the leader.
-
-// slotFigures are one slot's, by which the reply may be ordered.
-type slotFigures struct {
+// slotUsage holds the metrics of one slot, in the order of slotMetrics.
+type slotUsage struct {
 	slot   int
 	values [4]int64
 }
 
 var slotMetrics = [...]string{"key-count", "cpu-usec", "network-bytes-in", "network-bytes-out"}
 
-// slotStats answers CLUSTER SLOT-STATS.
-func (s *session) slotStats(c *engine.Call) {
+// slotStats implements CLUSTER SLOT-STATS. Keys are counted on demand. The other metrics are collected
+// while cluster-slot-stats-enabled is set, by the node that the client is connected to.
+func (h Handler) slotStats(c *engine.Call) {
 	metrics := slotMetrics[:]
-	if !s.srv.stats.CountSlots() {
+	if !h.stats.CountSlots() {
 		metrics = metrics[:1]
 	}
 	var q slotQuery
 	var err error
 	switch args := c.Args[3:]; {
 	case argv.Is(c.Args[2], "SLOTSRANGE") && len(args) == 2:
-		q, err = readSlotRange(args)
+		q, err = parseSlotRange(args)
 	case argv.Is(c.Args[2], "ORDERBY"):
-		q, err = readSlotOrder(args, metrics)
+		q, err = parseSlotOrder(args, metrics)
 	default:
 		err = admin.ErrSubcommand(c)
 	}
@@ -44,7 +41,7 @@ func (s *session) slotStats(c *engine.Call) {
 		c.Out.Error(err)
 		return
 	}
-	list := s.slotsBetween(c, q.first, q.last, len(metrics) > 1)
+	list := h.slotsBetween(c, q.first, q.last, len(metrics) > 1)
 	q.order(&list)
 	c.Out.Array(len(list))
 	for _, f := range list {
@@ -58,7 +55,7 @@ func (s *session) slotStats(c *engine.Call) {
 	}
 }
 
-// slotQuery is which slots are wanted, and in which order.
+// slotQuery selects and orders the slots of a reply.
 type slotQuery struct {
 	first, last int
 	by          int // index of a metric; -1: by slot
@@ -66,7 +63,7 @@ type slotQuery struct {
 	limit       int
 }
 
-func readSlotRange(args [][]byte) (q slotQuery, err error) {
+func parseSlotRange(args [][]byte) (q slotQuery, err error) {
 	first, ok := protocol.ParseInt(args[0])
 	last, ok2 := protocol.ParseInt(args[1])
 	switch {
@@ -78,7 +75,7 @@ func readSlotRange(args [][]byte) (q slotQuery, err error) {
 	return slotQuery{int(first), int(last), -1, true, protocol.Slots}, nil
 }
 
-func readSlotOrder(args [][]byte, metrics []string) (q slotQuery, err error) {
+func parseSlotOrder(args [][]byte, metrics []string) (q slotQuery, err error) {
 	q = slotQuery{last: protocol.Slots - 1, limit: protocol.Slots}
 	if q.by = slices.IndexFunc(metrics, func(name string) bool { return argv.Is(args[0], name) }); q.by < 0 {
 		return q, errSlotMetric
@@ -107,10 +104,10 @@ func readSlotOrder(args [][]byte, metrics []string) (q slotQuery, err error) {
 	return q, nil
 }
 
-// order sorts slots and cuts off those that are not wanted. Equal ones stand by number.
-func (q *slotQuery) order(list *[]slotFigures) {
+// order sorts the slots and applies the limit. Slots with equal values stay in numerical order.
+func (q *slotQuery) order(list *[]slotUsage) {
 	if q.by >= 0 {
-		slices.SortStableFunc(*list, func(a, b slotFigures) int {
+		slices.SortStableFunc(*list, func(a, b slotUsage) int {
 			if q.ascending {
 				return cmp.Compare(a.values[q.by], b.values[q.by])
 			}
@@ -120,22 +117,22 @@ func (q *slotQuery) order(list *[]slotFigures) {
 	*list = (*list)[:min(q.limit, len(*list))]
 }
 
-func hasCopy(p *cluster.Partition, id cluster.NodeID) bool {
+func hasReplica(p *cluster.Partition, id cluster.NodeID) bool {
 	return slices.ContainsFunc(p.Replicas, func(r cluster.Replica) bool { return r.Node == id })
 }
 
-// slotsBetween are the figures of the slots that the session is told of.
-func (s *session) slotsBetween(c *engine.Call, first, last int, counted bool) (list []slotFigures) {
-	srv := s.srv
-	if !srv.shards.Up() {
+// slotsBetween returns the metrics of the slots that this node leads. On the client port, where
+// every node serves every key, it includes all slots of which the node has a replica.
+func (h Handler) slotsBetween(c *engine.Call, first, last int, counted bool) (list []slotUsage) {
+	if !h.partitions.Up() {
 		return nil
 	}
 	keys := make([]int64, protocol.Slots)
 	var uses []stats.SlotUse
 	if counted {
-		uses = srv.stats.SlotUses()
+		uses = h.stats.SlotUses()
 	}
-	topo, me := srv.Node().Topology(), srv.Node().ID()
+	topo, me := h.member.Node().Topology(), h.member.Node().ID()
 	c.DB.Begin(c.Now, true)
 	for slot := first; slot <= last; {
 		p := topo.PartitionOf(slot)
@@ -143,13 +140,13 @@ func (s *session) slotsBetween(c *engine.Call, first, last int, counted bool) (l
 		for end <= last && topo.PartitionOf(end) == p {
 			end++
 		}
-		if part := &topo.Partitions[p]; srv.shards.Leader(p) == me || !s.onClusterPort && hasCopy(part, me) {
+		if part := &topo.Partitions[p]; h.partitions.Leader(p) == me || !h.Conn.OnClusterPort() && hasReplica(part, me) {
 			c.DB.InSlots(slot, end-1, func(slot uint16, _ []byte) bool {
 				keys[slot]++
 				return true
 			})
 			for ; slot < end; slot++ {
-				f := slotFigures{slot: slot, values: [4]int64{keys[slot]}}
+				f := slotUsage{slot: slot, values: [4]int64{keys[slot]}}
 				if counted {
 					u := &uses[slot]
 					f.values = [4]int64{keys[slot], int64(u.Nanos / 1000), int64(u.In), int64(u.Out)}

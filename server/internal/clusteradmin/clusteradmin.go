@@ -1,0 +1,95 @@
+// Package clusteradmin implements the commands that describe and manage a cluster.
+//
+// CLUSTER, READONLY, READWRITE and ASKING present the cluster to Redis Cluster clients. NODE serves the
+// cached command-line tool. The package keeps no cluster state: it reads the topology from the cluster
+// node and proposes changes to the metadata group.
+package clusteradmin
+
+import (
+	"context"
+
+	"github.com/cachedserver/cached/cluster"
+	"github.com/cachedserver/cached/server/activity"
+	"github.com/cachedserver/cached/server/command"
+	"github.com/cachedserver/cached/server/config"
+	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/internal/membership"
+	"github.com/cachedserver/cached/server/shard"
+	"github.com/cachedserver/cached/server/slots"
+	"github.com/cachedserver/cached/server/stats"
+)
+
+// Options are the dependencies of a Cluster.
+type Options struct {
+	Config     *config.Config
+	Stats      *stats.Stats
+	Member     *membership.Membership
+	Partitions Partitions // not used on a standalone node
+	Reports    Reports
+	Shared     SharedConfig
+}
+
+// Partitions is the replicated log of the node's partitions.
+type Partitions interface {
+	// Up reports whether the log has started. The cluster node is attached by then.
+	Up() bool
+	// Leader returns the leader of a partition, or "" if none is known.
+	Leader(partition int) cluster.NodeID
+	// VerifyAll compares the replicas of every partition.
+	VerifyAll(context.Context) []shard.Verification
+}
+
+// Reports provides the views of the node that combine the state of several components.
+type Reports interface {
+	// Slots returns the cluster as Redis Cluster clients see it.
+	Slots() *slots.View
+	// Status returns the cluster's status, or an error on a standalone node.
+	Status(context.Context) (*cluster.Status, error)
+	// Activity returns the node's current activity, limited to the commands that may permits.
+	Activity(may func(command string) bool) *activity.Now
+	// History returns the node's recent metrics.
+	History() *activity.History
+}
+
+// SharedConfig is the configuration that all nodes have in common.
+type SharedConfig interface {
+	// Joining reports whether the node has yet to apply the cluster's users and settings.
+	Joining() bool
+	// Settings returns the settings that the cluster stores. The caller must not modify the map.
+	Settings() map[string]string
+}
+
+// Conn is the calling connection.
+type Conn interface {
+	// SeesCluster reports whether the client may use the Redis Cluster commands.
+	SeesCluster() bool
+	// OnClusterPort reports whether the client connected to the cluster port.
+	OnClusterPort() bool
+	// OnThisHost reports whether the client runs on the same host as the node.
+	OnThisHost() bool
+	// MayRun reports whether the client's user may run a command that has no keys.
+	MayRun(command string) bool
+	// SetReadAge sets how stale the connection's reads may be, starting with the given call.
+	SetReadAge(*engine.Call, command.Age)
+}
+
+// Cluster gives the command handlers access to the node's cluster.
+type Cluster struct {
+	config     *config.Config
+	stats      *stats.Stats
+	member     *membership.Membership
+	partitions Partitions
+	reports    Reports
+	shared     SharedConfig
+}
+
+// New returns a Cluster. The node need not have joined yet.
+func New(o Options) *Cluster {
+	return &Cluster{config: o.Config, stats: o.Stats, member: o.Member, partitions: o.Partitions, reports: o.Reports, shared: o.Shared}
+}
+
+// Handler runs one command for one connection.
+type Handler struct {
+	*Cluster
+	Conn Conn
+}

@@ -1,0 +1,45 @@
+package clusteradmin
+
+import (
+	"github.com/cachedserver/cached/protocol"
+	"github.com/cachedserver/cached/server/internal/argv"
+)
+
+const (
+	errNoCluster   = protocol.Error("ERR This instance has cluster support disabled")
+	errSlotMetric  = protocol.Error("ERR Unrecognized sort metric for ORDERBY.")
+	errSlotLimit   = protocol.Error("ERR Limit has to lie in between 1 and 16384 (maximum number of slots).")
+	errSlotTwice   = protocol.Error("ERR Multiple filters of the same type are disallowed.")
+	errSlotRange   = protocol.Error("ERR Invalid slot")
+	errSlotOrCount = protocol.Error("ERR Invalid slot or number of keys")
+	errNodeAlive   = protocol.Error("ERR that node is still responding, so it is not dead. Stop the node first. To drain and remove a running node, omit the DEAD option")
+	errSecretSet   = protocol.Error("ERR this cluster uses a configured secret. " +
+		"To rotate it, first set cluster-secret to both secrets (\"NEW CURRENT\") on every node. Then set cluster-secret to only the new secret on every node")
+)
+
+var errRecoverRemotely = protocol.Errorf("ERR this node cannot check your permissions, because it has not reached a majority of the metadata group since it restarted. Run `cached recover` on this node's machine")
+
+// Alternatives to the CLUSTER subcommands that are not supported.
+const (
+	insteadJoin   = "a node joins automatically when it is started with --join HOST:BUSPORT"
+	insteadSlots  = "slots are spread over the nodes automatically"
+	insteadMove   = "slots move automatically when a node joins or leaves. Keys stay readable and writable during the move"
+	insteadDrain  = "leaders change automatically; to move all leaders off a node, run: cached drain NODE"
+	insteadRemove = "to remove a node permanently, run: cached remove NODE"
+	insteadCopies = "replicas are placed automatically; --replicas sets their number"
+	insteadEpoch  = "the cluster assigns epochs automatically"
+	insteadReset  = "to reset a node, run `cached remove NODE`, then restart the node with an empty data directory"
+	insteadFile   = "cluster state is saved to the data directory automatically on every change"
+)
+
+func errInstead(subcommand, instead string) error {
+	return protocol.Errorf("ERR CLUSTER %s is not needed here: %s", subcommand, instead)
+}
+
+func errUnknownNode(id []byte) error {
+	return protocol.Errorf("ERR Unknown node %s", argv.Cut(id, 128))
+}
+
+func errSlotOrder(first, last int64) error {
+	return protocol.Errorf("ERR Start slot number %d is greater than end slot number %d", first, last)
+}

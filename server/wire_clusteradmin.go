@@ -1,0 +1,77 @@
+package server
+
+import (
+	"context"
+	"net"
+
+	"github.com/cachedserver/cached/cluster"
+	"github.com/cachedserver/cached/server/activity"
+	"github.com/cachedserver/cached/server/command"
+	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/internal/admin"
+	"github.com/cachedserver/cached/server/internal/clusteradmin"
+	"github.com/cachedserver/cached/server/slots"
+)
+
+func (srv *Server) openClusterAdmin() {
+	srv.clusterAdmin = clusteradmin.New(clusteradmin.Options{
+		Config: srv.config, Stats: srv.stats, Member: &srv.member, Partitions: srv.shards,
+		Reports: nodeReports{srv}, Shared: clusterSettings{srv},
+	})
+}
+
+func clusterCommands() []local { return adminRows(clusteradmin.ClusterCommands(), clusterHandler) }
+
+func nodeCommands() []local { return adminRows(clusteradmin.NodeCommands(), clusterHandler) }
+
+func clusterHandler(s *session) clusteradmin.Handler {
+	return clusteradmin.Handler{Cluster: s.srv.clusterAdmin, Conn: clusterAdminConn{s}}
+}
+
+// Status returns the cluster's status. It returns an error on a standalone node.
+func (srv *Server) Status(ctx context.Context) (*cluster.Status, error) {
+	if srv.Node() == nil {
+		return nil, admin.ErrStandalone
+	}
+	st := srv.Node().Status(ctx)
+	st.Problems = append(st.Problems, srv.mirrorProblems()...)
+	st.Lookups = srv.recentLookups()
+	return st, nil
+}
+
+// nodeReports implements clusteradmin.Reports.
+type nodeReports struct{ srv *Server }
+
+func (r nodeReports) Slots() *slots.View                                  { return r.srv.slotView() }
+func (r nodeReports) History() *activity.History                          { return r.srv.History() }
+func (r nodeReports) Activity(may func(string) bool) *activity.Now        { return r.srv.Activity(may) }
+func (r nodeReports) Status(ctx context.Context) (*cluster.Status, error) { return r.srv.Status(ctx) }
+
+// clusterSettings implements clusteradmin.SharedConfig.
+type clusterSettings struct{ srv *Server }
+
+func (c clusterSettings) Joining() bool { return c.srv.admission.joining.Load() }
+
+func (c clusterSettings) Settings() map[string]string {
+	r := c.srv.shared.replicated
+	if r == nil {
+		return nil
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.state.Settings
+}
+
+// clusterAdminConn implements clusteradmin.Conn.
+type clusterAdminConn struct{ s *session }
+
+func (c clusterAdminConn) SeesCluster() bool                             { return c.s.mayDiscoverCluster() }
+func (c clusterAdminConn) OnClusterPort() bool                           { return c.s.onClusterPort }
+func (c clusterAdminConn) MayRun(words string) bool                      { return c.s.mayRun(words) }
+func (c clusterAdminConn) SetReadAge(call *engine.Call, age command.Age) { c.s.mayBeOld(call, age) }
+
+func (c clusterAdminConn) OnThisHost() bool {
+	local, _, _ := net.SplitHostPort(c.s.conn.LocalAddr())
+	remote, _, _ := net.SplitHostPort(c.s.conn.RemoteAddr())
+	return c.s.onThisMachine() || local == remote
+}
