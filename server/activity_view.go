@@ -56,7 +56,7 @@ func (srv *Server) History() *activity.History {
 func (v *infoView) memoryParts() activity.Memory {
 	m, heap := &v.mem, v.srv.samples.heap.charged.Load()
 	return activity.Memory{
-		Used: m.Used, Max: v.srv.ks.MaxMemory(), Resident: v.proc.rss, Policy: v.srv.config.String("maxmemory-policy"), Keys: m.Keys,
+		Used: m.Used, Max: v.srv.ks.MaxMemory(), Resident: v.proc.RSS, Policy: v.srv.config.String("maxmemory-policy"), Keys: m.Keys,
 		Parts: []activity.Part{
 			{Name: "keys and values", Bytes: m.Pages - m.Free + m.Large},
 			{Name: "index", Bytes: m.Index + m.Handles},
@@ -97,7 +97,7 @@ func (srv *Server) recentCommands() (seconds float64, list []activity.Command) {
 }
 
 func (srv *Server) addKeys(to *activity.Now) {
-	for _, k := range srv.hot.Top(rowsShown, srv.now().UnixMilli()) {
+	for _, k := range srv.hotKeys.Sampled().Top(rowsShown, srv.now().UnixMilli()) {
 		to.HotKeys = append(to.HotKeys, activity.HotKey{
 			Key: activity.Text(k.Name), PerSecond: k.PerSec, Error: k.Error, Share: k.Share, Writes: k.Writes,
 		})

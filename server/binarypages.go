@@ -1,5 +1,9 @@
 package server
 
+import (
+	"github.com/cachedserver/cached/server/internal/process"
+)
+
 // The binary's resident pages are the largest part of the 24 MiB by which RSS may exceed maxmemory. A page stays
 // resident after a single use, so startup, elections and resyncs can together map 15 MiB within seconds. Unlike the
 // Go heap, these pages can be released at any time without evicting keys. The pages in use then fault back in.
@@ -30,7 +34,7 @@ func (srv *Server) limitBinaryPages() {
 	if srv.o.ReleaseBinaryPages == nil || limit == 0 {
 		return
 	}
-	if rss, fileBacked := residentBytes(); srv.samples.binary.shouldRelease(limit, rss, fileBacked) {
+	if rss, fileBacked := process.Resident(); srv.samples.binary.shouldRelease(limit, rss, fileBacked) {
 		srv.o.ReleaseBinaryPages()
 	}
 }

@@ -101,10 +101,10 @@ func (s *session) memoryStats(c *engine.Call) {
 	num("allocator-fragmentation.bytes", m.Resident-m.Used)
 	double("allocator-rss.ratio", 1)
 	num("allocator-rss.bytes", 0)
-	double("rss-overhead.ratio", float64(v.proc.rss)/float64(max(m.Resident, 1)))
-	num("rss-overhead.bytes", v.proc.rss-m.Resident)
-	double("fragmentation", float64(v.proc.rss)/float64(max(v.used, 1)))
-	num("fragmentation.bytes", v.proc.rss-v.used)
+	double("rss-overhead.ratio", float64(v.proc.RSS)/float64(max(m.Resident, 1)))
+	num("rss-overhead.bytes", v.proc.RSS-m.Resident)
+	double("fragmentation", float64(v.proc.RSS)/float64(max(v.used, 1)))
+	num("fragmentation.bytes", v.proc.RSS-v.used)
 }
 
 func (s *session) memoryPages(c *engine.Call) {
@@ -157,7 +157,7 @@ func (srv *Server) diagnose() string {
 	find(v.mem.Fragmentation() > doctorFrag && v.mem.Resident-v.mem.Used > doctorFragMin,
 		"Fragmentation: allocated pages take more than 140% of the size of their data. The server is compacting memory, which does not "+
 			"evict keys. If fragmentation stays high, values are changing size faster than the server can compact memory.")
-	find(v.proc.rss-v.mem.Resident > doctorFragMin && float64(v.proc.rss) > doctorFrag*float64(v.mem.Resident),
+	find(v.proc.RSS-v.mem.Resident > doctorFragMin && float64(v.proc.RSS) > doctorFrag*float64(v.mem.Resident),
 		"Runtime: the process uses much more memory than is needed for its keys and clients. Inspect /debug/pprof/heap on the HTTP port.")
 	find(srv.clientBytes() > doctorPerClien*max(int64(srv.net.Len()), 1),
 		"Clients: buffers average more than 200 KiB per client. The omem field of CLIENT LIST identifies "+

@@ -11,17 +11,6 @@ import (
 func readThroughCommands() []local {
 	return []local{
 		{Command: command.Command{
-			Name: "HOTKEYS", Group: "read-through", Since: "7.2.0", Complexity: "O(1)",
-			Syntax: "[COUNT count | RESET | GET | STOP | START METRICS metrics [CPU] [NET] [COUNT count] [DURATION seconds] [SAMPLE ratio]" +
-				" [SLOTS numslots slot [slot ...]]]",
-			Summary: "Reports the keys with the most accesses, CPU time or network traffic.",
-			Notes: []string{
-				"HOTKEYS START begins measuring the load on each key. HOTKEYS GET returns the results in the same format as Redis 8.6. If no measurement was started, HOTKEYS GET lists the most frequently accessed keys, as in Valkey 9.2.",
-				"While a measurement is running, every command must take a global lock, even if you use the `SAMPLE` option.",
-			},
-			Flags: admin.Flags, Tips: []string{admin.TipVaries},
-		}, run: (*session).hotKeys},
-		{Command: command.Command{
 			Name: "INVALIDATIONS", Group: "read-through", Since: "7.2.0", Complexity: "O(N) where N is the number of changes since the cursor",
 			Syntax:  "[cursor] [COUNT count] [BLOCK milliseconds] [PREFIX prefix [PREFIX prefix ...]] [TAG tag [TAG tag ...]]",
 			Summary: "Returns the keys and tags that have changed, so that a client can drop them from its in-process cache.",

@@ -36,12 +36,6 @@ func serverCommands() []local {
 			Flags:   admin.AlwaysFlags | command.Fast, Categories: command.CatAdmin | command.CatDangerous, Tips: []string{admin.TipVaries},
 		}, run: (*session).lastSave},
 		{Command: command.Command{
-			Name: "LOLWUT", Group: "server", Since: "5.0.0", Complexity: "O(1)",
-			Syntax:  "[VERSION version]",
-			Summary: "Draws a picture of the cache.",
-			Flags:   command.Read | command.Fast,
-		}, run: (*session).lolwut},
-		{Command: command.Command{
 			Name: "MONITOR", Group: "server", Since: "1.0.0", Complexity: "O(1)",
 			Summary: "Streams every command that the node runs.",
 			Flags:   admin.Flags,

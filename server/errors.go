@@ -58,19 +58,6 @@ const (
 	errFewReplicas      = protocol.Error("NOREPLICAS Not enough good replicas to write.")
 	errWaitBehind       = protocol.Error("ERR WAIT cannot be used with replica instances. Please also note that since Redis 4.0 if a replica is configured to be writable (which is not the default) writes to replicas are just local and are not propagated.")
 	errRDBFilter        = protocol.Error("ERR rdb-filter-only is not supported: only complete snapshots are sent")
-	errHotRuns          = protocol.Error("ERR hotkey tracking session in progress, stop tracking first")
-	errHotStarted       = protocol.Error("ERR hotkey tracking session already in progress")
-	errHotMetrics       = protocol.Error("ERR METRICS parameter is required")
-	errHotMetricCount   = protocol.Error("ERR METRICS count must be > 0 and <= 2")
-	errHotMetricsNamed  = protocol.Error("ERR METRICS count does not match number of metric types provided")
-	errHotCount         = protocol.Error("ERR COUNT must be between 1 and 64")
-	errHotDuration      = protocol.Error("ERR DURATION must be between 1 and 1000000")
-	errHotSample        = protocol.Error("ERR SAMPLE ratio must be positive")
-	errHotNoSlots       = protocol.Error("ERR SLOTS parameter cannot be used in non-cluster mode")
-	errHotSlotCount     = protocol.Error("ERR SLOTS count must be between 1 and 16384")
-	errHotSlotTwice     = protocol.Error("ERR duplicate slot number")
-	errLogKind          = protocol.Error("ERR type should be one of the following: slow, large-request, large-reply")
-	errSlowlogCount     = protocol.Error("ERR count should be greater than or equal to -1")
 	errPushProto        = protocol.Error("ERR RESP2 is not supported by this command")
 	errSampleType       = protocol.Error("ERR Wrong protocol type name. Please use one of the following: string|integer|double|bignum|null|array|set|map|attrib|push|verbatim|true|false")
 	errMigrateKeys      = protocol.Error("ERR When using MIGRATE KEYS option, the key argument must be set to the empty string")
@@ -79,7 +66,6 @@ const (
 	errMigrateRead      = protocol.Error("IOERR error or timeout reading from target instance")
 	errMigrateBusy      = protocol.Error("IOERR other clients kept changing the key during the migration, so the key now exists on both servers: retry MIGRATE with REPLACE")
 	errMigrateInCluster = protocol.Error("ERR MIGRATE is not supported in a cluster: partitions move automatically when nodes join and leave")
-	errModule           = protocol.Error("ERR modules are not supported: cached cannot load Redis C libraries")
 	errNoAOF            = protocol.Error("ERR WAITAOF cannot be used when numlocal is set but appendonly is disabled.")
 )
 
@@ -195,10 +181,6 @@ func errDatabaseRange(databases int64) error {
 	return protocol.Errorf("ERR DB number should be between 0 and %d", databases-1)
 }
 
-func errHotMetricTwice(metric []byte) error {
-	return protocol.Errorf("ERR METRICS %s defined more than once!", strings.ToUpper(string(metric)))
-}
-
 func errNoUser(name []byte) error {
 	return protocol.Errorf("ERR No such user '%s'", name)
 }
@@ -213,10 +195,6 @@ func errInfoPlain(attr []byte) error {
 
 func errRewrite(err error) error {
 	return protocol.Errorf("ERR Rewriting config file: %s", err)
-}
-
-func errNoSamples(event []byte) error {
-	return protocol.Errorf("ERR No samples available for event '%s'", event)
 }
 
 // errConfigSet gives a refused setting its code; the text is Redis's already.

@@ -76,7 +76,7 @@ const (
 )
 
 func (srv *Server) newExecContext(shard *stats.Shard) *execContext {
-	l := &execContext{times: stats.Run{Shard: shard}, seed: srv.entropy(), hot: &srv.hot}
+	l := &execContext{times: stats.Run{Shard: shard}, seed: srv.entropy(), hot: srv.hotKeys.Sampled()}
 	l.call.DB, l.call.Budget.Node = srv.ks.View(), srv.ks
 	l.readAhead.args = make([][]byte, 0, readAheadArgs)
 	return l

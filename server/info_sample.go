@@ -4,6 +4,7 @@ import (
 	"strings"
 	"sync/atomic"
 
+	"github.com/cachedserver/cached/server/internal/hotkeys"
 	"github.com/cachedserver/cached/server/stats"
 )
 
@@ -11,10 +12,8 @@ import (
 type figures struct {
 	stats    *stats.Stats
 	samples  samples
-	hot      stats.HotKeys
+	hotKeys  *hotkeys.Tracker
 	activity recorder
-
-	hotSession atomic.Pointer[stats.HotSession] // of HOTKEYS START; nil: there was none
 }
 
 // samples are figures that need a look now and then, not only when INFO asks.

@@ -6,6 +6,7 @@ import (
 	"strconv"
 
 	"github.com/cachedserver/cached/server/config"
+	"github.com/cachedserver/cached/server/internal/process"
 )
 
 func (v *infoView) server(f *fields) {
@@ -16,7 +17,7 @@ func (v *infoView) server(f *fields) {
 	f.text("redis_build_id", "0")
 	f.text("redis_mode", map[bool]string{true: "cluster", false: "standalone"}[v.showsCluster()])
 	f.text("cached_version", Version)
-	f.text("os", systemName())
+	f.text("os", process.SystemName())
 	f.ints("arch_bits", strconv.IntSize)
 	f.text("monotonic_clock", "Go runtime")
 	f.text("multiplexing_api", multiplexing(s.net.Loops()))
@@ -68,7 +69,7 @@ func (v *infoView) memory(f *fields) {
 	peak := s.samples.peakBytes.Load()
 	overhead := v.used - m.Dataset
 	f.bytes("used_memory", v.used)
-	f.bytes("used_memory_rss", v.proc.rss)
+	f.bytes("used_memory_rss", v.proc.RSS)
 	f.bytes("used_memory_peak", peak)
 	f.format("used_memory_peak_perc", "%.2f%%", percent(v.used, peak))
 	f.ints("used_memory_overhead", overhead, "used_memory_startup", s.samples.startupBytes, "used_memory_dataset", m.Dataset)
@@ -82,10 +83,10 @@ func (v *infoView) memory(f *fields) {
 	f.ints("allocator_frag_bytes", m.Resident-m.Used)
 	f.text("allocator_rss_ratio", "1.00")
 	f.zeros("allocator_rss_bytes")
-	f.ratio("rss_overhead_ratio", v.proc.rss, m.Resident)
-	f.ints("rss_overhead_bytes", v.proc.rss-m.Resident)
-	f.ratio("mem_fragmentation_ratio", v.proc.rss, v.used)
-	f.ints("mem_fragmentation_bytes", v.proc.rss-v.used)
+	f.ratio("rss_overhead_ratio", v.proc.RSS, m.Resident)
+	f.ints("rss_overhead_bytes", v.proc.RSS-m.Resident)
+	f.ratio("mem_fragmentation_ratio", v.proc.RSS, v.used)
+	f.ints("mem_fragmentation_bytes", v.proc.RSS-v.used)
 	f.zeros("mem_not_counted_for_evict", "mem_replication_backlog", "mem_total_replication_buffers", "mem_clients_slaves")
 	f.ints("mem_clients_normal", s.clientBytes())
 	f.zeros("mem_cluster_links", "mem_aof_buffer")

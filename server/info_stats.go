@@ -69,8 +69,8 @@ func (v *infoView) loops(f *fields) {
 
 // cpu has no figures of a main thread: no thread of this process is one.
 func (v *infoView) cpu(f *fields) {
-	f.format("used_cpu_sys", "%.6f", v.proc.sys.Seconds())
-	f.format("used_cpu_user", "%.6f", v.proc.user.Seconds())
+	f.format("used_cpu_sys", "%.6f", v.proc.System.Seconds())
+	f.format("used_cpu_user", "%.6f", v.proc.User.Seconds())
 	f.text("used_cpu_sys_children", "0.000000")
 	f.text("used_cpu_user_children", "0.000000")
 }

@@ -1,9 +1,9 @@
 package server
 
 import (
-	"runtime/metrics"
 	"time"
 
+	"github.com/cachedserver/cached/server/internal/process"
 	"github.com/cachedserver/cached/server/network"
 	"github.com/cachedserver/cached/server/store"
 )
@@ -16,7 +16,7 @@ type infoView struct {
 	ks   store.Stats
 	mem  store.Memory
 	net  network.Stats
-	proc process
+	proc process.Usage
 
 	clusterPort bool // asked by the cluster port
 	standalone  bool // asked by a client that port-mode hides the cluster from
@@ -26,30 +26,17 @@ type infoView struct {
 	used int64 // what maxmemory is compared with
 }
 
-// process is what the system says of us.
-type process struct {
-	rss       int64
-	user, sys time.Duration // of all threads
-}
-
 // look reads the node's figures.
 func (srv *Server) look() *infoView {
 	v := &infoView{
 		srv: srv, now: time.Now(),
 		ks: srv.ks.Stats(), mem: srv.ks.Memory(), net: srv.net.Stats(),
-		proc: readProcess(),
-		heap: goHeap(),
+		proc: process.Read(),
+		heap: process.HeapBytes(),
 	}
 	v.used = v.mem.Used
 	srv.samples.peak(v.used)
 	return v
-}
-
-// goHeap is what the Go runtime holds for objects.
-func goHeap() int64 {
-	s := []metrics.Sample{{Name: "/memory/classes/heap/objects:bytes"}}
-	metrics.Read(s)
-	return int64(s[0].Value.Uint64())
 }
 
 // uptime in whole seconds.

@@ -18,14 +18,14 @@ type measured struct {
 
 // measures tells whether calls are to be measured in this iteration.
 func (srv *Server) measures(now int64) bool {
-	return srv.stats.CountSlots() || srv.hotSession.Load() != nil && srv.hotSession.Load().Active(now)
+	return srv.stats.CountSlots() || srv.hotKeys.Session() != nil && srv.hotKeys.Session().Active(now)
 }
 
 // measure notes a call before it runs: EXEC forgets its commands then.
 func (s *session) measure(l *execContext, cmd *command.Command, args [][]byte) {
 	slot, _ := s.slotOf(cmd, args) // of keys of several slots, the first key's
 	m := measured{slot: slot, size: requestSize(args), bySlot: s.srv.stats.CountSlots()}
-	if h := s.srv.hotSession.Load(); h.Active(l.call.Now) {
+	if h := s.srv.hotKeys.Session(); h.Active(l.call.Now) {
 		m.hot, m.keys = h, copyArgs(cmd.KeysOf(args, nil))
 	}
 	l.measured = m

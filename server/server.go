@@ -20,6 +20,7 @@ import (
 	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/internal/certs"
 	"github.com/cachedserver/cached/server/internal/clusteradmin"
+	"github.com/cachedserver/cached/server/internal/hotkeys"
 	"github.com/cachedserver/cached/server/internal/outage"
 	"github.com/cachedserver/cached/server/invalidations"
 	"github.com/cachedserver/cached/server/network"
@@ -135,6 +136,7 @@ func (srv *Server) build() (err error) {
 		return errors.Join(err, srv.ks.Close())
 	}
 	srv.stats = stats.New(stats.Options{Loops: srv.net.Loops(), Commands: srv.names()})
+	srv.hotKeys = hotkeys.New(srv.clustered())
 	srv.contexts.New = func() any { return srv.newExecContext(srv.stats.Shared()) }
 	for i := range srv.net.Loops() {
 		srv.loops = append(srv.loops, srv.newExecContext(srv.stats.Shard(i)))

@@ -65,6 +65,10 @@ server/internal/admin: server/internal/argv server/internal/membership cluster s
 server/internal/certs: server/config
 server/internal/outage: server/internal/membership cluster
 server/internal/clusteradmin: server/internal/admin server/internal/argv server/internal/membership cluster cluster/secret protocol server/activity server/command server/config server/engine server/shard server/slots server/stats
+server/internal/admin/admintest: server/internal/admin server/engine server/command protocol
+server/internal/process:
+server/internal/diagnostics: server/internal/admin server/internal/argv server/stats server/engine server/command protocol
+server/internal/hotkeys: server/internal/admin server/internal/argv server/internal/process server/stats server/engine server/command protocol
 server:          server/internal/* server/multikey server/mirror server/backup server/replicate server/replicas server/shard server/slots cluster cluster/secret server/script server/acl server/persist cluster/atrest server/engine server/pubsub server/tracking server/invalidations server/broadcast server/network server/httpport server/ratelimit server/config server/stats server/activity +server/engine
 client:
 client/cachetest: client server server/config cluster

@@ -1,4 +1,4 @@
-package server
+package hotkeys
 
 import (
 	"slices"
@@ -7,36 +7,37 @@ import (
 	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/internal/admin"
 	"github.com/cachedserver/cached/server/internal/argv"
+	"github.com/cachedserver/cached/server/internal/process"
 	"github.com/cachedserver/cached/server/stats"
 )
 
-// startHotSession is HOTKEYS START METRICS count [CPU] [NET] and options in any order.
-func (s *session) startHotSession(c *engine.Call, args [][]byte) {
-	if s.srv.hotSession.Load().Active(c.Now) {
-		c.Out.Error(errHotStarted)
+// start implements HOTKEYS START METRICS count [CPU] [NET], followed by options in any order.
+func (t *Tracker) start(c *engine.Call, args [][]byte) {
+	if t.session.Load().Active(c.Now) {
+		c.Out.Error(errStarted)
 		return
 	}
-	o, rest, err := readHotMetrics(args)
+	o, rest, err := parseMetrics(args)
 	if err == nil {
-		err = s.readHotOptions(&o, rest)
+		err = t.parseOptions(&o, rest)
 	}
 	if err != nil {
 		c.Out.Error(err)
 		return
 	}
-	p := readProcess()
-	s.srv.hotSession.Store(stats.NewHotSession(o, c.Now, p.user, p.sys))
+	p := process.Read()
+	t.session.Store(stats.NewHotSession(o, c.Now, p.User, p.System))
 	c.Out.OK()
 }
 
-func readHotMetrics(args [][]byte) (o stats.HotOptions, rest [][]byte, err error) {
+func parseMetrics(args [][]byte) (o stats.HotOptions, rest [][]byte, err error) {
 	o = stats.HotOptions{Keys: 10, Sample: 1}
 	if len(args) < 2 || !argv.Is(args[0], "METRICS") {
-		return o, nil, errHotMetrics
+		return o, nil, errMetrics
 	}
 	n, ok := protocol.ParseInt(args[1])
 	if !ok || n < 1 || n > 2 {
-		return o, nil, errHotMetricCount
+		return o, nil, errMetricCount
 	}
 	named := int64(0)
 	for rest = args[2:]; len(rest) > 0; rest = rest[1:] {
@@ -47,47 +48,47 @@ func readHotMetrics(args [][]byte) (o stats.HotOptions, rest [][]byte, err error
 			break
 		}
 		if *metric {
-			return o, nil, errHotMetricTwice(rest[0])
+			return o, nil, errMetricTwice(rest[0])
 		}
 		*metric = true
 		named++
 	}
 	if named != n {
-		return o, nil, errHotMetricsNamed
+		return o, nil, errMetricsNamed
 	}
 	return o, rest, nil
 }
 
-func (s *session) readHotOptions(o *stats.HotOptions, args [][]byte) error {
+func (t *Tracker) parseOptions(o *stats.HotOptions, args [][]byte) error {
 	for ; len(args) > 1; args = args[2:] {
 		n, ok := protocol.ParseInt(args[1])
 		switch option := args[0]; {
 		case argv.Is(option, "COUNT"):
 			if !ok || n < 1 || n > 64 {
-				return errHotCount
+				return errCount
 			}
 			o.Keys = int(n)
 		case argv.Is(option, "DURATION"):
 			if !ok || n < 1 || n > 1_000_000 {
-				return errHotDuration
+				return errDuration
 			}
 			o.Seconds = n
 		case argv.Is(option, "SAMPLE"):
 			if !ok || n < 1 {
-				return errHotSample
+				return errSample
 			}
 			o.Sample = uint64(n)
 		case argv.Is(option, "SLOTS"):
-			if s.srv.shards == nil {
-				return errHotNoSlots
+			if !t.hasSlots {
+				return errNoSlots
 			}
 			if !ok || n < 1 || n > protocol.Slots {
-				return errHotSlotCount
+				return errSlotCount
 			}
 			if n > int64(len(args)-2) {
 				return protocol.ErrSyntax
 			}
-			if err := readHotSlots(o, args[2:2+n]); err != nil {
+			if err := parseSlots(o, args[2:2+n]); err != nil {
 				return err
 			}
 			args = args[n:]
@@ -101,7 +102,7 @@ func (s *session) readHotOptions(o *stats.HotOptions, args [][]byte) error {
 	return nil
 }
 
-func readHotSlots(o *stats.HotOptions, args [][]byte) error {
+func parseSlots(o *stats.HotOptions, args [][]byte) error {
 	for _, a := range args {
 		slot, ok := protocol.ParseInt(a)
 		if !ok || slot < 0 || slot >= protocol.Slots {
@@ -111,16 +112,16 @@ func readHotSlots(o *stats.HotOptions, args [][]byte) error {
 	}
 	slices.Sort(o.Slots)
 	if len(slices.Compact(slices.Clone(o.Slots))) < len(o.Slots) {
-		return errHotSlotTwice
+		return errSlotTwice
 	}
 	return nil
 }
 
-// replyHotSession replies what a session has found, as Redis 8.6 does: an array of one map, whose fields depend on what
-// was asked for.
-func (s *session) replyHotSession(c *engine.Call, h *stats.HotSession) {
-	p := readProcess()
-	r := h.Report(c.Now, p.user, p.sys)
+// replySession replies with a session's results in the format of Redis 8.6: an array of one map,
+// whose fields depend on the session's options.
+func (t *Tracker) replySession(c *engine.Call, h *stats.HotSession) {
+	p := process.Read()
+	r := h.Report(c.Now, p.User, p.System)
 	slots, sampled := h.Slots != nil, h.Slots != nil && h.Sample > 1
 	out, n := c.Out, 0
 	out.Array(1)
@@ -147,13 +148,13 @@ func (s *session) replyHotSession(c *engine.Call, h *stats.HotSession) {
 	number(h.CPU, "total-cpu-time-user-ms", r.User.Milliseconds())
 	number(h.CPU, "total-cpu-time-sys-ms", r.Sys.Milliseconds())
 	number(h.Net, "total-net-bytes", r.Sampled.Bytes())
-	add(h.CPU, "by-cpu-time-us", func() { replyHotCosts(out, r.ByCPU) })
-	add(h.Net, "by-net-bytes", func() { replyHotCosts(out, r.ByNet) })
+	add(h.CPU, "by-cpu-time-us", func() { replyCosts(out, r.ByCPU) })
+	add(h.Net, "by-net-bytes", func() { replyCosts(out, r.ByNet) })
 	out.FillMap(mark, n)
 }
 
-// replyHotCosts replies a flat list even in RESP3, as Redis does.
-func replyHotCosts(out *protocol.Writer, list []stats.HotCost) {
+// replyCosts replies with a flat list even in RESP3, as Redis does.
+func replyCosts(out *protocol.Writer, list []stats.HotCost) {
 	out.Array(2 * len(list))
 	for _, k := range list {
 		out.BulkString(k.Key)
@@ -161,7 +162,7 @@ func replyHotCosts(out *protocol.Writer, list []stats.HotCost) {
 	}
 }
 
-// replySlotRanges replies slots as a list of ranges, of which those of one slot are one number.
+// replySlotRanges replies with a list of slot ranges. A range of one slot has only one number.
 func replySlotRanges(out *protocol.Writer, slots []int) {
 	if slots == nil {
 		out.Array(1)

@@ -1,4 +1,4 @@
-package server
+package process
 
 import (
 	"os"
@@ -8,8 +8,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// residentBytes returns the process's RSS, and the part of it that maps files.
-func residentBytes() (rss, fileBacked int64) {
+// Resident returns the process's RSS, and the part of it that maps files.
+func Resident() (rss, fileBacked int64) {
 	fd, err := unix.Open("/proc/self/statm", unix.O_RDONLY|unix.O_CLOEXEC, 0) // os.ReadFile makes ten system calls
 	if err != nil {
 		return 0, 0
@@ -29,8 +29,8 @@ func residentBytes() (rss, fileBacked int64) {
 	return pages * int64(os.Getpagesize()), shared * int64(os.Getpagesize())
 }
 
-// systemName is the kernel's name, release and machine.
-func systemName() string {
+// SystemName returns the kernel's name, release and architecture.
+func SystemName() string {
 	var u unix.Utsname
 	if unix.Uname(&u) != nil {
 		return "Linux"

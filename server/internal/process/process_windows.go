@@ -1,4 +1,4 @@
-package server
+package process
 
 import (
 	"time"
@@ -6,16 +6,16 @@ import (
 	"golang.org/x/sys/windows"
 )
 
-// readProcess asks the system for our time; zero where it does not say.
-func readProcess() process {
+// Read returns the process's resource usage. Values that the system does not report are zero.
+func Read() Usage {
 	var created, ended, kernel, user windows.Filetime
 	if windows.GetProcessTimes(windows.CurrentProcess(), &created, &ended, &kernel, &user) != nil {
-		return process{}
+		return Usage{}
 	}
-	return process{user: span(user), sys: span(kernel)}
+	return Usage{User: span(user), System: span(kernel)}
 }
 
-// span reads a time that counts tenths of a microsecond, not since an epoch.
+// span converts a Filetime that holds a duration in units of 100 ns.
 func span(t windows.Filetime) time.Duration {
 	return 100 * time.Duration(uint64(t.HighDateTime)<<32|uint64(t.LowDateTime))
 }

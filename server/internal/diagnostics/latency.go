@@ -1,4 +1,4 @@
-package server
+package diagnostics
 
 import (
 	"github.com/cachedserver/cached/protocol"
@@ -9,58 +9,58 @@ import (
 	"github.com/cachedserver/cached/server/stats"
 )
 
-// latencyCommands are LATENCY: which events took long.
-func latencyCommands() []local {
-	return []local{
+// latencyCommands declares LATENCY.
+func latencyCommands() []admin.Command[Handler] {
+	return []admin.Command[Handler]{
 		{Command: command.Command{
 			Name: "LATENCY", Group: "server", Since: "2.8.13", Complexity: "Depends on subcommand.",
 			Summary: "Inspects recorded latency spikes.",
-		}, sub: []local{
+		}, Subcommands: []admin.Command[Handler]{
 			{Command: command.Command{
 				Name: "DOCTOR", Group: "server", Since: "2.8.13", Complexity: "O(1)",
 				Summary: "Explains the recorded latency spikes.",
 				Flags:   admin.Flags, Tips: []string{admin.TipVaries, admin.TipAllNodes, admin.TipSpecial},
-			}, run: (*session).latencyDoctor},
+			}, Run: Handler.latencyDoctor},
 			{Command: command.Command{
 				Name: "GRAPH", Group: "server", Since: "2.8.13", Complexity: "O(1)",
 				Syntax:  "event",
 				Summary: "Draws a text chart of an event's latency.",
 				Flags:   admin.Flags, Tips: []string{admin.TipVaries, admin.TipAllNodes, admin.TipSpecial},
-			}, run: (*session).latencyGraph},
+			}, Run: Handler.latencyGraph},
 			{Command: command.Command{
 				Name: "HISTOGRAM", Group: "server", Since: "7.0.0",
 				Complexity: "O(N) where N is the number of commands reported",
 				Syntax:     "[command [command ...]]",
 				Summary:    "Returns a latency histogram for each command.",
 				Flags:      admin.Flags, Tips: []string{admin.TipVaries, admin.TipAllNodes, admin.TipSpecial},
-			}, run: (*session).latencyHistogram},
+			}, Run: Handler.latencyHistogram},
 			{Command: command.Command{
 				Name: "HISTORY", Group: "server", Since: "2.8.13", Complexity: "O(1)",
 				Syntax:  "event",
 				Summary: "Returns an event's latency samples with timestamps.",
 				Flags:   admin.Flags, Tips: []string{admin.TipVaries, admin.TipAllNodes, admin.TipSpecial},
-			}, run: (*session).latencyHistory},
+			}, Run: Handler.latencyHistory},
 			{Command: command.Command{
 				Name: "LATEST", Group: "server", Since: "2.8.13", Complexity: "O(1)",
 				Summary: "Returns each event's latest and highest latency.",
 				Flags:   admin.Flags, Tips: []string{admin.TipVaries, admin.TipAllNodes, admin.TipSpecial},
-			}, run: (*session).latencyLatest},
+			}, Run: Handler.latencyLatest},
 			{Command: command.Command{
 				Name: "RESET", Group: "server", Since: "2.8.13", Complexity: "O(1)",
 				Syntax:  "[event [event ...]]",
 				Summary: "Clears the latency samples of the given events, or of all events.",
 				Flags:   admin.Flags, Tips: []string{admin.TipAllNodes, admin.TipAllSucceeded},
-			}, run: (*session).latencyReset},
+			}, Run: Handler.latencyReset},
 		}},
 	}
 }
 
-func (s *session) latencyDoctor(c *engine.Call) {
-	c.Out.Verbatim("txt", s.srv.stats.Latency.Doctor())
+func (h Handler) latencyDoctor(c *engine.Call) {
+	c.Out.Verbatim("txt", h.stats.Latency.Doctor())
 }
 
-func (s *session) latencyGraph(c *engine.Call) {
-	text, ok := s.srv.stats.Latency.Graph(string(c.Args[2]), c.Now/1000)
+func (h Handler) latencyGraph(c *engine.Call) {
+	text, ok := h.stats.Latency.Graph(string(c.Args[2]), c.Now/1000)
 	if !ok {
 		c.Out.Error(errNoSamples(c.Args[2]))
 		return
@@ -68,8 +68,8 @@ func (s *session) latencyGraph(c *engine.Call) {
 	c.Out.Verbatim("txt", text)
 }
 
-func (s *session) latencyLatest(c *engine.Call) {
-	events := s.srv.stats.Latency.Events()
+func (h Handler) latencyLatest(c *engine.Call) {
+	events := h.stats.Latency.Events()
 	c.Out.Array(len(events))
 	for _, e := range events {
 		c.Out.Array(4)
@@ -80,8 +80,8 @@ func (s *session) latencyLatest(c *engine.Call) {
 	}
 }
 
-func (s *session) latencyHistory(c *engine.Call) {
-	spikes := s.srv.stats.Latency.History(string(c.Args[2]))
+func (h Handler) latencyHistory(c *engine.Call) {
+	spikes := h.stats.Latency.History(string(c.Args[2]))
 	c.Out.Array(len(spikes))
 	for _, p := range spikes {
 		c.Out.Array(2)
@@ -90,27 +90,27 @@ func (s *session) latencyHistory(c *engine.Call) {
 	}
 }
 
-func (s *session) latencyReset(c *engine.Call) {
-	c.Out.Int(int64(s.srv.stats.Latency.Reset(argv.Strings(c.Args[2:])...)))
+func (h Handler) latencyReset(c *engine.Call) {
+	c.Out.Int(int64(h.stats.Latency.Reset(argv.Strings(c.Args[2:])...)))
 }
 
-// latencyHistogram answers for all commands, or for those named and their
-// subcommands; names that nobody has are left out.
-func (s *session) latencyHistogram(c *engine.Call) {
+// latencyHistogram reports all commands, or the named commands and their subcommands.
+// It ignores unknown names.
+func (h Handler) latencyHistogram(c *engine.Call) {
 	var list []*command.Command
 	for _, name := range c.Args[2:] {
-		if cmd := s.srv.table.Find(string(name)); cmd != nil {
+		if cmd := h.table.Find(string(name)); cmd != nil {
 			list = append(append(list, cmd), cmd.Subs()...)
 		}
 	}
 	if len(c.Args) == 2 {
-		list = s.srv.table.All()
+		list = h.table.All()
 	}
 	mark, n := c.Out.Deferred(), 0
 	for _, cmd := range list {
-		if h := s.srv.stats.Histogram(cmd.ID()); h != nil {
+		if hist := h.stats.Histogram(cmd.ID()); hist != nil {
 			c.Out.BulkString(cmd.FullName())
-			writeHistogram(c.Out, h)
+			writeHistogram(c.Out, hist)
 			n++
 		}
 	}
