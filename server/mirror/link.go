@@ -1,23 +1,21 @@
 package mirror
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"maps"
-	"net"
 	"slices"
 	"strconv"
 	"time"
 
+	"github.com/cachedserver/cached/internal/respconn"
 	"github.com/cachedserver/cached/protocol"
 )
 
 // link is a connection to a node of the other cluster. A round's commands are pipelined per database. None
 // of them is written before the target has accepted the SELECT of its database.
 type link struct {
-	conn  net.Conn
-	in    *protocol.Decoder
+	conn  *respconn.Conn
 	peer  uint64 // the other cluster, as marks name it
 	life  uint64 // another once it has lost keys
 	db    int    // selected
@@ -39,6 +37,12 @@ const anyDatabase = -1
 const (
 	dialFor    = 3 * time.Second
 	greetEvery = time.Second
+
+	// stallFirst is how long a link may make no progress. It covers a leader election in the target cluster.
+	stallFirst = 15 * time.Second
+	// stallMost limits the timeout, which doubles each time it expires. Data that socket buffers and
+	// proxies have accepted can take that long to arrive, and its progress is invisible to the sender.
+	stallMost = 8 * time.Minute
 )
 
 // connect reaches a node, and asks whose it is.
@@ -49,8 +53,7 @@ func (m *Mirror) connect(ctx context.Context, addr string) (*link, error) {
 	if err != nil {
 		return nil, err
 	}
-	conn = &progressConn{Conn: conn, timeout: m.stall}
-	l := &link{conn: conn, in: protocol.NewDecoder(conn), pending: map[int]*pipeline{}}
+	l := &link{conn: respconn.NewWithStallTimeout(conn, m.stall), pending: map[int]*pipeline{}}
 	if err := l.login(m.o.User, m.o.Password); err != nil {
 		conn.Close()
 		return nil, err
@@ -69,25 +72,17 @@ func (m *Mirror) connect(ctx context.Context, addr string) (*link, error) {
 var errItself = fmt.Errorf("a cluster cannot mirror to itself")
 
 func (l *link) login(user, password string) error {
-	switch {
-	case password == "":
-		return nil
-	case user == "":
-		return l.ask("AUTH", password)
+	if auth := respconn.AuthCommand(user, password); auth != nil {
+		return l.ask(auth...)
 	}
-	return l.ask("AUTH", user, password)
+	return nil
 }
 
 // call sends one command alone, and returns an error reply as a refusal.
 func (l *link) call(words ...string) (protocol.Reply, error) {
-	var out protocol.Writer
-	out.Command(words...)
-	if _, err := l.conn.Write(out.Drain()); err != nil {
-		return protocol.Reply{}, err
-	}
-	r, err := l.in.Read()
-	if err == nil && r.Kind == protocol.ErrorKind {
-		err = refusal(r.Str)
+	r, err := l.conn.Do(words...)
+	if text, ok := err.(respconn.ReplyError); ok {
+		err = refusal(text)
 	}
 	return r, err
 }
@@ -158,25 +153,11 @@ func (l *link) exchange(m *Mirror) error {
 	return nil
 }
 
-// send writes a pipeline and reads the replies at the same time, because the target may reply before it
-// has read all commands.
+// send writes a pipeline and handles its replies.
 func (l *link) send(m *Mirror, p *pipeline) error {
-	written := make(chan error, 1)
-	go func() {
-		_, err := l.conn.Write(p.out.Drain())
-		written <- err
-	}()
-	var fault error
-	for _, q := range p.requests {
-		r, err := l.in.Read()
-		if err != nil {
-			l.conn.Close() // ends the writer
-			<-written
-			return cmp.Or(fault, err)
-		}
-		fault = cmp.Or(fault, m.handleReply(l, q, r))
-	}
-	return cmp.Or(fault, <-written)
+	return l.conn.Pipeline(p.out.Drain(), len(p.requests), func(i int, r protocol.Reply) error {
+		return m.handleReply(l, p.requests[i], r)
+	})
 }
 
 // hello asks for the other cluster's number, life and time.

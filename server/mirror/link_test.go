@@ -11,6 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/cachedserver/cached/internal/respconn"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/store"
 )
@@ -19,9 +20,9 @@ import (
 func newTestLink(t *testing.T) (*Mirror, *link, net.Conn) {
 	near, far := net.Pipe()
 	t.Cleanup(func() { near.Close(); far.Close() })
-	conn := &progressConn{Conn: near, timeout: stallFirst}
+	conn := respconn.NewWithStallTimeout(near, stallFirst)
 	m := &Mirror{o: Options{Logger: slog.New(slog.DiscardHandler)}, parts: make([]partition, 1)}
-	return m, &link{conn: conn, in: protocol.NewDecoder(conn), peer: 7, pending: map[int]*pipeline{}}, far
+	return m, &link{conn: conn, peer: 7, pending: map[int]*pipeline{}}, far
 }
 
 func TestALinkTimesOutOnlyWithoutProgress(t *testing.T) {

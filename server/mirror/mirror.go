@@ -74,7 +74,7 @@ type Mirror struct {
 
 	// These belong to Run.
 	tagged []sentValue   // sent a moment ago
-	stall  time.Duration // the timeout of the next link; see progressConn
+	stall  time.Duration // the stall timeout of the next link
 	warned time.Time     // when a refusal was last logged
 
 	figures

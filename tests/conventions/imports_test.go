@@ -30,6 +30,7 @@ internal/prefetch:
 internal/bufpool:
 eviction:        internal/textfile
 protocol:
+internal/respconn: protocol
 server/value:    internal/prefetch
 cluster/secret:
 cluster/atrest:  internal/textfile
@@ -50,7 +51,7 @@ server/broadcast:     cluster server/tracking server/invalidations server/comman
 server/script:   server/command +server/command
 cluster:         internal/bufpool protocol cluster/secret cluster/atrest cluster/syncdir
 server/shard:    internal/bufpool server/engine cluster +server/engine
-server/mirror:   server/shard +server/shard
+server/mirror:   internal/respconn server/shard +server/shard
 server/slots:    protocol cluster
 server/replicate: protocol
 server/acl:      cluster/atrest cluster/syncdir internal/textfile server/command +server/command
@@ -78,11 +79,11 @@ cmd/internal/logqueue:
 cmd/internal/node: cmd/internal/logqueue server server/config +server
 cmd/apptier/internal: client client/clientprom cluster/secret
 cmd/apptier: cmd/internal/logqueue cmd/apptier/internal client client/clientprom cmd/internal/node
-cmd/internal/load: protocol server/rdb server/value
+cmd/internal/load: internal/respconn protocol server/rdb server/value
 cmd/internal/progress:
-cmd/internal/backup: cmd/internal/load cmd/internal/progress protocol server/backup server/rdb
+cmd/internal/backup: internal/respconn cmd/internal/load cmd/internal/progress protocol server/backup server/rdb
 cmd/internal/bench: internal/replies protocol
-cmd/internal/cli: cmd/internal/bench cmd/internal/progress cmd/internal/node cmd/internal/load cmd/internal/backup server cluster cluster/secret eviction +server
+cmd/internal/cli: internal/respconn cmd/internal/bench cmd/internal/progress cmd/internal/node cmd/internal/load cmd/internal/backup server cluster cluster/secret eviction +server
 cmd:             cmd/internal/cli
 deploy:
 tests:           *

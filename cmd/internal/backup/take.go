@@ -6,13 +6,13 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"strconv"
 	"strings"
 	"sync"
 	"time"
 
 	"github.com/cachedserver/cached/cmd/internal/load"
+	"github.com/cachedserver/cached/internal/respconn"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/backup"
 	"github.com/cachedserver/cached/server/rdb"
@@ -309,10 +309,9 @@ func (r refusal) passes() bool {
 	return false
 }
 
-// node is a connection to one.
+// node is a connection to a node of the source. It translates error replies for the retry logic.
 type node struct {
-	net.Conn
-	dec  *protocol.Decoder
+	*respconn.Conn
 	addr string
 }
 
@@ -321,27 +320,19 @@ func (s *Source) connect(addr string) (*node, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &node{c, protocol.NewDecoder(c), addr}, nil
+	return &node{respconn.New(c), addr}, nil
 }
 
 func (n *node) ask(words ...string) (protocol.Reply, error) {
-	if err := n.send(words); err != nil {
+	if err := n.Send(words...); err != nil {
 		return protocol.Reply{}, err
 	}
 	return n.answer()
 }
 
-func (n *node) send(words []string) error {
-	var w protocol.Writer
-	w.Command(words...)
-	b, _ := w.Bytes()
-	_, err := n.Write(b)
-	return err
-}
-
 func (n *node) answer() (protocol.Reply, error) {
-	n.SetReadDeadline(time.Now().Add(answerPatience)) //nolint:errcheck // a failure shows at once
-	r, err := n.dec.Read()
+	n.SetReadTimeout(answerPatience)
+	r, err := n.ReceiveAny()
 	switch {
 	case err != nil:
 		return r, fmt.Errorf("%s: %w", n.addr, err)
@@ -369,7 +360,7 @@ func (p *pieces) Read(b []byte) (int, error) {
 			return 0, io.EOF
 		}
 		if !p.asked {
-			if err := p.node.send(p.read); err != nil {
+			if err := p.node.Send(p.read...); err != nil {
 				return 0, err
 			}
 		}
@@ -379,7 +370,7 @@ func (p *pieces) Read(b []byte) (int, error) {
 		}
 		p.rest, p.ended = r.Str, r.Kind == protocol.NullKind
 		if p.asked = !p.ended; p.asked {
-			if err := p.node.send(p.read); err != nil {
+			if err := p.node.Send(p.read...); err != nil {
 				return 0, err
 			}
 		}

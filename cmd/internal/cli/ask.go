@@ -17,6 +17,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/cachedserver/cached/cluster"
+	"github.com/cachedserver/cached/internal/respconn"
 	"github.com/cachedserver/cached/protocol"
 )
 
@@ -63,8 +64,7 @@ func (t *target) addFlags(f *pflag.FlagSet) {
 
 // asked is a connection to a node.
 type asked struct {
-	conn net.Conn
-	dec  *protocol.Decoder
+	conn *respconn.Conn
 	addr string
 }
 
@@ -92,7 +92,7 @@ func (t *target) dial() (*asked, error) {
 	if err != nil {
 		return nil, err
 	}
-	a := &asked{conn, protocol.NewDecoder(conn), addr}
+	a := &asked{respconn.New(conn), addr}
 	if err := a.authenticate(t); err != nil {
 		conn.Close()
 		return nil, err
@@ -117,11 +117,7 @@ func (a *asked) authenticate(t *target) error {
 	if err != nil || password == "" {
 		return err
 	}
-	words := []string{"AUTH", password}
-	if user := t.username(); user != "" {
-		words = []string{"AUTH", user, password}
-	}
-	_, err = a.ask(words...)
+	_, err = a.ask(respconn.AuthCommand(t.username(), password)...)
 	return err
 }
 
@@ -187,8 +183,13 @@ func (a *asked) ask(words ...string) (protocol.Reply, error) {
 
 // askFor is ask of something that may take long.
 func (a *asked) askFor(patience time.Duration, words ...string) (protocol.Reply, error) {
-	a.conn.SetDeadline(time.Now().Add(patience)) //nolint:errcheck // a failure shows at once
-	r, err := ask(a.conn, a.dec, words...)
+	a.conn.SetTimeout(patience)
+	r, err := a.conn.Do(words...)
+	if text, ok := err.(respconn.ReplyError); ok {
+		// The error for an unknown command repeats the arguments, which may include a password.
+		message, _, _ := strings.Cut(string(text), ", with args beginning with")
+		err = fmt.Errorf("%s: %s", words[0], message)
+	}
 	switch {
 	case err == nil:
 	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF), errors.Is(err, os.ErrDeadlineExceeded), errors.Is(err, syscall.ECONNRESET):
@@ -199,23 +200,6 @@ func (a *asked) askFor(patience time.Duration, words ...string) (protocol.Reply,
 		err = errors.New("the node requires a password: set CACHED_PASSWORD or use --password-file (and --user for an ACL user)")
 	case strings.Contains(err.Error(), "unknown command"), strings.Contains(err.Error(), "unknown subcommand"):
 		err = fmt.Errorf("%s is not a cached node, or runs a release that does not support this command (%w)%s", a.addr, err, ofPackage(a.addr))
-	}
-	return r, err
-}
-
-// ask sends a command and reads its reply; an error reply is an error.
-func ask(conn net.Conn, dec *protocol.Decoder, words ...string) (protocol.Reply, error) {
-	var w protocol.Writer
-	w.Command(words...)
-	b, _ := w.Bytes()
-	if _, err := conn.Write(b); err != nil {
-		return protocol.Reply{}, err
-	}
-	r, err := dec.Read()
-	if err == nil && r.Kind == protocol.ErrorKind {
-		// The error for an unknown command repeats the arguments, which may include a password.
-		message, _, _ := strings.Cut(string(r.Str), ", with args beginning with")
-		err = fmt.Errorf("%s: %s", words[0], message)
 	}
 	return r, err
 }

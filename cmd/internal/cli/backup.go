@@ -105,7 +105,7 @@ func (t *target) dialAny(addr string) (net.Conn, error) {
 		a.close()
 		return nil, err
 	}
-	return a.conn, a.conn.SetDeadline(time.Time{})
+	return a.conn.Detach()
 }
 
 func (w *watched) takeBackup(t *target, path string, s *backup.Source) error {

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/cachedserver/cached/internal/respconn"
 	"github.com/cachedserver/cached/protocol"
 )
 
@@ -45,11 +46,10 @@ type command struct {
 	done  func(r protocol.Reply, again bool) error
 }
 
-// conn is a connection to one server.
+// conn is a connection to one server, with its selected database.
 type conn struct {
-	net.Conn
-	dec *protocol.Decoder
-	db  int
+	*respconn.Conn
+	db int
 }
 
 const (
@@ -362,7 +362,7 @@ func (t *Target) connect(addr string) (*conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := &conn{Conn: plain, dec: protocol.NewDecoder(plain)}
+	c := &conn{Conn: respconn.New(plain)}
 	t.conns[addr] = c
 	return c, nil
 }
@@ -389,17 +389,12 @@ func (c *conn) selectDB(db int) error {
 	if c.db == db {
 		return nil
 	}
-	n := strconv.Itoa(db)
-	cmd := &command{frame: fmt.Appendf(nil, "*2\r\n$6\r\nSELECT\r\n$%d\r\n%s\r\n", len(n), n)}
-	if err := c.send([]*command{cmd}); err != nil {
-		return err
-	}
-	r, err := c.reply(cmd)
+	r, err := c.call("SELECT", strconv.Itoa(db))
 	if err != nil {
 		return err
 	}
 	if r.Kind == protocol.ErrorKind {
-		if again, why := cmd.retry(r); again {
+		if again, why := new(command).retry(r); again {
 			return why
 		}
 		return refusal(fmt.Sprintf("database %d: %s", db, r.Str))
@@ -408,42 +403,47 @@ func (c *conn) selectDB(db int) error {
 	return nil
 }
 
+// call sends one command outside any batch. It returns an error reply like any other reply.
+func (c *conn) call(args ...string) (protocol.Reply, error) {
+	c.SetTimeout(replyPatience)
+	if err := c.Send(args...); err != nil {
+		return protocol.Reply{}, err
+	}
+	return c.ReceiveAny()
+}
+
 // send writes commands.
 func (c *conn) send(list []*command) error {
-	c.SetDeadline(time.Now().Add(replyPatience)) //nolint:errcheck // a failure shows at once
-	batch := make(net.Buffers, 0, len(list))
+	c.SetTimeout(replyPatience)
 	for _, cmd := range list {
 		if cmd.ask {
-			batch = append(batch, []byte("*1\r\n$6\r\nASKING\r\n"))
+			if err := c.Send("ASKING"); err != nil {
+				return err
+			}
 		}
-		batch = append(batch, cmd.frame)
+		if err := c.SendEncoded(cmd.frame); err != nil {
+			return err
+		}
 	}
-	_, err := batch.WriteTo(c)
-	return err
+	return nil
 }
 
 // reply reads the reply of a command.
 func (c *conn) reply(cmd *command) (protocol.Reply, error) {
 	if cmd.ask {
-		if _, err := c.dec.Read(); err != nil {
+		if _, err := c.ReceiveAny(); err != nil {
 			return protocol.Reply{}, err
 		}
 	}
-	return c.dec.Read()
+	return c.ReceiveAny()
 }
 
 // learnSlots asks which server has which slot.
 func (t *Target) learnSlots() error {
-	t.out.Command("CLUSTER", "SLOTS")
-	frame := t.out.Buffers(nil)[0]
-	t.out.Reset(nil)
 	c, err := t.connect(t.addrs[0])
 	var r protocol.Reply
 	if err == nil {
-		cmd := &command{frame: frame}
-		if err = c.send([]*command{cmd}); err == nil {
-			r, err = c.reply(cmd)
-		}
+		r, err = c.call("CLUSTER", "SLOTS")
 	}
 	if err != nil {
 		t.lose(t.addrs[0])

@@ -1,19 +1,12 @@
-package mirror
+package respconn
 
 import (
 	"net"
 	"time"
 )
 
-const (
-	// stallFirst is how long a link may make no progress. It covers a leader election in the target cluster.
-	stallFirst = 15 * time.Second
-	// stallMost limits the timeout, which doubles each time it expires. Data that socket buffers and
-	// proxies have accepted can take that long to arrive, and its progress is invisible to the sender.
-	stallMost = 8 * time.Minute
-
-	writeStep = 16 << 10 // bytes
-)
+// writeStep is the size of one write in bytes. Each completed write counts as progress.
+const writeStep = 16 << 10
 
 // progressConn is a connection whose reads and writes fail when neither has made progress for timeout.
 type progressConn struct {
