@@ -21,6 +21,7 @@ func (standaloneMode) configureNetwork(*network.Options) {}
 func (m standaloneMode) openLog() {
 	srv := m.srv
 	srv.log, srv.notifier, srv.runsInline = engine.Solo{Engine: srv.engine}, localNotifier{srv}, true
+	srv.migrator = newMigrator(srv)
 }
 
 func (m standaloneMode) followConfig() {

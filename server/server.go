@@ -21,6 +21,7 @@ import (
 	"github.com/cachedserver/cached/server/internal/certs"
 	"github.com/cachedserver/cached/server/internal/clusteradmin"
 	"github.com/cachedserver/cached/server/internal/hotkeys"
+	"github.com/cachedserver/cached/server/internal/migrate"
 	"github.com/cachedserver/cached/server/internal/outage"
 	"github.com/cachedserver/cached/server/invalidations"
 	"github.com/cachedserver/cached/server/network"
@@ -65,6 +66,8 @@ type Server struct {
 
 	figures
 	clientMemory clientMemory
+
+	migrator *migrate.Migrator // nil on a cluster node
 
 	cron *cron
 	instance
