@@ -63,7 +63,7 @@ func (s *session) await(l *execContext) {
 	}
 	waiter.OnAgain(w.arm)
 	w.arm(waiter.Again())
-	if w.cmd.Is(command.Write) && s.srv.readOnlyReplica() { // since a moment ago
+	if w.cmd.Is(command.Write) && s.srv.master.ReadOnly() { // since a moment ago
 		w.giveUp(errNowReplica)
 	}
 }

@@ -49,9 +49,9 @@ func (srv *Server) checkWritable() error {
 // checkReplica refuses what a replica does not serve.
 func (srv *Server) checkReplica(flags command.Flags) error {
 	switch {
-	case flags&command.Write != 0 && srv.readOnlyReplica():
+	case flags&command.Write != 0 && srv.master.ReadOnly():
 		return errReadOnly
-	case flags&command.Stale == 0 && srv.masterDown():
+	case flags&command.Stale == 0 && srv.master.MasterDown():
 		return errMasterDown
 	}
 	return nil

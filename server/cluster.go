@@ -5,14 +5,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math"
 	"net"
 	"strconv"
 	"sync/atomic"
 	"time"
 
 	"github.com/cachedserver/cached/cluster"
-	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/server/activity"
 	"github.com/cachedserver/cached/server/broadcast"
 	"github.com/cachedserver/cached/server/command"
@@ -242,25 +240,6 @@ func (srv *Server) drain(ctx context.Context) {
 	if err := srv.Node().Drain(ctx); err != nil {
 		srv.logger.Warn("shutting down before other nodes have finished taking over from this node", "err", err)
 	}
-}
-
-// majorityCopies is how many copies beside the leader's have every write that was
-// acknowledged: a majority has, whatever WAIT asks for, and nobody need wait for that.
-func (srv *Server) majorityCopies() int64 {
-	if srv.Node() == nil {
-		return 0
-	}
-	least := math.MaxInt
-	for _, p := range srv.Node().Topology().Partitions {
-		voters := 0
-		for _, r := range p.Replicas {
-			if r.Role == meta.Voter || r.Role == meta.Leaving {
-				voters++
-			}
-		}
-		least = min(least, voters/2)
-	}
-	return int64(least)
 }
 
 // closeCluster leaves the cluster.

@@ -55,7 +55,7 @@ func (srv *Server) killClients(f *clientFilter, caller *session) (n int) {
 		}
 		n++
 	}
-	l := srv.master.current()
+	l := srv.master.Link()
 	if l != nil && l.Break(func(remote, local string) bool { return f.fits(connected{remote, local, classMaster, nil}) }) {
 		n++
 	}

@@ -50,18 +50,6 @@ func serverCommands() []local {
 			Summary: "Returns the node's Unix time as seconds and microseconds.",
 			Flags:   admin.AlwaysFlags | command.Fast, Tips: []string{admin.TipVaries},
 		}, run: (*session).clock, early: true},
-		{Command: command.Command{
-			Name: "WAIT", Group: "connection", Since: "3.0.0", Complexity: "O(1)",
-			Syntax:  "numreplicas timeout",
-			Summary: "Waits until replicas have received this connection's writes.",
-			Tips:    []string{admin.TipAllShards, admin.TipMin},
-		}, run: (*session).wait},
-		{Command: command.Command{
-			Name: "WAITAOF", Group: "connection", Since: "7.2.0", Complexity: "O(1)",
-			Syntax:  "numlocal numreplicas timeout",
-			Summary: "Waits until this connection's writes are on disk.",
-			Flags:   command.Unbounded, Tips: []string{admin.TipAllShards, admin.TipMin},
-		}, run: (*session).waitAOF},
 	}
 }
 
@@ -93,66 +81,4 @@ func (s *session) clock(c *engine.Call) {
 	c.Out.Array(2)
 	c.Out.BulkInt(c.Clock / 1e6)
 	c.Out.BulkInt(c.Clock % 1e6)
-}
-
-// wait waits for replicas, within a script or EXEC for none.
-func (s *session) wait(c *engine.Call) {
-	n, err := waitArgs(c.Args[1:])
-	switch {
-	case err != nil:
-		c.Out.Error(err)
-	case s.srv.isReplica():
-		c.Out.Error(errWaitBehind)
-	case s.srv.clustered():
-		c.Out.Int(s.srv.majorityCopies())
-	default:
-		timeout, _ := protocol.ParseInt(c.Args[2])
-		s.waitForReplicas(c, n, timeout)
-	}
-}
-
-func (s *session) waitAOF(c *engine.Call) {
-	local, err := waitArgs(c.Args[1:])
-	switch {
-	case err != nil:
-		c.Out.Error(err)
-	case local > 1:
-		c.Out.Error(admin.ErrRange(0, 1))
-	case c.Scripted: // it waits for nothing
-		c.Out.Array(2)
-		c.Out.Int(0)
-		c.Out.Int(0)
-	case local > 0 && !s.srv.disk.Flush():
-		c.Out.Error(errNoAOF)
-	case local > 0:
-		c.Out.Array(2)
-		c.Out.Int(1)
-		c.Out.Int(0)
-	default:
-		c.Out.Array(2)
-		c.Out.Int(0)
-		c.Out.Int(0)
-	}
-}
-
-// waitArgs reads counts and, last, a timeout; it returns the first count.
-func waitArgs(args [][]byte) (first int64, err error) {
-	for i, a := range args {
-		n, ok := protocol.ParseInt(a)
-		timeout := i == len(args)-1
-		switch {
-		case !ok && timeout:
-			return 0, admin.ErrTimeout
-		case !ok:
-			return 0, protocol.ErrNotInteger
-		case n < 0 && timeout:
-			return 0, admin.ErrNegativeTimeout
-		case n < 0 && len(args) == 3:
-			return 0, protocol.ErrNotPositive
-		}
-		if i == 0 {
-			first = n
-		}
-	}
-	return first, nil
 }

@@ -50,6 +50,7 @@ func locals() []local {
 		configCommands(),
 		diagnosticCommands(),
 		serverCommands(),
+		waitCommands(),
 		migrateCommands(),
 		replicaCommands(),
 		shutdownCommands(),

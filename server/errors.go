@@ -44,23 +44,14 @@ const (
 	errSaveFailed      = protocol.Error("ERR the snapshot was not written; see the server log for the cause")
 	errLoadFailed      = protocol.Error("ERR Error trying to load the RDB dump, check server logs")
 	errUnsaved         = protocol.Error("MISCONF Redis is configured to save RDB snapshots, but it's currently unable to persist to disk. Commands that may modify the data set are disabled, because this instance is configured to report errors during writes if RDB snapshotting fails (stop-writes-on-bgsave-error option). Please check the Redis logs for details about the RDB error.")
-	errNoFailover      = protocol.Error("ERR FAILOVER is not needed: a cluster fails over automatically. To fail over a standalone node, pause writes and run WAIT. Then run REPLICAOF NO ONE on the replica")
-	errMasterPort      = protocol.Error("ERR Invalid master port")
 	errReadOnly        = protocol.Error("READONLY You can't write against a read only replica.")
 	errNowReplica      = protocol.Error("UNBLOCKED force unblock from blocking operation, instance state changed (master -> replica?)")
 	errMasterDown      = protocol.Error("MASTERDOWN Link with MASTER is down and replica-serve-stale-data is set to 'no'.")
-	errNoMasterLink    = protocol.Error("NOMASTERLINK Can't SYNC with a node that is itself a replica: replicate from its master instead")
-	errFollowInCluster = protocol.Error("ERR REPLICAOF not allowed in cluster mode.")
 	errDoorsOfMember   = protocol.Error("a cluster node cannot change its address at run time: change the configuration and restart the node")
 	errLogOfMember     = protocol.Error("a cluster node cannot enable or disable its WAL at run time: change the configuration and restart the node")
-	errSyncInCluster   = protocol.Error("ERR a cluster node does not support SYNC or PSYNC because one node might not hold all the keys")
-	errSyncInMulti     = protocol.Error("ERR SYNC and PSYNC are not allowed inside MULTI")
 	errFewReplicas     = protocol.Error("NOREPLICAS Not enough good replicas to write.")
-	errWaitBehind      = protocol.Error("ERR WAIT cannot be used with replica instances. Please also note that since Redis 4.0 if a replica is configured to be writable (which is not the default) writes to replicas are just local and are not propagated.")
-	errRDBFilter       = protocol.Error("ERR rdb-filter-only is not supported: only complete snapshots are sent")
 	errPushProto       = protocol.Error("ERR RESP2 is not supported by this command")
 	errSampleType      = protocol.Error("ERR Wrong protocol type name. Please use one of the following: string|integer|double|bignum|null|array|set|map|attrib|push|verbatim|true|false")
-	errNoAOF           = protocol.Error("ERR WAITAOF cannot be used when numlocal is set but appendonly is disabled.")
 )
 
 // Texts of users and rights.
@@ -128,10 +119,6 @@ func errNoLonger(d acl.Denial) error {
 // errScriptDenied answers a call that a script made.
 func errScriptDenied(why string) error {
 	return protocol.Errorf("ERR ACL failure in script: %s", why)
-}
-
-func errReplOption(name []byte) error {
-	return protocol.Errorf("ERR Unrecognized REPLCONF option: %s", argv.Cut(name, 128))
 }
 
 func errNoCategory(name []byte) error {

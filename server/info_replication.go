@@ -2,36 +2,8 @@ package server
 
 import (
 	"fmt"
-	"strconv"
 	"strings"
-	"time"
-
-	"github.com/cachedserver/cached/server/engine"
 )
-
-// masterRole answers ROLE for a node that follows nobody.
-func (s *session) masterRole(c *engine.Call) {
-	if s.srv.shards != nil {
-		s.clusterRole(c)
-		return
-	}
-	c.Out.Array(3)
-	c.Out.BulkString("master")
-	c.Out.Int(s.srv.replicas.Position().Offset)
-	mark, n := c.Out.Deferred(), 0
-	for _, r := range s.srv.replicas.List() {
-		at := r.Status(time.Now())
-		if !at.Online {
-			continue
-		}
-		c.Out.Array(3)
-		c.Out.BulkString(at.Host)
-		c.Out.BulkString(strconv.Itoa(at.Port))
-		c.Out.BulkInt(at.Acked)
-		n++
-	}
-	c.Out.FillArray(mark, n)
-}
 
 // replicationRole is the node's part in replication, as HELLO tells it.
 func (s *session) replicationRole() string {
@@ -45,7 +17,7 @@ func (s *session) replicationRole() string {
 func (v *infoView) replication(f *fields) {
 	srv := v.srv
 	at := srv.replicas.Position()
-	if l := srv.master.current(); l != nil {
+	if l := srv.master.Link(); l != nil {
 		srv.masterInfo(f, l)
 		if p := l.Position(); p.ID != "" {
 			at = p

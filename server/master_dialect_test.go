@@ -15,8 +15,8 @@ import (
 func applyFromMaster(t *testing.T, srv *Server, lines ...string) {
 	t.Helper()
 	for _, line := range lines {
-		if err := srv.master.Apply(0, [][][]byte{bytes.Fields([]byte(line))}); err != nil || srv.master.faults.Load() > 0 {
-			t.Fatalf("%s: %v, %d failed commands", line, err, srv.master.faults.Load())
+		if err := srv.master.Apply(0, [][][]byte{bytes.Fields([]byte(line))}); err != nil || srv.master.Failures() > 0 {
+			t.Fatalf("%s: %v, %d failed commands", line, err, srv.master.Failures())
 		}
 	}
 }
@@ -46,7 +46,7 @@ func (j *recordedWrites) replica(t *testing.T) *client {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	for _, record := range j.records {
-		if err := srv.master.applyRecord(record); err != nil {
+		if err := srv.master.Apply(0, [][][]byte{{[]byte(replicate.Record), record}}); err != nil {
 			t.Fatal(err)
 		}
 	}

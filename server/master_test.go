@@ -20,10 +20,10 @@ func TestClientKillMeansTheMasterToo(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	connected := func() bool { return follows.master.state() == replicate.Connected }
+	connected := func() bool { return follows.master.State() == replicate.Connected }
 	replica.expect("REPLICAOF "+host+" "+port, "OK")
 	eventually(t, "the replica follows", connected)
-	link := follows.master.current()
+	link := follows.master.Link()
 	replica.expect("CLIENT KILL TYPE normal", "(integer) 0", "CLIENT KILL ADDR "+addr+" TYPE master", "(integer) 1")
 	eventually(t, "the replica goes on where it was", func() bool { return connected() && link.Figures().Partial == 1 })
 	replica.expect("CLIENT KILL "+addr, "OK")
@@ -48,7 +48,7 @@ func TestWaitsEndWhenTheNodeFollows(t *testing.T) {
 	if _, err := waits.dec.Read(); err == nil {
 		t.Error("its connection is still open")
 	}
-	eventually(t, "the replica follows", func() bool { return follows.master.state() == replicate.Connected })
+	eventually(t, "the replica follows", func() bool { return follows.master.State() == replicate.Connected })
 	master.expect("RPUSH l a", "(integer) 1")
 	replica.eventually("LINDEX l 0", "a")
 	if got := replica.text("INFO commandstats"); !strings.Contains(got, "cmdstat_rpush:calls=1,") {
@@ -67,7 +67,7 @@ func followed(t *testing.T) (master, replica *client, follows *Server) {
 	}
 	master, replica = dial(t, leads), dial(t, follows)
 	replica.expect("REPLICAOF "+host+" "+port, "OK")
-	eventually(t, "the replica follows", func() bool { return follows.master.state() == replicate.Connected })
+	eventually(t, "the replica follows", func() bool { return follows.master.State() == replicate.Connected })
 	return master, replica, follows
 }
 
@@ -76,7 +76,7 @@ func TestAReplicaCountsWhatFails(t *testing.T) {
 	master, replica, follows := followed(t)
 	master.expect("DEBUG REPLICATE SET k v", "OK", "DEBUG REPLICATE LPUSH k v", "OK", "EXISTS k", "(integer) 0")
 	replica.eventually("GET k", "v")
-	eventually(t, "the replica counts the failure", func() bool { return follows.master.faults.Load() == 1 })
+	eventually(t, "the replica counts the failure", func() bool { return follows.master.Failures() == 1 })
 }
 
 // A replica without a write is no copy: the link ends and says why, unless it is told to go on.
@@ -88,12 +88,12 @@ func TestTheLinkEndsAtACommandThatIsNotKnown(t *testing.T) {
 		name, _, _ := strings.Cut(command, " ")
 		master.expect("DEBUG REPLICATE "+command, "OK", "SET later v", "OK")
 		eventually(t, "the link ends at "+name, func() bool {
-			why := follows.master.current().Figures().Broken
+			why := follows.master.Link().Figures().Broken
 			return why != nil && strings.Contains(why.Error(), name)
 		})
 		replica.expect("EXISTS later", "(integer) 0", "CONFIG SET replica-skip-unknown-commands yes", "OK")
 		replica.eventually("GET later", "v")
-		if n := follows.master.faults.Load(); n != 1 {
+		if n := follows.master.Failures(); n != 1 {
 			t.Errorf("%s: %d commands were left out", name, n)
 		}
 	}
@@ -108,7 +108,7 @@ func TestAHalfUnderstoodTransactionIsNotRepeated(t *testing.T) {
 		master.expect("DEBUG REPLICATE "+command, "OK")
 	}
 	eventually(t, "the link ends for good", func() bool {
-		why := follows.master.current().Figures().Broken
+		why := follows.master.Link().Figures().Broken
 		return why != nil && strings.Contains(why.Error(), "run REPLICAOF again to resync")
 	})
 	replica.expect("GET n", "1")
@@ -123,7 +123,7 @@ func TestNewerCommandsOfAMasterAreApplied(t *testing.T) {
 	}
 	replica.eventually("GET last", "1")
 	replica.expect("EXISTS a", "(integer) 0", "GET b", "2", "GET c", "3", "GET d", "2", "XLEN q", "(integer) 1")
-	if n := follows.master.faults.Load(); n != 0 {
+	if n := follows.master.Failures(); n != 0 {
 		t.Errorf("%d commands failed", n)
 	}
 }

@@ -3,6 +3,7 @@ package server
 import (
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
+	"github.com/cachedserver/cached/server/internal/replication"
 	"github.com/cachedserver/cached/server/network"
 	"github.com/cachedserver/cached/server/persist"
 	"github.com/cachedserver/cached/server/pubsub"
@@ -79,7 +80,7 @@ func (clusterMode) checkReplicas() error { return nil }
 // checkQueueable refuses REPLICAOF before EXEC, because Sentinel queues CLIENT KILL after it.
 func (m clusterMode) checkQueueable(cmd *command.Command) error {
 	if m.srv.locals[cmd.ID()].makesReplica {
-		return errFollowInCluster
+		return replication.ErrClusterNode
 	}
 	return nil
 }

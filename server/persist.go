@@ -6,7 +6,6 @@ import (
 	"github.com/cachedserver/cached/server/backup"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/persist"
-	"github.com/cachedserver/cached/server/replicate"
 )
 
 // storage is what the node keeps in files.
@@ -22,7 +21,7 @@ func (srv *Server) openDisk() {
 		Config: srv.config, Engine: srv.engine, Table: srv.table, Logger: srv.logger, Keys: &srv.encryption.keys,
 		Settings: func() *command.Settings { return srv.settings.Load() },
 		Changes:  srv.changes, Evict: func(now int64) { srv.evictToLimit(now) }, Halt: func() { srv.halt() }, Version: redisVersion,
-		Functions: functionStore{srv}, Master: &srv.master, Torn: srv.scripts.torn.Load,
+		Functions: functionStore{srv}, Master: diskMaster{srv}, Torn: srv.scripts.torn.Load,
 	}
 	srv.mode.configureDisk(&o)
 	srv.disk = persist.Open(o)
@@ -37,14 +36,11 @@ func (srv *Server) Recover() error {
 	if err := srv.dataImport.await(); err != nil {
 		return err
 	}
-	at, err := srv.disk.Recover(srv.configuredMaster() != nil)
+	at, err := srv.disk.Recover(srv.master.Configured())
 	if err != nil {
 		return fmt.Errorf("server: %w", err)
 	}
-	if at != (persist.Origin{}) {
-		srv.master.lastPosition = replicate.Position{ID: at.ID, Offset: at.Offset, DB: at.DB}
-	}
-	return srv.replicateAtStart()
+	return srv.master.Start(at)
 }
 
 // loads tells whether the node is reading what it is to hold.

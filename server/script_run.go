@@ -272,14 +272,14 @@ func (h *scriptHost) checkFlags() error {
 		if err := s.srv.checkWritable(); err != nil {
 			return err
 		}
-		if s.srv.readOnlyReplica() {
+		if s.srv.master.ReadOnly() {
 			return errReadOnly
 		}
 		if c.Cmd.Is(command.Read) {
 			return errWriteInRO
 		}
 	}
-	if h.flags&script.AllowStale == 0 && s.srv.masterDown() {
+	if h.flags&script.AllowStale == 0 && s.srv.master.MasterDown() {
 		return errMasterDown
 	}
 	if s.execTx == nil && !s.srv.evictForScript(c.Now, s.onWorker()) {
@@ -413,9 +413,9 @@ func (h *scriptHost) Refuse(cmd *command.Command, args [][]byte) error {
 		}
 	}
 	switch {
-	case !cmd.Is(command.Stale) && s.srv.masterDown():
+	case !cmd.Is(command.Stale) && s.srv.master.MasterDown():
 		return errScriptStale
-	case cmd.Is(command.Write) && s.srv.readOnlyReplica():
+	case cmd.Is(command.Write) && s.srv.master.ReadOnly():
 		return errReadOnly
 	case h.noRoom && cmd.Is(command.DenyOOM) && h.changes == 0:
 		return errScriptCommand

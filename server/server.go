@@ -23,6 +23,7 @@ import (
 	"github.com/cachedserver/cached/server/internal/hotkeys"
 	"github.com/cachedserver/cached/server/internal/migrate"
 	"github.com/cachedserver/cached/server/internal/outage"
+	"github.com/cachedserver/cached/server/internal/replication"
 	"github.com/cachedserver/cached/server/invalidations"
 	"github.com/cachedserver/cached/server/network"
 	"github.com/cachedserver/cached/server/pubsub"
@@ -59,7 +60,8 @@ type Server struct {
 	scripts scripting
 	messaging
 	suspendedSessions
-	redisReplication
+	master   *replication.Follower
+	replicas *replicas.Set
 	clusterState
 	clusterAdmin *clusteradmin.Cluster
 	dataImport   dataImport
@@ -144,11 +146,7 @@ func (srv *Server) build() (err error) {
 	for i := range srv.net.Loops() {
 		srv.loops = append(srv.loops, srv.newExecContext(srv.stats.Shard(i)))
 	}
-	srv.replicas = replicas.New(replicas.Options{
-		Config: srv.config, Keyspace: srv.ks, Engine: srv.engine, Disk: srv.disk, Table: srv.table,
-		Logger: srv.logger, Keys: &srv.encryption.keys, RunID: srv.runID, Closing: srv.shutdown.closing,
-	})
-	srv.openMasterLink()
+	srv.openReplication()
 	srv.activity.open()
 	srv.openClusterAdmin()
 	srv.ks.SetMakeRoom(srv.makeWorkingRoom)
@@ -219,7 +217,7 @@ func (srv *Server) close(ctx context.Context) error {
 	close(srv.shutdown.closing)
 	srv.disk.StopLoading()
 	srv.copies.Close()
-	srv.closeMasterLink()
+	srv.master.Close()
 	srv.pauses.end()
 	srv.admission.endWaiting()
 	srv.closeBlocked()
