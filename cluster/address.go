@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/cachedserver/cached/cluster/datadir"
 	"github.com/cachedserver/cached/cluster/meta"
 )
 
@@ -31,11 +32,9 @@ type toldAddress struct {
 	addr        string
 }
 
-const peersFile = "peers.json"
-
 func newAddressBook(n *Node) *addressBook {
 	b := &addressBook{node: n, said: map[NodeID]toldAddress{}, saved: map[NodeID]string{}, seen: map[NodeID]time.Time{}, lost: map[NodeID]time.Time{}}
-	if n.me.dir != "" {
+	if n.me.Dir() != "" {
 		b.load()
 	}
 	return b
@@ -44,8 +43,8 @@ func newAddressBook(n *Node) *addressBook {
 // load reads the peers' addresses that the dir has. They are a hint: without it the
 // metadata and the join list serve.
 func (b *addressBook) load() {
-	n, path := b.node, filepath.Join(b.node.me.dir, peersFile)
-	kept, err := readPeers(n.me.dir)
+	n, path := b.node, filepath.Join(b.node.me.Dir(), datadir.PeersFile)
+	kept, err := datadir.ReadPeers(n.me.Dir())
 	moved := ""
 	switch {
 	case errors.Is(err, os.ErrNotExist) && !n.before.Peers:
@@ -57,20 +56,10 @@ func (b *addressBook) load() {
 		err = errors.New("the address file was written by another node")
 	}
 	if !errors.Is(err, os.ErrNotExist) {
-		moved, _ = setAside(path) //nolint:errcheck // it is written anew anyway
-		n.me.moved = append(n.me.moved, moved)
+		moved = n.me.DiscardPeers()
 	}
 	n.log.Warn("cannot use the file that lists the addresses of the other nodes", "file", path, "why", err, "moved_to", moved,
 		"remedy", "the file is rebuilt automatically when another node responds. If no node responds, specify running nodes with --join")
-}
-
-// readPeers reads the addresses that a dir has of a node's peers.
-func readPeers(dir string) (peers map[NodeID]string, err error) {
-	b, err := os.ReadFile(filepath.Join(dir, peersFile))
-	if err == nil {
-		err = json.Unmarshal(b, &peers)
-	}
-	return peers, err
 }
 
 func addressOf(m *meta.Node) string {
@@ -152,7 +141,7 @@ func (b *addressBook) alive(id NodeID) bool {
 
 // save writes the peers' addresses into the dir, if they changed.
 func (b *addressBook) save() {
-	if b.node.me.dir == "" {
+	if b.node.me.Dir() == "" {
 		return
 	}
 	now := map[NodeID]string{}
@@ -168,7 +157,7 @@ func (b *addressBook) save() {
 	}
 	b.mu.Unlock()
 	if changed {
-		if err := writeFile(filepath.Join(b.node.me.dir, peersFile), next); err != nil {
+		if err := datadir.WriteFile(filepath.Join(b.node.me.Dir(), datadir.PeersFile), next); err != nil {
 			b.node.log.Warn("cannot save the file that lists the addresses of the other nodes", "error", err)
 		}
 	}

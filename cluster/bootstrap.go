@@ -122,7 +122,7 @@ func (n *Node) answerBootstrapVote(ask bootstrapVoteRequest) bootstrapVoteAnswer
 	switch {
 	case n.bus.ClusterID() != "":
 		return bootstrapVoteAnswer{Why: "the node already belongs to a cluster"}
-	case n.me.lost:
+	case n.me.Lost():
 		return bootstrapVoteAnswer{Why: "the node's data directory contains files from an earlier cluster"}
 	case n.discovery.existingCluster() != nil:
 		return bootstrapVoteAnswer{Why: "the node has contacted a peer that may belong to a running cluster"}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/cluster/alarm"
+	"github.com/cachedserver/cached/cluster/datadir"
 )
 
 // A disk that takes nothing more, being full, harms one node: the others have a
@@ -36,7 +37,7 @@ func (n *Node) watchDiskLoop() {
 
 // watchDisk takes in whether the disk can be written.
 func (n *Node) watchDisk() {
-	if n.me.dir == "" {
+	if n.me.Dir() == "" {
 		return
 	}
 	was, now := n.diskFault(), ""
@@ -71,13 +72,13 @@ func (n *Node) diskFault() string {
 }
 
 func (n *Node) hasReserve() bool {
-	_, err := os.Stat(filepath.Join(n.me.dir, reserveFile))
+	_, err := os.Stat(filepath.Join(n.me.Dir(), reserveFile))
 	return err == nil
 }
 
 // keepReserve makes the reserve, anew if there is one: so it tells whether there is room.
 func (n *Node) keepReserve() error {
-	f, err := os.CreateTemp(n.me.dir, ".reserve-*")
+	f, err := os.CreateTemp(n.me.Dir(), ".reserve-*")
 	if err != nil {
 		return err
 	}
@@ -86,34 +87,34 @@ func (n *Node) keepReserve() error {
 	if err = errors.Join(err, f.Sync(), f.Close()); err != nil {
 		return err
 	}
-	return os.Rename(f.Name(), filepath.Join(n.me.dir, reserveFile))
+	return os.Rename(f.Name(), filepath.Join(n.me.Dir(), reserveFile))
 }
 
 // spendReserve makes room for a term or a vote; false: there is no more.
 func (n *Node) spendReserve() bool {
-	return n.me.dir != "" && os.Remove(filepath.Join(n.me.dir, reserveFile)) == nil
+	return n.me.Dir() != "" && os.Remove(filepath.Join(n.me.Dir(), reserveFile)) == nil
 }
 
 // reservedStore is a meta store that has a reserve.
 type reservedStore struct {
-	*metaStore
+	*datadir.MetaStore
 	spend func() bool
 }
 
 // Set keeps a value, in the reserve's place if there is no other.
 func (s reservedStore) Set(key, val []byte) error {
-	err := s.metaStore.Set(key, val)
+	err := s.MetaStore.Set(key, val)
 	if errors.Is(err, syscall.ENOSPC) && s.spend() {
-		err = s.metaStore.Set(key, val)
+		err = s.MetaStore.Set(key, val)
 	}
 	return err
 }
 
 // SetUint64 keeps a number so.
 func (s reservedStore) SetUint64(key []byte, val uint64) error {
-	err := s.metaStore.SetUint64(key, val)
+	err := s.MetaStore.SetUint64(key, val)
 	if errors.Is(err, syscall.ENOSPC) && s.spend() {
-		err = s.metaStore.SetUint64(key, val)
+		err = s.MetaStore.SetUint64(key, val)
 	}
 	return err
 }

@@ -6,11 +6,11 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"strconv"
 	"strings"
 	"syscall"
 
 	"github.com/cachedserver/cached/cluster/atrest"
+	"github.com/cachedserver/cached/cluster/datadir"
 	"github.com/cachedserver/cached/cluster/group"
 	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/cluster/wal"
@@ -22,12 +22,6 @@ import (
 // "synced" stands behind it while all that the log was told is on the disk: it goes
 // before the first write that need not be, and comes back once all has been synced.
 
-const (
-	walDir      = "wal"
-	lineageFile = "lineage"
-	syncedMark  = " synced"
-)
-
 // syncs are the modes of appendfsync.
 var syncs = map[string]wal.Sync{"always": wal.Always, "everysec": wal.EverySecond, "no": wal.Never}
 
@@ -35,24 +29,24 @@ var syncs = map[string]wal.Sync{"always": wal.Always, "everysec": wal.EverySecon
 // all of it is there after a crash of the process; after one of the machine only
 // what was synced, however this one is going to sync. Else a new lineage begins, empty.
 func (n *Node) inherit() error {
-	me, path := n.me, filepath.Join(n.me.dir, walDir)
+	me, path := n.me, filepath.Join(n.me.Dir(), datadir.WALDir)
 	if err := n.findSaved(); err != nil {
 		return err
 	}
 	n.lineage = n.lineageWithoutWAL()
-	if since, _, err := readLineage(path); n.saved != nil && err == nil && since == n.lineage {
+	if since, _, err := datadir.ReadLineage(path); n.saved != nil && err == nil && since == n.lineage {
 		// The last start created this WAL for the saved replicas, but stopped before loading them.
 		if err := os.RemoveAll(path); err != nil {
 			return fmt.Errorf("cluster: %w", err)
 		}
 	}
-	if !n.options.Durable || me.dir == "" {
+	if !n.options.Durable || me.Dir() == "" {
 		if me.Lineage != 0 {
 			n.log.Warn("running in memory-only mode; the existing WAL is kept but not loaded",
 				"dir", path, "remedy", "set appendonly yes to use a WAL again, or delete the old WAL if you do not need it")
 		}
 		me.Lineage = 0
-		return me.save()
+		return me.Save()
 	}
 	boot, was := n.boot, cmp.Or(me.Boot, n.before.Boot) // node.json may have been made again
 	me.Boot = boot
@@ -60,7 +54,7 @@ func (n *Node) inherit() error {
 	why, damaged := n.unfit(path, boot != "" && boot == was)
 	if why == "" {
 		n.lineage = me.Lineage
-		return me.save()
+		return me.Save()
 	}
 	return n.startOver(why, damaged)
 }
@@ -69,10 +63,10 @@ func (n *Node) inherit() error {
 // something is missing which was there, so that what is left does not tell what there was.
 func (n *Node) unfit(path string, sameBoot bool) (why string, damaged bool) {
 	me, noted := n.me, n.before
-	since, synced, err := readLineage(path)
+	since, synced, err := datadir.ReadLineage(path)
 	segment, bytes := wal.LastSegment(n.options.LogFS, filepath.Join(path, "log"))
 	switch {
-	case me.lost:
+	case me.Lost():
 		return "cannot determine which node wrote the WAL", false
 	case me.Lineage == 0:
 		return "the WAL is outdated, because this node later ran without appendonly", false
@@ -90,34 +84,23 @@ func (n *Node) unfit(path string, sameBoot bool) (why string, damaged bool) {
 	return "", false
 }
 
-// readLineage reads what mark has written.
-func readLineage(path string) (since uint64, synced bool, err error) {
-	mark, err := os.ReadFile(filepath.Join(path, lineageFile))
-	if err != nil {
-		return 0, false, err
-	}
-	text, synced := strings.CutSuffix(strings.TrimSpace(string(mark)), syncedMark)
-	since, _ = strconv.ParseUint(text, 16, 64) //nolint:errcheck // 0 is nobody's
-	return since, synced, nil
-}
-
 // startOver moves the log aside, if there is any, and begins a new lineage.
 func (n *Node) startOver(why string, damaged bool) error {
-	me, path := n.me, filepath.Join(n.me.dir, walDir)
+	me, path := n.me, filepath.Join(n.me.Dir(), datadir.WALDir)
 	n.lineage = n.lineageWithoutWAL()
 	if damaged {
 		me.Aside = me.Lineage
 	}
 	had := me.Lineage != 0
 	me.Lineage = 0
-	if err := me.save(); err != nil {
+	if err := me.Save(); err != nil {
 		return err
 	}
-	to, err := setAside(path)
+	to, err := datadir.MoveAside(path)
 	if errors.Is(err, os.ErrNotExist) {
-		to, err = path+asideSuffix, nil
+		to, err = path+datadir.AsideSuffix, nil
 		if had { // so that it is known that there was one
-			err = errors.Join(freeName(to), os.Mkdir(to, 0o700))
+			err = errors.Join(datadir.FreeName(to), os.Mkdir(to, 0o700))
 		}
 	} else {
 		had = true
@@ -132,16 +115,16 @@ func (n *Node) startOver(why string, damaged bool) error {
 	if err := os.MkdirAll(path, 0o700); err != nil {
 		return fmt.Errorf("cluster: %w", err)
 	}
-	if err := n.mark(""); err != nil {
+	if err := n.mark(false); err != nil {
 		return err
 	}
 	me.Lineage = n.lineage
-	return me.save()
+	return me.Save()
 }
 
 // mark writes the lineage into the directory.
-func (n *Node) mark(synced string) error {
-	return writeFile(filepath.Join(n.me.dir, walDir, lineageFile), []byte(strconv.FormatUint(n.lineage, 16)+synced))
+func (n *Node) mark(synced bool) error {
+	return datadir.WriteLineage(filepath.Join(n.me.Dir(), datadir.WALDir), n.lineage, synced)
 }
 
 // bootID is another one after each start of the machine; "" where it is not told.
@@ -154,7 +137,7 @@ func bootID() string {
 }
 
 func (n *Node) openWAL() error {
-	if !n.options.Durable || n.me.dir == "" {
+	if !n.options.Durable || n.me.Dir() == "" {
 		return nil
 	}
 	w, err := n.openLog()
@@ -175,11 +158,14 @@ func (n *Node) openWAL() error {
 // sealGroup is no partition's: its part of the log says which start had it last.
 const sealGroup = meta.MaxPartitions + 1
 
+// openedKey holds that incarnation.
+var openedKey = []byte("opened")
+
 var errForeign = errors.New("the WAL is an outdated copy or belongs to another node")
 
 // openLog opens the log if it has all that it had, and notes that this start has it.
 func (n *Node) openLog() (*wal.WAL, error) {
-	w, err := wal.Open(wal.Options{Dir: filepath.Join(n.me.dir, walDir, "log"), FS: n.options.LogFS, Logger: n.log, Keys: n.options.Keys, Spare: n.spendReserve})
+	w, err := wal.Open(wal.Options{Dir: filepath.Join(n.me.Dir(), datadir.WALDir, "log"), FS: n.options.LogFS, Logger: n.log, Keys: n.options.Keys, Spare: n.spendReserve})
 	if err != nil {
 		return nil, err
 	}
@@ -193,7 +179,7 @@ func (n *Node) checkLog(w *wal.WAL) error {
 	me, seal := n.me, w.Store(wal.Key{Group: sealGroup})
 	if n.lineage != n.lineageWithoutWAL() {
 		opened, _ := seal.GetUint64(openedKey) //nolint:errcheck // 0: not noted
-		if me.Opened != 0 && (opened < me.Opened || opened > me.last) {
+		if me.Opened != 0 && (opened < me.Opened || opened > me.PreviousIncarnation()) {
 			return errForeign
 		}
 		for _, k := range w.Keys() {
@@ -228,7 +214,7 @@ func (n *Node) SetSync(mode string) error {
 	n.syncing.Lock()
 	defer n.syncing.Unlock()
 	if syncs[mode] != wal.Always {
-		if err := n.mark(""); err != nil {
+		if err := n.mark(false); err != nil {
 			return err
 		}
 		return n.wal.SetSync(syncs[mode])
@@ -236,7 +222,7 @@ func (n *Node) SetSync(mode string) error {
 	if err := n.wal.SetSync(wal.Always); err != nil {
 		return fmt.Errorf("cluster: %w", err)
 	}
-	return n.mark(syncedMark)
+	return n.mark(true)
 }
 
 // disk is where a replica keeps itself; nil in memory.

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cachedserver/cached/cluster/datadir"
 	"github.com/cachedserver/cached/tests/suite"
 )
 
@@ -48,7 +49,7 @@ func TestDiskGoneIsNoDisk(t *testing.T) {
 		all := trio(t, fast(Options{Durable: true, DeadAfter: time.Minute}))
 		fill(t, all)
 		all[2].Close()
-		if err := os.RemoveAll(filepath.Join(all[2].opts.Dir, walDir)); err != nil {
+		if err := os.RemoveAll(filepath.Join(all[2].opts.Dir, datadir.WALDir)); err != nil {
 			t.Fatal(err)
 		}
 		was := all[2].lineage
@@ -83,7 +84,7 @@ func TestALogIsTrustedAsItWasWritten(t *testing.T) {
 			}
 			a.Close()
 			if x.old {
-				if err := a.mark(""); err != nil {
+				if err := a.mark(false); err != nil {
 					t.Fatal(err)
 				}
 			}

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cachedserver/cached/cluster/datadir"
 	"github.com/cachedserver/cached/cluster/group"
 	"github.com/cachedserver/cached/cluster/wal"
 )
@@ -32,7 +33,7 @@ func (m *knowing) Restore(p int, r io.Reader) error {
 // snapshotsOnDisk gives all replicas of a closed node a snapshot, as an install does.
 func snapshotsOnDisk(t *testing.T, n *peer) {
 	t.Helper()
-	w, err := wal.Open(wal.Options{Dir: filepath.Join(n.opts.Dir, walDir, "log")})
+	w, err := wal.Open(wal.Options{Dir: filepath.Join(n.opts.Dir, datadir.WALDir, "log")})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/cluster/atrest"
+	"github.com/cachedserver/cached/cluster/datadir"
 	"github.com/cachedserver/cached/cluster/wal"
 	"github.com/cachedserver/cached/tests/suite"
 )
@@ -141,7 +142,7 @@ func checkFilesThatDoNotFit(t *testing.T, keys *atrest.Ring, ways, parts int) {
 					want++
 					dir := all[2].opts.Dir
 					eventually(t, 10*time.Second, "the peers are noted", func() string {
-						if _, err := readPeers(dir); err != nil {
+						if _, err := datadir.ReadPeers(dir); err != nil {
 							return err.Error()
 						}
 						return ""
@@ -245,7 +246,7 @@ func TestAStartInMemoryDeletesNoLog(t *testing.T) {
 			eventually(t, 30*time.Second, "one node", formed(1, a))
 			if i == 0 {
 				fill(t, []*peer{a})
-			} else if lines := said.remedies(); len(lines) != 1 || !strings.Contains(lines[0], walDir) {
+			} else if lines := said.remedies(); len(lines) != 1 || !strings.Contains(lines[0], datadir.WALDir) {
 				t.Errorf("start %d says %q", i, lines)
 			}
 			if i == 2 {
@@ -309,7 +310,7 @@ func TestANodeWithoutIdentityBootstrapsNoCluster(t *testing.T) {
 			return ""
 		})
 		all[0].Close()
-		for _, name := range []string{identityFile, metaFile} {
+		for _, name := range []string{datadir.IdentityFile, datadir.MetaFile} {
 			if err := os.Remove(filepath.Join(all[0].opts.Dir, name)); err != nil {
 				t.Fatal(err)
 			}

@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/cachedserver/cached/cluster/datadir"
 	"github.com/cachedserver/cached/cluster/group"
 	"github.com/cachedserver/cached/cluster/meta"
 )
@@ -144,14 +145,14 @@ func (r *replica) seedFromImport(local group.ServerID) (*group.Seed, error) {
 
 // ImportPending reports whether the node's directory records an unfinished import.
 func (n *Node) ImportPending() bool {
-	return n.me.dir != "" && !n.me.lost && readImportState(n.me.dir) == ImportPending
+	return n.me.Dir() != "" && !n.me.Lost() && readImportState(n.me.Dir()) == ImportPending
 }
 
 func (n *Node) recordImport(state ImportState) {
-	if n.me.dir == "" || readImportState(n.me.dir) == state {
+	if n.me.Dir() == "" || readImportState(n.me.Dir()) == state {
 		return
 	}
-	if err := writeFile(filepath.Join(n.me.dir, importFile), []byte(state)); err != nil {
+	if err := datadir.WriteFile(filepath.Join(n.me.Dir(), importFile), []byte(state)); err != nil {
 		n.log.Warn("cannot record the status of the data import on disk; cached check-config may report an outdated status", "error", err)
 	}
 }

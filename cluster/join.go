@@ -59,7 +59,7 @@ func (n *Node) createCluster() error {
 	if n.importer() != "" {
 		n.recordImport(ImportPending)
 	}
-	if err := n.me.save(); err != nil {
+	if err := n.me.Save(); err != nil {
 		return err
 	}
 	n.bus.SetClusterID(n.me.Cluster)
@@ -78,7 +78,7 @@ func (n *Node) joinLoop() {
 				n.log.Warn("cannot save the cluster secret; retrying", "error", err)
 			}
 			n.sleepOrStop(time.Second)
-			if err := n.me.renew(); err != nil {
+			if err := n.me.Renew(); err != nil {
 				n.log.Warn("cannot re-encrypt the node identity file with the first key of encryption-key-file", "error", err)
 			}
 			if n.tellsSecret() {
@@ -160,7 +160,7 @@ func (n *Node) tryJoin() error {
 	case n.me.Cluster != "":
 		return errNoMetaLeader
 	}
-	if n.me.lost {
+	if n.me.Lost() {
 		return errors.New("none of the nodes recorded in the data directory is reachable: specify running nodes with --join. To create a new cluster instead, move the data directory away")
 	}
 	if n.options.BootstrapExpect > 0 {
@@ -211,7 +211,7 @@ func (n *Node) joinAnswered(b []byte) error {
 	}
 	if n.me.Cluster == "" && adm.Cluster != "" {
 		n.me.Cluster, n.me.Name, n.me.Partitions = adm.Cluster, n.options.Name, n.options.Partitions
-		if err := n.me.save(); err != nil {
+		if err := n.me.Save(); err != nil {
 			return err
 		}
 		n.bus.SetClusterID(adm.Cluster)
@@ -253,7 +253,7 @@ func (n *Node) joinAsLeader() error {
 	}
 	if n.me.Founder {
 		n.me.Founder = false
-		return n.me.save()
+		return n.me.Save()
 	}
 	return nil
 }

@@ -1,13 +1,10 @@
 package cluster
 
 import (
-	"encoding/json"
-	"errors"
 	"os"
 	"path/filepath"
-	"time"
 
-	"go.etcd.io/bbolt"
+	"github.com/cachedserver/cached/cluster/datadir"
 )
 
 // Member is what a folder tells of the node that lives in it.
@@ -26,12 +23,8 @@ func MemberIn(dir string) (m Member, lives bool) {
 	if dir == "" {
 		return m, false
 	}
-	path := filepath.Join(dir, metaFile)
-	info, err := os.Stat(path)
-	metadata := err == nil && info.Size() > 0
-	var me identity
-	b, err := os.ReadFile(filepath.Join(dir, identityFile))
-	if err == nil && json.Unmarshal(b, &me) == nil && me.Node != "" {
+	metadata := datadir.HasMeta(dir)
+	if me := datadir.PeekIdentity(dir); me != nil && me.Node != "" {
 		m.Node, m.Name, lives = me.Node, me.Name, me.Cluster != ""
 		m.Import, m.HasWAL = readImportState(dir), me.Lineage != 0
 		_, err := os.Stat(filepath.Join(dir, savedDir, manifestFile))
@@ -40,19 +33,11 @@ func MemberIn(dir string) (m Member, lives bool) {
 		lives = metadata // it tells who the node is
 	}
 	if lives && metadata {
-		m.Running = isOpen(path)
+		m.Running = datadir.InUse(dir)
 	}
 	return m, lives
 }
 
-// isOpen says whether a process has a meta store open.
-func isOpen(path string) bool {
-	err := guarded(func() error {
-		db, err := bbolt.Open(path, 0o600, &bbolt.Options{ReadOnly: true, Timeout: 50 * time.Millisecond})
-		if err != nil {
-			return err
-		}
-		return db.Close()
-	})
-	return errors.Is(err, bbolt.ErrTimeout)
-}
+// FileKeys returns the ID of the encryption key of each file in a node's data directory
+// (Options.Dir). See datadir.FileKeys.
+func FileKeys(dir string) (keys map[string]string, err error) { return datadir.FileKeys(dir) }

@@ -15,6 +15,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/cachedserver/cached/cluster/bus"
+	"github.com/cachedserver/cached/cluster/datadir"
 	"github.com/cachedserver/cached/cluster/group"
 	"github.com/cachedserver/cached/cluster/meta"
 )
@@ -25,7 +26,7 @@ type metadata struct {
 	node   *Node
 	state  atomic.Pointer[meta.State]
 	group  atomic.Pointer[group.Group] // nil until the node belongs to a cluster
-	store  *metaStore
+	store  *datadir.MetaStore
 	losses atomic.Int64 // partitions recreated that were not told of yet
 
 	mu      sync.Mutex // guards waiting
@@ -44,8 +45,6 @@ func newMetadata(n *Node) *metadata {
 	t.state.Store(meta.New())
 	return t
 }
-
-const metaFile = "meta.db"
 
 // metaServer is a node's replica of the meta group: bound to its dir, not to an
 // incarnation, since it comes back with all that it promised.
@@ -82,11 +81,11 @@ func (t *metadata) open(founders []group.ServerID) error {
 }
 
 func (t *metadata) openDisk() (*group.Disk, error) {
-	if t.node.me.dir == "" {
+	if t.node.me.Dir() == "" {
 		mem := raft.NewInmemStore()
 		return &group.Disk{Log: mem, Stable: mem, Snapshots: raft.NewInmemSnapshotStore()}, nil
 	}
-	store, err := openMetaStore(filepath.Join(t.node.me.dir, metaFile), t.node.options.Keys)
+	store, err := datadir.OpenMetaStore(filepath.Join(t.node.me.Dir(), datadir.MetaFile), t.node.options.Keys)
 	if err != nil {
 		return nil, err
 	}
@@ -94,7 +93,7 @@ func (t *metadata) openDisk() (*group.Disk, error) {
 	if err := t.recordOwner(store); err != nil {
 		return nil, errors.Join(err, store.Close())
 	}
-	snapshots, err := openMetaSnapshots(t.node.me.dir, t.node.options.Keys)
+	snapshots, err := datadir.OpenMetaSnapshots(t.node.me.Dir(), t.node.options.Keys)
 	if err != nil {
 		return nil, errors.Join(err, store.Close())
 	}
@@ -106,26 +105,19 @@ func (t *metadata) mayBegin(generation uint64) error {
 	if t.store == nil {
 		return nil
 	}
-	if noted, _ := t.store.GetUint64(begunKey); noted >= generation { //nolint:errcheck // 0: none yet
-		return nil
-	}
-	return t.store.SetUint64(begunKey, generation)
+	return t.store.RaiseGeneration(generation)
 }
 
-var begunKey = []byte("begun")
-
 // recordOwner notes in the store whose it is, and since when it is open.
-func (t *metadata) recordOwner(store *metaStore) error {
+func (t *metadata) recordOwner(store *datadir.MetaStore) error {
 	me := t.node.me
-	t.node.openedGeneration, _ = store.GetUint64(begunKey) //nolint:errcheck // 0: none yet
-	if err := errors.Join(store.Set(diskKey, []byte(me.Disk)), store.SetUint64(openedKey, me.Incarnation)); err != nil {
+	t.node.openedGeneration = store.Generation()
+	if err := store.SetOwner(me.Disk, me.Incarnation); err != nil {
 		return fmt.Errorf("cluster: %w", err)
 	}
 	me.Promised = true
-	return me.save()
+	return me.Save()
 }
-
-var diskKey = []byte("disk")
 
 // founders is the meta group's first configuration where this node has begun
 // the cluster and is not done yet.

@@ -15,6 +15,7 @@ import (
 
 	"github.com/cachedserver/cached/cluster/alarm"
 	"github.com/cachedserver/cached/cluster/bus"
+	"github.com/cachedserver/cached/cluster/datadir"
 	"github.com/cachedserver/cached/cluster/gossip"
 	"github.com/cachedserver/cached/cluster/group"
 	"github.com/cachedserver/cached/cluster/meta"
@@ -30,7 +31,7 @@ import (
 type Node struct {
 	options    Options
 	log        *slog.Logger
-	me         *identity
+	me         *datadir.Identity
 	lineage    uint64 // of the partitions' data: this incarnation, or an older one that a disk kept
 	bus        *bus.Bus
 	budget     *group.Budget
@@ -70,8 +71,8 @@ type diskState struct {
 	swept            bool                    // the reconcile loop's own
 	replaced         []string                // files of the metadata that were moved aside, and are not needed once this node is a member; the reconcile loop's own
 	boot             string                  // of the machine: another one after each of its starts; "" where that is not told
-	before           written                 // how far the files had come at the end of the last start
-	noted            written                 // what noteWritten wrote last; watchDiskLoop's own
+	before           datadir.Progress        // how far the files had come at the end of the last start
+	noted            datadir.Progress        // what noteWritten wrote last; watchDiskLoop's own
 	openedGeneration uint64                  // replicas up to this generation had their chance to begin a group: one without a log lost it
 	aside            atomic.Bool             // a log was moved aside, and may be needed
 	recoverable      atomic.Pointer[wal.WAL] // that log; nil: none, or it cannot be read
@@ -123,7 +124,7 @@ func New(o Options) (*Node, error) {
 	if err := o.validate(); err != nil {
 		return nil, err
 	}
-	me, err := loadIdentity(o.Dir, o.NodeID, o.Keys, o.Logger)
+	me, err := datadir.LoadIdentity(o.Dir, o.NodeID, o.Keys, o.Logger)
 	if err != nil {
 		return nil, err
 	}
@@ -133,7 +134,7 @@ func New(o Options) (*Node, error) {
 		reportDue: make(chan struct{}, 1), started: time.Now(),
 	}
 	n.boot, n.reconcileNow = cmp.Or(o.BootID, bootID()), make(chan struct{}, 1)
-	if n.before, err = takeWritten(o.Dir); err != nil {
+	if n.before, err = datadir.TakeProgress(o.Dir); err != nil {
 		return nil, err
 	}
 	n.controller = newController(n)
@@ -153,7 +154,7 @@ func (n *Node) Start() error {
 	if err := n.open(); err != nil {
 		return err
 	}
-	n.replaced = n.me.moved
+	n.replaced = n.me.Moved()
 	if n.options.BootstrapExpect > 0 && n.me.Cluster == "" {
 		n.helloAll() // Ready must know from its first call whether a cluster exists
 	}
@@ -163,7 +164,7 @@ func (n *Node) Start() error {
 	n.loop(n.reportLoop)
 	n.loop(n.gossipLoop)
 	n.loop(n.watchDiskLoop)
-	if n.options.Keys != nil && n.me.dir != "" {
+	if n.options.Keys != nil && n.me.Dir() != "" {
 		n.loop(n.renewLoop)
 	}
 	n.loop(n.controller.run)
@@ -179,7 +180,7 @@ func (n *Node) SetFillRate(bytesPerSecond int64) { n.bus.SetSnapshotRate(bytesPe
 // open has the bus listen, and opens what is on the disk.
 func (n *Node) open() error {
 	if n.me.Cluster != "" && n.me.Name != n.options.Name {
-		return fmt.Errorf("cluster: dir %s belongs to cluster %q, not to %q: set --cluster-name %s, or give this node its own --dir", n.me.dir, n.me.Name, n.options.Name, n.me.Name)
+		return fmt.Errorf("cluster: dir %s belongs to cluster %q, not to %q: set --cluster-name %s, or give this node its own --dir", n.me.Dir(), n.me.Name, n.options.Name, n.me.Name)
 	}
 	clear, err := n.resumeSecret()
 	if err != nil {
@@ -209,11 +210,11 @@ func (n *Node) open() error {
 	n.serve()
 	if n.me.Cluster != "" {
 		err = n.metadata.open(n.founders())
-	} else if len(n.options.Join) == 0 && !n.me.lost {
+	} else if len(n.options.Join) == 0 && !n.me.Lost() {
 		err = n.createCluster()
 	}
 	n.me.Opened = n.me.Incarnation
-	if err = errors.Join(err, n.me.save()); err != nil {
+	if err = errors.Join(err, n.me.Save()); err != nil {
 		return errors.Join(err, b.Close())
 	}
 	return nil

@@ -18,11 +18,11 @@ var errOutdated = errors.New("the data directory is an outdated copy, such as an
 // outdated has this node come back as a new replica of everything, if its folder is such a
 // copy. A cluster that was put back as a whole knows of nothing later.
 func (n *Node) outdated() error {
-	if n.me.Cluster == "" || n.me.last == 0 || n.me.dir == "" || !n.knownLater() {
+	if n.me.Cluster == "" || n.me.PreviousIncarnation() == 0 || n.me.Dir() == "" || !n.knownLater() {
 		return nil
 	}
 	if n.me.Promised { // else that is known already
-		if err := n.me.loseMeta(n.log, errOutdated); err != nil {
+		if err := n.me.DiscardMeta(n.log, errOutdated); err != nil {
 			return err
 		}
 	}
@@ -33,7 +33,7 @@ func (n *Node) outdated() error {
 	}
 	if !n.options.Durable || n.lineage == n.me.Incarnation {
 		n.lineage = n.me.Incarnation
-		return n.me.save()
+		return n.me.Save()
 	}
 	return n.startOver(errOutdated.Error(), false)
 }
@@ -48,7 +48,7 @@ func (n *Node) knownLater() bool {
 		go func() {
 			var h hello
 			b, _, err := n.bus.CallAddr(ctx, addr, kindHello, nil)
-			answers <- err == nil && json.Unmarshal(b, &h) == nil && h.Cluster == n.me.Cluster && h.Knows > n.me.last
+			answers <- err == nil && json.Unmarshal(b, &h) == nil && h.Cluster == n.me.Cluster && h.Knows > n.me.PreviousIncarnation()
 		}()
 	}
 	later := false

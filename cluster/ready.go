@@ -69,7 +69,7 @@ func (n *Node) outsiderReason() string {
 	if n.discovery.refusal() != nil {
 		return "not a member of a cluster yet: a peer refused this node; see the node's log for the reason"
 	}
-	if n.options.BootstrapExpect == 0 || n.me.lost || n.discovery.existingCluster() != nil {
+	if n.options.BootstrapExpect == 0 || n.me.Lost() || n.discovery.existingCluster() != nil {
 		return "not a member of a cluster yet: see the node's log for the reason"
 	}
 	return ""

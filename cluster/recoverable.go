@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"slices"
 
+	"github.com/cachedserver/cached/cluster/datadir"
 	"github.com/cachedserver/cached/cluster/group"
 	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/cluster/wal"
@@ -16,13 +17,13 @@ import (
 // counts for nothing as long as others have the data. If nobody has, the most complete of
 // these logs is what a partition goes on from, under a new epoch, which is told loudly.
 
-const recoverableDir = walDir + asideSuffix
+const recoverableDir = datadir.WALDir + datadir.AsideSuffix
 
 var errNoRecoverableLog = errors.New("cluster: this node does not have the data needed to recover the partition")
 
 // openRecoverableLogs finds what was put aside, in this start or in one that was cut short.
 func (n *Node) openRecoverableLogs() {
-	dir := filepath.Join(n.me.dir, recoverableDir)
+	dir := filepath.Join(n.me.Dir(), recoverableDir)
 	if _, err := os.Stat(dir); err != nil {
 		n.me.Aside = 0 // deleted by a person: there is nothing to wait for
 		return
@@ -131,7 +132,7 @@ func (n *Node) removeRecoverableLogs() {
 		}
 	}
 	n.aside.Store(false)
-	dir := filepath.Join(n.me.dir, recoverableDir)
+	dir := filepath.Join(n.me.Dir(), recoverableDir)
 	if w := n.recoverable.Swap(nil); w != nil {
 		w.Close() //nolint:errcheck // nothing was written
 	}

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/cluster/alarm"
+	"github.com/cachedserver/cached/cluster/datadir"
 )
 
 // When the first key of Options.Keys changes, what is there is written again: the metadata and
@@ -32,7 +33,7 @@ func (n *Node) renewLoop() {
 		}
 		tried = now
 		if failed = n.renewFiles(); failed != nil && n.ctx.Err() == nil {
-			n.log.Warn("cannot re-encrypt some files with the new key; retrying. Keep the older keys in encryption-key-file for now", "dir", n.me.dir, "error", failed)
+			n.log.Warn("cannot re-encrypt some files with the new key; retrying. Keep the older keys in encryption-key-file for now", "dir", n.me.Dir(), "error", failed)
 		}
 	}
 }
@@ -40,10 +41,10 @@ func (n *Node) renewLoop() {
 func (n *Node) renewFiles() error {
 	var faults []error
 	if n.metadata.group.Load() != nil && n.metadata.store != nil {
-		faults = append(faults, n.metadata.store.renew())
-		snapshots, err := openMetaSnapshots(n.me.dir, n.options.Keys)
+		faults = append(faults, n.metadata.store.Renew())
+		snapshots, err := datadir.OpenMetaSnapshots(n.me.Dir(), n.options.Keys)
 		if err == nil {
-			err = snapshots.renew()
+			err = snapshots.Renew()
 		}
 		faults = append(faults, err)
 	}

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/cluster/atrest"
+	"github.com/cachedserver/cached/cluster/datadir"
 	"github.com/cachedserver/cached/tests/suite"
 )
 
@@ -135,7 +136,7 @@ func TestANodeWithoutItsKeyDoesNotStart(t *testing.T) {
 		}
 		after := filesOf(t, o.Dir)
 		for name, b := range before {
-			if filepath.Base(name) != metaFile && !bytes.Equal(after[name], b) { // bbolt may write its own pages
+			if filepath.Base(name) != datadir.MetaFile && !bytes.Equal(after[name], b) { // bbolt may write its own pages
 				t.Errorf("%s has changed", name)
 			}
 		}

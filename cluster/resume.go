@@ -12,6 +12,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/cachedserver/cached/cluster/datadir"
 	"github.com/cachedserver/cached/cluster/group"
 	"github.com/cachedserver/cached/cluster/meta"
 )
@@ -27,7 +28,7 @@ type savedState struct {
 // findSaved accepts the saved replicas if this node cannot have run a replica since it saved them.
 func (n *Node) findSaved() error {
 	me, m := n.me, &savedManifest{}
-	if me.dir == "" {
+	if me.Dir() == "" {
 		return nil
 	}
 	if _, err := os.Stat(n.savedPath("")); errors.Is(err, os.ErrNotExist) {
@@ -41,7 +42,7 @@ func (n *Node) findSaved() error {
 		return fmt.Errorf("cluster: %w", err)
 	case json.Unmarshal(b, m) != nil || m.Lineage == 0:
 		return n.rejectSaved("the manifest file of the saved replicas is corrupt")
-	case m.Node != me.Node || m.Incarnation < me.Opened || m.Incarnation > me.last:
+	case m.Node != me.Node || m.Incarnation < me.Opened || m.Incarnation > me.PreviousIncarnation():
 		return n.rejectSaved("the replicas were not saved by this node at its most recent shutdown")
 	}
 	for p := range m.Generations { // a missing encryption key or permission fails the startup
@@ -56,12 +57,12 @@ func (n *Node) findSaved() error {
 // rejectSaved moves the saved replicas aside, replacing any that were rejected earlier.
 func (n *Node) rejectSaved(why string) error {
 	n.saved = nil
-	to := n.savedPath("") + asideSuffix
+	to := n.savedPath("") + datadir.AsideSuffix
 	if err := errors.Join(os.RemoveAll(to), os.Rename(n.savedPath(""), to)); err != nil {
 		return fmt.Errorf("cluster: %w", err)
 	}
 	n.log.Warn("the replicas saved at shutdown are unusable; resyncing from peers", "why", why, "moved_to", to)
-	return syncDir(n.me.dir)
+	return datadir.Sync(n.me.Dir())
 }
 
 // lineageWithoutWAL returns the lineage of a node that has no WAL to continue.
@@ -96,7 +97,7 @@ func (n *Node) loadSaved(s *meta.State) bool {
 		return false
 	}
 	if err == nil {
-		err = errors.Join(os.Remove(n.savedPath(manifestFile)), syncDir(n.savedPath("")))
+		err = errors.Join(os.Remove(n.savedPath(manifestFile)), datadir.Sync(n.savedPath("")))
 	}
 	if err != nil {
 		fault := "cannot load the saved replicas: " + err.Error()
@@ -148,7 +149,7 @@ func (n *Node) loadReplica(p int, part *meta.Partition) error {
 	}
 	if err := n.readSaved(name, group.VerifySuspended); damage(err) {
 		n.log.Warn("a saved replica is missing or corrupt; resyncing it from peers", "partition", p, "error", err)
-		aside := n.savedPath("") + asideSuffix
+		aside := n.savedPath("") + datadir.AsideSuffix
 		if os.MkdirAll(aside, 0o700) == nil {
 			os.Rename(n.savedPath(name), filepath.Join(aside, name)) //nolint:errcheck // kept only for inspection, and may be missing
 		}

@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/cachedserver/cached/cluster/datadir"
 	"github.com/cachedserver/cached/cluster/group"
 	"github.com/cachedserver/cached/cluster/meta"
 )
@@ -36,7 +37,7 @@ type savedManifest struct {
 	Generations []uint64  `json:"generations"` // by partition: the last replica opened, whether or not it has a file
 }
 
-func (n *Node) savedPath(name string) string { return filepath.Join(n.me.dir, savedDir, name) }
+func (n *Node) savedPath(name string) string { return filepath.Join(n.me.Dir(), savedDir, name) }
 
 func (m *savedManifest) fileName(p int) string {
 	return "partition-" + strconv.Itoa(p) + "." + strconv.FormatUint(m.SavedBy, 16)
@@ -48,7 +49,7 @@ func (n *Node) writeManifest(m *savedManifest) error {
 	if err != nil {
 		return fmt.Errorf("cluster: %w", err)
 	}
-	return writeFile(n.savedPath(manifestFile), b)
+	return datadir.WriteFile(n.savedPath(manifestFile), b)
 }
 
 // SaveAndClose closes the node and saves its in-memory replicas for the next start.
@@ -63,7 +64,7 @@ func (n *Node) SaveProgress() int64 { return n.saveProgress.Load() }
 
 // saveReplicas stops all replicas and saves them. The reconcile loop must have stopped.
 func (n *Node) saveReplicas(retry bool) error {
-	if n.wal != nil || n.me.dir == "" || !n.swept {
+	if n.wal != nil || n.me.Dir() == "" || !n.swept {
 		return nil // if no replica was opened, the files of the previous stop are still valid
 	}
 	if n.Meta().Feature < meta.FeatureRelease6 {
@@ -123,7 +124,7 @@ func (n *Node) writeSaved(m *savedManifest, unsaved []*group.Suspended) error {
 		}
 		unsaved[p] = nil
 	}
-	if err := errors.Join(syncDir(n.savedPath("")), syncDir(n.me.dir)); err != nil {
+	if err := errors.Join(datadir.Sync(n.savedPath("")), datadir.Sync(n.me.Dir())); err != nil {
 		return err
 	}
 	return n.writeManifest(m)

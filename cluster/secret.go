@@ -28,11 +28,6 @@ import (
 // A node that nobody believes any more, since the secret changed while it was away, proves its
 // password again.
 
-var (
-	secretKey     = []byte("secret")
-	secretTextKey = []byte("secret text")
-)
-
 // knownSecret is what a node knows of the cluster's secret.
 type knownSecret struct {
 	ring     atomic.Pointer[secret.Ring] // what it proves to others; nil before Start
@@ -193,7 +188,7 @@ func (n *Node) takeSecrets(texts string) error {
 		return fmt.Errorf("cluster: %w", err)
 	}
 	if store := n.metadata.store; store != nil { // before anybody proves it
-		if err := store.Set(secretTextKey, []byte(texts)); err != nil {
+		if err := store.SetSecretText(texts); err != nil {
 			return err
 		}
 	}
@@ -207,7 +202,7 @@ func (n *Node) noteSecret(id string) error {
 	if n.metadata.store == nil {
 		return nil
 	}
-	return n.metadata.store.Set(secretKey, []byte(id))
+	return n.metadata.store.SetSecretID(id)
 }
 
 // noteSecretInIdentity writes down in node.json what meta.db has of the secret, in case that
@@ -221,7 +216,7 @@ func (n *Node) noteSecretInIdentity() error {
 		return nil
 	}
 	n.me.Secret, n.me.OwnSecret = id, texts
-	return n.me.save()
+	return n.me.Save()
 }
 
 // tellsSecret tells whether the metadata has what this node knows of secrets. An older leader

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cachedserver/cached/cluster/datadir"
 	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/cluster/secret"
 	"github.com/cachedserver/cached/tests/suite"
@@ -99,7 +100,7 @@ func TestNewcomerThatLosesItsMetadataJoinsAgain(t *testing.T) {
 				eventually(t, 20*time.Second, "the secret is required", closed(all...))
 				n := all[2]
 				n.Close()
-				if err := os.Remove(filepath.Join(n.opts.Dir, metaFile)); err != nil {
+				if err := os.Remove(filepath.Join(n.opts.Dir, datadir.MetaFile)); err != nil {
 					t.Fatal(err)
 				}
 				n.opts.Join = nil // it knows its peers
@@ -139,13 +140,13 @@ func TestNodeStaysClosedWhileItReadsOfOpenTimes(t *testing.T) {
 
 // TestNodeThatLostItsPeersSaysTheRemedy has a folder lose all that leads back to its cluster.
 func TestNodeThatLostItsPeersSaysTheRemedy(t *testing.T) {
-	for name, files := range map[string][]string{"it knows who it was": {metaFile, peersFile}, "it does not": {metaFile, peersFile, identityFile}} {
+	for name, files := range map[string][]string{"it knows who it was": {datadir.MetaFile, datadir.PeersFile}, "it does not": {datadir.MetaFile, datadir.PeersFile, datadir.IdentityFile}} {
 		t.Run(name, func(t *testing.T) {
 			virtual(t, func(t *testing.T) {
 				all := trio(t, Options{Secrets: secret.Ring{secret.New()}})
 				o := all[2].opts
 				eventually(t, 20*time.Second, "the folder is written", func() string {
-					if _, err := os.Stat(filepath.Join(o.Dir, writtenFile)); err != nil {
+					if _, err := os.Stat(filepath.Join(o.Dir, datadir.ProgressFile)); err != nil {
 						return err.Error()
 					}
 					return ""
@@ -189,7 +190,7 @@ func TestANodeThatEndsAtOnceKnowsItsPeers(t *testing.T) {
 			return ""
 		})
 		b.Close()
-		if peers, err := readPeers(b.opts.Dir); err != nil || peers["a"] != a.Addr() {
+		if peers, err := datadir.ReadPeers(b.opts.Dir); err != nil || peers["a"] != a.Addr() {
 			t.Errorf("it knows %v, %v", peers, err)
 		}
 	})

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cachedserver/cached/cluster/datadir"
 	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/cluster/secret"
 	"github.com/cachedserver/cached/tests/suite"
@@ -20,7 +21,7 @@ func proving(s *secret.Secret, all ...*peer) func() string {
 				return n.ID() + " has in its metadata: " + got
 			}
 			store := n.metadata.store
-			if noted, err := store.Get(secretKey); err != nil || string(noted) != s.ID() {
+			if noted, err := store.SecretID(); err != nil || noted != s.ID() {
 				return n.ID() + " has not noted it"
 			}
 		}
@@ -154,7 +155,7 @@ func TestEarlyRestartStaysClosed(t *testing.T) {
 
 // TestLostFileLeavesTheNodeClosed deletes one of the two files that know of the secret.
 func TestLostFileLeavesTheNodeClosed(t *testing.T) {
-	for _, file := range []string{identityFile, metaFile} {
+	for _, file := range []string{datadir.IdentityFile, datadir.MetaFile} {
 		t.Run(file, func(t *testing.T) {
 			virtual(t, func(t *testing.T) {
 				all := trio(t, Options{Secrets: secret.Ring{secret.New()}})

@@ -6,11 +6,10 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"os"
-	"path/filepath"
 	"time"
 
 	"github.com/cachedserver/cached/cluster/bus"
+	"github.com/cachedserver/cached/cluster/datadir"
 )
 
 // How many partitions a cluster has is fixed at its birth, and a node's machine is made
@@ -22,9 +21,8 @@ import (
 // they begin a cluster.
 func PartitionsOf(o Options) (n int, known bool) {
 	o.defaults()
-	if b, err := os.ReadFile(filepath.Join(o.Dir, identityFile)); err == nil && o.Dir != "" {
-		var me identity
-		if json.Unmarshal(b, &me) == nil && me.Cluster != "" && me.Partitions > 0 {
+	if o.Dir != "" {
+		if me := datadir.PeekIdentity(o.Dir); me != nil && me.Cluster != "" && me.Partitions > 0 {
 			return me.Partitions, true
 		}
 	}

@@ -49,7 +49,8 @@ server/tracking: protocol
 server/invalidations: protocol server/command
 server/broadcast:     cluster server/tracking server/invalidations server/command protocol
 server/script:   server/command +server/command
-cluster:         internal/bufpool protocol cluster/secret cluster/atrest cluster/syncdir
+cluster/datadir: cluster cluster/atrest cluster/syncdir
+cluster:         internal/bufpool protocol cluster/secret cluster/atrest cluster/syncdir cluster/datadir
 server/shard:    internal/bufpool server/engine cluster +server/engine
 server/mirror:   internal/respconn server/shard +server/shard
 server/slots:    protocol cluster

@@ -1,4 +1,4 @@
-package cluster
+package datadir
 
 import (
 	"errors"
@@ -12,9 +12,9 @@ import (
 	"github.com/cachedserver/cached/cluster/atrest"
 )
 
-// metaSnapshots are the snapshots of the meta group, in package raft's form: a directory
-// each, with its state in a file that may be encrypted.
-type metaSnapshots struct {
+// MetaSnapshots stores the snapshots of the metadata group in package raft's format: one directory
+// per snapshot, with a state file that may be encrypted.
+type MetaSnapshots struct {
 	raft.SnapshotStore
 	dir  string
 	keys *atrest.Ring
@@ -25,16 +25,17 @@ const (
 	metaStateFile    = "state.bin"
 )
 
-func openMetaSnapshots(dir string, keys *atrest.Ring) (*metaSnapshots, error) {
+// OpenMetaSnapshots opens or creates the snapshot store in the data directory dir.
+func OpenMetaSnapshots(dir string, keys *atrest.Ring) (*MetaSnapshots, error) {
 	store, err := raft.NewFileSnapshotStore(dir, 2, io.Discard)
 	if err != nil {
 		return nil, fmt.Errorf("cluster: %w", err)
 	}
-	return &metaSnapshots{store, filepath.Join(dir, metaSnapshotsDir), keys}, nil
+	return &MetaSnapshots{store, filepath.Join(dir, metaSnapshotsDir), keys}, nil
 }
 
 // Create implements raft.SnapshotStore.
-func (s *metaSnapshots) Create(version raft.SnapshotVersion, index, term uint64, c raft.Configuration, cIndex uint64, t raft.Transport) (raft.SnapshotSink, error) {
+func (s *MetaSnapshots) Create(version raft.SnapshotVersion, index, term uint64, c raft.Configuration, cIndex uint64, t raft.Transport) (raft.SnapshotSink, error) {
 	sink, err := s.SnapshotStore.Create(version, index, term, c, cIndex, t)
 	if err != nil {
 		return nil, err //nolint:wrapcheck // Raft's own
@@ -59,7 +60,7 @@ func (k *sealedSink) Close() error {
 }
 
 // Open implements raft.SnapshotStore.
-func (s *metaSnapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
+func (s *MetaSnapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 	meta, f, err := s.SnapshotStore.Open(id)
 	if err != nil {
 		return nil, nil, err //nolint:wrapcheck // Raft's own
@@ -75,11 +76,11 @@ func (s *metaSnapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, erro
 	}{in, f}, nil
 }
 
-func (s *metaSnapshots) path(id string) string { return filepath.Join(s.dir, id, metaStateFile) }
+func (s *MetaSnapshots) path(id string) string { return filepath.Join(s.dir, id, metaStateFile) }
 
-// renew writes the newest snapshot again if it is not encrypted as a new one would be, and
-// removes those that are not.
-func (s *metaSnapshots) renew() error {
+// Renew deletes the snapshots that are not encrypted with the primary key. If the newest is among
+// them, it is rewritten first.
+func (s *MetaSnapshots) Renew() error {
 	all, err := s.List()
 	if err != nil {
 		return err //nolint:wrapcheck // Raft's own
@@ -96,7 +97,7 @@ func (s *metaSnapshots) renew() error {
 		if old = append(old, meta.ID); i > 0 {
 			continue
 		}
-		if err := s.again(meta.ID); err != nil {
+		if err := s.rewrite(meta.ID); err != nil {
 			return err
 		}
 	}
@@ -108,8 +109,8 @@ func (s *metaSnapshots) renew() error {
 	return nil
 }
 
-// again writes a snapshot under a new ID.
-func (s *metaSnapshots) again(id string) error {
+// rewrite copies a snapshot to a new ID.
+func (s *MetaSnapshots) rewrite(id string) error {
 	meta, f, err := s.Open(id)
 	if err != nil {
 		return err

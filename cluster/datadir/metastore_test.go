@@ -1,4 +1,4 @@
-package cluster
+package datadir
 
 import (
 	"bytes"
@@ -13,10 +13,10 @@ import (
 	"github.com/cachedserver/cached/tests/suite"
 )
 
-// metaPicture is all that a meta store holds.
-func metaPicture(t *testing.T, path string) string {
+// dumpMetaStore returns the contents of a metadata store as text.
+func dumpMetaStore(t *testing.T, path string) string {
 	t.Helper()
-	s, err := openMetaStore(path, nil)
+	s, err := OpenMetaStore(path, nil)
 	if err != nil {
 		t.Fatalf("the store does not open: %v", err)
 	}
@@ -36,15 +36,15 @@ func metaPicture(t *testing.T, path string) string {
 	return b.String()
 }
 
-// TestAMetaStoreSurvivesAnEndInEachWrite makes the files that the end of a machine could leave
-// of each transaction: any of its pages may be missing or half written until its last page,
-// which names the others, is there. What is found is the state before or the one after.
+// TestAMetaStoreSurvivesAnEndInEachWrite builds the files that a power failure could leave during
+// each transaction: any page may be missing or torn until the meta page is written. The store must
+// open with the state from before or after the transaction.
 func TestAMetaStoreSurvivesAnEndInEachWrite(t *testing.T) {
 	suite.Extended(t)
 	t.Parallel()
 	dir := t.TempDir()
 	path, left := filepath.Join(dir, "meta"), filepath.Join(dir, "left")
-	s, err := openMetaStore(path, nil)
+	s, err := OpenMetaStore(path, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -60,7 +60,7 @@ func TestAMetaStoreSurvivesAnEndInEachWrite(t *testing.T) {
 		if err := os.WriteFile(left, b, 0o600); err != nil {
 			t.Fatal(err)
 		}
-		return metaPicture(t, left)
+		return dumpMetaStore(t, left)
 	}
 	before, ends := read(), 0
 	was := look(before)
@@ -78,7 +78,7 @@ func TestAMetaStoreSurvivesAnEndInEachWrite(t *testing.T) {
 		}
 		after := read()
 		is := look(after)
-		for _, b := range unfinished(before, after) {
+		for _, b := range tornWrites(before, after) {
 			if got := look(b); got != was && got != is {
 				t.Fatalf("step %d: the store holds\n%s\nand neither\n%s\nnor\n%s", i, got, was, is)
 			}
@@ -91,8 +91,8 @@ func TestAMetaStoreSurvivesAnEndInEachWrite(t *testing.T) {
 	}
 }
 
-// unfinished returns what may be on the disk while a transaction is being written.
-func unfinished(before, after []byte) (all [][]byte) {
+// tornWrites returns the possible contents of the file during a transaction.
+func tornWrites(before, after []byte) (all [][]byte) {
 	size := os.Getpagesize()
 	grown := append(bytes.Clone(before), make([]byte, max(0, len(after)-len(before)))...)
 	var data, meta []int // where changed pages begin; the first two pages name the others

@@ -1,4 +1,4 @@
-package cluster
+package datadir
 
 import (
 	"encoding/json"
@@ -14,9 +14,8 @@ import (
 	"github.com/cachedserver/cached/cluster/atrest"
 )
 
-// FileKeys tells which key each file is encrypted with that a node keeps in its folder
-// (Options.Dir); "": it is in the clear. Files that hold nothing secret are left out. A process
-// may have the folder open.
+// FileKeys returns the ID of the encryption key of each file in dir, or "" for an unencrypted file.
+// It omits files that hold nothing secret. A process may have the directory open.
 func FileKeys(dir string) (keys map[string]string, err error) {
 	keys = map[string]string{}
 	if dir == "" {
@@ -24,36 +23,36 @@ func FileKeys(dir string) (keys map[string]string, err error) {
 	}
 	err = filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
 		if err != nil || d.IsDir() {
-			return ignoreGone(err)
+			return ignoreNotExist(err)
 		}
 		id, secret, err := fileKey(path)
 		if err == nil && secret {
 			keys[path] = id
 		}
-		return ignoreGone(err)
+		return ignoreNotExist(err)
 	})
 	return keys, err
 }
 
-// ignoreGone is for files that come and go while they are looked at.
-func ignoreGone(err error) error {
+// ignoreNotExist drops the error of a file that was deleted during the walk.
+func ignoreNotExist(err error) error {
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
 	return err
 }
 
-// fileKey looks at one file. What was moved aside has its former name with something behind it.
+// fileKey returns the key ID of one file. It matches prefixes to include files that were moved aside.
 func fileKey(path string) (id string, secret bool, err error) {
 	switch name := filepath.Base(path); {
-	case strings.HasPrefix(name, identityFile):
+	case strings.HasPrefix(name, IdentityFile):
 		b, err := os.ReadFile(path)
-		me := storedIdentity{identity: &identity{}}
+		me := storedIdentity{Identity: &Identity{}}
 		if err != nil || json.Unmarshal(b, &me) != nil {
 			return "", false, err
 		}
 		return atrest.KeyIn(me.Sealed), me.OwnSecret != "" || me.Sealed != nil, nil
-	case strings.HasPrefix(name, metaFile):
+	case strings.HasPrefix(name, MetaFile):
 		id, err := metaKey(path)
 		return id, err == nil, err
 	case filepath.Ext(name) == ".wal", filepath.Ext(name) == ".snap", strings.HasPrefix(name, "new-"), name == metaStateFile:
@@ -63,17 +62,17 @@ func fileKey(path string) (id string, secret bool, err error) {
 	return "", false, nil
 }
 
-// metaKey looks at a meta store. While a process has it open, this one perhaps, its pages are
-// searched for the header.
+// metaKey returns the key ID of a metadata store. If the store is locked, possibly by this process,
+// it searches the raw pages for the cipher's header.
 func metaKey(path string) (id string, err error) {
-	err = guarded(func() error {
+	err = catchCorruption(func() error {
 		db, err := bbolt.Open(path, 0o600, &bbolt.Options{ReadOnly: true, Timeout: time.Millisecond})
 		if err != nil {
 			return err
 		}
 		err = db.View(func(tx *bbolt.Tx) error {
-			if votes := tx.Bucket(votesBucket); votes != nil {
-				id = atrest.KeyIn(votes.Get(cipherKey))
+			if stable := tx.Bucket(stableBucket); stable != nil {
+				id = atrest.KeyIn(stable.Get(cipherKey))
 			}
 			return nil
 		})

@@ -1,4 +1,4 @@
-package cluster
+package datadir
 
 import (
 	"bytes"
@@ -10,9 +10,9 @@ import (
 	"go.etcd.io/bbolt"
 )
 
-// renew replaces the file if it is not encrypted as a new one would be. It is copied as a
-// whole: a bbolt file keeps what was deleted until the room is needed.
-func (s *metaStore) renew() error {
+// Renew replaces the file if it is not encrypted with the primary key. It copies the contents to a
+// new file, because bbolt retains deleted pages until it reuses them.
+func (s *MetaStore) Renew() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if !s.keys.Newest(s.cipher) {
@@ -22,29 +22,29 @@ func (s *metaStore) renew() error {
 		}
 		old := s.db
 		s.db, s.cipher, s.moved = next.db, next.cipher, true
-		_ = old.Close() //nolint:errcheck // it is gone
+		_ = old.Close() //nolint:errcheck // the file was replaced
 	}
 	if !s.moved {
 		return nil
 	}
-	err := syncDir(filepath.Dir(s.path))
+	err := Sync(filepath.Dir(s.path))
 	s.moved = err != nil
 	return err
 }
 
-// copy makes the copy and gives it the file's name. The copy is locked before it has that, so
-// that no other process takes it.
-func (s *metaStore) copy(path string) (*metaStore, error) {
-	if err := os.Remove(path); err != nil && !errors.Is(err, os.ErrNotExist) { // of a process that ended there
+// copy writes the store to path and renames it over the original. The copy is locked before the
+// rename, so that no other process can open it.
+func (s *MetaStore) copy(path string) (*MetaStore, error) {
+	if err := os.Remove(path); err != nil && !errors.Is(err, os.ErrNotExist) { // left by a crash
 		return nil, err
 	}
-	next, err := openMetaStore(path, s.keys)
+	next, err := OpenMetaStore(path, s.keys)
 	if err != nil {
 		return nil, err
 	}
 	err = next.db.Update(func(to *bbolt.Tx) error {
 		return s.db.View(func(from *bbolt.Tx) error {
-			return errors.Join(s.copyBucket(next, from, to, logBucket), s.copyBucket(next, from, to, votesBucket))
+			return errors.Join(s.copyBucket(next, from, to, logBucket), s.copyBucket(next, from, to, stableBucket))
 		})
 	})
 	if err == nil {
@@ -56,12 +56,12 @@ func (s *metaStore) copy(path string) (*metaStore, error) {
 	return next, nil
 }
 
-func (s *metaStore) copyBucket(next *metaStore, from, to *bbolt.Tx, bucket []byte) error {
+func (s *MetaStore) copyBucket(next *MetaStore, from, to *bbolt.Tx, bucket []byte) error {
 	return from.Bucket(bucket).ForEach(func(k, v []byte) error {
 		if bytes.Equal(k, cipherKey) {
 			return nil
 		}
-		text, err := s.text(bucket, k, v)
+		text, err := s.decrypt(bucket, k, v)
 		if err != nil {
 			return err
 		}

@@ -1,0 +1,47 @@
+package datadir
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"strconv"
+)
+
+// AsideSuffix is appended to the name of a file that was moved aside. Older copies also have a
+// number: wal.was, wal.was.2, and so on.
+const AsideSuffix = ".was"
+
+// maxAside limits the number of copies of one file.
+const maxAside = 5
+
+var errTooManyAside = errors.New("the data directory holds too many old copies of cluster files. Delete the copies that you no longer need, then restart the node")
+
+// MoveAside renames a file or directory by appending AsideSuffix, and returns the new path.
+func MoveAside(path string) (to string, err error) {
+	to = path + AsideSuffix
+	if err := FreeName(to); err != nil {
+		return "", err
+	}
+	if err := os.Rename(path, to); err != nil {
+		return "", fmt.Errorf("cluster: %w", err)
+	}
+	return to, nil
+}
+
+// FreeName makes name available. If a file has that name, it is renamed with the next free number.
+func FreeName(name string) error {
+	if _, err := os.Lstat(name); errors.Is(err, os.ErrNotExist) {
+		return nil
+	}
+	for i := 2; i <= maxAside; i++ {
+		next := name + "." + strconv.Itoa(i)
+		if _, err := os.Lstat(next); !errors.Is(err, os.ErrNotExist) {
+			continue
+		}
+		if err := os.Rename(name, next); err != nil {
+			return fmt.Errorf("cluster: %w", err)
+		}
+		return nil
+	}
+	return fmt.Errorf("cluster: %s and %s.2 to %s.%d already exist: %w", name, name, name, maxAside, errTooManyAside)
+}
