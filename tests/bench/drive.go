@@ -4,8 +4,6 @@ import (
 	"fmt"
 	"strings"
 	"time"
-
-	"github.com/cachedserver/cached/internal/replies"
 )
 
 // drive is a client of many connections on one thread, lighter than redis-benchmark, that
@@ -15,7 +13,7 @@ type drive struct {
 	servers  []string                       // connections are dealt to them in turn
 	distinct int                            // requests prepared for a server
 	request  func(server, i int) [][]string // of a number below distinct; its commands count as one
-	replies  int                            // to a request, as take counts; 0: one to each of its commands
+	replies  int                            // to a request, as loadgen.Counter counts; 0: one to each of its commands
 	then     []string                       // sent when a request has been answered; both count as one
 	conns    int
 	depth    int
@@ -72,29 +70,6 @@ func (d *drive) outcome() (outcome, error) {
 		return outcome{}, err
 	}
 	return outcome{rps: float64(d.total) / res.took.Seconds(), p99: res.p99()}, nil
-}
-
-// wire is one connection of a drive.
-type wire struct {
-	replies.Counter
-
-	fd    int
-	sent  time.Time
-	texts *texts
-	per   int // replies of a request
-	out   []byte
-	then  bool // what is sent then is under way
-}
-
-// take counts the replies in b, of which none may be an error.
-func (w *wire) take(b []byte) error {
-	if err := w.Take(b); err != nil {
-		return fmt.Errorf("drive: %w", err)
-	}
-	if w.Errors > 0 {
-		return fmt.Errorf("drive: the server said %q", w.Err)
-	}
-	return nil
 }
 
 func appendCommand(b []byte, args []string) []byte {

@@ -2,43 +2,40 @@ package main
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
-	"io"
 	"math/rand/v2"
 	"net/netip"
 	"os"
 	"slices"
-	"syscall"
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/cachedserver/cached/internal/loadgen"
 )
 
 // run sends total requests, each connection depth at a time.
-func (d *drive) run() (res driven, err error) {
+func (d *drive) run() (driven, error) {
 	d.prepare()
-	per := cmp.Or(d.replies, len(d.request(0, 0)))
-	wires := make([]wire, d.conns)
-	poll, err := unix.EpollCreate1(unix.EPOLL_CLOEXEC)
-	if err != nil {
-		return res, os.NewSyscallError("epoll_create1", err)
-	}
-	defer unix.Close(poll) //nolint:errcheck // nothing is on its way
-	for i := range wires {
-		w := &wires[i]
-		s := i % len(d.servers)
-		fd, err := dial(d.servers[s])
+	fds := make([]int, d.conns)
+	for i := range fds {
+		fd, err := dial(d.servers[i%len(d.servers)])
 		if err != nil {
-			return res, err
+			return driven{}, err
 		}
-		defer unix.Close(fd) //nolint:errcheck // nothing is on its way
-		w.fd, w.texts, w.per, w.Arrays = fd, &d.texts[s], per, true
-		if err := unix.EpollCtl(poll, unix.EPOLL_CTL_ADD, fd, &unix.EpollEvent{Events: unix.EPOLLIN, Fd: int32(i)}); err != nil {
-			return res, os.NewSyscallError("epoll_ctl", err)
-		}
+		defer unix.Close(fd) //nolint:errcheck // nothing is in flight
+		fds[i] = fd
 	}
-	return d.pump(wires, poll)
+	w := &driveWorkload{drive: d, replies: cmp.Or(d.replies, len(d.request(0, 0))), left: d.total, sent: make([]time.Time, d.conns)}
+	if len(d.then) > 0 {
+		w.then = appendCommand(nil, d.then)
+	}
+	driver := loadgen.Driver{NewWorkload: func(int) loadgen.Workload { return w }, Threads: 1, FailOnError: true}
+	if err := driver.RunSockets(fds); err != nil {
+		return driven{}, fmt.Errorf("drive: %w", err)
+	}
+	slices.Sort(w.latencies)
+	return w.driven, nil
 }
 
 // dial connects past the runtime, whose poller would wake a thread of the client for each
@@ -63,81 +60,47 @@ func dial(addr string) (fd int, err error) {
 	return fd, nil
 }
 
-func (d *drive) pump(wires []wire, poll int) (res driven, err error) {
-	var then []byte
-	if len(d.then) > 0 {
-		then = appendCommand(nil, d.then)
-	}
-	start := time.Now()
-	left, busy := d.total, 0
-	send := func(w *wire) error {
-		if left <= 0 {
-			return nil
-		}
-		w.out = w.out[:0]
-		for range d.depth {
-			w.out = append(w.out, w.texts.at(rand.IntN(len(w.texts.ends)))...)
-		}
-		w.Expect, w.sent = d.depth*w.per, time.Now()
-		left -= d.depth
-		busy++
-		return writeAll(w.fd, w.out)
-	}
-	for i := range wires {
-		if err := send(&wires[i]); err != nil {
-			return res, err
-		}
-	}
-	buf := make([]byte, 256<<10)
-	events := make([]unix.EpollEvent, len(wires))
-	for busy > 0 {
-		n, err := unix.EpollWait(poll, events, 20_000)
-		if err == syscall.EINTR {
-			continue
-		}
-		if err != nil {
-			return res, fmt.Errorf("drive: %w", err)
-		}
-		if n == 0 {
-			return res, errors.New("drive: no reply for 20 s")
-		}
-		for _, e := range events[:n] {
-			w := &wires[e.Fd]
-			n, err := unix.Read(w.fd, buf)
-			if err != nil || n == 0 {
-				return res, fmt.Errorf("drive: read: %w", cmp.Or(err, io.EOF))
-			}
-			if err := w.take(buf[:n]); err != nil {
-				return res, err
-			}
-			if w.Expect > 0 {
-				continue
-			}
-			if w.then = then != nil && !w.then; w.then {
-				w.Expect = 1
-				err = writeAll(w.fd, then)
-			} else {
-				busy--
-				res.latencies = append(res.latencies, time.Since(w.sent))
-				err = send(w)
-			}
-			if err != nil {
-				return res, err
-			}
-		}
-	}
-	res.took = time.Since(start)
-	slices.Sort(res.latencies)
-	return res, nil
+// driveWorkload is the loadgen.Workload of a drive. The Tag of a batch is 1 while its follow-up command is in flight.
+type driveWorkload struct {
+	driven
+	drive   *drive
+	replies int         // to one request
+	then    []byte      // the encoded follow-up command, or nil
+	left    int         // the number of requests still to send
+	start   time.Time   // when the first batch was sent
+	sent    []time.Time // when the current batch was sent, by connection
 }
 
-func writeAll(fd int, b []byte) error {
-	for len(b) > 0 {
-		n, err := unix.Write(fd, b)
-		if err != nil && err != syscall.EAGAIN && err != syscall.EINTR {
-			return err
-		}
-		b = b[max(n, 0):]
+// Next fills a batch with random prepared requests.
+func (w *driveWorkload) Next(b *loadgen.Batch) bool {
+	if w.left <= 0 {
+		return false
 	}
-	return nil
+	if w.start.IsZero() {
+		w.start = time.Now()
+	}
+	d := w.drive
+	requests := &d.texts[b.Conn%len(d.servers)]
+	for range d.depth {
+		b.Out = append(b.Out, requests.at(rand.IntN(len(requests.ends)))...)
+	}
+	b.Expect, b.Arrays = d.depth*w.replies, true
+	w.left -= d.depth
+	w.sent[b.Conn] = time.Now()
+	return true
 }
+
+// Answered sends the follow-up command if one is due, and otherwise records the latency.
+func (w *driveWorkload) Answered(b *loadgen.Batch) {
+	if w.then != nil && b.Tag == 0 {
+		b.Out, b.Expect, b.Tag = append(b.Out[:0], w.then...), 1, 1
+		return
+	}
+	sent := w.sent[b.Conn]
+	latency := time.Since(sent)
+	w.latencies = append(w.latencies, latency)
+	w.took = sent.Sub(w.start) + latency
+}
+
+// Unsent is never called, because a drive is a closed loop.
+func (*driveWorkload) Unsent(time.Duration) {}

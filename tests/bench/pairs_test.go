@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/cachedserver/cached/internal/replies"
+	"github.com/cachedserver/cached/internal/loadgen"
 )
 
 func TestEachGoalIsOfARow(t *testing.T) {
@@ -53,13 +53,12 @@ func TestADriveCountsTheRepliesOfATransaction(t *testing.T) {
 		"exec2": "+OK\r\n+QUEUED\r\n+QUEUED\r\n*2\r\n+OK\r\n+OK\r\n",
 		"blpop": ":1\r\n*2\r\n$3\r\nkey\r\n$1\r\nv\r\n",
 	} {
-		var w wire
 		for i := range reply { // in two parts, wherever they are cut
-			w.Counter = replies.Counter{Expect: operations[name].replies, Arrays: true}
-			if err := w.take([]byte(reply[:i])); err != nil || i > 0 && w.Expect == 0 {
+			w := loadgen.Counter{Expect: operations[name].replies, Arrays: true}
+			if err := w.Take([]byte(reply[:i])); err != nil || i > 0 && w.Expect == 0 {
 				t.Errorf("%s, %d bytes: %d left, %v", name, i, w.Expect, err)
 			}
-			if err := w.take([]byte(reply[i:])); err != nil || w.Expect != 0 {
+			if err := w.Take([]byte(reply[i:])); err != nil || w.Expect != 0 || w.Errors > 0 {
 				t.Errorf("%s, cut at %d: %d left, %v", name, i, w.Expect, err)
 			}
 		}

@@ -161,3 +161,14 @@ func (r *relay) acknowledged(follower int, counts []byte) error {
 	r.acks[follower] = append(counts[:0], counts[whole:]...)
 	return nil
 }
+
+func writeAll(fd int, b []byte) error {
+	for len(b) > 0 {
+		n, err := unix.Write(fd, b)
+		if err != nil && err != unix.EAGAIN && err != unix.EINTR {
+			return err
+		}
+		b = b[max(n, 0):]
+	}
+	return nil
+}

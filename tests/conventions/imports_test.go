@@ -25,7 +25,7 @@ import (
 //	ground    internal/textfile  eviction  protocol  server/value  server/config  server/stats  server/activity
 const floors = `
 internal/textfile:
-internal/replies:
+internal/loadgen:
 internal/prefetch:
 internal/bufpool:
 eviction:        internal/textfile
@@ -85,7 +85,7 @@ cmd/apptier: cmd/internal/logqueue cmd/apptier/internal client client/clientprom
 cmd/internal/load: internal/respconn protocol server/rdb server/value
 cmd/internal/progress:
 cmd/internal/backup: internal/respconn cmd/internal/load cmd/internal/progress protocol server/backup server/rdb
-cmd/internal/bench: internal/replies protocol
+cmd/internal/bench: internal/loadgen protocol
 cmd/internal/cli: internal/respconn cmd/internal/bench cmd/internal/progress cmd/internal/node cmd/internal/load cmd/internal/backup server cluster cluster/secret eviction +server
 cmd:             cmd/internal/cli
 deploy:

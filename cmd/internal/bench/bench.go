@@ -8,9 +8,7 @@
 // Several servers take turns in short rounds, so that whatever else the machine does hits all
 // of them, and are compared round by round.
 //
-// Connections come from the caller, authenticated. On Linux a thread serves many plain ones
-// by epoll (loop_linux.go), past Go's scheduler, which costs less than the server does; all
-// others have a goroutine each (conns.go).
+// The caller supplies authenticated connections, and package loadgen sends the requests.
 package bench
 
 import (

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/cachedserver/cached/internal/loadgen"
 	"github.com/cachedserver/cached/protocol"
 )
 
@@ -56,16 +57,16 @@ func (l *Load) each(ctx context.Context, s Server, what string, command func(b [
 		return err
 	}
 	defer c.Close()
-	var w wire
+	var w loadgen.Batch
 	buf := make([]byte, 64<<10)
 	for i := 0; i < l.Keys; {
 		if ctx.Err() != nil {
 			return ctx.Err() //nolint:wrapcheck // nothing to add
 		}
 		l.tell(s, what, float64(i)/float64(l.Keys))
-		w.out, w.Expect = w.out[:0], 0
-		for i < l.Keys && len(w.out) < batchBytes && w.Expect < batchKeys {
-			w.out = command(w.out, i)
+		w.Out, w.Expect = w.Out[:0], 0
+		for i < l.Keys && len(w.Out) < batchBytes && w.Expect < batchKeys {
+			w.Out = command(w.Out, i)
 			w.Expect++
 			i++
 		}
@@ -77,9 +78,9 @@ func (l *Load) each(ctx context.Context, s Server, what string, command func(b [
 }
 
 // exchange sends a batch and reads its replies, of which none may be an error.
-func (l *Load) exchange(c net.Conn, w *wire, buf []byte) error {
-	c.SetDeadline(time.Now().Add(stuck)) //nolint:errcheck // a failure shows at once
-	if _, err := c.Write(w.out); err != nil {
+func (l *Load) exchange(c net.Conn, w *loadgen.Batch, buf []byte) error {
+	c.SetDeadline(time.Now().Add(loadgen.ReplyTimeout)) //nolint:errcheck // a failure shows at once
+	if _, err := c.Write(w.Out); err != nil {
 		return err
 	}
 	for w.Expect > 0 {

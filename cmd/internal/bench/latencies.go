@@ -52,21 +52,6 @@ type tally struct {
 
 func newTally() tally { return tally{reads: newLatencies(), writes: newLatencies()} }
 
-// answered notes a batch that was due at one time and is answered at another.
-func (t *tally) answered(w *wire, took time.Duration) {
-	if w.reads > 0 {
-		t.reads.add(took, w.reads)
-	}
-	if w.writes > 0 {
-		t.writes.add(took, w.writes)
-	}
-	t.missed += w.Nulls
-	t.errors += w.Errors
-	if t.err == "" {
-		t.err = w.Err
-	}
-}
-
 func (t *tally) addTo(r *Result) {
 	r.Reads.merge(t.reads)
 	r.Writes.merge(t.writes)

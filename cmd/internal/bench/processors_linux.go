@@ -1,12 +1,13 @@
 package bench
 
 import (
-	"errors"
 	"fmt"
 	"os"
 	"strings"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/cachedserver/cached/internal/loadgen"
 )
 
 // processors are those that this process may use, by core: threads of one core share its
@@ -43,14 +44,4 @@ func siblings(cpu int) string {
 	return strings.TrimSpace(string(text))
 }
 
-// pin keeps the calling thread on some processors.
-func pin(cpus []int) error {
-	var set unix.CPUSet
-	for _, cpu := range cpus {
-		set.Set(cpu)
-	}
-	if set.Count() == 0 {
-		return errors.New("no CPUs specified")
-	}
-	return os.NewSyscallError("sched_setaffinity", unix.SchedSetaffinity(0, &set))
-}
+func pin(cpus []int) error { return loadgen.PinThread(cpus) }

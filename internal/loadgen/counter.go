@@ -1,5 +1,4 @@
-// Package replies counts what a server answers without keeping it, for clients that measure.
-package replies
+package loadgen
 
 import (
 	"bytes"
@@ -7,22 +6,22 @@ import (
 	"strconv"
 )
 
-// ErrProtocol is of an answer that is none of the Redis protocol, or that was not expected.
+// ErrProtocol reports a reply that is malformed or unexpected.
 var ErrProtocol = errors.New("the server's replies are not valid RESP")
 
-// Counter counts the replies on one connection.
+// Counter counts the replies on one connection without storing them.
 type Counter struct {
-	Expect int    // replies still to come
-	Nulls  int64  // of the replies
-	Errors int64  // likewise
-	Err    string // the first of them
-	Arrays bool   // there may be arrays, of which each line and each element counts
+	Expect int    // the number of outstanding replies
+	Nulls  int64  // the number of null replies
+	Errors int64  // the number of error replies
+	Err    string // the text of the first error reply
+	Arrays bool   // allow arrays; the header and each element count as one reply each
 
-	rest int    // bytes of a value that are still to come
-	kept []byte // of a line that is not whole
+	rest int    // the unread bytes of the current bulk string
+	kept []byte // an incomplete line
 }
 
-// Take counts the replies in b, which is not kept.
+// Take counts the replies in b, which may end in the middle of a reply. It does not retain b.
 func (c *Counter) Take(b []byte) error {
 	if len(c.kept) > 0 {
 		b = append(c.kept, b...)
@@ -53,7 +52,7 @@ func (c *Counter) Take(b []byte) error {
 	return nil
 }
 
-// line takes a reply's first line, without its end.
+// line handles the first line of a reply, without its CRLF.
 func (c *Counter) line(line []byte) error {
 	switch line[0] {
 	case '+', ':':
