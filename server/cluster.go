@@ -1,7 +1,6 @@
 package server
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -14,19 +13,13 @@ import (
 	"github.com/cachedserver/cached/server/activity"
 	"github.com/cachedserver/cached/server/broadcast"
 	"github.com/cachedserver/cached/server/command"
+	"github.com/cachedserver/cached/server/internal/clustersetup"
 	"github.com/cachedserver/cached/server/internal/membership"
 	"github.com/cachedserver/cached/server/internal/outage"
 	"github.com/cachedserver/cached/server/mirror"
 	"github.com/cachedserver/cached/server/multikey"
 	"github.com/cachedserver/cached/server/persist"
 	"github.com/cachedserver/cached/server/shard"
-)
-
-// Bounds of the memory for the logs of all partitions: a share of maxmemory.
-const (
-	logShare = 32
-	leastLog = 2 << 20
-	mostLog  = 64 << 20
 )
 
 // clusterState is the node's part in a cluster.
@@ -44,17 +37,9 @@ type clusterState struct {
 	pauseRedirect func(wake func()) // calls wake after redirectPause; tests replace it
 }
 
-// logBytes is what the logs may hold: their memory is counted, too.
-func (srv *Server) logBytes() int64 {
-	if bound := srv.config.Int("maxmemory"); bound > 0 {
-		return min(max(bound/logShare, leastLog), mostLog)
-	}
-	return mostLog
-}
-
 // clustered tells whether the node is to be one of a cluster.
 func (srv *Server) clustered() bool {
-	return srv.config.Bool("cluster-enabled") || srv.config.String("join") != ""
+	return clustersetup.Enabled(srv.config)
 }
 
 // openShards makes the log of a node in a cluster. Until OpenCluster it refuses.
@@ -105,12 +90,10 @@ func (srv *Server) OpenCluster() error {
 	if srv.shards == nil {
 		return nil
 	}
-	options := srv.clusterOptions()
-	var err error
-	if options.TLS, err = srv.certs.ForBus(); err != nil {
+	options, err := srv.clusterOptions()
+	if err != nil {
 		return err
 	}
-	srv.warnOfOpenBus(&options)
 	files := persist.FindFiles(srv.config, &srv.encryption.keys)
 	options.HasData = files.Source != ""
 	node, err := cluster.New(options)
@@ -182,31 +165,6 @@ func (srv *Server) Node() *cluster.Node { return srv.member.Node() }
 
 // SetProcessors tells how many processors the process has from now on.
 func (srv *Server) SetProcessors(n int) { srv.net.SetProcessors(n) }
-
-func (srv *Server) clusterOptions() cluster.Options {
-	cfg := srv.config
-	o := cluster.Options{
-		Machine: srv.shards, Logger: srv.logger, Release: version,
-		NodeID: cluster.NodeID(cfg.String("node-id")), Name: cfg.String("cluster-name"), Zone: cfg.String("zone"),
-		Bind: []string{busHost(cfg.Words("bind"))}, Advertise: cmp.Or(cfg.String("advertise"), cfg.String("cluster-announce-hostname"), cfg.String("cluster-announce-ip")),
-		Join: cfg.Join(), BootstrapExpect: int(cfg.Int("bootstrap-expect")),
-		Partitions: srv.shards.Partitions(), Replicas: int(cfg.Int("replicas")),
-		Secrets: srv.clusterSecrets(), Passwords: srv.nodePasswords(), Keys: &srv.encryption.keys, Durable: cfg.Bool("appendonly"), Sync: cfg.String("appendfsync"),
-		FillRate: cfg.Int("fill-rate"), LogBytes: srv.logBytes(),
-		DeadAfter: time.Duration(cfg.Int("dead-after")) * time.Second, DrainTimeout: time.Duration(cfg.Int("drain-timeout")) * time.Second,
-		Port: portOf(cmp.Or(srv.Addr(), srv.AddrTLS())), ClusterPort: cmp.Or(int(cfg.Int("cluster-announce-port")), portOf(srv.AddrCluster())), OpenBus: srv.openBus,
-		Vitals: srv.vitals, Evictions: srv.ks.PartitionEvictions, Size: func(p int) (bytes, keys int64) {
-			return srv.ks.PartitionBytes(p), int64(srv.ks.PartitionKeys(p))
-		},
-	}
-	if srv.o.AnyPort { // of a test
-		o.Dir, o.Protocol, o.Heartbeat = srv.o.ClusterDir, srv.o.Protocol, srv.o.Heartbeat
-		return o
-	}
-	o.BusPort, o.Dir = cfg.BusPort(), srv.clusterDir()
-	o.HTTPPort, _ = cfg.HTTPPort()
-	return o
-}
 
 // vitals are what `cached nodes` tells of this node's memory.
 func (srv *Server) vitals() cluster.Vitals {

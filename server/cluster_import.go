@@ -9,6 +9,7 @@ import (
 
 	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/internal/clustersetup"
 	"github.com/cachedserver/cached/server/persist"
 	"github.com/cachedserver/cached/server/script"
 )
@@ -113,7 +114,7 @@ const replicationBuffers = 4 << 20
 // makeRoomForReplication evicts the coldest keys of a full node across all partitions.
 // Otherwise, the first partition to elect a leader would free all of that memory alone.
 func (srv *Server) makeRoomForReplication() {
-	room, before := min(srv.logBytes()+replicationBuffers, srv.ks.MaxMemory()/8), srv.ks.Stats().Evicted
+	room, before := min(clustersetup.LogBytes(srv.config)+replicationBuffers, srv.ks.MaxMemory()/8), srv.ks.Stats().Evicted
 	srv.ks.Charge(room)
 	defer srv.ks.Charge(-room)
 	srv.evictUnreplicated(srv.now().UnixMilli())

@@ -10,6 +10,7 @@ import (
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/internal/argv"
+	"github.com/cachedserver/cached/server/internal/clustersetup"
 )
 
 // Before a node leaves, clients that asked for it (CLIENT MAINT_NOTIFICATIONS) are sent the push
@@ -161,5 +162,5 @@ func surelyReaches(peer, addr string, external bool) bool {
 // onLoopback reports whether host:port is a loopback address.
 func onLoopback(addr string) bool {
 	host, _, _ := net.SplitHostPort(addr)
-	return isLoopback(host)
+	return clustersetup.IsLoopback(host)
 }

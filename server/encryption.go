@@ -14,6 +14,7 @@ import (
 	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/cluster/atrest"
 	"github.com/cachedserver/cached/server/acl"
+	"github.com/cachedserver/cached/server/internal/clustersetup"
 	"github.com/cachedserver/cached/server/persist"
 )
 
@@ -101,7 +102,7 @@ func (srv *Server) fileKeys() (map[string]string, error) {
 	if err != nil {
 		return nil, err //nolint:wrapcheck // it names the file
 	}
-	dir := srv.clusterDir()
+	dir := clustersetup.Dir(srv.config)
 	if srv.o.AnyPort {
 		dir = srv.o.ClusterDir
 	}

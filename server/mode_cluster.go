@@ -3,6 +3,7 @@ package server
 import (
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
+	"github.com/cachedserver/cached/server/internal/clustersetup"
 	"github.com/cachedserver/cached/server/internal/replication"
 	"github.com/cachedserver/cached/server/network"
 	"github.com/cachedserver/cached/server/persist"
@@ -14,7 +15,9 @@ import (
 // clusterMode is the mode of a node whose writes and evictions go through the partitions' logs.
 type clusterMode struct{ srv *Server }
 
-func (m clusterMode) configureStore(o *store.Options) { o.Partitions = m.srv.partitions() }
+func (m clusterMode) configureStore(o *store.Options) {
+	o.Partitions = m.srv.clusterSetup().Partitions()
+}
 
 func (m clusterMode) configureHub(o *pubsub.Options) {
 	o.Spread, o.ChargeRemote = m.srv.spread, m.srv.ks.Charge
@@ -39,7 +42,7 @@ func (m clusterMode) adoptMaxMemory() error {
 	m.srv.ks.SetMaxMemory(m.srv.config.Int("maxmemory"))
 	m.srv.shards.BoundChanged()
 	if node := m.srv.Node(); node != nil {
-		node.SetLogBytes(m.srv.logBytes())
+		node.SetLogBytes(clustersetup.LogBytes(m.srv.config))
 	}
 	return nil
 }

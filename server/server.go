@@ -20,6 +20,7 @@ import (
 	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/internal/certs"
 	"github.com/cachedserver/cached/server/internal/clusteradmin"
+	"github.com/cachedserver/cached/server/internal/clustersetup"
 	"github.com/cachedserver/cached/server/internal/hotkeys"
 	"github.com/cachedserver/cached/server/internal/migrate"
 	"github.com/cachedserver/cached/server/internal/outage"
@@ -106,7 +107,7 @@ func (srv *Server) build() (err error) {
 	if err = srv.openKeys(); err != nil {
 		return err
 	}
-	if err = srv.resume(); err != nil {
+	if err = clustersetup.Resume(srv.config, srv.logger); err != nil {
 		return err
 	}
 	srv.mode = srv.chooseMode()

@@ -1,11 +1,11 @@
-package server
+package clustersetup
 
 import (
 	"strings"
 	"testing"
 )
 
-func TestTheBusListensWhereOthersReachIt(t *testing.T) {
+func TestBusHostPrefersAReachableAddress(t *testing.T) {
 	for bind, want := range map[string]string{
 		"": "127.0.0.1", "127.0.0.1 -::1": "127.0.0.1", "127.0.0.1 10.0.0.5": "10.0.0.5", "10.0.0.5 127.0.0.1": "10.0.0.5",
 		"*": "0.0.0.0", "::*": "::", "* -::*": "0.0.0.0", "-192.0.2.77 127.0.0.1": "127.0.0.1", "localhost": "localhost", "localhost cache.internal": "cache.internal",

@@ -1,37 +1,29 @@
-package server
+package clustersetup
 
 import (
 	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
-	"net"
 	"sync"
 
 	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/cluster/bus"
 	"github.com/cachedserver/cached/cluster/secret"
 	"github.com/cachedserver/cached/server/acl"
+	"github.com/cachedserver/cached/server/config"
 )
 
-// clusterSecrets are what the nodes of the cluster prove to each other; nil: nothing that was set.
-func (srv *Server) clusterSecrets() secret.Ring {
-	r, _ := secret.ParseRing(srv.config.String("cluster-secret")) //nolint:errcheck // the configuration takes nothing else
+// Secrets returns the secrets with which nodes authenticate each other, or nil if cluster-secret is not set.
+func Secrets(cfg *config.Config) secret.Ring {
+	r, _ := secret.ParseRing(cfg.String("cluster-secret")) //nolint:errcheck // the setting was validated
 	return r
 }
 
-// adoptSecrets changes them while the node runs.
-func (srv *Server) adoptSecrets() error {
-	if srv.Node() == nil {
-		return nil
-	}
-	return srv.Node().SetSecrets(srv.clusterSecrets()) //nolint:wrapcheck // for whoever sent CONFIG SET
-}
-
-// nodePasswords let nodes into the cluster, and this node into that of others, if it listens
-// beyond this machine and somebody needs a password to do everything; else nil.
-func (srv *Server) nodePasswords() bus.Passwords {
-	p := &nodePasswords{srv: srv, proofs: map[[2]string]*secret.Secret{}}
-	if host := busHost(srv.config.Words("bind")); srv.o.AnyPort || isLoopback(host) {
+// passwords returns the passwords with which nodes authenticate each other. It returns nil if the bus
+// listens only on loopback, or if this node has no password to present.
+func (s *Setup) passwords() bus.Passwords {
+	p := &nodePasswords{cfg: s.cfg, users: s.users, proofs: map[[2]string]*secret.Secret{}}
+	if host := busHost(s.cfg.Words("bind")); s.test != nil || IsLoopback(host) {
 		return nil
 	}
 	if _, digest := p.own(); digest == "" {
@@ -40,19 +32,16 @@ func (srv *Server) nodePasswords() bus.Passwords {
 	return p
 }
 
-func isLoopback(host string) bool {
-	ip := net.ParseIP(host)
-	return host == "localhost" || ip != nil && ip.IsLoopback()
-}
-
-// nodePasswords implements bus.Passwords with those of the users who may do everything.
+// nodePasswords implements bus.Passwords with the passwords of the users that have all permissions.
 type nodePasswords struct {
-	srv    *Server
+	cfg   *config.Config
+	users *acl.Users
+
 	mu     sync.Mutex
-	proofs map[[2]string]*secret.Secret // guarded by mu; by user and digest, since they take long
+	proofs map[[2]string]*secret.Secret // guarded by mu; cached by user and digest, because they are slow to derive
 }
 
-// maxProofs bounds what is remembered while passwords change.
+// maxProofs limits the cache, which would otherwise grow with every password change.
 const maxProofs = 64
 
 func (p *nodePasswords) proof(user, digest string) *secret.Secret {
@@ -70,9 +59,9 @@ func (p *nodePasswords) proof(user, digest string) *secret.Secret {
 	return s
 }
 
-// own is the user that this node would log in as elsewhere.
+// own returns the user and password digest that this node presents to others.
 func (p *nodePasswords) own() (user, digest string) {
-	cfg := p.srv.config
+	cfg := p.cfg
 	if password := cfg.String("masterauth"); password != "" {
 		sum := sha256.Sum256([]byte(password))
 		return cmp.Or(cfg.String("masteruser"), acl.DefaultName), hex.EncodeToString(sum[:])
@@ -83,9 +72,9 @@ func (p *nodePasswords) own() (user, digest string) {
 	return "", ""
 }
 
-// digests are those of a user who may do everything.
+// digests returns the password digests of a user, provided that it is enabled and has all permissions.
 func (p *nodePasswords) digests(user string) []string {
-	u := p.srv.users.Lookup(user)
+	u := p.users.Lookup(user)
 	if u == nil || !u.Rules().Enabled() || !u.Rules().Unlimited() || u.Rules().NoPassword() {
 		return nil
 	}
@@ -109,13 +98,13 @@ func (p *nodePasswords) Of(user string) (proofs []*secret.Secret) {
 	return proofs
 }
 
-// warnOfOpenBus says who else than this cluster's nodes may use the bus port.
-func (srv *Server) warnOfOpenBus(o *cluster.Options) {
+// warnOfOpenBus logs a warning if the bus is unauthenticated, or if cluster-secret has no effect.
+func (s *Setup) warnOfOpenBus(o *cluster.Options) {
 	switch {
 	case o.TLS != nil && o.Secrets != nil:
-		srv.o.Logger.Warn("ignoring cluster-secret because tls-cluster authenticates nodes with certificates")
-	case o.TLS == nil && o.Secrets == nil && o.Passwords == nil && !isLoopback(o.Bind[0]):
-		srv.o.Logger.Warn("anyone who can reach the bus port can join the cluster and read all keys. "+
+		s.logger.Warn("ignoring cluster-secret because tls-cluster authenticates nodes with certificates")
+	case o.TLS == nil && o.Secrets == nil && o.Passwords == nil && !IsLoopback(o.Bind[0]):
+		s.logger.Warn("anyone who can reach the bus port can join the cluster and read all keys. "+
 			"Set a password (requirepass), enable tls-cluster, or set the same cluster-secret on all nodes. To generate a secret, run `cached secret --new`",
 			"address", o.Bind[0])
 	}

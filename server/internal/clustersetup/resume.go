@@ -1,0 +1,105 @@
+package clustersetup
+
+import (
+	"fmt"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+
+	"github.com/cachedserver/cached/cluster"
+	"github.com/cachedserver/cached/server/config"
+)
+
+// Resume turns cluster mode on if the data directory belongs to a cluster member. A member's directory is
+// named after its port, so a node that restarts with other flags or another port could otherwise come up empty
+// and report that it is ready. If the intent is ambiguous, the error names the flags that resolve it.
+// An explicit cluster-enabled no is always respected.
+func Resume(cfg *config.Config, logger *slog.Logger) error {
+	port := cfg.BasePort()
+	if port == 0 || cfg.Given("cluster-enabled") && !Enabled(cfg) {
+		return nil
+	}
+	if err := renameDir(cfg, logger, port); err != nil {
+		return err
+	}
+	if m, found := cluster.MemberIn(Dir(cfg)); found && !Enabled(cfg) {
+		logger.Warn("cluster-enabled is not set, but the data directory belongs to a cluster member; starting in cluster mode",
+			"dir", Dir(cfg), "node", m.Node, "cluster", m.Name, "remedy", "to remove this warning, add cluster-enabled yes to the configuration. To run a standalone node instead, add cluster-enabled no")
+		return cfg.Put("cluster-enabled", "yes")
+	} else if found {
+		return nil
+	}
+	if cfg.String("join") != "" && cfg.Int("bootstrap-expect") == 0 {
+		warnOfNewIdentity(cfg, logger, port)
+		return nil
+	}
+	for _, other := range otherMembers(cfg, port) {
+		switch {
+		case !Enabled(cfg):
+			return fmt.Errorf("dir %s contains the data of %s. Use --port %d or --node-id %s to resume as that node. "+
+				"To add a node to that cluster, use --join. To start a standalone node, use --cluster-enabled no or another --dir",
+				cfg.String("dir"), other.description, other.port, other.Node)
+		case !other.Running && other.Name == cfg.String("cluster-name"):
+			return fmt.Errorf("dir %s contains the data of %s. That node is not running. Use --port %d or --node-id %s to resume as that node. "+
+				"To add a node to that cluster, use --join without --bootstrap-expect. To create a new cluster, use another --dir or --cluster-name",
+				cfg.String("dir"), other.description, other.port, other.Node)
+		}
+	}
+	return nil
+}
+
+// renameDir gives the directory of the stopped member that node-id names the name for the new port.
+func renameDir(cfg *config.Config, logger *slog.Logger, port int) error {
+	dir, id := Dir(cfg), cfg.String("node-id")
+	if _, found := cluster.MemberIn(dir); found || id == "" {
+		return nil
+	}
+	for _, other := range otherMembers(cfg, port) {
+		if string(other.Node) != id || other.Running || other.Name != cfg.String("cluster-name") {
+			continue
+		}
+		old := dirOfPort(cfg, other.port)
+		_ = os.Remove(dir) // some systems cannot rename onto an empty directory
+		if err := os.Rename(old, dir); err != nil {
+			return fmt.Errorf("node %s previously used port %d, and its data directory cannot be renamed for the new port: %w", id, other.port, err)
+		}
+		logger.Info("renamed the node's data directory because its port changed", "node", id, "was", old, "dir", dir)
+		return nil
+	}
+	return nil
+}
+
+// warnOfNewIdentity warns that a node whose port has changed joins as a new member unless node-id is set.
+func warnOfNewIdentity(cfg *config.Config, logger *slog.Logger, port int) {
+	for _, other := range otherMembers(cfg, port) {
+		if !other.Running && other.Name == cfg.String("cluster-name") {
+			logger.Warn("joining as a new node, although --dir contains the data of a stopped node. To use that data, restart with --node-id set to the stopped node's ID",
+				"dir", cfg.String("dir"), "holds", other.description, "node-id", other.Node)
+		}
+	}
+}
+
+// otherMember is a cluster member that was started with the same dir and another port.
+type otherMember struct {
+	cluster.Member
+	port        int
+	description string
+}
+
+func otherMembers(cfg *config.Config, port int) (list []otherMember) {
+	dir := cfg.String("dir")
+	entries, _ := os.ReadDir(dir) //nolint:errcheck // an unreadable directory has no members
+	for _, f := range entries {
+		name, ours := strings.CutPrefix(f.Name(), config.ClusterFolder)
+		other, err := strconv.Atoi(name)
+		if !ours || err != nil || other == port {
+			continue
+		}
+		if m, found := cluster.MemberIn(filepath.Join(dir, f.Name())); found {
+			list = append(list, otherMember{m, other, fmt.Sprintf("node %s of cluster %q, which was started on port %d", m.Node, m.Name, other)})
+		}
+	}
+	return list
+}

@@ -1,0 +1,37 @@
+package server
+
+import (
+	"cmp"
+
+	"github.com/cachedserver/cached/cluster"
+	"github.com/cachedserver/cached/server/internal/clustersetup"
+)
+
+func (srv *Server) clusterSetup() *clustersetup.Setup {
+	var test *clustersetup.TestNode
+	if srv.o.AnyPort {
+		test = &clustersetup.TestNode{Dir: srv.o.ClusterDir, Protocol: srv.o.Protocol, Heartbeat: srv.o.Heartbeat}
+	}
+	return clustersetup.New(srv.config, srv.logger, srv.certs, srv.users, test)
+}
+
+// clusterOptions connects the configured cluster node to this server's log, keyspace and ports.
+func (srv *Server) clusterOptions() (cluster.Options, error) {
+	o, err := srv.clusterSetup().Options(portOf(cmp.Or(srv.Addr(), srv.AddrTLS())), portOf(srv.AddrCluster()))
+	if err != nil {
+		return o, err
+	}
+	o.Machine, o.Partitions, o.Release = srv.shards, srv.shards.Partitions(), version
+	o.Keys, o.OpenBus = &srv.encryption.keys, srv.openBus
+	o.Vitals, o.Evictions = srv.vitals, srv.ks.PartitionEvictions
+	o.Size = func(p int) (bytes, keys int64) { return srv.ks.PartitionBytes(p), int64(srv.ks.PartitionKeys(p)) }
+	return o, nil
+}
+
+// adoptSecrets applies a change of cluster-secret to a running cluster node.
+func (srv *Server) adoptSecrets() error {
+	if node := srv.Node(); node != nil {
+		return node.SetSecrets(clustersetup.Secrets(srv.config)) //nolint:wrapcheck // it is the reply to CONFIG SET
+	}
+	return nil
+}
