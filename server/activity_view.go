@@ -54,7 +54,7 @@ func (srv *Server) History() *activity.History {
 
 // memoryParts names what the memory in use is made of.
 func (v *infoView) memoryParts() activity.Memory {
-	m, heap := &v.mem, v.srv.samples.heap.charged.Load()
+	m, heap := &v.mem, v.srv.heap.Charged()
 	return activity.Memory{
 		Used: m.Used, Max: v.srv.ks.MaxMemory(), Resident: v.proc.RSS, Policy: v.srv.config.String("maxmemory-policy"), Keys: m.Keys,
 		Parts: []activity.Part{

@@ -3,6 +3,7 @@ package server
 import (
 	"time"
 
+	"github.com/cachedserver/cached/server/internal/goheap"
 	"github.com/cachedserver/cached/server/shard"
 	"github.com/cachedserver/cached/server/store"
 )
@@ -19,7 +20,7 @@ const (
 
 	// A transaction's queue is throttled at every queueStep bytes, for at most maxQueuePause.
 	queueStep     = 256 << 10
-	maxQueuePause = 10 * evictionPoll
+	maxQueuePause = 10 * goheap.EvictionPoll
 )
 
 // makeBatchRoom frees memory for the copies that a cluster makes of the calls' arguments. It waits, so the
@@ -50,6 +51,6 @@ func (s *session) throttleQueue(before, after int64) {
 	}
 	if steps := s.srv.ks.Over() / queueStep; steps > 0 {
 		s.conn.Park()
-		time.AfterFunc(min(time.Duration(steps)*evictionPoll, maxQueuePause), s.conn.Wake)
+		time.AfterFunc(min(time.Duration(steps)*goheap.EvictionPoll, maxQueuePause), s.conn.Wake)
 	}
 }

@@ -23,7 +23,7 @@ func startIsolated(t *testing.T, args ...string) *Server {
 	srv.cron.stop()
 	srv.cron = startIdleCron(srv)
 	srv.ks.SetMakeRoom(nil)
-	srv.ks.Charge(-srv.samples.heap.charged.Swap(0))
+	srv.heap.Reset(nil)
 	if err := srv.Listen(); err != nil {
 		t.Fatal(err)
 	}

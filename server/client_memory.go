@@ -10,7 +10,6 @@ import (
 type clientMemory struct {
 	bound   atomic.Int64 // bytes that they may hold; 0: no bound
 	held    atomic.Int64 // bytes that they hold in buffers
-	offHeap atomic.Int64 // bytes charged for them that are not on the Go heap
 	evicted atomic.Int64 // clients closed for holding too much
 	intake  intake
 }

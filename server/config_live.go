@@ -10,6 +10,7 @@ import (
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/config"
 	"github.com/cachedserver/cached/server/internal/certs"
+	"github.com/cachedserver/cached/server/internal/goheap"
 	"github.com/cachedserver/cached/server/network"
 )
 
@@ -136,7 +137,7 @@ func (srv *Server) networkLimits() network.Limits {
 		}
 	}
 	if l.Output[network.PubSub] == network.DefaultLimits().Output[network.PubSub] { // an operator's own limit stands
-		l.CloseStalled = func() bool { return srv.freeMemory() == 0 }
+		l.CloseStalled = func() bool { return srv.heap.Free() == 0 }
 	}
 	return l
 }
@@ -154,8 +155,7 @@ func (srv *Server) adoptClientBound() error {
 		bound = max(bound, leastClientMemory)
 	}
 	srv.clientMemory.bound.Store(bound)
-	limitHeap(bound)
+	goheap.SetLimit(bound)
 	srv.cron.wakeNow()
 	return nil
 }
-

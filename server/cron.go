@@ -57,7 +57,7 @@ func (c *cron) period() time.Duration {
 
 func (c *cron) run() {
 	defer close(c.done)
-	defer c.srv.samples.heap.stopPacing()
+	defer c.srv.heap.StopPacing()
 	wait := alarm.UntilNext(c.period())
 	for {
 		select {

@@ -20,9 +20,7 @@ type figures struct {
 type samples struct {
 	peakBytes    atomic.Int64 // the largest use of memory seen
 	startupBytes int64        // memory in use before the first client
-	binary       binaryPages
 
-	heap heapCharge
 }
 
 // The counters whose growth INFO shows per second.
@@ -44,8 +42,8 @@ func (srv *Server) sample(nowMs int64) {
 	r.Sample(rateBusy, nowMs, n.BusyNs)
 	mem := srv.ks.Memory()
 	srv.samples.peak(mem.Used)
-	srv.limitBinaryPages()
-	srv.chargeHeap(mem, nowMs)
+	srv.heap.LimitBinaryPages(srv.o.ReleaseBinaryPages)
+	srv.heap.Update(mem, nowMs)
 	srv.warnOfQueues()
 }
 

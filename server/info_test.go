@@ -62,9 +62,6 @@ func TestThePeakOfMemoryOnlyRises(t *testing.T) {
 	if got := s.peakBytes.Load(); got != 9 {
 		t.Errorf("peak %d, want 9", got)
 	}
-	if newGoRuntime().read().held < 100<<10 {
-		t.Errorf("the Go heap holds %d bytes", newGoRuntime().read().held)
-	}
 }
 
 func TestWhatDebugDoesCountsAsDebug(t *testing.T) {

@@ -108,7 +108,7 @@ func (s *session) mayReceive(l *execContext) bool {
 	}
 	in := &srv.clientMemory.intake
 	if s.turn == nil {
-		s.turn = in.enter(size, max(srv.ks.MaxMemory()/intakeShare, srv.freeMemory()/intakeFreeShare), s.conn.Wake)
+		s.turn = in.enter(size, max(srv.ks.MaxMemory()/intakeShare, srv.heap.Free()/intakeFreeShare), s.conn.Wake)
 	}
 	if in.waits(s.turn) {
 		s.conn.Park()

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/server/command"
+	"github.com/cachedserver/cached/server/internal/goheap"
 	"github.com/cachedserver/cached/server/network"
 	"github.com/cachedserver/cached/server/shard"
 )
@@ -13,9 +14,6 @@ const (
 	requestSlack = 64 << 10
 	// reserveAhead limits a reservation to a multiple of the bytes received, because announcing a length is free.
 	reserveAhead = 16
-	// A write waits for evictions in steps of evictionPoll, at most maxEvictionPolls times.
-	evictionPoll     = 5 * time.Millisecond
-	maxEvictionPolls = 200
 	// maxDeletionPolls delays a refusal, because a follower applies deletions after they were acknowledged.
 	maxDeletionPolls = 40
 )
@@ -63,7 +61,7 @@ func (s *session) makeRoom(long *longCommand) {
 // awaitsRoom reserves memory for the command, and reports whether the session pauses for evictions.
 func (s *session) awaitsRoom(long *longCommand, bytes int64) bool {
 	long.reserve(bytes)
-	return s.srv.ks.Over() > 0 && s.pollMemory(long, maxEvictionPolls)
+	return s.srv.ks.Over() > 0 && s.pollMemory(long, goheap.MaxEvictionPolls)
 }
 
 // room returns the bytes that are free for the command, including those that it has been charged, and the
@@ -86,21 +84,21 @@ func (s *session) pollMemory(long *longCommand, limit int) bool {
 	}
 	long.polls++
 	s.conn.Park()
-	time.AfterFunc(evictionPoll, s.conn.Wake)
+	time.AfterFunc(goheap.EvictionPoll, s.conn.Wake)
 	return true
 }
 
 // reserve sets the bytes that are charged for the command in addition to its buffers.
 func (long *longCommand) reserve(bytes int64) {
 	long.srv.ks.Charge(bytes - long.reserved)
-	long.srv.clientMemory.offHeap.Add(bytes - long.reserved)
+	long.srv.heap.AddOffHeap(bytes - long.reserved)
 	long.reserved = bytes
 }
 
 // countBuffers updates the count of bytes in the command's buffers, which are outside the Go heap.
 func (long *longCommand) countBuffers() {
 	bytes := int64(long.bufferBytes())
-	long.srv.clientMemory.offHeap.Add(bytes - long.buffered)
+	long.srv.heap.AddOffHeap(bytes - long.buffered)
 	long.buffered = bytes
 }
 

@@ -3,6 +3,7 @@ package server
 import (
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
+	"github.com/cachedserver/cached/server/internal/goheap"
 	"github.com/cachedserver/cached/server/network"
 	"github.com/cachedserver/cached/server/persist"
 	"github.com/cachedserver/cached/server/pubsub"
@@ -52,6 +53,8 @@ type modeChecks interface {
 
 // modeMemory decides who makes room for a write.
 type modeMemory interface {
+	// newHeapAccount is called after openLog.
+	newHeapAccount() *goheap.Account
 	// fullFor reports whether memory is full for a command that no partition leader admits.
 	fullFor(s *session, cmd *command.Command) bool
 	// fullForScripts reports whether a script must run as if memory were full.

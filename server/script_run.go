@@ -13,6 +13,7 @@ import (
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/internal/goheap"
 	"github.com/cachedserver/cached/server/script"
 	"github.com/cachedserver/cached/server/stats"
 )
@@ -197,7 +198,7 @@ func (h *scriptHost) runLocked(flags script.Flags) {
 
 // Bounds of the memory that a script may take: a quarter of maxmemory, or less on a full node.
 const (
-	minScriptMemory = 16 << 20
+	minScriptMemory = goheap.MinWorkingMemory
 	maxScriptMemory = 256 << 20
 )
 

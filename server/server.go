@@ -21,6 +21,7 @@ import (
 	"github.com/cachedserver/cached/server/internal/certs"
 	"github.com/cachedserver/cached/server/internal/clusteradmin"
 	"github.com/cachedserver/cached/server/internal/clustersetup"
+	"github.com/cachedserver/cached/server/internal/goheap"
 	"github.com/cachedserver/cached/server/internal/hotkeys"
 	"github.com/cachedserver/cached/server/internal/migrate"
 	"github.com/cachedserver/cached/server/internal/outage"
@@ -72,6 +73,7 @@ type Server struct {
 
 	migrator *migrate.Migrator // nil on a cluster node
 
+	heap *goheap.Account
 	cron *cron
 	instance
 	shutdown shutdown
@@ -135,6 +137,7 @@ func (srv *Server) build() (err error) {
 	srv.shared.srv = srv
 	srv.outages = new(outage.Tracker)
 	srv.mode.openLog()
+	srv.heap = srv.mode.newHeapAccount()
 	srv.openDisk()
 	srv.openScripting()
 	srv.workers = engine.NewWorkers(max(minWorkers, runtime.GOMAXPROCS(0)))

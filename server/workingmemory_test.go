@@ -6,7 +6,24 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
+
+	"github.com/cachedserver/cached/server/internal/goheap"
 )
+
+// modelHeap is a goheap.Runtime whose contents a test sets.
+type modelHeap struct{ live, garbage int64 }
+
+func (m *modelHeap) Read() goheap.Stats {
+	return goheap.Stats{Held: m.live + m.garbage, Live: m.live, Garbage: m.garbage}
+}
+
+func (m *modelHeap) SetPercent(int) {}
+
+func (m *modelHeap) Release() time.Duration {
+	m.garbage = 0
+	return time.Millisecond
+}
 
 // startFullWithHeap starts a full node with 64 MiB whose Go heap is a model. Cron does not run, so only
 // a running command can charge that heap. The key "hash" is the coldest.
@@ -14,8 +31,7 @@ func startFullWithHeap(t *testing.T, heap *modelHeap) (*Server, *client) {
 	srv := build(t, "--maxmemory", "128mb", "--maxmemory-policy", "allkeys-lru")
 	srv.cron.stop()
 	srv.cron = startIdleCron(srv)
-	srv.ks.Charge(-srv.samples.heap.charged.Swap(0))
-	srv.samples.heap.runtime = heap
+	srv.heap.Reset(heap)
 	if err := srv.Listen(); err != nil {
 		t.Fatal(err)
 	}
@@ -31,7 +47,7 @@ func startFullWithHeap(t *testing.T, heap *modelHeap) (*Server, *client) {
 
 func TestRunningCommandMakesRoomForWorkingMemory(t *testing.T) {
 	const mib = 1 << 20
-	live, garbage := modelHeap{live: heapAllowance + 6*mib}, modelHeap{garbage: 40 * mib}
+	live, garbage := modelHeap{live: goheap.Allowance + 6*mib}, modelHeap{garbage: 40 * mib}
 	eval := func(body string) func(*client) {
 		return func(c *client) { c.expect(`EVAL "`+body+` return 1" 1 hash`, "(integer) 1") }
 	}
@@ -44,7 +60,7 @@ func TestRunningCommandMakesRoomForWorkingMemory(t *testing.T) {
 	}{
 		{"small script", live, eval("local s = string.rep('x', 5e5)"), 0, 0},
 		{"Lua values", live, allocate, 7, 10},
-		{"concurrent commands hold a quarter", modelHeap{live: heapAllowance + 17*mib}, allocate, 0, 0},
+		{"concurrent commands hold a quarter", modelHeap{live: goheap.Allowance + 17*mib}, allocate, 0, 0},
 		{"garbage", garbage, allocate, 2, 3},
 		{"all stripes locked", live, eval("redis.call('DBSIZE') local s = string.rep('x', 3e6)"), 0, 0},
 		{"script writes", garbage, eval("local s = string.rep('x', 1e5) for i = 1, 60 do redis.call('HSET', KEYS[1], i, s) end"), 4, 9},

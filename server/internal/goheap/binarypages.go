@@ -1,8 +1,6 @@
-package server
+package goheap
 
-import (
-	"github.com/cachedserver/cached/server/internal/process"
-)
+import "github.com/cachedserver/cached/server/internal/process"
 
 // The binary's resident pages are the largest part of the 24 MiB by which RSS may exceed maxmemory. A page stays
 // resident after a single use, so startup, elections and resyncs can together map 15 MiB within seconds. Unlike the
@@ -15,7 +13,7 @@ const (
 	minBinaryPages = 6 << 20
 )
 
-// binaryPages decides when the resident pages of the binary are released. Only cron uses it.
+// binaryPages decides when the resident pages of the binary are released.
 type binaryPages struct {
 	anonymous int64 // the rest of RSS at the previous sample
 }
@@ -28,13 +26,14 @@ func (b *binaryPages) shouldRelease(maxMemory, rss, fileBacked int64) bool {
 	return fileBacked > minBinaryPages && rss+2*growth > maxMemory+rssAllowance-rssLead
 }
 
-// limitBinaryPages releases the binary's pages if RSS is about to exceed its limit.
-func (srv *Server) limitBinaryPages() {
-	limit := srv.ks.MaxMemory()
-	if srv.o.ReleaseBinaryPages == nil || limit == 0 {
+// LimitBinaryPages calls release if the binary's pages are about to take RSS above its limit. release may be nil.
+// Only one goroutine may call LimitBinaryPages.
+func (a *Account) LimitBinaryPages(release func()) {
+	limit := a.ks.MaxMemory()
+	if release == nil || limit == 0 {
 		return
 	}
-	if rss, fileBacked := process.Resident(); srv.samples.binary.shouldRelease(limit, rss, fileBacked) {
-		srv.o.ReleaseBinaryPages()
+	if rss, fileBacked := process.Resident(); a.binary.shouldRelease(limit, rss, fileBacked) {
+		release()
 	}
 }

@@ -1,0 +1,154 @@
+// Package goheap charges the Go heap to maxmemory and paces the garbage collector.
+//
+// The Go heap holds connections, statistics, client buffers and, in a cluster, Raft logs and messages. It holds
+// no values. It counts against maxmemory, so in a full cache every byte of garbage displaces a byte of data.
+// Two rules limit that cost:
+//
+//   - The collector's headroom (the garbage allowed between two collections) shrinks as the cache fills.
+//   - Before a larger heap may cause evictions, it is collected and its free pages are returned to the system.
+//
+// An Account is updated periodically (Update), and by commands that need much working memory (MakeRoom).
+package goheap
+
+import (
+	"math"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/cachedserver/cached/server/store"
+)
+
+// Log is the replicated log of a cluster node, through which all its evictions pass.
+type Log interface {
+	Partitions() int
+	// Backlog returns the bytes of writes that wait to be applied.
+	Backlog() int64
+	// BoundChanged makes the node check whether it must evict.
+	BoundChanged()
+}
+
+// Account charges the Go heap to a keyspace.
+type Account struct {
+	ks             *store.Keyspace
+	evictor        evictor
+	started        time.Time    // the origin of all times in ms
+	maxBurstMargin int64        // see burstPeriod
+	offHeap        atomic.Int64 // the part of the keyspace's external charges that is not on the Go heap
+	binary         binaryPages
+
+	mu             sync.Mutex // guards the following fields, except pacer.charged
+	policy, pinned int64      // of the last store.Memory
+	postponed      int64      // see postpone
+	pacer          pacer
+}
+
+// NewStandalone returns the Account of a standalone node that started at the given time.
+func NewStandalone(ks *store.Keyspace, started time.Time) *Account {
+	return &Account{
+		ks: ks, evictor: localEvictor{ks}, started: started,
+		pacer: pacer{runtime: newGoRuntime(), maxPercent: collectPercent},
+	}
+}
+
+// NewClustered returns the Account of a cluster node that started at the given time.
+func NewClustered(ks *store.Keyspace, log Log, started time.Time) *Account {
+	return &Account{
+		ks: ks, evictor: leaderEvictor{ks, log}, started: started, maxBurstMargin: maxBurstMargin,
+		pacer: pacer{runtime: newGoRuntime(), maxPercent: collectPercentCluster, surcharge: clusterSurcharge},
+	}
+}
+
+// Charged returns the bytes that are currently charged for the Go heap.
+func (a *Account) Charged() int64 { return a.pacer.charged.Load() }
+
+// AddOffHeap records that delta bytes, which the caller charges to the keyspace, are not on the Go heap.
+func (a *Account) AddOffHeap(delta int64) { a.offHeap.Add(delta) }
+
+// Free returns how many bytes can be allocated without causing evictions. It leaves out the last
+// thirty-second of maxmemory, because a cluster starts evicting before it reaches the limit.
+func (a *Account) Free() int64 {
+	limit := a.ks.MaxMemory()
+	if limit == 0 {
+		return math.MaxInt64
+	}
+	return max(0, -a.ks.Over()-limit/32-a.evictor.backlog())
+}
+
+// Update paces the collector and charges the heap. nowMs is the time since the node started.
+func (a *Account) Update(mem store.Memory, nowMs int64) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.policy, a.pinned, a.postponed = mem.Policy, mem.Pinned, 0
+	a.update(a.Free(), nowMs)
+}
+
+// StopPacing undoes the low GOGC of a full cache, because a program that embeds the server outlives it.
+func (a *Account) StopPacing() {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.pacer.stop()
+}
+
+// Reset takes back the charge. If runtime is not nil, it is measured from now on in place of the
+// process's heap. Reset is for tests, whose own allocations would otherwise be charged.
+func (a *Account) Reset(runtime Runtime) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.ks.Charge(-a.pacer.charged.Swap(0))
+	if runtime != nil {
+		a.pacer.runtime = runtime
+	}
+}
+
+// chargeNow is Update for a command that is about to allocate coming bytes. It takes no stripe, and
+// returns the growth of the charge. A large command waits for its own collections, so they need no pause.
+func (a *Account) chargeNow(coming int64) (grown int64) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	p := &a.pacer
+	before, nextForced := p.charged.Load(), p.nextForced
+	p.charged.Add(a.postponed)
+	a.ks.Charge(a.postponed)
+	a.postponed = 0
+	nowMs := time.Since(a.started).Milliseconds()
+	p.burstUntil, p.burstMargin = nowMs+burstPeriod, a.burstMargin()
+	if coming >= minHeadroom/2 {
+		p.nextForced = 0
+		defer func() { p.nextForced = nextForced }()
+	}
+	a.update(max(a.Free()-coming, 0), nowMs)
+	return max(p.charged.Load()-before, 0)
+}
+
+// burstMargin returns the memory to keep free while large values arrive.
+func (a *Account) burstMargin() int64 {
+	if !a.ks.Evicts() {
+		return 0
+	}
+	return min(a.ks.MaxMemory()/burstShare, a.maxBurstMargin)
+}
+
+// postpone takes back a charge for which nothing could be evicted. The memory is probably garbage by
+// the time that evictions are possible, so the next Update collects it first.
+func (a *Account) postpone(bytes int64) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	bytes = min(bytes, a.pacer.charged.Load())
+	a.postponed += bytes
+	a.pacer.charged.Add(-bytes)
+	a.ks.Charge(-bytes)
+}
+
+// update must be called with a.mu held.
+func (a *Account) update(free, nowMs int64) {
+	p := &a.pacer
+	if p.excess = 0; !a.ks.Evicts() {
+		p.excess = max(a.ks.Over(), 0)
+	}
+	charge := p.update(a.ks.MaxMemory(), free, nowMs, func() int64 {
+		// The keyspace already counts its eviction metadata, which is on the Go heap.
+		return a.policy + max(0, a.ks.Charged()-p.charged.Load()-a.pinned-a.offHeap.Load())
+	})
+	a.ks.Charge(charge - p.charged.Swap(charge))
+}

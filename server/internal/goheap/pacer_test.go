@@ -1,0 +1,96 @@
+package goheap
+
+import (
+	"testing"
+	"time"
+
+	"github.com/cachedserver/cached/server/store"
+)
+
+// modelHeap is a Runtime whose contents a test sets.
+type modelHeap struct {
+	live, garbage     int64
+	percent, releases int
+}
+
+func (m *modelHeap) Read() Stats {
+	return Stats{Held: m.live + m.garbage, Live: m.live, Garbage: m.garbage}
+}
+
+func (m *modelHeap) SetPercent(percent int) { m.percent = percent }
+
+func (m *modelHeap) Release() time.Duration {
+	m.garbage = 0
+	m.releases++
+	return time.Millisecond
+}
+
+func TestHeapCharge(t *testing.T) {
+	const mib = 1 << 20
+	for _, c := range []struct {
+		name                         string
+		live, garbage, buffers, free int64 // MiB
+		least, most                  int64 // MiB charged
+		percent, releases            int
+	}{
+		{"a full cache collects garbage", 6, 40, 0, 0, 1, 5, 33, 1},
+		{"a full cache pays for live memory", 30, 0, 0, 0, 24, 24, 6, 1},
+		{"client buffers are charged once", 30, 0, 25, 0, 0, 0, 6, 0},
+		{"free memory absorbs garbage", 6, 40, 0, 100, 40, 40, 100, 0},
+		{"garbage beyond free memory is collected", 6, 40, 0, 20, 1, 5, 100, 1},
+	} {
+		m := &modelHeap{live: c.live * mib, garbage: c.garbage * mib}
+		p := pacer{runtime: m, maxPercent: collectPercentCluster}
+		charge := p.update(128*mib, c.free*mib, 0, func() int64 { return c.buffers * mib })
+		if charge < c.least*mib || charge > c.most*mib || m.percent != c.percent || m.releases != c.releases {
+			t.Errorf("%s: %d bytes charged, GOGC %d, %d collections", c.name, charge, m.percent, m.releases)
+		}
+		if p.stop(); m.percent != collectPercentCluster {
+			t.Errorf("%s: GOGC is %d after the server has stopped", c.name, m.percent)
+		}
+	}
+}
+
+func TestUnevictableExcessShrinksTheHeadroom(t *testing.T) {
+	for excess, percent := range map[int64]int{0: 50, 1 << 20: 25, 100 << 20: 12} {
+		m := &modelHeap{live: 4<<20 - 1}
+		p := pacer{runtime: m, maxPercent: collectPercentCluster, excess: excess}
+		if p.update(64<<20, 0, 0, func() int64 { return 0 }); m.percent != percent {
+			t.Errorf("GOGC is %d with %d bytes in excess, want %d", m.percent, excess, percent)
+		}
+	}
+}
+
+func TestIdleHeapIsCollectedWithBackoff(t *testing.T) {
+	m := &modelHeap{live: 50 << 20}
+	p := pacer{runtime: m, maxPercent: collectPercent}
+	for now := int64(0); now < 60_000; now += 100 {
+		p.charged.Store(p.update(128<<20, 0, now, func() int64 { return 0 }))
+	}
+	if m.releases < 2 || m.releases > 8 {
+		t.Errorf("%d forced collections in a minute, want 2 to 8", m.releases)
+	}
+}
+
+func TestMakeRoomReportsAndPostponesWhatItCannotEvict(t *testing.T) {
+	ks, err := store.Open(store.Options{Databases: 1, MaxMemory: 64 << 20, Policy: "noeviction"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer ks.Close()
+	a := NewStandalone(ks, time.Now())
+	a.Reset(&modelHeap{live: Allowance + 8<<20})
+	if missing := a.MakeRoom(1<<20, true, true); missing != 0 || a.Charged() != 8<<20 || ks.Charged() != 8<<20 {
+		t.Errorf("with free memory: %d bytes missing, %d charged", missing, a.Charged())
+	}
+	a.Reset(nil)
+	if missing := a.MakeRoom(100<<20, true, true); missing < 44<<20 || a.Charged() != 0 || ks.Charged() != 0 {
+		t.Errorf("beyond maxmemory: %d bytes missing, %d charged", missing, a.Charged())
+	}
+}
+
+func TestRuntimeReportsTheHeap(t *testing.T) {
+	if held := newGoRuntime().Read().Held; held < 100<<10 {
+		t.Errorf("the Go heap holds %d bytes", held)
+	}
+}
