@@ -94,7 +94,7 @@ func (srv *Server) OpenCluster() error {
 	if err != nil {
 		return err
 	}
-	files := persist.FindFiles(srv.config, &srv.encryption.keys)
+	files := persist.FindFiles(srv.config, srv.encryption.Ring())
 	options.HasData = files.Source != ""
 	node, err := cluster.New(options)
 	if err != nil {

@@ -244,7 +244,7 @@ func (s *session) aclSave(c *engine.Call) {
 		c.Out.Error(errNoACLFile)
 		return
 	}
-	if err := s.srv.users.Save(path, s.srv.aclKeys(path)); err != nil {
+	if err := s.srv.users.Save(path, s.srv.encryption.RingFor(path)); err != nil {
 		s.srv.logger.Warn("ACL SAVE failed", "err", err)
 		c.Out.Error(errACLSave)
 		return

@@ -108,8 +108,8 @@ func (v *infoView) persistence(f *fields) {
 		"rdb_last_load_keys_expired", p.Expired.Load(), "rdb_last_load_keys_loaded", p.Keys.Load(),
 		"cached_last_load_keys_left_out", p.LeftOut.Load())
 	v.appendOnly(f, &i)
-	f.text("encryption_key", cmp.Or(v.srv.encryption.keys.Keys().ID(), "none"))
-	f.ints("encryption_older_files", v.srv.encryption.older.Load())
+	f.text("encryption_key", cmp.Or(v.srv.encryption.Ring().Keys().ID(), "none"))
+	f.ints("encryption_older_files", v.srv.encryption.OutdatedFiles())
 }
 
 func (v *infoView) appendOnly(f *fields, i *persist.Info) {

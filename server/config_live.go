@@ -57,7 +57,7 @@ func (srv *Server) followConfig() {
 	on(certs.Settings(), srv.certs.Load)
 	on(slices.Collect(maps.Values(allowSettings)), srv.adoptAllowLists)
 	on([]string{"cluster-secret"}, srv.adoptSecrets)
-	on([]string{"encryption-key-file"}, srv.adoptKeys)
+	on([]string{"encryption-key-file"}, srv.encryption.Load)
 	on([]string{"strict-order"}, srv.adoptStrictOrder)
 	srv.mode.followConfig() // after TLS and the encryption keys, which new listeners and logs use
 	on([]string{"notify-keyspace-events"}, srv.adoptEvents)

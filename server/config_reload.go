@@ -12,7 +12,7 @@ func (srv *Server) Reload() {
 		srv.logger.Warn("cannot reload the configuration; keeping the current settings", "err", err)
 	}
 	srv.certs.Reload()
-	if err := srv.adoptKeys(); err != nil {
+	if err := srv.encryption.Load(); err != nil {
 		srv.logger.Warn("cannot reload encryption-key-file; keeping the current encryption keys", "err", err)
 	}
 	if path := aclFile(srv.config); path != "" {

@@ -149,7 +149,7 @@ func (c *sharedConfig) deleteUsers(by *session, names []string) (n int, err erro
 func (c *sharedConfig) loadUsers(by *session, path string) error {
 	return c.apply(by, func() (change, error) {
 		read := c.newUsers()
-		if _, err := read.Load(path, &c.srv.encryption.keys); err != nil {
+		if _, err := read.Load(path, c.srv.encryption.Ring()); err != nil {
 			return change{}, errACL(err)
 		}
 		users := map[string]string{}

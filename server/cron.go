@@ -81,7 +81,7 @@ func (c *cron) work(now time.Time) (more bool) {
 	c.srv.replicas.Tick(now)
 	c.srv.disk.Tick(now)
 	c.srv.certs.Tick(now)
-	c.srv.lookAfterKeys(now)
+	c.srv.encryption.Tick(now)
 	if period := now.Truncate(samplePeriod); !period.Equal(c.sampled) {
 		c.srv.sample(now.Sub(c.srv.started).Milliseconds())
 		c.sampled = period

@@ -30,20 +30,20 @@ func TestTheKeyFileIsFollowed(t *testing.T) {
 	look := func(id string, older int64) {
 		t.Helper()
 		now = now.Add(time.Hour)
-		srv.lookAfterKeys(now)
+		srv.encryption.Tick(now)
 		b, err := os.ReadFile(acl)
-		if got := srv.encryption.keys.Keys().ID(); err != nil || got != id || srv.encryption.older.Load() != older || strings.Contains(string(b), "planted") {
-			t.Errorf("the first key is %s, not %s; %d files want another; the ACL file is %q, %v", got, id, srv.encryption.older.Load(), b, err)
+		if got := srv.encryption.Ring().Keys().ID(); err != nil || got != id || srv.encryption.OutdatedFiles() != older || strings.Contains(string(b), "planted") {
+			t.Errorf("the first key is %s, not %s; %d files want another; the ACL file is %q, %v", got, id, srv.encryption.OutdatedFiles(), b, err)
 		}
 	}
-	first := srv.encryption.keys.Keys().ID()
+	first := srv.encryption.Ring().Keys().ID()
 	look(first, 0)
 	write(keys, next)
 	look(first, 0) // the former is still needed
 	write(keys, next+"\n"+old)
 	now = now.Add(time.Hour)
-	srv.lookAfterKeys(now)
-	second := srv.encryption.keys.Keys().ID()
+	srv.encryption.Tick(now)
+	second := srv.encryption.Ring().Keys().ID()
 	if second == first {
 		t.Error("the new key is not taken")
 	}

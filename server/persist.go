@@ -5,6 +5,7 @@ import (
 
 	"github.com/cachedserver/cached/server/backup"
 	"github.com/cachedserver/cached/server/command"
+	"github.com/cachedserver/cached/server/internal/encryption"
 	"github.com/cachedserver/cached/server/persist"
 )
 
@@ -12,13 +13,13 @@ import (
 type storage struct {
 	disk       *persist.Disk // keeps the keyspace
 	copies     *backup.Copies
-	encryption encryption
+	encryption *encryption.Keys
 }
 
 // openDisk makes the part that keeps the keyspace in files.
 func (srv *Server) openDisk() {
 	o := persist.Options{
-		Config: srv.config, Engine: srv.engine, Table: srv.table, Logger: srv.logger, Keys: &srv.encryption.keys,
+		Config: srv.config, Engine: srv.engine, Table: srv.table, Logger: srv.logger, Keys: srv.encryption.Ring(),
 		Settings: func() *command.Settings { return srv.settings.Load() },
 		Changes:  srv.changes, Evict: func(now int64) { srv.evictToLimit(now) }, Halt: func() { srv.halt() }, Version: redisVersion,
 		Functions: functionStore{srv}, Master: diskMaster{srv}, Torn: srv.scripts.torn.Load,

@@ -21,6 +21,7 @@ import (
 	"github.com/cachedserver/cached/server/internal/certs"
 	"github.com/cachedserver/cached/server/internal/clusteradmin"
 	"github.com/cachedserver/cached/server/internal/clustersetup"
+	"github.com/cachedserver/cached/server/internal/encryption"
 	"github.com/cachedserver/cached/server/internal/goheap"
 	"github.com/cachedserver/cached/server/internal/hotkeys"
 	"github.com/cachedserver/cached/server/internal/migrate"
@@ -106,7 +107,7 @@ func New(cfg *config.Config, o Options) (*Server, error) {
 // build makes the parts, each upon those before it.
 func (srv *Server) build() (err error) {
 	srv.certs = certs.New(srv.config, srv.logger)
-	if err = srv.openKeys(); err != nil {
+	if srv.encryption, err = encryption.Open(srv.config, srv.logger, srv.fileLayout()); err != nil {
 		return err
 	}
 	if err = clustersetup.Resume(srv.config, srv.logger); err != nil {

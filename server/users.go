@@ -30,7 +30,7 @@ type access struct {
 
 // openUsers makes the users that the configuration names.
 func (srv *Server) openUsers() (err error) {
-	srv.users, err = usersOf(srv.config, srv.table, &srv.encryption.keys)
+	srv.users, err = usersOf(srv.config, srv.table, srv.encryption.Ring())
 	for _, w := range srv.config.Warnings() {
 		srv.logger.Warn(w)
 	}
