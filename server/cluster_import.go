@@ -10,6 +10,7 @@ import (
 	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/internal/clustersetup"
+	"github.com/cachedserver/cached/server/internal/outlook"
 	"github.com/cachedserver/cached/server/persist"
 	"github.com/cachedserver/cached/server/script"
 )
@@ -48,7 +49,7 @@ func (srv *Server) startImport(node *cluster.Node, files persist.Files) {
 			srv.logger.Info("the cluster has imported this node's standalone data; the original files are kept but will not be loaded again", "path", files.Source)
 		case !imported && files.Standalone() != "":
 			srv.logger.Warn("this node's standalone data is not loaded into the cluster; the files are kept",
-				"path", files.Standalone(), "remedy", importAdvice(srv.config, files.Standalone()))
+				"path", files.Standalone(), "remedy", outlook.ImportAdvice(srv.config, files.Standalone()))
 		}
 	})
 }
@@ -86,7 +87,7 @@ func (srv *Server) loadStandalone(ctx context.Context, files persist.Files) erro
 	if err := functions.Flush(); err != nil { // an interrupted import may have left some
 		return err
 	}
-	if err := checkImportSource(files); err != nil {
+	if err := outlook.CheckImportSource(files); err != nil {
 		return err
 	}
 	if files.Source == "" {
@@ -122,14 +123,6 @@ func (srv *Server) makeRoomForReplication() {
 		srv.logger.Warn("some imported keys were evicted, because a cluster reserves part of maxmemory for replication; the original files still contain these keys",
 			"evicted", evicted, "maxmemory", srv.config.String("maxmemory"))
 	}
-}
-
-// checkImportSource keeps a change of settings from turning an interrupted import into an empty one.
-func checkImportSource(files persist.Files) error {
-	if path := files.Standalone(); files.Source == "" && path != "" {
-		return fmt.Errorf("the import of standalone data from %s into the cluster was interrupted. To finish the import, restore the previous save and appendonly settings. To start with no keys instead, move that data to another directory", path)
-	}
-	return nil
 }
 
 // clusterFunctions stores function libraries in the cluster metadata.

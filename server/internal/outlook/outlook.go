@@ -1,4 +1,8 @@
-package server
+// Package outlook predicts what a start with a given configuration does with the data on disk.
+//
+// It reports which files are loaded, imported into a cluster or left unused, and which restarts the keys
+// survive. It reads the data directory but never changes it.
+package outlook
 
 import (
 	"fmt"
@@ -8,6 +12,7 @@ import (
 	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/cluster/atrest"
 	"github.com/cachedserver/cached/server/config"
+	"github.com/cachedserver/cached/server/internal/clustersetup"
 	"github.com/cachedserver/cached/server/persist"
 )
 
@@ -33,20 +38,20 @@ func inspectDir(cfg *config.Config) (*dataDir, error) {
 	return d, nil
 }
 
-// CheckData adds notes and warnings to cfg about what a start does with the data on disk.
-// It returns an error if that start would fail.
-func CheckData(cfg *config.Config) error {
+// Check adds notes and warnings to cfg about what a start does with the data on disk.
+// It returns an error if that start would fail. redisVersion is the Redis version that the node reports.
+func Check(cfg *config.Config, redisVersion string) error {
 	d, err := inspectDir(cfg)
 	if err != nil {
 		return err
 	}
-	clustered := cfg.Bool("cluster-enabled") || cfg.String("join") != "" || d.isMember && !cfg.Given("cluster-enabled")
+	clustered := clustersetup.Enabled(cfg) || d.isMember && !cfg.Given("cluster-enabled")
 	text, err := persist.Outlook(cfg, &d.keys, redisVersion)
 	if err != nil && (!clustered || d.imports()) {
 		return err //nolint:wrapcheck // it names the file
 	}
 	if d.member.Import == cluster.ImportPending && clustered {
-		if err := checkImportSource(d.files); err != nil {
+		if err := CheckImportSource(d.files); err != nil {
 			return err
 		}
 	}
@@ -61,9 +66,9 @@ func CheckData(cfg *config.Config) error {
 	return nil
 }
 
-// UnusedData describes the data in dir that a node with these settings does not load.
+// Unused describes the data in dir that a node with these settings does not load.
 // It returns nothing if the encryption keys cannot be read.
-func UnusedData(cfg *config.Config, clustered bool) []string {
+func Unused(cfg *config.Config, clustered bool) []string {
 	d, err := inspectDir(cfg)
 	if err != nil {
 		return nil
@@ -108,7 +113,7 @@ func (d *dataDir) clusterStart() string {
 		return fmt.Sprintf("the unfinished import of %s starts over; the original is kept", d.files.Source)
 	case d.imports() && joins:
 		return fmt.Sprintf("%s is imported once if this node bootstraps the cluster; the original is kept. "+
-			"It is not loaded if the cluster already exists or another node with data bootstraps it. In that case, %s", d.files.Source, importAdvice(d.cfg, d.files.Source))
+			"It is not loaded if the cluster already exists or another node with data bootstraps it. In that case, %s", d.files.Source, ImportAdvice(d.cfg, d.files.Source))
 	case d.imports():
 		return fmt.Sprintf("%s is imported once into the new cluster; the original is kept", d.files.Source)
 	case d.member.Import == cluster.ImportDone && d.files.Standalone() != "":
@@ -146,13 +151,13 @@ func (d *dataDir) unused(clustered bool) (warnings []string) {
 	switch path := d.files.Standalone(); {
 	case clustered && d.member.Import == cluster.ImportDone:
 	case clustered && !d.imports() && path != "":
-		warn("the standalone data in %s is kept but is not loaded into the cluster: %s", path, importAdvice(d.cfg, path))
+		warn("the standalone data in %s is kept but is not loaded into the cluster: %s", path, ImportAdvice(d.cfg, path))
 	case !logs && d.files.Log != "":
 		warn("the append-only log in %s is not loaded because appendonly is no", d.files.Log)
 	}
 	switch {
 	case !d.isMember && clustered && d.files.Export != "":
-		warn("%s is not loaded because a cluster node wrote it, so it may be incomplete or outdated: %s", d.files.Export, importAdvice(d.cfg, d.files.Export))
+		warn("%s is not loaded because a cluster node wrote it, so it may be incomplete or outdated: %s", d.files.Export, ImportAdvice(d.cfg, d.files.Export))
 	case !d.isMember:
 	case !clustered:
 		warn("the cluster data in %s is not loaded in standalone mode. To keep the cluster's keys, use cached backup and cached restore", d.clusterDir)
@@ -165,11 +170,19 @@ func (d *dataDir) unused(clustered bool) (warnings []string) {
 	return warnings
 }
 
-// importAdvice explains how to import the standalone data at path into a running cluster.
-func importAdvice(cfg *config.Config, path string) string {
+// ImportAdvice explains how to import the standalone data at path into a running cluster.
+func ImportAdvice(cfg *config.Config, path string) string {
 	command := fmt.Sprintf("cached import-rdb %q --addr HOST:%d", path, cfg.BasePort())
 	if keys := cfg.String("encryption-key-file"); keys != "" {
 		command += fmt.Sprintf(" --encryption-key-file %q", keys)
 	}
 	return "import it with " + command + ", or move it away if you no longer need it"
+}
+
+// CheckImportSource keeps a change of settings from turning an interrupted import into an empty one.
+func CheckImportSource(files persist.Files) error {
+	if path := files.Standalone(); files.Source == "" && path != "" {
+		return fmt.Errorf("the import of standalone data from %s into the cluster was interrupted. To finish the import, restore the previous save and appendonly settings. To start with no keys instead, move that data to another directory", path)
+	}
+	return nil
 }
