@@ -1,8 +1,6 @@
 package server
 
 import (
-	"errors"
-	"syscall"
 	"time"
 
 	"github.com/cachedserver/cached/cluster"
@@ -21,9 +19,6 @@ import (
 // not refused: the log keeps it until somebody leads, so that a client which finds a
 // living node during a failover gets its answer and no error. Only after leaderlessFor
 // is it refused at once.
-
-// clusterOffset is the distance of the default cluster port from the base port.
-const clusterOffset = 1000
 
 // leaderlessFor is how long a slot may be without a leader before its commands are
 // refused rather than kept.
@@ -51,51 +46,6 @@ func (d clusterListener) Serve(c *network.Conn, in []byte) (used int) {
 	}
 	return used
 }
-
-// listenSlots opens the cluster port of a node in a cluster. A default one that is
-// taken is done without: others then name the base port in its place.
-func (srv *Server) listenSlots() error {
-	port, asked := srv.clusterPort()
-	if port < 0 {
-		return nil
-	}
-	d := network.Endpoint{
-		Handler: clusterListener{connHandler{srv}}, Bind: srv.config.Words("bind"), Port: port, Setting: "cluster-port",
-		Backlog: int(srv.config.Int("tcp-backlog")), Refusal: srv.refusalAt("cluster-port"),
-	}
-	if srv.config.Int("port") == 0 {
-		d.TLS = srv.certs.ForClients()
-	}
-	addrs, err := srv.net.Listen(d)
-	if err != nil && !asked && errors.Is(err, syscall.EADDRINUSE) {
-		srv.logger.Warn("the cluster port is in use; set cluster-port to a free port. Until then, Redis Cluster clients are directed to the client port", "port", port)
-		return nil
-	}
-	srv.listeners.slots = addrs
-	return err
-}
-
-// clusterPort is where to listen for cluster clients, -1 for nowhere; asked tells
-// whether that was said in the configuration.
-func (srv *Server) clusterPort() (port int, asked bool) {
-	port = int(srv.config.Int("cluster-port"))
-	switch {
-	case srv.shards == nil || port == 0:
-		return -1, false
-	case srv.o.AnyPort:
-		return 0, true
-	case port > 0:
-		return port, true
-	}
-	base := srv.config.BasePort()
-	if base == 0 || base+clusterOffset > 65535 {
-		return -1, false
-	}
-	return base + clusterOffset, false
-}
-
-// AddrCluster is the first address that cluster clients may dial, "" for none.
-func (srv *Server) AddrCluster() string { return first(srv.listeners.slots) }
 
 // checkSlot says where a command of the cluster port belongs, nil: here. Once one has been sent
 // elsewhere, those that came with it are refused, too (cluster_redirect.go).

@@ -32,13 +32,13 @@ func TestListsOfAddressesKeepOthersOut(t *testing.T) {
 		return newClient(t, c)
 	}
 	stranger := from(far, srv.Addr())
-	if r := stranger.reply(); string(r.Str) != errNotAllowed("port-allow").Error() || !stranger.gone() {
+	if r := stranger.reply(); string(r.Str) != "DENIED your address is not allowed to connect to this port: add it with CONFIG SET port-allow" || !stranger.gone() {
 		t.Errorf("a stranger reads %q", r.Str)
 	}
 	if !from(far, srv.AddrTLS()).gone() {
 		t.Error("TLS is offered to a stranger")
 	}
-	local := from("127.0.0.1", srv.listeners.plain.addrs[1])
+	local := from("127.0.0.1", srv.ports.Addrs().Plain[1])
 	friend := from("192.0.2.2", srv.Addr())
 	friend.expect("PING", "PONG", "CONFIG SET port-allow 192.0.2.0/33", "ERR CONFIG SET failed (possibly related to argument 'port-allow') - \"192.0.2.0/33\" is neither an address nor a network",
 		"CONFIG SET port-allow \"192.0.2.1 2001:db8::/32\"", "OK", "PING", "PONG")

@@ -1,8 +1,6 @@
 package server
 
 import (
-	"maps"
-	"slices"
 	"sync/atomic"
 	"time"
 
@@ -11,6 +9,7 @@ import (
 	"github.com/cachedserver/cached/server/config"
 	"github.com/cachedserver/cached/server/internal/certs"
 	"github.com/cachedserver/cached/server/internal/goheap"
+	"github.com/cachedserver/cached/server/internal/listen"
 	"github.com/cachedserver/cached/server/network"
 )
 
@@ -55,7 +54,10 @@ func (srv *Server) followConfig() {
 	on([]string{"slowlog-log-slower-than", "slowlog-max-len", "commandlog-request-larger-than", "commandlog-large-request-max-len",
 		"commandlog-reply-larger-than", "commandlog-large-reply-max-len", "cluster-slot-stats-enabled", "latency-monitor-threshold", "latency-tracking"}, srv.adoptFigures)
 	on(certs.Settings(), srv.certs.Load)
-	on(slices.Collect(maps.Values(allowSettings)), srv.adoptAllowLists)
+	on(listen.AllowSettings(), func() error {
+		srv.allowed.Load()
+		return nil
+	})
 	on([]string{"cluster-secret"}, srv.adoptSecrets)
 	on([]string{"encryption-key-file"}, srv.encryption.Load)
 	on([]string{"strict-order"}, srv.adoptStrictOrder)
@@ -65,7 +67,6 @@ func (srv *Server) followConfig() {
 	srv.adoptEvents()
 	srv.adoptTracking()
 	srv.adoptFigures()
-	_ = srv.adoptAllowLists() // it has no other
 	srv.adoptClientBound()
 	_ = srv.adoptStrictOrder() // it cannot fail
 }

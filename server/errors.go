@@ -63,11 +63,6 @@ const (
 		"Set a password for the default user (requirepass, or ACL SETUSER default). On a trusted network, you can instead run CONFIG SET protected-mode no.")
 )
 
-// errNotAllowed answers who connects from an address that a port's list does not name.
-func errNotAllowed(setting string) error {
-	return protocol.Errorf("DENIED your address is not allowed to connect to this port: add it with CONFIG SET %s", setting)
-}
-
 // errDisk gives a fault of persistence its text. The node's log has the reasons.
 func errDisk(err error) error {
 	switch {

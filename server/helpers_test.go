@@ -33,12 +33,17 @@ func start(t testing.TB, args ...string) *Server {
 
 func build(t testing.TB, args ...string) *Server {
 	t.Helper()
+	return buildWith(t, Options{Logger: slog.New(slog.DiscardHandler), AnyPort: true}, args...)
+}
+
+func buildWith(t testing.TB, o Options, args ...string) *Server {
+	t.Helper()
 	cfg := config.New()
 	args = append([]string{"--maxmemory", "128mb"}, args...)
 	if err := cfg.Load(args, nil, nil); err != nil {
 		t.Fatal(err)
 	}
-	srv, err := New(cfg, Options{Logger: slog.New(slog.DiscardHandler), AnyPort: true})
+	srv, err := New(cfg, o)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -37,7 +37,7 @@ func (v *infoView) server(f *fields) {
 	f.text("config_file", s.config.File())
 	f.text("io_threads_active", "0")
 	f.ints("cached_event_loops", s.net.Loops())
-	for i, l := range s.listening() {
+	for i, l := range s.ports.Addrs().InfoLines() {
 		f.text("listener"+strconv.Itoa(i), l)
 	}
 }

@@ -50,7 +50,7 @@ func (v *infoView) stats(f *fields) {
 	f.ints("acl_access_denied_auth", denied(acl.ByAuth), "acl_access_denied_cmd", denied(acl.ByCommand),
 		"acl_access_denied_key", denied(acl.ByKey), "acl_access_denied_channel", denied(acl.ByChannel),
 		"acl_access_denied_tls_cert", denied(acl.ByCertificate))
-	f.ints("cached_tls_refused_total", v.srv.rejected.handshakes.Total(), "cached_address_refused_total", v.srv.rejected.kept.Total())
+	f.ints("cached_tls_refused_total", v.srv.rejected.handshakes.Total(), "cached_address_refused_total", v.srv.allowed.Refused())
 }
 
 // loops tells of the event loops' iterations, under the names of Redis 7.2.

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"log/slog"
 	"net"
 	"strconv"
 	"strings"
@@ -21,8 +22,7 @@ func freePort(t *testing.T) string {
 
 func startAt(t *testing.T, port string) *Server {
 	t.Helper()
-	srv := build(t, "--port", port, "--bind", "127.0.0.1")
-	srv.o.AnyPort = false
+	srv := buildWith(t, Options{Logger: slog.New(slog.DiscardHandler)}, "--port", port, "--bind", "127.0.0.1")
 	if err := srv.Listen(); err != nil {
 		t.Fatal(err)
 	}

@@ -10,11 +10,10 @@ import (
 	"github.com/cachedserver/cached/server/ratelimit"
 )
 
-// rejected are those who were refused: for wrong passwords, failed TLS handshakes, their addresses. Refused
+// rejected are those who were refused: for wrong passwords or failed TLS handshakes. Refused
 // nodes are counted by the bus.
 type rejected struct {
 	logins, handshakes ratelimit.Limiter
-	kept               ratelimit.Limiter // out, by lists of addresses; nobody waits
 }
 
 // addressOf is a client's, invalid on a Unix socket, whose clients are never slowed down.

@@ -4,6 +4,7 @@ import (
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/internal/goheap"
+	"github.com/cachedserver/cached/server/internal/listen"
 	"github.com/cachedserver/cached/server/network"
 	"github.com/cachedserver/cached/server/persist"
 	"github.com/cachedserver/cached/server/pubsub"
@@ -25,6 +26,7 @@ type modeLifecycle interface {
 	configureHub(*pubsub.Options)
 	configureDisk(*persist.Options)
 	configureNetwork(*network.Options)
+	configurePorts(*listen.Options)
 
 	// openLog sets the node's log and notifier.
 	openLog()

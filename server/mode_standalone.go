@@ -26,7 +26,7 @@ func (m standaloneMode) openLog() {
 
 func (m standaloneMode) followConfig() {
 	srv, cfg := m.srv, m.srv.config
-	cfg.OnChanges([]string{"bind", "port", "tls-port"}, srv.moveListeners)
+	cfg.OnChanges([]string{"bind", "port", "tls-port"}, srv.ports.Move)
 	cfg.OnChanges([]string{"appendfsync"}, func() error {
 		srv.disk.SetSync()
 		return nil

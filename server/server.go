@@ -24,6 +24,7 @@ import (
 	"github.com/cachedserver/cached/server/internal/encryption"
 	"github.com/cachedserver/cached/server/internal/goheap"
 	"github.com/cachedserver/cached/server/internal/hotkeys"
+	"github.com/cachedserver/cached/server/internal/listen"
 	"github.com/cachedserver/cached/server/internal/migrate"
 	"github.com/cachedserver/cached/server/internal/outage"
 	"github.com/cachedserver/cached/server/internal/replication"
@@ -53,8 +54,9 @@ type Server struct {
 	table      *command.Table
 	locals     []localHandler // by command ID
 
-	net       *network.Server
-	listeners listeners
+	net     *network.Server
+	ports   *listen.Ports
+	allowed *listen.AllowLists
 	liveSettings
 	certs *certs.Store
 	access
@@ -155,6 +157,7 @@ func (srv *Server) build() (err error) {
 	srv.activity.open()
 	srv.openClusterAdmin()
 	srv.ks.SetMakeRoom(srv.makeWorkingRoom)
+	srv.newPorts()
 	srv.cron = startCron(srv)
 	srv.followConfig()
 	return nil

@@ -25,7 +25,6 @@ type access struct {
 	refusals acl.Log
 
 	rejected rejected
-	allowed  allowLists
 }
 
 // openUsers makes the users that the configuration names.

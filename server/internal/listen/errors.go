@@ -1,0 +1,7 @@
+package listen
+
+import "github.com/cachedserver/cached/protocol"
+
+func errNotAllowed(setting string) error {
+	return protocol.Errorf("DENIED your address is not allowed to connect to this port: add it with CONFIG SET %s", setting)
+}

@@ -1,0 +1,231 @@
+// Package listen opens a node's ports and decides who may connect to them.
+//
+// Ports binds the plain, TLS and cluster ports and the Unix socket as the settings say, and moves the first
+// two after CONFIG SET. AllowLists filters clients by address, also for the bus and the HTTP port, which
+// other packages open. Package network serves the accepted connections.
+package listen
+
+import (
+	"errors"
+	"io/fs"
+	"log/slog"
+	"net"
+	"slices"
+	"sync"
+	"syscall"
+
+	"github.com/cachedserver/cached/server/config"
+	"github.com/cachedserver/cached/server/internal/certs"
+	"github.com/cachedserver/cached/server/network"
+)
+
+// clusterOffset is the distance of the default cluster port from the base port.
+const clusterOffset = 1000
+
+// Options are the dependencies of Ports.
+type Options struct {
+	Config  *config.Config
+	Logger  *slog.Logger
+	Network *network.Server
+	Certs   *certs.Store
+	Allowed *AllowLists
+
+	Handler        network.Handler
+	ClusterHandler network.Handler // serves the cluster port; nil if the node has none
+	AnyPort        bool            // use free ports instead of the configured ones
+}
+
+// Ports are the listeners of a node.
+type Ports struct {
+	o Options
+
+	mu            sync.Mutex // guards the following fields once the ports are open
+	plain, secure listener
+	cluster       []string // addresses
+	unix          string   // path
+}
+
+// listener is a TCP port on one or more addresses.
+type listener struct {
+	endpoint *network.Endpoint // nil if the port is closed
+	addrs    []string          // host:port
+}
+
+// New returns Ports that are not open yet.
+func New(o Options) *Ports { return &Ports{o: o} }
+
+// Open opens the configured ports. They are closed with the network server.
+func (p *Ports) Open() error {
+	for _, open := range []func() error{p.openPlain, p.openTLS, p.openUnix, p.openCluster} {
+		if err := open(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Move applies changes of bind, port and tls-port. If it fails, both ports stay where they were.
+func (p *Ports) Move() error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	previous := p.plain
+	if err := p.openPlain(); err != nil {
+		return err
+	}
+	err := p.openTLS()
+	if err != nil {
+		err = errors.Join(err, p.move(&p.plain, previous.endpoint))
+	}
+	return err
+}
+
+// Addrs returns the addresses that the node listens on.
+func (p *Ports) Addrs() Addrs {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return Addrs{Plain: p.plain.addrs, TLS: p.secure.addrs, Cluster: p.cluster, Unix: p.unix}
+}
+
+func (p *Ports) openPlain() error { return p.move(&p.plain, p.clientEndpoint("port")) }
+
+func (p *Ports) openTLS() error {
+	e := p.clientEndpoint("tls-port")
+	if e != nil {
+		if err := p.o.Certs.Load(); err != nil {
+			return err
+		}
+		e.TLS = p.o.Certs.ForClients()
+	}
+	return p.move(&p.secure, e)
+}
+
+func (p *Ports) openUnix() error {
+	cfg := p.o.Config
+	path := cfg.String("unixsocket")
+	if path == "" {
+		return nil
+	}
+	_, err := p.o.Network.Listen(network.Endpoint{
+		Handler: p.o.Handler, Path: path, Perm: fs.FileMode(cfg.Int("unixsocketperm")), Backlog: int(cfg.Int("tcp-backlog")),
+	})
+	if err == nil {
+		p.mu.Lock()
+		p.unix = path
+		p.mu.Unlock()
+	}
+	return err
+}
+
+// openCluster tolerates a default cluster port that is in use. Clients are then redirected to the base port.
+func (p *Ports) openCluster() error {
+	port, explicit := p.clusterPort()
+	if port < 0 {
+		return nil
+	}
+	e := p.endpoint("cluster-port", port, p.o.ClusterHandler)
+	if p.o.Config.Int("port") == 0 {
+		e.TLS = p.o.Certs.ForClients()
+	}
+	addrs, err := p.o.Network.Listen(*e)
+	if err != nil && !explicit && errors.Is(err, syscall.EADDRINUSE) {
+		p.o.Logger.Warn("the cluster port is in use; set cluster-port to a free port. Until then, Redis Cluster clients are directed to the client port", "port", port)
+		return nil
+	}
+	p.mu.Lock()
+	p.cluster = addrs
+	p.mu.Unlock()
+	return err
+}
+
+// clusterPort returns the cluster port, or -1 for none. explicit is false if it is derived from the base port.
+func (p *Ports) clusterPort() (port int, explicit bool) {
+	port = int(p.o.Config.Int("cluster-port"))
+	switch {
+	case p.o.ClusterHandler == nil || port == 0:
+		return -1, false
+	case p.o.AnyPort:
+		return 0, true
+	case port > 0:
+		return port, true
+	}
+	base := p.o.Config.BasePort()
+	if base == 0 || base+clusterOffset > 65535 {
+		return -1, false
+	}
+	return base + clusterOffset, false
+}
+
+// clientEndpoint returns the endpoint for port or tls-port, or nil if the setting is 0.
+func (p *Ports) clientEndpoint(setting string) *network.Endpoint {
+	port := int(p.o.Config.Int(setting))
+	if port == 0 {
+		return nil
+	}
+	if p.o.AnyPort {
+		port = 0
+	}
+	return p.endpoint(setting, port, p.o.Handler)
+}
+
+func (p *Ports) endpoint(setting string, port int, handler network.Handler) *network.Endpoint {
+	return &network.Endpoint{
+		Handler: handler, Bind: p.o.Config.Words("bind"), Port: port, Setting: setting,
+		Backlog: int(p.o.Config.Int("tcp-backlog")), Refusal: p.o.Allowed.refusal(setting),
+	}
+}
+
+// move rebinds a listener, unless its addresses are unchanged. A nil endpoint closes it.
+func (p *Ports) move(l *listener, to *network.Endpoint) error {
+	from := l.endpoint
+	if from == nil && to == nil || from != nil && to != nil && from.Port == to.Port && slices.Equal(from.Bind, to.Bind) {
+		return nil
+	}
+	addrs, err := p.o.Network.Move(l.addrs, from, to)
+	if err == nil {
+		*l = listener{to, addrs}
+	}
+	return err
+}
+
+// Addrs are the addresses of the open ports, as host:port. The slices must not be modified.
+type Addrs struct {
+	Plain, TLS, Cluster []string
+	Unix                string // path; empty if there is no socket
+}
+
+// Labeled returns all addresses in a form for log messages.
+func (a Addrs) Labeled() []string {
+	all := append([]string(nil), a.Plain...)
+	for _, addr := range a.TLS {
+		all = append(all, addr+" (TLS)")
+	}
+	if a.Unix != "" {
+		all = append(all, a.Unix)
+	}
+	for _, addr := range a.Cluster {
+		all = append(all, addr+" (cluster)")
+	}
+	return all
+}
+
+// InfoLines returns the values of INFO's listener fields.
+func (a Addrs) InfoLines() (lines []string) {
+	add := func(kind string, addrs []string) {
+		if len(addrs) == 0 {
+			return
+		}
+		line := "name=" + kind
+		for _, addr := range addrs {
+			host, port, _ := net.SplitHostPort(addr)
+			line += ",bind=" + host + ",port=" + port
+		}
+		lines = append(lines, line)
+	}
+	add("tcp", a.Plain)
+	add("tls", a.TLS)
+	add("cluster", a.Cluster)
+	if a.Unix != "" {
+		lines = append(lines, "name=unix,bind="+a.Unix)
+	}
+	return lines
+}
