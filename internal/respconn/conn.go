@@ -17,6 +17,7 @@ import (
 // ReplyError is the text of an error reply. The connection remains usable after it.
 type ReplyError string
 
+// Error returns the reply without its leading "-".
 func (e ReplyError) Error() string { return string(e) }
 
 // Conn is a connection to a server. Only Close may be called concurrently with other methods.
