@@ -8,8 +8,7 @@ import (
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
-	"github.com/cachedserver/cached/server/internal/admin"
-	"github.com/cachedserver/cached/server/internal/argv"
+	"github.com/cachedserver/cached/server/internal/pause"
 	"github.com/cachedserver/cached/server/network"
 	"github.com/cachedserver/cached/server/stats"
 )
@@ -35,7 +34,7 @@ type wait struct {
 // suspendedSessions are the sessions that wait, by what for.
 type suspendedSessions struct {
 	blocked   blockedCount // blocking commands
-	pauses    pauses       // CLIENT PAUSE
+	pauses    pause.Gate   // CLIENT PAUSE
 	admission admission    // a node that joins its cluster
 }
 
@@ -194,44 +193,4 @@ func (srv *Server) closeBlocked() {
 			s.conn.Kill(network.ErrKilled)
 		}
 	}
-}
-
-// clientUnblock ends another session's wait.
-func (s *session) clientUnblock(c *engine.Call) {
-	if len(c.Args) > 4 {
-		c.Out.Error(admin.ErrSubcommand(c))
-		return
-	}
-	var err protocol.Error
-	if len(c.Args) == 4 {
-		switch {
-		case argv.Is(c.Args[3], "ERROR"):
-			err = protocol.ErrUnblocked
-		case !argv.Is(c.Args[3], "TIMEOUT"):
-			c.Out.Error(errUnblockReason)
-			return
-		}
-	}
-	id, ok := protocol.ParseInt(c.Args[2])
-	if !ok {
-		c.Out.Error(protocol.ErrNotInteger)
-		return
-	}
-	switch local := s.srv.localClientID(uint64(id)); {
-	case s.srv.unblock(local, err):
-		c.Out.Int(1)
-	case local >= clientIDsPerNode && s.coversAllNodes(c.Cmd):
-		s.unblockElsewhere(c, uint64(id), err != "")
-	default:
-		c.Out.Int(0)
-	}
-}
-
-func (srv *Server) unblock(id uint64, err protocol.Error) bool {
-	conn := srv.net.ByID(id)
-	if conn == nil {
-		return false
-	}
-	w := conn.Session.(*session).blockedIn()
-	return w != nil && w.giveUp(err)
 }

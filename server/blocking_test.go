@@ -105,7 +105,7 @@ func TestNoWakeUpIsLost(t *testing.T) {
 		case <-time.After(20 * time.Millisecond):
 			if left.Load() == 0 { // let those go who wait for more
 				for _, s := range srv.sessions() {
-					srv.unblock(s.conn.ID(), "")
+					clientConn{s}.Unblock("")
 				}
 			}
 		}

@@ -48,7 +48,7 @@ func (srv *Server) largestBuffers() (in, out int) {
 
 // blockedClients is how many sessions wait, in a blocking command or for CLIENT
 // PAUSE to end.
-func (srv *Server) blockedClients() int { return srv.pauses.len() + int(srv.blocked.n.Load()) }
+func (srv *Server) blockedClients() int { return srv.pauses.Len() + int(srv.blocked.n.Load()) }
 
 // evictedClients is how many clients maxmemory-clients has cost.
 func (srv *Server) evictedClients() int64 { return srv.clientMemory.evicted.Load() }
@@ -74,7 +74,7 @@ func (srv *Server) evictClients() {
 	all, sum := srv.sessions(), int64(0)
 	held := make(map[*session]int64, len(all))
 	for _, s := range all {
-		if !s.is(noEvict) {
+		if !s.settings.NoEvict() {
 			held[s] = s.memory()
 			sum += held[s]
 		}

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"net"
 	"strconv"
-	"sync/atomic"
 	"time"
 
 	"github.com/cachedserver/cached/cluster"
@@ -31,8 +30,6 @@ type clusterState struct {
 	shared  sharedConfig // what all nodes have in common
 	crossPartition
 	subscriberReports subscriberReports
-
-	clientIDBase atomic.Uint64 // see clientid.go; 0 until the cluster has numbered this node
 
 	pauseRedirect func(wake func()) // calls wake after redirectPause; tests replace it
 }
@@ -108,8 +105,8 @@ func (srv *Server) OpenCluster() error {
 	node.Handle(membership.CastMessage, srv.serveMessage)
 	node.Handle(membership.CastLookups, srv.serveLookups)
 	node.Handle(membership.CallKill, srv.serveKill)
-	node.Handle(membership.CallPause, srv.servePause)
-	node.Handle(membership.CallClients, srv.serveClients)
+	node.Handle(membership.CallPause, srv.clients.ServePause)
+	node.Handle(membership.CallClients, srv.clients.ServeClients)
 	node.Handle(membership.CallCopy, srv.serveCopy)
 	node.Handle(membership.CallMirrors, srv.serveMirrors)
 	if err := node.Start(); err != nil {

@@ -10,6 +10,7 @@ import (
 	"github.com/cachedserver/cached/server/acl"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/internal/admin"
+	"github.com/cachedserver/cached/server/internal/pause"
 )
 
 // admission is the time before a node of a cluster is a member of it and all that was
@@ -25,8 +26,8 @@ type admission struct {
 	joining atomic.Bool
 
 	mu        sync.Mutex
-	over      bool     // guarded by mu; nobody waits any more
-	suspended waitList // guarded by mu
+	over      bool           // guarded by mu; nobody waits any more
+	suspended pause.WaitList // guarded by mu
 }
 
 // admitFor is how long clients wait for a node that has just started, as a rule.
@@ -37,7 +38,7 @@ func (a *admission) begin(patience time.Duration) {
 	a.joining.Store(true)
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.suspended.ring(patience, a.endWaiting)
+	a.suspended.SetTimeout(patience, a.endWaiting)
 }
 
 // admit lets everybody go on.
@@ -51,13 +52,13 @@ func (a *admission) endWaiting() {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.over = true
-	a.suspended.wake()
+	a.suspended.ResumeAll()
 }
 
 func (a *admission) remove(s *session) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	delete(a.suspended.all, s)
+	a.suspended.Remove(pausedSession{s})
 }
 
 // park has the session wait with its command unread; false: nobody waits any more.
@@ -69,7 +70,7 @@ func (a *admission) park(s *session) bool {
 	}
 	s.set(waiting)
 	s.conn.Park()
-	a.suspended.add(s)
+	a.suspended.Add(pausedSession{s})
 	return true
 }
 
@@ -101,7 +102,7 @@ func (srv *Server) unsure(err error) error {
 // stands in it.
 func (r *replicatedConfig) learn(node *cluster.Node, s *meta.State) {
 	r.adopt(s)
-	r.srv.adoptNodeNumber(node, s)
+	r.srv.clients.AdoptNodeNumber(node, s)
 	a := &r.srv.admission
 	if m := s.Nodes[node.ID()]; a.joining.Load() && m != nil && m.Incarnation == node.Incarnation() {
 		a.admit()

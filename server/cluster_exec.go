@@ -14,7 +14,7 @@ func (s *session) proposeExec(l *execContext, cmd *command.Command, args [][]byt
 	if !srv.locals[cmd.ID()].exec || !s.inMulti() || l.call.Inflight == nil {
 		return false
 	}
-	if l.measures || l.evictFirst || srv.monitors.any() || s.tracker.Load() != nil { // they look at each call where it runs
+	if l.measures || l.evictFirst || srv.monitors.Active() || s.tracker.Load() != nil { // they look at each call where it runs
 		return false
 	}
 	tx := s.tx.Load()

@@ -41,10 +41,7 @@ func (srv *Server) startImport(node *cluster.Node, files persist.Files) {
 		case ctx.Err() != nil:
 		case err != nil:
 			srv.dataImport.err = fmt.Errorf("cannot import the standalone data; the files are unchanged, and the next start retries: %w", err)
-			srv.shutdown.once.Do(func() {
-				srv.shutdown.now.Store(true)
-				close(srv.shutdown.done)
-			})
+			srv.shutdown.RequestNow()
 		case imported && files.Source != "":
 			srv.logger.Info("the cluster has imported this node's standalone data; the original files are kept but will not be loaded again", "path", files.Source)
 		case !imported && files.Standalone() != "":

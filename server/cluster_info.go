@@ -40,7 +40,7 @@ func (v *infoView) cluster(f *fields) {
 func (v *infoView) clusterRole(f *fields) {
 	at := v.srv.clusterPlace(v.clusterPort)
 	if at.leader == nil {
-		f.text("role", classMaster)
+		f.text("role", "master")
 	} else {
 		f.text("role", "slave")
 		f.text("master_host", at.leader.Host)
@@ -95,7 +95,7 @@ func (s *session) clusterRole(c *engine.Call) {
 		return
 	}
 	c.Out.Array(3)
-	c.Out.BulkString(classMaster)
+	c.Out.BulkString("master")
 	c.Out.Int(int64(applied))
 	c.Out.Array(len(at.replicas))
 	for _, n := range at.replicas {

@@ -69,7 +69,7 @@ func (s *session) pack(guards []engine.Guard, calls []queued, exec bool) []byte 
 	if exec {
 		flags |= remoteExec
 	}
-	if s.is(noTouch) {
+	if s.settings.NoTouch() {
 		flags |= remoteNoTouch
 	}
 	if s.onClusterPort && s.srv.shards.Partitions() == 1 {
@@ -119,7 +119,7 @@ func (srv *Server) serveRemoteCall(body []byte, home int, origin, seq uint64) (r
 	s := &session{srv: srv, conn: network.Detached(0), created: time.Now().UnixMilli(), remote: &remoteCall{origin: origin, seq: seq, home: home, oneSlot: flags&remoteOneSlot != 0}}
 	s.set(authenticated)
 	s.onClusterPort = flags&remoteClusterPort != 0
-	s.switchTo(noTouch, flags&remoteNoTouch != 0)
+	s.settings.SetNoTouch(flags&remoteNoTouch != 0)
 	s.proto.Store(int32(body[1]))
 	s.db.Store(int32(u.Uvarint()))
 	user := srv.users.Lookup(string(u.Bytes()))

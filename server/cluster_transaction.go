@@ -97,8 +97,8 @@ func (x *execution) show(ns int64, queue ...queued) {
 	s := x.session
 	for _, q := range queue {
 		s.noteSlowCall(q.cmd, q.args, x.call.Now, ns)
-		if s.srv.monitors.any() {
-			s.srv.monitors.show(s, q.cmd, q.args)
+		if s.srv.monitors.Active() {
+			monitorConn{s}.show(q.cmd, q.args)
 		}
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/internal/admin"
 	"github.com/cachedserver/cached/server/internal/argv"
+	"github.com/cachedserver/cached/server/internal/clients"
 	"github.com/cachedserver/cached/server/network"
 )
 
@@ -116,7 +117,7 @@ func (s *session) quit(c *engine.Call) {
 
 func (s *session) reset(c *engine.Call) {
 	if s.is(monitoring) {
-		s.srv.monitors.remove(s)
+		s.srv.monitors.Remove(s.conn)
 	}
 	s.detach()
 	s.conn.SetClass(network.Normal)
@@ -193,8 +194,8 @@ func parseHello(args [][]byte) (h helloOptions, err error) {
 			h.user, h.password = args[1], args[2]
 			args = args[3:]
 		case argv.Is(opt, "SETNAME") && len(args) > 1:
-			if !plain(args[1]) {
-				return h, errNameSpaces
+			if !clients.ValidName(args[1]) {
+				return h, clients.ErrInvalidName
 			}
 			h.name, h.named = args[1], true
 			args = args[2:]

@@ -283,7 +283,7 @@ func (s *session) debugSleep(c *engine.Call) {
 	}
 	select {
 	case <-time.After(time.Duration(seconds * float64(time.Second))):
-	case <-s.srv.shutdown.closing:
+	case <-s.srv.shutdown.Closing():
 	}
 	c.Out.OK()
 }

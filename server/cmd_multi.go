@@ -513,7 +513,7 @@ func (x *execution) account(q queued, out *protocol.Writer, failed bool) {
 	}
 	x.times.Shard.Record(figureOf(q.cmd), ns, outcome)
 	s.noteSlowCall(q.cmd, q.args, x.call.Now, ns)
-	if s.srv.monitors.any() {
-		s.srv.monitors.show(s, q.cmd, q.args)
+	if s.srv.monitors.Active() {
+		monitorConn{s}.show(q.cmd, q.args)
 	}
 }

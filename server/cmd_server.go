@@ -36,11 +36,6 @@ func serverCommands() []local {
 			Flags:   admin.AlwaysFlags | command.Fast, Categories: command.CatAdmin | command.CatDangerous, Tips: []string{admin.TipVaries},
 		}, run: (*session).lastSave},
 		{Command: command.Command{
-			Name: "MONITOR", Group: "server", Since: "1.0.0", Complexity: "O(1)",
-			Summary: "Streams every command that the node runs.",
-			Flags:   admin.Flags,
-		}, run: (*session).monitor},
-		{Command: command.Command{
 			Name: "SAVE", Group: "server", Since: "1.0.0", Complexity: "O(1)",
 			Summary: "Writes a snapshot and waits for it to complete.",
 			Flags:   command.Admin | command.NoScript | command.NoAsyncLoading | command.NoMulti | command.Unbounded,

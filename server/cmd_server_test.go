@@ -83,7 +83,7 @@ func TestMonitorShowsCommandsAsRedisDoes(t *testing.T) {
 	watcher.send("RESET")
 	watcher.reply()
 	c.expect("SET a b", "OK")
-	if srv.monitors.any() {
+	if srv.monitors.Active() {
 		t.Error("RESET left the monitor on")
 	}
 }
@@ -94,10 +94,10 @@ func TestAMonitorThatDoesNotReadIsClosed(t *testing.T) {
 	watcher.conn.(*net.TCPConn).SetReadBuffer(4096) // or the system holds it all
 	watcher.expect("MONITOR", "OK")
 	noise := "ECHO " + strings.Repeat("x", 100_000)
-	for i := 0; i < 600 && srv.monitors.any(); i++ {
+	for i := 0; i < 600 && srv.monitors.Active(); i++ {
 		c.do(noise)
 	}
-	eventually(t, "the monitor is closed", func() bool { return !srv.monitors.any() })
+	eventually(t, "the monitor is closed", func() bool { return !srv.monitors.Active() })
 }
 
 func TestUnboundedCommandsLeaveTheLoopFree(t *testing.T) {

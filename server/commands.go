@@ -54,6 +54,7 @@ func locals() []local {
 		migrateCommands(),
 		replicaCommands(),
 		shutdownCommands(),
+		monitorCommands(),
 		memoryCommands(),
 		debugCommands(),
 		multiCommands(),

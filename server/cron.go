@@ -100,7 +100,7 @@ func (c *cron) steps(now time.Time) (more bool) {
 	}
 	defer func() { c.spent.Add(int64(time.Since(now))) }()
 	follows := c.srv.isReplica()                                    // then the master says what goes
-	still := follows || c.frozen.Load() || c.srv.pauses.active(now) // as in Redis, nothing expires while writes are put off
+	still := follows || c.frozen.Load() || c.srv.pauses.Active(now) // as in Redis, nothing expires while writes are put off
 	tidy := c.srv.log.Maintain
 	if follows && c.srv.config.Bool("replica-ignore-maxmemory") {
 		tidy = c.srv.engine.Compact

@@ -68,7 +68,7 @@ func (s *session) check(l *execContext, cmd *command.Command, args [][]byte) (er
 	case l.flags&command.DenyOOM != 0 && stops(&err, s.checkMemory(l, cmd)):
 	case (cmd.Is(command.Write) || l.flags&command.DenyOOM != 0) && srv.ks.Bounded() && stops(&err, s.enforceQuotas(l, cmd, args)):
 	case s.subs.Load() != nil && stops(&err, s.checkSubscriber(cmd)):
-	case srv.pauses.on() && stops(&err, s.checkPause(l, cmd, args)):
+	case srv.pauses.On() && stops(&err, s.checkPause(l, cmd, args)):
 	case l.begun != nil && stops(&err, s.checkInflight(l, cmd, args)):
 	case inMulti && stops(&err, s.checkQueued(cmd)):
 	case stops(&err, s.checkWorker(l, cmd, args)):
@@ -97,8 +97,8 @@ func (s *session) execute(l *execContext, cmd *command.Command, args [][]byte) {
 	if s.pending.Load() != nil {
 		return // it was put aside
 	}
-	if s.srv.monitors.any() {
-		s.srv.monitors.show(s, cmd, args)
+	if s.srv.monitors.Active() {
+		monitorConn{s}.show(cmd, args)
 	}
 	if !done {
 		s.begin(l, cmd)
@@ -190,15 +190,11 @@ func (s *session) reject(l *execContext, cmd *command.Command, args [][]byte, er
 // mutes tells whether a client does not want the reply of a command, by CLIENT REPLY. It is asked
 // once a command, for SKIP is about one.
 func (s *session) mutes(cmd *command.Command) bool {
-	return s.is(replyOff|replySkip|replySkipNext) && s.skipsReply(cmd)
+	return s.settings.MayMute() && s.skipsReply(cmd)
 }
 
 func (s *session) skipsReply(cmd *command.Command) bool {
-	muted := s.is(replyOff | replySkip)
-	next := s.is(replySkipNext)
-	s.clear(replySkip | replySkipNext)
-	s.switchTo(replySkip, next)
-	return muted && (cmd == nil || !s.srv.locals[cmd.ID()].confirms)
+	return s.settings.Mute() && (cmd == nil || !s.srv.locals[cmd.ID()].confirms)
 }
 
 // crossProtocol recognises a web browser that was made to talk to us: it

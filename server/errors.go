@@ -21,14 +21,7 @@ import (
 const (
 	errAuthUnset       = protocol.Error("ERR AUTH <password> called without any password configured for the default user. Are you sure your configuration is correct?")
 	errHelloNoAuth     = protocol.Error("NOAUTH HELLO must be called with the client already authenticated, otherwise the HELLO <proto> AUTH <user> <pass> option can be used to authenticate the client and select the RESP protocol version at the same time")
-	errNameSpaces      = protocol.Error("ERR Client names cannot contain spaces, newlines or special characters.")
-	errNoSuchClient    = protocol.Error("ERR No such client")
-	errClientID        = protocol.Error("ERR Invalid client ID")
-	errKillID          = protocol.Error("ERR client-id should be greater than 0")
-	errPauseMode       = protocol.Error("ERR CLIENT PAUSE mode must be WRITE or ALL")
-	errUnblockReason   = protocol.Error("ERR CLIENT UNBLOCK reason should be TIMEOUT or ERROR")
 	errDebugOff        = protocol.Error("ERR DEBUG command not allowed. If the enable-debug-command option is set to \"local\", you can run it from a local connection, otherwise you need to set this option in the configuration file, and then restart the server.")
-	errNoShutdown      = protocol.Error("ERR No shutdown in progress.")
 	errNoHashTable     = protocol.Error("ERR not supported: cached does not use Redis hash tables")
 	errNoListpack      = protocol.Error("ERR not supported: cached does not use listpacks")
 	errNoReplyBuffer   = protocol.Error("ERR not supported: cached has no per-client reply buffer to resize")
@@ -132,39 +125,6 @@ func errHelloOption(opt []byte) error {
 	return protocol.Errorf("ERR Syntax error in HELLO option '%s'", opt)
 }
 
-func errClientType(name []byte) error {
-	return protocol.Errorf("ERR Unknown client type '%s'", name)
-}
-
-// errNoInteger, errNotPositive, errUnknownLetters and errDatabaseRange answer faulty filters of clients.
-func errNoInteger(name string) error {
-	return protocol.Errorf("ERR %s is not an integer or out of range", name)
-}
-
-func errNotPositive(name string) error {
-	return protocol.Errorf("ERR %s should be greater than 0", name)
-}
-
-func errUnknownLetters(option string, letters []byte) error {
-	return protocol.Errorf("ERR Unknown %s found in the provided filter: %s", option, letters)
-}
-
-func errDatabaseRange(databases int64) error {
-	return protocol.Errorf("ERR DB number should be between 0 and %d", databases-1)
-}
-
-func errNoUser(name []byte) error {
-	return protocol.Errorf("ERR No such user '%s'", name)
-}
-
-func errInfoOption(opt []byte) error {
-	return protocol.Errorf("ERR Unrecognized option '%s'", opt)
-}
-
-func errInfoPlain(attr []byte) error {
-	return protocol.Errorf("ERR %s cannot contain spaces, newlines or special characters.", attr)
-}
-
 func errRewrite(err error) error {
 	return protocol.Errorf("ERR Rewriting config file: %s", err)
 }
@@ -239,8 +199,6 @@ const (
 	errCutOff          = protocol.Error("this node cannot reach a majority of the cluster")
 	errSelectInCluster = protocol.Error("ERR SELECT is not allowed in cluster mode")
 	errNotMaster       = protocol.Error("ERR The specified node is not a master")
-	errConsistency     = protocol.Error("ERR CLIENT CONSISTENCY must be LINEARIZABLE, LEASE, LOCAL or BOUNDED milliseconds")
-	errBound           = protocol.Error("ERR CLIENT CONSISTENCY BOUNDED requires a number of milliseconds from 1 to 86400000")
 )
 
 func errMoved(slot int, host string, port int) error {

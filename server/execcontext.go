@@ -125,7 +125,7 @@ func (l *execContext) begin(s *session, out *protocol.Writer, now int64) {
 	c.Out, c.Now = out, now
 	c.DB.Select(int(s.db.Load()))
 	c.Settings = s.srv.settings.Load()
-	c.NoTouch, c.Budget.Copied = s.is(noTouch), s.remote != nil
+	c.NoTouch, c.Budget.Copied = s.settings.NoTouch(), s.remote != nil
 	c.Origin, c.Node = s.origin()
 	c.Age, c.Chosen, c.Home = s.age, s.chose, s.onClusterPort
 	l.measures, l.measured = s.srv.measures(now), measured{slot: -1}

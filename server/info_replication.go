@@ -8,9 +8,9 @@ import (
 // replicationRole is the node's part in replication, as HELLO tells it.
 func (s *session) replicationRole() string {
 	if s.srv.isReplica() || s.srv.shards != nil && s.srv.clusterPlace(s.onClusterPort).leader != nil {
-		return classReplica
+		return "replica"
 	}
-	return classMaster
+	return "master"
 }
 
 // replication is INFO's chapter on who follows whom.

@@ -3,6 +3,7 @@ package server
 import (
 	"github.com/cachedserver/cached/server/broadcast"
 	"github.com/cachedserver/cached/server/command"
+	"github.com/cachedserver/cached/server/internal/monitor"
 	"github.com/cachedserver/cached/server/invalidations"
 	"github.com/cachedserver/cached/server/pubsub"
 	"github.com/cachedserver/cached/server/tracking"
@@ -11,7 +12,7 @@ import (
 // messaging is who hears of what.
 type messaging struct {
 	pubsub   *pubsub.Hub
-	monitors monitors
+	monitors monitor.Feed
 	tracking *tracking.Table
 	stale    *invalidations.Ring // what near caches must forget
 	notifier keyEventNotifier    // tells clients of what happens to keys

@@ -42,7 +42,7 @@ func (s *session) requestLimit() int64 {
 		return 0
 	}
 	limit := max(srv.ks.MaxMemory()/partialShare, leastBuffers)
-	if srv.config.Int("maxmemory-clients") == 0 && !s.is(noEvict) { // if set, it closes the client as in Redis
+	if srv.config.Int("maxmemory-clients") == 0 && !s.settings.NoEvict() { // if set, it closes the client as in Redis
 		limit = min(limit, srv.clientMemory.bound.Load())
 	}
 	return limit - requestSlack

@@ -52,16 +52,16 @@ func (srv *Server) Loading() bool { return srv.loads() || srv.dataImport.delaysS
 
 // closeNode closes the cluster node, and saves its replicas if the save setting asks for that.
 func (srv *Server) closeNode() error {
-	if !srv.config.SavesReplicas() || !srv.shutdown.saves(true) {
+	if !srv.config.SavesReplicas() || !srv.shutdown.Saves(true) {
 		return srv.Node().Close()
 	}
 	srv.disk.CancelBackground() // a partition allows one snapshot at a time
-	return srv.Node().SaveAndClose(!srv.shutdown.force.Load())
+	return srv.Node().SaveAndClose(!srv.shutdown.Forced())
 }
 
 // savesAtEnd tells whether the node's last act is a snapshot.
 func (srv *Server) savesAtEnd() bool {
-	if !srv.shutdown.saves(srv.disk.SavePoints()) {
+	if !srv.shutdown.Saves(srv.disk.SavePoints()) {
 		return false
 	}
 	if srv.scripts.torn.Load() {

@@ -103,8 +103,8 @@ func (s *session) evalSHA(c *engine.Call) {
 
 // runNoScript answers a call that has no script to run, and shows it to monitors as any other.
 func (s *session) runNoScript(c *engine.Call, err error) {
-	if s.srv.monitors.any() {
-		s.srv.monitors.showScript(s, c.Cmd, c.Args)
+	if s.srv.monitors.Active() {
+		monitorConn{s}.showScript(c.Cmd, c.Args)
 	}
 	c.Out.Error(err)
 }
@@ -142,8 +142,8 @@ func (h *scriptHost) runLocked(flags script.Flags) {
 	if s.onClusterPort && len(h.keys) > 0 {
 		h.slot = int(protocol.Slot(h.keys[0]))
 	}
-	if s.srv.monitors.any() {
-		s.srv.monitors.showScript(s, c.Cmd, c.Args)
+	if s.srv.monitors.Active() {
+		monitorConn{s}.showScript(c.Cmd, c.Args)
 	}
 	h.flags = flags
 	if err := h.checkFlags(); err != nil {
@@ -522,8 +522,8 @@ func (h *scriptHost) Call(cmd *command.Command, args [][]byte, out *protocol.Wri
 		h.count(out.LastError(), out.LastErrorCode())
 	}
 	s.srv.stats.Shared().Record(figureOf(cmd), 0, outcomeOf(failed))
-	if s.srv.monitors.any() {
-		s.srv.monitors.showCalled(s, cmd, args)
+	if s.srv.monitors.Active() {
+		monitorConn{s}.showCalled(cmd, args)
 	}
 }
 

@@ -145,9 +145,9 @@ func (s *session) detach() {
 // close forgets what the server holds for the session.
 func (s *session) close(error) {
 	if s.is(monitoring) {
-		s.srv.monitors.remove(s)
+		s.srv.monitors.Remove(s.conn)
 	}
-	s.srv.pauses.remove(s)
+	s.srv.pauses.Remove(pausedSession{s})
 	s.srv.admission.remove(s)
 	s.srv.scripts.unpark(s)
 	s.detach()

@@ -19,6 +19,7 @@ import (
 	"github.com/cachedserver/cached/server/config"
 	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/internal/certs"
+	"github.com/cachedserver/cached/server/internal/clients"
 	"github.com/cachedserver/cached/server/internal/clusteradmin"
 	"github.com/cachedserver/cached/server/internal/clustersetup"
 	"github.com/cachedserver/cached/server/internal/encryption"
@@ -28,6 +29,7 @@ import (
 	"github.com/cachedserver/cached/server/internal/migrate"
 	"github.com/cachedserver/cached/server/internal/outage"
 	"github.com/cachedserver/cached/server/internal/replication"
+	"github.com/cachedserver/cached/server/internal/shutdown"
 	"github.com/cachedserver/cached/server/invalidations"
 	"github.com/cachedserver/cached/server/network"
 	"github.com/cachedserver/cached/server/pubsub"
@@ -72,6 +74,7 @@ type Server struct {
 	dataImport   dataImport
 
 	figures
+	clients      *clients.Registry
 	clientMemory clientMemory
 
 	migrator *migrate.Migrator // nil on a cluster node
@@ -79,7 +82,7 @@ type Server struct {
 	heap *goheap.Account
 	cron *cron
 	instance
-	shutdown shutdown
+	shutdown *shutdown.State
 }
 
 // instance is this run of the program.
@@ -99,7 +102,7 @@ const minWorkers = 4
 func New(cfg *config.Config, o Options) (*Server, error) {
 	srv := &Server{o: o, config: cfg, logger: cmp.Or(o.Logger, slog.Default())}
 	srv.started, srv.runID, srv.halt = time.Now(), runID(), func() { os.Exit(exitTorn) }
-	srv.shutdown.done, srv.shutdown.closing = make(chan struct{}), make(chan struct{})
+	srv.shutdown = shutdown.New(srv.logger)
 	if err := srv.build(); err != nil {
 		return nil, fmt.Errorf("server: %w", err)
 	}
@@ -155,6 +158,7 @@ func (srv *Server) build() (err error) {
 	}
 	srv.openReplication()
 	srv.activity.open()
+	srv.openClients()
 	srv.openClusterAdmin()
 	srv.ks.SetMakeRoom(srv.makeWorkingRoom)
 	srv.newPorts()
@@ -216,17 +220,16 @@ func (srv *Server) names() []string {
 // until ctx ends, then everything is given back, in the reverse order of New.
 // Once is enough; again gives the same answer.
 func (srv *Server) Close(ctx context.Context) error {
-	srv.shutdown.closed.Do(func() { srv.shutdown.err = cmp.Or(srv.dataImport.stop(), srv.close(ctx)) })
-	return srv.shutdown.err
+	return srv.shutdown.CloseOnce(func() error { return cmp.Or(srv.dataImport.stop(), srv.close(ctx)) })
 }
 
 func (srv *Server) close(ctx context.Context) error {
 	srv.drain(ctx)
-	close(srv.shutdown.closing)
+	srv.shutdown.BeginClosing()
 	srv.disk.StopLoading()
 	srv.copies.Close()
 	srv.master.Close()
-	srv.pauses.end()
+	srv.pauses.End()
 	srv.admission.endWaiting()
 	srv.closeBlocked()
 	srv.stale.Close()
@@ -238,7 +241,7 @@ func (srv *Server) close(ctx context.Context) error {
 	err = errors.Join(err, srv.mode.closeLog())
 	srv.cron.stop()
 	srv.replicas.Close()
-	return errors.Join(err, srv.disk.Close(srv.savesAtEnd(), !srv.shutdown.force.Load()), srv.ks.Close())
+	return errors.Join(err, srv.disk.Close(srv.savesAtEnd(), !srv.shutdown.Forced()), srv.ks.Close())
 }
 
 // exitTorn is the exit code after a handler panicked in the middle of a write.

@@ -8,6 +8,7 @@ import (
 	"github.com/cachedserver/cached/server/acl"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/internal/clients"
 	"github.com/cachedserver/cached/server/network"
 	"github.com/cachedserver/cached/server/pubsub"
 	"github.com/cachedserver/cached/server/replicas"
@@ -35,6 +36,7 @@ type session struct {
 	execTx   *engine.Tx                        // the EXEC that is running
 	held     atomic.Pointer[heldPushes]        // invalidations that wait for a worker's reply
 	execLen  atomic.Int32                      // 1 + how many commands it has; 0: none runs
+	settings clients.Settings                  // set by CLIENT; fills the padding after execLen
 	identity atomic.Pointer[identity]          // never nil
 	last     atomic.Pointer[command.Command]   // last command, published at the end of an iteration
 	created  int64                             // ms
@@ -73,21 +75,12 @@ type identity struct {
 // state bits
 const (
 	authenticated uint32 = 1 << iota
-	noEvict
-	noTouch
 	monitoring
 	unixSocket
-	waiting       // suspended by CLIENT PAUSE or in a blocking command
-	closing       // nothing more is read; closed when replies are out
-	replyOff      // CLIENT REPLY OFF
-	replySkip     // the present command's reply is dropped
-	replySkipNext // CLIENT REPLY SKIP: the next command's will be
-	reported      // the audit log has told that it sends commands and has not logged in
-	slowed        // suspended before a password is looked at, or just woken from it
-	movesOn       // to be told before the node leaves: see cluster_moving.go
-	movesByIP     // it takes a node's address as that
-	movesByName   // likewise
-	movesExternal // it reported that it is outside the nodes' network
+	waiting  // suspended by CLIENT PAUSE or in a blocking command
+	closing  // nothing more is read; closed when replies are out
+	reported // the audit log has told that it sends commands and has not logged in
+	slowed   // suspended before a password is looked at, or just woken from it
 )
 
 func (s *session) is(bits uint32) bool { return s.state.Load()&bits != 0 }
@@ -123,6 +116,7 @@ func (s *session) resetState() {
 	s.db.Store(0)
 	s.proto.Store(2)
 	s.age, s.chose = command.Newest, false
-	s.clear(noEvict | noTouch | monitoring | replyOff | replySkip | replySkipNext | movesOn | movesByIP | movesByName | movesExternal)
+	s.settings.Reset()
+	s.clear(monitoring)
 	s.switchTo(authenticated, !s.srv.needsPassword())
 }

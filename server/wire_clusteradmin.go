@@ -65,10 +65,12 @@ func (c clusterSettings) Settings() map[string]string {
 // clusterAdminConn implements clusteradmin.Conn.
 type clusterAdminConn struct{ s *session }
 
-func (c clusterAdminConn) SeesCluster() bool                             { return c.s.mayDiscoverCluster() }
-func (c clusterAdminConn) OnClusterPort() bool                           { return c.s.onClusterPort }
-func (c clusterAdminConn) MayRun(words string) bool                      { return c.s.mayRun(words) }
-func (c clusterAdminConn) SetReadAge(call *engine.Call, age command.Age) { c.s.mayBeOld(call, age) }
+func (c clusterAdminConn) SeesCluster() bool        { return c.s.mayDiscoverCluster() }
+func (c clusterAdminConn) OnClusterPort() bool      { return c.s.onClusterPort }
+func (c clusterAdminConn) MayRun(words string) bool { return c.s.mayRun(words) }
+func (c clusterAdminConn) SetReadAge(call *engine.Call, age command.Age) {
+	clientConn(c).SetReadAge(call, age)
+}
 
 func (c clusterAdminConn) OnThisHost() bool {
 	local, _, _ := net.SplitHostPort(c.s.conn.LocalAddr())

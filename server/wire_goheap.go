@@ -20,5 +20,5 @@ func (srv *Server) makeWorkingRoom(coming int64, wait bool) (missing int64) {
 	if srv.loads() || srv.isReplica() {
 		return 0
 	}
-	return srv.heap.MakeRoom(coming, !srv.pauses.active(time.Now()), wait)
+	return srv.heap.MakeRoom(coming, !srv.pauses.Active(time.Now()), wait)
 }

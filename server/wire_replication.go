@@ -15,7 +15,7 @@ import (
 func (srv *Server) openReplication() {
 	srv.replicas = replicas.New(replicas.Options{
 		Config: srv.config, Keyspace: srv.ks, Engine: srv.engine, Disk: srv.disk, Table: srv.table,
-		Logger: srv.logger, Keys: srv.encryption.Ring(), RunID: srv.runID, Closing: srv.shutdown.closing,
+		Logger: srv.logger, Keys: srv.encryption.Ring(), RunID: srv.runID, Closing: srv.shutdown.Closing(),
 	})
 	host := replicaHost{&session{srv: srv}}
 	host.s.identity.Store(srv.nobody)

@@ -198,8 +198,8 @@ func (w *workerCall) reply(c *network.Conn) {
 		defer w.long.release()
 	}
 	defer s.releasePushes(c.Out())
-	if s.srv.monitors.any() {
-		s.srv.monitors.show(s, l.call.Cmd, l.call.Args)
+	if s.srv.monitors.Active() {
+		monitorConn{s}.show(l.call.Cmd, l.call.Args)
 	}
 	switch ticket := l.call.Ticket.(type) {
 	case *engine.Waiter:

@@ -5,36 +5,9 @@ import (
 
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
-	"github.com/cachedserver/cached/server/engine"
-	"github.com/cachedserver/cached/server/internal/argv"
 	"github.com/cachedserver/cached/server/pubsub"
 	"github.com/cachedserver/cached/server/tracking"
 )
-
-func (s *session) clientTracking(c *engine.Call) {
-	t, err := s.srv.tracking.Parse(c.Args[3:])
-	if err == nil {
-		switch mode := c.Args[2]; {
-		case argv.Is(mode, "ON"):
-			err = s.track(t)
-		case argv.Is(mode, "OFF"):
-			s.untrack()
-		default:
-			err = protocol.ErrSyntax
-		}
-	}
-	switch {
-	case err != nil:
-		c.Out.Error(err)
-	case s.execTx != nil || s.tracker.Load() == nil || s.srv.notifier.Settled():
-		c.Out.OK()
-	default:
-		s.putAside(c, func(out *protocol.Writer, _ func() bool) {
-			s.srv.notifier.Await()
-			out.OK()
-		})
-	}
-}
 
 // track begins to track, or changes how.
 func (s *session) track(t *tracking.Tracker) error {
@@ -48,34 +21,6 @@ func (s *session) track(t *tracking.Tracker) error {
 func (s *session) untrack() {
 	if s.tracker.Swap(nil) != nil {
 		s.srv.tracking.Stop(s.ID())
-	}
-}
-
-func (s *session) clientCaching(c *engine.Call) {
-	if err := s.tracker.Load().Say(c.Args[2]); err != nil {
-		c.Out.Error(err)
-		return
-	}
-	c.Out.OK()
-}
-
-func (s *session) clientGetRedir(c *engine.Call) { c.Out.Int(s.tracker.Load().Redirect()) }
-
-func (s *session) clientTrackingInfo(c *engine.Call) {
-	t := s.tracker.Load()
-	flags, prefixes := t.Flags(), t.Prefixes()
-	c.Out.Map(3)
-	c.Out.BulkString("flags")
-	c.Out.Set(len(flags))
-	for _, f := range flags {
-		c.Out.BulkString(f)
-	}
-	c.Out.BulkString("redirect")
-	c.Out.Int(t.Redirect())
-	c.Out.BulkString("prefixes")
-	c.Out.Array(len(prefixes))
-	for _, p := range prefixes {
-		c.Out.BulkString(p)
 	}
 }
 
@@ -110,7 +55,7 @@ func (s *session) Listens(channel string) bool {
 
 // caching finds a client that caches, or whom one named; nil: it is gone.
 func (srv *Server) caching(id uint64) tracking.Client {
-	if conn := srv.net.ByID(srv.localClientID(id)); conn != nil {
+	if conn := srv.net.ByID(srv.clients.LocalID(id)); conn != nil {
 		if s, ok := conn.Session.(*session); ok {
 			return s
 		}

@@ -1,0 +1,43 @@
+package clients
+
+import (
+	"github.com/cachedserver/cached/cluster"
+	"github.com/cachedserver/cached/cluster/meta"
+)
+
+// A connection has a local ID, which counts the node's connections, and a cluster-wide ID:
+//
+//	node number * idsPerNode + local ID
+//
+// The server uses local IDs internally, because it accepts connections before the cluster has
+// numbered the node. Replies contain cluster-wide IDs with port-mode standalone. Commands accept
+// both forms, so an ID remains valid when the setting changes.
+
+// idsPerNode keeps IDs below 2^53 up to meta.MaxNodeNumber, so JavaScript reads them exactly.
+const idsPerNode = 1_000_000_000_000
+
+// AdoptNodeNumber derives the range of cluster-wide IDs from the metadata.
+func (r *Registry) AdoptNodeNumber(node *cluster.Node, s *meta.State) {
+	if m := s.Nodes[node.ID()]; m != nil && m.Incarnation == node.Incarnation() {
+		r.idBase.Store(uint64(m.Number) * idsPerNode)
+	}
+}
+
+// publicIDBase returns the offset that replies add to local IDs. It is always 0 on a standalone node.
+func (r *Registry) publicIDBase() uint64 {
+	if r.o.Config.String("port-mode") != "standalone" {
+		return 0
+	}
+	return r.idBase.Load()
+}
+
+// PublicID converts a local ID to the ID that replies contain.
+func (r *Registry) PublicID(local uint64) uint64 { return r.publicIDBase() + local }
+
+// LocalID converts a cluster-wide ID of this node to a local ID. It returns other IDs unchanged.
+func (r *Registry) LocalID(id uint64) uint64 {
+	if local := id % idsPerNode; id-local == r.idBase.Load() {
+		return local
+	}
+	return id
+}

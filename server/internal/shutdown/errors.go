@@ -1,0 +1,7 @@
+package shutdown
+
+import (
+	"github.com/cachedserver/cached/protocol"
+)
+
+const errNoShutdown = protocol.Error("ERR No shutdown in progress.")

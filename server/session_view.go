@@ -1,0 +1,88 @@
+package server
+
+import (
+	"slices"
+	"unsafe"
+
+	"github.com/cachedserver/cached/server/internal/clients"
+	"github.com/cachedserver/cached/server/network"
+	"github.com/cachedserver/cached/server/pubsub"
+)
+
+// The functions in this file inspect sessions from any goroutine.
+
+// sessions returns all open sessions in the order of their IDs.
+func (srv *Server) sessions() []*session {
+	var all []*session
+	srv.net.Each(func(c *network.Conn) {
+		if s, ok := c.Session.(*session); ok {
+			all = append(all, s)
+		}
+	})
+	slices.SortFunc(all, func(a, b *session) int { return int(a.conn.ID()) - int(b.conn.ID()) })
+	return all
+}
+
+// publicID returns the ID that identifies the session in replies.
+func (s *session) publicID() uint64 { return s.srv.clients.PublicID(s.conn.ID()) }
+
+// describe appends the session's line of CLIENT LIST.
+func (s *session) describe(b []byte, now int64) []byte {
+	return s.srv.clients.AppendLine(b, clientConn{s}, now)
+}
+
+// Describe implements clients.Client.
+func (c clientConn) Describe() clients.Description {
+	s, conn, who := c.s, c.s.conn, c.s.identity.Load()
+	d := clients.Description{
+		ID: conn.ID(), RemoteAddr: conn.RemoteAddr(), LocalAddr: conn.LocalAddr(), FD: conn.FD(),
+		Created: s.created, LastActive: conn.LastActive(),
+		Name: who.name, LibName: who.libName, LibVersion: who.libVer, User: who.user,
+		DB: int(s.db.Load()), Proto: s.Proto(), LastCommand: s.lastName(), Tracker: s.tracker.Load(),
+		Replica: s.replica.Load().Started(), Monitor: s.is(monitoring), Blocked: s.is(waiting), Closing: s.is(closing),
+		Unix: s.is(unixSocket), OnClusterPort: s.onClusterPort, NoEvict: s.settings.NoEvict(), NoTouch: s.settings.NoTouch(),
+		Queued: int(s.queueLen()),
+		Input:  conn.InputSize(), InputFree: conn.InputFree(),
+		Output: conn.OutputSize(), OutputHeld: conn.OutputHeld(), OutputMessages: conn.Queued(),
+		ArgumentBytes: s.argumentBytes(), QueueBytes: s.queueBytes(), Memory: s.memory(),
+	}
+	if subs := s.subs.Load(); subs != nil {
+		d.Channels, d.Patterns, d.ShardChannels = subs.Count(pubsub.Channels), subs.Count(pubsub.Patterns), subs.Count(pubsub.Shards)
+	}
+	return d
+}
+
+// queueLen returns the number of commands that MULTI has queued, or -1 outside a transaction.
+func (s *session) queueLen() int32 {
+	n := s.execLen.Load() - 1
+	if tx := s.tx.Load(); tx != nil {
+		n = tx.n.Load()
+	}
+	return n
+}
+
+// queueBytes returns the size of the commands that MULTI has queued.
+func (s *session) queueBytes() int64 {
+	if tx := s.tx.Load(); tx != nil {
+		return tx.bytes.Load()
+	}
+	return 0
+}
+
+// argumentBytes returns the size of the arguments that the session has copied for a blocking command.
+// The arguments of other commands stay in the input buffer.
+func (s *session) argumentBytes() (n int64) {
+	if w := s.blockedIn(); w != nil {
+		for _, a := range w.args {
+			n += int64(len(a)) + int64(unsafe.Sizeof(a))
+		}
+	}
+	return n
+}
+
+func (s *session) lastName() string {
+	if cmd := s.last.Load(); cmd != nil {
+		return cmd.FullName()
+	}
+	return "NULL"
+}

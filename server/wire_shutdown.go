@@ -1,0 +1,48 @@
+package server
+
+import (
+	"context"
+	"time"
+
+	"github.com/cachedserver/cached/server/internal/shutdown"
+)
+
+func shutdownCommands() []local {
+	return adminRows(shutdown.Commands(), func(s *session) shutdown.Handler { return shutdown.Handler{State: s.srv.shutdown} })
+}
+
+// Done returns a channel that is closed when a shutdown is requested. The owner of the node must then close it.
+func (srv *Server) Done() <-chan struct{} { return srv.shutdown.Done() }
+
+// Hurried reports whether the request was not to wait for clients (SHUTDOWN NOW).
+func (srv *Server) Hurried() bool { return srv.shutdown.Hurried() }
+
+// SaveProgress returns a counter that grows while a snapshot that Close waits for is being
+// written or retried. It takes no locks.
+func (srv *Server) SaveProgress() int64 {
+	progress := srv.disk.SaveProgress()
+	if node := srv.Node(); node != nil {
+		progress += node.SaveProgress()
+	}
+	return progress
+}
+
+// Leave prepares the node to stop. The node reports that it wants no new clients. In a cluster, it
+// also hands over the partitions that it leads. It continues to serve until Close.
+func (srv *Server) Leave(ctx context.Context) error {
+	srv.shutdown.BeginLeaving()
+	srv.drain(ctx)
+	srv.clients.Move(ctx)
+	return nil
+}
+
+// Responds reports whether the node serves requests within the given time. It is meant for a watchdog.
+func (srv *Server) Responds(patience time.Duration) bool { return srv.net.Responds(patience) }
+
+// TakesClients returns nil if the node should receive clients, and otherwise the reason.
+func (srv *Server) TakesClients() error {
+	if srv.shutdown.Leaving() {
+		return errLeaving
+	}
+	return srv.Ready()
+}
