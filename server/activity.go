@@ -7,6 +7,7 @@ import (
 	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/server/activity"
 	"github.com/cachedserver/cached/server/command"
+	"github.com/cachedserver/cached/server/internal/info"
 	"github.com/cachedserver/cached/server/stats"
 )
 
@@ -42,7 +43,7 @@ func (r *recorder) open() {
 // counters are the node's counters at a time.
 type counters struct {
 	at    time.Time
-	view  *infoView
+	view  *info.Usage
 	errs  uint64
 	sent  uint64 // commands that other nodes ran
 	calls *stats.Reading
@@ -52,8 +53,8 @@ type counters struct {
 
 // record is cron's part, once a second.
 func (srv *Server) record() {
-	r, now := &srv.activity, &counters{view: srv.look(), errs: srv.stats.Errors.Total(), calls: srv.Replies()}
-	now.at = now.view.now
+	r, now := &srv.activity, &counters{view: srv.usage(), errs: srv.stats.Errors.Total(), calls: srv.Replies()}
+	now.at = now.view.Time
 	if srv.shards != nil {
 		sent, _ := srv.shards.Forwarded()
 		now.sent = uint64(sent)
@@ -100,17 +101,17 @@ func (srv *Server) pointSince(was, now *counters) (p activity.Point) {
 	p[activity.Commands] = float32(float64(calls.Calls) / seconds)
 	rate(activity.Errors, now.errs, was.errs)
 	rate(activity.Forwarded, now.sent, was.sent)
-	rate(activity.Hits, uint64(v.ks.Hits), uint64(w.ks.Hits))
-	rate(activity.Misses, uint64(v.ks.Misses), uint64(w.ks.Misses))
+	rate(activity.Hits, uint64(v.Keyspace.Hits), uint64(w.Keyspace.Hits))
+	rate(activity.Misses, uint64(v.Keyspace.Misses), uint64(w.Keyspace.Misses))
 	rate(activity.ClusterHits, now.clusterHits, was.clusterHits)
 	rate(activity.ClusterMisses, now.clusterMisses, was.clusterMisses)
-	rate(activity.Evicted, uint64(v.ks.Evicted), uint64(w.ks.Evicted))
-	rate(activity.Expired, uint64(v.ks.Expired), uint64(w.ks.Expired))
-	rate(activity.BytesIn, v.net.BytesIn, w.net.BytesIn)
-	rate(activity.BytesOut, v.net.BytesOut, w.net.BytesOut)
-	p[activity.Processors] = float32((v.proc.User + v.proc.System - w.proc.User - w.proc.System).Seconds() / seconds)
-	p[activity.Clients], p[activity.Blocked] = float32(v.net.Connected), float32(srv.blockedClients())
-	p[activity.MemoryUsed], p[activity.MemoryResident] = float32(v.used), float32(v.proc.RSS)
+	rate(activity.Evicted, uint64(v.Keyspace.Evicted), uint64(w.Keyspace.Evicted))
+	rate(activity.Expired, uint64(v.Keyspace.Expired), uint64(w.Keyspace.Expired))
+	rate(activity.BytesIn, v.Network.BytesIn, w.Network.BytesIn)
+	rate(activity.BytesOut, v.Network.BytesOut, w.Network.BytesOut)
+	p[activity.Processors] = float32((v.Process.User + v.Process.System - w.Process.User - w.Process.System).Seconds() / seconds)
+	p[activity.Clients], p[activity.Blocked] = float32(v.Network.Connected), float32(srv.blockedClients())
+	p[activity.MemoryUsed], p[activity.MemoryResident] = float32(v.Store.Used), float32(v.Process.RSS)
 	p[activity.P50] = usecOf(&calls.Times, 50)
 	p[activity.P99] = usecOf(&calls.Times, 99)
 	p[activity.P999] = usecOf(&calls.Times, 99.9)

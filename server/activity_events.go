@@ -42,7 +42,7 @@ func (s *episode) look(now time.Time, counter uint64) (began, ended bool, n uint
 // noteEvents finds what has happened since the last second.
 func (srv *Server) noteEvents(now *counters) {
 	r := &srv.activity
-	if began, ended, n := r.evicting.look(now.at, uint64(now.view.ks.Evicted)); began {
+	if began, ended, n := r.evicting.look(now.at, uint64(now.view.Keyspace.Evicted)); began {
 		r.events.Add(now.at, "started evicting keys (%s)", srv.config.String("maxmemory-policy"))
 	} else if ended {
 		r.events.Add(now.at, "stopped evicting; %d keys were evicted", n)
@@ -52,7 +52,7 @@ func (srv *Server) noteEvents(now *counters) {
 	} else if ended {
 		r.events.Add(now.at, "accepting writes again; %d writes were rejected with OOM", n)
 	}
-	if began, ended, n := r.refusing.look(now.at, now.view.net.Rejected); began {
+	if began, ended, n := r.refusing.look(now.at, now.view.Network.Rejected); began {
 		r.events.AddProblem(now.at, "rejecting connections because maxclients is reached")
 	} else if ended {
 		r.events.Add(now.at, "accepting connections again; %d connections were rejected", n)

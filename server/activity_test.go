@@ -16,7 +16,7 @@ func TestThePartsOfMemoryAddUpToWhatIsUsed(t *testing.T) {
 	for _, line := range []string{"SET a 1", "RPUSH l 1 2 3", "SET b 2 EX 100"} {
 		c.do(line)
 	}
-	m, sum := srv.look().memoryParts(), int64(0)
+	m, sum := srv.memoryParts(srv.usage()), int64(0)
 	for _, p := range m.Parts {
 		if sum += p.Bytes; p.Bytes < 0 {
 			t.Errorf("%s: %d bytes", p.Name, p.Bytes)

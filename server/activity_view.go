@@ -10,6 +10,7 @@ import (
 
 	"github.com/cachedserver/cached/server/activity"
 	"github.com/cachedserver/cached/server/command"
+	"github.com/cachedserver/cached/server/internal/info"
 	"github.com/cachedserver/cached/server/store"
 )
 
@@ -19,10 +20,10 @@ const rowsShown = 20
 // Activity is what the node does at present. may reports whether the user may run a command: keys,
 // arguments and clients are shown to users who may run the commands that show them.
 func (srv *Server) Activity(may func(command string) bool) *activity.Now {
-	v, last := srv.look(), srv.activity.seconds.Last()
+	v, last := srv.usage(), srv.activity.seconds.Last()
 	now := &activity.Now{
-		Port: portOf(cmp.Or(srv.Addr(), srv.AddrTLS())), Version: Version, Uptime: v.uptime(), Time: v.now.UnixMilli(),
-		Figures: last.Named(), Memory: v.memoryParts(), Events: srv.activity.events.List(),
+		Port: portOf(cmp.Or(srv.Addr(), srv.AddrTLS())), Version: Version, Uptime: v.Uptime(), Time: v.Time.UnixMilli(),
+		Figures: last.Named(), Memory: srv.memoryParts(v), Events: srv.activity.events.List(),
 		HotKeys: []activity.HotKey{}, Prefixes: []activity.Prefix{}, Slow: []activity.SlowCommand{}, Clients: []activity.Client{},
 		Withheld: []string{},
 	}
@@ -53,10 +54,10 @@ func (srv *Server) History() *activity.History {
 }
 
 // memoryParts names what the memory in use is made of.
-func (v *infoView) memoryParts() activity.Memory {
-	m, heap := &v.mem, v.srv.heap.Charged()
+func (srv *Server) memoryParts(v *info.Usage) activity.Memory {
+	m, heap := &v.Store, srv.heap.Charged()
 	return activity.Memory{
-		Used: m.Used, Max: v.srv.ks.MaxMemory(), Resident: v.proc.RSS, Policy: v.srv.config.String("maxmemory-policy"), Keys: m.Keys,
+		Used: m.Used, Max: srv.ks.MaxMemory(), Resident: v.Process.RSS, Policy: srv.config.String("maxmemory-policy"), Keys: m.Keys,
 		Parts: []activity.Part{
 			{Name: "keys and values", Bytes: m.Pages - m.Free + m.Large},
 			{Name: "index", Bytes: m.Index + m.Handles},

@@ -9,6 +9,7 @@ import (
 	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/protocol/pack"
 	"github.com/cachedserver/cached/server/activity"
+	"github.com/cachedserver/cached/server/internal/info"
 	"github.com/cachedserver/cached/server/internal/membership"
 )
 
@@ -30,10 +31,10 @@ func (c *clusterLookups) add(hits, misses uint64) {
 
 // shareLookups adds this node's lookups since the previous sample to the totals of all nodes.
 // previous is nil for the first sample.
-func (srv *Server) shareLookups(previous, now *infoView) {
-	hits, misses := uint64(now.ks.Hits), uint64(now.ks.Misses)
+func (srv *Server) shareLookups(previous, now *info.Usage) {
+	hits, misses := uint64(now.Keyspace.Hits), uint64(now.Keyspace.Misses)
 	if previous != nil {
-		hits, misses = growth(hits, uint64(previous.ks.Hits)), growth(misses, uint64(previous.ks.Misses))
+		hits, misses = growth(hits, uint64(previous.Keyspace.Hits)), growth(misses, uint64(previous.Keyspace.Misses))
 	}
 	srv.activity.lookups.add(hits, misses)
 	node := srv.Node()

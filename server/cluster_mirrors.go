@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strconv"
 	"time"
 
 	"github.com/cachedserver/cached/cluster"
@@ -94,14 +93,6 @@ func (srv *Server) serveMirrors(_ cluster.NodeID, _ []byte, reply func([]byte)) 
 		b = nil
 	}
 	reply(b)
-}
-
-// mirrors tells how this node's part of each mirror does.
-func (v *infoView) mirrors(f *fields) {
-	for i, m := range v.srv.mirrors.Figures() {
-		f.format("mirror"+strconv.Itoa(i), "name=%s,lag_seconds=%.3f,to_send=%d,sent=%d,conflicts_lost=%d,dropped=%d,clock_off_seconds=%.3f,refused=%d",
-			m.Name, m.Lag.Seconds(), m.ToSend, m.Sent, m.Lost, m.Dropped, m.ClockOff.Seconds(), m.Refused)
-	}
 }
 
 // stoodStill is after how long without progress a mirror is a problem.

@@ -1,13 +1,9 @@
 package server
 
 import (
-	"time"
-
-	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/internal/admin"
-	"github.com/cachedserver/cached/server/internal/argv"
 )
 
 // serverCommands are those about the process and its place among others.
@@ -25,12 +21,6 @@ func serverCommands() []local {
 			Flags:   command.Admin | command.NoScript | command.NoAsyncLoading,
 		}, run: (*session).bgSave},
 		{Command: command.Command{
-			Name: "INFO", Group: "server", Since: "1.0.0", Complexity: "O(1)",
-			Syntax:  "[section [section ...]]",
-			Summary: "Reports the node's state and statistics.",
-			Flags:   admin.AlwaysFlags, Categories: command.CatDangerous, Tips: []string{admin.TipVaries, admin.TipAllShards, admin.TipSpecial},
-		}, run: (*session).info, early: true, unlocked: infoIsUnlocked},
-		{Command: command.Command{
 			Name: "LASTSAVE", Group: "server", Since: "1.0.0", Complexity: "O(1)",
 			Summary: "Returns the time of the last successful save.",
 			Flags:   admin.AlwaysFlags | command.Fast, Categories: command.CatAdmin | command.CatDangerous, Tips: []string{admin.TipVaries},
@@ -46,27 +36,6 @@ func serverCommands() []local {
 			Flags:   admin.AlwaysFlags | command.Fast, Tips: []string{admin.TipVaries},
 		}, run: (*session).clock, early: true},
 	}
-}
-
-func (s *session) info(c *engine.Call) {
-	names := argv.Strings(c.Args[1:])
-	counts := s.srv.shards != nil && keyspaceSection.wanted(names)
-	reply := func(out *protocol.Writer, _ func() bool) {
-		v := &infoView{srv: s.srv, now: time.Now()}
-		if !c.Scripted { // what scripts may ask for needs no more
-			v = s.srv.look()
-		}
-		v.clusterPort, v.standalone = s.onClusterPort, s.seesOneServer()
-		if counts {
-			v.ks.Databases = s.srv.shards.Databases(s.onClusterPort)
-		}
-		out.Verbatim("txt", infoText(v.sections(names)))
-	}
-	if counts && !s.onClusterPort && !s.onWorker() {
-		s.putAside(c, reply)
-		return
-	}
-	reply(c.Out, nil)
 }
 
 func (s *session) clock(c *engine.Call) {

@@ -55,6 +55,7 @@ func locals() []local {
 		replicaCommands(),
 		shutdownCommands(),
 		monitorCommands(),
+		infoCommands(),
 		memoryCommands(),
 		debugCommands(),
 		multiCommands(),

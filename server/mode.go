@@ -18,6 +18,7 @@ type mode interface {
 	modeChecks
 	modeMemory
 	modeBatches
+	modeInfo
 }
 
 // modeLifecycle takes part in starting, configuring and closing the node.

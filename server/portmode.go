@@ -16,9 +16,6 @@ func (srv *Server) standalonePort() bool {
 // seesOneServer reports whether port-mode hides the cluster from the session's client.
 func (s *session) seesOneServer() bool { return !s.oneSlot() && s.srv.standalonePort() }
 
-// showsCluster reports whether INFO describes the node as a member of a cluster.
-func (v *infoView) showsCluster() bool { return v.srv.shards != nil && !v.standalone }
-
 // mayDiscoverCluster reports whether the session can use CLUSTER, READONLY, READWRITE and ASKING.
 //
 // The Go SDK and a joining node can do so in either port mode. An SDK client with one seed address

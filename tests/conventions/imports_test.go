@@ -82,6 +82,7 @@ server/internal/pause: server/command
 server/internal/shutdown: server/internal/admin server/internal/argv protocol server/command server/engine
 server/internal/monitor: server/internal/admin server/command server/engine
 server/internal/clients: server/internal/admin server/internal/argv server/internal/membership server/internal/pause cluster protocol server/acl server/command server/config server/engine server/tracking
+server/internal/info: server/internal/admin server/internal/argv server/internal/process cluster protocol server/command server/engine server/mirror server/network server/persist server/replicas server/replicate server/slots server/stats server/store
 server:          server/internal/* server/multikey server/mirror server/backup server/replicate server/replicas server/shard server/slots cluster cluster/secret server/script server/acl server/persist cluster/atrest server/engine server/pubsub server/tracking server/invalidations server/broadcast server/network server/httpport server/ratelimit server/config server/stats server/activity +server/engine
 client:
 client/cachetest: client server server/config cluster

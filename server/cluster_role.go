@@ -1,9 +1,6 @@
 package server
 
 import (
-	"fmt"
-	"time"
-
 	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/slots"
@@ -16,48 +13,6 @@ import (
 // nodes that call themselves so. On any other port each node takes writes, so each is a
 // master without replicas: what looks for a master (health checks, Sentinel) accepts all
 // of them and finds nobody to reconfigure.
-
-// cluster writes INFO's cluster section.
-func (v *infoView) cluster(f *fields) {
-	f.ints("cluster_enabled", one(v.showsCluster()))
-	if !v.showsCluster() {
-		return
-	}
-	for _, fact := range v.srv.slotView().Facts() {
-		f.text(fact.Name, fmt.Sprint(fact.Value))
-	}
-	led := 0
-	for p := range v.srv.shards.Partitions() {
-		if v.srv.shards.Leads(p) {
-			led++
-		}
-	}
-	f.ints("cluster_partitions", v.srv.shards.Partitions(), "cluster_partitions_led", led)
-	v.clusterFigures(f)
-}
-
-// clusterRole writes INFO's lines of who follows whom in a cluster.
-func (v *infoView) clusterRole(f *fields) {
-	at := v.srv.clusterPlace(v.clusterPort)
-	if at.leader == nil {
-		f.text("role", "master")
-	} else {
-		f.text("role", "slave")
-		f.text("master_host", at.leader.Host)
-		f.ints("master_port", at.leader.Port)
-		f.text("master_link_status", map[bool]string{true: "up", false: "down"}[at.leader.Up])
-	}
-	applied, behind := v.srv.replication()
-	if v.dashboard { // Sentinel, for whose sake a master has no replicas at port, does not look here
-		at.replicas = v.srv.followers(behind)
-	}
-	f.ints("connected_slaves", len(at.replicas))
-	for i, n := range at.replicas {
-		b := behind[n.Name]
-		f.text(fmt.Sprintf("slave%d", i), fmt.Sprintf("ip=%s,port=%d,state=%s,offset=%d,lag=%d",
-			n.Host, n.Port, map[bool]string{true: "online", false: "wait_bgsave"}[n.Up], applied-b.Entries, max(0, b.Silent/time.Second)))
-	}
-}
 
 // followers are the nodes that have copies of what this one leads.
 func (srv *Server) followers(behind map[cluster.NodeID]cluster.Behind) (list []*slots.Node) {
@@ -129,4 +84,12 @@ func (srv *Server) clusterPlace(clusterPort bool) (at clusterPlace) {
 		at.replicas = append(at.replicas, &view.Nodes[i])
 	}
 	return at
+}
+
+// replicationRole is the node's part in replication, as HELLO tells it.
+func (s *session) replicationRole() string {
+	if s.srv.isReplica() || s.srv.shards != nil && s.srv.clusterPlace(s.onClusterPort).leader != nil {
+		return "replica"
+	}
+	return "master"
 }

@@ -1,4 +1,4 @@
-package server
+package info
 
 import (
 	"runtime/debug"
@@ -7,56 +7,69 @@ import (
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/internal/admin"
+	"github.com/cachedserver/cached/server/store"
 )
 
-// memoryCommands is MEMORY without USAGE, which concerns a key and stands with
-// the data commands.
-func memoryCommands() []local {
-	return []local{
+// Footprint is the input of MEMORY STATS and MEMORY DOCTOR.
+type Footprint struct {
+	Usage
+	ClientBuffers, Backlog int64 // bytes
+	Connections            int
+}
+
+// MemoryHandler runs MEMORY.
+type MemoryHandler struct {
+	Keyspace *store.Keyspace
+	Node     interface{ Footprint() *Footprint }
+}
+
+// MemoryCommands returns the rows of MEMORY, except for MEMORY USAGE, which is a data command.
+func MemoryCommands() []admin.Command[MemoryHandler] {
+	return []admin.Command[MemoryHandler]{
 		{Command: command.Command{
 			Name: "MEMORY", Group: "server", Since: "4.0.0", Complexity: "Depends on subcommand.",
 			Summary: "Reports memory usage.",
-		}, sub: []local{
+		}, Subcommands: []admin.Command[MemoryHandler]{
 			{Command: command.Command{
 				Name: "DOCTOR", Group: "server", Since: "4.0.0", Complexity: "O(1)",
 				Summary: "Diagnoses problems with memory usage.",
 				Tips:    []string{admin.TipVaries, admin.TipAllShards, admin.TipSpecial},
-			}, run: (*session).memoryDoctor},
+			}, Run: MemoryHandler.doctor},
 			{Command: command.Command{
 				Name: "MALLOC-STATS", Group: "server", Since: "4.0.0", Complexity: "O(1)",
 				Summary: "Returns statistics for the pages that store values.",
 				Tips:    []string{admin.TipVaries, admin.TipAllShards, admin.TipSpecial},
-			}, run: (*session).memoryPages},
+			}, Run: MemoryHandler.pages},
 			{Command: command.Command{
 				Name: "PURGE", Group: "server", Since: "4.0.0", Complexity: "O(1)",
 				Summary: "Releases free memory to the operating system.",
 				Flags:   command.Unbounded, Tips: []string{admin.TipAllShards, admin.TipAllSucceeded},
-			}, run: (*session).memoryPurge},
+			}, Run: MemoryHandler.purge},
 			{Command: command.Command{
 				Name: "STATS", Group: "server", Since: "4.0.0", Complexity: "O(1)",
 				Summary: "Returns memory usage by component.",
 				Tips:    []string{admin.TipVaries, admin.TipAllShards, admin.TipSpecial},
-			}, run: (*session).memoryStats},
+			}, Run: MemoryHandler.stats},
 		}},
 	}
 }
 
-func (s *session) memoryPurge(c *engine.Call) {
-	for s.srv.ks.Maintain(purgeStep) {
+func (h MemoryHandler) purge(c *engine.Call) {
+	for h.Keyspace.Maintain(purgeStep) {
 	}
 	debug.FreeOSMemory()
 	c.Out.OK()
 }
 
-// purgeStep bounds one hold of a stripe.
+// purgeStep limits the work done while a stripe is held.
 const purgeStep = 64
 
-// memoryStats gives Redis's fields, with what they mean here: the dataset is
-// what the eviction formula counts, the allocator is the pages.
-func (s *session) memoryStats(c *engine.Call) {
-	v := s.srv.look()
-	m, peak := v.mem, s.srv.samples.peakBytes.Load()
-	databases := v.ks.Databases
+// stats replies with Redis's fields. The dataset is the memory that eviction counts, and the
+// allocator fields describe the pages.
+func (h MemoryHandler) stats(c *engine.Call) {
+	u := h.Node.Footprint()
+	m, peak := u.Store, u.PeakMemory
+	databases := u.Keyspace.Databases
 	used := 0
 	for _, d := range databases {
 		if d.Keys > 0 {
@@ -69,11 +82,11 @@ func (s *session) memoryStats(c *engine.Call) {
 
 	out.Map(27 + used)
 	num("peak.allocated", peak)
-	num("total.allocated", v.used)
-	num("startup.allocated", s.srv.samples.startupBytes)
-	num("replication.backlog", s.srv.replicas.BacklogBytes())
+	num("total.allocated", u.Store.Used)
+	num("startup.allocated", u.StartupMemory)
+	num("replication.backlog", u.Backlog)
 	num("clients.slaves", 0)
-	num("clients.normal", s.srv.clientBytes())
+	num("clients.normal", u.ClientBuffers)
 	num("cluster.links", 0)
 	num("aof.buffer", 0)
 	num("lua.caches", 0)
@@ -88,12 +101,12 @@ func (s *session) memoryStats(c *engine.Call) {
 		num("overhead.hashtable.expires", 0)
 		num("overhead.hashtable.slot-to-keys", 0)
 	}
-	num("overhead.total", v.used-m.Dataset)
+	num("overhead.total", u.Store.Used-m.Dataset)
 	num("keys.count", m.Keys)
-	num("keys.bytes-per-key", max(v.used-s.srv.samples.startupBytes, 0)/max(m.Keys, 1))
+	num("keys.bytes-per-key", max(u.Store.Used-u.StartupMemory, 0)/max(m.Keys, 1))
 	num("dataset.bytes", m.Dataset)
-	double("dataset.percentage", percent(m.Dataset, v.used-s.srv.samples.startupBytes))
-	double("peak.percentage", percent(v.used, peak))
+	double("dataset.percentage", percent(m.Dataset, u.Store.Used-u.StartupMemory))
+	double("peak.percentage", percent(u.Store.Used, peak))
 	num("allocator.allocated", m.Used)
 	num("allocator.active", m.Resident)
 	num("allocator.resident", m.Resident)
@@ -101,14 +114,14 @@ func (s *session) memoryStats(c *engine.Call) {
 	num("allocator-fragmentation.bytes", m.Resident-m.Used)
 	double("allocator-rss.ratio", 1)
 	num("allocator-rss.bytes", 0)
-	double("rss-overhead.ratio", float64(v.proc.RSS)/float64(max(m.Resident, 1)))
-	num("rss-overhead.bytes", v.proc.RSS-m.Resident)
-	double("fragmentation", float64(v.proc.RSS)/float64(max(v.used, 1)))
-	num("fragmentation.bytes", v.proc.RSS-v.used)
+	double("rss-overhead.ratio", float64(u.Process.RSS)/float64(max(m.Resident, 1)))
+	num("rss-overhead.bytes", u.Process.RSS-m.Resident)
+	double("fragmentation", float64(u.Process.RSS)/float64(max(u.Store.Used, 1)))
+	num("fragmentation.bytes", u.Process.RSS-u.Store.Used)
 }
 
-func (s *session) memoryPages(c *engine.Call) {
-	m := s.srv.ks.Memory()
+func (h MemoryHandler) pages(c *engine.Call) {
+	m := h.Keyspace.Memory()
 	var b []byte
 	line := func(name string, n int64) {
 		b = append(strconv.AppendInt(append(append(b, name...), ": "...), n, 10), '\n')
@@ -128,22 +141,21 @@ func (s *session) memoryPages(c *engine.Call) {
 	c.Out.Verbatim("txt", string(b))
 }
 
-// Bounds above which the doctor has something to say, as in Redis.
+// Thresholds of MEMORY DOCTOR, as in Redis.
 const (
-	doctorEmpty    = 5 << 20
-	doctorPeak     = 1.5
-	doctorFrag     = 1.4
-	doctorFragMin  = 10 << 20
-	doctorPerClien = 200 << 10
+	doctorEmpty     = 5 << 20
+	doctorPeak      = 1.5
+	doctorFrag      = 1.4
+	doctorFragMin   = 10 << 20
+	doctorPerClient = 200 << 10
 )
 
-func (s *session) memoryDoctor(c *engine.Call) {
-	c.Out.Verbatim("txt", s.srv.diagnose())
+func (h MemoryHandler) doctor(c *engine.Call) {
+	c.Out.Verbatim("txt", h.Node.Footprint().diagnose())
 }
 
-func (srv *Server) diagnose() string {
-	v := srv.look()
-	if v.used < doctorEmpty {
+func (u *Footprint) diagnose() string {
+	if u.Store.Used < doctorEmpty {
 		return "There is too little data in memory to analyze. Retry when the cache has filled.\n"
 	}
 	report := ""
@@ -152,14 +164,14 @@ func (srv *Server) diagnose() string {
 			report += " * " + text + "\n\n"
 		}
 	}
-	find(float64(srv.samples.peakBytes.Load()) > doctorPeak*float64(v.used),
+	find(float64(u.PeakMemory) > doctorPeak*float64(u.Store.Used),
 		"Peak: peak memory use was more than 150% of current use. Free pages are released to the OS gradually; MEMORY PURGE releases them immediately.")
-	find(v.mem.Fragmentation() > doctorFrag && v.mem.Resident-v.mem.Used > doctorFragMin,
+	find(u.Store.Fragmentation() > doctorFrag && u.Store.Resident-u.Store.Used > doctorFragMin,
 		"Fragmentation: allocated pages take more than 140% of the size of their data. The server is compacting memory, which does not "+
 			"evict keys. If fragmentation stays high, values are changing size faster than the server can compact memory.")
-	find(v.proc.RSS-v.mem.Resident > doctorFragMin && float64(v.proc.RSS) > doctorFrag*float64(v.mem.Resident),
+	find(u.Process.RSS-u.Store.Resident > doctorFragMin && float64(u.Process.RSS) > doctorFrag*float64(u.Store.Resident),
 		"Runtime: the process uses much more memory than is needed for its keys and clients. Inspect /debug/pprof/heap on the HTTP port.")
-	find(srv.clientBytes() > doctorPerClien*max(int64(srv.net.Len()), 1),
+	find(u.ClientBuffers > doctorPerClient*max(int64(u.Connections), 1),
 		"Clients: buffers average more than 200 KiB per client. The omem field of CLIENT LIST identifies "+
 			"clients that are not reading their replies; maxmemory-clients limits the total.")
 	if report == "" {

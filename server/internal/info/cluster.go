@@ -1,0 +1,61 @@
+package info
+
+import (
+	"fmt"
+	"strconv"
+)
+
+func (s *Snapshot) writeCluster(f *fields) {
+	f.ints("cluster_enabled", flag(s.ClusterEnabled))
+	if !s.ClusterEnabled {
+		return
+	}
+	c := &s.Cluster
+	for _, fact := range c.Facts {
+		f.text(fact.Name, fmt.Sprint(fact.Value))
+	}
+	f.ints("cluster_partitions", c.Partitions, "cluster_partitions_led", c.Led)
+	if c.Node != nil {
+		c.writeNode(f)
+	}
+}
+
+// writeNode writes the fields that Redis does not have. The HTTP port exports them under the same names.
+func (c *Cluster) writeNode(f *fields) {
+	n := c.Node
+	f.ints(
+		"cached_cluster_ready", flag(n.Ready),
+		"cached_cluster_nodes", n.Nodes, "cached_cluster_nodes_alive", n.Alive,
+		"cached_cluster_meta_has_leader", flag(n.MetaLeader), "cached_cluster_meta_leads", flag(n.LeadsMeta),
+		"cached_cluster_partitions_leaderless", n.Leaderless,
+		"cached_cluster_partitions_lost_total", n.Lost,
+		"cached_cluster_replicas_differed_total", c.Divergences,
+		"cached_cluster_copies_wanted", n.Wanted, "cached_cluster_copies_fewest", n.Fewest,
+		"cached_cluster_partitions_led", n.Led, "cached_cluster_replicas", n.Replicas, "cached_cluster_replicas_filling", n.Filling,
+		"cached_cluster_followers_behind", n.Behind, "cached_cluster_follower_lag_entries", n.Lag,
+		"cached_cluster_elections_won_total", n.Elections,
+		"cached_cluster_log_bytes", n.LogBytes, "cached_cluster_log_bound_bytes", n.LogBound,
+		"cached_cluster_bus_bytes_in_total", n.Bus.BytesIn, "cached_cluster_bus_bytes_out_total", n.Bus.BytesOut,
+		"cached_cluster_bus_snapshot_bytes_in_total", n.Bus.StreamBytesIn, "cached_cluster_bus_snapshot_bytes_out_total", n.Bus.StreamBytesOut,
+		"cached_cluster_bus_queued_bytes", n.Bus.Queued, "cached_cluster_bus_calls_waiting", n.Bus.Calls,
+		"cached_cluster_commands_forwarded_total", c.Forwarded, "cached_cluster_commands_received_total", c.Received,
+		"cached_cluster_bus_refused_total", n.Bus.Refused, "cached_cluster_bus_malformed_total", n.Bus.Malformed,
+		"cached_cluster_keyspace_hits_total", c.Hits,
+		"cached_cluster_keyspace_misses_total", c.Misses,
+	)
+	f.format("cached_cluster_unserved_seconds_total", "%.3f", c.Unserved.Seconds())
+	f.format("cached_cluster_clock_off_seconds", "%.3f", n.ClockOff.Seconds())
+}
+
+func (s *Snapshot) writePartitions(f *fields) {
+	for _, p := range s.Partitions {
+		f.format("partition"+strconv.Itoa(p.Number), "leader=%d,keys=%d,bytes=%d,evicted=%d", flag(p.Leader), p.Keys, p.Bytes, p.Evicted)
+	}
+}
+
+func (s *Snapshot) writeMirrors(f *fields) {
+	for i, m := range s.Mirrors {
+		f.format("mirror"+strconv.Itoa(i), "name=%s,lag_seconds=%.3f,to_send=%d,sent=%d,conflicts_lost=%d,dropped=%d,clock_off_seconds=%.3f,refused=%d",
+			m.Name, m.Lag.Seconds(), m.ToSend, m.Sent, m.Lost, m.Dropped, m.ClockOff.Seconds(), m.Refused)
+	}
+}

@@ -1,0 +1,71 @@
+package info
+
+import (
+	"fmt"
+	"strconv"
+	"time"
+
+	"github.com/cachedserver/cached/server/stats"
+)
+
+// fields collects a section's lines.
+type fields []stats.Field
+
+func (f *fields) text(name, value string) { *f = append(*f, stats.Field{Name: name, Value: value}) }
+
+func (f *fields) format(name, format string, args ...any) {
+	f.text(name, fmt.Sprintf(format, args...))
+}
+
+// ints writes pairs of a name and an integer.
+func (f *fields) ints(pairs ...any) {
+	for i := 0; i < len(pairs); i += 2 {
+		f.format(pairs[i].(string), "%d", pairs[i+1])
+	}
+}
+
+// zeros writes fields that exist only for compatibility and are always 0.
+func (f *fields) zeros(names ...string) {
+	for _, n := range names {
+		f.text(n, "0")
+	}
+}
+
+// bytes writes a size, and its readable form as name_human.
+func (f *fields) bytes(name string, n int64) {
+	f.ints(name, n)
+	f.text(name+"_human", human(n))
+}
+
+// ratio writes a / b with two decimals.
+func (f *fields) ratio(name string, a, b int64) {
+	f.format(name, "%.2f", float64(a)/float64(max(b, 1)))
+}
+
+// human formats a size as Redis does, for example "1.50M".
+func human(n int64) string {
+	units := []string{"K", "M", "G", "T", "P"}
+	if n < 1024 {
+		return strconv.FormatInt(n, 10) + "B"
+	}
+	v, i := float64(n)/1024, 0
+	for v >= 1024 && i < len(units)-1 {
+		v, i = v/1024, i+1
+	}
+	return fmt.Sprintf("%.2f%s", v, units[i])
+}
+
+func percent(part, whole int64) float64 { return 100 * float64(part) / float64(max(whole, 1)) }
+
+func seconds(d time.Duration) int64 { return int64(d / time.Second) }
+
+func status(failed bool) string { return choose(failed, "err", "ok") }
+
+func flag(set bool) int { return choose(set, 1, 0) }
+
+func choose[T any](condition bool, yes, no T) T {
+	if condition {
+		return yes
+	}
+	return no
+}

@@ -1,0 +1,114 @@
+// Package info implements INFO and MEMORY.
+//
+// A request is answered in three steps. Select turns the arguments into a set of sections, the
+// caller fills a Snapshot with the values of those sections, and Snapshot.Render formats them.
+// Rendering takes no lock of the node. All field names and formats are in this package; the metrics
+// of the HTTP port are derived from the same fields.
+package info
+
+import (
+	"strings"
+
+	"github.com/cachedserver/cached/server/stats"
+)
+
+// RedisVersion is the Redis release that cached is compatible with. Clients use it to choose commands.
+const RedisVersion = "7.2.4"
+
+// Sections is a set of INFO sections.
+type Sections uint32
+
+// The sections of INFO.
+const (
+	SectionServer Sections = 1 << iota
+	SectionClients
+	SectionMemory
+	SectionPersistence
+	SectionStats
+	SectionReplication
+	SectionCPU
+	SectionModules
+	SectionCommandstats
+	SectionErrorstats
+	SectionLatencystats
+	SectionCluster
+	SectionKeyspace
+	SectionPrefixes
+	SectionMirrors
+	SectionPartitions
+
+	allSections     = ^Sections(0)
+	defaultSections = allSections &^ (SectionCommandstats | SectionLatencystats | SectionPrefixes | SectionMirrors | SectionPartitions)
+)
+
+// sections is in the order of the reply.
+var sections = []struct {
+	id    Sections
+	name  string
+	write func(*Snapshot, *fields)
+}{
+	{SectionServer, "Server", (*Snapshot).writeServer},
+	{SectionClients, "Clients", (*Snapshot).writeClients},
+	{SectionMemory, "Memory", (*Snapshot).writeMemory},
+	{SectionPersistence, "Persistence", (*Snapshot).writePersistence},
+	{SectionStats, "Stats", (*Snapshot).writeStats},
+	{SectionReplication, "Replication", (*Snapshot).writeReplication},
+	{SectionCPU, "CPU", (*Snapshot).writeCPU},
+	{SectionModules, "Modules", func(*Snapshot, *fields) {}},
+	{SectionCommandstats, "Commandstats", (*Snapshot).writeCommandstats},
+	{SectionErrorstats, "Errorstats", (*Snapshot).writeErrorstats},
+	{SectionLatencystats, "Latencystats", (*Snapshot).writeLatencystats},
+	{SectionCluster, "Cluster", (*Snapshot).writeCluster},
+	{SectionKeyspace, "Keyspace", (*Snapshot).writeKeyspace},
+	{SectionPrefixes, "Prefixes", (*Snapshot).writePrefixes},
+	{SectionMirrors, "Mirrors", (*Snapshot).writeMirrors},
+	{SectionPartitions, "Partitions", (*Snapshot).writePartitions},
+}
+
+// Select returns the sections with the given names, ignoring case and unknown names. "all",
+// "everything" and "default" name sets of sections. No names at all mean "default".
+func Select(names ...string) (set Sections) {
+	if len(names) == 0 {
+		names = []string{"default"}
+	}
+	for _, name := range names {
+		name = strings.ToLower(name)
+		for _, s := range sections {
+			if name == "all" || name == "everything" || name == strings.ToLower(s.name) || name == "default" && defaultSections.Has(s.id) {
+				set |= s.id
+			}
+		}
+	}
+	return set
+}
+
+// Has reports whether the set contains any of the given sections.
+func (set Sections) Has(s Sections) bool { return set&s != 0 }
+
+// Render formats the given sections.
+func (s *Snapshot) Render(set Sections) (out []stats.Section) {
+	for _, section := range sections {
+		if set.Has(section.id) {
+			var f fields
+			section.write(s, &f)
+			out = append(out, stats.Section{Name: section.name, Fields: f})
+		}
+	}
+	return out
+}
+
+// replyText joins sections into the reply of INFO.
+func replyText(sections []stats.Section) string {
+	const end = "\x0d\x0a"
+	var b strings.Builder
+	for i, s := range sections {
+		if i > 0 {
+			b.WriteString(end)
+		}
+		b.WriteString("# " + s.Name + end)
+		for _, f := range s.Fields {
+			b.WriteString(f.Name + ":" + f.Value + end)
+		}
+	}
+	return b.String()
+}

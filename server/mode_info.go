@@ -1,0 +1,100 @@
+package server
+
+import (
+	"github.com/cachedserver/cached/server/internal/info"
+)
+
+// modeInfo is the part of INFO that depends on the mode.
+type modeInfo interface {
+	// collectInfo adds the cluster's values to the requested sections.
+	collectInfo(*info.Snapshot, infoRequest)
+	// infoAsksPeers reports whether collectInfo waits for other nodes.
+	infoAsksPeers(infoRequest) bool
+	// unlockedInfo returns the sections that can be collected without taking a stripe.
+	unlockedInfo() info.Sections
+}
+
+func (standaloneMode) collectInfo(*info.Snapshot, infoRequest) {}
+func (standaloneMode) infoAsksPeers(infoRequest) bool          { return false }
+func (standaloneMode) unlockedInfo() info.Sections {
+	return info.SectionServer | info.SectionReplication
+}
+
+// unlockedInfo omits Replication, whose offsets come from the partitions.
+func (clusterMode) unlockedInfo() info.Sections { return info.SectionServer }
+
+// infoAsksPeers is true for the key counts, which cover all nodes except on the cluster port.
+func (clusterMode) infoAsksPeers(r infoRequest) bool {
+	return r.sections.Has(info.SectionKeyspace) && r.client != nil && !r.client.onClusterPort
+}
+
+func (m clusterMode) collectInfo(s *info.Snapshot, r infoRequest) {
+	s.ClusterEnabled = r.client == nil || !r.client.seesOneServer()
+	if r.sections.Has(info.SectionKeyspace) && r.client != nil {
+		s.Keyspace.Databases = m.srv.shards.Databases(r.client.onClusterPort)
+	}
+	if r.sections.Has(info.SectionPersistence) {
+		s.Persistence.WAL = m.srv.config.Bool("appendonly")
+	}
+	if r.sections.Has(info.SectionReplication) {
+		s.Replication.Role = m.roleInfo(r.client)
+	}
+	if r.sections.Has(info.SectionCluster) && s.ClusterEnabled {
+		m.collectCluster(s)
+	}
+	if r.sections.Has(info.SectionPartitions) {
+		s.Partitions = m.partitionInfo()
+	}
+}
+
+// roleInfo returns the node's role as a client sees it. The HTTP port (a nil client) sees all
+// followers, because they are hidden only for Sentinel's sake.
+func (m clusterMode) roleInfo(client *session) *info.ClusterRole {
+	at := m.srv.clusterPlace(client != nil && client.onClusterPort)
+	role := &info.ClusterRole{Leader: at.leader, Replicas: at.replicas}
+	role.Applied, role.Behind = m.srv.replication()
+	if client == nil {
+		role.Replicas = m.srv.followers(role.Behind)
+	}
+	return role
+}
+
+func (m clusterMode) collectCluster(s *info.Snapshot) {
+	srv, c := m.srv, &s.Cluster
+	c.Facts, c.Partitions = srv.slotView().Facts(), srv.shards.Partitions()
+	for p := range c.Partitions {
+		if srv.shards.Leads(p) {
+			c.Led++
+		}
+	}
+	node := srv.Node()
+	if node == nil {
+		return
+	}
+	figures := node.Figures()
+	c.Node, c.Divergences = &figures, srv.shards.Divergences()
+	c.Forwarded, c.Received = srv.shards.Forwarded()
+	c.Hits, c.Misses = srv.activity.lookups.hits.Load(), srv.activity.lookups.misses.Load()
+	c.Unserved, _ = srv.outages.Total(s.Time)
+}
+
+// partitionInfo describes the partitions that have a replica on this node.
+func (m clusterMode) partitionInfo() (list []info.Partition) {
+	node, ks := m.srv.Node(), m.srv.ks
+	if node == nil {
+		return nil
+	}
+	all := node.Topology().Partitions
+	for p := range min(len(all), ks.Partitions()) {
+		for _, r := range all[p].Replicas {
+			if r.Node == node.ID() {
+				list = append(list, info.Partition{
+					Number: p, Leader: m.srv.shards.Leads(p),
+					Keys: ks.PartitionKeys(p), Bytes: ks.PartitionBytes(p), Evicted: ks.PartitionEvictions(p),
+				})
+				break
+			}
+		}
+	}
+	return list
+}
