@@ -8,6 +8,7 @@ import (
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/internal/auth"
 	"github.com/cachedserver/cached/server/internal/pause"
 	"github.com/cachedserver/cached/server/network"
 	"github.com/cachedserver/cached/server/stats"
@@ -164,7 +165,7 @@ func (w *wait) end() {
 func (w *wait) account(f *inflight, served, failed bool) {
 	s := f.session
 	ns, outcome := int64(time.Since(w.began)), outcomeOf(failed)
-	if failed && w.err.Code() == codeNoPermission {
+	if failed && w.err.Code() == auth.CodeNoPermission {
 		ns, outcome = 0, stats.Rejected
 	}
 	f.shard.Record(figureOf(w.cmd), ns, outcome)

@@ -16,7 +16,7 @@ func (s *session) checkDebug() error {
 
 // checkLogin refuses a client that has not logged in, unless nobody has to.
 func (s *session) checkLogin(cmd *command.Command) error {
-	if cmd.Is(command.NoAuth) || !s.srv.needsPassword() {
+	if cmd.Is(command.NoAuth) || !s.srv.auth.NeedsPassword() {
 		return nil
 	}
 	return protocol.ErrNoAuth

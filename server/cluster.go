@@ -9,13 +9,15 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/cluster"
+	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/server/activity"
 	"github.com/cachedserver/cached/server/broadcast"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/internal/clustersetup"
 	"github.com/cachedserver/cached/server/internal/membership"
+	"github.com/cachedserver/cached/server/internal/mirroring"
 	"github.com/cachedserver/cached/server/internal/outage"
-	"github.com/cachedserver/cached/server/mirror"
+	"github.com/cachedserver/cached/server/internal/sharedconfig"
 	"github.com/cachedserver/cached/server/multikey"
 	"github.com/cachedserver/cached/server/persist"
 	"github.com/cachedserver/cached/server/shard"
@@ -23,11 +25,11 @@ import (
 
 // clusterState is the node's part in a cluster.
 type clusterState struct {
-	mirrors mirror.Group // send copies of keys to other clusters
-	shards  *shard.Log   // the log of writes; nil: the node is alone
-	member  membership.Membership
-	outages *outage.Tracker
-	shared  sharedConfig // what all nodes have in common
+	mirrors    *mirroring.Mirrors
+	shards     *shard.Log // the log of writes; nil: the node is alone
+	member     membership.Membership
+	outages    *outage.Tracker
+	replicated *sharedconfig.Replicated // the cluster side of Server.shared; nil on a standalone node
 	crossPartition
 	subscriberReports subscriberReports
 
@@ -41,18 +43,17 @@ func (srv *Server) clustered() bool {
 
 // openShards makes the log of a node in a cluster. Until OpenCluster it refuses.
 func (srv *Server) openShards() {
-	srv.shared.replicated = newReplicatedConfig(srv)
 	srv.ofNodes = srv.table.With(multikey.Commands)
 	srv.shards = shard.New(shard.Options{
 		Engine: srv.engine, Table: srv.ofNodes, Steps: srv.runInParts, StepCommand: multikey.Command, Entropy: srv.entropy, Logger: srv.logger,
 		Settings: func() *command.Settings { return srv.settings.Load() },
-		Run:      srv.serveRemoteCall, Led: srv.leadershipChanged, Unknown: srv.shared.replicated.unknownRules,
+		Run:      srv.serveRemoteCall, Led: srv.leadershipChanged, Unknown: srv.importPrefixRules,
 		Marked: srv.mirrors.Marked, Publish: srv.notifyOf,
 		Timeout: srv.callTimeout(), Forming: srv.clientPatience(admitFor), Waits: srv.config.Given("cluster-write-timeout"),
 		Strict: srv.config.Bool("strict-reads"), Busy: srv.busyAfter, Exact: true,
 		Synced: srv.config.Bool("appendonly") && srv.config.String("appendfsync") == "always",
 	})
-	srv.mirrors.Options = mirror.Options{Source: srv.shards, Keyspace: srv.ks, Dial: srv.certs.Dial, Logger: srv.logger}
+	srv.mirrors.Attach(srv.shards)
 	srv.openCrossPartition()
 	srv.broker = broadcast.New(broadcast.Options{
 		Partitions: srv.shards.Partitions(), Shards: srv.shards, Tracking: srv.tracking, Stale: srv.stale,
@@ -98,7 +99,8 @@ func (srv *Server) OpenCluster() error {
 		return fmt.Errorf("server: %w", err)
 	}
 	srv.shards.Join(node)
-	srv.shared.replicated.join(node)
+	node.OnMetadata(func(s *meta.State) { srv.learnMetadata(node, s) })
+	srv.replicated.Join(node)
 	srv.broker.Join(node)
 	node.Handle(membership.CallSubscribers, srv.serveSubscribers)
 	node.Handle(membership.CallDelivered, serveDelivered)
@@ -108,7 +110,7 @@ func (srv *Server) OpenCluster() error {
 	node.Handle(membership.CallPause, srv.clients.ServePause)
 	node.Handle(membership.CallClients, srv.clients.ServeClients)
 	node.Handle(membership.CallCopy, srv.serveCopy)
-	node.Handle(membership.CallMirrors, srv.serveMirrors)
+	node.Handle(membership.CallMirrors, srv.mirrors.ServeFigures)
 	if err := node.Start(); err != nil {
 		return fmt.Errorf("server: %w", err)
 	}

@@ -7,7 +7,6 @@ import (
 
 	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/cluster/meta"
-	"github.com/cachedserver/cached/server/acl"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/internal/admin"
 	"github.com/cachedserver/cached/server/internal/pause"
@@ -98,46 +97,14 @@ func (srv *Server) unsure(err error) error {
 	return err
 }
 
-// learn puts newer metadata in force, and lets clients in once this start of the node
-// stands in it.
-func (r *replicatedConfig) learn(node *cluster.Node, s *meta.State) {
-	r.adopt(s)
-	r.srv.clients.AdoptNodeNumber(node, s)
-	a := &r.srv.admission
+// learnMetadata applies new metadata, and admits clients once it contains this incarnation of the node.
+func (srv *Server) learnMetadata(node *cluster.Node, s *meta.State) {
+	srv.replicated.Adopt(s)
+	srv.clients.AdoptNodeNumber(node, s)
+	a := &srv.admission
 	if m := s.Nodes[node.ID()]; a.joining.Load() && m != nil && m.Incarnation == node.Incarnation() {
 		a.admit()
-		r.warnOfCopies(s)
-		r.srv.logger.Info("applied the cluster configuration; serving clients", "version", s.Version)
+		srv.replicated.WarnOfReplicas(s)
+		srv.logger.Info("applied the cluster configuration; serving clients", "version", s.Version)
 	}
-}
-
-// warnOfCopies tells that the cluster keeps another number of copies than this node was told.
-func (r *replicatedConfig) warnOfCopies(s *meta.State) {
-	if r.replicas != 0 && s.Replicas != 0 && r.replicas != s.Replicas {
-		r.srv.logger.Warn("ignoring --replicas because the cluster has a different replica count; change it with CONFIG SET replicas",
-			"replicas", r.replicas, "copies", s.Replicas)
-	}
-}
-
-// closeChanged closes who came, before the node was let in, as a user that is another by
-// now: rights that are taken away do not end what a session has by them.
-func (srv *Server) closeChanged(before map[*acl.User]string) {
-	after := srv.rulesByUser()
-	var changed []*acl.User
-	for u, rules := range before { // order: all are closed
-		if after[u] != rules {
-			changed = append(changed, u)
-		}
-	}
-	srv.closeUsers(nil, changed)
-}
-
-// rulesByUser is what all users may do now.
-func (srv *Server) rulesByUser() map[*acl.User]string {
-	list := srv.users.List()
-	all := make(map[*acl.User]string, len(list))
-	for _, u := range list {
-		all[u] = described(u)
-	}
-	return all
 }

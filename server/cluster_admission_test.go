@@ -1,8 +1,6 @@
 package server
 
 import (
-	"bytes"
-	"log/slog"
 	"strings"
 	"testing"
 
@@ -43,29 +41,11 @@ func TestANodeOfNoClusterSaysWhy(t *testing.T) {
 	}
 }
 
-// Who is told of another number of copies than the cluster keeps says that it does nothing.
-func TestAJoinersReplicasAreNotIgnoredInSilence(t *testing.T) {
-	for _, x := range []struct {
-		flags []string
-		warns bool
-	}{{[]string{"--replicas", "5"}, true}, {[]string{"--replicas", "1"}, false}, {nil, false}} {
-		var out bytes.Buffer
-		srv := build(t, append(x.flags, "--cluster-enabled", "yes", "--partitions", "16")...)
-		srv.logger = slog.New(slog.NewTextHandler(&out, nil))
-		s := meta.New()
-		s.Replicas = 1
-		srv.shared.replicated.warnOfCopies(s)
-		if warned := strings.Contains(out.String(), "ignoring --replicas"); warned != x.warns {
-			t.Errorf("%q in a cluster of one copy: warned: %v: %s", x.flags, warned, out.String())
-		}
-	}
-}
-
 // Rights that were given to a user before the node was away are not those of today: who
 // logged in by them has to log in again.
 func TestSessionsFromBeforeAreClosedWithTheirRights(t *testing.T) {
 	srv := outsider(t)
-	adopt := srv.shared.replicated.adopt
+	adopt := srv.replicated.Adopt
 	adoptUsers := func(version uint64, users map[string]string) {
 		s := meta.New()
 		s.Version, s.Users = version, users

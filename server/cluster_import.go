@@ -127,11 +127,11 @@ type clusterFunctions struct{ functionStore }
 
 // Load adds or replaces a library on all nodes.
 func (f clusterFunctions) Load(code []byte) error {
-	_, err := f.srv.shared.loadLibrary(string(code), script.Replace)
+	_, err := f.srv.shared.LoadLibrary(string(code), script.Replace)
 	return err
 }
 
 // Flush deletes all libraries on all nodes.
 func (f clusterFunctions) Flush() error {
-	return f.srv.shared.restoreLibraries(nil, script.Replace, true)
+	return f.srv.shared.RestoreLibraries(nil, script.Replace, true)
 }

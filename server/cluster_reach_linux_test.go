@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/cachedserver/cached/protocol"
+	"github.com/cachedserver/cached/server/internal/auth"
 	"github.com/cachedserver/cached/tests/peer"
 	"github.com/cachedserver/cached/tests/suite"
 )
@@ -61,7 +62,7 @@ func TestProtectedModeRefusesInWordsThatClientsRead(t *testing.T) {
 	srv := start(t, "--bind", far, "127.0.0.1", "--requirepass", "secret")
 	dial(t, srv).expect("AUTH secret", "OK", "ACL SETUSER default nopass", "OK")
 	c := dial(t, srv)
-	if r := c.reply(); r.Kind != protocol.ErrorKind || string(r.Str) != string(errProtected) {
+	if r := c.reply(); r.Kind != protocol.ErrorKind || string(r.Str) != string(auth.ErrProtected) {
 		t.Errorf("got %+v", r)
 	}
 	if !c.gone() {

@@ -122,7 +122,7 @@ func (srv *Server) serveRemoteCall(body []byte, home int, origin, seq uint64) (r
 	s.settings.SetNoTouch(flags&remoteNoTouch != 0)
 	s.proto.Store(int32(body[1]))
 	s.db.Store(int32(u.Uvarint()))
-	user := srv.users.Lookup(string(u.Bytes()))
+	user := srv.auth.Users().Lookup(string(u.Bytes()))
 	if user == nil || int(s.db.Load()) >= srv.ks.Databases() {
 		return nil, errRemoteCall
 	}

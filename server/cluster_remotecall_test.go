@@ -19,7 +19,7 @@ func TestAShippedTransactionGivesNoGuardBack(t *testing.T) {
 		t.Fatal(err)
 	}
 	s := srv.newSession(network.Detached(0))
-	s.identity.Store(&identity{user: srv.users.Lookup("default")})
+	s.identity.Store(&identity{user: srv.auth.Users().Lookup("default")})
 	body := s.pack([]engine.Guard{g}, []queued{{cmd, [][]byte{[]byte("SET"), []byte("k"), []byte("v")}}}, true)
 	for i, want := range []string{"+OK", "*-1"} { // the second finds the key modified by the first
 		reply, err := srv.serveRemoteCall(body, 0, 1, uint64(i+1))

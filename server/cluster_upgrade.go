@@ -2,11 +2,9 @@ package server
 
 import (
 	"slices"
-	"strings"
 
 	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/server/command"
-	"github.com/cachedserver/cached/server/config"
 )
 
 // A replica that does not know a command answers it with an error and goes on, so it would lack what
@@ -42,24 +40,4 @@ func (srv *Server) checkUpgraded(cmd *command.Command, args [][]byte) error {
 	}
 	slices.Sort(older)
 	return errNotUpgraded(cmd, older)
-}
-
-// recentSettings lists the values of cluster-wide settings that older nodes would ignore.
-var recentSettings = []struct {
-	name, value string
-	needs       uint32
-}{
-	{"port-mode", "standalone", meta.FeatureRelease6},
-	{"strict-order", "yes", meta.FeatureRelease6},
-}
-
-// checkSettingsUpgraded refuses the recentSettings until all nodes support them.
-func (srv *Server) checkSettingsUpgraded(settings map[string]string) error {
-	node := srv.Node()
-	for _, recent := range recentSettings {
-		if node != nil && node.Feature() < recent.needs && strings.EqualFold(settings[recent.name], recent.value) {
-			return &config.SetError{Setting: recent.name, Reason: "some cluster nodes do not support this setting: upgrade all nodes first"}
-		}
-	}
-	return nil
 }

@@ -192,8 +192,8 @@ func (srv *Server) sharedForBackup() backup.Shared {
 	for _, text := range srv.scripts.Loaded() {
 		b.Scripts = append(b.Scripts, backup.Text(text))
 	}
-	for _, u := range srv.users.List() {
-		b.Users = append(b.Users, backup.Text("user "+u.Name()+" "+described(u)))
+	for _, u := range srv.auth.Users().List() {
+		b.Users = append(b.Users, backup.Text("user "+u.Name()+" "+u.Rules().Describe()))
 	}
 	for _, lib := range srv.scripts.Libraries() {
 		b.Functions = append(b.Functions, backup.Text(lib.Code))

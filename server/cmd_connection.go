@@ -66,7 +66,7 @@ func (s *session) auth(c *engine.Call) {
 		c.Out.Error(protocol.ErrSyntax)
 		return
 	}
-	if len(c.Args) == 2 && s.srv.root.Rules().NoPassword() {
+	if len(c.Args) == 2 && s.srv.auth.Default().Rules().NoPassword() {
 		c.Out.Error(s.srv.unsure(errAuthUnset))
 		return
 	}
@@ -122,7 +122,7 @@ func (s *session) reset(c *engine.Call) {
 	s.detach()
 	s.conn.SetClass(network.Normal)
 	s.resetState()
-	s.rename(func(who *identity) { who.name, who.user = "", s.srv.root })
+	s.rename(func(who *identity) { who.name, who.user = "", s.srv.auth.Default() })
 	setReplyProto(c, 2)
 	c.Out.Simple("RESET")
 }
@@ -152,7 +152,7 @@ func (s *session) hello(c *engine.Call) {
 	if err == nil && h.password != nil {
 		err = s.login(c, h.user, h.password)
 	}
-	if err == nil && !s.is(authenticated) && s.srv.needsPassword() {
+	if err == nil && !s.is(authenticated) && s.srv.auth.NeedsPassword() {
 		err = errHelloNoAuth
 	}
 	if err != nil {

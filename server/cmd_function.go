@@ -99,7 +99,7 @@ func (s *session) functionLoad(c *engine.Call) {
 		}
 		mode = script.Replace
 	}
-	name, err := s.srv.shared.loadLibrary(string(c.Args[last]), mode)
+	name, err := s.srv.shared.LoadLibrary(string(c.Args[last]), mode)
 	if err != nil {
 		c.Out.Error(err)
 		return
@@ -108,7 +108,7 @@ func (s *session) functionLoad(c *engine.Call) {
 }
 
 func (s *session) functionDelete(c *engine.Call) {
-	if err := s.srv.shared.deleteLibrary(string(c.Args[2])); err != nil {
+	if err := s.srv.shared.DeleteLibrary(string(c.Args[2])); err != nil {
 		c.Out.Error(err)
 		return
 	}
@@ -124,7 +124,7 @@ func (s *session) functionFlush(c *engine.Call) {
 		c.Out.Error(errFuncFlushMode)
 		return
 	}
-	if err := s.srv.shared.restoreLibraries(nil, script.Append, true); err != nil {
+	if err := s.srv.shared.RestoreLibraries(nil, script.Append, true); err != nil {
 		c.Out.Error(err)
 		return
 	}
@@ -284,7 +284,7 @@ func (s *session) functionRestore(c *engine.Call) {
 		c.Out.Error(err)
 		return
 	}
-	if err := s.srv.shared.restoreLibraries(codes, mode, flush); err != nil {
+	if err := s.srv.shared.RestoreLibraries(codes, mode, flush); err != nil {
 		c.Out.Error(err)
 		return
 	}

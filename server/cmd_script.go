@@ -137,7 +137,7 @@ func (s *session) scriptFlush(c *engine.Call) {
 	if s.remote != nil {
 		s.remote.scripts = nil
 	}
-	if err := s.srv.shared.flushScripts(); err != nil {
+	if err := s.srv.shared.FlushScripts(); err != nil {
 		c.Out.Error(err)
 		return
 	}
@@ -150,7 +150,7 @@ func flushMode(c *engine.Call) bool {
 }
 
 func (s *session) scriptLoad(c *engine.Call) {
-	sha, err := s.srv.shared.loadScript(string(c.Args[2]))
+	sha, err := s.srv.shared.LoadScript(string(c.Args[2]))
 	if err != nil {
 		c.Out.Error(err)
 		return

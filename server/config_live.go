@@ -46,8 +46,7 @@ func (srv *Server) followConfig() {
 	})
 	on([]string{"maxmemory"}, srv.mode.adoptMaxMemory)
 	on([]string{"maxmemory", "maxmemory-clients"}, srv.adoptClientBound)
-	on([]string{"requirepass"}, srv.adoptPassword)
-	on([]string{"acl-pubsub-default", "acllog-max-len"}, srv.adoptACL)
+	srv.auth.FollowConfig()
 	on([]string{"maxmemory-policy"}, func() error {
 		return srv.ks.SetPolicy(srv.config.String("maxmemory-policy"))
 	})

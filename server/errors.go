@@ -7,10 +7,8 @@ import (
 
 	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/protocol"
-	"github.com/cachedserver/cached/server/acl"
 	"github.com/cachedserver/cached/server/backup"
 	"github.com/cachedserver/cached/server/command"
-	"github.com/cachedserver/cached/server/internal/argv"
 	"github.com/cachedserver/cached/server/persist"
 	"github.com/cachedserver/cached/server/store"
 )
@@ -47,15 +45,6 @@ const (
 	errSampleType      = protocol.Error("ERR Wrong protocol type name. Please use one of the following: string|integer|double|bignum|null|array|set|map|attrib|push|verbatim|true|false")
 )
 
-// Texts of users and rights.
-const (
-	errGenPass   = protocol.Error("ERR ACL GENPASS argument must be the number of bits for the output password, a positive number up to 4096")
-	errNoACLFile = protocol.Error("ERR This Redis instance is not configured to use an ACL file. You may want to specify users via the ACL SETUSER command and then issue a CONFIG REWRITE (assuming you have a Redis configuration file set) in order to store users in the Redis configuration.")
-	errACLSave   = protocol.Error("ERR There was an error trying to save the ACLs. Please check the server logs for more information")
-	errProtected = protocol.Error("DENIED cached is running in protected mode, because protected-mode is yes and the default user needs no password. In this mode connections are only accepted from this machine. " +
-		"Set a password for the default user (requirepass, or ACL SETUSER default). On a trusted network, you can instead run CONFIG SET protected-mode no.")
-)
-
 // errDisk gives a fault of persistence its text. The node's log has the reasons.
 func errDisk(err error) error {
 	switch {
@@ -85,52 +74,9 @@ func errNotUpgraded(cmd *command.Command, older []string) error {
 	return protocol.Errorf("ERR some cluster nodes do not support this form of '%s': upgrade %s first", cmd.FullName(), strings.Join(older, ", "))
 }
 
-// errACL gives a refused change of users its code; the text is Redis's already.
-func errACL(err error) error { return protocol.Errorf("ERR %s", err) }
-
-// codeNoPermission is the code of all that rights refuse.
-const codeNoPermission = "NOPERM"
-
-func errNoPermission(why string) protocol.Error { return protocol.Errorf(codeNoPermission+" %s", why) }
-
-// errNoLonger answers a command of EXEC that its user was allowed when it was
-// queued.
-func errNoLonger(d acl.Denial) error {
-	why := map[acl.Reason]string{
-		acl.ByCommand: "no permission to execute the command or subcommand",
-		acl.ByKey:     "no permission to touch the specified keys",
-		acl.ByChannel: "no permission to access one of the channels used as argument to the command",
-	}[d.Reason]
-	return protocol.Errorf("NOPERM ACLs rules changed between the moment the transaction was accumulated and the EXEC call. This command is no longer allowed for the following reason: %s", why)
-}
-
-// errScriptDenied answers a call that a script made.
-func errScriptDenied(why string) error {
-	return protocol.Errorf("ERR ACL failure in script: %s", why)
-}
-
-func errNoCategory(name []byte) error {
-	return protocol.Errorf("ERR Unknown category '%s'", argv.Cut(name, 128))
-}
-
-func errUserNotFound(name []byte) error {
-	return protocol.Errorf("ERR User '%s' not found", name)
-}
-
-func errCommandNotFound(name []byte) error {
-	return protocol.Errorf("ERR Command '%s' not found", name)
-}
-
 func errHelloOption(opt []byte) error {
 	return protocol.Errorf("ERR Syntax error in HELLO option '%s'", opt)
 }
-
-func errRewrite(err error) error {
-	return protocol.Errorf("ERR Rewriting config file: %s", err)
-}
-
-// errConfigSet gives a refused setting its code; the text is Redis's already.
-func errConfigSet(err error) error { return protocol.Errorf("ERR %s", err) }
 
 // Texts of transactions and subscriptions, in Redis's words.
 const (
@@ -177,7 +123,6 @@ const (
 	errScriptForeign   = protocol.Error("ERR Script attempted to access a key outside of the slot of its declared keys")
 	errScriptSlots     = protocol.Error("ERR Script attempted to access keys that do not hash to the same slot")
 	errBadKeys         = protocol.Error("ERR Bad number of keys provided")
-	errNoLibrary       = protocol.Error("ERR Library not found")
 	errNoLibraryName   = protocol.Error("ERR library name argument was not given")
 	errRestorePolicy   = protocol.Error("ERR Wrong restore policy given, value should be either FLUSH, APPEND or REPLACE.")
 	errNotFunction     = protocol.Error("ERR given type is not a function")
@@ -208,19 +153,6 @@ func errMoved(slot int, host string, port int) error {
 // Texts about nodes of a cluster.
 const (
 	errLeaving = protocol.Error("leaving")
-)
-
-// Texts about changes that all nodes of a cluster make together.
-const (
-	errNobodyDecides   = protocol.Error("CLUSTERDOWN The metadata group has no reachable leader; nothing was changed")
-	errOlderNodes      = protocol.Error("ERR QUOTA and POLICY are unavailable while some nodes run an older release: upgrade all nodes first")
-	errMirrorFeature   = protocol.Error("ERR mirrors are unavailable while some nodes run an older release: upgrade all nodes first")
-	errMirrorAddress   = protocol.Error("ERR a mirror needs the client address of at least one node of the target cluster: host:port[,host:port ...]")
-	errMirrorPrefixes  = protocol.Error("ERR a mirror needs 1 to 64 PREFIX arguments")
-	errMirrorName      = protocol.Error("ERR a mirror name must consist of 1 to 64 letters, digits, dots, dashes or underscores")
-	errMirrorCount     = protocol.Error("ERR the limit of 16 mirrors has been reached: remove one with MIRROR DEL")
-	errNoMirror        = protocol.Error("ERR no such mirror: see MIRROR LIST")
-	errUnknownDecision = protocol.Error("UNKNOWNOUTCOME The change may or may not take effect: the leader of the metadata group was lost before it replied")
 )
 
 // Texts about backups.

@@ -100,7 +100,7 @@ func collectPersistence(srv *Server, s *info.Snapshot) {
 }
 
 func collectStats(srv *Server, s *info.Snapshot) {
-	rate, denied := srv.stats.Rates.PerSecond, srv.refusals.Count
+	rate, denied := srv.stats.Rates.PerSecond, srv.auth.Denials
 	st := &s.Stats
 	st.Calls, st.Errors = srv.stats.Calls(), srv.stats.Errors.Total()
 	st.Rates = info.Rates{
@@ -113,7 +113,7 @@ func collectStats(srv *Server, s *info.Snapshot) {
 	st.Denied = info.Denied{
 		Auth: denied(acl.ByAuth), Command: denied(acl.ByCommand), Key: denied(acl.ByKey), Channel: denied(acl.ByChannel),
 		Certificate: denied(acl.ByCertificate),
-		Handshakes:  int64(srv.rejected.handshakes.Total()), Addresses: int64(srv.allowed.Refused()),
+		Handshakes:  int64(srv.handshakes.Total()), Addresses: int64(srv.allowed.Refused()),
 	}
 }
 

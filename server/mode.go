@@ -31,6 +31,8 @@ type modeLifecycle interface {
 
 	// openLog sets the node's log and notifier.
 	openLog()
+	// openSharedConfig constructs the shared configuration, which needs the log, the disk and the scripts.
+	openSharedConfig()
 	// followConfig subscribes to the settings whose effect depends on the mode.
 	followConfig()
 	adoptMaxMemory() error

@@ -83,7 +83,7 @@ const shortScript = 4 << 10
 
 // mayRunNow tells whether a session that has not passed all checks yet may run a command.
 func (s *session) mayRunNow(cmd *command.Command, args [][]byte) bool {
-	return (s.is(authenticated) || !s.srv.needsPassword()) && (!s.limited() || s.may(cmd, args))
+	return (s.is(authenticated) || !s.srv.auth.NeedsPassword()) && (!s.limited() || s.may(cmd, args))
 }
 
 // avoidsScripts tells whether a command gets by without the stripes that scripts on workers

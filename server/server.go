@@ -18,6 +18,7 @@ import (
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/config"
 	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/internal/auth"
 	"github.com/cachedserver/cached/server/internal/certs"
 	"github.com/cachedserver/cached/server/internal/clients"
 	"github.com/cachedserver/cached/server/internal/clusteradmin"
@@ -29,10 +30,12 @@ import (
 	"github.com/cachedserver/cached/server/internal/migrate"
 	"github.com/cachedserver/cached/server/internal/outage"
 	"github.com/cachedserver/cached/server/internal/replication"
+	"github.com/cachedserver/cached/server/internal/sharedconfig"
 	"github.com/cachedserver/cached/server/internal/shutdown"
 	"github.com/cachedserver/cached/server/invalidations"
 	"github.com/cachedserver/cached/server/network"
 	"github.com/cachedserver/cached/server/pubsub"
+	"github.com/cachedserver/cached/server/ratelimit"
 	"github.com/cachedserver/cached/server/replicas"
 	"github.com/cachedserver/cached/server/stats"
 	"github.com/cachedserver/cached/server/store"
@@ -60,8 +63,11 @@ type Server struct {
 	ports   *listen.Ports
 	allowed *listen.AllowLists
 	liveSettings
-	certs *certs.Store
-	access
+	certs      *certs.Store
+	auth       *auth.Authority
+	nobody     *identity // shared by the sessions that have not logged in or set a name
+	shared     *sharedconfig.Store
+	handshakes ratelimit.Limiter // failed TLS handshakes by address
 	executors
 
 	scripts scripting
@@ -122,7 +128,7 @@ func (srv *Server) build() (err error) {
 	if srv.table, srv.locals, err = newTable(); err != nil {
 		return err
 	}
-	if err = srv.openUsers(); err != nil {
+	if err = srv.openAuth(); err != nil {
 		return err
 	}
 	if err = srv.adoptSettings(); err != nil {
@@ -140,12 +146,13 @@ func (srv *Server) build() (err error) {
 	srv.readers = engine.NewWorkers(mostReaders)
 	srv.pubsub = pubsub.NewHub(srv.hubOptions())
 	srv.tracking = tracking.New(tracking.Options{Charge: srv.ks.Charge, Heed: srv.engine.Track, Find: srv.caching})
-	srv.shared.srv = srv
+	srv.openMirrors()
 	srv.outages = new(outage.Tracker)
 	srv.mode.openLog()
 	srv.heap = srv.mode.newHeapAccount()
 	srv.openDisk()
 	srv.openScripting()
+	srv.mode.openSharedConfig()
 	srv.workers = engine.NewWorkers(max(minWorkers, runtime.GOMAXPROCS(0)))
 	if srv.net, err = network.New(srv.networkOptions()); err != nil {
 		return errors.Join(err, srv.ks.Close())

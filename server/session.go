@@ -118,5 +118,5 @@ func (s *session) resetState() {
 	s.age, s.chose = command.Newest, false
 	s.settings.Reset()
 	s.clear(monitoring)
-	s.switchTo(authenticated, !s.srv.needsPassword())
+	s.switchTo(authenticated, !s.srv.auth.NeedsPassword())
 }

@@ -230,7 +230,7 @@ func TestTheDefaultUsersPasswordClosesAnOpenServer(t *testing.T) {
 		t.Error(why)
 	}
 	srv := build(t, "--bind", "0.0.0.0", "--aclfile", tempFile(t, "users.acl", "user default on >pw +@all ~*\n"))
-	if srv.needsPassword() != true {
+	if srv.auth.NeedsPassword() != true {
 		t.Error("no password is needed")
 	}
 	if err := srv.config.Set([]string{"requirepass", "x"}, true); err != nil {

@@ -34,7 +34,7 @@ func (srv *Server) Status(ctx context.Context) (*cluster.Status, error) {
 		return nil, admin.ErrStandalone
 	}
 	st := srv.Node().Status(ctx)
-	st.Problems = append(st.Problems, srv.mirrorProblems()...)
+	st.Problems = append(st.Problems, srv.mirrors.Problems()...)
 	st.Lookups = srv.recentLookups()
 	return st, nil
 }
@@ -47,20 +47,12 @@ func (r nodeReports) History() *activity.History                          { retu
 func (r nodeReports) Activity(may func(string) bool) *activity.Now        { return r.srv.Activity(may) }
 func (r nodeReports) Status(ctx context.Context) (*cluster.Status, error) { return r.srv.Status(ctx) }
 
-// clusterSettings implements clusteradmin.SharedConfig.
+// clusterSettings implements clusteradmin.SharedConfig and sharedconfig.Admission.
 type clusterSettings struct{ srv *Server }
 
 func (c clusterSettings) Joining() bool { return c.srv.admission.joining.Load() }
 
-func (c clusterSettings) Settings() map[string]string {
-	r := c.srv.shared.replicated
-	if r == nil {
-		return nil
-	}
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.state.Settings
-}
+func (c clusterSettings) Settings() map[string]string { return c.srv.shared.ClusterSettings() }
 
 // clusterAdminConn implements clusteradmin.Conn.
 type clusterAdminConn struct{ s *session }

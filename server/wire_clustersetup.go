@@ -12,7 +12,7 @@ func (srv *Server) clusterSetup() *clustersetup.Setup {
 	if srv.o.AnyPort {
 		test = &clustersetup.TestNode{Dir: srv.o.ClusterDir, Protocol: srv.o.Protocol, Heartbeat: srv.o.Heartbeat}
 	}
-	return clustersetup.New(srv.config, srv.logger, srv.certs, srv.users, test)
+	return clustersetup.New(srv.config, srv.logger, srv.certs, srv.auth.Users(), test)
 }
 
 // clusterOptions connects the configured cluster node to this server's log, keyspace and ports.

@@ -2,6 +2,7 @@ package server
 
 import (
 	"github.com/cachedserver/cached/server/config"
+	"github.com/cachedserver/cached/server/internal/auth"
 	"github.com/cachedserver/cached/server/internal/clustersetup"
 )
 
@@ -13,7 +14,7 @@ type fileLayout struct {
 
 func (srv *Server) fileLayout() fileLayout { return fileLayout{srv.config, &srv.o} }
 
-func (l fileLayout) ACLFile() string { return aclFile(l.cfg) }
+func (l fileLayout) ACLFile() string { return auth.File(l.cfg) }
 
 func (l fileLayout) ClusterDir() string {
 	if l.options.AnyPort {

@@ -1,4 +1,4 @@
-package server
+package sharedconfig
 
 import (
 	"bytes"
@@ -11,43 +11,60 @@ import (
 	"github.com/cachedserver/cached/server/internal/argv"
 )
 
-// configCommands is CONFIG: settings read and changed while the node runs. What
-// a change does is in config_live.go.
-func configCommands() []local {
-	return []local{
+// Handler runs one CONFIG command.
+type Handler struct {
+	Store    *Store
+	Counters Counters
+	Conn     Conn
+}
+
+// Counters are the statistics that CONFIG RESETSTAT resets.
+type Counters interface {
+	Reset()
+}
+
+// Conn is the connection that sent the command.
+type Conn interface {
+	// Local reports whether the client runs on this machine.
+	Local() bool
+}
+
+// Commands returns the CONFIG command.
+func Commands() []admin.Command[Handler] {
+	return []admin.Command[Handler]{
 		{Command: command.Command{
 			Name: "CONFIG", Group: "server", Since: "2.0.0", Complexity: "Depends on subcommand.",
 			Summary: "Shows and changes settings.",
-		}, sub: []local{
+		}, Subcommands: []admin.Command[Handler]{
 			{Command: command.Command{
 				Name: "GET", Group: "server", Since: "2.0.0", Complexity: "O(N) where N is the number of settings",
 				Syntax:  "parameter [parameter ...]",
 				Summary: "Returns the settings whose names match the patterns.",
 				Flags:   admin.Flags,
-			}, run: (*session).configGet},
+			}, Run: Handler.get},
 			{Command: command.Command{
 				Name: "RESETSTAT", Group: "server", Since: "2.0.0", Complexity: "O(1)",
 				Summary: "Resets the counters reported by INFO.",
 				Flags:   admin.Flags, Tips: []string{admin.TipAllNodes, admin.TipAllSucceeded},
-			}, run: (*session).configResetStat},
+			}, Run: Handler.resetStat},
 			{Command: command.Command{
 				Name: "REWRITE", Group: "server", Since: "2.8.0", Complexity: "O(1)",
 				Summary: "Writes the current settings to the configuration file.",
 				Flags:   admin.Flags, Tips: []string{admin.TipAllNodes, admin.TipAllSucceeded},
-			}, run: (*session).configRewrite},
+			}, Run: Handler.rewrite},
 			{Command: command.Command{
 				Name: "SET", Group: "server", Since: "2.0.0", Complexity: "O(N) where N is the number of settings given",
 				Syntax:  "parameter value [parameter value ...]",
 				Summary: "Changes one or more settings atomically.",
 				Flags:   admin.Flags | command.Unbounded, Tips: []string{admin.TipAllNodes, admin.TipAllSucceeded},
-				Recent: func(args [][]byte) uint32 { return max(recentValue(args), setsNewEvents(args)) },
-			}, run: (*session).configSet, secret: secretSetting, names: namedSettings},
+				Recent: func(args [][]byte) uint32 { return max(recentPolicy(args), recentEvents(args)) },
+			}, Run: Handler.set, Secret: Handler.isSensitive, Subjects: Handler.namedSettings},
 		}},
 	}
 }
 
-// recentValue tells of a value for all nodes that those of an earlier release would not take.
-func recentValue(args [][]byte) uint32 {
+// recentPolicy returns the protocol version that all nodes need for the eviction policy in args, or 0.
+func recentPolicy(args [][]byte) uint32 {
 	for i := 2; i+1 < len(args); i += 2 {
 		if argv.Is(args[i], "MAXMEMORY-POLICY") && (argv.Is(args[i+1], "ALLKEYS-LRM") || argv.Is(args[i+1], "VOLATILE-LRM")) {
 			return command.Release3
@@ -56,13 +73,23 @@ func recentValue(args [][]byte) uint32 {
 	return 0
 }
 
-// secretSetting hides the values of passwords.
-func secretSetting(caller *session, args [][]byte, i int) bool {
-	return i > 2 && i%2 == 1 && caller.srv.config.Sensitive(string(args[i-1]))
+// namedSettings returns the settings that CONFIG SET changes. It omits unknown names, which may be misplaced values.
+func (h Handler) namedSettings(args [][]byte) (names []string) {
+	for i := 2; i < len(args); i += 2 {
+		if name := string(args[i]); h.Store.o.Config.Known(name) {
+			names = append(names, name)
+		}
+	}
+	return names
 }
 
-func (s *session) configGet(c *engine.Call) {
-	pairs := s.srv.config.Get(argv.Strings(c.Args[2:])...)
+// isSensitive reports whether argument i is the value of a sensitive setting, such as a password.
+func (h Handler) isSensitive(args [][]byte, i int) bool {
+	return i > 2 && i%2 == 1 && h.Store.o.Config.Sensitive(string(args[i-1]))
+}
+
+func (h Handler) get(c *engine.Call) {
+	pairs := h.Store.o.Config.Get(argv.Strings(c.Args[2:])...)
 	c.Out.Map(len(pairs))
 	for _, p := range pairs {
 		c.Out.BulkString(p.Name)
@@ -70,42 +97,38 @@ func (s *session) configGet(c *engine.Call) {
 	}
 }
 
-func (s *session) configSet(c *engine.Call) {
-	if err := s.srv.shared.set(argv.Strings(c.Args[2:]), s.onThisMachine()); err != nil {
+func (h Handler) set(c *engine.Call) {
+	if err := h.Store.set(argv.Strings(c.Args[2:]), h.Conn.Local()); err != nil {
 		c.Out.Error(errConfigSet(err))
 		return
 	}
-	for _, w := range s.srv.config.Warnings() {
-		s.srv.logger.Warn(w)
-	}
+	h.Store.logWarnings()
 	c.Out.OK()
 }
 
-func (s *session) configResetStat(c *engine.Call) {
-	s.srv.stats.Reset()
-	s.srv.ks.ResetStats()
-	s.srv.net.ResetLongest()
+func (h Handler) resetStat(c *engine.Call) {
+	h.Counters.Reset()
 	c.Out.OK()
 }
 
-func (s *session) configRewrite(c *engine.Call) {
-	err := s.srv.disk.CheckDir()
+func (h Handler) rewrite(c *engine.Call) {
+	err := h.Store.o.Disk.CheckDir()
 	if err == nil {
-		err = s.srv.config.Rewrite(config.Kept{Name: "user", Lines: s.srv.userLines()})
+		err = h.Store.o.Config.Rewrite(config.Kept{Name: "user", Lines: h.Store.o.Users.ConfigLines()})
 	}
 	switch {
 	case errors.Is(err, config.ErrNoFile):
 		c.Out.Error(errConfigSet(err))
 	case err != nil:
-		s.srv.logger.Warn("CONFIG REWRITE failed", "err", err)
+		h.Store.o.Logger.Warn("CONFIG REWRITE failed", "err", err)
 		c.Out.Error(errRewrite(err))
 	default:
 		c.Out.OK()
 	}
 }
 
-// setsNewEvents is for the cluster's older nodes, which refuse letters that they do not know.
-func setsNewEvents(args [][]byte) uint32 {
+// recentEvents returns the protocol version that all nodes need for the event classes in args, or 0.
+func recentEvents(args [][]byte) uint32 {
 	for i := 2; i+1 < len(args); i += 2 {
 		if argv.Is(args[i], "notify-keyspace-events") && bytes.ContainsAny(args[i+1], "STIVoc") {
 			return command.Release3

@@ -1,4 +1,4 @@
-package server
+package auth
 
 import (
 	"crypto/rand"
@@ -12,93 +12,107 @@ import (
 	"github.com/cachedserver/cached/server/internal/argv"
 )
 
-// aclCommands is ACL: users are shown and changed, refusals are shown. What
-// rules mean is package acl's; what a change does to connections is in users.go.
-func aclCommands() []local {
-	return []local{
+// Handler runs one ACL command.
+type Handler struct {
+	Authority *Authority
+	Committer Committer
+	Caller    Session
+}
+
+// Commands returns the ACL command.
+func Commands() []admin.Command[Handler] {
+	return []admin.Command[Handler]{
 		{Command: command.Command{
 			Name: "ACL", Group: "server", Since: "6.0.0", Complexity: "Depends on subcommand.",
 			Summary: "Manages users and their permissions.",
-		}, sub: []local{
+		}, Subcommands: []admin.Command[Handler]{
 			{Command: command.Command{
 				Name: "CAT", Group: "server", Since: "6.0.0", Complexity: "O(1)",
 				Syntax:  "[category]",
 				Summary: "Lists all ACL categories, or the commands in one category.",
 				Flags:   admin.ClientFlags,
-			}, run: (*session).aclCat},
+			}, Run: Handler.cat},
 			{Command: command.Command{
 				Name: "DELUSER", Group: "server", Since: "6.0.0", Complexity: "O(1) amortized",
 				Syntax:  "username [username ...]",
 				Summary: "Removes users and closes their connections.",
 				Flags:   admin.Flags | command.Unbounded, Tips: []string{admin.TipAllNodes, admin.TipAllSucceeded},
-			}, run: (*session).aclDelUser, names: namedUsers},
+			}, Run: Handler.delUser, Subjects: Handler.namedUsers},
 			{Command: command.Command{
 				Name: "DRYRUN", Group: "server", Since: "7.0.0", Complexity: "O(1).",
 				Syntax:  "username command [arg [arg ...]]",
 				Summary: "Checks whether a user may run a command, without running it.",
 				Flags:   admin.Flags,
-			}, run: (*session).aclDryRun},
+			}, Run: Handler.dryRun},
 			{Command: command.Command{
 				Name: "GENPASS", Group: "server", Since: "6.0.0", Complexity: "O(1)",
 				Syntax:  "[bits]",
 				Summary: "Generates a random password.",
 				Flags:   admin.ClientFlags,
-			}, run: (*session).aclGenPass},
+			}, Run: Handler.genPass},
 			{Command: command.Command{
 				Name: "GETUSER", Group: "server", Since: "6.0.0",
 				Complexity: "O(N) where N is the number of rules",
 				Syntax:     "username",
 				Summary:    "Shows the rules of a user.",
 				Flags:      admin.Flags,
-			}, run: (*session).aclGetUser},
+			}, Run: Handler.getUser},
 			{Command: command.Command{
 				Name: "LIST", Group: "server", Since: "6.0.0", Complexity: "O(N) where N is the number of users",
 				Summary: "Shows all users as lines of an ACL file.",
 				Flags:   admin.Flags,
-			}, run: (*session).aclList},
+			}, Run: Handler.list},
 			{Command: command.Command{
 				Name: "LOAD", Group: "server", Since: "6.0.0", Complexity: "O(N) where N is the number of users",
 				Summary: "Reloads all users from the ACL file; nothing changes if the file has an error.",
 				Flags:   admin.Flags | command.Unbounded,
-			}, run: (*session).aclLoad},
+			}, Run: Handler.load},
 			{Command: command.Command{
 				Name: "LOG", Group: "server", Since: "6.0.0", Complexity: "O(N) where N is the number of entries returned",
 				Syntax:  "[count | RESET]",
 				Summary: "Lists recently denied commands and failed logins.",
 				Flags:   admin.Flags,
-			}, run: (*session).aclShowLog},
+			}, Run: Handler.showLog},
 			{Command: command.Command{
 				Name: "SAVE", Group: "server", Since: "6.0.0", Complexity: "O(N) where N is the number of users",
 				Summary: "Writes the users to the ACL file.",
 				Flags:   admin.Flags | command.Unbounded, Tips: []string{admin.TipAllNodes, admin.TipAllSucceeded},
-			}, run: (*session).aclSave},
+			}, Run: Handler.save},
 			{Command: command.Command{
 				Name: "SETUSER", Group: "server", Since: "6.0.0", Complexity: "O(N) where N is the number of rules",
 				Syntax:  "username [rule [rule ...]]",
 				Summary: "Creates a user or changes its rules.",
 				Flags:   admin.Flags | command.Unbounded, Tips: []string{admin.TipAllNodes, admin.TipAllSucceeded},
-			}, run: (*session).aclSetUser, secret: secretOfUser, names: namedUsers},
+			}, Run: Handler.setUser, Secret: Handler.isRule, Subjects: Handler.namedUsers},
 			{Command: command.Command{
 				Name: "USERS", Group: "server", Since: "6.0.0", Complexity: "O(N) where N is the number of users",
 				Summary: "Lists the names of all users.",
 				Flags:   admin.Flags,
-			}, run: (*session).aclUsers},
+			}, Run: Handler.users},
 			{Command: command.Command{
 				Name: "WHOAMI", Group: "server", Since: "6.0.0", Complexity: "O(1)",
 				Summary: "Returns the name of this connection's user.",
 				Flags:   admin.ClientFlags,
-			}, run: (*session).aclWhoAmI},
+			}, Run: Handler.whoAmI},
 		}},
 	}
 }
 
-// secretOfUser hides all that follows the subcommand.
-func secretOfUser(_ *session, _ [][]byte, i int) bool { return i > 1 }
+// isRule hides everything after the subcommand, because rules contain passwords.
+func (Handler) isRule(_ [][]byte, i int) bool { return i > 1 }
 
-func (s *session) aclCat(c *engine.Call) {
+// namedUsers returns the users that ACL SETUSER or ACL DELUSER changes.
+func (Handler) namedUsers(args [][]byte) []string {
+	if argv.Is(args[1], "SETUSER") {
+		return argv.Strings(args[2:3]) // the rules that follow contain passwords
+	}
+	return argv.Strings(args[2:])
+}
+
+func (h Handler) cat(c *engine.Call) {
 	switch len(c.Args) {
 	case 2:
-		replyTexts(c.Out, command.CategoryNames())
+		writeStrings(c.Out, command.CategoryNames())
 	case 3:
 		cat, ok := command.ParseCategory(string(c.Args[2]))
 		if !ok {
@@ -106,26 +120,26 @@ func (s *session) aclCat(c *engine.Call) {
 			return
 		}
 		var names []string
-		for _, cmd := range s.srv.table.All() {
+		for _, cmd := range h.Authority.table.All() {
 			if cmd.AllCategories()&cat != 0 {
 				names = append(names, cmd.FullName())
 			}
 		}
-		replyTexts(c.Out, names)
+		writeStrings(c.Out, names)
 	default:
 		c.Out.Error(admin.ErrSubcommand(c))
 	}
 }
 
-func replyTexts(out *protocol.Writer, list []string) {
+func writeStrings(out *protocol.Writer, list []string) {
 	out.Array(len(list))
 	for _, text := range list {
 		out.BulkString(text)
 	}
 }
 
-func (s *session) aclDelUser(c *engine.Call) {
-	n, err := s.srv.shared.deleteUsers(s, argv.Strings(c.Args[2:]))
+func (h Handler) delUser(c *engine.Call) {
+	n, err := h.Authority.deleteUsers(h.Committer, h.Caller, argv.Strings(c.Args[2:]))
 	if err != nil {
 		c.Out.Error(err)
 		return
@@ -133,14 +147,14 @@ func (s *session) aclDelUser(c *engine.Call) {
 	c.Out.Int(int64(n))
 }
 
-func (s *session) aclDryRun(c *engine.Call) {
-	user := s.srv.users.Lookup(string(c.Args[2]))
+func (h Handler) dryRun(c *engine.Call) {
+	user := h.Authority.users.Lookup(string(c.Args[2]))
 	if user == nil {
 		c.Out.Error(errUserNotFound(c.Args[2]))
 		return
 	}
 	call := c.Args[3:]
-	cmd, err := s.srv.table.Resolve(call)
+	cmd, err := h.Authority.table.Resolve(call)
 	switch {
 	case cmd == nil || err != nil && cmd.Accepts(len(call)):
 		c.Out.Error(errCommandNotFound(call[0]))
@@ -156,8 +170,8 @@ func (s *session) aclDryRun(c *engine.Call) {
 	c.Out.OK()
 }
 
-func (s *session) aclGenPass(c *engine.Call) {
-	const most = 4096
+func (h Handler) genPass(c *engine.Call) {
+	const maxBits = 4096
 	bits := int64(256)
 	if len(c.Args) > 3 {
 		c.Out.Error(admin.ErrSubcommand(c))
@@ -170,18 +184,18 @@ func (s *session) aclGenPass(c *engine.Call) {
 			return
 		}
 	}
-	if bits <= 0 || bits > most {
+	if bits <= 0 || bits > maxBits {
 		c.Out.Error(errGenPass)
 		return
 	}
 	digits := (bits + 3) / 4
 	b := make([]byte, (digits+1)/2)
-	rand.Read(b) // never fails, by its contract
+	rand.Read(b) // documented never to fail
 	c.Out.BulkString(hex.EncodeToString(b)[:digits])
 }
 
-func (s *session) aclGetUser(c *engine.Call) {
-	user := s.srv.users.Lookup(string(c.Args[2]))
+func (h Handler) getUser(c *engine.Call) {
+	user := h.Authority.users.Lookup(string(c.Args[2]))
 	if user == nil {
 		c.Out.Null()
 		return
@@ -195,79 +209,79 @@ func (s *session) aclGetUser(c *engine.Call) {
 		c.Out.BulkString(f)
 	}
 	c.Out.BulkString("passwords")
-	replyTexts(c.Out, rules.Passwords())
+	writeStrings(c.Out, rules.Passwords())
 	selectors := rules.Selectors()
-	replyRights(c.Out, selectors[0])
+	writeRights(c.Out, selectors[0])
 	c.Out.BulkString("selectors")
 	c.Out.Array(len(selectors) - 1)
 	for _, rights := range selectors[1:] {
 		c.Out.Map(3)
-		replyRights(c.Out, rights)
+		writeRights(c.Out, rights)
 	}
 }
 
-func replyRights(out *protocol.Writer, r acl.Rights) {
+func writeRights(out *protocol.Writer, r acl.Rights) {
 	for _, field := range [][2]string{{"commands", r.Commands}, {"keys", r.Keys}, {"channels", r.Channels}} {
 		out.BulkString(field[0])
 		out.BulkString(field[1])
 	}
 }
 
-func (s *session) aclList(c *engine.Call) { replyTexts(c.Out, s.srv.users.Lines()) }
+func (h Handler) list(c *engine.Call) { writeStrings(c.Out, h.Authority.users.Lines()) }
 
-func (s *session) aclUsers(c *engine.Call) {
-	users := s.srv.users.List()
+func (h Handler) users(c *engine.Call) {
+	users := h.Authority.users.List()
 	c.Out.Array(len(users))
 	for _, u := range users {
 		c.Out.BulkString(u.Name())
 	}
 }
 
-func (s *session) aclWhoAmI(c *engine.Call) { c.Out.BulkString(s.user().Name()) }
+func (h Handler) whoAmI(c *engine.Call) { c.Out.BulkString(h.Caller.User().Name()) }
 
-func (s *session) aclLoad(c *engine.Call) {
-	path := aclFile(s.srv.config)
+func (h Handler) load(c *engine.Call) {
+	path := File(h.Authority.config)
 	if path == "" {
 		c.Out.Error(errNoACLFile)
 		return
 	}
-	if err := s.srv.shared.loadUsers(s, path); err != nil {
+	if err := h.Authority.loadFile(h.Committer, h.Caller, path); err != nil {
 		c.Out.Error(err)
 		return
 	}
 	c.Out.OK()
 }
 
-func (s *session) aclSave(c *engine.Call) {
-	path := aclFile(s.srv.config)
+func (h Handler) save(c *engine.Call) {
+	path := File(h.Authority.config)
 	if path == "" {
 		c.Out.Error(errNoACLFile)
 		return
 	}
-	if err := s.srv.users.Save(path, s.srv.encryption.RingFor(path)); err != nil {
-		s.srv.logger.Warn("ACL SAVE failed", "err", err)
+	if err := h.Authority.users.Save(path, h.Authority.keys.RingFor(path)); err != nil {
+		h.Authority.logger.Warn("ACL SAVE failed", "err", err)
 		c.Out.Error(errACLSave)
 		return
 	}
 	c.Out.OK()
 }
 
-func (s *session) aclSetUser(c *engine.Call) {
-	if err := s.srv.shared.setUser(string(c.Args[2]), argv.Strings(c.Args[3:])); err != nil {
+func (h Handler) setUser(c *engine.Call) {
+	if err := h.Authority.setUser(h.Committer, string(c.Args[2]), argv.Strings(c.Args[3:])); err != nil {
 		c.Out.Error(err)
 		return
 	}
 	c.Out.OK()
 }
 
-func (s *session) aclShowLog(c *engine.Call) {
+func (h Handler) showLog(c *engine.Call) {
 	count := int64(10)
 	switch {
 	case len(c.Args) > 3:
 		c.Out.Error(admin.ErrSubcommand(c))
 		return
 	case len(c.Args) == 3 && argv.Is(c.Args[2], "RESET"):
-		s.srv.refusals.Reset()
+		h.Authority.denials.Reset()
 		c.Out.OK()
 		return
 	case len(c.Args) == 3:
@@ -277,14 +291,14 @@ func (s *session) aclShowLog(c *engine.Call) {
 			return
 		}
 	}
-	entries := s.srv.refusals.Last(int(max(count, 0)))
+	entries := h.Authority.denials.Last(int(max(count, 0)))
 	c.Out.Array(len(entries))
 	for _, e := range entries {
-		replyRefusal(c.Out, e, c.Now)
+		writeDenial(c.Out, e, c.Now)
 	}
 }
 
-func replyRefusal(out *protocol.Writer, e *acl.Entry, now int64) {
+func writeDenial(out *protocol.Writer, e *acl.Entry, now int64) {
 	text := func(name, value string) {
 		out.BulkString(name)
 		out.BulkString(value)

@@ -1,0 +1,151 @@
+package auth
+
+import (
+	"crypto/tls"
+	"crypto/x509"
+	"net/netip"
+	"strings"
+	"time"
+
+	"github.com/cachedserver/cached/server/acl"
+	"github.com/cachedserver/cached/server/engine"
+)
+
+// Socket is a connection that has just been accepted.
+type Socket interface {
+	Unix() bool
+	RemoteAddr() string
+	TLS() *tls.ConnectionState
+}
+
+// CheckProtectedMode returns ErrProtected for a client on another machine, if protected mode is on and
+// the default user needs no password.
+func (a *Authority) CheckProtectedMode(s Socket) error {
+	if s.Unix() || a.NeedsPassword() || isLoopback(s.RemoteAddr()) || a.config.Exposed() == nil {
+		return nil
+	}
+	return ErrProtected
+}
+
+// Login switches conn to the named user and reports whether the password was correct.
+// call is the command that carried the password.
+func (a *Authority) Login(conn Conn, call *engine.Call, name string, password []byte) bool {
+	for {
+		user, rules, ok := a.authenticate(name, password)
+		if !ok {
+			a.countFailure(conn.RemoteAddr(), name)
+			conn.SetLastCommand(call.Cmd)
+			a.AuditDenied(conn, call.Cmd, acl.ByAuth.String())
+			a.logDenial(conn, acl.ByAuth, string(call.Args[0]), name, contextOf(conn), call.Now)
+			return false
+		}
+		previous := conn.User()
+		conn.SetUser(user)
+		if a.users.Lookup(name) == user && user.Rules() == rules {
+			return true
+		}
+		conn.SetUser(previous) // a concurrent change to the user may have missed this connection
+	}
+}
+
+// authenticate looks up a user and returns the rules against which the password was checked.
+func (a *Authority) authenticate(name string, password []byte) (user *acl.User, rules *acl.Rules, ok bool) {
+	// The password is checked for unknown users too, so that timing does not reveal which names exist.
+	user, rules = a.users.Lookup(name), a.defaultUser.Rules()
+	if user != nil {
+		rules = user.Rules()
+	}
+	correct := rules.Opens(password)
+	return user, rules, correct && user != nil
+}
+
+// LoginDelay returns how long conn must wait before its password is checked. The delay grows with the
+// failed logins from the same address. Clients on a Unix socket never wait.
+func (a *Authority) LoginDelay(conn Conn) time.Duration {
+	from := addressOf(conn.RemoteAddr())
+	if !from.IsValid() {
+		return 0
+	}
+	now := time.Now()
+	delay := a.logins.Delay(from, now)
+	if conn.InMulti() {
+		a.logins.Failed(from, now) // counted in advance, because EXEC runs its commands without a delay
+	}
+	return delay
+}
+
+// countFailure records a failed login and logs it, subject to a rate limit. An unknown name is not
+// logged, because it may be a misplaced password.
+func (a *Authority) countFailure(remote, name string) {
+	n := a.logins.Failed(addressOf(remote), time.Now())
+	if n == 0 {
+		return
+	}
+	if a.users.Lookup(name) == nil {
+		name = "(unknown)"
+	}
+	a.logger.Warn("authentication failed (logged at most once per minute per address)", "client", remote, "user", name, "failed_since_last_line", n)
+}
+
+// LoginByCertificate switches a new connection to the user that its verified client certificate names,
+// as configured by tls-auth-clients-user, and reports whether it did. A certificate that names no
+// enabled user is logged as a denial.
+func (a *Authority) LoginByCertificate(conn Conn, s Socket) bool {
+	field := a.config.String("tls-auth-clients-user")
+	if field == "off" {
+		return false
+	}
+	state := s.TLS()
+	if state == nil || len(state.VerifiedChains) == 0 {
+		return false
+	}
+	names := certificateNames(state.VerifiedChains[0][0], field)
+	for _, name := range names {
+		if a.loginAs(conn, name) {
+			return true
+		}
+	}
+	if len(names) > 0 {
+		a.auditCertificate(conn, names[0])
+		a.logDenial(conn, acl.ByCertificate, "", names[0], contextOf(conn), a.now().UnixMilli())
+	}
+	return false
+}
+
+// certificateNames returns the user names in the URI or CN field of a certificate.
+func certificateNames(c *x509.Certificate, field string) (names []string) {
+	if field == "URI" {
+		for _, u := range c.URIs {
+			names = append(names, u.String())
+		}
+	} else if c.Subject.CommonName != "" {
+		names = append(names, c.Subject.CommonName)
+	}
+	return names
+}
+
+// loginAs switches conn to an enabled user without a password. It rejects names with a zero byte,
+// because the certificate authority may have checked only the part before it.
+func (a *Authority) loginAs(conn Conn, name string) bool {
+	user := a.users.Lookup(name)
+	if user == nil || !user.Rules().Enabled() || strings.IndexByte(name, 0) >= 0 {
+		return false
+	}
+	conn.SetUser(user)
+	if a.users.Lookup(name) != user || !user.Rules().Enabled() { // changed concurrently
+		conn.SetUser(a.defaultUser)
+		return false
+	}
+	return true
+}
+
+// addressOf returns the IP address in remote. The result is invalid for a Unix socket.
+func addressOf(remote string) netip.Addr {
+	ap, err := netip.ParseAddrPort(remote)
+	if err != nil {
+		return netip.Addr{}
+	}
+	return ap.Addr()
+}
+
+func isLoopback(remote string) bool { return addressOf(remote).Unmap().IsLoopback() }

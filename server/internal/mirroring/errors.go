@@ -1,0 +1,14 @@
+package mirroring
+
+import (
+	"github.com/cachedserver/cached/protocol"
+)
+
+const (
+	errOlderNodes = protocol.Error("ERR mirrors are unavailable while some nodes run an older release: upgrade all nodes first")
+	errAddress    = protocol.Error("ERR a mirror needs the client address of at least one node of the target cluster: host:port[,host:port ...]")
+	errPrefixes   = protocol.Error("ERR a mirror needs 1 to 64 PREFIX arguments")
+	errName       = protocol.Error("ERR a mirror name must consist of 1 to 64 letters, digits, dots, dashes or underscores")
+	errTooMany    = protocol.Error("ERR the limit of 16 mirrors has been reached: remove one with MIRROR DEL")
+	errNotFound   = protocol.Error("ERR no such mirror: see MIRROR LIST")
+)

@@ -1,0 +1,135 @@
+// Package mirroring manages the mirrors of a cluster and implements the MIRROR command.
+//
+// The cluster metadata stores each mirror's definition under its name, so every node knows all mirrors.
+// This package edits those definitions, starts and stops the senders to match them, and collects their
+// statistics. The senders, which run on the leaders of partitions, are in package mirror.
+package mirroring
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"log/slog"
+	"maps"
+	"net"
+	"slices"
+	"time"
+
+	"github.com/cachedserver/cached/cluster"
+	"github.com/cachedserver/cached/cluster/meta"
+	"github.com/cachedserver/cached/server/internal/membership"
+	"github.com/cachedserver/cached/server/mirror"
+	"github.com/cachedserver/cached/server/shard"
+	"github.com/cachedserver/cached/server/store"
+)
+
+// maxLag is the lag above which a mirror is reported as a problem.
+const maxLag = 30 * time.Second
+
+// Options are the dependencies of Mirrors.
+type Options struct {
+	Member   *membership.Membership
+	Keyspace *store.Keyspace
+	Dial     func(ctx context.Context, addr string) (net.Conn, error)
+	Logger   *slog.Logger
+	Now      func() time.Time
+}
+
+// Mirrors runs a node's part of every mirror. On a standalone node it stays empty.
+type Mirrors struct {
+	o       Options
+	shards  *shard.Log // set by Attach
+	senders mirror.Group
+}
+
+// New returns an empty set of mirrors.
+func New(o Options) *Mirrors { return &Mirrors{o: o} }
+
+// Attach sets the log whose changes are mirrored. A cluster node calls it once, before Adopt.
+// The log is not an option of New, because it needs Marked for its own construction.
+func (m *Mirrors) Attach(shards *shard.Log) {
+	m.shards = shards
+	m.senders.Options = mirror.Options{Source: shards, Keyspace: m.o.Keyspace, Dial: m.o.Dial, Logger: m.o.Logger}
+}
+
+// Marked notifies the senders that a mirrored key in partition p has changed.
+func (m *Mirrors) Marked(p, db int, key []byte, mark store.Mark) { m.senders.Marked(p, db, key, mark) }
+
+// Close stops all senders and waits for them.
+func (m *Mirrors) Close() { m.senders.Close() }
+
+// Adopt starts and stops senders to match the definitions in the metadata.
+func (m *Mirrors) Adopt(s *meta.State) {
+	var marked []shard.Mirror
+	var targets []mirror.Target
+	for _, name := range slices.Sorted(maps.Keys(s.Mirrors)) {
+		d, err := decodeDefinition(s.Mirrors[name])
+		if err != nil {
+			m.o.Logger.Error("cannot parse a mirror definition in the cluster metadata", "mirror", name, "err", err)
+			continue
+		}
+		namesOnly := d.Mode == modeInvalidate
+		marked = append(marked, shard.Mirror{Name: name, Version: d.Version, Prefixes: d.Prefixes, Names: namesOnly})
+		targets = append(targets, mirror.Target{
+			Name: name, Version: d.Version, Addresses: d.Addresses, Prefixes: d.Prefixes, Names: namesOnly, User: d.User, Password: d.Password,
+		})
+	}
+	m.shards.SetMirrors(marked)
+	m.senders.Set(targets)
+}
+
+// Figures returns the statistics of this node's senders.
+func (m *Mirrors) Figures() []mirror.Figures { return m.senders.Figures() }
+
+// ServeFigures handles membership.CallMirrors, with which another node asks for Figures.
+func (m *Mirrors) ServeFigures(_ cluster.NodeID, _ []byte, reply func([]byte)) {
+	b, err := json.Marshal(m.Figures())
+	if err != nil {
+		b = nil
+	}
+	reply(b)
+}
+
+// clusterFigures returns the statistics of each mirror, summed over all reachable nodes.
+func (m *Mirrors) clusterFigures() map[string]mirror.Figures {
+	sum := map[string]mirror.Figures{}
+	add := func(list []mirror.Figures) {
+		for _, f := range list {
+			sum[f.Name] = sum[f.Name].Add(f)
+		}
+	}
+	add(m.Figures())
+	m.o.Member.AskPeers(membership.CallMirrors, nil, func(answer []byte) bool {
+		var list []mirror.Figures
+		if json.Unmarshal(answer, &list) == nil {
+			add(list)
+		}
+		return false
+	})
+	return sum
+}
+
+// Problems returns the mirrors that are failing or lagging. The cluster node must have started.
+func (m *Mirrors) Problems() []cluster.Problem {
+	if len(m.o.Member.Node().Meta().Mirrors) == 0 {
+		return nil
+	}
+	return problemsOf(m.clusterFigures())
+}
+
+func problemsOf(figures map[string]mirror.Figures) (list []cluster.Problem) {
+	for _, name := range slices.Sorted(maps.Keys(figures)) {
+		f := figures[name]
+		what := fmt.Sprintf("mirror %s is %s behind", name, f.Lag.Round(time.Second))
+		switch {
+		case f.Fault != "":
+			list = append(list, cluster.Problem{What: what + ": " + f.Fault, Remedy: "check that the target cluster is reachable and that the mirror's user has the permissions listed in docs/mirrors.md"})
+		case f.Lag > maxLag:
+			list = append(list, cluster.Problem{What: what, Remedy: "if the mirror is new, wait for it to catch up. If the lag keeps growing, lower the write rate or add bandwidth between the clusters"})
+		case f.Refused > 0:
+			list = append(list, cluster.Problem{What: fmt.Sprintf("the target of mirror %s refuses %d keys: %s", name, f.Refused, f.Refusal),
+				Remedy: "raise the target's quota, maxmemory or number of databases, or grant the missing permission. The mirror retries the keys automatically"})
+		}
+	}
+	return list
+}

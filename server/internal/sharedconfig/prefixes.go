@@ -1,0 +1,114 @@
+package sharedconfig
+
+import (
+	"errors"
+	"net/url"
+	"slices"
+	"strings"
+
+	"github.com/cachedserver/cached/cluster/meta"
+	"github.com/cachedserver/cached/server/command"
+	"github.com/cachedserver/cached/server/internal/argv"
+	"github.com/cachedserver/cached/server/shard"
+	"github.com/cachedserver/cached/server/store"
+)
+
+// A prefix rule is committed to the metadata before the partitions apply it. Partitions that are
+// recreated, or that have no leader at the time, therefore get the rule too: see shard.Log.SetRules.
+
+// maxTombstones limits how many deleted prefixes the metadata remembers.
+const maxTombstones = 2 * store.MaxPrefixes
+
+// SetPrefix commits the rule in the arguments of PREFIX SET or PREFIX DEL.
+func (r *Replicated) SetPrefix(args [][]byte) error {
+	rule, governed, err := parseRule(args)
+	if err != nil {
+		return err
+	}
+	if !r.cluster.Shards.Up() {
+		return errNoLeader
+	}
+	if r.cluster.Member.Node().Feature() < meta.FeaturePrefixes {
+		if governed {
+			return errOlderNodes
+		}
+		return nil // only the partitions store the rule
+	}
+	name := url.QueryEscape(string(args[2]))
+	return r.Propose(func(s *meta.State) (meta.Command, error) {
+		if s.Prefixes[name] == rule {
+			return meta.Command{}, nil
+		}
+		return prefixCommand(s, name, rule)
+	})
+}
+
+// prefixCommand sets the rule of a prefix and removes surplus tombstones.
+func prefixCommand(s *meta.State, name, rule string) (meta.Command, error) {
+	cmd := meta.Command{Kind: meta.SetPrefixes, Names: map[string]string{name: rule}}
+	var live, tombstones []string
+	for other, existing := range s.Prefixes { // order: sorted below
+		switch {
+		case other == name:
+		case existing == command.PrefixDropped:
+			tombstones = append(tombstones, other)
+		default:
+			live = append(live, other)
+		}
+	}
+	if rule != command.PrefixDropped && len(live) >= store.MaxPrefixes {
+		return meta.Command{}, command.ErrPrefixes
+	}
+	slices.Sort(tombstones)
+	cmd.Forget = tombstones[:max(0, len(tombstones)-maxTombstones)]
+	return cmd, nil
+}
+
+// parseRule returns the rule in the arguments of PREFIX SET or DEL, and whether it has a quota or a policy.
+func parseRule(args [][]byte) (rule string, governed bool, err error) {
+	if argv.Is(args[1], command.PrefixDropped) {
+		return command.PrefixDropped, false, nil
+	}
+	p, err := command.ReadPrefix(args)
+	if err != nil {
+		return "", false, err
+	}
+	return command.SaidOf(&p), p.Governed(), nil
+}
+
+// adoptPrefixes passes the rules to the partitions that this node leads.
+func (r *Replicated) adoptPrefixes(s *meta.State) {
+	if s.Feature < meta.FeaturePrefixes {
+		return
+	}
+	rules := make([]shard.Rule, 0, len(s.Prefixes))
+	for name, rule := range s.Prefixes { // order: sorted below
+		if plain, err := url.QueryUnescape(name); err == nil && rule != "" {
+			rules = append(rules, shard.Rule{Prefix: plain, Said: rule})
+		}
+	}
+	slices.SortFunc(rules, func(x, y shard.Rule) int { return strings.Compare(x.Prefix, y.Prefix) })
+	r.cluster.Shards.SetRules(rules)
+}
+
+// ImportRules commits, in the background, rules that partitions stored while the cluster ran an older release.
+func (r *Replicated) ImportRules(rules []shard.Rule) {
+	if r.importingRules.Swap(true) {
+		return
+	}
+	r.cluster.Shards.Begin(func() {
+		defer r.importingRules.Store(false)
+		err := r.Propose(func(s *meta.State) (meta.Command, error) {
+			cmd := meta.Command{Kind: meta.SetPrefixes, Names: map[string]string{}, Was: map[string]string{}}
+			for _, rule := range rules {
+				if name := url.QueryEscape(rule.Prefix); s.Prefixes[name] == "" {
+					cmd.Names[name], cmd.Was[name] = rule.Said, ""
+				}
+			}
+			return cmd, nil
+		})
+		if err != nil && !errors.Is(err, errNoLeader) {
+			r.o.Logger.Warn("cannot save this node's prefix rules in the cluster metadata yet", "err", err)
+		}
+	})
+}

@@ -1,0 +1,93 @@
+package sharedconfig
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/cachedserver/cached/cluster/meta"
+	"github.com/cachedserver/cached/server/config"
+)
+
+// recentSettings lists the values of cluster-wide settings that older nodes would ignore.
+var recentSettings = []struct {
+	name, value string
+	needs       uint32
+}{
+	{"port-mode", "standalone", meta.FeatureRelease6},
+	{"strict-order", "yes", meta.FeatureRelease6},
+}
+
+// set changes the node's own settings directly, and the cluster-wide ones through the metadata group.
+func (r *Replicated) set(pairs []string, local bool) error {
+	cfg := r.o.Config
+	if err := cfg.Check(pairs, local); err != nil {
+		return err
+	}
+	own, shared, err := splitSettings(cfg, pairs)
+	if err != nil {
+		return err
+	}
+	if err := r.checkUpgraded(shared); err != nil {
+		return err
+	}
+	if len(own) > 0 {
+		if err := cfg.Set(own, local); err != nil {
+			return err
+		}
+	}
+	if n, ok := shared["replicas"]; ok {
+		delete(shared, "replicas")
+		if err := r.setReplicas(n); err != nil {
+			return err
+		}
+	}
+	if len(shared) == 0 {
+		return nil
+	}
+	return r.commit(nil, func() (change, error) { return change{settings: shared}, nil })
+}
+
+// splitSettings separates the node's own settings from the cluster-wide ones.
+func splitSettings(cfg *config.Config, pairs []string) (own []string, shared map[string]string, err error) {
+	shared = map[string]string{}
+	for i := 0; i < len(pairs); i += 2 {
+		name, value := cfg.Shared(pairs[i]), pairs[i+1]
+		switch {
+		case name == "":
+			own = append(own, pairs[i], value)
+		case !utf8.ValidString(value): // the metadata is stored as JSON
+			return nil, nil, &config.SetError{Setting: name, Reason: "a cluster-wide setting must be valid UTF-8"}
+		default:
+			shared[name] = cfg.ForAllReleases(name, cfg.Complete(name, value))
+		}
+	}
+	return own, shared, nil
+}
+
+// checkUpgraded refuses the recentSettings until all nodes support them.
+func (r *Replicated) checkUpgraded(settings map[string]string) error {
+	node := r.cluster.Member.Node()
+	for _, recent := range recentSettings {
+		if node != nil && node.Feature() < recent.needs && strings.EqualFold(settings[recent.name], recent.value) {
+			return &config.SetError{Setting: recent.name, Reason: "some cluster nodes do not support this setting: upgrade all nodes first"}
+		}
+	}
+	return nil
+}
+
+// setReplicas changes the number of replicas per partition. The cluster adds or removes them in the background.
+func (r *Replicated) setReplicas(text string) error {
+	n, err := strconv.Atoi(text)
+	if err != nil {
+		return fmt.Errorf("replicas: %w", err) // unreachable after Config.Check
+	}
+	return r.commit(nil, func() (change, error) { return change{replicas: n}, nil })
+}
+
+func (r *Replicated) clusterSettings() map[string]string {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.state.Settings
+}

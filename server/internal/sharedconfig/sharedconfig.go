@@ -1,0 +1,137 @@
+// Package sharedconfig manages the state, other than keys, that all nodes of a cluster share: settings,
+// users, function libraries, scripts and prefix rules. It also implements the CONFIG command.
+//
+// Each operation builds a change from the current state and hands it to a backend, which is chosen at
+// construction. The standalone backend applies the change immediately. The replicated backend proposes it to
+// the metadata group, and every node applies it after the commit. Both return the same validation errors,
+// and both return only after the change is in effect on this node.
+package sharedconfig
+
+import (
+	"log/slog"
+	"strings"
+	"sync"
+
+	"github.com/cachedserver/cached/server/config"
+	"github.com/cachedserver/cached/server/internal/auth"
+	"github.com/cachedserver/cached/server/script"
+)
+
+// Options are the components to which a Store applies changes. All are required.
+type Options struct {
+	Config  *config.Config
+	Users   *auth.Authority
+	Scripts *script.Interpreter
+	Journal Journal
+	Disk    Disk
+	Logger  *slog.Logger
+}
+
+// Journal persists function libraries together with the keys.
+type Journal interface {
+	// RecordLibraries is called after the libraries have changed.
+	RecordLibraries()
+}
+
+// Disk is the node's persistence.
+type Disk interface {
+	// CheckDir returns an error if the dir setting must not be written to the configuration file.
+	CheckDir() error
+	// SetImporting reports that the cluster has started or finished importing data files.
+	SetImporting(bool)
+}
+
+// Store changes the shared configuration. It is safe for concurrent use.
+type Store struct {
+	o       Options
+	backend backend
+}
+
+// backend is the part of a Store that differs between standalone and cluster nodes.
+type backend interface {
+	// commit applies the change that plan returns, and calls plan again after a conflict.
+	// caller is the session that asked for the change, or nil.
+	commit(caller auth.Session, plan func() (change, error)) error
+	// set changes settings, as described at Store.set.
+	set(pairs []string, local bool) error
+	clusterSettings() map[string]string
+}
+
+// NewStandalone returns the Store of a standalone node.
+func NewStandalone(o Options) *Store {
+	s := &Store{o: o}
+	s.backend = &standalone{store: s}
+	return s
+}
+
+// standalone is the backend that applies changes immediately.
+type standalone struct {
+	store *Store
+	mu    sync.Mutex // serializes changes
+}
+
+func (b *standalone) commit(caller auth.Session, plan func() (change, error)) error {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	ch, err := plan()
+	if err != nil {
+		return err
+	}
+	b.store.apply(&ch, caller)
+	return nil
+}
+
+func (b *standalone) set(pairs []string, local bool) error {
+	return b.store.o.Config.Set(pairs, local)
+}
+
+func (*standalone) clusterSettings() map[string]string { return nil }
+
+// ChangeUsers implements auth.Committer.
+func (s *Store) ChangeUsers(caller auth.Session, plan func() (auth.Change, error)) error {
+	return s.backend.commit(caller, func() (change, error) {
+		users, err := plan()
+		return change{users: users}, err
+	})
+}
+
+// set changes the settings in pairs, which alternates names and values. Settings that are not cluster-wide
+// change only on this node. local reports whether the request comes from this machine.
+func (s *Store) set(pairs []string, local bool) error { return s.backend.set(pairs, local) }
+
+// ClusterSettings returns the settings that the cluster stores, or nil on a standalone node. The caller
+// must not modify the map.
+func (s *Store) ClusterSettings() map[string]string { return s.backend.clusterSettings() }
+
+// Reload reads the configuration file again and applies its new values as CONFIG SET would.
+func (s *Store) Reload() error {
+	pairs, restart, applied, err := s.o.Config.Reload()
+	if err != nil {
+		return err
+	}
+	if len(pairs) > 0 {
+		err = s.set(pairs, true)
+	}
+	if err == nil {
+		applied()
+	}
+	if len(restart) > 0 {
+		s.o.Logger.Warn("some changed settings require a restart", "settings", strings.Join(restart, " "))
+	}
+	if err != nil || len(pairs) == 0 {
+		return err
+	}
+	var names []string
+	for i := 0; i < len(pairs); i += 2 {
+		names = append(names, pairs[i])
+	}
+	s.o.Logger.Info("settings have changed", "settings", strings.Join(names, " "))
+	s.logWarnings()
+	return nil
+}
+
+func (s *Store) logWarnings() {
+	for _, w := range s.o.Config.Warnings() {
+		s.o.Logger.Warn(w)
+	}
+}

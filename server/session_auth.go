@@ -1,0 +1,134 @@
+package server
+
+import (
+	"time"
+
+	"github.com/cachedserver/cached/protocol"
+	"github.com/cachedserver/cached/server/acl"
+	"github.com/cachedserver/cached/server/command"
+	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/internal/auth"
+	"github.com/cachedserver/cached/server/network"
+)
+
+// This file has the per-session checks that dispatch calls. Package auth makes the decisions.
+
+// user returns the user that the session is logged in as.
+func (s *session) user() *acl.User { return s.identity.Load().user }
+
+// limited reports whether the user's permissions need checking. Every command calls it.
+func (s *session) limited() bool { return !s.user().Rules().Unlimited() }
+
+// may reports whether the user may make a call.
+func (s *session) may(cmd *command.Command, args [][]byte) bool {
+	return auth.Allowed(s.user(), cmd, args)
+}
+
+// forbid logs a call that may has rejected, and returns its error reply.
+func (s *session) forbid(cmd *command.Command, args [][]byte, now int64) error {
+	return s.srv.auth.Deny(authConn{s}, cmd, args, now)
+}
+
+// forbidQueued returns an error if a command in EXEC is no longer allowed.
+func (s *session) forbidQueued(cmd *command.Command, args [][]byte, now int64) error {
+	if !s.limited() {
+		return nil
+	}
+	return s.srv.auth.CheckQueued(authConn{s}, cmd, args, now)
+}
+
+// forbidScript returns an error if the script that the given call runs may not call a command.
+func (s *session) forbidScript(script *engine.Call, cmd *command.Command, args [][]byte) error {
+	if !s.limited() {
+		return nil
+	}
+	return s.srv.auth.CheckScripted(authConn{s}, script, cmd, args)
+}
+
+// login authenticates the session with credentials from call c.
+func (s *session) login(c *engine.Call, name, password []byte) error {
+	if !s.srv.auth.Login(authConn{s}, c, string(name), password) {
+		return s.srv.unsure(protocol.ErrWrongPass)
+	}
+	s.set(authenticated)
+	return nil
+}
+
+// loginByCertificate authenticates a new session if its TLS certificate names a user.
+func (s *session) loginByCertificate() {
+	if s.srv.auth.LoginByCertificate(authConn{s}, s.conn) {
+		s.set(authenticated)
+	}
+}
+
+// checkLoginDelay suspends a session that sends a password after failed logins from its address.
+func (s *session) checkLoginDelay(cmd *command.Command, args [][]byte) error {
+	if s.is(slowed) { // it has already waited
+		s.clear(slowed)
+		return nil
+	}
+	if !s.hasSecret(cmd, args) {
+		return nil
+	}
+	delay := s.srv.auth.LoginDelay(authConn{s})
+	if delay == 0 {
+		return nil
+	}
+	s.set(slowed)
+	s.conn.Park()
+	time.AfterFunc(delay, s.conn.Wake)
+	return errWait
+}
+
+// hasSecret reports whether a call has a secret argument, such as a password.
+func (s *session) hasSecret(cmd *command.Command, args [][]byte) bool {
+	if secret := s.srv.locals[cmd.ID()].secret; secret != nil {
+		for i := range args {
+			if secret(s, args, i) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// audit records an administrative command before it runs. It skips replicas, which send one every second.
+func (s *session) audit(cmd *command.Command, args [][]byte) {
+	if !cmd.Is(command.Admin) || s.replica.Load() != nil || !s.srv.auth.Auditing() {
+		return
+	}
+	var subjects []string
+	if names := s.srv.locals[cmd.ID()].names; names != nil {
+		subjects = names(s, args)
+	}
+	s.srv.auth.AuditCommand(authConn{s}, cmd, subjects)
+}
+
+// auditRejected records a command that a check has denied. An unauthenticated client is recorded only
+// once, so that it cannot flood the log.
+func (s *session) auditRejected(cmd *command.Command, err error) {
+	switch {
+	case cmd == nil:
+	case err == errDebugOff:
+		s.srv.auth.AuditDenied(authConn{s}, cmd, "disabled")
+	case err == protocol.ErrNoAuth && !s.is(reported):
+		s.set(reported)
+		s.srv.auth.AuditDenied(authConn{s}, cmd, "not logged in")
+	}
+}
+
+// protectedModeRefusal returns the reply for a new connection that protected mode keeps out, or nil.
+func (srv *Server) protectedModeRefusal(c *network.Conn) []byte {
+	if err := srv.auth.CheckProtectedMode(c); err != nil {
+		return refusalOf(err)
+	}
+	return nil
+}
+
+// refusalOf encodes the error for a connection that is refused before its first command.
+func refusalOf(err error) []byte {
+	var w protocol.Writer
+	w.Error(err)
+	b, _ := w.Bytes()
+	return b
+}

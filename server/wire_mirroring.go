@@ -1,0 +1,15 @@
+package server
+
+import "github.com/cachedserver/cached/server/internal/mirroring"
+
+func (srv *Server) openMirrors() {
+	srv.mirrors = mirroring.New(mirroring.Options{
+		Member: &srv.member, Keyspace: srv.ks, Dial: srv.certs.Dial, Logger: srv.logger, Now: srv.now,
+	})
+}
+
+func mirrorCommands() []local {
+	return adminRows(mirroring.Commands(), func(s *session) mirroring.Handler {
+		return mirroring.Handler{Mirrors: s.srv.mirrors, Metadata: s.srv.replicated}
+	})
+}
