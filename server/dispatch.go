@@ -193,6 +193,9 @@ func (s *session) mutes(cmd *command.Command) bool {
 	return s.settings.MayMute() && s.skipsReply(cmd)
 }
 
+// skipsReply is the slow path of mutes. Inlining it would make mutes too costly to inline.
+//
+//go:noinline
 func (s *session) skipsReply(cmd *command.Command) bool {
 	return s.settings.Mute() && (cmd == nil || !s.srv.locals[cmd.ID()].confirms)
 }

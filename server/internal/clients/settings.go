@@ -39,14 +39,14 @@ func (s *Settings) Reset() { s.bits.Store(0) }
 func (s *Settings) NoEvict() bool { return s.has(noEvict) }
 
 // NoTouch reports whether the connection's reads leave the recency of keys unchanged.
-func (s *Settings) NoTouch() bool { return s.has(noTouch) }
+func (s *Settings) NoTouch() bool { return s.bits.Load()&noTouch != 0 }
 
 // SetNoTouch sets the option that NoTouch reports.
 func (s *Settings) SetNoTouch(on bool) { s.set(noTouch, on) }
 
 // MayMute reports whether CLIENT REPLY OFF or SKIP is in effect. If so, the caller must call Mute.
-// It is called for every command and must stay inlinable.
-func (s *Settings) MayMute() bool { return s.has(replyOff | replySkip | replySkipNext) }
+// It runs for every command. It does not call has, which would make its caller too costly to inline.
+func (s *Settings) MayMute() bool { return s.bits.Load()&(replyOff|replySkip|replySkipNext) != 0 }
 
 // Mute reports whether the current command's reply must be dropped. Call it once per command,
 // because it advances CLIENT REPLY SKIP.
