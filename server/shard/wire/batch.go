@@ -1,0 +1,102 @@
+package wire
+
+import (
+	"encoding/binary"
+
+	"github.com/cachedserver/cached/protocol/pack"
+)
+
+// Batch is a sequence of commands from one node for one partition. It has the same encoding
+// in a forwarded message and in an entry:
+//
+//	origin u64 | seq | flags u8 | db | count | length of the commands | command*
+//	command:  number of arguments | (length, bytes)*
+//
+// The zero value is an empty batch.
+type Batch struct {
+	Origin uint64 // incarnation of the node that received the commands
+	Seq    uint64 // sequence number on that node, per partition; 0 if the batch changes nothing
+	Flags  uint8
+	DB     int
+	Count  int    // number of commands
+	Body   []byte // the encoded commands
+	frame  []byte // Body with its unused margins, or nil; see frame.go
+}
+
+// The flags of a batch.
+const (
+	FlagWrites    uint8 = 1 << iota // some commands may write
+	FlagRESP3                       // the replies use RESP3
+	FlagNoTouch                     // the client has set CLIENT NO-TOUCH
+	FlagSpeculate                   // the leader runs the commands and replicates their effects
+	FlagBlocks                      // the only command may block
+	FlagMemory                      // some commands may need memory
+	FlagNoMemory                    // the commands that need memory are refused
+	FlagNoLease                     // the reads must not rely on the leader's lease
+)
+
+// Has reports whether any of the given flags is set.
+func (b *Batch) Has(flags uint8) bool { return b.Flags&flags != 0 }
+
+// Add appends a command.
+func (b *Batch) Add(args [][]byte) {
+	if b.Count == 0 {
+		size := binary.MaxVarintLen32 * (1 + len(args))
+		for _, a := range args {
+			size += len(a)
+		}
+		b.Reserve(size)
+	}
+	b.Body = binary.AppendUvarint(b.Body, uint64(len(args)))
+	for _, a := range args {
+		b.Body = binary.AppendUvarint(b.Body, uint64(len(a)))
+		b.Body = pack.AppendLong(b.Body, a)
+	}
+	b.Count++
+}
+
+// ReplaceCommands takes over the commands of another batch, which must have the same Count.
+func (b *Batch) ReplaceCommands(from *Batch) { b.Body, b.frame = from.Body, from.frame }
+
+// Append appends the encoding of the batch.
+func (b *Batch) Append(dst []byte) []byte { return append(b.appendHead(dst), b.Body...) }
+
+// appendHead appends the encoding of everything but the commands.
+func (b *Batch) appendHead(dst []byte) []byte {
+	dst = binary.LittleEndian.AppendUint64(dst, b.Origin)
+	dst = binary.AppendUvarint(dst, b.Seq)
+	dst = append(dst, b.Flags)
+	dst = binary.AppendUvarint(dst, uint64(b.DB))
+	dst = binary.AppendUvarint(dst, uint64(b.Count))
+	return binary.AppendUvarint(dst, uint64(len(b.Body)))
+}
+
+// Size estimates the length of the encoding.
+func (b *Batch) Size() int { return len(b.Body) + 32 }
+
+// Decode reads a batch. It does not check the commands.
+func (b *Batch) Decode(d *pack.Reader) {
+	b.Origin = d.U64()
+	b.Seq = d.Uvarint()
+	b.Flags = d.Byte()
+	b.DB = readInt(d)
+	b.Count = readInt(d)
+	b.Body = d.Bytes()
+}
+
+// ReadArgs reads one command, and reuses scratch for the result.
+func ReadArgs(d *pack.Reader, scratch [][]byte) [][]byte {
+	n := d.Uvarint()
+	if n == 0 || n > uint64(len(d.Rest)) {
+		d.Fail()
+		return scratch[:0]
+	}
+	scratch = scratch[:0]
+	for range n {
+		scratch = append(scratch, d.Bytes())
+	}
+	return scratch
+}
+
+// readInt reads a varint and keeps its low 31 bits, so that the result is never negative.
+func readInt(d *pack.Reader) int { return int(d.Uvarint() & (1<<31 - 1)) }

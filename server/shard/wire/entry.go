@@ -1,0 +1,89 @@
+package wire
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+
+	"github.com/cachedserver/cached/protocol"
+	"github.com/cachedserver/cached/protocol/pack"
+)
+
+// Entry is a record in a partition's Raft log:
+//
+//	version u8 | kind u8 | proposer u64 | proposal | epoch | now u64 | seed u64 | max string | sparse HLL | body
+//
+// The body depends on the kind:
+//
+//	batches   batch*
+//	effects   answers, (origin u64 | seq | answer)*, (length, protocol.Entry)*
+//	tick      empty
+//	digest    (length, node) | number u64
+//	prepare   transaction | term | answers and effects as above
+//	decide    transaction | partitions (count, number*) | answers and effects as above
+//	finish    transaction | committed u8
+//	mirrors   see marks.go in package shard
+type Entry struct {
+	Version    uint8 // selects the semantics of the commands; at most protocol.LatestEntryVersion
+	Kind       uint8
+	Proposer   uint64 // incarnation of the proposing node
+	ProposalID uint64 // number of the entry on that node
+	Epoch      uint64 // of the partition
+	Now        int64  // ms
+	Seed       uint64 // random seed of the first command; the later seeds derive from it
+	Limits     Limits
+	Body       []byte
+
+	Raw         []byte // the encoding that ReadEntry decoded
+	Index, Term uint64 // position in the log; not encoded
+}
+
+// Limits holds the leader's settings that affect the results of commands.
+type Limits struct{ MaxString, SparseHLL uint64 }
+
+// The kinds of entries.
+const (
+	KindBatches uint8 = iota + 1 // every replica runs the commands
+	KindEffects                  // the leader has run the commands, and the others replay its changes
+	KindTick                     // advances the partition's time, so that keys can expire
+	KindDigest                   // every replica sends a checksum of its content to a node
+	KindPrepare                  // stores a transaction's effects until it is finished
+	KindDecide                   // commits a transaction in its home partition
+	KindFinish                   // applies or discards the prepared effects
+	KindMirrors                  // changes the mirrored prefixes, or records a mirror's progress
+)
+
+// ErrMalformed is returned for an entry that cannot be decoded.
+var ErrMalformed = errors.New("shard: a Raft log entry is truncated or has an invalid length")
+
+// AppendHead appends the encoding of everything but the body.
+func (e *Entry) AppendHead(dst []byte) []byte {
+	dst = append(dst, e.Version, e.Kind)
+	dst = binary.LittleEndian.AppendUint64(dst, e.Proposer)
+	dst = binary.AppendUvarint(dst, e.ProposalID)
+	dst = binary.AppendUvarint(dst, e.Epoch)
+	dst = binary.LittleEndian.AppendUint64(dst, uint64(e.Now))
+	dst = binary.LittleEndian.AppendUint64(dst, e.Seed)
+	dst = binary.AppendUvarint(dst, e.Limits.MaxString)
+	return binary.AppendUvarint(dst, e.Limits.SparseHLL)
+}
+
+// ReadEntry decodes the head of an entry. It does not check the body.
+func ReadEntry(b []byte) (e Entry, err error) {
+	d := pack.Reader{Rest: b}
+	if e.Version = d.Byte(); e.Version == 0 || e.Version > protocol.LatestEntryVersion {
+		return e, fmt.Errorf("shard: a Raft log entry has format version %d, but this release supports versions 1 to %d", e.Version, protocol.LatestEntryVersion)
+	}
+	e.Kind = d.Byte()
+	e.Proposer = d.U64()
+	e.ProposalID = d.Uvarint()
+	e.Epoch = d.Uvarint()
+	e.Now = int64(d.U64())
+	e.Seed = d.U64()
+	e.Limits = Limits{d.Uvarint(), d.Uvarint()}
+	e.Body, e.Raw = d.Rest, b
+	if d.Bad {
+		return e, ErrMalformed
+	}
+	return e, nil
+}

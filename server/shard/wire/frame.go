@@ -1,0 +1,45 @@
+package wire
+
+import "github.com/cachedserver/cached/protocol/pack"
+
+// A large batch is allocated with a margin on both sides. The log entry or the forwarded message is then built
+// around its commands, without copying them.
+const (
+	largeBatch  = 64 << 10
+	frameMargin = 128
+)
+
+// Framed reports whether the batch has margins that Enclose has not used yet.
+func (b *Batch) Framed() bool { return b.frame != nil }
+
+// Reserve prepares an empty batch for n bytes of commands.
+func (b *Batch) Reserve(n int) {
+	if n >= largeBatch && len(b.Body) == 0 {
+		b.frame = make([]byte, frameMargin+n+frameMargin)
+		b.Body = b.frame[frameMargin : frameMargin : frameMargin+n]
+	}
+}
+
+// Adopt turns the message that holds the batch's commands into its frame, if there is room for the margins.
+func (b *Batch) Adopt(message []byte) {
+	if end := frameMargin + len(b.Body); end+frameMargin <= cap(message) {
+		b.frame = message[:end+frameMargin]
+		copy(b.frame[frameMargin:], b.Body)
+		b.Body = b.frame[frameMargin:end:end]
+	}
+}
+
+// Enclose returns head, the encoded batch and tail as one slice, which must not be modified. It uses the
+// margins only once, because the log or the bus may still hold the first result when a batch is retried.
+func (b *Batch) Enclose(head, tail []byte) []byte {
+	head = b.appendHead(head)
+	frame := b.frame
+	b.frame = nil
+	if frame == nil || len(b.Body) == 0 || &frame[frameMargin] != &b.Body[0] || max(len(head), len(tail)) > frameMargin {
+		all := append(make([]byte, 0, len(head)+len(b.Body)+len(tail)), head...)
+		return append(pack.AppendLong(all, b.Body), tail...)
+	}
+	frame = frame[frameMargin-len(head) : frameMargin+len(b.Body)]
+	copy(frame, head)
+	return append(frame, tail...)
+}
