@@ -1,0 +1,157 @@
+package memory
+
+import (
+	"slices"
+
+	"github.com/cachedserver/cached/server/shard/budget"
+)
+
+// Write is a write that may have to wait for memory. Its dynamic type must be comparable, and
+// should be a pointer so that Admit does not allocate. A wait ends with exactly one of Resume,
+// Abandon and a successful Account.Cancel.
+type Write interface {
+	// Trim refuses the commands that cannot fit even after evictions, and returns the memory that
+	// the others need. The controller is locked.
+	Trim(Plan) budget.Write
+	// Resume queues the write. Host.Flush follows.
+	Resume(Verdict)
+	// Abandon fails the write, because the controller was closed.
+	Abandon()
+}
+
+// Verdict is the result of waiting for memory. It is zero if the node no longer leads the partition.
+type Verdict struct {
+	Admitted budget.Write // the memory that was set aside
+	Refused  bool         // there is no memory for the write
+}
+
+// waiter is a write that could not be admitted immediately.
+type waiter struct {
+	write   Write
+	account *Account
+	need    budget.Write
+	since   int64  // ms
+	round   uint64 // of the reports that must confirm that it cannot fit; 0: not requested
+	verdict Verdict
+}
+
+// Admit sets memory aside for a write, and reports whether the write may be queued now.
+// Otherwise the write waits, and the controller resumes it later.
+func (a *Account) Admit(w Write, need budget.Write) bool {
+	if len(need.Prefixes) == 0 && a.spendCredit(need.Bytes) {
+		return true
+	}
+	c := a.c
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if slices.ContainsFunc(need.Prefixes, func(p budget.PrefixBytes) bool { return !c.planner.Knows(c.ks.Group(p.Prefix)) }) {
+		c.updatePlanner()
+	}
+	admitted := c.planner.Admit(need) || c.closed.Load() // nothing would end the wait after Close
+	if admitted {
+		a.renewCredit()
+	} else {
+		c.waiting = append(c.waiting, &waiter{write: w, account: a, need: need, since: nowMs()})
+	}
+	if !admitted || c.planner.Tolerance() <= 0 {
+		c.wake()
+	}
+	return admitted
+}
+
+// Cancel ends the wait of a write without resuming it, and reports whether the write was waiting.
+func (a *Account) Cancel(w Write) bool {
+	c := a.c
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	i := slices.IndexFunc(c.waiting, func(other *waiter) bool { return other.write == w })
+	if i < 0 {
+		return false
+	}
+	c.withdraw(c.waiting[i])
+	c.waiting = slices.Delete(c.waiting, i, i+1)
+	return true
+}
+
+// releaseWaiting removes and returns the writes whose wait is over. It must be called with mu held.
+func (c *Controller) releaseWaiting() (released []*waiter) {
+	c.waiting = slices.DeleteFunc(c.waiting, func(w *waiter) bool {
+		if !c.settle(w) {
+			return false
+		}
+		c.withdraw(w)
+		released = append(released, w)
+		return true
+	})
+	return released
+}
+
+// abandonWaiting fails all waiting writes.
+func (c *Controller) abandonWaiting() {
+	c.mu.Lock()
+	list := c.waiting
+	c.waiting = nil
+	c.mu.Unlock()
+	for _, w := range list {
+		w.write.Abandon()
+	}
+}
+
+// settle admits or refuses a waiting write. It returns false if the write must continue to wait.
+func (c *Controller) settle(w *waiter) bool {
+	if !w.account.part.Leads() {
+		return true // the partition passes it on to the next leader
+	}
+	if !c.planner.Feasible(w.need) {
+		c.withdraw(w)
+		if w.round == 0 {
+			w.round = c.planner.Ask()
+		}
+		if !c.planner.Answered(w.round) {
+			return false
+		}
+		w.need = w.write.Trim(c.planner)
+	}
+	switch {
+	case c.announced == w && c.planner.AdmitAnnounced(), c.planner.Admit(w.need):
+		w.verdict.Admitted = w.need
+		return true
+	case !c.planner.Feasible(w.need), nowMs()-w.since > c.o.MaxWait.Milliseconds():
+		w.verdict.Refused = true
+		return true
+	case c.announced == nil:
+		c.announced = w
+		c.planner.Announce(w.need, w.since)
+	}
+	return false
+}
+
+// withdraw cancels the announcement of a write, if it has one.
+func (c *Controller) withdraw(w *waiter) {
+	if c.announced == w {
+		c.announced = nil
+		c.planner.Withdraw()
+	}
+}
+
+// AnyFull reports whether any partition would refuse a write that needs memory.
+func (c *Controller) AnyFull() bool {
+	if c.ks.Evicts() || !c.started.Load() {
+		return false
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	full := func() bool {
+		for p := range c.accounts {
+			if c.planner.MaxWrite(p, "") <= 0 {
+				return true
+			}
+		}
+		return false
+	}
+	if !full() {
+		return false
+	}
+	c.updatePlanner() // keys may have been deleted since the last update
+	return full()
+}

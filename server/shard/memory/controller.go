@@ -1,0 +1,171 @@
+package memory
+
+import (
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/cachedserver/cached/cluster"
+	"github.com/cachedserver/cached/server/shard/budget"
+	"github.com/cachedserver/cached/server/store"
+)
+
+// pollInterval is the interval of Run while it waits for another node or for a commit.
+const pollInterval = 4 * time.Millisecond
+
+// Cluster is the part of a cluster.Node that a Controller uses.
+type Cluster interface {
+	ID() cluster.NodeID
+	Topology() *cluster.Topology
+	Feature() uint32
+	Applied(p int) uint64
+	Cast(node cluster.NodeID, kind uint8, body []byte)
+}
+
+// Host is the owner of the partitions.
+type Host interface {
+	// Partition returns partition p.
+	Partition(p int) Partition
+	// EvictionPaused reports whether all evictions must wait. The controller is locked.
+	EvictionPaused(now int64) bool
+	// Flush proposes the writes that were resumed.
+	Flush()
+}
+
+// Options configures a Controller.
+type Options struct {
+	Keyspace *store.Keyspace
+	Host     Host
+	Origin   uint64        // must differ between restarts of the node
+	MaxWait  time.Duration // a write is refused after waiting this long
+
+	// The kinds of the messages that the other nodes pass to ServeReport and ServeLegacyReport.
+	ReportKind, LegacyReportKind uint8
+}
+
+// Controller admits the writes and starts the evictions of one node.
+type Controller struct {
+	o        Options
+	ks       *store.Keyspace
+	cluster  Cluster
+	accounts []Account // by partition
+
+	mu        sync.Mutex
+	planner   *budget.Planner // guarded by mu
+	waiting   []*waiter       // guarded by mu; oldest first
+	announced *waiter         // guarded by mu; the write that the other leaders make room for, or nil
+
+	updates   atomic.Uint64 // counts the planner's updates that invalidate credits
+	tolerance atomic.Int64  // Planner.Tolerance at the last update
+	backlog   atomic.Int64  // see Backlog
+
+	schedule reportSchedule // used only by Tick
+
+	started, closed atomic.Bool
+	wakeup, quit    chan struct{}
+}
+
+// New returns a controller for the partitions of a keyspace. Join must be called before it is used.
+func New(o Options) *Controller {
+	c := &Controller{o: o, ks: o.Keyspace, accounts: make([]Account, o.Keyspace.Partitions()),
+		wakeup: make(chan struct{}, 1), quit: make(chan struct{})}
+	for p := range c.accounts {
+		a := &c.accounts[p]
+		a.c, a.p, a.part = c, p, o.Host.Partition(p)
+	}
+	return c
+}
+
+// Join connects the controller to a node that has not started yet. It can then receive reports.
+func (c *Controller) Join(node Cluster) {
+	c.cluster = node
+	c.planner = budget.New(node.ID(), c.o.Origin, len(c.accounts))
+}
+
+// Start records that the node has started, so that its partitions can be measured.
+func (c *Controller) Start() { c.started.Store(true) }
+
+// Close makes Run abandon the waiting writes and return. Later writes are admitted without waiting.
+func (c *Controller) Close() {
+	if !c.closed.Swap(true) {
+		close(c.quit)
+	}
+}
+
+// Account returns the account of partition p.
+func (c *Controller) Account(p int) *Account { return &c.accounts[p] }
+
+// Run balances the memory whenever the usage changes noticeably, a report arrives or a write
+// waits. It follows Start, and returns after Close.
+func (c *Controller) Run() {
+	poll := time.NewTimer(pollInterval)
+	defer poll.Stop()
+	for {
+		select {
+		case <-c.quit:
+			c.abandonWaiting()
+			return
+		case <-c.wakeup:
+		case <-poll.C:
+		}
+		poll.Stop()
+		if c.balance() {
+			poll.Reset(pollInterval)
+		}
+	}
+}
+
+// balance is one iteration of Run. It returns true if work remains.
+func (c *Controller) balance() (unfinished bool) {
+	c.mu.Lock()
+	legacy := c.updatePlanner()
+	released := c.releaseWaiting()
+	var reports []budget.Message
+	if !legacy && len(released) == 0 { // a report must include the released writes, so they are queued first
+		reports = c.planner.Reports(false)
+	}
+	x, evict := c.planner.NextEviction()
+	if evict = evict && c.accounts[x.Partition].takesEviction() && !c.o.Host.EvictionPaused(nowMs()); evict {
+		c.planner.Evicted()
+	}
+	unfinished = len(c.waiting) > 0 || c.planner.Short()
+	c.mu.Unlock()
+
+	c.send(c.o.ReportKind, reports)
+	if evict {
+		a := &c.accounts[x.Partition]
+		a.part.Evict(a.BeginEviction(x.Bytes, x.Prefix))
+	}
+	for _, w := range released {
+		w.write.Resume(w.verdict)
+	}
+	if len(released) > 0 {
+		c.o.Host.Flush()
+		c.wake()
+	}
+	return unfinished
+}
+
+// wake makes Run start another iteration.
+func (c *Controller) wake() {
+	select {
+	case c.wakeup <- struct{}{}:
+	default:
+	}
+}
+
+// Plan is a read-only view of the planner. Its methods are those of budget.Planner.
+type Plan interface {
+	Limits() int
+	MaxWrite(p int, prefix string) int64
+	Reported(p int) (bytes int64, coldness uint64)
+}
+
+// Inspect calls f with the controller locked. f must not keep the plan.
+func (c *Controller) Inspect(f func(Plan)) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	f(c.planner)
+}
+
+func nowMs() int64 { return time.Now().UnixMilli() }

@@ -1,0 +1,151 @@
+package memory
+
+import (
+	"math"
+	"slices"
+
+	"github.com/cachedserver/cached/cluster/meta"
+	"github.com/cachedserver/cached/server/shard/budget"
+	"github.com/cachedserver/cached/server/store"
+)
+
+// updatePlanner gives the planner a new measurement. It waits for no stripe, and must be called
+// with Controller.mu held. It returns true while some members read only the earlier report format.
+func (c *Controller) updatePlanner() (legacy bool) {
+	ranked, limits := c.planner.Tight(), c.planner.Limits()
+	local := c.measure(ranked)
+	c.planner.Update(local)
+	if !ranked && c.planner.Tight() {
+		local = c.measure(true)
+		c.planner.Update(local)
+	}
+	if limits > 0 || c.planner.Limits() > 0 {
+		c.updates.Add(1)
+	}
+	c.tolerance.Store(c.planner.Tolerance())
+	var backlog int64
+	for _, p := range local.Followed {
+		reported, _ := c.planner.Reported(p.ID)
+		backlog += max(reported-c.ks.PartitionSize(p.ID), 0)
+	}
+	c.backlog.Store(backlog)
+	c.publishQuotas(local)
+	return local.Legacy
+}
+
+// Backlog returns the bytes by which this node's replicas will grow when they catch up with their
+// leaders. The leaders already count these bytes against the node's memory.
+func (c *Controller) Backlog() int64 { return c.backlog.Load() }
+
+// measure describes this node. Asking a policy for its victim reorders its queues, so the
+// coldness is measured only if ranked is set.
+func (c *Controller) measure(ranked bool) budget.Local {
+	local := budget.Local{Now: nowMs(), Topology: c.cluster.Topology(), Groups: c.ks.Groups(),
+		MaxMemory: c.ks.MaxMemory(), Legacy: c.cluster.Feature() < meta.FeatureRelease6}
+	local.Capacity = c.ks.Capacity() - budget.Margin(local.MaxMemory, c.ks.Charged(), c.ks.Evicts())
+	for p, part := range local.Topology.Partitions {
+		switch a := &c.accounts[p]; {
+		case a.part.Leads():
+			usage, deleted := a.measureLed(local.Groups, local.Now)
+			local.Capacity += deleted // the savepoint's memory is part of the partition's size already
+			a.addEvictable(usage, local.Groups)
+			a.addColdness(usage, ranked, local.Now)
+			local.Led = append(local.Led, budget.Partition{ID: p, Groups: usage})
+		case budget.Stores(c.cluster.ID(), part):
+			usage := a.storedUsage(local.Groups)
+			a.addEvictable(usage, local.Groups)
+			local.Followed = append(local.Followed, budget.Partition{ID: p, Groups: usage})
+		}
+	}
+	return local
+}
+
+// storedUsage returns the stored bytes of each group. It takes no lock.
+func (a *Account) storedUsage(groups []store.Group) []budget.Usage {
+	usage := make([]budget.Usage, len(groups))
+	usage[0].Stored = a.c.ks.PartitionSize(a.p)
+	a.stored.Store(usage[0].Stored)
+	for i := 1; i < len(groups); i++ {
+		usage[i] = budget.Usage{Prefix: groups[i].Prefix, Stored: a.c.ks.PrefixBytes(a.p, groups[i].Prefix)}
+		usage[0].Stored -= usage[i].Stored
+	}
+	return usage
+}
+
+// measureLed returns the stored and the pending bytes of each group. They include the bytes that a
+// cross-partition transaction has deleted, because every replica keeps those until the commit.
+//
+// The keyspace holds an unknown part of an entry that is being applied. Counting a large entry
+// twice would evict too much, and omitting it would admit too much. So a group keeps its
+// previous size, as far as that entry can explain the difference.
+func (a *Account) measureLed(groups []store.Group, now int64) (usage []budget.Usage, deleted int64) {
+	queue := a.part.LockQueue()
+	defer queue.Unlock()
+	usage = a.storedUsage(groups)
+	if before, running := queue.SizeBeforeTx(); running {
+		deleted = max(before-a.stored.Load(), 0)
+		usage[0].Pending = deleted
+	}
+	for i := range usage {
+		u := &usage[i]
+		waiting, applying := queue.Pending(u.Prefix)
+		u.Pending += waiting
+		if a.evictionStalled(now) {
+			u.Pending = max(u.Pending, 0) // the victims may never be deleted
+		}
+		if j := slices.IndexFunc(a.usage, func(was budget.Usage) bool { return was.Prefix == u.Prefix }); j >= 0 {
+			u.Pending += min(max(a.usage[j].Size()-u.Size(), min(applying, 0)), max(applying, 0))
+		}
+	}
+	a.usage = usage
+	return usage, deleted
+}
+
+// addEvictable sets the evictable bytes of each group.
+func (a *Account) addEvictable(usage []budget.Usage, groups []store.Group) {
+	for i, g := range groups {
+		if g.Evicts {
+			usage[i].Evictable = max(usage[i].Stored-a.c.ks.Protected(a.p, g.Prefix), 0)
+		}
+	}
+}
+
+// addColdness sets the coldness of each group. It stays 0 if the partition cannot evict now.
+func (a *Account) addColdness(usage []budget.Usage, ranked bool, now int64) {
+	if a.cannotEvict(now) {
+		return
+	}
+	for i := range usage {
+		u := &usage[i]
+		if u.Coldness = budget.Unranked; !ranked || u.Evictable == 0 {
+			continue
+		}
+		if u.Coldness = a.c.ks.Coldness(a.p, u.Prefix); u.Coldness == 0 && u.Pending == 0 && a.evictions.Load() == 0 {
+			u.Evictable = 0 // no policy knows these bytes, for example the marks of mirrored keys
+		}
+	}
+}
+
+// publishQuotas tells the keyspace how much room each quota has. Scripts check
+// their commands there while they run. It must be called with Controller.mu held.
+func (c *Controller) publishQuotas(local budget.Local) {
+	if !c.ks.Bounded() {
+		return
+	}
+	c.ks.Hosted(len(local.Led) + len(local.Followed))
+	stored := make([][]budget.Usage, len(local.Topology.Partitions))
+	for _, p := range slices.Concat(local.Led, local.Followed) {
+		stored[p.ID] = p.Groups
+	}
+	for p, usage := range stored { // a script also writes to partitions that have no replica here
+		for i := 1; i < len(local.Groups); i++ {
+			prefix, bytes := local.Groups[i].Prefix, int64(0)
+			if usage != nil {
+				bytes = usage[i].Stored
+			}
+			if room := c.planner.MaxWrite(p, prefix); room != math.MaxInt64 {
+				c.ks.SetPrefixRoom(p, prefix, bytes, room)
+			}
+		}
+	}
+}

@@ -1,0 +1,66 @@
+package memory
+
+import (
+	"time"
+
+	"github.com/cachedserver/cached/cluster"
+	"github.com/cachedserver/cached/server/shard/budget"
+)
+
+// Tick broadcasts this node's report if one is due. One goroutine must call it every 100 ms.
+func (c *Controller) Tick() {
+	state := nodeState{maxMemory: c.ks.MaxMemory(), topology: c.cluster.Topology()}
+	for p := range state.topology.Partitions {
+		state.applied += c.cluster.Applied(p)
+	}
+	if c.schedule.due(state, -c.ks.Over(), time.Now()) {
+		c.Broadcast()
+	}
+}
+
+// Broadcast sends this node's report to all other nodes. It does nothing before Start.
+func (c *Controller) Broadcast() {
+	if !c.started.Load() {
+		return
+	}
+	c.mu.Lock()
+	var reports []budget.Message
+	kind := c.o.ReportKind
+	if c.updatePlanner() {
+		kind, reports = c.o.LegacyReportKind, c.planner.LegacyReports(c.ks.Dataset())
+		c.updatePlanner()
+	} else {
+		reports = c.planner.Reports(true)
+	}
+	if c.planner.Short() {
+		c.wake()
+	}
+	c.mu.Unlock()
+	c.send(kind, reports)
+}
+
+func (c *Controller) send(kind uint8, reports []budget.Message) {
+	for _, m := range reports {
+		c.cluster.Cast(m.To, kind, m.Body)
+	}
+}
+
+// ServeReport receives a report. A new maxmemory takes effect before the sender's next message.
+func (c *Controller) ServeReport(from cluster.NodeID, body []byte, _ func([]byte)) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if resized, err := c.planner.Receive(from, body, nowMs()); err == nil && resized && c.started.Load() {
+		c.updatePlanner()
+	}
+	c.wake()
+}
+
+// ServeLegacyReport receives a report in the format of earlier releases.
+func (c *Controller) ServeLegacyReport(from cluster.NodeID, body []byte, _ func([]byte)) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.planner.ReceiveLegacy(from, body, nowMs()) == nil && c.started.Load() {
+		c.updatePlanner()
+	}
+	c.wake()
+}

@@ -1,0 +1,48 @@
+package memory
+
+import (
+	"time"
+
+	"github.com/cachedserver/cached/cluster"
+)
+
+const (
+	// idleAfter is the number of ticks without a change after which reports become rare.
+	idleAfter = 10
+	// idleReportEvery is the time between reports from then on, well below their lifetime.
+	// Heartbeats are sent at the same moments.
+	idleReportEvery = 600 * time.Millisecond
+	// An idle node's Go heap grows and shrinks. A change of more than 1/driftShare of maxmemory,
+	// which is an eighth of the reserve, is reported immediately.
+	driftShare = 1024
+)
+
+// reportSchedule decides when to send periodic reports. A report that repeats the previous one
+// only shows that the node is alive, so an idle node sends it less often.
+type reportSchedule struct {
+	state  nodeState
+	ticks  int       // since state changed
+	free   int64     // bytes at the last report
+	period time.Time // start of the idleReportEvery interval of the last report
+}
+
+// nodeState changes whenever a write is applied, or maxmemory or the placement changes.
+type nodeState struct {
+	maxMemory int64
+	applied   uint64 // the sum of the indexes of the partitions' last entries
+	topology  *cluster.Topology
+}
+
+// due reports whether a report must be sent at this tick.
+func (r *reportSchedule) due(state nodeState, free int64, now time.Time) bool {
+	if r.ticks++; state != r.state {
+		r.state, r.ticks = state, 0
+	}
+	period := now.Truncate(idleReportEvery)
+	drift := max(free-r.free, r.free-free)
+	if r.ticks > idleAfter && period.Equal(r.period) && drift <= state.maxMemory/driftShare {
+		return false
+	}
+	r.free, r.period = free, period
+	return true
+}
