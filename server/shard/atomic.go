@@ -8,6 +8,7 @@ import (
 	"github.com/cachedserver/cached/protocol/pack"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/shard/wire"
 )
 
 // Most transactions are a few plain commands on one slot, without WATCH. Nothing of them depends on who runs
@@ -20,7 +21,7 @@ import (
 // beginAtomic is that command, encoded.
 const beginAtomic = "\x01\x00"
 
-func (b *batch) isAtomic() bool { return bytes.HasPrefix(b.body, []byte(beginAtomic)) }
+func (b *batch) isAtomic() bool { return bytes.HasPrefix(b.Body, []byte(beginAtomic)) }
 
 // ProposeAtomic is Propose of calls that happen at one instant; c says whose they are. Their Inflight must be empty. It
 // gets a reply for the head of the array and, unless that is an error, one for each call. False: it takes
@@ -36,11 +37,11 @@ func (l *Log) ProposeAtomic(c *engine.Call, calls [][][]byte) bool {
 		defer l.awaitInflight(f, c.Out)
 	}
 	b, head := f.put(c, p, [][]byte{{}}, false)
-	b.flags |= flags
+	b.Flags |= flags
 	f.addSlot(replySlot{b: b, i: head, elements: len(calls)})
 	for _, args := range calls {
-		b.add(args)
-		f.addSlot(replySlot{b: b, i: b.n - 1})
+		b.Add(args)
+		f.addSlot(replySlot{b: b, i: b.Count - 1})
 	}
 	return true
 }
@@ -59,14 +60,14 @@ func (l *Log) planAtomic(calls [][][]byte) (p int, flags uint8, ok bool) {
 			return 0, 0, false
 		}
 		if cmd.Is(command.Write) {
-			flags |= flagWrites
+			flags |= wire.FlagWrites
 		}
 		if cmd.Is(command.DenyOOM) {
-			flags |= flagMemory
+			flags |= wire.FlagMemory
 		}
 		keys, size = cmd.KeysOf(args, keys), size+length(args)
 	}
-	if flags&flagWrites == 0 || len(keys) == 0 || !l.together(keys) || size > maxEntry || l.fits(size) != nil {
+	if flags&wire.FlagWrites == 0 || len(keys) == 0 || !l.together(keys) || size > maxEntry || l.fits(size) != nil {
 		return 0, 0, false
 	}
 	return l.partOf(keys[0]), flags, true
@@ -79,8 +80,8 @@ func isPlainCall(cmd *command.Command, args [][]byte) bool {
 }
 
 // replayAtomic is runBatch of an atomic batch.
-func (pt *partition) replayAtomic(e *entry, b *batch, answer []byte) []byte {
-	pt.prefetch.skip(b.n)
+func (pt *partition) replayAtomic(e *wire.Entry, b *batch, answer []byte) []byte {
+	pt.prefetch.skip(b.Count)
 	pt.call.DB.LockAll()
 	defer pt.call.DB.Unlock()
 	return pt.runAtomic(e, b, answer, func(c *engine.Call) {
@@ -90,25 +91,25 @@ func (pt *partition) replayAtomic(e *entry, b *batch, answer []byte) []byte {
 }
 
 // speculateAtomic is runBatchHere of an atomic batch. Those who wait for its keys are served when all of it is done.
-func (pt *partition) speculateAtomic(e *entry, b *batch, kept *[]byte) {
-	pt.log.engine.SpeculateBatch(&engine.Batch{DB: pt.call.DB, Now: e.now, Body: func(tx *engine.Tx) {
+func (pt *partition) speculateAtomic(e *wire.Entry, b *batch, kept *[]byte) {
+	pt.log.engine.SpeculateBatch(&engine.Batch{DB: pt.call.DB, Now: e.Now, Body: func(tx *engine.Tx) {
 		b.answer = pt.runAtomic(e, b, b.answer[:0], tx.RunHere)
 	}}, kept)
 }
 
 // runAtomic runs the commands of an atomic batch, whose stripes are locked, and appends their replies.
-func (pt *partition) runAtomic(e *entry, b *batch, answer []byte, run func(*engine.Call)) []byte {
-	if b.has(flagNoMemory) {
-		return append(answer, refuse(b.n, protocol.ErrOOM)...)
+func (pt *partition) runAtomic(e *wire.Entry, b *batch, answer []byte, run func(*engine.Call)) []byte {
+	if b.Has(wire.FlagNoMemory) {
+		return append(answer, refuse(b.Count, protocol.ErrOOM)...)
 	}
 	c := &pt.call
 	pt.setClient(b)
-	pt.out.Array(b.n - 1)
+	pt.out.Array(b.Count - 1)
 	answer = pt.flatten(&pt.out, answer)
-	for d := (pack.Reader{Rest: b.body[len(beginAtomic):]}); d.More(); {
-		pt.args = readArgs(&d, pt.args)
-		c.Rand = command.NewRand(e.seed)
-		e.seed += seedStep
+	for d := (pack.Reader{Rest: b.Body[len(beginAtomic):]}); d.More(); {
+		pt.args = wire.ReadArgs(&d, pt.args)
+		c.Rand = command.NewRand(e.Seed)
+		e.Seed += seedStep
 		if cmd, err := pt.resolve(b); err != nil {
 			pt.out.Error(err)
 		} else {

@@ -3,6 +3,7 @@ package shard
 import (
 	"github.com/cachedserver/cached/protocol/pack"
 	"github.com/cachedserver/cached/server/command"
+	"github.com/cachedserver/cached/server/shard/wire"
 )
 
 // The memory budget of a command (command.Budget) depends on the free memory of one node, so it
@@ -35,9 +36,9 @@ func (pt *partition) forecast(b *batch) {
 			pt.forecastCall(&f, r, x.batch.DB.Index(), args, false)
 		}
 	}
-	for d, first := (pack.Reader{Rest: b.body}), true; d.More(); first = false {
-		r.args = readArgs(&d, r.args)
-		pt.forecastCall(&f, r, b.db, r.args, first)
+	for d, first := (pack.Reader{Rest: b.Body}), true; d.More(); first = false {
+		r.args = wire.ReadArgs(&d, r.args)
+		pt.forecastCall(&f, r, b.DB, r.args, first)
 	}
 	clear(r.args[:cap(r.args)])
 	if f.FullPrefix != "" && b.isTransaction() {
@@ -48,7 +49,7 @@ func (pt *partition) forecast(b *batch) {
 		b.growth = min(b.growth, l.ks.MaxMemory()/reservedShare)
 	}
 	if f.MayRefuse() {
-		b.flags |= flagSpeculate
+		b.Flags |= wire.FlagSpeculate
 	}
 }
 
@@ -75,7 +76,7 @@ func (pt *partition) forecastCall(f *command.Forecast, r *reader, db int, args [
 			return
 		}
 	}
-	pt.prepare(r, &batch{db: db})
+	pt.prepare(r, &batch{Batch: wire.Batch{DB: db}})
 	c.Cmd, c.Args = cmd, args
 	l.engine.Forecast(f, c, first)
 	c.Args = nil
@@ -88,12 +89,12 @@ const minLimitedAnswer = 64 << 10
 // much from all partitions together. Each leader limits only the answer of one batch.
 func (f *inflight) limitAnswer(b *batch) {
 	size := int64(len(b.answer))
-	if size < minLimitedAnswer || b.has(flagWrites) {
+	if size < minLimitedAnswer || b.Has(wire.FlagWrites) {
 		return
 	}
 	own := f.log.newBudget(0)
 	limit := max(own.ReplyLimit(), f.log.ks.MaxMemory()/3)
 	if total := f.answerBytes.Add(size); total > limit && total > size {
-		b.answer = refuse(b.n, command.ErrReplyMemory(limit))
+		b.answer = refuse(b.Count, command.ErrReplyMemory(limit))
 	}
 }

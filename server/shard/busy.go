@@ -27,7 +27,7 @@ func (pt *partition) refuseBusy() {
 			b.done(b, protocol.ErrBusy)
 			continue
 		}
-		b.answer = refuse(b.n, protocol.ErrBusy)
+		b.answer = refuse(b.Count, protocol.ErrBusy)
 		b.done(b, nil)
 	}
 }
@@ -47,7 +47,7 @@ func (pt *partition) takeWaiting(patience int64) []*batch {
 		return true
 	})
 	pt.mu.Unlock()
-	return append(readers, pt.drain(func(b *batch) bool { return b.seq != 0 || b.exclusive != nil })...)
+	return append(readers, pt.drain(func(b *batch) bool { return b.Seq != 0 || b.exclusive != nil })...)
 }
 
 // refusedBusy tells whether refuseBusy has answered a batch of one command.

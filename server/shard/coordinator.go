@@ -11,13 +11,14 @@ import (
 	"github.com/cachedserver/cached/protocol/pack"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/shard/wire"
 )
 
 // coordinator runs a transaction over several partitions, in its turn in the lowest one, which is its home. It
 // belongs to the goroutine that runs the transaction.
 type coordinator struct {
 	log    *Log
-	id     txID
+	id     wire.TxID
 	batch  *engine.Batch
 	turn   *exclusiveRun    // in the home
 	others []int            // partitions to lock beside the home, ascending
@@ -72,12 +73,12 @@ func (l *Log) coordinate(x *exclusiveRun, home int, others []int) *coordinator {
 
 // lockBelow locks the partitions below the home, before that has its turn.
 func (co *coordinator) lockBelow() bool {
-	return co.lockAll(func(p int) bool { return p < co.id.home })
+	return co.lockAll(func(p int) bool { return p < co.id.Home })
 }
 
 // lock locks the partitions above the home. False: the transaction is not to be run.
 func (co *coordinator) lock() bool {
-	return len(co.group) > 0 && len(co.others) > 1 && co.tryAll() || co.lockAll(func(p int) bool { return p > co.id.home })
+	return len(co.group) > 0 && len(co.others) > 1 && co.tryAll() || co.lockAll(func(p int) bool { return p > co.id.Home })
 }
 
 func (co *coordinator) lockAll(which func(p int) bool) bool {
@@ -90,30 +91,30 @@ func (co *coordinator) lockAll(which func(p int) bool) bool {
 }
 
 // join has the leader of a partition begin a run for the transaction, with the calls given.
-func (co *coordinator) join(p int, guards []engine.Guard, how txDo, calls []plannedCall) bool {
-	what := txJoin | how
+func (co *coordinator) join(p int, guards []engine.Guard, how wire.TxOp, calls []plannedCall) bool {
+	what := wire.TxJoin | how
 	if len(calls) > 0 {
-		what |= txCalls
+		what |= wire.TxCalls
 	}
 	if co.planned != nil {
-		if p > co.id.home && p == co.others[len(co.others)-1] { // all locks are held then
-			what |= txPrepare
+		if p > co.id.Home && p == co.others[len(co.others)-1] { // all locks are held then
+			what |= wire.TxPrepare
 		}
 	}
 	for needs := co.needsIn(p); ; needs = 0 {
 		body := co.joinText(what, p, needs, guards, calls)
-		h := &heldPartition{p: p, ended: what&txPrepare != 0}
+		h := &heldPartition{p: p, ended: what&wire.TxPrepare != 0}
 		co.held = append(co.held, h)
 		status, d := co.askWithUsage(h, body)
-		if status == txDone {
+		if status == wire.TxDone {
 			h.free = d.Byte() == 0 && h.ended
 			readPlanned(calls, &d)
 			return !co.failed()
 		}
-		if status == txFull && len(co.group) > 0 { // one that needs less may still be run
+		if status == wire.TxFull && len(co.group) > 0 { // one that needs less may still be run
 			co.err = errNotLogged
 		}
-		if status != txFull || needs == 0 || len(co.group) > 0 {
+		if status != wire.TxFull || needs == 0 || len(co.group) > 0 {
 			return false // it is told the end all the same: its answer may have been lost
 		}
 		co.held = co.held[:len(co.held)-1]
@@ -136,43 +137,43 @@ func (co *coordinator) needsIn(p int) int64 {
 }
 
 // joinText is the message that has a run begin.
-func (co *coordinator) joinText(what txDo, p int, needs int64, guards []engine.Guard, calls []plannedCall) []byte {
-	body := binary.AppendUvarint(txHead(what, co.id, p), uint64(needs))
+func (co *coordinator) joinText(what wire.TxOp, p int, needs int64, guards []engine.Guard, calls []plannedCall) []byte {
+	body := binary.AppendUvarint(wire.TxHead(what, co.id, p), uint64(needs))
 	body = binary.AppendUvarint(body, uint64(len(guards)))
 	for i := range guards {
 		body = guards[i].Append(body)
 	}
 	size := 0
 	for _, x := range calls {
-		size += x.call.size()
+		size += x.call.Size()
 	}
 	body = slices.Grow(body, size)
 	for _, x := range calls {
-		body = x.call.append(body)
+		body = x.call.Append(body)
 	}
 	return body
 }
 
 // ask sends a message to the leader of a partition, and waits for its answer.
-func (co *coordinator) ask(p int, body []byte) (txStatus, pack.Reader) {
+func (co *coordinator) ask(p int, body []byte) (wire.TxStatus, pack.Reader) {
 	var answer []byte
 	var err error
 	if !co.turn.yield(func() { answer, err = co.log.askTx(p, body) }) {
 		co.lose()
-		return txMoved, pack.Reader{}
+		return wire.TxMoved, pack.Reader{}
 	}
 	d := pack.Reader{Rest: answer}
-	status := txMoved
+	status := wire.TxMoved
 	if err == nil && len(answer) > 0 {
-		status = txStatus(d.Byte())
+		status = wire.TxStatus(d.Byte())
 	}
 	switch status {
-	case txDone, txFull:
-	case txBroken:
+	case wire.TxDone, wire.TxFull:
+	case wire.TxBroken:
 		co.batch.Broken = true
-	case txBusy:
+	case wire.TxBusy:
 		co.err = protocol.ErrBusy
-	case txRefused:
+	case wire.TxRefused:
 		co.refusal = protocol.Error(d.Rest)
 	default:
 		co.err = errNotLogged
@@ -239,7 +240,7 @@ func (co *coordinator) run(tx *engine.Tx, c *engine.Call) (ran bool) {
 		co.runApart(tx, c)
 		return true
 	}
-	if p == co.id.home {
+	if p == co.id.Home {
 		return false
 	}
 	if co.deferDelete(p, c) {
@@ -293,7 +294,7 @@ func (co *coordinator) stepOf(tx *engine.Tx, c *engine.Call) engine.Step {
 	l := co.log
 	return func(db int, args ...[]byte) []byte {
 		x := l.callOf(c, args)
-		x.db = db
+		x.DB = db
 		cmd, err := l.resolveStep(args)
 		if err != nil {
 			return errorReply(protocol.UnknownCommand(args))
@@ -309,8 +310,8 @@ func (co *coordinator) stepOf(tx *engine.Tx, c *engine.Call) engine.Step {
 }
 
 // runIn runs a call in the partition of its keys, at home or elsewhere.
-func (co *coordinator) runIn(tx *engine.Tx, p int, x txCall) (changes int, reply []byte) {
-	if p != co.id.home || co.failed() {
+func (co *coordinator) runIn(tx *engine.Tx, p int, x wire.TxCall) (changes int, reply []byte) {
+	if p != co.id.Home || co.failed() {
 		return co.call(p, x)
 	}
 	db := co.batch.DB.Index()
@@ -320,7 +321,7 @@ func (co *coordinator) runIn(tx *engine.Tx, p int, x txCall) (changes int, reply
 }
 
 // call runs a call in another partition. After an error of the log's own nothing of the transaction counts.
-func (co *coordinator) call(p int, x txCall) (changes int, reply []byte) {
+func (co *coordinator) call(p int, x wire.TxCall) (changes int, reply []byte) {
 	if co.failed() {
 		return 0, errorReply(errDown)
 	}
@@ -332,9 +333,9 @@ func (co *coordinator) call(p int, x txCall) (changes int, reply []byte) {
 		return first[0].changes, first[0].reply
 	}
 	if co.planned != nil {
-		return co.takePlanned(p, x.args)
+		return co.takePlanned(p, x.Args)
 	}
-	co.log.collectBeforeApply(x.longest())
+	co.log.collectBeforeApply(x.Longest())
 	d, ok := co.send(co.heldAs(p), &x)
 	if !ok {
 		return 0, errorReply(errDown)
@@ -345,14 +346,14 @@ func (co *coordinator) call(p int, x txCall) (changes int, reply []byte) {
 // reach locks a partition when the transaction comes to it, with its first call there. Below one that is locked nobody may be
 // waited for.
 func (co *coordinator) reach(p int, first []plannedCall) bool {
-	highest := co.id.home
+	highest := co.id.Home
 	for _, h := range co.held {
 		highest = max(highest, h.p)
 	}
 	if p > highest {
 		return co.join(p, nil, 0, first)
 	}
-	if co.join(p, nil, txTry, first) {
+	if co.join(p, nil, wire.TxTry, first) {
 		return true
 	}
 	if errors.Is(co.err, errNotLogged) && !co.batch.Cut {
@@ -404,7 +405,7 @@ func (co *coordinator) prepare() bool {
 			continue
 		}
 		wait = true
-		all.Go(func() { answers[i], _ = co.log.askTx(h.p, txHead(txPrepare, co.id, h.p)) }) // no answer after an error
+		all.Go(func() { answers[i], _ = co.log.askTx(h.p, wire.TxHead(wire.TxPrepare, co.id, h.p)) }) // no answer after an error
 	}
 	if wait && !co.turn.yield(all.Wait) {
 		co.lose()
@@ -413,9 +414,9 @@ func (co *coordinator) prepare() bool {
 	for i, h := range co.held {
 		switch answer := answers[i]; {
 		case h.ended:
-		case len(answer) > 1 && txStatus(answer[0]) == txDone:
+		case len(answer) > 1 && wire.TxStatus(answer[0]) == wire.TxDone:
 			h.free = answer[1] == 0
-		case len(answer) > 1 && txStatus(answer[0]) == txRefused:
+		case len(answer) > 1 && wire.TxStatus(answer[0]) == wire.TxRefused:
 			co.refusal = protocol.Error(answer[1:])
 			return false
 		default:
@@ -434,7 +435,7 @@ func (co *coordinator) decision() []byte {
 	if len(co.prepared) == 0 {
 		return nil
 	}
-	b := binary.AppendUvarint(co.id.append(nil), uint64(len(co.prepared)))
+	b := binary.AppendUvarint(co.id.Append(nil), uint64(len(co.prepared)))
 	for _, p := range co.prepared {
 		b = binary.AppendUvarint(b, uint64(p))
 	}
@@ -446,14 +447,14 @@ func (co *coordinator) decision() []byte {
 func (co *coordinator) conclude(err error) error {
 	l := co.log
 	if err == nil || errors.Is(err, errNotLogged) || co.failed() || len(co.prepared) == 0 { // else those who have prepared ask
-		l.parts[co.id.home].decidedTx(co.id)
+		l.parts[co.id.Home].decidedTx(co.id)
 		for _, h := range co.held {
-			what := txAbort
+			what := wire.TxAbort
 			if err == nil && slices.Contains(co.prepared, h.p) {
-				what = txCommit
+				what = wire.TxCommit
 			}
 			if !h.free {
-				l.castTx(h.p, txHead(what, co.id, h.p))
+				l.castTx(h.p, wire.TxHead(what, co.id, h.p))
 			}
 		}
 	}

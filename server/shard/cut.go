@@ -9,6 +9,7 @@ import (
 	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/shard/wire"
 	"github.com/cachedserver/cached/server/store"
 )
 
@@ -86,7 +87,7 @@ func (l *Log) Cut(id uint64) ([]cluster.NodeID, error) {
 // probe locks and unlocks each partition independently, and reports whether all responded. It
 // keeps a cut from holding the healthy partitions while it waits for an unavailable one.
 func (co *coordinator) probe() bool {
-	_, ok := co.log.askOthers(func(p int) []byte { return co.joinText(txJoin|txPrepare, p, 0, nil, nil) })
+	_, ok := co.log.askOthers(func(p int) []byte { return co.joinText(wire.TxJoin|wire.TxPrepare, p, 0, nil, nil) })
 	co.giveBack() // continues under a new transaction ID
 	return ok
 }
@@ -105,9 +106,9 @@ func (co *coordinator) cut(id uint64) []cluster.NodeID {
 		return nil
 	}
 	var answers [][]byte
-	ok, call := false, txCall{flags: txCut, client: id, args: [][]byte{nil}}
+	ok, call := false, wire.TxCall{Flags: wire.CallCut, Client: id, Args: [][]byte{nil}}
 	open := co.turn.yield(func() {
-		answers, ok = l.askOthers(func(p int) []byte { return call.append(txHead(txCalls|txPrepare, co.id, p)) })
+		answers, ok = l.askOthers(func(p int) []byte { return call.Append(wire.TxHead(wire.TxCalls|wire.TxPrepare, co.id, p)) })
 	})
 	if !open {
 		co.lose()
@@ -126,7 +127,7 @@ func (co *coordinator) cut(id uint64) []cluster.NodeID {
 }
 
 // askOthers sends a transaction message to every partition except 0, in parallel. It reports
-// whether all replied with txDone.
+// whether all replied with wire.TxDone.
 func (l *Log) askOthers(message func(p int) []byte) (answers [][]byte, ok bool) {
 	answers = make([][]byte, len(l.parts)-1)
 	var all sync.WaitGroup
@@ -134,7 +135,7 @@ func (l *Log) askOthers(message func(p int) []byte) (answers [][]byte, ok bool) 
 		all.Go(func() { answers[i], _ = l.askTx(i+1, message(i+1)) }) // no answer after an error
 	}
 	all.Wait()
-	return answers, !slices.ContainsFunc(answers, func(b []byte) bool { return len(b) < 2 || txStatus(b[0]) != txDone })
+	return answers, !slices.ContainsFunc(answers, func(b []byte) bool { return len(b) < 2 || wire.TxStatus(b[0]) != wire.TxDone })
 }
 
 // addToCut takes the snapshot of a partition that the cut has locked, and reports success.

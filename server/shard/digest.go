@@ -13,6 +13,7 @@ import (
 	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/protocol/pack"
 	"github.com/cachedserver/cached/server/rdb"
+	"github.com/cachedserver/cached/server/shard/wire"
 	"github.com/cachedserver/cached/server/store"
 )
 
@@ -53,14 +54,14 @@ func digestBody(asker cluster.NodeID, number uint64) []byte {
 
 // digest sums up the partition as it is after an entry, and tells who asked. Called
 // with applyMu held; the reading is done elsewhere.
-func (pt *partition) digest(e *entry, d *pack.Reader) {
+func (pt *partition) digest(e *wire.Entry, d *pack.Reader) {
 	asker, number := cluster.NodeID(d.Text()), d.U64()
 	if d.Bad {
 		return
 	}
-	pt.beginLeaseEpoch(e.epoch) // a leader that ran something ahead which changed nothing has begun it already
-	l, index, version := pt.log, e.index, e.version
-	now := max(pt.latestEntryTime.Load(), e.now)
+	pt.beginLeaseEpoch(e.Epoch) // a leader that ran something ahead which changed nothing has begun it already
+	l, index, version := pt.log, e.Index, e.Version
+	now := max(pt.latestEntryTime.Load(), e.Now)
 	sn, err := pt.mark()
 	if err != nil {
 		l.digests.tasks.begin(func() { l.sendDigest(asker, number, digestAnswer{index: index}) })
@@ -159,8 +160,8 @@ func (pt *partition) proposeDigest(number uint64, failed func(error)) (proposed 
 	}
 	pr := pt.track(nil)
 	pt.mu.Unlock()
-	e := pt.head(kindDigest, pr.proposalID)
-	pr.entry = append(e.appendHead(nil), digestBody(pt.log.cluster.ID(), number)...)
+	e := pt.head(wire.KindDigest, pr.proposalID)
+	pr.entry = append(e.AppendHead(nil), digestBody(pt.log.cluster.ID(), number)...)
 	pt.log.cluster.Propose(pt.p, pr.entry, func(err error) {
 		pr.failed(err)
 		if err != nil {

@@ -1,19 +1,28 @@
 package shard
 
+import (
+	"github.com/cachedserver/cached/server/shard/memory"
+	"github.com/cachedserver/cached/server/shard/wire"
+)
+
 // Heard is how many nodes have told this one what memory they have.
-func (l *Log) Heard() int {
-	l.memory.mu.Lock()
-	defer l.memory.mu.Unlock()
-	return l.memory.planner.Limits()
+func (l *Log) Heard() (n int) {
+	l.memory.Inspect(func(plan memory.Plan) { n = plan.Limits() })
+	return n
 }
 
 // HoldNodeLocks takes the locks that all partitions of the node share.
 func (l *Log) HoldNodeLocks() (release func()) {
-	l.memory.mu.Lock()
+	held, released := make(chan struct{}), make(chan struct{})
+	go l.memory.Inspect(func(memory.Plan) {
+		close(held)
+		<-released
+	})
+	<-held
 	l.groupCommit.mu.Lock()
 	return func() {
 		l.groupCommit.mu.Unlock()
-		l.memory.mu.Unlock()
+		close(released)
 	}
 }
 
@@ -23,7 +32,7 @@ func TxMessage(kind uint8, body []byte) string {
 		return ""
 	}
 	for i, name := range []string{"join", "calls", "prepare", "", "abort", "commit", "ask"} {
-		if name != "" && txDo(body[0])&(1<<i) != 0 {
+		if name != "" && wire.TxOp(body[0])&(1<<i) != 0 {
 			return name
 		}
 	}
@@ -32,14 +41,14 @@ func TxMessage(kind uint8, body []byte) string {
 
 // TxEntry names an entry of such a transaction; "": it is none.
 func TxEntry(entry []byte) string {
-	return map[uint8]string{kindPrepare: "prepared", kindDecide: "decided", kindFinish: "finished"}[entry[1]]
+	return map[uint8]string{wire.KindPrepare: "prepared", wire.KindDecide: "decided", wire.KindFinish: "finished"}[entry[1]]
 }
 
 // Evict queues an eviction of the node's policy. What it returns is closed when that has ended.
 func (l *Log) Evict(p int, bytes int64) <-chan struct{} {
 	ended := make(chan struct{})
 	pt := &l.parts[p]
-	b := pt.newEviction(&eviction{bytes: bytes})
+	b := pt.newEviction(pt.memory.BeginEviction(bytes, ""))
 	done := b.done
 	b.done = func(b *batch, err error) {
 		done(b, err)
@@ -52,12 +61,12 @@ func (l *Log) Evict(p int, bytes int64) <-chan struct{} {
 // ProposeIn queues a write in one partition, and does not wait for it.
 func (l *Log) ProposeIn(p int, words ...string) {
 	b := newBatch()
-	b.p, b.flags, b.done = p, flagWrites, func(*batch, error) {}
+	b.p, b.Flags, b.done = p, wire.FlagWrites, func(*batch, error) {}
 	var args [][]byte
 	for _, word := range words {
 		args = append(args, []byte(word))
 	}
-	b.add(args)
+	b.Add(args)
 	l.parts[p].push(b, false)
 }
 
@@ -65,7 +74,7 @@ func (l *Log) ProposeIn(p int, words ...string) {
 func (l *Log) Needs(p int, calls [][][]byte) int64 {
 	var b batch
 	for _, args := range calls {
-		b.add(args)
+		b.Add(args)
 	}
 	l.parts[p].forecast(&b)
 	return b.needs()
@@ -74,7 +83,7 @@ func (l *Log) Needs(p int, calls [][][]byte) int64 {
 // TryLock has transaction n lock partition p out of order and reserve memory there. It reports
 // whether it got the lock, which lasts for coordinatorSilent.
 func (l *Log) TryLock(n uint64, p int, needs int64) bool {
-	co := coordinator{log: l, id: txID{n: n}}
-	answer, err := l.askTx(p, co.joinText(txJoin|txTry, p, needs, nil, nil))
-	return err == nil && txStatus(answer[0]) == txDone
+	co := coordinator{log: l, id: wire.TxID{Number: n}}
+	answer, err := l.askTx(p, co.joinText(wire.TxJoin|wire.TxTry, p, needs, nil, nil))
+	return err == nil && wire.TxStatus(answer[0]) == wire.TxDone
 }

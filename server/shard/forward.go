@@ -15,6 +15,7 @@ import (
 	"github.com/cachedserver/cached/server/command"
 
 	"github.com/cachedserver/cached/protocol/pack"
+	"github.com/cachedserver/cached/server/shard/wire"
 )
 
 // Kinds of messages between nodes.
@@ -108,12 +109,12 @@ var messageBuffers = sync.Pool{New: func() any { return new([cluster.CopyLimit]b
 //
 //	how many | (partition, batch)* | the client of each | optional read checks (see checkSize)
 func encodeBatches(scratch *[cluster.CopyLimit]byte, list []*batch) []byte {
-	if b := list[0]; len(list) == 1 && b.frame != nil && !wantsCheck(b) {
-		return b.enclose(binary.AppendUvarint([]byte{1}, uint64(b.p)), binary.AppendUvarint(nil, b.client))
+	if b := list[0]; len(list) == 1 && b.Framed() && !wantsCheck(b) {
+		return b.Enclose(binary.AppendUvarint([]byte{1}, uint64(b.p)), binary.AppendUvarint(nil, b.client))
 	}
 	body := binary.AppendUvarint(slices.Grow(scratch[:0], 8+sizeOf(list)+(8+checkSize)*len(list)), uint64(len(list)))
 	for _, b := range list {
-		body = b.append(binary.AppendUvarint(body, uint64(b.p)))
+		body = b.Append(binary.AppendUvarint(body, uint64(b.p)))
 	}
 	for _, b := range list {
 		body = binary.AppendUvarint(body, b.client)
@@ -132,8 +133,8 @@ func (l *Log) call(node cluster.NodeID, list []*batch) {
 	defer messageBuffers.Put(scratch)
 	body := encodeBatches(scratch, list)
 	for _, b := range list {
-		l.traffic.sent.Add(int64(b.n))
-		if b.has(flagBlocks) {
+		l.traffic.sent.Add(int64(b.Count))
+		if b.Has(wire.FlagBlocks) {
 			l.blockedAt(b, node)
 		}
 	}
@@ -180,7 +181,7 @@ func (l *Log) awaitBatches(node cluster.NodeID, list []*batch) *remoteCall {
 	call := &remoteCall{node: node, parts: make([]remotePart, len(list))}
 	for i, b := range list {
 		call.parts[i].p = b.p
-		if !b.has(flagBlocks) {
+		if !b.Has(wire.FlagBlocks) {
 			call.parts[i].deadline = b.deadline
 		}
 	}
@@ -197,7 +198,7 @@ const heldPastDeadline = 500
 func (b *batch) answered(err error) {
 	l := b.inflight.log
 	switch {
-	case err == nil && b.has(flagBlocks) && b.maybeLogged && b.refusedBusy():
+	case err == nil && b.Has(wire.FlagBlocks) && b.maybeLogged && b.refusedBusy():
 		l.retries.add(b) // an earlier attempt still waits there, or was served: its reply is to be had when the partition is free
 		return
 	case err == nil:
@@ -208,7 +209,7 @@ func (b *batch) answered(err error) {
 	case !errors.Is(err, errNotLogged) && !errors.Is(err, cluster.ErrNotLeader):
 		b.maybeLogged = true
 	}
-	if b.has(flagBlocks) && !b.maybeLogged { // surely not run
+	if b.Has(wire.FlagBlocks) && !b.maybeLogged { // surely not run
 		l.renumber(b)
 	}
 	full := errors.Is(err, errHeld) && !b.maybeLogged
@@ -216,13 +217,13 @@ func (b *batch) answered(err error) {
 	if held && b.tries == 0 {
 		b.deadline = nowMs() + l.timeout().Milliseconds()
 	}
-	if b.tries++; !l.closed.Load() && (!full && nowMs() < b.deadline && !l.noMajority(b.p) || b.has(flagBlocks)) {
+	if b.tries++; !l.closed.Load() && (!full && nowMs() < b.deadline && !l.noMajority(b.p) || b.Has(wire.FlagBlocks)) {
 		l.retries.add(b)
 		return
 	}
 	why := errDown
 	switch {
-	case b.maybeLogged && b.has(flagWrites):
+	case b.maybeLogged && b.Has(wire.FlagWrites):
 		why = errUnknown
 	case b.maybeLogged && held && !l.closed.Load() && l.hasLeader(b.p): // the bus timed out
 		why = errLocked
@@ -231,18 +232,18 @@ func (b *batch) answered(err error) {
 	case full:
 		why = errLogFull
 	}
-	b.answer = refuse(b.n, why)
+	b.answer = refuse(b.Count, why)
 	b.finish()
 }
 
 // finish tells the calls that the batch is of.
 func (b *batch) finish() {
 	f, l := b.inflight, b.inflight.log
-	if b.has(flagBlocks) {
+	if b.Has(wire.FlagBlocks) {
 		l.unblocked(b)
 	}
-	if b.seq != 0 && !b.has(flagBlocks) {
-		for _, next := range l.parts[b.p].sequencer.release(b.seq) {
+	if b.Seq != 0 && !b.Has(wire.FlagBlocks) {
+		for _, next := range l.parts[b.p].sequencer.release(b.Seq) {
 			l.route(next)
 		}
 	}
@@ -332,7 +333,7 @@ func (r *retries) again() bool {
 			b.finish()
 			continue
 		}
-		if b.has(flagBlocks) {
+		if b.Has(wire.FlagBlocks) {
 			b.spendTimeout(r.log.o.Table)
 		}
 		r.log.route(b)
@@ -344,23 +345,23 @@ func (r *retries) again() bool {
 // leader begins to count.
 func (b *batch) spendTimeout(table *command.Table) {
 	now := nowMs()
-	d := pack.Reader{Rest: bytes.Clone(b.body)}
-	args := readArgs(&d, nil)
+	d := pack.Reader{Rest: bytes.Clone(b.Body)}
+	args := wire.ReadArgs(&d, nil)
 	cmd, err := table.Resolve(args)
 	if err != nil || now == b.waits {
 		return
 	}
 	cmd.SpendTimeout(args, now-b.waits)
-	b.waits, b.body, b.n = now, nil, 0 // an earlier attempt may still refer to the body
-	b.add(args)
+	b.waits, b.Body, b.Count = now, nil, 0 // an earlier attempt may still refer to the body
+	b.Add(args)
 }
 
 // unknownToSome tells whether a batch has a call that nodes of an earlier release do not know. They
 // pass on what they do not understand, as SET with a newer option: replicas get its effect then.
 func (l *Log) unknownToSome(b *batch) bool {
 	var args [][]byte
-	for d := (pack.Reader{Rest: b.body}); d.More(); {
-		args = readArgs(&d, args)
+	for d := (pack.Reader{Rest: b.Body}); d.More(); {
+		args = wire.ReadArgs(&d, args)
 		if cmd, err := l.o.Table.Resolve(args); err == nil && cmd.Recent != nil && cmd.Recent(args) > l.cluster.Feature() {
 			return true
 		}
@@ -382,20 +383,20 @@ func (l *Log) serveBatches(from cluster.NodeID, body []byte, reply func([]byte))
 	for range n {
 		b := newBatch()
 		b.p = int(d.Uvarint())
-		kept := b.body
-		b.decode(&d)
+		kept := b.Body
+		b.Decode(&d)
 		if !owned {
-			commands := b.body
-			b.body = kept[:0]
-			b.reserve(len(commands))
-			b.body = append(b.body, commands...)
+			commands := b.Body
+			b.Body = kept[:0]
+			b.Reserve(len(commands))
+			b.Body = append(b.Body, commands...)
 		}
 		if d.Bad || b.p >= len(l.parts) {
 			reply(nil)
 			return
 		}
 		s.list = append(s.list, b)
-		l.traffic.taken.Add(int64(b.n))
+		l.traffic.taken.Add(int64(b.Count))
 	}
 	for _, b := range s.list {
 		b.client = d.Uvarint()
@@ -406,7 +407,7 @@ func (l *Log) serveBatches(from cluster.NodeID, body []byte, reply func([]byte))
 		}
 	}
 	if owned {
-		s.list[0].adopt(body)
+		s.list[0].Adopt(body)
 	}
 	s.left.Store(int32(n))
 	till := nowMs() + l.timeout().Milliseconds() // in a queue that stands still
@@ -420,8 +421,8 @@ func (l *Log) serveBatches(from cluster.NodeID, body []byte, reply func([]byte))
 			b.done(b, errNotLogged)
 			continue
 		}
-		if b.has(flagWrites) && l.cluster.Feature() < meta.FeatureRelease3 && l.unknownToSome(b) {
-			b.flags |= flagSpeculate
+		if b.Has(wire.FlagWrites) && l.cluster.Feature() < meta.FeatureRelease3 && l.unknownToSome(b) {
+			b.Flags |= wire.FlagSpeculate
 		}
 		l.parts[b.p].enqueue(b, false)
 	}
@@ -449,7 +450,7 @@ func (s *forwardedBatches) end(i int, err error) {
 	defer messageBuffers.Put(scratch)
 	// A long answer with enough spare capacity becomes the message.
 	host := slices.IndexFunc(s.list, func(b *batch) bool {
-		return len(b.answer) > cluster.RecycleLimit && cap(b.answer) >= size && !b.has(flagWrites)
+		return len(b.answer) > cluster.RecycleLimit && cap(b.answer) >= size && !b.Has(wire.FlagWrites)
 	})
 	out := scratch[:0]
 	if host < 0 {

@@ -8,6 +8,7 @@ import (
 	"github.com/cachedserver/cached/server/engine"
 
 	"github.com/cachedserver/cached/protocol/pack"
+	"github.com/cachedserver/cached/server/shard/wire"
 )
 
 // inflight is the calls that a session submits together: a batch for each partition that
@@ -84,12 +85,12 @@ func (f *inflight) batch(p int, db int, proto int, noTouch bool) *batch {
 		return b
 	}
 	b := newBatch()
-	b.p, b.db, b.inflight = p, db, f
+	b.p, b.DB, b.inflight = p, db, f
 	if proto == 3 {
-		b.flags |= flagRESP3
+		b.Flags |= wire.FlagRESP3
 	}
 	if noTouch {
-		b.flags |= flagNoTouch
+		b.Flags |= wire.FlagNoTouch
 	}
 	f.batches = append(f.batches, b)
 	return b
@@ -122,12 +123,12 @@ func (f *inflight) Submit(completed func()) {
 // number gives a batch its number, by which it is known if it is sent again; false: there is
 // none now.
 func (pt *partition) number(b *batch) bool {
-	if !b.has(flagWrites) {
+	if !b.Has(wire.FlagWrites) {
 		return true
 	}
-	b.origin = pt.log.origin
-	if b.has(flagBlocks) {
-		b.seq = pt.log.longNumber()
+	b.Origin = pt.log.origin
+	if b.Has(wire.FlagBlocks) {
+		b.Seq = pt.log.longNumber()
 		return true
 	}
 	return pt.sequencer.next(b)
@@ -147,7 +148,7 @@ func (f *inflight) batchDone() {
 // Abandon tells that nobody waits any more: blocking calls end.
 func (f *inflight) Abandon() {
 	for _, b := range f.batches {
-		if b.has(flagBlocks) {
+		if b.Has(wire.FlagBlocks) {
 			f.log.cancel(b)
 		}
 	}
@@ -203,7 +204,9 @@ func (s *replySlot) write(out *protocol.Writer) (refused bool) {
 }
 
 // donatesAnswer reports whether a connection may keep the answer after the batch is freed. Shorter buffers are recycled.
-func (b *batch) donatesAnswer() bool { return cap(b.answer) > bufpool.Largest && !b.has(flagWrites) }
+func (b *batch) donatesAnswer() bool {
+	return cap(b.answer) > bufpool.Largest && !b.Has(wire.FlagWrites)
+}
 
 // writeReply writes a part of the batch's answer.
 func (b *batch) writeReply(out *protocol.Writer, reply []byte) {

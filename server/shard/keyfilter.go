@@ -7,6 +7,7 @@ import (
 	"github.com/cachedserver/cached/protocol/pack"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/shard/wire"
 )
 
 // keyFilter is a set of keys of any database, as one bit for each key's hash. It may hold more keys than were added.
@@ -90,8 +91,8 @@ func eachEffect(table *command.Table, effects []byte, visit func(*command.Comman
 func keysOfBatch(table *command.Table, b *batch) *keyFilter {
 	keys := new(keyFilter)
 	var args [][]byte
-	for d := (pack.Reader{Rest: b.body}); d.More(); {
-		args = readArgs(&d, args)
+	for d := (pack.Reader{Rest: b.Body}); d.More(); {
+		args = wire.ReadArgs(&d, args)
 		if cmd, err := table.Resolve(args); err != nil || !keys.add(cmd, args) {
 			return nil
 		}

@@ -5,6 +5,7 @@ import (
 
 	"github.com/cachedserver/cached/protocol/pack"
 	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/shard/wire"
 )
 
 // LargeWrite is the size from which the transient copies of a single write matter for the memory limit.
@@ -20,10 +21,10 @@ func (l *Log) Forwards(key []byte) bool { return l.up.Load() && !l.leads(l.partO
 // originals while the write is replicated. Batches of this size are never reused.
 func (f *inflight) adoptArguments(c *engine.Call) {
 	b := f.slots[0].b
-	if c.ReleaseArgs == nil || len(f.slots) != 1 || b == nil || b.frame == nil {
+	if c.ReleaseArgs == nil || len(f.slots) != 1 || b == nil || !b.Framed() {
 		return
 	}
-	c.Args, c.Keys = readArgs(&pack.Reader{Rest: b.body}, nil), nil
+	c.Args, c.Keys = wire.ReadArgs(&pack.Reader{Rest: b.Body}, nil), nil
 	c.ReleaseArgs()
 }
 

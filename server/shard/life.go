@@ -9,6 +9,7 @@ import (
 	"github.com/cachedserver/cached/server/engine"
 
 	"github.com/cachedserver/cached/protocol/pack"
+	"github.com/cachedserver/cached/server/shard/wire"
 )
 
 // What the read-through family needs of a partition: numbers that no earlier life of it
@@ -48,13 +49,13 @@ func (l *Log) quickHere(c *engine.Call, p int) bool {
 // quick answers a batch of one call in the same way. False: it has to be speculated.
 func (pt *partition) quick(b *batch) bool {
 	l := pt.log
-	if b.n != 1 || !pt.leads.Load() || b.has(flagNoLease) {
+	if b.Count != 1 || !pt.leads.Load() || b.Has(wire.FlagNoLease) {
 		return false
 	}
-	d := pack.Reader{Rest: b.body}
+	d := pack.Reader{Rest: b.Body}
 	r := l.readers.Get().(*reader)
 	defer l.readers.Put(r)
-	r.args = readArgs(&d, r.args)
+	r.args = wire.ReadArgs(&d, r.args)
 	cmd, err := l.o.Table.Resolve(r.args)
 	if err != nil || cmd.Quick == nil {
 		return false
@@ -81,9 +82,9 @@ func (pt *partition) quick(b *batch) bool {
 // runAgain runs a call again whose time has come, before it is ordered. It found nothing if
 // its wait is over by now, of all that was committed: whether that is so is known in its turn
 // only, and to the leader alone.
-func (pt *partition) runAgain(e *entry, x *blockedCall, kept *[]byte) {
-	if !x.isOver(e.now) {
-		pt.log.engine.SpeculateAgain(pt.call.DB, x.waiter, e.now, kept)
+func (pt *partition) runAgain(e *wire.Entry, x *blockedCall, kept *[]byte) {
+	if !x.isOver(e.Now) {
+		pt.log.engine.SpeculateAgain(pt.call.DB, x.waiter, e.Now, kept)
 		return
 	}
 	if x.waiter.Cancel() {
@@ -102,7 +103,7 @@ func (x *blockedCall) isOver(now int64) bool {
 // ring is what a waiting call's alarm does: it has the call run again in its turn.
 func (l *Log) ring(x *blockedCall) {
 	b := newBatch()
-	b.p, b.flags, b.again = x.part.p, flagWrites|flagSpeculate, x
+	b.p, b.Flags, b.again = x.part.p, wire.FlagWrites|wire.FlagSpeculate, x
 	b.done = func(b *batch, err error) {
 		b.again = nil
 		b.free()

@@ -12,6 +12,7 @@ import (
 	"github.com/cachedserver/cached/server/engine"
 
 	"github.com/cachedserver/cached/protocol/pack"
+	"github.com/cachedserver/cached/server/shard/wire"
 )
 
 // lockedFor is how many commands are applied under one hold of a partition's only stripe.
@@ -25,11 +26,11 @@ func (l *Log) Apply(p int, index, term uint64, raw []byte) {
 		pt.breakDown(err)
 		return
 	}
-	e, err := readEntry(raw)
+	e, err := wire.ReadEntry(raw)
 	if err != nil {
 		panic(fmt.Errorf("partition %d, entry %d: %w", p, index, err)) // of a version that this program must not join
 	}
-	e.index, e.term = index, term
+	e.Index, e.Term = index, term
 	l.collectBeforeApply(raw)
 	pr, err := pt.commit(&e)
 	if err != nil {
@@ -47,7 +48,7 @@ func (l *Log) Apply(p int, index, term uint64, raw []byte) {
 	}
 	leads := pt.leads.Load()
 	if leads {
-		pt.noteSize()
+		pt.memory.NoteSize()
 		pt.advance()
 	}
 	if leads || pr != nil {
@@ -57,9 +58,9 @@ func (l *Log) Apply(p int, index, term uint64, raw []byte) {
 
 // commit makes an entry part of the state, and returns the proposal that it is, if it is
 // one of ours. An error: the state has already what was never committed.
-func (pt *partition) commit(e *entry) (pr *proposal, err error) {
+func (pt *partition) commit(e *wire.Entry) (pr *proposal, err error) {
 	if pt.commitRun(e) {
-		pt.latestEntryTime.Store(max(pt.latestEntryTime.Load(), e.now))
+		pt.latestEntryTime.Store(max(pt.latestEntryTime.Load(), e.Now))
 		pt.admitWaiting()
 		return pt.proposalOf(e), nil
 	}
@@ -69,12 +70,12 @@ func (pt *partition) commit(e *entry) (pr *proposal, err error) {
 		if err := pt.finish(x, committed); err != nil {
 			return nil, err
 		}
-		pt.latestEntryTime.Store(max(pt.latestEntryTime.Load(), e.now))
+		pt.latestEntryTime.Store(max(pt.latestEntryTime.Load(), e.Now))
 		pr = pt.proposalOf(e)
 		pt.openGate(ranAhead | undecided)
 		return pr, nil
 	}
-	ahead, void := pt.speculated.Load(), e.isVoid()
+	ahead, void := pt.speculated.Load(), isVoid(e)
 	if ahead != nil && (void || !pt.isLastRun(ahead, e)) {
 		if err := pt.rollBackTo(ahead); err != nil {
 			return nil, err
@@ -98,32 +99,32 @@ func (pt *partition) commit(e *entry) (pr *proposal, err error) {
 		pt.apply(e, pr)
 	default:
 		pt.rememberCommitted(ahead)
-		pt.adopt(e, pr)            // the marks come before the gate opens
-		if e.kind != kindPrepare { // else it is ahead until the transaction is finished
+		pt.adopt(e, pr)                 // the marks come before the gate opens
+		if e.Kind != wire.KindPrepare { // else it is ahead until the transaction is finished
 			pt.releaseEvents(allRuns)
 			pt.dropSpeculation(ahead)
 			defer pt.openGate(ranAhead)
 		}
 	}
-	pt.latestEntryTime.Store(max(pt.latestEntryTime.Load(), e.now))
+	pt.latestEntryTime.Store(max(pt.latestEntryTime.Load(), e.Now))
 	return pr, nil
 }
 
 var errOvertaken = fmt.Errorf("shard: a write from another leader of the partition was committed before this write")
 
 // apply runs what an entry says. pr, if it is ours, gets the answers.
-func (pt *partition) apply(e *entry, pr *proposal) {
+func (pt *partition) apply(e *wire.Entry, pr *proposal) {
 	defer pt.releaseEntry()
-	d := pack.Reader{Rest: e.body}
-	switch e.kind {
-	case kindBatches:
+	d := pack.Reader{Rest: e.Body}
+	switch e.Kind {
+	case wire.KindBatches:
 		pt.begin(e)
 		pt.call.DB.MuteLookups(pr == nil) // only the proposer counts hits and misses
 		defer pt.call.DB.MuteLookups(false)
 		pt.prefetch.begin(d)
 		for i := 0; d.More(); i++ {
 			var b batch
-			b.decode(&d)
+			b.Decode(&d)
 			if pr != nil {
 				b.client = pr.batches[i].client
 			}
@@ -132,63 +133,63 @@ func (pt *partition) apply(e *entry, pr *proposal) {
 				pr.batches[i].answer = append(pr.batches[i].answer[:0], b.answer...)
 			}
 		}
-	case kindEffects:
+	case wire.KindEffects:
 		pt.begin(e)
 		pt.remember(e, &d)
 		pt.redo(e, &d)
-	case kindDecide:
+	case wire.KindDecide:
 		pt.begin(e)
 		pt.noteDecided(e, &d)
 		pt.remember(e, &d)
 		pt.redo(e, &d)
-	case kindMirrors:
+	case wire.KindMirrors:
 		pt.applyMirrors(&d)
-	case kindPrepare:
+	case wire.KindPrepare:
 		pt.keepPrepared(e, pr)
-	case kindDigest:
+	case wire.KindDigest:
 		pt.digest(e, &d)
 	}
 	if d.Bad {
-		panic(fmt.Errorf("partition %d: %w", pt.p, errMalformed))
+		panic(fmt.Errorf("partition %d: %w", pt.p, wire.ErrMalformed))
 	}
 }
 
 // begin prepares the call for an entry.
-func (pt *partition) begin(e *entry) {
-	pt.beginLeaseEpoch(e.epoch)
+func (pt *partition) begin(e *wire.Entry) {
+	pt.beginLeaseEpoch(e.Epoch)
 	c := &pt.call
-	pt.setEntryVersion(e.version)
-	c.Now, c.Settings = e.now, pt.settings(e.limits)
-	c.Rand = command.NewRand(e.seed)
+	pt.setEntryVersion(e.Version)
+	c.Now, c.Settings = e.Now, pt.settings(e.Limits)
+	c.Rand = command.NewRand(e.Seed)
 	c.Origin, c.Node = 0, 0
 }
 
 // replay runs a batch, unless it was run before. Its answer is good until the next.
-func (pt *partition) replay(e *entry, b *batch) {
+func (pt *partition) replay(e *wire.Entry, b *batch) {
 	var w *originReplies
-	if b.seq != 0 {
-		w = pt.replies.of(b.origin, e.now)
-		switch known, answer := w.look(b.seq); known {
+	if b.Seq != 0 {
+		w = pt.replies.of(b.Origin, e.Now)
+		switch known, answer := w.look(b.Seq); known {
 		case alreadyApplied:
-			pt.prefetch.skip(b.n)
+			pt.prefetch.skip(b.Count)
 			b.answer = answer
-			e.seed += seedStep * uint64(b.n)
+			e.Seed += seedStep * uint64(b.Count)
 			return
 		case unknown:
-			pt.prefetch.skip(b.n)
-			b.answer = refuse(b.n, errUnknown)
-			e.seed += seedStep * uint64(b.n)
+			pt.prefetch.skip(b.Count)
+			b.answer = refuse(b.Count, errUnknown)
+			e.Seed += seedStep * uint64(b.Count)
 			return
 		}
 	}
 	pt.call.Changes = 0
 	b.answer = pt.runBatch(e, b, pt.answer[:0])
-	if b.has(flagBlocks) && pt.call.Changes == 0 { // it has no answer yet: pop.go
+	if b.Has(wire.FlagBlocks) && pt.call.Changes == 0 { // it has no answer yet: pop.go
 		b.answer = nil
 		return
 	}
 	if w != nil {
-		w.keep(b.seq, b.answer)
+		w.keep(b.Seq, b.answer)
 	}
 	if pt.answer = b.answer; cap(pt.answer) > maxKept {
 		pt.answer = nil
@@ -198,16 +199,16 @@ func (pt *partition) replay(e *entry, b *batch) {
 // runBatch runs the commands of a batch and appends their replies. Where the partition is
 // one stripe it is held for many commands; of several each command takes those of its keys,
 // so that reads of others need not wait.
-func (pt *partition) runBatch(e *entry, b *batch, answer []byte) []byte {
+func (pt *partition) runBatch(e *wire.Entry, b *batch, answer []byte) []byte {
 	if b.isAtomic() {
 		return pt.replayAtomic(e, b, answer)
 	}
 	c := &pt.call
 	pt.setClient(b)
-	d := pack.Reader{Rest: b.body}
+	d := pack.Reader{Rest: b.Body}
 	held, whole := 0, !pt.log.ks.MultiStripe()
 	for d.More() {
-		pt.args = readArgs(&d, pt.args)
+		pt.args = wire.ReadArgs(&d, pt.args)
 		if pt.prefetch.left == 0 {
 			if held > 0 {
 				c.DB.Unlock()
@@ -219,8 +220,8 @@ func (pt *partition) runBatch(e *entry, b *batch, answer []byte) []byte {
 		if whole && held == 0 {
 			c.DB.LockAll()
 		}
-		c.Rand = command.NewRand(e.seed)
-		e.seed += seedStep
+		c.Rand = command.NewRand(e.Seed)
+		e.Seed += seedStep
 		answer = pt.runCommand(e, c, b, answer)
 		if !whole {
 			continue
@@ -239,22 +240,22 @@ func (pt *partition) runBatch(e *entry, b *batch, answer []byte) []byte {
 // setClient makes the call run for the client of a batch.
 func (pt *partition) setClient(b *batch) {
 	c := &pt.call
-	c.DB.Select(b.db)
-	c.NoTouch = b.has(flagNoTouch)
-	c.Origin, c.Node = b.client, b.origin
+	c.DB.Select(b.DB)
+	c.NoTouch = b.Has(wire.FlagNoTouch)
+	c.Origin, c.Node = b.client, b.Origin
 	c.Budget = pt.log.newBudget(0)
 	pt.out.SetProto(protoOf(b))
 }
 
 func protoOf(b *batch) int {
-	if b.has(flagRESP3) {
+	if b.Has(wire.FlagRESP3) {
 		return 3
 	}
 	return 2
 }
 
 // runCommand runs the command in pt.args and appends its reply.
-func (pt *partition) runCommand(e *entry, c *engine.Call, b *batch, answer []byte) []byte {
+func (pt *partition) runCommand(e *wire.Entry, c *engine.Call, b *batch, answer []byte) []byte {
 	cmd, err := pt.resolve(b)
 	if err != nil {
 		pt.out.Error(err)
@@ -283,7 +284,7 @@ func (pt *partition) resolve(b *batch) (*command.Command, error) {
 		return nil, err
 	case cmd.Run == nil:
 		return nil, protocol.UnknownCommand(pt.args)
-	case b.has(flagNoMemory) && cmd.Is(command.DenyOOM):
+	case b.Has(wire.FlagNoMemory) && cmd.Is(command.DenyOOM):
 		return nil, protocol.ErrOOM
 	}
 	return cmd, nil
@@ -322,26 +323,26 @@ func refuse(n int, err protocol.Error) (answer []byte) {
 }
 
 // adopt takes note of effects that the keyspace has already.
-func (pt *partition) adopt(e *entry, pr *proposal) {
-	d := pack.Reader{Rest: e.body}
-	switch e.kind {
-	case kindEffects:
+func (pt *partition) adopt(e *wire.Entry, pr *proposal) {
+	d := pack.Reader{Rest: e.Body}
+	switch e.Kind {
+	case wire.KindEffects:
 		pt.remember(e, &d)
 		pt.markEffects(e, d)
-	case kindDecide:
+	case wire.KindDecide:
 		pt.noteDecided(e, &d)
 		pt.remember(e, &d)
 		pt.markEffects(e, d)
-	case kindPrepare:
+	case wire.KindPrepare:
 		pt.keepPrepared(e, pr)
 	}
 }
 
 // remember keeps the answers that effects come with.
-func (pt *partition) remember(e *entry, d *pack.Reader) {
+func (pt *partition) remember(e *wire.Entry, d *pack.Reader) {
 	eachAnswer(d, func(origin, seq uint64, answer []byte) {
 		if seq != 0 {
-			pt.replies.of(origin, e.now).keep(seq, answer)
+			pt.replies.of(origin, e.Now).keep(seq, answer)
 		}
 	})
 }
@@ -358,7 +359,7 @@ func eachAnswer(d *pack.Reader, visit func(origin, seq uint64, answer []byte)) {
 }
 
 // redo replays effects, and marks their keys.
-func (pt *partition) redo(e *entry, d *pack.Reader) {
+func (pt *partition) redo(e *wire.Entry, d *pack.Reader) {
 	effects := *d
 	pt.follower.redoing.Add(1)
 	defer pt.follower.redoing.Add(1)
@@ -368,7 +369,7 @@ func (pt *partition) redo(e *entry, d *pack.Reader) {
 }
 
 // replayEffects runs the commands of effects by a method of the engine.
-func (pt *partition) replayEffects(e *entry, d *pack.Reader, replay func(*engine.Engine, *engine.Call)) {
+func (pt *partition) replayEffects(e *wire.Entry, d *pack.Reader, replay func(*engine.Engine, *engine.Call)) {
 	c := &pt.call
 	c.DB.MuteLookups(true) // the leader counted them when it ran the commands
 	defer c.DB.MuteLookups(false)
@@ -386,7 +387,7 @@ func (pt *partition) replayEffects(e *entry, d *pack.Reader, replay func(*engine
 		c.DB.LockAll()
 		for _, args := range was.Commands {
 			if was.Now == 0 { // chosen by the leader's policy
-				c.DB.Begin(e.now, true)
+				c.DB.Begin(e.Now, true)
 				c.DB.Evicted(args[1])
 				continue
 			}

@@ -7,6 +7,7 @@ import (
 	"github.com/cachedserver/cached/protocol/pack"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/shard/wire"
 	"github.com/cachedserver/cached/server/store"
 )
 
@@ -23,8 +24,8 @@ type marker struct {
 	held   bool // the partition's stripes are locked
 }
 
-func (pt *partition) marker(e *entry, held bool) marker {
-	return marker{partition: pt, db: pt.call.DB, now: e.now, listed: e.version >= command.ListsChangesFrom, held: held}
+func (pt *partition) marker(e *wire.Entry, held bool) marker {
+	return marker{partition: pt, db: pt.call.DB, now: e.Now, listed: e.Version >= command.ListsChangesFrom, held: held}
 }
 
 // mayHaveMark reports whether a change to a key can affect its mark.
@@ -34,7 +35,7 @@ func (l *Log) mayHaveMark(key []byte) bool {
 }
 
 // markCall marks the changes of a call that has just been replayed.
-func (pt *partition) markCall(e *entry, c *engine.Call, held bool) {
+func (pt *partition) markCall(e *wire.Entry, c *engine.Call, held bool) {
 	if !pt.marked {
 		return
 	}
@@ -49,7 +50,7 @@ func (pt *partition) markCall(e *entry, c *engine.Call, held bool) {
 
 // markEffects marks what an entry's effects have changed, whether they were replayed or were there
 // already. d reads them.
-func (pt *partition) markEffects(e *entry, d pack.Reader) {
+func (pt *partition) markEffects(e *wire.Entry, d pack.Reader) {
 	if !pt.marked {
 		return
 	}
@@ -60,7 +61,7 @@ func (pt *partition) markEffects(e *entry, d pack.Reader) {
 			return // redo has looked at it
 		}
 		m.db.Select(int(was.DB))
-		m.db.Begin(e.now, true)
+		m.db.Begin(e.Now, true)
 		for _, args := range was.Commands {
 			if was.Now == 0 {
 				m.markEvicted(args[1])

@@ -10,13 +10,14 @@ import (
 
 	"github.com/cachedserver/cached/protocol/pack"
 	"github.com/cachedserver/cached/server/command"
+	"github.com/cachedserver/cached/server/shard/wire"
 	"github.com/cachedserver/cached/server/store"
 )
 
 // Keys that other clusters have a copy of are marked when an entry that changes them is applied
 // (store.Mark): on every replica alike, so that whoever leads next knows what is still to be sent.
 // Package mirror sends it. What is mirrored is said by the cluster's metadata, and comes into a
-// partition's state by an entry of its own (kindMirrors), as does how far each mirror has come.
+// partition's state by an entry of its own (wire.KindMirrors), as does how far each mirror has come.
 
 // Mirror is another cluster that gets a copy of the keys with some prefixes.
 type Mirror struct {
@@ -139,7 +140,7 @@ func (pt *partition) flushedDatabases() map[int]uint64 {
 	return nil
 }
 
-// entry kindMirrors has one of these.
+// entry wire.KindMirrors has one of these.
 const (
 	mirrorsAre       = 1 // how many, (name, version, names, how many, prefix*)*: others are none any more
 	mirrorHasCome    = 2 // name, order, time, peer
@@ -291,7 +292,7 @@ func (pt *partition) readMarks(d *pack.Reader) error {
 		flushed[db] = d.Uvarint()
 	}
 	if d.Bad {
-		return errMalformed
+		return wire.ErrMalformed
 	}
 	pt.flushed.Store(&flushed)
 	pt.setMirrors(list)

@@ -1,143 +1,118 @@
 package shard
 
 import (
-	"sync"
-	"sync/atomic"
-	"time"
+	"context"
 
 	"github.com/cachedserver/cached/cluster"
-	"github.com/cachedserver/cached/server/shard/budget"
+	"github.com/cachedserver/cached/server/shard/memory"
 	"github.com/cachedserver/cached/server/store"
 )
 
-// This file connects the memory planner (package budget) to the node. memoryLoop measures the
-// partitions (measure.go), admits waiting writes (admission.go), sends the planner's reports
-// and starts its evictions (evict.go).
+// This file presents the log and its partitions to package memory. admission.go does the same
+// for batches, and evict.go logs the evictions that the package requests.
 
-// memoryPoll is the interval of memoryLoop while it waits for another node or for a commit.
-const memoryPoll = 4 * time.Millisecond
+// longTransaction is how long, in ms, a transaction may hold a partition before others evict in its place.
+const longTransaction = 20
 
-// memory is the state of admission and eviction. mu is taken before any partition.mu.
-type memory struct {
-	mu        sync.Mutex
-	planner   *budget.Planner // guarded by mu
-	waiting   []*waitingWrite // guarded by mu; oldest first
-	announced *waitingWrite   // guarded by mu; nil: none
-
-	updates   atomic.Uint64 // counts the planner's updates that invalidate credits
-	tolerance atomic.Int64  // Planner.Tolerance at the last update
-	backlog   atomic.Int64  // see Log.Backlog
-	wake      chan struct{}
+func (l *Log) newMemoryController() *memory.Controller {
+	return memory.New(memory.Options{Keyspace: l.ks, Host: memoryHost{l}, Origin: l.origin, MaxWait: l.o.Timeout / 2,
+		ReportKind: castUsage, LegacyReportKind: castMemory})
 }
 
-// memoryLoop runs whenever the usage changes noticeably, a report arrives or a write waits.
-func (l *Log) memoryLoop() {
-	poll := time.NewTimer(memoryPoll)
-	defer poll.Stop()
-	for {
-		select {
-		case <-l.quit:
-			l.abandonWaiting()
-			return
-		case <-l.memory.wake:
-		case <-poll.C:
-		}
-		poll.Stop()
-		if l.balanceMemory() {
-			poll.Reset(memoryPoll)
-		}
-	}
-}
+// Backlog returns the bytes by which this node's replicas will grow when they catch up with their
+// leaders. The leaders already count these bytes against the node's memory.
+func (l *Log) Backlog() int64 { return l.memory.Backlog() }
 
-// balanceMemory is one iteration of memoryLoop. It returns true if work remains.
-func (l *Log) balanceMemory() (unfinished bool) {
-	m := &l.memory
-	m.mu.Lock()
-	legacy := l.updatePlanner()
-	released := l.releaseWaiting()
-	var reports []budget.Message
-	if !legacy && len(released) == 0 { // a report must include the released writes, so it follows their push
-		reports = m.planner.Reports(false)
-	}
-	x, evict := m.planner.NextEviction()
-	if evict = evict && l.parts[x.Partition].takesEviction() && !l.evictionPaused(nowMs()); evict {
-		m.planner.Evicted()
-	}
-	unfinished = len(m.waiting) > 0 || m.planner.Short()
-	m.mu.Unlock()
+// BoundChanged reports a new maxmemory to the other nodes immediately, so that it applies to
+// every write that this node forwards from now on.
+func (l *Log) BoundChanged() { l.memory.Broadcast() }
 
-	l.castAll(castUsage, reports)
-	if evict {
-		pt := &l.parts[x.Partition]
-		pt.push(pt.newEviction(&eviction{bytes: x.Bytes, prefix: x.Prefix}), false)
-	}
-	for _, b := range released {
-		l.parts[b.p].push(b, true)
-	}
-	if len(released) > 0 {
-		l.groupCommit.soon()
-		signal(m.wake)
-	}
-	return unfinished
-}
+// Full reports whether a write that needs memory would be refused. It is for commands that are
+// checked without a leader: those that MULTI queues, scripts, and the server's own. With several
+// partitions it returns false, because only the leader can tell.
+func (l *Log) Full() bool { return l.onePartition() && l.AnyFull() }
 
-// broadcastMemory sends this node's report to all others.
-func (l *Log) broadcastMemory() {
-	m := &l.memory
-	m.mu.Lock()
-	var reports []budget.Message
-	kind := uint8(castUsage)
-	if l.updatePlanner() {
-		kind, reports = castMemory, m.planner.LegacyReports(l.ks.Dataset())
-		l.updatePlanner()
-	} else {
-		reports = m.planner.Reports(true)
-	}
-	if m.planner.Short() {
-		signal(m.wake)
-	}
-	m.mu.Unlock()
-	l.castAll(kind, reports)
-}
+// AnyFull reports whether any partition would refuse a write that needs memory.
+func (l *Log) AnyFull() bool { return l.memory.AnyFull() }
 
-// BoundChanged tells the other nodes of a new maxmemory at once, so that what this node
-// sends them from now on is judged by it.
-func (l *Log) BoundChanged() {
-	if l.up.Load() {
-		l.broadcastMemory()
-	}
+// PrepareResync waits until evictions have made room on a node for its new replica of partition p.
+func (l *Log) PrepareResync(ctx context.Context, p int, to cluster.NodeID) error {
+	return l.memory.PrepareResync(ctx, p, to)
 }
 
 // reportedKeyAges estimates the ages of a partition's keys from the report of its leader.
 func (l *Log) reportedKeyAges(p int) store.KeyAges {
-	l.memory.mu.Lock()
-	bytes, coldness := l.memory.planner.Reported(p)
-	l.memory.mu.Unlock()
+	var bytes int64
+	var coldness uint64
+	l.memory.Inspect(func(plan memory.Plan) { bytes, coldness = plan.Reported(p) })
 	return l.ks.EstimateKeyAges(bytes, coldness, nowMs())
 }
 
-func (l *Log) castAll(kind uint8, list []budget.Message) {
-	for _, m := range list {
-		l.cluster.Cast(m.To, kind, m.Body)
+// memoryHost implements memory.Host.
+type memoryHost struct{ l *Log }
+
+func (h memoryHost) Partition(p int) memory.Partition { return memoryPartition{&h.l.parts[p]} }
+func (h memoryHost) EvictionPaused(now int64) bool    { return h.l.evictionPaused(now) }
+func (h memoryHost) Flush()                           { h.l.groupCommit.soon() }
+
+// memoryPartition implements memory.Partition.
+type memoryPartition struct{ pt *partition }
+
+func (m memoryPartition) Leads() bool              { return m.pt.leads.Load() }
+func (m memoryPartition) Evict(x *memory.Eviction) { m.pt.push(m.pt.newEviction(x), false) }
+
+func (m memoryPartition) CanEvict(now int64) bool {
+	if since := m.pt.since.Load(); since != 0 && now-since > longTransaction {
+		return false
 	}
+	m.pt.mu.Lock()
+	defer m.pt.mu.Unlock()
+	return !m.pt.logFull
 }
 
-// serveUsage receives a report. A new maxmemory takes effect before the sender's next message.
-func (l *Log) serveUsage(from cluster.NodeID, body []byte, _ func([]byte)) {
-	l.memory.mu.Lock()
-	defer l.memory.mu.Unlock()
-	if resized, err := l.memory.planner.Receive(from, body, nowMs()); err == nil && resized && l.up.Load() {
-		l.updatePlanner()
-	}
-	signal(l.memory.wake)
+func (m memoryPartition) LockQueue() memory.Queue {
+	m.pt.mu.Lock()
+	return lockedQueue(m)
 }
 
-// serveMemory receives a report in the format of earlier releases.
-func (l *Log) serveMemory(from cluster.NodeID, body []byte, _ func([]byte)) {
-	l.memory.mu.Lock()
-	defer l.memory.mu.Unlock()
-	if l.memory.planner.ReceiveLegacy(from, body, nowMs()) == nil && l.up.Load() {
-		l.updatePlanner()
+// lockedQueue implements memory.Queue for a partition whose mu is held.
+type lockedQueue struct{ pt *partition }
+
+func (q lockedQueue) Unlock() { q.pt.mu.Unlock() }
+
+func (q lockedQueue) SizeBeforeTx() (bytes int64, running bool) {
+	if s := q.pt.speculated.Load(); s != nil && s.alone {
+		return s.sizeBefore, true
 	}
-	signal(l.memory.wake)
+	return 0, false
+}
+
+func (q lockedQueue) Pending(prefix string) (waiting, applying int64) {
+	waiting = pendingBytes(q.pt.queued, prefix)
+	for _, pr := range q.pt.inflight {
+		switch {
+		case pr.effects: // the keyspace already has them
+		case pr.applying:
+			applying += pendingBytes(pr.batches, prefix)
+		default:
+			waiting += pendingBytes(pr.batches, prefix)
+		}
+	}
+	return waiting, applying
+}
+
+// pendingBytes returns by how much batches will change the size of a group.
+func pendingBytes(list []*batch, prefix string) (bytes int64) {
+	for _, b := range list {
+		bytes += b.admitted.BytesOf(prefix)
+		if prefix == "" {
+			for _, p := range b.admitted.Prefixes {
+				bytes -= p.Bytes
+			}
+		}
+		if b.evict != nil && b.evict.Prefix == prefix {
+			bytes -= b.evict.Freed()
+		}
+	}
+	return bytes
 }

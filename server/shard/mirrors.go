@@ -7,6 +7,7 @@ import (
 	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/protocol/pack"
 	"github.com/cachedserver/cached/server/command"
+	"github.com/cachedserver/cached/server/shard/wire"
 )
 
 // What package mirror needs of the partitions that this node leads.
@@ -51,8 +52,8 @@ func (pt *partition) proposeMirrors(body []byte) {
 	}
 	pr := pt.track(nil)
 	pt.mu.Unlock()
-	e := pt.head(kindMirrors, pr.proposalID)
-	pr.entry = append(e.appendHead(nil), body...)
+	e := pt.head(wire.KindMirrors, pr.proposalID)
+	pr.entry = append(e.AppendHead(nil), body...)
 	pt.log.cluster.Propose(pt.p, pr.entry, pr.failed)
 }
 

@@ -9,5 +9,5 @@ func (b *batch) needs() int64 {
 	if b.exclusive != nil {
 		return b.exclusive.batch.Needs + b.exclusive.reserved + b.growth
 	}
-	return int64(len(b.body)+len(b.body)/8+perCommand*b.n) + b.growth
+	return int64(len(b.Body)+len(b.Body)/8+perCommand*b.Count) + b.growth
 }

@@ -1,7 +1,7 @@
 package shard
 
 import (
-	"encoding/binary"
+	"github.com/cachedserver/cached/server/shard/wire"
 )
 
 // How a partition that has prepared a transaction learns whether that counts, if nobody tells it: it
@@ -19,12 +19,12 @@ func (pt *partition) askOutcome(now int64) {
 		return
 	}
 	x.asked = now
-	pt.log.askHome(x.id, pt.p, func(s txStatus) {
-		if s != txMoved {
+	pt.log.askHome(x.id, pt.p, func(s wire.TxStatus) {
+		if s != wire.TxMoved {
 			x.heard.Store(nowMs())
 		}
-		if s == txCommitted || s == txAborted {
-			pt.proposeFinish(x, s == txCommitted)
+		if s == wire.TxCommitted || s == wire.TxAborted {
+			pt.proposeFinish(x, s == wire.TxCommitted)
 		}
 	})
 }
@@ -37,42 +37,37 @@ func (pt *partition) homeIsDown(now int64) bool {
 		return false
 	}
 	silence := now - max(x.since, x.heard.Load())
-	return l.noMajority(x.id.home) || !x.finishing.Load() && silence > max(l.timeout(), coordinatorLost).Milliseconds()
+	return l.noMajority(x.id.Home) || !x.finishing.Load() && silence > max(l.timeout(), coordinatorLost).Milliseconds()
 }
 
-// askHome asks the leader of a transaction's home about its outcome; told gets txMoved if nobody
+// askHome asks the leader of a transaction's home about its outcome; told gets wire.TxMoved if nobody
 // knows, and may be called at once, or never.
-func (l *Log) askHome(id txID, p int, told func(txStatus)) {
-	if l.leads(id.home) {
+func (l *Log) askHome(id wire.TxID, p int, told func(wire.TxStatus)) {
+	if l.leads(id.Home) {
 		l.outcome(id, p, told)
 		return
 	}
-	node := l.remoteLeader(id.home)
+	node := l.remoteLeader(id.Home)
 	if node == "" {
-		told(txMoved)
+		told(wire.TxMoved)
 		return
 	}
-	l.cluster.CallAsync(node, callTx, txHead(txAsk, id, p), func(answer []byte, err error) {
+	l.cluster.CallAsync(node, callTx, wire.TxHead(wire.TxAsk, id, p), func(answer []byte, err error) {
 		if err != nil || len(answer) == 0 {
-			told(txMoved)
+			told(wire.TxMoved)
 			return
 		}
-		told(txStatus(answer[0]))
+		told(wire.TxStatus(answer[0]))
 	})
-}
-
-// txHead is what a message of a transaction begins with.
-func txHead(what txDo, id txID, p int) []byte {
-	return binary.AppendUvarint(id.append([]byte{byte(what)}), uint64(p))
 }
 
 // outcome tells whether a transaction counts for a partition that has prepared it, or still runs it.
 // It is final: all that was committed under earlier leaders of the home is applied here.
-func (l *Log) outcome(id txID, p int, told func(txStatus)) {
-	pt := &l.parts[id.home]
-	l.cluster.Barrier(id.home, func(err error) {
+func (l *Log) outcome(id wire.TxID, p int, told func(wire.TxStatus)) {
+	pt := &l.parts[id.Home]
+	l.cluster.Barrier(id.Home, func(err error) {
 		if err != nil {
-			told(txMoved)
+			told(wire.TxMoved)
 			return
 		}
 		now := pt.leadTerm()
@@ -82,34 +77,34 @@ func (l *Log) outcome(id txID, p int, told func(txStatus)) {
 		pt.txMu.Unlock()
 		switch {
 		case committed:
-			told(txCommitted)
-		case underway && id.term == now:
-			told(txUnderway)
+			told(wire.TxCommitted)
+		case underway && id.Term == now:
+			told(wire.TxUndecided)
 		default:
-			told(txAborted)
+			told(wire.TxAborted)
 		}
 	})
 }
 
 // beginTx names a transaction of a home that this node leads.
-func (pt *partition) beginTx() txID {
-	id := txID{home: pt.p, term: pt.leadTerm(), n: pt.log.origin + pt.log.long.Add(1)}
+func (pt *partition) beginTx() wire.TxID {
+	id := wire.TxID{Home: pt.p, Term: pt.leadTerm(), Number: pt.log.origin + pt.log.long.Add(1)}
 	pt.txMu.Lock()
 	defer pt.txMu.Unlock()
 	for other := range pt.underway { // order: each by itself
-		if other.term < id.term {
+		if other.Term < id.Term {
 			delete(pt.underway, other) // its outcome was not known when leadership went
 		}
 	}
 	if pt.underway == nil {
-		pt.underway = map[txID]struct{}{}
+		pt.underway = map[wire.TxID]struct{}{}
 	}
 	pt.underway[id] = struct{}{}
 	return id
 }
 
 // decidedTx says that no entry can commit a transaction any more, or that one has.
-func (pt *partition) decidedTx(id txID) {
+func (pt *partition) decidedTx(id wire.TxID) {
 	pt.txMu.Lock()
 	defer pt.txMu.Unlock()
 	delete(pt.underway, id)

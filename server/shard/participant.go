@@ -12,6 +12,7 @@ import (
 	"github.com/cachedserver/cached/server/engine"
 
 	"github.com/cachedserver/cached/protocol/pack"
+	"github.com/cachedserver/cached/server/shard/wire"
 )
 
 // participant is a transaction of another home as the leader of a partition runs it: an exclusive run
@@ -19,24 +20,24 @@ import (
 // has changed, and then that does.
 type participant struct {
 	log   *Log
-	id    txID
+	id    wire.TxID
 	p     int
 	turn  *exclusiveRun
 	batch engine.Batch
-	what  txDo // how it has begun
+	what  wire.TxOp // how it has begun
 	began time.Time
 
-	request  txRequest      // at hand
-	requests chan txRequest // those that follow
-	quit     chan struct{}  // closed when the transaction is aborted
-	verdict  chan txStatus  // what the home has answered
+	request  txRequest          // at hand
+	requests chan txRequest     // those that follow
+	quit     chan struct{}      // closed when the transaction is aborted
+	verdict  chan wire.TxStatus // what the home has answered
 	once     sync.Once
 	answer   []byte
 }
 
 // txRequest is a message to a participant.
 type txRequest struct {
-	what  txDo
+	what  wire.TxOp
 	body  pack.Reader
 	reply func([]byte)
 }
@@ -48,7 +49,7 @@ type participants struct {
 }
 
 type participantID struct {
-	tx txID
+	tx wire.TxID
 	p  int
 }
 
@@ -74,26 +75,26 @@ func (l *Log) serveTx(_ cluster.NodeID, body []byte, reply func([]byte)) {
 // handleTx is serveTx for a message that it may keep. reply may keep the answer.
 func (l *Log) handleTx(body []byte, reply func([]byte)) {
 	d := pack.Reader{Rest: body}
-	r := txRequest{what: txDo(d.Byte()), reply: reply}
-	id, p := readTxID(&d), int(d.Uvarint())
-	if r.body = d; d.Bad || p >= len(l.parts) || id.home >= len(l.parts) {
-		reply([]byte{byte(txMoved)})
+	r := txRequest{what: wire.TxOp(d.Byte()), reply: reply}
+	id, p := wire.ReadTxID(&d), int(d.Uvarint())
+	if r.body = d; d.Bad || p >= len(l.parts) || id.Home >= len(l.parts) {
+		reply([]byte{byte(wire.TxMoved)})
 		return
 	}
 	switch {
-	case r.what&txAsk != 0:
-		l.outcome(id, p, func(s txStatus) { reply([]byte{byte(s)}) })
-	case r.what&(txAbort|txCommit) != 0:
-		l.endTx(id, p, r.what&txCommit != 0)
+	case r.what&wire.TxAsk != 0:
+		l.outcome(id, p, func(s wire.TxStatus) { reply([]byte{byte(s)}) })
+	case r.what&(wire.TxAbort|wire.TxCommit) != 0:
+		l.endTx(id, p, r.what&wire.TxCommit != 0)
 		reply(nil)
-	case r.what&txJoin != 0:
+	case r.what&wire.TxJoin != 0:
 		l.join(id, p, r)
 	default:
 		l.participants.mu.Lock()
 		x := l.participants.all[participantID{id, p}]
 		l.participants.mu.Unlock()
 		if x == nil {
-			reply([]byte{byte(txMoved)})
+			reply([]byte{byte(wire.TxMoved)})
 			return
 		}
 		x.requests <- r // there is room: the coordinator waits for each answer
@@ -101,8 +102,8 @@ func (l *Log) handleTx(body []byte, reply func([]byte)) {
 }
 
 // join begins a run for a transaction, which answers when it has had its turn.
-func (l *Log) join(id txID, p int, r txRequest) {
-	x := &participant{log: l, id: id, p: p, requests: make(chan txRequest, 1), quit: make(chan struct{}), verdict: make(chan txStatus, 1)}
+func (l *Log) join(id wire.TxID, p int, r txRequest) {
+	x := &participant{log: l, id: id, p: p, requests: make(chan txRequest, 1), quit: make(chan struct{}), verdict: make(chan wire.TxStatus, 1)}
 	x.what, x.began = r.what, time.Now()
 	x.batch = engine.Batch{DB: l.ks.View(), Now: nowMs(), MayRunLong: true, Out: new(protocol.Writer), Body: x.body}
 	x.batch.OutOfMemory = func() error { return protocol.ErrOOM }
@@ -115,7 +116,7 @@ func (l *Log) join(id txID, p int, r txRequest) {
 	}
 	x.request = r
 	if r.body.Bad || !l.leads(p) {
-		r.reply([]byte{byte(txMoved)})
+		r.reply([]byte{byte(wire.TxMoved)})
 		return
 	}
 	key := participantID{id, p}
@@ -133,16 +134,16 @@ func (l *Log) join(id txID, p int, r txRequest) {
 		x.drop()
 	})
 	if !ran {
-		r.reply([]byte{byte(txMoved)})
+		r.reply([]byte{byte(wire.TxMoved)})
 	}
 }
 
 // patience is how long the run waits for its turn.
 func (x *participant) patience() time.Duration {
 	switch {
-	case x.what&txAtOnce != 0:
+	case x.what&wire.TxParallel != 0:
 		return atOnceWithin
-	case x.what&txTry != 0:
+	case x.what&wire.TxTry != 0:
 		return tryWithin
 	}
 	return turnWithin
@@ -151,14 +152,14 @@ func (x *participant) patience() time.Duration {
 // waitsOn tells whether a run that was tried beside others goes on waiting: nobody is in the partition who may wait for one that
 // the transaction holds.
 func (x *participant) waitsOn(pt *partition) bool {
-	return x.what&txAtOnce != 0 && !pt.unprepared.Load() && time.Since(x.began) < turnWithin
+	return x.what&wire.TxParallel != 0 && !pt.unprepared.Load() && time.Since(x.began) < turnWithin
 }
 
 // drop refuses a message that came when the run had ended.
 func (x *participant) drop() {
 	select {
 	case r := <-x.requests:
-		r.reply([]byte{byte(txMoved)})
+		r.reply([]byte{byte(wire.TxMoved)})
 	default:
 	}
 }
@@ -167,28 +168,28 @@ func (x *participant) drop() {
 func (x *participant) run() {
 	x.turn = &exclusiveRun{batch: &x.batch, participant: x}
 	err := x.log.takeTurn(x.p, x.turn)
-	status := txDone
+	status := wire.TxDone
 	switch {
 	case x.batch.TooLong > 0:
-		x.reply(txRefused, []byte(err.Error()))
+		x.reply(wire.TxRefused, []byte(err.Error()))
 		return
 	case errors.Is(err, protocol.ErrBusy):
-		status = txBusy
+		status = wire.TxBusy
 	case err != nil || x.batch.Cut:
-		status = txMoved
+		status = wire.TxMoved
 	case x.batch.Err != nil:
-		status = txFull
+		status = wire.TxFull
 	case x.batch.Broken:
-		status = txBroken
+		status = wire.TxBroken
 	}
 	prepared := x.log.parts[x.p].prepared.Load()
 	mine := prepared != nil && prepared.id == x.id
-	if status == txDone {
+	if status == wire.TxDone {
 		x.answer[0] = 0
 		if mine {
 			x.answer[0] = 1
 		}
-		x.reply(txDone, x.answer)
+		x.reply(wire.TxDone, x.answer)
 	} else {
 		x.reply(status, nil)
 	}
@@ -198,7 +199,7 @@ func (x *participant) run() {
 }
 
 // reply answers the message at hand. It takes ownership of rest.
-func (x *participant) reply(s txStatus, rest []byte) {
+func (x *participant) reply(s wire.TxStatus, rest []byte) {
 	if x.request.reply == nil {
 		return
 	}
@@ -210,20 +211,20 @@ func (x *participant) reply(s txStatus, rest []byte) {
 func (x *participant) body(tx *engine.Tx) {
 	for {
 		x.answer = make([]byte, 1, 64)
-		for x.request.what&txCalls != 0 && x.request.body.More() {
-			call := readTxCall(&x.request.body)
+		for x.request.what&wire.TxCalls != 0 && x.request.body.More() {
+			call := wire.ReadTxCall(&x.request.body)
 			if x.request.body.Bad {
 				tx.Cut()
 				return
 			}
 			switch {
-			case call.flags&txBlockReads != 0:
+			case call.Flags&wire.CallBlockReads != 0:
 				x.turn.blockReads()
-			case call.flags&txUsage != 0:
+			case call.Flags&wire.CallUsage != 0:
 				x.answer = binary.LittleEndian.AppendUint64(x.answer, uint64(tx.Memory()))
-			case call.flags&txCut == 0:
+			case call.Flags&wire.CallCut == 0:
 				x.answer = x.log.runTxCall(tx.RunHere, &x.batch, call, x.answer)
-			case x.log.addToCut(call.client, x.p):
+			case x.log.addToCut(call.Client, x.p):
 				x.answer = append(x.answer, x.log.cluster.ID()...)
 			default:
 				tx.Cut()
@@ -231,12 +232,12 @@ func (x *participant) body(tx *engine.Tx) {
 			}
 		}
 		x.request.body = pack.Reader{} // so that the message can be collected
-		if x.request.what&txPrepare != 0 {
+		if x.request.what&wire.TxPrepare != 0 {
 			return
 		}
 		more := false
 		if !x.turn.yield(func() {
-			x.reply(txDone, x.answer)
+			x.reply(wire.TxDone, x.answer)
 			more = x.next()
 		}) || !more {
 			tx.Cut()
@@ -259,9 +260,9 @@ func (x *participant) next() bool {
 		case <-x.log.quit:
 			return false
 		case s := <-x.verdict:
-			if s == txUnderway {
+			if s == wire.TxUndecided {
 				heard = time.Now()
-			} else if s != txMoved {
+			} else if s != wire.TxMoved {
 				return false
 			}
 			continue
@@ -271,10 +272,10 @@ func (x *participant) next() bool {
 			return false
 		}
 		ask.Reset(coordinatorSilent)
-		if !x.id.hasHome() {
+		if !x.id.HasHome() {
 			continue
 		}
-		x.log.askHome(x.id, x.p, func(s txStatus) {
+		x.log.askHome(x.id, x.p, func(s wire.TxStatus) {
 			select {
 			case x.verdict <- s:
 			default:
@@ -295,7 +296,7 @@ func (x *participant) aborted() bool {
 }
 
 // endTx ends a transaction's part as its home has decided.
-func (l *Log) endTx(id txID, p int, committed bool) {
+func (l *Log) endTx(id wire.TxID, p int, committed bool) {
 	l.participants.mu.Lock()
 	x := l.participants.all[participantID{id, p}]
 	l.participants.mu.Unlock()

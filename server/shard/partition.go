@@ -10,6 +10,8 @@ import (
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/shard/memory"
+	"github.com/cachedserver/cached/server/shard/wire"
 	"github.com/cachedserver/cached/server/store"
 )
 
@@ -37,8 +39,8 @@ type partition struct {
 	sequencer    sequencer // of the batches that go from here to this partition
 	transactions sequencer // of the transactions
 
-	evictionState
-	measured measurement
+	memory    *memory.Account
+	evictedTo atomic.Uint64 // the last applied index when an eviction last succeeded
 
 	lacked *[]Rule // of tick: the rules of which some were lacking when it looked last
 
@@ -67,7 +69,6 @@ type writeQueue struct {
 	broken         bool        // guarded by mu; ahead of what was committed: serves never again
 
 	queuedBatches, queuedBytes atomic.Int64 // of queued, for those who do not hold mu
-	credit                     credit       // guarded by mu
 }
 
 // applyState is what entries are applied with.
@@ -82,7 +83,7 @@ type applyState struct {
 	answer        []byte // scratch
 	prefetch      keyPrefetch
 	replies       replyCache
-	limits        limits
+	limits        wire.Limits
 	given         *command.Settings // what settings was made of
 	mine          command.Settings  // the settings of the entry at hand
 	servedBlocked []*batch          // blocking calls that the run at hand has served
@@ -92,7 +93,7 @@ type applyState struct {
 }
 
 func (pt *partition) open(l *Log, p int) {
-	pt.log, pt.p = l, p
+	pt.log, pt.p, pt.memory = l, p, l.memory.Account(p)
 	pt.history.base = l.origin
 	pt.db = l.ks.View()
 	pt.db.RestrictTo(p)
@@ -141,18 +142,23 @@ func (pt *partition) latestTime() int64 {
 	return max(pt.latestEntryTime.Load(), pt.latestRunTime.Load())
 }
 
+const (
+	seedStep = 0x9e3779b97f4a7c15 // between the seeds of an entry's commands
+	seedJump = 0xd1342543de82ef95 // between the seeds of entries
+)
+
 // head begins an entry of ours.
-func (pt *partition) head(kind uint8, run uint64) entry {
+func (pt *partition) head(kind uint8, run uint64) wire.Entry {
 	s := pt.log.o.Settings()
 	version, now := pt.log.version(), pt.now()
 	if version > 1 && pt.lastEntryVersion.Load() <= 1 {
 		now = max(now, pt.latestTime()+1) // by the old rules keys are gone that would live on now
 	}
-	return entry{
-		version: version, kind: kind, proposer: pt.log.origin, proposalID: run,
-		epoch: pt.log.epoch(pt.p),
-		now:   now, seed: pt.log.seed.Add(seedJump),
-		limits: limits{uint64(s.MaxString), uint64(s.SparseHLL)},
+	return wire.Entry{
+		Version: version, Kind: kind, Proposer: pt.log.origin, ProposalID: run,
+		Epoch: pt.log.epoch(pt.p),
+		Now:   now, Seed: pt.log.seed.Add(seedJump),
+		Limits: wire.Limits{MaxString: uint64(s.MaxString), SparseHLL: uint64(s.SparseHLL)},
 	}
 }
 
@@ -172,14 +178,14 @@ func (pt *partition) breakDown(why error) {
 
 // proposalOf finds the proposal in flight that an entry is; nil if it is not ours. It stays
 // in flight until it was applied, so that no speculation begins meanwhile.
-func (pt *partition) proposalOf(e *entry) *proposal {
-	if e.proposer != pt.log.origin {
+func (pt *partition) proposalOf(e *wire.Entry) *proposal {
+	if e.Proposer != pt.log.origin {
 		return nil
 	}
 	pt.mu.Lock()
 	defer pt.mu.Unlock()
 	for _, pr := range pt.inflight {
-		if pr.proposalID == e.proposalID {
+		if pr.proposalID == e.ProposalID {
 			pr.applying = true
 			return pr
 		}
@@ -225,7 +231,7 @@ func (pt *partition) becomeLeader(term uint64) {
 	if rules := pt.log.rules.Load(); rules != nil {
 		if b := pt.lacking(*rules); b != nil { // before whatever depends on it
 			pt.queued = append(pt.queued, b)
-			pt.count(1, b.size())
+			pt.count(1, b.Size())
 		}
 	}
 	pt.leads.Store(!pt.broken)
@@ -252,11 +258,11 @@ func (pt *partition) notifyLeadership(term uint64, leads bool) {
 }
 
 // settings are those of an entry: this node's, with the limits that the entry names.
-func (pt *partition) settings(lim limits) *command.Settings {
+func (pt *partition) settings(lim wire.Limits) *command.Settings {
 	if now := pt.log.o.Settings(); now != pt.given || lim != pt.limits {
 		pt.given, pt.limits = now, lim
 		pt.mine = *now
-		pt.mine.MaxString, pt.mine.SparseHLL = int64(lim.longest), int(lim.sparse)
+		pt.mine.MaxString, pt.mine.SparseHLL = int64(lim.MaxString), int(lim.SparseHLL)
 	}
 	return &pt.mine
 }

@@ -6,6 +6,7 @@ import (
 	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/shard/wire"
 )
 
 // MayOvertake reports whether a command could take effect before one of the collected calls if they
@@ -14,7 +15,7 @@ import (
 func (l *Log) MayOvertake(calls engine.Inflight, cmd *command.Command, args [][]byte, writesOnly bool) bool {
 	p, one := l.solePartition(cmd, args)
 	return slices.ContainsFunc(calls.(*inflight).batches, func(b *batch) bool {
-		return (!one || b.p != p) && (!writesOnly || b.has(flagWrites))
+		return (!one || b.p != p) && (!writesOnly || b.Has(wire.FlagWrites))
 	})
 }
 

@@ -6,6 +6,7 @@ import (
 	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/protocol/pack"
 	"github.com/cachedserver/cached/server/command"
+	"github.com/cachedserver/cached/server/shard/wire"
 )
 
 // A blocking pop whose key has elements, as in a queue with a backlog, will hardly have to wait. So it is proposed as
@@ -15,12 +16,12 @@ import (
 // findsElement tells whether a batch is a blocking pop, and a key that it takes from is there now.
 func (pt *partition) findsElement(b *batch) bool {
 	l := pt.log
-	if b.n != 1 || l.cluster.Feature() < meta.FeatureRelease5 {
+	if b.Count != 1 || l.cluster.Feature() < meta.FeatureRelease5 {
 		return false
 	}
 	r := l.readers.Get().(*reader)
 	defer l.readers.Put(r)
-	r.args = readArgs(&pack.Reader{Rest: b.body}, r.args)
+	r.args = wire.ReadArgs(&pack.Reader{Rest: b.Body}, r.args)
 	cmd, err := l.o.Table.Resolve(r.args)
 	if err != nil || !isPop(cmd) {
 		return false

@@ -52,8 +52,8 @@ func (w *keyPrefetch) next() []byte {
 			return nil
 		}
 		var b batch
-		b.decode(&w.batches)
-		w.calls = pack.Reader{Rest: b.body}
+		b.Decode(&w.batches)
+		w.calls = pack.Reader{Rest: b.Body}
 	}
 	n := w.calls.Uvarint()
 	key := w.calls.Rest[:0]

@@ -13,10 +13,10 @@ func TestPrefetchSeesAllKeysInOrder(t *testing.T) {
 	for _, commands := range []int{3, 1, 20} {
 		b := newBatch()
 		for range commands {
-			b.add([][]byte{[]byte("SET"), fmt.Appendf(nil, "k%d", key), []byte("value")})
+			b.Add([][]byte{[]byte("SET"), fmt.Appendf(nil, "k%d", key), []byte("value")})
 			key++
 		}
-		body = b.append(body)
+		body = b.Append(body)
 		b.free()
 	}
 	var w keyPrefetch
@@ -40,9 +40,9 @@ func TestPrefetchSeesAllKeysInOrder(t *testing.T) {
 
 func TestPrefetchOfATruncatedEntry(t *testing.T) {
 	b := newBatch()
-	b.add([][]byte{[]byte("PING")})
-	b.add([][]byte{[]byte("GET"), []byte("key")})
-	body := b.append(nil)
+	b.Add([][]byte{[]byte("PING")})
+	b.Add([][]byte{[]byte("GET"), []byte("key")})
+	body := b.Append(nil)
 	for n := range body {
 		var w keyPrefetch
 		w.begin(pack.Reader{Rest: body[:n]})

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/cachedserver/cached/server/command"
+	"github.com/cachedserver/cached/server/shard/wire"
 )
 
 // What is said of prefixes is part of each partition's state, for fills depend on it, and
@@ -41,10 +42,10 @@ func (pt *partition) lacking(rules []Rule) (b *batch) {
 		}
 		if b == nil {
 			b = newBatch()
-			b.p, b.flags = pt.p, flagWrites
+			b.p, b.Flags = pt.p, wire.FlagWrites
 			b.done = func(b *batch, _ error) { b.free() }
 		}
-		b.add(command.SayPrefix(r.Prefix, r.Said))
+		b.Add(command.SayPrefix(r.Prefix, r.Said))
 	}
 	return b
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/protocol/pack"
+	"github.com/cachedserver/cached/server/shard/wire"
 )
 
 // What a partition's state has of transactions over several partitions, and the entries that
@@ -26,13 +27,13 @@ type txState struct {
 	leaderVersion atomic.Uint64 // of the remote leader's history, as last reported
 
 	txMu      sync.Mutex
-	committed map[int]txID      // guarded by txMu; replicated: by partition, the last one that this home has committed with it
-	underway  map[txID]struct{} // guarded by txMu; those that this leader coordinates and has not decided
+	committed map[int]wire.TxID      // guarded by txMu; replicated: by partition, the last one that this home has committed with it
+	underway  map[wire.TxID]struct{} // guarded by txMu; those that this leader coordinates and has not decided
 }
 
 // preparedTx is a transaction that is prepared here: its effects, which count when it is committed.
 type preparedTx struct {
-	id    txID
+	id    wire.TxID
 	entry []byte // that prepared it
 
 	served    []*batch     // blocking calls of this leader's that it has served; under applyMu
@@ -43,9 +44,9 @@ type preparedTx struct {
 }
 
 // termOf is the leadership in which an entry of transactions was made, by what its body begins with.
-func (e *entry) termOf(d *pack.Reader) (id txID, term uint64) {
-	id = readTxID(d)
-	if term = id.term; e.kind == kindPrepare {
+func termOf(e *wire.Entry, d *pack.Reader) (id wire.TxID, term uint64) {
+	id = wire.ReadTxID(d)
+	if term = id.Term; e.Kind == wire.KindPrepare {
 		term = d.Uvarint()
 	}
 	return id, term
@@ -53,21 +54,21 @@ func (e *entry) termOf(d *pack.Reader) (id txID, term uint64) {
 
 // isVoid tells whether an entry means nothing: what it holds was run under the lock of another
 // leadership than the one that has logged it.
-func (e *entry) isVoid() bool {
-	if e.kind != kindPrepare && e.kind != kindDecide {
+func isVoid(e *wire.Entry) bool {
+	if e.Kind != wire.KindPrepare && e.Kind != wire.KindDecide {
 		return false
 	}
-	d := pack.Reader{Rest: e.body}
-	_, term := e.termOf(&d)
-	return term != e.term
+	d := pack.Reader{Rest: e.Body}
+	_, term := termOf(e, &d)
+	return term != e.Term
 }
 
 // keepPrepared takes note of a prepared transaction. pr, if it is ours, goes on waiting for what the
 // transaction has served.
-func (pt *partition) keepPrepared(e *entry, pr *proposal) {
-	d := pack.Reader{Rest: e.body}
-	id, _ := e.termOf(&d)
-	x := &preparedTx{id: id, entry: retain(e.raw), since: nowMs()}
+func (pt *partition) keepPrepared(e *wire.Entry, pr *proposal) {
+	d := pack.Reader{Rest: e.Body}
+	id, _ := termOf(e, &d)
+	x := &preparedTx{id: id, entry: retain(e.Raw), since: nowMs()}
 	if pr != nil {
 		x.served = slices.DeleteFunc(slices.Clone(pr.batches), func(b *batch) bool { return b.exclusive != nil })
 		pr.batches = slices.DeleteFunc(pr.batches, func(b *batch) bool { return b.exclusive == nil })
@@ -82,12 +83,12 @@ func (pt *partition) keepPrepared(e *entry, pr *proposal) {
 
 // noteDecided takes note of the transaction that an entry of its home commits: those partitions that
 // have prepared it will ask.
-func (pt *partition) noteDecided(e *entry, d *pack.Reader) {
-	id, _ := e.termOf(d)
+func (pt *partition) noteDecided(e *wire.Entry, d *pack.Reader) {
+	id, _ := termOf(e, d)
 	pt.txMu.Lock()
 	defer pt.txMu.Unlock()
 	if pt.committed == nil {
-		pt.committed = map[int]txID{}
+		pt.committed = map[int]wire.TxID{}
 	}
 	for range d.Uvarint() {
 		if p := int(d.Uvarint()); !d.Bad && p < len(pt.log.parts) {
@@ -104,12 +105,12 @@ func (pt *partition) keysAfterAnswers(d pack.Reader) *keyFilter {
 }
 
 // finishes is the prepared transaction that an entry ends; nil: there is none, or no more.
-func (pt *partition) finishes(e *entry) (x *preparedTx, committed bool) {
-	if e.kind != kindFinish {
+func (pt *partition) finishes(e *wire.Entry) (x *preparedTx, committed bool) {
+	if e.Kind != wire.KindFinish {
 		return nil, false
 	}
-	d := pack.Reader{Rest: e.body}
-	id, committed := readTxID(&d), d.Byte() != 0
+	d := pack.Reader{Rest: e.Body}
+	id, committed := wire.ReadTxID(&d), d.Byte() != 0
 	if x = pt.prepared.Load(); x == nil || x.id != id {
 		return nil, false
 	}
@@ -119,8 +120,8 @@ func (pt *partition) finishes(e *entry) (x *preparedTx, committed bool) {
 // finish has the effects of a prepared transaction count, or drops them. Called with applyMu held.
 func (pt *partition) finish(x *preparedTx, committed bool) error {
 	was := pt.ownEntry(x.entry)
-	d := pack.Reader{Rest: was.body}
-	was.termOf(&d)
+	d := pack.Reader{Rest: was.Body}
+	termOf(&was, &d)
 	if committed {
 		pt.recordTx(pt.keysAfterAnswers(d))
 	}
@@ -177,8 +178,8 @@ func (pt *partition) proposeFinish(x *preparedTx, committed bool) {
 	}
 	pr := pt.track(nil)
 	pt.mu.Unlock()
-	e := pt.head(kindFinish, pr.proposalID)
-	pr.entry = pack.AppendFlag(x.id.append(e.appendHead(nil)), committed)
+	e := pt.head(wire.KindFinish, pr.proposalID)
+	pr.entry = pack.AppendFlag(x.id.Append(e.AppendHead(nil)), committed)
 	pt.log.cluster.Propose(pt.p, pr.entry, func(err error) {
 		if err != nil {
 			x.finishing.Store(false) // its home is asked again
@@ -225,7 +226,7 @@ func (pt *partition) appendTx(b []byte) []byte {
 	slices.Sort(list)
 	b = binary.AppendUvarint(b, uint64(len(list)))
 	for _, p := range list {
-		b = pt.committed[p].append(binary.AppendUvarint(b, uint64(p)))
+		b = pt.committed[p].Append(binary.AppendUvarint(b, uint64(p)))
 	}
 	if x := pt.prepared.Load(); x != nil {
 		return pack.AppendBytes(b, x.entry)
@@ -235,17 +236,17 @@ func (pt *partition) appendTx(b []byte) []byte {
 
 // readTx decodes what appendTx has encoded.
 func (pt *partition) readTx(d *pack.Reader) error {
-	committed := map[int]txID{}
+	committed := map[int]wire.TxID{}
 	for range d.Uvarint() {
 		p := int(d.Uvarint())
-		if committed[p] = readTxID(d); d.Bad {
-			return errMalformed
+		if committed[p] = wire.ReadTxID(d); d.Bad {
+			return wire.ErrMalformed
 		}
 	}
 	if raw := d.Bytes(); len(raw) > 0 {
-		e, err := readEntry(slices.Clone(raw))
-		if err != nil || e.kind != kindPrepare {
-			return errors.Join(errMalformed, err)
+		e, err := wire.ReadEntry(slices.Clone(raw))
+		if err != nil || e.Kind != wire.KindPrepare {
+			return errors.Join(wire.ErrMalformed, err)
 		}
 		pt.keepPrepared(&e, nil)
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/cachedserver/cached/server/command"
 
 	"github.com/cachedserver/cached/protocol/pack"
+	"github.com/cachedserver/cached/server/shard/wire"
 )
 
 // The queue of a partition: the one place where writes wait between the client and Raft. What
@@ -151,16 +152,16 @@ func (pt *partition) joinRound() {
 // enqueue takes a batch to be run here. Its done will be called. Later: Flush follows. What
 // changes nothing does not wait in the queue.
 func (pt *partition) enqueue(b *batch, later bool) {
-	b.optimistic = b.has(flagBlocks) && pt.findsElement(b)
+	b.optimistic = b.Has(wire.FlagBlocks) && pt.findsElement(b)
 	switch {
-	case !b.has(flagWrites):
+	case !b.Has(wire.FlagWrites):
 		pt.read(b)
 		return
-	case b.has(flagBlocks) && pt.quick(b):
+	case b.Has(wire.FlagBlocks) && pt.quick(b):
 		b.done(b, nil)
 		return
-	case !b.has(flagNoMemory) && pt.leads.Load():
-		if pt.needsAdmission(b) && !pt.log.admit(pt, b) {
+	case !b.Has(wire.FlagNoMemory) && pt.leads.Load():
+		if pt.needsAdmission(b) && !pt.admit(b) {
 			return // it is pushed when there is memory
 		}
 	}
@@ -197,7 +198,7 @@ func (pt *partition) add(b *batch) (idle bool, err error) {
 		return false, errHeld
 	}
 	pt.queued = slices.Insert(pt.queued, pt.placeOf(b), b)
-	pt.count(1, b.size())
+	pt.count(1, b.Size())
 	return !pt.working && !pt.awaitsRound, nil
 }
 
@@ -244,7 +245,7 @@ func (pt *partition) dequeue(n int) []*batch {
 
 func sizeOf(list []*batch) (bytes int) {
 	for _, b := range list {
-		bytes += b.size()
+		bytes += b.Size()
 	}
 	return bytes
 }
@@ -253,8 +254,8 @@ func sizeOf(list []*batch) (bytes int) {
 // must be speculated, or is an eviction. The first goes in any case: next has judged it, and who waited for its
 // key may have come since. It must be called with mu held.
 func (pt *partition) entryEnd() (n int) {
-	for size := 0; n == 0 || n < len(pt.queued) && size+pt.queued[n].size() <= maxEntry && pt.queued[n].evict == nil && !pt.mustSpeculate(pt.queued[n]); n++ {
-		size += pt.queued[n].size()
+	for size := 0; n == 0 || n < len(pt.queued) && size+pt.queued[n].Size() <= maxEntry && pt.queued[n].evict == nil && !pt.mustSpeculate(pt.queued[n]); n++ {
+		size += pt.queued[n].Size()
 	}
 	return n
 }
@@ -269,7 +270,7 @@ func (pt *partition) speculationEnd() (n int) {
 	s := pt.speculated.Load()
 	joins := func(b *batch) bool { return !b.long() && (s == nil || !s.repeats(b)) }
 	for size := 0; n == 0 || n < len(pt.queued) && size < maxEntry && joins(pt.queued[n]); n++ {
-		size += pt.queued[n].size()
+		size += pt.queued[n].Size()
 	}
 	return n
 }
@@ -291,10 +292,10 @@ func exclusiveOf(list []*batch) *exclusiveRun {
 
 // mustSpeculate tells whether a batch must be run here first, when nothing but other runs is in flight.
 func (pt *partition) mustSpeculate(b *batch) bool {
-	if b.has(flagSpeculate|flagBlocks) && !b.optimistic {
+	if b.Has(wire.FlagSpeculate|wire.FlagBlocks) && !b.optimistic {
 		return true
 	}
-	return b.has(flagWrites) && pt.log.engine.Waiting() && pt.wakes(b)
+	return b.Has(wire.FlagWrites) && pt.log.engine.Waiting() && pt.wakes(b)
 }
 
 // wakes tells whether somebody waits for a key of a batch.
@@ -304,10 +305,10 @@ func (pt *partition) wakes(b *batch) bool {
 
 // eachChanged visits the keys that a batch may change. False: visit has said so, or any key may be changed.
 func (pt *partition) eachChanged(b *batch, visit func(key []byte) bool) bool {
-	d := pack.Reader{Rest: b.body}
+	d := pack.Reader{Rest: b.Body}
 	var args, keys [][]byte
 	for d.More() {
-		args = readArgs(&d, args)
+		args = wire.ReadArgs(&d, args)
 		cmd, err := pt.log.o.Table.Resolve(args)
 		if err != nil || cmd.Is(command.Read) {
 			continue
@@ -361,14 +362,14 @@ func (pt *partition) launch(pr *proposal) {
 
 // pack encodes a proposal of batches.
 func (pr *proposal) pack() {
-	e := pr.part.head(kindBatches, pr.proposalID)
-	if b := pr.batches[0]; len(pr.batches) == 1 && b.frame != nil {
-		pr.entry = b.enclose(e.appendHead(nil), nil)
+	e := pr.part.head(wire.KindBatches, pr.proposalID)
+	if b := pr.batches[0]; len(pr.batches) == 1 && b.Framed() {
+		pr.entry = b.Enclose(e.AppendHead(nil), nil)
 		return
 	}
-	pr.entry = e.appendHead(make([]byte, 0, 64+sizeOf(pr.batches)))
+	pr.entry = e.AppendHead(make([]byte, 0, 64+sizeOf(pr.batches)))
 	for _, b := range pr.batches {
-		pr.entry = b.append(pr.entry)
+		pr.entry = b.Append(pr.entry)
 	}
 }
 

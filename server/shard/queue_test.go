@@ -4,16 +4,18 @@ import (
 	"testing"
 
 	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/shard/memory"
+	"github.com/cachedserver/cached/server/shard/wire"
 )
 
 // TestWhatCanBeDoneWithAQueue names each state of a partition that decides.
 func TestWhatCanBeDoneWithAQueue(t *testing.T) {
 	write, script := newBatch(), newBatch()
-	write.flags, script.flags, script.seq = flagWrites, flagWrites|flagSpeculate, 2
-	eviction := &batch{flags: flagWrites, evict: &eviction{}}
+	write.Flags, script.Flags, script.Seq = wire.FlagWrites, wire.FlagWrites|wire.FlagSpeculate, 2
+	eviction := &batch{Batch: wire.Batch{Flags: wire.FlagWrites}, evict: &memory.Eviction{}}
 	behindRun := func(change func(*partition, *speculation)) func(*partition) {
 		return func(pt *partition) {
-			s := &speculation{runs: []*proposal{pt.track([]*batch{{seq: 1}})}}
+			s := &speculation{runs: []*proposal{pt.track([]*batch{{Batch: wire.Batch{Seq: 1}}})}}
 			s.runs[0].speculation = s
 			pt.speculated.Store(s)
 			pt.shutGate(ranAhead)
@@ -44,9 +46,9 @@ func TestWhatCanBeDoneWithAQueue(t *testing.T) {
 		{"a script behind the last of many runs", script, behindRun(func(_ *partition, s *speculation) { s.closed = true }), stepNone},
 		{"a script behind a run and a write", script, behindRun(func(pt *partition, _ *speculation) { pt.track(nil) }), stepNone},
 		{"a script behind a run that a read waits for", script, behindRun(func(pt *partition, _ *speculation) { pt.waitingReads = []*batch{{}} }), stepNone},
-		{"a script behind its own copy", script, behindRun(func(_ *partition, s *speculation) { s.runs[0].batches[0].seq = script.seq }), stepNone},
+		{"a script behind its own copy", script, behindRun(func(_ *partition, s *speculation) { s.runs[0].batches[0].Seq = script.Seq }), stepNone},
 		{"a script behind one that has its place in the reply cache", script, behindRun(func(_ *partition, s *speculation) {
-			s.runs[0].batches[0].seq = script.seq + replyCacheSize
+			s.runs[0].batches[0].Seq = script.Seq + replyCacheSize
 		}), stepNone},
 		{"the log is full", write, func(pt *partition) { pt.logFull = true }, stepNone},
 		{"the log is full, and a script would be run in vain", script, func(pt *partition) { pt.logFull = true }, stepNone},
@@ -66,7 +68,7 @@ func TestWhatCanBeDoneWithAQueue(t *testing.T) {
 func TestAnEntryTakesTheFirstBatch(t *testing.T) {
 	pt := &partition{log: &Log{}}
 	first, second := newBatch(), newBatch()
-	first.flags, second.flags = flagSpeculate, flagSpeculate
+	first.Flags, second.Flags = wire.FlagSpeculate, wire.FlagSpeculate
 	pt.queued = []*batch{first, second}
 	if list := pt.dequeue(pt.entryEnd()); len(list) != 1 || list[0] != first || len(pt.queued) != 1 {
 		t.Errorf("%d batches are taken, %d left", len(list), len(pt.queued))
@@ -79,11 +81,11 @@ func TestWaitingTransactionsShareOneEntry(t *testing.T) {
 	pt := &partition{log: &Log{}}
 	transaction := func(long bool) *batch {
 		b := newBatch()
-		b.flags, b.exclusive = flagWrites|flagSpeculate, &exclusiveRun{batch: &engine.Batch{MayRunLong: long}}
+		b.Flags, b.exclusive = wire.FlagWrites|wire.FlagSpeculate, &exclusiveRun{batch: &engine.Batch{MayRunLong: long}}
 		return b
 	}
 	plain := newBatch()
-	plain.flags = flagWrites
+	plain.Flags = wire.FlagWrites
 	pt.queued = []*batch{plain, transaction(true), transaction(false), plain, transaction(false), transaction(true), plain}
 	for _, want := range []int{1, 4, 2, 0} {
 		if len(pt.queued) == 0 {

@@ -1,12 +1,10 @@
 package shard
 
 import (
-	"math"
-	"slices"
-
 	"github.com/cachedserver/cached/protocol/pack"
 	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/shard/budget"
+	"github.com/cachedserver/cached/server/shard/wire"
 )
 
 // A prefix quota is a limit of the memory planner, like maxmemory, so writes wait for it and
@@ -15,7 +13,7 @@ import (
 // writeOf returns the memory that a batch may need.
 func (pt *partition) writeOf(b *batch) budget.Write {
 	w := budget.Write{Partition: pt.p}
-	if b.has(flagMemory) || b.growth > 0 { // otherwise it only moves data between prefixes
+	if b.Has(wire.FlagMemory) || b.growth > 0 { // otherwise it only moves data between prefixes
 		w.Bytes = b.needs()
 	}
 	for _, n := range pt.quotaNeeds(b) {
@@ -35,8 +33,8 @@ func (pt *partition) quotaNeeds(b *batch) (needs []engine.QuotaNeed) {
 		return b.exclusive.batch.Quotas
 	}
 	var args [][]byte
-	for d := (pack.Reader{Rest: b.body}); d.More(); {
-		args = readArgs(&d, args)
+	for d := (pack.Reader{Rest: b.Body}); d.More(); {
+		args = wire.ReadArgs(&d, args)
 		switch cmd, err := l.o.Table.Resolve(args); {
 		case err != nil:
 		case b.isAtomic():
@@ -46,28 +44,4 @@ func (pt *partition) quotaNeeds(b *batch) (needs []engine.QuotaNeed) {
 		}
 	}
 	return needs
-}
-
-// publishQuotas tells the keyspace how much room each quota has. Scripts check
-// their commands there while they run. It must be called with memory.mu held.
-func (l *Log) publishQuotas(local budget.Local) {
-	if !l.ks.Bounded() {
-		return
-	}
-	l.ks.Hosted(len(local.Led) + len(local.Followed))
-	stored := make([][]budget.Usage, len(local.Topology.Partitions))
-	for _, p := range slices.Concat(local.Led, local.Followed) {
-		stored[p.ID] = p.Groups
-	}
-	for p, usage := range stored { // a script also writes to partitions that have no replica here
-		for i := 1; i < len(local.Groups); i++ {
-			prefix, bytes := local.Groups[i].Prefix, int64(0)
-			if usage != nil {
-				bytes = usage[i].Stored
-			}
-			if room := l.memory.planner.MaxWrite(p, prefix); room != math.MaxInt64 {
-				l.ks.SetPrefixRoom(p, prefix, bytes, room)
-			}
-		}
-	}
 }

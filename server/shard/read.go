@@ -10,6 +10,7 @@ import (
 	"github.com/cachedserver/cached/server/store"
 
 	"github.com/cachedserver/cached/protocol/pack"
+	"github.com/cachedserver/cached/server/shard/wire"
 )
 
 // reader runs batches that change nothing. Any number may be at work.
@@ -29,7 +30,7 @@ func newReader(ks *store.Keyspace) *reader {
 // acknowledged.
 func (pt *partition) read(b *batch) {
 	gate, admitted := pt.admitBatch(b)
-	if admitted && pt.log.cluster.Readable(pt.p) && !b.has(flagNoLease) {
+	if admitted && pt.log.cluster.Readable(pt.p) && !b.Has(wire.FlagNoLease) {
 		var valid bool
 		if admitted, valid = pt.readAt(gate, b, true); valid {
 			pt.finishRead(b)
@@ -115,8 +116,8 @@ func (pt *partition) prepare(r *reader, b *batch) {
 	c.Now, c.Settings = pt.now(), pt.log.o.Settings()
 	c.Budget = pt.log.newBudget(0)
 	c.DB.RestrictTo(pt.p)
-	c.DB.Select(b.db)
-	c.NoTouch = b.has(flagNoTouch)
+	c.DB.Select(b.DB)
+	c.NoTouch = b.Has(wire.FlagNoTouch)
 	r.out.SetProto(protoOf(b))
 }
 
@@ -127,9 +128,9 @@ func (pt *partition) readNow(r *reader, b *batch) {
 	c := &r.call
 	c.Budget.Postponement = command.Postponement{Allowed: true, Freed: b.room.Freed}
 	b.answer = b.answer[:0]
-	d := pack.Reader{Rest: b.body}
+	d := pack.Reader{Rest: b.Body}
 	for d.More() {
-		r.args = readArgs(&d, r.args)
+		r.args = wire.ReadArgs(&d, r.args)
 		cmd, err := l.o.Table.Resolve(r.args)
 		if err == nil && (cmd.Run == nil || !cmd.Is(command.Read)) {
 			err = protocol.UnknownCommand(r.args)

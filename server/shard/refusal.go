@@ -7,6 +7,8 @@ import (
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/shard/budget"
+	"github.com/cachedserver/cached/server/shard/memory"
+	"github.com/cachedserver/cached/server/shard/wire"
 )
 
 // The leader replaces a command that cannot fit by a refusal, so that all replicas return the
@@ -28,12 +30,12 @@ func refusalError(args [][]byte) error {
 }
 
 // refuseExcess replaces the commands of a batch that cannot fit, and returns the memory that
-// the others need. A transaction is refused as a whole. It must be called with memory.mu held.
-func (pt *partition) refuseExcess(b *batch) budget.Write {
+// the others need. A transaction is refused as a whole.
+func (pt *partition) refuseExcess(b *batch, plan memory.Plan) budget.Write {
 	if b.isTransaction() {
 		w := pt.writeOf(b)
 		for _, p := range w.Prefixes {
-			if p.Bytes > pt.log.memory.planner.MaxWrite(pt.p, p.Prefix) {
+			if p.Bytes > plan.MaxWrite(pt.p, p.Prefix) {
 				pt.refuseTransaction(b, p.Prefix)
 				return budget.Write{Partition: pt.p}
 			}
@@ -41,20 +43,20 @@ func (pt *partition) refuseExcess(b *batch) budget.Write {
 		return w
 	}
 	var args [][]byte
-	var kept batch
+	var kept wire.Batch
 	w, grows := budget.Write{Partition: pt.p}, false
-	for d := (pack.Reader{Rest: b.body}); d.More(); {
-		args = readArgs(&d, args)
+	for d := (pack.Reader{Rest: b.Body}); d.More(); {
+		args = wire.ReadArgs(&d, args)
 		if cmd, err := pt.log.o.Table.Resolve(args); err != nil {
-			kept.add(args)
-		} else if refusal := pt.refusalOf(cmd, args, &w); refusal != nil {
-			kept.add(refusal)
+			kept.Add(args)
+		} else if refusal := pt.refusalOf(cmd, args, &w, plan); refusal != nil {
+			kept.Add(refusal)
 		} else {
-			kept.add(args)
+			kept.Add(args)
 			grows = grows || cmd.Is(command.DenyOOM)
 		}
 	}
-	b.body, b.frame = kept.body, kept.frame
+	b.ReplaceCommands(&kept)
 	if grows {
 		w.Bytes = b.needs()
 	}
@@ -66,30 +68,29 @@ func (b *batch) isTransaction() bool { return b.exclusive != nil || b.isAtomic()
 // refuseTransaction makes a whole transaction fail because the quota of a prefix is used up.
 func (pt *partition) refuseTransaction(b *batch, prefix string) {
 	pt.log.ks.Refused(prefix)
-	b.flags |= flagNoMemory
+	b.Flags |= wire.FlagNoMemory
 	if b.exclusive != nil {
 		b.exclusive.fullPrefix = prefix
 		return
 	}
-	var refusals batch
-	for range b.n { // the first one replaces beginAtomic, whose reply stands for the whole batch
-		refusals.add([][]byte{nil, []byte(prefix)})
+	var refusals wire.Batch
+	for range b.Count { // the first one replaces beginAtomic, whose reply stands for the whole batch
+		refusals.Add([][]byte{nil, []byte(prefix)})
 	}
-	b.body, b.frame = refusals.body, refusals.frame
+	b.ReplaceCommands(&refusals)
 }
 
 // refusalOf returns the refusal of a command that does not fit behind w. Otherwise it returns
 // nil and adds the command to the prefixes of w.
-func (pt *partition) refusalOf(cmd *command.Command, args [][]byte, w *budget.Write) [][]byte {
+func (pt *partition) refusalOf(cmd *command.Command, args [][]byte, w *budget.Write, plan memory.Plan) [][]byte {
 	l, need := pt.log, engine.NeedOf(args)
-	planner := l.memory.planner
-	if room := planner.MaxWrite(pt.p, ""); cmd.Is(command.DenyOOM) && need > maxEntry && need+need/8 > room && l.cluster.Feature() >= meta.FeatureRelease6 {
+	if room := plan.MaxWrite(pt.p, ""); cmd.Is(command.DenyOOM) && need > maxEntry && need+need/8 > room && l.cluster.Feature() >= meta.FeatureRelease6 {
 		return [][]byte{nil, nil, []byte(errNoRoom(need+need/8, max(room, 0)))}
 	}
 	quotas := l.engine.AddQuotaNeeds(nil, pt.p, cmd, args)
 	for _, q := range quotas {
 		prefix := q.Prefix
-		room := planner.MaxWrite(pt.p, prefix)
+		room := plan.MaxWrite(pt.p, prefix)
 		if !l.ks.Group(prefix).Evicts {
 			room -= w.BytesOf(prefix)
 		}
@@ -100,7 +101,7 @@ func (pt *partition) refusalOf(cmd *command.Command, args [][]byte, w *budget.Wr
 	}
 	for _, q := range quotas {
 		// A pipeline may be larger than a quota that evicts. The excess is evicted afterwards.
-		w.AddPrefix(q.Prefix, min(need, planner.MaxWrite(pt.p, q.Prefix)-w.BytesOf(q.Prefix)))
+		w.AddPrefix(q.Prefix, min(need, plan.MaxWrite(pt.p, q.Prefix)-w.BytesOf(q.Prefix)))
 	}
 	return nil
 }

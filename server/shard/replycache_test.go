@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/cachedserver/cached/protocol/pack"
+	"github.com/cachedserver/cached/server/shard/wire"
 )
 
 func TestForgottenRepliesAreRefused(t *testing.T) {
@@ -43,11 +44,11 @@ func TestForgottenRepliesAreRefused(t *testing.T) {
 
 func TestAnUnexecutedBlockingCallIsRenumbered(t *testing.T) {
 	l := new(Log)
-	b := &batch{flags: flagBlocks, seq: l.longNumber()}
-	was := b.seq
+	b := &batch{Batch: wire.Batch{Flags: wire.FlagBlocks, Seq: l.longNumber()}}
+	was := b.Seq
 	l.renumber(b)
-	if b.seq <= was || b.seq&longSeq == 0 {
-		t.Errorf("from %x to %x", was, b.seq)
+	if b.Seq <= was || b.Seq&longSeq == 0 {
+		t.Errorf("from %x to %x", was, b.Seq)
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/protocol/pack"
 	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/shard/wire"
 )
 
 // reread repeats the split reads until none can have seen part of a transaction, and then completes f.
@@ -32,7 +33,7 @@ func (f *inflight) reread() {
 
 func refuseAll(list []*batch, err protocol.Error) {
 	for _, b := range list {
-		b.answer = refuse(b.n, err)
+		b.answer = refuse(b.Count, err)
 	}
 }
 
@@ -48,18 +49,18 @@ func (f *inflight) detachReads() (list []*batch) {
 	move := func(from *batch, i int) (*batch, int) {
 		c := cursors[from]
 		if c == nil {
-			c = &cursor{to: newBatch(), commands: pack.Reader{Rest: from.body}}
-			c.to.p, c.to.db, c.to.client = from.p, from.db, from.client
-			c.to.flags = from.flags & (flagRESP3 | flagNoTouch | flagNoLease)
+			c = &cursor{to: newBatch(), commands: pack.Reader{Rest: from.Body}}
+			c.to.p, c.to.DB, c.to.client = from.p, from.DB, from.client
+			c.to.Flags = from.Flags & (wire.FlagRESP3 | wire.FlagNoTouch | wire.FlagNoLease)
 			cursors[from], list = c, append(list, c.to)
 		}
 		for ; c.next <= i; c.next++ {
-			args = readArgs(&c.commands, args)
+			args = wire.ReadArgs(&c.commands, args)
 		}
-		if c.to.add(args); c.to.n == from.n {
+		if c.to.Add(args); c.to.Count == from.Count {
 			from.answer = nil
 		}
-		return c.to, c.to.n - 1
+		return c.to, c.to.Count - 1
 	}
 	for i := range f.slots {
 		switch s := &f.slots[i]; {
@@ -109,23 +110,23 @@ func (l *Log) readLocked(list []*batch) bool {
 }
 
 // readAndUnlock answers a batch in a partition that the transaction has locked, and reports whether it succeeded.
-func (l *Log) readAndUnlock(id txID, b *batch) bool {
-	call := txCall{flags: txNoTouch | txRepeat, db: b.db, client: b.client, node: l.origin}
-	if b.has(flagRESP3) {
-		call.flags |= txRESP3
+func (l *Log) readAndUnlock(id wire.TxID, b *batch) bool {
+	call := wire.TxCall{Flags: wire.CallNoTouch | wire.CallRepeat, DB: b.DB, Client: b.client, Node: l.origin}
+	if b.Has(wire.FlagRESP3) {
+		call.Flags |= wire.CallRESP3
 	}
-	body := txHead(txCalls|txPrepare, id, b.p)
-	for d := (pack.Reader{Rest: b.body}); d.More(); {
-		call.args = readArgs(&d, call.args)
-		body = call.append(body)
+	body := wire.TxHead(wire.TxCalls|wire.TxPrepare, id, b.p)
+	for d := (pack.Reader{Rest: b.Body}); d.More(); {
+		call.Args = wire.ReadArgs(&d, call.Args)
+		body = call.Append(body)
 	}
 	answer, err := l.askTx(b.p, body)
-	if err != nil || len(answer) < 2 || txStatus(answer[0]) != txDone {
+	if err != nil || len(answer) < 2 || wire.TxStatus(answer[0]) != wire.TxDone {
 		return false
 	}
 	d := pack.Reader{Rest: answer[2:]} // after the status and the prepared flag
 	b.answer = b.answer[:0]
-	for range b.n {
+	for range b.Count {
 		d.Uvarint() // the number of changes
 		b.answer = pack.AppendBytes(b.answer, d.Bytes())
 	}

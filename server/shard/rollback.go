@@ -56,7 +56,7 @@ func (pt *partition) rollBackTo(s *speculation) error {
 	pt.rememberCommitted(s)
 	for _, raw := range s.committed {
 		e := pt.ownEntry(raw)
-		d := pack.Reader{Rest: e.body}
+		d := pack.Reader{Rest: e.Body}
 		eachAnswer(&d, func(uint64, uint64, []byte) {})
 		pt.begin(&e)
 		pt.replayEffects(&e, &d, (*engine.Engine).ReplaySilently) // its events are sent already

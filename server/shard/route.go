@@ -4,6 +4,7 @@ import (
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/shard/wire"
 	"github.com/cachedserver/cached/server/store"
 )
 
@@ -191,20 +192,20 @@ func (f *inflight) put(c *engine.Call, p int, args [][]byte, writes bool) (b *ba
 	b = f.batch(p, c.DB.Index(), c.Out.Proto(), c.NoTouch)
 	b.client = c.Origin
 	if f.log.o.Strict && c.Age != command.ByLease {
-		b.flags |= flagNoLease
+		b.Flags |= wire.FlagNoLease
 	}
 	if writes {
-		b.flags |= flagWrites
+		b.Flags |= wire.FlagWrites
 		if c.Cmd.Is(command.DenyOOM) {
-			b.flags |= flagMemory
+			b.Flags |= wire.FlagMemory
 		}
 		if speculates(c.Cmd, args) {
-			b.flags |= flagSpeculate
+			b.Flags |= wire.FlagSpeculate
 		}
 		if c.Cmd.Is(command.Blocking) && !c.NoWait {
-			b.flags |= flagBlocks
+			b.Flags |= wire.FlagBlocks
 		}
 	}
-	b.add(args)
-	return b, b.n - 1
+	b.Add(args)
+	return b, b.Count - 1
 }

@@ -29,7 +29,7 @@ func (n *sequencer) number(b *batch) bool {
 	}
 	n.last++
 	n.busy[i/64] |= 1 << (i % 64)
-	b.seq = n.last
+	b.Seq = n.last
 	return true
 }
 
@@ -41,7 +41,7 @@ func (n *sequencer) turn() uint64 {
 	if !n.number(&b) {
 		return 0
 	}
-	return transactionSeq | b.seq
+	return transactionSeq | b.Seq
 }
 
 // release takes a number back, and returns a batch that has got one now.

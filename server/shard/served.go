@@ -52,7 +52,7 @@ func (l *Log) renumber(b *batch) {
 	l.blocked.mu.Lock()
 	defer l.blocked.mu.Unlock()
 	delete(l.blocked.away, b)
-	b.seq = l.longNumber()
+	b.Seq = l.longNumber()
 }
 
 func (l *Log) unblocked(b *batch) {
@@ -85,7 +85,7 @@ func (l *Log) enter(x *blockedCall) {
 func (l *Log) parkedAs(b *batch) *blockedCall {
 	l.blocked.mu.Lock()
 	defer l.blocked.mu.Unlock()
-	return l.blocked.byID[blockedID{b.origin, b.seq}]
+	return l.blocked.byID[blockedID{b.Origin, b.Seq}]
 }
 
 // unpark forgets a call that waited here.
@@ -139,7 +139,7 @@ func (l *Log) goElsewhere(x *blockedCall) {
 func (l *Log) cancel(b *batch) {
 	b.unwanted.Store(true)
 	l.blocked.mu.Lock()
-	id := blockedID{b.origin, b.seq}
+	id := blockedID{b.Origin, b.Seq}
 	node, away := l.blocked.away[b]
 	local := l.blocked.byID[id]
 	l.blocked.mu.Unlock()
@@ -168,7 +168,7 @@ func (l *Log) cancelAgain() {
 	l.blocked.mu.Lock()
 	for b, node := range l.blocked.away { // order: each by itself
 		if b.unwanted.Load() {
-			ids[blockedID{b.origin, b.seq}] = node
+			ids[blockedID{b.Origin, b.Seq}] = node
 		}
 	}
 	l.blocked.mu.Unlock()

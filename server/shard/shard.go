@@ -11,7 +11,7 @@ import (
 	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
-	"github.com/cachedserver/cached/server/shard/budget"
+	"github.com/cachedserver/cached/server/shard/memory"
 	"github.com/cachedserver/cached/server/store"
 )
 
@@ -116,7 +116,7 @@ type Log struct {
 
 	largest atomic.Int64 // see SetLargestWrite
 
-	memory memory
+	memory *memory.Controller
 	rules  atomic.Pointer[[]Rule] // of prefixes; nil: not told yet
 
 	mirrors atomic.Pointer[[]Mirror] // see SetMirrors; nil: not told yet
@@ -157,9 +157,9 @@ func New(o Options) *Log {
 	l.inflights.New = func() any { return newInflight(l) }
 	l.readers.New = func() any { return newReader(l.ks) }
 	l.groupCommit.open(o.Synced)
-	l.memory.wake = make(chan struct{}, 1)
 	l.remote.moved = make(chan struct{}, 1)
 	l.parts = make([]partition, l.ks.Partitions())
+	l.memory = l.newMemoryController()
 	for p := range l.parts {
 		l.parts[p].open(l, p)
 	}
@@ -169,14 +169,14 @@ func New(o Options) *Log {
 // Join has the log work with a cluster's node, which has not started yet.
 func (l *Log) Join(c Cluster) {
 	l.cluster = c
-	l.memory.planner = budget.New(c.ID(), l.origin, len(l.parts))
+	l.memory.Join(c)
 	c.Handle(callBatches, l.serveBatches)
 	c.Handle(callTransact, l.serveTransact)
 	c.Await(callTransact) // see remoteCalls for what ends it
 	c.Handle(callWatch, l.serveWatch)
 	c.Handle(castCancel, l.serveCancel)
-	c.Handle(castMemory, l.serveMemory)
-	c.Handle(castUsage, l.serveUsage)
+	c.Handle(castMemory, l.memory.ServeLegacyReport)
+	c.Handle(castUsage, l.memory.ServeReport)
 	c.Handle(castAccessSamples, l.serveAccessSamples)
 	c.Handle(callApplied, l.serveApplied)
 	c.Handle(castDigest, l.serveDigest)
@@ -201,11 +201,12 @@ func (l *Log) Start() {
 		l.retries.hurry()
 		signal(l.remote.moved)
 	})
+	l.memory.Start()
 	l.up.Store(true)
 	l.work.Go(l.watchLeaders)
 	l.work.Go(l.tick)
 	l.work.Go(func() { l.groupCommit.run(l.quit, &l.background, l.o.Exact) })
-	l.work.Go(l.memoryLoop)
+	l.work.Go(l.memory.Run)
 	l.work.Go(l.compareAll)
 }
 
@@ -224,6 +225,7 @@ func (l *Log) Close() {
 		return
 	}
 	close(l.quit)
+	l.memory.Close()
 	l.digests.tasks.close()
 	if !l.up.Load() {
 		return

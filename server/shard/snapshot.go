@@ -13,6 +13,7 @@ import (
 	"github.com/cachedserver/cached/server/store"
 
 	"github.com/cachedserver/cached/protocol/pack"
+	"github.com/cachedserver/cached/server/shard/wire"
 )
 
 // A partition's snapshot:
@@ -175,7 +176,7 @@ func (l *Log) Restore(p int, r io.Reader) error {
 	high := int64(d.U64())
 	pt.replies.read(&d)
 	if d.Bad {
-		return errMalformed
+		return wire.ErrMalformed
 	}
 	if err := pt.readAsides(&d, version); err != nil {
 		return err

@@ -11,6 +11,7 @@ import (
 	"github.com/cachedserver/cached/server/engine"
 
 	"github.com/cachedserver/cached/protocol/pack"
+	"github.com/cachedserver/cached/server/shard/wire"
 )
 
 // Speculative execution. Nothing of the partition is in flight but other runs (speculation.go). The gate is
@@ -92,8 +93,8 @@ func (pt *partition) execute(pr *proposal) (done []*batch, err error) {
 		return pt.endUnchanged(pr.speculation, pr.batches, errNotLogged)
 	}
 	s := pt.beginRun(pr)
-	e := pt.head(kindEffects, 0)
-	pt.latestRunTime.Store(e.now)
+	e := pt.head(wire.KindEffects, 0)
+	pt.latestRunTime.Store(e.Now)
 	var kept []byte
 	if s.alone {
 		s.written.effects = &kept
@@ -117,7 +118,7 @@ func (pt *partition) execute(pr *proposal) (done []*batch, err error) {
 		pt.updateWriteSet(&s.written)
 		part = pt.partOfTx(&e, pr.batches[0], len(kept) > 0)
 	}
-	if len(kept) == 0 && e.kind == kindEffects {
+	if len(kept) == 0 && e.Kind == wire.KindEffects {
 		if pt.mustRollBack {
 			err = errNotLogged
 		}
@@ -174,25 +175,25 @@ func (x *exclusiveRun) yield(wait func()) (open bool) {
 
 // partOfTx makes an entry one of the transaction over several partitions that the batch is of, and returns what
 // stands before its effects.
-func (pt *partition) partOfTx(e *entry, b *batch, changed bool) (part []byte) {
+func (pt *partition) partOfTx(e *wire.Entry, b *batch, changed bool) (part []byte) {
 	if pt.mustRollBack {
 		return nil
 	}
 	if co := b.exclusive.coordinator; co != nil {
 		if part = co.decision(); part != nil {
-			e.kind = kindDecide
+			e.Kind = wire.KindDecide
 		}
 		return part
 	}
 	if !changed {
 		return nil
 	}
-	e.kind = kindPrepare
-	return binary.AppendUvarint(b.exclusive.participant.id.append(nil), pt.leadTerm())
+	e.Kind = wire.KindPrepare
+	return binary.AppendUvarint(b.exclusive.participant.id.Append(nil), pt.leadTerm())
 }
 
 // runBatches runs batches; it returns those that have their answers.
-func (pt *partition) runBatches(s *speculation, e *entry, list []*batch, kept *[]byte) (done []*batch) {
+func (pt *partition) runBatches(s *speculation, e *wire.Entry, list []*batch, kept *[]byte) (done []*batch) {
 	pt.begin(e)
 	pt.call.DB.LockAll()
 	defer pt.call.DB.Unlock()
@@ -225,15 +226,15 @@ func (pt *partition) runBatches(s *speculation, e *entry, list []*batch, kept *[
 
 // answerKnown answers a batch that was applied before.
 func (pt *partition) answerKnown(b *batch) bool {
-	if b.seq == 0 {
+	if b.Seq == 0 {
 		return false
 	}
-	switch known, answer := pt.replies.look(b.origin, b.seq); known {
+	switch known, answer := pt.replies.look(b.Origin, b.Seq); known {
 	case alreadyApplied:
 		b.answer = append(b.answer[:0], answer...)
 		return true
 	case unknown:
-		b.answer = refuse(b.n, errUnknown)
+		b.answer = refuse(b.Count, errUnknown)
 		return true
 	}
 	return false
@@ -241,16 +242,16 @@ func (pt *partition) answerKnown(b *batch) bool {
 
 // same tells whether another batch is a copy of this one.
 func (b *batch) same(other *batch) bool {
-	return b.seq != 0 && other.seq == b.seq && other.origin == b.origin
+	return b.Seq != 0 && other.Seq == b.Seq && other.Origin == b.Origin
 }
 
 // answerDuplicate answers a batch of which another copy was run just now: its sender had lost the
 // answer of the first. A blocking call that still waits is waited for by the copy.
 func (pt *partition) answerDuplicate(b *batch, before []*batch) bool {
-	if b.seq == 0 {
+	if b.Seq == 0 {
 		return false
 	}
-	if b.has(flagBlocks) {
+	if b.Has(wire.FlagBlocks) {
 		if i := slices.IndexFunc(pt.servedBlocked, b.same); i >= 0 {
 			b.answer = append(b.answer[:0], pt.servedBlocked[i].answer...)
 			return true
@@ -269,14 +270,14 @@ func (pt *partition) answerDuplicate(b *batch, before []*batch) bool {
 }
 
 // runTransaction runs a transaction on the caller's view of the keyspace.
-func (pt *partition) runTransaction(s *speculation, e *entry, b *batch, kept *[]byte) {
+func (pt *partition) runTransaction(s *speculation, e *wire.Entry, b *batch, kept *[]byte) {
 	t := b.exclusive.batch
 	pt.call.DB.Unlock()
 	defer pt.call.DB.LockAll() // nobody else comes in between: the gate is shut
-	t.Now = e.now
+	t.Now = e.Now
 	t.DB.RestrictTo(pt.p)
 	defer t.DB.RestrictTo(-1)
-	t.DB.SetVersion(e.version)
+	t.DB.SetVersion(e.Version)
 	defer t.DB.SetVersion(0)
 	t.LockPerCall, t.Savepoint = true, s.savepoint
 	defer func() { t.LockPerCall, t.Savepoint = false, nil }()
@@ -284,7 +285,7 @@ func (pt *partition) runTransaction(s *speculation, e *entry, b *batch, kept *[]
 	b.exclusive.ran = true
 	defer func() {
 		if t.Broken { // it has no reply to be remembered, and a repetition finds the guards broken too
-			b.seq = 0
+			b.Seq = 0
 		}
 	}()
 	if b.exclusive.void {
@@ -295,10 +296,10 @@ func (pt *partition) runTransaction(s *speculation, e *entry, b *batch, kept *[]
 	defer pt.since.Store(0)
 	if prefix := b.exclusive.fullPrefix; prefix != "" {
 		t.Err = protocol.PrefixFull(prefix)
-	} else if b.has(flagNoMemory) && t.OutOfMemory != nil {
+	} else if b.Has(wire.FlagNoMemory) && t.OutOfMemory != nil {
 		t.Err = t.OutOfMemory()
 	}
-	if b.has(flagNoMemory) && t.Err != nil {
+	if b.Has(wire.FlagNoMemory) && t.Err != nil {
 		b.answer = refuse(1, protocol.Error(t.Err.Error())) // for a retry whose first answer was lost
 		return
 	}
@@ -309,7 +310,7 @@ func (pt *partition) runTransaction(s *speculation, e *entry, b *batch, kept *[]
 		restarts := co == nil && pt.log.findsKeys(t)
 		t.DB.EndLookups(!restarts && !pt.mustRollBack)
 		if restarts { // it is run again, with the partitions that it needs
-			b.seq = 0 // no answer of it is remembered
+			b.Seq = 0 // no answer of it is remembered
 			pt.mustRollBack = pt.mustRollBack || len(*kept) > size
 		}
 	}()
@@ -324,7 +325,7 @@ func (pt *partition) runTransaction(s *speculation, e *entry, b *batch, kept *[]
 		pt.mustRollBack = pt.mustRollBack || t.Err != nil || co.last(b) && !co.prepare()
 	}
 	pt.mustRollBack = pt.mustRollBack || t.Cut || t.TooLong > 0
-	pt.noteSize()
+	pt.memory.NoteSize()
 	b.answer = b.answer[:0]
 	if reply, whole := t.Out.Since(mark); whole && !t.Partial {
 		b.answer = pack.AppendBytes(b.answer, reply)
@@ -332,7 +333,7 @@ func (pt *partition) runTransaction(s *speculation, e *entry, b *batch, kept *[]
 }
 
 // runBatchHere runs the commands of a batch; false: it waits.
-func (pt *partition) runBatchHere(e *entry, b *batch, kept *[]byte) bool {
+func (pt *partition) runBatchHere(e *wire.Entry, b *batch, kept *[]byte) bool {
 	if b.isAtomic() {
 		pt.speculateAtomic(e, b, kept)
 		return true
@@ -340,11 +341,11 @@ func (pt *partition) runBatchHere(e *entry, b *batch, kept *[]byte) bool {
 	c := &pt.call
 	pt.setClient(b)
 	b.answer = b.answer[:0]
-	d := pack.Reader{Rest: b.body}
+	d := pack.Reader{Rest: b.Body}
 	for d.More() {
-		pt.args = readArgs(&d, pt.args)
-		c.Rand = command.NewRand(e.seed)
-		e.seed += seedStep
+		pt.args = wire.ReadArgs(&d, pt.args)
+		c.Rand = command.NewRand(e.Seed)
+		e.Seed += seedStep
 		cmd, err := pt.resolve(b)
 		if err != nil {
 			pt.out.Error(err)
@@ -366,7 +367,7 @@ func (pt *partition) runBatchHere(e *entry, b *batch, kept *[]byte) bool {
 
 // park leaves a blocking call to its waiter.
 func (pt *partition) park(b *batch, w *engine.Waiter) {
-	x := &blockedCall{batch: b, id: blockedID{b.origin, b.seq}, waiter: w, part: pt}
+	x := &blockedCall{batch: b, id: blockedID{b.Origin, b.Seq}, waiter: w, part: pt}
 	w.Attach(func() { // within a later speculate
 		pt.log.unpark(x)
 		b.answer = pt.flatten(w.Out(), b.answer[:0])
@@ -399,21 +400,21 @@ func (pt *partition) answerUnchanged(done []*batch) {
 }
 
 // encode makes the entry of a proposal of effects, with the answers that go with them.
-func (pt *partition) encode(pr *proposal, e *entry, part, kept []byte) {
-	pr.prepares = e.kind == kindPrepare
+func (pt *partition) encode(pr *proposal, e *wire.Entry, part, kept []byte) {
+	pr.prepares = e.Kind == wire.KindPrepare
 	pt.mu.Lock()
 	pt.launch(pr)
 	pt.mu.Unlock()
-	e.proposalID = pr.proposalID
+	e.ProposalID = pr.proposalID
 	size, large := len(part)+128, len(kept) >= LargeWrite
 	if !large {
 		size += len(kept)
 	}
-	b := append(e.appendHead(make([]byte, 0, size)), part...)
+	b := append(e.AppendHead(make([]byte, 0, size)), part...)
 	b = binary.AppendUvarint(b, uint64(len(pr.batches)))
 	for _, d := range pr.batches {
-		b = binary.LittleEndian.AppendUint64(b, d.origin)
-		b = binary.AppendUvarint(b, d.seq)
+		b = binary.LittleEndian.AppendUint64(b, d.Origin)
+		b = binary.AppendUvarint(b, d.Seq)
 		b = pack.AppendBytes(b, d.answer[:min(len(d.answer), maxAnswer+1)]) // a longer one is not kept
 	}
 	if large && cap(kept)-len(kept) >= len(b) {

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/cachedserver/cached/protocol/pack"
+	"github.com/cachedserver/cached/server/shard/wire"
 	"github.com/cachedserver/cached/server/store"
 )
 
@@ -58,9 +59,9 @@ func (pt *partition) mayFollow(b *batch) bool {
 // repeats tells whether a run in flight has a copy of a batch, or one that takes its place in the reply cache. The
 // cache does not know of these yet. It must be called with mu held.
 func (s *speculation) repeats(b *batch) bool {
-	return b.seq != 0 && slices.ContainsFunc(s.runs, func(pr *proposal) bool {
+	return b.Seq != 0 && slices.ContainsFunc(s.runs, func(pr *proposal) bool {
 		return slices.ContainsFunc(pr.batches, func(other *batch) bool {
-			return other.origin == b.origin && other.seq >= b.seq && (other.seq-b.seq)%replyCacheSize == 0
+			return other.Origin == b.Origin && other.Seq >= b.Seq && (other.Seq-b.Seq)%replyCacheSize == 0
 		})
 	})
 }
@@ -111,19 +112,19 @@ func (pt *partition) endUnchanged(s *speculation, done []*batch, err error) ([]*
 }
 
 // awaits tells whether an entry is that of the oldest run in flight. It must be called with mu held.
-func (pt *partition) awaits(s *speculation, e *entry) bool {
-	return len(s.runs) > 0 && e.proposer == pt.log.origin && e.proposalID == s.runs[0].proposalID
+func (pt *partition) awaits(s *speculation, e *wire.Entry) bool {
+	return len(s.runs) > 0 && e.Proposer == pt.log.origin && e.ProposalID == s.runs[0].proposalID
 }
 
 // isLastRun tells whether an entry is that of the only run in flight.
-func (pt *partition) isLastRun(s *speculation, e *entry) bool {
+func (pt *partition) isLastRun(s *speculation, e *wire.Entry) bool {
 	pt.mu.Lock()
 	defer pt.mu.Unlock()
 	return len(s.runs) == 1 && pt.awaits(s, e)
 }
 
 // commitRun commits the entry of a run on which another lies. False: it is no such entry, and takes applyMu.
-func (pt *partition) commitRun(e *entry) bool {
+func (pt *partition) commitRun(e *wire.Entry) bool {
 	s := pt.speculated.Load()
 	if s == nil {
 		return false
@@ -149,14 +150,14 @@ func (pt *partition) rememberCommitted(s *speculation) {
 	pt.mu.Unlock()
 	for _, raw := range list {
 		e := pt.ownEntry(raw)
-		pt.remember(&e, &pack.Reader{Rest: e.body})
+		pt.remember(&e, &pack.Reader{Rest: e.Body})
 	}
 	s.remembered += len(list)
 }
 
 // ownEntry decodes an entry that was read or made here before.
-func (pt *partition) ownEntry(raw []byte) entry {
-	e, err := readEntry(raw)
+func (pt *partition) ownEntry(raw []byte) wire.Entry {
+	e, err := wire.ReadEntry(raw)
 	if err != nil {
 		panic(fmt.Errorf("partition %d: %w", pt.p, err))
 	}

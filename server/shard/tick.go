@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/cluster/alarm"
+	"github.com/cachedserver/cached/server/shard/wire"
 )
 
 const (
@@ -18,7 +19,6 @@ const (
 func (l *Log) tick() {
 	t := time.NewTimer(alarm.UntilNext(tickEvery))
 	defer t.Stop()
-	var reported memoryReports
 	for n := 1; ; n++ {
 		select {
 		case <-l.quit:
@@ -39,7 +39,7 @@ func (l *Log) tick() {
 		l.findLeaderless()
 		l.endRemote()
 		l.cancelAgain()
-		l.reportMemory(&reported)
+		l.memory.Tick()
 		if n%ruleEvery == 0 {
 			l.sendMissingRules()
 		}
@@ -89,7 +89,7 @@ func (pt *partition) proposeTick() {
 	}
 	pr := pt.track(nil)
 	pt.mu.Unlock()
-	e := pt.head(kindTick, pr.proposalID)
-	pr.entry = e.appendHead(nil)
+	e := pt.head(wire.KindTick, pr.proposalID)
+	pr.entry = e.AppendHead(nil)
 	pt.log.cluster.Propose(pt.p, pr.entry, pr.failed)
 }

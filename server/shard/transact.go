@@ -14,6 +14,7 @@ import (
 	"github.com/cachedserver/cached/server/engine"
 
 	"github.com/cachedserver/cached/protocol/pack"
+	"github.com/cachedserver/cached/server/shard/wire"
 )
 
 // Transact runs a batch on the node that leads the partition of its keys, when its
@@ -277,10 +278,10 @@ func (l *Log) takeTurn(p int, x *exclusiveRun) error {
 	b := newBatch()
 	came := make(chan *proposal, 1)
 	x.myTurn = came
-	b.p, b.n, b.exclusive, b.flags = p, 1, x, flagWrites|flagSpeculate
+	b.p, b.Count, b.exclusive, b.Flags = p, 1, x, wire.FlagWrites|wire.FlagSpeculate
 	b.deadline = nowMs() + l.timeout().Milliseconds()
-	if b.origin, b.seq = t.Origin, t.Seq; t.Needs+x.reserved > 0 && !x.void {
-		b.flags |= flagMemory
+	if b.Origin, b.Seq = t.Origin, t.Seq; t.Needs+x.reserved > 0 && !x.void {
+		b.Flags |= wire.FlagMemory
 	}
 	b.done = func(_ *batch, err error) { done <- err }
 	var late <-chan time.Time
@@ -322,7 +323,7 @@ func (pt *partition) awaitTurn(b *batch, came <-chan *proposal, done <-chan erro
 				late = time.After(x.patience())
 				continue
 			}
-			if pt.log.cancelWaiting(b) || len(pt.drain(func(other *batch) bool { return other == b })) > 0 {
+			if pt.cancelAdmission(b) || len(pt.drain(func(other *batch) bool { return other == b })) > 0 {
 				return errNotLogged
 			}
 			late = time.After(atOnceWithin) // the batch may be between admission and the queue

@@ -5,114 +5,30 @@ import (
 	"slices"
 
 	"github.com/cachedserver/cached/protocol"
-	"github.com/cachedserver/cached/protocol/pack"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/shard/wire"
 )
 
-// Messages of a transaction between its coordinator and the leaders of other partitions (callTx):
-//
-//	what u8 | transaction | partition | whatever belongs to it
-//
-// They are answered with a status and what belongs to that.
-
-// txDo says what a message is for. The first three may come together.
-type txDo uint8
-
-const (
-	txJoin    txDo = 1 << iota // begin a run: memory | guards
-	txCalls                    // run calls, one behind the other
-	txPrepare                  // the run ends: log what it has changed
-	txTry                      // of a run that begins: not if others are there
-	txAbort                    // the transaction does not count
-	txCommit                   // it counts
-	txAsk                      // does it count? To its home
-	txAtOnce                   // of a run that begins: others are locked beside it, in no order
-)
-
-// txStatus is how a message was answered.
-type txStatus uint8
-
-const (
-	txDone      txStatus = iota // prepared u8 | (changes, (length, reply))*
-	txMoved                     // nothing counts: the partition is led elsewhere, or the run has ended
-	txBroken                    // a guard was broken
-	txBusy                      // a transaction there has run for too long
-	txFull                      // there is no memory
-	txRefused                   // the text of an error: it can never be run
-	txUnderway                  // not decided yet
-	txCommitted                 // it counts
-	txAborted                   // it does not
-)
-
-// txCall is a call of a transaction, as it is sent:
-//
-//	flags u8 | database | client | node u64 | arguments, (length, bytes)*
-type txCall struct {
-	flags  uint8
-	db     int
-	client uint64
-	node   uint64
-	args   [][]byte
-}
-
-const (
-	txRESP3 uint8 = 1 << iota
-	txNoTouch
-	txScripted
-	txCut        // runs no command, but adds the partition to the cut whose ID is in client
-	txRepeat     // repeats a read whose hits and misses are already counted
-	txBlockReads // runs no command, but makes all reads of the partition wait for the transaction
-	txUsage      // runs no command, but appends engine.Tx.Memory to the answer as a u64
-)
+// homelessTxID returns an ID for a read-only transaction that this node coordinates. It has no
+// outcome to log, so it needs no home. No leader has its term, which is 0.
+func (l *Log) homelessTxID() wire.TxID { return wire.TxID{Number: l.origin + l.long.Add(1)} }
 
 // callOf is a call with the arguments given, which may be fewer than its own.
-func (l *Log) callOf(c *engine.Call, args [][]byte) txCall {
-	x := txCall{db: c.DB.Index(), client: c.Origin, node: c.Node, args: args}
-	if x.node == 0 {
-		x.node = l.origin
+func (l *Log) callOf(c *engine.Call, args [][]byte) wire.TxCall {
+	x := wire.TxCall{DB: c.DB.Index(), Client: c.Origin, Node: c.Node, Args: args}
+	if x.Node == 0 {
+		x.Node = l.origin
 	}
 	if c.Out.Proto() == 3 {
-		x.flags |= txRESP3
+		x.Flags |= wire.CallRESP3
 	}
 	if c.NoTouch {
-		x.flags |= txNoTouch
+		x.Flags |= wire.CallNoTouch
 	}
 	if c.Scripted {
-		x.flags |= txScripted
+		x.Flags |= wire.CallScripted
 	}
-	return x
-}
-
-// size returns an upper bound of the call's encoded size.
-func (x *txCall) size() int {
-	size := 1 + 4*binary.MaxVarintLen64
-	for _, a := range x.args {
-		size += binary.MaxVarintLen32 + len(a)
-	}
-	return size
-}
-
-func (x *txCall) append(b []byte) []byte {
-	b = slices.Grow(b, x.size())
-	b = binary.AppendUvarint(append(b, x.flags), uint64(x.db))
-	b = binary.AppendUvarint(b, x.client)
-	b = binary.LittleEndian.AppendUint64(b, x.node)
-	b = binary.AppendUvarint(b, uint64(len(x.args)))
-	for _, a := range x.args {
-		b = pack.AppendBytes(b, a)
-	}
-	return b
-}
-
-// longest returns the call's longest argument.
-func (x *txCall) longest() []byte {
-	return slices.MaxFunc(x.args, func(a, b []byte) int { return len(a) - len(b) })
-}
-
-func readTxCall(d *pack.Reader) txCall {
-	x := txCall{flags: d.Byte(), db: int(d.Uvarint() & (1<<31 - 1)), client: d.Uvarint(), node: d.U64()}
-	x.args = readArgs(d, nil)
 	return x
 }
 
@@ -127,26 +43,26 @@ func (l *Log) resolveStep(args [][]byte) (*command.Command, error) {
 }
 
 // runTxCall runs a call of a transaction over several partitions in one of them, and appends how it ended.
-func (l *Log) runTxCall(run func(*engine.Call), b *engine.Batch, x txCall, answer []byte) []byte {
+func (l *Log) runTxCall(run func(*engine.Call), b *engine.Batch, x wire.TxCall, answer []byte) []byte {
 	var out protocol.Writer
-	out.SetProto(2 + int(x.flags&txRESP3))
+	out.SetProto(2 + int(x.Flags&wire.CallRESP3))
 	c := engine.Call{Call: command.Call{
-		Args: x.args, DB: b.DB, Now: b.Now, Rand: command.NewRand(l.seed.Add(seedStep)), Out: &out,
-		Settings: l.o.Settings(), NoTouch: x.flags&txNoTouch != 0, Scripted: x.flags&txScripted != 0,
+		Args: x.Args, DB: b.DB, Now: b.Now, Rand: command.NewRand(l.seed.Add(seedStep)), Out: &out,
+		Settings: l.o.Settings(), NoTouch: x.Flags&wire.CallNoTouch != 0, Scripted: x.Flags&wire.CallScripted != 0,
 	}}
-	c.Origin, c.Node = x.client, x.node
+	c.Origin, c.Node = x.Client, x.Node
 	c.Budget = l.newBudget(len(answer))
-	cmd, err := l.resolveStep(x.args)
+	cmd, err := l.resolveStep(x.Args)
 	switch {
 	case err != nil:
 		out.Error(err)
-	case cmd.Run == nil || x.db >= b.DB.Databases():
-		out.Error(protocol.UnknownCommand(x.args))
+	case cmd.Run == nil || x.DB >= b.DB.Databases():
+		out.Error(protocol.UnknownCommand(x.Args))
 	default:
-		b.DB.Select(x.db)
+		b.DB.Select(x.DB)
 		c.Cmd = cmd
-		l.collectBeforeApply(x.longest())
-		if x.flags&txRepeat != 0 {
+		l.collectBeforeApply(x.Longest())
+		if x.Flags&wire.CallRepeat != 0 {
 			defer b.DB.MuteLookups(b.DB.MuteLookups(true))
 		}
 		run(&c)

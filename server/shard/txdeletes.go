@@ -6,6 +6,7 @@ import (
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/protocol/pack"
 	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/shard/wire"
 )
 
 // Scripts that flush a cache call DEL once for each key that SCAN or KEYS has returned. Such a key
@@ -31,19 +32,19 @@ type deferredDeletes struct {
 
 // deferredDelete is a DEL or UNLINK of one or more keys.
 type deferredDelete struct {
-	txCall
+	wire.TxCall
 	listed int // keys that are known to exist, and therefore the lowest possible reply
 }
 
 // add merges the deletion of one key into the last call, or starts a new call.
-func (d *deferredDeletes) add(x txCall, listed bool) {
-	name, key := x.args[0], bytes.Clone(x.args[1])
-	if n := len(d.calls); n == 0 || d.calls[n-1].db != x.db || d.calls[n-1].flags != x.flags || !bytes.Equal(d.calls[n-1].args[0], name) {
-		x.args = [][]byte{bytes.Clone(name)}
-		d.calls = append(d.calls, deferredDelete{txCall: x})
+func (d *deferredDeletes) add(x wire.TxCall, listed bool) {
+	name, key := x.Args[0], bytes.Clone(x.Args[1])
+	if n := len(d.calls); n == 0 || d.calls[n-1].DB != x.DB || d.calls[n-1].Flags != x.Flags || !bytes.Equal(d.calls[n-1].Args[0], name) {
+		x.Args = [][]byte{bytes.Clone(name)}
+		d.calls = append(d.calls, deferredDelete{TxCall: x})
 	}
 	last := &d.calls[len(d.calls)-1]
-	if last.args = append(last.args, key); listed {
+	if last.Args = append(last.Args, key); listed {
 		last.listed++
 	}
 	d.keys, d.bytes = d.keys+1, d.bytes+len(key)
@@ -99,17 +100,17 @@ func (co *coordinator) sendDeferred() bool {
 
 // send runs a partition's deferred deletes and then call, unless it is nil. It returns the encoded
 // result of call. If ok is false, the transaction has failed.
-func (co *coordinator) send(h *heldPartition, call *txCall) (result pack.Reader, ok bool) {
+func (co *coordinator) send(h *heldPartition, call *wire.TxCall) (result pack.Reader, ok bool) {
 	d := &h.deletes
-	body, deletes := txHead(txCalls, co.id, h.p), d.calls
+	body, deletes := wire.TxHead(wire.TxCalls, co.id, h.p), d.calls
 	for i := range deletes {
-		body = deletes[i].append(body)
+		body = deletes[i].Append(body)
 	}
 	if d.calls, d.keys, d.bytes = nil, 0, 0; call != nil {
-		body, d.listed = call.append(body), nil
+		body, d.listed = call.Append(body), nil
 	}
 	status, result := co.askWithUsage(h, body)
-	if status != txDone || co.failed() {
+	if status != wire.TxDone || co.failed() {
 		return result, false
 	}
 	result.Byte() // the prepared flag

@@ -8,6 +8,7 @@ import (
 	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/protocol/pack"
 	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/shard/wire"
 )
 
 // Group commit of transactions over several partitions. Those that wait for the same home when one of
@@ -48,11 +49,11 @@ func (l *Log) homeOf(t *engine.Batch, list []int) (home int, leave func()) {
 // groups tells whether a transaction may be run with others: all its calls are known before, and nothing but its
 // partitions can keep it from counting.
 func (b *batch) groups() bool {
-	if b.exclusive == nil || b.exclusive.coordinator == nil || b.has(flagNoMemory) {
+	if b.exclusive == nil || b.exclusive.coordinator == nil || b.Has(wire.FlagNoMemory) {
 		return false
 	}
 	co := b.exclusive.coordinator
-	return co.id.home%homeEvery == 0 && co.planned != nil && !b.exclusive.single && !co.guarded && len(co.held) == 0
+	return co.id.Home%homeEvery == 0 && co.planned != nil && !b.exclusive.single && !co.guarded && len(co.held) == 0
 }
 
 // dequeueGroup takes those out of the queue that can be run with the transaction whose turn it is. It must be called with mu
@@ -80,10 +81,10 @@ func (co *coordinator) lead(group []*batch) {
 	if len(group) == 1 {
 		return
 	}
-	pt := &co.log.parts[co.id.home]
+	pt := &co.log.parts[co.id.Home]
 	known := func(b *batch) bool {
-		was, _ := pt.replies.look(b.origin, b.seq)
-		return b.seq != 0 && was != fresh
+		was, _ := pt.replies.look(b.Origin, b.Seq)
+		return b.Seq != 0 && was != fresh
 	}
 	planned, others := map[int][]plannedCall{}, map[int]bool{}
 	for i, b := range group {
@@ -122,7 +123,7 @@ func (co *coordinator) tryAll() bool {
 	var all sync.WaitGroup
 	for i, p := range co.others {
 		co.held = append(co.held, &heldPartition{p: p})
-		body := co.joinText(txJoin|txAtOnce|txCalls, p, co.needs(), nil, co.planned[p])
+		body := co.joinText(wire.TxJoin|wire.TxParallel|wire.TxCalls, p, co.needs(), nil, co.planned[p])
 		all.Go(func() { answers[i], _ = l.askTx(p, body) }) // no answer after an error
 	}
 	if !co.turn.yield(all.Wait) {
@@ -131,7 +132,7 @@ func (co *coordinator) tryAll() bool {
 	}
 	for i, answer := range answers {
 		d := pack.Reader{Rest: answer}
-		if len(answer) == 0 || txStatus(d.Byte()) != txDone {
+		if len(answer) == 0 || wire.TxStatus(d.Byte()) != wire.TxDone {
 			co.giveBack()
 			return false
 		}
@@ -143,9 +144,9 @@ func (co *coordinator) tryAll() bool {
 
 // giveBack ends what was begun elsewhere, and goes on as another transaction: messages of the first may be under way.
 func (co *coordinator) giveBack() {
-	pt := &co.log.parts[co.id.home]
+	pt := &co.log.parts[co.id.Home]
 	for _, h := range co.held {
-		co.log.castTx(h.p, txHead(txAbort, co.id, h.p))
+		co.log.castTx(h.p, wire.TxHead(wire.TxAbort, co.id, h.p))
 	}
 	pt.decidedTx(co.id)
 	co.id, co.held = pt.beginTx(), nil

@@ -50,7 +50,7 @@ func (co *coordinator) runEverywhere(tx *engine.Tx, c *engine.Call) {
 			return
 		}
 		if c.Cmd.Name == "KEYS" {
-			co.noteListed(p, call.db, reply)
+			co.noteListed(p, call.DB, reply)
 		}
 		c.Changes = max(c.Changes, changes)
 		g.parts = append(g.parts, part{b: &batch{answer: pack.AppendBytes(nil, reply)}})
@@ -60,7 +60,7 @@ func (co *coordinator) runEverywhere(tx *engine.Tx, c *engine.Call) {
 
 // lockRemaining locks every partition that the transaction does not hold yet, and reports success.
 func (co *coordinator) lockRemaining() bool {
-	for _, p := range co.log.allExcept(co.id.home) {
+	for _, p := range co.log.allExcept(co.id.Home) {
 		if !co.holds(p) && !co.reach(p, nil) {
 			return false
 		}
@@ -84,7 +84,7 @@ func (co *coordinator) scan(tx *engine.Tx, c *engine.Call) {
 	cursor, valid := command.Cursor(c.Args[1])
 	p := l.ks.PartitionAt(cursor)
 	if !valid || p >= len(l.parts) { // every partition gives the same reply
-		_, reply := co.runIn(tx, co.id.home, l.callOf(c, c.Args))
+		_, reply := co.runIn(tx, co.id.Home, l.callOf(c, c.Args))
 		relayReply(c.Out, reply)
 		return
 	}

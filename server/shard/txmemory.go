@@ -3,7 +3,6 @@ package shard
 import (
 	"bytes"
 	"encoding/binary"
-	"slices"
 	"sync"
 	"time"
 
@@ -54,7 +53,7 @@ func (co *coordinator) makeRoom(valueBytes int64) {
 	body := binary.AppendUvarint(nil, uint64(valueBytes))
 	for p, part := range l.cluster.Topology().Partitions {
 		for _, r := range part.Replicas {
-			if (p == co.id.home || co.holds(p)) && (r.Node == l.cluster.ID() || l.cluster.Responds(r.Node)) {
+			if (p == co.id.Home || co.holds(p)) && (r.Node == l.cluster.ID() || l.cluster.Responds(r.Node)) {
 				nodes[r.Node] = true
 			}
 		}
@@ -101,19 +100,4 @@ func (l *Log) serveRoom(_ cluster.NodeID, body []byte, reply func([]byte)) {
 	if d.Bad || need == 0 || !l.up.Load() || !l.background.begin(serve) {
 		reply(nil)
 	}
-}
-
-// cancelWaiting removes a batch that waits for memory, and reports whether it was waiting. A participant
-// must give up that wait in time, because the partitions that its transaction has locked cannot evict.
-func (l *Log) cancelWaiting(b *batch) bool {
-	m := &l.memory
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	i := slices.IndexFunc(m.waiting, func(w *waitingWrite) bool { return w.batch == b })
-	if i < 0 {
-		return false
-	}
-	m.withdraw(m.waiting[i])
-	m.waiting = slices.Delete(m.waiting, i, i+1)
-	return true
 }

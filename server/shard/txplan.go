@@ -7,6 +7,7 @@ import (
 	"github.com/cachedserver/cached/protocol/pack"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/shard/wire"
 )
 
 // Where all calls of a transaction are known before, each other partition gets its own with the first
@@ -14,7 +15,7 @@ import (
 
 // plannedCall is a call that was sent ahead, and its outcome when that has come.
 type plannedCall struct {
-	call    txCall
+	call    wire.TxCall
 	changes int
 	reply   []byte
 }
@@ -27,7 +28,7 @@ func (co *coordinator) plan() {
 	}
 	planned := map[int][]plannedCall{}
 	add := func(p int, args [][]byte) {
-		if p != co.id.home {
+		if p != co.id.Home {
 			planned[p] = append(planned[p], plannedCall{call: l.callOf(t.Caller, args)})
 		}
 	}
@@ -71,7 +72,7 @@ func readPlanned(calls []plannedCall, d *pack.Reader) {
 // takePlanned is the outcome of the next call in a partition. It must be the one that was sent.
 func (co *coordinator) takePlanned(p int, args [][]byte) (changes int, reply []byte) {
 	list := co.planned[p]
-	if len(list) == 0 || !slices.EqualFunc(list[0].call.args, args, bytes.Equal) {
+	if len(list) == 0 || !slices.EqualFunc(list[0].call.Args, args, bytes.Equal) {
 		co.err = errNotLogged
 		return 0, errorReply(errDown)
 	}

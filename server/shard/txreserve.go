@@ -6,6 +6,7 @@ import (
 	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/protocol/pack"
 	"github.com/cachedserver/cached/server/command"
+	"github.com/cachedserver/cached/server/shard/wire"
 )
 
 // A locked partition cannot evict, so nothing can make room for a transaction that holds most partitions.
@@ -21,7 +22,7 @@ const (
 	// reserveFactor is the ratio of a reservation to the memory that the previous attempt had reached.
 	reserveFactor = 2
 
-	usageLen = 8 // bytes of the answer to txUsage
+	usageLen = 8 // bytes of the answer to wire.CallUsage
 )
 
 // txReservation is the memory of one attempt of a cross-partition transaction.
@@ -32,13 +33,13 @@ type txReservation struct {
 }
 
 // askWithUsage is ask for a message that may end with calls. It also checks the memory that they have used.
-func (co *coordinator) askWithUsage(h *heldPartition, body []byte) (txStatus, pack.Reader) {
+func (co *coordinator) askWithUsage(h *heldPartition, body []byte) (wire.TxStatus, pack.Reader) {
 	l := co.log
-	if txDo(body[0])&txCalls == 0 || h.ended || l.ks.MaxMemory() == 0 || l.cluster.Feature() < meta.FeatureRelease6 {
+	if wire.TxOp(body[0])&wire.TxCalls == 0 || h.ended || l.ks.MaxMemory() == 0 || l.cluster.Feature() < meta.FeatureRelease6 {
 		return co.ask(h.p, body)
 	}
-	status, d := co.ask(h.p, (&txCall{flags: txUsage, args: [][]byte{nil}}).append(body))
-	if at := len(d.Rest) - usageLen; status == txDone && at > 0 {
+	status, d := co.ask(h.p, (&wire.TxCall{Flags: wire.CallUsage, Args: [][]byte{nil}}).Append(body))
+	if at := len(d.Rest) - usageLen; status == wire.TxDone && at > 0 {
 		h.memory, d.Rest = int64(binary.LittleEndian.Uint64(d.Rest[at:])), d.Rest[:at]
 		co.checkMemory()
 	}

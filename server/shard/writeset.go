@@ -8,6 +8,7 @@ import (
 	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/protocol/pack"
 	"github.com/cachedserver/cached/server/command"
+	"github.com/cachedserver/cached/server/shard/wire"
 )
 
 // A cross-partition script can hold a partition for seconds, mostly waiting for other nodes. While it
@@ -43,8 +44,8 @@ func (h *keyHashes) add(cmd *command.Command, args [][]byte) bool {
 // hashesOfBatch returns the keys that a batch may read, or nil if it may read any.
 func hashesOfBatch(table *command.Table, b *batch) (hashes keyHashes) {
 	var args [][]byte
-	for d := (pack.Reader{Rest: b.body}); d.More(); {
-		args = readArgs(&d, args)
+	for d := (pack.Reader{Rest: b.Body}); d.More(); {
+		args = wire.ReadArgs(&d, args)
 		if cmd, err := table.Resolve(args); err != nil || !hashes.add(cmd, args) {
 			return nil
 		}
@@ -82,7 +83,7 @@ func (co *coordinator) blockReads() bool {
 	co.turn.blockReads()
 	for _, h := range co.held {
 		if !h.blocksReads && !h.ended && !co.failed() {
-			_, h.blocksReads = co.send(h, &txCall{flags: txBlockReads, args: [][]byte{nil}})
+			_, h.blocksReads = co.send(h, &wire.TxCall{Flags: wire.CallBlockReads, Args: [][]byte{nil}})
 		}
 	}
 	return co.sendDeferred()

@@ -1,6 +1,6 @@
 // Package budget decides, for one node of a cluster, which writes fit into memory and which
-// partition evicts next. It is a state machine without locks, clocks or I/O. Package shard
-// measures the partitions, carries the reports and proposes the evictions.
+// partition evicts next. It is a state machine without locks, clocks or I/O. Package memory
+// measures the partitions, carries the reports and starts the evictions.
 //
 // # Accounting
 //
