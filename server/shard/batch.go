@@ -39,7 +39,7 @@ type batch struct {
 	keys        *keyFilter // of a read at a shut gate; nil: it waits until that is open
 	interrupted bool       // a run has come between its beginning and its end
 
-	hashes keyHashes // of a read at a shut gate: writeset.go
+	hashes keyHashes // of a read at a shut gate: twophase_writeset.go
 	check  readCheck // splitread.go
 
 	growth int64                // estimated size of results beyond the arguments: budget.go

@@ -14,6 +14,9 @@
 // of which that cannot be said (scripts, EXEC with WATCH, SPOP, writes that serve those who
 // wait) are speculated on the leader, and their effects are the entry.
 //
+// Package wire has the formats of entries and batches, package memory admits writes and
+// starts evictions, and twophase.go introduces transactions over several partitions.
+//
 // DESIGN.md tells of the entry, the gate, the reply cache and reads. Which node
 // leads what, and how entries reach a majority, is package cluster's; sockets and
 // sessions are the server's.

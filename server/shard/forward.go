@@ -31,7 +31,7 @@ const (
 	callVerify                                  // compare the replicas of a partition that you lead
 	castAccessSamples                           // what was read of late where the sender leads
 	callCount                                   // how many keys are in partitions that you lead?
-	callTx                                      // of a transaction over several partitions: txcall.go
+	callTx                                      // of a transaction over several partitions: wire/tx.go
 	castUsage                                   // a report of package budget; replaces castMemory since meta.FeatureRelease6
 	callRoom                                    // free memory for a copy between partitions; since meta.FeatureRelease6
 )

@@ -27,7 +27,7 @@ type exclusiveRun struct {
 	void   bool // its guards are broken: it was run before, or never is
 
 	fullPrefix string // the prefix whose quota has refused it
-	reserved   int64  // bytes to free before it runs, in addition to batch.Needs; see txreserve.go
+	reserved   int64  // bytes to free before it runs, in addition to batch.Needs; see twophase_reserve.go
 
 	grouped bool // it was run with others: one that fails may not be the one to blame
 	single  bool // it is not to be

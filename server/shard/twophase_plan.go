@@ -10,17 +10,17 @@ import (
 	"github.com/cachedserver/cached/server/shard/wire"
 )
 
-// Where all calls of a transaction are known before, each other partition gets its own with the first
-// message, and its run may end with that.
+// If all calls of a transaction are known in advance, each other partition receives its calls with the
+// first message. That message may also end its run.
 
-// plannedCall is a call that was sent ahead, and its outcome when that has come.
+// plannedCall is a call that was sent ahead, together with its result once that has arrived.
 type plannedCall struct {
 	call    wire.TxCall
 	changes int
 	reply   []byte
 }
 
-// plan makes the lists of calls to be sent ahead, if that can be done for all.
+// plan lists the calls to send ahead, unless one of them cannot be planned.
 func (co *coordinator) plan() {
 	t, l := co.batch, co.log
 	if t.Queue == nil {
@@ -61,7 +61,7 @@ func (co *coordinator) plan() {
 	co.planned = planned
 }
 
-// readPlanned takes the outcome of the calls that were sent ahead to a partition.
+// readPlanned decodes the results of the calls that were sent ahead to a partition.
 func readPlanned(calls []plannedCall, d *pack.Reader) {
 	for i := range calls {
 		x := &calls[i]
@@ -69,7 +69,8 @@ func readPlanned(calls []plannedCall, d *pack.Reader) {
 	}
 }
 
-// takePlanned is the outcome of the next call in a partition. It must be the one that was sent.
+// takePlanned returns the result of the next planned call in a partition. The attempt fails if args are not
+// that call.
 func (co *coordinator) takePlanned(p int, args [][]byte) (changes int, reply []byte) {
 	list := co.planned[p]
 	if len(list) == 0 || !slices.EqualFunc(list[0].call.Args, args, bytes.Equal) {

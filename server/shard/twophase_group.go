@@ -11,26 +11,27 @@ import (
 	"github.com/cachedserver/cached/server/shard/wire"
 )
 
-// Group commit of transactions over several partitions. Those that wait for the same home when one of
-// them has its turn there are run one after the other under the same locks: each other partition prepares
-// once for all, and one entry decides them. The first one's coordinator has them all; for the other
-// partitions they are one transaction. If anything goes wrong none counts, and each is run by itself.
+// Group commit of cross-partition transactions. When a transaction gets its turn in its home, the others
+// that wait there run after it under the same locks. Each other partition prepares once, and one entry
+// decides the whole group. The first transaction's coordinator runs them all, so the participants see a
+// single transaction. If anything fails, the group aborts and each transaction is retried separately.
 
 const (
 	maxTogether      = 64        // transactions
-	maxTogetherBytes = 256 << 10 // that they may need
+	maxTogetherBytes = 256 << 10 // of memory that they may need
 
-	// defaultContention is from how many transactions over several partitions on, under way for clients of this node,
-	// these share a home.
+	// defaultContention is the number of cross-partition transactions in flight for this node's clients from
+	// which they share a home.
 	defaultContention = 4
-	// contentionLasts is for how many ms they go on with that: they and those with other homes get in each other's way.
+	// contentionLasts is how long, in ms, they keep sharing it. Transactions with different homes delay each
+	// other.
 	contentionLasts = 1000
-	// homeEvery: each partition of that number, and 0, is the home of those that follow.
+	// homeEvery is the distance between shared homes. Each serves the partitions up to the next one.
 	homeEvery = 16
 )
 
-// homeOf chooses the home of a transaction over some partitions: the lowest of them, or, where there are many transactions, one
-// that they share, so that many wait there together. Leave is to be called when it is over.
+// homeOf chooses the home of a transaction. It is the lowest of the partitions or, under contention, a
+// shared home where transactions can be grouped. The caller must call leave when the transaction ends.
 func (l *Log) homeOf(t *engine.Batch, list []int) (home int, leave func()) {
 	if t.Seq != 0 { // another node has chosen
 		return min(t.Home, list[0]), func() {}
@@ -46,8 +47,8 @@ func (l *Log) homeOf(t *engine.Batch, list []int) (home int, leave func()) {
 	return home, func() { l.spanning.Add(-1) }
 }
 
-// groups tells whether a transaction may be run with others: all its calls are known before, and nothing but its
-// partitions can keep it from counting.
+// groups reports whether a transaction may run in a group. All its calls must be known in advance, and only
+// its partitions may be able to abort it.
 func (b *batch) groups() bool {
 	if b.exclusive == nil || b.exclusive.coordinator == nil || b.Has(wire.FlagNoMemory) {
 		return false
@@ -56,8 +57,8 @@ func (b *batch) groups() bool {
 	return co.id.Home%homeEvery == 0 && co.planned != nil && !b.exclusive.single && !co.guarded && len(co.held) == 0
 }
 
-// dequeueGroup takes those out of the queue that can be run with the transaction whose turn it is. It must be called with mu
-// held.
+// dequeueGroup removes from the queue the transactions that can run together with first. It must be called
+// with mu held.
 func (pt *partition) dequeueGroup(first *batch) []*batch {
 	group := []*batch{first}
 	if !first.groups() {
@@ -76,7 +77,7 @@ func (pt *partition) dequeueGroup(first *batch) []*batch {
 	return group
 }
 
-// lead has a coordinator run the transactions of a group, the first of which is its own.
+// lead makes the coordinator run a group whose first transaction is its own.
 func (co *coordinator) lead(group []*batch) {
 	if len(group) == 1 {
 		return
@@ -108,7 +109,7 @@ func (co *coordinator) lead(group []*batch) {
 	co.guards = make([][]engine.Guard, len(co.others))
 }
 
-// needs is how much memory the transactions may take.
+// needs returns the memory that the group may need.
 func (co *coordinator) needs() (sum int64) {
 	for _, b := range co.group {
 		sum += b.exclusive.batch.Needs
@@ -116,7 +117,8 @@ func (co *coordinator) needs() (sum int64) {
 	return sum
 }
 
-// tryAll locks all partitions at once. False: one was taken, and none is locked: they are to be waited for in order.
+// tryAll locks all partitions in parallel. If one is taken, it unlocks the others and returns false, and
+// the caller must lock them in order.
 func (co *coordinator) tryAll() bool {
 	l := co.log
 	answers := make([][]byte, len(co.others))
@@ -142,7 +144,8 @@ func (co *coordinator) tryAll() bool {
 	return true
 }
 
-// giveBack ends what was begun elsewhere, and goes on as another transaction: messages of the first may be under way.
+// giveBack aborts the participants and continues under a new ID, because messages with the old ID may still
+// be in flight.
 func (co *coordinator) giveBack() {
 	pt := &co.log.parts[co.id.Home]
 	for _, h := range co.held {
@@ -152,7 +155,7 @@ func (co *coordinator) giveBack() {
 	co.id, co.held = pt.beginTx(), nil
 }
 
-// first and last tell whether a batch is that of the transactions that a coordinator runs.
+// first and last report whether a batch is the first or the last that the coordinator runs.
 func (co *coordinator) first(b *batch) bool { return len(co.group) == 0 || co.group[0] == b }
 func (co *coordinator) last(b *batch) bool {
 	return len(co.group) == 0 || co.group[len(co.group)-1] == b

@@ -14,25 +14,25 @@ import (
 	"github.com/cachedserver/cached/server/shard/wire"
 )
 
-// coordinator runs a transaction over several partitions, in its turn in the lowest one, which is its home. It
-// belongs to the goroutine that runs the transaction.
+// coordinator runs a cross-partition transaction during its turn in the home partition. Only the goroutine
+// that runs the transaction uses it.
 type coordinator struct {
 	log    *Log
 	id     wire.TxID
 	batch  *engine.Batch
 	turn   *exclusiveRun    // in the home
-	others []int            // partitions to lock beside the home, ascending
-	guards [][]engine.Guard // of their keys
-	group  []*batch         // the transactions that are run together, if there are several; see txgroup.go
+	others []int            // partitions to lock in addition to the home, ascending
+	guards [][]engine.Guard // of the keys in each of others
+	group  []*batch         // the transactions that are run together, if there are several; see twophase_group.go
 
 	guarded bool // the transaction has guards
 
-	planned  map[int][]plannedCall // by partition, what is sent with the first message; nil: nothing
+	planned  map[int][]plannedCall // by partition, the calls sent with the first message, or nil
 	held     []*heldPartition      // in the order of their locks
-	prepared []int                 // those that have logged what was changed there
-	missing  int                   // a partition that it has come to need below others, and that was taken; -1: none
-	err      error                 // why it cannot go on, but may be run again; nil: it can
-	refusal  error                 // why it can never be run
+	prepared []int                 // the partitions that have logged their effects
+	missing  int                   // a lower partition that was needed later and was taken, or -1
+	err      error                 // a failure that allows a retry
+	refusal  error                 // a permanent failure
 
 	txReservation
 }
@@ -40,16 +40,16 @@ type coordinator struct {
 // heldPartition is another partition that a transaction has locked.
 type heldPartition struct {
 	p     int
-	ended bool // its run has ended: what was changed is prepared
-	free  bool // nothing was, and others may be there again
+	ended bool // its run has ended, and any changes are prepared
+	free  bool // it had no changes and is unlocked again
 
 	deletes     deferredDeletes
 	memory      int64 // engine.Tx.Memory as last reported
 	blocksReads bool  // see coordinator.blockReads
 }
 
-// coordinate makes a coordinator for a transaction of a home that this node leads. The guards of other
-// partitions' keys are checked there.
+// coordinate returns a coordinator for a transaction whose home this node leads. The guards of keys in
+// other partitions are checked by their leaders.
 func (l *Log) coordinate(x *exclusiveRun, home int, others []int) *coordinator {
 	t := x.batch
 	co := &coordinator{log: l, id: l.parts[home].beginTx(), batch: t, turn: x, others: others, missing: -1,
@@ -71,12 +71,12 @@ func (l *Log) coordinate(x *exclusiveRun, home int, others []int) *coordinator {
 	return co
 }
 
-// lockBelow locks the partitions below the home, before that has its turn.
+// lockBelow locks the partitions below the home, before the transaction has its turn in the home.
 func (co *coordinator) lockBelow() bool {
 	return co.lockAll(func(p int) bool { return p < co.id.Home })
 }
 
-// lock locks the partitions above the home. False: the transaction is not to be run.
+// lock locks the partitions above the home. It returns false if the transaction must not run.
 func (co *coordinator) lock() bool {
 	return len(co.group) > 0 && len(co.others) > 1 && co.tryAll() || co.lockAll(func(p int) bool { return p > co.id.Home })
 }
@@ -90,7 +90,7 @@ func (co *coordinator) lockAll(which func(p int) bool) bool {
 	return true
 }
 
-// join has the leader of a partition begin a run for the transaction, with the calls given.
+// join asks the leader of a partition to lock it for the transaction and to run the given calls.
 func (co *coordinator) join(p int, guards []engine.Guard, how wire.TxOp, calls []plannedCall) bool {
 	what := wire.TxJoin | how
 	if len(calls) > 0 {
@@ -111,11 +111,11 @@ func (co *coordinator) join(p int, guards []engine.Guard, how wire.TxOp, calls [
 			readPlanned(calls, &d)
 			return !co.failed()
 		}
-		if status == wire.TxFull && len(co.group) > 0 { // one that needs less may still be run
+		if status == wire.TxFull && len(co.group) > 0 { // a smaller transaction of the group may still fit
 			co.err = errNotLogged
 		}
 		if status != wire.TxFull || needs == 0 || len(co.group) > 0 {
-			return false // it is told the end all the same: its answer may have been lost
+			return false // it stays in held and gets the outcome, because its reply may have been lost
 		}
 		co.held = co.held[:len(co.held)-1]
 		if err := co.batch.OutOfMemory(); err != nil {
@@ -136,7 +136,7 @@ func (co *coordinator) needsIn(p int) int64 {
 	return max(t.Needs, co.needs())
 }
 
-// joinText is the message that has a run begin.
+// joinText encodes a wire.TxJoin message.
 func (co *coordinator) joinText(what wire.TxOp, p int, needs int64, guards []engine.Guard, calls []plannedCall) []byte {
 	body := binary.AppendUvarint(wire.TxHead(what, co.id, p), uint64(needs))
 	body = binary.AppendUvarint(body, uint64(len(guards)))
@@ -209,7 +209,7 @@ func (l *Log) askTx(p int, body []byte) ([]byte, error) {
 	}
 }
 
-// run runs a call where its keys are; false: they are at home.
+// run runs a call in the partitions of its keys. It returns false if the caller must run it in the home.
 func (co *coordinator) run(tx *engine.Tx, c *engine.Call) (ran bool) {
 	l := co.log
 	if co.atHome = tx.Memory(); !co.failed() {
@@ -289,7 +289,7 @@ func (co *coordinator) runApart(tx *engine.Tx, c *engine.Call) {
 	c.Out.Error(SeveralSlots(protocol.ErrCrossSlot, true))
 }
 
-// stepOf has a command run by calls whose keys lie in one partition each.
+// stepOf returns the function that runs the single-partition steps of a command.
 func (co *coordinator) stepOf(tx *engine.Tx, c *engine.Call) engine.Step {
 	l := co.log
 	return func(db int, args ...[]byte) []byte {
@@ -320,7 +320,7 @@ func (co *coordinator) runIn(tx *engine.Tx, p int, x wire.TxCall) (changes int, 
 	return int(d.Uvarint()), d.Bytes()
 }
 
-// call runs a call in another partition. After an error of the log's own nothing of the transaction counts.
+// call runs a call in a partition other than the home. If that fails, the whole transaction aborts.
 func (co *coordinator) call(p int, x wire.TxCall) (changes int, reply []byte) {
 	if co.failed() {
 		return 0, errorReply(errDown)
@@ -343,8 +343,8 @@ func (co *coordinator) call(p int, x wire.TxCall) (changes int, reply []byte) {
 	return int(d.Uvarint()), d.Bytes()
 }
 
-// reach locks a partition when the transaction comes to it, with its first call there. Below one that is locked nobody may be
-// waited for.
+// reach locks a partition at the transaction's first call there. To avoid deadlock, it waits only briefly
+// for a partition below one that is already locked.
 func (co *coordinator) reach(p int, first []plannedCall) bool {
 	highest := co.id.Home
 	for _, h := range co.held {
@@ -362,14 +362,14 @@ func (co *coordinator) reach(p int, first []plannedCall) bool {
 	return false
 }
 
-// errorReply is an error as it is sent to clients.
+// errorReply encodes an error reply.
 func errorReply(err protocol.Error) []byte {
 	var out protocol.Writer
 	out.Error(err)
 	return out.Drain()
 }
 
-// holds tells whether a partition is locked for the transaction.
+// holds reports whether the transaction has locked a partition other than the home.
 func (co *coordinator) holds(p int) bool { return co.heldAs(p) != nil }
 
 // heldAs returns the state of a locked partition other than the home, or nil.
@@ -380,13 +380,13 @@ func (co *coordinator) heldAs(p int) *heldPartition {
 	return nil
 }
 
-// lose notes that the home is not locked any more: nothing else may be run there.
+// lose records that the home is no longer locked, so nothing more may run there.
 func (co *coordinator) lose() { co.err, co.batch.Cut = errNotLogged, true }
 
-// failed tells whether nothing of the transaction is to count.
+// failed reports whether the transaction must abort.
 func (co *coordinator) failed() bool { return co.err != nil || co.refusal != nil || co.batch.Broken }
 
-// prepare has the other partitions log what was changed there. False: nothing is to count.
+// prepare asks the other partitions to log their effects. It returns false if the transaction must abort.
 func (co *coordinator) prepare() bool {
 	t := co.batch
 	if co.failed() || t.Cut || t.TooLong > 0 || t.Err != nil || !co.sendDeferred() {
@@ -394,7 +394,7 @@ func (co *coordinator) prepare() bool {
 	}
 	for _, left := range co.planned { // order: any is too much
 		if len(left) > 0 && !t.Broken {
-			co.err = errNotLogged // a call was refused that was run already
+			co.err = errNotLogged // a call was refused here after its partition had run it
 			return false
 		}
 	}
@@ -430,7 +430,8 @@ func (co *coordinator) prepare() bool {
 	return true
 }
 
-// decision is what the entry that commits the transaction begins with; nil: the home's own entry says all.
+// decision returns the start of the body of the decide entry. It returns nil if no other partition has
+// prepared, because an ordinary entry is then enough.
 func (co *coordinator) decision() []byte {
 	if len(co.prepared) == 0 {
 		return nil
@@ -442,11 +443,10 @@ func (co *coordinator) decision() []byte {
 	return b
 }
 
-// conclude tells the other partitions how the transaction has ended in its home, and returns what
-// its caller is told.
+// conclude sends the outcome in the home to the other partitions, and returns the error for the caller.
 func (co *coordinator) conclude(err error) error {
 	l := co.log
-	if err == nil || errors.Is(err, errNotLogged) || co.failed() || len(co.prepared) == 0 { // else those who have prepared ask
+	if err == nil || errors.Is(err, errNotLogged) || co.failed() || len(co.prepared) == 0 { // otherwise the prepared partitions ask
 		l.parts[co.id.Home].decidedTx(co.id)
 		for _, h := range co.held {
 			what := wire.TxAbort
@@ -461,12 +461,12 @@ func (co *coordinator) conclude(err error) error {
 	switch {
 	case len(co.group) > 0 && co.failed():
 		co.batch.Cut = false
-		return errNotLogged // each is run by itself, and finds out
+		return errNotLogged // each transaction is retried separately
 	case co.refusal != nil:
 		co.batch.Err = co.refusal
 		return nil
 	case co.err != nil:
-		co.batch.Cut = false // it may be run again
+		co.batch.Cut = false // it may be retried
 		return co.err
 	case co.batch.Broken:
 		return nil
@@ -474,7 +474,8 @@ func (co *coordinator) conclude(err error) error {
 	return err
 }
 
-// castTx tells the leader of a partition something. Who is not told asks.
+// castTx sends a message to the leader of a partition without waiting. A leader that misses an outcome asks
+// for it.
 func (l *Log) castTx(p int, body []byte) {
 	if node := l.leader(p); node != "" {
 		l.cluster.Cast(node, callTx, body)

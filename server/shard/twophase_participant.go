@@ -15,22 +15,22 @@ import (
 	"github.com/cachedserver/cached/server/shard/wire"
 )
 
-// participant is a transaction of another home as the leader of a partition runs it: an exclusive run
-// whose calls come in messages. It holds the partition from its turn on until it has prepared what it
-// has changed, and then that does.
+// participant runs one partition's share of a transaction that has another home. It is an exclusive run on
+// the partition's leader, and its calls arrive in messages. It holds the partition until its effects are
+// prepared. From then on, the preparedTx keeps the partition locked.
 type participant struct {
 	log   *Log
 	id    wire.TxID
 	p     int
 	turn  *exclusiveRun
 	batch engine.Batch
-	what  wire.TxOp // how it has begun
+	what  wire.TxOp // of the first message
 	began time.Time
 
-	request  txRequest          // at hand
-	requests chan txRequest     // those that follow
+	request  txRequest          // the current message
+	requests chan txRequest     // the later messages
 	quit     chan struct{}      // closed when the transaction is aborted
-	verdict  chan wire.TxStatus // what the home has answered
+	verdict  chan wire.TxStatus // the home's replies to wire.TxAsk
 	once     sync.Once
 	answer   []byte
 }
@@ -42,7 +42,7 @@ type txRequest struct {
 	reply func([]byte)
 }
 
-// participants are those that run here and have not prepared.
+// participants holds the participants on this node that have not prepared yet.
 type participants struct {
 	mu  sync.Mutex
 	all map[participantID]*participant // guarded by mu
@@ -54,20 +54,20 @@ type participantID struct {
 }
 
 const (
-	// turnWithin is how long a transaction waits in a partition for its turn, while it holds others.
+	// turnWithin is how long a transaction that holds other partitions waits for its turn.
 	turnWithin = 2 * time.Second
-	// tryWithin is the same in a partition below one that it holds: who is there may wait for that.
+	// tryWithin applies to a partition below one that the transaction holds, where waiting could deadlock.
 	tryWithin = 20 * time.Millisecond
-	// atOnceWithin is the same where all are tried beside each other: then they are waited for in order.
+	// atOnceWithin applies when all partitions are tried in parallel. After it, they are locked in order.
 	atOnceWithin = 2 * time.Millisecond
-	// coordinatorSilent is how long a participant hears nothing before it asks whether the
-	// transaction is still under way.
+	// coordinatorSilent is how long a participant waits for a message before it asks whether the transaction is
+	// still in progress.
 	coordinatorSilent = 300 * time.Millisecond
-	// coordinatorLost is how long the home may leave such questions open.
+	// coordinatorLost is how long the home may leave such questions unanswered.
 	coordinatorLost = 2 * time.Second
 )
 
-// serveTx takes a message of a transaction.
+// serveTx receives a message of a transaction.
 func (l *Log) serveTx(_ cluster.NodeID, body []byte, reply func([]byte)) {
 	l.handleTx(retain(body), reply)
 }
@@ -101,7 +101,7 @@ func (l *Log) handleTx(body []byte, reply func([]byte)) {
 	}
 }
 
-// join begins a run for a transaction, which answers when it has had its turn.
+// join starts a participant, which replies once it has had its turn.
 func (l *Log) join(id wire.TxID, p int, r txRequest) {
 	x := &participant{log: l, id: id, p: p, requests: make(chan txRequest, 1), quit: make(chan struct{}), verdict: make(chan wire.TxStatus, 1)}
 	x.what, x.began = r.what, time.Now()
@@ -138,7 +138,7 @@ func (l *Log) join(id wire.TxID, p int, r txRequest) {
 	}
 }
 
-// patience is how long the run waits for its turn.
+// patience returns how long the run waits for its turn.
 func (x *participant) patience() time.Duration {
 	switch {
 	case x.what&wire.TxParallel != 0:
@@ -149,13 +149,13 @@ func (x *participant) patience() time.Duration {
 	return turnWithin
 }
 
-// waitsOn tells whether a run that was tried beside others goes on waiting: nobody is in the partition who may wait for one that
-// the transaction holds.
+// waitsOn reports whether a run that was started in parallel with others may keep waiting. It may if the
+// partition's current holder cannot be waiting for another partition.
 func (x *participant) waitsOn(pt *partition) bool {
 	return x.what&wire.TxParallel != 0 && !pt.unprepared.Load() && time.Since(x.began) < turnWithin
 }
 
-// drop refuses a message that came when the run had ended.
+// drop refuses a message that arrived after the run had ended.
 func (x *participant) drop() {
 	select {
 	case r := <-x.requests:
@@ -193,12 +193,12 @@ func (x *participant) run() {
 	} else {
 		x.reply(status, nil)
 	}
-	if mine && x.aborted() { // the word of it came too early
+	if mine && x.aborted() { // the abort arrived before the prepare was applied
 		x.log.parts[x.p].proposeFinish(prepared, false)
 	}
 }
 
-// reply answers the message at hand. It takes ownership of rest.
+// reply answers the current message. It takes ownership of rest.
 func (x *participant) reply(s wire.TxStatus, rest []byte) {
 	if x.request.reply == nil {
 		return
@@ -207,7 +207,7 @@ func (x *participant) reply(s wire.TxStatus, rest []byte) {
 	x.request, x.answer = txRequest{}, nil
 }
 
-// body runs calls as they come, until the transaction is to be prepared.
+// body runs calls as they arrive, until the coordinator requests the prepare.
 func (x *participant) body(tx *engine.Tx) {
 	for {
 		x.answer = make([]byte, 1, 64)
@@ -246,7 +246,7 @@ func (x *participant) body(tx *engine.Tx) {
 	}
 }
 
-// next waits for the next message; false: the run is to end, for nobody will want it.
+// next waits for the next message. It returns false if the transaction was aborted or abandoned.
 func (x *participant) next() bool {
 	heard := time.Now() // from the home
 	ask := time.NewTimer(coordinatorSilent)
@@ -295,7 +295,7 @@ func (x *participant) aborted() bool {
 	}
 }
 
-// endTx ends a transaction's part as its home has decided.
+// endTx commits or aborts a partition's share of a transaction, as its home has decided.
 func (l *Log) endTx(id wire.TxID, p int, committed bool) {
 	l.participants.mu.Lock()
 	x := l.participants.all[participantID{id, p}]

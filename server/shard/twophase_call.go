@@ -14,7 +14,7 @@ import (
 // outcome to log, so it needs no home. No leader has its term, which is 0.
 func (l *Log) homelessTxID() wire.TxID { return wire.TxID{Number: l.origin + l.long.Add(1)} }
 
-// callOf is a call with the arguments given, which may be fewer than its own.
+// callOf returns the message form of a call with the given arguments, which may be a subset of its own.
 func (l *Log) callOf(c *engine.Call, args [][]byte) wire.TxCall {
 	x := wire.TxCall{DB: c.DB.Index(), Client: c.Origin, Node: c.Node, Args: args}
 	if x.Node == 0 {
@@ -42,7 +42,8 @@ func (l *Log) resolveStep(args [][]byte) (*command.Command, error) {
 	return l.o.Table.Resolve(args)
 }
 
-// runTxCall runs a call of a transaction over several partitions in one of them, and appends how it ended.
+// runTxCall runs a call of a cross-partition transaction in one partition, and appends its result to
+// answer.
 func (l *Log) runTxCall(run func(*engine.Call), b *engine.Batch, x wire.TxCall, answer []byte) []byte {
 	var out protocol.Writer
 	out.SetProto(2 + int(x.Flags&wire.CallRESP3))

@@ -12,13 +12,12 @@ import (
 	"github.com/cachedserver/cached/server/shard/wire"
 )
 
-// What a partition's state has of transactions over several partitions, and the entries that
-// change it. DESIGN.md tells the whole protocol.
+// This file holds a partition's state of two-phase commit, and applies the entries that change it.
 
-// txState is a partition's part in transactions over several partitions.
+// txState is a partition's state of cross-partition transactions.
 type txState struct {
-	// prepared is the one that this partition has prepared and that is not finished; nil: none
-	// is. It is part of the replicated state, and changed with applyMu held.
+	// prepared is the transaction that is prepared here and not finished, or nil. It is part of the replicated
+	// state, and changes with applyMu held.
 	prepared atomic.Pointer[preparedTx]
 
 	unprepared atomic.Bool // a transaction runs here that may wait for other partitions
@@ -27,23 +26,24 @@ type txState struct {
 	leaderVersion atomic.Uint64 // of the remote leader's history, as last reported
 
 	txMu      sync.Mutex
-	committed map[int]wire.TxID      // guarded by txMu; replicated: by partition, the last one that this home has committed with it
-	underway  map[wire.TxID]struct{} // guarded by txMu; those that this leader coordinates and has not decided
+	committed map[int]wire.TxID      // guarded by txMu; replicated; the last transaction that this home committed with each partition
+	underway  map[wire.TxID]struct{} // guarded by txMu; the undecided transactions that this leader coordinates
 }
 
-// preparedTx is a transaction that is prepared here: its effects, which count when it is committed.
+// preparedTx is a transaction that is prepared here. Its effects are applied when it commits.
 type preparedTx struct {
 	id    wire.TxID
-	entry []byte // that prepared it
+	entry []byte // the prepare entry
 
-	served    []*batch     // blocking calls of this leader's that it has served; under applyMu
-	since     int64        // ms; when this node came to know it
-	asked     int64        // ms; when its home was asked last; the ticking goroutine's own
+	served    []*batch     // guarded by applyMu; this leader's blocking calls that it has served
+	since     int64        // ms; when this node learned of it
+	asked     int64        // ms; when its home was last asked; used only by tick
 	heard     atomic.Int64 // ms; when its home was last known to have a majority
 	finishing atomic.Bool
 }
 
-// termOf is the leadership in which an entry of transactions was made, by what its body begins with.
+// termOf reads the start of a prepare or decide entry's body: the transaction, and the term in which it
+// locked the partition.
 func termOf(e *wire.Entry, d *pack.Reader) (id wire.TxID, term uint64) {
 	id = wire.ReadTxID(d)
 	if term = id.Term; e.Kind == wire.KindPrepare {
@@ -52,8 +52,8 @@ func termOf(e *wire.Entry, d *pack.Reader) (id wire.TxID, term uint64) {
 	return id, term
 }
 
-// isVoid tells whether an entry means nothing: what it holds was run under the lock of another
-// leadership than the one that has logged it.
+// isVoid reports whether an entry must be ignored, because its transaction locked the partition in another
+// term than the one in which the entry was logged.
 func isVoid(e *wire.Entry) bool {
 	if e.Kind != wire.KindPrepare && e.Kind != wire.KindDecide {
 		return false
@@ -63,8 +63,8 @@ func isVoid(e *wire.Entry) bool {
 	return term != e.Term
 }
 
-// keepPrepared takes note of a prepared transaction. pr, if it is ours, goes on waiting for what the
-// transaction has served.
+// keepPrepared records a prepared transaction. If this node proposed the entry as pr, the blocking calls
+// that the transaction has served move from pr to the record, where they wait for the outcome.
 func (pt *partition) keepPrepared(e *wire.Entry, pr *proposal) {
 	d := pack.Reader{Rest: e.Body}
 	id, _ := termOf(e, &d)
@@ -81,8 +81,8 @@ func (pt *partition) keepPrepared(e *wire.Entry, pr *proposal) {
 	}
 }
 
-// noteDecided takes note of the transaction that an entry of its home commits: those partitions that
-// have prepared it will ask.
+// noteDecided records the transaction that a decide entry commits, because the prepared partitions may ask
+// for its outcome.
 func (pt *partition) noteDecided(e *wire.Entry, d *pack.Reader) {
 	id, _ := termOf(e, d)
 	pt.txMu.Lock()
@@ -104,7 +104,7 @@ func (pt *partition) keysAfterAnswers(d pack.Reader) *keyFilter {
 	return keysOfEffects(pt.log.o.Table, d.Rest)
 }
 
-// finishes is the prepared transaction that an entry ends; nil: there is none, or no more.
+// finishes returns the prepared transaction that an entry finishes, or nil if there is none.
 func (pt *partition) finishes(e *wire.Entry) (x *preparedTx, committed bool) {
 	if e.Kind != wire.KindFinish {
 		return nil, false
@@ -117,7 +117,7 @@ func (pt *partition) finishes(e *wire.Entry) (x *preparedTx, committed bool) {
 	return x, committed
 }
 
-// finish has the effects of a prepared transaction count, or drops them. Called with applyMu held.
+// finish applies or discards the effects of a prepared transaction. It must be called with applyMu held.
 func (pt *partition) finish(x *preparedTx, committed bool) error {
 	was := pt.ownEntry(x.entry)
 	d := pack.Reader{Rest: was.Body}
@@ -146,7 +146,7 @@ func (pt *partition) finish(x *preparedTx, committed bool) error {
 	pt.prepared.Store(nil)
 	var err error
 	if !committed {
-		err = errNotLogged // whoever was served waits on, at the leader of now
+		err = errNotLogged // the served calls block again, at the current leader
 	}
 	pt.endServed(x, err)
 	return nil
@@ -158,14 +158,14 @@ func (pt *partition) endServed(x *preparedTx, err error) {
 	if x.served = nil; len(served) == 0 {
 		return
 	}
-	pt.log.background.begin(func() { // not here: they may begin something in this partition
+	pt.log.background.begin(func() { // asynchronously, because they may start work in this partition
 		for _, b := range served {
 			b.done(b, err)
 		}
 	})
 }
 
-// proposeFinish logs how a prepared transaction has ended.
+// proposeFinish logs the outcome of a prepared transaction.
 func (pt *partition) proposeFinish(x *preparedTx, committed bool) {
 	if pt.prepared.Load() != x || x.finishing.Swap(true) {
 		return
@@ -188,7 +188,8 @@ func (pt *partition) proposeFinish(x *preparedTx, committed bool) {
 	})
 }
 
-// leaveUndecided ends what waits here for a transaction whose outcome another leader will learn.
+// leaveUndecided releases the calls that wait here for a transaction whose outcome another leader will
+// learn.
 func (pt *partition) leaveUndecided() {
 	if pt.prepared.Load() == nil {
 		return
@@ -203,16 +204,16 @@ func (pt *partition) leaveUndecided() {
 	pt.openGate(undecided)
 }
 
-// hasTx tells whether the state has anything to say of transactions over several partitions.
+// hasTx reports whether the partition has any replicated state of cross-partition transactions.
 func (pt *partition) hasTx() bool {
 	pt.txMu.Lock()
 	defer pt.txMu.Unlock()
 	return len(pt.committed) > 0 || pt.prepared.Load() != nil
 }
 
-// appendTx encodes what the state has of transactions; nothing, if that is nothing:
+// appendTx encodes that state. It appends nothing if there is none.
 //
-//	how many, (partition, transaction)* | the entry that prepared one, or nothing
+//	count, (partition, transaction)* | (length, prepare entry), empty if none is prepared
 func (pt *partition) appendTx(b []byte) []byte {
 	if !pt.hasTx() {
 		return b
@@ -256,7 +257,7 @@ func (pt *partition) readTx(d *pack.Reader) error {
 	return nil
 }
 
-// forgetTx makes the state one without transactions. Called with applyMu held.
+// forgetTx clears the replicated state of transactions. It must be called with applyMu held.
 func (pt *partition) forgetTx() {
 	if x := pt.prepared.Swap(nil); x != nil {
 		pt.endServed(x, cluster.ErrUnknown)

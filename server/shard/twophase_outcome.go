@@ -4,15 +4,15 @@ import (
 	"github.com/cachedserver/cached/server/shard/wire"
 )
 
-// How a partition that has prepared a transaction learns whether that counts, if nobody tells it: it
-// asks the leader of the transaction's home.
+// A partition that has prepared a transaction normally gets the outcome from the coordinator. If that
+// message does not arrive, it asks the leader of the transaction's home.
 
 const (
-	askOutcomeAfter = 200 // ms; the coordinator tells it much sooner
+	askOutcomeAfter = 200 // ms; the coordinator normally reports it much sooner
 	askOutcomeAgain = 200 // ms; an answer may be lost
 )
 
-// askOutcome has the home asked about what is prepared here, if that has been so for a while.
+// askOutcome asks the home about a transaction that has been prepared here for a while.
 func (pt *partition) askOutcome(now int64) {
 	x := pt.prepared.Load()
 	if x == nil || !pt.leads.Load() || x.finishing.Load() || now-x.since < askOutcomeAfter || now-x.asked < askOutcomeAgain {
@@ -40,8 +40,8 @@ func (pt *partition) homeIsDown(now int64) bool {
 	return l.noMajority(x.id.Home) || !x.finishing.Load() && silence > max(l.timeout(), coordinatorLost).Milliseconds()
 }
 
-// askHome asks the leader of a transaction's home about its outcome; told gets wire.TxMoved if nobody
-// knows, and may be called at once, or never.
+// askHome asks the leader of a transaction's home for the outcome. told receives wire.TxMoved if no leader
+// replies. It may be called immediately, or never.
 func (l *Log) askHome(id wire.TxID, p int, told func(wire.TxStatus)) {
 	if l.leads(id.Home) {
 		l.outcome(id, p, told)
@@ -61,8 +61,9 @@ func (l *Log) askHome(id wire.TxID, p int, told func(wire.TxStatus)) {
 	})
 }
 
-// outcome tells whether a transaction counts for a partition that has prepared it, or still runs it.
-// It is final: all that was committed under earlier leaders of the home is applied here.
+// outcome reports the outcome of a transaction to a partition that has prepared it or still runs it. An
+// abort is final, because the barrier ensures that everything committed by earlier leaders of the home is
+// applied here.
 func (l *Log) outcome(id wire.TxID, p int, told func(wire.TxStatus)) {
 	pt := &l.parts[id.Home]
 	l.cluster.Barrier(id.Home, func(err error) {
@@ -86,14 +87,14 @@ func (l *Log) outcome(id wire.TxID, p int, told func(wire.TxStatus)) {
 	})
 }
 
-// beginTx names a transaction of a home that this node leads.
+// beginTx assigns the ID of a transaction whose home this node leads, and records it as in progress.
 func (pt *partition) beginTx() wire.TxID {
 	id := wire.TxID{Home: pt.p, Term: pt.leadTerm(), Number: pt.log.origin + pt.log.long.Add(1)}
 	pt.txMu.Lock()
 	defer pt.txMu.Unlock()
 	for other := range pt.underway { // order: each by itself
 		if other.Term < id.Term {
-			delete(pt.underway, other) // its outcome was not known when leadership went
+			delete(pt.underway, other) // its outcome was unknown when the leadership ended
 		}
 	}
 	if pt.underway == nil {
@@ -103,7 +104,7 @@ func (pt *partition) beginTx() wire.TxID {
 	return id
 }
 
-// decidedTx says that no entry can commit a transaction any more, or that one has.
+// decidedTx records that a transaction has committed or can no longer commit.
 func (pt *partition) decidedTx(id wire.TxID) {
 	pt.txMu.Lock()
 	defer pt.txMu.Unlock()
