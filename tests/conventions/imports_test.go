@@ -51,7 +51,10 @@ server/broadcast:     cluster server/tracking server/invalidations server/comman
 server/script:   server/command +server/command
 cluster/datadir: cluster cluster/atrest cluster/syncdir
 cluster:         internal/bufpool protocol cluster/secret cluster/atrest cluster/syncdir cluster/datadir
-server/shard:    internal/bufpool server/engine cluster +server/engine
+server/shard/wire:   protocol
+server/shard/budget: protocol cluster server/store
+server/shard/memory: server/shard/budget cluster server/store
+server/shard:    server/shard/wire server/shard/budget server/shard/memory internal/bufpool server/engine cluster +server/engine
 server/mirror:   internal/respconn server/shard +server/shard
 server/slots:    protocol cluster
 server/replicate: protocol
@@ -86,7 +89,7 @@ server/internal/info: server/internal/admin server/internal/argv server/internal
 server/internal/auth: cluster/atrest protocol server/acl server/command server/config server/engine server/internal/admin server/internal/argv server/pubsub server/ratelimit
 server/internal/sharedconfig: cluster protocol server/command server/config server/engine server/internal/admin server/internal/argv server/internal/auth server/internal/membership server/script server/shard server/store
 server/internal/mirroring: cluster protocol server/command server/engine server/internal/admin server/internal/argv server/internal/membership server/mirror server/shard server/store
-server:          server/internal/* server/multikey server/mirror server/backup server/replicate server/replicas server/shard server/slots cluster cluster/secret server/script server/acl server/persist cluster/atrest server/engine server/pubsub server/tracking server/invalidations server/broadcast server/network server/httpport server/ratelimit server/config server/stats server/activity +server/engine
+server:          server/internal/* server/multikey server/mirror server/backup server/replicate server/replicas server/shard server/shard/budget server/slots cluster cluster/secret server/script server/acl server/persist cluster/atrest server/engine server/pubsub server/tracking server/invalidations server/broadcast server/network server/httpport server/ratelimit server/config server/stats server/activity +server/engine
 client:
 client/cachetest: client server server/config cluster
 client/clientotel: client
