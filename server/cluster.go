@@ -105,7 +105,7 @@ func (srv *Server) OpenCluster() error {
 	node.Handle(membership.CallSubscribers, srv.serveSubscribers)
 	node.Handle(membership.CallDelivered, serveDelivered)
 	node.Handle(membership.CastMessage, srv.serveMessage)
-	node.Handle(membership.CastLookups, srv.serveLookups)
+	node.Handle(membership.CastLookups, srv.recorder.ServeLookups)
 	node.Handle(membership.CallKill, srv.serveKill)
 	node.Handle(membership.CallPause, srv.clients.ServePause)
 	node.Handle(membership.CallClients, srv.clients.ServeClients)
@@ -171,7 +171,7 @@ func (srv *Server) vitals() cluster.Vitals {
 	for _, db := range srv.ks.Stats().Databases {
 		keys += int64(db.Keys)
 	}
-	last, unready := srv.activity.seconds.Last(), ""
+	last, unready := srv.recorder.Last(), ""
 	if srv.Node() != nil { // others may ask before the start is over
 		if err := srv.reachable(); err != nil {
 			unready = err.Error()

@@ -87,7 +87,7 @@ func (c *cron) work(now time.Time) (more bool) {
 		c.sampled = period
 	}
 	if second := now.Truncate(time.Second); !second.Equal(c.recorded) {
-		c.srv.record()
+		c.srv.recorder.Record()
 		c.recorded = second
 	}
 	return more

@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 
 	"github.com/cachedserver/cached/server/internal/hotkeys"
+	"github.com/cachedserver/cached/server/internal/recorder"
 	"github.com/cachedserver/cached/server/stats"
 )
 
@@ -13,7 +14,7 @@ type figures struct {
 	stats    *stats.Stats
 	samples  samples
 	hotKeys  *hotkeys.Tracker
-	activity recorder
+	recorder *recorder.Recorder
 }
 
 // samples are figures that need a look now and then, not only when INFO asks.

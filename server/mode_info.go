@@ -74,7 +74,7 @@ func (m clusterMode) collectCluster(s *info.Snapshot) {
 	figures := node.Figures()
 	c.Node, c.Divergences = &figures, srv.shards.Divergences()
 	c.Forwarded, c.Received = srv.shards.Forwarded()
-	c.Hits, c.Misses = srv.activity.lookups.hits.Load(), srv.activity.lookups.misses.Load()
+	c.Hits, c.Misses = srv.recorder.Lookups()
 	c.Unserved, _ = srv.outages.Total(s.Time)
 }
 

@@ -164,7 +164,7 @@ func (srv *Server) build() (err error) {
 		srv.loops = append(srv.loops, srv.newExecContext(srv.stats.Shard(i)))
 	}
 	srv.openReplication()
-	srv.activity.open()
+	srv.recorder = srv.newRecorder()
 	srv.openClients()
 	srv.openClusterAdmin()
 	srv.ks.SetMakeRoom(srv.makeWorkingRoom)

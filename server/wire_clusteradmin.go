@@ -35,7 +35,7 @@ func (srv *Server) Status(ctx context.Context) (*cluster.Status, error) {
 	}
 	st := srv.Node().Status(ctx)
 	st.Problems = append(st.Problems, srv.mirrors.Problems()...)
-	st.Lookups = srv.recentLookups()
+	st.Lookups = srv.recorder.RecentLookups()
 	return st, nil
 }
 

@@ -1,4 +1,4 @@
-package server
+package recorder
 
 import (
 	"cmp"
@@ -11,14 +11,13 @@ import (
 	"github.com/cachedserver/cached/server/activity"
 )
 
-// episodeEnds is how long nothing must have happened for an episode to be over: one event for each
-// eviction would fill the list.
+// episodeEnds is the quiet time that ends an episode. An event for each eviction would flood the list.
 const episodeEnds = time.Minute
 
-// episode is a time in which a counter grew again and again.
+// episode is a period in which a counter keeps growing.
 type episode struct {
-	counted uint64 // where its counter stood
-	before  uint64 // where it stood when the episode began
+	counted uint64 // the counter's latest value
+	before  uint64 // its value before the episode
 	last    time.Time
 	on      bool
 }
@@ -39,37 +38,36 @@ func (s *episode) look(now time.Time, counter uint64) (began, ended bool, n uint
 	return began, ended, s.counted - s.before
 }
 
-// noteEvents finds what has happened since the last second.
-func (srv *Server) noteEvents(now *counters) {
-	r := &srv.activity
-	if began, ended, n := r.evicting.look(now.at, uint64(now.view.Keyspace.Evicted)); began {
-		r.events.Add(now.at, "started evicting keys (%s)", srv.config.String("maxmemory-policy"))
+// noteEvents records the events of the last second.
+func (r *Recorder) noteEvents(now *counters) {
+	if began, ended, n := r.evicting.look(now.at, uint64(now.usage.Keyspace.Evicted)); began {
+		r.events.Add(now.at, "started evicting keys (%s)", r.o.Config.String("maxmemory-policy"))
 	} else if ended {
 		r.events.Add(now.at, "stopped evicting; %d keys were evicted", n)
 	}
-	if began, ended, n := r.full.look(now.at, srv.stats.Errors.Of("OOM")); began {
+	if began, ended, n := r.full.look(now.at, r.o.Stats.Errors.Of("OOM")); began {
 		r.events.AddProblem(now.at, "rejecting writes with OOM because they do not fit in memory")
 	} else if ended {
 		r.events.Add(now.at, "accepting writes again; %d writes were rejected with OOM", n)
 	}
-	if began, ended, n := r.refusing.look(now.at, now.view.Network.Rejected); began {
+	if began, ended, n := r.refusing.look(now.at, now.usage.Network.Rejected); began {
 		r.events.AddProblem(now.at, "rejecting connections because maxclients is reached")
 	} else if ended {
 		r.events.Add(now.at, "accepting connections again; %d connections were rejected", n)
 	}
-	if node := srv.Node(); node != nil {
+	if node := r.o.Member.Node(); node != nil {
 		topology := node.Topology()
 		noteTopology(&r.events, now.at, r.topology, topology)
 		r.topology = topology
-		srv.noteOutages(now.at)
+		r.noteOutages(now.at)
 	}
-	if srv.shards == nil || r.topology != nil && len(r.topology.Partitions) > 0 { // else it is just joining
-		r.noteReadiness(now.at, srv.TakesClients())
+	if r.o.Shards == nil || r.topology != nil && len(r.topology.Partitions) > 0 { // otherwise the node is still joining
+		r.noteReadiness(now.at, r.o.Node.TakesClients())
 	}
 }
 
-// noteReadiness notes when the node ceases to be ready for clients, and when it is again.
-func (r *recorder) noteReadiness(at time.Time, why error) {
+// noteReadiness records when the node stops or starts being ready for clients.
+func (r *Recorder) noteReadiness(at time.Time, why error) {
 	if why != nil && r.ready {
 		r.events.AddProblem(at, "this node is not ready: %s", why)
 	} else if why == nil && !r.ready {
@@ -78,24 +76,23 @@ func (r *recorder) noteReadiness(at time.Time, why error) {
 	r.ready = why == nil
 }
 
-// shortestOutage is the shortest that becomes an event: in an election all partitions are without a
-// leader for some milliseconds.
+// shortestOutage is the shortest outage that becomes an event. Every election leaves partitions
+// without a leader for a few milliseconds.
 const shortestOutage = 100 * time.Millisecond
 
-// noteOutages notes partitions without a leader, and how long that took when it is over.
-func (srv *Server) noteOutages(at time.Time) {
-	r := &srv.activity
-	_, unserved := srv.outages.Total(at)
+// noteOutages records partitions without a leader, and the duration of outages that have ended.
+func (r *Recorder) noteOutages(at time.Time) {
+	_, unserved := r.o.Outages.Total(at)
 	if unserved > r.unserved {
 		r.events.AddProblem(at, "no leader for %s (of %d in total)", partitions(unserved), len(r.topology.Partitions))
 	}
 	r.unserved = unserved
-	if ended := srv.outages.TakeEnded(); ended.Longest >= shortestOutage {
+	if ended := r.o.Outages.TakeEnded(); ended.Longest >= shortestOutage {
 		r.events.AddProblem(at, "%s had no leader for up to %.1f s", partitions(ended.Partitions), ended.Longest.Seconds())
 	}
 }
 
-// noteTopology notes how two views of the cluster differ. was is nil at the first look.
+// noteTopology records the differences between two topologies. was is nil on the first call.
 func noteTopology(events *activity.Events, at time.Time, was, now *cluster.Topology) {
 	if was == nil || was.Version == now.Version || len(now.Partitions) == 0 {
 		return
@@ -133,7 +130,7 @@ func noteNodes(events *activity.Events, at time.Time, was, now *cluster.Topology
 	}
 }
 
-// noteLeaders notes how many partitions each node took over, and from which.
+// noteLeaders records how many partitions each node took over from each other node.
 func noteLeaders(events *activity.Events, at time.Time, was, now *cluster.Topology) {
 	type change struct{ from, to cluster.NodeID }
 	moved := map[change]int{}

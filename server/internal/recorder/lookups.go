@@ -1,4 +1,4 @@
-package server
+package recorder
 
 import (
 	"encoding/binary"
@@ -31,13 +31,13 @@ func (c *clusterLookups) add(hits, misses uint64) {
 
 // shareLookups adds this node's lookups since the previous sample to the totals of all nodes.
 // previous is nil for the first sample.
-func (srv *Server) shareLookups(previous, now *info.Usage) {
+func (r *Recorder) shareLookups(previous, now *info.Usage) {
 	hits, misses := uint64(now.Keyspace.Hits), uint64(now.Keyspace.Misses)
 	if previous != nil {
 		hits, misses = growth(hits, uint64(previous.Keyspace.Hits)), growth(misses, uint64(previous.Keyspace.Misses))
 	}
-	srv.activity.lookups.add(hits, misses)
-	node := srv.Node()
+	r.lookups.add(hits, misses)
+	node := r.o.Member.Node()
 	if hits+misses == 0 || node == nil || node.Feature() < meta.FeatureRelease6 {
 		return
 	}
@@ -49,18 +49,24 @@ func (srv *Server) shareLookups(previous, now *info.Usage) {
 	}
 }
 
-func (srv *Server) serveLookups(_ cluster.NodeID, body []byte, _ func([]byte)) {
+// ServeLookups handles membership.CastLookups from another node.
+func (r *Recorder) ServeLookups(_ cluster.NodeID, body []byte, _ func([]byte)) {
 	d := pack.Reader{Rest: body}
 	if hits, misses := d.Uvarint(), d.Uvarint(); !d.Bad {
-		srv.activity.lookups.add(hits, misses)
+		r.lookups.add(hits, misses)
 	}
 }
 
-// recentLookups returns the cluster's lookup rates, or nil while some nodes are too old to report theirs.
-func (srv *Server) recentLookups() *cluster.Lookups {
-	if srv.Node().Feature() < meta.FeatureRelease6 {
+// RecentLookups returns the cluster's lookup rates, or nil while some nodes are too old to report theirs.
+func (r *Recorder) RecentLookups() *cluster.Lookups {
+	if r.o.Member.Node().Feature() < meta.FeatureRelease6 {
 		return nil
 	}
-	mean := srv.activity.seconds.MeanSince(time.Now().Add(-hitRatioWindow).Unix())
+	mean := r.seconds.MeanSince(time.Now().Add(-hitRatioWindow).Unix())
 	return &cluster.Lookups{Hits: mean[activity.ClusterHits], Misses: mean[activity.ClusterMisses]}
+}
+
+// Lookups returns the hits and misses of all nodes since this node started.
+func (r *Recorder) Lookups() (hits, misses uint64) {
+	return r.lookups.hits.Load(), r.lookups.misses.Load()
 }

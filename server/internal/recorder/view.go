@@ -1,0 +1,84 @@
+package recorder
+
+import (
+	"github.com/cachedserver/cached/server/activity"
+	"github.com/cachedserver/cached/server/internal/info"
+)
+
+// rowsShown limits the length of each list.
+const rowsShown = 20
+
+// Activity returns the current state of the node that listens on port. may reports whether the user may run
+// a command. Keys, arguments and clients are included only if the user may run the command that shows them.
+func (r *Recorder) Activity(port int, may func(command string) bool) *activity.Now {
+	v, last := r.o.Node.Usage(), r.seconds.Last()
+	now := &activity.Now{
+		Port: port, Version: r.o.Version, Uptime: v.Uptime(), Time: v.Time.UnixMilli(),
+		Figures: last.Named(), Memory: r.memoryParts(v), Events: r.events.List(),
+		HotKeys: []activity.HotKey{}, Prefixes: []activity.Prefix{}, Slow: []activity.SlowCommand{}, Clients: []activity.Client{},
+		Withheld: []string{},
+	}
+	if r.o.Member.Node() != nil {
+		now.Node = string(r.o.Member.Node().ID())
+	}
+	now.CommandsOver, now.Commands = r.recentCommands()
+	for _, part := range []struct {
+		command string
+		add     func(*activity.Now)
+	}{
+		{"HOTKEYS", r.addKeys},
+		{"SLOWLOG GET", r.addSlowCommands},
+		{"CLIENT LIST", func(to *activity.Now) { to.Clients = append(to.Clients, r.o.Node.LargestClients(rowsShown)...) }},
+	} {
+		if may(part.command) {
+			part.add(now)
+		} else {
+			now.Withheld = append(now.Withheld, part.command)
+		}
+	}
+	return now
+}
+
+// History returns the series of the last hour.
+func (r *Recorder) History() *activity.History {
+	return &activity.History{Seconds: r.seconds.Columns(), Hour: r.hour.Columns()}
+}
+
+// memoryParts breaks down the memory in use.
+func (r *Recorder) memoryParts(v *info.Usage) activity.Memory {
+	m, heap := &v.Store, r.o.Heap.Charged()
+	return activity.Memory{
+		Used: m.Used, Max: r.o.Keyspace.MaxMemory(), Resident: v.Process.RSS, Policy: r.o.Config.String("maxmemory-policy"), Keys: m.Keys,
+		Parts: []activity.Part{
+			{Name: "keys and values", Bytes: m.Pages - m.Free + m.Large},
+			{Name: "index", Bytes: m.Index + m.Handles},
+			{Name: "eviction", Bytes: m.Policy},
+			{Name: "clients and buffers", Bytes: m.External - heap},
+			{Name: "runtime", Bytes: heap},
+		},
+	}
+}
+
+func (r *Recorder) addKeys(to *activity.Now) {
+	for _, k := range r.o.HotKeys.Top(rowsShown, r.o.Now().UnixMilli()) {
+		to.HotKeys = append(to.HotKeys, activity.HotKey{
+			Key: activity.Text(k.Name), PerSecond: k.PerSec, Error: k.Error, Share: k.Share, Writes: k.Writes,
+		})
+	}
+	to.Prefixes = append(to.Prefixes, r.prefixes.largest(r)...)
+}
+
+func (r *Recorder) addSlowCommands(to *activity.Now) {
+	for _, e := range r.o.Stats.Slowlog.Get(rowsShown) {
+		args := make([]string, len(e.Args))
+		for i, a := range e.Args {
+			args[i] = activity.Text(a)
+		}
+		to.Slow = append(to.Slow, activity.SlowCommand{
+			ID: e.ID, Time: e.Time, Usec: e.Amount, Args: args, Client: e.Client, Name: activity.Text(e.Name),
+		})
+	}
+}
+
+// Last returns the rates of the last second.
+func (r *Recorder) Last() activity.Point { return r.seconds.Last() }

@@ -1,0 +1,77 @@
+package server
+
+import (
+	"bytes"
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/cachedserver/cached/server/activity"
+	"github.com/cachedserver/cached/server/command"
+	"github.com/cachedserver/cached/server/internal/info"
+	"github.com/cachedserver/cached/server/internal/recorder"
+	"github.com/cachedserver/cached/server/stats"
+)
+
+func (srv *Server) newRecorder() *recorder.Recorder {
+	o := recorder.Options{
+		Node: recorderNode{srv}, Config: srv.config, Keyspace: srv.ks, Table: srv.table, Stats: srv.stats,
+		HotKeys: srv.hotKeys.Sampled(), Heap: srv.heap, Member: &srv.member, Outages: srv.outages,
+		Version: Version, Started: srv.started, Now: srv.now,
+	}
+	if srv.clustered() {
+		o.Shards = srv.shards
+	}
+	return recorder.New(o)
+}
+
+// Activity returns the current state of the node. may reports whether the user may run a command. Keys,
+// arguments and clients are included only if the user may run the command that shows them.
+func (srv *Server) Activity(may func(command string) bool) *activity.Now {
+	return srv.recorder.Activity(portOf(cmp.Or(srv.Addr(), srv.AddrTLS())), may)
+}
+
+// History returns the node's time series of the last hour.
+func (srv *Server) History() *activity.History { return srv.recorder.History() }
+
+// Replies returns the total statistics of all commands except the blocking ones.
+func (srv *Server) Replies() *stats.Reading { return srv.recorder.Replies() }
+
+// recorderNode implements recorder.Node.
+type recorderNode struct{ srv *Server }
+
+func (n recorderNode) Usage() *info.Usage  { return n.srv.usage() }
+func (n recorderNode) TakesClients() error { return n.srv.TakesClients() }
+func (n recorderNode) BlockedClients() int { return n.srv.blockedClients() }
+
+func (n recorderNode) LargestClients(limit int) (list []activity.Client) {
+	now := time.Now().UnixMilli()
+	all := n.srv.sessions()
+	memory := make(map[*session]int64, len(all))
+	for _, s := range all {
+		memory[s] = s.memory()
+	}
+	slices.SortStableFunc(all, func(a, b *session) int { return cmp.Compare(memory[b], memory[a]) })
+	for _, s := range all[:min(len(all), limit)] {
+		who := s.identity.Load()
+		list = append(list, activity.Client{
+			ID: s.publicID(), Address: s.conn.RemoteAddr(), Name: activity.Text(who.name), User: activity.Text(who.user.Name()),
+			Library: activity.Text(who.libName), Command: s.lastName(), Age: (now - s.created) / 1000,
+			Idle: max(now-s.conn.LastActive(), 0) / 1000, Memory: memory[s],
+		})
+	}
+	return list
+}
+
+// mayRun reports whether the user's rights allow a command that names no key.
+func (s *session) mayRun(words string) bool {
+	cmd, args, err := s.srv.resolve(words)
+	return err == nil && s.may(cmd, args)
+}
+
+// resolve finds a command by its words.
+func (srv *Server) resolve(words string) (*command.Command, [][]byte, error) {
+	args := bytes.Fields([]byte(words))
+	cmd, err := srv.table.Resolve(args)
+	return cmd, args, err
+}
