@@ -35,7 +35,7 @@ func TestBackupPausesEvictionOnAFullNode(t *testing.T) {
 	// A script now waits for the reader, so the reader must not wait for the script.
 	script := dial(t, srv)
 	script.send("EVAL return(1) 0")
-	eventually(t, "the script waits", func() bool { return srv.scripts.active.Load() != 0 })
+	eventually(t, "the script waits", func() bool { return srv.scripts.Active() })
 	for len(c.do(fmt.Sprintf(`BACKUP READ "" %d`, mark.Copy)).Str) > 0 {
 	}
 	if after := c.do("DBSIZE").Int; after < before/2 {

@@ -17,6 +17,7 @@ import (
 	"github.com/cachedserver/cached/server/internal/membership"
 	"github.com/cachedserver/cached/server/internal/mirroring"
 	"github.com/cachedserver/cached/server/internal/outage"
+	"github.com/cachedserver/cached/server/internal/scripting"
 	"github.com/cachedserver/cached/server/internal/sharedconfig"
 	"github.com/cachedserver/cached/server/multikey"
 	"github.com/cachedserver/cached/server/persist"
@@ -50,7 +51,7 @@ func (srv *Server) openShards() {
 		Run:      srv.serveRemoteCall, Led: srv.leadershipChanged, Unknown: srv.importPrefixRules,
 		Marked: srv.mirrors.Marked, Publish: srv.notifyOf,
 		Timeout: srv.callTimeout(), Forming: srv.clientPatience(admitFor), Waits: srv.config.Given("cluster-write-timeout"),
-		Strict: srv.config.Bool("strict-reads"), Busy: srv.busyAfter, Exact: true,
+		Strict: srv.config.Bool("strict-reads"), Busy: func() time.Duration { return scripting.BusyThreshold(srv.config) }, Exact: true,
 		Synced: srv.config.Bool("appendonly") && srv.config.String("appendfsync") == "always",
 	})
 	srv.mirrors.Attach(srv.shards)
@@ -106,7 +107,7 @@ func (srv *Server) OpenCluster() error {
 	node.Handle(membership.CallDelivered, serveDelivered)
 	node.Handle(membership.CastMessage, srv.serveMessage)
 	node.Handle(membership.CastLookups, srv.recorder.ServeLookups)
-	node.Handle(membership.CallKill, srv.serveKill)
+	node.Handle(membership.CallKill, srv.scripts.ServeKill)
 	node.Handle(membership.CallPause, srv.clients.ServePause)
 	node.Handle(membership.CallClients, srv.clients.ServeClients)
 	node.Handle(membership.CallCopy, srv.serveCopy)

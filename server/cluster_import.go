@@ -11,6 +11,7 @@ import (
 	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/internal/clustersetup"
 	"github.com/cachedserver/cached/server/internal/outlook"
+	"github.com/cachedserver/cached/server/internal/scripting"
 	"github.com/cachedserver/cached/server/persist"
 	"github.com/cachedserver/cached/server/script"
 )
@@ -80,7 +81,7 @@ func (srv *Server) loadStandalone(ctx context.Context, files persist.Files) erro
 	if err := srv.shards.PrepareImport(); err != nil {
 		return err
 	}
-	functions := clusterFunctions{functionStore{srv}}
+	functions := clusterFunctions{srv.libraries(), srv}
 	if err := functions.Flush(); err != nil { // an interrupted import may have left some
 		return err
 	}
@@ -123,7 +124,10 @@ func (srv *Server) makeRoomForReplication() {
 }
 
 // clusterFunctions stores function libraries in the cluster metadata.
-type clusterFunctions struct{ functionStore }
+type clusterFunctions struct {
+	scripting.LibraryStore
+	srv *Server
+}
 
 // Load adds or replaces a library on all nodes.
 func (f clusterFunctions) Load(code []byte) error {

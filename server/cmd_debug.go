@@ -266,7 +266,7 @@ func (s *session) debugActiveExpire(c *engine.Call) {
 }
 
 func (s *session) debugOpenScripts(c *engine.Call) {
-	s.srv.scripts.opened.Store(string(c.Args[2]) != "0")
+	s.srv.scripts.SetUnrestricted(string(c.Args[2]) != "0")
 	c.Out.OK()
 }
 

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/protocol"
+	"github.com/cachedserver/cached/server/internal/scripting"
 	"github.com/cachedserver/cached/tests/suite"
 )
 
@@ -39,7 +40,7 @@ func TestOthersHearBusyAndPingIsAnswered(t *testing.T) {
 	if got := string(one.reply().Str); !strings.Contains(got, "Script killed by user with SCRIPT KILL") {
 		t.Errorf("%q", got)
 	}
-	two.expect("GET a", "1", "SCRIPT KILL", string(errNotBusy), "FUNCTION KILL", string(errNotBusy))
+	two.expect("GET a", "1", "SCRIPT KILL", string(scripting.ErrNotBusy), "FUNCTION KILL", string(scripting.ErrNotBusy))
 }
 
 func TestCommandsWaitForAScriptThatIsNotYetLate(t *testing.T) {
@@ -64,7 +65,7 @@ func TestAScriptHoldsUpItsOwnKeysOnly(t *testing.T) {
 	}
 	one, two, three := dial(t, srv), dial(t, srv), dial(t, srv)
 	one.send(`EVAL "while true do redis.call('get', KEYS[1]) end" 1 ` + mine)
-	eventually(t, "a script runs", func() bool { return srv.scripts.active.Load() == 1 })
+	eventually(t, "a script runs", func() bool { return srv.scripts.Active() })
 	for range 50 {
 		two.expect("SET "+other+" 1", "OK", "GET "+other, "1", "PING", "PONG")
 	}
@@ -72,9 +73,7 @@ func TestAScriptHoldsUpItsOwnKeysOnly(t *testing.T) {
 	two.expect(loop+other+" 1000", "1001") // on another worker
 	three.send("GET " + mine)
 	eventually(t, "who needs its key waits", func() bool {
-		srv.scripts.mu.Lock()
-		defer srv.scripts.mu.Unlock()
-		return len(srv.scripts.suspended) == 1
+		return srv.scripts.Suspended() == 1
 	})
 	two.expect(loop+other+" 1000", "2001", "SCRIPT KILL", "OK")
 	if r := one.reply(); !strings.Contains(string(r.Str), "killed") {
@@ -88,7 +87,7 @@ func TestAScriptHoldsUpItsOwnKeysOnly(t *testing.T) {
 
 func TestAScriptThatHasWrittenIsNotKilled(t *testing.T) {
 	srv := start(t, "--busy-reply-threshold", "20")
-	srv.scripts.grace = 50 * time.Millisecond
+	srv.scripts.Grace = 50 * time.Millisecond
 	one, two := dial(t, srv), dial(t, srv)
 	for again := true; again; { // one that has not got to its write yet, on a busy machine, is killed
 		one.send(`EVAL "redis.call('set', KEYS[1], 1) while true do end" 1 a`)
@@ -98,8 +97,8 @@ func TestAScriptThatHasWrittenIsNotKilled(t *testing.T) {
 			one.reply()
 		}
 	}
-	two.expect("SCRIPT KILL", string(errUnkillable), "FUNCTION KILL", string(protocol.ErrBusy), "PING", "PONG")
-	srv.closeScripting() // as the end of the node does
+	two.expect("SCRIPT KILL", string(scripting.ErrUnkillable), "FUNCTION KILL", string(protocol.ErrBusy), "PING", "PONG")
+	srv.scripts.Close() // as the end of the node does
 	one.reply()
 	two.expect("GET a", "1")
 }
@@ -110,7 +109,7 @@ func TestAFunctionIsKilledByFunctionKill(t *testing.T) {
 	two.expect(`FUNCTION LOAD "#!lua name=l\nredis.register_function('f', function() while true do end end)"`, "l")
 	one.send("FCALL f 0")
 	two.eventually("GET a", "BUSY")
-	two.expect("SCRIPT KILL", string(errBusyFunction))
+	two.expect("SCRIPT KILL", string(scripting.ErrBusyFunction))
 	if got := two.do("FUNCTION STATS"); len(got.Elems) < 2 || len(got.Elems[1].Elems) != 6 || string(got.Elems[1].Elems[1].Str) != "f" {
 		t.Errorf("FUNCTION STATS: %v", got)
 	}
@@ -194,7 +193,7 @@ func TestTheNodeClosesThoughAScriptRuns(t *testing.T) {
 	suite.Extended(t)
 	t.Parallel()
 	srv := start(t)
-	srv.scripts.grace = 50 * time.Millisecond
+	srv.scripts.Grace = 50 * time.Millisecond
 	c := dial(t, srv)
 	c.send(`EVAL "redis.call('set', 'a', 1) while true do end" 0`)
 	time.Sleep(20 * time.Millisecond)

@@ -63,6 +63,7 @@ func locals() []local {
 		hotKeysCommands(),
 		readThroughCommands(),
 		scriptingCommands(),
+		scriptAdminCommands(),
 		nodeCommands(),
 		mirrorCommands(),
 	)

@@ -55,7 +55,7 @@ func (s *session) check(l *execContext, cmd *command.Command, args [][]byte) (er
 	switch {
 	case srv.admission.joining.Load() && stops(&err, s.checkMember(cmd)):
 	case cmd.Is(command.NoAuth) && stops(&err, s.checkLoginDelay(cmd, args)):
-	case srv.scripts.active.Load() != 0 && stops(&err, s.checkScripts(cmd, args)):
+	case srv.scripts.Active() && stops(&err, s.checkScripts(cmd, args)):
 	case cmd.Is(command.Protected) && stops(&err, s.checkDebug()):
 	case !s.is(authenticated) && stops(&err, s.checkLogin(cmd)):
 	case s.limited() && stops(&err, s.checkACL(l, cmd, args)):

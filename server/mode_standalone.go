@@ -88,6 +88,6 @@ func (standaloneMode) publishOnce(_ *sentMessages, _ [][]byte, _ *protocol.Write
 }
 
 // scriptAborted prevents the final snapshot, because the script's writes cannot be rolled back.
-func (m standaloneMode) scriptAborted() { m.srv.scripts.torn.Store(true) }
+func (m standaloneMode) scriptAborted() { m.srv.scripts.MarkTorn() }
 
 func (standaloneMode) putBack(int, *command.Command, [][]byte, *protocol.Writer) {}

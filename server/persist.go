@@ -22,7 +22,7 @@ func (srv *Server) openDisk() {
 		Config: srv.config, Engine: srv.engine, Table: srv.table, Logger: srv.logger, Keys: srv.encryption.Ring(),
 		Settings: func() *command.Settings { return srv.settings.Load() },
 		Changes:  srv.changes, Evict: func(now int64) { srv.evictToLimit(now) }, Halt: func() { srv.halt() }, Version: redisVersion,
-		Functions: functionStore{srv}, Master: diskMaster{srv}, Torn: srv.scripts.torn.Load,
+		Functions: srv.libraries(), Master: diskMaster{srv}, Torn: srv.scripts.Torn,
 	}
 	srv.mode.configureDisk(&o)
 	srv.disk = persist.Open(o)
@@ -64,7 +64,7 @@ func (srv *Server) savesAtEnd() bool {
 	if !srv.shutdown.Saves(srv.disk.SavePoints()) {
 		return false
 	}
-	if srv.scripts.torn.Load() {
+	if srv.scripts.Torn() {
 		srv.logger.Error("skipping the final snapshot because a script is still running and has modified data. Changes since the last snapshot are not saved", "file", srv.disk.SnapshotPath())
 		return false
 	}

@@ -35,10 +35,10 @@ func (c Conversion) WriteRDB(ctx context.Context, out io.Writer) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, srv.Close(ctx)) }()
-	if err := srv.disk.LoadReadOnly(ctx, persist.Files{Log: c.Path, Source: c.Path}, functionStore{srv}, func(int64) {}); err != nil {
+	if err := srv.disk.LoadReadOnly(ctx, persist.Files{Log: c.Path, Source: c.Path}, srv.libraries(), func(int64) {}); err != nil {
 		return err
 	}
-	snapshot := persist.Snapshot{Version: redisVersion, Library: functionStore{srv}.Codes}
+	snapshot := persist.Snapshot{Version: redisVersion, Library: srv.libraries().Codes}
 	_, err = snapshot.Stream(ctx, srv.ks, func() (io.Writer, error) { return out, nil })
 	return err
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/internal/goheap"
+	"github.com/cachedserver/cached/server/internal/scripting"
 	"github.com/cachedserver/cached/server/script"
 	"github.com/cachedserver/cached/server/stats"
 )
@@ -42,7 +43,7 @@ func (s *session) mayRunLong(cmd *command.Command, args [][]byte) bool {
 	if cmd.Group != "scripting" || !cmd.Is(command.NoMandatoryKeys) {
 		return false
 	}
-	if long || s.srv.scripts.opened.Load() { // opened: it may call DEBUG SLEEP
+	if long || s.srv.scripts.Unrestricted() { // it may call DEBUG SLEEP
 		return true
 	}
 	sc := s.srv.scripts.Known(cmd.Name[0] == 'F', cmd.Name == "EVAL" || cmd.Name == "EVAL_RO", args[1])
@@ -150,14 +151,14 @@ func (h *scriptHost) runLocked(flags script.Flags) {
 		c.Out.Error(err)
 		return
 	}
-	h.run = script.Run{Host: h, Seed: c.Rand.Uint64(), ReadOnly: c.Cmd.Is(command.Read), Opened: s.srv.scripts.opened.Load(), Clock: s.srv.scripts.clock, Collect: runtime.GC, Limits: s.srv.scriptLimits()}
+	h.run = script.Run{Host: h, Seed: c.Rand.Uint64(), ReadOnly: c.Cmd.Is(command.Read), Opened: s.srv.scripts.Unrestricted(), Clock: s.srv.scripts.Clock(), Collect: runtime.GC, Limits: s.srv.scriptLimits()}
 	if !s.onWorker() {
 		h.run.Limits.Steps = inlineSteps
 	} else {
-		x := &running{run: &h.run, function: h.function != nil, within: s.execTx != nil, name: h.name(), args: c.Args}
+		x := &scripting.Execution{Run: &h.run, Function: h.function != nil, InTransaction: s.execTx != nil, Name: h.name(), Args: c.Args}
 		h.running = x
-		s.srv.scripts.begin(x, s.srv.busyAfter())
-		defer s.srv.scripts.end(x)
+		s.srv.scripts.Begin(x)
+		defer s.srv.scripts.End(x)
 	}
 	db := s.db.Load()
 	h.db = db
@@ -221,7 +222,7 @@ func (h *scriptHost) body(tx *engine.Tx) {
 	h.tx = tx
 	h.restart()
 	if h.running != nil {
-		h.running.here.Store(true)
+		h.running.MarkStarted()
 	}
 	if h.session.execTx == nil {
 		h.call.Now = h.batch.Now // the log's time
@@ -230,7 +231,7 @@ func (h *scriptHost) body(tx *engine.Tx) {
 	budget, mark := &h.call.Budget, h.call.Out.Mark()
 	h.run.Limits.Reply, h.run.Limits.Held = budget.ReplyLimit(), budget.Held
 	h.run.Budget = budget
-	sc, out := &h.session.srv.scripts, h.call.Out
+	sc, out := h.session.srv.scripts, h.call.Out
 	failures := out.Errors()
 	if h.function != nil {
 		sc.Invoke(h.function, h.keys, h.argv, &h.run, out)
@@ -341,7 +342,7 @@ type scriptHost struct {
 
 	tx          *engine.Tx
 	run         script.Run
-	running     *running // on a worker
+	running     *scripting.Execution // on a worker
 	batch       engine.Batch
 	enter       func(*engine.Tx) // body, made once
 	encode      func() []byte    // packed, likewise
@@ -364,13 +365,13 @@ func (h *scriptHost) encoded() []byte {
 }
 
 func (s *session) host(c *engine.Call) *scriptHost {
-	h := s.srv.scripts.hosts.Get().(*scriptHost)
+	h := s.srv.scriptHosts.Get().(*scriptHost)
 	h.session, h.call = s, c
 	return h
 }
 
 func (h *scriptHost) release() {
-	pool, keys := &h.session.srv.scripts.hosts, h.sub.Keys[:0]
+	pool, keys := &h.session.srv.scriptHosts, h.sub.Keys[:0]
 	*h = scriptHost{enter: h.enter, encode: h.encode, outOfMemory: h.outOfMemory}
 	h.sub.Keys = keys
 	pool.Put(h)

@@ -20,21 +20,14 @@ func TestANodeThatEndsKeepsAllOfAScriptOrNothing(t *testing.T) {
 					t.Fatal(err)
 				}
 				if want == "" {
-					srv.scripts.grace = 50 * time.Millisecond
+					srv.scripts.Grace = 50 * time.Millisecond
 				} else {
-					srv.scripts.grace = time.Minute
+					srv.scripts.Grace = time.Minute
 				}
 				c := dial(t, srv)
 				c.expect("SET before 1", "OK", "SAVE", "OK")
 				c.send(`EVAL "redis.call('SET',KEYS[1],'half') for i=1,` + loops + ` do end redis.call('SET',KEYS[1],'whole')" 1 k`)
-				eventually(t, "the script has written", func() bool {
-					srv.scripts.mu.Lock()
-					defer srv.scripts.mu.Unlock()
-					for r := range srv.scripts.runs {
-						return r.run.Wrote()
-					}
-					return false
-				})
+				eventually(t, "the script has written", srv.scripts.Wrote)
 				ctx, cancel := context.WithCancel(context.Background())
 				cancel() // nobody waits
 				srv.Close(ctx)

@@ -149,7 +149,7 @@ func (s *session) close(error) {
 	}
 	s.srv.pauses.Remove(pausedSession{s})
 	s.srv.admission.remove(s)
-	s.srv.scripts.unpark(s)
+	s.srv.scripts.Forget(scriptClient{s})
 	s.detach()
 	s.endTurn()
 	if long := s.long.Swap(nil); long != nil {

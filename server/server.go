@@ -30,6 +30,7 @@ import (
 	"github.com/cachedserver/cached/server/internal/migrate"
 	"github.com/cachedserver/cached/server/internal/outage"
 	"github.com/cachedserver/cached/server/internal/replication"
+	"github.com/cachedserver/cached/server/internal/scripting"
 	"github.com/cachedserver/cached/server/internal/sharedconfig"
 	"github.com/cachedserver/cached/server/internal/shutdown"
 	"github.com/cachedserver/cached/server/invalidations"
@@ -70,7 +71,8 @@ type Server struct {
 	handshakes ratelimit.Limiter // failed TLS handshakes by address
 	executors
 
-	scripts scripting
+	scripts     *scripting.Scheduler
+	scriptHosts sync.Pool // of *scriptHost
 	messaging
 	suspendedSessions
 	master   *replication.Follower
@@ -150,8 +152,8 @@ func (srv *Server) build() (err error) {
 	srv.outages = new(outage.Tracker)
 	srv.mode.openLog()
 	srv.heap = srv.mode.newHeapAccount()
-	srv.openDisk()
 	srv.openScripting()
+	srv.openDisk()
 	srv.mode.openSharedConfig()
 	srv.workers = engine.NewWorkers(max(minWorkers, runtime.GOMAXPROCS(0)))
 	if srv.net, err = network.New(srv.networkOptions()); err != nil {
@@ -243,7 +245,7 @@ func (srv *Server) close(ctx context.Context) error {
 	srv.readers.Wait()
 	err := srv.net.Close(ctx)
 	srv.mode.abandonRequests()
-	srv.closeScripting()
+	srv.scripts.Close()
 	srv.workers.Wait()
 	err = errors.Join(err, srv.mode.closeLog())
 	srv.cron.stop()

@@ -56,7 +56,7 @@ func (s *session) replicateConfig(c *engine.Call) bool {
 // libraryJournal implements sharedconfig.Journal.
 type libraryJournal struct{ srv *Server }
 
-func (j libraryJournal) RecordLibraries() { j.srv.keepLibraries() }
+func (j libraryJournal) RecordLibraries() { j.srv.libraries().Record(j.srv.engine) }
 
 // nodeCounters implements sharedconfig.Counters.
 type nodeCounters struct{ srv *Server }

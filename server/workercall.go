@@ -114,13 +114,13 @@ func (s *session) batchWorkers(cmd *command.Command, args [][]byte) *engine.Work
 		}
 	}
 	if len(keys) == 0 {
-		return s.srv.scripts.workers
+		return s.srv.scripts.Workers()
 	}
 	slot := protocol.Slot(keys[0])
 	if slices.ContainsFunc(keys[1:], func(key []byte) bool { return protocol.Slot(key) != slot }) {
-		return s.srv.scripts.workers
+		return s.srv.scripts.Workers()
 	}
-	return s.srv.scripts.ordered
+	return s.srv.scripts.OrderedWorkers()
 }
 
 // copyArgs gives arguments memory of their own: those of a suspended session's

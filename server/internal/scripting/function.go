@@ -1,4 +1,4 @@
-package server
+package scripting
 
 import (
 	"bytes"
@@ -14,83 +14,60 @@ import (
 	"github.com/cachedserver/cached/server/script"
 )
 
-// functionCommand is FUNCTION: libraries of functions are kept until they are
-// deleted.
-func functionCommand() local {
-	return local{Command: command.Command{
+func functionCommand() admin.Command[Handler] {
+	return admin.Command[Handler]{Command: command.Command{
 		Name: "FUNCTION", Group: "scripting", Since: "7.0.0", Complexity: "Depends on subcommand.",
 		Summary: "Manages libraries of Lua functions.",
-	}, sub: []local{
+	}, Subcommands: []admin.Command[Handler]{
 		{Command: command.Command{
 			Name: "DELETE", Group: "scripting", Since: "7.0.0", Complexity: "O(1)",
 			Syntax:  "library-name",
 			Summary: "Deletes a library.",
 			Flags:   command.Write | command.NoScript | command.Unbounded, Tips: []string{admin.TipAllShards, admin.TipAllSucceeded},
-		}, run: (*session).functionDelete},
+		}, Run: Handler.functionDelete},
 		{Command: command.Command{
 			Name: "DUMP", Group: "scripting", Since: "7.0.0", Complexity: "O(N) where N is the number of functions",
 			Summary: "Serializes all libraries for FUNCTION RESTORE.",
 			Flags:   command.NoScript,
-		}, run: (*session).functionDump},
+		}, Run: Handler.functionDump},
 		{Command: command.Command{
 			Name: "FLUSH", Group: "scripting", Since: "7.0.0", Complexity: "O(N) where N is the number of functions",
 			Syntax:  "[ASYNC | SYNC]",
 			Summary: "Deletes all libraries.",
 			Flags:   command.Write | command.NoScript | command.Unbounded, Tips: []string{admin.TipAllShards, admin.TipAllSucceeded},
-		}, run: (*session).functionFlush},
+		}, Run: Handler.functionFlush},
 		{Command: command.Command{
 			Name: "KILL", Group: "scripting", Since: "7.0.0", Complexity: "O(1)",
 			Summary: "Stops the running function, unless it has already written data.",
 			Flags:   command.NoScript | command.AllowBusy, Tips: []string{admin.TipAllShards, "response_policy:one_succeeded"},
-		}, run: (*session).functionKill},
+		}, Run: Handler.functionKill},
 		{Command: command.Command{
 			Name: "LIST", Group: "scripting", Since: "7.0.0", Complexity: "O(N) where N is the number of functions",
 			Syntax:  "[LIBRARYNAME library-name-pattern] [WITHCODE]",
 			Summary: "Lists libraries and their functions.",
 			Flags:   command.NoScript, Tips: []string{admin.TipVariesOrder},
-		}, run: (*session).functionList},
+		}, Run: Handler.functionList},
 		{Command: command.Command{
 			Name: "LOAD", Group: "scripting", Since: "7.0.0", Complexity: "O(1), excluding compilation",
 			Syntax:  "[REPLACE] function-code",
 			Summary: "Loads a library from its source code.",
 			Flags:   command.Write | command.DenyOOM | command.NoScript | command.Unbounded, Tips: []string{admin.TipAllShards, admin.TipAllSucceeded},
-		}, run: (*session).functionLoad},
+		}, Run: Handler.functionLoad},
 		{Command: command.Command{
 			Name: "RESTORE", Group: "scripting", Since: "7.0.0", Complexity: "O(N) where N is the number of functions",
 			Syntax:  "serialized-value [policy: FLUSH | APPEND | REPLACE]",
 			Summary: "Loads libraries from the output of FUNCTION DUMP.",
 			Flags:   command.Write | command.DenyOOM | command.NoScript | command.Unbounded, Tips: []string{admin.TipAllShards, admin.TipAllSucceeded},
-		}, run: (*session).functionRestore},
+		}, Run: Handler.functionRestore},
 		{Command: command.Command{
 			Name: "STATS", Group: "scripting", Since: "7.0.0", Complexity: "O(1)",
 			Summary: "Reports the running function and the number of loaded functions.",
 			Flags:   command.NoScript | command.AllowBusy, Tips: []string{admin.TipVaries, admin.TipAllShards, admin.TipSpecial},
-		}, run: (*session).functionStats},
+		}, Run: Handler.functionStats},
 	}}
 }
 
-// fcall is FCALL and FCALL_RO.
-func (s *session) fcall(c *engine.Call) {
-	f := s.srv.scripts.Function(c.Args[1])
-	if f == nil {
-		s.runNoScript(c, errNoFunction)
-		return
-	}
-	keys, argv, err := split(c)
-	if err == protocol.ErrNotInteger {
-		err = errBadKeys
-	}
-	if err != nil {
-		s.runNoScript(c, err)
-		return
-	}
-	h := s.host(c)
-	defer h.release()
-	h.keys, h.argv, h.function = keys, argv, f
-	h.runLocked(f.Flags)
-}
-
-func (s *session) functionLoad(c *engine.Call) {
+func (h Handler) functionLoad(c *engine.Call) {
 	mode, last := script.Append, len(c.Args)-1
 	for _, option := range c.Args[2:last] {
 		if !argv.Is(option, "REPLACE") {
@@ -99,7 +76,7 @@ func (s *session) functionLoad(c *engine.Call) {
 		}
 		mode = script.Replace
 	}
-	name, err := s.srv.shared.LoadLibrary(string(c.Args[last]), mode)
+	name, err := h.Catalog.LoadLibrary(string(c.Args[last]), mode)
 	if err != nil {
 		c.Out.Error(err)
 		return
@@ -107,33 +84,33 @@ func (s *session) functionLoad(c *engine.Call) {
 	c.Out.BulkString(name)
 }
 
-func (s *session) functionDelete(c *engine.Call) {
-	if err := s.srv.shared.DeleteLibrary(string(c.Args[2])); err != nil {
+func (h Handler) functionDelete(c *engine.Call) {
+	if err := h.Catalog.DeleteLibrary(string(c.Args[2])); err != nil {
 		c.Out.Error(err)
 		return
 	}
 	c.Out.OK()
 }
 
-func (s *session) functionFlush(c *engine.Call) {
+func (h Handler) functionFlush(c *engine.Call) {
 	if len(c.Args) > 3 {
 		c.Out.Error(admin.ErrSubcommand(c))
 		return
 	}
-	if !flushMode(c) {
+	if !validFlushMode(c) {
 		c.Out.Error(errFuncFlushMode)
 		return
 	}
-	if err := s.srv.shared.RestoreLibraries(nil, script.Append, true); err != nil {
+	if err := h.Catalog.RestoreLibraries(nil, script.Append, true); err != nil {
 		c.Out.Error(err)
 		return
 	}
 	c.Out.OK()
 }
 
-func (s *session) functionKill(c *engine.Call) { s.killRunning(c, true) }
+func (h Handler) functionKill(c *engine.Call) { h.kill(c, true) }
 
-func (s *session) functionList(c *engine.Call) {
+func (h Handler) functionList(c *engine.Call) {
 	var pattern []byte
 	withCode := false
 	for i := 2; i < len(c.Args); i++ {
@@ -152,16 +129,16 @@ func (s *session) functionList(c *engine.Call) {
 		}
 	}
 	mark, n := c.Out.Deferred(), 0
-	for _, lib := range s.srv.scripts.Libraries() {
+	for _, lib := range h.Scheduler.Libraries() {
 		if pattern == nil || command.Match(pattern, []byte(lib.Name), true) {
-			describe(c.Out, lib, withCode)
+			writeLibrary(c.Out, lib, withCode)
 			n++
 		}
 	}
 	c.Out.FillArray(mark, n)
 }
 
-func describe(out *protocol.Writer, lib *script.Library, withCode bool) {
+func writeLibrary(out *protocol.Writer, lib *script.Library, withCode bool) {
 	n := 3
 	if withCode {
 		n = 4
@@ -196,25 +173,25 @@ func describe(out *protocol.Writer, lib *script.Library, withCode bool) {
 	}
 }
 
-func (s *session) functionStats(c *engine.Call) {
+func (h Handler) functionStats(c *engine.Call) {
 	out := c.Out
 	out.Map(2)
 	out.BulkString("running_script")
-	if r := s.srv.scripts.running(); r == nil {
+	if r := h.Scheduler.runningFunction(); r == nil {
 		out.Null()
 	} else {
 		out.Map(3)
 		out.BulkString("name")
-		out.BulkString(r.name)
+		out.BulkString(r.Name)
 		out.BulkString("command")
-		out.Array(len(r.args))
-		for _, a := range r.args {
+		out.Array(len(r.Args))
+		for _, a := range r.Args {
 			out.Bulk(a)
 		}
 		out.BulkString("duration_ms")
 		out.Int(time.Since(r.began).Milliseconds())
 	}
-	libs := s.srv.scripts.Libraries()
+	libs := h.Scheduler.Libraries()
 	functions := 0
 	for _, lib := range libs {
 		functions += len(lib.Functions)
@@ -229,29 +206,17 @@ func (s *session) functionStats(c *engine.Call) {
 	out.Int(int64(functions))
 }
 
-// running is the function that runs, if one does. What it returns is read only.
-func (sc *scripting) running() *running {
-	sc.mu.Lock()
-	defer sc.mu.Unlock()
-	for r := range sc.runs {
-		if r.function {
-			return r
-		}
-	}
-	return nil
-}
-
-// An RDB file has nine bytes before what it holds, and nine behind.
+// FUNCTION DUMP is an RDB file without its header and trailer, sealed like the output of DUMP.
 const (
 	rdbHead    = 9
 	rdbTail    = 9
 	rdbVersion = 10
 )
 
-func (s *session) functionDump(c *engine.Call) {
+func (h Handler) functionDump(c *engine.Call) {
 	var file bytes.Buffer
 	w := rdb.NewWriter(&file, rdb.Options{})
-	for _, lib := range s.srv.scripts.Libraries() {
+	for _, lib := range h.Scheduler.Libraries() {
 		w.Function([]byte(lib.Code))
 	}
 	if err := w.Close(); err != nil {
@@ -262,7 +227,7 @@ func (s *session) functionDump(c *engine.Call) {
 	c.Out.Bulk(rdb.Seal(bytes.Clone(b[rdbHead:len(b)-rdbTail]), rdbVersion))
 }
 
-func (s *session) functionRestore(c *engine.Call) {
+func (h Handler) functionRestore(c *engine.Call) {
 	if len(c.Args) > 4 {
 		c.Out.Error(admin.ErrSubcommand(c))
 		return
@@ -279,22 +244,22 @@ func (s *session) functionRestore(c *engine.Call) {
 			return
 		}
 	}
-	codes, err := libraries(c.Args[2])
+	codes, err := parseDump(c.Args[2])
 	if err != nil {
 		c.Out.Error(err)
 		return
 	}
-	if err := s.srv.shared.RestoreLibraries(codes, mode, flush); err != nil {
+	if err := h.Catalog.RestoreLibraries(codes, mode, flush); err != nil {
 		c.Out.Error(err)
 		return
 	}
 	c.Out.OK()
 }
 
-// libraries reads the texts in what FUNCTION DUMP returned.
-func libraries(payload []byte) (codes []string, err error) {
+// parseDump returns the source of each library in the output of FUNCTION DUMP.
+func parseDump(payload []byte) (codes []string, err error) {
 	var p rdb.Payload
-	if len(payload) != 10 { // no libraries: a footer alone
+	if len(payload) != 10 { // a dump without libraries is only a footer
 		if p, err = rdb.Open(payload); err != nil {
 			return nil, command.ErrPayload
 		}

@@ -1,0 +1,123 @@
+package scripting
+
+import (
+	"runtime"
+	"time"
+
+	"github.com/cachedserver/cached/server/command"
+)
+
+// Client is a connection whose commands may have to wait for scripts. Its values must be comparable.
+type Client interface {
+	// MayRun reports whether the client is authenticated and permitted to run the command.
+	MayRun(cmd *command.Command, args [][]byte) bool
+	// IsLocal reports whether cmd is handled by the server instead of the engine.
+	IsLocal(cmd *command.Command) bool
+	// Park suspends the client until Wake is called.
+	Park()
+	// Wake makes the client retry its command.
+	Wake()
+}
+
+// spinTime is how long a loop waits for a script before it suspends a client. Most scripts end by then.
+const spinTime = 50 * time.Microsecond
+
+// Admit decides whether a command may run on a loop while scripts are active. If the command may need
+// a reserved stripe, Admit parks the client and returns true, or returns BUSY if a script has run too long.
+func (s *Scheduler) Admit(c Client, cmd *command.Command, args [][]byte) (parked bool, err error) {
+	if !needsStripe(cmd) {
+		return false, nil
+	}
+	for end := time.Now().Add(spinTime); time.Now().Before(end); runtime.Gosched() {
+		if s.avoidsReserved(c, cmd, args) {
+			return false, nil
+		}
+		if s.busy.Load() {
+			return false, s.busyError()
+		}
+	}
+	c.Park()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.avoidsReserved(c, cmd, args) || s.busy.Load() {
+		c.Wake() // the state changed after the last check
+		return true, nil
+	}
+	if s.suspended == nil {
+		s.suspended = map[Client]bool{}
+	}
+	if s.suspended[c] = s.needsAll(c, cmd, args); s.suspended[c] {
+		s.queued.Add(1)
+	}
+	return true, nil
+}
+
+// Forget removes a client that has disconnected.
+func (s *Scheduler) Forget(c Client) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.suspended[c] {
+		s.queued.Add(-1)
+	}
+	delete(s.suspended, c)
+}
+
+// Suspended returns the number of clients that are waiting for scripts.
+func (s *Scheduler) Suspended() int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return len(s.suspended)
+}
+
+// wake makes all suspended clients retry.
+func (s *Scheduler) wake() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.wakeLocked()
+}
+
+func (s *Scheduler) wakeLocked() {
+	for c := range s.suspended {
+		c.Wake()
+	}
+	s.suspended = nil
+	s.queued.Store(0)
+}
+
+// needsStripe reports whether a command may access the keyspace.
+func needsStripe(cmd *command.Command) bool {
+	if cmd.Is(command.AllowBusy) {
+		return cmd.Group == "transactions" && cmd.HasKeys() // WATCH
+	}
+	return cmd.Group != "connection" && cmd.Group != "pubsub"
+}
+
+// avoidsReserved reports whether a command needs none of the reserved stripes.
+func (s *Scheduler) avoidsReserved(c Client, cmd *command.Command, args [][]byte) bool {
+	if !s.Active() {
+		return true
+	}
+	if s.reserved.all.Load() != 0 || s.needsAll(c, cmd, args) {
+		return false
+	}
+	if cmd.Group == "scripting" && s.queued.Load() != 0 {
+		return false // new scripts would starve the clients that wait for all scripts to end
+	}
+	for _, key := range cmd.KeysOf(args, nil) {
+		if s.reserved.stripes[s.ks.StripeOf(key)].Load() != 0 {
+			return false
+		}
+	}
+	return true
+}
+
+// needsAll reports whether a command may need stripes other than those of its keys.
+func (s *Scheduler) needsAll(c Client, cmd *command.Command, args [][]byte) bool {
+	switch {
+	case s.o.Engine.Waiting(), s.ks.Bounded():
+		return true
+	case cmd.Group == "scripting":
+		return !s.declaresKeys(c, cmd, args)
+	}
+	return c.IsLocal(cmd) || !cmd.HasKeys() || cmd.Flags&(command.AllKeys|command.AtOnce) != 0
+}
