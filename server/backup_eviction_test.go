@@ -15,13 +15,13 @@ func TestBackupPausesEvictionOnAFullNode(t *testing.T) {
 		c.do(fmt.Sprintf("SETRANGE fill%d 10000 x", i))
 	}
 	before := c.do("DBSIZE").Int
-	copier := loneCopier{srv}
-	mark, err := copier.begin(0)
+	copier := srv.backups
+	mark, err := copier.Begin(0)
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer copier.end("", mark.Copy)
-	if _, err := copier.read("", mark.Copy); err != nil {
+	defer copier.End("", mark.Copy)
+	if _, err := copier.Read("", mark.Copy); err != nil {
 		t.Fatal(err)
 	}
 	srv.ks.Charge(4 << 20)

@@ -4,6 +4,7 @@ import (
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/internal/persistence"
 )
 
 // checkDebug refuses DEBUG and the like where enable-debug-command does.
@@ -41,7 +42,7 @@ func checkLoading(flags command.Flags) error {
 // checkWritable refuses writes while the disk fails or replicas are missing.
 func (srv *Server) checkWritable() error {
 	if err := srv.disk.Fault(); err != nil {
-		return errDisk(err)
+		return persistence.ErrDisk(err)
 	}
 	return srv.mode.checkReplicas()
 }

@@ -110,7 +110,7 @@ func (srv *Server) OpenCluster() error {
 	node.Handle(membership.CallKill, srv.scripts.ServeKill)
 	node.Handle(membership.CallPause, srv.clients.ServePause)
 	node.Handle(membership.CallClients, srv.clients.ServeClients)
-	node.Handle(membership.CallCopy, srv.serveCopy)
+	srv.backups.Register(node)
 	node.Handle(membership.CallMirrors, srv.mirrors.ServeFigures)
 	if err := node.Start(); err != nil {
 		return fmt.Errorf("server: %w", err)

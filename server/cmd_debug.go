@@ -11,6 +11,7 @@ import (
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/internal/admin"
+	"github.com/cachedserver/cached/server/internal/persistence"
 	"github.com/cachedserver/cached/server/rdb"
 	"github.com/cachedserver/cached/server/store"
 )
@@ -230,13 +231,13 @@ func (s *session) eachRecord(see func(*store.Record)) error {
 	}
 	sn, err := s.srv.ks.Snapshot()
 	if err != nil {
-		return errSaving
+		return persistence.ErrSaving
 	}
 	defer sn.Close()
 	for {
 		r, err := sn.Next()
 		if err != nil {
-			return errSaveFailed
+			return persistence.ErrSaveFailed
 		}
 		if r == nil {
 			return nil

@@ -5,12 +5,8 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/protocol"
-	"github.com/cachedserver/cached/server/backup"
 	"github.com/cachedserver/cached/server/command"
-	"github.com/cachedserver/cached/server/persist"
-	"github.com/cachedserver/cached/server/store"
 )
 
 // Texts of connection and administration commands, in Redis's words where it
@@ -28,13 +24,6 @@ const (
 	errNoClusterLink   = protocol.Error("ERR not supported: cached does not use Redis Cluster links")
 	errNoForcedRewrite = protocol.Error("ERR not supported: CONFIG REWRITE keeps existing lines and adds only non-default settings")
 	errNoMalloc        = protocol.Error("ERR not supported: cached does not use a tunable malloc; see MEMORY STATS")
-	errNoLog           = protocol.Error("ERR no append only file is in use. On a standalone node, enable it with CONFIG SET appendonly yes. On a cluster node, you do not need this command, because the write-ahead log is compacted automatically")
-	errLogFails        = protocol.Error("MISCONF Errors writing to the AOF file: see the server log for the cause")
-	errRewriting       = protocol.Error("ERR Another child process is active (AOF?): can't BGSAVE right now. Use BGSAVE SCHEDULE in order to schedule a BGSAVE whenever possible.")
-	errSaving          = protocol.Error("ERR Background save already in progress")
-	errSaveFailed      = protocol.Error("ERR the snapshot was not written; see the server log for the cause")
-	errLoadFailed      = protocol.Error("ERR Error trying to load the RDB dump, check server logs")
-	errUnsaved         = protocol.Error("MISCONF Redis is configured to save RDB snapshots, but it's currently unable to persist to disk. Commands that may modify the data set are disabled, because this instance is configured to report errors during writes if RDB snapshotting fails (stop-writes-on-bgsave-error option). Please check the Redis logs for details about the RDB error.")
 	errReadOnly        = protocol.Error("READONLY You can't write against a read only replica.")
 	errNowReplica      = protocol.Error("UNBLOCKED force unblock from blocking operation, instance state changed (master -> replica?)")
 	errMasterDown      = protocol.Error("MASTERDOWN Link with MASTER is down and replica-serve-stale-data is set to 'no'.")
@@ -44,27 +33,6 @@ const (
 	errPushProto       = protocol.Error("ERR RESP2 is not supported by this command")
 	errSampleType      = protocol.Error("ERR Wrong protocol type name. Please use one of the following: string|integer|double|bignum|null|array|set|map|attrib|push|verbatim|true|false")
 )
-
-// errDisk gives a fault of persistence its text. The node's log has the reasons.
-func errDisk(err error) error {
-	switch {
-	case err == nil:
-		return nil
-	case errors.Is(err, persist.ErrUnsaved):
-		return errUnsaved
-	case errors.Is(err, persist.ErrFailing):
-		return errLogFails
-	case errors.Is(err, persist.ErrNotSaved):
-		return errSaveFailed
-	case errors.Is(err, persist.ErrRewriting):
-		return errRewriting
-	case errors.Is(err, persist.ErrSaving), errors.Is(err, persist.ErrLoading):
-		return errSaving
-	case errors.Is(err, persist.ErrNoAOF):
-		return errNoLog
-	}
-	return errLoadFailed
-}
 
 // errNotUpgraded names the nodes that do not know a command, or the options that it came with.
 func errNotUpgraded(cmd *command.Command, older []string) error {
@@ -135,38 +103,6 @@ func errMoved(slot int, host string, port int) error {
 const (
 	errLeaving = protocol.Error("leaving")
 )
-
-// Texts about backups.
-const (
-	errNoPartition    = protocol.Error("ERR no such partition: see the reply of BACKUP SHARED for the number of partitions")
-	errCutUnsupported = protocol.Error("OLDRELEASE cannot take a snapshot of all partitions, because some nodes run an older release: upgrade all nodes first")
-	errCopyWaits      = protocol.Error("NOCOPY another snapshot is in progress: retry when it has finished")
-	errNoCopy         = protocol.Error("NOCOPY no such snapshot. A snapshot is discarded once it has been fully read or has been idle for 30 s. A node restart also discards it")
-)
-
-func errNobodyCopies(p int) error {
-	return protocol.Errorf("CLUSTERDOWN partition %d has no leader available to take a snapshot", p)
-}
-
-// errCopyLost is of a node that has not answered.
-func errCopyLost(node cluster.NodeID, err error) error {
-	return protocol.Errorf("CLUSTERDOWN node %s, which holds the snapshot of the partition, did not reply (%s)", node, err)
-}
-
-// errOlderLeader is of a node whose release knows nothing of backups.
-func errOlderLeader(p int, node cluster.NodeID, release string) error {
-	return protocol.Errorf("OLDRELEASE partition %d is led by node %s. Its release (%s) does not support backups: upgrade that node or run `cached drain %s`, then retry", p, node, release, node)
-}
-
-func errCopy(err error) error {
-	switch {
-	case errors.Is(err, backup.ErrGone):
-		return errNoCopy
-	case errors.Is(err, store.ErrOutrun):
-		return protocol.Error("NOCOPY the snapshot was aborted because concurrent writes changed too much data while it was being read. Retry under a lower write load, or read the snapshot faster")
-	}
-	return protocol.Errorf("NOCOPY the snapshot was aborted: %s", err)
-}
 
 // errParts tells that the keyspace could not be made in which commands combine keys of several partitions.
 func errParts(err error) protocol.Error {

@@ -3,8 +3,8 @@ package server
 import (
 	"fmt"
 
-	"github.com/cachedserver/cached/server/backup"
 	"github.com/cachedserver/cached/server/command"
+	"github.com/cachedserver/cached/server/internal/backupsource"
 	"github.com/cachedserver/cached/server/internal/encryption"
 	"github.com/cachedserver/cached/server/persist"
 )
@@ -12,7 +12,7 @@ import (
 // storage is what the node keeps in files.
 type storage struct {
 	disk       *persist.Disk // keeps the keyspace
-	copies     *backup.Copies
+	backups    *backupsource.Source
 	encryption *encryption.Keys
 }
 
@@ -26,7 +26,7 @@ func (srv *Server) openDisk() {
 	}
 	srv.mode.configureDisk(&o)
 	srv.disk = persist.Open(o)
-	srv.copies = backup.New(srv.entropy()>>16, srv.ks.Charge) // short to write
+	srv.openBackups()
 }
 
 // Recover reads what the node left in files, if it keeps any. Doors may be open: they

@@ -236,7 +236,7 @@ func (srv *Server) close(ctx context.Context) error {
 	srv.drain(ctx)
 	srv.shutdown.BeginClosing()
 	srv.disk.StopLoading()
-	srv.copies.Close()
+	srv.backups.Close()
 	srv.master.Close()
 	srv.pauses.End()
 	srv.admission.endWaiting()

@@ -1,4 +1,4 @@
-package server
+package backupsource
 
 import (
 	"context"
@@ -19,22 +19,22 @@ import (
 // beginAll takes a snapshot of all partitions at one point in time (see shard.Log.Cut), and starts
 // a stream on each node that holds a part of it.
 func (c clusterCopier) beginAll() (streams []backup.Stream, err error) {
-	here, leader := c.srv.Node(), c.srv.shards.Leader(0)
-	if here == nil || leader == "" {
-		return nil, errNobodyCopies(0)
+	self, leader := c.member.Node(), c.shards.Leader(0)
+	if self == nil || leader == "" {
+		return nil, errNoLeader(0)
 	}
-	if here.Feature() < meta.FeatureRelease6 {
+	if self.Feature() < meta.FeatureRelease6 {
 		return nil, errCutUnsupported
 	}
-	id := c.srv.entropy()
+	id := randomID()
 	var nodes []cluster.NodeID
-	if err := c.askJSON(leader, askCut, id, &nodes); err != nil {
+	if err := c.callJSON(leader, opCut, id, &nodes); err != nil {
 		c.abandon(id, nil)
 		return nil, err
 	}
 	streams = make([]backup.Stream, len(nodes))
 	for i, node := range nodes {
-		if err := c.askJSON(node, askStream, id, &streams[i]); err != nil {
+		if err := c.callJSON(node, opStream, id, &streams[i]); err != nil {
 			c.abandon(id, streams[:i])
 			return nil, err
 		}
@@ -45,17 +45,17 @@ func (c clusterCopier) beginAll() (streams []backup.Stream, err error) {
 // abandon releases the snapshots of a failed cut. A node that misses the message releases them
 // after a timeout.
 func (c clusterCopier) abandon(id uint64, started []backup.Stream) {
-	here := c.srv.Node()
-	for _, n := range here.Topology().Nodes {
-		here.Cast(n.ID, membership.CallCopy, binary.AppendUvarint([]byte{askDiscard}, id))
+	self := c.member.Node()
+	for _, n := range self.Topology().Nodes {
+		self.Cast(n.ID, membership.CallCopy, binary.AppendUvarint([]byte{opDiscard}, id))
 	}
 	for _, s := range started {
-		here.Cast(s.Node, membership.CallCopy, binary.AppendUvarint([]byte{askEnd}, s.Copy))
+		self.Cast(s.Node, membership.CallCopy, binary.AppendUvarint([]byte{opEnd}, s.Copy))
 	}
 }
 
-func (c clusterCopier) askJSON(node cluster.NodeID, what uint8, n uint64, result any) error {
-	answer, _, err := c.ask(node, what, n)
+func (c clusterCopier) callJSON(node cluster.NodeID, op uint8, n uint64, result any) error {
+	answer, _, err := c.call(node, op, n)
 	if err == nil {
 		err = json.Unmarshal(answer, result)
 	}
@@ -63,23 +63,23 @@ func (c clusterCopier) askJSON(node cluster.NodeID, what uint8, n uint64, result
 }
 
 // streamCut starts the stream of this node's part of a cut.
-func (srv *Server) streamCut(id uint64) (backup.Stream, error) {
-	cut := srv.shards.ClaimCut(id)
+func (c clusterCopier) streamCut(id uint64) (backup.Stream, error) {
+	cut := c.shards.ClaimCut(id)
 	if cut == nil {
 		return backup.Stream{}, errNoCopy
 	}
 	partitions := slices.Sorted(maps.Keys(cut.Snapshots))
-	stream := backup.Stream{Node: srv.Node().ID(), Partitions: partitions, Time: cut.Time}
+	stream := backup.Stream{Node: c.member.Node().ID(), Partitions: partitions, Time: cut.Time}
 	for _, p := range partitions {
 		stream.Keys += int64(cut.Snapshots[p].Keys())
 	}
-	sn := srv.disk.SnapshotOfPart("")
+	sn := c.o.Disk.SnapshotOfPart("")
 	sn.Past = cut.Time
-	number, err := srv.copies.BeginUrgent(cut.Set.Behind, func(ctx context.Context, out io.Writer) error {
+	number, err := c.copies.BeginUrgent(cut.Set.Behind, func(ctx context.Context, out io.Writer) error {
 		defer cut.Close()
 		var files []persist.SetFile
 		for _, p := range partitions {
-			files = append(files, persist.SetFile{Part: srv.partitionLabel(p), Keys: cut.Snapshots[p], Out: backup.FrameWriter{Out: out, Partition: p}})
+			files = append(files, persist.SetFile{Part: c.partitionLabel(p), Keys: cut.Snapshots[p], Out: backup.FrameWriter{Out: out, Partition: p}})
 		}
 		return sn.StreamSet(ctx, cut.Set, files)
 	})
@@ -92,6 +92,6 @@ func (srv *Server) streamCut(id uint64) (backup.Stream, error) {
 }
 
 // partitionLabel identifies a partition in its RDB file.
-func (srv *Server) partitionLabel(p int) string {
-	return fmt.Sprintf("partition %d of %d", p, srv.shards.Partitions())
+func (c clusterCopier) partitionLabel(p int) string {
+	return fmt.Sprintf("partition %d of %d", p, c.shards.Partitions())
 }

@@ -1,0 +1,39 @@
+package backupsource
+
+import (
+	"errors"
+
+	"github.com/cachedserver/cached/cluster"
+	"github.com/cachedserver/cached/protocol"
+	"github.com/cachedserver/cached/server/backup"
+	"github.com/cachedserver/cached/server/store"
+)
+
+const (
+	errNoPartition    = protocol.Error("ERR no such partition: see the reply of BACKUP SHARED for the number of partitions")
+	errCutUnsupported = protocol.Error("OLDRELEASE cannot take a snapshot of all partitions, because some nodes run an older release: upgrade all nodes first")
+	errSnapshotBusy   = protocol.Error("NOCOPY another snapshot is in progress: retry when it has finished")
+	errNoCopy         = protocol.Error("NOCOPY no such snapshot. A snapshot is discarded once it has been fully read or has been idle for 30 s. A node restart also discards it")
+)
+
+func errNoLeader(p int) error {
+	return protocol.Errorf("CLUSTERDOWN partition %d has no leader available to take a snapshot", p)
+}
+
+func errCopyLost(node cluster.NodeID, err error) error {
+	return protocol.Errorf("CLUSTERDOWN node %s, which holds the snapshot of the partition, did not reply (%s)", node, err)
+}
+
+func errOlderLeader(p int, node cluster.NodeID, release string) error {
+	return protocol.Errorf("OLDRELEASE partition %d is led by node %s. Its release (%s) does not support backups: upgrade that node or run `cached drain %s`, then retry", p, node, release, node)
+}
+
+func errCopy(err error) error {
+	switch {
+	case errors.Is(err, backup.ErrGone):
+		return errNoCopy
+	case errors.Is(err, store.ErrOutrun):
+		return protocol.Error("NOCOPY the snapshot was aborted because concurrent writes changed too much data while it was being read. Retry under a lower write load, or read the snapshot faster")
+	}
+	return protocol.Errorf("NOCOPY the snapshot was aborted: %s", err)
+}
