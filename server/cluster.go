@@ -123,7 +123,7 @@ func (srv *Server) OpenCluster() error {
 	node.OnTopology(srv.reportSubscribers)
 	srv.shards.Start()
 	srv.broker.Start()
-	srv.startImport(node, files)
+	srv.dataImport.Start(node, files)
 	return nil
 }
 

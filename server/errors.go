@@ -118,3 +118,6 @@ func errRequestTooLarge(size, limit, maxMemory int64) protocol.Error {
 func errWriteCannotFit(size, room int64) protocol.Error {
 	return protocol.ErrOOM + protocol.Error(fmt.Sprintf(" The write needs %d bytes, but at most %d bytes would be free after evicting keys.", size, room))
 }
+
+// errImporting is why a node is not ready while its cluster imports standalone data.
+var errImporting = errors.New("the cluster is loading its data")

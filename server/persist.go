@@ -34,7 +34,7 @@ func (srv *Server) openDisk() {
 //
 // A node that is told to follow a master begins to when this is done.
 func (srv *Server) Recover() error {
-	if err := srv.dataImport.await(); err != nil {
+	if err := srv.dataImport.Await(); err != nil {
 		return err
 	}
 	at, err := srv.disk.Recover(srv.master.Configured())
@@ -48,7 +48,7 @@ func (srv *Server) Recover() error {
 func (srv *Server) loads() bool { return srv.disk.Loading() }
 
 // Loading tells whether the node is reading, or about to read, what it held before.
-func (srv *Server) Loading() bool { return srv.loads() || srv.dataImport.delaysStartup.Load() }
+func (srv *Server) Loading() bool { return srv.loads() || srv.dataImport.DelaysStartup() }
 
 // closeNode closes the cluster node, and saves its replicas if the save setting asks for that.
 func (srv *Server) closeNode() error {

@@ -23,6 +23,7 @@ import (
 	"github.com/cachedserver/cached/server/internal/clients"
 	"github.com/cachedserver/cached/server/internal/clusteradmin"
 	"github.com/cachedserver/cached/server/internal/clustersetup"
+	"github.com/cachedserver/cached/server/internal/dataimport"
 	"github.com/cachedserver/cached/server/internal/encryption"
 	"github.com/cachedserver/cached/server/internal/goheap"
 	"github.com/cachedserver/cached/server/internal/hotkeys"
@@ -79,7 +80,7 @@ type Server struct {
 	replicas *replicas.Set
 	clusterState
 	clusterAdmin *clusteradmin.Cluster
-	dataImport   dataImport
+	dataImport   *dataimport.Importer
 
 	figures
 	clients      *clients.Registry
@@ -166,6 +167,7 @@ func (srv *Server) build() (err error) {
 		srv.loops = append(srv.loops, srv.newExecContext(srv.stats.Shard(i)))
 	}
 	srv.openReplication()
+	srv.openDataImport()
 	srv.recorder = srv.newRecorder()
 	srv.openClients()
 	srv.openClusterAdmin()
@@ -229,7 +231,7 @@ func (srv *Server) names() []string {
 // until ctx ends, then everything is given back, in the reverse order of New.
 // Once is enough; again gives the same answer.
 func (srv *Server) Close(ctx context.Context) error {
-	return srv.shutdown.CloseOnce(func() error { return cmp.Or(srv.dataImport.stop(), srv.close(ctx)) })
+	return srv.shutdown.CloseOnce(func() error { return cmp.Or(srv.dataImport.Stop(), srv.close(ctx)) })
 }
 
 func (srv *Server) close(ctx context.Context) error {

@@ -35,3 +35,20 @@ func (l LibraryStore) Record(e *engine.Engine) {
 		persist.RecordFunctions(e, l.Codes())
 	}
 }
+
+// SharedLibraryStore implements persist.Functions for the libraries of all nodes.
+type SharedLibraryStore struct {
+	LibraryStore
+	Catalog Catalog
+}
+
+// Load adds or replaces a library on all nodes.
+func (l SharedLibraryStore) Load(code []byte) error {
+	_, err := l.Catalog.LoadLibrary(string(code), script.Replace)
+	return err
+}
+
+// Flush deletes all libraries on all nodes.
+func (l SharedLibraryStore) Flush() error {
+	return l.Catalog.RestoreLibraries(nil, script.Replace, true)
+}

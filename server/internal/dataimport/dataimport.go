@@ -1,0 +1,147 @@
+// Package dataimport loads a node's standalone data into a new cluster, in the background.
+package dataimport
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/cachedserver/cached/server/config"
+	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/internal/clustersetup"
+	"github.com/cachedserver/cached/server/internal/outlook"
+	"github.com/cachedserver/cached/server/persist"
+)
+
+// Node is the cluster node that decides whether an import takes place.
+type Node interface {
+	ImportPending() bool
+	Import(ctx context.Context, load func() error) (imported bool, err error)
+}
+
+// Options are the dependencies of an Importer.
+type Options struct {
+	Config    *config.Config
+	Engine    *engine.Engine
+	Disk      *persist.Disk
+	Functions persist.Functions // stores libraries on all nodes
+	Log       interface{ PrepareImport() error }
+	Shutdown  interface{ RequestNow() }
+	Logger    *slog.Logger
+	Now       func() time.Time
+}
+
+// Importer runs at most one import. A standalone node never starts it.
+type Importer struct {
+	o      Options
+	cancel context.CancelFunc // nil until the task starts
+	task   sync.WaitGroup
+	report sync.Once
+	err    error // why the import failed; valid after the task ends
+
+	// delaysStartup is set while a first node imports. A node that needs peers must finish
+	// its startup first, because a supervisor may not start the peers until then.
+	delaysStartup atomic.Bool
+}
+
+// New returns an Importer that has not started.
+func New(o Options) *Importer { return &Importer{o: o} }
+
+// DelaysStartup reports whether the node's startup is waiting for the import.
+func (i *Importer) DelaysStartup() bool { return i.delaysStartup.Load() }
+
+// Start imports the node's standalone data if the cluster is waiting for it, and otherwise
+// logs how to import it. A failed import shuts the node down, as a failed load does in standalone mode.
+func (i *Importer) Start(node Node, files persist.Files) {
+	ctx, cancel := context.WithCancel(context.Background())
+	i.cancel = cancel
+	i.delaysStartup.Store(node.ImportPending() && i.o.Config.String("join") == "")
+	i.task.Go(func() {
+		imported, err := node.Import(ctx, func() error { return i.load(ctx, files) })
+		switch {
+		case ctx.Err() != nil:
+		case err != nil:
+			i.err = fmt.Errorf("cannot import the standalone data; the files are unchanged, and the next start retries: %w", err)
+			i.o.Shutdown.RequestNow()
+		case imported && files.Source != "":
+			i.o.Logger.Info("the cluster has imported this node's standalone data; the original files are kept but will not be loaded again", "path", files.Source)
+		case !imported && files.Standalone() != "":
+			i.o.Logger.Warn("this node's standalone data is not loaded into the cluster; the files are kept",
+				"path", files.Standalone(), "remedy", outlook.ImportAdvice(i.o.Config, files.Standalone()))
+		}
+	})
+}
+
+// Await waits for an import that is part of the startup.
+func (i *Importer) Await() error {
+	if !i.delaysStartup.Load() {
+		return nil
+	}
+	defer i.delaysStartup.Store(false)
+	return i.result()
+}
+
+// result waits for the task. Only the first call returns its error, so that it is reported once.
+func (i *Importer) result() (err error) {
+	i.task.Wait()
+	i.report.Do(func() { err = i.err })
+	return err
+}
+
+// Stop interrupts the import and returns the error that it had failed with, if any.
+func (i *Importer) Stop() error {
+	if i.cancel != nil {
+		i.cancel()
+	}
+	return i.result()
+}
+
+// load fills the keyspace while the node has no open replicas.
+func (i *Importer) load(ctx context.Context, files persist.Files) error {
+	if err := i.o.Log.PrepareImport(); err != nil {
+		return err
+	}
+	if err := i.o.Functions.Flush(); err != nil { // an interrupted import may have left some
+		return err
+	}
+	if err := outlook.CheckImportSource(files); err != nil {
+		return err
+	}
+	if files.Source == "" {
+		i.o.Logger.Warn("cannot resume the interrupted import because its source files no longer exist; the cluster starts empty")
+		return nil
+	}
+	i.o.Logger.Info("importing standalone data into the new cluster", "path", files.Source)
+	if err := i.o.Disk.LoadReadOnly(ctx, files, i.o.Functions, i.evictUnreplicated); err != nil {
+		return err
+	}
+	i.makeRoomForReplication()
+	return nil
+}
+
+// evictUnreplicated evicts down to maxmemory without a leader. No replica may be open.
+func (i *Importer) evictUnreplicated(now int64) {
+	for status := engine.EvictRunning; status == engine.EvictRunning; {
+		status = i.o.Engine.PerformEvictions(now)
+	}
+}
+
+// replicationBuffers estimates the memory that Raft groups and resyncs use besides their logs.
+const replicationBuffers = 4 << 20
+
+// makeRoomForReplication evicts the coldest keys of a full node across all partitions.
+// Otherwise, the first partition to elect a leader would free all of that memory alone.
+func (i *Importer) makeRoomForReplication() {
+	ks := i.o.Engine.Keyspace()
+	room, before := min(clustersetup.LogBytes(i.o.Config)+replicationBuffers, ks.MaxMemory()/8), ks.Stats().Evicted
+	ks.Charge(room)
+	defer ks.Charge(-room)
+	i.evictUnreplicated(i.o.Now().UnixMilli())
+	if evicted := ks.Stats().Evicted - before; evicted > 0 {
+		i.o.Logger.Warn("some imported keys were evicted, because a cluster reserves part of maxmemory for replication; the original files still contain these keys",
+			"evicted", evicted, "maxmemory", i.o.Config.String("maxmemory"))
+	}
+}
