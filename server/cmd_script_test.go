@@ -65,7 +65,7 @@ func TestAScriptHoldsUpItsOwnKeysOnly(t *testing.T) {
 	}
 	one, two, three := dial(t, srv), dial(t, srv), dial(t, srv)
 	one.send(`EVAL "while true do redis.call('get', KEYS[1]) end" 1 ` + mine)
-	eventually(t, "a script runs", func() bool { return srv.scripts.Active() })
+	eventually(t, "a script runs", func() bool { return srv.scripts.Reservations() == 1 })
 	for range 50 {
 		two.expect("SET "+other+" 1", "OK", "GET "+other, "1", "PING", "PONG")
 	}

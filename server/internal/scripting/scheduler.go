@@ -101,6 +101,9 @@ func New(o Options) *Scheduler {
 // Active reports whether any script has a reservation. Every command calls it, so it must stay inlinable.
 func (s *Scheduler) Active() bool { return s.active.Load() != 0 }
 
+// Reservations returns the number of commands that have reserved stripes.
+func (s *Scheduler) Reservations() int { return int(s.active.Load()) }
+
 // Workers returns the pool that runs scripts.
 func (s *Scheduler) Workers() *engine.Workers { return s.workers }
 
