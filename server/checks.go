@@ -15,6 +15,16 @@ func (s *session) checkDebug() error {
 	return errDebugOff
 }
 
+func (s *session) mayDebug() bool {
+	switch s.srv.config.String("enable-debug-command") {
+	case "yes":
+		return true
+	case "local":
+		return s.onThisMachine()
+	}
+	return false
+}
+
 // checkLogin refuses a client that has not logged in, unless nobody has to.
 func (s *session) checkLogin(cmd *command.Command) error {
 	if cmd.Is(command.NoAuth) || !s.srv.auth.NeedsPassword() {

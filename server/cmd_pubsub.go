@@ -134,7 +134,11 @@ func (s *session) listen(c *engine.Call, w *way) {
 	subs := s.subscriptions()
 	for _, name := range c.Args[1:] {
 		name := string(name)
-		confirm(c.Out, w.begin, []byte(name), w.count(subs)+int(one(!subs.Listens(w.Kind, name))))
+		count := w.count(subs)
+		if !subs.Listens(w.Kind, name) {
+			count++
+		}
+		confirm(c.Out, w.begin, []byte(name), count)
 		subs.Add(w.Kind, name)
 	}
 	s.classify()

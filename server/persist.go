@@ -2,6 +2,7 @@ package server
 
 import (
 	"fmt"
+	"time"
 
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/internal/backupsource"
@@ -87,3 +88,6 @@ func (m clusterSnapshots) Part() string {
 	}
 	return ""
 }
+
+// catchUpFor limits the wait for replicas on this node to catch up with their leaders.
+const catchUpFor = 2 * time.Second

@@ -94,6 +94,7 @@ server/internal/scripting: server/internal/admin server/internal/argv server/int
 server/internal/persistence: server/internal/admin server/internal/argv protocol server/command server/engine server/persist
 server/internal/backupsource: server/internal/admin server/internal/membership cluster protocol server/acl server/backup server/command server/config server/engine server/persist server/script server/shard server/store
 server/internal/dataimport: server/internal/clustersetup server/internal/outlook server/config server/engine server/persist
+server/internal/debugcmd: server/internal/admin server/internal/argv server/internal/persistence protocol server/command server/engine server/persist server/rdb server/replicas server/script server/store
 server:          server/internal/* server/multikey server/mirror server/backup server/replicate server/replicas server/shard server/shard/budget server/slots cluster cluster/secret server/script server/acl server/persist cluster/atrest server/engine server/pubsub server/tracking server/invalidations server/broadcast server/network server/httpport server/ratelimit server/config server/stats server/activity +server/engine
 client:
 client/cachetest: client server server/config cluster

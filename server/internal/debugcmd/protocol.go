@@ -1,4 +1,4 @@
-package server
+package debugcmd
 
 import (
 	"github.com/cachedserver/cached/protocol"
@@ -6,7 +6,7 @@ import (
 	"github.com/cachedserver/cached/server/internal/argv"
 )
 
-// samples of every type of reply, for client authors.
+// replySamples has an example of each RESP type, for testing clients.
 var replySamples = map[string]func(*protocol.Writer){
 	"string":   func(w *protocol.Writer) { w.BulkString("Hello World") },
 	"integer":  func(w *protocol.Writer) { w.Int(12345) },
@@ -37,7 +37,7 @@ func sampleMap(w *protocol.Writer) {
 	}
 }
 
-// sampleAttribute is no reply by itself, so one follows.
+// sampleAttribute adds a reply, because an attribute is not a reply by itself.
 func sampleAttribute(w *protocol.Writer) {
 	if w.Attribute(1) {
 		w.BulkString("key-popularity")
@@ -48,8 +48,7 @@ func sampleAttribute(w *protocol.Writer) {
 	w.BulkString("Some real reply following the attribute")
 }
 
-// samplePush is followed by a reply, so that a client which drops messages that
-// nobody asked for has something to return.
+// samplePush adds a reply, so that a client that ignores pushes has something to return.
 func samplePush(w *protocol.Writer) {
 	if w.Proto() < 3 {
 		w.Error(errPushProto)
@@ -61,7 +60,7 @@ func samplePush(w *protocol.Writer) {
 	w.BulkString("Some real reply following the push reply")
 }
 
-func (s *session) debugProtocol(c *engine.Call) {
+func (h Handler) sampleReply(c *engine.Call) {
 	sample := replySamples[argv.Lower(c.Args[2])]
 	if sample == nil {
 		c.Out.Error(errSampleType)
