@@ -9,7 +9,6 @@ import (
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/internal/auth"
-	"github.com/cachedserver/cached/server/internal/pause"
 	"github.com/cachedserver/cached/server/network"
 	"github.com/cachedserver/cached/server/stats"
 )
@@ -30,13 +29,6 @@ type wait struct {
 	at     int64                      // ms since the epoch when it began; of one with a waiter
 	alarm  atomic.Pointer[time.Timer] // nil: waits for ever, or in a cluster
 	err    protocol.Error             // instead of the reply of a wait that found nothing
-}
-
-// suspendedSessions are the sessions that wait, by what for.
-type suspendedSessions struct {
-	blocked   blockedCount // blocking commands
-	pauses    pause.Gate   // CLIENT PAUSE
-	admission admission    // a node that joins its cluster
 }
 
 // blockedCount counts the sessions that wait.

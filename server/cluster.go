@@ -13,34 +13,14 @@ import (
 	"github.com/cachedserver/cached/server/activity"
 	"github.com/cachedserver/cached/server/broadcast"
 	"github.com/cachedserver/cached/server/command"
-	"github.com/cachedserver/cached/server/internal/clustersetup"
 	"github.com/cachedserver/cached/server/internal/membership"
-	"github.com/cachedserver/cached/server/internal/mirroring"
 	"github.com/cachedserver/cached/server/internal/outage"
+	"github.com/cachedserver/cached/server/internal/pubsubrelay"
 	"github.com/cachedserver/cached/server/internal/scripting"
-	"github.com/cachedserver/cached/server/internal/sharedconfig"
 	"github.com/cachedserver/cached/server/multikey"
 	"github.com/cachedserver/cached/server/persist"
 	"github.com/cachedserver/cached/server/shard"
 )
-
-// clusterState is the node's part in a cluster.
-type clusterState struct {
-	mirrors    *mirroring.Mirrors
-	shards     *shard.Log // the log of writes; nil: the node is alone
-	member     membership.Membership
-	outages    *outage.Tracker
-	replicated *sharedconfig.Replicated // the cluster side of Server.shared; nil on a standalone node
-	crossPartition
-	subscriberReports subscriberReports
-
-	pauseRedirect func(wake func()) // calls wake after redirectPause; tests replace it
-}
-
-// clustered tells whether the node is to be one of a cluster.
-func (srv *Server) clustered() bool {
-	return clustersetup.Enabled(srv.config)
-}
 
 // openShards makes the log of a node in a cluster. Until OpenCluster it refuses.
 func (srv *Server) openShards() {
@@ -55,7 +35,8 @@ func (srv *Server) openShards() {
 		Synced: srv.config.Bool("appendonly") && srv.config.String("appendfsync") == "always",
 	})
 	srv.mirrors.Attach(srv.shards)
-	srv.openCrossPartition()
+	srv.openMultiKey()
+	srv.relay = pubsubrelay.New(srv.pubsub, &srv.member)
 	srv.broker = broadcast.New(broadcast.Options{
 		Partitions: srv.shards.Partitions(), Shards: srv.shards, Tracking: srv.tracking, Stale: srv.stale,
 		Heed: srv.engine.Track, Publish: srv.notifyWhenCommitted,
@@ -85,10 +66,10 @@ func (srv *Server) leadershipChanged(p int, term uint64, leads bool) { srv.broke
 
 // OpenCluster has the node join its cluster, or begin one, if the configuration names
 // one. Clients are served.
-func (srv *Server) OpenCluster() error {
-	if srv.shards == nil {
-		return nil
-	}
+func (srv *Server) OpenCluster() error { return srv.mode.join() }
+
+func (m clusterMode) join() error {
+	srv := m.srv
 	options, err := srv.clusterOptions()
 	if err != nil {
 		return err
@@ -103,9 +84,7 @@ func (srv *Server) OpenCluster() error {
 	node.OnMetadata(func(s *meta.State) { srv.learnMetadata(node, s) })
 	srv.replicated.Join(node)
 	srv.broker.Join(node)
-	node.Handle(membership.CallSubscribers, srv.serveSubscribers)
-	node.Handle(membership.CallDelivered, serveDelivered)
-	node.Handle(membership.CastMessage, srv.serveMessage)
+	srv.relay.Register(node)
 	node.Handle(membership.CastLookups, srv.recorder.ServeLookups)
 	node.Handle(membership.CallKill, srv.scripts.ServeKill)
 	node.Handle(membership.CallPause, srv.clients.ServePause)
@@ -120,7 +99,7 @@ func (srv *Server) OpenCluster() error {
 		return err
 	}
 	node.OnTopology(srv.outages.Observe)
-	node.OnTopology(srv.reportSubscribers)
+	node.OnTopology(srv.relay.Observe)
 	srv.shards.Start()
 	srv.broker.Start()
 	srv.dataImport.Start(node, files)
@@ -209,6 +188,6 @@ func (srv *Server) closeCluster() error {
 		return nil
 	}
 	srv.broker.Close()
-	srv.subscriberReports.close()
+	srv.relay.Close()
 	return srv.closeNode()
 }

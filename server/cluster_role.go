@@ -88,7 +88,7 @@ func (srv *Server) clusterPlace(clusterPort bool) (at clusterPlace) {
 
 // replicationRole is the node's part in replication, as HELLO tells it.
 func (s *session) replicationRole() string {
-	if s.srv.isReplica() || s.srv.shards != nil && s.srv.clusterPlace(s.onClusterPort).leader != nil {
+	if s.srv.isReplica() || s.srv.clusterPlace(s.onClusterPort).leader != nil {
 		return "replica"
 	}
 	return "master"

@@ -59,16 +59,12 @@ func (s *session) findScript(hash []byte) *script.Script {
 	return s.remote.scripts[strings.ToLower(string(hash))]
 }
 
-// cacheEvaluated caches the EVAL scripts of a transaction that did not run on this node. That includes
-// a transaction that failed in a failover, because ioredis sends a body only once per connection.
-func (srv *Server) cacheEvaluated(queue []queued) {
-	if srv.shards == nil {
-		return
-	}
+// cacheScripts also covers a transaction that failed in a failover, because ioredis sends a body only once per connection.
+func (m clusterMode) cacheScripts(queue []queued) {
 	for _, q := range slices.Backward(queue) {
 		switch q.cmd.FullName() {
 		case "eval", "eval_ro":
-			_, _ = srv.scripts.Eval(q.args[1]) // the call that runs the script reports a compile error
+			_, _ = m.srv.scripts.Eval(q.args[1]) // the call that runs the script reports a compile error
 		case "script|flush":
 			return
 		}

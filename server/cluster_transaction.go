@@ -52,7 +52,7 @@ func (x *execution) completeHere(queue []queued, mark int, ns int64) {
 	if len(written) == 0 || written[0] != '*' || bytes.HasPrefix(written, []byte("*-")) {
 		return // it was refused, or a watched key had changed
 	}
-	srv.cacheEvaluated(queue)
+	srv.mode.cacheScripts(queue)
 	share := ns / int64(max(len(queue), 1))
 	if !slices.ContainsFunc(queue, func(q queued) bool { return srv.answersHere(q.cmd) }) {
 		x.show(share, queue...)

@@ -354,12 +354,12 @@ func (x *execution) run(tx *transaction) {
 		out.Truncate(mark)
 		out.Error(b.Err)
 		x.session.failRemoteCall(b.Err)
-		x.session.srv.cacheEvaluated(tx.queue)
+		x.session.srv.mode.cacheScripts(tx.queue)
 		return
 	}
 	if b.Elsewhere {
 		if wrapInExecAbort(out, mark); countFailure(out, mark) {
-			x.session.srv.cacheEvaluated(tx.queue)
+			x.session.srv.mode.cacheScripts(tx.queue)
 			return
 		}
 		x.completeHere(tx.queue, mark, stats.Nanotime()-began)

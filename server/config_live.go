@@ -1,7 +1,6 @@
 package server
 
 import (
-	"sync/atomic"
 	"time"
 
 	"github.com/cachedserver/cached/protocol"
@@ -12,15 +11,6 @@ import (
 	"github.com/cachedserver/cached/server/internal/listen"
 	"github.com/cachedserver/cached/server/network"
 )
-
-// liveSettings is what the configuration says, in the form in which the hot path reads it.
-type liveSettings struct {
-	settings atomic.Pointer[command.Settings]
-	limits   atomic.Pointer[requestLimits]
-	notify   atomic.Uint32 // classes of events to publish
-
-	strictOrder atomic.Bool
-}
 
 // requestLimits are what the parser allows clients that proved who they are,
 // and the others.

@@ -1,7 +1,6 @@
 package server
 
 import (
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -11,15 +10,6 @@ import (
 	"github.com/cachedserver/cached/server/network"
 	"github.com/cachedserver/cached/server/stats"
 )
-
-// executors are who runs commands.
-type executors struct {
-	loops    []*execContext  // of the event loops, by index
-	contexts sync.Pool       // *execContext, for goroutine connections and workers
-	borrowed atomic.Int64    // changes made by execution contexts that were borrowed
-	workers  *engine.Workers // run what takes long
-	readers  *engine.Workers // wait for stale: see readThroughCommands
-}
 
 // execContext is what a thread needs to run commands: one call, one view of the
 // keyspace, scratch for arguments. Each event loop has one for all of its

@@ -3,19 +3,7 @@ package server
 import (
 	"strings"
 	"sync/atomic"
-
-	"github.com/cachedserver/cached/server/internal/hotkeys"
-	"github.com/cachedserver/cached/server/internal/recorder"
-	"github.com/cachedserver/cached/server/stats"
 )
-
-// figures are what INFO tells of.
-type figures struct {
-	stats    *stats.Stats
-	samples  samples
-	hotKeys  *hotkeys.Tracker
-	recorder *recorder.Recorder
-}
 
 // samples are figures that need a look now and then, not only when INFO asks.
 type samples struct {

@@ -3,21 +3,8 @@ package server
 import (
 	"github.com/cachedserver/cached/server/broadcast"
 	"github.com/cachedserver/cached/server/command"
-	"github.com/cachedserver/cached/server/internal/monitor"
 	"github.com/cachedserver/cached/server/invalidations"
-	"github.com/cachedserver/cached/server/pubsub"
-	"github.com/cachedserver/cached/server/tracking"
 )
-
-// messaging is who hears of what.
-type messaging struct {
-	pubsub   *pubsub.Hub
-	monitors monitor.Feed
-	tracking *tracking.Table
-	stale    *invalidations.Ring // what near caches must forget
-	notifier keyEventNotifier    // tells clients of what happens to keys
-	broker   *broadcast.Broker   // the same, in a cluster
-}
 
 // keyEventNotifier tells clients of what happens to keys: of a node that is alone directly, in a
 // cluster by way of the nodes that lead (broadcast). What the engine hears goes to it, under

@@ -3,8 +3,14 @@ package server
 import (
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
+	"github.com/cachedserver/cached/server/internal/clustersetup"
+	"github.com/cachedserver/cached/server/internal/debugcmd"
 	"github.com/cachedserver/cached/server/internal/goheap"
+	"github.com/cachedserver/cached/server/internal/hotkeys"
 	"github.com/cachedserver/cached/server/internal/listen"
+	"github.com/cachedserver/cached/server/internal/recorder"
+	"github.com/cachedserver/cached/server/internal/replication"
+	"github.com/cachedserver/cached/server/internal/scripting"
 	"github.com/cachedserver/cached/server/network"
 	"github.com/cachedserver/cached/server/persist"
 	"github.com/cachedserver/cached/server/pubsub"
@@ -28,11 +34,18 @@ type modeLifecycle interface {
 	configureDisk(*persist.Options)
 	configureNetwork(*network.Options)
 	configurePorts(*listen.Options)
+	configureScripting(*scripting.Options)
+	configureReplication(*replication.Options)
+	configureRecorder(*recorder.Options)
+	configureDebug(*debugcmd.Handler)
+	newHotKeys() *hotkeys.Tracker
 
 	// openLog sets the node's log and notifier.
 	openLog()
 	// openSharedConfig constructs the shared configuration, which needs the log, the disk and the scripts.
 	openSharedConfig()
+	// join starts the node's part in its cluster.
+	join() error
 	// followConfig subscribes to the settings whose effect depends on the mode.
 	followConfig()
 	adoptMaxMemory() error
@@ -52,6 +65,8 @@ type modeChecks interface {
 	checkQueueable(cmd *command.Command) error
 	// sharded reports whether the session sees a keyspace that is divided among several nodes.
 	sharded(s *session) bool
+	// hasCluster reports whether there is a cluster to show to clients, or to hide with port-mode.
+	hasCluster() bool
 	// spans reports whether a command runs as a transaction because its keys are in several partitions.
 	spans(s *session, cmd *command.Command, args [][]byte) bool
 }
@@ -85,6 +100,8 @@ type modeBatches interface {
 	planCalls(s *session, queue []queued) [][][]byte
 	// publishOnce runs a PUBLISH of a transaction or script, unless an earlier attempt has sent the message.
 	publishOnce(sent *sentMessages, args [][]byte, out *protocol.Writer, publish func())
+	// cacheScripts caches the EVAL scripts of a transaction that did not run on this node.
+	cacheScripts(queue []queued)
 	// scriptAborted is called when shutdown has interrupted a script that has written.
 	scriptAborted()
 	// putBack returns the element that a blocking command took for a client that has disconnected.
@@ -93,7 +110,7 @@ type modeBatches interface {
 
 // chooseMode returns the mode that the configuration asks for.
 func (srv *Server) chooseMode() mode {
-	if srv.clustered() {
+	if clustersetup.Enabled(srv.config) {
 		return clusterMode{srv}
 	}
 	return standaloneMode{srv}

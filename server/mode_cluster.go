@@ -4,7 +4,11 @@ import (
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/internal/clustersetup"
+	"github.com/cachedserver/cached/server/internal/debugcmd"
+	"github.com/cachedserver/cached/server/internal/hotkeys"
+	"github.com/cachedserver/cached/server/internal/recorder"
 	"github.com/cachedserver/cached/server/internal/replication"
+	"github.com/cachedserver/cached/server/internal/scripting"
 	"github.com/cachedserver/cached/server/network"
 	"github.com/cachedserver/cached/server/persist"
 	"github.com/cachedserver/cached/server/pubsub"
@@ -20,12 +24,17 @@ func (m clusterMode) configureStore(o *store.Options) {
 }
 
 func (m clusterMode) configureHub(o *pubsub.Options) {
-	o.Spread, o.ChargeRemote = m.srv.spread, m.srv.ks.Charge
+	o.Spread, o.ChargeRemote = func(encoded []byte) { m.srv.relay.Spread(encoded) }, m.srv.ks.Charge // the relay is made after the hub
 }
 
-func (m clusterMode) configureDisk(o *persist.Options)    { o.Cluster = clusterSnapshots(m) }
-func (m clusterMode) configureNetwork(o *network.Options) { o.HandedOver = m.srv.shards.Flush }
-func (m clusterMode) openLog()                            { m.srv.openShards() }
+func (m clusterMode) configureDisk(o *persist.Options)            { o.Cluster = clusterSnapshots(m) }
+func (m clusterMode) configureNetwork(o *network.Options)         { o.HandedOver = m.srv.shards.Flush }
+func (clusterMode) configureScripting(o *scripting.Options)       { o.Clustered = true }
+func (m clusterMode) configureReplication(o *replication.Options) { o.Cluster = &m.srv.member }
+func (m clusterMode) configureRecorder(o *recorder.Options)       { o.Shards = m.srv.shards }
+func (m clusterMode) configureDebug(h *debugcmd.Handler)          { h.Shards = m.srv.shards }
+func (clusterMode) newHotKeys() *hotkeys.Tracker                  { return hotkeys.New(true) }
+func (m clusterMode) openLog()                                    { m.srv.openShards() }
 
 func (m clusterMode) followConfig() {
 	srv, cfg := m.srv, m.srv.config
@@ -87,6 +96,8 @@ func (m clusterMode) checkQueueable(cmd *command.Command) error {
 	}
 	return nil
 }
+
+func (clusterMode) hasCluster() bool { return true }
 
 // sharded treats a cluster with one partition as a single node, except on the cluster port.
 func (m clusterMode) sharded(s *session) bool {

@@ -4,6 +4,11 @@ import (
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/internal/debugcmd"
+	"github.com/cachedserver/cached/server/internal/hotkeys"
+	"github.com/cachedserver/cached/server/internal/recorder"
+	"github.com/cachedserver/cached/server/internal/replication"
+	"github.com/cachedserver/cached/server/internal/scripting"
 	"github.com/cachedserver/cached/server/network"
 	"github.com/cachedserver/cached/server/persist"
 	"github.com/cachedserver/cached/server/pubsub"
@@ -17,6 +22,13 @@ func (standaloneMode) configureStore(*store.Options)     {}
 func (standaloneMode) configureHub(*pubsub.Options)      {}
 func (standaloneMode) configureDisk(*persist.Options)    {}
 func (standaloneMode) configureNetwork(*network.Options) {}
+
+func (standaloneMode) configureScripting(*scripting.Options)     {}
+func (standaloneMode) configureReplication(*replication.Options) {}
+func (standaloneMode) configureRecorder(*recorder.Options)       {}
+func (standaloneMode) configureDebug(*debugcmd.Handler)          {}
+func (standaloneMode) newHotKeys() *hotkeys.Tracker              { return hotkeys.New(false) }
+func (standaloneMode) join() error                               { return nil }
 
 func (m standaloneMode) openLog() {
 	srv := m.srv
@@ -51,6 +63,7 @@ func (m standaloneMode) checkReplicas() error {
 }
 
 func (standaloneMode) checkQueueable(*command.Command) error           { return nil }
+func (standaloneMode) hasCluster() bool                                { return false }
 func (standaloneMode) sharded(*session) bool                           { return false }
 func (standaloneMode) spans(*session, *command.Command, [][]byte) bool { return false }
 func (standaloneMode) fullFor(*session, *command.Command) bool         { return false }
@@ -81,6 +94,7 @@ func (standaloneMode) proposeExec(*session, *execContext, *command.Command, [][]
 	return false
 }
 
+func (standaloneMode) cacheScripts([]queued)                   {}
 func (standaloneMode) planCalls(*session, []queued) [][][]byte { return nil }
 
 func (standaloneMode) publishOnce(_ *sentMessages, _ [][]byte, _ *protocol.Writer, publish func()) {

@@ -5,17 +5,8 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/server/command"
-	"github.com/cachedserver/cached/server/internal/backupsource"
-	"github.com/cachedserver/cached/server/internal/encryption"
 	"github.com/cachedserver/cached/server/persist"
 )
-
-// storage is what the node keeps in files.
-type storage struct {
-	disk       *persist.Disk // keeps the keyspace
-	backups    *backupsource.Source
-	encryption *encryption.Keys
-}
 
 // openDisk makes the part that keeps the keyspace in files.
 func (srv *Server) openDisk() {

@@ -10,7 +10,7 @@ import (
 
 // standalonePort reports whether this is a cluster node with port-mode standalone.
 func (srv *Server) standalonePort() bool {
-	return srv.shards != nil && srv.config.String("port-mode") == "standalone"
+	return srv.mode.hasCluster() && srv.config.String("port-mode") == "standalone"
 }
 
 // seesOneServer reports whether port-mode hides the cluster from the session's client.
@@ -26,16 +26,12 @@ func (s *session) mayDiscoverCluster() bool {
 		library := s.identity.Load().libName
 		return library == "cached-go" || library == "cached-node"
 	}
-	return s.srv.shards != nil
+	return s.srv.mode.hasCluster()
 }
 
 // coversAllNodes reports whether cmd applies to the clients of the other nodes too.
 func (s *session) coversAllNodes(cmd *command.Command) bool {
-	if !s.srv.locals[cmd.ID()].allNodes || !s.seesOneServer() {
-		return false
-	}
-	node := s.srv.Node()
-	return node != nil && node.Feature() >= meta.FeatureRelease6
+	return s.srv.locals[cmd.ID()].allNodes && s.seesOneServer() && s.srv.member.Supports(meta.FeatureRelease6)
 }
 
 // needsNodeNumber reports whether cmd must wait until the node has joined its cluster, because

@@ -15,10 +15,12 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/cachedserver/cached/server/broadcast"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/config"
 	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/internal/auth"
+	"github.com/cachedserver/cached/server/internal/backupsource"
 	"github.com/cachedserver/cached/server/internal/certs"
 	"github.com/cachedserver/cached/server/internal/clients"
 	"github.com/cachedserver/cached/server/internal/clusteradmin"
@@ -28,79 +30,121 @@ import (
 	"github.com/cachedserver/cached/server/internal/goheap"
 	"github.com/cachedserver/cached/server/internal/hotkeys"
 	"github.com/cachedserver/cached/server/internal/listen"
+	"github.com/cachedserver/cached/server/internal/membership"
 	"github.com/cachedserver/cached/server/internal/migrate"
+	"github.com/cachedserver/cached/server/internal/mirroring"
+	"github.com/cachedserver/cached/server/internal/monitor"
 	"github.com/cachedserver/cached/server/internal/outage"
+	"github.com/cachedserver/cached/server/internal/pause"
+	"github.com/cachedserver/cached/server/internal/pubsubrelay"
+	"github.com/cachedserver/cached/server/internal/recorder"
 	"github.com/cachedserver/cached/server/internal/replication"
 	"github.com/cachedserver/cached/server/internal/scripting"
 	"github.com/cachedserver/cached/server/internal/sharedconfig"
 	"github.com/cachedserver/cached/server/internal/shutdown"
 	"github.com/cachedserver/cached/server/invalidations"
+	"github.com/cachedserver/cached/server/multikey"
 	"github.com/cachedserver/cached/server/network"
+	"github.com/cachedserver/cached/server/persist"
 	"github.com/cachedserver/cached/server/pubsub"
 	"github.com/cachedserver/cached/server/ratelimit"
 	"github.com/cachedserver/cached/server/replicas"
+	"github.com/cachedserver/cached/server/shard"
 	"github.com/cachedserver/cached/server/stats"
 	"github.com/cachedserver/cached/server/store"
 	"github.com/cachedserver/cached/server/tracking"
 )
 
-// Server is one node: a keyspace, its engine, and the ports through which
-// clients reach them. What belongs together is one embedded struct, which stands in the
-// file that is about it.
+// Server is one node. It constructs the components, connects them, and runs the clients' sessions.
 type Server struct {
 	o      Options
 	config *config.Config
 	logger *slog.Logger
+	mode   mode
 
-	ks     *store.Keyspace
-	engine *engine.Engine
-	storage
-	mode       mode
-	log        engine.Log // orders writes
-	runsInline bool       // the log runs a call on the caller's thread, so a slow one must move to a worker
-	table      *command.Table
-	locals     []localHandler // by command ID
-
-	net     *network.Server
-	ports   *listen.Ports
-	allowed *listen.AllowLists
-	liveSettings
-	certs      *certs.Store
-	auth       *auth.Authority
-	nobody     *identity // shared by the sessions that have not logged in or set a name
-	shared     *sharedconfig.Store
-	handshakes ratelimit.Limiter // failed TLS handshakes by address
-	executors
-
-	scripts     *scripting.Scheduler
-	scriptHosts sync.Pool // of *scriptHost
-	messaging
-	suspendedSessions
-	master   *replication.Follower
-	replicas *replicas.Set
-	clusterState
-	clusterAdmin *clusteradmin.Cluster
-	dataImport   *dataimport.Importer
-
-	figures
-	clients      *clients.Registry
-	clientMemory clientMemory
-
-	migrator *migrate.Migrator // nil on a cluster node
-
-	heap *goheap.Account
-	cron *cron
-	instance
-	shutdown *shutdown.State
-}
-
-// instance is this run of the program.
-type instance struct {
 	started     time.Time
 	runID       string       // 40 hex digits, new at each start
 	clockOffset atomic.Int64 // ms by which the node's clock is ahead of the machine's; see Advance
-	warned      sync.Map     // what warnOnce has said
-	halt        func()       // ends it on the spot; another thing in tests
+	warned      sync.Map     // messages that warnOnce has logged
+	halt        func()       // exits immediately; tests replace it
+	cron        *cron
+	shutdown    *shutdown.State
+
+	// Data and its files.
+	ks         *store.Keyspace
+	engine     *engine.Engine
+	log        engine.Log // orders writes
+	runsInline bool       // the log runs a call on the caller's thread, so a slow one must move to a worker
+	heap       *goheap.Account
+	disk       *persist.Disk
+	encryption *encryption.Keys
+	backups    *backupsource.Source
+	dataImport *dataimport.Importer
+
+	// Settings, in the form in which the hot path reads them.
+	shared      *sharedconfig.Store
+	settings    atomic.Pointer[command.Settings]
+	limits      atomic.Pointer[requestLimits]
+	notify      atomic.Uint32 // classes of keyspace events to publish
+	strictOrder atomic.Bool
+
+	// Connections.
+	net          *network.Server
+	ports        *listen.Ports
+	allowed      *listen.AllowLists
+	certs        *certs.Store
+	handshakes   ratelimit.Limiter // failed TLS handshakes by address
+	auth         *auth.Authority
+	nobody       *identity // shared by the sessions that have not logged in or set a name
+	clients      *clients.Registry
+	clientMemory clientMemory
+
+	// Running commands.
+	table       *command.Table
+	locals      []localHandler  // by command ID
+	loops       []*execContext  // of the event loops, by index
+	contexts    sync.Pool       // of *execContext, for goroutine connections and workers
+	borrowed    atomic.Int64    // changes made with execution contexts from the pool
+	workers     *engine.Workers // run slow commands
+	readers     *engine.Workers // run commands that mostly wait
+	scripts     *scripting.Scheduler
+	scriptHosts sync.Pool    // of *scriptHost
+	blocked     blockedCount // sessions in blocking commands
+	pauses      pause.Gate   // sessions suspended by CLIENT PAUSE
+	admission   admission    // sessions that wait until the node has joined its cluster
+
+	// Messages to clients.
+	pubsub   *pubsub.Hub
+	monitors monitor.Feed
+	tracking *tracking.Table
+	stale    *invalidations.Ring // invalidations for near caches
+	notifier keyEventNotifier
+
+	// Statistics.
+	stats    *stats.Stats
+	samples  samples
+	hotKeys  *hotkeys.Tracker
+	recorder *recorder.Recorder
+
+	// Other servers.
+	master       *replication.Follower
+	replicas     *replicas.Set
+	migrator     *migrate.Migrator // nil on a cluster node
+	mirrors      *mirroring.Mirrors
+	member       membership.Membership
+	outages      *outage.Tracker
+	clusterAdmin *clusteradmin.Cluster
+
+	// These are set only by clusterMode.
+	shards        *shard.Log
+	replicated    *sharedconfig.Replicated // the cluster side of shared
+	broker        *broadcast.Broker        // the cluster's notifier
+	relay         *pubsubrelay.Relay
+	parts         *multikey.Pool
+	handles       []bool         // by command ID: multikey can run the command in steps
+	ofNodes       *command.Table // table, and the commands that only nodes send
+	signals       signals
+	pauseRedirect func(wake func()) // calls wake after redirectPause; tests replace it
 }
 
 // minWorkers keeps a few slow commands from holding up the others that need a
@@ -161,7 +205,7 @@ func (srv *Server) build() (err error) {
 		return errors.Join(err, srv.ks.Close())
 	}
 	srv.stats = stats.New(stats.Options{Loops: srv.net.Loops(), Commands: srv.names()})
-	srv.hotKeys = hotkeys.New(srv.clustered())
+	srv.hotKeys = srv.mode.newHotKeys()
 	srv.contexts.New = func() any { return srv.newExecContext(srv.stats.Shared()) }
 	for i := range srv.net.Loops() {
 		srv.loops = append(srv.loops, srv.newExecContext(srv.stats.Shard(i)))

@@ -19,9 +19,7 @@ func (srv *Server) newRecorder() *recorder.Recorder {
 		HotKeys: srv.hotKeys.Sampled(), Heap: srv.heap, Member: &srv.member, Outages: srv.outages,
 		Version: Version, Started: srv.started, Now: srv.now,
 	}
-	if srv.clustered() {
-		o.Shards = srv.shards
-	}
+	srv.mode.configureRecorder(&o)
 	return recorder.New(o)
 }
 

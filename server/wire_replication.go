@@ -25,9 +25,7 @@ func (srv *Server) openReplication() {
 		Scripts: srv.scripts.Interpreter, Tracking: srv.tracking, Logger: srv.logger,
 		Dispatcher: host, Node: host, Dial: srv.certs.Dial, Now: srv.now,
 	}
-	if srv.clustered() {
-		o.Cluster = &srv.member
-	}
+	srv.mode.configureReplication(&o)
 	srv.master = replication.New(o)
 }
 

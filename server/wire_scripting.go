@@ -12,10 +12,12 @@ import (
 const idleLuaStates = 8
 
 func (srv *Server) openScripting() {
-	srv.scripts = scripting.New(scripting.Options{
+	o := scripting.Options{
 		Interpreter: script.New(srv.table, Version, idleLuaStates), Config: srv.config, Engine: srv.engine,
-		Member: &srv.member, Clustered: srv.clustered(), Started: srv.started,
-	})
+		Member: &srv.member, Started: srv.started,
+	}
+	srv.mode.configureScripting(&o)
+	srv.scripts = scripting.New(o)
 	srv.scriptHosts.New = newHost
 }
 

@@ -14,15 +14,7 @@ import (
 // transaction of one call, which package multikey takes apart. At the cluster port the rule
 // of Redis Cluster holds: one slot.
 
-// crossPartition is what a node has for such commands.
-type crossPartition struct {
-	parts   *multikey.Pool
-	handles []bool         // by Command.ID: what can be taken apart
-	ofNodes *command.Table // with the commands that nodes alone send
-	signals signals
-}
-
-func (srv *Server) openCrossPartition() {
+func (srv *Server) openMultiKey() {
 	limit := srv.config.Int("cluster-max-write")
 	if limit == 0 {
 		limit = math.MaxInt64

@@ -1,0 +1,60 @@
+// Package pubsubrelay connects a node's pub/sub hub to the hubs of the other nodes. It sends each
+// published message once to every other node, and keeps the nodes informed of each other's subscriber
+// counts. Messages between two nodes keep their order. Matching and delivery are left to package pubsub.
+package pubsubrelay
+
+import (
+	"context"
+	"sync"
+
+	"github.com/cachedserver/cached/cluster"
+	"github.com/cachedserver/cached/cluster/meta"
+	"github.com/cachedserver/cached/server/internal/membership"
+	"github.com/cachedserver/cached/server/pubsub"
+)
+
+// Relay is the cluster side of a hub.
+type Relay struct {
+	hub    *pubsub.Hub
+	member *membership.Membership
+
+	reports sync.WaitGroup // one goroutine per other member
+
+	mu     sync.Mutex
+	stops  map[cluster.NodeID]context.CancelFunc // guarded by mu
+	closed bool                                  // guarded by mu
+}
+
+// New returns a relay for hub. It sends nothing until member is attached.
+func New(hub *pubsub.Hub, member *membership.Membership) *Relay {
+	return &Relay{hub: hub, member: member, stops: map[cluster.NodeID]context.CancelFunc{}}
+}
+
+// Register installs the handlers for the messages of other nodes. The node must not have started.
+func (r *Relay) Register(node *cluster.Node) {
+	node.Handle(membership.CastMessage, func(_ cluster.NodeID, body []byte, _ func([]byte)) { r.hub.Receive(body) })
+	node.Handle(membership.CallDelivered, func(_ cluster.NodeID, _ []byte, reply func([]byte)) { reply(nil) })
+	node.Handle(membership.CallSubscribers, r.serveSubscribers)
+}
+
+// Spread sends an encoded message to the other nodes.
+func (r *Relay) Spread(encoded []byte) {
+	node := r.member.Node()
+	if node == nil {
+		return
+	}
+	for i, nodes := 0, node.Topology().Nodes; i < len(nodes); i++ {
+		if n := &nodes[i]; n.ID != node.ID() {
+			node.Cast(n.ID, membership.CastMessage, encoded)
+		}
+	}
+}
+
+// AwaitDelivery waits until the messages that were spread so far have reached the other nodes. One call
+// per node confirms that, because the bus handles a sender's calls and casts in order. An unreachable
+// node delays it only until the bus has detected the failure.
+func (r *Relay) AwaitDelivery() {
+	if r.member.Supports(meta.FeatureRelease6) {
+		r.member.AskPeers(membership.CallDelivered, nil, func([]byte) bool { return false })
+	}
+}
