@@ -1,5 +1,5 @@
-// Package server is a node as clients meet it: it owns sessions, the checks that
-// a command passes, and the commands that concern a connection or the process.
+// Package server connects the components of a node, and runs the sessions of its clients. The
+// components and their administrative commands are the packages under server/internal.
 //
 // The life of a SET: network calls connHandler.Serve with bytes; session.serve takes
 // one command from them; dispatch takes it through the checks (session.check) and
@@ -16,13 +16,13 @@
 //
 // The first word of a file's name says what it is about:
 //
-//	cmd_       commands, a family a file; their rows are joined in commands.go
-//	cluster_   what a node of a cluster does beside: joining, forwarding, redirections, shared settings
-//	config_    settings in force, at start and when they are changed
-//	info_      the sections of INFO
-//	listen_    ports, and who may connect
-//	persist_   what snapshots and the append-only file ask of the node
-//	script_    how scripts run beside other commands
+//	wire_      constructs one component of server/internal, and adapts the session for its commands
+//	mode_      what a standalone node and a cluster node do differently
+//	cmd_       commands that need the session, such as MULTI; commands.go joins all rows
+//	cluster_   the parts of a session that only a cluster has: forwarding, redirects, blocking
+//	config_    applies settings at startup and when they change
+//	session_   the session's state for logins, tracking and CLIENT LIST
+//	script_    runs a script for a session
 //
-// The others are the way of a command, and the node itself.
+// The other files are the path of a command, and the node itself.
 package server
