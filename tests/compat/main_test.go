@@ -16,7 +16,7 @@ var addr = os.Getenv("COMPAT_ADDR")
 
 func TestMain(m *testing.M) {
 	if addr == "" && len(seeds) == 0 {
-		fmt.Println("compat: COMPAT_ADDR names no server: nothing is run. go test ./tests starts servers and calls this.")
+		fmt.Println("compat: COMPAT_ADDR names no server: nothing is run. go test ./tests/clients starts servers and calls this.")
 		return
 	}
 	os.Exit(m.Run())
