@@ -21,7 +21,7 @@ func (srv *Server) newPorts() {
 func (standaloneMode) configurePorts(*listen.Options) {}
 
 func (m clusterMode) configurePorts(o *listen.Options) {
-	o.ClusterHandler = clusterListener{connHandler{m.srv}}
+	o.ClusterHandler = clusterListener{connHandler(m)}
 }
 
 // Listen opens the configured ports.

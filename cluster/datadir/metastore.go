@@ -13,6 +13,7 @@ import (
 
 	"github.com/hashicorp/raft"
 	"go.etcd.io/bbolt"
+	bolterrors "go.etcd.io/bbolt/errors"
 
 	"github.com/cachedserver/cached/cluster/atrest"
 	"github.com/cachedserver/cached/cluster/meta"
@@ -54,7 +55,7 @@ var _ raft.StableStore = (*MetaStore)(nil)
 // OpenMetaStore opens or creates the store at path, and locks it against other processes.
 func OpenMetaStore(path string, keys *atrest.Ring) (*MetaStore, error) {
 	db, err := bbolt.Open(path, 0o600, &bbolt.Options{Timeout: time.Second, FreelistType: bbolt.FreelistMapType})
-	if errors.Is(err, bbolt.ErrTimeout) {
+	if errors.Is(err, bolterrors.ErrTimeout) {
 		return nil, fmt.Errorf("cluster: %s is %w", path, errInUse)
 	}
 	if err != nil {
@@ -314,5 +315,5 @@ func InUse(dir string) bool {
 		}
 		return db.Close()
 	})
-	return errors.Is(err, bbolt.ErrTimeout)
+	return errors.Is(err, bolterrors.ErrTimeout)
 }
