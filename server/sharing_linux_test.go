@@ -21,7 +21,7 @@ import (
 // throughput of a machine with many processors, and fails these tests.
 var (
 	sharedAlways = map[string]string{
-		"srv.figures.hot": "hot keys of the node: at high rates a loop shows them one command in 256",
+		"srv.hotKeys.sampled": "hot keys of the node: at high rates a loop shows them one command in 256",
 	}
 	sharedByExactPolicies = map[string]string{
 		"srv.ks.ticks": "lru, lrm and fifo are exact over all stripes, so they need one counter",
