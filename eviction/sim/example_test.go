@@ -57,5 +57,5 @@ func ExampleParseSizes() {
 	fmt.Println(err)
 	// Output:
 	// [10% 1mb] false true <nil>
-	// invalid size "much"; use a form such as 1% (of the keys), 5000 (entries) or 8mb
+	// invalid size "much"; use a percentage of the keys (1%), a number of entries (5000) or a memory size (8mb)
 }
