@@ -29,8 +29,8 @@ func users(space string) []user {
 		values = connect + " +@read +@write +@scripting -@keyspace +del +exists +pexpire -@dangerous"
 	)
 	return []user{
-		{Web, "~" + space + "* ~" + Sessions + "*" + values},
-		{Worker, "~" + space + "*" + values},
+		{Web, "~" + space + "* ~" + Sessions + "*" + values + " +prefix|list"},
+		{Worker, "~" + space + "*" + values + " +prefix|list"},
 		{Ops, "~ops:* ~exercise:*" + values + " +info +config|set +node|status +prefix|set +mirror|add +mirror|list"},
 		{Mirror, "~" + Sessions + "* +mirror|apply +mirror|drop +mirror|tag +scan +select"},
 		{Admin, "~* &* +@all"},

@@ -204,12 +204,13 @@ const swept = 30 * time.Second
 // awaitJobs waits until the queue is empty, so that also what dead workers had at hand was handled again, and
 // all uploads are photos.
 func (r *run) awaitJobs(db *database.DB, uploads int64) error {
-	c, err := r.stack.Dial(r.ctx, 1, access.Worker)
+	quiet := slog.New(slog.DiscardHandler)
+	c, err := r.stack.Dial(r.ctx, 1, access.Worker, client.WithLogger(quiet))
 	if err != nil {
 		return err
 	}
 	defer c.Close()
-	s := shop.New(db, c, nil, slog.New(slog.DiscardHandler), r.stack.Space(), nil)
+	s := shop.New(db, c, nil, quiet, r.stack.Space(), nil)
 	for busy := time.Now(); r.ctx.Err() == nil; sleep(r.ctx, 200*time.Millisecond) {
 		j, err := s.Jobs(r.ctx)
 		if j.Uploads.Oldest = 0; err != nil || j.Uploads != (client.QueueStats{}) {

@@ -110,7 +110,7 @@ func New(db *database.DB, c *client.Client, f files.Store, log *slog.Logger, spa
 	s.artists = client.NewCache(c, space+"artists", Sealed(client.JSON[[]database.User](), keys), short)
 	s.images = client.NewCache(c, space+"image", client.Raw(), pictures)
 	s.generations = client.NewCache(c, space+"generation", client.JSON[int64](), p)
-	s.renditions = client.NewQueue(c, space+"renditions", client.JSON[renditionJob](), renditionJobs)
+	s.renditions = client.NewQueue(c, renditionQueue(space), client.JSON[renditionJob](), renditionJobs)
 	s.uploads = client.NewQueue(c, UploadQueue(space), client.JSON[uploadJob](), uploadJobs)
 	return s
 }

@@ -25,6 +25,13 @@ type uploadJob struct {
 // UploadQueue names the queue of uploads; its keys are in the slot of that name.
 func UploadQueue(space string) string { return space + "uploads" }
 
+func renditionQueue(space string) string { return space + "renditions" }
+
+// QueuePrefixes returns the key prefixes of the job queues.
+func QueuePrefixes(space string) []string {
+	return []string{UploadQueue(space) + ":", renditionQueue(space) + ":"}
+}
+
 // original is the file that was sent. It is read by workers and never served.
 func original(upload string) string { return "original-" + upload }
 

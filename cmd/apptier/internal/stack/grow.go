@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+
+	"github.com/cachedserver/cached/cmd/apptier/internal/shop"
 )
 
 // Distances of ports from the site's.
@@ -112,8 +114,9 @@ func (s *Stack) nodeArgs(name, addr string, all []string) []string {
 		"--dead-after", "10s", "--maxmemory", s.options.MaxMemory)
 }
 
-// keepSessions has a region's cluster evict no session, however full it is.
-func (s *Stack) keepSessions(ctx context.Context, region int) error {
+// protectKeys protects a region's sessions and jobs from eviction. The web servers and workers may
+// not set these rules themselves.
+func (s *Stack) protectKeys(ctx context.Context, region int) error {
 	nodes := s.In(region, roleNode)
 	if len(nodes) == 0 {
 		return nil
@@ -123,8 +126,13 @@ func (s *Stack) keepSessions(ctx context.Context, region int) error {
 		return err
 	}
 	defer w.Close()
-	return until(ctx, "sessions are protected from eviction", func() bool {
+	return until(ctx, "sessions and jobs are protected from eviction", func() bool {
 		_, err = w.Do(ctx, "PREFIX", "SET", sessions, "POLICY", "noeviction", "QUOTA", "10%")
+		for _, prefix := range shop.QueuePrefixes(s.Space()) {
+			if err == nil {
+				_, err = w.Do(ctx, "PREFIX", "SET", prefix, "POLICY", "noeviction")
+			}
+		}
 		return err == nil
 	})
 }

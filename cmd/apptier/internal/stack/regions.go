@@ -69,7 +69,7 @@ type Mirror struct {
 func (s *Stack) Configure(ctx context.Context) error {
 	regions := s.Regions()
 	for region := 1; region <= regions; region++ {
-		if err := s.keepSessions(ctx, region); err != nil {
+		if err := s.protectKeys(ctx, region); err != nil {
 			return err
 		}
 	}

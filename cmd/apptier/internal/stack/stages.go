@@ -79,7 +79,12 @@ func (s *Stack) reach(ctx context.Context, number int) error {
 	s.cached = want.nodes > 0
 	s.mu.Unlock()
 	for region := 1; region <= want.regions; region++ {
-		err := s.startNodes(region, want.nodes)
+		if err := s.startNodes(region, want.nodes); err != nil {
+			return err
+		}
+	}
+	for region := 1; region <= want.regions; region++ {
+		err := s.protectKeys(ctx, region) // before the queues look for their rules
 		err = firstError(err, s.startWebs(region, want.webs))
 		if err = firstError(err, s.startWorkers(region, want.workers)); err != nil {
 			return err
