@@ -3,6 +3,7 @@ package cli
 import (
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 )
 
@@ -39,7 +40,7 @@ func (c *change) recoverSaved(action string) error {
 	if err := c.confirm(action); err != nil {
 		return err
 	}
-	if _, err := a.ask("NODE", "RECOVERSAVED", action); err != nil {
+	if err := a.askOnceJoined("NODE", "RECOVERSAVED", action); err != nil {
 		return err
 	}
 	if err := c.kept(a, loss); err != nil {
@@ -49,4 +50,21 @@ func (c *change) recoverSaved(action string) error {
 	c.outcome = outcome{State: "recovered", Losses: loss}
 	fmt.Fprintln(c.std.out, "Recovered. Follow the resync with cached status --watch.")
 	return nil
+}
+
+// A node that has just restarted is given joinTimeout to rejoin its cluster.
+const (
+	joinTimeout = 10 * time.Second
+	joinPoll    = 50 * time.Millisecond
+)
+
+// askOnceJoined retries a command while the node refuses it because it has not rejoined yet. Such a
+// node already reports the cluster's problems, and the commands that fix them.
+func (a *asked) askOnceJoined(words ...string) error {
+	for deadline := time.Now().Add(joinTimeout); ; time.Sleep(joinPoll) {
+		_, err := a.ask(words...)
+		if err == nil || !strings.Contains(err.Error(), "CLUSTERDOWN This node is not a member") || time.Now().After(deadline) {
+			return err
+		}
+	}
 }
