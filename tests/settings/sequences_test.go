@@ -180,7 +180,7 @@ func TestStuckShutdownExitsAtTheDeadline(t *testing.T) {
 	if took := time.Since(start); !strings.Contains(fmt.Sprint(err), "exit status 1") || took < 21*time.Second {
 		t.Errorf("the node stopped after %v: %v", took, err)
 	}
-	if !n.Logged("ERROR", "shutdown deadline exceeded", "configuration reload") || !n.Logged("reloadSettings") {
+	if !n.Logged("ERROR", "shutdown deadline exceeded", "configuration reload") || !n.Logged("config.(*Config).Reload") {
 		t.Error("the log lacks the stuck step or its stack")
 	}
 }
