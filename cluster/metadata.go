@@ -154,7 +154,7 @@ func (t *metadata) Apply(_, _ uint64, data []byte) {
 	}
 	t.finish(binary.LittleEndian.Uint64(data), err)
 	if t.state.Load() != was {
-		if g := t.group.Load(); g != nil && (len(cmd.Names)+len(cmd.Forget) > 0 || cmd.Kind == meta.PrepareStop || cmd.Kind == meta.CancelStop) {
+		if g := t.group.Load(); g != nil && (len(cmd.Names)+len(cmd.Forget) > 0 || cmd.Kind == meta.PrepareStop || cmd.Kind == meta.CancelStop || cmd.Kind == meta.Designate) {
 			g.Announce() // who changes settings or users waits until all nodes have them
 		}
 		t.endWaits()

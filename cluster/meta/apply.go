@@ -81,6 +81,8 @@ func (s *State) apply(c *Command) error {
 		return s.applyShutdown(c)
 	case PrepareStop, CancelStop:
 		return s.markFullStop(c.Kind == PrepareStop)
+	case SetSentinelPort, Designate:
+		return s.applySentinel(c)
 	case Assign:
 		return s.assign(c)
 	case SetRole:
@@ -190,7 +192,7 @@ func (s *State) join(n *Node) error {
 	next.State, next.Remove, next.Silent, next.Number = Active, false, false, 0
 	if old := s.Nodes[n.ID]; old != nil && n.Incarnation == old.Incarnation {
 		next.State, next.Remove, next.Stopped, next.Retired = old.State, old.Remove, old.Stopped, old.Retired
-		next.Number, next.FullStop = old.Number, old.FullStop
+		next.Number, next.FullStop, next.SentinelPort = old.Number, old.FullStop, old.SentinelPort
 	} else if old != nil && old.State != Removed && !old.Retired {
 		next.State, next.Remove = old.State, old.Remove
 	}

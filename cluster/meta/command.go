@@ -33,6 +33,7 @@ type Command struct {
 	Secret     string            `json:"secret,omitempty"`
 	Keep       int               `json:"keep,omitempty"`
 	Discard    bool              `json:"discard,omitempty"` // Recreate may destroy superseded replicas; since FeatureRelease6
+	Port       int               `json:"port,omitempty"`
 }
 
 // Kind says what a command does.
@@ -72,6 +73,8 @@ const (
 	ShareSecret      Kind = "sharesecret"  // Secret: the text of one that all nodes take over; since FeatureRelease2
 	RotateSecret     Kind = "rotatesecret" // Secret: the text of the one that follows
 	RequireSecret    Kind = "secret"       // Secret: all nodes know it, and connections prove it from now on; since FeatureRelease2
+	SetSentinelPort  Kind = "sentinelport" // ID, Generation (its incarnation), Port; since FeatureRelease6
+	Designate        Kind = "designate"    // ID, Generation (its incarnation), Epoch (the old): Sentinel clients are sent there; since FeatureRelease6
 	Many             Kind = "many"         // Batch: each as if it came alone
 )
 

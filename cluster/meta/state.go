@@ -95,6 +95,8 @@ type Node struct {
 	TakesSecret bool      `json:"takes_secret,omitempty"` // it uses the secret that the metadata has
 	Secret      string    `json:"secret,omitempty"`       // which cluster secret it knows, by ID; "": none
 	Number      int       `json:"number,omitempty"`       // unique among the members, new for each incarnation; 0 before FeatureRelease6
+
+	SentinelPort int `json:"sentinel_port,omitempty"` // set while this incarnation is ready for Sentinel clients
 }
 
 // Replica is one copy of a partition.
@@ -133,6 +135,7 @@ type State struct {
 	Partitions []*Partition `json:"partitions"`
 	Import     *Import      `json:"import,omitempty"`      // nil if the cluster started empty
 	LastNumber int          `json:"last_number,omitempty"` // the most recently assigned Node.Number
+	Designated Designation  `json:"designated,omitzero"`
 
 	Nodes     map[NodeID]*Node  `json:"nodes"`
 	Gone      map[NodeID]uint64 `json:"gone"`      // incarnations of nodes taken out of the table

@@ -1,0 +1,28 @@
+package meta
+
+import "fmt"
+
+// Designation is the node that all members name as the master to Sentinel clients.
+type Designation struct {
+	Node  NodeID `json:"node"`
+	Epoch uint64 `json:"epoch"` // counts the designations; 0 before the first
+}
+
+func (s *State) applySentinel(c *Command) error {
+	n := s.Nodes[c.ID]
+	switch {
+	case s.Feature < FeatureRelease6:
+		return fmt.Errorf("%w: some nodes do not support sentinel-port; upgrade all nodes first", ErrRefused)
+	case n == nil || n.Incarnation != c.Generation:
+		return fmt.Errorf("%w: node %s has been restarted or removed", ErrStale, c.ID)
+	case c.Kind == SetSentinelPort:
+		next := *n
+		next.SentinelPort = c.Port
+		s.Nodes[c.ID] = &next
+	case c.Epoch != s.Designated.Epoch:
+		return fmt.Errorf("%w: node %s has been designated in the meantime", ErrStale, s.Designated.Node)
+	default:
+		s.Designated = Designation{Node: c.ID, Epoch: c.Epoch + 1}
+	}
+	return nil
+}
