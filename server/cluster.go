@@ -103,6 +103,7 @@ func (m clusterMode) join() error {
 	srv.shards.Start()
 	srv.broker.Start()
 	srv.dataImport.Start(node, files)
+	srv.sentinel.Start()
 	return nil
 }
 

@@ -184,7 +184,7 @@ func (f *inflight) reply(c *network.Conn) {
 	f.shard, f.waited = s.srv.statsOf(c), stats.Nanotime()-f.began
 	f.answers.Complete(out, f.each)
 	s.window.observe(f.reads, f.readBytes)
-	if f.wait != nil && f.wait.err == errNowReplica {
+	if f.wait != nil && f.wait.err == errNowReplica || s.is(closing) {
 		c.CloseAfterFlush()
 	}
 	if len(f.noted) > 0 {

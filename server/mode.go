@@ -11,6 +11,7 @@ import (
 	"github.com/cachedserver/cached/server/internal/recorder"
 	"github.com/cachedserver/cached/server/internal/replication"
 	"github.com/cachedserver/cached/server/internal/scripting"
+	"github.com/cachedserver/cached/server/internal/sentinel"
 	"github.com/cachedserver/cached/server/network"
 	"github.com/cachedserver/cached/server/persist"
 	"github.com/cachedserver/cached/server/pubsub"
@@ -34,6 +35,7 @@ type modeLifecycle interface {
 	configureDisk(*persist.Options)
 	configureNetwork(*network.Options)
 	configurePorts(*listen.Options)
+	configureSentinel(*sentinel.Options)
 	configureScripting(*scripting.Options)
 	configureReplication(*replication.Options)
 	configureRecorder(*recorder.Options)

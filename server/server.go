@@ -40,6 +40,7 @@ import (
 	"github.com/cachedserver/cached/server/internal/recorder"
 	"github.com/cachedserver/cached/server/internal/replication"
 	"github.com/cachedserver/cached/server/internal/scripting"
+	"github.com/cachedserver/cached/server/internal/sentinel"
 	"github.com/cachedserver/cached/server/internal/sharedconfig"
 	"github.com/cachedserver/cached/server/internal/shutdown"
 	"github.com/cachedserver/cached/server/invalidations"
@@ -91,6 +92,7 @@ type Server struct {
 	// Connections.
 	net          *network.Server
 	ports        *listen.Ports
+	sentinel     *sentinel.Service
 	allowed      *listen.AllowLists
 	certs        *certs.Store
 	handshakes   ratelimit.Limiter // failed TLS handshakes by address
@@ -216,6 +218,7 @@ func (srv *Server) build() (err error) {
 	srv.openClients()
 	srv.openClusterAdmin()
 	srv.ks.SetMakeRoom(srv.makeWorkingRoom)
+	srv.openSentinel()
 	srv.newPorts()
 	srv.cron = startCron(srv)
 	srv.followConfig()
@@ -281,6 +284,7 @@ func (srv *Server) Close(ctx context.Context) error {
 func (srv *Server) close(ctx context.Context) error {
 	srv.drain(ctx)
 	srv.shutdown.BeginClosing()
+	srv.sentinel.Close()
 	srv.disk.StopLoading()
 	srv.backups.Close()
 	srv.master.Close()

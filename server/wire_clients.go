@@ -44,7 +44,9 @@ func (d clientDirectory) All() []clients.Client {
 
 func (d clientDirectory) ByID(id uint64) clients.Client {
 	if conn := d.srv.net.ByID(id); conn != nil {
-		return clientConn{conn.Session.(*session)}
+		if s, ok := conn.Session.(*session); ok { // not a Sentinel client
+			return clientConn{s}
+		}
 	}
 	return nil
 }

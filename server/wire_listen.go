@@ -12,7 +12,7 @@ func (srv *Server) newPorts() {
 	srv.allowed = listen.NewAllowLists(srv.config, srv.logger)
 	o := listen.Options{
 		Config: srv.config, Logger: srv.logger, Network: srv.net, Certs: srv.certs, Allowed: srv.allowed,
-		Handler: connHandler{srv}, AnyPort: srv.o.AnyPort,
+		Handler: connHandler{srv}, SentinelHandler: srv.sentinel, AnyPort: srv.o.AnyPort,
 	}
 	srv.mode.configurePorts(&o)
 	srv.ports = listen.New(o)

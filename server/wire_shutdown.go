@@ -32,6 +32,7 @@ func (srv *Server) SaveProgress() int64 {
 func (srv *Server) Leave(ctx context.Context) error {
 	srv.shutdown.BeginLeaving()
 	srv.drain(ctx)
+	srv.sentinel.Leave(ctx)
 	srv.clients.Move(ctx)
 	return nil
 }

@@ -3,6 +3,7 @@ package config
 import (
 	"fmt"
 	"net"
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -41,7 +42,7 @@ func (v view) fault(name, problem, remedy string) Fault {
 func relations(v view) Faults {
 	var faults Faults
 	for _, check := range []func(view) Faults{
-		someDoor, portsDiffer, protectedMode, tlsNeeds, clusterNeeds,
+		someDoor, portsDiffer, protectedMode, tlsNeeds, clusterNeeds, sentinelNeeds,
 	} {
 		faults = append(faults, check(v)...)
 	}
@@ -60,7 +61,7 @@ func someDoor(v view) Faults {
 func portsDiffer(v view) Faults {
 	var faults Faults
 	seen := map[int64]string{}
-	for _, name := range []string{"port", "tls-port", "cluster-port", "bus-port", "http-port"} {
+	for _, name := range []string{"port", "tls-port", "cluster-port", "bus-port", "http-port", "sentinel-port"} {
 		n := v.int(name)
 		if n <= 0 {
 			continue
@@ -156,7 +157,7 @@ func cautions(v view) []string {
 	if v.bool("tls-cluster") && v.string("tls-cluster-ca-cert-file") == "" && v.int("tls-port") != 0 && v.string("tls-auth-clients") != "no" {
 		list = append(list, "anyone with a client certificate can join the cluster as a node: set tls-cluster-ca-cert-file to a separate CA for nodes")
 	}
-	return append(list, httpCautions(v)...)
+	return slices.Concat(list, httpCautions(v), sentinelCautions(v))
 }
 
 // httpCautions are for an http port that others than this machine reach.

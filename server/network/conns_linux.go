@@ -24,7 +24,9 @@ func (l *loop) adopt(c *Conn) {
 		l.close(c, ErrPanic)
 		return
 	case refusal != nil:
-		transmit(c.fd, refusal)
+		if len(refusal) > 0 {
+			transmit(c.fd, refusal)
+		}
 		l.close(c, ErrDone)
 		return
 	case l.draining:

@@ -5,8 +5,8 @@ package network
 // a loop all its other connections would wait too.
 type Handler interface {
 	// Opened greets a new connection. The returned session becomes
-	// Conn.Session. A refusal is written as it is, then the connection closes
-	// (Closed is not called for it).
+	// Conn.Session. A refusal, which may be empty, is written as it is, then the
+	// connection closes (Closed is not called for it).
 	Opened(c *Conn) (session any, refusal []byte)
 
 	// Serve takes whole commands from the front of in, writes replies to

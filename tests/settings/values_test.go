@@ -33,7 +33,7 @@ var listedValues = map[string][]string{
 	// Addresses stay on loopback.
 	"bind": {"127.0.0.1 -::1", "127.0.0.1 -127.0.0.2"},
 	"http-bind bind-source-addr advertise replica-announce-ip cluster-announce-ip cluster-announce-hostname": {"127.0.0.1"},
-	"port-allow tls-port-allow cluster-port-allow bus-port-allow http-port-allow":                            {"127.0.0.0/8", "127.0.0.1 ::1", ""},
+	"port-allow tls-port-allow cluster-port-allow bus-port-allow http-port-allow sentinel-port-allow":        {"127.0.0.0/8", "127.0.0.1 ::1", ""},
 	"join":      {"127.0.0.1:$PORT"},
 	"replicaof": {"127.0.0.1 $PORT"},
 
@@ -51,20 +51,20 @@ var listedValues = map[string][]string{
 	"tls-cert-file tls-ca-cert-file tls-client-cert-file tls-cluster-cert-file tls-cluster-ca-cert-file": {"$DIR/tls/./cert.pem", "$DIR/tls/cert.pem"},
 
 	// These settings have a syntax of their own.
-	"requirepass masterauth masteruser":      awkwardText,
-	"cluster-name node-id zone":              {"other"},
-	"cluster-secret":                         {"$SECRET"},
-	"user":                                   {"alice on nopass"},
-	"rename-command":                         {"KEYS OTHER"},
-	"save":                                   {"3600 1", "900 1 5 100"},
-	"partitions":                             {"1", "32"},
-	"unixsocketperm":                         {"700", "770"},
-	"tls-protocols":                          {"TLSv1.3", "TLSv1.2 TLSv1.3", ""},
-	"notify-keyspace-events":                 {"KEA", "Ex", "Kg$", ""},
-	"oom-score-adj-values":                   {"1 2 3", "-2000 0 2000"},
-	"shutdown-on-sigint shutdown-on-sigterm": {"save", "nosave now"},
-	"latency-tracking-info-percentiles":      {"0 100", "99.99", ""},
-	"client-output-buffer-limit":             {"normal 1gb 512mb 60", "pubsub 1.5mb 0 0", "replica 0 0 0"},
+	"requirepass masterauth masteruser sentinel-password": awkwardText,
+	"cluster-name node-id zone":                           {"other"},
+	"cluster-secret":                                      {"$SECRET"},
+	"user":                                                {"alice on nopass"},
+	"rename-command":                                      {"KEYS OTHER"},
+	"save":                                                {"3600 1", "900 1 5 100"},
+	"partitions":                                          {"1", "32"},
+	"unixsocketperm":                                      {"700", "770"},
+	"tls-protocols":                                       {"TLSv1.3", "TLSv1.2 TLSv1.3", ""},
+	"notify-keyspace-events":                              {"KEA", "Ex", "Kg$", ""},
+	"oom-score-adj-values":                                {"1 2 3", "-2000 0 2000"},
+	"shutdown-on-sigint shutdown-on-sigterm":              {"save", "nosave now"},
+	"latency-tracking-info-percentiles":                   {"0 100", "99.99", ""},
+	"client-output-buffer-limit":                          {"normal 1gb 512mb 60", "pubsub 1.5mb 0 0", "replica 0 0 0"},
 
 	// Other values would disconnect the test, hide the log or make results depend on timing.
 	"maxmemory":         {"30mb", "33.5mb", "36Mi"},

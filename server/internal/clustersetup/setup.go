@@ -101,6 +101,11 @@ func (s *Setup) Partitions() int {
 	return actual
 }
 
+// Advertised returns the host under which the node is to be announced, or "" if none is configured.
+func Advertised(cfg *config.Config) string {
+	return cmp.Or(cfg.String("advertise"), cfg.String("cluster-announce-hostname"), cfg.String("cluster-announce-ip"))
+}
+
 // contactOptions returns the options that are needed to find the cluster and authenticate to it.
 func (s *Setup) contactOptions() (cluster.Options, error) {
 	secure, err := s.certs.ForBus()
@@ -122,7 +127,7 @@ func (s *Setup) Options(port, clusterPort int) (cluster.Options, error) {
 	}
 	cfg := s.cfg
 	o.NodeID, o.Zone = cluster.NodeID(cfg.String("node-id")), cfg.String("zone")
-	o.Advertise = cmp.Or(cfg.String("advertise"), cfg.String("cluster-announce-hostname"), cfg.String("cluster-announce-ip"))
+	o.Advertise = Advertised(cfg)
 	o.Port, o.ClusterPort = port, cmp.Or(int(cfg.Int("cluster-announce-port")), clusterPort)
 	o.BootstrapExpect, o.Replicas = int(cfg.Int("bootstrap-expect")), int(cfg.Int("replicas"))
 	o.Durable, o.Sync = cfg.Bool("appendonly"), cfg.String("appendfsync")

@@ -16,7 +16,7 @@ import (
 // allowSettings maps the setting of each port to the setting of its allow list.
 var allowSettings = map[string]string{
 	"port": "port-allow", "tls-port": "tls-port-allow", "cluster-port": "cluster-port-allow",
-	"bus-port": "bus-port-allow", "http-port": "http-port-allow",
+	"bus-port": "bus-port-allow", "http-port": "http-port-allow", "sentinel-port": "sentinel-port-allow",
 }
 
 // AllowSettings returns the names of the settings whose change requires AllowLists.Load.

@@ -1,7 +1,7 @@
 // Package listen opens a node's ports and decides who may connect to them.
 //
-// Ports binds the plain, TLS and cluster ports and the Unix socket as the settings say, and moves the first
-// two after CONFIG SET. AllowLists filters clients by address, also for the bus and the HTTP port, which
+// Ports binds the plain, TLS, cluster and Sentinel ports and the Unix socket as the settings say, and moves
+// them after CONFIG SET. AllowLists filters clients by address, also for the bus and the HTTP port, which
 // other packages open. Package network serves the accepted connections.
 package listen
 
@@ -30,9 +30,10 @@ type Options struct {
 	Certs   *certs.Store
 	Allowed *AllowLists
 
-	Handler        network.Handler
-	ClusterHandler network.Handler // serves the cluster port; nil if the node has none
-	AnyPort        bool            // use free ports instead of the configured ones
+	Handler         network.Handler
+	ClusterHandler  network.Handler // serves the cluster port; nil if the node has none
+	SentinelHandler network.Handler
+	AnyPort         bool // use free ports instead of the configured ones
 }
 
 // Ports are the listeners of a node.
@@ -41,6 +42,7 @@ type Ports struct {
 
 	mu            sync.Mutex // guards the following fields once the ports are open
 	plain, secure listener
+	sentinel      listener
 	cluster       []string // addresses
 	unix          string   // path
 }
@@ -56,7 +58,7 @@ func New(o Options) *Ports { return &Ports{o: o} }
 
 // Open opens the configured ports. They are closed with the network server.
 func (p *Ports) Open() error {
-	for _, open := range []func() error{p.openPlain, p.openTLS, p.openUnix, p.openCluster} {
+	for _, open := range []func() error{p.openPlain, p.openTLS, p.openUnix, p.openCluster, p.openSentinel} {
 		if err := open(); err != nil {
 			return err
 		}
@@ -64,17 +66,20 @@ func (p *Ports) Open() error {
 	return nil
 }
 
-// Move applies changes of bind, port and tls-port. If it fails, both ports stay where they were.
+// Move applies changes of bind, port and tls-port. If it fails, all ports stay where they were.
 func (p *Ports) Move() error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	previous := p.plain
+	plain, secure := p.plain, p.secure
 	if err := p.openPlain(); err != nil {
 		return err
 	}
 	err := p.openTLS()
+	if err == nil {
+		err = p.openSentinel()
+	}
 	if err != nil {
-		err = errors.Join(err, p.move(&p.plain, previous.endpoint))
+		err = errors.Join(err, p.move(&p.secure, secure.endpoint), p.move(&p.plain, plain.endpoint))
 	}
 	return err
 }
@@ -83,7 +88,7 @@ func (p *Ports) Move() error {
 func (p *Ports) Addrs() Addrs {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return Addrs{Plain: p.plain.addrs, TLS: p.secure.addrs, Cluster: p.cluster, Unix: p.unix}
+	return Addrs{Plain: p.plain.addrs, TLS: p.secure.addrs, Cluster: p.cluster, Sentinel: p.sentinel.addrs, Unix: p.unix}
 }
 
 func (p *Ports) openPlain() error { return p.move(&p.plain, p.clientEndpoint("port")) }
@@ -97,6 +102,18 @@ func (p *Ports) openTLS() error {
 		e.TLS = p.o.Certs.ForClients()
 	}
 	return p.move(&p.secure, e)
+}
+
+// openSentinel uses TLS if the port that Sentinel clients are directed to does.
+func (p *Ports) openSentinel() error {
+	e := p.clientEndpoint("sentinel-port")
+	if e != nil {
+		e.Handler = p.o.SentinelHandler
+		if p.o.Config.Int("port") == 0 {
+			e.TLS = p.o.Certs.ForClients()
+		}
+	}
+	return p.move(&p.sentinel, e)
 }
 
 func (p *Ports) openUnix() error {
@@ -174,10 +191,11 @@ func (p *Ports) endpoint(setting string, port int, handler network.Handler) *net
 	}
 }
 
-// move rebinds a listener, unless its addresses are unchanged. A nil endpoint closes it.
+// move rebinds a listener, unless its addresses and its use of TLS are unchanged. A nil endpoint closes it.
 func (p *Ports) move(l *listener, to *network.Endpoint) error {
 	from := l.endpoint
-	if from == nil && to == nil || from != nil && to != nil && from.Port == to.Port && slices.Equal(from.Bind, to.Bind) {
+	if from == nil && to == nil || from != nil && to != nil && from.Port == to.Port && slices.Equal(from.Bind, to.Bind) &&
+		(from.TLS == nil) == (to.TLS == nil) {
 		return nil
 	}
 	addrs, err := p.o.Network.Move(l.addrs, from, to)
@@ -189,8 +207,8 @@ func (p *Ports) move(l *listener, to *network.Endpoint) error {
 
 // Addrs are the addresses of the open ports, as host:port. The slices must not be modified.
 type Addrs struct {
-	Plain, TLS, Cluster []string
-	Unix                string // path; empty if there is no socket
+	Plain, TLS, Cluster, Sentinel []string
+	Unix                          string // path; empty if there is no socket
 }
 
 // Labeled returns all addresses in a form for log messages.
@@ -204,6 +222,9 @@ func (a Addrs) Labeled() []string {
 	}
 	for _, addr := range a.Cluster {
 		all = append(all, addr+" (cluster)")
+	}
+	for _, addr := range a.Sentinel {
+		all = append(all, addr+" (Sentinel)")
 	}
 	return all
 }
@@ -224,6 +245,7 @@ func (a Addrs) InfoLines() (lines []string) {
 	add("tcp", a.Plain)
 	add("tls", a.TLS)
 	add("cluster", a.Cluster)
+	add("sentinel", a.Sentinel)
 	if a.Unix != "" {
 		lines = append(lines, "name=unix,bind="+a.Unix)
 	}

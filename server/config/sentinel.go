@@ -1,0 +1,32 @@
+package config
+
+import (
+	"fmt"
+	"strings"
+	"unicode"
+)
+
+func sentinelNeeds(v view) (faults Faults) {
+	if name := v.string("sentinel-master-name"); name == "" || strings.ContainsFunc(name, unicode.IsSpace) {
+		faults = append(faults, v.fault("sentinel-master-name", "must be a single word", "use the name that your clients ask for, such as mymaster"))
+	}
+	if v.int("sentinel-port") != 0 && v.basePort() == 0 {
+		faults = append(faults, v.fault("sentinel-port", "needs a TCP port to direct clients to", "set port or tls-port, or set sentinel-port 0"))
+	}
+	return faults
+}
+
+// sentinelCautions warns of a Sentinel port that other machines can use without credentials.
+func sentinelCautions(v view) []string {
+	certs := v.int("port") == 0 && v.string("tls-auth-clients") == "yes"
+	if v.int("sentinel-port") == 0 || certs || v.string("sentinel-password") != "" || v.string("sentinel-port-allow") != "" {
+		return nil
+	}
+	for _, word := range v.value("bind").Words() {
+		if !loopback(word) {
+			return []string{fmt.Sprintf("anyone who can reach %s can read node addresses (but not keys) on sentinel-port %d. To restrict access, set sentinel-password or sentinel-port-allow",
+				strings.TrimPrefix(word, "-"), v.int("sentinel-port"))}
+		}
+	}
+	return nil
+}

@@ -1,0 +1,9 @@
+package sentinel
+
+import (
+	"testing"
+
+	"github.com/cachedserver/cached/tests/harness"
+)
+
+func TestMain(m *testing.M) { harness.Main(m) }
