@@ -73,6 +73,7 @@ func TestRepliesMatchRedisSentinel(t *testing.T) {
 			"SENTINEL GET-MASTER-ADDR-BY-NAME mymaster", "sentinel get-master-addr-by-name other", "SENTINEL MASTER other",
 			"SENTINEL REPLICAS mymaster", "SENTINEL SLAVES other", "SENTINEL SENTINELS mymaster", "SENTINEL MASTER", "SENTINEL",
 			"ROLE", "PING", "PING a", "AUTH a", "AUTH default a", "AUTH a b", "HELLO 4", "CLIENT GETNAME", "CLIENT SETNAME a", "CLIENT GETNAME",
+			"CLIENT TRACKING ON OPTIN", "CLIENT NO-EVICT ON",
 			"GET k", "SET k v", "SELECT 1", "CONFIG GET port", "UNSUBSCRIBE", "SUBSCRIBE +switch-master", "PSUBSCRIBE *", "PING", "ROLE",
 			"UNSUBSCRIBE", "PUNSUBSCRIBE *",
 		} {

@@ -134,6 +134,8 @@ func (c *conn) client(r request) {
 		r.out.OK()
 	case argv.Is(sub, "SETINFO") && n == 4:
 		r.out.OK()
+	case (argv.Is(sub, "TRACKING") || argv.Is(sub, "NO-EVICT") || argv.Is(sub, "NO-TOUCH")) && n >= 3:
+		r.out.OK() // they have no effect here, but rueidis sends them on every connection
 	case argv.Is(sub, "GETNAME") && n == 2 && c.clientName == "":
 		r.out.Null()
 	case argv.Is(sub, "GETNAME") && n == 2:
@@ -141,7 +143,7 @@ func (c *conn) client(r request) {
 	case argv.Is(sub, "ID") && n == 2:
 		r.out.Uint(c.socket.ID())
 	default:
-		r.out.Error(errUnsupported("CLIENT", sub, "ID, GETNAME, SETNAME name and SETINFO attribute value"))
+		r.out.Error(errUnsupported("CLIENT", sub, "ID, GETNAME, SETNAME, SETINFO, TRACKING, NO-EVICT and NO-TOUCH"))
 	}
 }
 
