@@ -91,6 +91,7 @@ func (s *session) transactOne(c *engine.Call) {
 	}
 	b.Encode = func() []byte { return s.pack(nil, []queued{call}, false) }
 	b.OutOfMemory = func() error { return protocol.ErrOOM }
+	b.HasWrites = c.Cmd.Is(command.Write)
 	b.Writes = s.quotaWrites(call)
 	s.identify(&b)
 	b.Body = func(t *engine.Tx) {

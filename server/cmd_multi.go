@@ -314,6 +314,7 @@ func (x *execution) run(tx *transaction) {
 		return x.session.pack(tx.guards, x.session.srv.runsThere(tx.queue), true)
 	}
 	b.OutOfMemory = func() error { return errExecRefused(protocol.ErrOOM) }
+	b.HasWrites = tx.flags&command.Write != 0
 	b.Writes = x.session.quotaWrites(tx.queue...)
 	b.MayRunLong = slices.ContainsFunc(tx.queue, func(q queued) bool {
 		return q.cmd.Is(command.Unbounded) || x.session.mayRunLong(q.cmd, q.args)

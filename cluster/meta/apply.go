@@ -115,6 +115,12 @@ func (s *State) apply(c *Command) error {
 			return fmt.Errorf("%w: some nodes do not support mirrors; upgrade all nodes first", ErrRefused)
 		}
 		return edit(&s.Mirrors, c)
+	case Fence, Unfence:
+		if s.Feature < FeatureRelease6 {
+			return fmt.Errorf("%w: some nodes do not support the write fence; upgrade all nodes first", ErrRefused)
+		}
+		s.Fenced = c.Kind == Fence
+		return nil
 	case ShareSecret:
 		if !s.WantsSecret() {
 			return fmt.Errorf("%w: the cluster does not need an automatically generated cluster secret", ErrStale)

@@ -70,6 +70,8 @@ const (
 	SetScripts       Kind = "scripts"      // Names, Forget, Was
 	SetPrefixes      Kind = "prefixes"     // Names, Forget, Was; since FeaturePrefixes
 	SetMirrors       Kind = "mirrors"      // Names, Forget, Was; since FeatureRelease4
+	Fence            Kind = "fence"        // the cluster refuses writes; since FeatureRelease6
+	Unfence          Kind = "unfence"      // it accepts them again; since FeatureRelease6
 	ShareSecret      Kind = "sharesecret"  // Secret: the text of one that all nodes take over; since FeatureRelease2
 	RotateSecret     Kind = "rotatesecret" // Secret: the text of the one that follows
 	RequireSecret    Kind = "secret"       // Secret: all nodes know it, and connections prove it from now on; since FeatureRelease2

@@ -136,6 +136,7 @@ type State struct {
 	Import     *Import      `json:"import,omitempty"`      // nil if the cluster started empty
 	LastNumber int          `json:"last_number,omitempty"` // the most recently assigned Node.Number
 	Designated Designation  `json:"designated,omitzero"`
+	Fenced     bool         `json:"fenced,omitempty"` // the cluster refuses writes to keys and libraries
 
 	Nodes     map[NodeID]*Node  `json:"nodes"`
 	Gone      map[NodeID]uint64 `json:"gone"`      // incarnations of nodes taken out of the table

@@ -177,6 +177,15 @@ func (c *Call) takeOverLeased(key []byte, ch *change) error {
 	return nil
 }
 
+// MirroredChange returns a RESTORE or DEL with the effect of the call, if the call has applied another
+// cluster's change to a key. Otherwise it returns nil. The key's stripe must still be locked.
+func (c *Call) MirroredChange() [][]byte {
+	if c.Cmd.Group != "mirror" || !c.Cmd.HasKeys() {
+		return nil
+	}
+	return c.restored(c.Args[2], expireOf(c.DB.Peek(c.Args[2])))
+}
+
 func mirrorInvalidate(c *Call) { c.truth(c.invalidate(c.Args[2])) }
 
 func mirrorTag(c *Call) { c.invalidateTags(c.Args[2:]) }

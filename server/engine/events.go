@@ -92,7 +92,7 @@ var removals = [...]command.Event{
 // Removed is what the keyspace's owner gives it as [store.Options].Removed.
 func (e *Engine) Removed(db int, key []byte, why store.Removal) {
 	if j := e.journals.Load(); j != nil && why != store.FieldsExpired {
-		j.removed(db, key)
+		j.removed(e.partitionOf(key), db, key)
 	}
 	if e.wanted()&removals[why].Class != 0 {
 		e.tellRemoved(db, key, why)

@@ -21,8 +21,9 @@ type Journal interface {
 
 // journals are those that keep changes now: replaced as a whole, never changed.
 type journals struct {
-	list    []Journal
-	scratch sync.Pool // *[]byte
+	list     []Journal
+	observer Observer  // nil if there is none
+	scratch  sync.Pool // *[]byte
 }
 
 // Exclusive runs f while nothing can change.
@@ -39,18 +40,22 @@ func (e *Engine) Exclusive(f func()) {
 func (e *Engine) AddJournal(j Journal) {
 	list := e.journalList()
 	if !slices.Contains(list, j) {
-		e.journals.Store(&journals{list: append(slices.Clip(list), j)})
+		e.setJournals(append(slices.Clip(list), j), e.observer())
 	}
 }
 
 // RemoveJournal ends what AddJournal began. To be called while nothing can change.
 func (e *Engine) RemoveJournal(j Journal) {
 	list := slices.DeleteFunc(slices.Clone(e.journalList()), func(other Journal) bool { return other == j })
-	if len(list) == 0 {
+	e.setJournals(list, e.observer())
+}
+
+func (e *Engine) setJournals(list []Journal, o Observer) {
+	if len(list) == 0 && o == nil {
 		e.journals.Store(nil)
 		return
 	}
-	e.journals.Store(&journals{list: list})
+	e.journals.Store(&journals{list: list, observer: o})
 }
 
 func (e *Engine) journalList() []Journal {
@@ -61,7 +66,7 @@ func (e *Engine) journalList() []Journal {
 }
 
 // Journaled tells whether any journal keeps changes.
-func (e *Engine) Journaled() bool { return e.journals.Load() != nil }
+func (e *Engine) Journaled() bool { return len(e.journalList()) > 0 }
 
 // Record puts an entry into all journals that changed no key: functions are kept so.
 func (e *Engine) Record(entry *protocol.Entry) {
@@ -77,7 +82,7 @@ func (j *journals) append(record []byte) {
 }
 
 // record keeps a call that changed something: itself, with its time and seed, or
-// what its handler said to keep instead. j is not asked for if there is a batch.
+// what its handler said to keep instead. j may be nil if there is a batch.
 func (j *journals) record(c *Call, seed uint64, batch *[]byte) {
 	args := c.Args
 	if c.Instead != nil {
@@ -87,12 +92,14 @@ func (j *journals) record(c *Call, seed uint64, batch *[]byte) {
 		Version: c.EntryVersion(), Now: c.Now, Seed: seed, DB: uint32(c.DB.Index()),
 		Commands: append([][][]byte{args}, c.Behind...),
 	}
+	j.observeCall(c, e)
 	j.put(&e, batch)
 }
 
 // removed keeps that a key expired or was evicted.
-func (j *journals) removed(db int, key []byte) {
+func (j *journals) removed(partition, db int, key []byte) {
 	e := protocol.Entry{Version: protocol.EntryVersion, DB: uint32(db), Commands: [][][]byte{{[]byte("DEL"), key}}}
+	j.observe(partition, &e)
 	j.put(&e, nil)
 }
 
@@ -111,13 +118,18 @@ func (e *Engine) expiring(db int, key []byte, fields iter.Seq[[]byte]) {
 		args = append(args, bytes.Clone(name)) // each ends with the next
 	}
 	if len(args) > 2 {
-		j.put(&protocol.Entry{Version: protocol.EntryVersion, DB: uint32(db), Commands: [][][]byte{args}}, nil)
+		entry := protocol.Entry{Version: protocol.EntryVersion, DB: uint32(db), Commands: [][][]byte{args}}
+		j.observe(e.partitionOf(key), &entry)
+		j.put(&entry, nil)
 	}
 }
 
 func (j *journals) put(e *protocol.Entry, batch *[]byte) {
 	if batch != nil {
 		*batch = appendSized(pack.Grow(*batch, sizeOf(e)), e)
+		return
+	}
+	if len(j.list) == 0 {
 		return
 	}
 	b, _ := j.scratch.Get().(*[]byte)

@@ -54,6 +54,8 @@ type Batch struct {
 	// there are none it asks OutOfMemory, once, before Body: an error refuses the batch.
 	Needs       int64
 	OutOfMemory func() error
+	// HasWrites is set if a call of the body is a write command. A fenced cluster refuses such a batch.
+	HasWrites bool
 	// Writes are the calls that count against prefix quotas. The log sums them up in Quotas. If a
 	// quota has no room, it sets Err and does not run Body.
 	Writes []Write

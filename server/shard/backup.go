@@ -15,12 +15,18 @@ const markEvery = 20 * time.Millisecond
 // acknowledged before the call are in it, and nothing that is not committed. The caller closes
 // the snapshot.
 func (l *Log) Mark(ctx context.Context, p int) (*store.Snapshot, error) {
+	return l.markWith(ctx, p, func() (*store.Snapshot, error) { return l.ks.NewSnapshotSet().Add(p) })
+}
+
+// markWith calls mark while a partition that this node leads holds exactly its committed writes.
+// It tries again if mark returns store.ErrBusy.
+func (l *Log) markWith(ctx context.Context, p int, mark func() (*store.Snapshot, error)) (*store.Snapshot, error) {
 	if err := l.confirmLeader(ctx, p); err != nil {
 		return nil, err
 	}
 	pt := &l.parts[p]
 	for {
-		sn, err := pt.markForBackup()
+		sn, err := pt.markForBackup(mark)
 		switch {
 		case err == nil:
 			return sn, nil
@@ -36,11 +42,11 @@ func (l *Log) Mark(ctx context.Context, p int) (*store.Snapshot, error) {
 	}
 }
 
-func (pt *partition) markForBackup() (*store.Snapshot, error) {
+func (pt *partition) markForBackup(mark func() (*store.Snapshot, error)) (*store.Snapshot, error) {
 	pt.applyMu.Lock()
 	sn, err := (*store.Snapshot)(nil), store.ErrBusy
 	if pt.prepared.Load() == nil { // else what a home has committed already may be missing
-		sn, err = pt.markCommitted(func() (*store.Snapshot, error) { return pt.log.ks.NewSnapshotSet().Add(pt.p) })
+		sn, err = pt.markCommitted(mark)
 	}
 	pt.applyMu.Unlock()
 	pt.advance() // somebody may have found applyMu held

@@ -373,6 +373,9 @@ func (pt *partition) replayEffects(e *wire.Entry, d *pack.Reader, replay func(*e
 	c := &pt.call
 	c.DB.MuteLookups(true) // the leader counted them when it ran the commands
 	defer c.DB.MuteLookups(false)
+	tap := pt.tap.Load()
+	tap.hold()
+	defer tap.release()
 	for d.More() {
 		raw := d.Bytes()
 		if d.Bad {

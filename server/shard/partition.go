@@ -46,6 +46,8 @@ type partition struct {
 
 	follower followerState
 
+	tap atomic.Pointer[tap] // nil unless the partition has subscribers; see tap.go
+
 	txState
 	markState
 
@@ -252,6 +254,9 @@ func (pt *partition) stepDown() (left []*batch) {
 
 // notifyLeadership tells of our leadership.
 func (pt *partition) notifyLeadership(term uint64, leads bool) {
+	if !leads {
+		pt.endSubscriptions(errLeadershipLost)
+	}
 	if f := pt.log.o.Led; f != nil {
 		f(pt.p, term, leads)
 	}

@@ -197,6 +197,9 @@ func (pt *partition) add(b *batch) (idle bool, err error) {
 	case pt.logFull && pt.log.queuedBytes() > maxHeld:
 		return false, errHeld
 	}
+	if pt.log.Fenced() {
+		pt.refuseFencedCommands(b)
+	}
 	pt.queued = slices.Insert(pt.queued, pt.placeOf(b), b)
 	pt.count(1, b.Size())
 	return !pt.working && !pt.awaitsRound, nil

@@ -115,6 +115,9 @@ type Log struct {
 	lifecycle
 
 	largest atomic.Int64 // see SetLargestWrite
+	fenced  atomic.Bool  // see SetFenced
+
+	tapsMu sync.Mutex // serializes the opening and closing of taps
 
 	memory *memory.Controller
 	rules  atomic.Pointer[[]Rule] // of prefixes; nil: not told yet

@@ -155,6 +155,7 @@ func (l *Log) Restore(p int, r io.Reader) error {
 	pt := &l.parts[p]
 	pt.applyMu.Lock()
 	defer pt.applyMu.Unlock()
+	pt.endSubscriptions(errResynced)
 	pt.follower.setIncomplete()
 	pt.dropSpeculation(pt.speculated.Load())
 	l.ks.Clear(p)

@@ -148,6 +148,7 @@ func (pt *partition) beginRun(pr *proposal) *speculation {
 	alone := pr.batches[0].alone()
 	pr.speculation = &speculation{savepoint: pt.log.ks.Savepoint(pt.p), sizeBefore: pt.log.ks.PartitionSize(pt.p),
 		alone: alone, closed: alone, running: true}
+	pt.tap.Load().hold()
 	return pr.speculation
 }
 
@@ -290,6 +291,10 @@ func (pt *partition) runTransaction(s *speculation, e *wire.Entry, b *batch, kep
 	}()
 	if b.exclusive.void {
 		t.Broken = true
+		return
+	}
+	if t.HasWrites && pt.log.Fenced() {
+		pt.refuseFencedTransaction(b)
 		return
 	}
 	pt.since.Store(nowMs())

@@ -180,6 +180,7 @@ func (pt *partition) dropSpeculation(s *speculation) {
 		return
 	}
 	pt.endSpeculation(s)
+	pt.tap.Load().release()
 	pt.speculated.Store(nil)
 	if s.savepoint != nil {
 		s.savepoint.Close()

@@ -1,0 +1,49 @@
+package engine
+
+import (
+	"github.com/cachedserver/cached/protocol"
+	"github.com/cachedserver/cached/server/store"
+)
+
+// An Observer sees each change of a partitioned keyspace when it is made, committed or not. Unlike a
+// Journal, it gets the calls of a batch one by one, in order with the keys that expire between them.
+// It is called with stripes locked, so it must not wait. It must not keep the entry.
+type Observer func(partition int, e protocol.Entry)
+
+// Observe replaces the observer; nil removes it. Calls that have already begun are not affected.
+// The caller must serialize it with other calls of Observe, AddJournal and RemoveJournal.
+func (e *Engine) Observe(o Observer) { e.setJournals(e.journalList(), o) }
+
+func (e *Engine) observer() Observer {
+	if j := e.journals.Load(); j != nil {
+		return j.observer
+	}
+	return nil
+}
+
+// observeCall passes a call's entry to the observer. j may be nil. The result of a mirror's command
+// depends on marks that only this cluster has, so the observer gets the result instead.
+func (j *journals) observeCall(c *Call, e protocol.Entry) {
+	if j == nil || j.observer == nil {
+		return
+	}
+	if change := c.MirroredChange(); change != nil {
+		e.Commands = [][][]byte{change}
+	}
+	j.observe(c.DB.Partition(), &e)
+}
+
+// observe passes a change to the observer. A negative partition stands for none.
+func (j *journals) observe(partition int, e *protocol.Entry) {
+	if j.observer != nil && partition >= 0 {
+		j.observer(partition, *e)
+	}
+}
+
+// partitionOf returns the partition of a key, or -1 on a standalone node.
+func (e *Engine) partitionOf(key []byte) int {
+	if e.ks.Partitions() == 0 {
+		return -1
+	}
+	return store.PartitionOf(key, e.ks.Partitions())
+}

@@ -1,0 +1,72 @@
+package shard
+
+import (
+	"context"
+
+	"github.com/cachedserver/cached/protocol"
+	"github.com/cachedserver/cached/protocol/pack"
+	"github.com/cachedserver/cached/server/command"
+	"github.com/cachedserver/cached/server/shard/wire"
+)
+
+// A fenced cluster refuses writes. Sessions check the fence before they submit a write, and leaders check
+// it again for the writes that were already on their way. A cross-partition transaction is checked only
+// at its home, so that it commits or fails as a whole. Keys still expire and are still evicted.
+
+// ErrFenced is the reply to a write in a fenced cluster.
+const ErrFenced = protocol.Error("READONLY The cluster is fenced and refuses writes. To accept writes again, run FEED UNFENCE")
+
+// SetFenced makes this node refuse or accept writes.
+func (l *Log) SetFenced(fenced bool) { l.fenced.Store(fenced) }
+
+// Fenced reports whether this node refuses writes.
+func (l *Log) Fenced() bool { return l.fenced.Load() }
+
+// Drain returns when a partition that this node leads has finished the writes that were queued before
+// the call. It logs an empty batch behind them.
+func (l *Log) Drain(ctx context.Context, p int) error {
+	done := make(chan error, 1)
+	b := newBatch()
+	b.p, b.Flags, b.deadline = p, wire.FlagWrites, nowMs()+l.timeout().Milliseconds()
+	b.done = func(_ *batch, err error) { done <- err }
+	l.parts[p].push(b, false)
+	select {
+	case err := <-done:
+		return err
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+// refuseFencedCommands replaces the write commands of a batch with refusals. The batch still goes through
+// the log, because it may be the retry of one that was applied.
+func (pt *partition) refuseFencedCommands(b *batch) {
+	if b.Count == 0 || b.exclusive != nil {
+		return
+	}
+	var args [][]byte
+	var kept wire.Batch
+	atomic := b.isAtomic()
+	for d := (pack.Reader{Rest: b.Body}); d.More(); {
+		args = wire.ReadArgs(&d, args)
+		cmd, err := pt.log.o.Table.Resolve(args)
+		if atomic || err == nil && cmd.Is(command.Write) && !cmd.Is(command.Agreed) {
+			kept.Add([][]byte{nil, nil, []byte(ErrFenced)})
+		} else {
+			kept.Add(args)
+		}
+	}
+	b.ReplaceCommands(&kept)
+	b.optimistic = false
+}
+
+// refuseFencedTransaction fails a transaction before it has run. A group is rolled back instead, and its
+// members are then refused one by one.
+func (pt *partition) refuseFencedTransaction(b *batch) {
+	if b.exclusive.grouped {
+		pt.mustRollBack = true
+		return
+	}
+	b.exclusive.batch.Err = ErrFenced
+	b.answer = refuse(1, ErrFenced)
+}
