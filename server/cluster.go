@@ -90,6 +90,7 @@ func (m clusterMode) join() error {
 	node.Handle(membership.CallPause, srv.clients.ServePause)
 	node.Handle(membership.CallClients, srv.clients.ServeClients)
 	srv.backups.Register(node)
+	srv.feeds.Register(node)
 	node.Handle(membership.CallMirrors, srv.mirrors.ServeFigures)
 	if err := node.Start(); err != nil {
 		return fmt.Errorf("server: %w", err)

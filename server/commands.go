@@ -49,6 +49,7 @@ func locals() []local {
 		clusterCommands(),
 		configCommands(),
 		diagnosticCommands(),
+		feedCommands(),
 		persistenceCommands(),
 		serverCommands(),
 		waitCommands(),

@@ -61,7 +61,7 @@ type modeLifecycle interface {
 
 // modeChecks are the pre-command checks that depend on the mode.
 type modeChecks interface {
-	// checkReplicas refuses writes while too few Redis replicas are connected.
+	// checkReplicas refuses writes while too few Redis replicas are connected, or the cluster is fenced.
 	checkReplicas() error
 	// checkQueueable refuses a command that MULTI must not queue.
 	checkQueueable(cmd *command.Command) error

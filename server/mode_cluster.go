@@ -12,6 +12,7 @@ import (
 	"github.com/cachedserver/cached/server/network"
 	"github.com/cachedserver/cached/server/persist"
 	"github.com/cachedserver/cached/server/pubsub"
+	"github.com/cachedserver/cached/server/shard"
 	"github.com/cachedserver/cached/server/shard/budget"
 	"github.com/cachedserver/cached/server/store"
 )
@@ -86,8 +87,13 @@ func (m clusterMode) closeLog() error {
 	return m.srv.closeCluster()
 }
 
-// checkReplicas accepts every write, because a majority has it before it is acknowledged.
-func (clusterMode) checkReplicas() error { return nil }
+// checkReplicas refuses writes only after FEED FENCE. A majority has every write before it is acknowledged.
+func (m clusterMode) checkReplicas() error {
+	if m.srv.shards.Fenced() {
+		return shard.ErrFenced
+	}
+	return nil
+}
 
 // checkQueueable refuses REPLICAOF before EXEC, because Sentinel queues CLIENT KILL after it.
 func (m clusterMode) checkQueueable(cmd *command.Command) error {

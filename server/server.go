@@ -22,6 +22,7 @@ import (
 	"github.com/cachedserver/cached/server/internal/auth"
 	"github.com/cachedserver/cached/server/internal/backupsource"
 	"github.com/cachedserver/cached/server/internal/certs"
+	"github.com/cachedserver/cached/server/internal/changefeed"
 	"github.com/cachedserver/cached/server/internal/clients"
 	"github.com/cachedserver/cached/server/internal/clusteradmin"
 	"github.com/cachedserver/cached/server/internal/clustersetup"
@@ -80,6 +81,7 @@ type Server struct {
 	disk       *persist.Disk
 	encryption *encryption.Keys
 	backups    *backupsource.Source
+	feeds      *changefeed.Source
 	dataImport *dataimport.Importer
 
 	// Settings, in the form in which the hot path reads them.
@@ -213,6 +215,7 @@ func (srv *Server) build() (err error) {
 		srv.loops = append(srv.loops, srv.newExecContext(srv.stats.Shard(i)))
 	}
 	srv.openReplication()
+	srv.openFeeds()
 	srv.openDataImport()
 	srv.recorder = srv.newRecorder()
 	srv.openClients()

@@ -56,7 +56,10 @@ func (s *session) replicateConfig(c *engine.Call) bool {
 // libraryJournal implements sharedconfig.Journal.
 type libraryJournal struct{ srv *Server }
 
-func (j libraryJournal) RecordLibraries() { j.srv.libraries().Record(j.srv.engine) }
+func (j libraryJournal) RecordLibraries() {
+	j.srv.libraries().Record(j.srv.engine)
+	j.srv.feeds.RecordLibraries()
+}
 
 // nodeCounters implements sharedconfig.Counters.
 type nodeCounters struct{ srv *Server }

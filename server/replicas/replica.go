@@ -111,6 +111,21 @@ func (r *Replica) Start(from replicate.Position, psync bool, now time.Time) {
 	r.set.work.Go(func() { r.serve(from) })
 }
 
+// Stream is Start for a caller that produces the stream itself, with Send. The client does not count as
+// a replica of this node. ctx ends with the connection, which is closed when send returns. If send
+// returns an error, unsent output is dropped.
+func (r *Replica) Stream(send func(ctx context.Context) error) {
+	r.taken.Store(true)
+	r.conn.SetClass(network.Replica)
+	r.set.work.Go(func() {
+		if err := send(r.ctx); err != nil {
+			r.conn.Kill(err)
+			return
+		}
+		r.conn.Post(func(c *network.Conn) { c.CloseAfterFlush() })
+	})
+}
+
 // Started tells whether Start was called. Any goroutine may ask.
 func (r *Replica) Started() bool { return r != nil && r.taken.Load() }
 
@@ -283,12 +298,14 @@ const (
 	sendLook   = 500 * time.Microsecond
 )
 
-// put sends b, which must not change any more, when there is room.
-func (r *Replica) put(b []byte) error {
+func (r *Replica) put(b []byte) error { return r.Send(r.ctx, b) }
+
+// Send sends b, which must not change any more, when there is room. It gives up when ctx ends.
+func (r *Replica) Send(ctx context.Context, b []byte) error {
 	conn := r.conn
 	for looks := 0; conn.OutputSize() > sendWindow; looks++ {
-		if r.ctx.Err() != nil {
-			return r.ctx.Err()
+		if ctx.Err() != nil {
+			return ctx.Err()
 		}
 		if looks%1000 == 0 {
 			if err := r.lags(); err != nil {
@@ -298,7 +315,7 @@ func (r *Replica) put(b []byte) error {
 		time.Sleep(sendLook)
 	}
 	conn.Send(b)
-	return r.ctx.Err()
+	return ctx.Err()
 }
 
 // lags is a fault when more waits for the replica than it may.

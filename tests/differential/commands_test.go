@@ -17,7 +17,7 @@ var groupsWithoutReference = []string{"json", "bloom", "read-through", "mirror"}
 // contexts use those for transactions and scripts.
 var notGenerated = strings.Fields(`
 	acl asking auth backup bgrewriteaof bgsave client cluster command commandlog config debug discard echo eval eval_ro evalsha
-	evalsha_ro exec failover fcall fcall_ro function hello hotkeys info invalidations lastsave latency lolwut migrate module monitor
+	evalsha_ro exec feed failover fcall fcall_ro function hello hotkeys info invalidations lastsave latency lolwut migrate module monitor
 	multi node pfselftest ping psubscribe psync publish pubsub punsubscribe quit readonly readwrite replconf replicaof reset role save
 	script select shutdown slaveof slowlog spublish ssubscribe subscribe sunsubscribe sync time trimslots unsubscribe unwatch wait
 	waitaof watch`)

@@ -214,17 +214,26 @@ const (
 )
 
 func (h Handler) functionDump(c *engine.Call) {
-	var file bytes.Buffer
-	w := rdb.NewWriter(&file, rdb.Options{})
-	for _, lib := range h.Scheduler.Libraries() {
-		w.Function([]byte(lib.Code))
-	}
-	if err := w.Close(); err != nil {
+	payload, err := DumpLibraries(h.Scheduler.Libraries())
+	if err != nil {
 		c.Out.Error(protocol.ErrInternalPanic)
 		return
 	}
+	c.Out.Bulk(payload)
+}
+
+// DumpLibraries returns a payload for FUNCTION RESTORE.
+func DumpLibraries(libraries []*script.Library) ([]byte, error) {
+	var file bytes.Buffer
+	w := rdb.NewWriter(&file, rdb.Options{})
+	for _, lib := range libraries {
+		w.Function([]byte(lib.Code))
+	}
+	if err := w.Close(); err != nil {
+		return nil, err
+	}
 	b := file.Bytes()
-	c.Out.Bulk(rdb.Seal(bytes.Clone(b[rdbHead:len(b)-rdbTail]), rdbVersion))
+	return rdb.Seal(bytes.Clone(b[rdbHead:len(b)-rdbTail]), rdbVersion), nil
 }
 
 func (h Handler) functionRestore(c *engine.Call) {

@@ -36,6 +36,7 @@ type Shards interface {
 	// Begin runs f in the background, unless the node is closing.
 	Begin(f func()) bool
 	SetRules([]shard.Rule)
+	SetFenced(bool)
 }
 
 // Admission reports whether the node is still catching up with its cluster after a start.
@@ -101,6 +102,7 @@ func (r *Replicated) Adopt(next *meta.State) {
 	}
 	r.apply(&ch, caller)
 	r.adoptPrefixes(next)
+	r.cluster.Shards.SetFenced(next.Fenced)
 	r.cluster.Mirrors.Adopt(next)
 }
 
@@ -136,7 +138,7 @@ func (r *Replicated) Propose(plan func(*meta.State) (meta.Command, error)) error
 	node, start := r.cluster.Member.Node(), time.Now()
 	for deadline := start.Add(proposeTimeout); ; time.Sleep(proposeInterval) {
 		cmd, err := plan(node.Meta())
-		if err != nil || cmd.Kind != meta.SetReplicas && len(cmd.Names)+len(cmd.Forget) == 0 {
+		if err != nil || isEmpty(cmd) {
 			return err
 		}
 		result := make(chan error, 1)
@@ -158,6 +160,14 @@ func (r *Replicated) Propose(plan func(*meta.State) (meta.Command, error)) error
 			return errNoLeader
 		}
 	}
+}
+
+func isEmpty(cmd meta.Command) bool {
+	switch cmd.Kind {
+	case meta.SetReplicas, meta.Fence, meta.Unfence:
+		return false
+	}
+	return len(cmd.Names)+len(cmd.Forget) == 0
 }
 
 // leaderTimeout is how long a change may wait for the metadata group to elect a leader.

@@ -37,6 +37,7 @@ func (*fakeNode) SetImporting(bool)             {}
 func (*fakeNode) Up() bool                      { return false }
 func (*fakeNode) Begin(func()) bool             { return false }
 func (n *fakeNode) SetRules(rules []shard.Rule) { n.rules = rules }
+func (*fakeNode) SetFenced(bool)                {}
 func (*fakeNode) Joining() bool                 { return false }
 func (*fakeNode) Adopt(*meta.State)             {}
 func (*fakeNode) Local() bool                   { return true }

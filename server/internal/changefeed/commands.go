@@ -1,0 +1,156 @@
+package changefeed
+
+import (
+	"context"
+
+	"github.com/cachedserver/cached/cluster"
+	"github.com/cachedserver/cached/cluster/meta"
+	"github.com/cachedserver/cached/protocol"
+	"github.com/cachedserver/cached/server/command"
+	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/internal/admin"
+	"github.com/cachedserver/cached/server/replicas"
+)
+
+// Handler runs the FEED commands.
+type Handler struct {
+	Source *Source
+	// Replica returns the connection's replica state, and creates it on the first call.
+	Replica func() *replicas.Replica
+}
+
+// Commands returns FEED.
+func Commands() []admin.Command[Handler] {
+	const flags = command.Admin | command.NoScript | command.NoAsyncLoading | command.NoMulti
+	return []admin.Command[Handler]{{Command: command.Command{
+		Name: "FEED", Group: "server", Since: "7.2.0", Complexity: "Depends on subcommand.",
+		Summary: "Provides the operations that the migration tool uses to read a cluster.",
+		Flags:   flags,
+	}, Subcommands: []admin.Command[Handler]{
+		{Command: command.Command{
+			Name: "FENCE", Group: "server", Since: "7.2.0", Complexity: "O(N) where N is the number of partitions",
+			Summary: "Makes the whole cluster refuse writes.",
+			Notes:   []string{"The fence stays in place until FEED UNFENCE, even if nodes restart."},
+			Flags:   flags | command.Unbounded,
+		}, Run: Handler.fence, Traits: admin.Lingers},
+		{Command: command.Command{
+			Name: "OFFSET", Group: "server", Since: "7.2.0", Complexity: "O(1)",
+			Syntax:  "partition id",
+			Summary: "Returns the offset at which a feed includes all writes that have been acknowledged.",
+			Flags:   flags | command.Unbounded,
+		}, Run: Handler.offset, Traits: admin.Lingers},
+		{Command: command.Command{
+			Name: "PARTITIONS", Group: "server", Since: "7.2.0", Complexity: "O(N) where N is the number of partitions",
+			Summary: "Lists the first slot, the last slot and the leader's host and client port for each partition.",
+			Flags:   flags,
+		}, Run: Handler.partitions},
+		{Command: command.Command{
+			Name: "SYNC", Group: "server", Since: "7.2.0", Complexity: "O(N) where N is the number of keys in the partition",
+			Syntax:  "partition",
+			Summary: "Sends a snapshot of a partition that this node leads, followed by its committed changes.",
+			Flags:   flags,
+		}, Run: Handler.sync},
+		{Command: command.Command{
+			Name: "UNFENCE", Group: "server", Since: "7.2.0", Complexity: "O(1)",
+			Summary: "Makes a fenced cluster accept writes again.",
+			Flags:   flags | command.Unbounded,
+		}, Run: Handler.unfence, Traits: admin.Lingers},
+	}}}
+}
+
+func (h Handler) fence(c *engine.Call) {
+	if node := h.node(c); node != nil {
+		replyDone(c.Out, h.Source.fence(node))
+	}
+}
+
+func (h Handler) offset(c *engine.Call) {
+	p, ok := h.partition(c)
+	if !ok {
+		return
+	}
+	var offset int64
+	f, err := h.Source.find(p, string(c.Args[3]))
+	if err == nil {
+		offset, err = f.offset()
+	}
+	if err != nil {
+		c.Out.Error(err)
+		return
+	}
+	c.Out.Int(offset)
+}
+
+func (h Handler) partitions(c *engine.Call) {
+	node := h.node(c)
+	if node == nil {
+		return
+	}
+	shards, topology := h.Source.o.Shards, node.Topology()
+	slots := protocol.Slots / shards.Partitions()
+	c.Out.Array(shards.Partitions())
+	for p := range shards.Partitions() {
+		leader, known := topology.Node(shards.Leader(p))
+		if !known {
+			leader = new(cluster.NodeInfo)
+		}
+		c.Out.Array(4)
+		c.Out.Int(int64(p * slots))
+		c.Out.Int(int64((p+1)*slots - 1))
+		c.Out.BulkString(leader.Host)
+		c.Out.Int(int64(leader.Port))
+	}
+}
+
+func (h Handler) sync(c *engine.Call) {
+	p, ok := h.partition(c)
+	if !ok {
+		return
+	}
+	if !h.Source.o.Shards.Leads(p) {
+		c.Out.Error(errUnavailable(p))
+		return
+	}
+	if r := h.Replica(); !r.Started() { // a repeated request is ignored, as with PSYNC
+		r.Stream(func(ctx context.Context) error { return h.Source.serve(ctx, p, r) })
+	}
+}
+
+func (h Handler) unfence(c *engine.Call) {
+	if node := h.node(c); node != nil {
+		replyDone(c.Out, h.Source.propose(node, meta.Unfence))
+	}
+}
+
+// node returns the cluster node. If there is none, it replies with an error and returns nil.
+func (h Handler) node(c *engine.Call) *cluster.Node {
+	node := h.Source.o.Member.Node()
+	switch {
+	case h.Source.o.Shards == nil:
+		c.Out.Error(errStandalone)
+	case node == nil:
+		c.Out.Error(admin.ErrNotJoined)
+	}
+	return node
+}
+
+// partition parses the partition argument. After a failure, it has replied with an error.
+func (h Handler) partition(c *engine.Call) (p int, ok bool) {
+	if h.node(c) == nil {
+		return 0, false
+	}
+	n, ok := protocol.ParseInt(c.Args[2])
+	if !ok || n < 0 || n >= int64(h.Source.o.Shards.Partitions()) {
+		c.Out.Error(errNoPartition)
+		return 0, false
+	}
+	return int(n), true
+}
+
+func replyDone(out *protocol.Writer, err error) {
+	if err != nil {
+		out.Error(err)
+		return
+	}
+	out.OK()
+}

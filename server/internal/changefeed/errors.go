@@ -1,0 +1,39 @@
+package changefeed
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/cachedserver/cached/protocol"
+)
+
+const (
+	errStandalone  = protocol.Error("ERR This instance has cluster support disabled: use PSYNC instead of FEED")
+	errNoPartition = protocol.Error("ERR no such partition: list the partitions with FEED PARTITIONS")
+	errOlderNodes  = protocol.Error("ERR some cluster nodes do not support the write fence: upgrade all nodes first")
+)
+
+var errDisconnected = errors.New("its connection was closed")
+
+func errSlowReader(limit int64) error {
+	return fmt.Errorf("its reader is too slow: the feeds of this node hold more than %d bytes "+
+		"(a quarter of maxmemory, or the client-output-buffer-limit for replicas if that is lower)", limit)
+}
+
+func errEnded(partition int, why error) error {
+	return protocol.Errorf("ERR the feed of partition %d ended: %s. Copy the partition again with FEED SYNC", partition, why)
+}
+
+func errNoFeed(partition int) error {
+	return protocol.Errorf("ERR this node has no feed of partition %d with that ID: start one with FEED SYNC", partition)
+}
+
+func errUnavailable(partition int) error {
+	return protocol.Errorf("TRYAGAIN this node does not lead partition %d, or the partition is busy: find its leader with FEED PARTITIONS and retry", partition)
+}
+
+func errNotDrained(partition int) error {
+	return protocol.Errorf("TRYAGAIN the fence is set, but the leader of partition %d has not confirmed it: repeat FEED FENCE, or undo it with FEED UNFENCE", partition)
+}
+
+func errorLine(err error) []byte { return []byte("-" + err.Error() + "\r\n") }
