@@ -1,3 +1,3 @@
-// Package replication tests copying data between deployments: Redis replication in both directions, and
-// mirrors between clusters.
+// Package replication tests copying data between deployments: Redis replication in both directions,
+// the change feeds of a cluster, and mirrors between clusters.
 package replication
