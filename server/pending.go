@@ -43,7 +43,11 @@ func (p *pending) finish(c *network.Conn) {
 	if p.wait != nil {
 		p.wait.end()
 	}
+	mark := c.Out().Mark()
 	p.work.reply(c)
+	if s.srv.sentinel.Enabled() {
+		s.closeIfIsolated(mark)
+	}
 	if s.pending.Load() == nil {
 		c.Unpark()
 	}

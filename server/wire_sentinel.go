@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 
+	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/internal/sentinel"
 	"github.com/cachedserver/cached/server/network"
 )
@@ -43,16 +44,12 @@ func (n sentinelNode) CloseClients(how sentinel.Closing) {
 	}
 }
 
-// closeForSentinel judges a connection by its last command. Operators must still be able to inspect
-// and recover a node that is cut off.
+// closeForSentinel closes the connection if how selects it.
 func (s *session) closeForSentinel(how sentinel.Closing) {
-	group := "connection"
-	if last := s.last.Load(); last != nil {
-		group = last.Group
-	}
+	last := s.last.Load()
 	switch p := s.pending.Load(); {
-	case group == "server" || group == "cluster" || group == "mirror":
-	case how == sentinel.CloseActive && group == "connection":
+	case administers(last):
+	case how == sentinel.CloseActive && (last == nil || last.Group == "connection"):
 	case how == sentinel.CloseAfterReply && s.onClusterPort:
 	case how != sentinel.CloseAfterReply || p != nil && p.blocks():
 		s.conn.Kill(errRedirected)
@@ -61,4 +58,24 @@ func (s *session) closeForSentinel(how sentinel.Closing) {
 	default:
 		s.conn.CloseAfterFlush()
 	}
+}
+
+// closeIfIsolated closes the connection instead of sending the error reply that starts at mark, if the
+// node cannot reach the majority. Commands fail before the node counts as cut off, and some clients,
+// such as Celery's worker, exit on CLUSTERDOWN but survive a connection error.
+func (s *session) closeIfIsolated(mark int) {
+	out := s.conn.Out()
+	if reply, _ := out.Since(mark); len(reply) == 0 || reply[0] != '-' || s.remote != nil || administers(s.last.Load()) {
+		return
+	}
+	if node := s.srv.Node(); node != nil && !node.ReachesMajority() {
+		out.Truncate(mark)
+		s.conn.CloseAfterFlush()
+	}
+}
+
+// administers reports whether a connection's last command, which may be nil, marks it as an operator's.
+// Such connections stay open, so that a node that is cut off can be inspected and recovered.
+func administers(last *command.Command) bool {
+	return last != nil && (last.Group == "server" || last.Group == "cluster" || last.Group == "mirror")
 }

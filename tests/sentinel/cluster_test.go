@@ -131,4 +131,11 @@ func TestOnePartitionNamesItsLeader(t *testing.T) {
 	expectClosed(t, "a Sentinel client", events)
 	expectClosed(t, "a new Sentinel client", harness.DialWire(t, second.SentinelAddr()))
 	admin.Run(t, "CLUSTER INFO")
+	for _, command := range []string{"SET k v", "GET k", "EVAL return(redis.call('incr',KEYS[1])) 1 n"} {
+		late := harness.DialWire(t, second.Addr())
+		late.Send(strings.Fields(command)...)
+		if reply, err := late.In.Read(); err == nil {
+			t.Errorf("%s: got %q, want a closed connection", command, reply.Str)
+		}
+	}
 }

@@ -120,13 +120,17 @@ func (r *Registry) notifyMoving(c Client, d *Description, others []cluster.NodeI
 	if !c.Settings().has(movesOn) || d.OnClusterPort || d.Proto < 3 || len(others) == 0 {
 		return false
 	}
+	addr := r.moveTo(c.Settings(), d, &others[d.ID%uint64(len(others))])
+	if addr == "" && r.o.Config.Int("sentinel-port") != 0 {
+		return false // a Sentinel client has no address to return to, and node-redis exits on null
+	}
 	var w protocol.Writer
 	w.SetProto(3)
 	w.Push(4)
 	w.BulkString("MOVING")
 	w.Int(time.Now().UnixMilli())
 	w.Int(int64(moveTimeout / time.Second))
-	if addr := r.moveTo(c.Settings(), d, &others[d.ID%uint64(len(others))]); addr != "" {
+	if addr != "" {
 		w.BulkString(addr)
 	} else {
 		w.Null()

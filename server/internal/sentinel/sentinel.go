@@ -65,11 +65,12 @@ type Options struct {
 
 // Service is the Sentinel port of a node. It implements network.Handler.
 type Service struct {
-	o      Options
-	name   string // of the master
-	hub    *pubsub.Hub
-	logins ratelimit.Limiter
-	view   atomic.Pointer[view] // nil while a cluster node cannot answer
+	o       Options
+	enabled bool
+	name    string // of the master
+	hub     *pubsub.Hub
+	logins  ratelimit.Limiter
+	view    atomic.Pointer[view] // nil while a cluster node cannot answer
 
 	mu    sync.Mutex // guards conns
 	conns map[*network.Conn]struct{}
@@ -103,9 +104,12 @@ func (i instance) words() string { return i.host + " " + strconv.Itoa(i.port) }
 func New(o Options) *Service {
 	return &Service{
 		o: o, name: o.Config.String("sentinel-master-name"), hub: pubsub.NewHub(pubsub.Options{Charge: o.Charge}),
-		conns: map[*network.Conn]struct{}{}, stop: make(chan struct{}),
+		enabled: o.Config.Int("sentinel-port") != 0, conns: map[*network.Conn]struct{}{}, stop: make(chan struct{}),
 	}
 }
+
+// Enabled reports whether sentinel-port is set.
+func (s *Service) Enabled() bool { return s.enabled }
 
 // Close stops the goroutine that Start began. The network server closes the connections.
 func (s *Service) Close() {

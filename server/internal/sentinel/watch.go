@@ -37,7 +37,7 @@ type watcher struct {
 
 // Start begins to follow the cluster, if the port is enabled. The cluster node must have started.
 func (s *Service) Start() {
-	if s.o.Config.Int("sentinel-port") == 0 {
+	if !s.enabled {
 		return
 	}
 	w := &watcher{Service: s, node: s.o.Member.Node()}
