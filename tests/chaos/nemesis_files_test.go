@@ -19,7 +19,7 @@ func (w *wires) disk(dir string) error {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return err
 	}
-	return exec.Command("mount", "-t", "tmpfs", "-o", "size="+diskSize, w.name, dir).Run()
+	return exec.Command("mount", "-t", "tmpfs", "-o", "size="+diskSize, w.Name(), dir).Run()
 }
 
 // fullDisk leaves a node no room to write for a while.

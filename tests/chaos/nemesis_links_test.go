@@ -37,10 +37,10 @@ func (n *nemesis) slow() error {
 	n.notes.fault("slow %d: %s", i, rate)
 	n.between(time.Second, 6*time.Second)
 	n.notes.fault("fast %d", i)
-	return exec.Command("tc", "-n", n.wires.space(i), "qdisc", "del", "dev", "eth0", "root").Run()
+	return exec.Command("tc", "-n", n.wires.Space(i), "qdisc", "del", "dev", "eth0", "root").Run()
 }
 
 // slow lets node i send so much a second.
 func (w *wires) slow(i int, rate string) error {
-	return exec.Command("tc", "-n", w.space(i), "qdisc", "replace", "dev", "eth0", "root", "tbf", "rate", rate, "burst", "8kb", "latency", "300ms").Run()
+	return exec.Command("tc", "-n", w.Space(i), "qdisc", "replace", "dev", "eth0", "root", "tbf", "rate", rate, "burst", "8kb", "latency", "300ms").Run()
 }

@@ -335,7 +335,7 @@ func (n *nemesis) cut(from, to []int) error {
 				continue
 			}
 			n.notes.fault("cut %d -> %d", i, j)
-			if err := n.wires.cut(i, j); err != nil {
+			if err := n.wires.Cut(i, j); err != nil {
 				return err
 			}
 		}
@@ -349,7 +349,7 @@ func (n *nemesis) held(err error) error {
 		n.between(300*time.Millisecond, 5*time.Second)
 	}
 	n.notes.fault("heal")
-	n.wires.heal()
+	n.wires.Heal()
 	return err
 }
 
@@ -413,7 +413,7 @@ func (n *nemesis) flap() error {
 			return n.held(err)
 		}
 		n.between(50*time.Millisecond, 800*time.Millisecond)
-		n.wires.heal()
+		n.wires.Heal()
 		n.notes.fault("heal")
 		n.between(50*time.Millisecond, 800*time.Millisecond)
 	}

@@ -45,17 +45,17 @@ var outages = []outage{
 		end:   func(f *testcluster.Cluster, _ *wires, a, _ int) error { return f.Node(a).Resume() }},
 	{name: "isolate", wires: true, down: true, begin: isolated, end: healed},
 	{name: "direction", wires: true, end: healed,
-		begin: func(_ *testcluster.Cluster, links *wires, a, b int) error { return links.cut(a, b) }},
+		begin: func(_ *testcluster.Cluster, links *wires, a, b int) error { return links.Cut(a, b) }},
 	{name: "link", wires: true, begin: unlinked, end: healed},
 }
 
-func healed(_ *testcluster.Cluster, links *wires, _, _ int) error { links.heal(); return nil }
+func healed(_ *testcluster.Cluster, links *wires, _, _ int) error { links.Heal(); return nil }
 
 func unlinked(_ *testcluster.Cluster, links *wires, a, b int) error {
-	if err := links.cut(a, b); err != nil {
+	if err := links.Cut(a, b); err != nil {
 		return err
 	}
-	return links.cut(b, a)
+	return links.Cut(b, a)
 }
 
 func isolated(f *testcluster.Cluster, links *wires, a, _ int) error {

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/cachedserver/cached/tests/netns"
 	"github.com/cachedserver/cached/tests/peer"
 	"github.com/cachedserver/cached/tests/suite"
 	"github.com/cachedserver/cached/tests/testcluster"
@@ -23,13 +24,17 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
+// wires is the network of a cluster whose links can be cut.
+type wires struct{ *netns.Network }
+
 // startCluster starts a cluster in which each node has its own network namespace and small disk.
 // Without the permission to create them, the nodes run on loopback and the wires are nil.
 func startCluster(t testing.TB, dir string, nodes int, args ...string) (*testcluster.Cluster, *wires) {
 	t.Helper()
-	w, err := newWires()
-	if err == nil {
-		t.Cleanup(w.close)
+	var w *wires
+	if network, err := netns.New(); err == nil {
+		w = &wires{network}
+		t.Cleanup(w.Close)
 	}
 	return testcluster.Run(t, testcluster.Options{
 		Nodes: nodes, Mode: testcluster.Bootstrap, Dir: dir,
@@ -48,19 +53,19 @@ func startCluster(t testing.TB, dir string, nodes int, args ...string) (*testclu
 
 // attach gives a node its network namespace and disk.
 func (w *wires) attach(n *testcluster.Node) error {
-	for w.nodes <= n.Index {
-		if err := w.add(); err != nil {
+	for w.Size() <= n.Index {
+		if err := w.Add(); err != nil {
 			return err
 		}
 	}
-	n.SetEndpoint(testcluster.DerivedEndpoint(w.host(n.Index), 7510))
+	n.SetEndpoint(testcluster.DerivedEndpoint(w.Host(n.Index), 7510))
 	if n.Index%2 == 1 { // the usual setting for a node with its own machine or container
 		n.Args = append(n.Args, "--bind", "0.0.0.0")
 	} else {
-		n.Args = append(n.Args, "--advertise", w.host(n.Index))
+		n.Args = append(n.Args, "--advertise", w.Host(n.Index))
 	}
 	n.Wrap = func(argv []string) []string {
-		return append([]string{"ip", "netns", "exec", w.space(n.Index)}, withBootID(n, argv)...)
+		return append([]string{"ip", "netns", "exec", w.Space(n.Index)}, withBootID(n, argv)...)
 	}
 	return w.disk(n.Dir())
 }
