@@ -129,15 +129,19 @@ func (j *journals) put(e *protocol.Entry, batch *[]byte) {
 		*batch = appendSized(pack.Grow(*batch, sizeOf(e)), e)
 		return
 	}
-	if len(j.list) == 0 {
-		return
+	if len(j.list) > 0 {
+		j.encode(e, j.append)
 	}
+}
+
+// encode passes an entry to use, as a record in a scratch buffer.
+func (j *journals) encode(e *protocol.Entry, use func(record []byte)) {
 	b, _ := j.scratch.Get().(*[]byte)
 	if b == nil {
 		b = new([]byte)
 	}
 	*b = appendSized((*b)[:0], e)
-	j.append(*b)
+	use(*b)
 	if cap(*b) <= maxScratch {
 		j.scratch.Put(b)
 	}

@@ -2,13 +2,15 @@ package engine
 
 import (
 	"github.com/cachedserver/cached/protocol"
+	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/store"
 )
 
 // An Observer sees each change of a partitioned keyspace when it is made, committed or not. Unlike a
 // Journal, it gets the calls of a batch one by one, in order with the keys that expire between them.
-// It is called with stripes locked, so it must not wait. It must not keep the entry.
-type Observer func(partition int, e protocol.Entry)
+// It is called with stripes locked, so it must not wait. The change is a journal record with one entry,
+// and must not be kept. Changes to prefix rules are omitted, because they are configuration.
+type Observer func(partition int, change []byte)
 
 // Observe replaces the observer; nil removes it. Calls that have already begun are not affected.
 // The caller must serialize it with other calls of Observe, AddJournal and RemoveJournal.
@@ -24,7 +26,7 @@ func (e *Engine) observer() Observer {
 // observeCall passes a call's entry to the observer. j may be nil. The result of a mirror's command
 // depends on marks that only this cluster has, so the observer gets the result instead.
 func (j *journals) observeCall(c *Call, e protocol.Entry) {
-	if j == nil || j.observer == nil {
+	if j == nil || j.observer == nil || c.Cmd.Is(command.Agreed) {
 		return
 	}
 	if change := c.MirroredChange(); change != nil {
@@ -36,7 +38,7 @@ func (j *journals) observeCall(c *Call, e protocol.Entry) {
 // observe passes a change to the observer. A negative partition stands for none.
 func (j *journals) observe(partition int, e *protocol.Entry) {
 	if j.observer != nil && partition >= 0 {
-		j.observer(partition, *e)
+		j.encode(e, func(record []byte) { j.observer(partition, record) })
 	}
 }
 

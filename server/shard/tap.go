@@ -7,9 +7,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/cachedserver/cached/protocol"
-	"github.com/cachedserver/cached/protocol/pack"
-	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/store"
 )
 
@@ -49,8 +46,7 @@ type tap struct {
 	subscribers []Subscriber
 	holding     bool
 	holds       uint64 // counts the calls of hold
-	record      []byte // the held changes, whose length is charged
-	entry       []byte // scratch
+	held        []byte // its length is charged
 }
 
 // Subscribe takes a snapshot of a partition that this node leads, as Mark does, and passes all later
@@ -146,30 +142,21 @@ func (l *Log) AwaitPublished(ctx context.Context, p int) error {
 	return l.Drain(ctx, p) // a rollback may still be replaying the committed runs
 }
 
-// observe implements engine.Observer. It omits prefix rules, which are configuration.
-func (l *Log) observe(p int, e protocol.Entry) {
+// observe implements engine.Observer.
+func (l *Log) observe(p int, change []byte) {
 	t := l.parts[p].tap.Load()
 	if t == nil {
 		return
 	}
-	if cmd, err := l.o.Table.Resolve(e.Commands[0]); err != nil || !cmd.Is(command.Agreed) {
-		t.add(&e)
-	}
-}
-
-func (t *tap) add(e *protocol.Entry) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if len(t.subscribers) == 0 {
-		return
-	}
-	before := len(t.record)
-	t.entry = protocol.AppendEntry(t.entry[:0], e)
-	t.record = pack.AppendBytes(t.record, t.entry)
-	t.entry = reusable(t.entry)
-	t.charge(int64(len(t.record) - before))
-	if !t.holding {
-		t.publish()
+	switch {
+	case len(t.subscribers) == 0:
+	case t.holding:
+		t.held = append(t.held, change...)
+		t.charge(int64(len(change)))
+	default:
+		t.publish(change)
 	}
 }
 
@@ -201,7 +188,10 @@ func (t *tap) release() {
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.publish()
+	if len(t.held) > 0 {
+		t.publish(t.held)
+	}
+	t.reset()
 }
 
 // discard drops the held changes.
@@ -215,23 +205,15 @@ func (t *tap) discard() {
 }
 
 // publish and reset must be called with mu held.
-func (t *tap) publish() {
-	if len(t.record) > 0 {
-		for _, s := range t.subscribers {
-			s.Append(t.record)
-		}
+func (t *tap) publish(record []byte) {
+	for _, s := range t.subscribers {
+		s.Append(record)
 	}
-	t.reset()
 }
 
 func (t *tap) reset() {
-	t.charge(-int64(len(t.record)))
-	t.record, t.holding = reusable(t.record), false
-}
-
-func reusable(b []byte) []byte {
-	if cap(b) > maxTapBuffer {
-		return nil
+	t.charge(-int64(len(t.held)))
+	if t.held, t.holding = t.held[:0], false; cap(t.held) > maxTapBuffer {
+		t.held = nil
 	}
-	return b[:0]
 }
