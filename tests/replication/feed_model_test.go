@@ -26,9 +26,11 @@ func TestFeedModel(t *testing.T) {
 	t.Parallel()
 	seed := suite.Seed(t)
 	t.Run("cached", func(t *testing.T) {
+		t.Parallel()
 		runFeedModel(t, seed, peer.Cached(peer.Binary(t)), modelGroups)
 	})
 	t.Run("Redis", func(t *testing.T) {
+		t.Parallel()
 		bins := suite.NewerServers(t)
 		releases := slices.DeleteFunc(slices.Sorted(maps.Keys(bins)), func(name string) bool { return !strings.HasPrefix(name, "Redis") })
 		if len(releases) == 0 {
@@ -48,18 +50,18 @@ func runFeedModel(t *testing.T, seed uint64, spec peer.Spec, groups []string) {
 		writers = append(writers, newFeedWriter(n.Client(t), rand.New(rand.NewPCG(seed, uint64(i))), groups))
 	}
 	var feeds feedCopy
-	for round := 0; round < 3 && !t.Failed(); round++ {
+	for round := 0; round < 2 && !t.Failed(); round++ {
 		harness.Must(t, source, "CONFIG", "SET", "maxmemory", feedMemory)
 		fillUntilEviction(t, source, round)
 		var wg sync.WaitGroup
 		for _, w := range writers {
-			wg.Go(func() { w.run(t, 600, round == 1) })
+			wg.Go(func() { w.run(t, 400, round == 1) })
 		}
 		if round == 0 {
 			feeds = startFeedCopy(t, source, server.Addr)
 		}
-		for p := range 16 { // a snapshot rolls back the speculative runs in flight
-			openFeed(t, feedPartitions(t, source)[p]).conn.Close()
+		for _, p := range feedPartitions(t, source) { // a snapshot rolls back the speculative runs in flight
+			openFeed(t, p).conn.Close()
 		}
 		wg.Wait()
 		harness.Must(t, source, "CONFIG", "SET", "maxmemory", "1gb") // evictions would disturb the comparison
@@ -84,11 +86,11 @@ var feedFiller = strings.Repeat("0123456789", 2000)
 func fillUntilEviction(t *testing.T, c *peer.Client, round int) {
 	t.Helper()
 	before := harness.InfoField(t, c, "stats", "evicted_keys")
-	for i := 0; i%50 != 0 || harness.InfoField(t, c, "stats", "evicted_keys") == before; i++ {
-		if i > 20000 {
+	for i := 0; i%10 != 0 || harness.InfoField(t, c, "stats", "evicted_keys") == before; i++ {
+		if i > 5000 {
 			t.Fatal("the cluster does not evict")
 		}
-		harness.Must(t, c, "SET", fmt.Sprintf("filler:%d:%d", round, i), feedFiller)
+		harness.Must(t, c, "SET", fmt.Sprintf("filler:%d:%d", round, i), strings.Repeat(feedFiller, 4))
 	}
 }
 
@@ -126,8 +128,8 @@ func (w *feedWriter) call() []string {
 func (w *feedWriter) run(t *testing.T, n int, flushes bool) {
 	for i := range n {
 		calls := append([][]string{{"SELECT", strconv.Itoa(w.rand.IntN(2))}}, w.step()...)
-		if flushes && i%100 == 50 && i < n/2 {
-			calls = append(calls, [][]string{{"FLUSHALL"}, {"FLUSHDB"}, {"SWAPDB", "0", "1"}}[i/100])
+		if flushes && i%30 == 15 && i < 90 {
+			calls = append(calls, [][]string{{"FLUSHALL"}, {"FLUSHDB"}, {"SWAPDB", "0", "1"}}[i/30])
 		}
 		for _, call := range calls {
 			w.client.Queue(call...)

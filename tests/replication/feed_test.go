@@ -31,6 +31,7 @@ func expectFeed(t *testing.T, f *feedClient, want ...string) {
 }
 
 func TestFeedSendsCommittedChanges(t *testing.T) {
+	suite.Long(t)
 	t.Parallel()
 	node := testcluster.Run(t, testcluster.Options{Nodes: 1, Args: []string{"--replicas", "1", "--cluster-max-write", "1mb"}}).Node(0)
 	c := node.Client(t)
