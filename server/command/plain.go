@@ -17,6 +17,48 @@ func Plain(cmd *Command, args [][]byte, now int64) (plain [][]byte, foreign bool
 	return args, newer(cmd.Since) || cmd.Group == "read-through" || cmd.restores() && newerPayload(args)
 }
 
+// PlainAtSource is like Plain, where now must be the time at which the command ran. A command that
+// deleted its key by giving it an expiry time in the past becomes DEL, because no other DEL follows.
+func PlainAtSource(cmd *Command, args [][]byte, now int64) [][]byte {
+	plain, _ := Plain(cmd, args, now)
+	if at, ok := newExpiry(plain); ok && at <= now {
+		return renamed("DEL", plain[1:2])
+	}
+	return plain
+}
+
+// newExpiry returns the expiry time in ms that a plain command gives to its key. It ignores SET and
+// MSETEX, whose keys are stored and then expire normally.
+func newExpiry(args [][]byte) (at int64, ok bool) {
+	switch name := args[0]; {
+	case equalFold(name, "PEXPIREAT"):
+		return pxat.absolute(args[2])
+	case equalFold(name, "EXPIREAT"):
+		return exat.absolute(args[2])
+	case equalFold(name, "RESTORE"):
+		at, ok = ParseInt(args[2])
+		return at, ok && at != 0
+	case equalFold(name, "GETEX"), equalFold(name, "INCREX"):
+		for i := 2; i+1 < len(args); i++ {
+			if equalFold(args[i], "PXAT") {
+				return pxat.absolute(args[i+1])
+			} else if equalFold(args[i], "EXAT") {
+				return exat.absolute(args[i+1])
+			}
+		}
+	}
+	return 0, false
+}
+
+// absolute parses the argument of an absolute unit as ms since the epoch.
+func (u timeUnit) absolute(arg []byte) (int64, bool) {
+	n, ok := ParseInt(arg)
+	if !ok {
+		return 0, false
+	}
+	return u.at(n, 0)
+}
+
 // newer tells whether a version is above 7.2.
 func newer(since string) bool {
 	const last = "7.2.9"
@@ -30,6 +72,8 @@ var plainForms = map[string]func(args [][]byte, now int64) [][]byte{
 	"PSETEX":     func(a [][]byte, now int64) [][]byte { return plainSet(a, px, now) },
 	"GETSET":     func(a [][]byte, _ int64) [][]byte { return renamed("SET", a[1:]) },
 	"GETEX":      func(a [][]byte, now int64) [][]byte { return pointOf(a, 2, len(a), now) },
+	"INCREX":     func(a [][]byte, now int64) [][]byte { return pointOf(a, 2, len(a), now) },
+	"MSETEX":     plainSetAll,
 	"EXPIRE":     func(a [][]byte, now int64) [][]byte { return plainExpire(a, ex, now) },
 	"PEXPIRE":    func(a [][]byte, now int64) [][]byte { return plainExpire(a, px, now) },
 	"HEXPIRE":    func(a [][]byte, now int64) [][]byte { return plainFields(a, ex, now) },
@@ -81,6 +125,14 @@ func plainSet(args [][]byte, u timeUnit, now int64) [][]byte {
 		return args
 	}
 	return [][]byte{[]byte("SET"), args[1], args[3], []byte(unitWords[pxat]), at}
+}
+
+func plainSetAll(args [][]byte, now int64) [][]byte {
+	keys, ok := ParseInt(args[1])
+	if !ok || keys < 0 || keys > int64(len(args)) {
+		return args
+	}
+	return pointOf(args, 2+2*int(keys), len(args), now)
 }
 
 // plainExpire has no conditions: they were met.
