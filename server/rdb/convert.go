@@ -29,22 +29,36 @@ var converted = value.Limits{Entries: 128, Bytes: 64, Ints: 512, Node: 8 << 10}
 
 // Payload appends the value of the entry at hand. ErrEmpty: there is none.
 func (c *Converter) Payload(dst []byte, r *Reader, e *Entry) ([]byte, error) {
+	return c.PayloadOf(dst, e.Key, r.Value)
+}
+
+// PayloadOf is like Payload, for the value that read passes to a sink.
+func (c *Converter) PayloadOf(dst, key []byte, read func(Sink) error) ([]byte, error) {
 	c.db.Begin(0, false) // nothing expires
 	defer c.ks.Maintain(maintained)
-	l := Loader{DB: c.db, Key: e.Key, Packing: Packing{Hash: &converted, Set: &converted, ZSet: &converted, List: &converted}}
-	c.db.LockKey(e.Key)
+	l := Loader{DB: c.db, Key: key, Packing: Packing{Hash: &converted, Set: &converted, ZSet: &converted, List: &converted}}
+	c.db.LockKey(key)
 	defer c.db.Unlock()
-	if err := l.End(r.Value(&l)); err != nil {
+	if err := l.End(read(&l)); err != nil {
 		return dst, err
 	}
-	defer c.db.Delete(e.Key)
-	v, _ := c.db.Peek(e.Key)
+	defer c.db.Delete(key)
+	v, _ := c.db.Peek(key)
 	if v.Kind() == store.String {
 		return AppendText(dst, v.Bytes()), nil
 	}
-	it, _, _ := c.db.ReadItem(e.Key)
+	it, _, _ := c.db.ReadItem(key)
 	return AppendPayload(dst, v.Kind(), it), nil
 }
 
 // maintained is how much of what large values have left is freed behind each.
 const maintained = 64
+
+// Portable reports whether a value of this type is a single string in a file, in a form that
+// Redis 7.0 and all later servers read. Such a value needs no conversion.
+func (t Type) Portable() bool {
+	return t == typeString || t == typeIntSet || t == typeHashPack || t == typeZSetPack
+}
+
+// RawPortable is like Raw for a Portable type, but the payload has the version of Redis 7.0.
+func (r *Reader) RawPortable(dst []byte) ([]byte, error) { return r.raw(dst, Version) }

@@ -3,7 +3,8 @@
 //
 // A Loader reads a file and makes one RESTORE of each key. A Target gathers such commands, sends
 // them together to whoever has their slots, and sends again what a server was not ready for. A
-// value that is too long for one command goes element by element.
+// value that is too long for one command goes element by element. A Copier does the work of a
+// Loader over several connections, for input that can be read only once.
 //
 // It leaves to others which files there are, and what else belongs to a backup.
 package load

@@ -214,7 +214,7 @@ func failure(about string, r protocol.Reply) error {
 	if r.Kind != protocol.ErrorKind {
 		return nil
 	}
-	return fmt.Errorf("%s: %s", about, r.Str)
+	return fmt.Errorf("%s: %w", about, respconn.ReplyError(r.Str))
 }
 
 // add takes the command that was written into the batch.
