@@ -40,6 +40,9 @@ type Options struct {
 	Limits   protocol.Limits
 	To       Follower
 	Log      *slog.Logger
+
+	// Request replaces PSYNC, for a master that replies to another command in the same way.
+	Request []string
 }
 
 // Link is a connection to a master that is made again whenever it breaks.

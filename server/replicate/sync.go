@@ -97,6 +97,9 @@ func (s *session) sync(ctx context.Context) error {
 	if from.ID != "" {
 		words = []string{"PSYNC", from.ID, strconv.FormatInt(from.Offset+1, 10)}
 	}
+	if s.o.Request != nil {
+		words = s.o.Request
+	}
 	answer, err := s.ask(words...)
 	if err != nil {
 		return err

@@ -110,8 +110,9 @@ cmd/apptier: cmd/internal/logqueue cmd/apptier/internal client client/clientprom
 cmd/internal/load: internal/respconn protocol server/rdb server/value
 cmd/internal/progress:
 cmd/internal/backup: internal/respconn cmd/internal/load cmd/internal/progress protocol server/backup server/rdb
+cmd/internal/migrate: internal/respconn cmd/internal/load protocol server/command server/rdb server/replicate
 cmd/internal/bench: internal/loadgen protocol
-cmd/internal/cli: internal/respconn cmd/internal/bench cmd/internal/progress cmd/internal/node cmd/internal/load cmd/internal/backup server cluster cluster/secret eviction +server
+cmd/internal/cli: internal/respconn cmd/internal/bench cmd/internal/progress cmd/internal/node cmd/internal/load cmd/internal/backup cmd/internal/migrate server cluster cluster/secret eviction +server
 cmd:             cmd/internal/cli
 deploy:
 tests:           *

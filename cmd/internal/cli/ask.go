@@ -29,6 +29,7 @@ type target struct {
 	port                     uint16
 	pass                     string
 	endpoint                 endpoint // the address as the user gave it; flags override its credentials
+	ignoreEnvironment        bool     // the password is never taken from environment variables
 }
 
 // ofConnection marks the flags that all tools have in common.
@@ -126,6 +127,9 @@ func (t *target) username() string { return cmp.Or(t.user, t.endpoint.user) }
 // password returns the password from -a, --password-file, the URL or the environment, in that
 // order. It returns "" if there is none.
 func (t *target) password() (string, error) {
+	if t.ignoreEnvironment && t.passwordFile == "" {
+		return t.endpoint.password, nil
+	}
 	if t.pass != "" || t.passwordFile == "" {
 		return cmp.Or(t.pass, t.endpoint.password, os.Getenv("CACHED_PASSWORD"), os.Getenv("REDISCLI_AUTH")), nil
 	}

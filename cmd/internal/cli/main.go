@@ -52,6 +52,7 @@ func newRootCommand() *cobra.Command {
 		newBackupCommand(),
 		newRestoreCommand(),
 		newImportCommand(),
+		newMigrateCommand(),
 		newDoctorCommand(),
 		newSupportBundleCommand(),
 		newBenchCommand(),

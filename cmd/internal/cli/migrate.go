@@ -1,0 +1,179 @@
+package cli
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"os"
+	"os/signal"
+	"strings"
+	"sync"
+	"syscall"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/cachedserver/cached/cmd/internal/migrate"
+	"github.com/cachedserver/cached/cmd/internal/node"
+)
+
+func newMigrateCommand() *cobra.Command {
+	var o migrate.Options
+	from, to := migrationSide{flag: "from"}, migrationSide{flag: "to"}
+	cmd := &cobra.Command{
+		Use:   "migrate --from URL --to URL",
+		Short: "Move a running dataset to another server or cluster",
+		Long: `Copy all keys and functions from the source to the target, and then follow the source's writes.
+The source can be a server or cluster that runs Redis 7.0 or later, Valkey or this program. The
+target can be any of these except a Redis Cluster.
+
+When the target has caught up, type "compare" to compare the data, or "cutover" to finish. A
+cutover compares the data, pauses the source's writers until the target has all writes, and
+makes the source refuse writes. No application may use the target before the cutover.
+
+A URL has the form redis://[[user]:password@]host[:port], or rediss://... for TLS.`,
+		Example: `  cached migrate --from redis://old-host:6379 --to redis://new-host:6379
+  cached migrate --from rediss://old-host:6380 --from-password-file old.txt --to new-host --cutover`,
+		Args: cobra.NoArgs,
+	}
+	f := cmd.Flags()
+	addMigrationSideFlags(f, &from, &to)
+	f.BoolVar(&o.AutoCutover, "cutover", false, "cut over as soon as the target has caught up")
+	f.DurationVar(&o.MaxPause, "max-pause", 900*time.Millisecond, "abort a cutover that would pause the source's writers for longer than this `duration`")
+	f.BoolVar(&o.FlushTarget, "flush-target", false, "delete all keys and functions on the target instead of requiring an empty target")
+	f.BoolVar(&o.SkipSizeCheck, "skip-size-check", false, "start even if the source's data seems larger than the target's maxmemory")
+	f.BoolVar(&o.SkipUnsupported, "skip-unsupported", false, "list and leave out keys that cannot be migrated instead of stopping")
+	f.BoolVar(&o.Scan, "scan", false, "copy once with SCAN and DUMP, for a source that refuses PSYNC")
+	cmd.RunE = func(cmd *cobra.Command, _ []string) (err error) {
+		if o.Scan && o.AutoCutover {
+			return usageError("--scan makes a one-time copy, which has no cutover: remove --cutover")
+		}
+		if o.MaxPause < time.Millisecond {
+			return usageError("--max-pause must be at least 1ms")
+		}
+		if o.From, err = from.resolve(); err != nil {
+			return err
+		}
+		if o.To, err = to.resolve(); err != nil {
+			return err
+		}
+		return runMigration(o, streamsOf(cmd))
+	}
+	return cmd
+}
+
+// migrationSide holds the connection flags of the source or the target.
+type migrationSide struct {
+	target
+	flag, url string
+}
+
+func addMigrationSideFlags(f *pflag.FlagSet, from, to *migrationSide) {
+	f.StringVar(&from.url, "from", "", "`URL` or host:port of the source (any node of a cluster)")
+	f.StringVar(&from.passwordFile, "from-password-file", "", "`file` containing the password for the source")
+	f.StringVar(&from.authority, "from-cacert", "", "CA certificate `file` for verifying the source (default: the system CAs)")
+	f.StringVar(&from.cert, "from-cert", "", "client certificate `file`, if the source requires one")
+	f.StringVar(&from.key, "from-key", "", "private key `file` for --from-cert")
+	f.BoolVar(&from.insecure, "from-insecure", false, "skip verification of the source's certificate")
+	f.StringVar(&to.url, "to", "", "`URL` or host:port of the target (any node of a cluster)")
+	f.StringVar(&to.passwordFile, "to-password-file", "", "`file` containing the password for the target")
+	f.StringVar(&to.authority, "to-cacert", "", "CA certificate `file` for verifying the target (default: the system CAs)")
+	f.StringVar(&to.cert, "to-cert", "", "client certificate `file`, if the target requires one")
+	f.StringVar(&to.key, "to-key", "", "private key `file` for --to-cert")
+	f.BoolVar(&to.insecure, "to-insecure", false, "skip verification of the target's certificate")
+}
+
+func (s *migrationSide) resolve() (migrate.Endpoint, error) {
+	if s.url == "" {
+		return migrate.Endpoint{}, usageError("--" + s.flag + " is required")
+	}
+	e, err := parseEndpoint(s.url)
+	if err != nil {
+		return migrate.Endpoint{}, usageError(fmt.Sprintf("invalid --%s: %v", s.flag, err))
+	}
+	if e.database != 0 {
+		return migrate.Endpoint{}, usageError("all databases are migrated: remove the database number from --" + s.flag)
+	}
+	s.setEndpoint(e)
+	s.ignoreEnvironment = true // one side's password must not be sent to the other
+	return migrate.Endpoint{Addr: s.addr, Dial: s.dialSide}, nil
+}
+
+// dialSide is dialAny with errors that name the flags of this side.
+func (s *migrationSide) dialSide(addr string) (net.Conn, error) {
+	conn, err := s.dialAny(addr)
+	if err == nil {
+		return conn, nil
+	}
+	flag := "--" + s.flag
+	return nil, errors.New(strings.NewReplacer(
+		"set CACHED_PASSWORD or use --password-file (and --user for an ACL user)", "put it in the URL or use "+flag+"-password-file",
+		"Add --tls", "Use rediss://", "--addr", flag, "--password-file", flag+"-password-file",
+		"--cacert", flag+"-cacert", "--cert", flag+"-cert", "--key", flag+"-key",
+	).Replace(err.Error()))
+}
+
+func runMigration(o migrate.Options, std streams) error {
+	outliveReader()
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	defer stop()
+	context.AfterFunc(ctx, stop) // a second signal ends the process immediately
+	screen := &migrationScreen{streams: std, terminal: node.IsTerminal(std.err)}
+	o.Print, o.Progress = screen.print, screen.progress
+	if !o.Scan && !o.AutoCutover {
+		requests := make(chan migrate.Request)
+		o.Requests = requests
+		go readRequests(ctx, std.in, requests, screen) // a read of standard input cannot be interrupted
+	}
+	return migrate.Run(ctx, o)
+}
+
+func readRequests(ctx context.Context, in io.Reader, requests chan<- migrate.Request, screen *migrationScreen) {
+	for lines := bufio.NewScanner(in); lines.Scan(); {
+		switch request := migrate.Request(strings.TrimSpace(lines.Text())); request {
+		case "":
+		case migrate.Compare, migrate.Cutover:
+			select {
+			case requests <- request:
+			case <-ctx.Done():
+				return
+			}
+		default:
+			screen.print(fmt.Sprintf("Unknown request %q. Type %q or %q, or press Ctrl-C to stop.", request, migrate.Compare, migrate.Cutover))
+		}
+	}
+}
+
+// migrationScreen prints events to standard output and progress to standard error.
+type migrationScreen struct {
+	streams
+	terminal bool
+
+	mu    sync.Mutex // guards the outputs and shown
+	shown time.Time  // when the last progress line was written; zero after an event
+}
+
+func (s *migrationScreen) print(line string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	fmt.Fprintln(s.out, line)
+	s.shown = time.Time{}
+}
+
+// progress keeps the status on the line above the cursor, so that it does not erase typed input.
+// Without a terminal, it writes a line every five seconds.
+func (s *migrationScreen) progress(line string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	switch {
+	case s.terminal && !s.shown.IsZero():
+		fmt.Fprintf(s.err, "\0337\033[A\r\033[K%.79s\0338", line)
+	case s.terminal || time.Since(s.shown) >= 5*time.Second:
+		s.shown = time.Now()
+		fmt.Fprintln(s.err, line)
+	}
+}

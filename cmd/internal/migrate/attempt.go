@@ -1,0 +1,187 @@
+package migrate
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+// attempt is one full copy and the commands that follow it.
+type attempt struct {
+	*migration
+	ctx  context.Context
+	fail context.CancelCauseFunc // ends the attempt; the first cause is kept
+
+	source  *source
+	target  *target
+	replay  *replayer
+	skipped skippedKeys
+
+	began    time.Time
+	copied   atomic.Int64 // keys
+	caughtUp bool         // at least once
+}
+
+// attempt runs one attempt, and reports whether the target caught up during it.
+func (m *migration) attempt(ctx context.Context) (caughtUp bool, err error) {
+	a := &attempt{migration: m}
+	a.ctx, a.fail = context.WithCancelCause(ctx)
+	defer a.fail(nil)
+	if a.source, err = m.openSource(); err != nil {
+		return false, fmt.Errorf("source: %w", err)
+	}
+	defer a.source.close()
+	if a.target, err = m.openTarget(a.ctx); err != nil {
+		return false, fmt.Errorf("target: %w", err)
+	}
+	defer a.target.close()
+	if err := a.prepareTarget(); err != nil {
+		return false, err
+	}
+	a.began = time.Now()
+	m.printf("Copying %d keys (about %s) from %s to %s.", a.source.keys, megabytes(a.source.bytes), a.source.Addr, a.target.addr)
+	a.replay = newReplayer(a)
+	defer a.replay.stopTracking()
+	if m.Scan {
+		return false, a.copyByScan()
+	}
+	err = a.replicate()
+	return a.caughtUp, err
+}
+
+// replicate runs the links until the cutover or the first failure.
+func (a *attempt) replicate() error {
+	var work sync.WaitGroup
+	work.Go(a.replay.flushPeriodically)
+	work.Go(a.openLinks)
+	err := a.follow()
+	a.fail(err)
+	work.Wait()
+	a.closeLinks()
+	if err != nil {
+		return context.Cause(a.ctx)
+	}
+	return nil
+}
+
+// follow reports progress and serves the operator's requests.
+func (a *attempt) follow() error {
+	if err := a.awaitSnapshots(); err != nil {
+		return err
+	}
+	took := time.Since(a.began)
+	a.printf("Copied %d keys in %v (%.0f per second).", a.copied.Load(), took.Round(time.Millisecond), float64(a.copied.Load())/took.Seconds())
+	for !a.caughtUp {
+		lag, err := a.monitor()
+		if err != nil {
+			return err
+		}
+		a.caughtUp = lag < a.MaxPause/2
+	}
+	if a.AutoCutover {
+		return a.cutOverOnce()
+	}
+	a.printf("The target has caught up. Type %q to compare the data, or %q to compare it and cut over.", Compare, Cutover)
+	for {
+		select {
+		case <-a.ctx.Done():
+			return context.Cause(a.ctx)
+		case <-time.After(time.Second):
+			if _, err := a.monitor(); err != nil {
+				return err
+			}
+		case request := <-a.Requests:
+			if done, err := a.serve(request); done || err != nil {
+				return err
+			}
+		}
+	}
+}
+
+func (a *attempt) awaitSnapshots() error {
+	for shown := time.Now(); !a.source.loaded(); {
+		if err := sleep(a.ctx, 10*time.Millisecond); err != nil {
+			return err
+		}
+		if err := a.checkLinks(); err != nil {
+			return err
+		}
+		if time.Since(shown) < time.Second {
+			continue
+		}
+		shown = time.Now()
+		a.showCopyProgress()
+		if err := a.checkHealth(); a.ends(err) {
+			return err
+		}
+	}
+	return nil
+}
+
+func (a *attempt) showCopyProgress() {
+	n := a.copied.Load()
+	a.Progress(fmt.Sprintf("copying: %d of about %d keys, %.0f per second", n, a.source.keys, float64(n)/time.Since(a.began).Seconds()))
+}
+
+// monitor checks both sides and shows the lag, which is the time that the target needs to reach
+// the source's current offsets. It waits for at most one second.
+func (a *attempt) monitor() (lag time.Duration, err error) {
+	const unknown = time.Duration(1<<63 - 1)
+	if err := a.checkHealth(); a.ends(err) {
+		return 0, err
+	}
+	began := time.Now()
+	behind, err := a.catchUp(time.Second)
+	switch lag = time.Since(began); {
+	case a.ends(err):
+		return 0, err
+	case errors.Is(err, errBehind):
+		a.Progress(fmt.Sprintf("following: %d commands replayed, lag over 1s (%d bytes)", a.replay.count.Load(), behind))
+		return unknown, nil
+	case err != nil:
+		a.Progress(fmt.Sprintf("following: lag unknown: %v", err))
+		return unknown, sleep(a.ctx, time.Second)
+	}
+	a.Progress(fmt.Sprintf("following: %d commands replayed, lag %v (%d bytes)", a.replay.count.Load(), lag.Round(time.Millisecond), behind))
+	return lag, nil
+}
+
+func (a *attempt) checkHealth() error {
+	if err := a.replay.exclusively(a.target.checkCopy); err != nil {
+		return err
+	}
+	return a.source.checkTopology()
+}
+
+// ends reports whether err ends the attempt. Other errors, such as a failed query to the source,
+// leave the copy intact.
+func (a *attempt) ends(err error) bool {
+	return err != nil && (isPermanent(err) || a.ctx.Err() != nil)
+}
+
+// serve handles a request, and reports whether the migration is complete.
+func (a *attempt) serve(request Request) (done bool, err error) {
+	if request == Cutover {
+		err = a.cutOver()
+	} else {
+		_, err = a.compare()
+	}
+	if err != nil && !a.ends(err) {
+		a.printf("The %s was aborted: %v. The source accepts writes, and the target still follows it.", request, err)
+		return false, nil
+	}
+	return request == Cutover && err == nil, err
+}
+
+func (a *attempt) cutOverOnce() error {
+	err := a.cutOver()
+	if err != nil && !a.ends(err) {
+		return permanent("the cutover was aborted, and the source accepts writes: %w", err)
+	}
+	return err
+}
+
+func megabytes(n int64) string { return fmt.Sprintf("%.1f MiB", float64(n)/(1<<20)) }

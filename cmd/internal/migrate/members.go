@@ -1,0 +1,88 @@
+package migrate
+
+import (
+	"encoding/json"
+	"net"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/cachedserver/cached/protocol"
+)
+
+// members describes the nodes of a cached cluster. It is empty for any other server.
+type members struct {
+	Cluster string // id
+	Copies  int
+	Nodes   []struct {
+		ID, Host, State string
+		Port            int
+	}
+	Asked string // ID of the node that replied
+
+	tlsOffset int // added to the announced ports
+}
+
+func (n *node) members(info fields) (m members, err error) {
+	if info["cached_version"] == "" {
+		return m, nil
+	}
+	r, err := n.do("NODE", "STATUS")
+	if err != nil && strings.Contains(err.Error(), "standalone mode") {
+		return m, nil
+	} else if err != nil {
+		return m, err
+	}
+	if err := json.Unmarshal(r.Str, &m); err != nil {
+		return m, err
+	}
+	m.tlsOffset = n.tlsOffset(m)
+	return m, nil
+}
+
+// tlsOffset is the distance from the node's announced port to its tls-port, if n is connected to the
+// tls-port. Nodes announce only one port, so the others are assumed to have the same distance.
+func (n *node) tlsOffset(m members) int {
+	_, port, _ := net.SplitHostPort(n.addr)
+	r, err := n.do("CONFIG", "GET", "tls-port")
+	if err != nil || len(r.Elems) != 2 || string(r.Elems[1].Str) != port {
+		return 0
+	}
+	tlsPort, _ := protocol.ParseInt(r.Elems[1].Str)
+	for _, member := range m.Nodes {
+		if member.ID == m.Asked {
+			return int(tlsPort) - member.Port
+		}
+	}
+	return 0
+}
+
+// addr returns the address at which to connect to a node that announces the given port.
+func (m members) addr(host string, port int) string {
+	return net.JoinHostPort(host, strconv.Itoa(port+m.tlsOffset))
+}
+
+func (m members) addrs() (addrs []string) {
+	for _, n := range m.Nodes {
+		if n.State == "alive" {
+			addrs = append(addrs, m.addr(n.Host, n.Port))
+		}
+	}
+	return addrs
+}
+
+// withNew appends the addresses that known does not have yet.
+func withNew(known, addrs []string) []string {
+	for _, addr := range addrs {
+		if !slices.Contains(known, addr) {
+			known = append(known, addr)
+		}
+	}
+	return known
+}
+
+// total estimates the whole dataset's share of a per-node quantity.
+func (m members) total(perNode int64) int64 {
+	copies := max(m.Copies, 1)
+	return perNode * int64(max(len(m.addrs()), copies)) / int64(copies)
+}

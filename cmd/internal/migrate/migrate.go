@@ -1,0 +1,122 @@
+// Package migrate moves a running dataset from one Redis-protocol deployment to another.
+//
+// A migration attaches to the source as a replica, with one link per primary or partition. It
+// copies each link's snapshot to the target and then replays the link's commands. On request it
+// compares both sides (compare.go) and cuts over (cutover.go).
+//
+// No replayed command is ever sent twice. If the outcome of a command is unknown, or the source
+// cannot resume a link, the attempt ends, and the next attempt clears the target and copies
+// everything again. A marker key shows that the target's data is such a disposable copy
+// (target.go). The target must not expire keys by itself until the cutover (expiry.go).
+//
+// The package leaves the replication protocol to server/replicate, the storing of values to
+// cmd/internal/load, and credentials and TLS to its caller.
+package migrate
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/cachedserver/cached/cmd/internal/load"
+)
+
+// Endpoint is one side of a migration.
+type Endpoint struct {
+	Addr string
+	Dial load.Dial // also used for the other nodes of the deployment
+}
+
+// Request is an instruction from the operator.
+type Request string
+
+// The requests.
+const (
+	Compare Request = "compare"
+	Cutover Request = "cutover"
+)
+
+// Options configure a migration.
+type Options struct {
+	From, To Endpoint
+
+	FlushTarget     bool // delete the target's data instead of requiring an empty target
+	SkipSizeCheck   bool
+	SkipUnsupported bool // leave out the keys that the target rejects
+	Scan            bool // copy once with SCAN and DUMP, without following
+	AutoCutover     bool // cut over as soon as the target has caught up
+
+	MaxPause time.Duration // for which a cutover may pause the source's writers
+	Requests <-chan Request
+
+	Print    func(line string) // receives events; it is called from several goroutines
+	Progress func(line string) // receives a status line every second
+}
+
+// migration is the state that outlives an attempt.
+type migration struct {
+	Options
+	token       string   // the value of the marker key
+	sourceAddrs []string // all known nodes of the source
+	targetAddrs []string // all known nodes of the target
+	claimed     bool     // this process has written to the target
+	mayFlush    bool     // the target may be flushed even without a marker
+}
+
+// permanentError is a failure that another attempt would not fix.
+type permanentError struct{ error }
+
+func permanent(format string, args ...any) error {
+	return permanentError{fmt.Errorf(format, args...)}
+}
+
+func isPermanent(err error) bool { return errors.As(err, new(permanentError)) }
+
+// maxFailures limits consecutive attempts that fail before they catch up.
+const maxFailures = 6
+
+// Run migrates until the cutover is complete, a permanent error occurs or ctx is canceled.
+func Run(ctx context.Context, o Options) error {
+	m := &migration{Options: o, token: rand.Text(), sourceAddrs: []string{o.From.Addr}, targetAddrs: []string{o.To.Addr}, mayFlush: o.FlushTarget}
+	err := m.run(ctx)
+	if err != nil && m.claimed {
+		m.printf("The migration did not finish. Do not use the target: it holds an incomplete copy, which the next run of this command replaces.")
+	}
+	return err
+}
+
+func (m *migration) run(ctx context.Context) error {
+	for failures := 0; ; failures++ {
+		caughtUp, err := m.attempt(ctx)
+		if caughtUp {
+			failures = 0
+		}
+		switch {
+		case err == nil:
+			return nil
+		case ctx.Err() != nil:
+			return context.Cause(ctx)
+		case isPermanent(err) || !m.claimed:
+			return err
+		case failures+1 == maxFailures:
+			return fmt.Errorf("%d attempts in a row failed; the last error was: %w", maxFailures, err)
+		}
+		m.printf("Copying again from the start: %v", err)
+		if err := sleep(ctx, time.Second/2<<failures); err != nil {
+			return err
+		}
+	}
+}
+
+func (m *migration) printf(format string, args ...any) { m.Print(fmt.Sprintf(format, args...)) }
+
+func sleep(ctx context.Context, d time.Duration) error {
+	select {
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	case <-time.After(d):
+		return nil
+	}
+}

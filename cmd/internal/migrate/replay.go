@@ -1,0 +1,312 @@
+package migrate
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/cachedserver/cached/protocol"
+	"github.com/cachedserver/cached/server/command"
+	"github.com/cachedserver/cached/server/replicate"
+)
+
+// replayer sends the commands of all links to the target, in pipelines on one connection.
+//
+// It drops MULTI and EXEC: no client reads the target before the cutover, a link's offset only
+// moves past whole transactions, and a failure discards the whole copy. A cached cluster keeps
+// pipelined commands in order only if they share a key, so a command that affects keys that it
+// does not name is sent alone.
+type replayer struct {
+	a     *attempt
+	table *command.Table
+	count atomic.Int64 // commands that the target has applied
+
+	mu      sync.Mutex // guards the fields below and the target's connection
+	batch   batch
+	pending []pendingCommand // one for each command in batch
+	db      int              // selected at the end of batch
+	sealed  bool             // the cutover has happened; commands are ignored
+	watched map[string]bool  // names that the comparison is reading; true: a command has mentioned it
+	holds   holds
+}
+
+// pendingCommand describes a command for an error message.
+type pendingCommand struct {
+	name string
+	key  dbKey
+	kind commandKind
+}
+
+type commandKind int
+
+const (
+	keyCommand commandKind = iota
+	keylessCommand
+	libraryDeletion // every primary of a Redis Cluster sends its own
+)
+
+const (
+	batchCommands = 2048
+	batchBytes    = 1 << 20
+	flushInterval = 5 * time.Millisecond
+)
+
+func newReplayer(a *attempt) *replayer {
+	table, err := command.NewTable(command.Data())
+	if err != nil {
+		panic(err) // the table is constant
+	}
+	return &replayer{a: a, table: table, holds: holds{horizon: holdAll}}
+}
+
+// locked runs f with the lock held. An error from f ends the attempt, because the state of the
+// target is then unknown.
+func (r *replayer) locked(f func() error) error {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.a.ctx.Err() == nil {
+		if err := f(); err != nil {
+			r.a.fail(err)
+		}
+	}
+	return context.Cause(r.a.ctx)
+}
+
+// exclusively is like locked, but first flushes, so that f may use the target's connection.
+func (r *replayer) exclusively(f func() error) error {
+	return r.locked(func() error {
+		if err := r.flush(); err != nil {
+			return err
+		}
+		return f()
+	})
+}
+
+func (r *replayer) flushPeriodically() {
+	for sleep(r.a.ctx, flushInterval) == nil && r.locked(r.flush) == nil {
+	}
+}
+
+// addAll adds one command or transaction of a link.
+func (r *replayer) addAll(from *shard, db int, commands [][][]byte) (err error) {
+	if r.sealed {
+		return nil
+	}
+	for _, args := range commands {
+		switch name := string(args[0]); {
+		case name == "SELECT":
+			db, err = strconv.Atoi(string(args[1]))
+		case name == replicate.Record && len(args) == 2:
+			err = replicate.Entries(args[1], func(e *protocol.Entry) error { return r.addEntry(from, e) })
+		case strings.HasPrefix(name, "-"):
+			err = fmt.Errorf("%s reported: %s", from.node.addr, bytes.Join(args, []byte(" "))[1:])
+		default:
+			err = r.translate(from, db, args)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// addEntry adds a journal entry of a standalone cached node, in which times can be relative.
+func (r *replayer) addEntry(from *shard, e *protocol.Entry) error {
+	for _, args := range e.Commands {
+		if cmd, err := r.table.Resolve(args); err == nil {
+			args = command.PlainAtSource(cmd, args, e.Now)
+		}
+		if err := r.translate(from, int(e.DB), args); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (r *replayer) translate(from *shard, db int, args [][]byte) error {
+	commands, changed, err := replicate.Translate(args)
+	if err != nil {
+		return r.a.unsupported(db, r.firstKey(args), err.Error())
+	}
+	if !changed {
+		return r.add(from, db, args)
+	}
+	for _, args := range commands {
+		if err := r.add(from, db, args); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (r *replayer) add(from *shard, db int, args [][]byte) error {
+	name := strings.ToUpper(string(args[0]))
+	switch name {
+	case "PUBLISH", "SPUBLISH", "SCRIPT":
+		return nil
+	case "FUNCTION":
+		return r.addFunction(from, args)
+	case "FLUSHALL", "FLUSHDB", "SWAPDB":
+		return r.addKeyspaceCommand(name, db, args)
+	}
+	if cmd := r.table.Lookup(args[0]); cmd != nil && cmd.Group == "read-through" {
+		return r.a.unsupported(db, r.firstKey(args), readThroughReason)
+	}
+	r.noteWatched(args)
+	args, err := r.holdExpiry(name, db, args)
+	switch {
+	case err != nil || args == nil:
+		return err
+	case name == "SORT": // BY and GET read keys by pattern
+		return r.sendAlone(db, args)
+	}
+	return r.enqueue(db, args)
+}
+
+func (r *replayer) addFunction(from *shard, args [][]byte) error {
+	if len(args) < 2 || from.partition != "" && from.partition != "0" {
+		return nil
+	}
+	switch strings.ToUpper(string(args[1])) {
+	case "LOAD":
+		args = append(words("FUNCTION", "LOAD", "REPLACE"), args[len(args)-1])
+	case "RESTORE":
+		if len(args) == 3 || bytes.EqualFold(args[3], []byte("APPEND")) {
+			args = append(slices.Clip(args[:3]), []byte("REPLACE"))
+		}
+	}
+	return r.sendAlone(r.db, args)
+}
+
+// addKeyspaceCommand replays FLUSHALL, FLUSHDB or SWAPDB, and puts the marker back.
+func (r *replayer) addKeyspaceCommand(name string, db int, args [][]byte) error {
+	if len(r.a.source.shards) > 1 {
+		return fmt.Errorf("the source ran %s, which each of its shards applies at a different point", name)
+	}
+	if name == "SWAPDB" && (r.holds.tracked != nil || len(r.a.skipped.all()) > 0) {
+		return fmt.Errorf("the source ran SWAPDB during the cutover, or after keys were skipped")
+	}
+	for key := range r.watched { // order: all are marked
+		r.watched[key] = true
+	}
+	r.a.mayFlush = true
+	for _, step := range []struct {
+		db   int
+		args [][]byte
+	}{{0, words("DEL", markerKey)}, {db, args}, {0, words("SET", markerKey, r.a.token)}} {
+		if err := r.sendAlone(step.db, step.args); err != nil {
+			return err
+		}
+	}
+	r.a.mayFlush = r.a.FlushTarget
+	return nil
+}
+
+// noteWatched treats every argument as a key, which is safe and also covers unknown commands.
+func (r *replayer) noteWatched(args [][]byte) {
+	if len(r.watched) == 0 {
+		return
+	}
+	for _, arg := range args[1:] {
+		if touched, ok := r.watched[string(arg)]; ok && !touched {
+			r.watched[string(arg)] = true
+		}
+	}
+}
+
+// firstKey returns the first key of a command. For an unknown command it guesses.
+func (r *replayer) firstKey(args [][]byte) string {
+	if cmd, err := r.table.Resolve(args); err == nil {
+		var room [4][]byte
+		if keys := cmd.KeysOf(args, room[:0]); len(keys) > 0 {
+			return string(keys[0])
+		}
+	}
+	return string(args[min(1, len(args)-1)])
+}
+
+func (r *replayer) sendAlone(db int, args [][]byte) error {
+	if err := r.flush(); err != nil {
+		return err
+	}
+	if err := r.enqueue(db, args); err != nil {
+		return err
+	}
+	return r.flush()
+}
+
+func (r *replayer) enqueue(db int, args [][]byte) error {
+	if r.batch.n == 0 {
+		r.db = r.a.target.db
+	}
+	if db != r.db {
+		r.batch.add("SELECT", strconv.Itoa(db))
+		r.pending, r.db = append(r.pending, pendingCommand{name: "SELECT " + strconv.Itoa(db), kind: keylessCommand}), db
+	}
+	r.batch.out.Array(len(args))
+	for _, arg := range args {
+		r.batch.out.Bulk(arg)
+	}
+	r.batch.n++
+	r.pending = append(r.pending, r.describe(db, args))
+	if r.batch.n >= batchCommands || r.batch.out.Len() >= batchBytes {
+		return r.flush()
+	}
+	return nil
+}
+
+func (r *replayer) describe(db int, args [][]byte) pendingCommand {
+	p := pendingCommand{name: strings.ToUpper(string(args[0])), key: dbKey{db, r.firstKey(args)}}
+	switch {
+	case p.name == "FUNCTION" && strings.EqualFold(p.key.name, "DELETE"):
+		p.kind = libraryDeletion
+	case p.name == "FUNCTION" || p.name == "FLUSHALL" || p.name == "FLUSHDB" || p.name == "SWAPDB":
+		p.kind = keylessCommand
+	}
+	return p
+}
+
+// flush sends the batch and checks the replies.
+func (r *replayer) flush() error {
+	if r.batch.n > 0 {
+		if err := r.a.target.pipeline(&r.batch, r.checkReply); err != nil {
+			return err
+		}
+		r.a.target.db = r.db
+		r.count.Add(int64(r.batch.n))
+		r.batch.n, r.pending = 0, r.pending[:0]
+		r.batch.out.Advance(r.batch.out.Len())
+		r.batch.out.Shrink(2 * batchBytes)
+	}
+	return r.checkReleased()
+}
+
+func (r *replayer) checkReply(i int, reply protocol.Reply) error {
+	err := replyError(reply)
+	switch p := r.pending[i]; {
+	case err == nil:
+		return nil
+	case p.kind == keyCommand:
+		return r.a.rejected(p.key.db, p.key.name, p.name, err.Error())
+	case p.kind == libraryDeletion && strings.Contains(err.Error(), "not found"):
+		return nil
+	case isTransient(err.Error()):
+		return fmt.Errorf("the target replied to %s with: %w", p.name, err)
+	default:
+		return permanent("the target replied to %s with: %w", p.name, err)
+	}
+}
+
+func words(texts ...string) [][]byte {
+	args := make([][]byte, len(texts))
+	for i, text := range texts {
+		args[i] = []byte(text)
+	}
+	return args
+}

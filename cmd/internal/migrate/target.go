@@ -1,0 +1,194 @@
+package migrate
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/cachedserver/cached/protocol"
+)
+
+// markerKey exists in database 0 of the target from before the first copied key until the end of
+// the cutover. It permits a later run to delete the target's data. Its value identifies the
+// process, so that the older of two concurrent migrations stops.
+const markerKey = "cached:migrate:incomplete"
+
+// target is the connection over which commands are replayed.
+type target struct {
+	node
+	addrs    []string // the connected node first
+	token    string
+	id       string // of the cached cluster, or else of the process
+	valkey   bool
+	capacity int64         // bytes; 0: unlimited
+	evicted  int64         // evicted_keys when the copy began
+	skew     time.Duration // the target's clock minus ours
+}
+
+// openTarget connects to the first reachable node. The connection closes when ctx ends.
+func (m *migration) openTarget(ctx context.Context) (t *target, err error) {
+	dial := func(addr string) (net.Conn, error) {
+		if ctx.Err() != nil {
+			return nil, context.Cause(ctx)
+		}
+		conn, err := m.To.Dial(addr)
+		if err == nil {
+			context.AfterFunc(ctx, func() { conn.Close() })
+		}
+		return conn, err
+	}
+	for _, addr := range m.targetAddrs {
+		t = &target{node: node{addr: addr, dial: dial}, token: m.token}
+		if err = t.identify(); err == nil {
+			m.targetAddrs = withNew(m.targetAddrs, t.addrs)
+			return t, nil
+		}
+		t.close()
+	}
+	return nil, err
+}
+
+func (t *target) identify() error {
+	info, err := t.info()
+	if err != nil {
+		return err
+	}
+	if info["cached_version"] == "" && mode(info) != "standalone" {
+		return permanent("%s runs in %s mode: the target must be cached or a single Redis primary", t.addr, mode(info))
+	}
+	cluster, err := t.members(info)
+	if err != nil {
+		return err
+	}
+	t.addrs = append([]string{t.addr}, cluster.addrs()...)
+	t.id, t.valkey = cmp.Or(cluster.Cluster, info["run_id"]), info["valkey_version"] != ""
+	t.capacity, t.evicted = cluster.total(info.int("maxmemory")), info.int("evicted_keys")
+	r, err := t.do("TIME")
+	if len(r.Elems) == 2 {
+		seconds, _ := protocol.ParseInt(r.Elems[0].Str)
+		micros, _ := protocol.ParseInt(r.Elems[1].Str)
+		t.skew = time.Until(time.Unix(seconds, micros*1000))
+	}
+	return err
+}
+
+// now returns the time on the target's clock.
+func (t *target) now() time.Time { return time.Now().Add(t.skew) }
+
+// prepareTarget checks the target, and leaves it empty except for the marker.
+func (a *attempt) prepareTarget() error {
+	t := a.target
+	if err := a.checkDistinct(); err != nil {
+		return err
+	}
+	if !a.SkipSizeCheck && t.capacity > 0 && a.source.bytes > t.capacity {
+		return permanent("the source has about %s of data, but the target's maxmemory allows only %s: raise maxmemory, or use --skip-size-check",
+			megabytes(a.source.bytes), megabytes(t.capacity))
+	}
+	if err := a.checkDatabases(); err != nil {
+		return err
+	}
+	if err := a.clearTarget(); err != nil {
+		if strings.Contains(err.Error(), "NOREPLICAS") || strings.Contains(err.Error(), "READONLY") {
+			return permanent("the target refuses writes (%w). If it was the source of an earlier migration, first run the undo commands that the cutover printed", err)
+		}
+		return err
+	}
+	return nil
+}
+
+// checkDistinct prevents --flush-target from deleting the source.
+func (a *attempt) checkDistinct() error {
+	if a.source.id != "" && a.source.id == a.target.id {
+		return permanent("%s and %s are the same server or cluster", a.From.Addr, a.To.Addr)
+	}
+	return nil
+}
+
+func (a *attempt) checkDatabases() error {
+	for _, n := range a.source.primaries() {
+		used, _, err := n.databases()
+		if err != nil {
+			return err
+		}
+		used = append(used, 0)
+		if err := a.target.use(slices.Max(used)); isReply(err) {
+			return permanent("the source uses database %d, but %w: raise the target's databases setting", slices.Max(used), err)
+		} else if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (a *attempt) clearTarget() error {
+	t := a.target
+	marker, err := t.in(0, "GET", markerKey)
+	if err != nil {
+		return err
+	}
+	_, keys, err := t.databases()
+	if err != nil {
+		return err
+	}
+	libraries, err := t.libraries()
+	marked := len(marker.Str) > 0
+	switch {
+	case err != nil:
+		return err
+	case marked && a.claimed && string(marker.Str) != a.token:
+		return errTakenOver
+	case marked && !a.claimed:
+		a.printf("The target holds the incomplete copy of an earlier migration. Copying again from the start.")
+	case !marked && !a.mayFlush && keys+int64(len(libraries)) > 0:
+		return permanent("the target is not empty (keys: %d, function libraries: %d): use --flush-target to delete its data", keys, len(libraries))
+	}
+	// An interrupted FLUSHALL can delete the marker and leave other keys.
+	a.mayFlush = true
+	if marked || keys > 0 || len(libraries) > 0 {
+		if err := t.flushAll(); err != nil {
+			return err
+		}
+	}
+	if _, err := t.do("SET", markerKey, a.token); err != nil {
+		return err
+	}
+	a.claimed, a.mayFlush = true, a.FlushTarget
+	return nil
+}
+
+func (t *target) flushAll() error {
+	if _, err := t.do("FUNCTION", "FLUSH"); err != nil {
+		return err
+	}
+	_, err := t.do("FLUSHALL", "SYNC")
+	return err
+}
+
+var errTakenOver = permanentError{errors.New("another cached migrate is now writing to the target")}
+
+// checkCopy returns an error if the target has lost part of the copy.
+func (t *target) checkCopy() error {
+	stats, err := t.info("stats")
+	if err != nil {
+		return err
+	}
+	if n := stats.int("evicted_keys") - t.evicted; n > 0 {
+		return permanent("the data does not fit: the target evicted %d keys. Raise its maxmemory and run the command again", n)
+	}
+	marker, err := t.in(0, "GET", markerKey)
+	switch {
+	case err != nil:
+		return err
+	case len(marker.Str) == 0:
+		return fmt.Errorf("the target lost data, including the key %q", markerKey)
+	case string(marker.Str) != t.token:
+		return errTakenOver
+	}
+	return nil
+}
