@@ -1,0 +1,2 @@
+// Package migration tests cached migrate with real servers on both sides.
+package migration
