@@ -1,5 +1,5 @@
 .DEFAULT_GOAL := help
-.PHONY: help build release run test test-long test-apptier test-root race fuzz bench pgo sim docs soak chaos outages applications clients programs seeds proof peers differential writerules settings
+.PHONY: help build release run test test-long test-apptier test-root race fuzz bench pgo sim docs soak chaos outages applications sentinel clients programs seeds proof peers differential writerules settings
 
 help: ## Show this list
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | awk -F':.*## ' '{printf "  make %-12s %s\n", $$1, $$2}'
@@ -45,7 +45,7 @@ fuzz: ## Fuzz each parser for 30 s
 PEERS = redis-server redis-tools memcached prometheus chromium postgresql haproxy nginx systemd
 # Programs that Debian lacks or has only in older versions. Each is installed from conda-forge in its own directory.
 NEWER = redis-server valkey-server kubernetes-helm
-APPLICATIONS = python3-celery python3-redis python3-rq python3-django-redis python3-channels-redis ruby-sidekiq rspamd php-cli php-redis php-symfony-cache
+APPLICATIONS = python3-celery python3-redis python3-rq python3-django-redis python3-channels-redis ruby-sidekiq rspamd php-cli php-redis php-symfony-cache php-predis
 # Debian's npm conflicts with other distributions of Node.js.
 APPLICATIONS += $(shell command -v npm >/dev/null || echo nodejs npm)
 PEERS_DIR = $${XDG_CACHE_HOME:-$$HOME/.cache}/cached-peers
@@ -95,6 +95,9 @@ outages: ## Measure write downtime per fault (OUTAGES=20 runs, OUTAGES_FAULTS="k
 
 applications: ## Test the frameworks in docs/frameworks.md during failovers
 	$(SOME) applications -timeout 20m
+
+sentinel: ## Test Sentinel clients under each fault, and compare with Redis 8 (requires root; SENTINEL_RUNS=3)
+	TESTS=applications SENTINEL_RUNS=$${SENTINEL_RUNS:-3} $(SOME) -timeout 60m -run TestSentinelFaults -v ./tests/applications
 
 clients: ## Run the go-redis test suite against a node and a cluster (requires root)
 	$(SOME) clients -timeout 20m

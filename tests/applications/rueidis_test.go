@@ -13,13 +13,19 @@ import (
 func TestRueidis(t *testing.T) {
 	suite.Applications(t)
 	t.Parallel()
+	app := buildCompat(t, "rueidisapp")
+	newDeployment(t, "--port-mode", "standalone").run(t.TempDir(), nil, app)
+}
+
+// buildCompat builds a program of the compat module and returns its path.
+func buildCompat(t *testing.T, name string) string {
+	t.Helper()
 	if out, err := exec.Command("go", "-C", "../compat", "mod", "download").CombinedOutput(); err != nil {
-		missing(t, "cannot download rueidis: %v: %s", err, out)
+		missing(t, "cannot download the Go clients: %v: %s", err, out)
 	}
-	dir := t.TempDir()
-	app := filepath.Join(dir, "rueidisapp")
-	if out, err := exec.Command("go", "-C", "../compat", "build", "-o", app, "./rueidisapp").CombinedOutput(); err != nil {
+	app := filepath.Join(t.TempDir(), name)
+	if out, err := exec.Command("go", "-C", "../compat", "build", "-o", app, "./"+name).CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
-	newDeployment(t, "--port-mode", "standalone").run(dir, nil, app)
+	return app
 }
