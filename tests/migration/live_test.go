@@ -106,6 +106,21 @@ func TestFailuresNeitherLoseNorRepeatAnIncrement(t *testing.T) {
 	target.expect("EXISTS deleted", "0")
 }
 
+func TestAKilledSourceNodeCopiesAgain(t *testing.T) {
+	suite.Long(t)
+	t.Parallel()
+	cluster, to := startCluster(t), startStandalone(t)
+	w := startWriters(t, cluster.Node(1).Addr())
+	m := migrate(t, cluster.Node(0).Addr(), to, patient)
+	m.await("caught up")
+	cluster.Node(0).Kill()
+	m.await("Copying again")
+	m.await("caught up")
+	w.awaitProgress(t)
+	m.cutOver()
+	w.expectExact(dial(t, to))
+}
+
 func TestALinkThatCannotResumeCopiesAgain(t *testing.T) {
 	suite.Long(t)
 	t.Parallel()
