@@ -104,7 +104,7 @@ func TestASubscriberSeesEachAcknowledgedRunOnce(t *testing.T) {
 func TestAFencedLeaderRefusesForwardedWrites(t *testing.T) {
 	afar(t, func(t *testing.T, f *fake, leader *node) {
 		leader.log.SetFenced(true)
-		for _, line := range []string{"INCR old", "SPOP s", "BLPOP l 0", "FLUSHALL"} {
+		for _, line := range []string{"INCR old", "SPOP s", "BLPOP l 1", "FLUSHALL"} {
 			if got := f.client(1).do(line); got != "-"+string(shard.ErrFenced) {
 				t.Errorf("%s: %s", line, got)
 			}

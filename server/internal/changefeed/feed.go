@@ -15,7 +15,7 @@ import (
 const (
 	pingInterval = time.Second
 	// drainTimeout is how long the reader of an ended feed has to read the buffered commands and the error.
-	drainTimeout = 2 * time.Second
+	drainTimeout = 10 * time.Second
 	// limitInterval is how many bytes a feed may grow by between checks of the memory limit.
 	limitInterval = 64 << 10
 )
