@@ -51,7 +51,7 @@ func runFeedModel(t *testing.T, seed uint64, spec peer.Spec, groups []string) {
 	}
 	var feeds feedCopy
 	for round := 0; round < 2 && !t.Failed(); round++ {
-		harness.Must(t, source, "CONFIG", "SET", "maxmemory", feedMemory)
+		setMaxMemory(t, c, feedMemory)
 		fillUntilEviction(t, source, round)
 		var wg sync.WaitGroup
 		for _, w := range writers {
@@ -64,9 +64,10 @@ func runFeedModel(t *testing.T, seed uint64, spec peer.Spec, groups []string) {
 			openFeed(t, p).conn.Close()
 		}
 		wg.Wait()
-		harness.Must(t, source, "CONFIG", "SET", "maxmemory", "1gb") // evictions would disturb the comparison
+		setMaxMemory(t, c, "1gb")
+		want := describeAfterEvictions(t, source)
 		feeds.catchUp(t)
-		expectSameData(t, target, source)
+		expectData(t, target, want)
 	}
 }
 
@@ -79,6 +80,28 @@ func settledCluster(t *testing.T, args ...string) *testcluster.Cluster {
 		t.Fatal(err)
 	}
 	return c
+}
+
+func setMaxMemory(t *testing.T, c *testcluster.Cluster, size string) {
+	t.Helper()
+	for _, n := range c.Nodes() {
+		harness.Must(t, n.Client(t), "CONFIG", "SET", "maxmemory", size)
+	}
+}
+
+// describeAfterEvictions waits until two descriptions agree. Leaders learn of a higher limit with a delay.
+func describeAfterEvictions(t *testing.T, c *peer.Client) map[string]string {
+	t.Helper()
+	var previous map[string]string
+	for range 10 {
+		data := describeData(t, c)
+		if maps.Equal(data, previous) {
+			return data
+		}
+		previous = data
+	}
+	t.Fatal("the data keeps changing without writers")
+	return nil
 }
 
 var feedFiller = strings.Repeat("0123456789", 2000)
@@ -172,9 +195,9 @@ func (w *feedWriter) step() [][]string {
 	return [][]string{w.call(), w.call(), {"INCR", counter()}}
 }
 
-func expectSameData(t *testing.T, target, source *peer.Client) {
+func expectData(t *testing.T, target *peer.Client, want map[string]string) {
 	t.Helper()
-	got, want := describeData(t, target), describeData(t, source)
+	got := describeData(t, target)
 	for _, key := range slices.Sorted(maps.Keys(want)) {
 		if got[key] != want[key] {
 			t.Errorf("%s is\n%.600s, want\n%.600s", key, got[key], want[key])

@@ -241,5 +241,5 @@ func TestFeedEndsWithItsLeader(t *testing.T) {
 	harness.Must(t, source, "FEED", "UNFENCE")
 	harness.Must(t, source, "INCR", "a")
 	feeds.catchUp(t)
-	expectSameData(t, target, source)
+	expectData(t, target, describeData(t, source))
 }
