@@ -18,7 +18,8 @@ import (
 
 var megabytes = flag.Int("megabytes", 0, "measure a migration of this many MB")
 
-// TestMeasureMemoryAndRate produces the table in docs/migration.md.
+// TestMeasureMemoryAndRate logs the peak memory and the copy rate of a migration, and the time that
+// cached restore needs for the same data.
 func TestMeasureMemoryAndRate(t *testing.T) {
 	if *megabytes == 0 {
 		t.Skip("add -megabytes to measure")
