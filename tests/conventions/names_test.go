@@ -28,6 +28,7 @@ type known struct {
 
 // foreign are names of other programs that documents show.
 var foreign = []string{
+	"down-after-milliseconds", "failover-timeout", // Redis Sentinel
 	"rdb", "replica", "functions-rdb", // flags of redis-cli
 	"to",                                          // what --addr was called, and still may be
 	"help",                                        // declared by cobra
