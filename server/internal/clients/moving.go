@@ -4,6 +4,7 @@ import (
 	"context"
 	"net"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/cachedserver/cached/cluster"
@@ -121,8 +122,8 @@ func (r *Registry) notifyMoving(c Client, d *Description, others []cluster.NodeI
 		return false
 	}
 	addr := r.moveTo(c.Settings(), d, &others[d.ID%uint64(len(others))])
-	if addr == "" && r.o.Config.Int("sentinel-port") != 0 {
-		return false // a Sentinel client has no address to return to, and node-redis exits on null
+	if addr == "" && (r.o.Config.Int("sentinel-port") != 0 || !acceptsNull(c.Settings(), d.LibName)) {
+		return false // a Sentinel client has no address to return to
 	}
 	var w protocol.Writer
 	w.SetProto(3)
@@ -138,6 +139,12 @@ func (r *Registry) notifyMoving(c Client, d *Description, others []cluster.NodeI
 	b, _ := w.Bytes()
 	c.Push(b)
 	return true
+}
+
+// acceptsNull reports whether a client survives MOVING without an address. node-redis asserts that it
+// has asked for none, and the failed assertion ends the application.
+func acceptsNull(s *Settings, library string) bool {
+	return !s.has(movesByIP) && !s.has(movesByName) || !strings.HasPrefix(library, "node-redis")
 }
 
 // moveTo returns a node's address in the form that the client asked for. It returns "" if there

@@ -19,3 +19,14 @@ func TestMovingNamesOnlyReachableNodesByDefault(t *testing.T) {
 		}
 	}
 }
+
+func TestNodeRedisGetsNullOnlyIfItAskedForNoAddress(t *testing.T) {
+	var none, byIP Settings
+	byIP.set(movesByIP, true)
+	if acceptsNull(&byIP, "node-redis(app)") {
+		t.Error("node-redis gets null although it asked for an address")
+	}
+	if !acceptsNull(&none, "node-redis") || !acceptsNull(&byIP, "go-redis(,go1.26)") {
+		t.Error("a client that handles null is not notified")
+	}
+}
