@@ -228,6 +228,8 @@ func failoverAndJoin(t *testing.T, f *testcluster.Cluster, loads []load) {
 	awaitFiles(t, flag, len(loads))
 	programs := clis(t, f.Node(0).ClusterAddr())
 	f.Node(1).Kill()
+	// Until a node has seen the connection close, it redirects to the dead node, and redis-cli then stays there.
+	awaitSlots(t, f, "the survivors to notice the kill", 20*time.Second, func([]slotRange) bool { return true })
 	meanwhile(t, programs, func() {
 		awaitSlots(t, f, "other leader for what the dead one led", 20*time.Second, func(ranges []slotRange) bool {
 			return leading(ranges) == 2 && mastersLive(f)
