@@ -60,5 +60,10 @@ func (t Type) Portable() bool {
 	return t == typeString || t == typeIntSet || t == typeHashPack || t == typeZSetPack
 }
 
+// HasFieldExpiry reports whether t is a hash whose fields can have expiry times.
+func (t Type) HasFieldExpiry() bool {
+	return t == typeHashFields || t == typeHashFieldsLP || t == typeValkeyFields
+}
+
 // RawPortable is like Raw for a Portable type, but the payload has the version of Redis 7.0.
 func (r *Reader) RawPortable(dst []byte) ([]byte, error) { return r.raw(dst, Version) }

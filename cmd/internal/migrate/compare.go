@@ -20,8 +20,10 @@ type comparison struct {
 	busy      []dbKey // small busy keys, up to maxBusy
 	busyBytes int64
 	unchecked int64 // busy keys that are not in busy
+	recopied  int   // hashes; see fieldexpiry.go
 	different int64
 	examples  []string // of different
+	fenced    bool     // the source refuses writes, and the target has all of them
 	took      time.Duration
 	shown     time.Time // when progress was last reported
 }
@@ -52,6 +54,9 @@ func (a *attempt) compare() (*comparison, error) {
 		return nil, err
 	}
 	c.took = time.Since(began)
+	if c.recopied > 0 {
+		a.printf("Copied %d hashes again because they differed. A hash field can expire on the target before its renewal arrives.", c.recopied)
+	}
 	a.printf("Compared %d keys in %v and found no differences. %d keys changed too often to be compared.",
 		c.keys, c.took.Round(time.Millisecond), int64(len(c.busy))+c.unchecked)
 	return c, nil
@@ -66,9 +71,13 @@ func (c *comparison) compareSourcePage(db int, keys []string) error {
 		}
 	}
 	c.keys += int64(len(keys))
-	suspects, _, err := c.mismatches(db, keys, 0)
+	differ, err := c.mismatches(db, keys, 0)
 	if err != nil {
 		return err
+	}
+	var suspects []string
+	for _, m := range differ {
+		suspects = append(suspects, m.key)
 	}
 	return c.recheck(db, suspects, compareTimeout)
 }
@@ -109,11 +118,17 @@ func (c *comparison) byOwner(keys []string, visit func(*node, []string) error) e
 	return nil
 }
 
-// mismatches returns the keys that differ, and the memory usage of all keys on the source. With a
-// timeout, it lets the target catch up between the two reads.
-func (c *comparison) mismatches(db int, keys []string, timeout time.Duration) (differ []string, sizes map[string]int64, err error) {
+// mismatch is a key that differs between the source and the target.
+type mismatch struct {
+	key    string
+	size   int64 // memory usage on the source
+	isHash bool  // on either side
+}
+
+// mismatches returns the keys that differ. With a timeout, it lets the target catch up between the two reads.
+func (c *comparison) mismatches(db int, keys []string, timeout time.Duration) (differ []mismatch, err error) {
 	keys = slices.DeleteFunc(slices.Clone(keys), func(key string) bool { return c.skipped.has(dbKey{db, key}) })
-	sizes = make(map[string]int64, len(keys))
+	sizes := make(map[string]int64, len(keys))
 	want, got := make(map[string]digest, len(keys)), make(map[string]digest, len(keys))
 	err = c.byOwner(keys, func(n *node, keys []string) error {
 		if err := n.readSizes(db, keys, sizes); err != nil {
@@ -130,10 +145,10 @@ func (c *comparison) mismatches(db int, keys []string, timeout time.Duration) (d
 	now := time.Now()
 	for _, key := range keys {
 		if !want[key].matches(got[key], now) {
-			differ = append(differ, key)
+			differ = append(differ, mismatch{key, sizes[key], want[key].isHash || got[key].isHash})
 		}
 	}
-	return differ, sizes, err
+	return differ, err
 }
 
 // recheck sorts keys into equal, different and busy.
@@ -141,35 +156,39 @@ func (c *comparison) recheck(db int, keys []string, timeout time.Duration) error
 	if len(keys) == 0 {
 		return nil
 	}
-	watched := make(map[string]bool, len(keys))
-	for _, key := range keys {
-		watched[key] = false
-	}
-	c.replay.watch(watched)
-	differ, sizes, err := c.mismatches(db, keys, timeout)
+	changed := c.replay.watch(keys)
+	differ, err := c.mismatches(db, keys, timeout)
 	c.replay.watch(nil)
 	if err != nil {
 		return err
 	}
-	for _, key := range differ {
-		switch k := (dbKey{db, key}); {
-		case !watched[key]:
+	var hashes []mismatch
+	for _, m := range differ {
+		switch k := (dbKey{db, m.key}); {
+		case m.isHash && c.replay.fieldsExpire.Load():
+			hashes = append(hashes, m)
+		case !changed[m.key]:
 			if c.different++; c.different <= maxExamples {
 				c.examples = append(c.examples, k.String())
 			}
-		case len(c.busy) < maxBusy && c.busyBytes+sizes[key] <= maxBusyBytes:
-			c.busy, c.busyBytes = append(c.busy, k), c.busyBytes+sizes[key]
+		case len(c.busy) < maxBusy && c.busyBytes+m.size <= maxBusyBytes:
+			c.busy, c.busyBytes = append(c.busy, k), c.busyBytes+m.size
 		default:
 			c.unchecked++
 		}
 	}
-	return nil
+	return c.recopy(db, hashes, timeout)
 }
 
-func (r *replayer) watch(keys map[string]bool) {
+// watch returns a map in which the replayer marks the keys that commands mention, until the next call.
+func (r *replayer) watch(keys []string) map[string]bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.watched = keys
+	r.watched = make(map[string]bool, len(keys))
+	for _, key := range keys {
+		r.watched[key] = false
+	}
+	return r.watched
 }
 
 // compareBusy compares the busy keys again, while the writers are paused.

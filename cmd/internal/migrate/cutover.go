@@ -15,7 +15,14 @@ const finishTimeout = 10 * time.Second
 // cutOver compares the data and makes the target the only writable side. After an error, the
 // source accepts writes again.
 func (a *attempt) cutOver() error {
+	if _, err := a.replay.listChangedHashes(); err != nil {
+		return err
+	}
+	defer func() { a.replay.swapChangedHashes(nil).close() }()
 	c, err := a.compare()
+	if err == nil {
+		err = c.shortenChangedHashes()
+	}
 	if err != nil {
 		return err
 	}
@@ -26,6 +33,9 @@ func (a *attempt) cutOver() error {
 	var stopped time.Duration
 	if err = f.fenceReplicas(); err == nil {
 		err = a.replay.releaseDistant(c.took, 2*a.MaxPause+2*time.Second)
+	}
+	if err == nil {
+		err = c.shortenChangedHashes()
 	}
 	if err == nil {
 		stopped, err = a.switchWriters(c, f)
@@ -72,15 +82,19 @@ func (a *attempt) switchWriters(c *comparison, f *fence) (time.Duration, error) 
 	if err := f.fencePrimaries(); err != nil {
 		return 0, err
 	}
-	err = a.finish(deadline)
+	err = a.finish(c, deadline)
 	return time.Since(began), err
 }
 
 // finish applies the last writes of the fenced source and hands the target over.
-func (a *attempt) finish(deadline time.Time) error {
+func (a *attempt) finish(c *comparison, deadline time.Time) error {
 	timeout := time.AfterFunc(finishTimeout, func() { a.fail(errors.New("the target stalled during the cutover")) })
 	defer timeout.Stop()
 	if _, err := a.catchUp(max(time.Until(deadline), a.MaxPause/4)); err != nil {
+		return err
+	}
+	c.fenced = true
+	if err := c.compareChangedHashes(); err != nil {
 		return err
 	}
 	if err := a.checkHealth(); err != nil {

@@ -82,8 +82,8 @@ func (h *holds) track(key dbKey) {
 
 // holdExpiry rewrites the expiry time in a command. It returns nil for a skipped command.
 func (r *replayer) holdExpiry(name string, db int, args [][]byte) ([][]byte, error) {
-	if r.holds.tracked != nil {
-		r.trackDestination(name, db, args)
+	if key, ok := destination(name, db, args); ok { // it may inherit a held time
+		r.holds.track(key)
 	}
 	i, unit := expiryArgument(name, args)
 	if i == 0 {
@@ -141,22 +141,23 @@ func optionIndex(args [][]byte, from int, option string) int {
 	return 0
 }
 
-// trackDestination tracks a key that may inherit a held time from another key.
-func (r *replayer) trackDestination(name string, db int, args [][]byte) {
+// destination returns the key to which a command moves or copies another key.
+func destination(name string, db int, args [][]byte) (key dbKey, ok bool) {
 	if len(args) < 3 {
-		return
+		return dbKey{}, false
 	}
 	switch name {
 	case "MOVE":
 		to, _ := protocol.ParseInt(args[2])
-		r.holds.track(dbKey{int(to), string(args[1])})
+		return dbKey{int(to), string(args[1])}, true
 	case "COPY", "RENAME", "RENAMENX":
 		if i := optionIndex(args[:len(args)-1], 3, "DB"); i > 0 {
 			to, _ := protocol.ParseInt(args[i+1])
 			db = int(to)
 		}
-		r.holds.track(dbKey{db, string(args[2])})
+		return dbKey{db, string(args[2])}, true
 	}
+	return dbKey{}, false
 }
 
 var errReleasedTooEarly = errors.New("the cutover took so long that keys may have expired on the target before their last writes arrived")

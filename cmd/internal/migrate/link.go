@@ -167,6 +167,9 @@ func (f *follower) copyEntry(c *load.Copier, rd *rdb.Reader, e *rdb.Entry) error
 	if isHeld(e.ExpireAt) {
 		return f.unsupported(key.DB, key.Name, reservedTimeReason)
 	}
+	if e.Type.HasFieldExpiry() {
+		f.replay.fieldsExpire.Store(true)
+	}
 	key.ExpireAt = held(e.ExpireAt)
 	return c.Entry(key, rd, e)
 }

@@ -27,6 +27,8 @@ type replayer struct {
 	table *command.Table
 	count atomic.Int64 // commands that the target has applied
 
+	fieldsExpire atomic.Bool // the source has hash fields with a TTL
+
 	mu      sync.Mutex // guards the fields below and the target's connection
 	batch   batch
 	pending []pendingCommand // one for each command in batch
@@ -34,6 +36,8 @@ type replayer struct {
 	sealed  bool             // the cutover has happened; commands are ignored
 	watched map[string]bool  // names that the comparison is reading; true: a command has mentioned it
 	holds   holds
+
+	changedHashes *spool // nil outside a cutover; see fieldexpiry.go
 }
 
 // pendingCommand describes a command for an error message.
@@ -155,10 +159,12 @@ func (r *replayer) add(from *shard, db int, args [][]byte) error {
 	case "FLUSHALL", "FLUSHDB", "SWAPDB":
 		return r.addKeyspaceCommand(name, db, args)
 	}
-	if cmd := r.table.Lookup(args[0]); cmd != nil && cmd.Group == "read-through" {
+	cmd := r.table.Lookup(args[0])
+	if cmd != nil && cmd.Group == "read-through" {
 		return r.a.unsupported(db, r.firstKey(args), readThroughReason)
 	}
 	r.noteWatched(args)
+	r.noteHashChange(cmd, db, args)
 	args, err := r.holdExpiry(name, db, args)
 	switch {
 	case err != nil || args == nil:
@@ -189,7 +195,7 @@ func (r *replayer) addKeyspaceCommand(name string, db int, args [][]byte) error 
 	if len(r.a.source.shards) > 1 {
 		return fmt.Errorf("the source ran %s, which each of its shards applies at a different point", name)
 	}
-	if name == "SWAPDB" && (r.holds.tracked != nil || len(r.a.skipped.all()) > 0) {
+	if name == "SWAPDB" && (r.changedHashes != nil || len(r.a.skipped.all()) > 0) {
 		return fmt.Errorf("the source ran SWAPDB during the cutover, or after keys were skipped")
 	}
 	for key := range r.watched { // order: all are marked

@@ -1,0 +1,52 @@
+//go:build unix
+
+package migration
+
+import (
+	"strconv"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/cachedserver/cached/tests/suite"
+)
+
+func TestHashFieldSurvivesDelayedRenewal(t *testing.T) {
+	suite.Long(t)
+	t.Parallel()
+	from, to := startRedis(t, newerServer(t, "Redis8")), startCluster(t).Node(0).Addr()
+	source, target := dial(t, from), dial(t, to)
+	m := migrate(t, from, to, patient)
+	m.await("caught up")
+
+	keys := []string{"idle", "busy"}
+	must(t, m.cmd.Process.Signal(syscall.SIGSTOP))
+	for _, key := range keys {
+		source.do("EVAL", `redis.call('HSETEX', KEYS[1], 'PX', 100, 'FIELDS', 2, 'renewed', 41, 'expired', 1)
+			redis.call('EXPIRE', KEYS[1], 2000)
+			redis.call('HINCRBY', KEYS[1], 'renewed', 1)
+			redis.call('HEXPIRE', KEYS[1], 1000, 'FIELDS', 1, 'renewed')`, "1", key)
+	}
+	time.Sleep(200 * time.Millisecond)
+	must(t, m.cmd.Process.Signal(syscall.SIGCONT))
+
+	// The busy hash changes until the source is fenced.
+	writer, acknowledged := dial(t, from), make(chan int, 1)
+	writer.run("HSET busy count 0")
+	go func() {
+		for n := 0; ; n++ {
+			if _, err := writer.Do("HINCRBY", "busy", "count", "1"); err != nil {
+				acknowledged <- n
+				return
+			}
+		}
+	}()
+	m.cutOver()
+	target.expect("HGET busy count", strconv.Itoa(<-acknowledged))
+	for _, key := range keys {
+		target.expect("HGET "+key+" renewed", "42")
+		for _, line := range []string{"HPEXPIRETIME " + key + " FIELDS 2 renewed expired", "PEXPIRETIME " + key} {
+			target.expect(line, source.run("%s", line))
+		}
+	}
+}
