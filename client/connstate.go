@@ -21,7 +21,7 @@ const (
 	adviceLogin       = "put the credentials in the URL, or pass WithCredentials to Dial"
 	adviceReadFrom    = "pass WithReadFrom to Dial, or use ReadingFrom for one call"
 	adviceNearCache   = "pass WithNearCache to Dial and set Policy.Near"
-	adviceSubscribe   = "use Client.Subscribe, and leave its loop to unsubscribe"
+	adviceSubscribe   = "use Client.Subscribe, and break out of the message loop to unsubscribe"
 	adviceTx          = "use Client.Tx and Tx.Queue, or send the whole block from WATCH or MULTI to EXEC in one Pipeline"
 	adviceOtherClient = "use a tool with a connection of its own, such as redis-cli"
 	adviceAutomatic   = "omit it, because the client manages this state itself"
@@ -128,7 +128,7 @@ func (o *options) checkQueued(qs []*request) error {
 			return err
 		}
 		if !s.multi {
-			return stateError(q.name, "return nil from the function of Client.Tx to commit, or an error to discard")
+			return stateError(q.name, "in the function passed to Client.Tx, return nil to commit or return an error to discard the transaction")
 		}
 	}
 	return unrestored(s.queued)

@@ -93,7 +93,7 @@ func (g *evictionGuard) check() (pause time.Duration, done bool) {
 	case ruleErr == nil:
 		g.warn("client: keys can be evicted; set Protect in the queue's or session store's policy", "policy", policy)
 	default:
-		g.warn("client: keys can be evicted unless a prefix rule protects them; allow the PREFIX command on cached, or set maxmemory-policy noeviction",
+		g.warn("client: the server may evict queue or session keys. To protect them, let this user run the PREFIX command (cached servers only), or set maxmemory-policy noeviction",
 			"policy", policy, "err", ruleErr)
 	}
 	return guardRecheck, true

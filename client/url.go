@@ -144,7 +144,7 @@ func (t *target) readHosts(s string, hasQuery bool) (err error) {
 func database(s string) (int, error) {
 	db, err := strconv.Atoi(s)
 	if err != nil || db < 0 {
-		return 0, fmt.Errorf("database %q is not a number from 0 up", s)
+		return 0, fmt.Errorf("database %q is not a non-negative integer", s)
 	}
 	return db, nil
 }

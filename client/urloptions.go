@@ -16,7 +16,7 @@ import (
 var urlOptions = map[string]func(t *target, value string) error{
 	"addr": func(t *target, v string) error {
 		if t.unix {
-			return errors.New("a unix:// URL cannot have further addresses")
+			return errors.New("a unix:// URL cannot list additional server addresses")
 		}
 		addr, err := address(v)
 		t.addrs = append(t.addrs, addr)

@@ -239,7 +239,7 @@ func shortOfVotes(electorate []NodeID, without NodeID, there map[NodeID]uint64) 
 	if len(electorate) == 1 || !slices.Contains(electorate, without) || others >= neededOf(len(electorate), 2) {
 		return ""
 	}
-	return fmt.Sprintf("without this node, the metadata group would have only %d of %d voters available", others, len(electorate))
+	return fmt.Sprintf("without this node, only %d of the %d nodes that vote on cluster metadata would be available", others, len(electorate))
 }
 
 // short says which partition would lose its live majority with a node.

@@ -69,7 +69,7 @@ func (n *Node) unfit(path string, sameBoot bool) (why string, damaged bool) {
 	case me.Lost():
 		return "cannot determine which node wrote the WAL", false
 	case me.Lineage == 0:
-		return "the WAL is outdated, because this node later ran without appendonly", false
+		return "the WAL is outdated, because this node has run with appendonly disabled since the WAL was written", false
 	case errors.Is(err, os.ErrNotExist):
 		return "part of the WAL is missing", true
 	case err != nil:

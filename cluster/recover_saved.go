@@ -36,7 +36,7 @@ func (n *Node) RecoverSaved(ctx context.Context, keep bool) error {
 		batch = append(batch, c)
 	}
 	if len(batch) == 0 {
-		return errors.New("cluster: no partition is waiting for an operator to keep or discard replicas that were saved at a shutdown")
+		return errors.New("cluster: nothing to keep or discard: no partition needs to be recovered from data saved at a shutdown")
 	}
 	if err := n.proposeMeta(ctx, meta.Command{Kind: meta.Many, Batch: batch}); err != nil {
 		return fmt.Errorf("cluster: recover: %w", err)

@@ -123,7 +123,7 @@ func (n *Node) noteBegun(s *meta.State) {
 		n.openedGeneration = newest
 	}
 	if err := n.metadata.mayBegin(newest); err != nil {
-		n.log.Warn("cannot save the record of which replicas have been started on this node", "error", err)
+		n.log.Warn("cannot write the list of this node's started replicas to disk", "error", err)
 	}
 }
 

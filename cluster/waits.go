@@ -51,7 +51,7 @@ func (t *votelessLog) tell(log *slog.Logger, waits votelessReplicas, now time.Ti
 	case text == "" && len(waits) > 0:
 		return // still blocked, by other voters
 	case text == "":
-		log.Info("unreachable nodes no longer prevent resynced replicas from counting towards their partition's majority")
+		log.Info("resynced replicas can now count towards the majority; they are no longer waiting for unreachable nodes")
 	default:
 		log.Warn("resynced replicas do not count towards the majority yet, because other replicas are on unreachable nodes. Adding voters during an outage would make a majority harder to reach",
 			"copies", copies, "who", text, "remedy", "restart the unreachable nodes, or run cached remove NODE --dead")

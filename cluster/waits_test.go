@@ -53,7 +53,7 @@ func TestBlockedPromotionIsLoggedOnlyIfItLasts(t *testing.T) {
 		{1, "a", "replicas on c wait for a"},
 		{time.Second, "a", ""},
 		{time.Second, "b", ""},
-		{time.Second, "", "no longer prevent resynced replicas"},
+		{time.Second, "", "no longer waiting for unreachable nodes"},
 	} {
 		waits := votelessReplicas{}
 		if step.voter != "" {

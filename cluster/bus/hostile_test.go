@@ -137,7 +137,7 @@ func TestHostileInputHasNoEffect(t *testing.T) {
 		attack(t, b, greeting(hello{oldest: 9, newest: 9, purpose: purposeFrames, cluster: "x", node: "y"}))
 		attack(t, b, raftFrame("c#1.1", "b#1.1", 7, 3))
 	}
-	if n := log.count(); n != before || n > 20 || strings.Count(log.text(), "a forged sender") != 1 {
+	if n := log.count(); n != before || n > 20 || strings.Count(log.text(), "not the node that sent it") != 1 {
 		t.Errorf("%d log lines, %d after the same again:\n%s", before, n, log.text())
 	}
 }

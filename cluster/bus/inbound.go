@@ -59,7 +59,7 @@ func (b *Bus) entitled(from []byte, peer Peer) bool {
 	}
 	b.stats.strangers.Add(1)
 	if known {
-		b.logRefusal("message", "a forged sender", peer, clip(string(from)))
+		b.logRefusal("message", "the sender named in the request is not the node that sent it", peer, clip(string(from)))
 	}
 	return false
 }

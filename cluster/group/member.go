@@ -64,7 +64,7 @@ func (g *Group) Promote(ctx context.Context, id ServerID, prev uint64) (uint64, 
 	return g.step(ctx, prev, func(c Configuration) error {
 		s, there := c.Find(id)
 		if !there || s.Voter {
-			return fmt.Errorf("%w: cannot give replica %s a vote, because it already has one or is not a member", ErrStep, id)
+			return fmt.Errorf("%w: cannot promote replica %s to a voter, because it is already a voter or is not in the Raft group", ErrStep, id)
 		}
 		for _, p := range g.Progress() {
 			if p.ID == id && p.CaughtUp {

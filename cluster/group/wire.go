@@ -45,7 +45,7 @@ var (
 	errVoteLease = errors.New("raft: refused to vote for a new leader, because the current leader's lease has not expired")
 	errStale     = errors.New("raft: rejected a request from an outdated Raft term")
 	errMayNot    = errors.New("raft: this replica is not eligible for leadership")
-	errPhantoms  = errors.New("raft: this replica cannot become the leader yet, because it does not hold its latest log entries")
+	errPhantoms  = errors.New("raft: this replica cannot become the leader yet, because recent entries are missing from its Raft log")
 	errDuplicate = errors.New("raft: ignored a snapshot that is not newer than this replica's data")
 )
 

@@ -117,7 +117,7 @@ func (s *State) apply(c *Command) error {
 		return edit(&s.Mirrors, c)
 	case Fence, Unfence:
 		if s.Feature < FeatureRelease6 {
-			return fmt.Errorf("%w: some nodes do not support the write fence; upgrade all nodes first", ErrRefused)
+			return fmt.Errorf("%w: some nodes do not support FEED FENCE; upgrade all nodes first", ErrRefused)
 		}
 		s.Fenced = c.Kind == Fence
 		return nil

@@ -174,7 +174,7 @@ func (s *State) promoteSurvivor(c *Command) error {
 		return err
 	}
 	if w := s.survivor(p, c.LogEnds); p.Epoch != c.Epoch || w == nil || w.Generation != r.Generation {
-		return fmt.Errorf("%w: partition %d cannot continue with only its replica on node %s, because another replica may have survived", ErrRefused, c.Partition, c.ID)
+		return fmt.Errorf("%w: cannot reduce partition %d to a single replica (on node %s), because another replica may have survived", ErrRefused, c.Partition, c.ID)
 	}
 	p.Sole = r.Generation
 	return nil

@@ -20,7 +20,7 @@ func (s *State) applySentinel(c *Command) error {
 		next.SentinelPort = c.Port
 		s.Nodes[c.ID] = &next
 	case c.Epoch != s.Designated.Epoch:
-		return fmt.Errorf("%w: node %s has been designated in the meantime", ErrStale, s.Designated.Node)
+		return fmt.Errorf("%w: node %s has already been chosen as the master for Sentinel clients", ErrStale, s.Designated.Node)
 	default:
 		s.Designated = Designation{Node: c.ID, Epoch: c.Epoch + 1}
 	}

@@ -90,7 +90,7 @@ func (d *Driver) countReplies(b *Batch, data []byte) error {
 		return err
 	}
 	if d.FailOnError && b.Errors > 0 {
-		return fmt.Errorf("the server said %q", b.Err)
+		return fmt.Errorf("the server replied %q", b.Err)
 	}
 	return nil
 }

@@ -36,8 +36,8 @@ var mirrorCommands = []Command{{
 		Flags:   Write | NoScript | NoMulti | Marks, Keys: keyAt(2, RM|Delete), Run: mirrorDrop, Recent: since(Release4),
 		Categories: CatDangerous,
 		Notes: []string{
-			"Without `to`, the command deletes only a value that the source cluster wrote, and returns 1 if it did.",
-			"With `to`, the command deletes any value that is older than the source cluster's change. It returns 0 if the target cluster already has that change or a newer one, and 1 otherwise.",
+			"If the `to` argument is omitted, the command deletes only a value that the source cluster wrote, and returns 1 if it did.",
+			"If the `to` argument is given, the command deletes any value that is older than the source cluster's change. It returns 0 if the target cluster already has that change or a newer one, and 1 otherwise.",
 		},
 	}, {
 		Name: "INVALIDATE", Group: "mirror", Since: "7.2.0", Complexity: "O(1)",

@@ -3,7 +3,7 @@ package config
 func securitySettings() []Setting {
 	return []Setting{
 		{Name: "protected-mode", Kind: Bool(), Default: "yes", Common: true,
-			Doc: "Allows the node to listen only on loopback addresses unless clients must authenticate. To listen on non-loopback addresses, require a password or a client certificate."},
+			Doc: "Restricts the node to loopback addresses when no authentication is configured. To listen on non-loopback addresses, require a password or a client certificate."},
 		{Name: "requirepass", Kind: password("a password, or empty for none"), Secret: true, Common: true,
 			Doc: "Password that clients must send with AUTH or HELLO. If empty, no password is required."},
 		{Name: "rename-command", Kind: Lines(`a command and its new name; the name "" disables the command`, 2), FileOnly: true, Fixed: true,

@@ -11,7 +11,7 @@ func sentinelNeeds(v view) (faults Faults) {
 		faults = append(faults, v.fault("sentinel-master-name", "must be a single word", "use the name that your clients ask for, such as mymaster"))
 	}
 	if v.int("sentinel-port") != 0 && v.basePort() == 0 {
-		faults = append(faults, v.fault("sentinel-port", "needs a TCP port to direct clients to", "set port or tls-port, or set sentinel-port 0"))
+		faults = append(faults, v.fault("sentinel-port", "Sentinel clients need a TCP port for their commands, but port and tls-port are both disabled", "set port or tls-port, or set sentinel-port 0"))
 	}
 	return faults
 }

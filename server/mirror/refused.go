@@ -103,6 +103,6 @@ func (m *Mirror) noteRefusal(why refusal) {
 	m.refusal.Store(&text)
 	if time.Since(m.warned) > time.Minute {
 		m.warned = time.Now()
-		m.o.Logger.Warn("the mirror's target cluster refuses some keys; retrying them while other keys are sent", "mirror", m.o.Name, "why", text)
+		m.o.Logger.Warn("the mirror's target cluster refuses some keys; retrying those keys. Other keys are still mirrored", "mirror", m.o.Name, "why", text)
 	}
 }

@@ -194,7 +194,7 @@ func (r *records) magic() error {
 		if string(b[:n]) == aofMagic[:n] {
 			return errTorn
 		}
-		return errors.New("not a cached append-only log")
+		return errors.New("the file is not in this server's append-only log format")
 	}
 	if string(b[:]) != aofMagic {
 		return errors.New("the file is not in this server's append-only log format, or its version is unsupported")

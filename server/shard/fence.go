@@ -14,7 +14,7 @@ import (
 // at its home, so that it commits or fails as a whole. Keys still expire and are still evicted.
 
 // ErrFenced is the reply to a write in a fenced cluster.
-const ErrFenced = protocol.Error("READONLY The cluster is fenced and refuses writes. To accept writes again, run FEED UNFENCE")
+const ErrFenced = protocol.Error("READONLY The cluster refuses writes because of FEED FENCE or a migration cutover. To accept writes again, run FEED UNFENCE")
 
 // SetFenced makes this node refuse or accept writes.
 func (l *Log) SetFenced(fenced bool) { l.fenced.Store(fenced) }

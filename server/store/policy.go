@@ -26,7 +26,7 @@ func newScheme(name string, seed uint64) (*scheme, error) {
 	}
 	scope, kind, ok := strings.Cut(name, "-")
 	if !ok || scope != "allkeys" && scope != "volatile" {
-		return nil, fmt.Errorf("store: no policy %q", name)
+		return nil, fmt.Errorf("store: unknown eviction policy %q", name)
 	}
 	p, err := eviction.New(kind, eviction.Options{Seed: seed})
 	if err != nil {

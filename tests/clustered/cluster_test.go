@@ -117,7 +117,7 @@ func nothingWritesPastTheLog(t *testing.T, c *testcluster.InProcess) {
 		w.Do(t, fmt.Sprint("SET past", i, " 1"))
 	}
 	for _, x := range [][2]string{
-		{"MULTI", "OK"}, {"PREFIX DEL past", "QUEUED"}, {"EXEC", "not allowed within EXEC"},
+		{"MULTI", "OK"}, {"PREFIX DEL past", "QUEUED"}, {"EXEC", "cannot run in a transaction"},
 		{"MULTI", "OK"}, {"DBSIZE", "QUEUED"}, {"INCR past1", "QUEUED"}, {"EXEC", "1) (integer) 30\n2) (integer) 2"},
 		{"MULTI", "OK"}, {"GET past2", "QUEUED"}, {"EVAL redis.call('set','elsewhere',1) 0", "QUEUED"}, {"EXEC", "1) \"1\"\n2) (nil)"},
 		{"RPUSH {l}l 2 1", "2"}, {"MULTI", "OK"}, {"SORT {l}l BY w_*", "QUEUED"}, {"EXEC", "1) 1) \"1\"\n   2) \"2\""},

@@ -45,7 +45,7 @@ func transactionsUseTheWholeKeyspace(t *testing.T, c *testcluster.InProcess) {
 		harness.Expect(t, w, "KEYS *", `1) "a"`, "SELECT 0", "OK", "DBSIZE", zero)
 
 		checkExec(t, w, "SET b 1", "OK", "FLUSHALL", "OK", "SWAPDB 0 1", "OK", "RANDOMKEY", "(nil)", "INVALIDATETAG tag", "OK")
-		harness.Expect(t, harness.DialWire(t, n.AddrCluster()), "MULTI", "OK", "FLUSHDB", "QUEUED", "EXEC", "1) (error) ERR The command may access keys outside...")
+		harness.Expect(t, harness.DialWire(t, n.AddrCluster()), "MULTI", "OK", "FLUSHDB", "QUEUED", "EXEC", "1) (error) ERR In a cluster, this command cannot run in a transaction...")
 	}
 }
 

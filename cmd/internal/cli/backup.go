@@ -32,9 +32,9 @@ func newBackupCommand() *cobra.Command {
 "-", write a tar stream to standard output. You can connect to any node of a cluster.
 
 The keys are captured at one point in time, so the backup contains each transaction completely
-or not at all. This does not hold with --per-partition, or while a node runs a release without
-point-in-time backups; the command then prints a note. A tar stream is buffered in TMPDIR, which
-needs space for the entire backup.
+or not at all. Partitions are instead captured at different times if you use --per-partition or if
+a node's release is too old. The command then prints a note. A tar stream is buffered in TMPDIR,
+which needs space for the entire backup.
 
 The files contain all data and password hashes, but never the cluster secret. They are
 unencrypted and readable only by their owner.

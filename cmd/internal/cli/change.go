@@ -77,7 +77,7 @@ With --dead, the command asks for confirmation. It fails if the node is still re
 	}
 	f := cmd.Flags()
 	f.BoolVar(&c.dead, "dead", false, "declare the node permanently lost")
-	f.BoolVar(&c.allowEmpty, "allow-empty", false, "recreate partitions that have no surviving replica as empty partitions; without this flag, the command aborts and changes nothing")
+	f.BoolVar(&c.allowEmpty, "allow-empty", false, "if a partition has no surviving replica, recreate it with no keys (default: abort without changes)")
 	f.BoolVar(&c.yes, "yes", false, "skip the confirmation prompt")
 	f.BoolVar(&c.noWait, "no-wait", false, "do not wait for the removal to finish")
 	c.output = addOutput(f, "text", "json")

@@ -28,7 +28,7 @@ func newMigrateCommand() *cobra.Command {
 		Use:   "migrate --from URL --to URL",
 		Short: "Move a running dataset to another server or cluster",
 		Long: `Copy all keys and functions from the source to the target, and then follow the source's writes.
-The source can be a server or cluster that runs Redis 7.0 or later, Valkey or this program. The
+The source can be a server or cluster that runs Redis 7.0 or later, Valkey or cached. The
 target can be any of these except a Redis Cluster.
 
 When the target has caught up, type "compare" to compare the data, or "cutover" to finish. A
@@ -46,7 +46,7 @@ A URL has the form redis://[[user]:password@]host[:port], or rediss://... for TL
 	f.DurationVar(&o.MaxPause, "max-pause", 900*time.Millisecond, "abort a cutover that would pause the source's writers for longer than this `duration`")
 	f.BoolVar(&o.FlushTarget, "flush-target", false, "delete all keys and functions on the target instead of requiring an empty target")
 	f.BoolVar(&o.SkipSizeCheck, "skip-size-check", false, "start even if the source's data seems larger than the target's maxmemory")
-	f.BoolVar(&o.SkipUnsupported, "skip-unsupported", false, "list and leave out keys that cannot be migrated instead of stopping")
+	f.BoolVar(&o.SkipUnsupported, "skip-unsupported", false, "if a key cannot be migrated, report it and continue instead of stopping")
 	f.BoolVar(&o.Scan, "scan", false, "copy once with SCAN and DUMP, for a source that refuses PSYNC")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) (err error) {
 		if o.Scan && o.AutoCutover {
@@ -96,7 +96,7 @@ func (s *migrationSide) resolve() (migrate.Endpoint, error) {
 		return migrate.Endpoint{}, usageError(fmt.Sprintf("invalid --%s: %v", s.flag, err))
 	}
 	if e.database != 0 {
-		return migrate.Endpoint{}, usageError("all databases are migrated: remove the database number from --" + s.flag)
+		return migrate.Endpoint{}, usageError("migrate always copies all databases: remove the database number from --" + s.flag)
 	}
 	s.setEndpoint(e)
 	s.ignoreEnvironment = true // one side's password must not be sent to the other
@@ -111,7 +111,7 @@ func (s *migrationSide) dialSide(addr string) (net.Conn, error) {
 	}
 	flag := "--" + s.flag
 	return nil, errors.New(strings.NewReplacer(
-		"set CACHED_PASSWORD or use --password-file (and --user for an ACL user)", "put it in the URL or use "+flag+"-password-file",
+		"set CACHED_PASSWORD or use --password-file (and --user for an ACL user)", "put the password in the URL or use "+flag+"-password-file",
 		"Add --tls", "Use rediss://", "--addr", flag, "--password-file", flag+"-password-file",
 		"--cacert", flag+"-cacert", "--cert", flag+"-cert", "--key", flag+"-key",
 	).Replace(err.Error()))

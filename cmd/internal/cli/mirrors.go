@@ -100,7 +100,7 @@ func (l mirrors) writeTable(out io.Writer, _ style) error {
 			fmt.Fprintf(out, "%s is stalled: %s\n", m.Name, strings.ToValidUTF8(m.Fault, "?"))
 		}
 		if m.Refused > 0 {
-			fmt.Fprintf(out, "%s is retrying %d refused keys: %s\n", m.Name, m.Refused, strings.ToValidUTF8(m.Refusal, "?"))
+			fmt.Fprintf(out, "%s is retrying %d keys that the target refused: %s\n", m.Name, m.Refused, strings.ToValidUTF8(m.Refusal, "?"))
 		}
 	}
 	return nil

@@ -55,7 +55,7 @@ replicas of some partitions were saved at a shutdown, and may lack later writes.
 	}
 	f := cmd.Flags()
 	f.StringSliceVar(&lost, "lost", nil, "comma-separated `nodes` that are permanently lost")
-	f.StringVar(&saved, "saved", "", "`action` (keep or discard) for the keys of partitions that survive only as replicas saved to disk at a shutdown")
+	f.StringVar(&saved, "saved", "", "`action` for possibly outdated data that was saved at a shutdown: keep (serve it) or discard (restart the affected partitions empty)")
 	f.BoolVar(&c.allowEmpty, "allow-empty", false, "if a partition has no surviving replica, recreate it with no keys (default: abort without changes)")
 	f.BoolVar(&c.yes, "yes", false, "skip the confirmation prompt")
 	c.output = addOutput(f, "text", "json")

@@ -55,7 +55,7 @@ func keepTrim(logger *slog.Logger, ready, requests <-chan struct{}) (stop func(c
 				err = errors.Join(err, p.giveBack())
 			}
 			if err != nil {
-				logger.Debug("cannot release the memory that holds unused parts of the cached binary", "err", err)
+				logger.Debug("cannot release unused pages of the server executable from memory", "err", err)
 				return
 			}
 			select {

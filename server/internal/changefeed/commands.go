@@ -30,13 +30,13 @@ func Commands() []admin.Command[Handler] {
 		{Command: command.Command{
 			Name: "FENCE", Group: "server", Since: "7.2.0", Complexity: "O(N) where N is the number of partitions",
 			Summary: "Makes the whole cluster refuse writes.",
-			Notes:   []string{"The fence stays in place until FEED UNFENCE, even if nodes restart."},
+			Notes:   []string{"Writes are refused until you run FEED UNFENCE, even if nodes restart."},
 			Flags:   flags | command.Unbounded,
 		}, Run: Handler.fence, Traits: admin.Lingers},
 		{Command: command.Command{
 			Name: "OFFSET", Group: "server", Since: "7.2.0", Complexity: "O(1)",
 			Syntax:  "partition id",
-			Summary: "Returns the offset at which a feed includes all writes that have been acknowledged.",
+			Summary: "Returns the offset that a FEED SYNC client must reach to have all acknowledged writes.",
 			Flags:   flags | command.Unbounded,
 		}, Run: Handler.offset, Traits: admin.Lingers},
 		{Command: command.Command{
@@ -52,7 +52,7 @@ func Commands() []admin.Command[Handler] {
 		}, Run: Handler.sync},
 		{Command: command.Command{
 			Name: "UNFENCE", Group: "server", Since: "7.2.0", Complexity: "O(1)",
-			Summary: "Makes a fenced cluster accept writes again.",
+			Summary: "Makes the cluster accept writes again after FEED FENCE.",
 			Flags:   flags | command.Unbounded,
 		}, Run: Handler.unfence, Traits: admin.Lingers},
 	}}}

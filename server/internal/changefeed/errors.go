@@ -10,13 +10,13 @@ import (
 const (
 	errStandalone  = protocol.Error("ERR This instance has cluster support disabled: use PSYNC instead of FEED")
 	errNoPartition = protocol.Error("ERR no such partition: list the partitions with FEED PARTITIONS")
-	errOlderNodes  = protocol.Error("ERR some cluster nodes do not support the write fence: upgrade all nodes first")
+	errOlderNodes  = protocol.Error("ERR some cluster nodes do not support FEED FENCE: upgrade all nodes first")
 )
 
 var errDisconnected = errors.New("its connection was closed")
 
 func errSlowReader(limit int64) error {
-	return fmt.Errorf("its reader is too slow: the feeds of this node hold more than %d bytes "+
+	return fmt.Errorf("the client reads too slowly, so the unsent changes on this node exceed %d bytes "+
 		"(a quarter of maxmemory, or the client-output-buffer-limit for replicas if that is lower)", limit)
 }
 
@@ -33,7 +33,7 @@ func errUnavailable(partition int) error {
 }
 
 func errNotDrained(partition int) error {
-	return protocol.Errorf("TRYAGAIN the fence is set, but the leader of partition %d has not confirmed it: repeat FEED FENCE, or undo it with FEED UNFENCE", partition)
+	return protocol.Errorf("TRYAGAIN the cluster is set to refuse writes, but the leader of partition %d has not confirmed this yet: retry FEED FENCE, or undo it with FEED UNFENCE", partition)
 }
 
 func errorLine(err error) []byte { return []byte("-" + err.Error() + "\r\n") }

@@ -52,12 +52,12 @@ func (s *Source) serve(ctx context.Context, partition int, client Client) error 
 	if err != nil {
 		return client.Send(ctx, errorLine(errUnavailable(partition)))
 	}
-	s.o.Logger.Info("a client is reading the feed of a partition", "partition", partition, "keys", sn.Keys())
+	s.o.Logger.Info("started streaming a partition's changes to a client (FEED SYNC)", "partition", partition, "keys", sn.Keys())
 	if err = f.sendSnapshot(sn, client); err == nil {
 		err = f.sendCommands(ctx, client)
 	}
 	f.End(err)
-	s.o.Logger.Info("the feed of a partition has ended", "partition", partition, "why", f.reason())
+	s.o.Logger.Info("stopped streaming a partition's changes to a client (FEED SYNC)", "partition", partition, "why", f.reason())
 	return err
 }
 

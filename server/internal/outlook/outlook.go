@@ -85,12 +85,12 @@ func Durability(cfg *config.Config, clustered bool) string {
 	case clustered && logs:
 		return "with appendonly yes on all nodes, keys survive a stop or crash of the whole cluster" + fullStopAdvice
 	case clustered && cfg.SavesReplicas():
-		return "with save on all nodes, keys survive a clean stop of the whole cluster. They are lost if all nodes crash, " +
+		return "if the save setting is enabled on all nodes, keys survive a clean stop of the whole cluster. They are lost if all nodes crash, " +
 			"because a cluster takes no scheduled snapshots; set appendonly yes to prevent that" + fullStopAdvice
 	case clustered:
 		return "keys are in memory only and are lost when all nodes stop; set appendonly yes to keep them"
 	case logs:
-		return "keys survive a restart or crash in the append-only log"
+		return "keys survive a restart or crash because they are stored in the append-only log"
 	case saves:
 		return "keys survive a clean restart; a crash loses the writes since the last snapshot"
 	}

@@ -253,7 +253,7 @@ func (c *crowd) lose(region int) error {
 		}
 	}
 	r.note("signed-in users / reported mirror lag", fmt.Sprintf("%d / %s", len(people), m.Lag))
-	r.hold("lost sessions older than the mirror lag", old, "0", old == 0)
+	r.hold("lost sessions not explained by mirror lag", old, "0", old == 0)
 	r.note("recent sessions lost because of mirror lag", young)
 	return nil
 }
