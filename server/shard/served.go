@@ -64,14 +64,16 @@ func (l *Log) unblocked(b *batch) {
 // parkedAt notes that a blocking call waits here.
 func (l *Log) parkedAt(x *blockedCall) {
 	again := x.waiter.Again()
-	l.enter(x)
+	unwanted := l.enter(x)
 	l.arm(x, again)
-	if x.batch.unwanted.Load() {
+	if unwanted {
 		l.background.begin(func() { l.giveUp(x) })
 	}
 }
 
-func (l *Log) enter(x *blockedCall) {
+// enter publishes a parked call and reports whether it was already cancelled. Once the lock is
+// released, another goroutine may end the call and recycle its batch.
+func (l *Log) enter(x *blockedCall) (unwanted bool) {
 	l.blocked.mu.Lock()
 	defer l.blocked.mu.Unlock()
 	if l.blocked.parked == nil {
@@ -79,6 +81,7 @@ func (l *Log) enter(x *blockedCall) {
 	}
 	l.blocked.parked[x.part] = append(l.blocked.parked[x.part], x)
 	l.blocked.byID[x.id] = x
+	return x.batch.unwanted.Load()
 }
 
 // parkedAs is the call that waits here under a batch's number; nil: none does.

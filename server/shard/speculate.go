@@ -198,8 +198,8 @@ func (pt *partition) runBatches(s *speculation, e *wire.Entry, list []*batch, ke
 	pt.begin(e)
 	pt.call.DB.LockAll()
 	defer pt.call.DB.Unlock()
-	for i, b := range list {
-		if pt.answerKnown(b) || pt.answerDuplicate(b, list[:i]) {
+	for _, b := range list {
+		if pt.answerKnown(b) || pt.answerDuplicate(b, done) { // not list: its parked batches may have been recycled
 			done = append(done, b)
 			continue
 		}

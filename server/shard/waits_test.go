@@ -1,6 +1,7 @@
 package shard_test
 
 import (
+	"slices"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -108,7 +109,8 @@ func TestACallThatWaitsSinceItsLeaderWasDeposedGoesOn(t *testing.T) {
 func TestNothingIsTakenForAClientThatHasGone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFakeOf(t, 3, 1, 0, 0)
-		for _, node := range []int{0, 2} {
+		// The repetitions let the race detector see a cancellation that arrives while the call is being parked.
+		for _, node := range slices.Repeat([]int{0, 2}, 100) {
 			f.orphan(0)
 			n := f.nodes[node]
 			calls, completed := n.log.NewInflight(), make(chan struct{})
