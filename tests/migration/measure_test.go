@@ -36,12 +36,17 @@ func TestMeasureMemoryAndRate(t *testing.T) {
 	m.await("Copied")
 	m.await("caught up")
 	w := startWriters(t, from)
-	m.request("compare")
-	m.await("no differences")
-	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", m.cmd.Process.Pid))
-	must(t, err)
-	t.Logf("peak memory of the copy and a comparison: %s", regexp.MustCompile(`VmHWM:\s*(.*)`).FindSubmatch(status)[1])
-	m.cutOver()
+	m.request("cutover")
+	var peak []byte
+	highWaterMark := regexp.MustCompile(`VmHWM:\s*(.*)`)
+	for deadline := time.Now().Add(time.Duration(60+*megabytes/4) * time.Second); !m.exited() && time.Now().Before(deadline); time.Sleep(50 * time.Millisecond) {
+		status, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", m.cmd.Process.Pid))
+		if found := highWaterMark.FindSubmatch(status); found != nil {
+			peak = found[1]
+		}
+	}
+	m.exits(0, "Cutover complete")
+	t.Logf("peak memory of the copy, the comparison and the cutover: %s", peak)
 	w.expectExact(dial(t, cluster.Node(0).Addr()))
 
 	run := func(args ...string) {

@@ -42,8 +42,7 @@ type Copier struct {
 	convert *rdb.Converter
 	long    *Target // for values that are sent in parts
 
-	batch   []dumped
-	bytes   int // in batch
+	pending [slotRanges]pendingBatch
 	batches chan []dumped
 	workers sync.WaitGroup
 }
@@ -51,10 +50,22 @@ type Copier struct {
 // dumped is a key with its payload for RESTORE.
 type dumped struct {
 	Key
-	payload []byte
+	payload  []byte
+	isString bool // payload is the value itself, for SET
 }
 
-const copierWorkers = 3
+// pendingBatch collects the keys of one range of hash slots. A cluster stores a batch faster if it
+// spans few partitions, because each partition needs its own log entry.
+type pendingBatch struct {
+	keys  []dumped
+	bytes int
+}
+
+const (
+	copierWorkers = 4
+	slotRanges    = 16
+	pendingBytes  = batchBytes / 2
+)
 
 // NewCopier starts a Copier. The caller must call Close.
 func NewCopier(ctx context.Context, o CopierOptions) (*Copier, error) {
@@ -72,7 +83,9 @@ func NewCopier(ctx context.Context, o CopierOptions) (*Copier, error) {
 
 // Close waits until all keys are stored, and returns the first error.
 func (c *Copier) Close() error {
-	c.dispatch()
+	for i := range c.pending {
+		c.dispatch(&c.pending[i])
+	}
 	close(c.batches)
 	c.workers.Wait()
 	c.long.Close()
@@ -83,6 +96,9 @@ func (c *Copier) Close() error {
 
 // Entry copies the value of the entry that rd.Next returned.
 func (c *Copier) Entry(key Key, rd *rdb.Reader, e *rdb.Entry) error {
+	if kind, _ := e.Type.Kind(); kind == rdb.String {
+		return rd.Value(stringCopier{copier: c, key: key})
+	}
 	if !e.Type.Portable() {
 		return c.Value(key, rd.Value)
 	}
@@ -91,13 +107,28 @@ func (c *Copier) Entry(key Key, rd *rdb.Reader, e *rdb.Entry) error {
 		return err
 	}
 	if len(payload) <= LongValue {
-		return c.add(key, payload)
+		return c.add(dumped{Key: key, payload: payload})
 	}
 	p, err := rdb.Open(payload)
 	if err != nil {
 		return err
 	}
 	return c.Value(key, func(s rdb.Sink) error { return p.Read(rdb.Limits{}, s) })
+}
+
+// stringCopier is the sink that copies a string with SET. RESTORE would make every replica verify a checksum.
+type stringCopier struct {
+	nowhere
+	copier *Copier
+	key    Key
+}
+
+// String implements rdb.Sink.
+func (s stringCopier) String(text []byte) error {
+	if len(text) > LongValue {
+		return s.copier.Value(s.key, func(to rdb.Sink) error { return to.String(text) })
+	}
+	return s.copier.add(dumped{Key: s.key, payload: bytes.Clone(text), isString: true})
 }
 
 // Value copies the value that read passes to a sink.
@@ -118,7 +149,7 @@ func (c *Copier) Value(key Key, read func(rdb.Sink) error) error {
 			return err
 		}
 		if !c.o.Valkey || !rdb.Newer(payload) {
-			return c.add(key, payload)
+			return c.add(dumped{Key: key, payload: payload})
 		}
 	}
 	return c.stored(key, v.finish(key.ExpireAt))
@@ -135,21 +166,22 @@ func (c *Copier) stored(key Key, err error) error {
 	return err
 }
 
-func (c *Copier) add(key Key, payload []byte) error {
-	c.batch, c.bytes = append(c.batch, dumped{key, payload}), c.bytes+len(key.Name)+len(payload)
-	if len(c.batch) < batchCommands && c.bytes < batchBytes {
+func (c *Copier) add(d dumped) error {
+	b := &c.pending[slotOf(d.Name)*slotRanges/protocol.Slots]
+	b.keys, b.bytes = append(b.keys, d), b.bytes+len(d.Name)+len(d.payload)
+	if len(b.keys) < batchCommands && b.bytes < pendingBytes {
 		return nil
 	}
-	c.dispatch()
+	c.dispatch(b)
 	return context.Cause(c.ctx)
 }
 
-func (c *Copier) dispatch() {
+func (c *Copier) dispatch(b *pendingBatch) {
 	select {
-	case c.batches <- c.batch:
+	case c.batches <- b.keys:
 	case <-c.ctx.Done():
 	}
-	c.batch, c.bytes = make([]dumped, 0, len(c.batch)), 0
+	*b = pendingBatch{keys: make([]dumped, 0, len(b.keys))}
 }
 
 func (c *Copier) work() {
@@ -163,21 +195,17 @@ func (c *Copier) work() {
 	}
 }
 
-// restore omits REPLACE, so that a delayed duplicate of a RESTORE cannot overwrite later writes.
 func (c *Copier) restore(t *Target, batch []dumped) error {
 	for i := range batch {
 		d := &batch[i]
 		if err := t.Select(d.DB); err != nil {
 			return fmt.Errorf("%s: %w", about(d.Name), err)
 		}
-		t.out.Grow(len(d.Name) + len(d.payload) + 96)
-		t.out.Array(5)
-		t.out.BulkString("RESTORE")
-		t.out.BulkString(d.Name)
-		t.out.BulkInt(d.ExpireAt)
-		t.out.Bulk(d.payload)
-		t.out.BulkString("ABSTTL")
+		d.encode(&t.out)
 		t.add(&command{about: "RESTORE", slot: -1, done: func(r protocol.Reply, again bool) error {
+			if len(r.Str) == 0 { // SET NX found the key
+				r = protocol.Reply{Kind: protocol.ErrorKind, Str: []byte("BUSYKEY Target key name already exists.")}
+			}
 			if again && bytes.HasPrefix(r.Str, []byte("BUSYKEY")) { // the first attempt succeeded
 				return c.stored(d.Key, nil)
 			}
@@ -185,4 +213,27 @@ func (c *Copier) restore(t *Target, batch []dumped) error {
 		}})
 	}
 	return t.Flush()
+}
+
+// encode writes a command that never replaces a key, so that a delayed duplicate cannot overwrite later writes.
+func (d *dumped) encode(out *protocol.Writer) {
+	out.Grow(len(d.Name) + len(d.payload) + 96)
+	if !d.isString {
+		out.Array(5)
+		out.BulkString("RESTORE")
+		out.BulkString(d.Name)
+		out.BulkInt(d.ExpireAt)
+		out.Bulk(d.payload)
+		out.BulkString("ABSTTL")
+		return
+	}
+	out.Array(4 + 2*bit(d.ExpireAt != 0))
+	out.BulkString("SET")
+	out.BulkString(d.Name)
+	out.Bulk(d.payload)
+	out.BulkString("NX")
+	if d.ExpireAt != 0 {
+		out.BulkString("PXAT")
+		out.BulkInt(d.ExpireAt)
+	}
 }
