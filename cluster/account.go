@@ -33,6 +33,7 @@ type nodeAccount struct {
 	Unreadable []int              `json:"unreadable,omitempty"` // partitions whose old WAL cannot be read
 	Voters     []NodeID           `json:"voters,omitempty"`     // of the meta group, by its leader
 	Learners   []NodeID           `json:"learners,omitempty"`
+	Preferred  map[int]NodeID     `json:"preferred,omitempty"` // see controller.preferredLeaders
 }
 
 // groupAccount is what a leader says of its partition.
@@ -86,6 +87,7 @@ func (n *Node) account() nodeAccount {
 	}
 	if n.metadata.leads() {
 		a.Voters, a.Learners = n.metaMembers()
+		a.Preferred = n.controller.preferredLeaders()
 	}
 	return a
 }

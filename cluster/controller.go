@@ -27,6 +27,8 @@ type controller struct {
 	orders     map[int]time.Time // partitions with an order on its way, and until when it is waited for
 	conflicts  map[string]time.Time
 	leaderless map[int]map[NodeID]heardLeaderless // of leaderless groups, by partition
+	affinities []meta.Affinity                    // by partition
+	followedAt time.Time                          // when the affinities were updated
 
 	held votelessLog // its own goroutine's
 }
@@ -46,6 +48,7 @@ type heardNode struct {
 	at          time.Time
 	mayLead     bool
 	recoverable []recoverableReport
+	traffic     trafficReport
 }
 
 const (
@@ -62,7 +65,7 @@ func (c *controller) leadershipChanged(leads bool) {
 	c.mu.Lock()
 	c.since = time.Time{}
 	if leads {
-		c.since = time.Now()
+		c.since, c.affinities = time.Now(), nil
 		c.groups, c.nodes = map[int]heardGroup{}, map[NodeID]heardNode{}
 		c.leaderless = map[int]map[NodeID]heardLeaderless{}
 		c.orders, c.conflicts = map[int]time.Time{}, map[string]time.Time{}
@@ -87,11 +90,11 @@ func (c *controller) addReport(from NodeID, r *report) {
 		return
 	}
 	now := time.Now()
-	recoverable := r.Recoverable
+	recoverable, traffic := r.Recoverable, r.Traffic
 	if r.Incarnation == 0 { // no whole report
-		recoverable = c.nodes[from].recoverable
+		recoverable, traffic = c.nodes[from].recoverable, c.nodes[from].traffic
 	}
-	c.nodes[from] = heardNode{now, r.MayLead, recoverable}
+	c.nodes[from] = heardNode{now, r.MayLead, recoverable, traffic}
 	for _, w := range r.LogEnds {
 		if c.leaderless[w.Partition] == nil {
 			c.leaderless[w.Partition] = map[NodeID]heardLeaderless{}
@@ -145,6 +148,7 @@ func (c *controller) plan() {
 	state := c.node.Meta()
 	seen, held := c.observe(state), votelessReplicas{}
 	seen.Waits, seen.MetaVoters = held.note, c.node.metadata.electorate()
+	c.followTraffic(state, seen)
 	steps := meta.Plan(state, seen)
 	c.held.tell(c.node.log, held, time.Now())
 	var batch []meta.Command
@@ -256,7 +260,7 @@ func (c *controller) order(s meta.Step) {
 	n.log.Debug("order", "do", s.Action.String(), "partition", s.Partition, "replica", s.Replica.Node,
 		"generation", s.Replica.Generation, "to", s.Leader, "why", s.Why)
 	done := func(err error) { c.orderDone(s, err) }
-	o := order{Action: s.Action, Partition: s.Partition, Epoch: s.Epoch, Config: s.Config, Replica: s.Replica}
+	o := order{Action: s.Action, Partition: s.Partition, Epoch: s.Epoch, Config: s.Config, Replica: s.Replica, ForTraffic: s.ForTraffic}
 	if s.Leader == n.me.Node {
 		go n.execute(o, done)
 		return

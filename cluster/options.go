@@ -66,6 +66,11 @@ type Options struct {
 	// Evictions returns the number of keys evicted from this node's replica of a partition. It may be nil.
 	Evictions func(p int) int64
 
+	// Traffic lets leaders follow the traffic. It may be nil.
+	Traffic TrafficSource
+	// TrafficWindow is how long traffic must favor a node before leaders move there. The default is 10 s.
+	TrafficWindow time.Duration
+
 	// OpenBus opens the node's bus; nil: bus.Open. Simulations bring their own network.
 	OpenBus func(bus.Options) (*bus.Bus, error)
 }
@@ -78,6 +83,7 @@ func (o *Options) defaults() {
 	set(&o.Heartbeat, 500*time.Millisecond)
 	set(&o.DeadAfter, 5*time.Minute)
 	set(&o.DrainTimeout, 30*time.Second)
+	set(&o.TrafficWindow, 10*time.Second)
 	set(&o.LogBytes, 64<<20)
 	set(&o.Sync, "everysec")
 	set(&o.Protocol, protocolVersion)

@@ -19,6 +19,8 @@ type order struct {
 	Epoch     uint64       `json:"epoch"`
 	Config    uint64       `json:"config"`
 	Replica   meta.Replica `json:"replica"`
+
+	ForTraffic bool `json:"for_traffic,omitempty"` // see meta.Step
 }
 
 type orderAnswer struct {
@@ -76,6 +78,9 @@ func (r *replica) step(ctx context.Context, o order) (err error) {
 	case meta.Expel:
 		_, err = r.removeServer(ctx, o)
 	case meta.Transfer:
+		if o.ForTraffic && r.node.streaming() { // it began after the last report
+			return errStreaming
+		}
 		err = r.group.TransferLeadership(ctx, id)
 	case meta.Salvage:
 		err = r.forceConfiguration(o)

@@ -18,6 +18,7 @@ type report struct {
 	Groups      []groupReport       `json:"g"`
 	LogEnds     []leaderlessReport  `json:"w,omitempty"` // of groups that have no leader here
 	Recoverable []recoverableReport `json:"r,omitempty"` // what is left here of replicas that are dead
+	Traffic     trafficReport       `json:"t,omitzero"`
 }
 
 // leaderlessReport is what a replica knows that sees no leader.
@@ -62,8 +63,10 @@ func (n *Node) reportNow() {
 // reportLoop sends reports, and whatever else is done now and then.
 func (n *Node) reportLoop() {
 	lastRound := time.Time{}
+	meter := trafficMeter{since: time.Now()}
 	for n.ctx.Err() == nil {
 		r, changing := n.report()
+		r.Traffic = n.reportTraffic(&meter)
 		n.sendReport(r)
 		if time.Since(lastRound) >= n.reportEvery()*9/10 {
 			lastRound = time.Now()

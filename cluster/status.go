@@ -115,6 +115,9 @@ type PartitionStatus struct {
 	Replicas  []ReplicaStatus `json:"replicas"`
 	Copy      *CopyStatus     `json:"copy,omitempty"`       // the most complete one that is left, while there is no leader
 	OnlySaved bool            `json:"only_saved,omitempty"` // it waits for Node.RecoverSaved
+
+	// PreferredLeader is set if the traffic determines the leader, instead of the leader balancer.
+	PreferredLeader NodeID `json:"preferred_leader,omitempty"`
 }
 
 // ReplicaStatus is one copy's. Lag and what follows are known of partitions

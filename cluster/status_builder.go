@@ -82,6 +82,7 @@ func (g *statusBuilder) meta() {
 func (g *statusBuilder) partitions() {
 	for p, part := range g.state.Partitions {
 		st := PartitionStatus{ID: p, Epoch: part.Epoch, Slots: slotsOf(p, len(g.state.Partitions)), Replicas: []ReplicaStatus{}}
+		st.PreferredLeader = g.accounts[g.out.Meta.Leader].Preferred[p]
 		l, led := g.led[p]
 		if led {
 			st.Leader, st.Term, st.Index, st.Bytes, st.Keys = l.node, l.group.Term, l.group.Index, l.group.Bytes, l.group.Keys

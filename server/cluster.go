@@ -75,6 +75,7 @@ func (m clusterMode) join() error {
 		return err
 	}
 	files := persist.FindFiles(srv.config, srv.encryption.Ring())
+	options.Traffic = srv.shards
 	options.HasData = files.Source != ""
 	node, err := cluster.New(options)
 	if err != nil {

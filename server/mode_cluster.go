@@ -43,9 +43,10 @@ func (m clusterMode) followConfig() {
 	cfg.OnChanges([]string{"appendfsync"}, srv.adoptWALSync)
 	cfg.OnChanges([]string{"fill-rate"}, m.adoptFillRate)
 	cfg.OnChanges([]string{"cluster-max-write"}, m.adoptLargestWrite)
+	cfg.OnChanges([]string{"leaders-follow-traffic"}, m.adoptLeaderPlacement)
 	cfg.OnChanges([]string{"save"}, m.warnOfSave)
 	cfg.OnChanges([]string{"appendonly"}, func() error { return errLogOfMember })
-	_, _ = m.adoptLargestWrite(), m.warnOfSave() // they cannot fail
+	_, _, _ = m.adoptLargestWrite(), m.adoptLeaderPlacement(), m.warnOfSave() // they cannot fail
 }
 
 func (m clusterMode) adoptMaxMemory() error {
@@ -62,6 +63,11 @@ func (m clusterMode) adoptFillRate() error {
 	if node := m.srv.Node(); node != nil {
 		node.SetFillRate(m.srv.config.Int("fill-rate"))
 	}
+	return nil
+}
+
+func (m clusterMode) adoptLeaderPlacement() error {
+	m.srv.shards.SetFollowsTraffic(m.srv.config.Bool("leaders-follow-traffic"))
 	return nil
 }
 

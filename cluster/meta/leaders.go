@@ -50,7 +50,8 @@ func (pl *planner) counted() bool {
 }
 
 // balanceLeaders hands leadership from nodes that lead more than their share, or
-// must not lead, to those that lead less. Partitions with another step are left alone.
+// must not lead, to those that lead less. A leader that follows the traffic goes to its
+// preferred node instead. Partitions with another step are left alone.
 func (pl *planner) balanceLeaders() {
 	counted := pl.counted()
 	busy := map[int]bool{}
@@ -64,16 +65,46 @@ func (pl *planner) balanceLeaders() {
 			continue
 		}
 		v := &view{pl, p, part, g}
-		to := v.lighter(led)
-		if to == nil || pl.mayLead(g.Leader) && (!counted || led[g.Leader]-led[to.Node] < 2 || pl.taking[to.Node] > 0) {
+		to, forTraffic := v.nextLeader(led, counted)
+		if to == nil {
 			continue
+		}
+		why := "balancing leaders"
+		if forTraffic {
+			why = "following the traffic"
 		}
 		led[g.Leader]--
 		led[to.Node]++
 		given++
 		pl.steps = append(pl.steps, Step{Action: Transfer, Partition: p, Epoch: part.Epoch, Leader: g.Leader,
-			Config: g.Config, Replica: *to, Why: "balancing leaders"})
+			Config: g.Config, Replica: *to, Why: why, ForTraffic: forTraffic})
 	}
+}
+
+// nextLeader returns the replica that should take over the leadership now, or nil.
+func (v *view) nextLeader(led map[NodeID]int, counted bool) (to *Replica, forTraffic bool) {
+	leader := v.group.Leader
+	if !v.mayLead(leader) {
+		return v.lighter(led), false
+	}
+	if v.p < len(v.seen.Affinities) {
+		if node := v.seen.Affinities[v.p].Preferred(leader); node != "" {
+			if to = v.part.Find(node); to == nil || !v.canTakeOver(to) || v.taking[node] > 0 || v.seen.Streaming {
+				return nil, false
+			}
+			return to, true
+		}
+	}
+	if to = v.lighter(led); to == nil || !counted || led[leader]-led[to.Node] < 2 || v.taking[to.Node] > 0 {
+		return nil, false
+	}
+	return to, false
+}
+
+// canTakeOver reports whether r is a follower that can become the leader without delay.
+func (v *view) canTakeOver(r *Replica) bool {
+	s := v.server(r)
+	return r.Node != v.group.Leader && s != nil && s.Voter && s.CaughtUp && s.Contact && !v.state.Dead(r) && v.mayLead(r.Node)
 }
 
 // lighter is the replica whose node is the fittest by the counts given.
@@ -81,8 +112,7 @@ func (v *view) lighter(led map[NodeID]int) *Replica {
 	var best *Replica
 	for i := range v.part.Replicas {
 		r := &v.part.Replicas[i]
-		s := v.server(r)
-		if r.Node == v.group.Leader || s == nil || !s.Voter || !s.CaughtUp || !s.Contact || v.state.Dead(r) || !v.mayLead(r.Node) {
+		if !v.canTakeOver(r) {
 			continue
 		}
 		if best == nil || v.fitter(r.Node, best.Node, led) {

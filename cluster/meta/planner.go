@@ -19,6 +19,11 @@ type Observations struct {
 	Told            map[NodeID]bool  // nodes whose reports were heard
 	RecoverableLogs map[int][]LogEnd // by partition: what is left on disks of replicas that are dead; Index 0: it cannot be read
 
+	Traffic       map[NodeID]*Traffic // from recent reports
+	IgnoreTraffic bool                // a node is configured to keep leaders spread
+	Streaming     bool                // a change feed or a backup is open, so traffic must not move leaders
+	Affinities    []Affinity          // by partition, or nil; see FollowTraffic
+
 	// Waits, if it is not nil, is told of a copy that is caught up and yet gets no vote, and
 	// of the voters that it waits for.
 	Waits func(p int, copy NodeID, voters []NodeID)
@@ -98,6 +103,8 @@ type Step struct {
 	Config    uint64 // the configuration the order was made for
 	Replica   Replica
 	Why       string
+
+	ForTraffic bool // the Transfer only serves to follow the traffic
 }
 
 // Bounds of what goes on at once.

@@ -41,6 +41,8 @@ func clusterSettings() []Setting {
 			Doc: "Makes each linearizable read wait until a majority of replicas has confirmed the partition's current leader. With this setting, reads stay consistent even if the nodes' clocks are unreliable."},
 		{Name: "strict-order", Kind: Bool(), Default: "no", Ours: true,
 			Doc: "Makes a connection's commands take effect in the order in which they were sent. This setting also makes MSET, DEL and UNLINK atomic across partitions. The trade-off is that pipelines and multi-key commands become much slower if they use several partitions."},
+		{Name: "leaders-follow-traffic", Kind: Bool(), Default: "yes", Ours: true,
+			Doc: "Moves a partition's leader to the node whose client port receives most of its requests, and gives one leader to partitions that transactions keep using together. With \"no\" on any node, leaders stay evenly spread."},
 		{Name: "readonly-max-age", Kind: Int(1, 86400000), Default: "1000", Unit: "milliseconds", Ours: true,
 			Doc: "How far a follower may lag behind its leader and still serve reads to clients that have sent READONLY."},
 		{Name: "fill-rate", Kind: Memory(0, maxInt), Default: "68mb", Ours: true,

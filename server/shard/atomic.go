@@ -31,6 +31,7 @@ func (l *Log) ProposeAtomic(c *engine.Call, calls [][][]byte) bool {
 	if !ok {
 		return false
 	}
+	l.countIn(p, c.Home)
 	f, _ := c.Inflight.(*inflight)
 	if f == nil {
 		f = l.inflights.Get().(*inflight)

@@ -17,6 +17,7 @@ func (l *Log) Propose(c *engine.Call) (done bool) {
 		c.Out.Error(err)
 		return true
 	}
+	l.countCall(c)
 	if c.Cmd.Quick != nil && l.up.Load() && (l.quickHere(c, l.partOf(c.Args[c.Cmd.OneKey()])) || l.quickStale(c)) {
 		return true
 	}
@@ -32,6 +33,7 @@ func (l *Log) Read(c *engine.Call) (done bool) {
 	if l.ks.Leveled() && !c.Chosen {
 		defer l.level(c)()
 	}
+	l.countCall(c)
 	if p, one := l.partitionOfOneKey(c); one && l.up.Load() && c.Cmd.Flags&(command.MayReplicate|command.Blocking) == 0 && l.readHere(c, p) {
 		return true
 	}

@@ -108,6 +108,7 @@ type Log struct {
 	retries     retries
 	groupCommit groupCommit
 	traffic     traffic
+	demand      demandCounter
 
 	questions questions
 	digests   digests
@@ -162,6 +163,7 @@ func New(o Options) *Log {
 	l.groupCommit.open(o.Synced)
 	l.remote.moved = make(chan struct{}, 1)
 	l.parts = make([]partition, l.ks.Partitions())
+	l.demand.loads, l.demand.links = make([]partitionLoad, len(l.parts)), map[[2]int]int64{}
 	l.memory = l.newMemoryController()
 	for p := range l.parts {
 		l.parts[p].open(l, p)

@@ -20,6 +20,7 @@ import (
 // Transact runs a batch on the node that leads the partition of its keys, when its
 // turn comes, and waits for it.
 func (l *Log) Transact(t *engine.Batch) {
+	l.countTransaction(t)
 	keys := t.Keys
 	for i := range t.Guards {
 		keys = append(keys, t.Guards[i].Key)
@@ -75,6 +76,9 @@ func (l *Log) transactKeyless(t *engine.Batch) {
 		if t.Wide {
 			home = 0
 		}
+	}
+	if t.Seq == 0 {
+		l.countIn(home, t.OneSlot)
 	}
 	t.Within = func(key []byte) bool { return l.partOf(key) == home }
 	l.transact(t, home, nil)

@@ -446,6 +446,7 @@ func (co *coordinator) decision() []byte {
 // conclude sends the outcome in the home to the other partitions, and returns the error for the caller.
 func (co *coordinator) conclude(err error) error {
 	l := co.log
+	l.countLinks(co.id.Home, co.held, max(len(co.group), 1))
 	if err == nil || errors.Is(err, errNotLogged) || co.failed() || len(co.prepared) == 0 { // otherwise the prepared partitions ask
 		l.parts[co.id.Home].decidedTx(co.id)
 		for _, h := range co.held {

@@ -29,7 +29,7 @@ func replicasPlaced(s *cluster.Status) bool {
 }
 
 // checkBalanced applies the planner's rule: leadership moves to a replica whose node leads at least
-// two partitions fewer.
+// two partitions fewer, unless it follows the traffic.
 func (n *Node) checkBalanced() error {
 	partitions, err := n.Partitions()
 	if err != nil {
@@ -41,7 +41,11 @@ func (n *Node) checkBalanced() error {
 	}
 	for _, p := range partitions {
 		for _, r := range p.Replicas {
-			if p.Leader == "" || r.Role != "voter" || !r.CaughtUp || led[p.Leader]-led[r.Node] >= 2 {
+			moves := led[p.Leader]-led[r.Node] >= 2
+			if p.PreferredLeader != "" {
+				moves = p.PreferredLeader != p.Leader
+			}
+			if p.Leader == "" || r.Role != "voter" || !r.CaughtUp || moves {
 				return fmt.Errorf("partition %+v is not settled; leaders per node: %v", p, led)
 			}
 		}

@@ -1,0 +1,129 @@
+package meta
+
+import "slices"
+
+// Thresholds for following the traffic. Rates are per partition and second.
+const (
+	minRequests = 50
+	minSpanning = 10
+	// spanningCost is roughly how many single-key requests cost as much as a transaction between leaders.
+	spanningCost = 20
+	// minLinkShare is the share of a partition's transactions that must use another one to link the two.
+	minLinkShare = 1.0 / 32
+	// A node attracts a leader with more than gainShare of the requests, and keeps it with more than keepShare.
+	gainShare = 0.6
+	keepShare = 0.53
+)
+
+// leaderChooser finds the leaders that the current traffic favors.
+type leaderChooser struct {
+	*planner
+	demand     []demand
+	affinities []Affinity
+}
+
+// choose returns the favored node of each partition, or "" if there is none.
+func (c *leaderChooser) choose() []NodeID {
+	favored := make([]NodeID, len(c.demand))
+	for p := range favored {
+		// If no node has replicas of a whole set, the next pass handles the remainder.
+		for favored[p] == "" && c.busy(p) {
+			set := c.linkedSet(p, favored)
+			node := c.bestLeader(set)
+			if node == "" {
+				break
+			}
+			for _, q := range set {
+				if c.eligible(q, node) {
+					favored[q] = node
+				}
+			}
+		}
+	}
+	return favored
+}
+
+// margin doubles the rates of a partition that has an affinity, so that traffic near a threshold does not cause flapping.
+func (c *leaderChooser) margin(p int) float64 {
+	if c.affinities[p].Node != "" {
+		return 2
+	}
+	return 1
+}
+
+func (c *leaderChooser) busy(p int) bool {
+	return c.demand[p].requests*c.margin(p) >= minRequests || c.transactional(p)
+}
+
+// transactional reports whether cross-partition transactions are a major part of a partition's work.
+func (c *leaderChooser) transactional(p int) bool {
+	rate := c.demand[p].spanning * c.margin(p)
+	return rate >= minSpanning && rate*spanningCost >= c.demand[p].requests
+}
+
+func (c *leaderChooser) eligible(p int, node NodeID) bool {
+	r := c.state.Partitions[p].Find(node)
+	return r != nil && r.Role == Voter && !c.state.Dead(r) && c.mayLead(node)
+}
+
+// linkedSet returns, in ascending order, first and the partitions without a favored node that transactions connect to it.
+func (c *leaderChooser) linkedSet(first int, favored []NodeID) []int {
+	set := []int{first}
+	if !c.transactional(first) {
+		return set
+	}
+	found := map[int]bool{first: true}
+	for i := 0; i < len(set); i++ {
+		d := &c.demand[set[i]]
+		for q, rate := range d.links { // order: sorted below
+			if !found[q] && favored[q] == "" && c.transactional(q) && rate >= minLinkShare*min(d.spanning, c.demand[q].spanning) {
+				set, found[q] = append(set, q), true
+			}
+		}
+	}
+	slices.Sort(set)
+	return set
+}
+
+// bestLeader returns the node that should lead as many of the partitions as it can. It returns ""
+// if no node receives most of their requests or can lead two of them.
+func (c *leaderChooser) bestLeader(set []int) (best NodeID) {
+	var bestRank []int
+	for _, node := range c.replicaNodes(set) {
+		var eligible, chosen, led int
+		var plain, requests float64
+		for _, p := range set {
+			eligible += oneIf(c.eligible(p, node))
+			chosen += oneIf(c.affinities[p].Node == node || c.affinities[p].candidate == node)
+			led += oneIf(c.group(p).Leader == node)
+			plain += c.demand[p].plain[node]
+			requests += c.demand[p].requests
+		}
+		majority := plain > gainShare*requests || chosen > 0 && plain > keepShare*requests
+		if eligible == 0 || eligible == 1 && !majority {
+			continue
+		}
+		rank := []int{oneIf(eligible == len(set)), oneIf(majority), eligible, chosen, led, oneIf(c.group(set[0]).Leader == node)}
+		if slices.Compare(rank, bestRank) > 0 {
+			best, bestRank = node, rank
+		}
+	}
+	return best
+}
+
+func (c *leaderChooser) replicaNodes(set []int) (nodes []NodeID) {
+	for _, p := range set {
+		for _, r := range c.state.Partitions[p].Replicas {
+			nodes = append(nodes, r.Node)
+		}
+	}
+	slices.Sort(nodes)
+	return slices.Compact(nodes)
+}
+
+func oneIf(b bool) int {
+	if b {
+		return 1
+	}
+	return 0
+}

@@ -1,0 +1,203 @@
+package meta
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"testing"
+	"time"
+)
+
+// trafficLab runs FollowTraffic and Plan once per second on a healthy cluster, and carries out the transfers.
+type trafficLab struct {
+	*testing.T
+	state *State
+	seen  Observations
+}
+
+func newTrafficLab(t *testing.T, nodes, partitions int) *trafficLab {
+	l := &trafficLab{T: t, state: New(), seen: Observations{Nodes: map[NodeID]Health{}, DeadAfter: time.Hour}}
+	apply := func(c Command) {
+		var err error
+		if l.state, err = Apply(l.state, c); err != nil {
+			t.Fatal(err)
+		}
+	}
+	apply(Command{Kind: Born, Birth: &Birth{ClusterID: "c", Partitions: partitions, Replicas: 3, Expect: nodes}})
+	for i := range nodes {
+		apply(Command{Kind: Join, Node: &Node{ID: fmt.Sprint("n", i), Incarnation: 1, Lineage: 1, Version: FeatureRelease6}})
+	}
+	apply(Plan(l.state, &l.seen)[0].Command)
+	for _, part := range l.state.Partitions {
+		g := Group{Leader: part.Replicas[0].Node, Epoch: part.Epoch}
+		for _, r := range part.Replicas {
+			g.Servers = append(g.Servers, Server{r.Node, r.Generation, true, true, true})
+		}
+		l.seen.Partitions = append(l.seen.Partitions, g)
+	}
+	l.run(10, nil)
+	return l
+}
+
+func (l *trafficLab) run(seconds int, traffic map[NodeID]*Traffic) (transfers int) {
+	l.seen.Traffic = traffic
+	for range seconds {
+		l.seen.Affinities = FollowTraffic(l.state, &l.seen, time.Second, 10*time.Second)
+		for _, s := range Plan(l.state, &l.seen) {
+			if s.Action == Transfer {
+				l.seen.Partitions[s.Partition].Leader = s.Replica.Node
+				transfers++
+			}
+		}
+	}
+	return transfers
+}
+
+// plain returns traffic in which node i receives rates[i] requests for each partition.
+func (l *trafficLab) plain(rates ...int64) map[NodeID]*Traffic {
+	traffic := map[NodeID]*Traffic{}
+	for i, rate := range rates {
+		t := &Traffic{Seconds: 1}
+		for p := range l.state.Partitions {
+			t.Loads = append(t.Loads, Load{Partition: p, Plain: rate})
+		}
+		traffic[fmt.Sprint("n", i)] = t
+	}
+	return traffic
+}
+
+func withTransactions(traffic map[NodeID]*Traffic, rate int64, partitions ...int) map[NodeID]*Traffic {
+	t := traffic["n0"]
+	for i, p := range partitions {
+		t.Loads[p].Spanning += rate
+		if i > 0 {
+			t.Links = append(t.Links, Link{Home: partitions[0], Other: p, Count: rate})
+		}
+	}
+	return traffic
+}
+
+func (l *trafficLab) wantLeads(node NodeID, least, most int) {
+	l.Helper()
+	if led := (&planner{state: l.state, seen: &l.seen}).led(); led[node] < least || led[node] > most {
+		l.Fatalf("leaders per node are %v, want %d to %d on %s", led, least, most, node)
+	}
+}
+
+func (l *trafficLab) wantStable(seconds int, traffic map[NodeID]*Traffic) {
+	l.Helper()
+	if n := l.run(seconds, traffic); n > 0 {
+		l.Fatalf("%d leaders moved, want none", n)
+	}
+}
+
+func TestLeadersFollowSustainedTraffic(t *testing.T) {
+	l := newTrafficLab(t, 3, 16)
+	l.wantStable(9, l.plain(700, 200, 100))
+	l.run(6, l.plain(700, 200, 100))
+	l.wantLeads("n0", 16, 16)
+	l.wantStable(100, l.plain(560, 440)) // these two would not attract a leader
+	l.wantStable(100, l.plain(30))
+	l.wantStable(50, nil)
+	l.wantStable(9, l.plain(0, 1000))
+	l.run(6, l.plain(0, 1000))
+	l.wantLeads("n1", 16, 16)
+	l.seen.Affinities = nil // a new controller
+	l.wantStable(30, l.plain(0, 1000))
+}
+
+func TestLeadersStaySpread(t *testing.T) {
+	l := newTrafficLab(t, 3, 16)
+	routed := l.plain(100)
+	for p := range routed["n0"].Loads {
+		routed["n0"].Loads[p].Routed = 1000
+	}
+	for name, phases := range map[string][2]map[NodeID]*Traffic{
+		"light use":         {l.plain(30), l.plain(30)},
+		"even traffic":      {l.plain(900, 900, 900), l.plain(900, 900, 900)},
+		"narrow majority":   {l.plain(560, 440), l.plain(560, 440)},
+		"alternating nodes": {l.plain(1000), l.plain(0, 1000)},
+		"cluster clients":   {routed, routed},
+		"rare transactions": {withTransactions(l.plain(900, 900), 20, 0, 1, 2, 3, 4, 5, 6), nil},
+	} {
+		t.Run(name, func(t *testing.T) {
+			l := newTrafficLab(t, 3, 16)
+			for i := range 10 {
+				l.wantStable(8, phases[i%2])
+			}
+		})
+	}
+}
+
+func TestLeadersSpreadAgain(t *testing.T) {
+	for name, change := range map[string]func(*trafficLab){
+		"even traffic": func(l *trafficLab) { l.run(15, l.plain(500, 500)) },
+		"no traffic":   func(l *trafficLab) { l.run(65, nil) },
+		"setting":      func(l *trafficLab) { l.seen.IgnoreTraffic = true; l.run(4, l.plain(1000)) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			l := newTrafficLab(t, 3, 16)
+			l.run(15, l.plain(1000))
+			l.wantLeads("n0", 16, 16)
+			change(l)
+			l.wantLeads("n0", 5, 6)
+		})
+	}
+}
+
+func TestTrafficDoesNotMoveLeadersWhileStreaming(t *testing.T) {
+	l := newTrafficLab(t, 3, 16)
+	l.seen.Streaming = true
+	l.wantStable(100, l.plain(1000))
+	l.seen.Streaming = false
+	l.run(15, l.plain(1000))
+	l.wantLeads("n0", 16, 16)
+	l.seen.Streaming = true
+	l.wantStable(100, nil)
+	l.wantStable(100, l.plain(0, 1000))
+	l.seen.Nodes["n0"] = Health{Alive: true} // it is shutting down
+	l.run(5, l.plain(1000))
+	l.wantLeads("n0", 0, 0)
+}
+
+func TestTrafficIsIgnored(t *testing.T) {
+	for name, prepare := range map[string]func(l *trafficLab, node NodeID){
+		"during an upgrade":  func(l *trafficLab, _ NodeID) { l.state.Feature = FeatureRelease5 },
+		"with Sentinel":      func(l *trafficLab, _ NodeID) { l.state.Designated.Node = "n1" },
+		"at a draining node": func(l *trafficLab, node NodeID) { l.state.Nodes[node].State = Draining },
+		"at a stopping node": func(l *trafficLab, node NodeID) { l.seen.Nodes[node] = Health{Alive: true} },
+		"at a learner":       func(l *trafficLab, node NodeID) { l.state.Partitions[0].Find(node).Role = Learner },
+	} {
+		t.Run(name, func(t *testing.T) {
+			l := newTrafficLab(t, 3, 1)
+			l.seen.Partitions[0].Leader = "n1"
+			prepare(l, "n0")
+			l.wantStable(30, l.plain(1000))
+		})
+	}
+}
+
+func TestLinkedPartitionsGetOneLeader(t *testing.T) {
+	for seed := range uint64(60) {
+		rnd := rand.New(rand.NewPCG(seed, 0))
+		l := newTrafficLab(t, 3+rnd.IntN(4), 16)
+		set := rnd.Perm(16)[:2+rnd.IntN(1+rnd.IntN(15))]
+		traffic := withTransactions(l.plain(100+900*rnd.Int64N(2), 100, 100), 200, set...)
+		l.run(20, traffic)
+		l.wantStable(30, traffic)
+		holdsAll := func(node NodeID) bool {
+			return !slices.ContainsFunc(set, func(p int) bool { return l.state.Partitions[p].Find(node) == nil })
+		}
+		split := slices.ContainsFunc(set, func(p int) bool { return l.seen.Partitions[p].Leader != l.seen.Partitions[set[0]].Leader })
+		if split && slices.ContainsFunc(l.state.NodeIDs(), holdsAll) {
+			t.Errorf("seed %d: partitions %v have several leaders", seed, set)
+		}
+	}
+}
+
+func TestOnlyVotersAttractLeaders(t *testing.T) {
+	l := newTrafficLab(t, 6, 16)
+	l.run(20, l.plain(1000))
+	l.wantLeads("n0", 8, 8)
+	l.wantStable(100, l.plain(1000))
+}

@@ -1,0 +1,65 @@
+package meta
+
+// Traffic is what one node has counted during an interval.
+type Traffic struct {
+	Seconds float64 `json:"s"`
+	Loads   []Load  `json:"l,omitempty"`
+	Links   []Link  `json:"k,omitempty"`
+}
+
+// Load counts the requests that needed a partition's leader.
+type Load struct {
+	Partition int   `json:"p"`
+	Plain     int64 `json:"n,omitempty"` // requests that entered at the node's plain port
+	Routed    int64 `json:"r,omitempty"` // requests that entered at its cluster port
+	Spanning  int64 `json:"s,omitempty"` // cross-partition transactions that it coordinated
+}
+
+// Link counts the transactions that used two partitions together.
+type Link struct {
+	Home  int   `json:"h"`
+	Other int   `json:"o"`
+	Count int64 `json:"n"`
+}
+
+// demand is the traffic of all nodes for one partition, per second.
+type demand struct {
+	requests float64
+	spanning float64
+	plain    map[NodeID]float64 // requests by the node at which they entered
+	links    map[int]float64    // transactions by the other partition
+}
+
+// sumTraffic returns the demand for each partition.
+func sumTraffic(s *State, traffic map[NodeID]*Traffic) []demand {
+	all := make([]demand, len(s.Partitions))
+	exists := func(p int) bool { return p >= 0 && p < len(all) }
+	for _, id := range s.NodeIDs() {
+		t := traffic[id]
+		if t == nil || t.Seconds <= 0 {
+			continue
+		}
+		for _, l := range t.Loads {
+			if exists(l.Partition) {
+				d := &all[l.Partition]
+				d.requests += float64(l.Plain+l.Routed) / t.Seconds
+				d.spanning += float64(l.Spanning) / t.Seconds
+				addRate(&d.plain, id, float64(l.Plain)/t.Seconds)
+			}
+		}
+		for _, l := range t.Links {
+			if exists(l.Home) && exists(l.Other) {
+				addRate(&all[l.Home].links, l.Other, float64(l.Count)/t.Seconds)
+				addRate(&all[l.Other].links, l.Home, float64(l.Count)/t.Seconds)
+			}
+		}
+	}
+	return all
+}
+
+func addRate[K comparable](rates *map[K]float64, key K, rate float64) {
+	if *rates == nil {
+		*rates = map[K]float64{}
+	}
+	(*rates)[key] += rate
+}

@@ -1,0 +1,88 @@
+package cluster
+
+import (
+	"errors"
+	"time"
+
+	"github.com/cachedserver/cached/cluster/meta"
+)
+
+// TrafficSource measures the traffic that leaders follow.
+type TrafficSource interface {
+	// TakeTraffic returns the counts since the previous call. The caller sets Seconds.
+	TakeTraffic() *meta.Traffic
+	// FollowsTraffic reports whether this node's configuration lets leaders follow the traffic.
+	FollowsTraffic() bool
+	// Streaming reports whether a change feed or a backup is open on this node.
+	Streaming() bool
+}
+
+var errStreaming = errors.New("a change feed or a backup is open on the partition's leader")
+
+// trafficReport is the part of a report that requires meta.FeatureRelease6.
+type trafficReport struct {
+	Counts    *meta.Traffic `json:"c,omitempty"`
+	Disabled  bool          `json:"d,omitempty"`
+	Streaming bool          `json:"s,omitempty"`
+}
+
+// trafficMeter holds the counts of the last complete interval. Only the report loop uses it.
+type trafficMeter struct {
+	since  time.Time
+	counts *meta.Traffic
+}
+
+func (n *Node) reportTraffic(m *trafficMeter) trafficReport {
+	source := n.options.Traffic
+	if source == nil {
+		return trafficReport{}
+	}
+	if elapsed := time.Since(m.since); elapsed >= n.reportEvery()/2 {
+		m.since, m.counts = time.Now(), source.TakeTraffic()
+		m.counts.Seconds = elapsed.Seconds()
+	}
+	switch {
+	case n.Feature() < meta.FeatureRelease6:
+		return trafficReport{}
+	case !source.FollowsTraffic():
+		return trafficReport{Disabled: true, Streaming: source.Streaming()}
+	}
+	return trafficReport{Counts: m.counts, Streaming: source.Streaming()}
+}
+
+func (n *Node) streaming() bool { return n.options.Traffic != nil && n.options.Traffic.Streaming() }
+
+// followTraffic updates the affinities from the recent reports, and adds them to o.
+func (c *controller) followTraffic(s *meta.State, o *meta.Observations) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	now := time.Now()
+	o.Traffic, o.Affinities = map[NodeID]*meta.Traffic{}, c.affinities
+	for id, h := range c.nodes {
+		if now.Sub(h.at) <= 3*c.node.reportEvery() {
+			o.Traffic[id] = h.traffic.Counts
+			o.IgnoreTraffic = o.IgnoreTraffic || h.traffic.Disabled
+			o.Streaming = o.Streaming || h.traffic.Streaming
+		}
+	}
+	elapsed := min(now.Sub(c.followedAt), 2*planEvery) // a stall is no evidence of sustained traffic
+	o.Affinities = meta.FollowTraffic(s, o, elapsed, c.node.options.TrafficWindow)
+	c.affinities, c.followedAt = o.Affinities, now
+}
+
+// preferredLeaders returns the leaders that follow the traffic, by partition. It is empty unless
+// this node leads the metadata group.
+func (c *controller) preferredLeaders() map[int]NodeID {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.since.IsZero() {
+		return nil
+	}
+	preferred := map[int]NodeID{}
+	for p, a := range c.affinities {
+		if a.Node != "" {
+			preferred[p] = a.Node
+		}
+	}
+	return preferred
+}
