@@ -16,6 +16,8 @@ type Counter struct {
 	Errors int64  // the number of error replies
 	Err    string // the text of the first error reply
 	Arrays bool   // allow arrays; the header and each element count as one reply each
+	Nested bool   // allow arrays; an array and all its elements count as one reply
+	Empty  int64  // with Nested, the number of empty or null arrays and of integers below 1
 
 	rest int    // the unread bytes of the current bulk string
 	kept []byte // an incomplete line
@@ -55,8 +57,15 @@ func (c *Counter) Take(b []byte) error {
 // line handles the first line of a reply, without its CRLF.
 func (c *Counter) line(line []byte) error {
 	switch line[0] {
-	case '+', ':':
+	case '+':
+	case ':':
+		if c.Nested && len(line) > 1 && (line[1] == '0' || line[1] == '-') {
+			c.Empty++
+		}
 	case '*':
+		if c.Nested {
+			return c.beginArray(line[1:])
+		}
 		if !c.Arrays {
 			return ErrProtocol
 		}
@@ -80,5 +89,18 @@ func (c *Counter) line(line []byte) error {
 		return ErrProtocol
 	}
 	c.Expect--
+	return nil
+}
+
+// beginArray replaces one outstanding reply with the elements of an array.
+func (c *Counter) beginArray(length []byte) error {
+	n, err := strconv.Atoi(string(length))
+	if err != nil {
+		return ErrProtocol
+	}
+	if n <= 0 {
+		c.Empty++
+	}
+	c.Expect += max(n, 0) - 1
 	return nil
 }

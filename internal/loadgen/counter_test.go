@@ -34,3 +34,16 @@ func TestCounterRefusesWhatIsNotExpected(t *testing.T) {
 		t.Errorf("an array: %v, %+v", err, c)
 	}
 }
+
+func TestCounterCountsANestedArrayAsOneReply(t *testing.T) {
+	const text = "*0\r\n*-1\r\n:0\r\n*2\r\n*2\r\n:10\r\n-ERR no\r\n$1\r\n*\r\n"
+	c := Counter{Expect: 4, Nested: true}
+	for i := range len(text) {
+		if err := c.Take([]byte{text[i]}); err != nil || (c.Expect == 0) != (i == len(text)-1) {
+			t.Fatalf("after byte %d: %v, %+v", i, err, c)
+		}
+	}
+	if c.Empty != 3 || c.Errors != 1 {
+		t.Errorf("%+v", c)
+	}
+}
