@@ -60,19 +60,6 @@ func TestTracesAreReadWithAndWithoutFurtherColumns(t *testing.T) {
 	}
 }
 
-func TestTheRateOfACommandWithQuotesIsRead(t *testing.T) {
-	const head = `"test","rps","avg_latency_ms","min_latency_ms","p50_latency_ms","p95_latency_ms","p99_latency_ms","max_latency_ms"` + "\n"
-	rate, err := rateOf(head + `"JSON.SET k $ ["1","2"]","714285.69","1.015","0.528","1.015","1.215","1.327","1.463"` + "\n")
-	if err != nil || rate != 714285.69 {
-		t.Errorf("%v, %v", rate, err)
-	}
-	for _, out := range []string{"", head} {
-		if rate, err := rateOf(out); err == nil {
-			t.Errorf("%q gives %v", out, rate)
-		}
-	}
-}
-
 func TestMemcachedRepliesAreRead(t *testing.T) {
 	r := bufio.NewReader(strings.NewReader("VALUE k 0 3\r\nabc\r\nEND\r\nEND\r\nSERVER_ERROR out of memory storing object\r\nEND\r\nERROR\r\n"))
 	for i, want := range []bool{true, false, false} {
@@ -86,7 +73,7 @@ func TestMemcachedRepliesAreRead(t *testing.T) {
 }
 
 func TestTheTableNamesEachChapterOnce(t *testing.T) {
-	r := report{Pairs: 9, Took: took{"idle": "3s"}, Rows: []row{
+	r := report{Took: took{"idle": "3s"}, Rows: []row{
 		{Chapter: "idle", What: "connections", Unit: "B each", Ours: 500, Peer: 10_000, Ratio: 0.05, Target: "<= 1024", Met: "yes"},
 		{Chapter: "idle", What: "idle 2", Unit: "B each", Ours: 2000, Target: "<= 1024", Met: "no"},
 		{Chapter: "trace", What: "oltp", Unit: "hit %", Ours: 69, Peer: 74, PeerIs: "memcached", Ratio: 0.932},
@@ -173,11 +160,11 @@ func TestThePagesShowWhatWasMeasured(t *testing.T) {
 
 func TestHeadlineShowsPairedRatios(t *testing.T) {
 	r := report{Rows: []row{
-		{Chapter: headlineChapter, What: "GET", Unit: "ops/s", Ours: 1120, Peer: 1000, PeerIs: "Redis 8.0", Ratio: 1.04},
-		{Chapter: headlineChapter, What: "GET", Unit: "ops/s", Ours: 1120, Peer: 1120, PeerIs: "Valkey 9.0", Ratio: 0.98},
+		{Chapter: oneAddressChapter, What: "GET, 100 B", Unit: units[rateMetric], Ours: 1120, Peer: 1000, Ratio: 1.04},
+		{Chapter: oneAddressChapter, What: "GET, 100 B", Unit: units[cpuMetric], Ours: 10, Peer: 10, Ratio: 0.98},
 	}}
 	got, err := r.withHeadline(headlineBegins + "stale" + headlineEnds)
-	if err != nil || strings.Contains(got, "stale") || !strings.Contains(got, "| GET | 1,120 ops/s | 1.04× | 0.98× |") {
+	if err != nil || strings.Contains(got, "stale") || !strings.Contains(got, "| Three nodes: GET | 1,120 | 1.04× | 0.98× |") {
 		t.Errorf("error %v, README:\n%s", err, got)
 	}
 }

@@ -38,7 +38,7 @@ func buildTableNames() string {
 	for _, t := range buildTables {
 		names = append(names, t.name)
 	}
-	return strings.Join(append(names, "ordering"), ",")
+	return strings.Join(append(names, spreadChapter, "ordering"), ",")
 }
 
 // anotherBuild is the name of the peer where builds are compared.
@@ -55,6 +55,12 @@ func (b *bench) compareBuilds(beside, only string) error {
 		fmt.Printf("== %s\n", t.name)
 		if err := b.compareTable(t, other); err != nil {
 			return fmt.Errorf("%s: %w", t.name, err)
+		}
+	}
+	if chosen(only, spreadChapter) {
+		fmt.Println("==", spreadChapter)
+		if err := b.compareLayouts(nil, other); err != nil {
+			return err
 		}
 	}
 	if chosen(only, "ordering") {

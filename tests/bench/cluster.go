@@ -25,9 +25,6 @@ func (b *bench) cluster() error {
 		newWay("set", 50, 16, 300_000),
 		newWay("get", 50, 1, 60_000),
 		newWay("set", 1, 1, 5_000).besideRelay(),
-		newWay("set", 50, 1, 30_000).throughOneNode(),
-		newWay("set", 50, 1, 30_000).byRedisBenchmark(),
-		newWay("set", 50, 16, 300_000).byRedisBenchmark(),
 	}
 	return b.clusterTable(near, 0)
 }
@@ -217,9 +214,9 @@ func (b *bench) primary(delay time.Duration, settings ...string) (t target, err 
 	if err != nil {
 		return t, err
 	}
-	var more []string
+	more := []string{"--repl-diskless-sync-delay", "0"}
 	for i := range 3 {
-		p, err := peer.Start(network.place(i, peer.Redis(b.redis, slices.Concat(settings, more)...)))
+		p, err := peer.Start(network.place(i, b.redis.spec(slices.Concat(settings, more)...)))
 		if err != nil {
 			t.close()
 			return t, err

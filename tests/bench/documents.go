@@ -47,10 +47,10 @@ func besides() []beside {
 	return []beside{
 		{"JSON.SET 1 KB", "SET",
 			func(i int) [][]string { return one("JSON.SET", "json:"+numbered(i), "$", order(i)) },
-			func(i int) [][]string { return one("SET", numbered(i), order(i)) }, benchKeys, []int{1, 16, 64}, 4_000, 1.5},
+			func(i int) [][]string { return one("SET", numbered(i), order(i)) }, manyKeys, []int{1, 16, 64}, 4_000, 1.5},
 		{"JSON.GET 1 KB", "GET",
 			func(i int) [][]string { return one("JSON.GET", "json:"+numbered(i)) },
-			func(i int) [][]string { return one("GET", numbered(i)) }, benchKeys, []int{1, 16, 64}, 4_000, 1.5},
+			func(i int) [][]string { return one("GET", numbered(i)) }, manyKeys, []int{1, 16, 64}, 4_000, 1.5},
 		{"JSON.NUMINCRBY in 100 KB", "JSON.GET and JSON.SET of the document",
 			func(int) [][]string { return one("JSON.NUMINCRBY", "json:whole", "$.orders[50].customer.id", "1") },
 			func(int) [][]string {
@@ -58,10 +58,10 @@ func besides() []beside {
 			}, 1, []int{1}, 1_000, 0.05},
 		{"BF.ADD", "SADD",
 			func(i int) [][]string { return one("BF.ADD", "bloom", numbered(i)) },
-			func(i int) [][]string { return one("SADD", "set", numbered(i)) }, benchKeys, []int{1, 16}, 4_000, familyGoal},
+			func(i int) [][]string { return one("SADD", "set", numbered(i)) }, manyKeys, []int{1, 16}, 4_000, 1.1},
 		{"BF.EXISTS", "SISMEMBER",
 			func(i int) [][]string { return one("BF.EXISTS", "bloom", numbered(i)) },
-			func(i int) [][]string { return one("SISMEMBER", "set", numbered(i)) }, benchKeys, []int{1, 16}, 4_000, familyGoal},
+			func(i int) [][]string { return one("SISMEMBER", "set", numbered(i)) }, manyKeys, []int{1, 16}, 4_000, 1.1},
 	}
 }
 

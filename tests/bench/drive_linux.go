@@ -17,25 +17,48 @@ import (
 // run sends total requests, each connection depth at a time.
 func (d *drive) run() (driven, error) {
 	d.prepare()
-	fds := make([]int, d.conns)
-	for i := range fds {
-		fd, err := dial(d.servers[i%len(d.servers)])
-		if err != nil {
-			return driven{}, err
-		}
-		defer unix.Close(fd) //nolint:errcheck // nothing is in flight
-		fds[i] = fd
+	fds, err := openSockets(d.servers, d.conns)
+	if err != nil {
+		return driven{}, err
 	}
+	defer fds.close()
 	w := &driveWorkload{drive: d, replies: cmp.Or(d.replies, len(d.request(0, 0))), left: d.total, sent: make([]time.Time, d.conns)}
 	if len(d.then) > 0 {
 		w.then = appendCommand(nil, d.then)
 	}
-	driver := loadgen.Driver{NewWorkload: func(int) loadgen.Workload { return w }, Threads: 1, FailOnError: true}
-	if err := driver.RunSockets(fds); err != nil {
+	if err := fds.send(w); err != nil {
 		return driven{}, fmt.Errorf("drive: %w", err)
 	}
 	slices.Sort(w.latencies)
 	return w.driven, nil
+}
+
+// sockets is a set of client connections.
+type sockets []int
+
+// openSockets opens n connections, to each of the addresses in turn.
+func openSockets(addrs []string, n int) (s sockets, err error) {
+	for i := range n {
+		fd, err := dial(addrs[i%len(addrs)])
+		if err != nil {
+			s.close()
+			return nil, err
+		}
+		s = append(s, fd)
+	}
+	return s, nil
+}
+
+func (s sockets) close() {
+	for _, fd := range s {
+		unix.Close(fd) //nolint:errcheck // the replies are no longer needed
+	}
+}
+
+// send runs a workload on one thread. It fails at the first error reply.
+func (s sockets) send(w loadgen.Workload) error {
+	driver := loadgen.Driver{NewWorkload: func(int) loadgen.Workload { return w }, Threads: 1, FailOnError: true}
+	return driver.RunSockets(s)
 }
 
 // dial connects past the runtime, whose poller would wake a thread of the client for each

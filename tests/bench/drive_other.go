@@ -5,6 +5,8 @@ package main
 import (
 	"errors"
 	"fmt"
+
+	"github.com/cachedserver/cached/internal/loadgen"
 )
 
 // run needs Linux's epoll.
@@ -14,3 +16,10 @@ func (d *drive) run() (driven, error) {
 
 // runRelay needs Linux's epoll.
 func runRelay([]string) error { return fmt.Errorf("relay: %w but on Linux", errors.ErrUnsupported) }
+
+// sockets needs Linux's epoll.
+type sockets []int
+
+func openSockets([]string, int) (sockets, error) { return nil, errors.ErrUnsupported }
+func (sockets) close()                           {}
+func (sockets) send(loadgen.Workload) error      { return errors.ErrUnsupported }

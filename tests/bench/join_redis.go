@@ -29,7 +29,7 @@ func (b *bench) joinRedis(keys int, rate float64) (run joinRun, err error) {
 	}
 	return underLoad(primary, rate, func() (m moved, err error) {
 		start := time.Now()
-		replica, err := peer.Start(peer.Redis(b.redis, fastFullSync...))
+		replica, err := peer.Start(b.redis.spec(fastFullSync...))
 		if err != nil {
 			return m, err
 		}

@@ -1,20 +1,18 @@
-// Command bench measures cached beside its peers, redis-server and memcached,
-// in one interleaved run on one machine, and writes docs/benchmarks.md and .json.
+// Command bench compares cached with current Redis and Valkey, and with memcached, in interleaved runs on
+// one machine. It writes docs/benchmarks.md, docs/benchmarks.json and the figures in the README.
 //
-//	go run ./tests/bench                    everything, 9 pairs: about three hours
-//	go run ./tests/bench -quick             3 pairs, smaller data, without steady and failover
-//	go run ./tests/bench -only idle,drift   some chapters; the page keeps the others
-//	go run ./tests/bench -beside OLD        clusters of two builds, for whoever changes something
-//	go run ./tests/bench -render            no measurement: the pages anew from the .json
+//	go run ./tests/bench                            all chapters, 9 rounds: several hours
+//	go run ./tests/bench -quick                     3 rounds, less data, without steady and failover
+//	go run ./tests/bench -only idle,drift           some chapters; the page keeps the others
+//	go run ./tests/bench -only commands -rows ^ZADD some rows, without saving them
+//	go run ./tests/bench -beside OLD -only spread   compare the clusters of two builds
+//	go run ./tests/bench -render                    regenerate the pages from the .json file
 //
 // Delays between servers need root, for network namespaces: the chapters distance and transactions, and
 // some tables of -beside.
 //
-// Each chapter is a file: headline, steady, failover, throughput, families, documents, scripts, idle, perkey, drift, stalls, large, sdk, trace,
-// cluster (with distance), transactions, ordering, durable, idlenodes, join, mirrors. A chapter starts the servers it needs and ends them; what it finds are rows of
-// one table, each with our figure, the peer's, and the target if the project
-// has set one. Results are saved after each chapter. The steady and failover chapters also make
-// the command fail if a limit in fullcache.go is missed.
+// chapters.go lists the chapters. Each chapter starts and stops its own servers, and is saved when it finishes.
+// The command fails at the end if a chapter or a row failed, or if a limit in fullcache.go was missed.
 package main
 
 import (
@@ -28,8 +26,8 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"syscall"
-	"time"
 
 	"github.com/cachedserver/cached/tests/peer"
 	"github.com/cachedserver/cached/tests/suite"
@@ -41,56 +39,31 @@ type bench struct {
 	quick  bool
 	traces string // folder of the traces
 
-	cached, redis, memcached, redisBenchmark string // programs
+	cached, memcached string // binaries
 
-	full fullCacheOptions
+	peers  string // regular expression that selects the rivals
+	rivals []rival
+	redis  rival // the current baseline of a chapter that is repeated for each rival
+
+	full  fullCacheOptions
+	timed timedOptions
 
 	out        string   // path of the page; "" for standard output
 	started    []string // chapters of this run so far
-	violations []string // missed limits that make the run fail
+	violations []string // errors and missed limits that make the run fail
 
 	report report
 }
 
-type chapter struct {
-	name string
-	run  func(*bench) error
-}
-
-// chapters returns all chapters in the order in which they run and appear on the page.
-func chapters() []chapter {
-	return []chapter{
-		{headlineChapter, (*bench).headline},
-		{"steady", (*bench).steady},
-		{"failover", (*bench).failover},
-		{"throughput", (*bench).throughput},
-		{"families", (*bench).families},
-		{"documents", (*bench).documents},
-		{"scripts", (*bench).scripts},
-		{"idle", (*bench).idle},
-		{"perkey", (*bench).perKey},
-		{"drift", (*bench).drift},
-		{"stalls", (*bench).stalls},
-		{"large", (*bench).large},
-		{"sdk", (*bench).sdk},
-		{"trace", (*bench).trace},
-		{"cluster", (*bench).cluster},
-		{"distance", (*bench).distance},
-		{"transactions", (*bench).transactions},
-		{"ordering", (*bench).ordering},
-		{"durable", (*bench).durableWrites},
-		{"idlenodes", (*bench).idleNodes},
-		{"join", (*bench).join},
-		{"mirrors", (*bench).mirrors},
-		{"unmirrored", (*bench).besideMirror},
-	}
-}
+// saving is held while results are saved. An interrupt keeps it, so that the failures it causes are not saved.
+var saving sync.Mutex
 
 func main() {
 	interrupted := make(chan os.Signal, 1)
 	signal.Notify(interrupted, os.Interrupt, syscall.SIGTERM)
 	go func() {
 		<-interrupted
+		saving.Lock()
 		peer.KillAll()
 		closeClusters()
 		os.Exit(1)
@@ -114,14 +87,19 @@ func run() error {
 	flag.StringVar(&b.out, "out", "docs/benchmarks.md", "`file` for the page, with raw results in a .json file next to it; if empty, print the page")
 	flag.StringVar(&b.cached, "cached", "", "`binary` to measure (default: build ./cmd/cached)")
 	flag.StringVar(&b.traces, "traces", cmp.Or(os.Getenv("CACHED_TRACES"), "../shared/traces"), "`directory` of the cache traces, relative to the module")
-	flag.StringVar(&b.report.Note, "note", "", "`text` for the head of the page, such as what else the machine was doing; with -only, for these chapters")
+	flag.StringVar(&b.report.Note, "note", "", "`text` to show with the chapters of this run, such as what else the machine was doing")
 	flag.StringVar(&pgo, "pgo", "", "measure nothing, and write the profile that cmd/cached is to be built by to this `file`")
 	flag.StringVar(&beside, "beside", "", "write no page, and compare clusters of -cached with those of this `program`; -only takes "+buildTableNames())
 	flag.BoolVar(&render, "render", false, "measure nothing, and write the table and README's headline figures from the last run's .json")
+	flag.StringVar(&b.peers, "peers", "", "use only the baselines that match this `regexp`; their names look like \"Redis 8.8\" and \"Valkey 9.1 with io-threads 2\"")
 	b.full.registerFlags()
+	b.timed.registerFlags()
 	flag.Parse()
 	if render {
 		return renderAgain(b.out)
+	}
+	if b.timed.rows != nil {
+		b.out = ""
 	}
 	if b.pairs == 0 {
 		b.pairs = map[bool]int{true: 3, false: 9}[b.quick]
@@ -133,25 +111,28 @@ func run() error {
 		return b.record(pgo)
 	}
 	_ = suite.RaiseOpenFiles(65536) // for ten thousand connections; the idle chapter tells when it is too low
+	var err error
 	if beside != "" {
-		return b.compareBuilds(beside, only)
+		err = b.compareBuilds(beside, only)
+	} else {
+		err = b.measureChapters(only)
+	}
+	if err == nil && len(b.violations) > 0 {
+		err = fmt.Errorf("failures and missed limits:\n  %s", strings.Join(b.violations, "\n  "))
+	}
+	return err
+}
+
+func (b *bench) measureChapters(only string) error {
+	selected, err := b.selectChapters(only)
+	if err != nil {
+		return err
 	}
 	b.report.Took, b.report.Machine = took{}, b.machine()
-	if err := b.runChapters(only); err != nil {
-		return err
+	if err = b.runChapters(selected); b.out == "" && b.timed.rows == nil {
+		fmt.Print(b.report.markdown())
 	}
-	if only != "" {
-		if err := b.report.keepOthers(b.out, only); err != nil {
-			return err
-		}
-	}
-	if err := b.report.write(b.out, &b); err != nil {
-		return err
-	}
-	if len(b.violations) > 0 {
-		return fmt.Errorf("limits missed:\n  %s", strings.Join(b.violations, "\n  "))
-	}
-	return nil
+	return err
 }
 
 // checkpoint merges the results so far into the saved report, so that an interrupted run keeps them.
@@ -159,12 +140,14 @@ func (b *bench) checkpoint() error {
 	if b.out == "" {
 		return nil
 	}
+	saving.Lock()
+	defer saving.Unlock()
 	r := b.report
 	r.Rows, r.Skipped, r.Took = slices.Clone(r.Rows), slices.Clone(r.Skipped), maps.Clone(r.Took)
 	if err := r.keepOthers(b.out, strings.Join(b.started, ",")); err != nil {
 		return err
 	}
-	return r.write(b.out, b)
+	return r.save(b.out)
 }
 
 // find looks for the programs, builds ours, and goes to the module's folder.
@@ -176,12 +159,11 @@ func (b *bench) find() error {
 	if err := os.Chdir(root); err != nil {
 		return err
 	}
-	for name, to := range map[string]*string{"redis-server": &b.redis, "redis-benchmark": &b.redisBenchmark, "memcached": &b.memcached} {
-		path, err := exec.LookPath(name)
-		if err != nil {
-			return fmt.Errorf("%s is not installed; `make peers` does it (apt-get install redis-server redis-tools memcached)", name)
-		}
-		*to = path
+	if b.memcached, err = exec.LookPath("memcached"); err != nil {
+		return fmt.Errorf("%w; run `make peers`", err)
+	}
+	if b.rivals, err = findRivals(b.peers); err != nil {
+		return err
 	}
 	if b.cached != "" {
 		return nil
@@ -197,41 +179,4 @@ func (b *bench) find() error {
 // chosen tells whether -only lets a chapter or a table run.
 func chosen(only, name string) bool {
 	return only == "" || slices.Contains(strings.Split(only, ","), name)
-}
-
-func (b *bench) runChapters(only string) error {
-	if chosen(only, "distance") || chosen(only, "transactions") {
-		if err := checkNamespaces(); err != nil {
-			return fmt.Errorf("%w; or leave out the chapters distance and transactions, with -only", err)
-		}
-	}
-	for name := range strings.SplitSeq(only, ",") {
-		if _, known := sections[name]; !known && only != "" {
-			return fmt.Errorf("unknown chapter %q; choose from %s", name, chapterNames())
-		}
-	}
-	for _, c := range chapters() {
-		if !chosen(only, c.name) || b.quick && only == "" && (c.name == "steady" || c.name == "failover") {
-			continue
-		}
-		fmt.Printf("== %s\n", c.name)
-		b.started = append(b.started, c.name)
-		start := time.Now()
-		if err := c.run(b); err != nil {
-			return fmt.Errorf("%s: %w", c.name, err)
-		}
-		b.report.Took[c.name] = fmt.Sprintf("%s with %d pairs on %s", time.Since(start).Round(time.Second), b.pairs, start.UTC().Format(time.DateOnly))
-		if err := b.checkpoint(); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-func chapterNames() string {
-	var names []string
-	for _, c := range chapters() {
-		names = append(names, c.name)
-	}
-	return strings.Join(names, ",")
 }

@@ -13,7 +13,6 @@ import (
 func (r *report) markdown() string {
 	var b strings.Builder
 	b.WriteString(pageIntro)
-	r.writeEnvironments(&b)
 	for _, c := range chapters() {
 		r.writeChapter(&b, c.name)
 	}
@@ -23,36 +22,18 @@ func (r *report) markdown() string {
 	return b.String() + pageCommands + "\n" + traceCredits
 }
 
-// writeEnvironments describes each machine once. It lists the sections of all but the most used machine.
-func (r *report) writeEnvironments(b *strings.Builder) {
-	var machines []machine
-	titles := map[machine][]string{}
-	for _, c := range chapters() {
-		if r.results(c.name) == "" {
-			continue
-		}
-		m := r.machineOf(c.name)
-		if titles[m] == nil {
-			machines = append(machines, m)
-		}
-		titles[m] = append(titles[m], sections[c.name].title)
+// provenance states when, against which baselines and on which machine a chapter was measured.
+func (r *report) provenance(chapter string) string {
+	_, conditions, _ := strings.Cut(r.Took[chapter], " ")
+	m, note := r.machineOf(chapter), r.Notes[chapter]
+	if m == r.Machine {
+		note = cmp.Or(note, r.Note)
 	}
-	slices.SortStableFunc(machines, func(x, y machine) int { return len(titles[y]) - len(titles[x]) })
-	b.WriteString("\n| Sections | Environment |\n|---|---|\n")
-	for i, m := range machines {
-		where := "Default"
-		if i > 0 {
-			where = strings.Join(titles[m], "; ")
-		}
-		fmt.Fprintf(b, "| %s | %s, %d cores, %d GB, %s, %s; Redis %s and memcached %s from Debian.", where, m.CPU, m.Cores, m.MemoryGB, m.Kernel, m.Go, m.Redis, m.Mem)
-		if m == r.Machine {
-			b.WriteString(sentence(r.Note))
-		}
-		b.WriteString(" |\n")
+	if chapter == "trace" {
+		conditions += ", memcached " + m.Mem
 	}
-	if r.Quick {
-		b.WriteString("\nThese results are from a quick run with fewer pairs and keys.\n")
-	}
+	return fmt.Sprintf("*Measured %s. Machine: %s, %d cores, %d GB, %s, %s.%s*",
+		cmp.Or(conditions, "in an incomplete run"), m.CPU, m.Cores, m.MemoryGB, m.Kernel, m.Go, sentence(note))
 }
 
 func (r *report) machineOf(chapter string) machine { return cmp.Or(r.Machines[chapter], r.Machine) }
@@ -66,15 +47,17 @@ func sentence(note string) string {
 	if note == "" {
 		return ""
 	}
-	return " " + strings.ToUpper(note[:1]) + note[1:] + "."
+	return " " + strings.ToUpper(note[:1]) + strings.TrimSuffix(note[1:], ".") + "."
 }
 
 func (r *report) writeChapter(b *strings.Builder, name string) {
 	s, results := sections[name], r.results(name)
+	fmt.Fprintf(b, "\n## %s\n\n%s\n\n", s.title, s.method)
 	if results == "" {
+		b.WriteString("*No results are recorded for this section.*\n")
 		return
 	}
-	fmt.Fprintf(b, "\n## %s\n\n%s%s\n%s", s.title, s.method, sentence(r.Notes[name]), results)
+	fmt.Fprintf(b, "%s\n%s", r.provenance(name), results)
 	if s.notes != "" {
 		fmt.Fprintf(b, "\n%s\n", s.notes)
 	}
@@ -83,6 +66,8 @@ func (r *report) writeChapter(b *strings.Builder, name string) {
 // results returns a chapter's charts and tables, or "" if it has not been measured.
 func (r *report) results(chapter string) (text string) {
 	switch chapter {
+	case commandsChapter:
+		return commandTables(r.rowsOf(chapter))
 	case "steady":
 		return steadyTables(r.Steady)
 	case "failover":
@@ -90,7 +75,7 @@ func (r *report) results(chapter string) (text string) {
 	}
 	s, rows := sections[chapter], r.rowsOf(chapter)
 	if s.chart && len(rows) > 0 {
-		text = fmt.Sprintf("\n![%s: bar chart of throughput relative to Redis](%s)\n", s.title, chartPath(chapter))
+		text = fmt.Sprintf("\n![%s: bar chart of throughput relative to the baseline](%s)\n", s.title, chartPath(chapter))
 	}
 	if s.omit != "" {
 		omit := regexp.MustCompile(s.omit)
@@ -141,10 +126,13 @@ func rowTables(rows []row) string {
 
 // label returns the workload's name, with the baseline unless that is the default.
 func (r *row) label() string {
+	if r.Caveat != "" {
+		return r.What + " (" + r.Caveat + ")"
+	}
 	if r.PeerIs == "" || r.PeerIs == "redis" {
 		return r.What
 	}
-	return r.What + " *vs " + strings.Replace(r.PeerIs, "redis", "Redis", 1) + "*"
+	return r.What + " *vs " + strings.Replace(r.PeerIs, "redis", "baseline", 1) + "*"
 }
 
 func cell(w row) string {

@@ -4,10 +4,11 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strconv"
-	"strings"
 	"time"
 )
+
+// outcome is the result of one run.
+type outcome struct{ rps, usec, p99 float64 }
 
 // contender is one side of the pairs of a way.
 type contender struct {
@@ -31,30 +32,13 @@ func byDrive(d *drive) func(total int) (outcome, error) {
 	}
 }
 
-// contenders are ours, Redis asynchronous and with WAIT 1, and for the forwarded path our
-// leaders.
+// contenders returns the cluster, followed by Redis with and without WAIT 1.
 func (b *bench) contenders(w way, ours, theirs target, leads map[string]func(int) bool) (all []*contender) {
 	add := func(name string, t target, run func(int) (outcome, error)) {
 		all = append(all, &contender{name: name, t: t, run: run})
 	}
 	primary := theirs.nodes[0].Addr
-	if w.tool {
-		tool := func(port string, more ...string) func(int) (outcome, error) {
-			return func(total int) (outcome, error) {
-				return b.redisBench(load{op: w.op, bytes: len(hundredBytes), conns: w.conns, depth: w.depth, requests: total}, port, more...)
-			}
-		}
-		add("", ours, tool(strconv.Itoa(ours.cluster.Node(0).Endpoint().ClusterPort), "--cluster", "--threads", "1"))
-		_, port, _ := strings.Cut(primary, ":")
-		add("redis", theirs, tool(port))
-		return all
-	}
 	add("", ours, byDrive(clusterDrive(w, leads)))
-	if w.away {
-		w.away = false
-		add("direct to the leaders", ours, byDrive(clusterDrive(w, leads)))
-		return all
-	}
 	for _, how := range redisWays(w) {
 		add(how, theirs, byDrive(redisDrive(w, primary, how)))
 	}
@@ -84,21 +68,15 @@ const (
 	// fewer is by what the requests of a pipelined way are divided where each waits for a
 	// replica: Redis handles them one after the other.
 	fewer = 8
-	// minPairs is the number of pairs that run even if they exceed a time budget.
-	minPairs = 3
 )
 
 // pairRows runs the pairs of one way, and adds its rows.
 func (b *bench) pairRows(w way, sides []*contender) error {
 	pairs := b.pairs
-	if w.depth > 1 && w.delay == 0 && w.chapter == "" && !w.tool {
+	if w.depth > 1 && w.delay == 0 && w.chapter == "" {
 		pairs *= morePairs
 	}
-	start := time.Now()
 	for i := range pairs {
-		if w.budget > 0 && i >= minPairs && time.Since(start) > w.budget {
-			break
-		}
 		for k := range sides {
 			s := sides[(k+i)%len(sides)]
 			total := w.total
@@ -112,9 +90,7 @@ func (b *bench) pairRows(w way, sides []*contender) error {
 			if err != nil {
 				return fmt.Errorf("%s, %s: %w", w.name(), s.name, err)
 			}
-			for j, v := range []float64{o.rps, o.usec, o.p99} {
-				s.got[j] = append(s.got[j], v)
-			}
+			s.record(o)
 		}
 	}
 	chapter := "cluster"
@@ -140,8 +116,7 @@ type goal struct {
 	alone       bool    // of our figure, not of its ratio to the peer's
 }
 
-// goals of the rows that are measured in pairs. Those of redis-benchmark are the same,
-// whoever the client is.
+// goals of the rows that are measured in pairs.
 var goals = []goal{
 	{what: "SET 100 B, 50 conns, pipeline 16, 16,384 keys", peer: "redis", unit: units[0], least: 1.0},
 	{what: "SET 100 B, 50 conns, pipeline 16, 16,384 keys", peer: "redis", unit: units[2], most: 1.2},
@@ -158,7 +133,6 @@ var goals = []goal{
 	{what: "SET 100 B, one conn", peer: "redis", unit: units[1], most: 90, alone: true},
 	{what: "SET 100 B, one conn", peer: thenWait, unit: units[0], least: 0.8},
 	{what: "SET 100 B, one conn", peer: withWait, unit: units[0], least: 0.8},
-	{what: "SET 100 B, 50 conns, forwarded", peer: "direct to the leaders", unit: units[0], least: 0.5},
 
 	{what: "MULTI, two SETs of 100 B, EXEC, 50 conns, in two partitions", peer: oneSlot, unit: units[1], most: 3},
 	{what: "EVAL with two SETs of 100 B, 50 conns, in two partitions", peer: oneSlot, unit: units[1], most: 3},
@@ -190,8 +164,7 @@ func (r *row) aim() {
 		r.Target, r.Met = floor(r.Ratio, least, accept)
 		return
 	}
-	what := strings.TrimPrefix(r.What, "redis-benchmark, ")
-	i := slices.IndexFunc(goals, func(g goal) bool { return g.what == what && g.peer == r.PeerIs && g.unit == r.Unit })
+	i := slices.IndexFunc(goals, func(g goal) bool { return g.what == r.What && g.peer == r.PeerIs && g.unit == r.Unit })
 	if i < 0 {
 		return
 	}

@@ -12,7 +12,6 @@ func TestEachGoalIsOfARow(t *testing.T) {
 	var names []string
 	for _, w := range []way{
 		newWay("set", 50, 16, 1).of(fewKeys), newWay("set", 50, 1, 1), newWay("set", 50, 16, 1), newWay("get", 50, 1, 1), newWay("set", 1, 1, 1),
-		newWay("set", 50, 1, 1).throughOneNode(),
 		newWay("exec", 50, 1, 1), newWay("eval", 50, 1, 1), newWay("blpop", 50, 1, 1), newWay("large", 50, 1, 1),
 	} {
 		names = append(names, w.name())
@@ -36,7 +35,7 @@ func TestGoalsAreOfOurFigureOrOfTheRatio(t *testing.T) {
 		target, met string
 	}{
 		{row{What: "SET 100 B, one conn", PeerIs: "redis", Unit: units[1], Ours: 80, Ratio: 1.5}, "<= 90 us", "yes"},
-		{row{What: "redis-benchmark, SET 100 B, 50 conns", PeerIs: "redis", Unit: units[0], Ours: 1, Ratio: 0.8}, ">= 0.9", "no"},
+		{row{What: "SET 100 B, 50 conns", PeerIs: "redis", Unit: units[0], Ours: 1, Ratio: 0.8}, ">= 0.9", "no"},
 		{row{What: "SET 100 B, 50 conns", PeerIs: "redis", Unit: units[2], Ours: 1, Ratio: 9}, "", ""},
 		{row{Chapter: durable, What: "any", PeerIs: "redis", Unit: units[0], Ratio: 0.81}, ">= 0.8", "yes"},
 		{row{What: "any, one partition", PeerIs: sixteen, Unit: units[0], Ratio: 0.95}, ">= 1", "accepted"},

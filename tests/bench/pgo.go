@@ -1,17 +1,17 @@
 package main
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strconv"
+	"strings"
 	"syscall"
 	"time"
 
@@ -19,12 +19,8 @@ import (
 	"github.com/cachedserver/cached/tests/port"
 )
 
-// profileTime is how long the profile for the compiler is taken.
-const profileTime = 30 * time.Second
-
-// others are commands beside GET, SET and those of [familyLoads] that the compiler
-// should know of.
-const others = "incr,rpop"
+// profileSlice is the duration of one profile. Profiles are taken one after another until a load is complete.
+const profileSlice = 2 * time.Second
 
 // record writes a processor profile of our server under the loads of this benchmark, alone
 // and in a cluster: what cmd/cached is built by.
@@ -34,13 +30,17 @@ func (b *bench) record(file string) error {
 		return err
 	}
 	defer os.RemoveAll(dir) //nolint:errcheck // the system's folder for such things
+	alone, err := b.profileAlone()
+	if err != nil {
+		return fmt.Errorf("profile a standalone node: %w", err)
+	}
+	clustered, err := b.profileCluster()
+	if err != nil {
+		return fmt.Errorf("profile a cluster: %w", err)
+	}
 	var parts []string
-	for name, take := range map[string]func() ([]byte, error){"alone": b.profileAlone, "cluster": b.profileCluster} {
-		profile, err := take()
-		if err != nil {
-			return fmt.Errorf("take a profile, %s: %w", name, err)
-		}
-		part := filepath.Join(dir, name)
+	for i, profile := range append(clustered, alone...) {
+		part := filepath.Join(dir, strconv.Itoa(i))
 		if err := os.WriteFile(part, profile, 0o644); err != nil {
 			return err
 		}
@@ -54,119 +54,91 @@ func (b *bench) record(file string) error {
 }
 
 // profileAlone profiles one node.
-func (b *bench) profileAlone() ([]byte, error) {
+func (b *bench) profileAlone() ([][]byte, error) {
 	door, err := port.Free()
 	if err != nil {
 		return nil, err
 	}
-	p, err := peer.Start(b.ours(ourPolicy, "--maxmemory", "2gb", "--http-port", strconv.Itoa(door)))
-	if err != nil {
+	var servers lineup
+	defer servers.close()
+	if err := servers.addStandalone([]peer.Spec{b.ours(ourPolicy, "--maxmemory", "4gb", "--http-port", strconv.Itoa(door))}); err != nil {
 		return nil, err
 	}
-	defer p.Kill()
-	return profileWhile(door, func(ctx context.Context) error { return b.driveAll(ctx, p) })
-}
-
-// maxFailedDrives bounds the loads of a cluster that may break off.
-const maxFailedDrives = 10
-
-// profileCluster profiles one node of three, which leads a third of what is asked for.
-func (b *bench) profileCluster() ([]byte, error) {
-	t, err := b.threeNodes(0)
-	if err != nil {
-		return nil, err
-	}
-	defer t.close()
-	leads, err := leaders(t)
-	if err != nil {
-		return nil, err
-	}
-	return profileWhile(t.cluster.Node(0).Endpoint().HTTPPort, func(ctx context.Context) error {
-		failed := 0 // a busy machine may change leaders now and then
-		for ctx.Err() == nil {
-			for _, w := range []way{
-				newWay("set", 50, 1, 60_000), newWay("get", 50, 1, 20_000), newWay("set", 50, 16, 400_000), newWay("set", 1, 1, 4_000),
-			} {
-				if ctx.Err() != nil {
-					break
-				}
-				d := clusterDrive(w, leads)
-				if _, err := d.run(); err != nil {
-					if failed++; failed > maxFailedDrives {
-						return err
-					}
-				}
-			}
-		}
-		return nil
+	p := servers[0]
+	return profileWhile(door, func() error {
+		return errors.Join(
+			p.train(throughputLoads(), 6*time.Second),
+			p.train(slices.Concat(scriptLoads(), documentLoads()), 2*time.Second),
+			p.train(slices.DeleteFunc(commandLoads(), func(l commandLoad) bool { return !emphasized.MatchString(l.name()) }), 3*time.Second),
+			p.train(commandLoads(), time.Second),
+		)
 	})
 }
 
-// profileWhile profiles a server under a load that ends with its context.
-func profileWhile(door int, load func(context.Context) error) ([]byte, error) {
-	ctx, stop := context.WithCancel(context.Background())
-	ended := make(chan error, 1)
-	go func() { ended <- load(ctx) }()
-	profile, err := fetchProfile(door)
-	stop()
-	if failed := <-ended; err == nil {
-		err = failed
-	}
-	return profile, err
+// emphasized matches the workloads that get extra weight in the profile, because they are common or CPU-bound.
+var emphasized = regexp.MustCompile(`^(BITOP|BITCOUNT|PFCOUNT|ZINTERSTORE|[SZ]UNIONSTORE|INFO|DUMP|SORT|GEOSEARCH|KEYS|SCAN|ZINCRBY|` +
+	`LPUSH|LPOP|[SZX]ADD|[HM][GS]ET|ZRANGE)\b`)
+
+func documentLoads() []commandLoad {
+	document := commandLoad{setup: "JSON.SET a . " + strings.ReplaceAll(order(1), " ", "_")}
+	return document.with(document.setup, "JSON.GET a", "BF.ADD bloom m$i")
 }
 
-// driveAll runs all kinds of load, short and in turns, until ctx ends.
-func (b *bench) driveAll(ctx context.Context, p *peer.Process) error {
-	_, port, _ := net.SplitHostPort(p.Addr)
-	c, err := peer.Dial(p.Addr)
+// profileCluster profiles the node that all clients of a three-node cluster use: first while it forwards
+// requests and follows other leaders, and again after the leaders have moved to it.
+func (b *bench) profileCluster() ([][]byte, error) {
+	var servers lineup
+	defer servers.close()
+	if err := b.addCluster(&servers, "cached", 3, 1); err != nil {
+		return nil, err
+	}
+	p := servers[0]
+	take := func(d time.Duration) ([][]byte, error) {
+		return profileWhile(p.cluster.Node(0).Endpoint().HTTPPort, func() error {
+			return errors.Join(p.train(slices.Concat(keyspace.getAndSet(1), keyspace.getAndSet(16)), d/2), p.train(oneAddressLoads(), d/2))
+		})
+	}
+	spread, err := take(5 * time.Second)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	defer c.Close()
-	if err := prepareBesides(c); err != nil {
-		return err
+	p.convergeTimeout = b.timed.converge
+	if err := p.converge(); err != nil {
+		return nil, err
 	}
-	for {
-		for _, way := range []struct{ ops, bytes, conns, depth, requests string }{
-			{"set,get", "64", "50", "64", "600000"},
-			{"set,get", "1024", "50", "16", "200000"},
-			{"set,get", "64", "50", "1", "30000"},
-			{others, "64", "50", "16", "50000"},
-		} {
-			cmd := exec.CommandContext(ctx, b.redisBenchmark, "-p", port, "-t", way.ops, "-d", way.bytes, "-c", way.conns,
-				"-P", way.depth, "-n", way.requests, "-r", strconv.Itoa(2*benchKeys), "-q")
-			switch err := cmd.Run(); {
-			case ctx.Err() != nil:
-				return nil
-			case err != nil:
-				return fmt.Errorf("redis-benchmark: %w", err)
-			}
+	converged, err := take(10 * time.Second)
+	return append(spread, converged...), err
+}
+
+// train runs the workloads for about the given total CPU time.
+func (p *endpoint) train(loads []commandLoad, total time.Duration) error {
+	for _, l := range loads {
+		e := &expander{load: l}
+		err := p.prepare(e)
+		if err == nil {
+			_, err = p.runFor(e, total/time.Duration(len(loads)))
 		}
-		for _, f := range slices.Concat(familyLoads, scriptLoads) {
-			words, err := f.words(c)
-			if err != nil {
-				return err
-			}
-			if _, err := b.repeat(p, words, load{conns: 50, depth: 16, requests: 50_000}); err != nil {
-				return err
-			}
-			if ctx.Err() != nil {
-				return nil
-			}
-		}
-		for i, x := range besides() {
-			if _, err := b.repeat(p, x.ours(i)[0], load{conns: 50, depth: 16, requests: 50_000}); err != nil {
-				return err
-			}
-			if ctx.Err() != nil {
-				return nil
-			}
+		if err != nil {
+			return fmt.Errorf("%s: %w", l.name(), err)
 		}
 	}
+	return nil
+}
+
+// profileWhile profiles a server until load returns, so that a slow machine covers all workloads too.
+func profileWhile(door int, load func() error) (profiles [][]byte, err error) {
+	ended := make(chan error, 1)
+	go func() { ended <- load() }()
+	for err == nil && len(ended) == 0 {
+		var profile []byte
+		profile, err = fetchProfile(door)
+		profiles = append(profiles, profile)
+	}
+	return profiles, errors.Join(err, <-ended)
 }
 
 func fetchProfile(door int) ([]byte, error) {
-	url := fmt.Sprintf("http://127.0.0.1:%d/debug/pprof/profile?seconds=%d", door, int(profileTime.Seconds()))
+	url := fmt.Sprintf("http://127.0.0.1:%d/debug/pprof/profile?seconds=%d", door, int(profileSlice.Seconds()))
 	resp, err := http.Get(url)
 	for range 100 { // a node opens this port a moment after the clients' one
 		if !errors.Is(err, syscall.ECONNREFUSED) {

@@ -17,7 +17,7 @@ func ratioChart(rows []row) string {
 	}
 	var s svg
 	bottom := float64(top + len(bars)*rowHeight)
-	s.text(x.start, 22, "start", "Throughput relative to Redis (higher is better)")
+	s.text(x.start, 22, "start", "Throughput relative to the baseline (higher is better)")
 	for i, w := range bars {
 		y := float64(top + i*rowHeight)
 		s.text(x.start-8, y+12, "end", strings.ReplaceAll(w.What, "`", ""))
@@ -25,6 +25,6 @@ func ratioChart(rows []row) string {
 		s.text(x.at(max(1, w.Ratio))+6, y+12, "start", fmt.Sprintf("%.2f×", w.Ratio))
 	}
 	s.line(inkColor, 1, x.at(1), top-4, x.at(1), bottom)
-	s.text(x.at(1), bottom+15, "middle", "Redis")
+	s.text(x.at(1), bottom+15, "middle", "baseline")
 	return s.document(bottom + 26)
 }

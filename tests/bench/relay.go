@@ -39,14 +39,3 @@ func threeRelays(delay time.Duration) (t target, err error) {
 	}
 	return t, nil
 }
-
-// startConstant starts a relay that answers every request with reply. It shows where the client is the limit.
-func startConstant(reply string) (*peer.Process, error) {
-	self, err := os.Executable()
-	if err != nil {
-		return nil, err
-	}
-	s := peer.Subcommand(self, relayCommand)
-	s.Args = append(s.Args, "--constant", reply)
-	return peer.Start(s)
-}

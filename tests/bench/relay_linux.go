@@ -16,20 +16,17 @@ import (
 // relay does the least that a replicated write needs, to show what this machine allows. It has no
 // log, parses nothing and stores nothing. A leader sends what clients send to its followers, and
 // answers +OK when one has acknowledged it. A follower acknowledges with the count of bytes so far.
-// With a constant it has no followers, and answers that to each request at once.
 //
 // It is for the requests of a drive: each has one '*', and arrives in one read.
 type relay struct {
 	poll, listener int
-	followers      []int // none: it is a follower, or has a constant
-	constant       []byte
+	followers      []int // none: it is a follower
 
 	received map[int]uint64 // of a follower: bytes by connection
 	acks     map[int][]byte // of a leader: what a follower has sent of an incomplete count
 	batch    []byte         // to be sent after this turn
 	sent     uint64         // bytes, with batch
 	waiting  []unanswered
-	replies  []byte // memory for answerConstant
 }
 
 // unanswered are requests that wait for a follower.
@@ -43,7 +40,6 @@ func runRelay(args []string) error {
 	flags := flag.NewFlagSet("relay", flag.ContinueOnError)
 	port, host := flags.String("port", "", "`port` to listen on"), flags.String("bind", "", "`address` to listen on")
 	followers := flags.String("followers", "", "their `addresses`, with spaces; none: this is a follower")
-	constant := flags.String("constant", "", "the `reply` to every request")
 	flags.String("protected-mode", "", "no effect")
 	if err := flags.Parse(args); err != nil {
 		return err
@@ -52,7 +48,7 @@ func runRelay(args []string) error {
 	if err != nil {
 		return err
 	}
-	r := &relay{constant: []byte(*constant), received: map[int]uint64{}, acks: map[int][]byte{}}
+	r := &relay{received: map[int]uint64{}, acks: map[int][]byte{}}
 	if err := r.open(at, strings.Fields(*followers)); err != nil {
 		return err
 	}
@@ -124,8 +120,6 @@ func (r *relay) handle(fd int, buf []byte) error {
 	case n <= 0:
 		delete(r.received, fd)
 		return unix.Close(fd)
-	case len(r.constant) > 0:
-		return r.answerConstant(fd, buf[:n])
 	case len(r.followers) == 0:
 		r.received[fd] += uint64(n)
 		return writeAll(fd, binary.LittleEndian.AppendUint64(buf[:0], r.received[fd]))
@@ -135,14 +129,6 @@ func (r *relay) handle(fd int, buf []byte) error {
 	r.batch, r.sent = append(r.batch, buf[:n]...), r.sent+uint64(n)
 	r.waiting = append(r.waiting, unanswered{fd, bytes.Count(buf[:n], []byte("*")), r.sent})
 	return nil
-}
-
-func (r *relay) answerConstant(fd int, requests []byte) error {
-	r.replies = r.replies[:0]
-	for range bytes.Count(requests, []byte("*")) {
-		r.replies = append(r.replies, r.constant...)
-	}
-	return writeAll(fd, r.replies)
 }
 
 // acknowledged answers the requests that a follower has by its last count.

@@ -57,24 +57,3 @@ func TestARelayAnswersWhenOneFollowerHasTheWrite(t *testing.T) {
 		t.Errorf("with one follower: %v, %v", reply, err)
 	}
 }
-
-func TestARelayWithAConstantAnswersEachRequest(t *testing.T) {
-	p, err := startConstant("+same\r\n")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer p.Kill()
-	c, err := peer.Dial(p.Addr)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer c.Close()
-	if _, err := c.Conn().Write(appendCommand(appendCommand(nil, []string{"GET", "a"}), []string{"PING"})); err != nil {
-		t.Fatal(err)
-	}
-	for range 2 {
-		if reply, err := c.Read(); reply != "same" {
-			t.Fatalf("%v, %v", reply, err)
-		}
-	}
-}

@@ -13,7 +13,6 @@ import (
 	"runtime"
 	"slices"
 	"strings"
-	"time"
 )
 
 // row is one line of the table.
@@ -24,25 +23,24 @@ type row struct {
 	Ours    float64
 	Peer    float64 `json:",omitempty"`
 	PeerIs  string  `json:",omitempty"` // "redis" unless said
+	Best    string  `json:",omitempty"` // the baseline that had the best result, if there were several
 	Ratio   float64 `json:",omitempty"` // median of the pairs' ratios, or ours / peer
 	Target  string  `json:",omitempty"`
 	Met     string  `json:",omitempty"` // "yes", "accepted", "no"
 	Note    string  `json:",omitempty"`
+	Caveat  string  `json:",omitempty"` // shown after the name of the workload
 
 	RawOurs, RawPeer []float64 `json:",omitempty"`
 }
 
 // report collects the rows of a run.
 type report struct {
-	Date    string
 	Machine machine
 	// Machines are those of the chapters that were run on another one.
 	Machines map[string]machine `json:",omitempty"`
-	Pairs    int
-	Quick    bool
-	Note     string `json:",omitempty"`
-	Notes    took   `json:",omitempty"` // of chapters that were run apart from the others
-	Took     took
+	Note     string             `json:",omitempty"`
+	Notes    took               `json:",omitempty"` // of chapters that were run apart from the others
+	Took     took               // by chapter: its duration, a space, and the conditions of the measurement
 	Rows     []row
 	Steady   []cacheResult   `json:",omitempty"`
 	Failover *failoverResult `json:",omitempty"`
@@ -59,7 +57,7 @@ func (r *report) add(w row) {
 		w.Ratio = w.Ours / w.Peer
 	}
 	r.Rows = append(r.Rows, w)
-	say("%-58s ours %s, peer %s, ratio %.2f %s %s", w.What+" "+w.Unit, number(w.Ours), number(w.Peer), w.Ratio, w.Target, w.Met)
+	say("%-58s ours %s, peer %s, ratio %.2f %s %s %s", w.What+" "+w.Unit, number(w.Ours), number(w.Peer), w.Ratio, w.Target, w.Met, w.Caveat)
 }
 
 func (r *report) skip(format string, args ...any) {
@@ -103,7 +101,6 @@ type machine struct {
 	MemoryGB int
 	Kernel   string
 	Go       string
-	Redis    string
 	Mem      string `json:"Memcached"`
 }
 
@@ -111,7 +108,7 @@ func (b *bench) machine() machine {
 	return machine{
 		CPU: firstLine("/proc/cpuinfo", "model name"), Cores: runtime.NumCPU(),
 		MemoryGB: memoryGB(), Kernel: kernel(), Go: runtime.Version(),
-		Redis: version(b.redis, "--version"), Mem: version(b.memcached, "--version"),
+		Mem: version(b.memcached, "--version"),
 	}
 }
 
@@ -193,7 +190,11 @@ func (r *report) keepOthers(out, only string) error {
 	}
 	r.Note = old.Note
 	r.keepMachines(&old, now)
-	r.Skipped = append(r.Skipped, old.Skipped...)
+	for _, text := range old.Skipped {
+		if chapter, _, _ := strings.Cut(text, " "); !slices.Contains(now, strings.TrimSuffix(chapter, ":")) {
+			r.Skipped = append(r.Skipped, text)
+		}
+	}
 	slices.Sort(r.Skipped)
 	r.Skipped = slices.Compact(r.Skipped)
 	return nil
@@ -225,16 +226,6 @@ func (r *report) keepMachines(old *report, now []string) {
 
 // rawFile is the JSON beside a page.
 func rawFile(out string) string { return strings.TrimSuffix(out, ".md") + ".json" }
-
-// write puts the table and the raw figures into files.
-func (r *report) write(out string, b *bench) error {
-	r.Date, r.Pairs, r.Quick = time.Now().UTC().Format(time.DateOnly), b.pairs, b.quick
-	if out == "" {
-		fmt.Print(r.markdown())
-		return nil
-	}
-	return r.save(out)
-}
 
 // save writes the figures, and the pages that show them.
 func (r *report) save(out string) error {

@@ -1,48 +1,29 @@
 package main
 
-import (
-	"fmt"
-	"strings"
-)
-
-// scriptLoads are what clients run most, and what the interpreter alone does; goal is the
-// processor time against Redis's.
-var scriptLoads = []familyLoad{
-	{what: "release a lock if owned", goal: 1.0, script: "if redis.call('get', KEYS[1]) == ARGV[1] then return redis.call('del', KEYS[1]) else return 0 end",
-		command: "1 lock:__rand_int__ token", fill: "MSET" + strings.Repeat(" lock:__rand_int__ token", 10)},
-	{what: "window limiter", goal: 1.0, script: "local n = redis.call('INCR', KEYS[1]) if tonumber(n) == 1 then redis.call('EXPIRE', KEYS[1], ARGV[1]) end " +
-		"if n > tonumber(ARGV[2]) then return 0 end return 1", command: "1 rate:__rand_int__ 10 100"},
-	{what: "sliding log", goal: 1.0, script: "local now = tonumber(ARGV[1]) redis.call('ZREMRANGEBYSCORE', KEYS[1], '-inf', now - ARGV[2]) " +
-		"if redis.call('ZCARD', KEYS[1]) < tonumber(ARGV[3]) then redis.call('ZADD', KEYS[1], now, ARGV[4]) redis.call('PEXPIRE', KEYS[1], ARGV[2]) return 1 end return 0",
-		command: "1 log __rand_int__ 5000 10 member:__rand_int__"},
-	{what: "loop of 20 HSET", goal: 1.2, script: "for i = 1, 20 do redis.call('HSET', KEYS[1], i, ARGV[1]) end return 20", command: "1 hash value"},
-	{what: "loop of 1,000 additions", goal: 3, rate: 0.33, script: "local n = 0 for i = 1, 1000 do n = n + i end return n", command: "0"},
+// script returns a workload that calls a script with EVALSHA. args starts with the number of keys.
+func (l commandLoad) script(label, args, source string) commandLoad {
+	return l.withPayload("SCRIPT", "LOAD", source).with(label + " = EVALSHA $p " + args)[0]
 }
 
-// parallelLoad is the loop of HSET in scripts that take milliseconds each, on keys of their
-// own: a server that runs them side by side does more of them a second.
-var parallelLoad = familyLoad{what: "loop of 5,000 HSET on separate keys", goal: 1.2, rate: 1.5,
-	script: "for i = 1, tonumber(ARGV[1]) do redis.call('HSET', KEYS[1], i % 20, 'value') end return 1", command: "1 hash:__rand_int__ 5000"}
-
-// scripts compares scripts, sixteen at a time, and long ones beside each other.
-func (b *bench) scripts() error {
-	ours, theirs, err := b.sides(ourPolicy, redisPolicy, "--maxmemory", "2gb")
-	if err != nil {
-		return err
+// scriptLoads returns common scripts, and scripts that measure the interpreter itself.
+func scriptLoads() []commandLoad {
+	common := commandLoad{keys: manyKeys, goal: 1}
+	long := commandLoad{keys: 1000, conns: 4, depth: 1, goal: 1.2}
+	return []commandLoad{
+		common.withRefill("SET lock:$i token").script("release a lock if owned", "1 lock:$i token",
+			"if redis.call('get', KEYS[1]) == ARGV[1] then return redis.call('del', KEYS[1]) else return 0 end"),
+		common.script("window limiter", "1 rate:$k 10 100",
+			"local n = redis.call('INCR', KEYS[1]) if tonumber(n) == 1 then redis.call('EXPIRE', KEYS[1], ARGV[1]) end "+
+				"if n > tonumber(ARGV[2]) then return 0 end return 1"),
+		common.script("sliding log", "1 log $i 20 10 member:$i",
+			"local now = tonumber(ARGV[1]) redis.call('ZREMRANGEBYSCORE', KEYS[1], '-inf', now - ARGV[2]) "+
+				"if redis.call('ZCARD', KEYS[1]) < tonumber(ARGV[3]) then redis.call('ZADD', KEYS[1], now, ARGV[4]) "+
+				"redis.call('PEXPIRE', KEYS[1], ARGV[2]) return 1 end return 0"),
+		common.withGoal(1.2).script("loop of 20 HSET", "1 hash value", "for i = 1, 20 do redis.call('HSET', KEYS[1], i, ARGV[1]) end return 20"),
+		common.withGoal(3).script("loop of 1,000 additions", "0", "local n = 0 for i = 1, 1000 do n = n + i end return n"),
+		long.script("loop of 5,000 HSET on separate keys", "1 hash:$k 5000",
+			"for i = 1, tonumber(ARGV[1]) do redis.call('HSET', KEYS[1], i % 20, 'value') end return 1"),
 	}
-	defer ours.Kill()
-	defer theirs.Kill()
-	requests := 120_000
-	if b.quick {
-		requests /= 3
-	}
-	for _, f := range scriptLoads {
-		if err := b.compareFamily("scripts", f, load{conns: 50, depth: 16, requests: requests}, ours, theirs); err != nil {
-			return fmt.Errorf("%s: %w", f.what, err)
-		}
-	}
-	if err := b.compareFamily("scripts", parallelLoad, load{conns: 4, depth: 1, requests: requests / 200}, ours, theirs); err != nil {
-		return fmt.Errorf("%s: %w", parallelLoad.what, err)
-	}
-	return nil
 }
+
+func (b *bench) scripts() error { return b.compareStandalone("scripts", scriptLoads()) }

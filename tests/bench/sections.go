@@ -15,19 +15,24 @@ const pageIntro = `# Benchmarks
 
 ## Method
 
-Clients and servers run on the same machine and connect over loopback. Runs come in pairs: one for ` + "`cached`" + ` and one for a baseline server. The order of the two runs alternates from pair to pair. The baseline is Redis unless a section says otherwise.
+Clients and servers run on the same machine and connect over loopback. Each round runs a workload once on ` + "`cached`" + ` and once on each baseline server, and the order changes from round to round. Every section states its date, its baselines and its machine.
 
-In a cell such as "50,000 (1.20×)", the first number is the median result for ` + "`cached`" + `. The number in parentheses is the result for ` + "`cached`" + ` divided by the result for the baseline server. This ratio is computed for each pair of runs, and the tables show the median.
+The baselines are current releases of Redis and Valkey. Throughput benchmarks also run both with two I/O threads. Each cell is compared with the baseline that did best in that cell, and benchmarks.json names that baseline. The descriptions use "Redis" for any of these servers. A section that lists Redis 7.0 as its baseline was measured with an earlier build of ` + "`cached`" + `.
+
+In sections with calibrated runs, a single-threaded client uses 50 connections. It increases the number of requests until a run takes at least half of the stated server CPU time. Shorter runs serve as warm-up. An error reply fails the workload.
+
+In a cell such as "50,000 (1.20×)", the first number is the median result for ` + "`cached`" + `. The number in parentheses is the result for ` + "`cached`" + ` divided by the result for the baseline server. This ratio is computed for each round, and the tables show the median.
 Differences in throughput of less than 15 % are within the measurement noise. A cell such as "120 vs 180" means 120 for ` + "`cached`" + ` and 180 for the baseline.
 CPU time is the user and system time of all server threads, read from ` + "`/proc/PID/task/*/schedstat`" + `.
 
-**Do not compare absolute rates between sections.** The sections are measured at different times and with different builds. The speed of the virtual machine also varies. For example, Redis's throughput on one workload has varied by a factor of up to 1.7 between measurements. The ratios vary less, because both servers in a pair run under the same conditions.
+**Do not compare absolute rates between sections.** The sections are measured at different times and with different builds. The speed of the virtual machine also varies. For example, Redis's throughput on one workload has varied by a factor of up to 1.7 between measurements. The ratios vary less, because the servers in a round run under the same conditions.
 `
 
 const pageCommands = "\n## Running the benchmarks\n\n```sh not-run=long" + `
 make peers                            # install Redis, Valkey and memcached
-make bench                            # all chapters: about three hours, as root
-go run ./tests/bench -only headline   # one chapter; the others keep their results
+make bench                            # all chapters: several hours, as root
+go run ./tests/bench -only commands   # one chapter; the others keep their results
+go run ./tests/bench -only commands -rows '^ZADD' -run 200ms
 go run ./tests/bench -only steady -workloads zipf -policies lru -maxmemory 256mb
 go run ./tests/bench -render          # regenerate this page from benchmarks.json
 ` + "```\n\n`-help` lists the available benchmarks and options. The recorded traces are not in the repository; set `CACHED_TRACES` to their directory.\n"
@@ -37,12 +42,27 @@ const traceCredits = "The oltp and p3 traces are from N. Megiddo and D. S. Modha
 	"In these traces, the keys are renumbered and the value sizes are synthetic.\n"
 
 var sections = map[string]section{
-	"headline": {
-		title: "Comparison with current Redis and Valkey",
-		method: "The benchmark alternates between `cached`, Redis and Valkey. Each server uses its default thread settings and has persistence turned off. " +
-			"The benchmark client is single-threaded and spreads its requests over 100,000 keys. A three-node `cached` cluster is compared with a Redis or Valkey primary that has two asynchronous replicas. " +
-			"The client sends each request directly to the leader of the key's partition. " +
-			"Memory is measured once, as described in [Memory per key](#memory-per-key).",
+	oneAddressChapter: {
+		title: "Three nodes through one address",
+		method: "All clients connect to the client port of one node of a default three-node cluster, and no key has a hash tag. The baseline is a primary with two asynchronous replicas. " +
+			"Before each run, the benchmark sends requests until that node leads all partitions. A row is marked if this did not happen in time. CPU time includes all three servers.\n\n" +
+			"The string commands choose from 100,000 keys, and the scripts SET each of their keys. DEL and RPOPLPUSH always find data to remove. " +
+			"For BullMQ, one Node.js process adds and completes 20 jobs at a time, and one job counts as one operation.",
+		notes: "A write costs more than in Redis, because `cached` waits for a majority of the replicas. A request that writes to several partitions also needs log entries in each of them. " +
+			"Requests cost more than shown here until the leaders have moved. The Node.js process shares the cores with the servers, which limits BullMQ's rate.",
+	},
+	spreadChapter: {
+		title: "Several addresses and six nodes",
+		method: "These workloads and baselines are the same as in the previous section. The clients are not cluster-aware. They are spread evenly over all nodes of a three-node or six-node cluster, or all use one of six nodes. " +
+			"In the last case, the benchmark waits until that node leads every partition of which it has a replica.",
+		notes: "In these layouts, many requests arrive at a node that does not lead their partition, so the node must forward them. All nodes share the same cores, so the rates do not show how a cluster scales over several machines.",
+	},
+	commandsChapter: {
+		title: "All data commands",
+		method: "Each command runs on a standalone node, at a typical size and at ten times that size. The table shows server CPU time, so a lower ratio is better. " +
+			"Cheap commands are pipelined, so that system calls do not hide their cost. Commands that remove data get fresh keys before each run, outside the measurement. " +
+			"A collection shrinks or grows by at most half when single elements are removed or added. The two operands of a set operation overlap by half.",
+		notes: "These runs are short, so a single ratio is noisy, and background work after a run is not counted. Repeat a row with longer runs before you rely on it.",
 	},
 	"steady": {
 		title: "Hit ratio of a full cache",
@@ -62,19 +82,10 @@ var sections = map[string]section{
 	},
 	"throughput": {
 		title:  "Single-node throughput",
-		method: "`redis-benchmark` reads and writes 100,000 existing keys and reports throughput and p99 latency. Neither server is restarted between runs.",
-		notes: "Without pipelining, `cached` is no faster than Redis. Both servers spend 90 % of their time in system calls: one `recv` and one `send` per request. The benchmark client is the bottleneck. `cached` does not use Linux's io_uring interface, because it would save only 4 % of the CPU time.\n\n" +
+		method: "The client reads and writes random keys out of 100,000 existing keys. Eviction is enabled on all servers, but memory use stays below `maxmemory`.",
+		notes: "Without pipelining, all servers spend most of their time in system calls: one `recv` and one `send` per request. The client can be the bottleneck, so CPU time per request is a better guide than throughput.\n\n" +
 			"`io-coalescing yes` makes the server wait briefly, so that it can handle more requests at once. At a fixed request rate, coalescing adds about 60 µs to the median latency. Because it adds latency, `io-coalescing` is off by default.",
 		chart: true,
-		omit:  `500 conns|1024 B, 50 conns(;|, pipeline 16)|64 B.*pipeline 64`,
-	},
-	"families": {
-		title:  "Collections",
-		method: "`redis-benchmark` measures each command separately. Commands that add elements start with an empty collection. Commands that remove elements start with a prefilled collection.",
-		notes: "For pipelined LPUSH and ZRANGE, the benchmark client is the bottleneck. The client is no faster against a stub server that does no work. " +
-			"`cached` stores a large collection as a tree, so a lookup costs one memory access for each level of the tree.",
-		chart: true,
-		omit:  `.`,
 	},
 	"documents": {
 		title:  "JSON and Bloom filters",
@@ -84,8 +95,8 @@ var sections = map[string]section{
 	},
 	"scripts": {
 		title:  "Scripts",
-		method: "`redis-benchmark` calls each script with EVALSHA. When the script that releases a lock is measured, 70 % of the lock keys exist.",
-		notes:  "CPU-bound scripts run more slowly in `cached` than in Redis. However, `cached` runs scripts in parallel if they use different keys. Long scripts on separate keys therefore reach a higher total throughput than in Redis.",
+		method: "The client calls each script with EVALSHA on a standalone node.",
+		notes:  "CPU-bound scripts run more slowly in `cached` than in Redis. However, `cached` runs scripts in parallel if they use different keys. Long scripts on separate keys can therefore reach a higher total throughput than in Redis.",
 	},
 	"idle": {
 		title:  "Idle connections",
@@ -95,11 +106,13 @@ var sections = map[string]section{
 		title: "Memory per key",
 		method: "The client writes keys with 20-byte names over one pipelined connection. The table shows the increase in RSS per key, measured once memory use is stable. " +
 			"Eviction is enabled on both servers, but memory use stays below `maxmemory`.",
-		omit: `^10? M keys`,
+		notes: "The result varies with the number of keys, because hash tables grow in steps. Current Redis and Valkey use less memory per key than Redis 7.0, so the saving is smaller against them.",
+		omit:  `^10 M keys`,
 	},
 	"drift": {
 		title:  "Memory when value sizes change",
 		method: "With `maxmemory 200mb`, two million keys are written with 64-byte values. The keys are then overwritten twice: first with 200-byte values, then with 90-byte values. RSS is sampled every 50 ms.",
+		notes:  "Compare the number of keys together with the RSS. A server that exceeds `maxmemory` by more can hold more keys.",
 	},
 	"stalls": {
 		title: "Latency during background work",
@@ -125,15 +138,12 @@ var sections = map[string]section{
 	"cluster": {
 		title: "Three nodes",
 		method: "A default three-node cluster is compared with a Redis primary that has two replicas. " +
-			"The benchmark client is single-threaded and spreads its requests over 100,000 keys. Unless the table says otherwise, the client sends each request directly to the leader of the key's partition. The benchmark uses a custom client, because `redis-benchmark` is slower and cannot send WAIT.\n\nIn some rows, the Redis client follows each SET with `WAIT 1`, which waits for one replica. The two commands count as one operation. In rows marked *then WAIT 1*, the client sends WAIT after it receives the reply to SET. In rows marked *pipelined WAIT 1*, the client sends SET and WAIT together. Workloads with pipelining are run three times as often as the others, because their p99 latency varies more.\n\nThe baseline named *minimal relay* is a stub server that shows the highest replication throughput possible on this machine. The stub stores nothing: it forwards each request to two followers, and replies as soon as one of them acknowledges it.",
-		notes: "The [comparison with current Redis and Valkey](#comparison-with-current-redis-and-valkey) shows the same SET workload with Redis replicating asynchronously, and the README quotes those results. " +
-			"That comparison was measured at a different time and shows lower rates. There, `cached` was 2.4 times slower than in this section, and Redis was 1.9 times slower. " +
-			"Most of the difference is probably due to the [varying speed of the machine](#method), although the comparison also used newer versions of both servers. When you plan capacity, use the lower of the two rates.\n\n" +
-			"A replicated write costs more in `cached` than in Redis. `cached` waits for a majority of the replicas before it replies, whereas Redis replicates asynchronously. " +
+			"The benchmark client is single-threaded and spreads its requests over 100,000 keys. Like a cluster client, it sends each request directly to the leader of the key's partition.\n\nIn some rows, the Redis client follows each SET with `WAIT 1`, which waits for one replica. The two commands count as one operation. In rows marked *then WAIT 1*, the client sends WAIT after it receives the reply to SET. In rows marked *pipelined WAIT 1*, the client sends SET and WAIT together. Workloads with pipelining are run three times as often as the others, because their p99 latency varies more.\n\nThe baseline named *minimal relay* is a stub server that shows the highest replication throughput possible on this machine. The stub stores nothing: it forwards each request to two followers, and replies as soon as one of them acknowledges it.",
+		notes: "A replicated write costs more in `cached` than in Redis. `cached` waits for a majority of the replicas before it replies, whereas Redis replicates asynchronously. " +
 			"With 50 connections, the nodes spend about 50 % of their CPU time in the kernel. Applying the writes on all three replicas takes about 17 % of the CPU time. Raft's main loop takes about 5 % of the CPU time.\n\n" +
 			"The p99 latency of GET is high in this test, because three busy nodes and the client share two cores. " +
 			"With one partition, only one node serves reads. A single-partition cluster has a lower p99 read latency, but also a lower throughput for pipelined reads. A single-partition cluster also needs fewer log entries and messages for writes.",
-		omit: `^redis-benchmark|16,384|one conn;.*(relay|pipelined)|^SET.*pipeline 16|^SET 100 B, 50 conns; redis$`,
+		omit: `16,384|one conn;.*(relay|pipelined)|^SET.*pipeline 16.*(WAIT|cached)`,
 	},
 	"distance": {
 		title:  "Three nodes with network delay",
@@ -144,10 +154,10 @@ var sections = map[string]section{
 	},
 	"transactions": {
 		title: "Transactions across partitions",
-		method: "Each request writes two keys in a default three-node cluster. In the baseline, both keys are in one partition because they have the same `{tag}`. " +
+		method: "Each request writes two keys in a three-node cluster whose leaders stay evenly spread. In the baseline, both keys are in one partition because they have the same `{tag}`. " +
 			"When network delay is simulated, the two partitions have their leaders on different nodes. In that test, the client connects directly to the node that coordinates the transaction.",
 		notes: "An EXEC across two partitions needs three Raft log entries and three round trips. An EXEC within one partition needs only one log entry and one round trip. " +
-			"Scripts are slower than transactions, because each command that a script sends to another partition needs a round trip. These round trips also force such scripts to commit one at a time, whereas concurrent MULTI transactions commit in batches.",
+			"Scripts are slower than transactions, because they can need further round trips to the other partition's leader. For partitions with the same leader, see [Three nodes through one address](#three-nodes-through-one-address).",
 	},
 	"ordering": {
 		title: "Cost of strict order",

@@ -2,6 +2,8 @@ package main
 
 import (
 	"fmt"
+	"path/filepath"
+	"strings"
 	"time"
 
 	"github.com/cachedserver/cached/tests/peer"
@@ -22,7 +24,7 @@ func (b *bench) sides(ourPolicy, redisPolicy string, settings ...string) (ours, 
 
 func (b *bench) ours(policy string, settings ...string) peer.Spec {
 	s := peer.Cached(b.cached, settings...)
-	if s.Bin == b.redis {
+	if strings.HasPrefix(filepath.Base(s.Bin), "redis-server") {
 		policy = "allkeys-lru"
 	}
 	s.Args = append(s.Args, "--maxmemory-policy", policy)
@@ -30,7 +32,7 @@ func (b *bench) ours(policy string, settings ...string) peer.Spec {
 }
 
 func (b *bench) theirs(policy string, settings ...string) peer.Spec {
-	return peer.Redis(b.redis, append(settings, "--maxmemory-policy", policy)...)
+	return b.redis.spec(append(settings, "--maxmemory-policy", policy)...)
 }
 
 // Policies for chapters in which the policy is not the subject.
@@ -38,27 +40,6 @@ const (
 	ourPolicy   = "allkeys-adaptive"
 	redisPolicy = "allkeys-lru"
 )
-
-// cost is what a run took of the server.
-type cost struct {
-	cpu  time.Duration
-	wall time.Duration
-}
-
-// measure runs fn and tells what it cost the server.
-func measure(p *peer.Process, fn func() error) (cost, error) {
-	before, err := p.CPU()
-	if err != nil {
-		return cost{}, err
-	}
-	start := time.Now()
-	if err := fn(); err != nil {
-		return cost{}, err
-	}
-	wall := time.Since(start)
-	after, err := p.CPU()
-	return cost{after - before, wall}, err
-}
 
 // settledRSS is the memory of a server that has nothing to do, start-up and its
 // aftermath over.

@@ -34,7 +34,7 @@ func (b *bench) transactions() error {
 }
 
 func (b *bench) twoPartitions(ways []way, delay time.Duration) error {
-	t, err := b.threeNodes(delay)
+	t, err := b.threeNodes(delay, "--leaders-follow-traffic", "no") // the client's routing table must stay valid
 	if err != nil {
 		return err
 	}

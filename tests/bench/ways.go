@@ -20,9 +20,8 @@ type operation struct {
 }
 
 var operations = map[string]operation{
-	"set":      {what: "SET 100 B", request: func(key string) [][]string { return [][]string{{"SET", key, hundredBytes}} }},
-	"get":      {what: "GET 100 B", suffix: ", linearizable", request: func(key string) [][]string { return [][]string{{"GET", key}} }},
-	"localget": {what: "GET 100 B", request: func(key string) [][]string { return [][]string{{"GET", key}} }},
+	"set": {what: "SET 100 B", request: func(key string) [][]string { return [][]string{{"SET", key, hundredBytes}} }},
+	"get": {what: "GET 100 B", suffix: ", linearizable", request: func(key string) [][]string { return [][]string{{"GET", key}} }},
 	"exec": {what: "MULTI, SET 100 B, EXEC", replies: 4, request: func(key string) [][]string {
 		return [][]string{{"MULTI"}, {"SET", key, hundredBytes}, {"EXEC"}}
 	}},
@@ -64,9 +63,6 @@ type way struct {
 	conns, depth, total int
 	keys                int
 	delay               time.Duration // between nodes
-	budget              time.Duration // if set, no pair beyond minPairs starts after this time
-	away                bool          // through one node, for keys that others lead
-	tool                bool          // by redis-benchmark, not by a drive
 	relayed             bool          // a relay is among the peers
 	where               string        // end of the row's name
 }
@@ -85,19 +81,8 @@ func (w way) of(keys int) way {
 	return w
 }
 
-// throughOneNode is the way through a node that leads none of the keys.
-func (w way) throughOneNode() way {
-	w.away = true
-	return w
-}
-
 func (w way) besideRelay() way {
 	w.relayed = true
-	return w
-}
-
-func (w way) byRedisBenchmark() way {
-	w.tool = true
 	return w
 }
 
@@ -109,17 +94,11 @@ func (w way) name() string {
 	if w.conns > 1 {
 		s = fmt.Sprintf("%s, %d conns", op.what, w.conns)
 	}
-	if w.tool {
-		s = "redis-benchmark, " + s
-	}
 	if w.depth > 1 {
 		s += fmt.Sprintf(", pipeline %d", w.depth)
 	}
 	if w.keys == fewKeys {
 		s += ", " + grouped(strconv.Itoa(w.keys)) + " keys"
-	}
-	if w.away {
-		s += ", forwarded"
 	}
 	s += op.suffix
 	if w.delay > 0 {
@@ -137,15 +116,12 @@ func clusterDrive(w way, leads map[string]func(int) bool) *drive {
 		addrs = append(addrs, addr)
 	}
 	slices.Sort(addrs)
-	if w.away {
-		addrs = addrs[:1]
-	}
 	// The same keys as on one server that has them all.
 	keys := make([][]string, len(addrs))
 	for i := range w.keys {
 		key := numbered(i)
 		for s, addr := range addrs {
-			if leads[addr](int(protocol.Slot([]byte(key)))) != w.away {
+			if leads[addr](int(protocol.Slot([]byte(key)))) {
 				keys[s] = append(keys[s], key)
 			}
 		}

@@ -30,6 +30,7 @@ type known struct {
 var foreign = []string{
 	"down-after-milliseconds", "failover-timeout", // Redis Sentinel
 	"rdb", "replica", "functions-rdb", // flags of redis-cli
+	"redis-benchmark",                             // a tool of Redis
 	"to",                                          // what --addr was called, and still may be
 	"help",                                        // declared by cobra
 	"availability-zone", "lua-replicate-commands", // settings of Valkey, of old Redis

@@ -1,0 +1,60 @@
+package main
+
+import "slices"
+
+const spreadChapter = "spread"
+
+// layout is the size of a cluster and the number of its nodes that clients connect to.
+type layout struct {
+	name              string
+	nodes, entryNodes int
+}
+
+var layouts = []layout{{"three addresses", 3, 3}, {"six nodes, six addresses", 6, 6}, {"six nodes, one address", 6, 1}}
+
+func (l layout) loads() []commandLoad {
+	// Multi-key requests come last, because they can bring leaders together.
+	loads := slices.Concat(keyspace.getAndSet(1), keyspace.getAndSet(16), multiKey(10, 0).with("MGET [ key:$k ]"))
+	return withSuffix(append(loads, twoKeyScript().withGoal(0)), ", "+l.name)
+}
+
+// spread measures the layouts in which no node can lead all partitions for all clients.
+func (b *bench) spread() error {
+	var primaries lineup
+	defer primaries.close()
+	if err := b.addPrimaries(&primaries); err != nil {
+		return err
+	}
+	return b.compareLayouts(primaries, nil)
+}
+
+// compareLayouts compares each layout with the baselines, and with the same layout of another build unless that is nil.
+func (b *bench) compareLayouts(baselines lineup, other *bench) error {
+	for _, l := range layouts {
+		if !slices.ContainsFunc(l.loads(), func(c commandLoad) bool { return b.timed.selects(c.name()) }) {
+			continue
+		}
+		if err := b.compareLayout(l, baselines, other); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (b *bench) compareLayout(l layout, baselines lineup, other *bench) error {
+	var servers lineup
+	defer servers.close()
+	if err := b.addCluster(&servers, "cached", l.nodes, l.entryNodes); err != nil {
+		return err
+	}
+	if other != nil {
+		if err := other.addCluster(&servers, anotherBuild, l.nodes, l.entryNodes); err != nil {
+			return err
+		}
+	}
+	if l.entryNodes == 1 {
+		servers[0].convergeTimeout = b.timed.converge
+	}
+	b.compareLoads(spreadChapter, l.loads(), slices.Concat(servers, baselines))
+	return nil
+}

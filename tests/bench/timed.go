@@ -1,0 +1,140 @@
+package main
+
+import (
+	"cmp"
+	"errors"
+	"flag"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+)
+
+// timedOptions holds the flags of the chapters whose runs are calibrated to a duration.
+type timedOptions struct {
+	rows     *regexp.Regexp
+	run      time.Duration
+	converge time.Duration
+}
+
+func (o *timedOptions) registerFlags() {
+	flag.Func("rows", "calibrated chapters: measure only the rows that match this `regexp`, and save nothing", func(s string) (err error) {
+		o.rows, err = regexp.Compile(s)
+		return err
+	})
+	flag.DurationVar(&o.run, "run", 0, "calibrated chapters: server CPU `time` per run (default: 20ms for commands, otherwise 250ms)")
+	flag.DurationVar(&o.converge, "converge", 40*time.Second, "longest `time` to wait for leaders to move to the node that the clients use")
+}
+
+func (o *timedOptions) selects(name string) bool { return o.rows == nil || o.rows.MatchString(name) }
+
+// runTime returns the server CPU time of one run in a chapter.
+func (o *timedOptions) runTime(chapter string) time.Duration {
+	if chapter == commandsChapter {
+		return cmp.Or(o.run, 20*time.Millisecond)
+	}
+	return cmp.Or(o.run, 250*time.Millisecond)
+}
+
+// measureRow runs measure if the row is selected. A failure is reported on the page and fails the
+// run, but does not stop the chapter.
+func (b *bench) measureRow(chapter, name string, measure func() error) {
+	if !b.timed.selects(name) {
+		return
+	}
+	if err := measure(); err != nil {
+		say("%v", err)
+		b.report.skip("%s: the workload \"%s\" failed.", chapter, name)
+		b.violations = append(b.violations, fmt.Sprintf("%s: %s: %v", chapter, name, err))
+	}
+}
+
+func (b *bench) compareLoads(chapter string, loads []commandLoad, servers lineup) {
+	for _, l := range loads {
+		b.measureRow(chapter, l.name(), func() error { return b.compareLoad(chapter, l, servers) })
+	}
+}
+
+// compareLoad measures a workload on every server that has its command.
+func (b *bench) compareLoad(chapter string, l commandLoad, servers lineup) error {
+	e := &expander{load: l}
+	var capable lineup
+	for i, p := range servers {
+		if err := p.prepare(e); err != nil {
+			return fmt.Errorf("%s: setup: %w", p.name, err)
+		}
+		_, err := p.run(e, p.requests)
+		if err != nil && i > 0 && strings.Contains(err.Error(), "unknown command") {
+			continue
+		} else if err != nil {
+			return fmt.Errorf("%s: %w", p.name, err)
+		}
+		capable = append(capable, p)
+	}
+	if len(capable) < 2 {
+		return errors.New("no baseline server has the command")
+	}
+	sides, err := b.interleave(capable, func(p *endpoint) (outcome, error) { return p.runFor(e, b.timed.runTime(chapter)) })
+	if err != nil {
+		return err
+	}
+	for metric := range units {
+		r := bestRow(chapter, l.name(), metric, sides)
+		r.Caveat = servers[0].caveat()
+		if metric == cpuMetric && l.goal > 0 {
+			r.Target, r.Met = limit(r.Ratio, l.goal, 0)
+		}
+		if metric == cpuMetric || chapter != commandsChapter {
+			b.report.add(r)
+		}
+	}
+	return nil
+}
+
+// interleave measures every server once per round, and rotates their order.
+func (b *bench) interleave(servers lineup, measure func(*endpoint) (outcome, error)) (sides []*contender, err error) {
+	for _, p := range servers {
+		sides = append(sides, &contender{name: p.name})
+	}
+	for round := range b.pairs {
+		for turn := range servers {
+			i := (round + turn) % len(servers)
+			if err := servers[i].converge(); err != nil {
+				return nil, err
+			}
+			o, err := measure(servers[i])
+			if err != nil {
+				return nil, fmt.Errorf("%s: %w", servers[i].name, err)
+			}
+			sides[i].record(o)
+		}
+	}
+	return sides, nil
+}
+
+// Indexes into units and contender.got.
+const (
+	rateMetric = iota
+	cpuMetric
+	latencyMetric
+)
+
+func (c *contender) record(o outcome) {
+	for metric, v := range []float64{o.rps, o.usec, o.p99} {
+		c.got[metric] = append(c.got[metric], v)
+	}
+}
+
+// bestRow compares the first side with the other side that has the best median of a metric.
+func bestRow(chapter, what string, metric int, sides []*contender) row {
+	best := slices.MinFunc(sides[1:], func(x, y *contender) int {
+		if metric == rateMetric {
+			x, y = y, x
+		}
+		return cmp.Compare(median(x.got[metric]), median(y.got[metric]))
+	})
+	r := pairedRow(chapter, what, units[metric], [2][]float64{sides[0].got[metric], best.got[metric]})
+	r.Best = best.name
+	return r
+}
