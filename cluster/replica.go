@@ -263,7 +263,7 @@ func (r *replica) start(want meta.Replica, part *meta.Partition, seed *group.See
 		ID: id, Local: local, Epoch: part.Epoch, Founders: founders, Seed: seed, Resume: suspended, Machine: r, Disk: disk, Strict: n.options.Strict,
 		Transport: n.bus.Transport(id, raft.ServerID(local), part.Epoch),
 		Timings:   n.timings(), Budget: n.budget, Logger: n.log.With("partition", r.p), Now: n.bus.Now,
-		Events: group.Events{Lead: r.lead, Room: r.room, Leader: r.leader, Broken: r.breaks},
+		Events: group.Events{Lead: r.lead, Elected: func() { n.elections.Add(1) }, Room: r.room, Leader: r.leader, Broken: r.breaks},
 	})
 	if err != nil {
 		return err
@@ -339,7 +339,6 @@ func (r *replica) lead(term uint64, leads bool) {
 	if leads {
 		r.ledUntil.Store(0)
 		r.ledIn.Store(term)
-		r.node.elections.Add(1)
 		r.node.announce(r.p, r.epoch, term)
 	}
 }

@@ -103,6 +103,10 @@ func (l *leadership) termOpened(term uint64) {
 	g.lease.begin(term)
 	l.announcedTerm = term
 	l.openTerm.Store(term)
+	handedOver := term > 1 && g.voteLease.toldToCampaign() == term-1
+	if elected := g.opts.Events.Elected; elected != nil && !handedOver {
+		elected()
+	}
 	if tell := g.opts.Events.Lead; tell != nil {
 		tell(term, true)
 	}

@@ -45,6 +45,8 @@ type Events struct {
 	// Lead tells leadership gained, when the term's first entry and all before it
 	// were applied here, and lost. The calls alternate, never overlap, and a gain comes between two Applies.
 	Lead func(term uint64, leads bool)
+	// Elected precedes a gain of leadership that the previous leader did not hand over.
+	Elected func()
 	// Room tells, after Propose has returned ErrBusy, that it takes entries again. It is not
 	// told when leadership ends meanwhile, and may be told in vain.
 	Room func()

@@ -34,7 +34,7 @@ var ownHelp = map[string]string{
 	"cached_cluster_copies_fewest":                "Lowest number of replicas that any partition has.",
 	"cached_cluster_followers_behind":             "Number of replicas that lag behind their leader. Only partitions that this node leads are included.",
 	"cached_cluster_follower_lag_entries":         "Replication lag of the slowest follower, in log entries. Only partitions that this node leads are included.",
-	"cached_cluster_elections_won_total":          "Leader elections that this node has won.",
+	"cached_cluster_elections_won_total":          "Leader elections that this node has won, excluding planned leadership transfers.",
 	"cached_cluster_log_bytes":                    "Bytes of Raft log entries retained for replication.",
 	"cached_cluster_log_bound_bytes":              "Size limit of the Raft log, in bytes. Writes wait while cached_cluster_log_bytes is at this limit.",
 	"cached_cluster_clock_off_seconds":            "Clock offset between this node and the other nodes. If the offset exceeds 0.5 s, this node refuses to be a leader.",
