@@ -19,10 +19,11 @@ type Status struct {
 	Notes      []string          `json:"notes"` // worth knowing, nothing to be done
 	Lost       []meta.Loss       `json:"lost"`  // partitions recreated, empty
 	Count      int               `json:"partitions"`
-	Led        int               `json:"led"`               // partitions with a leader
-	Healthy    int               `json:"healthy"`           // with a leader and all copies caught up
-	Lookups    *Lookups          `json:"lookups,omitempty"` // nil until all nodes report them
-	Data       *DataStatus       `json:"data,omitempty"`    // nil if no partition has a leader
+	Led        int               `json:"led"`                         // partitions with a leader
+	Healthy    int               `json:"healthy"`                     // with a leader and all copies caught up
+	Following  int               `json:"following_traffic,omitempty"` // partitions that have a preferred leader
+	Lookups    *Lookups          `json:"lookups,omitempty"`           // nil until all nodes report them
+	Data       *DataStatus       `json:"data,omitempty"`              // nil if no partition has a leader
 	Partitions []PartitionStatus `json:"-"`
 }
 

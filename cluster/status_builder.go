@@ -82,7 +82,9 @@ func (g *statusBuilder) meta() {
 func (g *statusBuilder) partitions() {
 	for p, part := range g.state.Partitions {
 		st := PartitionStatus{ID: p, Epoch: part.Epoch, Slots: slotsOf(p, len(g.state.Partitions)), Replicas: []ReplicaStatus{}}
-		st.PreferredLeader = g.accounts[g.out.Meta.Leader].Preferred[p]
+		if st.PreferredLeader = g.accounts[g.out.Meta.Leader].Preferred[p]; st.PreferredLeader != "" {
+			g.out.Following++
+		}
 		l, led := g.led[p]
 		if led {
 			st.Leader, st.Term, st.Index, st.Bytes, st.Keys = l.node, l.group.Term, l.group.Index, l.group.Bytes, l.group.Keys

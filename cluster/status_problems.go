@@ -34,6 +34,9 @@ func (g *statusBuilder) judge() {
 	g.judgeCopies()
 	g.judgeVotes()
 	g.notes()
+	if g.out.Following > 0 {
+		g.note("the leaders of %d of %d partitions follow the traffic, so some nodes may lead more than others (leaders-follow-traffic)", g.out.Following, g.out.Count)
+	}
 	g.out.State = statusOK
 	for _, p := range g.out.Problems {
 		if g.out.State = statusDegraded; p.Down {

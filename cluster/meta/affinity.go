@@ -36,18 +36,19 @@ func FollowTraffic(s *State, o *Observations, elapsed, window time.Duration) []A
 	}
 	next := make([]Affinity, len(s.Partitions))
 	copy(next, o.Affinities)
-	c := &leaderChooser{planner: &planner{state: s, seen: o}, demand: sumTraffic(s, o.Traffic), affinities: next}
+	c := newLeaderChooser(s, o, next)
 	for p, favored := range c.choose() {
 		a := &next[p]
 		if !c.eligible(p, a.Node) {
 			a.Node = ""
 		}
-		switch busy := c.busy(p); {
+		switch {
 		case o.Streaming:
-			if a.evidence = 0; favored != "" && favored == c.group(p).Leader {
-				a.candidate = favored
+			a.candidate, a.evidence = "", 0
+			if leader := c.group(p).Leader; leader != "" && (favored == leader || a.Node != "") {
+				a.Node = leader // also under a new controller, or after an election
 			}
-		case busy:
+		case favored != "" || c.busy(p):
 			a.observe(favored, elapsed, window)
 		default:
 			a.age(elapsed, window)

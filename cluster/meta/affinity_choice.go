@@ -6,6 +6,10 @@ import "slices"
 const (
 	minRequests = 50
 	minSpanning = 10
+	// minClusterRequests is the total rate above which lightly used partitions follow the others.
+	minClusterRequests = 500
+	// minSamples is how many samples a rate must be based on.
+	minSamples = 8
 	// spanningCost is roughly how many single-key requests cost as much as a transaction between leaders.
 	spanningCost = 20
 	// minLinkShare is the share of a partition's transactions that must use another one to link the two.
@@ -19,13 +23,24 @@ const (
 type leaderChooser struct {
 	*planner
 	demand     []demand
+	sampleRate float64 // see sumTraffic
 	affinities []Affinity
+}
+
+func newLeaderChooser(s *State, o *Observations, affinities []Affinity) *leaderChooser {
+	c := &leaderChooser{planner: &planner{state: s, seen: o}, affinities: affinities}
+	c.demand, c.sampleRate = sumTraffic(s, o.Traffic)
+	return c
 }
 
 // choose returns the favored node of each partition, or "" if there is none.
 func (c *leaderChooser) choose() []NodeID {
 	favored := make([]NodeID, len(c.demand))
+	entry := c.mainEntry()
 	for p := range favored {
+		if d := &c.demand[p]; !c.busy(p) && d.requests+d.spanning > 0 && d.plain[entry] >= gainShare*d.requests && c.eligible(p, entry) {
+			favored[p] = entry
+		}
 		// If no node has replicas of a whole set, the next pass handles the remainder.
 		for favored[p] == "" && c.busy(p) {
 			set := c.linkedSet(p, favored)
@@ -43,6 +58,24 @@ func (c *leaderChooser) choose() []NodeID {
 	return favored
 }
 
+// mainEntry returns the node whose plain port receives most requests of a busy cluster, or "".
+func (c *leaderChooser) mainEntry() NodeID {
+	var requests, spanning float64
+	plain := map[NodeID]float64{}
+	for _, d := range c.demand {
+		requests, spanning = requests+d.requests, spanning+d.spanning
+		for node, rate := range d.plain { // order: each node has its own sum
+			plain[node] += rate
+		}
+	}
+	for node, rate := range plain { // order: at most one has a majority
+		if rate > gainShare*requests && requests+spanning*spanningCost >= minClusterRequests {
+			return node
+		}
+	}
+	return ""
+}
+
 // margin doubles the rates of a partition that has an affinity, so that traffic near a threshold does not cause flapping.
 func (c *leaderChooser) margin(p int) float64 {
 	if c.affinities[p].Node != "" {
@@ -51,14 +84,15 @@ func (c *leaderChooser) margin(p int) float64 {
 	return 1
 }
 
+// busy reports whether a partition has enough traffic to be judged on its own.
 func (c *leaderChooser) busy(p int) bool {
-	return c.demand[p].requests*c.margin(p) >= minRequests || c.transactional(p)
+	return c.demand[p].requests*c.margin(p) >= max(minRequests, minSamples*c.sampleRate) || c.transactional(p)
 }
 
 // transactional reports whether cross-partition transactions are a major part of a partition's work.
 func (c *leaderChooser) transactional(p int) bool {
 	rate := c.demand[p].spanning * c.margin(p)
-	return rate >= minSpanning && rate*spanningCost >= c.demand[p].requests
+	return rate >= max(minSpanning, minSamples*c.sampleRate) && rate*spanningCost >= c.demand[p].requests
 }
 
 func (c *leaderChooser) eligible(p int, node NodeID) bool {

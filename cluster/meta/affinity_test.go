@@ -112,8 +112,11 @@ func TestLeadersStaySpread(t *testing.T) {
 	for p := range routed["n0"].Loads {
 		routed["n0"].Loads[p].Routed = 1000
 	}
+	sampled := l.plain(100, 0)
+	sampled["n0"].Weight, sampled["n1"].Loads[0].Routed = 100, 1e6
 	for name, phases := range map[string][2]map[NodeID]*Traffic{
 		"light use":         {l.plain(30), l.plain(30)},
+		"single samples":    {sampled, sampled},
 		"even traffic":      {l.plain(900, 900, 900), l.plain(900, 900, 900)},
 		"narrow majority":   {l.plain(560, 440), l.plain(560, 440)},
 		"alternating nodes": {l.plain(1000), l.plain(0, 1000)},
@@ -154,6 +157,8 @@ func TestTrafficDoesNotMoveLeadersWhileStreaming(t *testing.T) {
 	l.wantLeads("n0", 16, 16)
 	l.seen.Streaming = true
 	l.wantStable(100, nil)
+	l.seen.Affinities = nil // a new controller
+	l.wantStable(1, l.plain(1000))
 	l.wantStable(100, l.plain(0, 1000))
 	l.seen.Nodes["n0"] = Health{Alive: true} // it is shutting down
 	l.run(5, l.plain(1000))
@@ -193,6 +198,19 @@ func TestLinkedPartitionsGetOneLeader(t *testing.T) {
 			t.Errorf("seed %d: partitions %v have several leaders", seed, set)
 		}
 	}
+}
+
+func TestLightlyUsedPartitionsFollowABusyQueue(t *testing.T) {
+	l := newTrafficLab(t, 3, 16)
+	traffic := withTransactions(l.plain(0), 30, 0, 1, 2)
+	for p := range 3 {
+		traffic["n0"].Loads[p].Plain = 30
+	}
+	for p := 3; p < 15; p++ { // the script builds the names of its job keys
+		withTransactions(traffic, 2, 0, p)
+	}
+	l.run(15, traffic)
+	l.wantLeads("n0", 15, 15)
 }
 
 func TestOnlyVotersAttractLeaders(t *testing.T) {

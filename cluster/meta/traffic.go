@@ -3,6 +3,7 @@ package meta
 // Traffic is what one node has counted during an interval.
 type Traffic struct {
 	Seconds float64 `json:"s"`
+	Weight  int64   `json:"w,omitempty"` // the most requests that one sample stands for
 	Loads   []Load  `json:"l,omitempty"`
 	Links   []Link  `json:"k,omitempty"`
 }
@@ -30,15 +31,16 @@ type demand struct {
 	links    map[int]float64    // transactions by the other partition
 }
 
-// sumTraffic returns the demand for each partition.
-func sumTraffic(s *State, traffic map[NodeID]*Traffic) []demand {
-	all := make([]demand, len(s.Partitions))
+// sumTraffic returns the demand for each partition, and the highest rate that a single sample stands for.
+func sumTraffic(s *State, traffic map[NodeID]*Traffic) (all []demand, sampleRate float64) {
+	all = make([]demand, len(s.Partitions))
 	exists := func(p int) bool { return p >= 0 && p < len(all) }
 	for _, id := range s.NodeIDs() {
 		t := traffic[id]
 		if t == nil || t.Seconds <= 0 {
 			continue
 		}
+		sampleRate = max(sampleRate, float64(t.Weight)/t.Seconds)
 		for _, l := range t.Loads {
 			if exists(l.Partition) {
 				d := &all[l.Partition]
@@ -54,7 +56,7 @@ func sumTraffic(s *State, traffic map[NodeID]*Traffic) []demand {
 			}
 		}
 	}
-	return all
+	return all, sampleRate
 }
 
 func addRate[K comparable](rates *map[K]float64, key K, rate float64) {

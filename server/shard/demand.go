@@ -11,8 +11,10 @@ import (
 )
 
 const (
-	// samplesPerStep is how many keys are counted before the sampling rate is halved.
+	// samplesPerStep is the minimum number of keys that are counted before the sampling rate is halved.
 	samplesPerStep = 2048
+	// maxCountedKeys limits how long one request holds the lock.
+	maxCountedKeys = 128
 	// maxLinks limits the pairs of partitions that are counted in one interval.
 	maxLinks = 1024
 )
@@ -46,8 +48,7 @@ func (d *demandCounter) sample() int64 {
 
 // addSamples must be called with mu held.
 func (d *demandCounter) addSamples(n int) {
-	// A single huge request must not hide the rest of the interval.
-	if d.samples += min(n, samplesPerStep/128); d.samples >= samplesPerStep {
+	if d.samples += min(n, len(d.loads)); d.samples >= max(samplesPerStep, 32*len(d.loads)) {
 		d.samples = 0
 		d.skipMask.Store(d.skipMask.Load()<<1 | 1)
 	}
@@ -89,7 +90,10 @@ func (l *Log) countIn(p int, clusterPort bool) {
 }
 
 func (l *Log) addRequest(keys [][]byte, clusterPort bool, weight int64) {
-	keys = keys[:min(len(keys), 8*len(l.parts), samplesPerStep)] // event loops wait for the lock
+	if len(keys) == 0 {
+		return
+	}
+	keys = keys[:min(len(keys), maxCountedKeys)]
 	d := &l.demand
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -147,7 +151,7 @@ func (l *Log) TakeTraffic() *meta.Traffic {
 	clear(d.loads)
 	clear(d.links)
 	d.samples = 0
-	d.skipMask.Store(0)
+	t.Weight = int64(d.skipMask.Swap(0)) + 1
 	return t
 }
 

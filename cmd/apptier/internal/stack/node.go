@@ -58,6 +58,7 @@ func (w *Watch) Health(ctx context.Context) Health {
 type settled struct {
 	Partitions, Led, Healthy int
 	Copies                   int // wanted of each partition
+	Following                int `json:"following_traffic"` // partitions whose leaders are not balanced
 	Moves                    []struct{}
 	Nodes                    []struct {
 		State string
@@ -85,7 +86,7 @@ func (w *Watch) Unsettled(ctx context.Context, nodes int) string {
 	}
 	ready := 0
 	for _, n := range s.Nodes {
-		if n.State == "alive" && n.Ready && n.Leads >= share(int64(s.Partitions), nodes) {
+		if n.State == "alive" && n.Ready && (s.Following > 0 || n.Leads >= share(int64(s.Partitions), nodes)) {
 			ready++
 		}
 	}
