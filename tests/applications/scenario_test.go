@@ -105,7 +105,7 @@ func (s *scenario) killLeader() {
 		s.t.Fatal(err)
 	}
 	victim := s.victim
-	if len(leaders) == 1 {
+	if !slices.Contains(leaders, victim) { // the leaders have moved
 		victim = leaders[0]
 	}
 	began := time.Now()

@@ -21,6 +21,7 @@ func TestScriptsInFlightTogether(t *testing.T) {
 			dir := shm(t)
 			synctest.Test(t, func(t *testing.T) {
 				w := newWorldOf(t, uint64(seed), dir, 0, 5)
+				w.chooseLeaderMode()
 				w.parts, w.databases, w.brief = 1, databases, true
 				w.chooseMemoryMode()
 				defer w.end()

@@ -131,13 +131,13 @@ func TestHitRatioSurvivesRestarts(t *testing.T) {
 	}
 	for _, policy := range policies {
 		for name, fault := range faults {
-			t.Run(name+"/"+policy, func(t *testing.T) { checkFault(t, "allkeys-"+policy, fault) })
+			t.Run(name+"/"+policy, func(t *testing.T) { checkFault(t, cacheCase{policy: "allkeys-" + policy}, failoverLoss, fault) })
 		}
 	}
 }
 
-func checkFault(t *testing.T, policy string, fault func(*world, *atomic.Int64)) {
-	withLookAside(t, cacheCase{policy: policy}, func(t *testing.T, la *lookAside) {
+func checkFault(t *testing.T, c cacheCase, maxLoss float64, fault func(*world, *atomic.Int64)) {
+	withLookAside(t, c, func(t *testing.T, la *lookAside) {
 		la.run(10)
 		var entry atomic.Int64
 		la.entry = func() int { return int(entry.Load()) }
@@ -155,8 +155,8 @@ func checkFault(t *testing.T, policy string, fault func(*world, *atomic.Int64)) 
 		}
 		t.Logf("loss in each turnover: %.1f", losses)
 		for _, loss := range losses {
-			if loss > failoverLoss {
-				t.Fatalf("the cluster loses %.1f points, want at most %.1f", loss, failoverLoss)
+			if loss > maxLoss {
+				t.Fatalf("the cluster loses %.1f points, want at most %.1f", loss, maxLoss)
 			}
 		}
 	})

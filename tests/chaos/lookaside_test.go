@@ -30,6 +30,7 @@ type cacheCase struct {
 	nodes      int // 0: 3
 	partitions int // 0: 16
 	durable    bool
+	leaderMode leaderMode
 	prefixes   [][]string                     // arguments of PREFIX SET
 	key        func(rnd *rand.Rand) string    // nil: zipfKey
 	ttl        func(key string) time.Duration // nil or 0: none
@@ -70,6 +71,7 @@ func startLookAside(t *testing.T, c cacheCase, seed uint64, dir string) *lookAsi
 	w.net.Set(sim.Options{Seed: seed, MinDelay: 200 * time.Microsecond, MaxDelay: 200 * time.Microsecond})
 	w.nodes = make([]*simulated, cmp.Or(c.nodes, 3))
 	w.lossy, w.logBytes, w.durable, w.parts, w.maxMemory, w.policy = false, 8<<20, c.durable, c.partitions, cacheBytes, c.policy
+	w.leaderMode = c.leaderMode
 	t.Cleanup(w.end)
 	w.start()
 	time.Sleep(5 * time.Second) // leaders spread

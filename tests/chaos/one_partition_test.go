@@ -79,6 +79,7 @@ func combined(t *testing.T, seed uint64, parts int, brief bool, play func(*world
 		}
 		d = &diary{notes: w.notes, apart: parts > 1}
 		w.chooseMemoryMode()
+		w.chooseLeaderMode()
 		defer w.end()
 		w.start()
 		play(w, d)

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -52,6 +53,9 @@ type world struct {
 
 	rules    []shard.Rule    // prefix rules, which a server reads from the cluster metadata
 	pressure *memoryPressure // nil unless the seed runs in full-memory mode
+
+	leaderMode leaderMode
+	shifting   atomic.Bool // see shiftingTraffic
 
 	durable    bool                  // nodes keep their logs on disk
 	disks      map[int]*simdisk.Disk // of these; guarded by mu
@@ -113,6 +117,7 @@ func (w *world) open(i int) {
 		Settings: func() *command.Settings { return plainSettings }, Entropy: draw, Timeout: 2 * time.Second, Logger: quiet, Run: n.runFor, Steps: n.runInParts, StepCommand: multikey.Command, Contention: w.contention})
 	o := cluster.Options{Machine: n.log, Logger: quiet, Dir: w.folder(i), NodeID: name(i), OpenBus: w.net.Open,
 		Partitions: parts, DeadAfter: cmp.Or(w.deadAfter, time.Minute), DrainTimeout: 10 * time.Second, Durable: w.durable, Sync: "always", BootID: "one", LogBytes: w.logBytes}
+	w.configureTraffic(&o, i, n.log)
 	if w.durable {
 		o.LogFS = w.disk(i)
 	}
@@ -583,6 +588,11 @@ func (w *world) injectFaults(rounds, clients int, work func(id int, stop chan st
 	for id := range clients {
 		all.Go(func() { work(id+1, stop) })
 	}
+	if w.leaderMode == followShiftingTraffic {
+		w.shifting.Store(true)
+		defer w.shifting.Store(false)
+		time.Sleep(shiftEvery) // even the shortest history includes a transfer
+	}
 	calm := 1000
 	if w.brief {
 		calm = 300
@@ -603,6 +613,7 @@ func simulate(t *testing.T, seed uint64, rounds int) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, seed, dir)
 		w.chooseMemoryMode()
+		w.chooseLeaderMode()
 		defer w.end()
 		w.start()
 		w.storm(rounds, 6, w.visitor)

@@ -39,6 +39,7 @@ func startSixteenPartitions(t *testing.T, redis *conn) *target {
 }
 
 func startNodes(t *testing.T, args ...string) *nodes {
+	args = append(args, "--leaders-follow-traffic", "no") // route avoids the leader, and an unplanned transfer would abort a WATCH
 	options := testcluster.Options{Nodes: 3, Mode: testcluster.Bootstrap, Args: slices.Concat(settings, args)}
 	n := &nodes{t: t, cluster: testcluster.Run(t, options)}
 	for _, node := range n.cluster.Nodes() {

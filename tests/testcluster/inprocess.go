@@ -58,7 +58,7 @@ func (c *InProcess) Add(args ...string) *server.Server {
 
 // Listen creates a server that accepts clients but has not joined a cluster. If dir is not empty,
 // the node keeps its identity there. The default maxmemory is generous because every server counts
-// the shared Go heap as its own.
+// the shared Go heap as its own. Leaders do not follow the traffic by default, because tests choose keys by their leader.
 func (c *InProcess) Listen(dir string, args ...string) *server.Server {
 	c.T.Helper()
 	if !suite.IsAlone() {
@@ -66,7 +66,8 @@ func (c *InProcess) Listen(dir string, args ...string) *server.Server {
 	}
 	cfg := config.New()
 	args = append([]string{"--port", "1", "--http-port", "0", "--maxmemory", "1gb", "--maxmemory-policy", "noeviction",
-		"--enable-debug-command", "yes", "--partitions", "16", "--dir", c.T.TempDir(), "--drain-timeout", "0"}, args...)
+		"--enable-debug-command", "yes", "--partitions", "16", "--dir", c.T.TempDir(), "--drain-timeout", "0",
+		"--leaders-follow-traffic", "no"}, args...)
 	if err := cfg.Load(args, nil, nil); err != nil {
 		c.T.Fatal(err)
 	}

@@ -45,6 +45,7 @@ func deploy(t *testing.T, nodes int, r *rand.Rand, args ...string) *deployment {
 		"--notify-keyspace-events", "KA", "--databases", strconv.Itoa(databases),
 		"--slowlog-log-slower-than", "0", "--slowlog-max-len", "10000",
 		"--maxmemory-clients", "128mb", // by default, it and the limit of the Go heap shrink with maxmemory
+		"--leaders-follow-traffic", "no", // each path needs a known leader
 	}}
 	o.Args = append(o.Args, args...)
 	if nodes == 1 {
