@@ -64,19 +64,15 @@ func (b *bench) profileAlone() ([][]byte, error) {
 	if err := servers.addStandalone([]peer.Spec{b.ours(ourPolicy, "--maxmemory", "4gb", "--http-port", strconv.Itoa(door))}); err != nil {
 		return nil, err
 	}
-	p := servers[0]
+	p, run := servers[0], b.timed.runTime(throughputChapter)
+	commands := slices.DeleteFunc(commandLoads(), func(l commandLoad) bool { return !trained.MatchString(l.name()) })
 	return profileWhile(door, func() error {
-		return errors.Join(
-			p.train(throughputLoads(), 6*time.Second),
-			p.train(slices.Concat(scriptLoads(), documentLoads()), 2*time.Second),
-			p.train(slices.DeleteFunc(commandLoads(), func(l commandLoad) bool { return !emphasized.MatchString(l.name()) }), 3*time.Second),
-			p.train(commandLoads(), time.Second),
-		)
+		return errors.Join(p.train(throughputLoads(), 2*run), p.train(slices.Concat(scriptLoads(), documentLoads()), run), p.train(commands, run/4))
 	})
 }
 
-// emphasized matches the workloads that get extra weight in the profile, because they are common or CPU-bound.
-var emphasized = regexp.MustCompile(`^(BITOP|BITCOUNT|PFCOUNT|ZINTERSTORE|[SZ]UNIONSTORE|INFO|DUMP|SORT|GEOSEARCH|KEYS|SCAN|ZINCRBY|` +
+// trained matches the workloads of the commands chapter that the profile includes, because they are common or CPU-bound.
+var trained = regexp.MustCompile(`^(BITOP|BITCOUNT|PFCOUNT|ZINTERSTORE|[SZ]UNIONSTORE|INFO|DUMP|SORT|GEOSEARCH|KEYS|SCAN|ZINCRBY|` +
 	`LPUSH|LPOP|[SZX]ADD|[HM][GS]ET|ZRANGE)\b`)
 
 func documentLoads() []commandLoad {
@@ -93,12 +89,10 @@ func (b *bench) profileCluster() ([][]byte, error) {
 		return nil, err
 	}
 	p := servers[0]
-	take := func(d time.Duration) ([][]byte, error) {
-		return profileWhile(p.cluster.Node(0).Endpoint().HTTPPort, func() error {
-			return errors.Join(p.train(slices.Concat(keyspace.getAndSet(1), keyspace.getAndSet(16)), d/2), p.train(oneAddressLoads(), d/2))
-		})
+	take := func(loads []commandLoad) ([][]byte, error) {
+		return profileWhile(p.cluster.Node(0).Endpoint().HTTPPort, func() error { return p.train(loads, 3*b.timed.runTime(oneAddressChapter)) })
 	}
-	spread, err := take(5 * time.Second)
+	spread, err := take(layouts[0].loads())
 	if err != nil {
 		return nil, err
 	}
@@ -106,17 +100,18 @@ func (b *bench) profileCluster() ([][]byte, error) {
 	if err := p.converge(); err != nil {
 		return nil, err
 	}
-	converged, err := take(10 * time.Second)
+	converged, err := take(oneAddressLoads())
 	return append(spread, converged...), err
 }
 
-// train runs the workloads for about the given total CPU time.
-func (p *endpoint) train(loads []commandLoad, total time.Duration) error {
+// train runs each workload for about d of CPU time.
+func (p *endpoint) train(loads []commandLoad, d time.Duration) error {
+	say("training with %d workloads", len(loads))
 	for _, l := range loads {
 		e := &expander{load: l}
 		err := p.prepare(e)
 		if err == nil {
-			_, err = p.runFor(e, total/time.Duration(len(loads)))
+			_, err = p.runFor(e, d)
 		}
 		if err != nil {
 			return fmt.Errorf("%s: %w", l.name(), err)
