@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"math"
 	"math/bits"
+
+	"github.com/cachedserver/cached/server/value/vector"
 )
 
 // A HyperLogLog is a string in Redis's byte form: 16384 registers of six bits,
@@ -276,11 +278,7 @@ func (h HLL) MakeDense() (HLL, error) {
 	if err := regs.Merge(h); err != nil {
 		return h, err
 	}
-	for i, v := range regs {
-		if v > 0 {
-			d.setRegister(i, v)
-		}
-	}
+	vector.PackSixBit(d[hllHeader:], regs[:])
 	return d, nil
 }
 
@@ -291,7 +289,7 @@ type Registers [hllRegisters]uint8
 // registers are undefined.
 func (regs *Registers) Merge(h HLL) error {
 	if !h.sparse() {
-		regs.mergeDense(h[hllHeader:hllDenseSize])
+		vector.MaxSixBit(regs[:], h[hllHeader:hllDenseSize])
 		return nil
 	}
 	i := 0
@@ -300,10 +298,10 @@ func (regs *Registers) Merge(h HLL) error {
 		if !ok || i+r.count > hllRegisters {
 			return ErrCorruptHLL
 		}
-		for ; r.count > 0; r.count-- {
-			regs[i] = max(regs[i], r.value)
-			i++
+		for j := i; r.value > 0 && j < i+r.count; j++ {
+			regs[j] = max(regs[j], r.value)
 		}
+		i += r.count
 		at += r.size
 	}
 	if i != hllRegisters {
@@ -312,20 +310,15 @@ func (regs *Registers) Merge(h HLL) error {
 	return nil
 }
 
-// mergeDense takes four registers out of three bytes at a time.
-func (regs *Registers) mergeDense(b []byte) {
-	for i := 0; i+4 <= len(regs) && len(b) >= 3; i, b = i+4, b[3:] {
-		r := regs[i : i+4 : i+4]
-		x := uint32(b[0]) | uint32(b[1])<<8 | uint32(b[2])<<16
-		r[0] = max(r[0], uint8(x&63))
-		r[1] = max(r[1], uint8(x>>6&63))
-		r[2] = max(r[2], uint8(x>>12&63))
-		r[3] = max(r[3], uint8(x>>18))
-	}
-}
-
 // Store raises the registers of h to regs and returns the bytes.
 func (regs *Registers) Store(h HLL, sparseMax int) (HLL, error) {
+	if h.Dense() {
+		union := *regs
+		vector.MaxSixBit(union[:], h[hllHeader:])
+		vector.PackSixBit(h[hllHeader:], union[:])
+		h.Invalidate()
+		return h, nil
+	}
 	var err error
 	for i, v := range regs {
 		if v == 0 {
@@ -342,8 +335,10 @@ func (regs *Registers) Store(h HLL, sparseMax int) (HLL, error) {
 // Count estimates how many different elements were added.
 func (regs *Registers) Count() uint64 {
 	var histogram [64]int
-	for _, v := range regs {
-		histogram[v]++
+	// About 20 values occur. A vector pass for each is faster than one pass that increments counters.
+	for v, left := 0, len(regs); left > 0; v++ {
+		histogram[v] = bytes.Count(regs[:], []byte{byte(v)})
+		left -= histogram[v]
 	}
 	const m = float64(hllRegisters)
 	z := m * tau((m-float64(histogram[hllMax]))/m)

@@ -1,6 +1,8 @@
 package value
 
 import (
+	"strconv"
+
 	"github.com/cachedserver/cached/server/value/tree"
 )
 
@@ -172,22 +174,31 @@ func (l *List) bytes(i, n int) int {
 // The list must not change meanwhile.
 func (l *List) Ascend(i int) func(yield func(v []byte) bool) {
 	return func(yield func(v []byte) bool) {
-		if l.chunked() {
-			t := l.tree()
-			c := t.SeekAt(i)
-			for ; c.Valid(); c.Next() {
-				if !yield(c.Value()) {
-					return
-				}
+		l.Walk(i, func(text []byte, n int64) bool {
+			if text == nil {
+				text = strconv.AppendInt(l.num[:0], n, 10)
 			}
-			return
+			return yield(text)
+		})
+	}
+}
+
+// Walk is like Ascend, but passes an element that is stored as an integer as n, with nil text.
+func (l *List) Walk(i int, visit func(text []byte, n int64) bool) {
+	if l.chunked() {
+		t := openTree(l.it, 0)
+		t.WalkSequence(i, visit)
+		return
+	}
+	p := packed(l.it.Payload())
+	for off := p.at(i); off < len(p); {
+		x, from, end := p.header(off)
+		var text []byte
+		if x&1 == 0 {
+			text = p[from:end:end]
 		}
-		p := packed(l.it.Payload())
-		for rest := []byte(p[p.at(i):]); len(rest) > 0; {
-			var e elem
-			if e, rest = next(rest); !yield(e.bytes(&l.num)) {
-				return
-			}
+		if off = end; !visit(text, unzigzag(x>>1)) {
+			return
 		}
 	}
 }
@@ -205,11 +216,8 @@ func (l *List) Descend(i int) func(yield func(v []byte) bool) {
 			}
 			return
 		}
-		for ; i >= 0; i-- {
-			if !yield(l.At(i)) {
-				return
-			}
-		}
+		p := packed(l.it.Payload())
+		p.descend(i, 1, func(off int) bool { return yield(elem(p[off:p.end(off)]).bytes(&l.num)) })
 	}
 }
 

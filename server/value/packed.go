@@ -75,25 +75,69 @@ func (p packed) off(b []byte) int { return len(p) - len(b) }
 // find returns the offset of the element with encoding e among every stride-th
 // one, and its number; -1 when there is none.
 func (p packed) find(e elem, stride int) (off, index int) {
-	rest := p.elems()
-	for i := 0; len(rest) > 0; i++ {
-		at := rest
-		var cur elem
-		cur, rest = next(rest)
-		if i%stride == 0 && string(cur) == string(e) {
-			return p.off(at), i
+	last := e[len(e)-1] // elements tend to share prefixes
+	for off = packedHeader; off < len(p); index += stride {
+		end := p.end(off)
+		if p[end-1] == last && string(p[off:end]) == string(e) {
+			return off, index
+		}
+		off = end
+		for range stride - 1 {
+			off = p.end(off)
 		}
 	}
 	return -1, -1
 }
 
+// header returns the header of the element at off, and the range of the bytes that follow it.
+func (p packed) header(off int) (x uint64, from, end int) {
+	for shift := 0; ; shift += 7 {
+		c := p[off]
+		off++
+		if x |= uint64(c&0x7f) << (shift & 63); c < 0x80 {
+			break
+		}
+	}
+	if x&1 != 0 {
+		return x, off, off
+	}
+	return x, off, off + int(x>>1)
+}
+
+// end returns the offset after the element at off.
+func (p packed) end(off int) int {
+	_, _, off = p.header(off)
+	return off
+}
+
+// descend visits the offsets of the groups of stride elements, from group i down to the first.
+// Elements can only be read forwards, so each pass records a window of offsets.
+func (p packed) descend(i, stride int, visit func(off int) bool) {
+	var window [256]int
+	for i >= 0 {
+		first := max(i+1-len(window), 0)
+		off := p.at(first * stride)
+		for j := range i + 1 - first {
+			window[j] = off
+			for range stride {
+				off = p.end(off)
+			}
+		}
+		for ; i >= first; i-- {
+			if !visit(window[i-first]) {
+				return
+			}
+		}
+	}
+}
+
 // at returns the offset of element i; the payload's length when i is len.
 func (p packed) at(i int) int {
-	rest := p.elems()
+	off := packedHeader
 	for range i {
-		_, rest = next(rest)
+		off = p.end(off)
 	}
-	return p.off(rest)
+	return off
 }
 
 // splice replaces the bytes [from, to) of the item's packed payload by those given

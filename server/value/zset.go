@@ -24,8 +24,9 @@ type ZSet struct {
 	tmp [96]byte // key or encoding of the member at hand
 	num [20]byte // digits of the member last returned
 
-	place tree.Place // where Find found the member in the tree of members
-	key   []byte     // that member's key there
+	place  tree.Place // where Find found the member in the tree of members
+	key    []byte     // that member's key there
+	offset int        // where Find found the member in a packed payload
 }
 
 // NewZSet makes the item an empty sorted set.
@@ -59,9 +60,9 @@ func (z *ZSet) Score(m []byte) (float64, bool) {
 		if off < 0 {
 			return 0, false
 		}
-		_, rest := next(p[off:])
-		s, _ := next(rest)
-		return s.score(), true
+		z.offset = off
+		score, _ := p.score(p.end(off))
+		return score, true
 	}
 	t := openTree(z.it, 0)
 	v, ok := t.Get(hashKey(z.tmp[:0], m))
@@ -109,22 +110,37 @@ func (z *ZSet) SetFound(m []byte, score, old float64, there bool) {
 		z.Set(m, score)
 		return
 	}
-	if there {
-		z.Remove(m)
+	z.setPacked(m, score, old, there)
+}
+
+func (z *ZSet) setPacked(m []byte, score, old float64, there bool) {
+	p, pair := packed(z.it.Payload()), appendScore(appendElem(z.tmp[:0], m), score)
+	if !there {
+		to := z.search(p, packedHeader, score, m)
+		splice(z.it, to, to, pair, 2)
+		return
 	}
-	i := z.search(score, m)
-	p := packed(z.it.Payload())
-	off := p.at(2 * i)
-	splice(z.it, off, off, appendScore(appendElem(z.tmp[:0], m), score), 2)
+	from := z.offset
+	end := p.end(p.end(from))
+	var to int
+	if score > old { // move the old pair's space to the new position
+		to = from + copy(p[from:], p[end:z.search(p, end, score, m)])
+	} else {
+		to = z.search(p, packedHeader, score, m)
+		copy(p[to+end-from:], p[to:from])
+	}
+	splice(z.it, to, to+end-from, pair, 0)
 }
 
 func (z *ZSet) setChunked(m []byte, score, old float64, there bool) {
 	order := openTree(z.it, 1)
 	var buf [104]byte
 	if there {
-		order.Delete(orderKey(buf[:0], old, m))
+		var oldKey [104]byte
+		order.Move(orderKey(oldKey[:0], old, m), orderKey(buf[:0], score, m))
+	} else {
+		order.Put(orderKey(buf[:0], score, m), nil)
 	}
-	order.Put(orderKey(buf[:0], score, m), nil)
 	saveTree(z.it, 1, &order)
 	members := openTree(z.it, 0)
 	var v [8]byte
@@ -177,9 +193,12 @@ func (z *ZSet) At(rank int) ([]byte, float64) {
 }
 
 func (z *ZSet) read(b []byte) (m []byte, score float64, rest []byte) {
-	e, b := next(b)
-	s, b := next(b)
-	return e.bytes(&z.num), s.score(), b
+	x, from, mid := packed(b).header(0)
+	score, end := packed(b).score(mid)
+	if x&1 != 0 {
+		return elem(b).bytes(&z.num), score, b[end:]
+	}
+	return b[from:mid:mid], score, b[end:]
 }
 
 // Rank returns the member's rank.
@@ -209,12 +228,13 @@ func (z *ZSet) Below(score float64, through bool) int {
 		i, _ := order.Rank(key[:])
 		return i
 	}
-	i := 0
-	for _, s := range z.Each {
+	p, i := packed(z.it.Payload()), 0
+	for off := packedHeader; off < len(p); i++ {
+		s, end := p.score(p.end(off))
 		if s > score || s == score && !through {
 			break
 		}
-		i++
+		off = end
 	}
 	return i
 }
@@ -229,16 +249,17 @@ func (z *ZSet) BelowLex(m []byte, through bool) int {
 	})
 }
 
-// search returns the rank that (score, m) has or would have.
-func (z *ZSet) search(score float64, m []byte) int {
-	i := 0
-	for at, s := range z.Each {
-		if s > score || s == score && bytes.Compare(at, m) >= 0 {
+// search returns the offset, at or after off, where (score, m) belongs in a packed payload.
+func (z *ZSet) search(p packed, off int, score float64, m []byte) int {
+	for off < len(p) {
+		mid := p.end(off)
+		s, end := p.score(mid)
+		if s > score || s == score && bytes.Compare(elem(p[off:mid]).bytes(&z.num), m) >= 0 {
 			break
 		}
-		i++
+		off = end
 	}
-	return i
+	return off
 }
 
 // Each yields all members in order; each ends with the next.
@@ -281,11 +302,11 @@ func (z *ZSet) Descend(rank int) func(yield func(m []byte, score float64) bool) 
 			}
 			return
 		}
-		for ; rank >= 0; rank-- {
-			if m, s := z.At(rank); !yield(m, s) {
-				return
-			}
-		}
+		p := packed(z.it.Payload())
+		p.descend(rank, 2, func(off int) bool {
+			m, s, _ := z.read(p[off:])
+			return yield(m, s)
+		})
 	}
 }
 
@@ -312,15 +333,16 @@ func (z *ZSet) Walk(rank, n int, down bool, visit func(m []byte, score float64))
 }
 
 func (z *ZSet) walkPacked(rank, n int, down bool, visit func(m []byte, score float64)) {
+	p := packed(z.it.Payload())
 	if down {
-		for ; n > 0 && rank >= 0; n-- {
-			m, s := z.At(rank)
+		p.descend(rank, 2, func(off int) bool {
+			m, s, _ := z.read(p[off:])
 			visit(m, s)
-			rank--
-		}
+			n--
+			return n > 0
+		})
 		return
 	}
-	p := packed(z.it.Payload())
 	for rest := []byte(p[p.at(2*rank):]); n > 0 && len(rest) > 0; n-- {
 		m, s, after := z.read(rest)
 		visit(m, s)
@@ -334,13 +356,18 @@ func (z *ZSet) RemoveRange(rank, n int, gone func(m []byte, score float64)) {
 		z.removeRanks(rank, n, gone)
 		return
 	}
-	for range n {
-		p := packed(z.it.Payload())
-		off := p.at(2 * rank)
-		m, s, _ := z.read(p[off:])
-		gone(m, s)
-		splice(z.it, off, p.off(skip(p[off:], 2)), nil, -2)
+	if n <= 0 {
+		return
 	}
+	p := packed(z.it.Payload())
+	from := p.at(2 * rank)
+	end := from
+	for range n {
+		m, s, rest := z.read(p[end:])
+		gone(m, s)
+		end = p.off(rest)
+	}
+	splice(z.it, from, end, nil, -2*n)
 }
 
 func (z *ZSet) removeRanks(rank, n int, gone func(m []byte, score float64)) {
@@ -419,9 +446,11 @@ func appendScore(dst []byte, score float64) []byte {
 	return binary.LittleEndian.AppendUint64(append(dst, 8<<1), math.Float64bits(score))
 }
 
-func (e elem) score() float64 {
-	if n, ok := e.int(); ok {
-		return float64(n)
+// score returns the score at off, and the offset after it.
+func (p packed) score(off int) (score float64, end int) {
+	x, from, end := p.header(off)
+	if x&1 != 0 {
+		return float64(unzigzag(x >> 1)), end
 	}
-	return math.Float64frombits(binary.LittleEndian.Uint64(e[1:]))
+	return math.Float64frombits(binary.LittleEndian.Uint64(p[from:])), end
 }

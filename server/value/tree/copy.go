@@ -15,11 +15,15 @@ func (t *Tree) Copy(mem Memory) Tree {
 func copyNode(from, to Memory, h uint32) uint32 {
 	copied := copyChunk(from, to, h)
 	p := node(to.Bytes(copied))
+	if p.dense() {
+		for off := nodeHeader; off < p.low(); off += denseSize(p[off:]) {
+			copyOutside(from, to, denseField(p[off:]))
+		}
+		return copied
+	}
 	for i := range p.len() {
 		e := p[p.off(i):]
 		switch {
-		case p.dense():
-			copyOutside(from, to, denseField(e))
 		case p.level() > 0:
 			binary.LittleEndian.PutUint32(e, copyNode(from, to, p.childAt(i)))
 			copyOutside(from, to, p.sepAt(i))

@@ -19,10 +19,8 @@ func (t *Tree) Fill(n int, value func(i int) []byte) {
 		held++
 	}
 	level = append(level, t.filled(leaf, off, held))
-	for ; len(level) > 1; t.height++ {
-		level = t.above(level)
-	}
-	t.root, t.n = level[0].child, uint64(n)
+	t.buildInner(level)
+	t.n = uint64(n)
 }
 
 // filled makes a chunk of a leaf's bytes up to off.
@@ -34,22 +32,4 @@ func (t *Tree) filled(leaf node, off, held int) entry {
 	p.setLow(off)
 	p.setLen(held)
 	return entry{child: h, count: uint32(held)}
-}
-
-// above makes the nodes over those of a level, as full as they may be.
-func (t *Tree) above(level []entry) (up []entry) {
-	size := level[0].size(t.height + 1)
-	const room = MaxNode - nodeHeader
-	for len(level) > 0 {
-		k := min(len(level), room/(size+slotSize))
-		h := t.mem.Alloc(roundUp(nodeHeader + k*(size+slotSize)))
-		p := t.node(h)
-		p.init(t.height+1, false)
-		for i, e := range level[:k] {
-			e.write(p.open(i, size, 0), t.height+1)
-		}
-		up = append(up, entry{child: h, count: p.total()})
-		level = level[k:]
-	}
-	return up
 }

@@ -318,6 +318,9 @@ func (t *Tree) releaseEntry(leaf node, i int) (chunks int) {
 	if leaf.dense() {
 		return t.releaseField(denseField(e))
 	}
+	if e[0]&0x81 == 0 && e[1+e[0]>>1]&1 == 0 { // both fields are inline
+		return 0
+	}
 	key, n := field(e)
 	value, _ := field(e[n:])
 	return t.releaseField(key) + t.releaseField(value)
@@ -347,7 +350,12 @@ func (t *Tree) keyOf(leaf node, i int) []byte {
 	if leaf.dense() {
 		return nil
 	}
-	f, _ := field(leaf[leaf.off(i):])
+	off := leaf.slotted(i)
+	if x := int(leaf[off]); x&0x81 == 0 { // inline, with a one-byte length
+		end := off + 1 + x>>1
+		return leaf[off+1 : end : end]
+	}
+	f, _ := field(leaf[off:])
 	return t.resolve(f)
 }
 

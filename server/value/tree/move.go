@@ -1,0 +1,35 @@
+package tree
+
+// Move replaces the key from, which has an empty value, by the absent key to of the same length.
+// Within a leaf it reuses the entry, because a deletion leaves a hole that only repacking reclaims.
+func (t *Tree) Move(from, to []byte) {
+	var src, dst path
+	t.find(&src, from)
+	t.find(&dst, to)
+	leaf, i := t.leaf(&src)
+	target, j := t.leaf(&dst)
+	sameLeaf := src.at[t.height].node == dst.at[t.height].node
+	switch {
+	case sameLeaf:
+		copy(t.keyOf(leaf, i), to)
+		leaf.moveSlot(i, j, headOf(to))
+	case target.live()+leaf.size(i)+slotSize <= MaxNode: // no split, so src stays valid
+		t.insert(&dst, to, nil)
+		t.remove(&src, 1)
+	default:
+		t.remove(&src, 1)
+		t.Put(to, nil)
+	}
+}
+
+// moveSlot moves entry i before entry j, and gives it a new head.
+func (p node) moveSlot(i, j int, head uint32) {
+	off, slots := p.slotted(i), p[nodeHeader:]
+	if j > i {
+		copy(slots[slotSize*i:], slots[slotSize*(i+1):slotSize*j])
+		j--
+	} else {
+		copy(slots[slotSize*(j+1):], slots[slotSize*j:slotSize*i])
+	}
+	p.setSlot(j, off, head)
+}

@@ -1,0 +1,151 @@
+#include "textflag.h"
+
+// In every function, n is a positive multiple of 128.
+
+#define COMBINE(op, off) \
+	VMOVDQU off(SI), Y0; \
+	op off(DI), Y0, Y0; \
+	VMOVDQU Y0, off(DI)
+
+// func andAVX2(dst, src *byte, n int)
+TEXT ·andAVX2(SB), NOSPLIT, $0-24
+	MOVQ dst+0(FP), DI
+	MOVQ src+8(FP), SI
+	MOVQ n+16(FP), CX
+loop:
+	COMBINE(VPAND, 0)
+	COMBINE(VPAND, 32)
+	COMBINE(VPAND, 64)
+	COMBINE(VPAND, 96)
+	ADDQ $128, SI
+	ADDQ $128, DI
+	SUBQ $128, CX
+	JNZ loop
+	VZEROUPPER
+	RET
+
+// func orAVX2(dst, src *byte, n int)
+TEXT ·orAVX2(SB), NOSPLIT, $0-24
+	MOVQ dst+0(FP), DI
+	MOVQ src+8(FP), SI
+	MOVQ n+16(FP), CX
+loop:
+	COMBINE(VPOR, 0)
+	COMBINE(VPOR, 32)
+	COMBINE(VPOR, 64)
+	COMBINE(VPOR, 96)
+	ADDQ $128, SI
+	ADDQ $128, DI
+	SUBQ $128, CX
+	JNZ loop
+	VZEROUPPER
+	RET
+
+#define INVERT(off) \
+	VPXOR off(DI), Y1, Y0; \
+	VMOVDQU Y0, off(DI)
+
+// func notAVX2(b *byte, n int)
+TEXT ·notAVX2(SB), NOSPLIT, $0-16
+	MOVQ b+0(FP), DI
+	MOVQ n+8(FP), CX
+	VPCMPEQB Y1, Y1, Y1
+loop:
+	INVERT(0)
+	INVERT(32)
+	INVERT(64)
+	INVERT(96)
+	ADDQ $128, DI
+	SUBQ $128, CX
+	JNZ loop
+	VZEROUPPER
+	RET
+
+// nibbleCounts holds the number of set bits in the values 0 to 15.
+DATA nibbleCounts<>+0(SB)/8, $0x0302020102010100
+DATA nibbleCounts<>+8(SB)/8, $0x0403030203020201
+GLOBL nibbleCounts<>(SB), RODATA|NOPTR, $16
+
+// COUNT adds the bit counts of 32 bytes to the bytes of Y2.
+#define COUNT(off) \
+	VMOVDQU off(SI), Y0; \
+	VPSRLW $4, Y0, Y1; \
+	VPAND Y6, Y0, Y0; \
+	VPAND Y6, Y1, Y1; \
+	VPSHUFB Y0, Y7, Y0; \
+	VPSHUFB Y1, Y7, Y1; \
+	VPADDB Y0, Y1, Y0; \
+	VPADDB Y0, Y2, Y2
+
+// func onesCountAVX2(b *byte, n int) int
+TEXT ·onesCountAVX2(SB), NOSPLIT, $0-24
+	MOVQ b+0(FP), SI
+	MOVQ n+8(FP), CX
+	MOVQ $15, AX
+	VMOVQ AX, X6
+	VPBROADCASTB X6, Y6
+	VBROADCASTI128 nibbleCounts<>(SB), Y7
+	VPXOR Y4, Y4, Y4 // four sums
+	VPXOR Y5, Y5, Y5
+loop:
+	VPXOR Y2, Y2, Y2
+	COUNT(0)
+	COUNT(32)
+	COUNT(64)
+	COUNT(96)
+	VPSADBW Y5, Y2, Y2
+	VPADDQ Y2, Y4, Y4
+	ADDQ $128, SI
+	SUBQ $128, CX
+	JNZ loop
+	VEXTRACTI128 $1, Y4, X0
+	VPADDQ X0, X4, X4
+	VPSRLDQ $8, X4, X0
+	VPADDQ X0, X4, X4
+	VMOVQ X4, AX
+	MOVQ AX, ret+16(FP)
+	VZEROUPPER
+	RET
+
+// triples spreads 24 bytes over eight 32-bit lanes. The upper half is loaded from
+// offset 8, so that no load passes the end of the input.
+DATA triples<>+0(SB)/8, $0x8005040380020100
+DATA triples<>+8(SB)/8, $0x800b0a0980080706
+DATA triples<>+16(SB)/8, $0x8009080780060504
+DATA triples<>+24(SB)/8, $0x800f0e0d800c0b0a
+GLOBL triples<>(SB), RODATA|NOPTR, $32
+
+// FIELD moves one six-bit field of each lane of Y0 to its own byte of Y1.
+#define FIELD(shift, mask) \
+	VPSLLD $shift, Y0, Y2; \
+	VPAND mask, Y2, Y2; \
+	VPOR Y2, Y1, Y1
+
+// func maxSixBitAVX2(dst, packed *byte, n int)
+TEXT ·maxSixBitAVX2(SB), NOSPLIT, $0-24
+	MOVQ dst+0(FP), DI
+	MOVQ packed+8(FP), SI
+	MOVQ n+16(FP), CX
+	MOVQ $63, AX
+	VMOVQ AX, X4
+	VPBROADCASTD X4, Y4
+	VPSLLD $8, Y4, Y5
+	VPSLLD $16, Y4, Y6
+	VPSLLD $24, Y4, Y7
+	VMOVDQU triples<>(SB), Y8
+loop:
+	VMOVDQU (SI), X0
+	VINSERTI128 $1, 8(SI), Y0, Y0
+	VPSHUFB Y8, Y0, Y0
+	VPAND Y4, Y0, Y1
+	FIELD(2, Y5)
+	FIELD(4, Y6)
+	FIELD(6, Y7)
+	VPMAXUB (DI), Y1, Y1
+	VMOVDQU Y1, (DI)
+	ADDQ $24, SI
+	ADDQ $32, DI
+	SUBQ $32, CX
+	JNZ loop
+	VZEROUPPER
+	RET
