@@ -1,5 +1,7 @@
 package store
 
+import "github.com/cachedserver/cached/server/store/heap"
+
 // Scan visits about count keys from cursor on, in the order of their hashes,
 // and returns where to go on; 0 at the start and at the end. visit runs under
 // the stripe's lock and must not write. A key that is there from the first call
@@ -36,24 +38,43 @@ func (db *DB) scan(s *stripe, from uint64, left *int, visit func([]byte, Value))
 	if ix == nil {
 		return 1 << 32
 	}
-	last := uint64(1 << 32) // fragment of the last key visited
 	for from < 1<<32 {
-		from = ix.nextEntries(from, func(frag, handle uint32) bool {
-			if *left <= 0 && uint64(frag) != last {
-				return false
-			}
-			last = uint64(frag)
-			*left--
-			if v, _ := db.at(s, handle); !s.isAbsent(handle, v.e(), db.v.instant) {
-				visit(s.key(v.e()), v)
-			}
-			return true
-		})
+		sg := ix.at(uint32(from))
+		words := ix.words(sg)[:sg.count+1]
+		words = words[sg.bound(words, from<<32):]
+		n := min(len(words), max(*left, 0))
+		for n > 0 && n < len(words) && words[n]>>32 == words[n-1]>>32 { // a cursor cannot split a fragment
+			n++
+		}
+		*left -= n
+		db.visitEntries(s, words[:n], visit)
+		if n < len(words) {
+			return words[n] >> 32
+		}
+		from = (from>>(32-sg.depth) + 1) << (32 - sg.depth)
 		if *left <= 0 {
 			break
 		}
 	}
 	return from
+}
+
+// visitEntries visits the live keys of the given index words. It locates a batch of entries before it
+// visits any of them, so that their cache misses overlap.
+func (db *DB) visitEntries(s *stripe, words []uint64, visit func([]byte, Value)) {
+	var entries [32]entry
+	for len(words) > 0 {
+		batch := words[:min(len(words), len(entries))]
+		words = words[len(batch):]
+		for i, word := range batch {
+			entries[i] = s.heap.Bytes(uint32(word))
+		}
+		for i, word := range batch {
+			if e, handle := entries[i], uint32(word); !s.isAbsent(handle, e, db.v.instant) {
+				visit(s.key(e), Value{db.v, s, heap.Lend(e, handle)})
+			}
+		}
+	}
 }
 
 // Random returns a key, each with nearly the same chance, drawn by seed; good
