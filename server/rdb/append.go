@@ -189,7 +189,7 @@ func (w *walk) step(a *Appender, n, bytes int) (more bool) {
 	}
 	switch w.kind {
 	case store.List:
-		w.list(a, stop)
+		w.list(a, n, end)
 	case store.ZSet:
 		w.zset(a, stop)
 	case store.Stream:
@@ -242,14 +242,25 @@ func SizeOf(kind store.Kind, it value.Item) int {
 // scanStep is how many elements are appended between two looks at the size.
 const scanStep = 16
 
-func (w *walk) list(a *Appender, stop func() bool) {
-	l := value.OpenList(w.it, nil)
-	for v := range l.Ascend(w.at) {
-		a.string(v)
-		if stop() {
-			return
+// list appends up to n elements, and stops when the buffer has end bytes.
+func (w *walk) list(a *Appender, n, end int) {
+	l, done := value.OpenList(w.it, nil), 0
+	l.Walk(w.at, func(text []byte, number int64) bool {
+		switch {
+		case text == nil && number == int64(int32(number)):
+			a.int(number)
+		case text == nil:
+			a.digits(number)
+		case len(text) < packFrom: // a list never stores a 32-bit integer as text
+			a.Buf = append(a.Buf, byte(len(text)))
+			a.Buf = append(a.Buf, text...)
+		default:
+			a.string(text)
 		}
-	}
+		done++
+		return done < n && len(a.Buf) < end
+	})
+	w.at, w.left = w.at+done, w.left-done
 }
 
 func (w *walk) zset(a *Appender, stop func() bool) {

@@ -19,8 +19,8 @@ var jones = func() *[16]crc64.Table {
 	return t
 }()
 
-// update is Redis's CRC-64: without the inversions of Go's.
-func update(crc uint64, b []byte) uint64 {
+// updateTables is Redis's CRC-64: without the inversions of Go's.
+func updateTables(crc uint64, b []byte) uint64 {
 	t := jones
 	for ; len(b) >= 16; b = b[16:] {
 		x := crc ^ binary.LittleEndian.Uint64(b)

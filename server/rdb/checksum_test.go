@@ -11,7 +11,7 @@ func TestChecksumMatchesStandardLibrary(t *testing.T) {
 	for length := range 300 {
 		data, crc := make([]byte, length), random.Uint64()
 		random.Read(data)
-		if got, want := update(crc, data), ^crc64.Update(^crc, table, data); got != want {
+		if got, want := update(crc, data), ^crc64.Update(^crc, table, data); got != want || updateTables(crc, data) != want {
 			t.Fatalf("%d bytes: got %x, want %x", length, got, want)
 		}
 	}
