@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/cachedserver/cached/server/store"
+	"github.com/cachedserver/cached/server/value/vector"
 )
 
 // bitOperation is what BITOP does.
@@ -79,19 +80,29 @@ func bitOp(c *Call) {
 // block is written when all of them were read.
 const bitBlock = 4 << 10
 
+// directBitBlock is the block size when the result is computed in the destination. It fits the L1 cache.
+const directBitBlock = 16 << 10
+
 // combine makes the string at dst, size bytes long, what op gives on the sources.
 func (c *Call) combine(op bitOperation, dst []byte, sources [][]byte, size int) {
 	c.replaces(dst, store.String)
-	if slices.ContainsFunc(sources, func(key []byte) bool { return bytes.Equal(key, dst) }) {
+	isSource := slices.ContainsFunc(sources, func(key []byte) bool { return bytes.Equal(key, dst) })
+	if isSource || c.canOverwrite(dst, size) {
 		c.DB.Expire(dst, 0)
 	} else {
 		c.DB.Delete(dst)
 	}
 	p := c.DB.Edit(dst, size)
-	c.scratch = slices.Grow(c.scratch[:0], 2*bitBlock)
-	for at := 0; at < size; at += bitBlock {
-		n := min(bitBlock, size-at)
-		b := bitBlocks{sum: c.scratch[:n], side: c.scratch[bitBlock : bitBlock+n]}
+	direct, block := !isSource && op <= bitNot, directBitBlock
+	if !direct {
+		c.scratch, block = slices.Grow(c.scratch[:0], 2*bitBlock), bitBlock
+	}
+	for at := 0; at < size; at += block {
+		n := min(block, size-at)
+		b := bitBlocks{sum: p[at : at+n]}
+		if !direct {
+			b = bitBlocks{sum: c.scratch[:n], side: c.scratch[bitBlock : bitBlock+n]}
+		}
 		for i, key := range sources {
 			var with []byte
 			if bytes.Equal(key, dst) {
@@ -103,8 +114,17 @@ func (c *Call) combine(op bitOperation, dst []byte, sources [][]byte, size int) 
 			b.add(op, i, with[:min(n, len(with))])
 		}
 		b.end(op)
-		copy(p[at:], b.sum)
+		if !direct {
+			copy(p[at:], b.sum)
+		}
 	}
+}
+
+// canOverwrite reports whether key holds a plain string of the given size. Reusing its memory avoids
+// page faults, which cost more than the operation.
+func (c *Call) canOverwrite(key []byte, size int) bool {
+	v, found := c.DB.Peek(key)
+	return found && v.IsRawString() && v.Len() == size
 }
 
 // bitBlocks are blocks of equal length that an operation works on.
@@ -124,14 +144,14 @@ func (b *bitBlocks) add(op bitOperation, i int, with []byte) {
 		clear(b.side)
 	case op == bitAnd:
 		clear(b.sum[len(with):])
-		and(b.sum, with)
+		vector.And(b.sum, with)
 	case op == bitXor:
 		subtle.XORBytes(b.sum, b.sum[:len(with)], with)
 	case op == bitOne:
 		orBoth(b.side, b.sum, with)
 		subtle.XORBytes(b.sum, b.sum[:len(with)], with)
 	default:
-		or(b.sum, with)
+		vector.Or(b.sum, with)
 	}
 }
 
@@ -139,35 +159,15 @@ func (b *bitBlocks) add(op bitOperation, i int, with []byte) {
 func (b *bitBlocks) end(op bitOperation) {
 	switch op {
 	case bitNot:
-		invert(b.sum)
+		vector.Not(b.sum)
 	case bitDiff:
-		invert(b.sum)
-		and(b.sum, b.side)
+		vector.Not(b.sum)
+		vector.And(b.sum, b.side)
 	case bitAndOr:
-		and(b.sum, b.side)
+		vector.And(b.sum, b.side)
 	case bitDiff1, bitOne:
-		invert(b.side)
-		and(b.sum, b.side)
-	}
-}
-
-func and(p, b []byte) {
-	for len(b) >= 8 && len(p) >= 8 {
-		binary.LittleEndian.PutUint64(p, binary.LittleEndian.Uint64(p)&binary.LittleEndian.Uint64(b))
-		p, b = p[8:], b[8:]
-	}
-	for i := range b {
-		p[i] &= b[i]
-	}
-}
-
-func or(p, b []byte) {
-	for len(b) >= 8 && len(p) >= 8 {
-		binary.LittleEndian.PutUint64(p, binary.LittleEndian.Uint64(p)|binary.LittleEndian.Uint64(b))
-		p, b = p[8:], b[8:]
-	}
-	for i := range b {
-		p[i] |= b[i]
+		vector.Not(b.side)
+		vector.And(b.sum, b.side)
 	}
 }
 
@@ -178,14 +178,5 @@ func orBoth(p, a, b []byte) {
 	}
 	for i := range b {
 		p[i] |= a[i] & b[i]
-	}
-}
-
-func invert(p []byte) {
-	for ; len(p) >= 8; p = p[8:] {
-		binary.LittleEndian.PutUint64(p, ^binary.LittleEndian.Uint64(p))
-	}
-	for i := range p {
-		p[i] = ^p[i]
 	}
 }

@@ -3,6 +3,8 @@ package command
 import (
 	"encoding/binary"
 	"math/bits"
+
+	"github.com/cachedserver/cached/server/value/vector"
 )
 
 // Bit 0 of a string is the highest of its first byte.
@@ -27,20 +29,7 @@ func countBits(b []byte, from, to int64) int64 {
 		return int64(bits.OnesCount8(b[first] & firstMask & lastMask))
 	}
 	n := bits.OnesCount8(b[first]&firstMask) + bits.OnesCount8(b[last]&lastMask)
-	return int64(n + countBytes(b[first+1:last]))
-}
-
-func countBytes(b []byte) (n int) {
-	for ; len(b) >= 32; b = b[32:] {
-		n += bits.OnesCount64(binary.LittleEndian.Uint64(b)) +
-			bits.OnesCount64(binary.LittleEndian.Uint64(b[8:])) +
-			bits.OnesCount64(binary.LittleEndian.Uint64(b[16:])) +
-			bits.OnesCount64(binary.LittleEndian.Uint64(b[24:]))
-	}
-	for _, x := range b {
-		n += bits.OnesCount8(x)
-	}
-	return n
+	return int64(n + vector.OnesCount(b[first+1:last]))
 }
 
 // findBit returns the first bit of [from, to), from < to, that is set or clear; -1

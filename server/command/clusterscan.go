@@ -75,7 +75,8 @@ func clusterScan(c *Call) {
 	if slot, one := slotOfPattern(s.pattern); one && !s.oneSlot && (begins || at.slot == slot) {
 		s.slot, s.oneSlot = slot, true
 	}
-	found := keyList{c: c}
+	found := newKeyList(c)
+	defer found.release()
 	switch {
 	case !s.oneSlot:
 	case begins: // the client is to ask the slot's leader
@@ -87,7 +88,7 @@ func clusterScan(c *Call) {
 	default:
 		s.count = max(s.count, slotStep)
 	}
-	found.replyFrom(c, scanFrom(c.DB, at, &s, &found))
+	found.replyFrom(c, scanFrom(c.DB, at, &s, found))
 }
 
 // slotStep is how many keys a step looks at when only those of one slot are wanted, which lie among others.

@@ -3,6 +3,7 @@ package command
 import (
 	"errors"
 	"strconv"
+	"sync"
 
 	"github.com/cachedserver/cached/server/rdb"
 	"github.com/cachedserver/cached/server/store"
@@ -50,7 +51,7 @@ func dump(c *Call) {
 			c.Later = true
 			return
 		}
-		c.payload(rdb.AppendPayload(make([]byte, 0, v.Size()), v.Kind(), it))
+		c.dumpCollection(v, it)
 		return
 	}
 	switch {
@@ -64,6 +65,22 @@ func dump(c *Call) {
 		c.free()
 		c.payload(rdb.AppendText(nil, p.Bytes()))
 	}
+}
+
+// dumpBuffers holds buffers of up to maxPooledDump bytes. Copying such a payload is cheaper than collecting it.
+var dumpBuffers = sync.Pool{New: func() any { return new([]byte) }}
+
+const maxPooledDump = 64 << 10
+
+func (c *Call) dumpCollection(v store.Value, it *store.Item) {
+	if v.Size() > maxPooledDump {
+		c.payload(rdb.AppendPayload(make([]byte, 0, v.Size()), v.Kind(), it))
+		return
+	}
+	buf := dumpBuffers.Get().(*[]byte)
+	*buf = rdb.AppendPayload((*buf)[:0], v.Kind(), it)
+	c.Out.Bulk(*buf)
+	dumpBuffers.Put(buf)
 }
 
 // A value with more elements or bytes than these is dumped where it may take long.

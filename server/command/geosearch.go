@@ -3,9 +3,11 @@ package command
 import (
 	"cmp"
 	"math"
-	"slices"
+	"strings"
+	"sync"
 
 	"github.com/cachedserver/cached/server/value"
+	"github.com/cachedserver/cached/server/value/radix"
 )
 
 func geoRadiusCommand(c *Call)    { c.searchRadius(true) }
@@ -168,7 +170,11 @@ func (g *geoSearch) run(i int) {
 		return
 	}
 	g.c.Budget.readOnly = !g.storing
-	found := g.best(g.search())
+	buffer := geoBuffers.Get().(*[1024]geoFound)
+	found := g.search(buffer[:0])
+	defer geoBuffers.Put(buffer)
+	defer clear(buffer[:min(len(found), len(buffer))])
+	found = g.best(found)
 	if g.storing {
 		g.storeFound(found)
 		return
@@ -280,10 +286,18 @@ type geoFound struct {
 	distance float64 // metres from the centre
 }
 
+// geoBuffers holds the first matches of searches, so that most searches allocate little.
+var geoBuffers = sync.Pool{New: func() any { return new([1024]geoFound) }}
+
 // best sorts found and cuts it to COUNT.
 func (g *geoSearch) best(found []geoFound) []geoFound {
 	if g.order != 0 {
-		slices.SortStableFunc(found, func(a, b geoFound) int { return g.order * cmp.Compare(a.distance, b.distance) })
+		radix.SortSlice(found, func(i int) uint64 {
+			if g.order < 0 {
+				return ^radix.FloatKey(found[i].distance)
+			}
+			return radix.FloatKey(found[i].distance)
+		}, cmp.Compare[int])
 	}
 	if g.count > 0 && int64(len(found)) > g.count {
 		found = found[:g.count]
@@ -294,8 +308,9 @@ func (g *geoSearch) best(found []geoFound) []geoFound {
 // geoSurplus is how many matches beyond twice COUNT are collected before the worst are dropped.
 const geoSurplus = 4096
 
-func (g *geoSearch) search() (found []geoFound) {
-	reserved := 0
+func (g *geoSearch) search(found []geoFound) []geoFound {
+	var arena stringArena
+	reserved, filter := 0, g.shape.Filter()
 	limit := math.MaxInt
 	if g.any {
 		limit = int(min(g.count, math.MaxInt))
@@ -305,8 +320,11 @@ func (g *geoSearch) search() (found []geoFound) {
 			if score >= to || len(found) >= limit {
 				break
 			}
+			if filter.Excludes(score) {
+				continue
+			}
 			if d, ok := g.shape.Contains(value.PointOf(score)); ok {
-				found = append(found, geoFound{string(m), score, d})
+				found = append(found, geoFound{arena.copy(m), score, d})
 			}
 			if len(found) > reserved {
 				reserved++
@@ -314,6 +332,9 @@ func (g *geoSearch) search() (found []geoFound) {
 			}
 			if g.count > 0 && int64(len(found)-geoSurplus)/2 > g.count {
 				found = g.best(found)
+				for i := range found { // release the blocks of the dropped members
+					found[i].member = strings.Clone(found[i].member)
+				}
 			}
 		}
 	}

@@ -50,8 +50,10 @@ func plainRun(pattern []byte, fold bool) int {
 	if fold {
 		return 0
 	}
-	if n := bytes.IndexAny(pattern, `*?[\`); n >= 0 {
-		return n
+	for n, b := range pattern {
+		if b == '*' || b == '?' || b == '[' || b == '\\' {
+			return n
+		}
 	}
 	return len(pattern)
 }
@@ -111,4 +113,20 @@ func lower(b byte) byte {
 		b += 'a' - 'A'
 	}
 	return b
+}
+
+// matcher is a case-sensitive pattern, prepared for matching many strings. The zero value matches all.
+type matcher struct {
+	prefix    []byte // the literal start of the pattern
+	rest      []byte
+	checkRest bool // rest is not a single star
+}
+
+func newMatcher(pattern []byte) matcher {
+	n := plainRun(pattern, false)
+	return matcher{pattern[:n], pattern[n:], string(pattern[n:]) != "*"}
+}
+
+func (m *matcher) matches(s []byte) bool {
+	return bytes.HasPrefix(s, m.prefix) && (!m.checkRest || Match(m.rest, s[len(m.prefix):], false))
 }

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"strconv"
 	"strings"
+	"sync"
 
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/store"
@@ -40,10 +41,10 @@ var scanCommands = []Command{
 const scanStep = 256
 
 func keysLike(c *Call) {
-	pattern := c.Args[1]
+	pattern := newMatcher(c.Args[1])
 	mark, n := c.Out.Deferred(), 0
 	visit := func(key []byte, _ store.Value) {
-		if Match(pattern, key, false) {
+		if pattern.matches(key) {
 			c.Out.Bulk(key)
 			n++
 		}
@@ -63,7 +64,8 @@ func scan(c *Call) {
 	if !ok {
 		return
 	}
-	found := keyList{c: c}
+	found := newKeyList(c)
+	defer found.release()
 	next := c.DB.Scan(cursor, s.count, func(key []byte, v store.Value) {
 		if s.wants(key, v) {
 			found.add(key)
@@ -76,7 +78,8 @@ func scan(c *Call) {
 type scanOptions struct {
 	count    int
 	pattern  []byte // nil: all
-	typed    bool   // only those of kind
+	matcher  matcher
+	typed    bool // only those of kind
 	kind     store.Kind
 	noValues bool // of HSCAN; of ZSCAN: no scores
 	oneSlot  bool // of CLUSTERSCAN: only those of slot
@@ -98,13 +101,14 @@ func (c *Call) scanOne(open func(key []byte) (there, ok bool), step func(cursor 
 	if !ok {
 		return
 	}
-	found := keyList{c: c}
+	found := newKeyList(c)
+	defer found.release()
 	if !there {
 		found.replyScan(c, 0)
 		return
 	}
 	if o, ok := readScanOptions(c, 3); ok {
-		next := step(cursor, &o, &found)
+		next := step(cursor, &o, found)
 		found.replyScan(c, next)
 	}
 }
@@ -154,6 +158,7 @@ func readScanOptions(c *Call, from int) (s scanOptions, ok bool) {
 			s.count = int(min(n, maxScanCount))
 		case o.is("MATCH"):
 			s.pattern = o.arg()
+			s.matcher = newMatcher(s.pattern)
 		case from == 2 && c.Cmd.Group == "cluster" && o.is("SLOT"):
 			slot := o.natural(ErrSlot)
 			if s.slot, s.oneSlot = int(slot), true; slot >= protocol.Slots {
@@ -178,7 +183,7 @@ func (s *scanOptions) wants(key []byte, v store.Value) bool {
 }
 
 func (s *scanOptions) matches(b []byte) bool {
-	return s.pattern == nil || Match(s.pattern, b, false)
+	return s.pattern == nil || s.matcher.matches(b)
 }
 
 // kindNamed finds a kind of value by its name, case ignored; None, which no key
@@ -199,6 +204,22 @@ type keyList struct {
 
 	c       *Call
 	longest int
+}
+
+var keyLists = sync.Pool{New: func() any { return new(keyList) }}
+
+func newKeyList(c *Call) *keyList {
+	l := keyLists.Get().(*keyList)
+	l.c = c
+	return l
+}
+
+// release makes small buffers available to the next scan.
+func (l *keyList) release() {
+	if cap(l.bytes)+8*cap(l.ends) <= unmetered {
+		*l = keyList{bytes: l.bytes[:0], ends: l.ends[:0]}
+		keyLists.Put(l)
+	}
 }
 
 func (l *keyList) add(key []byte) {

@@ -94,10 +94,7 @@ func combineStore(of operation, event string) func(*Call) {
 		dst := c.Args[1]
 		it := c.DB.Scratch(dst, store.Set, store.IntSet)
 		result := value.OpenSet(it, c.settings().set())
-		of(sets)(func(m []byte) bool {
-			result.Add(m)
-			return true
-		})
+		result.Fill(of(sets))
 		n := result.Len()
 		if n > 0 {
 			c.replaces(dst, store.Set)

@@ -3,13 +3,16 @@ package command
 import (
 	"bytes"
 	"cmp"
+	"encoding/binary"
 	"math"
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 
 	"github.com/cachedserver/cached/server/store"
 	"github.com/cachedserver/cached/server/value"
+	"github.com/cachedserver/cached/server/value/radix"
 )
 
 const (
@@ -49,6 +52,7 @@ func sortElements(c *Call) {
 	if !ok {
 		return
 	}
+	defer q.release()
 	c.Budget.readOnly = q.store == nil
 	if !q.gather() {
 		return
@@ -77,19 +81,32 @@ type sorting struct {
 	estimating bool // lookups record no access
 
 	elems []sortable
-	text  []byte // of elements and what they are compared by
+	order []radix.Entry // the elements of the result
+	text  []byte        // of elements and what they are compared by
+}
+
+var sortings = sync.Pool{New: func() any { return new(sorting) }}
+
+// release makes small buffers available to the next SORT.
+func (q *sorting) release() {
+	if cap(q.elems)*sortableSize+cap(q.text) <= roomStep {
+		*q = sorting{elems: q.elems[:0], order: q.order[:0], text: q.text[:0]}
+		sortings.Put(q)
+	}
 }
 
 // sortable is an element: where its bytes and its key stand in text.
 type sortable struct {
 	from, to       int
 	keyFrom, keyTo int
-	score          float64
-	keyless        bool // BY found nothing: first in order, 0 as a number
 }
 
+// keyless reports whether BY found nothing. Such an element sorts first, or as the number 0.
+func (e *sortable) keyless() bool { return e.keyFrom < 0 }
+
 func readSortOptions(c *Call) (*sorting, bool) {
-	q := &sorting{c: c, count: -1}
+	q := sortings.Get().(*sorting)
+	q.c, q.count = c, -1
 	o := c.options(2)
 	for o.next() {
 		switch {
@@ -173,16 +190,17 @@ func (q *sorting) take(elements func(func([]byte) bool), n int) {
 		return
 	}
 	q.c.reserve(n * sortableSize)
-	q.elems = make([]sortable, 0, n)
+	q.elems, q.order = slices.Grow(q.elems, n), slices.Grow(q.order, n)
 	elements(func(e []byte) bool {
 		at := len(q.text)
 		q.keep(e)
+		q.order = append(q.order, radix.Entry{Index: len(q.elems)})
 		q.elems = append(q.elems, sortable{from: at, to: len(q.text), keyFrom: at, keyTo: len(q.text)})
 		return len(q.elems) < n
 	})
 }
 
-// sortableSize is the size of a sortable in bytes.
+// sortableSize is the size of a sortable and its radix.Entry in bytes.
 const sortableSize = 48
 
 // keep appends b to the text.
@@ -231,44 +249,94 @@ func (q *sorting) sort() bool {
 		return true
 	}
 	for i := range q.elems {
-		if !q.rate(&q.elems[i]) {
+		score, ok := q.rate(&q.elems[i])
+		if !ok {
 			return false
 		}
+		q.setKey(i, radix.FloatKey(score))
 	}
-	slices.SortFunc(q.elems, func(a, b sortable) int { // equal ones stay as they stood
+	if q.alpha {
+		q.setAlphaKeys()
+	}
+	tie := func(i, j int) int { // equal elements keep their order
+		a, b := &q.elems[i], &q.elems[j]
 		return cmp.Or(q.compare(a, b), cmp.Compare(a.from, b.from))
-	})
-	from, to := q.limits(len(q.elems))
-	q.elems = q.elems[from:to]
+	}
+	if q.alpha && q.by != nil && slices.ContainsFunc(q.elems, func(e sortable) bool { return e.from == e.to }) {
+		// An empty element can tie with its successor. Their order then depends on the algorithm,
+		// which must be the same on replicas of every release.
+		slices.SortFunc(q.order, func(a, b radix.Entry) int { return tie(a.Index, b.Index) })
+	} else {
+		radix.Sort(q.order, tie)
+	}
+	from, to := q.limits(len(q.order))
+	q.order = append(q.order[:0], q.order[from:to]...)
 	return true
 }
 
+func (q *sorting) setKey(i int, key uint64) {
+	if q.desc {
+		key = ^key
+	}
+	q.order[i].Key = key
+}
+
+// setAlphaKeys uses the eight bytes after the common prefix of all compared strings as radix keys.
+func (q *sorting) setAlphaKeys() {
+	var common []byte
+	for i := range q.elems {
+		text := q.keyText(&q.elems[i])
+		if i == 0 {
+			common = text
+		}
+		n := 0
+		for n < len(common) && n < len(text) && common[n] == text[n] {
+			n++
+		}
+		common = common[:n]
+	}
+	for i := range q.elems {
+		var head [8]byte
+		copy(head[:], q.keyText(&q.elems[i])[len(common):])
+		q.setKey(i, binary.BigEndian.Uint64(head[:]))
+	}
+}
+
+func (q *sorting) keyText(e *sortable) []byte {
+	if e.keyless() {
+		return nil
+	}
+	return q.text[e.keyFrom:e.keyTo]
+}
+
 // rate finds what an element is compared by.
-func (q *sorting) rate(e *sortable) bool {
+func (q *sorting) rate(e *sortable) (score float64, ok bool) {
 	key := q.text[e.from:e.to]
 	if q.by != nil {
 		v, found := q.lookup(q.by, key)
-		if e.keyless = !found; e.keyless {
-			return true
+		if !found {
+			e.keyFrom = -1
+			return 0, true
 		}
 		key = v
 	}
 	if !q.alpha {
-		var ok bool
-		e.score, ok = sortScore(key)
-		return ok
+		return sortScore(key)
 	}
 	if q.by != nil {
 		e.keyFrom = len(q.text)
 		q.keep(key)
 		e.keyTo = len(q.text)
 	}
-	return true
+	return 0, true
 }
 
 // sortScore reads a number as C's strtod does: blanks may stand before it, and
 // nothing at all is 0.
 func sortScore(b []byte) (float64, bool) {
+	if n, ok := smallInt(b); ok {
+		return float64(n), true
+	}
 	text := strings.TrimLeft(string(b), " \t\n\v\f\r")
 	if text == "" {
 		return 0, len(b) == 0
@@ -286,15 +354,14 @@ func sortScore(b []byte) (float64, bool) {
 	return f, err == nil && !math.IsNaN(f)
 }
 
-func (q *sorting) compare(a, b sortable) int {
+// compare orders two elements with equal scores.
+func (q *sorting) compare(a, b *sortable) int {
 	n := 0
 	switch {
 	case !q.alpha:
-		if n = cmp.Compare(a.score, b.score); n == 0 {
-			n = bytes.Compare(q.text[a.from:a.to], q.text[b.from:b.to])
-		}
-	case a.keyless || b.keyless:
-		n = cmp.Compare(truthOf(b.keyless), truthOf(a.keyless))
+		n = bytes.Compare(q.text[a.from:a.to], q.text[b.from:b.to])
+	case a.keyless() || b.keyless():
+		n = cmp.Compare(truthOf(b.keyless()), truthOf(a.keyless()))
 	default:
 		n = bytes.Compare(q.text[a.keyFrom:a.keyTo], q.text[b.keyFrom:b.keyTo])
 	}
@@ -343,7 +410,8 @@ func (q *sorting) lookupField(key, field []byte) ([]byte, bool) {
 
 // results yields what the result consists of; found is false for a null.
 func (q *sorting) results(yield func(v []byte, found bool)) {
-	for _, e := range q.elems {
+	for _, o := range q.order {
+		e := &q.elems[o.Index]
 		element := q.text[e.from:e.to]
 		if q.get == nil {
 			yield(element, true)
@@ -355,7 +423,7 @@ func (q *sorting) results(yield func(v []byte, found bool)) {
 }
 
 // size is the number of results.
-func (q *sorting) size() int { return len(q.elems) * max(len(q.get), 1) }
+func (q *sorting) size() int { return len(q.order) * max(len(q.get), 1) }
 
 func (q *sorting) reply() {
 	q.c.Out.Array(q.size())

@@ -102,7 +102,8 @@ func (c *Call) storeZSetQuery(op zsetOp, event string) {
 	if !ok {
 		return
 	}
-	if sources := q.open(c); fitsSorted(c, sources) {
+	// A small intersection or difference goes straight into bulk construction, which sorts it.
+	if sources := q.open(c); (op == zsetUnion || sources[0].len() > maxPresized) && fitsSorted(c, sources) {
 		c.storeZSet(c.Args[1], q.run(c, op, sources), event)
 	} else {
 		c.buildZSet(c.Args[1], event, func(z *value.ZSet) { q.fill(z, op, sources) })

@@ -112,14 +112,15 @@ func (q *zsetQuery) run(c *Call, op zsetOp, sources []*zsource) (found []scoredM
 	case zsetDiff:
 		found = c.collectScored(q.difference(sources))
 	}
-	slices.SortFunc(found, lessScored)
+	sortScored(found)
 	return found
 }
 
 func (c *Call) collectScored(members iter.Seq2[[]byte, float64]) (all []scoredMember) {
+	var arena stringArena
 	for m, score := range members {
 		c.reserve(len(m) + perSliceElement)
-		all = append(all, scoredMember{string(m), score})
+		all = append(all, scoredMember{arena.copy(m), score})
 	}
 	return all
 }
@@ -130,18 +131,26 @@ func sortBySize(sources []*zsource) {
 	slices.SortStableFunc(sources, func(a, b *zsource) int { return a.len() - b.len() })
 }
 
+// maxPresized limits the members for which a union allocates before it has reserved their memory.
+const maxPresized = 10_000
+
 func (q *zsetQuery) union(c *Call, sources []*zsource) (found []scoredMember) {
 	sortBySize(sources)
-	at := map[string]int{}
-	for _, s := range sources {
+	last := len(sources) - 1
+	size := min(sources[last].len(), maxPresized)
+	at, found := make(map[string]int, size), make([]scoredMember, 0, 2*size)
+	var arena stringArena
+	for i, s := range sources {
 		for m, score := range s.each {
 			if j, there := at[string(m)]; there {
 				found[j].score = q.aggregate(found[j].score, score)
 				continue
 			}
 			c.reserve(len(m) + perSliceElement + perMapElement)
-			member := string(m)
-			at[member] = len(found)
+			member := arena.copy(m)
+			if i < last {
+				at[member] = len(found)
+			}
 			found = append(found, scoredMember{member, score})
 		}
 	}
@@ -189,7 +198,7 @@ func fitsSorted(c *Call, sources []*zsource) bool {
 	return size <= c.Budget.Limit(1)/4
 }
 
-// fill computes the same result as run directly in z, without temporary memory.
+// fill computes the same result as run directly in z, with a constant amount of temporary memory.
 func (q *zsetQuery) fill(z *value.ZSet, op zsetOp, sources []*zsource) {
 	add := func(m []byte, score float64) bool {
 		old, there := z.Find(m)
@@ -206,9 +215,9 @@ func (q *zsetQuery) fill(z *value.ZSet, op zsetOp, sources []*zsource) {
 			s.each(add)
 		}
 	case zsetInter:
-		q.intersection(sources)(add)
+		z.Fill(q.intersection(sources))
 	case zsetDiff:
-		q.difference(sources)(add)
+		z.Fill(q.difference(sources))
 	}
 }
 

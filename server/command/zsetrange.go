@@ -1,11 +1,12 @@
 package command
 
 import (
-	"bytes"
 	"math"
+	"strings"
 
 	"github.com/cachedserver/cached/server/store"
 	"github.com/cachedserver/cached/server/value"
+	"github.com/cachedserver/cached/server/value/radix"
 )
 
 var zsetRangeCommands = []Command{
@@ -147,7 +148,9 @@ func zrangeStore(c *Call) {
 	c.buildZSet(c.Args[1], "zrangestore", func(z *value.ZSet) {
 		if s.there {
 			from, n := q.window(s)
-			s.Walk(from, n, q.reverse, func(m []byte, score float64) { z.Set(m, score) })
+			z.Fill(func(add func([]byte, float64) bool) {
+				s.Walk(from, n, q.reverse, func(m []byte, score float64) { add(m, score) })
+			})
 		}
 	})
 }
@@ -294,9 +297,13 @@ func (c *Call) storeZSet(key []byte, members []scoredMember, event string) {
 	c.replaces(key, store.ZSet)
 	it := c.DB.Create(key, store.ZSet, store.ListPack, value.EmptyPacked)
 	z := value.NewZSet(it, c.settings().zset())
-	for _, m := range members {
-		z.Set([]byte(m.member), m.score)
-	}
+	z.Fill(func(add func([]byte, float64) bool) {
+		var member []byte
+		for _, m := range members {
+			member = append(member[:0], m.member...)
+			add(member, m.score)
+		}
+	})
 	c.Notify(NotifyZSet, event, key)
 	c.Out.Int(int64(len(members)))
 }
@@ -324,13 +331,9 @@ func maxScores(a, b float64) float64 {
 	return a
 }
 
-// lessScored orders members as a sorted set does.
-func lessScored(a, b scoredMember) int {
-	switch {
-	case a.score < b.score:
-		return -1
-	case a.score > b.score:
-		return 1
-	}
-	return bytes.Compare([]byte(a.member), []byte(b.member))
+// sortScored orders members as a sorted set does.
+func sortScored(members []scoredMember) {
+	radix.SortSlice(members,
+		func(i int) uint64 { return radix.FloatKey(members[i].score) },
+		func(i, j int) int { return strings.Compare(members[i].member, members[j].member) })
 }
