@@ -4,7 +4,6 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/server/acl"
-	"github.com/cachedserver/cached/server/config"
 	"github.com/cachedserver/cached/server/internal/info"
 	"github.com/cachedserver/cached/server/internal/process"
 	"github.com/cachedserver/cached/server/pubsub"
@@ -82,7 +81,7 @@ func collectClients(srv *Server, s *info.Snapshot) {
 
 func collectMemory(srv *Server, s *info.Snapshot) {
 	m := &s.Memory
-	m.Machine, m.Max, m.Policy = config.MachineMemory(), srv.ks.MaxMemory(), srv.config.String("maxmemory-policy")
+	m.Machine, m.Max, m.Policy = srv.samples.machineMemory(s.Uptime()), srv.ks.MaxMemory(), srv.config.String("maxmemory-policy")
 	m.ClientBuffers = srv.clientBytes()
 	m.Scripts, m.ScriptBytes, _ = srv.scripts.Count()
 	for _, lib := range srv.scripts.Libraries() {

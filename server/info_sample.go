@@ -3,6 +3,8 @@ package server
 import (
 	"strings"
 	"sync/atomic"
+
+	"github.com/cachedserver/cached/server/config"
 )
 
 // samples are figures that need a look now and then, not only when INFO asks.
@@ -10,6 +12,17 @@ type samples struct {
 	peakBytes    atomic.Int64 // the largest use of memory seen
 	startupBytes int64        // memory in use before the first client
 
+	machineBytes  atomic.Int64
+	machineExpiry atomic.Int64 // the uptime, in seconds, at which machineBytes is read again
+}
+
+// machineMemory returns config.MachineMemory, cached for ten seconds because it reads several files.
+func (s *samples) machineMemory(uptime int64) int64 {
+	if uptime >= s.machineExpiry.Load() {
+		s.machineBytes.Store(config.MachineMemory())
+		s.machineExpiry.Store(uptime + 10)
+	}
+	return s.machineBytes.Load()
 }
 
 // The counters whose growth INFO shows per second.

@@ -2,25 +2,63 @@ package info
 
 import (
 	"fmt"
+	"reflect"
 	"strconv"
 	"time"
 
 	"github.com/cachedserver/cached/server/stats"
 )
 
-// fields collects a section's lines.
-type fields []stats.Field
-
-func (f *fields) text(name, value string) { *f = append(*f, stats.Field{Name: name, Value: value}) }
-
-func (f *fields) format(name, format string, args ...any) {
-	f.text(name, fmt.Sprintf(format, args...))
+// fields builds the text of INFO.
+type fields struct {
+	buf    []byte
+	record bool // also collect the lines in list
+	list   []stats.Field
 }
 
-// ints writes pairs of a name and an integer.
+// begin starts a line and returns the offset of its value, which the caller appends before calling end.
+func (f *fields) begin(name string) int {
+	f.buf = append(f.buf, name...)
+	f.buf = append(f.buf, ':')
+	return len(f.buf)
+}
+
+func (f *fields) end(name string, from int) {
+	if f.record {
+		f.recordLine(from-1-len(name), from)
+	}
+	f.buf = append(f.buf, lineEnd...)
+}
+
+func (f *fields) recordLine(start, value int) {
+	f.list = append(f.list, stats.Field{Name: string(f.buf[start : value-1]), Value: string(f.buf[value:])})
+}
+
+const lineEnd = "\x0d\x0a"
+
+func (f *fields) text(name, value string) {
+	from := f.begin(name)
+	f.buf = append(f.buf, value...)
+	f.end(name, from)
+}
+
+func (f *fields) format(name, format string, args ...any) {
+	from := f.begin(name)
+	f.buf = fmt.Appendf(f.buf, format, args...)
+	f.end(name, from)
+}
+
+// ints writes pairs of a name and an integer. It avoids fmt, which would allocate each integer.
 func (f *fields) ints(pairs ...any) {
 	for i := 0; i < len(pairs); i += 2 {
-		f.format(pairs[i].(string), "%d", pairs[i+1])
+		name := pairs[i].(string)
+		from := f.begin(name)
+		if n := reflect.ValueOf(pairs[i+1]); n.CanUint() {
+			f.buf = strconv.AppendUint(f.buf, n.Uint(), 10)
+		} else {
+			f.buf = strconv.AppendInt(f.buf, n.Int(), 10)
+		}
+		f.end(name, from)
 	}
 }
 

@@ -8,6 +8,7 @@ package info
 
 import (
 	"strings"
+	"sync"
 
 	"github.com/cachedserver/cached/server/stats"
 )
@@ -37,7 +38,7 @@ const (
 	SectionMirrors
 	SectionPartitions
 
-	allSections     = ^Sections(0)
+	allSections     = SectionPartitions<<1 - 1
 	defaultSections = allSections &^ (SectionCommandstats | SectionLatencystats | SectionPrefixes | SectionMirrors | SectionPartitions)
 )
 
@@ -69,12 +70,12 @@ var sections = []struct {
 // "everything" and "default" name sets of sections. No names at all mean "default".
 func Select(names ...string) (set Sections) {
 	if len(names) == 0 {
-		names = []string{"default"}
+		return defaultSections
 	}
 	for _, name := range names {
 		name = strings.ToLower(name)
 		for _, s := range sections {
-			if name == "all" || name == "everything" || name == strings.ToLower(s.name) || name == "default" && defaultSections.Has(s.id) {
+			if name == "all" || name == "everything" || strings.EqualFold(name, s.name) || name == "default" && defaultSections.Has(s.id) {
 				set |= s.id
 			}
 		}
@@ -87,28 +88,33 @@ func (set Sections) Has(s Sections) bool { return set&s != 0 }
 
 // Render formats the given sections.
 func (s *Snapshot) Render(set Sections) (out []stats.Section) {
+	f := fields{record: true}
 	for _, section := range sections {
 		if set.Has(section.id) {
-			var f fields
+			f.buf, f.list = f.buf[:0], nil
 			section.write(s, &f)
-			out = append(out, stats.Section{Name: section.name, Fields: f})
+			out = append(out, stats.Section{Name: section.name, Fields: f.list})
 		}
 	}
 	return out
 }
 
-// replyText joins sections into the reply of INFO.
-func replyText(sections []stats.Section) string {
-	const end = "\x0d\x0a"
-	var b strings.Builder
-	for i, s := range sections {
-		if i > 0 {
-			b.WriteString(end)
+// replyText formats the given sections as the reply of INFO.
+func (s *Snapshot) replyText(set Sections) string {
+	f := replyBuffers.Get().(*fields)
+	defer replyBuffers.Put(f)
+	f.buf = f.buf[:0]
+	for _, section := range sections {
+		if !set.Has(section.id) {
+			continue
 		}
-		b.WriteString("# " + s.Name + end)
-		for _, f := range s.Fields {
-			b.WriteString(f.Name + ":" + f.Value + end)
+		if len(f.buf) > 0 {
+			f.buf = append(f.buf, lineEnd...)
 		}
+		f.buf = append(f.buf, "# "+section.name+lineEnd...)
+		section.write(s, f)
 	}
-	return b.String()
+	return string(f.buf)
 }
+
+var replyBuffers = sync.Pool{New: func() any { return new(fields) }}

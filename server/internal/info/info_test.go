@@ -12,7 +12,6 @@ import (
 	"github.com/cachedserver/cached/server/internal/admin/admintest"
 	"github.com/cachedserver/cached/server/replicate"
 	"github.com/cachedserver/cached/server/slots"
-	"github.com/cachedserver/cached/server/stats"
 )
 
 func TestHumanSizesReadAsRedisWritesThem(t *testing.T) {
@@ -24,11 +23,11 @@ func TestHumanSizesReadAsRedisWritesThem(t *testing.T) {
 }
 
 func TestInfoTextSeparatesSectionsByAnEmptyLine(t *testing.T) {
-	got := replyText([]stats.Section{{Name: "A", Fields: []stats.Field{{Name: "x", Value: "1"}}}, {Name: "B"}})
-	if want := "# A\r\nx:1\r\n\r\n# B\r\n"; got != want {
+	got := new(Snapshot).replyText(SectionCluster | SectionKeyspace)
+	if want := "# Cluster\r\ncluster_enabled:0\r\n\r\n# Keyspace\r\n"; got != want {
 		t.Errorf("%q, want %q", got, want)
 	}
-	if got := replyText(nil); got != "" {
+	if got := new(Snapshot).replyText(0); got != "" {
 		t.Errorf("no section: %q", got)
 	}
 }

@@ -4,8 +4,16 @@ import (
 	"os"
 	"runtime"
 	"strconv"
+	"sync"
 
 	"github.com/cachedserver/cached/server/internal/process"
+)
+
+// These values cost a system call each and never change.
+var (
+	processID  = os.Getpid()
+	systemName = sync.OnceValue(process.SystemName)
+	executable = sync.OnceValues(os.Executable)
 )
 
 func (s *Snapshot) writeServer(f *fields) {
@@ -16,12 +24,12 @@ func (s *Snapshot) writeServer(f *fields) {
 	f.text("redis_build_id", "0")
 	f.text("redis_mode", choose(s.ClusterEnabled, "cluster", "standalone"))
 	f.text("cached_version", srv.Version)
-	f.text("os", process.SystemName())
+	f.text("os", systemName())
 	f.ints("arch_bits", strconv.IntSize)
 	f.text("monotonic_clock", "Go runtime")
 	f.text("multiplexing_api", choose(srv.Loops == 0, "goroutines", "epoll"))
 	f.text("go_version", runtime.Version())
-	f.ints("process_id", os.Getpid())
+	f.ints("process_id", processID)
 	f.text("process_supervised", srv.Supervised)
 	f.text("run_id", srv.RunID)
 	if srv.Zone != "" {
@@ -31,7 +39,7 @@ func (s *Snapshot) writeServer(f *fields) {
 	f.ints("server_time_usec", s.Time.UnixMicro(), "uptime_in_seconds", s.Uptime(), "uptime_in_days", s.Uptime()/(24*3600))
 	f.ints("hz", srv.Hz, "configured_hz", srv.Hz)
 	f.ints("lru_clock", s.Time.Unix()&(1<<24-1))
-	exe, _ := os.Executable()
+	exe, _ := executable()
 	f.text("executable", exe)
 	f.text("config_file", srv.ConfigFile)
 	f.text("io_threads_active", "0")
