@@ -6,6 +6,7 @@ import (
 	"github.com/cachedserver/cached/server/acl"
 	"github.com/cachedserver/cached/server/internal/info"
 	"github.com/cachedserver/cached/server/internal/process"
+	"github.com/cachedserver/cached/server/network"
 	"github.com/cachedserver/cached/server/pubsub"
 	"github.com/cachedserver/cached/server/stats"
 )
@@ -23,8 +24,9 @@ func (srv *Server) usage() *info.Usage {
 	u := &info.Usage{
 		Time: time.Now(), Started: srv.started,
 		Keyspace: srv.ks.Stats(), Store: srv.ks.Memory(), Network: srv.net.Stats(),
-		Process: process.Read(), GoHeap: process.HeapBytes(),
+		GoHeap: process.HeapBytes(),
 	}
+	u.Process = srv.samples.processUsage(u.Time)
 	srv.samples.peak(u.Store.Used)
 	u.PeakMemory, u.StartupMemory = srv.samples.peakBytes.Load(), srv.samples.startupBytes
 	return u
@@ -38,6 +40,7 @@ var infoCollectors = []struct {
 	{info.SectionServer, collectServer},
 	{info.SectionClients, collectClients},
 	{info.SectionMemory, collectMemory},
+	{info.SectionClients | info.SectionMemory, collectBuffers},
 	{info.SectionPersistence, collectPersistence},
 	{info.SectionStats, collectStats},
 	{info.SectionReplication, collectReplication},
@@ -73,16 +76,25 @@ func collectServer(srv *Server, s *info.Snapshot) {
 func collectClients(srv *Server, s *info.Snapshot) {
 	c := &s.Clients
 	c.Max = srv.config.Int("maxclients")
-	c.LargestInput, c.LargestOutput = srv.largestBuffers()
 	c.Blocked, c.BlockedWithTimeout = srv.blockedClients(), int64(srv.blocked.timed.Load())
 	c.BlockingKeys, c.BlockingKeysOnNoKey = srv.engine.WaitedKeys()
 	c.Tracking = srv.tracking.Clients()
 }
 
+// collectBuffers visits the sessions once for both sections, without sorting them.
+func collectBuffers(srv *Server, s *info.Snapshot) {
+	c := &s.Clients
+	srv.net.Each(func(conn *network.Conn) {
+		if client, ok := conn.Session.(*session); ok {
+			c.LargestInput, c.LargestOutput = max(c.LargestInput, conn.InputSize()), max(c.LargestOutput, conn.OutputSize())
+			s.Memory.ClientBuffers += client.memory()
+		}
+	})
+}
+
 func collectMemory(srv *Server, s *info.Snapshot) {
 	m := &s.Memory
 	m.Machine, m.Max, m.Policy = srv.samples.machineMemory(s.Uptime()), srv.ks.MaxMemory(), srv.config.String("maxmemory-policy")
-	m.ClientBuffers = srv.clientBytes()
 	m.Scripts, m.ScriptBytes, _ = srv.scripts.Count()
 	for _, lib := range srv.scripts.Libraries() {
 		m.Libraries++

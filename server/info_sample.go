@@ -3,8 +3,10 @@ package server
 import (
 	"strings"
 	"sync/atomic"
+	"time"
 
 	"github.com/cachedserver/cached/server/config"
+	"github.com/cachedserver/cached/server/internal/process"
 )
 
 // samples are figures that need a look now and then, not only when INFO asks.
@@ -14,6 +16,22 @@ type samples struct {
 
 	machineBytes  atomic.Int64
 	machineExpiry atomic.Int64 // the uptime, in seconds, at which machineBytes is read again
+	process       atomic.Pointer[processSample]
+}
+
+type processSample struct {
+	usage process.Usage
+	taken time.Time
+}
+
+// processUsage returns process.Read. Calls within a millisecond share its four system calls.
+func (s *samples) processUsage(now time.Time) process.Usage {
+	last := s.process.Load()
+	if last == nil || now.Sub(last.taken) >= time.Millisecond {
+		last = &processSample{process.Read(), now}
+		s.process.Store(last)
+	}
+	return last.usage
 }
 
 // machineMemory returns config.MachineMemory, cached for ten seconds because it reads several files.

@@ -38,7 +38,7 @@ func Commands() []admin.Command[Handler] {
 func (h Handler) info(c *engine.Call) {
 	set, scripted := Select(argv.Strings(c.Args[1:])...), c.Scripted
 	h.Conn.Reply(c, set, func(out *protocol.Writer) {
-		out.Verbatim("txt", h.Conn.Snapshot(set, scripted).replyText(set))
+		h.Conn.Snapshot(set, scripted).reply(out, set)
 	})
 }
 

@@ -77,7 +77,13 @@ func (f *fields) bytes(name string, n int64) {
 
 // ratio writes a / b with two decimals.
 func (f *fields) ratio(name string, a, b int64) {
-	f.format(name, "%.2f", float64(a)/float64(max(b, 1)))
+	f.float(name, 2, float64(a)/float64(max(b, 1)))
+}
+
+func (f *fields) float(name string, decimals int, x float64) {
+	from := f.begin(name)
+	f.buf = strconv.AppendFloat(f.buf, x, 'f', decimals, 64)
+	f.end(name, from)
 }
 
 // human formats a size as Redis does, for example "1.50M".
@@ -90,7 +96,7 @@ func human(n int64) string {
 	for v >= 1024 && i < len(units)-1 {
 		v, i = v/1024, i+1
 	}
-	return fmt.Sprintf("%.2f%s", v, units[i])
+	return string(append(strconv.AppendFloat(make([]byte, 0, 16), v, 'f', 2, 64), units[i]...))
 }
 
 func percent(part, whole int64) float64 { return 100 * float64(part) / float64(max(whole, 1)) }

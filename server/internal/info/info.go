@@ -10,6 +10,7 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/stats"
 )
 
@@ -99,10 +100,19 @@ func (s *Snapshot) Render(set Sections) (out []stats.Section) {
 	return out
 }
 
-// replyText formats the given sections as the reply of INFO.
-func (s *Snapshot) replyText(set Sections) string {
+// reply writes the given sections as the reply of INFO.
+func (s *Snapshot) reply(out *protocol.Writer, set Sections) {
 	f := replyBuffers.Get().(*fields)
 	defer replyBuffers.Put(f)
+	if text := s.replyText(f, set); out.Proto() == 2 {
+		out.Bulk(text) // the same as Verbatim, without a copy
+	} else {
+		out.Verbatim("txt", string(text))
+	}
+}
+
+// replyText formats the given sections in the buffer of f.
+func (s *Snapshot) replyText(f *fields, set Sections) []byte {
 	f.buf = f.buf[:0]
 	for _, section := range sections {
 		if !set.Has(section.id) {
@@ -114,7 +124,7 @@ func (s *Snapshot) replyText(set Sections) string {
 		f.buf = append(f.buf, "# "+section.name+lineEnd...)
 		section.write(s, f)
 	}
-	return string(f.buf)
+	return f.buf
 }
 
 var replyBuffers = sync.Pool{New: func() any { return new(fields) }}

@@ -23,11 +23,11 @@ func TestHumanSizesReadAsRedisWritesThem(t *testing.T) {
 }
 
 func TestInfoTextSeparatesSectionsByAnEmptyLine(t *testing.T) {
-	got := new(Snapshot).replyText(SectionCluster | SectionKeyspace)
+	got := string(new(Snapshot).replyText(new(fields), SectionCluster|SectionKeyspace))
 	if want := "# Cluster\r\ncluster_enabled:0\r\n\r\n# Keyspace\r\n"; got != want {
 		t.Errorf("%q, want %q", got, want)
 	}
-	if got := new(Snapshot).replyText(0); got != "" {
+	if got := string(new(Snapshot).replyText(new(fields), 0)); got != "" {
 		t.Errorf("no section: %q", got)
 	}
 }

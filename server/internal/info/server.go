@@ -62,8 +62,8 @@ func (s *Snapshot) writeClients(f *fields) {
 
 // writeCPU omits Redis's fields for the main thread, because cached has none.
 func (s *Snapshot) writeCPU(f *fields) {
-	f.format("used_cpu_sys", "%.6f", s.Process.System.Seconds())
-	f.format("used_cpu_user", "%.6f", s.Process.User.Seconds())
+	f.float("used_cpu_sys", 6, s.Process.System.Seconds())
+	f.float("used_cpu_user", 6, s.Process.User.Seconds())
 	f.text("used_cpu_sys_children", "0.000000")
 	f.text("used_cpu_user_children", "0.000000")
 }

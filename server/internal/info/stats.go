@@ -9,11 +9,11 @@ import (
 func (s *Snapshot) writeStats(f *fields) {
 	st, n, rate := &s.Stats, &s.Network, &s.Stats.Rates
 	f.ints("total_connections_received", n.Accepted, "total_commands_processed", st.Calls)
-	f.format("instantaneous_ops_per_sec", "%.0f", rate.Calls)
+	f.float("instantaneous_ops_per_sec", 0, rate.Calls)
 	f.ints("total_net_input_bytes", n.BytesIn, "total_net_output_bytes", n.BytesOut)
 	f.zeros("total_net_repl_input_bytes", "total_net_repl_output_bytes")
-	f.format("instantaneous_input_kbps", "%.2f", rate.BytesIn/1024)
-	f.format("instantaneous_output_kbps", "%.2f", rate.BytesOut/1024)
+	f.float("instantaneous_input_kbps", 2, rate.BytesIn/1024)
+	f.float("instantaneous_output_kbps", 2, rate.BytesOut/1024)
 	f.text("instantaneous_input_repl_kbps", "0.00")
 	f.text("instantaneous_output_repl_kbps", "0.00")
 	f.ints("rejected_connections", n.Rejected)
@@ -54,8 +54,8 @@ func (s *Snapshot) writeLoops(f *fields) {
 		commands += c.Usec
 	}
 	f.ints("eventloop_duration_cmd_sum", commands)
-	f.format("instantaneous_eventloop_cycles_per_sec", "%.0f", rate.Cycles)
-	f.format("instantaneous_eventloop_duration_usec", "%.0f", rate.BusyNs/1000/max(rate.Cycles, 1))
+	f.float("instantaneous_eventloop_cycles_per_sec", 0, rate.Cycles)
+	f.float("instantaneous_eventloop_duration_usec", 0, rate.BusyNs/1000/max(rate.Cycles, 1))
 	f.ints("cached_longest_loop_usec", n.LongestCycleNs/1000)
 }
 
