@@ -1,6 +1,7 @@
 package command
 
 import (
+	"bytes"
 	"encoding/binary"
 	"math/bits"
 
@@ -65,6 +66,10 @@ func bitIn(x byte, i int64) int64 {
 
 // skipBytes returns how many bytes at the head of b are dull.
 func skipBytes(b []byte, dull byte) (n int64) {
+	const block = 1024 // a block is uniform if it equals itself shifted by a byte, which is a vector comparison
+	for ; len(b) > block && b[0] == dull && bytes.Equal(b[:block], b[1:block+1]); b = b[block:] {
+		n += block
+	}
 	const each = 0x0101010101010101
 	for ; len(b) >= 8 && binary.LittleEndian.Uint64(b) == each*uint64(dull); b = b[8:] {
 		n += 8

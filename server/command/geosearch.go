@@ -323,7 +323,7 @@ func (g *geoSearch) search(found []geoFound) []geoFound {
 			if filter.Excludes(score) {
 				continue
 			}
-			if d, ok := g.shape.Contains(value.PointOf(score)); ok {
+			if d, ok := g.contains(value.PointOf(score)); ok {
 				found = append(found, geoFound{arena.copy(m), score, d})
 			}
 			if len(found) > reserved {
@@ -339,6 +339,14 @@ func (g *geoSearch) search(found []geoFound) []geoFound {
 		}
 	}
 	return found
+}
+
+// contains is GeoShape.Contains, but does not compute a distance that the search would not use.
+func (g *geoSearch) contains(p value.GeoPoint) (distance float64, ok bool) {
+	if g.shape.Box && g.order == 0 && !g.withDist && !g.storeDist {
+		return 0, !g.shape.OutsideBox(p)
+	}
+	return g.shape.Contains(p)
 }
 
 func (g *geoSearch) reply(found []geoFound) {
@@ -367,18 +375,17 @@ func (g *geoSearch) storeFound(found []geoFound) {
 		*growth = g.c.sizeOf(g.set.key)/int64(max(g.set.len(), 1))*int64(len(found)) - g.c.sizeOf(g.store)
 		return
 	}
-	members := make([]scoredMember, len(found))
-	for i, f := range found {
-		members[i] = scoredMember{f.member, f.score}
+	member := func(i int) scoredMember {
 		if g.storeDist {
-			members[i].score = f.distance / g.unit
+			return scoredMember{found[i].member, found[i].distance / g.unit}
 		}
+		return scoredMember{found[i].member, found[i].score}
 	}
 	event := "georadiusstore"
 	if g.form&storeForm != 0 {
 		event = "geosearchstore"
 	}
-	g.c.storeZSet(g.store, members, event)
+	g.c.storeZSet(g.store, len(found), member, event)
 	if g.shape.Corners != nil {
 		g.c.keepAsRestored(g.store)
 	}

@@ -316,6 +316,7 @@ func geoGrowth(source int) func(*Call) int64 {
 // sortGrowth runs SORT up to the point where it would store its result.
 func sortGrowth(c *Call) (size int64) {
 	q, ok := readSortOptions(c)
+	defer q.release()
 	if !ok || q.store == nil || q.get == nil && c.sizeOfSource(c.Args[1]) < largeWrite {
 		return 0
 	}

@@ -4,6 +4,7 @@ import (
 	"math"
 	"strconv"
 
+	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/value"
 )
 
@@ -182,13 +183,11 @@ func hincrBy(c *Call) {
 }
 
 func hincrByFloat(c *Call) {
-	switch _, err := addFloats(c.Args[3], zeroText); err {
-	case "":
-	case ErrNaNOrInf:
-		c.Out.Error(ErrNaNOrInfArgument)
+	if n, ok := protocol.ParseLongDouble(c.Args[3]); !ok {
+		c.Out.Error(ErrNotFloat)
 		return
-	default:
-		c.Out.Error(err)
+	} else if n.IsInf() {
+		c.Out.Error(ErrNaNOrInfArgument)
 		return
 	}
 	h, ok := c.findHash(c.Args[1])

@@ -39,7 +39,7 @@ func (c *Call) findHash(key []byte) (h *openHash, ok bool) {
 		return nil, false
 	}
 	h = c.openHash(key, it, found)
-	if found && h.Timed() {
+	if found && h.Timed() && it.MayHaveExpiredFields(c.DB.ExpiryCutoff()) {
 		h.purge()
 	}
 	return h, true

@@ -175,7 +175,7 @@ func (h *openHash) expire(field []byte, at int64, cond expireCondition) int {
 		h.Delete(field)
 		return fieldDeleted
 	}
-	h.Expire(field, at)
+	h.ExpireFound(field, f, at)
 	h.item.Remind(at)
 	return fieldSet
 }
@@ -260,7 +260,7 @@ func (h *openHash) persist(field []byte) int {
 	case f.ExpireAt == 0:
 		return fieldForever
 	}
-	h.Expire(field, 0)
+	h.ExpireFound(field, f, 0)
 	return fieldSet
 }
 

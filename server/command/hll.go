@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"math"
+	"slices"
 
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/store"
@@ -192,19 +193,25 @@ func pfmerge(c *Call) {
 		anyDense = anyDense || dense
 	}
 	key := c.Args[1]
-	h, found, ok := c.findHLL(key)
+	v, found, ok := c.findString(key)
 	if !ok {
 		return
 	}
-	if !found {
-		h = value.NewHLL()
+	h := value.NewHLL()
+	if found {
+		h = v.Bytes() // regs include it, so it is valid
+	}
+	if h.Dense() {
+		regs.Overwrite(c.DB.Edit(key, len(h)))
+		c.Notify(NotifyString, "pfadd", key)
+		c.Out.OK()
+		return
 	}
 	var err error
-	if anyDense {
-		h, err = h.MakeDense()
-	}
-	if err == nil {
-		h, err = regs.Store(h, c.settings().SparseHLL)
+	if !anyDense {
+		h, err = regs.Store(slices.Clone(h), c.settings().SparseHLL)
+	} else if h, err = h.MakeDense(); err == nil {
+		regs.Overwrite(h)
 	}
 	if err != nil {
 		c.Out.Error(ErrCorruptHLL)

@@ -246,20 +246,21 @@ func removeEqual(l *value.List, count int64, v []byte) int {
 		most = -count
 	}
 	var at []int // positions in the order of the walk
-	i, step, walk := 0, 1, l.Ascend(0)
-	if count < 0 {
-		i, step, walk = l.Len()-1, -1, l.Descend(l.Len()-1)
+	found := func(i int) bool {
+		at = append(at, i)
+		return int64(len(at)) != most
 	}
-	for e := range walk {
-		if bytes.Equal(e, v) {
-			if at = append(at, i); int64(len(at)) == most {
-				break
-			}
-		}
-		i += step
+	if count < 0 {
+		l.LastPositions(v, found)
+	} else {
+		i := -1
+		l.Ascend(0)(func(e []byte) bool {
+			i++
+			return !bytes.Equal(e, v) || found(i)
+		})
 	}
 	for n, i := range at {
-		if step > 0 {
+		if count >= 0 {
 			i -= n // those before it are gone
 		}
 		l.Delete(i, 1)

@@ -49,8 +49,8 @@ func keysLike(c *Call) {
 			n++
 		}
 	}
-	for cursor := c.DB.Scan(0, scanStep, visit); cursor != 0; {
-		cursor = c.DB.Scan(cursor, scanStep, visit)
+	for cursor := c.DB.ScanPrefix(0, scanStep, pattern.prefix, visit); cursor != 0; {
+		cursor = c.DB.ScanPrefix(cursor, scanStep, pattern.prefix, visit)
 	}
 	c.Out.FillArray(mark, n)
 }
@@ -66,7 +66,7 @@ func scan(c *Call) {
 	}
 	found := newKeyList(c)
 	defer found.release()
-	next := c.DB.Scan(cursor, s.count, func(key []byte, v store.Value) {
+	next := c.DB.ScanPrefix(cursor, s.count, s.matcher.prefix, func(key []byte, v store.Value) {
 		if s.wants(key, v) {
 			found.add(key)
 		}

@@ -450,8 +450,10 @@ func (q *sorting) storeResult() {
 	}
 	it := c.DB.Scratch(q.store, store.List, store.ListPack)
 	own := *it // lookups may use up the view's items
-	l := value.NewList(&own, c.settings().list())
-	q.results(func(v []byte, _ bool) { l.Push(false, v) })
+	var l value.ListBuilder
+	l.Begin(&own, c.settings().list())
+	q.results(func(v []byte, _ bool) { l.Add(v) })
+	l.Flush()
 	c.replaces(q.store, store.List)
 	c.DB.Adopt(q.store, &own)
 	c.Notify(NotifyList, "sortstore", q.store)

@@ -102,9 +102,9 @@ func (c *Call) storeZSetQuery(op zsetOp, event string) {
 	if !ok {
 		return
 	}
-	// A small intersection or difference goes straight into bulk construction, which sorts it.
-	if sources := q.open(c); (op == zsetUnion || sources[0].len() > maxPresized) && fitsSorted(c, sources) {
-		c.storeZSet(c.Args[1], q.run(c, op, sources), event)
+	if sources := q.open(c); !fillsInBulk(op, sources) && fitsSorted(c, sources) {
+		found := q.run(c, op, sources)
+		c.storeZSet(c.Args[1], len(found), func(i int) scoredMember { return found[i] }, event)
 	} else {
 		c.buildZSet(c.Args[1], event, func(z *value.ZSet) { q.fill(z, op, sources) })
 	}

@@ -57,13 +57,18 @@ func (s *zsource) len() int {
 	return 0
 }
 
-// weigh returns a member's weighted score; 0 where it would be no number
-// (infinity times 0).
-func (s *zsource) weigh(score float64) float64 {
+// product returns a member's weighted score, which may be NaN.
+func (s *zsource) product(score float64) float64 {
 	if s.count {
 		score = 1
 	}
-	if w := score * s.weight; !math.IsNaN(w) {
+	return float64(score * s.weight) // the conversion prevents fusion with a sum
+}
+
+// weigh returns a member's weighted score; 0 where it would be no number
+// (infinity times 0).
+func (s *zsource) weigh(score float64) float64 {
+	if w := s.product(score); !math.IsNaN(w) {
 		return w
 	}
 	return 0
@@ -75,10 +80,7 @@ func (s *zsource) score(m []byte) (float64, bool) {
 	switch {
 	case s.zset != nil:
 		score, ok := s.zset.Score(m)
-		if s.count {
-			score = 1
-		}
-		return score * s.weight, ok
+		return s.product(score), ok
 	case s.set != nil:
 		return s.weight, s.set.Has(m)
 	}
@@ -131,14 +133,12 @@ func sortBySize(sources []*zsource) {
 	slices.SortStableFunc(sources, func(a, b *zsource) int { return a.len() - b.len() })
 }
 
-// maxPresized limits the members for which a union allocates before it has reserved their memory.
-const maxPresized = 10_000
-
 func (q *zsetQuery) union(c *Call, sources []*zsource) (found []scoredMember) {
 	sortBySize(sources)
-	last := len(sources) - 1
-	size := min(sources[last].len(), maxPresized)
-	at, found := make(map[string]int, size), make([]scoredMember, 0, 2*size)
+	if canMerge(zsetUnion, sources) {
+		return c.collectScored(func(yield func([]byte, float64) bool) { q.merge(zsetUnion, sources, yield) })
+	}
+	at := map[string]int{}
 	var arena stringArena
 	for i, s := range sources {
 		for m, score := range s.each {
@@ -148,7 +148,7 @@ func (q *zsetQuery) union(c *Call, sources []*zsource) (found []scoredMember) {
 			}
 			c.reserve(len(m) + perSliceElement + perMapElement)
 			member := arena.copy(m)
-			if i < last {
+			if i < len(sources)-1 {
 				at[member] = len(found)
 			}
 			found = append(found, scoredMember{member, score})
@@ -161,6 +161,10 @@ func (q *zsetQuery) union(c *Call, sources []*zsource) (found []scoredMember) {
 func (q *zsetQuery) intersection(sources []*zsource) iter.Seq2[[]byte, float64] {
 	sortBySize(sources)
 	return func(yield func([]byte, float64) bool) {
+		if canMerge(zsetInter, sources) {
+			q.merge(zsetInter, sources, yield)
+			return
+		}
 		sources[0].each(func(m []byte, score float64) bool {
 			for _, s := range sources[1:] {
 				other, there := s.score(m)
@@ -175,8 +179,12 @@ func (q *zsetQuery) intersection(sources []*zsource) iter.Seq2[[]byte, float64] 
 }
 
 // difference goes through the first operand and asks the others.
-func (*zsetQuery) difference(sources []*zsource) iter.Seq2[[]byte, float64] {
+func (q *zsetQuery) difference(sources []*zsource) iter.Seq2[[]byte, float64] {
 	return func(yield func([]byte, float64) bool) {
+		if canMerge(zsetDiff, sources) {
+			q.merge(zsetDiff, sources, yield)
+			return
+		}
 		sources[0].each(func(m []byte, score float64) bool {
 			for _, s := range sources[1:] {
 				if _, there := s.score(m); there {
@@ -186,6 +194,16 @@ func (*zsetQuery) difference(sources []*zsource) iter.Seq2[[]byte, float64] {
 			return yield(m, score)
 		})
 	}
+}
+
+// fillsInBulk reports whether fill builds most of the result by bulk construction, which is faster than run.
+func fillsInBulk(op zsetOp, sources []*zsource) bool {
+	const maxOperandBytes = 2 << 20 // a sorted set is charged about twice what it takes in a batch
+	var size int64
+	for _, s := range sources {
+		size += s.size
+	}
+	return size <= maxOperandBytes && (op != zsetUnion || canMerge(op, sources))
 }
 
 // fitsSorted reports whether the result is small enough to be sorted in temporary memory, which is
@@ -211,6 +229,10 @@ func (q *zsetQuery) fill(z *value.ZSet, op zsetOp, sources []*zsource) {
 	switch op {
 	case zsetUnion:
 		sortBySize(sources)
+		if canMerge(op, sources) {
+			z.Fill(func(yield func([]byte, float64) bool) { q.merge(zsetUnion, sources, yield) })
+			return
+		}
 		for _, s := range sources {
 			s.each(add)
 		}
@@ -231,7 +253,7 @@ func (c *Call) buildZSet(key []byte, event string, fill func(*value.ZSet)) {
 	n := z.Len()
 	if n == 0 {
 		c.DB.Discard(&it)
-		c.storeZSet(key, nil, event)
+		c.storeZSet(key, 0, nil, event)
 		return
 	}
 	c.replaces(key, store.ZSet)

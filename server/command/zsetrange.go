@@ -284,10 +284,10 @@ type scoredMember struct {
 	score  float64
 }
 
-// storeZSet makes members the sorted set at key, whatever was there, and replies
+// storeZSet makes n members the sorted set at key, whatever was there, and replies
 // their number; of none, the key goes.
-func (c *Call) storeZSet(key []byte, members []scoredMember, event string) {
-	if len(members) == 0 {
+func (c *Call) storeZSet(key []byte, n int, at func(i int) scoredMember, event string) {
+	if n == 0 {
 		if c.DB.Delete(key) {
 			c.Notify(NotifyGeneric, "del", key)
 		}
@@ -299,13 +299,14 @@ func (c *Call) storeZSet(key []byte, members []scoredMember, event string) {
 	z := value.NewZSet(it, c.settings().zset())
 	z.Fill(func(add func([]byte, float64) bool) {
 		var member []byte
-		for _, m := range members {
+		for i := range n {
+			m := at(i)
 			member = append(member[:0], m.member...)
 			add(member, m.score)
 		}
 	})
 	c.Notify(NotifyZSet, event, key)
-	c.Out.Int(int64(len(members)))
+	c.Out.Int(int64(n))
 }
 
 // sumScores adds scores; the sum of opposite infinities is 0, as in Redis.

@@ -140,6 +140,12 @@ func (in *input) count() int {
 
 // string appends a string to dst.
 func (in *input) string(dst []byte) []byte {
+	if b := in.rest; len(b) > 0 && in.r == nil && in.err == nil && !in.sums && in.tee == nil {
+		if n := int(b[0]); b[0] < form14 && n < len(b) && n <= in.limit { // a short string of a payload
+			in.rest, in.read = b[1+n:], in.read+int64(1+n)
+			return append(dst, b[1:1+n]...)
+		}
+	}
 	n, special := in.form()
 	switch special {
 	case 0:

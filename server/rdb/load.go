@@ -29,7 +29,7 @@ type Loader struct {
 	locked bool
 	kind   Kind
 	item   *store.Item // nil: a string
-	list   value.List
+	list   value.ListBuilder
 	set    value.Set
 	zset   value.ZSet
 	hash   value.Hash
@@ -64,7 +64,7 @@ func (l *Loader) Begin(kind Kind, _ int) error {
 	switch kind {
 	case List:
 		l.item = l.DB.Create(l.Key, store.List, store.ListPack, value.EmptyPacked)
-		l.list = value.NewList(l.item, l.Packing.List)
+		l.list.Begin(l.item, l.Packing.List)
 	case Set:
 		l.item = l.DB.Create(l.Key, store.Set, store.IntSet, 0)
 		l.set = value.NewSet(l.item, l.Packing.Set)
@@ -98,7 +98,7 @@ func (l *Loader) String(v []byte) error {
 func (l *Loader) Element(v []byte) error {
 	switch l.kind {
 	case List:
-		l.list.Push(false, v)
+		l.list.Add(v)
 	case JSON:
 		return l.json(v)
 	case Bloom:
@@ -129,6 +129,7 @@ func (l *Loader) Stream(part any) error { return l.log.add(part) }
 // End finishes the key after its value was read with the given result, which it
 // returns: a value that was cut off is taken away again.
 func (l *Loader) End(err error) error {
+	l.list.Flush()
 	switch {
 	case l.item == nil:
 		return err

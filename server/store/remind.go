@@ -28,9 +28,24 @@ func isReminder(e entry) bool { return e[0] == byte(chunkKind)|hasTTL }
 // Remind has the store delete fields of the hash that are past their expiry
 // from a time on: at, in ms.
 func (it *Item) Remind(at int64) {
-	if at != 0 {
-		it.s.remind(it.handle, at, it.v.now)
+	if at == 0 || it.s.hasReminderBy(it.handle, at) {
+		return
 	}
+	if _, there := it.s.reminders[it.handle]; !there {
+		it.remindFields() // MayHaveExpiredFields needs a reminder to cover all fields
+	}
+	it.s.remind(it.handle, at, it.v.now)
+}
+
+func (s *stripe) hasReminderBy(handle uint32, at int64) bool {
+	r, there := s.reminders[handle]
+	return there && entry(s.heap.Bytes(r)).expireAt() <= at
+}
+
+// MayHaveExpiredFields returns false if the hash's reminder proves that no field expires by cutoff.
+func (it *Item) MayHaveExpiredFields(cutoff int64) bool {
+	r, there := it.s.reminders[it.handle]
+	return !there || entry(it.s.heap.Bytes(r)).expireAt() <= cutoff
 }
 
 // remind sets or hastens the reminder of a hash's entry.

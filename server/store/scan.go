@@ -1,6 +1,10 @@
 package store
 
-import "github.com/cachedserver/cached/server/store/heap"
+import (
+	"bytes"
+
+	"github.com/cachedserver/cached/server/store/heap"
+)
 
 // Scan visits about count keys from cursor on, in the order of their hashes,
 // and returns where to go on; 0 at the start and at the end. visit runs under
@@ -13,6 +17,11 @@ import "github.com/cachedserver/cached/server/store/heap"
 // visited: less than 2^40, which every client can hold. Keys with one fragment
 // travel together.
 func (db *DB) Scan(cursor uint64, count int, visit func(key []byte, v Value)) (next uint64) {
+	return db.ScanPrefix(cursor, count, nil, visit)
+}
+
+// ScanPrefix is like Scan, but visits only the keys that start with prefix. The other keys count too.
+func (db *DB) ScanPrefix(cursor uint64, count int, prefix []byte, visit func(key []byte, v Value)) (next uint64) {
 	left := max(count, 1)
 	if first := uint64(db.v.lo); cursor>>32 < first {
 		cursor = first << 32
@@ -21,7 +30,7 @@ func (db *DB) Scan(cursor uint64, count int, visit func(key []byte, v Value)) (n
 	for i := cursor >> 32; i < uint64(db.v.hi); i++ {
 		from := cursor & (1<<32 - 1)
 		cursor = 0
-		db.v.step(int(i), func(s *stripe) { from = db.scan(s, from, &left, visit) })
+		db.v.step(int(i), func(s *stripe) { from = db.scanPrefix(s, from, &left, prefix, visit) })
 		if from < 1<<32 {
 			return i<<32 | from
 		}
@@ -34,6 +43,10 @@ func (db *DB) Scan(cursor uint64, count int, visit func(key []byte, v Value)) (n
 
 // scan visits keys of one stripe until left is used up.
 func (db *DB) scan(s *stripe, from uint64, left *int, visit func([]byte, Value)) uint64 {
+	return db.scanPrefix(s, from, left, nil, visit)
+}
+
+func (db *DB) scanPrefix(s *stripe, from uint64, left *int, prefix []byte, visit func([]byte, Value)) uint64 {
 	ix := s.dbs[db.n]
 	if ix == nil {
 		return 1 << 32
@@ -47,7 +60,7 @@ func (db *DB) scan(s *stripe, from uint64, left *int, visit func([]byte, Value))
 			n++
 		}
 		*left -= n
-		db.visitEntries(s, words[:n], visit)
+		db.visitEntries(s, words[:n], prefix, visit)
 		if n < len(words) {
 			return words[n] >> 32
 		}
@@ -61,7 +74,7 @@ func (db *DB) scan(s *stripe, from uint64, left *int, visit func([]byte, Value))
 
 // visitEntries visits the live keys of the given index words. It locates a batch of entries before it
 // visits any of them, so that their cache misses overlap.
-func (db *DB) visitEntries(s *stripe, words []uint64, visit func([]byte, Value)) {
+func (db *DB) visitEntries(s *stripe, words []uint64, prefix []byte, visit func([]byte, Value)) {
 	var entries [32]entry
 	for len(words) > 0 {
 		batch := words[:min(len(words), len(entries))]
@@ -70,8 +83,14 @@ func (db *DB) visitEntries(s *stripe, words []uint64, visit func([]byte, Value))
 			entries[i] = s.heap.Bytes(uint32(word))
 		}
 		for i, word := range batch {
-			if e, handle := entries[i], uint32(word); !s.isAbsent(handle, e, db.v.instant) {
-				visit(s.key(e), Value{db.v, s, heap.Lend(e, handle)})
+			e, handle := entries[i], uint32(word)
+			if n := len(prefix); n > 0 && e.shortKey() { // the last byte of the prefix rejects most keys
+				if from, to := e.shortKeyAt(); to-from < n || e[from+n-1] != prefix[n-1] {
+					continue
+				}
+			}
+			if key := s.key(e); bytes.HasPrefix(key, prefix) && !s.isAbsent(handle, e, db.v.instant) {
+				visit(key, Value{db.v, s, heap.Lend(e, handle)})
 			}
 		}
 	}

@@ -38,8 +38,7 @@ var batches = sync.Pool{New: func() any { return new(batch) }}
 
 // load passes the first members to build as one batch, and the others to add.
 func load(members func(func([]byte, float64) bool), build func(*batch), add func([]byte, float64)) {
-	b, built := batches.Get().(*batch), false
-	b.text, b.members = b.text[:0], b.members[:0]
+	b, built := newBatch(), false
 	members(func(m []byte, score float64) bool {
 		if !built && !b.add(m, score) {
 			build(b)
@@ -53,6 +52,13 @@ func load(members func(func([]byte, float64) bool), build func(*batch), add func
 	if !built {
 		build(b)
 	}
+	b.release()
+}
+
+func newBatch() *batch { return batches.Get().(*batch) }
+
+func (b *batch) release() {
+	b.text, b.members = b.text[:0], b.members[:0]
 	b.tree = tree.Tree{} // the pool must not keep the store alive
 	batches.Put(b)
 }

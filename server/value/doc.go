@@ -52,4 +52,8 @@
 //     later command removes it (streamghost.go).
 //  11. A Bloom filter is a tree of blocks, and each item has all its bits in one. Price: some blocks get
 //     fuller than others, which 1 to 6 % more bits make up for.
+//  12. Stored results and loaded lists are built in bulk (bulk.go): up to 1 MiB of members are buffered,
+//     sorted by package radix, and written leaf by leaf. Further members are inserted one by one.
+//     Only the shape of the tree differs from that of single insertions.
+//  13. Sorted sets of similar size are combined by merging them in hash order (HashCursor).
 package value

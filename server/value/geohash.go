@@ -167,12 +167,17 @@ func (s *GeoShape) Contains(p GeoPoint) (distance float64, ok bool) {
 		distance = s.Center.Distance(p)
 		return distance, distance <= s.Radius
 	}
-	// East to west is measured at the position's own latitude.
-	beside := GeoPoint{s.Center.Lon, p.Lat}
-	if latDistance(s.Center, p) > s.Height/2 || beside.Distance(p) > s.Width/2 {
+	if s.OutsideBox(p) {
 		return 0, false
 	}
 	return s.Center.Distance(p), true
+}
+
+// OutsideBox reports whether a position is outside a shape that is a box.
+func (s *GeoShape) OutsideBox(p GeoPoint) bool {
+	// East to west is measured at the position's own latitude.
+	beside := GeoPoint{s.Center.Lon, p.Lat}
+	return latDistance(s.Center, p) > s.Height/2 || beside.Distance(p) > s.Width/2
 }
 
 // Ranges yields ranges [from, to) of scores that hold, together, all positions

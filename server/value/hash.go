@@ -1,6 +1,7 @@
 package value
 
 import (
+	"bytes"
 	"encoding/binary"
 	"iter"
 
@@ -27,6 +28,8 @@ type Hash struct {
 	tmp [96]byte // key or encoding of the field at hand
 	fld [20]byte // digits of the field last returned
 	val [20]byte // digits of the value last returned
+
+	found int // offset of the field last found in a packed payload; 0 once fields have moved
 }
 
 // Field is one field of a hash; its slices end at the hash's next call.
@@ -48,7 +51,16 @@ func NewHash(it Item, lim *Limits) Hash {
 func OpenHash(it Item, lim *Limits) Hash { return Hash{it: it, lim: lim} }
 
 // Open makes h the item's hash, whatever it was before, without the cost of copying one.
-func (h *Hash) Open(it Item, lim *Limits) { h.it, h.lim = it, lim }
+func (h *Hash) Open(it Item, lim *Limits) { h.it, h.lim, h.found = it, lim, 0 }
+
+// find returns the offset of a field in a packed payload, or -1. Commands often read a field and
+// then change it, so find tries the previous result first.
+func (h *Hash) find(p packed, field elem) int {
+	if h.found <= 0 || !bytes.HasPrefix(p[h.found:], field) {
+		h.found, _ = p.find(field, h.stride())
+	}
+	return h.found
+}
 
 // stride is the number of elements that a field takes in a packed form.
 func (h *Hash) stride() int {
@@ -71,7 +83,7 @@ func (h *Hash) Len() int {
 func (h *Hash) Get(field []byte) (Field, bool) {
 	if h.it.Encoding() != Chunked {
 		p := packed(h.it.Payload())
-		off, _ := p.find(appendElem(h.tmp[:0], field), h.stride())
+		off := h.find(p, appendElem(h.tmp[:0], field))
 		if off < 0 {
 			return Field{}, false
 		}
@@ -117,7 +129,7 @@ func (h *Hash) Set(field, v []byte, expireAt int64) bool {
 	}
 	p := packed(h.it.Payload())
 	e := appendElem(h.tmp[:0], field)
-	off, _ := p.find(e, h.stride())
+	off := h.find(p, e)
 	full := off < 0 && p.len()/h.stride() >= min(h.lim.Entries, maxPacked/3)
 	if full || len(field) > h.lim.Bytes || len(v) > h.lim.Bytes {
 		h.becomeTree()
@@ -180,11 +192,13 @@ func (h *Hash) retime(key []byte, from, to int64) {
 	}
 	t := openTree(h.it, 1)
 	var scratch [104]byte
-	if from != 0 {
+	if from != 0 && to != 0 {
+		var old [104]byte
+		t.Move(timeKey(old[:0], from, key), timeKey(scratch[:0], to, key))
+	} else if from != 0 {
 		t.Delete(timeKey(scratch[:0], from, key))
 		Recharge(h.it, -timedElement-len(key))
-	}
-	if to != 0 {
+	} else {
 		t.Put(timeKey(scratch[:0], to, key), nil)
 		Recharge(h.it, timedElement+len(key))
 	}
@@ -202,25 +216,31 @@ func timeKey(dst []byte, at int64, key []byte) []byte {
 // Expire changes the field's expiry, 0 for never, and tells whether it is there.
 func (h *Hash) Expire(field []byte, at int64) bool {
 	f, ok := h.Get(field)
-	if !ok {
-		return false
+	if ok {
+		h.ExpireFound(field, f, at)
 	}
+	return ok
+}
+
+// ExpireFound is Expire for a field for which Get has just returned f.
+func (h *Hash) ExpireFound(field []byte, f Field, at int64) {
 	if f.ExpireAt != at {
-		h.Set(field, append([]byte(nil), f.Value...), at)
+		var short [64]byte
+		h.Set(field, append(short[:0], f.Value...), at)
 	}
-	return true
 }
 
 // Delete removes the field and tells whether it was there.
 func (h *Hash) Delete(field []byte) bool {
 	if h.it.Encoding() != Chunked {
 		p := packed(h.it.Payload())
-		off, _ := p.find(appendElem(h.tmp[:0], field), h.stride())
+		off := h.find(p, appendElem(h.tmp[:0], field))
 		if off < 0 {
 			return false
 		}
 		end := p.off(skip(p[off:], h.stride()))
 		splice(h.it, off, end, nil, -h.stride())
+		h.found = 0
 		return true
 	}
 	t := openTree(h.it, 0)
@@ -406,6 +426,7 @@ func (h *Hash) purgeTimed(now int64, most int) (n int) {
 	if n > 0 {
 		p.setLen(p.len() - 3*n)
 		h.it.Resize(end)
+		h.found = 0
 	}
 	return n
 }
@@ -423,22 +444,23 @@ func (h *Hash) becomeTimed() {
 	}
 	copy(h.it.Resize(len(b)), b)
 	h.it.SetEncoding(Timed)
+	h.found = 0
 }
 
 func (h *Hash) becomeTree() {
 	fields, times := tree.New(h.it.Memory()), tree.New(h.it.Memory())
-	bytes := 0
+	charged := 0
 	for f := range h.Each {
 		key := hashKey(h.tmp[:0], f.Name)
 		fields.Put(key, append(binary.AppendUvarint(nil, uint64(f.ExpireAt)), f.Value...))
-		bytes += len(f.Name) + len(f.Value) + hashElement
+		charged += len(f.Name) + len(f.Value) + hashElement
 		if f.ExpireAt != 0 {
 			times.Put(timeKey(nil, f.ExpireAt, key), nil)
-			bytes += timedElement + len(key)
+			charged += timedElement + len(key)
 		}
 	}
 	becomeChunked(h.it, 2)
 	saveTree(h.it, 0, &fields)
 	saveTree(h.it, 1, &times)
-	Recharge(h.it, bytes)
+	Recharge(h.it, charged)
 }

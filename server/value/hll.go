@@ -147,6 +147,25 @@ func readRun(b []byte) (run, bool) {
 	}
 }
 
+// sparseOps decodes the first byte of a run without the branches of readRun, which are hard to predict.
+var sparseOps = func() (ops [256]sparseOp) {
+	for b := range ops {
+		r, _ := readRun([]byte{byte(b), 0})
+		ops[b] = sparseOp{count: uint32(r.count), value: r.value, long: r.size == 2}
+		if r.value > 0 {
+			ops[b].repeats = uint8(r.count - 1)
+		}
+	}
+	return ops
+}()
+
+type sparseOp struct {
+	count   uint32
+	value   uint8
+	repeats uint8 // nonzero registers after the first
+	long    bool  // the next byte is added to count
+}
+
 func appendZeros(b []byte, count int) []byte {
 	switch {
 	case count == 0:
@@ -220,15 +239,19 @@ func (h HLL) Runs() string {
 func (h HLL) locate(index int) (at, prev, first int, cur run, err error) {
 	at, prev = hllHeader, hllHeader
 	for at < len(h) {
-		r, ok := readRun(h[at:])
-		if !ok {
-			break
+		op := &sparseOps[h[at]]
+		next, end := first+int(op.count), at+1
+		if op.long {
+			if end == len(h) {
+				break
+			}
+			next, end = next+int(h[end]), end+1
 		}
-		if index < first+r.count {
-			return at, prev, first, r, nil
+		if index < next {
+			cur, _ = readRun(h[at:])
+			return at, prev, first, cur, nil
 		}
-		first += r.count
-		prev, at = at, at+r.size
+		first, prev, at = next, at, end
 	}
 	return 0, 0, 0, run{}, ErrCorruptHLL
 }
@@ -293,16 +316,23 @@ func (regs *Registers) Merge(h HLL) error {
 		return nil
 	}
 	i := 0
-	for at := hllHeader; at < len(h); {
-		r, ok := readRun(h[at:])
-		if !ok || i+r.count > hllRegisters {
+	for at := hllHeader; at < len(h); at++ {
+		op := &sparseOps[h[at]]
+		if op.long {
+			if at++; at == len(h) {
+				return ErrCorruptHLL
+			}
+			i += int(op.count) + int(h[at])
+			continue
+		}
+		if i+int(op.count) > hllRegisters {
 			return ErrCorruptHLL
 		}
-		for j := i; r.value > 0 && j < i+r.count; j++ {
-			regs[j] = max(regs[j], r.value)
+		regs[i] = uint8(max(uint32(regs[i]), uint32(op.value)))
+		for j := int(op.repeats); j > 0; j-- {
+			regs[i+j] = max(regs[i+j], op.value)
 		}
-		i += r.count
-		at += r.size
+		i += int(op.count)
 	}
 	if i != hllRegisters {
 		return ErrCorruptHLL
@@ -312,24 +342,21 @@ func (regs *Registers) Merge(h HLL) error {
 
 // Store raises the registers of h to regs and returns the bytes.
 func (regs *Registers) Store(h HLL, sparseMax int) (HLL, error) {
-	if h.Dense() {
-		union := *regs
-		vector.MaxSixBit(union[:], h[hllHeader:])
-		vector.PackSixBit(h[hllHeader:], union[:])
-		h.Invalidate()
-		return h, nil
-	}
-	var err error
-	for i, v := range regs {
-		if v == 0 {
-			continue
-		}
-		if h, _, err = h.raise(i, v, sparseMax); err != nil {
-			return h, err
+	var old Registers
+	err := old.Merge(h)
+	for i := 0; i < len(regs) && err == nil; i++ {
+		if regs[i] > old[i] {
+			h, _, err = h.raise(i, regs[i], sparseMax)
 		}
 	}
 	h.Invalidate()
-	return h, nil
+	return h, err
+}
+
+// Overwrite replaces the registers of a dense h.
+func (regs *Registers) Overwrite(h HLL) {
+	vector.PackSixBit(h[hllHeader:], regs[:])
+	h.Invalidate()
 }
 
 // Count estimates how many different elements were added.

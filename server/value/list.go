@@ -1,6 +1,7 @@
 package value
 
 import (
+	"slices"
 	"strconv"
 
 	"github.com/cachedserver/cached/server/value/tree"
@@ -119,7 +120,12 @@ func (l *List) Pop(head bool, gone func(v []byte)) (left int) {
 // fits tells whether the packed form may take one more element of n bytes.
 func (l *List) fits(n int) bool {
 	p := packed(l.it.Payload())
-	return p.len() < min(l.lim.Entries, maxPacked) && len(p)+n <= l.lim.Node
+	return l.lim.listFits(p.len(), len(p)+n)
+}
+
+// listFits reports whether a packed list of count elements may take another and grow to size bytes.
+func (lim *Limits) listFits(count, size int) bool {
+	return count < min(lim.Entries, maxPacked) && size <= lim.Node
 }
 
 // Set replaces element i, 0 <= i < Len.
@@ -218,6 +224,32 @@ func (l *List) Descend(i int) func(yield func(v []byte) bool) {
 		}
 		p := packed(l.it.Payload())
 		p.descend(i, 1, func(off int) bool { return yield(elem(p[off:p.end(off)]).bytes(&l.num)) })
+	}
+}
+
+// LastPositions yields the positions of the elements that equal v, from the tail to the head.
+func (l *List) LastPositions(v []byte, yield func(i int) bool) {
+	if l.chunked() {
+		t := openTree(l.it, 0)
+		t.LastPositions(v, yield)
+		return
+	}
+	p := packed(l.it.Payload())
+	if len(v) > max(len(p), len(l.num)) {
+		return
+	}
+	e, matches := appendElem(l.tmp[:0], v), make([]uint16, 0, 32)
+	for i, off := 0, packedHeader; off < len(p); i++ {
+		end := p.end(off)
+		if p[end-1] == e[len(e)-1] && string(p[off:end]) == string(e) {
+			matches = append(matches, uint16(i))
+		}
+		off = end
+	}
+	for _, i := range slices.Backward(matches) {
+		if !yield(int(i)) {
+			return
+		}
 	}
 }
 

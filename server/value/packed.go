@@ -106,8 +106,18 @@ func (p packed) header(off int) (x uint64, from, end int) {
 
 // end returns the offset after the element at off.
 func (p packed) end(off int) int {
-	_, _, off = p.header(off)
-	return off
+	x := int(p[off])
+	if x&1 != 0 { // an integer need not be decoded
+		for p[off] >= 0x80 {
+			off++
+		}
+		return off + 1
+	}
+	for shift := 7; p[off] >= 0x80; shift += 7 {
+		off++
+		x += (int(p[off]) - 1) << shift // the 1 cancels the previous continuation bit
+	}
+	return off + 1 + x>>1
 }
 
 // descend visits the offsets of the groups of stride elements, from group i down to the first.
@@ -149,7 +159,9 @@ func splice(it Item, from, to int, with []byte, delta int) {
 	if grow > 0 {
 		p = it.Resize(size + grow)
 	}
-	copy(p[to+grow:], p[to:size])
+	if grow != 0 {
+		copy(p[to+grow:], p[to:size])
+	}
 	copy(p[from:], with)
 	packed(p).setLen(packed(p).len() + delta)
 	if grow < 0 {

@@ -15,18 +15,31 @@ func (b *Builder) Begin(t *Tree) {
 
 // Add appends a copy of an element. Its key must be greater than all earlier keys.
 func (b *Builder) Add(key, value []byte) {
-	t, leaf := b.tree, node(b.leaf[:])
-	k, v := t.keep(key, maxInlineKey), t.keep(value, maxInlineValue)
-	size := k.size() + v.size()
+	if len(key)|len(value) >= 0x40 { // a length needs more than one byte
+		e := entry{key: b.tree.keep(key, maxInlineKey), value: b.tree.keep(value, maxInlineValue)}
+		e.write(b.open(e.size(0), headOf(key)), 0)
+		return
+	}
+	e := b.open(2+len(key)+len(value), headOf(key))
+	e[0], e[1+len(key)] = byte(len(key)<<1), byte(len(value)<<1)
+	copy(e[1:], key)
+	if len(value) > 0 {
+		copy(e[2+len(key):], value)
+	}
+}
+
+// open appends an entry of size bytes for the caller to write.
+func (b *Builder) open(size int, head uint32) []byte {
+	leaf := node(b.leaf[:])
 	if leaf.gap() < size+slotSize {
 		b.flush()
 	}
 	n, low := leaf.len(), leaf.low()-size
-	putField(leaf[low+putField(leaf[low:], k):], v)
-	leaf.setSlot(n, low, headOf(key))
+	leaf.setSlot(n, low, head)
 	leaf.setLen(n + 1)
 	leaf.setLow(low)
-	t.n++
+	b.tree.n++
+	return leaf[low:]
 }
 
 // flush moves the current leaf into a chunk.

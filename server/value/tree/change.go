@@ -212,6 +212,11 @@ func (t *Tree) replace(p *path, value []byte) {
 		copy(old.bytes, value)
 		return
 	}
+	if !old.outside && len(value) < len(old.bytes) && len(old.bytes) < 0x40 { // both lengths take one byte
+		putField(leaf[leaf.off(i)+n:], slot{bytes: value})
+		leaf.setDead(leaf.dead() + len(old.bytes) - len(value))
+		return
+	}
 	var inline [maxInlineValue]byte // the value may lie in the leaf
 	if len(value) <= maxInlineValue {
 		value = inline[:copy(inline[:], value)]

@@ -1,5 +1,7 @@
 package tree
 
+import "encoding/binary"
+
 // Fill makes an empty sequence one of n values, leaf after leaf: a tenth of the work of n calls of
 // InsertAt. value is asked for each in turn, and what it returns may end with the next.
 func (t *Tree) Fill(n int, value func(i int) []byte) {
@@ -8,13 +10,14 @@ func (t *Tree) Fill(n int, value func(i int) []byte) {
 	var level []entry
 	off, held := nodeHeader, 0
 	for i := range n {
-		e := entry{value: t.keep(value(i), maxInlineValue), dense: true}
-		size := e.size(0)
+		f := t.keep(value(i), maxInlineValue)
+		header, content := f.denseHeader()
+		size := uvarintLen(header) + content
 		if off+size > MaxNode || held == maxDense {
 			level = append(level, t.filled(leaf, off, held))
 			off, held = nodeHeader, 0
 		}
-		e.write(leaf[off:], 0)
+		copy(leaf[off+binary.PutUvarint(leaf[off:], header):], f.bytes[:content])
 		off += size
 		held++
 	}

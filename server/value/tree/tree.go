@@ -45,6 +45,7 @@ package tree
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/binary"
 	"math"
 )
@@ -289,10 +290,19 @@ func (t *Tree) freeUp(p *path, n int) {
 // releaseTail frees what a leaf's last entries keep outside, up to most chunks or
 // so, and returns how many entries are left and how many chunks it was.
 func (t *Tree) releaseTail(leaf node, most int) (left, chunks int) {
-	if leaf.dense() && leaf.outsiders() <= most {
-		return 0, t.releaseRange(leaf, 0, leaf.len())
+	if leaf.dense() {
+		if n := leaf.outsiders(); n == 0 {
+			return 0, 0
+		} else if n <= most {
+			return 0, t.releaseRange(leaf, 0, leaf.len())
+		}
 	}
 	for left = leaf.len(); left > 0 && chunks < most; left-- {
+		if !leaf.dense() {
+			if off := leaf.slotted(left - 1); leaf[off]&0x81 == 0 && leaf[off+1+int(leaf[off]>>1)]&1 == 0 {
+				continue // both fields are inline
+			}
+		}
 		chunks += t.releaseEntry(leaf, left-1)
 	}
 	return left, chunks
@@ -317,9 +327,6 @@ func (t *Tree) releaseEntry(leaf node, i int) (chunks int) {
 	e := leaf[leaf.off(i):]
 	if leaf.dense() {
 		return t.releaseField(denseField(e))
-	}
-	if e[0]&0x81 == 0 && e[1+e[0]>>1]&1 == 0 { // both fields are inline
-		return 0
 	}
 	key, n := field(e)
 	value, _ := field(e[n:])
@@ -543,7 +550,16 @@ func headOf(key []byte) uint32 {
 // compare compares the field at off of a node with a key.
 func (t *Tree) compare(p node, off int, key []byte) int {
 	if x := p[off]; x&1 == 0 && x < 0x80 {
-		return bytes.Compare(p[off+1:off+1+int(x>>1)], key)
+		own := p[off+1 : off+1+int(x>>1)]
+		for len(own) >= 8 && len(key) >= 8 { // scores and times often have equal heads
+			if a, b := binary.BigEndian.Uint64(own), binary.BigEndian.Uint64(key); a != b {
+				return cmp.Compare(a, b)
+			}
+			if own, key = own[8:], key[8:]; len(key) > 16 {
+				break
+			}
+		}
+		return bytes.Compare(own, key)
 	}
 	f, _ := field(p[off:])
 	return bytes.Compare(t.resolve(f), key)

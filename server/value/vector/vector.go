@@ -39,6 +39,11 @@ func MaxSixBit(dst, packed []byte) {
 
 // PackSixBit writes the bytes of src as the six-bit fields that MaxSixBit reads.
 func PackSixBit(packed, src []byte) {
+	n := packSixBitPrefix(packed[:len(src)/4*3], src)
+	packSixBitWords(packed[n/4*3:], src[n:])
+}
+
+func packSixBitWords(packed, src []byte) {
 	for ; len(src) >= 8 && len(packed) >= 6; src, packed = src[8:], packed[6:] {
 		x := load(src)
 		x = x&0x003f003f003f003f | x>>2&0x0fc00fc00fc00fc0

@@ -52,6 +52,16 @@ func maxSixBitPrefix(dst, packed []byte) (n int) {
 	return n
 }
 
+func packSixBitPrefix(packed, src []byte) (n int) {
+	if n = prefixLen(max(len(src)-8, 0)); n > 0 { // the loop overwrites four bytes after its output
+		packSixBitAVX2(&packed[0], &src[0], n)
+	}
+	return n
+}
+
+//go:noescape
+func packSixBitAVX2(packed, src *byte, n int)
+
 //go:noescape
 func andAVX2(dst, src *byte, n int)
 

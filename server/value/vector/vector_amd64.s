@@ -149,3 +149,33 @@ loop:
 	JNZ loop
 	VZEROUPPER
 	RET
+
+// lowTriples gathers the low three bytes of four 32-bit lanes.
+DATA lowTriples<>+0(SB)/8, $0x0908060504020100
+DATA lowTriples<>+8(SB)/8, $0x808080800e0d0c0a
+GLOBL lowTriples<>(SB), RODATA|NOPTR, $16
+
+// func packSixBitAVX2(packed, src *byte, n int)
+TEXT ·packSixBitAVX2(SB), NOSPLIT, $0-24
+	MOVQ packed+0(FP), DI
+	MOVQ src+8(FP), SI
+	MOVQ n+16(FP), CX
+	MOVQ $0x4001, AX // joins two bytes into 12 bits
+	VMOVQ AX, X4
+	VPBROADCASTW X4, Y4
+	MOVQ $0x10000001, AX // joins two words into 24 bits
+	VMOVQ AX, X5
+	VPBROADCASTD X5, Y5
+	VBROADCASTI128 lowTriples<>(SB), Y6
+loop:
+	VPMADDUBSW (SI), Y4, Y0
+	VPMADDWD Y5, Y0, Y0
+	VPSHUFB Y6, Y0, Y0
+	VMOVDQU X0, (DI)
+	VEXTRACTI128 $1, Y0, 12(DI)
+	ADDQ $32, SI
+	ADDQ $24, DI
+	SUBQ $32, CX
+	JNZ loop
+	VZEROUPPER
+	RET

@@ -7,3 +7,4 @@ func orPrefix(_, _ []byte) int              { return 0 }
 func notPrefix([]byte) int                  { return 0 }
 func onesCountPrefix([]byte) (count, n int) { return 0, 0 }
 func maxSixBitPrefix(_, _ []byte) int       { return 0 }
+func packSixBitPrefix(_, _ []byte) int      { return 0 }

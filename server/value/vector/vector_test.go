@@ -72,8 +72,11 @@ func TestSixBitFields(t *testing.T) {
 		if !bytes.Equal(fast, want) || !bytes.Equal(portable, want) {
 			t.Fatalf("MaxSixBit: got %x and %x, want %x", fast, portable, want)
 		}
-		if PackSixBit(repacked, fields); !bytes.Equal(repacked, packed) {
-			t.Fatalf("PackSixBit: got %x, want %x", repacked, packed)
+		for _, pack := range []func(packed, src []byte){PackSixBit, packSixBitWords} {
+			clear(repacked)
+			if pack(repacked, fields); !bytes.Equal(repacked, packed) {
+				t.Fatalf("PackSixBit: got %x, want %x", repacked, packed)
+			}
 		}
 	}
 }
