@@ -1,5 +1,7 @@
 package eviction
 
+import "github.com/cachedserver/cached/internal/prefetch"
+
 // Adaptive is S3-FIFO [1] that learns from its own mistakes.
 //
 //	      new                 hit in small, returned from a ghost,
@@ -132,6 +134,13 @@ func (p *Adaptive) Hit(slot uint32, _, tick uint64) {
 	}
 	if slot == p.victim {
 		p.victim = none
+	}
+}
+
+// Prefetch starts loading the memory that Hit needs for a slot. The slot need not be in use.
+func (p *Adaptive) Prefetch(slot uint32) {
+	if int(slot>>chunkBits) < len(p.marks.chunks) {
+		prefetch.Line(p.marks.at(slot))
 	}
 }
 

@@ -19,7 +19,11 @@ type column[T any] struct {
 
 // at returns the value of a slot that reach has seen.
 func (c *column[T]) at(slot uint32) *T {
-	return &c.chunks[slot>>chunkBits][slot%chunkLen]
+	chunk := c.chunks[slot>>chunkBits]
+	if chunk == nil { // the compiler's own check loads the chunk's first byte, which often misses the cache
+		panic("eviction: a column has a nil chunk")
+	}
+	return &chunk[slot%chunkLen]
 }
 
 // reach makes room for slot.

@@ -145,6 +145,21 @@ func (db *DB) LockKeys(keys [][]byte) {
 	v.lockHeld()
 }
 
+// TryLockKeys is LockKeys that does not wait. If a stripe is busy, it locks nothing and returns false.
+func (db *DB) TryLockKeys(keys [][]byte) bool {
+	v := db.v
+	for _, key := range keys {
+		i := v.ks.StripeOf(key)
+		if s := &v.ks.stripes[i]; !v.holds(s, i) && !s.mu.TryLock() {
+			v.unlockHeld()
+			return false
+		}
+		v.held[i/64] |= 1 << (i % 64)
+	}
+	v.many = true
+	return true
+}
+
 // LockAll locks all stripes, or those of the partition that Only named.
 func (db *DB) LockAll() {
 	v := db.v

@@ -128,16 +128,7 @@ func (it *Item) Charge(delta int64) {
 
 func (it *Item) count(delta int64) {
 	if it.ix != nil {
-		it.ix.dataset += delta
-		if it.entry()[0]&hasTTL != 0 {
-			it.ix.volatile += delta
-		}
-		if it.s.prefixes != nil {
-			it.s.countEntry(it.entry(), 0, delta)
-		}
-	}
-	if it.ix != nil && it.ix.db >= 0 {
-		it.s.dataset += delta
+		it.s.addCharge(it.ix, it.entry(), delta)
 	}
 	it.s.updateSums()
 }

@@ -1,6 +1,7 @@
 package store
 
 import (
+	"github.com/cachedserver/cached/eviction"
 	"github.com/cachedserver/cached/internal/prefetch"
 	"github.com/cachedserver/cached/server/value"
 	"github.com/cachedserver/cached/server/value/tree"
@@ -163,6 +164,10 @@ func prefetchKeys(all []lookup) {
 		if at := w.sg.bound(w.words, uint64(w.frag)<<32); at < len(w.words) && uint32(w.words[at]>>32) == w.frag {
 			w.handle = uint32(w.words[at])
 			w.s.heap.PrefetchSlot(w.handle)
+			w.s.positions[w.frag%positionHints] = uint16(at)
+			if p, ok := w.s.policy.(*eviction.Adaptive); ok {
+				p.Prefetch(w.handle)
+			}
 		} else {
 			prefetch.Line(&w.words[0]) // an insertion looks at the segment's length
 		}

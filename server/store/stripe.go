@@ -21,6 +21,9 @@ type stripe struct {
 	dbs   []*index // by database; nil: never written or flushed
 	ids   []*index // by the number that entries have; flushed ones too
 	dying []*index // flushed, being emptied in steps
+
+	positions [positionHints]uint16 // by hash fragment: where a recent search ended in its segment; may be outdated
+
 	nodePolicy
 	stripeFigures
 
@@ -46,6 +49,10 @@ type stripe struct {
 
 	_ [64]byte
 }
+
+// positionHints is the number of index positions that a stripe remembers. A command searches for its key up
+// to three times: to prefetch, read and write it. Each search costs about two mispredicted branches.
+const positionHints = 32
 
 // nodePolicy is the node's policy, as far as a stripe's entries are known to it.
 type nodePolicy struct {
@@ -150,7 +157,13 @@ func (s *stripe) findEntry(ix *index, hash uint64, key []byte) (uint32, entry) {
 	frag := s.ks.frag(hash)
 	sg := ix.at(frag)
 	w := s.heap.Prefix(sg.handle, int(sg.count)+1)
-	for i := sg.bound(w, uint64(frag)<<32); i < len(w) && uint32(w[i]>>32) == frag; i++ {
+	hint := &s.positions[frag%positionHints]
+	i := int(*hint)
+	if i == 0 || i >= len(w) || uint32(w[i]>>32) != frag || uint32(w[i-1]>>32) == frag {
+		i = sg.bound(w, uint64(frag)<<32)
+		*hint = uint16(i)
+	}
+	for ; i < len(w) && uint32(w[i]>>32) == frag; i++ {
 		handle := uint32(w[i])
 		if e := entry(s.heap.Bytes(handle)); string(s.key(e)) == string(key) {
 			return handle, e
@@ -276,9 +289,13 @@ func (s *stripe) noteDue() {
 // that of the shape's index.
 func (s *stripe) write(ix *index, hash uint64, key []byte, sh *shape, at instant) uint32 {
 	sh.index, sh.keyLen = ix.id, len(key)
-	handle := s.find(ix, hash, key)
+	handle, found := s.findEntry(ix, hash, key)
 	n, large := sh.size(s.heap.MaxBlock())
 	fresh := handle == 0
+	if !fresh && !large && s.canOverwrite(found, sh, at) {
+		s.overwrite(ix, handle, found, hash, sh, n, at)
+		return handle
+	}
 	var was eviction.Policy
 	if large {
 		s.compactBefore(sh.valLen)

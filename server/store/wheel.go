@@ -15,7 +15,8 @@ import (
 // there; what is due already lies in slot 0 of the list past the levels. So the
 // lowest level that is not empty holds the earliest entries, and its first slot
 // is the next event. When now reaches a slot of level 0 its entries are due;
-// those of a higher slot go down, each at most seven times in its life.
+// those of a higher slot go down, each at most seven times in its life. An entry whose
+// TTL was extended may lie in an earlier slot, and moves when that slot is reached.
 //
 // Slots are doubly linked lists through the entries' own fields, by handle. The
 // first entry's prev is its slot number with firstBit set.

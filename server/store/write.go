@@ -122,10 +122,17 @@ func (db *DB) Expire(key []byte, at int64) bool {
 		return true
 	}
 	s.preserve(handle)
-	was := s.policyOf(handle, s.heap.Bytes(handle))
-	s.leave(ix, handle)
-	s.setExpire(handle, at)
-	s.enter(ix, handle, db.v.now)
+	e := entry(s.heap.Bytes(handle))
+	was := s.policyOf(handle, e)
+	if old := e.expireAt(); old != 0 && at != 0 {
+		putTime(e.timer(), at)
+		s.advanceClock(db.v.now)
+		s.reschedule(ix, handle, old, at, db.v.now)
+	} else {
+		s.leave(ix, handle)
+		s.setExpire(handle, at)
+		s.enter(ix, handle, db.v.now)
+	}
 	s.track(handle, hash, was)
 	s.updateSums()
 	return true

@@ -28,7 +28,7 @@ internal/textfile:
 internal/loadgen:
 internal/prefetch:
 internal/bufpool:
-eviction:        internal/textfile
+eviction:        internal/prefetch internal/textfile
 protocol:
 internal/respconn: protocol
 server/value:    internal/prefetch

@@ -86,7 +86,8 @@ func (h *Heap) raw(addr uint32, n uint32) []byte {
 
 // slot returns the place of a handle's address.
 func (h *Heap) slot(handle uint32) *uint32 {
-	return &h.table[handle>>chunkBits][handle&(chunkLen-1)]
+	// Indexing the chunk would load its first byte as a nil check, which often misses the cache.
+	return (*uint32)(unsafe.Add(unsafe.Pointer(h.table[handle>>chunkBits]), handle&(chunkLen-1)*4))
 }
 
 // chunkOf makes a handle-table chunk of a run.
