@@ -56,6 +56,16 @@ func (e *Engine) Keyspace() *store.Keyspace { return e.ks }
 // Read runs a call that changes nothing.
 func (e *Engine) Read(c *Call) { e.run(c) }
 
+// ReadAndUnlock is Read for a non-blocking call whose stripes the caller has locked.
+func (e *Engine) ReadAndUnlock(c *Call) {
+	defer e.settle(c, c.Out.Mark())
+	defer c.DB.Unlock()
+	e.call(c, nil)
+	if len(c.Events) > 0 || c.Tracked {
+		e.tell(c, nil)
+	}
+}
+
 // Apply runs a call that may change the keyspace. Nothing else does.
 func (e *Engine) Apply(c *Call) { e.run(c) }
 

@@ -177,8 +177,11 @@ func element(b []byte) (e, rest []byte) {
 	return b[:end], b[end:]
 }
 
-// scatter sends a call apart to its partitions.
+// scatter sends a call apart to its partitions, unless it can be answered immediately.
 func (l *Log) scatter(f *inflight, c *engine.Call, join func(*gather, *protocol.Writer), writes bool) (done bool) {
+	if !writes && l.readUnsplit(f, c) {
+		return true
+	}
 	g, args := l.takeApart(c, join, writes)
 	if g == nil {
 		l.engine.Read(c)
