@@ -195,10 +195,13 @@ func (l *Log) scatter(f *inflight, c *engine.Call, join func(*gather, *protocol.
 	return false
 }
 
+// usualKeys is the number of keys for which takeApart keeps its scratch space on the stack.
+const usualKeys = 32
+
 // takeApart makes a call one for each partition, whose number stands in the part's i; nil: the handler refuses
 // the call before it touches a key.
 func (l *Log) takeApart(c *engine.Call, join func(*gather, *protocol.Writer), writes bool) (g *gather, args [][][]byte) {
-	refs, err := c.Cmd.KeyRefs(c.Args, nil)
+	refs, err := c.Cmd.KeyRefs(c.Args, make([]command.KeyRef, 0, usualKeys))
 	if err != nil {
 		return nil, nil
 	}
@@ -210,19 +213,30 @@ func (l *Log) takeApart(c *engine.Call, join func(*gather, *protocol.Writer), wr
 		return nil, nil // an argument too few
 	}
 	g = &gather{join: join, n: len(refs), wrote: writes}
-	most := min(len(refs), len(l.parts))
-	g.parts, args = make([]part, 0, most), make([][][]byte, 0, most)
-	share := refs[0].Pos + step*(len(refs)/most+1) // the expected arguments of a part
-	byPart := map[int]int{}
-	for i, r := range refs {
+	g.parts = make([]part, 0, min(len(refs), len(l.parts)))
+	partOfKey, counts := make([]int, 0, usualKeys), make([]int, 0, usualKeys)
+	numbers := append(make([]uint16, 0, usualKeys), make([]uint16, len(l.parts))...) // by partition: 1 + index in g.parts
+	for _, r := range refs {
 		p := l.partOf(c.Args[r.Pos])
-		at, there := byPart[p]
-		if !there {
-			at = len(args)
-			byPart[p] = at
-			args = append(args, append(make([][]byte, 0, share), c.Args[:refs[0].Pos]...))
-			g.parts = append(g.parts, part{i: p})
+		if numbers[p] == 0 {
+			g.parts, counts = append(g.parts, part{i: p}), append(counts, 0)
+			numbers[p] = uint16(len(g.parts))
 		}
+		at := int(numbers[p]) - 1
+		partOfKey = append(partOfKey, at)
+		counts[at]++
+	}
+	// All parts share one allocation for their arguments and one for their positions.
+	head := c.Args[:refs[0].Pos]
+	args = make([][][]byte, len(counts))
+	words, positions := make([][]byte, len(head)*len(counts)+step*len(refs)), make([]int, len(refs))
+	for at, keys := range counts {
+		n := len(head) + step*keys
+		args[at], words = append(words[:0:n], head...), words[n:]
+		g.parts[at].pos, positions = positions[:0:keys], positions[keys:]
+	}
+	for i, r := range refs {
+		at := partOfKey[i]
 		args[at] = append(args[at], c.Args[r.Pos:r.Pos+step]...)
 		g.parts[at].pos = append(g.parts[at].pos, i)
 	}
