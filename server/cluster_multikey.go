@@ -84,6 +84,11 @@ func (s *session) readStep(c *engine.Call, args [][]byte) []byte {
 // transactOne runs a call as a transaction.
 func (s *session) transactOne(c *engine.Call) {
 	call := queued{c.Cmd, c.Args}
+	reads, mark := s.noteQueued([]queued{call}), c.Out.Mark()
+	if s.srv.shards.ReadLocal(c) {
+		s.srv.notifier.Check(reads)
+		return
+	}
 	b := engine.Batch{DB: c.DB, Now: c.Now, Out: c.Out, OneSlot: s.oneSlot()}
 	b.Add(call.cmd, call.args)
 	if s.needsAtomicity(c.Cmd, c.Args) { // each partition's share is known, so it can be sent ahead
@@ -98,7 +103,6 @@ func (s *session) transactOne(c *engine.Call) {
 		c.Now = b.Now // the log's time
 		t.Run(c)
 	}
-	reads, mark := s.noteQueued([]queued{call}), c.Out.Mark()
 	s.srv.log.Transact(&b)
 	s.srv.notifier.Check(reads)
 	switch {

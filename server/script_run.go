@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"sync/atomic"
+	"time"
 
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
@@ -167,7 +168,7 @@ func (h *scriptHost) runLocked(flags script.Flags) {
 	} else {
 		h.batch = engine.Batch{DB: c.DB, Now: c.Now, Keys: h.keys, All: !h.declared, Body: h.enter, Out: c.Out, OneSlot: s.oneSlot()}
 		h.batch.Encode = h.encode
-		h.batch.MayRunLong = !h.brief()
+		h.batch.MayRunLong, h.batch.WasBrief = !h.brief(), h.wasBrief().Load()
 		s.identify(&h.batch)
 		if flags&script.NoWrites == 0 && !c.Cmd.Is(command.Read) {
 			h.batch.Want(c.Args)
@@ -223,6 +224,10 @@ func (h *scriptHost) body(tx *engine.Tx) {
 	h.restart()
 	if h.running != nil {
 		h.running.MarkStarted()
+		defer h.running.MarkFinished()
+	}
+	if h.batch.MayRunLong && h.batch.Remote != nil {
+		defer func(began int64) { h.wasBrief().Store(stats.Nanotime()-began < int64(briefRun)) }(stats.Nanotime())
 	}
 	if h.session.execTx == nil {
 		h.call.Now = h.batch.Now // the log's time
@@ -261,6 +266,17 @@ func (h *scriptHost) undeclared() *atomic.Bool {
 		return &h.function.Undeclared
 	}
 	return &h.script.Undeclared
+}
+
+// briefRun is the longest run after which a script with loops may still join a group of transactions.
+const briefRun = 5 * time.Millisecond
+
+// wasBrief returns the record of whether the script's last cross-partition run was shorter than briefRun.
+func (h *scriptHost) wasBrief() *atomic.Bool {
+	if h.function != nil {
+		return &h.function.WasBrief
+	}
+	return &h.script.WasBrief
 }
 
 // checkFlags says why a script cannot run now, or nil: what its flags tell passes the checks

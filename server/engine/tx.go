@@ -77,6 +77,8 @@ type Batch struct {
 	Encode func() []byte
 	// MayRunLong says that the body may take long: nobody is to wait for it whose own work is done.
 	MayRunLong bool
+	// WasBrief is set if the body is a script whose previous run was short.
+	WasBrief bool
 	// Lends says that the log keeps everybody else out by other means: stripes are held
 	// for a call at a time, so that nobody who came too early waits for the whole.
 	LockPerCall bool

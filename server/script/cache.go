@@ -21,6 +21,8 @@ type Script struct {
 	Shape Shape
 
 	Undeclared atomic.Bool // it was seen to touch keys that it did not name
+	// WasBrief is set by the host if the last run that it timed was short.
+	WasBrief atomic.Bool
 
 	proto  *lua.Proto
 	usedAt uint64        // cache.added when it was last moved; guarded by cache.mu

@@ -28,6 +28,8 @@ type Function struct {
 	Flags       Flags
 
 	Undeclared atomic.Bool // it was seen to touch keys that it did not name
+	// WasBrief is set by the host if the last run that it timed was short.
+	WasBrief atomic.Bool
 
 	lib *Library
 }

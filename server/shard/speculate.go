@@ -33,6 +33,7 @@ type exclusiveRun struct {
 	single  bool // it is not to be
 
 	open        *proposal    // it is run for; of a transaction over several partitions alone
+	entry       *wire.Entry  // the entry that open will log
 	coordinator *coordinator // of a transaction over several partitions, whose home this is; nil: it is no such
 	participant *participant // of one that has another home
 }
@@ -96,20 +97,24 @@ func (pt *partition) execute(pr *proposal) (done []*batch, err error) {
 	e := pt.head(wire.KindEffects, 0)
 	pt.latestRunTime.Store(e.Now)
 	var kept []byte
+	var co *coordinator
 	if s.alone {
 		s.written.effects = &kept
 		defer func() { s.written.effects = nil }()
 		pt.unprepared.Store(true)
 		defer pt.unprepared.Store(false)
 		first := pr.batches[0].exclusive
-		first.open = pr
-		if first.coordinator != nil {
-			first.coordinator.lead(pr.batches)
+		first.open, first.entry = pr, &e
+		if co = first.coordinator; co != nil {
+			co.lead(pr.batches)
 		}
 	}
 	pt.servedBlocked, pt.mustRollBack = nil, false
-	done = append(pt.runBatches(s, &e, pr.batches, &kept), pt.servedBlocked...)
+	done = append(pt.runBatches(pr, co, &e, &kept), pt.servedBlocked...)
 	pt.servedBlocked = nil
+	if co != nil {
+		co.prepareGroup(pt)
+	}
 	if s.savepoint == nil { // rolled back while it waited for others
 		return done, errNotLogged
 	}
@@ -193,18 +198,19 @@ func (pt *partition) partOfTx(e *wire.Entry, b *batch, changed bool) (part []byt
 	return binary.AppendUvarint(b.exclusive.participant.id.Append(nil), pt.leadTerm())
 }
 
-// runBatches runs batches; it returns those that have their answers.
-func (pt *partition) runBatches(s *speculation, e *wire.Entry, list []*batch, kept *[]byte) (done []*batch) {
+// runBatches runs the batches of pr, to which its coordinator, if any, may add more. It returns those that have their answers.
+func (pt *partition) runBatches(pr *proposal, co *coordinator, e *wire.Entry, kept *[]byte) (done []*batch) {
 	pt.begin(e)
 	pt.call.DB.LockAll()
 	defer pt.call.DB.Unlock()
-	for _, b := range list {
-		if pt.answerKnown(b) || pt.answerDuplicate(b, done) { // not list: its parked batches may have been recycled
+	for i := 0; i < len(pr.batches) || co != nil && co.extendGroup(pr, len(*kept)); i++ {
+		b := pr.batches[i]
+		if pt.answerKnown(b) || pt.answerDuplicate(b, done) { // not pr.batches: its parked batches may have been recycled
 			done = append(done, b)
 			continue
 		}
 		if b.exclusive != nil {
-			pt.runTransaction(s, e, b, kept)
+			pt.runTransaction(pr.speculation, e, b, kept)
 			done = append(done, b)
 			continue
 		}
@@ -320,14 +326,14 @@ func (pt *partition) runTransaction(s *speculation, e *wire.Entry, b *batch, kep
 		}
 	}()
 	if co != nil {
-		if co.batch = t; pt.mustRollBack || co.first(b) && !co.lock() {
+		if co.batch = t; pt.mustRollBack || !co.begin(b) {
 			pt.mustRollBack = true
 			return
 		}
 	}
 	pt.log.engine.SpeculateBatch(t, kept)
 	if co != nil {
-		pt.mustRollBack = pt.mustRollBack || t.Err != nil || co.last(b) && !co.prepare()
+		pt.mustRollBack = pt.mustRollBack || t.Err != nil || !co.end(b)
 	}
 	pt.mustRollBack = pt.mustRollBack || t.Cut || t.TooLong > 0
 	pt.memory.NoteSize()

@@ -28,6 +28,7 @@ package shard
 //
 // Optimizations:
 //
+//	twophase_local*.go    run and group transactions in-process if one node leads their partitions
 //	twophase_plan.go      sends the calls that are known in advance with the first message
 //	twophase_group.go     commits several transactions together
 //	twophase_deletes.go   defers and batches deletes

@@ -4,7 +4,6 @@ import (
 	"encoding/binary"
 	"errors"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/cachedserver/cached/protocol"
@@ -35,6 +34,7 @@ type coordinator struct {
 	refusal  error                 // a permanent failure
 
 	txReservation
+	localGroup
 }
 
 // heldPartition is another partition that a transaction has locked.
@@ -42,6 +42,8 @@ type heldPartition struct {
 	p     int
 	ended bool // its run has ended, and any changes are prepared
 	free  bool // it had no changes and is unlocked again
+
+	local *participant // nil if another node leads it
 
 	deletes     deferredDeletes
 	memory      int64 // engine.Tx.Memory as last reported
@@ -64,7 +66,10 @@ func (l *Log) coordinate(x *exclusiveRun, home int, others []int) *coordinator {
 		}
 	}
 	t.Guards, t.Remote = mine, co.run
-	if co.plan(); l.mayFindKeys(t) {
+	if co.local = l.leadsAll(others); !co.local {
+		co.plan()
+	}
+	if l.mayFindKeys(t) {
 		t.Within = func([]byte) bool { return true }
 		t.AllowWide = l.allowsWide()
 	}
@@ -109,6 +114,9 @@ func (co *coordinator) join(p int, guards []engine.Guard, how wire.TxOp, calls [
 		if status == wire.TxDone {
 			h.free = d.Byte() == 0 && h.ended
 			readPlanned(calls, &d)
+			if !h.ended {
+				h.local = co.log.participants.find(co.id, p)
+			}
 			return !co.failed()
 		}
 		if status == wire.TxFull && len(co.group) > 0 { // a smaller transaction of the group may still fit
@@ -117,7 +125,7 @@ func (co *coordinator) join(p int, guards []engine.Guard, how wire.TxOp, calls [
 		if status != wire.TxFull || needs == 0 || len(co.group) > 0 {
 			return false // it stays in held and gets the outcome, because its reply may have been lost
 		}
-		co.held = co.held[:len(co.held)-1]
+		co.held, co.closed = co.held[:len(co.held)-1], true
 		if err := co.batch.OutOfMemory(); err != nil {
 			co.refusal = err
 			return false
@@ -132,6 +140,9 @@ func (co *coordinator) needsIn(p int) int64 {
 	t := co.batch
 	if t.Wide && !slices.ContainsFunc(t.Keys, func(key []byte) bool { return co.log.partOf(key) == p }) {
 		return 0
+	}
+	if co.local && t.Needs <= maxTogetherBytes && co.turn.open != nil && co.log.sameReplicas(co.id.Home, p) {
+		return 0 // the home has admitted it for the same nodes
 	}
 	return max(t.Needs, co.needs())
 }
@@ -183,22 +194,7 @@ func (co *coordinator) ask(p int, body []byte) (wire.TxStatus, pack.Reader) {
 
 // askTx sends a message of a transaction to the node that leads a partition, and waits.
 func (l *Log) askTx(p int, body []byte) ([]byte, error) {
-	answered := make(chan []byte, 2)
-	if l.leads(p) {
-		l.handleTx(body, func(b []byte) { answered <- b })
-	} else {
-		node := l.remoteLeader(p)
-		if node == "" {
-			return nil, errNotLogged
-		}
-		ran := l.background.begin(func() {
-			answer, _ := l.ask(node, p, callTx, body, time.Now().Add(l.timeout()))
-			answered <- answer // none after an error
-		})
-		if !ran {
-			return nil, errNotLogged
-		}
-	}
+	answered := l.sendTx(p, body)
 	late := time.NewTimer(l.timeout())
 	defer late.Stop()
 	select {
@@ -209,9 +205,50 @@ func (l *Log) askTx(p int, body []byte) ([]byte, error) {
 	}
 }
 
+// sendTx sends a message to the leader of a partition. The answer is empty after an error.
+func (l *Log) sendTx(p int, body []byte) <-chan []byte {
+	answered := make(chan []byte, 2)
+	if l.leads(p) {
+		l.handleTx(body, func(b []byte) { answered <- b })
+		return answered
+	}
+	node := l.remoteLeader(p)
+	if node == "" || !l.background.begin(func() {
+		answer, _ := l.ask(node, p, callTx, body, time.Now().Add(l.timeout()))
+		answered <- answer
+	}) {
+		answered <- nil
+	}
+	return answered
+}
+
+// collectPrepares asks all open participants to prepare, and returns the answers that arrive in time.
+func (co *coordinator) collectPrepares() [][]byte {
+	answers, pending := make([][]byte, len(co.held)), make([]<-chan []byte, len(co.held))
+	for i, h := range co.held {
+		if !h.ended {
+			pending[i] = co.log.sendTx(h.p, wire.TxHead(wire.TxPrepare, co.id, h.p))
+		}
+	}
+	late := time.NewTimer(co.log.timeout())
+	defer late.Stop()
+	for i, answered := range pending {
+		if answered == nil {
+			continue
+		}
+		select {
+		case answers[i] = <-answered:
+		case <-late.C:
+			return answers
+		}
+	}
+	return answers
+}
+
 // run runs a call in the partitions of its keys. It returns false if the caller must run it in the home.
 func (co *coordinator) run(tx *engine.Tx, c *engine.Call) (ran bool) {
 	l := co.log
+	co.pauseHome()
 	if co.atHome = tx.Memory(); !co.failed() {
 		co.checkMemory()
 	}
@@ -222,8 +259,9 @@ func (co *coordinator) run(tx *engine.Tx, c *engine.Call) (ran bool) {
 		c.Out.Error(errDown)
 		return true
 	}
+	direct := false // the handler has counted its own reply
 	defer func(mark int) {
-		if ran {
+		if ran && !direct {
 			c.CountReply(mark)
 		}
 	}(c.Out.Mark())
@@ -237,7 +275,9 @@ func (co *coordinator) run(tx *engine.Tx, c *engine.Call) (ran bool) {
 	}
 	p := l.partOf(c.Keys[0])
 	if c.Cmd.Apart != nil && c.Cmd.Apart(c.Args) != nil || slices.ContainsFunc(c.Keys[1:], func(key []byte) bool { return l.partOf(key) != p }) {
-		co.runApart(tx, c)
+		if direct = co.readInPlace(tx, c); !direct {
+			co.runApart(tx, c)
+		}
 		return true
 	}
 	if p == co.id.Home {
@@ -246,6 +286,11 @@ func (co *coordinator) run(tx *engine.Tx, c *engine.Call) (ran bool) {
 	if co.deferDelete(p, c) {
 		c.Changes = 1
 		c.Out.Int(1)
+		return true
+	}
+	if h := co.localFor(p); h != nil {
+		direct = true
+		co.runLocal(h, c)
 		return true
 	}
 	changes, reply := co.call(p, l.callOf(c, c.Args))
@@ -322,6 +367,9 @@ func (co *coordinator) runIn(tx *engine.Tx, p int, x wire.TxCall) (changes int, 
 
 // call runs a call in a partition other than the home. If that fails, the whole transaction aborts.
 func (co *coordinator) call(p int, x wire.TxCall) (changes int, reply []byte) {
+	if h := co.localFor(p); h != nil {
+		return co.callLocal(h, x)
+	}
 	if co.failed() {
 		return 0, errorReply(errDown)
 	}
@@ -398,16 +446,9 @@ func (co *coordinator) prepare() bool {
 			return false
 		}
 	}
-	var all sync.WaitGroup
-	answers, wait := make([][]byte, len(co.held)), false
-	for i, h := range co.held {
-		if h.ended {
-			continue
-		}
-		wait = true
-		all.Go(func() { answers[i], _ = co.log.askTx(h.p, wire.TxHead(wire.TxPrepare, co.id, h.p)) }) // no answer after an error
-	}
-	if wait && !co.turn.yield(all.Wait) {
+	answers := make([][]byte, len(co.held))
+	wait := slices.ContainsFunc(co.held, func(h *heldPartition) bool { return !h.ended })
+	if wait && !co.turn.yield(func() { answers = co.collectPrepares() }) {
 		co.lose()
 		return false
 	}
@@ -454,7 +495,11 @@ func (co *coordinator) conclude(err error) error {
 			if err == nil && slices.Contains(co.prepared, h.p) {
 				what = wire.TxCommit
 			}
-			if !h.free {
+			switch {
+			case h.free:
+			case h.local != nil && l.leads(h.p):
+				l.endTx(co.id, h.p, what == wire.TxCommit)
+			default:
 				l.castTx(h.p, wire.TxHead(what, co.id, h.p))
 			}
 		}

@@ -41,7 +41,13 @@ func (l *Log) homeOf(t *engine.Batch, list []int) (home int, leave func()) {
 		l.contendedTill.Store(nowMs() + contentionLasts)
 	}
 	shared := home - home%homeEvery
-	if l.contendedTill.Load() > nowMs() && t.Queue != nil && len(t.Guards) == 0 && l.leader(shared) != "" && l.cluster.Feature() >= meta.FeatureRelease4 {
+	contended := l.contendedTill.Load() > nowMs()
+	if common, ok := l.commonHome(list); ok && (t.Queue == nil || common <= shared) {
+		// Scripts with undeclared keys lock out of order, so they would abort each other with different homes.
+		if len(t.Guards) == 0 && (contended && len(list) > 1 || l.findsKeys(t)) {
+			home = common
+		}
+	} else if contended && t.Queue != nil && len(t.Guards) == 0 && l.leader(shared) != "" && l.cluster.Feature() >= meta.FeatureRelease4 {
 		home = shared
 	}
 	return home, func() { l.spanning.Add(-1) }

@@ -92,13 +92,8 @@ func (pt *partition) beginTx() wire.TxID {
 	id := wire.TxID{Home: pt.p, Term: pt.leadTerm(), Number: pt.log.origin + pt.log.long.Add(1)}
 	pt.txMu.Lock()
 	defer pt.txMu.Unlock()
-	for other := range pt.underway { // order: each by itself
-		if other.Term < id.Term {
-			delete(pt.underway, other) // its outcome was unknown when the leadership ended
-		}
-	}
-	if pt.underway == nil {
-		pt.underway = map[wire.TxID]struct{}{}
+	if pt.underway == nil || id.Term > pt.underwayTerm { // outcomes may be unknown when a leadership ends
+		pt.underway, pt.underwayTerm = map[wire.TxID]struct{}{}, id.Term
 	}
 	pt.underway[id] = struct{}{}
 	return id

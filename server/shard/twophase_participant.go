@@ -33,6 +33,7 @@ type participant struct {
 	verdict  chan wire.TxStatus // the home's replies to wire.TxAsk
 	once     sync.Once
 	answer   []byte
+	idle     idleRun
 }
 
 // txRequest is a message to a participant.
@@ -46,6 +47,13 @@ type txRequest struct {
 type participants struct {
 	mu  sync.Mutex
 	all map[participantID]*participant // guarded by mu
+}
+
+// find returns the participant of a transaction in partition p, or nil.
+func (ps *participants) find(id wire.TxID, p int) *participant {
+	ps.mu.Lock()
+	defer ps.mu.Unlock()
+	return ps.all[participantID{id, p}]
 }
 
 type participantID struct {
@@ -90,9 +98,7 @@ func (l *Log) handleTx(body []byte, reply func([]byte)) {
 	case r.what&wire.TxJoin != 0:
 		l.join(id, p, r)
 	default:
-		l.participants.mu.Lock()
-		x := l.participants.all[participantID{id, p}]
-		l.participants.mu.Unlock()
+		x := l.participants.find(id, p)
 		if x == nil {
 			reply([]byte{byte(wire.TxMoved)})
 			return
@@ -129,7 +135,9 @@ func (l *Log) join(id wire.TxID, p int, r txRequest) {
 	ran := l.background.begin(func() {
 		x.run()
 		l.participants.mu.Lock()
-		delete(l.participants.all, key)
+		if l.participants.all[key] == x { // a coordinator joins again after wire.TxFull
+			delete(l.participants.all, key)
+		}
 		l.participants.mu.Unlock()
 		x.drop()
 	})
@@ -149,10 +157,11 @@ func (x *participant) patience() time.Duration {
 	return turnWithin
 }
 
-// waitsOn reports whether a run that was started in parallel with others may keep waiting. It may if the
+// waitsOn reports whether a run that locks its partition out of order may keep waiting. It may if the
 // partition's current holder cannot be waiting for another partition.
 func (x *participant) waitsOn(pt *partition) bool {
-	return x.what&wire.TxParallel != 0 && !pt.unprepared.Load() && time.Since(x.began) < turnWithin
+	finishing := x.what&wire.TxTry != 0 && pt.prepared.Load() != nil
+	return (finishing || x.what&wire.TxParallel != 0) && !pt.unprepared.Load() && time.Since(x.began) < turnWithin
 }
 
 // drop refuses a message that arrived after the run had ended.
@@ -210,26 +219,12 @@ func (x *participant) reply(s wire.TxStatus, rest []byte) {
 // body runs calls as they arrive, until the coordinator requests the prepare.
 func (x *participant) body(tx *engine.Tx) {
 	for {
-		x.answer = make([]byte, 1, 64)
-		for x.request.what&wire.TxCalls != 0 && x.request.body.More() {
-			call := wire.ReadTxCall(&x.request.body)
-			if x.request.body.Bad {
-				tx.Cut()
-				return
-			}
-			switch {
-			case call.Flags&wire.CallBlockReads != 0:
-				x.turn.blockReads()
-			case call.Flags&wire.CallUsage != 0:
-				x.answer = binary.LittleEndian.AppendUint64(x.answer, uint64(tx.Memory()))
-			case call.Flags&wire.CallCut == 0:
-				x.answer = x.log.runTxCall(tx.RunHere, &x.batch, call, x.answer)
-			case x.log.addToCut(call.Client, x.p):
-				x.answer = append(x.answer, x.log.cluster.ID()...)
-			default:
-				tx.Cut()
-				return
-			}
+		if x.request.what&wire.TxCalls == 0 {
+			x.request.body = pack.Reader{}
+		}
+		if x.answer = x.runCalls(tx, &x.request.body); x.answer == nil {
+			tx.Cut()
+			return
 		}
 		x.request.body = pack.Reader{} // so that the message can be collected
 		if x.request.what&wire.TxPrepare != 0 {
@@ -237,6 +232,8 @@ func (x *participant) body(tx *engine.Tx) {
 		}
 		more := false
 		if !x.turn.yield(func() {
+			x.idle.set(tx)
+			defer x.idle.set(nil)
 			x.reply(wire.TxDone, x.answer)
 			more = x.next()
 		}) || !more {
@@ -244,6 +241,29 @@ func (x *participant) body(tx *engine.Tx) {
 			return
 		}
 	}
+}
+
+// runCalls runs the calls of a message. It returns their results after a byte for the prepared flag, or
+// nil if the run must abort.
+func (x *participant) runCalls(tx *engine.Tx, calls *pack.Reader) []byte {
+	answer := make([]byte, 1, 64)
+	for calls.More() {
+		switch call := wire.ReadTxCall(calls); {
+		case calls.Bad:
+			return nil
+		case call.Flags&wire.CallBlockReads != 0:
+			x.turn.blockReads()
+		case call.Flags&wire.CallUsage != 0:
+			answer = binary.LittleEndian.AppendUint64(answer, uint64(tx.Memory()))
+		case call.Flags&wire.CallCut == 0:
+			answer = x.log.runTxCall(tx.RunHere, &x.batch, call, answer)
+		case x.log.addToCut(call.Client, x.p):
+			answer = append(answer, x.log.cluster.ID()...)
+		default:
+			return nil
+		}
+	}
+	return answer
 }
 
 // next waits for the next message. It returns false if the transaction was aborted or abandoned.
@@ -297,9 +317,7 @@ func (x *participant) aborted() bool {
 
 // endTx commits or aborts a partition's share of a transaction, as its home has decided.
 func (l *Log) endTx(id wire.TxID, p int, committed bool) {
-	l.participants.mu.Lock()
-	x := l.participants.all[participantID{id, p}]
-	l.participants.mu.Unlock()
+	x := l.participants.find(id, p)
 	if x != nil && !committed {
 		x.abort()
 	}

@@ -28,6 +28,8 @@ type txState struct {
 	txMu      sync.Mutex
 	committed map[int]wire.TxID      // guarded by txMu; replicated; the last transaction that this home committed with each partition
 	underway  map[wire.TxID]struct{} // guarded by txMu; the undecided transactions that this leader coordinates
+
+	underwayTerm uint64 // guarded by txMu; the highest term in underway
 }
 
 // preparedTx is a transaction that is prepared here. Its effects are applied when it commits.

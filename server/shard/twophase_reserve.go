@@ -34,6 +34,9 @@ type txReservation struct {
 
 // askWithUsage is ask for a message that may end with calls. It also checks the memory that they have used.
 func (co *coordinator) askWithUsage(h *heldPartition, body []byte) (wire.TxStatus, pack.Reader) {
+	if h.local != nil {
+		return co.askLocal(h, body)
+	}
 	l := co.log
 	if wire.TxOp(body[0])&wire.TxCalls == 0 || h.ended || l.ks.MaxMemory() == 0 || l.cluster.Feature() < meta.FeatureRelease6 {
 		return co.ask(h.p, body)

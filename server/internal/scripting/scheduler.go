@@ -86,6 +86,9 @@ type Execution struct {
 // another node of the cluster is running it.
 func (r *Execution) MarkStarted() { r.started.Store(true) }
 
+// MarkFinished records that the script only waits for its commit, so that SCRIPT KILL ignores it.
+func (r *Execution) MarkFinished() { r.started.Store(false) }
+
 // New returns a Scheduler with no running scripts.
 func New(o Options) *Scheduler {
 	s := &Scheduler{

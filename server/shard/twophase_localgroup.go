@@ -1,0 +1,120 @@
+package shard
+
+import (
+	"slices"
+
+	"github.com/cachedserver/cached/cluster/meta"
+	"github.com/cachedserver/cached/server/shard/wire"
+)
+
+// In-process transactions are grouped without a plan, because their calls take no round trips. When one
+// has run, its coordinator takes the next from the home's queue and runs it under the locks that it
+// already holds. The group then commits or aborts like those of twophase_group.go.
+
+// localGroup is a coordinator's state for in-process transactions.
+type localGroup struct {
+	local  bool  // this node led all declared partitions when the attempt began
+	ran    bool  // the first transaction has run
+	closed bool  // no more transactions may join
+	now    int64 // ms; the time of the current transaction, or 0 if it is not local
+	calls  int
+}
+
+// commonHome returns the lowest partition of the node that leads all of list, if there is such a node.
+func (l *Log) commonHome(list []int) (home int, ok bool) {
+	node := l.leader(list[0])
+	if node == "" || l.cluster.Feature() < meta.FeatureRelease6 || slices.ContainsFunc(list[1:], func(p int) bool { return l.leader(p) != node }) {
+		return 0, false
+	}
+	for home < list[0] && (l.leader(home) != node || !l.sameReplicas(list[0], home)) {
+		home++
+	}
+	return home, true
+}
+
+// groupsLocally reports whether a batch is an in-process transaction that may share its fate with others.
+func (b *batch) groupsLocally() bool {
+	x := b.exclusive
+	if x == nil || x.coordinator == nil || x.single || x.reserved > 0 || b.Has(wire.FlagNoMemory) {
+		return false
+	}
+	t := x.batch
+	return x.coordinator.local && !x.coordinator.guarded && !t.Wide && (!t.MayRunLong || t.WasBrief)
+}
+
+// extendGroup moves the next transaction from the queue to the group that pr runs, and reports whether
+// there was one. effects is the size of the group's effects in the home.
+func (co *coordinator) extendGroup(pr *proposal, effects int) bool {
+	pt, first := pr.part, pr.batches[0]
+	if !co.ran || co.closed || co.failed() || pt.mustRollBack || len(pr.batches) == maxTogether || !first.groupsLocally() {
+		return false
+	}
+	room := int64(maxTogetherBytes - effects)
+	for _, h := range co.held {
+		if h.local == nil {
+			return false
+		}
+		room, h.deletes.listed = room-h.memory, nil // a listed key may have expired for the next transaction
+	}
+	if co.turn.batch.Needs == 0 { // the partitions were locked without checking their memory
+		room = min(room, 0)
+	}
+	pt.mu.Lock()
+	defer pt.mu.Unlock()
+	i := slices.IndexFunc(pt.queued, func(b *batch) bool {
+		return b.groupsLocally() && len(b.exclusive.coordinator.held) == 0 && b.exclusive.batch.Needs <= room
+	})
+	if i < 0 {
+		return false
+	}
+	b := pt.queued[i]
+	pt.queued = slices.Delete(pt.queued, i, i+1)
+	pt.count(-1, -b.Size())
+	pr.batches = append(pr.batches, b)
+	x, lead := b.exclusive, co.turn.batch
+	co.group, co.others = pr.batches, x.coordinator.others
+	x.coordinator, x.batch.Remote, x.batch.MayPublish = co, lead.Remote, lead.MayPublish
+	x.grouped, co.turn.grouped = true, true
+	return true
+}
+
+// begin locks the declared partitions of the transaction in b, and reports whether it may run.
+func (co *coordinator) begin(b *batch) bool {
+	if co.first(b) && !co.lock() {
+		return false
+	}
+	if !co.local {
+		return true
+	}
+	for _, p := range co.others {
+		if !co.holds(p) && !co.reach(p, nil) {
+			return false
+		}
+	}
+	// The transaction may have arrived after the group took its locks, and must not run in the past.
+	co.now = co.turn.open.part.now()
+	co.turn.advanceTime(co.now)
+	co.batch.Now, co.ran = co.now, true
+	return true
+}
+
+// end completes the transaction in b, and reports whether it can commit. A local group prepares later.
+func (co *coordinator) end(b *batch) bool {
+	if co.local {
+		return !co.batch.Cut && co.sendDeferred()
+	}
+	return !co.last(b) || co.prepare()
+}
+
+// prepareGroup prepares a local group after its last transaction. It must be called with applyMu held.
+func (co *coordinator) prepareGroup(pt *partition) {
+	if !co.ran || pt.mustRollBack {
+		return
+	}
+	pt.since.Store(co.now)
+	defer pt.since.Store(0)
+	co.batch = co.turn.batch
+	if !co.prepare() {
+		pt.mustRollBack = true
+	}
+}

@@ -1,0 +1,80 @@
+package shard
+
+import (
+	"github.com/cachedserver/cached/server/command"
+	"github.com/cachedserver/cached/server/engine"
+)
+
+// A read such as SINTER uses its operands in place if this node leads all their partitions.
+
+// isPlainRead reports whether a command changes nothing, never blocks and reads only the keys that it names.
+func isPlainRead(cmd *command.Command) bool {
+	const others = command.Write | command.MayReplicate | command.Blocking
+	return cmd.Is(command.Read) && cmd.Flags&others == 0 && cmd.Apart == nil && namesItsKeys(cmd)
+}
+
+// ReadLocal runs a read of several partitions without a transaction. It returns false, and writes no
+// reply, unless this node leads all of them and none has uncommitted changes to the keys.
+//
+// The read is atomic because it holds the stripes of all its keys, and because a cross-partition
+// transaction keeps the gate of each partition closed until it has finished there.
+func (l *Log) ReadLocal(c *engine.Call) (done bool) {
+	if !isPlainRead(c.Cmd) || !l.up.Load() || l.o.Strict {
+		return false
+	}
+	c.Keys = c.Cmd.KeysOf(c.Args, c.Keys[:0])
+	list, gates, now := l.partitionsOf(c.Keys), make([]uint64, 0, 16), c.Now
+	defer func() { c.Now = now }()
+	for _, p := range list {
+		pt := &l.parts[p]
+		if !pt.leads.Load() || !l.cluster.Readable(p) {
+			return false
+		}
+		gate, admitted := pt.admitCall(c.Cmd, c.Args)
+		if !admitted {
+			return false
+		}
+		gates, c.Now = append(gates, gate), max(c.Now, pt.now())
+	}
+	mark, budget := c.Out.Mark(), c.Budget
+	c.DB.BeginLookups()
+	done = readIfRoom(l.engine, c)
+	for i, p := range list {
+		done = done && l.parts[p].gate.Load() == gates[i] && l.cluster.LeaseHolds(p)
+	}
+	if c.DB.EndLookups(done); !done {
+		c.Out.Truncate(mark)
+		c.Budget = budget
+	}
+	return done
+}
+
+// readInPlace runs a transaction's read of several local partitions, and reports whether it did. The
+// partitions must have the same time, so that all calls agree on which keys have expired.
+func (co *coordinator) readInPlace(tx *engine.Tx, c *engine.Call) bool {
+	if !isPlainRead(c.Cmd) {
+		return false
+	}
+	var others []*participant
+	for _, p := range co.log.partitionsOf(c.Keys) {
+		if p == co.id.Home {
+			continue
+		}
+		h := co.localFor(p)
+		if h == nil {
+			return false
+		}
+		others = append(others, h.local)
+	}
+	for _, x := range others {
+		if !co.enter(x) {
+			return false
+		}
+		defer x.leave()
+		if x.batch.Now != c.Now {
+			return false
+		}
+	}
+	tx.RunHere(c)
+	return true
+}
