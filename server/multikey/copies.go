@@ -193,9 +193,10 @@ func (c *call) kinds(db int, keys [][]byte) (kinds []string, err []byte) {
 	if failed(reply) {
 		return nil, reply
 	}
-	for _, e := range protocol.Elements(reply) {
-		r, _, _ := protocol.DecodeReply(e)
-		kinds = append(kinds, string(r.Str))
+	for line := range bytes.Lines(reply) { // an array of bulk strings, each a single word
+		if line[0] != '*' && line[0] != '$' {
+			kinds = append(kinds, string(bytes.TrimSpace(line)))
+		}
 	}
 	return kinds, nil
 }

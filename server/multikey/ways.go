@@ -109,6 +109,9 @@ func (c *call) allOrNone() {
 // those of them that wait elsewhere. Events of lists and sets have the names of the commands that
 // do the same to one key, so those on stand-ins tell which to run.
 func (c *call) moveElement() {
+	if c.moveBetweenLists() {
+		return
+	}
 	home := c.db.Index()
 	if err := c.standIns(home, c.keys()); err != nil {
 		c.reply(err)
@@ -135,8 +138,7 @@ func (c *call) moveElement() {
 		return
 	}
 	if !inSet {
-		r, _, _ := protocol.DecodeReply(taken)
-		element, reply = [][]byte{r.Str}, taken
+		element, reply = [][]byte{bulkOf(taken)}, taken
 	}
 	c.Changes += 2
 	if given := c.step(home, commandOf(events, dst), dst, element[0]); failed(given) {
