@@ -3,6 +3,7 @@ package shard
 import (
 	"encoding/binary"
 	"slices"
+	"sync"
 
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
@@ -42,13 +43,28 @@ func (l *Log) resolveStep(args [][]byte) (*command.Command, error) {
 	return l.o.Table.Resolve(args)
 }
 
+// txCallState holds the large temporary values of runTxCall, so that they can be pooled.
+type txCallState struct {
+	call engine.Call
+	out  protocol.Writer
+}
+
+var txCallStates = sync.Pool{New: func() any { return new(txCallState) }}
+
+func (s *txCallState) release() {
+	*s = txCallState{}
+	txCallStates.Put(s)
+}
+
 // runTxCall runs a call of a cross-partition transaction in one partition, and appends its result to
 // answer.
 func (l *Log) runTxCall(run func(*engine.Call), b *engine.Batch, x wire.TxCall, answer []byte) []byte {
-	var out protocol.Writer
+	state := txCallStates.Get().(*txCallState)
+	defer state.release()
+	c, out := &state.call, &state.out
 	out.SetProto(2 + int(x.Flags&wire.CallRESP3))
-	c := engine.Call{Call: command.Call{
-		Args: x.Args, DB: b.DB, Now: b.Now, Rand: command.NewRand(l.seed.Add(seedStep)), Out: &out,
+	*c = engine.Call{Call: command.Call{
+		Args: x.Args, DB: b.DB, Now: b.Now, Rand: command.NewRand(l.seed.Add(seedStep)), Out: out,
 		Settings: l.o.Settings(), NoTouch: x.Flags&wire.CallNoTouch != 0, Scripted: x.Flags&wire.CallScripted != 0,
 	}}
 	c.Origin, c.Node = x.Client, x.Node
@@ -66,7 +82,7 @@ func (l *Log) runTxCall(run func(*engine.Call), b *engine.Batch, x wire.TxCall, 
 		if x.Flags&wire.CallRepeat != 0 {
 			defer b.DB.MuteLookups(b.DB.MuteLookups(true))
 		}
-		run(&c)
+		run(c)
 	}
 	if n := out.Len(); n > len(answer) { // leave room for the numbers and the status byte
 		answer = slices.Grow(answer, n+2*binary.MaxVarintLen64+1)

@@ -38,15 +38,29 @@ func (l *Log) ReadLocal(c *engine.Call) (done bool) {
 	}
 	mark, budget := c.Out.Mark(), c.Budget
 	c.DB.BeginLookups()
-	done = readIfRoom(l.engine, c)
+	done = len(list) > 0 && readIfRoom(l.engine, c)
 	for i, p := range list {
 		done = done && l.parts[p].gate.Load() == gates[i] && l.cluster.LeaseHolds(p)
 	}
 	if c.DB.EndLookups(done); !done {
 		c.Out.Truncate(mark)
 		c.Budget = budget
+		return false
 	}
-	return done
+	l.countLocalRead(c, list)
+	return true
+}
+
+// countLocalRead counts a read as the transaction that it replaces, so that its partitions keep one leader.
+func (l *Log) countLocalRead(c *engine.Call, list []int) {
+	if c.Node == 0 { // otherwise the client's node has counted it
+		l.countTransaction(&engine.Batch{Keys: c.Keys})
+	}
+	var others []*heldPartition
+	for _, p := range list[1:] {
+		others = append(others, &heldPartition{p: p})
+	}
+	l.countLinks(list[0], others, 1)
 }
 
 // readInPlace runs a transaction's read of several local partitions, and reports whether it did. The
