@@ -167,7 +167,7 @@ func (h *scriptHost) runLocked(flags script.Flags) {
 		h.body(s.execTx)
 	} else {
 		h.batch = engine.Batch{DB: c.DB, Now: c.Now, Keys: h.keys, All: !h.declared, Body: h.enter, Out: c.Out, OneSlot: s.oneSlot()}
-		h.batch.Encode = h.encode
+		h.batch.Encode, h.batch.Prefetcher = h.encode, scriptPrefetcher{h}
 		h.batch.MayRunLong, h.batch.WasBrief = !h.brief(), h.wasBrief().Load()
 		s.identify(&h.batch)
 		if flags&script.NoWrites == 0 && !c.Cmd.Is(command.Read) {

@@ -46,6 +46,8 @@ type Batch struct {
 	// are known before: the log may then run some together. nil: they are not.
 	Queue  [][][]byte
 	Caller *Call
+	// Prefetcher is optional, and must be nil if Queue is set.
+	Prefetcher Prefetcher
 	// Remote runs a call of the body whose keys are not all in the partition at hand; false: they
 	// are. The log sets it; nil: there is no other.
 	Remote func(*Tx, *Call) (ran bool)

@@ -23,6 +23,8 @@ type Script struct {
 	Undeclared atomic.Bool // it was seen to touch keys that it did not name
 	// WasBrief is set by the host if the last run that it timed was short.
 	WasBrief atomic.Bool
+	// Prefetch is set by the host once a run has read a declared key from another node.
+	Prefetch atomic.Bool
 
 	proto  *lua.Proto
 	usedAt uint64        // cache.added when it was last moved; guarded by cache.mu

@@ -30,6 +30,8 @@ type Function struct {
 	Undeclared atomic.Bool // it was seen to touch keys that it did not name
 	// WasBrief is set by the host if the last run that it timed was short.
 	WasBrief atomic.Bool
+	// Prefetch is set by the host once a run has read a declared key from another node.
+	Prefetch atomic.Bool
 
 	lib *Library
 }

@@ -251,6 +251,10 @@ func (l *Log) transactHere(t *engine.Batch, p int, others []int) error {
 			failed++
 			continue
 		}
+		if co.copyDiffered {
+			t.Prefetcher = nil
+			continue
+		}
 		if co.shortOf > reserved {
 			reserved = co.shortOf
 			turn-- // reservations have a limit of their own

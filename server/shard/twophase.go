@@ -31,6 +31,7 @@ package shard
 //	twophase_local*.go    run and group transactions in-process if one node leads their partitions
 //	twophase_plan.go      sends the calls that are known in advance with the first message
 //	twophase_group.go     commits several transactions together
+//	twophase_prefetch.go  answers a script's reads from copies of its small declared keys
 //	twophase_deletes.go   defers and batches deletes
 //	twophase_writeset.go  lets reads of unchanged keys pass a locked partition's gate
 //

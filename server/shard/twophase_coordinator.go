@@ -24,7 +24,8 @@ type coordinator struct {
 	guards [][]engine.Guard // of the keys in each of others
 	group  []*batch         // the transactions that are run together, if there are several; see twophase_group.go
 
-	guarded bool // the transaction has guards
+	guarded      bool // the transaction has guards
+	copyDiffered bool // see confirmReads
 
 	planned  map[int][]plannedCall // by partition, the calls sent with the first message, or nil
 	held     []*heldPartition      // in the order of their locks
@@ -45,6 +46,7 @@ type heldPartition struct {
 
 	local *participant // nil if another node leads it
 
+	prefetched  prefetchedKeys
 	deletes     deferredDeletes
 	memory      int64 // engine.Tx.Memory as last reported
 	blocksReads bool  // see coordinator.blockReads
@@ -88,7 +90,7 @@ func (co *coordinator) lock() bool {
 
 func (co *coordinator) lockAll(which func(p int) bool) bool {
 	for i, p := range co.others {
-		if which(p) && !co.join(p, co.guards[i], 0, co.planned[p]) {
+		if which(p) && !co.joinDeclared(p, co.guards[i]) {
 			return false
 		}
 	}
@@ -227,7 +229,7 @@ func (co *coordinator) collectPrepares() [][]byte {
 	answers, pending := make([][]byte, len(co.held)), make([]<-chan []byte, len(co.held))
 	for i, h := range co.held {
 		if !h.ended {
-			pending[i] = co.log.sendTx(h.p, wire.TxHead(wire.TxPrepare, co.id, h.p))
+			pending[i] = co.log.sendTx(h.p, co.message(wire.TxPrepare, h))
 		}
 	}
 	late := time.NewTimer(co.log.timeout())
@@ -293,7 +295,10 @@ func (co *coordinator) run(tx *engine.Tx, c *engine.Call) (ran bool) {
 		co.runLocal(h, c)
 		return true
 	}
-	changes, reply := co.call(p, l.callOf(c, c.Args))
+	changes, reply := 0, co.readPrefetched(p, c)
+	if reply == nil {
+		changes, reply = co.call(p, l.callOf(c, c.Args))
+	}
 	c.Changes = changes
 	relayReply(c.Out, reply)
 	return true
@@ -456,7 +461,9 @@ func (co *coordinator) prepare() bool {
 		switch answer := answers[i]; {
 		case h.ended:
 		case len(answer) > 1 && wire.TxStatus(answer[0]) == wire.TxDone:
-			h.free = answer[1] == 0
+			if h.free = answer[1] == 0; !co.confirmReads(h, &pack.Reader{Rest: answer[2:]}) {
+				return false
+			}
 		case len(answer) > 1 && wire.TxStatus(answer[0]) == wire.TxRefused:
 			co.refusal = protocol.Error(answer[1:])
 			return false

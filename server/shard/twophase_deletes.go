@@ -102,7 +102,7 @@ func (co *coordinator) sendDeferred() bool {
 // result of call. If ok is false, the transaction has failed.
 func (co *coordinator) send(h *heldPartition, call *wire.TxCall) (result pack.Reader, ok bool) {
 	d := &h.deletes
-	body, deletes := wire.TxHead(wire.TxCalls, co.id, h.p), d.calls
+	body, deletes := co.message(wire.TxCalls, h), d.calls
 	for i := range deletes {
 		body = deletes[i].Append(body)
 	}
@@ -114,6 +114,9 @@ func (co *coordinator) send(h *heldPartition, call *wire.TxCall) (result pack.Re
 		return result, false
 	}
 	result.Byte() // the prepared flag
+	if !co.confirmReads(h, &result) {
+		return result, false
+	}
 	for _, x := range deletes {
 		result.Uvarint() // the number of changes
 		switch reply := result.Bytes(); {
