@@ -19,12 +19,12 @@ func Plain(cmd *Command, args [][]byte, now int64) (plain [][]byte, foreign bool
 
 // PlainAtSource is like Plain, where now must be the time at which the command ran. A command that
 // deleted its key by giving it an expiry time in the past becomes DEL, because no other DEL follows.
-func PlainAtSource(cmd *Command, args [][]byte, now int64) [][]byte {
-	plain, _ := Plain(cmd, args, now)
+func PlainAtSource(cmd *Command, args [][]byte, now int64) (plain [][]byte, foreign bool) {
+	plain, foreign = Plain(cmd, args, now)
 	if at, ok := newExpiry(plain); ok && at <= now {
-		return renamed("DEL", plain[1:2])
+		return renamed("DEL", plain[1:2]), false
 	}
-	return plain
+	return plain, foreign
 }
 
 // newExpiry returns the expiry time in ms that a plain command gives to its key. It ignores SET and

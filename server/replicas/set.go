@@ -111,7 +111,7 @@ func (d *Set) plain(args [][]byte, now int64) ([][]byte, bool) {
 	if err != nil {
 		return args, true
 	}
-	return command.Plain(cmd, args, now)
+	return command.PlainAtSource(cmd, args, now)
 }
 
 // Drop closes the connections of all replicas, since the node follows a master from now on, and

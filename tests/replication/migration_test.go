@@ -378,6 +378,21 @@ func TestAReplicaThatIsNoCachedIsNotGivenWhatItDoesNotKnow(t *testing.T) {
 	t.Error("the replica goes on as if nothing had been lost")
 }
 
+// A Redis replica never expires keys itself, so it needs a DEL.
+func TestExpiryInThePastDeletesKeyOnRedisReplica(t *testing.T) {
+	t.Parallel()
+	master, c := harness.StartCached(t)
+	harness.Must(t, c, "SET", "n", "41")
+	theirs := harness.Dial(t, peer.Run(t, peer.Redis(harness.RedisBinary(t), "--replicaof", "127.0.0.1 "+port.Of(master.Addr))))
+	linked(t, theirs)
+	harness.Must(t, c, "EXPIRE", "n", "-1")
+	harness.Must(t, c, "INCR", "n")
+	harness.Must(t, c, "WAIT", "1", "30000")
+	if got, err := theirs.Do("GET", "n"); got != "1" {
+		t.Errorf("GET n on the replica = %v, %v; want 1", got, err)
+	}
+}
+
 func TestWritesWantReplicas(t *testing.T) {
 	t.Parallel()
 	master, c := harness.StartCached(t, "--min-replicas-to-write", "1")

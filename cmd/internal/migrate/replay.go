@@ -124,7 +124,7 @@ func (r *replayer) addAll(from *shard, db int, commands [][][]byte) (err error) 
 func (r *replayer) addEntry(from *shard, e *protocol.Entry) error {
 	for _, args := range e.Commands {
 		if cmd, err := r.table.Resolve(args); err == nil {
-			args = command.PlainAtSource(cmd, args, e.Now)
+			args, _ = command.PlainAtSource(cmd, args, e.Now)
 		}
 		if err := r.translate(from, int(e.DB), args); err != nil {
 			return err

@@ -79,7 +79,7 @@ func (s *Source) newFeed(ctx context.Context, partition int) *feed {
 // because only the client knows whether its target has them.
 func (s *Source) plain(args [][]byte, now int64) (plain [][]byte, foreign bool) {
 	if cmd, err := s.o.Table.Resolve(args); err == nil {
-		args = command.PlainAtSource(cmd, args, now)
+		args, _ = command.PlainAtSource(cmd, args, now)
 	}
 	return args, false
 }
