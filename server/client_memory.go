@@ -38,14 +38,6 @@ func (srv *Server) clientBytes() (sum int64) {
 	return sum
 }
 
-// largestBuffers are the longest input and output that wait at any session.
-func (srv *Server) largestBuffers() (in, out int) {
-	for _, s := range srv.sessions() {
-		in, out = max(in, s.conn.InputSize()), max(out, s.conn.OutputSize())
-	}
-	return in, out
-}
-
 // blockedClients is how many sessions wait, in a blocking command or for CLIENT
 // PAUSE to end.
 func (srv *Server) blockedClients() int { return srv.pauses.Len() + int(srv.blocked.n.Load()) }
