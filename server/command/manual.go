@@ -56,7 +56,7 @@ func (c *Command) writeManual(b *strings.Builder) {
 		fmt.Fprintf(b, "%s\n\n", n)
 	}
 	facts := []string{c.manualOrigin()}
-	if c.Complexity != "" {
+	if c.Complexity != "" && c.Complexity != "Depends on subcommand." {
 		facts = append(facts, c.Complexity)
 	}
 	facts = append(facts, "@"+strings.Join(c.AllCategories().Names(), " @"))

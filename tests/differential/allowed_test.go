@@ -72,10 +72,10 @@ var allowedDifferences = []difference{
 		return e.call.is("SET") && e.call.has("IFEQ", "IFNE", "IFDEQ", "IFDNE") &&
 			e.call.count("NX", "XX", "IFEQ", "IFNE", "IFDEQ", "IFDNE") > 1 && failsWith(e.cached, "syntax error")
 	}},
-	{"A digest argument must have 16 hexadecimal digits, even if the key does not exist.", replyAndData, func(e exchange) bool {
+	{"`cached` rejects a digest that does not have 16 hexadecimal digits, even if the key does not exist.", replyAndData, func(e exchange) bool {
 		return e.call.has("IFDEQ", "IFDNE") && e.call.has("X") && failsWith(e.cached, "hexadecimal")
 	}},
-	{"`OBJECT ENCODING` can name a different encoding of the same type.", replyOnly, func(e exchange) bool {
+	{"`OBJECT ENCODING` can report a different encoding than Redis does for the same value.", replyOnly, func(e exchange) bool {
 		return e.call.has("ENCODING") && e.call.is("OBJECT") && slices.ContainsFunc(encodingsByType, func(names []string) bool {
 			return slices.Contains(names, string(e.redis.Str)) && slices.Contains(names, string(e.cached.Str))
 		})
@@ -98,7 +98,7 @@ var allowedDifferences = []difference{
 		e.normalize()
 		return equal(e.redis, e.cached)
 	}},
-	{"`XREADGROUP CLAIM` applies to every stream with the ID `>`.", replyAndData, func(e exchange) bool {
+	{"`cached` applies the `CLAIM` option to every stream that is read with the ID `>`.", replyAndData, func(e exchange) bool {
 		ids := e.call[len(e.call)-len(e.call.keys()):]
 		explicit := slices.IndexFunc(ids, func(id string) bool { return id != ">" })
 		return e.call.has("CLAIM") && explicit >= 0 && ids[explicit:].has(">") && !isError(e.redis) && !isError(e.cached)
@@ -121,7 +121,7 @@ var allowedDifferences = []difference{
 		return e.call.is("XINFO") && strings.Contains(show(e.cached), `"max-deleted-entry-id" "0-1"`) &&
 			e.equalWithout(append([]string{"max-deleted-entry-id"}, internalStreamFields...)...)
 	}},
-	{"entries released by `XNACK` belong to a consumer whose name is the empty string.", replyOnly, func(e exchange) bool {
+	{"A `cached` replica of Redis instead assigns the entry to a consumer with an empty name.", replyOnly, func(e exchange) bool {
 		return e.target.replica != nil && e.call.is("XINFO", "XPENDING") && e.equalWithoutUnnamedConsumer()
 	}},
 }

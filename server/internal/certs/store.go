@@ -121,7 +121,7 @@ func (s *Store) loadBus() error {
 	}
 	own, err := tls.LoadX509KeyPair(s.cfg.String(cert), s.cfg.String(key))
 	if err != nil {
-		return fmt.Errorf("server: tls-cluster: %s and %s: %w", cert, key, err)
+		return fmt.Errorf("server: tls-cluster: cannot load the key pair in %s and %s: %w", cert, key, err)
 	}
 	trusted, err := nodeAuthorities(s.cfg)
 	if err != nil {
