@@ -91,7 +91,7 @@ func (g *evictionGuard) check() (pause time.Duration, done bool) {
 	case policy == "":
 		g.warned = ""
 	case ruleErr == nil:
-		g.warn("client: keys can be evicted; set Protect in the queue's or session store's policy", "policy", policy)
+		g.warn("client: the server may evict queue or session keys; to prevent this, set the Protect field in the policy of the queue or session store", "policy", policy)
 	default:
 		g.warn("client: the server may evict queue or session keys. To protect them, let this user run the PREFIX command (cached servers only), or set maxmemory-policy noeviction",
 			"policy", policy, "err", ruleErr)

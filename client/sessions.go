@@ -251,7 +251,7 @@ func (s *Sessions[T]) Update(ctx context.Context, token string, change func(v *T
 			return ctx.Err()
 		}
 	}
-	return &Error{"SET", ErrConflict, errors.New("gave up after 16 attempts")}
+	return &Error{"SET", ErrConflict, errors.New("gave up updating the session after 16 attempts")}
 }
 
 // Rotate gives a session a new token, for example after its user's permissions change. The old

@@ -40,7 +40,7 @@ type bootstrapVoteAnswer struct {
 // bootstrap begins the cluster if all expected nodes are there and this is the one to do it.
 func (n *Node) bootstrap(heard []hello) error {
 	if err := n.discovery.existingCluster(); err != nil {
-		return fmt.Errorf("not creating a new cluster, because a cluster may already exist: %w. If the node named here is permanently gone, restart the local node", err)
+		return fmt.Errorf("not creating a new cluster, because a cluster may already exist: %w. If that remote node is permanently gone, restart the local node so that it stops waiting", err)
 	}
 	expect := n.options.BootstrapExpect
 	ids := map[NodeID]hello{}

@@ -39,7 +39,7 @@ func (n *Node) Recover(ctx context.Context, lost []NodeID) error {
 	}
 	for len(lost) > 0 {
 		if err := n.leadMetaAlone(ctx, g, lost); err != nil {
-			return fmt.Errorf("cluster: recover: %w", err)
+			return fmt.Errorf("cluster: cannot recover the cluster metadata: %w", err)
 		}
 		err := n.proposeMeta(ctx, meta.Command{Kind: meta.GiveUp, ID: lost[0]})
 		switch {
@@ -49,7 +49,7 @@ func (n *Node) Recover(ctx context.Context, lost []NodeID) error {
 			// The leader had not noticed yet that its majority is gone.
 			n.sleepOrStop(20 * time.Millisecond)
 		default:
-			return fmt.Errorf("cluster: recover: %s: %w", lost[0], err)
+			return fmt.Errorf("cluster: recovery cannot remove the lost node %s: %w", lost[0], err)
 		}
 	}
 	return nil

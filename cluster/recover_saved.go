@@ -75,7 +75,7 @@ func (n *Node) warnOfSaved() {
 	n.each(func(r *replica) {
 		if !n.warnedOfSaved && r.mayBeOutdated() && s.SavedCopy(s.Partitions[r.p], []meta.LogEnd{r.reportLeaderless().LogEnd}) != nil {
 			n.warnedOfSaved = true
-			n.log.Warn("some partitions are unavailable, because their only surviving replicas may be outdated. This node saved those replicas to disk at an earlier shutdown. Do not kill this node", "remedy", savedRemedy)
+			n.log.Warn("some partitions are unavailable, because their only remaining data was saved at an earlier shutdown and may be outdated. Do not kill this node, because it holds that data", "remedy", savedRemedy)
 		}
 	})
 }

@@ -39,7 +39,7 @@ func ReadKeys(path string) (*Keys, error) {
 	}
 	text, err := os.ReadFile(path)
 	if err != nil {
-		return nil, fmt.Errorf("encryption-key-file: %w", err)
+		return nil, fmt.Errorf("cannot read encryption-key-file: %w", err)
 	}
 	k, err := ParseKeys(string(textfile.Decode(text)))
 	if err != nil {

@@ -214,7 +214,7 @@ func (b *Bus) SetClusterID(id string) {
 		return
 	}
 	for _, c := range b.openConns() {
-		c.fail(errors.New("reconnecting because this node has joined a cluster"))
+		c.fail(errors.New("closed the connection because this node has just joined a cluster and must repeat the handshake as a member"))
 	}
 }
 

@@ -43,5 +43,5 @@ func FreeName(name string) error {
 		}
 		return nil
 	}
-	return fmt.Errorf("cluster: %s and %s.2 to %s.%d already exist: %w", name, name, name, maxAside, errTooManyAside)
+	return fmt.Errorf("cluster: cannot move old files aside, because all backup names are taken (%s, and %s.2 through %s.%d): %w", name, name, name, maxAside, errTooManyAside)
 }

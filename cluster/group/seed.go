@@ -52,7 +52,7 @@ func (a *applier) applyRest() error {
 		a.move(position{e.Index, e.Term})
 	}
 	if a.at.index == 0 {
-		return errors.New("cannot recover from this replica, because it has no snapshot and no log entries")
+		return errors.New("cannot recover the partition from this replica, because the replica has no snapshot and no log entries")
 	}
 	return nil
 }

@@ -20,7 +20,7 @@ func (s *State) WriteTo(w io.Writer) (int64, error) {
 func Read(r io.Reader) (*State, error) {
 	s := New()
 	if err := json.NewDecoder(r).Decode(s); err != nil {
-		return nil, fmt.Errorf("cluster metadata: snapshot: %w", err)
+		return nil, fmt.Errorf("cluster metadata: cannot decode the snapshot: %w", err)
 	}
 	if s.Format != snapshotFormat {
 		return nil, fmt.Errorf("cluster metadata: the snapshot has format %d, but this binary supports format %d", s.Format, snapshotFormat)

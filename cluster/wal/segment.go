@@ -148,7 +148,7 @@ func (s *segment) keepLost() error {
 	for rest := b; len(rest) > 0; {
 		_, size, err := next(rest)
 		if err != nil {
-			return fmt.Errorf("%w: %s, after a failed fsync: %w", ErrCorrupt, s.path, err)
+			return fmt.Errorf("%w: found an invalid record in %s after a failed fsync: %w", ErrCorrupt, s.path, err)
 		}
 		rest = rest[size:]
 	}

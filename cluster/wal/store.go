@@ -276,7 +276,7 @@ func (s *Store) GetUint64(key []byte) (uint64, error) {
 		return 0, err
 	}
 	if len(b) != 8 {
-		return 0, fmt.Errorf("%w: %q is not a number", ErrCorrupt, key)
+		return 0, fmt.Errorf("%w: the value stored under key %q is not a 64-bit integer", ErrCorrupt, key)
 	}
 	return binary.LittleEndian.Uint64(b), nil
 }

@@ -60,7 +60,7 @@ func (d *Driver) serveConn(c net.Conn, b *Batch, w Workload, takeBatch func() (t
 
 func (d *Driver) roundTrip(c net.Conn, b *Batch, buf []byte) error {
 	if _, err := c.Write(b.Out); err != nil {
-		return fmt.Errorf("send: %w", err)
+		return fmt.Errorf("cannot send a request: %w", err)
 	}
 	for b.Expect > 0 {
 		n, err := c.Read(buf)

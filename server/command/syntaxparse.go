@@ -84,7 +84,7 @@ func (p *syntaxParser) choices(closing string) (choices [][]Arg, repeated bool, 
 		case repeated:
 			return nil, false, errSyntaxRepeat
 		case end != "|":
-			return nil, false, fmt.Errorf("%q where %q was expected", end, closing)
+			return nil, false, fmt.Errorf("found %q in the command syntax, but expected %q", end, closing)
 		}
 	}
 }

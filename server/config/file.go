@@ -82,7 +82,7 @@ func cause(err error) error {
 
 func readAll(r io.Reader) (string, error) {
 	if r == nil {
-		return "", errors.New("no input to read")
+		return "", errors.New("cannot read the configuration, because no input stream was provided")
 	}
 	text, err := io.ReadAll(io.LimitReader(r, maxFileSize+1))
 	if err == nil && len(text) > maxFileSize {

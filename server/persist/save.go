@@ -167,7 +167,7 @@ func (d *Disk) logSaved(sn *Snapshot, done Written, err error) {
 		return
 	}
 	if sn.Original != "" {
-		log.Info("the previous snapshot was written by another program or in standalone mode, so it was renamed instead of being overwritten", "file", sn.Path, "kept", sn.Original)
+		log.Info("kept the previous snapshot under a new name, because it was written by another program or by a standalone node", "file", sn.Path, "kept", sn.Original)
 	}
 	if sn.Part != "" {
 		log.Warn("the snapshot contains only the partitions stored on this node. To capture all keys, use cached backup or run BGSAVE on every node", "file", sn.Path, "part", sn.Part)

@@ -81,6 +81,6 @@ func (r *Reader) end() {
 		return
 	}
 	if _, err := r.in.r.ReadByte(); err != io.EOF {
-		r.in.fail(fmt.Errorf("%w: cannot find the end of the file after the compressed data: %w", ErrFormat, err))
+		r.in.fail(fmt.Errorf("%w: expected the file to end after the compressed data: %w", ErrFormat, err))
 	}
 }

@@ -30,7 +30,7 @@ func newScheme(name string, seed uint64) (*scheme, error) {
 	}
 	p, err := eviction.New(kind, eviction.Options{Seed: seed})
 	if err != nil {
-		return nil, fmt.Errorf("store: policy %q: %w", name, err)
+		return nil, fmt.Errorf("store: cannot create eviction policy %q: %w", name, err)
 	}
 	return &scheme{name: name, kind: kind, volatile: scope == "volatile", ticking: p.NeedsTick(), seed: seed}, nil
 }

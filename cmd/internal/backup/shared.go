@@ -72,7 +72,7 @@ func (s *sharing) functions() error {
 			s.left("function library "+name, "")
 		default:
 			if err := s.target.AskMasters("FUNCTION", "LOAD", "REPLACE", string(code)); err != nil {
-				return fmt.Errorf("function library %s: %w", name, err)
+				return fmt.Errorf("cannot restore function library %s: %w", name, err)
 			}
 		}
 	}
@@ -176,7 +176,7 @@ func (s *sharing) end() error {
 			last = setUser(name, rules)
 		default:
 			if _, err := s.target.Ask(setUser(name, rules)...); err != nil {
-				return fmt.Errorf("user %s: %w", name, err)
+				return fmt.Errorf("cannot restore user %s: %w", name, err)
 			}
 		}
 	}

@@ -135,7 +135,7 @@ func (t *target) password() (string, error) {
 	}
 	text, err := os.ReadFile(t.passwordFile)
 	if err != nil {
-		return "", fmt.Errorf("--password-file: %w", err)
+		return "", fmt.Errorf("cannot read --password-file: %w", err)
 	}
 	password := strings.TrimRight(strings.TrimPrefix(string(text), "\ufeff"), "\r\n")
 	if password == "" {
@@ -164,7 +164,7 @@ func (t *target) tlsConfig(host string) (*tls.Config, error) {
 	if t.authority != "" {
 		pem, err := os.ReadFile(t.authority)
 		if err != nil {
-			return nil, fmt.Errorf("--cacert: %w", err)
+			return nil, fmt.Errorf("cannot read --cacert: %w", err)
 		}
 		if c.RootCAs = x509.NewCertPool(); !c.RootCAs.AppendCertsFromPEM(pem) {
 			return nil, fmt.Errorf("--cacert: %s contains no PEM certificate", t.authority)
@@ -173,7 +173,7 @@ func (t *target) tlsConfig(host string) (*tls.Config, error) {
 	if t.cert != "" {
 		pair, err := tls.LoadX509KeyPair(t.cert, t.key)
 		if err != nil {
-			return nil, fmt.Errorf("--cert and --key: %w", err)
+			return nil, fmt.Errorf("cannot load the client certificate from --cert and --key: %w", err)
 		}
 		c.Certificates = []tls.Certificate{pair}
 	}

@@ -76,7 +76,7 @@ func lives(url string) error {
 	defer answer.Body.Close() //nolint:errcheck // it was only read
 	if answer.StatusCode != http.StatusOK {
 		text, _ := io.ReadAll(io.LimitReader(answer.Body, 1<<10))
-		return fmt.Errorf("%s: %s: %s", url, answer.Status, strings.TrimSpace(string(text)))
+		return fmt.Errorf("health check failed: %s returned %s: %s", url, answer.Status, strings.TrimSpace(string(text)))
 	}
 	return nil
 }

@@ -105,7 +105,7 @@ func (f *follower) dial(context.Context) (net.Conn, error) {
 // Load implements replicate.Follower.
 func (f *follower) Load(_ context.Context, in io.Reader) (db int, err error) {
 	if f.loaded {
-		err = fmt.Errorf("%s cannot resume the broken link. If this happens again, raise its repl-backlog-size and client-output-buffer-limit for replicas", f.shard.node.addr)
+		err = fmt.Errorf("cannot resume replication from %s after the connection broke. If this happens again, raise repl-backlog-size and the replica client-output-buffer-limit on that server", f.shard.node.addr)
 	} else {
 		f.loaded = true
 		err = f.withCopier(func(c *load.Copier) error { return f.copySnapshot(c, in) })

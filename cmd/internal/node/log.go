@@ -35,7 +35,7 @@ func newLogger(cfg *config.Config, std Streams) (logger *slog.Logger, close func
 	if path := cfg.String("logfile"); path != "" {
 		f, err := logqueue.OpenFile(path)
 		if err != nil {
-			return nil, nil, fmt.Errorf("logfile: %w", err)
+			return nil, nil, fmt.Errorf("cannot open the logfile: %w", err)
 		}
 		out, terminal = f, false
 	}

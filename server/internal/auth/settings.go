@@ -51,7 +51,7 @@ func configuredUsers(cfg *config.Config, table *command.Table, keys *atrest.Ring
 			if errors.Is(err, fs.ErrNotExist) {
 				err = fmt.Errorf("%w; create the file (an empty file defines only the default user), or set aclfile to another path", err)
 			}
-			return users, fmt.Errorf("aclfile: %w", err)
+			return users, fmt.Errorf("cannot load the aclfile: %w", err)
 		}
 	}
 	if !users.Default().Rules().Open() {

@@ -33,7 +33,7 @@ func authorities(cfg *config.Config) (*x509.CertPool, error) {
 	if dir := cfg.String("tls-ca-cert-dir"); dir != "" {
 		more, err := filepath.Glob(filepath.Join(dir, "*"))
 		if err != nil {
-			return nil, fmt.Errorf("server: tls-ca-cert-dir: %w", err)
+			return nil, fmt.Errorf("server: cannot read tls-ca-cert-dir: %w", err)
 		}
 		files = append(files, more...)
 	}
@@ -53,7 +53,7 @@ func readPool(setting string, files ...string) (pool *x509.CertPool, found bool,
 	for _, f := range files {
 		pem, err := os.ReadFile(f)
 		if err != nil {
-			return nil, false, fmt.Errorf("server: %s: %w", setting, err)
+			return nil, false, fmt.Errorf("server: cannot read a CA certificate from %s: %w", setting, err)
 		}
 		found = pool.AppendCertsFromPEM(pem) || found
 	}

@@ -17,7 +17,7 @@ func (s *Store) Dial(ctx context.Context, addr string) (net.Conn, error) {
 	if from := s.cfg.String("bind-source-addr"); from != "" {
 		local, err := net.ResolveTCPAddr("tcp", net.JoinHostPort(from, "0"))
 		if err != nil {
-			return nil, fmt.Errorf("server: bind-source-addr: %w", err)
+			return nil, fmt.Errorf("server: cannot resolve bind-source-addr: %w", err)
 		}
 		dialer.LocalAddr = local
 	}

@@ -13,7 +13,7 @@ const (
 	errOlderNodes  = protocol.Error("ERR some cluster nodes do not support FEED FENCE: upgrade all nodes first")
 )
 
-var errDisconnected = errors.New("its connection was closed")
+var errDisconnected = errors.New("the connection of the client that reads the feed was closed")
 
 func errSlowReader(limit int64) error {
 	return fmt.Errorf("the client reads too slowly, so the unsent changes on this node exceed %d bytes "+

@@ -24,14 +24,14 @@ func (d *DB) write(ctx context.Context, tx *sql.Tx, s *Stain) error {
 		SELECT ?, ?, ?, CAST(? AS BIGINT) - CASE id WHEN ? THEN 0 ELSE 3600000 END, id FROM regions RETURNING id, region`,
 		s.Cache, s.Key, strings.Join(s.Tags, " "), time.Now().UnixMilli(), d.region)
 	if err != nil {
-		return fmt.Errorf("database: outbox: %w", err)
+		return fmt.Errorf("database: cannot access the outbox table: %w", err)
 	}
 	defer rows.Close()
 	for rows.Next() {
 		var id int64
 		var region int
 		if err := rows.Scan(&id, &region); err != nil {
-			return fmt.Errorf("database: outbox: %w", err)
+			return fmt.Errorf("database: cannot access the outbox table: %w", err)
 		}
 		if region == d.region {
 			s.ID = id
@@ -73,14 +73,14 @@ func (d *DB) Outbox(ctx context.Context, age time.Duration) (stains []Stain, err
 	rows, err := d.query(forUpkeep(ctx), `SELECT id, cache, key, tags FROM outbox WHERE region = ? AND created <= ? ORDER BY id LIMIT 100`,
 		d.region, time.Now().Add(-age).UnixMilli())
 	if err != nil {
-		return nil, fmt.Errorf("database: outbox: %w", err)
+		return nil, fmt.Errorf("database: cannot access the outbox table: %w", err)
 	}
 	defer rows.Close()
 	for rows.Next() {
 		var s Stain
 		var tags string
 		if err := rows.Scan(&s.ID, &s.Cache, &s.Key, &tags); err != nil {
-			return nil, fmt.Errorf("database: outbox: %w", err)
+			return nil, fmt.Errorf("database: cannot access the outbox table: %w", err)
 		}
 		s.Tags = words(tags)
 		stains = append(stains, s)

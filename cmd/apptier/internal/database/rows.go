@@ -123,13 +123,13 @@ func (d *DB) Search(ctx context.Context, text string, skip, count int) ([]Card, 
 func (d *DB) cards(ctx context.Context, q string, args ...any) (cards []Card, err error) {
 	rows, err := d.query(ctx, q, args...)
 	if err != nil {
-		return nil, fmt.Errorf("database: cards: %w", err)
+		return nil, fmt.Errorf("database: cannot read photo cards: %w", err)
 	}
 	defer rows.Close()
 	for rows.Next() {
 		var c Card
 		if err := rows.Scan(c.fields()...); err != nil {
-			return nil, fmt.Errorf("database: cards: %w", err)
+			return nil, fmt.Errorf("database: cannot read photo cards: %w", err)
 		}
 		cards = append(cards, c)
 	}
@@ -159,14 +159,14 @@ func (d *DB) Artists(ctx context.Context, count int) (users []User, err error) {
 	rows, err := d.query(ctx, `SELECT u.id, u.handle, u.name, u.city, u.bio, u.hue, u.joined
 		FROM users u ORDER BY (SELECT count(*) FROM photos WHERE artist = u.id) DESC, u.id LIMIT ?`, count)
 	if err != nil {
-		return nil, fmt.Errorf("database: artists: %w", err)
+		return nil, fmt.Errorf("database: cannot read artists: %w", err)
 	}
 	defer rows.Close()
 	for rows.Next() {
 		var u User
 		var joined int64
 		if err := rows.Scan(&u.ID, &u.Handle, &u.Name, &u.City, &u.Bio, &u.Hue, &joined); err != nil {
-			return nil, fmt.Errorf("database: artists: %w", err)
+			return nil, fmt.Errorf("database: cannot read artists: %w", err)
 		}
 		u.Joined = millis(joined)
 		users = append(users, u)
@@ -200,14 +200,14 @@ func (d *DB) Orders(ctx context.Context, buyer int64, count int) (orders []Order
 		FROM orders o JOIN photos p ON p.id = o.photo JOIN users u ON u.id = p.artist
 		WHERE o.buyer = ? ORDER BY o.created DESC, o.id DESC LIMIT ?`, buyer, count)
 	if err != nil {
-		return nil, fmt.Errorf("database: orders: %w", err)
+		return nil, fmt.Errorf("database: cannot read orders: %w", err)
 	}
 	defer rows.Close()
 	for rows.Next() {
 		var o Order
 		var when int64
 		if err := rows.Scan(append([]any{&o.ID, &o.Price, &when}, o.Card.fields()...)...); err != nil {
-			return nil, fmt.Errorf("database: orders: %w", err)
+			return nil, fmt.Errorf("database: cannot read orders: %w", err)
 		}
 		o.When = millis(when)
 		orders = append(orders, o)
@@ -219,14 +219,14 @@ func (d *DB) Orders(ctx context.Context, buyer int64, count int) (orders []Order
 func (d *DB) BestSellers(ctx context.Context, count int) (sold map[int64]int64, err error) {
 	rows, err := d.query(ctx, `SELECT id, sold FROM photos WHERE sold > 0 ORDER BY sold DESC LIMIT ?`, count)
 	if err != nil {
-		return nil, fmt.Errorf("database: best sellers: %w", err)
+		return nil, fmt.Errorf("database: cannot read best sellers: %w", err)
 	}
 	defer rows.Close()
 	sold = map[int64]int64{}
 	for rows.Next() {
 		var id, n int64
 		if err := rows.Scan(&id, &n); err != nil {
-			return nil, fmt.Errorf("database: best sellers: %w", err)
+			return nil, fmt.Errorf("database: cannot read best sellers: %w", err)
 		}
 		sold[id] = n
 	}

@@ -364,7 +364,7 @@ func (f *Front) look(ctx context.Context, c *http.Client) {
 func (f *Front) check(ctx context.Context, c *http.Client, u *upstream) {
 	healthy := ask(ctx, c, "http://"+u.addr+"/internal/health")
 	if u.healthy.Swap(healthy) != healthy {
-		f.log.Info("web server", "addr", u.addr, "healthy", healthy)
+		f.log.Info("the health of a web server changed", "addr", u.addr, "healthy", healthy)
 	}
 }
 

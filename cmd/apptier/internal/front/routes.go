@@ -21,14 +21,14 @@ type Region struct {
 func WriteRoutes(file string, regions []Region) error {
 	b, err := json.MarshalIndent(regions, "", "  ")
 	if err != nil {
-		return fmt.Errorf("front: routes: %w", err)
+		return fmt.Errorf("front: cannot write the routes file: %w", err)
 	}
 	next := file + ".new"
 	if err := os.WriteFile(next, b, 0o600); err != nil {
-		return fmt.Errorf("front: routes: %w", err)
+		return fmt.Errorf("front: cannot write the routes file: %w", err)
 	}
 	if err := os.Rename(next, file); err != nil {
-		return fmt.Errorf("front: routes: %w", err)
+		return fmt.Errorf("front: cannot write the routes file: %w", err)
 	}
 	return nil
 }

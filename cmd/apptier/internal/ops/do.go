@@ -143,7 +143,7 @@ func (s *Server) setPolicy(ctx context.Context, name string) error {
 		}
 	}
 	if !taken { // a node that is down hears of it from the others when it is back
-		return fmt.Errorf("ops: policy: %w", failed)
+		return fmt.Errorf("ops: cannot set the eviction policy: %w", failed)
 	}
 	return nil
 }

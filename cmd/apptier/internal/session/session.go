@@ -70,7 +70,7 @@ func (s *Store) Begin(ctx context.Context, v Session, old string) (token string,
 	rand.Read(raw) //nolint:errcheck // it never fails
 	token = base64.RawURLEncoding.EncodeToString(raw)
 	if err := s.store(ctx, token, v); err != nil {
-		return "", fmt.Errorf("session: begin: %w", err)
+		return "", fmt.Errorf("session: cannot create the session: %w", err)
 	}
 	if old != "" {
 		if err := s.End(ctx, old); err != nil {
@@ -165,7 +165,7 @@ func (s *Store) End(ctx context.Context, token string) error {
 		return err
 	})
 	if err != nil {
-		return fmt.Errorf("session: end: %w", err)
+		return fmt.Errorf("session: cannot delete the session: %w", err)
 	}
 	return nil
 }

@@ -144,7 +144,7 @@ func (s *Stack) place() (err error) {
 		err = os.WriteFile(key, []byte(rand.Text()), 0o600)
 	}
 	if err != nil {
-		return fmt.Errorf("stack: directory: %w", err)
+		return fmt.Errorf("stack: cannot create the directory: %w", err)
 	}
 	return nil
 }
