@@ -1,12 +1,17 @@
 package heap
 
+import "slices"
+
 // Marks is a set of the handles of one heap that were given out before a moment.
-// Those given out later for the first time are in it by rule. A page of it is made
-// when the first of its handles is added, so that a set of few costs little, and an empty
-// one nothing.
+// Those given out later for the first time are in it by rule. A small set allocates
+// nothing. A larger set allocates each page when the first of its handles is added.
 type Marks struct {
 	pages []*marksPage
 	limit uint32 // handles from here on are later
+
+	// few[:count] holds the handles while pages is nil, because most savepoints change only a few keys.
+	count uint32
+	few   [8]uint32
 }
 
 // marksPage is a bit for each of pageHandles handles.
@@ -23,6 +28,20 @@ func (m *Marks) Set(n uint32) {
 	if n >= m.limit {
 		return
 	}
+	if m.pages == nil {
+		if int(m.count) < len(m.few) {
+			m.few[m.count] = n
+			m.count++
+			return
+		}
+		for _, earlier := range m.few {
+			m.setBit(earlier)
+		}
+	}
+	m.setBit(n)
+}
+
+func (m *Marks) setBit(n uint32) {
 	if more := int(n/pageHandles) + 1 - len(m.pages); more > 0 {
 		m.pages = append(m.pages, make([]*marksPage, more)...)
 	}
@@ -37,6 +56,9 @@ func (m *Marks) Set(n uint32) {
 func (m *Marks) Has(n uint32) bool {
 	if n >= m.limit {
 		return true
+	}
+	if m.pages == nil {
+		return slices.Contains(m.few[:m.count], n)
 	}
 	i := int(n / pageHandles)
 	if i >= len(m.pages) {
