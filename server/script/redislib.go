@@ -204,7 +204,7 @@ func (vm *VM) errorReply(l *lua.State) int {
 // the code if there is another.
 func errorText(s string) string {
 	s = strings.TrimPrefix(s, "-")
-	s = strings.NewReplacer("\r", " ", "\n", " ").Replace(s)
+	s = oneLine(s)
 	if !strings.Contains(s, " ") {
 		return code + s
 	}

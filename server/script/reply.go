@@ -296,8 +296,10 @@ func (w *resultWriter) table(t *lua.Table, depth int) {
 
 // oneLine keeps a status or error from ending its line.
 func oneLine(s string) string {
-	return strings.NewReplacer("\r", " ", "\n", " ").Replace(s)
+	return lineBreaks.Replace(s)
 }
+
+var lineBreaks = strings.NewReplacer("\r", " ", "\n", " ")
 
 func (w *resultWriter) array(t *lua.Table, depth int) {
 	n := 0
