@@ -243,7 +243,13 @@ func (tx *Tx) TouchesOtherKeys(cmd *command.Command, args [][]byte) bool {
 		b.Wide, b.Undeclared = true, true
 		return !b.AllowWide
 	}
-	for _, key := range cmd.KeysOf(args, nil) {
+	var keys [][]byte
+	if i := cmd.OneKey(); i > 0 {
+		keys = args[i : i+1]
+	} else {
+		keys = cmd.KeysOf(args, nil)
+	}
+	for _, key := range keys {
 		if !within(key) {
 			tx.touch(key)
 			return true

@@ -292,11 +292,14 @@ func (l *Log) takeTurn(p int, x *exclusiveRun) error {
 		b.Flags |= wire.FlagMemory
 	}
 	b.done = func(_ *batch, err error) { done <- err }
+	pt.enqueue(b, true)
 	var late <-chan time.Time
-	if x.participant != nil {
-		late = time.After(x.participant.patience())
+	if len(came) == 0 { // otherwise the run starts immediately, and awaitTurn starts the next round
+		l.groupCommit.soon()
+		if x.participant != nil {
+			late = time.After(x.participant.patience())
+		}
 	}
-	pt.enqueue(b, false)
 	err := pt.awaitTurn(b, came, done, late)
 	switch {
 	case t.OverBudget != nil:

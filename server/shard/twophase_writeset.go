@@ -20,8 +20,9 @@ const maxWriteSet = 1 << 17
 // writeSet is the set of keys that a cross-partition transaction has changed in one partition.
 // Unlike a keyFilter, it stays selective with many thousands of keys.
 type writeSet struct {
-	effects *[]byte // guarded by applyMu; of the transaction, while it runs
-	scanned int     // guarded by applyMu; bytes of effects that are in hashes
+	effects *[]byte   // guarded by applyMu; of the transaction, while it runs
+	scanned int       // guarded by applyMu; bytes of effects that are in hashes
+	scratch [4]uint64 // guarded by applyMu; backs the new hashes of a small update
 
 	hashes map[uint64]struct{} // guarded by the partition's mu
 	all    bool                // guarded by the partition's mu; any key may have changed
@@ -35,7 +36,8 @@ func (h *keyHashes) add(cmd *command.Command, args [][]byte) bool {
 	if !namesItsKeys(cmd) || cmd.Apart != nil {
 		return false
 	}
-	for _, key := range cmd.KeysOf(args, nil) {
+	var room [4][]byte
+	for _, key := range cmd.KeysOf(args, room[:0]) {
 		*h = append(*h, xxhash.Sum64(key))
 	}
 	return true
@@ -55,7 +57,7 @@ func hashesOfBatch(table *command.Table, b *batch) (hashes keyHashes) {
 
 // updateWriteSet adds the transaction's new effects to its write set. It must be called with applyMu held.
 func (pt *partition) updateWriteSet(w *writeSet) {
-	var added keyHashes
+	added := keyHashes(w.scratch[:0])
 	// An older coordinator would publish without calling blockReads.
 	named := pt.log.cluster.Feature() >= meta.FeatureRelease6 && eachEffect(pt.log.o.Table, (*w.effects)[w.scanned:], added.add)
 	w.scanned = len(*w.effects)
