@@ -22,6 +22,7 @@ const (
 	lastIDName = "~LASTID"
 	readName   = "~READ"
 	sizeName   = "~SIZE"
+	storeName  = "~STORE"
 	writeName  = "~WRITE"
 )
 
@@ -45,6 +46,12 @@ var own = []command.Command{
 	{
 		Name: sizeName, Group: "generic", Syntax: "key [key ...]",
 		Flags: command.Read, Keys: keysFrom(1, command.RO), Run: storedSize,
+	},
+	{
+		Name: storeName, Group: "generic", Syntax: "destination limit numkeys key [key ...] command [arg ...]",
+		Flags: command.Write, Run: storeResult,
+		Keys: append(keyAt(1, command.OW|command.Update),
+			command.KeySpec{Flags: command.RO | command.Access, Index: 3, Counted: true, First: 1, Step: 1}),
 	},
 	{
 		Name: writeName, Group: "generic", Syntax: "key value class event [class event ...]",

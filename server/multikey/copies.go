@@ -31,6 +31,9 @@ func (c *call) runOnCopiesIn(to int) {
 	if c.moves { // any value that can be stored can be moved
 		limit = min(c.limit, max(c.Budget.Limit(copiesOfValue)-c.Budget.Room.Moved, largeCopy))
 	}
+	if c.storeInPlace(read, limit) {
+		return
+	}
 	left := limit
 	err := c.copySources(home, read, &left)
 	if err == nil && c.Cmd.Beyond != nil {
@@ -172,7 +175,7 @@ func errorReply(err protocol.Error) []byte { return []byte("-" + err + "\r\n") }
 // isTooLong reports whether reply is the error of ~READ for values above its limit.
 func isTooLong(reply []byte) bool { return string(reply) == string(errorReply(errTooLong)) }
 
-// place puts a copy of a value into the runner's keyspace. A large value that is only moved stays
+// place puts a copy of a value into the runner's keyspace. A value that is only moved stays
 // packed, unless the command needs its size to decide whether it fits.
 func (c *call) place(db int, key, packed []byte) {
 	if c.staysPacked(packed) {

@@ -21,6 +21,9 @@ import (
 // Step runs a call whose keys lie in one partition, and returns its reply in the protocol of the
 // client. An error reply begins with '-'. After one that says that the transaction is over, further
 // steps do nothing and return it again.
+//
+// Only ~STORE has keys in several partitions. It returns protocol.ErrCrossSlot, and does nothing, unless
+// all of them can be used in place.
 type Step func(db int, args ...[]byte) (reply []byte)
 
 // Runner runs calls. It has a keyspace of its own for what it needs of their values. Not safe

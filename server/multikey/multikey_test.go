@@ -37,7 +37,8 @@ type node struct {
 	steps  int
 	copied int // bytes that steps replied
 
-	makeRoom func(valueBytes int64)
+	makeRoom  func(valueBytes int64)
+	oneLeader bool // ~STORE is available
 
 	charged, mostCharged int64
 	log                  [][]byte
@@ -132,7 +133,10 @@ func (n *node) step(db int, args ...[]byte) []byte {
 			n.t.Fatalf("step %q: %v", args, err)
 		}
 	}
-	if keys := cmd.KeysOf(args, nil); len(keys) == 0 || apart(keys) {
+	if cmd.Name == storeName && !n.oneLeader {
+		return errorReply(protocol.ErrCrossSlot)
+	}
+	if keys := cmd.KeysOf(args, nil); len(keys) == 0 || apart(keys) != (cmd.Name == storeName) {
 		n.t.Errorf("step %q has keys of several partitions, or none", args)
 	}
 	var out protocol.Writer
@@ -335,18 +339,19 @@ func fill(r *rand.Rand, template string) string {
 // compares replies, events and what keys hold: also on a third node, which gets what a log keeps.
 func TestCommandsInPartsDoWhatTheyDoOnOneKeyspace(t *testing.T) {
 	t.Parallel()
-	for seed := range suite.Rounds(1, 100) {
-		compareRuns(t, uint64(seed))
+	for seed := range suite.Rounds(2, 100) {
+		compareRuns(t, uint64(seed), seed%2 == 1)
 		if t.Failed() {
 			t.Fatalf("seed %d", seed)
 		}
 	}
 }
 
-func compareRuns(t *testing.T, seed uint64) {
+func compareRuns(t *testing.T, seed uint64, oneLeader bool) {
 	r := rand.New(rand.NewPCG(seed, 0))
 	together, parts, follower := newNode(t, store.Options{Seed: 1}), newPartitioned(t), newNode(t, store.Options{Seed: 3})
 	parts.e.Exclusive(func() { parts.e.AddJournal(parts) })
+	parts.oneLeader = oneLeader
 	var history []string
 	for i := range 400 {
 		line := fill(r, templates[r.IntN(len(templates))])

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/cachedserver/cached/protocol"
+	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/store"
 	"github.com/cachedserver/cached/server/value"
 )
@@ -17,7 +18,11 @@ import (
 
 const (
 	// smallCopy is how many bytes of one partition are copied without considering probes.
-	smallCopy = 128 << 10
+	// Below this size, the additional round trips cost more than the copy.
+	smallCopy = 16 << 10
+	// Up to mediumCopy bytes are copied unless they exceed probeCost times the size of the driver.
+	mediumCopy = 128 << 10
+	probeCost  = 16
 	// probeStep is how many members one step asks for.
 	probeStep = 2048
 )
@@ -30,34 +35,68 @@ type operand struct {
 }
 
 // intersects reports whether the command is SINTER, ZINTER or a variant of them.
-func (c *call) intersects() bool { return strings.HasPrefix(c.Cmd.Name[1:], "INTER") }
+func intersects(cmd *command.Command) bool { return strings.HasPrefix(cmd.Name[1:], "INTER") }
 
 // subtracts reports whether the command is SDIFF, ZDIFF or a variant of them.
-func (c *call) subtracts() bool { return strings.HasPrefix(c.Cmd.Name[1:], "DIFF") }
+func subtracts(cmd *command.Command) bool { return strings.HasPrefix(cmd.Name[1:], "DIFF") }
 
 // copySources copies as much of the keys as the command needs.
 func (c *call) copySources(db int, keys [][]byte, left *int64) (err []byte) {
-	if !c.intersects() && !c.subtracts() {
+	if len(keys) == 0 || !intersects(c.Cmd) && !subtracts(c.Cmd) {
 		return c.copyValues(db, keys, tellMisses, left)
 	}
-	pending := map[string]bool{}
-	err = c.byPartition(keys, func(keys [][]byte) []byte {
-		given := min(*left, smallCopy)
-		rest := given
-		err := c.copyValues(db, keys, tellMisses, &rest)
-		if *left -= given - rest; err == nil {
-			return nil
-		}
-		// The values are too large. Any other error recurs in the next step.
-		for _, key := range keys {
-			pending[string(key)] = true
-		}
+	pending := c.copySmall(db, keys, left)
+	if len(pending) == 0 {
 		return nil
-	})
-	if err != nil || len(pending) == 0 {
-		return err
 	}
 	return c.copyLarge(db, keys, pending, left)
+}
+
+// copySmall copies the operands that are cheaper to copy than to probe, and returns the others.
+func (c *call) copySmall(db int, keys [][]byte, left *int64) (pending map[string]bool) {
+	var groups [][][]byte
+	c.byPartition(keys, func(group [][]byte) []byte {
+		groups = append(groups, group)
+		return nil
+	})
+	worthCopying := int64(mediumCopy) // shrinks when a small driver is found
+	copyWithin := func(limit int64, group ...[]byte) bool {
+		given := min(*left, limit)
+		rest := given
+		if c.copyValues(db, group, tellMisses, &rest) != nil {
+			return false // the values are too large, or the error recurs in the next step
+		}
+		*left -= given - rest
+		for _, key := range group {
+			if intersects(c.Cmd) || string(key) == string(keys[0]) {
+				worthCopying = min(worthCopying, max(smallCopy, probeCost*sizeOf(c.db, key)))
+			}
+		}
+		return true
+	}
+	// Any later key may be a small driver, so only the last one gets the full limit immediately.
+	var postponed [][]byte
+	pending = map[string]bool{}
+	for i, group := range groups {
+		if len(group) > 1 && copyWithin(smallCopy, group...) {
+			continue
+		}
+		for j, key := range group {
+			if i < len(groups)-1 || j < len(group)-1 {
+				if !copyWithin(smallCopy, key) {
+					postponed = append(postponed, key)
+				}
+			} else if !copyWithin(worthCopying, key) {
+				pending[string(key)] = true
+			}
+		}
+	}
+	for _, key := range postponed {
+		if worthCopying == smallCopy || !copyWithin(worthCopying, key) {
+			pending[string(key)] = true
+		}
+	}
+	return pending
 }
 
 // copyLarge copies or probes the pending keys.
@@ -68,7 +107,7 @@ func (c *call) copyLarge(db int, keys [][]byte, pending map[string]bool, left *i
 	}
 	driver := operands[0]
 	slices.SortStableFunc(operands, func(a, b operand) int { return cmp.Compare(a.members, b.members) })
-	if c.intersects() {
+	if intersects(c.Cmd) {
 		driver = operands[0]
 	}
 	// Scores are added in the order of the operands' sizes, so partial copies keep that order:

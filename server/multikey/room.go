@@ -1,6 +1,9 @@
 package multikey
 
 import (
+	"cmp"
+	"math"
+
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/store"
 )
@@ -14,11 +17,17 @@ const largeCopy = 2 << 20
 func storedSize(c *command.Call) {
 	var size int64
 	for _, key := range c.Args[1:] {
-		if v, found := c.DB.Peek(key); found {
-			size += v.Size()
-		}
+		size += sizeOf(c.DB, key)
 	}
 	c.Out.Int(size)
+}
+
+// sizeOf returns the stored size of a key's value, or 0 if the key does not exist.
+func sizeOf(db *store.DB, key []byte) int64 {
+	if v, found := db.Peek(key); found {
+		return v.Size()
+	}
+	return 0
 }
 
 // largeSize returns the total size of a command's sources, or 0 if no memory is freed for them.
@@ -85,10 +94,10 @@ func (c *call) declinedMove(from, to int) []byte {
 // staysPacked reports whether a value can be passed on to its destination without being unpacked.
 func (c *call) staysPacked(packed []byte) bool {
 	switch {
-	case !c.moves || len(packed) < store.PinMin || packed[0] == formLeased:
+	case !c.moves || packed[0] == formLeased:
 		return false
 	case packed[0] == formDump:
-		return c.movedSize > 0 && c.canStore(c.movedSize)
+		return c.canStore(cmp.Or(c.movedSize, math.MaxInt64)) // an unmeasured value may have any size
 	}
-	return c.canStore(int64(len(packed)))
+	return len(packed) >= store.PinMin && c.canStore(int64(len(packed)))
 }

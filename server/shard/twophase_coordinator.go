@@ -339,7 +339,7 @@ func (co *coordinator) runApart(tx *engine.Tx, c *engine.Call) {
 	c.Out.Error(SeveralSlots(protocol.ErrCrossSlot, true))
 }
 
-// stepOf returns the function that runs the single-partition steps of a command.
+// stepOf returns the function that runs the steps of a command, each in the partition of its first key.
 func (co *coordinator) stepOf(tx *engine.Tx, c *engine.Call) engine.Step {
 	l := co.log
 	return func(db int, args ...[]byte) []byte {
@@ -353,7 +353,13 @@ func (co *coordinator) stepOf(tx *engine.Tx, c *engine.Call) engine.Step {
 		if len(keys) == 0 {
 			return errorReply(protocol.ErrCrossSlot)
 		}
-		changes, reply := co.runIn(tx, l.partOf(keys[0]), x)
+		var changes int
+		var reply []byte
+		if p := l.partOf(keys[0]); slices.ContainsFunc(keys[1:], func(key []byte) bool { return l.partOf(key) != p }) {
+			changes, reply = co.storeInPlace(tx, l.partitionsOf(keys), p, x)
+		} else {
+			changes, reply = co.runIn(tx, p, x)
+		}
 		c.Changes += changes
 		return reply
 	}

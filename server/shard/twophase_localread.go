@@ -1,15 +1,20 @@
 package shard
 
 import (
+	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/shard/wire"
 )
 
-// A read such as SINTER uses its operands in place if this node leads all their partitions.
+// A command such as SINTER or SINTERSTORE reads its operands in place if this node leads all their partitions.
 
 // isPlainRead reports whether a command changes nothing, never blocks and reads only the keys that it names.
 func isPlainRead(cmd *command.Command) bool {
-	const others = command.Write | command.MayReplicate | command.Blocking
+	others := command.Write | command.Blocking
+	if cmd.Name != "PFCOUNT" { // it has the flag as in Redis, but never caches its result in the key
+		others |= command.MayReplicate
+	}
 	return cmd.Is(command.Read) && cmd.Flags&others == 0 && cmd.Apart == nil && namesItsKeys(cmd)
 }
 
@@ -25,6 +30,7 @@ func (l *Log) ReadLocal(c *engine.Call) (done bool) {
 	c.Keys = c.Cmd.KeysOf(c.Args, c.Keys[:0])
 	list, gates, now := l.partitionsOf(c.Keys), make([]uint64, 0, 16), c.Now
 	defer func() { c.Now = now }()
+	var latest int64
 	for _, p := range list {
 		pt := &l.parts[p]
 		if !pt.leads.Load() || !l.cluster.Readable(p) {
@@ -34,7 +40,11 @@ func (l *Log) ReadLocal(c *engine.Call) (done bool) {
 		if !admitted {
 			return false
 		}
-		gates, c.Now = append(gates, gate), max(c.Now, pt.now())
+		gates, latest = append(gates, gate), max(latest, pt.latestTime())
+	}
+	// Adopting the clock of a partition that is ahead would expire keys of the others early.
+	if c.Now = max(c.Now, nowMs()); latest > c.Now {
+		return false
 	}
 	mark, budget := c.Out.Mark(), c.Budget
 	c.DB.BeginLookups()
@@ -63,14 +73,26 @@ func (l *Log) countLocalRead(c *engine.Call, list []int) {
 	l.countLinks(list[0], others, 1)
 }
 
-// readInPlace runs a transaction's read of several local partitions, and reports whether it did. The
-// partitions must have the same time, so that all calls agree on which keys have expired.
+// readInPlace runs a transaction's read of several local partitions, and reports whether it did.
 func (co *coordinator) readInPlace(tx *engine.Tx, c *engine.Call) bool {
-	if !isPlainRead(c.Cmd) {
-		return false
+	return isPlainRead(c.Cmd) && co.withOperands(co.log.partitionsOf(c.Keys), co.id.Home, c.Now, func() { tx.RunHere(c) })
+}
+
+// storeInPlace runs a step that changes only partition target, and reads the other listed partitions.
+// It replies with protocol.ErrCrossSlot unless all of them are local.
+func (co *coordinator) storeInPlace(tx *engine.Tx, list []int, target int, x wire.TxCall) (changes int, reply []byte) {
+	if !co.withOperands(list, target, co.batch.Now, func() { changes, reply = co.runIn(tx, target, x) }) {
+		return 0, errorReply(protocol.ErrCrossSlot)
 	}
+	return changes, reply
+}
+
+// withOperands calls run while the listed partitions cannot be rolled back, and reports whether it did.
+// run must enter partition target itself. All partitions must be local and have the time now, so that
+// all calls agree on which keys have expired.
+func (co *coordinator) withOperands(list []int, target int, now int64, run func()) bool {
 	var others []*participant
-	for _, p := range co.log.partitionsOf(c.Keys) {
+	for _, p := range list {
 		if p == co.id.Home {
 			continue
 		}
@@ -84,11 +106,16 @@ func (co *coordinator) readInPlace(tx *engine.Tx, c *engine.Call) bool {
 		if !co.enter(x) {
 			return false
 		}
-		defer x.leave()
-		if x.batch.Now != c.Now {
+		sameTime := x.batch.Now == now
+		if x.p == target {
+			x.leave()
+		} else {
+			defer x.leave()
+		}
+		if !sameTime {
 			return false
 		}
 	}
-	tx.RunHere(c)
+	run()
 	return true
 }
