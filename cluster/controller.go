@@ -260,7 +260,7 @@ func (c *controller) order(s meta.Step) {
 	n.log.Debug("order", "do", s.Action.String(), "partition", s.Partition, "replica", s.Replica.Node,
 		"generation", s.Replica.Generation, "to", s.Leader, "why", s.Why)
 	done := func(err error) { c.orderDone(s, err) }
-	o := order{Action: s.Action, Partition: s.Partition, Epoch: s.Epoch, Config: s.Config, Replica: s.Replica, ForTraffic: s.ForTraffic}
+	o := order{Action: s.Action, Partition: s.Partition, Epoch: s.Epoch, Config: s.Config, Replica: s.Replica, Optional: s.Optional}
 	if s.Leader == n.me.Node {
 		go n.execute(o, done)
 		return

@@ -20,7 +20,7 @@ type order struct {
 	Config    uint64       `json:"config"`
 	Replica   meta.Replica `json:"replica"`
 
-	ForTraffic bool `json:"for_traffic,omitempty"` // see meta.Step
+	Optional bool `json:"optional,omitempty"` // see meta.Step
 }
 
 type orderAnswer struct {
@@ -78,7 +78,7 @@ func (r *replica) step(ctx context.Context, o order) (err error) {
 	case meta.Expel:
 		_, err = r.removeServer(ctx, o)
 	case meta.Transfer:
-		if o.ForTraffic && r.node.streaming() { // it began after the last report
+		if o.Optional && r.node.streaming() { // it began after the last report
 			return errStreaming
 		}
 		err = r.group.TransferLeadership(ctx, id)

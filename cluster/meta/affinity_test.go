@@ -148,6 +148,18 @@ func TestLeadersSpreadAgain(t *testing.T) {
 	}
 }
 
+func TestBalancingWaitsWhileStreaming(t *testing.T) {
+	l := newTrafficLab(t, 3, 16)
+	for p := range l.seen.Partitions {
+		l.seen.Partitions[p].Leader = "n0"
+	}
+	l.seen.Streaming = true
+	l.wantStable(20, nil)
+	l.seen.Streaming = false
+	l.run(20, nil)
+	l.wantLeads("n0", 5, 6)
+}
+
 func TestTrafficDoesNotMoveLeadersWhileStreaming(t *testing.T) {
 	l := newTrafficLab(t, 3, 16)
 	l.seen.Streaming = true

@@ -77,7 +77,7 @@ func (pl *planner) balanceLeaders() {
 		led[to.Node]++
 		given++
 		pl.steps = append(pl.steps, Step{Action: Transfer, Partition: p, Epoch: part.Epoch, Leader: g.Leader,
-			Config: g.Config, Replica: *to, Why: why, ForTraffic: forTraffic})
+			Config: g.Config, Replica: *to, Why: why, Optional: pl.mayLead(g.Leader)})
 	}
 }
 
@@ -87,9 +87,12 @@ func (v *view) nextLeader(led map[NodeID]int, counted bool) (to *Replica, forTra
 	if !v.mayLead(leader) {
 		return v.lighter(led), false
 	}
+	if v.seen.Streaming {
+		return nil, false
+	}
 	if v.p < len(v.seen.Affinities) {
 		if node := v.seen.Affinities[v.p].Preferred(leader); node != "" {
-			if to = v.part.Find(node); to == nil || !v.canTakeOver(to) || v.taking[node] > 0 || v.seen.Streaming {
+			if to = v.part.Find(node); to == nil || !v.canTakeOver(to) || v.taking[node] > 0 {
 				return nil, false
 			}
 			return to, true

@@ -21,7 +21,7 @@ type Observations struct {
 
 	Traffic       map[NodeID]*Traffic // from recent reports
 	IgnoreTraffic bool                // a node is configured to keep leaders spread
-	Streaming     bool                // a change feed or a backup is open, so traffic must not move leaders
+	Streaming     bool                // a change feed or a backup is open, so optional transfers must wait
 	Affinities    []Affinity          // by partition, or nil; see FollowTraffic
 
 	// Waits, if it is not nil, is told of a copy that is caught up and yet gets no vote, and
@@ -104,7 +104,7 @@ type Step struct {
 	Replica   Replica
 	Why       string
 
-	ForTraffic bool // the Transfer only serves to follow the traffic
+	Optional bool // the Transfer only improves performance, so it can wait for a feed or backup
 }
 
 // Bounds of what goes on at once.
