@@ -364,7 +364,7 @@ func check(root, line string) error {
 			return fmt.Errorf("%w: %s", err, out)
 		}
 	case name == "go" && slices.Contains([]string{"build", "install", "run", "test"}, w[1]):
-		return checkPackages(root, w[2:])
+		return checkPackages(root, w[1:])
 	case name == "go" && w[1] == "mod":
 	default:
 		return fmt.Errorf("%s is no program that this test knows", w[0])
@@ -384,7 +384,7 @@ func checkPackages(root string, args []string) error {
 		}
 	}
 	i := slices.Index(args, "-run")
-	if i < 0 {
+	if i < 0 || args[0] != "test" {
 		return nil
 	}
 	sources, err := filepath.Glob(filepath.Join(root, dir, "*_test.go"))
