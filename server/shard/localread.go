@@ -29,7 +29,7 @@ func (l *Log) readUnsplit(f *inflight, c *engine.Call) (done bool) {
 		return false
 	}
 	gates, ok := l.appendOpenGates(make([]gateState, 0, 16), f, c)
-	// Waiting for a stripe could deadlock with a transaction, which locks partitions in its own order.
+	// Waiting for one busy stripe would also block the clients of the stripes that are already locked.
 	if !ok || !c.DB.TryLockKeys(c.Keys) {
 		return false
 	}
