@@ -1,13 +1,10 @@
 package ring
 
-import (
-	"cmp"
-	"slices"
-)
+import "slices"
 
-// level moves copies from the most to the least loaded nodes until no two that
-// may exchange differ by more than one. A move makes no zone more crowded. It
-// ends, since each move makes the sum of the squared loads smaller.
+// level moves copies from the most to the least loaded nodes while shouldMove
+// allows it. A move makes no zone more crowded. The loop ends, because each move
+// lowers the higher load of the two nodes.
 func (pl *placement) level() {
 	for pl.levelOnce() {
 	}
@@ -35,7 +32,7 @@ func (pl *placement) levelOnce() (moved bool) {
 func (pl *placement) lightest(stuck []bool) int {
 	best := -1
 	for n := range pl.nodes {
-		if !stuck[n] && (best < 0 || len(pl.carried[n]) < len(pl.carried[best])) {
+		if !stuck[n] && (best < 0 || pl.hasMoreRoom(n, best)) {
 			best = n
 		}
 	}
@@ -46,12 +43,12 @@ func (pl *placement) lightest(stuck []bool) int {
 func (pl *placement) relieve(taker int) bool {
 	var givers []int
 	for n := range pl.nodes {
-		if len(pl.carried[n]) > len(pl.carried[taker])+1 {
+		if pl.shouldMove(n, taker) {
 			givers = append(givers, n)
 		}
 	}
 	slices.SortStableFunc(givers, func(a, b int) int {
-		return cmp.Compare(len(pl.carried[b]), len(pl.carried[a]))
+		return pl.load(b).compare(pl.load(a))
 	})
 	for _, giver := range givers {
 		if p := pl.gift(giver, taker); p >= 0 {

@@ -1,5 +1,5 @@
 // Package ring says which nodes carry which partition: consistent hashing with
-// virtual nodes, bounded load and zones.
+// virtual nodes, bounded load, weights and zones.
 //
 // Place begins with what is: copies stay where they are as long as their node
 // is a member, no zone is crowded without need and no node carries more than
@@ -24,6 +24,9 @@ type NodeID = string
 type Node struct {
 	ID   NodeID
 	Zone string // copies of a partition go to different zones, where there are enough
+
+	// Weight is the node's usable memory. 0 means unknown, and counts as the smallest known weight.
+	Weight int64
 }
 
 // pointsPerNode is the number of virtual nodes: enough that the neighbours of
@@ -41,9 +44,9 @@ type placement struct {
 	zone    []int  // of each node
 	zones   int
 	table   [][]int // partition -> nodes
-	carried [][]int // node -> partitions; len = its load
+	carried [][]int // node -> partitions
 	points  []point // sorted
-	bound   int     // load up to which the walk fills a node: floor(copies / nodes); the rest goes to the lightest
+	share   []int   // replica count up to which the walk fills each node; the rest goes to the lightest
 }
 
 // Place returns for each partition the nodes that shall carry it, min(replicas,
@@ -73,8 +76,8 @@ func newPlacement(partitions, replicas int, nodes []Node) *placement {
 		table:   make([][]int, partitions),
 		carried: make([][]int, len(nodes)),
 		points:  make([]point, 0, len(nodes)*pointsPerNode),
-		bound:   partitions * replicas / len(nodes),
 	}
+	pl.weigh(partitions * replicas)
 	numbers := map[string]int{}
 	for i, n := range pl.nodes {
 		z, known := numbers[n.Zone]
@@ -155,10 +158,10 @@ func (pl *placement) walk(p int) int {
 		if slices.Contains(pl.table[p], n) || pl.inZone(p, pl.zone[n]) > crowd {
 			continue
 		}
-		if len(pl.carried[n]) < pl.bound {
+		if len(pl.carried[n]) < pl.share[n] {
 			return n
 		}
-		if fallback < 0 || len(pl.carried[n]) < len(pl.carried[fallback]) {
+		if fallback < 0 || pl.hasMoreRoom(n, fallback) {
 			fallback = n
 		}
 	}
@@ -192,7 +195,7 @@ func (pl *placement) spreadOne(p int) bool {
 	crowded, most := -1, 0
 	for _, n := range pl.table[p] {
 		c := pl.inZone(p, pl.zone[n])
-		if c > most || (c == most && len(pl.carried[n]) > len(pl.carried[crowded])) {
+		if c > most || (c == most && pl.load(n).compare(pl.load(crowded)) > 0) {
 			crowded, most = n, c
 		}
 	}

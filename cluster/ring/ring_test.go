@@ -95,7 +95,7 @@ func TestPlaceProperties(t *testing.T) {
 				if zones > 0 {
 					z = fmt.Sprint("zone-", rapid.IntRange(0, zones-1).Draw(t, "zone"))
 				}
-				nodes = append(slices.Clone(nodes), Node{fmt.Sprintf("new-%d-%d", turn, rapid.Uint32().Draw(t, "id")), z})
+				nodes = append(slices.Clone(nodes), Node{ID: fmt.Sprintf("new-%d-%d", turn, rapid.Uint32().Draw(t, "id")), Zone: z})
 			}
 		}
 	})
