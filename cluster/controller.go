@@ -25,6 +25,7 @@ type controller struct {
 	groups     map[int]heardGroup
 	nodes      map[NodeID]heardNode
 	orders     map[int]time.Time // partitions with an order on its way, and until when it is waited for
+	memory     memoryReports
 	conflicts  map[string]time.Time
 	leaderless map[int]map[NodeID]heardLeaderless // of leaderless groups, by partition
 	affinities []meta.Affinity                    // by partition
@@ -65,7 +66,7 @@ func (c *controller) leadershipChanged(leads bool) {
 	c.mu.Lock()
 	c.since = time.Time{}
 	if leads {
-		c.since, c.affinities = time.Now(), nil
+		c.since, c.affinities, c.memory = time.Now(), nil, memoryReports{}
 		c.groups, c.nodes = map[int]heardGroup{}, map[NodeID]heardNode{}
 		c.leaderless = map[int]map[NodeID]heardLeaderless{}
 		c.orders, c.conflicts = map[int]time.Time{}, map[string]time.Time{}
@@ -90,6 +91,7 @@ func (c *controller) addReport(from NodeID, r *report) {
 		return
 	}
 	now := time.Now()
+	c.memory.add(from, r, now)
 	recoverable, traffic := r.Recoverable, r.Traffic
 	if r.Incarnation == 0 { // no whole report
 		recoverable, traffic = c.nodes[from].recoverable, c.nodes[from].traffic
@@ -149,7 +151,7 @@ func (c *controller) plan() {
 	seen, held := c.observe(state), votelessReplicas{}
 	seen.Waits, seen.MetaVoters = held.note, c.node.metadata.electorate()
 	c.followTraffic(state, seen)
-	steps := meta.Plan(state, seen)
+	steps := append(meta.Plan(state, seen), c.memorySteps(state)...)
 	c.held.tell(c.node.log, held, time.Now())
 	var batch []meta.Command
 	for _, s := range steps {

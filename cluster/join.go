@@ -272,7 +272,7 @@ func (n *Node) record() meta.Node {
 		ID: n.me.Node, Incarnation: n.me.Incarnation, Lineage: n.lineage, Disk: n.me.Disk,
 		Host: n.reachedAt(), Port: n.options.Port, ClusterPort: n.options.ClusterPort, BusPort: busPort,
 		HTTPPort: n.options.HTTPPort, Zone: n.options.Zone, Version: n.options.Protocol, Release: n.options.Release,
-		Secret: n.secretID(), TakesSecret: n.passwords() != nil,
+		Secret: n.secretID(), TakesSecret: n.passwords() != nil, Memory: n.usableMemory(),
 	}
 }
 

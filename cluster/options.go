@@ -63,6 +63,9 @@ type Options struct {
 	Vitals func() Vitals
 	Size   func(p int) (bytes, keys int64)
 
+	// UsableMemory returns the bytes of data that this node can hold, which weight the placement. It may be nil.
+	UsableMemory func() int64
+
 	// Evictions returns the number of keys evicted from this node's replica of a partition. It may be nil.
 	Evictions func(p int) int64
 

@@ -14,6 +14,7 @@ import (
 type report struct {
 	Incarnation uint64              `json:"i"`
 	Addr        string              `json:"a"`
+	Memory      int64               `json:"mem,omitempty"` // since meta.FeatureRelease6
 	MayLead     bool                `json:"l"`
 	Groups      []groupReport       `json:"g"`
 	LogEnds     []leaderlessReport  `json:"w,omitempty"` // of groups that have no leader here
@@ -129,6 +130,9 @@ func (n *Node) report() (r *report, changing bool) {
 	self := n.record()
 	r = &report{Incarnation: n.me.Incarnation, Addr: addressOf(&self), MayLead: n.mayLead(), Recoverable: n.reportRecoverable()}
 	state := n.Meta()
+	if state.Feature >= meta.FeatureRelease6 {
+		r.Memory = self.Memory
+	}
 	n.each(func(rep *replica) {
 		if leader, _ := rep.group.Leader(); leader == "" {
 			r.LogEnds = append(r.LogEnds, rep.reportLeaderless())

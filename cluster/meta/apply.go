@@ -83,6 +83,8 @@ func (s *State) apply(c *Command) error {
 		return s.markFullStop(c.Kind == PrepareStop)
 	case SetSentinelPort, Designate:
 		return s.applySentinel(c)
+	case SetMemory:
+		return s.setMemory(c)
 	case Assign:
 		return s.assign(c)
 	case SetRole:
@@ -196,6 +198,7 @@ func (s *State) join(n *Node) error {
 	}
 	next := *n
 	next.State, next.Remove, next.Silent, next.Number = Active, false, false, 0
+	next.Memory = s.joiningMemory(n)
 	if old := s.Nodes[n.ID]; old != nil && n.Incarnation == old.Incarnation {
 		next.State, next.Remove, next.Stopped, next.Retired = old.State, old.Remove, old.Stopped, old.Retired
 		next.Number, next.FullStop, next.SentinelPort = old.Number, old.FullStop, old.SentinelPort

@@ -31,6 +31,7 @@ type Command struct {
 	LogEnds    []LogEnd          `json:"witnesses,omitempty"`
 	Batch      []Command         `json:"batch,omitempty"`
 	Secret     string            `json:"secret,omitempty"`
+	Memory     int64             `json:"memory,omitempty"`
 	Keep       int               `json:"keep,omitempty"`
 	Discard    bool              `json:"discard,omitempty"` // Recreate may destroy superseded replicas; since FeatureRelease6
 	Port       int               `json:"port,omitempty"`
@@ -76,6 +77,7 @@ const (
 	RotateSecret     Kind = "rotatesecret" // Secret: the text of the one that follows
 	RequireSecret    Kind = "secret"       // Secret: all nodes know it, and connections prove it from now on; since FeatureRelease2
 	SetSentinelPort  Kind = "sentinelport" // ID, Generation (its incarnation), Port; since FeatureRelease6
+	SetMemory        Kind = "memory"       // ID, Generation (its incarnation), Memory; since FeatureRelease6
 	Designate        Kind = "designate"    // ID, Generation (its incarnation), Epoch (the old): Sentinel clients are sent there; since FeatureRelease6
 	Many             Kind = "many"         // Batch: each as if it came alone
 )

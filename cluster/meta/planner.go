@@ -198,7 +198,7 @@ func (pl *planner) members() []ring.Node {
 	var nodes []ring.Node
 	for _, id := range pl.state.NodeIDs() {
 		if pl.mayCarry(id) {
-			nodes = append(nodes, ring.Node{ID: id, Zone: pl.state.Nodes[id].Zone})
+			nodes = append(nodes, ring.Node{ID: id, Zone: pl.state.Nodes[id].Zone, Weight: pl.state.Nodes[id].Memory})
 		}
 	}
 	return nodes

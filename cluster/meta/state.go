@@ -97,6 +97,8 @@ type Node struct {
 	Number      int       `json:"number,omitempty"`       // unique among the members, new for each incarnation; 0 before FeatureRelease6
 
 	SentinelPort int `json:"sentinel_port,omitempty"` // set while this incarnation is ready for Sentinel clients
+
+	Memory int64 `json:"memory,omitempty"` // usable bytes, which weight the placement; 0 before FeatureRelease6
 }
 
 // Replica is one copy of a partition.

@@ -132,6 +132,7 @@ func (s *Setup) Options(port, clusterPort int) (cluster.Options, error) {
 	o.BootstrapExpect, o.Replicas = int(cfg.Int("bootstrap-expect")), int(cfg.Int("replicas"))
 	o.Durable, o.Sync = cfg.Bool("appendonly"), cfg.String("appendfsync")
 	o.FillRate, o.LogBytes = cfg.Int("fill-rate"), LogBytes(cfg)
+	o.UsableMemory = func() int64 { return UsableMemory(cfg) }
 	o.DeadAfter = time.Duration(cfg.Int("dead-after")) * time.Second
 	o.DrainTimeout = time.Duration(cfg.Int("drain-timeout")) * time.Second
 	if s.test != nil {

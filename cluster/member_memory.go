@@ -1,0 +1,81 @@
+package cluster
+
+import (
+	"time"
+
+	"github.com/cachedserver/cached/cluster/meta"
+)
+
+const (
+	// memoryQuiet is how long the memory of all members must be unchanged before placement follows it.
+	// Operators change maxmemory on one node after another, and the steps should move no replicas.
+	memoryQuiet = time.Minute
+	// firstMemoryQuiet replaces memoryQuiet after an upgrade. It gives all members time to report.
+	firstMemoryQuiet = 5 * time.Second
+	// maxMemoryDelay limits the wait if the memory keeps changing.
+	maxMemoryDelay = 10 * time.Minute
+)
+
+// usableMemory returns the bytes of data that this node can hold, or 0 if that is unknown.
+func (n *Node) usableMemory() int64 {
+	if n.options.UsableMemory == nil {
+		return 0
+	}
+	return n.options.UsableMemory()
+}
+
+// memoryReports decides when the memory that members report is written to the metadata.
+type memoryReports struct {
+	latest       map[NodeID]memoryReport
+	changedAt    time.Time // when a report last differed from the previous one
+	pendingSince time.Time // zero while the metadata matches the reports
+}
+
+type memoryReport struct {
+	incarnation uint64
+	bytes       int64
+}
+
+func (m *memoryReports) add(from NodeID, r *report, now time.Time) {
+	next := memoryReport{r.Incarnation, r.Memory}
+	if r.Memory <= 0 || m.latest[from] == next {
+		return
+	}
+	if m.latest == nil {
+		m.latest = map[NodeID]memoryReport{}
+	}
+	m.latest[from], m.changedAt = next, now
+}
+
+// due returns the steps that update the metadata. It returns the changes of all members together.
+func (m *memoryReports) due(s *meta.State, now time.Time) (steps []meta.Step) {
+	quiet := memoryQuiet
+	for _, id := range s.NodeIDs() {
+		n, r := s.Nodes[id], m.latest[id]
+		if r.incarnation != n.Incarnation || r.bytes == n.Memory {
+			continue
+		}
+		if n.Memory == 0 {
+			quiet = firstMemoryQuiet
+		}
+		steps = append(steps, meta.Step{Action: meta.Commit, Partition: -1, Why: "the node reported a new memory size",
+			Command: meta.Command{Kind: meta.SetMemory, ID: id, Generation: n.Incarnation, Memory: r.bytes}})
+	}
+	if len(steps) == 0 {
+		m.pendingSince = time.Time{}
+		return nil
+	}
+	if m.pendingSince.IsZero() {
+		m.pendingSince = now
+	}
+	if now.Sub(m.changedAt) < quiet && now.Sub(m.pendingSince) < maxMemoryDelay {
+		return nil
+	}
+	return steps
+}
+
+func (c *controller) memorySteps(s *meta.State) []meta.Step {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.memory.due(s, time.Now())
+}
