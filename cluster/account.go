@@ -17,6 +17,7 @@ type nodeAccount struct {
 	Ready      bool               `json:"ready"`
 	Why        string             `json:"why"`
 	Vitals     Vitals             `json:"vitals"`
+	Memory     int64              `json:"usable_memory,omitempty"`
 	Uptime     int64              `json:"uptime"`    // s
 	ClockOff   int64              `json:"clock_off"` // ns
 	Durable    bool               `json:"durable"`
@@ -64,6 +65,7 @@ func (n *Node) account() nodeAccount {
 		LogBytes: n.budget.Used(), LogBound: n.budget.Total(), Elections: n.elections.Load(), Lineage: n.lineage,
 	}
 	a.Ready, a.Why = n.Ready()
+	a.Memory = n.usableMemory()
 	a.Fault = n.diskFault()
 	a.MetaTerm, a.MetaIndex = n.MetaEnd()
 	if n.options.Vitals != nil {

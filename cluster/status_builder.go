@@ -44,6 +44,7 @@ func (n *Node) Status(ctx context.Context) *Status {
 	g.partitions()
 	g.nodes()
 	g.judge()
+	g.out.Tolerance, g.out.Capacity = g.tolerance(), g.capacity()
 	return g.out
 }
 

@@ -144,7 +144,7 @@ func (g *statusBuilder) judgeNodes() {
 		switch {
 		case !n.Answers && n.State == meta.Removed.String():
 		case !n.Answers && n.State == "dead":
-			g.problem(false, "restart it, or run cached remove "+n.ID+" if it is permanently lost", "node %s has been unreachable for longer than the \"dead-after\" setting allows. Its replicas are reassigned to other nodes", n.ID)
+			g.problem(false, "restart it, or run cached remove "+n.ID+" if it is permanently lost", "node %s has been unreachable for longer than the \"dead-after\" setting allows. %s", n.ID, g.rebuildOutlook(n.ID))
 		case !n.Answers && !g.isReplaceable(n.ID):
 			g.problem(false, "restart it, or run cached remove "+n.ID+" if it is permanently lost", "node %s is unreachable", n.ID)
 		case !n.Answers:

@@ -21,8 +21,7 @@ func (g *statusBuilder) activeNodes() []NodeID {
 
 // isReplaceable reports whether other nodes will take over from an active node after dead-after.
 func (g *statusBuilder) isReplaceable(id NodeID) bool {
-	active := g.activeNodes()
-	return slices.Contains(active, id) && len(active)-len(g.silent(active)) >= g.state.Replicas
+	return slices.Contains(g.activeNodes(), id) && g.rebuildObstacle(id) == ""
 }
 
 // answeringMembers counts the reachable members that may get a metadata vote.

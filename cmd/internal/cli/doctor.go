@@ -169,9 +169,10 @@ func (d *diagnosis) cluster(s *cluster.Status, reached func(addr string) error) 
 		d.warn(about, "run at least 3 nodes, then send CONFIG SET replicas 3", "each partition has only one replica, so losing a node loses its keys")
 	case s.Copies > len(s.Nodes):
 		d.warn(about, fmt.Sprintf("add %d nodes with --join", s.Copies-len(s.Nodes)), "the \"replicas\" setting is %d, but the number of nodes is %d", s.Copies, len(s.Nodes))
-	default:
+	case len(s.Problems) == 0:
 		d.ok(about, "%d replicas per partition", s.Copies)
 	}
+	d.tolerance(s.Tolerance)
 	releases, zones, nowhere := map[string]bool{}, map[string]bool{}, 0
 	for i := range s.Nodes {
 		n := &s.Nodes[i]

@@ -3,6 +3,7 @@ package cli
 import (
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"text/tabwriter"
 	"time"
@@ -116,14 +117,20 @@ func memory(n *cluster.NodeStatus) string {
 const movesShown = 16
 
 func moveTable(w io.Writer, s *cluster.Status, look style) {
-	if len(s.Moves) == 0 {
+	moves := slices.DeleteFunc(slices.Clone(s.Moves), func(m cluster.Move) bool {
+		return m.Leader == "" || slices.ContainsFunc(s.Nodes, func(n cluster.NodeStatus) bool { return n.ID == m.To && !n.Answers })
+	})
+	if blocked := len(s.Moves) - len(moves); blocked > 0 {
+		fmt.Fprintf(w, "\n%d replicas cannot be resynced, because their partition has no leader or their node is unreachable\n", blocked)
+	}
+	if len(moves) == 0 {
 		return
 	}
-	fmt.Fprintf(w, "\n%d replicas are being moved or resynced:\n", len(s.Moves))
+	fmt.Fprintf(w, "\n%d replicas are being moved or resynced:\n", len(moves))
 	t := table(w)
-	for i, m := range s.Moves {
+	for i, m := range moves {
 		if i == movesShown {
-			fmt.Fprintf(t, "  and %d more\n", len(s.Moves)-i)
+			fmt.Fprintf(t, "  and %d more\n", len(moves)-i)
 			break
 		}
 		from := ""

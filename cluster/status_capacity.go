@@ -1,0 +1,35 @@
+package cluster
+
+import (
+	"cmp"
+	"math"
+
+	"github.com/cachedserver/cached/cluster/meta"
+)
+
+// Capacity estimates how much data the cluster can hold with its current placement, if the keys are
+// spread evenly over the partitions. Like DataStatus, it counts one replica of each partition.
+type Capacity struct {
+	Bytes     int64    `json:"bytes"`
+	LimitedBy []NodeID `json:"limited_by"` // the nodes with the least memory per replica
+}
+
+// capacity returns nil if the memory of a node with replicas is unknown.
+func (g *statusBuilder) capacity() (c *Capacity) {
+	for _, id := range g.state.NodeIDs() {
+		n, replicas := g.state.Nodes[id], int64(g.state.Carries(id))
+		if replicas == 0 || n.Silent || n.State == meta.Removed {
+			continue
+		}
+		memory, partitions := cmp.Or(g.accounts[id].Memory, n.Memory), int64(len(g.state.Partitions))
+		switch bytes := min(memory/replicas, math.MaxInt64/partitions) * partitions; {
+		case memory == 0:
+			return nil
+		case c == nil || bytes < c.Bytes:
+			c = &Capacity{Bytes: bytes, LimitedBy: []NodeID{id}}
+		case bytes == c.Bytes:
+			c.LimitedBy = append(c.LimitedBy, id)
+		}
+	}
+	return c
+}

@@ -1,0 +1,94 @@
+package cluster
+
+import (
+	"fmt"
+
+	"github.com/cachedserver/cached/cluster/meta"
+)
+
+// Tolerance is the number of nodes that can fail together right now, whichever they are, while all
+// keys remain available and the metadata group keeps its majority.
+type Tolerance struct {
+	Failures int    `json:"node_failures"`
+	Why      string `json:"why,omitempty"`    // set if Failures is 0
+	Remedy   string `json:"remedy,omitempty"` // set if Failures is 0
+}
+
+func (g *statusBuilder) tolerance() *Tolerance {
+	const repair = "fix the problems that cached status lists, and wait for resyncs to finish"
+	failures, fragile := g.out.Meta.Alive-g.out.Meta.Needed, 0
+	for p := range g.out.Partitions {
+		spare := g.spareReplicas(p)
+		if failures = min(failures, spare); spare <= 0 {
+			fragile++
+		}
+	}
+	switch nodes := len(g.state.Nodes); {
+	case g.out.State == statusDown:
+		return &Tolerance{Why: "some keys are already unavailable", Remedy: repair}
+	case failures > 0:
+		return &Tolerance{Failures: failures}
+	case nodes == 1:
+		return &Tolerance{Why: "it has only one node", Remedy: g.addNodesRemedy(2)}
+	case nodes == 2:
+		return &Tolerance{Why: "one node of a two-node cluster is not a majority", Remedy: g.addNodesRemedy(1)}
+	case g.state.Replicas == 1:
+		return &Tolerance{Why: "each partition has only one replica", Remedy: "run CONFIG SET replicas 3"}
+	case g.state.Replicas == 2 && !g.survivorContinues():
+		return &Tolerance{Why: "each partition needs both of its replicas", Remedy: "upgrade all nodes, or run CONFIG SET replicas 3"}
+	case fragile > 0:
+		return &Tolerance{Why: fmt.Sprintf("%d of %d partitions need all of their remaining replicas", fragile, g.out.Count), Remedy: repair}
+	}
+	return &Tolerance{Why: "the metadata group has no voter to spare", Remedy: repair}
+}
+
+// survivorContinues reports whether the metadata group lets one of two replicas continue without the other.
+func (g *statusBuilder) survivorContinues() bool {
+	return g.state.Replicas == 2 && g.state.Feature >= meta.FeatureRelease6
+}
+
+// spareReplicas returns how many more replicas a partition can lose and remain available.
+func (g *statusBuilder) spareReplicas(p int) int {
+	voters, healthy := 0, 0
+	for i, r := range g.out.Partitions[p].Replicas {
+		role := g.state.Partitions[p].Replicas[i].Role
+		if role == meta.Learner || role == meta.Promoting || role == meta.Expelling && !r.Known {
+			continue
+		}
+		voters++
+		if _, answers := g.accounts[r.Node]; answers && r.CaughtUp && !r.Dead {
+			healthy++
+		}
+	}
+	if voters == 2 && g.survivorContinues() {
+		return healthy - 1
+	}
+	return healthy - (voters/2 + 1)
+}
+
+// rebuildObstacle returns the reason why other nodes cannot rebuild an unreachable node's replicas, or "".
+func (g *statusBuilder) rebuildObstacle(id NodeID) string {
+	if g.out.Meta.Alive < g.out.Meta.Needed {
+		return "the metadata group has no majority"
+	}
+	for p, part := range g.state.Partitions {
+		if part.Find(id) != nil && g.out.Partitions[p].Leader == "" {
+			return "their partitions have no leader"
+		}
+	}
+	if active := g.activeNodes(); len(active)-len(g.silent(active)) < g.state.Replicas {
+		return "no other node is available for them"
+	}
+	return ""
+}
+
+// rebuildOutlook describes what happens to the replicas of a node after dead-after.
+func (g *statusBuilder) rebuildOutlook(id NodeID) string {
+	if g.state.Carries(id) == 0 {
+		return "It has no replicas left"
+	}
+	if obstacle := g.rebuildObstacle(id); obstacle != "" {
+		return "Its replicas cannot be rebuilt while " + obstacle
+	}
+	return "Its replicas are reassigned to other nodes"
+}

@@ -1,0 +1,77 @@
+package cluster
+
+import (
+	"reflect"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/cachedserver/cached/cluster/meta"
+)
+
+// statusAfterFailures returns a builder for a cluster whose first nodes have just failed.
+func statusAfterFailures(s *meta.State, failed int) *statusBuilder {
+	up := s.NodeIDs()[failed:]
+	g := &statusBuilder{state: s, accounts: map[NodeID]nodeAccount{}, led: map[int]ledBy{},
+		out: &Status{Count: len(s.Partitions), Meta: MetaStatus{Alive: len(up), Needed: len(s.Nodes)/2 + 1}}}
+	for _, id := range up {
+		g.accounts[id] = nodeAccount{}
+	}
+	for p, part := range s.Partitions {
+		var l ledBy
+		for _, r := range part.Replicas {
+			if slices.Contains(up, r.Node) {
+				l.node, l.group.Others = r.Node, append(l.group.Others, peerAccount{Generation: r.Generation, CaughtUp: true})
+			}
+		}
+		if 2*len(l.group.Others) > len(part.Replicas) {
+			g.led[p] = l
+		}
+	}
+	g.partitions()
+	return g
+}
+
+func TestStatusCountsToleratedFailures(t *testing.T) {
+	const old, current = meta.FeatureRelease5, meta.FeatureRelease6
+	for _, c := range []struct {
+		version                       uint32
+		nodes, replicas, failed, want int
+		why, outlook                  string
+	}{
+		{current, 1, 3, 0, 0, "one node", ""},
+		{current, 2, 2, 0, 0, "two-node", ""},
+		{current, 2, 3, 1, 0, "two-node", "no majority"},
+		{current, 3, 1, 1, 0, "one replica", "no leader"},
+		{old, 3, 2, 0, 0, "both", ""},
+		{old, 3, 2, 1, 0, "both", "no leader"},
+		{current, 3, 2, 0, 1, "", ""},
+		{current, 3, 3, 0, 1, "", ""},
+		{current, 3, 3, 1, 0, "16 of 16", "no other node"},
+		{current, 5, 3, 0, 1, "", ""},
+		{current, 5, 3, 1, 0, "remaining replicas", "are reassigned"},
+		{current, 5, 5, 0, 2, "", ""},
+		{current, 5, 5, 1, 1, "", "no other node"},
+	} {
+		g := statusAfterFailures(placedState(t, c.version, c.replicas, make([]int64, c.nodes)...), c.failed)
+		got, outlook := g.tolerance(), g.rebuildOutlook("n0")
+		if got.Failures != c.want || !strings.Contains(got.Why, c.why) || !strings.Contains(outlook, c.outlook) {
+			t.Errorf("%+v: got %+v and %q", c, got, outlook)
+		}
+	}
+}
+
+func TestStatusNamesTheNodesThatLimitCapacity(t *testing.T) {
+	for _, c := range []struct {
+		memory []int64
+		want   *Capacity
+	}{
+		{[]int64{1600, 800, 1600}, &Capacity{800, []NodeID{"n1"}}},
+		{[]int64{1500, 1500, 1500, 330}, &Capacity{1600, []NodeID{"n0", "n1", "n2"}}},
+		{[]int64{1600, 0, 1600}, nil},
+	} {
+		if got := statusAfterFailures(placedState(t, meta.FeatureRelease6, 3, c.memory...), 0).capacity(); !reflect.DeepEqual(got, c.want) {
+			t.Errorf("%v: got %+v, want %+v", c.memory, got, c.want)
+		}
+	}
+}
