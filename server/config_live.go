@@ -36,6 +36,7 @@ func (srv *Server) followConfig() {
 	})
 	on([]string{"maxmemory"}, srv.mode.adoptMaxMemory)
 	on([]string{"maxmemory", "maxmemory-clients"}, srv.adoptClientBound)
+	on([]string{"value-compression", "value-compression-forced"}, srv.adoptCompression)
 	srv.auth.FollowConfig()
 	on([]string{"maxmemory-policy"}, func() error {
 		return srv.ks.SetPolicy(srv.config.String("maxmemory-policy"))
@@ -57,6 +58,7 @@ func (srv *Server) followConfig() {
 	srv.adoptTracking()
 	srv.adoptFigures()
 	srv.adoptClientBound()
+	_ = srv.adoptCompression() // it cannot fail
 	_ = srv.adoptStrictOrder() // it cannot fail
 }
 

@@ -22,6 +22,8 @@ type cron struct {
 	done   chan struct{}
 
 	sampled, recorded time.Time // the periods in which that was last done
+
+	compression compressionPacer
 }
 
 const (
@@ -76,6 +78,7 @@ func (c *cron) run() {
 // work does what is due. True: more waits in the keyspace.
 func (c *cron) work(now time.Time) (more bool) {
 	more = c.steps(now)
+	more = c.compression.run(c.srv) || more
 	c.srv.evictClients()
 	c.srv.outages.Tick()
 	c.srv.replicas.Tick(now)

@@ -68,11 +68,14 @@ func (s *session) awaitsRoom(long *longCommand, bytes int64) bool {
 // bytes that can be evicted.
 func (long *longCommand) room() (free, evictable int64) {
 	ks := long.srv.ks
-	free, evictable = long.buffered+long.reserved-ks.Over(), ks.Dataset()
+	free, evictable = long.buffered+long.reserved-ks.Over(), ks.Dataset()+ks.Saved()
 	for _, g := range ks.Groups() {
 		for p := range max(ks.Partitions(), 1) {
 			evictable -= ks.Protected(p, g.Prefix)
 		}
+	}
+	if saved := ks.Saved(); saved > 0 { // the sizes above are uncompressed
+		evictable -= int64(float64(evictable) * float64(saved) / float64(max(ks.Dataset()+saved, 1)))
 	}
 	return free, evictable
 }

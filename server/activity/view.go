@@ -43,6 +43,8 @@ type Memory struct {
 	Policy   string `json:"policy"`
 	Keys     int64  `json:"keys"`
 	Parts    []Part `json:"parts"`
+
+	Saved int64 `json:"compression_saved,omitempty"` // bytes that value compression saves
 }
 
 // Part is a part of the memory in use.

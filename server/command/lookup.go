@@ -64,7 +64,7 @@ func lenOf(v store.Value, found bool) int {
 
 // bulk replies a string; a large one is sent from where it lies.
 func (c *Call) bulk(v store.Value) {
-	if v.Len() >= store.PinMin {
+	if v.Len() >= store.PinMin && !v.Compressed() {
 		c.Out.BulkPinned(v.Pin())
 		return
 	}
@@ -73,7 +73,7 @@ func (c *Call) bulk(v store.Value) {
 
 // bulkRange replies the bytes [from, to) of a string.
 func (c *Call) bulkRange(v store.Value, from, to int) {
-	if to-from >= store.PinMin {
+	if to-from >= store.PinMin && !v.Compressed() {
 		c.Out.BulkPinned(&pinnedRange{v.Pin(), from, to})
 		return
 	}

@@ -18,6 +18,13 @@ var ownHelp = map[string]string{
 	"cached_address_refused_total": "Connections rejected because their source address is not allowed.",
 	"cached_tls_refused_total":     "Failed TLS handshakes.",
 
+	"cached_compression_values":         "Number of values that are stored compressed.",
+	"cached_compression_original_bytes": "Uncompressed size of the compressed values.",
+	"cached_compression_saved_bytes":    "Bytes that value compression saves.",
+	"cached_compression_hot_bytes":      "Size of the values that were decompressed because they are read often.",
+	"cached_compression_dictionaries":   "Number of compression dictionaries in use.",
+	"cached_compression_overhead_bytes": "Bytes used by compression dictionaries, the training sample and the encoder.",
+
 	"cached_cluster_ready":                        "1 if this node is ready to serve clients.",
 	"cached_cluster_nodes":                        "Number of cluster members.",
 	"cached_cluster_nodes_alive":                  "Number of cluster members that this node considers alive.",

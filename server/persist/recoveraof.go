@@ -94,6 +94,7 @@ func (d *Disk) replayer() func(*protocol.Entry) error {
 			d.o.Engine.Apply(&c)
 			out.Reset(nil)
 		}
+		d.ks.CompressReplayed()
 		d.loading.Keys.Add(1)
 		return nil
 	}

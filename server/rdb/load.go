@@ -41,7 +41,9 @@ type Loader struct {
 // the value, or the first of a long collection, is there: who sends it may be slow.
 func (l *Loader) Load(r *Reader, e *Entry) error {
 	l.Key, l.ExpireAt, l.Lease, l.locks = e.Key, e.ExpireAt, e.Lease, true
+	l.DB.SetLoading(true)
 	defer func() {
+		l.DB.SetLoading(false)
 		if l.locked {
 			l.DB.Unlock()
 			l.locked = false

@@ -23,7 +23,7 @@ func (ks *Keyspace) tryPools(evict func(pool) bool) bool {
 		ks.askPolicyAgain(nodePool)
 		return evict(nodePool)
 	}
-	first := gs.draw(ks.dataset.Load(), uint64(ks.draws.Add(1)))
+	first := gs.draw(ks.dataset.Load()+ks.Saved(), uint64(ks.draws.Add(1)))
 	for i := range gs.pools {
 		p := gs.pools[(first+i)%len(gs.pools)]
 		if ks.askPolicyAgain(p); evict(p) {
@@ -257,6 +257,7 @@ func (s *stripe) maintain() (more bool) {
 }
 
 func (s *stripe) maintainLocked(tight bool) (more bool) {
+	s.releaseUnusedDictionaries()
 	more = s.dismantle()
 	more = s.freeDeleted() || more
 	more = s.advance() || more

@@ -30,6 +30,7 @@ type view struct {
 	instant
 	version uint8 // see SetVersion
 	noTouch bool
+	loading bool // see SetLoading
 	wrote   bool
 	lookups lookupState
 
@@ -46,6 +47,7 @@ type view struct {
 
 	digits  [2][20]byte // where integers are formatted, in turns
 	scratch uint8
+	plain   *plainBuffers // nil unless a value was decompressed since the last Unlock
 
 	opened bool // Items were given out since the last Unlock: nothing may move
 	turn   uint8
@@ -182,6 +184,10 @@ func (v *view) lockHeld() {
 func (db *DB) Unlock() {
 	v := db.v
 	v.opened = false
+	if v.plain != nil {
+		plainBufferPool.Put(v.plain)
+		v.plain = nil
+	}
 	if s := v.one; s != nil {
 		v.one, v.key = nil, nil
 		s.endCopies()

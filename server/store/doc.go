@@ -118,6 +118,16 @@
 // A savepoint (savepoint.go) is a snapshot that takes back what was done since its instant: what a leader
 // had run ahead. It has marks of its own, so it can begin while a snapshot is read.
 //
+// # Compression
+//
+// A compressed string (compressed.go) is another representation of the same entry. Its charge stays that of the
+// plain value, so partition sizes and quotas agree between replicas. Each stripe counts its saved bytes separately,
+// and the node's sums, which maxmemory limits, exclude them. Snapshots keep values compressed until Next returns them.
+//
+// CompressStep (compresssweep.go) encodes in the background with no stripe locked, and expands hot values
+// (compresshot.go). Only loading, replay and writes far above the limit encode under the lock (compression.go).
+// A dictionary (dictionary.go) lives as long as a value refers to it.
+//
 // # Figures
 //
 // A GET of a random key among 1 M takes 320 ns of processor time, a SET in place 400 ns; no allocations. The

@@ -16,9 +16,9 @@ import (
 //	+----------+-------+-------+---------+---------+------+------+---+-------+-----+-------+- - -
 //
 // KKK kind (JSON and Bloom have the same, and two encodings each), EE encoding, T has a TTL, L the value lies in a run, W has an index
-// number. slack is how many bytes at the end are unused; 255 means that the
+// number. slack is how many bytes at the end are unused; 31 means that the
 // last four bytes hold it. So a value may grow and shrink in its block without
-// anything before it moving.
+// anything before it moving. The top three bits of that byte are the compression state (compressed.go).
 //
 // With L the value is a descriptor of 16 bytes: run, pages of capacity and
 // length. The run holds the value, behind the key if that is longer than
@@ -34,7 +34,7 @@ const (
 	ttlLen   = 16 // expires, next, prev
 	wideLen  = 2
 	descLen  = 16 // run, capacity, length
-	slackEsc = 255
+	slackEsc = 31 // also the mask of the slack
 
 	// keyMax is the longest key that lies in the entry itself.
 	keyMax = 1 << 10
@@ -60,20 +60,23 @@ func (e entry) chunked() bool { return e[0]&7 != byte(String) && e[0]>>3&value.C
 // clock is the time of the last access in seconds, modulo 2^24.
 func (e entry) clock() uint32 { return uint32(e[1]) | uint32(e[2])<<8 | uint32(e[3])<<16 }
 
+// idle returns the seconds since the last access.
+func (e entry) idle(now int64) int64 { return (now/1000 - int64(e.clock())) & (1<<24 - 1) }
+
 func (e entry) setClock(ms int64) {
 	s := ms / 1000
 	e[1], e[2], e[3] = byte(s), byte(s>>8), byte(s>>16)
 }
 
 func (e entry) slack() int {
-	if e[4] != slackEsc {
-		return int(e[4])
+	if n := e[4] & slackEsc; n != slackEsc {
+		return int(n)
 	}
 	return int(binary.LittleEndian.Uint32(e[len(e)-4:]))
 }
 
 func (e entry) setSlack(n int) {
-	e[4] = byte(min(n, slackEsc))
+	e[4] = e.state() | byte(min(n, slackEsc))
 	if n >= slackEsc {
 		binary.LittleEndian.PutUint32(e[len(e)-4:], uint32(n))
 	}
@@ -193,6 +196,7 @@ func (e entry) write(s *shape, n int, large bool, now int64) {
 		e[0] |= isLarge
 	}
 	e.setClock(now)
+	e[4] = 0
 	e.setSlack(len(e) - n)
 	at := fixedLen + binary.PutUvarint(e[fixedLen:], uint64(s.keyLen))
 	if s.expire != 0 {

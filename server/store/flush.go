@@ -130,6 +130,7 @@ func (s *stripe) retire(ix *index) {
 	s.dbs[ix.db] = nil
 	ix.db = -1
 	s.dataset -= ix.dataset
+	s.saved -= ix.saved
 	s.dying = append(s.dying, ix)
 	s.tell()
 }
@@ -191,10 +192,11 @@ func (db *DB) Flush(async bool) {
 	})
 }
 
-// FlushAll empties all databases; see Flush.
+// FlushAll empties all databases and drops the compression dictionaries; see Flush.
 func (db *DB) FlushAll(async bool) {
 	db.v.wrote = true
 	db.v.eachStripe((*stripe).reset)
+	db.v.ks.dropEncoder(true)
 }
 
 // Swap exchanges the keys of two databases, but not their marks. All stripes must be locked for

@@ -38,6 +38,7 @@ type index struct {
 	expires  int
 	ttls     int64 // sum of the times of expiry, modulo 2^64
 	dataset  int64 // sum of the charges of its entries
+	saved    int64 // the part of dataset that compression saves
 	volatile int64 // the part of dataset that is in entries with a TTL
 }
 

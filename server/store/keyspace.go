@@ -81,7 +81,8 @@ type Keyspace struct {
 	memoryBound
 	policies
 	maintenance
-	snapshots struct {
+	compression compression
+	snapshots   struct {
 		mu sync.Mutex // guards the stripes' reading
 
 		heap atomic.Int64 // see SnapshotHeap
@@ -123,7 +124,8 @@ type maintenance struct {
 // sums are those of the stripes, each a batch late.
 type sums struct {
 	used     atomic.Int64
-	dataset  atomic.Int64
+	dataset  atomic.Int64 // without saved
+	saved    atomic.Int64 // by compression
 	overhead atomic.Int64 // used - dataset, readable in one load
 	metadata atomic.Int64 // part of used that is not in the arena
 	external atomic.Int64
@@ -132,7 +134,8 @@ type sums struct {
 	makeRoom func(coming int64, wait bool) int64 // see MakeRoom
 	batch    atomic.Int64                        // how far a stripe may be ahead of the sums
 
-	partitionSizes []atomic.Int64 // dataset, by partition
+	partitionSizes []atomic.Int64 // dataset + saved, by partition
+	partitionSaved []atomic.Int64
 }
 
 const (
@@ -171,6 +174,7 @@ func Open(o Options) (*Keyspace, error) {
 	}
 	ks.stripesPerPartition = o.Stripes / max(o.Partitions, 1)
 	ks.partitionSizes = make([]atomic.Int64, max(o.Partitions, 1))
+	ks.partitionSaved = make([]atomic.Int64, len(ks.partitionSizes))
 	if o.Stripes == 1 && o.MaxMemory > 0 {
 		ks.pageBytes = smallPages
 	}

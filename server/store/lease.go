@@ -92,7 +92,7 @@ func (db *DB) FindLeased(key []byte, touch bool) (payload []byte, ok bool) {
 	if touch && !db.v.noTouch {
 		s.touch(handle, e, hash, db.v.now)
 	}
-	return s.lend(s.value(e)), true
+	return s.lend(db.v.readPayload(s, handle, e)), true
 }
 
 // GetFresh is Get for a key of the family whose value is fresh, is smaller than PinMin and
@@ -104,7 +104,7 @@ func (db *DB) GetFresh(key []byte, now int64) (val []byte, filled int64, ok bool
 	if handle == 0 || !e.leased() || e.expired(db.v.cutoff) {
 		return nil, 0, false
 	}
-	payload := s.value(e)
+	payload := db.v.readPayload(s, handle, e)
 	val, filled, ok = value.FreshValue(payload, now)
 	if !ok || len(val) >= PinMin || !s.current(payload) {
 		return nil, 0, false
@@ -151,13 +151,13 @@ func (db *DB) putPayload(key, payload []byte, end int64) {
 		end = db.v.now + FarOff
 	}
 	sh := shape{kind: String, enc: Leased, valLen: len(payload), expire: end}
-	copy(db.fill(key, &sh), payload)
+	db.putString(key, &sh, payload)
 	db.v.removedHidden = db.v.removedHidden[:0] // the family knows what it does
 }
 
 // plain makes a key of the family an ordinary string that is to be edited.
 func (db *DB) plain(key []byte, s *stripe, e entry) {
-	b := s.value(e)
+	b := db.v.plainPayload(s, e)
 	sh := shape{kind: String, enc: Raw, expire: value.LeaseFresh(b)}
 	val := append([]byte(nil), b[value.LeaseLen(b):]...)
 	sh.valLen = len(val)
@@ -167,7 +167,7 @@ func (db *DB) plain(key []byte, s *stripe, e entry) {
 // expireLeased is Expire for a key of the family: freshness ends then, nothing is
 // kept beyond, and nobody has a claim.
 func (db *DB) expireLeased(key []byte, s *stripe, e entry, at int64) {
-	l, val, _ := value.ReadLease(s.value(e))
+	l, val, _ := value.ReadLease(db.v.plainPayload(s, e))
 	l.Unclaim()
 	l.Fresh, l.Stale, l.Kept = at, 0, 0
 	db.PutLeased(key, &l, val)
@@ -175,7 +175,7 @@ func (db *DB) expireLeased(key []byte, s *stripe, e entry, at int64) {
 
 // copyLeased is Copy for a key of the family: claims stay behind.
 func (s *stripe) copyLeased(e entry, to *DB, dst []byte) {
-	l, val, _ := value.ReadLease(s.value(e))
+	l, val, _ := value.ReadLease(to.v.plainPayload(s, e))
 	l.Unclaim()
 	to.PutLeased(dst, &l, val)
 }

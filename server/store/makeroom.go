@@ -29,9 +29,9 @@ func (ks *Keyspace) EvictUnlocked(bytes int64) {
 				locked[s] = true
 				continue
 			}
-			before := s.dataset
+			before := s.dataset - s.saved
 			evicted := s.evictLocked(g, next)
-			bytes -= before - s.dataset
+			bytes -= before - (s.dataset - s.saved)
 			s.mu.Unlock()
 			if evicted {
 				return true

@@ -88,7 +88,12 @@ type Memory struct {
 	Freed    int64 // keys whose memory was freed in steps, since ResetStats
 	Gone     int64 // keys that are gone, but whose memory is still being freed
 	Overhead int64 // Used without the bytes of keys and values
+
+	Compression CompressionStats
 }
+
+// Stored returns Dataset after compression.
+func (m Memory) Stored() int64 { return m.Dataset - m.Compression.Saved }
 
 // Fragmentation is Resident / Used.
 func (m Memory) Fragmentation() float64 { return float64(m.Resident) / float64(max(m.Used, 1)) }
@@ -109,6 +114,7 @@ func (ks *Keyspace) Memory() Memory {
 	trash, gone := ks.retired.size()
 	m.Pending = trash + ks.arena.Pending()
 	m.Gone += int64(gone)
+	m.Compression.Dictionaries, m.Compression.Overhead = ks.compression.dictionaries.Load(), ks.compression.charged.Load()
 	m.Freed = ks.freed.Load()
 	m.Resident = m.Pages + m.Large + m.Handles + m.Index + m.Policy + m.External + m.Pending
 	m.Used = m.Resident - m.Free - m.Pending
@@ -118,6 +124,7 @@ func (ks *Keyspace) Memory() Memory {
 
 func (m *Memory) add(s *stripe) {
 	m.Dataset += s.dataset
+	m.Compression.add(s)
 	m.Pages += s.heap.PageBytes()
 	m.Free += s.heap.PageBytes() - s.heap.Live() + s.deletedBytes()
 	m.Large += s.large
@@ -137,7 +144,7 @@ func (m *Memory) add(s *stripe) {
 
 // payload is dataset without the charge for each key.
 func (s *stripe) payload() int64 {
-	n := s.dataset
+	n := s.dataset - s.saved
 	for _, ix := range s.dbs {
 		if ix != nil {
 			n -= perKey * int64(ix.keys)
@@ -148,7 +155,7 @@ func (s *stripe) payload() int64 {
 
 // The bound has two counts, and Over is how far the worse is over it.
 //
-// dataset is compared with maxmemory as it is. used is compared with a little
+// dataset, after compression, is compared with maxmemory as it is. used is compared with a little
 // less: compaction keeps the holes in pages below a 40th of what is used, but
 // not at none, so that a 40th of maxmemory is left for them, less the half
 // megabyte that the constant part of the promise has room for. Both fall by what an
@@ -176,7 +183,7 @@ func (ks *Keyspace) Over() int64 {
 	return max(ks.used.Load()+ext-limit, ks.dataset.Load()+ext-ks.maxMemory.Load())
 }
 
-// Dataset is the bytes of keys and values, late as Over is.
+// Dataset is the bytes of keys and values after compression, late as Over is.
 func (ks *Keyspace) Dataset() int64 { return ks.dataset.Load() }
 
 // Charge adds to what counts against maxmemory beside the keyspace itself.

@@ -6,7 +6,7 @@ package store
 // canOverwrite reports whether overwrite may replace e with a shape that fits in a block.
 func (s *stripe) canOverwrite(e entry, sh *shape, at instant) bool {
 	return len(s.snapshots) == 0 && sh.kind == String && sh.run == 0 &&
-		e.kind() == String && e[0]&isLarge == 0 && !e.leased() &&
+		e.kind() == String && e[0]&isLarge == 0 && !e.leased() && !e.compressedOrHot() &&
 		(e[0]&hasTTL != 0) == (sh.expire != 0) && !e.expired(at.cutoff)
 }
 

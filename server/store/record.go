@@ -21,6 +21,8 @@ type Record struct {
 	kept    int64         // bytes charged
 	leased  bool          // payload begins with a value.Lease
 	dead    bool          // and one of its tags was invalidated
+
+	dictionary *dictionary // not nil: payload is compressed until Next returns the record
 }
 
 func (r *Record) bytes() int64 { return int64(len(r.Key)+len(r.payload)) + 96 }
@@ -102,7 +104,10 @@ func (p *snapshotView) record(copies []byte, handle uint32, e entry, db int) (Re
 	key, val := s.key(e), s.value(e)
 	r.leased = e.leased()
 	r.dead = r.leased && !p.ledger.current(val)
-	pinned := e[0]&isLarge != 0 && r.Kind == String // collections are changed in place
+	if e.compressed() {
+		r.dictionary = p.dictionaries.of(val).dictionary
+	}
+	pinned := e[0]&isLarge != 0 && r.Kind == String && !e.compressed() // collections are changed in place
 	at := len(copies)
 	copies = append(copies, key...)
 	if !pinned {

@@ -65,6 +65,7 @@ type Snapshot struct {
 	copies  []byte   // where records of the last step lie
 
 	stepRecords []Record // the buffer of records, reused by each step
+	plain       []byte   // the payload of last, if it was compressed
 }
 
 // Snapshot marks this instant. Close must follow; one is read at a time.
@@ -172,7 +173,7 @@ func (sn *Snapshot) Close() {
 	for i := range sn.records {
 		sn.release(&sn.records[i])
 	}
-	sn.records, sn.stepRecords, sn.copies = nil, nil, nil
+	sn.records, sn.stepRecords, sn.copies, sn.plain = nil, nil, nil, nil
 	for i := range sn.views {
 		p := &sn.views[i]
 		p.s.mu.Lock()
@@ -206,6 +207,10 @@ func (sn *Snapshot) Next() (*Record, error) {
 		}
 		sn.last = &sn.records[0]
 		sn.records = sn.records[1:]
+		if r := sn.last; r.dictionary != nil {
+			sn.plain = decompress(sn.plain, r.payload, r.leased, r.dictionary)
+			r.payload = sn.plain
+		}
 		if sn.WithMarks || !sn.ks.isMarks(sn.last.DB) {
 			return sn.last, nil
 		}

@@ -22,6 +22,8 @@ type snapshotView struct {
 	retained []retainedEntry          // of a savepoint: see retain.go
 	trees    map[uint32]*snapshotTree // by the handle of their entries; made with the first
 	detached *detachedHeap            // nil: heap is the stripe's still
+
+	dictionaries *dictionaryTable // of heap
 }
 
 type snapshotIndex struct {
@@ -35,6 +37,7 @@ type detachedHeap struct{ views int }
 // begin is the mark. All stripes are locked, so it must be quick.
 func (p *snapshotView) begin(sn *Snapshot, s *stripe) {
 	p.sn, p.s, p.heap, p.dbs = sn, s, s.heap, p.first[:0]
+	p.dictionaries = s.dictionaries
 	p.marks.Begin(s.heap.Handles())
 	for _, ix := range s.ids {
 		if ix != nil && ix.db >= 0 && ix.keys > 0 {

@@ -41,6 +41,7 @@ type stripe struct {
 	snapshots     []*snapshotView // those that still want something of it: snapshots[i].marks is heap.Marks[i]
 
 	stripeSize
+	stripeCompression
 
 	due  atomic.Int64  // no entry is due before; read without the lock
 	cold atomic.Uint64 // coldness of the victim when last looked at
@@ -98,7 +99,7 @@ type stripeSize struct {
 	metadata int64 // bytes of policy and directories, refreshed now and then
 	writes   uint32
 
-	toldUsed, toldDataset int64 // what the node's sums have of this stripe
+	toldUsed, toldDataset, toldSaved int64 // what the node's sums have of this stripe
 }
 
 func (s *stripe) open(ks *Keyspace) {
@@ -117,6 +118,7 @@ func (s *stripe) renew() {
 	s.ids, s.dying, s.deleted, s.deletedSize = nil, nil, nil, 0
 	s.reminders, s.victims = nil, nil
 	s.large, s.dataset = 0, 0
+	s.resetCompression()
 	s.due.Store(never)
 	s.setPolicy(s.ks.scheme.Load())
 	s.clearPrefixes()
@@ -185,11 +187,11 @@ func (s *stripe) key(e entry) []byte {
 	return s.ks.arena.Bytes(heap.Run(e.desc().run()), n)
 }
 
-// value returns an entry's value, which for Int is the number's bytes.
+// value returns an entry's value as it is stored, which for Int is the number's bytes.
 func (s *stripe) value(e entry) []byte {
-	if e.shortKey() && e[0]&isLarge == 0 && e[4] != slackEsc { // nearly all
+	if e.shortKey() && e[0]&isLarge == 0 && e[4]&slackEsc != slackEsc { // nearly all
 		_, from := e.shortKeyAt()
-		to := len(e) - int(e[4])
+		to := len(e) - int(e[4]&slackEsc)
 		return e[from:to:to]
 	}
 	from, to := e.body()
@@ -228,6 +230,9 @@ func (s *stripe) charge(e entry) int64 {
 	if e[0]&hasTTL != 0 {
 		c += ttlLen
 	}
+	if e.compressed() {
+		c += s.saving(e)
+	}
 	if e.chunked() {
 		c += value.Charged(s.value(e))
 	}
@@ -242,6 +247,9 @@ func (s *stripe) enter(ix *index, handle uint32, now int64) {
 	c := s.charge(e)
 	ix.dataset += c
 	ix.keys++
+	if e.compressedOrHot() {
+		s.countState(ix, e, 1)
+	}
 	if s.prefixes != nil && !ix.marks {
 		s.countEntry(e, 1, c)
 	}
@@ -263,6 +271,9 @@ func (s *stripe) leave(ix *index, handle uint32) {
 	c := s.charge(e)
 	ix.dataset -= c
 	ix.keys--
+	if e.compressedOrHot() {
+		s.countState(ix, e, -1)
+	}
 	if s.prefixes != nil && !ix.marks {
 		s.countEntry(e, -1, -c)
 	}
@@ -427,6 +438,10 @@ func (s *stripe) updateSums() {
 		s.ks.helpMaintain(s)
 		s.freeDeleted()
 	}
+	s.tellIfChanged()
+}
+
+func (s *stripe) tellIfChanged() {
 	batch := s.ks.batch.Load()
 	u, d := s.used()-s.toldUsed, s.dataset-s.toldDataset
 	if u > batch || u < -batch || d > batch || d < -batch {
@@ -443,10 +458,15 @@ func (s *stripe) used() int64 {
 func (s *stripe) tell() {
 	u := s.used()
 	s.ks.used.Add(u - s.toldUsed)
-	s.ks.dataset.Add(s.dataset - s.toldDataset)
-	s.ks.overhead.Add(u - s.toldUsed - (s.dataset - s.toldDataset))
-	s.ks.partitionSizes[s.number/s.ks.stripesPerPartition].Add(s.dataset - s.toldDataset)
-	s.toldUsed, s.toldDataset = u, s.dataset
+	p, grown, saved := s.number/s.ks.stripesPerPartition, s.dataset-s.toldDataset, s.saved-s.toldSaved
+	s.ks.dataset.Add(grown - saved)
+	s.ks.overhead.Add(u - s.toldUsed - (grown - saved))
+	s.ks.partitionSizes[p].Add(grown)
+	if saved != 0 {
+		s.ks.saved.Add(saved)
+		s.ks.partitionSaved[p].Add(saved)
+	}
+	s.toldUsed, s.toldDataset, s.toldSaved = u, s.dataset, s.saved
 	s.ks.updateTight()
 }
 

@@ -33,6 +33,10 @@ func (v Value) isInt() bool { return v.e()[0]&formBits == intString }
 // Len is the length of a string as clients see it; of another kind, that of
 // its payload.
 func (v Value) Len() int {
+	if e := v.e(); e.compressed() {
+		stored := v.s.value(e)
+		return plainLen(stored) - leaseLen(stored, e.leased())
+	}
 	if v.e()[0]&plainMask == notPlain {
 		return len(v.Bytes())
 	}
@@ -40,14 +44,14 @@ func (v Value) Len() int {
 }
 
 // Bytes is the string, or the payload of another kind. Integers are written in
-// digits into the view; the last two stay good.
+// digits into the view, and compressed strings are decoded there; the last two stay good.
 func (v Value) Bytes() []byte {
-	if v.e()[0]&plainMask != notPlain {
+	if v.e()[0]&plainMask != notPlain && !v.e().compressedOrHot() {
 		return v.s.lend(v.s.value(v.e()))
 	}
-	if v.e().leased() {
-		b := v.s.value(v.e())
-		return v.s.lend(b[value.LeaseLen(b):])
+	if !v.isInt() {
+		b := v.v.readPayload(v.s, v.l.Handle(), v.e())
+		return v.s.lend(b[leaseLen(b, v.e().leased()):])
 	}
 	v.v.scratch ^= 1
 	return strconv.AppendInt(v.v.digits[v.v.scratch][:0], decodeInt(v.s.value(v.e())), 10)
@@ -78,7 +82,7 @@ func (v Value) Allocated() int64 { return int64(v.s.size(v.e())) }
 // Idle is how many seconds ago the key was last used; it wraps around after
 // 194 days.
 func (v Value) Idle(now int64) int64 {
-	return (now/1000 - int64(v.e().clock())) & (1<<24 - 1)
+	return v.e().idle(now)
 }
 
 // Freq is how often the key was used, on the policy's scale: 0 for a key that the
@@ -101,10 +105,13 @@ func (v Value) Freq() (uint8, bool) {
 }
 
 // Pin makes the bytes outlive the lock. Those of large values (PinMin and
-// above) are pinned where they lie; others are copied.
+// above) are pinned where they lie; others, and compressed ones, are copied.
 func (v Value) Pin() *Pin {
-	if v.e()[0]&isLarge == 0 {
+	if v.e()[0]&isLarge == 0 || v.Compressed() {
 		return &Pin{bytes: append([]byte{}, v.Bytes()...)}
+	}
+	if v.e().compressedOrHot() {
+		v.s.sampleRead(v.l.Handle(), v.e())
 	}
 	d := v.e().desc()
 	d.share()

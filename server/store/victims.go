@@ -67,7 +67,11 @@ func (db *DB) eachVictim(p int, prefix string, bytes int64, max int, remove func
 			continue // another stripe's, then
 		}
 		e := entry(s.heap.Bytes(handle))
-		if size := s.charge(e); remove(s, handle, e) {
+		size := s.charge(e)
+		if g == nil { // quotas count uncompressed bytes
+			size -= s.saving(e)
+		}
+		if remove(s, handle, e) {
 			sum += size
 		}
 		s.victimOf(g)

@@ -37,7 +37,7 @@ func (db *DB) SetString(key, val []byte, expireAt int64) {
 		return
 	}
 	sh := shape{kind: String, enc: enc, valLen: len(val), expire: expireAt}
-	copy(db.fill(key, &sh), val)
+	db.putString(key, &sh, val)
 }
 
 // SetInt stores a number.
@@ -83,9 +83,12 @@ func (db *DB) edit(key []byte, kind Kind, enc Encoding, n int) []byte {
 		db.expandInt(key, e)
 	case e.leased():
 		db.plain(key, s, e)
+	case e.compressed():
+		db.v.expandForEdit(s, handle)
 	}
 	ix := s.ids[entry(s.heap.Bytes(handle)).index()]
 	s.leave(ix, handle)
+	entry(s.heap.Bytes(handle)).setState(0)
 	s.resize(handle, n)
 	entry(s.heap.Bytes(handle)).setEncoding(enc)
 	s.enter(ix, handle, db.v.now)
@@ -188,6 +191,10 @@ func (db *DB) Copy(src []byte, to *DB, dst []byte) bool {
 		s.copyLeased(e, to, dst)
 		return true
 	}
+	if e.compressed() {
+		s.copyCompressed(e, to, dst)
+		return true
+	}
 	sh := shape{kind: e.kind(), enc: e.encoding(), valLen: s.valueLen(e), expire: e.expireAt()}
 	into, copied := to.put(dst, &sh)
 	to.v.item(into, copied).cloneFrom(s, handle)
@@ -229,7 +236,7 @@ func (db *DB) transfer(src []byte, to *DB, dst []byte) bool {
 		to.v.item(s, made).inherit(handle)
 		return db.remove(src)
 	}
-	if e[0]&isLarge == 0 || e.chunked() || e.leased() || outside(e) > 0 || len(dst) > keyMax {
+	if e[0]&isLarge == 0 || e.chunked() || e.leased() || e.compressed() || outside(e) > 0 || len(dst) > keyMax {
 		return db.Copy(src, to, dst) && db.remove(src)
 	}
 	sh := shape{kind: e.kind(), enc: e.encoding(), expire: e.expireAt()}

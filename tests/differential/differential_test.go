@@ -53,6 +53,8 @@ func TestAgainstRedis(t *testing.T) {
 		{"replica", startReplica, suite.Rounds(1, 3)},
 		{"1-partition", startOnePartition, suite.Rounds(0, 2)},
 		{"16-partitions", startSixteenPartitions, suite.Rounds(0, 1)},
+		{"compressed", startCompressed, suite.Rounds(1, 2)},
+		{"compressed-cluster", startCompressedCluster, 0},
 	}
 	deadline := time.Now().Add(duration(t))
 	for _, tc := range targets {
@@ -62,7 +64,7 @@ func TestAgainstRedis(t *testing.T) {
 			if duration(t) > 0 {
 				seed = suite.Seed(t)
 			} else if tc.rounds == 0 {
-				t.Skip("takes long: make test-long runs it")
+				t.Skip("takes long: make differential runs it")
 			}
 			c := &comparison{target: tc.start(t, startRedis(t)), succeeded: map[string]bool{}, allowedCounts: map[string]int{}}
 			c.checkRegressions(t)
@@ -146,12 +148,15 @@ func startRedis(t *testing.T) *conn {
 }
 
 // startNode starts a standalone node and returns its address.
-func startNode(t *testing.T) string {
-	return testcluster.Run(t, testcluster.Options{Nodes: 1, Mode: testcluster.Standalone, Args: settings}).Node(0).Addr()
+func startNode(t *testing.T, args ...string) string {
+	return testcluster.Run(t, testcluster.Options{Nodes: 1, Mode: testcluster.Standalone, Args: slices.Concat(settings, args)}).Node(0).Addr()
 }
 
 func startStandalone(t *testing.T, redis *conn) *target {
-	node := dial(t, startNode(t))
+	return standaloneTarget(redis, dial(t, startNode(t)))
+}
+
+func standaloneTarget(redis, node *conn) *target {
 	return &target{redis: redis, route: func([]string) *conn { return node }, reset: func() { flush(redis, node) }}
 }
 

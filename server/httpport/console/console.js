@@ -104,7 +104,8 @@ const shades = ['var(--accent)', 'var(--accent2)', 'var(--accent3)', 'var(--grey
 
 function drawMemory(m) {
   const whole = Math.max(m.max, m.used, 1);
-  document.querySelector('#memory small').textContent = `${bytes(m.used)} used${m.max ? ` of ${bytes(m.max)}` : ''}, ${count(m.keys)} keys, ${m.policy}`;
+  const saved = m.compression_saved > 0 ? `, ${bytes(m.compression_saved)} saved by compression` : '';
+  document.querySelector('#memory small').textContent = `${bytes(m.used)} used${m.max ? ` of ${bytes(m.max)}` : ''}, ${count(m.keys)} keys, ${m.policy}${saved}`;
   const texts = addUp(m.parts.map((p) => p.bytes), m.used);
   $('parts').setAttribute('aria-label', m.parts.map((p, i) => `${p.name} ${texts[i]}`).join(', '));
   $('parts').replaceChildren(...m.parts.map((p, i) => paint(make('i', { title: `${p.name} ${texts[i]}` }), { width: `${100 * p.bytes / whole}%`, background: shades[i] })));

@@ -101,11 +101,11 @@ func (h MemoryHandler) stats(c *engine.Call) {
 		num("overhead.hashtable.expires", 0)
 		num("overhead.hashtable.slot-to-keys", 0)
 	}
-	num("overhead.total", u.Store.Used-m.Dataset)
+	num("overhead.total", u.Store.Used-m.Stored())
 	num("keys.count", m.Keys)
 	num("keys.bytes-per-key", max(u.Store.Used-u.StartupMemory, 0)/max(m.Keys, 1))
-	num("dataset.bytes", m.Dataset)
-	double("dataset.percentage", percent(m.Dataset, u.Store.Used-u.StartupMemory))
+	num("dataset.bytes", m.Stored())
+	double("dataset.percentage", percent(m.Stored(), u.Store.Used-u.StartupMemory))
 	double("peak.percentage", percent(u.Store.Used, peak))
 	num("allocator.allocated", m.Used)
 	num("allocator.active", m.Resident)
@@ -128,7 +128,7 @@ func (h MemoryHandler) pages(c *engine.Call) {
 	}
 	line("resident", m.Resident)
 	line("used", m.Used)
-	line("dataset", m.Dataset)
+	line("dataset", m.Stored())
 	line("pages", m.Pages)
 	line("free in pages", m.Free)
 	line("large values", m.Large)

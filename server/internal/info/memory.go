@@ -4,13 +4,13 @@ package info
 // show how well the pages are filled.
 func (s *Snapshot) writeMemory(f *fields) {
 	m, peak := s.Store, s.PeakMemory
-	overhead := m.Used - m.Dataset
+	overhead := m.Used - m.Stored()
 	f.bytes("used_memory", m.Used)
 	f.bytes("used_memory_rss", s.Process.RSS)
 	f.bytes("used_memory_peak", peak)
 	f.format("used_memory_peak_perc", "%.2f%%", percent(m.Used, peak))
-	f.ints("used_memory_overhead", overhead, "used_memory_startup", s.StartupMemory, "used_memory_dataset", m.Dataset)
-	f.format("used_memory_dataset_perc", "%.2f%%", percent(m.Dataset, m.Used-s.StartupMemory))
+	f.ints("used_memory_overhead", overhead, "used_memory_startup", s.StartupMemory, "used_memory_dataset", m.Stored())
+	f.format("used_memory_dataset_perc", "%.2f%%", percent(m.Stored(), m.Used-s.StartupMemory))
 	f.ints("allocator_allocated", m.Used, "allocator_active", m.Resident, "allocator_resident", m.Resident)
 	f.bytes("total_system_memory", s.Memory.Machine)
 	s.Memory.writeScripts(f)
@@ -33,6 +33,10 @@ func (s *Snapshot) writeMemory(f *fields) {
 	f.ints("cached_memory_pages", m.Pages, "cached_memory_free", m.Free, "cached_memory_large", m.Large,
 		"cached_memory_handles", m.Handles, "cached_memory_index", m.Index, "cached_memory_policy", m.Policy,
 		"cached_memory_pinned", m.Pinned, "cached_memory_external", m.External, "cached_memory_go_heap", s.GoHeap)
+	c := m.Compression
+	f.ints("cached_compression_values", c.Values, "cached_compression_original_bytes", c.PlainBytes,
+		"cached_compression_saved_bytes", c.Saved, "cached_compression_hot_bytes", c.HotBytes,
+		"cached_compression_dictionaries", c.Dictionaries, "cached_compression_overhead_bytes", c.Overhead)
 }
 
 // bytesPerState is the approximate size of a Lua state that has not run a script.

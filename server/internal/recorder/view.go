@@ -49,11 +49,12 @@ func (r *Recorder) memoryParts(v *info.Usage) activity.Memory {
 	m, heap := &v.Store, r.o.Heap.Charged()
 	return activity.Memory{
 		Used: m.Used, Max: r.o.Keyspace.MaxMemory(), Resident: v.Process.RSS, Policy: r.o.Config.String("maxmemory-policy"), Keys: m.Keys,
+		Saved: m.Compression.Saved,
 		Parts: []activity.Part{
-			{Name: "keys and values", Bytes: m.Pages - m.Free + m.Large},
+			{Name: "keys and values", Bytes: m.Pages - m.Free + m.Large + m.Compression.Overhead},
 			{Name: "index", Bytes: m.Index + m.Handles},
 			{Name: "eviction", Bytes: m.Policy},
-			{Name: "clients and buffers", Bytes: m.External - heap},
+			{Name: "clients and buffers", Bytes: m.External - heap - m.Compression.Overhead},
 			{Name: "runtime", Bytes: heap},
 		},
 	}

@@ -13,6 +13,9 @@
 //
 //	room(node) = capacity(node) - the sizes of the partitions that it stores
 //
+// Sizes count uncompressed bytes. Each node also reports what value compression saves in its own
+// replicas, which adds to its capacity; see [Savings].
+//
 // A prefix quota is the same calculation over the bytes of one prefix. Both are a limit.
 //
 // # Eviction

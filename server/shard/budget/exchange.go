@@ -87,11 +87,12 @@ func (pl *Planner) reportDue() bool {
 	if pl.mustReport || pl.self.maxMemory != pl.sent.maxMemory {
 		return true
 	}
+	lost := pl.sent.savings.total() - pl.self.savings.total() // overwriting compressed values changes no size
 	for i := range pl.limits {
-		if l := &pl.limits[i]; max(l.unreported, -l.unreported) >= l.tolerance() {
+		if l := &pl.limits[i]; max(l.unreported, -l.unreported, lost) >= l.tolerance() {
 			return true
 		}
 	}
 	return pl.local.Now-pl.sentAt >= minorReportGap && pl.Short() &&
-		(pl.self.capacity != pl.sent.capacity || !slices.EqualFunc(pl.self.partitions, pl.sent.partitions, Partition.equal))
+		(pl.self.capacity != pl.sent.capacity || lost != 0 || !slices.EqualFunc(pl.self.partitions, pl.sent.partitions, Partition.equal))
 }

@@ -95,7 +95,8 @@ func (pl *Planner) buildLimits() {
 		case n.legacy != nil:
 			pl.addLimit(pl.legacyLimit(n))
 		case n.maxMemory > 0:
-			pl.addLimit(limit{node: n.id, covers: pl.storedOn(n.id), size: n.capacity, reserve: n.maxMemory / reserveShare,
+			covers := pl.storedOn(n.id)
+			pl.addLimit(limit{node: n.id, covers: covers, size: n.capacity + pl.expectedSavings(n, covers), reserve: n.maxMemory / reserveShare,
 				largest: LargestEviction(n.maxMemory)})
 			pl.updateOverdraft(n, &pl.limits[len(pl.limits)-1])
 		}

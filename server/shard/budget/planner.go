@@ -22,6 +22,7 @@ type Local struct {
 	Groups    []store.Group
 	MaxMemory int64 // 0: unlimited
 	Capacity  int64
+	Savings   Savings
 	Led       []Partition // the partitions that this node leads
 	Followed  []Partition // its other replicas; used while no leader reports them
 	Legacy    bool        // some members cannot read reports yet; see legacy.go
@@ -79,7 +80,7 @@ func (pl *Planner) node(id cluster.NodeID) *node {
 func (pl *Planner) Update(local Local) {
 	pl.local = local
 	pl.self.maxMemory, pl.self.capacity, pl.self.partitions = local.MaxMemory, local.Capacity, local.Led
-	pl.self.heardAt = local.Now
+	pl.self.savings, pl.self.heardAt = local.Savings, local.Now
 	if !local.Legacy {
 		pl.self.legacy = nil
 	}

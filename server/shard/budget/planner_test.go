@@ -15,6 +15,7 @@ const testMemory = 64 << 20
 type pair struct {
 	planners [2]*Planner
 	usage    [2]Usage
+	savings  [2]Savings
 	now      int64
 }
 
@@ -30,7 +31,7 @@ func newPair(stored int64) *pair {
 func (c *pair) update(i int) {
 	replicas := []cluster.Replica{{Node: "a"}, {Node: "b"}}
 	c.planners[i].Update(Local{Now: c.now, MaxMemory: testMemory, Capacity: testMemory, Groups: []store.Group{{Evicts: true}},
-		Led: []Partition{{i, []Usage{c.usage[i]}}},
+		Led: []Partition{{i, []Usage{c.usage[i]}}}, Savings: c.savings[i],
 		Topology: &cluster.Topology{Nodes: []cluster.NodeInfo{{ID: "a"}, {ID: "b"}},
 			Partitions: []cluster.Partition{{Leader: "a", Replicas: replicas}, {Leader: "b", Replicas: replicas}}}})
 }
@@ -118,7 +119,8 @@ func TestReorderedReportIsIgnored(t *testing.T) {
 }
 
 func FuzzReport(f *testing.F) {
-	seed := report{1, 2, 3, 4, 5, 6, -7, 8, Write{1, 9, []PrefixBytes{{"p:", 10}}}, []Partition{{1, []Usage{{"p:", 11, -12, 13, math.MaxUint64}}}}}
+	seed := report{1, 2, 3, 4, 5, 6, -7, 8, Write{1, 9, []PrefixBytes{{"p:", 10}}}, []Partition{{1, []Usage{{"p:", 11, -12, 13, math.MaxUint64}}}},
+		Savings{true, []ReplicaSaving{{1, 14, 15}}}}
 	if got, err := decodeReport(seed.encode(), 2); err != nil || !reflect.DeepEqual(got, seed) {
 		f.Fatalf("decoded %+v, %v; want %+v", got, err, seed)
 	}

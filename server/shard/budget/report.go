@@ -83,6 +83,7 @@ type report struct {
 	since      int64 // ms; when the announced write began to wait
 	announced  Write // zero: no write is waiting
 	partitions []Partition
+	savings    Savings // omitted if zero
 }
 
 var errMalformed = errors.New("budget: malformed memory report")
@@ -103,7 +104,7 @@ func (r *report) encode() []byte {
 			b = binary.LittleEndian.AppendUint64(b, u.Coldness)
 		}
 	}
-	return b
+	return r.savings.appendTo(b)
 }
 
 // decodeReport ignores trailing bytes, so that a later release can add fields.
@@ -128,7 +129,7 @@ func decodeReport(body []byte, partitions int) (report, error) {
 		}
 		r.partitions = append(r.partitions, p)
 	}
-	if d.Bad {
+	if r.savings = readSavings(&d); d.Bad {
 		return report{}, errMalformed
 	}
 	return r, nil

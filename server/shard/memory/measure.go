@@ -57,7 +57,24 @@ func (c *Controller) measure(ranked bool) budget.Local {
 			local.Followed = append(local.Followed, budget.Partition{ID: p, Groups: usage})
 		}
 	}
+	local.Savings = c.measureSavings()
 	return local
+}
+
+// measureSavings returns what compression saves in each replica.
+func (c *Controller) measureSavings() budget.Savings {
+	s := budget.Savings{Enabled: c.ks.Compression() != store.CompressionOff}
+	for p := range c.accounts {
+		// The saving is read first, so that a partition that is being cleared never seems full and uncompressed.
+		saved, size := c.ks.PartitionSaved(p), c.ks.PartitionSize(p)
+		if a := &c.accounts[p]; a.saved.Load() != saved {
+			a.saved.Store(saved)
+		}
+		if size > 0 && (s.Enabled || saved != 0) {
+			s.Replicas = append(s.Replicas, budget.ReplicaSaving{Partition: p, Size: size, Saved: saved})
+		}
+	}
+	return s
 }
 
 // storedUsage returns the stored bytes of each group. It takes no lock.

@@ -1,0 +1,53 @@
+package server
+
+import (
+	"runtime"
+	"time"
+
+	"github.com/cachedserver/cached/server/store"
+)
+
+// Background compression rests for a multiple of the time that it has worked. It takes at most a quarter of
+// one core while it saves memory, and about 1% while it does not.
+const (
+	productiveRest     = 3
+	maxCompressionRest = 90 * time.Millisecond
+)
+
+func (srv *Server) adoptCompression() error {
+	mode := store.CompressionOff
+	if srv.config.Bool("value-compression") {
+		if mode = store.CompressionOn; srv.config.Bool("value-compression-forced") {
+			mode = store.CompressionForced
+		}
+	}
+	srv.ks.SetCompression(mode, srv.now().UnixMilli())
+	return nil
+}
+
+// compressionPacer keeps background compression within its CPU budget.
+type compressionPacer struct {
+	restUntil time.Time
+	status    store.CompressStatus
+}
+
+// run compresses for one slice, unless it is resting. It reports whether it should be called again soon.
+func (p *compressionPacer) run(srv *Server) (more bool) {
+	if srv.ks.Compression() == store.CompressionOff || srv.loads() {
+		return false
+	}
+	if began := time.Now(); !began.Before(p.restUntil) {
+		for now := srv.now().UnixMilli(); ; runtime.Gosched() {
+			if p.status = srv.ks.CompressStep(now); p.status == store.CompressIdle || time.Since(began) >= slice {
+				break
+			}
+		}
+		pause := maxCompressionRest
+		if p.status != store.CompressUnproductive {
+			pause = min(pause, productiveRest*time.Since(began))
+		}
+		// A late wake-up shortens the next rest, so that the cron's granularity does not reduce the budget.
+		p.restUntil = time.Now().Add(pause - min(began.Sub(p.restUntil), rest))
+	}
+	return p.status == store.CompressProductive
+}
