@@ -242,6 +242,7 @@ func (db *DB) transfer(src []byte, to *DB, dst []byte) bool {
 	sh := shape{kind: e.kind(), enc: e.encoding(), expire: e.expireAt()}
 	into, handleTo := to.put(dst, &sh)
 	into.adopt(handleTo, s, handle, db.v.now)
+	to.v.item(into, handleTo).remindFields()
 	return db.remove(src)
 }
 
