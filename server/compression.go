@@ -10,8 +10,10 @@ import (
 // Background compression rests for a multiple of the time that it has worked. It takes at most a quarter of
 // one core while it saves memory, and about 1% while it does not.
 const (
-	productiveRest     = 3
-	maxCompressionRest = 90 * time.Millisecond
+	productiveRest   = 3
+	unproductiveRest = 90 * slice
+	// longestSlice covers the longest value. A slice that seems longer was waiting for a CPU or a lock.
+	longestSlice = 4 * slice
 )
 
 func (srv *Server) adoptCompression() error {
@@ -42,9 +44,9 @@ func (p *compressionPacer) run(srv *Server) (more bool) {
 				break
 			}
 		}
-		pause := maxCompressionRest
+		pause := unproductiveRest
 		if p.status != store.CompressUnproductive {
-			pause = min(pause, productiveRest*time.Since(began))
+			pause = productiveRest * min(time.Since(began), longestSlice)
 		}
 		// A late wake-up shortens the next rest, so that the cron's granularity does not reduce the budget.
 		p.restUntil = time.Now().Add(pause - min(began.Sub(p.restUntil), rest))

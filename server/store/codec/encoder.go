@@ -10,7 +10,7 @@ type Effort int
 
 // Thorough produces blocks that are a few percent smaller than those of Fast.
 const (
-	Fast     Effort = 6
+	Fast     Effort = 4
 	Thorough Effort = 32
 )
 
