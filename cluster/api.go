@@ -59,6 +59,7 @@ type Topology struct {
 	Self       NodeID
 	HashSeed   uint64 // secret: of the key hash
 	Replicas   int    // copies wanted of each partition
+	Arbitrates bool   // a partition can continue with one of two replicas
 	Partitions []Partition
 	Nodes      []NodeInfo // in order of ID
 	index      map[NodeID]int

@@ -24,8 +24,8 @@ type controller struct {
 	since      time.Time  // it leads; zero: it does not
 	groups     map[int]heardGroup
 	nodes      map[NodeID]heardNode
-	orders     map[int]time.Time // partitions with an order on its way, and until when it is waited for
 	memory     memoryReports
+	orders     map[orderTarget]time.Time // partitions with an order on its way, and until when it is waited for
 	conflicts  map[string]time.Time
 	leaderless map[int]map[NodeID]heardLeaderless // of leaderless groups, by partition
 	affinities []meta.Affinity                    // by partition
@@ -33,6 +33,14 @@ type controller struct {
 
 	held votelessLog // its own goroutine's
 }
+
+// orderTarget identifies a sequence of orders that are sent one at a time.
+type orderTarget struct {
+	partition int
+	takeOver  bool // a takeover must not wait for an order to the failed leader
+}
+
+func targetOf(s meta.Step) orderTarget { return orderTarget{s.Partition, s.Action == meta.TakeOver} }
 
 type heardGroup struct {
 	group  meta.Group
@@ -69,7 +77,7 @@ func (c *controller) leadershipChanged(leads bool) {
 		c.since, c.affinities, c.memory = time.Now(), nil, memoryReports{}
 		c.groups, c.nodes = map[int]heardGroup{}, map[NodeID]heardNode{}
 		c.leaderless = map[int]map[NodeID]heardLeaderless{}
-		c.orders, c.conflicts = map[int]time.Time{}, map[string]time.Time{}
+		c.orders, c.conflicts = map[orderTarget]time.Time{}, map[string]time.Time{}
 	}
 	c.mu.Unlock()
 	c.node.reportNow()
@@ -189,6 +197,7 @@ func (c *controller) observe(s *meta.State) *meta.Observations {
 	o := &meta.Observations{
 		Nodes: map[NodeID]meta.Health{}, Told: map[NodeID]bool{}, RecoverableLogs: map[int][]meta.LogEnd{}, Partitions: make([]meta.Group, len(s.Partitions)), DeadAfter: c.node.options.DeadAfter,
 	}
+	o.Stalled, o.FenceAfter = c.stalledReplicas(now), c.node.fenceAfter()
 	for id := range s.Nodes {
 		o.Nodes[id] = c.health(id, now)
 	}
@@ -252,17 +261,17 @@ func (c *controller) witnesses(p int, epoch uint64, now time.Time) (all []meta.L
 // order sends a step to the partition's leader, one at a time for a partition.
 func (c *controller) order(s meta.Step) {
 	c.mu.Lock()
-	if time.Now().Before(c.orders[s.Partition]) {
+	if time.Now().Before(c.orders[targetOf(s)]) {
 		c.mu.Unlock()
 		return
 	}
-	c.orders[s.Partition] = time.Now().Add(orderTimeout)
+	c.orders[targetOf(s)] = time.Now().Add(orderTimeout)
 	c.mu.Unlock()
 	n := c.node
 	n.log.Debug("order", "do", s.Action.String(), "partition", s.Partition, "replica", s.Replica.Node,
 		"generation", s.Replica.Generation, "to", s.Leader, "why", s.Why)
 	done := func(err error) { c.orderDone(s, err) }
-	o := order{Action: s.Action, Partition: s.Partition, Epoch: s.Epoch, Config: s.Config, Replica: s.Replica, Optional: s.Optional}
+	o := order{Action: s.Action, Partition: s.Partition, Epoch: s.Epoch, Config: s.Config, Replica: s.Replica, Survivors: s.Survivors, Optional: s.Optional}
 	if s.Leader == n.me.Node {
 		go n.execute(o, done)
 		return
@@ -283,7 +292,7 @@ func (c *controller) orderDone(s meta.Step, err error) {
 			"replica", s.Replica.Node, "by", s.Leader, "why", err)
 	}
 	c.mu.Lock()
-	c.orders[s.Partition] = pause
+	c.orders[targetOf(s)] = pause
 	c.mu.Unlock()
 	c.planSoon()
 }

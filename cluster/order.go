@@ -20,7 +20,8 @@ type order struct {
 	Config    uint64       `json:"config"`
 	Replica   meta.Replica `json:"replica"`
 
-	Optional bool `json:"optional,omitempty"` // see meta.Step
+	Optional  bool           `json:"optional,omitempty"`  // see meta.Step
+	Survivors []meta.Replica `json:"survivors,omitempty"` // see meta.Step
 }
 
 type orderAnswer struct {
@@ -82,6 +83,8 @@ func (r *replica) step(ctx context.Context, o order) (err error) {
 			return errStreaming
 		}
 		err = r.group.TransferLeadership(ctx, id)
+	case meta.TakeOver:
+		err = r.takeOver(ctx, o)
 	case meta.Salvage:
 		err = r.forceConfiguration(o)
 	default:
@@ -97,7 +100,11 @@ func (r *replica) forceConfiguration(o order) error {
 	if leader, _ := r.group.Leader(); leader != "" || part.Sole != r.generation || part.Epoch != r.epoch {
 		return fmt.Errorf("%w: this node's replica is not the one that was chosen for recovering the partition", meta.ErrStale)
 	}
-	if voters := r.reportLeaderless().Voters; len(voters) == 1 && voters[0] == r.generation {
+	voters := r.reportLeaderless().Voters
+	if r.needsFence(voters) {
+		return fmt.Errorf("%w: the partition has gained another voter", meta.ErrStale)
+	}
+	if len(voters) == 1 && voters[0] == r.generation {
 		return nil // it does already and is about to be elected
 	}
 	r.node.log.Warn("one of a partition's two replicas was lost; continuing with the surviving replica", "partition", r.p, "epoch", r.epoch)

@@ -34,6 +34,7 @@ type replica struct {
 	group      *group.Group
 	broken     atomic.Bool
 	resumed    atomic.Bool   // see mayBeOutdated
+	stallsFrom atomic.Int64  // on the clock Node.Now; see stalledFor
 	ledIn      atomic.Uint64 // the last term in which it led; 0: none
 	ledUntil   atomic.Int64  // until when, in ns since the epoch; 0: not yet, or it leads
 }
@@ -269,6 +270,7 @@ func (r *replica) start(want meta.Replica, part *meta.Partition, seed *group.See
 		return err
 	}
 	g.SetCandidacy(n.candidacy())
+	r.stallsFrom.CompareAndSwap(0, int64(n.Now()+n.openingGrace()))
 	r.group = g
 	return nil
 }
@@ -355,6 +357,7 @@ func (r *replica) room() {
 // and its group goes on elsewhere under the leader that was known. So does one whose leader
 // other nodes reach: the link to it is cut, and its own next term would be announced.
 func (r *replica) leader(id group.ServerID, term uint64) {
+	r.noteLeaderChange(id)
 	node := NodeID("")
 	if id != "" {
 		node, _ = serverOf(id)

@@ -27,6 +27,8 @@ type leaderlessReport struct {
 	Partition int    `json:"p"`
 	Epoch     uint64 `json:"e"`
 	meta.LogEnd
+
+	Stalled time.Duration `json:"stalled,omitempty"` // see replica.stalledFor
 }
 
 type groupReport struct {
@@ -151,7 +153,7 @@ func (n *Node) report() (r *report, changing bool) {
 func (r *replica) reportLeaderless() leaderlessReport {
 	t := leaderlessReport{Partition: r.p, Epoch: r.epoch, LogEnd: meta.LogEnd{Node: r.node.me.Node, Generation: r.generation}}
 	t.Term, t.Index = r.group.End()
-	t.Resumed = r.mayBeOutdated()
+	t.Resumed, t.Stalled = r.mayBeOutdated(), r.stalledFor()
 	for _, s := range r.group.Latest().Servers {
 		if s.Voter {
 			_, generation := serverOf(s.ID)

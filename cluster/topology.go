@@ -39,7 +39,7 @@ func (n *Node) publish(s *meta.State) {
 
 func (n *Node) buildTopology(s *meta.State) *Topology {
 	t := &Topology{
-		ClusterID: s.ClusterID, Name: s.Name, Self: n.me.Node, HashSeed: s.HashSeed, Replicas: s.Replicas,
+		ClusterID: s.ClusterID, Name: s.Name, Self: n.me.Node, HashSeed: s.HashSeed, Replicas: s.Replicas, Arbitrates: s.Arbitrates(),
 		Partitions: make([]Partition, len(s.Partitions)), index: make(map[NodeID]int, len(s.Nodes)),
 	}
 	for _, id := range s.NodeIDs() {
@@ -101,7 +101,7 @@ func (n *Node) describe(m *meta.Node) NodeInfo {
 
 // same says whether two topologies differ in nothing but their version.
 func same(a, b *Topology) bool {
-	if a.ClusterID != b.ClusterID || a.Replicas != b.Replicas || len(a.Nodes) != len(b.Nodes) || len(a.Partitions) != len(b.Partitions) {
+	if a.ClusterID != b.ClusterID || a.Replicas != b.Replicas || a.Arbitrates != b.Arbitrates || len(a.Nodes) != len(b.Nodes) || len(a.Partitions) != len(b.Partitions) {
 		return false
 	}
 	for i := range a.Nodes {

@@ -94,6 +94,9 @@ func (b *Bus) closeTransports() {
 	}
 }
 
+// Inbox returns the sending side of Consumer, for requests that a replica makes to itself.
+func (t *Transport) Inbox() chan<- raft.RPC { return t.consumer }
+
 // SetVoteFilter sets a question asked at each incoming vote, pre-vote and
 // TimeoutNow; false: not granted, and Raft does not see the request (invariant 4).
 func (t *Transport) SetVoteFilter(may func() bool) { t.filter.Store(&may) }

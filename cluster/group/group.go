@@ -30,6 +30,7 @@ type Group struct {
 	broken     atomic.Bool
 	witness    atomic.Bool // this replica votes, and has no state (witness.go)
 	nudging    atomic.Bool
+	takingOver atomic.Bool
 	handing    atomic.Bool  // leadership is being handed over
 	eagerUntil atomic.Int64 // on the clock Options.Now: until then no lazy follower is held
 

@@ -97,6 +97,8 @@ func (s *State) apply(c *Command) error {
 		return s.recreate(c)
 	case PromoteSurvivor:
 		return s.promoteSurvivor(c)
+	case FenceReplica:
+		return s.fenceReplica(c)
 	case SetReplicas:
 		return s.setReplicas(c.Generation)
 	case SetSettings:

@@ -64,6 +64,7 @@ const (
 	Rebuild          Kind = "rebuild"      // Partition, ID, Generation: the replica lost its state; it gets a new generation
 	Recreate         Kind = "anew"         // Partition, Epoch (the old), Table[0]: recreated, empty; Why, Witnesses. ID, Generation: from that replica's copy, which must be dead before FeatureRelease2
 	PromoteSurvivor  Kind = "goon"         // Partition, Epoch, ID, Generation, Witnesses: the survivor of two goes on alone
+	FenceReplica     Kind = "fencereplica" // Partition, ID, Generation: the other voters may continue without it; since FeatureRelease6
 	SetReplicas      Kind = "replicas"     // Generation: copies wanted
 	SetSettings      Kind = "settings"     // Names, Forget, Was
 	SetUsers         Kind = "users"        // Names, Forget, Was

@@ -19,6 +19,9 @@ type Observations struct {
 	Told            map[NodeID]bool  // nodes whose reports were heard
 	RecoverableLogs map[int][]LogEnd // by partition: what is left on disks of replicas that are dead; Index 0: it cannot be read
 
+	Stalled    map[int][]Stalled // by partition; may be newer than the leader's report
+	FenceAfter time.Duration     // how long a replica is stalled before its peer is fenced
+
 	Traffic       map[NodeID]*Traffic // from recent reports
 	IgnoreTraffic bool                // a node is configured to keep leaders spread
 	Streaming     bool                // a change feed or a backup is open, so optional transfers must wait
@@ -85,12 +88,13 @@ const (
 	Promote
 	Expel
 	Transfer
-	Salvage // the survivor of a half, which surely has all that was acknowledged, goes on alone
+	Salvage  // the survivor of a half, which surely has all that was acknowledged, goes on alone
+	TakeOver // the survivors continue without the fenced replica
 )
 
 // String names the action.
 func (a Action) String() string {
-	return [...]string{"commit", "add non-voting replica", "promote", "expel", "transfer", "salvage"}[a]
+	return [...]string{"commit", "add non-voting replica", "promote", "expel", "transfer", "salvage", "take over"}[a]
 }
 
 // Step is one thing to do next.
@@ -102,6 +106,7 @@ type Step struct {
 	Leader    NodeID // who is ordered
 	Config    uint64 // the configuration the order was made for
 	Replica   Replica
+	Survivors []Replica // of TakeOver
 	Why       string
 
 	Optional bool // the Transfer only improves performance, so it can wait for a feed or backup
@@ -170,7 +175,7 @@ func (pl *planner) mayCarry(id NodeID) bool {
 		return false
 	}
 	h, known := pl.seen.Nodes[id]
-	return known && h.Alive || !n.Silent && (!known || h.DeadFor < pl.seen.DeadAfter)
+	return known && h.Alive || !n.Silent && (!known || h.DeadFor < pl.replaceAfter())
 }
 
 // silences writes into the table who has been silent for too long, so that the
@@ -243,11 +248,14 @@ func Desired(s *State) [][]NodeID {
 // pressing first.
 func (pl *planner) partition(p int) (Step, bool) {
 	part, g := pl.state.Partitions[p], pl.group(p)
+	if step, ok := pl.arbitrate(p, part); ok {
+		return step, true
+	}
 	if g.Leader == "" {
 		return pl.recoverLeaderless(p, part, g)
 	}
 	for _, next := range []func(*view) (Step, bool){
-		(*view).strangers, (*view).absent, (*view).dead, (*view).expelling, (*view).replacement, (*view).learners, (*view).leaving, (*view).begin,
+		(*view).strangers, (*view).fenced, (*view).absent, (*view).dead, (*view).expelling, (*view).replacement, (*view).learners, (*view).leaving, (*view).begin,
 	} {
 		if step, ok := next(&view{pl, p, part, g}); ok {
 			step.Leader, step.Config = g.Leader, g.Config

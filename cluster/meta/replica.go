@@ -82,6 +82,12 @@ func (s *State) setRole(c *Command) error {
 	if !slices.Contains(mayFollow[r.Role], c.Role) {
 		return fmt.Errorf("%w: cannot change the replica's role from %s to %s", ErrRefused, r.Role, c.Role)
 	}
+	if err := s.checkFence(p, r, c); err != nil {
+		return err
+	}
+	if r.Generation == p.Fenced {
+		p.Fenced = 0
+	}
 	r.Role = c.Role
 	if c.Role == Voter && r.Generation != p.Sole {
 		p.Sole = 0
@@ -98,6 +104,12 @@ func (s *State) unassign(c *Command) error {
 	}
 	if r.Role != Learner && r.Role != Expelling {
 		return fmt.Errorf("%w: cannot remove the replica of partition %d on %s while its role is %s", ErrRefused, c.Partition, c.ID, r.Role)
+	}
+	if err := s.checkFence(p, r, c); err != nil {
+		return err
+	}
+	if r.Generation == p.Fenced {
+		p.Fenced = 0
 	}
 	p.Replicas = slices.DeleteFunc(p.Replicas, func(r Replica) bool { return r.Node == c.ID })
 	p.Config = max(p.Config, c.Config)

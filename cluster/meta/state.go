@@ -117,6 +117,8 @@ type Partition struct {
 	Founders       []Replica `json:"founders"`        // of this epoch: its group's first configuration
 	SeedGeneration uint64    `json:"relic,omitempty"` // generation of the earlier replica from whose copy the founder begins; 0: it is empty
 	Replicas       []Replica `json:"replicas"`
+
+	Fenced uint64 `json:"fenced,omitempty"` // generation of the replica that is being removed without its consent, or 0
 }
 
 // State is the metadata at one index of the meta group's log. It is never

@@ -1,6 +1,8 @@
 package shard
 
 import (
+	"sync"
+
 	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/cluster/meta"
 )
@@ -19,6 +21,7 @@ func (l *Log) findLeaderless() {
 		return
 	}
 	topo, responds := l.cluster.Topology(), map[cluster.NodeID]bool{}
+	reachesMost := sync.OnceValue(func() bool { return l.reachesMostNodes(topo) })
 	for p := range min(len(l.parts), len(topo.Partitions)) {
 		pt := &l.parts[p]
 		if l.leads(p) || l.remoteLeader(p) != "" {
@@ -37,12 +40,24 @@ func (l *Log) findLeaderless() {
 				there++
 			}
 		}
-		if there*2 > voters {
+		if there*2 > voters || there > 0 && topo.Arbitrates && reachesMost() {
 			pt.looksWithoutMajority.Store(0)
 		} else {
 			pt.looksWithoutMajority.Add(1)
 		}
 	}
+}
+
+// reachesMostNodes reports whether the metadata group is likely to be able to fence a replica.
+// Half of the nodes can hold its majority, because it has an odd number of voters.
+func (l *Log) reachesMostNodes(topo *cluster.Topology) bool {
+	reached := 0
+	for i := range topo.Nodes {
+		if l.cluster.Responds(topo.Nodes[i].ID) {
+			reached++
+		}
+	}
+	return reached*2 >= len(topo.Nodes)
 }
 
 // noMajority tells whether a partition can have no leader soon.

@@ -24,7 +24,8 @@ type plan struct {
 	lazy   bool // appendfsync everysec
 	one    bool // partition: transactions may combine any keys
 
-	fullMemory bool
+	fullMemory  bool
+	twoReplicas bool
 }
 
 // planOf chooses a cluster and so many faults.
@@ -50,6 +51,7 @@ func planOf(seed uint64, rounds int) plan {
 	case 1:
 		p.args = append(p.args, "--dead-after", "3")
 	}
+	p.twoReplicas = number("CHAOS_REPLICAS", 0) == 2 || seed%7 == 3
 	if useFullMemory(seed%5 == 1) { // includes the second run of TestChaos, which has 16 partitions
 		return p.withFullMemory()
 	}
@@ -75,13 +77,16 @@ func play(t *testing.T, p plan) {
 			os.RemoveAll(dir)
 		}
 	})
+	if p.twoReplicas {
+		p.args = append(p.args, "--replicas", "2")
+	}
 	f, wires := startCluster(t, dir, p.nodes, append(p.args, "--cluster-write-timeout", "4")...)
 	notes, books := newNotes(), newLedger()
 	d, combining := &diary{notes: notes, apart: !p.one}, 0
 	if p.one || p.fullMemory {
 		combining = 4
 	}
-	n := &nemesis{cluster: f, wires: wires, notes: notes, rnd: rand.New(rand.NewPCG(p.seed, 2)), disk: p.disk, lazy: p.lazy}
+	n := &nemesis{cluster: f, wires: wires, notes: notes, rnd: rand.New(rand.NewPCG(p.seed, 2)), disk: p.disk, lazy: p.lazy, twoReplicas: p.twoReplicas}
 	var trouble []string
 	violations := p.underPressure(t, f, notes, func() {
 		stop := crew(8, combining, p.seed, f, notes, books, d)

@@ -29,6 +29,8 @@
 // keys during the faults (see docs/reliability.md). In these runs, clients also combine keys of
 // several partitions. CHAOS_FULL_MEMORY=1 selects the mode for every seed, and 0 for none.
 //
+// A seventh of the runs have two replicas, and CHAOS_REPLICAS=2 selects that for every seed.
+//
 // A call whose outcome is unknown may have happened at any later time, or never; one that was
 // refused must not have. At the end all replicas of all partitions are compared.
 //

@@ -196,7 +196,7 @@ func (w *world) insist(i, p int, g *gaps, stop chan struct{}) {
 }
 
 // inCalm plays three nodes on a good network, and looks at what was written at the end.
-func inCalm(t *testing.T, seed uint64, deadAfter time.Duration, f func(*world)) {
+func inCalm(t *testing.T, seed uint64, deadAfter time.Duration, f func(*world), configure ...func(*world)) {
 	dir := shm(t)
 	synctest.Test(t, func(t *testing.T) {
 		table, err := command.NewTable(command.Data())
@@ -206,6 +206,9 @@ func inCalm(t *testing.T, seed uint64, deadAfter time.Duration, f func(*world)) 
 		w := &world{t: t, dir: dir, deadAfter: deadAfter, rnd: rand.New(rand.NewPCG(seed, 3)), seed: seed, table: table, notes: newNotes(), books: newLedger(),
 			net: sim.New(sim.Options{Seed: seed, MinDelay: 50 * time.Microsecond, MaxDelay: 300 * time.Microsecond})}
 		w.nodes = make([]*simulated, 3)
+		for _, apply := range configure {
+			apply(w)
+		}
 		defer w.end()
 		for i := range w.nodes {
 			w.open(i)

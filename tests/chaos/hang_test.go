@@ -52,8 +52,12 @@ func (w *world) lose(i int, lasts time.Duration, lost func()) {
 	if w.lossy {
 		return // a lost message is waited for as long as a connection would bring it again
 	}
+	limit := longestGap
+	if w.replicas == 2 {
+		limit = takeoverLimit
+	}
 	for _, b := range beats {
-		if b.gap > longestGap || b.answer > longestReply {
+		if b.gap > limit || b.answer > longestReply {
 			w.t.Errorf("%s was lost: a client of %s wrote nothing to partition %d for %s, and waited %s for a reply",
 				name(i), name(b.node), b.p, b.gap, b.answer)
 		}

@@ -23,6 +23,8 @@ type nemesis struct {
 	disk    bool // values are on disk: all may be killed at once
 	lazy    bool // but not all of them are synced: who finds its machine restarted is empty
 
+	twoReplicas bool // no node may be killed during another fault
+
 	joined int // nodes added so far
 	boots  int // reboots simulated so far
 }
@@ -92,6 +94,9 @@ func (n *nemesis) strike(name string) error {
 	if n.wires == nil && slices.Contains(append(onSmall, onWires...), name) {
 		name = "pause" // no link can be cut here, and no disk be made small
 	}
+	if n.twoReplicas && (name == "pauseKill" || name == "cutAndKill") {
+		name = "kill"
+	}
 	n.notes.fault("%s", name)
 	if err := faults[name](n); err != nil {
 		return fmt.Errorf("%s: %w", name, err)
@@ -99,6 +104,12 @@ func (n *nemesis) strike(name string) error {
 	n.notes.fault("%s is over", name)
 	if err := n.cluster.AwaitReady(90 * time.Second); err != nil {
 		return fmt.Errorf("after %s: %w", name, err)
+	}
+	if n.twoReplicas { // a node stays ready while its fenced replicas resync
+		time.Sleep(time.Second) // the fault can still lead to a fence
+		if err := n.cluster.AwaitHealthy(90 * time.Second); err != nil {
+			return fmt.Errorf("after %s: %w", name, err)
+		}
 	}
 	n.notes.fault("ready")
 	return nil

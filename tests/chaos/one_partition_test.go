@@ -62,7 +62,7 @@ func TestShortHistoriesOverPartitions(t *testing.T) {
 }
 
 // combined plays a seed with so many partitions, and reads everything at the end.
-func combined(t *testing.T, seed uint64, parts int, brief bool, play func(*world, *diary)) (w *world, d *diary) {
+func combined(t *testing.T, seed uint64, parts int, brief bool, play func(*world, *diary), configure ...func(*world)) (w *world, d *diary) {
 	dir := shm(t)
 	synctest.Test(t, func(t *testing.T) {
 		loss, slowest := 0.005, 10
@@ -80,6 +80,9 @@ func combined(t *testing.T, seed uint64, parts int, brief bool, play func(*world
 		d = &diary{notes: w.notes, apart: parts > 1}
 		w.chooseMemoryMode()
 		w.chooseLeaderMode()
+		for _, f := range configure {
+			f(w)
+		}
 		defer w.end()
 		w.start()
 		play(w, d)

@@ -48,6 +48,7 @@ type world struct {
 	ended chan struct{} // nil unless links are lossy
 
 	deadAfter time.Duration // 0: a minute
+	replicas  int           // 0: three
 	maxMemory int64         // of each node; 0: unlimited
 	policy    string        // maxmemory-policy
 
@@ -116,6 +117,7 @@ func (w *world) open(i int) {
 	n.log = shard.New(shard.Options{Engine: engine.New(ks, func(b engine.HandlerPanic) { panic(b) }), Table: w.table,
 		Settings: func() *command.Settings { return plainSettings }, Entropy: draw, Timeout: 2 * time.Second, Logger: quiet, Run: n.runFor, Steps: n.runInParts, StepCommand: multikey.Command, Contention: w.contention})
 	o := cluster.Options{Machine: n.log, Logger: quiet, Dir: w.folder(i), NodeID: name(i), OpenBus: w.net.Open,
+		Replicas:   w.replicas,
 		Partitions: parts, DeadAfter: cmp.Or(w.deadAfter, time.Minute), DrainTimeout: 10 * time.Second, Durable: w.durable, Sync: "always", BootID: "one", LogBytes: w.logBytes}
 	w.configureTraffic(&o, i, n.log)
 	if w.durable {
@@ -229,7 +231,7 @@ func (w *world) unready() string {
 		}
 		for p, part := range top.Partitions {
 			resyncing := slices.ContainsFunc(n.Meta().Partitions[p].Replicas, func(r meta.Replica) bool { return r.Role < meta.Voter || n.Meta().Dead(&r) })
-			if part.Leader == "" || len(part.Replicas) < min(3, len(all)) || resyncing {
+			if part.Leader == "" || len(part.Replicas) < min(cmp.Or(w.replicas, 3), len(all)) || n.Meta().Partitions[p].Fenced != 0 || resyncing {
 				return fmt.Sprintf("%s: partition %d: %+v", name(i), p, part)
 			}
 		}
@@ -381,6 +383,9 @@ func (w *world) trouble() {
 	if len(all) < 6 {
 		kinds = append(kinds, "join")
 	}
+	if w.replicas == 2 { // two replicas tolerate one failure at a time
+		kinds[slices.Index(kinds, "crash and pause")] = "link"
+	}
 	kind := kinds[w.rnd.IntN(len(kinds))]
 	w.notes.fault("%s: %s %s for %s", kind, a, b, last)
 	switch kind {
@@ -388,6 +393,8 @@ func (w *world) trouble() {
 		w.lose(all[0], last, func() { w.net.Pause(a) })
 	case "isolate":
 		w.lose(all[0], last, func() { w.net.Partition([]string{a}, others(all[1:])) })
+	case "link":
+		w.net.Partition([]string{a}, []string{b})
 	case "mute":
 		for _, x := range others(all[1:]) {
 			w.net.Cut(a, x)
@@ -434,6 +441,9 @@ func (w *world) trouble() {
 		w.disk(all[0]).FailAt(0, simdisk.Error) // cancels a pending error, which would coincide with the next fault
 	}
 	w.net.HealAll()
+	if w.replicas == 2 {
+		time.Sleep(takeoverLimit) // the fault can still lead to a fence
+	}
 	if !w.brief {
 		w.ready(60 * time.Second)
 	}

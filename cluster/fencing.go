@@ -1,0 +1,71 @@
+package cluster
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/cachedserver/cached/cluster/group"
+	"github.com/cachedserver/cached/cluster/meta"
+)
+
+// This file detects stalled partitions and carries out takeovers. See ARBITRATION.md.
+
+// fenceAfter returns how long a replica must be leaderless before its peer is fenced.
+func (n *Node) fenceAfter() time.Duration { return n.options.Heartbeat * 3 / 2 }
+
+// openingGrace returns the additional time that a newly opened replica gives its peer to open.
+func (n *Node) openingGrace() time.Duration { return 20 * n.options.Heartbeat }
+
+// noteLeaderChange restarts the replica's stall timer.
+func (r *replica) noteLeaderChange(leader group.ServerID) {
+	r.stallsFrom.Store(int64(r.node.Now()))
+	if leader == "" && r.node.Meta().Arbitrates() {
+		r.node.reportNow()
+	}
+}
+
+// stalledFor returns how long a leaderless replica has waited. It returns 0 if the cluster does not
+// arbitrate or the replica cannot take over.
+func (r *replica) stalledFor() time.Duration {
+	if !r.node.Meta().Arbitrates() || r.broken.Load() {
+		return 0
+	}
+	return max(0, r.node.Now()-time.Duration(r.stallsFrom.Load()))
+}
+
+// stalledReplicas returns the current reports of leaderless replicas by partition. Such replicas
+// report every reportSoon. The caller must hold c.mu.
+func (c *controller) stalledReplicas(now time.Time) map[int][]meta.Stalled {
+	stalled := map[int][]meta.Stalled{}
+	for p, reports := range c.leaderless {
+		for _, r := range reports { // order: looked up by generation
+			if now.Sub(r.at) < reportSoon+c.node.options.Heartbeat {
+				stalled[p] = append(stalled[p], meta.Stalled{LogEnd: r.LogEnd, For: r.Stalled})
+			}
+		}
+	}
+	return stalled
+}
+
+// takeOver continues the partition without the fenced replica that the order names.
+func (r *replica) takeOver(ctx context.Context, o order) error {
+	var survivors []group.ServerID
+	for _, s := range o.Survivors {
+		survivors = append(survivors, serverID(s))
+	}
+	removed, err := r.group.TakeOver(ctx, serverID(o.Replica), survivors)
+	if removed {
+		r.node.log.Warn("a replica was fenced; the partition continues without it until a new replica has resynced", "partition", r.p, "fenced", o.Replica.Node)
+	}
+	return err
+}
+
+// needsFence reports whether one of the given voters is a live peer in an arbitrating cluster.
+// Such a peer must be fenced before it is removed, or it could be chosen as the survivor itself.
+func (r *replica) needsFence(voters []uint64) bool {
+	s := r.node.Meta()
+	return s.Arbitrates() && slices.ContainsFunc(s.Partitions[r.p].Replicas, func(peer meta.Replica) bool {
+		return peer.Generation != r.generation && slices.Contains(voters, peer.Generation) && !s.Dead(&peer)
+	})
+}

@@ -1,0 +1,150 @@
+package group
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/hashicorp/raft"
+)
+
+// arbiter is the candidate for which a replica votes when it reserves a term. No server has this name.
+const arbiter = "arbiter"
+
+var errTakeOver = errors.New("raft: cannot take over from the fenced replica")
+
+// TakeOver removes a fenced voter without its consent, and starts an election. The survivors, which
+// include this replica, become the voters. The caller must have established that every possible
+// quorum contains a survivor; see ../ARBITRATION.md. TakeOver reports false and no error if the
+// fenced replica is no longer a voter. It can be retried after an error.
+func (g *Group) TakeOver(ctx context.Context, fenced ServerID, survivors []ServerID) (bool, error) {
+	if !g.takingOver.CompareAndSwap(false, true) {
+		return false, fmt.Errorf("%w: another attempt is in progress", errTakeOver)
+	}
+	defer g.takingOver.Store(false)
+	if !slices.Contains(g.voters(), fenced) {
+		return false, nil
+	}
+	if !slices.Contains(survivors, g.opts.Local) || !g.isCandidate() {
+		return false, errMayNot
+	}
+	term, err := g.reserveTerm(ctx)
+	if err != nil || !slices.Contains(g.voters(), fenced) { // the log could change until the vote
+		return false, err
+	}
+	var end position
+	if end.term, end.index = g.End(); end.index == 0 {
+		return false, errMayNot
+	}
+	if err := g.collectVotes(term, end, survivors); err != nil {
+		return false, err
+	}
+	for g.voteLease.holds(g.opts.Now()) {
+		select {
+		case <-ctx.Done():
+			return false, ctx.Err()
+		case <-time.After(probeBackoff):
+		}
+	}
+	if err := g.appendConfiguration(ctx, term, end, g.configurationWithout(fenced, survivors)); err != nil {
+		return false, err
+	}
+	if len(survivors) > 1 {
+		g.voteLease.noteTimeoutNow(term) // no lease exists in a reserved term
+	}
+	return true, g.campaignNow(ctx)
+}
+
+// reserveTerm moves this replica to the next term and spends its vote, so that it rejects all
+// earlier leaders and supports no candidate in that term.
+func (g *Group) reserveTerm(ctx context.Context) (uint64, error) {
+	request := &raft.RequestVoteRequest{
+		RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, Addr: []byte(arbiter)},
+		Term:      g.Term() + 1, LastLogTerm: math.MaxUint64, LeadershipTransfer: true,
+	}
+	reply, err := g.wire.callSelf(ctx, request)
+	if err != nil {
+		return 0, err
+	}
+	if !reply.(*raft.RequestVoteResponse).Granted {
+		return 0, fmt.Errorf("%w: this replica has already voted in term %d", errTakeOver, request.Term)
+	}
+	return request.Term, nil
+}
+
+// collectVotes asks the other survivors for their votes. They check their logs and vote leases as in any election.
+func (g *Group) collectVotes(term uint64, end position, survivors []ServerID) error {
+	for _, id := range survivors {
+		if id == g.opts.Local {
+			continue
+		}
+		request := &raft.RequestVoteRequest{RPCHeader: g.wire.header(), Term: term, LastLogTerm: end.term, LastLogIndex: end.index}
+		var reply raft.RequestVoteResponse
+		if err := g.wire.RequestVote(raft.ServerID(id), raft.ServerAddress(id), request, &reply); err != nil {
+			return fmt.Errorf("%w: %w", errTakeOver, err)
+		}
+		if !reply.Granted {
+			return fmt.Errorf("%w: replica %s refused its vote", errTakeOver, id)
+		}
+	}
+	return nil
+}
+
+// configurationWithout returns a configuration in which the survivors vote. It keeps the other learners.
+func (g *Group) configurationWithout(fenced ServerID, survivors []ServerID) (c raft.Configuration) {
+	for _, id := range survivors {
+		c.Servers = append(c.Servers, raft.Server{ID: raft.ServerID(id), Address: raft.ServerAddress(id)})
+	}
+	for _, s := range g.raft().GetConfiguration().Configuration().Servers {
+		if id := ServerID(s.ID); s.Suffrage != raft.Voter && id != fenced && !slices.Contains(survivors, id) {
+			c.Servers = append(c.Servers, s)
+		}
+	}
+	return c
+}
+
+// appendConfiguration appends c after end, as the leader of the reserved term would.
+func (g *Group) appendConfiguration(ctx context.Context, term uint64, end position, c raft.Configuration) error {
+	reply, err := g.wire.callSelf(ctx, &raft.AppendEntriesRequest{
+		RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax},
+		Term:      term, PrevLogEntry: end.index, PrevLogTerm: end.term,
+		Entries: []*raft.Log{{Index: end.index + 1, Term: term, Type: raft.LogConfiguration, Data: raft.EncodeConfiguration(c)}},
+	})
+	if err == nil && !reply.(*raft.AppendEntriesResponse).Success {
+		return fmt.Errorf("%w: term %d has ended, or the log cannot be written", errTakeOver, term)
+	}
+	return err
+}
+
+// campaignNow makes this replica a candidate without waiting for a timeout.
+func (g *Group) campaignNow(ctx context.Context) error {
+	_, err := g.wire.callSelf(ctx, &raft.TimeoutNowRequest{RPCHeader: g.wire.header()})
+	return err
+}
+
+// callSelf passes a request directly to this replica's Raft instance, and returns the response.
+func (w *wire) callSelf(ctx context.Context, request any) (any, error) {
+	if w.muted() || !w.group.ready() {
+		return nil, errMuted
+	}
+	var inbox chan<- raft.RPC = w.pumped
+	if t, ok := w.Transport.(interface{ Inbox() chan<- raft.RPC }); ok {
+		inbox = t.Inbox()
+	}
+	replies := make(chan raft.RPCResponse, 1)
+	for {
+		select {
+		case inbox <- raft.RPC{Command: request, RespChan: replies}:
+			inbox = nil
+		case reply := <-replies:
+			return reply.Response, reply.Error
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		case <-w.stop:
+			return nil, ErrClosed
+		}
+	}
+}
