@@ -26,6 +26,7 @@ type controller struct {
 	nodes      map[NodeID]heardNode
 	memory     memoryReports
 	orders     map[orderTarget]time.Time // partitions with an order on its way, and until when it is waited for
+	renewals   map[NodeID]seenRenewal
 	conflicts  map[string]time.Time
 	leaderless map[int]map[NodeID]heardLeaderless // of leaderless groups, by partition
 	affinities []meta.Affinity                    // by partition
@@ -76,6 +77,7 @@ func (c *controller) leadershipChanged(leads bool) {
 	if leads {
 		c.since, c.affinities, c.memory = time.Now(), nil, memoryReports{}
 		c.groups, c.nodes = map[int]heardGroup{}, map[NodeID]heardNode{}
+		c.renewals = map[NodeID]seenRenewal{}
 		c.leaderless = map[int]map[NodeID]heardLeaderless{}
 		c.orders, c.conflicts = map[orderTarget]time.Time{}, map[string]time.Time{}
 	}
@@ -196,6 +198,9 @@ func (c *controller) observe(s *meta.State) *meta.Observations {
 	now := time.Now()
 	o := &meta.Observations{
 		Nodes: map[NodeID]meta.Health{}, Told: map[NodeID]bool{}, RecoverableLogs: map[int][]meta.LogEnd{}, Partitions: make([]meta.Group, len(s.Partitions)), DeadAfter: c.node.options.DeadAfter,
+	}
+	if o.ResetAfter = c.node.resetPeriod(); o.ResetAfter > 0 && !c.since.IsZero() {
+		o.Expired = c.expiredLeases(s, now)
 	}
 	o.Stalled, o.FenceAfter = c.stalledReplicas(now), c.node.fenceAfter()
 	for id := range s.Nodes {

@@ -234,12 +234,22 @@ func (n *Node) disk(p int, generation uint64) *group.Disk {
 	return &group.Disk{Log: n.wal.Store(k), Stable: n.wal.Store(k), Snapshots: n.wal.Snapshots(k)}
 }
 
-// forget drops what a replica that has left kept.
+// forget deletes the log of a replica that has left, or moves it aside if its partition was reset.
 func (n *Node) forget(p int, generation uint64) {
 	if n.wal == nil {
 		return
 	}
-	if err := n.wal.Drop(wal.Key{Group: uint64(p) + 1, Generation: generation}); err != nil {
+	k := wal.Key{Group: uint64(p) + 1, Generation: generation}
+	if n.Meta().WasReset(generation) {
+		dir := filepath.Join(n.me.Dir(), datadir.WALDir+".reset", fmt.Sprintf("partition-%d.%d", p, generation))
+		if err := n.wal.MoveAside(k, dir); err != nil {
+			n.log.Warn("cannot move the WAL entries of a reset partition aside; retrying at the next start", "partition", p, "error", err)
+		} else {
+			n.log.Warn("a partition was reset, and its earlier data was moved aside. Delete the directory if you do not need that data", "partition", p, "dir", dir)
+		}
+		return
+	}
+	if err := n.wal.Drop(k); err != nil {
 		n.log.Warn("cannot delete the WAL entries of a removed replica", "partition", p, "error", err)
 	}
 }

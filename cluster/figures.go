@@ -21,6 +21,7 @@ type Figures struct {
 	LeadsMeta          bool
 	MetaLeader         bool // there is one
 	Lost               int  // partitions recreated, empty, in the cluster's life
+	Resets             int  // how many of those were reset by partition-loss-policy
 	LogBytes, LogBound int64
 	ClockOff           time.Duration
 	Bus                bus.Stats
@@ -36,7 +37,7 @@ func (n *Node) Figures() Figures {
 	f := Figures{
 		Nodes: len(s.Nodes), Elections: n.elections.Load(), LeadsMeta: n.metadata.leads(), MetaLeader: n.metadata.leader() != "",
 		Lost: len(s.Lost), LogBytes: n.budget.Used(), LogBound: n.budget.Total(), ClockOff: time.Duration(n.clockOff.Load()),
-		Bus: n.bus.Stats(), Wanted: s.Replicas,
+		Bus: n.bus.Stats(), Wanted: s.Replicas, Resets: s.Resets,
 	}
 	f.Ready, _ = n.Ready()
 	for _, m := range n.Topology().Nodes {

@@ -40,6 +40,7 @@ type Node struct {
 	book       *addressBook
 	leaders    *leaderTable
 	probes     probes
+	lease      nodeLease
 	discovery  discovery
 	startup    startup
 	controller *controller   // plans while this node leads the meta group
@@ -166,6 +167,9 @@ func (n *Node) Start() error {
 	n.loop(n.watchDiskLoop)
 	if n.options.Keys != nil && n.me.Dir() != "" {
 		n.loop(n.renewLoop)
+	}
+	if n.options.ResetOnLoss {
+		n.loop(n.leaseLoop)
 	}
 	n.loop(n.controller.run)
 	return nil

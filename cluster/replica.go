@@ -259,11 +259,15 @@ func (r *replica) start(want meta.Replica, part *meta.Partition, seed *group.See
 			return cmp.Or(err, errEmptied)
 		}
 	}
+	var permit func() bool
+	if n.options.ResetOnLoss {
+		permit = r.permitted
+	}
 	id := uint64(r.p) + 1
 	g, err := group.Open(group.Options{
 		ID: id, Local: local, Epoch: part.Epoch, Founders: founders, Seed: seed, Resume: suspended, Machine: r, Disk: disk, Strict: n.options.Strict,
 		Transport: n.bus.Transport(id, raft.ServerID(local), part.Epoch),
-		Timings:   n.timings(), Budget: n.budget, Logger: n.log.With("partition", r.p), Now: n.bus.Now,
+		Timings:   n.timings(), Budget: n.budget, Logger: n.log.With("partition", r.p), Now: n.bus.Now, Permit: permit,
 		Events: group.Events{Lead: r.lead, Elected: func() { n.elections.Add(1) }, Room: r.room, Leader: r.leader, Broken: r.breaks},
 	})
 	if err != nil {

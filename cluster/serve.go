@@ -204,7 +204,7 @@ func (n *Node) Epoch(p int) uint64 {
 // Applied is the index of the last entry that this node's Machine has seen of p.
 func (n *Node) Applied(p int) uint64 {
 	r := n.replicaOf(p)
-	if r == nil || r.mayBeOutdated() { // clients must not read the values of the previous run
+	if r == nil || r.mayBeOutdated() || !r.permitted() { // clients must not read the values of a previous run or epoch
 		return 0
 	}
 	return r.group.Applied()

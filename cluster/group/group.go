@@ -34,7 +34,8 @@ type Group struct {
 	handing    atomic.Bool  // leadership is being handed over
 	eagerUntil atomic.Int64 // on the clock Options.Now: until then no lazy follower is held
 
-	candidacy atomic.Int32 // a Candidacy
+	refusedTerm atomic.Uint64 // see permittedIn
+	candidacy   atomic.Int32  // a Candidacy
 
 	phase    atomic.Int64 // a duration: of this replica's pace
 	patience atomic.Int64 // a duration: how much longer a lazy follower is held to see something committed

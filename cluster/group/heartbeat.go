@@ -64,6 +64,7 @@ func (l *leadership) heartbeatLoop(stop <-chan struct{}) {
 		r.VerifyLeader() // the future is of no use: it counts answers to older requests too
 		l.scheduleHeartbeats()
 		g.peers.expire(now)
+		g.endRefusedTerm()
 	}
 }
 

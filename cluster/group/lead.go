@@ -38,7 +38,7 @@ type leadership struct {
 
 // current reports whether Raft leads in the term at this moment.
 func (g *Group) current(term uint64) bool {
-	return term != 0 && g.raft().State() == raft.Leader && g.raft().CurrentTerm() == term
+	return term != 0 && g.raft().State() == raft.Leader && g.raft().CurrentTerm() == term && g.permittedIn(term)
 }
 
 // Leads returns the term in which this replica leads readably; 0: it does not.

@@ -86,9 +86,10 @@ type Options struct {
 	// Founders are the voters of a fresh group, the same list on all of them; it
 	// is ignored where the log is not empty. Empty: the replica waits to be added.
 	Founders []ServerID
-	Seed     *Seed      // a fresh group of one begins with what the machine holds (with Disk, after SeedFromMachine); nil: empty
-	Resume   *Suspended // the state in which the replica stopped, with the machine already restored; may be nil
-	Strict   bool       // clocks are never trusted: LeaseHolds is false
+	Seed     *Seed       // a fresh group of one begins with what the machine holds (with Disk, after SeedFromMachine); nil: empty
+	Resume   *Suspended  // the state in which the replica stopped, with the machine already restored; may be nil
+	Strict   bool        // clocks are never trusted: LeaseHolds is false
+	Permit   func() bool // while it returns false, the replica neither leads nor communicates; nil permits always
 	Timings  Timings
 	Logger   *slog.Logger
 	Now      func() time.Duration // nil: boottime.Now; tests may stop it

@@ -104,7 +104,7 @@ func (w *wire) Close() error {
 
 // muted reports that this replica must say nothing.
 func (w *wire) muted() bool {
-	return w.group.broken.Load() || w.stopped.Load() || w.termless.Load()
+	return w.group.broken.Load() || w.stopped.Load() || w.termless.Load() || !w.group.permitted()
 }
 
 func isHeartbeat(args *raft.AppendEntriesRequest) bool {

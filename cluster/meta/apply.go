@@ -99,6 +99,10 @@ func (s *State) apply(c *Command) error {
 		return s.promoteSurvivor(c)
 	case FenceReplica:
 		return s.fenceReplica(c)
+	case RenewLease:
+		return s.renewLease(c)
+	case Reset:
+		return s.reset(c)
 	case SetReplicas:
 		return s.setReplicas(c.Generation)
 	case SetSettings:
@@ -204,6 +208,7 @@ func (s *State) join(n *Node) error {
 	if old := s.Nodes[n.ID]; old != nil && n.Incarnation == old.Incarnation {
 		next.State, next.Remove, next.Stopped, next.Retired = old.State, old.Remove, old.Stopped, old.Retired
 		next.Number, next.FullStop, next.SentinelPort = old.Number, old.FullStop, old.SentinelPort
+		next.Lease = old.Lease
 	} else if old != nil && old.State != Removed && !old.Retired {
 		next.State, next.Remove = old.State, old.Remove
 	}

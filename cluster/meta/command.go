@@ -3,6 +3,7 @@ package meta
 import (
 	"encoding/json"
 	"fmt"
+	"time"
 )
 
 // Command is one change of the metadata. Its encoding is a version byte and JSON,
@@ -35,6 +36,8 @@ type Command struct {
 	Keep       int               `json:"keep,omitempty"`
 	Discard    bool              `json:"discard,omitempty"` // Recreate may destroy superseded replicas; since FeatureRelease6
 	Port       int               `json:"port,omitempty"`
+	Period     time.Duration     `json:"period,omitempty"`
+	Expired    map[NodeID]uint64 `json:"expired,omitempty"` // the last renewals of expired leases
 }
 
 // Kind says what a command does.
@@ -65,6 +68,8 @@ const (
 	Recreate         Kind = "anew"         // Partition, Epoch (the old), Table[0]: recreated, empty; Why, Witnesses. ID, Generation: from that replica's copy, which must be dead before FeatureRelease2
 	PromoteSurvivor  Kind = "goon"         // Partition, Epoch, ID, Generation, Witnesses: the survivor of two goes on alone
 	FenceReplica     Kind = "fencereplica" // Partition, ID, Generation: the other voters may continue without it; since FeatureRelease6
+	RenewLease       Kind = "renewlease"   // ID, Generation (its incarnation), Period; since FeatureRelease6
+	Reset            Kind = "reset"        // Partition, Epoch (the old), Table[0], Expired, Why: recreated empty without proof of death; since FeatureRelease6
 	SetReplicas      Kind = "replicas"     // Generation: copies wanted
 	SetSettings      Kind = "settings"     // Names, Forget, Was
 	SetUsers         Kind = "users"        // Names, Forget, Was

@@ -22,6 +22,9 @@ type Observations struct {
 	Stalled    map[int][]Stalled // by partition; may be newer than the leader's report
 	FenceAfter time.Duration     // how long a replica is stalled before its peer is fenced
 
+	ResetAfter time.Duration     // how long a partition is leaderless before it is reset; 0 means never
+	Expired    map[NodeID]uint64 // the last renewals of the leases that have expired
+
 	Traffic       map[NodeID]*Traffic // from recent reports
 	IgnoreTraffic bool                // a node is configured to keep leaders spread
 	Streaming     bool                // a change feed or a backup is open, so optional transfers must wait
@@ -252,7 +255,11 @@ func (pl *planner) partition(p int) (Step, bool) {
 		return step, true
 	}
 	if g.Leader == "" {
-		return pl.recoverLeaderless(p, part, g)
+		step, ok := pl.recoverLeaderless(p, part, g)
+		if ok && pl.seen.Expired[step.Leader] == 0 { // a node without its lease follows no orders
+			return step, true
+		}
+		return pl.reset(p, part, g)
 	}
 	for _, next := range []func(*view) (Step, bool){
 		(*view).strangers, (*view).fenced, (*view).absent, (*view).dead, (*view).expelling, (*view).replacement, (*view).learners, (*view).leaving, (*view).begin,

@@ -157,9 +157,12 @@ func (s *State) recreate(c *Command) error {
 	if c.ID != "" {
 		s.Partitions[c.Partition].SeedGeneration = c.Generation
 	}
-	lost := slices.Clone(s.Lost[max(0, len(s.Lost)-MaxPartitions+1):])
-	s.Lost = append(lost, Loss{Partition: c.Partition, Epoch: p.Epoch + 1, From: c.ID, Why: c.Why})
+	s.recordLoss(Loss{Partition: c.Partition, Epoch: p.Epoch + 1, From: c.ID, Why: c.Why})
 	return nil
+}
+
+func (s *State) recordLoss(loss Loss) {
+	s.Lost = append(slices.Clone(s.Lost[max(0, len(s.Lost)-MaxPartitions+1):]), loss)
 }
 
 // copyMayLive says whether a replica may have data that is not proven dead: one that has not

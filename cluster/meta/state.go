@@ -99,6 +99,7 @@ type Node struct {
 	SentinelPort int `json:"sentinel_port,omitempty"` // set while this incarnation is ready for Sentinel clients
 
 	Memory int64 `json:"memory,omitempty"` // usable bytes, which weight the placement; 0 before FeatureRelease6
+	Lease  Lease `json:"lease,omitzero"`   // of this incarnation
 }
 
 // Replica is one copy of a partition.
@@ -140,6 +141,7 @@ type State struct {
 	Import     *Import      `json:"import,omitempty"`      // nil if the cluster started empty
 	LastNumber int          `json:"last_number,omitempty"` // the most recently assigned Node.Number
 	Designated Designation  `json:"designated,omitzero"`
+	Resets     int          `json:"resets,omitempty"` // how many times a partition was reset
 	Fenced     bool         `json:"fenced,omitempty"` // the cluster refuses writes to keys and libraries
 
 	Nodes     map[NodeID]*Node  `json:"nodes"`
@@ -154,12 +156,14 @@ type State struct {
 }
 
 // Loss tells of a partition that was recreated, empty or from what was left, since a majority of its
-// replicas was proven dead.
+// replicas was proven dead or it was reset.
 type Loss struct {
 	Partition int    `json:"partition"`
 	Epoch     uint64 `json:"epoch"`          // the new one
 	From      NodeID `json:"from,omitempty"` // whose copy it goes on from; "": it is empty
 	Why       string `json:"why"`
+
+	Reset []uint64 `json:"reset,omitempty"` // the generations of the discarded replicas, if the partition was reset
 }
 
 // New returns the state before a cluster's birth.

@@ -35,6 +35,8 @@ type subscription struct {
 	at       time.Time // of the last question that was answered
 	wants    uint32    // what it was asked for then: it sends nothing else
 	epoch    uint64    // counts the beginnings: what was noted in an older one may have been missed
+
+	partitionEpoch uint64 // in the last topology
 }
 
 const (
@@ -160,6 +162,11 @@ func (b *Broker) leadersChanged(t *cluster.Topology) {
 	for p := range min(len(b.subs.parts), len(t.Partitions)) {
 		e, part := &b.subs.parts[p], &t.Partitions[p]
 		mine := e.next == 0
+		if e.partitionEpoch != 0 && e.partitionEpoch != part.Epoch { // even reads without a leader are outdated
+			e.live = e.live && mine
+			lost = append(lost, p)
+		}
+		e.partitionEpoch = part.Epoch
 		if e.live && (!mine && part.Leader != e.leader || part.Leader != "" && part.Leader != e.leader && part.Term > e.term) {
 			e.live = false
 			lost = append(lost, p)

@@ -33,6 +33,7 @@ var ownHelp = map[string]string{
 	"cached_cluster_partitions_leaderless":        "Partitions without a leader, as seen by this node.",
 	"cached_cluster_partitions_led":               "Partitions that this node leads.",
 	"cached_cluster_partitions_lost_total":        "Number of times since the cluster was created that a partition lost its quorum and was recreated.",
+	"cached_cluster_partitions_reset_total":       "Number of times since the cluster was created that partition-loss-policy restarted a partition empty.",
 	"cached_cluster_unserved_seconds_total":       "Time during which this node could not reach a partition's leader, summed over all partitions.",
 	"cached_cluster_replicas":                     "Partition replicas stored on this node.",
 	"cached_cluster_replicas_filling":             "Replicas on this node that are resyncing.",

@@ -281,7 +281,7 @@ func (l *Log) transactHere(t *engine.Batch, p int, others []int) error {
 func (l *Log) takeTurn(p int, x *exclusiveRun) error {
 	pt, t := &l.parts[p], x.batch
 	l.engine.PlanQuotas(t, p)
-	x.void = slices.ContainsFunc(t.Guards, func(g engine.Guard) bool { return g.Home != l.origin || g.Term != pt.leadTerm() })
+	x.void = slices.ContainsFunc(t.Guards, func(g engine.Guard) bool { return g.Home != l.origin || g.Term != pt.guardTerm() })
 	done := make(chan error, 1)
 	b := newBatch()
 	came := make(chan *proposal, 1)

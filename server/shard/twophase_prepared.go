@@ -267,4 +267,5 @@ func (pt *partition) forgetTx() {
 	pt.txMu.Lock()
 	defer pt.txMu.Unlock()
 	pt.committed = nil
+	pt.underway = nil // terms start again in a new epoch
 }

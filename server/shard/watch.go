@@ -65,11 +65,14 @@ func (pt *partition) watch(db *store.DB, key []byte, done func(*engine.Guard)) {
 	pt.behindRuns(keys, func() { done(pt.watchNow(db, key, keys)) })
 }
 
+// guardTerm identifies this node's leadership. It includes the epoch, because terms start again in a new one.
+func (pt *partition) guardTerm() uint64 { return pt.log.cluster.Epoch(pt.p)<<40 + pt.leadTerm() }
+
 // watchNow is watch that does not wait.
 func (pt *partition) watchNow(db *store.DB, key []byte, keys *keyFilter) *engine.Guard {
 	l := pt.log
 	gate, admitted := pt.admitKeys(keys)
-	term := pt.leadTerm()
+	term := pt.guardTerm()
 	if !pt.leads.Load() || !admitted || !l.cluster.Readable(pt.p) {
 		return nil
 	}

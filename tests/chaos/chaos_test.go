@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -52,6 +53,9 @@ func planOf(seed uint64, rounds int) plan {
 		p.args = append(p.args, "--dead-after", "3")
 	}
 	p.twoReplicas = number("CHAOS_REPLICAS", 0) == 2 || seed%7 == 3
+	if seed%7 == 4 && !slices.Contains(p.args, "--dead-after") { // no fault lasts long enough for a reset
+		p.args = append(p.args, "--partition-loss-policy", "reset", "--dead-after", "30")
+	}
 	if useFullMemory(seed%5 == 1) { // includes the second run of TestChaos, which has 16 partitions
 		return p.withFullMemory()
 	}

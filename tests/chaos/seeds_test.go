@@ -45,6 +45,7 @@ func TestSimulationIsDeterministic(t *testing.T) {
 		{".", "TestTransactionsOverPartitions", "CHAOS_SIM_SEED", "CHAOS_SIM", max(seeds/20, 20)},
 		{".", "TestShortHistoriesOverPartitions", "CHAOS_SIM_SEED", "CHAOS_SIM", seeds},
 		{".", "TestTwoReplicasKeepTransactionsSerializable", "CHAOS_SIM_SEED", "CHAOS_SIM", max(seeds/40, 2)},
+		{".", "TestResetNeverBringsBackOldValues", "CHAOS_SIM_SEED", "CHAOS_SIM", max(seeds/40, 2)},
 		{".", "TestWhatAPartialFailureCosts", "CHAOS_SIM_SEED", "CHAOS_SIM", max(seeds/40, 5)},
 	} {
 		t.Run(s.test, func(t *testing.T) {

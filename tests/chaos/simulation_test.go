@@ -49,6 +49,7 @@ type world struct {
 
 	deadAfter time.Duration // 0: a minute
 	replicas  int           // 0: three
+	resets    bool          // partition-loss-policy reset
 	maxMemory int64         // of each node; 0: unlimited
 	policy    string        // maxmemory-policy
 
@@ -117,7 +118,7 @@ func (w *world) open(i int) {
 	n.log = shard.New(shard.Options{Engine: engine.New(ks, func(b engine.HandlerPanic) { panic(b) }), Table: w.table,
 		Settings: func() *command.Settings { return plainSettings }, Entropy: draw, Timeout: 2 * time.Second, Logger: quiet, Run: n.runFor, Steps: n.runInParts, StepCommand: multikey.Command, Contention: w.contention})
 	o := cluster.Options{Machine: n.log, Logger: quiet, Dir: w.folder(i), NodeID: name(i), OpenBus: w.net.Open,
-		Replicas:   w.replicas,
+		Replicas: w.replicas, ResetOnLoss: w.resets,
 		Partitions: parts, DeadAfter: cmp.Or(w.deadAfter, time.Minute), DrainTimeout: 10 * time.Second, Durable: w.durable, Sync: "always", BootID: "one", LogBytes: w.logBytes}
 	w.configureTraffic(&o, i, n.log)
 	if w.durable {

@@ -29,6 +29,7 @@ func (c *Cluster) writeNode(f *fields) {
 		"cached_cluster_meta_has_leader", flag(n.MetaLeader), "cached_cluster_meta_leads", flag(n.LeadsMeta),
 		"cached_cluster_partitions_leaderless", n.Leaderless,
 		"cached_cluster_partitions_lost_total", n.Lost,
+		"cached_cluster_partitions_reset_total", n.Resets,
 		"cached_cluster_replicas_differed_total", c.Divergences,
 		"cached_cluster_copies_wanted", n.Wanted, "cached_cluster_copies_fewest", n.Fewest,
 		"cached_cluster_partitions_led", n.Led, "cached_cluster_replicas", n.Replicas, "cached_cluster_replicas_filling", n.Filling,

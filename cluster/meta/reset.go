@@ -1,0 +1,84 @@
+package meta
+
+import (
+	"fmt"
+	"slices"
+	"time"
+)
+
+// This file implements partition-loss-policy reset. ../ARBITRATION.md has the safety argument.
+
+// Lease is a node's promise to stop its replicas within Period, unless it commits another renewal.
+// The zero value means that the node has made no promise.
+type Lease struct {
+	Renewal uint64        `json:"renewal"` // the metadata version of the last renewal
+	Period  time.Duration `json:"period"`
+}
+
+func (s *State) renewLease(c *Command) error {
+	old := s.Nodes[c.ID]
+	if s.Feature < FeatureRelease6 || old == nil || old.State == Removed || old.Incarnation != c.Generation || c.Period <= 0 {
+		return fmt.Errorf("%w: node %s cannot renew its lease", ErrStale, c.ID)
+	}
+	n := *old
+	n.Lease = Lease{Renewal: s.Version + 1, Period: c.Period}
+	s.Nodes[c.ID] = &n
+	return nil
+}
+
+// mayReset reports whether all nodes of p allow a reset, and p cannot form a majority without the
+// nodes whose last renewal is listed in expired.
+func (s *State) mayReset(p *Partition, expired map[NodeID]uint64) bool {
+	running, stopped := 0, 0
+	for _, r := range p.Replicas {
+		n := s.Nodes[r.Node]
+		switch {
+		case n != nil && n.State != Removed && n.Lease.Renewal == 0:
+			return false
+		case r.Role == Learner:
+		case s.Dead(&r) || expired[r.Node] == n.Lease.Renewal:
+			if r.certainlyVotes() {
+				stopped++
+			}
+		case r.Generation == p.Sole:
+			return false
+		default:
+			running++
+		}
+	}
+	return s.Feature >= FeatureRelease6 && running <= stopped
+}
+
+func (s *State) reset(c *Command) error {
+	p, err := s.change(c)
+	if err != nil {
+		return err
+	}
+	if p.Epoch != c.Epoch || len(c.Table) != 1 || !s.mayReset(p, c.Expired) {
+		return fmt.Errorf("%w: partition %d cannot be reset, because it may have a majority", ErrStale, c.Partition)
+	}
+	loss := Loss{Partition: c.Partition, Epoch: p.Epoch + 1, Why: c.Why}
+	for _, r := range p.Replicas {
+		loss.Reset = append(loss.Reset, r.Generation)
+	}
+	s.recordLoss(loss)
+	s.Resets++
+	return s.begin(c.Partition, c.Table[0])
+}
+
+// WasReset reports whether the replica of the given generation was discarded by a reset.
+func (s *State) WasReset(generation uint64) bool {
+	return slices.ContainsFunc(s.Lost, func(l Loss) bool { return slices.Contains(l.Reset, generation) })
+}
+
+// reset restarts a leaderless partition empty if the policy allows it.
+func (pl *planner) reset(p int, part *Partition, g *Group) (Step, bool) {
+	seen := pl.seen
+	if seen.ResetAfter == 0 || g.Leaderless < seen.ResetAfter || !pl.state.mayReset(part, seen.Expired) {
+		return Step{}, false
+	}
+	nodes := slices.DeleteFunc(slices.Clone(pl.desired[p]), func(id NodeID) bool { return !seen.Nodes[id].Alive || seen.Expired[id] != 0 })
+	const why = "the partition had no majority for dead-after, and partition-loss-policy is reset"
+	c := Command{Kind: Reset, Partition: p, Epoch: part.Epoch, Table: [][]NodeID{nodes}, Expired: seen.Expired, Why: why}
+	return Step{Action: Commit, Command: c, Why: why}, len(nodes) > 0
+}
