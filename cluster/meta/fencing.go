@@ -107,6 +107,9 @@ func (pl *planner) arbitrate(p int, part *Partition) (Step, bool) {
 		return Step{}, false
 	}
 	for _, r := range part.votersExcept(0) {
+		if n := pl.state.Nodes[r.Node]; n != nil && n.FullStop && !n.Silent { // it returns with the rest of the cluster
+			continue
+		}
 		wait, why := pl.seen.FenceAfter, "the replica is unreachable"
 		if pl.stalled(p, &r) != nil { // a split vote may still resolve itself
 			wait, why = 2*wait, "the replicas cannot elect a leader"
@@ -169,8 +172,8 @@ func (v *view) fenced() (Step, bool) {
 }
 
 // replaceAfter returns how long a node may be unreachable before its replicas are placed elsewhere.
-func (pl *planner) replaceAfter() time.Duration {
-	if pl.state.Arbitrates() {
+func (pl *planner) replaceAfter(n *Node) time.Duration {
+	if pl.state.Arbitrates() && !n.FullStop {
 		return min(pl.seen.DeadAfter, restartGrace)
 	}
 	return pl.seen.DeadAfter

@@ -178,7 +178,7 @@ func (pl *planner) mayCarry(id NodeID) bool {
 		return false
 	}
 	h, known := pl.seen.Nodes[id]
-	return known && h.Alive || !n.Silent && (!known || h.DeadFor < pl.replaceAfter())
+	return known && h.Alive || !n.Silent && (!known || h.DeadFor < pl.replaceAfter(n))
 }
 
 // silences writes into the table who has been silent for too long, so that the
