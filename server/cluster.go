@@ -29,7 +29,7 @@ func (srv *Server) openShards() {
 		Engine: srv.engine, Table: srv.ofNodes, Steps: srv.runInParts, StepCommand: multikey.Command, Entropy: srv.entropy, Logger: srv.logger,
 		Settings: func() *command.Settings { return srv.settings.Load() },
 		Run:      srv.serveRemoteCall, Led: srv.leadershipChanged, Unknown: srv.importPrefixRules,
-		Marked: srv.mirrors.Marked, Publish: srv.notifyOf,
+		Marked: srv.mirrors.Marked, Publish: srv.notifyOf, Joining: srv.admission.joining.Load,
 		Timeout: srv.callTimeout(), Forming: srv.clientPatience(admitFor), Waits: srv.config.Given("cluster-write-timeout"),
 		Strict: srv.config.Bool("strict-reads"), Busy: func() time.Duration { return scripting.BusyThreshold(srv.config) }, Exact: true,
 		Synced: srv.config.Bool("appendonly") && srv.config.String("appendfsync") == "always",

@@ -39,17 +39,23 @@ func (p *compressionPacer) run(srv *Server) (more bool) {
 		return false
 	}
 	if began := time.Now(); !began.Before(p.restUntil) {
-		for now := srv.now().UnixMilli(); ; runtime.Gosched() {
-			if p.status = srv.ks.CompressStep(now); p.status == store.CompressIdle || time.Since(began) >= slice {
-				break
-			}
-		}
-		pause := unproductiveRest
-		if p.status != store.CompressUnproductive {
-			pause = productiveRest * min(time.Since(began), longestSlice)
+		pause := productiveRest * min(p.work(srv), longestSlice)
+		if p.status == store.CompressUnproductive {
+			pause = unproductiveRest
 		}
 		// A late wake-up shortens the next rest, so that the cron's granularity does not reduce the budget.
 		p.restUntil = time.Now().Add(pause - min(began.Sub(p.restUntil), rest))
 	}
 	return p.status == store.CompressProductive
+}
+
+// work runs the steps of one slice and returns their duration. Other goroutines may run between the steps.
+func (p *compressionPacer) work(srv *Server) (worked time.Duration) {
+	for now := srv.now().UnixMilli(); ; runtime.Gosched() {
+		began := time.Now()
+		p.status = srv.ks.CompressStep(now)
+		if worked += time.Since(began); p.status == store.CompressIdle || worked >= slice {
+			return worked
+		}
+	}
 }

@@ -72,6 +72,8 @@ type Options struct {
 
 	// Busy is how long a transaction may take before others are refused; 0: for ever.
 	Busy func() time.Duration
+	// Joining, if set, reports whether the node has yet to apply the cluster's settings.
+	Joining func() bool
 
 	Timeout    time.Duration // how long a call may take; 0: 10 s
 	Waits      bool          // they take it also where no leader can come soon

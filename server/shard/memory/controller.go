@@ -39,6 +39,9 @@ type Options struct {
 	Origin   uint64        // must differ between restarts of the node
 	MaxWait  time.Duration // a write is refused after waiting this long
 
+	// Joining, if set, reports whether the node has yet to apply the cluster's settings.
+	Joining func() bool
+
 	// The kinds of the messages that the other nodes pass to ServeReport and ServeLegacyReport.
 	ReportKind, LegacyReportKind uint8
 }

@@ -63,7 +63,9 @@ func (c *Controller) measure(ranked bool) budget.Local {
 
 // measureSavings returns what compression saves in each replica.
 func (c *Controller) measureSavings() budget.Savings {
-	s := budget.Savings{Enabled: c.ks.Compression() != store.CompressionOff}
+	// A node that does not know the setting yet must not make the leaders evict for uncompressed replicas.
+	joining := c.o.Joining != nil && c.o.Joining()
+	s := budget.Savings{Enabled: joining || c.ks.Compression() != store.CompressionOff}
 	for p := range c.accounts {
 		// The saving is read first, so that a partition that is being cleared never seems full and uncompressed.
 		saved, size := c.ks.PartitionSaved(p), c.ks.PartitionSize(p)
