@@ -17,6 +17,7 @@ const (
 	compressedMemory = 64 << 20
 	pageCount        = 5000
 	pagesPerBatch    = 1000
+	pagesInFlight    = 50
 )
 
 func page(i int) string { return strings.Repeat(fmt.Sprintf("<p>%09d</p>", i), 1024) }
@@ -45,7 +46,14 @@ func storePages(t *testing.T, c *testcluster.Cluster, command string) {
 	client := c.Node(0).Client(t)
 	harness.Must(t, client, "CONFIG", "SET", "value-compression", "yes")
 	for i := range pageCount {
-		if harness.Must(t, client, command, peer.Keys20(i), page(i)); (i+1)%pagesPerBatch == 0 {
+		if client.Queue(command, peer.Keys20(i), page(i)); (i+1)%pagesInFlight == 0 {
+			noError(t, client.Flush())
+			for range pagesInFlight {
+				_, err := client.Read()
+				noError(t, err)
+			}
+		}
+		if (i+1)%pagesPerBatch == 0 {
 			awaitCompressed(t, c, i+1)
 		}
 	}
