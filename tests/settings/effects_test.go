@@ -3,6 +3,7 @@
 package settings
 
 import (
+	"crypto/rand"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
@@ -62,11 +63,21 @@ func (r *runner) mayRefuseWrite(err error) bool {
 
 var filler = strings.Repeat("v", 8<<10)
 
+// nextFiller returns a value that takes len(filler) bytes of the node's memory.
+func (r *runner) nextFiller() string {
+	if r.want["value-compression"] == "no" {
+		return filler
+	}
+	incompressible := make([]byte, len(filler))
+	rand.Read(incompressible) // never fails
+	return string(incompressible)
+}
+
 // write stores new keys, and reports whether the settings made the node refuse any.
 func (r *runner) write(keys int) (refused bool, err error) {
 	for range keys {
 		r.written++
-		r.client.Queue("SET", strconv.Itoa(r.written), filler, "EX", "86400")
+		r.client.Queue("SET", strconv.Itoa(r.written), r.nextFiller(), "EX", "86400")
 	}
 	if err := r.client.Flush(); err != nil {
 		return false, err
