@@ -33,8 +33,8 @@ import "github.com/cachedserver/cached/internal/prefetch"
 // 0.2 on another and nothing elsewhere, for at least a byte a slot. Remembering popular
 // keys that expired gained at most 0.05 points.
 //
-// Every call is O(1): the number of entries that Victim moves is bounded. 10.5
-// bytes a slot: 8 for the links, 1 for the mark below, 1.5 for the ghosts.
+// Every call is O(1): the number of entries that Victim moves is bounded. 8.5
+// bytes a slot: 6 for the links, 1 for the mark below, 1.5 for the ghosts.
 //
 // [1] J. Yang et al., FIFO queues are all you need for cache eviction, SOSP 2023.
 // [2] N. Megiddo, D. Modha, ARC: a self-tuning, low overhead replacement cache,

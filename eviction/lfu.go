@@ -16,7 +16,7 @@ import "math/bits"
 //	 victim = oldest of the lowest queue     level mod 256
 //
 // In a level the entry that came there first goes first. Every call takes
-// O(1); bits tell which queues have entries. 9 bytes a slot: two links, and the
+// O(1); bits tell which queues have entries. 7 bytes a slot: two links, and the
 // level's low byte.
 //
 // [1] M. Arlitt et al., Evaluating content management techniques for Web proxy

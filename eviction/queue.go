@@ -1,11 +1,5 @@
 package eviction
 
-// links joins slots into queues. A slot stands in one queue at most, so all
-// queues of a policy share them: 8 bytes a slot, however many queues.
-type links struct{ column[link] }
-
-type link struct{ older, newer uint32 }
-
 // queue is a list of slots from oldest to newest; a slot can leave from
 // anywhere. Everything is O(1).
 type queue struct {
@@ -17,27 +11,39 @@ func newQueue() queue { return queue{oldest: none, newest: none} }
 
 // push makes slot, which is in no queue, the newest.
 func (q *queue) push(l *links, slot uint32) {
-	*l.at(slot) = link{older: q.newest, newer: none}
-	if q.newest == none {
+	before := q.newest
+	k := l.low.at(slot)
+	k.set(older, before)
+	k.set(newer, none)
+	if before == none {
 		q.oldest = slot
 	} else {
-		l.at(q.newest).newer = slot
+		l.low.at(before).set(newer, slot)
+	}
+	if l.high != nil || slot >= firstHighSlot {
+		l.joinHigh(before, slot)
+		l.joinHigh(slot, none)
 	}
 	q.newest = slot
 	q.len++
 }
 
 func (q *queue) remove(l *links, slot uint32) {
-	k := *l.at(slot)
-	if k.older == none {
-		q.oldest = k.newer
-	} else {
-		l.at(k.older).newer = k.newer
+	k := l.low.at(slot)
+	before, after := k.get(older), k.get(newer)
+	if l.high != nil {
+		before, after = before+l.getHigh(slot, older), after+l.getHigh(slot, newer)
+		l.joinHigh(before, after)
 	}
-	if k.newer == none {
-		q.newest = k.older
+	if before == none {
+		q.oldest = after
 	} else {
-		l.at(k.newer).older = k.older
+		l.low.at(before).set(newer, after)
+	}
+	if after == none {
+		q.newest = before
+	} else {
+		l.low.at(after).set(older, before)
 	}
 	q.len--
 }
@@ -45,7 +51,7 @@ func (q *queue) remove(l *links, slot uint32) {
 // each yields from the oldest on and reports whether it came to the end.
 func (q *queue) each(l *links, yield func(slot uint32) bool) bool {
 	for s := q.oldest; s != none; {
-		next := l.at(s).newer
+		next := l.low.at(s).get(newer) + l.getHigh(s, newer)
 		if !yield(s) {
 			return false
 		}

@@ -22,7 +22,7 @@ package eviction
 // again when the hit ratio has changed much.
 //
 // Hits are seen as they are told, and each Add is taken for a miss. Every call
-// is O(1). 17 to 21 bytes a slot: links 8, list 1, hash 4, sketch 4 to 8.
+// is O(1). 15 to 19 bytes a slot: links 6, list 1, hash 4, sketch 4 to 8.
 //
 // [1] G. Einziger, R. Friedman, B. Manes, TinyLFU: a highly efficient cache
 // admission policy, ACM Transactions on Storage 13(4), 2017.
