@@ -95,8 +95,15 @@ func (it *Item) Payload() []byte { return it.s.value(it.entry()) }
 // Resize makes the payload n bytes long, new bytes zero, and returns it.
 func (it *Item) Resize(n int) []byte {
 	it.v.wrote = true
-	was := it.s.charge(it.entry())
+	e := it.entry()
 	it.s.heap.Quiet = true
+	if from, to := e.body(); e[0]&isLarge == 0 && !e.chunked() && from+n <= it.s.heap.MaxBlock() {
+		payload := it.s.resizeBlock(it.handle, e, from, to, n)
+		it.s.heap.Quiet = false
+		it.count(int64(from + n - to)) // a packed value is charged its length
+		return payload
+	}
+	was := it.s.charge(e)
 	it.s.resize(it.handle, n)
 	it.s.heap.Quiet = false
 	it.recharge(was)

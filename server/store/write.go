@@ -293,22 +293,35 @@ func (s *stripe) resize(handle uint32, n int) {
 	case from+n > s.heap.MaxBlock():
 		s.moveToRun(handle, n)
 	default:
-		s.resizeBlock(handle, from, to, n)
+		s.resizeBlock(handle, e, from, to, n)
 	}
 }
 
-// resizeBlock resizes a value in its block. A block that must grow gets room
-// for a quarter more, so that a string built by APPEND is not copied each time.
-func (s *stripe) resizeBlock(handle uint32, from, to, n int) {
-	have := len(s.heap.Bytes(handle))
+// exactCollection is the size up to which a collection gets no spare room. Most small collections
+// never grow again, and copying them is cheap.
+const exactCollection = 256
+
+// spareRoom returns the extra bytes to allocate for a value that has outgrown its block and now
+// has n bytes, so that a value built in steps is not copied each time.
+func spareRoom(kind Kind, n int) int {
+	if kind != String {
+		n = max(n-exactCollection, 0)
+	}
+	return n / 4
+}
+
+// resizeBlock resizes a value in its block, and returns the value.
+func (s *stripe) resizeBlock(handle uint32, e entry, from, to, n int) []byte {
+	have := len(e)
 	if want := from + n; want > have {
-		s.heap.Resize(handle, min(want+n/4, s.heap.MaxBlock()), to)
+		s.heap.Resize(handle, min(want+spareRoom(e.kind(), n), s.heap.MaxBlock()), to)
 	} else if want < have/2 {
 		s.heap.Resize(handle, want, min(to, want))
 	}
-	e := entry(s.heap.Bytes(handle))
+	e = s.heap.Bytes(handle)
 	clear(e[min(to, from+n) : from+n])
 	e.setSlack(len(e) - from - n)
+	return e[from : from+n : from+n]
 }
 
 // moveToRun moves a value from its block to a run.

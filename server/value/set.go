@@ -2,7 +2,6 @@ package value
 
 import (
 	"encoding/binary"
-	"slices"
 	"strconv"
 
 	"github.com/cachedserver/cached/server/value/tree"
@@ -326,17 +325,15 @@ func widthOf(n int64) int {
 func insertInt(it Item, i int, n int64) {
 	p := intset(it.Payload())
 	size, w := p.len(), p.width()
-	if wide := widthOf(n); wide > w || len(p) == 0 {
-		all := slices.Insert(p.all(), i, n)
-		w = max(wide, w)
-		b := it.Resize(1 + w*len(all))
-		b[0] = byte(w)
-		for j, x := range all {
-			writeInt(b[1+j*w:], w, x)
+	wide := max(w, widthOf(n))
+	b := it.Resize(1 + wide*(size+1))
+	b[0] = byte(wide)
+	if wide > w {
+		for j := size - 1; j >= 0; j-- {
+			writeInt(b[1+j*wide:], wide, readInt(b[1+j*w:], w))
 		}
-		return
+		w = wide
 	}
-	b := it.Resize(1 + w*(size+1))
 	copy(b[1+(i+1)*w:], b[1+i*w:1+size*w])
 	writeInt(b[1+i*w:], w, n)
 }
