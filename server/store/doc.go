@@ -36,8 +36,8 @@
 // Index, policy, timer wheel, pins and collections hold handles only; the handle table alone knows
 // addresses. So a block moves by one store.
 //
-// Layouts are drawn in heap/heap.go, entry.go, index.go and chunk.go. A key of 20 and a value of 64 bytes
-// take 96 in the page, 8.4 in the index, 4 in the handle table, 9 in the policy (adaptive), 2 to 3 % of
+// Layouts are drawn in heap/heap.go, entry.go, indexsegment.go and chunk.go. A key of 20 and a value of 64 bytes
+// take 96 in the page, 5.6 in the index, 4 in the handle table, 7 in the policy (adaptive), 1 to 2 % of
 // holes.
 //
 // # Decisions and their price
@@ -52,9 +52,9 @@
 //   - Pages come and go in bulk. On Linux a heap of more than 8 pages has a new one resident in one step
 //     (MADV_POPULATE_WRITE: half of what 16 page faults cost), and what a partition leaves behind goes back
 //     64 pages a call (process_madvise).
-//   - The index is sorted by hash (index.go). It is full to the last word at any count, and SCAN needs no
+//   - The index is sorted by hash (index.go). It has no gaps at any count, and SCAN needs no
 //     sorting: cursor = stripe and fragment, less than 2^40. A key that is there throughout is seen exactly
-//     once; keys of one fragment travel together. Price: an insertion moves 1 KiB at most.
+//     once; keys of one fragment travel together. Price: an insertion moves about 0.5 KiB.
 //   - Runs for large values. A gigabyte of address space at a time, free runs merged; only touched pages are
 //     counted, so that APPEND can reserve as much again for nothing. Above 1 MiB freed runs go back to the
 //     system in steps.

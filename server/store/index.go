@@ -1,28 +1,24 @@
 package store
 
-import (
-	"slices"
-
-	"github.com/cachedserver/cached/server/store/heap"
-)
+import "github.com/cachedserver/cached/server/store/heap"
 
 // index finds the entries of one database in one stripe: a sorted array of
 // (hash fragment, handle) cut into segments by extendible hashing.
 //
 //	dir[top depth bits of the fragment] -> number of a segment
-//	segs[number] = handle of its block, count, depth
-//	block: word 0: the heap's header; words 1..count: fragment<<32 | handle, ascending
+//	segs[number] = handle of its block, count, depth, width of a record
+//	block: the heap's header, then records of fragment and handle, ascending (see segment)
 //
 // Fragments are uniform, so the place of one in its segment is known within
-// a few words (the deviation is below sqrt(n)/2): a lookup reads one or two
-// cache lines of the segment; dir and segs, 12 bytes for some 190 keys, stay
-// in the caches. A sorted segment is full to the last word and grows by 16 words
-// until it has splitAt; then it is split at its next bit. So a key costs 8.4
+// a few records (the deviation is below sqrt(n)/2): a lookup reads one or two
+// cache lines of the segment; dir and segs, 12 bytes for some 160 keys, stay
+// in the caches. A sorted segment has no gaps and grows by segGrow records
+// until it has splitAt; then it is split at its next bit. So a key costs 5.6
 // bytes at any count of keys, nothing is ever rehashed, and the order of the
-// arrays is the order of SCAN. The price is moving half a segment, 1 KiB at
-// most, at each insertion: 15 ns.
+// arrays is the order of SCAN. The price is moving half a segment on average
+// at each insertion: 15 ns.
 //
-// Invariants: words ascend; a segment of depth d is at 2^(depth-d) places of
+// Invariants: records ascend; a segment of depth d is at 2^(depth-d) places of
 // dir in a row; all its fragments share their top d bits.
 type index struct {
 	heap  *heap.Heap
@@ -42,35 +38,25 @@ type index struct {
 	volatile int64 // the part of dataset that is in entries with a TTL
 }
 
-// segment is what is known of a segment beside its words.
-type segment struct {
-	handle uint32
-	count  uint16
-	depth  uint8
-}
-
 const (
-	splitAt  = 256
-	segGrow  = 16
+	// splitAt is below 256 so that most segments split before the stripe's handles outgrow their records.
+	splitAt = 224
+	// segGrow balances unused records against the hole that a segment leaves whenever it moves.
+	segGrow  = 32
 	segMost  = 2000 // at maxDepth: a block still holds them
 	maxDepth = 26
 )
 
 func newIndex(h *heap.Heap, id uint16, db int) *index {
-	return &index{
-		heap: h, id: id, db: db, dir: make([]uint32, 1),
-		segs: []segment{{handle: h.Alloc(segBytes(segGrow / 4))}},
-	}
+	sg := segment{width: minRecordWidth}
+	sg.handle = h.Alloc(sg.payload(4))
+	return &index{heap: h, id: id, db: db, dir: make([]uint32, 1), segs: []segment{sg}}
 }
 
 // bytes is what the directory takes; segments are counted by the heap.
 func (ix *index) bytes() int64 { return int64(cap(ix.dir))*4 + int64(cap(ix.segs))*8 + 128 }
 
-// segBytes is the payload of a segment's block: the first word has room for two
-// bytes only, which are not used.
-func segBytes(capacity int) int { return 2 + 8*capacity }
-
-// segRoom is the capacity that a segment of n words is cut to: few different
+// segRoom is the capacity that a segment of n records is cut to: few different
 // lengths, so that the heap's holes fit.
 func segRoom(n int) int { return (n + segGrow + 3) / segGrow * segGrow }
 
@@ -79,57 +65,60 @@ func (ix *index) at(frag uint32) *segment { return &ix.segs[ix.dir[ix.place(frag
 
 func (ix *index) place(frag uint32) uint32 { return uint32(uint64(frag) >> (32 - ix.depth)) }
 
-// words returns a segment's block; word 0 is the heap's.
-func (ix *index) words(sg *segment) []uint64 { return ix.heap.Words(sg.handle) }
+// block returns a segment's block up to its last record, without reading the heap's header.
+func (ix *index) block(sg *segment) []byte { return ix.heap.Prefix(sg.handle, sg.end(int(sg.count))) }
 
-// guess returns where the words of a fragment should be, from 1 to count, or 1.
-func (sg *segment) guess(frag uint32) int {
-	return 1 + int(uint64(frag<<sg.depth)*uint64(sg.count)>>32)
+// hasRoom reports whether a segment's block can hold n more records.
+func (ix *index) hasRoom(sg *segment, n int) bool {
+	return sg.payload(int(sg.count)+n) <= len(ix.heap.Bytes(sg.handle))
 }
 
-// bound returns the place in words w of the first word >= want.
-func (sg *segment) bound(w []uint64, want uint64) int {
-	n := int(sg.count)
-	i := sg.guess(uint32(want >> 32))
-	if i <= n && w[i] < want {
-		for i++; i <= n && w[i] < want; i++ {
-		}
-		return i
-	}
-	for i > 1 && w[i-1] >= want {
-		i--
-	}
-	return i
+// reserve resizes a segment's block for the given number of records.
+func (ix *index) reserve(sg *segment, capacity int) {
+	ix.heap.Resize(sg.handle, sg.payload(capacity), sg.payload(int(sg.count)))
 }
 
 // insert enters a handle that is not there.
 func (ix *index) insert(frag, handle uint32) {
-	word := uint64(frag)<<32 | uint64(handle)
 	sg := ix.at(frag)
-	for int(sg.count) == len(ix.words(sg))-1 {
-		ix.widen(frag)
+	for sg.count >= splitAt && sg.depth < maxDepth {
+		ix.split(frag)
 		sg = ix.at(frag)
 	}
-	w := ix.words(sg)
 	n := int(sg.count)
-	i := sg.bound(w, word)
-	copy(w[i+1:n+2], w[i:n+1])
-	w[i] = word
+	if n >= segMost {
+		panic("store: too many keys have the same hash")
+	}
+	if width := recordWidth(handle, sg.depth); width > sg.width {
+		ix.widen(sg, width)
+	}
+	if !ix.hasRoom(sg, 1) {
+		ix.reserve(sg, min(n+max(n/2, 4), segRoom(n)))
+	}
+	block, word := ix.heap.Prefix(sg.handle, sg.end(n+1)), sg.encode(frag, handle)
+	i := sg.bound(block, word)
+	copy(block[sg.end(i):], block[sg.end(i-1):])
+	sg.put(block, i, word)
 	sg.count++
 }
 
-// widen makes room in the full segment of frag.
-func (ix *index) widen(frag uint32) {
-	sg := ix.at(frag)
-	n := int(sg.count)
-	switch {
-	case n >= splitAt && sg.depth < maxDepth:
-		ix.split(frag)
-	case n >= segMost:
-		panic("store: too many keys have the same hash")
-	default:
-		more := min(max(n/4, 4), segGrow)
-		ix.heap.Resize(sg.handle, segBytes(n+more), segBytes(n))
+// widen converts a segment to longer records.
+func (ix *index) widen(sg *segment, width uint8) {
+	old, n := *sg, int(sg.count)
+	sg.width = width
+	ix.heap.Resize(sg.handle, sg.payload(n+1), old.payload(n))
+	block := ix.block(sg)
+	for i := n; i > 0; i-- {
+		sg.put(block, i, old.recode(block, i, sg))
+	}
+}
+
+// copyRecords fills a segment with the records of another, after skipping some. The two may
+// share a block if the new records are not longer.
+func (ix *index) copyRecords(to, from *segment, skip int) {
+	dst, src := ix.block(to), ix.block(from)
+	for i := 1; i <= int(to.count); i++ {
+		to.put(dst, i, from.recode(src, skip+i, to))
 	}
 }
 
@@ -141,12 +130,17 @@ func (ix *index) split(frag uint32) {
 	}
 	half := frag>>(31-d) | 1 // the top d+1 bits of the upper half
 	lower := ix.at(frag)
-	n := int(lower.count)
-	mid := lower.bound(ix.words(lower), uint64(half)<<(63-d))
-	upper := segment{handle: ix.heap.Alloc(segBytes(segRoom(n + 1 - mid))), count: uint16(n + 1 - mid), depth: uint8(d + 1)}
-	copy(ix.words(&upper)[1:], ix.words(lower)[mid:n+1])
-	lower.count, lower.depth = uint16(mid-1), upper.depth
-	ix.heap.Resize(lower.handle, segBytes(segRoom(mid-1)), segBytes(mid-1))
+	old := *lower
+	lower.count = uint16(old.bound(ix.block(&old), 1<<63) - 1)
+	lower.depth++
+	if old.width > minRecordWidth {
+		lower.width = recordWidth(old.maxHandle(ix.block(&old)), lower.depth)
+	}
+	upper := segment{count: old.count - lower.count, depth: lower.depth, width: lower.width}
+	upper.handle = ix.heap.Alloc(upper.payload(segRoom(int(upper.count))))
+	ix.copyRecords(&upper, &old, int(lower.count))
+	ix.copyRecords(lower, &old, 0)
+	ix.reserve(lower, segRoom(int(lower.count)))
 	number := uint32(len(ix.segs))
 	ix.segs = append(ix.segs, upper)
 	span := uint32(1) << (ix.depth - d - 1)
@@ -168,31 +162,35 @@ func (ix *index) double() {
 
 // remove takes a handle out.
 func (ix *index) remove(frag, handle uint32) {
-	word := uint64(frag)<<32 | uint64(handle)
 	sg := ix.at(frag)
-	w := ix.words(sg)
-	n := int(sg.count)
-	i := sg.bound(w, word)
-	if i > n || w[i] != word {
+	block, word := ix.block(sg), sg.encode(frag, handle)
+	i := sg.bound(block, word)
+	if !sg.matches(block, i, word) || sg.handleAt(block, i) != handle {
 		panic("store: an entry is not in its index")
 	}
-	copy(w[i:n], w[i+1:n+1])
+	copy(block[sg.end(i-1):], block[sg.end(i):])
 	sg.count--
-	if len(w)-n >= 2*segGrow {
-		ix.heap.Resize(sg.handle, segBytes(segRoom(n-1)), segBytes(n-1))
+	if ix.hasRoom(sg, segGrow+segGrow/2) {
+		ix.reserve(sg, segRoom(int(sg.count)))
 	}
+}
+
+// seek returns the segment of a fragment, its block, and the position of the first record at or after that fragment.
+func (ix *index) seek(from uint64) (sg *segment, block []byte, i int) {
+	sg = ix.at(uint32(from))
+	block = ix.block(sg)
+	return sg, block, sg.bound(block, sg.firstWord(uint32(from)))
 }
 
 // next calls visit for the handles from fragment from on in ascending order,
 // those of one segment at most, until it returns false. It returns the
 // fragment after the last that was looked at; 1<<32 at the end.
 func (ix *index) next(from uint64, visit func(frag, handle uint32) bool) uint64 {
-	sg := ix.at(uint32(from))
-	w := ix.words(sg)
-	end := (from>>(32-sg.depth) + 1) << (32 - sg.depth)
-	for i := sg.bound(w, from<<32); i <= int(sg.count); i++ {
-		if !visit(uint32(w[i]>>32), uint32(w[i])) {
-			return w[i] >> 32
+	sg, block, i := ix.seek(from)
+	first, end := sg.span(from)
+	for ; i <= int(sg.count); i++ {
+		if frag := uint32(first) | sg.suffix(sg.word(block, i)); !visit(frag, sg.handleAt(block, i)) {
+			return uint64(frag)
 		}
 	}
 	return end
@@ -211,7 +209,7 @@ func (ix *index) any(seed uint64) (handle uint32, ok bool) {
 		seed = mix(seed+0x9E3779B97F4A7C15, 0xBF58476D1CE4E5B9)
 		sg := &ix.segs[(seed>>32)*uint64(len(ix.segs))>>32]
 		if i := 1 + int(uint64(uint32(seed))*widest>>32); i <= int(sg.count) {
-			return uint32(ix.words(sg)[i]), true
+			return sg.handleAt(ix.block(sg), i), true
 		}
 	}
 	return ix.after(seed >> 32)
@@ -229,12 +227,14 @@ func (ix *index) after(from uint64) (handle uint32, ok bool) {
 	return handle, ok
 }
 
-// ordered tells whether all words ascend; for tests.
+// ordered tells whether all records ascend; for tests.
 func (ix *index) ordered() bool {
 	for i := range ix.segs {
 		sg := &ix.segs[i]
-		if !slices.IsSorted(ix.words(sg)[1 : sg.count+1]) {
-			return false
+		for block, j := ix.block(sg), 1; j < int(sg.count); j++ {
+			if sg.word(block, j) >= sg.word(block, j+1) {
+				return false
+			}
 		}
 	}
 	return true

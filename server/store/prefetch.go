@@ -22,7 +22,7 @@ const prefetchFrom = 1 << 20
 // lookup is a key on its way into the processor's caches.
 type lookup struct {
 	s      *stripe
-	words  []uint64 // of its segment
+	block  []byte // of its segment
 	sg     *segment
 	frag   uint32
 	handle uint32
@@ -121,23 +121,22 @@ const walkAhead = 6
 
 // nextEntries is next for a visit that reads each entry, and changes no index.
 func (ix *index) nextEntries(from uint64, visit func(frag, handle uint32) bool) uint64 {
-	sg := ix.at(uint32(from))
-	w := ix.words(sg)[:sg.count+1]
-	ahead := w[sg.bound(w, from<<32):]
-	for _, word := range ahead[:min(len(ahead), 2*walkAhead)] {
-		ix.heap.PrefetchSlot(uint32(word))
+	sg, block, at := ix.seek(from)
+	end := int(sg.count) + 1
+	for i := at; i < min(end, at+2*walkAhead); i++ {
+		ix.heap.PrefetchSlot(sg.handleAt(block, i))
 	}
-	for _, word := range ahead[:min(len(ahead), walkAhead)] {
-		ix.heap.PrefetchBlock(uint32(word))
+	for i := at; i < min(end, at+walkAhead); i++ {
+		ix.heap.PrefetchBlock(sg.handleAt(block, i))
 	}
 	return ix.next(from, func(frag, handle uint32) bool {
-		if len(ahead) > 2*walkAhead {
-			ix.heap.PrefetchSlot(uint32(ahead[2*walkAhead]))
+		if at+2*walkAhead < end {
+			ix.heap.PrefetchSlot(sg.handleAt(block, at+2*walkAhead))
 		}
-		if len(ahead) > walkAhead {
-			ix.heap.PrefetchBlock(uint32(ahead[walkAhead]))
+		if at+walkAhead < end {
+			ix.heap.PrefetchBlock(sg.handleAt(block, at+walkAhead))
 		}
-		ahead = ahead[1:]
+		at++
 		return visit(frag, handle)
 	})
 }
@@ -156,20 +155,21 @@ func (c *chunks) Prefetch(handles [tree.MaxPrefetch]uint32, n int) {
 func prefetchKeys(all []lookup) {
 	for i := range all {
 		w := &all[i]
-		w.words = w.s.heap.Prefix(w.sg.handle, int(w.sg.count)+1)
-		prefetch.Line(&w.words[min(w.sg.guess(w.frag), len(w.words)-1)])
+		w.block = w.s.heap.Prefix(w.sg.handle, w.sg.end(int(w.sg.count)))
+		prefetch.Line(&w.block[w.sg.end(w.sg.guess(w.sg.firstWord(w.frag))-1)-1])
 	}
 	for i := range all {
 		w := &all[i]
-		if at := w.sg.bound(w.words, uint64(w.frag)<<32); at < len(w.words) && uint32(w.words[at]>>32) == w.frag {
-			w.handle = uint32(w.words[at])
+		want := w.sg.firstWord(w.frag)
+		if at := w.sg.bound(w.block, want); w.sg.matches(w.block, at, want) {
+			w.handle = w.sg.handleAt(w.block, at)
 			w.s.heap.PrefetchSlot(w.handle)
 			w.s.positions[w.frag%positionHints] = uint16(at)
 			if p, ok := w.s.policy.(*eviction.Adaptive); ok {
 				p.Prefetch(w.handle)
 			}
 		} else {
-			prefetch.Line(&w.words[0]) // an insertion looks at the segment's length
+			prefetch.Line(&w.block[0]) // an insertion looks at the segment's length
 		}
 	}
 	for i := range all {

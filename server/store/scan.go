@@ -52,19 +52,18 @@ func (db *DB) scanPrefix(s *stripe, from uint64, left *int, prefix []byte, visit
 		return 1 << 32
 	}
 	for from < 1<<32 {
-		sg := ix.at(uint32(from))
-		words := ix.words(sg)[:sg.count+1]
-		words = words[sg.bound(words, from<<32):]
-		n := min(len(words), max(*left, 0))
-		for n > 0 && n < len(words) && words[n]>>32 == words[n-1]>>32 { // a cursor cannot split a fragment
-			n++
+		sg, block, start := ix.seek(from)
+		stop := start + min(int(sg.count)+1-start, max(*left, 0))
+		for stop > start && sg.matches(block, stop, sg.word(block, stop-1)) { // a cursor cannot split a fragment
+			stop++
 		}
-		*left -= n
-		db.visitEntries(s, words[:n], prefix, visit)
-		if n < len(words) {
-			return words[n] >> 32
+		*left -= stop - start
+		db.visitEntries(s, sg, start, stop, prefix, visit)
+		first, end := sg.span(from)
+		if stop <= int(sg.count) {
+			return first | uint64(sg.suffix(sg.word(block, stop)))
 		}
-		from = (from>>(32-sg.depth) + 1) << (32 - sg.depth)
+		from = end
 		if *left <= 0 {
 			break
 		}
@@ -72,18 +71,21 @@ func (db *DB) scanPrefix(s *stripe, from uint64, left *int, prefix []byte, visit
 	return from
 }
 
-// visitEntries visits the live keys of the given index words. It locates a batch of entries before it
+// visitEntries visits the live keys of records start to stop-1. It locates a batch of entries before it
 // visits any of them, so that their cache misses overlap.
-func (db *DB) visitEntries(s *stripe, words []uint64, prefix []byte, visit func([]byte, Value)) {
+func (db *DB) visitEntries(s *stripe, sg *segment, start, stop int, prefix []byte, visit func([]byte, Value)) {
 	var entries [32]entry
-	for len(words) > 0 {
-		batch := words[:min(len(words), len(entries))]
-		words = words[len(batch):]
-		for i, word := range batch {
-			entries[i] = s.heap.Bytes(uint32(word))
+	var handles [len(entries)]uint32
+	for block := s.heap.Prefix(sg.handle, sg.end(stop-1)); start < stop; start += len(handles) {
+		batch := handles[:min(stop-start, len(handles))]
+		for i := range batch {
+			batch[i] = sg.handleAt(block, start+i)
 		}
-		for i, word := range batch {
-			e, handle := entries[i], uint32(word)
+		for i, handle := range batch {
+			entries[i] = s.heap.Bytes(handle)
+		}
+		for i, handle := range batch {
+			e := entries[i]
 			if n := len(prefix); n > 0 && e.shortKey() { // the last byte of the prefix rejects most keys
 				if from, to := e.shortKeyAt(); to-from < n || e[from+n-1] != prefix[n-1] {
 					continue

@@ -158,15 +158,15 @@ func (s *stripe) findEntry(ix *index, hash uint64, key []byte) (uint32, entry) {
 	}
 	frag := s.ks.frag(hash)
 	sg := ix.at(frag)
-	w := s.heap.Prefix(sg.handle, int(sg.count)+1)
+	block, want := s.heap.Prefix(sg.handle, sg.end(int(sg.count))), sg.firstWord(frag)
 	hint := &s.positions[frag%positionHints]
 	i := int(*hint)
-	if i == 0 || i >= len(w) || uint32(w[i]>>32) != frag || uint32(w[i-1]>>32) == frag {
-		i = sg.bound(w, uint64(frag)<<32)
+	if i == 0 || !sg.matches(block, i, want) || i > 1 && sg.word(block, i-1) >= want {
+		i = sg.bound(block, want)
 		*hint = uint16(i)
 	}
-	for ; i < len(w) && uint32(w[i]>>32) == frag; i++ {
-		handle := uint32(w[i])
+	for ; sg.matches(block, i, want); i++ {
+		handle := sg.handleAt(block, i)
 		if e := entry(s.heap.Bytes(handle)); string(s.key(e)) == string(key) {
 			return handle, e
 		}

@@ -33,17 +33,10 @@ func (h *Heap) Bytes(handle uint32) []byte {
 	return (*[unitsMask << 3]byte)(unsafe.Add(p, headerLen))[:n:n] // has fewer checks than unsafe.Slice
 }
 
-// Words returns a whole block as words. The low 48 bits of the first are the
-// heap's header and must be kept; the high 16 and all others are the caller's.
-func (h *Heap) Words(handle uint32) []uint64 {
-	p := (*uint64)(h.at(*h.slot(handle)))
-	return unsafe.Slice(p, int(*p&unitsMask))
-}
-
-// Prefix returns the first n words of a block, which must be that long, without
-// looking at its header: a cache line less to wait for.
-func (h *Heap) Prefix(handle uint32, n int) []uint64 {
-	return unsafe.Slice((*uint64)(h.at(*h.slot(handle))), n)
+// Prefix returns the first n bytes of a block, which must be that long, without
+// looking at its header: a cache line less to wait for. They include the header, which must not be changed.
+func (h *Heap) Prefix(handle uint32, n int) []byte {
+	return (*[unitsMask << 3]byte)(h.at(*h.slot(handle)))[:n:n]
 }
 
 // PrefetchSlot begins to fetch where a block is.
