@@ -31,10 +31,12 @@ func chapters() []chapter {
 		{spreadChapter, (*bench).spread, allRivals},
 		{"steady", (*bench).steady, ownBaseline},
 		{"failover", (*bench).failover, ownBaseline},
+		{capacityChapter, (*bench).capacity, ownBaseline},
 		{"documents", (*bench).documents, ownBaseline},
 		{"scripts", (*bench).scripts, allRivals},
 		{"idle", (*bench).idle, eachProduct},
 		{"perkey", (*bench).perKey, eachProduct},
+		{smallChapter, (*bench).small, ownBaseline},
 		{"drift", (*bench).drift, eachProduct},
 		{"stalls", (*bench).stalls, eachProduct},
 		{"large", (*bench).large, eachProduct},
@@ -66,7 +68,8 @@ func (b *bench) selectChapters(only string) (selected []chapter, err error) {
 	all := chapters()
 	if only == "" {
 		return slices.DeleteFunc(all, func(c chapter) bool {
-			return b.quick && (c.name == "steady" || c.name == "failover") || b.timed.rows != nil && c.baselines != allRivals
+			return b.quick && (c.name == "steady" || c.name == "failover") || b.timed.rows != nil && c.baselines != allRivals ||
+				c.name == capacityChapter && b.equalRAM.corpus == ""
 		}), nil
 	}
 	for name := range strings.SplitSeq(only, ",") {

@@ -209,14 +209,19 @@ func (b *bench) startCluster(nodes int, delay time.Duration, settings ...string)
 }
 
 // primary starts Redis with two replicas, with further settings.
-func (b *bench) primary(delay time.Duration, settings ...string) (t target, err error) {
+func (b *bench) primary(delay time.Duration, settings ...string) (target, error) {
+	return b.redis.replicated(2, delay, settings...)
+}
+
+// replicated starts a primary and its replicas.
+func (r rival) replicated(replicas int, delay time.Duration, settings ...string) (t target, err error) {
 	network, err := t.openNetwork(delay)
 	if err != nil {
 		return t, err
 	}
 	more := []string{"--repl-diskless-sync-delay", "0"}
-	for i := range 3 {
-		p, err := peer.Start(network.place(i, b.redis.spec(slices.Concat(settings, more)...)))
+	for i := range 1 + replicas {
+		p, err := peer.Start(network.place(i, r.spec(slices.Concat(settings, more)...)))
 		if err != nil {
 			t.close()
 			return t, err
@@ -232,7 +237,7 @@ func (b *bench) primary(delay time.Duration, settings ...string) (t target, err 
 	}
 	defer c.Close()
 	for end := time.Now().Add(30 * time.Second); ; time.Sleep(100 * time.Millisecond) {
-		if n, err := c.Int("WAIT", "2", "100"); err == nil && n == 2 {
+		if n, err := c.Int("WAIT", fmt.Sprint(replicas), "100"); err == nil && n == int64(replicas) {
 			return t, nil
 		} else if time.Now().After(end) {
 			t.close()

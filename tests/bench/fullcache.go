@@ -52,7 +52,7 @@ func (o *fullCacheOptions) registerFlags() {
 	flag.StringVar(&o.servers, "servers", "single,cluster,redis", "steady: `deployments` to measure")
 	flag.StringVar(&o.policies, "policies", "adaptive,lru,lfu,fifo", "steady: cached's allkeys `policies`; failover uses the first")
 	flag.StringVar(&o.redisPolicies, "redis-policies", "lru,lfu", "steady, failover: Redis's allkeys `policies`")
-	flag.IntVar(&o.parallel, "parallel", 2, "steady: `number` of policies to measure at the same time")
+	flag.IntVar(&o.parallel, "parallel", 2, "steady, capacity: `number` of deployments to measure at the same time")
 	flag.DurationVar(&o.duration, "duration", 20*time.Minute, "failover: length of the run")
 	flag.IntVar(&o.rate, "rate", 2000, "failover: `GETs` per second to each deployment")
 }

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net"
@@ -19,11 +20,14 @@ var valueBytes = []byte(filler[:maxValue] + "\r\n")
 // lookaside replays a workload in batches: it pipelines the GETs, then a SET for each missed key.
 // Successive batches go to different nodes.
 type lookaside struct {
-	conns []*peer.Client
-	turn  int // index of the current batch's connection
-	next  func() request
+	conns  []*peer.Client
+	turn   int // index of the current batch's connection
+	next   func() request
+	depth  int               // GETs in a batch; 0: batchSize
+	values map[string][]byte // by key, ending with CRLF; other keys get filler
 
 	gets, hits int
+	sets       int64 // values stored
 	written    int64 // bytes of values stored
 	errors     int   // error replies
 	firstError string
@@ -55,7 +59,7 @@ func (l *lookaside) close() {
 
 // replay runs at least n requests, in complete batches.
 func (l *lookaside) replay(n int) error {
-	for ; n > 0; n -= batchSize {
+	for ; n > 0; n -= len(l.batch) {
 		if err := l.beginBatch(); err != nil {
 			return err
 		}
@@ -70,7 +74,7 @@ func (l *lookaside) replay(n int) error {
 func (l *lookaside) beginBatch() error {
 	l.batch, l.missed = l.batch[:0], l.missed[:0]
 	l.turn = (l.turn + 1) % len(l.conns)
-	for i := range batchSize {
+	for i := range cmp.Or(l.depth, batchSize) {
 		l.batch = append(l.batch, l.next())
 		l.conns[l.turn].Queue("GET", l.batch[i].key)
 	}
@@ -98,7 +102,11 @@ func (l *lookaside) sendSets() error {
 	for _, r := range l.missed {
 		start := len(l.headers)
 		l.headers = fmt.Appendf(l.headers, "*3\r\n$3\r\nSET\r\n$%d\r\n%s\r\n$%d\r\n", len(r.key), r.key, r.size)
-		l.buffers = append(l.buffers, l.headers[start:], valueBytes[maxValue-r.size:])
+		value, ok := l.values[r.key]
+		if !ok {
+			value = valueBytes[maxValue-r.size:]
+		}
+		l.buffers = append(l.buffers, l.headers[start:], value)
 	}
 	socket, unsent := l.conns[l.turn].Conn(), l.buffers
 	if err := socket.SetDeadline(time.Now().Add(time.Minute)); err != nil {
@@ -116,6 +124,7 @@ func (l *lookaside) finishBatch() error {
 			return err
 		}
 		if stored {
+			l.sets++
 			l.written += int64(r.size)
 		}
 	}

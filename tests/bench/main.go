@@ -11,6 +11,8 @@
 // Delays between servers need root, for network namespaces: the chapters distance and transactions, and
 // some tables of -beside.
 //
+// The capacity chapter runs only with -corpus.
+//
 // chapters.go lists the chapters. Each chapter starts and stops its own servers, and is saved when it finishes.
 // The command fails at the end if a chapter or a row failed, or if a limit in fullcache.go was missed.
 package main
@@ -45,8 +47,9 @@ type bench struct {
 	rivals []rival
 	redis  rival // the current baseline of a chapter that is repeated for each rival
 
-	full  fullCacheOptions
-	timed timedOptions
+	full     fullCacheOptions
+	timed    timedOptions
+	equalRAM capacityOptions
 
 	out        string   // path of the page; "" for standard output
 	started    []string // chapters of this run so far
@@ -94,6 +97,7 @@ func run() error {
 	flag.StringVar(&b.peers, "peers", "", "use only the baselines that match this `regexp`; their names look like \"Redis 8.8\" and \"Valkey 9.1 with io-threads 2\"")
 	b.full.registerFlags()
 	b.timed.registerFlags()
+	b.equalRAM.registerFlags()
 	flag.Parse()
 	if render {
 		return renderAgain(b.out)

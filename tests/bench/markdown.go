@@ -70,6 +70,8 @@ func (r *report) results(chapter string) (text string) {
 		return commandTables(r.rowsOf(chapter))
 	case "steady":
 		return steadyTables(r.Steady)
+	case capacityChapter:
+		return r.Capacity.markdown()
 	case "failover":
 		return r.Failover.markdown()
 	}

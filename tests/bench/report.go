@@ -44,6 +44,7 @@ type report struct {
 	Rows     []row
 	Steady   []cacheResult   `json:",omitempty"`
 	Failover *failoverResult `json:",omitempty"`
+	Capacity *capacityReport `json:",omitempty"`
 	Skipped  []string
 }
 
@@ -179,6 +180,7 @@ func (r *report) keepOthers(out, only string) error {
 		}
 	}
 	r.Steady, r.Failover = mergeResults(old.Steady, r.Steady), cmp.Or(r.Failover, old.Failover)
+	r.Capacity = cmp.Or(r.Capacity, old.Capacity)
 	r.Notes = took{}
 	for name, note := range old.Notes {
 		r.Notes[name] = note

@@ -34,6 +34,7 @@ make bench                            # all chapters: several hours, as root
 go run ./tests/bench -only commands   # one chapter; the others keep their results
 go run ./tests/bench -only commands -rows '^ZADD' -run 200ms
 go run ./tests/bench -only steady -workloads zipf -policies lru -maxmemory 256mb
+go run ./tests/bench -only capacity -corpus packages:/usr/share/doc -ram 1536
 go run ./tests/bench -render          # regenerate this page from benchmarks.json
 ` + "```\n\n`-help` lists the available benchmarks and options. The recorded traces are not in the repository; set `CACHED_TRACES` to their directory.\n"
 
@@ -80,6 +81,19 @@ var sections = map[string]section{
 			"Halfway through, one cluster node is killed with SIGKILL while writes are in flight. The killed node is later restarted with no data. The shaded area in the chart shows when the node is down. " +
 			"The client sends no requests to the restarted node until that node leads a partition again. The client never retries a request.",
 	},
+	capacityChapter: {
+		title: "Capacity at equal total RAM",
+		method: "Each deployment gets the same RAM budget for all of its processes together. During the warm-up, the benchmark adjusts `maxmemory` until the sum of their RSS matches that budget. " +
+			"Redis uses `allkeys-lfu`, and gets no memory reserve for forking. The clusters use the default eviction policy, and *compression* means `value-compression yes`.\n\n" +
+			"A cache-aside client reads keys with 20-byte names, whose popularity follows a Zipf distribution with exponent 0.9. The values add up to ten times the budget. " +
+			"Half of the keys hold JSON without indentation: records of Debian's package index with all of their fields, and package.json files. The other half hold 4 KiB fragments of HTML documentation, at most eight from each page. " +
+			"Several keys can have the same value, but no server deduplicates values, and the corpus is hundreds of times larger than a compression dictionary.\n\n" +
+			"The warm-up lasts at least until the cache has evicted a quarter as many keys as it holds. The client pauses whenever background compression falls behind. " +
+			"The table shows the highest sampled RSS and the mean number of distinct keys during the measurement.",
+		notes: "The gain from compression depends on the data, and is smaller if writes arrive faster than a node compresses them. " +
+			"A small budget favors Redis, because the fixed overhead of three nodes takes a large part of it. The warm-up is short, so the hit ratios mainly reflect capacity rather than the eviction policies. " +
+			"The deployments differ in what a failure costs; see [Sizing](sizing.md#2-choose-the-number-of-replicas).",
+	},
 	"throughput": {
 		title:  "Single-node throughput",
 		method: "The client reads and writes random keys out of 100,000 existing keys. Eviction is enabled on all servers, but memory use stays below `maxmemory`.",
@@ -108,6 +122,15 @@ var sections = map[string]section{
 			"Eviction is enabled on both servers, but memory use stays below `maxmemory`.",
 		notes: "The result varies with the number of keys, because hash tables grow in steps. Current Redis and Valkey use less memory per key than Redis 7.0, so the saving is smaller against them.",
 		omit:  `^10 M keys`,
+	},
+	smallChapter: {
+		title: "Memory for small values",
+		method: "The client creates each key with one command on a standalone server. Key names have 20 bytes. Counters and set members are random integers below one million. Hash fields have 6-byte names and values of 8 to 16 bytes.\n\n" +
+			"RSS is measured with no keys, with 250,000 keys and with 500,000 keys. The *cost per key* is the slope of anonymous memory between the last two measurements, and the *fixed overhead* is the rest of the process's RSS at 500,000 keys. " +
+			"The *growth from empty* is the increase between the first and the last measurement, divided by 500,000.",
+		notes: "For `cached`, the last two columns include up to 3 MiB of pages of the executable, which the load touches and which the node releases every 20 seconds. That is up to 6 bytes per key at 500,000 keys.\n\n" +
+			"All servers round their allocations up, so other key and value lengths can shift the comparison by several bytes per key in either direction. " +
+			"The hash tables of Redis and Valkey grow in steps, so their cost per key also depends on the number of keys. Redis's result for counters has varied by about 4 bytes per key between runs.",
 	},
 	"drift": {
 		title:  "Memory when value sizes change",

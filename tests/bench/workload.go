@@ -50,14 +50,21 @@ func loadWorkload(name, traceDir string, maxmemory int64) (workload, error) {
 // newZipf returns independent Zipf 0.9 draws over values with log-uniform sizes that add up to workingSet bytes.
 func newZipf(workingSet int64) workload {
 	var keys []request
-	var cumulative []float64
-	var sum float64
 	sizes := rand.New(rand.NewPCG(1, 1))
 	for total := int64(0); total < workingSet; {
 		size := int(minZipfValue * math.Pow(float64(maxValue)/minZipfValue, sizes.Float64()))
 		total += int64(size)
 		keys = append(keys, request{strconv.Itoa(len(keys)), size})
-		sum += math.Pow(float64(len(keys)), -0.9)
+	}
+	return zipfOver(keys)
+}
+
+// zipfOver returns independent Zipf 0.9 draws over keys, of which the first is the most popular.
+func zipfOver(keys []request) workload {
+	var cumulative []float64
+	var sum float64
+	for rank := range keys {
+		sum += math.Pow(float64(rank+1), -0.9)
 		cumulative = append(cumulative, sum)
 	}
 	return workload{zipfWorkload, func() func() request {

@@ -45,15 +45,20 @@ func (p *Process) RSS() (int64, error) {
 }
 
 // PeakRSS returns the highest resident memory since the process started, in bytes.
-func (p *Process) PeakRSS() (int64, error) {
+func (p *Process) PeakRSS() (int64, error) { return p.statusBytes("VmHWM") }
+
+// AnonymousRSS returns the resident memory that no file backs, in bytes.
+func (p *Process) AnonymousRSS() (int64, error) { return p.statusBytes("RssAnon") }
+
+func (p *Process) statusBytes(field string) (int64, error) {
 	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", p.Pid()))
 	if err != nil {
 		return 0, err
 	}
-	_, value, _ := strings.Cut(string(status), "VmHWM:")
+	_, value, _ := strings.Cut(string(status), field+":")
 	var kib int64
 	if _, err := fmt.Sscan(value, &kib); err != nil {
-		return 0, fmt.Errorf("peer: read VmHWM of %s: %w", p.Name, err)
+		return 0, fmt.Errorf("peer: read %s of %s: %w", field, p.Name, err)
 	}
 	return kib << 10, nil
 }
