@@ -85,7 +85,7 @@ func newBounded(t testing.TB, maxMemory int64, policy string) *bounded {
 }
 
 func (b *bounded) set(i, n int, expire int64) {
-	for b.ks.Over() > 0 {
+	for b.ks.Over()+int64(n) > 0 {
 		if !b.ks.Evict(b.now) {
 			b.t.Fatalf("over by %d and nothing to evict", b.ks.Over())
 		}
