@@ -1,6 +1,7 @@
 package store
 
 import (
+	"fmt"
 	"math/rand/v2"
 	"slices"
 	"strconv"
@@ -63,7 +64,7 @@ func TestSmallSetsHaveLittleOverhead(t *testing.T) {
 	db := ks.View()
 	var key, member []byte
 	for i := range keys {
-		key = benchKey(key, i)
+		key = fmt.Appendf(key[:0], "key:%016d", i)
 		db.LockKey(key)
 		set := value.NewSet(db.Create(key, Set, IntSet, 0), &value.Limits{Ints: 512})
 		for n := range int64(20) {
