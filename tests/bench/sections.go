@@ -196,6 +196,7 @@ var sections = map[string]section{
 	"idlenodes": {
 		title:  "Idle nodes",
 		method: "An idle three-node cluster is compared with an idle Redis primary that has two replicas. Measurement begins 12 seconds after startup. The two deployments are measured at the same time, in 6-second samples.",
+		notes:  "An idle node uses about four times the CPU time of an idle Redis. Even without clients, the nodes exchange Raft heartbeats, gossip and memory reports.",
 	},
 	"join": {
 		title: "Adding a node",
