@@ -84,6 +84,9 @@ type node struct {
 	refused  atomic.Int64                 // entries, for that
 	shown    atomic.Pointer[[]shard.Rule] // as unknown
 	applied  [parts]atomic.Uint64
+
+	stale   atomic.Pointer[cluster.Topology] // if set, every fifth lookup returns it
+	lookups atomic.Int64
 }
 
 var table = func() *command.Table {
@@ -335,8 +338,13 @@ func (n *node) Barrier(p int, done func(error)) {
 		done(nil)
 	}()
 }
-func (n *node) Broken(p int, why error)     { n.broken.Add(1) }
-func (n *node) Topology() *cluster.Topology { return n.fake.topo.Load() }
+func (n *node) Broken(p int, why error) { n.broken.Add(1) }
+func (n *node) Topology() *cluster.Topology {
+	if stale := n.stale.Load(); stale != nil && n.lookups.Add(1)%5 == 0 {
+		return stale
+	}
+	return n.fake.topo.Load()
+}
 func (n *node) OnTopology(f func(*cluster.Topology)) {
 	n.watch = f
 	f(n.Topology())

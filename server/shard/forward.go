@@ -83,8 +83,9 @@ func (l *Log) route(b *batch) {
 func (l *Log) forward(list []*batch) {
 	for len(list) > 0 {
 		node := l.remoteLeader(list[0].p)
-		var same, others []*batch
-		for _, b := range list {
+		same := []*batch{list[0]} // its leader is not looked up twice, because it can change at any time
+		var others []*batch
+		for _, b := range list[1:] {
 			if l.remoteLeader(b.p) == node {
 				same = append(same, b)
 			} else {
