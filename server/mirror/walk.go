@@ -113,7 +113,9 @@ func (m *Mirror) gatherWalk(pt *partition, l *link) (more bool) {
 		}
 		if w.db > m.o.Keyspace.Databases() { // the last is that of tags
 			s := m.o.Source.MirrorState(pt.p, m.o.Name, m.o.Version)
-			if w.since.Order < s.Expired || w.since.Time != 0 && w.since.Order < s.Lost {
+			// The target may hold keys even without a cursor: the first walk may have been interrupted, or the
+			// previous leader may not have logged its cursor.
+			if w.since.Order < max(s.Expired, s.Lost) {
 				pt.sweep = true // asked now, since a mark may expire or be evicted before the walk comes to it
 			}
 			pt.walk, pt.next = nil, w.end

@@ -158,7 +158,8 @@ func TestMirrorDeletesKeysThatExpireDuringAnOutage(t *testing.T) {
 	}
 }
 
-// During an outage the source deletes many absent keys, and evicts changed keys.
+// During an outage the source deletes many absent keys, and evicts changed keys. The second mirror has no
+// cursor afterwards, like a mirror whose leader changed before its first cursor was logged.
 func TestMirrorOfASourceWithFullMemory(t *testing.T) {
 	suite.Long(t)
 	t.Parallel()
@@ -170,12 +171,15 @@ func TestMirrorOfASourceWithFullMemory(t *testing.T) {
 	l := &mirrored{to: lone(t), home: harness.DialWire(t, source.Addr())}
 	l.way, l.away = newDetour(t, l.to.Nodes[0].Addr()), harness.DialWire(t, l.to.Nodes[0].Addr())
 	l.add(t, "PREFIX k:")
+	l.home.Run(t, fmt.Sprintf("MIRROR ADD second %s PREFIX second:; SET second:0 old", l.way.Addr()))
+	l.away.AwaitReply(t, "GET second:0", `"old"`)
 	l.home.Each(t, keys, "SET k:%d old")
 	l.settle(t)
 	l.way.lead("")
+	l.home.Run(t, "SET second:0 new; MIRROR RESYNC second")
 	l.home.Each(t, keys, "SET k:%d new")
 	l.home.Each(t, 40_000, "SET filler:%d "+strings.Repeat("x", 1000))
-	harness.Expect(t, l.home, "EXISTS k:0", "(integer) 0")
+	harness.Expect(t, l.home, "EXISTS k:0 second:0", "(integer) 0")
 	l.way.lead(l.to.Nodes[0].Addr())
 	l.settle(t)
 	for i := range keys {
@@ -183,6 +187,7 @@ func TestMirrorOfASourceWithFullMemory(t *testing.T) {
 			t.Fatalf("k:%d still has its old value", i)
 		}
 	}
+	l.away.AwaitReply(t, "GET second:0", "(nil)")
 
 	if _, text := source.Get("/metrics"); !strings.Contains(text, `cached_mirror_keys_refused{mirror="m"} 0`) {
 		t.Error("the metrics lack cached_mirror_keys_refused")
