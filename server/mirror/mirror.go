@@ -21,6 +21,7 @@
 package mirror
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -240,6 +241,10 @@ type Figures struct {
 	Fault    string        `json:"fault"`     // why nothing is sent; "": nothing is wrong
 	Refused  int64         `json:"refused"`   // changes that the other cluster has refused and that will be retried
 	Refusal  string        `json:"refusal"`   // its last reply to one of them
+
+	// Led has one character per partition: '1' if these statistics include the partition, and '0' if not.
+	// It is empty in reports from earlier releases.
+	Led string `json:"led,omitempty"`
 }
 
 // Add joins the figures of two nodes.
@@ -255,6 +260,11 @@ func (f Figures) Add(other Figures) Figures {
 	other.Refused += f.Refused
 	other.Refusal = cmp.Or(other.Refusal, f.Refusal)
 	other.Fault = cmp.Or(other.Fault, f.Fault)
+	led := []byte(cmp.Or(other.Led, f.Led))
+	for p := range min(len(led), len(f.Led)) {
+		led[p] = max(led[p], f.Led[p])
+	}
+	other.Led = string(led)
 	return other
 }
 
@@ -269,12 +279,13 @@ func (m *Mirror) Figures() Figures {
 		f.Fault = *why
 	}
 	now, leads := time.Now(), false
+	led := bytes.Repeat([]byte{'0'}, len(m.parts))
 	for p := range m.parts {
 		s := m.o.Source.MirrorState(p, m.o.Name, m.o.Version)
 		if s.Term == 0 {
 			continue
 		}
-		leads = true
+		leads, led[p] = true, '1'
 		since, n := m.parts[p].behind(s)
 		f.Refused += m.parts[p].refusedCount.Load()
 		if since == 0 {
@@ -285,6 +296,7 @@ func (m *Mirror) Figures() Figures {
 			f.Lag = max(f.Lag, now.Sub(time.UnixMilli(since)))
 		}
 	}
+	f.Led = string(led)
 	if why := m.refusal.Load(); why != nil && f.Refused > 0 {
 		f.Refusal = *why
 	}

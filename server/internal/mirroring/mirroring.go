@@ -13,6 +13,7 @@ import (
 	"maps"
 	"net"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/cachedserver/cached/cluster"
@@ -92,20 +93,31 @@ func (m *Mirrors) ServeFigures(_ cluster.NodeID, _ []byte, reply func([]byte)) {
 
 // clusterFigures returns the statistics of each mirror, summed over all reachable nodes.
 func (m *Mirrors) clusterFigures() map[string]mirror.Figures {
-	sum := map[string]mirror.Figures{}
-	add := func(list []mirror.Figures) {
-		for _, f := range list {
-			sum[f.Name] = sum[f.Name].Add(f)
-		}
-	}
-	add(m.Figures())
+	reports := m.Figures()
 	m.o.Member.AskPeers(membership.CallMirrors, nil, func(answer []byte) bool {
 		var list []mirror.Figures
 		if json.Unmarshal(answer, &list) == nil {
-			add(list)
+			reports = append(reports, list...)
 		}
 		return false
 	})
+	return sumReports(reports)
+}
+
+// sumReports adds up the nodes' reports for each mirror. No node reports a partition whose leader is changing or
+// unreachable. Such a partition counts as one unsent change, so that the mirror does not appear to have caught up.
+func sumReports(reports []mirror.Figures) map[string]mirror.Figures {
+	sum := map[string]mirror.Figures{}
+	for _, f := range reports {
+		sum[f.Name] = sum[f.Name].Add(f)
+	}
+	if slices.ContainsFunc(reports, func(f mirror.Figures) bool { return f.Led == "" }) {
+		return sum // an earlier release does not name its partitions
+	}
+	for name, f := range sum {
+		f.ToSend += int64(strings.Count(f.Led, "0"))
+		sum[name] = f
+	}
 	return sum
 }
 

@@ -74,3 +74,15 @@ func TestProblemsListOnlyUnhealthyMirrors(t *testing.T) {
 		}
 	}
 }
+
+func TestUnreportedPartitionsCountAsUnsent(t *testing.T) {
+	for nodes, want := range map[string]int64{"1100,0011": 0, "1100,0110": 1, "1100": 2, "1100,": 0} {
+		var reports []mirror.Figures
+		for led := range strings.SplitSeq(nodes, ",") {
+			reports = append(reports, mirror.Figures{Name: "m", Led: led})
+		}
+		if got := sumReports(reports)["m"].ToSend; got != want {
+			t.Errorf("nodes that lead %s: %d changes to send, want %d", nodes, got, want)
+		}
+	}
+}
