@@ -153,12 +153,16 @@ func (l *execContext) load(cmd *command.Command, args [][]byte) *engine.Call {
 // do so next.
 func (l *execContext) showHot(c *engine.Call) {
 	stands := float64(l.hotRate.Every())
-	l.hotRate.Note(c.Now)
-	l.until = uint32(c.Rand.Seed()>>32) % (2*l.hotRate.Every() - 1) // Every()-1 on average
-	if c.Cmd.Flags&(command.Write|command.Read) == 0 {
-		return
+	l.hotKeys = l.hotKeys[:0]
+	if c.Cmd.Flags&(command.Write|command.Read) != 0 {
+		l.hotKeys = c.Cmd.KeysOf(c.Args, l.hotKeys)
 	}
-	l.hotKeys = c.Cmd.KeysOf(c.Args, l.hotKeys[:0])
+	// The cost is per key. The cap keeps one huge call from making a quiet server's sample sparse.
+	const maxWeight = 32
+	for range min(max(len(l.hotKeys), 1), maxWeight) {
+		l.hotRate.Note(c.Now)
+	}
+	l.until = uint32(c.Rand.Seed()>>32) % (2*l.hotRate.Every() - 1) // Every()-1 on average
 	for _, key := range l.hotKeys {
 		l.hot.Note(key, c.DB.Index(), c.Cmd.Is(command.Write), stands, c.Now)
 	}
