@@ -17,7 +17,7 @@ const pageIntro = `# Benchmarks
 
 Clients and servers run on the same machine and connect over loopback. Each round runs a workload once on ` + "`cached`" + ` and once on each baseline server, and the order changes from round to round. Every section states its date, its baselines and its machine.
 
-The baselines are current releases of Redis and Valkey. Throughput benchmarks also run both with two I/O threads. Each cell is compared with the baseline that did best in that cell, and benchmarks.json names that baseline. The descriptions use "Redis" for any of these servers. A section that lists Redis 7.0 as its baseline was measured with an earlier build of ` + "`cached`" + `.
+The baselines are current releases of Redis and Valkey. Throughput benchmarks also run both with two I/O threads. Each cell is compared with the baseline that did best in that cell, and benchmarks.json names that baseline. The descriptions use "Redis" for any of these servers.  that lists Redis 7.0 as its baseline was measured with an earlier build of ` + "`cached`" + `.
 
 In sections with calibrated runs, a single-threaded client uses 50 connections. It increases the number of requests until a run takes at least half of the stated server CPU time. Shorter runs serve as warm-up. An error reply fails the workload.
 
@@ -120,7 +120,7 @@ var sections = map[string]section{
 		title: "Memory per key",
 		method: "The client writes keys with 20-byte names over one pipelined connection. The table shows the increase in RSS per key, measured once memory use is stable. " +
 			"Eviction is enabled on both servers, but memory use stays below `maxmemory`.",
-		notes: "The result varies with the number of keys, because hash tables grow in steps. Current Redis and Valkey use less memory per key than Redis 7.0, so the saving is smaller against them.",
+		notes: "The result varies with the number of keys, because hash tables grow in steps.",
 		omit:  `^10 M keys`,
 	},
 	smallChapter: {
@@ -200,7 +200,7 @@ var sections = map[string]section{
 	},
 	"join": {
 		title: "Adding a node",
-		method: "A fourth node joins three nodes that hold 1 GiB of 1 KiB values. Meanwhile, 50 connections send 100-byte GETs and SETs at a fixed rate. The request rate is 30 % of the cluster's maximum throughput. " +
+		method: "A fourth node joins three nodes that hold 1 GiB of 1 KiB values (256 MiB in quick mode). Meanwhile, 50 connections send 100-byte GETs and SETs at a fixed rate. The request rate is 30 % of the cluster's maximum throughput. " +
 			"Latency is measured from the time at which each request was scheduled to be sent. Afterwards, the benchmark verifies all acknowledged writes and compares the replicas. " +
 			"For comparison, the benchmark adds a third replica to a Redis primary under the same load. Redis is configured for diskless sync, with no sync delay and no compression.",
 		notes: "Copying data to a new node raises client latency more in `cached` than in Redis. Redis sends its snapshot from a forked process and replicates writes asynchronously. " +
@@ -210,7 +210,7 @@ var sections = map[string]section{
 	"mirrors": {
 		title: "Mirroring to another cluster",
 		method: "A three-node cluster mirrors 100-byte session values to a one-node cluster. Every node has `maxmemory 512mb`. To measure the mirroring lag, a client writes a key to the source cluster every 20 ms. The client polls the target cluster at the same interval to see when each write arrives. " +
-			"To simulate an outage, the benchmark disconnects the clusters for ten minutes and keeps overwriting the mirrored keys.",
+			"To simulate an outage, the benchmark disconnects the clusters for ten minutes (20 seconds in quick mode) and keeps overwriting the mirrored keys.",
 	},
 	"unmirrored": {
 		title:  "Mirror overhead for other keys",
