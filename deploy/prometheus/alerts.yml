@@ -22,7 +22,7 @@ groups:
           severity: critical
         annotations:
           summary: "The metadata group has no leader according to {{ $labels.instance }}; nodes cannot join or be replaced, and shared settings cannot be changed"
-          remedy: "Run `cached status` to find the unreachable nodes of the metadata group, and restart them with their data directories."
+          remedy: "The nodes that vote on membership and settings cannot elect a leader. Run `cached status` to find the missing nodes, and restart them with their data directories."
           runbook_url: https://github.com/cachedserver/cached/blob/main/docs/operations.md#quorum-loss
 
       - alert: CachedCopiesMissing
@@ -61,7 +61,7 @@ groups:
           severity: critical
         annotations:
           summary: "Partitions restarted empty according to {{ $labels.instance }}; their keys were lost"
-          remedy: "Check the log for the lost partitions and the cause. If you have a backup made with `cached backup`, run `cached restore DIR --missing`. Otherwise, let the application refill the cache. Set `appendonly yes` to keep data across a full restart."
+          remedy: "Check the log to see which partitions lost their keys, and why. If you have a backup made with `cached backup`, run `cached restore DIR --missing`. Otherwise, let the application refill the cache. Set `appendonly yes` to keep data across a full restart."
           runbook_url: https://github.com/cachedserver/cached/blob/main/docs/operations.md#quorum-loss
 
       - alert: CachedReplicasDiffered
@@ -89,7 +89,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "The clock of {{ $labels.instance }} is off by {{ printf \"%.2f\" $value }} s; at 0.5 s the node gives up leadership"
+          summary: "The clock of {{ $labels.instance }} is off by {{ printf \"%.2f\" $value }} s; if the error reaches 0.5 s, the node stops acting as a leader"
           remedy: "Correct the clock and check time synchronization (chrony or systemd-timesyncd)."
           runbook_url: https://github.com/cachedserver/cached/blob/main/docs/operations.md#log-messages
 
@@ -100,7 +100,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.instance }} keeps winning elections; leadership is unstable"
+          summary: "{{ $labels.instance }} has been elected leader repeatedly; leaders keep changing, which delays requests"
           remedy: "Check for hung nodes, CPU starvation and network failures. The log names the unreachable nodes."
           runbook_url: https://github.com/cachedserver/cached/blob/main/docs/operations.md#log-messages
 
@@ -119,6 +119,6 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.instance }} refused connections on its bus port"
+          summary: "{{ $labels.instance }} refused connections on its bus port (the port for traffic between nodes)"
           remedy: "An unauthenticated peer or a node of another cluster is connecting to the bus port. Find its address in the log, and restrict access with `bus-port-allow`."
           runbook_url: https://github.com/cachedserver/cached/blob/main/docs/security.md#between-nodes

@@ -40,7 +40,7 @@ tests:
               instance: bad
             exp_annotations:
               summary: "The metadata group has no leader according to bad; nodes cannot join or be replaced, and shared settings cannot be changed"
-              remedy: "Run `cached status` to find the unreachable nodes of the metadata group, and restart them with their data directories."
+              remedy: "The nodes that vote on membership and settings cannot elect a leader. Run `cached status` to find the missing nodes, and restart them with their data directories."
               runbook_url: https://github.com/cachedserver/cached/blob/main/docs/operations.md#quorum-loss
 
   - interval: 10s
@@ -128,7 +128,7 @@ tests:
               instance: bad
             exp_annotations:
               summary: "Partitions restarted empty according to bad; their keys were lost"
-              remedy: "Check the log for the lost partitions and the cause. If you have a backup made with `cached backup`, run `cached restore DIR --missing`. Otherwise, let the application refill the cache. Set `appendonly yes` to keep data across a full restart."
+              remedy: "Check the log to see which partitions lost their keys, and why. If you have a backup made with `cached backup`, run `cached restore DIR --missing`. Otherwise, let the application refill the cache. Set `appendonly yes` to keep data across a full restart."
               runbook_url: https://github.com/cachedserver/cached/blob/main/docs/operations.md#quorum-loss
 
   - interval: 10s
@@ -187,7 +187,7 @@ tests:
               severity: warning
               instance: bad
             exp_annotations:
-              summary: "The clock of bad is off by 0.30 s; at 0.5 s the node gives up leadership"
+              summary: "The clock of bad is off by 0.30 s; if the error reaches 0.5 s, the node stops acting as a leader"
               remedy: "Correct the clock and check time synchronization (chrony or systemd-timesyncd)."
               runbook_url: https://github.com/cachedserver/cached/blob/main/docs/operations.md#log-messages
 
@@ -207,7 +207,7 @@ tests:
               severity: warning
               instance: bad
             exp_annotations:
-              summary: "bad keeps winning elections; leadership is unstable"
+              summary: "bad has been elected leader repeatedly; leaders keep changing, which delays requests"
               remedy: "Check for hung nodes, CPU starvation and network failures. The log names the unreachable nodes."
               runbook_url: https://github.com/cachedserver/cached/blob/main/docs/operations.md#log-messages
 
@@ -251,6 +251,6 @@ tests:
               severity: warning
               instance: bad
             exp_annotations:
-              summary: "bad refused connections on its bus port"
+              summary: "bad refused connections on its bus port (the port for traffic between nodes)"
               remedy: "An unauthenticated peer or a node of another cluster is connecting to the bus port. Find its address in the log, and restrict access with `bus-port-allow`."
               runbook_url: https://github.com/cachedserver/cached/blob/main/docs/security.md#between-nodes
