@@ -39,7 +39,7 @@ func multiCommands() []local {
 			Flags:   admin.ClientFlags | command.Fast | command.AllowBusy,
 		}, run: (*session).unwatch},
 		{Command: command.Command{
-			Name: "WATCH", Group: "transactions", Since: "2.2.0", Complexity: "O(1) for every key.",
+			Name: "WATCH", Group: "transactions", Since: "2.2.0", Complexity: "O(1) for each key",
 			Syntax:  "key [key ...]",
 			Summary: "Watches keys, so that the next EXEC aborts if any of them has changed.",
 			Flags:   admin.ClientFlags | command.Fast | command.AllowBusy,

@@ -20,7 +20,7 @@ func pubsubCommands() []local {
 		}, run: (*session).psubscribe, listening: true, confirms: true},
 		{Command: command.Command{
 			Name: "PUBLISH", Group: "pubsub", Since: "2.0.0",
-			Complexity: "O(N+M) where N is the number of subscribers and M the number of patterns of all clients",
+			Complexity: "O(N+M) where N is the number of the channel's subscribers and M is the total number of subscribed patterns",
 			Syntax:     "channel message",
 			Summary:    "Sends a message to all subscribers of a channel.",
 			Flags:      admin.AlwaysFlags | command.PubSub | command.Fast | command.MayReplicate, Channels: command.PublishTo,

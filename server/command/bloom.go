@@ -11,7 +11,7 @@ import (
 
 var bloomCommands = []Command{
 	{
-		Name: "BF.ADD", Group: "bloom", Since: "8.0.0", Complexity: "O(N) where N is the number of layers in the filter",
+		Name: "BF.ADD", Group: "bloom", Since: "8.0.0", Complexity: "O(N) where N is the number of sub-filters (a Bloom filter adds a sub-filter each time it grows)",
 		Syntax:  "key item",
 		Summary: "Adds an item to a Bloom filter, creating the filter if needed.",
 		Flags:   Write | DenyOOM | Fast, Keys: key(RW | Insert), Run: bfAdd, Recent: since(Release3),
@@ -23,7 +23,7 @@ var bloomCommands = []Command{
 		Flags:   Read | Fast, Keys: key(RO), Run: bfCard, Recent: since(Release3),
 	},
 	{
-		Name: "BF.EXISTS", Group: "bloom", Since: "8.0.0", Complexity: "O(N) where N is the number of layers in the filter",
+		Name: "BF.EXISTS", Group: "bloom", Since: "8.0.0", Complexity: "O(N) where N is the number of sub-filters (a Bloom filter adds a sub-filter each time it grows)",
 		Syntax:  "key item",
 		Summary: "Checks whether a Bloom filter may contain an item.",
 		Flags:   Read | Fast, Keys: key(RO | Access), Run: bfExists, Recent: since(Release3),
@@ -41,7 +41,7 @@ var bloomCommands = []Command{
 		Flags:   Write | DenyOOM, Keys: key(RW | Insert), Growth: bloomGrowth, Run: bfInsert, Recent: since(Release3),
 	},
 	{
-		Name: "BF.LOADCHUNK", Group: "bloom", Since: "8.0.0", Complexity: "O(N) where N is the length of the data",
+		Name: "BF.LOADCHUNK", Group: "bloom", Since: "8.0.0", Complexity: "O(N) where N is the size of the chunk",
 		Syntax:  "key iterator:integer data",
 		Summary: "Loads one chunk of a serialized Bloom filter.",
 		Flags:   Write | DenyOOM, Keys: key(RW | Update), Run: bfLoadChunk, Recent: since(Release3),
@@ -67,7 +67,7 @@ var bloomCommands = []Command{
 		Notes: []string{"The filter allocates memory as items are added, instead of reserving its full capacity in advance."},
 	},
 	{
-		Name: "BF.SCANDUMP", Group: "bloom", Since: "8.0.0", Complexity: "O(N) where N is the length of the data",
+		Name: "BF.SCANDUMP", Group: "bloom", Since: "8.0.0", Complexity: "O(N) where N is the size of the chunk",
 		Syntax:  "key iterator:integer",
 		Summary: "Serializes a Bloom filter in chunks.",
 		Flags:   Read, Keys: key(RO | Access), Run: bfScanDump, Recent: since(Release3),

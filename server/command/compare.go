@@ -17,7 +17,7 @@ var compareCommands = []Command{
 	{
 		Name: "DELEX", Group: "string", Since: "8.4.0", Complexity: "O(N) where N is the length of the string",
 		Syntax:  "key [condition: IFEQ value | IFNE value | IFDEQ digest | IFDNE digest]",
-		Summary: "Deletes a key, optionally only if its value or the hash of its value meets a condition.",
+		Summary: "Deletes a key, with an optional condition on its current value.",
 		Flags:   Write | Fast, Run: delEx, Recent: since(Redis8),
 		Keys: []KeySpec{{Flags: RW | Delete | VariableFlags, Use: useOfDelEx, Index: 1, Step: 1}},
 	},

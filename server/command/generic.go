@@ -20,7 +20,7 @@ var genericCommands = []Command{
 		Tips: []string{"request_policy:multi_shard", "response_policy:agg_sum"},
 	},
 	{
-		Name: "EXISTS", Group: "generic", Since: "1.0.0", Complexity: "O(N) where N is the number of keys",
+		Name: "EXISTS", Group: "generic", Since: "1.0.0", Complexity: "O(N) where N is the number of keys given",
 		Syntax:  "key [key ...]",
 		Summary: "Counts how many of the given keys exist; a key given twice is counted twice.",
 		Flags:   Read | Fast, Keys: keys(RO), Run: exists,
@@ -51,7 +51,7 @@ var genericCommands = []Command{
 		Flags:   Write | Fast, Keys: twoKeys(RW|Access|Delete, OW|Insert), Run: renameNX,
 	},
 	{
-		Name: "TOUCH", Group: "generic", Since: "3.2.1", Complexity: "O(N) where N is the number of keys",
+		Name: "TOUCH", Group: "generic", Since: "3.2.1", Complexity: "O(N) where N is the number of keys given",
 		Syntax:  "key [key ...]",
 		Summary: "Marks keys as recently used and returns how many of them exist.",
 		Flags:   Read | Fast | Touches, Keys: keys(RO), Run: touch,

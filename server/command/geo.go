@@ -15,7 +15,7 @@ const (
 	geoNear   = "[from: FROMMEMBER member | FROMLONLAT longitude latitude]"
 	geoWithin = "<by: BYRADIUS radius:double " + geoUnits + " | BYBOX width:double height:double " + geoUnits +
 		" | BYPOLYGON num-vertices:integer [longitude latitude ...]>"
-	geoRadius  = "O(N+log M) with N positions around the shape and M in the sorted set"
+	geoRadius  = "O(N+log(M)) where N is the number of members in or near the search area and M is the size of the sorted set"
 	byRadius   = "`GEOSEARCH` and `GEOSEARCHSTORE` with the `BYRADIUS` argument"
 	byMember   = "`GEOSEARCH` and `GEOSEARCHSTORE` with the `BYRADIUS` and `FROMMEMBER` arguments"
 	byRadiusRO = "`GEOSEARCH` with the `BYRADIUS` argument"
@@ -24,7 +24,7 @@ const (
 
 var geoCommands = []Command{
 	{
-		Name: "GEOADD", Group: "geo", Since: "3.2.0", Complexity: "O(log N) for each position",
+		Name: "GEOADD", Group: "geo", Since: "3.2.0", Complexity: "O(log N) per member added, where N is the size of the sorted set",
 		Syntax:  "key [condition: NX | XX] [change: CH] longitude latitude member [longitude latitude member ...]",
 		Summary: "Adds members with their longitude and latitude to a sorted set.",
 		Flags:   Write | DenyOOM, Keys: key(RW | Update), Run: geoAdd,

@@ -10,7 +10,7 @@ import (
 
 var hashCommands = []Command{
 	{
-		Name: "HDEL", Group: "hash", Since: "2.0.0", Complexity: "O(N) where N is the number of fields",
+		Name: "HDEL", Group: "hash", Since: "2.0.0", Complexity: "O(N) where N is the number of fields given",
 		Syntax:  "key field [field ...]",
 		Summary: "Deletes fields from a hash; deleting the last field deletes the key.",
 		Flags:   Write | Fast, Keys: key(RW | Delete), Run: hdel,
@@ -28,7 +28,7 @@ var hashCommands = []Command{
 		Flags:   Read | Fast, Keys: key(RO | Access), Run: hget,
 	},
 	{
-		Name: "HGETALL", Group: "hash", Since: "2.0.0", Complexity: "O(N) where N is the number of fields",
+		Name: "HGETALL", Group: "hash", Since: "2.0.0", Complexity: "O(N) where N is the number of fields in the hash",
 		Syntax:  "key",
 		Summary: "Returns all fields of a hash with their values.",
 		Flags:   Read, Keys: key(RO | Access), Run: hgetAll,
@@ -47,7 +47,7 @@ var hashCommands = []Command{
 		Flags:   Write | DenyOOM | Fast, Keys: key(RW | Access | Update), Run: hincrByFloat,
 	},
 	{
-		Name: "HKEYS", Group: "hash", Since: "2.0.0", Complexity: "O(N) where N is the number of fields",
+		Name: "HKEYS", Group: "hash", Since: "2.0.0", Complexity: "O(N) where N is the number of fields in the hash",
 		Syntax:  "key",
 		Summary: "Returns the names of all fields of a hash.",
 		Flags:   Read, Keys: key(RO | Access), Run: hkeys,
@@ -60,13 +60,13 @@ var hashCommands = []Command{
 		Flags:   Read | Fast, Keys: key(RO), Run: hlen,
 	},
 	{
-		Name: "HMGET", Group: "hash", Since: "2.0.0", Complexity: "O(N) where N is the number of fields",
+		Name: "HMGET", Group: "hash", Since: "2.0.0", Complexity: "O(N) where N is the number of fields given",
 		Syntax:  "key field [field ...]",
 		Summary: "Returns the values of several hash fields, with null for each missing field.",
 		Flags:   Read | Fast, Keys: key(RO | Access), Run: hmget,
 	},
 	{
-		Name: "HMSET", Group: "hash", Since: "2.0.0", Complexity: "O(N) where N is the number of fields",
+		Name: "HMSET", Group: "hash", Since: "2.0.0", Complexity: "O(N) where N is the number of fields given",
 		Syntax:     "key field value [field value ...]",
 		Summary:    "Sets fields of a hash.",
 		Deprecated: "4.0.0", Instead: "`HSET` with multiple field-value pairs",
@@ -80,14 +80,14 @@ var hashCommands = []Command{
 		Tips: []string{"nondeterministic_output"},
 	},
 	{
-		Name: "HSCAN", Group: "hash", Since: "2.8.0", Complexity: "O(1) per call, O(N) for all N fields",
+		Name: "HSCAN", Group: "hash", Since: "2.8.0", Complexity: "O(1) per call; a complete scan is O(N) where N is the number of fields in the hash",
 		Syntax:  "key cursor [MATCH pattern] [COUNT count] [NOVALUES]",
 		Summary: "Scans the fields of a hash with a cursor.",
 		Flags:   Read, Keys: key(RO | Access), Run: hscan,
 		Tips: []string{"nondeterministic_output"},
 	},
 	{
-		Name: "HSET", Group: "hash", Since: "2.0.0", Complexity: "O(N) where N is the number of fields",
+		Name: "HSET", Group: "hash", Since: "2.0.0", Complexity: "O(N) where N is the number of fields given",
 		Syntax:  "key field value [field value ...]",
 		Summary: "Sets fields of a hash and returns how many are new.",
 		Flags:   Write | DenyOOM | Fast, Keys: key(RW | Update), Run: hset,
@@ -105,7 +105,7 @@ var hashCommands = []Command{
 		Flags:   Read | Fast, Keys: key(RO), Run: hstrLen,
 	},
 	{
-		Name: "HVALS", Group: "hash", Since: "2.0.0", Complexity: "O(N) where N is the number of fields",
+		Name: "HVALS", Group: "hash", Since: "2.0.0", Complexity: "O(N) where N is the number of fields in the hash",
 		Syntax:  "key",
 		Summary: "Returns the values of all fields of a hash.",
 		Flags:   Read, Keys: key(RO | Access), Run: hvals,

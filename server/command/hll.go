@@ -20,7 +20,7 @@ var hllCommands = []Command{
 		Flags:   Write | DenyOOM | Fast, Keys: key(RW | Insert), Run: pfadd,
 	},
 	{
-		Name: "PFCOUNT", Group: "hyperloglog", Since: "2.8.9", Complexity: "O(1) for one key whose count is cached, otherwise O(N) with N keys",
+		Name: "PFCOUNT", Group: "hyperloglog", Since: "2.8.9", Complexity: "O(N) where N is the number of keys given; O(1) for a single key whose count is already cached",
 		Syntax:  "key [key ...]",
 		Summary: "Estimates the number of distinct elements across the given HyperLogLogs.",
 		Flags:   Read | MayReplicate, Run: pfcount,
@@ -33,7 +33,7 @@ var hllCommands = []Command{
 		Flags:   Write | DenyOOM | Admin, Keys: keyAt(2, RW|Access), Run: pfdebug,
 	},
 	{
-		Name: "PFMERGE", Group: "hyperloglog", Since: "2.8.9", Complexity: "O(N) where N is the number of keys",
+		Name: "PFMERGE", Group: "hyperloglog", Since: "2.8.9", Complexity: "O(N) where N is the number of keys given",
 		Syntax:  "destkey:key [sourcekey:key ...]",
 		Summary: "Stores the union of HyperLogLogs in the destination key.",
 		Flags:   Write | DenyOOM, Run: pfmerge,

@@ -8,27 +8,27 @@ import (
 
 var jsonCommands = []Command{
 	{
-		Name: "JSON.SET", Group: "json", Since: "8.0.0", Complexity: "O(M+N) with M the length of the value and N the size of the replaced values",
+		Name: "JSON.SET", Group: "json", Since: "8.0.0", Complexity: "O(M+N) where M is the size of the new value and N is the size of the values that it replaces",
 		Syntax:  "key path value [condition: NX | XX] [FPHA type]",
 		Summary: "Sets the JSON value at a path, or creates a document.",
 		Flags:   Write | DenyOOM, Keys: key(RW | Update), Growth: jsonGrowth, Run: jsonSet, Recent: since(Release3),
 		Notes: []string{
-			"Returns null if the NX or XX condition fails. Also returns null if the path's parent does not exist. The key keeps its time to live.",
+			"Returns null if the NX or XX condition fails. The command also returns null if the path's parent does not exist, for example if you set `$.a.b` and there is no `$.a`. The key keeps its time to live.",
 			"The `FPHA` option (floating-point precision) is accepted but ignored, because this server always stores numbers with 64 bits.",
 		},
 	},
 	{
-		Name: "JSON.MSET", Group: "json", Since: "8.0.0", Complexity: "O(K*(M+N)) where K is the number of documents",
+		Name: "JSON.MSET", Group: "json", Since: "8.0.0", Complexity: "O(M+N) per document, where M is the size of the new value and N is the size of the values that it replaces",
 		Syntax:  "key path value [key path value ...]",
 		Summary: "Sets JSON values in several documents.",
 		Flags:   Write | DenyOOM, Growth: jsonMSetGrowth, Run: jsonMSet, Recent: since(Release3),
 		Keys: []KeySpec{{Flags: RW | Update, Index: 1, Last: -1, Step: 3}},
 	},
 	{
-		Name: "JSON.MERGE", Group: "json", Since: "8.0.0", Complexity: "O(M+N) with M the length of the value and N the size of the changed values",
+		Name: "JSON.MERGE", Group: "json", Since: "8.0.0", Complexity: "O(M+N) where M is the size of the given JSON and N is the size of the values that it changes",
 		Syntax:  "key path value",
 		Summary: "Merges the given JSON into each value that matches a path.",
-		Notes:   []string{"To delete a field from the stored object, set the field to null in the patch. Returns null if the path's parent does not exist."},
+		Notes:   []string{"To delete a field from the stored object, set that field to null in the `value` argument. The command returns null if the path's parent does not exist."},
 		Flags:   Write | DenyOOM, Keys: key(RW | Update), Growth: jsonGrowth, Run: jsonMerge, Recent: since(Release3),
 	},
 	{
@@ -36,10 +36,10 @@ var jsonCommands = []Command{
 		Syntax:  "key [INDENT indent] [NEWLINE newline] [SPACE space] [path ...]",
 		Summary: "Returns the JSON values at one or more paths as text.",
 		Flags:   Read, Keys: key(RO | Access), Run: jsonGet, Recent: since(Release3),
-		Notes: []string{"A path that starts with $ returns an array of all matches. A path without a leading $ returns only the first match."},
+		Notes: []string{"If the path starts with $, the reply is an array of all matches. For any other path, the reply is only the first match."},
 	},
 	{
-		Name: "JSON.MGET", Group: "json", Since: "8.0.0", Complexity: "O(K*N) with K documents and N the length of a reply",
+		Name: "JSON.MGET", Group: "json", Since: "8.0.0", Complexity: "O(N) per document, where N is the size of the JSON returned for that document",
 		Syntax:  "key [key ...] path",
 		Summary: "Reads the same JSON path from several documents.",
 		Flags:   Read, Run: jsonMGet, Recent: since(Release3),

@@ -9,38 +9,38 @@ import (
 
 var jsonArrayCommands = []Command{
 	{
-		Name: "JSON.ARRAPPEND", Group: "json", Since: "8.0.0", Complexity: "O(N) where N is the size of the JSON values that the path passes through",
+		Name: "JSON.ARRAPPEND", Group: "json", Since: "8.0.0", Complexity: "O(N) where N is the total size of the JSON values along the path",
 		Syntax:  "key path value [value ...]",
 		Summary: "Appends values to each array that matches a JSON path.",
 		Flags:   Write | DenyOOM, Keys: key(RW | Insert), Growth: jsonGrowth, Run: jsonArrAppend, Recent: since(Release3),
 	},
 	{
-		Name: "JSON.ARRINDEX", Group: "json", Since: "8.0.0", Complexity: "O(N) where N is the length of the arrays",
+		Name: "JSON.ARRINDEX", Group: "json", Since: "8.0.0", Complexity: "O(N) where N is the total length of the arrays searched",
 		Syntax:  "key path value [start [stop]]",
 		Summary: "Returns the index of a value in each array that matches a JSON path.",
 		Flags:   Read, Keys: key(RO | Access), Run: jsonArrIndex, Recent: since(Release3),
 		Notes: []string{"The `stop` index is exclusive, and 0 means the end of the array. The search treats 1 and 1.0 as different values."},
 	},
 	{
-		Name: "JSON.ARRINSERT", Group: "json", Since: "8.0.0", Complexity: "O(N) where N is the size of the JSON values that the path passes through",
+		Name: "JSON.ARRINSERT", Group: "json", Since: "8.0.0", Complexity: "O(N) where N is the total size of the JSON values along the path",
 		Syntax:  "key path index value [value ...]",
 		Summary: "Inserts values into each array that matches a JSON path.",
 		Flags:   Write | DenyOOM, Keys: key(RW | Insert), Growth: jsonGrowth, Run: jsonArrInsert, Recent: since(Release3),
 	},
 	{
-		Name: "JSON.ARRLEN", Group: "json", Since: "8.0.0", Complexity: "O(N) where N is the size of the JSON values that the path passes through",
+		Name: "JSON.ARRLEN", Group: "json", Since: "8.0.0", Complexity: "O(N) where N is the total size of the JSON values along the path",
 		Syntax:  "key [path]",
 		Summary: "Returns the length of each array that matches a JSON path.",
 		Flags:   Read, Keys: key(RO), Run: jsonArrLen, Recent: since(Release3),
 	},
 	{
-		Name: "JSON.ARRPOP", Group: "json", Since: "8.0.0", Complexity: "O(N) where N is the size of the JSON values that the path passes through",
+		Name: "JSON.ARRPOP", Group: "json", Since: "8.0.0", Complexity: "O(N) where N is the total size of the JSON values along the path",
 		Syntax:  "key [path [index]]",
 		Summary: "Removes and returns one element from each array that matches a JSON path.",
 		Flags:   Write, Keys: key(RW | Access | Delete), Growth: jsonEditGrowth, Run: jsonArrPop, Recent: since(Release3),
 	},
 	{
-		Name: "JSON.ARRTRIM", Group: "json", Since: "8.0.0", Complexity: "O(N) where N is the size of the JSON values that the path passes through",
+		Name: "JSON.ARRTRIM", Group: "json", Since: "8.0.0", Complexity: "O(N) where N is the total size of the JSON values along the path",
 		Syntax:  "key path start stop",
 		Summary: "Trims each matching JSON array to an inclusive index range.",
 		Flags:   Write, Keys: key(RW | Delete), Growth: jsonEditGrowth, Run: jsonArrTrim, Recent: since(Release3),

@@ -9,11 +9,11 @@ import (
 
 var lcsCommands = []Command{
 	{
-		Name: "LCS", Group: "string", Since: "7.0.0", Complexity: "O(N*M) with N and M the lengths of the strings",
+		Name: "LCS", Group: "string", Since: "7.0.0", Complexity: "O(N * M) where N and M are the lengths of the two strings",
 		Syntax:  "key1 key2 [LEN] [IDX] [MINMATCHLEN min-match-len] [WITHMATCHLEN]",
 		Summary: "Finds the longest common subsequence of two strings.",
 		Flags:   Read | Unbounded, Keys: []KeySpec{{Flags: RO | Access, Index: 1, Last: 1, Step: 1}}, Run: lcs,
-		Notes: []string{"As in Redis, the input size is limited. The product of the two string lengths must be at most proto-max-bulk-len / 4. For strings of lengths M and N, LCS allocates a temporary table of M x N cells. Each cell takes two bits of memory, compared with four bytes in Redis."},
+		Notes: []string{"As in Redis, the input size is limited. The product of the two string lengths must be at most proto-max-bulk-len / 4. For strings of lengths M and N, LCS allocates a temporary table of M x N cells. Each cell takes 2 bits in this server and 32 bits in Redis."},
 	},
 }
 

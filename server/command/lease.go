@@ -16,7 +16,7 @@ var leaseCommands = []Command{
 	{
 		Name: "LEASE", Group: "read-through", Since: "7.2.0", Complexity: "O(1)",
 		Syntax:  "key [FOR lease-time] [WAIT wait-time] [TAGS] [BRIEF]",
-		Summary: "Returns a key's value; if the key is missing, exactly one caller gets a lease, which is the right to load and store the value.",
+		Summary: "Returns a key's value or, on a cache miss, gives one client the exclusive right (a lease) to load and cache it.",
 		Flags:   Write | Fast | Blocking | Unmarked, Keys: key(RW | Access | Update), Run: leaseRead, Quick: leaseQuick,
 		Notes: []string{
 			"All durations are in milliseconds. With WAIT 0, the command waits without a timeout.",
@@ -30,12 +30,12 @@ var leaseCommands = []Command{
 		Flags:   Write | Fast | Unmarked, Keys: key(RW | Update), Run: leaseExtend,
 	},
 	{
-		Name: "LEASEFILL", Group: "read-through", Since: "7.2.0", Complexity: "O(N) where N is the size of the value plus the number of tags",
+		Name: "LEASEFILL", Group: "read-through", Since: "7.2.0", Complexity: "O(N+M) where N is the size of the value and M is the number of tags",
 		Syntax: "key token <content: VALUE value | NEGATIVE> [expiration: EX seconds | PX milliseconds] [JITTER percent] " +
 			"[STALE stale-time] [IFERROR error-time] [EARLY load-time] [BETA hundredths] [TAGS numtags tag [tag ...]]",
-		Summary: "Caches a value after a miss, if the client still holds the lease on the key.",
+		Summary: "Caches a value that the client loaded after LEASE reported a miss.",
 		Flags:   Write | DenyOOM | Fast | Fills, Keys: key(OW | Update), Run: leaseFill,
-		Notes: []string{"LEASEFILL rejects the value if the key or one of the value's tags was invalidated after the lease was granted. Returns 1 if the value was stored, or 0 if it was rejected."},
+		Notes: []string{"The client must still hold the lease (the right to cache the key) that it got from LEASE. If the key was invalidated while the client was loading the value, the value is rejected. Invalidating one of the value's tags has the same effect. The reply is 1 if the value was stored, or 0 if it was rejected."},
 	},
 	{
 		Name: "LEASEGIVEUP", Group: "read-through", Since: "7.2.0", Complexity: "O(N) where N is the size of the stored value",
@@ -44,10 +44,10 @@ var leaseCommands = []Command{
 		Flags:   Write | Fast | Unmarked, Keys: key(RW | Update), Run: leaseGiveUp,
 	},
 	{
-		Name: "LEASEHOLD", Group: "read-through", Since: "7.2.0", Complexity: "O(N) where N is the number of keys",
+		Name: "LEASEHOLD", Group: "read-through", Since: "7.2.0", Complexity: "O(N) where N is the number of keys given",
 		Syntax:  "milliseconds key [key ...]",
-		Summary: "Deletes keys and blocks LEASEFILL from caching them again for the given number of milliseconds.",
-		Notes:   []string{"To end the block early, call INVALIDATE on the key."},
+		Summary: "Deletes keys and suspends read-through caching of them for the given number of milliseconds.",
+		Notes:   []string{"While caching is suspended, LEASEFILL cannot store a value at these keys. To resume caching of a key early, call INVALIDATE on it."},
 		Flags:   Write | DenyOOM | Fast, Run: leaseHold,
 		Keys: []KeySpec{{Flags: OW | Delete, Index: 2, Last: -1, Step: 1}},
 		Tips: []string{"request_policy:multi_shard", "response_policy:agg_sum"},
@@ -65,9 +65,9 @@ var leaseCommands = []Command{
 		Flags:   Write | DenyOOM | Fills, Keys: pairs(OW | Update), Run: leaseRestore,
 	},
 	{
-		Name: "MLEASE", Group: "read-through", Since: "7.2.0", Complexity: "O(N) where N is the number of keys",
+		Name: "MLEASE", Group: "read-through", Since: "7.2.0", Complexity: "O(N) where N is the number of keys given",
 		Syntax:  "milliseconds key [key ...]",
-		Summary: "Reads several values and requests a lease for each missing key.",
+		Summary: "Reads several keys and, for each missing key, requests the exclusive right (a lease) to load and cache it.",
 		Flags:   Write | Rereads | Fast | Unmarked, Run: leaseMany,
 		Keys: []KeySpec{{Flags: RW | Access | Update, Index: 2, Last: -1, Step: 1}},
 		Tips: []string{"request_policy:multi_shard"},

@@ -9,7 +9,7 @@ import (
 
 var listRangeCommands = []Command{
 	{
-		Name: "LINDEX", Group: "list", Since: "1.0.0", Complexity: "O(log N) where N is the number of elements",
+		Name: "LINDEX", Group: "list", Since: "1.0.0", Complexity: "O(log N) where N is the length of the list",
 		Syntax:  "key index",
 		Summary: "Returns an element of a list by its index.",
 		Flags:   Read, Keys: key(RO | Access), Run: lindex,
@@ -27,19 +27,19 @@ var listRangeCommands = []Command{
 		Flags:   Read, Keys: key(RO | Access), Run: lpos,
 	},
 	{
-		Name: "LRANGE", Group: "list", Since: "1.0.0", Complexity: "O(log N+M) where M is the number of elements returned",
+		Name: "LRANGE", Group: "list", Since: "1.0.0", Complexity: "O(log(N)+M) where N is the length of the list and M is the number of elements returned",
 		Syntax:  "key start stop",
 		Summary: "Returns the list elements in an index range.",
 		Flags:   Read, Keys: key(RO | Access), Run: lrange,
 	},
 	{
-		Name: "LREM", Group: "list", Since: "1.0.0", Complexity: "O(N+M log N) with M elements removed",
+		Name: "LREM", Group: "list", Since: "1.0.0", Complexity: "O(N+M log N) where N is the length of the list and M is the number of elements removed",
 		Syntax:  "key count element",
 		Summary: "Removes occurrences of a value from a list.",
 		Flags:   Write, Keys: key(RW | Delete), Run: lrem,
 	},
 	{
-		Name: "LSET", Group: "list", Since: "1.0.0", Complexity: "O(log N) where N is the number of elements",
+		Name: "LSET", Group: "list", Since: "1.0.0", Complexity: "O(log N) where N is the length of the list",
 		Syntax:  "key index element",
 		Summary: "Replaces the list element at the given index.",
 		Flags:   Write | DenyOOM, Keys: key(RW | Update), Run: lset,

@@ -21,7 +21,7 @@ var listCommands = []Command{
 		Flags:   Write | DenyOOM | HandsOff, Keys: twoKeys(RW|Access|Delete, RW|Insert), Run: lmove,
 	},
 	{
-		Name: "LMPOP", Group: "list", Since: "7.0.0", Complexity: "O(N+M) with N keys and M elements returned",
+		Name: "LMPOP", Group: "list", Since: "7.0.0", Complexity: "O(N+M) where N is the number of keys given and M is the number of elements popped",
 		Syntax:  "numkeys key [key ...] <where: LEFT | RIGHT> [COUNT count]",
 		Summary: "Pops elements from the first non-empty list.",
 		Flags:   Write, Keys: numkeysAt(1, RW|Access|Delete), Run: lmpop,

@@ -7,7 +7,7 @@ import (
 
 var msetExCommands = []Command{
 	{
-		Name: "MSETEX", Group: "string", Since: "8.4.0", Complexity: "O(N) where N is the number of keys",
+		Name: "MSETEX", Group: "string", Since: "8.4.0", Complexity: "O(N) where N is the number of keys given",
 		Syntax: "numkeys key value [key value ...] [condition: NX | XX] " +
 			"[expiration: EX seconds | PX milliseconds | EXAT unix-time-seconds | PXAT unix-time-milliseconds | KEEPTTL]",
 		Summary: "Stores several strings with the same expiration.",

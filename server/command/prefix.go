@@ -17,9 +17,9 @@ var prefixCommands = []Command{
 		Summary: "Manages rules for keys that share a prefix.",
 		Sub: []Command{
 			{
-				Name: "DEL", Group: "read-through", Since: "7.2.0", Complexity: "O(N) where N is the number of keys",
+				Name: "DEL", Group: "read-through", Since: "7.2.0", Complexity: "O(N) where N is the number of keys in the cache",
 				Syntax:  "prefix",
-				Summary: "Deletes the rule for a prefix, without deleting its keys.",
+				Summary: "Deletes a rule that was created with PREFIX SET, but keeps the keys that have the prefix.",
 				Flags:   Write | AllKeys | AtOnce | Everywhere | Agreed | Admin, Run: prefixDel,
 				Tips: []string{"request_policy:all_shards", "response_policy:agg_min"},
 			},
@@ -29,15 +29,15 @@ var prefixCommands = []Command{
 				Flags:   Read | AllKeys | Admin, Run: prefixList,
 			},
 			{
-				Name: "SET", Group: "read-through", Since: "7.2.0", Complexity: "O(N) where N is the number of keys",
+				Name: "SET", Group: "read-through", Since: "7.2.0", Complexity: "O(N) where N is the number of keys in the cache",
 				Syntax: "prefix [TTL milliseconds] [STALE stale-time] [IFERROR error-time] " +
 					"[LEVEL <LINEARIZABLE | LEASE | LOCAL | BOUNDED bound>] [QUOTA bytes-or-percent] [POLICY policy]",
-				Summary: "Defines a rule that sets the memory quota, eviction policy, consistency level and read-through defaults for all keys with a given prefix.",
+				Summary: "Defines a rule, such as a memory quota or an eviction policy, for all keys with a given prefix.",
 				Flags:   Write | AllKeys | AtOnce | Everywhere | Agreed | Admin, Run: prefixSet, Recent: sinceIf(Release3, recentPolicy),
 				Tips: []string{"request_policy:all_shards", "response_policy:all_succeeded"},
 				Notes: []string{
-					"The server tracks statistics for every prefix that has a rule. The command replaces the prefix's entire rule, so omitted options are cleared.",
-					"The LEVEL option sets the default consistency level for reads of these keys. A client can override that level with CLIENT CONSISTENCY or READONLY.",
+					"The TTL, STALE and IFERROR options set defaults for [read-through caching](read-through.md#prefixes). The server tracks statistics for every prefix that has a rule. The command replaces the prefix's entire rule, so omitted options are cleared.",
+					"The LEVEL option sets the default consistency level for reading keys with the prefix. A client can override that level with CLIENT CONSISTENCY or READONLY.",
 					"The QUOTA option takes a size in bytes, or a percentage of maxmemory such as 10%. The suffixes k, kb, m, mb, g and gb are powers of 1024. The POLICY option takes the same values as maxmemory-policy.",
 				},
 			},

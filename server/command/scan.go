@@ -12,7 +12,7 @@ import (
 
 var scanCommands = []Command{
 	{
-		Name: "CLUSTERSCAN", Group: "cluster", Since: "9.1.0", Family: "Valkey", Complexity: "O(1) per call, O(N) for all N keys",
+		Name: "CLUSTERSCAN", Group: "cluster", Since: "9.1.0", Family: "Valkey", Complexity: "O(1) per call; a complete scan is O(N) where N is the number of keys",
 		Syntax:  "cursor [MATCH pattern] [COUNT count] [TYPE type] [SLOT slot]",
 		Summary: "Scans the keys of the whole cluster with a cursor.",
 		Flags:   Read | AllKeys | Everywhere, Categories: CatKeyspace, Run: clusterScan, Recent: since(Release3),
@@ -28,7 +28,7 @@ var scanCommands = []Command{
 		Notes: []string{"Keys that are created or deleted while the command runs may or may not be returned."},
 	},
 	{
-		Name: "SCAN", Group: "generic", Since: "2.8.0", Complexity: "O(1) per call, O(N) for all N keys",
+		Name: "SCAN", Group: "generic", Since: "2.8.0", Complexity: "O(1) per call; a complete scan is O(N) where N is the number of keys",
 		Syntax:  "cursor [MATCH pattern] [COUNT count] [TYPE type]",
 		Summary: "Scans the keys of the selected database with a cursor.",
 		Flags:   Read | AllKeys, Run: scan,

@@ -9,7 +9,7 @@ import (
 
 var setCommands = []Command{
 	{
-		Name: "SADD", Group: "set", Since: "1.0.0", Complexity: "O(log N) for each member added, with N members in the set",
+		Name: "SADD", Group: "set", Since: "1.0.0", Complexity: "O(log N) per member added, where N is the size of the set",
 		Syntax:  "key member [member ...]",
 		Summary: "Adds members to a set and returns how many are new.",
 		Flags:   Write | DenyOOM | Fast | HandsOff | BulkLoads, Keys: key(RW | Insert), Run: sadd,
@@ -34,39 +34,39 @@ var setCommands = []Command{
 		Tips: []string{"nondeterministic_output_order"},
 	},
 	{
-		Name: "SMISMEMBER", Group: "set", Since: "6.2.0", Complexity: "O(M log N) for M members requested, with N members in the set",
+		Name: "SMISMEMBER", Group: "set", Since: "6.2.0", Complexity: "O(M log N) where M is the number of members given and N is the size of the set",
 		Syntax:  "key member [member ...]",
 		Summary: "Checks whether a set contains each of the given members.",
 		Flags:   Read | Fast, Keys: key(RO | Access), Run: smisMember,
 	},
 	{
-		Name: "SMOVE", Group: "set", Since: "1.0.0", Complexity: "O(log N)",
+		Name: "SMOVE", Group: "set", Since: "1.0.0", Complexity: "O(log N) where N is the size of the larger set",
 		Syntax:  "source destination member",
 		Summary: "Moves a member from one set to another.",
 		Flags:   Write | Fast | HandsOff, Keys: twoKeys(RW|Access|Delete, RW|Insert), Run: smove,
 	},
 	{
-		Name: "SPOP", Group: "set", Since: "1.0.0", Complexity: "O(M log N) for M members removed, with N members in the set",
+		Name: "SPOP", Group: "set", Since: "1.0.0", Complexity: "O(M log N) where M is the number of members removed and N is the size of the set",
 		Syntax:  "key [count]",
 		Summary: "Removes and returns randomly chosen members of a set.",
 		Flags:   Write | Fast | Chooses, Keys: key(RW | Access | Delete), Run: spop,
 		Tips: []string{"nondeterministic_output"},
 	},
 	{
-		Name: "SRANDMEMBER", Group: "set", Since: "1.0.0", Complexity: "O(M log N) for M members returned, with N members in the set",
+		Name: "SRANDMEMBER", Group: "set", Since: "1.0.0", Complexity: "O(M log N) where M is the number of members returned and N is the size of the set",
 		Syntax:  "key [count]",
 		Summary: "Returns randomly chosen members of a set.",
 		Flags:   Read, Keys: key(RO | Access), Run: srandMember,
 		Tips: []string{"nondeterministic_output"},
 	},
 	{
-		Name: "SREM", Group: "set", Since: "1.0.0", Complexity: "O(log N) for each member removed, with N members in the set",
+		Name: "SREM", Group: "set", Since: "1.0.0", Complexity: "O(log N) per member removed, where N is the size of the set",
 		Syntax:  "key member [member ...]",
 		Summary: "Removes members from a set; removing the last member deletes the key.",
 		Flags:   Write | Fast, Keys: key(RW | Delete), Run: srem,
 	},
 	{
-		Name: "SSCAN", Group: "set", Since: "2.8.0", Complexity: "O(1) per call, O(N) for all N members",
+		Name: "SSCAN", Group: "set", Since: "2.8.0", Complexity: "O(1) per call; a complete scan is O(N) where N is the number of members",
 		Syntax:  "key cursor [MATCH pattern] [COUNT count]",
 		Summary: "Scans the members of a set with a cursor.",
 		Flags:   Read, Keys: key(RO | Access), Run: sscan,

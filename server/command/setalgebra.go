@@ -9,46 +9,46 @@ import (
 
 var setAlgebraCommands = []Command{
 	{
-		Name: "SDIFF", Group: "set", Since: "1.0.0", Complexity: "O(N) where N is the number of members of all sets",
+		Name: "SDIFF", Group: "set", Since: "1.0.0", Complexity: "O(N) where N is the total size of the input sets",
 		Syntax:  "key [key ...]",
 		Summary: "Subtracts the other sets from the first set and returns the result.",
 		Flags:   Read, Keys: keys(RO | Access), Run: combine(sdiff),
 		Tips: []string{"nondeterministic_output_order"},
 	},
 	{
-		Name: "SDIFFSTORE", Group: "set", Since: "1.0.0", Complexity: "O(N) where N is the number of members of all sets",
+		Name: "SDIFFSTORE", Group: "set", Since: "1.0.0", Complexity: "O(N) where N is the total size of the input sets",
 		Syntax:  "destination key [key ...]",
 		Summary: "Subtracts the other sets from the first set and stores the result.",
 		Flags:   Write | DenyOOM, Keys: destinationAndKeys(OW), Growth: setStoreGrowth(zsetDiff), Run: combineStore(sdiff, "sdiffstore"),
 	},
 	{
-		Name: "SINTER", Group: "set", Since: "1.0.0", Complexity: "O(N*M) with N members of the smallest of M sets",
+		Name: "SINTER", Group: "set", Since: "1.0.0", Complexity: "O(N * M) where N is the size of the smallest input set and M is the number of input sets",
 		Syntax:  "key [key ...]",
 		Summary: "Returns the members common to all the given sets.",
 		Flags:   Read, Keys: keys(RO | Access), Run: combine(sinter),
 		Tips: []string{"nondeterministic_output_order"},
 	},
 	{
-		Name: "SINTERCARD", Group: "set", Since: "7.0.0", Complexity: "O(N*M) with N members of the smallest of M sets",
+		Name: "SINTERCARD", Group: "set", Since: "7.0.0", Complexity: "O(N * M) where N is the size of the smallest input set and M is the number of input sets",
 		Syntax:  "numkeys key [key ...] [LIMIT limit:integer]",
 		Summary: "Counts the members common to all the given sets, up to an optional limit.",
 		Flags:   Read | MovableKeys, Keys: numkeysAt(1, RO|Access), Run: sinterCard,
 	},
 	{
-		Name: "SINTERSTORE", Group: "set", Since: "1.0.0", Complexity: "O(N*M) with N members of the smallest of M sets",
+		Name: "SINTERSTORE", Group: "set", Since: "1.0.0", Complexity: "O(N * M) where N is the size of the smallest input set and M is the number of input sets",
 		Syntax:  "destination key [key ...]",
 		Summary: "Stores the members common to all the given sets.",
 		Flags:   Write | DenyOOM, Keys: destinationAndKeys(RW), Growth: setStoreGrowth(zsetInter), Run: combineStore(sinter, "sinterstore"),
 	},
 	{
-		Name: "SUNION", Group: "set", Since: "1.0.0", Complexity: "O(N) where N is the number of members of all sets",
+		Name: "SUNION", Group: "set", Since: "1.0.0", Complexity: "O(N) where N is the total size of the input sets",
 		Syntax:  "key [key ...]",
 		Summary: "Returns the members that are in any of the given sets.",
 		Flags:   Read, Keys: keys(RO | Access), Run: combine(sunion),
 		Tips: []string{"nondeterministic_output_order"},
 	},
 	{
-		Name: "SUNIONSTORE", Group: "set", Since: "1.0.0", Complexity: "O(N) where N is the number of members of all sets",
+		Name: "SUNIONSTORE", Group: "set", Since: "1.0.0", Complexity: "O(N) where N is the total size of the input sets",
 		Syntax:  "destination key [key ...]",
 		Summary: "Stores the members that are in any of the given sets.",
 		Flags:   Write | DenyOOM, Keys: destinationAndKeys(OW), Growth: setStoreGrowth(zsetUnion), Run: combineStore(sconcat, "sunionstore"),

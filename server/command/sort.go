@@ -22,7 +22,7 @@ const (
 
 var sortCommands = []Command{
 	{
-		Name: "SORT", Group: "generic", Since: "1.0.0", Complexity: "O(N+M*log(M)) with N elements of which M are returned",
+		Name: "SORT", Group: "generic", Since: "1.0.0", Complexity: "O(N+M log M) where N is the number of elements to sort and M is the number of elements returned",
 		Syntax:  "key [BY pattern] [LIMIT offset count] [GET pattern [GET pattern ...]] [ASC | DESC] [ALPHA] [STORE destination]",
 		Summary: "Sorts a list, set or sorted set, and returns or stores the result.",
 		Flags:   Write | DenyOOM | AtOnce, Categories: sortCategories, Growth: sortGrowth, Run: sortElements, Beyond: sortBeyond, Apart: sortApart,
@@ -34,7 +34,7 @@ var sortCommands = []Command{
 		Notes: []string{"The `ALPHA` option compares bytes and ignores the locale."},
 	},
 	{
-		Name: "SORT_RO", Group: "generic", Since: "7.0.0", Complexity: "O(N+M*log(M)) with N elements of which M are returned",
+		Name: "SORT_RO", Group: "generic", Since: "7.0.0", Complexity: "O(N+M log M) where N is the number of elements to sort and M is the number of elements returned",
 		Syntax:  "key [BY pattern] [LIMIT offset count] [GET pattern [GET pattern ...]] [ASC | DESC] [ALPHA]",
 		Summary: "Returns the elements of a list, set or sorted set in order.",
 		Flags:   Read | AtOnce, Categories: sortCategories, Run: sortElements, Beyond: sortBeyond, Apart: sortApart,

@@ -11,7 +11,7 @@ const streamTrimSyntax = "<strategy: MAXLEN | MINID> [operator: = | ~] threshold
 
 var streamCommands = []Command{
 	{
-		Name: "XADD", Group: "stream", Since: "5.0.0", Complexity: "O(1); O(N) with N entries trimmed",
+		Name: "XADD", Group: "stream", Since: "5.0.0", Complexity: "O(1) without trimming; with trimming, O(N) where N is the number of entries removed",
 		Syntax:  "key [NOMKSTREAM] " + referencesSyntax + " [trim: " + streamTrimSyntax + "] <id-selector: * | id> field value [field value ...]",
 		Summary: "Appends an entry to a stream, creating the stream if needed.",
 		Flags:   Write | DenyOOM | Fast | Chooses | HandsOff | BulkLoads, Run: xadd, Recent: sinceIf(Release3, refersInTrimming),
@@ -19,7 +19,7 @@ var streamCommands = []Command{
 		Tips: []string{"nondeterministic_output"},
 	},
 	{
-		Name: "XDEL", Group: "stream", Since: "5.0.0", Complexity: "O(log N) for each entry",
+		Name: "XDEL", Group: "stream", Since: "5.0.0", Complexity: "O(log N) per ID given, where N is the length of the stream",
 		Syntax:  "key id [id ...]",
 		Summary: "Deletes stream entries and returns the number deleted.",
 		Flags:   Write | Fast, Keys: key(RW | Delete), Run: xdel,
@@ -31,13 +31,13 @@ var streamCommands = []Command{
 		Flags:   Read | Fast, Keys: key(RO), Run: xlen,
 	},
 	{
-		Name: "XRANGE", Group: "stream", Since: "5.0.0", Complexity: "O(log N+M) where M is the number of entries returned",
+		Name: "XRANGE", Group: "stream", Since: "5.0.0", Complexity: "O(log(N)+M) where N is the length of the stream and M is the number of entries returned",
 		Syntax:  "key start:string end:string [COUNT count]",
 		Summary: "Returns the entries of a stream with IDs in a range.",
 		Flags:   Read, Keys: key(RO | Access), Run: xrange,
 	},
 	{
-		Name: "XREVRANGE", Group: "stream", Since: "5.0.0", Complexity: "O(log N+M) where M is the number of entries returned",
+		Name: "XREVRANGE", Group: "stream", Since: "5.0.0", Complexity: "O(log(N)+M) where N is the length of the stream and M is the number of entries returned",
 		Syntax:  "key end:string start:string [COUNT count]",
 		Summary: "Returns the stream entries in an ID range, newest first.",
 		Flags:   Read, Keys: key(RO | Access), Run: xrevRange,

@@ -11,20 +11,20 @@ import (
 
 var streamGroupCommands = []Command{
 	{
-		Name: "XACK", Group: "stream", Since: "5.0.0", Complexity: "O(log N) for each entry",
+		Name: "XACK", Group: "stream", Since: "5.0.0", Complexity: "O(log N) per ID given, where N is the number of pending entries",
 		Syntax:  "key group id [id ...]",
 		Summary: "Acknowledges stream entries and returns how many of them were pending.",
 		Flags:   Write | Fast, Keys: key(RW | Update), Run: xack,
 	},
 	{
-		Name: "XAUTOCLAIM", Group: "stream", Since: "6.2.0", Complexity: "O(log N) for each entry examined",
+		Name: "XAUTOCLAIM", Group: "stream", Since: "6.2.0", Complexity: "O(log N) per entry examined, where N is the number of pending entries",
 		Syntax:  "key group consumer min-idle-time:string start:string [COUNT count] [JUSTID]",
 		Summary: "Finds pending entries that have been idle for at least min-idle-time, and transfers them to a consumer.",
 		Flags:   Write | Rereads | Fast, Keys: key(RW | Delete), Run: xautoClaim,
 		Tips: []string{"nondeterministic_output"},
 	},
 	{
-		Name: "XCLAIM", Group: "stream", Since: "5.0.0", Complexity: "O(log N) for each entry",
+		Name: "XCLAIM", Group: "stream", Since: "5.0.0", Complexity: "O(log N) per ID given, where N is the number of pending entries",
 		Syntax: "key group consumer min-idle-time:string id [id ...] [IDLE ms:integer] [TIME unix-time-milliseconds]" +
 			" [RETRYCOUNT count] [FORCE] [JUSTID] [LASTID lastid]",
 		Summary: "Transfers the given pending entries to a consumer.",
@@ -54,7 +54,7 @@ var streamGroupCommands = []Command{
 				Flags:   Write, Keys: keyAt(2, RW|Delete), Run: xgroupDelConsumer,
 			},
 			{
-				Name: "DESTROY", Group: "stream", Since: "5.0.0", Complexity: "O(N) where N is the number of entries pending",
+				Name: "DESTROY", Group: "stream", Since: "5.0.0", Complexity: "O(N) where N is the number of pending entries in the group",
 				Syntax:  "key group",
 				Summary: "Deletes a consumer group.",
 				Flags:   Write, Keys: keyAt(2, RW|Delete), Run: xgroupDestroy,
@@ -68,7 +68,7 @@ var streamGroupCommands = []Command{
 		},
 	},
 	{
-		Name: "XPENDING", Group: "stream", Since: "5.0.0", Complexity: "O(log N+M) where M is the number of entries examined",
+		Name: "XPENDING", Group: "stream", Since: "5.0.0", Complexity: "O(log(N)+M) where N is the number of pending entries and M is the number of entries examined",
 		Syntax:  "key group [filters: [IDLE min-idle-time:integer] start:string end:string count [consumer]]",
 		Summary: "Reports the entries that were delivered to a group but not acknowledged.",
 		Flags:   Read, Keys: key(RO | Access), Run: xpending,

@@ -23,7 +23,7 @@ var streamInfoCommands = []Command{
 				Flags:   Read, Keys: keyAt(2, RO|Access), Run: xinfoGroups,
 			},
 			{
-				Name: "STREAM", Group: "stream", Since: "5.0.0", Complexity: "O(1); with FULL, O(N) with N entries, groups and consumers returned",
+				Name: "STREAM", Group: "stream", Since: "5.0.0", Complexity: "O(1); with the FULL option, O(N) where N is the size of the reply",
 				Syntax:  "key [full-block: FULL [COUNT count]]",
 				Summary: "Describes a stream.",
 				Flags:   Read, Keys: keyAt(2, RO|Access), Run: xinfoStream,

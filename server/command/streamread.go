@@ -7,14 +7,14 @@ import (
 
 var streamReadCommands = []Command{
 	{
-		Name: "XREAD", Group: "stream", Since: "5.0.0", Complexity: "O(log N+M) for each stream, with M entries returned",
+		Name: "XREAD", Group: "stream", Since: "5.0.0", Complexity: "O(log(N)+M) per stream, where N is the length of the stream and M is the number of entries returned",
 		Syntax:  "[COUNT count] [BLOCK milliseconds] STREAMS key [key ...] id [id ...]",
 		Summary: "Returns the stream entries after the given IDs.",
 		Notes:   []string{"The special ID '+' selects the last entry. With the BLOCK option, the command waits for new entries."},
 		Flags:   Read | Blocking, Keys: streamKeys(1), Run: xread, Recent: sinceIf(Release3, readsLast),
 	},
 	{
-		Name: "XREADGROUP", Group: "stream", Since: "5.0.0", Complexity: "O(log N) for each entry returned",
+		Name: "XREADGROUP", Group: "stream", Since: "5.0.0", Complexity: "O(log N) per entry returned, where N is the length of the stream",
 		Syntax:  "GROUP group consumer [COUNT count] [BLOCK milliseconds] [CLAIM min-idle-time:integer] [NOACK] STREAMS key [key ...] id [id ...]",
 		Summary: "Delivers stream entries to a consumer in a group.",
 		Notes:   []string{"With the BLOCK option, the command waits for new entries."},

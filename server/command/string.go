@@ -32,7 +32,7 @@ var stringCommands = []Command{
 		Flags: Write | DenyOOM | Fast, Keys: key(RW | Access | Update), Run: getSet,
 	},
 	{
-		Name: "MGET", Group: "string", Since: "1.0.0", Complexity: "O(N) where N is the number of keys",
+		Name: "MGET", Group: "string", Since: "1.0.0", Complexity: "O(N) where N is the number of keys given",
 		Syntax:  "key [key ...]",
 		Summary: "Returns the strings at several keys.",
 		Notes:   []string{"The result is null for each key that does not hold a string."},
@@ -40,14 +40,14 @@ var stringCommands = []Command{
 		Tips: []string{"request_policy:multi_shard"},
 	},
 	{
-		Name: "MSET", Group: "string", Since: "1.0.1", Complexity: "O(N) where N is the number of keys",
+		Name: "MSET", Group: "string", Since: "1.0.1", Complexity: "O(N) where N is the number of keys given",
 		Syntax:  "key value [key value ...]",
 		Summary: "Stores strings at several keys.",
 		Flags:   Write | DenyOOM, Keys: pairs(OW | Update), Run: mset,
 		Tips: []string{"request_policy:multi_shard", "response_policy:all_succeeded"},
 	},
 	{
-		Name: "MSETNX", Group: "string", Since: "1.0.1", Complexity: "O(N) where N is the number of keys",
+		Name: "MSETNX", Group: "string", Since: "1.0.1", Complexity: "O(N) where N is the number of keys given",
 		Syntax:  "key value [key value ...]",
 		Summary: "Stores strings at several keys, unless any of the keys exists.",
 		Flags:   Write | DenyOOM, Keys: pairs(OW | Insert), Run: msetNX,

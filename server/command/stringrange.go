@@ -2,7 +2,7 @@ package command
 
 var stringRangeCommands = []Command{
 	{
-		Name: "APPEND", Group: "string", Since: "2.0.0", Complexity: "O(N) where N is the length of the value; the string grows in place where it can",
+		Name: "APPEND", Group: "string", Since: "2.0.0", Complexity: "O(N) where N is the length of the value; the existing string is not copied if it has room to grow",
 		Syntax:  "key value",
 		Summary: "Appends to the string at a key, creating the key if needed.",
 		Flags:   Write | DenyOOM | Fast, Keys: key(RW | Insert), Growth: appendGrowth, Run: appendTo,

@@ -8,15 +8,15 @@ import (
 // What takes values of the read-through family away.
 var tagCommands = []Command{
 	{
-		Name: "INVALIDATE", Group: "read-through", Since: "7.2.0", Complexity: "O(N) where N is the number of keys",
+		Name: "INVALIDATE", Group: "read-through", Since: "7.2.0", Complexity: "O(N) where N is the number of keys given",
 		Syntax:  "key [key ...]",
 		Summary: "Deletes the cached values of the given keys, so that clients load them again.",
-		Notes:   []string{"The command also cancels any leases on the keys, so a client that is still loading an old value cannot store it."},
+		Notes:   []string{"A client may be loading one of the keys from the database when INVALIDATE runs. Because the loaded value could be outdated, that client's LEASEFILL is rejected."},
 		Flags:   Write | Fast, Keys: keys(RM | Delete), Run: invalidate,
 		Tips: []string{"request_policy:multi_shard", "response_policy:agg_sum"},
 	},
 	{
-		Name: "INVALIDATETAG", Group: "read-through", Since: "7.2.0", Complexity: "O(N) with N tags, regardless of the number of tagged keys",
+		Name: "INVALIDATETAG", Group: "read-through", Since: "7.2.0", Complexity: "O(N) where N is the number of tags given; the number of tagged keys does not matter",
 		Syntax:  "tag [tag ...]",
 		Summary: "Invalidates all values with a given tag, including values that are still being loaded.",
 		Flags:   Write | AllKeys | AtOnce | Everywhere | DropsTags, Run: invalidateTag,

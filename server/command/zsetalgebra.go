@@ -7,43 +7,43 @@ import (
 
 var zsetAlgebraCommands = []Command{
 	{
-		Name: "ZDIFF", Group: "sorted-set", Since: "6.2.0", Complexity: "O(L+N log N) with L members in all sets and N in the result",
+		Name: "ZDIFF", Group: "sorted-set", Since: "6.2.0", Complexity: "O(L+N log N) where L is the total size of the input sets and N is the size of the result",
 		Syntax:  "numkeys key [key ...] [WITHSCORES]",
 		Summary: "Subtracts the other sorted sets from the first and returns the result.",
 		Flags:   Read, Keys: numkeysAt(1, RO|Access), Run: zdiff,
 	},
 	{
-		Name: "ZDIFFSTORE", Group: "sorted-set", Since: "6.2.0", Complexity: "O(L+N log N) with L members in all sets and N in the result",
+		Name: "ZDIFFSTORE", Group: "sorted-set", Since: "6.2.0", Complexity: "O(L+N log N) where L is the total size of the input sets and N is the size of the result",
 		Syntax:  "destination numkeys key [key ...]",
 		Summary: "Subtracts the other sorted sets from the first and stores the result.",
 		Flags:   Write | DenyOOM, Keys: storeAndNumkeys(), Growth: zsetStoreGrowth(zsetDiff), Run: zdiffStore,
 	},
 	{
-		Name: "ZINTER", Group: "sorted-set", Since: "6.2.0", Complexity: "O(N*K+M log M) with N members in the smallest of K sets and M in the result",
+		Name: "ZINTER", Group: "sorted-set", Since: "6.2.0", Complexity: "O(N * K + M log M) where N is the size of the smallest input set, K is the number of input sets and M is the size of the result",
 		Syntax:  "numkeys key [key ...] [WEIGHTS weight:integer [weight:integer ...]] [AGGREGATE <aggregate: SUM | MIN | MAX | COUNT>] [WITHSCORES]",
 		Summary: "Returns the members that are in all of the sorted sets.",
 		Flags:   Read, Keys: numkeysAt(1, RO|Access), Run: zinter, Recent: sinceIf(Release3, says("AGGREGATE", "COUNT")),
 	},
 	{
-		Name: "ZINTERCARD", Group: "sorted-set", Since: "7.0.0", Complexity: "O(N*K) with N members in the smallest of K sets",
+		Name: "ZINTERCARD", Group: "sorted-set", Since: "7.0.0", Complexity: "O(N * K) where N is the size of the smallest input set and K is the number of input sets",
 		Syntax:  "numkeys key [key ...] [LIMIT limit:integer]",
 		Summary: "Returns how many members are in all of the sorted sets.",
 		Flags:   Read, Keys: numkeysAt(1, RO|Access), Run: zinterCard,
 	},
 	{
-		Name: "ZINTERSTORE", Group: "sorted-set", Since: "2.0.0", Complexity: "O(N*K+M log M) with N members in the smallest of K sets and M in the result",
+		Name: "ZINTERSTORE", Group: "sorted-set", Since: "2.0.0", Complexity: "O(N * K + M log M) where N is the size of the smallest input set, K is the number of input sets and M is the size of the result",
 		Syntax:  "destination numkeys key [key ...] [WEIGHTS weight:integer [weight:integer ...]] [AGGREGATE <aggregate: SUM | MIN | MAX | COUNT>]",
 		Summary: "Stores the members that are in all of the sorted sets.",
 		Flags:   Write | DenyOOM, Keys: storeAndNumkeys(), Growth: zsetStoreGrowth(zsetInter), Run: zinterStore, Recent: sinceIf(Release3, says("AGGREGATE", "COUNT")),
 	},
 	{
-		Name: "ZUNION", Group: "sorted-set", Since: "6.2.0", Complexity: "O(L+N log N) with L members in all sets and N in the result",
+		Name: "ZUNION", Group: "sorted-set", Since: "6.2.0", Complexity: "O(L+N log N) where L is the total size of the input sets and N is the size of the result",
 		Syntax:  "numkeys key [key ...] [WEIGHTS weight:integer [weight:integer ...]] [AGGREGATE <aggregate: SUM | MIN | MAX | COUNT>] [WITHSCORES]",
 		Summary: "Returns the members that are in any of the sorted sets.",
 		Flags:   Read, Keys: numkeysAt(1, RO|Access), Run: zunion, Recent: sinceIf(Release3, says("AGGREGATE", "COUNT")),
 	},
 	{
-		Name: "ZUNIONSTORE", Group: "sorted-set", Since: "2.0.0", Complexity: "O(L+N log N) with L members in all sets and N in the result",
+		Name: "ZUNIONSTORE", Group: "sorted-set", Since: "2.0.0", Complexity: "O(L+N log N) where L is the total size of the input sets and N is the size of the result",
 		Syntax:  "destination numkeys key [key ...] [WEIGHTS weight:integer [weight:integer ...]] [AGGREGATE <aggregate: SUM | MIN | MAX | COUNT>]",
 		Summary: "Stores the members that are in any of the sorted sets.",
 		Flags:   Write | DenyOOM, Keys: storeAndNumkeys(), Growth: zsetStoreGrowth(zsetUnion), Run: zunionStore, Recent: sinceIf(Release3, says("AGGREGATE", "COUNT")),

@@ -39,7 +39,7 @@ func Commands() []admin.Command[Handler] {
 				Flags:   admin.Flags | command.Unbounded, Tips: []string{admin.TipAllNodes, admin.TipAllSucceeded},
 			}, Run: Handler.delUser, Subjects: Handler.namedUsers},
 			{Command: command.Command{
-				Name: "DRYRUN", Group: "server", Since: "7.0.0", Complexity: "O(1).",
+				Name: "DRYRUN", Group: "server", Since: "7.0.0", Complexity: "O(1)",
 				Syntax:  "username command [arg [arg ...]]",
 				Summary: "Checks whether a user may run a command, without running it.",
 				Flags:   admin.Flags,

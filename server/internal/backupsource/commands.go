@@ -26,7 +26,7 @@ func Commands() []admin.Command[Handler] {
 			Syntax:  "partition",
 			Summary: "Starts a snapshot of a partition.",
 			Notes: []string{"The JSON reply contains the snapshot's ID and the node that holds the snapshot.",
-				"In a cluster, pass ALL as the partition to take a snapshot of all partitions at one point in time. The reply then lists one snapshot per node. Each of these snapshots is a single stream that interleaves the RDB files of the node's partitions."},
+				"In a cluster, pass ALL as the partition to take a snapshot of all partitions at one point in time. The reply then lists one snapshot per node. A node's snapshot contains one RDB file per partition. The node sends chunks of these files interleaved in a single stream."},
 			Flags: flags,
 		}, Run: Handler.begin, Traits: admin.Lingers},
 		{Command: command.Command{
@@ -39,11 +39,11 @@ func Commands() []admin.Command[Handler] {
 			Name: "READ", Group: "server", Since: "7.2.0", Complexity: "O(N) where N is the size of a chunk",
 			Syntax:  "node copy",
 			Summary: "Returns the next chunk of a snapshot in RDB format.",
-			Notes:   []string{"After the last chunk, the reply contains no data."},
+			Notes:   []string{"Call BACKUP READ repeatedly. A reply without data means that you have read the complete snapshot."},
 			Flags:   flags | command.AllowBusy, // a script on a full node may be waiting for the reader
 		}, Run: Handler.read, Traits: admin.Lingers},
 		{Command: command.Command{
-			Name: "SHARED", Group: "server", Since: "7.2.0", Complexity: "O(N) with N users, functions and prefixes",
+			Name: "SHARED", Group: "server", Since: "7.2.0", Complexity: "O(N) where N is the total number of users, functions and prefix rules",
 			Summary: "Exports settings, users, functions and prefix rules as JSON, for use in a backup.",
 			Flags:   flags,
 		}, Run: Handler.shared},

@@ -36,18 +36,18 @@ func Commands() []admin.Command[Handler] {
 		{Command: command.Command{
 			Name: "OFFSET", Group: "server", Since: "7.2.0", Complexity: "O(1)",
 			Syntax:  "partition id",
-			Summary: "Returns the offset that a FEED SYNC client must reach to have all acknowledged writes.",
+			Summary: "Returns an offset in a FEED SYNC stream; read up to this offset to receive all writes acknowledged so far.",
 			Flags:   flags | command.Unbounded,
 		}, Run: Handler.offset, Traits: admin.Lingers},
 		{Command: command.Command{
 			Name: "PARTITIONS", Group: "server", Since: "7.2.0", Complexity: "O(N) where N is the number of partitions",
-			Summary: "Lists the first slot, the last slot and the leader's host and client port for each partition.",
+			Summary: "Lists each partition's slot range and the address of its leader.",
 			Flags:   flags,
 		}, Run: Handler.partitions},
 		{Command: command.Command{
 			Name: "SYNC", Group: "server", Since: "7.2.0", Complexity: "O(N) where N is the number of keys in the partition",
 			Syntax:  "partition",
-			Summary: "Sends a snapshot of a partition that this node leads, followed by its committed changes.",
+			Summary: "Streams a snapshot of a partition and then every later change; send this command to the partition's leader.",
 			Flags:   flags,
 		}, Run: Handler.sync},
 		{Command: command.Command{

@@ -46,7 +46,7 @@ func ClusterCommands() []admin.Command[Handler] {
 				Flags:   command.Stale | command.Unbounded, Tips: []string{admin.TipVaries},
 			}, Run: Handler.clusterKeys},
 			{Command: command.Command{
-				Name: "INFO", Group: "cluster", Since: "3.0.0", Complexity: "O(N) where N is the number of nodes and slot ranges",
+				Name: "INFO", Group: "cluster", Since: "3.0.0", Complexity: "O(N) where N is the number of nodes plus the number of slot ranges",
 				Summary: "Returns the cluster's state and statistics.",
 				Flags:   command.Stale, Tips: []string{admin.TipVaries},
 			}, Run: Handler.clusterInfo},
@@ -57,7 +57,7 @@ func ClusterCommands() []admin.Command[Handler] {
 				Flags:   command.Stale,
 			}, Run: Handler.clusterKeySlot},
 			{Command: command.Command{
-				Name: "LINKS", Group: "cluster", Since: "7.0.0", Complexity: "O(N) where N is the number of nodes and slot ranges",
+				Name: "LINKS", Group: "cluster", Since: "7.0.0", Complexity: "O(N) where N is the number of nodes plus the number of slot ranges",
 				Summary: "Lists this node's connections to other nodes.",
 				Flags:   command.Stale, Tips: []string{admin.TipVaries},
 			}, Run: Handler.clusterLinks},
@@ -68,40 +68,40 @@ func ClusterCommands() []admin.Command[Handler] {
 			}, Run: Handler.clusterMyID},
 			{Command: command.Command{
 				Name: "MYSHARDID", Group: "cluster", Since: "7.2.0", Complexity: "O(1)",
-				Summary: "Returns this node's shard ID, as listed for Redis Cluster clients.",
+				Summary: "Returns the ID of the Redis Cluster shard that this node belongs to.",
 				Flags:   command.Stale, Tips: []string{admin.TipVaries},
 			}, Run: Handler.clusterMyShard},
 			{Command: command.Command{
-				Name: "NODES", Group: "cluster", Since: "3.0.0", Complexity: "O(N) where N is the number of nodes and slot ranges",
+				Name: "NODES", Group: "cluster", Since: "3.0.0", Complexity: "O(N) where N is the number of nodes plus the number of slot ranges",
 				Summary: "Lists the cluster's nodes, one per line.",
 				Flags:   command.Stale, Tips: []string{admin.TipVaries},
 			}, Run: Handler.clusterNodes},
 			{Command: command.Command{
-				Name: "REPLICAS", Group: "cluster", Since: "5.0.0", Complexity: "O(N) where N is the number of nodes and slot ranges",
+				Name: "REPLICAS", Group: "cluster", Since: "5.0.0", Complexity: "O(N) where N is the number of nodes plus the number of slot ranges",
 				Syntax:  "node-id",
 				Summary: "Lists the nodes that replicate data from the given node.",
 				Flags:   command.Admin | command.Stale, Tips: []string{admin.TipVaries},
 			}, Run: Handler.clusterReplicas},
 			{Command: command.Command{
-				Name: "SHARDS", Group: "cluster", Since: "7.0.0", Complexity: "O(N) where N is the number of nodes and slot ranges",
+				Name: "SHARDS", Group: "cluster", Since: "7.0.0", Complexity: "O(N) where N is the number of nodes plus the number of slot ranges",
 				Summary: "Lists each shard's slot ranges and nodes.",
 				Flags:   command.Stale, Tips: []string{admin.TipVaries},
 			}, Run: Handler.clusterShards},
 			{Command: command.Command{
-				Name: "SLAVES", Group: "cluster", Since: "3.0.0", Complexity: "O(N) where N is the number of nodes and slot ranges",
+				Name: "SLAVES", Group: "cluster", Since: "3.0.0", Complexity: "O(N) where N is the number of nodes plus the number of slot ranges",
 				Syntax:  "node-id",
 				Summary: "Lists the nodes that replicate data from the given node.",
 				Flags:   command.Admin | command.Stale, Tips: []string{admin.TipVaries},
 				Deprecated: "5.0.0", Instead: "CLUSTER REPLICAS",
 			}, Run: Handler.clusterReplicas},
 			{Command: command.Command{
-				Name: "SLOT-STATS", Group: "cluster", Since: "8.0.0", Family: "Valkey", Complexity: "O(N) where N is the number of keys in the partitions that contain the slots",
+				Name: "SLOT-STATS", Group: "cluster", Since: "8.0.0", Family: "Valkey", Complexity: "O(N) where N is the total number of keys in every partition that contains a requested slot",
 				Syntax:  "<SLOTSRANGE start-slot end-slot | ORDERBY metric [LIMIT limit] [ASC | DESC]>",
 				Summary: "Returns key counts and resource usage for this node's slots.",
 				Flags:   admin.AlwaysFlags | command.Unbounded, Tips: []string{admin.TipVaries, admin.TipAllShards},
 			}, Run: Handler.slotStats},
 			{Command: command.Command{
-				Name: "SLOTS", Group: "cluster", Since: "3.0.0", Complexity: "O(N) where N is the number of nodes and slot ranges",
+				Name: "SLOTS", Group: "cluster", Since: "3.0.0", Complexity: "O(N) where N is the number of nodes plus the number of slot ranges",
 				Summary: "Lists each slot range and the nodes that store it.",
 				Flags:   command.Stale, Tips: []string{admin.TipVaries},
 				Deprecated: "7.0.0", Instead: "CLUSTER SHARDS",
@@ -109,7 +109,7 @@ func ClusterCommands() []admin.Command[Handler] {
 		}, replacedCommands()...)},
 		{Command: command.Command{
 			Name: "READONLY", Group: "cluster", Since: "3.0.0", Complexity: "O(1)",
-			Summary: "Lets this connection read from followers; the readonly-max-age setting limits how stale the data may be.",
+			Summary: "Lets this connection read from follower replicas; the readonly-max-age setting limits how stale the data may be.",
 			Flags:   admin.AlwaysFlags | command.Fast, Categories: command.CatConnection,
 		}, Run: Handler.readOnly},
 		{Command: command.Command{

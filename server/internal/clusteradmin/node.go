@@ -68,20 +68,20 @@ func NodeCommands() []admin.Command[Handler] {
 				Name: "RECOVER", Group: "cluster", Since: "7.2.0", Complexity: "O(N) where N is the number of partitions",
 				Syntax:  "[node [node ...]]",
 				Summary: "Recovers a cluster that has lost its quorum.",
-				Notes:   []string{"The cluster's metadata is rebuilt from the copy on the node that receives the command. The lost nodes are declared permanently dead."},
+				Notes:   []string{"Send the command to a surviving node. That node rebuilds the cluster from its own copy of the cluster metadata, such as the member list. The lost nodes are declared permanently dead."},
 				Flags:   admin.Flags | command.NoMulti | command.Unbounded,
 			}, Run: Handler.nodeRecover},
 			{Command: command.Command{
 				Name: "RECOVERSAVED", Group: "cluster", Since: "7.2.0", Complexity: "O(N) where N is the number of partitions",
 				Syntax:  "<KEEP | DISCARD>",
-				Summary: "Recovers partitions whose data survives only in files that were saved during a shutdown.",
+				Summary: "Brings partitions back online when their only remaining data is in files saved at shutdown.",
 				Notes:   []string{"With KEEP, the partitions resume with the saved keys, whose values may be outdated. With DISCARD, the partitions restart empty."},
 				Flags:   admin.Flags | command.NoMulti | command.Unbounded,
 			}, Run: Handler.nodeRecoverSaved},
 			{Command: command.Command{
 				Name: "REMOVE", Group: "cluster", Since: "7.2.0", Complexity: "O(N) where N is the number of partitions",
 				Syntax:  "node [DEAD]",
-				Summary: "Drains a node and removes it from the cluster; use DEAD for a node that will never return.",
+				Summary: "Moves all replicas off a node and removes it from the cluster; add DEAD if the node has failed permanently.",
 				Flags:   admin.Flags | command.NoMulti | command.Unbounded,
 			}, Run: Handler.nodeRemove},
 			{Command: command.Command{

@@ -73,7 +73,7 @@ func Commands() []admin.Command[Handler] {
 		{Command: command.Command{
 			Name: "POPULATE", Group: "server", Since: "1.0.0", Complexity: "Depends on subcommand.",
 			Syntax:  "count [prefix] [size]",
-			Summary: "Creates string keys named prefix:number.",
+			Summary: "Creates the given number of string keys for testing, named prefix:0, prefix:1 and so on.",
 			Flags:   admin.Flags | command.Protected | command.Unbounded,
 		}, Run: Handler.populate},
 		{Command: command.Command{

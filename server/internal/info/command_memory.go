@@ -37,7 +37,7 @@ func MemoryCommands() []admin.Command[MemoryHandler] {
 			}, Run: MemoryHandler.doctor},
 			{Command: command.Command{
 				Name: "MALLOC-STATS", Group: "server", Since: "4.0.0", Complexity: "O(1)",
-				Summary: "Returns statistics for the pages that store values.",
+				Summary: "Returns allocator statistics for the memory pages that store values.",
 				Tips:    []string{admin.TipVaries, admin.TipAllShards, admin.TipSpecial},
 			}, Run: MemoryHandler.pages},
 			{Command: command.Command{
