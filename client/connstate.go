@@ -138,7 +138,7 @@ func (s *connState) apply(o *options, q *request) error {
 	switch q.name {
 	case "WATCH", "MULTI":
 		if s.multi {
-			return stateError(q.name, "it cannot be used inside a transaction; pass the keys to watch to Client.Tx")
+			return stateError(q.name, "this command cannot be used inside a transaction; pass the keys to watch to Client.Tx")
 		}
 		s.watching, s.multi, s.touched = s.watching || q.name == "WATCH", q.name == "MULTI", true
 	case "EXEC", "DISCARD":
@@ -186,5 +186,5 @@ func unrestored(changed map[string]bool) error {
 }
 
 func stateError(name, advice string) error {
-	return fmt.Errorf("client: %s was not sent because it changes the state of a connection that other calls use; %s", name, advice)
+	return fmt.Errorf("client: %s was not sent, because connections are shared and this command would affect other callers; %s", name, advice)
 }

@@ -17,7 +17,7 @@ var (
 	// ErrNotFound: there is no such key, or the loader said so a while ago.
 	ErrNotFound = errors.New("client: not found")
 	// ErrNotStored: the condition of a Set (NX, XX, IfEqual) did not hold.
-	ErrNotStored = errors.New("client: condition not met, nothing stored")
+	ErrNotStored = errors.New("client: the value was not stored, because the NX, XX or IfEqual condition was not met")
 	// ErrUnavailable: no server took the command; it was surely not run.
 	ErrUnavailable = errors.New("client: server unavailable")
 	// ErrNoQuorum: the key's partition has no majority; the command was surely
@@ -40,10 +40,10 @@ var (
 	ErrLoaderPanic = errors.New("client: loader panicked")
 	// ErrOverloaded: the cache is down and all direct loads that Policy.OnDown
 	// allows are under way.
-	ErrOverloaded = errors.New("client: cache is unavailable and too many loaders are already running")
+	ErrOverloaded = errors.New("client: cannot load the value: the cache is unavailable, and the limit on concurrent loader calls has been reached")
 	// ErrInvalidate: Update's commit succeeded, but whether the cache heard of
 	// it is unknown: invalidate again.
-	ErrInvalidate = errors.New("client: update committed, but cache invalidation may have failed")
+	ErrInvalidate = errors.New("client: the database update committed, but cache invalidation may have failed")
 	// ErrCodec: a value cannot be encoded, or what is stored cannot be decoded.
 	ErrCodec = errors.New("client: codec")
 )

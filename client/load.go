@@ -239,7 +239,7 @@ func (k *Cache[T]) giveUp(ctx context.Context, id string, t token) {
 		err = l.leases.giveUp(ctx, k.key(id), t, retryAfter)
 	}
 	if err != nil { // it ends by itself, a little later
-		k.c.opts.logger.WarnContext(ctx, "client: failed to release a lease; other clients cannot load the key until the lease expires", "cache", k.name, "err", err)
+		k.c.opts.logger.WarnContext(ctx, "client: failed to release a key's lease (the lock for loading it); other clients cannot load the key until the lease expires", "cache", k.name, "err", err)
 	}
 }
 
@@ -363,8 +363,8 @@ func guard[T, R any](ctx context.Context, k *Cache[T], p *place, most time.Durat
 
 var (
 	errGoexit = errors.New("the loader called runtime.Goexit")
-	errSlow   = fmt.Errorf("the loader is still running: %w", context.DeadlineExceeded)
-	errDeaf   = fmt.Errorf("the loader kept running after its context expired: %w", context.DeadlineExceeded)
+	errSlow   = fmt.Errorf("timed out waiting for the loader function, which is still running: %w", context.DeadlineExceeded)
+	errDeaf   = fmt.Errorf("the loader function did not return when its context expired: %w", context.DeadlineExceeded)
 )
 
 // lastWord is how long a loader whose context has ended may take to say what came of it.

@@ -27,7 +27,7 @@ func (k *Cache[T]) Update(ctx context.Context, id string, commit func(context.Co
 	if l, up := k.c.up(ctx, &request{name: "LEASEHOLD"}); up == nil {
 		if err := l.leases.hold(ctx, k.key(id), k.policy.HoldTTL); err != nil {
 			// The database is the truth: a cache that is down does not stop writes.
-			k.c.opts.logger.WarnContext(ctx, "client: failed to pause caching of a key during a database update; the update continues anyway", "cache", k.name, "err", err)
+			k.c.opts.logger.WarnContext(ctx, "client: cannot lock a cache key before a database update; updating the database anyway", "cache", k.name, "err", err)
 		}
 	}
 	k.forget(id)

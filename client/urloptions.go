@@ -50,7 +50,7 @@ var urlOptions = map[string]func(t *target, value string) error{
 	"route_by_latency": urlOption(urlBool, readFromIf(Nearest)),
 	"skip_verify": func(t *target, v string) (err error) {
 		if !t.tls {
-			return errors.New("it requires a rediss:// URL")
+			return errors.New("this TLS option requires a rediss:// URL")
 		}
 		t.skipVerify, err = urlBool(v)
 		return err
@@ -78,7 +78,7 @@ func knownURLOption(name string) bool { return urlOptions[name] != nil || ignore
 func (t *target) readQuery(query string) error {
 	values, err := url.ParseQuery(query)
 	if err != nil {
-		return errors.New("the options after ? are malformed; use name=value&name=value with percent-encoded values")
+		return errors.New("the URL's query string is malformed; use name=value&name=value with percent-encoded values")
 	}
 	for _, name := range slices.Sorted(maps.Keys(values)) {
 		if !knownURLOption(name) {

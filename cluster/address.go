@@ -53,12 +53,12 @@ func (b *addressBook) load() {
 		b.saved = kept
 		return
 	case err == nil:
-		err = errors.New("the address file was written by another node")
+		err = errors.New("the peer address file belongs to a different node")
 	}
 	if !errors.Is(err, os.ErrNotExist) {
 		moved = n.me.DiscardPeers()
 	}
-	n.log.Warn("cannot use the file that lists the addresses of the other nodes", "file", path, "why", err, "moved_to", moved,
+	n.log.Warn("cannot load the saved addresses of the other cluster nodes", "file", path, "why", err, "moved_to", moved,
 		"remedy", "the file is rebuilt automatically when another node responds. If no node responds, specify running nodes with --join")
 }
 
@@ -158,7 +158,7 @@ func (b *addressBook) save() {
 	b.mu.Unlock()
 	if changed {
 		if err := datadir.WriteFile(filepath.Join(b.node.me.Dir(), datadir.PeersFile), next); err != nil {
-			b.node.log.Warn("cannot save the file that lists the addresses of the other nodes", "error", err)
+			b.node.log.Warn("cannot save the addresses of the other cluster nodes to disk", "error", err)
 		}
 	}
 }

@@ -40,7 +40,7 @@ type bootstrapVoteAnswer struct {
 // bootstrap begins the cluster if all expected nodes are there and this is the one to do it.
 func (n *Node) bootstrap(heard []hello) error {
 	if err := n.discovery.existingCluster(); err != nil {
-		return fmt.Errorf("not creating a new cluster, because a cluster may already exist: %w. If that remote node is permanently gone, restart the local node so that it stops waiting", err)
+		return fmt.Errorf("not creating a new cluster, because a cluster may already exist: %w. If that cluster is permanently gone, restart this node to create a new cluster", err)
 	}
 	expect := n.options.BootstrapExpect
 	ids := map[NodeID]hello{}
@@ -63,7 +63,7 @@ func (n *Node) bootstrap(heard []hello) error {
 		}
 	}
 	if !n.voteForSelf() {
-		return fmt.Errorf("this node has already agreed that another node will bootstrap the cluster")
+		return fmt.Errorf("this node has already voted for another node to bootstrap the cluster")
 	}
 	ask := bootstrapVoteRequest{Founder: n.me.Node, Incarnation: n.me.Incarnation, Expect: expect}
 	for _, h := range ids {

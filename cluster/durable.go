@@ -69,7 +69,7 @@ func (n *Node) unfit(path string, sameBoot bool) (why string, damaged bool) {
 	case me.Lost():
 		return "cannot determine which node wrote the WAL", false
 	case me.Lineage == 0:
-		return "the WAL is outdated, because this node has run with appendonly disabled since the WAL was written", false
+		return "the WAL is outdated, because this node later ran with appendonly disabled", false
 	case errors.Is(err, os.ErrNotExist):
 		return "part of the WAL is missing", true
 	case err != nil:
@@ -243,9 +243,9 @@ func (n *Node) forget(p int, generation uint64) {
 	if n.Meta().WasReset(generation) {
 		dir := filepath.Join(n.me.Dir(), datadir.WALDir+".reset", fmt.Sprintf("partition-%d.%d", p, generation))
 		if err := n.wal.MoveAside(k, dir); err != nil {
-			n.log.Warn("cannot move the WAL entries of a reset partition aside; retrying at the next start", "partition", p, "error", err)
+			n.log.Warn("a partition was reset to empty, but its old WAL entries cannot be moved to a backup directory; retrying at the next start", "partition", p, "error", err)
 		} else {
-			n.log.Warn("a partition was reset, and its earlier data was moved aside. Delete the directory if you do not need that data", "partition", p, "dir", dir)
+			n.log.Warn("a partition was reset to empty, and its old data was moved to a backup directory. Delete that directory if you do not need the data", "partition", p, "dir", dir)
 		}
 		return
 	}

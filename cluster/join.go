@@ -109,8 +109,8 @@ func (n *Node) isMember() bool {
 }
 
 var (
-	errNoMetaLeader = errors.New("the metadata group has no leader, and cannot elect one until a majority of its voting nodes are running")
-	errNoPeers      = errors.New("the cluster metadata and the addresses of the other nodes are missing from the data directory: specify running nodes with --join")
+	errNoMetaLeader = errors.New("the cluster metadata has no leader; a majority of the voting nodes must be running to elect one")
+	errNoPeers      = errors.New("cannot find the cluster, because the data directory has no cluster metadata and no peer addresses: specify running nodes with --join")
 )
 
 func (n *Node) tryJoin() error {
@@ -174,8 +174,8 @@ func errNobodyToJoin(join []string, heard []hello, silent error) error {
 	list := strings.Join(join, ",")
 	switch {
 	case len(heard) > 0:
-		return fmt.Errorf("%d nodes listed in --join %s are reachable, but none belongs to a cluster yet. "+
-			"Either start one node with --cluster-enabled yes and no --join, or start all nodes with --bootstrap-expect", len(heard), list)
+		return fmt.Errorf("%d nodes listed in --join %s are reachable, but none belongs to a cluster yet. To create a cluster, "+
+			"either start one node with --cluster-enabled yes and no --join, or start all nodes with --bootstrap-expect", len(heard), list)
 	case silent == nil:
 		return fmt.Errorf("--join %s lists only this node: add other nodes. To create a cluster instead, use --cluster-enabled yes and no --join", list)
 	}

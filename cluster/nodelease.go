@@ -49,7 +49,7 @@ func (n *Node) leaseLoop() {
 		}
 		holds := n.holdsLease()
 		if held && !holds {
-			n.log.Warn("this node has stopped serving its partitions, because it cannot reach a metadata majority and partition-loss-policy is reset")
+			n.log.Warn("this node has stopped serving its partitions, because it cannot reach a majority of the cluster. The other nodes may recreate these partitions empty (partition-loss-policy is \"reset\")")
 		}
 		held = holds
 		n.sleepOrStop(n.options.Heartbeat)

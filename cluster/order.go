@@ -98,11 +98,11 @@ func (r *replica) step(ctx context.Context, o order) (err error) {
 func (r *replica) forceConfiguration(o order) error {
 	part := r.node.Meta().Partitions[r.p]
 	if leader, _ := r.group.Leader(); leader != "" || part.Sole != r.generation || part.Epoch != r.epoch {
-		return fmt.Errorf("%w: this node's replica is not the one that was chosen for recovering the partition", meta.ErrStale)
+		return fmt.Errorf("%w: a different replica was chosen to recover the partition", meta.ErrStale)
 	}
 	voters := r.reportLeaderless().Voters
 	if r.needsFence(voters) {
-		return fmt.Errorf("%w: the partition has gained another voter", meta.ErrStale)
+		return fmt.Errorf("%w: cannot make this replica the partition's only voting replica, because another voting replica has been added", meta.ErrStale)
 	}
 	if len(voters) == 1 && voters[0] == r.generation {
 		return nil // it does already and is about to be elected
@@ -138,7 +138,7 @@ func (r *replica) removeServer(ctx context.Context, o order) (uint64, error) {
 	case target == "":
 		return 0, nil
 	case votes && healthy < voters/2+1:
-		return 0, errors.New("cannot remove the replica yet, because too few of the other replicas are caught up to form a majority")
+		return 0, errors.New("cannot remove the replica yet: the partition would lose its quorum, because too few other replicas are up to date")
 	}
 	return r.group.Remove(ctx, target, o.Config)
 }

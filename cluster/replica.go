@@ -124,7 +124,7 @@ func (n *Node) noteBegun(s *meta.State) {
 		n.openedGeneration = newest
 	}
 	if err := n.metadata.mayBegin(newest); err != nil {
-		n.log.Warn("cannot write the list of this node's started replicas to disk", "error", err)
+		n.log.Warn("cannot record on disk which replicas this node has started", "error", err)
 	}
 }
 

@@ -37,13 +37,13 @@ func (n *Node) findSaved() error {
 	b, err := os.ReadFile(n.savedPath(manifestFile))
 	switch {
 	case errors.Is(err, os.ErrNotExist):
-		return n.rejectSaved("the node did not finish saving its replicas at shutdown, or an earlier start has already loaded them")
+		return n.rejectSaved("the saved replicas are incomplete, or were already loaded at an earlier start")
 	case err != nil:
 		return fmt.Errorf("cluster: %w", err)
 	case json.Unmarshal(b, m) != nil || m.Lineage == 0:
 		return n.rejectSaved("the manifest file of the saved replicas is corrupt")
 	case m.Node != me.Node || m.Incarnation < me.Opened || m.Incarnation > me.PreviousIncarnation():
-		return n.rejectSaved("the replicas were not saved by this node at its most recent shutdown")
+		return n.rejectSaved("the saved replicas come from another node or from an older shutdown")
 	}
 	for p := range m.Generations { // a missing encryption key or permission fails the startup
 		if err := n.readSaved(m.fileName(p), func(io.Reader) error { return nil }); err != nil && !damage(err) {

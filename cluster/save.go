@@ -68,7 +68,7 @@ func (n *Node) saveReplicas(retry bool) error {
 		return nil // if no replica was opened, the files of the previous stop are still valid
 	}
 	if n.Meta().Feature < meta.FeatureRelease6 {
-		n.log.Warn("not saving this node's replicas to disk, because some nodes run an older release that does not support this")
+		n.log.Warn("cannot save this node's replicas to disk at shutdown until all nodes are upgraded; some nodes run an older release")
 		return nil
 	}
 	places := *n.replicas.Load()
@@ -118,7 +118,7 @@ func (n *Node) writeSaved(m *savedManifest, unsaved []*group.Suspended) error {
 			continue
 		}
 		if err := n.writeReplica(n.savedPath(m.fileName(p)), state); errors.Is(err, group.ErrBroken) {
-			n.log.Warn("a replica has failed, so it is not saved to disk at shutdown; it will resync after the node restarts", "partition", p)
+			n.log.Warn("not saving a failed replica at shutdown; the replica will resync after the node restarts", "partition", p)
 		} else if err != nil {
 			return fmt.Errorf("partition %d: %w", p, err)
 		}

@@ -127,7 +127,7 @@ func (d *scaleDown) retire(ctx context.Context, s *meta.State) {
 func (d *scaleDown) pendingMoves(s *meta.State) string {
 	voters := d.node.metadata.electorate()
 	if s.NeedsRetired(voters) {
-		return "the remaining nodes do not form a majority of the metadata group yet"
+		return "the remaining nodes do not yet have the majority needed to update the cluster metadata"
 	}
 	if p := slices.IndexFunc(s.Partitions, s.PartitionNeedsRetired); p >= 0 {
 		return fmt.Sprintf("the remaining nodes do not have a majority of the replicas of partition %d yet", p)
@@ -137,7 +137,7 @@ func (d *scaleDown) pendingMoves(s *meta.State) string {
 	}
 	for _, id := range s.NodeIDs() {
 		if s.IsRetired(id) && (s.Carries(id) > 0 || slices.Contains(voters, id)) {
-			return fmt.Sprintf("stopped node %s still holds replicas or is still a voter in the metadata group", id)
+			return fmt.Sprintf("stopped node %s still holds replicas or still votes on cluster metadata", id)
 		}
 	}
 	return ""

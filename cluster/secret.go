@@ -94,7 +94,7 @@ func (n *Node) resumeSecret() (allowClear bool, err error) {
 	switch id := n.secretID(); {
 	case n.options.TLS != nil || known.Has(n.me.Secret):
 	case id == "" && n.me.OwnSecret != "":
-		return false, errors.New("cluster: this cluster authenticates nodes with an automatically generated secret. This node can use that secret only if you start it with a password (requirepass) and a non-loopback bind address")
+		return false, errors.New("cluster: this cluster authenticates nodes with an automatically generated secret. To use that secret, start this node with a password (requirepass) and a non-loopback bind address")
 	case id == "":
 		return false, errors.New("cluster: this cluster requires authentication between nodes: start this node with the same cluster-secret as the others")
 	default:

@@ -39,7 +39,7 @@ func (g *statusBuilder) tolerance() *Tolerance {
 	case fragile > 0:
 		return &Tolerance{Why: fmt.Sprintf("%d of %d partitions need all of their remaining replicas", fragile, g.out.Count), Remedy: repair}
 	}
-	return &Tolerance{Why: "the metadata group has no voter to spare", Remedy: repair}
+	return &Tolerance{Why: "losing one more voting node would leave the cluster metadata without a majority", Remedy: repair}
 }
 
 // survivorContinues reports whether the metadata group lets one of two replicas continue without the other.

@@ -51,9 +51,9 @@ func (t *votelessLog) tell(log *slog.Logger, waits votelessReplicas, now time.Ti
 	case text == "" && len(waits) > 0:
 		return // still blocked, by other voters
 	case text == "":
-		log.Info("resynced replicas can now count towards the majority; they are no longer waiting for unreachable nodes")
+		log.Info("resynced replicas are no longer waiting for unreachable nodes and can now become Raft voters")
 	default:
-		log.Warn("resynced replicas do not count towards the majority yet, because other replicas are on unreachable nodes. Adding voters during an outage would make a majority harder to reach",
+		log.Warn("waiting for unreachable nodes before promoting resynced replicas to Raft voters. Promoting them now would increase the number of replicas needed for a quorum",
 			"copies", copies, "who", text, "remedy", "restart the unreachable nodes, or run cached remove NODE --dead")
 	}
 	t.text = text
@@ -88,6 +88,6 @@ func (g *statusBuilder) judgeVotes() {
 	if held > 0 {
 		who := strings.Join(sortedIDs(missing), ", ")
 		g.problem(false, fmt.Sprintf("restart %s; if those nodes are permanently lost, run cached remove NODE --dead", who),
-			"in %d partitions, resynced replicas do not count towards the majority yet because these nodes are unreachable: %s. Adding voters during an outage would make a majority harder to reach", held, who)
+			"in %d partitions, resynced replicas cannot become Raft voters while these nodes are unreachable: %s. Adding voters now would increase the number of replicas needed for a quorum", held, who)
 	}
 }

@@ -79,7 +79,7 @@ func TestStatusNamesWaitingLearners(t *testing.T) {
 		{Leader: "a", Replicas: []ReplicaStatus{replica("a", meta.Voter, true), replica("b", meta.Voter, true), replica("c", meta.Voter, false), replica("d", meta.Learner, false)}},
 	}}}
 	g.judgeVotes()
-	if len(g.out.Problems) != 1 || !strings.Contains(g.out.Problems[0].What, "in 1 partitions, resynced replicas do not count towards the majority yet because these nodes are unreachable: c.") || !strings.Contains(g.out.Problems[0].Remedy, "restart c;") {
+	if len(g.out.Problems) != 1 || !strings.Contains(g.out.Problems[0].What, "in 1 partitions, resynced replicas cannot become Raft voters while these nodes are unreachable: c.") || !strings.Contains(g.out.Problems[0].Remedy, "restart c;") {
 		t.Errorf("%+v", g.out.Problems)
 	}
 }

@@ -131,7 +131,7 @@ func (d *Decoder) blob(r Reply, text []byte) (Reply, error) {
 			return Reply{}, err
 		}
 	}
-	return r, check(string(body[n:]) == "\r\n", "string of %d bytes ends in %q", n, body[n:])
+	return r, check(string(body[n:]) == "\r\n", "a bulk string of %d bytes ends in %q instead of CRLF", n, body[n:])
 }
 
 func (d *Decoder) aggregate(r Reply, text []byte, depth int) (Reply, error) {
@@ -143,7 +143,7 @@ func (d *Decoder) aggregate(r Reply, text []byte, depth int) (Reply, error) {
 		return Reply{Kind: NullKind}, nil
 	}
 	if n < 0 || n > math.MaxInt32 || depth == 0 {
-		return Reply{}, fmt.Errorf("%w: %d elements at depth %d", ErrReply, n, maxReplyDepth-depth)
+		return Reply{}, fmt.Errorf("%w: invalid element count or nesting too deep (%d elements at depth %d)", ErrReply, n, maxReplyDepth-depth)
 	}
 	if r.Kind == MapKind || r.Kind == AttrKind {
 		n *= 2
@@ -178,7 +178,7 @@ func (d *Decoder) line() ([]byte, error) {
 	}
 	n := len(line) - 2
 	if n < 0 || line[n] != '\r' {
-		return nil, fmt.Errorf("%w: line %q ends without CR", ErrReply, line)
+		return nil, fmt.Errorf("%w: line %q does not end with CRLF", ErrReply, line)
 	}
 	return line[:n], nil
 }

@@ -38,7 +38,7 @@ func (s *session) dispatch(l *execContext, args [][]byte) (taken bool) {
 // What a check returns besides nil, which passes the command on, and the error that its client
 // reads.
 var (
-	errWait   = errors.New("server: the command must wait and will be retried when its connection resumes")
+	errWait   = errors.New("server: the command cannot run yet and will be retried automatically")
 	errQueued = errors.New("server: the command was queued and will run at EXEC")
 	errWorker = errors.New("server: the command was passed to a worker goroutine")
 )

@@ -46,7 +46,7 @@ const (
 )
 
 // errQueue is why a connection is closed that watches or queues more than it may send.
-var errQueue = errors.New("server: watched keys and queued commands exceed client-query-buffer-limit")
+var errQueue = errors.New("server: the transaction's watched keys and queued commands use more memory than client-query-buffer-limit allows")
 
 func errExecRefused(why error) error {
 	return protocol.Errorf("EXECABORT Transaction discarded because of: %s", strings.TrimPrefix(why.Error(), "ERR "))

@@ -66,7 +66,7 @@ const maxLogged = 256
 func Open(opts Options) (*Bus, error) {
 	opts = opts.withDefaults()
 	if opts.Self == "" || strings.Contains(opts.Self, "#") || len(opts.Self)+len(opts.ClusterName) > maxHello/4 {
-		return nil, errors.New("cluster bus: invalid node id: the id must not be empty or contain '#', and the id and cluster name must fit in a handshake message")
+		return nil, errors.New("cluster bus: invalid node id: the id is empty, contains '#', or is too long when combined with the cluster name")
 	}
 	l, p, err := opts.Network.Listen(opts.Listen)
 	if err != nil {
@@ -214,7 +214,7 @@ func (b *Bus) SetClusterID(id string) {
 		return
 	}
 	for _, c := range b.openConns() {
-		c.fail(errors.New("closed the connection because this node has just joined a cluster and must repeat the handshake as a member"))
+		c.fail(errors.New("closed the connection in order to reconnect as a member, because this node has just joined a cluster"))
 	}
 }
 

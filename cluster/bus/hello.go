@@ -139,7 +139,7 @@ func (b *Bus) judge(h *hello, from net.Addr) (Peer, string) {
 	case h.want != "" && h.want != b.opts.Self:
 		return p, "receiver: the connection is addressed to a different node"
 	case h.wantLife != 0 && h.wantLife != b.opts.Incarnation:
-		return p, "receiver: the connection is addressed to another process with this node's id, probably because this node has restarted"
+		return p, "receiver: the connection was meant for a different process with the same node id; this node has probably restarted"
 	case h.node == b.opts.Self && h.incarnation != b.opts.Incarnation:
 		return p, "sender: both nodes have the same node-id: choose another"
 	}

@@ -43,5 +43,5 @@ func FreeName(name string) error {
 		}
 		return nil
 	}
-	return fmt.Errorf("cluster: cannot move old files aside, because all backup names are taken (%s, and %s.2 through %s.%d): %w", name, name, name, maxAside, errTooManyAside)
+	return fmt.Errorf("cluster: cannot rename old cluster files, because all backup names are already in use (%s, and %s.2 through %s.%d): %w", name, name, name, maxAside, errTooManyAside)
 }

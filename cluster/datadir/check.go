@@ -248,7 +248,7 @@ func (me *Identity) loadWithoutIdentity(log *slog.Logger, metaErr error) error {
 			return err
 		}
 	}
-	log.Warn("the data directory has cluster files but no usable node identity file. This node will not create a cluster; it will join the existing cluster as a new member",
-		"dir", dir, "found", left, "metadata", metaErr, "remedy", "specify running nodes with --join, or move the directory away to create a new cluster")
+	log.Warn("the node identity file is missing or unusable, but the data directory shows that this node was in a cluster. The node will join that cluster as a new member",
+		"dir", dir, "found", left, "metadata", metaErr, "remedy", "specify running nodes with --join, or move the data directory away to create a new cluster")
 	return nil
 }

@@ -64,7 +64,7 @@ func Open(opts Options) (*Group, error) {
 	if err := g.start(); err != nil {
 		_ = g.wire.Close()
 		g.log.close()
-		return nil, fmt.Errorf("raft: open %s: %w", opts.Local, err)
+		return nil, fmt.Errorf("raft: cannot open replica %s: %w", opts.Local, err)
 	}
 	return g, nil
 }

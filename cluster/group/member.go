@@ -51,7 +51,7 @@ func (c Configuration) Find(id ServerID) (Server, bool) {
 func (g *Group) AddLearner(ctx context.Context, id ServerID, prev uint64) (uint64, error) {
 	return g.step(ctx, prev, func(c Configuration) error {
 		if _, there := c.Find(id); there {
-			return fmt.Errorf("%w: %s is already a member", ErrStep, id)
+			return fmt.Errorf("%w: replica %s is already a member of the Raft group", ErrStep, id)
 		}
 		return nil
 	}, func(prev uint64) raft.IndexFuture {
@@ -64,7 +64,7 @@ func (g *Group) Promote(ctx context.Context, id ServerID, prev uint64) (uint64, 
 	return g.step(ctx, prev, func(c Configuration) error {
 		s, there := c.Find(id)
 		if !there || s.Voter {
-			return fmt.Errorf("%w: cannot promote replica %s to a voter, because it is already a voter or is not in the Raft group", ErrStep, id)
+			return fmt.Errorf("%w: cannot promote replica %s: only a non-voting member of the Raft group can be promoted", ErrStep, id)
 		}
 		for _, p := range g.Progress() {
 			if p.ID == id && p.CaughtUp {
@@ -81,10 +81,10 @@ func (g *Group) Promote(ctx context.Context, id ServerID, prev uint64) (uint64, 
 func (g *Group) Remove(ctx context.Context, id ServerID, prev uint64) (uint64, error) {
 	return g.step(ctx, prev, func(c Configuration) error {
 		if _, there := c.Find(id); !there {
-			return fmt.Errorf("%w: %s is not a member", ErrStep, id)
+			return fmt.Errorf("%w: replica %s is not a member of the Raft group", ErrStep, id)
 		}
 		if id == g.opts.Local {
-			return fmt.Errorf("%w: %s is the leader", ErrStep, id)
+			return fmt.Errorf("%w: cannot remove replica %s while it is the leader", ErrStep, id)
 		}
 		return nil
 	}, func(prev uint64) raft.IndexFuture {

@@ -62,7 +62,7 @@ const (
 )
 
 var (
-	errWriting    = errors.New("raft: a local snapshot is being written")
+	errWriting    = errors.New("raft: this replica is busy writing a snapshot")
 	errInstalling = errors.New("raft: this replica is busy loading a snapshot from the leader")
 )
 

@@ -14,7 +14,7 @@ import (
 // arbiter is the candidate for which a replica votes when it reserves a term. No server has this name.
 const arbiter = "arbiter"
 
-var errTakeOver = errors.New("raft: cannot take over from the fenced replica")
+var errTakeOver = errors.New("raft: cannot remove the unreachable replica and continue without it")
 
 // TakeOver removes a fenced voter without its consent, and starts an election. The survivors, which
 // include this replica, become the voters. The caller must have established that every possible
@@ -87,7 +87,7 @@ func (g *Group) collectVotes(term uint64, end position, survivors []ServerID) er
 			return fmt.Errorf("%w: %w", errTakeOver, err)
 		}
 		if !reply.Granted {
-			return fmt.Errorf("%w: replica %s refused its vote", errTakeOver, id)
+			return fmt.Errorf("%w: replica %s refused to vote for this replica", errTakeOver, id)
 		}
 	}
 	return nil
@@ -114,7 +114,7 @@ func (g *Group) appendConfiguration(ctx context.Context, term uint64, end positi
 		Entries: []*raft.Log{{Index: end.index + 1, Term: term, Type: raft.LogConfiguration, Data: raft.EncodeConfiguration(c)}},
 	})
 	if err == nil && !reply.(*raft.AppendEntriesResponse).Success {
-		return fmt.Errorf("%w: term %d has ended, or the log cannot be written", errTakeOver, term)
+		return fmt.Errorf("%w: cannot append the membership change to the Raft log: either term %d has ended or the write failed", errTakeOver, term)
 	}
 	return err
 }

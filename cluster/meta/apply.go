@@ -10,7 +10,7 @@ import (
 // What a refused command says, for errors.Is.
 var (
 	// ErrStale: the command was meant for a state that is no more.
-	ErrStale = errors.New("cluster metadata: the request is outdated")
+	ErrStale = errors.New("cluster metadata: the request is outdated because the cluster's state has changed")
 	// ErrNoNode: no such member.
 	ErrNoNode = errors.New("cluster metadata: no such node")
 	// ErrOlder: a newer incarnation of the node is known.
@@ -219,7 +219,7 @@ func (s *State) join(n *Node) error {
 
 func (s *State) found(table [][]NodeID) error {
 	if len(table) != len(s.Partitions) {
-		return fmt.Errorf("%w: the request assigns nodes to %d partitions, but the cluster has %d partitions", ErrRefused, len(table), len(s.Partitions))
+		return fmt.Errorf("%w: the requested replica placement lists %d partitions, but the cluster has %d", ErrRefused, len(table), len(s.Partitions))
 	}
 	for p, row := range table {
 		if s.Partitions[p].Epoch != 0 {
@@ -282,7 +282,7 @@ func (s *State) setNode(id NodeID, k Kind) error {
 func edit(table *map[string]string, c *Command) error {
 	for name, was := range c.Was { // order: the same error whichever differs
 		if (*table)[name] != was {
-			return fmt.Errorf("%w: another request changed the same item at the same time", ErrStale)
+			return fmt.Errorf("%w: another request changed the same metadata entry at the same time", ErrStale)
 		}
 	}
 	next := maps.Clone(*table)

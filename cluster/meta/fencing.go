@@ -64,7 +64,7 @@ func (s *State) fenceReplica(c *Command) error {
 		return err
 	}
 	if !s.Arbitrates() || p.Fenced != 0 || r.Role == Learner || s.survivorsOf(p, r) == nil {
-		return fmt.Errorf("%w: partition %d cannot continue without its replica on node %s", ErrStale, c.Partition, c.ID)
+		return fmt.Errorf("%w: partition %d still needs its replica on node %s, so that replica cannot be removed", ErrStale, c.Partition, c.ID)
 	}
 	p.Fenced, r.Role = r.Generation, Expelling
 	return nil
@@ -86,7 +86,7 @@ func (s *State) checkFence(p *Partition, r *Replica, c *Command) error {
 		refused = c.Role == Promoting || c.Role == Expelling && r.certainlyVotes() && !othersVote
 	}
 	if refused {
-		return fmt.Errorf("%w: the voters of partition %d cannot change until its fenced replica is removed", ErrStale, c.Partition)
+		return fmt.Errorf("%w: cannot change the voting replicas of partition %d while an unreachable replica is being removed", ErrStale, c.Partition)
 	}
 	return nil
 }

@@ -13,7 +13,7 @@ import (
 )
 
 var (
-	errRemoved  = errors.New("wal: the segment was removed")
+	errRemoved  = errors.New("wal: the requested segment file has been deleted")
 	errUnsynced = errors.New("wal: an earlier fsync failed")
 )
 
@@ -192,7 +192,7 @@ func (p place) read() ([]byte, error) {
 		body, err = p.segment.open(body, p.at)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("%w: %s at offset %d: %w", ErrCorrupt, p.segment.path, p.at, err)
+		return nil, fmt.Errorf("%w: cannot read the record in %s at offset %d: %w", ErrCorrupt, p.segment.path, p.at, err)
 	}
 	return body, nil
 }

@@ -138,7 +138,7 @@ func Renew(path string, keys *atrest.Ring) error {
 func replace(path string, b []byte) (err error) {
 	tmp, err := os.CreateTemp(filepath.Dir(path), filepath.Base(path)+".tmp-*")
 	if err != nil {
-		return fmt.Errorf("acl: save: %w", err)
+		return fmt.Errorf("acl: cannot save the aclfile: %w", err)
 	}
 	defer func() {
 		if err != nil {
@@ -154,7 +154,7 @@ func replace(path string, b []byte) (err error) {
 		err = syncdir.Sync(filepath.Dir(path))
 	}
 	if err != nil {
-		return fmt.Errorf("acl: save %s: %w", path, err)
+		return fmt.Errorf("acl: cannot save %s: %w", path, err)
 	}
 	return nil
 }
@@ -199,7 +199,7 @@ func (us *Users) declare(name string, words []string) error {
 		err := ch.apply(rule)
 		switch {
 		case errors.Is(err, ErrUnknown):
-			faults = append(faults, fmt.Errorf("user %s: rule '%s': %w", name, rule, err))
+			faults = append(faults, fmt.Errorf("user %s: invalid ACL rule '%s': %w", name, rule, err))
 		case err != nil:
 			faults = append(faults, fmt.Errorf("user %s: rule %d: %w", name, i+1, err))
 		}

@@ -31,7 +31,7 @@ var errNoAddress = errors.New("no such address")
 func (d Endpoint) eachAddress(open func(address) error) error {
 	if d.Path != "" {
 		if err := open(address{}); err != nil {
-			return fmt.Errorf("network: listen at %s: %w", d.Path, err)
+			return fmt.Errorf("network: cannot listen at %s: %w", d.Path, err)
 		}
 		return nil
 	}
@@ -80,7 +80,7 @@ func (d Endpoint) explain(bind string, err error) error {
 		return fmt.Errorf("network: this machine does not have the bind address %s (to make the address optional, write it with a leading dash: -%s): %w",
 			bind, strings.TrimPrefix(bind, "-"), err)
 	}
-	return fmt.Errorf("network: listen at %s port %d: %w", bind, d.Port, err)
+	return fmt.Errorf("network: cannot listen at %s port %d: %w", bind, d.Port, err)
 }
 
 // resolve reads a word of redis.conf's bind.

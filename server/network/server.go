@@ -339,7 +339,7 @@ func (s *Server) closeLargestPartial() {
 		held := c.inputHeld()
 		sum -= held
 		s.counts.inputCuts.Add(1)
-		s.log.Warn("network: query buffers exceed their total limit; closing the client that has the most unprocessed input (an incomplete command or a pipeline)",
+		s.log.Warn("network: query buffers exceed their total limit; closing the client with the largest query buffer. Use smaller commands or shorter pipelines",
 			"client", c.RemoteAddr(), "id", c.id, "bytes", held, "limit", limit)
 		c.Kill(ErrInputTotal)
 	}

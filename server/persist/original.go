@@ -85,7 +85,7 @@ func (s *Snapshot) keepOriginal() (name string, err error) {
 		err = copyFile(s.Path, name)
 	}
 	if err != nil {
-		return "", fmt.Errorf("cannot keep a backup copy of the original %s snapshot: %w", h.Program, err)
+		return "", fmt.Errorf("cannot keep a backup copy of the snapshot written by %s: %w", h.Program, err)
 	}
 	return name, nil
 }

@@ -88,7 +88,7 @@ func (r *Reading) From(ctx context.Context, in io.Reader) error {
 			return ctx.Err()
 		}
 		if err := r.entry(&l, rd, e, n); err != nil {
-			return fmt.Errorf("at byte %d, key %s: %w", rd.Offset(), strconv.Quote(string(e.Key[:min(len(e.Key), 100)])), err)
+			return fmt.Errorf("cannot load the entry at byte %d, key %s: %w", rd.Offset(), strconv.Quote(string(e.Key[:min(len(e.Key), 100)])), err)
 		}
 	}
 }

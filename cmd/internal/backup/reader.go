@@ -139,7 +139,7 @@ func notTar(f *os.File, err error) error {
 			return errors.New("the input " + what)
 		}
 	}
-	return damaged("it is truncated or is not a tar stream (%v)", err)
+	return damaged("the archive is truncated or is not a tar stream (%v)", err)
 }
 
 // read returns a small file.

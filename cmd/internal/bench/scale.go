@@ -39,8 +39,8 @@ func Scale(ctx context.Context, l Load, start Start) (*Curve, error) {
 	case len(cores) < 2:
 		return nil, fmt.Errorf("this machine has one core, but the load generator and the server need separate cores")
 	case len(cores) < 4:
-		c.Short = fmt.Sprintf("this machine has %d cores: one runs the server and the rest generate load. "+
-			"To measure CPU scaling, use at least 4 cores (for example, a server on 8 cores needs a 16-core machine).", len(cores))
+		c.Short = fmt.Sprintf("this machine has %d cores, but measuring CPU scaling needs at least 4. The server runs on one core, "+
+			"and the other cores generate load. Measuring a server on 8 cores needs a 16-core machine.", len(cores))
 	}
 	for n := 1; n <= len(cores)/2; n *= 2 {
 		own, rest := flatten(cores[:n]), cores[n:]

@@ -79,7 +79,7 @@ func (c *change) recover(names []string) error {
 	}
 	best := newest(s)
 	fmt.Fprintf(c.std.out, "The metadata will be recovered from node %s, which has the newest copy (Raft log index %d, term %d).\n", best.ID, best.MetaIndex, best.MetaTerm)
-	fmt.Fprintf(c.std.out, "Nodes to remove: %s. If a change to members, settings or users reached only these nodes, that change will be lost.\n", strings.Join(lost, ", "))
+	fmt.Fprintf(c.std.out, "Nodes to remove: %s. Changes to members, settings or users will be lost if no surviving node received them.\n", strings.Join(lost, ", "))
 	loss, err := c.losses(a, s, lost)
 	if err != nil {
 		return err

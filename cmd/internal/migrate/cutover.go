@@ -145,7 +145,7 @@ func (a *attempt) unpause() {
 
 func (a *attempt) reportCutover(c *comparison, f *fence, stopped time.Duration) {
 	var b strings.Builder
-	fmt.Fprintf(&b, "Cutover complete. The target was ready %v after the source's writers were paused.\n", stopped.Round(time.Millisecond))
+	fmt.Fprintf(&b, "Cutover complete. The target was ready %v after writes to the source were paused.\n", stopped.Round(time.Millisecond))
 	if n := int64(len(c.busy)) + c.unchecked; n > 0 {
 		fmt.Fprintf(&b, "%d frequently changing keys were migrated but not compared.\n", n)
 	}

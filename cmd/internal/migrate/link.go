@@ -90,7 +90,7 @@ func (a *attempt) checkLinks() error {
 
 func (f *follower) dial(context.Context) (net.Conn, error) {
 	if f.dialed && f.shard.partition != "" { // a feed cannot be resumed
-		f.fail(fmt.Errorf("the feed of partition %s from %s ended", f.shard.partition, f.shard.node.addr))
+		f.fail(fmt.Errorf("the stream of changes for partition %s from %s was interrupted", f.shard.partition, f.shard.node.addr))
 	}
 	if f.ctx.Err() != nil {
 		return nil, context.Cause(f.ctx)
@@ -105,7 +105,7 @@ func (f *follower) dial(context.Context) (net.Conn, error) {
 // Load implements replicate.Follower.
 func (f *follower) Load(_ context.Context, in io.Reader) (db int, err error) {
 	if f.loaded {
-		err = fmt.Errorf("cannot resume replication from %s after the connection broke. If this happens again, raise repl-backlog-size and the replica client-output-buffer-limit on that server", f.shard.node.addr)
+		err = fmt.Errorf("cannot resume replication from %s after the connection broke. If this happens again, raise repl-backlog-size and client-output-buffer-limit (replica class) on that server", f.shard.node.addr)
 	} else {
 		f.loaded = true
 		err = f.withCopier(func(c *load.Copier) error { return f.copySnapshot(c, in) })

@@ -193,10 +193,10 @@ func (r *replayer) addFunction(from *shard, args [][]byte) error {
 // addKeyspaceCommand replays FLUSHALL, FLUSHDB or SWAPDB, and puts the marker back.
 func (r *replayer) addKeyspaceCommand(name string, db int, args [][]byte) error {
 	if len(r.a.source.shards) > 1 {
-		return fmt.Errorf("cannot replay %s on the target, because the source has several shards and each shard runs the command at a different time", name)
+		return fmt.Errorf("cannot replay %s on the target: the command ran on one shard of the source, but it would affect the keys of all shards", name)
 	}
 	if name == "SWAPDB" && (r.changedHashes != nil || len(r.a.skipped.all()) > 0) {
-		return fmt.Errorf("cannot replay the source's SWAPDB command, because the cutover has started or the migration has skipped some keys")
+		return fmt.Errorf("the source ran SWAPDB, which cannot be replayed on the target during a cutover or after keys have been skipped")
 	}
 	for key := range r.watched { // order: all are marked
 		r.watched[key] = true

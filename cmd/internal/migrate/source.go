@@ -198,7 +198,7 @@ func (s *source) measure(cluster members) error {
 	}
 	r, err := s.owner(markerKey).in(0, "EXISTS", markerKey)
 	if r.Int > 0 {
-		return permanent("%s has the key %q, so it holds the incomplete copy of another migration: finish that migration first", s.Addr, markerKey)
+		return permanent("%s holds the incomplete copy of another migration (it has the marker key %q): finish that migration first", s.Addr, markerKey)
 	}
 	return err
 }

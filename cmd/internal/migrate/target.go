@@ -95,7 +95,7 @@ func (a *attempt) prepareTarget() error {
 	}
 	if err := a.clearTarget(); err != nil {
 		if strings.Contains(err.Error(), "NOREPLICAS") || strings.Contains(err.Error(), "READONLY") {
-			return permanent("the target refuses writes (%w). If it was the source of an earlier migration, first run the undo commands that the cutover printed", err)
+			return permanent("the target refuses writes (%w). If you migrated data away from this server earlier, run the undo commands printed at the end of that migration", err)
 		}
 		return err
 	}
@@ -118,7 +118,7 @@ func (a *attempt) checkDatabases() error {
 		}
 		used = append(used, 0)
 		if err := a.target.use(slices.Max(used)); isReply(err) {
-			return permanent("the source uses database %d, but %w: raise the target's databases setting", slices.Max(used), err)
+			return permanent("the source uses database %d, which the target cannot select (%w): raise the target's databases setting", slices.Max(used), err)
 		} else if err != nil {
 			return err
 		}
@@ -186,7 +186,7 @@ func (t *target) checkCopy() error {
 	case err != nil:
 		return err
 	case len(marker.Str) == 0:
-		return fmt.Errorf("the target lost data, including the key %q", markerKey)
+		return fmt.Errorf("the target lost data during the migration: the marker key %q, which this command wrote, is missing", markerKey)
 	case string(marker.Str) != t.token:
 		return errTakenOver
 	}

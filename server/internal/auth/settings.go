@@ -49,7 +49,7 @@ func configuredUsers(cfg *config.Config, table *command.Table, keys *atrest.Ring
 	if file != "" {
 		if _, err := users.Load(file, keys); err != nil {
 			if errors.Is(err, fs.ErrNotExist) {
-				err = fmt.Errorf("%w; create the file (an empty file defines only the default user), or set aclfile to another path", err)
+				err = fmt.Errorf("%w; create the file (it may be empty), or set aclfile to another path", err)
 			}
 			return users, fmt.Errorf("cannot load the aclfile: %w", err)
 		}

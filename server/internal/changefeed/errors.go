@@ -13,11 +13,11 @@ const (
 	errOlderNodes  = protocol.Error("ERR some cluster nodes do not support FEED FENCE: upgrade all nodes first")
 )
 
-var errDisconnected = errors.New("the connection of the client that reads the feed was closed")
+var errDisconnected = errors.New("the client that was reading the change feed has disconnected")
 
 func errSlowReader(limit int64) error {
-	return fmt.Errorf("the client reads too slowly, so the unsent changes on this node exceed %d bytes "+
-		"(a quarter of maxmemory, or the client-output-buffer-limit for replicas if that is lower)", limit)
+	return fmt.Errorf("the client reads too slowly: more than %d bytes of changes are waiting to be sent. "+
+		"The limit is a quarter of maxmemory or the replica client-output-buffer-limit, whichever is lower", limit)
 }
 
 func errEnded(partition int, why error) error {
@@ -33,7 +33,7 @@ func errUnavailable(partition int) error {
 }
 
 func errNotDrained(partition int) error {
-	return protocol.Errorf("TRYAGAIN the cluster is set to refuse writes, but the leader of partition %d has not confirmed this yet: retry FEED FENCE, or undo it with FEED UNFENCE", partition)
+	return protocol.Errorf("TRYAGAIN the leader of partition %d has not yet confirmed that it refuses writes: retry FEED FENCE, or run FEED UNFENCE to accept writes again", partition)
 }
 
 func errorLine(err error) []byte { return []byte("-" + err.Error() + "\r\n") }

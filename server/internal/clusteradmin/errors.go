@@ -17,7 +17,7 @@ const (
 		"To rotate it, first set cluster-secret to both secrets (\"NEW CURRENT\") on every node. Then set cluster-secret to only the new secret on every node")
 )
 
-var errRecoverRemotely = protocol.Errorf("ERR this node cannot check your permissions, because it has had no contact with a cluster majority since it restarted. Run `cached recover` on this node's machine")
+var errRecoverRemotely = protocol.Errorf("ERR this node cannot check your permissions, because it has not reached a majority of the cluster since it restarted. Run `cached recover` on this node's machine")
 
 // Alternatives to the CLUSTER subcommands that are not supported.
 const (

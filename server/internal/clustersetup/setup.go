@@ -96,7 +96,7 @@ func (s *Setup) Partitions() int {
 	}
 	s.logger.Warn("ignoring --partitions because the partition count was fixed when the cluster was created", "partitions", actual, "configured", configured)
 	if err := s.cfg.Put("partitions", strconv.Itoa(actual)); err != nil {
-		s.logger.Error("cannot update the partitions setting on this node; CONFIG GET will not show the cluster's actual partition count", "err", err)
+		s.logger.Error("cannot update the \"partitions\" setting on this node; CONFIG GET will not show the cluster's actual partition count", "err", err)
 	}
 	return actual
 }

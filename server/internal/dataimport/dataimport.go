@@ -67,9 +67,9 @@ func (i *Importer) Start(node Node, files persist.Files) {
 			i.err = fmt.Errorf("cannot import the standalone data; the files are unchanged, and the next start retries: %w", err)
 			i.o.Shutdown.RequestNow()
 		case imported && files.Source != "":
-			i.o.Logger.Info("the cluster has imported this node's standalone data; the original files are kept but will not be loaded again", "path", files.Source)
+			i.o.Logger.Info("the cluster has imported the data that this node saved in standalone mode; the original files are kept but will not be loaded again", "path", files.Source)
 		case !imported && files.Standalone() != "":
-			i.o.Logger.Warn("this node's standalone data is not loaded into the cluster; the files are kept",
+			i.o.Logger.Warn("the data that this node saved in standalone mode is not loaded into the cluster; the files are kept",
 				"path", files.Standalone(), "remedy", outlook.ImportAdvice(i.o.Config, files.Standalone()))
 		}
 	})

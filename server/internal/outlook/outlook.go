@@ -113,7 +113,7 @@ func (d *dataDir) clusterStart() string {
 		return fmt.Sprintf("the unfinished import of %s starts over; the original is kept", d.files.Source)
 	case d.imports() && joins:
 		return fmt.Sprintf("%s is imported once if this node bootstraps the cluster; the original is kept. "+
-			"It is not loaded if the cluster already exists or another node with data bootstraps it. In that case, %s", d.files.Source, ImportAdvice(d.cfg, d.files.Source))
+			"If the cluster already exists, or another node with data creates it, this data is not loaded. In that case, %s", d.files.Source, ImportAdvice(d.cfg, d.files.Source))
 	case d.imports():
 		return fmt.Sprintf("%s is imported once into the new cluster; the original is kept", d.files.Source)
 	case d.member.Import == cluster.ImportDone && d.files.Standalone() != "":

@@ -34,8 +34,8 @@ func (f *Follower) skipUnsupported(args [][]byte, why error) error {
 		f.recordFailure(args, why.Error())
 		return nil
 	}
-	return fmt.Errorf("%w: %s: %w. For a full resync, run REPLICAOF NO ONE and then REPLICAOF host port. "+
-		"To skip such commands instead, set replica-skip-unknown-commands yes; this replica's data may then differ from the master's", replicate.ErrUnread, summarize(args), why)
+	return fmt.Errorf("%w: %s: %w. For a full resync, run REPLICAOF NO ONE and then REPLICAOF host port. To skip unsupported commands instead, "+
+		"set replica-skip-unknown-commands yes. Skipping commands can make this replica differ from the master", replicate.ErrUnread, summarize(args), why)
 }
 
 // handleErrorReply handles a command that replied with an error. A syntax error means that the

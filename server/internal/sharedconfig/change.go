@@ -43,9 +43,9 @@ func (s *Store) applyReplicas(n int) {
 	if n == 0 || int64(n) == s.o.Config.Int("replicas") {
 		return
 	}
-	s.o.Logger.Info("changing this node's replicas setting to match the cluster", "replicas", n)
+	s.o.Logger.Info("changing the \"replicas\" setting on this node to match the cluster", "replicas", n)
 	if err := s.o.Config.Put("replicas", strconv.Itoa(n)); err != nil {
-		s.o.Logger.Error("cannot update the replicas setting on this node; CONFIG GET will not show the cluster's actual replica count", "err", err)
+		s.o.Logger.Error("cannot update the \"replicas\" setting on this node; CONFIG GET will not show the cluster's actual replica count", "err", err)
 	}
 }
 

@@ -108,7 +108,7 @@ func (r *Replicated) ImportRules(rules []shard.Rule) {
 			return cmd, nil
 		})
 		if err != nil && !errors.Is(err, errNoLeader) {
-			r.o.Logger.Warn("cannot save this node's prefix rules in the cluster metadata yet", "err", err)
+			r.o.Logger.Warn("cannot share this node's PREFIX rules with the rest of the cluster yet", "err", err)
 		}
 	})
 }

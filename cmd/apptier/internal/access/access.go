@@ -90,7 +90,7 @@ func (d Dir) TLS() (*tls.Config, error) {
 	}
 	pool := x509.NewCertPool()
 	if !pool.AppendCertsFromPEM(pem) {
-		return nil, fmt.Errorf("access: %s has no certificate", d.Certificate())
+		return nil, fmt.Errorf("access: file %s contains no PEM certificate", d.Certificate())
 	}
 	return &tls.Config{RootCAs: pool, ServerName: host, MinVersion: tls.VersionTLS13}, nil
 }
@@ -144,7 +144,7 @@ func KeyRing(file string) (*client.KeyRing, error) {
 		}
 	}
 	if ring == nil {
-		return nil, fmt.Errorf("access: %s has no key", file)
+		return nil, fmt.Errorf("access: file %s has no key", file)
 	}
 	return ring, nil
 }

@@ -86,7 +86,7 @@ func (b *Browser) send(ctx context.Context, method, path, kind string, body io.R
 func (b *Browser) SignIn(ctx context.Context, handle, password string) error {
 	a, err := b.Post(ctx, "/login", url.Values{"handle": {handle}, "password": {password}})
 	if err == nil && a.Status != http.StatusSeeOther {
-		err = fmt.Errorf("%w: sign in as %s: status %d", ErrAnswer, handle, a.Status)
+		err = fmt.Errorf("%w: signing in as %s failed with HTTP status %d", ErrAnswer, handle, a.Status)
 	}
 	return err
 }

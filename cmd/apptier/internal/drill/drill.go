@@ -81,7 +81,7 @@ type Options struct {
 // Errors of drills.
 var (
 	// ErrBound: a bound was broken; what was measured has been printed.
-	ErrBound = errors.New("drill: a requirement was not met")
+	ErrBound = errors.New("drill: at least one check failed; see the printed results")
 	// ErrNeedsNodes: the drill kills nodes, and a cache from outside has none.
 	ErrNeedsNodes = errors.New("drill: cannot kill the nodes of an external cache; run this drill without --cache")
 )

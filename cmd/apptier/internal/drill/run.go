@@ -127,7 +127,7 @@ func (r *run) signIn(handle, old string) (cookie string, err error) {
 		return "", err
 	}
 	if a.status != http.StatusSeeOther || a.cookie == "" {
-		return "", fmt.Errorf("drill: sign in as %s: status %d", handle, a.status)
+		return "", fmt.Errorf("drill: signing in as %s failed with HTTP status %d", handle, a.status)
 	}
 	return a.cookie, nil
 }

@@ -116,7 +116,7 @@ func (r *run) say(addr, user, command string) (string, error) {
 			return "", err
 		}
 		if said, err := in.ReadString('\n'); err != nil || said != "+OK\r\n" {
-			return "", fmt.Errorf("drill: %s cannot log in: %q %w", user, said, err)
+			return "", fmt.Errorf("drill: user %s cannot log in (reply %q): %w", user, said, err)
 		}
 	}
 	if _, err := fmt.Fprintf(conn, "%s\r\n", command); err != nil {

@@ -58,13 +58,13 @@ func (s *Shop) change(ctx context.Context, stain *database.Stain, commit func(co
 
 // CrashAfterCommit ends the process between the next commit and its invalidation; drills do.
 func (s *Shop) CrashAfterCommit() {
-	s.log.Warn("crash requested: this process will exit between the next database commit and its cache invalidation")
+	s.log.Warn("crash requested: this process will exit after the next database commit, before it invalidates the cache")
 	s.crash.Store(true)
 }
 
 func (s *Shop) clean(ctx context.Context, id int64) {
 	if err := s.db.Cleaned(context.WithoutCancel(ctx), id); err != nil {
-		s.log.WarnContext(ctx, "failed to delete a completed cache invalidation from the outbox table; the invalidation will be repeated", "err", err) // it is told once more
+		s.log.WarnContext(ctx, "a cache invalidation succeeded, but its row could not be deleted from the outbox table; the invalidation will be repeated", "err", err) // it is told once more
 	}
 }
 
