@@ -17,7 +17,7 @@ var (
 	// ErrNotFound: there is no such key, or the loader said so a while ago.
 	ErrNotFound = errors.New("client: not found")
 	// ErrNotStored: the condition of a Set (NX, XX, IfEqual) did not hold.
-	ErrNotStored = errors.New("client: the value was not stored, because the NX, XX or IfEqual condition was not met")
+	ErrNotStored = errors.New("client: condition not met, nothing stored")
 	// ErrUnavailable: no server took the command; it was surely not run.
 	ErrUnavailable = errors.New("client: server unavailable")
 	// ErrNoQuorum: the key's partition has no majority; the command was surely

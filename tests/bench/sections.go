@@ -17,7 +17,7 @@ const pageIntro = `# Benchmarks
 
 Clients and servers run on the same machine and connect over loopback. Each round runs a workload once on ` + "`cached`" + ` and once on each baseline server, and the order changes from round to round. Every section states its date, its baselines and its machine.
 
-The baselines are current releases of Redis and Valkey. Throughput benchmarks also run both with two I/O threads. Each cell is compared with the baseline that did best in that cell, and benchmarks.json names that baseline. The descriptions use "Redis" for any of these servers.  that lists Redis 7.0 as its baseline was measured with an earlier build of ` + "`cached`" + `.
+The baselines are current releases of Redis and Valkey. Throughput benchmarks also run both with two I/O threads. Each cell is compared with the baseline that did best in that cell, and benchmarks.json names that baseline. The descriptions use "Redis" for any of these servers.
 
 In sections with calibrated runs, a single-threaded client uses 50 connections. It increases the number of requests until a run takes at least half of the stated server CPU time. Shorter runs serve as warm-up. An error reply fails the workload.
 
