@@ -31,6 +31,9 @@ func (n *Node) Ready() (bool, string) {
 	return why == "", why
 }
 
+// Recovering reports whether this node keeps its logs on disk and has not finished starting.
+func (n *Node) Recovering() bool { return n.wal != nil && !n.startup.complete.Load() }
+
 func (n *Node) unreadyReason() string {
 	s := n.Meta()
 	switch self := s.Nodes[n.me.Node]; {

@@ -7,6 +7,8 @@ import (
 	"testing/synctest"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/cachedserver/cached/cluster/wal"
 )
 
 // queueRecorder is a raft.FSM that passes on the entries of Raft's queue.
@@ -54,4 +56,44 @@ func TestBacklogIsQueuedWithoutItsData(t *testing.T) {
 			}
 		}
 	})
+}
+
+// readCounter counts the entries that are read completely.
+type readCounter struct {
+	*wal.Store
+	reads int
+}
+
+func (c *readCounter) GetLog(index uint64, out *raft.Log) error {
+	c.reads++
+	return c.Store.GetLog(index, out)
+}
+
+func TestBacklogIsReadFromDiskOnce(t *testing.T) {
+	w, err := wal.Open(wal.Options{Dir: t.TempDir()})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer w.Close()
+	disk := &readCounter{Store: w.Store(wal.Key{})}
+	l := newLog(NewBudget(4096), disk)
+	defer l.close()
+	data := bytes.Repeat([]byte("x"), 1000)
+	for _, e := range []*raft.Log{
+		{Index: 1, Term: 3, Type: raft.LogConfiguration, Data: data},
+		{Index: 2, Term: 4, Data: data},
+		{Index: 3, Term: 5, Data: data[:10]},
+	} {
+		if err := disk.StoreLog(e); err != nil {
+			t.Fatal(err)
+		}
+		disk.reads = 0
+		var queued raft.Log
+		if err := l.getUnloaded(e.Index, &queued); err != nil || queued.Term != e.Term || queued.Type != e.Type {
+			t.Fatalf("entry %d is queued as %+v, %v", e.Index, queued, err)
+		}
+		if applied, err := l.reload(&queued); err != nil || !bytes.Equal(applied.Data, e.Data) || disk.reads != 1 {
+			t.Errorf("entry %d has %d bytes after %d reads, %v", e.Index, len(applied.Data), disk.reads, err)
+		}
+	}
 }

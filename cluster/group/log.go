@@ -134,11 +134,10 @@ func (l *log) GetLog(index uint64, out *raft.Log) error {
 		*out = *l.entries.at(int(index - l.first))
 	case l.lastPhantom > 0 && index >= l.firstPhantom && index <= l.lastPhantom:
 		*out = raft.Log{Index: index, Type: phantomType}
+	case l.disk != nil && fillsQueue():
+		return l.getUnloaded(index, out)
 	default:
-		if err := l.getOld(index, out); err != nil {
-			return err
-		}
-		unloadForQueue(out)
+		return l.getOld(index, out)
 	}
 	return nil
 }

@@ -66,17 +66,23 @@ func (s *Store) LastIndex() (uint64, error) {
 	return s.last(), nil
 }
 
+func (s *Store) placeOf(index uint64) (p place, found bool) {
+	s.wal.mu.Lock()
+	defer s.wal.mu.Unlock()
+	if len(s.entries) == 0 || index < s.first || index > s.last() {
+		return p, false
+	}
+	return s.entries[index-s.first], true
+}
+
 // GetLog implements raft.LogStore.
 func (s *Store) GetLog(index uint64, out *raft.Log) error {
 	// A segment is removed only when its live records were copied: look again then.
 	for {
-		s.wal.mu.Lock()
-		if len(s.entries) == 0 || index < s.first || index > s.last() {
-			s.wal.mu.Unlock()
+		p, found := s.placeOf(index)
+		if !found {
 			return raft.ErrLogNotFound
 		}
-		p := s.entries[index-s.first]
-		s.wal.mu.Unlock()
 		body, err := p.read()
 		if errors.Is(err, errRemoved) {
 			continue

@@ -22,6 +22,11 @@ type Cluster interface {
 	Cast(node cluster.NodeID, kind uint8, body []byte)
 }
 
+// durableCluster is a Cluster whose node may have logs on disk.
+type durableCluster interface{ Recovering() bool }
+
+var _ durableCluster = (*cluster.Node)(nil)
+
 // Host is the owner of the partitions.
 type Host interface {
 	// Partition returns partition p.

@@ -31,11 +31,13 @@ type node struct {
 	evictions chan *Eviction
 	follows   atomic.Bool
 	paused    atomic.Bool
+	recovers  atomic.Bool
 }
 
 func (n *node) ID() cluster.NodeID                 { return "a" }
 func (n *node) Topology() *cluster.Topology        { return n.topology }
 func (n *node) Feature() uint32                    { return meta.FeatureRelease6 }
+func (n *node) Recovering() bool                   { return n.recovers.Load() }
 func (n *node) Applied(int) uint64                 { return 0 }
 func (n *node) Cast(cluster.NodeID, uint8, []byte) {}
 func (n *node) Partition(int) Partition            { return n }
@@ -136,6 +138,23 @@ func TestAdmissionDoesNotAllocate(t *testing.T) {
 				}
 			}); got != 0 {
 				t.Errorf("%v allocations for a write of %d bytes", got, bytes)
+			}
+		}
+	})
+}
+
+func TestUnreplayedLogIsExpectedToFillTheNode(t *testing.T) {
+	withNode(t, "allkeys-lru", func(t *testing.T, n *node) {
+		for _, c := range []struct {
+			recovers, follows bool
+			backlog           int64
+		}{{true, true, maxMemory}, {true, false, 0}, {false, true, 0}} {
+			n.recovers.Store(c.recovers)
+			n.follows.Store(c.follows)
+			n.c.Broadcast()
+			synctest.Wait()
+			if got := n.c.Backlog(); got != c.backlog || len(n.evictions) > 0 {
+				t.Errorf("%+v: backlog of %d bytes, %d evictions", c, got, len(n.evictions))
 			}
 		}
 	})

@@ -23,12 +23,7 @@ func (c *Controller) updatePlanner() (legacy bool) {
 		c.updates.Add(1)
 	}
 	c.tolerance.Store(c.planner.Tolerance())
-	var backlog int64
-	for _, p := range local.Followed {
-		reported, _ := c.planner.Reported(p.ID)
-		backlog += max(reported-c.ks.PartitionSize(p.ID), 0)
-	}
-	c.backlog.Store(backlog)
+	c.backlog.Store(c.measureBacklog(local))
 	c.publishQuotas(local)
 	return local.Legacy
 }
@@ -36,6 +31,21 @@ func (c *Controller) updatePlanner() (legacy bool) {
 // Backlog returns the bytes by which this node's replicas will grow when they catch up with their
 // leaders. The leaders already count these bytes against the node's memory.
 func (c *Controller) Backlog() int64 { return c.backlog.Load() }
+
+// measureBacklog assumes that the logs on disk will fill the node, until the leaders report the real sizes.
+// Otherwise the Go heap would grow into the memory that the data needs, and the leaders would evict for it.
+func (c *Controller) measureBacklog(local budget.Local) (bytes int64) {
+	node, ok := c.cluster.(durableCluster)
+	recovering := ok && c.started.Load() && node.Recovering()
+	for _, p := range local.Followed {
+		reported, _ := c.planner.Reported(p.ID)
+		if reported == 0 && recovering {
+			return local.MaxMemory
+		}
+		bytes += max(reported-c.ks.PartitionSize(p.ID), 0)
+	}
+	return bytes
+}
 
 // measure describes this node. Asking a policy for its victim reorders its queues, so the
 // coldness is measured only if ranked is set.
