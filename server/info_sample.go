@@ -63,6 +63,7 @@ func (srv *Server) sample(nowMs int64) {
 	mem := srv.ks.Memory()
 	srv.samples.peak(mem.Used)
 	srv.heap.LimitBinaryPages(srv.o.ReleaseBinaryPages)
+	srv.heap.ReleaseAfterLoad(mem.Dataset, nowMs, srv.o.ReleaseBinaryPages)
 	srv.heap.Update(mem, nowMs)
 	srv.warnOfQueues()
 }

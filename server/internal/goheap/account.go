@@ -41,6 +41,7 @@ type Account struct {
 	policy, pinned int64      // of the last store.Memory
 	postponed      int64      // see postpone
 	pacer          pacer
+	load           loadDetector
 }
 
 // NewStandalone returns the Account of a standalone node that started at the given time.
