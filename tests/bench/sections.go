@@ -128,7 +128,8 @@ var sections = map[string]section{
 		method: "The client creates each key with one command on a standalone server, in pipelines of 1,000. Key names have 20 bytes. Counters and set members are random integers below one million. Hash fields have 6-byte names and values of 8 to 16 bytes.\n\n" +
 			"RSS is measured with no keys, with 250,000 keys and with 500,000 keys. The *cost per key* is the slope of anonymous memory between the last two measurements, and the *fixed overhead* is the rest of the process's RSS at 500,000 keys. " +
 			"The *growth from empty* is the increase between the first and the last measurement, divided by 500,000.",
-		notes: "With these key names, a counter takes more memory in `cached` than in Redis. For `cached`, the last two columns include up to 3 MiB of pages of the executable, which the load touches and which the node releases every 20 seconds. That is up to 6 bytes per key at 500,000 keys.\n\n" +
+		notes: "With these key names, a counter takes more memory in `cached` than in Redis. In `cached`, the entry takes 40 bytes, the index about 6, the handle table 4 and the eviction policy 7.\n\n" +
+			"Each measurement is taken two seconds after the last write. By then, `cached` has released the garbage and the pages of the executable that the load left in memory. While the writes continue, its RSS is about 5 MiB higher.\n\n" +
 			"All servers round their allocations up, so other key and value lengths can shift the comparison by several bytes per key in either direction. " +
 			"The hash tables of Redis and Valkey grow in steps, so their cost per key also depends on the number of keys. Redis's result for counters has varied by about 4 bytes per key between runs.",
 	},
