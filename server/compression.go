@@ -8,7 +8,7 @@ import (
 )
 
 // Background compression rests for a multiple of the time that it has worked. It takes at most a quarter of
-// one core while it saves memory, and about 1% while it does not.
+// one core while it saves memory, and about 1% while it does not. On incompressible data, a slice is a single step.
 const (
 	productiveRest   = 3
 	unproductiveRest = 90 * slice
@@ -40,7 +40,7 @@ func (p *compressionPacer) run(srv *Server) (more bool) {
 	}
 	if began := time.Now(); !began.Before(p.restUntil) {
 		pause := productiveRest * min(p.work(srv), longestSlice)
-		if p.status == store.CompressUnproductive {
+		if p.status == store.CompressUnproductive || p.status == store.CompressWasted {
 			pause = unproductiveRest
 		}
 		// A late wake-up shortens the next rest, so that the cron's granularity does not reduce the budget.
@@ -54,7 +54,7 @@ func (p *compressionPacer) work(srv *Server) (worked time.Duration) {
 	for now := srv.now().UnixMilli(); ; runtime.Gosched() {
 		began := time.Now()
 		p.status = srv.ks.CompressStep(now)
-		if worked += time.Since(began); p.status == store.CompressIdle || worked >= slice {
+		if worked += time.Since(began); p.status == store.CompressIdle || p.status == store.CompressWasted || worked >= slice {
 			return worked
 		}
 	}

@@ -162,6 +162,29 @@ func TestIncompressibleValuesEarnNoCPUBudget(t *testing.T) {
 	}
 }
 
+func TestCompressionBacksOffUntilValuesShrinkAgain(t *testing.T) {
+	c, random, val := newCompressing(t, Options{}), rand.NewChaCha8([32]byte{}), make([]byte, 1024)
+	statuses := func() map[CompressStatus]int {
+		c.db.Begin(c.db.Now()+agingInterval, false)
+		seen := map[CompressStatus]int{}
+		for seen[CompressIdle] == 0 {
+			seen[c.ks.CompressStep(c.db.Now())]++
+		}
+		return seen
+	}
+	for id := range 2*maxWasted/len(val) + 1000 {
+		_, _ = random.Read(val)
+		c.db.SetString(documentKey(id), val, 0)
+	}
+	if seen := statuses(); seen[CompressWasted] == 0 || seen[CompressUnproductive] < maxWasted/sweepBytes {
+		t.Errorf("steps by status with random values: %v", seen)
+	}
+	c.write(1, 10_000) // these shrink only with a dictionary
+	if seen := statuses(); seen[CompressProductive] == 0 || seen[CompressWasted] > maxWasted/sweepBytes {
+		t.Errorf("steps by status with documents: %v", seen)
+	}
+}
+
 func TestReplayRenamesAndEditsStayNearMaxMemory(t *testing.T) {
 	c := newCompressing(t, Options{MaxMemory: 4 << 20})
 	c.db.Begin(0, false)

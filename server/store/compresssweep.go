@@ -27,6 +27,8 @@ const (
 	visitCost     = 4
 	creditPerByte = 32
 	maxCredit     = 2 << 20
+	// The data counts as incompressible after this many bytes earned no credit, which is enough to try a dictionary.
+	maxWasted = 4 << 20
 )
 
 // CompressStatus is the result of CompressStep.
@@ -37,6 +39,7 @@ const (
 	CompressIdle         CompressStatus = iota // nothing is due
 	CompressUnproductive                       // work remains, but recent steps saved little memory
 	CompressProductive                         // work remains, and deserves the full CPU budget
+	CompressWasted                             // work remains, but this step and many before it encoded incompressible values
 )
 
 // sweeper is the state of background compression. Its lock is taken before a stripe's.
@@ -51,6 +54,7 @@ type sweeper struct {
 	aging        bool  // the current pass is an aging pass
 	steps        uint
 	credit       int
+	wasted       int64 // bytes of values that did not shrink since there last was credit
 
 	batch                  []candidate
 	copies, plain, encoded []byte
@@ -91,6 +95,7 @@ func (ks *Keyspace) CompressStep(now int64) CompressStatus {
 	w.now, w.short = now, ks.Over() > -ks.MaxMemory()/2 || ks.Compression() == CompressionForced
 	w.steps++
 	w.startReview(ks)
+	wastedBefore := w.wasted
 	switch {
 	case !(w.review.active && w.steps%reviewEvery == 0) && w.stepPass(ks):
 	case w.review.active:
@@ -99,10 +104,25 @@ func (ks *Keyspace) CompressStep(now int64) CompressStatus {
 		w.batch, w.copies, w.plain, w.encoded = nil, nil, nil, nil
 		return CompressIdle
 	}
-	if w.credit = min(max(w.credit, 0), maxCredit); w.credit == 0 {
-		return CompressUnproductive
+	return w.stepStatus(c, wastedBefore)
+}
+
+// stepStatus rates the step that has just ended.
+func (w *sweeper) stepStatus(c *compression, wastedBefore int64) CompressStatus {
+	if w.credit = min(max(w.credit, 0), maxCredit); w.credit > 0 {
+		w.wasted = 0
+		return CompressProductive
 	}
-	return CompressProductive
+	// New data may shrink only with a new dictionary, and at this pace the trainer's pause could last many minutes.
+	if w.wasted/maxWasted > wastedBefore/maxWasted {
+		c.mu.Lock()
+		c.trainer.EndPause()
+		c.mu.Unlock()
+	}
+	if w.wasted > max(wastedBefore, maxWasted) {
+		return CompressWasted
+	}
+	return CompressUnproductive
 }
 
 // CompressReplayed takes the place of the background steps while a log is replayed. When memory gets short,
@@ -279,5 +299,6 @@ func (w *sweeper) compress(s *stripe, c candidate, epoch uint32) {
 		s.storeAs(c.handle, incompressible, r.payload, nil)
 	default:
 		e.setState(incompressible)
+		w.wasted += int64(len(r.payload))
 	}
 }

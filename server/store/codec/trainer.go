@@ -57,6 +57,9 @@ func (t *Trainer) Observe(e *Encoder, value []byte, compressed int) (dictionary 
 	return dictionary
 }
 
+// EndPause starts the next sample, unless one is being collected.
+func (t *Trainer) EndPause() { t.paused = 0 }
+
 // watchRatio advances the pause, and ends it early if the compression ratio changes by a quarter.
 func (t *Trainer) watchRatio(in, out int) {
 	if t.in, t.out = t.in+in, t.out+out; t.in < t.SampleSize {
