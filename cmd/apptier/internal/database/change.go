@@ -4,6 +4,7 @@ import (
 	"context"
 	"database/sql"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 )
@@ -66,11 +67,31 @@ func (d *DB) exec(ctx context.Context, q string, args ...any) error {
 	return err
 }
 
-// Outbox returns what the region's cache is to be told: what has been waiting for at least
-// that long, and all that was changed in other regions. It is read where pages are read, so
-// that nothing is told before they can see it.
-func (d *DB) Outbox(ctx context.Context, age time.Duration) (stains []Stain, err error) {
-	rows, err := d.query(forUpkeep(ctx), `SELECT id, cache, key, tags FROM outbox WHERE region = ? AND created <= ? ORDER BY id LIMIT 100`,
+// Outbox returns the pending invalidations of this region: those that have waited for at least age, and all
+// that come from other regions. An invalidation is returned only when every reachable standby has its change.
+// Otherwise the cache could be refilled with the old row.
+func (d *DB) Outbox(ctx context.Context, age time.Duration) ([]Stain, error) {
+	stains, err := d.readOutbox(ctx, d.reader(ctx), age)
+	if err != nil || len(stains) == 0 || d.replica == nil {
+		return stains, err
+	}
+	for _, h := range d.replica.hosts {
+		replayed, err := d.readOutbox(ctx, h.sql, age)
+		if unreachable(err) {
+			continue
+		}
+		if err != nil {
+			return nil, err
+		}
+		stains = slices.DeleteFunc(stains, func(s Stain) bool {
+			return !slices.ContainsFunc(replayed, func(r Stain) bool { return r.ID == s.ID })
+		})
+	}
+	return stains, nil
+}
+
+func (d *DB) readOutbox(ctx context.Context, from *sql.DB, age time.Duration) (stains []Stain, err error) {
+	rows, err := from.QueryContext(forUpkeep(ctx), `SELECT id, cache, key, tags FROM outbox WHERE region = ? AND created <= ? ORDER BY id LIMIT 100`,
 		d.region, time.Now().Add(-age).UnixMilli())
 	if err != nil {
 		return nil, fmt.Errorf("database: cannot access the outbox table: %w", err)

@@ -132,6 +132,9 @@ func (d *DB) Close() error {
 	err := d.primary.Close()
 	if d.replica != nil {
 		err = errors.Join(err, d.replica.sql.Close())
+		for _, h := range d.replica.hosts {
+			err = errors.Join(err, h.sql.Close())
+		}
 	}
 	return err
 }

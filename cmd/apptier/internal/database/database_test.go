@@ -89,12 +89,13 @@ var times = regexp.MustCompile(`"(Joined|Created|When|Sent)":"[^"]*"`)
 
 func TestPostgreSQL(t *testing.T) {
 	suite.Long(t)
-	servers := postgrestest.Start(t)
+	servers := postgrestest.Start(t, "db-3")
 	url := servers.URL("db-1", "db-2")
 	t.Run("answers as SQLite does", func(t *testing.T) { alike(t, open(t, url)) })
 	t.Run("a transaction whose connection breaks runs again", func(t *testing.T) { broken(t, open(t, url)) })
 	r := behind(t, servers.URL("db-2"))
 	t.Run("a visitor sees what he wrote while the replica is behind", func(t *testing.T) { seesOwnWrites(t, open(t, url), r) })
+	t.Run("reads see a write with two standbys", func(t *testing.T) { twoStandbys(t, servers) })
 	t.Run("no region caches a row that is older than the invalidation", func(t *testing.T) {
 		regions(t, newRegion(t, 1, servers.URLFrom("db-1", "db-2")), newRegion(t, 2, servers.URLFrom("db-2", "db-1")), r)
 	})

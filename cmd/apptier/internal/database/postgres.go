@@ -10,6 +10,7 @@ import (
 	"net"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/jackc/pgx/v5"
@@ -46,8 +47,9 @@ func (d *DB) openPostgres(o Options) error {
 	if err != nil {
 		return fmt.Errorf("database: %w", err)
 	}
-	if !severalHosts(primary) {
-		d.primary = d.pool(o, openServer(primary))
+	hosts := splitHosts(primary)
+	if len(hosts) == 1 {
+		d.primary = d.pool(o, openServer(primary, failover))
 		return nil
 	}
 	reads := *primary
@@ -55,23 +57,32 @@ func (d *DB) openPostgres(o Options) error {
 	if !strings.Contains(o.File, "target_session_attrs=") {
 		reads.ValidateConnect = pgconn.ValidateConnectTargetSessionAttrsPreferStandby
 	}
-	d.primary = d.pool(o, openServer(primary))
-	d.replica = &replica{sql: d.pool(o, openServer(&reads))}
+	d.primary = d.pool(o, openServer(primary, failover))
+	d.replica = &replica{sql: d.pool(o, openServer(&reads, failover)), at: new(atomic.Int64)}
 	d.replica.sql.SetConnMaxLifetime(failover) // so that a replica that is back is used again
+	o.Connections = 2
+	for _, c := range hosts {
+		d.replica.hosts = append(d.replica.hosts, host{net.JoinHostPort(c.Host, strconv.Itoa(int(c.Port))), d.pool(o, openServer(c, 0))})
+	}
 	return nil
 }
 
-func severalHosts(c *pgx.ConnConfig) bool {
-	for _, f := range c.Fallbacks {
-		if f.Host != c.Host || f.Port != c.Port {
-			return true
+// splitHosts returns one configuration for each host of c. The driver lists a host twice if TLS is optional.
+func splitHosts(c *pgx.ConnConfig) (hosts []*pgx.ConnConfig) {
+	for _, f := range append([]*pgconn.FallbackConfig{{Host: c.Host, Port: c.Port, TLSConfig: c.TLSConfig}}, c.Fallbacks...) {
+		if n := len(hosts); n > 0 && hosts[n-1].Host == f.Host && hosts[n-1].Port == f.Port {
+			hosts[n-1].Fallbacks = append(hosts[n-1].Fallbacks, f)
+			continue
 		}
+		one := c.Copy()
+		one.Host, one.Port, one.TLSConfig, one.Fallbacks, one.ValidateConnect = f.Host, f.Port, f.TLSConfig, nil, nil
+		hosts = append(hosts, one)
 	}
-	return false
+	return hosts
 }
 
 // openServer connects to the first host that will do, or waits for one.
-func openServer(c *pgx.ConnConfig) opener {
+func openServer(c *pgx.ConnConfig, wait time.Duration) opener {
 	if c.ConnectTimeout == 0 {
 		c.ConnectTimeout = 2 * time.Second
 	}
@@ -82,7 +93,7 @@ func openServer(c *pgx.ConnConfig) opener {
 			if err == nil {
 				return &postgresConn{inner.(*stdlib.Conn)}, nil
 			}
-			if refusal(err) || time.Since(began) > failover {
+			if refusal(err) || time.Since(began) >= wait {
 				return nil, err
 			}
 			if sleep(ctx, 50*time.Millisecond) != nil {
@@ -90,6 +101,12 @@ func openServer(c *pgx.ConnConfig) opener {
 			}
 		}
 	}
+}
+
+// unreachable reports whether no connection to a server could be made.
+func unreachable(err error) bool {
+	var e *pgconn.ConnectError
+	return errors.As(err, &e)
 }
 
 // refusal reports that a server is there and does not want us.

@@ -3,14 +3,23 @@ package database
 import (
 	"context"
 	"database/sql"
+	"math"
 	"sync/atomic"
 	"time"
 )
 
-// replica is the server that reads go to.
+// replica is the pool that reads go to. Its connections may lead to any host of the URL, so a change is visible
+// to reads only when every standby has replayed it.
 type replica struct {
-	sql *sql.DB
-	at  atomic.Int64 // a position that it surely has
+	sql   *sql.DB
+	hosts []host
+	at    *atomic.Int64 // a position that every host has
+}
+
+// host is a pool of connections to one server.
+type host struct {
+	name string
+	sql  *sql.DB
 }
 
 // A position is a place in PostgreSQL's log: whoever has replayed it sees all that was
@@ -20,21 +29,70 @@ const (
 	replayedUntil = `SELECT CASE WHEN pg_is_in_recovery() THEN (pg_last_wal_replay_lsn() - '0/0')::bigint END`
 )
 
-// has reports that reads see all until a position.
-func (r *replica) has(ctx context.Context, position int64) bool {
-	if position <= r.at.Load() {
-		return true
-	}
+// upToDate is the replay position of a primary.
+const upToDate = math.MaxInt64
+
+func (h host) replayed(ctx context.Context) (int64, error) {
 	var at sql.NullInt64
-	if err := r.sql.QueryRowContext(forUpkeep(ctx), replayedUntil).Scan(&at); err != nil {
-		return false
+	err := h.sql.QueryRowContext(forUpkeep(ctx), replayedUntil).Scan(&at)
+	if err == nil && !at.Valid {
+		return upToDate, nil
 	}
-	if !at.Valid { // a primary, which stands in for the replica
-		return true
+	return at.Int64, err
+}
+
+// refresh returns the position of the slowest reachable standby. It advances r.at only if all hosts
+// answer, because an unreachable standby may return without the latest changes.
+func (r *replica) refresh(ctx context.Context) (slowest int64) {
+	slowest, complete := upToDate, true
+	for _, h := range r.hosts {
+		if at, err := h.replayed(ctx); unreachable(err) {
+			complete = false
+		} else {
+			slowest = min(slowest, at)
+		}
 	}
-	for have := r.at.Load(); at.Int64 > have && !r.at.CompareAndSwap(have, at.Int64); have = r.at.Load() {
+	if complete && slowest != upToDate {
+		for have := r.at.Load(); slowest > have && !r.at.CompareAndSwap(have, slowest); have = r.at.Load() {
+		}
 	}
-	return position <= at.Int64
+	return slowest
+}
+
+// has reports whether every connection of the pool sees all changes up to a position.
+func (r *replica) has(ctx context.Context, position int64) bool {
+	if position > r.at.Load() {
+		r.refresh(ctx)
+	}
+	return position <= r.at.Load()
+}
+
+// Server is the state of one PostgreSQL server.
+type Server struct {
+	Host        string
+	Up, Primary bool
+	Behind      int64 // bytes of WAL that a standby has not replayed; -1 if there is no primary
+}
+
+// Servers returns the state of the primary and the standbys. It returns nil for a database without standbys.
+func (d *DB) Servers(ctx context.Context) (servers []Server) {
+	if d.replica == nil {
+		return nil
+	}
+	var written int64
+	for _, h := range d.replica.hosts {
+		at, err := h.replayed(ctx)
+		if at == upToDate {
+			err = h.sql.QueryRowContext(forUpkeep(ctx), writtenUntil).Scan(&written)
+		}
+		servers = append(servers, Server{Host: h.name, Up: err == nil, Primary: at == upToDate, Behind: -at})
+	}
+	for i := range servers {
+		if servers[i].Behind = max(0, written+servers[i].Behind); written == 0 {
+			servers[i].Behind = -1
+		}
+	}
+	return servers
 }
 
 // mostLag is how long a change waits for the replica.
@@ -55,7 +113,7 @@ func (d *DB) replicated(ctx context.Context) bool {
 		v.wrote.Store(position)
 	}
 	for began, pause := time.Now(), time.Millisecond; time.Since(began) < mostLag; pause *= 2 {
-		if d.replica.has(ctx, position) {
+		if d.replica.refresh(ctx) >= position {
 			return true
 		}
 		if sleep(ctx, pause) != nil {

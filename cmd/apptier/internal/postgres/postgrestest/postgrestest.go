@@ -15,8 +15,8 @@ import (
 )
 
 // Start starts db-1, and db-2, its replica; they end with the test. Where PostgreSQL is missing
-// the test is skipped.
-func Start(t *testing.T) postgres.Group {
+// the test is skipped. Any further standbys may still be starting when Start returns.
+func Start(t *testing.T, standbys ...string) postgres.Group {
 	t.Helper()
 	if _, err := postgres.Programs(); err != nil {
 		t.Skip(err)
@@ -37,10 +37,10 @@ func Start(t *testing.T) postgres.Group {
 		}
 		os.RemoveAll(dir)
 	})
-	for _, name := range []string{"db-1", "db-2"} {
+	for _, name := range append([]string{"db-1", "db-2"}, standbys...) {
 		s := postgres.Server{Group: g, Name: name, Log: slog.New(slog.NewTextHandler(&said, nil)), Out: &said}
 		wg.Go(func() {
-			if s.Name == "db-2" {
+			if s.Name != "db-1" {
 				first(ctx, g)
 			}
 			if err := s.Run(ctx); err != nil && !errors.Is(err, context.Canceled) {
