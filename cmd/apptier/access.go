@@ -17,9 +17,13 @@ type credentials struct {
 func credentialFlags(f *flag.FlagSet, role string) credentials {
 	return credentials{
 		role: role,
-		dir:  f.String("cache-access", "", "`directory` with the TLS certificate and password for connecting to the cache (default: use only the cache URL)"),
+		dir:  accessFlag(f),
 		keys: f.String("value-keys", "", "`file` of encryption keys, used for cached values that contain users' names. Each key is 64 hexadecimal digits (default: no encryption)"),
 	}
+}
+
+func accessFlag(f *flag.FlagSet) *string {
+	return f.String("cache-access", "", "`directory` with the TLS certificate and password for connecting to the cache (default: use only the cache URL)")
 }
 
 func (c credentials) options() ([]client.Option, error) {

@@ -4,7 +4,7 @@
 //	apptier up [--flag value ...]            starts all of it on this machine, until ^C
 //	apptier drill NAME | --list | --all      makes something happen, and holds the bounds
 //
-// It is several processes, all of them this program: the roles web, worker,
+// It is several processes, all of them this program: the roles web, worker, edge,
 // front and cached are started by up and drill, and can be started by hand as well.
 package main
 
@@ -37,6 +37,7 @@ func roles() []role {
 		{"drill", "Run a load or failure scenario and check the results (see --list)", runDrill},
 		{"web", "Run a web server", runWeb},
 		{"worker", "Run a background image worker", runWorker},
+		{"edge", "Run a CDN edge for images and static files", runEdge},
 		{"front", "Run the load balancer", runFront},
 		{"postgres", "Run a PostgreSQL primary or replica", runPostgres},
 	}

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"bytes"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -28,6 +29,7 @@ func runWeb(ctx context.Context, args []string, out io.Writer) error {
 	b := backendFlags(f, "web")
 	ttl := f.Duration("session-ttl", 2*time.Hour, "idle timeout of a session")
 	key := f.String("session-key", "", "key `file` for signing session cookies; used only when there is no cache")
+	purge := f.String("purge-token", "", "`file` with the bearer token for PURGE requests (default: refuse all purges)")
 	faults := f.Bool("faults", false, "enable /internal/fault for drills")
 	if err := f.Parse(args); err != nil {
 		return err
@@ -52,9 +54,13 @@ func runWeb(ctx context.Context, args []string, out io.Writer) error {
 	if err != nil {
 		return err
 	}
+	token, err := purgeToken(*purge)
+	if err != nil {
+		return err
+	}
 	m := b.metrics()
 	m.Add(b.business()...)
-	srv := &web.Server{Name: *b.name, Metrics: m, Shop: b.shop, DB: b.db, Client: b.client, Log: log, Faults: *faults,
+	srv := &web.Server{Name: *b.name, Metrics: m, Shop: b.shop, DB: b.db, Client: b.client, Log: log, Faults: *faults, PurgeToken: token,
 		Sessions: &session.Store{Client: b.client, Key: secret, TTL: *ttl, Generation: b.shop.Generation,
 			Codec: shop.Sealed(client.JSON[session.Session](), b.ring)}}
 	h, err := srv.Handler()
@@ -74,6 +80,15 @@ func sessionKey(file string) ([]byte, error) {
 		return []byte(rand.Text()), nil
 	}
 	return os.ReadFile(file)
+}
+
+// purgeToken reads a token, without the byte order mark and the line ending that an editor may add.
+func purgeToken(file string) ([]byte, error) {
+	if file == "" {
+		return nil, nil
+	}
+	b, err := os.ReadFile(file)
+	return bytes.Trim(b, "\ufeff \t\r\n"), err
 }
 
 // noticed is how long it takes the front to see that a server is going.

@@ -17,7 +17,7 @@ func up(ctx context.Context, args []string, out io.Writer) error {
 	o := stack.Options{}
 	f.StringVar(&o.Dir, "dir", "", "`directory` for the database and logs (default: a temporary directory)")
 	f.IntVar(&o.Stage, "stage", 0, "initial deployment stage, as numbered on the /ops page (default 1, or 3 with --cache)")
-	regions := f.Int("regions", 1, "number of regions; with 2 regions, the site starts with all stages enabled")
+	regions := f.Int("regions", 1, "number of regions; with 2 regions, the site starts at stage 6 or later")
 	f.StringVar(&o.Cache, "cache", "", "`URL` of a cache to use instead of the embedded cluster, redis://host:port")
 	f.BoolVar(&o.Open, "open", false, "disable authentication and encryption in the embedded cluster")
 	f.StringVar(&o.DB, "db", "", "PostgreSQL `URL` (postgres://user@host:port/name) to use instead of SQLite. "+
@@ -32,8 +32,10 @@ func up(ctx context.Context, args []string, out io.Writer) error {
 	switch {
 	case *regions != 1 && *regions != 2:
 		return fmt.Errorf("up: invalid --regions %d; use 1 or 2", *regions)
+	case *regions == 2 && o.Cache != "":
+		return stack.ErrSharedCache
 	case *regions == 2:
-		o.Stage = len(stack.Stages())
+		o.Stage = max(o.Stage, stack.StageRegions)
 	case o.Stage == 0 && o.Cache != "":
 		o.Stage = 3
 	case o.Stage == 0:
@@ -58,7 +60,7 @@ func announce(out io.Writer, s *stack.Stack, took time.Duration) {
 	fmt.Fprintf(out, "Darkroom started in %s\n\n", took.Round(100*time.Millisecond))
 	fmt.Fprintf(out, "  site        %s\n", s.URL())
 	fmt.Fprintf(out, "  operations  %s/ops\n", s.URL())
-	for _, p := range s.Webs() {
+	for _, p := range append(s.Webs(), s.Edges()...) {
 		fmt.Fprintf(out, "  %-11s http://%s\n", p.Name, p.Addr)
 	}
 	for _, p := range s.Nodes() {

@@ -11,6 +11,7 @@ import (
 const (
 	Web      = "web"    // web servers
 	Worker   = "worker" // workers
+	Edge     = "edge"   // CDN edges
 	Ops      = "ops"    // the operations page
 	Mirror   = "mirror" // the other region's nodes, which bring its sessions
 	Admin    = "admin"  // people who look inside
@@ -31,6 +32,7 @@ func users(space string) []user {
 	return []user{
 		{Web, "~" + space + "* ~" + Sessions + "*" + values + " +prefix|list"},
 		{Worker, "~" + space + "*" + values + " +prefix|list"},
+		{Edge, "~" + space + "cdn*" + values},
 		{Ops, "~ops:* ~exercise:*" + values + " +info +config|set +node|status +prefix|set +mirror|add +mirror|list"},
 		{Mirror, "~" + Sessions + "* +mirror|apply +mirror|drop +mirror|tag +scan +select"},
 		{Admin, "~* &* +@all"},

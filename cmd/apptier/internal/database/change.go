@@ -16,14 +16,17 @@ type Stain struct {
 	Cache string
 	Key   string
 	Tags  []string
+
+	created int64 // identifies the row together with ID, because SQLite reuses the IDs of deleted rows
 }
 
 // write puts the stain into the outbox of each region. In its own one the writer sees to
 // it first; in the others it looks old, so that they see to it at once.
 func (d *DB) write(ctx context.Context, tx *sql.Tx, s *Stain) error {
+	s.created = time.Now().UnixMilli()
 	rows, err := tx.QueryContext(ctx, `INSERT INTO outbox (cache, key, tags, created, region)
 		SELECT ?, ?, ?, CAST(? AS BIGINT) - CASE id WHEN ? THEN 0 ELSE 3600000 END, id FROM regions RETURNING id, region`,
-		s.Cache, s.Key, strings.Join(s.Tags, " "), time.Now().UnixMilli(), d.region)
+		s.Cache, s.Key, strings.Join(s.Tags, " "), s.created, d.region)
 	if err != nil {
 		return fmt.Errorf("database: cannot access the outbox table: %w", err)
 	}
@@ -91,7 +94,7 @@ func (d *DB) Outbox(ctx context.Context, age time.Duration) ([]Stain, error) {
 }
 
 func (d *DB) readOutbox(ctx context.Context, from *sql.DB, age time.Duration) (stains []Stain, err error) {
-	rows, err := from.QueryContext(forUpkeep(ctx), `SELECT id, cache, key, tags FROM outbox WHERE region = ? AND created <= ? ORDER BY id LIMIT 100`,
+	rows, err := from.QueryContext(forUpkeep(ctx), `SELECT id, cache, key, tags, created FROM outbox WHERE region = ? AND created <= ? ORDER BY id LIMIT 100`,
 		d.region, time.Now().Add(-age).UnixMilli())
 	if err != nil {
 		return nil, fmt.Errorf("database: cannot access the outbox table: %w", err)
@@ -100,7 +103,7 @@ func (d *DB) readOutbox(ctx context.Context, from *sql.DB, age time.Duration) (s
 	for rows.Next() {
 		var s Stain
 		var tags string
-		if err := rows.Scan(&s.ID, &s.Cache, &s.Key, &tags); err != nil {
+		if err := rows.Scan(&s.ID, &s.Cache, &s.Key, &tags, &s.created); err != nil {
 			return nil, fmt.Errorf("database: cannot access the outbox table: %w", err)
 		}
 		s.Tags = words(tags)
@@ -116,9 +119,21 @@ func (d *DB) forgetOld(ctx context.Context) error {
 }
 
 // Cleaned removes a stain that the cache was told of.
-func (d *DB) Cleaned(ctx context.Context, id int64) error {
-	_, err := d.primary.ExecContext(ctx, `DELETE FROM outbox WHERE id = ?`, id)
+func (d *DB) Cleaned(ctx context.Context, s Stain) error {
+	_, err := d.primary.ExecContext(ctx, `DELETE FROM outbox WHERE id = ? AND created = ? AND key = ?`, s.ID, s.created, s.Key)
 	return err
+}
+
+// Broadcast adds an invalidation to the outbox of every region, and changes nothing else.
+func (d *DB) Broadcast(ctx context.Context, s *Stain) error {
+	return d.inTx(ctx, func(tx *sql.Tx) error { return d.write(ctx, tx, s) })
+}
+
+// Pending reports whether any region has yet to apply a broadcast for the key of s.
+func (d *DB) Pending(ctx context.Context, s Stain) (bool, error) {
+	var n int
+	err := d.primary.QueryRowContext(forUpkeep(ctx), `SELECT count(*) FROM outbox WHERE cache = ? AND key = ?`, s.Cache, s.Key).Scan(&n)
+	return n > 0, none(err, "outbox")
 }
 
 // SetProfile changes how a user presents himself.

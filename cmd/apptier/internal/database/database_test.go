@@ -80,7 +80,14 @@ func asks() []ask {
 			return []int64{photos, uploads}, err
 		}},
 		{"revenue", func(c ctx, d db) (any, error) { return d.Revenue(c) }},
-		{"cleaned", func(c ctx, d db) (any, error) { return nil, d.Cleaned(c, 1) }},
+		{"cleaned", func(c ctx, d db) (any, error) {
+			s := stain()
+			s.Key = "cleaned"
+			if err := errors.Join(d.Broadcast(c, s), d.Cleaned(c, *s)); err != nil {
+				return nil, err
+			}
+			return d.Pending(c, *s)
+		}},
 	}
 }
 

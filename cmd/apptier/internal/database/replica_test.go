@@ -96,7 +96,7 @@ func drain(t *testing.T, d *database.DB) (count int) {
 	t.Helper()
 	told, err := d.Outbox(t.Context(), 0)
 	for _, s := range told {
-		err = errors.Join(err, d.Cleaned(t.Context(), s.ID))
+		err = errors.Join(err, d.Cleaned(t.Context(), s))
 	}
 	if err != nil {
 		t.Fatal(err)
@@ -156,7 +156,7 @@ func (r region) invalidate(ctx context.Context) (int, error) {
 		if err := r.names.Invalidate(ctx, s.Key); err != nil {
 			return 0, err
 		}
-		if err := r.db.Cleaned(ctx, s.ID); err != nil {
+		if err := r.db.Cleaned(ctx, s); err != nil {
 			return 0, err
 		}
 	}

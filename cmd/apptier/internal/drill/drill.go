@@ -29,8 +29,8 @@ type Drill struct {
 func All() []Drill {
 	const near, far = 2 * time.Millisecond, 60 * time.Millisecond
 	return []Drill{
-		{"scale", "Grow the site in stages from one server to two regions, and measure the effect of each stage", true,
-			stack.Options{Stage: 1, DBDelay: near}, 2 * time.Minute, scale},
+		{"scale", "Grow the site through all stages, and measure the effect of each stage", true,
+			stack.Options{Stage: 1, DBDelay: near}, 4 * time.Minute, scale},
 		{"readthrough", "Measure the hit ratio and the reduction in database reads under Zipf-distributed load", false,
 			stack.Options{Photos: 1000, DBDelay: near}, 2 * time.Minute, readthrough},
 		{"stampede", "Send 1,000 concurrent requests for an uncached photo; expect one query", false,
@@ -49,10 +49,13 @@ func All() []Drill {
 		{"database", "Kill the database primary under load; expect no failed pages or lost orders", false,
 			stack.Options{DB: stack.OwnPostgres}, 2 * time.Minute, failover},
 		{"region", "Kill one of two regions; expect its visitors to move to the remaining region", true,
-			stack.Options{Stage: len(stack.Stages()), DB: stack.OwnIfInstalled(), DBDelay: near}, 2 * time.Minute, region},
+			stack.Options{Stage: stack.StageRegions, DB: stack.OwnIfInstalled(), DBDelay: near}, 2 * time.Minute, region},
 		{"queue", "Kill workers and the job queue's cache node during 200 uploads; expect 200 photos", false,
 			stack.Options{Stage: 5, DBDelay: near}, // the one with workers
 			3 * time.Minute, queue},
+		{"cdn", "Request, purge and replace images, then kill the edges; expect few fetches and no stale or failed images", false,
+			stack.Options{Stage: stack.StageCDN, DBDelay: near, CacheWait: 15 * time.Second}, // waits for the cache, as stampede does
+			3 * time.Minute, cdn},
 		{"security", "Check that the cache requires authentication and does not reveal users' names", true,
 			stack.Options{Stage: 2}, time.Minute, security},
 	}

@@ -164,6 +164,7 @@ func (r *run) resetMost() (web.Figures, error) {
 
 func add(sum *web.Figures, f web.Figures) {
 	sum.Requests += f.Requests
+	sum.Images += f.Images
 	sum.Failed += f.Failed
 	sum.Database.Reads += f.Database.Reads
 	sum.Database.MostRunning = max(sum.Database.MostRunning, f.Database.MostRunning)

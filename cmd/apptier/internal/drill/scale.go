@@ -26,6 +26,7 @@ func gains() []gain {
 		{"users who lost their session when cache-1 was killed (out of 20)", (*run).killCache, 0, false},
 		{"upload response time in ms", (*run).uploadWait, 0.5, true},
 		{"failed pages while region 1 is down", (*run).killRegion, 0, false},
+		{"image requests that reach a web server, in %", (*run).originShare, 0.05, false},
 	}
 }
 
@@ -123,15 +124,12 @@ func (r *run) killCache() (float64, error) {
 	return float64(lost), err
 }
 
-// killRegion counts the pages that fail. If there is no other region, this one is brought back.
+// killRegion counts the pages that fail. It then brings the region back.
 func (r *run) killRegion() (float64, error) {
 	failed := r.load.failed.Load()
 	r.stack.KillRegion(1)
 	sleep(r.ctx, 2*time.Second)
-	var err error
-	if r.stack.Regions() == 1 {
-		err = r.stack.StartRegion(r.ctx, 1)
-	}
+	err := r.stack.StartRegion(r.ctx, 1)
 	sleep(r.ctx, 200*time.Millisecond) // pages that were under way have their answers
 	return float64(r.load.failed.Load() - failed), err
 }

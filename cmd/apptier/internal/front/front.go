@@ -104,7 +104,7 @@ const (
 	checkEvery   = 100 * time.Millisecond
 	checkTimeout = time.Second
 	mostBody     = 13 << 20 // bytes of a request, kept to be sent again: a picture that is uploaded
-	mostPage     = 1 << 20  // bytes of a page that are read before any is passed on
+	mostPage     = 4 << 20  // bytes of a page or an asset that are read before any is passed on
 )
 
 // New makes a Front. Check keeps it informed.
@@ -182,7 +182,7 @@ func (f *Front) figures(w http.ResponseWriter) {
 	g := Figures{f.requests.Load(), f.failed, f.retried.Load(), map[string]bool{}, slices.Clone(f.faults)}
 	f.mu.Unlock()
 	for _, r := range f.table() {
-		for _, u := range r.servers {
+		for _, u := range r.upstreams() {
 			g.Healthy[u.addr] = u.healthy.Load()
 		}
 	}
@@ -197,7 +197,7 @@ func (f *Front) RoundTrip(r *http.Request) (*http.Response, error) {
 		return nil, err
 	}
 	var tried []*upstream
-	u, region := f.choose(f.order(r), tried)
+	u, region := f.first(r)
 	if u == nil {
 		return nil, errNobody
 	}
@@ -262,10 +262,10 @@ func (f *Front) send(u *upstream, r *http.Request, body []byte) (*http.Response,
 	return resp, nil
 }
 
-// bufferPage reads an HTML page before any of it is passed on. So another server can be asked if
+// bufferPage reads an HTML page or an asset before any of it is passed on. So another server can be asked if
 // this one dies in the middle. What lies beyond mostPage bytes is passed on as it comes.
 func bufferPage(resp *http.Response) error {
-	if !strings.HasPrefix(resp.Header.Get("Content-Type"), "text/html") {
+	if !strings.HasPrefix(resp.Header.Get("Content-Type"), "text/html") && !readsAsset(resp.Request) {
 		return nil
 	}
 	page, err := io.ReadAll(io.LimitReader(resp.Body, mostPage))
@@ -354,7 +354,7 @@ func (f *Front) look(ctx context.Context, c *http.Client) {
 	f.read()
 	var wg sync.WaitGroup
 	for _, g := range f.table() {
-		for _, u := range g.servers {
+		for _, u := range g.upstreams() {
 			wg.Go(func() { f.check(ctx, c, u) })
 		}
 	}

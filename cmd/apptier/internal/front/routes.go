@@ -15,6 +15,7 @@ type Region struct {
 	Name    string
 	Weight  int      // its part of the new visitors, among the weights of all; 0: visitors only when no other region answers
 	Servers []string // host:port
+	Edge    string   `json:",omitempty"` // host:port of the CDN edge, if the region has one
 }
 
 // WriteRoutes tells a front that reads file who serves. It never sees half of it.
@@ -37,6 +38,7 @@ func WriteRoutes(file string, regions []Region) error {
 type region struct {
 	Region
 	servers []*upstream
+	edge    *upstream
 	credit  int // guarded by Front.mu; who has the most is next
 }
 
@@ -75,6 +77,9 @@ func (f *Front) use(regions []Region) {
 		for _, addr := range r.Servers {
 			g.servers = append(g.servers, f.upstream(addr))
 		}
+		if r.Edge != "" {
+			g.edge = f.upstream(r.Edge)
+		}
 		table = append(table, g)
 	}
 	f.mu.Lock()
@@ -84,7 +89,7 @@ func (f *Front) use(regions []Region) {
 
 func (f *Front) upstream(addr string) *upstream {
 	for _, g := range f.table() {
-		for _, u := range g.servers {
+		for _, u := range g.upstreams() {
 			if u.addr == addr {
 				return u
 			}

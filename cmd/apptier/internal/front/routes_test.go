@@ -38,7 +38,7 @@ func visit(t *testing.T, f *Front, cookie string) (by, kept string) {
 func TestNewVisitorsGetARegionByWeightAndKeepItWhileItAnswers(t *testing.T) {
 	ill := false
 	file := filepath.Join(t.TempDir(), "routes.json")
-	regions := []Region{{"north", 70, []string{server(t, "north", &ill)}}, {"south", 30, []string{server(t, "south", nil)}}}
+	regions := []Region{{"north", 70, []string{server(t, "north", &ill)}, ""}, {"south", 30, []string{server(t, "south", nil)}, ""}}
 	if err := WriteRoutes(file, regions); err != nil {
 		t.Fatal(err)
 	}
@@ -89,7 +89,7 @@ func TestTheFrontTakesNewRoutesWhileItServes(t *testing.T) {
 		t.Fatalf("served by %q, and there is nobody", by)
 	}
 	for _, name := range []string{"first", "second"} {
-		if err := WriteRoutes(file, []Region{{name, 1, []string{server(t, name, nil)}}}); err != nil {
+		if err := WriteRoutes(file, []Region{{name, 1, []string{server(t, name, nil)}, ""}}); err != nil {
 			t.Fatal(err)
 		}
 		f.look(t.Context(), http.DefaultClient)
@@ -104,7 +104,7 @@ func TestTheFrontTakesNewRoutesWhileItServes(t *testing.T) {
 func TestAPageWhoseServerEndsIsAskedOfOneThatHasComeMeanwhile(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "routes.json")
 	route := func(addr string) {
-		if err := WriteRoutes(file, []Region{{"1", 1, []string{addr}}}); err != nil {
+		if err := WriteRoutes(file, []Region{{"1", 1, []string{addr}, ""}}); err != nil {
 			t.Error(err)
 		}
 	}

@@ -24,6 +24,8 @@ func (s *Shop) cacheOf(name string) invalidator {
 		return s.photos
 	case "profile":
 		return s.profiles
+	case "image":
+		return s.images
 	case "generation":
 		return s.generations
 	}
@@ -51,7 +53,7 @@ func (s *Shop) change(ctx context.Context, stain *database.Stain, commit func(co
 		return nil
 	}
 	if err == nil && stain.ID != 0 {
-		s.clean(ctx, stain.ID)
+		s.clean(ctx, *stain)
 	}
 	return err
 }
@@ -62,8 +64,8 @@ func (s *Shop) CrashAfterCommit() {
 	s.crash.Store(true)
 }
 
-func (s *Shop) clean(ctx context.Context, id int64) {
-	if err := s.db.Cleaned(context.WithoutCancel(ctx), id); err != nil {
+func (s *Shop) clean(ctx context.Context, stain database.Stain) {
+	if err := s.db.Cleaned(context.WithoutCancel(ctx), stain); err != nil {
 		s.log.WarnContext(ctx, "a cache invalidation succeeded, but its row could not be deleted from the outbox table; the invalidation will be repeated", "err", err) // it is told once more
 	}
 }
@@ -142,7 +144,7 @@ func (s *Shop) repair(ctx context.Context) {
 			s.log.Warn("cache invalidation failed; will retry", "cache", st.Cache, "key", st.Key, "err", err)
 			return
 		}
-		s.clean(ctx, st.ID)
+		s.clean(ctx, st)
 		s.log.Info("completed pending cache invalidations from the outbox table", "cache", st.Cache, "key", st.Key)
 	}
 }

@@ -34,6 +34,9 @@ func (r rendition) file() string {
 	return fmt.Sprintf("%s-%d-%dx%d.jpg", strings.ReplaceAll(r.photo.Scene, ":", "-"), r.photo.Seed, w, h)
 }
 
+// ImageFile returns the name of the file that holds a photo in the given size.
+func ImageFile(p database.Photo, size string) string { return rendition{p, size}.file() }
+
 // renditionJob has a worker make a file that is missing.
 type renditionJob struct {
 	Request string // the visitor's, who waits for it

@@ -16,6 +16,7 @@ const (
 	opsPort    = 9
 	nodePort   = 11
 	workerPort = 21
+	edgePort   = 31
 )
 
 // open starts the front, which has the site's address from the first stage on.
@@ -46,7 +47,7 @@ func (s *Stack) startWebs(region, count int) error {
 
 func (s *Stack) webArgs(region int, name, addr string) []string {
 	return append(s.DataFlags(region), "--listen", addr, "--name", name, "--session-key", filepath.Join(s.Dir, sessionKey),
-		"--session-ttl", s.options.SessionTTL.String(), "--faults="+strconv.FormatBool(s.options.Faults))
+		"--purge-token", s.PurgeTokenFile(), "--session-ttl", s.options.SessionTTL.String(), "--faults="+strconv.FormatBool(s.options.Faults))
 }
 
 // startWorkers adds workers to a region until it has so many.

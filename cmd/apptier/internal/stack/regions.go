@@ -44,6 +44,9 @@ func (s *Stack) route() error {
 		for _, p := range s.In(n, roleWeb) {
 			r.Servers = append(r.Servers, p.Addr)
 		}
+		for _, p := range s.In(n, roleEdge) {
+			r.Edge = p.Addr
+		}
 		regions = append(regions, r)
 	}
 	return front.WriteRoutes(s.routes(), regions)

@@ -56,6 +56,7 @@ const Password = "darkroom"
 const (
 	roleWeb    = "web"
 	roleWorker = "worker"
+	roleEdge   = "edge"
 	roleNode   = "cached"
 )
 
@@ -139,9 +140,10 @@ func (s *Stack) place() (err error) {
 		err = firstError(err, os.MkdirAll(s.Dir, s.mode()))
 	}
 	s.DB = filepath.Join(s.Dir, "darkroom.db")
-	key := filepath.Join(s.Dir, sessionKey)
-	if _, there := os.Stat(key); err == nil && there != nil {
-		err = os.WriteFile(key, []byte(rand.Text()), 0o600)
+	for _, key := range []string{filepath.Join(s.Dir, sessionKey), s.PurgeTokenFile()} {
+		if _, there := os.Stat(key); err == nil && there != nil {
+			err = os.WriteFile(key, []byte(rand.Text()), 0o600)
+		}
 	}
 	if err != nil {
 		return fmt.Errorf("stack: cannot create the directory: %w", err)
@@ -175,8 +177,11 @@ func (s *Stack) seed(ctx context.Context) error {
 func (s *Stack) DataFlags(region int) []string {
 	return append(append(s.databaseFlags(region), s.accessFlags()...),
 		"--cache", s.Cache(region), "--cache-timeout", s.options.CacheWait.String(), "--space", s.options.Space,
-		"--uploads", filepath.Join(s.Dir, "uploads"))
+		"--uploads", s.Pictures())
 }
+
+// Pictures returns the directory of the image files.
+func (s *Stack) Pictures() string { return filepath.Join(s.Dir, "uploads") }
 
 // Photos is how many a new database has.
 func (s *Stack) Photos() int { return s.options.Photos }

@@ -11,12 +11,12 @@ type Stage struct {
 	Name string
 	Adds string // what was added, and what it is for, in a sentence or two
 
-	nodes, webs, workers int  // in each region
-	regions              int  // more than one need caches of their own
-	own                  bool // it is about nodes of the embedded cluster
+	nodes, webs, workers, edges int  // in each region
+	regions                     int  // more than one need caches of their own
+	own                         bool // it is about nodes of the embedded cluster
 }
 
-// Stages are the way from one server to two regions. Each begins with what the one before
+// Stages are the way from one server to the full site. Each begins with what the one before
 // it has.
 func Stages() []Stage {
 	return []Stage{
@@ -32,8 +32,19 @@ func Stages() []Stage {
 			Adds: "Two workers process uploads from a queue in the cache, so visitors do not wait for image processing."},
 		{Name: "A second region", nodes: 3, webs: 2, workers: 2, regions: 2, own: true,
 			Adds: "A second region runs a copy of the site, with mirrored sessions. Kill one region, and its visitors move to the remaining region."},
+		{Name: "A CDN", nodes: 3, webs: 2, workers: 2, edges: 1, regions: 2,
+			Adds: "An edge in each region serves images and static files from the cache. Kill it, and the web servers deliver them again."},
 	}
 }
+
+// The numbers of the stages that add the second region and the CDN.
+const (
+	StageRegions = 6
+	StageCDN     = 7
+)
+
+// ErrSharedCache means that the second region was requested together with an external cache.
+var ErrSharedCache = errors.New("stack: two regions cannot share an external cache; omit --cache")
 
 // stageOfDrills has what most drills are about: two web servers and three cache nodes.
 const stageOfDrills = 4
@@ -71,8 +82,15 @@ func (s *Stack) reach(ctx context.Context, number int) error {
 		return fmt.Errorf("stack: invalid stage %d; use 1 to %d", number, len(Stages()))
 	}
 	want, old := Stages()[number-1], s.Webs()
-	if want.regions > 1 && s.options.Cache != "" {
-		return errors.New("stack: two regions cannot share an external cache; omit --cache")
+	if s.options.Cache != "" {
+		if number == StageRegions {
+			return ErrSharedCache
+		}
+		want.regions = 1
+	}
+	added := 0 // the region that this stage adds
+	if want.regions > s.Regions() {
+		added = want.regions
 	}
 	s.mu.Lock()
 	firstCache := !s.cached && want.nodes > 0
@@ -85,12 +103,12 @@ func (s *Stack) reach(ctx context.Context, number int) error {
 	}
 	for region := 1; region <= want.regions; region++ {
 		err := s.protectKeys(ctx, region) // before the queues look for their rules
-		err = firstError(err, s.startWebs(region, want.webs))
+		err = firstError(err, s.startWebs(region, want.webs), s.fill(region, roleEdge, want.edges, edgePort, s.edgeArgs))
 		if err = firstError(err, s.startWorkers(region, want.workers)); err != nil {
 			return err
 		}
 	}
-	if err := s.prepare(want.regions); err != nil {
+	if err := s.prepare(added); err != nil {
 		return err
 	}
 	if err := s.WaitCache(ctx); err != nil {

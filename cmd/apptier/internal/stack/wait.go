@@ -36,7 +36,7 @@ func (s *Stack) WaitPages(ctx context.Context) error {
 	if err := s.waitReached(ctx); err != nil && (len(s.Nodes()) > 0 || ctx.Err() != nil) {
 		return err
 	}
-	if err := s.waitFront(ctx, s.Webs()...); err != nil {
+	if err := s.waitFront(ctx, append(s.Webs(), s.Edges()...)...); err != nil {
 		return err
 	}
 	return s.waitHTTP(ctx, s.Front, "/search")
@@ -50,7 +50,7 @@ func (s *Stack) waitReached(ctx context.Context) error {
 		defer cancel()
 		ctx = bounded
 	}
-	for _, p := range s.Webs() {
+	for _, p := range append(s.Webs(), s.Edges()...) {
 		if err := s.waitHTTP(ctx, p, "/internal/ready"); err != nil {
 			return err
 		}

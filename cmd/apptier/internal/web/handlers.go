@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 	"net/http"
 	"strconv"
-	"strings"
 
 	"github.com/cachedserver/cached/cmd/apptier/internal/database"
 	"github.com/cachedserver/cached/cmd/apptier/internal/shop"
@@ -116,25 +115,6 @@ func (s *Server) search(w http.ResponseWriter, r *http.Request) error {
 
 // popular are words that find something.
 var popular = []string{"mountains", "mist", "sea", "sunset", "desert", "aurora", "forest", "city", "night", "minimal", "snow"}
-
-func (s *Server) image(w http.ResponseWriter, r *http.Request) error {
-	id, err := number(r, "id")
-	if err != nil {
-		return err
-	}
-	size, ok := strings.CutSuffix(r.PathValue("size"), ".jpg")
-	if _, known := shop.Sizes[size]; !ok || !known {
-		return shop.ErrNotFound
-	}
-	b, err := s.Shop.Image(r.Context(), id, size)
-	if err != nil {
-		return err
-	}
-	w.Header().Set("Content-Type", "image/jpeg")
-	w.Header().Set("Cache-Control", "public, max-age=86400, immutable")
-	_, err = w.Write(b)
-	return err
-}
 
 func (s *Server) buy(w http.ResponseWriter, r *http.Request) error {
 	who, err := s.signedIn(r)

@@ -51,9 +51,10 @@ func parse() (map[string]*template.Template, error) {
 const pictures = 1
 
 var functions = template.FuncMap{
-	"image": func(id int64, size string) string { return fmt.Sprintf("/img/%d/%s.jpg?v=%d", id, size, pictures) },
-	"price": func(cents int64) string { return fmt.Sprintf("%d.%02d", cents/100, cents%100) },
-	"ratio": func(w, h int) string { return fmt.Sprintf("%.3f", float64(w)/float64(max(h, 1))) },
+	"image":  func(id int64, size string) string { return fmt.Sprintf("/img/%d/%s.jpg?v=%d", id, size, pictures) },
+	"static": func(name string) string { return "/static/" + name + "?v=" + staticVersion() },
+	"price":  func(cents int64) string { return fmt.Sprintf("%d.%02d", cents/100, cents%100) },
+	"ratio":  func(w, h int) string { return fmt.Sprintf("%.3f", float64(w)/float64(max(h, 1))) },
 	"initial": func(name string) string {
 		for _, r := range name {
 			return strings.ToUpper(string(r))

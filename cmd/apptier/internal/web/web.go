@@ -47,8 +47,11 @@ type Server struct {
 	Metrics  *metrics.Metrics
 	Faults   bool // /internal/fault is open
 
+	PurgeToken []byte // if empty, all purges are refused
+
 	templates map[string]*template.Template
 	requests  atomic.Int64
+	images    atomic.Int64
 	failed    atomic.Int64 // answered 5xx
 	draining  atomic.Bool
 }
@@ -57,6 +60,7 @@ type Server struct {
 type Figures struct {
 	Name             string
 	Requests, Failed int64
+	Images           int64 // included in Requests
 	Cache            client.Stats
 	Database         database.Figures
 	Shop             shop.Figures
@@ -78,6 +82,7 @@ func (s *Server) Handler() (http.Handler, error) {
 	for _, r := range []route{
 		{"GET /{$}", s.home}, {"GET /photo/{id}", s.photo}, {"GET /u/{handle}", s.profile}, {"GET /search", s.search},
 		{"GET /img/{id}/{size}", s.image}, {"GET /api/photo/{id}", s.photoJSON},
+		{"PURGE /img/{id}/{size}", s.purge}, {"PURGE /static/{file}", s.purge},
 		{"GET /login", s.loginPage}, {"POST /login", s.login}, {"POST /logout", s.logout}, {"POST /logout-everywhere", s.logoutEverywhere},
 		{"GET /settings", s.settingsPage}, {"POST /settings", s.settings},
 		{"GET /upload", s.uploadPage}, {"POST /upload", s.upload}, {"GET /upload/{id}", s.progress},
@@ -203,7 +208,7 @@ func (s *Server) figures(w http.ResponseWriter, _ *http.Request) {
 	if s.Client != nil {
 		cache = s.Client.Stats()
 	}
-	json.NewEncoder(w).Encode(Figures{s.Name, s.requests.Load(), s.failed.Load(), cache, s.DB.Figures(), s.Shop.Figures()}) //nolint:errcheck // its reader is gone
+	json.NewEncoder(w).Encode(Figures{s.Name, s.requests.Load(), s.failed.Load(), s.images.Load(), cache, s.DB.Figures(), s.Shop.Figures()}) //nolint:errcheck // its reader is gone
 }
 
 // fault arms what is to go wrong next.
@@ -213,14 +218,6 @@ func (s *Server) fault(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	s.Shop.CrashAfterCommit()
-}
-
-// cacheable has browsers keep what is part of the program.
-func cacheable(next http.Handler) http.Handler {
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		w.Header().Set("Cache-Control", "public, max-age=300")
-		next.ServeHTTP(w, r)
-	})
 }
 
 func number(r *http.Request, name string) (int64, error) {
