@@ -155,6 +155,6 @@ func (c *capacityReport) markdown() string {
 		t.set(r.Label, "Keys relative to Redis", fmt.Sprintf("%.2f×", float64(r.Keys)/float64(c.Results[0].Keys)))
 		t.set(r.Label, "Hit ratio, %", fmt.Sprintf("%.1f", r.HitPercent))
 	}
-	return t.markdown() + fmt.Sprintf("\nEach deployment had a budget of %d MiB. The workload had %s keys, and the corpus had %s.\n",
+	return t.markdown() + fmt.Sprintf("\nEach deployment had %d MiB of RAM in total. The workload used %s keys. Their values were taken from %s.\n",
 		c.RAMMiB, number(float64(c.Keys)), c.Corpus)
 }

@@ -22,6 +22,13 @@ func (r *report) markdown() string {
 	return b.String() + pageCommands + "\n" + traceCredits
 }
 
+// conditionSentences turns the clauses that bench.conditions records in benchmarks.json into sentences.
+var conditionSentences = strings.NewReplacer(
+	", with runs calibrated to ", ". Each run aimed to use ",
+	" ms of CPU time", " ms of server CPU time",
+	", in quick mode, which may use fewer requests and keys", ". The benchmark ran in [quick mode](#method)",
+)
+
 // provenance states when, against which baselines and on which machine a chapter was measured.
 func (r *report) provenance(chapter string) string {
 	_, conditions, _ := strings.Cut(r.Took[chapter], " ")
@@ -32,8 +39,8 @@ func (r *report) provenance(chapter string) string {
 	if chapter == "trace" {
 		conditions += ", memcached " + m.Mem
 	}
-	return fmt.Sprintf("*Measured %s. Machine: %s, %d cores, %d GB, %s, %s.%s*",
-		cmp.Or(conditions, "in an incomplete run"), m.CPU, m.Cores, m.MemoryGB, m.Kernel, m.Go, sentence(note))
+	return fmt.Sprintf("*Measured %s. Machine: %s, %d cores, %d GB of RAM, %s, %s.%s*",
+		cmp.Or(conditionSentences.Replace(conditions), "in an incomplete run"), m.CPU, m.Cores, m.MemoryGB, m.Kernel, m.Go, sentence(note))
 }
 
 func (r *report) machineOf(chapter string) machine { return cmp.Or(r.Machines[chapter], r.Machine) }

@@ -17,9 +17,11 @@ const pageIntro = `# Benchmarks
 
 Clients and servers run on the same machine and connect over loopback. Each round runs a workload once on ` + "`cached`" + ` and once on each baseline server, and the order changes from round to round. Every section states its date, its baselines and its machine.
 
-The baselines are current releases of Redis and Valkey. Throughput benchmarks also run both with two I/O threads. Each cell is compared with the baseline that did best in that cell, and benchmarks.json names that baseline. The descriptions use "Redis" for any of these servers.
+The baselines are current releases of Redis and Valkey. Some sections also run Redis and Valkey with two I/O threads. When a section has several baselines, each result is compared with the best baseline result for the same workload and metric. benchmarks.json records which server that was. The text on this page says "Redis" for any baseline server, including Valkey.
 
-In sections with calibrated runs, a single-threaded client uses 50 connections. It increases the number of requests until a run takes at least half of the stated server CPU time. Shorter runs serve as warm-up. An error reply fails the workload.
+Some sections state how much server CPU time each run aims to use, such as 250 ms. In those sections, the client is single-threaded and uses 50 connections. It repeats a workload with more and more requests until one run uses at least half of that CPU time. Only that last run is reported, and the earlier runs serve as warm-up. If a server returns an error, the workload is reported as failed.
+
+In *quick mode*, a benchmark may use fewer requests and keys to save time. Each section says if it ran in this mode.
 
 In a cell such as "50,000 (1.20×)", the first number is the median result for ` + "`cached`" + `. The number in parentheses is the result for ` + "`cached`" + ` divided by the result for the baseline server. This ratio is computed for each round, and the tables show the median.
 Differences in throughput of less than 15 % are within the measurement noise. A cell such as "120 vs 180" means 120 for ` + "`cached`" + ` and 180 for the baseline.
@@ -45,25 +47,28 @@ const traceCredits = "The oltp and p3 traces are from N. Megiddo and D. S. Modha
 var sections = map[string]section{
 	oneAddressChapter: {
 		title: "Three nodes through one address",
-		method: "All clients connect to the client port of one node of a default three-node cluster, and no key has a hash tag. The baseline is a primary with two asynchronous replicas. " +
-			"Before each run, the benchmark sends requests until that node leads all partitions. A row is marked if this did not happen in time. CPU time includes all three servers.\n\n" +
-			"The string commands choose from 100,000 keys, and the scripts SET each of their keys. DEL and RPOPLPUSH always find data to remove. " +
-			"For BullMQ, one Node.js process adds and completes 20 jobs at a time, and one job counts as one operation.",
-		notes: "A write costs more than in Redis, because `cached` waits for a majority of the replicas. A request that writes to several partitions also needs log entries in each of them. " +
-			"Requests cost more than shown here until the leaders have moved. The Node.js process shares the cores with the servers, which limits BullMQ's rate.",
+		method: "The cluster has three nodes with default settings, and all clients connect to the same node. The keys have no hash tags. The baseline is a primary with two asynchronous replicas. " +
+			"The cluster gradually makes the node that receives the requests the leader of every partition. Before each run, the benchmark sends warm-up requests until the leaders have moved there. If the warm-up times out, the row is marked *leaders had not converged*. CPU time includes all three servers.\n\n" +
+			"GET, SET, MGET and MSET choose from 100,000 keys. The one-key and two-key scripts run SET on each key that is passed to them. The keys for DEL and RPOPLPUSH are filled in advance, so these commands always have data to remove. " +
+			"The BullMQ workload runs that job queue in one Node.js process, which adds and completes 20 jobs at a time. Each job counts as one operation.",
+		notes: "A write costs more than in Redis, because `cached` waits for a majority of the replicas. A request that writes to several partitions costs more still, because each partition has its own Raft log to update. " +
+			"When clients first connect, their node has to forward requests until it becomes the leader, so performance is lower than shown here. BullMQ's throughput is limited because Node.js competes with the servers for CPU time.",
 	},
 	spreadChapter: {
 		title: "Several addresses and six nodes",
-		method: "These workloads and baselines are the same as in the previous section. The clients are not cluster-aware. They are spread evenly over all nodes of a three-node or six-node cluster, or all use one of six nodes. " +
-			"In the last case, the benchmark waits until that node leads every partition of which it has a replica.",
-		notes: "In these layouts, many requests arrive at a node that does not lead their partition, so the node must forward them. All nodes share the same cores, so the rates do not show how a cluster scales over several machines.",
+		method: "This section repeats some workloads of the previous section, again with a primary and two replicas as the baseline. The clients are not cluster-aware. There are three layouts:\n\n" +
+			"- *Three addresses*: the clients are spread evenly over the nodes of a three-node cluster.\n" +
+			"- *Six nodes, six addresses*: the clients are spread evenly over the nodes of a six-node cluster.\n" +
+			"- *Six nodes, one address*: all clients connect to the same node of a six-node cluster. Measurement starts once that node is the leader of every partition that it stores.",
+		notes: "In these layouts, many requests arrive at a node that is not the leader of the key's partition, so the node must forward them. All nodes share the same cores, so the rates do not show how a cluster scales over several machines.",
 	},
 	commandsChapter: {
 		title: "All data commands",
-		method: "Each command runs on a standalone node, at a typical size and at ten times that size. The table shows server CPU time, so a lower ratio is better. " +
-			"Cheap commands are pipelined, so that system calls do not hide their cost. Commands that remove data get fresh keys before each run, outside the measurement. " +
-			"A collection shrinks or grows by at most half when single elements are removed or added. The two operands of a set operation overlap by half.",
-		notes: "These runs are short, so a single ratio is noisy, and background work after a run is not counted. Repeat a row with longer runs before you rely on it.",
+		method: "Each command runs on a standalone node. It is measured once with a value or collection of typical size, and once with ten times as much data. The table shows server CPU time, so a lower ratio is better. " +
+			"Cheap commands are pipelined, because system calls would otherwise dominate the result.\n\n" +
+			"For commands that remove data, the keys are recreated before each run, and this setup is not measured. " +
+			"For commands that add or remove one element, a collection stays within 50 % of its initial size during a run. For commands on two sets, such as SINTER, the sets have half of their members in common.",
+		notes: "These runs are short, so individual ratios are noisy. The results exclude any background work that a server does after a run ends. Before you rely on one result, [measure it again](#running-the-benchmarks) with a longer `-run` time.",
 	},
 	"steady": {
 		title: "Hit ratio of a full cache",
@@ -71,32 +76,34 @@ var sections = map[string]section{
 			"The cluster has 16 partitions with three replicas each. The client is not cluster-aware, and sends each batch of requests to the next node in turn. " +
 			"The cache is warmed up until the total data written is at least ten times `maxmemory`.\n\n" +
 			"In the synthetic workload named zipf, key popularity follows a Zipf distribution with exponent 0.9. Its value sizes range from 50 B to 64 KiB, with a log-uniform distribution. " +
-			"The other workloads replay recorded request traces in a loop. The traces' value sizes are scaled, and no value exceeds 64 KiB. Each workload uses about ten times as much data as fits in `maxmemory`.",
+			"The other workloads replay recorded request traces in a loop. Each workload uses about ten times as much data as fits in `maxmemory`. The value sizes in the traces are scaled to reach that total, with a limit of 64 KiB per value.",
 		notes: "This benchmark sends requests as fast as possible. A high request rate puts Redis at a disadvantage, because its eviction policies measure time coarsely. Redis's LRU clock has a resolution of one second, and its LFU counters decay once per minute. " +
 			"For hit ratios at a fixed request rate, see the next section.",
 	},
 	"failover": {
 		title: "Hit ratio during a failover",
-		method: "A cache-aside client replays a workload at a fixed rate. All deployments receive the same requests at the same rate. The first third of the run is warm-up. " +
+		method: "The client sends GETs at a fixed rate, and a SET after each miss. All deployments receive the same requests at the same rate. The first third of the run is warm-up. " +
 			"Halfway through, one cluster node is killed with SIGKILL while writes are in flight. The killed node is later restarted with no data. The shaded area in the chart shows when the node is down. " +
 			"The client sends no requests to the restarted node until that node leads a partition again. The client never retries a request.",
 	},
 	capacityChapter: {
 		title: "Capacity at equal total RAM",
-		method: "Each deployment gets the same RAM budget for all of its processes together. During the warm-up, the benchmark adjusts `maxmemory` until the sum of their RSS matches that budget. " +
-			"Redis uses `allkeys-lfu`, and gets no memory reserve for forking. The clusters use the default eviction policy, and *compression* means `value-compression yes`.\n\n" +
-			"A cache-aside client reads keys with 20-byte names, whose popularity follows a Zipf distribution with exponent 0.9. The values add up to ten times the budget. " +
-			"Half of the keys hold JSON without indentation: records of Debian's package index with all of their fields, and package.json files. The other half hold 4 KiB fragments of HTML documentation, at most eight from each page. " +
-			"Several keys can have the same value, but no server deduplicates values, and the corpus is hundreds of times larger than a compression dictionary.\n\n" +
-			"The warm-up lasts at least until the cache has evicted a quarter as many keys as it holds. The client pauses whenever background compression falls behind. " +
-			"The table shows the highest sampled RSS and the mean number of distinct keys during the measurement.",
-		notes: "The gain from compression depends on the data, and is smaller if writes arrive faster than a node compresses them. " +
-			"A small budget favors Redis, because the fixed overhead of three nodes takes a large part of it. The warm-up is short, so the hit ratios mainly reflect capacity rather than the eviction policies. " +
-			"The deployments differ in what a failure costs; see [Sizing](sizing.md#2-choose-the-number-of-replicas).",
+		method: "This benchmark measures how many keys each deployment can hold in the same total amount of RAM, called the *budget*. During the warm-up, it adjusts `maxmemory` until the combined RSS of the deployment's servers equals the budget. " +
+			"Redis uses `allkeys-lfu`. None of its budget is set aside for a forked child process. The `cached` clusters use the default eviction policy. Rows marked *compression* use `value-compression yes`.\n\n" +
+			"The client sends GETs, and a SET after each miss. Key names are 20 bytes long, and key popularity follows a Zipf distribution with exponent 0.9. The total size of all values is ten times the RAM budget. The values come from a corpus of real documents:\n\n" +
+			"- Half of the keys hold compact JSON. Each value is either a complete record from Debian's package index or a package.json file.\n" +
+			"- The other half hold 4 KiB fragments of HTML documentation. At most eight fragments come from the same page.\n\n" +
+			"There are more keys than documents, so several keys can have the same value. Every server stores such duplicates separately. A [compression dictionary](compression.md#dictionaries) is too small to benefit much from the duplicates, because it holds less than 1 % of the corpus.\n\n" +
+			"The warm-up fills the cache, and then continues until at least one key has been evicted for every four keys in the cache. The client pauses whenever background compression falls behind. " +
+			"In the table, *Total RSS* is the peak after the warm-up. *Keys held* is the average number of keys in the cache, not counting their replicas.",
+		notes: "The gain from compression depends on the data. By size, the values in this benchmark are largely HTML, which compresses better than the JSON measured in [Value compression](compression.md). " +
+			"The gain is also smaller if writes arrive faster than a node can compress them.\n\n" +
+			"A small RAM budget favors Redis, because the fixed overhead of three `cached` nodes then leaves much less room for data. The warm-up is short, so the hit ratios mainly reflect capacity rather than the eviction policies. " +
+			"Fewer replicas leave room for more keys, but make data loss more likely when nodes fail. To choose a number, see [Sizing](sizing.md#2-choose-the-number-of-replicas).",
 	},
 	"throughput": {
 		title:  "Single-node throughput",
-		method: "The client reads and writes random keys out of 100,000 existing keys. Eviction is enabled on all servers, but memory use stays below `maxmemory`.",
+		method: "Each server holds 100,000 keys, and each request reads or writes one of them at random. Eviction is enabled on all servers, but memory use stays below `maxmemory`.",
 		notes: "Without pipelining, all servers spend most of their time in system calls: one `recv` and one `send` per request. The client can be the bottleneck, so CPU time per request is a better guide than throughput.\n\n" +
 			"`io-coalescing yes` makes the server wait briefly, so that it can handle more requests at once. At a fixed request rate, coalescing adds about 60 µs to the median latency. Because it adds latency, `io-coalescing` is off by default.",
 		chart: true,
@@ -126,22 +133,24 @@ var sections = map[string]section{
 	smallChapter: {
 		title: "Memory for small values",
 		method: "The client creates each key with one command on a standalone server, in pipelines of 1,000. Key names have 20 bytes. Counters and set members are random integers below one million. Hash fields have 6-byte names and values of 8 to 16 bytes.\n\n" +
-			"RSS is measured with no keys, with 250,000 keys and with 500,000 keys. The *cost per key* is the slope of anonymous memory between the last two measurements, and the *fixed overhead* is the rest of the process's RSS at 500,000 keys. " +
-			"The *growth from empty* is the increase between the first and the last measurement, divided by 500,000.",
-		notes: "With these key names, a counter takes more memory in `cached` than in Redis. In `cached`, the entry takes 40 bytes, the index about 6, the handle table 4 and the eviction policy 7.\n\n" +
-			"Each measurement is taken two seconds after the last write. By then, `cached` has released the garbage and the pages of the executable that the load left in memory. While the writes continue, its RSS is about 5 MiB higher.\n\n" +
+			"RSS is measured with no keys, with 250,000 keys and with 500,000 keys. The table shows three results:\n\n" +
+			"- *Cost per key* is the memory added by the second 250,000 keys, divided by 250,000. It excludes memory that is mapped from files, such as the executable.\n" +
+			"- *Fixed overhead* is the memory that does not depend on the number of keys. It is calculated as `final RSS - 500,000 × cost per key`.\n" +
+			"- *Growth from empty* is the RSS added by all 500,000 keys, divided by 500,000.",
+		notes: "With 20-byte key names, a counter takes more memory in `cached` than in Redis. `cached` uses 40 bytes to store the key and its value, about 10 bytes for lookup tables, and 7 bytes for eviction metadata.\n\n" +
+			"Each measurement is taken two seconds after the last write. By then, `cached` has returned temporary memory to the operating system. During the writes, its RSS is about 5 MiB higher.\n\n" +
 			"All servers round their allocations up, so other key and value lengths can shift the comparison by several bytes per key in either direction. " +
 			"The hash tables of Redis and Valkey grow in steps, so their cost per key also depends on the number of keys. Redis's result for counters has varied by about 4 bytes per key between runs.",
 	},
 	"drift": {
 		title:  "Memory when value sizes change",
 		method: "With `maxmemory 200mb`, two million keys are written with 64-byte values. The keys are then overwritten twice: first with 200-byte values, then with 90-byte values. RSS is sampled every 50 ms.",
-		notes:  "Compare the number of keys together with the RSS. A server that exceeds `maxmemory` by more can hold more keys.",
+		notes:  "When you compare the numbers of keys, also look at the RSS. A server may hold more keys only because its RSS is further above `maxmemory`.",
 	},
 	"stalls": {
 		title: "Latency during background work",
 		method: "One client measures latency by sending a GET every millisecond, while another client triggers the background work. Latency is counted from the time when a request was due to be sent, so it includes any delay in sending. " +
-			"The last column shows how much CPU time the slowest iteration of the server's event loop took, as reported by INFO.",
+			"The last column shows the CPU time of the longest event loop iteration in `cached`, as reported by INFO.",
 		notes: "On a machine with few cores, the highest percentiles include delays from the kernel's scheduler.",
 	},
 	"large": {
@@ -155,30 +164,30 @@ var sections = map[string]section{
 	},
 	"trace": {
 		title: "Hit ratio over the wire",
-		method: "Each request trace is replayed once, over a single connection. The node starts empty and has a small memory limit. When a GET misses, the client stores the key with a SET, which it pipelines with the next GET. " +
+		method: "Each request trace is replayed once, over a single connection. The node starts empty and has a small memory limit. When a GET misses, the client stores the key with a SET. That SET is sent together with the next GET. " +
 			"Redis uses `allkeys-lru` or `allkeys-lfu`, whichever has the higher hit ratio.",
 		notes: "memcached has a higher hit ratio on some traces. On those traces, however, memcached uses about twice as much memory (RSS) as `cached`, although both servers have the same memory limit.",
 	},
 	"cluster": {
 		title: "Three nodes",
 		method: "A default three-node cluster is compared with a Redis primary that has two replicas. " +
-			"The benchmark client is single-threaded and spreads its requests over 100,000 keys. Like a cluster client, it sends each request directly to the leader of the key's partition.\n\nIn some rows, the Redis client follows each SET with `WAIT 1`, which waits for one replica. The two commands count as one operation. In rows marked *then WAIT 1*, the client sends WAIT after it receives the reply to SET. In rows marked *pipelined WAIT 1*, the client sends SET and WAIT together. Workloads with pipelining are run three times as often as the others, because their p99 latency varies more.\n\nThe baseline named *minimal relay* is a stub server that shows the highest replication throughput possible on this machine. The stub stores nothing: it forwards each request to two followers, and replies as soon as one of them acknowledges it.",
+			"The benchmark client is single-threaded and spreads its requests over 100,000 keys. Like a cluster client, it sends each request directly to the leader of the key's partition.\n\nIn some rows, the Redis client follows each SET with `WAIT 1`, which waits for one replica. The two commands count as one operation. In rows marked *then WAIT 1*, the client sends WAIT after it receives the reply to SET. In rows marked *pipelined WAIT 1*, the client sends SET and WAIT together. Workloads with pipelining run for three times as many rounds as the others, because their p99 latency varies more.\n\nThe baseline named *minimal relay* is a stub server that shows the highest replication throughput possible on this machine. The stub stores nothing: it forwards each request to two followers, and replies as soon as one of them acknowledges it.",
 		notes: "A replicated write costs more in `cached` than in Redis. `cached` waits for a majority of the replicas before it replies, whereas Redis replicates asynchronously. " +
 			"With 50 connections, the nodes spend about 50 % of their CPU time in the kernel. Applying the writes on all three replicas takes about 17 % of the CPU time. Raft's main loop takes about 5 % of the CPU time.\n\n" +
 			"The p99 latency of GET is high in this test, because three busy nodes and the client share two cores. " +
-			"With one partition, only one node serves reads. A single-partition cluster has a lower p99 read latency, but also a lower throughput for pipelined reads. A single-partition cluster also needs fewer log entries and messages for writes.",
+			"In a cluster with a single partition, only one node serves reads. This improves the p99 latency of unpipelined reads, but reduces the throughput of pipelined reads. A single-partition cluster also needs fewer log entries and messages for writes.",
 		omit: `16,384|one conn;.*(relay|pipelined)|^SET.*pipeline 16.*(WAIT|cached)`,
 	},
 	"distance": {
 		title:  "Three nodes with network delay",
 		method: "Each server runs in its own network namespace. A benchmark thread delays every packet between servers, in both directions. Client traffic is not delayed. The thread that delays the packets shares CPU cores with the servers, but its CPU time is not included in the results. In this table, the Redis baseline uses WAIT to wait for replication. Without WAIT, Redis is faster because it replicates asynchronously.",
-		notes: "Without pipelining, the writes are spread too thinly over the 16 partitions to form batches. Each write then needs its own Raft log entry, so the CPU becomes the bottleneck. Delaying writes to form larger batches does not improve throughput. " +
+		notes: "Without pipelining, each of the 16 partitions receives too few concurrent writes to replicate them in batches. Each write then needs its own Raft log entry, so the CPU becomes the bottleneck. Delaying writes to form larger batches does not improve throughput. " +
 			"A script costs more than a plain SET, because the leader must run the script before it can replicate the script's writes. Writes to a full cache cost more because evictions must also be replicated. The RPUSH and BLPOP workload replicates two writes per operation.",
 		omit: `; redis$|relay|0\.2 ms|^SET 100 B, (50 conns|one conn), 1 ms.*pipelined|(one conn|pipeline 16), 5 ms`,
 	},
 	"transactions": {
 		title: "Transactions across partitions",
-		method: "Each request writes two keys in a three-node cluster whose leaders stay evenly spread. In the baseline, both keys are in one partition because they have the same `{tag}`. " +
+		method: "Each request writes two keys in a three-node cluster. The keys are in different partitions, and the partition leaders are spread evenly over the nodes. The baseline is also `cached`, but both keys are in one partition because they have the same `{tag}`. " +
 			"When network delay is simulated, the two partitions have their leaders on different nodes. In that test, the client connects directly to the node that coordinates the transaction.",
 		notes: "An EXEC across two partitions needs three Raft log entries and three round trips. An EXEC within one partition needs only one log entry and one round trip. " +
 			"Scripts are slower than transactions, because they can need further round trips to the other partition's leader. For partitions with the same leader, see [Three nodes through one address](#three-nodes-through-one-address).",
@@ -186,8 +195,8 @@ var sections = map[string]section{
 	"ordering": {
 		title: "Cost of strict order",
 		method: "A three-node cluster with [`strict-order yes`](consistency.md#strict-order) is compared with a default cluster. " +
-			"The connections are spread over the nodes' client ports, and each connection uses keys in all 16 partitions. A SET and the SADD that follows it count as one operation.",
-		notes: "With `strict-order yes`, pipelining gives almost no speedup if the commands use many partitions. The setting has less effect on a pipeline that alternates SET and SADD, because each SADD waits for the preceding SET even with `strict-order no`.",
+			"The connections are spread over the nodes' client ports, and each connection uses keys in all 16 partitions. In the workload that alternates SET and SADD, each pair of commands counts as one operation.",
+		notes: "With `strict-order yes`, pipelining gives almost no speedup if the commands use many partitions. The setting has less effect on a pipeline that alternates SET and SADD. Even with `strict-order no`, each SADD in such a pipeline waits for the preceding SET.",
 	},
 	"durable": {
 		title:  "Durable writes",
@@ -201,11 +210,11 @@ var sections = map[string]section{
 	},
 	"join": {
 		title: "Adding a node",
-		method: "A fourth node joins three nodes that hold 1 GiB of 1 KiB values (256 MiB in quick mode). Meanwhile, 50 connections send 100-byte GETs and SETs at a fixed rate. The request rate is 30 % of the cluster's maximum throughput. " +
+		method: "A fourth node joins a three-node cluster that holds 1 GiB of data (256 MiB in quick mode). Each value is 1 KiB long. Meanwhile, 50 connections send 100-byte GETs and SETs at a fixed rate. The request rate is 30 % of the cluster's maximum throughput. " +
 			"Latency is measured from the time at which each request was scheduled to be sent. Afterwards, the benchmark verifies all acknowledged writes and compares the replicas. " +
 			"For comparison, the benchmark adds a third replica to a Redis primary under the same load. Redis is configured for diskless sync, with no sync delay and no compression.",
-		notes: "Copying data to a new node raises client latency more in `cached` than in Redis. Redis sends its snapshot from a forked process and replicates writes asynchronously. " +
-			"`fill-rate` throttles the data transfer, so that the nodes have CPU time left for clients. In the test with `fill-rate 0`, the joining node spent half of its time allocating memory in the kernel. This benchmark ran on a virtual machine.",
+		notes: "Copying data to a new node raises client latency more in `cached` than in Redis. Redis is affected less because it sends its snapshot from a forked process and replicates writes asynchronously. " +
+			"`fill-rate` throttles the data transfer, so that the nodes have CPU time left for clients. `fill-rate 0` removes this limit. Without the limit, the joining node spent half of its time waiting for the virtual machine's kernel to allocate memory.",
 		omit: `relative to|0.: (time to first|client p99 before)`,
 	},
 	"mirrors": {
