@@ -49,15 +49,27 @@ type change struct {
 const (
 	mostQueued = 8192
 	mostBytes  = 1 << 20
+
+	// The queues of one mirror may take 1/queueShare of maxmemory. A change takes changeBytes beside its key.
+	queueShare  = 32
+	changeBytes = 96
 )
 
+// queueLimit returns how much memory the queue of one partition may take.
+func (m *Mirror) queueLimit() int {
+	if memory := m.o.Keyspace.MaxMemory(); memory > 0 {
+		return int(min(mostBytes, memory/queueShare/int64(len(m.parts))))
+	}
+	return mostBytes
+}
+
 // add queues a change. It is called while the key's stripe is locked, so mu is a leaf.
-func (pt *partition) add(c change) {
+func (pt *partition) add(c change, limit int) {
 	pt.mu.Lock()
 	defer pt.mu.Unlock()
 	switch {
 	case !pt.listening || pt.full:
-	case len(pt.queue) == mostQueued || pt.bytes >= mostBytes:
+	case len(pt.queue) == mostQueued || pt.bytes+changeBytes*len(pt.queue) > limit:
 		pt.full, pt.queue, pt.bytes = true, nil, 0
 	default:
 		pt.queue = append(pt.queue, c)

@@ -83,7 +83,7 @@ func (m marker) markCommand(cmd *command.Command, args [][]byte) {
 	case cmd.Is(command.Empties):
 		m.markEmptied(cmd)
 	case cmd.Is(command.DropsTags):
-		m.markTags(m.db, args[1:], m.now, m.held)
+		m.markTags(args[1:])
 	case !m.listed:
 		fill := cmd.IsFill(args)
 		cmd.EachChanged(args, func(key []byte) {
@@ -140,7 +140,7 @@ func (m marker) markEmptied(cmd *command.Command) {
 func (m marker) countDeleted(key []byte) {
 	m.lock(key)
 	defer m.unlock()
-	if _, found := m.db.Peek(key); !found && !m.addTombstone(m.now) {
+	if _, found := m.db.Peek(key); !found && !m.addTombstone(key) {
 		m.db.DropMark(key)
 	}
 }
@@ -157,7 +157,7 @@ func (m marker) keepMark(ch command.Change, mark store.Mark) {
 			m.shortLived.note(mark.Order, until)
 		}
 		m.db.SetMark(ch.Key, mark, until)
-	case m.addTombstone(m.now):
+	case m.addTombstone(ch.Key):
 		mark.Outlives = true
 		m.db.SetMark(ch.Key, mark, m.now+deletedFor)
 	default:
@@ -182,7 +182,7 @@ func (m marker) markExpiry(ch command.Change, order uint64, expireAt int64) int6
 	switch {
 	case !there && (ch.Created || !m.listed), until <= expireAt:
 		return expireAt
-	case was.Outlives || m.addTombstone(m.now):
+	case was.Outlives || m.addTombstone(ch.Key):
 		return until
 	}
 	m.lost.Store(order)

@@ -57,30 +57,26 @@ type markState struct {
 }
 
 // markTags marks those tags that this partition is to tell of: every partition hears of all.
-func (pt *partition) markTags(db *store.DB, tags [][]byte, now int64, held bool) {
-	if pt.mirrors.Load() == nil {
+func (m marker) markTags(tags [][]byte) {
+	if m.mirrors.Load() == nil {
 		return
 	}
-	defer db.Select(db.Index())
-	db.Select(db.Databases())
+	defer m.db.Select(m.db.Index())
+	m.db.Select(m.db.Databases())
 	for _, tag := range tags {
-		if pt.log.partOf(tag) != pt.p {
+		if m.log.partOf(tag) != m.p {
 			continue
 		}
-		if !held {
-			db.LockKey(tag)
-		}
-		was, _ := db.Mark(tag)
-		m := pt.nextMark(was, now)
-		if pt.addTombstone(now) {
-			db.SetMark(tag, m, now+deletedFor)
+		m.lock(tag)
+		was, _ := m.db.Mark(tag)
+		mark := m.nextMark(was, m.now)
+		if m.addTombstone(tag) {
+			m.db.SetMark(tag, mark, m.now+deletedFor)
 		} else {
-			pt.lost.Store(m.Order)
+			m.lost.Store(mark.Order)
 		}
-		pt.announce(db, tag, m)
-		if !held {
-			db.Unlock()
-		}
+		m.announce(m.db, tag, mark)
+		m.unlock()
 	}
 }
 

@@ -18,6 +18,7 @@ const (
 	// With maxmemory set, tombstones of tombstoneBytes may use one tombstoneShare-th of it.
 	tombstoneBytes = 128
 	tombstoneShare = 10
+	markOverhead   = 70 // bytes of a mark beside its key
 )
 
 // deletedMarks counts the marks that deleted keys have left, by the minute: never too few.
@@ -27,8 +28,8 @@ type deletedMarks struct {
 	present uint32 // their sum
 }
 
-// add counts one more, unless the count has reached limit.
-func (d *deletedMarks) add(now int64, limit uint32) bool {
+// add counts n more, unless the count would exceed limit.
+func (d *deletedMarks) add(now int64, n, limit uint32) bool {
 	minute := now / 60000
 	for d.minute < minute {
 		if minute-d.minute > int64(len(d.byAge)) {
@@ -39,17 +40,22 @@ func (d *deletedMarks) add(now int64, limit uint32) bool {
 		d.present -= *oldest
 		*oldest = 0
 	}
-	if d.present >= limit {
+	if d.present+n > limit {
 		return false
 	}
-	d.byAge[minute%int64(len(d.byAge))]++
-	d.present++
+	d.byAge[minute%int64(len(d.byAge))] += n
+	d.present += n
 	return true
 }
 
 // addTombstone counts a new tombstone, and reports whether the partition may keep it.
-func (pt *partition) addTombstone(now int64) bool {
-	return pt.deletes.add(now, mostDeleted-pt.fewerTombstones.Load())
+// A long key counts as several tombstones, except in entries that an earlier release may apply.
+func (m marker) addTombstone(key []byte) bool {
+	n := uint32(1)
+	if m.listed {
+		n += uint32((markOverhead + len(key) - 1) / tombstoneBytes)
+	}
+	return m.deletes.add(m.now, n, mostDeleted-m.fewerTombstones.Load())
 }
 
 // tellTombstoneLimit logs the limit that follows from the leader's maxmemory, because all replicas

@@ -196,7 +196,7 @@ func TestMirrorOfASourceWithFullMemory(t *testing.T) {
 	l.way.lead("")
 	l.home.Each(t, 100_000, "DEL k:%d:"+strings.Repeat("x", 300)) // more tombstones than fit in maxmemory
 	harness.Expect(t, l.home, "SET k:0 x", "OK")
-	if got := l.home.Do(t, "DBSIZE"); len(got) < len("(integer) 100") {
+	if got := l.home.Do(t, "DBSIZE"); len(got) < len("(integer) 1000") {
 		t.Errorf("tombstones have displaced the keys: DBSIZE is %s", got)
 	}
 }
