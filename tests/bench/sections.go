@@ -117,7 +117,7 @@ var sections = map[string]section{
 	"scripts": {
 		title:  "Scripts",
 		method: "The client calls each script with EVALSHA on a standalone node.",
-		notes:  "CPU-bound scripts run more slowly in `cached` than in Redis. However, `cached` runs scripts in parallel if they use different keys. Long scripts on separate keys can therefore reach a higher total throughput than in Redis.",
+		notes:  "CPU-bound scripts run more slowly in `cached` than in Redis. However, `cached` runs scripts in parallel if they use different keys. With spare cores, this offsets the higher CPU time.",
 	},
 	"idle": {
 		title:  "Idle connections",
@@ -156,7 +156,7 @@ var sections = map[string]section{
 	"large": {
 		title:  "Large values",
 		method: "One client measures latency by sending a GET every millisecond (the probe), while another client runs one command with a large value.",
-		notes:  "A large SET causes little delay, because `cached` stores the received string without copying it. A large HSET delays other clients, because `cached` holds a lock while it copies the value into the hash.",
+		notes:  "A large SET causes little delay, because `cached` stores the received string without copying it. A large HSET delays other clients more than a large SET, because `cached` holds a lock while it copies the value into the hash.",
 	},
 	"sdk": {
 		title:  "Go client",
