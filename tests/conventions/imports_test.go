@@ -105,7 +105,7 @@ client/clientotel: client
 client/clientprom: client
 cmd/internal/logqueue:
 cmd/internal/node: cmd/internal/logqueue server server/config +server
-cmd/apptier/internal: client client/clientprom cluster/secret
+cmd/apptier/internal: client client/clientprom cluster/ring cluster/secret
 cmd/apptier: cmd/internal/logqueue cmd/apptier/internal client client/clientprom cmd/internal/node
 cmd/internal/load: internal/respconn protocol server/rdb server/value
 cmd/internal/progress:

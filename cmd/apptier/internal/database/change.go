@@ -17,13 +17,14 @@ type Stain struct {
 	Key   string
 	Tags  []string
 
+	shard   int   // whose outbox holds the row
 	created int64 // identifies the row together with ID, because SQLite reuses the IDs of deleted rows
 }
 
 // write puts the stain into the outbox of each region. In its own one the writer sees to
 // it first; in the others it looks old, so that they see to it at once.
 func (d *DB) write(ctx context.Context, tx *sql.Tx, s *Stain) error {
-	s.created = time.Now().UnixMilli()
+	s.shard, s.created = d.shard, time.Now().UnixMilli()
 	rows, err := tx.QueryContext(ctx, `INSERT INTO outbox (cache, key, tags, created, region)
 		SELECT ?, ?, ?, CAST(? AS BIGINT) - CASE id WHEN ? THEN 0 ELSE 3600000 END, id FROM regions RETURNING id, region`,
 		s.Cache, s.Key, strings.Join(s.Tags, " "), s.created, d.region)
@@ -47,12 +48,12 @@ func (d *DB) write(ctx context.Context, tx *sql.Tx, s *Stain) error {
 // change runs fn, and writes down what that makes out of date, in one transaction.
 func (d *DB) change(ctx context.Context, stain *Stain, fn func(*sql.Tx) error) error {
 	err := d.inTx(ctx, func(tx *sql.Tx) error {
-		if err := fn(tx); err != nil {
+		if err := fn(tx); err != nil || stain == nil {
 			return err
 		}
 		return d.write(ctx, tx, stain)
 	})
-	if err == nil && !d.replicated(ctx) {
+	if err == nil && !d.replicated(ctx) && stain != nil {
 		stain.ID = 0
 	}
 	return err
@@ -60,20 +61,20 @@ func (d *DB) change(ctx context.Context, stain *Stain, fn func(*sql.Tx) error) e
 
 // exec is a change by one statement that makes nothing out of date.
 func (d *DB) exec(ctx context.Context, q string, args ...any) error {
-	err := d.inTx(ctx, func(tx *sql.Tx) error {
+	return d.change(ctx, nil, func(tx *sql.Tx) error {
 		_, err := tx.ExecContext(ctx, q, args...)
 		return err
 	})
-	if err == nil {
-		d.replicated(ctx)
-	}
-	return err
 }
 
 // Outbox returns the pending invalidations of this region: those that have waited for at least age, and all
 // that come from other regions. An invalidation is returned only when every reachable standby has its change.
-// Otherwise the cache could be refilled with the old row.
+// Otherwise the cache could be refilled with the old row. With ErrPartial, it returns those of the available shards.
 func (d *DB) Outbox(ctx context.Context, age time.Duration) ([]Stain, error) {
+	return onAll(ctx, d, func(ctx context.Context, shard *DB) ([]Stain, error) { return shard.ownOutbox(ctx, age) })
+}
+
+func (d *DB) ownOutbox(ctx context.Context, age time.Duration) ([]Stain, error) {
 	stains, err := d.readOutbox(ctx, d.reader(ctx), age)
 	if err != nil || len(stains) == 0 || d.replica == nil {
 		return stains, err
@@ -101,7 +102,7 @@ func (d *DB) readOutbox(ctx context.Context, from *sql.DB, age time.Duration) (s
 	}
 	defer rows.Close()
 	for rows.Next() {
-		var s Stain
+		s := Stain{shard: d.shard}
 		var tags string
 		if err := rows.Scan(&s.ID, &s.Cache, &s.Key, &tags, &s.created); err != nil {
 			return nil, fmt.Errorf("database: cannot access the outbox table: %w", err)
@@ -120,7 +121,7 @@ func (d *DB) forgetOld(ctx context.Context) error {
 
 // Cleaned removes a stain that the cache was told of.
 func (d *DB) Cleaned(ctx context.Context, s Stain) error {
-	_, err := d.primary.ExecContext(ctx, `DELETE FROM outbox WHERE id = ? AND created = ? AND key = ?`, s.ID, s.created, s.Key)
+	_, err := d.shards[s.shard].primary.ExecContext(ctx, `DELETE FROM outbox WHERE id = ? AND created = ? AND key = ?`, s.ID, s.created, s.Key)
 	return err
 }
 
@@ -155,9 +156,9 @@ func (d *DB) NextGeneration(ctx context.Context, user int64, stain *Stain) error
 // Buy sells a licence of a photo, or returns ErrSoldOut. request names the wish:
 // the same twice is one order. What is written can never exceed what there is.
 func (d *DB) Buy(ctx context.Context, request string, photo, buyer int64, stain *Stain) error {
-	return d.change(ctx, stain, func(tx *sql.Tx) error {
+	return d.changePhoto(ctx, photo, stain, func(tx *sql.Tx) error {
 		r, err := tx.ExecContext(ctx, `INSERT INTO orders (request, photo, buyer, price, created)
-			SELECT ?, id, ?, price, ? FROM photos WHERE id = ? ON CONFLICT (request) DO NOTHING`,
+			SELECT ?, id, ?, price, ? FROM photos WHERE id = ? ON CONFLICT DO NOTHING`,
 			request, buyer, time.Now().UnixMilli(), photo)
 		if err != nil {
 			return none(err, "buy")
@@ -177,20 +178,21 @@ func (d *DB) Buy(ctx context.Context, request string, photo, buyer int64, stain 
 }
 
 // Ordered reports that a request was met.
-func (d *DB) Ordered(ctx context.Context, request string) (bool, error) {
-	var n int
-	err := d.row(ctx, `SELECT count(*) FROM orders WHERE request = ?`, request).Scan(&n)
-	return n > 0, none(err, "ordered")
+func (d *DB) Ordered(ctx context.Context, request string, photo int64) (bool, error) {
+	found, err := gather(ctx, d, []int64{photo}, oneNumber, `SELECT id FROM orders WHERE photo = ? AND request = ?`, photo, request)
+	return len(found) > 0, err
 }
 
 // Sold counts a photo's orders, and what the photo's row says of them.
 func (d *DB) Sold(ctx context.Context, photo int64) (orders, row int64, err error) {
-	err = d.row(ctx, `SELECT (SELECT count(*) FROM orders WHERE photo = p.id), sold FROM photos p WHERE id = ?`, photo).Scan(&orders, &row)
-	return orders, row, none(err, "sold")
+	return totals(gather(ctx, d, []int64{photo}, twoNumbers, `SELECT (SELECT count(*) FROM orders WHERE photo = p.id), sold FROM p WHERE id = ?`, photo))
 }
 
 // Restock leaves so many licences of a photo to be sold. It tells no cache: it is
 // for before a photo is first looked at.
 func (d *DB) Restock(ctx context.Context, photo, left int64) error {
-	return d.exec(ctx, `UPDATE photos SET licences = sold + ? WHERE id = ?`, left, photo)
+	return d.changePhoto(ctx, photo, nil, func(tx *sql.Tx) error {
+		_, err := tx.ExecContext(ctx, `UPDATE photos SET licences = sold + ? WHERE id = ?`, left, photo)
+		return err
+	})
 }

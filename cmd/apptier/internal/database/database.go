@@ -1,6 +1,6 @@
 // Package database is Darkroom's truth: users, photos, orders and the outbox, in a file
-// of SQLite or in a PostgreSQL with a replica. A page's query is one statement, so that
-// what the cache saves can be counted; Figures counts at the driver, below all that
+// of SQLite or in a PostgreSQL with a replica. Photos and orders can be sharded
+// over several databases (shards.go). Figures counts statements at the driver, below all that
 // could go round it.
 //
 // Every change of a row that pages are made from writes the names of what is now out of
@@ -9,7 +9,7 @@
 //
 // A statement is written once, for both databases:
 //   - Reads go through DB.query and DB.row, writes through DB.change, or through DB.exec if
-//     no cached page shows them.
+//     no cached page shows them. Photos and orders use gather and DB.changePhoto instead.
 //   - Parameters are ?, and no ? stands in a literal. The id of a new row comes by INSERT ...
 //     RETURNING id, what may be there already is inserted with ON CONFLICT DO NOTHING, a
 //     list in one column is made by string_agg, and letters are compared by lower(column)
@@ -27,6 +27,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"sync"
 	"time"
 )
 
@@ -46,6 +47,13 @@ type DB struct {
 	region  int
 
 	postgres bool
+	name     string // of the SQLite file or the PostgreSQL database
+	shard    int    // 0 for the main database
+
+	// These are used only in the main database.
+	shards []*DB // by number, including the main database and shards that do not exist yet
+	mu     sync.Mutex
+	owners placement // guarded by mu
 }
 
 // Options says how a database is opened.
@@ -64,6 +72,8 @@ type Options struct {
 	// Connections is how many statements run at once: by default 64 on SQLite, and on each
 	// server of PostgreSQL 10, which accepts 100 of all processes together. Others wait.
 	Connections int
+
+	fsync bool // SQLite syncs every commit
 }
 
 // Open opens the database, and makes the tables if they are not there.
@@ -74,26 +84,49 @@ func Open(ctx context.Context, o Options) (*DB, error) {
 			o.Connections = 10
 		}
 	}
-	d := &DB{count: &counters{}, region: max(o.Region, 1), postgres: isPostgres(o.File)}
-	tables := schema + uploadSchema
-	if d.postgres {
-		if err := d.openPostgres(o); err != nil {
+	count := &counters{}
+	var all []*DB
+	for n := range MaxShards + 1 { // a pool connects only when it is used
+		d := &DB{count: count, region: max(o.Region, 1), postgres: isPostgres(o.File), shard: n}
+		if !d.postgres {
+			d.name = shardFile(o.File, n)
+			d.primary = d.pool(o, openSQLite(d.name, o.fsync))
+		} else if err := d.openPostgres(o); err != nil {
 			return nil, err
 		}
-		tables = postgresSchema(tables)
-	} else {
-		d.primary = d.pool(o, openSQLite(o.File))
+		if all = append(all, d); d.replica != nil {
+			d.replica.at = all[0].replica.at // the databases of a server share its WAL
+		}
 	}
-	if err := d.prepare(ctx, tables); err != nil {
+	d := all[0]
+	d.shards = all
+	if err := d.prepare(context.WithValue(ctx, primaryKey{}, true)); err != nil {
 		d.Close()
 		return nil, fmt.Errorf("database: open: %w", err)
 	}
 	return d, nil
 }
 
-// prepare makes what is not there yet.
-func (d *DB) prepare(ctx context.Context, tables string) error {
+// createTables does nothing if the schema is current, because its table locks could deadlock with a purchase or a move.
+func (d *DB) createTables(ctx context.Context) error {
+	var n int
+	if d.row(forUpkeep(ctx), `SELECT count(*) FROM buckets`).Scan(&n) == nil && n == buckets {
+		return nil
+	}
+	tables := mainSchema
+	if d.postgres {
+		tables = postgresSchema(tables)
+	}
 	if _, err := d.primary.ExecContext(ctx, tables); err != nil {
+		return err
+	}
+	d.replicated(ctx)
+	return nil
+}
+
+// prepare makes what is not there yet.
+func (d *DB) prepare(ctx context.Context) error {
+	if err := d.createTables(ctx); err != nil {
 		return err
 	}
 	if !d.postgres { // a file of an earlier release
@@ -104,17 +137,29 @@ func (d *DB) prepare(ctx context.Context, tables string) error {
 	if err := d.forgetOld(ctx); err != nil {
 		return err
 	}
+	if err := d.learn(ctx, d); err != nil {
+		return err
+	}
 	var known int
 	if err := d.primary.QueryRowContext(forUpkeep(ctx), `SELECT count(*) FROM regions WHERE id = ?`, d.region).Scan(&known); err != nil || known > 0 {
 		return err
 	}
+	count, err := d.ShardCount(ctx)
+	for n := count; err == nil && n >= 0; n-- { // the main database is last, because its row ends the retries
+		err = d.shards[n].registerRegion(ctx, d.region)
+	}
+	return err
+}
+
+// registerRegion makes later changes in this database write to the region's outbox.
+func (d *DB) registerRegion(ctx context.Context, region int) error {
 	return d.inTx(ctx, func(tx *sql.Tx) error {
 		if d.postgres { // a change that does not know of the region must be over before it reads
 			if _, err := tx.ExecContext(ctx, `LOCK TABLE outbox IN SHARE ROW EXCLUSIVE MODE`); err != nil {
 				return err
 			}
 		}
-		_, err := tx.ExecContext(ctx, `INSERT INTO regions (id) VALUES (?) ON CONFLICT DO NOTHING`, d.region)
+		_, err := tx.ExecContext(ctx, `INSERT INTO regions (id) VALUES (?) ON CONFLICT DO NOTHING`, region)
 		return err
 	})
 }
@@ -130,6 +175,9 @@ func (d *DB) pool(o Options, open opener) *sql.DB {
 // Close closes all connections.
 func (d *DB) Close() error {
 	err := d.primary.Close()
+	for _, shard := range d.shards[min(1, len(d.shards)):] {
+		err = errors.Join(err, shard.Close())
+	}
 	if d.replica != nil {
 		err = errors.Join(err, d.replica.sql.Close())
 		for _, h := range d.replica.hosts {
@@ -166,7 +214,7 @@ func (d *DB) row(ctx context.Context, q string, args ...any) *sql.Row {
 }
 
 func (d *DB) reader(ctx context.Context) *sql.DB {
-	if d.replica == nil || !d.replica.has(ctx, wroteUntil(ctx)) {
+	if d.replica == nil || ctx.Value(primaryKey{}) != nil || !d.replica.has(ctx, wroteUntil(ctx)) {
 		return d.primary
 	}
 	return d.replica.sql
@@ -192,11 +240,19 @@ CREATE TABLE IF NOT EXISTS orders (
 	id INTEGER PRIMARY KEY, request TEXT NOT NULL UNIQUE, photo INTEGER NOT NULL REFERENCES photos(id),
 	buyer INTEGER NOT NULL REFERENCES users(id), price INTEGER NOT NULL, created INTEGER NOT NULL);
 CREATE INDEX IF NOT EXISTS orders_buyer ON orders (buyer, created DESC);
+CREATE INDEX IF NOT EXISTS orders_photo ON orders (photo, request);
 CREATE TABLE IF NOT EXISTS outbox (
 	id INTEGER PRIMARY KEY, cache TEXT NOT NULL, key TEXT NOT NULL, tags TEXT NOT NULL, created INTEGER NOT NULL,
 	region INTEGER NOT NULL DEFAULT 1);
 CREATE TABLE IF NOT EXISTS regions (id BIGINT PRIMARY KEY);
+CREATE TABLE IF NOT EXISTS buckets (id BIGINT PRIMARY KEY, owner BIGINT NOT NULL);
 `
+
+// mainSchema assigns all buckets to the main database. The largest row of shard_counts is the number of shards.
+var mainSchema = schema + uploadSchema + fmt.Sprintf(`
+CREATE TABLE IF NOT EXISTS shard_counts (count BIGINT PRIMARY KEY);
+WITH RECURSIVE n(id) AS (SELECT 0 UNION ALL SELECT id + 1 FROM n WHERE id < %d)
+	INSERT INTO buckets (id, owner) SELECT id, 0 FROM n WHERE true ON CONFLICT DO NOTHING;`, buckets-1)
 
 // inTx runs fn in a transaction that writes. If the server goes away, it is run again
 // on the next one.

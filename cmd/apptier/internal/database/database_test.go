@@ -58,18 +58,18 @@ func asks() []ask {
 		{"buy", func(c ctx, d db) (any, error) { return nil, d.Buy(c, "wish", 9, 3, stain()) }},
 		{"the same again", func(c ctx, d db) (any, error) { return nil, d.Buy(c, "wish", 9, 3, stain()) }},
 		{"the last is sold", func(c ctx, d db) (any, error) { return nil, d.Buy(c, "other", 9, 3, stain()) }},
-		{"ordered", func(c ctx, d db) (any, error) { return d.Ordered(c, "wish") }},
-		{"not ordered", func(c ctx, d db) (any, error) { return d.Ordered(c, "other") }},
+		{"ordered", func(c ctx, d db) (any, error) { return d.Ordered(c, "wish", 9) }},
+		{"not ordered", func(c ctx, d db) (any, error) { return d.Ordered(c, "other", 9) }},
 		{"orders", func(c ctx, d db) (any, error) { return d.Orders(c, 3, 10) }},
 		{"outbox", func(c ctx, d db) (any, error) { return d.Outbox(c, 0) }},
 		{"upload", func(c ctx, d db) (any, error) {
 			return nil, d.AddUpload(c, database.Upload{ID: "it's", Artist: 1, Title: "Pier", Price: 1200, Edit: "{}"})
 		}},
 		{"publish", func(c ctx, d db) (any, error) {
-			return d.Publish(c, database.Upload{ID: "it's", Artist: 1, Title: "Pier", Photo: 1 << 50}, 30, 20, stain())
+			return d.Publish(c, database.Upload{ID: "it's", Artist: 1, Title: "Pier"}, 30, 20, stain())
 		}},
 		{"publish again", func(c ctx, d db) (any, error) {
-			return d.Publish(c, database.Upload{ID: "it's", Artist: 1, Title: "Pier", Photo: 1 << 50}, 30, 20, stain())
+			return d.Publish(c, database.Upload{ID: "it's", Artist: 1, Title: "Pier"}, 30, 20, stain())
 		}},
 		{"too late to fail", func(c ctx, d db) (any, error) { return nil, d.FailUpload(c, "it's", "late") }},
 		{"the upload", func(c ctx, d db) (any, error) { return d.Upload(c, "it's") }},
@@ -106,6 +106,7 @@ func TestPostgreSQL(t *testing.T) {
 	t.Run("no region caches a row that is older than the invalidation", func(t *testing.T) {
 		regions(t, newRegion(t, 1, servers.URLFrom("db-1", "db-2")), newRegion(t, 2, servers.URLFrom("db-2", "db-1")), r)
 	})
+	t.Run("resharding loses no concurrent purchase", func(t *testing.T) { reshardUnderLoad(t, url) })
 	t.Run("the recipe for replicas runs", func(t *testing.T) {
 		const apart = "&search_path=recipe"
 		recipe(t, pool(t, servers.URL("db-1")+apart), pool(t, servers.URL("db-2")+apart))

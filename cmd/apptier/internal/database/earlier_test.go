@@ -9,7 +9,7 @@ import (
 // told.
 func TestAFileOfAnEarlierReleaseIsOpened(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "db")
-	old := (&DB{count: &counters{}}).pool(Options{Connections: 1}, openSQLite(file))
+	old := (&DB{count: &counters{}}).pool(Options{Connections: 1}, openSQLite(file, false))
 	_, err := old.Exec(`CREATE TABLE outbox (id INTEGER PRIMARY KEY, cache TEXT NOT NULL, key TEXT NOT NULL, tags TEXT NOT NULL, created INTEGER NOT NULL);
 		INSERT INTO outbox (cache, key, tags, created) VALUES ('profile', 'ingrid', '', unixepoch() * 1000 - 5000)`)
 	if err != nil {

@@ -1,6 +1,7 @@
 package database
 
 import (
+	"cmp"
 	"context"
 	"database/sql"
 	"database/sql/driver"
@@ -47,6 +48,11 @@ func (d *DB) openPostgres(o Options) error {
 	if err != nil {
 		return fmt.Errorf("database: %w", err)
 	}
+	if d.shard > 0 {
+		primary.Database = fmt.Sprintf("%s_shard_%d", cmp.Or(primary.Database, primary.User), d.shard)
+		o.Connections = min(o.Connections, 3)
+	}
+	d.name = primary.Database
 	hosts := splitHosts(primary)
 	if len(hosts) == 1 {
 		d.primary = d.pool(o, openServer(primary, failover))
@@ -65,6 +71,16 @@ func (d *DB) openPostgres(o Options) error {
 		d.replica.hosts = append(d.replica.hosts, host{net.JoinHostPort(c.Host, strconv.Itoa(int(c.Port))), d.pool(o, openServer(c, 0))})
 	}
 	return nil
+}
+
+// createDatabase creates another database on the same server, unless it exists.
+func (d *DB) createDatabase(ctx context.Context, name string) error {
+	var n int
+	err := d.primary.QueryRowContext(ctx, `SELECT count(*) FROM pg_database WHERE datname = ?`, name).Scan(&n)
+	if err == nil && n == 0 {
+		_, err = d.primary.ExecContext(ctx, `CREATE DATABASE `+pgx.Identifier{name}.Sanitize())
+	}
+	return err
 }
 
 // splitHosts returns one configuration for each host of c. The driver lists a host twice if TLS is optional.

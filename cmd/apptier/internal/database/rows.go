@@ -5,7 +5,6 @@ import (
 	"database/sql"
 	"errors"
 	"fmt"
-	"strings"
 	"time"
 )
 
@@ -63,115 +62,24 @@ type Order struct {
 	When  time.Time
 }
 
-const cardColumns = `p.id, p.artist, u.handle, u.name, p.title, p.place, p.width, p.height, p.price`
+const selectUsers = `SELECT id, handle, name, city, bio, hue, joined FROM users `
 
-func (c *Card) fields() []any {
-	return []any{&c.ID, &c.Artist, &c.Handle, &c.Name, &c.Title, &c.Place, &c.Width, &c.Height, &c.Price}
+func (u *User) fields() []any {
+	return []any{&u.ID, &u.Handle, &u.Name, &u.City, &u.Bio, &u.Hue, (*timestamp)(&u.Joined)}
 }
 
-// Photo returns a photo, or ErrNone.
-func (d *DB) Photo(ctx context.Context, id int64) (p Photo, err error) {
-	var created int64
-	var tags string
-	err = d.row(ctx, `SELECT `+cardColumns+`, u.hue, p.story, p.camera, p.scene, p.seed,
-		p.licences, p.sold, p.created, coalesce((SELECT string_agg(tag, ' ' ORDER BY tag) FROM tags WHERE photo = p.id), '')
-		FROM photos p JOIN users u ON u.id = p.artist WHERE p.id = ?`, id).Scan(append(p.fields(),
-		&p.Hue, &p.Story, &p.Camera, &p.Scene, &p.Seed, &p.Licences, &p.Sold, &created, &tags)...)
-	p.Created, p.Tags = millis(created), words(tags)
-	return p, none(err, "photo")
-}
-
-// PhotoCards returns those of the photos that there are, by id.
-func (d *DB) PhotoCards(ctx context.Context, ids []int64) (map[int64]Card, error) {
-	marks := strings.TrimSuffix(strings.Repeat("?,", len(ids)), ",")
-	args := make([]any, len(ids))
-	for i, id := range ids {
-		args[i] = id
-	}
-	cards, err := d.cards(ctx, `SELECT `+cardColumns+` FROM photos p JOIN users u ON u.id = p.artist WHERE p.id IN (`+marks+`)`, args...)
-	m := make(map[int64]Card, len(cards))
-	for _, c := range cards {
-		m[c.ID] = c
-	}
-	return m, err
-}
-
-// Latest returns the newest photos, count of them after the first skip.
-func (d *DB) Latest(ctx context.Context, skip, count int) ([]Card, error) {
-	return d.cards(ctx, `SELECT `+cardColumns+` FROM photos p JOIN users u ON u.id = p.artist
-		ORDER BY p.created DESC, p.id DESC LIMIT ? OFFSET ?`, count, skip)
-}
-
-// Search returns photos that have each word in title, place, tags or the artist's name.
-func (d *DB) Search(ctx context.Context, text string, skip, count int) ([]Card, error) {
-	var where []string
-	var args []any
-	for _, w := range strings.Fields(text) {
-		w = strings.ToLower(w)
-		like := "%" + strings.NewReplacer("%", `\%`, "_", `\_`, `\`, `\\`).Replace(w) + "%"
-		where = append(where, `(lower(p.title) LIKE ? ESCAPE '\' OR lower(p.place) LIKE ? ESCAPE '\' OR lower(u.name) LIKE ? ESCAPE '\'
-			OR p.id IN (SELECT photo FROM tags WHERE tag = ?))`)
-		args = append(args, like, like, like, w)
-	}
-	if len(where) == 0 {
+// users returns users by ID.
+func (d *DB) users(ctx context.Context, ids []int64) (map[int64]User, error) {
+	if len(ids) == 0 {
 		return nil, nil
 	}
-	return d.cards(ctx, `SELECT `+cardColumns+` FROM photos p JOIN users u ON u.id = p.artist WHERE `+
-		strings.Join(where, " AND ")+` ORDER BY p.sold DESC, p.id DESC LIMIT ? OFFSET ?`, append(args, count, skip)...)
-}
-
-func (d *DB) cards(ctx context.Context, q string, args ...any) (cards []Card, err error) {
-	rows, err := d.query(ctx, q, args...)
-	if err != nil {
-		return nil, fmt.Errorf("database: cannot read photo cards: %w", err)
+	rows, err := d.query(ctx, selectUsers+`WHERE id IN `+sqlList(ids))
+	list, err := collect(rows, err, (*User).fields)
+	users := map[int64]User{}
+	for _, u := range list {
+		users[u.ID] = u
 	}
-	defer rows.Close()
-	for rows.Next() {
-		var c Card
-		if err := rows.Scan(c.fields()...); err != nil {
-			return nil, fmt.Errorf("database: cannot read photo cards: %w", err)
-		}
-		cards = append(cards, c)
-	}
-	return cards, rows.Err()
-}
-
-// profileCards is how many photos a profile shows.
-const profileCards = 18
-
-// Profile returns the page of a user by handle, or ErrNone. It takes two statements.
-func (d *DB) Profile(ctx context.Context, handle string) (p Profile, err error) {
-	var joined int64
-	err = d.row(ctx, `SELECT u.id, u.handle, u.name, u.city, u.bio, u.hue, u.joined,
-		(SELECT count(*) FROM photos WHERE artist = u.id), (SELECT coalesce(sum(sold), 0) FROM photos WHERE artist = u.id)
-		FROM users u WHERE u.handle = ?`, handle).Scan(&p.ID, &p.Handle, &p.Name, &p.City, &p.Bio, &p.Hue, &joined, &p.Photos, &p.Sold)
-	if err != nil {
-		return p, none(err, "profile")
-	}
-	p.Joined = millis(joined)
-	p.Cards, err = d.cards(ctx, `SELECT `+cardColumns+` FROM photos p JOIN users u ON u.id = p.artist
-		WHERE p.artist = ? ORDER BY p.created DESC, p.id DESC LIMIT ?`, p.ID, profileCards)
-	return p, err
-}
-
-// Artists returns the users with the most photos.
-func (d *DB) Artists(ctx context.Context, count int) (users []User, err error) {
-	rows, err := d.query(ctx, `SELECT u.id, u.handle, u.name, u.city, u.bio, u.hue, u.joined
-		FROM users u ORDER BY (SELECT count(*) FROM photos WHERE artist = u.id) DESC, u.id LIMIT ?`, count)
-	if err != nil {
-		return nil, fmt.Errorf("database: cannot read artists: %w", err)
-	}
-	defer rows.Close()
-	for rows.Next() {
-		var u User
-		var joined int64
-		if err := rows.Scan(&u.ID, &u.Handle, &u.Name, &u.City, &u.Bio, &u.Hue, &joined); err != nil {
-			return nil, fmt.Errorf("database: cannot read artists: %w", err)
-		}
-		u.Joined = millis(joined)
-		users = append(users, u)
-	}
-	return users, rows.Err()
+	return users, none(err, "users")
 }
 
 // Account is what a sign-in needs of a user.
@@ -192,45 +100,6 @@ func (d *DB) Account(ctx context.Context, handle string) (a Account, err error) 
 func (d *DB) Generation(ctx context.Context, user int64) (g int64, err error) {
 	err = d.row(ctx, `SELECT generation FROM users WHERE id = ?`, user).Scan(&g)
 	return g, none(err, "generation")
-}
-
-// Orders returns what a user bought, the newest first.
-func (d *DB) Orders(ctx context.Context, buyer int64, count int) (orders []Order, err error) {
-	rows, err := d.query(ctx, `SELECT o.id, o.price, o.created, `+cardColumns+`
-		FROM orders o JOIN photos p ON p.id = o.photo JOIN users u ON u.id = p.artist
-		WHERE o.buyer = ? ORDER BY o.created DESC, o.id DESC LIMIT ?`, buyer, count)
-	if err != nil {
-		return nil, fmt.Errorf("database: cannot read orders: %w", err)
-	}
-	defer rows.Close()
-	for rows.Next() {
-		var o Order
-		var when int64
-		if err := rows.Scan(append([]any{&o.ID, &o.Price, &when}, o.Card.fields()...)...); err != nil {
-			return nil, fmt.Errorf("database: cannot read orders: %w", err)
-		}
-		o.When = millis(when)
-		orders = append(orders, o)
-	}
-	return orders, rows.Err()
-}
-
-// BestSellers returns the photos that sold most, with how often.
-func (d *DB) BestSellers(ctx context.Context, count int) (sold map[int64]int64, err error) {
-	rows, err := d.query(ctx, `SELECT id, sold FROM photos WHERE sold > 0 ORDER BY sold DESC LIMIT ?`, count)
-	if err != nil {
-		return nil, fmt.Errorf("database: cannot read best sellers: %w", err)
-	}
-	defer rows.Close()
-	sold = map[int64]int64{}
-	for rows.Next() {
-		var id, n int64
-		if err := rows.Scan(&id, &n); err != nil {
-			return nil, fmt.Errorf("database: cannot read best sellers: %w", err)
-		}
-		sold[id] = n
-	}
-	return sold, rows.Err()
 }
 
 // none makes the library's word for no row ours.

@@ -2,8 +2,9 @@ package database
 
 import (
 	"context"
+	"crypto/sha256"
 	"database/sql"
-	"errors"
+	"encoding/binary"
 	"fmt"
 	"time"
 )
@@ -57,29 +58,32 @@ func (d *DB) Upload(ctx context.Context, id string) (u Upload, err error) {
 	return u, none(err, "upload")
 }
 
-// Publish makes an upload the photo u.Photo, once: the upload's row tells that it was done, in the same
-// transaction. It returns false when it was done before.
-func (d *DB) Publish(ctx context.Context, u Upload, width, height int, stain *Stain) (first bool, err error) {
-	err = d.change(ctx, stain, func(tx *sql.Tx) error {
-		r, err := tx.ExecContext(ctx, `UPDATE uploads SET photo = ? WHERE id = ? AND photo = 0`, u.Photo, u.ID)
-		if err != nil {
-			return fmt.Errorf("database: publish: %w", err)
-		}
-		if n, _ := r.RowsAffected(); n == 0 {
-			return errAgain
-		}
-		_, err = tx.ExecContext(ctx, `INSERT INTO photos (id, artist, title, place, story, camera, scene, seed, width, height, price, licences, created)
-			VALUES (?, ?, ?, ?, '', '', ?, 0, ?, ?, ?, ?, ?)`,
-			u.Photo, u.Artist, u.Title, u.Place, UploadScene+u.ID, width, height, u.Price, uploadLicences, time.Now().UnixMilli())
-		return none(err, "publish")
-	})
-	if errors.Is(err, errAgain) {
-		return false, nil
-	}
-	return err == nil, err
+// PhotoID returns the ID of the photo that the upload becomes. It is above the IDs of the sample data, and
+// exact as a JavaScript number. Visitors are unlikely to have requested it, so no cache holds a "not found" for it.
+func (u Upload) PhotoID() int64 {
+	const lowest, limit = 1 << 32, 1 << 53
+	sum := sha256.Sum256([]byte(u.ID))
+	return int64(lowest + binary.BigEndian.Uint64(sum[:])%(limit-lowest))
 }
 
-var errAgain = errors.New("database: upload already published")
+// Publish adds the photo of an upload to its shard, and then marks the upload as done. It is safe to retry, because
+// every attempt uses the same photo ID. It returns false if the photo already existed.
+func (d *DB) Publish(ctx context.Context, u Upload, width, height int, stain *Stain) (first bool, err error) {
+	err = d.changePhoto(ctx, u.PhotoID(), stain, func(tx *sql.Tx) error {
+		r, err := tx.ExecContext(ctx, `INSERT INTO photos (id, artist, title, place, story, camera, scene, seed, width, height, price, licences, created)
+			VALUES (?, ?, ?, ?, '', '', ?, 0, ?, ?, ?, ?, ?) ON CONFLICT DO NOTHING`,
+			u.PhotoID(), u.Artist, u.Title, u.Place, UploadScene+u.ID, width, height, u.Price, uploadLicences, time.Now().UnixMilli())
+		if err == nil {
+			n, _ := r.RowsAffected()
+			first = n > 0
+		}
+		return none(err, "publish")
+	})
+	if err != nil {
+		return false, err
+	}
+	return first, d.exec(ctx, `UPDATE uploads SET photo = ?, failed = '' WHERE id = ? AND photo = 0`, u.PhotoID(), u.ID)
+}
 
 // FailUpload says why an upload will not become a photo. One that is a photo stays one.
 func (d *DB) FailUpload(ctx context.Context, id, why string) error {
@@ -107,12 +111,11 @@ func (d *DB) WaitingUploads(ctx context.Context, age time.Duration) (ids []strin
 // Published counts the photos that uploads became, and the uploads that did: as many, if none was
 // published twice.
 func (d *DB) Published(ctx context.Context) (photos, uploads int64, err error) {
-	err = d.row(ctx, `SELECT count(*), count(DISTINCT scene) FROM photos WHERE scene LIKE ?`, UploadScene+"%").Scan(&photos, &uploads)
-	return photos, uploads, none(err, "published")
+	return totals(gather(ctx, d, nil, twoNumbers, `SELECT count(*), count(DISTINCT scene) FROM p WHERE scene LIKE ?`, UploadScene+"%"))
 }
 
 // Revenue is what all orders together brought, in cents.
 func (d *DB) Revenue(ctx context.Context) (cents int64, err error) {
-	err = d.row(ctx, `SELECT CAST(coalesce(sum(price), 0) AS BIGINT) FROM orders`).Scan(&cents)
-	return cents, none(err, "revenue")
+	_, cents, err = totals(gather(ctx, d, nil, twoNumbers, `SELECT count(*), coalesce(sum(o.price), 0) FROM orders o JOIN p ON p.id = o.photo`))
+	return cents, err
 }

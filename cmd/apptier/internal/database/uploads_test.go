@@ -25,10 +25,8 @@ func TestAnUploadIsPublishedOnce(t *testing.T) {
 	}
 	var firsts atomic.Int64
 	var wg sync.WaitGroup
-	for i := range 8 {
+	for range 8 {
 		wg.Go(func() {
-			up := up
-			up.Photo = int64(100 + i)
 			first, err := d.Publish(t.Context(), up, 30, 20, &Stain{Cache: "profile", Key: "ingrid"})
 			if err != nil {
 				t.Error(err)
@@ -47,7 +45,7 @@ func TestAnUploadIsPublishedOnce(t *testing.T) {
 		t.Fatal(err)
 	}
 	got, err := d.Upload(t.Context(), "a")
-	if err != nil || got.Photo < 100 || got.Failed != "" || got.Handle != HandleOf(0) {
+	if err != nil || got.Photo != up.PhotoID() || got.Failed != "" || got.Handle != HandleOf(0) {
 		t.Errorf("%+v, %v", got, err)
 	}
 	waiting, err := d.WaitingUploads(t.Context(), 0)

@@ -199,7 +199,7 @@ func (b *buyers) check(db *database.DB, before int64) error {
 	}
 	lost := 0
 	for _, o := range b.orders {
-		there, err := db.Ordered(b.r.ctx, o)
+		there, err := db.Ordered(b.r.ctx, o, b.photo)
 		if err != nil {
 			return err
 		}

@@ -56,6 +56,8 @@ func All() []Drill {
 		{"cdn", "Request, purge and replace images, then kill the edges; expect few fetches and no stale or failed images", false,
 			stack.Options{Stage: stack.StageCDN, DBDelay: near, CacheWait: 15 * time.Second}, // waits for the cache, as stampede does
 			3 * time.Minute, cdn},
+		{"shards", "Shard the database under load, add a shard and take one offline; expect no lost or duplicate orders", false,
+			stack.Options{Stage: stack.StageCDN, CacheWait: 15 * time.Second}, 3 * time.Minute, shards},
 		{"security", "Check that the cache requires authentication and does not reveal users' names", true,
 			stack.Options{Stage: 2}, time.Minute, security},
 	}

@@ -27,6 +27,7 @@ func gains() []gain {
 		{"upload response time in ms", (*run).uploadWait, 0.5, true},
 		{"failed pages while region 1 is down", (*run).killRegion, 0, false},
 		{"image requests that reach a web server, in %", (*run).originShare, 0.05, false},
+		{"photos and orders in the largest database, in %", (*run).largestShare, 0.4, false},
 	}
 }
 

@@ -181,6 +181,7 @@ func (s *Server) copy(ctx context.Context, leader string) error {
 // start starts the server; ended tells how it ends.
 func (s *Server) start() (ended chan error, err error) {
 	cmd := exec.Command(filepath.Join(s.programs, "postgres"), "-D", s.data(), "-k", s.dir(),
+		"-c", "max_connections=600", // every process has pools for every shard
 		"-c", "listen_addresses=", "-c", "unix_socket_permissions=0700",
 		"-c", "wal_retrieve_retry_interval=100ms") // a replica looks for its leader so often, and is promoted no faster
 	cmd.Dir, cmd.Stdout, cmd.Stderr = s.dir(), s.Out, s.Out

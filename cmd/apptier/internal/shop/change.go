@@ -91,12 +91,13 @@ func (s *Shop) Buy(ctx context.Context, request string, photo, buyer int64) erro
 	if err != nil {
 		return err
 	}
-	if p.Left() <= 0 {
-		ordered, err := s.db.Ordered(ctx, request)
-		if err == nil && !ordered {
-			err = ErrSoldOut
-		}
+	// This read also detects an unavailable shard. A failed Update would invalidate the cached photo, which
+	// visitors need for as long as the shard is down.
+	if ordered, err := s.db.Ordered(ctx, request, photo); ordered || err != nil {
 		return err
+	}
+	if p.Left() <= 0 {
+		return ErrSoldOut
 	}
 	stain := &database.Stain{Cache: "photo", Key: strconv.FormatInt(photo, 10)}
 	err = s.change(ctx, stain, func(ctx context.Context) error { return s.db.Buy(ctx, request, photo, buyer, stain) })
@@ -135,9 +136,8 @@ func (s *Shop) Run(ctx context.Context) {
 
 func (s *Shop) repair(ctx context.Context) {
 	stains, err := s.db.Outbox(ctx, repairAfter)
-	if err != nil {
+	if err != nil { // the other shards may still have returned theirs
 		s.log.Warn("failed to read pending cache invalidations from the outbox table", "err", err)
-		return
 	}
 	for _, st := range stains {
 		if err := s.tell(ctx, st); err != nil {

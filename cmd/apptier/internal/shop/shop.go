@@ -135,6 +135,8 @@ func read[T any](ctx context.Context, s *Shop, k *client.Cache[T], id string, fr
 		v, tags, err := from(ctx)
 		if errors.Is(err, database.ErrNone) {
 			err = ErrNotFound
+		} else if errors.Is(err, database.ErrPartial) {
+			err = partial[T]{err, v}
 		}
 		return client.Loaded[T]{Value: v, Tags: tags}, err
 	}
@@ -142,7 +144,7 @@ func read[T any](ctx context.Context, s *Shop, k *client.Cache[T], id string, fr
 	if s.client == nil || ctx.Value(bypassKey{}) != nil {
 		got, err := load(ctx)
 		s.loaded.Add(time.Since(began))
-		return got.Value, err
+		return orPartial(got.Value, err)
 	}
 	v, meta, err := k.GetOrLoad(ctx, id, load)
 	ring := &s.cached
@@ -150,6 +152,21 @@ func read[T any](ctx context.Context, s *Shop, k *client.Cache[T], id string, fr
 		ring = &s.loaded
 	}
 	ring.Add(time.Since(began))
+	return orPartial(v, err)
+}
+
+// partial is a list that lacks the photos of an unavailable shard. The loader returns it as an error, so that
+// the cache does not store it, and serves an expired but complete list if it has one (Policy.StaleIfError).
+type partial[T any] struct {
+	error
+	value T
+}
+
+// orPartial falls back to an incomplete list.
+func orPartial[T any](v T, err error) (T, error) {
+	if p, ok := errors.AsType[partial[T]](err); ok {
+		return p.value, nil
+	}
 	return v, err
 }
 

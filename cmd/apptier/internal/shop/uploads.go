@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"image"
-	"math/rand/v2"
 	"strconv"
 	"time"
 
@@ -140,11 +139,8 @@ func (s *Shop) publish(ctx context.Context, id string) error {
 	return s.list(ctx, u, p.Width, p.Height)
 }
 
-// list writes the photo's row, and has lists be read again. The photo gets a number that nobody has asked for yet:
-// that there is no such photo would be cached for a while.
+// list writes the photo's row, and has lists be read again.
 func (s *Shop) list(ctx context.Context, u database.Upload, width, height int) error {
-	const catalogue, largest = 1 << 32, 1 << 53 // as JavaScript knows numbers
-	u.Photo = catalogue + rand.Int64N(largest-catalogue)
 	stain := &database.Stain{Cache: "profile", Key: u.Handle, Tags: []string{"feed", "search"}}
 	first := false
 	err := s.change(ctx, stain, func(ctx context.Context) (err error) {
@@ -152,7 +148,7 @@ func (s *Shop) list(ctx context.Context, u database.Upload, width, height int) e
 		return err
 	})
 	if first {
-		s.log.InfoContext(ctx, "upload published", "upload", u.ID, "photo", u.Photo)
+		s.log.InfoContext(ctx, "upload published", "upload", u.ID, "photo", u.PhotoID())
 	}
 	return err
 }

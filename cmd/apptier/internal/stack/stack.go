@@ -70,6 +70,9 @@ type Stack struct {
 	options Options
 	temp    bool
 	ports   ports
+	db      *database.DB
+
+	resharding sync.Mutex
 
 	mu        sync.Mutex // guards what follows
 	processes []*Process // in the order in which they were started, without the front
@@ -168,8 +171,8 @@ func (s *Stack) seed(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	defer db.Close()
-	return db.Seed(ctx, s.options.Photos, session.HashPassword(Password))
+	s.db = db
+	return firstError(db.Seed(ctx, s.options.Photos, session.HashPassword(Password)), s.endOutages(ctx))
 }
 
 // DataFlags tell a process of this program where the database and the cache of its
@@ -338,6 +341,9 @@ func (s *Stack) Close() error {
 	var err error
 	if s.Front != nil {
 		err = s.Front.Stop(ctx)
+	}
+	if s.db != nil {
+		err = firstError(err, s.db.Close())
 	}
 	var askers, asked []*Process
 	for _, p := range s.All() {

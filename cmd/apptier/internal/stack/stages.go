@@ -13,6 +13,7 @@ type Stage struct {
 
 	nodes, webs, workers, edges int  // in each region
 	regions                     int  // more than one need caches of their own
+	shards                      int  // of the database, shared by the regions
 	own                         bool // it is about nodes of the embedded cluster
 }
 
@@ -34,6 +35,8 @@ func Stages() []Stage {
 			Adds: "A second region runs a copy of the site, with mirrored sessions. Kill one region, and its visitors move to the remaining region."},
 		{Name: "A CDN", nodes: 3, webs: 2, workers: 2, edges: 1, regions: 2,
 			Adds: "An edge in each region serves images and static files from the cache. Kill it, and the web servers deliver them again."},
+		{Name: "Database shards", nodes: 3, webs: 2, workers: 2, edges: 1, regions: 2, shards: 3,
+			Adds: "Photos and their orders move to three databases. Take one offline, and the others keep selling."},
 	}
 }
 
@@ -124,6 +127,9 @@ func (s *Stack) reach(ctx context.Context, number int) error {
 		return err
 	}
 	if err := s.WaitPages(ctx); err != nil {
+		return err
+	}
+	if err := s.Reshard(ctx, want.shards); err != nil {
 		return err
 	}
 	s.mu.Lock()

@@ -2,6 +2,7 @@ package web
 
 import (
 	"encoding/json"
+	"errors"
 	"net/http"
 	"strconv"
 
@@ -76,7 +77,7 @@ func others(cards []database.Card, id int64, most int) (list []database.Card) {
 	return list
 }
 
-// photoJSON is a photo for programs; it takes one query at most.
+// photoJSON is a photo for programs; it takes one query at most, or two with shards.
 func (s *Server) photoJSON(w http.ResponseWriter, r *http.Request) error {
 	id, err := number(r, "id")
 	if err != nil {
@@ -142,13 +143,13 @@ func (s *Server) orders(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	orders, err := s.Shop.Orders(r.Context(), who.User)
-	if err != nil {
+	if err != nil && !errors.Is(err, database.ErrPartial) {
 		return err
 	}
 	return s.render(w, r, http.StatusOK, "orders", view{Title: "Licences", Data: struct {
-		Orders []database.Order
-		New    bool
-	}{orders, r.FormValue("new") != ""}})
+		Orders       []database.Order
+		New, Partial bool
+	}{orders, r.FormValue("new") != "", err != nil}})
 }
 
 func (s *Server) nowhere(http.ResponseWriter, *http.Request) error { return shop.ErrNotFound }

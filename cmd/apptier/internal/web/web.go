@@ -154,7 +154,7 @@ func (s *Server) fail(w http.ResponseWriter, r *http.Request, err error) {
 		status, text = http.StatusBadRequest, err.Error()
 	case errors.Is(err, context.Canceled) && r.Context().Err() != nil:
 		return // nobody waits
-	case client.IsDown(err), errors.Is(err, client.ErrOverloaded), errors.Is(err, context.DeadlineExceeded),
+	case client.IsDown(err), errors.Is(err, database.ErrUnavailable), errors.Is(err, client.ErrOverloaded), errors.Is(err, context.DeadlineExceeded),
 		errors.Is(err, client.ErrLoader) && !errors.Is(err, client.ErrLoaderPanic): // the cache or the database is away, or slow
 		status, text = http.StatusServiceUnavailable, "The site is temporarily unavailable. Please try again in a moment."
 		w.Header().Set("Retry-After", "1")
