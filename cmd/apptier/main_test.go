@@ -40,9 +40,7 @@ func TestShortDrillsHoldTheirBounds(t *testing.T) {
 	for _, d := range drill.All() {
 		t.Run(d.Name, func(t *testing.T) {
 			var out bytes.Buffer
-			ctx, cancel := context.WithTimeout(context.Background(), 90*time.Second)
-			defer cancel()
-			switch err := d.Run(ctx, drill.Options{Short: true, Out: &out}); {
+			switch err := d.Run(t.Context(), drill.Options{Short: true, Out: &out}); {
 			case errors.Is(err, drill.ErrBusy), errors.Is(err, postgres.ErrMissing):
 				t.Skip(err)
 			case err != nil:
@@ -122,10 +120,14 @@ func TestUpRunsOnAPlainRedis(t *testing.T) {
 		t.Skip("there is no redis-server on the PATH")
 	}
 	url := "redis://" + peer.Run(t, peer.Redis(bin)).Addr
-	d := startUp(t, "--cache", url)
+	d := startUp(t, "--cache", url, "--stage", "8")
 	d.lookAround()
 	o := openOperations(t, d.site)
-	o.await(`topology: <b>cache</b>.*\n<p class="state">up`)
+	o.await(`topology: <b>cache</b>.*\n<p class="state">up`, `topology: [1-9]\d* requests, \d+ sent to the origin`, `topology: depth: \d+ waiting`,
+		`topology: no replicas`, `eviction: ^<p class="state">`)
+	o.mustPress("add-shard", "4")
+	o.mustPress("stop-shard", "2")
+	o.await(`topology: <b>shard-4</b>.*\n<p class="state">[1-9]\d* photos`, `topology: <b>shard-2</b>.*\n<p class="state">unavailable`)
 	d.end()
 
 	var out bytes.Buffer

@@ -23,6 +23,8 @@ func (s *Server) do(w http.ResponseWriter, r *http.Request) {
 		err = s.process(action, target)
 	case "kill-region", "start-region":
 		err = s.region(action, target)
+	case "add-shard", "stop-shard", "start-shard":
+		err = s.shard(r.Context(), action, target)
 	case "next":
 		err = s.next(target)
 	case "policy":

@@ -153,23 +153,31 @@ func (v *visitors) get(ctx context.Context, photo uint64) {
 	case 1:
 		path = "/search?q=" + searches[rand.IntN(len(searches))]
 	}
-	r, err := http.NewRequestWithContext(ctx, http.MethodGet, v.url+path, nil)
-	if err != nil {
-		return
+	if photo <= 10 && rand.IntN(3) == 0 { // only a few images, because rendering them all would distort the page latencies
+		v.download(ctx, fmt.Sprintf("/img/%d/s.jpg?v=1", photo))
 	}
 	began := time.Now()
-	resp, err := v.http.Do(r)
-	if err != nil {
-		return
-	}
-	defer resp.Body.Close()
-	if _, err := io.Copy(io.Discard, resp.Body); err != nil || resp.StatusCode != http.StatusOK {
+	if !v.download(ctx, path) {
 		return // the front counts failures
 	}
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	v.now.pages++
 	v.now.took.add(time.Since(began))
+}
+
+func (v *visitors) download(ctx context.Context, path string) (ok bool) {
+	r, err := http.NewRequestWithContext(ctx, http.MethodGet, v.url+path, nil)
+	if err != nil {
+		return false
+	}
+	resp, err := v.http.Do(r)
+	if err != nil {
+		return false
+	}
+	defer resp.Body.Close()
+	_, err = io.Copy(io.Discard, resp.Body)
+	return err == nil && resp.StatusCode == http.StatusOK
 }
 
 // tally counts reads of the eviction load.

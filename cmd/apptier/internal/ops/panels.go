@@ -38,7 +38,7 @@ func (s *Server) panels() map[string]string {
 	return map[string]string{
 		"stages":   s.stages(),
 		"tiles":    s.tiles(rates),
-		"hits":     chart{top: 100, unit: "%", filled: true, lines: []line{{"cache", each(rates, func(r rate) float64 { return r.hitRatio })}}}.svg(),
+		"hits":     chart{top: 100, unit: "%", filled: true, hint: "This chart appears when visitors read from a cache.", lines: []line{{"cache", each(rates, func(r rate) float64 { return r.hitRatio })}}}.svg(),
 		"queries":  queries(rates),
 		"latency":  s.latency(),
 		"topology": s.topology(),
@@ -81,7 +81,7 @@ func between(a, b sample) (r rate) {
 		h := float64(hitsOf(now) - hitsOf(was))
 		m := float64(now.Cache.Misses - was.Cache.Misses + now.Cache.Direct - was.Cache.Direct)
 		hits, misses = hits+h, misses+m
-		r.pages += float64(now.Requests - was.Requests)
+		r.pages += float64(now.Requests - now.Images - (was.Requests - was.Images))
 		r.dbReads += float64(now.Database.Reads - was.Database.Reads)
 		r.dbWrites += float64(now.Database.Writes - was.Database.Writes)
 		r.failed += float64(now.Failed - was.Failed)
@@ -107,7 +107,7 @@ func each(rates []rate, f func(rate) float64) (values []float64) {
 
 // queries compares what the cache is asked with what the database is.
 func queries(rates []rate) string {
-	return chart{lines: []line{
+	return chart{hint: "Collecting the first samples.", lines: []line{
 		{"cache", each(rates, func(r rate) float64 { return r.cacheReads })},
 		{"database", each(rates, func(r rate) float64 { return r.dbReads })},
 	}}.svg()
@@ -168,11 +168,11 @@ func (s *Server) latency() string {
 		decades := math.Log10(math.Max(float64(d), 1000) / 1000) // from a microsecond
 		return bar{label, class, pretty(d), math.Min(100, 100*decades/6)}
 	}
-	return render("latency", []bar{
+	return render("latency", slices.DeleteFunc([]bar{
 		row("cache, median", "cache", hit50), row("p99", "cache", hit99),
 		row("database, median", "database", miss50), row("p99", "database", miss99),
 		row("one database query", "other", query),
-	})
+	}, func(b bar) bool { return b.Text == pretty(0) }))
 }
 
 func pretty(d time.Duration) string {
@@ -204,6 +204,9 @@ func (s *Server) timeline() string {
 	var moments []moment
 	w := chartW / history
 	for i, sm := range s.samples {
+		if sm.probe.done == 0 {
+			continue
+		}
 		class, note := "good", pretty(sm.probe.slowest)
 		switch {
 		case sm.probe.failed > 0:
@@ -249,7 +252,8 @@ func (s *Server) eviction() string {
 			marks = append(marks, mark{offset + i, strings.TrimPrefix(b, "allkeys-")})
 		}
 	}
-	return chart{top: 100, unit: "%", lines: []line{{"policy", values}}, marks: marks, filled: true, wide: true}.svg()
+	return chart{top: 100, unit: "%", lines: []line{{"policy", values}}, marks: marks, filled: true, wide: true,
+		hint: "This chart appears when the site has a cache and the eviction load is on."}.svg()
 }
 
 // controls are the switches.

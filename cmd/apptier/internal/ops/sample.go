@@ -24,6 +24,7 @@ type sample struct {
 	webs   map[string]web.Figures // by name; zero for a server that does not answer
 	nodes  map[string]stack.Health
 	mirror map[int]stack.Mirror // of each region to the other
+	tiers  tierSample
 	visits visits
 	front  front.Figures
 	probe  probed
@@ -79,6 +80,7 @@ func (s *Server) look(ctx context.Context) sample {
 		})
 	}
 	wg.Go(func() { s.fetch(ctx, s.stack.URL()+"/internal/front", &now.front) })
+	wg.Go(func() { now.tiers = s.sampleTiers(ctx) })
 	wg.Wait()
 	now.mirror = s.mirrors(ctx, now)
 	now.probe, now.shift, now.visits = s.probes.take(), s.exercise.take(), s.visitors.take()

@@ -23,6 +23,7 @@ type mark struct {
 type chart struct {
 	top    float64 // of the scale; 0: what the values need
 	unit   string
+	hint   string // shown instead of a chart that has no data
 	lines  []line
 	marks  []mark
 	filled bool // the first line's area
@@ -51,6 +52,9 @@ const (
 
 // svg draws the chart.
 func (c chart) svg() string {
+	if path, _, _ := c.path(c.lines[0].values, 1); !strings.Contains(path, "L") {
+		return `<p class="state">` + html.EscapeString(c.hint) + `</p>`
+	}
 	var b strings.Builder
 	top := c.scale()
 	fmt.Fprintf(&b, `<svg viewBox="0 0 %g %g" role="img">`, c.width(), chartH)

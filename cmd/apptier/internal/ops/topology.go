@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/cachedserver/cached/cmd/apptier/internal/database"
 	"github.com/cachedserver/cached/cmd/apptier/internal/stack"
 	"github.com/cachedserver/cached/cmd/apptier/internal/web"
 )
@@ -13,6 +14,7 @@ type box struct {
 	Name, Addr, State, Class string
 	Facts                    []string
 	Share                    float64 // of the partitions, percent
+	Shard                    int     // if the box is a shard
 	Buttons, Up              bool
 }
 
@@ -21,7 +23,7 @@ type region struct {
 	Number, Weight int
 	Several, Up    bool
 	Mirror         string
-	Webs           []box
+	Edges, Webs    []box
 	Tiers          [][]box // below the web servers
 }
 
@@ -39,7 +41,16 @@ func (s *Server) topology() string {
 		}
 		r.Webs, r.Tiers = s.tiers(last, i+1, len(regions))
 	}
-	return render("topology", map[string]any{"Regions": regions, "Front": s.frontBox(len(regions)), "Database": s.databaseBox(len(regions))})
+	for _, p := range s.stack.Edges() {
+		if p.Region <= len(regions) {
+			regions[p.Region-1].Edges = []box{edgeBox(p, last.tiers.edges[p.Region-1])}
+		}
+	}
+	view := map[string]any{"Regions": regions, "Front": s.frontBox(len(regions)), "Database": s.databaseBox(len(regions)), "Shards": shardBoxes(last.tiers.shards)}
+	if next := len(last.tiers.shards); next <= database.MaxShards {
+		view["NextShard"] = next
+	}
+	return render("topology", view)
 }
 
 // tiers are the web servers of a region, and below them the workers, the cache and the
@@ -55,6 +66,9 @@ func (s *Server) tiers(last sample, region, regions int) (webs []box, below [][]
 		if p.Region == region {
 			workers = append(workers, plainBox(p, "processes images"))
 		}
+	}
+	if len(workers) > 0 {
+		workers = append(workers, queueBox(last.tiers.jobs[region-1]))
 	}
 	for _, n := range s.nodes() {
 		if n.region == region {
@@ -107,16 +121,15 @@ func (s *Server) frontBox(regions int) box {
 	return b
 }
 
-// databaseBox is what all web servers share, unless each region has its own.
+// databaseBox is what all web servers share.
 func (s *Server) databaseBox(regions int) *box {
 	b := &box{Name: "database", Addr: "SQLite", State: "one file", Class: "good"}
-	if len(s.stack.Databases()) > 0 {
-		return nil
-	}
 	if s.stack.External() {
 		b.Addr, b.State = "PostgreSQL", "managed externally"
 	}
-	if regions > 1 {
+	if len(s.stack.Databases()) > 0 {
+		b.Addr, b.State = "PostgreSQL", "runs on the servers above"
+	} else if regions > 1 {
 		b.State += ", shared by both regions and unaffected by a region failure"
 	}
 	if n := len(s.samples); n > 1 {
@@ -128,6 +141,13 @@ func (s *Server) databaseBox(regions int) *box {
 		}
 		b.Facts = []string{fmt.Sprintf("%.1f queries/s, %.1f writes/s", r.dbReads, r.dbWrites)}
 	}
+	tiers := s.samples[len(s.samples)-1].tiers
+	if len(tiers.shards) == 0 || tiers.shards[0].Err != nil {
+		b.State, b.Class = "unavailable", "bad"
+	} else if len(tiers.shards) > 1 {
+		b.State = "holds users and uploads; photos and orders are in the shards"
+	}
+	b.Facts = append(b.Facts, replicaFacts(tiers.servers)...)
 	return b
 }
 

@@ -100,6 +100,7 @@ func (s *Server) Handler() (http.Handler, error) {
 	mux.HandleFunc("GET /internal/health", s.health)
 	mux.HandleFunc("GET /internal/ready", s.ready)
 	mux.HandleFunc("GET /internal/figures", s.figures)
+	mux.HandleFunc("GET /internal/jobs", s.jobs)
 	mux.HandleFunc("POST /internal/reset", func(http.ResponseWriter, *http.Request) { s.DB.ResetMost() })
 	if s.Faults {
 		mux.HandleFunc("POST /internal/fault", s.fault)
@@ -209,6 +210,16 @@ func (s *Server) figures(w http.ResponseWriter, _ *http.Request) {
 		cache = s.Client.Stats()
 	}
 	json.NewEncoder(w).Encode(Figures{s.Name, s.requests.Load(), s.failed.Load(), s.images.Load(), cache, s.DB.Figures(), s.Shop.Figures()}) //nolint:errcheck // its reader is gone
+}
+
+// jobs reports the queues. It is separate from figures, because it depends on the cache.
+func (s *Server) jobs(w http.ResponseWriter, r *http.Request) {
+	jobs, err := s.Shop.Jobs(r.Context())
+	if err != nil {
+		http.Error(w, err.Error(), http.StatusServiceUnavailable)
+		return
+	}
+	json.NewEncoder(w).Encode(jobs) //nolint:errcheck // the client has disconnected
 }
 
 // fault arms what is to go wrong next.
