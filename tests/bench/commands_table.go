@@ -6,11 +6,11 @@ import "slices"
 var unmeasured = []struct{ commands, reason string }{
 	{"JSON.* BF.*", "The baseline servers are built without modules. See [JSON and Bloom filters](#json-and-bloom-filters)."},
 	{"LEASE* MLEASE INVALIDAT* MIRROR|* PREFIX|*", "Redis and Valkey do not have these commands."},
-	{"FLUSHALL FLUSHDB", "Each request would need a new keyspace. See [Latency during background work](#latency-during-background-work)."},
-	{"MOVE SWAPDB", "These administer numbered databases."},
+	{"FLUSHALL FLUSHDB", "The cache would have to be refilled after every request. See [Latency during background work](#latency-during-background-work)."},
+	{"MOVE SWAPDB", "These are administrative commands for numbered databases."},
 	{"PFDEBUG PFSELFTEST *HELP", "These are diagnostic commands."},
-	{"OBJECT|FREQ OBJECT|IDLETIME", "The eviction policy determines which of these is available. OBJECT ENCODING does the same lookup."},
-	{"CLUSTERSCAN", "This is the form of SCAN for cluster clients, and the servers here are standalone."},
+	{"OBJECT|FREQ OBJECT|IDLETIME", "Each works only with certain eviction policies. For an estimate, see OBJECT ENCODING, which does the same key lookup."},
+	{"CLUSTERSCAN", "This form of SCAN is meant for clusters, but this benchmark uses standalone servers."},
 	{"RESTORE-ASKING", "This is an internal alias of RESTORE."},
 }
 

@@ -15,19 +15,19 @@ const pageIntro = `# Benchmarks
 
 ## Method
 
-Clients and servers run on the same machine and connect over loopback. Each round runs a workload once on ` + "`cached`" + ` and once on each baseline server, and the order changes from round to round. Every section states its date, its baselines and its machine.
+Clients and servers run on the same machine and connect over loopback. A *baseline* is a server that ` + "`cached`" + ` is compared with. Many measurements are repeated in several *rounds*. In each round, the workload runs once on every server. The order of the servers changes from round to round. Every section states its date, its baselines and its machine.
 
-The baselines are current releases of Redis and Valkey. Some sections also run Redis and Valkey with two I/O threads. When a section has several baselines, each result is compared with the best baseline result for the same workload and metric. benchmarks.json records which server that was. The text on this page says "Redis" for any baseline server, including Valkey.
+The baselines are current releases of Redis and Valkey. Some sections also run Redis and Valkey with two I/O threads. When a section has several baselines, each table cell uses the baseline that did best in that measurement. benchmarks.json records the baseline used for each cell. The text on this page says "Redis" for any baseline server, including Valkey.
 
-Some sections state how much server CPU time each run aims to use, such as 250 ms. In those sections, the client is single-threaded and uses 50 connections. It repeats a workload with more and more requests until one run uses at least half of that CPU time. Only that last run is reported, and the earlier runs serve as warm-up. If a server returns an error, the workload is reported as failed.
+Some sections adjust the number of requests so that fast and slow workloads run for a similar time. These sections state a target, such as 250 ms of server CPU time. The client repeats the workload with more and more requests until an attempt reaches at least half of the target. Only that last attempt is reported, and the earlier ones serve as warm-up. In these sections, the client is single-threaded and uses 50 connections. If a server returns an error, the workload is reported as failed.
 
-In *quick mode*, a benchmark may use fewer requests and keys to save time. Each section says if it ran in this mode.
+In *quick mode*, a benchmark may use fewer requests and keys to save time. Sections that were measured in quick mode say so.
 
 In a cell such as "50,000 (1.20×)", the first number is the median result for ` + "`cached`" + `. The number in parentheses is the result for ` + "`cached`" + ` divided by the result for the baseline server. This ratio is computed for each round, and the tables show the median.
 Differences in throughput of less than 15 % are within the measurement noise. A cell such as "120 vs 180" means 120 for ` + "`cached`" + ` and 180 for the baseline.
 CPU time is the user and system time of all server threads, read from ` + "`/proc/PID/task/*/schedstat`" + `.
 
-**Do not compare absolute rates between sections.** The sections are measured at different times and with different builds. The speed of the virtual machine also varies. For example, Redis's throughput on one workload has varied by a factor of up to 1.7 between measurements. The ratios vary less, because the servers in a round run under the same conditions.
+**Do not compare absolute rates between sections.** The sections are measured at different times and with different builds. The speed of the virtual machine also varies. For example, Redis's throughput on one workload has varied by a factor of up to 1.7 between measurements. Ratios to the baseline vary less than absolute rates, because the servers being compared run under the same conditions.
 `
 
 const pageCommands = "\n## Running the benchmarks\n\n```sh not-run=long" + `
@@ -42,21 +42,21 @@ go run ./tests/bench -render          # regenerate this page from benchmarks.jso
 
 const traceCredits = "The oltp and p3 traces are from N. Megiddo and D. S. Modha, *ARC: A Self-Tuning, Low Overhead Replacement Cache*, FAST 03. " +
 	"The scarab-recs trace is from Scarab Research, published with the simulator of ben-manes/caffeine (Apache-2.0). " +
-	"In these traces, the keys are renumbered and the value sizes are synthetic.\n"
+	"The copies used here differ from the originals: the keys are renumbered and the value sizes are synthetic.\n"
 
 var sections = map[string]section{
 	oneAddressChapter: {
 		title: "Three nodes through one address",
 		method: "The cluster has three nodes with default settings, and all clients connect to the same node. The keys have no hash tags. The baseline is a primary with two asynchronous replicas. " +
-			"The cluster gradually makes the node that receives the requests the leader of every partition. Before each run, the benchmark sends warm-up requests until the leaders have moved there. If the warm-up times out, the row is marked *leaders had not converged*. CPU time includes all three servers.\n\n" +
-			"GET, SET, MGET and MSET choose from 100,000 keys. The one-key and two-key scripts run SET on each key that is passed to them. The keys for DEL and RPOPLPUSH are filled in advance, so these commands always have data to remove. " +
-			"The BullMQ workload runs that job queue in one Node.js process, which adds and completes 20 jobs at a time. Each job counts as one operation.",
+			"Because one node receives all requests, that node gradually becomes the leader of every partition. Before each measurement, the benchmark sends warm-up requests until that node leads all partitions. If this takes too long, the row is marked *leaders had not converged*. CPU time includes all three servers.\n\n" +
+			"The GET, SET, MGET and MSET requests are spread over 100,000 keys. The one-key and two-key scripts run SET on each key that is passed to them. The keys for DEL and RPOPLPUSH are filled in advance, so these commands always have data to remove. " +
+			"BullMQ is a job queue for Node.js. In its workload, one Node.js process adds and completes 20 jobs at a time. Each job counts as one operation.",
 		notes: "A write costs more than in Redis, because `cached` waits for a majority of the replicas. A request that writes to several partitions costs more still, because each partition has its own Raft log to update. " +
-			"When clients first connect, their node has to forward requests until it becomes the leader, so performance is lower than shown here. BullMQ's throughput is limited because Node.js competes with the servers for CPU time.",
+			"Expect lower performance just after clients connect to a node, because the node must forward their requests until it has become the partitions' leader. BullMQ's throughput is limited because Node.js competes with the servers for CPU time.",
 	},
 	spreadChapter: {
 		title: "Several addresses and six nodes",
-		method: "This section repeats some workloads of the previous section, again with a primary and two replicas as the baseline. The clients are not cluster-aware. There are three layouts:\n\n" +
+		method: "This section repeats some workloads from [Three nodes through one address](#three-nodes-through-one-address). The baseline is a Redis primary with two replicas. The clients are not cluster-aware. There are three layouts:\n\n" +
 			"- *Three addresses*: the clients are spread evenly over the nodes of a three-node cluster.\n" +
 			"- *Six nodes, six addresses*: the clients are spread evenly over the nodes of a six-node cluster.\n" +
 			"- *Six nodes, one address*: all clients connect to the same node of a six-node cluster. Measurement starts once that node is the leader of every partition that it stores.",
@@ -67,7 +67,7 @@ var sections = map[string]section{
 		method: "Each command runs on a standalone node. It is measured once with a value or collection of typical size, and once with ten times as much data. The table shows server CPU time, so a lower ratio is better. " +
 			"Cheap commands are pipelined, because system calls would otherwise dominate the result.\n\n" +
 			"For commands that remove data, the keys are recreated before each run, and this setup is not measured. " +
-			"For commands that add or remove one element, a collection stays within 50 % of its initial size during a run. For commands on two sets, such as SINTER, the sets have half of their members in common.",
+			"Commands that add or remove one element, such as LPUSH, change the size of the collection during a run. The benchmark limits this change to 50 %. For commands on two sets, such as SINTER, the sets have half of their members in common.",
 		notes: "These runs are short, so individual ratios are noisy. The results exclude any background work that a server does after a run ends. Before you rely on one result, [measure it again](#running-the-benchmarks) with a longer `-run` time.",
 	},
 	"steady": {
@@ -75,36 +75,36 @@ var sections = map[string]section{
 		method: "The client uses the cache-aside pattern: it pipelines 200 GETs, then sends a SET for each key that missed. Every deployment receives the same requests. " +
 			"The cluster has 16 partitions with three replicas each. The client is not cluster-aware, and sends each batch of requests to the next node in turn. " +
 			"The cache is warmed up until the total data written is at least ten times `maxmemory`.\n\n" +
-			"In the synthetic workload named zipf, key popularity follows a Zipf distribution with exponent 0.9. Its value sizes range from 50 B to 64 KiB, with a log-uniform distribution. " +
-			"The other workloads replay recorded request traces in a loop. Each workload uses about ten times as much data as fits in `maxmemory`. The value sizes in the traces are scaled to reach that total, with a limit of 64 KiB per value.",
-		notes: "This benchmark sends requests as fast as possible. A high request rate puts Redis at a disadvantage, because its eviction policies measure time coarsely. Redis's LRU clock has a resolution of one second, and its LFU counters decay once per minute. " +
+			"In the synthetic workload named zipf, key popularity follows a Zipf distribution with exponent 0.9. The value sizes in that workload range from 50 B to 64 KiB, with a log-uniform distribution. " +
+			"The other workloads replay recorded request traces in a loop. Each workload uses about ten times as much data as fits in `maxmemory`. To give a recorded trace that much data, the benchmark scales its value sizes. No value is larger than 64 KiB.",
+		notes: "This benchmark sends requests as fast as possible. A high request rate puts Redis at a disadvantage, because its eviction policies cannot tell apart accesses that are close together in time. Redis's LRU clock has a resolution of one second, and its LFU counters decay once per minute. " +
 			"For hit ratios at a fixed request rate, see the next section.",
 	},
 	"failover": {
 		title: "Hit ratio during a failover",
 		method: "The client sends GETs at a fixed rate, and a SET after each miss. All deployments receive the same requests at the same rate. The first third of the run is warm-up. " +
-			"Halfway through, one cluster node is killed with SIGKILL while writes are in flight. The killed node is later restarted with no data. The shaded area in the chart shows when the node is down. " +
-			"The client sends no requests to the restarted node until that node leads a partition again. The client never retries a request.",
+			"Halfway through the run, one cluster node is killed with SIGKILL while writes are in flight. The killed node is later restarted with no data. The shaded area in the chart shows when the node is down. " +
+			"The client resumes sending requests to the restarted node once that node is the leader of a partition. The client never retries a request.",
 	},
 	capacityChapter: {
 		title: "Capacity at equal total RAM",
 		method: "This benchmark measures how many keys each deployment can hold in the same total amount of RAM, called the *budget*. During the warm-up, it adjusts `maxmemory` until the combined RSS of the deployment's servers equals the budget. " +
-			"Redis uses `allkeys-lfu`. None of its budget is set aside for a forked child process. The `cached` clusters use the default eviction policy. Rows marked *compression* use `value-compression yes`.\n\n" +
+			"Redis uses `allkeys-lfu`. Redis may fill its whole budget, with no memory reserved for forking. The `cached` clusters use the default eviction policy. Rows marked *compression* use `value-compression yes`.\n\n" +
 			"The client sends GETs, and a SET after each miss. Key names are 20 bytes long, and key popularity follows a Zipf distribution with exponent 0.9. The total size of all values is ten times the RAM budget. The values come from a corpus of real documents:\n\n" +
 			"- Half of the keys hold compact JSON. Each value is either a complete record from Debian's package index or a package.json file.\n" +
 			"- The other half hold 4 KiB fragments of HTML documentation. At most eight fragments come from the same page.\n\n" +
-			"There are more keys than documents, so several keys can have the same value. Every server stores such duplicates separately. A [compression dictionary](compression.md#dictionaries) is too small to benefit much from the duplicates, because it holds less than 1 % of the corpus.\n\n" +
-			"The warm-up fills the cache, and then continues until at least one key has been evicted for every four keys in the cache. The client pauses whenever background compression falls behind. " +
+			"There are more keys than documents, so several keys can have the same value. Every server stores such duplicates separately. The duplicates give compression little advantage, because a [compression dictionary](compression.md#dictionaries) can hold less than 1 % of the documents' text.\n\n" +
+			"The warm-up first fills the cache. It then continues until the number of evictions reaches 25 % of the number of cached keys. Whenever background compression falls behind the writes, the client pauses to let it catch up. " +
 			"In the table, *Total RSS* is the peak after the warm-up. *Keys held* is the average number of keys in the cache, not counting their replicas.",
-		notes: "The gain from compression depends on the data. By size, the values in this benchmark are largely HTML, which compresses better than the JSON measured in [Value compression](compression.md). " +
+		notes: "The gain from compression depends on the data. The data in this benchmark is largely HTML, which compresses especially well. The [gain for JSON alone](compression.md) is smaller. " +
 			"The gain is also smaller if writes arrive faster than a node can compress them.\n\n" +
-			"A small RAM budget favors Redis, because the fixed overhead of three `cached` nodes then leaves much less room for data. The warm-up is short, so the hit ratios mainly reflect capacity rather than the eviction policies. " +
-			"Fewer replicas leave room for more keys, but make data loss more likely when nodes fail. To choose a number, see [Sizing](sizing.md#2-choose-the-number-of-replicas).",
+			"With little RAM, the comparison favors Redis, because the fixed overhead of three `cached` nodes takes up a large part of the memory. The hit ratios mainly reflect how many keys fit, because the warm-up is too short for the eviction policies to make much difference. " +
+			"Fewer replicas leave room for more keys, but make data loss more likely when nodes fail. To choose the number of replicas, see [Sizing](sizing.md#2-choose-the-number-of-replicas).",
 	},
 	"throughput": {
 		title:  "Single-node throughput",
 		method: "Each server holds 100,000 keys, and each request reads or writes one of them at random. Eviction is enabled on all servers, but memory use stays below `maxmemory`.",
-		notes: "Without pipelining, all servers spend most of their time in system calls: one `recv` and one `send` per request. The client can be the bottleneck, so CPU time per request is a better guide than throughput.\n\n" +
+		notes: "Without pipelining, all servers spend most of their time in system calls: one `recv` and one `send` per request. The client can be the bottleneck, so CPU time per request is a better measure of the server's speed than throughput is.\n\n" +
 			"`io-coalescing yes` makes the server wait briefly, so that it can handle more requests at once. At a fixed request rate, coalescing adds about 60 µs to the median latency. Because it adds latency, `io-coalescing` is off by default.",
 		chart: true,
 	},
@@ -117,7 +117,7 @@ var sections = map[string]section{
 	"scripts": {
 		title:  "Scripts",
 		method: "The client calls each script with EVALSHA on a standalone node.",
-		notes:  "CPU-bound scripts run more slowly in `cached` than in Redis. However, `cached` runs scripts in parallel if they use different keys. With spare cores, this offsets the higher CPU time.",
+		notes:  "CPU-bound scripts run more slowly in `cached` than in Redis. However, `cached` runs scripts in parallel if they use different keys. On a machine with spare cores, this parallelism offsets the slower execution.",
 	},
 	"idle": {
 		title:  "Idle connections",
@@ -132,30 +132,30 @@ var sections = map[string]section{
 	},
 	smallChapter: {
 		title: "Memory for small values",
-		method: "The client creates each key with one command on a standalone server, in pipelines of 1,000. Key names have 20 bytes. Counters and set members are random integers below one million. Hash fields have 6-byte names and values of 8 to 16 bytes.\n\n" +
+		method: "The client writes to a standalone server in pipelines of 1,000 commands. Each command creates one key. Key names have 20 bytes. Counters and set members are random integers below one million. Hash fields have 6-byte names and values of 8 to 16 bytes.\n\n" +
 			"RSS is measured with no keys, with 250,000 keys and with 500,000 keys. The table shows three results:\n\n" +
-			"- *Cost per key* is the memory added by the second 250,000 keys, divided by 250,000. It excludes memory that is mapped from files, such as the executable.\n" +
+			"- *Cost per key* is the average memory that each new key adds as the cache grows from 250,000 to 500,000 keys. It excludes memory that is mapped from files, such as the executable.\n" +
 			"- *Fixed overhead* is the memory that does not depend on the number of keys. It is calculated as `final RSS - 500,000 × cost per key`.\n" +
-			"- *Growth from empty* is the RSS added by all 500,000 keys, divided by 500,000.",
+			"- *Growth from empty* is the average RSS that each new key adds as the cache grows from 0 to 500,000 keys.",
 		notes: "With 20-byte key names, a counter takes more memory in `cached` than in Redis. `cached` uses 40 bytes to store the key and its value, about 10 bytes for lookup tables, and 7 bytes for eviction metadata.\n\n" +
 			"Each measurement is taken two seconds after the last write. By then, `cached` has returned temporary memory to the operating system. During the writes, its RSS is about 5 MiB higher.\n\n" +
-			"All servers round their allocations up, so other key and value lengths can shift the comparison by several bytes per key in either direction. " +
+			"All servers round their allocations up. With other key and value lengths, the gap between the servers can therefore be several bytes per key larger or smaller. " +
 			"The hash tables of Redis and Valkey grow in steps, so their cost per key also depends on the number of keys. Redis's result for counters has varied by about 4 bytes per key between runs.",
 	},
 	"drift": {
 		title:  "Memory when value sizes change",
 		method: "With `maxmemory 200mb`, two million keys are written with 64-byte values. The keys are then overwritten twice: first with 200-byte values, then with 90-byte values. RSS is sampled every 50 ms.",
-		notes:  "When you compare the numbers of keys, also look at the RSS. A server may hold more keys only because its RSS is further above `maxmemory`.",
+		notes:  "When you compare the numbers of keys, also look at the RSS. The server with more keys might simply be using more memory, because RSS can exceed `maxmemory`.",
 	},
 	"stalls": {
 		title: "Latency during background work",
-		method: "One client measures latency by sending a GET every millisecond, while another client triggers the background work. Latency is counted from the time when a request was due to be sent, so it includes any delay in sending. " +
+		method: "One client measures latency by sending a GET every millisecond, while another client triggers the background work. If a GET is sent later than scheduled, that delay counts as part of its latency. " +
 			"The last column shows the CPU time of the longest event loop iteration in `cached`, as reported by INFO.",
 		notes: "On a machine with few cores, the highest percentiles include delays from the kernel's scheduler.",
 	},
 	"large": {
 		title:  "Large values",
-		method: "One client measures latency by sending a GET every millisecond (the probe), while another client runs one command with a large value.",
+		method: "One client runs a single command with a large value. Meanwhile, a second client, the *probe*, measures latency by sending a GET every millisecond.",
 		notes:  "A large SET causes little delay, because `cached` stores the received string without copying it. A large HSET delays other clients more than a large SET, because `cached` holds a lock while it copies the value into the hash.",
 	},
 	"sdk": {
@@ -164,66 +164,66 @@ var sections = map[string]section{
 	},
 	"trace": {
 		title: "Hit ratio over the wire",
-		method: "Each request trace is replayed once, over a single connection. The node starts empty and has a small memory limit. When a GET misses, the client stores the key with a SET. That SET is sent together with the next GET. " +
+		method: "The client replays each recorded trace of requests once, over a single connection. The node starts empty and has a small memory limit. When a GET misses, the client stores the key with a SET. That SET is sent together with the next GET. " +
 			"Redis uses `allkeys-lru` or `allkeys-lfu`, whichever has the higher hit ratio.",
 		notes: "memcached has a higher hit ratio on some traces. On those traces, however, memcached uses about twice as much memory (RSS) as `cached`, although both servers have the same memory limit.",
 	},
 	"cluster": {
 		title: "Three nodes",
 		method: "A default three-node cluster is compared with a Redis primary that has two replicas. " +
-			"The benchmark client is single-threaded and spreads its requests over 100,000 keys. Like a cluster client, it sends each request directly to the leader of the key's partition.\n\nIn some rows, the Redis client follows each SET with `WAIT 1`, which waits for one replica. The two commands count as one operation. In rows marked *then WAIT 1*, the client sends WAIT after it receives the reply to SET. In rows marked *pipelined WAIT 1*, the client sends SET and WAIT together. Workloads with pipelining run for three times as many rounds as the others, because their p99 latency varies more.\n\nThe baseline named *minimal relay* is a stub server that shows the highest replication throughput possible on this machine. The stub stores nothing: it forwards each request to two followers, and replies as soon as one of them acknowledges it.",
+			"The benchmark client is single-threaded and spreads its requests over 100,000 keys. Like a cluster client, it sends each request directly to the leader of the key's partition.\n\nIn some rows, the Redis client follows each SET with `WAIT 1`, which waits for one replica. The two commands count as one operation. In rows marked *then WAIT 1*, the client sends WAIT after it receives the reply to SET. In rows marked *pipelined WAIT 1*, the client sends SET and WAIT together. The p99 latency varies more with pipelining, so pipelined workloads are measured three times as often as the others.\n\nThe baseline named *minimal relay* is a stub server that shows the highest replication throughput possible on this machine. The stub stores nothing: it forwards each request to two followers, and replies as soon as one of them acknowledges it.",
 		notes: "A replicated write costs more in `cached` than in Redis. `cached` waits for a majority of the replicas before it replies, whereas Redis replicates asynchronously. " +
-			"With 50 connections, the nodes spend about 50 % of their CPU time in the kernel. Applying the writes on all three replicas takes about 17 % of the CPU time. Raft's main loop takes about 5 % of the CPU time.\n\n" +
+			"With 50 connections, the nodes spend about 50 % of their CPU time in the kernel. They spend about 17 % applying the writes to the three replicas, and about 5 % in Raft's main loop.\n\n" +
 			"The p99 latency of GET is high in this test, because three busy nodes and the client share two cores. " +
-			"In a cluster with a single partition, only one node serves reads. This improves the p99 latency of unpipelined reads, but reduces the throughput of pipelined reads. A single-partition cluster also needs fewer log entries and messages for writes.",
+			"In the rows marked *one partition*, the cluster has a single partition, so only one node serves reads. Unpipelined reads then have a lower p99 latency, but pipelined reads have less throughput. A single-partition cluster also needs fewer log entries and messages for writes.",
 		omit: `16,384|one conn;.*(relay|pipelined)|^SET.*pipeline 16.*(WAIT|cached)`,
 	},
 	"distance": {
 		title:  "Three nodes with network delay",
 		method: "Each server runs in its own network namespace. A benchmark thread delays every packet between servers, in both directions. Client traffic is not delayed. The thread that delays the packets shares CPU cores with the servers, but its CPU time is not included in the results. In this table, the Redis baseline uses WAIT to wait for replication. Without WAIT, Redis is faster because it replicates asynchronously.",
-		notes: "Without pipelining, each of the 16 partitions receives too few concurrent writes to replicate them in batches. Each write then needs its own Raft log entry, so the CPU becomes the bottleneck. Delaying writes to form larger batches does not improve throughput. " +
-			"A script costs more than a plain SET, because the leader must run the script before it can replicate the script's writes. Writes to a full cache cost more because evictions must also be replicated. The RPUSH and BLPOP workload replicates two writes per operation.",
+		notes: "The writes are spread over 16 partitions. Without pipelining, too few of them reach a partition at the same time to form a batch. Each write then needs its own Raft log entry, so the CPU becomes the bottleneck. Delaying writes to form larger batches does not improve throughput. " +
+			"A script costs more than a plain SET, because the leader must run the script before it can replicate the script's writes. Writes to a full cache cost more because evictions must also be replicated. In the *RPUSH, BLPOP* row, each operation consists of a push and a pop, and both must be replicated.",
 		omit: `; redis$|relay|0\.2 ms|^SET 100 B, (50 conns|one conn), 1 ms.*pipelined|(one conn|pipeline 16), 5 ms`,
 	},
 	"transactions": {
 		title: "Transactions across partitions",
-		method: "Each request writes two keys in a three-node cluster. The keys are in different partitions, and the partition leaders are spread evenly over the nodes. The baseline is also `cached`, but both keys are in one partition because they have the same `{tag}`. " +
+		method: "Each request writes two keys in a three-node cluster. The keys are in different partitions, and the partition leaders are spread evenly over the nodes. For comparison, `cached` also runs the same request with both keys in one partition, by giving them the same hash tag. " +
 			"When network delay is simulated, the two partitions have their leaders on different nodes. In that test, the client connects directly to the node that coordinates the transaction.",
 		notes: "An EXEC across two partitions needs three Raft log entries and three round trips. An EXEC within one partition needs only one log entry and one round trip. " +
-			"Scripts are slower than transactions, because they can need further round trips to the other partition's leader. For partitions with the same leader, see [Three nodes through one address](#three-nodes-through-one-address).",
+			"A script across two partitions is slower than an EXEC, because it can need extra round trips between the two partitions' leaders. For results when one node leads both partitions, see [Three nodes through one address](#three-nodes-through-one-address).",
 	},
 	"ordering": {
 		title: "Cost of strict order",
 		method: "A three-node cluster with [`strict-order yes`](consistency.md#strict-order) is compared with a default cluster. " +
-			"The connections are spread over the nodes' client ports, and each connection uses keys in all 16 partitions. In the workload that alternates SET and SADD, each pair of commands counts as one operation.",
-		notes: "With `strict-order yes`, pipelining gives almost no speedup if the commands use many partitions. The setting has less effect on a pipeline that alternates SET and SADD. Even with `strict-order no`, each SADD in such a pipeline waits for the preceding SET.",
+			"The connections are spread over the three nodes, and each connection uses keys in all 16 partitions. In the workload that alternates SET and SADD, each pair of commands counts as one operation.",
+		notes: "With `strict-order yes`, pipelining gives almost no speedup if the commands use many partitions. The setting has less effect on a pipeline that alternates SET and SADD. The reason is that each SADD already waits for the preceding SET, even with `strict-order no`.",
 	},
 	"durable": {
 		title:  "Durable writes",
 		method: "All servers run with `appendonly yes`. A standalone `cached` node is compared with a standalone Redis server. A three-node cluster is compared with a Redis primary that has two replicas.",
-		notes:  "The cluster acknowledges a write once a majority of replicas have logged it. In this benchmark, all three nodes share one disk. Redis replies as soon as the primary has logged the write.",
+		notes:  "The cluster acknowledges a write once a majority of replicas have logged it. Redis, in contrast, replies as soon as the primary has logged the write. In this benchmark, all three nodes share one disk.",
 	},
 	"idlenodes": {
 		title:  "Idle nodes",
-		method: "An idle three-node cluster is compared with an idle Redis primary that has two replicas. Measurement begins 12 seconds after startup. The two deployments are measured at the same time, in 6-second samples.",
+		method: "An idle three-node cluster is compared with an idle Redis primary that has two replicas. Measurement begins 12 seconds after startup. Each round measures both deployments during the same 6 seconds.",
 		notes:  "An idle node uses about four times the CPU time of an idle Redis. Even without clients, the nodes exchange Raft heartbeats, gossip and memory reports.",
 	},
 	"join": {
 		title: "Adding a node",
 		method: "A fourth node joins a three-node cluster that holds 1 GiB of data (256 MiB in quick mode). Each value is 1 KiB long. Meanwhile, 50 connections send 100-byte GETs and SETs at a fixed rate. The request rate is 30 % of the cluster's maximum throughput. " +
-			"Latency is measured from the time at which each request was scheduled to be sent. Afterwards, the benchmark verifies all acknowledged writes and compares the replicas. " +
+			"If a request is sent later than scheduled, that delay counts as part of its latency. After the node has joined, the benchmark checks that no acknowledged write was lost and that the replicas match. " +
 			"For comparison, the benchmark adds a third replica to a Redis primary under the same load. Redis is configured for diskless sync, with no sync delay and no compression.",
 		notes: "Copying data to a new node raises client latency more in `cached` than in Redis. Redis is affected less because it sends its snapshot from a forked process and replicates writes asynchronously. " +
-			"`fill-rate` throttles the data transfer, so that the nodes have CPU time left for clients. `fill-rate 0` removes this limit. Without the limit, the joining node spent half of its time waiting for the virtual machine's kernel to allocate memory.",
+			"In `cached`, the `fill-rate` setting limits the speed of the copy, so that the nodes have CPU time left for clients. `fill-rate 0` removes this limit. In the test with `fill-rate 0`, memory allocation slowed the copy: the new node spent half of its time waiting for the virtual machine's kernel to provide memory.",
 		omit: `relative to|0.: (time to first|client p99 before)`,
 	},
 	"mirrors": {
 		title: "Mirroring to another cluster",
 		method: "A three-node cluster mirrors 100-byte session values to a one-node cluster. Every node has `maxmemory 512mb`. To measure the mirroring lag, a client writes a key to the source cluster every 20 ms. The client polls the target cluster at the same interval to see when each write arrives. " +
-			"To simulate an outage, the benchmark disconnects the clusters for ten minutes (20 seconds in quick mode) and keeps overwriting the mirrored keys.",
+			"To simulate an outage, the benchmark disconnects the clusters for ten minutes (20 seconds in quick mode). During the outage, it keeps overwriting the mirrored keys on the source cluster.",
 	},
 	"unmirrored": {
 		title:  "Mirror overhead for other keys",
-		method: "A three-node cluster mirrors a single key prefix to another cluster. The client writes only keys that are not mirrored.",
+		method: "A three-node cluster mirrors a single key prefix to another cluster. To show whether mirroring slows down other writes, the client writes only keys outside that prefix.",
 	},
 }
