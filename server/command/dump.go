@@ -23,7 +23,7 @@ var dumpCommands = []Command{
 		Summary: "Creates a key from a DUMP payload produced by this server or by Redis.",
 		Flags:   Write | DenyOOM | Chooses, Keys: key(OW | Update), Growth: restoreGrowth, Run: restore, Recent: sinceIf(Release3, restoresModule),
 		Categories: CatDangerous,
-		Notes:      []string{"The IDLETIME and FREQ options are accepted but have no effect, because access statistics are not part of the stored data."},
+		Notes:      []string{"The IDLETIME and FREQ options are accepted but ignored. This server does not save or restore access statistics."},
 	},
 	{
 		Name: "RESTORE-ASKING", Group: "server", Since: "3.0.0", Complexity: "O(N) where N is the size of the value",

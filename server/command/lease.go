@@ -16,11 +16,11 @@ var leaseCommands = []Command{
 	{
 		Name: "LEASE", Group: "read-through", Since: "7.2.0", Complexity: "O(1)",
 		Syntax:  "key [FOR lease-time] [WAIT wait-time] [TAGS] [BRIEF]",
-		Summary: "Returns a key's value or, on a cache miss, gives one client the exclusive right (a lease) to load and cache it.",
+		Summary: "Returns a key's value; on a miss, gives one client a lease, which is the exclusive right to load and cache the value.",
 		Flags:   Write | Fast | Blocking | Unmarked, Keys: key(RW | Access | Update), Run: leaseRead, Quick: leaseQuick,
 		Notes: []string{
 			"All durations are in milliseconds. With WAIT 0, the command waits without a timeout.",
-			"With the BRIEF option, a cache hit may be returned as a single string instead of an array. That string is the value followed by 8 bytes that hold the value's age in milliseconds.",
+			"The BRIEF option allows the server to return a cache hit as a single string instead of an array. The last 8 bytes of the string are the value's age in milliseconds, and the rest is the value.",
 		},
 	},
 	{
@@ -35,7 +35,7 @@ var leaseCommands = []Command{
 			"[STALE stale-time] [IFERROR error-time] [EARLY load-time] [BETA hundredths] [TAGS numtags tag [tag ...]]",
 		Summary: "Caches a value that the client loaded after LEASE reported a miss.",
 		Flags:   Write | DenyOOM | Fast | Fills, Keys: key(OW | Update), Run: leaseFill,
-		Notes: []string{"The client must still hold the lease (the right to cache the key) that it got from LEASE. If the key was invalidated while the client was loading the value, the value is rejected. Invalidating one of the value's tags has the same effect. The reply is 1 if the value was stored, or 0 if it was rejected."},
+		Notes: []string{"On a miss, LEASE gives the client a lease, which is the right to cache the key. LEASEFILL succeeds only while the client holds that lease. The value is rejected if the key or one of its tags was invalidated during the load. The reply is 1 if the value was stored, or 0 if it was rejected."},
 	},
 	{
 		Name: "LEASEGIVEUP", Group: "read-through", Since: "7.2.0", Complexity: "O(N) where N is the size of the stored value",
@@ -46,8 +46,8 @@ var leaseCommands = []Command{
 	{
 		Name: "LEASEHOLD", Group: "read-through", Since: "7.2.0", Complexity: "O(N) where N is the number of keys given",
 		Syntax:  "milliseconds key [key ...]",
-		Summary: "Deletes keys and suspends read-through caching of them for the given number of milliseconds.",
-		Notes:   []string{"While caching is suspended, LEASEFILL cannot store a value at these keys. To resume caching of a key early, call INVALIDATE on it."},
+		Summary: "Deletes keys and prevents LEASEFILL from caching them again for the given number of milliseconds.",
+		Notes:   []string{"To allow a key to be cached again before that time is up, call INVALIDATE on the key."},
 		Flags:   Write | DenyOOM | Fast, Run: leaseHold,
 		Keys: []KeySpec{{Flags: OW | Delete, Index: 2, Last: -1, Step: 1}},
 		Tips: []string{"request_policy:multi_shard", "response_policy:agg_sum"},
@@ -67,7 +67,7 @@ var leaseCommands = []Command{
 	{
 		Name: "MLEASE", Group: "read-through", Since: "7.2.0", Complexity: "O(N) where N is the number of keys given",
 		Syntax:  "milliseconds key [key ...]",
-		Summary: "Reads several keys and, for each missing key, requests the exclusive right (a lease) to load and cache it.",
+		Summary: "Reads several keys like LEASE, and requests the exclusive right to load and cache each missing key.",
 		Flags:   Write | Rereads | Fast | Unmarked, Run: leaseMany,
 		Keys: []KeySpec{{Flags: RW | Access | Update, Index: 2, Last: -1, Step: 1}},
 		Tips: []string{"request_policy:multi_shard"},

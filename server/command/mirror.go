@@ -27,7 +27,7 @@ var mirrorCommands = []Command{{
 		Notes: []string{
 			"Applications do not need this command. A mirror copies keys from a source cluster to a target cluster. When a key changes, the source sends MIRROR APPLY to the target. The `payload` argument is the key's new value. If there is no payload, the target deletes the key.",
 			"The reply is 1 if the change has been applied. If the target cluster already has a newer version of the key, it ignores the change and replies 0.",
-			"The `LEASED` option marks a value that a client cached with the [read-through](read-through.md) command LEASEFILL. The `S2` option marks the payload as compressed.",
+			"The `LEASED` option means that the value was originally stored by the [read-through](read-through.md) command LEASEFILL. The `S2` option marks the payload as compressed.",
 		},
 	}, {
 		Name: "DROP", Group: "mirror", Since: "7.2.0", Complexity: "O(N) where N is the size of the value",
@@ -37,8 +37,8 @@ var mirrorCommands = []Command{{
 		Categories: CatDangerous,
 		Notes: []string{
 			"Applications do not need this command. A mirror's source cluster sends it to the target cluster.",
-			"When the source cluster no longer has a key, it sends MIRROR DROP without the `to` argument. The target cluster deletes the key only if its value came from the source. The reply is 1 if the key was deleted.",
-			"When the target cluster cannot store a key's new value, the source cluster sends MIRROR DROP with the `to` argument. The target then deletes its outdated value and replies 1. If the target's value is not outdated, the target keeps it and replies 0.",
+			"Without the `to` argument, the command reports that the source cluster no longer has the key. The target cluster deletes its own copy, but only if that copy was mirrored from the source. The reply is 1 if the key was deleted.",
+			"With the `to` argument, the command cleans up after an update that the target cluster could not store. If the target's copy of the key is older than that update, the target deletes the copy and replies 1. Otherwise, the target keeps its copy and replies 0.",
 		},
 	}, {
 		Name: "INVALIDATE", Group: "mirror", Since: "7.2.0", Complexity: "O(1)",

@@ -36,7 +36,7 @@ var prefixCommands = []Command{
 				Flags:   Write | AllKeys | AtOnce | Everywhere | Agreed | Admin, Run: prefixSet, Recent: sinceIf(Release3, recentPolicy),
 				Tips: []string{"request_policy:all_shards", "response_policy:all_succeeded"},
 				Notes: []string{
-					"The TTL, STALE and IFERROR options set defaults for [read-through caching](read-through.md#prefixes). The server tracks statistics for every prefix that has a rule. The command replaces the prefix's entire rule, so omitted options are cleared.",
+					"The TTL, STALE and IFERROR options set defaults for [read-through caching](read-through.md#prefixes). The server tracks statistics for every prefix that has a rule. If the prefix already has a rule, the command replaces it, so repeat any options that you want to keep.",
 					"The LEVEL option sets the default consistency level for reading keys with the prefix. A client can override that level with CLIENT CONSISTENCY or READONLY.",
 					"The QUOTA option takes a size in bytes, or a percentage of maxmemory such as 10%. The suffixes k, kb, m, mb, g and gb are powers of 1024. The POLICY option takes the same values as maxmemory-policy.",
 				},

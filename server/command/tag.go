@@ -11,7 +11,7 @@ var tagCommands = []Command{
 		Name: "INVALIDATE", Group: "read-through", Since: "7.2.0", Complexity: "O(N) where N is the number of keys given",
 		Syntax:  "key [key ...]",
 		Summary: "Deletes the cached values of the given keys, so that clients load them again.",
-		Notes:   []string{"A client may be loading one of the keys from the database when INVALIDATE runs. Because the loaded value could be outdated, that client's LEASEFILL is rejected."},
+		Notes:   []string{"INVALIDATE also affects a client that is still loading one of the keys from your backend database. When that client tries to cache the value with LEASEFILL, the server rejects the value because it could be outdated."},
 		Flags:   Write | Fast, Keys: keys(RM | Delete), Run: invalidate,
 		Tips: []string{"request_policy:multi_shard", "response_policy:agg_sum"},
 	},

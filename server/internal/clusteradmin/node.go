@@ -68,7 +68,7 @@ func NodeCommands() []admin.Command[Handler] {
 				Name: "RECOVER", Group: "cluster", Since: "7.2.0", Complexity: "O(N) where N is the number of partitions",
 				Syntax:  "[node [node ...]]",
 				Summary: "Recovers a cluster that has lost its quorum.",
-				Notes:   []string{"Send the command to a surviving node. That node rebuilds the cluster from its own copy of the cluster metadata, such as the member list. The lost nodes are declared permanently dead."},
+				Notes:   []string{"Send the command to a surviving node. That node uses its own copy of the member list and other metadata to rebuild the cluster. The lost nodes are declared permanently dead."},
 				Flags:   admin.Flags | command.NoMulti | command.Unbounded,
 			}, Run: Handler.nodeRecover},
 			{Command: command.Command{
@@ -103,7 +103,7 @@ func NodeCommands() []admin.Command[Handler] {
 			{Command: command.Command{
 				Name: "VERIFY", Group: "cluster", Since: "7.2.0", Complexity: "O(N) where N is the number of partitions",
 				Summary: "Checks that each partition's replicas hold the same data, and returns the result as JSON.",
-				Notes:   []string{"The command compares the replicas at a point where all of them have applied the same writes. A replica that differs from the majority is rebuilt."},
+				Notes:   []string{"Replication lag does not affect the result, because the replicas are compared after they have applied the same writes. A replica that differs from the majority is rebuilt."},
 				Flags:   admin.Flags | command.NoMulti | command.Unbounded,
 			}, Run: Handler.nodeVerify},
 		}},
