@@ -53,11 +53,11 @@ const (
 	ErrLeaseTime      = protocol.Error("ERR the lease time must be between 1 and 3600000 milliseconds")
 	ErrWindow         = protocol.Error("ERR value must be a non-negative integer")
 	ErrPrefix         = protocol.Error("ERR a prefix must be 1 to 256 bytes long")
-	ErrLevel          = protocol.Error("ERR LEVEL must be LINEARIZABLE, LEASE, LOCAL, or BOUNDED with up to 86400000 milliseconds")
-	ErrQuota          = protocol.Error("ERR QUOTA must be a number of bytes with an optional k, m or g suffix, or a percentage of maxmemory up to 100%")
-	ErrPrefixPolicy   = protocol.Error("ERR no such policy: POLICY must be noeviction or another maxmemory-policy value")
+	ErrLevel          = protocol.Error("ERR LEVEL must be LINEARIZABLE, LEASE, LOCAL, or BOUNDED followed by a number of milliseconds (at most 86400000)")
+	ErrQuota          = protocol.Error("ERR QUOTA must be a number of bytes or a percentage of maxmemory up to 100%. A number of bytes can end in k, m or g")
+	ErrPrefixPolicy   = protocol.Error("ERR no such policy: POLICY takes the same values as maxmemory-policy, such as allkeys-lru or noeviction")
 	ErrMirrorAlone    = protocol.Error("ERR only a cluster can be the target of a mirror: start the node with cluster-enabled yes")
-	ErrMirrorClock    = protocol.Error("ERR the clock of the other cluster is more than a minute ahead: synchronize the clocks")
+	ErrMirrorClock    = protocol.Error("ERR the clock of the mirror's source cluster is more than a minute ahead of the target's clock: synchronize the clocks")
 	ErrPrefixes       = protocol.Error("ERR the limit of 64 prefixes has been reached: remove one with PREFIX DEL")
 	ErrJitter         = protocol.Error("ERR JITTER must be between 0 and 100 percent")
 	ErrTags           = protocol.Error("ERR the number of tags must be between 0 and 64")
@@ -170,7 +170,7 @@ const (
 	ErrFieldsIncomplete   = protocol.Error("ERR FIELDS requires at least numfields and one field argument")
 	ErrMultipleConditions = protocol.Error("ERR Multiple condition flags specified")
 	ErrExpireMissing      = protocol.Error("ERR missing expire time")
-	ErrFieldSyntaxTooNew  = protocol.Error("ERR some nodes do not support this syntax (an option after FIELDS, a repeated condition or an expire time of 0): upgrade all nodes first")
+	ErrFieldSyntaxTooNew  = protocol.Error("ERR some nodes do not support this syntax: upgrade all nodes first. Until then, put all options before FIELDS, do not repeat a condition such as NX, and do not use an expire time of 0")
 	ErrOneFieldCondition  = protocol.Error("ERR Only one of FXX or FNX arguments can be specified")
 	ErrOneLifeOrKeep      = protocol.Error("ERR Only one of EX, PX, EXAT, PXAT or KEEPTTL arguments can be specified")
 	ErrOneLifeOrPersist   = protocol.Error("ERR Only one of EX, PX, EXAT, PXAT or PERSIST arguments can be specified")
@@ -406,7 +406,7 @@ func errValueMemory(bytes, limit int64) protocol.Error {
 }
 
 func errNotEvictable(bytes, limit int64) protocol.Error {
-	return protocol.Error(fmt.Sprintf("OOM command needs %d bytes, more than the eviction policy can free under 'maxmemory' (%d bytes); nothing was changed", bytes, limit))
+	return protocol.Error(fmt.Sprintf("OOM command needs %d bytes, but the eviction policy cannot free that much memory ('maxmemory' is %d bytes); nothing was changed", bytes, limit))
 }
 
 func errUnknownArgument(word []byte) protocol.Error {

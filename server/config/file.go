@@ -86,7 +86,7 @@ func readAll(r io.Reader) (string, error) {
 	}
 	text, err := io.ReadAll(io.LimitReader(r, maxFileSize+1))
 	if err == nil && len(text) > maxFileSize {
-		err = fmt.Errorf("larger than %d bytes, the limit for a configuration file", maxFileSize)
+		err = fmt.Errorf("a configuration file must not be larger than %d bytes", maxFileSize)
 	}
 	return string(textfile.Decode(text)), err
 }

@@ -271,7 +271,7 @@ func TestAPasswordOpensTheDoorsAndWarningsTellTheRest(t *testing.T) {
 	want := []string{
 		"stdin:5: io-threads has no effect: the number of event loops depends on the CPU count; to run fewer loops, set GOMAXPROCS",
 		"maxmemory 20gb is more than the 10737418240 bytes available to the machine or container; the process may be OOM-killed",
-		"anyone who can reach * can read metrics and node names (but not keys) on http-port 9121. To restrict access, set http-auth yes and http-tls yes, or set http-bind 127.0.0.1",
+		"anyone who can reach * can read metrics and node names (but not keys) on http-port 9121. To require a login, set http-auth yes and http-tls yes. To allow only local access, set http-bind 127.0.0.1",
 	}
 	got := c.Warnings()
 	slices.Sort(got)
@@ -321,7 +321,7 @@ func TestTimesMayCarryAUnit(t *testing.T) {
 
 func TestAFileThatIsNoConfigurationIsRefused(t *testing.T) {
 	for path, want := range map[string]string{
-		"/dev/zero":    "/dev/zero: cannot be read: larger than 16777216 bytes, the limit for a configuration file",
+		"/dev/zero":    "/dev/zero: cannot be read: a configuration file must not be larger than 16777216 bytes",
 		t.TempDir():    "cannot be read: is a directory",
 		"not/there.cf": "not/there.cf: cannot be read: no such file or directory; check the path",
 	} {

@@ -49,7 +49,7 @@ func TestSharesOfTheMachine(t *testing.T) {
 	if got := unknown.Int("maxmemory"); got != 0 {
 		t.Errorf("default on an unknown machine: %d", got)
 	}
-	want := "CONFIG SET failed (possibly related to argument 'maxmemory') - cannot determine the machine's memory size; specify bytes instead"
+	want := "CONFIG SET failed (possibly related to argument 'maxmemory') - cannot determine the machine's memory size; specify bytes instead of a percentage"
 	if err := unknown.Set([]string{"maxmemory", "5%"}, false); err == nil || err.Error() != want {
 		t.Error(err)
 	}

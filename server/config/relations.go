@@ -169,7 +169,7 @@ func httpCautions(v view) []string {
 	case !v.bool("http-auth") && v.string("http-port-allow") != "":
 		return nil
 	case !v.bool("http-auth"):
-		return []string{fmt.Sprintf("anyone who can reach %s can read metrics and node names (but not keys) on http-port %d. To restrict access, set http-auth yes and http-tls yes, or set http-bind 127.0.0.1", strings.TrimPrefix(at, "-"), port)}
+		return []string{fmt.Sprintf("anyone who can reach %s can read metrics and node names (but not keys) on http-port %d. To require a login, set http-auth yes and http-tls yes. To allow only local access, set http-bind 127.0.0.1", strings.TrimPrefix(at, "-"), port)}
 	case !v.bool("http-tls"):
 		return []string{"passwords are sent to http-port unencrypted: set http-tls yes, or http-bind 127.0.0.1"}
 	}

@@ -152,7 +152,7 @@ func (shareKind) parse(words []string, e env) (*Value, error) {
 	case n == 0:
 		return nil, errors.New("0% would leave no memory; use 0 for no limit")
 	case e.memory == 0:
-		return nil, errors.New("cannot determine the machine's memory size; specify bytes instead")
+		return nil, errors.New("cannot determine the machine's memory size; specify bytes instead of a percentage")
 	}
 	// Not e.memory*n/100: that overflows on a machine that is large enough.
 	bytes := e.memory/100*n + e.memory%100*n/100

@@ -168,7 +168,7 @@ func (l *AOF) replay(ctx context.Context, r *Recovery, p part, last bool) error 
 
 var (
 	errTorn   = errors.New("the record is truncated")
-	errDamage = errors.New("the record is corrupt. Restore the file from a backup, or truncate the file at this offset to discard this record and all later records")
+	errDamage = errors.New("the record is corrupt. Restore the file from a backup, or truncate the file at this offset. Truncating discards this record and all later records")
 )
 
 // records reads a file of the log.

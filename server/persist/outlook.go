@@ -25,7 +25,7 @@ func Outlook(cfg *config.Config, keys *atrest.Ring, version string) (string, err
 	case logs && there && err != nil && !errors.Is(err, fs.ErrPermission):
 		return "", unreadable(err)
 	case logs:
-		return fmt.Sprintf("the append-only log in %s is replayed at startup. If the log does not exist, it is created from %s", filepath.Join(cfg.String("dir"), cfg.String("appenddirname")), path), nil
+		return fmt.Sprintf("the append-only log in %s is replayed at startup. If the log does not exist, it is created from the snapshot %s", filepath.Join(cfg.String("dir"), cfg.String("appenddirname")), path), nil
 	case !saves && there:
 		return fmt.Sprintf("values are in memory only; %s is not loaded because the save setting is empty", path), nil
 	case !saves:
@@ -33,7 +33,7 @@ func Outlook(cfg *config.Config, keys *atrest.Ring, version string) (string, err
 	case !there:
 		return fmt.Sprintf("the node starts empty; %s is written %s", path, savePoints(cfg)), nil
 	case errors.Is(err, fs.ErrPermission):
-		return fmt.Sprintf("%s is loaded at startup. The current user has no permission to read the file, so it was not checked", path), nil
+		return fmt.Sprintf("%s is loaded at startup. The file was not checked, because the user running this check has no permission to read it", path), nil
 	case err != nil:
 		return "", unreadable(err)
 	}

@@ -72,9 +72,9 @@ func (d *Disk) expectFiles() {
 	case there && d.SavePoints(), d.keepsAOF():
 		d.loading.on.Store(true)
 	case there && d.foreign(path):
-		log.Warn("ignoring a Redis snapshot in memory-only mode. To load the snapshot, configure a save schedule or use cached import-rdb", "file", path)
+		log.Warn("ignoring a Redis snapshot because persistence is disabled. To load the snapshot, configure a save schedule or use cached import-rdb", "file", path)
 	case err == nil:
-		log.Info("ignoring a snapshot in memory-only mode. To load the snapshot, configure a save schedule or use cached import-rdb", "file", path)
+		log.Info("ignoring a snapshot because persistence is disabled. To load the snapshot, configure a save schedule or use cached import-rdb", "file", path)
 	}
 }
 

@@ -75,7 +75,7 @@ func (d *Disk) replayer() func(*protocol.Entry) error {
 	c := engine.Call{Call: command.Call{DB: d.ks.View(), Out: &out, NoWait: true, Settings: d.o.Settings().ForStoredData()}}
 	return func(e *protocol.Entry) error {
 		if int(e.DB) >= d.ks.Databases() {
-			return fmt.Errorf("a logged command uses database %d, but this node has only %d databases: raise the databases setting", e.DB, d.ks.Databases())
+			return fmt.Errorf("a command in the append-only log uses database %d, but this node has only %d databases: raise the databases setting", e.DB, d.ks.Databases())
 		}
 		for _, args := range e.Commands {
 			if strings.EqualFold(string(args[0]), "FUNCTION") && len(args) > 1 {
@@ -86,7 +86,7 @@ func (d *Disk) replayer() func(*protocol.Entry) error {
 			}
 			cmd, err := d.o.Table.Resolve(args)
 			if err != nil || cmd.Run == nil || cmd.Flags&(command.Write|command.MayReplicate) == 0 {
-				return fmt.Errorf("the append-only log contains a command that is not a supported write command: %.100q (%v)", args, err)
+				return fmt.Errorf("the append-only log contains a command that cannot be replayed: %.100q (%v)", args, err)
 			}
 			c.Cmd, c.Args, c.Now, c.Rand = cmd, args, e.Now, command.NewRand(e.Seed)
 			c.DB.Select(int(e.DB))

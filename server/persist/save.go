@@ -127,7 +127,7 @@ func (d *Disk) SnapshotOfPart(part string) *Snapshot {
 // acknowledged and have not come to its replicas.
 func (d *Disk) catchUp() {
 	if d.o.Cluster != nil && !d.o.Cluster.CatchUp() {
-		d.o.Logger.Warn("the snapshot may miss recent writes, because this node could not confirm that its replicas are up to date")
+		d.o.Logger.Warn("the snapshot might lack recent writes, because this node could not confirm that its copy of the data is up to date")
 	}
 }
 
@@ -167,7 +167,7 @@ func (d *Disk) logSaved(sn *Snapshot, done Written, err error) {
 		return
 	}
 	if sn.Original != "" {
-		log.Info("kept the previous snapshot under a new name instead of overwriting it, because another program or a standalone node wrote it", "file", sn.Path, "kept", sn.Original)
+		log.Info("the previous snapshot came from another program or a standalone node, so it was kept under a new name", "file", sn.Path, "kept", sn.Original)
 	}
 	if sn.Part != "" {
 		log.Warn("the snapshot contains only the partitions stored on this node. To capture all keys, use cached backup or run BGSAVE on every node", "file", sn.Path, "part", sn.Part)

@@ -193,7 +193,7 @@ func (r *marked) Read(b []byte) (int, error) {
 		if errors.Is(err, io.EOF) {
 			err = io.ErrUnexpectedEOF
 		}
-		return 0, fmt.Errorf("%w (the snapshot from the master was cut off before its end marker; the last %d bytes received were not loaded)", err, len(have))
+		return 0, fmt.Errorf("%w: the snapshot from the master is incomplete (no end marker in the last %d bytes)", err, len(have))
 	}
 	have, _ := r.in.Peek(r.in.Buffered())
 	n := bytes.Index(have, r.mark)

@@ -232,7 +232,7 @@ func (c *comparison) hear(ctx context.Context, in chan digestAnswer, failed chan
 			}
 			c.heard[t.node] = t
 		case err := <-failed:
-			c.v.Why = fmt.Sprintf("the partition's leader could not replicate the checksum request: %v", err)
+			c.v.Why = fmt.Sprintf("the partition's leader could not ask the replicas for their checksums: %v", err)
 			return
 		case <-patience.C:
 			return
@@ -316,7 +316,7 @@ func (c *comparison) reportDivergence(r *VerifiedReplica, t digestAnswer) {
 	if !r.Anew {
 		remedy = "not resyncing this replica: either too few replicas agree on the data, or another replica is already resyncing"
 	}
-	c.log.o.Logger.Error("replicas of a partition have different contents at the same log index", "partition", c.p, "index", t.index,
+	c.log.o.Logger.Error("replicas of a partition have different contents, although they applied the same writes", "partition", c.p, "index", t.index,
 		"replica", r.Node, "what", r.What, "then", remedy)
 }
 

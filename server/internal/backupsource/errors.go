@@ -10,7 +10,7 @@ import (
 )
 
 const (
-	errNoPartition    = protocol.Error("ERR no such partition: see the reply of BACKUP SHARED for the number of partitions")
+	errNoPartition    = protocol.Error("ERR no such partition: run BACKUP SHARED to get the number of partitions")
 	errCutUnsupported = protocol.Error("OLDRELEASE cannot take a snapshot of all partitions, because some nodes run an older release: upgrade all nodes first")
 	errSnapshotBusy   = protocol.Error("NOCOPY another snapshot is in progress: retry when it has finished")
 	errNoCopy         = protocol.Error("NOCOPY no such snapshot. A snapshot is discarded once it has been fully read or has been idle for 30 s. A node restart also discards it")
@@ -21,7 +21,7 @@ func errNoLeader(p int) error {
 }
 
 func errCopyLost(node cluster.NodeID, err error) error {
-	return protocol.Errorf("CLUSTERDOWN node %s, which holds the snapshot of the partition, did not reply (%s)", node, err)
+	return protocol.Errorf("CLUSTERDOWN cannot read the partition's snapshot because node %s did not reply (%s)", node, err)
 }
 
 func errOlderLeader(p int, node cluster.NodeID, release string) error {

@@ -33,7 +33,7 @@ func errUnavailable(partition int) error {
 }
 
 func errNotDrained(partition int) error {
-	return protocol.Errorf("TRYAGAIN the leader of partition %d has not yet confirmed that it refuses writes: retry FEED FENCE, or run FEED UNFENCE to accept writes again", partition)
+	return protocol.Errorf("TRYAGAIN the leader of partition %d has not yet confirmed that it has stopped accepting writes: retry FEED FENCE, or run FEED UNFENCE to accept writes again", partition)
 }
 
 func errorLine(err error) []byte { return []byte("-" + err.Error() + "\r\n") }

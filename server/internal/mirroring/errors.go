@@ -6,7 +6,7 @@ import (
 
 const (
 	errOlderNodes = protocol.Error("ERR mirrors are unavailable while some nodes run an older release: upgrade all nodes first")
-	errAddress    = protocol.Error("ERR a mirror needs the client address of at least one node of the target cluster: host:port[,host:port ...]")
+	errAddress    = protocol.Error("ERR a mirror needs the address of its target cluster: give the client address of one or more nodes as host:port[,host:port ...]")
 	errPrefixes   = protocol.Error("ERR a mirror needs 1 to 64 PREFIX arguments")
 	errName       = protocol.Error("ERR a mirror name must consist of 1 to 64 letters, digits, dots, dashes or underscores")
 	errTooMany    = protocol.Error("ERR the limit of 16 mirrors has been reached: remove one with MIRROR DEL")

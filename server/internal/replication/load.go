@@ -73,7 +73,7 @@ func (f *Follower) limitMemory() error {
 		return fmt.Errorf("server: the master's data does not fit: it is %d bytes over maxmemory (%d bytes). Either raise maxmemory, or let this node evict keys by setting replica-ignore-maxmemory no", over, limit)
 	}
 	f.memoryWarning.Do(func() {
-		f.o.Logger.Warn("the master's data exceeds maxmemory on this node; replication will stop if the data exceeds maxmemory by more than 10 percent")
+		f.o.Logger.Warn("the master's data exceeds maxmemory on this node; replication will stop if the data grows beyond 110 percent of maxmemory")
 	})
 	return nil
 }

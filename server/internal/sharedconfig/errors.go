@@ -6,8 +6,8 @@ import (
 
 const (
 	errNoLibrary      = protocol.Error("ERR Library not found")
-	errNoLeader       = protocol.Error("CLUSTERDOWN The metadata group has no reachable leader; nothing was changed")
-	errUnknownOutcome = protocol.Error("UNKNOWNOUTCOME The change may or may not take effect: the leader of the metadata group was lost before it replied")
+	errNoLeader       = protocol.Error("CLUSTERDOWN The metadata group has no reachable leader to accept cluster-wide changes; nothing was changed")
+	errUnknownOutcome = protocol.Error("UNKNOWNOUTCOME The change may or may not take effect: the node that coordinates cluster-wide changes was lost before it replied")
 	errOlderNodes     = protocol.Error("ERR QUOTA and POLICY are unavailable while some nodes run an older release: upgrade all nodes first")
 )
 

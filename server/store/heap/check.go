@@ -17,7 +17,7 @@ func (h *Heap) Check() error {
 		live, free = live+l, free+f
 	}
 	if live != h.live {
-		return fmt.Errorf("heap: the counts of live bytes disagree (%d and %d)", live, h.live)
+		return fmt.Errorf("heap: the allocated blocks total %d bytes, but the heap's counter reports %d", live, h.live)
 	}
 	if binned := h.binned(); binned != free {
 		return fmt.Errorf("heap: %d bytes are free, but the free lists hold %d bytes", free, binned)
@@ -49,7 +49,7 @@ func (h *Heap) checkPage(p uint32) (live, free int64, err error) {
 		before = isFree
 	})
 	if err == nil && uint32(live) != h.pages[p].live {
-		err = fmt.Errorf("heap: page %d: the counts of live bytes disagree (%d and %d)", p, live, h.pages[p].live)
+		err = fmt.Errorf("heap: page %d: the allocated blocks total %d bytes, but the page's counter reports %d", p, live, h.pages[p].live)
 	}
 	return live, free, err
 }
