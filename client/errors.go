@@ -40,7 +40,7 @@ var (
 	ErrLoaderPanic = errors.New("client: loader panicked")
 	// ErrOverloaded: the cache is down and all direct loads that Policy.OnDown
 	// allows are under way.
-	ErrOverloaded = errors.New("client: cannot load the value: the cache is unavailable, and the limit on concurrent loader calls has been reached")
+	ErrOverloaded = errors.New("client: the cache is unavailable, and too many loader calls are already running; retry later or raise the limit in Policy.OnDown")
 	// ErrInvalidate: Update's commit succeeded, but whether the cache heard of
 	// it is unknown: invalidate again.
 	ErrInvalidate = errors.New("client: the database update committed, but cache invalidation may have failed")

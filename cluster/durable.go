@@ -243,7 +243,7 @@ func (n *Node) forget(p int, generation uint64) {
 	if n.Meta().WasReset(generation) {
 		dir := filepath.Join(n.me.Dir(), datadir.WALDir+".reset", fmt.Sprintf("partition-%d.%d", p, generation))
 		if err := n.wal.MoveAside(k, dir); err != nil {
-			n.log.Warn("a partition was reset to empty, but its old WAL entries cannot be moved to a backup directory; retrying at the next start", "partition", p, "error", err)
+			n.log.Warn("cannot move a partition's old WAL entries to a backup directory after the partition was reset to empty; retrying when the node restarts", "partition", p, "error", err)
 		} else {
 			n.log.Warn("a partition was reset to empty, and its old data was moved to a backup directory. Delete that directory if you do not need the data", "partition", p, "dir", dir)
 		}

@@ -102,7 +102,7 @@ func (r *replica) forceConfiguration(o order) error {
 	}
 	voters := r.reportLeaderless().Voters
 	if r.needsFence(voters) {
-		return fmt.Errorf("%w: cannot make this replica the partition's only voting replica, because another voting replica has been added", meta.ErrStale)
+		return fmt.Errorf("%w: this replica cannot continue alone, because the partition has gained another voting replica", meta.ErrStale)
 	}
 	if len(voters) == 1 && voters[0] == r.generation {
 		return nil // it does already and is about to be elected

@@ -115,7 +115,7 @@ func (n *Node) allVote(s *meta.State) (bool, string) {
 	case waiting > 0:
 		return false, fmt.Sprintf("%d of %d replicas on this node are resyncing or waiting to become Raft voters", waiting, total)
 	case elsewhere > 0:
-		return false, fmt.Sprintf("%d partitions have lost a replica, which is being rebuilt on another node", elsewhere)
+		return false, fmt.Sprintf("%d partitions have lost a replica; the replacements are being built on other nodes", elsewhere)
 	case len(voters) < n.votesWanted(s) && !slices.Contains(voters, n.me.Node) && s.Nodes[n.me.Node].State == meta.Active:
 		return false, "this node is waiting to become a voter of the Raft group that stores cluster metadata"
 	}

@@ -36,7 +36,7 @@ func (n *Node) RecoverSaved(ctx context.Context, keep bool) error {
 		batch = append(batch, c)
 	}
 	if len(batch) == 0 {
-		return errors.New("cluster: nothing to keep or discard: no partition is waiting for cached recover --saved")
+		return errors.New("cluster: there is nothing to keep or discard, because no partition is waiting to be recovered from saved data")
 	}
 	if err := n.proposeMeta(ctx, meta.Command{Kind: meta.Many, Batch: batch}); err != nil {
 		return fmt.Errorf("cluster: recover: %w", err)
@@ -75,7 +75,7 @@ func (n *Node) warnOfSaved() {
 	n.each(func(r *replica) {
 		if !n.warnedOfSaved && r.mayBeOutdated() && s.SavedCopy(s.Partitions[r.p], []meta.LogEnd{r.reportLeaderless().LogEnd}) != nil {
 			n.warnedOfSaved = true
-			n.log.Warn("some partitions are unavailable until you run cached recover --saved. Do not kill this node: it has the last copy of their data. That copy was saved at an earlier shutdown, so it may be outdated", "remedy", savedRemedy)
+			n.log.Warn("some partitions are unavailable until you run cached recover --saved. Their only remaining data was saved on this node at an earlier shutdown and may be outdated. Do not kill this node, or that data will be lost", "remedy", savedRemedy)
 		}
 	})
 }

@@ -130,7 +130,7 @@ func (d *scaleDown) pendingMoves(s *meta.State) string {
 		return "the remaining nodes do not yet have the majority needed to update the cluster metadata"
 	}
 	if p := slices.IndexFunc(s.Partitions, s.PartitionNeedsRetired); p >= 0 {
-		return fmt.Sprintf("the remaining nodes do not have a majority of the replicas of partition %d yet", p)
+		return fmt.Sprintf("partition %d still needs its replicas on stopped nodes to form a majority", p)
 	}
 	if time.Now().After(d.hurryAt) {
 		return ""

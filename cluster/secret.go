@@ -64,7 +64,7 @@ func (n *Node) SetSecrets(r secret.Ring) error {
 	}
 	r = n.withFormer(r)
 	if id := n.Meta().Secret; id != "" && !r.Has(id) && r.ID() != id {
-		return errors.New("other nodes still use the current cluster-secret. First set cluster-secret to both secrets (\"NEW CURRENT\") on every node. Then retry after a second")
+		return errors.New("other nodes still use the current cluster-secret. On every node, set cluster-secret to \"NEW CURRENT\" (both secrets, separated by a space). Then retry after a second")
 	}
 	n.knowSecrets(r)
 	return nil

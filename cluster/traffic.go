@@ -17,7 +17,7 @@ type TrafficSource interface {
 	Streaming() bool
 }
 
-var errStreaming = errors.New("the partition's leader is streaming a backup or a change feed to a client")
+var errStreaming = errors.New("skipped a leadership transfer, because the current leader is streaming a backup or a change feed to a client")
 
 // trafficReport is the part of a report that requires meta.FeatureRelease6.
 type trafficReport struct {

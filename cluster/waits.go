@@ -53,7 +53,7 @@ func (t *votelessLog) tell(log *slog.Logger, waits votelessReplicas, now time.Ti
 	case text == "":
 		log.Info("resynced replicas are no longer waiting for unreachable nodes and can now become Raft voters")
 	default:
-		log.Warn("waiting for unreachable nodes before promoting resynced replicas to Raft voters. Promoting them now would increase the number of replicas needed for a quorum",
+		log.Warn("waiting for unreachable nodes before promoting resynced replicas to Raft voters, because adding voters now would put the quorum at risk",
 			"copies", copies, "who", text, "remedy", "restart the unreachable nodes, or run cached remove NODE --dead")
 	}
 	t.text = text
@@ -88,6 +88,6 @@ func (g *statusBuilder) judgeVotes() {
 	if held > 0 {
 		who := strings.Join(sortedIDs(missing), ", ")
 		g.problem(false, fmt.Sprintf("restart %s; if those nodes are permanently lost, run cached remove NODE --dead", who),
-			"in %d partitions, resynced replicas cannot become Raft voters while these nodes are unreachable: %s. Adding voters now would increase the number of replicas needed for a quorum", held, who)
+			"in %d partitions, resynced replicas cannot become Raft voters while these nodes are unreachable: %s. Adding voters now would put the quorum at risk", held, who)
 	}
 }

@@ -214,7 +214,7 @@ func (b *Bus) SetClusterID(id string) {
 		return
 	}
 	for _, c := range b.openConns() {
-		c.fail(errors.New("closed the connection in order to reconnect as a member, because this node has just joined a cluster"))
+		c.fail(errors.New("this node has just joined a cluster, so it closed the connection and will reconnect as a member"))
 	}
 }
 

@@ -43,5 +43,5 @@ func FreeName(name string) error {
 		}
 		return nil
 	}
-	return fmt.Errorf("cluster: cannot rename old cluster files, because all backup names are already in use (%s, and %s.2 through %s.%d): %w", name, name, name, maxAside, errTooManyAside)
+	return fmt.Errorf("cluster: cannot move old cluster files to a backup, because the names %s and %s.2 through %s.%d are all taken: %w", name, name, name, maxAside, errTooManyAside)
 }

@@ -17,7 +17,7 @@ var (
 	// ErrBroken says that this replica's state is not the group's: it must be rebuilt under a new identity.
 	ErrBroken = errors.New("raft: the replica is broken")
 	// ErrChanged says that the configuration is no longer the one that the step was made for, or that a change is still under way.
-	ErrChanged = errors.New("raft: the membership change conflicts with another change that has finished or is in progress")
+	ErrChanged = errors.New("raft: the membership change conflicts with another recent membership change")
 	// ErrLagging says that a learner is too far behind to be given a vote.
 	ErrLagging = errors.New("raft: the new replica has not caught up with the leader yet")
 	// ErrStep says that the step is none: the server is not there, or there already, or is this leader itself.

@@ -78,7 +78,7 @@ func (g *Group) capture() *Suspended {
 func (g *Group) resume(s *Suspended) error {
 	h, a := &s.head, &g.applier
 	if h.Witness && g.opts.Disk != nil {
-		return errors.New("the replica saved at shutdown has no data, because its resync had not finished")
+		return errors.New("cannot load a saved replica: it has no data, because the node shut down in the middle of a resync")
 	}
 	err := g.stable.SetUint64(keyCurrentTerm, h.Term)
 	if h.Vote != nil {

@@ -14,7 +14,7 @@ import (
 // arbiter is the candidate for which a replica votes when it reserves a term. No server has this name.
 const arbiter = "arbiter"
 
-var errTakeOver = errors.New("raft: cannot remove the unreachable replica and continue without it")
+var errTakeOver = errors.New("raft: failed to remove the unreachable replica from the Raft group")
 
 // TakeOver removes a fenced voter without its consent, and starts an election. The survivors, which
 // include this replica, become the voters. The caller must have established that every possible
@@ -114,7 +114,7 @@ func (g *Group) appendConfiguration(ctx context.Context, term uint64, end positi
 		Entries: []*raft.Log{{Index: end.index + 1, Term: term, Type: raft.LogConfiguration, Data: raft.EncodeConfiguration(c)}},
 	})
 	if err == nil && !reply.(*raft.AppendEntriesResponse).Success {
-		return fmt.Errorf("%w: cannot append the membership change to the Raft log: either term %d has ended or the write failed", errTakeOver, term)
+		return fmt.Errorf("%w: cannot write the membership change to the Raft log. Either Raft term %d has ended, or a storage error occurred", errTakeOver, term)
 	}
 	return err
 }

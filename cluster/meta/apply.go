@@ -131,7 +131,7 @@ func (s *State) apply(c *Command) error {
 		return nil
 	case ShareSecret:
 		if !s.WantsSecret() {
-			return fmt.Errorf("%w: the cluster does not need an automatically generated cluster secret", ErrStale)
+			return fmt.Errorf("%w: ignored a request to generate a cluster secret, because the cluster already has one or cannot use one", ErrStale)
 		}
 		s.SecretText = c.Secret
 		return nil

@@ -38,7 +38,7 @@ func (s *State) SeedsIntact() bool {
 // seedPartitions starts a new epoch of every partition, with the importing node as its only voter.
 func (s *State) seedPartitions(c *Command) error {
 	if n := s.Nodes[c.ID]; !s.AwaitsSeed() || c.ID != s.Import.Node || n == nil || n.Incarnation != c.Generation {
-		return fmt.Errorf("%w: the cluster is not waiting to import standalone data from node %s", ErrStale, c.ID)
+		return fmt.Errorf("%w: node %s tried to import its standalone data, but the cluster is not expecting that import", ErrStale, c.ID)
 	}
 	for p := range s.Partitions {
 		if err := s.begin(p, []NodeID{c.ID}); err != nil {

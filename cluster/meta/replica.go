@@ -38,7 +38,7 @@ func (s *State) assign(c *Command) error {
 	n := s.Nodes[c.ID]
 	switch {
 	case p.Epoch != c.Epoch || p.Epoch == 0:
-		return fmt.Errorf("%w: the request is for a different epoch of partition %d; the current epoch is %d", ErrStale, c.Partition, p.Epoch)
+		return fmt.Errorf("%w: the request does not match the current version of partition %d (epoch %d)", ErrStale, c.Partition, p.Epoch)
 	case n == nil || n.State == Removed:
 		return fmt.Errorf("%w: %s", ErrNoNode, c.ID)
 	case p.Find(c.ID) != nil:
@@ -135,13 +135,13 @@ func (s *State) recreate(c *Command) error {
 		return err
 	}
 	if p.Epoch != c.Epoch || len(c.Table) != 1 {
-		return fmt.Errorf("%w: the request is for a different epoch of partition %d; the current epoch is %d", ErrStale, c.Partition, p.Epoch)
+		return fmt.Errorf("%w: the request does not match the current version of partition %d (epoch %d)", ErrStale, c.Partition, p.Epoch)
 	}
 	if s.soleLives(p) || s.survivor(p, c.LogEnds) != nil {
 		return fmt.Errorf("%w: partition %d does not need to be recreated because a live replica has all acknowledged writes", ErrRefused, c.Partition)
 	}
 	if !s.QuorumLost(p) && !s.quorumLostBy(p, c.LogEnds) {
-		return fmt.Errorf("%w: partition %d cannot be recreated, because a majority of its replicas may still exist", ErrRefused, c.Partition)
+		return fmt.Errorf("%w: partition %d cannot be recreated until a majority of its replicas is known to be lost", ErrRefused, c.Partition)
 	}
 	if c.ID != "" { // from the copy that a replica has or has left
 		r := p.Find(c.ID)
@@ -189,7 +189,7 @@ func (s *State) promoteSurvivor(c *Command) error {
 		return err
 	}
 	if w := s.survivor(p, c.LogEnds); p.Epoch != c.Epoch || w == nil || w.Generation != r.Generation {
-		return fmt.Errorf("%w: cannot reduce partition %d to a single replica (on node %s), because another replica may have survived", ErrRefused, c.Partition, c.ID)
+		return fmt.Errorf("%w: cannot recover partition %d from the replica on node %s alone, because another replica may have survived", ErrRefused, c.Partition, c.ID)
 	}
 	p.Sole = r.Generation
 	return nil

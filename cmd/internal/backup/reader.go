@@ -38,7 +38,7 @@ func Open(name string, in io.Reader) (*Backup, error) {
 	}
 	text, err := b.read(manifestName)
 	if errors.Is(err, os.ErrNotExist) {
-		err = fmt.Errorf("%s is not a complete backup: its final file, %s, is missing", name, manifestName)
+		err = fmt.Errorf("%s is not a complete backup: the file %s is missing", name, manifestName)
 	}
 	if err == nil {
 		b.Manifest, err = readManifest(text)

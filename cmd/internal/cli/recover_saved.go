@@ -28,7 +28,7 @@ func (c *change) recoverSaved(action string) error {
 		}
 	}
 	if len(loss.From) == 0 {
-		return errors.New("--saved has nothing to do: no partition is waiting for you to keep or discard its saved data. Run cached status to check the partitions")
+		return errors.New("--saved is not needed: no partition is waiting to be recovered from saved data. Run cached status to check the partitions")
 	}
 	if action == "keep" {
 		loss.tell(c.std.out)

@@ -46,7 +46,7 @@ func (a *attempt) prepareFence() (*fence, error) {
 		}
 		for _, addr := range replicaAddrs(info) {
 			if replica, err := newFencedNode(a.source.node(addr)); err != nil {
-				a.printf("Warning: replica %s will accept writes if it is promoted: %v", addr, err)
+				a.printf("Warning: cannot block writes on the source's replica %s, so it will accept writes if it is promoted: %v", addr, err)
 			} else {
 				f.replicas = append(f.replicas, replica)
 			}
@@ -127,7 +127,7 @@ func (f *fence) persist() {
 	for _, n := range f.nodes() {
 		_, err := n.do("CONFIG", "REWRITE")
 		if n.persisted = err == nil; err != nil {
-			f.a.printf("Warning: %s will accept writes again if it restarts: %v", n.addr, err)
+			f.a.printf("Warning: %s will accept writes again if it restarts, because CONFIG REWRITE failed: %v", n.addr, err)
 		}
 	}
 }

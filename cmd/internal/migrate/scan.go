@@ -30,7 +30,7 @@ func (a *attempt) copyByScan() error {
 	if err := a.handOver(); err != nil {
 		return err
 	}
-	a.printf("Copied %d keys in %v and skipped %d. This was a one-time copy: writes during or after it may be missing from the target, and the source still accepts writes.",
+	a.printf("Copied %d keys in %v and skipped %d. This was a one-time copy, and the source still accepts writes. Writes made since the copy started may be missing from the target.",
 		a.copied.Load(), time.Since(a.began).Round(time.Millisecond), len(a.skipped.all()))
 	return nil
 }

@@ -54,7 +54,7 @@ func (a *attempt) unsupported(db int, name, reason string) error {
 	case s.keys[k]:
 		return nil
 	case len(s.keys) == maxSkipped:
-		return permanent("cannot migrate key %v: %s. No more than %d keys can be skipped", k, reason, maxSkipped)
+		return permanent("cannot migrate key %v: %s. The migration has already reached its limit of %d skipped keys", k, reason, maxSkipped)
 	case s.keys == nil:
 		s.keys = map[dbKey]bool{}
 	}
@@ -71,9 +71,9 @@ func (a *attempt) rejected(db int, name, write, reply string) error {
 	case isTransient(reply) || code == "BUSYKEY":
 		return fmt.Errorf("key %v: %s", dbKey{db, name}, reason)
 	case code == "OOM":
-		return permanent("the data does not fit: key %v: %s. Raise the target's maxmemory and run the command again", dbKey{db, name}, reason)
+		return permanent("the data does not fit in the target's memory (key %v: %s). Raise the target's maxmemory and run the command again", dbKey{db, name}, reason)
 	case code == "MOVED" || code == "CROSSSLOT":
-		return permanent("%s is a cluster port: use the target's client port", a.target.addr)
+		return permanent("%s is a cluster port, which serves only some of the keys: use the target's client port", a.target.addr)
 	case code == "ERR" || code == "WRONGTYPE":
 		return a.unsupported(db, name, reason)
 	}

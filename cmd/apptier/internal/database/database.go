@@ -36,7 +36,7 @@ var (
 	// ErrNone: there is no such row.
 	ErrNone = errors.New("database: no such row")
 	// ErrSoldOut: the photo has no licence left.
-	ErrSoldOut = errors.New("database: no licence left")
+	ErrSoldOut = errors.New("database: all licences for the photo are sold")
 )
 
 // DB is the database, opened by one process; others may have it open as well.

@@ -244,7 +244,7 @@ func (l *load) visit(r *run, w wish) {
 	l.pages.Add(1)
 	if err != nil || a.refuses(w) {
 		l.failed.Add(1)
-		l.lastFault.Store(fmt.Sprintf("%s: %d %v after %s", w.path, a.status, err, short(a.took)))
+		l.lastFault.Store(fmt.Sprintf("request for %s failed (HTTP status %d, error %v) after %s", w.path, a.status, err, short(a.took)))
 		return
 	}
 	l.took.Add(a.took)
