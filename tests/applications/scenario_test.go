@@ -39,6 +39,7 @@ type scenario struct {
 	t       *testing.T
 	cluster *testcluster.Cluster
 	victim  *testcluster.Node // the node to kill if there are several partitions
+	spared  *testcluster.Node // the application's node, if it must not be killed
 	*forwarder
 }
 
@@ -62,7 +63,11 @@ func onEach(t *testing.T, run func(t *testing.T, s *scenario, cut bool)) {
 				t.Skip("there is a single node")
 			}
 			t.Parallel()
-			s := newScenario(t, x.parts, x.cut)
+			var flags []string
+			if !x.cut { // otherwise the application's node becomes the leader, and no other leader is left to kill
+				flags = []string{"--leaders-follow-traffic", "no"}
+			}
+			s := newScenario(t, x.parts, x.cut, flags...)
 			run(t, s, x.cut)
 			if n := s.cut.Load(); !x.cut && n > 0 {
 				t.Errorf("%d connections were cut", n)
@@ -91,10 +96,12 @@ func newScenario(t *testing.T, partitions int, viaVictim bool, flags ...string) 
 		t.Fatal(err)
 	}
 	first := leaders[0].Index
+	var spared *testcluster.Node
 	if !viaVictim {
 		first = (first + 1) % nodes
+		spared = c.Node(first)
 	}
-	return &scenario{t, c, leaders[0], forward(t, slices.Concat(c.Nodes()[first:], c.Nodes()[:first]))}
+	return &scenario{t, c, leaders[0], spared, forward(t, slices.Concat(c.Nodes()[first:], c.Nodes()[:first]))}
 }
 
 // killLeader kills a leader and starts it again once other nodes have taken over.
@@ -105,7 +112,7 @@ func (s *scenario) killLeader() {
 		s.t.Fatal(err)
 	}
 	victim := s.victim
-	if !slices.Contains(leaders, victim) { // the leaders have moved
+	if !slices.Contains(leaders, victim) && leaders[0] != s.spared { // the leaders have moved
 		victim = leaders[0]
 	}
 	began := time.Now()
