@@ -113,11 +113,13 @@ func (m *mirrorModel) round(failover bool) {
 		harness.Expect(t, m.home, fmt.Sprintf("MIRROR ADD m %s PREFIX m: MODE %s AUTH mirror secret", m.way.Addr(), m.mode), "OK")
 	}
 	m.settle(t)
+	if len(m.from.Nodes) > 1 {
+		// A new leader resends the changes after the logged cursor, which would include this round's FLUSHALL.
+		// Leaders also change without a failover, while the cluster balances them.
+		time.Sleep(cursorsLogged)
+	}
 	harness.Expect(t, m.away, "FLUSHALL", "OK")
 	m.populate(m.away)
-	if failover {
-		time.Sleep(cursorsLogged) // a new leader resends the changes after the logged cursor
-	}
 	before := m.read(m.away)
 	m.history, m.source, m.written = []string{}, m.read(m.home), map[modelKey]bool{}
 	for range 3 {
