@@ -19,7 +19,8 @@ type losses struct {
 	Age   int64           `json:"age_seconds"` // the oldest of these copies has all that was acknowledged so long ago
 	Waits map[string]bool `json:"wait_for"`    // silent nodes that may have the only copy
 
-	uncounted bool // Keys omits copies that are not loaded yet
+	point     time.Time // the recovery point as a clock time; set by tell
+	uncounted bool      // Keys omits copies that are not loaded yet
 }
 
 // losses finds out what is lost with nodes, and says it. It is an error if partitions would
@@ -98,6 +99,7 @@ func lossesOf(s *cluster.Status, list []cluster.PartitionStatus, lost []string) 
 }
 
 func (l *losses) tell(w io.Writer) {
+	l.point = time.Now().Add(-time.Duration(l.Age+1) * time.Second) // Age is rounded
 	if len(l.From)+len(l.Empty)+len(l.Waits) == 0 {
 		fmt.Fprintf(w, "No keys will be lost: each of the %d partitions keeps enough replicas to continue.\n", l.Count)
 		return
@@ -141,7 +143,7 @@ func (c *change) kept(a *asked, l *losses) error {
 			}
 		}
 		if led == len(l.From) {
-			fmt.Fprintf(c.std.out, "%d partitions recovered from surviving replicas, with %d keys. Writes from the last %s before the recovery may be missing.\n", led, keys, time.Duration(l.Age)*time.Second)
+			fmt.Fprintf(c.std.out, "%d partitions recovered from surviving replicas, with %d keys. Writes made after %s may be missing.\n", led, keys, l.point.Format(time.RFC3339))
 			return nil
 		}
 		if time.Now().After(end) {
