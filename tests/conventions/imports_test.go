@@ -32,6 +32,7 @@ eviction:        internal/prefetch internal/textfile
 protocol:
 internal/respconn: protocol
 server/value:    internal/prefetch
+cluster/ring:
 cluster/secret:
 cluster/atrest:  internal/textfile
 cluster/syncdir:
@@ -50,7 +51,7 @@ server/invalidations: protocol server/command
 server/broadcast:     cluster server/tracking server/invalidations server/command protocol
 server/script:   server/command +server/command
 cluster/datadir: cluster cluster/atrest cluster/syncdir
-cluster:         internal/bufpool protocol cluster/secret cluster/atrest cluster/syncdir cluster/datadir
+cluster:         internal/bufpool protocol cluster/ring cluster/secret cluster/atrest cluster/syncdir cluster/datadir
 server/shard/wire:   protocol
 server/shard/budget: protocol cluster server/store
 server/shard/memory: server/shard/budget cluster server/store
