@@ -189,7 +189,7 @@ func (pt *partition) replay(e *wire.Entry, b *batch) {
 		return
 	}
 	if w != nil {
-		w.keep(b.Seq, b.answer)
+		w.keep(b.Seq, b.answer, answerLimit(b.Seq, e))
 	}
 	if pt.answer = b.answer; cap(pt.answer) > maxKept {
 		pt.answer = nil
@@ -342,7 +342,7 @@ func (pt *partition) adopt(e *wire.Entry, pr *proposal) {
 func (pt *partition) remember(e *wire.Entry, d *pack.Reader) {
 	eachAnswer(d, func(origin, seq uint64, answer []byte) {
 		if seq != 0 {
-			pt.replies.of(origin, e.Now).keep(seq, answer)
+			pt.replies.of(origin, e.Now).keep(seq, answer, answerLimit(seq, e))
 		}
 	})
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/cachedserver/cached/protocol/pack"
+	"github.com/cachedserver/cached/server/shard/wire"
 )
 
 // replyCache remembers the answers of batches that were applied lately, so that one that
@@ -53,7 +54,21 @@ const (
 	longSize       = 1024
 	maxOrigins     = 1024
 	maxAnswer      = 1 << 10 // longer answers are not kept
+
+	// The reply of a blocking pop is the only copy of a job, and jobs often exceed maxAnswer. From entry
+	// version largePopsFrom, the latest of these replies are kept too, up to largePopBytes per origin.
+	largePopsFrom = 3
+	maxPopAnswer  = 16 << 10
+	largePopBytes = 128 << 10
 )
+
+// answerLimit returns the size of the longest answer that an entry keeps for a batch.
+func answerLimit(seq uint64, e *wire.Entry) int {
+	if seq&longSeq != 0 && e.Version >= largePopsFrom {
+		return maxPopAnswer
+	}
+	return maxAnswer
+}
 
 type verdict uint8
 
@@ -140,9 +155,9 @@ func (o *originReplies) findLong(seq uint64) (i int, there bool) {
 
 // keep remembers a batch's answer. None at all, where there must be one, is one that
 // nobody could keep.
-func (o *originReplies) keep(seq uint64, answer []byte) {
+func (o *originReplies) keep(seq uint64, answer []byte, limit int) {
 	if seq&longSeq != 0 {
-		o.keepLong(seq, answer)
+		o.keepLong(seq, answer, limit)
 		return
 	}
 	slots := &o.slots
@@ -152,23 +167,37 @@ func (o *originReplies) keep(seq uint64, answer []byte) {
 	if *slots == nil {
 		*slots = make([]cachedReply, replyCacheSize)
 	}
-	(*slots)[seq%replyCacheSize].set(seq, answer)
+	(*slots)[seq%replyCacheSize].set(seq, answer, limit)
 }
 
-func (o *originReplies) keepLong(seq uint64, answer []byte) {
+func (o *originReplies) keepLong(seq uint64, answer []byte, limit int) {
 	i, there := o.findLong(seq)
 	if !there {
 		o.long = slices.Insert(o.long, i, cachedReply{})
 	}
-	o.long[i].set(seq, answer)
+	if len(answer) > maxAnswer && len(answer) <= limit {
+		o.trimLarge(largePopBytes - len(answer))
+	}
+	o.long[i].set(seq, answer, limit)
 	if len(o.long) > longSize {
 		o.floor = o.long[0].seq
 		o.long = append(o.long[:0], o.long[1:]...)
 	}
 }
 
-func (s *cachedReply) set(seq uint64, answer []byte) {
-	s.seq, s.lost = seq, len(answer) > maxAnswer || len(answer) == 0 && seq&(longSeq|transactionSeq) != 0
+// trimLarge drops the oldest answers above maxAnswer, until the rest fit into room.
+func (o *originReplies) trimLarge(room int) {
+	for i := len(o.long) - 1; i >= 0; i-- {
+		if s := &o.long[i]; len(s.answer) > maxAnswer {
+			if room -= len(s.answer); room < 0 {
+				s.answer, s.lost = nil, true
+			}
+		}
+	}
+}
+
+func (s *cachedReply) set(seq uint64, answer []byte, limit int) {
+	s.seq, s.lost = seq, len(answer) > limit || len(answer) == 0 && seq&(longSeq|transactionSeq) != 0
 	if s.lost {
 		s.answer = nil
 		return

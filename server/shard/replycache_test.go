@@ -19,7 +19,7 @@ func TestForgottenRepliesAreRefused(t *testing.T) {
 			t.Errorf("%x: nothing was applied, but %v", mark, v)
 		}
 		for seq := uint64(1); seq <= size+3; seq++ {
-			o.keep(mark|seq, []byte{byte(seq)})
+			o.keep(mark|seq, []byte{byte(seq)}, maxAnswer)
 		}
 		for seq, want := range map[uint64]verdict{1: unknown, 3: unknown, 4: alreadyApplied, size + 3: alreadyApplied, size + 4: fresh} {
 			if v, answer := o.look(mark | seq); v != want || v == alreadyApplied && answer[0] != byte(seq) {
@@ -64,5 +64,21 @@ func TestTransactionsAreBoundedByTheReplyCache(t *testing.T) {
 	n.release(first &^ transactionSeq)
 	if got := n.turn(); got != transactionSeq|(replyCacheSize+1) {
 		t.Errorf("%x", got)
+	}
+}
+
+func TestLargePopRepliesAreLimitedAndWaitForTheEntryVersion(t *testing.T) {
+	for want, e := range map[int]*wire.Entry{0: {Version: largePopsFrom - 1}, largePopBytes: {Version: largePopsFrom}} {
+		var o originReplies
+		for n := range uint64(100) {
+			o.keep(longSeq|(n+1), make([]byte, maxPopAnswer), answerLimit(longSeq, e))
+		}
+		kept := 0
+		for _, s := range o.long {
+			kept += len(s.answer)
+		}
+		if oldest, _ := o.look(longSeq | 1); kept != want || oldest != unknown {
+			t.Errorf("entry version %d: %d bytes are kept, want %d; the oldest reply is %v", e.Version, kept, want, oldest)
+		}
 	}
 }

@@ -426,7 +426,7 @@ func (pt *partition) encode(pr *proposal, e *wire.Entry, part, kept []byte) {
 	for _, d := range pr.batches {
 		b = binary.LittleEndian.AppendUint64(b, d.Origin)
 		b = binary.AppendUvarint(b, d.Seq)
-		b = pack.AppendBytes(b, d.answer[:min(len(d.answer), maxAnswer+1)]) // a longer one is not kept
+		b = pack.AppendBytes(b, d.answer[:min(len(d.answer), answerLimit(d.Seq, e)+1)]) // a longer one is not kept
 	}
 	if large && cap(kept)-len(kept) >= len(b) {
 		pr.entry = slices.Insert(kept, 0, b...) // in place
