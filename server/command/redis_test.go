@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/protocol"
+	"github.com/cachedserver/cached/tests/port"
 	"github.com/cachedserver/cached/tests/suite"
 )
 
@@ -36,14 +37,8 @@ func startRedis(t testing.TB) *redis {
 // startProgram starts a server of Redis or Valkey.
 func startProgram(t testing.TB, path string) *redis {
 	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	addr := l.Addr().String()
-	l.Close()
-	_, port, _ := net.SplitHostPort(addr)
-	cmd := suite.EndWithParent(exec.Command(path, "--port", port, "--bind", "127.0.0.1", "--save", "", "--dir", t.TempDir()))
+	addr := port.Addr(t)
+	cmd := suite.EndWithParent(exec.Command(path, "--port", port.Of(addr), "--bind", "127.0.0.1", "--save", "", "--dir", t.TempDir()))
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}

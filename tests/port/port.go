@@ -44,8 +44,7 @@ func Free() (int, error) {
 			b.next = 1
 			reserve() // if there is none, the ports of this one have their turn again
 		}
-		if l, err := listen(b.first + b.next); err == nil {
-			l.Close()
+		if isFree(b.first + b.next) {
 			return b.first + b.next, nil
 		}
 	}
@@ -59,7 +58,7 @@ func Addr(t testing.TB) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return net.JoinHostPort("127.0.0.1", strconv.Itoa(p))
+	return address(p)
 }
 
 // Of returns the port of an address.
@@ -80,6 +79,22 @@ func reserve() bool {
 	return false
 }
 
-func listen(port int) (net.Listener, error) {
-	return net.Listen("tcp", net.JoinHostPort("127.0.0.1", strconv.Itoa(port)))
+// isFree reports whether a server can listen on the port.
+func isFree(port int) bool {
+	l, err := listen(port)
+	if err != nil {
+		return false
+	}
+	l.Close()
+	// A child process that was forked meanwhile keeps the listener open until it calls exec. A test
+	// that waits for its server would mistake that listener for the server.
+	c, err := net.Dial("tcp", address(port))
+	if err == nil {
+		c.Close()
+	}
+	return err != nil
 }
+
+func listen(port int) (net.Listener, error) { return net.Listen("tcp", address(port)) }
+
+func address(port int) string { return net.JoinHostPort("127.0.0.1", strconv.Itoa(port)) }
