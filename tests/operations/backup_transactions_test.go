@@ -27,7 +27,9 @@ const (
 func TestBackupKeepsTransactionsWhole(t *testing.T) {
 	suite.Long(t)
 	t.Parallel()
-	r := testcluster.Run(t, options(3, "--maxmemory", "32mb", "--maxmemory-policy", "volatile-lru", "--rdbcompression", "no", "--cluster-write-timeout", "30"))
+	r := testcluster.Run(t, options(3, "--maxmemory", "32mb", "--maxmemory-policy", "volatile-lru", "--rdbcompression", "no", "--cluster-write-timeout", "30",
+		"--leaders-follow-traffic", "no")) // each fault must affect a node that leads partitions
+	noError(t, r.AwaitSettled(testcluster.Timeout))
 	c := r.Node(0).Client(t)
 	for i := range accounts {
 		_, err := c.Do("SET", fmt.Sprint("account:", i), "1000")
@@ -47,10 +49,11 @@ func TestBackupKeepsTransactionsWhole(t *testing.T) {
 	for _, fault := range []struct {
 		name      string
 		inject    func() error
+		undo      func() error
 		mustRetry bool
 	}{
-		{"leaders move", func() error { return r.MoveLeaders(r.Node(1)) }, false},
-		{"a node dies", func() error { r.Node(2).Kill(); return nil }, true},
+		{"leaders move", func() error { return r.Drain(r.Node(1)) }, func() error { return r.Undrain(r.Node(1)) }, false},
+		{"a node dies", func() error { r.Node(2).Kill(); return nil }, nil, true},
 	} {
 		addr := proxyBackup(t, r.Node(0).Addr(), sync.OnceFunc(func() {
 			if err := fault.inject(); err != nil {
@@ -61,6 +64,9 @@ func TestBackupKeepsTransactionsWhole(t *testing.T) {
 		exit, out := tool(t, "backup", path, "--addr", addr, "--output", "json")
 		if exit != 0 || !strings.Contains(out, `"point_in_time": true`) || fault.mustRetry && !strings.Contains(out, "retrying the backup") {
 			t.Fatalf("%s: cached backup: %s", fault.name, out)
+		}
+		if fault.undo != nil {
+			noError(t, fault.undo())
 		}
 		_, err := target.Do("FLUSHALL")
 		noError(t, err)

@@ -99,13 +99,25 @@ func (c *Cluster) Leader(key string) (*Node, error) {
 // connections. It drains the node, undrains it and waits until the cluster has settled.
 // With several partitions, balancing then has given the node a share again, possibly of the same partitions.
 func (c *Cluster) MoveLeaders(from *Node) error {
+	if err := c.Drain(from); err != nil {
+		return err
+	}
+	return c.Undrain(from)
+}
+
+// Drain drains the node and waits until it leads no partition.
+func (c *Cluster) Drain(from *Node) error {
 	if _, err := from.Do("NODE", "DRAIN", from.ID); err != nil {
 		return fmt.Errorf("drain %s: %w", from.ID, err)
 	}
 	others := slices.DeleteFunc(c.responsive(), func(n *Node) bool { return n == from })
-	if _, err := awaitLeaders(c.responsive(), others); err != nil {
-		return err
-	}
+	_, err := awaitLeaders(c.responsive(), others)
+	return err
+}
+
+// Undrain ends a drain and waits until the cluster has settled. A cluster does not settle while a
+// backup or a change feed is open, because these suspend leader balancing.
+func (c *Cluster) Undrain(from *Node) error {
 	if _, err := from.Do("NODE", "UNDRAIN", from.ID); err != nil {
 		return fmt.Errorf("undrain %s: %w", from.ID, err)
 	}
