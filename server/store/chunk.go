@@ -20,6 +20,7 @@ const (
 	chunkKind    Kind = 7
 	chunkRun          = 1 << 7
 	chunkSlack        = 3
+	minResized        = 6  // a shorter chunk could be left with more slack than its first byte can record
 	freeAtOnce        = 32 // chunks freed at once rather than in steps
 	freedPerStep      = 64
 	chunkedLen        = 64 // payloads of chunked collections are shorter
@@ -68,7 +69,7 @@ func (c *chunks) Resize(handle uint32, n int) []byte {
 	h.Quiet = true
 	defer func() { h.Quiet = false }()
 	b := h.Bytes(handle)
-	if b[0]&chunkRun != 0 || n+1 > h.MaxBlock() {
+	if b[0]&chunkRun != 0 || n+1 > h.MaxBlock() || n < minResized {
 		c.transplant(handle, n)
 		return c.Bytes(handle)
 	}

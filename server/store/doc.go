@@ -42,7 +42,7 @@
 //
 // # Decisions and their price
 //
-//   - Blocks with best fit, not size classes. 8-byte steps, bins by length with a bitmap, split, merged with
+//   - Blocks with best fit, not size classes. 4-byte steps, bins by length with a bitmap, split, merged with
 //     both neighbours at once. Any hole serves any length that fits. Price: some 100 ns more an allocation
 //     than a slab's pop.
 //   - Compaction by handle. The emptiest page but the newest is emptied into the holes of others: 50 us at
@@ -87,9 +87,9 @@
 //     memory overlap: 190 ns a GET instead of 320. So it is for the keys of a pipeline or of one command, for
 //     the elements of a large collection, and for the entries that a scan or a snapshot comes to next.
 //   - Stripes: one below 64 MB (32 KiB pages), one more per 32 MB in powers of two, up to 8 x GOMAXPROCS (at
-//     least 16). Fixed at Open; 32 GiB a stripe.
+//     least 16). Fixed at Open; at most 2^28 blocks per stripe.
 //   - Stripes of partitions (partition.go): one each from 16 partitions on, 64 in all where there are fewer,
-//     so that one partition is not one lock and 32 GiB. The hash chooses among a partition's stripes, so
+//     so that one partition is not one lock. The hash chooses among a partition's stripes, so
 //     that keys of one tag are spread, too. The number is constant, for cursors and access samples name
 //     stripes. Price: a mark of a whole partition takes 64 locks: some microseconds.
 //   - The hash is Go's own fallback hash with a seed of ours: maphash takes no seed, and replicas must agree

@@ -13,7 +13,7 @@ import (
 //	16 partitions and more    a stripe each
 //	fewer, as a rule one      several each: the key's hash says which
 //
-// A stripe is one lock and 32 GiB at most: one for all keys would be too little for many
+// A stripe is one lock and 2^28 blocks at most: one for all keys would be too little for many
 // processors and for much memory.
 
 // stripesOf is how many stripes a number of partitions have together. It must be the same

@@ -28,7 +28,7 @@ func (h *Heap) Check() error {
 // checkPage checks the blocks of one page.
 func (h *Heap) checkPage(p uint32) (live, free int64, err error) {
 	before := false
-	h.walk(p<<h.shift|1, func(addr, n uint32, w uint64) {
+	h.walk(h.firstBlock(p), func(addr, n, w uint64) {
 		isFree := w&freeBit != 0
 		switch handle := uint32(w>>ownerPos) & MaxHandles; {
 		case err != nil:
@@ -36,15 +36,15 @@ func (h *Heap) checkPage(p uint32) (live, free int64, err error) {
 			err = fmt.Errorf("heap: block %#x: the header records the wrong state for the previous block", addr)
 		case isFree && before:
 			err = fmt.Errorf("heap: block %#x: adjacent free blocks were not merged", addr)
-		case isFree && uint32(*h.word(addr, uintptr(n-1))>>tagPos) != n:
+		case isFree && *h.footer(addr + n)>>tagPos != n:
 			err = fmt.Errorf("heap: block %#x: the footer has the wrong length", addr)
-		case !isFree && *h.slot(handle) != addr:
+		case !isFree && h.address(handle) != addr:
 			err = fmt.Errorf("heap: block %#x: handle %d points to a different block", addr, handle)
 		}
 		if isFree {
-			free += int64(n) << 3
+			free += int64(n) << unitBits
 		} else {
-			live += int64(n) << 3
+			live += int64(n) << unitBits
 		}
 		before = isFree
 	})
@@ -57,8 +57,8 @@ func (h *Heap) checkPage(p uint32) (live, free int64, err error) {
 // binned is how many bytes the bins hold.
 func (h *Heap) binned() (bytes int64) {
 	for _, addr := range h.bins {
-		for ; addr != 0; addr = uint32(*h.head(addr) >> ownerPos) {
-			bytes += int64(*h.head(addr)&unitsMask) << 3
+		for ; addr != 0; addr = *h.head(addr) >> ownerPos {
+			bytes += int64(*h.head(addr)&unitsMask) << unitBits
 		}
 	}
 	return bytes

@@ -3,6 +3,8 @@ package heap
 import (
 	"bytes"
 	"math/rand/v2"
+	"slices"
+	"strconv"
 	"sync/atomic"
 	"testing"
 
@@ -95,6 +97,38 @@ func TestHeapAgainstAMapOfSlices(t *testing.T) {
 		}
 		if err := a.Close(); err != nil {
 			t.Error(err)
+		}
+	}
+}
+
+func TestHeapGrowsBeyond32BitAddresses(t *testing.T) {
+	if strconv.IntSize < 64 {
+		t.Skip("needs a 64-bit address space")
+	}
+	a := NewArena()
+	defer a.Close()
+	h := New(a, 64<<10)
+	skipped := uint64(1)<<(32-h.shift) - 2 // two pages still get 32-bit addresses
+	h.pages, h.base = make([]page, skipped), slices.Grow(h.base, int(skipped))[:skipped]
+	play(t, h, rand.New(rand.NewPCG(suite.Seed(t), 1)), 6000, 4000)
+	for range 2 * chunkLen {
+		h.Alloc(1)
+	}
+	if err := h.Check(); err != nil || h.high == nil {
+		t.Errorf("Check() = %v; has high address bytes: %t", err, h.high != nil)
+	}
+	if h.Drain(1<<30, nil); a.Resident() != 0 {
+		t.Errorf("%d bytes are resident after Drain", a.Resident())
+	}
+}
+
+func TestBlocksAreRoundedToFourBytes(t *testing.T) {
+	a := NewArena()
+	defer a.Close()
+	h := New(a, 64<<10)
+	for n := 10; n < 2000; n++ {
+		if got := len(h.Bytes(h.Alloc(n))); got < n || got > n+3 {
+			t.Fatalf("Alloc(%d) returned %d bytes", n, got)
 		}
 	}
 }

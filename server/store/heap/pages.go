@@ -5,7 +5,7 @@ package heap
 const pagesTouched = 8
 
 // newPage takes a page from the arena and returns it as one free block.
-func (h *Heap) newPage() (addr, n uint32) {
+func (h *Heap) newPage() (addr, n uint64) {
 	run := h.arena.Alloc(h.pageBytes())
 	h.arena.Commit(int64(h.pageBytes()))
 	h.count++
@@ -15,8 +15,10 @@ func (h *Heap) newPage() (addr, n uint32) {
 		h.holes = h.holes[:last]
 	} else {
 		p = uint32(len(h.pages))
-		if uint64(p+1)<<h.shift > 1<<32 {
-			panic("heap: more than 32 GiB in one stripe")
+		if addr = h.firstBlock(p); addr >= 1<<40 {
+			panic("heap: more than 4 TiB in one stripe")
+		} else if addr >= 1<<32 && h.high == nil {
+			h.widenTable()
 		}
 		h.pages = append(h.pages, page{})
 		h.base = append(h.base, nil)
@@ -29,10 +31,14 @@ func (h *Heap) newPage() (addr, n uint32) {
 	h.pages[p] = page{run: run}
 	h.enlist(p)
 	h.newest = p
-	addr = p<<h.shift | 1
+	addr = h.firstBlock(p)
 	h.setFree(addr, h.mask)
 	return addr, h.mask
 }
+
+func (h *Heap) firstBlock(p uint32) uint64 { return uint64(p)<<h.shift | 1 }
+
+func (h *Heap) pageOf(addr uint64) uint32 { return uint32(addr >> h.shift) }
 
 // dropPage gives a page without live blocks back. Its blocks are in no bin.
 func (h *Heap) dropPage(p uint32) {
@@ -45,11 +51,11 @@ func (h *Heap) dropPage(p uint32) {
 }
 
 // account notes that the live bytes of addr's page changed.
-func (h *Heap) account(addr uint32, units int64) {
-	h.live += units << 3
-	p := addr >> h.shift
+func (h *Heap) account(addr uint64, units int64) {
+	h.live += units << unitBits
+	p := h.pageOf(addr)
 	pg := &h.pages[p]
-	pg.live += uint32(units << 3)
+	pg.live += uint32(units << unitBits)
 	if h.fillOf(pg.live) != pg.fill {
 		h.delist(p)
 		h.enlist(p)
@@ -58,7 +64,7 @@ func (h *Heap) account(addr uint32, units int64) {
 
 // fillOf is the list of pages with that many live bytes.
 func (h *Heap) fillOf(live uint32) uint8 {
-	return uint8(min(live*fillLists>>(h.shift+3), fillLists-1))
+	return uint8(min(live*fillLists>>(h.shift+unitBits), fillLists-1))
 }
 
 func (h *Heap) enlist(p uint32) {
@@ -129,13 +135,13 @@ func (h *Heap) emptiest(spare int64) (p uint32, ok bool) {
 
 // empty moves the live blocks of page p elsewhere.
 func (h *Heap) empty(p uint32) {
-	first := p<<h.shift | 1
-	h.walk(first, func(addr, n uint32, w uint64) {
+	first := h.firstBlock(p)
+	h.walk(first, func(addr, n, w uint64) {
 		if w&freeBit != 0 {
 			h.unlink(addr, n)
 		}
 	})
-	h.walk(first, func(addr, n uint32, w uint64) {
+	h.walk(first, func(addr, n, w uint64) {
 		if w&freeBit == 0 {
 			h.relocate(addr, n, w)
 		}
@@ -144,21 +150,21 @@ func (h *Heap) empty(p uint32) {
 }
 
 // relocate copies one block to another page.
-func (h *Heap) relocate(addr, n uint32, w uint64) {
+func (h *Heap) relocate(addr, n, w uint64) {
 	handle := uint32(w>>ownerPos) & MaxHandles
 	h.account(addr, -int64(n))
 	to := h.place(n, handle)
 	*h.head(to) = *h.head(to)&(1<<ownerPos-1) | w>>ownerPos<<ownerPos
 	copy(h.raw(to, n)[8:], h.raw(addr, n)[8:])
-	*h.slot(handle) = to
+	h.setAddress(handle, to)
 	h.moved++
 }
 
 // walk visits all blocks of a page, from its first.
-func (h *Heap) walk(addr uint32, visit func(addr, n uint32, w uint64)) {
+func (h *Heap) walk(addr uint64, visit func(addr, n, w uint64)) {
 	for {
 		w := *h.head(addr)
-		n := uint32(w & unitsMask)
+		n := w & unitsMask
 		visit(addr, n, w)
 		next, ok := h.following(addr, n)
 		if !ok {
@@ -185,6 +191,10 @@ func (h *Heap) Drain(max int, owner func(payload []byte)) (more bool) {
 		h.pages, h.base = h.pages[:last], h.base[:last]
 	}
 	h.arena.FreeAll(gone, h.pageBytes())
+	if h.high != nil {
+		h.arena.Free(h.highRun, len(h.high), h.highInUse())
+		h.high = nil
+	}
 	for ; max > 0 && len(h.runs) > 0; max-- {
 		last := len(h.runs) - 1
 		h.arena.Free(h.runs[last], 4*chunkLen, 4*chunkLen)
@@ -195,36 +205,9 @@ func (h *Heap) Drain(max int, owner func(payload []byte)) (more bool) {
 
 // owners shows the payloads of a page that own runs.
 func (h *Heap) owners(p uint32, owner func(payload []byte)) {
-	h.walk(p<<h.shift|1, func(addr, n uint32, w uint64) {
+	h.walk(h.firstBlock(p), func(addr, n, w uint64) {
 		if w&freeBit == 0 && w&runMark != 0 {
 			owner(h.raw(addr, n)[headerLen:])
 		}
 	})
-}
-
-// newHandle returns a handle without an address.
-func (h *Heap) newHandle() uint32 {
-	if n := h.free; n != 0 {
-		h.free = *h.slot(n)
-		for _, m := range h.Marks {
-			m.Set(n)
-		}
-		return n
-	}
-	n := h.handles
-	if n>>chunkBits >= uint32(len(h.table)) {
-		h.growTable()
-	}
-	h.handles++
-	return n
-}
-
-func (h *Heap) growTable() {
-	if h.handles >= MaxHandles {
-		panic("heap: too many blocks in one stripe")
-	}
-	r := h.arena.Alloc(4 * chunkLen)
-	h.arena.Commit(4 * chunkLen)
-	h.runs = append(h.runs, r)
-	h.table = append(h.table, chunkOf(h.arena.Bytes(r, 4*chunkLen)))
 }

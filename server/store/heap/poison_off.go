@@ -2,4 +2,4 @@
 
 package heap
 
-func poison(*Heap, uint32, uint32) {}
+func poison(*Heap, uint64, uint64) {}

@@ -55,12 +55,12 @@ func (h *Heap) noteCompaction(freed int64) {
 }
 
 // ageStranded records the allocation of a block.
-func (h *Heap) ageStranded(units uint32) {
+func (h *Heap) ageStranded(units uint64) {
 	s := &h.stranded
 	if s.share == 0 || h.compacting {
 		return
 	}
-	if s.placed += int64(units) << 3; s.placed > h.live/decayShare {
+	if s.placed += int64(units) << unitBits; s.placed > h.live/decayShare {
 		s.share, s.placed = min(s.share-1, h.holeShare()), 0
 	}
 }

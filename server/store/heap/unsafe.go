@@ -11,32 +11,32 @@ import (
 //     place or of a free block in a bin;
 //   - memory behind base comes from an Arena, never from Go's heap, so the
 //     collector neither moves nor frees it;
-//   - blocks are 8-byte aligned and hold no Go pointers.
+//   - blocks are 4-byte aligned and hold no Go pointers.
 
 // at returns the address of unit addr. Without the mask the compiler would provide for a longer shift.
-func (h *Heap) at(addr uint32) unsafe.Pointer {
-	return unsafe.Add(h.base[addr>>(h.shift&31)], uintptr(addr&h.mask)<<3)
+func (h *Heap) at(addr uint64) unsafe.Pointer {
+	return unsafe.Add(h.base[addr>>(h.shift&31)], uintptr(addr&h.mask)<<unitBits)
 }
 
 // head returns the header word of the block at addr.
-func (h *Heap) head(addr uint32) *uint64 { return (*uint64)(h.at(addr)) }
+func (h *Heap) head(addr uint64) *uint64 { return (*uint64)(h.at(addr)) }
 
 // word returns the i-th word after the header of the block at addr.
-func (h *Heap) word(addr uint32, i uintptr) *uint64 {
+func (h *Heap) word(addr uint64, i uintptr) *uint64 {
 	return (*uint64)(unsafe.Add(h.at(addr), i<<3))
 }
 
 // Bytes returns the payload of a block, slack included.
 func (h *Heap) Bytes(handle uint32) []byte {
-	p := h.at(*h.slot(handle))
-	n := int(*(*uint64)(p)&unitsMask)<<3 - headerLen
-	return (*[unitsMask << 3]byte)(unsafe.Add(p, headerLen))[:n:n] // has fewer checks than unsafe.Slice
+	p := h.at(h.address(handle))
+	n := *(*uint16)(p)<<unitBits - headerLen                              // the shift drops both flags
+	return (*[unitsMask << unitBits]byte)(unsafe.Add(p, headerLen))[:n:n] // has fewer checks than unsafe.Slice
 }
 
 // Prefix returns the first n bytes of a block, which must be that long, without
 // looking at its header: a cache line less to wait for. They include the header, which must not be changed.
 func (h *Heap) Prefix(handle uint32, n int) []byte {
-	return (*[unitsMask << 3]byte)(h.at(*h.slot(handle)))[:n:n]
+	return (*[unitsMask << unitBits]byte)(h.at(h.address(handle)))[:n:n]
 }
 
 // PrefetchSlot begins to fetch where a block is.
@@ -44,14 +44,14 @@ func (h *Heap) PrefetchSlot(handle uint32) { prefetch.Line(h.slot(handle)) }
 
 // PrefetchBlock begins to fetch the first two cache lines of a block.
 func (h *Heap) PrefetchBlock(handle uint32) {
-	addr := *h.slot(handle)
+	addr := h.address(handle)
 	prefetch.Line(h.head(addr))
-	if addr&h.mask+lineUnits <= h.mask {
-		prefetch.Line(h.word(addr, lineUnits))
+	if addr&h.mask+lineWords*wordUnits < h.mask {
+		prefetch.Line(h.word(addr, lineWords))
 	}
 }
 
-const lineUnits = 8
+const lineWords = 8
 
 // Lent is some bytes and the handle that they belong to in two words, so that a
 // struct that holds it is small enough to be passed in registers.
@@ -73,8 +73,8 @@ func (l Lent) Bytes() []byte { return unsafe.Slice(l.first, int(l.n)) }
 func (l Lent) Handle() uint32 { return l.handle }
 
 // raw returns n units of the block at addr, header included.
-func (h *Heap) raw(addr uint32, n uint32) []byte {
-	return unsafe.Slice((*byte)(h.at(addr)), int(n)<<3)
+func (h *Heap) raw(addr, n uint64) []byte {
+	return unsafe.Slice((*byte)(h.at(addr)), int(n)<<unitBits)
 }
 
 // slot returns the place of a handle's address.
