@@ -54,11 +54,9 @@ func appendCompressed(dst, payload []byte, leased bool, e *codec.Encoder, effort
 
 // decompress returns the plain payload of a stored value, reusing buf.
 func decompress(buf, stored []byte, leased bool, d *dictionary) []byte {
-	n := plainLen(stored)
-	buf = slices.Grow(buf[:0], n)[:n]
-	header := copy(buf, stored[:leaseLen(stored, leased)])
-	codec.Decode(buf[header:], stored[header:len(stored)-trailerLen], d.bytes)
-	return buf
+	header := leaseLen(stored, leased)
+	buf = append(buf[:0], stored[:header]...)
+	return codec.AppendDecoded(buf, stored[header:len(stored)-trailerLen], d.bytes, plainLen(stored)-header)
 }
 
 // plainBuffers hold the last two payloads that a view has decompressed. The view gives them back

@@ -177,4 +177,25 @@ func prefetchKeys(all []lookup) {
 			w.s.heap.PrefetchBlock(w.handle)
 		}
 	}
+	if len(all) > 0 && all[0].s.ks.Saved() > 0 {
+		prefetchCompressed(all)
+	}
+}
+
+// prefetchCompressed fetches more of the compressed values. A read needs the trailer first, and the
+// decoder, unlike a plain copy, would wait for each cache line in turn.
+func prefetchCompressed(all []lookup) {
+	const lineBytes, maxLines = 64, 8
+	for i := range all {
+		w := &all[i]
+		if w.handle == 0 {
+			continue
+		}
+		if e := entry(w.s.heap.Bytes(w.handle)); e.compressed() {
+			for at := lineBytes; at < min(len(e), maxLines*lineBytes); at += lineBytes {
+				prefetch.Line(&e[at])
+			}
+			prefetch.Line(&e[len(e)-1])
+		}
+	}
 }

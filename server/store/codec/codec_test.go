@@ -3,13 +3,20 @@ package codec
 import (
 	"bytes"
 	"math/rand/v2"
+	"slices"
 	"testing"
+
+	"github.com/pierrec/lz4/v4"
 )
 
 func roundTrip(t *testing.T, e *Encoder, value []byte, effort Effort) (compressed int) {
 	t.Helper()
 	block, got := e.Append(nil, value, effort), make([]byte, len(value))
-	if Decode(got, block, e.dictionary); !bytes.Equal(got, value) {
+	if _, err := lz4.UncompressBlockWithDict(block, got, e.dictionary); err != nil || !bytes.Equal(got, value) {
+		t.Fatalf("the LZ4 library does not decode a value of %d bytes: %v", len(value), err)
+	}
+	got = AppendDecoded([]byte("prefix"), slices.Clip(block), slices.Clip(e.dictionary), len(value))
+	if string(got) != "prefix"+string(value) {
 		t.Fatalf("a value of %d bytes changed, with a dictionary of %d bytes", len(value), len(e.dictionary))
 	}
 	return len(block)
@@ -43,6 +50,19 @@ func TestValuesRoundTrip(t *testing.T) {
 			}
 			roundTrip(t, e, excerpts(r, source, 2*window+100), Fast)
 			roundTrip(t, e, source, Fast) // matches the largest dictionary just outside the window
+		}
+	}
+}
+
+func TestOverlappingMatchesRoundTrip(t *testing.T) {
+	r, e := rand.New(rand.NewPCG(1, 2)), new(Encoder)
+	for period := 1; period <= 2*strideLen+1; period++ {
+		pattern := randomBytes(r, period, 256)
+		for _, dictionary := range [][]byte{nil, pattern} { // a match may start in the dictionary and end in the value
+			e.SetDictionary(dictionary)
+			for n := 1; n < 600; n += 1 + n/40 {
+				roundTrip(t, e, bytes.Repeat(pattern, n)[:n], Fast)
+			}
 		}
 	}
 }

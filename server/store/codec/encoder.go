@@ -10,8 +10,8 @@ type Effort int
 
 // Thorough produces blocks that are a few percent smaller than those of Fast.
 const (
-	Fast     Effort = 4
-	Thorough Effort = 32
+	Fast     Effort = 8
+	Thorough Effort = 64
 )
 
 const (
@@ -20,6 +20,9 @@ const (
 	window       = 1 << 16
 	lastLiterals = 5  // a block ends with this many literals
 	lastMatch    = 12 // no match starts in this many final bytes
+
+	// The encoder skips matches of four bytes. Each would save one byte, and take as long to decode as any other.
+	shortestMatch = 5
 
 	hashBits  = 15
 	longMatch = 32 // is taken without looking for a longer one at the next position
@@ -47,15 +50,16 @@ type Encoder struct {
 	valueMask             uint32 // a short value uses, and clears, only a part of inValue.head
 }
 
+// hashAt hashes shortestMatch bytes, but reads eight.
 func hashAt(b []byte, at int) uint32 {
-	return binary.LittleEndian.Uint32(b[at:]) * 0x9E3779B1 >> (32 - hashBits)
+	return uint32(binary.LittleEndian.Uint64(b[at:]) << (64 - 8*shortestMatch) * 0x9E3779B97F4A7C15 >> (64 - hashBits))
 }
 
 // SetDictionary indexes a dictionary of at most 64 KiB, which must not change afterwards.
 func (e *Encoder) SetDictionary(dictionary []byte) {
 	e.dictionary = dictionary
 	clear(e.inDictionary.head[:])
-	for at := 0; at+minMatch <= len(dictionary); at++ {
+	for at := 0; at+8 <= len(dictionary); at++ {
 		e.inDictionary.insert(hashAt(dictionary, at), at)
 	}
 }
@@ -66,7 +70,7 @@ func (e *Encoder) Append(dst, src []byte, effort Effort) []byte {
 	clear(e.inValue.head[:e.valueMask+1])
 	emitted, last := 0, len(src)-lastMatch
 	for at := 0; at < last; {
-		length, offset := e.search(src, at, minMatch-1, effort)
+		length, offset := e.search(src, at, shortestMatch-1, effort)
 		if offset == 0 {
 			at += 1 + (at-emitted)>>skipShift
 			continue
@@ -102,22 +106,23 @@ func (e *Encoder) repeats(src []byte, at, offset int) bool {
 }
 
 // search indexes a position and returns its longest match. The offset is 0 if none is longer than best.
+// The dictionary wins a tie, because the decoder stalls when it reads bytes that it has just written.
 func (e *Encoder) search(src []byte, at, best int, effort Effort) (length, offset int) {
 	hash, rest, dictionary := hashAt(src, at), src[at:len(src)-lastLiterals], e.dictionary
-	link := e.inValue.head[hash&e.valueMask]
-	e.inValue.insert(hash&e.valueMask, at)
-	for left := effort; link != 0 && left > 0 && best < len(rest); left, link = left-1, e.inValue.prev[link] {
-		if distance := int(uint16(at) - link); distance != 0 && src[at-distance+best] == rest[best] {
-			if n := commonPrefix(rest, src[at-distance:]); n > best {
-				best, offset = n, distance
-			}
-		}
-	}
 	link, tooFar := e.inDictionary.head[hash], max(at+len(dictionary)-window, 0)
 	for left := effort; int(link) > tooFar && left > 0 && best < len(rest); left, link = left-1, e.inDictionary.prev[link] {
 		if from := dictionary[link:]; best < len(from) && from[best] == rest[best] {
 			if n := commonPrefix(rest, from); n > best {
 				best, offset = n, at+len(from)
+			}
+		}
+	}
+	link = e.inValue.head[hash&e.valueMask]
+	e.inValue.insert(hash&e.valueMask, at)
+	for left := effort; link != 0 && left > 0 && best < len(rest); left, link = left-1, e.inValue.prev[link] {
+		if distance := int(uint16(at) - link); distance != 0 && src[at-distance+best] == rest[best] {
+			if n := commonPrefix(rest, src[at-distance:]); n > best {
+				best, offset = n, distance
 			}
 		}
 	}
