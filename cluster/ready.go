@@ -31,8 +31,11 @@ func (n *Node) Ready() (bool, string) {
 	return why == "", why
 }
 
+// Starting reports whether this node's replicas have yet to catch up for the first time.
+func (n *Node) Starting() bool { return !n.startup.complete.Load() }
+
 // Recovering reports whether this node keeps its logs on disk and has not finished starting.
-func (n *Node) Recovering() bool { return n.wal != nil && !n.startup.complete.Load() }
+func (n *Node) Recovering() bool { return n.wal != nil && n.Starting() }
 
 func (n *Node) unreadyReason() string {
 	s := n.Meta()

@@ -172,3 +172,11 @@ func Margin(maxMemory, buffers int64, evicts bool) int64 {
 	}
 	return min(max(maxMemory/64, 1<<20), maxMemory/8)
 }
+
+// LoadAllowance returns the bytes that a starting node adds to its capacity while it compresses the data
+// that it loads. Its temporary buffers then use the margin and the reserve, instead of displacing keys.
+// They may also use some of the free memory that the data has not reached yet.
+func LoadAllowance(maxMemory, free int64) int64 {
+	margin := min(bufferGrowth, maxMemory/16)
+	return margin + min(max(free/2, 0), 2*margin)
+}

@@ -22,10 +22,13 @@ type Cluster interface {
 	Cast(node cluster.NodeID, kind uint8, body []byte)
 }
 
-// durableCluster is a Cluster whose node may have logs on disk.
-type durableCluster interface{ Recovering() bool }
+// startingCluster is a Cluster whose node may have to load data after its start.
+type startingCluster interface {
+	Starting() bool
+	Recovering() bool
+}
 
-var _ durableCluster = (*cluster.Node)(nil)
+var _ startingCluster = (*cluster.Node)(nil)
 
 // Host is the owner of the partitions.
 type Host interface {
@@ -62,6 +65,7 @@ type Controller struct {
 	planner   *budget.Planner // guarded by mu
 	waiting   []*waiter       // guarded by mu; oldest first
 	announced *waiter         // guarded by mu; the write that the other leaders make room for, or nil
+	loadingAt int64           // guarded by mu; ms; when the node was last seen starting
 
 	updates   atomic.Uint64 // counts the planner's updates that invalidate credits
 	tolerance atomic.Int64  // Planner.Tolerance at the last update

@@ -37,6 +37,7 @@ type node struct {
 func (n *node) ID() cluster.NodeID                 { return "a" }
 func (n *node) Topology() *cluster.Topology        { return n.topology }
 func (n *node) Feature() uint32                    { return meta.FeatureRelease6 }
+func (n *node) Starting() bool                     { return n.recovers.Load() }
 func (n *node) Recovering() bool                   { return n.recovers.Load() }
 func (n *node) Applied(int) uint64                 { return 0 }
 func (n *node) Cast(cluster.NodeID, uint8, []byte) {}
@@ -156,6 +157,28 @@ func TestUnreplayedLogIsExpectedToFillTheNode(t *testing.T) {
 			if got := n.c.Backlog(); got != c.backlog || len(n.evictions) > 0 {
 				t.Errorf("%+v: backlog of %d bytes, %d evictions", c, got, len(n.evictions))
 			}
+		}
+	})
+}
+
+func TestLoadBuffersCauseEvictionsOnlyIfTheyPersist(t *testing.T) {
+	withNode(t, "allkeys-lru", func(t *testing.T, n *node) {
+		evicts := func() bool {
+			n.c.Broadcast()
+			synctest.Wait()
+			return len(n.evictions) > 0
+		}
+		n.ks.SetCompression(store.CompressionOn, nowMs())
+		n.recovers.Store(true)
+		n.ks.Charge(-n.ks.Over() - maxMemory/64) // leaves less than the margin
+		if evicts() {
+			t.Fatal("a loading node evicts for its buffers")
+		}
+		if n.recovers.Store(false); evicts() {
+			t.Fatal("a node evicts before its Go heap could shrink")
+		}
+		if time.Sleep(loadBufferLifetime * time.Millisecond); !evicts() {
+			t.Error("the margin is not restored after loading")
 		}
 	})
 }

@@ -35,7 +35,7 @@ func (c *Controller) Backlog() int64 { return c.backlog.Load() }
 // measureBacklog assumes that the logs on disk will fill the node, until the leaders report the real sizes.
 // Otherwise the Go heap would grow into the memory that the data needs, and the leaders would evict for it.
 func (c *Controller) measureBacklog(local budget.Local) (bytes int64) {
-	node, ok := c.cluster.(durableCluster)
+	node, ok := c.cluster.(startingCluster)
 	recovering := ok && c.started.Load() && node.Recovering()
 	for _, p := range local.Followed {
 		reported, _ := c.planner.Reported(p.ID)
@@ -68,7 +68,21 @@ func (c *Controller) measure(ranked bool) budget.Local {
 		}
 	}
 	local.Savings = c.measureSavings()
+	if local.Savings.Enabled && c.ks.Evicts() && c.holdsLoadBuffers(local.Now) {
+		local.Capacity += budget.LoadAllowance(local.MaxMemory, -c.ks.Over())
+	}
 	return local
+}
+
+// loadBufferLifetime is how long, in ms, the Go heap takes to shrink after the node has loaded its data.
+const loadBufferLifetime = 5000
+
+// holdsLoadBuffers reports whether the node is loading its data, or has just finished.
+func (c *Controller) holdsLoadBuffers(now int64) bool {
+	if node, ok := c.cluster.(startingCluster); ok && node.Starting() {
+		c.loadingAt = now
+	}
+	return now-c.loadingAt < loadBufferLifetime
 }
 
 // measureSavings returns what compression saves in each replica.
