@@ -9,7 +9,7 @@ var unmeasured = []struct{ commands, reason string }{
 	{"FLUSHALL FLUSHDB", "The cache would have to be refilled after every request. See [Latency during background work](#latency-during-background-work)."},
 	{"MOVE SWAPDB", "These are administrative commands for numbered databases."},
 	{"PFDEBUG PFSELFTEST *HELP", "These are diagnostic commands."},
-	{"OBJECT|FREQ OBJECT|IDLETIME", "Each works only with certain eviction policies. For an estimate, see OBJECT ENCODING, which does the same key lookup."},
+	{"OBJECT|FREQ OBJECT|IDLETIME", "Each works only with certain eviction policies. Expect about the same CPU time as for OBJECT ENCODING, which does the same key lookup."},
 	{"CLUSTERSCAN", "This form of SCAN is meant for clusters, but this benchmark uses standalone servers."},
 	{"RESTORE-ASKING", "This is an internal alias of RESTORE."},
 }

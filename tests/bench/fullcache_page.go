@@ -23,7 +23,7 @@ func steadyTables(results []cacheResult) string {
 		}
 		memory.set(workload, r.Label, fmt.Sprintf("%.0f / %.0f", data, rss))
 	}
-	return hits.markdown() + "\nIn the next table, the first number is the amount of data cached (`used_memory_dataset`), and the second is the peak RSS. Each cell shows the worst case: the least data and the highest RSS measured on any node with any eviction policy.\n" + memory.markdown()
+	return hits.markdown() + "\nIn the next table, the first number is the amount of data cached (`used_memory_dataset`), and the second is the peak RSS. Both numbers are the worst result across all nodes and eviction policies.\n" + memory.markdown()
 }
 
 func (f *failoverResult) markdown() string {
@@ -43,7 +43,7 @@ func (f *failoverResult) markdown() string {
 	fmt.Fprintf(&b, "\n![Hit ratio over time for one node, three nodes and Redis](%s)\n%s", chartPath("failover"), t.markdown())
 	fmt.Fprintf(&b, "\nThis run replayed the %s workload for %.0f minutes at %s GETs per second. The nodes ran with `maxmemory %dmb`. With that setting, a node's RSS is expected to stay within %d MiB. ",
 		setup.Workload, seconds/60, number(float64(f.Requests)/seconds), setup.MaxmemoryMiB, setup.MaxmemoryMiB+rssAllowanceMiB)
-	fmt.Fprintf(&b, "After a node was killed, the cluster's hit ratio was at most %.1f percentage points lower than a standalone node's. That is the largest gap in any %.0f-second interval. The cluster's slowest batch of requests took %.1f s.\n",
+	fmt.Fprintf(&b, "After a node was killed, the cluster's hit ratio was at most %.1f percentage points lower than a standalone node's. The two hit ratios were compared over %.0f-second intervals. The cluster's slowest batch of requests took %.1f s.\n",
 		max(0, slices.Max(f.gaps()[killInterval:])), seconds/intervals, f.LongestBatch)
 	return b.String()
 }

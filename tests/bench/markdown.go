@@ -17,7 +17,7 @@ func (r *report) markdown() string {
 		r.writeChapter(&b, c.name)
 	}
 	if len(r.Skipped) > 0 {
-		fmt.Fprintf(&b, "\n## Not measured\n\n- %s\n", strings.Join(r.Skipped, "\n- "))
+		fmt.Fprintf(&b, "\n## Not measured\n\n- %s\n", skipSentences.Replace(strings.Join(r.Skipped, "\n- ")))
 	}
 	return b.String() + pageCommands + "\n" + traceCredits
 }
@@ -26,6 +26,13 @@ func (r *report) markdown() string {
 var conditionSentences = strings.NewReplacer(
 	", with runs calibrated to ", ". In each round, the client sent enough requests to keep the server busy for roughly ",
 	", in quick mode, which may use fewer requests and keys", ". The benchmark ran in [quick mode](#method)",
+)
+
+// skipSentences turns the reasons that report.skip records in benchmarks.json into sentences.
+var skipSentences = strings.NewReplacer(
+	"left out of a quick run", "This recorded workload has more than a million requests. "+
+		"The [hit ratio benchmark](#hit-ratio-over-the-wire) skipped it to save time.",
+	"in the folder of traces (-traces)", "was found. Set `-traces` to the directory that contains this file.",
 )
 
 // provenance states when, against which baselines and on which machine a chapter was measured.
