@@ -41,7 +41,7 @@ func TestListsOfAddressesKeepOthersOut(t *testing.T) {
 	}
 	local := from("127.0.0.1", srv.ports.Addrs().Plain[1])
 	friend := from("192.0.2.2", srv.Addr())
-	friend.expect("PING", "PONG", "CONFIG SET port-allow 192.0.2.0/33", "ERR CONFIG SET failed (possibly related to argument 'port-allow') - \"192.0.2.0/33\" is neither an address nor a network",
+	friend.expect("PING", "PONG", "CONFIG SET port-allow 192.0.2.0/33", "ERR CONFIG SET failed (possibly related to argument 'port-allow') - \"192.0.2.0/33\" is neither an IP address nor a network in CIDR notation",
 		"CONFIG SET port-allow \"192.0.2.1 2001:db8::/32\"", "OK", "PING", "PONG")
 	from(far, srv.Addr()).expect("PING", "PONG")
 	if !from("192.0.2.2", srv.Addr()).gone() {

@@ -7,7 +7,6 @@ import (
 )
 
 func TestWritesFollowTheirEntryVersion(t *testing.T) {
-	const tooNew = "(error) " + string(ErrFieldSyntaxTooNew)
 	for _, tc := range []struct{ write, read, v2, v3 string }{
 		{`JSON.MERGE d $.x.y 1`, "", "OK", "(nil)"},
 		{`JSON.MERGE d $.l.y 1`, "", "OK", "(nil)"},
@@ -24,10 +23,11 @@ func TestWritesFollowTheirEntryVersion(t *testing.T) {
 		{`JSON.NUMINCRBY d $.l[1] 9223372036854775805`, "", "[9223372036854775807]", "[9223372036854775807]"},
 		{`JSON.NUMINCRBY d $.l[1] 9223372036854775806`, "JSON.GET d .l[1]", "9.223372036854776e18", "2"},
 		{`JSON.NUMMULTBY d $.l[1] -9223372036854775808`, "", "[-1.8446744073709552e19]", "(error) ERR numeric overflow"},
-		{`HEXPIRE h 300 FIELDS 1 a NX`, "", tooNew, "1) (integer) 1"},
-		{`HEXPIRE h 300 NX NX FIELDS 1 a`, "", tooNew, "1) (integer) 1"},
+		{`HEXPIRE h 300 FIELDS 1 a NX`, "", "(error) " + string(errOptionAfterFields), "1) (integer) 1"},
+		{`HEXPIRE h 300 NX NX FIELDS 1 a`, "", "(error) " + string(errConditionRepeated), "1) (integer) 1"},
 		{`HSETEX h FIELDS 1 b 1 EX 400`, "HTTL h FIELDS 1 b", "1) (integer) -2", "1) (integer) 400"},
 		{`HGETEX h FIELDS 1 a EX 400`, "HTTL h FIELDS 1 a", "1) (integer) -1", "1) (integer) 400"},
+		{`HGETEX h EX 0 FIELDS 1 a`, "", "(error) " + string(errZeroFieldExpiry), "1) 1"},
 		{`HGETEX h EX 0 FIELDS 1 a`, "HLEN h", "(integer) 1", "(integer) 0"},
 		{`HSETEX h PXAT 0 FIELDS 1 a 2`, "HLEN h", "(integer) 1", "(integer) 0"},
 	} {

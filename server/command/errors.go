@@ -54,10 +54,10 @@ const (
 	ErrWindow         = protocol.Error("ERR value must be a non-negative integer")
 	ErrPrefix         = protocol.Error("ERR a prefix must be 1 to 256 bytes long")
 	ErrLevel          = protocol.Error("ERR LEVEL must be LINEARIZABLE, LEASE, LOCAL, or BOUNDED followed by a number of milliseconds (at most 86400000)")
-	ErrQuota          = protocol.Error("ERR QUOTA must be a number of bytes or a percentage of maxmemory up to 100%. A number of bytes can end in k, m or g")
+	ErrQuota          = protocol.Error("ERR QUOTA must be a number of bytes (such as 4096 or 500m) or a percentage of maxmemory (at most 100%)")
 	ErrPrefixPolicy   = protocol.Error("ERR no such policy: POLICY takes the same values as maxmemory-policy, such as allkeys-lru or noeviction")
 	ErrMirrorAlone    = protocol.Error("ERR only a cluster can be the target of a mirror: start the node with cluster-enabled yes")
-	ErrMirrorClock    = protocol.Error("ERR the clock of the mirror's source cluster is more than a minute ahead of the target's clock: synchronize the clocks")
+	ErrMirrorClock    = protocol.Error("ERR cannot apply the mirrored write, because the source cluster's clock is more than a minute ahead of the target's clock: synchronize the clocks")
 	ErrPrefixes       = protocol.Error("ERR the limit of 64 prefixes has been reached: remove one with PREFIX DEL")
 	ErrJitter         = protocol.Error("ERR JITTER must be between 0 and 100 percent")
 	ErrTags           = protocol.Error("ERR the number of tags must be between 0 and 64")
@@ -170,7 +170,9 @@ const (
 	ErrFieldsIncomplete   = protocol.Error("ERR FIELDS requires at least numfields and one field argument")
 	ErrMultipleConditions = protocol.Error("ERR Multiple condition flags specified")
 	ErrExpireMissing      = protocol.Error("ERR missing expire time")
-	ErrFieldSyntaxTooNew  = protocol.Error("ERR some nodes do not support this syntax: upgrade all nodes first. Until then, put all options before FIELDS, do not repeat a condition such as NX, and do not use an expire time of 0")
+	errOptionAfterFields  = protocol.Error("ERR some nodes run an older release that does not accept options after FIELDS: put the options before FIELDS, or upgrade all nodes first")
+	errConditionRepeated  = protocol.Error("ERR some nodes run an older release that does not accept a repeated NX, XX, GT or LT option: pass the option once, or upgrade all nodes first")
+	errZeroFieldExpiry    = protocol.Error("ERR some nodes run an older release that does not accept an expire time of 0: use a positive time, or upgrade all nodes first")
 	ErrOneFieldCondition  = protocol.Error("ERR Only one of FXX or FNX arguments can be specified")
 	ErrOneLifeOrKeep      = protocol.Error("ERR Only one of EX, PX, EXAT, PXAT or KEEPTTL arguments can be specified")
 	ErrOneLifeOrPersist   = protocol.Error("ERR Only one of EX, PX, EXAT, PXAT or PERSIST arguments can be specified")
@@ -225,7 +227,7 @@ func errPFDebug(word []byte) protocol.Error {
 // Errors of commands on Bloom filters.
 const (
 	ErrBloomFull      = protocol.Error("ERR non scaling filter is full")
-	ErrBloomLayers    = protocol.Error("ERR the filter has reached the maximum number of sub-filters")
+	ErrBloomLayers    = protocol.Error("ERR the Bloom filter cannot grow, because it has reached the maximum number of sub-filters: recreate it with a larger capacity")
 	ErrBloomThere     = protocol.Error("ERR item exists")
 	ErrBloomMissing   = protocol.Error("ERR not found")
 	ErrBloomInfo      = protocol.Error("ERR Invalid information value")
@@ -376,7 +378,7 @@ func ErrReplyMemory(limit int64) protocol.Error {
 }
 
 func errReplyDropped(limit int64) protocol.Error {
-	return errOverBudget("reply exceeds", limit, "the command was executed")
+	return errOverBudget("reply exceeds", limit, "the command was executed, but its reply was discarded")
 }
 
 // ErrWorkingMemory returns the error for a command whose temporary data exceeds the given limit.

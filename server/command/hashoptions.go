@@ -19,9 +19,9 @@ type fieldOptions struct {
 	keepTTL  bool
 	persist  bool
 
-	// relaxed is set if the call is an error before entry version 3: it has an option after the
+	// tooNew is the call's error before entry version 3. It is empty unless the call has an option after the
 	// fields, a repeated condition or a time of 0.
-	relaxed bool
+	tooNew protocol.Error
 }
 
 // readExpire parses the arguments that follow the time in the HEXPIRE family.
@@ -41,10 +41,10 @@ func (f *fieldOptions) readExpire(c *Call) bool {
 			f.cond = cond
 		default:
 			f.cond.read(&o)
-			f.relaxed = true
+			f.tooNew = errConditionRepeated
 		}
 	}
-	if f.fields != nil && f.relaxed && len(f.flags()) > 1 {
+	if f.fields != nil && f.tooNew != "" && len(f.flags()) > 1 {
 		o.fail(ErrMultipleConditions)
 	}
 	return f.finish(&o)
@@ -107,7 +107,9 @@ func (f *fieldOptions) readFields(o *options, width int64, badCount protocol.Err
 	default:
 		f.fields = rest[:n*width]
 		o.pos += len(f.fields)
-		f.relaxed = f.relaxed || o.more()
+		if o.more() {
+			f.tooNew = errOptionAfterFields
+		}
 	}
 }
 
@@ -128,7 +130,9 @@ func (f *fieldOptions) readTTL(o *options, alternative string, chosen *bool, con
 		at, err := o.c.fieldTime(e.unit, e.arg)
 		o.fail(err)
 		f.at = max(at, 1)
-		f.relaxed = f.relaxed || string(e.arg) == "0"
+		if string(e.arg) == "0" {
+			f.tooNew = errZeroFieldExpiry
+		}
 	}
 }
 
@@ -137,8 +141,8 @@ func (f *fieldOptions) finish(o *options) bool {
 	switch {
 	case f.fields == nil:
 		o.fail(ErrNoFields)
-	case f.relaxed && o.c.DB.Version() < 3: // not follows, because record uses the syntax of version 2
-		o.fail(ErrFieldSyntaxTooNew)
+	case f.tooNew != "" && o.c.DB.Version() < 3: // not follows, because record uses the syntax of version 2
+		o.fail(f.tooNew)
 	}
 	return !o.failed()
 }
@@ -162,7 +166,7 @@ func (f *fieldOptions) flags() (words [][]byte) {
 // record rewrites the call for logs and replicas if older servers would reject its syntax. The call
 // has fixed arguments before its options, and width arguments per field.
 func (f *fieldOptions) record(c *Call, fixed, width int) {
-	if !c.Kept || !f.relaxed && !f.nx && !f.xx {
+	if !c.Kept || f.tooNew == "" && !f.nx && !f.xx {
 		return
 	}
 	args := append(c.Args[:fixed:fixed], f.flags()...)

@@ -16,7 +16,7 @@ var incrExCommands = []Command{
 		Summary: "Increments a number within optional bounds, and can also change the key's time to live.",
 		Flags:   Write | DenyOOM | Fast, Keys: key(RW | Access | Update), Run: incrEx, Recent: since(Redis8),
 		Notes: []string{
-			"Returns the resulting value and the increment that was applied. If the result would be below `LBOUND` or above `UBOUND`, the key is left unchanged. With the `SATURATE` option, an out-of-range result is clamped to the nearest bound.",
+			"Returns the resulting value and the increment that was applied. By default, the key is left unchanged if the result would be below `LBOUND` or above `UBOUND`. With the `SATURATE` option, the key is set to the nearest bound instead.",
 			"The `ENX` option sets the expiry only if the key has no time to live.",
 		},
 	},

@@ -13,7 +13,7 @@ var jsonCommands = []Command{
 		Summary: "Sets the JSON value at a path, or creates a document.",
 		Flags:   Write | DenyOOM, Keys: key(RW | Update), Growth: jsonGrowth, Run: jsonSet, Recent: since(Release3),
 		Notes: []string{
-			"Returns null if the NX or XX condition fails. The command also returns null if the path's parent does not exist, for example if you set `$.a.b` and there is no `$.a`. The key keeps its time to live.",
+			"Returns null if the NX or XX condition fails. The command also returns null if the path's parent does not exist. For example, you cannot set `$.a.b` if there is no `$.a`. Updating a document does not change the key's time to live.",
 			"The `FPHA` option (floating-point precision) is accepted but ignored, because this server always stores numbers with 64 bits.",
 		},
 	},
@@ -28,7 +28,7 @@ var jsonCommands = []Command{
 		Name: "JSON.MERGE", Group: "json", Since: "8.0.0", Complexity: "O(M+N) where M is the size of the given JSON and N is the size of the values that it changes",
 		Syntax:  "key path value",
 		Summary: "Merges the given JSON into each value that matches a path.",
-		Notes:   []string{"To delete a field from the stored object, set that field to null in the `value` argument. The command returns null if the path's parent does not exist."},
+		Notes:   []string{"To delete a field from the stored object, set that field to null in the `value` argument. The command returns null if the path's parent does not exist (for example, `$.a` for the path `$.a.b`)."},
 		Flags:   Write | DenyOOM, Keys: key(RW | Update), Growth: jsonGrowth, Run: jsonMerge, Recent: since(Release3),
 	},
 	{

@@ -9,7 +9,7 @@ import (
 
 var jsonArrayCommands = []Command{
 	{
-		Name: "JSON.ARRAPPEND", Group: "json", Since: "8.0.0", Complexity: "O(N) where N is the total size of the JSON values along the path",
+		Name: "JSON.ARRAPPEND", Group: "json", Since: "8.0.0", Complexity: "O(N) where N is the total size of the JSON values that the path selects or passes through",
 		Syntax:  "key path value [value ...]",
 		Summary: "Appends values to each array that matches a JSON path.",
 		Flags:   Write | DenyOOM, Keys: key(RW | Insert), Growth: jsonGrowth, Run: jsonArrAppend, Recent: since(Release3),
@@ -22,27 +22,27 @@ var jsonArrayCommands = []Command{
 		Notes: []string{"The search ends just before the `stop` index. If `stop` is 0, the search continues to the end of the array. The search treats 1 and 1.0 as different values."},
 	},
 	{
-		Name: "JSON.ARRINSERT", Group: "json", Since: "8.0.0", Complexity: "O(N) where N is the total size of the JSON values along the path",
+		Name: "JSON.ARRINSERT", Group: "json", Since: "8.0.0", Complexity: "O(N) where N is the total size of the JSON values that the path selects or passes through",
 		Syntax:  "key path index value [value ...]",
 		Summary: "Inserts values into each array that matches a JSON path.",
 		Flags:   Write | DenyOOM, Keys: key(RW | Insert), Growth: jsonGrowth, Run: jsonArrInsert, Recent: since(Release3),
 	},
 	{
-		Name: "JSON.ARRLEN", Group: "json", Since: "8.0.0", Complexity: "O(N) where N is the total size of the JSON values along the path",
+		Name: "JSON.ARRLEN", Group: "json", Since: "8.0.0", Complexity: "O(N) where N is the total size of the JSON values that the path selects or passes through",
 		Syntax:  "key [path]",
 		Summary: "Returns the length of each array that matches a JSON path.",
 		Flags:   Read, Keys: key(RO), Run: jsonArrLen, Recent: since(Release3),
 	},
 	{
-		Name: "JSON.ARRPOP", Group: "json", Since: "8.0.0", Complexity: "O(N) where N is the total size of the JSON values along the path",
+		Name: "JSON.ARRPOP", Group: "json", Since: "8.0.0", Complexity: "O(N) where N is the total size of the JSON values that the path selects or passes through",
 		Syntax:  "key [path [index]]",
 		Summary: "Removes and returns one element from each array that matches a JSON path.",
 		Flags:   Write, Keys: key(RW | Access | Delete), Growth: jsonEditGrowth, Run: jsonArrPop, Recent: since(Release3),
 	},
 	{
-		Name: "JSON.ARRTRIM", Group: "json", Since: "8.0.0", Complexity: "O(N) where N is the total size of the JSON values along the path",
+		Name: "JSON.ARRTRIM", Group: "json", Since: "8.0.0", Complexity: "O(N) where N is the total size of the JSON values that the path selects or passes through",
 		Syntax:  "key path start stop",
-		Summary: "Trims each matching JSON array to an inclusive index range.",
+		Summary: "Trims each array that matches a JSON path, keeping the elements from start to stop inclusive.",
 		Flags:   Write, Keys: key(RW | Delete), Growth: jsonEditGrowth, Run: jsonArrTrim, Recent: since(Release3),
 	},
 }

@@ -13,7 +13,7 @@ var lcsCommands = []Command{
 		Syntax:  "key1 key2 [LEN] [IDX] [MINMATCHLEN min-match-len] [WITHMATCHLEN]",
 		Summary: "Finds the longest common subsequence of two strings.",
 		Flags:   Read | Unbounded, Keys: []KeySpec{{Flags: RO | Access, Index: 1, Last: 1, Step: 1}}, Run: lcs,
-		Notes: []string{"As in Redis, the input size is limited. The product of the two string lengths must be at most proto-max-bulk-len / 4. For strings of lengths M and N, LCS temporarily uses M x N / 4 bytes of memory. Redis uses 16 times as much."},
+		Notes: []string{"As in Redis, the input size is limited. The product of the two string lengths must be at most proto-max-bulk-len / 4. For strings of lengths M and N, the command needs M x N / 4 bytes of temporary memory, compared with M x N x 4 bytes in Redis."},
 	},
 }
 

@@ -16,17 +16,18 @@ var leaseCommands = []Command{
 	{
 		Name: "LEASE", Group: "read-through", Since: "7.2.0", Complexity: "O(1)",
 		Syntax:  "key [FOR lease-time] [WAIT wait-time] [TAGS] [BRIEF]",
-		Summary: "Returns a key's value; on a miss, gives one client a lease, which is the exclusive right to load and cache the value.",
+		Summary: "Returns a key's value, or tells one client to load the value if it is not cached.",
 		Flags:   Write | Fast | Blocking | Unmarked, Keys: key(RW | Access | Update), Run: leaseRead, Quick: leaseQuick,
 		Notes: []string{
-			"All durations are in milliseconds. With WAIT 0, the command waits without a timeout.",
-			"The BRIEF option allows the server to return a cache hit as a single string instead of an array. The last 8 bytes of the string are the value's age in milliseconds, and the rest is the value.",
+			"On a miss, one client receives a *lease*: the exclusive right to load the value from your database and cache it with LEASEFILL. See [read-through caching](read-through.md).",
+			"FOR sets how long the lease lasts. WAIT sets how long to block while another client loads the value. Both times are in milliseconds. With WAIT 0, the command waits without a timeout.",
+			"The BRIEF option allows the server to return a cache hit as a single string instead of an array. That string is the value, followed by 8 bytes that hold the value's age in milliseconds.",
 		},
 	},
 	{
 		Name: "LEASEEXTEND", Group: "read-through", Since: "7.2.0", Complexity: "O(N) where N is the size of the value",
 		Syntax:  "key token milliseconds",
-		Summary: "Extends a lease, which gives the client more time to load a value.",
+		Summary: "Gives a client more time to load a value after LEASE reported a miss.",
 		Flags:   Write | Fast | Unmarked, Keys: key(RW | Update), Run: leaseExtend,
 	},
 	{
@@ -35,12 +36,12 @@ var leaseCommands = []Command{
 			"[STALE stale-time] [IFERROR error-time] [EARLY load-time] [BETA hundredths] [TAGS numtags tag [tag ...]]",
 		Summary: "Caches a value that the client loaded after LEASE reported a miss.",
 		Flags:   Write | DenyOOM | Fast | Fills, Keys: key(OW | Update), Run: leaseFill,
-		Notes: []string{"On a miss, LEASE gives the client a lease, which is the right to cache the key. LEASEFILL succeeds only while the client holds that lease. The value is rejected if the key or one of its tags was invalidated during the load. The reply is 1 if the value was stored, or 0 if it was rejected."},
+		Notes: []string{"On a miss, LEASE gives the client a lease, which is the exclusive right to cache the key. Pass the `token` from the LEASE reply. LEASEFILL succeeds only while the client holds the lease. The server rejects the value if the key or one of its tags was invalidated while the client was loading it. The reply is 1 if the value was stored, or 0 if it was rejected."},
 	},
 	{
 		Name: "LEASEGIVEUP", Group: "read-through", Since: "7.2.0", Complexity: "O(N) where N is the size of the stored value",
 		Syntax:  "key token [RETRY milliseconds]",
-		Summary: "Releases a lease without storing a value, so that another caller can load the key.",
+		Summary: "Abandons a load that began with LEASE, so that another client can load the key.",
 		Flags:   Write | Fast | Unmarked, Keys: key(RW | Update), Run: leaseGiveUp,
 	},
 	{
@@ -61,13 +62,13 @@ var leaseCommands = []Command{
 	{
 		Name: "LEASERESTORE", Group: "read-through", Since: "7.2.0", Complexity: "O(N) where N is the size of the values",
 		Syntax:  "key payload [key payload ...]",
-		Summary: "Replays the effect of a read-through command; used internally for persistence and replication.",
+		Summary: "Restores keys that were written by commands such as LEASEFILL; only persistence and replication use this command.",
 		Flags:   Write | DenyOOM | Fills, Keys: pairs(OW | Update), Run: leaseRestore,
 	},
 	{
 		Name: "MLEASE", Group: "read-through", Since: "7.2.0", Complexity: "O(N) where N is the number of keys given",
 		Syntax:  "milliseconds key [key ...]",
-		Summary: "Reads several keys like LEASE, and requests the exclusive right to load and cache each missing key.",
+		Summary: "Works like LEASE for several keys: returns the cached values and tells the client which missing keys to load.",
 		Flags:   Write | Rereads | Fast | Unmarked, Run: leaseMany,
 		Keys: []KeySpec{{Flags: RW | Access | Update, Index: 2, Last: -1, Step: 1}},
 		Tips: []string{"request_policy:multi_shard"},

@@ -27,7 +27,7 @@ var mirrorCommands = []Command{{
 		Notes: []string{
 			"Applications do not need this command. A mirror copies keys from a source cluster to a target cluster. When a key changes, the source sends MIRROR APPLY to the target. The `payload` argument is the key's new value. If there is no payload, the target deletes the key.",
 			"The reply is 1 if the change has been applied. If the target cluster already has a newer version of the key, it ignores the change and replies 0.",
-			"The `LEASED` option means that the value was originally stored by the [read-through](read-through.md) command LEASEFILL. The `S2` option marks the payload as compressed.",
+			"The `LEASED` option means that a client stored the value with LEASEFILL (see [read-through caching](read-through.md)). The `S2` option means that the payload is compressed in the S2 format.",
 		},
 	}, {
 		Name: "DROP", Group: "mirror", Since: "7.2.0", Complexity: "O(N) where N is the size of the value",
@@ -36,22 +36,22 @@ var mirrorCommands = []Command{{
 		Flags:   Write | NoScript | NoMulti | Marks, Keys: keyAt(2, RM|Delete), Run: mirrorDrop, Recent: since(Release4),
 		Categories: CatDangerous,
 		Notes: []string{
-			"Applications do not need this command. A mirror's source cluster sends it to the target cluster.",
-			"Without the `to` argument, the command reports that the source cluster no longer has the key. The target cluster deletes its own copy, but only if that copy was mirrored from the source. The reply is 1 if the key was deleted.",
-			"With the `to` argument, the command cleans up after an update that the target cluster could not store. If the target's copy of the key is older than that update, the target deletes the copy and replies 1. Otherwise, the target keeps its copy and replies 0.",
+			"Applications do not need this command. When one cluster (the source) mirrors its keys to another (the target), the source sends this command to the target.",
+			"If the source cluster no longer has a key, it sends MIRROR DROP without the `to` argument. The target cluster then deletes its copy of the key, provided that the copy came from the source. The reply is 1 if the key was deleted.",
+			"If the target cluster could not store an update, its copy of the key may be outdated. The source cluster then sends MIRROR DROP with the `to` argument. If the copy is older than the failed update, the target deletes the copy and replies 1. Otherwise, the target keeps its copy and replies 0.",
 		},
 	}, {
 		Name: "INVALIDATE", Group: "mirror", Since: "7.2.0", Complexity: "O(1)",
 		Syntax:  "key",
 		Summary: "Invalidates a key at the request of another cluster.",
-		Notes:   []string{"Applications do not need this command. A mirror's source cluster sends it to the target cluster. The target does not pass the command on to its own mirrors."},
+		Notes:   []string{"Applications do not need this command. When one cluster (the source) mirrors its keys to another (the target), the source sends this command to the target. The target does not forward the command to any other cluster."},
 		Flags:   Write | NoScript | NoMulti | Unmarked, Keys: keyAt(2, RM|Delete), Run: mirrorInvalidate, Recent: since(Release4),
 		Categories: CatDangerous,
 	}, {
 		Name: "TAG", Group: "mirror", Since: "7.2.0", Complexity: "O(N) where N is the number of tags",
 		Syntax:  "tag [tag ...]",
 		Summary: "Invalidates all values with the given tags at the request of another cluster.",
-		Notes:   []string{"Applications do not need this command. A mirror's source cluster sends it to the target cluster. The target does not pass the command on to its own mirrors."},
+		Notes:   []string{"Applications do not need this command. When one cluster (the source) mirrors its keys to another (the target), the source sends this command to the target. The target does not forward the command to any other cluster."},
 		Flags:   Write | AllKeys | AtOnce | Everywhere | NoScript | NoMulti | Unmarked, Run: mirrorTag, Recent: since(Release4),
 		Categories: CatDangerous,
 		Tips:       []string{"request_policy:all_shards", "response_policy:all_succeeded"},

@@ -19,7 +19,7 @@ var prefixCommands = []Command{
 			{
 				Name: "DEL", Group: "read-through", Since: "7.2.0", Complexity: "O(N) where N is the number of keys in the cache",
 				Syntax:  "prefix",
-				Summary: "Deletes a rule that was created with PREFIX SET, but keeps the keys that have the prefix.",
+				Summary: "Deletes a rule that was created with PREFIX SET, without deleting any keys.",
 				Flags:   Write | AllKeys | AtOnce | Everywhere | Agreed | Admin, Run: prefixDel,
 				Tips: []string{"request_policy:all_shards", "response_policy:agg_min"},
 			},
@@ -36,7 +36,7 @@ var prefixCommands = []Command{
 				Flags:   Write | AllKeys | AtOnce | Everywhere | Agreed | Admin, Run: prefixSet, Recent: sinceIf(Release3, recentPolicy),
 				Tips: []string{"request_policy:all_shards", "response_policy:all_succeeded"},
 				Notes: []string{
-					"The TTL, STALE and IFERROR options set defaults for [read-through caching](read-through.md#prefixes). The server tracks statistics for every prefix that has a rule. If the prefix already has a rule, the command replaces it, so repeat any options that you want to keep.",
+					"The TTL, STALE and IFERROR options set defaults for [read-through caching](read-through.md#prefixes). The server tracks statistics for every prefix that has a rule. If the prefix already has a rule, the command replaces the whole rule. To keep an option of the old rule, pass it again.",
 					"The LEVEL option sets the default consistency level for reading keys with the prefix. A client can override that level with CLIENT CONSISTENCY or READONLY.",
 					"The QUOTA option takes a size in bytes, or a percentage of maxmemory such as 10%. The suffixes k, kb, m, mb, g and gb are powers of 1024. The POLICY option takes the same values as maxmemory-policy.",
 				},

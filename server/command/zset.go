@@ -10,7 +10,7 @@ var zsetCommands = []Command{
 	{
 		Name: "ZADD", Group: "sorted-set", Since: "1.2.0", Complexity: "O(log N) per member added, where N is the size of the sorted set",
 		Syntax:  "key [condition: NX | XX] [comparison: GT | LT] [CH] [INCR] score member [score member ...]",
-		Summary: "Sets the scores of sorted set members, adding any that are missing.",
+		Summary: "Adds members to a sorted set, or updates the scores of existing members.",
 		Flags:   Write | DenyOOM | Fast | HandsOff | BulkLoads, Keys: key(RW | Update), Run: zadd,
 	},
 	{

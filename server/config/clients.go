@@ -5,7 +5,7 @@ func clientSettings() []Setting {
 		{Name: "maxclients", Kind: Int(1, 1<<32-1), Default: "10000", Common: true,
 			Doc: "Maximum number of connected clients. The server lowers this value if the open file limit is too small."},
 		{Name: "client-output-buffer-limit", Kind: Output(), Default: "normal 0 0 0 replica 268435456 67108864 60 pubsub 33554432 8388608 60",
-			Doc: "Output buffer limits per client class. A client is disconnected when its buffer exceeds the hard limit. A client is also disconnected if its buffer stays above the soft limit for the given number of seconds."},
+			Doc: "Output buffer limits per client class. Each class has a hard limit, a soft limit and a number of seconds. A client is disconnected as soon as its buffer exceeds the hard limit. It is also disconnected if its buffer stays above the soft limit for that number of seconds."},
 		{Name: "client-query-buffer-limit", Kind: Memory(1<<20, maxInt64), Default: "1gb",
 			Doc: "Maximum size of the buffer that holds a client's partly received commands."},
 		{Name: "maxmemory-clients", Kind: MaxmemoryShare(), Default: "0", Local: true,

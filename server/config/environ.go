@@ -77,7 +77,7 @@ func (c *Config) assignEnv(name string, r *Ref, value string) Faults {
 
 func (c *Config) assignSecret(name string, r *Ref, path string) Faults {
 	if !r.set.Secret {
-		return Faults{{Where: name, Problem: "only secrets can be read from files", Remedy: "set " + r.set.EnvName() + " directly instead of using a file"}}
+		return Faults{{Where: name, Problem: "the _FILE suffix works only for secrets, such as passwords", Remedy: "set " + r.set.EnvName() + " directly instead of using a file"}}
 	}
 	text, err := os.ReadFile(path)
 	if err != nil {

@@ -88,14 +88,14 @@ func (c *Config) warnOfShownSecrets() {
 		}
 		flags = append(flags, "--"+r.set.Name)
 		if r.set.FileOnly {
-			instead = append(instead, "lines in a configuration file or an aclfile")
+			instead = append(instead, "an aclfile")
 		} else {
 			instead = append(instead, r.set.EnvName()+"_FILE=PATH or "+r.set.EnvName())
 		}
 	}
 	if len(flags) > 0 {
 		c.warnings = append(c.warnings, "other users of this machine can read "+strings.Join(flags, ", ")+
-			" in the process list: put secrets in the configuration file or use "+strings.Join(instead, ", "))
+			" in the process list: put secrets in the configuration file or use "+strings.Join(instead, ", or "))
 	}
 }
 

@@ -245,7 +245,7 @@ func TestFaultsOfFlagsAndEnvironment(t *testing.T) {
 		{[]string{"--cluster-enabled", "--partitions", "48", "--port", "0"}, nil, `--port: "0": no client could connect because port, tls-port and unixsocket are all disabled; set port, tls-port or unixsocket
 --partitions: "48": must be 1 or a power of two of at least 16; use 1, or 16, 32, 64 ... 4096`},
 		{nil, []string{"CACHED_HZ=fast"}, `CACHED_HZ: "fast": argument couldn't be parsed into an integer; allowed: 0 or more`},
-		{nil, []string{"CACHED_PORT_FILE=/x"}, "CACHED_PORT_FILE: only secrets can be read from files; set CACHED_PORT directly instead of using a file"},
+		{nil, []string{"CACHED_PORT_FILE=/x"}, "CACHED_PORT_FILE: the _FILE suffix works only for secrets, such as passwords; set CACHED_PORT directly instead of using a file"},
 		{nil, []string{"CACHED_REQUIREPASS_FILE=/not/there"}, "CACHED_REQUIREPASS_FILE: /not/there: cannot be read: no such file or directory; check the path"},
 	} {
 		err := fresh(t).Load(tt.args, tt.env, nil)
@@ -270,7 +270,7 @@ func TestAPasswordOpensTheDoorsAndWarningsTellTheRest(t *testing.T) {
 	}
 	want := []string{
 		"stdin:5: io-threads has no effect: the number of event loops depends on the CPU count; to run fewer loops, set GOMAXPROCS",
-		"maxmemory 20gb is more than the 10737418240 bytes available to the machine or container; the process may be OOM-killed",
+		"maxmemory 20gb is more than the 10737418240 bytes available to the machine or container; the process may be OOM-killed unless you lower maxmemory",
 		"anyone who can reach * can read metrics and node names (but not keys) on http-port 9121. To require a login, set http-auth yes and http-tls yes. To allow only local access, set http-bind 127.0.0.1",
 	}
 	got := c.Warnings()

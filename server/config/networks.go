@@ -11,7 +11,7 @@ func Networks() Kind {
 	return Words("addresses and networks, such as 10.0.0.0/8 192.168.1.5; empty for all", 0, func(words []string) error {
 		for _, w := range words {
 			if _, err := network(w); err != nil {
-				return fmt.Errorf("%q is neither an address nor a network", w)
+				return fmt.Errorf("%q is neither an IP address nor a network in CIDR notation", w)
 			}
 		}
 		return nil

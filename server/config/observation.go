@@ -10,7 +10,7 @@ func observationSettings() []Setting {
 		{Name: "logfile", Kind: Text(`a path, or "" for standard output`), Fixed: true,
 			Doc: "File to append the log to. If empty, the log goes to standard output."},
 		{Name: "audit-log", Kind: Bool(), Default: "no", Ours: true,
-			Doc: "Logs administrative commands (see ACL CAT admin) and denied commands. Each entry has the user, address and command name, but never keys or values. Requires \"loglevel notice\" or a more verbose level."},
+			Doc: "Logs administrative commands (see ACL CAT admin) and denied commands. Each entry has the user, address and command name, but never keys or values. The entries appear only if \"loglevel\" is \"notice\", \"verbose\" or \"debug\"."},
 		{Name: "syslog-enabled", Kind: Bool(), Default: "no", Fixed: true,
 			Doc: "Logs to syslog.", NoEffect: "syslog is not used; collect the log from standard output instead"},
 		{Name: "syslog-ident", Kind: Text("a name"), Default: "redis", Fixed: true,

@@ -10,7 +10,7 @@ func persistenceSettings() []Setting {
 	return []Setting{
 		{Name: "save", Kind: Save(), Default: "", Common: true,
 			Doc: "Snapshot schedule, as pairs of numbers. For example, \"300 100\" takes a snapshot after 300 seconds if there were at least 100 changes. If a schedule is set, the snapshot is also loaded " +
-				"at startup and written at shutdown. A cluster node ignores the schedule and saves only at a clean shutdown. An empty value disables snapshots. If you load a Redis configuration file that omits \"save\", the schedule is Redis's default: \"3600 1 300 100 60 10000\"."},
+				"at startup and written at shutdown. A cluster node takes no periodic snapshots: any schedule only makes it save at a clean shutdown. An empty value disables snapshots. If you start a standalone node with a redis.conf that has no \"save\" line, the node uses Redis's default schedule, \"3600 1 300 100 60 10000\"."},
 		{Name: "dir", Kind: folder(), Default: ".", Protected: true,
 			Doc: "Directory under which the node stores its files. A cluster node keeps its metadata and write-ahead log in a subdirectory named \"cluster-PORT\" (the node's data directory). CONFIG GET returns the absolute path."},
 		{Name: "dbfilename", Kind: fileName(), Default: "dump.rdb", Protected: true,
@@ -27,7 +27,7 @@ func persistenceSettings() []Setting {
 			Doc: "Deletes snapshots that were created only for replication.", NoEffect: "replication does not write snapshot files"},
 		{Name: "encryption-key-file", Kind: Text("a path, or empty"), Ours: true, Common: true,
 			Doc: "File that holds the encryption keys for data on disk. List one key per line, newest first. Each key is 64 hexadecimal " +
-				"digits (`openssl rand -hex 32`). To rotate keys, add a new key as the first line. Keep the older keys until all files are re-encrypted, which INFO reports as \"encryption_older_files:0\". To turn encryption off, add `none` as the first line."},
+				"digits (`openssl rand -hex 32`). To rotate keys, add a new key as the first line. Keep the older keys until all files are re-encrypted. Re-encryption is complete when INFO shows \"encryption_older_files:0\". To turn encryption off, add `none` as the first line."},
 		{Name: "appendonly", Kind: Bool(), Default: "no", Common: true,
 			Doc: "Records every write in an on-disk log that is replayed at startup. Only a standalone node can change this setting at run time."},
 		{Name: "appendfsync", Kind: Enum("everysec", "always", "no"), Default: "everysec",
@@ -51,7 +51,7 @@ func persistenceSettings() []Setting {
 		{Name: "aof-timestamp-enabled", Kind: Bool(), Default: "no",
 			Doc: "Writes timestamps to the append-only log.", NoEffect: "every log entry already has a timestamp"},
 		{Name: "aof-disable-auto-gc", Kind: Bool(), Default: "no",
-			Doc: "Keeps old append-only log files.", NoEffect: "old files are deleted when a rewrite completes"},
+			Doc: "Keeps old append-only log files.", NoEffect: "old append-only log files are always deleted when a rewrite completes"},
 	}
 }
 

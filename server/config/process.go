@@ -8,8 +8,8 @@ import (
 
 func processSettings() []Setting {
 	const (
-		pinning  = "Go schedules the threads; restrict CPUs with taskset or a cpuset"
-		stopping = "shutdown always closes the ports, sends pending replies and exits"
+		pinning  = "threads are not pinned to CPUs; to restrict the whole process to certain CPUs, use taskset or a cpuset"
+		stopping = "on this signal, the node always closes its ports, sends pending replies and exits"
 		noTitle  = "the process title is always the command line"
 	)
 	return []Setting{

@@ -149,13 +149,13 @@ func cautions(v view) []string {
 	var list []string
 	bound, machine := v.int("maxmemory"), v.c.env.memory
 	if machine > 0 && bound > machine {
-		list = append(list, fmt.Sprintf("maxmemory %s is more than the %d bytes available to the machine or container; the process may be OOM-killed", v.value("maxmemory").written, machine))
+		list = append(list, fmt.Sprintf("maxmemory %s is more than the %d bytes available to the machine or container; the process may be OOM-killed unless you lower maxmemory", v.value("maxmemory").written, machine))
 	}
 	if v.int("proto-max-bulk-len") > v.int("client-query-buffer-limit") {
 		list = append(list, "proto-max-bulk-len exceeds client-query-buffer-limit, so a client that sends a large argument can be disconnected; raise client-query-buffer-limit")
 	}
 	if v.bool("tls-cluster") && v.string("tls-cluster-ca-cert-file") == "" && v.int("tls-port") != 0 && v.string("tls-auth-clients") != "no" {
-		list = append(list, "anyone with a client certificate can join the cluster as a node: set tls-cluster-ca-cert-file to a separate CA for nodes")
+		list = append(list, "anyone with a client certificate can join the cluster as a node, because the same CA is trusted for clients and nodes: set tls-cluster-ca-cert-file to a separate CA for nodes")
 	}
 	return slices.Concat(list, httpCautions(v), sentinelCautions(v))
 }
@@ -192,7 +192,7 @@ func clusterNeeds(v view) Faults {
 		faults = append(faults, v.fault("replicaof", "a cluster node cannot replicate from a master", "remove this setting, or remove cluster-enabled and join"))
 	}
 	if v.int("bus-port") == 0 && v.basePort()+busOffset > 65535 {
-		faults = append(faults, v.fault("port", fmt.Sprintf("too high: the default bus port (this port + %d) would exceed 65535", busOffset), "set bus-port, or choose a port below 55536"))
+		faults = append(faults, v.fault("port", fmt.Sprintf("too high: the default bus port for traffic between nodes is this port + %d, which would exceed 65535", busOffset), "set bus-port, or choose a port below 55536"))
 	}
 	return append(faults, joinList(v)...)
 }

@@ -5,8 +5,8 @@ package config
 func replicationSettings() []Setting {
 	const (
 		streamed = "a full sync is always diskless if the replica supports it"
-		eachOwn  = "each replica gets its own snapshot immediately"
-		majority = "a write is always acknowledged by a majority of replicas"
+		eachOwn  = "a full sync always starts immediately, with a separate snapshot for each replica"
+		majority = "failover needs no staleness limit, because a majority of the replicas acknowledges every write"
 		placed   = "the cluster handles replica placement and failover automatically"
 	)
 	return []Setting{
@@ -27,7 +27,7 @@ func replicationSettings() []Setting {
 		{Name: "replica-ignore-maxmemory", Alias: "slave-ignore-maxmemory", Kind: Bool(), Default: "yes",
 			Doc: "Disables eviction on a replica, so that only the master evicts keys. With the value \"no\", the replica also evicts keys, using its own maxmemory-policy."},
 		{Name: "replica-ignore-disk-write-errors", Kind: Bool(), Default: "no",
-			Doc: "Continues replicating after a disk write error.", NoEffect: "a replica always keeps replicating and reports the error"},
+			Doc: "Continues replicating after a disk write error.", NoEffect: "after a disk write error, a replica always reports the error and keeps replicating"},
 		{Name: "replica-lazy-flush", Alias: "slave-lazy-flush", Kind: Bool(), Default: "no",
 			Doc: "Makes a replica delete its old data in the background before a full sync.", Harmless: always, NoEffect: "a replica always frees its old data before a full sync"},
 		{Name: "replica-priority", Alias: "slave-priority", Kind: Int(0, maxInt), Default: "100",
@@ -90,7 +90,7 @@ func replicationSettings() []Setting {
 		{Name: "cluster-announce-port", Kind: Int(0, 65535), Default: "0", Fixed: true,
 			Doc: "Port announced to cluster clients. If the value is 0, the node announces its cluster-port."},
 		{Name: "cluster-announce-tls-port", Kind: Int(0, 65535), Default: "0",
-			Doc: "TLS port announced to cluster clients.", NoEffect: "each node has one cluster port; use cluster-announce-port"},
+			Doc: "TLS port announced to cluster clients.", NoEffect: "there is no separate TLS port for cluster clients; use cluster-announce-port"},
 		{Name: "cluster-announce-bus-port", Kind: Int(0, 65535), Default: "0",
 			Doc: "Bus port announced to other nodes.", NoEffect: "nodes always announce their bus-port"},
 		{Name: "cluster-preferred-endpoint-type", Kind: Enum("ip", "hostname", "unknown-endpoint"), Default: "ip",

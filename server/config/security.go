@@ -10,7 +10,7 @@ func securitySettings() []Setting {
 			Doc:     "Renames or disables a command.",
 			Refused: "commands cannot be renamed; remove the line and restrict access with ACL rules, bind, requirepass or TLS"},
 		{Name: "user", Kind: Lines("an ACL user and its rules", 0), FileOnly: true, Fixed: true, Secret: true,
-			Doc: "Defines an ACL user with the syntax of ACL SETUSER. Cannot be combined with the \"aclfile\" setting."},
+			Doc: "Defines an ACL user with the syntax of ACL SETUSER. You cannot use both this setting and \"aclfile\"."},
 		{Name: "aclfile", Kind: Text("a path"), Fixed: true,
 			Doc: "File that defines ACL users. The node reads the file at startup and on ACL LOAD. ACL SAVE writes the file. A relative path is resolved against the \"dir\" directory."},
 		{Name: "acl-pubsub-default", Kind: Enum("allchannels", "resetchannels"), Default: "resetchannels",

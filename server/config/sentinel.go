@@ -8,7 +8,7 @@ import (
 
 func sentinelNeeds(v view) (faults Faults) {
 	if name := v.string("sentinel-master-name"); name == "" || strings.ContainsFunc(name, unicode.IsSpace) {
-		faults = append(faults, v.fault("sentinel-master-name", "must be a single word", "use the name that your clients ask for, such as mymaster"))
+		faults = append(faults, v.fault("sentinel-master-name", "must be a single word", "use the master name that your Sentinel clients are configured with, such as mymaster"))
 	}
 	if v.int("sentinel-port") != 0 && v.basePort() == 0 {
 		faults = append(faults, v.fault("sentinel-port", "Sentinel clients need a TCP port for their commands, but port and tls-port are both disabled", "set port or tls-port, or set sentinel-port 0"))

@@ -155,7 +155,7 @@ func TestACautionIsGivenOnceWhenItBegins(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	want := "maxmemory 11gb is more than the 10737418240 bytes available to the machine or container; the process may be OOM-killed"
+	want := "maxmemory 11gb is more than the 10737418240 bytes available to the machine or container; the process may be OOM-killed unless you lower maxmemory"
 	if w := c.Warnings(); !slices.Equal(w, []string{want}) {
 		t.Errorf("warnings %q", w)
 	}
@@ -236,7 +236,7 @@ func TestSecretsAmongTheFlagsArePointedOutOnce(t *testing.T) {
 	if err := c.Load([]string{"--requirepass", "hunter2", "--user", "bob", "on", ">x", "--port", "7001"}, env, nil); err != nil {
 		t.Fatal(err)
 	}
-	want := "other users of this machine can read --requirepass, --user in the process list: put secrets in the configuration file or use CACHED_REQUIREPASS_FILE=PATH or CACHED_REQUIREPASS, lines in a configuration file or an aclfile"
+	want := "other users of this machine can read --requirepass, --user in the process list: put secrets in the configuration file or use CACHED_REQUIREPASS_FILE=PATH or CACHED_REQUIREPASS, or an aclfile"
 	if got := c.Warnings(); !slices.Equal(got, []string{want}) {
 		t.Errorf("got %q", got)
 	}
