@@ -77,7 +77,7 @@ func (d Endpoint) explain(bind string, err error) error {
 		return fmt.Errorf("network: port %d on %s requires privileges: choose a port above 1023 with --%s: %w",
 			d.Port, bind, setting, err)
 	case isAny(err, unavailable):
-		return fmt.Errorf("network: this machine does not have the bind address %s: %w. To skip this address when it is unavailable, write it as -%s",
+		return fmt.Errorf("network: this machine does not have the bind address %s: %w. To skip this address when it is unavailable, prefix it with a dash: -%s",
 			bind, err, strings.TrimPrefix(bind, "-"))
 	}
 	return fmt.Errorf("network: cannot listen at %s port %d: %w", bind, d.Port, err)

@@ -167,7 +167,7 @@ func (d *Disk) logSaved(sn *Snapshot, done Written, err error) {
 		return
 	}
 	if sn.Original != "" {
-		log.Info("the previous snapshot came from another program or a standalone node, so it was kept under a new name", "file", sn.Path, "kept", sn.Original)
+		log.Info("kept a backup of the previous snapshot file, because another program (such as Redis) or a standalone node wrote it", "file", sn.Path, "kept", sn.Original)
 	}
 	if sn.Part != "" {
 		log.Warn("the snapshot contains only the partitions stored on this node. To capture all keys, use cached backup or run BGSAVE on every node", "file", sn.Path, "part", sn.Part)

@@ -16,7 +16,7 @@ var (
 	ErrModule   = errors.New("rdb: the value can be read only by the module that wrote it")
 	ErrNoType   = errors.New("rdb: unsupported value type")
 	ErrUnknown  = errors.New("rdb: unknown value encoding, so the rest of the file cannot be read. " +
-		"To work around this, copy the key to cached manually, delete it on the source server, and create the RDB file again")
+		"To work around this, first copy the affected key to cached manually. Then delete that key on the source server and create the RDB file again")
 	ErrEmpty = fmt.Errorf("rdb: empty collection: %w", ErrFormat)
 )
 

@@ -35,7 +35,7 @@ func (m *Monitor) Doctor() string {
 // advice by event.
 var advice = map[string]string{
 	"command":        "use SLOWLOG GET to find the slow commands; avoid commands on many or large values, and use SCAN instead of KEYS.",
-	"fast-command":   "a fast command was delayed; the machine may be short of CPU (steal time, other processes or a container quota).",
+	"fast-command":   "a normally fast command ran slowly; the machine may be short of CPU (steal time, other processes or a container quota).",
 	"expire-cycle":   "many keys expire at the same time; add jitter to their TTLs.",
 	"eviction-cycle": "eviction is not keeping up with writes; raise maxmemory or write smaller values.",
 	"eviction-del":   "evicting large values caused a delay. To free large values in the background, use UNLINK or enable lazyfree-lazy-eviction.",

@@ -26,7 +26,7 @@ func Commands() []admin.Command[Handler] {
 			Syntax:  "partition",
 			Summary: "Starts a snapshot of a partition.",
 			Notes: []string{"The JSON reply contains the snapshot's ID and the node that holds the snapshot.",
-				"In a cluster, BACKUP BEGIN ALL captures all partitions at the same point in time. The reply then lists one snapshot per node. A node's snapshot contains one RDB file per partition. When you read the snapshot, chunks of the different files arrive interleaved."},
+				"In a cluster, BACKUP BEGIN ALL captures all partitions at the same point in time. The reply then lists one snapshot per node. Each snapshot consists of RDB files, one per partition. BACKUP READ returns the chunks of these files interleaved."},
 			Flags: flags,
 		}, Run: Handler.begin, Traits: admin.Lingers},
 		{Command: command.Command{

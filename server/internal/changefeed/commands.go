@@ -36,7 +36,8 @@ func Commands() []admin.Command[Handler] {
 		{Command: command.Command{
 			Name: "OFFSET", Group: "server", Since: "7.2.0", Complexity: "O(1)",
 			Syntax:  "partition id",
-			Summary: "Returns how far you must read a FEED SYNC stream to receive all writes acknowledged so far.",
+			Summary: "Returns the current offset of a FEED SYNC stream.",
+			Notes:   []string{"Once you have read the stream up to this offset, you have received all writes acknowledged so far."},
 			Flags:   flags | command.Unbounded,
 		}, Run: Handler.offset, Traits: admin.Lingers},
 		{Command: command.Command{

@@ -17,7 +17,7 @@ var errDisconnected = errors.New("the client that was reading the change feed ha
 
 func errSlowReader(limit int64) error {
 	return fmt.Errorf("the client reads too slowly: more than %d bytes of changes are waiting to be sent. "+
-		"The limit is a quarter of maxmemory or the replica client-output-buffer-limit, whichever is lower", limit)
+		"This limit comes from the client-output-buffer-limit for replicas, and is capped at a quarter of maxmemory", limit)
 }
 
 func errEnded(partition int, why error) error {
@@ -33,7 +33,7 @@ func errUnavailable(partition int) error {
 }
 
 func errNotDrained(partition int) error {
-	return protocol.Errorf("TRYAGAIN the leader of partition %d has not yet confirmed that it has stopped accepting writes: retry FEED FENCE, or run FEED UNFENCE to accept writes again", partition)
+	return protocol.Errorf("TRYAGAIN the leader of partition %d may still be accepting writes, because it has not yet confirmed FEED FENCE. Retry FEED FENCE, or cancel it with FEED UNFENCE", partition)
 }
 
 func errorLine(err error) []byte { return []byte("-" + err.Error() + "\r\n") }

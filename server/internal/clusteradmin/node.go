@@ -74,8 +74,8 @@ func NodeCommands() []admin.Command[Handler] {
 			{Command: command.Command{
 				Name: "RECOVERSAVED", Group: "cluster", Since: "7.2.0", Complexity: "O(N) where N is the number of partitions",
 				Syntax:  "<KEEP | DISCARD>",
-				Summary: "Brings partitions back online when their only remaining data is in files saved at shutdown.",
-				Notes:   []string{"With KEEP, the partitions resume with the saved keys, whose values may be outdated. With DISCARD, the partitions restart empty."},
+				Summary: "Recovers unavailable partitions from the files that nodes saved at shutdown.",
+				Notes:   []string{"Use this command when the files saved at shutdown are the only remaining copy of the data. With KEEP, the partitions resume with the saved keys, whose values may be outdated. With DISCARD, the partitions restart empty."},
 				Flags:   admin.Flags | command.NoMulti | command.Unbounded,
 			}, Run: Handler.nodeRecoverSaved},
 			{Command: command.Command{

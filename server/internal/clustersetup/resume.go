@@ -39,11 +39,11 @@ func Resume(cfg *config.Config, logger *slog.Logger) error {
 		switch {
 		case !Enabled(cfg):
 			return fmt.Errorf("dir %s contains the data of %s. Use --port %d or --node-id %s to resume as that node. "+
-				"To add a node to that cluster, use --join. To start a standalone node, use --cluster-enabled no or another --dir",
+				"To join its cluster as a new node, use --join. To start a standalone node, use --cluster-enabled no or another --dir",
 				cfg.String("dir"), other.description, other.port, other.Node)
 		case !other.Running && other.Name == cfg.String("cluster-name"):
 			return fmt.Errorf("dir %s contains the data of %s. That node is not running. Use --port %d or --node-id %s to resume as that node. "+
-				"To add a node to that cluster, use --join without --bootstrap-expect. To create a new cluster, use another --dir or --cluster-name",
+				"To join its cluster as a new node, use --join without --bootstrap-expect. To create a new cluster, use another --dir or --cluster-name",
 				cfg.String("dir"), other.description, other.port, other.Node)
 		}
 	}

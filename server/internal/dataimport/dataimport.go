@@ -141,7 +141,7 @@ func (i *Importer) makeRoomForReplication() {
 	defer ks.Charge(-room)
 	i.evictUnreplicated(i.o.Now().UnixMilli())
 	if evicted := ks.Stats().Evicted - before; evicted > 0 {
-		i.o.Logger.Warn("some imported keys were evicted, because a cluster reserves part of maxmemory for replication; the original files still contain these keys",
+		i.o.Logger.Warn("some imported keys were evicted because they did not fit in memory. A cluster node has less room for keys than a standalone node, because it reserves part of maxmemory for replication. The original files still contain these keys",
 			"evicted", evicted, "maxmemory", i.o.Config.String("maxmemory"))
 	}
 }

@@ -21,7 +21,7 @@ func Commands() []admin.Command[*Tracker] {
 			Summary: "Reports the keys with the most accesses, CPU time or network traffic.",
 			Notes: []string{
 				"HOTKEYS START begins measuring the load on each key. HOTKEYS GET returns the results in the same format as Redis 8.6. If no measurement was started, HOTKEYS GET lists the most frequently accessed keys, as in Valkey 9.2.",
-				"Measuring with HOTKEYS START adds overhead, because every command then takes a global lock. Commands take the lock even if you use `SAMPLE` to measure only some of them.",
+				"Measuring with HOTKEYS START adds overhead, because every command then takes a global lock. The `SAMPLE` option does not avoid this lock.",
 			},
 			Flags: admin.Flags, Tips: []string{admin.TipVaries},
 		}, Run: (*Tracker).run},

@@ -76,7 +76,7 @@ func Unused(cfg *config.Config, clustered bool) []string {
 	return d.unused(clustered)
 }
 
-const fullStopAdvice = ". Run cached prepare-stop before you stop all nodes; otherwise the cluster may scale down and evict keys"
+const fullStopAdvice = ". Run cached prepare-stop before you stop all nodes; otherwise the cluster may move data onto the nodes that are still running and evict keys that do not fit"
 
 // Durability describes which restarts the keys survive with these settings.
 func Durability(cfg *config.Config, clustered bool) string {
@@ -86,7 +86,7 @@ func Durability(cfg *config.Config, clustered bool) string {
 		return "with appendonly yes on all nodes, keys survive a stop or crash of the whole cluster" + fullStopAdvice
 	case clustered && cfg.SavesReplicas():
 		return "if the save setting is enabled on all nodes, keys survive a clean stop of the whole cluster. They are lost if all nodes crash, " +
-			"because a cluster takes no scheduled snapshots; set appendonly yes to prevent that" + fullStopAdvice
+			"because a cluster takes no scheduled snapshots. To keep keys after a crash, set appendonly yes" + fullStopAdvice
 	case clustered:
 		return "keys are in memory only and are lost when all nodes stop; set appendonly yes to keep them"
 	case logs:
@@ -142,7 +142,7 @@ func (d *dataDir) memberStart() string {
 }
 
 const resyncAdvice = "this node starts empty and resyncs from other nodes. " +
-	"Change the setting on one node at a time. If no other node has the keys, run cached backup before the restart and cached restore afterwards"
+	"Change appendonly on one node at a time. If no other node has the keys, run cached backup before the restart and cached restore afterwards"
 
 // unused returns a warning for each kind of data that a start leaves behind.
 func (d *dataDir) unused(clustered bool) (warnings []string) {

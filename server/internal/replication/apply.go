@@ -233,7 +233,7 @@ func (f *Follower) applyLocal(cmd *command.Command, args [][]byte) {
 		f.call.DB.Select(min(max(db, 0), f.ks.Databases()-1))
 		return
 	case cmd.Is(command.NoMandatoryKeys):
-		f.recordFailure(args, "cannot run a script sent by the master: use Redis 5 or later, which replicates a script's effects as ordinary writes")
+		f.recordFailure(args, "cannot run a script sent by the master: use Redis 5 or later on the master. Those versions replicate a script's writes instead of the script itself")
 		return
 	}
 	f.o.Dispatcher.RunLocal(&c)

@@ -208,7 +208,7 @@ func (s *Service) show(v *view) {
 		return
 	}
 	if old.master.addr() != v.master.addr() {
-		s.o.Logger.Info("Sentinel clients are now told that a different node is the master", "from", old.master.addr(), "to", v.master.addr())
+		s.o.Logger.Info("announcing a new master to Sentinel clients", "from", old.master.addr(), "to", v.master.addr())
 		s.publish("+switch-master", s.name+" "+old.master.words()+" "+v.master.words())
 		s.publish("+sdown", "master "+s.name+" "+old.master.words()) // node-redis does not subscribe to +switch-master
 	}
