@@ -36,8 +36,8 @@ var stateCommands = map[string]stateCommand{
 	"CLIENT SETNAME": {"pass WithName or WithCallName to Dial", func(o *options, args []string) bool {
 		return len(args) == 1 && args[0] == o.name
 	}},
-	"CLIENT NO-EVICT": {"switch it OFF again in the same Pipeline", switchesOff},
-	"CLIENT NO-TOUCH": {"switch it OFF again in the same Pipeline", switchesOff},
+	"CLIENT NO-EVICT": {"use one Pipeline that turns the option ON, runs your commands and turns the option OFF", switchesOff},
+	"CLIENT NO-TOUCH": {"use one Pipeline that turns the option ON, runs your commands and turns the option OFF", switchesOff},
 
 	"AUTH":  {advice: adviceLogin},
 	"HELLO": {advice: "the client chooses the protocol; to log in or set a name, pass WithCredentials or WithName to Dial"},

@@ -340,7 +340,7 @@ func (w *worker[T]) note(err error) {
 	if err == nil || errors.Is(err, context.Canceled) || errors.As(err, &answer) && answer.Code == "NOGROUP" {
 		return
 	}
-	w.q.c.opts.logger.Warn("client: queue maintenance failed", "queue", w.q.name, "err", err)
+	w.q.c.opts.logger.Warn("client: background maintenance of a job queue failed and will be retried", "queue", w.q.name, "err", err)
 }
 
 // keepRunning tells that the handlers live, and ends those whose jobs went to others.

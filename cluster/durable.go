@@ -110,7 +110,7 @@ func (n *Node) startOver(why string, damaged bool) error {
 	}
 	if had {
 		n.log.Warn("WAL is unusable and was moved aside; resyncing from peers", "why", why, "moved_to", to,
-			"remedy", "no action is needed if other nodes have the data. If they do not, either restore this node's entire data directory from a backup, or delete the moved WAL to start with no data")
+			"remedy", "no action is needed if other nodes have the data. Otherwise, restore this node's entire data directory from a backup. To give up the data instead, delete the moved WAL and restart the node")
 	}
 	if err := os.MkdirAll(path, 0o700); err != nil {
 		return fmt.Errorf("cluster: %w", err)
@@ -243,9 +243,9 @@ func (n *Node) forget(p int, generation uint64) {
 	if n.Meta().WasReset(generation) {
 		dir := filepath.Join(n.me.Dir(), datadir.WALDir+".reset", fmt.Sprintf("partition-%d.%d", p, generation))
 		if err := n.wal.MoveAside(k, dir); err != nil {
-			n.log.Warn("cannot move a partition's old WAL entries to a backup directory after the partition was reset to empty; retrying when the node restarts", "partition", p, "error", err)
+			n.log.Warn("a partition was reset to empty, but its old WAL entries could not be moved to a separate directory; retrying when the node restarts", "partition", p, "error", err)
 		} else {
-			n.log.Warn("a partition was reset to empty, and its old data was moved to a backup directory. Delete that directory if you do not need the data", "partition", p, "dir", dir)
+			n.log.Warn("a partition was reset to empty, and its old data was moved to a separate directory. No command can load that directory. To get the keys back, run cached restore --missing with a backup. Delete the directory if you do not need it", "partition", p, "dir", dir)
 		}
 		return
 	}

@@ -109,7 +109,7 @@ func (n *Node) isMember() bool {
 }
 
 var (
-	errNoMetaLeader = errors.New("the cluster metadata has no leader; a majority of the voting nodes must be running to elect one")
+	errNoMetaLeader = errors.New("the Raft group that stores cluster metadata has no leader; a majority of the voting nodes must be running to elect one")
 	errNoPeers      = errors.New("cannot find the cluster, because the data directory has no cluster metadata and no peer addresses: specify running nodes with --join")
 )
 

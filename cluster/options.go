@@ -122,6 +122,6 @@ func (o *Options) validate() error {
 	fault(o.BootstrapExpect > 0 && len(o.Join) == 0, "bootstrap-expect requires a join list")
 	_, known := syncs[o.Sync]
 	fault(!known, "the fsync policy is %q, but must be always, everysec or no", o.Sync)
-	fault(o.BootstrapExpect < 0, "bootstrap-expect %d is out of range", o.BootstrapExpect)
+	fault(o.BootstrapExpect < 0, "bootstrap-expect %d is out of range: it must not be negative", o.BootstrapExpect)
 	return errors.Join(faults...)
 }

@@ -137,7 +137,7 @@ func (n *Node) removeRecoverableLogs() {
 		w.Close() //nolint:errcheck // nothing was written
 	}
 	if p := n.onlyHere(s); p >= 0 {
-		n.log.Warn("a partition restarted empty, but its earlier data is still in an old WAL on this node. Delete the old WAL if you do not need that data", "dir", dir, "partition", p)
+		n.log.Warn("a partition restarted empty, but its earlier data is still in an old WAL on this node. No command can load that WAL now. To get the keys back, run cached restore --missing with a backup. Delete the old WAL if you do not need it", "dir", dir, "partition", p)
 		return
 	}
 	if err := os.RemoveAll(dir); err != nil {

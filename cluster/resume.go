@@ -37,7 +37,7 @@ func (n *Node) findSaved() error {
 	b, err := os.ReadFile(n.savedPath(manifestFile))
 	switch {
 	case errors.Is(err, os.ErrNotExist):
-		return n.rejectSaved("the saved replicas are incomplete, or were already loaded at an earlier start")
+		return n.rejectSaved("the replicas saved at shutdown are incomplete, or were already loaded at an earlier start")
 	case err != nil:
 		return fmt.Errorf("cluster: %w", err)
 	case json.Unmarshal(b, m) != nil || m.Lineage == 0:

@@ -149,8 +149,8 @@ func (t Timings) Validate() error {
 	}
 	fault(t.Heartbeat < 10*time.Millisecond, "heartbeat timeout %s is below 10ms", t.Heartbeat)
 	fault(t.Election < t.Heartbeat, "election timeout %s is below the heartbeat timeout %s", t.Election, t.Heartbeat)
-	fault(t.VoteLease > t.Heartbeat, "the time for which followers refuse to vote (%s) must not be longer than the heartbeat timeout (%s)", t.VoteLease, t.Heartbeat)
-	fault(t.Lease*5/4 > t.VoteLease, "leader lease %s is too long; to allow for clock drift, use at most 4/5 of the time for which followers refuse to vote (%s)", t.Lease, t.VoteLease)
+	fault(t.VoteLease > t.Heartbeat, "followers refuse to vote for %s after hearing from a leader; this period must not be longer than the heartbeat timeout (%s)", t.VoteLease, t.Heartbeat)
+	fault(t.Lease*5/4 > t.VoteLease, "leader lease %s is too long. Followers refuse to vote for %s after hearing from a leader. To allow for clock drift, the lease must be at most 4/5 of that period", t.Lease, t.VoteLease)
 	return errors.Join(faults...)
 }
 

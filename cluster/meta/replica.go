@@ -141,7 +141,7 @@ func (s *State) recreate(c *Command) error {
 		return fmt.Errorf("%w: partition %d does not need to be recreated because a live replica has all acknowledged writes", ErrRefused, c.Partition)
 	}
 	if !s.QuorumLost(p) && !s.quorumLostBy(p, c.LogEnds) {
-		return fmt.Errorf("%w: partition %d cannot be recreated until a majority of its replicas is known to be lost", ErrRefused, c.Partition)
+		return fmt.Errorf("%w: partition %d cannot be recreated yet, because the cluster has not confirmed that a majority of its replicas is lost", ErrRefused, c.Partition)
 	}
 	if c.ID != "" { // from the copy that a replica has or has left
 		r := p.Find(c.ID)

@@ -55,7 +55,7 @@ func (s *State) reset(c *Command) error {
 		return err
 	}
 	if p.Epoch != c.Epoch || len(c.Table) != 1 || !s.mayReset(p, c.Expired) {
-		return fmt.Errorf("%w: partition %d cannot be reset to empty until a majority of its replicas is known to have stopped", ErrStale, c.Partition)
+		return fmt.Errorf("%w: partition %d cannot be reset to empty yet, because the cluster has not confirmed that a majority of its replicas has stopped", ErrStale, c.Partition)
 	}
 	loss := Loss{Partition: c.Partition, Epoch: p.Epoch + 1, Why: c.Why}
 	for _, r := range p.Replicas {
@@ -78,7 +78,7 @@ func (pl *planner) reset(p int, part *Partition, g *Group) (Step, bool) {
 		return Step{}, false
 	}
 	nodes := slices.DeleteFunc(slices.Clone(pl.desired[p]), func(id NodeID) bool { return !seen.Nodes[id].Alive || seen.Expired[id] != 0 })
-	const why = "the partition had no majority for dead-after, and partition-loss-policy is reset"
+	const why = "the partition had no majority for longer than the dead-after timeout, and partition-loss-policy is set to reset"
 	c := Command{Kind: Reset, Partition: p, Epoch: part.Epoch, Table: [][]NodeID{nodes}, Expired: seen.Expired, Why: why}
 	return Step{Action: Commit, Command: c, Why: why}, len(nodes) > 0
 }

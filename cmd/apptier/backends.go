@@ -43,7 +43,7 @@ func backendFlags(f *flag.FlagSet, name string) *backends {
 	return &backends{
 		name:    f.String("name", name, "process name shown in pages and logs"),
 		file:    f.String("database", "darkroom.db", "SQLite `file` or PostgreSQL URL (postgres://user@host:port/name)"),
-		region:  f.Int("region", 1, "number of the region whose cache this process uses"),
+		region:  f.Int("region", 1, "region number; the process uses that region's cache"),
 		delay:   f.Duration("database-delay", 0, "simulated network latency added to each SQL statement"),
 		cache:   f.String("cache", "redis://127.0.0.1:6379", "cache `URL`; leave empty to run without a cache"),
 		wait:    f.Duration("cache-timeout", 750*time.Millisecond, "timeout for cache requests; after a timeout, the page is read from the database"),

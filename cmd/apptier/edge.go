@@ -24,7 +24,7 @@ func runEdge(ctx context.Context, args []string, out io.Writer) error {
 	listen := f.String("listen", "127.0.0.1:7431", "listen `address`")
 	name := f.String("name", "edge", "process name shown in logs and in the Cache-Status header")
 	origins := f.String("origins", "127.0.0.1:7401", "comma-separated `addresses` of the web servers")
-	cache := f.String("cache", "redis://127.0.0.1:6379", "`URL` of the cache that these web servers use")
+	cache := f.String("cache", "redis://127.0.0.1:6379", "`URL` of the cache that the web servers use")
 	timeout := f.Duration("cache-timeout", 750*time.Millisecond, "timeout for cache requests; after a timeout, the file is fetched from a web server")
 	space := f.String("space", "", "prefix for all cache keys")
 	login := credentials{role: access.Edge, dir: accessFlag(f)}

@@ -17,7 +17,7 @@ func up(ctx context.Context, args []string, out io.Writer) error {
 	o := stack.Options{}
 	f.StringVar(&o.Dir, "dir", "", "`directory` for the database and logs (default: a temporary directory)")
 	f.IntVar(&o.Stage, "stage", 0, "initial deployment stage, as numbered on the /ops page (default 1, or 3 with --cache)")
-	regions := f.Int("regions", 1, "number of regions; with 2 regions, the site starts at stage 6 or later")
+	regions := f.Int("regions", 1, "number of regions; 2 implies a --stage of at least 6")
 	f.StringVar(&o.Cache, "cache", "", "`URL` of a cache to use instead of the embedded cluster, redis://host:port")
 	f.BoolVar(&o.Open, "open", false, "disable authentication and encryption in the embedded cluster")
 	f.StringVar(&o.DB, "db", "", "PostgreSQL `URL` (postgres://user@host:port/name) to use instead of SQLite. "+

@@ -57,7 +57,7 @@ func TestResetInvalidatesClientSideCaches(t *testing.T) {
 	if resets := harness.InfoField(t, other.Client(t), "cluster", "cached_cluster_partitions_reset_total"); resets == "0" || resets == "" {
 		t.Errorf("the metric is %q", resets)
 	}
-	if !other.Logged("the partition had no majority for dead-after") {
+	if !other.Logged("the partition had no majority for longer than the dead-after timeout") {
 		t.Error("the reset was not logged")
 	}
 	if logs, _ := filepath.Glob(filepath.Join(paused.Dir(), "*", "wal.reset", "*", "*.wal")); len(logs) == 0 {

@@ -32,9 +32,10 @@ func newBackupCommand() *cobra.Command {
 "-", write a tar stream to standard output. You can connect to any node of a cluster.
 
 The keys are captured at one point in time, so the backup contains each transaction completely
-or not at all. Partitions are instead captured at different times if you use --per-partition or if
-a node's release is too old. The command then prints a note. A tar stream is buffered in TMPDIR,
-which needs space for the entire backup.
+or not at all. With --per-partition, each partition is captured at a different time instead. The
+command also uses that mode, and prints a note, if a node's release is too old.
+
+A tar stream is buffered in TMPDIR, which needs space for the entire backup.
 
 The files contain all data and password hashes, but never the cluster secret. They are
 unencrypted and readable only by their owner.

@@ -99,7 +99,7 @@ func writeUsage(w io.Writer, cmd *cobra.Command) {
 		fmt.Fprintf(w, "\nFlags:\n%s", own.FlagUsagesWrapped(width(w)))
 	}
 	if connection.HasAvailableFlags() {
-		fmt.Fprintf(w, "\nConnection:\n%s\nIf no flag or URL gives a password, it is read from CACHED_PASSWORD or REDISCLI_AUTH.\n", connection.FlagUsagesWrapped(width(w)))
+		fmt.Fprintf(w, "\nConnection:\n%s\nIf no flag or URL gives a password, the subcommand reads the environment variable CACHED_PASSWORD.\nIf that is empty, it reads REDISCLI_AUTH, the variable that redis-cli uses.\n", connection.FlagUsagesWrapped(width(w)))
 	}
 }
 

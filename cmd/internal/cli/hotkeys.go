@@ -20,7 +20,7 @@ func newHotKeysCommand() *cobra.Command {
 		Short: "Show the most frequently accessed keys",
 		Long: `Show the most frequently accessed keys of a running server. Each row shows a key's accesses
 per second, share of all accesses and percentage of writes. Rates are estimated from a sample
-and decay with a half-life of 30 seconds.`,
+of requests. Recent accesses count most: the weight of an access halves every 30 seconds.`,
 		Args: cobra.NoArgs,
 	}
 	cmd.Flags().IntVar(&count, "count", 16, "`number` of keys, at most 512")

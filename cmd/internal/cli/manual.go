@@ -37,7 +37,7 @@ func manualPage(root *cobra.Command) string {
 	connection(root).VisitAll(p.flag)
 	p.section("SETTINGS")
 	p.text("Flags override environment variables, which override FILE. FILE uses the redis.conf format. " +
-		"The variable for --maxmemory is CACHED_MAXMEMORY. Variables such as CACHED_REQUIREPASS_FILE name a file that contains a secret.")
+		"The variable for --maxmemory is CACHED_MAXMEMORY. To make the server read a secret from a file, add _FILE to the variable's name, as in CACHED_REQUIREPASS_FILE.")
 	for _, chapter := range config.Chapters() {
 		fmt.Fprintf(&p, ".SS %s\n", escaped(chapter.Title))
 		for _, s := range chapter.Settings {

@@ -27,7 +27,7 @@ func newMigrateCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "migrate --from URL --to URL",
 		Short: "Move a running dataset to another server or cluster",
-		Long: `Copy all keys and functions from the source to the target, and then follow the source's writes.
+		Long: `Copy all keys and functions from the source to the target, and then replicate new writes.
 The source can be a server or cluster that runs Redis 7.0 or later, Valkey or cached. The
 target can be any of these except a Redis Cluster.
 

@@ -17,11 +17,11 @@ func newMirrorsCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "mirrors",
 		Short: "Show mirrors to other clusters and their lag",
-		Long: `Show the prefixes that this cluster mirrors to other clusters (see MIRROR ADD). For each
+		Long: `Show the key prefixes that this cluster replicates to other clusters (see MIRROR ADD). For each
 mirror, show the lag and the number of changes that are pending, sent, lost and dropped.
-"Lost" means that the target had a newer write. "Dropped" means that the target rejected the
-change permanently. If a mirror is stalled, or is retrying keys that the target has refused,
-show the reason.`,
+A change is "lost" if the target cluster kept a newer write to the same key. A change is
+"dropped" if the target rejected it permanently. If a mirror is stalled or is retrying keys,
+the output includes the reason.`,
 		Args: cobra.NoArgs,
 	}
 	output := addOutput(cmd.Flags(), "table", "json")

@@ -38,8 +38,8 @@ Do not restart a surviving node, because its memory may hold the only copy of th
 recover both halves of a split cluster: that creates two independent clusters. Make sure that
 the nodes in --lost cannot start again.
 
-Use --saved instead of --lost when cached status advises it. In that case, the only surviving
-replicas of some partitions were saved at a shutdown, and may lack later writes.`,
+Use --saved instead of --lost only when cached status advises it. This happens when a partition's
+only remaining data is a copy that a node saved at shutdown. That copy may lack later writes.`,
 		Args: cobra.NoArgs,
 		RunE: c.run(func(c *change) error {
 			switch {

@@ -38,8 +38,8 @@ eviction policy and of the theoretical optimum (Belady's algorithm, shown as "mi
 
 A trace is a plain or gzipped file with one request per line. A line contains either only a
 key, or "key,size[,ttl-seconds,op]". The op field is "g" or "get" for a read, and "s" or "set"
-for a write. A read that misses stores the value. The .lis format of the ARC traces (first
-block, number of blocks, ...) is supported too. Tables exported from spreadsheets also work.
+for a write. A read that misses stores the value. The ARC paper's .lis traces (first block,
+number of blocks, ...) also work, as do tables exported from spreadsheets.
 A header row can name the columns key, size, ttl and op in any order. Other
 columns are ignored.`,
 	}

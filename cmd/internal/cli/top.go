@@ -28,8 +28,8 @@ func newTopCommand() *cobra.Command {
 time-consuming commands, the hottest keys and recent slow commands. In a cluster, top connects
 to every node at its advertised address.
 
-Latency is measured until the reply is written and includes waiting for other nodes. The
-TIME SHARE column shows each command's share of execution time, without the waiting time.
+Latency is the time that the server takes to reply, including any wait for other nodes. The
+TIME SHARE column shows each command's share of total execution time, which excludes that wait.
 For a cluster, top shows the latency of the slowest node.
 
 Press q to quit, s to change the sort column, and p to pause.`,

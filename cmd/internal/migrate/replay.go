@@ -196,7 +196,7 @@ func (r *replayer) addKeyspaceCommand(name string, db int, args [][]byte) error 
 		return fmt.Errorf("cannot replay %s on the target: the command affected only one shard of the source, but on the target it would affect all keys", name)
 	}
 	if name == "SWAPDB" && (r.changedHashes != nil || len(r.a.skipped.all()) > 0) {
-		return fmt.Errorf("the source ran SWAPDB, which cannot be replayed on the target because the migration has skipped keys or has started its cutover")
+		return fmt.Errorf("the source ran SWAPDB, which cannot be replayed on the target. A migration supports SWAPDB only until it skips a key or starts the cutover")
 	}
 	for key := range r.watched { // order: all are marked
 		r.watched[key] = true

@@ -26,7 +26,7 @@ func cdn(r *run) error {
 	if err != nil {
 		return err
 	}
-	r.hold("image requests kept from the origin", fmt.Sprintf("%.1f %%", 100-share), ">= 95 %", share <= 5)
+	r.hold("image requests served by the CDN alone", fmt.Sprintf("%.1f %%", 100-share), ">= 95 %", share <= 5)
 	for _, step := range []func() error{r.coldImage, r.purgeImage, r.killEdges, r.killOrigins} {
 		if err := step(); err != nil {
 			return err
@@ -83,10 +83,10 @@ func (r *run) coldImage() error {
 	if err != nil {
 		return err
 	}
-	r.hold("fetches for 1,000 requests of a cold image", n, "1", n == 1)
+	r.hold("origin fetches, 1,000 requests for a new image", n, "1", n == 1)
 	regions := r.stack.Regions()
 	n, err = r.originImages(10, 1, func(i int) (int, string) { return 1 + i%regions, "/img/1/s.jpg?v=2" })
-	r.hold("fetches for a new version of a URL", n, "1 per region", n == int64(regions))
+	r.hold("origin fetches for a new image version", n, "1 per region", n == int64(regions))
 	return err
 }
 

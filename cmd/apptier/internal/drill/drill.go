@@ -53,7 +53,7 @@ func All() []Drill {
 		{"queue", "Kill workers and the job queue's cache node during 200 uploads; expect 200 photos", false,
 			stack.Options{Stage: 5, DBDelay: near}, // the one with workers
 			3 * time.Minute, queue},
-		{"cdn", "Request, purge and replace images, then kill the edges; expect few fetches and no stale or failed images", false,
+		{"cdn", "Purge and replace images, then kill the CDN servers; expect few origin fetches and no stale or failed images", false,
 			stack.Options{Stage: stack.StageCDN, DBDelay: near, CacheWait: 15 * time.Second}, // waits for the cache, as stampede does
 			3 * time.Minute, cdn},
 		{"shards", "Shard the database under load, add a shard and take one offline; expect no lost or duplicate orders", false,

@@ -73,7 +73,7 @@ func (s *Server) Run(ctx context.Context) (err error) {
 	defer stop()
 	wg.Go(func() {
 		if err := s.attend(beside, leader); beside.Err() == nil {
-			s.Log.Error("PostgreSQL is running, but its supervisor failed", "err", err)
+			s.Log.Error("PostgreSQL is running, but apptier can no longer manage its replication and failover", "err", err)
 		}
 	})
 	return s.wait(ctx, ended)

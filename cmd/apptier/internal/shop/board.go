@@ -59,7 +59,7 @@ func (s *Shop) flushViews(ctx context.Context) {
 		p.Do("ZINCRBY", s.board, n, id)
 	}
 	if _, err := p.Exec(ctx); err != nil {
-		s.log.Debug("failed to count views", "err", err)
+		s.log.Debug("failed to add photo views to the leaderboard", "err", err)
 	}
 }
 

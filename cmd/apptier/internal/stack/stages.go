@@ -34,7 +34,7 @@ func Stages() []Stage {
 		{Name: "A second region", nodes: 3, webs: 2, workers: 2, regions: 2, own: true,
 			Adds: "A second region runs a copy of the site, with mirrored sessions. Kill one region, and its visitors move to the remaining region."},
 		{Name: "A CDN", nodes: 3, webs: 2, workers: 2, edges: 1, regions: 2,
-			Adds: "An edge in each region serves images and static files from the cache. Kill it, and the web servers deliver them again."},
+			Adds: "A CDN edge server in each region serves images and static files from the cache. Kill the edge, and the web servers take over."},
 		{Name: "Database shards", nodes: 3, webs: 2, workers: 2, edges: 1, regions: 2, shards: 3,
 			Adds: "Photos and their orders move to three databases. Take one offline, and the others keep selling."},
 	}
