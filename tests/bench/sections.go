@@ -137,10 +137,10 @@ var sections = map[string]section{
 			"- *Cost per key* is the average memory that each new key adds as the cache grows from 250,000 to 500,000 keys. It excludes memory that is mapped from files, such as the executable.\n" +
 			"- *Fixed overhead* is the memory that does not depend on the number of keys. It is calculated as `final RSS - 500,000 × cost per key`.\n" +
 			"- *Growth from empty* is the average RSS that each new key adds as the cache grows from 0 to 500,000 keys.",
-		notes: "With 20-byte key names, a counter takes more memory in `cached` than in Redis. `cached` uses 40 bytes to store the key and its value, about 10 bytes for lookup tables, and 7 bytes for eviction metadata.\n\n" +
+		notes: "For a counter, `cached` uses 36 bytes to store the key and its value, about 10 bytes for lookup tables, and 7 bytes for eviction metadata.\n\n" +
 			"Each measurement is taken two seconds after the last write. By then, `cached` has returned temporary memory to the operating system. During the writes, its RSS is about 5 MiB higher.\n\n" +
 			"All servers round their allocations up. The difference between the servers therefore varies by several bytes per key, depending on the lengths of the keys and values. " +
-			"The hash tables of Redis and Valkey grow in steps, so their cost per key also depends on the number of keys. Redis's result for counters has varied by about 4 bytes per key between runs.",
+			"The hash tables of Redis and Valkey grow in steps, so their cost per key also depends on the number of keys. Redis's cost per counter varies between runs, from 55 to 63 bytes.",
 	},
 	"drift": {
 		title:  "Memory when value sizes change",
