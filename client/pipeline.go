@@ -149,7 +149,7 @@ func (c *Client) attempt(ctx context.Context, qs []*request, open []int, results
 	var spread bool
 	if err == nil && l.cluster {
 		if home, spread = spreadOverSlots(qs, open); spread && qs[0].bound {
-			err = fmt.Errorf("client: pipeline was not sent because some keys are not in the same slot as %q. Give the keys the same {hash tag}. A pipeline is limited to one slot if it contains a transaction or changes connection state", home)
+			err = fmt.Errorf("client: pipeline was not sent because some keys are not in the same slot as %q. This pipeline must use a single slot, because it contains a transaction or changes connection state. Give all keys the same {hash tag}", home)
 		}
 	}
 	if err != nil {

@@ -198,7 +198,7 @@ func (c *Client) up(ctx context.Context, q *request) (*link, error) {
 }
 
 var (
-	errClosedCall = fmt.Errorf("the call was made after Close")
+	errClosedCall = fmt.Errorf("Client.Close has already been called")
 	errNotReached = fmt.Errorf("the client has not connected to any server yet")
 )
 

@@ -40,7 +40,7 @@ type bootstrapVoteAnswer struct {
 // bootstrap begins the cluster if all expected nodes are there and this is the one to do it.
 func (n *Node) bootstrap(heard []hello) error {
 	if err := n.discovery.existingCluster(); err != nil {
-		return fmt.Errorf("not creating a new cluster, because a cluster may already exist: %w. If that cluster is permanently gone, restart this node to create a new cluster", err)
+		return fmt.Errorf("a cluster may already exist: %w. This node will not create a second cluster. If the existing cluster is permanently gone, restart this node to create a new cluster", err)
 	}
 	expect := n.options.BootstrapExpect
 	ids := map[NodeID]hello{}
@@ -63,7 +63,7 @@ func (n *Node) bootstrap(heard []hello) error {
 		}
 	}
 	if !n.voteForSelf() {
-		return fmt.Errorf("this node has already voted for another node to bootstrap the cluster")
+		return fmt.Errorf("cannot bootstrap the cluster from this node, because this node has already voted for another node")
 	}
 	ask := bootstrapVoteRequest{Founder: n.me.Node, Incarnation: n.me.Incarnation, Expect: expect}
 	for _, h := range ids {
@@ -95,11 +95,11 @@ func (n *Node) requestBootstrapVote(addr string, ask bootstrapVoteRequest) error
 	defer cancel()
 	b, _, err := n.bus.CallAddr(ctx, addr, kindBootstrapVote, encode(ask))
 	if err != nil {
-		return fmt.Errorf("cannot ask %s for permission to bootstrap the cluster: %w", addr, err)
+		return fmt.Errorf("cannot request a vote from %s to bootstrap the cluster: %w", addr, err)
 	}
 	var a bootstrapVoteAnswer
 	if err := json.Unmarshal(b, &a); err != nil {
-		return fmt.Errorf("cannot ask %s for permission to bootstrap the cluster: %w", addr, err)
+		return fmt.Errorf("cannot request a vote from %s to bootstrap the cluster: %w", addr, err)
 	}
 	if !a.Given {
 		return fmt.Errorf("%s refused to let this node bootstrap the cluster: %s", addr, a.Why)
@@ -127,7 +127,7 @@ func (n *Node) answerBootstrapVote(ask bootstrapVoteRequest) bootstrapVoteAnswer
 	case n.discovery.existingCluster() != nil:
 		return bootstrapVoteAnswer{Why: "the node has contacted a peer that may belong to a running cluster"}
 	case ask.Expect != n.options.BootstrapExpect:
-		return bootstrapVoteAnswer{Why: fmt.Sprintf("the node was started with --bootstrap-expect %d", n.options.BootstrapExpect)}
+		return bootstrapVoteAnswer{Why: fmt.Sprintf("the node was started with --bootstrap-expect %d; use the same value on all nodes", n.options.BootstrapExpect)}
 	case !n.grantBootstrapVote(ask.Founder, ask.Incarnation):
 		return bootstrapVoteAnswer{Why: "the node has already voted for " + n.bootstrapVote.to}
 	}

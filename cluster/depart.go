@@ -239,7 +239,7 @@ func shortOfVotes(electorate []NodeID, without NodeID, there map[NodeID]uint64) 
 	if len(electorate) == 1 || !slices.Contains(electorate, without) || others >= neededOf(len(electorate), 2) {
 		return ""
 	}
-	return fmt.Sprintf("if this node stopped, only %d of the %d nodes that vote on cluster metadata would be available", others, len(electorate))
+	return fmt.Sprintf("stopping this node would leave only %d of %d nodes available to vote on cluster metadata", others, len(electorate))
 }
 
 // short says which partition would lose its live majority with a node.
@@ -251,7 +251,7 @@ func short(s *meta.State, without NodeID, there map[NodeID]uint64) string {
 			continue
 		}
 		if voters, others, unsure := tally(s, part, without, there); voters+unsure > 1 && others < neededOf(voters, copies) {
-			return fmt.Sprintf("if this node stopped, partition %d would have only %d of %d voting replicas available", p, others, voters+unsure)
+			return fmt.Sprintf("stopping this node would leave partition %d with only %d of %d voting replicas available", p, others, voters+unsure)
 		}
 	}
 	return ""

@@ -74,7 +74,7 @@ func (n *Node) Drain(ctx context.Context) error {
 				n.log.Info("all members are shutting down; skipping leadership transfer")
 				return nil
 			}
-			return fmt.Errorf("cluster: shutting down before this node has finished handing its work over to other nodes: %s", why)
+			return fmt.Errorf("cluster: shutting down before the handover to other nodes has finished: %s", why)
 		case <-n.ctx.Done():
 			return ErrClosed
 		case <-time.After(drainStep):
@@ -143,7 +143,7 @@ func (r *replica) handOver(ctx context.Context) string {
 	case voters == 1:
 		return r.alone()
 	case healthy < needed:
-		return fmt.Sprintf("if this node stopped, partition %d would have only %d of %d replicas available, but it needs %d", r.p, healthy, voters, needed)
+		return fmt.Sprintf("stopping this node would leave partition %d with only %d of %d replicas available; the partition needs %d", r.p, healthy, voters, needed)
 	}
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()

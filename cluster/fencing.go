@@ -56,7 +56,7 @@ func (r *replica) takeOver(ctx context.Context, o order) error {
 	}
 	removed, err := r.group.TakeOver(ctx, serverID(o.Replica), survivors)
 	if removed {
-		r.node.log.Warn("an unreachable replica was fenced (removed from its partition). The partition stays available and has one replica fewer until a replacement has resynced", "partition", r.p, "fenced", o.Replica.Node)
+		r.node.log.Warn("an unreachable replica was fenced (removed from its partition). The partition stays available. Redundancy is reduced until a new replica has resynced", "partition", r.p, "fenced", o.Replica.Node)
 	}
 	return err
 }

@@ -161,7 +161,7 @@ func (n *Node) tryJoin() error {
 		return errNoMetaLeader
 	}
 	if n.me.Lost() {
-		return errors.New("none of the nodes recorded in the data directory is reachable: specify running nodes with --join. To create a new cluster instead, move the data directory away")
+		return errors.New("cannot reach any node of the cluster that this node belonged to; specify running nodes with --join. To create a new cluster instead, move the data directory away")
 	}
 	if n.options.BootstrapExpect > 0 {
 		return n.bootstrap(heard)

@@ -274,9 +274,9 @@ func (b *Bus) explainNoAnswer(err error) error {
 	err = withoutPorts(err)
 	switch {
 	case b.opts.TLS != nil && errors.As(err, &clear):
-		return fmt.Errorf("%w: %w; the peer does not use TLS: tls-cluster must be the same on all nodes", ErrHandshake, err)
+		return fmt.Errorf("%w: %w; the peer does not use TLS. The setting tls-cluster must be the same on all nodes", ErrHandshake, err)
 	case !errors.Is(err, os.ErrDeadlineExceeded):
-		return fmt.Errorf("%w: %w; check two settings: tls-cluster must be the same on all nodes, and the peer's bus-port-allow must allow this node's address", ErrHandshake, err)
+		return fmt.Errorf("%w: %w. The setting tls-cluster must be the same on all nodes. Also check that bus-port-allow on the peer includes this node's address", ErrHandshake, err)
 	}
 	return err
 }

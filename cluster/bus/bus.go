@@ -2,6 +2,7 @@ package bus
 
 import (
 	"errors"
+	"fmt"
 	"log/slog"
 	"maps"
 	"net"
@@ -66,7 +67,7 @@ const maxLogged = 256
 func Open(opts Options) (*Bus, error) {
 	opts = opts.withDefaults()
 	if opts.Self == "" || strings.Contains(opts.Self, "#") || len(opts.Self)+len(opts.ClusterName) > maxHello/4 {
-		return nil, errors.New("cluster bus: invalid node id: the id is empty, contains '#', or is too long when combined with the cluster name")
+		return nil, fmt.Errorf("cluster bus: invalid node id %q: the id must not be empty or contain '#'. The id and the cluster name together must fit in %d bytes", opts.Self, maxHello/4)
 	}
 	l, p, err := opts.Network.Listen(opts.Listen)
 	if err != nil {
@@ -214,7 +215,7 @@ func (b *Bus) SetClusterID(id string) {
 		return
 	}
 	for _, c := range b.openConns() {
-		c.fail(errors.New("this node has just joined a cluster, so it closed the connection and will reconnect as a member"))
+		c.fail(errors.New("closed the connection because this node has just joined a cluster; the node will reconnect as a member"))
 	}
 }
 
@@ -235,7 +236,7 @@ func (b *Bus) SetSnapshotRate(bytesPerSecond int64) {
 func (b *Bus) Forget(node NodeID) {
 	for _, c := range b.openConns() {
 		if c.to == node {
-			c.fail(errors.New("closed the connection to look up the peer's address again"))
+			c.fail(errors.New("closed the connection because the peer's address may have changed"))
 		}
 	}
 }

@@ -131,9 +131,9 @@ func (b *Bus) judge(h *hello, from net.Addr) (Peer, string) {
 	id := b.ClusterID()
 	switch {
 	case h.newest < oldestVersion || h.oldest > newestVersion:
-		return p, fmt.Sprintf("version: this node supports protocol versions %d to %d", oldestVersion, newestVersion)
+		return p, fmt.Sprintf("version: this node supports only protocol versions %d to %d; upgrade the older node", oldestVersion, newestVersion)
 	case h.cluster != b.opts.ClusterName:
-		return p, fmt.Sprintf("name: this node's cluster-name is not %q: it must be the same on all nodes", clip(h.cluster))
+		return p, fmt.Sprintf("name: this node's cluster-name is not %q; use the same cluster-name on all nodes", clip(h.cluster))
 	case h.id != "" && id != "" && h.id != id:
 		return p, "cluster: this node belongs to another cluster with the same name"
 	case h.want != "" && h.want != b.opts.Self:

@@ -43,5 +43,5 @@ func FreeName(name string) error {
 		}
 		return nil
 	}
-	return fmt.Errorf("cluster: cannot move old cluster files to a backup, because the names %s and %s.2 through %s.%d are all taken: %w", name, name, name, maxAside, errTooManyAside)
+	return fmt.Errorf("cluster: cannot back up old cluster files, because %s and its numbered copies (.2 to .%d) already exist: %w", name, maxAside, errTooManyAside)
 }

@@ -102,7 +102,7 @@ func (me *Identity) load(log *slog.Logger) error {
 	}
 	usable := metaErr == nil && summary.exists
 	if known && (!usable || summary.disk == me.Disk) && me.belongsToOther() {
-		return me.loadWithoutIdentity(log, cmp.Or(metaErr, errors.New("the cluster metadata and the identity file in the data directory belong to another node")))
+		return me.loadWithoutIdentity(log, cmp.Or(metaErr, errors.New("the data directory contains another node's identity file and cluster metadata")))
 	}
 	if known && usable {
 		known = !me.isOutdated(&summary)
@@ -202,7 +202,7 @@ func (me *Identity) restoreFromMeta(log *slog.Logger, exists bool) error {
 	}
 	n := ownerOf(state, disk)
 	if n == nil {
-		return me.loadWithoutIdentity(log, errors.New("this data directory does not belong to any node listed in the cluster metadata"))
+		return me.loadWithoutIdentity(log, errors.New("the cluster metadata lists no node that owns this data directory"))
 	}
 	*me = Identity{Node: n.ID, Disk: disk, Incarnation: max(n.Incarnation, opened), Cluster: state.ClusterID, Name: state.Name,
 		Partitions: len(state.Partitions), Lineage: n.Lineage, Promised: true, Opened: opened, dir: me.dir, keys: me.keys}
@@ -210,7 +210,7 @@ func (me *Identity) restoreFromMeta(log *slog.Logger, exists bool) error {
 	if moved != "" {
 		me.moved = []string{moved}
 	}
-	log.Warn("rebuilt the node identity file from the cluster metadata. The file was missing, corrupt, outdated or from another node",
+	log.Warn("rebuilt the node identity file from the cluster metadata. The original file was missing or unusable",
 		"file", path, "moved_to", moved, "id", n.ID, "remedy", "nothing")
 	return nil
 }
@@ -248,7 +248,7 @@ func (me *Identity) loadWithoutIdentity(log *slog.Logger, metaErr error) error {
 			return err
 		}
 	}
-	log.Warn("the node identity file is missing or unusable, but the data directory shows that this node was in a cluster. The node will join that cluster as a new member",
+	log.Warn("the node identity file is missing or unusable. This node was in a cluster before and will rejoin as a new member",
 		"dir", dir, "found", left, "metadata", metaErr, "remedy", "specify running nodes with --join, or move the data directory away to create a new cluster")
 	return nil
 }

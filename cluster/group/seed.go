@@ -52,7 +52,7 @@ func (a *applier) applyRest() error {
 		a.move(position{e.Index, e.Term})
 	}
 	if a.at.index == 0 {
-		return errors.New("cannot recover the partition from this replica, because the replica has no snapshot and no log entries")
+		return errors.New("cannot recover the partition from an empty replica: found no snapshot and no log entries")
 	}
 	return nil
 }
@@ -109,7 +109,7 @@ func (d Disk) Whole() (last uint64, err error) {
 		return 0, fmt.Errorf("%w: cannot find entries %d to %d", ErrIncomplete, covered+1, first-1)
 	}
 	if term, err := d.Stable.GetUint64([]byte("CurrentTerm")); err != nil || term == 0 {
-		return 0, fmt.Errorf("%w: the current Raft term is not recorded", ErrIncomplete)
+		return 0, fmt.Errorf("%w: cannot find the current Raft term on disk", ErrIncomplete)
 	}
 	return max(last, covered), nil
 }

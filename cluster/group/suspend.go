@@ -78,7 +78,7 @@ func (g *Group) capture() *Suspended {
 func (g *Group) resume(s *Suspended) error {
 	h, a := &s.head, &g.applier
 	if h.Witness && g.opts.Disk != nil {
-		return errors.New("cannot load a saved replica: it has no data, because the node shut down in the middle of a resync")
+		return errors.New("cannot load a saved replica that has no data. The node shut down before the replica finished its resync")
 	}
 	err := g.stable.SetUint64(keyCurrentTerm, h.Term)
 	if h.Vote != nil {

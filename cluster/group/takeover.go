@@ -22,7 +22,7 @@ var errTakeOver = errors.New("raft: failed to remove the unreachable replica fro
 // fenced replica is no longer a voter. It can be retried after an error.
 func (g *Group) TakeOver(ctx context.Context, fenced ServerID, survivors []ServerID) (bool, error) {
 	if !g.takingOver.CompareAndSwap(false, true) {
-		return false, fmt.Errorf("%w: another attempt is in progress", errTakeOver)
+		return false, fmt.Errorf("%w: another attempt to remove the replica is already in progress", errTakeOver)
 	}
 	defer g.takingOver.Store(false)
 	if !slices.Contains(g.voters(), fenced) {
@@ -114,7 +114,7 @@ func (g *Group) appendConfiguration(ctx context.Context, term uint64, end positi
 		Entries: []*raft.Log{{Index: end.index + 1, Term: term, Type: raft.LogConfiguration, Data: raft.EncodeConfiguration(c)}},
 	})
 	if err == nil && !reply.(*raft.AppendEntriesResponse).Success {
-		return fmt.Errorf("%w: cannot write the membership change to the Raft log. Either Raft term %d has ended, or a storage error occurred", errTakeOver, term)
+		return fmt.Errorf("%w: cannot write the membership change to the Raft log. Either the storage failed, or a new election has ended term %d", errTakeOver, term)
 	}
 	return err
 }

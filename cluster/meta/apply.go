@@ -131,7 +131,7 @@ func (s *State) apply(c *Command) error {
 		return nil
 	case ShareSecret:
 		if !s.WantsSecret() {
-			return fmt.Errorf("%w: ignored a request to generate a cluster secret, because the cluster already has one or cannot use one", ErrStale)
+			return fmt.Errorf("%w: cannot generate a cluster secret. Either the cluster already has a secret, or some nodes do not accept a generated secret", ErrStale)
 		}
 		s.SecretText = c.Secret
 		return nil
