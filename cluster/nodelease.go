@@ -49,7 +49,7 @@ func (n *Node) leaseLoop() {
 		}
 		holds := n.holdsLease()
 		if held && !holds {
-			n.log.Warn("this node has stopped serving its partitions, because it cannot reach a majority of the cluster. The other nodes may recreate these partitions empty (partition-loss-policy is \"reset\")")
+			n.log.Warn("this node cannot reach a majority of the cluster and has stopped serving its partitions. Because partition-loss-policy is \"reset\", the other nodes may recreate these partitions without their keys")
 		}
 		held = holds
 		n.sleepOrStop(n.options.Heartbeat)

@@ -88,7 +88,7 @@ func (r *replica) step(ctx context.Context, o order) (err error) {
 	case meta.Salvage:
 		err = r.forceConfiguration(o)
 	default:
-		err = fmt.Errorf("%w: the request to change a partition's replicas has unknown action %d", meta.ErrRefused, o.Action)
+		err = fmt.Errorf("%w: cannot change the partition's replicas: unknown action %d", meta.ErrRefused, o.Action)
 	}
 	return err
 }
@@ -102,7 +102,7 @@ func (r *replica) forceConfiguration(o order) error {
 	}
 	voters := r.reportLeaderless().Voters
 	if r.needsFence(voters) {
-		return fmt.Errorf("%w: this replica cannot continue alone, because the partition has gained another voting replica", meta.ErrStale)
+		return fmt.Errorf("%w: cannot make this replica the partition's only Raft voter, because another replica has become a voter", meta.ErrStale)
 	}
 	if len(voters) == 1 && voters[0] == r.generation {
 		return nil // it does already and is about to be elected
@@ -138,7 +138,7 @@ func (r *replica) removeServer(ctx context.Context, o order) (uint64, error) {
 	case target == "":
 		return 0, nil
 	case votes && healthy < voters/2+1:
-		return 0, errors.New("cannot remove the replica yet: the partition would lose its quorum, because too few other replicas are up to date")
+		return 0, errors.New("cannot remove the replica yet: too few other replicas are up to date to form a quorum")
 	}
 	return r.group.Remove(ctx, target, o.Config)
 }

@@ -34,7 +34,7 @@ func (n *Node) openRecoverableLogs() {
 	}
 	w, err := wal.Open(wal.Options{Dir: filepath.Join(dir, "log"), Sync: wal.Never, Logger: n.log, Keys: n.options.Keys})
 	if err != nil {
-		n.log.Warn("cannot read the old WAL that was moved aside", "dir", dir, "error", err)
+		n.log.Warn("cannot read the old WAL that this node kept for recovering partitions", "dir", dir, "error", err)
 		return
 	}
 	for _, k := range w.Keys() {
@@ -137,7 +137,7 @@ func (n *Node) removeRecoverableLogs() {
 		w.Close() //nolint:errcheck // nothing was written
 	}
 	if p := n.onlyHere(s); p >= 0 {
-		n.log.Warn("a partition restarted empty, but its earlier data is still in an old WAL on this node. No command can load that WAL now. To get the keys back, run cached restore --missing with a backup. Delete the old WAL if you do not need it", "dir", dir, "partition", p)
+		n.log.Warn("a partition restarted empty. To get its keys back, run cached restore --missing with a backup. This node still has the partition's old WAL, but no command can load it now. Delete the old WAL if you do not need it", "dir", dir, "partition", p)
 		return
 	}
 	if err := os.RemoveAll(dir); err != nil {

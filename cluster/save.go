@@ -118,7 +118,7 @@ func (n *Node) writeSaved(m *savedManifest, unsaved []*group.Suspended) error {
 			continue
 		}
 		if err := n.writeReplica(n.savedPath(m.fileName(p)), state); errors.Is(err, group.ErrBroken) {
-			n.log.Warn("not saving a failed replica at shutdown; the replica will resync after the node restarts", "partition", p)
+			n.log.Warn("a replica has failed and cannot be saved at shutdown. The replica will resync after the node restarts", "partition", p)
 		} else if err != nil {
 			return fmt.Errorf("partition %d: %w", p, err)
 		}

@@ -130,14 +130,14 @@ func (d *scaleDown) pendingMoves(s *meta.State) string {
 		return "the remaining nodes do not yet have the majority needed to update the cluster metadata"
 	}
 	if p := slices.IndexFunc(s.Partitions, s.PartitionNeedsRetired); p >= 0 {
-		return fmt.Sprintf("partition %d does not yet have a majority without the nodes that are shutting down", p)
+		return fmt.Sprintf("partition %d would lose its majority if the departing nodes exited now", p)
 	}
 	if time.Now().After(d.hurryAt) {
 		return ""
 	}
 	for _, id := range s.NodeIDs() {
 		if s.IsRetired(id) && (s.Carries(id) > 0 || slices.Contains(voters, id)) {
-			return fmt.Sprintf("stopped node %s still holds replicas or still votes on cluster metadata", id)
+			return fmt.Sprintf("node %s is leaving, but it still holds replicas or is still a voter in the metadata Raft group", id)
 		}
 	}
 	return ""

@@ -61,7 +61,7 @@ func (g *statusBuilder) judgeMeta() {
 	case !g.state.Born():
 		g.judgeJoin()
 	case m.Alive < m.Needed:
-		g.problem(false, fmt.Sprintf("restart %s; only if those nodes are permanently lost, run cached recover --lost %s", strings.Join(missing, " or "), strings.Join(missing, ",")),
+		g.problem(false, fmt.Sprintf("restart %s. As a last resort, if those nodes are permanently lost, run cached recover --lost %s", strings.Join(missing, " or "), strings.Join(missing, ",")),
 			"the metadata group has no majority (%d of %d voters reachable, %d needed). Changes to membership, settings and users are blocked", m.Alive, len(m.Voters), m.Needed)
 	case m.Leader == "":
 		g.problem(false, "wait a second and check again", "the metadata group is electing a leader")
@@ -148,7 +148,7 @@ func (g *statusBuilder) judgeNodes() {
 		case !n.Answers && !g.isReplaceable(n.ID):
 			g.problem(false, "restart it, or run cached remove "+n.ID+" if it is permanently lost", "node %s is unreachable", n.ID)
 		case !n.Answers:
-			g.problem(false, fmt.Sprintf("restart it; the node is replaced automatically if it stays unreachable for %s (dead-after)", g.node.options.DeadAfter),
+			g.problem(false, fmt.Sprintf("restart it. If the node stays unreachable for %s (dead-after), the cluster replaces it automatically", g.node.options.DeadAfter),
 				"node %s is unreachable", n.ID)
 		case n.DiskFault != "":
 			g.problem(false, "free up disk space on the node; restart the node if it does not resume automatically",

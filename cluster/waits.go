@@ -51,9 +51,9 @@ func (t *votelessLog) tell(log *slog.Logger, waits votelessReplicas, now time.Ti
 	case text == "" && len(waits) > 0:
 		return // still blocked, by other voters
 	case text == "":
-		log.Info("resynced replicas can now become Raft voters; they are no longer waiting for unreachable nodes")
+		log.Info("no longer waiting for unreachable nodes. Resynced replicas can now become Raft voters")
 	default:
-		log.Warn("waiting for unreachable nodes before promoting resynced replicas to Raft voters, because adding voters now would put the quorum at risk",
+		log.Warn("waiting for unreachable nodes before promoting resynced replicas to Raft voters. Promoting the replicas now would put the quorum at risk",
 			"copies", copies, "who", text, "remedy", "restart the unreachable nodes, or run cached remove NODE --dead")
 	}
 	t.text = text

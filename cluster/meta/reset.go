@@ -18,7 +18,7 @@ type Lease struct {
 func (s *State) renewLease(c *Command) error {
 	old := s.Nodes[c.ID]
 	if s.Feature < FeatureRelease6 || old == nil || old.State == Removed || old.Incarnation != c.Generation || c.Period <= 0 {
-		return fmt.Errorf("%w: node %s cannot renew the lease that allows it to serve its partitions", ErrStale, c.ID)
+		return fmt.Errorf("%w: cannot renew the lease of node %s. The node needs this lease to serve its partitions", ErrStale, c.ID)
 	}
 	n := *old
 	n.Lease = Lease{Renewal: s.Version + 1, Period: c.Period}
@@ -55,7 +55,7 @@ func (s *State) reset(c *Command) error {
 		return err
 	}
 	if p.Epoch != c.Epoch || len(c.Table) != 1 || !s.mayReset(p, c.Expired) {
-		return fmt.Errorf("%w: partition %d cannot be reset to empty yet, because the cluster has not confirmed that a majority of its replicas has stopped", ErrStale, c.Partition)
+		return fmt.Errorf("%w: cannot reset partition %d to empty yet. A majority of its replicas may still be running", ErrStale, c.Partition)
 	}
 	loss := Loss{Partition: c.Partition, Epoch: p.Epoch + 1, Why: c.Why}
 	for _, r := range p.Replicas {

@@ -53,7 +53,7 @@ func (s *sharing) begin() error {
 func (s *sharing) look() error {
 	r, err := s.target.Ask("BACKUP", "SHARED")
 	if err != nil {
-		return fmt.Errorf("cannot read the users, settings and prefix rules of the server (%w). Use --keys-only to skip them, or upgrade the server if it runs an older release", err)
+		return fmt.Errorf("cannot read the server's users, settings and prefix rules (%w). To restore only the keys, use --keys-only. If the server runs an older release, upgrade it", err)
 	}
 	return json.Unmarshal(r.Str, &s.have)
 }

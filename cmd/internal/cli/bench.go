@@ -206,7 +206,7 @@ func (b *benchmark) fits(info map[string]string) error {
 	most, used := number(info["maxmemory"]), number(info["used_memory"])
 	need := int64(b.load.Keys) * int64(b.load.Value+len(b.load.Prefix)+keyOverhead)
 	if most > 0 && used+need > most {
-		return fmt.Errorf("the benchmark would evict existing keys. It writes %d keys (about %s), but the server's maxmemory of %s has only %s free. Lower --keys or --value-size, or allow evictions with --may-evict",
+		return fmt.Errorf("the benchmark would evict existing keys. It writes %d keys (about %s). The server's maxmemory is %s, and only %s is free. Lower --keys or --value-size, or allow evictions with --may-evict",
 			b.load.Keys, size(need), size(most), size(max(most-used, 0)))
 	}
 	return nil

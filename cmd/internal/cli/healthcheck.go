@@ -47,7 +47,7 @@ serve. The exit code is 1 if the check fails.`,
 func healthOf(cfg *config.Config) (url string, err error) {
 	port, _ := cfg.HTTPPort()
 	if port == 0 {
-		return "", errors.New("http-port is 0, so /livez is unavailable: enable http-port to use healthcheck")
+		return "", errors.New("healthcheck needs the HTTP endpoint /livez, but http-port is 0. Set http-port to a free port")
 	}
 	host := strings.TrimPrefix(cfg.HTTPBind(), "-")
 	switch addr, err := netip.ParseAddr(host); {

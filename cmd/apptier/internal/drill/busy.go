@@ -42,7 +42,7 @@ func (b *busyness) err() error {
 	if late < tooLate {
 		return nil
 	}
-	return fmt.Errorf("%w: a timer set for %s fired after %s; retry when the load is lower", ErrBusy, nap, short(nap+late))
+	return fmt.Errorf("%w: a sleep of %s took %s; retry when the load is lower", ErrBusy, nap, short(nap+late))
 }
 
 // mostWanted is how many threads may want each processor. A drill's own are woken in time however many others compute,
@@ -62,7 +62,7 @@ func wanted() (threads float64) {
 // holdTime is hold for a bound of time, which is not judged on a machine that is too busy.
 func (r *run) holdTime(what string, took, bound time.Duration) {
 	if busy := r.busy.err(); took > bound && busy != nil {
-		r.note(what, fmt.Sprintf("%-12v not checked (<= %s): %v", short(took), bound, busy))
+		r.note(what, fmt.Sprintf("%-12v limit of %s not checked: %v", short(took), bound, busy))
 		return
 	}
 	r.hold(what, short(took), fmt.Sprintf("<= %s", bound), took <= bound)

@@ -25,7 +25,7 @@ const (
 var (
 	ErrFormat = errors.New("picture: neither JPEG nor PNG")
 	ErrPixels = fmt.Errorf("picture: larger than %d megapixels", MostPixels/1_000_000)
-	ErrSmall  = fmt.Errorf("picture: less than %d pixels wide or high", LeastSide)
+	ErrSmall  = fmt.Errorf("picture: the width and height must each be at least %d pixels", LeastSide)
 )
 
 // Check reads the head of a picture that was sent, and says why it is not taken.

@@ -60,7 +60,7 @@ func (s *Shop) change(ctx context.Context, stain *database.Stain, commit func(co
 
 // CrashAfterCommit ends the process between the next commit and its invalidation; drills do.
 func (s *Shop) CrashAfterCommit() {
-	s.log.Warn("crash requested: this process will exit after the next database commit, before it invalidates the cache")
+	s.log.Warn("crash requested: this process will commit the next database change and then exit without invalidating the cache")
 	s.crash.Store(true)
 }
 
@@ -145,7 +145,7 @@ func (s *Shop) repair(ctx context.Context) {
 			return
 		}
 		s.clean(ctx, st)
-		s.log.Info("completed pending cache invalidations from the outbox table", "cache", st.Cache, "key", st.Key)
+		s.log.Info("applied a pending cache invalidation from the outbox table", "cache", st.Cache, "key", st.Key)
 	}
 }
 
