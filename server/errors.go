@@ -46,7 +46,7 @@ const (
 )
 
 // errQueue is why a connection is closed that watches or queues more than it may send.
-var errQueue = errors.New("server: the transaction's watched keys and queued commands use more memory than client-query-buffer-limit allows")
+var errQueue = errors.New("server: the transaction exceeds client-query-buffer-limit. Both watched keys and queued commands count toward this limit")
 
 func errExecRefused(why error) error {
 	return protocol.Errorf("EXECABORT Transaction discarded because of: %s", strings.TrimPrefix(why.Error(), "ERR "))
@@ -95,7 +95,7 @@ const (
 
 // errParts tells that the keyspace could not be made in which commands combine keys of several partitions.
 func errParts(err error) protocol.Error {
-	return protocol.Errorf("ERR cannot gather keys from multiple partitions: %v", err)
+	return protocol.Errorf("ERR cannot run this command on keys from multiple partitions: %v", err)
 }
 
 // errRequestTooLarge refuses a request that exceeds the clients' share of maxmemory.

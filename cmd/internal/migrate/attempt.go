@@ -139,13 +139,13 @@ func (a *attempt) monitor() (lag time.Duration, err error) {
 	case a.ends(err):
 		return 0, err
 	case errors.Is(err, errBehind):
-		a.Progress(fmt.Sprintf("following: %d commands replayed, lag over 1s (%d bytes)", a.replay.count.Load(), behind))
+		a.Progress(fmt.Sprintf("replicating: %d commands replayed, lag over 1s (%d bytes behind)", a.replay.count.Load(), behind))
 		return unknown, nil
 	case err != nil:
-		a.Progress(fmt.Sprintf("following: lag unknown: %v", err))
+		a.Progress(fmt.Sprintf("replicating: lag unknown: %v", err))
 		return unknown, sleep(a.ctx, time.Second)
 	}
-	a.Progress(fmt.Sprintf("following: %d commands replayed, lag %v (%d bytes)", a.replay.count.Load(), lag.Round(time.Millisecond), behind))
+	a.Progress(fmt.Sprintf("replicating: %d commands replayed, lag %v (%d bytes behind)", a.replay.count.Load(), lag.Round(time.Millisecond), behind))
 	return lag, nil
 }
 
@@ -179,7 +179,7 @@ func (a *attempt) serve(request Request) (done bool, err error) {
 func (a *attempt) cutOverOnce() error {
 	err := a.cutOver()
 	if err != nil && !a.ends(err) {
-		return permanent("the cutover was aborted, and the source accepts writes: %w", err)
+		return permanent("the cutover was aborted: %w. The source still accepts writes", err)
 	}
 	return err
 }

@@ -88,7 +88,7 @@ func (a *attempt) switchWriters(c *comparison, f *fence) (time.Duration, error) 
 
 // finish applies the last writes of the fenced source and hands the target over.
 func (a *attempt) finish(c *comparison, deadline time.Time) error {
-	timeout := time.AfterFunc(finishTimeout, func() { a.fail(errors.New("the target stalled during the cutover")) })
+	timeout := time.AfterFunc(finishTimeout, func() { a.fail(errors.New("the cutover timed out while waiting for the target")) })
 	defer timeout.Stop()
 	if _, err := a.catchUp(max(time.Until(deadline), a.MaxPause/4)); err != nil {
 		return err

@@ -46,7 +46,7 @@ func (a *attempt) prepareFence() (*fence, error) {
 		}
 		for _, addr := range replicaAddrs(info) {
 			if replica, err := newFencedNode(a.source.node(addr)); err != nil {
-				a.printf("Warning: cannot block writes on the source's replica %s, so it will accept writes if it is promoted: %v", addr, err)
+				a.printf("Warning: cannot block writes on the source's replica %s: %v. If that replica is promoted, it will accept writes.", addr, err)
 			} else {
 				f.replicas = append(f.replicas, replica)
 			}

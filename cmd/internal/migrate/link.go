@@ -90,7 +90,7 @@ func (a *attempt) checkLinks() error {
 
 func (f *follower) dial(context.Context) (net.Conn, error) {
 	if f.dialed && f.shard.partition != "" { // a feed cannot be resumed
-		f.fail(fmt.Errorf("the stream of changes for partition %s from %s was interrupted", f.shard.partition, f.shard.node.addr))
+		f.fail(fmt.Errorf("the change feed of partition %s on the source node %s was interrupted", f.shard.partition, f.shard.node.addr))
 	}
 	if f.ctx.Err() != nil {
 		return nil, context.Cause(f.ctx)
@@ -105,7 +105,7 @@ func (f *follower) dial(context.Context) (net.Conn, error) {
 // Load implements replicate.Follower.
 func (f *follower) Load(_ context.Context, in io.Reader) (db int, err error) {
 	if f.loaded {
-		err = fmt.Errorf("cannot resume replication from %s after the connection broke. If this happens again, raise repl-backlog-size and client-output-buffer-limit (replica class) on that server", f.shard.node.addr)
+		err = fmt.Errorf("cannot resume replication from %s after the connection broke. If this happens again, raise two settings on that server: repl-backlog-size and the client-output-buffer-limit for replicas", f.shard.node.addr)
 	} else {
 		f.loaded = true
 		err = f.withCopier(func(c *load.Copier) error { return f.copySnapshot(c, in) })
@@ -179,7 +179,7 @@ func (f *follower) Apply(db int, commands [][][]byte) error {
 	return f.replay.locked(func() error { return f.replay.addAll(f.shard, db, commands) })
 }
 
-var errBehind = errors.New("the target did not catch up in time")
+var errBehind = errors.New("timed out waiting for the target to catch up with the source")
 
 // catchUp waits until the target has applied every write that the source acknowledged before the
 // call. It returns how many bytes the links were behind.

@@ -82,7 +82,7 @@ func Run(ctx context.Context, o Options) error {
 	m := &migration{Options: o, token: rand.Text(), sourceAddrs: []string{o.From.Addr}, targetAddrs: []string{o.To.Addr}, mayFlush: o.FlushTarget}
 	err := m.run(ctx)
 	if err != nil && m.claimed {
-		m.printf("The migration did not finish. Do not use the target: it holds an incomplete copy, which is replaced when you run this command again.")
+		m.printf("The migration did not finish. Do not use the target: it holds an incomplete copy. Run this command again to copy the data from the start.")
 	}
 	return err
 }

@@ -193,10 +193,10 @@ func (r *replayer) addFunction(from *shard, args [][]byte) error {
 // addKeyspaceCommand replays FLUSHALL, FLUSHDB or SWAPDB, and puts the marker back.
 func (r *replayer) addKeyspaceCommand(name string, db int, args [][]byte) error {
 	if len(r.a.source.shards) > 1 {
-		return fmt.Errorf("cannot replay %s on the target: the command affected only one shard of the source, but on the target it would affect all keys", name)
+		return fmt.Errorf("cannot replay %s on the target, because that would affect all keys. On the source, the command affected only one shard", name)
 	}
 	if name == "SWAPDB" && (r.changedHashes != nil || len(r.a.skipped.all()) > 0) {
-		return fmt.Errorf("the source ran SWAPDB, which cannot be replayed on the target. A migration supports SWAPDB only until it skips a key or starts the cutover")
+		return fmt.Errorf("the source ran SWAPDB, which cannot be replayed now: the migration has already skipped a key or started the cutover")
 	}
 	for key := range r.watched { // order: all are marked
 		r.watched[key] = true

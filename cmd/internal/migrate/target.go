@@ -95,7 +95,7 @@ func (a *attempt) prepareTarget() error {
 	}
 	if err := a.clearTarget(); err != nil {
 		if strings.Contains(err.Error(), "NOREPLICAS") || strings.Contains(err.Error(), "READONLY") {
-			return permanent("the target refuses writes (%w). If you migrated data away from this server earlier, run the undo commands printed at the end of that migration", err)
+			return permanent("the target refuses writes (%w). If this server was the source of an earlier migration, that migration blocked writes and printed undo commands. Run those commands first", err)
 		}
 		return err
 	}
@@ -118,7 +118,7 @@ func (a *attempt) checkDatabases() error {
 		}
 		used = append(used, 0)
 		if err := a.target.use(slices.Max(used)); isReply(err) {
-			return permanent("the source uses database %d, which the target cannot select (%w): raise the target's databases setting", slices.Max(used), err)
+			return permanent("the source uses database %d, but SELECT failed on the target: %w. Raise the target's \"databases\" setting", slices.Max(used), err)
 		} else if err != nil {
 			return err
 		}
@@ -144,7 +144,7 @@ func (a *attempt) clearTarget() error {
 	case marked && a.claimed && string(marker.Str) != a.token:
 		return errTakenOver
 	case marked && !a.claimed:
-		a.printf("The target holds the incomplete copy of an earlier migration. Copying again from the start.")
+		a.printf("The target has incomplete data left by an earlier migration. Copying again from the start.")
 	case !marked && !a.mayFlush && keys+int64(len(libraries)) > 0:
 		return permanent("the target is not empty (keys: %d, function libraries: %d): use --flush-target to delete its data", keys, len(libraries))
 	}
@@ -170,7 +170,7 @@ func (t *target) flushAll() error {
 	return err
 }
 
-var errTakenOver = permanentError{errors.New("another cached migrate is now writing to the target")}
+var errTakenOver = permanentError{errors.New("another cached migrate process is now writing to the target: run only one migration per target")}
 
 // checkCopy returns an error if the target has lost part of the copy.
 func (t *target) checkCopy() error {
@@ -186,7 +186,7 @@ func (t *target) checkCopy() error {
 	case err != nil:
 		return err
 	case len(marker.Str) == 0:
-		return fmt.Errorf("the target lost data during the migration: the marker key %q, which this command wrote, is missing", markerKey)
+		return fmt.Errorf("the target lost data during the migration: cached migrate wrote the marker key %q there, and the key is now missing", markerKey)
 	case string(marker.Str) != t.token:
 		return errTakenOver
 	}

@@ -28,7 +28,7 @@ func limitClients(cfg *config.Config, logger *slog.Logger) error {
 	most := clientsWithin(files, cfg.Bool("cluster-enabled") || cfg.String("join") != "")
 	cfg.OnCheck("maxclients", func(_, now *config.Value) error {
 		if now.Int() > most {
-			return fmt.Errorf("the open file limit allows only %d clients", most)
+			return fmt.Errorf("the open file limit allows only %d clients: raise the limit (ulimit -n) and restart the node", most)
 		}
 		return nil
 	})

@@ -25,7 +25,7 @@ func errCopyLost(node cluster.NodeID, err error) error {
 }
 
 func errOlderLeader(p int, node cluster.NodeID, release string) error {
-	return protocol.Errorf("OLDRELEASE partition %d is led by node %s. Its release (%s) does not support backups: upgrade that node or run `cached drain %s`, then retry", p, node, release, node)
+	return protocol.Errorf("OLDRELEASE partition %d is led by node %s. That node runs release %s, which does not support backups: upgrade that node or run `cached drain %s`. Then retry the backup", p, node, release, node)
 }
 
 func errCopy(err error) error {
@@ -33,7 +33,7 @@ func errCopy(err error) error {
 	case errors.Is(err, backup.ErrGone):
 		return errNoCopy
 	case errors.Is(err, store.ErrOutrun):
-		return protocol.Error("NOCOPY the snapshot was aborted because concurrent writes changed too much data while it was being read. Retry under a lower write load, or read the snapshot faster")
+		return protocol.Error("NOCOPY the snapshot was aborted: clients changed too much data while the snapshot was being read. Retry under a lower write load, or read the snapshot faster")
 	}
 	return protocol.Errorf("NOCOPY the snapshot was aborted: %s", err)
 }

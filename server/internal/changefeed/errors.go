@@ -29,11 +29,11 @@ func errNoFeed(partition int) error {
 }
 
 func errUnavailable(partition int) error {
-	return protocol.Errorf("TRYAGAIN this node does not lead partition %d, or the partition is busy: find its leader with FEED PARTITIONS and retry", partition)
+	return protocol.Errorf("TRYAGAIN this node does not lead partition %d, or the partition is busy. Run FEED PARTITIONS to find the leader, then retry on the leader", partition)
 }
 
 func errNotDrained(partition int) error {
-	return protocol.Errorf("TRYAGAIN the leader of partition %d may still be accepting writes, because it has not yet confirmed FEED FENCE. Retry FEED FENCE, or cancel it with FEED UNFENCE", partition)
+	return protocol.Errorf("TRYAGAIN the leader of partition %d has not yet confirmed that it stopped accepting writes. Retry FEED FENCE, or run FEED UNFENCE to allow writes again", partition)
 }
 
 func errorLine(err error) []byte { return []byte("-" + err.Error() + "\r\n") }

@@ -12,12 +12,12 @@ const (
 	errSlotTwice   = protocol.Error("ERR Multiple filters of the same type are disallowed.")
 	errSlotRange   = protocol.Error("ERR Invalid slot")
 	errSlotOrCount = protocol.Error("ERR Invalid slot or number of keys")
-	errNodeAlive   = protocol.Error("ERR that node is still responding, so it is not dead. Either stop the node first, or omit the DEAD option to drain and remove the running node")
+	errNodeAlive   = protocol.Error("ERR that node is still responding, so it is not dead. To drain and remove the node, omit the DEAD option. To remove it as dead, stop it first")
 	errSecretSet   = protocol.Error("ERR this cluster uses a configured secret. " +
 		"To rotate it, first set cluster-secret to both secrets (\"NEW CURRENT\") on every node. Then set cluster-secret to only the new secret on every node")
 )
 
-var errRecoverRemotely = protocol.Errorf("ERR this node cannot check your permissions, because it has not reached a majority of the cluster since it restarted. Run `cached recover` on this node's machine")
+var errRecoverRemotely = protocol.Errorf("ERR this node cannot check your permissions. It restarted and has not yet reconnected to a majority of the cluster. Log in to this node's machine and run `cached recover` there")
 
 // Alternatives to the CLUSTER subcommands that are not supported.
 const (

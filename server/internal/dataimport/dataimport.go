@@ -67,9 +67,9 @@ func (i *Importer) Start(node Node, files persist.Files) {
 			i.err = fmt.Errorf("cannot import the standalone data into the cluster: %w. The files are unchanged; restart the node to retry", err)
 			i.o.Shutdown.RequestNow()
 		case imported && files.Source != "":
-			i.o.Logger.Info("the cluster has imported the data that this node saved in standalone mode; the original files are kept but will not be loaded again", "path", files.Source)
+			i.o.Logger.Info("the cluster has imported this node's standalone data; the original files are kept but will not be loaded again", "path", files.Source)
 		case !imported && files.Standalone() != "":
-			i.o.Logger.Warn("the data that this node saved in standalone mode is not loaded into the cluster; the files are kept",
+			i.o.Logger.Warn("this node has data from standalone mode that is not loaded into the cluster; the files are kept",
 				"path", files.Standalone(), "remedy", outlook.ImportAdvice(i.o.Config, files.Standalone()))
 		}
 	})
@@ -141,7 +141,7 @@ func (i *Importer) makeRoomForReplication() {
 	defer ks.Charge(-room)
 	i.evictUnreplicated(i.o.Now().UnixMilli())
 	if evicted := ks.Stats().Evicted - before; evicted > 0 {
-		i.o.Logger.Warn("some imported keys were evicted because they did not fit in memory. A cluster node has less room for keys than a standalone node, because it reserves part of maxmemory for replication. The original files still contain these keys",
+		i.o.Logger.Warn("some imported keys were evicted because they did not fit in memory. The original files still contain these keys. Unlike a standalone node, a cluster node reserves part of maxmemory for replication",
 			"evicted", evicted, "maxmemory", i.o.Config.String("maxmemory"))
 	}
 }

@@ -7,7 +7,7 @@ const (
 	errConnect     = protocol.Error("IOERR error or timeout connecting to the client")
 	errWrite       = protocol.Error("IOERR error or timeout writing to target instance")
 	errRead        = protocol.Error("IOERR error or timeout reading from target instance")
-	errBusy        = protocol.Error("IOERR other clients kept changing the key during the migration, so the key now exists on both servers: retry MIGRATE with REPLACE")
+	errBusy        = protocol.Error("IOERR MIGRATE did not finish, because other clients kept changing the key. The key now exists on both servers: retry MIGRATE with REPLACE")
 	errInCluster   = protocol.Error("ERR MIGRATE is not supported in a cluster: partitions move automatically when nodes join and leave")
 )
 
