@@ -71,7 +71,7 @@ func (d Endpoint) explain(bind string, err error) error {
 	}
 	switch {
 	case errors.Is(err, syscall.EADDRINUSE):
-		return fmt.Errorf("network: port %d on %s is in use by another process: stop it, or choose another port with --%s: %w",
+		return fmt.Errorf("network: port %d on %s is in use by another process. Stop that process, or choose another port with --%s: %w",
 			d.Port, bind, setting, err)
 	case errors.Is(err, syscall.EACCES):
 		return fmt.Errorf("network: port %d on %s requires privileges: choose a port above 1023 with --%s: %w",

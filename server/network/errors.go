@@ -8,7 +8,7 @@ var (
 	ErrKilled      = errors.New("network: connection killed")
 	ErrIdle        = errors.New("network: connection idle for too long")
 	ErrInputLimit  = errors.New("network: query buffer limit exceeded")
-	ErrInputTotal  = errors.New("network: the query buffers of all clients exceed their total limit")
+	ErrInputTotal  = errors.New("network: the combined size of all client query buffers exceeds the limit")
 	ErrOutputLimit = errors.New("network: output buffer limit exceeded")
 	ErrClosed      = errors.New("network: server closed")
 	ErrPanic       = errors.New("network: handler panicked")

@@ -21,11 +21,11 @@ func Outlook(cfg *config.Config, keys *atrest.Ring, version string) (string, err
 	logs, log := cfg.Bool("appendonly"), FindFiles(cfg, keys).Log
 	switch {
 	case logs && log != "" && there:
-		return fmt.Sprintf("the append-only log in %s is replayed at startup; %s is not loaded, even if it is newer", log, path), nil
+		return fmt.Sprintf("the append-only log in %s is replayed at startup. The snapshot %s is not loaded, even if it is newer than the log", log, path), nil
 	case logs && there && err != nil && !errors.Is(err, fs.ErrPermission):
 		return "", unreadable(err)
 	case logs:
-		return fmt.Sprintf("the append-only log in %s is replayed at startup. If the log does not exist, it is created from the snapshot %s", filepath.Join(cfg.String("dir"), cfg.String("appenddirname")), path), nil
+		return fmt.Sprintf("the append-only log in %s is replayed at startup. If there is no log yet, the node creates the log from the snapshot %s", filepath.Join(cfg.String("dir"), cfg.String("appenddirname")), path), nil
 	case !saves && there:
 		return fmt.Sprintf("values are in memory only; %s is not loaded because the save setting is empty", path), nil
 	case !saves:
@@ -33,11 +33,11 @@ func Outlook(cfg *config.Config, keys *atrest.Ring, version string) (string, err
 	case !there:
 		return fmt.Sprintf("the node starts empty; %s is written %s", path, savePoints(cfg)), nil
 	case errors.Is(err, fs.ErrPermission):
-		return fmt.Sprintf("%s is loaded at startup. The file was not checked, because the user running this check has no permission to read it", path), nil
+		return fmt.Sprintf("%s is loaded at startup. The file was not checked, because you have no permission to read it", path), nil
 	case err != nil:
 		return "", unreadable(err)
 	}
-	text := fmt.Sprintf("%s (%d bytes) is loaded at startup and written %s", path, h.Size, savePoints(cfg))
+	text := fmt.Sprintf("%s (%d bytes) is loaded at startup. A new snapshot is written %s", path, h.Size, savePoints(cfg))
 	if h.Program != "" {
 		text += fmt.Sprintf("; the original written by %s is kept as %s*", h.Program, filepath.Base(path)+originals)
 	}

@@ -116,7 +116,7 @@ func (d *Disk) recoverSnapshot(follows bool) (at Origin, err error) {
 	}
 	d.warnLeftOut(r, d.SnapshotPath())
 	if r.Part != "" {
-		d.o.Logger.Warn("some keys may be missing: the snapshot comes from one cluster node and contains only some partitions", "file", d.SnapshotPath(), "part", r.Part)
+		d.o.Logger.Warn("some keys may be missing: this snapshot contains only the partitions of one cluster node", "file", d.SnapshotPath(), "part", r.Part)
 	}
 	d.o.Logger.Info("snapshot loaded", "file", d.SnapshotPath(), "keys", l.Keys.Load(), "expired", l.Expired.Load(),
 		"empty", l.Empty.Load(), "took", l.took().Round(time.Millisecond).String())

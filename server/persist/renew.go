@@ -76,7 +76,7 @@ func (d *Disk) renewIfDue(now time.Time) {
 		defer d.giveBack()
 		err := sn.renew(d.ctx)
 		if err != nil {
-			d.o.Logger.Warn("cannot re-encrypt the snapshot with the first key of encryption-key-file; retrying. Keep the older keys in that file until a retry succeeds", "file", sn.Path, "err", err)
+			d.o.Logger.Warn("cannot re-encrypt the snapshot with the current encryption key; retrying. Keep the older keys in encryption-key-file until a retry succeeds", "file", sn.Path, "err", err)
 		}
 		d.mu.Lock()
 		defer d.mu.Unlock()

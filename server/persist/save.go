@@ -127,7 +127,7 @@ func (d *Disk) SnapshotOfPart(part string) *Snapshot {
 // acknowledged and have not come to its replicas.
 func (d *Disk) catchUp() {
 	if d.o.Cluster != nil && !d.o.Cluster.CatchUp() {
-		d.o.Logger.Warn("the snapshot might lack recent writes, because this node could not confirm that its copy of the data is up to date")
+		d.o.Logger.Warn("the snapshot might lack recent writes: this node could not confirm that it has caught up with the cluster")
 	}
 }
 
@@ -167,7 +167,7 @@ func (d *Disk) logSaved(sn *Snapshot, done Written, err error) {
 		return
 	}
 	if sn.Original != "" {
-		log.Info("kept a backup of the previous snapshot file, because another program (such as Redis) or a standalone node wrote it", "file", sn.Path, "kept", sn.Original)
+		log.Info("kept a backup of the previous snapshot file. That file came from a standalone node or from another program, such as Redis", "file", sn.Path, "kept", sn.Original)
 	}
 	if sn.Part != "" {
 		log.Warn("the snapshot contains only the partitions stored on this node. To capture all keys, use cached backup or run BGSAVE on every node", "file", sn.Path, "part", sn.Part)

@@ -210,7 +210,7 @@ func (r *Reader) operation(op byte) (done bool) {
 
 // errUpdate is of a full sync by which Valkey sends writes among the keys. It does so to nodes
 // of its own release only.
-var errUpdate = errors.New("rdb: the file is a Valkey 9.2 replication stream, not a plain snapshot: create the file with SAVE instead")
+var errUpdate = errors.New("rdb: the file is a Valkey 9.2 replication stream, not a plain snapshot. On the Valkey server, create the file with SAVE")
 
 // valkeyOperation reads those whose numbers mean something else in files of Redis.
 func (r *Reader) valkeyOperation(op byte) {

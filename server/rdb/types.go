@@ -13,7 +13,7 @@ var (
 	ErrTooLong  = errors.New("rdb: a string exceeds the maximum allowed length")
 	ErrChecksum = errors.New("rdb: checksum mismatch")
 	ErrVersion  = errors.New("the file's format is too new for this release of cached")
-	ErrModule   = errors.New("rdb: the value can be read only by the module that wrote it")
+	ErrModule   = errors.New("rdb: cannot read a value that is stored in a Redis module's own format")
 	ErrNoType   = errors.New("rdb: unsupported value type")
 	ErrUnknown  = errors.New("rdb: unknown value encoding, so the rest of the file cannot be read. " +
 		"To work around this, first copy the affected key to cached manually. Then delete that key on the source server and create the RDB file again")

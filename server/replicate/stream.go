@@ -102,7 +102,7 @@ func (s *session) late(till *time.Time) bool {
 		*till = time.Now().Add(patience)
 	}
 	if time.Now().After(*till) {
-		s.o.Log.Warn("stopping replication before this node has caught up with the master; the master's latest writes will be missing on this node", "offset", s.Position().Offset)
+		s.o.Log.Warn("stopping replication before this node has caught up. The master's latest writes will be missing on this node", "offset", s.Position().Offset)
 		return true
 	}
 	return false

@@ -21,7 +21,7 @@ import (
 // claimTimeout is how long a node keeps snapshots that no backup claims.
 const claimTimeout = 10 * time.Second
 
-var errCutFailed = errors.New("cannot start the backup: a partition has no leader, is busy, or has too many backups in progress")
+var errCutFailed = errors.New("cannot start the backup because a partition is not ready. The partition may be busy or have no leader, or too many backups may be running. Retry shortly")
 
 // LocalCut is one node's part of a cut.
 type LocalCut struct {

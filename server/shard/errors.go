@@ -49,6 +49,6 @@ func errLongWrite(bytes, bound int64) protocol.Error {
 
 // errNoRoom refuses a large write for which evictions cannot make room.
 func errNoRoom(needs, room int64) protocol.Error {
-	return protocol.Error(fmt.Sprintf("%s The write needs %d bytes, and at most %d can be made available. Write a smaller value or raise maxmemory.",
+	return protocol.Error(fmt.Sprintf("%s The write needs %d bytes, but at most %d bytes would be free after evicting keys. Write a smaller value or raise maxmemory.",
 		string(protocol.ErrOOM), needs, room))
 }

@@ -101,4 +101,4 @@ func (pt *partition) restoreSavepoint(s *speculation) error {
 }
 
 // errAgain: we lead again, so all that was logged in earlier terms has come.
-var errAgain = errors.New("shard: the partition's leader lost its leadership before the write was committed")
+var errAgain = errors.New("shard: the partition's leader stepped down before the write was committed")

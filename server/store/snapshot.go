@@ -34,7 +34,7 @@ import (
 // The errors of snapshots.
 var (
 	ErrBusy   = errors.New("store: another snapshot is being read")
-	ErrOutrun = errors.New("store: concurrent writes changed too much data while the snapshot was being read")
+	ErrOutrun = errors.New("store: the snapshot could not keep up with incoming writes; retry when the write rate is lower")
 )
 
 // Snapshot reads the keyspace as it was. One goroutine may use it.

@@ -110,14 +110,14 @@ func (d *dataDir) clusterStart() string {
 	joins := d.cfg.String("join") != ""
 	switch {
 	case d.imports() && d.isMember:
-		return fmt.Sprintf("the unfinished import of %s starts over when the node starts; the original files are kept", d.files.Source)
+		return fmt.Sprintf("the import of %s did not finish. The import starts over at startup, and the original files are kept", d.files.Source)
 	case d.imports() && joins:
 		return fmt.Sprintf("%s is imported once if this node bootstraps the cluster; the original files are kept. "+
 			"If the cluster already exists, or another node with data creates it, this data is not loaded. In that case, %s", d.files.Source, ImportAdvice(d.cfg, d.files.Source))
 	case d.imports():
 		return fmt.Sprintf("%s is imported once into the new cluster; the original files are kept", d.files.Source)
 	case d.member.Import == cluster.ImportDone && d.files.Standalone() != "":
-		return fmt.Sprintf("%s. The data that this node saved in standalone mode was already imported, so %s is not loaded again", d.memberStart(), d.files.Standalone())
+		return fmt.Sprintf("%s. The standalone data in %s was already imported and is not loaded again", d.memberStart(), d.files.Standalone())
 	case d.isMember:
 		return d.memberStart()
 	case joins:
@@ -182,7 +182,7 @@ func ImportAdvice(cfg *config.Config, path string) string {
 // CheckImportSource keeps a change of settings from turning an interrupted import into an empty one.
 func CheckImportSource(files persist.Files) error {
 	if path := files.Standalone(); files.Source == "" && path != "" {
-		return fmt.Errorf("the import of standalone data from %s into the cluster was interrupted and cannot resume with the current settings. To finish the import, set save and appendonly back to their previous values. To start with no keys instead, move the standalone data to another directory", path)
+		return fmt.Errorf("cannot resume importing the standalone data in %s. The import was interrupted, and the settings have changed since then. To finish the import, set save and appendonly back to their previous values. To start with no keys instead, move the standalone data to another directory", path)
 	}
 	return nil
 }

@@ -10,7 +10,7 @@ const ErrClusterNode = protocol.Error("ERR REPLICAOF not allowed in cluster mode
 
 // Error replies, with the same text as in Redis where Redis has one.
 const (
-	errNoFailover    = protocol.Error("ERR FAILOVER is not needed: a cluster fails over automatically. If this node is a standalone master, fail over manually: pause writes, run WAIT, and then run REPLICAOF NO ONE on the replica")
+	errNoFailover    = protocol.Error("ERR FAILOVER is not needed in a cluster, which fails over automatically. To fail over a standalone master, pause writes and run WAIT on the master. Then run REPLICAOF NO ONE on the replica")
 	errMasterPort    = protocol.Error("ERR Invalid master port")
 	errNoMasterLink  = protocol.Error("NOMASTERLINK Can't SYNC with a node that is itself a replica: replicate from its master instead")
 	errSyncInCluster = protocol.Error("ERR a cluster node does not support SYNC or PSYNC because one node might not hold all the keys")

@@ -70,10 +70,10 @@ func (f *Follower) limitMemory() error {
 	}
 	limit := f.ks.MaxMemory()
 	if over > limit/overshootDivisor {
-		return fmt.Errorf("server: the master's data does not fit: it is %d bytes over maxmemory (%d bytes). Either raise maxmemory, or let this node evict keys by setting replica-ignore-maxmemory no", over, limit)
+		return fmt.Errorf("server: the master's data does not fit on this node. The data is %d bytes over maxmemory (%d bytes). Raise maxmemory, or set replica-ignore-maxmemory no to allow eviction", over, limit)
 	}
 	f.memoryWarning.Do(func() {
-		f.o.Logger.Warn("the master's data exceeds maxmemory on this node; replication will stop if the data grows beyond 110 percent of maxmemory")
+		f.o.Logger.Warn("the master's data exceeds maxmemory on this node. Replication will stop above 110 percent of maxmemory. Raise maxmemory to prevent this")
 	})
 	return nil
 }
