@@ -17,9 +17,9 @@ const pageIntro = `# Benchmarks
 
 Clients and servers run on the same machine and connect over loopback. A *baseline* is a server that ` + "`cached`" + ` is compared with. Many measurements are repeated in several *rounds*. In each round, the workload runs once on every server. The order of the servers changes from round to round. Every section states its date, its baselines and its machine.
 
-The baselines are current releases of Redis and Valkey. Some sections also run Redis and Valkey with two I/O threads. When a section has several baselines, each result is compared with the best baseline result for that measurement. benchmarks.json records the baseline used for each cell. The text on this page says "Redis" for any baseline server, including Valkey.
+The baselines are current releases of Redis and Valkey. Some sections also run Redis and Valkey with two I/O threads. If a section has several baselines, each table cell uses the one that performed best in that test. benchmarks.json records the baseline used for each cell. The text on this page says "Redis" for any baseline server, including Valkey.
 
-Some sections adjust the number of requests so that fast and slow workloads run for a similar time. These sections state a target, such as 250 ms of server CPU time. If a run uses less than half of that CPU time, it counts as warm-up, and the client runs the workload again with more requests. Only the last run is reported. In these sections, the client is single-threaded and uses 50 connections. If a server returns an error, the workload is reported as failed.
+Some sections adjust the number of requests so that fast and slow workloads run for a similar time. These sections state a target, such as 250 ms of server CPU time. If a run takes less than half of the target time, the client repeats it with more requests. Only the last run is reported. In these sections, the client is single-threaded and uses 50 connections. If a server returns an error, the workload is reported as failed.
 
 In *quick mode*, a benchmark may use fewer requests and keys to save time. Sections that were measured in quick mode say so.
 
@@ -51,8 +51,8 @@ var sections = map[string]section{
 			"Because one node receives all requests, that node gradually becomes the leader of every partition. Before each measurement, the benchmark sends warm-up requests until that node leads all partitions. If the warm-up times out first, the result is marked *leaders had not converged*. CPU time includes all three servers.\n\n" +
 			"The GET, SET, MGET and MSET requests are spread over 100,000 keys. The one-key and two-key scripts run SET on each key that is passed to them. The keys for DEL and RPOPLPUSH are filled in advance, so these commands always have data to remove. " +
 			"BullMQ is a job queue for Node.js. In its workload, one Node.js process adds and completes 20 jobs at a time. Each job counts as one operation.",
-		notes: "A write costs more than in Redis, because `cached` waits for a majority of the replicas. A request that writes to several partitions costs more still, because each partition has its own Raft log to update. " +
-			"Expect lower performance when clients first connect to a node. The node must forward their requests until the cluster has moved the partition leaders to that node. BullMQ's throughput is limited because Node.js competes with the servers for CPU time.",
+		notes: "A write costs more than in Redis, because `cached` waits for a majority of the replicas. Writing to several partitions adds to the cost, because each partition has its own Raft log. " +
+			"Expect lower performance when clients first connect to a node. The node must forward their requests until the cluster has moved the partition leaders to that node.\n\nIn the BullMQ workload, throughput is limited because the Node.js client competes with the servers for CPU time.",
 	},
 	spreadChapter: {
 		title: "Several addresses and six nodes",
@@ -66,7 +66,7 @@ var sections = map[string]section{
 		title: "All data commands",
 		method: "Each command runs on a standalone node. It is measured once with a value or collection of typical size, and once with ten times as much data. The table shows server CPU time, so a lower ratio is better. " +
 			"Cheap commands are pipelined, because system calls would otherwise dominate the result.\n\n" +
-			"For commands that remove data, the keys are recreated before each run, and this setup is not measured. " +
+			"If a command removes data, the benchmark recreates the keys before each run. This setup time is not counted. " +
 			"Commands that add or remove one element, such as LPUSH, change the size of the collection during a run. The benchmark lets a collection grow or shrink by at most 50 %. For commands on two sets, such as SINTER, the sets have half of their members in common.",
 		notes: "These runs are short, so individual ratios are noisy. The results exclude any background work that a server does after a run ends. Before you rely on one result, [measure it again](#running-the-benchmarks) with a longer `-run` time.",
 	},
@@ -76,7 +76,7 @@ var sections = map[string]section{
 			"The cluster has 16 partitions with three replicas each. The client is not cluster-aware, and sends each batch of requests to the next node in turn. " +
 			"The cache is warmed up until the total data written is at least ten times `maxmemory`.\n\n" +
 			"In the synthetic workload named zipf, key popularity follows a Zipf distribution with exponent 0.9. The value sizes in that workload range from 50 B to 64 KiB, with a log-uniform distribution. " +
-			"The other workloads replay recorded request traces in a loop. Each workload uses about ten times as much data as fits in `maxmemory`. The value sizes in the recorded traces are scaled to reach this total. No value is larger than 64 KiB.",
+			"The other workloads replay recorded request traces in a loop. The value sizes in these traces are scaled to match the memory limit. In every workload, the total data size is about ten times `maxmemory`. No value is larger than 64 KiB.",
 		notes: "This benchmark sends requests as fast as possible. A high request rate puts Redis at a disadvantage, because its eviction policies cannot tell apart accesses that are close together in time. Redis's LRU clock has a resolution of one second, and its LFU counters decay once per minute. " +
 			"For hit ratios at a fixed request rate, see the next section.",
 	},
@@ -84,21 +84,21 @@ var sections = map[string]section{
 		title: "Hit ratio during a failover",
 		method: "The client sends GETs at a fixed rate, and a SET after each miss. All deployments receive the same requests at the same rate. The first third of the run is warm-up. " +
 			"Halfway through the run, one cluster node is killed with SIGKILL while writes are in flight. The killed node is later restarted with no data. The shaded area in the chart shows when the node is down. " +
-			"The client resumes sending requests to the restarted node once that node is the leader of a partition. The client never retries a request.",
+			"The client avoids the restarted node until that node leads a partition again. The client never retries a request.",
 	},
 	capacityChapter: {
 		title: "Capacity at equal total RAM",
 		method: "This benchmark measures how many keys each deployment can hold in the same total amount of RAM, called the *budget*. During the warm-up, it adjusts `maxmemory` until the combined RSS of the deployment's servers equals the budget. " +
-			"Redis uses `allkeys-lfu`. None of Redis's RAM is set aside for the fork that a snapshot needs. The `cached` clusters use the default eviction policy. Rows marked *compression* use `value-compression yes`.\n\n" +
+			"Redis uses `allkeys-lfu`. Redis may fill its whole budget, with no RAM reserved for forking. The `cached` clusters use the default eviction policy. Rows marked *compression* use `value-compression yes`.\n\n" +
 			"The client sends GETs, and a SET after each miss. Key names are 20 bytes long, and key popularity follows a Zipf distribution with exponent 0.9. The total size of all values is ten times the RAM budget. The values come from a corpus of real documents:\n\n" +
 			"- Half of the keys hold compact JSON. Each value is either a complete record from Debian's package index or a package.json file.\n" +
 			"- The other half hold 4 KiB fragments of HTML documentation. At most eight fragments come from the same page.\n\n" +
-			"There are more keys than documents, so several keys can have the same value. Every server stores such duplicates separately. Duplicates barely improve the compression ratio, because values share only a [compression dictionary](compression.md#dictionaries). The dictionary has room for less than 1 % of the documents' text.\n\n" +
-			"The warm-up first fills the cache. It then continues until there has been one eviction for every four keys in the cache. Whenever background compression falls behind the writes, the client pauses to let it catch up. " +
+			"There are more keys than documents, so several keys can have the same value. Every server stores such duplicates separately. These duplicates barely help compression, because each value is compressed on its own. The shared [compression dictionary](compression.md#dictionaries) holds less than 1 % of the documents' text.\n\n" +
+			"The warm-up first fills the cache. It ends when the number of evictions reaches 25 % of the number of cached keys. Whenever background compression falls behind the writes, the client pauses to let it catch up. " +
 			"In the table, *Total RSS* is the peak after the warm-up. *Keys held* is the average number of keys in the cache, not counting their replicas.",
 		notes: "The gain from compression depends on the data. The data in this benchmark is largely HTML, which compresses especially well. The [gain for JSON alone](compression.md) is smaller. " +
 			"The gain is also smaller if writes arrive faster than a node can compress them.\n\n" +
-			"With little RAM, the comparison favors Redis, because the fixed overhead of three `cached` nodes takes up a large part of the memory. In this test, the hit ratio depends mainly on how many keys fit. The eviction policy matters little, because the warm-up is short. " +
+			"A small RAM budget favors Redis. Each of the three `cached` nodes has a fixed memory overhead, which leaves less of the budget for data.\n\nIn this test, the hit ratio depends mainly on how many keys fit. The warm-up is too short for the eviction policy to make much difference.\n\n" +
 			"Fewer replicas leave room for more keys, but make data loss more likely when nodes fail. To choose the number of replicas, see [Sizing](sizing.md#2-choose-the-number-of-replicas).",
 	},
 	"throughput": {
@@ -139,7 +139,7 @@ var sections = map[string]section{
 			"- *Growth from empty* is the average RSS that each new key adds as the cache grows from 0 to 500,000 keys.",
 		notes: "For a counter, `cached` uses 36 bytes to store the key and its value, about 10 bytes for lookup tables, and 7 bytes for eviction metadata.\n\n" +
 			"Each measurement is taken two seconds after the last write. By then, `cached` has returned temporary memory to the operating system. During the writes, its RSS is about 5 MiB higher.\n\n" +
-			"All servers round their allocations up. The difference between the servers therefore varies by several bytes per key, depending on the lengths of the keys and values. " +
+			"Each server rounds allocation sizes up in its own way. With other key and value lengths, the gap between the servers can change by several bytes per key. " +
 			"The hash tables of Redis and Valkey grow in steps, so their cost per key also depends on the number of keys. Redis's cost per counter varies between runs, from 55 to 63 bytes.",
 	},
 	"drift": {
@@ -150,7 +150,7 @@ var sections = map[string]section{
 	"stalls": {
 		title: "Latency during background work",
 		method: "One client measures latency by sending a GET every millisecond, while another client triggers the background work. If a GET is sent later than scheduled, that delay counts as part of its latency. " +
-			"The last column shows the CPU time of the longest event loop iteration in `cached`, as reported by INFO.",
+			"The last column shows the most CPU time that `cached` spent in one iteration of its event loop. This number comes from INFO.",
 		notes: "On a machine with few cores, the highest percentiles include delays from the kernel's scheduler.",
 	},
 	"large": {
@@ -171,24 +171,24 @@ var sections = map[string]section{
 	"cluster": {
 		title: "Three nodes",
 		method: "A default three-node cluster is compared with a Redis primary that has two replicas. " +
-			"The benchmark client is single-threaded and spreads its requests over 100,000 keys. Like a cluster client, it sends each request directly to the leader of the key's partition.\n\nIn some rows, the Redis client follows each SET with `WAIT 1`, which waits for one replica. The two commands count as one operation. In rows marked *then WAIT 1*, the client sends WAIT after it receives the reply to SET. In rows marked *pipelined WAIT 1*, the client sends SET and WAIT together. Pipelined workloads get three times as many runs as the others, because their p99 latency varies more.\n\nThe baseline named *minimal relay* is a stub server that shows the highest replication throughput possible on this machine. The stub stores nothing: it forwards each request to two followers, and replies as soon as one of them acknowledges it.",
+			"The benchmark client is single-threaded and spreads its requests over 100,000 keys. Like a cluster client, it sends each request directly to the leader of the key's partition.\n\nIn some rows, the Redis client follows each SET with `WAIT 1`, which waits for one replica. The two commands count as one operation. In rows marked *then WAIT 1*, the client sends WAIT after it receives the reply to SET. In rows marked *pipelined WAIT 1*, the client sends SET and WAIT together.\n\nThe p99 latency of pipelined workloads is noisy, so the benchmark runs them three times as often as other workloads.\n\nThe *minimal relay* baseline is a test server that stores nothing. It forwards each request to two followers and replies after the first acknowledgement. Its throughput shows how fast replication can be on this machine.",
 		notes: "A replicated write costs more in `cached` than in Redis. `cached` waits for a majority of the replicas before it replies, whereas Redis replicates asynchronously. " +
 			"With 50 connections, the nodes spend about 50 % of their CPU time in the kernel. They spend about 17 % applying the writes to the three replicas, and about 5 % in Raft's main loop.\n\n" +
-			"The p99 latency of GET is high in this test, because three busy nodes and the client share two cores. " +
-			"In the rows marked *one partition*, the cluster has a single partition, so only one node serves reads. Compared with 16 partitions, this lowers the p99 latency of reads without pipelining. However, it also lowers the throughput of pipelined reads. A single-partition cluster also needs fewer log entries and messages for writes.",
+			"The p99 latency of GET is high in this test, because three busy nodes and the client share two cores.\n\n" +
+			"The rows marked *one partition* use a single partition instead of 16, so one node serves all reads. Unpipelined reads then have a lower p99 latency, but pipelined reads lose throughput. Writes need fewer log entries and messages.",
 		omit: `16,384|one conn;.*(relay|pipelined)|^SET.*pipeline 16.*(WAIT|cached)`,
 	},
 	"distance": {
 		title:  "Three nodes with network delay",
 		method: "Each server runs in its own network namespace. A benchmark thread delays every packet between servers, in both directions. Client traffic is not delayed. The thread that delays the packets shares CPU cores with the servers, but its CPU time is not included in the results. In this table, the Redis baseline uses WAIT to wait for replication. Without WAIT, Redis is faster because it replicates asynchronously.",
-		notes: "The writes are spread over 16 partitions. Without pipelining, a partition rarely receives several writes at once, so it cannot replicate them in batches. Each write then needs its own Raft log entry, so the CPU becomes the bottleneck. Delaying writes to form larger batches does not improve throughput. " +
+		notes: "The writes are spread over 16 partitions. Without pipelining, writes usually reach a partition one at a time, and each needs its own Raft log entry. Processing so many entries makes the CPU the bottleneck. Delaying writes to batch them does not improve throughput.\n\n" +
 			"A script costs more than a plain SET, because the leader must run the script before it can replicate the script's writes. Writes to a full cache cost more because evictions must also be replicated. In the *RPUSH, BLPOP* row, each operation consists of a push and a pop, and both must be replicated.",
 		omit: `; redis$|relay|0\.2 ms|^SET 100 B, (50 conns|one conn), 1 ms.*pipelined|(one conn|pipeline 16), 5 ms`,
 	},
 	"transactions": {
 		title: "Transactions across partitions",
 		method: "Each request writes two keys in a three-node cluster. The keys are in different partitions, and the partition leaders are spread evenly over the nodes. For comparison, `cached` also runs the same request with both keys in one partition, by giving them the same hash tag. " +
-			"The test marked *5 ms between nodes* adds network delay. In that test, the two partitions have their leaders on different nodes, and the client connects to the leader that coordinates the commit.",
+			"The test marked *5 ms between nodes* adds network delay. In that test, two different nodes lead the two partitions. The client connects to the node that coordinates the transaction.",
 		notes: "An EXEC across two partitions needs three Raft log entries and three round trips. An EXEC within one partition needs only one log entry and one round trip. " +
 			"A script across two partitions is slower than an EXEC, because it can need extra round trips between the two partitions' leaders. For results when one node leads both partitions, see [Three nodes through one address](#three-nodes-through-one-address).",
 	},
@@ -196,7 +196,7 @@ var sections = map[string]section{
 		title: "Cost of strict order",
 		method: "A three-node cluster with [`strict-order yes`](consistency.md#strict-order) is compared with a default cluster. " +
 			"The connections are spread over the three nodes, and each connection uses keys in all 16 partitions. In the workload that alternates SET and SADD, each pair of commands counts as one operation.",
-		notes: "With `strict-order yes`, pipelining gives almost no speedup if the commands use many partitions. The setting has less effect on a pipeline that alternates SET and SADD. The reason is that each SADD already waits for the preceding SET, even with `strict-order no`.",
+		notes: "With `strict-order yes`, pipelining gives almost no speedup if the commands use many partitions. A pipeline that alternates SET and SADD slows down less. In that pipeline, each SADD waits for the preceding SET whether the setting is on or off.",
 	},
 	"durable": {
 		title:  "Durable writes",
@@ -212,9 +212,9 @@ var sections = map[string]section{
 		title: "Adding a node",
 		method: "A fourth node joins a three-node cluster that holds 1 GiB of data (256 MiB in quick mode). Each value is 1 KiB long. Meanwhile, 50 connections send 100-byte GETs and SETs at a fixed rate. The request rate is 30 % of the cluster's maximum throughput. " +
 			"If a request is sent later than scheduled, that delay counts as part of its latency. After the node has joined, the benchmark checks that no acknowledged write was lost and that the replicas match. " +
-			"For comparison, the benchmark adds a third replica to a Redis primary under the same load. Redis is configured for diskless sync, with no sync delay and no compression.\n\nTimes are measured from the start of the new node. *Time to first transfer* ends when copying begins, and *time to finish* ends when all data has been copied. The label of each *time to finish* row shows how many megabytes the new node and the new Redis replica received.",
+			"For comparison, the benchmark adds a third replica to a Redis primary under the same load. Redis is configured for diskless sync, with no sync delay and no compression.\n\nThe clock starts when the new node is launched. *Time to first transfer* is the time until copying begins. *Time to finish* is the time until all data has been copied. The row label also shows the amount of data copied, in MB.",
 		notes: "Copying data to a new node raises client latency more in `cached` than in Redis. Redis is affected less because it sends its snapshot from a forked process and replicates writes asynchronously. " +
-			"In `cached`, the `fill-rate` setting limits the speed of the copy, so that the nodes have CPU time left for clients. `fill-rate 0` removes this limit. Even without the limit, the copy was slowed down by the test machine, a VM. The new node spent half of its time waiting for the kernel to allocate memory.",
+			"In `cached`, the `fill-rate` setting limits the speed of the copy, so that the nodes have CPU time left for clients. `fill-rate 0` removes this limit.\n\nWith `fill-rate 0`, the bottleneck was memory allocation on the test VM. The new node spent half of its time waiting for the kernel to provide memory.",
 		omit: `relative to|0.: (time to first|client p99 before)`,
 	},
 	"mirrors": {
