@@ -52,7 +52,7 @@ var allowedDifferences = []difference{
 	{"`OBJECT FREQ` also works with the default eviction policy.", replyOnly, func(e exchange) bool {
 		return failsWith(e.redis, "An LFU maxmemory policy is not selected") && e.cached.Kind == protocol.IntKind
 	}},
-	{"Valkey's options `GEOSEARCH BYPOLYGON`, `ZSCAN NOSCORES` and `HSETEX NX` or `XX` are accepted.", replyAndData, func(e exchange) bool {
+	{"`cached` accepts some options from Valkey that Redis rejects: `GEOSEARCH BYPOLYGON`, `ZSCAN NOSCORES`, `HSETEX NX` and `HSETEX XX`.", replyAndData, func(e exchange) bool {
 		return isError(e.redis) && (e.call.has("BYPOLYGON", "NOSCORES") || e.call.is("HSETEX") && e.call.has("NX", "XX"))
 	}},
 	{"`SORT` reads an empty string as 0 and skips leading spaces in a number", replyAndData, func(e exchange) bool {
