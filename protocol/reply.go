@@ -142,8 +142,11 @@ func (d *Decoder) aggregate(r Reply, text []byte, depth int) (Reply, error) {
 	if n == -1 && r.Kind == ArrayKind {
 		return Reply{Kind: NullKind}, nil
 	}
-	if n < 0 || n > math.MaxInt32 || depth == 0 {
-		return Reply{}, fmt.Errorf("%w: invalid element count or nesting too deep (%d elements at depth %d)", ErrReply, n, maxReplyDepth-depth)
+	if n < 0 || n > math.MaxInt32 {
+		return Reply{}, fmt.Errorf("%w: invalid element count %d", ErrReply, n)
+	}
+	if depth == 0 {
+		return Reply{}, fmt.Errorf("%w: nested more than %d levels deep", ErrReply, maxReplyDepth)
 	}
 	if r.Kind == MapKind || r.Kind == AttrKind {
 		n *= 2
