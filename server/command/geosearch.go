@@ -386,7 +386,8 @@ func (g *geoSearch) storeFound(found []geoFound) {
 		event = "geosearchstore"
 	}
 	g.c.storeZSet(g.store, len(found), member, event)
-	if g.shape.Corners != nil {
+	// Redis has no polygons, rounds distances differently, and may break a tie for the last place differently.
+	if g.shape.Corners != nil || g.storeDist || g.count > 0 {
 		g.c.keepAsRestored(g.store)
 	}
 }

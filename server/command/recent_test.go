@@ -69,12 +69,17 @@ func TestCombinationsAreKeptAsValues(t *testing.T) {
 		"ZINTERSTORE z 2 z s AGGREGATE COUNT WEIGHTS 2 3",
 		"GEOSEARCHSTORE to geo BYPOLYGON 3 0 0 4 0 0 4",
 		"GEOSEARCHSTORE to geo BYPOLYGON 3 0 0 4 0 0 4 STOREDIST",
+		"GEOSEARCHSTORE to geo FROMLONLAT 0 0 BYRADIUS 500 km STOREDIST",
+		"GEORADIUS geo 0 0 500 km COUNT 1 STORE to",
+		"SORT s BY weight:* ALPHA STORE to",
+		"SORT s BY blank:* STORE to",
 	} {
 		here, there := newRig(t), newRig(t)
 		for _, r := range []*rig{here, there} {
 			for _, line := range []string{"SET k abc PX 1000", "SET e 5", "SET to old", "ZADD z 5 a 6 b", "SADD s a c", "GEOADD geo 1 1 in 9 9 out"} {
 				r.line(line)
 			}
+			r.raw([][]byte{[]byte("SET"), []byte("blank:a"), {}})
 		}
 		c := &here.call
 		c.Kept, c.Instead, c.Behind = true, nil, nil

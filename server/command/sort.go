@@ -63,6 +63,9 @@ func sortElements(c *Call) {
 	}
 	if q.store != nil {
 		q.storeResult()
+		if q.lenient || q.alpha && q.by != nil { // with ALPHA, Redis leaves equal weights in any order
+			c.keepAsRestored(q.store)
+		}
 		return
 	}
 	q.reply()
@@ -78,6 +81,7 @@ type sorting struct {
 	desc, alpha   bool
 	asIs          bool // BY names no key: leave the order
 
+	lenient    bool // a number was empty or began with white space, which Redis 8 rejects
 	estimating bool // lookups record no access
 
 	elems []sortable
@@ -321,6 +325,7 @@ func (q *sorting) rate(e *sortable) (score float64, ok bool) {
 		key = v
 	}
 	if !q.alpha {
+		q.lenient = q.lenient || len(key) == 0 || key[0] <= ' '
 		return sortScore(key)
 	}
 	if q.by != nil {
