@@ -71,6 +71,7 @@ func TestCombinationsAreKeptAsValues(t *testing.T) {
 		"GEOSEARCHSTORE to geo BYPOLYGON 3 0 0 4 0 0 4 STOREDIST",
 		"GEOSEARCHSTORE to geo FROMLONLAT 0 0 BYRADIUS 500 km STOREDIST",
 		"GEORADIUS geo 0 0 500 km COUNT 1 STORE to",
+		"ZRANGESTORE z z [b + BYLEX",
 		"SORT s BY weight:* ALPHA STORE to",
 		"SORT s BY blank:* STORE to",
 	} {
@@ -92,6 +93,18 @@ func TestCombinationsAreKeptAsValues(t *testing.T) {
 			if a, b := here.line(look), there.line(look); a != b {
 				t.Errorf("%s, then %s: %s here, %s where it is followed", line, look, a, b)
 			}
+		}
+	}
+}
+
+func TestLexRangeOfUnequalScoresIsReplicatedByRank(t *testing.T) {
+	for members, want := range map[string]string{"1 a 2 b 3 c": "ZREMRANGEBYRANK z 1 2", "0 a 0 b 0 c": ""} {
+		r := newRig(t)
+		r.line("ZADD z " + members)
+		r.call.Kept, r.call.Instead = true, nil
+		r.line("ZREMRANGEBYLEX z [b +")
+		if got := string(bytes.Join(r.call.Instead, []byte(" "))); got != want {
+			t.Errorf("%s: rewritten as %q, want %q", members, got, want)
 		}
 	}
 }

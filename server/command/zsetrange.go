@@ -2,6 +2,7 @@ package command
 
 import (
 	"math"
+	"strconv"
 	"strings"
 
 	"github.com/cachedserver/cached/server/store"
@@ -145,6 +146,7 @@ func zrangeStore(c *Call) {
 	if !ok {
 		return
 	}
+	ambiguous := c.Kept && q.ambiguous(s) // before the result can replace the source
 	c.buildZSet(c.Args[1], "zrangestore", func(z *value.ZSet) {
 		if s.there {
 			from, n := q.window(s)
@@ -153,6 +155,20 @@ func zrangeStore(c *Call) {
 			})
 		}
 	})
+	if ambiguous {
+		c.keepAsRestored(c.Args[1])
+	}
+}
+
+// ambiguous reports whether another server could select other members. A lexicographic range is
+// defined only if all scores are equal.
+func (q *rangeQuery) ambiguous(s *openZSet) bool {
+	if q.by != byLex || !s.there {
+		return false
+	}
+	_, lowest := s.At(0)
+	_, highest := s.At(s.Len() - 1)
+	return lowest != highest
 }
 
 // read takes the ends of the range, which stand behind the key at argument at, and
@@ -269,6 +285,9 @@ func (c *Call) removeRange(q rangeQuery, event string) {
 	if s.there {
 		from, to := q.ranks(s)
 		n = max(to-from, 0)
+		if n > 0 && c.Kept && q.ambiguous(s) {
+			c.tellInstead([][]byte{[]byte("ZREMRANGEBYRANK"), key, []byte(strconv.Itoa(from)), []byte(strconv.Itoa(to - 1))})
+		}
 		s.RemoveRange(from, n, func([]byte, float64) {})
 	}
 	if n > 0 {
