@@ -14,19 +14,19 @@ var blockingCommands = []Command{
 	{
 		Name: "BLMPOP", Group: "list", Since: "7.0.0", Complexity: "O(N+M) where N is the number of keys given and M is the number of elements popped",
 		Syntax:  "timeout numkeys key [key ...] <where: LEFT | RIGHT> [COUNT count]",
-		Summary: "Pops elements from the first non-empty list, or blocks until one of the keys has data.",
+		Summary: "Pops elements from the first non-empty list; blocks while all the lists are empty.",
 		Flags:   Write | Blocking, Keys: numkeysAt(2, RW|Access|Delete), Run: blmpop,
 	},
 	{
 		Name: "BLPOP", Group: "list", Since: "2.0.0", Complexity: "O(N) where N is the number of keys given",
 		Syntax:  "key [key ...] timeout",
-		Summary: "Pops the head of the first non-empty list, or blocks until one of the keys has data.",
+		Summary: "Pops the head of the first non-empty list; blocks while all the lists are empty.",
 		Flags:   Write | Blocking, Keys: keysBeforeLast(RW | Access | Delete), Run: blpop,
 	},
 	{
 		Name: "BRPOP", Group: "list", Since: "2.0.0", Complexity: "O(N) where N is the number of keys given",
 		Syntax:  "key [key ...] timeout",
-		Summary: "Pops the tail of the first non-empty list, or blocks until one of the keys has data.",
+		Summary: "Pops the tail of the first non-empty list; blocks while all the lists are empty.",
 		Flags:   Write | Blocking, Keys: keysBeforeLast(RW | Access | Delete), Run: brpop,
 	},
 	{
@@ -39,19 +39,19 @@ var blockingCommands = []Command{
 	{
 		Name: "BZMPOP", Group: "sorted-set", Since: "7.0.0", Complexity: "O(K+M log N) where K is the number of keys given, M is the number of members popped and N is the size of the sorted set",
 		Syntax:  "timeout numkeys key [key ...] <where: MIN | MAX> [COUNT count]",
-		Summary: "Pops members from the first non-empty sorted set, or blocks until one of the keys has data.",
+		Summary: "Pops members from the first non-empty sorted set; blocks while all the sets are empty.",
 		Flags:   Write | Blocking, Keys: numkeysAt(2, RW|Access|Delete), Run: bzmpop,
 	},
 	{
 		Name: "BZPOPMAX", Group: "sorted-set", Since: "5.0.0", Complexity: "O(log N) where N is the size of the sorted set",
 		Syntax:  "key [key ...] timeout",
-		Summary: "Pops the highest-scoring member of the first non-empty sorted set, or blocks until one of the keys has data.",
+		Summary: "Pops the highest-scoring member of the first non-empty sorted set; blocks while all the sets are empty.",
 		Flags:   Write | Blocking | Fast, Keys: keysBeforeLast(RW | Access | Delete), Run: bzpopMax,
 	},
 	{
 		Name: "BZPOPMIN", Group: "sorted-set", Since: "5.0.0", Complexity: "O(log N) where N is the size of the sorted set",
 		Syntax:  "key [key ...] timeout",
-		Summary: "Pops the lowest-scoring member of the first non-empty sorted set, or blocks until one of the keys has data.",
+		Summary: "Pops the lowest-scoring member of the first non-empty sorted set; blocks while all the sets are empty.",
 		Flags:   Write | Blocking | Fast, Keys: keysBeforeLast(RW | Access | Delete), Run: bzpopMin,
 	},
 }

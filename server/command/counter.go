@@ -37,7 +37,7 @@ var counterCommands = []Command{
 		Syntax:  "key increment:double",
 		Summary: "Adds a floating-point amount to the number at a key; a missing key counts as 0.",
 		Flags:   Write | DenyOOM | Fast, Keys: key(RW | Access | Update), Run: incrByFloat,
-		Notes: []string{"On every platform, the calculation has the same precision as in Redis on x86-64 (a 64-bit mantissa)."},
+		Notes: []string{"The calculation uses a 64-bit mantissa on every platform. This matches the precision of Redis on x86-64."},
 	},
 }
 

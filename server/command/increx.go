@@ -16,8 +16,9 @@ var incrExCommands = []Command{
 		Summary: "Increments a number within optional bounds, and can also change the key's time to live.",
 		Flags:   Write | DenyOOM | Fast, Keys: key(RW | Access | Update), Run: incrEx, Recent: since(Redis8),
 		Notes: []string{
-			"Returns the resulting value and the increment that was applied. By default, the key is left unchanged if the result would be below `LBOUND` or above `UBOUND`. With the `SATURATE` option, the key is set to the nearest bound instead.",
-			"The `ENX` option sets the expiry only if the key has no time to live.",
+			"Returns the resulting value and the amount that was added.",
+			"`LBOUND` and `UBOUND` set the lowest and highest allowed result. If the result would be out of bounds, the key is left unchanged. Add `SATURATE` to store the nearest bound instead.",
+			"With `ENX`, a key that already has a time to live keeps it.",
 		},
 	},
 }

@@ -28,8 +28,9 @@ var jsonCommands = []Command{
 		Name: "JSON.MERGE", Group: "json", Since: "8.0.0", Complexity: "O(M+N) where M is the size of the given JSON and N is the size of the values that it changes",
 		Syntax:  "key path value",
 		Summary: "Merges the given JSON into each value that matches a path.",
-		Notes:   []string{"To delete a field from the stored object, set that field to null in the `value` argument. The command returns null if the path's parent does not exist (for example, `$.a` for the path `$.a.b`)."},
-		Flags:   Write | DenyOOM, Keys: key(RW | Update), Growth: jsonGrowth, Run: jsonMerge, Recent: since(Release3),
+		Notes: []string{"To delete a field from the stored object, set that field to null in the `value` argument.",
+			"If the path's parent does not exist, the command returns null. For example, merging into `$.a.b` requires `$.a` to exist."},
+		Flags: Write | DenyOOM, Keys: key(RW | Update), Growth: jsonGrowth, Run: jsonMerge, Recent: since(Release3),
 	},
 	{
 		Name: "JSON.GET", Group: "json", Since: "8.0.0", Complexity: "O(N) where N is the length of the reply",

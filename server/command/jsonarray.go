@@ -19,7 +19,7 @@ var jsonArrayCommands = []Command{
 		Syntax:  "key path value [start [stop]]",
 		Summary: "Returns the index of a value in each array that matches a JSON path.",
 		Flags:   Read, Keys: key(RO | Access), Run: jsonArrIndex, Recent: since(Release3),
-		Notes: []string{"The search ends just before the `stop` index. If `stop` is 0, the search continues to the end of the array. The search treats 1 and 1.0 as different values."},
+		Notes: []string{"The `stop` index is exclusive. If `stop` is 0, the search continues to the end of the array. The numbers 1 and 1.0 do not match each other."},
 	},
 	{
 		Name: "JSON.ARRINSERT", Group: "json", Since: "8.0.0", Complexity: "O(N) where N is the total size of the JSON values that the path selects or passes through",

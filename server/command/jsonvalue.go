@@ -17,7 +17,7 @@ var jsonValueCommands = []Command{
 		Syntax:  "key path value:double",
 		Summary: "Increments each number that matches a JSON path by the given amount.",
 		Flags:   Write | DenyOOM, Keys: key(RW | Access | Update), Growth: jsonEditGrowth, Run: jsonNumIncrBy, Recent: since(Release3),
-		Notes: []string{"If both the number and the amount are integers, the result is stored as an integer. The command fails if an integer result is outside the signed 64-bit range."},
+		Notes: []string{"Adding an integer to an integer produces an integer. If that sum is outside the signed 64-bit range, the command fails."},
 	},
 	{
 		Name: "JSON.NUMMULTBY", Group: "json", Since: "8.0.0", Complexity: "O(N) where N is the total size of the JSON values that the path selects or passes through",

@@ -13,7 +13,8 @@ var lcsCommands = []Command{
 		Syntax:  "key1 key2 [LEN] [IDX] [MINMATCHLEN min-match-len] [WITHMATCHLEN]",
 		Summary: "Finds the longest common subsequence of two strings.",
 		Flags:   Read | Unbounded, Keys: []KeySpec{{Flags: RO | Access, Index: 1, Last: 1, Step: 1}}, Run: lcs,
-		Notes: []string{"As in Redis, the input size is limited. The product of the two string lengths must be at most proto-max-bulk-len / 4. For strings of lengths M and N, the command needs M x N / 4 bytes of temporary memory, compared with M x N x 4 bytes in Redis."},
+		Notes: []string{"As in Redis, the product of the two string lengths must not exceed a quarter of `proto-max-bulk-len`.",
+			"Strings of lengths M and N need M x N / 4 bytes of temporary memory. Redis needs 16 times as much."},
 	},
 }
 

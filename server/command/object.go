@@ -28,7 +28,7 @@ var objectCommands = []Command{
 				Summary: "Returns the number of seconds since a key was last used.",
 				Flags:   Read, Keys: keyAt(2, RO), Run: objectIdleTime,
 				Tips:  []string{"nondeterministic_output"},
-				Notes: []string{"The command works with every eviction policy. In Redis, by contrast, OBJECT IDLETIME fails under an LFU policy."},
+				Notes: []string{"Unlike in Redis, the command works with every eviction policy, including LFU."},
 			},
 			{
 				Name: "REFCOUNT", Group: "generic", Since: "2.2.3", Complexity: "O(1)",

@@ -32,11 +32,13 @@ var prefixCommands = []Command{
 				Name: "SET", Group: "read-through", Since: "7.2.0", Complexity: "O(N) where N is the number of keys in the cache",
 				Syntax: "prefix [TTL milliseconds] [STALE stale-time] [IFERROR error-time] " +
 					"[LEVEL <LINEARIZABLE | LEASE | LOCAL | BOUNDED bound>] [QUOTA bytes-or-percent] [POLICY policy]",
-				Summary: "Defines a rule, such as a memory quota or an eviction policy, for all keys with a given prefix.",
+				Summary: "Sets the rule for a key prefix: its memory quota, eviction policy and other options.",
 				Flags:   Write | AllKeys | AtOnce | Everywhere | Agreed | Admin, Run: prefixSet, Recent: sinceIf(Release3, recentPolicy),
 				Tips: []string{"request_policy:all_shards", "response_policy:all_succeeded"},
 				Notes: []string{
-					"The TTL, STALE and IFERROR options set defaults for [read-through caching](read-through.md#prefixes). The server tracks statistics for every prefix that has a rule. If the prefix already has a rule, the command replaces the whole rule. To keep an option of the old rule, pass it again.",
+					"The new rule replaces any existing rule for the prefix, so repeat the options that you want to keep.",
+					"The server tracks statistics for every prefix that has a rule.",
+					"TTL, STALE and IFERROR set defaults for [read-through caching](read-through.md#prefixes). TTL is how long a value stays fresh. STALE is how long an expired value may be served during a refresh. IFERROR is how long an expired value is kept in case the refresh fails.",
 					"The LEVEL option sets the default consistency level for reading keys with the prefix. A client can override that level with CLIENT CONSISTENCY or READONLY.",
 					"The QUOTA option takes a size in bytes, or a percentage of maxmemory such as 10%. The suffixes k, kb, m, mb, g and gb are powers of 1024. The POLICY option takes the same values as maxmemory-policy.",
 				},

@@ -19,7 +19,7 @@ var streamGroupCommands = []Command{
 	{
 		Name: "XAUTOCLAIM", Group: "stream", Since: "6.2.0", Complexity: "O(log N) per entry examined, where N is the number of pending entries",
 		Syntax:  "key group consumer min-idle-time:string start:string [COUNT count] [JUSTID]",
-		Summary: "Finds pending entries that have been idle for at least min-idle-time, and transfers them to a consumer.",
+		Summary: "Claims pending entries that have been idle for at least min-idle-time milliseconds.",
 		Flags:   Write | Rereads | Fast, Keys: key(RW | Delete), Run: xautoClaim,
 		Tips: []string{"nondeterministic_output"},
 	},

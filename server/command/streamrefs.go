@@ -18,14 +18,14 @@ var streamReferenceCommands = []Command{
 		Name: "XACKDEL", Group: "stream", Since: "8.2.0", Complexity: "O(log N) per ID given, where N is the length of the stream",
 		Syntax:  "key group " + streamIDsSyntax,
 		Summary: "Acknowledges and deletes stream entries.",
-		Notes:   []string{"Returns one code for each ID: 1 if the entry was deleted, -1 if it was not pending, or 2 if it was kept. With the ACKED option, an entry is kept if another consumer group has not yet acknowledged it."},
+		Notes:   []string{"Returns one code for each ID: 1 (deleted), -1 (not pending) or 2 (kept). The ACKED option keeps entries that another consumer group has not yet acknowledged."},
 		Flags:   Write | Fast, Keys: key(RW | Update | Delete), Run: xackDel, Recent: since(Release3),
 	},
 	{
 		Name: "XDELEX", Group: "stream", Since: "8.2.0", Complexity: "O(log N) per ID given, where N is the length of the stream",
 		Syntax:  "key " + streamIDsSyntax,
 		Summary: "Deletes stream entries.",
-		Notes:   []string{"Returns one code for each ID: 1 if the entry was deleted, -1 if it was not found, or 2 if it was kept. With the ACKED option, an entry is kept if a consumer group has not yet acknowledged it."},
+		Notes:   []string{"Returns one code for each ID: 1 (deleted), -1 (not found) or 2 (kept). The ACKED option keeps entries that a consumer group has not yet acknowledged."},
 		Flags:   Write | Fast, Keys: key(RW | Delete), Run: xdelEx, Recent: since(Release3),
 	},
 }

@@ -26,7 +26,7 @@ func Commands() []admin.Command[Handler] {
 			Syntax:  "partition",
 			Summary: "Starts a snapshot of a partition.",
 			Notes: []string{"The JSON reply contains the snapshot's ID and the node that holds the snapshot.",
-				"In a cluster, BACKUP BEGIN ALL captures all partitions at the same point in time. The reply then lists one snapshot per node. Each snapshot consists of RDB files, one per partition. BACKUP READ returns the chunks of these files interleaved."},
+				"To capture all partitions of a cluster at the same instant, use BACKUP BEGIN ALL. The reply lists one snapshot per node. A node's snapshot contains a separate RDB file for each partition. Consecutive BACKUP READ calls may return chunks of different files."},
 			Flags: flags,
 		}, Run: Handler.begin, Traits: admin.Lingers},
 		{Command: command.Command{
@@ -39,7 +39,7 @@ func Commands() []admin.Command[Handler] {
 			Name: "READ", Group: "server", Since: "7.2.0", Complexity: "O(N) where N is the size of a chunk",
 			Syntax:  "node copy",
 			Summary: "Returns the next chunk of a snapshot in RDB format.",
-			Notes:   []string{"Call BACKUP READ repeatedly. A reply without data means that you have read the complete snapshot."},
+			Notes:   []string{"Call BACKUP READ repeatedly. A null reply marks the end of the snapshot."},
 			Flags:   flags | command.AllowBusy, // a script on a full node may be waiting for the reader
 		}, Run: Handler.read, Traits: admin.Lingers},
 		{Command: command.Command{

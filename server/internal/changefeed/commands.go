@@ -37,7 +37,7 @@ func Commands() []admin.Command[Handler] {
 			Name: "OFFSET", Group: "server", Since: "7.2.0", Complexity: "O(1)",
 			Syntax:  "partition id",
 			Summary: "Returns the current offset of a FEED SYNC stream.",
-			Notes:   []string{"Once you have read the stream up to this offset, you have received all writes acknowledged so far."},
+			Notes:   []string{"Use the offset to check whether a reader has caught up. The stream up to this offset contains every write that was acknowledged before the call."},
 			Flags:   flags | command.Unbounded,
 		}, Run: Handler.offset, Traits: admin.Lingers},
 		{Command: command.Command{
@@ -48,7 +48,8 @@ func Commands() []admin.Command[Handler] {
 		{Command: command.Command{
 			Name: "SYNC", Group: "server", Since: "7.2.0", Complexity: "O(N) where N is the number of keys in the partition",
 			Syntax:  "partition",
-			Summary: "Streams a snapshot of a partition and then every later change; send this command to the partition's leader.",
+			Summary: "Streams a snapshot of a partition, followed by every later change.",
+			Notes:   []string{"Send this command to the partition's leader."},
 			Flags:   flags,
 		}, Run: Handler.sync},
 		{Command: command.Command{

@@ -109,7 +109,8 @@ func ClusterCommands() []admin.Command[Handler] {
 		}, replacedCommands()...)},
 		{Command: command.Command{
 			Name: "READONLY", Group: "cluster", Since: "3.0.0", Complexity: "O(1)",
-			Summary: "Lets this connection read from follower replicas; the readonly-max-age setting limits how stale the data may be.",
+			Summary: "Lets this connection read from follower replicas.",
+			Notes:   []string{"A follower may return stale data. The `readonly-max-age` setting limits how stale the data can be."},
 			Flags:   admin.AlwaysFlags | command.Fast, Categories: command.CatConnection,
 		}, Run: Handler.readOnly},
 		{Command: command.Command{

@@ -61,27 +61,29 @@ func NodeCommands() []admin.Command[Handler] {
 			{Command: command.Command{
 				Name: "PREPARESTOP", Group: "cluster", Since: "7.2.0", Complexity: "O(N) where N is the number of nodes",
 				Syntax:  "[UNDO]",
-				Summary: "Prepares the whole cluster for shutdown, so that nodes exit without moving their data to other nodes.",
+				Summary: "Prepares the whole cluster for shutdown.",
+				Notes:   []string{"After this command, stopping a node does not move its data to other nodes."},
 				Flags:   admin.Flags | command.NoMulti | command.Unbounded,
 			}, Run: Handler.nodePrepareStop},
 			{Command: command.Command{
 				Name: "RECOVER", Group: "cluster", Since: "7.2.0", Complexity: "O(N) where N is the number of partitions",
 				Syntax:  "[node [node ...]]",
 				Summary: "Recovers a cluster that has lost its quorum.",
-				Notes:   []string{"Send the command to a surviving node. That node uses its own copy of the member list and other metadata to rebuild the cluster. The lost nodes are declared permanently dead."},
+				Notes:   []string{"Send the command to a surviving node. That node rebuilds the cluster from its own copy of the cluster metadata. The lost nodes are declared permanently dead."},
 				Flags:   admin.Flags | command.NoMulti | command.Unbounded,
 			}, Run: Handler.nodeRecover},
 			{Command: command.Command{
 				Name: "RECOVERSAVED", Group: "cluster", Since: "7.2.0", Complexity: "O(N) where N is the number of partitions",
 				Syntax:  "<KEEP | DISCARD>",
 				Summary: "Recovers unavailable partitions from the files that nodes saved at shutdown.",
-				Notes:   []string{"Use this command when the files saved at shutdown are the only remaining copy of the data. With KEEP, the partitions resume with the saved keys, whose values may be outdated. With DISCARD, the partitions restart empty."},
+				Notes:   []string{"Use this command when the shutdown files are the only remaining copy of the data. KEEP restores the saved keys, which may be outdated. DISCARD restarts the partitions empty."},
 				Flags:   admin.Flags | command.NoMulti | command.Unbounded,
 			}, Run: Handler.nodeRecoverSaved},
 			{Command: command.Command{
 				Name: "REMOVE", Group: "cluster", Since: "7.2.0", Complexity: "O(N) where N is the number of partitions",
 				Syntax:  "node [DEAD]",
-				Summary: "Moves all replicas off a node and removes it from the cluster; add DEAD if the node has failed permanently.",
+				Summary: "Moves all replicas off a node, then removes the node from the cluster.",
+				Notes:   []string{"If the node has failed permanently, add DEAD."},
 				Flags:   admin.Flags | command.NoMulti | command.Unbounded,
 			}, Run: Handler.nodeRemove},
 			{Command: command.Command{
@@ -103,7 +105,7 @@ func NodeCommands() []admin.Command[Handler] {
 			{Command: command.Command{
 				Name: "VERIFY", Group: "cluster", Since: "7.2.0", Complexity: "O(N) where N is the number of partitions",
 				Summary: "Checks that each partition's replicas hold the same data, and returns the result as JSON.",
-				Notes:   []string{"Replication lag does not affect the result, because the replicas are compared after they have applied the same writes. A replica that differs from the majority is rebuilt."},
+				Notes:   []string{"The replicas are compared at the same position in the replication log, so lag does not affect the result. If a replica differs from the majority, the cluster rebuilds that replica."},
 				Flags:   admin.Flags | command.NoMulti | command.Unbounded,
 			}, Run: Handler.nodeVerify},
 		}},

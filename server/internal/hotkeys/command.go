@@ -20,8 +20,9 @@ func Commands() []admin.Command[*Tracker] {
 				" [SLOTS numslots slot [slot ...]]]",
 			Summary: "Reports the keys with the most accesses, CPU time or network traffic.",
 			Notes: []string{
-				"HOTKEYS START begins measuring the load on each key. HOTKEYS GET returns the results in the same format as Redis 8.6. If no measurement was started, HOTKEYS GET lists the most frequently accessed keys, as in Valkey 9.2.",
-				"Measuring with HOTKEYS START adds overhead, because every command then takes a global lock. The `SAMPLE` option does not avoid this lock.",
+				"HOTKEYS START begins measuring the load on each key. HOTKEYS GET then returns the results in the format of Redis 8.6.",
+				"You can also call HOTKEYS GET without starting a measurement. It then lists the most frequently accessed keys, as Valkey 9.2 does.",
+				"HOTKEYS START slows the server down. During the measurement, every command takes a global lock, even with the `SAMPLE` option.",
 			},
 			Flags: admin.Flags, Tips: []string{admin.TipVaries},
 		}, Run: (*Tracker).run},

@@ -37,10 +37,10 @@ func Commands() []admin.Command[Handler] {
 		{Command: command.Command{
 			Name: "ADD", Group: "mirror", Since: "7.2.0", Complexity: "O(1)",
 			Syntax:  "name addresses <PREFIX prefix [PREFIX prefix ...]> [MODE <VALUES | INVALIDATE>] [AUTH user password]",
-			Summary: "Creates a mirror, which copies all keys with the given prefixes to another cluster and keeps the copies up to date.",
+			Summary: "Creates a mirror, which continuously copies keys with the given prefixes to another cluster.",
 			Flags:   flags,
 			Notes: []string{"An existing mirror with the same name is replaced.", "To mirror in both directions, run the command on both clusters.",
-				"With the option MODE INVALIDATE, the mirror sends invalidations instead of values. When a key is changed or flushed in the source cluster, the target cluster deletes its copy. Use MODE INVALIDATE when both clusters are caches for the same backend database."},
+				"Use MODE INVALIDATE when both clusters cache the same database. In this mode, the mirror copies no values. When the source cluster changes or flushes a key, the target cluster deletes that key."},
 		}, Run: inCluster(Handler.add), Secret: Handler.isPassword},
 		{Command: command.Command{
 			Name: "DEL", Group: "mirror", Since: "7.2.0", Complexity: "O(1)",

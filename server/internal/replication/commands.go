@@ -36,7 +36,8 @@ func Commands() []admin.Command[Handler] {
 		{Command: command.Command{
 			Name: "FAILOVER", Group: "server", Since: "6.2.0", Complexity: "O(1)",
 			Syntax:  "[TO host port [FORCE]] [ABORT] [TIMEOUT milliseconds]",
-			Summary: "Not supported: a cluster fails over automatically, and you can promote a standalone replica with REPLICAOF NO ONE.",
+			Summary: "Not supported, because a cluster fails over automatically.",
+			Notes:   []string{"To promote a standalone replica, run REPLICAOF NO ONE on that replica."},
 			Flags:   command.Admin | command.NoScript | command.Stale,
 		}, Run: Handler.noFailover},
 		{Command: command.Command{
