@@ -17,7 +17,7 @@ const pageIntro = `# Benchmarks
 
 Clients and servers run on the same machine and connect over loopback. A *baseline* is a server that ` + "`cached`" + ` is compared with. Many measurements are repeated in several *rounds*. In each round, the workload runs once on every server. The order of the servers changes from round to round. Every section states its date, its baselines and its machine.
 
-The baselines are current releases of Redis and Valkey. Some sections also run Redis and Valkey with two I/O threads. If a section has several baselines, each table cell uses the one that performed best in that test. benchmarks.json records the baseline used for each cell. The text on this page says "Redis" for any baseline server, including Valkey.
+The baselines are current releases of Redis and Valkey. Some sections also run Redis and Valkey with two I/O threads. If a section has several baselines, each result is compared with the best baseline for that test. The file benchmarks.json records which baseline that was. The text on this page says "Redis" for any baseline server, including Valkey.
 
 Some sections adjust the number of requests so that fast and slow workloads run for a similar time. These sections state a target, such as 250 ms of server CPU time. If a run takes less than half of the target time, the client repeats it with more requests. Only the last run is reported. In these sections, the client is single-threaded and uses 50 connections. If a server returns an error, the workload is reported as failed.
 
@@ -27,7 +27,7 @@ In a cell such as "50,000 (1.20×)", the first number is the median result for `
 Differences in throughput of less than 15 % are within the measurement noise. A cell such as "120 vs 180" means 120 for ` + "`cached`" + ` and 180 for the baseline.
 CPU time is the user and system time of all server threads, read from ` + "`/proc/PID/task/*/schedstat`" + `.
 
-**Do not compare absolute rates between sections.** The sections are measured at different times and with different builds. The speed of the virtual machine also varies. For example, Redis's throughput on one workload has varied by a factor of up to 1.7 between measurements. Ratios to the baseline vary less than absolute rates, because the servers being compared run under the same conditions.
+**Do not compare absolute rates between sections.** The sections are measured at different times and with different builds. The speed of the virtual machine also varies. For example, on one workload, Redis's highest measured throughput was 1.7 times its lowest. Ratios to the baseline vary less than absolute rates, because the servers being compared run under the same conditions.
 `
 
 const pageCommands = "\n## Running the benchmarks\n\n```sh not-run=long" + `
@@ -49,10 +49,10 @@ var sections = map[string]section{
 		title: "Three nodes through one address",
 		method: "The cluster has three nodes with default settings, and all clients connect to the same node. The keys have no hash tags. The baseline is a primary with two asynchronous replicas. " +
 			"Because one node receives all requests, that node gradually becomes the leader of every partition. Before each measurement, the benchmark sends warm-up requests until that node leads all partitions. If the warm-up times out first, the result is marked *leaders had not converged*. CPU time includes all three servers.\n\n" +
-			"The GET, SET, MGET and MSET requests are spread over 100,000 keys. The one-key and two-key scripts run SET on each key that is passed to them. The keys for DEL and RPOPLPUSH are filled in advance, so these commands always have data to remove. " +
-			"BullMQ is a job queue for Node.js. In its workload, one Node.js process adds and completes 20 jobs at a time. Each job counts as one operation.",
+			"The GET, SET, MGET and MSET requests are spread over 100,000 keys. The one-key and two-key scripts run SET on each key that is passed to them. Before it runs DEL or RPOPLPUSH, the benchmark writes data to the keys, so these commands always have data to remove. " +
+			"BullMQ is a job queue for Node.js. In the BullMQ workload, one Node.js process adds jobs and completes them, 20 at a time. Each job counts as one operation.",
 		notes: "A write costs more than in Redis, because `cached` waits for a majority of the replicas. Writing to several partitions adds to the cost, because each partition has its own Raft log. " +
-			"Expect lower performance when clients first connect to a node. The node must forward their requests until the cluster has moved the partition leaders to that node.\n\nIn the BullMQ workload, throughput is limited because the Node.js client competes with the servers for CPU time.",
+			"Expect lower performance when clients first connect to a node. At first, that node must forward their requests to the partition leaders. The forwarding stops once the node leads the partitions itself.\n\nIn the BullMQ workload, throughput is limited because the Node.js client competes with the servers for CPU time.",
 	},
 	spreadChapter: {
 		title: "Several addresses and six nodes",
@@ -60,11 +60,11 @@ var sections = map[string]section{
 			"- *Three addresses*: the clients are spread evenly over the nodes of a three-node cluster.\n" +
 			"- *Six nodes, six addresses*: the clients are spread evenly over the nodes of a six-node cluster.\n" +
 			"- *Six nodes, one address*: all clients connect to the same node of a six-node cluster. The cluster moves partition leaders to that node, and measurement starts when these moves are complete.",
-		notes: "In these tests, many requests arrive at a node that is not the leader of the key's partition, so the node must forward them. All nodes share the same cores, so the rates do not show how a cluster scales over several machines.",
+		notes: "In these tests, the nodes must forward many requests, because another node leads the key's partition. All nodes share the same cores, so the rates do not show how a cluster scales over several machines.",
 	},
 	commandsChapter: {
 		title: "All data commands",
-		method: "Each command runs on a standalone node. It is measured once with a value or collection of typical size, and once with ten times as much data. The table shows server CPU time, so a lower ratio is better. " +
+		method: "Each command runs on a standalone node. It is measured twice: first on a value or collection of typical size, then on one that is ten times as large. The table shows server CPU time, so a lower ratio is better. " +
 			"Cheap commands are pipelined, because system calls would otherwise dominate the result.\n\n" +
 			"If a command removes data, the benchmark recreates the keys before each run. This setup time is not counted. " +
 			"Commands that add or remove one element, such as LPUSH, change the size of the collection during a run. The benchmark lets a collection grow or shrink by at most 50 %. For commands on two sets, such as SINTER, the sets have half of their members in common.",
@@ -76,8 +76,8 @@ var sections = map[string]section{
 			"The cluster has 16 partitions with three replicas each. The client is not cluster-aware, and sends each batch of requests to the next node in turn. " +
 			"The cache is warmed up until the total data written is at least ten times `maxmemory`.\n\n" +
 			"In the synthetic workload named zipf, key popularity follows a Zipf distribution with exponent 0.9. The value sizes in that workload range from 50 B to 64 KiB, with a log-uniform distribution. " +
-			"The other workloads replay recorded request traces in a loop. The value sizes in these traces are scaled to match the memory limit. In every workload, the total data size is about ten times `maxmemory`. No value is larger than 64 KiB.",
-		notes: "This benchmark sends requests as fast as possible. A high request rate puts Redis at a disadvantage, because its eviction policies cannot tell apart accesses that are close together in time. Redis's LRU clock has a resolution of one second, and its LFU counters decay once per minute. " +
+			"The other workloads replay recorded request traces in a loop. In every workload, the total data size is about ten times `maxmemory`. To reach that total, the benchmark multiplies all value sizes in a trace by the same factor. No value is larger than 64 KiB.",
+		notes: "This benchmark sends requests as fast as possible. A high request rate puts Redis at a disadvantage, because Redis tracks access times only coarsely. Redis's LRU clock has a resolution of one second, and its LFU counters decay once per minute. " +
 			"For hit ratios at a fixed request rate, see the next section.",
 	},
 	"failover": {
@@ -88,13 +88,13 @@ var sections = map[string]section{
 	},
 	capacityChapter: {
 		title: "Capacity at equal total RAM",
-		method: "This benchmark measures how many keys each deployment can hold in the same total amount of RAM, called the *budget*. During the warm-up, it adjusts `maxmemory` until the combined RSS of the deployment's servers equals the budget. " +
+		method: "This benchmark measures how many keys each deployment can hold in the same total amount of RAM, called the *budget*. During the warm-up, the benchmark adjusts `maxmemory` until the servers' total RSS equals the budget. " +
 			"Redis uses `allkeys-lfu`. Redis may fill its whole budget, with no RAM reserved for forking. The `cached` clusters use the default eviction policy. Rows marked *compression* use `value-compression yes`.\n\n" +
 			"The client sends GETs, and a SET after each miss. Key names are 20 bytes long, and key popularity follows a Zipf distribution with exponent 0.9. The total size of all values is ten times the RAM budget. The values come from a corpus of real documents:\n\n" +
 			"- Half of the keys hold compact JSON. Each value is either a complete record from Debian's package index or a package.json file.\n" +
 			"- The other half hold 4 KiB fragments of HTML documentation. At most eight fragments come from the same page.\n\n" +
 			"There are more keys than documents, so several keys can have the same value. Every server stores such duplicates separately. These duplicates barely help compression, because each value is compressed on its own. The shared [compression dictionary](compression.md#dictionaries) holds less than 1 % of the documents' text.\n\n" +
-			"The warm-up first fills the cache. It ends when the number of evictions reaches 25 % of the number of cached keys. Whenever background compression falls behind the writes, the client pauses to let it catch up. " +
+			"The warm-up first fills the cache. It then continues until there has been one eviction for every four keys in the cache. Whenever background compression falls behind the writes, the client pauses to let it catch up. " +
 			"In the table, *Total RSS* is the peak after the warm-up. *Keys held* is the average number of keys in the cache, not counting their replicas.",
 		notes: "The gain from compression depends on the data. The data in this benchmark is largely HTML, which compresses especially well. The [gain for JSON alone](compression.md) is smaller. " +
 			"The gain is also smaller if writes arrive faster than a node can compress them.\n\n" +
@@ -104,7 +104,7 @@ var sections = map[string]section{
 	"throughput": {
 		title:  "Single-node throughput",
 		method: "Each server holds 100,000 keys, and each request reads or writes one of them at random. Eviction is enabled on all servers, but memory use stays below `maxmemory`.",
-		notes: "Without pipelining, all servers spend most of their time in system calls: one `recv` and one `send` per request. The client can be the bottleneck, so CPU time per request is a better measure of the server's speed than throughput is.\n\n" +
+		notes: "Without pipelining, all servers spend most of their time in system calls: one `recv` and one `send` per request. Throughput can be limited by the client. To judge the speed of a server, look at its CPU time per request instead.\n\n" +
 			"`io-coalescing yes` makes the server wait briefly, so that it can handle more requests at once. At a fixed request rate, coalescing adds about 60 µs to the median latency. Because it adds latency, `io-coalescing` is off by default.",
 		chart: true,
 	},
@@ -134,9 +134,9 @@ var sections = map[string]section{
 		title: "Memory for small values",
 		method: "The client writes to a standalone server in pipelines of 1,000 commands. Each command creates one key. Key names have 20 bytes. Counters and set members are random integers below one million. Hash fields have 6-byte names and values of 8 to 16 bytes.\n\n" +
 			"RSS is measured with no keys, with 250,000 keys and with 500,000 keys. The table shows three results:\n\n" +
-			"- *Cost per key* is the average memory that each new key adds as the cache grows from 250,000 to 500,000 keys. It excludes memory that is mapped from files, such as the executable.\n" +
+			"- *Cost per key* is the increase in memory from 250,000 to 500,000 keys, divided by the number of keys added. It excludes memory that is mapped from files, such as the executable.\n" +
 			"- *Fixed overhead* is the memory that does not depend on the number of keys. It is calculated as `final RSS - 500,000 × cost per key`.\n" +
-			"- *Growth from empty* is the average RSS that each new key adds as the cache grows from 0 to 500,000 keys.",
+			"- *Growth from empty* is the increase in RSS from 0 to 500,000 keys, divided by the number of keys added.",
 		notes: "For a counter, `cached` uses 36 bytes to store the key and its value, about 10 bytes for lookup tables, and 7 bytes for eviction metadata.\n\n" +
 			"Each measurement is taken two seconds after the last write. By then, `cached` has returned temporary memory to the operating system. During the writes, its RSS is about 5 MiB higher.\n\n" +
 			"Each server rounds allocation sizes up in its own way. With other key and value lengths, the gap between the servers can change by several bytes per key. " +
@@ -150,17 +150,17 @@ var sections = map[string]section{
 	"stalls": {
 		title: "Latency during background work",
 		method: "One client measures latency by sending a GET every millisecond, while another client triggers the background work. If a GET is sent later than scheduled, that delay counts as part of its latency. " +
-			"The last column shows the most CPU time that `cached` spent in one iteration of its event loop. This number comes from INFO.",
+			"The last column shows the longest iteration of the `cached` event loop, measured in CPU time. This number comes from INFO.",
 		notes: "On a machine with few cores, the highest percentiles include delays from the kernel's scheduler.",
 	},
 	"large": {
 		title:  "Large values",
 		method: "One client runs a single command with a large value. Meanwhile, a second client, the *probe*, measures latency by sending a GET every millisecond.",
-		notes:  "A large SET causes little delay, because `cached` stores the received string without copying it. A large HSET delays other clients more than a large SET, because `cached` holds a lock while it copies the value into the hash.",
+		notes:  "A large SET causes little delay, because `cached` stores the received string without copying it. A large HSET causes a longer delay, because `cached` holds a lock while it copies the value into the hash.",
 	},
 	"sdk": {
 		title:  "Go client",
-		method: "The benchmark process reads 100-byte values with the `client` package. The table compares the read-through method `GetOrLoad` with a plain `Get`. `GetOrLoad` does more work: it fetches the value's age, and it coordinates concurrent callers so that only one of them loads a missing value.",
+		method: "The benchmark process reads 100-byte values with the `client` package. The table compares the read-through method `GetOrLoad` with a plain `Get`. `GetOrLoad` does more work: it also fetches the value's age. If several callers miss the same key at once, `GetOrLoad` lets only one of them load the value.",
 	},
 	"trace": {
 		title: "Hit ratio over the wire",
@@ -175,19 +175,19 @@ var sections = map[string]section{
 		notes: "A replicated write costs more in `cached` than in Redis. `cached` waits for a majority of the replicas before it replies, whereas Redis replicates asynchronously. " +
 			"With 50 connections, the nodes spend about 50 % of their CPU time in the kernel. They spend about 17 % applying the writes to the three replicas, and about 5 % in Raft's main loop.\n\n" +
 			"The p99 latency of GET is high in this test, because three busy nodes and the client share two cores.\n\n" +
-			"The rows marked *one partition* use a single partition instead of 16, so one node serves all reads. Unpipelined reads then have a lower p99 latency, but pipelined reads lose throughput. Writes need fewer log entries and messages.",
+			"The rows marked *one partition* use a single partition instead of 16, so one node serves all reads. A single partition lowers the p99 latency of unpipelined reads, but it also lowers the throughput of pipelined reads. With a single partition, writes need fewer Raft log entries and fewer messages between nodes.",
 		omit: `16,384|one conn;.*(relay|pipelined)|^SET.*pipeline 16.*(WAIT|cached)`,
 	},
 	"distance": {
 		title:  "Three nodes with network delay",
 		method: "Each server runs in its own network namespace. A benchmark thread delays every packet between servers, in both directions. Client traffic is not delayed. The thread that delays the packets shares CPU cores with the servers, but its CPU time is not included in the results. In this table, the Redis baseline uses WAIT to wait for replication. Without WAIT, Redis is faster because it replicates asynchronously.",
-		notes: "The writes are spread over 16 partitions. Without pipelining, writes usually reach a partition one at a time, and each needs its own Raft log entry. Processing so many entries makes the CPU the bottleneck. Delaying writes to batch them does not improve throughput.\n\n" +
+		notes: "The writes are spread over 16 partitions. Without pipelining, writes usually reach a partition one at a time, and each needs its own Raft log entry. Processing so many entries makes the CPU the bottleneck. Waiting for more writes to form a batch does not improve throughput.\n\n" +
 			"A script costs more than a plain SET, because the leader must run the script before it can replicate the script's writes. Writes to a full cache cost more because evictions must also be replicated. In the *RPUSH, BLPOP* row, each operation consists of a push and a pop, and both must be replicated.",
 		omit: `; redis$|relay|0\.2 ms|^SET 100 B, (50 conns|one conn), 1 ms.*pipelined|(one conn|pipeline 16), 5 ms`,
 	},
 	"transactions": {
 		title: "Transactions across partitions",
-		method: "Each request writes two keys in a three-node cluster. The keys are in different partitions, and the partition leaders are spread evenly over the nodes. For comparison, `cached` also runs the same request with both keys in one partition, by giving them the same hash tag. " +
+		method: "Each request writes two keys in a three-node cluster. The keys are in different partitions, and the partition leaders are spread evenly over the nodes. For comparison, the benchmark repeats the test with two keys that share a hash tag and are therefore in one partition. " +
 			"The test marked *5 ms between nodes* adds network delay. In that test, two different nodes lead the two partitions. The client connects to the node that coordinates the transaction.",
 		notes: "An EXEC across two partitions needs three Raft log entries and three round trips. An EXEC within one partition needs only one log entry and one round trip. " +
 			"A script across two partitions is slower than an EXEC, because it can need extra round trips between the two partitions' leaders. For results when one node leads both partitions, see [Three nodes through one address](#three-nodes-through-one-address).",
@@ -196,7 +196,7 @@ var sections = map[string]section{
 		title: "Cost of strict order",
 		method: "A three-node cluster with [`strict-order yes`](consistency.md#strict-order) is compared with a default cluster. " +
 			"The connections are spread over the three nodes, and each connection uses keys in all 16 partitions. In the workload that alternates SET and SADD, each pair of commands counts as one operation.",
-		notes: "With `strict-order yes`, pipelining gives almost no speedup if the commands use many partitions. A pipeline that alternates SET and SADD slows down less. In that pipeline, each SADD waits for the preceding SET whether the setting is on or off.",
+		notes: "With `strict-order yes`, pipelining gives almost no speedup if the commands use many partitions. The setting has less effect on a pipeline that alternates SET and SADD. Even without strict order, each SADD must wait for the preceding SET.",
 	},
 	"durable": {
 		title:  "Durable writes",
