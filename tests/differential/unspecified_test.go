@@ -36,7 +36,7 @@ func deterministic(c call) []call {
 		return []call{slices.Concat(c, call{"COUNT", "100000"})}
 	case c.is("XREADGROUP") && c.has("CLAIM"): // delivery times decide which entries fall within COUNT
 		streams := slices.IndexFunc(c, func(word string) bool { return strings.EqualFold(word, "STREAMS") })
-		return []call{slices.Concat(c[:streams], call{"COUNT", "0"}, c[streams:])}
+		return []call{slices.Concat(c[:streams], call{"COUNT", "0"}, exposeClaims(c)[streams:])}
 	case c.is("XADD") && c.has("*"): // an ID in the future makes the next ID independent of the clock
 		return []call{{"XADD", c[1], "99999999999999-0", "a", "1"}, c, {"XINFO", "STREAM", c[1]}}
 	case c.row().Group == "geo" && !c.is("GEOADD"):
@@ -52,6 +52,17 @@ func deterministic(c call) []call {
 		return []call{{"PFCOUNT", c[1], c[1]}} // Redis would cache the count where string commands see it
 	}
 	return []call{c}
+}
+
+// exposeClaims reads only new entries if XREADGROUP names a stream twice and mixes ">" with other IDs. Mixed IDs
+// cause an allowed difference, which a RESP3 script would hide because its table keeps one reply per stream.
+func exposeClaims(c call) call {
+	keys := slices.Sorted(slices.Values(c.keys()))
+	first := len(c) - len(keys)
+	if !slices.Contains(c[first:], ">") || len(slices.Compact(keys)) == len(keys) {
+		return c
+	}
+	return slices.Concat(c[:first], slices.Repeat(call{">"}, len(keys)))
 }
 
 // deterministicGeo first removes members whose score is not a 52-bit geohash, because their position
