@@ -55,7 +55,7 @@ func (s *State) reset(c *Command) error {
 		return err
 	}
 	if p.Epoch != c.Epoch || len(c.Table) != 1 || !s.mayReset(p, c.Expired) {
-		return fmt.Errorf("%w: cannot reset partition %d to empty yet. A majority of its replicas may still be running", ErrStale, c.Partition)
+		return fmt.Errorf("%w: partition %d was not reset, because it may still have a quorum", ErrStale, c.Partition)
 	}
 	loss := Loss{Partition: c.Partition, Epoch: p.Epoch + 1, Why: c.Why}
 	for _, r := range p.Replicas {

@@ -196,7 +196,7 @@ func (r *replayer) addKeyspaceCommand(name string, db int, args [][]byte) error 
 		return fmt.Errorf("cannot replay %s on the target, because that would affect all keys. On the source, the command affected only one shard", name)
 	}
 	if name == "SWAPDB" && (r.changedHashes != nil || len(r.a.skipped.all()) > 0) {
-		return fmt.Errorf("the source ran SWAPDB, which cannot be replayed now: the migration has already skipped a key or started the cutover")
+		return fmt.Errorf("the source ran SWAPDB, which cannot be replayed at this stage of the migration. Avoid SWAPDB until the migration has finished")
 	}
 	for key := range r.watched { // order: all are marked
 		r.watched[key] = true
