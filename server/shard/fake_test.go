@@ -159,13 +159,9 @@ func newFakeOf(t testing.TB, n, parts int, delay, compare time.Duration) *fake {
 	t.Cleanup(func() {
 		quit()
 		f.done.Wait()
+		stop := make(chan struct{})
 		for p := range parts { // what nobody applies any more ends, too
-			go func() {
-				for e := range f.logs[p] {
-					e.done(cluster.ErrUnknown)
-				}
-			}()
-			defer close(f.logs[p])
+			f.done.Go(func() { f.failProposals(p, stop) })
 			f.leader(p).log.Lead(p, 0, false)
 		}
 		for _, nd := range f.nodes {
@@ -173,11 +169,25 @@ func newFakeOf(t testing.TB, n, parts int, delay, compare time.Duration) *fake {
 			nd.log.Wait()
 		}
 		f.endServing()
+		close(stop)
+		f.done.Wait() // a failed proposal can still use its keyspace
 		for _, nd := range f.nodes {
 			nd.ks.Close()
 		}
 	})
 	return f
+}
+
+// failProposals fails the proposals of a partition until stop is closed and none remain.
+func (f *fake) failProposals(p int, stop <-chan struct{}) {
+	for stopped := false; !stopped || len(f.logs[p]) > 0; {
+		select {
+		case e := <-f.logs[p]:
+			e.done(cluster.ErrUnknown)
+		case <-stop:
+			stopped = true
+		}
+	}
 }
 
 func (f *fake) publish() {
