@@ -304,12 +304,15 @@ func (g *Group) unreadable(err error) bool {
 	return true
 }
 
+// BrokenLogMessage is logged when a replica fails. The chaos tests search the logs for it.
+const BrokenLogMessage = "a replica on this node has failed and is being stopped"
+
 // fail silences the replica at once; Close is left to the owner.
 func (g *Group) fail(why error) {
 	if g.broken.Swap(true) || g.closed.Load() {
 		return
 	}
-	g.opts.Logger.Error("stopping a replica on this node because the replica has failed", "group", g.opts.ID, "server", string(g.opts.Local), "error", why)
+	g.opts.Logger.Error(BrokenLogMessage, "group", g.opts.ID, "server", string(g.opts.Local), "error", why)
 	// Raft may be in the middle of the call that failed.
 	g.background.Add(1)
 	go func() {

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cachedserver/cached/cluster/group"
 	"github.com/cachedserver/cached/tests/suite"
 	"github.com/cachedserver/cached/tests/testcluster"
 )
@@ -109,7 +110,7 @@ func play(t *testing.T, p plan) {
 	})
 	trouble = append(trouble, violations...)
 	trouble = append(trouble, verdict(f, notes, books, d)...)
-	bad := countLogged(f, "DATA RACE", "panic:", "fatal error:", "replica is broken")
+	bad := countLogged(f, "DATA RACE", "panic:", "fatal error:", group.BrokenLogMessage)
 	back := countLogged(f, "rolling them back")
 	if bad > 0 {
 		trouble = append(trouble, fmt.Sprintf("the logs tell of %d panics, data races or broken replicas", bad))
