@@ -328,7 +328,7 @@ func (k *Cache[T]) fill(id string, got Loaded[T], took time.Duration) (*fill, er
 		return nil, fmt.Errorf("%w: %s: %w", ErrCodec, k.name, err)
 	}
 	if len(got.Tags) > maxTags {
-		return nil, fmt.Errorf("%w: %s: the value has %d tags, but the limit is %d", ErrCodec, k.name, len(got.Tags), maxTags)
+		return nil, fmt.Errorf("%w: %s: the value has %d tags, but the limit is %d; use fewer tags", ErrCodec, k.name, len(got.Tags), maxTags)
 	}
 	p := &k.policy
 	ttl := p.ttl(got.TTL)

@@ -63,5 +63,5 @@ func (c *compressed[T]) Decode(key string, b []byte, v *T) error {
 		}
 		return c.inner.Decode(key, plain, v)
 	}
-	return fmt.Errorf("compressed: the cached value has unknown format %d", b[0])
+	return fmt.Errorf("compressed: the cached value has unknown format %d; check that all writers use the same codec", b[0])
 }

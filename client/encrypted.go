@@ -113,12 +113,12 @@ func (c *encrypted[T]) Append(b []byte, key string, v T) ([]byte, error) {
 
 func (c *encrypted[T]) Decode(key string, b []byte, v *T) error {
 	if len(b) < 2 || b[0] != sealedVersion || len(b) < 2+int(b[1])+12 {
-		return errors.New("encrypted: value is not in the encrypted format")
+		return errors.New("encrypted: the cached value is not encrypted; check that all writers use the same codec")
 	}
 	id, rest := b[2:2+int(b[1])], b[2+int(b[1]):]
 	aead := c.keys.opening(id)
 	if aead == nil {
-		return fmt.Errorf("encrypted: key %q is not in the key ring", id)
+		return fmt.Errorf("encrypted: key %q is not in the key ring; add the key to read this value", id)
 	}
 	plain, err := aead.Open(nil, rest[:12], rest[12:], []byte(key))
 	if err != nil {

@@ -364,7 +364,7 @@ func guard[T, R any](ctx context.Context, k *Cache[T], p *place, most time.Durat
 var (
 	errGoexit = errors.New("the loader called runtime.Goexit")
 	errSlow   = fmt.Errorf("timed out waiting for the loader function, which is still running: %w", context.DeadlineExceeded)
-	errDeaf   = fmt.Errorf("the loader function kept running after its context expired: %w", context.DeadlineExceeded)
+	errDeaf   = fmt.Errorf("the loader function did not stop when its context expired: %w", context.DeadlineExceeded)
 )
 
 // lastWord is how long a loader whose context has ended may take to say what came of it.

@@ -158,7 +158,7 @@ func (b *addressBook) save() {
 	b.mu.Unlock()
 	if changed {
 		if err := datadir.WriteFile(filepath.Join(b.node.me.Dir(), datadir.PeersFile), next); err != nil {
-			b.node.log.Warn("cannot save the addresses of the other cluster nodes to disk", "error", err)
+			b.node.log.Warn("cannot save the addresses of the other cluster nodes; check the disk", "error", err)
 		}
 	}
 }

@@ -57,7 +57,7 @@ func (n *Node) admitNode(ctx context.Context, a joinRequest) error {
 		return fmt.Errorf("%w: the cluster is still bootstrapping", ErrNotLeader)
 	}
 	if a.Cluster != "" && a.Cluster != s.ClusterID {
-		return fmt.Errorf("%w: node %s belongs to cluster %s, so it cannot join this cluster (id %s, name %s)", meta.ErrRefused, a.Node.ID, a.Cluster, s.ClusterID, s.Name)
+		return fmt.Errorf("%w: node %s already belongs to another cluster (id %s). To join this cluster (id %s, name %s), start the node with an empty --dir", meta.ErrRefused, a.Node.ID, a.Cluster, s.ClusterID, s.Name)
 	}
 	if err := n.fits(a.Node.ID, a.Partitions); err != nil {
 		return fmt.Errorf("%w: %w", meta.ErrRefused, err)

@@ -40,7 +40,7 @@ type bootstrapVoteAnswer struct {
 // bootstrap begins the cluster if all expected nodes are there and this is the one to do it.
 func (n *Node) bootstrap(heard []hello) error {
 	if err := n.discovery.existingCluster(); err != nil {
-		return fmt.Errorf("a cluster may already exist: %w. This node will not create a second cluster. If the existing cluster is permanently gone, restart this node to create a new cluster", err)
+		return fmt.Errorf("refusing to create a cluster, because one may already exist (%w). If the old cluster is permanently gone, restart this node", err)
 	}
 	expect := n.options.BootstrapExpect
 	ids := map[NodeID]hello{}
@@ -63,7 +63,7 @@ func (n *Node) bootstrap(heard []hello) error {
 		}
 	}
 	if !n.voteForSelf() {
-		return fmt.Errorf("cannot bootstrap the cluster from this node, because this node has already voted for another node")
+		return fmt.Errorf("waiting for another node to bootstrap the cluster")
 	}
 	ask := bootstrapVoteRequest{Founder: n.me.Node, Incarnation: n.me.Incarnation, Expect: expect}
 	for _, h := range ids {
@@ -95,11 +95,11 @@ func (n *Node) requestBootstrapVote(addr string, ask bootstrapVoteRequest) error
 	defer cancel()
 	b, _, err := n.bus.CallAddr(ctx, addr, kindBootstrapVote, encode(ask))
 	if err != nil {
-		return fmt.Errorf("cannot request a vote from %s to bootstrap the cluster: %w", addr, err)
+		return fmt.Errorf("cannot bootstrap the cluster: the vote request to %s failed: %w", addr, err)
 	}
 	var a bootstrapVoteAnswer
 	if err := json.Unmarshal(b, &a); err != nil {
-		return fmt.Errorf("cannot request a vote from %s to bootstrap the cluster: %w", addr, err)
+		return fmt.Errorf("cannot bootstrap the cluster: the vote request to %s failed: %w", addr, err)
 	}
 	if !a.Given {
 		return fmt.Errorf("%s refused to let this node bootstrap the cluster: %s", addr, a.Why)

@@ -243,9 +243,9 @@ func (n *Node) forget(p int, generation uint64) {
 	if n.Meta().WasReset(generation) {
 		dir := filepath.Join(n.me.Dir(), datadir.WALDir+".reset", fmt.Sprintf("partition-%d.%d", p, generation))
 		if err := n.wal.MoveAside(k, dir); err != nil {
-			n.log.Warn("cannot move a partition's old WAL entries to a separate directory after the partition was reset to empty. The node will retry at its next start", "partition", p, "error", err)
+			n.log.Warn("cannot archive the old WAL of a partition that was reset; will retry at the next start", "partition", p, "error", err)
 		} else {
-			n.log.Warn("a partition was reset to empty. To get the keys back, run cached restore --missing with a backup. The old data was moved to a separate directory, but no command can load it. Delete that directory if you do not need it", "partition", p, "dir", dir)
+			n.log.Warn("a partition was reset and its keys were lost. If you have a backup, run cached restore --missing. The partition's old files are no longer used, and you can delete them", "partition", p, "dir", dir)
 		}
 		return
 	}

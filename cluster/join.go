@@ -109,8 +109,8 @@ func (n *Node) isMember() bool {
 }
 
 var (
-	errNoMetaLeader = errors.New("the Raft group that stores cluster metadata has no leader; a majority of the voting nodes must be running to elect one")
-	errNoPeers      = errors.New("cannot find the cluster, because the data directory has no cluster metadata and no peer addresses: specify running nodes with --join")
+	errNoMetaLeader = errors.New("cannot elect a leader for the cluster metadata; check that a majority of the nodes are running")
+	errNoPeers      = errors.New("this node does not know the address of any other node; specify running nodes with --join")
 )
 
 func (n *Node) tryJoin() error {
@@ -136,7 +136,7 @@ func (n *Node) tryJoin() error {
 			continue
 		}
 		if n.me.Cluster != "" && h.Cluster != n.me.Cluster {
-			errs = append(errs, fmt.Errorf("%s belongs to another cluster", h.addr))
+			errs = append(errs, fmt.Errorf("%s belongs to another cluster; check the addresses in --join", h.addr))
 			continue
 		}
 		if err := n.requestJoin(a, h.addr); err != nil {
@@ -161,7 +161,7 @@ func (n *Node) tryJoin() error {
 		return errNoMetaLeader
 	}
 	if n.me.Lost() {
-		return errors.New("cannot reach any node of the cluster that this node belonged to; specify running nodes with --join. To create a new cluster instead, move the data directory away")
+		return errors.New("cannot reach any other member of this node's cluster; specify running nodes with --join. To create a new cluster instead, start with an empty --dir")
 	}
 	if n.options.BootstrapExpect > 0 {
 		return n.bootstrap(heard)
@@ -177,7 +177,7 @@ func errNobodyToJoin(join []string, heard []hello, silent error) error {
 		return fmt.Errorf("%d nodes listed in --join %s are reachable, but none belongs to a cluster yet. To create a cluster, "+
 			"either start one node with --cluster-enabled yes and no --join, or start all nodes with --bootstrap-expect", len(heard), list)
 	case silent == nil:
-		return fmt.Errorf("--join %s lists only this node: add other nodes. To create a cluster instead, use --cluster-enabled yes and no --join", list)
+		return fmt.Errorf("--join %s lists only this node; add the address of another node. To create a new cluster, replace --join with --cluster-enabled yes", list)
 	}
 	if errors.Is(silent, bus.ErrRefused) {
 		return fmt.Errorf("--join %s: %w", list, silent)

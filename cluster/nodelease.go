@@ -49,7 +49,7 @@ func (n *Node) leaseLoop() {
 		}
 		holds := n.holdsLease()
 		if held && !holds {
-			n.log.Warn("this node cannot reach a majority of the cluster and has stopped serving its partitions. Because partition-loss-policy is \"reset\", the other nodes may recreate these partitions without their keys")
+			n.log.Warn("this node cannot reach a majority of the cluster and has stopped serving its partitions. Restore the network connection, or the other nodes may reset these partitions and discard their keys (partition-loss-policy reset)")
 		}
 		held = holds
 		n.sleepOrStop(n.options.Heartbeat)

@@ -102,7 +102,7 @@ func (r *replica) forceConfiguration(o order) error {
 	}
 	voters := r.reportLeaderless().Voters
 	if r.needsFence(voters) {
-		return fmt.Errorf("%w: cannot make this replica the partition's only Raft voter, because another replica has become a voter", meta.ErrStale)
+		return fmt.Errorf("%w: cannot switch the partition to a single replica, because a second replica has joined", meta.ErrStale)
 	}
 	if len(voters) == 1 && voters[0] == r.generation {
 		return nil // it does already and is about to be elected
@@ -138,7 +138,7 @@ func (r *replica) removeServer(ctx context.Context, o order) (uint64, error) {
 	case target == "":
 		return 0, nil
 	case votes && healthy < voters/2+1:
-		return 0, errors.New("cannot remove the replica yet: too few other replicas are up to date to form a quorum")
+		return 0, errors.New("cannot remove the replica yet, because the partition would lose its quorum")
 	}
 	return r.group.Remove(ctx, target, o.Config)
 }

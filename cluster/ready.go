@@ -116,7 +116,7 @@ func (n *Node) allVote(s *meta.State) (bool, string) {
 	voters := n.metadata.electorate()
 	switch {
 	case waiting > 0:
-		return false, fmt.Sprintf("%d of %d replicas on this node are resyncing or waiting to become Raft voters", waiting, total)
+		return false, fmt.Sprintf("%d of %d replicas on this node are still resyncing or joining their partitions", waiting, total)
 	case elsewhere > 0:
 		return false, fmt.Sprintf("%d partitions have lost a replica; the replacements are being built on other nodes", elsewhere)
 	case len(voters) < n.votesWanted(s) && !slices.Contains(voters, n.me.Node) && s.Nodes[n.me.Node].State == meta.Active:

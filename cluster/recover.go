@@ -29,7 +29,7 @@ func (n *Node) Recover(ctx context.Context, lost []NodeID) error {
 	g := n.metadata.group.Load()
 	s := n.StoredMeta()
 	if g == nil || !s.Born() {
-		return errors.New("cluster: cannot recover the cluster from this node, because it has no copy of the cluster metadata; run cached recover on another node")
+		return errors.New("cluster: this node has no cluster metadata to recover from; run cached recover on another node")
 	}
 	voters, _ := n.metaMembers() // a removed node may still be one
 	for _, id := range lost {

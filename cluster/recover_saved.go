@@ -36,7 +36,7 @@ func (n *Node) RecoverSaved(ctx context.Context, keep bool) error {
 		batch = append(batch, c)
 	}
 	if len(batch) == 0 {
-		return errors.New("cluster: recover --saved has nothing to keep or discard. No partition is waiting to be recovered from saved data")
+		return errors.New("cluster: recover --saved is not needed, because no partition is waiting to be recovered")
 	}
 	if err := n.proposeMeta(ctx, meta.Command{Kind: meta.Many, Batch: batch}); err != nil {
 		return fmt.Errorf("cluster: recover: %w", err)
@@ -75,7 +75,7 @@ func (n *Node) warnOfSaved() {
 	n.each(func(r *replica) {
 		if !n.warnedOfSaved && r.mayBeOutdated() && s.SavedCopy(s.Partitions[r.p], []meta.LogEnd{r.reportLeaderless().LogEnd}) != nil {
 			n.warnedOfSaved = true
-			n.log.Warn("some partitions are unavailable until you run cached recover --saved. This node has the only remaining data for these partitions. The data was saved at an earlier shutdown and may be outdated. Do not kill this node, or the data will be lost", "remedy", savedRemedy)
+			n.log.Warn("some partitions are unavailable until you run cached recover --saved. Do not kill this node: it holds the only copy of their data. That copy dates from an earlier shutdown and may be outdated", "remedy", savedRemedy)
 		}
 	})
 }

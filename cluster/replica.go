@@ -124,7 +124,7 @@ func (n *Node) noteBegun(s *meta.State) {
 		n.openedGeneration = newest
 	}
 	if err := n.metadata.mayBegin(newest); err != nil {
-		n.log.Warn("cannot record on disk which replicas this node has started", "error", err)
+		n.log.Warn("cannot save the state of this node's replicas; check the disk", "error", err)
 	}
 }
 

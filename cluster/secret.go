@@ -64,7 +64,7 @@ func (n *Node) SetSecrets(r secret.Ring) error {
 	}
 	r = n.withFormer(r)
 	if id := n.Meta().Secret; id != "" && !r.Has(id) && r.ID() != id {
-		return errors.New("other nodes still use the current cluster-secret. First, set cluster-secret to \"NEW CURRENT\" on every node: the new secret, a space, and the current secret. Then retry after a second")
+		return errors.New("other nodes still use the current cluster-secret. Rotate it in two steps. First set cluster-secret to both secrets (\"NEW CURRENT\") on every node. Then wait a second and set it to the new secret alone")
 	}
 	n.knowSecrets(r)
 	return nil
@@ -94,7 +94,7 @@ func (n *Node) resumeSecret() (allowClear bool, err error) {
 	switch id := n.secretID(); {
 	case n.options.TLS != nil || known.Has(n.me.Secret):
 	case id == "" && n.me.OwnSecret != "":
-		return false, errors.New("cluster: this cluster authenticates nodes with an automatically generated secret. This node needs two settings to use that secret: set a password (requirepass), and set bind to a non-loopback address")
+		return false, errors.New("cluster: this cluster requires authentication between nodes. Start this node with a password (requirepass) and a non-loopback bind address")
 	case id == "":
 		return false, errors.New("cluster: this cluster requires authentication between nodes: start this node with the same cluster-secret as the others")
 	default:

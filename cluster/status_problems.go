@@ -35,7 +35,7 @@ func (g *statusBuilder) judge() {
 	g.judgeVotes()
 	g.notes()
 	if g.out.Following > 0 {
-		g.note("the leaders of %d of %d partitions follow the traffic: each was placed on the node that receives its requests (leaders-follow-traffic). Some nodes may therefore lead more partitions than others", g.out.Following, g.out.Count)
+		g.note("the leaders of %d of %d partitions follow the traffic (leaders-follow-traffic), so some nodes may lead more partitions than others", g.out.Following, g.out.Count)
 	}
 	g.out.State = statusOK
 	for _, p := range g.out.Problems {

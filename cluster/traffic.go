@@ -17,7 +17,7 @@ type TrafficSource interface {
 	Streaming() bool
 }
 
-var errStreaming = errors.New("skipped a leadership transfer, because the current leader is streaming a backup or a change feed to a client")
+var errStreaming = errors.New("leadership transfer postponed while a backup or migration is reading from this node")
 
 // trafficReport is the part of a report that requires meta.FeatureRelease6.
 type trafficReport struct {

@@ -51,9 +51,9 @@ func (t *votelessLog) tell(log *slog.Logger, waits votelessReplicas, now time.Ti
 	case text == "" && len(waits) > 0:
 		return // still blocked, by other voters
 	case text == "":
-		log.Info("no longer waiting for unreachable nodes. Resynced replicas can now become Raft voters")
+		log.Info("no longer waiting for unreachable nodes; new replicas can now join their partitions")
 	default:
-		log.Warn("waiting for unreachable nodes before promoting resynced replicas to Raft voters. Promoting the replicas now would put the quorum at risk",
+		log.Warn("waiting for unreachable nodes before promoting resynced replicas to Raft voters",
 			"copies", copies, "who", text, "remedy", "restart the unreachable nodes, or run cached remove NODE --dead")
 	}
 	t.text = text

@@ -68,7 +68,7 @@ const (
 	errScriptStale     = protocol.Error("ERR Can not execute the command on a stale replica")
 	errScriptForbid    = protocol.Error("ERR This Redis command is not allowed from script")
 	errUndeclared      = protocol.Error("ERR Script attempted to access a key that it did not declare")
-	errExecForeign     = protocol.Error("ERR In a cluster, this command cannot run in a transaction, because it might access keys in other slots. Run the command outside MULTI")
+	errExecForeign     = protocol.Error("ERR In a cluster, this command cannot run in a transaction. Run it outside MULTI")
 	errScriptForeign   = protocol.Error("ERR Script attempted to access a key outside of the slot of its declared keys")
 	errScriptSlots     = protocol.Error("ERR Script attempted to access keys that do not hash to the same slot")
 	errBadKeys         = protocol.Error("ERR Bad number of keys provided")

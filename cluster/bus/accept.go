@@ -276,7 +276,7 @@ func (b *Bus) explainNoAnswer(err error) error {
 	case b.opts.TLS != nil && errors.As(err, &clear):
 		return fmt.Errorf("%w: %w; the peer does not use TLS. The setting tls-cluster must be the same on all nodes", ErrHandshake, err)
 	case !errors.Is(err, os.ErrDeadlineExceeded):
-		return fmt.Errorf("%w: %w. The setting tls-cluster must be the same on all nodes. Also check that bus-port-allow on the peer includes this node's address", ErrHandshake, err)
+		return fmt.Errorf("%w: %w. The setting tls-cluster must be the same on all nodes. Also check that the peer allows this node's address in bus-port-allow", ErrHandshake, err)
 	}
 	return err
 }
@@ -312,7 +312,7 @@ func (b *Bus) introduce(raw net.Conn, addr string, why purpose, want NodeID, pro
 	case want != "" && w.node != want:
 		return nil, Peer{}, fmt.Errorf("%w: the node at %s has id %s, but id %s was expected", ErrRefused, addr, clip(w.node), want)
 	case w.version < oldestVersion || w.version > newestVersion:
-		return nil, Peer{}, fmt.Errorf("%w: the peer uses protocol version %d, which this node does not support", ErrRefused, w.version)
+		return nil, Peer{}, fmt.Errorf("%w: the peer uses unsupported protocol version %d; upgrade the older node", ErrRefused, w.version)
 	case w.id != "" && h.id != "" && w.id != h.id:
 		return nil, Peer{}, fmt.Errorf("%w: the peer belongs to another cluster", ErrRefused)
 	}

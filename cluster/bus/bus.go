@@ -215,7 +215,7 @@ func (b *Bus) SetClusterID(id string) {
 		return
 	}
 	for _, c := range b.openConns() {
-		c.fail(errors.New("closed the connection because this node has just joined a cluster; the node will reconnect as a member"))
+		c.fail(errors.New("reconnecting to the peer, because this node has just joined the cluster"))
 	}
 }
 

@@ -32,8 +32,8 @@ var (
 	ErrTooLarge = errors.New("cluster bus: message too large")
 
 	// ErrUnhandled is the reason when the peer does not know the kind of call: its program is of an
-	// earlier release. Its text is what goes over the wire.
-	ErrUnhandled = errors.New("nobody handles this kind of call here")
+	// earlier release.
+	ErrUnhandled = errors.New("the peer does not support this request; it may be starting or running an older release")
 
 	errTimeout = errors.New("timeout waiting for a reply")
 	errFrame   = errors.New("cluster bus: malformed frame")

@@ -95,7 +95,7 @@ func (b *Bus) called(r Request, kind uint8) {
 	h := b.handlers[kind].Load()
 	switch {
 	case h == nil:
-		r.Refuse(ErrUnhandled.Error())
+		r.Refuse(unhandledOnWire)
 	case !r.conn.sameCluster() && !h.strangers:
 		b.stats.strangers.Add(1)
 		r.Refuse("the sender and the receiver are not members of the same cluster yet")
@@ -105,8 +105,11 @@ func (b *Bus) called(r Request, kind uint8) {
 	}
 }
 
+// unhandledOnWire encodes ErrUnhandled. Earlier releases compare this text, so it must not change.
+const unhandledOnWire = "nobody handles this kind of call here"
+
 func refusal(body []byte) error {
-	if string(body) == ErrUnhandled.Error() {
+	if string(body) == unhandledOnWire {
 		return ErrUnhandled
 	}
 	return errors.New(clip(string(body)))

@@ -82,7 +82,7 @@ func (b *Bus) RequireSecret() {
 	}
 	b.membership.since.Store(int64(b.elapsed()))
 	b.handshakes.forget()
-	b.renew(func(c *conn) bool { return !c.secured() }, errors.New("closed an unauthenticated connection, because peers must now authenticate with the cluster secret"))
+	b.renew(func(c *conn) bool { return !c.secured() }, errors.New("closed an unauthenticated connection, because the cluster now requires authentication"))
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for _, o := range b.others {

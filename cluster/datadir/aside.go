@@ -43,5 +43,5 @@ func FreeName(name string) error {
 		}
 		return nil
 	}
-	return fmt.Errorf("cluster: cannot back up old cluster files, because %s and its numbered copies (.2 to .%d) already exist: %w", name, maxAside, errTooManyAside)
+	return fmt.Errorf("cluster: cannot keep another copy of %s (the limit is %d copies): %w", name, maxAside, errTooManyAside)
 }

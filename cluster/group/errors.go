@@ -9,13 +9,13 @@ var (
 	ErrUnknown = errors.New("raft: leadership was lost, so the outcome of the request is unknown")
 	// ErrBusy says that the log is at its bound, or leadership is being transferred: surely
 	// not logged; try again when Events.Room is called.
-	ErrBusy = errors.New("raft: temporarily not accepting writes; retry shortly. Either the log is full, or a leadership transfer is in progress")
+	ErrBusy = errors.New("raft: writes are paused by a full log or a leadership transfer; retry shortly")
 	// ErrTooLarge says that an entry has more than MaxEntry bytes: it is not logged.
 	ErrTooLarge = errors.New("raft: the write exceeds the maximum size of a Raft log entry")
 	// ErrClosed says that the group was closed: surely not logged.
 	ErrClosed = errors.New("raft: the replica is closed")
 	// ErrBroken says that this replica's state is not the group's: it must be rebuilt under a new identity.
-	ErrBroken = errors.New("raft: the replica is broken (its data is no longer valid) and must be rebuilt")
+	ErrBroken = errors.New("raft: the replica's data is invalid, so the replica needs a full resync")
 	// ErrChanged says that the configuration is no longer the one that the step was made for, or that a change is still under way.
 	ErrChanged = errors.New("raft: the membership change conflicts with another recent membership change")
 	// ErrLagging says that a learner is too far behind to be given a vote.

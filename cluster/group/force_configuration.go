@@ -17,7 +17,7 @@ import (
 // Raft is stopped and begun anew on the same machine and log, in place.
 func (g *Group) ForceConfiguration(voters []ServerID) error {
 	if !slices.Contains(voters, g.opts.Local) {
-		return fmt.Errorf("%w: the new list of voting replicas must include this replica (%s)", ErrStep, g.opts.Local)
+		return fmt.Errorf("%w: replica %s cannot remove itself from the list of Raft voters", ErrStep, g.opts.Local)
 	}
 	g.forcing.Lock()
 	defer g.forcing.Unlock()

@@ -21,9 +21,9 @@ const (
 )
 
 var (
-	errBehind   = errors.New("the replica chosen as the next leader is not catching up")
-	errIgnored  = errors.New("the replica chosen as the next leader did not take over in time")
-	errNoTarget = errors.New("the replica chosen as the next leader is not a voting member of its Raft group")
+	errBehind   = errors.New("leadership transfer failed: the target replica is too far behind")
+	errIgnored  = errors.New("leadership transfer timed out waiting for the target replica")
+	errNoTarget = errors.New("leadership transfer failed: the target replica is not a Raft voter")
 	errHanding  = errors.New("a leadership transfer is already in progress")
 )
 

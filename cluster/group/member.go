@@ -64,7 +64,7 @@ func (g *Group) Promote(ctx context.Context, id ServerID, prev uint64) (uint64, 
 	return g.step(ctx, prev, func(c Configuration) error {
 		s, there := c.Find(id)
 		if !there || s.Voter {
-			return fmt.Errorf("%w: cannot promote replica %s: only a non-voting member of the Raft group can be promoted", ErrStep, id)
+			return fmt.Errorf("%w: cannot promote replica %s: it is already a voter or is not in the Raft group", ErrStep, id)
 		}
 		for _, p := range g.Progress() {
 			if p.ID == id && p.CaughtUp {
@@ -104,7 +104,7 @@ func (g *Group) step(ctx context.Context, prev uint64, allowed func(Configuratio
 	}
 	c := g.Configuration()
 	if prev != 0 && prev != c.Index {
-		return 0, fmt.Errorf("%w: the other change is at Raft log index %d", ErrChanged, c.Index)
+		return 0, fmt.Errorf("%w: the membership last changed at Raft log index %d", ErrChanged, c.Index)
 	}
 	if err := allowed(c); err != nil {
 		return 0, err

@@ -316,7 +316,7 @@ func (s *snapshots) claim(handle uint64) (*raft.SnapshotMeta, io.ReadCloser, err
 	defer s.mu.Unlock()
 	a := s.arriving[handle]
 	if a == nil || a.meta == nil {
-		return nil, nil, errors.New("raft: cannot load the leader's snapshot, because the snapshot transfer has already ended")
+		return nil, nil, errors.New("raft: cannot load the leader's snapshot: the transfer is no longer open")
 	}
 	s.opened = a.meta
 	return a.meta, io.NopCloser(a.stream), nil

@@ -78,7 +78,7 @@ func (g *Group) capture() *Suspended {
 func (g *Group) resume(s *Suspended) error {
 	h, a := &s.head, &g.applier
 	if h.Witness && g.opts.Disk != nil {
-		return errors.New("cannot load a saved replica that has no data. The node shut down before the replica finished its resync")
+		return errors.New("cannot load the saved replica: it was still resyncing when the node shut down")
 	}
 	err := g.stable.SetUint64(keyCurrentTerm, h.Term)
 	if h.Vote != nil {

@@ -114,7 +114,7 @@ func (g *Group) appendConfiguration(ctx context.Context, term uint64, end positi
 		Entries: []*raft.Log{{Index: end.index + 1, Term: term, Type: raft.LogConfiguration, Data: raft.EncodeConfiguration(c)}},
 	})
 	if err == nil && !reply.(*raft.AppendEntriesResponse).Success {
-		return fmt.Errorf("%w: cannot write the membership change to the Raft log. Either the storage failed, or term %d is over", errTakeOver, term)
+		return fmt.Errorf("%w: cannot write the membership change to the Raft log (term %d)", errTakeOver, term)
 	}
 	return err
 }

@@ -131,14 +131,14 @@ func (s *State) apply(c *Command) error {
 		return nil
 	case ShareSecret:
 		if !s.WantsSecret() {
-			return fmt.Errorf("%w: cannot generate a cluster secret. Either the cluster already has a secret, or some nodes do not accept a generated secret", ErrStale)
+			return fmt.Errorf("%w: cannot generate a cluster secret: one already exists, or some nodes do not support generated secrets", ErrStale)
 		}
 		s.SecretText = c.Secret
 		return nil
 	case RotateSecret:
 		switch {
 		case s.SecretText == "":
-			return fmt.Errorf("%w: this cluster does not use a generated secret: change cluster-secret on each node instead", ErrRefused)
+			return fmt.Errorf("%w: a secret that you configured cannot be rotated automatically; change cluster-secret on each node instead", ErrRefused)
 		case s.FormerText != "":
 			return fmt.Errorf("%w: a secret rotation is already in progress", ErrRefused)
 		}
@@ -329,7 +329,7 @@ func (s *State) commonSecret() (id string) {
 
 func (s *State) setReplicas(n uint64) error {
 	if n < 1 || n > MaxReplicas {
-		return fmt.Errorf("%w: invalid replica count %d", ErrRefused, n)
+		return fmt.Errorf("%w: invalid replica count %d; use 1 to %d", ErrRefused, n, MaxReplicas)
 	}
 	s.Replicas = int(n)
 	return nil

@@ -86,7 +86,7 @@ func (s *State) checkFence(p *Partition, r *Replica, c *Command) error {
 		refused = c.Role == Promoting || c.Role == Expelling && r.certainlyVotes() && !othersVote
 	}
 	if refused {
-		return fmt.Errorf("%w: partition %d is still removing an unreachable replica. Other changes to the voting replicas must wait", ErrStale, c.Partition)
+		return fmt.Errorf("%w: cannot change the replicas of partition %d while an unreachable replica is being removed", ErrStale, c.Partition)
 	}
 	return nil
 }

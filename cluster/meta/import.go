@@ -38,7 +38,7 @@ func (s *State) SeedsIntact() bool {
 // seedPartitions starts a new epoch of every partition, with the importing node as its only voter.
 func (s *State) seedPartitions(c *Command) error {
 	if n := s.Nodes[c.ID]; !s.AwaitsSeed() || c.ID != s.Import.Node || n == nil || n.Incarnation != c.Generation {
-		return fmt.Errorf("%w: the cluster is not waiting for node %s to import standalone data", ErrStale, c.ID)
+		return fmt.Errorf("%w: node %s has no pending data import", ErrStale, c.ID)
 	}
 	for p := range s.Partitions {
 		if err := s.begin(p, []NodeID{c.ID}); err != nil {
@@ -52,7 +52,7 @@ func (s *State) seedPartitions(c *Command) error {
 
 func (s *State) finishImport(c *Command) error {
 	if !s.Importing() || s.AwaitsSeed() || c.Generation != s.Import.Incarnation || !s.SeedsIntact() {
-		return fmt.Errorf("%w: cannot finish importing standalone data, because this import attempt has already ended", ErrStale)
+		return fmt.Errorf("%w: the data import is no longer in progress", ErrStale)
 	}
 	s.Import = &Import{Node: s.Import.Node, Done: true}
 	return nil

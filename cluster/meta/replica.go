@@ -38,7 +38,7 @@ func (s *State) assign(c *Command) error {
 	n := s.Nodes[c.ID]
 	switch {
 	case p.Epoch != c.Epoch || p.Epoch == 0:
-		return fmt.Errorf("%w: the request is for a different epoch (version) of partition %d; the current epoch is %d", ErrStale, c.Partition, p.Epoch)
+		return fmt.Errorf("%w: the request has the wrong version number for partition %d (the current version is %d)", ErrStale, c.Partition, p.Epoch)
 	case n == nil || n.State == Removed:
 		return fmt.Errorf("%w: %s", ErrNoNode, c.ID)
 	case p.Find(c.ID) != nil:
@@ -77,7 +77,7 @@ func (s *State) setRole(c *Command) error {
 	if c.From != Learner && c.From != r.Role {
 		// An order to expel it may be under way: it must not be called a voter by a plan
 		// from before, since voters are surely in their group (see survivor).
-		return fmt.Errorf("%w: in partition %d, the replica on node %s has already changed its role to %s", ErrStale, c.Partition, c.ID, r.Role)
+		return fmt.Errorf("%w: the replica of partition %d on node %s now has the role %s", ErrStale, c.Partition, c.ID, r.Role)
 	}
 	if !slices.Contains(mayFollow[r.Role], c.Role) {
 		return fmt.Errorf("%w: cannot change the replica's role from %s to %s", ErrRefused, r.Role, c.Role)
@@ -135,13 +135,13 @@ func (s *State) recreate(c *Command) error {
 		return err
 	}
 	if p.Epoch != c.Epoch || len(c.Table) != 1 {
-		return fmt.Errorf("%w: the request is for a different epoch (version) of partition %d; the current epoch is %d", ErrStale, c.Partition, p.Epoch)
+		return fmt.Errorf("%w: the request has the wrong version number for partition %d (the current version is %d)", ErrStale, c.Partition, p.Epoch)
 	}
 	if s.soleLives(p) || s.survivor(p, c.LogEnds) != nil {
-		return fmt.Errorf("%w: there is no need to recreate partition %d. A running replica still has all acknowledged writes", ErrRefused, c.Partition)
+		return fmt.Errorf("%w: partition %d does not need to be recreated, because it still has a complete replica", ErrRefused, c.Partition)
 	}
 	if !s.QuorumLost(p) && !s.quorumLostBy(p, c.LogEnds) {
-		return fmt.Errorf("%w: cannot recreate partition %d yet. The cluster must first confirm that the partition has lost a majority of its replicas", ErrRefused, c.Partition)
+		return fmt.Errorf("%w: cannot recreate partition %d: it may still have a quorum", ErrRefused, c.Partition)
 	}
 	if c.ID != "" { // from the copy that a replica has or has left
 		r := p.Find(c.ID)
@@ -149,7 +149,7 @@ func (s *State) recreate(c *Command) error {
 			return fmt.Errorf("%w: cannot recover partition %d from the replica on node %s (generation %d). That replica is missing or unusable", ErrStale, c.Partition, c.ID, c.Generation)
 		}
 	} else if s.Feature >= FeatureRelease2 && s.copyMayLive(p, c.LogEnds, c.Discard) {
-		return fmt.Errorf("%w: cannot recreate partition %d as an empty partition, because a replica may still have the data", ErrRefused, c.Partition)
+		return fmt.Errorf("%w: refusing to reset partition %d, because a replica may still have its data", ErrRefused, c.Partition)
 	}
 	if err := s.begin(c.Partition, c.Table[0]); err != nil {
 		return err
@@ -189,7 +189,7 @@ func (s *State) promoteSurvivor(c *Command) error {
 		return err
 	}
 	if w := s.survivor(p, c.LogEnds); p.Epoch != c.Epoch || w == nil || w.Generation != r.Generation {
-		return fmt.Errorf("%w: cannot recover partition %d from the replica on node %s. That replica may not be the only survivor", ErrRefused, c.Partition, c.ID)
+		return fmt.Errorf("%w: cannot recover partition %d from node %s: another node may have newer data", ErrRefused, c.Partition, c.ID)
 	}
 	p.Sole = r.Generation
 	return nil

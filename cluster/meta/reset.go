@@ -18,7 +18,7 @@ type Lease struct {
 func (s *State) renewLease(c *Command) error {
 	old := s.Nodes[c.ID]
 	if s.Feature < FeatureRelease6 || old == nil || old.State == Removed || old.Incarnation != c.Generation || c.Period <= 0 {
-		return fmt.Errorf("%w: cannot renew the lease of node %s. The node needs this lease to serve its partitions", ErrStale, c.ID)
+		return fmt.Errorf("%w: cannot renew the lease of node %s; the node may have restarted or been removed", ErrStale, c.ID)
 	}
 	n := *old
 	n.Lease = Lease{Renewal: s.Version + 1, Period: c.Period}

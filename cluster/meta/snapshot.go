@@ -23,7 +23,7 @@ func Read(r io.Reader) (*State, error) {
 		return nil, fmt.Errorf("cluster metadata: cannot decode the snapshot: %w", err)
 	}
 	if s.Format != snapshotFormat {
-		return nil, fmt.Errorf("cluster metadata: the snapshot has format %d, but this binary supports format %d", s.Format, snapshotFormat)
+		return nil, fmt.Errorf("cluster metadata: the snapshot has format %d, but this binary supports format %d; use the release that wrote the snapshot", s.Format, snapshotFormat)
 	}
 	if s.Nodes == nil || s.Gone == nil || s.Settings == nil || s.Users == nil || s.Functions == nil {
 		return nil, fmt.Errorf("cluster metadata: the snapshot is incomplete")

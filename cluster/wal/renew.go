@@ -18,7 +18,7 @@ func (w *WAL) Renew() error {
 	case w.renewals <- done:
 		return <-done
 	case <-w.stop:
-		return fmt.Errorf("%w: the WAL in %s is closed. Keep the old key in encryption-key-file, because the node needs that key to restart", errNotRenewed, w.opts.Dir)
+		return fmt.Errorf("%w: the WAL in %s is closed. Keep the old key in encryption-key-file, or the node will be unable to restart", errNotRenewed, w.opts.Dir)
 	}
 }
 

@@ -51,13 +51,12 @@ const (
 	ErrGetKeysArity   = protocol.Error("ERR Invalid number of arguments specified for command")
 	ErrGetKeysUnknown = protocol.Error("ERR Invalid command specified")
 	ErrLeaseTime      = protocol.Error("ERR the lease time must be between 1 and 3600000 milliseconds")
-	ErrWindow         = protocol.Error("ERR value must be a non-negative integer")
 	ErrPrefix         = protocol.Error("ERR a prefix must be 1 to 256 bytes long")
 	ErrLevel          = protocol.Error("ERR LEVEL must be LINEARIZABLE, LEASE, LOCAL, or BOUNDED followed by a number of milliseconds (at most 86400000)")
 	ErrQuota          = protocol.Error("ERR QUOTA must be a number of bytes (such as 4096 or 500m) or a percentage of maxmemory (at most 100%)")
 	ErrPrefixPolicy   = protocol.Error("ERR no such policy: POLICY takes the same values as maxmemory-policy, such as allkeys-lru or noeviction")
 	ErrMirrorAlone    = protocol.Error("ERR only a cluster can be the target of a mirror: start the node with cluster-enabled yes")
-	ErrMirrorClock    = protocol.Error("ERR cannot apply the mirrored write, because the source cluster's clock is more than a minute ahead of the target's clock: synchronize the clocks")
+	ErrMirrorClock    = protocol.Error("ERR mirrored write rejected: the source cluster's clock is more than a minute ahead; synchronize the clocks")
 	ErrPrefixes       = protocol.Error("ERR the limit of 64 prefixes has been reached: remove one with PREFIX DEL")
 	ErrJitter         = protocol.Error("ERR JITTER must be between 0 and 100 percent")
 	ErrTags           = protocol.Error("ERR the number of tags must be between 0 and 64")
@@ -170,7 +169,7 @@ const (
 	ErrFieldsIncomplete   = protocol.Error("ERR FIELDS requires at least numfields and one field argument")
 	ErrMultipleConditions = protocol.Error("ERR Multiple condition flags specified")
 	ErrExpireMissing      = protocol.Error("ERR missing expire time")
-	errOptionAfterFields  = protocol.Error("ERR some nodes run an older release that does not accept options after FIELDS: put the options before FIELDS, or upgrade all nodes first")
+	errOptionAfterFields  = protocol.Error("ERR some nodes run an older release that requires options to come before FIELDS: reorder the options, or upgrade all nodes first")
 	errConditionRepeated  = protocol.Error("ERR some nodes run an older release that does not accept a repeated NX, XX, GT or LT option: pass the option once, or upgrade all nodes first")
 	errZeroFieldExpiry    = protocol.Error("ERR some nodes run an older release that does not accept an expire time of 0: use a positive time, or upgrade all nodes first")
 	ErrOneFieldCondition  = protocol.Error("ERR Only one of FXX or FNX arguments can be specified")
@@ -368,6 +367,10 @@ func errSubcommandSyntax(c *Call) protocol.Error {
 	return protocol.Errorf("ERR unknown subcommand or wrong number of arguments for '%s'. Try %s HELP.", word, c.Cmd.Parent().Name)
 }
 
+func errNotNonNegative(option []byte) protocol.Error {
+	return protocol.Error("ERR " + strings.ToUpper(string(option)) + " must be a non-negative integer")
+}
+
 func errOverBudget(subject string, limit int64, advice string) protocol.Error {
 	return protocol.Error(fmt.Sprintf("OOM %s the %d bytes of working memory available under 'maxmemory'; %s", subject, limit, advice))
 }
@@ -391,7 +394,7 @@ func errSharedMemory(limit int64) protocol.Error {
 }
 
 // ErrMirrorMemory refuses a mirrored value that this cluster can never store.
-const ErrMirrorMemory protocol.Error = "OOM the mirrored value is larger than half of 'maxmemory'"
+const ErrMirrorMemory protocol.Error = "OOM the mirrored value is larger than half of 'maxmemory'; raise maxmemory on the target cluster"
 
 // ErrEffectsMemory returns the error for a batch of writes above the given limit.
 func ErrEffectsMemory(limit int64) protocol.Error {
@@ -404,7 +407,7 @@ func ErrRollbackMemory(limit int64) protocol.Error {
 }
 
 func errValueMemory(bytes, limit int64) protocol.Error {
-	return protocol.Error(fmt.Sprintf("OOM command needs %d bytes for its keys, which do not fit in 'maxmemory' (%d bytes); nothing was changed", bytes, limit))
+	return protocol.Error(fmt.Sprintf("OOM command needs %d bytes, which is too much for 'maxmemory' (%d bytes); nothing was changed. Store less data, or raise maxmemory", bytes, limit))
 }
 
 func errNotEvictable(bytes, limit int64) protocol.Error {

@@ -34,7 +34,7 @@ var leaseCommands = []Command{
 		Name: "LEASEFILL", Group: "read-through", Since: "7.2.0", Complexity: "O(N+M) where N is the size of the value and M is the number of tags",
 		Syntax: "key token <content: VALUE value | NEGATIVE> [expiration: EX seconds | PX milliseconds] [JITTER percent] " +
 			"[STALE stale-time] [IFERROR error-time] [EARLY load-time] [BETA hundredths] [TAGS numtags tag [tag ...]]",
-		Summary: "Caches a value that the client loaded after LEASE reported a miss.",
+		Summary: "Stores a freshly loaded value after a LEASE miss.",
 		Flags:   Write | DenyOOM | Fast | Fills, Keys: key(OW | Update), Run: leaseFill,
 		Notes: []string{"Pass the `token` that LEASE returned. The token identifies your *lease*: the exclusive right to cache the key.",
 			"The reply is 1 if the value was stored, or 0 if it was rejected.",
@@ -58,7 +58,7 @@ var leaseCommands = []Command{
 	{
 		Name: "LEASEINFO", Group: "read-through", Since: "7.2.0", Complexity: "O(1)",
 		Syntax:  "key",
-		Summary: "Reports whether a client is loading a key's value, along with other details of read-through caching.",
+		Summary: "Returns a key's read-through state, such as whether a client is loading its value.",
 		Flags:   Read | Fast, Keys: key(RO | Access), Run: leaseInfo,
 	},
 	{
@@ -370,7 +370,7 @@ func (o *options) lease() int64 {
 }
 
 // window takes a time that something is kept, ms.
-func (o *options) window() int64 { return min(o.natural(ErrWindow), value.MaxMs) }
+func (o *options) window() int64 { return min(o.nonNegative(), value.MaxMs) }
 
 // replyBriefHit answers the most common call, LEASE key BRIEF of a fresh value, without
 // decoding its Lease. False: it is another call, and nothing was done.

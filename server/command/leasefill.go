@@ -102,7 +102,7 @@ func readFill(c *Call) (f fill, ok bool) {
 		case o.is("EARLY"):
 			f.l.Delay = uint32(min(o.window(), math.MaxUint32))
 		case o.is("BETA"):
-			f.l.Eager = uint32(min(o.natural(ErrWindow), math.MaxUint16))
+			f.l.Eager = uint32(min(o.nonNegative(), math.MaxUint16))
 		case o.is("TAGS") && f.l.Tags == nil:
 			f.l.Tags = o.tags()
 		default:

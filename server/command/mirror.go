@@ -25,7 +25,8 @@ var mirrorCommands = []Command{{
 		Flags:   Write | DenyOOM | NoScript | NoMulti | Marks, Keys: keyAt(2, OW|Update|Delete), Growth: mirrorGrowth, Run: mirrorApply, Recent: since(Release4),
 		Categories: CatDangerous,
 		Notes: []string{
-			"Applications do not need this command. A mirror copies keys from a source cluster to a target cluster. When a key changes, the source sends MIRROR APPLY to the target. The `payload` argument is the key's new value. If there is no payload, the target deletes the key.",
+			"Applications do not need this command. A source cluster sends it to the target cluster whenever a mirrored key changes.",
+			"`from` is the source cluster's ID, and `to` is the target cluster's ID. `stamp` is the time of the change. `expires` is the key's expiry time, or 0 if the key has no TTL. Both times are Unix times in milliseconds. The `payload` argument is the key's new value. If there is no payload, the target deletes the key.",
 			"The reply is 1 if the change has been applied. If the target cluster already has a newer version of the key, it ignores the change and replies 0.",
 			"`LEASED` marks a value that was cached with LEASEFILL (see [read-through caching](read-through.md)). `S2` marks a payload that is compressed with S2, a variant of Snappy.",
 		},
@@ -37,8 +38,8 @@ var mirrorCommands = []Command{{
 		Categories: CatDangerous,
 		Notes: []string{
 			"This command is internal to mirroring. The source cluster sends it to the target cluster.",
-			"Without `to`, the command tells the target that the key no longer exists in the source. If the target's copy came from the source, the target deletes the copy. The reply is 1 if the copy was deleted.",
-			"With `to`, the command cleans up after an update that the target failed to store. If the target's copy is older than that update, the target deletes the copy and replies 1. Otherwise, the reply is 0 and nothing changes.",
+			"`from` is the source cluster's ID, and `until` is a Unix time in milliseconds. The target keeps any copy that is newer than that time. The reply is 1 if the copy was deleted, and 0 otherwise.",
+			"By default, the target deletes only a copy that came from the source. If `to` (the target's own ID) is given, the copy may come from any cluster. The source uses this form after the target has refused an update.",
 		},
 	}, {
 		Name: "INVALIDATE", Group: "mirror", Since: "7.2.0", Complexity: "O(1)",

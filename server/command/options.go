@@ -74,6 +74,16 @@ func (o *options) natural(bad protocol.Error) int64 {
 	return n
 }
 
+// nonNegative is like natural, but its error names the current option.
+func (o *options) nonNegative() int64 {
+	option := o.word()
+	n, ok := ParseInt(o.arg())
+	if !ok || n < 0 {
+		o.fail(errNotNonNegative(option))
+	}
+	return n
+}
+
 // fail ends the reading.
 func (o *options) fail(err protocol.Error) {
 	if o.err == "" {

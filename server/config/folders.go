@@ -62,7 +62,7 @@ func (c *Config) Unwritable() (faults Faults, warnings []string) {
 		case errors.Is(err, fs.ErrPermission):
 			remedy = "give this user write permission, or " + remedy
 		}
-		f := v.fault(o.setting, fmt.Sprintf("the OS user with ID %d cannot write %s at %s: %v", os.Geteuid(), o.what, place, cause(err)), remedy)
+		f := v.fault(o.setting, fmt.Sprintf("cannot write %s at %s: %v (running as user ID %d)", o.what, place, cause(err), os.Geteuid()), remedy)
 		if o.vital {
 			faults = append(faults, f)
 		} else {

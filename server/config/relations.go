@@ -192,7 +192,7 @@ func clusterNeeds(v view) Faults {
 		faults = append(faults, v.fault("replicaof", "a cluster node cannot replicate from a master", "remove this setting, or remove cluster-enabled and join"))
 	}
 	if v.int("bus-port") == 0 && v.basePort()+busOffset > 65535 {
-		faults = append(faults, v.fault("port", fmt.Sprintf("too high: the default bus port would exceed 65535. The bus port carries traffic between nodes and defaults to this port + %d", busOffset), "set bus-port, or choose a port below 55536"))
+		faults = append(faults, v.fault("port", fmt.Sprintf("the port is too high: the bus port (this port + %d) would exceed 65535", busOffset), "set bus-port, or choose a port below 55536"))
 	}
 	return append(faults, joinList(v)...)
 }

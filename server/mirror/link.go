@@ -69,7 +69,7 @@ func (m *Mirror) connect(ctx context.Context, addr string) (*link, error) {
 	return l, nil
 }
 
-var errItself = fmt.Errorf("a cluster cannot mirror to itself")
+var errItself = fmt.Errorf("a cluster cannot mirror to itself; use the address of another cluster")
 
 func (l *link) login(user, password string) error {
 	if auth := respconn.AuthCommand(user, password); auth != nil {

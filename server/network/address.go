@@ -49,7 +49,7 @@ func (d Endpoint) eachAddress(open func(address) error) error {
 		}
 	}
 	if opened == 0 {
-		return fmt.Errorf("network: none of the bind addresses %q is available", d.Bind)
+		return fmt.Errorf("network: none of the bind addresses %q is available; set bind to an address of this machine", d.Bind)
 	}
 	return nil
 }

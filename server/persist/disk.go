@@ -124,7 +124,7 @@ func (d *Disk) CheckDir() error {
 		inUse = filepath.Dir(f.o.Folder)
 	}
 	if inUse != dir {
-		return fmt.Errorf("the dir setting has changed, so the node would not find its data after a restart. First set dir back to %q, then retry", inUse)
+		return fmt.Errorf("cannot save the new dir, because the node's data is still in the old directory. Set dir back to %q, then retry", inUse)
 	}
 	return nil
 }

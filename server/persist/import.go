@@ -73,7 +73,7 @@ func (d *Disk) importPart(path string, last bool) error {
 	case lost == 0:
 		return nil
 	case !last:
-		return fmt.Errorf("incomplete command at byte %d of %d. The file is corrupt: restore it from a backup. The aof-load-truncated setting applies only to the last file of the log", at+whole, info.Size())
+		return fmt.Errorf("incomplete command at byte %d of %d, in the middle of the log. The file is corrupt: restore it from a backup", at+whole, info.Size())
 	case !d.o.Config.Bool("aof-load-truncated"):
 		return fmt.Errorf("incomplete command at byte %d of %d: set aof-load-truncated yes to discard it", at+whole, info.Size())
 	}

@@ -31,7 +31,7 @@ func Outlook(cfg *config.Config, keys *atrest.Ring, version string) (string, err
 	case !saves:
 		return "values are in memory only because the save setting is empty", nil
 	case !there:
-		return fmt.Sprintf("the node starts empty; %s is written %s", path, savePoints(cfg)), nil
+		return fmt.Sprintf("the node starts empty and saves a snapshot to %s %s", path, savePoints(cfg)), nil
 	case errors.Is(err, fs.ErrPermission):
 		return fmt.Sprintf("%s is loaded at startup. The file was not checked, because you have no permission to read it", path), nil
 	case err != nil:

@@ -124,7 +124,7 @@ func TestValuesThatEndTheReading(t *testing.T) {
 		"a template twice":              {file(15, []byte{opTemplate, 7, 1}, str("a"), []byte{opTemplate, 7, 1}, str("a")), ErrFormat.Error()},
 		"VALKEY with a number of Redis": {[]byte("VALKEY012\xff"), "invalid format version"},
 		"REDIS with a number of Valkey": {[]byte("REDIS0080\xff"), "invalid format version"},
-		"Valkey of the future":          {[]byte("VALKEY083\xff"), "version 83 of Valkey's format, and the newest"},
+		"Valkey of the future":          {[]byte("VALKEY083\xff"), "version 83 of Valkey's RDB format, but cached supports only"},
 	} {
 		rd, err := NewReader(bytes.NewReader(c.file), Limits{})
 		for err == nil {

@@ -82,7 +82,7 @@ func NewReader(r io.Reader, lim Limits) (*Reader, error) {
 		if isValkey {
 			whose, last = "Valkey's", newestValkey
 		}
-		return nil, fmt.Errorf("rdb: %w: the file uses version %d of %s format, and the newest supported version is %d", ErrVersion, v, whose, last)
+		return nil, fmt.Errorf("rdb: %w: the file uses version %d of %s RDB format, but cached supports only versions up to %d", ErrVersion, v, whose, last)
 	}
 	rd.in.version = v
 	return rd, nil

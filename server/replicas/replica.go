@@ -64,7 +64,7 @@ var phaseNames = [...]string{"wait_bgsave", "send_bulk", "online"}
 var (
 	errFollowing = errors.New("server: disconnecting the replica, because this node has itself become a replica")
 	errSilent    = errors.New("server: the replica did not respond within repl-timeout")
-	errLags      = errors.New("server: the replica is too far behind: its output buffer exceeds the replica limit in client-output-buffer-limit")
+	errLags      = errors.New("server: the replica is too far behind and has exceeded client-output-buffer-limit")
 )
 
 // language is which feed the replica gets.

@@ -60,7 +60,7 @@ const chunkSize = 64 << 10
 
 // ErrForeign ends a reader that is no cached when a command comes that no Redis up
 // to 7.2 knows.
-var ErrForeign = errors.New("replicate: cannot send a command to a Redis or Valkey replica. The command requires a feature added after Redis 7.2 (such as hash field expiry)")
+var ErrForeign = errors.New("replicate: cannot send a command to a Redis or Valkey replica: only the commands of Redis 7.2 can be replicated to those servers")
 
 // NewFeed returns a feed that begins now.
 func NewFeed(o FeedOptions) *Feed {

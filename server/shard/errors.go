@@ -12,7 +12,7 @@ const (
 	errDown    = protocol.Error("CLUSTERDOWN The partition of the key has no leader" + unchanged)
 	errLocked  = protocol.Error("TRYAGAIN Timeout locking the partitions that hold the keys. One partition has no leader or is locked by another transaction" + unchanged)
 	errUnknown = protocol.Error("UNKNOWNOUTCOME The write may or may not take effect: the partition's leader was lost before it replied")
-	errLost    = protocol.Error("CLUSTERDOWN The partition of the key has no leader that is reachable")
+	errLost    = protocol.Error("CLUSTERDOWN The partition of the key has no leader that this node can reach; retry, or run cached status")
 )
 
 // SeveralSlots adds to a refusal of keys in several slots what a client can do that does

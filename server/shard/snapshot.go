@@ -167,7 +167,7 @@ func (l *Log) Restore(p int, r io.Reader) error {
 	}
 	version := fixed[3]
 	if fixed[3] = snapshotVersion; [4]byte(fixed[:4]) != snapshotMagic || version < snapshotVersion || version > snapshotVersionMarks {
-		return fmt.Errorf("shard: the snapshot of partition %d has an unsupported version", p)
+		return fmt.Errorf("shard: the snapshot of partition %d has an unsupported version; upgrade this node", p)
 	}
 	head := make([]byte, binary.LittleEndian.Uint32(fixed[4:]))
 	if _, err := io.ReadFull(in, head); err != nil {

@@ -314,7 +314,7 @@ func (c *comparison) reportDivergence(r *VerifiedReplica, t digestAnswer) {
 	c.log.digests.found.Add(1)
 	remedy := "resyncing the replica"
 	if !r.Anew {
-		remedy = "not resyncing this replica: either too few replicas match to determine which data is correct, or another replica is already resyncing"
+		remedy = "not resyncing this replica now: no majority agrees on the correct data, or another resync is running"
 	}
 	c.log.o.Logger.Error("replicas of a partition have different contents, although they applied the same writes", "partition", c.p, "index", t.index,
 		"replica", r.Node, "what", r.What, "then", remedy)

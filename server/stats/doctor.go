@@ -38,7 +38,7 @@ var advice = map[string]string{
 	"fast-command":   "a normally fast command ran slowly; the machine may be short of CPU (steal time, other processes or a container quota).",
 	"expire-cycle":   "many keys expire at the same time; add jitter to their TTLs.",
 	"eviction-cycle": "eviction is not keeping up with writes; raise maxmemory or write smaller values.",
-	"eviction-del":   "evicting large values caused a delay. To free large values in the background, use UNLINK or enable lazyfree-lazy-eviction.",
+	"eviction-del":   "evicting large values caused a delay; split large collections into smaller keys.",
 	"maintenance":    "the server paused for a long time to compact memory or to free a large value; please report this as a bug.",
 }
 

@@ -47,7 +47,7 @@ const (
 // The reasons why an item is not added.
 var (
 	ErrBloomFull = errors.New("value: the non-scaling Bloom filter is full")
-	ErrBloomEnd  = errors.New("value: the Bloom filter has reached the maximum number of layers")
+	ErrBloomEnd  = errors.New("value: the Bloom filter has reached the maximum number of sub-filters")
 )
 
 // ErrBloomFormat is of bytes that no filter gave.

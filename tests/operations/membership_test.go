@@ -128,7 +128,7 @@ func TestSecretsAndPasswordsRotateUnderLoad(t *testing.T) {
 			if err == nil {
 				break
 			}
-			if text := err.Error(); !strings.Contains(text, "rotation is already in progress") && !strings.Contains(text, "retry after a second") || time.Now().After(end) {
+			if text := err.Error(); !strings.Contains(text, "rotation is already in progress") && !strings.Contains(text, "still use the current cluster-secret") || time.Now().After(end) {
 				t.Fatalf("%q: %v", args, err)
 			}
 		}

@@ -116,7 +116,7 @@ func TestSettingsResumeWritesAfterAFailedSnapshot(t *testing.T) {
 
 func TestRewriteKeepsOnlyADirThatHasTheData(t *testing.T) {
 	suite.Long(t)
-	for conf, want := range map[string]string{"save 3600 1\n": "OK", "appendonly yes\n": "set dir back", oneMember + "appendonly yes\n": "set dir back"} {
+	for conf, want := range map[string]string{"save 3600 1\n": "OK", "appendonly yes\n": "Set dir back", oneMember + "appendonly yes\n": "Set dir back"} {
 		dir := t.TempDir()
 		n := startNode(t, conf+"enable-protected-configs yes\n")
 		expect(t, n, "OK", "CONFIG", "SET", "dir", dir)

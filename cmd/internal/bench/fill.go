@@ -93,7 +93,7 @@ func (l *Load) exchange(c net.Conn, w *loadgen.Batch, buf []byte) error {
 		}
 	}
 	if protocol.Error(w.Err).Code() == "MOVED" {
-		return errors.New("the server sent a Redis Cluster redirection, which the benchmark does not support. Use a port that serves all keys, such as the client port of any cached node")
+		return errors.New("the benchmark cannot follow Redis Cluster redirections. Connect to the client port (6379 by default) instead of the cluster port")
 	}
 	if w.Errors > 0 {
 		return errors.New(w.Err)

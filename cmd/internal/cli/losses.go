@@ -40,7 +40,7 @@ func (c *change) losses(a *asked, s *cluster.Status, lost []string) (*losses, er
 	l := lossesOf(s, list, lost)
 	l.tell(c.std.out)
 	if len(l.Empty) > 0 && !c.allowEmpty {
-		return nil, fmt.Errorf("%w. Some partitions would lose all their keys. To keep these keys, restart one of the lost nodes with its data directory. To discard the keys, add --allow-empty", errNotConfirmed)
+		return nil, fmt.Errorf("%w. Some partitions would lose all their keys. To keep the keys, bring one of the failed nodes back with its data directory. To accept the loss, add --allow-empty", errNotConfirmed)
 	}
 	return l, nil
 }
@@ -105,7 +105,7 @@ func (l *losses) tell(w io.Writer) {
 		return
 	}
 	if len(l.From) > 0 {
-		keys := fmt.Sprintf("Those replicas hold %d keys", l.Keys)
+		keys := fmt.Sprintf("The surviving replicas hold %d keys", l.Keys)
 		if l.uncounted {
 			keys = "The number of keys is unknown until the replicas are loaded from disk"
 		}

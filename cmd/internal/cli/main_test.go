@@ -102,8 +102,8 @@ func TestCheckConfigTellsWhatBecomesOfTheData(t *testing.T) {
 		exit     int
 		want     string
 	}{
-		{"", 0, "the node starts empty; " + dump + " is written at shutdown and on the schedule set by save 3600 1"},
-		{"REDIS0099", 1, "version 99 of the format, and the newest"},
+		{"", 0, "the node starts empty and saves a snapshot to " + dump + " at shutdown and on the schedule set by save 3600 1"},
+		{"REDIS0099", 1, "version 99 of the RDB format, but cached supports only"},
 	} {
 		if c.snapshot != "" {
 			if err := os.WriteFile(dump, []byte(c.snapshot), 0o600); err != nil {

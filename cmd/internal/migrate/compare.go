@@ -55,7 +55,7 @@ func (a *attempt) compare() (*comparison, error) {
 	}
 	c.took = time.Since(began)
 	if c.recopied > 0 {
-		a.printf("Copied %d hashes again because they differed between the source and the target. Possible cause: a client extended a field's TTL on the source, but the field expired on the target before the new TTL arrived.", c.recopied)
+		a.printf("Recopied %d hashes that differed between the source and the target. This can happen when clients extend the TTLs of hash fields during a migration.", c.recopied)
 	}
 	a.printf("Compared %d keys in %v and found no differences. %d keys changed too often to be compared.",
 		c.keys, c.took.Round(time.Millisecond), int64(len(c.busy))+c.unchecked)

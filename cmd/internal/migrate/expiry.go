@@ -33,7 +33,7 @@ const (
 	// releaseMargin covers the clock differences between the target's nodes.
 	releaseMargin = time.Second
 
-	reservedTimeReason = "the key expires between the years 3363 and 3503, and the migration reserves those expire times for internal use"
+	reservedTimeReason = "the key's expiry time falls in the years 3363 to 3503, which the migration does not support"
 )
 
 // holds is the state of the expiry times on the target.
@@ -160,7 +160,7 @@ func destination(name string, db int, args [][]byte) (key dbKey, ok bool) {
 	return dbKey{}, false
 }
 
-var errReleasedTooEarly = errors.New("the cutover took too long, so the target may have expired some keys that still exist on the source")
+var errReleasedTooEarly = errors.New("the cutover took too long, so some keys may have expired too early on the target")
 
 func (r *replayer) checkReleased() error {
 	if h := &r.holds; !r.sealed && h.earliest != 0 && r.a.target.now().Add(releaseMargin).UnixMilli() >= h.earliest {

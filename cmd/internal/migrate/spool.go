@@ -33,7 +33,7 @@ func (s *spool) close() {
 func (s *spool) drain(visit func(db int, keys []string) error) error {
 	defer s.close()
 	if err := s.out.Flush(); err != nil {
-		return fmt.Errorf("cannot write a temporary file: %w", err)
+		return fmt.Errorf("cannot write a temporary file: %w. Check the free space in TMPDIR", err)
 	}
 	in := bufio.NewReader(io.NewSectionReader(s.file, 0, 1<<62))
 	for {

@@ -95,7 +95,7 @@ func (a *attempt) prepareTarget() error {
 	}
 	if err := a.clearTarget(); err != nil {
 		if strings.Contains(err.Error(), "NOREPLICAS") || strings.Contains(err.Error(), "READONLY") {
-			return permanent("the target refuses writes (%w). If this server was the source of an earlier migration, that migration blocked writes and printed undo commands. Run those commands first", err)
+			return permanent("the target refuses writes (%w). If you previously migrated away from this server, run the undo commands that were printed at that cutover", err)
 		}
 		return err
 	}
@@ -105,7 +105,7 @@ func (a *attempt) prepareTarget() error {
 // checkDistinct prevents --flush-target from deleting the source.
 func (a *attempt) checkDistinct() error {
 	if a.source.id != "" && a.source.id == a.target.id {
-		return permanent("%s and %s are the same server or cluster", a.From.Addr, a.To.Addr)
+		return permanent("%s and %s are the same server or cluster; check --from and --to", a.From.Addr, a.To.Addr)
 	}
 	return nil
 }
@@ -186,7 +186,7 @@ func (t *target) checkCopy() error {
 	case err != nil:
 		return err
 	case len(marker.Str) == 0:
-		return fmt.Errorf("the target lost data during the migration: cached migrate wrote the marker key %q there, and the key is now missing", markerKey)
+		return fmt.Errorf("the target lost data during the migration (the key %q has disappeared)", markerKey)
 	case string(marker.Str) != t.token:
 		return errTakenOver
 	}

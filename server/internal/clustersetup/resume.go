@@ -63,7 +63,7 @@ func renameDir(cfg *config.Config, logger *slog.Logger, port int) error {
 		old := dirOfPort(cfg, other.port)
 		_ = os.Remove(dir) // some systems cannot rename onto an empty directory
 		if err := os.Rename(old, dir); err != nil {
-			return fmt.Errorf("cannot rename the data directory of node %s to match its new port (the previous port was %d): %w", id, other.port, err)
+			return fmt.Errorf("cannot rename the data directory of node %s after its port changed from %d: %w", id, other.port, err)
 		}
 		logger.Info("renamed the node's data directory because its port changed", "node", id, "was", old, "dir", dir)
 		return nil
@@ -75,7 +75,7 @@ func renameDir(cfg *config.Config, logger *slog.Logger, port int) error {
 func warnOfNewIdentity(cfg *config.Config, logger *slog.Logger, port int) {
 	for _, other := range otherMembers(cfg, port) {
 		if !other.Running && other.Name == cfg.String("cluster-name") {
-			logger.Warn("joining as a new node, although --dir contains the data of a stopped node. To use that data, restart with --node-id set to the stopped node's ID",
+			logger.Warn("joining as a new node and ignoring another node's data in --dir. To use that data, restart with the --node-id shown here",
 				"dir", cfg.String("dir"), "holds", other.description, "node-id", other.Node)
 		}
 	}

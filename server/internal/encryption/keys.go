@@ -164,7 +164,7 @@ func (k *Keys) countOutdated(now time.Time) {
 	defer k.mu.Unlock()
 	if !k.loaded.IsZero() && now.Sub(k.loaded) > rotationTime {
 		k.loaded = time.Time{}
-		k.logger.Warn("some leftover files are not encrypted with the current key. Keep the older keys in encryption-key-file until you delete these files",
+		k.logger.Warn("some leftover files still need an old encryption key. Delete these files before you remove the old key from encryption-key-file",
 			"files", strings.Join(left[:min(len(left), 8)], " "), "count", len(left))
 	}
 }

@@ -182,7 +182,7 @@ func ImportAdvice(cfg *config.Config, path string) string {
 // CheckImportSource keeps a change of settings from turning an interrupted import into an empty one.
 func CheckImportSource(files persist.Files) error {
 	if path := files.Standalone(); files.Source == "" && path != "" {
-		return fmt.Errorf("cannot resume importing the standalone data in %s. The import was interrupted, and the settings have changed since then. To finish the import, set save and appendonly back to their previous values. To start with no keys instead, move the standalone data to another directory", path)
+		return fmt.Errorf("cannot resume importing the standalone data in %s, because the persistence settings have changed. Restore the previous values of save and appendonly. To abandon the import, move the data elsewhere", path)
 	}
 	return nil
 }

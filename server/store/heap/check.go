@@ -33,7 +33,7 @@ func (h *Heap) checkPage(p uint32) (live, free int64, err error) {
 		switch handle := uint32(w>>ownerPos) & MaxHandles; {
 		case err != nil:
 		case before != (w&prevFree != 0):
-			err = fmt.Errorf("heap: block %#x: the header records the wrong state for the previous block", addr)
+			err = fmt.Errorf("heap: block %#x has a corrupt header: the flag for \"previous block is free\" is wrong", addr)
 		case isFree && before:
 			err = fmt.Errorf("heap: block %#x: adjacent free blocks were not merged", addr)
 		case isFree && *h.footer(addr + n)>>tagPos != n:

@@ -191,7 +191,7 @@ func (r *run) crash(cookie, photo string) error {
 	}
 	switch _, err := r.insist("http://"+first.Addr, cookie, version); err {
 	case nil:
-		return errors.New("drill: the web server was told to crash during a request, but it replied normally")
+		return errors.New("drill: the web server did not crash when the drill asked it to")
 	case errTryAgain:
 		return err
 	}

@@ -60,7 +60,7 @@ func (s *Shop) change(ctx context.Context, stain *database.Stain, commit func(co
 
 // CrashAfterCommit ends the process between the next commit and its invalidation; drills do.
 func (s *Shop) CrashAfterCommit() {
-	s.log.Warn("crash requested: this process will commit the next database change and then exit without invalidating the cache")
+	s.log.Warn("simulating a crash: this process will exit after its next database commit, before it invalidates the cache")
 	s.crash.Store(true)
 }
 

@@ -130,7 +130,7 @@ const (
 func (s *Shop) keepSwept(ctx context.Context) {
 	each(ctx, sweepEvery, func() {
 		if err := s.sweep(ctx, sweepAfter); err != nil && ctx.Err() == nil {
-			s.log.Warn("failed to check whether every pending upload has a job in the queue", "err", err)
+			s.log.Warn("failed to check the job queue for missing uploads", "err", err)
 		}
 	})
 }

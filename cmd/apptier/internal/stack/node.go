@@ -93,7 +93,7 @@ func (w *Watch) Unsettled(ctx context.Context, nodes int) string {
 	if s.Partitions > 0 && s.Led == s.Partitions && whole == s.Partitions && len(s.Moves) == 0 && ready >= nodes {
 		return ""
 	}
-	return fmt.Sprintf("%d partitions (%d with a leader, %d healthy, %d moving). %d of %d nodes are ready and balanced. Node details: %+v",
+	return fmt.Sprintf("the cluster is not ready: it has %d partitions (%d with a leader, %d healthy, %d moving), and %d of %d nodes are ready: %+v",
 		s.Partitions, s.Led, s.Healthy, len(s.Moves), ready, nodes, s.Nodes)
 }
 

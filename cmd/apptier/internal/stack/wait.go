@@ -18,7 +18,7 @@ func until(ctx context.Context, what string, ok func() bool) error {
 	for !ok() {
 		select {
 		case <-ctx.Done():
-			return fmt.Errorf("stack: gave up waiting until %s: %w", what, ctx.Err())
+			return fmt.Errorf("stack: gave up waiting for the condition %q: %w", what, ctx.Err())
 		case <-time.After(poll):
 		}
 	}
