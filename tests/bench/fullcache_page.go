@@ -23,7 +23,7 @@ func steadyTables(results []cacheResult) string {
 		}
 		memory.set(workload, r.Label, fmt.Sprintf("%.0f / %.0f", data, rss))
 	}
-	return hits.markdown() + "\nEach cell of the next table shows the amount of data cached (`used_memory_dataset`), followed by the peak RSS. Each number is the worst result across all nodes and eviction policies: the least data and the highest RSS.\n" + memory.markdown()
+	return hits.markdown() + "\nEach cell of the next table shows the amount of data cached (`used_memory_dataset`), followed by the peak RSS. Both numbers are the worst that any node reached with any eviction policy.\n" + memory.markdown()
 }
 
 func (f *failoverResult) markdown() string {

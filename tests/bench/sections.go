@@ -23,11 +23,11 @@ Some sections adjust the number of requests so that fast and slow workloads run 
 
 In *quick mode*, a benchmark may use fewer requests and keys to save time. Sections that were measured in quick mode say so.
 
-In a cell such as "50,000 (1.20×)", the first number is the median result for ` + "`cached`" + `. The number in parentheses is the result for ` + "`cached`" + ` divided by the result for the baseline server. Each repetition (round) of the benchmark gives one ratio, and the tables show the median of these ratios.
+In a cell such as "50,000 (1.20×)", the first number is the median result for ` + "`cached`" + `. The number in parentheses is the result for ` + "`cached`" + ` divided by the result for the baseline server. This ratio is calculated for each round, and the table shows the median.
 Differences in throughput of less than 15 % are within the measurement noise. A cell such as "120 vs 180" means 120 for ` + "`cached`" + ` and 180 for the baseline.
 CPU time is the user and system time of all server threads, read from ` + "`/proc/PID/task/*/schedstat`" + `.
 
-**Do not compare absolute rates between sections.** The sections are measured at different times and with different builds. The speed of the virtual machine also varies. For example, on one workload, Redis's highest measured throughput was 1.7 times its lowest. Ratios to the baseline vary less than absolute rates, because the servers being compared run under the same conditions.
+**Do not compare absolute rates between sections.** The sections are measured at different times and with different builds. The speed of the virtual machine also varies. For example, Redis's throughput on the same workload varied by a factor of 1.7. Ratios to the baseline vary less than absolute rates, because the servers being compared run under the same conditions.
 `
 
 const pageCommands = "\n## Running the benchmarks\n\n```sh not-run=long" + `
@@ -48,7 +48,7 @@ var sections = map[string]section{
 	oneAddressChapter: {
 		title: "Three nodes through one address",
 		method: "The cluster has three nodes with default settings, and all clients connect to the same node. The keys have no hash tags. The baseline is a primary with two asynchronous replicas. " +
-			"Because one node receives all requests, that node gradually becomes the leader of every partition. Before each measurement, the benchmark sends warm-up requests until that node leads all partitions. If the warm-up times out first, the result is marked *leaders had not converged*. CPU time includes all three servers.\n\n" +
+			"Because one node receives all requests, that node gradually becomes the leader of every partition. Before each measurement, the benchmark sends warm-up requests until that node leads all partitions. If that takes too long, the result is marked *leaders had not converged*. CPU time includes all three servers.\n\n" +
 			"The GET, SET, MGET and MSET requests are spread over 100,000 keys. The one-key and two-key scripts run SET on each key that is passed to them. Before it runs DEL or RPOPLPUSH, the benchmark writes data to the keys, so these commands always have data to remove. " +
 			"BullMQ is a job queue for Node.js. In the BullMQ workload, one Node.js process adds jobs and completes them, 20 at a time. Each job counts as one operation.",
 		notes: "A write costs more than in Redis, because `cached` waits for a majority of the replicas. Writing to several partitions adds to the cost, because each partition has its own Raft log. " +
@@ -84,7 +84,7 @@ var sections = map[string]section{
 		title: "Hit ratio during a failover",
 		method: "The client sends GETs at a fixed rate, and a SET after each miss. All deployments receive the same requests at the same rate. The first third of the run is warm-up. " +
 			"Halfway through the run, one cluster node is killed with SIGKILL while writes are in flight. The killed node is later restarted with no data. The shaded area in the chart shows when the node is down. " +
-			"The client avoids the restarted node until that node leads a partition again. The client never retries a request.",
+			"The client returns to that node once the node leads a partition again. The client never retries a request.",
 	},
 	capacityChapter: {
 		title: "Capacity at equal total RAM",
@@ -94,7 +94,7 @@ var sections = map[string]section{
 			"- Half of the keys hold compact JSON. Each value is either a complete record from Debian's package index or a package.json file.\n" +
 			"- The other half hold 4 KiB fragments of HTML documentation. At most eight fragments come from the same page.\n\n" +
 			"There are more keys than documents, so several keys can have the same value. Every server stores such duplicates separately. These duplicates barely help compression, because each value is compressed on its own. The shared [compression dictionary](compression.md#dictionaries) holds less than 1 % of the documents' text.\n\n" +
-			"The warm-up first fills the cache. It then continues until there has been one eviction for every four keys in the cache. Whenever background compression falls behind the writes, the client pauses to let it catch up. " +
+			"The warm-up first fills the cache. It then continues until evictions have replaced about a quarter of the keys. Whenever background compression falls behind the writes, the client pauses to let it catch up. " +
 			"In the table, *Total RSS* is the peak after the warm-up. *Keys held* is the average number of keys in the cache, not counting their replicas.",
 		notes: "The gain from compression depends on the data. The data in this benchmark is largely HTML, which compresses especially well. The [gain for JSON alone](compression.md) is smaller. " +
 			"The gain is also smaller if writes arrive faster than a node can compress them.\n\n" +
@@ -134,9 +134,9 @@ var sections = map[string]section{
 		title: "Memory for small values",
 		method: "The client writes to a standalone server in pipelines of 1,000 commands. Each command creates one key. Key names have 20 bytes. Counters and set members are random integers below one million. Hash fields have 6-byte names and values of 8 to 16 bytes.\n\n" +
 			"RSS is measured with no keys, with 250,000 keys and with 500,000 keys. The table shows three results:\n\n" +
-			"- *Cost per key* is the increase in memory from 250,000 to 500,000 keys, divided by the number of keys added. It excludes memory that is mapped from files, such as the executable.\n" +
+			"- *Cost per key* is the average memory that each of the last 250,000 keys added. It excludes memory that is mapped from files, such as the executable.\n" +
 			"- *Fixed overhead* is the memory that does not depend on the number of keys. It is calculated as `final RSS - 500,000 × cost per key`.\n" +
-			"- *Growth from empty* is the increase in RSS from 0 to 500,000 keys, divided by the number of keys added.",
+			"- *Growth from empty* is the total increase in RSS, divided by 500,000.",
 		notes: "For a counter, `cached` uses 36 bytes to store the key and its value, about 10 bytes for lookup tables, and 7 bytes for eviction metadata.\n\n" +
 			"Each measurement is taken two seconds after the last write. By then, `cached` has returned temporary memory to the operating system. During the writes, its RSS is about 5 MiB higher.\n\n" +
 			"Each server rounds allocation sizes up in its own way. With other key and value lengths, the gap between the servers can change by several bytes per key. " +
@@ -175,7 +175,7 @@ var sections = map[string]section{
 		notes: "A replicated write costs more in `cached` than in Redis. `cached` waits for a majority of the replicas before it replies, whereas Redis replicates asynchronously. " +
 			"With 50 connections, the nodes spend about 50 % of their CPU time in the kernel. They spend about 17 % applying the writes to the three replicas, and about 5 % in Raft's main loop.\n\n" +
 			"The p99 latency of GET is high in this test, because three busy nodes and the client share two cores.\n\n" +
-			"The rows marked *one partition* use a single partition instead of 16, so one node serves all reads. A single partition lowers the p99 latency of unpipelined reads, but it also lowers the throughput of pipelined reads. With a single partition, writes need fewer Raft log entries and fewer messages between nodes.",
+			"The rows marked *one partition* use a single partition instead of 16, so one node serves all reads. Without pipelining, this improves the p99 latency of reads. With pipelining, it reduces read throughput. With a single partition, writes need fewer Raft log entries and fewer messages between nodes.",
 		omit: `16,384|one conn;.*(relay|pipelined)|^SET.*pipeline 16.*(WAIT|cached)`,
 	},
 	"distance": {
@@ -187,7 +187,7 @@ var sections = map[string]section{
 	},
 	"transactions": {
 		title: "Transactions across partitions",
-		method: "Each request writes two keys in a three-node cluster. The keys are in different partitions, and the partition leaders are spread evenly over the nodes. For comparison, the benchmark repeats the test with two keys that share a hash tag and are therefore in one partition. " +
+		method: "Each request writes two keys in a three-node cluster. The keys are in different partitions, and the partition leaders are spread evenly over the nodes. For comparison, the benchmark repeats the test with both keys in one partition. " +
 			"The test marked *5 ms between nodes* adds network delay. In that test, two different nodes lead the two partitions. The client connects to the node that coordinates the transaction.",
 		notes: "An EXEC across two partitions needs three Raft log entries and three round trips. An EXEC within one partition needs only one log entry and one round trip. " +
 			"A script across two partitions is slower than an EXEC, because it can need extra round trips between the two partitions' leaders. For results when one node leads both partitions, see [Three nodes through one address](#three-nodes-through-one-address).",

@@ -31,7 +31,7 @@ var allowedDifferences = []difference{
 		return e.call.is("DBSIZE") && e.redis.Kind == e.cached.Kind &&
 			e.sequenceHas(func(c call) bool { return strings.Contains(strings.ToUpper(c.String())+" ", "XAT 1 ") })
 	}},
-	{"`cached` loads this timestamp but does not save it.", replyOnly, func(e exchange) bool {
+	{"This format does not record when each consumer was last active.", replyOnly, func(e exchange) bool {
 		return e.target.partitions > 0 && e.call.is("XINFO") && !e.equalWithout(internalStreamFields...) &&
 			e.equalWithout(append([]string{"active-time", "inactive"}, internalStreamFields...)...)
 	}},
@@ -72,7 +72,7 @@ var allowedDifferences = []difference{
 		return e.call.is("SET") && e.call.has("IFEQ", "IFNE", "IFDEQ", "IFDNE") &&
 			e.call.count("NX", "XX", "IFEQ", "IFNE", "IFDEQ", "IFDNE") > 1 && failsWith(e.cached, "syntax error")
 	}},
-	{"`cached` rejects a digest that does not have 16 hexadecimal digits, even if the key does not exist.", replyAndData, func(e exchange) bool {
+	{"Unlike Redis, `cached` checks this even if the key does not exist.", replyAndData, func(e exchange) bool {
 		return e.call.has("IFDEQ", "IFDNE") && e.call.has("X") && failsWith(e.cached, "hexadecimal")
 	}},
 	{"`OBJECT ENCODING` can report a different encoding than Redis does for the same value.", replyOnly, func(e exchange) bool {
@@ -98,7 +98,7 @@ var allowedDifferences = []difference{
 		e.normalize()
 		return equal(e.redis, e.cached)
 	}},
-	{"`cached` applies the `CLAIM` option to every stream that is read with the ID `>`.", replyAndData, func(e exchange) bool {
+	{"`cached` claims entries from every stream whose ID is `>`.", replyAndData, func(e exchange) bool {
 		ids := e.call[len(e.call)-len(e.call.keys()):]
 		explicit := slices.IndexFunc(ids, func(id string) bool { return id != ">" })
 		return e.call.has("CLAIM") && explicit >= 0 && ids[explicit:].has(">") && !isError(e.redis) && !isError(e.cached)
@@ -117,7 +117,7 @@ var allowedDifferences = []difference{
 		restored := e.origin.is("RESTORE", "RESTORE-ASKING") || e.target.replica != nil
 		return restored && e.call.is("OBJECT") && e.call.has("IDLETIME") && e.redis.Kind == e.cached.Kind && e.redis.Int > e.cached.Int
 	}},
-	{"`max-deleted-entry-id` changes from `0-0` to `0-1`", replyAndData, func(e exchange) bool {
+	{"`max-deleted-entry-id` as `0-1` instead of `0-0`", replyAndData, func(e exchange) bool {
 		return e.call.is("XINFO") && strings.Contains(show(e.cached), `"max-deleted-entry-id" "0-1"`) &&
 			e.equalWithout(append([]string{"max-deleted-entry-id"}, internalStreamFields...)...)
 	}},
