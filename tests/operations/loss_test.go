@@ -73,6 +73,32 @@ func TestAPowerCutOfAllInMemoryBringsTheSameClusterEmpty(t *testing.T) {
 	}
 }
 
+func TestSharedChangesFailWithClusterDownWithoutQuorum(t *testing.T) {
+	suite.Long(t)
+	t.Parallel()
+	o := options(3)
+	o.DefaultWriteTimeout = true
+	r := testcluster.Run(t, o)
+	survivor := r.Node(2)
+	r.Node(0).Kill()
+	r.Node(1).Kill()
+	noError(t, survivor.AwaitStatus("the metadata group has no leader", 2*time.Minute, func(s *cluster.Status) bool {
+		return s.Meta.Alive == 1 && s.Meta.Leader == ""
+	}))
+	c := survivor.Client(t)
+	for _, args := range [][]string{
+		{"CONFIG", "SET", "timeout", "1000"},
+		{"CONFIG", "SET", "replicas", "2"},
+		{"ACL", "SETUSER", "app", "on"},
+		{"FUNCTION", "LOAD", "#!lua name=lib\nredis.register_function('f', function() end)"},
+		{"PREFIX", "SET", "a:", "TTL", "1000"},
+	} {
+		if _, err := c.Do(args...); err == nil || !strings.HasPrefix(err.Error(), "CLUSTERDOWN ") {
+			t.Errorf("%v: got %v, want CLUSTERDOWN", args, err)
+		}
+	}
+}
+
 // TestQuorumLostForGood rehearses docs/operations.md, Quorum loss: two of three
 // disks are gone.
 func TestQuorumLostForGood(t *testing.T) {

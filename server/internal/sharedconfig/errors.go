@@ -11,8 +11,14 @@ const (
 	errOlderNodes     = protocol.Error("ERR QUOTA and POLICY are unavailable while some nodes run an older release: upgrade all nodes first")
 )
 
-// errConfigSet adds the error code to a message of package config.
-func errConfigSet(err error) error { return protocol.Errorf("ERR %s", err) }
+// errConfigSet adds the error code to a message of package config. An error that is already a reply
+// keeps its own code.
+func errConfigSet(err error) error {
+	if _, isReply := err.(protocol.Error); isReply {
+		return err
+	}
+	return protocol.Errorf("ERR %s", err)
+}
 
 func errRewrite(err error) error {
 	return protocol.Errorf("ERR Rewriting config file: %s", err)
