@@ -118,7 +118,7 @@ func (c *encrypted[T]) Decode(key string, b []byte, v *T) error {
 	id, rest := b[2:2+int(b[1])], b[2+int(b[1]):]
 	aead := c.keys.opening(id)
 	if aead == nil {
-		return fmt.Errorf("encrypted: key %q is not in the key ring; add the key to read this value", id)
+		return fmt.Errorf("encrypted: cannot decrypt the value: encryption key %q is not in the key ring", id)
 	}
 	plain, err := aead.Open(nil, rest[:12], rest[12:], []byte(key))
 	if err != nil {

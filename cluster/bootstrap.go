@@ -127,7 +127,7 @@ func (n *Node) answerBootstrapVote(ask bootstrapVoteRequest) bootstrapVoteAnswer
 	case n.discovery.existingCluster() != nil:
 		return bootstrapVoteAnswer{Why: "the node has contacted a peer that may belong to a running cluster"}
 	case ask.Expect != n.options.BootstrapExpect:
-		return bootstrapVoteAnswer{Why: fmt.Sprintf("the node was started with --bootstrap-expect %d; use the same value on all nodes", n.options.BootstrapExpect)}
+		return bootstrapVoteAnswer{Why: fmt.Sprintf("the peer has a different --bootstrap-expect (%d); use the same value on all nodes", n.options.BootstrapExpect)}
 	case !n.grantBootstrapVote(ask.Founder, ask.Incarnation):
 		return bootstrapVoteAnswer{Why: "the node has already voted for " + n.bootstrapVote.to}
 	}

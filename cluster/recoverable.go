@@ -137,7 +137,7 @@ func (n *Node) removeRecoverableLogs() {
 		w.Close() //nolint:errcheck // nothing was written
 	}
 	if p := n.onlyHere(s); p >= 0 {
-		n.log.Warn("a partition restarted empty. If you have a backup, run cached restore --missing. The partition's old WAL is no longer used, and you can delete it", "dir", dir, "partition", p)
+		n.log.Warn("a partition restarted empty. If you have a backup, run cached restore --missing --keys-only. The partition's old WAL is no longer used, and you can delete it", "dir", dir, "partition", p)
 		return
 	}
 	if err := os.RemoveAll(dir); err != nil {

@@ -215,7 +215,7 @@ func (b *Bus) SetClusterID(id string) {
 		return
 	}
 	for _, c := range b.openConns() {
-		c.fail(errors.New("reconnecting to the peer, because this node has just joined the cluster"))
+		c.fail(errors.New("this node has joined the cluster and is reconnecting to identify itself as a member"))
 	}
 }
 

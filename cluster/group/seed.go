@@ -106,7 +106,7 @@ func (d Disk) Whole() (last uint64, err error) {
 		return covered, err
 	}
 	if first > covered+1 {
-		return 0, fmt.Errorf("%w: cannot find entries %d to %d", ErrIncomplete, covered+1, first-1)
+		return 0, fmt.Errorf("%w: cannot find log entries %d to %d", ErrIncomplete, covered+1, first-1)
 	}
 	if term, err := d.Stable.GetUint64([]byte("CurrentTerm")); err != nil || term == 0 {
 		return 0, fmt.Errorf("%w: cannot find the current Raft term on disk", ErrIncomplete)

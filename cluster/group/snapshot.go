@@ -316,7 +316,7 @@ func (s *snapshots) claim(handle uint64) (*raft.SnapshotMeta, io.ReadCloser, err
 	defer s.mu.Unlock()
 	a := s.arriving[handle]
 	if a == nil || a.meta == nil {
-		return nil, nil, errors.New("raft: cannot load the leader's snapshot: the transfer is no longer open")
+		return nil, nil, errors.New("raft: cannot load the leader's snapshot: the leader has stopped sending it")
 	}
 	s.opened = a.meta
 	return a.meta, io.NopCloser(a.stream), nil

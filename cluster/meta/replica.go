@@ -77,7 +77,7 @@ func (s *State) setRole(c *Command) error {
 	if c.From != Learner && c.From != r.Role {
 		// An order to expel it may be under way: it must not be called a voter by a plan
 		// from before, since voters are surely in their group (see survivor).
-		return fmt.Errorf("%w: the replica of partition %d on node %s now has the role %s", ErrStale, c.Partition, c.ID, r.Role)
+		return fmt.Errorf("%w: cannot change the replica of partition %d on node %s: expected role %s, found %s", ErrStale, c.Partition, c.ID, c.From, r.Role)
 	}
 	if !slices.Contains(mayFollow[r.Role], c.Role) {
 		return fmt.Errorf("%w: cannot change the replica's role from %s to %s", ErrRefused, r.Role, c.Role)

@@ -61,7 +61,7 @@ groups:
           severity: critical
         annotations:
           summary: "Partitions restarted empty according to {{ $labels.instance }}; their keys were lost"
-          remedy: "Check the log to see which partitions lost their keys, and why. If you have a backup made with `cached backup`, run `cached restore DIR --missing`. Otherwise, let the application refill the cache. Set `appendonly yes` to keep data across a full restart."
+          remedy: "Check the log to see which partitions lost their keys, and why. If you have a backup made with `cached backup`, run `cached restore DIR --missing --keys-only`. Otherwise, let the application refill the cache. Set `appendonly yes` to keep data across a full restart."
           runbook_url: https://github.com/cachedserver/cached/blob/main/docs/operations.md#quorum-loss
 
       - alert: CachedReplicasDiffered

@@ -128,7 +128,7 @@ tests:
               instance: bad
             exp_annotations:
               summary: "Partitions restarted empty according to bad; their keys were lost"
-              remedy: "Check the log to see which partitions lost their keys, and why. If you have a backup made with `cached backup`, run `cached restore DIR --missing`. Otherwise, let the application refill the cache. Set `appendonly yes` to keep data across a full restart."
+              remedy: "Check the log to see which partitions lost their keys, and why. If you have a backup made with `cached backup`, run `cached restore DIR --missing --keys-only`. Otherwise, let the application refill the cache. Set `appendonly yes` to keep data across a full restart."
               runbook_url: https://github.com/cachedserver/cached/blob/main/docs/operations.md#quorum-loss
 
   - interval: 10s

@@ -19,7 +19,7 @@ var leaseCommands = []Command{
 		Summary: "Returns a key's cached value; on a miss, tells one client to load the value from your database.",
 		Flags:   Write | Fast | Blocking | Unmarked, Keys: key(RW | Access | Update), Run: leaseRead, Quick: leaseQuick,
 		Notes: []string{
-			"On a miss, one client receives a *lease*: the exclusive right to cache the key. That client loads the value from your database and stores it with LEASEFILL. See [read-through caching](read-through.md).",
+			"On a miss, one client receives a *lease*: the exclusive right to store the key's value. That client loads the value from your database and stores it with LEASEFILL. See [read-through caching](read-through.md).",
 			"FOR sets how long the lease lasts. WAIT sets how long to block while another client loads the value. Both times are in milliseconds. With WAIT 0, the command waits without a timeout.",
 			"With BRIEF, the server may return a cache hit as one string instead of an array. The string starts with the value. Its last 8 bytes hold the value's age in milliseconds.",
 		},
@@ -36,7 +36,7 @@ var leaseCommands = []Command{
 			"[STALE stale-time] [IFERROR error-time] [EARLY load-time] [BETA hundredths] [TAGS numtags tag [tag ...]]",
 		Summary: "Stores a freshly loaded value after a LEASE miss.",
 		Flags:   Write | DenyOOM | Fast | Fills, Keys: key(OW | Update), Run: leaseFill,
-		Notes: []string{"Pass the `token` that LEASE returned. The token identifies your *lease*: the exclusive right to cache the key.",
+		Notes: []string{"Pass the `token` that LEASE returned. The token identifies your *lease*: the exclusive right to store the key's value.",
 			"The reply is 1 if the value was stored, or 0 if it was rejected.",
 			"If you no longer hold the lease, the value is rejected. It is also rejected if the key or one of its tags was invalidated after your LEASE call."},
 	},

@@ -91,7 +91,7 @@ var sections = map[string]section{
 		method: "This benchmark measures how many keys each deployment can hold in the same total amount of RAM, called the *budget*. During the warm-up, the benchmark adjusts `maxmemory` until the servers' total RSS equals the budget. " +
 			"Redis uses `allkeys-lfu`. Redis may fill its whole budget, with no RAM reserved for forking. The `cached` clusters use the default eviction policy. Rows marked *compression* use `value-compression yes`.\n\n" +
 			"The client sends GETs, and a SET after each miss. Key names are 20 bytes long, and key popularity follows a Zipf distribution with exponent 0.9. The total size of all values is ten times the RAM budget. The values come from a corpus of real documents:\n\n" +
-			"- Half of the keys hold compact JSON. Each value is either a complete record from Debian's package index or a package.json file.\n" +
+			"- Half of the keys hold compact JSON. Each value is either a package.json file or a complete record from Debian's package index.\n" +
 			"- The other half hold 4 KiB fragments of HTML documentation. At most eight fragments come from the same page.\n\n" +
 			"There are more keys than documents, so several keys can have the same value. Every server stores such duplicates separately. These duplicates barely help compression, because each value is compressed on its own. The shared [compression dictionary](compression.md#dictionaries) holds less than 1 % of the documents' text.\n\n" +
 			"The warm-up first fills the cache. It then continues until evictions have replaced about a quarter of the keys. Whenever background compression falls behind the writes, the client pauses to let it catch up. " +
@@ -134,7 +134,7 @@ var sections = map[string]section{
 		title: "Memory for small values",
 		method: "The client writes to a standalone server in pipelines of 1,000 commands. Each command creates one key. Key names have 20 bytes. Counters and set members are random integers below one million. Hash fields have 6-byte names and values of 8 to 16 bytes.\n\n" +
 			"RSS is measured with no keys, with 250,000 keys and with 500,000 keys. The table shows three results:\n\n" +
-			"- *Cost per key* is the average memory that each of the last 250,000 keys added. It excludes memory that is mapped from files, such as the executable.\n" +
+			"- *Cost per key* is the memory needed for one more key, averaged over the last 250,000 keys. It excludes memory that is mapped from files, such as the executable.\n" +
 			"- *Fixed overhead* is the memory that does not depend on the number of keys. It is calculated as `final RSS - 500,000 × cost per key`.\n" +
 			"- *Growth from empty* is the total increase in RSS, divided by 500,000.",
 		notes: "For a counter, `cached` uses 36 bytes to store the key and its value, about 10 bytes for lookup tables, and 7 bytes for eviction metadata.\n\n" +
@@ -164,7 +164,7 @@ var sections = map[string]section{
 	},
 	"trace": {
 		title: "Hit ratio over the wire",
-		method: "The client replays each recorded trace of requests once, over a single connection. The node starts empty and has a small memory limit. When a GET misses, the client stores the key with a SET. That SET is sent together with the next GET. " +
+		method: "The client replays each recorded trace of requests once, over a single connection. The node starts empty and has a small memory limit. When a GET misses, the client stores the key with a SET. The client pipelines that SET with its next GET. " +
 			"Redis uses `allkeys-lru` or `allkeys-lfu`, whichever has the higher hit ratio.",
 		notes: "memcached has a higher hit ratio on some traces. On those traces, however, memcached uses about twice as much memory (RSS) as `cached`, although both servers have the same memory limit.",
 	},

@@ -27,9 +27,9 @@ Existing users, functions, prefix rules and settings are kept unless you use --r
 keep their original expiry times, and expired keys are skipped.
 
 After a cluster has lost some partitions, use --missing to restore the lost keys without
-overwriting newer writes.`,
+overwriting newer writes. Add --keys-only so that deleted users do not come back.`,
 		Example: `  cached restore /backups/monday --addr 10.0.0.7
-  cached restore /backups/monday --missing
+  cached restore /backups/monday --missing --keys-only
   ssh host cat monday.tar.zst | zstd -d | cached restore -`,
 		Args: cobra.ExactArgs(1),
 	}

@@ -75,7 +75,7 @@ func renameDir(cfg *config.Config, logger *slog.Logger, port int) error {
 func warnOfNewIdentity(cfg *config.Config, logger *slog.Logger, port int) {
 	for _, other := range otherMembers(cfg, port) {
 		if !other.Running && other.Name == cfg.String("cluster-name") {
-			logger.Warn("joining as a new node and ignoring another node's data in --dir. To use that data, restart with the --node-id shown here",
+			logger.Warn("joining as a new node, but --dir already has data from a stopped node. If you meant to restart that node, pass its ID with --node-id",
 				"dir", cfg.String("dir"), "holds", other.description, "node-id", other.Node)
 		}
 	}

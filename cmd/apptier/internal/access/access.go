@@ -140,7 +140,7 @@ func KeyRing(file string) (*client.KeyRing, error) {
 			err = ring.Add(keyID(key), key)
 		}
 		if err != nil {
-			return nil, fmt.Errorf("access: %s: key %d: %w", file, i+1, err)
+			return nil, fmt.Errorf("access: %s: cannot use encryption key number %d: %w", file, i+1, err)
 		}
 	}
 	if ring == nil {
