@@ -149,7 +149,7 @@ func (c *Client) attempt(ctx context.Context, qs []*request, open []int, results
 	var spread bool
 	if err == nil && l.cluster {
 		if home, spread = spreadOverSlots(qs, open); spread && qs[0].bound {
-			err = fmt.Errorf("client: pipeline not sent: every key must be in the same slot as %q. Give all keys the same {hash tag}. This rule applies to pipelines that contain a transaction or change connection state", home)
+			err = fmt.Errorf("client: pipeline not sent: some keys are not in the same slot as %q. A pipeline must use a single slot if it contains a transaction or changes connection state. Give all keys the same {hash tag}", home)
 		}
 	}
 	if err != nil {

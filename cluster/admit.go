@@ -54,7 +54,7 @@ func (n *Node) admit(a joinRequest, reply func([]byte)) {
 func (n *Node) admitNode(ctx context.Context, a joinRequest) error {
 	s := n.Meta()
 	if !s.Born() {
-		return fmt.Errorf("%w: the cluster is still bootstrapping", ErrNotLeader)
+		return &remoteError{text: "cluster: cannot add a node yet, because the cluster is still bootstrapping", is: ErrNotLeader}
 	}
 	if a.Cluster != "" && a.Cluster != s.ClusterID {
 		return fmt.Errorf("%w: node %s already belongs to another cluster (id %s). To join this cluster (id %s, name %s), start the node with an empty --dir", meta.ErrRefused, a.Node.ID, a.Cluster, s.ClusterID, s.Name)

@@ -143,7 +143,7 @@ func (r *replica) handOver(ctx context.Context) string {
 	case voters == 1:
 		return r.alone()
 	case healthy < needed:
-		return fmt.Sprintf("stopping this node would leave partition %d with only %d of %d replicas available; the partition needs %d", r.p, healthy, voters, needed)
+		return fmt.Sprintf("stopping this node would leave partition %d with only %d of %d replicas available; the partition needs at least %d", r.p, healthy, voters, needed)
 	}
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()

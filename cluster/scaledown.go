@@ -137,7 +137,7 @@ func (d *scaleDown) pendingMoves(s *meta.State) string {
 	}
 	for _, id := range s.NodeIDs() {
 		if s.IsRetired(id) && (s.Carries(id) > 0 || slices.Contains(voters, id)) {
-			return fmt.Sprintf("node %s is leaving the cluster and is still handing over to other nodes", id)
+			return fmt.Sprintf("node %s is leaving the cluster and is still transferring its work to other nodes", id)
 		}
 	}
 	return ""

@@ -94,7 +94,7 @@ func (n *Node) resumeSecret() (allowClear bool, err error) {
 	switch id := n.secretID(); {
 	case n.options.TLS != nil || known.Has(n.me.Secret):
 	case id == "" && n.me.OwnSecret != "":
-		return false, errors.New("cluster: this cluster requires authentication between nodes. Start this node with a password (requirepass) and a non-loopback bind address")
+		return false, errors.New("cluster: this cluster requires authentication between nodes. To enable authentication on this node, set requirepass and bind to a non-loopback address")
 	case id == "":
 		return false, errors.New("cluster: this cluster requires authentication between nodes: start this node with the same cluster-secret as the others")
 	default:

@@ -53,7 +53,7 @@ func (t *votelessLog) tell(log *slog.Logger, waits votelessReplicas, now time.Ti
 	case text == "":
 		log.Info("no longer waiting for unreachable nodes; new replicas can now join their partitions")
 	default:
-		log.Warn("waiting for unreachable nodes before promoting resynced replicas to Raft voters",
+		log.Warn("new replicas cannot count towards quorum yet, because some nodes are unreachable",
 			"copies", copies, "who", text, "remedy", "restart the unreachable nodes, or run cached remove NODE --dead")
 	}
 	t.text = text

@@ -63,7 +63,7 @@ func ParseKeys(text string) (*Keys, error) {
 		}
 		b, err := hex.DecodeString(line)
 		if err != nil || len(b) != keySize {
-			return nil, fmt.Errorf("line %d is not a key of 64 hexadecimal digits; generate one with `openssl rand -hex 32`", i+1)
+			return nil, fmt.Errorf("line %d is not a valid encryption key (64 hexadecimal digits); generate a key with `openssl rand -hex 32`", i+1)
 		}
 		k.list = append(k.list, key{b, hex.EncodeToString(derive(b, nil, "cached encryption key id", idSize))})
 	}

@@ -107,7 +107,7 @@ func writeGreeting(w io.Writer, body []byte) error {
 	return err
 }
 
-var errNoBus = errors.New("the peer does not use the cluster bus protocol; check that its address has the bus port (16379 by default)")
+var errNoBus = errors.New("the peer does not use the cluster bus protocol; check that you are connecting to its bus port (16379 by default)")
 
 // readGreeting reads exactly one greeting, not a byte more.
 func readGreeting(r io.Reader) ([]byte, error) {

@@ -186,7 +186,7 @@ func (p *peer) findRelay() {
 					return
 				}
 				if p.via.CompareAndSwap(nil, &route{by: by, incarnation: binary.LittleEndian.Uint64(answer), serial: b.serial.Add(1)}) {
-					b.opts.Log.Info("cluster bus: relaying requests to an unreachable peer through another node", slog.String("peer", p.node), slog.String("by", by.node))
+					b.opts.Log.Info("cluster bus: cannot reach a peer directly; relaying requests through another node", slog.String("peer", p.node), slog.String("by", by.node))
 					if tell := b.onRelay.Load(); tell != nil {
 						(*tell)(p.node)
 					}

@@ -9,7 +9,7 @@ var (
 	ErrUnknown = errors.New("raft: leadership was lost, so the outcome of the request is unknown")
 	// ErrBusy says that the log is at its bound, or leadership is being transferred: surely
 	// not logged; try again when Events.Room is called.
-	ErrBusy = errors.New("raft: writes are paused by a full log or a leadership transfer; retry shortly")
+	ErrBusy = errors.New("raft: writes are paused because the Raft log is full or leadership is being transferred; retry shortly")
 	// ErrTooLarge says that an entry has more than MaxEntry bytes: it is not logged.
 	ErrTooLarge = errors.New("raft: the write exceeds the maximum size of a Raft log entry")
 	// ErrClosed says that the group was closed: surely not logged.

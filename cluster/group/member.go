@@ -104,7 +104,7 @@ func (g *Group) step(ctx context.Context, prev uint64, allowed func(Configuratio
 	}
 	c := g.Configuration()
 	if prev != 0 && prev != c.Index {
-		return 0, fmt.Errorf("%w: the membership last changed at Raft log index %d", ErrChanged, c.Index)
+		return 0, fmt.Errorf("%w (at Raft log index %d)", ErrChanged, c.Index)
 	}
 	if err := allowed(c); err != nil {
 		return 0, err

@@ -87,7 +87,7 @@ func (g *Group) collectVotes(term uint64, end position, survivors []ServerID) er
 			return fmt.Errorf("%w: %w", errTakeOver, err)
 		}
 		if !reply.Granted {
-			return fmt.Errorf("%w: replica %s refused to vote for this replica", errTakeOver, id)
+			return fmt.Errorf("%w: the removal needs a vote from surviving replica %s, which refused", errTakeOver, id)
 		}
 	}
 	return nil

@@ -241,7 +241,7 @@ func (s *State) begin(p int, row []NodeID) error {
 	for _, id := range row {
 		n := s.Nodes[id]
 		if n == nil || n.State == Removed || next.Find(id) != nil {
-			return fmt.Errorf("%w: cannot place a replica on node %s for partition %d", ErrNoNode, id, p)
+			return fmt.Errorf("%w: cannot place a replica of partition %d on node %s", ErrNoNode, p, id)
 		}
 		s.Generation++
 		next.Replicas = append(next.Replicas, Replica{Node: id, Lineage: n.Lineage, Generation: s.Generation, Role: Voter})

@@ -149,7 +149,7 @@ func (s *State) recreate(c *Command) error {
 			return fmt.Errorf("%w: cannot recover partition %d from the replica on node %s (generation %d). That replica is missing or unusable", ErrStale, c.Partition, c.ID, c.Generation)
 		}
 	} else if s.Feature >= FeatureRelease2 && s.copyMayLive(p, c.LogEnds, c.Discard) {
-		return fmt.Errorf("%w: refusing to reset partition %d, because a replica may still have its data", ErrRefused, c.Partition)
+		return fmt.Errorf("%w: cannot reset partition %d, because a replica may still have its data", ErrRefused, c.Partition)
 	}
 	if err := s.begin(c.Partition, c.Table[0]); err != nil {
 		return err

@@ -55,7 +55,7 @@ func Parse(text string) (*Secret, error) {
 	}
 	s := of(b[:size])
 	if s.text != text {
-		return nil, fmt.Errorf("%w; checksum mismatch, check for a typo", ErrText)
+		return nil, fmt.Errorf("%w. This value has the right format but a wrong checksum; check it for a typo", ErrText)
 	}
 	return s, nil
 }

@@ -441,7 +441,7 @@ func (w *WAL) compact() error {
 		w.mu.Lock()
 		if oldest.live != 0 {
 			w.mu.Unlock()
-			return fmt.Errorf("%w: after compaction, %d bytes are still in use in segment %s", ErrCorrupt, oldest.live, oldest.path)
+			return fmt.Errorf("%w: compaction left %d bytes of live data in segment %s, which should have none", ErrCorrupt, oldest.live, oldest.path)
 		}
 		w.mu.Unlock()
 		if err := w.removeOldest(oldest); err != nil {

@@ -17,7 +17,7 @@ var jsonArrayCommands = []Command{
 	{
 		Name: "JSON.ARRINDEX", Group: "json", Since: "8.0.0", Complexity: "O(N) where N is the total length of the arrays searched",
 		Syntax:  "key path value [start [stop]]",
-		Summary: "Returns the index of a value in each array that matches a JSON path.",
+		Summary: "Searches the arrays at a JSON path for a value, and returns its index in each array.",
 		Flags:   Read, Keys: key(RO | Access), Run: jsonArrIndex, Recent: since(Release3),
 		Notes: []string{"The `stop` index is exclusive. If `stop` is 0, the search continues to the end of the array. The numbers 1 and 1.0 do not match each other."},
 	},

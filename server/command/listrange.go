@@ -17,7 +17,7 @@ var listRangeCommands = []Command{
 	{
 		Name: "LINSERT", Group: "list", Since: "2.2.0", Complexity: "O(N) where N is the number of elements examined",
 		Syntax:  "key <where: BEFORE | AFTER> pivot element",
-		Summary: "Inserts an element into a list, next to a given element.",
+		Summary: "Inserts an element into a list, before or after the pivot element.",
 		Flags:   Write | DenyOOM | HandsOff, Keys: key(RW | Insert), Run: linsert,
 	},
 	{

@@ -39,7 +39,7 @@ var mirrorCommands = []Command{{
 		Notes: []string{
 			"This command is internal to mirroring. The source cluster sends it to the target cluster.",
 			"`from` is the source cluster's ID, and `until` is a Unix time in milliseconds. The target keeps any copy that is newer than that time. The reply is 1 if the copy was deleted, and 0 otherwise.",
-			"By default, the target deletes only a copy that came from the source. If `to` (the target's own ID) is given, the copy may come from any cluster. The source uses this form after the target has refused an update.",
+			"`to` is the target cluster's ID. Without `to`, the target deletes the key only if its value came from the source. With `to`, it does not matter which cluster wrote the value. The source adds `to` when the target has refused an update to the key.",
 		},
 	}, {
 		Name: "INVALIDATE", Group: "mirror", Since: "7.2.0", Complexity: "O(1)",
@@ -51,7 +51,7 @@ var mirrorCommands = []Command{{
 	}, {
 		Name: "TAG", Group: "mirror", Since: "7.2.0", Complexity: "O(N) where N is the number of tags",
 		Syntax:  "tag [tag ...]",
-		Summary: "Invalidates all values with the given tags at the request of another cluster.",
+		Summary: "Applies tag invalidations from another cluster to this cluster's values.",
 		Notes:   []string{"This command is internal to mirroring. The source cluster sends it to the target cluster. The target does not forward it to other clusters."},
 		Flags:   Write | AllKeys | AtOnce | Everywhere | NoScript | NoMulti | Unmarked, Run: mirrorTag, Recent: since(Release4),
 		Categories: CatDangerous,

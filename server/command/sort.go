@@ -36,7 +36,7 @@ var sortCommands = []Command{
 	{
 		Name: "SORT_RO", Group: "generic", Since: "7.0.0", Complexity: "O(N+M log M) where N is the number of elements to sort and M is the number of elements returned",
 		Syntax:  "key [BY pattern] [LIMIT offset count] [GET pattern [GET pattern ...]] [ASC | DESC] [ALPHA]",
-		Summary: "Returns the elements of a list, set or sorted set in order.",
+		Summary: "Sorts the elements of a list, set or sorted set and returns the result.",
 		Flags:   Read | AtOnce, Categories: sortCategories, Run: sortElements, Beyond: sortBeyond, Apart: sortApart,
 		Keys: []KeySpec{
 			{Flags: RO | Access, Index: 1, Step: 1},

@@ -33,7 +33,7 @@ var streamCommands = []Command{
 	{
 		Name: "XRANGE", Group: "stream", Since: "5.0.0", Complexity: "O(log(N)+M) where N is the length of the stream and M is the number of entries returned",
 		Syntax:  "key start:string end:string [COUNT count]",
-		Summary: "Returns the entries of a stream with IDs in a range.",
+		Summary: "Returns the stream entries whose IDs are in the given range.",
 		Flags:   Read, Keys: key(RO | Access), Run: xrange,
 	},
 	{

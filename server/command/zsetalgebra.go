@@ -45,7 +45,7 @@ var zsetAlgebraCommands = []Command{
 	{
 		Name: "ZUNIONSTORE", Group: "sorted-set", Since: "2.0.0", Complexity: "O(L+N log N) where L is the total size of the input sets and N is the size of the result",
 		Syntax:  "destination numkeys key [key ...] [WEIGHTS weight:integer [weight:integer ...]] [AGGREGATE <aggregate: SUM | MIN | MAX | COUNT>]",
-		Summary: "Stores the members that are in any of the sorted sets.",
+		Summary: "Stores the union of the given sorted sets at the destination key.",
 		Flags:   Write | DenyOOM, Keys: storeAndNumkeys(), Growth: zsetStoreGrowth(zsetUnion), Run: zunionStore, Recent: sinceIf(Release3, says("AGGREGATE", "COUNT")),
 	},
 }

@@ -77,7 +77,7 @@ func (c *Config) declare(s *Setting) {
 		v, err = s.Kind.parse([]string{"0"}, c.env) // a share of an unknown memory: no bound
 	}
 	if err != nil {
-		panic(fmt.Sprintf("config: default of %s: %v", s.Name, err))
+		panic(fmt.Sprintf("config: the default value of %s is invalid: %v", s.Name, err))
 	}
 	s.initial = v
 	r := &Ref{set: s}

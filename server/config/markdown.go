@@ -14,7 +14,7 @@ const markdownHead = "# Configuration\n\n" +
 	"2. An environment variable: `CACHED_MAXMEMORY=2gb` (write the setting's name in upper case and replace dashes with underscores). To read a secret from a file, append `_FILE` to the variable's name: `CACHED_REQUIREPASS_FILE=/run/secrets/cached`.\n" +
 	"3. A file in redis.conf format: `cached cached.conf`. To read the file from standard input, run `cached -`.\n" +
 	"4. The default.\n\n" +
-	"The *live* column shows whether `CONFIG SET` can change a setting at run time:\n\n* *this node*: the change applies only to the node that receives the command.\n* *all nodes*: the change applies to the whole cluster, including nodes that join later.\n* *if enabled*: `enable-protected-configs` must allow the change.\n\n" +
+	"The *live* column shows whether `CONFIG SET` can change a setting at run time:\n\n* *this node*: the change applies only to the node that receives the command.\n* *all nodes*: the change applies to the whole cluster, including nodes that join later.\n* *if enabled*: you can change the setting only if `enable-protected-configs` allows it.\n\n" +
 	"`CONFIG REWRITE` saves run-time changes to the configuration file. `cached check-config FILE` reports all errors in a file without starting the server.\n\n" +
 	"**By default, `cached` evicts keys.** The default `maxmemory` is half of the machine's or container's memory, and the default eviction policy is `allkeys-adaptive`. To get Redis's default behavior, set `maxmemory 0` and `maxmemory-policy noeviction`.\n\n" +
 	"Every Redis 7.2 directive is recognized. The *state* column shows what happens when you set a non-default value:\n\n" +

@@ -150,7 +150,7 @@ func (shareKind) parse(words []string, e env) (*Value, error) {
 	case !isPercent:
 		return Memory(0, maxInt64).parse(words, e)
 	case n == 0:
-		return nil, errors.New("0% would leave no memory; use 0 for no limit")
+		return nil, errors.New("0% is not a valid memory limit; to remove the limit, use 0 without the percent sign")
 	case e.memory == 0:
 		return nil, errors.New("cannot determine the machine's memory size; specify bytes instead of a percentage")
 	}

@@ -103,6 +103,6 @@ func (m *Mirror) noteRefusal(why refusal) {
 	m.refusal.Store(&text)
 	if time.Since(m.warned) > time.Minute {
 		m.warned = time.Now()
-		m.o.Logger.Warn("the mirror's target cluster refuses some keys; retrying those keys. Other keys are still mirrored", "mirror", m.o.Name, "why", text)
+		m.o.Logger.Warn("the target cluster refused some keys; the mirror will retry them while it continues to send the other keys", "mirror", m.o.Name, "why", text)
 	}
 }

@@ -124,7 +124,7 @@ func (d *Disk) CheckDir() error {
 		inUse = filepath.Dir(f.o.Folder)
 	}
 	if inUse != dir {
-		return fmt.Errorf("cannot save the new dir, because the node's data is still in the old directory. Set dir back to %q, then retry", inUse)
+		return fmt.Errorf("cannot save the new dir setting: the node's data is still in the old directory and would not be found after a restart. Set dir back to %q, then retry", inUse)
 	}
 	return nil
 }
@@ -168,7 +168,7 @@ func (d *Disk) CancelBackground() {
 
 // What keeps a node from taking writes.
 var (
-	ErrUnsaved = errors.New("persist: the last snapshot was not written")
+	ErrUnsaved = errors.New("persist: the last attempt to save a snapshot failed")
 	ErrFailing = errors.New("persist: the append-only file cannot be written")
 )
 

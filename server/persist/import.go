@@ -75,7 +75,7 @@ func (d *Disk) importPart(path string, last bool) error {
 	case !last:
 		return fmt.Errorf("incomplete command at byte %d of %d, in the middle of the log. The file is corrupt: restore it from a backup", at+whole, info.Size())
 	case !d.o.Config.Bool("aof-load-truncated"):
-		return fmt.Errorf("incomplete command at byte %d of %d: set aof-load-truncated yes to discard it", at+whole, info.Size())
+		return fmt.Errorf("the log ends with an incomplete command at byte %d of %d. To discard that command, set aof-load-truncated yes", at+whole, info.Size())
 	}
 	d.o.Logger.Warn("skipped an incomplete command at the end of the Redis append-only file; earlier commands are intact", "file", path, "at", at+whole, "lost_bytes", lost)
 	return nil

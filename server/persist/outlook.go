@@ -33,7 +33,7 @@ func Outlook(cfg *config.Config, keys *atrest.Ring, version string) (string, err
 	case !there:
 		return fmt.Sprintf("the node starts empty and saves a snapshot to %s %s", path, savePoints(cfg)), nil
 	case errors.Is(err, fs.ErrPermission):
-		return fmt.Sprintf("%s is loaded at startup. The file was not checked, because you have no permission to read it", path), nil
+		return fmt.Sprintf("cannot check the snapshot %s, because you do not have permission to read it. The node will try to load it at startup", path), nil
 	case err != nil:
 		return "", unreadable(err)
 	}

@@ -48,7 +48,7 @@ func (d *Disk) openAOF() error {
 	d.put(f)
 	if fresh {
 		if err := d.readAll(d.loading.ctx, d.SnapshotPath()); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return fmt.Errorf("persist: cannot read the snapshot to initialize the append-only log: %w", err)
+			return fmt.Errorf("persist: cannot initialize the append-only log because the snapshot cannot be read: %w", err)
 		}
 	}
 	d.o.Engine.Exclusive(func() { d.o.Engine.AddJournal(f) })

@@ -80,7 +80,9 @@ func (r *Reader) end() {
 	if r.packed == nil || r.in.err != nil {
 		return
 	}
-	if _, err := r.in.r.ReadByte(); err != io.EOF {
-		r.in.fail(fmt.Errorf("%w: expected the file to end after the compressed data: %w", ErrFormat, err))
+	if _, err := r.in.r.ReadByte(); err == nil {
+		r.in.fail(fmt.Errorf("%w: the compressed file has extra data after the end of the snapshot", ErrFormat))
+	} else if err != io.EOF {
+		r.in.fail(fmt.Errorf("%w: cannot read the end of the compressed file: %w", ErrFormat, err))
 	}
 }

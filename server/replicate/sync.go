@@ -65,7 +65,7 @@ func (s *session) greet() error {
 		if answer, err = s.ask(words...); err != nil {
 			return err
 		} else if refused(answer) {
-			return fmt.Errorf("replicate: the master rejected masteruser and masterauth: %s", answer)
+			return fmt.Errorf("replicate: the master rejected the credentials in masteruser and masterauth: %s", answer)
 		}
 	}
 	options := [][]string{{"listening-port", strconv.Itoa(s.o.Port)}, {"capa", "eof", "capa", "psync2"}, {"capa", Own}, {"version", asValkey}}

@@ -52,7 +52,7 @@ var sections = map[string]section{
 			"The GET, SET, MGET and MSET requests are spread over 100,000 keys. The one-key and two-key scripts run SET on each key that is passed to them. Before it runs DEL or RPOPLPUSH, the benchmark writes data to the keys, so these commands always have data to remove. " +
 			"BullMQ is a job queue for Node.js. In the BullMQ workload, one Node.js process adds jobs and completes them, 20 at a time. Each job counts as one operation.",
 		notes: "A write costs more than in Redis, because `cached` waits for a majority of the replicas. Writing to several partitions adds to the cost, because each partition has its own Raft log. " +
-			"Expect lower performance when clients first connect to a node. At first, that node must forward their requests to the partition leaders. The forwarding stops once the node leads the partitions itself.\n\nIn the BullMQ workload, throughput is limited because the Node.js client competes with the servers for CPU time.",
+			"Expect lower performance when clients first connect to a node. At first, that node must forward their requests to the partition leaders. The cluster then makes that node the leader of the partitions, and the forwarding stops.\n\nIn the BullMQ workload, throughput is limited because the Node.js client competes with the servers for CPU time.",
 	},
 	spreadChapter: {
 		title: "Several addresses and six nodes",
@@ -60,7 +60,7 @@ var sections = map[string]section{
 			"- *Three addresses*: the clients are spread evenly over the nodes of a three-node cluster.\n" +
 			"- *Six nodes, six addresses*: the clients are spread evenly over the nodes of a six-node cluster.\n" +
 			"- *Six nodes, one address*: all clients connect to the same node of a six-node cluster. The cluster moves partition leaders to that node, and measurement starts when these moves are complete.",
-		notes: "In these tests, the nodes must forward many requests, because another node leads the key's partition. All nodes share the same cores, so the rates do not show how a cluster scales over several machines.",
+		notes: "In these tests, many requests arrive at a node that does not lead the key's partition. That node forwards them to the leader. All nodes share the same cores, so the rates do not show how a cluster scales over several machines.",
 	},
 	commandsChapter: {
 		title: "All data commands",
@@ -84,7 +84,7 @@ var sections = map[string]section{
 		title: "Hit ratio during a failover",
 		method: "The client sends GETs at a fixed rate, and a SET after each miss. All deployments receive the same requests at the same rate. The first third of the run is warm-up. " +
 			"Halfway through the run, one cluster node is killed with SIGKILL while writes are in flight. The killed node is later restarted with no data. The shaded area in the chart shows when the node is down. " +
-			"The client returns to that node once the node leads a partition again. The client never retries a request.",
+			"Once the restarted node leads a partition, the client sends requests to it again. The client never retries a request.",
 	},
 	capacityChapter: {
 		title: "Capacity at equal total RAM",
@@ -93,7 +93,7 @@ var sections = map[string]section{
 			"The client sends GETs, and a SET after each miss. Key names are 20 bytes long, and key popularity follows a Zipf distribution with exponent 0.9. The total size of all values is ten times the RAM budget. The values come from a corpus of real documents:\n\n" +
 			"- Half of the keys hold compact JSON. Each value is either a package.json file or a complete record from Debian's package index.\n" +
 			"- The other half hold 4 KiB fragments of HTML documentation. At most eight fragments come from the same page.\n\n" +
-			"There are more keys than documents, so several keys can have the same value. Every server stores such duplicates separately. These duplicates barely help compression, because each value is compressed on its own. The shared [compression dictionary](compression.md#dictionaries) holds less than 1 % of the documents' text.\n\n" +
+			"There are more keys than documents, so several keys can have the same value. Every server stores such duplicates separately. The duplicates have little effect on the compression ratio, because each value is compressed on its own. Values share only the [compression dictionary](compression.md#dictionaries), which holds less than 1 % of the documents' text.\n\n" +
 			"The warm-up first fills the cache. It then continues until evictions have replaced about a quarter of the keys. Whenever background compression falls behind the writes, the client pauses to let it catch up. " +
 			"In the table, *Total RSS* is the peak after the warm-up. *Keys held* is the average number of keys in the cache, not counting their replicas.",
 		notes: "The gain from compression depends on the data. The data in this benchmark is largely HTML, which compresses especially well. The [gain for JSON alone](compression.md) is smaller. " +
@@ -104,7 +104,7 @@ var sections = map[string]section{
 	"throughput": {
 		title:  "Single-node throughput",
 		method: "Each server holds 100,000 keys, and each request reads or writes one of them at random. Eviction is enabled on all servers, but memory use stays below `maxmemory`.",
-		notes: "Without pipelining, all servers spend most of their time in system calls: one `recv` and one `send` per request. Throughput can be limited by the client. To judge the speed of a server, look at its CPU time per request instead.\n\n" +
+		notes: "Without pipelining, all servers spend most of their time in system calls: one `recv` and one `send` per request. The benchmark client can be the bottleneck, so compare the servers by CPU time per request rather than by throughput.\n\n" +
 			"`io-coalescing yes` makes the server wait briefly, so that it can handle more requests at once. At a fixed request rate, coalescing adds about 60 µs to the median latency. Because it adds latency, `io-coalescing` is off by default.",
 		chart: true,
 	},
@@ -145,7 +145,7 @@ var sections = map[string]section{
 	"drift": {
 		title:  "Memory when value sizes change",
 		method: "With `maxmemory 200mb`, two million keys are written with 64-byte values. The keys are then overwritten twice: first with 200-byte values, then with 90-byte values. RSS is sampled every 50 ms.",
-		notes:  "When you compare the numbers of keys, also look at the RSS. The server with more keys might simply be using more memory, because RSS can exceed `maxmemory`.",
+		notes:  "RSS can exceed `maxmemory`, so a server that holds more keys might simply be using more memory. Compare the RSS as well as the number of keys.",
 	},
 	"stalls": {
 		title: "Latency during background work",
@@ -181,7 +181,7 @@ var sections = map[string]section{
 	"distance": {
 		title:  "Three nodes with network delay",
 		method: "Each server runs in its own network namespace. A benchmark thread delays every packet between servers, in both directions. Client traffic is not delayed. The thread that delays the packets shares CPU cores with the servers, but its CPU time is not included in the results. In this table, the Redis baseline uses WAIT to wait for replication. Without WAIT, Redis is faster because it replicates asynchronously.",
-		notes: "The writes are spread over 16 partitions. Without pipelining, writes usually reach a partition one at a time, and each needs its own Raft log entry. Processing so many entries makes the CPU the bottleneck. Waiting for more writes to form a batch does not improve throughput.\n\n" +
+		notes: "The writes are spread over 16 partitions. Without pipelining, writes usually reach a partition one at a time, and each needs its own Raft log entry. Processing so many entries makes the CPU the bottleneck. Delaying writes in order to batch them does not improve throughput.\n\n" +
 			"A script costs more than a plain SET, because the leader must run the script before it can replicate the script's writes. Writes to a full cache cost more because evictions must also be replicated. In the *RPUSH, BLPOP* row, each operation consists of a push and a pop, and both must be replicated.",
 		omit: `; redis$|relay|0\.2 ms|^SET 100 B, (50 conns|one conn), 1 ms.*pipelined|(one conn|pipeline 16), 5 ms`,
 	},
@@ -196,7 +196,7 @@ var sections = map[string]section{
 		title: "Cost of strict order",
 		method: "A three-node cluster with [`strict-order yes`](consistency.md#strict-order) is compared with a default cluster. " +
 			"The connections are spread over the three nodes, and each connection uses keys in all 16 partitions. In the workload that alternates SET and SADD, each pair of commands counts as one operation.",
-		notes: "With `strict-order yes`, pipelining gives almost no speedup if the commands use many partitions. The setting has less effect on a pipeline that alternates SET and SADD. Even without strict order, each SADD must wait for the preceding SET.",
+		notes: "With `strict-order yes`, pipelining gives almost no speedup if the commands use many partitions. The setting has less effect on a pipeline that alternates SET and SADD. That pipeline is already slow without strict order, because each SADD waits for the preceding SET.",
 	},
 	"durable": {
 		title:  "Durable writes",
@@ -212,7 +212,7 @@ var sections = map[string]section{
 		title: "Adding a node",
 		method: "A fourth node joins a three-node cluster that holds 1 GiB of data (256 MiB in quick mode). Each value is 1 KiB long. Meanwhile, 50 connections send 100-byte GETs and SETs at a fixed rate. The request rate is 30 % of the cluster's maximum throughput. " +
 			"If a request is sent later than scheduled, that delay counts as part of its latency. After the node has joined, the benchmark checks that no acknowledged write was lost and that the replicas match. " +
-			"For comparison, the benchmark adds a third replica to a Redis primary under the same load. Redis is configured for diskless sync, with no sync delay and no compression.\n\nThe clock starts when the new node is launched. *Time to first transfer* is the time until copying begins. *Time to finish* is the time until all data has been copied. The row label also shows the amount of data copied, in MB.",
+			"For comparison, the benchmark adds a third replica to a Redis primary under the same load. Redis is configured for diskless sync, with no sync delay and no compression.\n\nThe clock starts when the new node is launched. *Time to first transfer* is the time until copying begins. *Time to finish* is the time until all data has been copied. The label of that row shows how many MB were copied.",
 		notes: "Copying data to a new node raises client latency more in `cached` than in Redis. Redis is affected less because it sends its snapshot from a forked process and replicates writes asynchronously. " +
 			"In `cached`, the `fill-rate` setting limits the speed of the copy, so that the nodes have CPU time left for clients. `fill-rate 0` removes this limit.\n\nWith `fill-rate 0`, the bottleneck was memory allocation on the test VM. The new node spent half of its time waiting for the kernel to provide memory.",
 		omit: `relative to|0.: (time to first|client p99 before)`,

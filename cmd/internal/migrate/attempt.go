@@ -170,7 +170,7 @@ func (a *attempt) serve(request Request) (done bool, err error) {
 		_, err = a.compare()
 	}
 	if err != nil && !a.ends(err) {
-		a.printf("The %s was aborted: %v. The source accepts writes, and replication to the target continues.", request, err)
+		a.printf("The %s was aborted: %v. The source still accepts writes, and replication to the target continues.", request, err)
 		return false, nil
 	}
 	return request == Cutover && err == nil, err

@@ -55,9 +55,9 @@ func (a *attempt) compare() (*comparison, error) {
 	}
 	c.took = time.Since(began)
 	if c.recopied > 0 {
-		a.printf("Recopied %d hashes that differed between the source and the target. This can happen when clients extend the TTLs of hash fields during a migration.", c.recopied)
+		a.printf("Recopied %d hashes that differed between the source and the target. Hashes can differ when clients extend the TTLs of hash fields during a migration.", c.recopied)
 	}
-	a.printf("Compared %d keys in %v and found no differences. %d keys changed too often to be compared.",
+	a.printf("Compared %d keys in %v and found no differences. Could not compare %d keys because they kept changing.",
 		c.keys, c.took.Round(time.Millisecond), int64(len(c.busy))+c.unchecked)
 	return c, nil
 }
@@ -224,7 +224,7 @@ func (c *comparison) compareLibraries() error {
 			return err
 		}
 		if !slices.Equal(want, got) {
-			return fmt.Errorf("the function libraries of %s and the target differ: compare FUNCTION LIST on both", n.addr)
+			return fmt.Errorf("the source %s and the target have different function libraries: run FUNCTION LIST on both to see the difference", n.addr)
 		}
 	}
 	return nil

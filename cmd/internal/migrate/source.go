@@ -198,7 +198,7 @@ func (s *source) measure(cluster members) error {
 	}
 	r, err := s.owner(markerKey).in(0, "EXISTS", markerKey)
 	if r.Int > 0 {
-		return permanent("the source %s has incomplete data, because an earlier migration to it did not finish (it has the key %q). Finish that migration first", s.Addr, markerKey)
+		return permanent("the source %s has incomplete data, because an earlier migration to it did not finish (the marker key %q still exists). Finish that migration first", s.Addr, markerKey)
 	}
 	return err
 }

@@ -59,7 +59,7 @@ func (t *target) identify() error {
 		return err
 	}
 	if info["cached_version"] == "" && mode(info) != "standalone" {
-		return permanent("%s runs in %s mode: the target must be cached or a single Redis primary", t.addr, mode(info))
+		return permanent("%s runs in %s mode and cannot be the target: use a standalone Redis primary or a server that runs cached", t.addr, mode(info))
 	}
 	cluster, err := t.members(info)
 	if err != nil {
@@ -95,7 +95,7 @@ func (a *attempt) prepareTarget() error {
 	}
 	if err := a.clearTarget(); err != nil {
 		if strings.Contains(err.Error(), "NOREPLICAS") || strings.Contains(err.Error(), "READONLY") {
-			return permanent("the target refuses writes (%w). If you previously migrated away from this server, run the undo commands that were printed at that cutover", err)
+			return permanent("the target refuses writes (%w). If this server was the source of an earlier migration, run the undo commands that were printed at the end of that migration", err)
 		}
 		return err
 	}

@@ -25,7 +25,7 @@ func errEnded(partition int, why error) error {
 }
 
 func errNoFeed(partition int) error {
-	return protocol.Errorf("ERR this node has no feed of partition %d with that ID: start one with FEED SYNC", partition)
+	return protocol.Errorf("ERR that ID matches no feed of partition %d on this node: start a new feed with FEED SYNC", partition)
 }
 
 func errUnavailable(partition int) error {

@@ -13,7 +13,7 @@ const (
 	errKillID        = protocol.Error("ERR client-id should be greater than 0")
 	errPauseMode     = protocol.Error("ERR CLIENT PAUSE mode must be WRITE or ALL")
 	errUnblockReason = protocol.Error("ERR CLIENT UNBLOCK reason should be TIMEOUT or ERROR")
-	errConsistency   = protocol.Error("ERR CLIENT CONSISTENCY must be LINEARIZABLE, LEASE, LOCAL, or BOUNDED followed by a number of milliseconds")
+	errConsistency   = protocol.Error("ERR CLIENT CONSISTENCY must be LINEARIZABLE, LEASE, LOCAL, or BOUNDED <milliseconds>")
 	errBound         = protocol.Error("ERR CLIENT CONSISTENCY BOUNDED requires a number of milliseconds from 1 to 86400000")
 )
 

@@ -34,7 +34,7 @@ func NodeCommands() []admin.Command[Handler] {
 			}, Run: Handler.nodeActivity},
 			{Command: command.Command{
 				Name: "CONFIG", Group: "cluster", Since: "7.2.0", Complexity: "O(N) where N is the number of settings",
-				Summary: "Returns this node's settings and the source of each value as JSON.",
+				Summary: "Returns this node's settings as JSON, including where each value came from.",
 				Flags:   admin.Flags | command.NoMulti | command.Unbounded,
 			}, Run: Handler.nodeConfig},
 			{Command: command.Command{
@@ -62,7 +62,7 @@ func NodeCommands() []admin.Command[Handler] {
 				Name: "PREPARESTOP", Group: "cluster", Since: "7.2.0", Complexity: "O(N) where N is the number of nodes",
 				Syntax:  "[UNDO]",
 				Summary: "Prepares the whole cluster for shutdown.",
-				Notes:   []string{"After this command, stopping a node does not move its data to other nodes."},
+				Notes:   []string{"Normally, stopping several nodes can make the cluster move their data to the remaining nodes. This command prevents that move."},
 				Flags:   admin.Flags | command.NoMulti | command.Unbounded,
 			}, Run: Handler.nodePrepareStop},
 			{Command: command.Command{
@@ -76,7 +76,7 @@ func NodeCommands() []admin.Command[Handler] {
 				Name: "RECOVERSAVED", Group: "cluster", Since: "7.2.0", Complexity: "O(N) where N is the number of partitions",
 				Syntax:  "<KEEP | DISCARD>",
 				Summary: "Recovers unavailable partitions from the files that nodes saved at shutdown.",
-				Notes:   []string{"Use this command when the shutdown files are the only remaining copy of the data. KEEP restores the saved keys, which may be outdated. DISCARD restarts the partitions empty."},
+				Notes:   []string{"Use this command when the files saved at shutdown are the only remaining copy of the data. KEEP restores the saved keys, which may be outdated. DISCARD restarts the partitions empty."},
 				Flags:   admin.Flags | command.NoMulti | command.Unbounded,
 			}, Run: Handler.nodeRecoverSaved},
 			{Command: command.Command{

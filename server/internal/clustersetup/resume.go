@@ -63,7 +63,7 @@ func renameDir(cfg *config.Config, logger *slog.Logger, port int) error {
 		old := dirOfPort(cfg, other.port)
 		_ = os.Remove(dir) // some systems cannot rename onto an empty directory
 		if err := os.Rename(old, dir); err != nil {
-			return fmt.Errorf("cannot rename the data directory of node %s after its port changed from %d: %w", id, other.port, err)
+			return fmt.Errorf("cannot rename the data directory of node %s to match the node's new port (the old port was %d): %w", id, other.port, err)
 		}
 		logger.Info("renamed the node's data directory because its port changed", "node", id, "was", old, "dir", dir)
 		return nil

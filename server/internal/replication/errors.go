@@ -10,7 +10,7 @@ const ErrClusterNode = protocol.Error("ERR REPLICAOF not allowed in cluster mode
 
 // Error replies, with the same text as in Redis where Redis has one.
 const (
-	errNoFailover    = protocol.Error("ERR FAILOVER is not needed in a cluster, which fails over automatically. Outside a cluster, pause writes, wait for the replica to catch up, and send it REPLICAOF NO ONE")
+	errNoFailover    = protocol.Error("ERR FAILOVER is not supported. A cluster fails over automatically. To fail over a standalone master, pause writes, wait for the replica to catch up, and run REPLICAOF NO ONE on the replica")
 	errMasterPort    = protocol.Error("ERR Invalid master port")
 	errNoMasterLink  = protocol.Error("NOMASTERLINK Can't SYNC with a node that is itself a replica: replicate from its master instead")
 	errSyncInCluster = protocol.Error("ERR a cluster node does not support SYNC or PSYNC; use cached migrate or cached backup to copy the data")

@@ -73,7 +73,7 @@ func (f *Follower) limitMemory() error {
 		return fmt.Errorf("server: the master's data does not fit on this node. The data is %d bytes over maxmemory (%d bytes). Raise maxmemory, or set replica-ignore-maxmemory no to allow eviction", over, limit)
 	}
 	f.memoryWarning.Do(func() {
-		f.o.Logger.Warn("the master's data exceeds maxmemory on this node. Replication will stop above 110 percent of maxmemory. Raise maxmemory to prevent this")
+		f.o.Logger.Warn("the master's data exceeds maxmemory on this node. Replication will stop if the data grows beyond 110 percent of maxmemory. Raise maxmemory to prevent this")
 	})
 	return nil
 }

@@ -132,7 +132,7 @@ func KeyRing(file string) (*client.KeyRing, error) {
 	for i, line := range bytes.Fields(text) {
 		key := make([]byte, hex.DecodedLen(len(line)))
 		if _, err := hex.Decode(key, line); err != nil {
-			return nil, fmt.Errorf("access: %s: key %d must contain only hexadecimal digits", file, i+1)
+			return nil, fmt.Errorf("access: %s: encryption key %d must contain only hexadecimal digits", file, i+1)
 		}
 		if ring == nil {
 			ring, err = client.NewKeyRing(keyID(key), key)
@@ -140,11 +140,11 @@ func KeyRing(file string) (*client.KeyRing, error) {
 			err = ring.Add(keyID(key), key)
 		}
 		if err != nil {
-			return nil, fmt.Errorf("access: %s: cannot use encryption key number %d: %w", file, i+1, err)
+			return nil, fmt.Errorf("access: %s: cannot use encryption key %d: %w", file, i+1, err)
 		}
 	}
 	if ring == nil {
-		return nil, fmt.Errorf("access: file %s has no key", file)
+		return nil, fmt.Errorf("access: file %s contains no encryption key", file)
 	}
 	return ring, nil
 }

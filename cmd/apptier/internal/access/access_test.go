@@ -73,7 +73,7 @@ func TestAKeyIsChangedWithoutAMiss(t *testing.T) {
 }
 
 func TestAKeyFileThatIsNoneIsAClearError(t *testing.T) {
-	for text, want := range map[string]string{"": "has no key", "xyz": "key 1", strings.Repeat("0a", 32) + "\n0b": "key 2"} {
+	for text, want := range map[string]string{"": "contains no encryption key", "xyz": "key 1", strings.Repeat("0a", 32) + "\n0b": "key 2"} {
 		file := filepath.Join(t.TempDir(), "keys")
 		if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 			t.Fatal(err)

@@ -23,8 +23,8 @@ const (
 
 // Errors of Check.
 var (
-	ErrFormat = errors.New("picture: neither JPEG nor PNG")
-	ErrPixels = fmt.Errorf("picture: larger than %d megapixels", MostPixels/1_000_000)
+	ErrFormat = errors.New("picture: the file is not a JPEG or PNG image")
+	ErrPixels = fmt.Errorf("picture: the image exceeds the limit of %d megapixels", MostPixels/1_000_000)
 	ErrSmall  = fmt.Errorf("picture: the width and height must each be at least %d pixels", LeastSide)
 )
 
