@@ -79,7 +79,7 @@ func (n *Node) joinLoop() {
 			}
 			n.sleepOrStop(time.Second)
 			if err := n.me.Renew(); err != nil {
-				n.log.Warn("cannot re-encrypt the node identity file with the first key of encryption-key-file", "error", err)
+				n.log.Warn("cannot re-encrypt the node identity file with the new encryption key (the first key in encryption-key-file)", "error", err)
 			}
 			if n.tellsSecret() {
 				continue

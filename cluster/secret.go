@@ -64,7 +64,7 @@ func (n *Node) SetSecrets(r secret.Ring) error {
 	}
 	r = n.withFormer(r)
 	if id := n.Meta().Secret; id != "" && !r.Has(id) && r.ID() != id {
-		return errors.New("other nodes still use the current cluster-secret. Rotate it in two steps. First set cluster-secret to both secrets (\"NEW CURRENT\") on every node. Then wait a second and set it to the new secret alone")
+		return errors.New("other nodes still use the current cluster-secret. To rotate it, first set cluster-secret to \"<new secret> <current secret>\" on every node. Wait one second, then set it to \"<new secret>\" on every node")
 	}
 	n.knowSecrets(r)
 	return nil
@@ -94,7 +94,7 @@ func (n *Node) resumeSecret() (allowClear bool, err error) {
 	switch id := n.secretID(); {
 	case n.options.TLS != nil || known.Has(n.me.Secret):
 	case id == "" && n.me.OwnSecret != "":
-		return false, errors.New("cluster: this cluster requires authentication between nodes. To enable authentication on this node, set requirepass and bind to a non-loopback address")
+		return false, errors.New("cluster: this cluster requires authentication between nodes. To enable it, this node needs both a password (requirepass) and a non-loopback bind address")
 	case id == "":
 		return false, errors.New("cluster: this cluster requires authentication between nodes: start this node with the same cluster-secret as the others")
 	default:

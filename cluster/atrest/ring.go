@@ -141,7 +141,7 @@ var ErrDamaged = errors.New("encrypted data is corrupt or truncated")
 func (c *Cipher) Unseal(dst, sealed, place []byte) ([]byte, error) {
 	b, err := c.aead.Open(dst, nil, sealed, place)
 	if err != nil {
-		return nil, fmt.Errorf("%w: a block failed its integrity check with key %s; restore the file from a backup", ErrDamaged, c.id)
+		return nil, fmt.Errorf("%w: a block failed its integrity check (encryption key %s); restore the file from a backup", ErrDamaged, c.id)
 	}
 	return b, nil
 }

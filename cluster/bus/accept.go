@@ -312,7 +312,7 @@ func (b *Bus) introduce(raw net.Conn, addr string, why purpose, want NodeID, pro
 	case want != "" && w.node != want:
 		return nil, Peer{}, fmt.Errorf("%w: the node at %s has id %s, but id %s was expected", ErrRefused, addr, clip(w.node), want)
 	case w.version < oldestVersion || w.version > newestVersion:
-		return nil, Peer{}, fmt.Errorf("%w: the peer uses unsupported protocol version %d; upgrade the older node", ErrRefused, w.version)
+		return nil, Peer{}, fmt.Errorf("%w: this node does not support the peer's protocol version (%d); upgrade the older node", ErrRefused, w.version)
 	case w.id != "" && h.id != "" && w.id != h.id:
 		return nil, Peer{}, fmt.Errorf("%w: the peer belongs to another cluster", ErrRefused)
 	}

@@ -215,7 +215,7 @@ func (b *Bus) SetClusterID(id string) {
 		return
 	}
 	for _, c := range b.openConns() {
-		c.fail(errors.New("this node has joined the cluster and is reconnecting to identify itself as a member"))
+		c.fail(errors.New("the connection was closed because this node has just joined the cluster and must reconnect as a member"))
 	}
 }
 

@@ -18,7 +18,7 @@ var (
 	ErrBusy = errors.New("cluster bus: the send queue for this peer is full")
 	// ErrRefused is the reason when the peer will not talk to this node: another
 	// cluster, another version, another node than meant.
-	ErrRefused = errors.New("cluster bus: refused by the peer")
+	ErrRefused = errors.New("cluster bus: request refused")
 	// ErrUnproven is ErrRefused by a peer that wants another secret proven, or one at all.
 	ErrUnproven = fmt.Errorf("%w: the cluster requires authentication: start this node with the same cluster-secret. "+
 		"If the cluster has no cluster-secret, use the same password (requirepass)", ErrRefused)

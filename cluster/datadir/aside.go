@@ -43,5 +43,5 @@ func FreeName(name string) error {
 		}
 		return nil
 	}
-	return fmt.Errorf("cluster: cannot archive %s, because the limit of %d copies has been reached: %w", name, maxAside, errTooManyAside)
+	return fmt.Errorf("cluster: cannot keep more than %d archived copies of %s: %w", maxAside, name, errTooManyAside)
 }

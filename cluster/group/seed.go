@@ -109,7 +109,7 @@ func (d Disk) Whole() (last uint64, err error) {
 		return 0, fmt.Errorf("%w: cannot find log entries %d to %d", ErrIncomplete, covered+1, first-1)
 	}
 	if term, err := d.Stable.GetUint64([]byte("CurrentTerm")); err != nil || term == 0 {
-		return 0, fmt.Errorf("%w: cannot find the current Raft term on disk", ErrIncomplete)
+		return 0, fmt.Errorf("%w: cannot find the record that stores the current Raft term", ErrIncomplete)
 	}
 	return max(last, covered), nil
 }

@@ -10,7 +10,7 @@ import (
 // What a refused command says, for errors.Is.
 var (
 	// ErrStale: the command was meant for a state that is no more.
-	ErrStale = errors.New("cluster metadata: the request is outdated because the cluster's state has changed")
+	ErrStale = errors.New("cluster metadata: the request conflicts with the cluster's current state")
 	// ErrNoNode: no such member.
 	ErrNoNode = errors.New("cluster metadata: no such node")
 	// ErrOlder: a newer incarnation of the node is known.
@@ -131,7 +131,7 @@ func (s *State) apply(c *Command) error {
 		return nil
 	case ShareSecret:
 		if !s.WantsSecret() {
-			return fmt.Errorf("%w: cannot generate a cluster secret: one already exists, or some nodes do not support generated secrets", ErrStale)
+			return fmt.Errorf("%w: either the cluster already has a secret, or some nodes cannot use an automatically generated secret", ErrStale)
 		}
 		s.SecretText = c.Secret
 		return nil
@@ -146,7 +146,7 @@ func (s *State) apply(c *Command) error {
 		return nil
 	case RequireSecret:
 		if c.Secret == "" || s.commonSecret() != c.Secret {
-			return fmt.Errorf("%w: cannot require authentication yet, because some nodes do not have the cluster secret", ErrStale)
+			return fmt.Errorf("%w: authentication cannot be enforced until all nodes have the same cluster secret", ErrStale)
 		}
 		s.Secret, s.FormerText = c.Secret, ""
 		return nil
@@ -190,7 +190,7 @@ func (s *State) Admits(n *Node) error {
 			ErrRefused, n.ID, n.Version, s.Feature)
 	}
 	if gone, was := s.Gone[n.ID]; was && n.Incarnation <= gone {
-		return fmt.Errorf("%w: node %s was removed", ErrOlder, n.ID)
+		return fmt.Errorf("%w (removed node: %s)", ErrOlder, n.ID)
 	}
 	if old := s.Nodes[n.ID]; old != nil && n.Incarnation < old.Incarnation {
 		return fmt.Errorf("%w: node %s", ErrOlder, n.ID)

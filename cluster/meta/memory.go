@@ -17,7 +17,7 @@ func (s *State) setMemory(c *Command) error {
 	n := s.Nodes[c.ID]
 	switch {
 	case s.Feature < FeatureRelease6:
-		return fmt.Errorf("%w: some nodes do not support placement by memory; upgrade all nodes first", ErrRefused)
+		return fmt.Errorf("%w: some nodes run an older release that does not support memory-based replica placement; upgrade all nodes first", ErrRefused)
 	case n == nil || n.Incarnation != c.Generation:
 		return fmt.Errorf("%w: node %s has been restarted or removed", ErrStale, c.ID)
 	}

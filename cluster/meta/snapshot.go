@@ -30,7 +30,7 @@ func Read(r io.Reader) (*State, error) {
 	}
 	for id, n := range s.Nodes {
 		if n == nil {
-			return nil, fmt.Errorf("cluster metadata: the snapshot is missing node %s", id)
+			return nil, fmt.Errorf("cluster metadata: the snapshot has an empty entry for node %s", id)
 		}
 	}
 	for p, part := range s.Partitions {

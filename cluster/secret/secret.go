@@ -33,7 +33,9 @@ const (
 )
 
 // ErrText is what Parse says of anything that New did not make.
-var ErrText = errors.New("not a cluster secret: expected 52 characters starting with cs1- (generate one with `cached secret --new`)")
+var ErrText = errors.New("not a cluster secret")
+
+var errFormat = fmt.Errorf("%w: expected 52 characters starting with cs1- (generate a secret with `cached secret --new`)", ErrText)
 
 // New makes a secret.
 func New() *Secret {
@@ -47,15 +49,15 @@ func New() *Secret {
 func Parse(text string) (*Secret, error) {
 	text = strings.TrimSpace(text)
 	if len(text) != textLen || !strings.HasPrefix(text, prefix) {
-		return nil, ErrText
+		return nil, errFormat
 	}
 	b, err := base64.RawURLEncoding.Strict().DecodeString(text[len(prefix):])
 	if err != nil {
-		return nil, ErrText
+		return nil, errFormat
 	}
 	s := of(b[:size])
 	if s.text != text {
-		return nil, fmt.Errorf("%w. This value has the right format but a wrong checksum; check it for a typo", ErrText)
+		return nil, fmt.Errorf("%w: the checksum is wrong. Check the value for a typo, or generate a secret with `cached secret --new`", ErrText)
 	}
 	return s, nil
 }

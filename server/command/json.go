@@ -35,7 +35,7 @@ var jsonCommands = []Command{
 	{
 		Name: "JSON.GET", Group: "json", Since: "8.0.0", Complexity: "O(N) where N is the length of the reply",
 		Syntax:  "key [INDENT indent] [NEWLINE newline] [SPACE space] [path ...]",
-		Summary: "Returns the JSON values at one or more paths as text.",
+		Summary: "Returns the values at the given paths, serialized as JSON.",
 		Flags:   Read, Keys: key(RO | Access), Run: jsonGet, Recent: since(Release3),
 		Notes: []string{"If the path starts with $, the reply is an array of all matches. For any other path, the reply is only the first match."},
 	},

@@ -13,8 +13,8 @@ var lcsCommands = []Command{
 		Syntax:  "key1 key2 [LEN] [IDX] [MINMATCHLEN min-match-len] [WITHMATCHLEN]",
 		Summary: "Finds the longest common subsequence of two strings.",
 		Flags:   Read | Unbounded, Keys: []KeySpec{{Flags: RO | Access, Index: 1, Last: 1, Step: 1}}, Run: lcs,
-		Notes: []string{"As in Redis, the input size is limited: for strings of lengths M and N, M x N must not exceed `proto-max-bulk-len` / 4.",
-			"Strings of lengths M and N need M x N / 4 bytes of temporary memory. Redis needs 16 times as much."},
+		Notes: []string{"As in Redis, the input size is limited. The product of the two string lengths must not exceed a quarter of `proto-max-bulk-len`.",
+			"Comparing two strings of lengths M and N takes M x N / 4 bytes of temporary memory. Redis needs 16 times as much."},
 	},
 }
 

@@ -50,7 +50,7 @@ var setAlgebraCommands = []Command{
 	{
 		Name: "SUNIONSTORE", Group: "set", Since: "1.0.0", Complexity: "O(N) where N is the total size of the input sets",
 		Syntax:  "destination key [key ...]",
-		Summary: "Stores the members that are in any of the given sets.",
+		Summary: "Stores the union of the given sets at the destination key.",
 		Flags:   Write | DenyOOM, Keys: destinationAndKeys(OW), Growth: setStoreGrowth(zsetUnion), Run: combineStore(sconcat, "sunionstore"),
 	},
 }

@@ -25,7 +25,7 @@ var streamReferenceCommands = []Command{
 		Name: "XDELEX", Group: "stream", Since: "8.2.0", Complexity: "O(log N) per ID given, where N is the length of the stream",
 		Syntax:  "key " + streamIDsSyntax,
 		Summary: "Deletes stream entries.",
-		Notes:   []string{"Returns one code for each ID: 1 (deleted), -1 (not found) or 2 (kept). The ACKED option keeps entries that a consumer group has not yet acknowledged."},
+		Notes:   []string{"Returns one code for each ID: 1 (deleted), -1 (not found) or 2 (kept). With the ACKED option, an entry is kept if any consumer group has not yet acknowledged it."},
 		Flags:   Write | Fast, Keys: key(RW | Delete), Run: xdelEx, Recent: since(Release3),
 	},
 }

@@ -9,7 +9,7 @@ var zsetAlgebraCommands = []Command{
 	{
 		Name: "ZDIFF", Group: "sorted-set", Since: "6.2.0", Complexity: "O(L+N log N) where L is the total size of the input sets and N is the size of the result",
 		Syntax:  "numkeys key [key ...] [WITHSCORES]",
-		Summary: "Subtracts the other sorted sets from the first and returns the result.",
+		Summary: "Returns the members of the first sorted set that are in none of the others.",
 		Flags:   Read, Keys: numkeysAt(1, RO|Access), Run: zdiff,
 	},
 	{

@@ -12,5 +12,5 @@ var (
 	ErrOutputLimit = errors.New("network: output buffer limit exceeded")
 	ErrClosed      = errors.New("network: server closed")
 	ErrPanic       = errors.New("network: handler panicked")
-	ErrDone        = errors.New("network: the server closed the connection normally after sending all replies")
+	ErrDone        = errors.New("network: the server sent all replies and closed the connection")
 )

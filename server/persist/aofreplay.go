@@ -197,7 +197,7 @@ func (r *records) magic() error {
 		return errors.New("the file is not in this server's append-only log format")
 	}
 	if string(b[:]) != aofMagic {
-		return errors.New("the file is not in this server's append-only log format, or its version is unsupported")
+		return errors.New("the file is not an append-only log written by cached, or it uses an unsupported format version")
 	}
 	r.at = int64(head + len(b))
 	return nil

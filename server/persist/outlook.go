@@ -25,7 +25,7 @@ func Outlook(cfg *config.Config, keys *atrest.Ring, version string) (string, err
 	case logs && there && err != nil && !errors.Is(err, fs.ErrPermission):
 		return "", unreadable(err)
 	case logs:
-		return fmt.Sprintf("the append-only log in %s is replayed at startup. If there is no log yet, the node creates the log from the snapshot %s", filepath.Join(cfg.String("dir"), cfg.String("appenddirname")), path), nil
+		return fmt.Sprintf("the append-only log in %s is replayed at startup. If the log does not exist yet, the node loads the snapshot %s and creates the log", filepath.Join(cfg.String("dir"), cfg.String("appenddirname")), path), nil
 	case !saves && there:
 		return fmt.Sprintf("values are in memory only; %s is not loaded because the save setting is empty", path), nil
 	case !saves:
@@ -37,7 +37,7 @@ func Outlook(cfg *config.Config, keys *atrest.Ring, version string) (string, err
 	case err != nil:
 		return "", unreadable(err)
 	}
-	text := fmt.Sprintf("%s (%d bytes) is loaded at startup. A new snapshot is written %s", path, h.Size, savePoints(cfg))
+	text := fmt.Sprintf("the snapshot %s (%d bytes) is loaded at startup. A new snapshot is written %s", path, h.Size, savePoints(cfg))
 	if h.Program != "" {
 		text += fmt.Sprintf("; the original written by %s is kept as %s*", h.Program, filepath.Base(path)+originals)
 	}

@@ -169,6 +169,9 @@ func TestCompressedFilesAreRead(t *testing.T) {
 		if got := listing(t, packed); got != want {
 			t.Errorf("method %d: holds\n%s\nwant\n%s", method, got, want)
 		}
+		if err := readThrough(squeeze(t, method, append(bytes.Clone(plain), 'x'))); !strings.Contains(err.Error(), "extra data") {
+			t.Errorf("method %d, trailing data: %v", method, err)
+		}
 		for name, b := range map[string][]byte{"cut off": packed[:len(packed)-3], "changed": append(packed[:len(packed)-1:len(packed)-1], packed[len(packed)-1]^1)} {
 			if err := readThrough(b); err == io.EOF {
 				t.Errorf("method %d, %s: no error", method, name)

@@ -193,7 +193,7 @@ func (r *marked) Read(b []byte) (int, error) {
 		if errors.Is(err, io.EOF) {
 			err = io.ErrUnexpectedEOF
 		}
-		return 0, fmt.Errorf("%w: the snapshot from the master is incomplete (no end marker in the last %d bytes)", err, len(have))
+		return 0, fmt.Errorf("%w: the snapshot from the master is incomplete (its last %d bytes do not contain the end marker)", err, len(have))
 	}
 	have, _ := r.in.Peek(r.in.Buffered())
 	n := bytes.Index(have, r.mark)

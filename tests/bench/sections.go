@@ -52,7 +52,7 @@ var sections = map[string]section{
 			"The GET, SET, MGET and MSET requests are spread over 100,000 keys. The one-key and two-key scripts run SET on each key that is passed to them. Before it runs DEL or RPOPLPUSH, the benchmark writes data to the keys, so these commands always have data to remove. " +
 			"BullMQ is a job queue for Node.js. In the BullMQ workload, one Node.js process adds jobs and completes them, 20 at a time. Each job counts as one operation.",
 		notes: "A write costs more than in Redis, because `cached` waits for a majority of the replicas. Writing to several partitions adds to the cost, because each partition has its own Raft log. " +
-			"Expect lower performance when clients first connect to a node. At first, that node must forward their requests to the partition leaders. The cluster then makes that node the leader of the partitions, and the forwarding stops.\n\nIn the BullMQ workload, throughput is limited because the Node.js client competes with the servers for CPU time.",
+			"When clients start using a node, that node must forward their requests to the partition leaders. Performance is lower than shown here until the cluster makes that node the leader of the partitions.\n\nIn the BullMQ workload, throughput is limited because the Node.js client competes with the servers for CPU time.",
 	},
 	spreadChapter: {
 		title: "Several addresses and six nodes",
@@ -64,11 +64,11 @@ var sections = map[string]section{
 	},
 	commandsChapter: {
 		title: "All data commands",
-		method: "Each command runs on a standalone node. It is measured twice: first on a value or collection of typical size, then on one that is ten times as large. The table shows server CPU time, so a lower ratio is better. " +
+		method: "Each command runs on a standalone node. It is measured twice: first on a value or collection of typical size, then on one that is ten times as large. The table shows server CPU time, with the ratio to the baseline in parentheses. Lower is better. " +
 			"Cheap commands are pipelined, because system calls would otherwise dominate the result.\n\n" +
 			"If a command removes data, the benchmark recreates the keys before each run. This setup time is not counted. " +
 			"Commands that add or remove one element, such as LPUSH, change the size of the collection during a run. The benchmark lets a collection grow or shrink by at most 50 %. For commands on two sets, such as SINTER, the sets have half of their members in common.",
-		notes: "These runs are short, so individual ratios are noisy. The results exclude any background work that a server does after a run ends. Before you rely on one result, [measure it again](#running-the-benchmarks) with a longer `-run` time.",
+		notes: "These runs are short, so the result for any one command is noisy. The results exclude any background work that a server does after a run ends. Before you rely on one result, [measure it again](#running-the-benchmarks) with a longer `-run` time.",
 	},
 	"steady": {
 		title: "Hit ratio of a full cache",
@@ -89,11 +89,11 @@ var sections = map[string]section{
 	capacityChapter: {
 		title: "Capacity at equal total RAM",
 		method: "This benchmark measures how many keys each deployment can hold in the same total amount of RAM, called the *budget*. During the warm-up, the benchmark adjusts `maxmemory` until the servers' total RSS equals the budget. " +
-			"Redis uses `allkeys-lfu`. Redis may fill its whole budget, with no RAM reserved for forking. The `cached` clusters use the default eviction policy. Rows marked *compression* use `value-compression yes`.\n\n" +
+			"Redis uses `allkeys-lfu`. Redis is allowed to use the whole budget. No RAM is reserved for its forked processes. The `cached` clusters use the default eviction policy. Rows marked *compression* use `value-compression yes`.\n\n" +
 			"The client sends GETs, and a SET after each miss. Key names are 20 bytes long, and key popularity follows a Zipf distribution with exponent 0.9. The total size of all values is ten times the RAM budget. The values come from a corpus of real documents:\n\n" +
 			"- Half of the keys hold compact JSON. Each value is either a package.json file or a complete record from Debian's package index.\n" +
 			"- The other half hold 4 KiB fragments of HTML documentation. At most eight fragments come from the same page.\n\n" +
-			"There are more keys than documents, so several keys can have the same value. Every server stores such duplicates separately. The duplicates have little effect on the compression ratio, because each value is compressed on its own. Values share only the [compression dictionary](compression.md#dictionaries), which holds less than 1 % of the documents' text.\n\n" +
+			"There are more keys than documents, so several keys can have the same value. Every server stores such duplicates separately. The duplicates have little effect on the compression ratio, because each value is compressed on its own. The [compression dictionary](compression.md#dictionaries) is shared between values, but it holds less than 1 % of the documents' text.\n\n" +
 			"The warm-up first fills the cache. It then continues until evictions have replaced about a quarter of the keys. Whenever background compression falls behind the writes, the client pauses to let it catch up. " +
 			"In the table, *Total RSS* is the peak after the warm-up. *Keys held* is the average number of keys in the cache, not counting their replicas.",
 		notes: "The gain from compression depends on the data. The data in this benchmark is largely HTML, which compresses especially well. The [gain for JSON alone](compression.md) is smaller. " +
@@ -171,7 +171,7 @@ var sections = map[string]section{
 	"cluster": {
 		title: "Three nodes",
 		method: "A default three-node cluster is compared with a Redis primary that has two replicas. " +
-			"The benchmark client is single-threaded and spreads its requests over 100,000 keys. Like a cluster client, it sends each request directly to the leader of the key's partition.\n\nIn some rows, the Redis client follows each SET with `WAIT 1`, which waits for one replica. The two commands count as one operation. In rows marked *then WAIT 1*, the client sends WAIT after it receives the reply to SET. In rows marked *pipelined WAIT 1*, the client sends SET and WAIT together.\n\nThe p99 latency of pipelined workloads is noisy, so the benchmark runs them three times as often as other workloads.\n\nThe *minimal relay* baseline is a test server that stores nothing. It forwards each request to two followers and replies after the first acknowledgement. Its throughput shows how fast replication can be on this machine.",
+			"The benchmark client is single-threaded and spreads its requests over 100,000 keys. Like a cluster client, it sends each request directly to the leader of the key's partition.\n\nIn some rows, the Redis client follows each SET with `WAIT 1`, which waits for one replica. The two commands count as one operation. In rows marked *then WAIT 1*, the client sends WAIT after it receives the reply to SET. In rows marked *pipelined WAIT 1*, the client sends SET and WAIT together.\n\nThe p99 latency of pipelined workloads is noisy, so these workloads get three times as many runs as the others.\n\nThe *minimal relay* baseline is a test server that stores nothing. It forwards each request to two followers and replies after the first acknowledgement. Its throughput shows how fast replication can be on this machine.",
 		notes: "A replicated write costs more in `cached` than in Redis. `cached` waits for a majority of the replicas before it replies, whereas Redis replicates asynchronously. " +
 			"With 50 connections, the nodes spend about 50 % of their CPU time in the kernel. They spend about 17 % applying the writes to the three replicas, and about 5 % in Raft's main loop.\n\n" +
 			"The p99 latency of GET is high in this test, because three busy nodes and the client share two cores.\n\n" +
@@ -212,7 +212,7 @@ var sections = map[string]section{
 		title: "Adding a node",
 		method: "A fourth node joins a three-node cluster that holds 1 GiB of data (256 MiB in quick mode). Each value is 1 KiB long. Meanwhile, 50 connections send 100-byte GETs and SETs at a fixed rate. The request rate is 30 % of the cluster's maximum throughput. " +
 			"If a request is sent later than scheduled, that delay counts as part of its latency. After the node has joined, the benchmark checks that no acknowledged write was lost and that the replicas match. " +
-			"For comparison, the benchmark adds a third replica to a Redis primary under the same load. Redis is configured for diskless sync, with no sync delay and no compression.\n\nThe clock starts when the new node is launched. *Time to first transfer* is the time until copying begins. *Time to finish* is the time until all data has been copied. The label of that row shows how many MB were copied.",
+			"For comparison, the benchmark adds a third replica to a Redis primary under the same load. Redis is configured for diskless sync, with no sync delay and no compression.\n\nThe clock starts when the new node is launched. *Time to first transfer* is the time until copying begins. *Time to finish* is the time until all data has been copied. The table also shows how many MB were copied.",
 		notes: "Copying data to a new node raises client latency more in `cached` than in Redis. Redis is affected less because it sends its snapshot from a forked process and replicates writes asynchronously. " +
 			"In `cached`, the `fill-rate` setting limits the speed of the copy, so that the nodes have CPU time left for clients. `fill-rate 0` removes this limit.\n\nWith `fill-rate 0`, the bottleneck was memory allocation on the test VM. The new node spent half of its time waiting for the kernel to provide memory.",
 		omit: `relative to|0.: (time to first|client p99 before)`,

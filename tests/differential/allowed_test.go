@@ -103,7 +103,7 @@ var allowedDifferences = []difference{
 		explicit := slices.IndexFunc(ids, func(id string) bool { return id != ">" })
 		return e.call.has("CLAIM") && explicit >= 0 && ids[explicit:].has(">") && !isError(e.redis) && !isError(e.cached)
 	}},
-	{"Trimming a stream with `~` can keep a different number of entries.", replyAndData, func(e exchange) bool {
+	{"Trimming a stream with `~` can leave more or fewer entries than in Redis.", replyAndData, func(e exchange) bool {
 		return e.origin.has("~") && !e.call.is("XADD") && !isError(e.redis) && !isError(e.cached)
 	}},
 	{"Trimming with `ACKED` can remove more acknowledged entries than in Redis.", replyAndData, func(e exchange) bool {
@@ -117,7 +117,7 @@ var allowedDifferences = []difference{
 		restored := e.origin.is("RESTORE", "RESTORE-ASKING") || e.target.replica != nil
 		return restored && e.call.is("OBJECT") && e.call.has("IDLETIME") && e.redis.Kind == e.cached.Kind && e.redis.Int > e.cached.Int
 	}},
-	{"`max-deleted-entry-id` as `0-1` instead of `0-0`", replyAndData, func(e exchange) bool {
+	{"`max-deleted-entry-id` from `0-0` to the placeholder `0-1`", replyAndData, func(e exchange) bool {
 		return e.call.is("XINFO") && strings.Contains(show(e.cached), `"max-deleted-entry-id" "0-1"`) &&
 			e.equalWithout(append([]string{"max-deleted-entry-id"}, internalStreamFields...)...)
 	}},

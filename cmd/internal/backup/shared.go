@@ -92,7 +92,7 @@ func (s *sharing) libraries() (map[string]string, error) {
 	}
 	r, err := s.target.Ask("FUNCTION", "LIST", "WITHCODE")
 	if err != nil {
-		return nil, fmt.Errorf("cannot list the server's functions (%w). Restoring the backup's functions requires Redis 7.0 or later; use --keys-only to skip them", err)
+		return nil, fmt.Errorf("cannot list the server's functions (%w). Restoring the backup's functions requires Redis 7.0 or later; to restore only the keys, use --keys-only", err)
 	}
 	for _, lib := range r.Elems {
 		said := map[string]string{}

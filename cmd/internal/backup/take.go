@@ -339,7 +339,7 @@ func (n *node) answer() (protocol.Reply, error) {
 	case r.Kind != protocol.ErrorKind:
 		return r, nil
 	case strings.Contains(string(r.Str), "unknown command"):
-		return r, fmt.Errorf("%s is not a cached node, or its release does not support backups: upgrade it, or select another node with --addr", n.addr)
+		return r, fmt.Errorf("%s is not a cached node, or is too old to support backups. Upgrade the node, or select another node with --addr", n.addr)
 	}
 	return r, refusal{string(r.Str)}
 }

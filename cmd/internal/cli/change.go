@@ -229,7 +229,7 @@ const stuckAfter = 8 * time.Second
 func stuck(s *cluster.Status, id string) error {
 	for _, p := range s.Problems {
 		if p.Down {
-			return fmt.Errorf("the operation on %s is blocked: %s. The operation will resume automatically once the problem is fixed. Fix: %s", id, p.What, p.Remedy)
+			return fmt.Errorf("the operation on %s is blocked: %s. The operation will resume automatically once the problem is fixed. Next step: %s", id, p.What, p.Remedy)
 		}
 	}
 	return nil

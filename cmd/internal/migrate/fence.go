@@ -37,7 +37,7 @@ func (a *attempt) prepareFence() (*fence, error) {
 	for _, n := range a.source.primaries() {
 		primary, err := newFencedNode(n)
 		if err != nil {
-			return nil, fmt.Errorf("the cutover needs CONFIG GET and CONFIG SET on the source: %w", err)
+			return nil, fmt.Errorf("cannot prepare the cutover, which needs to run CONFIG GET and CONFIG SET on the source: %w", err)
 		}
 		f.primaries = append(f.primaries, primary)
 		info, err := n.info("replication")

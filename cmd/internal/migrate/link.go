@@ -105,7 +105,7 @@ func (f *follower) dial(context.Context) (net.Conn, error) {
 // Load implements replicate.Follower.
 func (f *follower) Load(_ context.Context, in io.Reader) (db int, err error) {
 	if f.loaded {
-		err = fmt.Errorf("cannot resume replication from %s after the connection broke. If this happens again, raise two settings on that server: repl-backlog-size and the client-output-buffer-limit for replicas", f.shard.node.addr)
+		err = fmt.Errorf("the connection to %s broke, and replication cannot resume. If this happens again, raise that server's repl-backlog-size and its client-output-buffer-limit for replicas", f.shard.node.addr)
 	} else {
 		f.loaded = true
 		err = f.withCopier(func(c *load.Copier) error { return f.copySnapshot(c, in) })

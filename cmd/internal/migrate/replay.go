@@ -193,7 +193,7 @@ func (r *replayer) addFunction(from *shard, args [][]byte) error {
 // addKeyspaceCommand replays FLUSHALL, FLUSHDB or SWAPDB, and puts the marker back.
 func (r *replayer) addKeyspaceCommand(name string, db int, args [][]byte) error {
 	if len(r.a.source.shards) > 1 {
-		return fmt.Errorf("cannot replay %s: it ran on one source shard, but on the target it would affect the keys from all shards", name)
+		return fmt.Errorf("cannot replay %s: the command affected only one shard of the source. On the target, it would also affect the keys copied from the other shards", name)
 	}
 	if name == "SWAPDB" && (r.changedHashes != nil || len(r.a.skipped.all()) > 0) {
 		return fmt.Errorf("the source ran SWAPDB, which cannot be replayed at this stage of the migration. Avoid SWAPDB until the migration has finished")

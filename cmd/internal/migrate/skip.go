@@ -73,7 +73,7 @@ func (a *attempt) rejected(db int, name, write, reply string) error {
 	case code == "OOM":
 		return permanent("the data does not fit in the target's memory (key %v: %s). Raise the target's maxmemory and run the command again", dbKey{db, name}, reason)
 	case code == "MOVED" || code == "CROSSSLOT":
-		return permanent("cannot write all keys through %s: that port is for Redis Cluster clients and redirects some keys to other nodes. Use the target's client port instead", a.target.addr)
+		return permanent("cannot migrate to %s, because that port replies with Redis Cluster redirections. Use the target's client port (6379 by default) instead of its cluster port", a.target.addr)
 	case code == "ERR" || code == "WRONGTYPE":
 		return a.unsupported(db, name, reason)
 	}

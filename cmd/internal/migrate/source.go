@@ -198,7 +198,7 @@ func (s *source) measure(cluster members) error {
 	}
 	r, err := s.owner(markerKey).in(0, "EXISTS", markerKey)
 	if r.Int > 0 {
-		return permanent("the source %s has incomplete data, because an earlier migration to it did not finish (the marker key %q still exists). Finish that migration first", s.Addr, markerKey)
+		return permanent("the source %s has incomplete data: it was itself the target of an earlier migration that did not finish (the marker key %q still exists). Finish that migration first", s.Addr, markerKey)
 	}
 	return err
 }
@@ -233,7 +233,7 @@ func (s *source) checkSlots() error {
 			return err
 		}
 		if text := string(r.Str); strings.Contains(text, "->-") || strings.Contains(text, "-<-") {
-			return permanent("slots of the source cluster are moving to or from %s: %s", n.addr, advice)
+			return permanent("cannot migrate while slots of the source cluster are moving to or from %s: %s", n.addr, advice)
 		}
 	}
 	return nil

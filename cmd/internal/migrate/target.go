@@ -59,7 +59,7 @@ func (t *target) identify() error {
 		return err
 	}
 	if info["cached_version"] == "" && mode(info) != "standalone" {
-		return permanent("%s runs in %s mode and cannot be the target: use a standalone Redis primary or a server that runs cached", t.addr, mode(info))
+		return permanent("%s runs in %s mode and cannot be the target: migrate to cached or to a standalone Redis primary", t.addr, mode(info))
 	}
 	cluster, err := t.members(info)
 	if err != nil {
@@ -179,7 +179,7 @@ func (t *target) checkCopy() error {
 		return err
 	}
 	if n := stats.int("evicted_keys") - t.evicted; n > 0 {
-		return permanent("the data does not fit: the target evicted %d keys. Raise its maxmemory and run the command again", n)
+		return permanent("the data does not fit in the target's memory: the target evicted %d keys. Raise the target's maxmemory and run the command again", n)
 	}
 	marker, err := t.in(0, "GET", markerKey)
 	switch {

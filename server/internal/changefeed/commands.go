@@ -37,7 +37,7 @@ func Commands() []admin.Command[Handler] {
 			Name: "OFFSET", Group: "server", Since: "7.2.0", Complexity: "O(1)",
 			Syntax:  "partition id",
 			Summary: "Returns the current offset of a FEED SYNC stream.",
-			Notes:   []string{"Use the offset to check whether a reader has caught up. The stream up to this offset contains every write that was acknowledged before the call."},
+			Notes:   []string{"Use the offset to check whether a reader has caught up. Once the reader reaches this offset, it has received every write that was acknowledged before you ran FEED OFFSET."},
 			Flags:   flags | command.Unbounded,
 		}, Run: Handler.offset, Traits: admin.Lingers},
 		{Command: command.Command{

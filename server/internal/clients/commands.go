@@ -80,7 +80,7 @@ func Commands() []admin.Command[Handler] {
 			{Command: command.Command{
 				Name: "NO-TOUCH", Group: "connection", Since: "7.2.0", Complexity: "O(1)",
 				Syntax:  "<ON | OFF>",
-				Summary: "Sets whether this connection's reads count as key accesses for eviction.",
+				Summary: "Sets whether the eviction policy ignores this connection's reads.",
 				Flags:   admin.ClientFlags,
 			}, Run: Handler.clientNoTouch},
 			{Command: command.Command{

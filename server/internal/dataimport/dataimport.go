@@ -141,7 +141,7 @@ func (i *Importer) makeRoomForReplication() {
 	defer ks.Charge(-room)
 	i.evictUnreplicated(i.o.Now().UnixMilli())
 	if evicted := ks.Stats().Evicted - before; evicted > 0 {
-		i.o.Logger.Warn("some imported keys were evicted because they did not fit in memory. A cluster node needs a higher maxmemory than a standalone node. The original files still contain all keys",
+		i.o.Logger.Warn("some imported keys were evicted because they did not fit in memory. A cluster node uses extra memory for replication, so it needs a higher maxmemory than a standalone node. The original files still contain all keys",
 			"evicted", evicted, "maxmemory", i.o.Config.String("maxmemory"))
 	}
 }

@@ -143,7 +143,7 @@ func (k *Keys) reencryptACLFile() {
 		return
 	}
 	if err := acl.Renew(path, ring); err != nil {
-		k.logger.Warn("cannot re-encrypt the aclfile with the first key of encryption-key-file", "err", err)
+		k.logger.Warn("cannot re-encrypt the aclfile with the new encryption key (the first key in encryption-key-file)", "err", err)
 	}
 }
 

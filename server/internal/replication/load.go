@@ -70,7 +70,7 @@ func (f *Follower) limitMemory() error {
 	}
 	limit := f.ks.MaxMemory()
 	if over > limit/overshootDivisor {
-		return fmt.Errorf("server: the master's data does not fit on this node. The data is %d bytes over maxmemory (%d bytes). Raise maxmemory, or set replica-ignore-maxmemory no to allow eviction", over, limit)
+		return fmt.Errorf("server: the master's data does not fit on this node. The data is %d bytes over maxmemory (%d bytes). Raise maxmemory, or allow eviction with 'replica-ignore-maxmemory no'", over, limit)
 	}
 	f.memoryWarning.Do(func() {
 		f.o.Logger.Warn("the master's data exceeds maxmemory on this node. Replication will stop if the data grows beyond 110 percent of maxmemory. Raise maxmemory to prevent this")

@@ -222,5 +222,5 @@ func (r *run) awaitJobs(db *database.DB, uploads int64) error {
 			return err
 		}
 	}
-	return fmt.Errorf("drill: the queue still has jobs: %w", r.ctx.Err())
+	return fmt.Errorf("drill: gave up waiting for the job queue to drain: %w", r.ctx.Err())
 }

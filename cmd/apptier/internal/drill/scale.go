@@ -61,7 +61,7 @@ func scale(r *run) error {
 		}
 		gained := before > 0 && after <= g.share*before
 		if busy := r.busy.err(); g.timed && !gained && busy != nil {
-			r.note("  "+g.what, fmt.Sprintf("the value changed from %.4g to %.4g; skipped the pass/fail check: %v", before, after, busy))
+			r.note("  "+g.what, fmt.Sprintf("measured %.4g before adding the stage and %.4g after. The pass/fail check was skipped: %v", before, after, busy))
 			continue
 		}
 		r.hold("  "+g.what, fmt.Sprintf("%.4g -> %.4g", before, after), fmt.Sprintf("<= %.0f %%", 100*g.share), gained)

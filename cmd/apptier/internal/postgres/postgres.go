@@ -176,7 +176,7 @@ func owner() (*syscall.Credential, error) {
 		gid, _ := strconv.ParseUint(u.Gid, 10, 32)
 		return &syscall.Credential{Uid: uint32(uid), Gid: uint32(gid)}, nil
 	}
-	return nil, errors.New("postgres: cannot run as root; run as another user, or create a user named postgres")
+	return nil, errors.New("postgres: cannot run as root; run this command as another user, or create a system user named postgres for the database server")
 }
 
 // run runs one of PostgreSQL's programs to its end, and returns what it printed.
