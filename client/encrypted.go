@@ -63,7 +63,7 @@ func (r *KeyRing) Drop(id string) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if id == r.current {
-		return fmt.Errorf("client: key ring: cannot drop the current key %q; switch to another key first", id)
+		return fmt.Errorf("client: key ring: cannot drop the current encryption key %q; call Rotate with a new key first", id)
 	}
 	delete(r.keys, id)
 	return nil

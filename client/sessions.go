@@ -215,7 +215,7 @@ func (s *Sessions[T]) decode(k *sessionKeys, stored []byte, into *Session[T]) (b
 	begun, wrong := strconv.ParseInt(string(began), 10, 64)
 	n, wrongLength := strconv.Atoi(string(length))
 	if wrong != nil || wrongLength != nil || n < 0 || n > len(rest) {
-		return 0, fmt.Errorf("%w: %s: stored value is not a valid session", ErrCodec, s.name)
+		return 0, fmt.Errorf("%w: a value in session store %q is not a valid session", ErrCodec, s.name)
 	}
 	into.User, into.Begun = string(rest[:n]), time.UnixMicro(begun)
 	if err := s.codec.Decode(k.tag, rest[n:], &into.Value); err != nil {

@@ -124,7 +124,7 @@ func (f *feed) next(ctx context.Context, node rueidis.Client, args []string) (cu
 	}
 	parts, err := Value{m}.Array()
 	if err != nil || len(parts) != 3 {
-		return "", nil, fmt.Errorf("client: invalid INVALIDATIONS reply with %d elements: %w", len(parts), err)
+		return "", nil, fmt.Errorf("client: the reply to INVALIDATIONS has %d elements instead of 3: %w", len(parts), err)
 	}
 	if cursor, err = parts[0].Text(); err != nil {
 		return "", nil, err

@@ -88,7 +88,7 @@ func (w *lifecycleWorld) parseAdvice(p Problem, st *Status) (actions []func()) {
 			}
 		}
 	}
-	on(`^restart it`, func(string) { w.start(nodesIn(p.What)[0]) })
+	on(`^restart (?:it|the node\. If it stays)`, func(string) { w.start(nodesIn(p.What)[0]) })
 	on(`^restart (n\d[^;]*)`, func(list string) {
 		for _, id := range nodesIn(list) {
 			w.start(id)

@@ -51,7 +51,7 @@ func (n *Node) execute(o order, done func(error)) {
 	defer cancel()
 	r := n.replicaOf(o.Partition)
 	if r == nil || r.epoch != o.Epoch {
-		done(fmt.Errorf("%w: the request is for epoch %d of the partition, and this node has no replica in that epoch", ErrNotLeader, o.Epoch))
+		done(fmt.Errorf("%w: this node has no replica with the requested partition epoch (%d)", ErrNotLeader, o.Epoch))
 		return
 	}
 	err := r.step(ctx, o)

@@ -137,14 +137,14 @@ func (n *Node) removeRecoverableLogs() {
 		w.Close() //nolint:errcheck // nothing was written
 	}
 	if p := n.onlyHere(s); p >= 0 {
-		n.log.Warn("a partition restarted with no keys. To restore its keys from a backup, run cached restore --missing --keys-only. The WAL from before the restart is no longer used, so you can delete it", "dir", dir, "partition", p)
+		n.log.Warn("a partition lost all its keys in a restart. To restore them from a backup, run cached restore --missing --keys-only. The WAL from before the restart is no longer used, so you can delete it", "dir", dir, "partition", p)
 		return
 	}
 	if err := os.RemoveAll(dir); err != nil {
 		n.log.Warn("cannot remove the old WAL", "dir", dir, "error", err)
 		return
 	}
-	n.log.Info("removed the old WAL because the cluster has recovered every partition in that WAL", "dir", dir)
+	n.log.Info("removed the old WAL, which is no longer needed: all of its partitions have been recovered", "dir", dir)
 }
 
 // onlyHere is a partition of the recoverable logs that was begun empty since, -1: there is none.

@@ -206,7 +206,7 @@ func (r *replica) finish() *group.Seed {
 		r.node.log.Error("cannot recover a partition from this node's replica", "partition", r.p, "epoch", r.epoch, "error", err)
 		return nil
 	}
-	r.node.log.Warn("recovering a partition from this node, which has the most complete surviving replica", "partition", r.p, "epoch", r.epoch+1, "term", seed.Term, "index", seed.Index)
+	r.node.log.Warn("recovering a partition from the local replica, which is the most complete surviving replica", "partition", r.p, "epoch", r.epoch+1, "term", seed.Term, "index", seed.Index)
 	return &seed
 }
 

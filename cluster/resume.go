@@ -116,7 +116,7 @@ func (n *Node) loadSaved(s *meta.State) bool {
 
 func (n *Node) loadReplicas(s *meta.State) error {
 	if len(n.saved.Generations) != len(s.Partitions) {
-		return fmt.Errorf("the manifest lists %d partitions, but the cluster has %d", len(n.saved.Generations), len(s.Partitions))
+		return fmt.Errorf("the manifest of the saved replicas lists %d partitions, but the cluster has %d", len(n.saved.Generations), len(s.Partitions))
 	}
 	errs := make([]error, len(s.Partitions))
 	turns := make(chan struct{}, runtime.GOMAXPROCS(0))

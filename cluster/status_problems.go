@@ -148,7 +148,7 @@ func (g *statusBuilder) judgeNodes() {
 		case !n.Answers && !g.isReplaceable(n.ID):
 			g.problem(false, "restart it, or run cached remove "+n.ID+" if it is permanently lost", "node %s is unreachable", n.ID)
 		case !n.Answers:
-			g.problem(false, fmt.Sprintf("restart it. If the node stays unreachable for %s (dead-after), the cluster replaces it automatically", g.node.options.DeadAfter),
+			g.problem(false, fmt.Sprintf("restart the node. If it stays unreachable for %s (dead-after), the cluster replaces it automatically", g.node.options.DeadAfter),
 				"node %s is unreachable", n.ID)
 		case n.DiskFault != "":
 			g.problem(false, "free up disk space on the node; restart the node if it does not resume automatically",

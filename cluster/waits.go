@@ -51,7 +51,7 @@ func (t *votelessLog) tell(log *slog.Logger, waits votelessReplicas, now time.Ti
 	case text == "" && len(waits) > 0:
 		return // still blocked, by other voters
 	case text == "":
-		log.Info("new replicas are no longer waiting for unreachable nodes and can now count towards quorum")
+		log.Info("new replicas can now count towards quorum; the cluster is no longer waiting for unreachable nodes")
 	default:
 		log.Warn("new replicas cannot count towards quorum yet, because some nodes are unreachable",
 			"copies", copies, "who", text, "remedy", "restart the unreachable nodes, or run cached remove NODE --dead")

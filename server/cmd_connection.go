@@ -33,7 +33,7 @@ func connectionCommands() []local {
 		{Command: command.Command{
 			Name: "HELLO", Group: "connection", Since: "6.0.0", Complexity: "O(1)",
 			Syntax:  "[protover [AUTH username password] [SETNAME clientname]]",
-			Summary: "Selects RESP2 or RESP3, and optionally authenticates and names the connection.",
+			Summary: "Selects RESP2 or RESP3; can also log in and set the connection's name.",
 			Flags:   free,
 		}, run: (*session).hello, secret: secretOfHello},
 		{Command: command.Command{

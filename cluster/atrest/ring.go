@@ -178,7 +178,7 @@ func (k *Keys) Missing(id, name string) error {
 	}
 	remedy := "set encryption-key-file to a file that contains the missing key"
 	if k.path != "" {
-		remedy = fmt.Sprintf("add the missing key as a new line at the end of %s", k.path)
+		remedy = fmt.Sprintf("add the missing encryption key as a new line at the end of %s", k.path)
 	}
 	return &keyError{fmt.Sprintf("%s is encrypted with key %s, but that key is not configured; %s", name, id, remedy)}
 }

@@ -14,7 +14,7 @@ const AsideSuffix = ".was"
 // maxAside limits the number of copies of one file.
 const maxAside = 5
 
-var errTooManyAside = errors.New("the data directory holds too many old copies of cluster files. Delete the copies that you no longer need, then restart the node")
+var errTooManyAside = errors.New("the data directory holds too many old copies of cluster files (*.was and *.was.N). Delete the copies that you no longer need, then restart the node")
 
 // MoveAside renames a file or directory by appending AsideSuffix, and returns the new path.
 func MoveAside(path string) (to string, err error) {

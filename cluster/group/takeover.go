@@ -22,7 +22,7 @@ var errTakeOver = errors.New("raft: failed to remove the unreachable replica fro
 // fenced replica is no longer a voter. It can be retried after an error.
 func (g *Group) TakeOver(ctx context.Context, fenced ServerID, survivors []ServerID) (bool, error) {
 	if !g.takingOver.CompareAndSwap(false, true) {
-		return false, fmt.Errorf("%w: another attempt to remove the replica is already in progress", errTakeOver)
+		return false, fmt.Errorf("%w: another removal is already in progress", errTakeOver)
 	}
 	defer g.takingOver.Store(false)
 	if !slices.Contains(g.voters(), fenced) {

@@ -46,7 +46,7 @@ var (
 	errStale     = errors.New("raft: rejected a request from an outdated Raft term")
 	errMayNot    = errors.New("raft: this replica is not eligible for leadership")
 	errPhantoms  = errors.New("raft: this replica cannot become the leader yet, because recent entries are missing from its Raft log")
-	errDuplicate = errors.New("raft: ignored a snapshot that is not newer than this replica's data")
+	errDuplicate = errors.New("raft: ignored a snapshot, because this replica already has the same or newer data")
 )
 
 func newWire(g *Group) *wire {

@@ -131,14 +131,14 @@ func (s *State) apply(c *Command) error {
 		return nil
 	case ShareSecret:
 		if !s.WantsSecret() {
-			return fmt.Errorf("%w: either the cluster already has a secret, or some nodes cannot use an automatically generated secret", ErrStale)
+			return fmt.Errorf("%w: cannot set an automatically generated secret. Either the cluster already has a secret, or some nodes do not accept generated secrets", ErrStale)
 		}
 		s.SecretText = c.Secret
 		return nil
 	case RotateSecret:
 		switch {
 		case s.SecretText == "":
-			return fmt.Errorf("%w: a secret that you configured cannot be rotated automatically; change cluster-secret on each node instead", ErrRefused)
+			return fmt.Errorf("%w: cannot rotate the cluster secret automatically, because it was set manually; change cluster-secret on each node instead", ErrRefused)
 		case s.FormerText != "":
 			return fmt.Errorf("%w: a secret rotation is already in progress", ErrRefused)
 		}

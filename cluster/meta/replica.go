@@ -141,7 +141,7 @@ func (s *State) recreate(c *Command) error {
 		return fmt.Errorf("%w: partition %d does not need to be recreated, because it still has a complete replica", ErrRefused, c.Partition)
 	}
 	if !s.QuorumLost(p) && !s.quorumLostBy(p, c.LogEnds) {
-		return fmt.Errorf("%w: cannot recreate partition %d: it may still have a quorum", ErrRefused, c.Partition)
+		return fmt.Errorf("%w: partition %d was not recreated, because a majority of its replicas may still be running", ErrRefused, c.Partition)
 	}
 	if c.ID != "" { // from the copy that a replica has or has left
 		r := p.Find(c.ID)

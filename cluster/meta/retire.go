@@ -86,7 +86,7 @@ func (s *State) InFullStop(id NodeID) bool { return s.Nodes[id] != nil && s.Node
 // markFullStop sets or clears FullStop on all members. A restart also clears a member's mark.
 func (s *State) markFullStop(on bool) error {
 	if s.Feature < FeatureRelease6 {
-		return fmt.Errorf("%w: some nodes run an older release that does not support prepare-stop. You can skip this step and stop the cluster now", ErrRefused)
+		return fmt.Errorf("%w: some nodes run an older release that does not support prepare-stop. You can stop the cluster without running prepare-stop", ErrRefused)
 	}
 	for _, id := range s.NodeIDs() {
 		n := *s.Nodes[id]

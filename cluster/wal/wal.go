@@ -441,7 +441,7 @@ func (w *WAL) compact() error {
 		w.mu.Lock()
 		if oldest.live != 0 {
 			w.mu.Unlock()
-			return fmt.Errorf("%w: compaction left %d bytes of live data in segment %s, which should have none", ErrCorrupt, oldest.live, oldest.path)
+			return fmt.Errorf("%w: compaction failed to move %d bytes of live data out of segment %s", ErrCorrupt, oldest.live, oldest.path)
 		}
 		w.mu.Unlock()
 		if err := w.removeOldest(oldest); err != nil {

@@ -24,7 +24,7 @@ var bitmapCommands = []Command{
 	{
 		Name: "BITPOS", Group: "bitmap", Since: "2.8.7", Complexity: "O(N) where N is the length of the range",
 		Syntax:  "key bit [range: start [end-unit-block: end [unit: BYTE | BIT]]]",
-		Summary: "Returns the position of the first 1 or 0 bit in a string.",
+		Summary: "Searches a string for the given bit (0 or 1) and returns the position of the first match.",
 		Flags:   Read, Keys: key(RO | Access), Run: bitPos,
 	},
 	{
@@ -36,7 +36,7 @@ var bitmapCommands = []Command{
 	{
 		Name: "SETBIT", Group: "bitmap", Since: "2.2.0", Complexity: "O(1)",
 		Syntax:  "key offset value:integer",
-		Summary: "Sets or clears a bit in a string and returns its previous value; the string grows as needed.",
+		Summary: "Sets or clears a bit in a string and returns the bit's old value; the string grows as needed.",
 		Flags:   Write | DenyOOM, Keys: key(RW | Access | Update), Growth: setBitGrowth, Run: setBit,
 	},
 }

@@ -372,7 +372,7 @@ func errNotNonNegative(option []byte) protocol.Error {
 }
 
 func errOverBudget(subject string, limit int64, advice string) protocol.Error {
-	return protocol.Error(fmt.Sprintf("OOM %s the %d bytes of working memory available under 'maxmemory'; %s", subject, limit, advice))
+	return protocol.Error(fmt.Sprintf("OOM %s the working memory limit of %d bytes, which depends on 'maxmemory'; %s", subject, limit, advice))
 }
 
 // ErrReplyMemory returns the error for a reply above the given limit.

@@ -29,7 +29,7 @@ var genericCommands = []Command{
 	{
 		Name: "MOVE", Group: "generic", Since: "1.0.0", Complexity: "O(1)",
 		Syntax:  "key db",
-		Summary: "Moves a key to another database, unless it already exists there.",
+		Summary: "Moves a key to another database, unless that database already has a key with the same name.",
 		Flags:   Write | Fast, Keys: key(RW | Access | Update), Run: move, OtherDB: moveElsewhere,
 	},
 	{

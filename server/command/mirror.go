@@ -38,8 +38,8 @@ var mirrorCommands = []Command{{
 		Categories: CatDangerous,
 		Notes: []string{
 			"This command is internal to mirroring. The source cluster sends it to the target cluster.",
-			"`from` is the source cluster's ID, and `until` is a Unix time in milliseconds. The target keeps its copy of the key if the copy is newer than `until`. The reply is 1 if the copy was deleted, and 0 otherwise.",
-			"By default, the target deletes the key only if its value came from the source. If the target has refused an update to the key, the source passes the target cluster's ID as the `to` argument. The target then deletes the key regardless of which cluster wrote the value.",
+			"`from` is the source cluster's ID, and `until` is a Unix time in milliseconds. The target keeps its copy of the key if that copy was written after the `until` time. The reply is 1 if the copy was deleted, and 0 otherwise.",
+			"By default, the target deletes the key only if its value came from the source. With `to` (the target cluster's ID), it does not matter which cluster wrote the value. The source passes `to` when the target has refused an update, so that the target does not keep the outdated value.",
 		},
 	}, {
 		Name: "INVALIDATE", Group: "mirror", Since: "7.2.0", Complexity: "O(1)",

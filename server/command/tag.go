@@ -19,7 +19,7 @@ var tagCommands = []Command{
 		Name: "INVALIDATETAG", Group: "read-through", Since: "7.2.0", Complexity: "O(N) where N is the number of tags given; the number of tagged keys does not matter",
 		Syntax:  "tag [tag ...]",
 		Summary: "Invalidates all cached values that have any of the given tags.",
-		Notes:   []string{"The command also applies to values that clients are still loading from your database. LEASEFILL rejects those values."},
+		Notes:   []string{"The command also applies to values that clients are still loading from your database. When a client tries to store such a value, LEASEFILL rejects it."},
 		Flags:   Write | AllKeys | AtOnce | Everywhere | DropsTags, Run: invalidateTag,
 		Tips: []string{"request_policy:all_shards", "response_policy:all_succeeded"},
 	},

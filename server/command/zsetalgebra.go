@@ -15,7 +15,7 @@ var zsetAlgebraCommands = []Command{
 	{
 		Name: "ZDIFFSTORE", Group: "sorted-set", Since: "6.2.0", Complexity: "O(L+N log N) where L is the total size of the input sets and N is the size of the result",
 		Syntax:  "destination numkeys key [key ...]",
-		Summary: "Subtracts the other sorted sets from the first and stores the result.",
+		Summary: "Takes the first sorted set, subtracts the others, and stores the result.",
 		Flags:   Write | DenyOOM, Keys: storeAndNumkeys(), Growth: zsetStoreGrowth(zsetDiff), Run: zdiffStore,
 	},
 	{
@@ -33,7 +33,7 @@ var zsetAlgebraCommands = []Command{
 	{
 		Name: "ZINTERSTORE", Group: "sorted-set", Since: "2.0.0", Complexity: "O(N * K + M log M) where N is the size of the smallest input set, K is the number of input sets and M is the size of the result",
 		Syntax:  "destination numkeys key [key ...] [WEIGHTS weight:integer [weight:integer ...]] [AGGREGATE <aggregate: SUM | MIN | MAX | COUNT>]",
-		Summary: "Stores the members that are in all of the sorted sets.",
+		Summary: "Stores the intersection of the given sorted sets at the destination key.",
 		Flags:   Write | DenyOOM, Keys: storeAndNumkeys(), Growth: zsetStoreGrowth(zsetInter), Run: zinterStore, Recent: sinceIf(Release3, says("AGGREGATE", "COUNT")),
 	},
 	{

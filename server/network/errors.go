@@ -12,5 +12,5 @@ var (
 	ErrOutputLimit = errors.New("network: output buffer limit exceeded")
 	ErrClosed      = errors.New("network: server closed")
 	ErrPanic       = errors.New("network: handler panicked")
-	ErrDone        = errors.New("network: the server sent all replies and closed the connection")
+	ErrDone        = errors.New("network: connection closed normally after the last reply")
 )

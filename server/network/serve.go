@@ -50,7 +50,7 @@ func (c *Conn) run(fn func(*Conn)) (ok bool) {
 }
 
 func (c *Conn) panicked(v any) {
-	c.srv.log.Error("network: a handler panicked; its connection is closed",
+	c.srv.log.Error("network: a handler panicked; closing the client's connection",
 		"client", c.RemoteAddr(), "id", c.id, "panic", v, "stack", string(debug.Stack()))
 }
 

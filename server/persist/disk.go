@@ -124,7 +124,7 @@ func (d *Disk) CheckDir() error {
 		inUse = filepath.Dir(f.o.Folder)
 	}
 	if inUse != dir {
-		return fmt.Errorf("cannot write the new value of dir to the configuration file. The node's data is still in the old directory, so the node would not find it after a restart. Set dir back to %q, then retry", inUse)
+		return fmt.Errorf("refusing to save the new dir setting, because the data files are still in the old directory. After a restart, the node would not find them. Set dir back to %q, then retry", inUse)
 	}
 	return nil
 }

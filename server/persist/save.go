@@ -19,7 +19,7 @@ type saves struct {
 var (
 	ErrNotSaved  = errors.New("persist: the snapshot was not written")
 	ErrSaving    = errors.New("persist: a snapshot is already in progress")
-	ErrRewriting = errors.New("persist: the append-only file is being rewritten")
+	ErrRewriting = errors.New("persist: cannot save a snapshot while the append-only file is being rewritten")
 )
 
 // SavePoints tells whether the configuration asks for snapshots.
@@ -167,7 +167,7 @@ func (d *Disk) logSaved(sn *Snapshot, done Written, err error) {
 		return
 	}
 	if sn.Original != "" {
-		log.Info("kept a backup of the previous snapshot, which was written by Redis, Valkey or a standalone node", "file", sn.Path, "kept", sn.Original)
+		log.Info("kept a backup of the previous snapshot before replacing it. That snapshot came from Redis, Valkey or a standalone node", "file", sn.Path, "kept", sn.Original)
 	}
 	if sn.Part != "" {
 		log.Warn("the snapshot contains only the partitions stored on this node. To capture all keys, use cached backup or run BGSAVE on every node", "file", sn.Path, "part", sn.Part)

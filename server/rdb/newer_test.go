@@ -116,15 +116,15 @@ func TestValuesThatEndTheReading(t *testing.T) {
 		file []byte
 		want string
 	}{
-		"a draft of Redis 7.4":          {file(12, keyOf(22, "k", []byte{0})), "(type 22 of Redis)"},
-		"Redis of tomorrow":             {file(17, keyOf(40, "k", []byte{0})), "(type 40 of Redis)"},
-		"Valkey of tomorrow":            {valkeyFile(82, keyOf(24, "k", []byte{0})), "(type 24 of Valkey)"},
+		"a draft of Redis 7.4":          {file(12, keyOf(22, "k", []byte{0})), "(found Redis RDB type 22)"},
+		"Redis of tomorrow":             {file(17, keyOf(40, "k", []byte{0})), "(found Redis RDB type 40)"},
+		"Valkey of tomorrow":            {valkeyFile(82, keyOf(24, "k", []byte{0})), "(found Valkey RDB type 24)"},
 		"writes among the keys":         {valkeyFile(81, []byte{opTemplate}, []byte("*1\r\n$4\r\nPING\r\n")), "create the file with SAVE"},
 		"a template that is absent":     {file(15, keyOf(typeTemplateRef, "k", []byte{7}, str("1"))), ErrFormat.Error()},
 		"a template twice":              {file(15, []byte{opTemplate, 7, 1}, str("a"), []byte{opTemplate, 7, 1}, str("a")), ErrFormat.Error()},
 		"VALKEY with a number of Redis": {[]byte("VALKEY012\xff"), "invalid format version"},
 		"REDIS with a number of Valkey": {[]byte("REDIS0080\xff"), "invalid format version"},
-		"Valkey of the future":          {[]byte("VALKEY083\xff"), "version 83 of Valkey's RDB format, but cached supports only"},
+		"Valkey of the future":          {[]byte("VALKEY083\xff"), "Valkey RDB version 83, but cached supports only"},
 	} {
 		rd, err := NewReader(bytes.NewReader(c.file), Limits{})
 		for err == nil {

@@ -417,7 +417,7 @@ func TestWhatIsNoSnapshotIsTold(t *testing.T) {
 	for text, want := range map[string]string{
 		"": "it is empty", "\x1f\x8b\x08": "it is compressed", "*2\r\n$6\r\nSELECT": "an append-only file",
 		"REDI": "does not begin with REDIS", "hello, world": "does not begin with REDIS",
-		"VALKEY083": "version 83 of Valkey's RDB format, but cached supports only", "REDIS0018": "version 18 of the RDB format, but cached supports only",
+		"VALKEY083": "Valkey RDB version 83, but cached supports only", "REDIS0018": "Redis RDB version 18, but cached supports only",
 	} {
 		if _, err := NewReader(strings.NewReader(text), Limits{}); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: %v, it should say %q", text, err, want)

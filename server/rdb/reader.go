@@ -78,11 +78,11 @@ func NewReader(r io.Reader, lim Limits) (*Reader, error) {
 		return nil, fmt.Errorf("rdb: invalid format version %q", head)
 	}
 	if !readable(v) {
-		whose, last := "the", newest
+		product, last := "Redis", newest
 		if isValkey {
-			whose, last = "Valkey's", newestValkey
+			product, last = "Valkey", newestValkey
 		}
-		return nil, fmt.Errorf("rdb: %w: the file uses version %d of %s RDB format, but cached supports only versions up to %d", ErrVersion, v, whose, last)
+		return nil, fmt.Errorf("rdb: %w: the file uses %s RDB version %d, but cached supports only versions up to %d", ErrVersion, product, v, last)
 	}
 	rd.in.version = v
 	return rd, nil

@@ -82,7 +82,7 @@ func (in *input) value(t Type, sink Sink) error {
 	if !ok && t == typeModule1 {
 		in.fail(ErrModule)
 	} else if !ok {
-		in.fail(fmt.Errorf("%w (type %d of %s)", ErrUnknown, t&^valkey, family(t)))
+		in.fail(fmt.Errorf("%w (found %s RDB type %d)", ErrUnknown, family(t), t&^valkey))
 	}
 	if in.err != nil {
 		return in.err

@@ -33,7 +33,7 @@ import (
 
 // The errors of snapshots.
 var (
-	ErrBusy   = errors.New("store: another snapshot is being read")
+	ErrBusy   = errors.New("store: cannot start a snapshot while another snapshot is being read")
 	ErrOutrun = errors.New("store: the snapshot could not keep up with incoming writes; retry when the write rate is lower")
 )
 

@@ -41,7 +41,7 @@ func (f *failoverResult) markdown() string {
 	var b strings.Builder
 	setup, seconds := f.Series[0], f.Seconds[intervals-1]
 	fmt.Fprintf(&b, "\n![Hit ratio over time for one node, three nodes and Redis](%s)\n%s", chartPath("failover"), t.markdown())
-	fmt.Fprintf(&b, "\nThis run replayed the %s workload for %.0f minutes at %s GETs per second. The nodes ran with `maxmemory %dmb`. The benchmark allows each node an RSS of up to %d MiB (`maxmemory` plus a fixed margin). ",
+	fmt.Fprintf(&b, "\nThis run replayed the %s workload for %.0f minutes at %s GETs per second. The nodes ran with `maxmemory %dmb`. Each node's RSS is expected to stay within %d MiB (`maxmemory` plus a fixed margin). ",
 		setup.Workload, seconds/60, number(float64(f.Requests)/seconds), setup.MaxmemoryMiB, setup.MaxmemoryMiB+rssAllowanceMiB)
 	fmt.Fprintf(&b, "After a node was killed, the cluster's hit ratio was at most %.1f percentage points lower than a standalone node's. The two hit ratios were compared over %.0f-second intervals. The cluster's slowest batch of requests took %.1f s.\n",
 		max(0, slices.Max(f.gaps()[killInterval:])), seconds/intervals, f.LongestBatch)

@@ -52,7 +52,7 @@ var sections = map[string]section{
 			"The GET, SET, MGET and MSET requests are spread over 100,000 keys. The one-key and two-key scripts run SET on each key that is passed to them. Before it runs DEL or RPOPLPUSH, the benchmark writes data to the keys, so these commands always have data to remove. " +
 			"BullMQ is a job queue for Node.js. In the BullMQ workload, one Node.js process adds jobs and completes them, 20 at a time. Each job counts as one operation.",
 		notes: "A write costs more than in Redis, because `cached` waits for a majority of the replicas. Writing to several partitions adds to the cost, because each partition has its own Raft log. " +
-			"When clients start using a node, that node must forward their requests to the partition leaders. Performance is lower than shown here until the cluster makes that node the leader of the partitions.\n\nIn the BullMQ workload, throughput is limited because the Node.js client competes with the servers for CPU time.",
+			"The results apply once the cluster has moved the partition leaders to the node that the clients use. Until then, requests are slower because that node must forward them.\n\nIn the BullMQ workload, throughput is limited because the Node.js client competes with the servers for CPU time.",
 	},
 	spreadChapter: {
 		title: "Several addresses and six nodes",
@@ -93,12 +93,12 @@ var sections = map[string]section{
 			"The client sends GETs, and a SET after each miss. Key names are 20 bytes long, and key popularity follows a Zipf distribution with exponent 0.9. The total size of all values is ten times the RAM budget. The values come from a corpus of real documents:\n\n" +
 			"- Half of the keys hold compact JSON. Each value is either a package.json file or a complete record from Debian's package index.\n" +
 			"- The other half hold 4 KiB fragments of HTML documentation. At most eight fragments come from the same page.\n\n" +
-			"There are more keys than documents, so several keys can have the same value. Every server stores such duplicates separately. The duplicates have little effect on the compression ratio, because each value is compressed on its own. The [compression dictionary](compression.md#dictionaries) is shared between values, but it holds less than 1 % of the documents' text.\n\n" +
+			"There are more keys than documents, so several keys can have the same value. Every server stores such duplicates separately. The duplicates have little effect on the compression ratio, because each value is compressed on its own. Values share only the [compression dictionary](compression.md#dictionaries), which holds less than 1 % of the documents' text.\n\n" +
 			"The warm-up first fills the cache. It then continues until evictions have replaced about a quarter of the keys. Whenever background compression falls behind the writes, the client pauses to let it catch up. " +
 			"In the table, *Total RSS* is the peak after the warm-up. *Keys held* is the average number of keys in the cache, not counting their replicas.",
 		notes: "The gain from compression depends on the data. The data in this benchmark is largely HTML, which compresses especially well. The [gain for JSON alone](compression.md) is smaller. " +
 			"The gain is also smaller if writes arrive faster than a node can compress them.\n\n" +
-			"A small RAM budget favors Redis. Each of the three `cached` nodes has a fixed memory overhead, which leaves less of the budget for data.\n\nIn this test, the hit ratio depends mainly on how many keys fit. The warm-up is too short for the eviction policy to make much difference.\n\n" +
+			"Each of the three `cached` nodes has a fixed memory overhead. When the RAM budget is small, this overhead takes a large share of the budget and gives Redis an advantage.\n\nIn this test, the hit ratio depends mainly on how many keys fit. The warm-up is too short for the eviction policy to make much difference.\n\n" +
 			"Fewer replicas leave room for more keys, but make data loss more likely when nodes fail. To choose the number of replicas, see [Sizing](sizing.md#2-choose-the-number-of-replicas).",
 	},
 	"throughput": {
@@ -188,7 +188,7 @@ var sections = map[string]section{
 	"transactions": {
 		title: "Transactions across partitions",
 		method: "Each request writes two keys in a three-node cluster. The keys are in different partitions, and the partition leaders are spread evenly over the nodes. For comparison, the benchmark repeats the test with both keys in one partition. " +
-			"The test marked *5 ms between nodes* adds network delay. In that test, two different nodes lead the two partitions. The client connects to the node that coordinates the transaction.",
+			"The test marked *5 ms between nodes* adds network delay. In that test, the leaders of the two partitions are on different nodes. The client connects to the node that coordinates the transaction.",
 		notes: "An EXEC across two partitions needs three Raft log entries and three round trips. An EXEC within one partition needs only one log entry and one round trip. " +
 			"A script across two partitions is slower than an EXEC, because it can need extra round trips between the two partitions' leaders. For results when one node leads both partitions, see [Three nodes through one address](#three-nodes-through-one-address).",
 	},
@@ -196,7 +196,7 @@ var sections = map[string]section{
 		title: "Cost of strict order",
 		method: "A three-node cluster with [`strict-order yes`](consistency.md#strict-order) is compared with a default cluster. " +
 			"The connections are spread over the three nodes, and each connection uses keys in all 16 partitions. In the workload that alternates SET and SADD, each pair of commands counts as one operation.",
-		notes: "With `strict-order yes`, pipelining gives almost no speedup if the commands use many partitions. The setting has less effect on a pipeline that alternates SET and SADD. That pipeline is already slow without strict order, because each SADD waits for the preceding SET.",
+		notes: "With `strict-order yes`, pipelining gives almost no speedup if the commands use many partitions. A pipeline that alternates SET and SADD is slow even without strict order, because each SADD waits for the preceding SET. Strict order therefore affects this pipeline less than the other pipelines in the table.",
 	},
 	"durable": {
 		title:  "Durable writes",

@@ -173,9 +173,9 @@ func allNodesShowTheSameCluster(t *testing.T, c *testcluster.InProcess) {
 		}
 		harness.Expect(t, w, "CLUSTER COUNT-FAILURE-REPORTS "+me, "(integer) 0", "CLUSTER REPLICAS nobody", "(error) ERR Unknown node nobody",
 			"CLUSTER KEYSLOT foo", "(integer) 12182", "CLUSTER COUNTKEYSINSLOT 99999", "(error) ERR Invalid slot",
-			"CLUSTER MEET 127.0.0.1 1", "(error) ERR CLUSTER MEET is not needed here: a node joins automatically when it is started with --join HOST:BUSPORT",
-			"CLUSTER ADDSLOTS 1 2", "(error) ERR CLUSTER ADDSLOTS is not needed here: slots are spread over the nodes automatically",
-			"CLUSTER SETSLOT 1 STABLE", "(error) ERR CLUSTER SETSLOT is not needed here: slots move automatically when a node joins or leaves. Keys stay readable and writable during the move")
+			"CLUSTER MEET 127.0.0.1 1", "(error) ERR CLUSTER MEET is not supported: a node joins automatically when it is started with --join HOST:BUSPORT",
+			"CLUSTER ADDSLOTS 1 2", "(error) ERR CLUSTER ADDSLOTS is not supported: slots are spread over the nodes automatically",
+			"CLUSTER SETSLOT 1 STABLE", "(error) ERR CLUSTER SETSLOT is not supported: slots move automatically when a node joins or leaves. Keys stay readable and writable during the move")
 		if info := w.Do(t, "CLUSTER INFO"); !strings.Contains(info, "cluster_state:ok") || !strings.Contains(info, "cluster_size:3") {
 			t.Errorf("CLUSTER INFO: %s", info)
 		} else if strings.Contains(info, "messages_sent:0\\r") || strings.Contains(info, "messages_received:0\\r") {

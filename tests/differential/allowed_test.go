@@ -49,7 +49,7 @@ var allowedDifferences = []difference{
 	{"OBJECT REFCOUNT is always 1, because values are not shared.", replyOnly, func(e exchange) bool {
 		return e.call.is("OBJECT") && e.call.has("REFCOUNT") && e.redis.Int > 1 && e.cached.Int == 1
 	}},
-	{"`OBJECT FREQ` also works with the default eviction policy.", replyOnly, func(e exchange) bool {
+	{"`OBJECT FREQ` works with the default eviction policy.", replyOnly, func(e exchange) bool {
 		return failsWith(e.redis, "An LFU maxmemory policy is not selected") && e.cached.Kind == protocol.IntKind
 	}},
 	{"`cached` accepts some options from Valkey that Redis rejects: `GEOSEARCH BYPOLYGON`, `ZSCAN NOSCORES`, `HSETEX NX` and `HSETEX XX`.", replyAndData, func(e exchange) bool {
@@ -98,7 +98,7 @@ var allowedDifferences = []difference{
 		e.normalize()
 		return equal(e.redis, e.cached)
 	}},
-	{"`cached` claims entries from every stream whose ID is `>`.", replyAndData, func(e exchange) bool {
+	{"`cached` claims entries from every stream for which you passed `>`.", replyAndData, func(e exchange) bool {
 		ids := e.call[len(e.call)-len(e.call.keys()):]
 		explicit := slices.IndexFunc(ids, func(id string) bool { return id != ">" })
 		return e.call.has("CLAIM") && explicit >= 0 && ids[explicit:].has(">") && !isError(e.redis) && !isError(e.cached)

@@ -136,7 +136,7 @@ func TestFirstNodeImportsItsSnapshotAndKeepsIt(t *testing.T) {
 	writeStandalone(t, n)
 	path := filepath.Join(n.Dir(), "dump.rdb")
 	original := fileContents(t, n, "dump.rdb")[path]
-	wantCheckConfig(t, n, "--cluster-enabled yes", "dump.rdb will be imported into the new cluster at its first start")
+	wantCheckConfig(t, n, "--cluster-enabled yes", "dump.rdb will be imported when the new cluster first starts")
 
 	noError(t, os.WriteFile(path, []byte(original[:len(original)-20]), 0o600))
 	noError(t, n.Start())

@@ -78,7 +78,7 @@ func TestFeedSendsCommittedChanges(t *testing.T) {
 	expectFeed(t, f)
 
 	expectRefusal(t, c, "no such partition", "FEED", "SYNC", "16")
-	expectRefusal(t, c, "no feed of partition 0", "FEED", "OFFSET", "0", f.id)
+	expectRefusal(t, c, "unknown feed ID for partition 0", "FEED", "OFFSET", "0", f.id)
 	do("ACL", "SETUSER", "app", "on", "nopass", "~*", "+@all", "-@admin")
 	do("AUTH", "app", "")
 	expectRefusal(t, c, "NOPERM", "FEED", "SYNC", "0")

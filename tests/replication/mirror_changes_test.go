@@ -102,7 +102,7 @@ func TestMirrorContinuesPastAFullPrefix(t *testing.T) {
 	l.away.AwaitReply(t, "KEYS *", `1) "cart:1"`)
 	allRefused := func() bool { return mirrorFigure(t, l.home, "refused") == keys+1 }
 	l.from.Await("the refused keys are counted", allRefused)
-	for line, want := range map[string]string{"MIRROR LIST": "used up its quota", "NODE STATUS": "refuses 41 keys", "INFO mirrors": ",refused="} {
+	for line, want := range map[string]string{"MIRROR LIST": "used up its quota", "NODE STATUS": "refuses to store 41 keys", "INFO mirrors": ",refused="} {
 		if got := l.home.Do(t, line); !strings.Contains(got, want) {
 			t.Errorf("%s lacks %q: %s", line, want, got)
 		}

@@ -51,7 +51,7 @@ type Progress struct {
 func (l *Load) Check() error {
 	switch {
 	case l.Conns < 1, l.Depth < 1, l.Threads < 1, l.Keys < 1, l.Rounds < 1:
-		return errors.New("the pipeline depth and the numbers of connections, threads, keys and rounds must be at least 1")
+		return errors.New("each of these values must be at least 1: connections, threads, keys, rounds and pipeline depth")
 	case l.Keys > maxKeys:
 		return fmt.Errorf("the number of keys must be at most %d", maxKeys)
 	case l.Value < 1 || l.Value > 64<<20:

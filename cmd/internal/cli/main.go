@@ -163,7 +163,7 @@ func withSubcommand(root *cobra.Command, args []string) ([]string, error) {
 	if similar := root.SuggestionsFor(args[0]); len(similar) > 0 {
 		hint = "did you mean " + strings.Join(similar, " or ") + "?"
 	}
-	return nil, fmt.Errorf("no subcommand or file named %q: %s", args[0], hint)
+	return nil, fmt.Errorf("%q is neither a subcommand nor a file; %s", args[0], hint)
 }
 
 // meansFile keeps a configuration file that is called "config" working, which older releases

@@ -102,8 +102,8 @@ func TestCheckConfigTellsWhatBecomesOfTheData(t *testing.T) {
 		exit     int
 		want     string
 	}{
-		{"", 0, "the node starts empty and saves a snapshot to " + dump + " at shutdown and on the schedule set by save 3600 1"},
-		{"REDIS0099", 1, "version 99 of the RDB format, but cached supports only"},
+		{"", 0, "the node starts empty. It will write the snapshot " + dump + " at shutdown and on the schedule set by save 3600 1"},
+		{"REDIS0099", 1, "Redis RDB version 99, but cached supports only"},
 	} {
 		if c.snapshot != "" {
 			if err := os.WriteFile(dump, []byte(c.snapshot), 0o600); err != nil {

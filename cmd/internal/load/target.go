@@ -244,7 +244,7 @@ func (t *Target) Flush() error {
 		case last.IsZero():
 			last = time.Now()
 		case time.Since(last) > tryFor:
-			return fmt.Errorf("%s: retried the write for %v, but no node accepted it: %w", left[0].about, tryFor, why)
+			return fmt.Errorf("%s: no node accepted the write after %v of retries: %w", left[0].about, tryFor, why)
 		}
 		if list = left; len(list) > 0 {
 			time.Sleep(tryEvery)

@@ -84,7 +84,7 @@ func (a *attempt) follow() error {
 	if a.AutoCutover {
 		return a.cutOverOnce()
 	}
-	a.printf("The target has caught up. Type %q to compare the data, or %q to compare it and cut over.", Compare, Cutover)
+	a.printf("The target has caught up. Type %q to compare the data, or type %q to compare the data and then cut over.", Compare, Cutover)
 	for {
 		select {
 		case <-a.ctx.Done():

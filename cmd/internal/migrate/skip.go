@@ -66,7 +66,7 @@ func (a *attempt) unsupported(db int, name, reason string) error {
 // rejected handles the target's error reply to a write. Only an error that is specific to the key
 // can be skipped.
 func (a *attempt) rejected(db int, name, write, reply string) error {
-	reason := fmt.Sprintf("the target replied to %s with: %s", write, reply)
+	reason := fmt.Sprintf("the target returned an error for %s: %s", write, reply)
 	switch code, _, _ := strings.Cut(reply, " "); {
 	case isTransient(reply) || code == "BUSYKEY":
 		return fmt.Errorf("key %v: %s", dbKey{db, name}, reason)

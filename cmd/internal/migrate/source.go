@@ -225,7 +225,7 @@ func (s *source) checkSlots() error {
 		return err
 	}
 	if !slices.Equal(slots, s.slots) {
-		return permanent("slots of the source cluster moved to another node: %s", advice)
+		return permanent("cannot continue the migration, because slots have moved between the source cluster's nodes: %s", advice)
 	}
 	for _, n := range s.primaries() {
 		r, err := n.do("CLUSTER", "NODES")

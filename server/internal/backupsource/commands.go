@@ -25,7 +25,7 @@ func Commands() []admin.Command[Handler] {
 			Name: "BEGIN", Group: "server", Since: "7.2.0", Complexity: "O(1)",
 			Syntax:  "partition",
 			Summary: "Starts a snapshot of a partition.",
-			Notes: []string{"The JSON reply contains the snapshot's ID and the node that holds the snapshot.",
+			Notes: []string{"The JSON reply gives the snapshot's ID and identifies the node that holds the snapshot.",
 				"To capture all partitions of a cluster at the same instant, use BACKUP BEGIN ALL. The reply lists one snapshot per node. A node's snapshot contains a separate RDB file for each partition. Consecutive BACKUP READ calls may return chunks of different files."},
 			Flags: flags,
 		}, Run: Handler.begin, Traits: admin.Lingers},

@@ -25,7 +25,7 @@ func errEnded(partition int, why error) error {
 }
 
 func errNoFeed(partition int) error {
-	return protocol.Errorf("ERR unknown feed ID: no feed of partition %d on this node has that ID. Start a new feed with FEED SYNC", partition)
+	return protocol.Errorf("ERR unknown feed ID for partition %d on this node. Start a new feed with FEED SYNC", partition)
 }
 
 func errUnavailable(partition int) error {

@@ -33,7 +33,7 @@ const (
 )
 
 func errInstead(subcommand, instead string) error {
-	return protocol.Errorf("ERR CLUSTER %s is not needed here: %s", subcommand, instead)
+	return protocol.Errorf("ERR CLUSTER %s is not supported: %s", subcommand, instead)
 }
 
 func errUnknownNode(id []byte) error {

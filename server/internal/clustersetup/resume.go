@@ -98,7 +98,7 @@ func otherMembers(cfg *config.Config, port int) (list []otherMember) {
 			continue
 		}
 		if m, found := cluster.MemberIn(filepath.Join(dir, f.Name())); found {
-			list = append(list, otherMember{m, other, fmt.Sprintf("node %s of cluster %q, which was started on port %d", m.Node, m.Name, other)})
+			list = append(list, otherMember{m, other, fmt.Sprintf("node %s of cluster %q (that node used port %d)", m.Node, m.Name, other)})
 		}
 	}
 	return list

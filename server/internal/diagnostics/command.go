@@ -34,7 +34,7 @@ func commandCommands() []admin.Command[Handler] {
 			{Command: command.Command{
 				Name: "GETKEYSANDFLAGS", Group: "server", Since: "7.0.0", Complexity: "O(N) where N is the number of arguments to the command",
 				Syntax:  "command [arg [arg ...]]",
-				Summary: "Returns the keys of a command and how it accesses each one.",
+				Summary: "Returns the keys that a given command would access, each with flags for the type of access.",
 				Flags:   admin.AlwaysFlags, Categories: command.CatConnection,
 			}, Run: func(h Handler, c *engine.Call) { h.table.ReplyGetKeysAndFlags(c.Out, c.Args[2:]) }, Traits: admin.Early},
 			{Command: command.Command{

@@ -115,9 +115,9 @@ func (d *dataDir) clusterStart() string {
 		return fmt.Sprintf("%s is imported once if this node bootstraps the cluster; the original files are kept. "+
 			"If the cluster already exists, or another node with data creates it, this data is not loaded. In that case, %s", d.files.Source, ImportAdvice(d.cfg, d.files.Source))
 	case d.imports():
-		return fmt.Sprintf("%s will be imported into the new cluster at its first start; the original files are kept", d.files.Source)
+		return fmt.Sprintf("%s will be imported when the new cluster first starts; the original files are kept", d.files.Source)
 	case d.member.Import == cluster.ImportDone && d.files.Standalone() != "":
-		return fmt.Sprintf("%s. The standalone data in %s was already imported and is not loaded again", d.memberStart(), d.files.Standalone())
+		return fmt.Sprintf("%s. The standalone data in %s was already imported, so it will not be loaded again", d.memberStart(), d.files.Standalone())
 	case d.isMember:
 		return d.memberStart()
 	case joins:

@@ -18,7 +18,7 @@ const (
 )
 
 const (
-	errNoLog     = protocol.Error("ERR no append only file is in use. On a standalone node, run CONFIG SET appendonly yes first. Cluster nodes do not need this command")
+	errNoLog     = protocol.Error("ERR this node is not using an append-only file. On a standalone node, run CONFIG SET appendonly yes first. Cluster nodes do not need this command")
 	errLogFails  = protocol.Error("MISCONF Errors writing to the AOF file: see the server log for the cause")
 	errRewriting = protocol.Error("ERR Another child process is active (AOF?): can't BGSAVE right now. Use BGSAVE SCHEDULE in order to schedule a BGSAVE whenever possible.")
 	errUnsaved   = protocol.Error("MISCONF Redis is configured to save RDB snapshots, but it's currently unable to persist to disk. Commands that may modify the data set are disabled, because this instance is configured to report errors during writes if RDB snapshotting fails (stop-writes-on-bgsave-error option). Please check the Redis logs for details about the RDB error.")

@@ -199,7 +199,7 @@ func (r *run) crash(cookie, photo string) error {
 	select {
 	case <-first.Done():
 	case <-time.After(5 * time.Second):
-		return fmt.Errorf("drill: %s did not crash", first.Name)
+		return fmt.Errorf("drill: %s was told to crash, but is still running", first.Name)
 	}
 	for _, p := range []struct {
 		what, path string

@@ -86,7 +86,7 @@ func (s *Server) next(number string) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if next := s.stack.Next(); s.ctx.Err() != nil || s.growing || next == 0 || number != strconv.Itoa(next) {
-		return fmt.Errorf("ops: cannot add deployment stage %q now. If a stage is being added, wait for it to finish. Then add the next stage shown on this page", number)
+		return fmt.Errorf("ops: cannot add deployment stage %q now: stages must be added in order, one at a time. Wait until this page offers the next stage", number)
 	}
 	s.growing, s.trouble = true, ""
 	if n := len(s.samples); n > 0 {

@@ -74,7 +74,7 @@ func (s *Stack) Next() int {
 func (s *Stack) Grow(ctx context.Context) error {
 	next := s.Next()
 	if next == 0 {
-		return fmt.Errorf("stack: cannot add a deployment stage, because stage %d is already the last one", s.Stage())
+		return fmt.Errorf("stack: cannot grow the deployment: it is already at its final stage (%d)", s.Stage())
 	}
 	return s.reach(ctx, next)
 }
