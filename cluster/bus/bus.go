@@ -291,10 +291,14 @@ func hostOf(addr string) string {
 	return host
 }
 
+// maxPeerText limits the length of a name or error text from a peer. It leaves room for the advice
+// at the end of an error.
+const maxPeerText = 256
+
 // clip keeps a stranger's words short and printable.
 func clip(s string) string {
-	if len(s) > 64 {
-		s = s[:64]
+	if len(s) > maxPeerText {
+		s = s[:maxPeerText]
 	}
 	return strings.ToValidUTF8(s, "?")
 }
