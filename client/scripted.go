@@ -247,8 +247,11 @@ func (s scripted) scripts(ctx context.Context, sc script, qs []*request) ([]Valu
 // leased joins what takeLease answered with the value that was seen.
 func (s scripted) leased(ctx context.Context, row Value, seen *entry, t token) (answer, error) {
 	parts, err := row.Array()
-	if err != nil || len(parts) < 2 {
+	if err != nil {
 		return answer{}, fmt.Errorf("client: lease script: %w", err)
+	}
+	if len(parts) < 2 {
+		return answer{}, fmt.Errorf("client: the lease script returned %d elements, want at least 2", len(parts))
 	}
 	what, err := parts[0].Text()
 	if err != nil {

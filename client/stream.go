@@ -123,8 +123,11 @@ func (f *feed) next(ctx context.Context, node rueidis.Client, args []string) (cu
 		return "", nil, cmp.Or(context.Cause(ctx), err)
 	}
 	parts, err := Value{m}.Array()
-	if err != nil || len(parts) != 3 {
-		return "", nil, fmt.Errorf("client: the reply to INVALIDATIONS has %d elements instead of 3: %w", len(parts), err)
+	if err != nil {
+		return "", nil, fmt.Errorf("client: invalid reply to INVALIDATIONS: %w", err)
+	}
+	if len(parts) != 3 {
+		return "", nil, fmt.Errorf("client: the reply to INVALIDATIONS has %d elements instead of 3", len(parts))
 	}
 	if cursor, err = parts[0].Text(); err != nil {
 		return "", nil, err

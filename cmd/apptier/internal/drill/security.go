@@ -115,8 +115,10 @@ func (r *run) say(addr, user, command string) (string, error) {
 		if _, err := fmt.Fprintf(conn, "AUTH %s %s\r\n", user, password); err != nil {
 			return "", err
 		}
-		if said, err := in.ReadString('\n'); err != nil || said != "+OK\r\n" {
-			return "", fmt.Errorf("drill: user %s cannot log in (reply %q): %w", user, said, err)
+		if said, err := in.ReadString('\n'); err != nil {
+			return "", fmt.Errorf("drill: user %s cannot log in: %w", user, err)
+		} else if said != "+OK\r\n" {
+			return "", fmt.Errorf("drill: user %s cannot log in: the server replied %q", user, said)
 		}
 	}
 	if _, err := fmt.Fprintf(conn, "%s\r\n", command); err != nil {
