@@ -109,7 +109,7 @@ func (n *Node) loadSaved(s *meta.State) bool {
 	n.log.Info("loaded this node's saved replicas from disk", "saved_at", n.saved.SavedAt)
 	n.saved = nil
 	if err := os.RemoveAll(n.savedPath("")); err != nil {
-		n.log.Warn("cannot delete the saved replicas after loading them", "error", err)
+		n.log.Warn("loaded the data files that were saved at shutdown, but cannot delete them", "error", err)
 	}
 	return true
 }

@@ -94,7 +94,7 @@ func (n *Node) resumeSecret() (allowClear bool, err error) {
 	switch id := n.secretID(); {
 	case n.options.TLS != nil || known.Has(n.me.Secret):
 	case id == "" && n.me.OwnSecret != "":
-		return false, errors.New("cluster: this cluster requires authentication between nodes. This node cannot authenticate until you set a password (requirepass) and bind to a non-loopback address")
+		return false, errors.New("cluster: this cluster requires authentication between nodes. Set requirepass on this node. Also set bind to a non-loopback address, because password authentication between nodes is off on loopback")
 	case id == "":
 		return false, errors.New("cluster: this cluster requires authentication between nodes: start this node with the same cluster-secret as the others")
 	default:

@@ -33,7 +33,7 @@ var mirrorCommands = []Command{{
 	}, {
 		Name: "DROP", Group: "mirror", Since: "7.2.0", Complexity: "O(N) where N is the size of the value",
 		Syntax:  "key from until [to]",
-		Summary: "Deletes this cluster's outdated copy of a mirrored key.",
+		Summary: "Deletes a mirrored key from the target cluster.",
 		Flags:   Write | NoScript | NoMulti | Marks, Keys: keyAt(2, RM|Delete), Run: mirrorDrop, Recent: since(Release4),
 		Categories: CatDangerous,
 		Notes: []string{

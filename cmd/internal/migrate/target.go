@@ -95,7 +95,7 @@ func (a *attempt) prepareTarget() error {
 	}
 	if err := a.clearTarget(); err != nil {
 		if strings.Contains(err.Error(), "NOREPLICAS") || strings.Contains(err.Error(), "READONLY") {
-			return permanent("the target refuses writes (%w). If this server was the source of an earlier migration, run the undo commands that were printed at the end of that migration", err)
+			return permanent("the target refuses writes (%w). An earlier migration may have made it read-only. If so, run the undo commands that cached migrate printed then", err)
 		}
 		return err
 	}

@@ -65,7 +65,7 @@ func renameDir(cfg *config.Config, logger *slog.Logger, port int) error {
 		if err := os.Rename(old, dir); err != nil {
 			return fmt.Errorf("cannot rename the data directory of node %s to match the node's new port (the old port was %d): %w", id, other.port, err)
 		}
-		logger.Info("renamed the node's data directory because its port changed", "node", id, "was", old, "dir", dir)
+		logger.Info("renamed the data directory to match the node's new port", "node", id, "was", old, "dir", dir)
 		return nil
 	}
 	return nil

@@ -39,7 +39,7 @@ func (h *Heap) checkPage(p uint32) (live, free int64, err error) {
 		case isFree && *h.footer(addr + n)>>tagPos != n:
 			err = fmt.Errorf("heap: block %#x: the footer has the wrong length", addr)
 		case !isFree && h.address(handle) != addr:
-			err = fmt.Errorf("heap: block %#x: handle %d points to a different block", addr, handle)
+			err = fmt.Errorf("heap: memory corruption in block %#x: its lookup table entry (%d) points to a different block", addr, handle)
 		}
 		if isFree {
 			free += int64(n) << unitBits
