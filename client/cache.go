@@ -44,7 +44,7 @@ func NewCache[T any](c *Client, name string, codec Codec[T], p Policy) *Cache[T]
 	}
 	k.under.init()
 	if p.Near && c.near == nil {
-		c.opts.misuseLogger().Warn("client: Policy.Near has no effect because the client has no near cache; pass WithNearCache to Dial", "cache", name)
+		c.opts.misuseLogger().Warn("client: Policy.Near has no effect because the client has no near cache; pass WithNearCache to Dial to create one", "cache", name)
 		k.policy.Near = false
 	}
 	if k.policy.Near {

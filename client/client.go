@@ -261,7 +261,7 @@ func (c *Client) dialTransport(o *opening, track bool) (rueidis.Client, error) {
 		return single(c.transportOptions(o, true, track)) // they know of no CLUSTER SLOTS: any of them serves all
 	case err == nil && c.opts.routing == Cluster && rc.Mode() != rueidis.ClientModeCluster:
 		rc.Close()
-		return nil, errors.New("cluster routing is enabled, but the server is not a cluster; use the default routing instead")
+		return nil, errors.New("cluster routing is enabled, but the server is not a cluster; remove the WithRouting(Cluster) option")
 	case err == nil && c.opts.routing == Auto && rc.Mode() == rueidis.ClientModeCluster && c.behind(o.ctx, rc):
 		rc.Close()
 		return single(c.transportOptions(o, true, track))

@@ -186,5 +186,5 @@ func unrestored(changed map[string]bool) error {
 }
 
 func stateError(name, advice string) error {
-	return fmt.Errorf("client: %s was not sent, because the connection is shared with other callers; %s", name, advice)
+	return fmt.Errorf("client: %s was not sent, because it would change the state of a shared connection; %s", name, advice)
 }

@@ -42,7 +42,7 @@ func (r *KeyRing) Add(id string, key []byte) error {
 		return fmt.Errorf("client: key ring: key ID must be 1 to 255 bytes long, got %d", len(id))
 	}
 	if len(key) != 32 {
-		return fmt.Errorf("client: key ring: key must be 32 bytes long, got %d", len(key))
+		return fmt.Errorf("client: key ring: the encryption key must be 32 bytes long, got %d", len(key))
 	}
 	block, err := aes.NewCipher(key)
 	if err != nil {
@@ -113,7 +113,7 @@ func (c *encrypted[T]) Append(b []byte, key string, v T) ([]byte, error) {
 
 func (c *encrypted[T]) Decode(key string, b []byte, v *T) error {
 	if len(b) < 2 || b[0] != sealedVersion || len(b) < 2+int(b[1])+12 {
-		return errors.New("encrypted: the cached value is not encrypted; check that all writers use the same codec")
+		return errors.New("encrypted: cannot decrypt the value: it is not in the encrypted format; check that all writers use the same codec")
 	}
 	id, rest := b[2:2+int(b[1])], b[2+int(b[1]):]
 	aead := c.keys.opening(id)

@@ -268,7 +268,7 @@ func (w *worker[T]) do(ctx context.Context, d delivery) {
 		err = fmt.Errorf("%w: %w", ErrNoRetry, err)
 	case j.Attempt > w.q.policy.Attempts:
 		j.Attempt--
-		err = fmt.Errorf("%w: a worker died while running the job, and the job has no attempts left", ErrNoRetry)
+		err = fmt.Errorf("%w: a worker died during the job's last allowed attempt", ErrNoRetry)
 	default:
 		err = w.run(ctx, j)
 	}

@@ -40,7 +40,7 @@ type bootstrapVoteAnswer struct {
 // bootstrap begins the cluster if all expected nodes are there and this is the one to do it.
 func (n *Node) bootstrap(heard []hello) error {
 	if err := n.discovery.existingCluster(); err != nil {
-		return fmt.Errorf("refusing to create a cluster, because one may already exist (%w). If that cluster is permanently gone, restart this node to continue", err)
+		return fmt.Errorf("refusing to create a cluster, because one may already exist (%w). If that cluster is permanently gone, restart this node to create a new cluster", err)
 	}
 	expect := n.options.BootstrapExpect
 	ids := map[NodeID]hello{}

@@ -160,7 +160,7 @@ func (n *Node) hearStopped() {
 	}
 }
 
-var errAllLeave = errors.New("cluster: all members are shutting down")
+var errAllLeave = errors.New("cluster: cannot transfer leadership, because all members are shutting down")
 
 // serveLeave answers a node that wants to leave: whether this one stays, and since when
 // its data is there.

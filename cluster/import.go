@@ -153,7 +153,7 @@ func (n *Node) recordImport(state ImportState) {
 		return
 	}
 	if err := datadir.WriteFile(filepath.Join(n.me.Dir(), importFile), []byte(state)); err != nil {
-		n.log.Warn("cannot write the import status file; cached check-config may report an outdated import status", "error", err)
+		n.log.Warn("cannot record on disk whether this node's standalone data has been imported; cached check-config may show an outdated status", "error", err)
 	}
 }
 

@@ -51,7 +51,7 @@ func (n *Node) execute(o order, done func(error)) {
 	defer cancel()
 	r := n.replicaOf(o.Partition)
 	if r == nil || r.epoch != o.Epoch {
-		done(fmt.Errorf("%w: this node has no replica with the requested partition epoch (%d)", ErrNotLeader, o.Epoch))
+		done(fmt.Errorf("%w: the request is for version %d of the partition, but this node has no replica of that version", ErrNotLeader, o.Epoch))
 		return
 	}
 	err := r.step(ctx, o)
@@ -102,7 +102,7 @@ func (r *replica) forceConfiguration(o order) error {
 	}
 	voters := r.reportLeaderless().Voters
 	if r.needsFence(voters) {
-		return fmt.Errorf("%w: cannot switch the partition to a single replica, because a second replica has joined", meta.ErrStale)
+		return fmt.Errorf("%w: cannot recover the partition from this replica alone, because a second replica has joined", meta.ErrStale)
 	}
 	if len(voters) == 1 && voters[0] == r.generation {
 		return nil // it does already and is about to be elected

@@ -36,7 +36,7 @@ func (n *Node) RecoverSaved(ctx context.Context, keep bool) error {
 		batch = append(batch, c)
 	}
 	if len(batch) == 0 {
-		return errors.New("cluster: recover --saved is not needed, because no partition is waiting to be recovered")
+		return errors.New("cluster: recover --saved is not needed, because no partition is waiting to be recovered from saved data")
 	}
 	if err := n.proposeMeta(ctx, meta.Command{Kind: meta.Many, Batch: batch}); err != nil {
 		return fmt.Errorf("cluster: recover: %w", err)

@@ -34,7 +34,7 @@ func (n *Node) openRecoverableLogs() {
 	}
 	w, err := wal.Open(wal.Options{Dir: filepath.Join(dir, "log"), Sync: wal.Never, Logger: n.log, Keys: n.options.Keys})
 	if err != nil {
-		n.log.Warn("cannot read the old WAL, which this node kept in order to recover partitions", "dir", dir, "error", err)
+		n.log.Warn("cannot read this node's old WAL, so it cannot be used to recover partitions", "dir", dir, "error", err)
 		return
 	}
 	for _, k := range w.Keys() {
@@ -137,7 +137,7 @@ func (n *Node) removeRecoverableLogs() {
 		w.Close() //nolint:errcheck // nothing was written
 	}
 	if p := n.onlyHere(s); p >= 0 {
-		n.log.Warn("a partition lost all its keys in a restart. To restore them from a backup, run cached restore --missing --keys-only. The WAL from before the restart is no longer used, so you can delete it", "dir", dir, "partition", p)
+		n.log.Warn("a partition lost all its keys in a restart. To restore them from a backup, run cached restore --missing --keys-only. You can delete the old WAL, which is no longer used", "dir", dir, "partition", p)
 		return
 	}
 	if err := os.RemoveAll(dir); err != nil {

@@ -213,7 +213,7 @@ func (r *replica) finish() *group.Seed {
 // requestRebuild tells the meta group that a replica's state is gone, so that it gets a
 // new generation.
 func (n *Node) requestRebuild(p int, generation uint64, why string) {
-	n.log.Warn("replica needs a full resync", "partition", p, "generation", generation, "why", why)
+	n.log.Warn("this node's replica needs a full resync", "partition", p, "generation", generation, "why", why)
 	cmd := meta.Command{Kind: meta.Rebuild, Partition: p, ID: n.me.Node, Generation: generation, Why: why}
 	n.ProposeMeta(cmd, func(err error) {
 		if err != nil {

@@ -109,14 +109,14 @@ func (n *Node) loadSaved(s *meta.State) bool {
 	n.log.Info("loaded this node's saved replicas from disk", "saved_at", n.saved.SavedAt)
 	n.saved = nil
 	if err := os.RemoveAll(n.savedPath("")); err != nil {
-		n.log.Warn("loaded the data files that were saved at shutdown, but cannot delete them", "error", err)
+		n.log.Warn("cannot delete the data files from the last shutdown; the node has already loaded them", "error", err)
 	}
 	return true
 }
 
 func (n *Node) loadReplicas(s *meta.State) error {
 	if len(n.saved.Generations) != len(s.Partitions) {
-		return fmt.Errorf("the manifest of the saved replicas lists %d partitions, but the cluster has %d", len(n.saved.Generations), len(s.Partitions))
+		return fmt.Errorf("the saved data has %d partitions according to its manifest, but the cluster has %d", len(n.saved.Generations), len(s.Partitions))
 	}
 	errs := make([]error, len(s.Partitions))
 	turns := make(chan struct{}, runtime.GOMAXPROCS(0))

@@ -68,7 +68,7 @@ func (n *Node) saveReplicas(retry bool) error {
 		return nil // if no replica was opened, the files of the previous stop are still valid
 	}
 	if n.Meta().Feature < meta.FeatureRelease6 {
-		n.log.Warn("cannot save this node's replicas to disk at shutdown, because some nodes run an older release; upgrade all nodes")
+		n.log.Warn("cannot save this node's replicas to disk at shutdown, because some nodes run an older release that lacks this feature; upgrade all nodes")
 		return nil
 	}
 	places := *n.replicas.Load()

@@ -130,14 +130,14 @@ func (d *scaleDown) pendingMoves(s *meta.State) string {
 		return "the remaining nodes do not yet have the majority needed to update the cluster metadata"
 	}
 	if p := slices.IndexFunc(s.Partitions, s.PartitionNeedsRetired); p >= 0 {
-		return fmt.Sprintf("partition %d would lose its majority if the departing nodes exited now", p)
+		return fmt.Sprintf("partition %d still needs the nodes that are shutting down; without them, it would lose quorum", p)
 	}
 	if time.Now().After(d.hurryAt) {
 		return ""
 	}
 	for _, id := range s.NodeIDs() {
 		if s.IsRetired(id) && (s.Carries(id) > 0 || slices.Contains(voters, id)) {
-			return fmt.Sprintf("node %s is leaving the cluster and is still transferring its work to other nodes", id)
+			return fmt.Sprintf("node %s is leaving the cluster, but it still holds replicas or is still a member of the metadata group", id)
 		}
 	}
 	return ""

@@ -64,7 +64,7 @@ func (n *Node) SetSecrets(r secret.Ring) error {
 	}
 	r = n.withFormer(r)
 	if id := n.Meta().Secret; id != "" && !r.Has(id) && r.ID() != id {
-		return errors.New("other nodes still use the current cluster-secret. To rotate it, first set cluster-secret to \"<new secret> <current secret>\" on every node. Wait one second, then set it to \"<new secret>\" on every node")
+		return errors.New("cannot replace the secret in one step, because other nodes still use the current cluster-secret. To rotate it, first set cluster-secret to \"<new secret> <current secret>\" on every node. Wait one second, then set it to \"<new secret>\" on every node")
 	}
 	n.knowSecrets(r)
 	return nil
@@ -94,7 +94,7 @@ func (n *Node) resumeSecret() (allowClear bool, err error) {
 	switch id := n.secretID(); {
 	case n.options.TLS != nil || known.Has(n.me.Secret):
 	case id == "" && n.me.OwnSecret != "":
-		return false, errors.New("cluster: this cluster requires authentication between nodes. Set requirepass on this node. Also set bind to a non-loopback address, because password authentication between nodes is off on loopback")
+		return false, errors.New("cluster: this cluster requires authentication between nodes. Set requirepass on this node. Also set bind to a non-loopback address: a node that listens only on loopback does not use its password to authenticate to other nodes")
 	case id == "":
 		return false, errors.New("cluster: this cluster requires authentication between nodes: start this node with the same cluster-secret as the others")
 	default:
@@ -140,7 +140,7 @@ func (n *Node) followSecret(s *meta.State) {
 	member := self != nil && self.Incarnation == n.me.Incarnation
 	if member {
 		if err := n.takeSecrets(ownSecrets(s)); err != nil {
-			n.log.Warn("cannot use the generated cluster secret", "error", err)
+			n.log.Warn("cannot install the automatically generated cluster secret on this node", "error", err)
 		}
 	}
 	switch {

@@ -36,7 +36,7 @@ func (g *statusBuilder) answeringMembers() (count int) {
 
 // addNodesRemedy explains how to get more active nodes.
 func (g *statusBuilder) addNodesRemedy(needed int) string {
-	remedy := fmt.Sprintf("add nodes (%d needed) with cached --join HOST:BUSPORT", needed)
+	remedy := fmt.Sprintf("start more nodes with cached --join HOST:BUSPORT (the cluster needs %d more)", needed)
 	for _, n := range g.out.Nodes {
 		if m := g.state.Nodes[n.ID]; n.Answers && m.State == meta.Draining && !m.Stopped {
 			return remedy + ", or run cached drain --undo " + n.ID

@@ -51,9 +51,9 @@ func (t *votelessLog) tell(log *slog.Logger, waits votelessReplicas, now time.Ti
 	case text == "" && len(waits) > 0:
 		return // still blocked, by other voters
 	case text == "":
-		log.Info("new replicas can now count towards quorum; the cluster is no longer waiting for unreachable nodes")
+		log.Info("the cluster is no longer waiting for unreachable nodes and can finish adding the new replicas")
 	default:
-		log.Warn("new replicas cannot count towards quorum yet, because some nodes are unreachable",
+		log.Warn("new replicas cannot count towards quorum yet; the cluster is waiting for unreachable nodes to return",
 			"copies", copies, "who", text, "remedy", "restart the unreachable nodes, or run cached remove NODE --dead")
 	}
 	t.text = text

@@ -33,7 +33,7 @@ func TestListsOfAddressesKeepOthersOut(t *testing.T) {
 		return newClient(t, c)
 	}
 	stranger := from(far, srv.Addr())
-	if r := stranger.reply(); string(r.Str) != "DENIED your address is not allowed to connect to this port: add it with CONFIG SET port-allow" || !stranger.gone() {
+	if r := stranger.reply(); string(r.Str) != "DENIED your address is not allowed to connect to this port: add the address to the allow list with CONFIG SET port-allow" || !stranger.gone() {
 		t.Errorf("a stranger reads %q", r.Str)
 	}
 	if !from(far, srv.AddrTLS()).gone() {

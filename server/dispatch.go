@@ -40,7 +40,7 @@ func (s *session) dispatch(l *execContext, args [][]byte) (taken bool) {
 var (
 	errWait   = errors.New("server: the command cannot run yet and will be retried automatically")
 	errQueued = errors.New("server: the command was queued and will run at EXEC")
-	errWorker = errors.New("server: the command was passed to a worker goroutine")
+	errWorker = errors.New("server: the command cannot run here and must run on a worker goroutine")
 )
 
 // check asks the checks in Redis's order: the first that does not return nil decides. Before each

@@ -79,7 +79,7 @@ func (m clusterMode) adoptLargestWrite() error {
 // warnOfSave logs that a cluster does not follow the save schedule.
 func (m clusterMode) warnOfSave() error {
 	if cfg := m.srv.config; cfg.SavesReplicas() {
-		m.srv.logger.Warn("a cluster node ignores the save schedule and saves its data only at a clean shutdown. To keep the data even if all nodes crash, set appendonly yes",
+		m.srv.logger.Warn("the save schedule is ignored in cluster mode: this node saves its data only at a clean shutdown. To keep the data even if all nodes crash, set appendonly yes",
 			"save", cfg.String("save"))
 	}
 	return nil

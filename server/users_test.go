@@ -244,7 +244,7 @@ func TestTheDefaultUsersPasswordClosesAnOpenServer(t *testing.T) {
 func TestCheckConfigTellsFaultsOfUsers(t *testing.T) {
 	file := tempFile(t, "cached.conf", "user bob on +nosuch\nuser eve #secret (~a\n")
 	report := config.Check([]string{file}, nil, nil, CheckUsers).String()
-	for _, part := range []string{"error:   user bob: rule '+nosuch': Unknown command", "error:   user eve: a parenthesis", ": 2 errors\n"} {
+	for _, part := range []string{"error:   user bob: invalid rule '+nosuch': Unknown command", "error:   user eve: a parenthesis", ": 2 errors\n"} {
 		if !strings.Contains(report, part) || strings.Contains(report, "secret") {
 			t.Errorf("the report is\n%s", report)
 		}

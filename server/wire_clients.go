@@ -12,7 +12,7 @@ import (
 
 // Reasons that the server gives for closing a connection.
 var (
-	errKilled  = errors.New("server: killed by CLIENT KILL")
+	errKilled  = errors.New("server: the connection was closed by CLIENT KILL")
 	errEvicted = errors.New("server: client evicted because client buffers exceed maxmemory-clients")
 	errAttack  = errors.New("server: cross-protocol request")
 )

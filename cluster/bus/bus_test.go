@@ -194,7 +194,7 @@ func TestRefusalsKeepTheirAdviceAndAreBounded(t *testing.T) {
 	y := newYard(t)
 	a, b := y.open("a"), y.open("b")
 	other := y.open("other", func(o *Options) { o.ClusterName = "production-europe-west" })
-	if _, err := other.Call(within(t, 5*time.Second), "b", 1, nil); err == nil || !strings.Contains(err.Error(), "does not match") {
+	if _, err := other.Call(within(t, 5*time.Second), "b", 1, nil); err == nil || !strings.Contains(err.Error(), "on all nodes") {
 		t.Errorf("the refusal of a handshake is cut off: %v", err)
 	}
 	b.Handle(1, func(r Request) { r.Refuse(strings.Repeat("#", 4*maxPeerText)) })

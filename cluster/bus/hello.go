@@ -133,7 +133,7 @@ func (b *Bus) judge(h *hello, from net.Addr) (Peer, string) {
 	case h.newest < oldestVersion || h.oldest > newestVersion:
 		return p, fmt.Sprintf("version: this node supports only protocol versions %d to %d; upgrade the older node", oldestVersion, newestVersion)
 	case h.cluster != b.opts.ClusterName:
-		return p, fmt.Sprintf("name: all nodes need the same cluster-name, and %q does not match", clip(h.cluster))
+		return p, fmt.Sprintf("name: cluster-name %q does not match the other node's setting; use the same cluster-name on all nodes", clip(h.cluster))
 	case h.id != "" && id != "" && h.id != id:
 		return p, "cluster: this node belongs to another cluster with the same name"
 	case h.want != "" && h.want != b.opts.Self:

@@ -62,7 +62,7 @@ func (t *Transport) Stream(handle []byte) (io.Reader, error) {
 	defer s.mu.Unlock()
 	r := s.open[binary.LittleEndian.Uint64(handle[8:])]
 	if r == nil {
-		return nil, fmt.Errorf("%w: the requested data stream is no longer open", ErrBroken)
+		return nil, fmt.Errorf("%w: the stream has already been closed", ErrBroken)
 	}
 	return r, nil
 }

@@ -202,7 +202,7 @@ func (me *Identity) restoreFromMeta(log *slog.Logger, exists bool) error {
 	}
 	n := ownerOf(state, disk)
 	if n == nil {
-		return me.loadWithoutIdentity(log, errors.New("this node is not listed in its stored cluster metadata"))
+		return me.loadWithoutIdentity(log, errors.New("the cluster metadata on disk does not list this node as a member"))
 	}
 	*me = Identity{Node: n.ID, Disk: disk, Incarnation: max(n.Incarnation, opened), Cluster: state.ClusterID, Name: state.Name,
 		Partitions: len(state.Partitions), Lineage: n.Lineage, Promised: true, Opened: opened, dir: me.dir, keys: me.keys}

@@ -70,7 +70,7 @@ func (g *Group) reserveTerm(ctx context.Context) (uint64, error) {
 		return 0, err
 	}
 	if !reply.(*raft.RequestVoteResponse).Granted {
-		return 0, fmt.Errorf("%w: the local replica cannot become the leader, because it has already voted in term %d", errTakeOver, request.Term)
+		return 0, fmt.Errorf("%w: the local replica must first elect itself leader, but it has already used its vote for term %d", errTakeOver, request.Term)
 	}
 	return request.Term, nil
 }
@@ -87,7 +87,7 @@ func (g *Group) collectVotes(term uint64, end position, survivors []ServerID) er
 			return fmt.Errorf("%w: %w", errTakeOver, err)
 		}
 		if !reply.Granted {
-			return fmt.Errorf("%w: surviving replica %s refused to vote for this node", errTakeOver, id)
+			return fmt.Errorf("%w: this node must first be elected leader, but replica %s refused to vote for it", errTakeOver, id)
 		}
 	}
 	return nil

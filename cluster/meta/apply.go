@@ -10,7 +10,7 @@ import (
 // What a refused command says, for errors.Is.
 var (
 	// ErrStale: the command was meant for a state that is no more.
-	ErrStale = errors.New("cluster metadata: the request conflicts with the cluster's current state")
+	ErrStale = errors.New("cluster metadata: cannot apply the change")
 	// ErrNoNode: no such member.
 	ErrNoNode = errors.New("cluster metadata: no such node")
 	// ErrOlder: a newer incarnation of the node is known.

@@ -38,7 +38,7 @@ func (s *State) assign(c *Command) error {
 	n := s.Nodes[c.ID]
 	switch {
 	case p.Epoch != c.Epoch || p.Epoch == 0:
-		return fmt.Errorf("%w: the request has the wrong version number for partition %d (the current version is %d)", ErrStale, c.Partition, p.Epoch)
+		return fmt.Errorf("%w: partition %d is at version %d, but the request is for a different version", ErrStale, c.Partition, p.Epoch)
 	case n == nil || n.State == Removed:
 		return fmt.Errorf("%w: %s", ErrNoNode, c.ID)
 	case p.Find(c.ID) != nil:
@@ -135,7 +135,7 @@ func (s *State) recreate(c *Command) error {
 		return err
 	}
 	if p.Epoch != c.Epoch || len(c.Table) != 1 {
-		return fmt.Errorf("%w: the request has the wrong version number for partition %d (the current version is %d)", ErrStale, c.Partition, p.Epoch)
+		return fmt.Errorf("%w: partition %d is at version %d, but the request is for a different version", ErrStale, c.Partition, p.Epoch)
 	}
 	if s.soleLives(p) || s.survivor(p, c.LogEnds) != nil {
 		return fmt.Errorf("%w: partition %d does not need to be recreated, because it still has a complete replica", ErrRefused, c.Partition)
@@ -149,7 +149,7 @@ func (s *State) recreate(c *Command) error {
 			return fmt.Errorf("%w: cannot recover partition %d from the replica on node %s (generation %d). That replica is missing or unusable", ErrStale, c.Partition, c.ID, c.Generation)
 		}
 	} else if s.Feature >= FeatureRelease2 && s.copyMayLive(p, c.LogEnds, c.Discard) {
-		return fmt.Errorf("%w: cannot reset partition %d, because a replica may still have its data", ErrRefused, c.Partition)
+		return fmt.Errorf("%w: cannot reset partition %d, because a reset would discard data that may still exist on a replica", ErrRefused, c.Partition)
 	}
 	if err := s.begin(c.Partition, c.Table[0]); err != nil {
 		return err

@@ -74,7 +74,7 @@ func (s *State) applyShutdown(c *Command) error {
 	case c.Kind == Depart && n.Retired && s.Carries(c.ID) == 0:
 		n.Remove = true
 	default:
-		return fmt.Errorf("%w: node %s cannot leave the cluster now", ErrStale, c.ID)
+		return fmt.Errorf("%w: node %s does not meet the conditions for automatic removal from the cluster", ErrStale, c.ID)
 	}
 	s.Nodes[c.ID] = &n
 	return nil

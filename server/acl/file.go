@@ -199,7 +199,7 @@ func (us *Users) declare(name string, words []string) error {
 		err := ch.apply(rule)
 		switch {
 		case errors.Is(err, ErrUnknown):
-			faults = append(faults, fmt.Errorf("user %s: rule '%s': %w", name, rule, err))
+			faults = append(faults, fmt.Errorf("user %s: invalid rule '%s': %w", name, rule, err))
 		case err != nil:
 			faults = append(faults, fmt.Errorf("user %s: rule %d: %w", name, i+1, err))
 		}

@@ -55,8 +55,8 @@ const (
 	ErrLevel          = protocol.Error("ERR LEVEL must be LINEARIZABLE, LEASE, LOCAL or BOUNDED. BOUNDED takes a number of milliseconds (at most 86400000)")
 	ErrQuota          = protocol.Error("ERR QUOTA must be a number of bytes (such as 4096 or 500m) or a percentage of maxmemory (at most 100%)")
 	ErrPrefixPolicy   = protocol.Error("ERR no such policy: POLICY takes the same values as maxmemory-policy, such as allkeys-lru or noeviction")
-	ErrMirrorAlone    = protocol.Error("ERR only a cluster can be the target of a mirror: start the node with cluster-enabled yes")
-	ErrMirrorClock    = protocol.Error("ERR mirrored write rejected: the source cluster's clock is more than a minute ahead; synchronize the clocks")
+	ErrMirrorAlone    = protocol.Error("ERR only a cluster can be the target of a mirror: restart the target node with cluster-enabled yes")
+	ErrMirrorClock    = protocol.Error("ERR mirrored write rejected: the source cluster's clock is more than a minute ahead of the target's; synchronize the clocks")
 	ErrPrefixes       = protocol.Error("ERR the limit of 64 prefixes has been reached: remove one with PREFIX DEL")
 	ErrJitter         = protocol.Error("ERR JITTER must be between 0 and 100 percent")
 	ErrTags           = protocol.Error("ERR the number of tags must be between 0 and 64")
@@ -372,7 +372,7 @@ func errNotNonNegative(option []byte) protocol.Error {
 }
 
 func errOverBudget(subject string, limit int64, advice string) protocol.Error {
-	return protocol.Error(fmt.Sprintf("OOM %s the working memory limit of %d bytes, which depends on 'maxmemory'; %s", subject, limit, advice))
+	return protocol.Error(fmt.Sprintf("OOM %s the working memory limit of %d bytes (this limit depends on 'maxmemory'); %s", subject, limit, advice))
 }
 
 // ErrReplyMemory returns the error for a reply above the given limit.

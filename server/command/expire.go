@@ -10,7 +10,7 @@ var expireCommands = []Command{
 	{
 		Name: "EXPIREAT", Group: "generic", Since: "1.2.0", Complexity: "O(1)",
 		Syntax:  "key unix-time-seconds [condition: NX | XX | GT | LT]",
-		Summary: "Makes a key expire at a Unix time in seconds.",
+		Summary: "Makes a key expire at the given Unix timestamp (in seconds).",
 		Flags:   Write | Fast, Keys: key(RW | Update), Run: expireIn(exat),
 	},
 	{
@@ -34,7 +34,7 @@ var expireCommands = []Command{
 	{
 		Name: "PEXPIREAT", Group: "generic", Since: "2.6.0", Complexity: "O(1)",
 		Syntax:  "key unix-time-milliseconds [condition: NX | XX | GT | LT]",
-		Summary: "Makes a key expire at a Unix time in milliseconds.",
+		Summary: "Makes a key expire at the given Unix timestamp (in milliseconds).",
 		Flags:   Write | Fast, Keys: key(RW | Update), Run: expireIn(pxat),
 	},
 	{

@@ -9,7 +9,7 @@ var genericCommands = []Command{
 	{
 		Name: "COPY", Group: "generic", Since: "6.2.0", Complexity: "O(N) where N is the size of the value",
 		Syntax:  "source destination [DB db] [REPLACE]",
-		Summary: "Copies a key's value and time to live to another key.",
+		Summary: "Copies a key, including its time to live.",
 		Flags:   Write | DenyOOM, Keys: twoKeys(RO|Access, OW|Update), Growth: copyGrowth, Run: copyKey, OtherDB: copyElsewhere,
 	},
 	{

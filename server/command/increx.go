@@ -13,7 +13,7 @@ var incrExCommands = []Command{
 		Name: "INCREX", Group: "string", Since: "8.8.0", Complexity: "O(1)",
 		Syntax: "key [increment: BYFLOAT increment:double | BYINT increment] [SATURATE] [LBOUND lower-bound] [UBOUND upper-bound] " +
 			"[expiration: EX seconds | PX milliseconds | EXAT unix-time-seconds | PXAT unix-time-milliseconds | PERSIST] [ENX]",
-		Summary: "Increments the number at a key; can also limit the result and change the key's time to live.",
+		Summary: "Increments the number at a key, with optional bounds and an optional time to live.",
 		Flags:   Write | DenyOOM | Fast, Keys: key(RW | Access | Update), Run: incrEx, Recent: since(Redis8),
 		Notes: []string{
 			"Returns the resulting value and the amount that was added.",

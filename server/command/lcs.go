@@ -13,7 +13,7 @@ var lcsCommands = []Command{
 		Syntax:  "key1 key2 [LEN] [IDX] [MINMATCHLEN min-match-len] [WITHMATCHLEN]",
 		Summary: "Finds the longest common subsequence of two strings.",
 		Flags:   Read | Unbounded, Keys: []KeySpec{{Flags: RO | Access, Index: 1, Last: 1, Step: 1}}, Run: lcs,
-		Notes: []string{"As in Redis, the input size is limited. The product of the two string lengths must not exceed a quarter of `proto-max-bulk-len`.",
+		Notes: []string{"As in Redis, the input size is limited. For strings of lengths M and N, the command fails if M x N x 4 exceeds `proto-max-bulk-len`.",
 			"Comparing two strings of lengths M and N takes M x N / 4 bytes of temporary memory. Redis needs 16 times as much."},
 	},
 }

@@ -28,7 +28,7 @@ const manualHead = `This reference is generated from the command table; do not e
 In the syntax lines, lowercase words are arguments and uppercase words are keywords. Square brackets mark optional parts, and angle brackets mark a required choice. A vertical bar separates alternatives. An ellipsis means
 that the preceding part can be repeated.
 
-The last line of each entry gives the Redis or Valkey version that introduced the command, its time complexity and its ACL categories. The label "cached only" marks commands that do not exist in Redis or Valkey.`
+The last line of each entry shows which Redis or Valkey version introduced the command. That line also gives the command's time complexity and ACL categories. The label "cached only" marks commands that do not exist in Redis or Valkey.`
 
 // byGroup gives the commands that run, containers replaced by their subcommands,
 // in groups, both by name.

@@ -39,7 +39,7 @@ var mirrorCommands = []Command{{
 		Notes: []string{
 			"This command is internal to mirroring. The source cluster sends it to the target cluster.",
 			"`from` is the source cluster's ID, and `until` is a Unix time in milliseconds. The target keeps its copy of the key if that copy was written after the `until` time. The reply is 1 if the copy was deleted, and 0 otherwise.",
-			"By default, the target deletes the key only if its value came from the source. With `to` (the target cluster's ID), it does not matter which cluster wrote the value. The source passes `to` when the target has refused an update, so that the target does not keep the outdated value.",
+			"By default, the target deletes the key only if its value came from the source. If the `to` argument (the target cluster's ID) is given, the target skips this check. When the target has refused an update, the source uses this argument to delete the target's outdated value.",
 		},
 	}, {
 		Name: "INVALIDATE", Group: "mirror", Since: "7.2.0", Complexity: "O(1)",
@@ -51,7 +51,7 @@ var mirrorCommands = []Command{{
 	}, {
 		Name: "TAG", Group: "mirror", Since: "7.2.0", Complexity: "O(N) where N is the number of tags",
 		Syntax:  "tag [tag ...]",
-		Summary: "Applies tag invalidations from another cluster to this cluster's values.",
+		Summary: "Invalidates the target cluster's values that have any of the given tags.",
 		Notes:   []string{"This command is internal to mirroring. The source cluster sends it to the target cluster. The target does not forward it to other clusters."},
 		Flags:   Write | AllKeys | AtOnce | Everywhere | NoScript | NoMulti | Unmarked, Run: mirrorTag, Recent: since(Release4),
 		Categories: CatDangerous,

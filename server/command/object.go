@@ -33,7 +33,7 @@ var objectCommands = []Command{
 			{
 				Name: "REFCOUNT", Group: "generic", Since: "2.2.3", Complexity: "O(1)",
 				Syntax:  "key",
-				Summary: "Returns the number of references to a value, which is always 1.",
+				Summary: "Returns a value's reference count, which is always 1.",
 				Flags:   Read, Keys: keyAt(2, RO), Run: objectRefCount,
 				Tips: []string{"nondeterministic_output"},
 			},

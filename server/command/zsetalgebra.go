@@ -27,7 +27,7 @@ var zsetAlgebraCommands = []Command{
 	{
 		Name: "ZINTERCARD", Group: "sorted-set", Since: "7.0.0", Complexity: "O(N * K) where N is the size of the smallest input set and K is the number of input sets",
 		Syntax:  "numkeys key [key ...] [LIMIT limit:integer]",
-		Summary: "Returns how many members are in all of the sorted sets.",
+		Summary: "Returns the number of members that the sorted sets all have in common.",
 		Flags:   Read, Keys: numkeysAt(1, RO|Access), Run: zinterCard,
 	},
 	{

@@ -74,7 +74,7 @@ func (d Endpoint) explain(bind string, err error) error {
 		return fmt.Errorf("network: port %d on %s is in use by another process. Stop that process, or choose another port with --%s: %w",
 			d.Port, bind, setting, err)
 	case errors.Is(err, syscall.EACCES):
-		return fmt.Errorf("network: port %d on %s requires privileges: choose a port above 1023 with --%s: %w",
+		return fmt.Errorf("network: port %d on %s requires privileges: set --%s to a port above 1023: %w",
 			d.Port, bind, setting, err)
 	case isAny(err, unavailable):
 		return fmt.Errorf("network: this machine does not have the bind address %s: %w. To skip this address when it is unavailable, prefix it with a dash: -%s",

@@ -73,7 +73,7 @@ func (d *Disk) importPart(path string, last bool) error {
 	case lost == 0:
 		return nil
 	case !last:
-		return fmt.Errorf("incomplete command at byte %d of %d, in the middle of the log. The file is corrupt: restore it from a backup", at+whole, info.Size())
+		return fmt.Errorf("found an incomplete command in the middle of the log (offset %d, file size %d bytes). The file is corrupt: restore it from a backup", at+whole, info.Size())
 	case !d.o.Config.Bool("aof-load-truncated"):
 		return fmt.Errorf("the log ends with an incomplete command at byte %d of %d. To discard that command, set aof-load-truncated yes", at+whole, info.Size())
 	}

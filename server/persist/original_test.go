@@ -142,7 +142,7 @@ func TestOutlookSaysWhatAStartDoes(t *testing.T) {
 		{"memory only", "", "", nil, []string{"memory only because the save setting is empty"}},
 		{"memory only, with a snapshot", "redis-ver", "7.0.15", nil, []string{"memory only", "dump.rdb is not loaded"}},
 		{"save, and nothing there", "", "", []string{"--save", "60 1"}, []string{"starts empty", "schedule set by save 60 1"}},
-		{"save", "redis-ver", "", []string{"--save", "60 1"}, []string{"is loaded at startup", "schedule set by save 60 1"}},
+		{"save", "redis-ver", "", []string{"--save", "60 1"}, []string{"will be loaded at startup", "schedule set by save 60 1"}},
 		{"Redis's", "redis-ver", "7.0.15", []string{"--save", "60 1"}, []string{"the original written by Redis 7.0.15 is kept as dump.rdb.redis-*"}},
 		{"Valkey's", "valkey-ver", "8.1.0", []string{"--save", "60 1"}, []string{"the original written by Valkey 8.1.0 is kept"}},
 		{"a log", "", "", []string{"--appendonly", "yes"}, []string{"appendonlydir is replayed"}},

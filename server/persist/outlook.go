@@ -27,17 +27,17 @@ func Outlook(cfg *config.Config, keys *atrest.Ring, version string) (string, err
 	case logs:
 		return fmt.Sprintf("the append-only log in %s is replayed at startup. If the log does not exist yet, the node loads the snapshot %s and creates the log", filepath.Join(cfg.String("dir"), cfg.String("appenddirname")), path), nil
 	case !saves && there:
-		return fmt.Sprintf("the save setting is empty, so values are in memory only and the snapshot %s is not loaded", path), nil
+		return fmt.Sprintf("the snapshot %s is not loaded, because the save setting is empty. Data is kept in memory only", path), nil
 	case !saves:
 		return "values are in memory only because the save setting is empty", nil
 	case !there:
 		return fmt.Sprintf("the node starts empty. It will write the snapshot %s %s", path, savePoints(cfg)), nil
 	case errors.Is(err, fs.ErrPermission):
-		return fmt.Sprintf("cannot check the snapshot %s, because you do not have permission to read it. The node will try to load it at startup", path), nil
+		return fmt.Sprintf("cannot check the snapshot %s, because you do not have permission to read it. The node will still try to load the snapshot at startup", path), nil
 	case err != nil:
 		return "", unreadable(err)
 	}
-	text := fmt.Sprintf("the snapshot %s (%d bytes) is loaded at startup. A new snapshot is written %s", path, h.Size, savePoints(cfg))
+	text := fmt.Sprintf("the snapshot %s (%d bytes) will be loaded at startup. A new snapshot will be written %s", path, h.Size, savePoints(cfg))
 	if h.Program != "" {
 		text += fmt.Sprintf("; the original written by %s is kept as %s*", h.Program, filepath.Base(path)+originals)
 	}

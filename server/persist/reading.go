@@ -96,7 +96,7 @@ func (r *Reading) From(ctx context.Context, in io.Reader) error {
 func (r *Reading) entry(l *rdb.Loader, rd *rdb.Reader, e *rdb.Entry, n int) error {
 	switch _, held := e.Type.Kind(); {
 	case e.Function != nil && r.Library == nil:
-		return errors.New("the file contains a function library, which this operation cannot load")
+		return errors.New("cannot load the file's function library: loading functions is not supported in this context")
 	case e.Function != nil:
 		return r.Library(e.Function)
 	case e.ExpireAt != 0 && e.ExpireAt < r.Now && !r.outlives(e):

@@ -167,7 +167,7 @@ func (d *Disk) logSaved(sn *Snapshot, done Written, err error) {
 		return
 	}
 	if sn.Original != "" {
-		log.Info("kept a backup of the previous snapshot before replacing it. That snapshot came from Redis, Valkey or a standalone node", "file", sn.Path, "kept", sn.Original)
+		log.Info("replaced a snapshot that was written by Redis, Valkey or a standalone node. The original is kept as a backup", "file", sn.Path, "kept", sn.Original)
 	}
 	if sn.Part != "" {
 		log.Warn("the snapshot contains only the partitions stored on this node. To capture all keys, use cached backup or run BGSAVE on every node", "file", sn.Path, "part", sn.Part)

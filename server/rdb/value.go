@@ -82,7 +82,7 @@ func (in *input) value(t Type, sink Sink) error {
 	if !ok && t == typeModule1 {
 		in.fail(ErrModule)
 	} else if !ok {
-		in.fail(fmt.Errorf("%w (found %s RDB type %d)", ErrUnknown, family(t), t&^valkey))
+		in.fail(fmt.Errorf("%w (the value has type %d in the %s RDB format)", ErrUnknown, t&^valkey, family(t)))
 	}
 	if in.err != nil {
 		return in.err

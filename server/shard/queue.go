@@ -526,7 +526,7 @@ func (pt *partition) drain(which func(*batch) bool) (list []*batch) {
 var errNotLogged = errors.New("shard: leadership of the partition has moved to another node")
 
 // errHeld ends a write that has waited too long for space in the log, or that finds too many others waiting.
-var errHeld = fmt.Errorf("shard: the log is full: %w", errNotLogged)
+var errHeld = fmt.Errorf("shard: the replication log is full: %w", errNotLogged)
 
 // errLogFull is the client's error for errHeld.
 const errLogFull = protocol.Error("TRYAGAIN The replication log of the key's partition is full because a replica is slow or resyncing" + unchanged)

@@ -25,7 +25,7 @@ func commandTables(rows []row) string {
 		}
 	}
 	var b strings.Builder
-	fmt.Fprintf(&b, "\nIn the median workload, `cached` uses %.2f times as much CPU time as the baseline. In %d of the %d workloads, this ratio is %g or lower.\n", median(all), met, len(rows), commandGoal)
+	fmt.Fprintf(&b, "\nIn the median workload, `cached` uses %.2f times as much CPU time as the baseline. In %d of the %d workloads, `cached` uses at most %g times the baseline's CPU time.\n", median(all), met, len(rows), commandGoal)
 	b.WriteString(t.markdown() + "\n| Not measured | Reason |\n|---|---|\n")
 	escape := strings.NewReplacer(" ", ", ", "|", " ", "*", `\*`)
 	for _, u := range unmeasured {

@@ -30,7 +30,7 @@ var conditionSentences = strings.NewReplacer(
 
 // skipSentences turns the reasons that report.skip records in benchmarks.json into sentences.
 var skipSentences = strings.NewReplacer(
-	"left out of a quick run", "This recorded workload has more than a million requests. "+
+	"left out of a quick run", "This trace (a recorded workload) has more than a million requests. "+
 		"The [hit ratio benchmark](#hit-ratio-over-the-wire) skipped it to save time.",
 	"in the folder of traces (-traces)", "was found. Set `-traces` to the directory that contains this file.",
 )

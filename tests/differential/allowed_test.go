@@ -80,7 +80,7 @@ var allowedDifferences = []difference{
 			return slices.Contains(names, string(e.redis.Str)) && slices.Contains(names, string(e.cached.Str))
 		})
 	}},
-	{"`LSET` and `LINDEX` use all 64 bits of an index.", replyAndData, func(e exchange) bool {
+	{"`LSET` and `LINDEX` treat the list index as a 64-bit integer.", replyAndData, func(e exchange) bool {
 		return e.origin.is("LSET", "LINDEX") && len(e.origin) > 2 && len(e.origin[2]) > 10 && !isError(e.redis) &&
 			(failsWith(e.cached, "index out of range") || e.cached.Kind == protocol.NullKind || string(e.cached.Str) == "nil")
 	}},

@@ -27,5 +27,5 @@ func TestAllowListFiltersSentinelClients(t *testing.T) {
 		return &harness.Wire{Conn: c, In: protocol.NewDecoder(c)}
 	}
 	harness.Expect(t, from(friend), "SENTINEL GET-MASTER-ADDR-BY-NAME mymaster", addrReply(host+":"+port.Of(data)))
-	from(host).ExpectReplies(t, "(error) DENIED your address is not allowed to connect to this port: add it with CONFIG SET sentinel-port-allow")
+	from(host).ExpectReplies(t, "(error) DENIED your address is not allowed to connect to this port: add the address to the allow list with CONFIG SET sentinel-port-allow")
 }

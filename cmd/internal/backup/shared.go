@@ -53,7 +53,7 @@ func (s *sharing) begin() error {
 func (s *sharing) look() error {
 	r, err := s.target.Ask("BACKUP", "SHARED")
 	if err != nil {
-		return fmt.Errorf("cannot read the server's users, settings and prefix rules (%w). To restore only the keys, use --keys-only. If the server runs an older release, upgrade it", err)
+		return fmt.Errorf("cannot read the server's users, settings and prefix rules (%w). If the server runs an older release, upgrade it. Alternatively, use --keys-only to restore only the keys", err)
 	}
 	return json.Unmarshal(r.Str, &s.have)
 }

@@ -246,7 +246,7 @@ func find(nodes []cluster.NodeStatus, name string) (*cluster.NodeStatus, error) 
 	case 1:
 		return found[0], nil
 	case 0:
-		return nil, fmt.Errorf("no node %q in the cluster: its nodes are %s", name, strings.Join(names, ", "))
+		return nil, fmt.Errorf("the cluster has no node %q; specify one of these nodes: %s", name, strings.Join(names, ", "))
 	}
 	return nil, fmt.Errorf("more than one node id starts with %q: use a longer prefix", name)
 }

@@ -206,7 +206,7 @@ func (d *diagnosis) sharedMemory(s *cluster.Status, machine int64) {
 		}
 	}
 	if nodes > 1 && all > machine {
-		d.warn("cluster", fmt.Sprintf("give each node a share of this machine's memory, for example with --maxmemory %d%%", 75/nodes), "%d nodes share this machine's %s of memory, but their maxmemory settings total %s. The nodes risk being OOM-killed", nodes, size(machine), size(all))
+		d.warn("cluster", fmt.Sprintf("lower each node's memory limit, for example with --maxmemory %d%%", 75/nodes), "%d nodes share this machine's %s of memory, but their maxmemory settings total %s. The nodes risk being OOM-killed", nodes, size(machine), size(all))
 	}
 }
 

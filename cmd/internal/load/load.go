@@ -253,7 +253,7 @@ func bit(b bool) int {
 // nowhere is a sink that takes nothing.
 type nowhere struct{}
 
-var errKind = errors.New("the data in the file does not match the key's data type")
+var errKind = errors.New("cannot load a value from the file: the value does not match its declared type")
 
 func (nowhere) Begin(rdb.Kind, int) error         { return errKind }
 func (nowhere) String([]byte) error               { return errKind }

@@ -291,7 +291,7 @@ func (t *Target) serverOf(c *command) string {
 	return t.addrs[0]
 }
 
-var errMoved = errors.New("another node owns the hash slot of the key")
+var errMoved = errors.New("the command was rejected with MOVED, because another node owns the key's hash slot")
 
 // exchangeWith sends commands to one server. An error is of a command that cannot be done.
 func (t *Target) exchangeWith(addr string, list []*command) (left []*command, why, err error) {

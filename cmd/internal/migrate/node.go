@@ -95,7 +95,7 @@ func (n *node) do(words ...string) (reply protocol.Reply, err error) {
 	b.add(words...)
 	err = n.pipeline(&b, func(_ int, r protocol.Reply) error {
 		if reply = r; r.Kind == protocol.ErrorKind {
-			return fmt.Errorf("%s replied to %s with: %w", n.addr, words[0], replyError(r))
+			return fmt.Errorf("command %s failed on %s: %w", words[0], n.addr, replyError(r))
 		}
 		return nil
 	})

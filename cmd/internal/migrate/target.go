@@ -95,7 +95,7 @@ func (a *attempt) prepareTarget() error {
 	}
 	if err := a.clearTarget(); err != nil {
 		if strings.Contains(err.Error(), "NOREPLICAS") || strings.Contains(err.Error(), "READONLY") {
-			return permanent("the target refuses writes (%w). An earlier migration may have made it read-only. If so, run the undo commands that cached migrate printed then", err)
+			return permanent("the target refuses writes (%w). An earlier migration may have made it read-only. If so, run the undo commands from that migration's output", err)
 		}
 		return err
 	}

@@ -29,11 +29,11 @@ func errNoFeed(partition int) error {
 }
 
 func errUnavailable(partition int) error {
-	return protocol.Errorf("TRYAGAIN this node does not lead partition %d, or the partition is busy. Run FEED PARTITIONS to find the leader, then retry on the leader", partition)
+	return protocol.Errorf("TRYAGAIN partition %d is busy, or this node is not its leader. Find the leader with FEED PARTITIONS and retry there", partition)
 }
 
 func errNotDrained(partition int) error {
-	return protocol.Errorf("TRYAGAIN the leader of partition %d has not yet confirmed that it stopped accepting writes. Retry FEED FENCE, or run FEED UNFENCE to allow writes again", partition)
+	return protocol.Errorf("TRYAGAIN the leader of partition %d has not yet confirmed that writes are blocked. Retry FEED FENCE, or run FEED UNFENCE to allow writes again", partition)
 }
 
 func errorLine(err error) []byte { return []byte("-" + err.Error() + "\r\n") }

@@ -69,7 +69,7 @@ func (i *Importer) Start(node Node, files persist.Files) {
 		case imported && files.Source != "":
 			i.o.Logger.Info("the cluster has imported this node's standalone data; the original files are kept but will not be loaded again", "path", files.Source)
 		case !imported && files.Standalone() != "":
-			i.o.Logger.Warn("this node's old standalone data will not be loaded into the cluster; the files are kept",
+			i.o.Logger.Warn("the cluster will not import the data that this node saved in standalone mode; the data stays on disk",
 				"path", files.Standalone(), "remedy", outlook.ImportAdvice(i.o.Config, files.Standalone()))
 		}
 	})

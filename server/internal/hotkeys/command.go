@@ -21,7 +21,7 @@ func Commands() []admin.Command[*Tracker] {
 			Summary: "Reports the keys with the most accesses, CPU time or network traffic.",
 			Notes: []string{
 				"HOTKEYS START begins measuring the load on each key. HOTKEYS GET then returns the results in the format of Redis 8.6.",
-				"You can also call HOTKEYS GET without starting a measurement. It then lists the most frequently accessed keys, as Valkey 9.2 does.",
+				"You can also call HOTKEYS GET without calling HOTKEYS START first. HOTKEYS GET then lists the most frequently accessed keys, as Valkey 9.2 does.",
 				"HOTKEYS START slows the server down. During the measurement, every command takes a global lock, even with the `SAMPLE` option.",
 			},
 			Flags: admin.Flags, Tips: []string{admin.TipVaries},

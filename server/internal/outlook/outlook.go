@@ -129,7 +129,7 @@ func (d *dataDir) clusterStart() string {
 }
 
 func (d *dataDir) memberStart() string {
-	text := fmt.Sprintf("the node resumes as a member of cluster %q", d.member.Name)
+	text := fmt.Sprintf("the node rejoins cluster %q", d.member.Name)
 	switch {
 	case d.member.Saved:
 		return text + " and loads the replicas that it saved at shutdown"
@@ -182,7 +182,7 @@ func ImportAdvice(cfg *config.Config, path string) string {
 // CheckImportSource keeps a change of settings from turning an interrupted import into an empty one.
 func CheckImportSource(files persist.Files) error {
 	if path := files.Standalone(); files.Source == "" && path != "" {
-		return fmt.Errorf("cannot resume importing the standalone data in %s, because the persistence settings have changed. Restore the previous values of save and appendonly. To abandon the import, move the data elsewhere", path)
+		return fmt.Errorf("cannot resume importing the standalone data in %s, because the persistence settings have changed. To resume, change the save and appendonly settings back. To abandon the import, move the standalone data to another directory", path)
 	}
 	return nil
 }

@@ -10,7 +10,7 @@ var errUnavailable = errors.New("sentinel: this node is not ready to answer Sent
 
 const (
 	errNoSuchMaster  = protocol.Error("ERR No such master with that name")
-	errSubscriptions = protocol.Error("ERR too many subscriptions on sentinel-port: their total size would exceed the limit per connection. Subscribe to fewer channels and patterns, or use shorter names")
+	errSubscriptions = protocol.Error("ERR too many subscriptions on sentinel-port: this connection would exceed its memory limit for subscriptions. Subscribe to fewer channels and patterns, or use shorter names")
 )
 
 func errSubscribed(command string) protocol.Error {

@@ -7,7 +7,7 @@ import (
 )
 
 // ErrWork is of a path that looks at the same values again and again.
-var ErrWork = errors.New("the JSON path requires searching too many values; use a more specific path")
+var ErrWork = errors.New("the JSON path is too expensive to evaluate, because it visits too many values; use a more specific path")
 
 // search is one look for the values at a path.
 type search struct {

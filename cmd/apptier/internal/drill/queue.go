@@ -187,7 +187,7 @@ func leaderPort(ranges client.Value, slot int64) (int64, error) {
 	for _, one := range list {
 		r, err := one.Array()
 		if err != nil || len(r) < 3 {
-			return 0, errors.Join(err, errors.New("drill: unexpected CLUSTER SLOTS reply"))
+			return 0, errors.Join(err, errors.New("drill: cannot parse the reply to CLUSTER SLOTS"))
 		}
 		from, _ := r[0].Int()
 		to, _ := r[1].Int()

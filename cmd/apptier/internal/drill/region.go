@@ -107,7 +107,7 @@ func (r *run) shares() error {
 		}
 		sleep(r.ctx, time.Second)
 	}
-	r.hold("share of new visitors sent to region 1", fmt.Sprintf("%.1f %%", part), fmt.Sprintf("%.0f %% +/- 2 percentage points", want), math.Abs(part-want) <= 2)
+	r.hold("share of new visitors sent to region 1", fmt.Sprintf("%.1f %%", part), fmt.Sprintf("within 2 percentage points of %.0f %%", want), math.Abs(part-want) <= 2)
 	return nil
 }
 

@@ -54,14 +54,14 @@ func scale(r *run) error {
 			return err
 		}
 		name := stack.Stages()[r.stack.Stage()-1].Name
-		r.note(fmt.Sprintf("time taken to add stage %d (%s)", r.stack.Stage(), name), short(time.Since(began)))
+		r.note(fmt.Sprintf("time taken to scale up to stage %d (%s)", r.stack.Stage(), name), short(time.Since(began)))
 		after, err := try()
 		if err != nil {
 			return err
 		}
 		gained := before > 0 && after <= g.share*before
 		if busy := r.busy.err(); g.timed && !gained && busy != nil {
-			r.note("  "+g.what, fmt.Sprintf("measured %.4g before adding the stage and %.4g after. The pass/fail check was skipped: %v", before, after, busy))
+			r.note("  "+g.what, fmt.Sprintf("this metric changed from %.4g to %.4g when the deployment grew. The pass/fail check was skipped: %v", before, after, busy))
 			continue
 		}
 		r.hold("  "+g.what, fmt.Sprintf("%.4g -> %.4g", before, after), fmt.Sprintf("<= %.0f %%", 100*g.share), gained)

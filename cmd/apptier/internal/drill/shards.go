@@ -127,7 +127,7 @@ func (r *run) checkBalance() error {
 	for _, share := range shares[1:] {
 		worst = max(worst, math.Abs(share*float64(count)-100))
 	}
-	r.hold(fmt.Sprintf("largest deviation from an even split over %d shards", count), fmt.Sprintf("%.1f %%", worst), "<= 20 %", worst <= 20 && shares[0] == 0)
+	r.hold(fmt.Sprintf("largest deviation from the average shard size (%d shards)", count), fmt.Sprintf("%.1f %%", worst), "<= 20 %", worst <= 20 && shares[0] == 0)
 	return nil
 }
 

@@ -26,7 +26,7 @@ const (
 // origin is a placeholder. Options.Origin replaces the host.
 var origin = url.URL{Scheme: "http", Host: "origin"}
 
-var errUncacheable = errors.New("edge: the response must not be stored in a shared cache")
+var errUncacheable = errors.New("edge: the response is not cacheable")
 
 // storedHeaders describe the content. Other headers belong to one connection or request.
 var storedHeaders = []string{"Cache-Control", "Content-Type", "Content-Encoding", "Content-Security-Policy", "Etag", "Last-Modified", "X-Content-Type-Options"}

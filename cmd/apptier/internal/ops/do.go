@@ -88,7 +88,7 @@ func (s *Server) killable() []*stack.Process { return s.stack.All() }
 func (s *Server) region(action, number string) error {
 	n, err := strconv.Atoi(number)
 	if err != nil || s.stack.Regions() < 2 || n < 1 || n > s.stack.Regions() {
-		return fmt.Errorf("ops: cannot stop or start region %q: the site must have two regions, and the region number must be 1 or 2", number)
+		return fmt.Errorf("ops: cannot stop or start region %q: expected region 1 or 2 of a two-region site", number)
 	}
 	if action == "kill-region" {
 		s.note("killed", "region "+number)

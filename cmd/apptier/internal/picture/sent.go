@@ -57,7 +57,7 @@ func ParseEdit(crop, sharpen, blur string) (e Edit, err error) {
 	s, errS := strconv.Atoi("0" + sharpen)
 	b, errB := strconv.Atoi("0" + blur)
 	if _, known := Crops[crop]; !known || errS != nil || errB != nil || s > 3 || b > 3 {
-		return e, fmt.Errorf("picture: invalid edit: crop %q, sharpen %q, blur %q", crop, sharpen, blur)
+		return e, fmt.Errorf("picture: at least one of these edit options is invalid: crop %q, sharpen %q, blur %q", crop, sharpen, blur)
 	}
 	return Edit{crop, s, b}, nil
 }

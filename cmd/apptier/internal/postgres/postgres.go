@@ -39,7 +39,7 @@ const Name = "darkroom"
 // Programs returns the directory of PostgreSQL's programs, the newest that is installed.
 func Programs() (string, error) {
 	if !supported {
-		return "", fmt.Errorf("%w: supported only on Linux", ErrMissing)
+		return "", fmt.Errorf("%w: this feature requires Linux", ErrMissing)
 	}
 	found, err := filepath.Glob("/usr/lib/postgresql/*/bin/postgres")
 	if err == nil && len(found) > 0 {

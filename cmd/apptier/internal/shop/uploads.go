@@ -154,7 +154,7 @@ func (s *Shop) list(ctx context.Context, u database.Upload, width, height int) e
 }
 
 // errPicture: it is the picture that is wrong, and will be at the next attempt.
-var errPicture = errors.New("shop: the picture cannot be used")
+var errPicture = errors.New("shop: cannot process the uploaded picture")
 
 // develop returns an upload as its photographer wants it, in the largest size.
 func (s *Shop) develop(ctx context.Context, u database.Upload) (image.Image, error) {

@@ -149,7 +149,7 @@ func (s *Stack) place() (err error) {
 		}
 	}
 	if err != nil {
-		return fmt.Errorf("stack: cannot create the directory: %w", err)
+		return fmt.Errorf("stack: cannot set up the data directory: %w", err)
 	}
 	return nil
 }
