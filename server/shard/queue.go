@@ -523,7 +523,7 @@ func (pt *partition) drain(which func(*batch) bool) (list []*batch) {
 	return list
 }
 
-var errNotLogged = errors.New("shard: leadership of the partition has moved to another node")
+var errNotLogged = errors.New("shard: the write was not added to the replication log")
 
 // errHeld ends a write that has waited too long for space in the log, or that finds too many others waiting.
 var errHeld = fmt.Errorf("shard: the replication log is full: %w", errNotLogged)
