@@ -159,7 +159,7 @@ func (k *Cache[T]) result(ctx context.Context, id string, load Loader[T], o *out
 	return v, meta, err, false
 }
 
-var errSick = errors.New("bypassing the cache because a recent cache request failed")
+var errSick = errors.New("the request was not sent because a recent cache request failed")
 
 // ask reads the key from the server. With a near cache the server is to tell of
 // changes, and the ticket was taken before.

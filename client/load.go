@@ -336,7 +336,7 @@ func (k *Cache[T]) turn(why error) (*place, error) {
 		p.enter()
 		return p, nil
 	case <-timer.C:
-		return nil, fmt.Errorf("%w: %s: %w", ErrOverloaded, k.name, why)
+		return nil, fmt.Errorf("%w (cache %q: %w)", ErrOverloaded, k.name, why)
 	case <-k.c.life.Done():
 		return nil, &Error{"LEASE", ErrClosed, why}
 	}

@@ -321,7 +321,7 @@ func (w *worker[T]) tell(s script, keys []string, args ...string) {
 			return
 		}
 		if permanent(err) || !sleep(ctx, queuePause) {
-			w.q.c.opts.logger.Warn("client: failed to record a job's result; the job will run again", "queue", w.q.name, "err", err)
+			w.q.c.opts.logger.Warn("client: failed to record a job's result; the job may run again", "queue", w.q.name, "err", err)
 			return
 		}
 	}

@@ -93,7 +93,7 @@ func (c *Client) reader(ctx context.Context, l *link, q *request, attempt int) r
 func (c *Client) makeReader(l *link, from ReadFrom, cached bool) {
 	rc, err := c.dialReader(l, from, cached)
 	if err != nil {
-		c.opts.logger.Warn("client: failed to open a connection for reading from replicas", "err", err)
+		c.opts.logger.Warn("client: failed to open a connection for reading from replicas; reads go to the leader until a retry succeeds", "err", err)
 		sleep(c.life, reachEvery)
 	}
 	l.readers.mu.Lock()

@@ -233,7 +233,7 @@ func newRequest(args []any) (*request, error) {
 	words, err := make([]string, 0, len(args)+1), error(nil)
 	for i, a := range args {
 		if words, err = appendWords(words, a); err != nil {
-			return nil, fmt.Errorf("client: Do: argument %d: %w", i, err)
+			return nil, fmt.Errorf("client: Do: args[%d]: %w", i, err)
 		}
 	}
 	if len(words) == 0 {

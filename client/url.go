@@ -175,7 +175,7 @@ func address(h string) (string, error) {
 		port = cmp.Or(port, defaultPort)
 		n, err := strconv.Atoi(port)
 		if err != nil || n <= 0 || n > 65535 {
-			return "", fmt.Errorf("port %q of %s is not a number from 1 to 65535", port, host)
+			return "", fmt.Errorf("port %q of host %q is not a number from 1 to 65535", port, host)
 		}
 		return net.JoinHostPort(cmp.Or(host, defaultHost), port), nil
 	}

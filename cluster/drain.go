@@ -74,7 +74,7 @@ func (n *Node) Drain(ctx context.Context) error {
 				n.log.Info("all members are shutting down; skipping leadership transfer")
 				return nil
 			}
-			return fmt.Errorf("cluster: shutting down before the handover to other nodes has finished: %s", why)
+			return fmt.Errorf("cluster: drain incomplete: %s", why)
 		case <-n.ctx.Done():
 			return ErrClosed
 		case <-time.After(drainStep):
@@ -148,7 +148,7 @@ func (r *replica) handOver(ctx context.Context) string {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
 	if err := r.node.transferLeadership(ctx, r.group); err != nil {
-		return fmt.Sprintf("cannot transfer the leadership of partition %d to another node: %v", r.p, err)
+		return fmt.Sprintf("this node is still the leader of partition %d: %v", r.p, err)
 	}
 	return ""
 }
@@ -196,7 +196,7 @@ func (n *Node) handMetaOver(ctx context.Context) string {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
 	if err := n.transferLeadership(ctx, g); err != nil {
-		return "cannot transfer leadership of the cluster metadata to another node: " + err.Error()
+		return "this node is still the leader of the cluster metadata: " + err.Error()
 	}
 	return ""
 }

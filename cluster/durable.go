@@ -245,7 +245,7 @@ func (n *Node) forget(p int, generation uint64) {
 		if err := n.wal.MoveAside(k, dir); err != nil {
 			n.log.Warn("cannot archive the old WAL of a partition that was reset; will retry at the next start", "partition", p, "error", err)
 		} else {
-			n.log.Warn("a partition was reset and its keys were lost. If you have a backup, run cached restore --missing --keys-only. The partition's old files are no longer used, and you can delete them", "partition", p, "dir", dir)
+			n.log.Warn("a partition was reset and its keys were lost. If you have a backup, run cached restore PATH --missing --keys-only. The partition's old files are no longer used, and you can delete them", "partition", p, "dir", dir)
 		}
 		return
 	}

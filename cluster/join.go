@@ -109,7 +109,7 @@ func (n *Node) isMember() bool {
 }
 
 var (
-	errNoMetaLeader = errors.New("cannot elect a leader for the cluster metadata; check that a majority of the nodes are running")
+	errNoMetaLeader = errors.New("cannot find a leader for the cluster metadata; check that a majority of the nodes are running")
 	errNoPeers      = errors.New("this node does not know the address of any other node; specify running nodes with --join")
 )
 

@@ -51,7 +51,7 @@ func (n *Node) execute(o order, done func(error)) {
 	defer cancel()
 	r := n.replicaOf(o.Partition)
 	if r == nil || r.epoch != o.Epoch {
-		done(fmt.Errorf("%w: the request is for version %d of the partition, but this node has no replica of that version", ErrNotLeader, o.Epoch))
+		done(fmt.Errorf("%w: it has no replica of partition %d at epoch %d", ErrNotLeader, o.Partition, o.Epoch))
 		return
 	}
 	err := r.step(ctx, o)
@@ -98,7 +98,7 @@ func (r *replica) step(ctx context.Context, o order) (err error) {
 func (r *replica) forceConfiguration(o order) error {
 	part := r.node.Meta().Partitions[r.p]
 	if leader, _ := r.group.Leader(); leader != "" || part.Sole != r.generation || part.Epoch != r.epoch {
-		return fmt.Errorf("%w: a different replica was chosen to recover the partition", meta.ErrStale)
+		return fmt.Errorf("%w: the partition already has a leader, or this replica was not chosen to recover it", meta.ErrStale)
 	}
 	voters := r.reportLeaderless().Voters
 	if r.needsFence(voters) {

@@ -75,7 +75,7 @@ func (n *Node) warnOfSaved() {
 	n.each(func(r *replica) {
 		if !n.warnedOfSaved && r.mayBeOutdated() && s.SavedCopy(s.Partitions[r.p], []meta.LogEnd{r.reportLeaderless().LogEnd}) != nil {
 			n.warnedOfSaved = true
-			n.log.Warn("some partitions are unavailable until you run cached recover --saved. Do not kill this node: it holds the only copy of their data. That copy was saved at an earlier shutdown and may be outdated", "remedy", savedRemedy)
+			n.log.Warn("some partitions are unavailable until you keep or discard their data, which was saved at an earlier shutdown and may be outdated. Do not use kill -9 on this node, because its memory holds the only copy", "remedy", savedRemedy)
 		}
 	})
 }

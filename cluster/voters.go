@@ -115,7 +115,7 @@ func (c *controller) tendMeta() {
 	}
 	n.log.Info("changing metadata group membership", "do", who, "config", config.Index)
 	if err := do(ctx, g, config.Index); err != nil {
-		n.log.Warn("cannot add or remove a member of the metadata Raft group", "do", who, "error", err)
+		n.log.Warn("cannot change metadata group membership", "do", who, "error", err)
 	}
 }
 

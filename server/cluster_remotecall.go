@@ -107,7 +107,7 @@ func (s *session) pack(guards []engine.Guard, calls []queued, exec bool) []byte 
 	return b
 }
 
-var errRemoteCall = errors.New("server: a forwarded request is malformed or has an unsupported version")
+var errRemoteCall = errors.New("server: a forwarded request is malformed, or names an ACL user, database or command that the receiving node does not have")
 
 // serveRemoteCall runs a transaction or script for a session of another node, on a
 // goroutine that may wait, and returns what it replied.

@@ -19,8 +19,8 @@ const (
 	errReadOnly      = protocol.Error("READONLY You can't write against a read only replica.")
 	errNowReplica    = protocol.Error("UNBLOCKED force unblock from blocking operation, instance state changed (master -> replica?)")
 	errMasterDown    = protocol.Error("MASTERDOWN Link with MASTER is down and replica-serve-stale-data is set to 'no'.")
-	errDoorsOfMember = protocol.Error("a cluster node cannot change its address at run time: change the configuration and restart the node")
-	errLogOfMember   = protocol.Error("a cluster node cannot enable or disable its WAL at run time: change the configuration and restart the node")
+	errDoorsOfMember = protocol.Error("a cluster node cannot change its address or port at run time: edit the configuration and restart the node")
+	errLogOfMember   = protocol.Error("a cluster node cannot change appendonly at run time: edit the configuration and restart the node")
 	errFewReplicas   = protocol.Error("NOREPLICAS Not enough good replicas to write.")
 )
 

@@ -57,7 +57,7 @@ func (srv *Server) savesAtEnd() bool {
 		return false
 	}
 	if srv.scripts.Torn() {
-		srv.logger.Error("skipping the final snapshot because a script is still writing. Changes since the last snapshot are not saved", "file", srv.disk.SnapshotPath())
+		srv.logger.Error("skipping the final snapshot because a script was aborted and left partial writes. Changes since the last snapshot are not saved", "file", srv.disk.SnapshotPath())
 		return false
 	}
 	return true

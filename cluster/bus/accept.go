@@ -276,7 +276,7 @@ func (b *Bus) explainNoAnswer(err error) error {
 	case b.opts.TLS != nil && errors.As(err, &clear):
 		return fmt.Errorf("%w: %w; the peer does not use TLS. The setting tls-cluster must be the same on all nodes", ErrHandshake, err)
 	case !errors.Is(err, os.ErrDeadlineExceeded):
-		return fmt.Errorf("%w: %w. The setting tls-cluster must be the same on all nodes. Also check that the peer allows this node's address in bus-port-allow", ErrHandshake, err)
+		return fmt.Errorf("%w: %w. Check two settings: tls-cluster must be the same on all nodes, and the peer's bus-port-allow must allow this node's address", ErrHandshake, err)
 	}
 	return err
 }

@@ -131,15 +131,15 @@ func (b *Bus) judge(h *hello, from net.Addr) (Peer, string) {
 	id := b.ClusterID()
 	switch {
 	case h.newest < oldestVersion || h.oldest > newestVersion:
-		return p, fmt.Sprintf("version: this node supports only protocol versions %d to %d; upgrade the older node", oldestVersion, newestVersion)
+		return p, fmt.Sprintf("version: the node that refused the connection supports only protocol versions %d to %d; upgrade the older node", oldestVersion, newestVersion)
 	case h.cluster != b.opts.ClusterName:
 		return p, fmt.Sprintf("name: cluster-name %q does not match the other node's setting; use the same cluster-name on all nodes", clip(h.cluster))
 	case h.id != "" && id != "" && h.id != id:
-		return p, "cluster: this node belongs to another cluster with the same name"
+		return p, "cluster: the two nodes belong to different clusters with the same name"
 	case h.want != "" && h.want != b.opts.Self:
 		return p, "receiver: the connection is addressed to a different node"
 	case h.wantLife != 0 && h.wantLife != b.opts.Incarnation:
-		return p, "receiver: the connection was meant for a different process with the same node id; this node has probably restarted"
+		return p, "receiver: the connection was meant for a different process with the same node id; the receiving node has probably restarted"
 	case h.node == b.opts.Self && h.incarnation != b.opts.Incarnation:
 		return p, "sender: both nodes have the same node-id: choose another"
 	}

@@ -43,5 +43,5 @@ func FreeName(name string) error {
 		}
 		return nil
 	}
-	return fmt.Errorf("cluster: cannot archive %s (the limit is %d copies): %w", name, maxAside, errTooManyAside)
+	return fmt.Errorf("cluster: cannot keep another copy of %s (the limit is %d): %w", name, maxAside, errTooManyAside)
 }

@@ -102,7 +102,7 @@ func (me *Identity) load(log *slog.Logger) error {
 	}
 	usable := metaErr == nil && summary.exists
 	if known && (!usable || summary.disk == me.Disk) && me.belongsToOther() {
-		return me.loadWithoutIdentity(log, cmp.Or(metaErr, errors.New("the data directory contains another node's identity file and cluster metadata")))
+		return me.loadWithoutIdentity(log, cmp.Or(metaErr, errors.New("the identity file belongs to another node")))
 	}
 	if known && usable {
 		known = !me.isOutdated(&summary)
@@ -211,7 +211,7 @@ func (me *Identity) restoreFromMeta(log *slog.Logger, exists bool) error {
 		me.moved = []string{moved}
 	}
 	log.Warn("rebuilt the node identity file from the cluster metadata. The original file was missing or unusable",
-		"file", path, "moved_to", moved, "id", n.ID, "remedy", "nothing")
+		"file", path, "moved_to", moved, "id", n.ID, "remedy", "no action is needed")
 	return nil
 }
 

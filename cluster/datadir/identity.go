@@ -119,7 +119,7 @@ func (me *Identity) Save() error {
 	}
 	b, err := json.MarshalIndent(&file, "", "  ")
 	if err != nil {
-		return fmt.Errorf("cluster: cannot load or save the node identity file: %w", err)
+		return fmt.Errorf("cluster: cannot save the node identity file: %w", err)
 	}
 	return WriteFile(filepath.Join(me.dir, IdentityFile), b)
 }
@@ -137,7 +137,7 @@ func (me *Identity) read() (known bool, err error) {
 	path := filepath.Join(me.dir, IdentityFile)
 	b, err := os.ReadFile(path)
 	if err != nil {
-		return false, fmt.Errorf("cluster: cannot load or save the node identity file: %w", err)
+		return false, fmt.Errorf("cluster: cannot load the node identity file: %w", err)
 	}
 	file := storedIdentity{Identity: me}
 	if json.Unmarshal(b, &file) != nil || me.Node == "" {
@@ -148,7 +148,7 @@ func (me *Identity) read() (known bool, err error) {
 	}
 	in, err := me.keys.NewReader(bytes.NewReader(file.Sealed), path)
 	if err != nil {
-		return false, fmt.Errorf("cluster: cannot load or save the node identity file: %w", err)
+		return false, fmt.Errorf("cluster: cannot load the node identity file: %w", err)
 	}
 	text, err := io.ReadAll(in)
 	me.OwnSecret = string(text)

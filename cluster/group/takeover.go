@@ -70,7 +70,7 @@ func (g *Group) reserveTerm(ctx context.Context) (uint64, error) {
 		return 0, err
 	}
 	if !reply.(*raft.RequestVoteResponse).Granted {
-		return 0, fmt.Errorf("%w: the local replica must first elect itself leader, but it has already used its vote for term %d", errTakeOver, request.Term)
+		return 0, fmt.Errorf("%w: the local replica could not reserve Raft term %d for the membership change", errTakeOver, request.Term)
 	}
 	return request.Term, nil
 }

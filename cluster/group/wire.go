@@ -41,7 +41,7 @@ type streamer interface {
 }
 
 var (
-	errMuted     = errors.New("raft: this replica is paused")
+	errMuted     = errors.New("raft: the replica is paused or not running")
 	errVoteLease = errors.New("raft: refused to vote for a new leader, because the current leader's lease has not expired")
 	errStale     = errors.New("raft: rejected a request from an outdated Raft term")
 	errMayNot    = errors.New("raft: this replica is not eligible for leadership")

@@ -52,7 +52,7 @@ func (s *State) seedPartitions(c *Command) error {
 
 func (s *State) finishImport(c *Command) error {
 	if !s.Importing() || s.AwaitsSeed() || c.Generation != s.Import.Incarnation || !s.SeedsIntact() {
-		return fmt.Errorf("%w: the data import is no longer in progress", ErrStale)
+		return fmt.Errorf("%w: the data import has already finished or was interrupted", ErrStale)
 	}
 	s.Import = &Import{Node: s.Import.Node, Done: true}
 	return nil

@@ -38,7 +38,7 @@ func (s *State) assign(c *Command) error {
 	n := s.Nodes[c.ID]
 	switch {
 	case p.Epoch != c.Epoch || p.Epoch == 0:
-		return fmt.Errorf("%w: partition %d is at version %d, but the request is for a different version", ErrStale, c.Partition, p.Epoch)
+		return fmt.Errorf("%w: partition %d is at epoch %d, but the request is for epoch %d", ErrStale, c.Partition, p.Epoch, c.Epoch)
 	case n == nil || n.State == Removed:
 		return fmt.Errorf("%w: %s", ErrNoNode, c.ID)
 	case p.Find(c.ID) != nil:
@@ -77,7 +77,7 @@ func (s *State) setRole(c *Command) error {
 	if c.From != Learner && c.From != r.Role {
 		// An order to expel it may be under way: it must not be called a voter by a plan
 		// from before, since voters are surely in their group (see survivor).
-		return fmt.Errorf("%w: cannot change the replica of partition %d on node %s: expected role %s, found %s", ErrStale, c.Partition, c.ID, c.From, r.Role)
+		return fmt.Errorf("%w: the replica of partition %d on node %s has role %s, but the request expects role %s", ErrStale, c.Partition, c.ID, r.Role, c.From)
 	}
 	if !slices.Contains(mayFollow[r.Role], c.Role) {
 		return fmt.Errorf("%w: cannot change the replica's role from %s to %s", ErrRefused, r.Role, c.Role)
@@ -135,7 +135,7 @@ func (s *State) recreate(c *Command) error {
 		return err
 	}
 	if p.Epoch != c.Epoch || len(c.Table) != 1 {
-		return fmt.Errorf("%w: partition %d is at version %d, but the request is for a different version", ErrStale, c.Partition, p.Epoch)
+		return fmt.Errorf("%w: partition %d is at epoch %d, but the request is for epoch %d", ErrStale, c.Partition, p.Epoch, c.Epoch)
 	}
 	if s.soleLives(p) || s.survivor(p, c.LogEnds) != nil {
 		return fmt.Errorf("%w: partition %d does not need to be recreated, because it still has a complete replica", ErrRefused, c.Partition)

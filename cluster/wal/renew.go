@@ -18,7 +18,7 @@ func (w *WAL) Renew() error {
 	case w.renewals <- done:
 		return <-done
 	case <-w.stop:
-		return fmt.Errorf("%w: the WAL in %s is closed. Keep the old key in encryption-key-file, or the node will be unable to restart", errNotRenewed, w.opts.Dir)
+		return fmt.Errorf("%w: the WAL in %s is closed", errNotRenewed, w.opts.Dir)
 	}
 }
 
@@ -31,11 +31,11 @@ func (w *WAL) renew() error {
 	left := !w.opts.Keys.Newest(w.segments[0].cipher)
 	w.mu.Unlock()
 	if left {
-		return fmt.Errorf("%w: no new segment could be created in %s; check the directory's free space and permissions. For now, keep the old key in encryption-key-file", errNotRenewed, w.opts.Dir)
+		return fmt.Errorf("%w: no new segment could be created in %s; check the directory's free space and permissions", errNotRenewed, w.opts.Dir)
 	}
 	for _, k := range w.Keys() {
 		if err := w.Snapshots(k).renew(); err != nil {
-			return fmt.Errorf("wal: cannot rewrite a snapshot with the new encryption key (%w). Keep the old key in encryption-key-file", err)
+			return fmt.Errorf("wal: cannot rewrite a snapshot with the new encryption key: %w", err)
 		}
 	}
 	return nil

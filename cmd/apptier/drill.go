@@ -34,13 +34,13 @@ func runDrill(ctx context.Context, args []string, out io.Writer) error {
 	case *all:
 		return runAll(ctx, o)
 	case len(names) == 0:
-		return errors.New("drill: missing drill name; see drill --list")
+		return errors.New("missing drill name; run apptier drill --list")
 	}
 	var drills []drill.Drill
 	for _, name := range names {
 		d, ok := drill.Find(name)
 		if !ok {
-			return fmt.Errorf("drill: unknown drill %q; see drill --list", name)
+			return fmt.Errorf("unknown drill %q; run apptier drill --list", name)
 		}
 		drills = append(drills, d)
 	}

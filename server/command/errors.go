@@ -52,7 +52,7 @@ const (
 	ErrGetKeysUnknown = protocol.Error("ERR Invalid command specified")
 	ErrLeaseTime      = protocol.Error("ERR the lease time must be between 1 and 3600000 milliseconds")
 	ErrPrefix         = protocol.Error("ERR a prefix must be 1 to 256 bytes long")
-	ErrLevel          = protocol.Error("ERR LEVEL must be LINEARIZABLE, LEASE, LOCAL or BOUNDED. BOUNDED takes a number of milliseconds (at most 86400000)")
+	ErrLevel          = protocol.Error("ERR LEVEL must be LINEARIZABLE, LEASE, LOCAL or BOUNDED. BOUNDED takes a number of milliseconds from 1 to 86400000")
 	ErrQuota          = protocol.Error("ERR QUOTA must be a number of bytes (such as 4096 or 500m) or a percentage of maxmemory (at most 100%)")
 	ErrPrefixPolicy   = protocol.Error("ERR no such policy: POLICY takes the same values as maxmemory-policy, such as allkeys-lru or noeviction")
 	ErrMirrorAlone    = protocol.Error("ERR only a cluster can be the target of a mirror: restart the target node with cluster-enabled yes")

@@ -336,7 +336,7 @@ func selfTestHLL(r *Rand) error {
 			return err
 		}
 		if a != b {
-			return errors.New("HyperLogLog self-test failed: the sparse and dense encodings disagree")
+			return errors.New("the sparse and dense HyperLogLog encodings disagree")
 		}
 		if off := math.Abs(float64(a.Count()) - float64(i)); off > math.Ceil(standardError*6*float64(i)) {
 			return errors.New("the HyperLogLog cardinality estimate is outside the allowed error margin")

@@ -101,7 +101,7 @@ func exposed(v view) Faults {
 		if loopback(word) {
 			continue
 		}
-		return Faults{v.fault("bind", fmt.Sprintf("anyone who can reach %s could use the server because no password is set", strings.TrimPrefix(word, "-")),
+		return Faults{v.fault("bind", fmt.Sprintf("anyone who can reach this node (bound to %s) could use the server because no password is set", strings.TrimPrefix(word, "-")),
 			"set requirepass (or CACHED_REQUIREPASS_FILE), or bind to 127.0.0.1. Alternatively, require client certificates (set tls-port and port 0). On a trusted network, you can set protected-mode no")}
 	}
 	return nil
@@ -169,7 +169,7 @@ func httpCautions(v view) []string {
 	case !v.bool("http-auth") && v.string("http-port-allow") != "":
 		return nil
 	case !v.bool("http-auth"):
-		return []string{fmt.Sprintf("anyone who can reach %s can read metrics and node names (but not keys) on http-port %d. To require a login, set http-auth yes and http-tls yes. To allow only local access, set http-bind 127.0.0.1", strings.TrimPrefix(at, "-"), port)}
+		return []string{fmt.Sprintf("anyone who can reach this node (bound to %s) can read metrics and node names (but not keys) on http-port %d. To require a login, set http-auth yes and http-tls yes. To allow only local access, set http-bind 127.0.0.1", strings.TrimPrefix(at, "-"), port)}
 	case !v.bool("http-tls"):
 		return []string{"passwords are sent to http-port unencrypted: set http-tls yes, or http-bind 127.0.0.1"}
 	}

@@ -78,7 +78,7 @@ type Server struct {
 func Open(o Options) (*Server, error) {
 	l, err := net.Listen("tcp", o.Addr)
 	if err != nil && o.Optional && errors.Is(err, syscall.EADDRINUSE) {
-		o.Log.Warn("the HTTP port is in use; continuing without metrics and health checks", "addr", o.Addr, "remedy", "--http-port PORT")
+		o.Log.Warn("the HTTP port is in use; continuing without metrics and health checks", "addr", o.Addr, "remedy", "choose another port with --http-port")
 		return &Server{}, nil
 	}
 	if err != nil {

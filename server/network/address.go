@@ -71,11 +71,11 @@ func (d Endpoint) explain(bind string, err error) error {
 	}
 	switch {
 	case errors.Is(err, syscall.EADDRINUSE):
-		return fmt.Errorf("network: port %d on %s is in use by another process. Stop that process, or choose another port with --%s: %w",
-			d.Port, bind, setting, err)
+		return fmt.Errorf("network: port %d on %s is in use by another process (%w). Stop that process, or choose another port with --%s",
+			d.Port, bind, err, setting)
 	case errors.Is(err, syscall.EACCES):
-		return fmt.Errorf("network: port %d on %s requires privileges: set --%s to a port above 1023: %w",
-			d.Port, bind, setting, err)
+		return fmt.Errorf("network: port %d on %s requires privileges (%w). Set --%s to a port above 1023",
+			d.Port, bind, err, setting)
 	case isAny(err, unavailable):
 		return fmt.Errorf("network: this machine does not have the bind address %s: %w. To skip this address when it is unavailable, prefix it with a dash: -%s",
 			bind, err, strings.TrimPrefix(bind, "-"))

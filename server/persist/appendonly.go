@@ -60,7 +60,7 @@ func (d *Disk) aofFault(err error, fatal bool) {
 	d.o.Logger.Error("cannot write the append-only log; check the disk's free space and permissions", "err", err)
 	d.failing.Store(true)
 	if fatal {
-		d.o.Logger.Error("exiting because fsync failed on the append-only log. Recent writes might not be on disk. Check the disk before you restart the node")
+		d.o.Logger.Error("exiting because a write or fsync failed on the append-only log. Recent writes might not be on disk. Check the disk before you restart the node")
 		d.o.Halt()
 	}
 }

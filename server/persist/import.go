@@ -69,7 +69,7 @@ func (d *Disk) importPart(path string, last bool) error {
 	lost := info.Size() - at - whole
 	switch {
 	case err != nil:
-		return fmt.Errorf("after byte %d: %w", at, err)
+		return fmt.Errorf("cannot replay the commands (offsets are relative to byte %d): %w", at, err)
 	case lost == 0:
 		return nil
 	case !last:

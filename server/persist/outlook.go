@@ -25,7 +25,7 @@ func Outlook(cfg *config.Config, keys *atrest.Ring, version string) (string, err
 	case logs && there && err != nil && !errors.Is(err, fs.ErrPermission):
 		return "", unreadable(err)
 	case logs:
-		return fmt.Sprintf("the append-only log in %s is replayed at startup. If the log does not exist yet, the node loads the snapshot %s and creates the log", filepath.Join(cfg.String("dir"), cfg.String("appenddirname")), path), nil
+		return fmt.Sprintf("the append-only log in %s is replayed at startup. If the log does not exist yet, the node loads the snapshot %s, if present, and creates the log", filepath.Join(cfg.String("dir"), cfg.String("appenddirname")), path), nil
 	case !saves && there:
 		return fmt.Sprintf("the snapshot %s is not loaded, because the save setting is empty. Data is kept in memory only", path), nil
 	case !saves:

@@ -203,7 +203,7 @@ func (r *Reader) operation(op byte) (done bool) {
 		r.entry.Function = in.string(nil)
 		return true
 	default:
-		in.fail(fmt.Errorf("rdb: unknown opcode %d: %w", op, ErrFormat))
+		in.fail(fmt.Errorf("%w: unknown opcode %d", ErrFormat, op))
 	}
 	return false
 }

@@ -335,7 +335,7 @@ func (r *Replica) keepUp() error {
 	r.phase.Store(phaseOnline)
 	r.online.Store(true)
 	r.heard.Store(time.Now().Unix())
-	r.set.o.Logger.Info("a replica is up to date", "replica", r.name())
+	r.set.o.Logger.Info("replica is online; streaming writes to it", "replica", r.name())
 	for {
 		b, err := r.reader.Next()
 		if err != nil {

@@ -181,7 +181,7 @@ func (d *Set) Tick(now time.Time) {
 	for _, r := range all {
 		silent := now.Unix() - r.heard.Load()
 		if r.online.Load() && silent > patience {
-			d.o.Logger.Warn("disconnecting a replica that timed out", "replica", r.name(), "seconds", silent)
+			d.o.Logger.Warn("disconnecting a replica that did not respond within repl-timeout", "replica", r.name(), "seconds", silent)
 			r.conn.Kill(errSilent)
 		}
 	}

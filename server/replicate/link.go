@@ -127,7 +127,7 @@ func (l *Link) End(take bool) {
 }
 
 // errCopy is wrapped by what fails of taking a snapshot.
-var errCopy = errors.New("the master's snapshot")
+var errCopy = errors.New("cannot load the master's snapshot")
 
 var errEnded = errors.New("replicate: the replication link was closed")
 
@@ -234,7 +234,7 @@ func (l *Link) broke(err error) {
 	l.last = err
 	l.mu.Unlock()
 	if !again {
-		l.o.Log.Error("lost the connection to the master; retrying", "err", err)
+		l.o.Log.Error("cannot replicate from the master; retrying", "err", err)
 	}
 }
 

@@ -189,11 +189,11 @@ func (r *marked) Read(b []byte) (int, error) {
 	if r.ended {
 		return 0, io.EOF
 	}
-	if have, err := r.in.Peek(markLen); err != nil {
+	if _, err := r.in.Peek(markLen); err != nil {
 		if errors.Is(err, io.EOF) {
 			err = io.ErrUnexpectedEOF
 		}
-		return 0, fmt.Errorf("%w: the snapshot from the master is incomplete (its last %d bytes do not contain the end marker)", err, len(have))
+		return 0, fmt.Errorf("%w: the transfer stopped before the snapshot's end marker", err)
 	}
 	have, _ := r.in.Peek(r.in.Buffered())
 	n := bytes.Index(have, r.mark)

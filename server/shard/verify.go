@@ -90,7 +90,7 @@ func (l *Log) verifyAt(ctx context.Context, leader cluster.NodeID, p int) Verifi
 			err = json.Unmarshal(b, &v)
 		}
 		if err != nil {
-			v.Why = fmt.Sprintf("the partition's leader did not reply: %v", err)
+			v.Why = fmt.Sprintf("cannot get the result from the partition's leader: %v", err)
 		}
 		answer <- v
 	})

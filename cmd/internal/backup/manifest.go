@@ -91,7 +91,7 @@ func keysName(partition int) string { return fmt.Sprintf("keys-%04d.rdb", partit
 var ErrDamaged = errors.New("the backup is corrupt")
 
 func damaged(format string, args ...any) error {
-	return fmt.Errorf("%w: %s. This backup cannot be restored, so use another backup", ErrDamaged, fmt.Sprintf(format, args...))
+	return fmt.Errorf("%w: %s; use another backup", ErrDamaged, fmt.Sprintf(format, args...))
 }
 
 // readManifest reads a manifest, and sees that it names all that a backup has.

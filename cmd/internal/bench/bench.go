@@ -51,17 +51,17 @@ type Progress struct {
 func (l *Load) Check() error {
 	switch {
 	case l.Conns < 1, l.Depth < 1, l.Threads < 1, l.Keys < 1, l.Rounds < 1:
-		return errors.New("each of these values must be at least 1: connections, threads, keys, rounds and pipeline depth")
+		return errors.New("--connections, --pipeline and --keys must be at least 1, and --threads and --rounds must not be negative")
 	case l.Keys > maxKeys:
-		return fmt.Errorf("the number of keys must be at most %d", maxKeys)
+		return fmt.Errorf("--keys must be at most %d", maxKeys)
 	case l.Value < 1 || l.Value > 64<<20:
-		return errors.New("the value size must be between 1 byte and 64 MB")
+		return errors.New("--value-size must be between 1 byte and 64 MB")
 	case l.Reads < 0 || l.Reads > 1:
-		return errors.New("the read percentage must be between 0 and 100")
+		return errors.New("--reads must be a percentage between 0 and 100")
 	case l.Rate < 0:
-		return errors.New("the rate must not be negative")
+		return errors.New("--rate must not be negative")
 	case l.Skew < 0 || l.Skew == 1:
-		return errors.New("the skew (Zipf exponent) must be at least 0 and must not be exactly 1")
+		return errors.New("--skew must be at least 0 and must not be exactly 1")
 	case l.Duration/time.Duration(l.Rounds) < 50*time.Millisecond:
 		return errors.New("each round is too short to measure: raise --duration or lower --rounds")
 	}

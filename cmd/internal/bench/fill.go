@@ -34,7 +34,7 @@ func (l *Load) clean(s Server) error {
 		return l.appendKeyArgument(append(b, "*2\r\n$6\r\nUNLINK\r\n"...), i)
 	})
 	if err != nil {
-		return fmt.Errorf("cannot delete all benchmark keys (prefix %s): %w", l.Prefix, err)
+		return fmt.Errorf("cleanup failed, so benchmark keys with prefix %q may remain: %w", l.Prefix, err)
 	}
 	return nil
 }

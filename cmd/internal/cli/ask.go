@@ -197,7 +197,7 @@ func (a *asked) askFor(patience time.Duration, words ...string) (protocol.Reply,
 	switch {
 	case err == nil:
 	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF), errors.Is(err, os.ErrDeadlineExceeded), errors.Is(err, syscall.ECONNRESET):
-		err = fmt.Errorf("%s did not reply (%w). Add --tls if this is a TLS port. If this is a cluster bus port, connect to the client port instead", a.addr, err)
+		err = fmt.Errorf("%s did not reply (%w). The node may be overloaded or stopping. Add --tls if this is a TLS port. If this is a cluster bus port, connect to the client port instead", a.addr, err)
 	case strings.Contains(err.Error(), "malformed reply"):
 		err = fmt.Errorf("%s does not speak the Redis protocol (%w): use the client port (6379 by default)", a.addr, err)
 	case strings.Contains(err.Error(), "NOAUTH"):

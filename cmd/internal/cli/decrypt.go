@@ -50,7 +50,7 @@ func decryptFile(path, keyFile string, out io.Writer) error {
 	}
 	_, err = io.Copy(out, text)
 	if errors.Is(err, atrest.ErrDamaged) {
-		err = fmt.Errorf("cannot decrypt %s: %w. Check that the file is a snapshot or an ACL file", path, err)
+		err = fmt.Errorf("cannot decrypt %s: %w. Note that this command can decrypt only snapshots and ACL files", path, err)
 	}
 	return err
 }

@@ -147,7 +147,7 @@ func (c *change) kept(a *asked, l *losses) error {
 			return nil
 		}
 		if time.Now().After(end) {
-			return fmt.Errorf("%d of %d partitions have no leader yet: run cached status to see why", len(l.From)-led, len(l.From))
+			return fmt.Errorf("%d of the %d recovering partitions have no leader yet: run cached status to see why", len(l.From)-led, len(l.From))
 		}
 	}
 }

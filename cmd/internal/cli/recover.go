@@ -93,7 +93,7 @@ func (c *change) recover(names []string) error {
 		there := c.target
 		there.addr = address(best)
 		if to, err = there.dial(); err != nil {
-			return fmt.Errorf("recovery failed on node %s (the node with the newest metadata): %w", best.ID, err)
+			return fmt.Errorf("cannot start the recovery on node %s, which has the newest metadata: %w", best.ID, err)
 		}
 		defer to.close()
 	}

@@ -57,7 +57,7 @@ func (a *attempt) compare() (*comparison, error) {
 	if c.recopied > 0 {
 		a.printf("Recopied %d hashes that differed between the source and the target. Hashes can differ when clients extend the TTLs of hash fields during a migration.", c.recopied)
 	}
-	a.printf("Compared %d keys in %v and found no differences. Could not compare %d keys because they kept changing.",
+	a.printf("Compared %d keys in %v and found no differences. Keys that changed too often to compare: %d.",
 		c.keys, c.took.Round(time.Millisecond), int64(len(c.busy))+c.unchecked)
 	return c, nil
 }
@@ -206,7 +206,7 @@ func (c *comparison) verdict() error {
 	if c.different == 0 {
 		return nil
 	}
-	return permanent("the target differs from the source in these keys: %s. Check that no other client writes to the target, and run the command again",
+	return permanent("the target differs from the source in at least these keys: %s. Check that no other client writes to the target, and run the command again",
 		strings.Join(slices.Compact(slices.Sorted(slices.Values(c.examples))), ", "))
 }
 

@@ -82,7 +82,7 @@ func (a *attempt) checkLinks() error {
 			if refused && !isTransient(reply) {
 				return errNoReplication(fmt.Errorf("%s replied: %s", sh.node.addr, strings.TrimRight(reply, `" `)))
 			}
-			return fmt.Errorf("the link to %s failed: %w", sh.node.addr, state.Broken)
+			return fmt.Errorf("the replication link to the source %s failed: %w", sh.node.addr, state.Broken)
 		}
 	}
 	return nil
@@ -96,7 +96,7 @@ func (f *follower) dial(context.Context) (net.Conn, error) {
 		return nil, context.Cause(f.ctx)
 	}
 	if f.dialed {
-		f.printf("The link to %s broke; reconnecting.", f.shard.node.addr)
+		f.printf("The replication link to the source %s broke; reconnecting.", f.shard.node.addr)
 	}
 	f.dialed = true
 	return f.From.Dial(f.shard.node.addr)

@@ -103,7 +103,7 @@ func (m *migration) run(ctx context.Context) error {
 		case failures+1 == maxFailures:
 			return fmt.Errorf("%d attempts in a row failed; the last error was: %w", maxFailures, err)
 		}
-		m.printf("Copying again from the start: %v", err)
+		m.printf("Copying again from the start after an error: %v", err)
 		if err := sleep(ctx, time.Second/2<<failures); err != nil {
 			return err
 		}

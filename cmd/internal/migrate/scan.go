@@ -65,9 +65,9 @@ func (a *attempt) copyPage(c *load.Copier, from *node, db int, keys []string) er
 		key := load.Key{DB: db, Name: keys[i/2]}
 		switch err := replyError(r); {
 		case err != nil && isTransient(err.Error()):
-			return fmt.Errorf("cannot read key %v: %w", dbKey{db, key.Name}, err)
+			return fmt.Errorf("cannot read key %v from the source: %w", dbKey{db, key.Name}, err)
 		case err != nil:
-			return permanent("cannot read key %v: %w", dbKey{db, key.Name}, err)
+			return permanent("cannot read key %v from the source: %w", dbKey{db, key.Name}, err)
 		case i%2 == 0:
 			ttl = r.Int
 			return nil

@@ -112,7 +112,7 @@ func (s *source) discoverPartitions(cluster members) error {
 	}
 	for i, p := range r.Elems {
 		if len(p.Elems) < 4 || p.Elems[3].Int == 0 {
-			return fmt.Errorf("partition %d has no leader: run cached status", i)
+			return fmt.Errorf("partition %d has no leader: run cached status --addr %s to see why", i, s.Addr)
 		}
 		addr := cluster.addr(string(p.Elems[2].Str), int(p.Elems[3].Int))
 		s.shards = append(s.shards, &shard{node: s.node(addr), partition: strconv.Itoa(i)})

@@ -118,7 +118,7 @@ func (a *attempt) checkDatabases() error {
 		}
 		used = append(used, 0)
 		if err := a.target.use(slices.Max(used)); isReply(err) {
-			return permanent("the source uses database %d, but SELECT failed on the target: %w. Raise the target's \"databases\" setting", slices.Max(used), err)
+			return permanent("the source uses database %d, which is not available on the target (%w). Raise the target's \"databases\" setting", slices.Max(used), err)
 		} else if err != nil {
 			return err
 		}

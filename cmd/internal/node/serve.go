@@ -150,7 +150,7 @@ func recovered(srv *server.Server, signals chan os.Signal) error {
 			signals <- sig
 			return <-done
 		}
-		return fmt.Errorf("interrupted by signal %s while loading the snapshot; the file is unchanged", sig)
+		return fmt.Errorf("startup was stopped by a signal (%s) while the node was loading its data from disk", sig)
 	}
 }
 

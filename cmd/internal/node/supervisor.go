@@ -41,7 +41,7 @@ func newSupervisor(cfg *config.Config, logger *slog.Logger) *supervisor {
 	}
 	conn, err := net.DialUnix("unixgram", nil, &net.UnixAddr{Name: path, Net: "unixgram"})
 	if err != nil {
-		logger.Warn("cannot send a status notification to systemd", "err", err)
+		logger.Warn("cannot connect to NOTIFY_SOCKET; systemd will not be notified when the node is ready", "err", err)
 		return nil
 	}
 	return &supervisor{conn: conn, watchdog: watchdogTime(os.Getenv("WATCHDOG_USEC"), os.Getenv("WATCHDOG_PID"))}

@@ -45,7 +45,7 @@ func ErrCluster(err error) error {
 		return protocol.Errorf("CLUSTERDOWN the metadata group has no leader, so membership cannot change. " +
 			"Run `cached status` to list the voting nodes, and restart any that are down. If those nodes are permanently lost, run `cached recover`")
 	case errors.Is(err, cluster.ErrUnknown), errors.Is(err, cluster.ErrUnsent):
-		return protocol.Errorf("UNKNOWNOUTCOME the change may or may not have been applied: check with `cached status` (%s)", err)
+		return protocol.Errorf("UNKNOWNOUTCOME the change may or may not have been applied (%s). Check with `cached status`", err)
 	}
 	return protocol.Errorf("ERR %s", err)
 }

@@ -17,7 +17,7 @@ func nodeAuthorities(cfg *config.Config) (*x509.CertPool, error) {
 	if f := cfg.String(setting); f != "" {
 		pool, found, err := readPool(setting, f)
 		if err == nil && !found {
-			err = fmt.Errorf("server: %s: the file %s has no certificate", setting, f)
+			err = fmt.Errorf("server: %s: the file %s has no certificate in PEM format", setting, f)
 		}
 		return pool, err
 	}
@@ -37,12 +37,12 @@ func authorities(cfg *config.Config) (*x509.CertPool, error) {
 		}
 		files = append(files, more...)
 	}
-	pool, found, err := readPool("tls-ca-cert-file", files...)
+	pool, found, err := readPool("tls-ca-cert-file or tls-ca-cert-dir", files...)
 	if err != nil {
 		return nil, err
 	}
 	if !found {
-		return nil, errors.New("server: tls-auth-clients, tls-cluster and tls-replication need a CA to verify peers: set tls-ca-cert-file or tls-ca-cert-dir")
+		return nil, errors.New("server: no CA certificate found: set tls-ca-cert-file or tls-ca-cert-dir to the location of a PEM certificate. tls-auth-clients, tls-cluster and tls-replication need a CA to verify peers")
 	}
 	return pool, nil
 }

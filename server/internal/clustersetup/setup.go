@@ -94,7 +94,7 @@ func (s *Setup) Partitions() int {
 	if !known || actual == configured {
 		return configured
 	}
-	s.logger.Warn("ignoring --partitions because the partition count was fixed when the cluster was created", "partitions", actual, "configured", configured)
+	s.logger.Warn("using the partition count that the cluster was created with instead of this node's partitions setting", "partitions", actual, "configured", configured)
 	if err := s.cfg.Put("partitions", strconv.Itoa(actual)); err != nil {
 		s.logger.Error("cannot update the \"partitions\" setting on this node; CONFIG GET will not show the cluster's actual partition count", "err", err)
 	}

@@ -64,7 +64,7 @@ func (i *Importer) Start(node Node, files persist.Files) {
 		switch {
 		case ctx.Err() != nil:
 		case err != nil:
-			i.err = fmt.Errorf("cannot import the standalone data into the cluster: %w. The files are unchanged; restart the node to retry", err)
+			i.err = fmt.Errorf("cannot import the standalone data into the cluster: %w. The files are unchanged. Fix the cause, then restart the node to retry", err)
 			i.o.Shutdown.RequestNow()
 		case imported && files.Source != "":
 			i.o.Logger.Info("the cluster has imported this node's standalone data; the original files are kept but will not be loaded again", "path", files.Source)

@@ -134,7 +134,7 @@ func Commands() []admin.Command[Handler] {
 		debug.Subcommands = append(debug.Subcommands, admin.Command[Handler]{Command: command.Command{
 			Name: r.name, Group: "server", Since: "1.0.0", Complexity: "Depends on subcommand.",
 			Syntax:  r.syntax,
-			Summary: "Not supported: this subcommand always returns an error that explains why.",
+			Summary: "Not supported; always returns an error.",
 			Flags:   admin.Flags | command.Protected,
 		}, Run: func(_ Handler, c *engine.Call) { c.Out.Error(r.why) }})
 	}

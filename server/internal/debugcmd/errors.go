@@ -6,7 +6,7 @@ import (
 
 const (
 	errNoHashTable     = protocol.Error("ERR not supported: cached does not use Redis hash tables")
-	errNoListpack      = protocol.Error("ERR not supported: cached does not use listpacks")
+	errNoListpack      = protocol.Error("ERR not supported: cached does not use Redis's internal data structures, such as listpacks, quicklists and SDS strings")
 	errNoReplyBuffer   = protocol.Error("ERR not supported: cached has no per-client reply buffer to resize")
 	errNoCrash         = protocol.Error("ERR not supported: clients cannot crash or restart the server. Send a signal to the server process instead")
 	errNoPools         = protocol.Error("ERR not supported: cached has no client eviction pools; CLIENT LIST shows the memory used by each client")

@@ -164,7 +164,7 @@ func (k *Keys) countOutdated(now time.Time) {
 	defer k.mu.Unlock()
 	if !k.loaded.IsZero() && now.Sub(k.loaded) > rotationTime {
 		k.loaded = time.Time{}
-		k.logger.Warn("some leftover files still need an old encryption key. Delete these files before you remove the old key from encryption-key-file",
+		k.logger.Warn("some files have not been re-encrypted yet. Keep the old key in encryption-key-file until INFO persistence shows encryption_older_files:0. Delete a listed file only if the node no longer uses it",
 			"files", strings.Join(left[:min(len(left), 8)], " "), "count", len(left))
 	}
 }

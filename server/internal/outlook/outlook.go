@@ -176,7 +176,7 @@ func ImportAdvice(cfg *config.Config, path string) string {
 	if keys := cfg.String("encryption-key-file"); keys != "" {
 		command += fmt.Sprintf(" --encryption-key-file %q", keys)
 	}
-	return "import it with " + command + ", or move it away if you no longer need it"
+	return "import it with " + command + ", or move it out of the data directory if you no longer need it"
 }
 
 // CheckImportSource keeps a change of settings from turning an interrupted import into an empty one.

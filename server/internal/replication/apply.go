@@ -20,7 +20,7 @@ const maxIdleReply = 64 << 10
 // Apply applies commands from the master atomically. An error ends the link.
 func (f *Follower) Apply(db int, commands [][][]byte) error {
 	if f.halted.Load() {
-		return fmt.Errorf("server: replication stopped because a command from the master failed; run REPLICAOF again to resync. Last failure: %s", *f.lastFailure.Load())
+		return fmt.Errorf("server: replication stopped because a command from the master failed. To resync, run REPLICAOF NO ONE, then REPLICAOF <host> <port>. Last failure: %s", *f.lastFailure.Load())
 	}
 	if err := f.limitMemory(); err != nil {
 		return err

@@ -109,7 +109,7 @@ func (r *Replicated) Adopt(next *meta.State) {
 // WarnOfReplicas logs a warning if the node was started with a replica count that the cluster does not use.
 func (r *Replicated) WarnOfReplicas(s *meta.State) {
 	if r.configuredReplicas != 0 && s.Replicas != 0 && r.configuredReplicas != s.Replicas {
-		r.o.Logger.Warn("ignoring --replicas because the cluster already has a different replica count. Use CONFIG SET replicas to change that count",
+		r.o.Logger.Warn("ignoring --replicas because the cluster already has a different replica count, shown in the copies field. To change it, run CONFIG SET replicas <count>",
 			"replicas", r.configuredReplicas, "copies", s.Replicas)
 	}
 }

@@ -132,7 +132,7 @@ func KeyRing(file string) (*client.KeyRing, error) {
 	for i, line := range bytes.Fields(text) {
 		key := make([]byte, hex.DecodedLen(len(line)))
 		if _, err := hex.Decode(key, line); err != nil {
-			return nil, fmt.Errorf("access: %s: encryption key %d must contain only hexadecimal digits", file, i+1)
+			return nil, fmt.Errorf("access: %s: encryption key %d must be 64 hexadecimal digits", file, i+1)
 		}
 		if ring == nil {
 			ring, err = client.NewKeyRing(keyID(key), key)

@@ -175,7 +175,7 @@ func (r *run) leaderOf(key string) (*stack.Process, error) {
 			return n, nil
 		}
 	}
-	return nil, fmt.Errorf("drill: no node has port %d", port)
+	return nil, fmt.Errorf("drill: cannot find the leader of slot %d: no node has cluster port %d", slot, port)
 }
 
 // leaderPort looks a slot up in an answer of CLUSTER SLOTS.

@@ -73,7 +73,7 @@ func (r *run) awaitMirror(region int, written time.Time) error {
 			return nil
 		}
 		if sleep(r.ctx, 100*time.Millisecond); r.ctx.Err() != nil {
-			return fmt.Errorf("drill: the mirror of region %d did not catch up: %+v, %w", region, m, errors.Join(err, r.ctx.Err()))
+			return fmt.Errorf("drill: the session mirror from region %d did not catch up (last status %+v): %w", region, m, errors.Join(err, r.ctx.Err()))
 		}
 	}
 }

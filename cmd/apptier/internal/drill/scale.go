@@ -61,7 +61,7 @@ func scale(r *run) error {
 		}
 		gained := before > 0 && after <= g.share*before
 		if busy := r.busy.err(); g.timed && !gained && busy != nil {
-			r.note("  "+g.what, fmt.Sprintf("this metric changed from %.4g to %.4g when the deployment grew. The pass/fail check was skipped: %v", before, after, busy))
+			r.note("  "+g.what, fmt.Sprintf("%.4g -> %.4g missed the target, but is not counted as a failure (%v)", before, after, busy))
 			continue
 		}
 		r.hold("  "+g.what, fmt.Sprintf("%.4g -> %.4g", before, after), fmt.Sprintf("<= %.0f %%", 100*g.share), gained)

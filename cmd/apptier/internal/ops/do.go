@@ -77,7 +77,7 @@ func (s *Server) configure(p *stack.Process) {
 		err = s.stack.Configure(ctx)
 	}
 	if err != nil {
-		s.log.Warn("failed to configure the cache", "err", err)
+		s.log.Warn("failed to reapply the cache's prefix rules and mirrors after a node restart", "err", err)
 	}
 }
 
@@ -125,7 +125,7 @@ func (s *Server) roll(p *stack.Process) {
 		err = p.Start()
 	}
 	if err != nil {
-		s.log.Warn("restart", "err", err)
+		s.log.Warn("failed to restart a process", "err", err)
 		return
 	}
 	s.configure(p)

@@ -49,7 +49,7 @@ func Programs() (string, error) {
 	if p, err := exec.LookPath("postgres"); err == nil {
 		return filepath.Dir(p), nil
 	}
-	return "", fmt.Errorf("%w: install the Debian package postgresql", ErrMissing)
+	return "", fmt.Errorf("%w: PostgreSQL was not found in /usr/lib/postgresql or in PATH; install it (Debian package postgresql)", ErrMissing)
 }
 
 func version(path string) int {

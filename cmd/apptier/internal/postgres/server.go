@@ -172,7 +172,7 @@ func (s *Server) copy(ctx context.Context, leader string) error {
 		_, err := s.run(ctx, "pg_basebackup", "--pgdata", s.data(), "--host", s.Group.socket(leader), "--username", Name,
 			"--write-recovery-conf", "--checkpoint", "fast", "--no-sync")
 		if err != nil {
-			s.Log.Info("base backup from the primary failed", "leader", leader, "err", err)
+			s.Log.Info("base backup from the primary failed; will retry", "leader", leader, "err", err)
 		}
 		return err == nil, nil
 	})

@@ -130,7 +130,7 @@ const (
 func (s *Shop) keepSwept(ctx context.Context) {
 	each(ctx, sweepEvery, func() {
 		if err := s.sweep(ctx, sweepAfter); err != nil && ctx.Err() == nil {
-			s.log.Warn("cannot check whether any uploads are missing from the job queue", "err", err)
+			s.log.Warn("failed to find and requeue uploads that are missing from the job queue; will retry", "err", err)
 		}
 	})
 }

@@ -150,7 +150,7 @@ func (p *Process) Stop(ctx context.Context) error {
 	}
 	p.Kill()
 	<-done
-	return fmt.Errorf("stack: timed out waiting for %s to exit: %w", p.Name, ctx.Err())
+	return fmt.Errorf("stack: killed %s because it did not exit in time after SIGTERM: %w", p.Name, ctx.Err())
 }
 
 // Leash ends this process when its parent does: the parent holds the other end of

@@ -91,7 +91,7 @@ func (s *Stack) Configure(ctx context.Context) error {
 		for from := 1; from <= regions; from++ {
 			var m Mirror
 			if m, last = s.MirrorOf(ctx, from); last != nil || m.ToSend > 0 || m.Fault != "" {
-				calm, last = 0, errors.Join(last, fmt.Errorf("the mirror has not caught up: %+v", m))
+				calm, last = 0, errors.Join(last, fmt.Errorf("the mirror from region %d has not caught up: %+v", from, m))
 				return false
 			}
 		}
