@@ -148,7 +148,7 @@ func TestQuorumLostForGood(t *testing.T) {
 	if got, err := r.Node(0).Client(t).Do("GET", "after"); err != nil || got != "1" {
 		t.Errorf("GET: %v, %v", got, err)
 	}
-	if exit, out := tool(t, "recover", "--addr", last.Addr(), "--lost", "n1", "--yes"); exit != 1 || !strings.Contains(out, "has a majority") {
+	if exit, out := tool(t, "recover", "--addr", last.Addr(), "--lost", "n1", "--yes"); exit != 1 || !strings.Contains(out, "still has quorum") {
 		t.Errorf("recover of what is well: %d %s", exit, out)
 	}
 }
