@@ -228,14 +228,7 @@ func (h Handler) changeMeta(c *engine.Call, change meta.Command) {
 	if !ok {
 		return
 	}
-	done := make(chan error, 1)
-	node.ProposeMeta(change, func(err error) { done <- err })
-	select {
-	case err := <-done:
-		replyOutcome(c, err)
-	case <-time.After(changeTimeout):
-		c.Out.Error(admin.ErrCluster(cluster.ErrUnknown))
-	}
+	replyOutcome(c, commit(node.ProposeMeta, change))
 }
 
 func (h Handler) nodeRecover(c *engine.Call) {
