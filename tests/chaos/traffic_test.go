@@ -85,6 +85,10 @@ func TestLeaderTransfersReturnNoErrors(t *testing.T) {
 		t.Run(fmt.Sprint("seed ", i), func(t *testing.T) {
 			seed := uint64(30*i + 1) // shifting traffic, reliable links and unlimited memory
 			w, d := combined(t, seed, 4, true, func(w *world, d *diary) {
+				// A leader is announced before its first entry commits, which is when its election is counted.
+				for end := time.Now().Add(time.Second); w.electionsWon() < uint64(w.parts) && time.Now().Before(end); {
+					time.Sleep(time.Millisecond)
+				}
 				before, elections, stop := w.sumOfTerms(), w.electionsWon(), make(chan struct{})
 				var clients sync.WaitGroup
 				for id := range 6 {
