@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"github.com/cachedserver/cached/server/config"
 )
@@ -35,7 +36,7 @@ func authorities(cfg *config.Config) (*x509.CertPool, error) {
 		if err != nil {
 			return nil, fmt.Errorf("server: cannot read tls-ca-cert-dir: %w", err)
 		}
-		files = append(files, more...)
+		files = append(files, slices.DeleteFunc(more, isDirectory)...)
 	}
 	pool, found, err := readPool("tls-ca-cert-file or tls-ca-cert-dir", files...)
 	if err != nil {
@@ -45,6 +46,11 @@ func authorities(cfg *config.Config) (*x509.CertPool, error) {
 		return nil, errors.New("server: no CA certificate found: set tls-ca-cert-file or tls-ca-cert-dir to the location of a PEM certificate. tls-auth-clients, tls-cluster and tls-replication need a CA to verify peers")
 	}
 	return pool, nil
+}
+
+func isDirectory(path string) bool {
+	info, err := os.Stat(path)
+	return err == nil && info.IsDir()
 }
 
 // readPool reads PEM files and reports whether they contain any certificate.

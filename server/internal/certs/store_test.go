@@ -136,3 +136,21 @@ func TestVersionRange(t *testing.T) {
 		t.Error("TLSv1.1 was accepted")
 	}
 }
+
+// Kubernetes mounts a Secret as links into a subdirectory.
+func TestCADirectoryMayContainSubdirectories(t *testing.T) {
+	dir, data := t.TempDir(), t.TempDir()
+	peer.Authority(t, data)
+	for name, target := range map[string]string{"..data": data, "ca.crt": filepath.Join("..data", "cert.pem")} {
+		if err := os.Symlink(target, filepath.Join(dir, name)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	cfg := config.New()
+	if err := cfg.Load([]string{"--tls-ca-cert-dir", dir}, nil, nil); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := authorities(cfg); err != nil {
+		t.Fatal(err)
+	}
+}
