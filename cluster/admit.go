@@ -121,5 +121,5 @@ func (n *Node) admitToMeta(ctx context.Context, applicant *meta.Node) error {
 			n.sleepOrStop(20 * time.Millisecond)
 		}
 	}
-	return fmt.Errorf("cannot add the node while other membership changes are in progress: %w", ErrBusy)
+	return &remoteError{text: "cluster: cannot add the node while other membership changes are in progress", is: ErrBusy}
 }

@@ -85,7 +85,10 @@ func (d *Disk) replayer() func(*protocol.Entry) error {
 				continue
 			}
 			cmd, err := d.o.Table.Resolve(args)
-			if err != nil || cmd.Run == nil || cmd.Flags&(command.Write|command.MayReplicate) == 0 {
+			if err == nil && (cmd.Run == nil || cmd.Flags&(command.Write|command.MayReplicate) == 0) {
+				err = errors.New("it is not a write command")
+			}
+			if err != nil {
 				return fmt.Errorf("the append-only log contains a command that cannot be replayed: %.100q (%v)", args, err)
 			}
 			c.Cmd, c.Args, c.Now, c.Rand = cmd, args, e.Now, command.NewRand(e.Seed)
