@@ -196,7 +196,7 @@ func pack(db *store.DB, key []byte) []byte {
 	return packValue(db, key, v)
 }
 
-var errPacked = errors.New("multikey: a value copied from another partition is malformed")
+var errPacked = errors.New("internal error: a value copied from another partition is malformed")
 
 // malformedValue returns errPacked with the value's size and the next step.
 func malformedValue(packed []byte) error {

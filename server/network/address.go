@@ -31,7 +31,7 @@ var errNoAddress = errors.New("no such address")
 func (d Endpoint) eachAddress(open func(address) error) error {
 	if d.Path != "" {
 		if err := open(address{}); err != nil {
-			return fmt.Errorf("network: cannot listen at %s: %w", d.Path, err)
+			return fmt.Errorf("cannot listen on Unix socket %s: %w", d.Path, err)
 		}
 		return nil
 	}
@@ -49,7 +49,7 @@ func (d Endpoint) eachAddress(open func(address) error) error {
 		}
 	}
 	if opened == 0 {
-		return fmt.Errorf("network: none of the bind addresses %q is available; set bind to an address of this machine", d.Bind)
+		return fmt.Errorf("none of the addresses in \"bind %s\" exists on this machine; set bind to a local address", strings.Join(d.Bind, " "))
 	}
 	return nil
 }
@@ -71,16 +71,16 @@ func (d Endpoint) explain(bind string, err error) error {
 	}
 	switch {
 	case errors.Is(err, syscall.EADDRINUSE):
-		return fmt.Errorf("network: port %d on %s is in use by another process (%w). Stop that process, or choose another port with --%s",
-			d.Port, bind, err, setting)
+		return fmt.Errorf("cannot listen on %s port %d: %w. Stop the process that uses this port, or choose another port with --%s",
+			bind, d.Port, err, setting)
 	case errors.Is(err, syscall.EACCES):
-		return fmt.Errorf("network: port %d on %s requires privileges (%w). Set --%s to a port above 1023",
-			d.Port, bind, err, setting)
+		return fmt.Errorf("cannot listen on %s port %d: %w. Ports below 1024 require privileges; choose a higher port with --%s",
+			bind, d.Port, err, setting)
 	case isAny(err, unavailable):
-		return fmt.Errorf("network: this machine does not have the bind address %s: %w. To skip this address when it is unavailable, prefix it with a dash: -%s",
+		return fmt.Errorf("cannot listen on %s: %w. Set bind to an address of this machine, or write -%s to skip this address when it is unavailable",
 			bind, err, strings.TrimPrefix(bind, "-"))
 	}
-	return fmt.Errorf("network: cannot listen at %s port %d: %w", bind, d.Port, err)
+	return fmt.Errorf("cannot listen on %s port %d: %w", bind, d.Port, err)
 }
 
 // resolve reads a word of redis.conf's bind.

@@ -50,7 +50,7 @@ func (c *Conn) addBacklog(p []byte) bool {
 		return true
 	}
 	c.srv.counts.inputCuts.Add(1)
-	c.srv.log.Warn("network: closing a client that reached the query buffer limit. The client sends commands without reading its replies; use shorter pipelines",
+	c.srv.log.Warn("closing a client that reached the query buffer limit. The client sends commands without reading its replies; use shorter pipelines",
 		"client", c.RemoteAddr(), "id", c.id, "bytes", size, "limit", limit)
 	return false
 }

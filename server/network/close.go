@@ -2,7 +2,7 @@ package network
 
 import (
 	"context"
-	"errors"
+	"fmt"
 )
 
 // Close stops accepting, lets every connection finish the commands it has
@@ -57,5 +57,5 @@ func (s *Server) awaitEmpty(ctx context.Context) error {
 		c.Kill(ErrClosed)
 	}
 	<-s.empty
-	return errors.Join(ErrClosed, ctx.Err())
+	return fmt.Errorf("%w before all clients had finished: %w", ErrClosed, ctx.Err())
 }

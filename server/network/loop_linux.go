@@ -120,7 +120,7 @@ func (s *Server) startLoops(n int) error {
 			for _, l := range s.loops {
 				l.release()
 			}
-			return fmt.Errorf("network: cannot create an event loop: %w", err)
+			return fmt.Errorf("cannot create an event loop: %w", err)
 		}
 		s.loops = append(s.loops, l)
 	}

@@ -50,7 +50,7 @@ func (c *Conn) run(fn func(*Conn)) (ok bool) {
 }
 
 func (c *Conn) panicked(v any) {
-	c.srv.log.Error("network: a handler panicked; closing the client's connection",
+	c.srv.log.Error("internal error: panic while serving a client; closing its connection",
 		"client", c.RemoteAddr(), "id", c.id, "panic", v, "stack", string(debug.Stack()))
 }
 
@@ -62,7 +62,7 @@ func (c *Conn) overInputLimit() bool {
 		return false
 	}
 	c.srv.counts.inputCuts.Add(1)
-	c.srv.log.Warn("network: closing a client that reached the query buffer limit",
+	c.srv.log.Warn("closing a client that reached the query buffer limit",
 		"client", c.RemoteAddr(), "id", c.id, "bytes", len(c.in)+c.held, "limit", limit)
 	return true
 }
@@ -82,7 +82,7 @@ func (c *Conn) overOutputLimit(now int64) bool {
 		return false
 	}
 	c.srv.counts.outputCuts.Add(1)
-	c.srv.log.Warn("network: closing a client that reads too slowly and reached the output buffer limit",
+	c.srv.log.Warn("closing a client that reads too slowly and reached the output buffer limit",
 		"client", c.RemoteAddr(), "id", c.id, "bytes", pending, "soft", soft)
 	return true
 }

@@ -3,7 +3,7 @@ package network
 import (
 	"cmp"
 	"crypto/tls"
-	"errors"
+	"fmt"
 	"io/fs"
 	"log/slog"
 	"net/netip"
@@ -162,8 +162,9 @@ func (s *Server) Move(from []string, old, to *Endpoint) ([]string, error) {
 	if to != nil {
 		opened, err := s.Listen(*to)
 		if err != nil && first {
-			_, again := s.Listen(*old)
-			err = errors.Join(err, again)
+			if _, again := s.Listen(*old); again != nil {
+				err = fmt.Errorf("%w. Reopening the previous address also failed: %w", err, again)
+			}
 		}
 		if err != nil {
 			return from, err
@@ -339,7 +340,7 @@ func (s *Server) closeLargestPartial() {
 		held := c.inputHeld()
 		sum -= held
 		s.counts.inputCuts.Add(1)
-		s.log.Warn("network: query buffers exceed their total limit; closing the client with the largest query buffer. Use smaller commands or shorter pipelines",
+		s.log.Warn("query buffers exceed their total limit; closing the client with the largest query buffer. Use smaller commands or shorter pipelines",
 			"client", c.RemoteAddr(), "id", c.id, "bytes", held, "limit", limit)
 		c.Kill(ErrInputTotal)
 	}

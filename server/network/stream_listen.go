@@ -76,7 +76,7 @@ func (s *Server) acceptFailed(addr string, err error) {
 	if errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE) {
 		hint = "too few file descriptors: raise ulimit -n or lower maxclients"
 	}
-	s.log.Warn("network: cannot accept a connection", "address", addr, "error", err, "hint", hint)
+	s.log.Warn("cannot accept a connection", "address", addr, "error", err, "hint", hint)
 }
 
 func (s *Server) keepAlive(sock net.Conn) {

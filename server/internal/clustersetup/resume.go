@@ -63,7 +63,7 @@ func renameDir(cfg *config.Config, logger *slog.Logger, port int) error {
 		old := dirOfPort(cfg, other.port)
 		_ = os.Remove(dir) // some systems cannot rename onto an empty directory
 		if err := os.Rename(old, dir); err != nil {
-			return fmt.Errorf("cannot rename the data directory of node %s to match the node's new port (the old port was %d): %w", id, other.port, err)
+			return fmt.Errorf("cannot rename the data directory of node %s after its port changed from %d to %d: %w", id, other.port, port, err)
 		}
 		logger.Info("renamed the data directory to match the node's new port", "node", id, "was", old, "dir", dir)
 		return nil
@@ -75,7 +75,7 @@ func renameDir(cfg *config.Config, logger *slog.Logger, port int) error {
 func warnOfNewIdentity(cfg *config.Config, logger *slog.Logger, port int) {
 	for _, other := range otherMembers(cfg, port) {
 		if !other.Running && other.Name == cfg.String("cluster-name") {
-			logger.Warn("joining as a new node, but --dir already has data from a stopped node. If you meant to restart that node, pass its ID with --node-id",
+			logger.Warn(fmt.Sprintf("joining as a new node, although the data directory has the files of stopped node %[1]s. If you meant to restart %[1]s, use --node-id %[1]s", other.Node),
 				"dir", cfg.String("dir"), "holds", other.description, "node-id", other.Node)
 		}
 	}
@@ -98,7 +98,7 @@ func otherMembers(cfg *config.Config, port int) (list []otherMember) {
 			continue
 		}
 		if m, found := cluster.MemberIn(filepath.Join(dir, f.Name())); found {
-			list = append(list, otherMember{m, other, fmt.Sprintf("node %s of cluster %q (that node used port %d)", m.Node, m.Name, other)})
+			list = append(list, otherMember{m, other, fmt.Sprintf("node %s of cluster %q, last started on port %d", m.Node, m.Name, other)})
 		}
 	}
 	return list

@@ -7,6 +7,7 @@ package clustersetup
 
 import (
 	"cmp"
+	"fmt"
 	"log/slog"
 	"path/filepath"
 	"strconv"
@@ -94,7 +95,8 @@ func (s *Setup) Partitions() int {
 	if !known || actual == configured {
 		return configured
 	}
-	s.logger.Warn("using the partition count that the cluster was created with instead of this node's partitions setting", "partitions", actual, "configured", configured)
+	s.logger.Warn(fmt.Sprintf("using the partition count that the cluster was created with (%d) instead of this node's partitions setting (%d)", actual, configured),
+		"partitions", actual, "configured", configured)
 	if err := s.cfg.Put("partitions", strconv.Itoa(actual)); err != nil {
 		s.logger.Error("cannot update the \"partitions\" setting on this node; CONFIG GET will not show the cluster's actual partition count", "err", err)
 	}

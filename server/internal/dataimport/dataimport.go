@@ -64,12 +64,12 @@ func (i *Importer) Start(node Node, files persist.Files) {
 		switch {
 		case ctx.Err() != nil:
 		case err != nil:
-			i.err = fmt.Errorf("cannot import the standalone data into the cluster: %w. The files are unchanged. Fix the cause, then restart the node to retry", err)
+			i.err = fmt.Errorf("cannot import the standalone data into the cluster: %w. The original files are unchanged, and the node will retry the import at its next start", err)
 			i.o.Shutdown.RequestNow()
 		case imported && files.Source != "":
 			i.o.Logger.Info("the cluster has imported this node's standalone data; the original files are kept but will not be loaded again", "path", files.Source)
 		case !imported && files.Standalone() != "":
-			i.o.Logger.Warn("the cluster will not import the data that this node saved in standalone mode; the data stays on disk",
+			i.o.Logger.Warn("the data that this node saved in standalone mode is still on disk, but will not be imported into the cluster automatically",
 				"path", files.Standalone(), "remedy", outlook.ImportAdvice(i.o.Config, files.Standalone()))
 		}
 	})
@@ -111,7 +111,7 @@ func (i *Importer) load(ctx context.Context, files persist.Files) error {
 		return err
 	}
 	if files.Source == "" {
-		i.o.Logger.Warn("cannot resume the interrupted import because its source files no longer exist; the cluster starts empty")
+		i.o.Logger.Warn("cannot retry the interrupted import of this node's standalone data because the files no longer exist; starting an empty cluster")
 		return nil
 	}
 	i.o.Logger.Info("importing standalone data into the new cluster", "path", files.Source)

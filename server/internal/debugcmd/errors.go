@@ -11,7 +11,7 @@ const (
 	errNoCrash         = protocol.Error("ERR not supported: clients cannot crash or restart the server. Send a signal to the server process instead")
 	errNoPools         = protocol.Error("ERR not supported: cached has no client eviction pools; CLIENT LIST shows the memory used by each client")
 	errNoClusterLink   = protocol.Error("ERR not supported: this DEBUG subcommand requires Redis's cluster bus protocol, which cached does not use")
-	errNoForcedRewrite = protocol.Error("ERR not supported: cached cannot add settings to the configuration file if they have their default values. Use CONFIG REWRITE, which keeps existing lines and adds only non-default settings")
+	errNoForcedRewrite = protocol.Error("ERR not supported: cached cannot write every setting to the configuration file. Use CONFIG REWRITE to save the settings that differ from their defaults")
 	errNoMalloc        = protocol.Error("ERR not supported: cached does not use jemalloc. To see memory usage, run MEMORY STATS")
 	errPushProto       = protocol.Error("ERR RESP2 is not supported by this command")
 	errSampleType      = protocol.Error("ERR Wrong protocol type name. Please use one of the following: string|integer|double|bignum|null|array|set|map|attrib|push|verbatim|true|false")

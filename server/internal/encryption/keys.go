@@ -92,7 +92,7 @@ func (k *Keys) Load() error {
 	}
 	files, err := k.fileKeys()
 	if err != nil {
-		return fmt.Errorf("encryption-key-file: %w", err)
+		return fmt.Errorf("cannot check whether the data files are encrypted: %w", err)
 	}
 	for _, name := range slices.Sorted(maps.Keys(files)) {
 		if err := keys.Missing(files[name], name); err != nil {
@@ -143,7 +143,7 @@ func (k *Keys) reencryptACLFile() {
 		return
 	}
 	if err := acl.Renew(path, ring); err != nil {
-		k.logger.Warn("cannot re-encrypt the aclfile with the new encryption key (the first key in encryption-key-file)", "err", err)
+		k.logger.Warn("cannot re-encrypt the aclfile with the new encryption key; retrying", "err", err)
 	}
 }
 
@@ -164,7 +164,7 @@ func (k *Keys) countOutdated(now time.Time) {
 	defer k.mu.Unlock()
 	if !k.loaded.IsZero() && now.Sub(k.loaded) > rotationTime {
 		k.loaded = time.Time{}
-		k.logger.Warn("some files have not been re-encrypted yet. Keep the old key in encryption-key-file until INFO persistence shows encryption_older_files:0. Delete a listed file only if the node no longer uses it",
+		k.logger.Warn("some files have not been re-encrypted yet. Keep the old key in encryption-key-file until INFO persistence shows encryption_older_files:0. If a listed file is a leftover that the node no longer uses, delete it",
 			"files", strings.Join(left[:min(len(left), 8)], " "), "count", len(left))
 	}
 }

@@ -70,7 +70,7 @@ func (a *AllowLists) refusal(port string) func(from netip.Addr) []byte {
 			return nil
 		}
 		if n := a.refused.Failed(from, time.Now()); n > 0 {
-			a.logger.Warn("refused a client whose address is not allowed (logged at most once per minute per address)",
+			a.logger.Warn("refused a client whose address is not listed in the "+allowSettings[port]+" setting (logged at most once per minute per address)",
 				"client", from.String(), "list", allowSettings[port], "refused_since_last_line", n)
 		}
 		return reply

@@ -66,7 +66,7 @@ func (m *Mirrors) Adopt(s *meta.State) {
 	for _, name := range slices.Sorted(maps.Keys(s.Mirrors)) {
 		d, err := decodeDefinition(s.Mirrors[name])
 		if err != nil {
-			m.o.Logger.Error("cannot parse a mirror definition in the cluster metadata", "mirror", name, "err", err)
+			m.o.Logger.Error("cannot parse a mirror definition in the cluster metadata; this node will not run that mirror", "mirror", name, "err", err)
 			continue
 		}
 		namesOnly := d.Mode == modeInvalidate
@@ -135,12 +135,12 @@ func problemsOf(figures map[string]mirror.Figures) (list []cluster.Problem) {
 		what := fmt.Sprintf("mirror %s is %s behind", name, f.Lag.Round(time.Second))
 		switch {
 		case f.Fault != "":
-			list = append(list, cluster.Problem{What: what + ": " + f.Fault, Remedy: "check that the target cluster is reachable and that the mirror's user has the permissions listed in docs/mirrors.md"})
+			list = append(list, cluster.Problem{What: what + " and cannot send to " + f.Fault, Remedy: "the mirror retries automatically. If the error persists, check that the target cluster is reachable and that the mirror's user has the permissions listed in docs/mirrors.md"})
 		case f.Lag > maxLag:
 			list = append(list, cluster.Problem{What: what, Remedy: "if the mirror is new, wait for it to catch up. If the lag keeps growing, lower the write rate or add bandwidth between the clusters"})
 		case f.Refused > 0:
 			list = append(list, cluster.Problem{What: fmt.Sprintf("mirror %s: the target cluster refuses to store %d keys: %s", name, f.Refused, f.Refusal),
-				Remedy: "fix the reported error on the target cluster: raise the prefix quota, maxmemory or number of databases, or grant the mirror's user the missing permission. The mirror retries the keys automatically"})
+				Remedy: "fix this error on the target cluster. The mirror retries the keys automatically"})
 		}
 	}
 	return list

@@ -112,8 +112,8 @@ func (d *dataDir) clusterStart() string {
 	case d.imports() && d.isMember:
 		return fmt.Sprintf("the import of %s did not finish. It starts over the next time you run the node. The original files are kept", d.files.Source)
 	case d.imports() && joins:
-		return fmt.Sprintf("%s is imported once if this node bootstraps the cluster; the original files are kept. "+
-			"If the cluster already exists, or another node with data creates it, this data is not loaded. In that case, %s", d.files.Source, ImportAdvice(d.cfg, d.files.Source))
+		return fmt.Sprintf("%s will be imported once if this node bootstraps the cluster; the original files are kept. "+
+			"If the cluster already exists, or another node with data creates it, this data will not be loaded. In that case, %s", d.files.Source, ImportAdvice(d.cfg, d.files.Source))
 	case d.imports():
 		return fmt.Sprintf("%s will be imported when the new cluster first starts; the original files are kept", d.files.Source)
 	case d.member.Import == cluster.ImportDone && d.files.Standalone() != "":
@@ -121,27 +121,27 @@ func (d *dataDir) clusterStart() string {
 	case d.isMember:
 		return d.memberStart()
 	case joins:
-		return "the node receives its keys from the cluster that it joins"
+		return "at the next start, the node will receive its keys from the cluster that it joins"
 	case d.files.Standalone() != "":
-		return "the node bootstraps an empty cluster. To import its standalone data at startup, set appendonly yes"
+		return "at the next start, the node will bootstrap an empty cluster. To import its standalone data at startup, set appendonly yes"
 	}
-	return "the node bootstraps an empty cluster"
+	return "at the next start, the node will bootstrap an empty cluster"
 }
 
 func (d *dataDir) memberStart() string {
-	text := fmt.Sprintf("the node rejoins cluster %q", d.member.Name)
+	text := fmt.Sprintf("at the next start, the node will rejoin cluster %q", d.member.Name)
 	switch {
 	case d.member.Saved:
-		return text + " and loads the replicas that it saved at shutdown"
+		return text + " and load the replicas that it saved at shutdown"
 	case d.member.HasWAL && d.cfg.Bool("appendonly"):
-		return text + " and loads its write-ahead log"
+		return text + " and load its write-ahead log"
 	case d.member.Running: // it may still save its replicas
 		return text
 	}
-	return text + ", starts empty, and resyncs its keys from the other nodes"
+	return text + " with no keys and resync from the other nodes"
 }
 
-const resyncAdvice = "this node starts empty and resyncs from other nodes. " +
+const resyncAdvice = "this node will restart empty and resync from other nodes. " +
 	"Change appendonly on one node at a time. If no other node has the keys, run cached backup before the restart and cached restore afterwards"
 
 // unused returns a warning for each kind of data that a start leaves behind.
@@ -151,7 +151,7 @@ func (d *dataDir) unused(clustered bool) (warnings []string) {
 	switch path := d.files.Standalone(); {
 	case clustered && d.member.Import == cluster.ImportDone:
 	case clustered && !d.imports() && path != "":
-		warn("the standalone data in %s is kept but is not loaded into the cluster: %s", path, ImportAdvice(d.cfg, path))
+		warn("the standalone data in %s is kept but will not be loaded into the cluster automatically: %s", path, ImportAdvice(d.cfg, path))
 	case !logs && d.files.Log != "":
 		warn("the append-only log in %s is not loaded because appendonly is no", d.files.Log)
 	}
@@ -176,13 +176,13 @@ func ImportAdvice(cfg *config.Config, path string) string {
 	if keys := cfg.String("encryption-key-file"); keys != "" {
 		command += fmt.Sprintf(" --encryption-key-file %q", keys)
 	}
-	return "import it with " + command + ", or move it out of the data directory if you no longer need it"
+	return "import it with `" + command + "`, or move it out of the data directory if you no longer need it"
 }
 
 // CheckImportSource keeps a change of settings from turning an interrupted import into an empty one.
 func CheckImportSource(files persist.Files) error {
 	if path := files.Standalone(); files.Source == "" && path != "" {
-		return fmt.Errorf("cannot resume importing the standalone data in %s, because the persistence settings have changed. To resume, change the save and appendonly settings back. To abandon the import, move the standalone data to another directory", path)
+		return fmt.Errorf("an earlier import of %s was interrupted, and the save or appendonly setting has changed since then. Change the setting back to finish the import, or move that data elsewhere to start empty", path)
 	}
 	return nil
 }

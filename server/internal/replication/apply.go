@@ -20,7 +20,7 @@ const maxIdleReply = 64 << 10
 // Apply applies commands from the master atomically. An error ends the link.
 func (f *Follower) Apply(db int, commands [][][]byte) error {
 	if f.halted.Load() {
-		return fmt.Errorf("server: replication stopped because a command from the master failed. To resync, run REPLICAOF NO ONE, then REPLICAOF <host> <port>. Last failure: %s", *f.lastFailure.Load())
+		return fmt.Errorf("an earlier command from the master failed on this replica: %s. Retries will fail until you force a full resync: run REPLICAOF NO ONE, then REPLICAOF <host> <port>", *f.lastFailure.Load())
 	}
 	if err := f.limitMemory(); err != nil {
 		return err
@@ -55,7 +55,7 @@ func (f *Follower) applyAll(db int, commands [][][]byte) error {
 }
 
 func (f *Follower) errDatabase(db int) error {
-	return fmt.Errorf("server: the master writes to database %d, but this node has only %d databases: raise the databases setting", db, f.ks.Databases())
+	return fmt.Errorf("the master writes to database %d, but this node has only %d databases: raise the databases setting", db, f.ks.Databases())
 }
 
 // translate rewrites the commands into equivalents that this node supports. It checks all of them

@@ -34,8 +34,13 @@ func (f *Follower) skipUnsupported(args [][]byte, why error) error {
 		f.recordFailure(args, why.Error())
 		return nil
 	}
-	return fmt.Errorf("%w: %s: %w. For a full resync, run REPLICAOF NO ONE and then REPLICAOF host port. To skip unsupported commands instead, "+
-		"set replica-skip-unknown-commands yes. Skipping commands can make this replica differ from the master", replicate.ErrUnread, summarize(args), why)
+	if errors.Is(why, replicate.ErrUnread) {
+		why = fmt.Errorf("%w: %s", replicate.ErrUnread, summarize(args))
+	} else {
+		why = fmt.Errorf("%w: %s: %w", replicate.ErrUnread, summarize(args), why)
+	}
+	return fmt.Errorf("%w. For a full resync, run REPLICAOF NO ONE and then REPLICAOF host port. To skip unsupported commands instead, "+
+		"set replica-skip-unknown-commands yes. Skipping commands can make this replica differ from the master", why)
 }
 
 // handleErrorReply handles a command that replied with an error. A syntax error means that the

@@ -184,7 +184,7 @@ func (f *Follower) Start(from persist.Origin) error {
 	}
 	port, err := strconv.Atoi(words[1])
 	if err != nil {
-		return fmt.Errorf("server: invalid port in replicaof: %w", err)
+		return fmt.Errorf("invalid port in replicaof: %w", err)
 	}
 	_, err = f.follow(words[0], port)
 	return err

@@ -23,7 +23,7 @@ func (f *Follower) Replay(in io.Reader) (intact int64, err error) {
 	limits := f.limits()
 	intact, err = replicate.Replay(bufio.NewReaderSize(in, 1<<20), &limits, f.applyAll)
 	if n := f.failures.Load() - f.skipped.Load(); err == nil && n > 0 {
-		err = fmt.Errorf("%d commands failed during replay, so the data is incomplete; last failure: %s", n, *f.lastFailure.Load())
+		err = fmt.Errorf("%d of the commands failed. The last failure was %s", n, *f.lastFailure.Load())
 	}
 	return intact, err
 }
@@ -70,7 +70,7 @@ func (f *Follower) limitMemory() error {
 	}
 	limit := f.ks.MaxMemory()
 	if over > limit/overshootDivisor {
-		return fmt.Errorf("server: the master's data does not fit on this node. The data is %d bytes over maxmemory (%d bytes). Raise maxmemory, or allow eviction with 'replica-ignore-maxmemory no'", over, limit)
+		return fmt.Errorf("the data exceeds this replica's maxmemory (%d bytes) by %d bytes. Raise maxmemory, or allow eviction with 'replica-ignore-maxmemory no'", limit, over)
 	}
 	f.memoryWarning.Do(func() {
 		f.o.Logger.Warn("the master's data exceeds maxmemory on this node. Replication will stop if the data grows beyond 110 percent of maxmemory. Raise maxmemory to prevent this")

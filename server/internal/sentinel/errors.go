@@ -6,7 +6,7 @@ import (
 	"github.com/cachedserver/cached/protocol"
 )
 
-var errUnavailable = errors.New("sentinel: this node is not ready to answer Sentinel clients")
+var errUnavailable = errors.New("this node is not ready to answer Sentinel clients")
 
 const (
 	errNoSuchMaster  = protocol.Error("ERR No such master with that name")

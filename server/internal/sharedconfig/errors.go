@@ -6,7 +6,7 @@ import (
 
 const (
 	errNoLibrary      = protocol.Error("ERR Library not found")
-	errNoLeader       = protocol.Error("CLUSTERDOWN The metadata group has no reachable leader, so nothing was changed. Run cached status to find the unreachable nodes")
+	errNoLeader       = protocol.Error("CLUSTERDOWN Cannot reach the leader that coordinates cluster-wide changes, so nothing was changed. Run cached status to find the unreachable nodes")
 	errUnknownOutcome = protocol.Error("UNKNOWNOUTCOME The change may or may not take effect. The node that coordinates cluster-wide changes did not reply. Before you retry, check whether the change was applied")
 	errOlderNodes     = protocol.Error("ERR QUOTA and POLICY are unavailable while some nodes run an older release: upgrade all nodes first")
 )

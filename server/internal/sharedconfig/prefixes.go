@@ -108,7 +108,7 @@ func (r *Replicated) ImportRules(rules []shard.Rule) {
 			return cmd, nil
 		})
 		if err != nil && !errors.Is(err, errNoLeader) {
-			r.o.Logger.Warn("cannot share this node's PREFIX rules with the rest of the cluster yet", "err", err)
+			r.o.Logger.Warn("cannot copy PREFIX rules created by an older release into the cluster-wide configuration", "err", err)
 		}
 	})
 }

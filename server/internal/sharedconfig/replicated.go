@@ -3,6 +3,7 @@ package sharedconfig
 import (
 	"encoding/binary"
 	"errors"
+	"fmt"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -109,7 +110,7 @@ func (r *Replicated) Adopt(next *meta.State) {
 // WarnOfReplicas logs a warning if the node was started with a replica count that the cluster does not use.
 func (r *Replicated) WarnOfReplicas(s *meta.State) {
 	if r.configuredReplicas != 0 && s.Replicas != 0 && r.configuredReplicas != s.Replicas {
-		r.o.Logger.Warn("ignoring --replicas because the cluster already has a different replica count, shown in the copies field. To change it, run CONFIG SET replicas <count>",
+		r.o.Logger.Warn(fmt.Sprintf("ignoring --replicas %[1]d because the cluster's replica count is already set to %[2]d. To change it, run CONFIG SET replicas %[1]d", r.configuredReplicas, s.Replicas),
 			"replicas", r.configuredReplicas, "copies", s.Replicas)
 	}
 }
