@@ -132,7 +132,12 @@ var errURLDatabase = errors.New("this subcommand cannot select a database: remov
 
 func (t *target) setEndpoint(e endpoint) {
 	t.endpoint = e
-	t.addr = net.JoinHostPort(cmp.Or(e.host, defaultHost), cmp.Or(e.port, defaultPort))
+	t.addr = e.addr()
+}
+
+// addr returns host:port, with defaults for the omitted parts.
+func (e endpoint) addr() string {
+	return net.JoinHostPort(cmp.Or(e.host, defaultHost), cmp.Or(e.port, defaultPort))
 }
 
 var urlCredentials = regexp.MustCompile(`(?i)((?:redis|valkey)s?://)[^\[\s].*@`)

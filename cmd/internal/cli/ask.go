@@ -30,6 +30,7 @@ type target struct {
 	pass                     string
 	endpoint                 endpoint // the address as the user gave it; flags override its credentials
 	ignoreEnvironment        bool     // the password is never taken from environment variables
+	side                     string   // "from" or "to" in a migration; otherwise ""
 }
 
 // ofConnection marks the flags that all tools have in common.
@@ -65,22 +66,16 @@ func (t *target) addFlags(f *pflag.FlagSet) {
 
 // asked is a connection to a node.
 type asked struct {
-	conn *respconn.Conn
-	addr string
+	conn    *respconn.Conn
+	addr    string
+	target  *target
+	replied bool // at least once
 }
 
 const (
 	dialPatience = 3 * time.Second
 	askPatience  = 30 * time.Second
 )
-
-// ofPackage is a hint for who names no node: there may be a Redis, or nothing.
-func ofPackage(addr string) string {
-	if addr != defaultAddr {
-		return ""
-	}
-	return "; the Debian package's service listens at --addr :6380"
-}
 
 func (t *target) dial() (*asked, error) {
 	addr := t.addr
@@ -93,7 +88,7 @@ func (t *target) dial() (*asked, error) {
 	if err != nil {
 		return nil, err
 	}
-	a := &asked{respconn.New(conn), addr}
+	a := &asked{conn: respconn.New(conn), addr: addr, target: t}
 	if err := a.authenticate(t); err != nil {
 		conn.Close()
 		return nil, err
@@ -105,9 +100,9 @@ func (t *target) dial() (*asked, error) {
 func (t *target) connect(serverName string) (net.Conn, error) {
 	conn, err := net.DialTimeout("tcp", t.addr, dialPatience)
 	if err != nil {
-		return nil, fmt.Errorf("cannot connect to %s (%w): check that the node is running, or select another with --addr host:port%s", t.addr, err, ofPackage(t.addr))
+		return nil, fmt.Errorf("cannot connect to %s: %w. %s", t.addr, networkError{err}, t.connectAdvice())
 	}
-	if t.tls || t.endpoint.tls {
+	if t.usesTLS() {
 		return t.encrypt(conn, serverName)
 	}
 	return conn, nil
@@ -135,11 +130,11 @@ func (t *target) password() (string, error) {
 	}
 	text, err := os.ReadFile(t.passwordFile)
 	if err != nil {
-		return "", fmt.Errorf("cannot read --password-file: %w", err)
+		return "", fmt.Errorf("cannot read %s: %w", t.flagName("password-file"), err)
 	}
 	password := strings.TrimRight(strings.TrimPrefix(string(text), "\ufeff"), "\r\n")
 	if password == "" {
-		return "", fmt.Errorf("--password-file: %s is empty", t.passwordFile)
+		return "", fmt.Errorf("%s: %s is empty", t.flagName("password-file"), t.passwordFile)
 	}
 	return password, nil
 }
@@ -153,7 +148,7 @@ func (t *target) encrypt(conn net.Conn, serverName string) (net.Conn, error) {
 	secure.SetDeadline(time.Now().Add(dialPatience)) //nolint:errcheck // a failure shows at once
 	if err := secure.Handshake(); err != nil {
 		conn.Close()
-		return nil, fmt.Errorf("TLS connection to %s failed (%w): check that this is the node's tls-port and that --cacert contains its CA", t.addr, err)
+		return nil, fmt.Errorf("TLS connection to %s failed: %w%s", t.addr, networkError{err}, t.handshakeAdvice(err))
 	}
 	return secure, nil
 }
@@ -164,16 +159,16 @@ func (t *target) tlsConfig(host string) (*tls.Config, error) {
 	if t.authority != "" {
 		pem, err := os.ReadFile(t.authority)
 		if err != nil {
-			return nil, fmt.Errorf("cannot read --cacert: %w", err)
+			return nil, fmt.Errorf("cannot read %s: %w", t.flagName("cacert"), err)
 		}
 		if c.RootCAs = x509.NewCertPool(); !c.RootCAs.AppendCertsFromPEM(pem) {
-			return nil, fmt.Errorf("--cacert: %s contains no PEM certificate", t.authority)
+			return nil, fmt.Errorf("the %s file %s contains no PEM certificate", t.flagName("cacert"), t.authority)
 		}
 	}
 	if t.cert != "" {
 		pair, err := tls.LoadX509KeyPair(t.cert, t.key)
 		if err != nil {
-			return nil, fmt.Errorf("cannot load the client certificate from --cert and --key: %w", err)
+			return nil, fmt.Errorf("cannot load the client certificate from %s and %s: %w", t.flagName("cert"), t.flagName("key"), err)
 		}
 		c.Certificates = []tls.Certificate{pair}
 	}
@@ -190,20 +185,22 @@ func (a *asked) askFor(patience time.Duration, words ...string) (protocol.Reply,
 	a.conn.SetTimeout(patience)
 	r, err := a.conn.Do(words...)
 	if text, ok := err.(respconn.ReplyError); ok {
+		a.replied = true
 		// The error for an unknown command repeats the arguments, which may include a password.
 		message, _, _ := strings.Cut(string(text), ", with args beginning with")
 		err = fmt.Errorf("%s: %s", words[0], message)
 	}
 	switch {
 	case err == nil:
+		a.replied = true
 	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF), errors.Is(err, os.ErrDeadlineExceeded), errors.Is(err, syscall.ECONNRESET):
-		err = fmt.Errorf("%s did not reply (%w). The node may be overloaded or stopping. Add --tls if this is a TLS port. If this is a cluster bus port, connect to the client port instead", a.addr, err)
+		err = fmt.Errorf("%s did not reply: %w. %s", a.addr, networkError{err}, a.noReplyAdvice())
 	case strings.Contains(err.Error(), "malformed reply"):
-		err = fmt.Errorf("%s does not speak the Redis protocol (%w): use the client port (6379 by default)", a.addr, err)
+		err = fmt.Errorf("%s does not speak the Redis protocol. Use the client port (6379 by default). Details: %w", a.addr, err)
 	case strings.Contains(err.Error(), "NOAUTH"):
-		err = errors.New("the node requires a password: set CACHED_PASSWORD or use --password-file (and --user for an ACL user)")
+		err = errors.New("the node requires a password: " + a.target.passwordAdvice())
 	case strings.Contains(err.Error(), "unknown command"), strings.Contains(err.Error(), "unknown subcommand"):
-		err = fmt.Errorf("%s is not a cached node, or runs a release that does not support this command (%w)%s", a.addr, err, ofPackage(a.addr))
+		err = fmt.Errorf("%s is not a cached node, or is too old for this command%s. The server rejected %w", a.addr, a.target.ofPackage(), err)
 	}
 	return r, err
 }
@@ -215,7 +212,7 @@ func (a *asked) view(into any, words ...string) error {
 		return err
 	}
 	if err := json.Unmarshal(r.Str, into); err != nil {
-		return fmt.Errorf("%s: %s: %w", a.addr, strings.Join(words, " "), err)
+		return fmt.Errorf("cannot parse the reply from %s to %s: %w", a.addr, strings.Join(words, " "), err)
 	}
 	return nil
 }

@@ -2,7 +2,6 @@ package cli
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -66,7 +65,7 @@ func (b *benchmark) startServer(cpus []int) (s bench.Server, stop func(), err er
 		}
 		if time.Now().After(end) {
 			stop()
-			return s, nil, errors.Join(errors.New("the server failed to start"), err)
+			return s, nil, fmt.Errorf("the temporary server for the benchmark did not start listening on %s within %v: %w", t.addr, startPatience, networkError{err})
 		}
 	}
 }

@@ -209,7 +209,7 @@ func (c *change) follow(a *asked, id, state, done string) error {
 		}
 		left := s.Nodes[i].Replicas
 		first = max(first, left)
-		if line := fmt.Sprintf("%s  %d of %d replicas remain on %s", look.bar(int64(first-left), int64(first)), left, first, id); line != last {
+		if line := fmt.Sprintf("%s done; %d of %d replicas remain on %s", look.bar(int64(first-left), int64(first)), left, first, id); line != last {
 			last, moved = line, time.Now()
 			c.tell(look, line)
 		}
@@ -229,7 +229,7 @@ const stuckAfter = 8 * time.Second
 func stuck(s *cluster.Status, id string) error {
 	for _, p := range s.Problems {
 		if p.Down {
-			return fmt.Errorf("the operation on %s is blocked: %s. The operation will resume automatically once the problem is fixed. Next step: %s", id, p.What, p.Remedy)
+			return fmt.Errorf("moving replicas off %s is blocked and will resume automatically once this problem is fixed: %s\n  fix: %s", id, p.What, p.Remedy)
 		}
 	}
 	return nil

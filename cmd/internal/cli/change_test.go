@@ -28,7 +28,7 @@ func TestToolsKnowAWrongPort(t *testing.T) {
 	}
 	go http.Serve(l, nil) //nolint:errcheck // ends with the listener
 	defer l.Close()
-	if exit, _, said := tool("status", "--addr", l.Addr().String()); exit != 1 || !strings.Contains(said, "use the client port") {
+	if exit, _, said := tool("status", "--addr", l.Addr().String()); exit != 1 || !strings.Contains(said, "Use the client port") {
 		t.Errorf("an http port: %d %s", exit, said)
 	}
 	bus, err := net.Listen("tcp", "127.0.0.1:0")
@@ -45,7 +45,7 @@ func TestToolsKnowAWrongPort(t *testing.T) {
 			c.Close()
 		}
 	}()
-	if exit, _, said := tool("nodes", "--addr", bus.Addr().String()); exit != 1 || !strings.Contains(said, "If this is a cluster bus port") {
+	if exit, _, said := tool("nodes", "--addr", bus.Addr().String()); exit != 1 || !strings.Contains(said, "client port, not the cluster bus port") {
 		t.Errorf("a bus port: %d %s", exit, said)
 	}
 }

@@ -168,7 +168,7 @@ func (d *diagnosis) cluster(s *cluster.Status, reached func(addr string) error) 
 	case s.Copies < 2:
 		d.warn(about, "run at least 3 nodes, then send CONFIG SET replicas 3", "each partition has only one replica, so losing a node loses its keys")
 	case s.Copies > len(s.Nodes):
-		d.warn(about, fmt.Sprintf("add nodes with --join until the cluster has %d", s.Copies), "the \"replicas\" setting is %d, but the number of nodes is %d", s.Copies, len(s.Nodes))
+		d.warn(about, fmt.Sprintf("add nodes with --join until the cluster has %d nodes", s.Copies), "the \"replicas\" setting is %d, but the number of nodes is %d", s.Copies, len(s.Nodes))
 	case len(s.Problems) == 0:
 		d.ok(about, "%d replicas per partition", s.Copies)
 	}

@@ -47,7 +47,7 @@ serve. The exit code is 1 if the check fails.`,
 func healthOf(cfg *config.Config) (url string, err error) {
 	port, _ := cfg.HTTPPort()
 	if port == 0 {
-		return "", errors.New("healthcheck needs the HTTP endpoint /livez, but http-port is 0. Set http-port to a free port")
+		return "", errors.New("cannot request /livez because HTTP is disabled (http-port is 0). Set http-port to a free port and restart the node")
 	}
 	host := strings.TrimPrefix(cfg.HTTPBind(), "-")
 	switch addr, err := netip.ParseAddr(host); {
@@ -71,12 +71,12 @@ func lives(url string) error {
 	}}
 	answer, err := c.Get(url)
 	if err != nil {
-		return err
+		return fmt.Errorf("no response from %s: %w", url, networkError{err})
 	}
 	defer answer.Body.Close() //nolint:errcheck // it was only read
 	if answer.StatusCode != http.StatusOK {
 		text, _ := io.ReadAll(io.LimitReader(answer.Body, 1<<10))
-		return fmt.Errorf("health check failed: %s returned %s: %s", url, answer.Status, strings.TrimSpace(string(text)))
+		return fmt.Errorf("%s returned %s: %s", url, answer.Status, strings.TrimSpace(string(text)))
 	}
 	return nil
 }

@@ -40,7 +40,7 @@ func (c *change) losses(a *asked, s *cluster.Status, lost []string) (*losses, er
 	l := lossesOf(s, list, lost)
 	l.tell(c.std.out)
 	if len(l.Empty) > 0 && !c.allowEmpty {
-		return nil, fmt.Errorf("%w. Some partitions would lose all their keys. To keep the keys, bring one of the failed nodes back with its data directory. To accept the loss, add --allow-empty", errNotConfirmed)
+		return nil, fmt.Errorf("%w, because some partitions would lose all their keys. To keep the keys, bring one of the failed nodes back with its data directory. To accept the loss, add --allow-empty", errNotConfirmed)
 	}
 	return l, nil
 }

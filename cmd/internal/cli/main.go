@@ -117,10 +117,10 @@ func execute(root *cobra.Command, args []string, stderr io.Writer) (exit int) {
 	case errors.As(err, &status):
 		return int(status)
 	case began && !errors.As(err, &misuse):
-		fmt.Fprintf(stderr, "cached: %s: %v\n", toolName(cmd), redactURLs(err))
+		fmt.Fprintf(stderr, "%s: %v\n", cmd.CommandPath(), redactURLs(err))
 		return exitFailed
 	}
-	fmt.Fprintf(stderr, "cached: %s: %v\n\n", toolName(cmd), redactURLs(err))
+	fmt.Fprintf(stderr, "%s: %v\n\n", cmd.CommandPath(), redactURLs(err))
 	writeUsage(stderr, cmd)
 	return exitMisused
 }

@@ -99,22 +99,18 @@ func (s *migrationSide) resolve() (migrate.Endpoint, error) {
 		return migrate.Endpoint{}, usageError("migrate always copies all databases: remove the database number from --" + s.flag)
 	}
 	s.setEndpoint(e)
+	s.side = s.flag
 	s.ignoreEnvironment = true // one side's password must not be sent to the other
 	return migrate.Endpoint{Addr: s.addr, Dial: s.dialSide}, nil
 }
 
-// dialSide is dialAny with errors that name the flags of this side.
+// dialSide is dialAny with errors that do not wrap their cause.
 func (s *migrationSide) dialSide(addr string) (net.Conn, error) {
 	conn, err := s.dialAny(addr)
 	if err == nil {
 		return conn, nil
 	}
-	flag := "--" + s.flag
-	return nil, errors.New(strings.NewReplacer(
-		"set CACHED_PASSWORD or use --password-file (and --user for an ACL user)", "put the password in the URL or use "+flag+"-password-file",
-		"Add --tls", "Use rediss://", "--addr", flag, "--password-file", flag+"-password-file",
-		"--cacert", flag+"-cacert", "--cert", flag+"-cert", "--key", flag+"-key",
-	).Replace(err.Error()))
+	return nil, errors.New(err.Error())
 }
 
 func runMigration(o migrate.Options, std streams) error {
@@ -143,7 +139,7 @@ func readRequests(ctx context.Context, in io.Reader, requests chan<- migrate.Req
 				return
 			}
 		default:
-			screen.print(fmt.Sprintf("Unknown request %q. Type %q or %q, or press Ctrl-C to stop.", request, migrate.Compare, migrate.Cutover))
+			screen.print(fmt.Sprintf("Unknown command %q. Type %q or %q, or press Ctrl-C to stop.", request, migrate.Compare, migrate.Cutover))
 		}
 	}
 }

@@ -93,7 +93,7 @@ func (c *change) recover(names []string) error {
 		there := c.target
 		there.addr = address(best)
 		if to, err = there.dial(); err != nil {
-			return fmt.Errorf("cannot start the recovery on node %s, which has the newest metadata: %w", best.ID, err)
+			return fmt.Errorf("the recovery must run on node %s, which has the newest metadata: %w", best.ID, err)
 		}
 		defer to.close()
 	}
@@ -111,7 +111,7 @@ func (c *change) recover(names []string) error {
 // givenUp are the nodes named, if they may be given up.
 func givenUp(s *cluster.Status, names []string) (lost []string, err error) {
 	if s.Meta.Alive >= s.Meta.Needed && len(s.Meta.Voters) > 0 {
-		return nil, errors.New("recovery is not needed: the cluster's metadata group still has quorum. To replace a permanently lost node, run cached remove NODE --dead")
+		return nil, errors.New("recovery is not needed: the cluster still has quorum. To replace a permanently lost node, run cached remove NODE --dead")
 	}
 	for _, name := range names {
 		name = strings.TrimSpace(name)

@@ -81,7 +81,7 @@ func (w *watched) restore(d *backup.Destination, path string) error {
 		if d.Missing {
 			with = ""
 		}
-		err = fmt.Errorf("%w; the restore stopped after %d keys. To continue, rerun the command%s", err, count.Keys, with)
+		err = fmt.Errorf("%w\nThe restore stopped after %d keys. Once the cause is fixed, rerun the command%s", err, count.Keys, with)
 	}
 	if err != nil {
 		return err

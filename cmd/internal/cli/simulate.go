@@ -68,7 +68,7 @@ columns are ignored.`,
 
 func (s *simulation) check() error {
 	if len(s.traces) == 0 {
-		return errors.New("no trace specified; see cached simulate --help")
+		return errors.New("no trace specified: name a file with one request per line; see cached simulate --help")
 	}
 	if form := s.plotForm(); s.plot != "" && form != "svg" && form != "png" {
 		return fmt.Errorf("--plot requires a file name ending in .svg or .png, not %q", s.plot)

@@ -120,7 +120,7 @@ func (t *target) show(s shown, watch bool, look style, out io.Writer) (state str
 			page.WriteString(clearScreen)
 		}
 		if state, err = s.write(&page, reply, look); err != nil {
-			return "", fmt.Errorf("%s: %w", a.addr, err)
+			return "", fmt.Errorf("cannot parse the reply from %s: %w", a.addr, err)
 		}
 		if _, err := out.Write(page.Bytes()); err != nil || !watch {
 			return state, err

@@ -133,18 +133,20 @@ func moveTable(w io.Writer, s *cluster.Status, look style) {
 			fmt.Fprintf(t, "  and %d more\n", len(moves)-i)
 			break
 		}
-		from := ""
+		to, from := "is being copied to "+m.To, ""
 		if m.From != "" {
-			from = "replacing " + m.From
+			to, from = "is moving to "+m.To, "from "+m.From
 		}
 		step := m.Step
 		switch m.Step {
 		case "filling":
-			step = fmt.Sprintf("%s of %s", look.bar(m.Sent, m.About), size(m.About))
+			step = fmt.Sprintf("%s of %s copied", look.bar(m.Sent, m.About), size(m.About))
 		case "catching up":
-			step = fmt.Sprintf("catching up, %d entries behind", m.Lag)
+			step = fmt.Sprintf("catching up, %d log entries behind the leader", m.Lag)
+		case "getting its vote":
+			step = "caught up, becoming a voter"
 		}
-		fmt.Fprintf(t, "  partition %d\tto %s\t%s\t%s\n", m.Partition, m.To, from, step)
+		fmt.Fprintf(t, "  partition %d\t%s\t%s\t%s\n", m.Partition, to, from, step)
 	}
 	t.Flush()
 	for i := range s.Nodes {

@@ -87,7 +87,7 @@ func verifiedTable(w io.Writer, list []shard.Verification, look style) {
 func verifiedReplica(r shard.VerifiedReplica) string {
 	switch {
 	case r.Anew:
-		return fmt.Sprintf("the replica on %s differs (%s) and is being resynced", r.Node, r.What)
+		return fmt.Sprintf("the replica on %s is being resynced because %s", r.Node, r.What)
 	case r.What != "":
 		return fmt.Sprintf("%s differs (%s)", r.Node, r.What)
 	}

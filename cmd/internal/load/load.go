@@ -81,7 +81,7 @@ func (l *Loader) File(rd *rdb.Reader) error {
 		case err == io.EOF:
 			return l.To.Flush()
 		case err != nil:
-			return fmt.Errorf("at byte %d of the file: %w", rd.Offset(), err)
+			return fmt.Errorf("cannot read the file at byte %d: %w", rd.Offset(), err)
 		case e.Function != nil:
 			n--
 			err = l.library(e.Function)
@@ -180,9 +180,9 @@ func (l *Loader) restored(key string, r protocol.Reply, again bool, version int)
 		l.Count.There++
 		return nil
 	case strings.Contains(text, "payload version"), strings.Contains(text, "Bad data format"):
-		return fmt.Errorf("%s: %s (the file uses RDB version %d, which the server may not support)", about(key), text, version)
+		return fmt.Errorf("the server rejected %s: %s. The file uses RDB version %d, which the server may not support", about(key), text, version)
 	default:
-		return fmt.Errorf("%s: %s", about(key), text)
+		return fmt.Errorf("the server rejected %s: %s", about(key), text)
 	}
 	l.Count.Keys++
 	return nil
@@ -253,7 +253,7 @@ func bit(b bool) int {
 // nowhere is a sink that takes nothing.
 type nowhere struct{}
 
-var errKind = errors.New("cannot load a value from the file: the value does not match its declared type")
+var errKind = errors.New("the value in the file does not match its declared type")
 
 func (nowhere) Begin(rdb.Kind, int) error         { return errKind }
 func (nowhere) String([]byte) error               { return errKind }

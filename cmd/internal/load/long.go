@@ -157,7 +157,7 @@ func (v *longValue) push(words []string) error {
 		return err
 	}
 	if n.Int < v.pushed {
-		return fmt.Errorf("%s has %d elements instead of %d, because another client is modifying the key", about(v.key), n.Int, v.pushed)
+		return fmt.Errorf("the list has only %d of the %d elements written so far. Check that no other client modifies %s", n.Int, v.pushed, about(v.key))
 	}
 	return v.do("LTRIM", v.key, "0", strconv.FormatInt(v.pushed-1, 10))
 }

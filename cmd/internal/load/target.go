@@ -244,7 +244,7 @@ func (t *Target) Flush() error {
 		case last.IsZero():
 			last = time.Now()
 		case time.Since(last) > tryFor:
-			return fmt.Errorf("%s: no node accepted the write after %v of retries: %w", left[0].about, tryFor, why)
+			return fmt.Errorf("%s: no node accepted the write after %v of retries. Last error: %w", left[0].about, tryFor, why)
 		}
 		if list = left; len(list) > 0 {
 			time.Sleep(tryEvery)
@@ -291,7 +291,7 @@ func (t *Target) serverOf(c *command) string {
 	return t.addrs[0]
 }
 
-var errMoved = errors.New("the command was rejected with MOVED, because another node owns the key's hash slot")
+var errMoved = errors.New("the server redirected the write to another node (MOVED)")
 
 // exchangeWith sends commands to one server. An error is of a command that cannot be done.
 func (t *Target) exchangeWith(addr string, list []*command) (left []*command, why, err error) {
@@ -456,7 +456,7 @@ func (t *Target) learnSlots() error {
 	}
 	for _, e := range r.Elems {
 		if len(e.Elems) < 3 || len(e.Elems[2].Elems) < 2 {
-			return fmt.Errorf("CLUSTER SLOTS: %s", r.Str)
+			return fmt.Errorf("%s sent a malformed reply to CLUSTER SLOTS", t.addrs[0])
 		}
 		at := string(e.Elems[2].Elems[0].Str)
 		if at == "" || at == "?" {

@@ -31,11 +31,11 @@ func (m *migration) attempt(ctx context.Context) (caughtUp bool, err error) {
 	a.ctx, a.fail = context.WithCancelCause(ctx)
 	defer a.fail(nil)
 	if a.source, err = m.openSource(); err != nil {
-		return false, fmt.Errorf("source: %w", err)
+		return false, fmt.Errorf("cannot use the source: %w", err)
 	}
 	defer a.source.close()
 	if a.target, err = m.openTarget(a.ctx); err != nil {
-		return false, fmt.Errorf("target: %w", err)
+		return false, fmt.Errorf("cannot use the target: %w", err)
 	}
 	defer a.target.close()
 	if err := a.prepareTarget(); err != nil {
@@ -170,7 +170,7 @@ func (a *attempt) serve(request Request) (done bool, err error) {
 		_, err = a.compare()
 	}
 	if err != nil && !a.ends(err) {
-		a.printf("The %s was aborted: %v. The source still accepts writes, and replication to the target continues.", request, err)
+		a.printf("The %s was aborted: %v. The source still accepts writes, and replication continues. Type %q to retry.", request, err, request)
 		return false, nil
 	}
 	return request == Cutover && err == nil, err

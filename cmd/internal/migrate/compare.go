@@ -55,7 +55,7 @@ func (a *attempt) compare() (*comparison, error) {
 	}
 	c.took = time.Since(began)
 	if c.recopied > 0 {
-		a.printf("Recopied %d hashes that differed between the source and the target. Hashes can differ when clients extend the TTLs of hash fields during a migration.", c.recopied)
+		a.printf("Recopied %d hashes that differed between the source and the target. This is expected if clients extend the TTLs of hash fields during the migration.", c.recopied)
 	}
 	a.printf("Compared %d keys in %v and found no differences. Keys that changed too often to compare: %d.",
 		c.keys, c.took.Round(time.Millisecond), int64(len(c.busy))+c.unchecked)

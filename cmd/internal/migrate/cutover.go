@@ -88,7 +88,7 @@ func (a *attempt) switchWriters(c *comparison, f *fence) (time.Duration, error) 
 
 // finish applies the last writes of the fenced source and hands the target over.
 func (a *attempt) finish(c *comparison, deadline time.Time) error {
-	timeout := time.AfterFunc(finishTimeout, func() { a.fail(errors.New("the cutover timed out while waiting for the target")) })
+	timeout := time.AfterFunc(finishTimeout, func() { a.fail(fmt.Errorf("the cutover timed out after waiting %v for the target", finishTimeout)) })
 	defer timeout.Stop()
 	if _, err := a.catchUp(max(time.Until(deadline), a.MaxPause/4)); err != nil {
 		return err
@@ -138,7 +138,7 @@ func (a *attempt) pause() error {
 func (a *attempt) unpause() {
 	for _, n := range a.source.primaries() {
 		if _, err := n.do("CLIENT", "UNPAUSE"); err != nil {
-			a.printf("Cannot unpause %s (%v). The pause ends by itself after %v.", n.addr, err, a.MaxPause)
+			a.printf("Cannot unpause writes on the source: %v. The pause expires by itself within %v.", err, a.MaxPause)
 		}
 	}
 }

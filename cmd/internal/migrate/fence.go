@@ -1,7 +1,6 @@
 package migrate
 
 import (
-	"errors"
 	"fmt"
 	"net"
 	"slices"
@@ -37,7 +36,7 @@ func (a *attempt) prepareFence() (*fence, error) {
 	for _, n := range a.source.primaries() {
 		primary, err := newFencedNode(n)
 		if err != nil {
-			return nil, fmt.Errorf("cannot prepare the cutover, which needs to run CONFIG GET and CONFIG SET on the source: %w", err)
+			return nil, fmt.Errorf("cannot read the source's settings: %w", err)
 		}
 		f.primaries = append(f.primaries, primary)
 		info, err := n.info("replication")
@@ -112,8 +111,11 @@ func (f *fence) nodes() []*fencedNode { return slices.Concat(f.primaries, f.repl
 func (f *fence) undo() (err error) {
 	for _, n := range f.nodes() {
 		if n.attempted {
-			_, undoErr := n.do(n.unset...)
-			err = errors.Join(err, undoErr)
+			if _, undoErr := n.do(n.unset...); err == nil {
+				err = undoErr
+			} else if undoErr != nil {
+				err = fmt.Errorf("%w; %w", err, undoErr)
+			}
 		}
 	}
 	return err
@@ -127,7 +129,7 @@ func (f *fence) persist() {
 	for _, n := range f.nodes() {
 		_, err := n.do("CONFIG", "REWRITE")
 		if n.persisted = err == nil; err != nil {
-			f.a.printf("Warning: %s will accept writes again if it restarts, because CONFIG REWRITE failed: %v", n.addr, err)
+			f.a.printf("Warning: the source %s will accept writes again if it restarts, because its configuration file was not updated: %v", n.addr, err)
 		}
 	}
 }

@@ -90,7 +90,7 @@ func (a *attempt) checkLinks() error {
 
 func (f *follower) dial(context.Context) (net.Conn, error) {
 	if f.dialed && f.shard.partition != "" { // a feed cannot be resumed
-		f.fail(fmt.Errorf("the change feed of partition %s on the source node %s was interrupted", f.shard.partition, f.shard.node.addr))
+		f.fail(fmt.Errorf("replication of partition %s from the source node %s was interrupted", f.shard.partition, f.shard.node.addr))
 	}
 	if f.ctx.Err() != nil {
 		return nil, context.Cause(f.ctx)
@@ -105,7 +105,7 @@ func (f *follower) dial(context.Context) (net.Conn, error) {
 // Load implements replicate.Follower.
 func (f *follower) Load(_ context.Context, in io.Reader) (db int, err error) {
 	if f.loaded {
-		err = fmt.Errorf("the connection to %s broke, and replication cannot resume. If this happens again, raise that server's repl-backlog-size and its client-output-buffer-limit for replicas", f.shard.node.addr)
+		err = fmt.Errorf("the connection to the source %s broke, and replication cannot resume where it stopped. If this happens again, raise that server's repl-backlog-size and its client-output-buffer-limit for replicas", f.shard.node.addr)
 	} else {
 		f.loaded = true
 		err = f.withCopier(func(c *load.Copier) error { return f.copySnapshot(c, in) })
@@ -124,7 +124,7 @@ func (a *attempt) withCopier(copy func(*load.Copier) error) error {
 			if a.Scan && strings.HasPrefix(string(reply), "BUSYKEY") { // SCAN can return a key twice
 				return nil
 			}
-			return a.rejected(key.DB, key.Name, "its value", string(reply))
+			return a.rejected(key.DB, key.Name, "the key's value", string(reply))
 		},
 	})
 	if err != nil {
@@ -147,7 +147,7 @@ func (f *follower) copySnapshot(c *load.Copier, in io.Reader) error {
 	if errors.Is(err, rdb.ErrVersion) || errors.Is(err, rdb.ErrUnknown) || errors.Is(err, rdb.ErrModule) {
 		err = permanentError{err}
 	}
-	return fmt.Errorf("copying from %s: %w", f.shard.node.addr, err)
+	return fmt.Errorf("cannot copy the data from %s: %w", f.shard.node.addr, err)
 }
 
 func (f *follower) copyEntry(c *load.Copier, rd *rdb.Reader, e *rdb.Entry) error {

@@ -101,7 +101,7 @@ func (m *migration) run(ctx context.Context) error {
 		case isPermanent(err) || !m.claimed:
 			return err
 		case failures+1 == maxFailures:
-			return fmt.Errorf("%d attempts in a row failed; the last error was: %w", maxFailures, err)
+			return fmt.Errorf("%d attempts in a row failed. Last error: %w", maxFailures, err)
 		}
 		m.printf("Copying again from the start after an error: %v", err)
 		if err := sleep(ctx, time.Second/2<<failures); err != nil {

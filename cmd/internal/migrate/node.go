@@ -95,11 +95,19 @@ func (n *node) do(words ...string) (reply protocol.Reply, err error) {
 	b.add(words...)
 	err = n.pipeline(&b, func(_ int, r protocol.Reply) error {
 		if reply = r; r.Kind == protocol.ErrorKind {
-			return fmt.Errorf("command %s failed on %s: %w", words[0], n.addr, replyError(r))
+			return fmt.Errorf("%s rejected %s: %w", n.addr, commandName(words), replyError(r))
 		}
 		return nil
 	})
 	return reply, err
+}
+
+// commandName returns a command and its subcommand, but no arguments, which may be private data.
+func commandName(words []string) string {
+	if len(words) > 1 && slices.Contains([]string{"CLIENT", "CLUSTER", "CONFIG", "FEED", "FUNCTION", "NODE"}, words[0]) {
+		return words[0] + " " + words[1]
+	}
+	return words[0]
 }
 
 // in runs one command in a database.

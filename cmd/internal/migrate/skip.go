@@ -46,7 +46,7 @@ func (s *skippedKeys) all() []dbKey {
 func (a *attempt) unsupported(db int, name, reason string) error {
 	k, s := dbKey{db, name}, &a.skipped
 	if !a.SkipUnsupported {
-		return permanent("cannot migrate key %v: %s. Delete the key, or use --skip-unsupported to leave it out", k, reason)
+		return permanent("cannot migrate key %v: %s. Delete the key from the source, or use --skip-unsupported to leave it out", k, reason)
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -54,7 +54,7 @@ func (a *attempt) unsupported(db int, name, reason string) error {
 	case s.keys[k]:
 		return nil
 	case len(s.keys) == maxSkipped:
-		return permanent("cannot migrate key %v: %s. The migration has already reached its limit of %d skipped keys", k, reason, maxSkipped)
+		return permanent("cannot migrate key %v: %s. --skip-unsupported has already skipped the maximum of %d keys. Delete such keys from the source and run the command again", k, reason, maxSkipped)
 	case s.keys == nil:
 		s.keys = map[dbKey]bool{}
 	}
@@ -66,12 +66,12 @@ func (a *attempt) unsupported(db int, name, reason string) error {
 // rejected handles the target's error reply to a write. Only an error that is specific to the key
 // can be skipped.
 func (a *attempt) rejected(db int, name, write, reply string) error {
-	reason := fmt.Sprintf("the target returned an error for %s: %s", write, reply)
+	reason := fmt.Sprintf("the target rejected %s: %s", write, reply)
 	switch code, _, _ := strings.Cut(reply, " "); {
 	case isTransient(reply) || code == "BUSYKEY":
-		return fmt.Errorf("key %v: %s", dbKey{db, name}, reason)
+		return fmt.Errorf("cannot migrate key %v: %s", dbKey{db, name}, reason)
 	case code == "OOM":
-		return permanent("the data does not fit in the target's memory (key %v: %s). Raise the target's maxmemory and run the command again", dbKey{db, name}, reason)
+		return permanent("the data does not fit in the target's memory. Raise the target's maxmemory and run the command again. Writing key %v failed with: %s", dbKey{db, name}, reply)
 	case code == "MOVED" || code == "CROSSSLOT":
 		return permanent("cannot migrate to %s, because that port replies with Redis Cluster redirections. Use the target's client port (6379 by default) instead of its cluster port", a.target.addr)
 	case code == "ERR" || code == "WRONGTYPE":

@@ -81,7 +81,7 @@ func (s *source) discover(scanOnly bool) error {
 	case err != nil:
 		return err
 	case mode(info) == "sentinel":
-		return permanent("%s is a Sentinel: use the address of the primary, which SENTINEL GET-MASTER-ADDR-BY-NAME returns", s.Addr)
+		return permanent("%s is a Sentinel: set --from to the address of the primary. To find it, run SENTINEL GET-MASTER-ADDR-BY-NAME", s.Addr)
 	case version < 7 && !scanOnly:
 		return permanent("%s runs Redis %s, but a live migration needs 7.0 or later: use --scan for a one-time copy", s.Addr, info["redis_version"])
 	case len(cluster.Nodes) > 0:
@@ -121,7 +121,7 @@ func (s *source) discoverPartitions(cluster members) error {
 }
 
 func errNoReplication(cause error) error {
-	return permanent("the source does not allow replication (%w). Managed services usually refuse PSYNC. "+
+	return permanent("the source does not allow replication: %w. Managed services usually refuse PSYNC. "+
 		"To make a one-time copy with SCAN and DUMP instead, stop the writers and add --scan", cause)
 }
 
@@ -198,7 +198,7 @@ func (s *source) measure(cluster members) error {
 	}
 	r, err := s.owner(markerKey).in(0, "EXISTS", markerKey)
 	if r.Int > 0 {
-		return permanent("the source %s has incomplete data: it was itself the target of an earlier migration that did not finish (the marker key %q still exists). Finish that migration first", s.Addr, markerKey)
+		return permanent("%s has incomplete data, because an earlier migration into it did not finish (the marker key %q still exists). Finish that migration first", s.Addr, markerKey)
 	}
 	return err
 }
@@ -209,7 +209,7 @@ func (s *source) checkTopology() error {
 	case singleServer:
 		info, err := s.seed.info("replication")
 		if err == nil && info["role"] != "master" {
-			return permanent("%s is a replica: run the command with the address of the primary, %s", s.Addr, net.JoinHostPort(info["master_host"], info["master_port"]))
+			return permanent("%s is a replica: migrate from its primary with --from %s", s.Addr, net.JoinHostPort(info["master_host"], info["master_port"]))
 		}
 		return err
 	case redisCluster:
@@ -219,13 +219,13 @@ func (s *source) checkTopology() error {
 }
 
 func (s *source) checkSlots() error {
-	const advice = "wait until the resharding or failover has finished, and run the command again"
+	const advice = "Wait until the resharding or failover has finished, and run the command again"
 	slots, err := s.readSlots()
 	if err != nil {
 		return err
 	}
 	if !slices.Equal(slots, s.slots) {
-		return permanent("cannot continue the migration, because slots have moved between the source cluster's nodes: %s", advice)
+		return permanent("cannot continue the migration, because slots have moved between the source cluster's nodes. %s", advice)
 	}
 	for _, n := range s.primaries() {
 		r, err := n.do("CLUSTER", "NODES")
@@ -233,7 +233,7 @@ func (s *source) checkSlots() error {
 			return err
 		}
 		if text := string(r.Str); strings.Contains(text, "->-") || strings.Contains(text, "-<-") {
-			return permanent("cannot migrate while slots of the source cluster are moving to or from %s: %s", n.addr, advice)
+			return permanent("slots of the source cluster are moving to or from %s. %s", n.addr, advice)
 		}
 	}
 	return nil

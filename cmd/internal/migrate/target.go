@@ -59,7 +59,7 @@ func (t *target) identify() error {
 		return err
 	}
 	if info["cached_version"] == "" && mode(info) != "standalone" {
-		return permanent("%s runs in %s mode and cannot be the target: migrate to cached or to a standalone Redis primary", t.addr, mode(info))
+		return permanent("%s runs in %s mode. Migrate to cached or to a standalone Redis primary", t.addr, mode(info))
 	}
 	cluster, err := t.members(info)
 	if err != nil {
@@ -95,7 +95,7 @@ func (a *attempt) prepareTarget() error {
 	}
 	if err := a.clearTarget(); err != nil {
 		if strings.Contains(err.Error(), "NOREPLICAS") || strings.Contains(err.Error(), "READONLY") {
-			return permanent("the target refuses writes (%w). An earlier migration may have made it read-only. If so, run the undo commands from that migration's output", err)
+			return permanent("the target refuses writes: %w\nIf this server was the source of an earlier migration, run the undo commands that its cutover printed", err)
 		}
 		return err
 	}
@@ -118,7 +118,7 @@ func (a *attempt) checkDatabases() error {
 		}
 		used = append(used, 0)
 		if err := a.target.use(slices.Max(used)); isReply(err) {
-			return permanent("the source uses database %d, which is not available on the target (%w). Raise the target's \"databases\" setting", slices.Max(used), err)
+			return permanent("the source uses database %d, which is not available on the target: %w. Raise the target's \"databases\" setting", slices.Max(used), err)
 		} else if err != nil {
 			return err
 		}
@@ -186,7 +186,7 @@ func (t *target) checkCopy() error {
 	case err != nil:
 		return err
 	case len(marker.Str) == 0:
-		return fmt.Errorf("the target lost data during the migration (the key %q has disappeared)", markerKey)
+		return fmt.Errorf("the target lost data during the migration (the migration's marker key %q has disappeared)", markerKey)
 	case string(marker.Str) != t.token:
 		return errTakenOver
 	}

@@ -101,7 +101,7 @@ func (c *closers) watch(expired chan<- struct{}, stop <-chan struct{}) {
 }
 
 func (c *closers) reportHang(step string) {
-	c.logger.Error("shutdown deadline exceeded; writing goroutine stacks to standard error and exiting",
+	c.logger.Error("shutdown deadline exceeded; writing stack traces to standard error and exiting",
 		"step", step, "drain_timeout", c.patience.String(), "grace", shutdownGrace.String())
 	var dump strings.Builder
 	_ = pprof.Lookup("goroutine").WriteTo(&dump, 1) // a Builder cannot fail

@@ -1,0 +1,93 @@
+package cli
+
+import (
+	"cmp"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"syscall"
+)
+
+// networkError prints a network error without the addresses and system call that package net adds.
+type networkError struct{ cause error }
+
+func (e networkError) Unwrap() error { return e.cause }
+
+func (e networkError) Error() string {
+	var dns *net.DNSError
+	var netErr net.Error
+	var errno syscall.Errno
+	switch {
+	case errors.As(e.cause, &dns):
+		return "DNS lookup failed: " + dns.Err
+	case errors.As(e.cause, &netErr) && netErr.Timeout():
+		return "timed out"
+	case errors.As(e.cause, &errno):
+		return errno.Error()
+	case errors.Is(e.cause, io.EOF), errors.Is(e.cause, io.ErrUnexpectedEOF):
+		return "the server closed the connection"
+	}
+	return e.cause.Error()
+}
+
+// flagName returns a connection flag as this subcommand spells it: --cert, or --from-cert.
+func (t *target) flagName(name string) string {
+	if t.side == "" {
+		return "--" + name
+	}
+	return "--" + t.side + "-" + name
+}
+
+func (t *target) usesTLS() bool { return t.tls || t.endpoint.tls }
+
+// ofPackage is a hint for a user who gave no address. The default port may belong to a Redis.
+func (t *target) ofPackage() string {
+	if t.side != "" || t.endpoint.host != "" || t.endpoint.port != "" || t.addr != defaultAddr {
+		return ""
+	}
+	return ". If you installed the Debian package, add --addr :6380"
+}
+
+// connectAdvice names the address flag unless the address was learned from another node.
+func (t *target) connectAdvice() string {
+	if t.addr != t.endpoint.addr() {
+		return "Check that the node is running and reachable from this machine"
+	}
+	return fmt.Sprintf("Check that the server is running, or give another address with --%s%s", cmp.Or(t.side, "addr"), t.ofPackage())
+}
+
+// handshakeAdvice returns the sentence to append to a TLS handshake error, or "".
+func (t *target) handshakeAdvice(err error) string {
+	var op *net.OpError
+	switch {
+	case errors.As(err, new(x509.UnknownAuthorityError)):
+		return ". Pass the server's CA certificate with " + t.flagName("cacert")
+	case errors.As(err, new(x509.HostnameError)):
+		return ". Connect with a host name that the certificate lists"
+	case errors.As(err, new(*tls.CertificateVerificationError)), errors.As(err, &op) && op.Op == "remote error":
+		return ""
+	}
+	return ". Check that this port is the server's tls-port"
+}
+
+// noReplyAdvice blames the port only if the connection has never carried a reply.
+func (a *asked) noReplyAdvice() string {
+	const port = "Check that this is the client port, not the cluster bus port"
+	switch {
+	case a.replied || a.target.usesTLS():
+		return "The server may be overloaded or stopping; check its log"
+	case a.target.side != "":
+		return port + ". If the port uses TLS, use a rediss:// URL"
+	}
+	return port + ". If the port uses TLS, add --tls"
+}
+
+func (t *target) passwordAdvice() string {
+	if t.side != "" {
+		return "put the password in the URL or use " + t.flagName("password-file")
+	}
+	return "set CACHED_PASSWORD or use --password-file (and --user for an ACL user)"
+}
