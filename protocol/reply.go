@@ -94,18 +94,18 @@ func (d *Decoder) read(depth int) (Reply, error) {
 		r.Str = bytes.Clone(text)
 		return r, checkNumber(r)
 	case NullKind:
-		return r, check(len(text) == 0, "null %q", line)
+		return r, check(len(text) == 0, "invalid null %q", line)
 	case BoolKind:
 		if string(text) == "t" {
 			r.Int = 1
 		}
-		return r, check(string(text) == "t" || string(text) == "f", "boolean %q", line)
+		return r, check(string(text) == "t" || string(text) == "f", "invalid boolean %q", line)
 	case BulkKind, BlobErrKind, VerbatimKind:
 		return d.blob(r, text)
 	case ArrayKind, SetKind, PushKind, MapKind, AttrKind:
 		return d.aggregate(r, text, depth)
 	}
-	return Reply{}, fmt.Errorf("%w: type %q", ErrReply, line[0])
+	return Reply{}, fmt.Errorf("%w: unknown type byte %q", ErrReply, line[0])
 }
 
 func (d *Decoder) blob(r Reply, text []byte) (Reply, error) {
@@ -117,7 +117,7 @@ func (d *Decoder) blob(r Reply, text []byte) (Reply, error) {
 		return Reply{Kind: NullKind}, nil
 	}
 	if n < 0 || n > math.MaxInt32 {
-		return Reply{}, fmt.Errorf("%w: length %d", ErrReply, n)
+		return Reply{}, fmt.Errorf("%w: invalid length %d", ErrReply, n)
 	}
 	// Grown as bytes arrive: a length alone must not make us allocate.
 	var b bytes.Buffer
@@ -127,7 +127,7 @@ func (d *Decoder) blob(r Reply, text []byte) (Reply, error) {
 	body := b.Bytes()
 	r.Str = body[:n:n]
 	if r.Kind == VerbatimKind {
-		if err = check(n >= 4 && body[3] == ':', "verbatim string %q", r.Str); err != nil {
+		if err = check(n >= 4 && body[3] == ':', "invalid verbatim string %q", r.Str); err != nil {
 			return Reply{}, err
 		}
 	}
@@ -189,7 +189,7 @@ func (d *Decoder) line() ([]byte, error) {
 func parseReplyInt(b []byte) (int64, error) {
 	n, err := strconv.ParseInt(string(b), 10, 64)
 	if err != nil {
-		return 0, fmt.Errorf("%w: integer %q", ErrReply, b)
+		return 0, fmt.Errorf("%w: invalid integer %q", ErrReply, b)
 	}
 	return n, nil
 }
@@ -197,14 +197,14 @@ func parseReplyInt(b []byte) (int64, error) {
 func checkNumber(r Reply) error {
 	if r.Kind == DoubleKind {
 		_, err := strconv.ParseFloat(string(r.Str), 64)
-		return check(err == nil, "double %q", r.Str)
+		return check(err == nil, "invalid double %q", r.Str)
 	}
 	digits := bytes.TrimPrefix(r.Str, []byte("-"))
 	ok := len(digits) > 0
 	for _, c := range digits {
 		ok = ok && isDigit(c)
 	}
-	return check(ok, "big number %q", r.Str)
+	return check(ok, "invalid big number %q", r.Str)
 }
 
 func check(ok bool, format string, args ...any) error {

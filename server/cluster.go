@@ -3,7 +3,6 @@ package server
 import (
 	"context"
 	"errors"
-	"fmt"
 	"net"
 	"strconv"
 	"time"
@@ -79,7 +78,7 @@ func (m clusterMode) join() error {
 	options.HasData = files.Source != ""
 	node, err := cluster.New(options)
 	if err != nil {
-		return fmt.Errorf("server: %w", err)
+		return err
 	}
 	srv.shards.Join(node)
 	node.OnMetadata(func(s *meta.State) { srv.learnMetadata(node, s) })
@@ -94,7 +93,7 @@ func (m clusterMode) join() error {
 	srv.feeds.Register(node)
 	node.Handle(membership.CallMirrors, srv.mirrors.ServeFigures)
 	if err := node.Start(); err != nil {
-		return fmt.Errorf("server: %w", err)
+		return err
 	}
 	srv.member.Attach(node)
 	if err := srv.adoptWALSync(); err != nil { // a client may have changed it since the options were read

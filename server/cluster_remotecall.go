@@ -107,7 +107,7 @@ func (s *session) pack(guards []engine.Guard, calls []queued, exec bool) []byte 
 	return b
 }
 
-var errRemoteCall = errors.New("server: a forwarded request is malformed, or names an ACL user, database or command that the receiving node does not have")
+var errRemoteCall = errors.New("cannot run a request forwarded by another node: the request is malformed, or uses an unknown ACL user, database or command")
 
 // serveRemoteCall runs a transaction or script for a session of another node, on a
 // goroutine that may wait, and returns what it replied.
@@ -211,7 +211,7 @@ func (srv *Server) execCall() queued {
 			return queued{cmd, [][]byte{[]byte(cmd.Name)}}
 		}
 	}
-	panic("server: no command is registered to execute transactions")
+	panic("internal error: no command is registered to execute transactions")
 }
 
 // failRemoteCall notes that a batch which came from elsewhere was not run to its end.

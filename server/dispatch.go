@@ -38,9 +38,9 @@ func (s *session) dispatch(l *execContext, args [][]byte) (taken bool) {
 // What a check returns besides nil, which passes the command on, and the error that its client
 // reads.
 var (
-	errWait   = errors.New("server: the command cannot run yet and will be retried automatically")
-	errQueued = errors.New("server: the command was queued and will run at EXEC")
-	errWorker = errors.New("server: the command cannot run here and must run on a worker goroutine")
+	errWait   = errors.New("the command cannot run yet and will be retried automatically")
+	errQueued = errors.New("the command was queued and will run at EXEC")
+	errWorker = errors.New("the command may be slow and will run in the background")
 )
 
 // check asks the checks in Redis's order: the first that does not return nil decides. Before each

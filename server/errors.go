@@ -46,7 +46,7 @@ const (
 )
 
 // errQueue is why a connection is closed that watches or queues more than it may send.
-var errQueue = errors.New("server: the transaction exceeds client-query-buffer-limit. Both watched keys and queued commands count toward this limit")
+var errQueue = errors.New("the transaction's queued commands and watched keys exceed client-query-buffer-limit")
 
 func errExecRefused(why error) error {
 	return protocol.Errorf("EXECABORT Transaction discarded because of: %s", strings.TrimPrefix(why.Error(), "ERR "))
@@ -67,7 +67,7 @@ const (
 	errScriptNoCluster = protocol.Error("ERR Can not run script on cluster, 'no-cluster' flag is set.")
 	errScriptStale     = protocol.Error("ERR Can not execute the command on a stale replica")
 	errScriptForbid    = protocol.Error("ERR This Redis command is not allowed from script")
-	errUndeclared      = protocol.Error("ERR Script attempted to access a key that it did not declare")
+	errUndeclared      = protocol.Error("ERR Script attempted to access a key that it did not declare in KEYS")
 	errExecForeign     = protocol.Error("ERR In a cluster, this command cannot run in a transaction. Run it outside MULTI")
 	errScriptForeign   = protocol.Error("ERR Script attempted to access a key outside of the slot of its declared keys")
 	errScriptSlots     = protocol.Error("ERR Script attempted to access keys that do not hash to the same slot")
@@ -100,7 +100,7 @@ func errParts(err error) protocol.Error {
 
 // errRequestTooLarge refuses a request that exceeds the clients' share of maxmemory.
 func errRequestTooLarge(size, limit, maxMemory int64) protocol.Error {
-	return protocol.Error(fmt.Sprintf("OOM request of %d bytes exceeds the limit of %d bytes. The limit depends on 'maxmemory', which is %d bytes", size, limit, maxMemory))
+	return protocol.Error(fmt.Sprintf("OOM request of %d bytes exceeds the limit of %d bytes. The limit depends on 'maxmemory', which is %d bytes. Send a smaller request, or raise maxmemory", size, limit, maxMemory))
 }
 
 // errWriteCannotFit refuses a write for which evictions cannot make room.

@@ -49,7 +49,7 @@ type longArgument struct {
 const quotedBytes = 128
 
 // errForbidden is the refusal of a command that the user's rights do not allow; session.forbid words it.
-var errForbidden = errors.New("server: the user has no ACL permission to run the command")
+var errForbidden = errors.New("the user has no ACL permission to run the command")
 
 // awaitsLong tells whether the parser waits for a long argument of which at most so much has come in text, the
 // command so far, that it can still be moved.

@@ -31,7 +31,7 @@ func (srv *Server) Recover() error {
 	}
 	at, err := srv.disk.Recover(srv.master.Configured())
 	if err != nil {
-		return fmt.Errorf("server: %w", err)
+		return err
 	}
 	return srv.master.Start(at)
 }

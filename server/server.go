@@ -7,7 +7,6 @@ import (
 	"encoding/binary"
 	"encoding/hex"
 	"errors"
-	"fmt"
 	"log/slog"
 	"os"
 	"runtime"
@@ -161,7 +160,7 @@ func New(cfg *config.Config, o Options) (*Server, error) {
 	srv.started, srv.runID, srv.halt = time.Now(), runID(), func() { os.Exit(exitTorn) }
 	srv.shutdown = shutdown.New(srv.logger)
 	if err := srv.build(); err != nil {
-		return nil, fmt.Errorf("server: %w", err)
+		return nil, err
 	}
 	return srv, nil
 }
@@ -312,7 +311,7 @@ const exitTorn = 70
 // broken hears of a handler that panicked. On a keyspace that may be half
 // changed the process must not go on.
 func (srv *Server) broken(b engine.HandlerPanic) {
-	srv.logger.Error("a command's handler panicked", "command", b.Command, "cause", b.Cause, "stack", string(b.Stack))
+	srv.logger.Error("internal error: a command panicked", "command", b.Command, "cause", b.Cause, "stack", string(b.Stack))
 	if b.Torn {
 		srv.halt()
 	}

@@ -120,7 +120,7 @@ func TestFaultsOfUsersKeepTheNodeFromStarting(t *testing.T) {
 			t.Errorf("%s\ndoes not tell %s", why, part)
 		}
 	}
-	if why := refusesToStart(t, "--aclfile", file+"x"); !strings.Contains(why, "no such file") {
+	if why := refusesToStart(t, "--aclfile", file+"x"); !strings.Contains(why, "cannot read the aclfile "+file+"x: no such file or directory. Create the file") {
 		t.Error(why)
 	}
 	conf := tempFile(t, "cached.conf", "aclfile "+file+"\nuser bob on\n")

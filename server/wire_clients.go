@@ -12,9 +12,9 @@ import (
 
 // Reasons that the server gives for closing a connection.
 var (
-	errKilled  = errors.New("server: the connection was closed by CLIENT KILL")
-	errEvicted = errors.New("server: client evicted because client buffers exceed maxmemory-clients")
-	errAttack  = errors.New("server: cross-protocol request")
+	errKilled  = errors.New("the connection was closed by CLIENT KILL or by a change to its ACL user")
+	errEvicted = errors.New("client evicted because client buffers exceed maxmemory-clients")
+	errAttack  = errors.New("the client sent an HTTP request to a Redis port")
 )
 
 func (srv *Server) openClients() {

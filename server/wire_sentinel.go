@@ -9,7 +9,7 @@ import (
 	"github.com/cachedserver/cached/server/network"
 )
 
-var errRedirected = errors.New("server: disconnected the client so that it asks Sentinel for the current master")
+var errRedirected = errors.New("disconnected the client so that it asks Sentinel for the current master")
 
 func (srv *Server) openSentinel() {
 	o := sentinel.Options{

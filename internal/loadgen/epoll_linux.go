@@ -52,7 +52,7 @@ func (d *Driver) runLoops(fds []int) error {
 		wg.Go(func() { errs[i] = l.run() })
 	}
 	wg.Wait()
-	return errors.Join(errs...)
+	return joinDistinct(errs)
 }
 
 // loop is a sender that serves several sockets on one thread.
@@ -109,7 +109,7 @@ func (l *loop) serve() error {
 		if n > 0 || idle {
 			lastActive = d.Elapsed()
 		} else if d.Elapsed()-lastActive > ReplyTimeout {
-			return fmt.Errorf("no reply for %s", ReplyTimeout)
+			return fmt.Errorf("the server did not reply within %s", ReplyTimeout)
 		}
 		for _, e := range events[:n] {
 			if err := l.read(int(e.Fd)); err != nil {

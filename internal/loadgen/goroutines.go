@@ -1,7 +1,6 @@
 package loadgen
 
 import (
-	"errors"
 	"fmt"
 	"net"
 	"sync"
@@ -30,7 +29,7 @@ func (d *Driver) runGoroutines(conns []net.Conn) error {
 	}
 	wg.Wait()
 	s.reportUnsent(workloads[0])
-	return errors.Join(errs...)
+	return joinDistinct(errs)
 }
 
 func (d *Driver) serveConn(c net.Conn, b *Batch, w Workload, takeBatch func() (time.Duration, bool)) error {
@@ -65,7 +64,7 @@ func (d *Driver) roundTrip(c net.Conn, b *Batch, buf []byte) error {
 	for b.Expect > 0 {
 		n, err := c.Read(buf)
 		if err != nil {
-			return fmt.Errorf("no reply: %w", err)
+			return fmt.Errorf("cannot read a reply: %w", err)
 		}
 		if err := d.countReplies(b, buf[:n]); err != nil {
 			return err

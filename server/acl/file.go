@@ -130,7 +130,7 @@ func (us *Users) Save(path string, keys *atrest.Ring) error {
 func Renew(path string, keys *atrest.Ring) error {
 	text, err := keys.ReadFile(path)
 	if err != nil {
-		return fmt.Errorf("acl: %w", err)
+		return fmt.Errorf("cannot read the aclfile: %w", err)
 	}
 	return replace(path, keys.Encrypt(text))
 }
@@ -138,7 +138,7 @@ func Renew(path string, keys *atrest.Ring) error {
 func replace(path string, b []byte) (err error) {
 	tmp, err := os.CreateTemp(filepath.Dir(path), filepath.Base(path)+".tmp-*")
 	if err != nil {
-		return fmt.Errorf("acl: cannot save the aclfile: %w", err)
+		return fmt.Errorf("cannot create a temporary file in %s: %w", filepath.Dir(path), cause(err))
 	}
 	defer func() {
 		if err != nil {
@@ -154,7 +154,7 @@ func replace(path string, b []byte) (err error) {
 		err = syncdir.Sync(filepath.Dir(path))
 	}
 	if err != nil {
-		return fmt.Errorf("acl: cannot save %s: %w", path, err)
+		return fmt.Errorf("cannot save %s: %w", path, err)
 	}
 	return nil
 }
@@ -192,7 +192,7 @@ func (us *Users) declare(name string, words []string) error {
 	ch := us.changer(us.blank())
 	rules, bad := joinSelectors(words)
 	if bad != "" {
-		return fmt.Errorf("user %s: a parenthesis is never closed", name)
+		return fmt.Errorf("user %s: a parenthesis is never closed in the user's ACL rules", name)
 	}
 	var faults []error
 	for i, rule := range rules {
@@ -201,7 +201,7 @@ func (us *Users) declare(name string, words []string) error {
 		case errors.Is(err, ErrUnknown):
 			faults = append(faults, fmt.Errorf("user %s: invalid rule '%s': %w", name, rule, err))
 		case err != nil:
-			faults = append(faults, fmt.Errorf("user %s: rule %d: %w", name, i+1, err))
+			faults = append(faults, fmt.Errorf("user %s: ACL rule number %d is invalid: %w", name, i+1, err))
 		}
 	}
 	if len(faults) > 0 {

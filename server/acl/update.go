@@ -21,7 +21,7 @@ func (us *Users) Update(rules map[string]string) (Loaded, error) {
 		u, r := set[name], us.blank()
 		switch err := us.changer(r).applyAll(strings.Split(rules[name], " ")); {
 		case err != nil:
-			faults = append(faults, fmt.Errorf("cannot apply the ACL rules of user %s: %w", name, err))
+			faults = append(faults, fmt.Errorf("user %s: %w", name, err))
 		case rules[name] != "" && u != nil:
 			l.Changed = append(l.Changed, Change{u, u.rules.Swap(r.seal())})
 		case rules[name] != "":

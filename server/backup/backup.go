@@ -36,7 +36,7 @@ const (
 )
 
 // ErrGone is of a copy that there is not, or not any more.
-var ErrGone = errors.New("backup: no such snapshot. A snapshot is discarded once it has been fully read or has been idle for 30 s. A node restart also discards it")
+var ErrGone = errors.New("no such snapshot. A snapshot is discarded once it has been fully read or has been idle for 30 s. A node restart also discards it")
 
 // Mark is what is known of a copy when it begins: what BACKUP BEGIN answers.
 type Mark struct {

@@ -125,7 +125,7 @@ func errUnsupportedOption(word []byte) protocol.Error {
 
 // fault is an error of the table itself: a row that its author must mend.
 func fault(c *Command, format string, args ...any) error {
-	return fmt.Errorf("command: %s: %w", c.full, fmt.Errorf(format, args...))
+	return fmt.Errorf("internal error: invalid definition of command %s: %w", c.full, fmt.Errorf(format, args...))
 }
 
 // Errors of commands on lists, and of those that share their options.
@@ -411,7 +411,7 @@ func errValueMemory(bytes, limit int64) protocol.Error {
 }
 
 func errNotEvictable(bytes, limit int64) protocol.Error {
-	return protocol.Error(fmt.Sprintf("OOM command needs %d bytes, but the eviction policy cannot free that much memory ('maxmemory' is %d bytes); nothing was changed", bytes, limit))
+	return protocol.Error(fmt.Sprintf("OOM command needs %d bytes, but the eviction policy cannot free that much memory ('maxmemory' is %d bytes); nothing was changed. Delete keys, or raise maxmemory", bytes, limit))
 }
 
 func errUnknownArgument(word []byte) protocol.Error {

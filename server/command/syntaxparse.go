@@ -198,7 +198,7 @@ func appendWord(seq []Arg, w string) ([]Arg, error) {
 	case !typed:
 		arg.Type = typeByName(name)
 	case !slices.Contains(valueTypes, arg.Type):
-		return nil, fmt.Errorf("%q has an unknown argument type. If you meant to name a group of arguments, put the name after the opening bracket, as in [condition: a | b]", w)
+		return nil, fmt.Errorf("argument %q has an unknown type", w)
 	}
 	if last := len(seq) - 1; last >= 0 && seq[last].bareToken() {
 		arg.Token = seq[last].Token

@@ -61,7 +61,7 @@ func (t *Table) row(name string) *Command {
 // join adds the subcommands of a container's second declaration to the first.
 func join(old, more *Command) error {
 	if len(more.Sub) == 0 || len(old.Sub) == 0 {
-		return fmt.Errorf("command: %s: declared twice", old.Name)
+		return fmt.Errorf("internal error: command %s is declared twice", old.Name)
 	}
 	old.Sub = slices.Concat(old.Sub, more.Sub)
 	return nil

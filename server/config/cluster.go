@@ -61,7 +61,7 @@ type clusterSecret struct{ Kind }
 func (clusterSecret) parse(words []string, _ env) (*Value, error) {
 	r, err := secret.ParseRing(strings.Join(words, " "))
 	if err != nil {
-		return nil, err //nolint:wrapcheck // shown behind the setting's name
+		return nil, selfExplanatory{err}
 	}
 	return &Value{text: r.Text(), written: r.Text()}, nil
 }

@@ -77,7 +77,7 @@ func (c *Config) declare(s *Setting) {
 		v, err = s.Kind.parse([]string{"0"}, c.env) // a share of an unknown memory: no bound
 	}
 	if err != nil {
-		panic(fmt.Sprintf("config: the default value of %s is invalid: %v", s.Name, err))
+		panic(fmt.Sprintf("internal error: the default value of %s is invalid: %v", s.Name, err))
 	}
 	s.initial = v
 	r := &Ref{set: s}
@@ -85,7 +85,7 @@ func (c *Config) declare(s *Setting) {
 	c.refs = append(c.refs, r)
 	for _, name := range s.spellings() {
 		if c.index[name] != nil {
-			panic("config: declared twice: " + name)
+			panic("internal error: setting " + name + " is declared twice")
 		}
 		c.index[name] = r
 	}
@@ -111,7 +111,7 @@ func (c *Config) Ref(name string) *Ref {
 	if r := c.index[name]; r != nil {
 		return r
 	}
-	panic("config: no setting named " + name)
+	panic("internal error: no setting named " + name)
 }
 
 // Int returns a setting's number: bytes of a memory value, seconds of a time.

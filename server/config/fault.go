@@ -62,9 +62,17 @@ func (f Faults) err() error {
 	return f
 }
 
+// selfExplanatory marks a parse error that a list of the allowed values would repeat or seem to contradict.
+type selfExplanatory struct{ error }
+
+func (e selfExplanatory) Unwrap() error { return e.error }
+
 // badValue describes words that s did not take.
 func badValue(s *Setting, where, name string, words []string, err error) Fault {
-	f := Fault{Where: where, Setting: name, Problem: err.Error(), Allowed: s.Kind.Allowed()}
+	f := Fault{Where: where, Setting: name, Problem: err.Error()}
+	if !errors.As(err, new(selfExplanatory)) {
+		f.Allowed = s.Kind.Allowed()
+	}
 	if !s.Secret {
 		f.Value = strings.Join(words, " ")
 	}

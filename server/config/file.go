@@ -82,11 +82,11 @@ func cause(err error) error {
 
 func readAll(r io.Reader) (string, error) {
 	if r == nil {
-		return "", errors.New("cannot read the configuration, because no input stream was provided")
+		return "", errors.New("cannot read the configuration from standard input; pass the path of a file instead")
 	}
 	text, err := io.ReadAll(io.LimitReader(r, maxFileSize+1))
 	if err == nil && len(text) > maxFileSize {
-		err = fmt.Errorf("a configuration file must not be larger than %d bytes", maxFileSize)
+		err = fmt.Errorf("the configuration file is larger than the limit of %d MiB", maxFileSize>>20)
 	}
 	return string(textfile.Decode(text)), err
 }

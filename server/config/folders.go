@@ -31,7 +31,7 @@ func (v view) outputs() []output {
 		{setting: "unixsocket", what: "the socket", path: v.string("unixsocket"), vital: true},
 	}
 	if v.bool("appendonly") {
-		list = append(list, output{setting: "dir", what: "the append-only log (appendonly)",
+		list = append(list, output{setting: "dir", what: "the append-only log",
 			path: filepath.Join(dir, v.string("appenddirname"), "log"), mkdir: true, vital: true})
 	}
 	if port := v.basePort(); port > 0 && (v.bool("cluster-enabled") || v.string("join") != "") {
@@ -39,7 +39,7 @@ func (v view) outputs() []output {
 			path: filepath.Join(dir, ClusterFolder+strconv.FormatInt(port, 10), "node"), mkdir: true, vital: true})
 	}
 	if v.string("save") != "" {
-		list = append(list, output{setting: "dir", what: "snapshots (save)", path: filepath.Join(dir, v.string("dbfilename"))})
+		list = append(list, output{setting: "dir", what: "snapshots", path: filepath.Join(dir, v.string("dbfilename"))})
 	}
 	return list
 }
@@ -55,14 +55,14 @@ func (c *Config) Unwritable() (faults Faults, warnings []string) {
 		if o.path == "" || o.path[0] == '@' || err == nil { // Linux has sockets that are no files
 			continue
 		}
-		remedy := "choose another location with " + o.setting // for a file system that is read-only, a file where a folder should be
+		remedy := "set " + o.setting + " to another path" // for a file system that is read-only, a file where a folder should be
 		switch {
 		case errors.Is(err, fs.ErrNotExist):
 			remedy = "create the directory, or " + remedy
 		case errors.Is(err, fs.ErrPermission):
-			remedy = "give this user write permission, or " + remedy
+			remedy = fmt.Sprintf("give user ID %d write permission, or %s", os.Geteuid(), remedy)
 		}
-		f := v.fault(o.setting, fmt.Sprintf("cannot write %s at %s: %v (running as user ID %d)", o.what, place, cause(err), os.Geteuid()), remedy)
+		f := v.fault(o.setting, fmt.Sprintf("cannot write %s at %s: %v", o.what, place, cause(err)), remedy)
 		if o.vital {
 			faults = append(faults, f)
 		} else {

@@ -27,7 +27,7 @@ func TestPlacesThatCannotBeWrittenAreTold(t *testing.T) {
 		{[]string{"--dir", missing}, "", ""},                                                    // nothing is kept there
 		{[]string{"--dir", missing, "--appendonly", "yes", "--cluster-enabled", "yes"}, "", ""}, // it is made
 		{[]string{"--dir", missing, "--save", "60 1"}, "", "create the directory"},
-		{[]string{"--dir", file, "--appendonly", "yes"}, "choose another location with dir", ""},
+		{[]string{"--dir", file, "--appendonly", "yes"}, "set dir to another path", ""},
 		{[]string{"--dir", file, "--join", "h"}, "the cluster metadata", ""},
 		{[]string{"--logfile", file}, "", ""},
 		{[]string{"--logfile", filepath.Join(missing, "log")}, "cannot write the log at", ""},

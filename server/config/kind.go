@@ -56,7 +56,7 @@ func (boolKind) parse(words []string, _ env) (*Value, error) {
 	case "no":
 		return &Value{text: "no", written: "no"}, nil
 	}
-	return nil, errors.New("argument must be 'yes' or 'no'")
+	return nil, selfExplanatory{errors.New("argument must be 'yes' or 'no'")}
 }
 
 type intKind struct{ min, max int64 }
@@ -165,7 +165,7 @@ func (k textKind) parse(words []string, _ env) (*Value, error) {
 		return nil, err
 	}
 	if strings.IndexByte(w, 0) >= 0 {
-		return nil, errors.New("argument must not contain a zero byte")
+		return nil, selfExplanatory{errors.New("argument must not contain a zero byte")}
 	}
 	return &Value{text: w, written: w}, nil
 }

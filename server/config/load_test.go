@@ -202,12 +202,13 @@ func TestFaultsNamePlaceValueAndRemedy(t *testing.T) {
 		{"no secrets from slips", "requirepas hunter2", "F:1: requirepas: no such setting; did you mean requirepass?"},
 		{"not a number", "port abc", `F:1: port "abc": argument couldn't be parsed into an integer; allowed: 0 to 65535`},
 		{"range", "port 70000", `F:1: port "70000": argument must be between 0 and 65535 inclusive; allowed: 0 to 65535`},
-		{"bool", "protected-mode maybe", `F:1: protected-mode "maybe": argument must be 'yes' or 'no'; allowed: yes or no`},
+		{"bool", "protected-mode maybe", `F:1: protected-mode "maybe": argument must be 'yes' or 'no'`},
 		{"memory", "maxmemory 1zb", `F:1: maxmemory "1zb": argument must be a memory value; allowed: bytes, optionally with the unit k, kb, Ki, m, mb, Mi, g, gb or Gi; or 1% to 100% of the machine's or container's memory; 0 means no limit`},
 		{"percent", "maxmemory 160%", `F:1: maxmemory "160%": percentage argument must be less or equal to 100; allowed: bytes, optionally with the unit k, kb, Ki, m, mb, Mi, g, gb or Gi; or 1% to 100% of the machine's or container's memory; 0 means no limit`},
+		{"zero percent", "maxmemory 0%", `F:1: maxmemory "0%": a percentage must be at least 1%; for no limit, use 0 without the percent sign`},
 		{"comment behind", "hz 10 # often", `F:1: hz "10 # often": wrong number of arguments; allowed: 0 or more; quote values that contain spaces, and put comments on their own line`},
 		{"quotes", `logfile "abc`, `F:1: unbalanced quotes; close every quote, and put a space after the closing quote. Inside a quoted value, escape double quotes with a backslash`},
-		{"old TLS", "tls-protocols \"TLSv1.1 TLSv1.2\"", `F:1: tls-protocols "TLSv1.1 TLSv1.2": Invalid tls-protocols specified. Use a combination of 'TLSv1.2' and 'TLSv1.3'; allowed: TLSv1.2, TLSv1.3`},
+		{"old TLS", "tls-protocols \"TLSv1.1 TLSv1.2\"", `F:1: tls-protocols "TLSv1.1 TLSv1.2": Invalid tls-protocols specified. Use a combination of 'TLSv1.2' and 'TLSv1.3'`},
 		{"missing include", "include nothere.conf", `F:1: include DIR/nothere.conf: cannot be read: no such file or directory; check the path`},
 		{"no door", "port 0", `F:1: port "0": no client could connect because port, tls-port and unixsocket are all disabled; set port, tls-port or unixsocket`},
 		{"same port", "http-port 6379", `F:1: http-port "6379": uses the same port as the setting port; change one of the two ports, or disable one by setting it to 0`},
@@ -270,8 +271,8 @@ func TestAPasswordOpensTheDoorsAndWarningsTellTheRest(t *testing.T) {
 	}
 	want := []string{
 		"stdin:5: io-threads has no effect: the number of event loops depends on the CPU count; to run fewer loops, set GOMAXPROCS",
-		"maxmemory 20gb is more than the 10737418240 bytes available to the machine or container; the process may be OOM-killed unless you lower maxmemory",
-		"anyone who can reach this node (bound to *) can read metrics and node names (but not keys) on http-port 9121. To require a login, set http-auth yes and http-tls yes. To allow only local access, set http-bind 127.0.0.1",
+		"maxmemory 20gb is more than the 10240 MiB available to the machine or container; the process may be OOM-killed unless you lower maxmemory",
+		"anyone who can reach this node (bound to *) can read metrics and node names on HTTP port 9121. To require a login, set http-auth yes and http-tls yes. To allow only local access, set http-bind 127.0.0.1",
 	}
 	got := c.Warnings()
 	slices.Sort(got)
@@ -321,7 +322,7 @@ func TestTimesMayCarryAUnit(t *testing.T) {
 
 func TestAFileThatIsNoConfigurationIsRefused(t *testing.T) {
 	for path, want := range map[string]string{
-		"/dev/zero":    "/dev/zero: cannot be read: a configuration file must not be larger than 16777216 bytes",
+		"/dev/zero":    "/dev/zero: cannot be read: the configuration file is larger than the limit of 16 MiB",
 		t.TempDir():    "cannot be read: is a directory",
 		"not/there.cf": "not/there.cf: cannot be read: no such file or directory; check the path",
 	} {

@@ -149,7 +149,7 @@ func cautions(v view) []string {
 	var list []string
 	bound, machine := v.int("maxmemory"), v.c.env.memory
 	if machine > 0 && bound > machine {
-		list = append(list, fmt.Sprintf("maxmemory %s is more than the %d bytes available to the machine or container; the process may be OOM-killed unless you lower maxmemory", v.value("maxmemory").written, machine))
+		list = append(list, fmt.Sprintf("maxmemory %s is more than the %d MiB available to the machine or container; the process may be OOM-killed unless you lower maxmemory", v.value("maxmemory").written, machine>>20))
 	}
 	if v.int("proto-max-bulk-len") > v.int("client-query-buffer-limit") {
 		list = append(list, "proto-max-bulk-len exceeds client-query-buffer-limit, so a client that sends a large argument can be disconnected; raise client-query-buffer-limit")
@@ -169,7 +169,7 @@ func httpCautions(v view) []string {
 	case !v.bool("http-auth") && v.string("http-port-allow") != "":
 		return nil
 	case !v.bool("http-auth"):
-		return []string{fmt.Sprintf("anyone who can reach this node (bound to %s) can read metrics and node names (but not keys) on http-port %d. To require a login, set http-auth yes and http-tls yes. To allow only local access, set http-bind 127.0.0.1", strings.TrimPrefix(at, "-"), port)}
+		return []string{fmt.Sprintf("anyone who can reach this node (bound to %s) can read metrics and node names on HTTP port %d. To require a login, set http-auth yes and http-tls yes. To allow only local access, set http-bind 127.0.0.1", strings.TrimPrefix(at, "-"), port)}
 	case !v.bool("http-tls"):
 		return []string{"passwords are sent to http-port unencrypted: set http-tls yes, or http-bind 127.0.0.1"}
 	}
@@ -192,7 +192,7 @@ func clusterNeeds(v view) Faults {
 		faults = append(faults, v.fault("replicaof", "a cluster node cannot replicate from a master", "remove this setting, or remove cluster-enabled and join"))
 	}
 	if v.int("bus-port") == 0 && v.basePort()+busOffset > 65535 {
-		faults = append(faults, v.fault("port", fmt.Sprintf("the port is too high: the bus port (this port + %d) would exceed 65535", busOffset), "set bus-port, or choose a port below 55536"))
+		faults = append(faults, v.fault("port", fmt.Sprintf("the port is too high: the cluster bus port (this port + %d) would exceed 65535", busOffset), "set bus-port, or choose a port below 55536"))
 	}
 	return append(faults, joinList(v)...)
 }

@@ -155,7 +155,7 @@ func TestACautionIsGivenOnceWhenItBegins(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	want := "maxmemory 11gb is more than the 10737418240 bytes available to the machine or container; the process may be OOM-killed unless you lower maxmemory"
+	want := "maxmemory 11gb is more than the 10240 MiB available to the machine or container; the process may be OOM-killed unless you lower maxmemory"
 	if w := c.Warnings(); !slices.Equal(w, []string{want}) {
 		t.Errorf("warnings %q", w)
 	}

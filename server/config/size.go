@@ -150,9 +150,9 @@ func (shareKind) parse(words []string, e env) (*Value, error) {
 	case !isPercent:
 		return Memory(0, maxInt64).parse(words, e)
 	case n == 0:
-		return nil, errors.New("0% is not a valid memory limit; to remove the limit, use 0 without the percent sign")
+		return nil, selfExplanatory{errors.New("a percentage must be at least 1%; for no limit, use 0 without the percent sign")}
 	case e.memory == 0:
-		return nil, errors.New("cannot determine the machine's memory size; specify bytes instead of a percentage")
+		return nil, selfExplanatory{errors.New("cannot determine the machine's memory size; specify bytes instead of a percentage")}
 	}
 	// Not e.memory*n/100: that overflows on a machine that is large enough.
 	bytes := e.memory/100*n + e.memory%100*n/100
@@ -216,7 +216,7 @@ func (k secondsKind) parse(words []string, _ env) (*Value, error) {
 	}
 	n, err := strconv.ParseInt(digits, 10, 32)
 	if err != nil {
-		return nil, errors.New("argument must be a time in seconds")
+		return nil, errors.New("argument must be a duration")
 	}
 	if err := within(n*mul, k.min, k.max); err != nil {
 		return nil, err

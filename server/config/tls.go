@@ -72,7 +72,7 @@ func tlsSettings() []Setting {
 func checkProtocols(words []string) error {
 	for _, w := range words {
 		if !strings.EqualFold(w, "TLSv1.2") && !strings.EqualFold(w, "TLSv1.3") {
-			return errors.New("Invalid tls-protocols specified. Use a combination of 'TLSv1.2' and 'TLSv1.3'.")
+			return selfExplanatory{errors.New("Invalid tls-protocols specified. Use a combination of 'TLSv1.2' and 'TLSv1.3'.")}
 		}
 	}
 	return nil

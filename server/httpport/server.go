@@ -82,7 +82,7 @@ func Open(o Options) (*Server, error) {
 		return &Server{}, nil
 	}
 	if err != nil {
-		return nil, fmt.Errorf("httpport: cannot open the HTTP port (%w). Choose another port with --http-port, or disable HTTP with --http-port 0", err)
+		return nil, fmt.Errorf("cannot open the HTTP port: %w. Change --http-port or --http-bind, or disable HTTP with --http-port 0", err)
 	}
 	serving := limit(l, maxConns, o.Admits)
 	if o.TLS != nil {

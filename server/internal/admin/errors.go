@@ -40,12 +40,12 @@ func ErrRange(low, high int64) error {
 func ErrCluster(err error) error {
 	switch {
 	case errors.Is(err, meta.ErrNoNode):
-		return protocol.Errorf("ERR no such node in the cluster (%s): list the nodes with NODE LIST or `cached nodes`", err)
+		return protocol.Errorf("ERR %s. List the nodes with NODE LIST or `cached nodes`", err)
 	case errors.Is(err, cluster.ErrNotLeader):
 		return protocol.Errorf("CLUSTERDOWN the metadata group has no leader, so membership cannot change. " +
 			"Run `cached status` to list the voting nodes, and restart any that are down. If those nodes are permanently lost, run `cached recover`")
 	case errors.Is(err, cluster.ErrUnknown), errors.Is(err, cluster.ErrUnsent):
-		return protocol.Errorf("UNKNOWNOUTCOME the change may or may not have been applied (%s). Check with `cached status`", err)
+		return protocol.Errorf("UNKNOWNOUTCOME %s. Check `cached status` before you retry", err)
 	}
 	return protocol.Errorf("ERR %s", err)
 }

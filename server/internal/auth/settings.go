@@ -48,10 +48,7 @@ func configuredUsers(cfg *config.Config, table *command.Table, keys *atrest.Ring
 	}
 	if file != "" {
 		if _, err := users.Load(file, keys); err != nil {
-			if errors.Is(err, fs.ErrNotExist) {
-				err = fmt.Errorf("%w; create the file (it may be empty), or set aclfile to another path", err)
-			}
-			return users, fmt.Errorf("cannot load the aclfile: %w", err)
+			return users, startupFileError(file, err)
 		}
 	}
 	if !users.Default().Rules().Open() {
@@ -61,6 +58,17 @@ func configuredUsers(cfg *config.Config, table *command.Table, keys *atrest.Ring
 		cfg.Warn(unusedPasswordWarning(file))
 	}
 	return users, cfg.Exposed()
+}
+
+// startupFileError describes an error of acl.Users.Load, which wraps a cause only if it cannot read the file.
+func startupFileError(file string, err error) error {
+	switch cause := errors.Unwrap(err); {
+	case errors.Is(cause, fs.ErrNotExist):
+		return fmt.Errorf("cannot read the aclfile %s: %w. Create the file (an empty file is valid), or set aclfile to another path", file, cause)
+	case cause != nil:
+		return fmt.Errorf("cannot read the aclfile %s: %w", file, cause)
+	}
+	return fmt.Errorf("cannot load the aclfile: %w", err)
 }
 
 // unusedPasswordWarning explains that the definition of the default user overrides requirepass.

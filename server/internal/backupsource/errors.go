@@ -21,11 +21,14 @@ func errNoLeader(p int) error {
 }
 
 func errCopyLost(node cluster.NodeID, err error) error {
-	return protocol.Errorf("CLUSTERDOWN cannot read the partition's snapshot because node %s did not reply (%s)", node, err)
+	if errors.Is(err, cluster.ErrUnknown) { // its text is about the outcome of a write
+		return protocol.Errorf("CLUSTERDOWN cannot read the partition's snapshot because node %s did not reply. Check the node with `cached status`, then retry the backup", node)
+	}
+	return protocol.Errorf("CLUSTERDOWN cannot read the partition's snapshot from node %s: %s", node, err)
 }
 
 func errOlderLeader(p int, node cluster.NodeID, release string) error {
-	return protocol.Errorf("OLDRELEASE partition %d is led by node %s. That node runs release %s, which does not support backups: upgrade that node or run `cached drain %s`. Then retry the backup", p, node, release, node)
+	return protocol.Errorf("OLDRELEASE partition %d is led by node %s, whose release (%s) does not support backups. Upgrade that node, or move leadership off it with `cached drain %s`. Then retry the backup", p, node, release, node)
 }
 
 func errCopy(err error) error {

@@ -18,7 +18,7 @@ func nodeAuthorities(cfg *config.Config) (*x509.CertPool, error) {
 	if f := cfg.String(setting); f != "" {
 		pool, found, err := readPool(setting, f)
 		if err == nil && !found {
-			err = fmt.Errorf("server: %s: the file %s has no certificate in PEM format", setting, f)
+			err = fmt.Errorf("%s %s contains no certificate in PEM format", setting, f)
 		}
 		return pool, err
 	}
@@ -34,7 +34,7 @@ func authorities(cfg *config.Config) (*x509.CertPool, error) {
 	if dir := cfg.String("tls-ca-cert-dir"); dir != "" {
 		more, err := filepath.Glob(filepath.Join(dir, "*"))
 		if err != nil {
-			return nil, fmt.Errorf("server: cannot read tls-ca-cert-dir: %w", err)
+			return nil, fmt.Errorf("cannot list the files in tls-ca-cert-dir %q: %w", dir, err)
 		}
 		files = append(files, slices.DeleteFunc(more, isDirectory)...)
 	}
@@ -43,7 +43,7 @@ func authorities(cfg *config.Config) (*x509.CertPool, error) {
 		return nil, err
 	}
 	if !found {
-		return nil, errors.New("server: no CA certificate found: set tls-ca-cert-file or tls-ca-cert-dir to the location of a PEM certificate. tls-auth-clients, tls-cluster and tls-replication need a CA to verify peers")
+		return nil, errors.New("no CA certificate found for verifying TLS peers. Point tls-ca-cert-file or tls-ca-cert-dir to a CA certificate in PEM format")
 	}
 	return pool, nil
 }
@@ -59,7 +59,7 @@ func readPool(setting string, files ...string) (pool *x509.CertPool, found bool,
 	for _, f := range files {
 		pem, err := os.ReadFile(f)
 		if err != nil {
-			return nil, false, fmt.Errorf("server: cannot read a CA certificate from %s: %w", setting, err)
+			return nil, false, fmt.Errorf("cannot read a CA certificate from %s: %w", setting, err)
 		}
 		found = pool.AppendCertsFromPEM(pem) || found
 	}
@@ -69,7 +69,7 @@ func readPool(setting string, files ...string) (pool *x509.CertPool, found bool,
 // verifyChain verifies a chain that starts with the peer's own certificate. It ignores host names.
 func verifyChain(pool *x509.CertPool, chain []*x509.Certificate, usage x509.ExtKeyUsage) error {
 	if len(chain) == 0 {
-		return errors.New("server: the peer presented no certificate")
+		return errors.New("the peer presented no certificate")
 	}
 	intermediates := x509.NewCertPool()
 	for _, c := range chain[1:] {

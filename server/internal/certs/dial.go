@@ -17,7 +17,7 @@ func (s *Store) Dial(ctx context.Context, addr string) (net.Conn, error) {
 	if from := s.cfg.String("bind-source-addr"); from != "" {
 		local, err := net.ResolveTCPAddr("tcp", net.JoinHostPort(from, "0"))
 		if err != nil {
-			return nil, fmt.Errorf("server: cannot resolve bind-source-addr: %w", err)
+			return nil, fmt.Errorf("cannot resolve bind-source-addr: %w", err)
 		}
 		dialer.LocalAddr = local
 	}
@@ -42,7 +42,7 @@ func dialConfig(cfg *config.Config) (*tls.Config, error) {
 	if cert != "" {
 		pair, err := tls.LoadX509KeyPair(cert, key)
 		if err != nil {
-			return nil, fmt.Errorf("server: cannot load the client certificate for outgoing connections: %w", err)
+			return nil, fmt.Errorf("cannot load the client certificate for outgoing connections: %w", err)
 		}
 		c.Certificates = []tls.Certificate{pair}
 	}

@@ -121,7 +121,7 @@ func (s *Store) loadBus() error {
 	}
 	own, err := tls.LoadX509KeyPair(s.cfg.String(cert), s.cfg.String(key))
 	if err != nil {
-		return fmt.Errorf("server: tls-cluster: cannot load the key pair in %s and %s: %w", cert, key, err)
+		return fmt.Errorf("cannot load the cluster's TLS certificate and key from %s and %s: %w", cert, key, err)
 	}
 	trusted, err := nodeAuthorities(s.cfg)
 	if err != nil {
@@ -158,7 +158,7 @@ func clientPortConfig(cfg *config.Config) (*tls.Config, error) {
 func serverConfig(cfg *config.Config) (*tls.Config, error) {
 	cert, err := tls.LoadX509KeyPair(cfg.String("tls-cert-file"), cfg.String("tls-key-file"))
 	if err != nil {
-		return nil, fmt.Errorf("server: cannot load the TLS certificate and key from tls-cert-file and tls-key-file: %w", err)
+		return nil, fmt.Errorf("cannot load the TLS certificate and key from tls-cert-file and tls-key-file: %w", err)
 	}
 	c := &tls.Config{Certificates: []tls.Certificate{cert}, MinVersion: tls.VersionTLS12,
 		SessionTicketsDisabled: !cfg.Bool("tls-session-caching")}
@@ -174,7 +174,7 @@ func versionRange(words []string) (lowest, highest uint16, err error) {
 	for _, w := range words {
 		v := map[string]uint16{"tlsv1.2": tls.VersionTLS12, "tlsv1.3": tls.VersionTLS13}[strings.ToLower(w)]
 		if v == 0 {
-			return 0, 0, fmt.Errorf("server: tls-protocols: %s is not supported: use TLSv1.2, TLSv1.3 or both", w)
+			return 0, 0, fmt.Errorf("tls-protocols does not support %s: use TLSv1.2, TLSv1.3 or both", w)
 		}
 		if lowest == 0 || v < lowest {
 			lowest = v

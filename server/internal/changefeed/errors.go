@@ -13,7 +13,7 @@ const (
 	errOlderNodes  = protocol.Error("ERR some cluster nodes do not support FEED FENCE: upgrade all nodes first")
 )
 
-var errDisconnected = errors.New("the client that was reading the change feed has disconnected")
+var errDisconnected = errors.New("the client disconnected")
 
 func errSlowReader(limit int64) error {
 	return fmt.Errorf("the client reads too slowly: more than %d bytes of changes are waiting to be sent. "+

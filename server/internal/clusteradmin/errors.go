@@ -17,7 +17,7 @@ const (
 		"To rotate it, first set cluster-secret to both secrets (\"NEW CURRENT\") on every node. Then set cluster-secret to only the new secret on every node")
 )
 
-var errRecoverRemotely = protocol.Errorf("ERR cannot start a recovery from another machine. This node has not rejoined the cluster, so it cannot check your permissions. Run `cached recover` locally on the node's machine")
+var errRecoverRemotely = protocol.Errorf("ERR this node cannot check a remote client's permissions until it rejoins the cluster. Run `cached recover` on the node's own machine")
 
 // Alternatives to the CLUSTER subcommands that are not supported.
 const (
