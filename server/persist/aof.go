@@ -3,7 +3,6 @@ package persist
 import (
 	"encoding/binary"
 	"errors"
-	"fmt"
 	"hash/crc32"
 	"sync"
 	"sync/atomic"
@@ -218,7 +217,7 @@ func (l *AOF) giveBack(rest []byte, next *increment, cut int, err error) {
 	l.buf = append(rest, l.buf...)
 	l.mu.Unlock()
 	if always := l.sync() == SyncAlways; !l.failing.Swap(true) || always { // told once, not each second
-		l.o.Fault(fmt.Errorf("persist: cannot write the append-only log: %w", err), always)
+		l.o.Fault(err, always)
 	}
 }
 
@@ -231,7 +230,7 @@ func (l *AOF) fsync() {
 		return
 	}
 	if err := l.file.Sync(); err != nil {
-		l.o.Fault(fmt.Errorf("persist: cannot fsync the append-only log: %w", err), true)
+		l.o.Fault(err, true)
 		return
 	}
 	l.synced.Store(position)
@@ -243,7 +242,7 @@ func (l *AOF) switchTo(next *increment) {
 	defer l.syncing.Unlock()
 	if l.file == nil { // of a log that was just started
 	} else if err := errors.Join(l.file.Sync(), l.file.Close()); err != nil {
-		l.o.Fault(fmt.Errorf("persist: cannot fsync the append-only log: %w", err), true)
+		l.o.Fault(err, true)
 	}
 	l.file, l.good = next, next.head()
 }

@@ -47,7 +47,7 @@ func (l *AOF) readManifest() (m manifest, ok bool, err error) {
 		var p part
 		var kind string
 		if _, err := fmt.Sscanf(s.Text(), "file %s seq %d type %s", &p.name, &p.seq, &kind); err != nil || filepath.Base(p.name) != p.name {
-			return m, false, fmt.Errorf("persist: %s: invalid manifest line %q", l.manifestPath(), s.Text())
+			return m, false, fmt.Errorf("%s has an invalid line: %q", l.manifestPath(), s.Text())
 		}
 		switch kind {
 		case "b":

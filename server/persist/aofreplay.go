@@ -27,7 +27,7 @@ type Recovery struct {
 // it holds. fresh: there was none.
 func OpenAOF(ctx context.Context, o AOFOptions, r Recovery) (l *AOF, fresh bool, err error) {
 	if err := os.MkdirAll(o.Folder, 0o755); err != nil {
-		return nil, false, fmt.Errorf("persist: %w", err)
+		return nil, false, err
 	}
 	l = &AOF{o: o, quit: make(chan struct{}), done: make(chan struct{})}
 	m, there, err := l.readManifest()
@@ -50,7 +50,7 @@ func OpenAOF(ctx context.Context, o AOFOptions, r Recovery) (l *AOF, fresh bool,
 // on, which replaces what the folder held.
 func BeginAOF(o AOFOptions) (*AOF, error) {
 	if err := os.MkdirAll(o.Folder, 0o755); err != nil {
-		return nil, fmt.Errorf("persist: %w", err)
+		return nil, err
 	}
 	l := &AOF{o: o, quit: make(chan struct{}), done: make(chan struct{})}
 	m, _, err := l.readManifest()
@@ -94,7 +94,7 @@ func (l *AOF) openLast() error {
 // leave goes on in a new file, since the last one is not encrypted with the first key.
 func (l *AOF) leave(f *increment) error {
 	if err := errors.Join(f.Sync(), f.Close()); err != nil {
-		return fmt.Errorf("persist: %w", err)
+		return err
 	}
 	p := l.incrPart(l.nextSeq())
 	next, err := l.create(p)
@@ -121,7 +121,7 @@ func (l *AOF) recover(ctx context.Context, r *Recovery) error {
 	}
 	for i, p := range l.parts.incrs {
 		if err := l.replay(ctx, r, p, i == len(l.parts.incrs)-1); err != nil {
-			return fmt.Errorf("persist: %s: %w", l.path(p.name), err)
+			return inFile(l.path(p.name), err)
 		}
 	}
 	return nil
@@ -154,7 +154,7 @@ func (l *AOF) replay(ctx context.Context, r *Recovery, p part, last bool) error 
 	case err != errTorn || !last:
 		return fmt.Errorf("at byte %d of %d: %w", rd.at, rd.size, err)
 	case !r.Torn:
-		return fmt.Errorf("incomplete record at byte %d of %d: set aof-load-truncated yes to discard it", rd.at, rd.size)
+		return fmt.Errorf("the last record is incomplete (at byte %d of %d). To discard that record, set aof-load-truncated yes", rd.at, rd.size)
 	}
 	r.Warn("discarded an incomplete record at the end of the append-only log; earlier records are intact", "file", p.name, "at", rd.at, "lost_bytes", rd.size-rd.at)
 	if l.readOnly {
@@ -168,7 +168,7 @@ func (l *AOF) replay(ctx context.Context, r *Recovery, p part, last bool) error 
 
 var (
 	errTorn   = errors.New("the record is truncated")
-	errDamage = errors.New("the record is corrupt. Restore the file from a backup, or truncate the file at this offset. Truncating discards this record and all later records")
+	errDamage = errors.New("the record is corrupt. Replace the file with an intact copy. If you have none, truncate the file at that byte, which discards the writes in the rest of the file")
 )
 
 // records reads a file of the log.
@@ -194,7 +194,7 @@ func (r *records) magic() error {
 		if string(b[:n]) == aofMagic[:n] {
 			return errTorn
 		}
-		return errors.New("the file is not in this server's append-only log format")
+		return errors.New("the file is not an append-only log written by cached")
 	}
 	if string(b[:]) != aofMagic {
 		return errors.New("the file is not an append-only log written by cached, or it uses an unsupported format version")
@@ -274,7 +274,7 @@ func (r *records) run(b []byte, apply func(*protocol.Entry) error) (err error) {
 		return each(b, apply)
 	}
 	if r.text, err = r.cipher.Unseal(r.text[:0], b, placeOf(r.at)); err != nil {
-		return fmt.Errorf("%w: %w", errDamage, err)
+		return fmt.Errorf("%w. Decryption error: %w", errDamage, err)
 	}
 	for rest := r.text; len(rest) > 0; {
 		n := recordHeader + int(binary.LittleEndian.Uint32(rest)) // as seal was given it

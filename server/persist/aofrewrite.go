@@ -3,7 +3,6 @@ package persist
 import (
 	"context"
 	"errors"
-	"fmt"
 	"os"
 
 	"github.com/cachedserver/cached/server/store"
@@ -46,7 +45,7 @@ func (l *AOF) Rewrite(ctx context.Context, ks *store.Keyspace, s *Snapshot) (Wri
 		return Written{}, err
 	}
 	if l.Flush(); l.failing.Load() {
-		return Written{}, errors.Join(errors.New("persist: cannot rewrite the append-only log while writes to it are failing"), os.Remove(s.Path))
+		return Written{}, errors.Join(errors.New("cannot rewrite the append-only log while writes to it are failing"), os.Remove(s.Path))
 	}
 	return done, l.setParts(base, seq, done.Bytes)
 }
@@ -117,7 +116,7 @@ func (l *AOF) setParts(base part, seq int, bytes int64) error {
 func (l *AOF) create(p part) (*increment, error) {
 	file, err := os.OpenFile(l.path(p.name), os.O_CREATE|os.O_TRUNC|os.O_RDWR, 0o644)
 	if err != nil {
-		return nil, fmt.Errorf("persist: %w", err)
+		return nil, err
 	}
 	f := &increment{file, l.o.Keys.New()}
 	if err := f.begin(); err != nil {

@@ -124,7 +124,7 @@ func (d *Disk) CheckDir() error {
 		inUse = filepath.Dir(f.o.Folder)
 	}
 	if inUse != dir {
-		return fmt.Errorf("refusing to save the new dir setting, because the data files are still in the old directory. After a restart, the node would not find them. Set dir back to %q, then retry", inUse)
+		return fmt.Errorf("dir was changed to %q, but the data files are still in %q, so the node would not find them after a restart. Set dir back to the old directory, then retry", dir, inUse)
 	}
 	return nil
 }
@@ -168,8 +168,8 @@ func (d *Disk) CancelBackground() {
 
 // What keeps a node from taking writes.
 var (
-	ErrUnsaved = errors.New("persist: the last attempt to save a snapshot failed")
-	ErrFailing = errors.New("persist: the append-only file cannot be written")
+	ErrUnsaved = errors.New("the last attempt to save a snapshot failed")
+	ErrFailing = errors.New("the append-only file cannot be written")
 )
 
 // Fault is why writes are to be refused now; nil: they may be taken.

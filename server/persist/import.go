@@ -41,7 +41,7 @@ func (d *Disk) importAOF() (found bool, err error) {
 func (d *Disk) importParts(files []string) error {
 	for i, path := range files {
 		if err := d.importPart(path, i == len(files)-1); err != nil {
-			return fmt.Errorf("persist: %s: %w", path, err)
+			return fmt.Errorf("cannot load the Redis append-only file: %w", inFile(path, err))
 		}
 	}
 	return nil
@@ -68,14 +68,16 @@ func (d *Disk) importPart(path string, last bool) error {
 	whole, err := d.o.Master.Replay(untilDone{d.loading.ctx, f})
 	lost := info.Size() - at - whole
 	switch {
+	case err != nil && at == 0:
+		return err
 	case err != nil:
-		return fmt.Errorf("cannot replay the commands (offsets are relative to byte %d): %w", at, err)
+		return fmt.Errorf("in the commands after the %d-byte RDB preamble: %w", at, err)
 	case lost == 0:
 		return nil
 	case !last:
-		return fmt.Errorf("found an incomplete command in the middle of the log (offset %d, file size %d bytes). The file is corrupt: restore it from a backup", at+whole, info.Size())
+		return fmt.Errorf("the file is truncated or corrupt: the command at byte %d of %d is incomplete. Replace the file with an intact copy", at+whole, info.Size())
 	case !d.o.Config.Bool("aof-load-truncated"):
-		return fmt.Errorf("the log ends with an incomplete command at byte %d of %d. To discard that command, set aof-load-truncated yes", at+whole, info.Size())
+		return fmt.Errorf("the file ends with an incomplete command at byte %d of %d. To discard that command, set aof-load-truncated yes", at+whole, info.Size())
 	}
 	d.o.Logger.Warn("skipped an incomplete command at the end of the Redis append-only file; earlier commands are intact", "file", path, "at", at+whole, "lost_bytes", lost)
 	return nil

@@ -3,7 +3,6 @@ package persist
 import (
 	"encoding/binary"
 	"errors"
-	"fmt"
 	"io"
 	"os"
 
@@ -65,19 +64,19 @@ func (l *AOF) openIncrement(p part) (*increment, error) {
 	}
 	f, err := os.OpenFile(l.path(p.name), mode, 0)
 	if err != nil {
-		return nil, fmt.Errorf("persist: %w", err)
+		return nil, err
 	}
 	b := make([]byte, atrest.HeaderSize)
 	n, err := f.ReadAt(b, 0)
 	if err != nil && !errors.Is(err, io.EOF) {
-		return nil, errors.Join(fmt.Errorf("persist: %w", err), f.Close())
+		return nil, errors.Join(err, f.Close())
 	}
 	c, err := l.o.Keys.Open(b[:n], l.path(p.name))
 	if errors.Is(err, atrest.ErrDamaged) { // its beginning is torn, and is made again
 		c, err = l.o.Keys.New(), nil
 	}
 	if err != nil {
-		return nil, errors.Join(fmt.Errorf("persist: %w", err), f.Close())
+		return nil, errors.Join(err, f.Close())
 	}
 	return &increment{f, c}, nil
 }

@@ -24,12 +24,12 @@ type Head struct {
 func HeadOf(path string, keys *atrest.Ring, version string) (h Head, err error) {
 	f, err := os.Open(path)
 	if err != nil {
-		return h, fmt.Errorf("persist: %w", err)
+		return h, err
 	}
 	defer f.Close()
 	info, err := f.Stat()
 	if err != nil {
-		return h, fmt.Errorf("persist: %w", err)
+		return h, err
 	}
 	h = Head{Program: "another program", Size: info.Size(), Time: info.ModTime()}
 	in, err := keys.NewReader(f, path)
@@ -85,7 +85,7 @@ func (s *Snapshot) keepOriginal() (name string, err error) {
 		err = copyFile(s.Path, name)
 	}
 	if err != nil {
-		return "", fmt.Errorf("cannot keep a backup copy of the snapshot written by %s: %w", h.Program, err)
+		return "", fmt.Errorf("cannot copy the existing snapshot (written by %s) before replacing it: %w", h.Program, err)
 	}
 	return name, nil
 }

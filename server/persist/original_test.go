@@ -11,6 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/cachedserver/cached/cluster/atrest"
 	"github.com/cachedserver/cached/server/config"
 	"github.com/cachedserver/cached/server/rdb"
 )
@@ -140,12 +141,12 @@ func TestOutlookSaysWhatAStartDoes(t *testing.T) {
 		want                []string
 	}{
 		{"memory only", "", "", nil, []string{"memory only because the save setting is empty"}},
-		{"memory only, with a snapshot", "redis-ver", "7.0.15", nil, []string{"memory only", "dump.rdb is not loaded"}},
-		{"save, and nothing there", "", "", []string{"--save", "60 1"}, []string{"starts empty", "schedule set by save 60 1"}},
+		{"memory only, with a snapshot", "redis-ver", "7.0.15", nil, []string{"memory only", "dump.rdb will not be loaded"}},
+		{"save, and nothing there", "", "", []string{"--save", "60 1"}, []string{"will start empty", "schedule set by save 60 1"}},
 		{"save", "redis-ver", "", []string{"--save", "60 1"}, []string{"will be loaded at startup", "schedule set by save 60 1"}},
-		{"Redis's", "redis-ver", "7.0.15", []string{"--save", "60 1"}, []string{"the original written by Redis 7.0.15 is kept as dump.rdb.redis-*"}},
-		{"Valkey's", "valkey-ver", "8.1.0", []string{"--save", "60 1"}, []string{"the original written by Valkey 8.1.0 is kept"}},
-		{"a log", "", "", []string{"--appendonly", "yes"}, []string{"appendonlydir is replayed"}},
+		{"Redis's", "redis-ver", "7.0.15", []string{"--save", "60 1"}, []string{"the original written by Redis 7.0.15 will be kept as dump.rdb.redis-*"}},
+		{"Valkey's", "valkey-ver", "8.1.0", []string{"--save", "60 1"}, []string{"the original written by Valkey 8.1.0 will be kept"}},
+		{"a log", "", "", []string{"--appendonly", "yes"}, []string{"will replay the append-only log in", "appendonlydir. If"}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			dir := t.TempDir()
@@ -220,4 +221,24 @@ func TestANodeDoesNotEndBeforeItsDataIsSaved(t *testing.T) {
 	r.recover()
 	r.expect("GET k", "$1\r\n7")
 	r.close(false)
+}
+
+func TestIntactSnapshotIsNotReportedAsDamaged(t *testing.T) {
+	for _, cause := range []error{atrest.ErrKey, errFewDatabases, fs.ErrPermission} {
+		if err := unreadable(cause); !errors.Is(err, cause) || strings.Contains(err.Error(), "move the file away") {
+			t.Errorf("unreadable(%v) = %v", cause, err)
+		}
+	}
+}
+
+func TestErrorNamesFileOnce(t *testing.T) {
+	for _, cause := range []error{
+		rdb.ErrChecksum,
+		&fs.PathError{Op: "open", Path: "dump.rdb", Err: fs.ErrPermission},
+		&fs.PathError{Op: "open", Path: "temp.rdb", Err: fs.ErrPermission},
+	} {
+		if err := inFile("dump.rdb", cause); !errors.Is(err, cause) || strings.Count(err.Error(), "dump.rdb") != 1 {
+			t.Errorf("inFile(%v) = %v", cause, err)
+		}
+	}
 }

@@ -21,25 +21,25 @@ func Outlook(cfg *config.Config, keys *atrest.Ring, version string) (string, err
 	logs, log := cfg.Bool("appendonly"), FindFiles(cfg, keys).Log
 	switch {
 	case logs && log != "" && there:
-		return fmt.Sprintf("the append-only log in %s is replayed at startup. The snapshot %s is not loaded, even if it is newer than the log", log, path), nil
+		return fmt.Sprintf("at the next start, the node will replay the append-only log in %s. It will ignore the snapshot %s, even if the snapshot is newer", log, path), nil
 	case logs && there && err != nil && !errors.Is(err, fs.ErrPermission):
-		return "", unreadable(err)
+		return "", unreadable(inFile(path, err))
 	case logs:
-		return fmt.Sprintf("the append-only log in %s is replayed at startup. If the log does not exist yet, the node loads the snapshot %s, if present, and creates the log", filepath.Join(cfg.String("dir"), cfg.String("appenddirname")), path), nil
+		return fmt.Sprintf("at the next start, the node will replay the append-only log in %s. If there is no log yet, it will load the snapshot %s, if present, and create the log", filepath.Join(cfg.String("dir"), cfg.String("appenddirname")), path), nil
 	case !saves && there:
-		return fmt.Sprintf("the snapshot %s is not loaded, because the save setting is empty. Data is kept in memory only", path), nil
+		return fmt.Sprintf("the snapshot %s will not be loaded, because the save setting is empty. Data will be kept in memory only", path), nil
 	case !saves:
 		return "values are in memory only because the save setting is empty", nil
 	case !there:
-		return fmt.Sprintf("the node starts empty. It will write the snapshot %s %s", path, savePoints(cfg)), nil
+		return fmt.Sprintf("the node will start empty. It will write the snapshot %s %s", path, savePoints(cfg)), nil
 	case errors.Is(err, fs.ErrPermission):
 		return fmt.Sprintf("cannot check the snapshot %s, because you do not have permission to read it. The node will still try to load the snapshot at startup", path), nil
 	case err != nil:
-		return "", unreadable(err)
+		return "", unreadable(inFile(path, err))
 	}
 	text := fmt.Sprintf("the snapshot %s (%d bytes) will be loaded at startup. A new snapshot will be written %s", path, h.Size, savePoints(cfg))
 	if h.Program != "" {
-		text += fmt.Sprintf("; the original written by %s is kept as %s*", h.Program, filepath.Base(path)+originals)
+		text += fmt.Sprintf(". The original written by %s will be kept as %s*", h.Program, filepath.Base(path)+originals)
 	}
 	return text, nil
 }
@@ -55,15 +55,15 @@ func savePoints(cfg *config.Config) string {
 
 // unreadable is why a start ends that would read a snapshot, and what helps.
 func unreadable(err error) error {
-	remedy := "replace the file with an intact copy, or move the file away to start with no data"
+	remedy := "If the file is damaged, replace it with an intact copy, or move the file away to start with no data"
 	switch {
 	case errors.Is(err, fs.ErrPermission):
-		remedy = "give read permission to the user that runs cached"
+		remedy = "Give read permission to the user that runs cached"
 	case errors.Is(err, rdb.ErrVersion):
-		remedy = "on the source server, run CONFIG SET aof-use-rdb-preamble no and CONFIG SET appendonly yes. " +
+		remedy = "To load the data from an append-only file instead, run CONFIG SET aof-use-rdb-preamble no and CONFIG SET appendonly yes on the server that wrote the snapshot. " +
 			"Then start cached in that server's data directory with appendonly yes"
-	case errors.Is(err, rdb.ErrUnknown):
-		return fmt.Errorf("persist: cannot start because the snapshot cannot be read: %w", err)
+	case errors.Is(err, rdb.ErrUnknown), errors.Is(err, atrest.ErrKey), errors.Is(err, atrest.ErrDamaged), errors.Is(err, errFewDatabases):
+		return fmt.Errorf("cannot start because the snapshot cannot be read: %w", err)
 	}
-	return fmt.Errorf("persist: cannot start because the snapshot cannot be read: %w; %s", err, remedy)
+	return fmt.Errorf("cannot start because the snapshot cannot be read: %w. %s", err, remedy)
 }

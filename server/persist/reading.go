@@ -49,7 +49,7 @@ const roomEach = 64
 func (r *Reading) File(ctx context.Context, path string) error {
 	f, err := os.Open(path)
 	if err != nil {
-		return fmt.Errorf("persist: %w", err)
+		return err
 	}
 	defer f.Close()
 	if info, err := f.Stat(); err == nil {
@@ -60,7 +60,7 @@ func (r *Reading) File(ctx context.Context, path string) error {
 		err = r.From(ctx, in)
 	}
 	if err != nil {
-		return fmt.Errorf("persist: %s: %w", path, err)
+		return inFile(path, err)
 	}
 	return nil
 }
@@ -88,15 +88,35 @@ func (r *Reading) From(ctx context.Context, in io.Reader) error {
 			return ctx.Err()
 		}
 		if err := r.entry(&l, rd, e, n); err != nil {
-			return fmt.Errorf("cannot load the entry at byte %d, key %s: %w", rd.Offset(), strconv.Quote(string(e.Key[:min(len(e.Key), 100)])), err)
+			return fmt.Errorf("%s at byte %d: %w", entryName(e), rd.Offset(), err)
 		}
 	}
 }
 
+// entryName describes e in an error message.
+func entryName(e *rdb.Entry) string {
+	if e.Function != nil {
+		return "function library"
+	}
+	return "key " + strconv.Quote(string(e.Key[:min(len(e.Key), 100)]))
+}
+
+// inFile prefixes err with path, unless err already names that file.
+func inFile(path string, err error) error {
+	var pathErr *os.PathError
+	if errors.As(err, &pathErr) && pathErr.Path == path || errors.Is(err, atrest.ErrKey) {
+		return err
+	}
+	return fmt.Errorf("%s: %w", path, err)
+}
+
+// errFewDatabases marks a load that failed because of a setting, not because the file is damaged.
+var errFewDatabases = errors.New("raise the databases setting")
+
 func (r *Reading) entry(l *rdb.Loader, rd *rdb.Reader, e *rdb.Entry, n int) error {
 	switch _, held := e.Type.Kind(); {
 	case e.Function != nil && r.Library == nil:
-		return errors.New("cannot load the file's function library: loading functions is not supported in this context")
+		return errors.New("internal error: no function loader is configured")
 	case e.Function != nil:
 		return r.Library(e.Function)
 	case e.ExpireAt != 0 && e.ExpireAt < r.Now && !r.outlives(e):
@@ -106,7 +126,7 @@ func (r *Reading) entry(l *rdb.Loader, rd *rdb.Reader, e *rdb.Entry, n int) erro
 		r.Progress.LeftOut.Add(1)
 		return rd.PassOver()
 	case e.DB >= l.DB.Databases():
-		return fmt.Errorf("the key is in database %d, but this node has only %d databases: raise the databases setting", e.DB, l.DB.Databases())
+		return fmt.Errorf("the key is in database %d, but this node has only %d databases; %w", e.DB, l.DB.Databases(), errFewDatabases)
 	}
 	if r.Room != nil && (n%roomEach == 0 || r.Keyspace.Over() > 0) {
 		if err := r.Room(); err != nil {

@@ -47,7 +47,7 @@ func (l *loading) end() { l.on.Store(false) }
 func (l *loading) took() time.Duration { return time.Since(time.UnixMilli(l.Began.Load())) }
 
 // ErrLoading refuses to read files while others are being read.
-var ErrLoading = errors.New("persist: a snapshot is already being loaded")
+var ErrLoading = errors.New("a snapshot is already being loaded")
 
 // Loading tells whether the node is reading, or about to read, what it is to hold.
 func (d *Disk) Loading() bool { return d.loading.on.Load() }
@@ -64,7 +64,7 @@ func (d *Disk) expectFiles() {
 	_, err := os.Stat(path)
 	there := !errors.Is(err, fs.ErrNotExist)
 	if file := d.o.Config.AdoptedSavePoints(); file != "" && d.o.Cluster == nil {
-		log.Info("this Redis configuration file has no save directive; using the default Redis snapshot schedule. To keep values in memory only, set save \"\"",
+		log.Info("the Redis configuration file has no save directive; using the default Redis snapshot schedule. To keep values in memory only, set save \"\"",
 			"config", file, "save", d.o.Config.String("save"), "file", path)
 	}
 	switch {
@@ -116,7 +116,7 @@ func (d *Disk) recoverSnapshot(follows bool) (at Origin, err error) {
 	}
 	d.warnLeftOut(r, d.SnapshotPath())
 	if r.Part != "" {
-		d.o.Logger.Warn("some keys may be missing: this snapshot contains only the partitions of one cluster node", "file", d.SnapshotPath(), "part", r.Part)
+		d.o.Logger.Warn("some keys may be missing: the loaded snapshot contains only the partitions of one cluster node", "file", d.SnapshotPath(), "part", r.Part)
 	}
 	d.o.Logger.Info("snapshot loaded", "file", d.SnapshotPath(), "keys", l.Keys.Load(), "expired", l.Expired.Load(),
 		"empty", l.Empty.Load(), "took", l.took().Round(time.Millisecond).String())

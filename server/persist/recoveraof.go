@@ -1,6 +1,7 @@
 package persist
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -43,12 +44,12 @@ func (d *Disk) openAOF() error {
 	}
 	f, fresh, err := OpenAOF(d.loading.ctx, d.aofOptions(), d.recovery())
 	if err != nil {
-		return fmt.Errorf("persist: cannot start because the append-only log cannot be read: %w", err)
+		return fmt.Errorf("cannot start because the append-only log cannot be read: %w", err)
 	}
 	d.put(f)
 	if fresh {
 		if err := d.readAll(d.loading.ctx, d.SnapshotPath()); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return fmt.Errorf("persist: cannot initialize the append-only log because the snapshot cannot be read: %w", err)
+			return fmt.Errorf("cannot load the existing snapshot into the new append-only log: %w", err)
 		}
 	}
 	d.o.Engine.Exclusive(func() { d.o.Engine.AddJournal(f) })
@@ -75,7 +76,7 @@ func (d *Disk) replayer() func(*protocol.Entry) error {
 	c := engine.Call{Call: command.Call{DB: d.ks.View(), Out: &out, NoWait: true, Settings: d.o.Settings().ForStoredData()}}
 	return func(e *protocol.Entry) error {
 		if int(e.DB) >= d.ks.Databases() {
-			return fmt.Errorf("a command in the append-only log uses database %d, but this node has only %d databases: raise the databases setting", e.DB, d.ks.Databases())
+			return fmt.Errorf("a command uses database %d, but this node has only %d databases; %w", e.DB, d.ks.Databases(), errFewDatabases)
 		}
 		for _, args := range e.Commands {
 			if strings.EqualFold(string(args[0]), "FUNCTION") && len(args) > 1 {
@@ -89,7 +90,7 @@ func (d *Disk) replayer() func(*protocol.Entry) error {
 				err = errors.New("it is not a write command")
 			}
 			if err != nil {
-				return fmt.Errorf("the append-only log contains a command that cannot be replayed: %.100q (%v)", args, err)
+				return fmt.Errorf("cannot replay the command %.100q: %v", bytes.Join(args, []byte(" ")), err)
 			}
 			c.Cmd, c.Args, c.Now, c.Rand = cmd, args, e.Now, command.NewRand(e.Seed)
 			c.DB.Select(int(e.DB))

@@ -2,7 +2,7 @@ package persist
 
 import (
 	"context"
-	"errors"
+	"fmt"
 	"io"
 	"time"
 )
@@ -44,7 +44,7 @@ func (d *Disk) Reload(save, flush bool) error {
 			err = d.save(sn, false)
 		}
 		if err != nil {
-			return errors.Join(ErrNotSaved, err)
+			return fmt.Errorf("%w: %w", ErrNotSaved, err)
 		}
 	}
 	if flush {

@@ -3,7 +3,6 @@ package persist
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"io/fs"
 	"os"
@@ -102,7 +101,7 @@ func (d *Disk) behind(id string) string {
 func (s *Snapshot) renew(ctx context.Context) error {
 	in, err := os.Open(s.Path)
 	if err != nil {
-		return fmt.Errorf("persist: %w", err)
+		return err
 	}
 	defer in.Close()
 	text, err := s.Keys.NewReader(in, s.Path)
@@ -111,7 +110,7 @@ func (s *Snapshot) renew(ctx context.Context) error {
 	}
 	f, err := createTemp(s.Path)
 	if err != nil {
-		return fmt.Errorf("persist: %w", err)
+		return err
 	}
 	out := s.Keys.NewWriter(f)
 	if _, err = io.Copy(out, untilDone{ctx, text}); err == nil {

@@ -3,6 +3,7 @@ package persist
 import (
 	"context"
 	"errors"
+	"fmt"
 	"time"
 )
 
@@ -17,9 +18,9 @@ type saves struct {
 
 // Errors of Save, BGSave and Reload.
 var (
-	ErrNotSaved  = errors.New("persist: the snapshot was not written")
-	ErrSaving    = errors.New("persist: a snapshot is already in progress")
-	ErrRewriting = errors.New("persist: cannot save a snapshot while the append-only file is being rewritten")
+	ErrNotSaved  = errors.New("the snapshot was not written")
+	ErrSaving    = errors.New("a snapshot is already in progress")
+	ErrRewriting = errors.New("cannot save a snapshot while the append-only file is being rewritten")
 )
 
 // SavePoints tells whether the configuration asks for snapshots.
@@ -35,7 +36,7 @@ func (d *Disk) Save() (part string, err error) {
 	sn.progress = &d.progress
 	err = d.save(sn, false)
 	if err != nil {
-		err = errors.Join(ErrNotSaved, err)
+		err = fmt.Errorf("%w: %w", ErrNotSaved, err)
 	}
 	return sn.Part, err
 }
@@ -167,7 +168,7 @@ func (d *Disk) logSaved(sn *Snapshot, done Written, err error) {
 		return
 	}
 	if sn.Original != "" {
-		log.Info("replaced a snapshot that was written by Redis, Valkey or a standalone node. The original is kept as a backup", "file", sn.Path, "kept", sn.Original)
+		log.Info("replaced a snapshot that was written by Redis, Valkey or a standalone node. The original is kept under a new name", "file", sn.Path, "kept", sn.Original)
 	}
 	if sn.Part != "" {
 		log.Warn("the snapshot contains only the partitions stored on this node. To capture all keys, use cached backup or run BGSAVE on every node", "file", sn.Path, "part", sn.Part)
@@ -194,7 +195,7 @@ func (d *Disk) saveIfDue(now time.Time) {
 	}
 	for _, r := range rules {
 		if changes >= r.Changes && age > time.Duration(r.Seconds)*time.Second {
-			d.o.Logger.Info("saving", "changes", changes, "within_seconds", r.Seconds)
+			d.o.Logger.Info("saving a snapshot because a save rule is due", "changes", changes, "within_seconds", r.Seconds)
 			d.BGSave(false)
 			return
 		}

@@ -73,7 +73,7 @@ func (s *Snapshot) Write(ctx context.Context, ks *store.Keyspace) (Written, erro
 	defer sn.Close()
 	f, err := createTemp(s.Path)
 	if err != nil {
-		return Written{}, fmt.Errorf("persist: %w", err)
+		return Written{}, err
 	}
 	out := s.Keys.NewWriter(&syncedWriter{f: f, steadily: s.Steadily, progress: s.progress})
 	bytes, err := s.put(ctx, out, sn)
@@ -84,7 +84,7 @@ func (s *Snapshot) Write(ctx context.Context, ks *store.Keyspace) (Written, erro
 		s.Original, err = s.keepOriginal()
 	}
 	if err = s.publish(f, err); err != nil {
-		return Written{}, fmt.Errorf("persist: %s: %w", s.Path, err)
+		return Written{}, inFile(s.Path, err)
 	}
 	return Written{int(s.Done.Load()), bytes, sn.Kept(), time.Since(began)}, nil
 }

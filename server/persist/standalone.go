@@ -97,7 +97,7 @@ func (d *Disk) replayReadOnly() error {
 	}
 	recovery := d.recovery()
 	if err := log.recover(d.loading.ctx, &recovery); err != nil {
-		return fmt.Errorf("persist: cannot read the append-only log: %w", err)
+		return fmt.Errorf("cannot read the append-only log: %w", err)
 	}
 	return nil
 }

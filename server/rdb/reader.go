@@ -71,18 +71,18 @@ func NewReader(r io.Reader, lim Limits) (*Reader, error) {
 	number, ofRedis := bytes.CutPrefix(head, []byte("REDIS"))
 	number, isValkey := bytes.CutPrefix(number, []byte("VALKEY"))
 	if rd.in.err != nil || !ofRedis && !isValkey {
-		return nil, fmt.Errorf("rdb: not an RDB file: %s", instead(begin))
+		return nil, fmt.Errorf("not an RDB file: %s", instead(begin))
 	}
 	v, err := strconv.Atoi(string(number))
 	if err != nil || v < 1 || ofValkey(v) != isValkey && v <= newestValkey {
-		return nil, fmt.Errorf("rdb: invalid format version %q", head)
+		return nil, fmt.Errorf("invalid format version in the RDB header %q", head)
 	}
 	if !readable(v) {
 		product, last := "Redis", newest
 		if isValkey {
 			product, last = "Valkey", newestValkey
 		}
-		return nil, fmt.Errorf("rdb: %w: the file uses %s RDB version %d, but cached supports only versions up to %d", ErrVersion, product, v, last)
+		return nil, fmt.Errorf("%w: it is %s RDB version %d, but cached supports only versions up to %d", ErrVersion, product, v, last)
 	}
 	rd.in.version = v
 	return rd, nil
@@ -94,9 +94,9 @@ func instead(begin []byte) string {
 	case len(begin) == 0:
 		return "it is empty"
 	case bytes.HasPrefix(begin, []byte{0x1f, 0x8b}), bytes.HasPrefix(begin, []byte{0x28, 0xb5, 0x2f, 0xfd}), bytes.HasPrefix(begin, []byte("PK\x03\x04")):
-		return "it is compressed: decompress it first"
+		return "it is compressed. Decompress it first"
 	case begin[0] == '*':
-		return "it is an append-only file: copy the file to the data directory, set appendfilename to its name, and start with appendonly yes"
+		return "it is an append-only file. Copy the file to the data directory, set appendfilename to its name, and start with appendonly yes"
 	}
 	return "it does not begin with REDIS or VALKEY"
 }
@@ -210,7 +210,7 @@ func (r *Reader) operation(op byte) (done bool) {
 
 // errUpdate is of a full sync by which Valkey sends writes among the keys. It does so to nodes
 // of its own release only.
-var errUpdate = errors.New("rdb: the file is a Valkey 9.2 replication stream, not a plain snapshot. On the Valkey server, create the file with SAVE")
+var errUpdate = errors.New("the file is a Valkey 9.2 replication stream, not a plain snapshot. On the Valkey server, create the file with SAVE")
 
 // valkeyOperation reads those whose numbers mean something else in files of Redis.
 func (r *Reader) valkeyOperation(op byte) {

@@ -9,15 +9,15 @@ import (
 
 // The errors of reading.
 var (
-	ErrFormat   = errors.New("rdb: malformed")
-	ErrTooLong  = errors.New("rdb: a string exceeds the maximum allowed length")
-	ErrChecksum = errors.New("rdb: checksum mismatch")
+	ErrFormat   = errors.New("malformed RDB data")
+	ErrTooLong  = errors.New("a string exceeds the maximum allowed length")
+	ErrChecksum = errors.New("RDB checksum mismatch")
 	ErrVersion  = errors.New("the file's format is too new for this release of cached")
-	ErrModule   = errors.New("rdb: cannot read a value that is stored in a Redis module's own format")
-	ErrNoType   = errors.New("rdb: unsupported value type")
-	ErrUnknown  = errors.New("rdb: unknown value encoding, so the rest of the file cannot be read. " +
-		"To work around this, first copy the affected key to cached manually. Then delete that key on the source server and create the RDB file again")
-	ErrEmpty = fmt.Errorf("rdb: empty collection: %w", ErrFormat)
+	ErrModule   = errors.New("cannot read a value that is stored in a Redis module's own format")
+	ErrNoType   = errors.New("unsupported value type")
+	ErrUnknown  = errors.New("cached does not know this value type and cannot read past it. " +
+		"Copy the key to cached manually, delete it on the source server, and create the RDB file again")
+	ErrEmpty = fmt.Errorf("%w: a collection has no elements", ErrFormat)
 )
 
 // Versions of the format.

@@ -82,7 +82,7 @@ func (in *input) value(t Type, sink Sink) error {
 	if !ok && t == typeModule1 {
 		in.fail(ErrModule)
 	} else if !ok {
-		in.fail(fmt.Errorf("%w (the value has type %d in the %s RDB format)", ErrUnknown, t&^valkey, family(t)))
+		in.fail(fmt.Errorf("the value has type %d in the %s RDB format; %w", t&^valkey, family(t), ErrUnknown))
 	}
 	if in.err != nil {
 		return in.err

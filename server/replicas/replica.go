@@ -62,9 +62,9 @@ var phaseNames = [...]string{"wait_bgsave", "send_bulk", "online"}
 
 // Reasons to close the connection of a replica.
 var (
-	errFollowing = errors.New("server: disconnecting the replica because this node is no longer a master")
-	errSilent    = errors.New("server: the replica did not respond within repl-timeout")
-	errLags      = errors.New("server: the replica is too far behind and has exceeded client-output-buffer-limit")
+	errFollowing = errors.New("this node is no longer a master")
+	errSilent    = errors.New("the replica did not respond within repl-timeout")
+	errLags      = errors.New("the replica is too far behind and has exceeded client-output-buffer-limit")
 )
 
 // language is which feed the replica gets.

@@ -129,7 +129,7 @@ func (l *Link) End(take bool) {
 // errCopy is wrapped by what fails of taking a snapshot.
 var errCopy = errors.New("cannot load the master's snapshot")
 
-var errEnded = errors.New("replicate: the replication link was closed")
+var errEnded = errors.New("the replication link was closed")
 
 // hurry has a reader that waits look at ending.
 func (l *Link) hurry() {
@@ -253,7 +253,7 @@ func (l *Link) once(ctx context.Context) error {
 	defer stop()
 	conn, err := l.o.Dial(dial)
 	if err != nil {
-		return fmt.Errorf("replicate: %w", err)
+		return fmt.Errorf("cannot connect: %w", err)
 	}
 	defer conn.Close()
 	l.mu.Lock()
@@ -303,7 +303,7 @@ func (p patient) Read(b []byte) (int, error) {
 		p.l.heard.Store(time.Now().UnixMilli())
 	}
 	if errors.Is(err, os.ErrDeadlineExceeded) && !p.l.ending.Load() {
-		err = fmt.Errorf("replicate: timeout after %s without data from the master: %w", wait, err)
+		err = fmt.Errorf("no data received for %gs: %w", wait.Seconds(), err)
 	}
 	return n, err
 }

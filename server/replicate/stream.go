@@ -3,6 +3,7 @@ package replicate
 import (
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"strconv"
 	"time"
@@ -33,7 +34,7 @@ func (s *session) stream() error {
 	for {
 		n, more, err := p.Next(buf[at:], args[:0], &s.o.Limits)
 		if err != nil {
-			return fmt.Errorf("replicate: cannot parse the master's stream at offset %d: %w", s.Position().Offset, err)
+			return fmt.Errorf("cannot parse the master's stream at offset %d: %w", s.Position().Offset, err)
 		}
 		args = more
 		if n > 0 {
@@ -89,7 +90,15 @@ func (s *session) over(err error, left int) error {
 		}
 		return errEnded
 	}
-	return fmt.Errorf("replicate: the replication link failed at offset %d: %w", s.Position().Offset, err)
+	return fmt.Errorf("connection lost at replication offset %d: %w", s.Position().Offset, explainEOF(err))
+}
+
+// explainEOF describes an EOF from the master's connection. It returns other errors unchanged.
+func explainEOF(err error) error {
+	if errors.Is(err, io.EOF) {
+		return fmt.Errorf("the master closed the connection (%w)", err)
+	}
+	return err
 }
 
 // late tells whether a link that ends has waited long enough for its master to be
@@ -161,7 +170,7 @@ func (h *history) run(args [][]byte) error {
 func (h *history) turnTo(db []byte) error {
 	n, err := strconv.Atoi(string(db))
 	if err != nil {
-		return fmt.Errorf("replicate: the master selected invalid database %q", db)
+		return fmt.Errorf("the master sent SELECT with an invalid database number %q", db)
 	}
 	if h.multi && len(h.queue) > 0 {
 		h.queue = append(h.queue, copyOf([][]byte{[]byte("SELECT"), db}))

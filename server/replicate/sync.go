@@ -31,7 +31,7 @@ func (s *session) line() (string, error) {
 	for {
 		line, err := s.in.ReadString('\n')
 		if err != nil {
-			return "", fmt.Errorf("replicate: %w", err)
+			return "", explainEOF(err)
 		}
 		if line = strings.TrimSpace(line); line != "" {
 			return line, nil
@@ -42,7 +42,7 @@ func (s *session) line() (string, error) {
 // ask sends a command and returns the line that answers it.
 func (s *session) ask(words ...string) (string, error) {
 	if err := s.say(words...); err != nil {
-		return "", fmt.Errorf("replicate: %w", err)
+		return "", fmt.Errorf("cannot send %s: %w", words[0], err)
 	}
 	return s.line()
 }
@@ -55,7 +55,7 @@ func (s *session) greet() error {
 	case err != nil:
 		return err
 	case refused(answer) && s.o.Password == "":
-		return fmt.Errorf("replicate: unexpected reply to PING from the master: %q", answer)
+		return fmt.Errorf("the master rejected PING, which was sent without a password: %q", answer)
 	}
 	if s.o.Password != "" {
 		words := []string{"AUTH", s.o.Password}
@@ -65,7 +65,7 @@ func (s *session) greet() error {
 		if answer, err = s.ask(words...); err != nil {
 			return err
 		} else if refused(answer) {
-			return fmt.Errorf("replicate: the master rejected the credentials in masteruser and masterauth: %s", answer)
+			return fmt.Errorf("the master rejected the credentials in masteruser and masterauth: %s", answer)
 		}
 	}
 	options := [][]string{{"listening-port", strconv.Itoa(s.o.Port)}, {"capa", "eof", "capa", "psync2"}, {"capa", Own}, {"version", asValkey}}
@@ -116,11 +116,11 @@ func (s *session) sync(ctx context.Context) error {
 	case f[0] == "+FULLRESYNC" && len(f) == 3:
 		offset, err := strconv.ParseInt(f[2], 10, 64)
 		if err != nil {
-			return fmt.Errorf("replicate: unexpected reply to PSYNC from the master: %q", answer)
+			return fmt.Errorf("unexpected reply to PSYNC from the master: %q", answer)
 		}
 		return s.copyAll(ctx, Position{ID: f[1], Offset: offset})
 	}
-	return fmt.Errorf("replicate: unexpected reply to PSYNC from the master: %q", answer)
+	return fmt.Errorf("unexpected reply to PSYNC from the master: %q", answer)
 }
 
 // copyAll takes the master's snapshot, behind which its history goes on at p.
@@ -138,10 +138,10 @@ func (s *session) copyAll(ctx context.Context, p Position) error {
 	began := time.Now()
 	s.o.Log.Info("receiving the master's snapshot", "size", strings.TrimPrefix(head, "$"))
 	if p.DB, err = s.o.To.Load(ctx, in); err != nil {
-		return fmt.Errorf("replicate: %w: %w", errCopy, err)
+		return fmt.Errorf("%w: %w", errCopy, err)
 	}
 	if _, err := io.Copy(io.Discard, in); err != nil {
-		return fmt.Errorf("replicate: cannot read to the end of the master's snapshot: %w", err)
+		return fmt.Errorf("cannot read to the end of the master's snapshot: %w", err)
 	}
 	s.moveTo(p)
 	s.full.Add(1)
@@ -157,7 +157,7 @@ func (s *session) body(head string) (io.Reader, error) {
 	}
 	size, err := strconv.ParseInt(strings.TrimPrefix(head, "$"), 10, 64)
 	if err != nil || head[0] != '$' || size < 0 {
-		return nil, fmt.Errorf("replicate: invalid snapshot header from the master: %q", head)
+		return nil, fmt.Errorf("invalid snapshot header from the master: %q", head)
 	}
 	return &sized{io.LimitedReader{R: s.in, N: size}}, nil
 }
@@ -193,7 +193,7 @@ func (r *marked) Read(b []byte) (int, error) {
 		if errors.Is(err, io.EOF) {
 			err = io.ErrUnexpectedEOF
 		}
-		return 0, fmt.Errorf("%w: the transfer stopped before the snapshot's end marker", err)
+		return 0, fmt.Errorf("the transfer stopped early: %w", err)
 	}
 	have, _ := r.in.Peek(r.in.Buffered())
 	n := bytes.Index(have, r.mark)

@@ -28,13 +28,13 @@ func (l *Log) Apply(p int, index, term uint64, raw []byte) {
 	}
 	e, err := wire.ReadEntry(raw)
 	if err != nil {
-		panic(fmt.Errorf("partition %d, entry %d: %w", p, index, err)) // of a version that this program must not join
+		panic(fmt.Errorf("cannot apply a write to partition %d (log index %d): %w", p, index, err)) // of a version that this program must not join
 	}
 	e.Index, e.Term = index, term
 	l.collectBeforeApply(raw)
 	pr, err := pt.commit(&e)
 	if err != nil {
-		pt.breakDown(errors.Join(errOvertaken, err))
+		pt.breakDown(fmt.Errorf("%w; %w", errOvertaken, err))
 		return
 	}
 	if pr != nil {
@@ -110,7 +110,7 @@ func (pt *partition) commit(e *wire.Entry) (pr *proposal, err error) {
 	return pr, nil
 }
 
-var errOvertaken = fmt.Errorf("shard: this write was discarded because the partition's leader changed")
+var errOvertaken = errors.New("the partition's leader changed before some writes were committed")
 
 // apply runs what an entry says. pr, if it is ours, gets the answers.
 func (pt *partition) apply(e *wire.Entry, pr *proposal) {
@@ -150,7 +150,7 @@ func (pt *partition) apply(e *wire.Entry, pr *proposal) {
 		pt.digest(e, &d)
 	}
 	if d.Bad {
-		panic(fmt.Errorf("partition %d: %w", pt.p, wire.ErrMalformed))
+		panic(fmt.Errorf("internal error: partition %d: %w", pt.p, wire.ErrMalformed))
 	}
 }
 
@@ -383,7 +383,7 @@ func (pt *partition) replayEffects(e *wire.Entry, d *pack.Reader, replay func(*e
 		}
 		was, err := protocol.DecodeEntry(raw)
 		if err != nil {
-			panic(fmt.Errorf("partition %d: %w", pt.p, err))
+			panic(fmt.Errorf("internal error: partition %d: %w", pt.p, err))
 		}
 		c.DB.Select(int(was.DB))
 		c.DB.SetVersion(was.Version)

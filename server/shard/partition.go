@@ -173,7 +173,7 @@ func (pt *partition) breakDown(why error) {
 	pt.mu.Unlock()
 	if !was {
 		pt.notifyLeadership(0, false)
-		pt.log.o.Logger.Warn("this replica's data may be inconsistent; resyncing the replica", "partition", pt.p, "why", why)
+		pt.log.o.Logger.Warn("this node's replica of a partition may be inconsistent; resyncing it", "partition", pt.p, "why", why)
 		pt.log.cluster.Broken(pt.p, why)
 	}
 }

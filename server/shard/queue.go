@@ -523,10 +523,10 @@ func (pt *partition) drain(which func(*batch) bool) (list []*batch) {
 	return list
 }
 
-var errNotLogged = errors.New("shard: the write was not added to the replication log")
+var errNotLogged = errors.New("the write was not added to the replication log")
 
 // errHeld ends a write that has waited too long for space in the log, or that finds too many others waiting.
-var errHeld = fmt.Errorf("shard: the replication log is full: %w", errNotLogged)
+var errHeld = fmt.Errorf("%w because the log is full", errNotLogged)
 
 // errLogFull is the client's error for errHeld.
 const errLogFull = protocol.Error("TRYAGAIN The replication log of the key's partition is full because a replica is slow or resyncing" + unchanged)

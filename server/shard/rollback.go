@@ -33,7 +33,7 @@ func (pt *partition) rollBack(s *speculation, why error) {
 	}
 	pt.applyMu.Unlock()
 	if err != nil {
-		pt.breakDown(errors.Join(why, err))
+		pt.breakDown(fmt.Errorf("%w; %w", why, err))
 		return
 	}
 	pt.advance()
@@ -41,7 +41,7 @@ func (pt *partition) rollBack(s *speculation, why error) {
 }
 
 // errNoRollback: a rollback has failed, and the replica must be made anew.
-var errNoRollback = errors.New("shard: cannot roll back uncommitted writes")
+var errNoRollback = errors.New("cannot roll back uncommitted writes")
 
 // rollBackTo leaves in the keyspace only what is committed of a speculation. Called with applyMu held.
 func (pt *partition) rollBackTo(s *speculation) error {
@@ -64,7 +64,7 @@ func (pt *partition) rollBackTo(s *speculation) error {
 	}
 	pt.speculated.Store(nil)
 	pt.log.background.begin(pt.wakeAll) // they wait for what they did not see, but which is there again
-	pt.log.o.Logger.Info("this replica applied writes that were never committed; rolling them back", "partition", pt.p)
+	pt.log.o.Logger.Info("this node applied writes that were never committed; rolling them back", "partition", pt.p)
 	return nil
 }
 
@@ -101,4 +101,4 @@ func (pt *partition) restoreSavepoint(s *speculation) error {
 }
 
 // errAgain: we lead again, so all that was logged in earlier terms has come.
-var errAgain = errors.New("shard: the partition's leader stepped down before the write was committed")
+var errAgain = errors.New("the partition's leader stepped down before some writes were committed")

@@ -313,6 +313,6 @@ func (l *Log) adoptSeed() error {
 	return nil
 }
 
-var errNoSeed = errors.New("shard: cannot store a partition's data until this node has received the cluster metadata")
+var errNoSeed = errors.New("cannot store a partition's data until this node has received the cluster metadata")
 
 func nowMs() int64 { return time.Now().UnixMilli() }

@@ -163,15 +163,15 @@ func (l *Log) Restore(p int, r io.Reader) error {
 	in := bufio.NewReaderSize(r, 1<<16)
 	var fixed [8]byte
 	if _, err := io.ReadFull(in, fixed[:]); err != nil {
-		return fmt.Errorf("shard: cannot load the snapshot of partition %d: %w", p, err)
+		return fmt.Errorf("cannot load the snapshot of partition %d: %w", p, err)
 	}
 	version := fixed[3]
 	if fixed[3] = snapshotVersion; [4]byte(fixed[:4]) != snapshotMagic || version < snapshotVersion || version > snapshotVersionMarks {
-		return fmt.Errorf("shard: the snapshot of partition %d has an unsupported version; upgrade this node", p)
+		return fmt.Errorf("the snapshot of partition %d has an unsupported version; upgrade this node", p)
 	}
 	head := make([]byte, binary.LittleEndian.Uint32(fixed[4:]))
 	if _, err := io.ReadFull(in, head); err != nil {
-		return fmt.Errorf("shard: cannot load the snapshot of partition %d: %w", p, err)
+		return fmt.Errorf("cannot load the snapshot of partition %d: %w", p, err)
 	}
 	d := pack.Reader{Rest: head}
 	high := int64(d.U64())
@@ -186,7 +186,7 @@ func (l *Log) Restore(p int, r io.Reader) error {
 	l.ks.BeginRestore(p, l.reportedKeyAges(p)) // for a snapshot of an earlier release, which has no ages
 	defer l.ks.EndRestore(p)
 	if err := pt.load(in); err != nil {
-		return fmt.Errorf("shard: cannot load the snapshot of partition %d: %w", p, err)
+		return fmt.Errorf("cannot load the snapshot of partition %d: %w", p, err)
 	}
 	pt.follower.setComplete()
 	return nil

@@ -159,7 +159,7 @@ func (pt *partition) rememberCommitted(s *speculation) {
 func (pt *partition) ownEntry(raw []byte) wire.Entry {
 	e, err := wire.ReadEntry(raw)
 	if err != nil {
-		panic(fmt.Errorf("partition %d: %w", pt.p, err))
+		panic(fmt.Errorf("internal error: partition %d: %w", pt.p, err))
 	}
 	return e
 }

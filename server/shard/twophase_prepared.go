@@ -3,6 +3,7 @@ package shard
 import (
 	"encoding/binary"
 	"errors"
+	"fmt"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -248,8 +249,11 @@ func (pt *partition) readTx(d *pack.Reader) error {
 	}
 	if raw := d.Bytes(); len(raw) > 0 {
 		e, err := wire.ReadEntry(slices.Clone(raw))
+		if err != nil && !errors.Is(err, wire.ErrMalformed) {
+			return fmt.Errorf("%w: %w", wire.ErrMalformed, err)
+		}
 		if err != nil || e.Kind != wire.KindPrepare {
-			return errors.Join(wire.ErrMalformed, err)
+			return wire.ErrMalformed
 		}
 		pt.keepPrepared(&e, nil)
 	}

@@ -287,11 +287,11 @@ func (c *comparison) judge() {
 func (d digest) other(have digest) string {
 	switch {
 	case d.keys != have.keys:
-		return fmt.Sprintf("this replica has %d keys, but the other replicas have %d", have.keys, d.keys)
+		return fmt.Sprintf("it has %d keys, but the other replicas have %d", have.keys, d.keys)
 	case d.content != have.content:
-		return "this replica has the same number of keys as the other replicas, but different contents"
+		return "it has the same number of keys as the other replicas, but different contents"
 	}
-	return "this replica has the same keys as the other replicas, but different internal state (leases, tags or saved replies)"
+	return "it has the same keys as the other replicas, but different internal state (leases, tags or saved replies)"
 }
 
 // rebuild has a node's replica made anew: one in a comparison, for a majority must be left.

@@ -87,7 +87,7 @@ func (ix *index) insert(frag, handle uint32) {
 	}
 	n := int(sg.count)
 	if n >= segMost {
-		panic("store: too many keys have the same hash")
+		panic("internal error: too many keys have the same hash")
 	}
 	if width := recordWidth(handle, sg.depth); width > sg.width {
 		ix.widen(sg, width)
@@ -166,7 +166,7 @@ func (ix *index) remove(frag, handle uint32) {
 	block, word := ix.block(sg), sg.encode(frag, handle)
 	i := sg.bound(block, word)
 	if !sg.matches(block, i, word) || sg.handleAt(block, i) != handle {
-		panic("store: an entry is not in its index")
+		panic("internal error: an entry is not in its index")
 	}
 	copy(block[sg.end(i-1):], block[sg.end(i):])
 	sg.count--

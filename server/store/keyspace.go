@@ -157,16 +157,16 @@ func Open(o Options) (*Keyspace, error) {
 		o.Stripes = stripesFor(o.MaxMemory)
 	}
 	if o.Stripes&(o.Stripes-1) != 0 || o.Stripes > maxStripes {
-		return nil, fmt.Errorf("store: invalid number of lock stripes (%d): use a power of two no greater than %d", o.Stripes, maxStripes)
+		return nil, fmt.Errorf("invalid number of lock stripes (%d): use a power of two no greater than %d", o.Stripes, maxStripes)
 	}
 	if n := o.Partitions; n&(n-1) != 0 || n > maxPartitions {
-		return nil, fmt.Errorf("store: invalid number of partitions (%d): use a power of two no greater than %d", n, maxPartitions)
+		return nil, fmt.Errorf("invalid number of partitions (%d): use a power of two no greater than %d", n, maxPartitions)
 	}
 	if o.Partitions > 0 {
 		o.Stripes = stripesOf(o.Partitions)
 	}
 	if o.Databases > 1<<16 {
-		return nil, fmt.Errorf("store: too many databases (%d): the limit is %d", o.Databases, 1<<16)
+		return nil, fmt.Errorf("too many databases (%d): the limit is %d", o.Databases, 1<<16)
 	}
 	ks := &Keyspace{
 		o: o, hash: newHasher(o.Seed), bits: uint(bits.TrailingZeros(uint(o.Stripes))),

@@ -73,7 +73,7 @@ func (e Encoding) code(k Kind) byte {
 			return byte(i)
 		}
 	}
-	panic("store: " + k.String() + " cannot be " + e.String())
+	panic("internal error: " + k.String() + " cannot be " + e.String())
 }
 
 // embstrMax is the longest string that Redis reports as embstr.

@@ -26,11 +26,11 @@ func newScheme(name string, seed uint64) (*scheme, error) {
 	}
 	scope, kind, ok := strings.Cut(name, "-")
 	if !ok || scope != "allkeys" && scope != "volatile" {
-		return nil, fmt.Errorf("store: unknown eviction policy %q", name)
+		return nil, fmt.Errorf("unknown eviction policy %q", name)
 	}
 	p, err := eviction.New(kind, eviction.Options{Seed: seed})
 	if err != nil {
-		return nil, fmt.Errorf("store: cannot create eviction policy %q: %w", name, err)
+		return nil, fmt.Errorf("cannot create eviction policy %q: %w", name, err)
 	}
 	return &scheme{name: name, kind: kind, volatile: scope == "volatile", ticking: p.NeedsTick(), seed: seed}, nil
 }

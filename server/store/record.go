@@ -60,16 +60,16 @@ func (r *Record) Payload() []byte { return r.payload }
 func (r *Record) Memory() tree.Memory { return (*snapshotMemory)(r.chunks) }
 
 // Resize must not be called.
-func (*Record) Resize(int) []byte { panic("store: cannot modify a snapshot") }
+func (*Record) Resize(int) []byte { panic("internal error: cannot modify a snapshot") }
 
 // SetEncoding must not be called.
-func (*Record) SetEncoding(uint8) { panic("store: cannot modify a snapshot") }
+func (*Record) SetEncoding(uint8) { panic("internal error: cannot modify a snapshot") }
 
 // FreeChunks must not be called.
-func (*Record) FreeChunks([]byte) { panic("store: cannot modify a snapshot") }
+func (*Record) FreeChunks([]byte) { panic("internal error: cannot modify a snapshot") }
 
 // Charge must not be called.
-func (*Record) Charge(int64) { panic("store: cannot modify a snapshot") }
+func (*Record) Charge(int64) { panic("internal error: cannot modify a snapshot") }
 
 var _ value.Item = (*Record)(nil)
 

@@ -33,8 +33,8 @@ import (
 
 // The errors of snapshots.
 var (
-	ErrBusy   = errors.New("store: cannot start a snapshot while another snapshot is being read")
-	ErrOutrun = errors.New("store: the snapshot could not keep up with incoming writes; retry when the write rate is lower")
+	ErrBusy   = errors.New("another snapshot is still in progress")
+	ErrOutrun = errors.New("the snapshot could not keep up with incoming writes; retry when the write rate is lower")
 )
 
 // Snapshot reads the keyspace as it was. One goroutine may use it.

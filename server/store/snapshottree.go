@@ -128,8 +128,8 @@ func (o *snapshotMemory) Bytes(handle uint32) []byte {
 	return chunkOf(o.p.heap, o.p.s.ks.arena, handle)
 }
 
-func (*snapshotMemory) Alloc(int) uint32 { panic("store: cannot modify a snapshot") }
+func (*snapshotMemory) Alloc(int) uint32 { panic("internal error: cannot modify a snapshot") }
 
-func (*snapshotMemory) Resize(uint32, int) []byte { panic("store: cannot modify a snapshot") }
+func (*snapshotMemory) Resize(uint32, int) []byte { panic("internal error: cannot modify a snapshot") }
 
-func (*snapshotMemory) Free(uint32) { panic("store: cannot modify a snapshot") }
+func (*snapshotMemory) Free(uint32) { panic("internal error: cannot modify a snapshot") }

@@ -46,12 +46,12 @@ const (
 
 // The reasons why an item is not added.
 var (
-	ErrBloomFull = errors.New("value: the non-scaling Bloom filter is full")
-	ErrBloomEnd  = errors.New("value: the Bloom filter has reached the maximum number of sub-filters")
+	ErrBloomFull = errors.New("the non-scaling Bloom filter is full")
+	ErrBloomEnd  = errors.New("the Bloom filter has reached the maximum number of sub-filters")
 )
 
 // ErrBloomFormat is of bytes that no filter gave.
-var ErrBloomFormat = errors.New("value: not a Bloom filter")
+var ErrBloomFormat = errors.New("not a Bloom filter")
 
 // BloomOptions are what a filter is made from.
 type BloomOptions struct {

@@ -39,8 +39,8 @@ const (
 
 // The reasons why a string is no HyperLogLog.
 var (
-	ErrNotHLL     = errors.New("value: not a HyperLogLog")
-	ErrCorruptHLL = errors.New("value: corrupted HyperLogLog")
+	ErrNotHLL     = errors.New("not a HyperLogLog")
+	ErrCorruptHLL = errors.New("corrupted HyperLogLog")
 )
 
 // HLL is the bytes of one HyperLogLog.

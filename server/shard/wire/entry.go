@@ -54,7 +54,7 @@ const (
 )
 
 // ErrMalformed is returned for an entry that cannot be decoded.
-var ErrMalformed = errors.New("shard: a Raft log entry is truncated or has an invalid length")
+var ErrMalformed = errors.New("a Raft log entry is truncated or has an invalid length")
 
 // AppendHead appends the encoding of everything but the body.
 func (e *Entry) AppendHead(dst []byte) []byte {
@@ -72,7 +72,7 @@ func (e *Entry) AppendHead(dst []byte) []byte {
 func ReadEntry(b []byte) (e Entry, err error) {
 	d := pack.Reader{Rest: b}
 	if e.Version = d.Byte(); e.Version == 0 || e.Version > protocol.LatestEntryVersion {
-		return e, fmt.Errorf("shard: a Raft log entry has format version %d, but this release supports versions 1 to %d", e.Version, protocol.LatestEntryVersion)
+		return e, fmt.Errorf("a Raft log entry has format version %d, but this release supports only versions 1 to %d", e.Version, protocol.LatestEntryVersion)
 	}
 	e.Kind = d.Byte()
 	e.Proposer = d.U64()

@@ -25,7 +25,7 @@ func AppendDecoded(dst, block, dictionary []byte, size int) []byte {
 	start := len(dst)
 	dst = slices.Grow(dst, size+strideLen)
 	if n := decode(dst[start:start+size+strideLen], block, dictionary); n != size {
-		panic(fmt.Sprintf("codec: a compressed value is corrupt: decoded %d bytes instead of %d", n, size))
+		panic(fmt.Sprintf("internal error: a compressed value is corrupt: decoded %d bytes instead of %d", n, size))
 	}
 	return dst[:start+size]
 }
@@ -84,7 +84,7 @@ func copyStride(dst, src *stride) {
 // copyMatch fills dst[out:] with any match, including one that overlaps itself or continues past the dictionary's end.
 func copyMatch(dst, dictionary []byte, out, offset int) {
 	if offset == 0 {
-		panic("codec: a compressed value is corrupt: a match has offset 0")
+		panic("internal error: a compressed value is corrupt: a match has offset 0")
 	}
 	if offset > out {
 		out += copy(dst[out:], dictionary[len(dictionary)+out-offset:])

@@ -231,7 +231,7 @@ func (a *Arena) Close() error {
 	defer a.mu.Unlock()
 	for _, s := range *a.spans.Load() {
 		if err := errors.Join(unmap(s.mem), unmap(s.recs)); err != nil {
-			return fmt.Errorf("heap: close: %w", err)
+			return fmt.Errorf("cannot release the memory that stored keys: %w", err)
 		}
 	}
 	a.spans.Store(&[]*span{})
@@ -251,12 +251,12 @@ func (a *Arena) grow(pages uint32) {
 		mem, err = reserve(size)
 	}
 	if err != nil {
-		panic(fmt.Sprintf("heap: cannot reserve %d bytes of address space: %v", size, err))
+		panic(fmt.Sprintf("cannot reserve %d bytes of virtual memory to store keys: %v", size, err))
 	}
 	n := uint32(size / a.page)
 	rec, err := reserve(int(n) * 12)
 	if err != nil {
-		panic(fmt.Sprintf("heap: cannot reserve address space for the allocator's metadata: %v", err))
+		panic(fmt.Sprintf("cannot reserve virtual memory for the allocator's metadata: %v", err))
 	}
 	old := *a.spans.Load()
 	spans := append(old[:len(old):len(old)], &span{mem: mem, rec: recordsOf(rec), recs: rec})

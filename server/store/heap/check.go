@@ -17,10 +17,10 @@ func (h *Heap) Check() error {
 		live, free = live+l, free+f
 	}
 	if live != h.live {
-		return fmt.Errorf("heap: the allocated blocks total %d bytes, but the heap's counter reports %d", live, h.live)
+		return fmt.Errorf("internal error: the allocated blocks total %d bytes, but the heap's counter reports %d", live, h.live)
 	}
 	if binned := h.binned(); binned != free {
-		return fmt.Errorf("heap: %d bytes are free, but the free lists hold %d bytes", free, binned)
+		return fmt.Errorf("internal error: %d bytes are free, but the free lists hold %d bytes", free, binned)
 	}
 	return nil
 }
@@ -33,13 +33,13 @@ func (h *Heap) checkPage(p uint32) (live, free int64, err error) {
 		switch handle := uint32(w>>ownerPos) & MaxHandles; {
 		case err != nil:
 		case before != (w&prevFree != 0):
-			err = fmt.Errorf("heap: block %#x has a corrupt header: the flag for \"previous block is free\" is wrong", addr)
+			err = fmt.Errorf("internal error: heap block %#x has a corrupt header: the flag for \"previous block is free\" is wrong", addr)
 		case isFree && before:
-			err = fmt.Errorf("heap: block %#x: adjacent free blocks were not merged", addr)
+			err = fmt.Errorf("internal error: heap block %#x: adjacent free blocks were not merged", addr)
 		case isFree && *h.footer(addr + n)>>tagPos != n:
-			err = fmt.Errorf("heap: block %#x: the footer has the wrong length", addr)
+			err = fmt.Errorf("internal error: heap block %#x: the footer has the wrong length", addr)
 		case !isFree && h.address(handle) != addr:
-			err = fmt.Errorf("heap: memory corruption in block %#x: its lookup table entry (%d) points to a different block", addr, handle)
+			err = fmt.Errorf("internal error: memory corruption in block %#x: its lookup table entry (%d) points to a different block", addr, handle)
 		}
 		if isFree {
 			free += int64(n) << unitBits
@@ -49,7 +49,7 @@ func (h *Heap) checkPage(p uint32) (live, free int64, err error) {
 		before = isFree
 	})
 	if err == nil && uint32(live) != h.pages[p].live {
-		err = fmt.Errorf("heap: page %d: the allocated blocks total %d bytes, but the page's counter reports %d", p, live, h.pages[p].live)
+		err = fmt.Errorf("internal error: heap page %d: the allocated blocks total %d bytes, but the page's counter reports %d", p, live, h.pages[p].live)
 	}
 	return live, free, err
 }

@@ -53,7 +53,7 @@ func (h *Heap) newHandle() uint32 {
 
 func (h *Heap) growTable() {
 	if h.handles >= MaxHandles {
-		panic("heap: too many blocks in one stripe")
+		panic("internal error: too many memory blocks in one lock stripe")
 	}
 	r := h.arena.Alloc(4 * chunkLen)
 	h.arena.Commit(4 * chunkLen)

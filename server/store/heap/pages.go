@@ -16,7 +16,7 @@ func (h *Heap) newPage() (addr, n uint64) {
 	} else {
 		p = uint32(len(h.pages))
 		if addr = h.firstBlock(p); addr >= 1<<40 {
-			panic("heap: more than 4 TiB in one stripe")
+			panic("internal error: one lock stripe holds more than 4 TiB")
 		} else if addr >= 1<<32 && h.high == nil {
 			h.widenTable()
 		}
