@@ -17,7 +17,7 @@ import (
 // Raft is stopped and begun anew on the same machine and log, in place.
 func (g *Group) ForceConfiguration(voters []ServerID) error {
 	if !slices.Contains(voters, g.opts.Local) {
-		return fmt.Errorf("%w: replica %s cannot remove itself from the list of Raft voters", ErrStep, g.opts.Local)
+		return fmt.Errorf("internal error: %w: the new list of Raft voters must include this node (%s)", ErrStep, g.opts.Local.node())
 	}
 	g.forcing.Lock()
 	defer g.forcing.Unlock()
@@ -30,23 +30,23 @@ func (g *Group) ForceConfiguration(voters []ServerID) error {
 	err := g.raft().Shutdown().Error()
 	g.wire.ignoreClose.Store(false)
 	if err != nil {
-		return fmt.Errorf("raft: cannot force a membership change: %w", err)
+		return fmt.Errorf("cannot force a membership change: %w", err)
 	}
 	var c raft.Configuration
 	for _, id := range voters {
 		c.Servers = append(c.Servers, raft.Server{ID: raft.ServerID(id), Address: raft.ServerAddress(id)})
 	}
 	if err := g.applier.force(c); err != nil {
-		g.fail(fmt.Errorf("raft: cannot force a membership change: %w", err))
+		g.fail(fmt.Errorf("cannot force a membership change: %w", err))
 		return err
 	}
 	config := g.config()
 	config.NoSnapshotRestoreOnStart = true // the machine has it
 	if err := g.run(config); err != nil {
-		g.fail(fmt.Errorf("raft: cannot force a membership change: %w", err))
+		g.fail(fmt.Errorf("cannot force a membership change: %w", err))
 		return err
 	}
-	g.opts.Logger.Warn("restarted Raft on this replica after a forced membership change", "group", g.opts.ID, "voters", voters, "index", g.Applied())
+	g.opts.Logger.Warn("forced a Raft membership change to restore quorum; only the listed replicas now vote", "group", g.opts.ID, "voters", voters, "index", g.Applied())
 	return nil
 }
 
@@ -92,7 +92,7 @@ func (g *Group) Unapplied(before func()) (commands [][]byte, err error) {
 	for i, end := a.at.index+1, g.log.tail().index; i <= end; i++ {
 		var e raft.Log
 		if err := g.log.GetLog(i, &e); err != nil {
-			return nil, fmt.Errorf("raft: cannot read entry %d: %w", i, err)
+			return nil, fmt.Errorf("cannot read Raft log entry %d: %w", i, err)
 		}
 		if e.Type == raft.LogCommand && len(e.Extensions) == 0 {
 			commands = append(commands, e.Data)

@@ -27,7 +27,7 @@ const (
 	pieceSize  = 64 << 10
 )
 
-var errFrame = errors.New("raft: incomplete or corrupt snapshot")
+var errFrame = errors.New("incomplete or corrupt snapshot")
 
 // writeFramed writes a snapshot in frames.
 func writeFramed(w io.Writer, s Snapshot) error {

@@ -64,7 +64,7 @@ func Open(opts Options) (*Group, error) {
 	if err := g.start(); err != nil {
 		_ = g.wire.Close()
 		g.log.close()
-		return nil, fmt.Errorf("raft: cannot open replica %s: %w", opts.Local, err)
+		return nil, fmt.Errorf("cannot start Raft: %w", err)
 	}
 	return g, nil
 }
@@ -300,7 +300,7 @@ func (g *Group) unreadable(err error) bool {
 	if !g.ready() {
 		return false
 	}
-	g.fail(fmt.Errorf("raft: cannot read the log: %w", err))
+	g.fail(fmt.Errorf("cannot read the Raft log: %w", err))
 	return true
 }
 

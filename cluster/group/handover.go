@@ -21,10 +21,10 @@ const (
 )
 
 var (
-	errBehind   = errors.New("the target replica is unreachable or too far behind")
-	errIgnored  = errors.New("timed out waiting for the target replica to take over")
-	errNoTarget = errors.New("the target replica is not a Raft voter")
-	errHanding  = errors.New("another transfer is already in progress")
+	errBehind   = errors.New("the target node is unreachable or too far behind")
+	errIgnored  = errors.New("timed out waiting for the target node to become the leader")
+	errNoTarget = errors.New("the target node has no voting replica")
+	errHanding  = errors.New("an earlier leadership transfer is still in progress")
 )
 
 // TransferLeadership hands leadership to the first of the given voters ("": any voter) that

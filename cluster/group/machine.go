@@ -72,7 +72,7 @@ func (a *applier) apply(e *raft.Log) {
 	}
 	e, err := g.log.reload(e)
 	if err != nil {
-		g.fail(fmt.Errorf("raft: cannot read a committed entry: %w", err))
+		g.fail(fmt.Errorf("cannot read a committed Raft log entry: %w", err))
 		return
 	}
 	switch {
@@ -160,10 +160,10 @@ func (a *applier) Restore(rc io.ReadCloser) error {
 		return nil
 	}
 	if errors.Is(err, errFrame) && a.group.opts.Disk == nil {
-		a.group.opts.Logger.Warn("the resync of a replica was interrupted; waiting for the leader to retry", "group", a.group.opts.ID, "server", string(a.group.opts.Local), "error", err)
+		a.group.opts.Logger.Warn("the resync of this node's replica was interrupted; waiting for the leader to retry", "group", a.group.opts.ID, "server", string(a.group.opts.Local), "error", err)
 		return err
 	}
-	a.group.fail(fmt.Errorf("raft: cannot restore a snapshot: %w", err))
+	a.group.fail(fmt.Errorf("cannot restore a snapshot: %w", err))
 	return err
 }
 

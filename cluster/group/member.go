@@ -51,7 +51,7 @@ func (c Configuration) Find(id ServerID) (Server, bool) {
 func (g *Group) AddLearner(ctx context.Context, id ServerID, prev uint64) (uint64, error) {
 	return g.step(ctx, prev, func(c Configuration) error {
 		if _, there := c.Find(id); there {
-			return fmt.Errorf("%w: replica %s is already a member of the Raft group", ErrStep, id)
+			return fmt.Errorf("%w: the replica on node %s was already added", ErrStep, id.node())
 		}
 		return nil
 	}, func(prev uint64) raft.IndexFuture {
@@ -63,8 +63,11 @@ func (g *Group) AddLearner(ctx context.Context, id ServerID, prev uint64) (uint6
 func (g *Group) Promote(ctx context.Context, id ServerID, prev uint64) (uint64, error) {
 	return g.step(ctx, prev, func(c Configuration) error {
 		s, there := c.Find(id)
-		if !there || s.Voter {
-			return fmt.Errorf("%w: cannot promote replica %s: it is already a voter or is not in the Raft group", ErrStep, id)
+		if !there {
+			return fmt.Errorf("%w: the replica on node %s is not in the Raft group", ErrStep, id.node())
+		}
+		if s.Voter {
+			return fmt.Errorf("%w: the replica on node %s is already a voter", ErrStep, id.node())
 		}
 		for _, p := range g.Progress() {
 			if p.ID == id && p.CaughtUp {
@@ -81,10 +84,10 @@ func (g *Group) Promote(ctx context.Context, id ServerID, prev uint64) (uint64, 
 func (g *Group) Remove(ctx context.Context, id ServerID, prev uint64) (uint64, error) {
 	return g.step(ctx, prev, func(c Configuration) error {
 		if _, there := c.Find(id); !there {
-			return fmt.Errorf("%w: replica %s is not a member of the Raft group", ErrStep, id)
+			return fmt.Errorf("%w: the replica on node %s is not in the Raft group", ErrStep, id.node())
 		}
 		if id == g.opts.Local {
-			return fmt.Errorf("%w: cannot remove replica %s while it is the leader", ErrStep, id)
+			return fmt.Errorf("%w: node %s is still the leader and cannot remove its own replica", ErrStep, id.node())
 		}
 		return nil
 	}, func(prev uint64) raft.IndexFuture {
@@ -104,7 +107,7 @@ func (g *Group) step(ctx context.Context, prev uint64, allowed func(Configuratio
 	}
 	c := g.Configuration()
 	if prev != 0 && prev != c.Index {
-		return 0, fmt.Errorf("%w (at Raft log index %d)", ErrChanged, c.Index)
+		return 0, fmt.Errorf("%w (membership last changed at Raft log index %d)", ErrChanged, c.Index)
 	}
 	if err := allowed(c); err != nil {
 		return 0, err

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"strings"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -15,6 +16,15 @@ import (
 // ServerID names one life of one replica (nodeID#incarnation.generation); it is
 // its address too. A replica that lost its state comes back under another.
 type ServerID string
+
+// node returns the ID of the replica's node, for use in messages.
+func (id ServerID) node() string {
+	s := string(id)
+	if i := strings.LastIndexByte(s, '#'); i >= 0 {
+		return s[:i]
+	}
+	return s
+}
 
 // Server is a replica in a configuration.
 type Server struct {
@@ -144,7 +154,7 @@ func (t Timings) Validate() error {
 	var faults []error
 	fault := func(bad bool, format string, args ...any) {
 		if bad {
-			faults = append(faults, fmt.Errorf("raft: "+format, args...))
+			faults = append(faults, fmt.Errorf("invalid Raft timeouts: "+format, args...))
 		}
 	}
 	fault(t.Heartbeat < 10*time.Millisecond, "heartbeat timeout %s is below 10ms", t.Heartbeat)
@@ -157,11 +167,11 @@ func (t Timings) Validate() error {
 func (o Options) validate() error {
 	switch {
 	case o.Local == "":
-		return errors.New("raft: the local server id is not set")
+		return errors.New("internal error: the replica has no Raft server ID")
 	case o.Transport == nil:
-		return errors.New("raft: no transport")
+		return errors.New("internal error: the replica has no Raft transport")
 	case o.Machine == nil:
-		return errors.New("raft: no state machine")
+		return errors.New("internal error: the replica has no state machine")
 	}
 	return o.Timings.Validate()
 }

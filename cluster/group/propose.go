@@ -62,7 +62,7 @@ type proposal struct {
 // a majority and applied here. Data (not empty) belongs to the group unless it was refused.
 func (g *Group) Propose(data []byte, done func(error)) error {
 	if len(data) == 0 {
-		return errors.New("raft: empty entry")
+		return errors.New("internal error: cannot append an empty Raft log entry")
 	}
 	if len(data) > MaxEntry {
 		return fmt.Errorf("%w: %d bytes", ErrTooLarge, len(data))

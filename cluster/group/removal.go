@@ -13,7 +13,7 @@ import (
 //
 // No commit needs that server from this entry on, and for Raft a request that is not sent is one that was lost.
 
-var errRemoved = errors.New("raft: did not send the request, because the destination replica has been removed")
+var errRemoved = errors.New("did not send the request, because the destination replica has been removed")
 
 // removes reports whether one of the entries is the newest configuration, and lacks a server. Older ones
 // do not count: they may be from before it was added.

@@ -28,7 +28,7 @@ func (g *Group) finish() (position, error) {
 	g.running.Store(false) // requests are refused from here on
 	g.leadership.lost()
 	if err := g.raft().Shutdown().Error(); err != nil {
-		return position{}, fmt.Errorf("raft: cannot stop Raft: %w", err)
+		return position{}, fmt.Errorf("cannot stop Raft: %w", err)
 	}
 	a := &g.applier
 	a.mu.Lock()
@@ -52,7 +52,7 @@ func (a *applier) applyRest() error {
 		a.move(position{e.Index, e.Term})
 	}
 	if a.at.index == 0 {
-		return errors.New("cannot recover the partition from an empty replica: found no snapshot and no log entries")
+		return errors.New("the replica is empty: it has no snapshot and no Raft log entries")
 	}
 	return nil
 }
@@ -81,7 +81,7 @@ func (a *applier) startAt(s Seed, c raft.Configuration) {
 func (d Disk) Replay(m Machine) error { return replayDisk(d, m) }
 
 // ErrIncomplete says that a part of a replica's log or its snapshot is missing.
-var ErrIncomplete = errors.New("raft: part of the replica's Raft log is missing")
+var ErrIncomplete = errors.New("the Raft log is incomplete")
 
 // Whole checks that a disk has all that a replica kept: a log that begins with its first
 // entry or goes on from a snapshot which can be read. It returns the index that it reaches.
@@ -106,10 +106,10 @@ func (d Disk) Whole() (last uint64, err error) {
 		return covered, err
 	}
 	if first > covered+1 {
-		return 0, fmt.Errorf("%w: cannot find log entries %d to %d", ErrIncomplete, covered+1, first-1)
+		return 0, fmt.Errorf("%w: entries %d to %d are missing", ErrIncomplete, covered+1, first-1)
 	}
 	if term, err := d.Stable.GetUint64([]byte("CurrentTerm")); err != nil || term == 0 {
-		return 0, fmt.Errorf("%w: cannot find the record that stores the current Raft term", ErrIncomplete)
+		return 0, fmt.Errorf("%w: the record of the current election term is missing", ErrIncomplete)
 	}
 	return max(last, covered), nil
 }

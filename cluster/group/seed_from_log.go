@@ -15,7 +15,7 @@ import (
 // It is done when the snapshot is: after a crash before that, fresh is empty as it was.
 func SeedFromLog(old Disk, m Machine, fresh Disk, local ServerID) error {
 	if err := replayDisk(old, m); err != nil {
-		return fmt.Errorf("raft: cannot rebuild the replica from its previous Raft log: %w", err)
+		return fmt.Errorf("cannot replay the old Raft log: %w", err)
 	}
 	return SeedFromMachine(m, fresh, local)
 }
@@ -25,7 +25,7 @@ func SeedFromLog(old Disk, m Machine, fresh Disk, local ServerID) error {
 func SeedFromMachine(m Machine, fresh Disk, local ServerID) error {
 	s, err := m.Snapshot()
 	if err != nil {
-		return fmt.Errorf("raft: cannot take the initial snapshot of the new replica: %w", err)
+		return fmt.Errorf("cannot take the initial snapshot of the new replica: %w", err)
 	}
 	defer s.Close()
 	c := raft.Configuration{Servers: []raft.Server{{ID: raft.ServerID(local), Address: raft.ServerAddress(local)}}}
@@ -34,7 +34,7 @@ func SeedFromMachine(m Machine, fresh Disk, local ServerID) error {
 		err = persistable{s}.Persist(sink)
 	}
 	if err != nil {
-		return fmt.Errorf("raft: cannot write the initial snapshot of the new replica: %w", err)
+		return fmt.Errorf("cannot write the initial snapshot of the new replica: %w", err)
 	}
 	return nil
 }

@@ -62,8 +62,8 @@ const (
 )
 
 var (
-	errWriting    = errors.New("raft: this replica is busy writing a snapshot")
-	errInstalling = errors.New("raft: this replica is busy loading a snapshot from the leader")
+	errWriting    = errors.New("this replica is busy writing a snapshot")
+	errInstalling = errors.New("this replica is busy loading a snapshot from the leader")
 )
 
 // List implements raft.SnapshotStore.
@@ -94,7 +94,7 @@ func (s *snapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 		return s.claim(handle)
 	}
 	if s.disk == nil {
-		return nil, nil, fmt.Errorf("raft: no snapshot %q", id)
+		return nil, nil, fmt.Errorf("cannot find snapshot %q", id)
 	}
 	meta, r, err := s.disk.Open(id)
 	s.opened = meta
@@ -316,7 +316,7 @@ func (s *snapshots) claim(handle uint64) (*raft.SnapshotMeta, io.ReadCloser, err
 	defer s.mu.Unlock()
 	a := s.arriving[handle]
 	if a == nil || a.meta == nil {
-		return nil, nil, errors.New("raft: cannot load the leader's snapshot: the leader has stopped sending it")
+		return nil, nil, errors.New("the leader has stopped sending the snapshot")
 	}
 	s.opened = a.meta
 	return a.meta, io.NopCloser(a.stream), nil

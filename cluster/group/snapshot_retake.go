@@ -12,7 +12,7 @@ import (
 // and the partition could not be backed up. So the snapshot is closed, and taken
 // again when the follower answers.
 
-var errNoAnswer = errors.New("raft: cannot send a snapshot to a replica that is not responding")
+var errNoAnswer = errors.New("the destination replica is not responding")
 
 // isSilent tells whether a peer's last heartbeat has failed, or is overdue. A heartbeat to one that hangs
 // takes seconds to fail, and a snapshot for it would hold the log for so long, until writes wait.

@@ -64,7 +64,7 @@ func (s *stable) keepTerm(term uint64) {
 	if err == nil {
 		return
 	}
-	g.opts.Logger.Error("cannot persist the new Raft term; the replica is paused until the write succeeds", "group", g.opts.ID, "term", term, "error", err)
+	g.opts.Logger.Error("cannot write the Raft election state to disk; this node's replica is paused until a retry succeeds. Check the disk", "group", g.opts.ID, "term", term, "error", err)
 	g.wire.termless.Store(true)
 	defer g.wire.termless.Store(false)
 	g.background.Add(1)

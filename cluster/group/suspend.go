@@ -78,7 +78,7 @@ func (g *Group) capture() *Suspended {
 func (g *Group) resume(s *Suspended) error {
 	h, a := &s.head, &g.applier
 	if h.Witness && g.opts.Disk != nil {
-		return errors.New("cannot load the saved replica: it was still resyncing when the node shut down")
+		return errors.New("the replica saved at shutdown is incomplete, because it was still resyncing")
 	}
 	err := g.stable.SetUint64(keyCurrentTerm, h.Term)
 	if h.Vote != nil {
@@ -113,7 +113,7 @@ func (g *Group) resume(s *Suspended) error {
 // leaves a log that Disk.Whole rejects instead of a replica that lacks its latest entries.
 func (g *Group) resumeOnDisk(s *Suspended) error {
 	if err := g.opts.Disk.Log.StoreLogs(s.unapplied()); err != nil {
-		return fmt.Errorf("cannot save the replica's Raft log: %w", err)
+		return fmt.Errorf("cannot write the Raft log to disk: %w", err)
 	}
 	s.entries = nil
 	if g.snapshots.forced == nil {

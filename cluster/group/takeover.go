@@ -14,7 +14,7 @@ import (
 // arbiter is the candidate for which a replica votes when it reserves a term. No server has this name.
 const arbiter = "arbiter"
 
-var errTakeOver = errors.New("raft: failed to remove the unreachable replica from the Raft group")
+var errTakeOver = errors.New("failover did not complete")
 
 // TakeOver removes a fenced voter without its consent, and starts an election. The survivors, which
 // include this replica, become the voters. The caller must have established that every possible
@@ -22,7 +22,7 @@ var errTakeOver = errors.New("raft: failed to remove the unreachable replica fro
 // fenced replica is no longer a voter. It can be retried after an error.
 func (g *Group) TakeOver(ctx context.Context, fenced ServerID, survivors []ServerID) (bool, error) {
 	if !g.takingOver.CompareAndSwap(false, true) {
-		return false, fmt.Errorf("%w: another removal is already in progress", errTakeOver)
+		return false, fmt.Errorf("%w: an earlier attempt is still running", errTakeOver)
 	}
 	defer g.takingOver.Store(false)
 	if !slices.Contains(g.voters(), fenced) {
@@ -70,7 +70,7 @@ func (g *Group) reserveTerm(ctx context.Context) (uint64, error) {
 		return 0, err
 	}
 	if !reply.(*raft.RequestVoteResponse).Granted {
-		return 0, fmt.Errorf("%w: the local replica could not reserve Raft term %d for the membership change", errTakeOver, request.Term)
+		return 0, fmt.Errorf("%w: node %s could not start an election (Raft term %d)", errTakeOver, g.opts.Local.node(), request.Term)
 	}
 	return request.Term, nil
 }
@@ -84,10 +84,10 @@ func (g *Group) collectVotes(term uint64, end position, survivors []ServerID) er
 		request := &raft.RequestVoteRequest{RPCHeader: g.wire.header(), Term: term, LastLogTerm: end.term, LastLogIndex: end.index}
 		var reply raft.RequestVoteResponse
 		if err := g.wire.RequestVote(raft.ServerID(id), raft.ServerAddress(id), request, &reply); err != nil {
-			return fmt.Errorf("%w: %w", errTakeOver, err)
+			return fmt.Errorf("%w: cannot get the vote of node %s: %w", errTakeOver, id.node(), err)
 		}
 		if !reply.Granted {
-			return fmt.Errorf("%w: this node must first be elected leader, but replica %s refused to vote for it", errTakeOver, id)
+			return fmt.Errorf("%w: node %s refused to vote for node %s as the new leader", errTakeOver, id.node(), g.opts.Local.node())
 		}
 	}
 	return nil
@@ -114,7 +114,7 @@ func (g *Group) appendConfiguration(ctx context.Context, term uint64, end positi
 		Entries: []*raft.Log{{Index: end.index + 1, Term: term, Type: raft.LogConfiguration, Data: raft.EncodeConfiguration(c)}},
 	})
 	if err == nil && !reply.(*raft.AppendEntriesResponse).Success {
-		return fmt.Errorf("%w: cannot write the membership change to the Raft log (term %d)", errTakeOver, term)
+		return fmt.Errorf("%w: node %s could not write the membership change to its Raft log (term %d)", errTakeOver, g.opts.Local.node(), term)
 	}
 	return err
 }

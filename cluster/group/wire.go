@@ -41,12 +41,12 @@ type streamer interface {
 }
 
 var (
-	errMuted     = errors.New("raft: the replica is paused or not running")
-	errVoteLease = errors.New("raft: refused to vote for a new leader, because the current leader's lease has not expired")
-	errStale     = errors.New("raft: rejected a request from an outdated Raft term")
-	errMayNot    = errors.New("raft: this replica is not eligible for leadership")
-	errPhantoms  = errors.New("raft: this replica cannot become the leader yet, because recent entries are missing from its Raft log")
-	errDuplicate = errors.New("raft: ignored a snapshot, because this replica already has the same or newer data")
+	errMuted     = errors.New("the replica is paused or not running")
+	errVoteLease = errors.New("refused to vote for a new leader, because the current leader's lease has not expired")
+	errStale     = errors.New("rejected a request from an outdated Raft term")
+	errMayNot    = errors.New("this replica is not eligible for leadership")
+	errPhantoms  = errors.New("this replica cannot become the leader yet, because recent entries are missing from its Raft log")
+	errDuplicate = errors.New("ignored a snapshot, because this replica already has the same or newer data")
 )
 
 func newWire(g *Group) *wire {
@@ -289,7 +289,7 @@ func (w *wire) RequestPreVote(id raft.ServerID, to raft.ServerAddress, args *raf
 	}
 	t, ok := w.Transport.(raft.WithPreVote)
 	if !ok {
-		return errors.New("raft: cannot start an election, because the network transport does not support Raft pre-vote requests")
+		return errors.New("internal error: the network transport does not support Raft pre-vote requests")
 	}
 	return t.RequestPreVote(id, to, args, resp)
 }

@@ -21,7 +21,7 @@ import (
 // A leader sends a snapshot once its own log has not what a follower asks for. So a witness says
 // that its log is empty. Of entries that came while it was filled it says that it has none.
 
-var errWholeLog = errors.New("raft: a resync was interrupted and left this replica without data, and the leader sent log entries instead of a new snapshot")
+var errWholeLog = errors.New("an interrupted resync left the replica without data, and the leader did not restart the resync")
 
 // refuse has Raft take in an AppendEntries request's term and leader, and answer that an
 // entry before its entries is missing.

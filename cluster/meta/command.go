@@ -107,7 +107,7 @@ const commandFormat = 1
 func (c *Command) Encode() []byte {
 	b, err := json.Marshal(c)
 	if err != nil {
-		panic(fmt.Sprintf("cluster metadata: cannot encode a command: %v", err)) // plain fields only
+		panic(fmt.Sprintf("internal error: cannot encode a cluster metadata change: %v", err)) // plain fields only
 	}
 	return append([]byte{commandFormat}, b...)
 }
@@ -116,10 +116,10 @@ func (c *Command) Encode() []byte {
 func Decode(b []byte) (Command, error) {
 	var c Command
 	if len(b) == 0 || b[0] != commandFormat {
-		return c, fmt.Errorf("cluster metadata: cannot decode a Raft log entry: expected format version %d", commandFormat)
+		return c, fmt.Errorf("cannot decode a cluster metadata change: it is not in format version %d", commandFormat)
 	}
 	if err := json.Unmarshal(b[1:], &c); err != nil {
-		return c, fmt.Errorf("cluster metadata: malformed command: %w", err)
+		return c, fmt.Errorf("cannot decode a cluster metadata change: %w", err)
 	}
 	return c, nil
 }

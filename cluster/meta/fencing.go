@@ -1,7 +1,6 @@
 package meta
 
 import (
-	"fmt"
 	"slices"
 	"time"
 )
@@ -64,7 +63,7 @@ func (s *State) fenceReplica(c *Command) error {
 		return err
 	}
 	if !s.Arbitrates() || p.Fenced != 0 || r.Role == Learner || s.survivorsOf(p, r) == nil {
-		return fmt.Errorf("%w: partition %d still needs its replica on node %s, so that replica cannot be removed", ErrStale, c.Partition, c.ID)
+		return refusef(ErrStale, "partition %d cannot safely continue without its unreachable replica on node %s, so the replica was not removed", c.Partition, c.ID)
 	}
 	p.Fenced, r.Role = r.Generation, Expelling
 	return nil
@@ -86,7 +85,7 @@ func (s *State) checkFence(p *Partition, r *Replica, c *Command) error {
 		refused = c.Role == Promoting || c.Role == Expelling && r.certainlyVotes() && !othersVote
 	}
 	if refused {
-		return fmt.Errorf("%w: cannot change the replicas of partition %d while an unreachable replica is being removed", ErrStale, c.Partition)
+		return refusef(ErrStale, "cannot change the replicas of partition %d while an unreachable replica is being removed", c.Partition)
 	}
 	return nil
 }

@@ -1,7 +1,5 @@
 package meta
 
-import "fmt"
-
 // joiningMemory returns the Memory to store for a node that joins.
 func (s *State) joiningMemory(n *Node) int64 {
 	switch old := s.Nodes[n.ID]; {
@@ -17,9 +15,9 @@ func (s *State) setMemory(c *Command) error {
 	n := s.Nodes[c.ID]
 	switch {
 	case s.Feature < FeatureRelease6:
-		return fmt.Errorf("%w: some nodes run an older release that does not support memory-based replica placement; upgrade all nodes first", ErrRefused)
+		return refusef(ErrRefused, "some nodes run an older release that does not support memory-based replica placement; upgrade all nodes first")
 	case n == nil || n.Incarnation != c.Generation:
-		return fmt.Errorf("%w: node %s has been restarted or removed", ErrStale, c.ID)
+		return refusef(ErrStale, "node %s has been restarted or removed", c.ID)
 	}
 	next := *n
 	next.Memory = c.Memory

@@ -1,14 +1,11 @@
 package meta
 
-import (
-	"fmt"
-	"slices"
-)
+import "slices"
 
 // change gives a copy of a partition to be edited, put in the state already.
 func (s *State) change(c *Command) (*Partition, error) {
 	if c.Partition < 0 || c.Partition >= len(s.Partitions) {
-		return nil, fmt.Errorf("%w: partition %d", ErrRefused, c.Partition)
+		return nil, refusef(ErrRefused, "internal error: partition %d does not exist", c.Partition)
 	}
 	next := *s.Partitions[c.Partition]
 	next.Replicas = slices.Clone(next.Replicas)
@@ -24,8 +21,7 @@ func (s *State) replica(c *Command) (*Partition, *Replica, error) {
 	}
 	r := p.Find(c.ID)
 	if r == nil || r.Generation != c.Generation {
-		return nil, nil, fmt.Errorf("%w: replica not found (partition %d, node %s, generation %d)",
-			ErrStale, c.Partition, c.ID, c.Generation)
+		return nil, nil, refusef(ErrStale, "the replica of partition %d on node %s has already been removed or replaced", c.Partition, c.ID)
 	}
 	return p, r, nil
 }
@@ -38,18 +34,18 @@ func (s *State) assign(c *Command) error {
 	n := s.Nodes[c.ID]
 	switch {
 	case p.Epoch != c.Epoch || p.Epoch == 0:
-		return fmt.Errorf("%w: partition %d is at epoch %d, but the request is for epoch %d", ErrStale, c.Partition, p.Epoch, c.Epoch)
+		return refusef(ErrStale, "the request is out of date: partition %d has been recreated (now epoch %d, requested epoch %d)", c.Partition, p.Epoch, c.Epoch)
 	case n == nil || n.State == Removed:
-		return fmt.Errorf("%w: %s", ErrNoNode, c.ID)
+		return refusef(ErrNoNode, "no such node in the cluster (%s)", c.ID)
 	case p.Find(c.ID) != nil:
-		return fmt.Errorf("%w: %s already has a replica of partition %d", ErrStale, c.ID, c.Partition)
+		return refusef(ErrStale, "node %s already has a replica of partition %d", c.ID, c.Partition)
 	case len(p.Replicas) > MaxReplicas:
-		return fmt.Errorf("%w: cannot add a replica, because partition %d already has %d replicas", ErrRefused, c.Partition, len(p.Replicas))
+		return refusef(ErrRefused, "cannot add a replica, because partition %d already has %d replicas", c.Partition, len(p.Replicas))
 	}
 	if c.Replaces != "" {
 		old := p.Find(c.Replaces)
 		if old == nil {
-			return fmt.Errorf("%w: %s has no replica of partition %d", ErrStale, c.Replaces, c.Partition)
+			return refusef(ErrStale, "node %s has no replica of partition %d to replace", c.Replaces, c.Partition)
 		}
 		if old.Role == Voter {
 			old.Role = Leaving
@@ -77,10 +73,10 @@ func (s *State) setRole(c *Command) error {
 	if c.From != Learner && c.From != r.Role {
 		// An order to expel it may be under way: it must not be called a voter by a plan
 		// from before, since voters are surely in their group (see survivor).
-		return fmt.Errorf("%w: the replica of partition %d on node %s has role %s, but the request expects role %s", ErrStale, c.Partition, c.ID, r.Role, c.From)
+		return refusef(ErrStale, "the request is out of date: the replica of partition %d on node %s now has role %s, not %s", c.Partition, c.ID, r.Role, c.From)
 	}
 	if !slices.Contains(mayFollow[r.Role], c.Role) {
-		return fmt.Errorf("%w: cannot change the replica's role from %s to %s", ErrRefused, r.Role, c.Role)
+		return refusef(ErrRefused, "the replica of partition %d on node %s cannot change its role from %s to %s", c.Partition, c.ID, r.Role, c.Role)
 	}
 	if err := s.checkFence(p, r, c); err != nil {
 		return err
@@ -103,7 +99,7 @@ func (s *State) unassign(c *Command) error {
 		return err
 	}
 	if r.Role != Learner && r.Role != Expelling {
-		return fmt.Errorf("%w: cannot remove the replica of partition %d on %s while its role is %s", ErrRefused, c.Partition, c.ID, r.Role)
+		return refusef(ErrRefused, "cannot remove the replica of partition %d on node %s yet, because it may still vote in Raft (role: %s)", c.Partition, c.ID, r.Role)
 	}
 	if err := s.checkFence(p, r, c); err != nil {
 		return err
@@ -135,21 +131,21 @@ func (s *State) recreate(c *Command) error {
 		return err
 	}
 	if p.Epoch != c.Epoch || len(c.Table) != 1 {
-		return fmt.Errorf("%w: partition %d is at epoch %d, but the request is for epoch %d", ErrStale, c.Partition, p.Epoch, c.Epoch)
+		return refusef(ErrStale, "the request is out of date: partition %d has been recreated (now epoch %d, requested epoch %d)", c.Partition, p.Epoch, c.Epoch)
 	}
 	if s.soleLives(p) || s.survivor(p, c.LogEnds) != nil {
-		return fmt.Errorf("%w: partition %d does not need to be recreated, because it still has a complete replica", ErrRefused, c.Partition)
+		return refusef(ErrRefused, "partition %d does not need to be recreated, because it still has a complete replica", c.Partition)
 	}
 	if !s.QuorumLost(p) && !s.quorumLostBy(p, c.LogEnds) {
-		return fmt.Errorf("%w: partition %d was not recreated, because a majority of its replicas may still be running", ErrRefused, c.Partition)
+		return refusef(ErrRefused, "partition %d was not recreated, because a majority of its replicas may still be running", c.Partition)
 	}
 	if c.ID != "" { // from the copy that a replica has or has left
 		r := p.Find(c.ID)
 		if r == nil || r.Generation != c.Generation || s.Feature < FeatureRelease2 && !s.Dead(r) || len(c.Table[0]) != 1 || c.Table[0][0] != c.ID {
-			return fmt.Errorf("%w: cannot recover partition %d from the replica on node %s (generation %d). That replica is missing or unusable", ErrStale, c.Partition, c.ID, c.Generation)
+			return refusef(ErrStale, "cannot recover partition %d from node %s, because that node's replica is missing or unusable", c.Partition, c.ID)
 		}
 	} else if s.Feature >= FeatureRelease2 && s.copyMayLive(p, c.LogEnds, c.Discard) {
-		return fmt.Errorf("%w: cannot reset partition %d, because a reset would discard data that may still exist on a replica", ErrRefused, c.Partition)
+		return refusef(ErrRefused, "partition %d was not reset to empty, because a replica may still have its data", c.Partition)
 	}
 	if err := s.begin(c.Partition, c.Table[0]); err != nil {
 		return err
@@ -189,7 +185,7 @@ func (s *State) promoteSurvivor(c *Command) error {
 		return err
 	}
 	if w := s.survivor(p, c.LogEnds); p.Epoch != c.Epoch || w == nil || w.Generation != r.Generation {
-		return fmt.Errorf("%w: cannot recover partition %d from node %s: another node may have newer data", ErrRefused, c.Partition, c.ID)
+		return refusef(ErrRefused, "cannot recover partition %d from node %s: another node may have newer data", c.Partition, c.ID)
 	}
 	p.Sole = r.Generation
 	return nil

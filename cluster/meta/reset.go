@@ -1,7 +1,6 @@
 package meta
 
 import (
-	"fmt"
 	"slices"
 	"time"
 )
@@ -18,7 +17,7 @@ type Lease struct {
 func (s *State) renewLease(c *Command) error {
 	old := s.Nodes[c.ID]
 	if s.Feature < FeatureRelease6 || old == nil || old.State == Removed || old.Incarnation != c.Generation || c.Period <= 0 {
-		return fmt.Errorf("%w: cannot renew the lease of node %s; the node may have restarted or been removed", ErrStale, c.ID)
+		return refusef(ErrStale, "cannot renew the lease of node %s; the node may have restarted or been removed", c.ID)
 	}
 	n := *old
 	n.Lease = Lease{Renewal: s.Version + 1, Period: c.Period}
@@ -55,7 +54,7 @@ func (s *State) reset(c *Command) error {
 		return err
 	}
 	if p.Epoch != c.Epoch || len(c.Table) != 1 || !s.mayReset(p, c.Expired) {
-		return fmt.Errorf("%w: partition %d was not reset, because it may still have a quorum", ErrStale, c.Partition)
+		return refusef(ErrStale, "partition %d was not reset to empty, because it may still have a quorum", c.Partition)
 	}
 	loss := Loss{Partition: c.Partition, Epoch: p.Epoch + 1, Why: c.Why}
 	for _, r := range p.Replicas {

@@ -1,7 +1,5 @@
 package meta
 
-import "fmt"
-
 // Designation is the node that all members name as the master to Sentinel clients.
 type Designation struct {
 	Node  NodeID `json:"node"`
@@ -12,15 +10,15 @@ func (s *State) applySentinel(c *Command) error {
 	n := s.Nodes[c.ID]
 	switch {
 	case s.Feature < FeatureRelease6:
-		return fmt.Errorf("%w: some nodes do not support sentinel-port; upgrade all nodes first", ErrRefused)
+		return refusef(ErrRefused, "some nodes do not support sentinel-port; upgrade all nodes first")
 	case n == nil || n.Incarnation != c.Generation:
-		return fmt.Errorf("%w: node %s has been restarted or removed", ErrStale, c.ID)
+		return refusef(ErrStale, "node %s has been restarted or removed", c.ID)
 	case c.Kind == SetSentinelPort:
 		next := *n
 		next.SentinelPort = c.Port
 		s.Nodes[c.ID] = &next
 	case c.Epoch != s.Designated.Epoch:
-		return fmt.Errorf("%w: node %s has already been chosen as the master for Sentinel clients", ErrStale, s.Designated.Node)
+		return refusef(ErrStale, "node %s has already been chosen as the master for Sentinel clients", s.Designated.Node)
 	default:
 		s.Designated = Designation{Node: c.ID, Epoch: c.Epoch + 1}
 	}

@@ -33,9 +33,9 @@ const (
 )
 
 // ErrText is what Parse says of anything that New did not make.
-var ErrText = errors.New("not a cluster secret")
+var ErrText = errors.New("invalid secret")
 
-var errFormat = fmt.Errorf("%w: expected 52 characters starting with cs1- (generate a secret with `cached secret --new`)", ErrText)
+var errFormat = fmt.Errorf("%w: expected 52 characters starting with cs1-. Use the output of `cached secret --new`", ErrText)
 
 // New makes a secret.
 func New() *Secret {
@@ -57,7 +57,7 @@ func Parse(text string) (*Secret, error) {
 	}
 	s := of(b[:size])
 	if s.text != text {
-		return nil, fmt.Errorf("%w: the checksum is wrong. Check the value for a typo, or generate a secret with `cached secret --new`", ErrText)
+		return nil, fmt.Errorf("%w: its checksum does not match. Check for a typo: the value must be an exact copy of the output of `cached secret --new`", ErrText)
 	}
 	return s, nil
 }
@@ -75,7 +75,7 @@ func of(key []byte) *Secret {
 func derive(key []byte, use string, n int) []byte {
 	b, err := hkdf.Key(sha256.New, key, nil, use, n)
 	if err != nil {
-		panic("secret: " + err.Error()) // lengths are fixed
+		panic("internal error: cannot derive a key: " + err.Error()) // lengths are fixed
 	}
 	return b
 }
@@ -89,7 +89,7 @@ const passwordRounds = 600_000
 func OfPassword(user, digest string) *Secret {
 	key, err := pbkdf2.Key(sha256.New, digest, []byte("cached cluster user "+user), passwordRounds, size)
 	if err != nil {
-		panic("secret: " + err.Error()) // lengths are fixed
+		panic("internal error: cannot derive a key: " + err.Error()) // lengths are fixed
 	}
 	s := of(key)
 	s.text = ""

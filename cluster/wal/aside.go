@@ -21,7 +21,7 @@ func (w *WAL) MoveAside(k Key, dir string) error {
 		err = moveFiles(w.opts.FS, aside.snapshotDir(k), w.snapshotDir(k))
 	}
 	if err != nil {
-		return fmt.Errorf("wal: cannot move a replica's data to directory %s: %w", dir, err)
+		return fmt.Errorf("cannot move the data to %s: %w", dir, err)
 	}
 	return w.Drop(k)
 }

@@ -50,9 +50,9 @@ var (
 	castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 	// ErrCorrupt says that a segment is damaged where no write can have been cut short.
-	ErrCorrupt = errors.New("wal: the log is corrupt")
-	errTorn    = errors.New("wal: truncated record")
-	errRecord  = errors.New("wal: invalid record")
+	ErrCorrupt = errors.New("the WAL is corrupt")
+	errTorn    = errors.New("truncated record")
+	errRecord  = errors.New("invalid record")
 )
 
 // Key names a replica: the group and the generation of its place on this node.

@@ -19,7 +19,7 @@ import (
 func (w *WAL) recover() error {
 	paths, err := w.segmentPaths()
 	if err != nil {
-		return fmt.Errorf("wal: %w", err)
+		return fmt.Errorf("cannot list the WAL files: %w", err)
 	}
 	for i, path := range paths {
 		if err := w.recoverSegment(path, i == len(paths)-1); err != nil {
@@ -34,7 +34,7 @@ func (w *WAL) recover() error {
 	if len(w.segments) == 0 {
 		s, err := createSegment(w.opts.FS, w.opts.Dir, 1, w.opts.Keys)
 		if err != nil {
-			return fmt.Errorf("wal: %w", err)
+			return fmt.Errorf("cannot create the WAL: %w", err)
 		}
 		w.segments = append(w.segments, s)
 	}
@@ -87,21 +87,21 @@ func (w *WAL) unwritten(path string) (bool, error) {
 func (w *WAL) recoverSegment(path string, last bool) error {
 	source, err := w.opts.FS.OpenFile(path, os.O_RDONLY)
 	if err != nil {
-		return fmt.Errorf("wal: %w", err)
+		return fmt.Errorf("cannot read the WAL: %w", err)
 	}
 	defer source.Close() //nolint:errcheck // it was only read
 	scan := newScanner(source)
 	b := scan.bytes(0, int64(headerSize+atrest.HeaderSize))
 	if scan.err != nil {
-		return fmt.Errorf("wal: %w", scan.err)
+		return fmt.Errorf("cannot read the WAL: %w", scan.err)
 	}
 	var number uint64
 	if _, err := fmt.Sscanf(filepath.Base(path), "%016x.wal", &number); err != nil {
-		return fmt.Errorf("wal: %s is not a valid segment file name", path)
+		return fmt.Errorf("unexpected file %s in the WAL directory: its name is not a segment number", path)
 	}
 	c, err := w.opts.Keys.Open(b, path)
 	if errors.Is(err, atrest.ErrKey) {
-		return fmt.Errorf("wal: %w", err)
+		return fmt.Errorf("cannot read the WAL: %w", err)
 	}
 	if err != nil {
 		return fmt.Errorf("%w: %w", ErrCorrupt, err)
@@ -115,7 +115,7 @@ func (w *WAL) recoverSegment(path string, last bool) error {
 	}
 	f, err := w.opts.FS.OpenFile(path, os.O_RDWR)
 	if err != nil {
-		return fmt.Errorf("wal: %w", err)
+		return fmt.Errorf("cannot open the WAL for writing: %w", err)
 	}
 	s.file = f
 	w.segments = append(w.segments, s)
@@ -139,7 +139,7 @@ func (w *WAL) recoverSegment(path string, last bool) error {
 func (w *WAL) recoverEnd(s *segment, scan *scanner, size int, why error, last bool) error {
 	rest := scan.rest(s.size)
 	if scan.err != nil { // an unreadable record must not be cut off
-		return fmt.Errorf("wal: %w", scan.err)
+		return fmt.Errorf("cannot read the WAL: %w", scan.err)
 	}
 	if !last || s.damaged(rest, size) {
 		return fmt.Errorf("%w: cannot load the record in %s at offset %d: %w", ErrCorrupt, s.path, s.size, why)
@@ -148,7 +148,7 @@ func (w *WAL) recoverEnd(s *segment, scan *scanner, size int, why error, last bo
 		w.opts.Logger.Warn("discarding an incomplete write at the end of the WAL", "file", s.path, "at", s.size, "bytes", len(rest), "why", why)
 	}
 	if err := errors.Join(s.file.Truncate(s.size), s.file.Sync()); err != nil {
-		return fmt.Errorf("wal: %w", err)
+		return fmt.Errorf("cannot truncate the WAL after its last complete record: %w", err)
 	}
 	return nil
 }

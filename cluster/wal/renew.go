@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 )
 
-var errNotRenewed = errors.New("wal: cannot rewrite the WAL with the new encryption key")
+var errNotRenewed = errors.New("the WAL was not re-encrypted")
 
 // Renew rewrites what is not encrypted as new files are, once Options.Keys has changed. It
 // returns when that is done; the log is used meanwhile.
@@ -18,7 +18,7 @@ func (w *WAL) Renew() error {
 	case w.renewals <- done:
 		return <-done
 	case <-w.stop:
-		return fmt.Errorf("%w: the WAL in %s is closed", errNotRenewed, w.opts.Dir)
+		return fmt.Errorf("%w: %s was closed before it could be rewritten", errNotRenewed, w.opts.Dir)
 	}
 }
 
@@ -31,11 +31,11 @@ func (w *WAL) renew() error {
 	left := !w.opts.Keys.Newest(w.segments[0].cipher)
 	w.mu.Unlock()
 	if left {
-		return fmt.Errorf("%w: no new segment could be created in %s; check the directory's free space and permissions", errNotRenewed, w.opts.Dir)
+		return fmt.Errorf("%w: cannot create a file in %s; check that directory's free space and permissions", errNotRenewed, w.opts.Dir)
 	}
 	for _, k := range w.Keys() {
 		if err := w.Snapshots(k).renew(); err != nil {
-			return fmt.Errorf("wal: cannot rewrite a snapshot with the new encryption key: %w", err)
+			return fmt.Errorf("cannot rewrite a snapshot: %w", err)
 		}
 	}
 	return nil

@@ -13,8 +13,8 @@ import (
 )
 
 var (
-	errRemoved  = errors.New("wal: the requested segment file has been deleted")
-	errUnsynced = errors.New("wal: an earlier fsync failed")
+	errRemoved  = errors.New("the requested WAL segment file has been deleted")
+	errUnsynced = errors.New("an earlier fsync failed")
 )
 
 // segment is one file. What is not guarded by its own mutex is by WAL.mu.

@@ -220,7 +220,7 @@ func (s *Store) settle() error {
 	s.entries = make([]place, len(s.loose))
 	for index, p := range s.loose {
 		if index-s.first >= uint64(len(s.entries)) {
-			return fmt.Errorf("%w: entries of Raft group %d are missing", ErrCorrupt, s.key.Group)
+			return fmt.Errorf("%w: log entries of Raft group %d are missing", ErrCorrupt, s.key.Group)
 		}
 		s.entries[index-s.first] = p
 		p.segment.live += p.size

@@ -80,7 +80,7 @@ func Open(opts Options) (*WAL, error) {
 	w := &WAL{opts: opts, sync: opts.Sync, stores: map[Key]*Store{}, untidy: make(chan struct{}, 1), renewals: make(chan chan error), stop: make(chan struct{})}
 	w.free = sync.NewCond(&w.syncing)
 	if err := opts.FS.MkdirAll(opts.Dir); err != nil {
-		return nil, fmt.Errorf("wal: %w", err)
+		return nil, fmt.Errorf("cannot create the WAL directory: %w", err)
 	}
 	if err := w.recover(); err != nil {
 		return nil, errors.Join(err, w.closeFiles())
@@ -136,7 +136,7 @@ func (w *WAL) Keys() []Key {
 // Drop forgets a replica, with its snapshots. These go first: nobody would find them again.
 func (w *WAL) Drop(k Key) error {
 	if err := w.opts.FS.RemoveAll(w.snapshotDir(k)); err != nil {
-		return fmt.Errorf("wal: %w", err)
+		return fmt.Errorf("cannot delete the replica's snapshots: %w", err)
 	}
 	err := w.append(appendDrop(nil, k), atOnce, func(place) {
 		if s := w.stores[k]; s != nil {
@@ -281,7 +281,7 @@ func (w *WAL) Mend() {
 
 // fail must be called with mu held.
 func (w *WAL) fail(err error) error {
-	err = fmt.Errorf("wal: %w", err)
+	err = fmt.Errorf("WAL write failed: %w", err)
 	w.fault.Store(&err)
 	return err
 }
@@ -426,7 +426,7 @@ func (w *WAL) compact() error {
 		if outdated && len(w.segments) == 1 {
 			if _, err := w.writable(); err != nil { // it begins another one, if it can
 				w.mu.Unlock()
-				return fmt.Errorf("wal: %w", err)
+				return fmt.Errorf("cannot start a new WAL segment: %w", err)
 			}
 		}
 		if len(w.segments) == 1 || !wasteful(oldest) && !w.bloated() && (!outdated || w.stopped()) {
@@ -445,7 +445,7 @@ func (w *WAL) compact() error {
 		}
 		w.mu.Unlock()
 		if err := w.removeOldest(oldest); err != nil {
-			return fmt.Errorf("wal: %w", err)
+			return fmt.Errorf("cannot delete the oldest WAL segment: %w", err)
 		}
 	}
 }
@@ -495,7 +495,7 @@ func (w *WAL) move(moves []move) error {
 	for _, m := range moves {
 		b, err := m.from.record()
 		if err != nil {
-			return fmt.Errorf("wal: %w", err)
+			return err
 		}
 		if err := w.copy(m, b); err != nil {
 			return err

@@ -32,7 +32,7 @@ const (
 )
 
 // ErrStopped is what a process is told that should not be there any more.
-var ErrStopped = errors.New("simdisk: cannot access the disk because the simulated process has stopped")
+var ErrStopped = errors.New("cannot access the disk because the simulated process has stopped")
 
 // Disk is a file system: a wal.FS.
 type Disk struct {
