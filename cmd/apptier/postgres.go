@@ -18,7 +18,7 @@ func runPostgres(ctx context.Context, args []string, out io.Writer) error {
 		return err
 	}
 	if *dir == "" {
-		return errors.New("postgres: missing data directory; set --dir")
+		return errors.New("missing PostgreSQL data directory; set --dir")
 	}
 	stack.Leash(true)
 	abs, err := filepath.Abs(*dir)

@@ -141,7 +141,7 @@ func serveHTTP(ctx context.Context, addr string, h http.Handler, goodbye func())
 	if err := srv.Shutdown(end); errors.Is(err, context.DeadlineExceeded) {
 		srv.Close() // pages that stay open, such as operations
 	} else if err != nil {
-		fmt.Fprintln(os.Stderr, "apptier: shutdown:", err)
+		fmt.Fprintln(os.Stderr, "apptier: cannot stop the HTTP server cleanly:", err)
 	}
 	return nil
 }

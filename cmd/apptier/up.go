@@ -31,7 +31,7 @@ func up(ctx context.Context, args []string, out io.Writer) error {
 	}
 	switch {
 	case *regions != 1 && *regions != 2:
-		return fmt.Errorf("up: invalid --regions %d; use 1 or 2", *regions)
+		return fmt.Errorf("invalid --regions %d; use 1 or 2", *regions)
 	case *regions == 2 && o.Cache != "":
 		return stack.ErrSharedCache
 	case *regions == 2:
@@ -52,7 +52,7 @@ func up(ctx context.Context, args []string, out io.Writer) error {
 	page := ops.New(s, slog.New(slog.DiscardHandler))
 	announce(out, s, time.Since(began))
 	err = page.Run(ctx)
-	fmt.Fprintln(out, "\nclosing")
+	fmt.Fprintln(out, "\nStopping Darkroom")
 	return err
 }
 

@@ -20,7 +20,7 @@ func runWorker(ctx context.Context, args []string, out io.Writer) error {
 		return err
 	}
 	if *b.cache == "" {
-		return errors.New("worker: the job queue requires a cache; set --cache")
+		return errors.New("the worker needs a cache for its job queue; set --cache to the cache's address")
 	}
 	log, endLog := logger(out, *b.name)
 	defer endLog()

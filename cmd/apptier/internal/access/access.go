@@ -69,7 +69,7 @@ func (d Dir) Make(space string) error {
 		err = d.configure(space)
 	}
 	if err != nil {
-		return fmt.Errorf("access: %w", err)
+		return fmt.Errorf("cannot set up the TLS certificate, passwords and keys: %w", err)
 	}
 	return nil
 }
@@ -86,11 +86,11 @@ func once(file string, text func() string) error {
 func (d Dir) TLS() (*tls.Config, error) {
 	pem, err := os.ReadFile(d.Certificate())
 	if err != nil {
-		return nil, fmt.Errorf("access: %w", err)
+		return nil, fmt.Errorf("cannot read the TLS certificate: %w", err)
 	}
 	pool := x509.NewCertPool()
 	if !pool.AppendCertsFromPEM(pem) {
-		return nil, fmt.Errorf("access: file %s contains no PEM certificate", d.Certificate())
+		return nil, fmt.Errorf("file %s contains no PEM certificate", d.Certificate())
 	}
 	return &tls.Config{RootCAs: pool, ServerName: host, MinVersion: tls.VersionTLS13}, nil
 }
@@ -126,13 +126,13 @@ func MakeKeys(file string) error {
 func KeyRing(file string) (*client.KeyRing, error) {
 	text, err := os.ReadFile(file)
 	if err != nil {
-		return nil, fmt.Errorf("access: %w", err)
+		return nil, fmt.Errorf("cannot read the encryption keys: %w", err)
 	}
 	var ring *client.KeyRing
 	for i, line := range bytes.Fields(text) {
 		key := make([]byte, hex.DecodedLen(len(line)))
-		if _, err := hex.Decode(key, line); err != nil {
-			return nil, fmt.Errorf("access: %s: encryption key %d must be 64 hexadecimal digits", file, i+1)
+		if _, err := hex.Decode(key, line); err != nil || len(key) != 32 {
+			return nil, fmt.Errorf("encryption key %d in %s must be 64 hexadecimal digits", i+1, file)
 		}
 		if ring == nil {
 			ring, err = client.NewKeyRing(keyID(key), key)
@@ -140,11 +140,11 @@ func KeyRing(file string) (*client.KeyRing, error) {
 			err = ring.Add(keyID(key), key)
 		}
 		if err != nil {
-			return nil, fmt.Errorf("access: %s: cannot use encryption key %d: %w", file, i+1, err)
+			return nil, fmt.Errorf("cannot use encryption key %d in %s: %w", i+1, file, err)
 		}
 	}
 	if ring == nil {
-		return nil, fmt.Errorf("access: file %s contains no encryption key", file)
+		return nil, fmt.Errorf("file %s contains no encryption key; add a line of 64 hexadecimal digits", file)
 	}
 	return ring, nil
 }

@@ -18,7 +18,7 @@ import (
 )
 
 // ErrAnswer: the site answered something else than it does when all is well.
-var ErrAnswer = errors.New("browser: unexpected response")
+var ErrAnswer = errors.New("unexpected response")
 
 // Browser is that of one visitor.
 type Browser struct {
@@ -86,7 +86,7 @@ func (b *Browser) send(ctx context.Context, method, path, kind string, body io.R
 func (b *Browser) SignIn(ctx context.Context, handle, password string) error {
 	a, err := b.Post(ctx, "/login", url.Values{"handle": {handle}, "password": {password}})
 	if err == nil && a.Status != http.StatusSeeOther {
-		err = fmt.Errorf("%w: signing in as %s failed with HTTP status %d", ErrAnswer, handle, a.Status)
+		err = fmt.Errorf("cannot sign in as %s: %w (HTTP status %d)", handle, ErrAnswer, a.Status)
 	}
 	return err
 }
@@ -114,7 +114,7 @@ func (b *Browser) Upload(ctx context.Context, title, place string, jpeg []byte) 
 	a, err := b.SendPicture(ctx, title, place, jpeg)
 	for want := http.StatusAccepted; err == nil; want = http.StatusOK {
 		if a.Status != want {
-			return longest, fmt.Errorf("%w: upload: status %d", ErrAnswer, a.Status)
+			return longest, fmt.Errorf("%w to a photo upload (HTTP status %d)", ErrAnswer, a.Status)
 		}
 		longest = max(longest, a.Took)
 		_, next, more := strings.Cut(a.Header.Get("Refresh"), "url=")

@@ -29,14 +29,14 @@ func (d *DB) write(ctx context.Context, tx *sql.Tx, s *Stain) error {
 		SELECT ?, ?, ?, CAST(? AS BIGINT) - CASE id WHEN ? THEN 0 ELSE 3600000 END, id FROM regions RETURNING id, region`,
 		s.Cache, s.Key, strings.Join(s.Tags, " "), s.created, d.region)
 	if err != nil {
-		return fmt.Errorf("database: cannot access the outbox table: %w", err)
+		return fmt.Errorf("cannot record a cache invalidation in the outbox table: %w", err)
 	}
 	defer rows.Close()
 	for rows.Next() {
 		var id int64
 		var region int
 		if err := rows.Scan(&id, &region); err != nil {
-			return fmt.Errorf("database: cannot access the outbox table: %w", err)
+			return fmt.Errorf("cannot record a cache invalidation in the outbox table: %w", err)
 		}
 		if region == d.region {
 			s.ID = id
@@ -98,14 +98,14 @@ func (d *DB) readOutbox(ctx context.Context, from *sql.DB, age time.Duration) (s
 	rows, err := from.QueryContext(forUpkeep(ctx), `SELECT id, cache, key, tags, created FROM outbox WHERE region = ? AND created <= ? ORDER BY id LIMIT 100`,
 		d.region, time.Now().Add(-age).UnixMilli())
 	if err != nil {
-		return nil, fmt.Errorf("database: cannot access the outbox table: %w", err)
+		return nil, fmt.Errorf("database query failed: %w", err)
 	}
 	defer rows.Close()
 	for rows.Next() {
 		s := Stain{shard: d.shard}
 		var tags string
 		if err := rows.Scan(&s.ID, &s.Cache, &s.Key, &tags, &s.created); err != nil {
-			return nil, fmt.Errorf("database: cannot access the outbox table: %w", err)
+			return nil, fmt.Errorf("database query failed: %w", err)
 		}
 		s.Tags = words(tags)
 		stains = append(stains, s)

@@ -12,7 +12,7 @@ import (
 )
 
 // errPrepared keeps statements from going round the counters.
-var errPrepared = errors.New("database: prepared statements are not supported; use Query or Exec")
+var errPrepared = errors.New("internal error: prepared SQL statements are not supported; use Query or Exec")
 
 // Figures are what the database saw since it was opened. They are taken below
 // database/sql, by the driver, so that nothing that reaches a database is left out.

@@ -34,9 +34,9 @@ import (
 // Errors that callers may test for.
 var (
 	// ErrNone: there is no such row.
-	ErrNone = errors.New("database: no such row")
+	ErrNone = errors.New("no such row in the database")
 	// ErrSoldOut: the photo has no licence left.
-	ErrSoldOut = errors.New("database: all licences for the photo are sold")
+	ErrSoldOut = errors.New("all licences for the photo are sold")
 )
 
 // DB is the database, opened by one process; others may have it open as well.
@@ -102,7 +102,7 @@ func Open(ctx context.Context, o Options) (*DB, error) {
 	d.shards = all
 	if err := d.prepare(context.WithValue(ctx, primaryKey{}, true)); err != nil {
 		d.Close()
-		return nil, fmt.Errorf("database: open: %w", err)
+		return nil, fmt.Errorf("cannot open the database: %w", err)
 	}
 	return d, nil
 }
@@ -268,14 +268,14 @@ func (d *DB) inTx(ctx context.Context, fn func(*sql.Tx) error) error {
 func (d *DB) tryTx(ctx context.Context, fn func(*sql.Tx) error) error {
 	tx, err := d.primary.BeginTx(ctx, nil)
 	if err != nil {
-		return fmt.Errorf("database: begin: %w", err)
+		return fmt.Errorf("cannot begin a database transaction: %w", err)
 	}
 	if err := fn(tx); err != nil {
 		tx.Rollback() //nolint:errcheck // the first error is told
 		return err
 	}
 	if err := tx.Commit(); err != nil {
-		return fmt.Errorf("database: commit: %w", err)
+		return fmt.Errorf("cannot commit a database transaction: %w", err)
 	}
 	return nil
 }

@@ -68,7 +68,7 @@ func onEach[T any](ctx context.Context, shards []int, read func(context.Context,
 		})
 	}
 	wg.Wait()
-	switch err := errors.Join(errs...); {
+	switch err := joinOnOneLine(errs); {
 	case err == nil:
 		return slices.Concat(lists...), nil
 	case slices.Contains(errs, nil):
@@ -76,6 +76,18 @@ func onEach[T any](ctx context.Context, shards []int, read func(context.Context,
 	default:
 		return nil, fmt.Errorf("%w: %w", ErrUnavailable, err)
 	}
+}
+
+// joinOnOneLine is like errors.Join, but separates the errors with semicolons.
+func joinOnOneLine(errs []error) (all error) {
+	for _, err := range errs {
+		if all == nil {
+			all = err
+		} else if err != nil {
+			all = fmt.Errorf("%w; %w", all, err)
+		}
+	}
+	return all
 }
 
 // queryBuckets runs a query on some buckets of a shard, or returns errMoved. The outer join tells the two

@@ -45,7 +45,7 @@ func (d *DB) SetOffline(ctx context.Context, shard int, offline bool) error {
 		return err
 	}
 	if shard < 1 || shard > count {
-		return fmt.Errorf("database: there is no shard %d", shard)
+		return fmt.Errorf("database shard %d does not exist", shard)
 	}
 	for _, from := range []string{"buckets", "photos", "outbox"} {
 		to, db := from+"_offline", d.shards[shard].primary
@@ -56,7 +56,7 @@ func (d *DB) SetOffline(ctx context.Context, shard int, offline bool) error {
 			continue
 		}
 		if _, err := db.ExecContext(ctx, `ALTER TABLE `+from+` RENAME TO `+to); err != nil {
-			return fmt.Errorf("database: shard %d (%s) is missing or unusable: %w", shard, d.shards[shard].name, err)
+			return fmt.Errorf("database shard %d (%s) is missing or unusable: %w", shard, d.shards[shard].name, err)
 		}
 	}
 	d.replicated(ctx)

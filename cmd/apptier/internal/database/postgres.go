@@ -46,7 +46,7 @@ const failover = 8 * time.Second
 func (d *DB) openPostgres(o Options) error {
 	primary, err := pgx.ParseConfig(o.File)
 	if err != nil {
-		return fmt.Errorf("database: %w", err)
+		return fmt.Errorf("invalid PostgreSQL URL: %w", err)
 	}
 	if d.shard > 0 {
 		primary.Database = fmt.Sprintf("%s_shard_%d", cmp.Or(primary.Database, primary.User), d.shard)

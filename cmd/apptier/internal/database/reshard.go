@@ -44,7 +44,7 @@ func place(count int) (owners placement) {
 // interrupted, all data stays available, and the next call finishes the work. Only one call may run at a time.
 func Reshard(ctx context.Context, o Options, count int) error {
 	if count > MaxShards {
-		return fmt.Errorf("database: cannot have %d shards; the limit is %d", count, MaxShards)
+		return fmt.Errorf("cannot split the database into %d shards; the limit is %d", count, MaxShards)
 	}
 	ctx = context.WithValue(ctx, primaryKey{}, true)
 	o.fsync = true // a power failure must not keep a move's second commit and lose its first
@@ -58,7 +58,7 @@ func Reshard(ctx context.Context, o Options, count int) error {
 		err = d.createShard(ctx, d.shards[n])
 	}
 	if err != nil {
-		return fmt.Errorf("database: cannot create a shard: %w", err)
+		return fmt.Errorf("cannot create a database shard: %w", err)
 	}
 	count = max(have, count)
 	if _, err := d.primary.ExecContext(ctx, `INSERT INTO shard_counts (count) VALUES (?) ON CONFLICT DO NOTHING`, count); err != nil {
@@ -71,7 +71,7 @@ func Reshard(ctx context.Context, o Options, count int) error {
 	}
 	for bucket, owner := range place(count) {
 		if err := d.moveBucket(ctx, int64(bucket), d.shards[owner]); err != nil {
-			return fmt.Errorf("database: cannot move photos to shard %d: %w", owner, err)
+			return fmt.Errorf("cannot move photos to database shard %d: %w", owner, err)
 		}
 	}
 	return nil

@@ -20,10 +20,10 @@ func (d *DB) Seed(ctx context.Context, photos int, password string) error {
 		}
 		s := seeder{ctx, tx, rand.New(rand.NewPCG(7, uint64(photos))), time.Now()}
 		if err := s.users(password); err != nil {
-			return fmt.Errorf("database: cannot insert the sample data: %w", err)
+			return fmt.Errorf("cannot insert the sample data into the database: %w", err)
 		}
 		if err := s.photos(photos); err != nil {
-			return fmt.Errorf("database: cannot insert the sample data: %w", err)
+			return fmt.Errorf("cannot insert the sample data into the database: %w", err)
 		}
 		if d.postgres {
 			return none(continueIDs(ctx, tx, "users", "photos"), "seed")

@@ -24,11 +24,11 @@ const (
 
 var (
 	// ErrUnavailable means that a database that holds photos did not answer.
-	ErrUnavailable = errors.New("database: a shard is unavailable")
+	ErrUnavailable = errors.New("part of the database is unavailable")
 	// ErrPartial accompanies a result that lacks the rows of some shards. It matches ErrUnavailable.
 	ErrPartial = fmt.Errorf("%w, so the result is incomplete", ErrUnavailable)
 
-	errMoved = errors.New("database: the photos have moved to another shard")
+	errMoved = errors.New("the photos moved to another database shard during the request")
 )
 
 // placement holds the owner of each bucket.

@@ -95,13 +95,13 @@ func (d *DB) WaitingUploads(ctx context.Context, age time.Duration) (ids []strin
 	rows, err := d.query(forUpkeep(ctx), `SELECT id FROM uploads WHERE photo = 0 AND failed = '' AND created <= ? ORDER BY created LIMIT 500`,
 		time.Now().Add(-age).UnixMilli())
 	if err != nil {
-		return nil, fmt.Errorf("database: cannot read uploads: %w", err)
+		return nil, fmt.Errorf("cannot list pending uploads in the database: %w", err)
 	}
 	defer rows.Close()
 	for rows.Next() {
 		var id string
 		if err := rows.Scan(&id); err != nil {
-			return nil, fmt.Errorf("database: cannot read uploads: %w", err)
+			return nil, fmt.Errorf("cannot list pending uploads in the database: %w", err)
 		}
 		ids = append(ids, id)
 	}
