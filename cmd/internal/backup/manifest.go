@@ -98,7 +98,7 @@ func damaged(format string, args ...any) error {
 func readManifest(b []byte) (*Manifest, error) {
 	var m Manifest
 	if err := json.Unmarshal(b, &m); err != nil {
-		return nil, damaged("cannot read %s (%v)", manifestName, err)
+		return nil, damaged("cannot parse %s: %v", manifestName, err)
 	}
 	if m.Format > Format {
 		return nil, fmt.Errorf("the backup was written by cached %s in format %d, but this binary supports format %d. Use the release that wrote the backup, or a newer release", m.Release, m.Format, Format)

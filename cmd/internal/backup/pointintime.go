@@ -68,7 +68,7 @@ func (c *copying) download(ctx context.Context, streams []backup.Stream) ([]File
 	for p := range files {
 		i := slices.IndexFunc(streams, func(s backup.Stream) bool { return slices.Contains(s.Partitions, p) })
 		if i < 0 {
-			return nil, fmt.Errorf("the snapshot does not include partition %d", p)
+			return nil, fmt.Errorf("no node provided a snapshot of partition %d", p)
 		}
 		at := time.UnixMilli(streams[i].Time).UTC()
 		files[p] = File{Name: keysName(p), Partition: &p, Time: &at}
@@ -115,7 +115,7 @@ func (c *copying) receiveAll(ctx context.Context, streams []backup.Stream, files
 			for p := range finished {
 				var err error
 				if files[p].Keys, err = c.count(io.NewSectionReader(outs[p], 0, outs[p].bytes)); err != nil {
-					stop(fmt.Errorf("partition %d: %w", p, err))
+					stop(fmt.Errorf("cannot verify the snapshot of partition %d: %w", p, err))
 				}
 				c.Progress.Done.Add(1)
 			}
@@ -143,11 +143,11 @@ func (c *copying) receive(ctx context.Context, stream backup.Stream, outs []*sum
 		case err == io.EOF && len(pending) == 0:
 			return nil
 		case err == io.EOF:
-			return fmt.Errorf("the snapshot of partition %d is incomplete", pending[0])
+			return fmt.Errorf("node %s sent an incomplete snapshot of partition %d", stream.Node, pending[0])
 		case err != nil:
 			return err
 		case i < 0 || p >= len(outs):
-			return fmt.Errorf("node %s sent unexpected backup data for partition %d", stream.Node, p)
+			return fmt.Errorf("internal error: node %s sent unexpected backup data for partition %d", stream.Node, p)
 		case length == 0:
 			pending = slices.Delete(pending, i, i+1)
 			finished <- p

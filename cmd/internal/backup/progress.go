@@ -74,5 +74,5 @@ func (p *Progress) share() float64 {
 }
 
 func (p *Progress) line(took time.Duration) string {
-	return fmt.Sprintf("%3.0f %%  %d of %d partitions, %d keys %s in %s", 100*p.share(), p.Done.Load(), p.Parts.Load(), p.Keys.Load(), p.Verb, took.Round(time.Second))
+	return fmt.Sprintf("%3.0f %%  %d of %d partitions done, %d keys %s in %s", 100*p.share(), p.Done.Load(), p.Parts.Load(), p.Keys.Load(), p.Verb, took.Round(time.Second))
 }

@@ -38,6 +38,9 @@ func Open(name string, in io.Reader) (*Backup, error) {
 	}
 	text, err := b.read(manifestName)
 	if errors.Is(err, os.ErrNotExist) {
+		if name == "-" {
+			name = "the input"
+		}
 		err = fmt.Errorf("%s is not a complete backup: the file %s is missing", name, manifestName)
 	}
 	if err == nil {
@@ -86,7 +89,7 @@ func fromStream(in io.Reader) (*Backup, error) {
 	}
 	size, err := io.Copy(f, in)
 	if err != nil {
-		return nil, errors.Join(fmt.Errorf("cannot copy the piped backup to a temporary file (set TMPDIR to use another directory): %w", err), f.Close())
+		return nil, errors.Join(fmt.Errorf("cannot copy the piped backup to a temporary file: %w. Set TMPDIR to use another directory", err), f.Close())
 	}
 	return fromTar(f, size)
 }
@@ -243,8 +246,11 @@ func (b *Backup) checkKeys(file File, p *Progress, seen func(e *rdb.Entry) error
 	if wrong := in.verdict(); wrong != nil {
 		return wrong
 	}
-	if err != io.EOF || keys != file.Keys {
-		return damaged("%s has %d keys, expected %d (%v)", file.Name, keys, file.Keys, err)
+	if err != io.EOF {
+		return damaged("cannot parse %s: %v", file.Name, err)
+	}
+	if keys != file.Keys {
+		return damaged("%s has %d keys, expected %d", file.Name, keys, file.Keys)
 	}
 	return nil
 }
@@ -263,7 +269,7 @@ func (b *Backup) checkShared(file File) error {
 		return err
 	}
 	if err := json.Unmarshal(text, &b.Shared); err != nil {
-		return damaged("cannot read %s (%v)", file.Name, err)
+		return damaged("cannot parse %s: %v", file.Name, err)
 	}
 	return nil
 }

@@ -87,7 +87,7 @@ func (x *existing) verdict() error {
 	if x.n == 0 {
 		return nil
 	}
-	return fmt.Errorf("%w: %d keys from the backup already exist on the server, such as %s; use --missing to skip them or --replace to overwrite them", ErrThere, x.n, strings.Join(x.some, ", "))
+	return fmt.Errorf("%w: %d keys from the backup already exist on the server, such as %s; use --replace to overwrite them, or --missing to restore only the other keys", ErrThere, x.n, strings.Join(x.some, ", "))
 }
 
 // Restore puts a backup there that Prepare has looked at.

@@ -53,7 +53,7 @@ func (s *sharing) begin() error {
 func (s *sharing) look() error {
 	r, err := s.target.Ask("BACKUP", "SHARED")
 	if err != nil {
-		return fmt.Errorf("cannot read the server's users, settings and prefix rules (%w). If the server runs an older release, upgrade it. Alternatively, use --keys-only to restore only the keys", err)
+		return fmt.Errorf("cannot read the server's users, settings and prefix rules: %w. To restore only the keys, use --keys-only", err)
 	}
 	return json.Unmarshal(r.Str, &s.have)
 }
@@ -72,7 +72,7 @@ func (s *sharing) functions() error {
 			s.left("function library "+name, "")
 		default:
 			if err := s.target.AskMasters("FUNCTION", "LOAD", "REPLACE", string(code)); err != nil {
-				return fmt.Errorf("cannot restore function library %s: %w", name, err)
+				return fmt.Errorf("cannot restore function library %q: %w", name, err)
 			}
 		}
 	}
@@ -92,7 +92,7 @@ func (s *sharing) libraries() (map[string]string, error) {
 	}
 	r, err := s.target.Ask("FUNCTION", "LIST", "WITHCODE")
 	if err != nil {
-		return nil, fmt.Errorf("cannot list the server's functions (%w). Restoring the backup's functions requires Redis 7.0 or later; to restore only the keys, use --keys-only", err)
+		return nil, fmt.Errorf("cannot restore the backup's function libraries: %w. To restore only the keys, use --keys-only", err)
 	}
 	for _, lib := range r.Elems {
 		said := map[string]string{}
@@ -119,11 +119,11 @@ func (s *sharing) prefixes() {
 	for _, p := range s.of.Prefixes {
 		i := slices.IndexFunc(s.have.Prefixes, func(have backup.Prefix) bool { return have.Name == p.Name })
 		if i >= 0 && s.have.Prefixes[i] != p && !s.Replace {
-			s.left(fmt.Sprintf("the rule for prefix %q", p.Name), "")
+			s.left(fmt.Sprintf("the rule for key prefix %q", p.Name), "")
 			continue
 		}
 		if _, err := s.target.Ask(append([]string{"PREFIX", "SET", string(p.Name)}, strings.Fields(p.Said)...)...); err != nil {
-			s.left(fmt.Sprintf("the rule for prefix %q", p.Name), err.Error())
+			s.left(fmt.Sprintf("the rule for key prefix %q", p.Name), err.Error())
 		}
 	}
 }
@@ -176,7 +176,7 @@ func (s *sharing) end() error {
 			last = setUser(name, rules)
 		default:
 			if _, err := s.target.Ask(setUser(name, rules)...); err != nil {
-				return fmt.Errorf("cannot restore user %s: %w", name, err)
+				return fmt.Errorf("cannot restore ACL user %q: %w", name, err)
 			}
 		}
 	}
@@ -209,5 +209,5 @@ func (s *sharing) left(what, why string) {
 	if why == "" {
 		why = "the server has a different definition; use --replace to overwrite it"
 	}
-	s.Notice("not restored: " + what + " (" + why + ")")
+	s.Notice("did not restore " + what + ": " + why)
 }

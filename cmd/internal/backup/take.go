@@ -91,7 +91,7 @@ func (s *Source) describe() error {
 		return err
 	}
 	if err := json.Unmarshal(r.Str, &s.shared); err != nil {
-		return fmt.Errorf("%s: BACKUP SHARED: %w", s.Addr, err)
+		return fmt.Errorf("cannot parse the reply of %s to BACKUP SHARED: %w", s.Addr, err)
 	}
 	s.addrs = []string{s.Addr}
 	for _, addr := range s.shared.Members {
@@ -134,7 +134,7 @@ func (s *Source) copyAll(ctx context.Context, to Writer) ([]File, error) {
 			for p := range next {
 				var err error
 				if files[p], err = c.partition(ctx, p); err != nil {
-					stop(fmt.Errorf("partition %d: %w", p, err))
+					stop(fmt.Errorf("cannot back up partition %d: %w", p, err))
 				}
 				s.Progress.Done.Add(1)
 			}
@@ -335,11 +335,11 @@ func (n *node) answer() (protocol.Reply, error) {
 	r, err := n.ReceiveAny()
 	switch {
 	case err != nil:
-		return r, fmt.Errorf("%s: %w", n.addr, err)
+		return r, fmt.Errorf("cannot read the reply from %s: %w", n.addr, err)
 	case r.Kind != protocol.ErrorKind:
 		return r, nil
 	case strings.Contains(string(r.Str), "unknown command"):
-		return r, fmt.Errorf("%s is not a cached node, or is too old to support backups. Upgrade the node, or select another node with --addr", n.addr)
+		return r, fmt.Errorf("the server at %s does not support the BACKUP command. Set --addr to a node that runs a current release of cached", n.addr)
 	}
 	return r, refusal{string(r.Str)}
 }

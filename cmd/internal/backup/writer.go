@@ -108,7 +108,7 @@ func (s *stream) Create(string) (*os.File, error) { return scratch() }
 func scratch() (*os.File, error) {
 	f, err := os.CreateTemp("", "cached-backup-")
 	if err != nil {
-		return nil, fmt.Errorf("cannot create a temporary file for the backup data (set TMPDIR to use another directory): %w", err)
+		return nil, fmt.Errorf("cannot create a temporary file for the backup data: %w. Set TMPDIR to use another directory", err)
 	}
 	return f, os.Remove(f.Name())
 }

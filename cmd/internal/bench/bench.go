@@ -50,8 +50,16 @@ type Progress struct {
 // Check names what is wrong with a load.
 func (l *Load) Check() error {
 	switch {
-	case l.Conns < 1, l.Depth < 1, l.Threads < 1, l.Keys < 1, l.Rounds < 1:
-		return errors.New("--connections, --pipeline and --keys must be at least 1, and --threads and --rounds must not be negative")
+	case l.Conns < 1:
+		return fmt.Errorf("--connections must be at least 1, got %d", l.Conns)
+	case l.Depth < 1:
+		return fmt.Errorf("--pipeline must be at least 1, got %d", l.Depth)
+	case l.Threads < 1:
+		return fmt.Errorf("--threads must not be negative, got %d", l.Threads)
+	case l.Keys < 1:
+		return fmt.Errorf("--keys must be at least 1, got %d", l.Keys)
+	case l.Rounds < 1:
+		return fmt.Errorf("--rounds must not be negative, got %d", l.Rounds)
 	case l.Keys > maxKeys:
 		return fmt.Errorf("--keys must be at most %d", maxKeys)
 	case l.Value < 1 || l.Value > 64<<20:
@@ -61,9 +69,9 @@ func (l *Load) Check() error {
 	case l.Rate < 0:
 		return errors.New("--rate must not be negative")
 	case l.Skew < 0 || l.Skew == 1:
-		return errors.New("--skew must be at least 0 and must not be exactly 1")
+		return errors.New("--skew must be at least 0 and must not be exactly 1; try 0.99")
 	case l.Duration/time.Duration(l.Rounds) < 50*time.Millisecond:
-		return errors.New("each round is too short to measure: raise --duration or lower --rounds")
+		return errors.New("each round must last at least 50ms; raise --duration or lower --rounds")
 	}
 	return nil
 }

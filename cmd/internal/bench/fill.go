@@ -34,7 +34,7 @@ func (l *Load) clean(s Server) error {
 		return l.appendKeyArgument(append(b, "*2\r\n$6\r\nUNLINK\r\n"...), i)
 	})
 	if err != nil {
-		return fmt.Errorf("cleanup failed, so benchmark keys with prefix %q may remain: %w", l.Prefix, err)
+		return fmt.Errorf("%w. Benchmark keys with prefix %q may remain on the server", err, l.Prefix)
 	}
 	return nil
 }
@@ -71,7 +71,11 @@ func (l *Load) each(ctx context.Context, s Server, what string, command func(b [
 			i++
 		}
 		if err := l.exchange(c, &w, buf); err != nil {
-			return fmt.Errorf("%s: %s: %w", s.Name, what, err)
+			verb := "write"
+			if what == "deleting" {
+				verb = "delete"
+			}
+			return fmt.Errorf("cannot %s keys on %s: %w", verb, s.Name, err)
 		}
 	}
 	return nil
@@ -93,7 +97,7 @@ func (l *Load) exchange(c net.Conn, w *loadgen.Batch, buf []byte) error {
 		}
 	}
 	if protocol.Error(w.Err).Code() == "MOVED" {
-		return errors.New("the benchmark cannot follow Redis Cluster redirections. Connect to the client port (6379 by default) instead of the cluster port")
+		return errors.New("the benchmark cannot follow MOVED redirections. Connect to cached's client port (6379 by default), which does not redirect")
 	}
 	if w.Errors > 0 {
 		return errors.New(w.Err)

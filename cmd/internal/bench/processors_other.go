@@ -4,7 +4,7 @@ package bench
 
 import "errors"
 
-var errPin = errors.New("pinning the load generator and the server to separate CPUs requires Linux")
+var errPin = errors.New("--scale requires Linux, because it pins the load generator and the server to separate CPUs")
 
 func processors() ([][]int, error) { return nil, errPin }
 

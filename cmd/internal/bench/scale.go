@@ -37,7 +37,7 @@ func Scale(ctx context.Context, l Load, start Start) (*Curve, error) {
 	c := &Curve{Cores: len(cores)}
 	switch {
 	case len(cores) < 2:
-		return nil, fmt.Errorf("this machine has one core, but the load generator and the server need separate cores")
+		return nil, fmt.Errorf("--scale needs separate CPU cores for the server and the load generator, but only one core is available")
 	case len(cores) < 4:
 		c.Short = fmt.Sprintf("this machine has %d cores, but measuring CPU scaling needs at least 4. The server runs on one core, "+
 			"and the other cores generate load. Measuring a server on 8 cores needs a 16-core machine.", len(cores))

@@ -11,7 +11,7 @@ import (
 )
 
 // ErrBusy: the machine has too much to do for a drill that has bounds of time.
-var ErrBusy = errors.New("drill: the machine is too busy for reliable timing measurements")
+var ErrBusy = errors.New("the machine is too busy for reliable timing measurements")
 
 // busyness is how late a program is woken on this machine, which says whether bounds of time can be
 // judged.
@@ -37,12 +37,12 @@ func (b *busyness) watch(ctx context.Context) {
 func (b *busyness) err() error {
 	late := time.Duration(b.latest.Load())
 	if want := wanted(); late < tooLate && want > mostWanted {
-		return fmt.Errorf("%w: %.0f runnable threads per CPU; retry when the load is lower", ErrBusy, want)
+		return fmt.Errorf("%w (%.0f runnable threads per CPU); retry when the load is lower", ErrBusy, want)
 	}
 	if late < tooLate {
 		return nil
 	}
-	return fmt.Errorf("%w: a sleep of %s took %s; retry when the load is lower", ErrBusy, nap, short(nap+late))
+	return fmt.Errorf("%w (a %s sleep took %s); retry when the load is lower", ErrBusy, nap, short(nap+late))
 }
 
 // mostWanted is how many threads may want each processor. A drill's own are woken in time however many others compute,
@@ -62,7 +62,7 @@ func wanted() (threads float64) {
 // holdTime is hold for a bound of time, which is not judged on a machine that is too busy.
 func (r *run) holdTime(what string, took, bound time.Duration) {
 	if busy := r.busy.err(); took > bound && busy != nil {
-		r.note(what, fmt.Sprintf("%-12v over the limit of %s, but not counted as a failure (%v)", short(took), bound, busy))
+		r.note(what, fmt.Sprintf("%-12v exceeds the %s limit, but is ignored because %v", short(took), bound, busy))
 		return
 	}
 	r.hold(what, short(took), fmt.Sprintf("<= %s", bound), took <= bound)

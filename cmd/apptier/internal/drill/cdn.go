@@ -41,7 +41,7 @@ func imagePath(photo int) string { return fmt.Sprintf("/img/%d/s.jpg?v=1", photo
 func (r *run) getIn(region int, path string) ([]byte, error) {
 	a, err := r.ask("GET", r.stack.URL(), path, "", nil, "Cookie", fmt.Sprint("region=", region))
 	if err == nil && a.status != http.StatusOK {
-		err = fmt.Errorf("drill: %s returned HTTP status %d in region %d", path, a.status, region)
+		err = fmt.Errorf("GET %s returned HTTP status %d in region %d", path, a.status, region)
 	}
 	return a.body, err
 }
@@ -111,7 +111,7 @@ func (r *run) purgeImage() error {
 		}
 		a, err := r.ask("PURGE", r.stack.URL(), "/img/1/s.jpg", "", nil, "Authorization", "Bearer "+string(token))
 		if err != nil || a.status != http.StatusOK {
-			return cmp.Or(err, fmt.Errorf("drill: the purge returned HTTP status %d", a.status))
+			return cmp.Or(err, fmt.Errorf("the CDN purge request returned HTTP status %d", a.status))
 		}
 		err = together(reads, func(i int) error {
 			got, err := r.getIn(1+i%r.stack.Regions(), imagePath(1))

@@ -46,7 +46,7 @@ func failover(r *run) error {
 	sleep(r.ctx, time.Second)
 	primary, replica := r.databases()
 	if primary == nil || replica == nil {
-		return fmt.Errorf("drill: %d database servers are running, but the drill needs a primary and a replica", len(r.stack.By(stack.RoleDatabase)))
+		return fmt.Errorf("cannot find both a database primary and a replica (database servers started: %d)", len(r.stack.By(stack.RoleDatabase)))
 	}
 	killed := time.Now()
 	primary.Kill()
@@ -184,7 +184,7 @@ func (b *buyers) sellsAgain(after time.Time) error {
 		}
 		sleep(b.r.ctx, 5*time.Millisecond)
 	}
-	return b.r.ctx.Err()
+	return b.r.gaveUp("the site to accept orders again")
 }
 
 // check compares what buyers were told with what the database holds.

@@ -86,15 +86,15 @@ type Options struct {
 // Errors of drills.
 var (
 	// ErrBound: a bound was broken; what was measured has been printed.
-	ErrBound = errors.New("drill: at least one check failed; see the printed results")
+	ErrBound = errors.New("at least one check failed; see the lines marked NOT MET")
 	// ErrNeedsNodes: the drill kills nodes, and a cache from outside has none.
-	ErrNeedsNodes = errors.New("drill: cannot kill the nodes of an external cache; run this drill without --cache")
+	ErrNeedsNodes = errors.New("cannot use an external cache; omit --cache so that the drill starts its own nodes")
 )
 
 // Run starts a stack, runs the drill on it, and closes it.
 func (d Drill) Run(ctx context.Context, o Options) error {
 	if d.nodes && o.Cache != "" {
-		return fmt.Errorf("%s: %w", d.Name, ErrNeedsNodes)
+		return fmt.Errorf("%s drill: %w", d.Name, ErrNeedsNodes)
 	}
 	ctx, cancel := context.WithTimeout(ctx, d.limit)
 	defer cancel()
@@ -137,7 +137,7 @@ func (d Drill) on(r *run) error {
 		err = r.busy.err()
 	}
 	if err != nil {
-		return fmt.Errorf("%s: %w", d.Name, err)
+		return fmt.Errorf("%s drill: %w", d.Name, err)
 	}
 	return nil
 }

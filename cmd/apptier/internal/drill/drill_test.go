@@ -2,9 +2,12 @@ package drill
 
 import (
 	"bytes"
+	"context"
 	"errors"
+	"io"
 	"strings"
 	"testing"
+	"time"
 )
 
 func TestADrillFailsOnABrokenBound(t *testing.T) {
@@ -19,5 +22,22 @@ func TestADrillFailsOnABrokenBound(t *testing.T) {
 		if errors.Is(err, ErrBound) == held || strings.Contains(out.String(), "NOT MET") == held {
 			t.Errorf("held: %v; %v\n%s", held, err, out.String())
 		}
+	}
+}
+
+func TestFailureTextMatchesCause(t *testing.T) {
+	for want, got := range map[string]string{
+		"request for /me failed: EOF":                          describeFailure("/me", answer{}, io.EOF),
+		"request for /me was redirected to /login":             describeFailure("/me", answer{status: 303, to: "/login"}, nil),
+		"request for /me returned HTTP status 502 after 2.42s": describeFailure("/me", answer{status: 502, took: 2418 * time.Millisecond}, nil),
+		"timed out waiting for a job":                          waitError{"a job", context.DeadlineExceeded}.Error(),
+		"interrupted while waiting for a job":                  waitError{"a job", context.Canceled}.Error(),
+	} {
+		if got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+	if !errors.Is(waitError{"a job", context.DeadlineExceeded}, context.DeadlineExceeded) {
+		t.Error("waitError does not wrap its cause")
 	}
 }

@@ -62,7 +62,7 @@ func (r *run) overfill() error {
 	value := make([]byte, 64<<10)
 	for i := range 2000 {
 		if _, err := w.Do(r.ctx, "SET", fmt.Sprintf("ops:filler:%d", i), value, "EX", 60); err != nil {
-			return fmt.Errorf("drill: cannot fill the cache: %w", err)
+			return fmt.Errorf("cannot fill the cache to force evictions: %w", err)
 		}
 	}
 	evicted := w.Health(r.ctx).Number("evicted_keys")
@@ -130,7 +130,7 @@ func (r *run) roll() error {
 		if err := r.stack.WaitCache(r.ctx); err != nil {
 			return err
 		}
-		r.note(p.Name+" restarted", short(time.Since(began)))
+		r.note(p.Name+": time to restart", short(time.Since(began)))
 	}
 	return nil
 }
@@ -214,7 +214,7 @@ func stock(r *run) error {
 				return nil
 			}
 			if !a.bought() {
-				oddity.Store(fmt.Sprintf("buyer %d: %d %s", i, a.status, a.to))
+				oddity.Store(fmt.Sprintf("buyer %d got HTTP status %d %s", i, a.status, a.to))
 				other.Add(1)
 				return nil
 			}

@@ -88,7 +88,7 @@ func (u *uploader) send() error {
 		sleep(u.r.ctx, time.Until(began.Add(u.span*time.Duration(i)/time.Duration(u.jobs))))
 		a, err := people[i%len(people)].SendPicture(u.r.ctx, fmt.Sprint("Dune ", i), "Texel", file)
 		if err == nil && a.Status != http.StatusAccepted {
-			err = fmt.Errorf("drill: upload %d returned status %d", i, a.Status)
+			err = fmt.Errorf("photo upload %d returned HTTP status %d, expected 202", i, a.Status)
 		}
 		if err == nil {
 			u.answered.Add(1)
@@ -175,7 +175,7 @@ func (r *run) leaderOf(key string) (*stack.Process, error) {
 			return n, nil
 		}
 	}
-	return nil, fmt.Errorf("drill: cannot find the leader of slot %d: no node has cluster port %d", slot, port)
+	return nil, fmt.Errorf("CLUSTER SLOTS maps slot %d to port %d, but none of the drill's cache nodes uses that port", slot, port)
 }
 
 // leaderPort looks a slot up in an answer of CLUSTER SLOTS.
@@ -186,8 +186,11 @@ func leaderPort(ranges client.Value, slot int64) (int64, error) {
 	}
 	for _, one := range list {
 		r, err := one.Array()
-		if err != nil || len(r) < 3 {
-			return 0, errors.Join(err, errors.New("drill: cannot parse the reply to CLUSTER SLOTS"))
+		if err != nil {
+			return 0, fmt.Errorf("cannot parse the reply to CLUSTER SLOTS: %w", err)
+		}
+		if len(r) < 3 {
+			return 0, errors.New("cannot parse the reply to CLUSTER SLOTS: a slot range lists no node")
 		}
 		from, _ := r[0].Int()
 		to, _ := r[1].Int()
@@ -195,7 +198,7 @@ func leaderPort(ranges client.Value, slot int64) (int64, error) {
 			return leader[1].Int()
 		}
 	}
-	return 0, fmt.Errorf("drill: slot %d has no leader", slot)
+	return 0, fmt.Errorf("CLUSTER SLOTS lists no leader for slot %d", slot)
 }
 
 // swept is how long after the queue is empty an upload may wait whose job was not put, since the leader was being killed.
@@ -222,5 +225,5 @@ func (r *run) awaitJobs(db *database.DB, uploads int64) error {
 			return err
 		}
 	}
-	return fmt.Errorf("drill: gave up waiting for the job queue to drain: %w", r.ctx.Err())
+	return r.gaveUp("the job queue to drain")
 }

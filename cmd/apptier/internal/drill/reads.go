@@ -18,7 +18,7 @@ func readthrough(r *run) error {
 			for range n / visitors {
 				a, err := r.ask("GET", r.stack.URL(), fmt.Sprintf("/photo/%d", z.Uint64()+1), "", nil, header...)
 				if err == nil && a.status != http.StatusOK {
-					err = fmt.Errorf("drill: photo page returned status %d", a.status)
+					err = fmt.Errorf("a photo page returned HTTP status %d", a.status)
 				}
 				if err != nil {
 					return err
@@ -119,6 +119,6 @@ func (r *run) crowd(n int, path string, want int, what string) error {
 	}
 	reads := after.Database.Reads - before.Database.Reads
 	r.hold(fmt.Sprintf("correct replies to %d requests for %s", n, what), right.Load(), "all", right.Load() == int64(n))
-	r.hold("  queries", reads, "1", reads == 1)
+	r.hold("  database queries", reads, "1", reads == 1)
 	return nil
 }

@@ -1,7 +1,6 @@
 package drill
 
 import (
-	"errors"
 	"fmt"
 	"math"
 	"net/http"
@@ -73,7 +72,14 @@ func (r *run) awaitMirror(region int, written time.Time) error {
 			return nil
 		}
 		if sleep(r.ctx, 100*time.Millisecond); r.ctx.Err() != nil {
-			return fmt.Errorf("drill: the session mirror from region %d did not catch up (last status %+v): %w", region, m, errors.Join(err, r.ctx.Err()))
+			gaveUp := r.gaveUp(fmt.Sprintf("the session mirror from region %d to catch up", region))
+			switch {
+			case err != nil:
+				return fmt.Errorf("%w: cannot read its status: %w", gaveUp, err)
+			case m.Fault != "":
+				return fmt.Errorf("%w: %s", gaveUp, m.Fault)
+			}
+			return fmt.Errorf("%w: it is %s behind, with up to %d keys left to send", gaveUp, short(m.Lag), m.ToSend)
 		}
 	}
 }

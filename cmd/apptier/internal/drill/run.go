@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -65,7 +66,7 @@ func (r *run) hold(what string, value any, bound string, held bool) {
 	if !held {
 		word, r.broken = "NOT MET", true
 	}
-	fmt.Fprintf(r.out, "  %-46s %-12v %s (%s)\n", what, value, word, bound)
+	fmt.Fprintf(r.out, "  %-46s %-12v %s (expected: %s)\n", what, value, word, bound)
 }
 
 // answer is what a page said.
@@ -127,7 +128,7 @@ func (r *run) signIn(handle, old string) (cookie string, err error) {
 		return "", err
 	}
 	if a.status != http.StatusSeeOther || a.cookie == "" {
-		return "", fmt.Errorf("drill: signing in as %s failed with HTTP status %d", handle, a.status)
+		return "", fmt.Errorf("cannot sign in as user %s: the site returned HTTP status %d", handle, a.status)
 	}
 	return a.cookie, nil
 }
@@ -244,7 +245,7 @@ func (l *load) visit(r *run, w wish) {
 	l.pages.Add(1)
 	if err != nil || a.refuses(w) {
 		l.failed.Add(1)
-		l.lastFault.Store(fmt.Sprintf("request for %s failed (HTTP status %d, error %v) after %s", w.path, a.status, err, short(a.took)))
+		l.lastFault.Store(describeFailure(w.path, a, err))
 		return
 	}
 	l.took.Add(a.took)
@@ -263,7 +264,12 @@ func (l *load) report(r *run) {
 	}
 }
 
-func short(d time.Duration) time.Duration { return d.Round(100 * time.Microsecond) }
+func short(d time.Duration) time.Duration {
+	if d >= time.Second {
+		return d.Round(10 * time.Millisecond)
+	}
+	return d.Round(100 * time.Microsecond)
+}
 
 func sleep(ctx context.Context, d time.Duration) {
 	select {
@@ -306,3 +312,32 @@ func inParallel(n, at int, f func(i int) error) error {
 		}
 	})
 }
+
+// describeFailure explains why the request for path counts as failed.
+func describeFailure(path string, a answer, err error) string {
+	switch {
+	case err != nil:
+		return fmt.Sprintf("request for %s failed: %v", path, err)
+	case a.to != "":
+		return fmt.Sprintf("request for %s was redirected to %s", path, a.to)
+	}
+	return fmt.Sprintf("request for %s returned HTTP status %d after %s", path, a.status, short(a.took))
+}
+
+// gaveUp returns the error for a wait that was cut short by the end of the drill's context.
+func (r *run) gaveUp(what string) error { return waitError{what, r.ctx.Err()} }
+
+// waitError reports a wait that ended because its context did.
+type waitError struct {
+	what  string // completes "waiting for"
+	cause error  // the context's error
+}
+
+func (e waitError) Error() string {
+	if errors.Is(e.cause, context.DeadlineExceeded) {
+		return "timed out waiting for " + e.what
+	}
+	return "interrupted while waiting for " + e.what
+}
+
+func (e waitError) Unwrap() error { return e.cause }

@@ -54,17 +54,17 @@ func scale(r *run) error {
 			return err
 		}
 		name := stack.Stages()[r.stack.Stage()-1].Name
-		r.note(fmt.Sprintf("time taken to scale up to stage %d (%s)", r.stack.Stage(), name), short(time.Since(began)))
+		r.note(fmt.Sprintf("scaling the site to stage %d (%s)", r.stack.Stage(), name), fmt.Sprint("took ", short(time.Since(began))))
 		after, err := try()
 		if err != nil {
 			return err
 		}
 		gained := before > 0 && after <= g.share*before
 		if busy := r.busy.err(); g.timed && !gained && busy != nil {
-			r.note("  "+g.what, fmt.Sprintf("%.4g -> %.4g missed the target, but is not counted as a failure (%v)", before, after, busy))
+			r.note("  "+g.what, fmt.Sprintf("went from %.4g to %.4g; the missed target is ignored because %v", before, after, busy))
 			continue
 		}
-		r.hold("  "+g.what, fmt.Sprintf("%.4g -> %.4g", before, after), fmt.Sprintf("<= %.0f %%", 100*g.share), gained)
+		r.hold("  "+g.what, fmt.Sprintf("%.4g -> %.4g", before, after), fmt.Sprintf("<= %.0f %% of the first value", 100*g.share), gained)
 	}
 	l.stop()
 	r.note("pages", l.pages.Load())

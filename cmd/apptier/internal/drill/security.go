@@ -116,9 +116,9 @@ func (r *run) say(addr, user, command string) (string, error) {
 			return "", err
 		}
 		if said, err := in.ReadString('\n'); err != nil {
-			return "", fmt.Errorf("drill: user %s cannot log in: %w", user, err)
+			return "", fmt.Errorf("cannot authenticate to the cache as user %q: no reply to AUTH: %w", user, err)
 		} else if said != "+OK\r\n" {
-			return "", fmt.Errorf("drill: user %s cannot log in: the server replied %q", user, said)
+			return "", fmt.Errorf("cannot authenticate to the cache as user %q: %s", user, strings.TrimSpace(said))
 		}
 	}
 	if _, err := fmt.Fprintf(conn, "%s\r\n", command); err != nil {

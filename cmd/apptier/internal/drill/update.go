@@ -147,13 +147,13 @@ func (r *run) rename(base, cookie string, version int) error {
 	case err == nil && a.status == http.StatusServiceUnavailable:
 		return errTryAgain
 	case err == nil && a.status != http.StatusSeeOther:
-		return fmt.Errorf("drill: rename: status %d", a.status)
+		return fmt.Errorf("cannot rename the test user: the site returned HTTP status %d", a.status)
 	}
 	return err
 }
 
 // errTryAgain is what the site says while its cache answers too late to fence a change.
-var errTryAgain = errors.New("drill: cannot rename the user because the site is temporarily unavailable")
+var errTryAgain = errors.New("cannot rename the test user: the site returned HTTP 503 Service Unavailable")
 
 // insist renames, and again when the site asks for that: a change to the same name twice
 // is one. It tells how often.
@@ -175,7 +175,7 @@ func (r *run) photoOf(handle string) (string, error) {
 	}
 	m := regexp.MustCompile(`href="(/photo/\d+)"`).FindSubmatch(a.body)
 	if m == nil {
-		return "", fmt.Errorf("drill: %s has no photos", handle)
+		return "", fmt.Errorf("the profile page of test user %s lists no photos, but the drill needs one", handle)
 	}
 	return string(m[1]), nil
 }
@@ -191,7 +191,7 @@ func (r *run) crash(cookie, photo string) error {
 	}
 	switch _, err := r.insist("http://"+first.Addr, cookie, version); err {
 	case nil:
-		return errors.New("drill: the web server did not crash when the drill asked it to")
+		return errors.New("the web server did not crash when the drill asked it to")
 	case errTryAgain:
 		return err
 	}
@@ -199,7 +199,7 @@ func (r *run) crash(cookie, photo string) error {
 	select {
 	case <-first.Done():
 	case <-time.After(5 * time.Second):
-		return fmt.Errorf("drill: %s was told to crash, but is still running", first.Name)
+		return fmt.Errorf("%s is still running 5s after the drill asked it to crash", first.Name)
 	}
 	for _, p := range []struct {
 		what, path string
@@ -230,5 +230,5 @@ func (r *run) untilShown(base, path string, version int, began time.Time) (time.
 		}
 		sleep(r.ctx, 5*time.Millisecond)
 	}
-	return 0, r.ctx.Err()
+	return 0, r.gaveUp(path + " to show the user's new name")
 }

@@ -26,7 +26,7 @@ const (
 // origin is a placeholder. Options.Origin replaces the host.
 var origin = url.URL{Scheme: "http", Host: "origin"}
 
-var errUncacheable = errors.New("edge: the response is not cacheable")
+var errUncacheable = errors.New("the response is not cacheable")
 
 // storedHeaders describe the content. Other headers belong to one connection or request.
 var storedHeaders = []string{"Cache-Control", "Content-Type", "Content-Encoding", "Content-Security-Policy", "Etag", "Last-Modified", "X-Content-Type-Options"}
@@ -65,7 +65,7 @@ func (e *Edge) fetch(ctx context.Context, u *url.URL, stale http.Header) (respon
 	header := http.Header{}
 	switch {
 	case resp.StatusCode >= http.StatusInternalServerError:
-		return response{}, fmt.Errorf("edge: the origin returned %s", resp.Status)
+		return response{}, fmt.Errorf("the origin returned %s", resp.Status)
 	case resp.StatusCode == http.StatusNotModified && etag != "":
 		maps.Copy(header, stale)
 	case resp.StatusCode != http.StatusOK:

@@ -58,9 +58,9 @@ type Fault struct {
 // String tells it in a line.
 func (f Fault) String() string {
 	if f.Server == "" {
-		return fmt.Sprintf("%s failed: no web server responded", f.Path)
+		return fmt.Sprintf("request for %q failed: no web server responded", f.Path)
 	}
-	return fmt.Sprintf("%s failed: %s returned %d %s", f.Path, f.Server, f.Status, http.StatusText(f.Status))
+	return fmt.Sprintf("request for %q failed: %s returned %d %s", f.Path, f.Server, f.Status, http.StatusText(f.Status))
 }
 
 // mostFaults are kept.
@@ -172,7 +172,7 @@ func (f *Front) failure(w http.ResponseWriter, r *http.Request, err error) {
 		return
 	}
 	f.fault(r, http.StatusBadGateway, "")
-	f.log.ErrorContext(r.Context(), "no web server responded", "method", r.Method, "path", r.URL.Path, "err", err)
+	f.log.ErrorContext(r.Context(), "cannot forward the request", "method", r.Method, "path", r.URL.Path, "err", err)
 	w.Header().Set("Retry-After", "1")
 	http.Error(w, "Darkroom is temporarily unavailable.", http.StatusBadGateway)
 }
@@ -224,7 +224,7 @@ func (f *Front) RoundTrip(r *http.Request) (*http.Response, error) {
 }
 
 // errNobody: there is no web server to ask.
-var errNobody = errors.New("front: no web servers configured")
+var errNobody = errors.New("the load balancer has no web servers configured")
 
 // keep reads a request's body, so that it can be sent again.
 func keep(r *http.Request) ([]byte, error) {
@@ -254,7 +254,7 @@ func (f *Front) send(u *upstream, r *http.Request, body []byte) (*http.Response,
 	if err != nil {
 		u.running.Add(-1)
 		if r.Context().Err() == nil && u.healthy.Swap(false) {
-			f.log.WarnContext(r.Context(), "web server failed", "addr", u.addr, "err", err)
+			f.log.WarnContext(r.Context(), "request to a web server failed; marking the server unhealthy", "addr", u.addr, "err", err)
 		}
 		return nil, err
 	}
@@ -364,7 +364,11 @@ func (f *Front) look(ctx context.Context, c *http.Client) {
 func (f *Front) check(ctx context.Context, c *http.Client, u *upstream) {
 	healthy := ask(ctx, c, "http://"+u.addr+"/internal/health")
 	if u.healthy.Swap(healthy) != healthy {
-		f.log.Info("the health of a web server changed", "addr", u.addr, "healthy", healthy)
+		msg := "web server failed its health check"
+		if healthy {
+			msg = "web server is now healthy"
+		}
+		f.log.Info(msg, "addr", u.addr, "healthy", healthy)
 	}
 }
 

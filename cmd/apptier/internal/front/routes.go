@@ -22,14 +22,14 @@ type Region struct {
 func WriteRoutes(file string, regions []Region) error {
 	b, err := json.MarshalIndent(regions, "", "  ")
 	if err != nil {
-		return fmt.Errorf("front: cannot write the routes file: %w", err)
+		return fmt.Errorf("cannot write the load balancer's routes file: %w", err)
 	}
 	next := file + ".new"
 	if err := os.WriteFile(next, b, 0o600); err != nil {
-		return fmt.Errorf("front: cannot write the routes file: %w", err)
+		return fmt.Errorf("cannot write the load balancer's routes file: %w", err)
 	}
 	if err := os.Rename(next, file); err != nil {
-		return fmt.Errorf("front: cannot write the routes file: %w", err)
+		return fmt.Errorf("cannot write the load balancer's routes file: %w", err)
 	}
 	return nil
 }
@@ -53,7 +53,7 @@ func (f *Front) read() {
 	}
 	b, err := os.ReadFile(f.file)
 	if err != nil {
-		f.log.Warn("failed to reload routes; keeping the current ones", "err", err)
+		f.log.Warn("cannot reload the routes file; keeping the current routes", "err", err)
 		return
 	}
 	if bytes.Equal(b, f.text) {
@@ -61,7 +61,7 @@ func (f *Front) read() {
 	}
 	var regions []Region
 	if err := json.Unmarshal(b, &regions); err != nil {
-		f.log.Warn("failed to reload routes; keeping the current ones", "err", err)
+		f.log.Warn("cannot reload the routes file; keeping the current routes", "err", err)
 		return
 	}
 	f.text = b

@@ -2,10 +2,12 @@ package ops
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/http"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/cachedserver/cached/cmd/apptier/internal/stack"
@@ -34,7 +36,7 @@ func (s *Server) do(w http.ResponseWriter, r *http.Request) {
 	case "exercise":
 		s.exercise.on.Store(target == "on")
 	default:
-		err = fmt.Errorf("ops: no such action %q", action)
+		err = fmt.Errorf("unknown action %q", action)
 	}
 	if err != nil {
 		http.Error(w, err.Error(), http.StatusBadRequest)
@@ -46,7 +48,7 @@ func (s *Server) do(w http.ResponseWriter, r *http.Request) {
 func (s *Server) process(action, name string) error {
 	i := slices.IndexFunc(s.killable(), func(p *stack.Process) bool { return p.Name == name })
 	if i < 0 {
-		return fmt.Errorf("ops: unknown process %q", name)
+		return fmt.Errorf("unknown process %q", name)
 	}
 	p := s.killable()[i]
 	s.note(action+"ed", name)
@@ -87,8 +89,11 @@ func (s *Server) killable() []*stack.Process { return s.stack.All() }
 // region kills all of a region, or brings it back.
 func (s *Server) region(action, number string) error {
 	n, err := strconv.Atoi(number)
-	if err != nil || s.stack.Regions() < 2 || n < 1 || n > s.stack.Regions() {
-		return fmt.Errorf("ops: cannot stop or start region %q: expected region 1 or 2 of a two-region site", number)
+	if s.stack.Regions() < 2 {
+		return errors.New("cannot stop or start a region until the site has two regions")
+	}
+	if err != nil || n < 1 || n > s.stack.Regions() {
+		return fmt.Errorf("invalid region %q; use 1 or 2", number)
 	}
 	if action == "kill-region" {
 		s.note("killed", "region "+number)
@@ -103,7 +108,7 @@ func (s *Server) region(action, number string) error {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		if err != nil {
-			s.tell("bad", "region %d: %v", n, err)
+			s.tell("bad", "cannot start region %d: %v", n, err)
 			return
 		}
 		s.tell("good", "region %d has resynced its sessions and is serving visitors again", n)
@@ -133,7 +138,7 @@ func (s *Server) roll(p *stack.Process) {
 
 func (s *Server) setPolicy(ctx context.Context, name string) error {
 	if !slices.Contains(policies, name) {
-		return fmt.Errorf("ops: unknown eviction policy %q", name)
+		return fmt.Errorf("unknown eviction policy %q; use one of %s", name, strings.Join(policies, ", "))
 	}
 	var failed error
 	taken := false
@@ -145,7 +150,10 @@ func (s *Server) setPolicy(ctx context.Context, name string) error {
 		}
 	}
 	if !taken { // a node that is down hears of it from the others when it is back
-		return fmt.Errorf("ops: cannot set the eviction policy: %w", failed)
+		if failed == nil {
+			failed = errors.New("the site has no cache yet")
+		}
+		return fmt.Errorf("cannot set the eviction policy: %w", failed)
 	}
 	return nil
 }
@@ -154,7 +162,7 @@ func (s *Server) setVisitors(rate string) error {
 	const most = 500
 	n, err := strconv.ParseInt(rate, 10, 64)
 	if err != nil || n < 0 || n > most {
-		return fmt.Errorf("ops: invalid rate %q; use 0 to %d visitors per second", rate, most)
+		return fmt.Errorf("invalid rate %q; use 0 to %d visitors per second", rate, most)
 	}
 	s.visitors.rate.Store(n)
 	return nil

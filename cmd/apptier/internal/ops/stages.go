@@ -86,13 +86,13 @@ func (s *Server) next(number string) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if next := s.stack.Next(); s.ctx.Err() != nil || s.growing || next == 0 || number != strconv.Itoa(next) {
-		return fmt.Errorf("ops: cannot add deployment stage %q now: stages must be added in order, one at a time. Wait until this page offers the next stage", number)
+		return fmt.Errorf("cannot add stage %q now: stages are added in order, one at a time. Reload the page to see the current stage", number)
 	}
 	s.growing, s.trouble = true, ""
 	if n := len(s.samples); n > 0 {
 		s.failedBefore = s.samples[n-1].front.Failed
 	}
-	s.tell("act", "adding: %s", stack.Stages()[s.stack.Next()-1].Name)
+	s.tell("act", "adding stage %q", stack.Stages()[s.stack.Next()-1].Name)
 	s.work.Go(s.grow)
 	return nil
 }

@@ -64,7 +64,7 @@ func shardBoxes(shards []database.Shard) (boxes []box) {
 		b := box{Name: fmt.Sprint("shard-", s.Number), Shard: s.Number, State: "unavailable", Class: "bad", Up: s.Err == nil}
 		if b.Up {
 			b.State, b.Class = fmt.Sprintf("%d photos, %d orders", s.Photos, s.Orders), "good"
-			b.Facts = []string{fmt.Sprintf("%d invalidations in the outbox", s.Outbox)}
+			b.Facts = []string{fmt.Sprintf("%d cache invalidations pending", s.Outbox)}
 		}
 		boxes = append(boxes, b)
 	}
@@ -94,7 +94,7 @@ func replicaFacts(servers []database.Server) (facts []string) {
 func (s *Server) shard(ctx context.Context, action, number string) error {
 	n, err := strconv.Atoi(number)
 	if err != nil || n < 1 || n > database.MaxShards {
-		return fmt.Errorf("ops: invalid shard %q; use 1 to %d", number, database.MaxShards)
+		return fmt.Errorf("invalid shard %q; use 1 to %d", number, database.MaxShards)
 	}
 	if action == "add-shard" {
 		err = s.stack.Reshard(s.ctx, n) // continues if the page is closed

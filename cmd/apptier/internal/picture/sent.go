@@ -23,9 +23,9 @@ const (
 
 // Errors of Check.
 var (
-	ErrFormat = errors.New("picture: the file is not a JPEG or PNG image")
-	ErrPixels = fmt.Errorf("picture: the image exceeds the limit of %d megapixels", MostPixels/1_000_000)
-	ErrSmall  = fmt.Errorf("picture: the width and height must each be at least %d pixels", LeastSide)
+	ErrFormat = errors.New("the file is not a JPEG or PNG image")
+	ErrPixels = fmt.Errorf("the image exceeds the limit of %d megapixels", MostPixels/1_000_000)
+	ErrSmall  = fmt.Errorf("the image must be at least %d pixels wide and high", LeastSide)
 )
 
 // Check reads the head of a picture that was sent, and says why it is not taken.
@@ -56,8 +56,11 @@ var Crops = map[string]image.Point{"": {}, "square": {1, 1}, "3:2": {3, 2}, "16:
 func ParseEdit(crop, sharpen, blur string) (e Edit, err error) {
 	s, errS := strconv.Atoi("0" + sharpen)
 	b, errB := strconv.Atoi("0" + blur)
-	if _, known := Crops[crop]; !known || errS != nil || errB != nil || s > 3 || b > 3 {
-		return e, fmt.Errorf("picture: at least one of these edit options is invalid: crop %q, sharpen %q, blur %q", crop, sharpen, blur)
+	if _, known := Crops[crop]; !known {
+		return e, fmt.Errorf("unknown crop format %q", crop)
+	}
+	if errS != nil || errB != nil || s > 3 || b > 3 {
+		return e, fmt.Errorf("sharpen and blur must each be between 0 and 3, got %q and %q", sharpen, blur)
 	}
 	return Edit{crop, s, b}, nil
 }
@@ -70,7 +73,7 @@ func Develop(b []byte, e Edit, most int) (*image.RGBA, error) {
 	}
 	img, _, err := image.Decode(bytes.NewReader(b))
 	if err != nil {
-		return nil, fmt.Errorf("picture: decode: %w", err)
+		return nil, fmt.Errorf("cannot decode the image: %w", err)
 	}
 	// What is cut off and turned is cheaper to do on the smaller picture. Twice the size leaves
 	// enough for every crop.
@@ -174,7 +177,7 @@ func sharpen(img *image.RGBA, halves int) {
 func Encode(img image.Image) ([]byte, error) {
 	var b bytes.Buffer
 	if err := jpeg.Encode(&b, img, &jpeg.Options{Quality: 84}); err != nil {
-		return nil, fmt.Errorf("picture: encode: %w", err)
+		return nil, fmt.Errorf("cannot encode the image as JPEG: %w", err)
 	}
 	return b.Bytes(), nil
 }

@@ -31,7 +31,7 @@ import (
 )
 
 // ErrMissing: there is no PostgreSQL here that could be started.
-var ErrMissing = errors.New("postgres: cannot start a local server")
+var ErrMissing = errors.New("cannot start a local PostgreSQL server")
 
 // Name is that of the database, and of its only user.
 const Name = "darkroom"
@@ -39,7 +39,7 @@ const Name = "darkroom"
 // Programs returns the directory of PostgreSQL's programs, the newest that is installed.
 func Programs() (string, error) {
 	if !supported {
-		return "", fmt.Errorf("%w: this feature requires Linux", ErrMissing)
+		return "", fmt.Errorf("%w: apptier supports this only on Linux", ErrMissing)
 	}
 	found, err := filepath.Glob("/usr/lib/postgresql/*/bin/postgres")
 	if err == nil && len(found) > 0 {
@@ -49,7 +49,7 @@ func Programs() (string, error) {
 	if p, err := exec.LookPath("postgres"); err == nil {
 		return filepath.Dir(p), nil
 	}
-	return "", fmt.Errorf("%w: PostgreSQL was not found in /usr/lib/postgresql or in PATH; install it (Debian package postgresql)", ErrMissing)
+	return "", fmt.Errorf("%w: no postgres binary in /usr/lib/postgresql or PATH. Install PostgreSQL (Debian package postgresql)", ErrMissing)
 }
 
 func version(path string) int {
@@ -176,7 +176,7 @@ func owner() (*syscall.Credential, error) {
 		gid, _ := strconv.ParseUint(u.Gid, 10, 32)
 		return &syscall.Credential{Uid: uint32(uid), Gid: uint32(gid)}, nil
 	}
-	return nil, errors.New("postgres: cannot run as root; run this command as another user, or create a system user named postgres for the database server")
+	return nil, errors.New("PostgreSQL cannot run as root; run this command as another user, or create a system user named postgres")
 }
 
 // run runs one of PostgreSQL's programs to its end, and returns what it printed.
@@ -189,8 +189,11 @@ func (s *Server) run(ctx context.Context, program string, args ...string) (strin
 
 func output(cmd *exec.Cmd) (string, error) {
 	out, err := cmd.CombinedOutput()
+	if err != nil && len(out) == 0 {
+		return "", fmt.Errorf("cannot run %s: %w", filepath.Base(cmd.Path), err)
+	}
 	if err != nil {
-		return "", fmt.Errorf("postgres: %s: %w: %s", filepath.Base(cmd.Path), err, strings.TrimSpace(string(out)))
+		return "", fmt.Errorf("%s failed (%w): %s", filepath.Base(cmd.Path), err, strings.TrimSpace(string(out)))
 	}
 	return strings.TrimSpace(string(out)), nil
 }

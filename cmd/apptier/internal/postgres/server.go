@@ -46,14 +46,14 @@ func (s *Server) Run(ctx context.Context) (err error) {
 		return err
 	}
 	if err := s.place(); err != nil {
-		return fmt.Errorf("postgres: %w", err)
+		return fmt.Errorf("cannot set up the PostgreSQL directory: %w", err)
 	}
 	if _, err := s.run(ctx, "postgres", "--version"); errors.Is(err, fs.ErrPermission) {
-		return fmt.Errorf("postgres: the OS user that runs PostgreSQL cannot access %s; choose another directory: %w", s.dir(), err)
+		return fmt.Errorf("the OS user that runs PostgreSQL cannot access %s: %w. Choose a directory that this user can access", s.dir(), err)
 	}
 	leader, err := s.Group.leads(s.Name)
 	if err != nil {
-		return fmt.Errorf("postgres: %w", err)
+		return fmt.Errorf("cannot determine which PostgreSQL server is the primary: %w", err)
 	}
 	if leader == s.Name {
 		err = s.begin(ctx)
@@ -96,7 +96,7 @@ func (s *Server) attend(ctx context.Context, leader string) error {
 		if err := s.confirm(ctx, s.Name, ""); err != nil {
 			return err
 		}
-		s.Log.Info("no replica is connected; committing without replication")
+		s.Log.Info("no PostgreSQL replica is connected; this primary now commits without replication")
 		if err := until(ctx, func() (bool, error) { return s.Group.others(s.Name) > 0, nil }); err != nil {
 			return err
 		}
@@ -121,7 +121,7 @@ func (s *Server) place() error {
 	entries, _ := os.ReadDir(s.dir())
 	for _, e := range entries {
 		if e.Name() != "data" && e.Name() != "leader" && !strings.HasPrefix(e.Name(), ".s.PGSQL.") {
-			return fmt.Errorf("directory %s already contains other files, such as %s; choose another directory", s.dir(), e.Name())
+			return fmt.Errorf("%s already contains other files, such as %s; choose an empty directory", s.dir(), e.Name())
 		}
 	}
 	if err := os.MkdirAll(s.dir(), 0o700); err != nil || s.owner == nil {
@@ -167,12 +167,12 @@ func (s *Server) copy(ctx context.Context, leader string) error {
 			return false, nil // it starts
 		}
 		if err := os.RemoveAll(s.data()); err != nil {
-			return false, fmt.Errorf("postgres: %w", err)
+			return false, fmt.Errorf("cannot delete the PostgreSQL replica's old data: %w", err)
 		}
 		_, err := s.run(ctx, "pg_basebackup", "--pgdata", s.data(), "--host", s.Group.socket(leader), "--username", Name,
 			"--write-recovery-conf", "--checkpoint", "fast", "--no-sync")
 		if err != nil {
-			s.Log.Info("base backup from the primary failed; will retry", "leader", leader, "err", err)
+			s.Log.Info("cannot copy the PostgreSQL primary's data to this replica; retrying", "leader", leader, "err", err)
 		}
 		return err == nil, nil
 	})
@@ -220,7 +220,10 @@ func (s *Server) zombie() string {
 func (s *Server) wait(ctx context.Context, ended chan error) error {
 	select {
 	case err := <-ended:
-		return fmt.Errorf("postgres: exited: %w", err)
+		if err == nil {
+			return errors.New("PostgreSQL exited unexpectedly with status 0")
+		}
+		return fmt.Errorf("PostgreSQL exited unexpectedly: %w", err)
 	case <-ctx.Done():
 	}
 	bounded, cancel := context.WithTimeout(context.Background(), 10*time.Second)
@@ -240,7 +243,7 @@ func (s *Server) follow(ctx context.Context, leader string) error {
 	if err := s.absent(ctx, func() bool { return !s.Group.dials(leader) }); err != nil {
 		return err
 	}
-	s.Log.Warn("the primary is down; promoting the replica", "leader", leader)
+	s.Log.Warn(fmt.Sprintf("PostgreSQL primary %s is down; promoting replica %s", leader, s.Name), "leader", leader)
 	if err := s.Group.take(s.Name); err != nil {
 		return err
 	}

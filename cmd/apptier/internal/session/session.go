@@ -26,7 +26,7 @@ import (
 )
 
 // ErrNone: the token is of no session.
-var ErrNone = errors.New("session: not found")
+var ErrNone = errors.New("session not found")
 
 // Session is one browser's.
 type Session struct {
@@ -70,7 +70,7 @@ func (s *Store) Begin(ctx context.Context, v Session, old string) (token string,
 	rand.Read(raw) //nolint:errcheck // it never fails
 	token = base64.RawURLEncoding.EncodeToString(raw)
 	if err := s.store(ctx, token, v); err != nil {
-		return "", fmt.Errorf("session: cannot create the session: %w", err)
+		return "", fmt.Errorf("cannot create the session: %w", err)
 	}
 	if old != "" {
 		if err := s.End(ctx, old); err != nil {
@@ -105,7 +105,7 @@ func (s *Store) Lookup(ctx context.Context, token string) (v Session, err error)
 	}
 	generation, err := s.Generation(ctx, v.User)
 	if err != nil {
-		return v, fmt.Errorf("session: lookup: %w", err)
+		return v, fmt.Errorf("cannot look up the session: %w", err)
 	}
 	if v.Generation != generation {
 		return v, ErrNone
@@ -129,7 +129,7 @@ func (s *Store) load(ctx context.Context, token string) (v Session, err error) {
 		return v, ErrNone
 	}
 	if err != nil {
-		return v, fmt.Errorf("session: lookup: %w", err)
+		return v, fmt.Errorf("cannot look up the session: %w", err)
 	}
 	if err := s.codec().Decode(key(token), b, &v); err != nil {
 		return v, ErrNone
@@ -165,7 +165,7 @@ func (s *Store) End(ctx context.Context, token string) error {
 		return err
 	})
 	if err != nil {
-		return fmt.Errorf("session: cannot delete the session: %w", err)
+		return fmt.Errorf("cannot delete the session: %w", err)
 	}
 	return nil
 }

@@ -137,7 +137,7 @@ func (s *Shop) Run(ctx context.Context) {
 func (s *Shop) repair(ctx context.Context) {
 	stains, err := s.db.Outbox(ctx, repairAfter)
 	if err != nil { // the other shards may still have returned theirs
-		s.log.Warn("failed to read pending cache invalidations from the outbox table", "err", err)
+		s.log.Warn("cannot read pending cache invalidations from the database; will retry", "err", err)
 	}
 	for _, st := range stains {
 		if err := s.tell(ctx, st); err != nil {
@@ -145,7 +145,7 @@ func (s *Shop) repair(ctx context.Context) {
 			return
 		}
 		s.clean(ctx, st)
-		s.log.Info("applied a pending cache invalidation from the outbox table", "cache", st.Cache, "key", st.Key)
+		s.log.Info("invalidated a cache key whose invalidation was still pending after a database update", "cache", st.Cache, "key", st.Key)
 	}
 }
 

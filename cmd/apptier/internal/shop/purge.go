@@ -9,7 +9,7 @@ import (
 )
 
 // ErrPurgePending means that a purge is stored, and that a region will apply it when the region is available.
-var ErrPurgePending = errors.New("shop: some regions have not applied the purge yet")
+var ErrPurgePending = errors.New("some regions have not applied the CDN purge yet")
 
 const purgeTimeout = 5 * time.Second
 

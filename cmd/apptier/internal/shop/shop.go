@@ -31,7 +31,7 @@ import (
 // Errors that callers may test for.
 var (
 	ErrNotFound = client.ErrNotFound
-	ErrNoCache  = errors.New("shop: no cache configured")
+	ErrNoCache  = errors.New("no cache configured")
 	ErrSoldOut  = database.ErrSoldOut
 )
 

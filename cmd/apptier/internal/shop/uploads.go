@@ -154,7 +154,7 @@ func (s *Shop) list(ctx context.Context, u database.Upload, width, height int) e
 }
 
 // errPicture: it is the picture that is wrong, and will be at the next attempt.
-var errPicture = errors.New("shop: cannot process the uploaded picture")
+var errPicture = errors.New("invalid picture")
 
 // develop returns an upload as its photographer wants it, in the largest size.
 func (s *Shop) develop(ctx context.Context, u database.Upload) (image.Image, error) {
@@ -164,7 +164,7 @@ func (s *Shop) develop(ctx context.Context, u database.Upload) (image.Image, err
 	}
 	var e picture.Edit
 	if err := json.Unmarshal([]byte(u.Edit), &e); err != nil {
-		return nil, fmt.Errorf("shop: upload %s: %w", u.ID, err)
+		return nil, fmt.Errorf("cannot parse the edit options of upload %s: %w", u.ID, err)
 	}
 	img, err := picture.Develop(b, e, Sizes["l"])
 	if err != nil {

@@ -102,7 +102,7 @@ func (s *Shop) makeRendition(ctx context.Context, j renditionJob) error {
 func (s *Shop) keepAlive(ctx context.Context) {
 	each(ctx, aliveEvery, func() {
 		if err := s.client.Set(client.Idempotent(ctx), s.workers, []byte("alive"), aliveFor); err != nil && ctx.Err() == nil {
-			s.log.Warn("failed to send the worker heartbeat", "err", err)
+			s.log.Warn("cannot write this worker's heartbeat to the cache; will retry", "err", err)
 		}
 	})
 }
@@ -130,7 +130,7 @@ const (
 func (s *Shop) keepSwept(ctx context.Context) {
 	each(ctx, sweepEvery, func() {
 		if err := s.sweep(ctx, sweepAfter); err != nil && ctx.Err() == nil {
-			s.log.Warn("failed to find and requeue uploads that are missing from the job queue; will retry", "err", err)
+			s.log.Warn("cannot requeue unprocessed uploads; will retry", "err", err)
 		}
 	})
 }

@@ -65,7 +65,7 @@ func (s *Stack) Primary() string { return postgres.Group{Dir: s.Dir}.Leader() }
 // waitServers waits for something that takes all servers that were started.
 func (s *Stack) waitServers(ctx context.Context, so func() bool) error {
 	var ended *Process
-	err := until(ctx, "the database is ready", func() bool {
+	err := until(ctx, "the database to become ready", func() bool {
 		for _, p := range s.By(RoleDatabase) {
 			if !p.Running() {
 				ended = p
@@ -74,7 +74,7 @@ func (s *Stack) waitServers(ctx context.Context, so func() bool) error {
 		return ended != nil || so()
 	})
 	if ended != nil {
-		return fmt.Errorf("stack: %s exited with this output:\n%s", ended.Name, ended.LogTail())
+		return fmt.Errorf("database server %s exited; its log ends with:\n%s", ended.Name, ended.LogTail())
 	}
 	return err
 }

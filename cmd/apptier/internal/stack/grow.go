@@ -127,7 +127,7 @@ func (s *Stack) protectKeys(ctx context.Context, region int) error {
 		return err
 	}
 	defer w.Close()
-	return until(ctx, "sessions and jobs are protected from eviction", func() bool {
+	return until(ctx, "the cache to accept the noeviction rules for sessions and jobs", func() bool {
 		_, err = w.Do(ctx, "PREFIX", "SET", sessions, "POLICY", "noeviction", "QUOTA", "10%")
 		for _, prefix := range shop.QueuePrefixes(s.Space()) {
 			if err == nil {

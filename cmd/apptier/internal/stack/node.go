@@ -93,8 +93,8 @@ func (w *Watch) Unsettled(ctx context.Context, nodes int) string {
 	if s.Partitions > 0 && s.Led == s.Partitions && whole == s.Partitions && len(s.Moves) == 0 && ready >= nodes {
 		return ""
 	}
-	return fmt.Sprintf("the cluster is not ready: it has %d partitions (%d with a leader, %d healthy, %d moving), and %d of %d nodes are ready: %+v",
-		s.Partitions, s.Led, s.Healthy, len(s.Moves), ready, nodes, s.Nodes)
+	return fmt.Sprintf("%d of %d nodes are ready; of %d partitions, %d have a leader, %d are healthy and %d are moving",
+		ready, nodes, s.Partitions, s.Led, s.Healthy, len(s.Moves))
 }
 
 // WaitCache waits until the embedded cluster of each region is settled.
@@ -125,12 +125,12 @@ func (s *Stack) settle(ctx context.Context, nodes []*Process) error {
 		watches = append(watches, w)
 	}
 	calm, last := 0, ""
-	err := until(ctx, "the cache is healthy", func() bool {
+	err := until(ctx, "the cache to become healthy", func() bool {
 		calm++
 		for i, w := range watches {
 			said := w.unwhole(ctx, len(watches))
 			if said != "" && ctx.Err() == nil {
-				last = nodes[i].Name + ": " + said
+				last = ". Last status from " + nodes[i].Name + ": " + said
 			}
 			if said != "" {
 				calm = 0
@@ -140,15 +140,17 @@ func (s *Stack) settle(ctx context.Context, nodes []*Process) error {
 		return calm >= moments
 	})
 	if err != nil {
-		return fmt.Errorf("%w; last status: %s", err, last)
+		return fmt.Errorf("%w%s", err, last)
 	}
 	return nil
 }
 
 // unwhole tells what the node says is not as it will stay, or "".
 func (w *Watch) unwhole(ctx context.Context, nodes int) string {
-	if h := w.Health(ctx); !h.Whole {
-		return "cluster_state " + h.Info["cluster_state"]
+	if h := w.Health(ctx); !h.Up {
+		return "INFO failed"
+	} else if !h.Whole {
+		return "cluster_state is " + h.Info["cluster_state"]
 	}
 	return w.Unsettled(ctx, nodes)
 }

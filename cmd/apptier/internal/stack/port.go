@@ -12,7 +12,7 @@ import (
 var nodePorts = []int{0, 1000, 2742, 10000}
 
 // errPorts: the machine has no room.
-var errPorts = errors.New("stack: no free ports found")
+var errPorts = errors.New("cannot find a free TCP port on 127.0.0.1 between 12000 and 21999")
 
 // ports gives each port once, also while the process that it is for has not begun to listen.
 type ports struct {

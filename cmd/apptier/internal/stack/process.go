@@ -50,11 +50,11 @@ func (p *Process) Start() error {
 	}
 	exe, err := os.Executable()
 	if err != nil {
-		return fmt.Errorf("stack: start %s: %w", p.Name, err)
+		return fmt.Errorf("cannot start %s: %w", p.Name, err)
 	}
 	log, err := os.OpenFile(filepath.Join(p.dir, p.Name+".log"), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
 	if err != nil {
-		return fmt.Errorf("stack: start %s: %w", p.Name, err)
+		return fmt.Errorf("cannot start %s: %w", p.Name, err)
 	}
 	defer log.Close()
 	cmd := exec.Command(exe, append([]string{p.Role}, p.args...)...)
@@ -63,10 +63,10 @@ func (p *Process) Start() error {
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // a terminal's ^C is for the parent
 	leash, err := cmd.StdinPipe()
 	if err != nil {
-		return fmt.Errorf("stack: start %s: %w", p.Name, err)
+		return fmt.Errorf("cannot start %s: %w", p.Name, err)
 	}
 	if err := cmd.Start(); err != nil {
-		return fmt.Errorf("stack: start %s: %w", p.Name, err)
+		return fmt.Errorf("cannot start %s: %w", p.Name, err)
 	}
 	done := make(chan struct{})
 	go func() {
@@ -150,7 +150,7 @@ func (p *Process) Stop(ctx context.Context) error {
 	}
 	p.Kill()
 	<-done
-	return fmt.Errorf("stack: killed %s because it did not exit in time after SIGTERM: %w", p.Name, ctx.Err())
+	return fmt.Errorf("%w; killed it with SIGKILL", waitError{p.Name + " to exit after SIGTERM", ctx.Err()})
 }
 
 // Leash ends this process when its parent does: the parent holds the other end of

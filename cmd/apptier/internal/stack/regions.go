@@ -86,21 +86,32 @@ func (s *Stack) Configure(ctx context.Context) error {
 	}
 	const moments = 5 // a mirror that has just begun does not know yet what it has to send
 	calm, last := 0, errors.New("no response yet")
-	err := until(ctx, "sessions are mirrored between the regions", func() bool {
+	err := until(ctx, "sessions to be mirrored between the regions", func() bool {
 		calm++
 		for from := 1; from <= regions; from++ {
 			var m Mirror
 			if m, last = s.MirrorOf(ctx, from); last != nil || m.ToSend > 0 || m.Fault != "" {
-				calm, last = 0, errors.Join(last, fmt.Errorf("the mirror from region %d has not caught up: %+v", from, m))
+				calm, last = 0, mirrorError(from, m, last)
 				return false
 			}
 		}
 		return calm >= moments
 	})
-	if err != nil {
-		return fmt.Errorf("%w; last error: %w", err, last)
+	if err != nil && last != nil {
+		return fmt.Errorf("%w: %w", err, last)
 	}
-	return nil
+	return err
+}
+
+// mirrorError explains why a mirror has not caught up, given the results of MirrorOf.
+func mirrorError(from int, m Mirror, err error) error {
+	switch {
+	case err != nil:
+		return fmt.Errorf("cannot read the mirror status of region %d: %w", from, err)
+	case m.Fault != "":
+		return fmt.Errorf("region %d cannot send its sessions: %s", from, m.Fault)
+	}
+	return fmt.Errorf("region %d still has up to %d keys to send (lag %s)", from, m.ToSend, m.Lag)
 }
 
 func mirrorName(to int) string { return "region-" + strconv.Itoa(to) }
@@ -117,7 +128,7 @@ func (s *Stack) addMirror(ctx context.Context, from int) error {
 	if err != nil {
 		return err
 	}
-	return until(ctx, fmt.Sprintf("region %d mirrors sessions to region %d", from, to), func() bool {
+	return until(ctx, fmt.Sprintf("region %d to start mirroring sessions to region %d", from, to), func() bool {
 		if _, err := w.Mirror(ctx, to); err == nil {
 			return true
 		}
@@ -128,7 +139,7 @@ func (s *Stack) addMirror(ctx context.Context, from int) error {
 
 // MirrorOf tells how far a region's mirror is, by any of its nodes that answers.
 func (s *Stack) MirrorOf(ctx context.Context, from int) (m Mirror, err error) {
-	err = errors.New("stack: the region has no nodes")
+	err = fmt.Errorf("region %d has no cache nodes", from)
 	for _, p := range s.In(from, roleNode) {
 		var w *Watch
 		if w, err = s.NewWatch(p.Addr); err != nil {
@@ -170,7 +181,7 @@ func (w *Watch) Mirror(ctx context.Context, to int) (m Mirror, err error) {
 		m.Fault, _ = figures["fault"].Text()
 		return m, err
 	}
-	return m, fmt.Errorf("stack: the cache has no mirror named %s", mirrorName(to))
+	return m, fmt.Errorf("the cache has no mirror named %q", mirrorName(to))
 }
 
 // InRegion are all processes of a region, with its server of a PostgreSQL of one's own.

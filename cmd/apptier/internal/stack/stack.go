@@ -149,7 +149,7 @@ func (s *Stack) place() (err error) {
 		}
 	}
 	if err != nil {
-		return fmt.Errorf("stack: cannot set up the data directory: %w", err)
+		return fmt.Errorf("cannot set up the data directory: %w", err)
 	}
 	return nil
 }
@@ -211,7 +211,7 @@ func (s *Stack) Cache(region int) string {
 }
 
 // errClosed: the stack ends while something is to be started.
-var errClosed = errors.New("stack: already closed")
+var errClosed = errors.New("cannot start a process: the site is shutting down")
 
 // Start adds a process, and waits until it is ready.
 func (s *Stack) Start(ctx context.Context, spec Spec) (*Process, error) {
@@ -220,12 +220,12 @@ func (s *Stack) Start(ctx context.Context, spec Spec) (*Process, error) {
 		return p, err
 	}
 	ready := false
-	err = until(ctx, p.Name+" is ready", func() bool {
+	err = until(ctx, p.Name+" to become ready", func() bool {
 		ready = spec.Ready(ctx)
 		return ready || !p.Running()
 	})
 	if err == nil && !ready {
-		err = fmt.Errorf("stack: %s has exited", p.Name)
+		err = fmt.Errorf("%s exited during startup", p.Name)
 	}
 	if err != nil {
 		return p, fmt.Errorf("%w; process output:\n%s", err, p.LogTail())

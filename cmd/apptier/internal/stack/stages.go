@@ -47,7 +47,7 @@ const (
 )
 
 // ErrSharedCache means that the second region was requested together with an external cache.
-var ErrSharedCache = errors.New("stack: two regions cannot share an external cache; omit --cache")
+var ErrSharedCache = errors.New("two regions cannot share an external cache; omit --cache")
 
 // stageOfDrills has what most drills are about: two web servers and three cache nodes.
 const stageOfDrills = 4
@@ -74,7 +74,7 @@ func (s *Stack) Next() int {
 func (s *Stack) Grow(ctx context.Context) error {
 	next := s.Next()
 	if next == 0 {
-		return fmt.Errorf("stack: cannot grow the deployment: it is already at its final stage (%d)", s.Stage())
+		return fmt.Errorf("cannot scale the site further: stage %d is the last stage", s.Stage())
 	}
 	return s.reach(ctx, next)
 }
@@ -82,7 +82,7 @@ func (s *Stack) Grow(ctx context.Context) error {
 // reach starts what a stage has and does not run yet.
 func (s *Stack) reach(ctx context.Context, number int) error {
 	if number < 1 || number > len(Stages()) {
-		return fmt.Errorf("stack: invalid stage %d; use 1 to %d", number, len(Stages()))
+		return fmt.Errorf("invalid stage %d; use 1 to %d", number, len(Stages()))
 	}
 	want, old := Stages()[number-1], s.Webs()
 	if s.options.Cache != "" {

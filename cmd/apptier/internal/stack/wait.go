@@ -3,6 +3,7 @@ package stack
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net/http"
 	"time"
@@ -18,7 +19,7 @@ func until(ctx context.Context, what string, ok func() bool) error {
 	for !ok() {
 		select {
 		case <-ctx.Done():
-			return fmt.Errorf("stack: gave up waiting for the condition %q: %w", what, ctx.Err())
+			return waitError{what, ctx.Err()}
 		case <-time.After(poll):
 		}
 	}
@@ -61,7 +62,7 @@ func (s *Stack) waitReached(ctx context.Context) error {
 func (s *Stack) waitHTTP(ctx context.Context, p *Process, path string) error {
 	c := &http.Client{Timeout: 2 * time.Second}
 	defer c.CloseIdleConnections()
-	err := until(ctx, p.Name+" responds", func() bool {
+	err := until(ctx, p.Name+" to respond", func() bool {
 		resp, err := c.Get("http://" + p.Addr + path)
 		if err != nil {
 			return false
@@ -79,7 +80,7 @@ func (s *Stack) waitHTTP(ctx context.Context, p *Process, path string) error {
 func (s *Stack) waitFront(ctx context.Context, webs ...*Process) error {
 	c := &http.Client{Timeout: 2 * time.Second}
 	defer c.CloseIdleConnections()
-	return until(ctx, "the load balancer has detected the web servers", func() bool {
+	return until(ctx, "the load balancer to detect the web servers", func() bool {
 		resp, err := c.Get(s.URL() + "/internal/front")
 		if err != nil {
 			return false
@@ -106,3 +107,18 @@ func (s *Stack) WaitWeb(ctx context.Context, p *Process) error {
 	}
 	return s.waitFront(ctx, p)
 }
+
+// waitError reports a wait that ended because its context did.
+type waitError struct {
+	what  string // completes "waiting for"
+	cause error  // the context's error
+}
+
+func (e waitError) Error() string {
+	if errors.Is(e.cause, context.DeadlineExceeded) {
+		return "timed out waiting for " + e.what
+	}
+	return "interrupted while waiting for " + e.what
+}
+
+func (e waitError) Unwrap() error { return e.cause }

@@ -14,7 +14,7 @@ import (
 )
 
 var (
-	errSignIn  = errors.New("web: sign in first")
+	errSignIn  = errors.New("sign in first")
 	errBadForm = errors.New("Some fields are missing or invalid. Please check the form.") //nolint:staticcheck // it is shown to people
 )
 

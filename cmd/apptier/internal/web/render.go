@@ -39,7 +39,7 @@ func parse() (map[string]*template.Template, error) {
 		}
 		t, err := template.New("layout.html").Funcs(functions).ParseFS(pages, "pages/layout.html", "pages/parts.html", path.Join("pages", n.Name()))
 		if err != nil {
-			return nil, fmt.Errorf("web: page %s: %w", name, err)
+			return nil, fmt.Errorf("cannot parse the template of page %s: %w", name, err)
 		}
 		set[name] = t
 	}
@@ -91,7 +91,7 @@ func (s *Server) render(w http.ResponseWriter, r *http.Request, status int, name
 	}
 	var b bytes.Buffer
 	if err := s.templates[name].Execute(&b, v); err != nil {
-		return fmt.Errorf("web: page %s: %w", name, err)
+		return fmt.Errorf("cannot render page %s: %w", name, err)
 	}
 	w.Header().Set("Content-Type", "text/html; charset=utf-8")
 	w.Header().Set("Cache-Control", "private, no-cache")
