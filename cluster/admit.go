@@ -30,7 +30,7 @@ func (n *Node) serveJoin(r bus.Request) {
 	}
 	leader := n.metadata.leader()
 	if leader == "" || leader == n.me.Node || r.From == leader {
-		r.Reply(encode(joinResponse{Verdict: encodeVerdict(fmt.Errorf("%w: %w", ErrNotLeader, errNoMetaLeader))}))
+		r.Reply(encode(joinResponse{Verdict: encodeVerdict(classify(ErrNotLeader, errNoMetaLeader))}))
 		return
 	}
 	n.bus.CallAsync(leader, kindJoin, encode(a), 2*joinTimeout, func(b []byte, err error) {
@@ -54,13 +54,13 @@ func (n *Node) admit(a joinRequest, reply func([]byte)) {
 func (n *Node) admitNode(ctx context.Context, a joinRequest) error {
 	s := n.Meta()
 	if !s.Born() {
-		return &remoteError{text: "cluster: cannot add a node yet, because the cluster is still bootstrapping", is: ErrNotLeader}
+		return &remoteError{text: "cannot add a node yet, because the cluster is still bootstrapping", is: ErrNotLeader}
 	}
 	if a.Cluster != "" && a.Cluster != s.ClusterID {
-		return fmt.Errorf("%w: node %s already belongs to another cluster (id %s). To join this cluster (id %s, name %s), start the node with an empty --dir", meta.ErrRefused, a.Node.ID, a.Cluster, s.ClusterID, s.Name)
+		return reword(meta.ErrRefused, "node %s already belongs to another cluster (id %s). To join cluster %s instead, restart %s with an empty --dir", a.Node.ID, a.Cluster, s.Name, a.Node.ID)
 	}
 	if err := n.fits(a.Node.ID, a.Partitions); err != nil {
-		return fmt.Errorf("%w: %w", meta.ErrRefused, err)
+		return classify(meta.ErrRefused, err)
 	}
 	if err := n.checkTwin(s, &a.Node); err != nil {
 		return err
@@ -89,7 +89,7 @@ func (n *Node) checkTwin(s *meta.State, applicant *meta.Node) error {
 	if err != nil || json.Unmarshal(b, &h) != nil || h.Node != known.ID || h.Incarnation != known.Incarnation {
 		return nil
 	}
-	return fmt.Errorf("%w: node id %s is in use at %s: choose another --node-id. Do not copy data directories between nodes", meta.ErrRefused, known.ID, addressOf(known))
+	return reword(meta.ErrRefused, "node id %s is in use by the running node at %s. Start the new node with another --node-id and an empty --dir", known.ID, addressOf(known))
 }
 
 // admitToMeta makes the node a learner of the meta group. The same node on
@@ -115,11 +115,11 @@ func (n *Node) admitToMeta(ctx context.Context, applicant *meta.Node) error {
 			_, err = g.AddLearner(ctx, want, c.Index)
 		}
 		if err != nil && !errors.Is(err, group.ErrChanged) {
-			return fmt.Errorf("cluster: metadata group: %w", outcome(err))
+			return fmt.Errorf("cannot add node %s to the cluster: %w", applicant.ID, outcome(err))
 		}
 		if err != nil {
 			n.sleepOrStop(20 * time.Millisecond)
 		}
 	}
-	return &remoteError{text: "cluster: cannot add the node while other membership changes are in progress", is: ErrBusy}
+	return &remoteError{text: "cannot add the node while other membership changes are in progress", is: ErrBusy}
 }

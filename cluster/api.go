@@ -36,18 +36,18 @@ type Snapshot interface {
 // What went wrong with a proposal or a call, for errors.Is.
 var (
 	// ErrNotLeader: the entry was surely not logged; this node does not lead the partition.
-	ErrNotLeader = errors.New("cluster: this node is not the leader of the partition")
+	ErrNotLeader = errors.New("this node is not the Raft leader")
 	// ErrUnknown: the entry may be committed later, or the call may have been answered.
-	ErrUnknown = errors.New("cluster: outcome unknown")
+	ErrUnknown = errors.New("the request was not confirmed and may or may not have taken effect")
 	// ErrUnsent: the call surely never left this node.
-	ErrUnsent = errors.New("cluster: not sent")
+	ErrUnsent = errors.New("the request was not sent")
 	// ErrBusy: the entry was surely not logged, since the log is at its bound, or leadership is
 	// being transferred; try again soon.
-	ErrBusy = errors.New("cluster: the Raft log is temporarily not accepting writes; retry shortly")
+	ErrBusy = errors.New("writes are paused because the Raft log is full or the leader is changing; retry shortly")
 	// ErrUnhandled: the node called does not know the kind of call, for it is of an earlier release.
 	ErrUnhandled = bus.ErrUnhandled
 	// ErrClosed: the node is closing; nothing was done.
-	ErrClosed = errors.New("cluster: node is closed")
+	ErrClosed = errors.New("this node is shutting down")
 )
 
 // Topology is what this node knows of the cluster. It never changes; a newer

@@ -40,7 +40,7 @@ type bootstrapVoteAnswer struct {
 // bootstrap begins the cluster if all expected nodes are there and this is the one to do it.
 func (n *Node) bootstrap(heard []hello) error {
 	if err := n.discovery.existingCluster(); err != nil {
-		return fmt.Errorf("refusing to create a cluster, because one may already exist (%w). If that cluster is permanently gone, restart this node to create a new cluster", err)
+		return fmt.Errorf("refusing to create a cluster, because one may already exist: %w. If the existing cluster is permanently gone, restart this node to create a new one", err)
 	}
 	expect := n.options.BootstrapExpect
 	ids := map[NodeID]hello{}
@@ -54,7 +54,7 @@ func (n *Node) bootstrap(heard []hello) error {
 		ids[h.Node] = h
 	}
 	if len(ids)+1 < expect {
-		return fmt.Errorf("found %d of %d expected nodes", len(ids)+1, expect)
+		return fmt.Errorf("found %d of %d expected nodes (--bootstrap-expect); waiting for the rest to start", len(ids)+1, expect)
 	}
 	hasData := n.importer() != ""
 	for id, h := range ids {
@@ -95,11 +95,11 @@ func (n *Node) requestBootstrapVote(addr string, ask bootstrapVoteRequest) error
 	defer cancel()
 	b, _, err := n.bus.CallAddr(ctx, addr, kindBootstrapVote, encode(ask))
 	if err != nil {
-		return fmt.Errorf("cannot bootstrap the cluster: the vote request to %s failed: %w", addr, err)
+		return fmt.Errorf("bootstrapping the cluster needs a vote from every node: %w", err)
 	}
 	var a bootstrapVoteAnswer
 	if err := json.Unmarshal(b, &a); err != nil {
-		return fmt.Errorf("cannot bootstrap the cluster: the vote request to %s failed: %w", addr, err)
+		return fmt.Errorf("cannot bootstrap the cluster: malformed reply from %s: %w", addr, err)
 	}
 	if !a.Given {
 		return fmt.Errorf("%s refused to let this node bootstrap the cluster: %s", addr, a.Why)
@@ -121,15 +121,15 @@ func (n *Node) answerBootstrapVote(ask bootstrapVoteRequest) bootstrapVoteAnswer
 	defer n.mu.Unlock()
 	switch {
 	case n.bus.ClusterID() != "":
-		return bootstrapVoteAnswer{Why: "the node already belongs to a cluster"}
+		return bootstrapVoteAnswer{Why: "that node already belongs to a cluster"}
 	case n.me.Lost():
-		return bootstrapVoteAnswer{Why: "the node's data directory contains files from an earlier cluster"}
+		return bootstrapVoteAnswer{Why: "that node's data directory contains files from an earlier cluster"}
 	case n.discovery.existingCluster() != nil:
-		return bootstrapVoteAnswer{Why: "the node has contacted a peer that may belong to a running cluster"}
+		return bootstrapVoteAnswer{Why: "that node has contacted a peer that may belong to a running cluster"}
 	case ask.Expect != n.options.BootstrapExpect:
-		return bootstrapVoteAnswer{Why: fmt.Sprintf("the peer has a different --bootstrap-expect (%d); use the same value on all nodes", n.options.BootstrapExpect)}
+		return bootstrapVoteAnswer{Why: fmt.Sprintf("--bootstrap-expect is %d on %s but %d on %s; use the same value on all nodes", n.options.BootstrapExpect, n.me.Node, ask.Expect, ask.Founder)}
 	case !n.grantBootstrapVote(ask.Founder, ask.Incarnation):
-		return bootstrapVoteAnswer{Why: "the node has already voted for " + n.bootstrapVote.to}
+		return bootstrapVoteAnswer{Why: "that node is waiting for " + n.bootstrapVote.to + " to bootstrap it"}
 	}
 	return bootstrapVoteAnswer{Given: true}
 }

@@ -76,7 +76,7 @@ func (n *Node) judgeClock(answers chan time.Duration) {
 	n.clockOff.Store(int64(median))
 	if is := n.clockIsOff(); is != was {
 		if is {
-			n.log.Error("clock skew is too large; this node will not act as a leader until its clock is synchronized with the other nodes", "behind", median)
+			n.log.Error("clock skew is too large; this node will not act as a leader until its clock is synchronized with the other nodes", "behind", median.Round(time.Millisecond))
 		} else {
 			n.log.Info("clock skew is back within the limit")
 		}

@@ -166,7 +166,7 @@ func (c *controller) plan() {
 	var batch []meta.Command
 	for _, s := range steps {
 		if s.Action == meta.Commit {
-			c.node.log.Info("placement", "do", string(s.Command.Kind), "partition", s.Partition,
+			c.node.log.Info(describePlacement(s.Command), "do", string(s.Command.Kind), "partition", s.Partition,
 				"replica", s.Command.ID, "instead", s.Command.Replaces, "why", s.Why)
 			batch = append(batch, s.Command)
 		} else {
@@ -184,7 +184,7 @@ func (c *controller) plan() {
 	err := c.node.proposeMeta(ctx, meta.Command{Kind: meta.Many, Batch: batch})
 	deposed := errors.Is(err, ErrNotLeader) || !c.node.metadata.leads() // the next leader plans again
 	if err != nil && !errors.Is(err, meta.ErrStale) && !deposed && c.node.ctx.Err() == nil {
-		c.node.log.Warn("cannot record the new placement of replicas in the cluster metadata", "error", err)
+		c.node.log.Warn("cannot record the new placement of replicas in the cluster metadata; retrying", "error", err)
 	}
 	if err == nil {
 		c.planSoon() // what follows from it need not wait for a report
@@ -273,7 +273,7 @@ func (c *controller) order(s meta.Step) {
 	c.orders[targetOf(s)] = time.Now().Add(orderTimeout)
 	c.mu.Unlock()
 	n := c.node
-	n.log.Debug("order", "do", s.Action.String(), "partition", s.Partition, "replica", s.Replica.Node,
+	n.log.Debug("sending a request to "+describeOrder(s), "do", s.Action.String(), "partition", s.Partition, "replica", s.Replica.Node,
 		"generation", s.Replica.Generation, "to", s.Leader, "why", s.Why)
 	done := func(err error) { c.orderDone(s, err) }
 	o := order{Action: s.Action, Partition: s.Partition, Epoch: s.Epoch, Config: s.Config, Replica: s.Replica, Survivors: s.Survivors, Optional: s.Optional}
@@ -293,7 +293,7 @@ func (c *controller) orderDone(s meta.Step, err error) {
 	pause := time.Now().Add(planPause)
 	if err != nil {
 		pause = time.Now().Add(250 * time.Millisecond)
-		c.node.log.Debug("cannot change a partition's replicas or leader; retrying", "do", s.Action.String(), "partition", s.Partition,
+		c.node.log.Debug("cannot "+describeOrder(s)+"; retrying", "do", s.Action.String(), "partition", s.Partition,
 			"replica", s.Replica.Node, "by", s.Leader, "why", err)
 	}
 	c.mu.Lock()

@@ -160,7 +160,7 @@ func (n *Node) hearStopped() {
 	}
 }
 
-var errAllLeave = errors.New("cluster: cannot transfer leadership, because all members are shutting down")
+var errAllLeave = errors.New("cannot transfer leadership, because all members are shutting down")
 
 // serveLeave answers a node that wants to leave: whether this one stays, and since when
 // its data is there.
@@ -239,7 +239,7 @@ func shortOfVotes(electorate []NodeID, without NodeID, there map[NodeID]uint64) 
 	if len(electorate) == 1 || !slices.Contains(electorate, without) || others >= neededOf(len(electorate), 2) {
 		return ""
 	}
-	return fmt.Sprintf("stopping this node would break the metadata quorum: only %d of %d voting nodes would remain", others, len(electorate))
+	return fmt.Sprintf("stopping this node would break the quorum needed to update the cluster metadata: only %d of %d voting nodes would remain", others, len(electorate))
 }
 
 // short says which partition would lose its live majority with a node.

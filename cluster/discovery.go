@@ -59,7 +59,7 @@ func (d *discovery) recordJoin(addr string, err error) {
 	if errors.Is(err, meta.ErrRefused) || errors.Is(err, meta.ErrOlder) {
 		d.mu.Lock()
 		defer d.mu.Unlock()
-		d.addRefusal(addr, err)
+		d.addRefusal(addr, fmt.Errorf("%s refused this node: %w", addr, err))
 	}
 }
 
@@ -68,7 +68,7 @@ func (d *discovery) addRefusal(addr string, err error) {
 	if d.refusals == nil {
 		d.refusals = map[string]error{}
 	}
-	d.refusals[addr] = fmt.Errorf("%s refused this node: %w", addr, err)
+	d.refusals[addr] = err
 }
 
 // refusal returns one of the standing refusals, or nil.

@@ -74,7 +74,7 @@ func (n *Node) Drain(ctx context.Context) error {
 				n.log.Info("all members are shutting down; skipping leadership transfer")
 				return nil
 			}
-			return fmt.Errorf("cluster: drain incomplete: %s", why)
+			return errors.New(why)
 		case <-n.ctx.Done():
 			return ErrClosed
 		case <-time.After(drainStep):

@@ -37,7 +37,7 @@ func (n *Node) inherit() error {
 	if since, _, err := datadir.ReadLineage(path); n.saved != nil && err == nil && since == n.lineage {
 		// The last start created this WAL for the saved replicas, but stopped before loading them.
 		if err := os.RemoveAll(path); err != nil {
-			return fmt.Errorf("cluster: %w", err)
+			return fmt.Errorf("cannot delete the WAL left by an interrupted start: %w", err)
 		}
 	}
 	if !n.options.Durable || me.Dir() == "" {
@@ -97,23 +97,25 @@ func (n *Node) startOver(why string, damaged bool) error {
 		return err
 	}
 	to, err := datadir.MoveAside(path)
-	if errors.Is(err, os.ErrNotExist) {
+	missing := errors.Is(err, os.ErrNotExist)
+	if missing {
 		to, err = path+datadir.AsideSuffix, nil
 		if had { // so that it is known that there was one
 			err = errors.Join(datadir.FreeName(to), os.Mkdir(to, 0o700))
 		}
-	} else {
-		had = true
 	}
 	if err != nil {
-		return fmt.Errorf("cluster: %w", err)
+		return fmt.Errorf("cannot replace the unusable WAL: %w", err)
 	}
-	if had {
-		n.log.Warn("WAL is unusable and was moved aside; resyncing from peers", "why", why, "moved_to", to,
-			"remedy", "no action is needed if other nodes have the data. Otherwise, restore this node's entire data directory from a backup. To give up the data instead, delete the moved WAL and restart the node")
+	const remedy = "no action is needed unless cached status keeps reporting partitions with no leader; in that case, see Log messages in docs/operations.md"
+	switch {
+	case !missing:
+		n.log.Warn("WAL is unusable and was moved aside; resyncing from peers", "why", why, "moved_to", to, "remedy", remedy)
+	case had:
+		n.log.Warn("WAL is missing; resyncing from peers", "dir", path, "remedy", remedy)
 	}
 	if err := os.MkdirAll(path, 0o700); err != nil {
-		return fmt.Errorf("cluster: %w", err)
+		return fmt.Errorf("cannot create the WAL directory: %w", err)
 	}
 	if err := n.mark(false); err != nil {
 		return err
@@ -148,7 +150,7 @@ func (n *Node) openWAL() error {
 		w, err = n.openLog()
 	}
 	if err != nil {
-		return fmt.Errorf("cluster: %w", err)
+		return fmt.Errorf("cannot open the WAL: %w", err)
 	}
 	n.wal = w
 	n.openRecoverableLogs()
@@ -220,7 +222,7 @@ func (n *Node) SetSync(mode string) error {
 		return n.wal.SetSync(syncs[mode])
 	}
 	if err := n.wal.SetSync(wal.Always); err != nil {
-		return fmt.Errorf("cluster: %w", err)
+		return fmt.Errorf("cannot apply appendfsync always: %w", err)
 	}
 	return n.mark(true)
 }
@@ -245,7 +247,7 @@ func (n *Node) forget(p int, generation uint64) {
 		if err := n.wal.MoveAside(k, dir); err != nil {
 			n.log.Warn("cannot archive the old WAL of a partition that was reset; will retry at the next start", "partition", p, "error", err)
 		} else {
-			n.log.Warn("a partition was reset and its keys were lost. If you have a backup, run cached restore PATH --missing --keys-only. The partition's old files are no longer used, and you can delete them", "partition", p, "dir", dir)
+			n.log.Warn("a partition was reset and its keys were lost. "+restoreAdvice+". You can delete the partition's old files", "partition", p, "dir", dir)
 		}
 		return
 	}

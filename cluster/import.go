@@ -37,7 +37,7 @@ const (
 	importPoll = 20 * time.Millisecond
 )
 
-var errSeedLost = errors.New("cluster: a replica failed during the import; see the log for the cause")
+var errSeedLost = errors.New("a replica on this node failed; this node's log shows why")
 
 // Import waits until the node is a member. If the cluster is waiting for this node's data, Import
 // calls load to fill the Machine and replicates the result. It reports whether the cluster has

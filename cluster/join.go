@@ -147,7 +147,7 @@ func (n *Node) tryJoin() error {
 		return nil
 	}
 	if len(errs) > 0 {
-		return errors.Join(errs...)
+		return joinErrors(errs...)
 	}
 	if len(heard) == 0 {
 		if err := n.renewSecret(silent); err != nil {
@@ -179,10 +179,10 @@ func errNobodyToJoin(join []string, heard []hello, silent error) error {
 	case silent == nil:
 		return fmt.Errorf("--join %s lists only this node; add the address of another node. To create a new cluster, replace --join with --cluster-enabled yes", list)
 	}
-	if errors.Is(silent, bus.ErrRefused) {
-		return fmt.Errorf("--join %s: %w", list, silent)
+	if errors.Is(silent, bus.ErrRefused) || errors.Is(silent, bus.ErrHandshake) {
+		return fmt.Errorf("cannot connect to any node in --join: %w", silent) // the cause has its own advice
 	}
-	return fmt.Errorf("no node in --join %s is reachable (%w). Check that the nodes are running and that --join lists their bus ports (by default, the client port + 10000)", list, silent)
+	return fmt.Errorf("no node in --join %s is reachable: %w. Check that the nodes are running and that --join lists their bus ports (by default, the client port + 10000)", list, silent)
 }
 
 // requestJoin asks for membership at an address.
@@ -218,7 +218,7 @@ func (n *Node) joinAnswered(b []byte) error {
 		if err := n.metadata.open(nil); err != nil {
 			return err
 		}
-		n.log.Info("joined", "cluster", adm.Cluster)
+		n.log.Info("joined the cluster", "cluster", adm.Cluster)
 	}
 	for range 50 { // until the log has come here
 		if n.isMember() {
@@ -306,7 +306,7 @@ func (n *Node) helloAll() (heard []hello, silent error) {
 	}
 	wait.Wait()
 	n.discovery.recordHellos(addrs, answers, errs)
-	return slices.DeleteFunc(answers, func(h hello) bool { return h.Node == "" || h.Node == n.me.Node }), errors.Join(errs...)
+	return slices.DeleteFunc(answers, func(h hello) bool { return h.Node == "" || h.Node == n.me.Node }), joinErrors(errs...)
 }
 
 func (n *Node) hello(addr string) (h hello, err error) {
@@ -314,12 +314,12 @@ func (n *Node) hello(addr string) (h hello, err error) {
 	defer cancel()
 	b, peer, err := n.bus.CallAddr(ctx, addr, kindHello, nil)
 	if err != nil {
-		n.log.Debug("no reply from a node while looking for a cluster to join", "addr", addr, "error", err)
+		n.log.Debug("cannot contact a node while looking for a cluster to join", "addr", addr, "error", err)
 		n.checkClientPort(addr, err)
 		return hello{}, err
 	}
 	if err := json.Unmarshal(b, &h); err != nil {
-		return hello{}, fmt.Errorf("%s: %w", addr, err)
+		return hello{}, fmt.Errorf("malformed reply from %s: %w", addr, err)
 	}
 	h.addr, h.member = addr, h.Cluster != "" || peer.ClusterID != ""
 	n.book.heard(h.Node, h.Incarnation, addr)
@@ -340,7 +340,7 @@ func (n *Node) serveHello(r bus.Request) {
 func encode(v any) []byte {
 	b, err := json.Marshal(v)
 	if err != nil {
-		panic("cluster: a message cannot be encoded: " + err.Error()) // plain fields only
+		panic("internal error: cannot encode a cluster message: " + err.Error()) // plain fields only
 	}
 	return b
 }

@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"context"
-	"errors"
 	"net"
 	"os"
 	"strconv"
@@ -46,16 +45,16 @@ func lookUp(ctx context.Context, dns resolver, join []string) (addrs []string, e
 		path, isFile := strings.CutPrefix(entry, "file:")
 		if !isFile {
 			more, fault := resolve(ctx, dns, entry)
-			addrs, err = append(addrs, more...), errors.Join(err, fault)
+			addrs, err = append(addrs, more...), joinErrors(err, fault)
 			continue
 		}
 		b, fault := os.ReadFile(path)
-		err = errors.Join(err, fault)
+		err = joinErrors(err, fault)
 		for line := range strings.Lines(string(b)) {
 			line, _, _ = strings.Cut(line, "#")
 			if line = strings.TrimSpace(line); line != "" {
 				more, fault := resolve(ctx, dns, line)
-				addrs, err = append(addrs, more...), errors.Join(err, fault)
+				addrs, err = append(addrs, more...), joinErrors(err, fault)
 			}
 		}
 	}

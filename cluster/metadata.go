@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"path/filepath"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -74,7 +75,7 @@ func (t *metadata) open(founders []group.ServerID) error {
 		},
 	})
 	if err != nil {
-		return fmt.Errorf("cluster: metadata group: %w", err)
+		return fmt.Errorf("cannot load the cluster metadata: %w", err)
 	}
 	t.group.Store(g)
 	return nil
@@ -113,7 +114,7 @@ func (t *metadata) recordOwner(store *datadir.MetaStore) error {
 	me := t.node.me
 	t.node.openedGeneration = store.Generation()
 	if err := store.SetOwner(me.Disk, me.Incarnation); err != nil {
-		return fmt.Errorf("cluster: %w", err)
+		return fmt.Errorf("cannot write to the cluster metadata file: %w", err)
 	}
 	me.Promised = true
 	return me.Save()
@@ -325,7 +326,7 @@ func (n *Node) ProposeMeta(cmd meta.Command, done func(error)) {
 	leader := n.metadata.leader()
 	switch leader {
 	case "":
-		done(ErrNotLeader)
+		done(classify(ErrNotLeader, errNoMetaLeader))
 	case n.me.Node:
 		n.metadata.propose(cmd, done)
 	default:
@@ -376,6 +377,9 @@ func (n *Node) servePropose(r bus.Request) {
 type verdict struct {
 	Text string `json:"text"`
 	Is   int    `json:"is"` // 1 + index in verdicts; 0: none of them
+
+	// Also lists further matches, numbered like Is. Older nodes ignore it.
+	Also []int `json:"also,omitempty"`
 }
 
 var verdicts = []error{ErrNotLeader, ErrUnknown, ErrBusy, meta.ErrStale, meta.ErrNoNode, meta.ErrOlder, meta.ErrRefused, errOtherShape}
@@ -386,12 +390,15 @@ func encodeVerdict(err error) []byte {
 	}
 	v := verdict{Text: err.Error()}
 	for i, known := range verdicts {
-		if errors.Is(err, known) {
+		switch {
+		case !errors.Is(err, known):
+		case v.Is == 0:
 			v.Is = i + 1
-			break
+		default:
+			v.Also = append(v.Also, i+1)
 		}
 	}
-	b, _ := json.Marshal(v) //nolint:errcheck // two plain fields
+	b, _ := json.Marshal(v) //nolint:errcheck // plain fields
 	return b
 }
 
@@ -412,8 +419,10 @@ func decodeVerdict(b []byte) error {
 		return ErrUnknown
 	}
 	e := &remoteError{text: v.Text}
-	if v.Is > 0 && v.Is <= len(verdicts) {
-		e.is = verdicts[v.Is-1]
+	for i, known := range verdicts {
+		if v.Is == i+1 || slices.Contains(v.Also, i+1) {
+			e.is = errors.Join(e.is, known)
+		}
 	}
 	return e
 }
@@ -422,9 +431,9 @@ func decodeVerdict(b []byte) error {
 func busError(err error) error {
 	switch {
 	case errors.Is(err, bus.ErrUnsent):
-		return fmt.Errorf("%w: %w", ErrUnsent, err)
+		return classify(ErrUnsent, err)
 	case errors.Is(err, bus.ErrUnknown):
-		return fmt.Errorf("%w: %w", ErrUnknown, err)
+		return classify(ErrUnknown, err)
 	}
 	return err
 }

@@ -184,7 +184,7 @@ func (n *Node) SetFillRate(bytesPerSecond int64) { n.bus.SetSnapshotRate(bytesPe
 // open has the bus listen, and opens what is on the disk.
 func (n *Node) open() error {
 	if n.me.Cluster != "" && n.me.Name != n.options.Name {
-		return fmt.Errorf("cluster: dir %s belongs to cluster %q, not to %q: set --cluster-name %s, or give this node its own --dir", n.me.Dir(), n.me.Name, n.options.Name, n.me.Name)
+		return fmt.Errorf("data directory %s belongs to cluster %q, not to %q: set --cluster-name %s, or give this node its own --dir", n.me.Dir(), n.me.Name, n.options.Name, n.me.Name)
 	}
 	clear, err := n.resumeSecret()
 	if err != nil {
@@ -196,11 +196,11 @@ func (n *Node) open() error {
 		TLS:    n.options.TLS, Secrets: n.knownSecrets(), Passwords: n.passwords(), AllowClear: clear, Log: n.log, SnapshotRate: n.options.FillRate,
 	})
 	if errors.Is(err, syscall.EADDRINUSE) {
-		return fmt.Errorf("cluster: bus port %d on %s is in use by another process: stop it, or choose another port with --bus-port (%w)",
-			n.options.BusPort, n.options.Bind[0], err)
+		return reword(err, "bus port %d on %s is in use by another process. Stop that process, or choose another port with --bus-port",
+			n.options.BusPort, n.options.Bind[0])
 	}
 	if err != nil {
-		return fmt.Errorf("cluster: cannot open the bus port: %w", err)
+		return fmt.Errorf("cannot open the bus port: %w", err)
 	}
 	n.bus = b
 	if err := n.outdated(); err != nil {

@@ -111,7 +111,7 @@ func (o *Options) validate() error {
 	var faults []error
 	fault := func(bad bool, format string, args ...any) {
 		if bad {
-			faults = append(faults, fmt.Errorf("cluster: "+format, args...))
+			faults = append(faults, fmt.Errorf(format, args...))
 		}
 	}
 	fault(o.Machine == nil, "no state machine")

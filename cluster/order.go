@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
 
 	"github.com/cachedserver/cached/cluster/bus"
 	"github.com/cachedserver/cached/cluster/group"
@@ -51,7 +50,7 @@ func (n *Node) execute(o order, done func(error)) {
 	defer cancel()
 	r := n.replicaOf(o.Partition)
 	if r == nil || r.epoch != o.Epoch {
-		done(fmt.Errorf("%w: it has no replica of partition %d at epoch %d", ErrNotLeader, o.Partition, o.Epoch))
+		done(reword(ErrNotLeader, "node %s has no replica of partition %d (epoch %d)", n.me.Node, o.Partition, o.Epoch))
 		return
 	}
 	err := r.step(ctx, o)
@@ -88,7 +87,7 @@ func (r *replica) step(ctx context.Context, o order) (err error) {
 	case meta.Salvage:
 		err = r.forceConfiguration(o)
 	default:
-		err = fmt.Errorf("%w: cannot change the partition's replicas: unknown action %d", meta.ErrRefused, o.Action)
+		err = reword(meta.ErrRefused, "node %s does not support this request (action %d); it may be running an older release", r.node.me.Node, o.Action)
 	}
 	return err
 }
@@ -98,11 +97,11 @@ func (r *replica) step(ctx context.Context, o order) (err error) {
 func (r *replica) forceConfiguration(o order) error {
 	part := r.node.Meta().Partitions[r.p]
 	if leader, _ := r.group.Leader(); leader != "" || part.Sole != r.generation || part.Epoch != r.epoch {
-		return fmt.Errorf("%w: the partition already has a leader, or this replica was not chosen to recover it", meta.ErrStale)
+		return reword(meta.ErrStale, "the partition already has a leader, or the cluster has not chosen %s to recover it", r.node.me.Node)
 	}
 	voters := r.reportLeaderless().Voters
 	if r.needsFence(voters) {
-		return fmt.Errorf("%w: cannot recover the partition from this replica alone, because a second replica has joined", meta.ErrStale)
+		return reword(meta.ErrStale, "another replica has joined the partition, so %s cannot continue alone", r.node.me.Node)
 	}
 	if len(voters) == 1 && voters[0] == r.generation {
 		return nil // it does already and is about to be elected
@@ -138,7 +137,7 @@ func (r *replica) removeServer(ctx context.Context, o order) (uint64, error) {
 	case target == "":
 		return 0, nil
 	case votes && healthy < voters/2+1:
-		return 0, errors.New("cannot remove the replica yet, because the partition would lose its quorum")
+		return 0, errors.New("the partition would lose its quorum without that replica")
 	}
 	return r.group.Remove(ctx, target, o.Config)
 }

@@ -29,17 +29,17 @@ func (n *Node) Recover(ctx context.Context, lost []NodeID) error {
 	g := n.metadata.group.Load()
 	s := n.StoredMeta()
 	if g == nil || !s.Born() {
-		return errors.New("cluster: this node has no cluster metadata to recover from; run cached recover on another node")
+		return errors.New("this node has no cluster metadata to recover from; run cached recover on another node")
 	}
 	voters, _ := n.metaMembers() // a removed node may still be one
 	for _, id := range lost {
 		if id == n.me.Node || s.Nodes[id] == nil && !slices.Contains(voters, id) {
-			return fmt.Errorf("cluster: recover: %w: %s", meta.ErrNoNode, id)
+			return reword(meta.ErrNoNode, "cannot declare %s lost: no such node among the other members of the cluster", id)
 		}
 	}
 	for len(lost) > 0 {
 		if err := n.leadMetaAlone(ctx, g, lost); err != nil {
-			return fmt.Errorf("cluster: cannot recover the cluster metadata: %w", err)
+			return fmt.Errorf("cannot recover the cluster metadata: %w", err)
 		}
 		err := n.proposeMeta(ctx, meta.Command{Kind: meta.GiveUp, ID: lost[0]})
 		switch {
@@ -49,7 +49,7 @@ func (n *Node) Recover(ctx context.Context, lost []NodeID) error {
 			// The leader had not noticed yet that its majority is gone.
 			n.sleepOrStop(20 * time.Millisecond)
 		default:
-			return fmt.Errorf("cluster: recovery cannot remove the lost node %s: %w", lost[0], err)
+			return fmt.Errorf("cannot remove the lost node %s: %w", lost[0], err)
 		}
 	}
 	return nil

@@ -19,7 +19,7 @@ import (
 
 const recoverableDir = datadir.WALDir + datadir.AsideSuffix
 
-var errNoRecoverableLog = errors.New("cluster: this node does not have the data needed to recover the partition")
+var errNoRecoverableLog = errors.New("this node does not have the data needed to recover the partition")
 
 // openRecoverableLogs finds what was put aside, in this start or in one that was cut short.
 func (n *Node) openRecoverableLogs() {
@@ -137,7 +137,7 @@ func (n *Node) removeRecoverableLogs() {
 		w.Close() //nolint:errcheck // nothing was written
 	}
 	if p := n.onlyHere(s); p >= 0 {
-		n.log.Warn("a partition lost all its keys in a restart. To restore them from a backup, run cached restore PATH --missing --keys-only. You can delete the old WAL, which is no longer used", "dir", dir, "partition", p)
+		n.log.Warn("a partition lost all its keys in a restart. "+restoreAdvice+". You can delete the old WAL, which is no longer used", "dir", dir, "partition", p)
 		return
 	}
 	if err := os.RemoveAll(dir); err != nil {

@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"errors"
 	"time"
 
 	"github.com/cachedserver/cached/cluster/alarm"
@@ -54,5 +53,5 @@ func (n *Node) renewFiles() error {
 	if w := n.recoverable.Load(); w != nil {
 		faults = append(faults, w.Renew())
 	}
-	return errors.Join(faults...)
+	return joinErrors(faults...)
 }

@@ -37,9 +37,9 @@ func (n *Node) findSaved() error {
 	b, err := os.ReadFile(n.savedPath(manifestFile))
 	switch {
 	case errors.Is(err, os.ErrNotExist):
-		return n.rejectSaved("the replicas saved at shutdown are incomplete, or were already loaded at an earlier start")
+		return n.rejectSaved("the files are incomplete, or were already loaded at an earlier start")
 	case err != nil:
-		return fmt.Errorf("cluster: %w", err)
+		return fmt.Errorf("cannot read the replicas saved at shutdown: %w", err)
 	case json.Unmarshal(b, m) != nil || m.Lineage == 0:
 		return n.rejectSaved("the manifest file of the saved replicas is corrupt")
 	case m.Node != me.Node || m.Incarnation < me.Opened || m.Incarnation > me.PreviousIncarnation():
@@ -47,7 +47,7 @@ func (n *Node) findSaved() error {
 	}
 	for p := range m.Generations { // a missing encryption key or permission fails the startup
 		if err := n.readSaved(m.fileName(p), func(io.Reader) error { return nil }); err != nil && !damage(err) {
-			return fmt.Errorf("cluster: %w", err)
+			return fmt.Errorf("cannot read the replicas saved at shutdown: %w", err)
 		}
 	}
 	n.saved, n.logWrittenAt, me.Lineage = m, m.SavedAt, 0 // no WAL has newer data
@@ -58,8 +58,8 @@ func (n *Node) findSaved() error {
 func (n *Node) rejectSaved(why string) error {
 	n.saved = nil
 	to := n.savedPath("") + datadir.AsideSuffix
-	if err := errors.Join(os.RemoveAll(to), os.Rename(n.savedPath(""), to)); err != nil {
-		return fmt.Errorf("cluster: %w", err)
+	if err := joinErrors(os.RemoveAll(to), os.Rename(n.savedPath(""), to)); err != nil {
+		return fmt.Errorf("cannot move the unusable saved replicas aside: %w", err)
 	}
 	n.log.Warn("the replicas saved at shutdown are unusable; resyncing from peers", "why", why, "moved_to", to)
 	return datadir.Sync(n.me.Dir())
@@ -97,13 +97,13 @@ func (n *Node) loadSaved(s *meta.State) bool {
 		return false
 	}
 	if err == nil {
-		err = errors.Join(os.Remove(n.savedPath(manifestFile)), datadir.Sync(n.savedPath("")))
+		err = joinErrors(os.Remove(n.savedPath(manifestFile)), datadir.Sync(n.savedPath("")))
 	}
 	if err != nil {
 		fault := "cannot load the saved replicas: " + err.Error()
 		n.loadFault.Store(&fault)
 		n.log.Error("cannot load the saved replicas", "dir", n.savedPath(""), "error", err,
-			"remedy", "fix the error and restart the node. To resync from peers instead, delete the directory before the restart")
+			"remedy", "fix the error and restart the node. To resync from peers instead, delete "+n.savedPath("")+" before the restart")
 		return false
 	}
 	n.log.Info("loaded this node's saved replicas from disk", "saved_at", n.saved.SavedAt)

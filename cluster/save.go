@@ -47,7 +47,7 @@ func (n *Node) writeManifest(m *savedManifest) error {
 	m.Incarnation = n.me.Incarnation
 	b, err := json.Marshal(m)
 	if err != nil {
-		return fmt.Errorf("cluster: %w", err)
+		return fmt.Errorf("internal error: cannot encode the manifest of the saved replicas: %w", err)
 	}
 	return datadir.WriteFile(n.savedPath(manifestFile), b)
 }
@@ -85,7 +85,7 @@ func (n *Node) saveReplicas(retry bool) error {
 			return nil
 		}
 		if !retry {
-			return fmt.Errorf("cluster: cannot save the replicas: %w", err)
+			return fmt.Errorf("cannot save the replicas to disk: %w", err)
 		}
 		n.log.Error("shutdown is blocked until the replicas are saved: free up disk space or fix the permissions. "+
 			"To exit now and lose this node's copy of the data, send another signal", "dir", n.savedPath(""), "error", err)
@@ -124,7 +124,7 @@ func (n *Node) writeSaved(m *savedManifest, unsaved []*group.Suspended) error {
 		}
 		unsaved[p] = nil
 	}
-	if err := errors.Join(datadir.Sync(n.savedPath("")), datadir.Sync(n.me.Dir())); err != nil {
+	if err := joinErrors(datadir.Sync(n.savedPath("")), datadir.Sync(n.me.Dir())); err != nil {
 		return err
 	}
 	return n.writeManifest(m)
@@ -138,10 +138,10 @@ func (n *Node) writeReplica(path string, state *group.Suspended) error {
 	buffered := bufio.NewWriter(&savedFile{file: f, progress: &n.saveProgress})
 	sealed := n.options.Keys.NewWriter(buffered)
 	if err = state.Save(sealed); err == nil {
-		err = errors.Join(sealed.Close(), buffered.Flush(), f.Sync())
+		err = joinErrors(sealed.Close(), buffered.Flush(), f.Sync())
 	}
-	if err = errors.Join(err, f.Close()); err != nil {
-		return errors.Join(err, os.Remove(path))
+	if err = joinErrors(err, f.Close()); err != nil {
+		return joinErrors(err, os.Remove(path))
 	}
 	return nil
 }

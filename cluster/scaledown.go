@@ -137,7 +137,7 @@ func (d *scaleDown) pendingMoves(s *meta.State) string {
 	}
 	for _, id := range s.NodeIDs() {
 		if s.IsRetired(id) && (s.Carries(id) > 0 || slices.Contains(voters, id)) {
-			return fmt.Sprintf("node %s is leaving the cluster, but it still holds replicas or is still a member of the metadata group", id)
+			return fmt.Sprintf("node %s is leaving the cluster, but other nodes have not yet taken over all of its data and Raft roles", id)
 		}
 	}
 	return ""

@@ -76,7 +76,7 @@ func (n *Node) SetSecrets(r secret.Ring) error {
 func (n *Node) resumeSecret() (allowClear bool, err error) {
 	own, err := secret.ParseRing(n.me.OwnSecret)
 	if err != nil {
-		return false, fmt.Errorf("cluster: cannot load the secret from the data directory: %w", err)
+		return false, fmt.Errorf("cannot load the cluster secret from the data directory: %w", err)
 	}
 	known := n.options.Secrets
 	switch {
@@ -94,9 +94,9 @@ func (n *Node) resumeSecret() (allowClear bool, err error) {
 	switch id := n.secretID(); {
 	case n.options.TLS != nil || known.Has(n.me.Secret):
 	case id == "" && n.me.OwnSecret != "":
-		return false, errors.New("cluster: this cluster requires authentication between nodes. Set requirepass on this node. Also set bind to a non-loopback address: a node that listens only on loopback does not use its password to authenticate to other nodes")
+		return false, errors.New("this cluster requires authentication between nodes. To enable it on this node, set requirepass and set bind to a non-loopback address")
 	case id == "":
-		return false, errors.New("cluster: this cluster requires authentication between nodes: start this node with the same cluster-secret as the others")
+		return false, errors.New("this cluster requires authentication between nodes: start this node with the same cluster-secret as the others")
 	default:
 		n.log.Warn("this node's cluster-secret differs from the secret that the cluster last used. " +
 			"Restart this node with the previous secret, or restart all nodes with the new secret")
@@ -185,7 +185,7 @@ func (n *Node) takeSecrets(texts string) error {
 	}
 	r, err := secret.ParseRing(texts)
 	if err != nil {
-		return fmt.Errorf("cluster: %w", err)
+		return fmt.Errorf("the secret in the cluster metadata is invalid: %w", err)
 	}
 	if store := n.metadata.store; store != nil { // before anybody proves it
 		if err := store.SetSecretText(texts); err != nil {
@@ -252,7 +252,7 @@ func (n *Node) askSecretByPassword() error {
 		}
 		r, err := secret.ParseRing(text)
 		if err != nil {
-			return fmt.Errorf("%s: %w", addr, err)
+			return fmt.Errorf("cannot use the secret received from %s: %w", addr, err)
 		}
 		n.knowSecrets(r)
 		n.bus.RequireSecret()

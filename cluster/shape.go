@@ -65,13 +65,13 @@ func askPartitions(ctx context.Context, b *bus.Bus, addrs []string) (n int, know
 }
 
 // errOtherShape: the machine of a node was made for another number of partitions.
-var errOtherShape = errors.New("restart the node to adopt the cluster's partition count")
+var errOtherShape = errors.New("restart the node, and it will adopt the cluster's partition count")
 
 // fits tells whether a node that was made for so many partitions can be one of the
 // cluster; 0: it did not say.
 func (n *Node) fits(id NodeID, partitions int) error {
 	if have := len(n.Meta().Partitions); partitions != 0 && have != partitions {
-		return fmt.Errorf("node %s was started with %d partitions, but the cluster has %d: %w", id, partitions, have, errOtherShape)
+		return fmt.Errorf("node %s was started with %d partitions, but the cluster has %d; %w", id, partitions, have, errOtherShape)
 	}
 	return nil
 }

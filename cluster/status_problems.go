@@ -61,7 +61,7 @@ func (g *statusBuilder) judgeMeta() {
 	case !g.state.Born():
 		g.judgeJoin()
 	case m.Alive < m.Needed:
-		g.problem(false, fmt.Sprintf("restart %s (at least %d must return). As a last resort, if those nodes are permanently lost, run cached recover --lost %s", strings.Join(missing, ", "), m.Needed-m.Alive, strings.Join(missing, ",")),
+		g.problem(false, fmt.Sprintf("restart at least %d of these nodes: %s. As a last resort, if they are permanently lost, run cached recover --lost %s", m.Needed-m.Alive, strings.Join(missing, ", "), strings.Join(missing, ",")),
 			"the metadata group has no majority (%d of %d voters reachable, %d needed). Changes to membership, settings and users are blocked", m.Alive, len(m.Voters), m.Needed)
 	case m.Leader == "":
 		g.problem(false, "wait a second and check again", "the metadata group is electing a leader")

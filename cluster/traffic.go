@@ -17,7 +17,7 @@ type TrafficSource interface {
 	Streaming() bool
 }
 
-var errStreaming = errors.New("leadership transfer postponed while a backup or migration is reading from this node")
+var errStreaming = errors.New("a backup or migration is still reading from the current leader")
 
 // trafficReport is the part of a report that requires meta.FeatureRelease6.
 type trafficReport struct {

@@ -113,9 +113,9 @@ func (c *controller) tendMeta() {
 	if do == nil {
 		return
 	}
-	n.log.Info("changing metadata group membership", "do", who, "config", config.Index)
+	n.log.Info("preparing to "+describeMetaStep(who), "do", who, "config", config.Index)
 	if err := do(ctx, g, config.Index); err != nil {
-		n.log.Warn("cannot change metadata group membership", "do", who, "error", err)
+		n.log.Warn("cannot "+describeMetaStep(who)+"; retrying", "do", who, "error", err)
 	}
 }
 

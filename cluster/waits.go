@@ -87,7 +87,7 @@ func (g *statusBuilder) judgeVotes() {
 	}
 	if held > 0 {
 		who := strings.Join(sortedIDs(missing), ", ")
-		g.problem(false, fmt.Sprintf("restart %s; if those nodes are permanently lost, run cached remove NODE --dead", who),
+		g.problem(false, fmt.Sprintf("restart %s; if a node is permanently lost, run cached remove NODE --dead", who),
 			"in %d partitions, resynced replicas cannot become Raft voters while these nodes are unreachable: %s. Adding voters now would put the quorum at risk", held, who)
 	}
 }

@@ -1,0 +1,98 @@
+package cluster
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/cachedserver/cached/cluster/group"
+	"github.com/cachedserver/cached/cluster/meta"
+)
+
+const restoreAdvice = "If you have a backup made with cached backup, run cached restore PATH --missing --keys-only"
+
+// reword returns an error that wraps err but prints only the given text.
+func reword(err error, format string, args ...any) error {
+	return &remoteError{text: fmt.Sprintf(format, args...), is: err}
+}
+
+// classify returns an error that prints like err and matches both class and err.
+func classify(class, err error) error {
+	return &remoteError{text: err.Error(), is: errors.Join(class, err)}
+}
+
+// joinErrors is like errors.Join, but prints on one line and omits repeated texts.
+func joinErrors(errs ...error) error {
+	var texts []string
+	for _, err := range errs {
+		if err != nil && !slices.Contains(texts, err.Error()) {
+			texts = append(texts, err.Error())
+		}
+	}
+	if texts == nil {
+		return nil
+	}
+	return &remoteError{text: strings.Join(texts, "; "), is: errors.Join(errs...)}
+}
+
+// describePlacement returns the log message for a command that the controller is about to propose.
+func describePlacement(c meta.Command) string {
+	switch c.Kind {
+	case meta.CreatePartitions:
+		return "creating the partitions"
+	case meta.Assign:
+		return fmt.Sprintf("assigning a replica of partition %d to %s", c.Partition, c.ID)
+	case meta.SetRole:
+		return fmt.Sprintf("changing the role of %s in partition %d to '%s'", c.ID, c.Partition, c.Role)
+	case meta.Unassign:
+		return fmt.Sprintf("removing the replica of partition %d from %s", c.Partition, c.ID)
+	case meta.Rebuild:
+		return fmt.Sprintf("scheduling a full resync of partition %d on %s", c.Partition, c.ID)
+	case meta.Recreate, meta.Reset:
+		return fmt.Sprintf("recreating partition %d", c.Partition)
+	case meta.PromoteSurvivor:
+		return fmt.Sprintf("recovering partition %d from its surviving replica on %s", c.Partition, c.ID)
+	case meta.FenceReplica:
+		return fmt.Sprintf("allowing partition %d to continue without its replica on %s", c.Partition, c.ID)
+	case meta.Silence:
+		return fmt.Sprintf("marking node %s as dead", c.ID)
+	case meta.Heard:
+		return fmt.Sprintf("marking node %s as reachable again", c.ID)
+	}
+	return "updating the cluster metadata"
+}
+
+// describeOrder returns a verb phrase for a step that is sent to a partition's replica.
+func describeOrder(s meta.Step) string {
+	switch p, node := s.Partition, s.Replica.Node; s.Action {
+	case meta.AddLearner:
+		return fmt.Sprintf("add a replica of partition %d on %s", p, node)
+	case meta.Promote:
+		return fmt.Sprintf("make %s a voting replica of partition %d", node, p)
+	case meta.Expel, meta.TakeOver:
+		return fmt.Sprintf("remove the replica of partition %d from %s", p, node)
+	case meta.Transfer:
+		return fmt.Sprintf("transfer leadership of partition %d from %s to %s", p, s.Leader, node)
+	case meta.Salvage:
+		return fmt.Sprintf("recover partition %d from its replica on %s", p, node)
+	}
+	return fmt.Sprintf("change the replicas of partition %d", s.Partition)
+}
+
+// describeMetaStep returns a verb phrase for a step named by metaStep.
+func describeMetaStep(step string) string {
+	const metaGroup = "the Raft group that stores cluster metadata"
+	verb, id, _ := strings.Cut(step, " ")
+	switch node, _ := serverOf(group.ServerID(id)); verb {
+	case "add":
+		return "add " + node + " to " + metaGroup
+	case "remove":
+		return "remove " + node + " from " + metaGroup
+	case "promote":
+		return "make " + node + " a voting member of " + metaGroup
+	case "demote":
+		return "make " + node + " a non-voting member of " + metaGroup
+	}
+	return step + " of " + metaGroup
+}

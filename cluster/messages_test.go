@@ -1,0 +1,82 @@
+package cluster
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/cachedserver/cached/cluster/bus"
+	"github.com/cachedserver/cached/cluster/datadir"
+	"github.com/cachedserver/cached/cluster/meta"
+)
+
+func TestPartitionCountRefusalSurvivesEncoding(t *testing.T) {
+	n := &Node{}
+	n.metadata = newMetadata(n)
+	n.metadata.state.Store(&meta.State{ClusterID: "c", Partitions: make([]*meta.Partition, 32)})
+	sent := encodeVerdict(n.admitNode(t.Context(), joinRequest{Node: meta.Node{ID: "b"}, Partitions: 16}))
+	if err := decodeVerdict(sent); !errors.Is(err, errOtherShape) || !errors.Is(err, meta.ErrRefused) {
+		t.Errorf("%s must match both errOtherShape and ErrRefused", sent)
+	}
+
+	var older struct { // the only match that older nodes send and read
+		Is int `json:"is"`
+	}
+	if err := json.Unmarshal(sent, &older); err != nil || older.Is != 7 {
+		t.Fatalf("older nodes do not read %s as ErrRefused: %v", sent, err)
+	}
+	if err := decodeVerdict(encode(older)); !errors.Is(err, meta.ErrRefused) || errors.Is(err, errOtherShape) {
+		t.Error("an older node's refusal must match only ErrRefused")
+	}
+}
+
+func TestStartOverLogsWhatHappenedToTheWAL(t *testing.T) {
+	var out bytes.Buffer
+	n, err := New(Options{Machine: newToy(), Durable: true, Dir: t.TempDir(), Logger: slog.New(slog.NewTextHandler(&out, nil))})
+	if err != nil || strings.Contains(out.String(), "WAL is") {
+		t.Fatalf("first start: %v, log: %s", err, &out)
+	}
+	if err := n.startOver("corrupt", true); err != nil || !strings.Contains(out.String(), "moved aside") {
+		t.Fatalf("corrupt WAL: %v, log: %s", err, &out)
+	}
+	out.Reset()
+	if err := os.RemoveAll(filepath.Join(n.me.Dir(), datadir.WALDir)); err != nil {
+		t.Fatal(err)
+	}
+	err = n.startOver("deleted", true)
+	if log := out.String(); err != nil || !strings.Contains(log, "WAL is missing") || strings.Contains(log, "moved") {
+		t.Errorf("missing WAL: %v, log: %s", err, log)
+	}
+}
+
+func TestJoinedErrorsPrintOnceOnOneLine(t *testing.T) {
+	repeated := errors.New("a")
+	if err := joinErrors(errors.New("a"), nil, errors.New("b"), repeated); err.Error() != "a; b" || !errors.Is(err, repeated) {
+		t.Errorf("got %q, want a; b with every error wrapped", err)
+	}
+	if err := joinErrors(nil, nil); err != nil {
+		t.Errorf("got %q, want nil", err)
+	}
+}
+
+func TestFailedHandshakeGetsNoAdviceAboutPorts(t *testing.T) {
+	if err := errNobodyToJoin([]string{"a"}, nil, bus.ErrHandshake); !errors.Is(err, bus.ErrHandshake) || strings.Contains(err.Error(), "bus ports") {
+		t.Error(err)
+	}
+}
+
+func TestDescribeMetaStepNamesTheNode(t *testing.T) {
+	for step, want := range map[string]string{
+		"promote " + string(metaServer("n2", "1a")): "make n2 a voting member of the Raft group",
+		"transfer leadership":                       "transfer leadership of the Raft group",
+	} {
+		if got := describeMetaStep(step); !strings.HasPrefix(got, want) {
+			t.Errorf("%s: got %q, want prefix %q", step, got, want)
+		}
+	}
+}
