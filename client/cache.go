@@ -3,7 +3,6 @@ package client
 import (
 	"context"
 	"errors"
-	"fmt"
 	"sync/atomic"
 	"time"
 
@@ -159,7 +158,7 @@ func (k *Cache[T]) result(ctx context.Context, id string, load Loader[T], o *out
 	return v, meta, err, false
 }
 
-var errSick = errors.New("the request was not sent because a recent cache request failed")
+var errSick = errors.New("requests are paused briefly after a recent failure")
 
 // ask reads the key from the server. With a near cache the server is to tell of
 // changes, and the ticket was taken before.
@@ -225,7 +224,7 @@ func (k *Cache[T]) take(id string, a *answer, t *ticket) (v T, meta Meta, err er
 		a.key = k.key(id)
 	}
 	if v, err = k.decode(a.key, a.value); err != nil {
-		return v, meta, fmt.Errorf("%w: %s: %w", ErrCodec, k.name, err)
+		return v, meta, failuref(ErrCodec, err, "cannot decode a value in cache %q", k.name)
 	}
 	if a.state == isHit {
 		k.c.stats.hits.add(1)
@@ -325,10 +324,10 @@ func (k *Cache[T]) Put(ctx context.Context, id string, v T, tags ...string) erro
 func (k *Cache[T]) fill(id string, got Loaded[T], took time.Duration) (*fill, error) {
 	b, err := k.codec.Append(nil, k.key(id), got.Value)
 	if err != nil {
-		return nil, fmt.Errorf("%w: %s: %w", ErrCodec, k.name, err)
+		return nil, failuref(ErrCodec, err, "cannot encode a value for cache %q", k.name)
 	}
 	if len(got.Tags) > maxTags {
-		return nil, fmt.Errorf("%w: %s: the value has %d tags, but the limit is %d; use fewer tags", ErrCodec, k.name, len(got.Tags), maxTags)
+		return nil, failuref(ErrCodec, nil, "cannot store a value in cache %q: the value has %d tags, but the limit is %d", k.name, len(got.Tags), maxTags)
 	}
 	p := &k.policy
 	ttl := p.ttl(got.TTL)

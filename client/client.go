@@ -142,7 +142,7 @@ func (c *Client) reach() {
 			c.keepTime()
 			return
 		}
-		c.opts.logger.Warn("client: not connected to any server yet", "addresses", c.target.addrs, "err", err)
+		c.opts.logger.Warn("client: not connected to any server yet; retrying", "addresses", c.target.addrs, "err", err)
 	}
 }
 

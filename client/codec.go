@@ -94,7 +94,7 @@ type ProtoUnmarshaler[M any] interface {
 // T must implement M, protobuf's message interface; Proto panics if it does not.
 func Proto[T, M any](make func() T, marshal ProtoMarshaler[M], unmarshal ProtoUnmarshaler[M]) Codec[T] {
 	if _, ok := any(make()).(M); !ok {
-		panic(fmt.Sprintf("client: Proto: the marshaler does not accept type %T; use a pointer to a generated protobuf message", make()))
+		panic(fmt.Sprintf("client: the Proto codec cannot encode type %T; use a pointer to a generated protobuf message", make()))
 	}
 	return protoCodec[T, M]{make, marshal, unmarshal}
 }

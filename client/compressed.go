@@ -51,7 +51,7 @@ func (c *compressed[T]) Append(b []byte, key string, v T) ([]byte, error) {
 
 func (c *compressed[T]) Decode(key string, b []byte, v *T) error {
 	if len(b) == 0 {
-		return errors.New("compressed: cannot decompress the cached value because it is empty")
+		return errors.New("expected compressed data, but the value is empty; check that all writers use the same codec")
 	}
 	switch b[0] {
 	case plainForm:
@@ -59,9 +59,9 @@ func (c *compressed[T]) Decode(key string, b []byte, v *T) error {
 	case zstdForm:
 		plain, err := c.r.DecodeAll(b[1:], nil)
 		if err != nil {
-			return fmt.Errorf("compressed: %w", err)
+			return fmt.Errorf("decompression failed: %w", err)
 		}
 		return c.inner.Decode(key, plain, v)
 	}
-	return fmt.Errorf("compressed: the cached value has unknown format %d; check that all writers use the same codec", b[0])
+	return fmt.Errorf("unknown compression format %d; check that all writers use the same codec", b[0])
 }

@@ -39,18 +39,18 @@ func (r *KeyRing) Rotate(id string, key []byte) error {
 // Add adds a key that opens values.
 func (r *KeyRing) Add(id string, key []byte) error {
 	if len(id) == 0 || len(id) > 255 {
-		return fmt.Errorf("client: key ring: key ID must be 1 to 255 bytes long, got %d", len(id))
+		return fmt.Errorf("client: the encryption key ID must be 1 to 255 bytes long, got %d", len(id))
 	}
 	if len(key) != 32 {
-		return fmt.Errorf("client: key ring: the encryption key must be 32 bytes long, got %d", len(key))
+		return fmt.Errorf("client: the encryption key must be 32 bytes long, got %d", len(key))
 	}
 	block, err := aes.NewCipher(key)
 	if err != nil {
-		return fmt.Errorf("client: key ring: %w", err)
+		return fmt.Errorf("client: cannot use the encryption key: %w", err)
 	}
 	aead, err := cipher.NewGCM(block)
 	if err != nil {
-		return fmt.Errorf("client: key ring: %w", err)
+		return fmt.Errorf("client: cannot use the encryption key: %w", err)
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -63,7 +63,7 @@ func (r *KeyRing) Drop(id string) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if id == r.current {
-		return fmt.Errorf("client: key ring: cannot drop the current encryption key %q; call Rotate with a new key first", id)
+		return fmt.Errorf("client: cannot drop the current encryption key %q; call Rotate with a new key first", id)
 	}
 	delete(r.keys, id)
 	return nil
@@ -113,16 +113,16 @@ func (c *encrypted[T]) Append(b []byte, key string, v T) ([]byte, error) {
 
 func (c *encrypted[T]) Decode(key string, b []byte, v *T) error {
 	if len(b) < 2 || b[0] != sealedVersion || len(b) < 2+int(b[1])+12 {
-		return errors.New("encrypted: cannot decrypt the value: it is not in the encrypted format; check that all writers use the same codec")
+		return errors.New("the value is not in the encrypted format; check that all writers use the same codec")
 	}
 	id, rest := b[2:2+int(b[1])], b[2+int(b[1]):]
 	aead := c.keys.opening(id)
 	if aead == nil {
-		return fmt.Errorf("encrypted: cannot decrypt the value: encryption key %q is not in the key ring", id)
+		return fmt.Errorf("the value is encrypted with key %q, which is not in the key ring", id)
 	}
 	plain, err := aead.Open(nil, rest[:12], rest[12:], []byte(key))
 	if err != nil {
-		return fmt.Errorf("encrypted: %w", err)
+		return fmt.Errorf("decryption failed: %w", err)
 	}
 	return c.inner.Decode(key, plain, v)
 }

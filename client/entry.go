@@ -2,7 +2,6 @@ package client
 
 import (
 	"encoding/binary"
-	"fmt"
 	"math"
 	"math/rand/v2"
 	"strconv"
@@ -114,7 +113,7 @@ func parseEntry(b []byte) (*entry, error) {
 }
 
 func errEntry(what string) error {
-	return fmt.Errorf("%w: cannot decode the cached entry: %s", ErrCodec, what)
+	return failuref(ErrCodec, nil, "cannot decode the cached entry: %s", what)
 }
 
 // id names the fill; "" when there is none.

@@ -3,7 +3,6 @@ package client
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"net"
 	"os"
@@ -45,7 +44,7 @@ var (
 	// it is unknown: invalidate again.
 	ErrInvalidate = errors.New("client: the database update committed, but cache invalidation may have failed")
 	// ErrCodec: a value cannot be encoded, or what is stored cannot be decoded.
-	ErrCodec = errors.New("client: codec")
+	ErrCodec = errors.New("client: cannot encode or decode a value")
 )
 
 // ServerError is an error that the server answered: the command was not run, or
@@ -66,9 +65,7 @@ type Error struct {
 }
 
 // Error names the operation, its outcome and the cause.
-func (e *Error) Error() string {
-	return fmt.Sprintf("%s: %s: %v", e.Outcome, e.Op, e.Cause)
-}
+func (e *Error) Error() string { return errorPrefix + e.text() }
 
 // Unwrap returns the cause.
 func (e *Error) Unwrap() error { return e.Cause }

@@ -3,7 +3,6 @@ package client
 import (
 	"context"
 	"errors"
-	"fmt"
 	"log/slog"
 	"math"
 	"strings"
@@ -179,7 +178,7 @@ func (c *Client) prefixRules(ctx context.Context) ([]prefixRule, error) {
 	for i, one := range list {
 		fields, err := one.Map()
 		if err != nil {
-			return nil, fmt.Errorf("client: PREFIX LIST: %w", err)
+			return nil, failuref(nil, err, "cannot parse the result of PREFIX LIST")
 		}
 		field := func(name string) string {
 			text, _ := fields[name].Text() // a missing field is an option that is not set

@@ -179,7 +179,7 @@ func ExampleWithLogger() {
 	})
 	fmt.Println(on, meta.Source, err)
 	// Output:
-	// level=WARN msg="client: discarding a cached value that cannot be decoded" cache=flag values=1 err="client: codec: flag: invalid character 'o' in literal null (expecting 'u')"
+	// level=WARN msg="client: discarding a cached value that cannot be decoded" cache=flag values=1 err="client: cannot decode a value in cache \"flag\": invalid character 'o' in literal null (expecting 'u')"
 	// true load <nil>
 }
 

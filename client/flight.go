@@ -2,7 +2,6 @@ package client
 
 import (
 	"context"
-	"fmt"
 	"hash/maphash"
 	"sync"
 	"sync/atomic"
@@ -206,7 +205,7 @@ func (k *Cache[T]) wait(ctx context.Context, s seat[T]) (v T, meta Meta, err err
 		if v, meta, ok := k.decodeOld(s.id, old, age); ok {
 			return v, meta, nil, false
 		}
-		return v, meta, fmt.Errorf("%w: %s: %w", ErrLoader, k.name, errSlow), false
+		return v, meta, failuref(ErrLoader, errSlow, "cannot load a value for cache %q", k.name), false
 	}
 	if s.late && !s.vouched {
 		return v, meta, nil, true

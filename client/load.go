@@ -336,7 +336,7 @@ func (k *Cache[T]) turn(why error) (*place, error) {
 		p.enter()
 		return p, nil
 	case <-timer.C:
-		return nil, fmt.Errorf("%w (cache %q: %w)", ErrOverloaded, k.name, why)
+		return nil, failuref(ErrOverloaded, why, "too many loader calls are running (the limit is set by Policy.OnDown) while cache %q is unavailable", k.name)
 	case <-k.c.life.Done():
 		return nil, &Error{"LEASE", ErrClosed, why}
 	}
@@ -353,7 +353,7 @@ func guard[T, R any](ctx context.Context, k *Cache[T], p *place, most time.Durat
 		if err == nil || errors.Is(err, ErrNotFound) || errors.Is(err, ErrLoader) {
 			return err
 		}
-		return fmt.Errorf("%w: %s: %w", ErrLoader, k.name, err)
+		return failuref(ErrLoader, err, "the loader for cache %q failed", k.name)
 	})
 	if err != nil && !errors.Is(err, ErrNotFound) {
 		k.c.stats.loadFails.add(1)
@@ -362,9 +362,9 @@ func guard[T, R any](ctx context.Context, k *Cache[T], p *place, most time.Durat
 }
 
 var (
-	errGoexit = errors.New("the loader called runtime.Goexit")
-	errSlow   = fmt.Errorf("timed out waiting for the loader function, which is still running: %w", context.DeadlineExceeded)
-	errDeaf   = fmt.Errorf("the loader function did not stop when its context expired: %w", context.DeadlineExceeded)
+	errGoexit = errors.New("the function called runtime.Goexit")
+	errSlow   = failuref(context.DeadlineExceeded, nil, "timed out waiting for the loader function, which is still running")
+	errDeaf   = failuref(context.DeadlineExceeded, nil, "it timed out and is still running; make it return when its context is done")
 )
 
 // lastWord is how long a loader whose context has ended may take to say what came of it.

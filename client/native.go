@@ -228,10 +228,10 @@ func readAnswer(v Value) (a answer, err error) {
 	}
 	parts, err := v.m.ToArray()
 	if err != nil {
-		return a, fmt.Errorf("client: LEASE: %w", err)
+		return a, failuref(nil, err, "cannot parse the result of LEASE")
 	}
 	if len(parts) < 5 {
-		return a, fmt.Errorf("client: LEASE returned %d elements, want 5", len(parts))
+		return a, fmt.Errorf("client: the server's reply to LEASE has %d elements, expected 5", len(parts))
 	}
 	name, err := parts[0].ToString()
 	known := true
@@ -239,7 +239,7 @@ func readAnswer(v Value) (a answer, err error) {
 		a.state, known = states[name]
 	}
 	if err != nil || !known {
-		return a, fmt.Errorf("client: LEASE returned unknown state %q", name)
+		return a, fmt.Errorf("client: the server's reply to LEASE has unknown state %q", name)
 	}
 	if a.value, err = optional(&parts[1]); err != nil {
 		return a, err

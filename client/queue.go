@@ -4,7 +4,6 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
-	"fmt"
 	"iter"
 	"strconv"
 	"strings"
@@ -143,7 +142,7 @@ func (q *Queue[T]) Put(ctx context.Context, v T, options ...PutOption) (id strin
 	}
 	b, err := q.codec.Append(nil, q.jobs, v)
 	if err != nil {
-		return "", fmt.Errorf("%w: %s: %w", ErrCodec, q.name, err)
+		return "", failuref(ErrCodec, err, "cannot encode a job for queue %q", q.name)
 	}
 	q.guard.ensure(ctx)
 	_, err = putJob.call(ctx, q.c, []string{q.jobs, q.later}, []string{p.id, strconv.FormatInt(p.delay.Milliseconds(), 10), string(b)}, write)
@@ -218,11 +217,12 @@ func (q *Queue[T]) decode(e Entry) (j Job[T], err error) {
 	failed, wrong := strconv.Atoi(e.Fields["failed"])
 	at, wrongAt := strconv.ParseInt(e.Fields["at"], 10, 64)
 	if err := errors.Join(wrong, wrongAt); err != nil {
-		return j, fmt.Errorf("client: queue %s: entry %s is not a valid job: %w", q.name, e.ID, err)
+		return j, failuref(err, nil, `stream entry %s in queue %q is not a valid job: its fields "failed" and "at" must be integers, got %q and %q`,
+			e.ID, q.name, e.Fields["failed"], e.Fields["at"])
 	}
 	j = Job[T]{ID: e.Fields["id"], Attempt: failed + 1, PutAt: time.UnixMilli(at)}
 	if err := q.codec.Decode(q.jobs, []byte(e.Fields["job"]), &j.Value); err != nil {
-		return j, fmt.Errorf("%w: %s: %w", ErrCodec, q.name, err)
+		return j, failuref(ErrCodec, err, "cannot decode a job in queue %q", q.name)
 	}
 	return j, nil
 }

@@ -265,10 +265,10 @@ func (w *worker[T]) do(ctx context.Context, d delivery) {
 	j.Attempt += d.before
 	switch {
 	case err != nil:
-		err = fmt.Errorf("%w: %w", ErrNoRetry, err)
+		err = failuref(ErrNoRetry, err, "the job will not be retried")
 	case j.Attempt > w.q.policy.Attempts:
 		j.Attempt--
-		err = fmt.Errorf("%w: a worker died during the job's last allowed attempt", ErrNoRetry)
+		err = failuref(ErrNoRetry, nil, "a worker stopped responding during the job's last allowed attempt")
 	default:
 		err = w.run(ctx, j)
 	}

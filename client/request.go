@@ -228,23 +228,23 @@ func (c *Client) Do(ctx context.Context, args ...any) (Value, error) {
 // it takes for the dangerous case: a write whose first argument is the key.
 func newRequest(args []any) (*request, error) {
 	if len(args) == 0 {
-		return nil, fmt.Errorf("client: Do: missing command name")
+		return nil, fmt.Errorf("client: Do was called without a command name")
 	}
 	words, err := make([]string, 0, len(args)+1), error(nil)
 	for i, a := range args {
 		if words, err = appendWords(words, a); err != nil {
-			return nil, fmt.Errorf("client: Do: args[%d]: %w", i, err)
+			return nil, fmt.Errorf("client: invalid args[%d] in call to Do: %w", i, err)
 		}
 	}
 	if len(words) == 0 {
-		return nil, fmt.Errorf("client: Do: missing command name")
+		return nil, fmt.Errorf("client: Do was called without a command name")
 	}
 	if name, sub, two := strings.Cut(words[0], " "); two {
 		words = append([]string{name, sub}, words[1:]...)
 	}
 	q := &request{name: strings.ToUpper(words[0]), args: words[1:]}
 	if q.name == "" {
-		return nil, fmt.Errorf("client: Do: missing command name")
+		return nil, fmt.Errorf("client: Do was called without a command name")
 	}
 	q.kind = kindOf(q.name, q.args)
 	q.route = routeOf(q.name, q.args)

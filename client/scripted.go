@@ -248,10 +248,10 @@ func (s scripted) scripts(ctx context.Context, sc script, qs []*request) ([]Valu
 func (s scripted) leased(ctx context.Context, row Value, seen *entry, t token) (answer, error) {
 	parts, err := row.Array()
 	if err != nil {
-		return answer{}, fmt.Errorf("client: lease script: %w", err)
+		return answer{}, failuref(nil, err, "cannot parse the result of the cache lookup script")
 	}
 	if len(parts) < 2 {
-		return answer{}, fmt.Errorf("client: the lease script returned %d elements, want at least 2", len(parts))
+		return answer{}, fmt.Errorf("client: internal error: the cache lookup script returned %d elements, expected at least 2", len(parts))
 	}
 	what, err := parts[0].Text()
 	if err != nil {
@@ -279,7 +279,7 @@ func (s scripted) leased(ctx context.Context, row Value, seen *entry, t token) (
 	case "bypass":
 		return answer{state: isBypass, left: span(&parts[2].m), age: -1}, nil
 	}
-	return answer{}, fmt.Errorf("client: lease script returned unexpected reply %q", what)
+	return answer{}, fmt.Errorf("client: internal error: the cache lookup script returned unexpected reply %q", what)
 }
 
 // again judges a value that was filled between the read and the asking. If it is
@@ -475,12 +475,12 @@ func (c *Client) measureTime(ctx context.Context, l *link) error {
 		return err
 	}
 	if len(parts) != 2 {
-		return fmt.Errorf("client: TIME returned %d elements, want 2", len(parts))
+		return fmt.Errorf("client: the server's reply to TIME has %d elements, expected 2", len(parts))
 	}
 	sec, err1 := strconv.ParseInt(parts[0], 10, 64)
 	us, err2 := strconv.ParseInt(parts[1], 10, 64)
 	if err1 != nil || err2 != nil {
-		return fmt.Errorf("client: TIME returned invalid time %q", parts)
+		return fmt.Errorf("client: the server's reply to TIME is not a valid time: %q", parts)
 	}
 	middle := began.Add(c.opts.now().Sub(began) / 2)
 	l.offset.Store(time.Unix(sec, us*1000).Sub(middle).Milliseconds())

@@ -140,7 +140,7 @@ func (s *Sessions[T]) Start(ctx context.Context, user string, v T) (token string
 	}
 	b, err := s.codec.Append(fmt.Appendf(nil, "%d:%s", len(user), user), k.tag, v)
 	if err != nil {
-		return "", fmt.Errorf("%w: %s: %w", ErrCodec, s.name, err)
+		return "", failuref(ErrCodec, err, "cannot encode a session for store %q", s.name)
 	}
 	if s.startsExpired {
 		return token, nil
@@ -215,11 +215,11 @@ func (s *Sessions[T]) decode(k *sessionKeys, stored []byte, into *Session[T]) (b
 	begun, wrong := strconv.ParseInt(string(began), 10, 64)
 	n, wrongLength := strconv.Atoi(string(length))
 	if wrong != nil || wrongLength != nil || n < 0 || n > len(rest) {
-		return 0, fmt.Errorf("%w: a value in session store %q is not a valid session", ErrCodec, s.name)
+		return 0, failuref(ErrCodec, nil, "a value in session store %q is not a valid session", s.name)
 	}
 	into.User, into.Begun = string(rest[:n]), time.UnixMicro(begun)
 	if err := s.codec.Decode(k.tag, rest[n:], &into.Value); err != nil {
-		return 0, fmt.Errorf("%w: %s: %w", ErrCodec, s.name, err)
+		return 0, failuref(ErrCodec, err, "cannot decode a session in store %q", s.name)
 	}
 	return begun, nil
 }
@@ -242,7 +242,7 @@ func (s *Sessions[T]) Update(ctx context.Context, token string, change func(v *T
 		head := fmt.Appendf(nil, "%d:%d:%s", found.Begun.UnixMicro(), len(found.User), found.User)
 		b, err := s.codec.Append(head, k.tag, found.Value)
 		if err != nil {
-			return fmt.Errorf("%w: %s: %w", ErrCodec, s.name, err)
+			return failuref(ErrCodec, err, "cannot encode a session for store %q", s.name)
 		}
 		if err = s.c.Set(ctx, k.key, b, 0, IfEqual(stored), KeepTTL()); !errors.Is(err, ErrNotStored) {
 			return err

@@ -77,7 +77,7 @@ func (v Value) Streams() (map[string][]Entry, error) {
 func (v Value) ints(n int) ([]int64, error) {
 	list, err := as(v, "an array of integers", v.m.AsIntSlice)
 	if err == nil && len(list) != n {
-		err = fmt.Errorf("client: reply has %d integers, expected %d", len(list), n)
+		err = fmt.Errorf("client: the server's reply has %d integers, expected %d", len(list), n)
 	}
 	return list, err
 }

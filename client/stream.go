@@ -43,7 +43,7 @@ func (f *feed) run(first chan struct{}) {
 			pause = feedPause
 		}
 		if f.c.life.Err() == nil {
-			f.c.opts.logger.Warn("client: cannot receive cache invalidations from the server; reconnecting", "node", f.last, "err", err)
+			f.c.opts.logger.Warn("client: cannot receive cache invalidations from the server; reconnecting", "node", f.last, "err", causeText(err))
 			sleep(f.c.life, pause)
 			pause = min(2*pause, feedMostIdle)
 		}
@@ -83,7 +83,7 @@ func (f *feed) pick() (rueidis.Client, error) {
 	return nil, errNoNodes
 }
 
-var errNoNodes = errors.New("client: no server is available to deliver cache invalidations")
+var errNoNodes = errors.New("no server is available")
 
 // follow applies what the stream tells until it breaks.
 func (f *feed) follow(ctx context.Context, node rueidis.Client, cursor string) error {
@@ -124,10 +124,10 @@ func (f *feed) next(ctx context.Context, node rueidis.Client, args []string) (cu
 	}
 	parts, err := Value{m}.Array()
 	if err != nil {
-		return "", nil, fmt.Errorf("client: invalid reply to INVALIDATIONS: %w", err)
+		return "", nil, failuref(nil, err, "cannot parse the result of INVALIDATIONS")
 	}
 	if len(parts) != 3 {
-		return "", nil, fmt.Errorf("client: the reply to INVALIDATIONS has %d elements instead of 3", len(parts))
+		return "", nil, fmt.Errorf("the reply to INVALIDATIONS has %d elements instead of 3", len(parts))
 	}
 	if cursor, err = parts[0].Text(); err != nil {
 		return "", nil, err

@@ -36,7 +36,7 @@ func (c *Client) Tx(ctx context.Context, watch []string, fn func(tx *Tx) error) 
 			return ctx.Err()
 		}
 	}
-	return &Error{"EXEC", ErrConflict, errors.New("gave up on the transaction after 16 attempts")}
+	return &Error{"EXEC", ErrConflict, errors.New("a watched key changed during each of 16 attempts")}
 }
 
 // tryTx is one attempt; false without an error: a watched key changed.

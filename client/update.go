@@ -3,7 +3,6 @@ package client
 import (
 	"context"
 	"errors"
-	"fmt"
 )
 
 // Update changes what a value is made from: it runs commit, which writes to the
@@ -35,7 +34,7 @@ func (k *Cache[T]) Update(ctx context.Context, id string, commit func(context.Co
 		switch e := k.settleUpdate(ctx, id, tags); {
 		case e == nil:
 		case err == nil:
-			err = fmt.Errorf("%w: %s: %w", ErrInvalidate, k.name, e)
+			err = failuref(ErrInvalidate, e, "the database update committed, but cache %q may serve the old value until you invalidate it", k.name)
 		default: // ErrInvalidate would say that there is something new to be read
 			k.c.opts.logger.WarnContext(ctx, "client: the database commit failed, and the cached key could not be invalidated", "cache", k.name, "err", e)
 		}

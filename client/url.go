@@ -48,7 +48,7 @@ func parseURL(raw string) (target, error) {
 	t, err := splitURL(raw)
 	if err != nil {
 		// The text of the URL is left out: it may hold a password.
-		return target{}, fmt.Errorf("client: URL: %w", err)
+		return target{}, fmt.Errorf("client: invalid URL: %w", err)
 	}
 	return t, nil
 }
@@ -56,7 +56,7 @@ func parseURL(raw string) (target, error) {
 func splitURL(raw string) (t target, err error) {
 	scheme, rest, ok := strings.Cut(raw, "://")
 	if !ok {
-		return t, errors.New("no scheme in the URL; use redis://host[:port], rediss://host[:port] or unix:///path")
+		return t, errors.New("missing scheme; use redis://host[:port], rediss://host[:port] or unix:///path")
 	}
 	switch strings.ToLower(scheme) {
 	case "redis":

@@ -78,7 +78,7 @@ func knownURLOption(name string) bool { return urlOptions[name] != nil || ignore
 func (t *target) readQuery(query string) error {
 	values, err := url.ParseQuery(query)
 	if err != nil {
-		return errors.New("the URL's query string is malformed; use name=value&name=value with percent-encoded values")
+		return errors.New("the query string is malformed; use name=value&name=value with percent-encoded values")
 	}
 	for _, name := range slices.Sorted(maps.Keys(values)) {
 		if !knownURLOption(name) {

@@ -1,7 +1,7 @@
 package client
 
 import (
-	"fmt"
+	"errors"
 	"maps"
 	"slices"
 	"strconv"
@@ -154,8 +154,28 @@ func as[T any](v Value, what string, get func() (T, error)) (T, error) {
 	}
 	got, err := get()
 	if err != nil {
-		why := strings.TrimPrefix(err.Error(), "rueidis: parse error: ")
-		return none, fmt.Errorf("client: reply is not %s: %s", what, why)
+		var number *strconv.NumError
+		if errors.As(err, &number) {
+			return none, failuref(nil, nil, "cannot convert the server's reply to %s: parsing %q: %v", what, number.Num, number.Err)
+		}
+		return none, failuref(nil, nil, "cannot convert the server's %s reply to %s", v.typeName(), what)
 	}
 	return got, nil
+}
+
+// typeName names the reply's type for an error message.
+func (v Value) typeName() string {
+	switch {
+	case v.m.IsInt64():
+		return "integer"
+	case v.m.IsFloat64():
+		return "double"
+	case v.m.IsBool():
+		return "boolean"
+	case v.m.IsArray():
+		return "array"
+	case v.m.IsMap():
+		return "map"
+	}
+	return "string"
 }
