@@ -63,7 +63,7 @@ func ParseKeys(text string) (*Keys, error) {
 		}
 		b, err := hex.DecodeString(line)
 		if err != nil || len(b) != keySize {
-			return nil, fmt.Errorf("line %d is not a valid encryption key (64 hexadecimal digits); generate a key with `openssl rand -hex 32`", i+1)
+			return nil, fmt.Errorf("line %d is not a valid encryption key; a key is 64 hexadecimal digits, as printed by `openssl rand -hex 32`", i+1)
 		}
 		k.list = append(k.list, key{b, hex.EncodeToString(derive(b, nil, "cached encryption key id", idSize))})
 	}
@@ -77,7 +77,7 @@ func ParseKeys(text string) (*Keys, error) {
 func derive(secret, salt []byte, use string, n int) []byte {
 	b, err := hkdf.Key(sha256.New, secret, salt, use, n)
 	if err != nil {
-		panic("atrest: " + err.Error()) // lengths are fixed
+		panic("internal error: cannot derive an encryption key: " + err.Error()) // lengths are fixed
 	}
 	return b
 }

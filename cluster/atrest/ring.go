@@ -89,7 +89,7 @@ func (r *Ring) Open(b []byte, name string) (*Cipher, error) {
 		return nil, nil
 	}
 	if len(b) < HeaderSize {
-		return nil, fmt.Errorf("%s: %w: the header has only %d of %d bytes; restore the file from a backup", name, ErrDamaged, len(b), HeaderSize)
+		return nil, fmt.Errorf("%s: %w: the header has only %d of %d bytes", name, ErrDamaged, len(b), HeaderSize)
 	}
 	id := hex.EncodeToString(b[len(magic) : len(magic)+idSize])
 	keys := r.Keys()
@@ -102,11 +102,11 @@ func (r *Ring) Open(b []byte, name string) (*Cipher, error) {
 func (k *key) cipher(header []byte) *Cipher {
 	block, err := aes.NewCipher(derive(k.secret, header[len(header)-saltSize:], "cached encrypted file", keySize))
 	if err != nil {
-		panic("atrest: " + err.Error()) // the length is fixed
+		panic("internal error: cannot create a cipher: " + err.Error()) // the length is fixed
 	}
 	aead, err := cipher.NewGCMWithRandomNonce(block)
 	if err != nil {
-		panic("atrest: " + err.Error()) // the block is AES
+		panic("internal error: cannot create a cipher: " + err.Error()) // the block is AES
 	}
 	return &Cipher{aead: aead, id: k.id, header: header}
 }
@@ -141,7 +141,7 @@ var ErrDamaged = errors.New("encrypted data is corrupt or truncated")
 func (c *Cipher) Unseal(dst, sealed, place []byte) ([]byte, error) {
 	b, err := c.aead.Open(dst, nil, sealed, place)
 	if err != nil {
-		return nil, fmt.Errorf("%w: a block failed its integrity check (encryption key %s); restore the file from a backup", ErrDamaged, c.id)
+		return nil, fmt.Errorf("%w (integrity check failed)", ErrDamaged)
 	}
 	return b, nil
 }
@@ -178,7 +178,7 @@ func (k *Keys) Missing(id, name string) error {
 	}
 	remedy := "set encryption-key-file to a file that contains the missing key"
 	if k.path != "" {
-		remedy = fmt.Sprintf("add the missing encryption key as a new line at the end of %s", k.path)
+		remedy = fmt.Sprintf("add the missing key as the last line of %s", k.path)
 	}
 	return &keyError{fmt.Sprintf("%s is encrypted with key %s, but that key is not configured; %s", name, id, remedy)}
 }

@@ -155,7 +155,7 @@ func (r *Reader) next() error {
 	}
 	text, err := r.cipher.Unseal(r.text[:0], r.sealed[:n], placeOf(r.number, r.ended))
 	if err != nil {
-		return fmt.Errorf("chunk %d: %w", r.number, err)
+		return fmt.Errorf("at byte offset %d: %w", uint64(HeaderSize)+r.number*sealedPiece, err)
 	}
 	r.text, r.rest = text, text
 	r.number++

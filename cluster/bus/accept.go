@@ -49,7 +49,7 @@ func (b *Bus) accept() {
 }
 
 const (
-	notAdmitted       = "the address is not in the allowlist"
+	notAdmitted       = "bus-port-allow does not allow this address"
 	causeFlood        = "flood"
 	tooManyHandshakes = "too many connection attempts are in progress, or they arrive too quickly"
 )
@@ -274,9 +274,11 @@ func (b *Bus) explainNoAnswer(err error) error {
 	err = withoutPorts(err)
 	switch {
 	case b.opts.TLS != nil && errors.As(err, &clear):
-		return fmt.Errorf("%w: %w; the peer does not use TLS. The setting tls-cluster must be the same on all nodes", ErrHandshake, err)
+		return &rewordedError{"this node uses TLS, but the peer does not; tls-cluster must be the same on all nodes", errors.Join(ErrHandshake, err)}
+	case errors.Is(err, errNoBus):
+		return fmt.Errorf("%w: %w. Use the peer's bus port (16379 by default). If the port is correct, check TLS: tls-cluster must be the same on all nodes", ErrHandshake, err)
 	case !errors.Is(err, os.ErrDeadlineExceeded):
-		return fmt.Errorf("%w: %w. Check two settings: tls-cluster must be the same on all nodes, and the peer's bus-port-allow must allow this node's address", ErrHandshake, err)
+		return fmt.Errorf("%w: %w. Check two settings: tls-cluster must be the same on all nodes, and the peer's bus-port-allow must allow this node's address", ErrHandshake, readable(err))
 	}
 	return err
 }
@@ -308,13 +310,13 @@ func (b *Bus) introduce(raw net.Conn, addr string, why purpose, want NodeID, pro
 	case w.refusal == errSecret:
 		return nil, Peer{}, ErrUnproven
 	case w.refusal != "":
-		return nil, Peer{}, fmt.Errorf("%w: %s", ErrRefused, clip(w.refusal))
+		return nil, Peer{}, refusedf("%s", clip(w.reason()))
 	case want != "" && w.node != want:
-		return nil, Peer{}, fmt.Errorf("%w: the node at %s has id %s, but id %s was expected", ErrRefused, addr, clip(w.node), want)
+		return nil, Peer{}, refusedf("the node at %s is %s, not %s", addr, clip(w.node), want)
 	case w.version < oldestVersion || w.version > newestVersion:
-		return nil, Peer{}, fmt.Errorf("%w: this node does not support the peer's protocol version (%d); upgrade the older node", ErrRefused, w.version)
+		return nil, Peer{}, refusedf("this node does not support the peer's protocol version (%d); upgrade the older node", w.version)
 	case w.id != "" && h.id != "" && w.id != h.id:
-		return nil, Peer{}, fmt.Errorf("%w: the peer belongs to another cluster", ErrRefused)
+		return nil, Peer{}, refusedf("the peer belongs to another cluster")
 	}
 	return nc, Peer{Node: w.node, Incarnation: w.incarnation, ClusterID: w.id, Addr: addr, Version: w.version, Proven: by}, nil
 }

@@ -67,7 +67,7 @@ const maxLogged = 256
 func Open(opts Options) (*Bus, error) {
 	opts = opts.withDefaults()
 	if opts.Self == "" || strings.Contains(opts.Self, "#") || len(opts.Self)+len(opts.ClusterName) > maxHello/4 {
-		return nil, fmt.Errorf("cluster bus: invalid node id %q: the id must not be empty or contain '#'. The id and the cluster name together must fit in %d bytes", opts.Self, maxHello/4)
+		return nil, fmt.Errorf("invalid node id %q: the id must not be empty or contain '#'. The id and the cluster name together must fit in %d bytes", opts.Self, maxHello/4)
 	}
 	l, p, err := opts.Network.Listen(opts.Listen)
 	if err != nil {
@@ -215,7 +215,7 @@ func (b *Bus) SetClusterID(id string) {
 		return
 	}
 	for _, c := range b.openConns() {
-		c.fail(errors.New("the connection was closed because this node has just joined the cluster and must reconnect as a member"))
+		c.fail(errors.New("this node has just joined the cluster and closed the connection to reconnect as a member"))
 	}
 }
 
@@ -236,7 +236,7 @@ func (b *Bus) SetSnapshotRate(bytesPerSecond int64) {
 func (b *Bus) Forget(node NodeID) {
 	for _, c := range b.openConns() {
 		if c.to == node {
-			c.fail(errors.New("closed the connection because the peer's address may have changed"))
+			c.fail(errors.New("this node closed the connection because the peer's address may have changed"))
 		}
 	}
 }
@@ -260,7 +260,7 @@ func (b *Bus) logRefusal(what, cause string, who Peer, detail string) {
 		key += " " + hostOf(who.Addr)
 	}
 	if b.shouldLog(key) {
-		b.opts.Log.Warn("cluster bus: "+what+" refused (this message is rate-limited)", slog.String("cause", cause),
+		b.opts.Log.Warn("cluster bus: refused an incoming "+what+" (this warning is rate-limited)", slog.String("cause", cause),
 			slog.String("detail", detail), slog.String("address", who.Addr), slog.String("peer", clip(who.Node)))
 	}
 }

@@ -143,7 +143,7 @@ func (r *chunkReader) next() error {
 	r.nc.SetReadDeadline(time.Now().Add(r.bus.opts.StreamStall))
 	var head [chunkHeader]byte
 	if _, err := io.ReadFull(r.nc, head[:]); err != nil {
-		return fmt.Errorf("%w: %w", ErrBroken, unexpected(err))
+		return fmt.Errorf("%w: %w", ErrBroken, readable(unexpected(err)))
 	}
 	n, sum := binary.LittleEndian.Uint32(head[:]), binary.LittleEndian.Uint32(head[4:])
 	last := n == 0
@@ -151,17 +151,17 @@ func (r *chunkReader) next() error {
 		n = 8
 	}
 	if n > maxStreamChunk {
-		return fmt.Errorf("%w: invalid chunk length %d", ErrBroken, n)
+		return fmt.Errorf("%w: received a chunk length of %d bytes, but the limit is %d", ErrBroken, n, maxStreamChunk)
 	}
 	if cap(r.buf) < int(n) {
 		r.buf = make([]byte, max(int(n), streamChunk))
 	}
 	chunk := r.buf[:n]
 	if _, err := io.ReadFull(r.nc, chunk); err != nil {
-		return fmt.Errorf("%w: %w", ErrBroken, unexpected(err))
+		return fmt.Errorf("%w: %w", ErrBroken, readable(unexpected(err)))
 	}
 	if crc32.Checksum(chunk, castagnoli) != sum {
-		return fmt.Errorf("%w: corrupt chunk", ErrBroken)
+		return fmt.Errorf("%w: checksum mismatch", ErrBroken)
 	}
 	r.bus.stats.streamBytesIn.Add(uint64(len(chunk) + chunkHeader))
 	if !last {

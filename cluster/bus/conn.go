@@ -15,9 +15,9 @@ import (
 
 // errGone says that nothing was posted because the connection has ended: a new
 // one may be tried.
-var errGone = errors.New("cluster bus: connection closed")
+var errGone = errors.New("the connection was closed")
 
-var errReplaced = errors.New("the peer opened a newer connection")
+var errReplaced = errors.New("the peer replaced the connection with a new one")
 
 // conn is a shared connection, from either side. Requests go out on connections
 // that this node dialled; answers go back where the request came from.

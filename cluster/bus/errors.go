@@ -1,49 +1,80 @@
 package bus
 
 import (
+	"context"
 	"errors"
 	"fmt"
+	"io"
+
+	"github.com/hashicorp/raft"
 )
 
 var (
 	// ErrUnsent says that a call surely had no effect: it never left, or was
 	// refused before anybody handled it.
-	ErrUnsent = errors.New("cluster bus: the request was not sent")
+	ErrUnsent = errors.New("cannot send a request")
 	// ErrUnknown says that a call was sent and not answered: it may have been
 	// handled, or may still be.
-	ErrUnknown = errors.New("cluster bus: the request was sent, but no reply arrived")
+	ErrUnknown = errors.New("sent a request but got no reply")
 	// ErrClosed is the reason when the bus or the transport was closed.
-	ErrClosed = errors.New("cluster bus: closed")
+	ErrClosed = errors.New("the cluster bus connection was shut down")
 	// ErrBusy is the reason when too many bytes wait for the peer already.
-	ErrBusy = errors.New("cluster bus: the send queue for this peer is full")
+	ErrBusy = errors.New("the send queue for this peer is full")
 	// ErrRefused is the reason when the peer will not talk to this node: another
 	// cluster, another version, another node than meant.
-	ErrRefused = errors.New("cluster bus: request refused")
+	ErrRefused = errors.New("the peer refused the connection")
 	// ErrUnproven is ErrRefused by a peer that wants another secret proven, or one at all.
-	ErrUnproven = fmt.Errorf("%w: the cluster requires authentication: start this node with the same cluster-secret. "+
-		"If the cluster has no cluster-secret, use the same password (requirepass)", ErrRefused)
+	ErrUnproven = refusedf("authentication failed. Start this node with the same cluster-secret as the other nodes. " +
+		"If they have none, use the same password (requirepass)")
 	// ErrHandshake is the reason when the peer accepted the connection but ended the handshake
 	// without a reply, as it does for a wrong TLS setting or an address that is not allowed.
 	ErrHandshake = errors.New("handshake failed")
 	// ErrBroken says that a snapshot stream ended before its end mark, or that a
 	// chunk of it was damaged.
-	ErrBroken = errors.New("cluster bus: stream broken")
+	ErrBroken = errors.New("snapshot transfer failed")
 	// ErrTooLarge says that a message is longer than Options.MaxMessage.
-	ErrTooLarge = errors.New("cluster bus: message too large")
+	ErrTooLarge = errors.New("the message is too large for the cluster bus")
 
 	// ErrUnhandled is the reason when the peer does not know the kind of call: its program is of an
 	// earlier release.
 	ErrUnhandled = errors.New("the peer does not support this request; it may be starting or running an older release")
 
-	errTimeout = errors.New("timeout waiting for a reply")
-	errFrame   = errors.New("cluster bus: malformed frame")
+	errTimeout = errors.New("timed out")
+	errFrame   = errors.New("malformed cluster bus message")
 )
 
 // unsent and unknown wrap the cause, so that errors.Is finds both.
 func unsent(to string, why error) error {
-	return fmt.Errorf("%w to %s: %w", ErrUnsent, to, why)
+	return fmt.Errorf("%w to %s: %w", ErrUnsent, NodeOf(raft.ServerID(to)), readable(why))
 }
 
 func unknown(to string, why error) error {
-	return fmt.Errorf("%w from %s: %w", ErrUnknown, to, why)
+	return fmt.Errorf("%w from %s: %w", ErrUnknown, NodeOf(raft.ServerID(to)), readable(why))
+}
+
+// rewordedError replaces the text of an error, which errors.Is and errors.As still find.
+type rewordedError struct {
+	text string
+	err  error
+}
+
+func (e *rewordedError) Error() string { return e.text }
+func (e *rewordedError) Unwrap() error { return e.err }
+
+// refusedf returns an ErrRefused whose text is only the reason.
+func refusedf(format string, args ...any) error {
+	return &rewordedError{fmt.Sprintf(format, args...), ErrRefused}
+}
+
+// readable rewords the standard library's bare sentinels for an operator.
+func readable(err error) error {
+	switch err {
+	case context.DeadlineExceeded:
+		return &rewordedError{"timed out", err}
+	case context.Canceled:
+		return &rewordedError{"the request was canceled", err}
+	case io.EOF, io.ErrUnexpectedEOF:
+		return &rewordedError{"the peer closed the connection", err}
+	}
+	return err
 }

@@ -55,7 +55,7 @@ func (g *gossip) FinalAdvertiseAddr(ip string, port int) (net.IP, int, error) {
 	}
 	parsed := net.ParseIP(host)
 	if parsed == nil || parsed.IsUnspecified() {
-		return nil, 0, errors.New("cluster bus: this node has no IP address to announce to other nodes; set --advertise")
+		return nil, 0, errors.New("this node has no IP address to announce; set --advertise to an address that other nodes can reach")
 	}
 	if port == 0 {
 		port = portOf(g.bus.Addr())
@@ -104,7 +104,7 @@ func (g *gossip) WriteToAddress(b []byte, addr memberlist.Address) (time.Time, e
 // memberlist begin with the node's id.
 func (g *gossip) castTo(addr memberlist.Address, packet []byte) error {
 	if addr.Name == "" {
-		return errors.New("cluster bus: cannot send a gossip packet over TLS: unknown destination node")
+		return errors.New("cannot send a gossip packet over TLS: the node id of the destination is unknown")
 	}
 	g.bus.stats.packetsOut.Add(1)
 	m := message{op: opCast, class: CallRequest, kind: kindPacket, lane: laneCalls, body: packet}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"strings"
 
 	"github.com/cachedserver/cached/protocol/pack"
 )
@@ -79,6 +80,14 @@ type welcome struct {
 	incarnation uint64
 }
 
+// reason returns the refusal without its first word, which classifies it for the listener's log.
+func (w *welcome) reason() string {
+	if cause, text, ok := strings.Cut(w.refusal, ": "); ok && !strings.Contains(cause, " ") {
+		return text
+	}
+	return w.refusal
+}
+
 func (w *welcome) append(dst []byte) []byte {
 	dst = pack.AppendBytes(dst, w.refusal)
 	dst = append(dst, w.version)
@@ -99,7 +108,7 @@ func (w *welcome) decode(b []byte) error {
 // writeGreeting sends a hello or welcome behind magic and length.
 func writeGreeting(w io.Writer, body []byte) error {
 	if len(body) > maxHello {
-		return fmt.Errorf("cluster bus: handshake message of %d bytes is too large", len(body))
+		return fmt.Errorf("the handshake message is %d bytes long, but the limit is %d", len(body), maxHello)
 	}
 	out := append(make([]byte, 0, 6+len(body)), helloMagic...)
 	out = binary.LittleEndian.AppendUint16(out, uint16(len(body)))
@@ -107,7 +116,7 @@ func writeGreeting(w io.Writer, body []byte) error {
 	return err
 }
 
-var errNoBus = errors.New("the peer does not use the cluster bus protocol; check that you are connecting to its bus port (16379 by default)")
+var errNoBus = errors.New("the peer does not use the cluster bus protocol")
 
 // readGreeting reads exactly one greeting, not a byte more.
 func readGreeting(r io.Reader) ([]byte, error) {
@@ -131,7 +140,7 @@ func (b *Bus) judge(h *hello, from net.Addr) (Peer, string) {
 	id := b.ClusterID()
 	switch {
 	case h.newest < oldestVersion || h.oldest > newestVersion:
-		return p, fmt.Sprintf("version: the node that refused the connection supports only protocol versions %d to %d; upgrade the older node", oldestVersion, newestVersion)
+		return p, fmt.Sprintf("version: the two nodes have no cluster bus protocol version in common (one supports up to %d, the other up to %d); upgrade the older node", newestVersion, h.newest)
 	case h.cluster != b.opts.ClusterName:
 		return p, fmt.Sprintf("name: cluster-name %q does not match the other node's setting; use the same cluster-name on all nodes", clip(h.cluster))
 	case h.id != "" && id != "" && h.id != id:

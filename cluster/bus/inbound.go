@@ -26,13 +26,13 @@ func (b *Bus) raftArrived(c *conn, sender Peer, id uint64, w raftKind, cur pack.
 		return errFrame
 	}
 	if !b.entitled(from, sender) {
-		c.refuse(id, "the sender is not authorized")
+		c.refuse(id, "the peer does not recognize the sender as a member of its cluster")
 		return nil
 	}
 	t := b.find(group, epoch, to)
 	if t == nil {
 		b.stats.misaddressed.Add(1)
-		c.refuse(id, "the receiving node does not have the requested replica")
+		c.refuse(id, "the peer does not host the requested replica")
 		return nil
 	}
 	w &^= whatNow
@@ -131,7 +131,7 @@ func (t *Transport) deliver(c *conn, id uint64, command any) {
 		// in is not used again: whoever intercepts may still answer, and that would be
 		// taken for the answer to another request.
 		t.bus.stats.overflow.Add(1)
-		c.refuse(id, "the replica is overloaded")
+		c.refuse(id, "the peer's replica is overloaded")
 		return
 	}
 	select {
@@ -206,5 +206,5 @@ func appendReply(dst []byte, response any) ([]byte, error) {
 	case *raft.TimeoutNowResponse:
 		return appendVerdict(dst, r.ProtocolVersion, 0, true), nil
 	}
-	return dst, fmt.Errorf("cluster bus: unexpected Raft response type %T", response)
+	return dst, fmt.Errorf("internal error: unexpected Raft response type %T", response)
 }

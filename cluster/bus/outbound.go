@@ -43,7 +43,7 @@ func decodeReply(w raftKind, body []byte, resp any) error {
 	case *raft.TimeoutNowResponse:
 		r.RPCHeader = header
 	default:
-		err = fmt.Errorf("cluster bus: cannot decode the response to Raft message type %d", w)
+		err = fmt.Errorf("internal error: cannot decode the response to Raft message type %d", w)
 	}
 	return err
 }

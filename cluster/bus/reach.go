@@ -150,7 +150,7 @@ func (p *peer) setUnreachable(why error) bool {
 // follow looks for a relay, and for the peer itself.
 func (p *peer) follow(why error) {
 	p.bus.stats.lost.Add(1)
-	p.bus.opts.Log.Info("cluster bus: cannot reach a peer directly; looking for another node to relay requests", slog.String("peer", p.node), slog.String("why", why.Error()))
+	p.bus.opts.Log.Info("cluster bus: cannot reach a peer directly; looking for another node to relay requests", slog.String("peer", p.node), slog.String("why", readable(why).Error()))
 	p.findRelay()
 	if !p.bus.spawn(p.pingUntilReached) {
 		p.lost.Store(nil)

@@ -49,7 +49,7 @@ const (
 
 var (
 	errNoRelay   = errors.New("the peer is unreachable, and no other node can relay requests to it")
-	errRelayFull = errors.New("cannot relay the request, because the intermediate node is overloaded")
+	errRelayFull = errors.New("the peer is reachable only through another node, which is overloaded")
 )
 
 // route is the way to a peer that cannot be reached directly.
@@ -186,7 +186,7 @@ func (p *peer) findRelay() {
 					return
 				}
 				if p.via.CompareAndSwap(nil, &route{by: by, incarnation: binary.LittleEndian.Uint64(answer), serial: b.serial.Add(1)}) {
-					b.opts.Log.Info("cluster bus: cannot reach a peer directly; relaying requests through another node", slog.String("peer", p.node), slog.String("by", by.node))
+					b.opts.Log.Info("cluster bus: cannot reach a peer directly; relaying requests to "+p.node+" through "+by.node, slog.String("peer", p.node), slog.String("by", by.node))
 					if tell := b.onRelay.Load(); tell != nil {
 						(*tell)(p.node)
 					}

@@ -82,7 +82,7 @@ func (b *Bus) RequireSecret() {
 	}
 	b.membership.since.Store(int64(b.elapsed()))
 	b.handshakes.forget()
-	b.renew(func(c *conn) bool { return !c.secured() }, errors.New("closed an unauthenticated connection, because the cluster now requires authentication"))
+	b.renew(func(c *conn) bool { return !c.secured() }, errors.New("this node closed the unauthenticated connection because the cluster now requires authentication"))
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for _, o := range b.others {
@@ -120,12 +120,12 @@ func (b *Bus) encrypted() bool { return b.opts.TLS != nil || b.membership.requir
 func anonymousTLS() (*tls.Config, error) {
 	public, private, err := ed25519.GenerateKey(rand.Reader)
 	if err != nil {
-		return nil, fmt.Errorf("cluster bus: %w", err)
+		return nil, fmt.Errorf("cannot generate a TLS certificate for the cluster bus: %w", err)
 	}
 	form := x509.Certificate{SerialNumber: big.NewInt(1), NotAfter: time.Date(9999, 12, 31, 23, 59, 59, 0, time.UTC)}
 	cert, err := x509.CreateCertificate(rand.Reader, &form, &form, public, private)
 	if err != nil {
-		return nil, fmt.Errorf("cluster bus: %w", err)
+		return nil, fmt.Errorf("cannot generate a TLS certificate for the cluster bus: %w", err)
 	}
 	return &tls.Config{
 		MinVersion: tls.VersionTLS13, InsecureSkipVerify: true, SessionTicketsDisabled: true, // the secret is what counts
@@ -164,7 +164,7 @@ func (b *Bus) opened(nc net.Conn) (net.Conn, []byte, error) {
 
 func greetedOver(nc *tls.Conn) (net.Conn, []byte, error) {
 	if err := nc.Handshake(); err != nil {
-		return nc, nil, fmt.Errorf("TLS: %w", err)
+		return nc, nil, fmt.Errorf("TLS handshake failed: %w", err)
 	}
 	body, err := readGreeting(nc)
 	return nc, body, err
@@ -201,7 +201,7 @@ func (b *Bus) greetSecured(raw net.Conn, h hello, what proves) (nc *tls.Conn, w 
 	}
 	key, err := keyingMaterial(nc)
 	if err != nil {
-		return nc, w, "", fmt.Errorf("cluster bus: %w", err)
+		return nc, w, "", fmt.Errorf("cannot authenticate the TLS connection: %w", err)
 	}
 	own := b.ownCredential(key, what)
 	if own == nil {
@@ -225,7 +225,7 @@ func (b *Bus) greetSecured(raw net.Conn, h hello, what proves) (nc *tls.Conn, w 
 			return nc, w, s.ID(), nil
 		}
 	}
-	return nc, w, "", fmt.Errorf("%w: the peer does not have this cluster's secret", ErrRefused)
+	return nc, w, "", refusedf("the peer did not prove that it has this cluster's secret")
 }
 
 // withoutPorts leaves out the ports of a connection, so that the same obstacle reads the

@@ -205,12 +205,12 @@ func (b *Bus) installArrived(body []byte, peer Peer) (*Transport, *raft.InstallS
 		return nil, nil, errFrame
 	}
 	if !b.entitled(from, peer) {
-		return nil, nil, errors.New("the sender is not authorized")
+		return nil, nil, errors.New("the peer does not recognize the sender as a member of its cluster")
 	}
 	t := b.find(group, epoch, to)
 	if t == nil {
 		b.stats.misaddressed.Add(1)
-		return nil, nil, errors.New("the receiving node does not have the requested replica")
+		return nil, nil, errors.New("the peer does not host the requested replica")
 	}
 	req, err := decodeInstall(c.Rest)
 	if err != nil {
@@ -257,7 +257,7 @@ func (t *Transport) submit(rpc raft.RPC) error {
 		return ErrClosed
 	case <-time.After(t.bus.opts.RaftTimeout):
 		t.bus.stats.overflow.Add(1)
-		return errors.New("the replica is overloaded")
+		return errors.New("the peer's replica is overloaded")
 	}
 }
 

@@ -14,7 +14,7 @@ const AsideSuffix = ".was"
 // maxAside limits the number of copies of one file.
 const maxAside = 5
 
-var errTooManyAside = errors.New("the data directory holds too many old copies of cluster files (*.was and *.was.N). Delete the copies that you no longer need, then restart the node")
+var errTooManyAside = errors.New("too many old copies")
 
 // MoveAside renames a file or directory by appending AsideSuffix, and returns the new path.
 func MoveAside(path string) (to string, err error) {
@@ -23,7 +23,7 @@ func MoveAside(path string) (to string, err error) {
 		return "", err
 	}
 	if err := os.Rename(path, to); err != nil {
-		return "", fmt.Errorf("cluster: %w", err)
+		return "", fmt.Errorf("cannot set aside an unusable file: %w", err)
 	}
 	return to, nil
 }
@@ -39,9 +39,9 @@ func FreeName(name string) error {
 			continue
 		}
 		if err := os.Rename(name, next); err != nil {
-			return fmt.Errorf("cluster: %w", err)
+			return fmt.Errorf("cannot set aside an unusable file: %w", err)
 		}
 		return nil
 	}
-	return fmt.Errorf("cluster: cannot keep another copy of %s (the limit is %d): %w", name, maxAside, errTooManyAside)
+	return fmt.Errorf("cannot set aside an unusable file: %w exist (the limit is %d). Delete at least one of %s*, then restart the node", errTooManyAside, maxAside, name)
 }

@@ -28,7 +28,7 @@ type metaSummary struct {
 
 var (
 	errInUse   = errors.New("in use by another process")
-	errDamaged = errors.New("damaged")
+	errDamaged = errors.New("invalid file contents")
 )
 
 // readMetaSummary reads and verifies all of meta.db.
@@ -102,7 +102,7 @@ func (me *Identity) load(log *slog.Logger) error {
 	}
 	usable := metaErr == nil && summary.exists
 	if known && (!usable || summary.disk == me.Disk) && me.belongsToOther() {
-		return me.loadWithoutIdentity(log, cmp.Or(metaErr, errors.New("the identity file belongs to another node")))
+		return me.loadWithoutIdentity(log, cmp.Or(metaErr, errors.New("not used, because "+IdentityFile+" belongs to another node")))
 	}
 	if known && usable {
 		known = !me.isOutdated(&summary)
@@ -155,19 +155,18 @@ func (me *Identity) checkMeta(log *slog.Logger, f *metaSummary, metaErr error) e
 	case !f.exists && !me.Promised:
 		return nil
 	case !f.exists:
-		metaErr = errors.New("missing")
+		metaErr = errors.New("the file is missing or empty")
 	case f.disk != me.Disk:
-		metaErr = errors.New("the cluster metadata in the data directory belongs to another node")
+		metaErr = errors.New("the file belongs to another node")
 	case f.opened < me.Opened || f.term < w.MetaTerm || f.index < w.MetaIndex:
-		metaErr = errors.New("the cluster metadata in the data directory is truncated or is an outdated copy")
+		metaErr = errors.New("the file is truncated or is an outdated copy")
 	default:
 		return nil
 	}
 	return me.DiscardMeta(log, metaErr)
 }
 
-const metaRemedy = "no action is needed if a majority of nodes is running. Otherwise, restore this node's entire data directory from a backup. " +
-	"To create a new cluster instead, move the directory away"
+const metaRemedy = "no action is needed if this node becomes ready. If it does not, see Log messages in docs/operations.md"
 
 // DiscardMeta moves the metadata aside and gives the directory a new disk ID. It does not save the identity.
 func (me *Identity) DiscardMeta(log *slog.Logger, why error) error {
@@ -202,7 +201,7 @@ func (me *Identity) restoreFromMeta(log *slog.Logger, exists bool) error {
 	}
 	n := ownerOf(state, disk)
 	if n == nil {
-		return me.loadWithoutIdentity(log, errors.New("the cluster metadata on disk does not list this node as a member"))
+		return me.loadWithoutIdentity(log, errors.New(MetaFile+" does not list this node as a member"))
 	}
 	*me = Identity{Node: n.ID, Disk: disk, Incarnation: max(n.Incarnation, opened), Cluster: state.ClusterID, Name: state.Name,
 		Partitions: len(state.Partitions), Lineage: n.Lineage, Promised: true, Opened: opened, dir: me.dir, keys: me.keys}
@@ -248,7 +247,8 @@ func (me *Identity) loadWithoutIdentity(log *slog.Logger, metaErr error) error {
 			return err
 		}
 	}
-	log.Warn("the node identity file is missing or unusable. This node was in a cluster before and will rejoin as a new member",
-		"dir", dir, "found", left, "metadata", metaErr, "remedy", "specify running nodes with --join, or move the data directory away to create a new cluster")
+	metaErr = cmp.Or(metaErr, errors.New(MetaFile+" is missing or empty"))
+	log.Warn("the node identity file is missing or unusable, so this node must rejoin its cluster as a new member",
+		"dir", dir, "found", left, "metadata", metaErr, "remedy", "if --join does not list a running member of the cluster, add one and restart this node")
 	return nil
 }

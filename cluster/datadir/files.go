@@ -22,7 +22,7 @@ const (
 func WriteFile(path string, b []byte) error {
 	f, err := os.CreateTemp(filepath.Dir(path), ".new-*")
 	if err != nil {
-		return fmt.Errorf("cluster: %w", err)
+		return fmt.Errorf("cannot save %s: %w", filepath.Base(path), err)
 	}
 	defer os.Remove(f.Name()) //nolint:errcheck // the file no longer exists after a successful rename
 	_, err = f.Write(b)
@@ -31,7 +31,7 @@ func WriteFile(path string, b []byte) error {
 		err = os.Rename(f.Name(), path)
 	}
 	if err != nil {
-		return fmt.Errorf("cluster: %w", err)
+		return fmt.Errorf("cannot save %s: %w", filepath.Base(path), err)
 	}
 	return Sync(filepath.Dir(path))
 }
@@ -39,7 +39,7 @@ func WriteFile(path string, b []byte) error {
 // Sync fsyncs a directory.
 func Sync(dir string) error {
 	if err := syncdir.Sync(dir); err != nil {
-		return fmt.Errorf("cluster: %w", err)
+		return fmt.Errorf("cannot fsync a directory: %w", err)
 	}
 	return nil
 }

@@ -59,7 +59,7 @@ func LoadIdentity(dir string, id meta.NodeID, keys *atrest.Ring, log *slog.Logge
 	me := &Identity{dir: dir, keys: keys}
 	if dir != "" {
 		if err := os.MkdirAll(dir, 0o700); err != nil {
-			return nil, fmt.Errorf("cluster: %w", err)
+			return nil, fmt.Errorf("cannot create the data directory: %w", err)
 		}
 		if err := me.load(log); err != nil {
 			return nil, err
@@ -71,10 +71,10 @@ func LoadIdentity(dir string, id meta.NodeID, keys *atrest.Ring, log *slog.Logge
 	case me.Node == "":
 		me.Node = id
 	case id != "" && id != me.Node:
-		return nil, fmt.Errorf("cluster: dir %s belongs to node %s, not to %s: omit --node-id, or give this node its own --dir", dir, me.Node, id)
+		return nil, fmt.Errorf("data directory %[1]s belongs to node %[2]s, but --node-id is %[3]s. To restart %[2]s, omit --node-id. To start %[3]s, give it its own --dir", dir, me.Node, id)
 	}
 	if strings.ContainsAny(me.Node, "#/ \x00") {
-		return nil, fmt.Errorf("cluster: node id %q must not contain '#', '/' or spaces; choose another --node-id", me.Node)
+		return nil, fmt.Errorf("node id %q must not contain '#', '/' or spaces; choose another --node-id", me.Node)
 	}
 	if me.Disk == "" {
 		me.Disk = randomHex(8)
@@ -119,7 +119,7 @@ func (me *Identity) Save() error {
 	}
 	b, err := json.MarshalIndent(&file, "", "  ")
 	if err != nil {
-		return fmt.Errorf("cluster: cannot save the node identity file: %w", err)
+		return fmt.Errorf("internal error: cannot encode the node identity file: %w", err)
 	}
 	return WriteFile(filepath.Join(me.dir, IdentityFile), b)
 }
@@ -137,7 +137,7 @@ func (me *Identity) read() (known bool, err error) {
 	path := filepath.Join(me.dir, IdentityFile)
 	b, err := os.ReadFile(path)
 	if err != nil {
-		return false, fmt.Errorf("cluster: cannot load the node identity file: %w", err)
+		return false, fmt.Errorf("cannot load the node identity file: %w", err)
 	}
 	file := storedIdentity{Identity: me}
 	if json.Unmarshal(b, &file) != nil || me.Node == "" {
@@ -148,7 +148,7 @@ func (me *Identity) read() (known bool, err error) {
 	}
 	in, err := me.keys.NewReader(bytes.NewReader(file.Sealed), path)
 	if err != nil {
-		return false, fmt.Errorf("cluster: cannot load the node identity file: %w", err)
+		return false, fmt.Errorf("cannot load the node identity file: %w", err)
 	}
 	text, err := io.ReadAll(in)
 	me.OwnSecret = string(text)

@@ -56,14 +56,14 @@ var _ raft.StableStore = (*MetaStore)(nil)
 func OpenMetaStore(path string, keys *atrest.Ring) (*MetaStore, error) {
 	db, err := bbolt.Open(path, 0o600, &bbolt.Options{Timeout: time.Second, FreelistType: bbolt.FreelistMapType})
 	if errors.Is(err, bolterrors.ErrTimeout) {
-		return nil, fmt.Errorf("cluster: %s is %w", path, errInUse)
+		return nil, fmt.Errorf("%s is %w; stop that process, or give this node its own --dir", path, errInUse)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("cluster: %s: %w", path, err)
+		return nil, fmt.Errorf("cannot open %s: %w", path, err)
 	}
 	s := &MetaStore{path: path, keys: keys, db: db}
 	if err := db.Update(s.prepare); err != nil {
-		return nil, errors.Join(fmt.Errorf("cluster: %s: %w", path, err), db.Close())
+		return nil, errors.Join(fmt.Errorf("cannot open the cluster metadata: %w", err), db.Close())
 	}
 	return s, nil
 }
@@ -187,14 +187,14 @@ func (s *MetaStore) GetLog(index uint64, log *raft.Log) error {
 	return s.view(func(tx *bbolt.Tx) error {
 		b, err := s.decrypt(logBucket, indexKey(index), tx.Bucket(logBucket).Get(indexKey(index)))
 		if err != nil {
-			return fmt.Errorf("cluster: cannot read entry %d of the metadata Raft log: %w", index, err)
+			return fmt.Errorf("cannot read Raft log entry %d in %s: %w", index, s.path, err)
 		}
 		if len(b) < 13 {
 			return raft.ErrLogNotFound
 		}
 		ext := int(binary.BigEndian.Uint32(b[9:]))
 		if len(b) < 13+ext {
-			return fmt.Errorf("cluster: entry %d of the metadata Raft log is truncated", index)
+			return fmt.Errorf("cannot read Raft log entry %d in %s: the entry is truncated", index, s.path)
 		}
 		*log = raft.Log{
 			Index: index, Term: binary.BigEndian.Uint64(b), Type: raft.LogType(b[8]),

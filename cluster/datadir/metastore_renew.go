@@ -18,7 +18,7 @@ func (s *MetaStore) Renew() error {
 	if !s.keys.Newest(s.cipher) {
 		next, err := s.copy(s.path + ".new")
 		if err != nil {
-			return fmt.Errorf("cluster: cannot re-encrypt %s: %w", s.path, err)
+			return fmt.Errorf("cannot re-encrypt %s: %w", s.path, err)
 		}
 		old := s.db
 		s.db, s.cipher, s.moved = next.db, next.cipher, true

@@ -37,7 +37,7 @@ func TakeProgress(dir string) (p Progress, err error) {
 	}
 	p = readProgress(dir)
 	if err := os.Remove(filepath.Join(dir, ProgressFile)); err != nil && !errors.Is(err, os.ErrNotExist) {
-		return p, fmt.Errorf("cluster: %w", err)
+		return p, fmt.Errorf("cannot update the data directory: %w", err)
 	}
 	return p, nil
 }

@@ -29,7 +29,7 @@ const (
 func OpenMetaSnapshots(dir string, keys *atrest.Ring) (*MetaSnapshots, error) {
 	store, err := raft.NewFileSnapshotStore(dir, 2, io.Discard)
 	if err != nil {
-		return nil, fmt.Errorf("cluster: %w", err)
+		return nil, fmt.Errorf("cannot open the cluster metadata snapshots: %w", err)
 	}
 	return &MetaSnapshots{store, filepath.Join(dir, metaSnapshotsDir), keys}, nil
 }
@@ -67,7 +67,7 @@ func (s *MetaSnapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, erro
 	}
 	in, err := s.keys.NewReader(f, s.path(id))
 	if err != nil {
-		return nil, nil, errors.Join(fmt.Errorf("cluster: %w", err), f.Close())
+		return nil, nil, errors.Join(fmt.Errorf("cannot read a cluster metadata snapshot: %w", err), f.Close())
 	}
 	meta.Size = in.Length(meta.Size)
 	return meta, struct {
@@ -89,7 +89,7 @@ func (s *MetaSnapshots) Renew() error {
 	for i, meta := range all { // the newest comes first
 		id, err := atrest.KeyOf(s.path(meta.ID))
 		if err != nil {
-			return fmt.Errorf("cluster: %w", err)
+			return fmt.Errorf("cannot read a cluster metadata snapshot: %w", err)
 		}
 		if id == s.keys.Keys().ID() {
 			continue
@@ -103,7 +103,7 @@ func (s *MetaSnapshots) Renew() error {
 	}
 	for _, id := range old {
 		if err := os.RemoveAll(filepath.Join(s.dir, id)); err != nil {
-			return fmt.Errorf("cluster: %w", err)
+			return fmt.Errorf("cannot delete an old cluster metadata snapshot: %w", err)
 		}
 	}
 	return nil

@@ -103,7 +103,7 @@ func (l *life) Dial(ctx context.Context, addr string) (net.Conn, error) {
 	there := s.byAddr[addr]
 	if there == nil {
 		s.mu.Unlock()
-		return nil, fmt.Errorf("sim: no host at %s", addr)
+		return nil, fmt.Errorf("the simulated network has no host at %s", addr)
 	}
 	out, back := s.link(l.node.id, there.id), s.link(there.id, l.node.id)
 	s.mu.Unlock()

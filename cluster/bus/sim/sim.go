@@ -93,7 +93,7 @@ func (s *Sim) Open(opts bus.Options) (*bus.Bus, error) {
 	n := s.node(opts.Self)
 	if n.life != nil {
 		s.mu.Unlock()
-		return nil, fmt.Errorf("sim: %s runs already", opts.Self)
+		return nil, fmt.Errorf("simulated node %s is already running", opts.Self)
 	}
 	l := newLife(s, n)
 	n.life = l
