@@ -195,7 +195,7 @@ func TestTheFrontTellsWhichPagesFailed(t *testing.T) {
 	if err := json.Unmarshal(ask("/internal/front").Body.Bytes(), &figures); err != nil {
 		t.Fatal(err)
 	}
-	if len(figures.Faults) != 1 || figures.Faults[0].String() != "/photo/<b>7 failed: web-9 returned 503 Service Unavailable" {
+	if len(figures.Faults) != 1 || figures.Faults[0].String() != `request for "/photo/<b>7" failed: web-9 returned 503 Service Unavailable` {
 		t.Errorf("%+v", figures.Faults)
 	}
 }

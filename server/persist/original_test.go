@@ -144,8 +144,8 @@ func TestOutlookSaysWhatAStartDoes(t *testing.T) {
 		{"memory only, with a snapshot", "redis-ver", "7.0.15", nil, []string{"memory only", "dump.rdb will not be loaded"}},
 		{"save, and nothing there", "", "", []string{"--save", "60 1"}, []string{"will start empty", "schedule set by save 60 1"}},
 		{"save", "redis-ver", "", []string{"--save", "60 1"}, []string{"will be loaded at startup", "schedule set by save 60 1"}},
-		{"Redis's", "redis-ver", "7.0.15", []string{"--save", "60 1"}, []string{"the original written by Redis 7.0.15 will be kept as dump.rdb.redis-*"}},
-		{"Valkey's", "valkey-ver", "8.1.0", []string{"--save", "60 1"}, []string{"the original written by Valkey 8.1.0 will be kept"}},
+		{"Redis's", "redis-ver", "7.0.15", []string{"--save", "60 1"}, []string{"The original written by Redis 7.0.15 will be kept as dump.rdb.redis-*"}},
+		{"Valkey's", "valkey-ver", "8.1.0", []string{"--save", "60 1"}, []string{"The original written by Valkey 8.1.0 will be kept"}},
 		{"a log", "", "", []string{"--appendonly", "yes"}, []string{"will replay the append-only log in", "appendonlydir. If"}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {

@@ -116,7 +116,7 @@ func TestBootstrapImportsAnEncryptedLogOnce(t *testing.T) {
 
 	c.Kill()
 	wantCheckConfig(t, owner, "", "already imported")
-	wantCheckConfig(t, owner, "--appendonly no", "this node starts empty")
+	wantCheckConfig(t, owner, "--appendonly no", "this node will restart empty")
 	wantCheckConfig(t, owner, "--cluster-enabled no", "is not loaded in standalone mode")
 	noError(t, c.Start())
 	checkStandaloneData(t, other)

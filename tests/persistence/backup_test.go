@@ -128,7 +128,7 @@ func TestRestoreDoesNotRemoveAPassword(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "b")
 	toolSays(t, true, "1 keys", "backup", dir, "--addr", p.Addr)
 	harness.Must(t, c, "CONFIG", "SET", "requirepass", "secret")
-	toolSays(t, true, "not restored: the user default", "restore", dir, "--addr", p.Addr, "--pass", "secret", "--replace")
+	toolSays(t, true, "did not restore the user default", "restore", dir, "--addr", p.Addr, "--pass", "secret", "--replace")
 	if _, err := harness.Dial(t, p).Do("GET", "k"); err == nil || !strings.Contains(err.Error(), "NOAUTH") {
 		t.Errorf("GET without a password: %v", err)
 	}

@@ -102,7 +102,7 @@ func TestCheckConfigTellsWhatBecomesOfTheData(t *testing.T) {
 		exit     int
 		want     string
 	}{
-		{"", 0, "the node starts empty. It will write the snapshot " + dump + " at shutdown and on the schedule set by save 3600 1"},
+		{"", 0, "the node will start empty. It will write the snapshot " + dump + " at shutdown and on the schedule set by save 3600 1"},
 		{"REDIS0099", 1, "Redis RDB version 99, but cached supports only"},
 	} {
 		if c.snapshot != "" {
