@@ -1,10 +1,11 @@
 package client
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
-	"slices"
 )
 
 // errorPrefix starts an error's text. It appears once, even if this package's errors are nested.
@@ -44,11 +45,11 @@ func (e *Error) text() string {
 // detailedError has its own text, and wraps errors for errors.Is and errors.As.
 type detailedError struct {
 	text    string // without errorPrefix
-	wrapped []error
+	wrapped error
 }
 
-func (e *detailedError) Error() string   { return errorPrefix + e.text }
-func (e *detailedError) Unwrap() []error { return e.wrapped }
+func (e *detailedError) Error() string { return errorPrefix + e.text }
+func (e *detailedError) Unwrap() error { return e.wrapped }
 
 // failuref returns an error that reads "client: message: cause". It wraps the cause and a sentinel,
 // whose text it omits. Either may be nil.
@@ -57,7 +58,10 @@ func failuref(sentinel, cause error, format string, args ...any) error {
 	if cause != nil {
 		text += ": " + causeText(cause)
 	}
-	return &detailedError{text, slices.DeleteFunc([]error{sentinel, cause}, func(err error) bool { return err == nil })}
+	if sentinel != nil && cause != nil {
+		return &detailedError{text, errors.Join(sentinel, cause)}
+	}
+	return &detailedError{text, cmp.Or(sentinel, cause)}
 }
 
 // causeText returns the text of err for use at the end of another message.

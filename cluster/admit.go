@@ -11,6 +11,7 @@ import (
 	"github.com/cachedserver/cached/cluster/bus"
 	"github.com/cachedserver/cached/cluster/group"
 	"github.com/cachedserver/cached/cluster/meta"
+	"github.com/cachedserver/cached/internal/errtext"
 )
 
 // serveJoin takes applications: the meta group's leader decides, others pass
@@ -30,7 +31,7 @@ func (n *Node) serveJoin(r bus.Request) {
 	}
 	leader := n.metadata.leader()
 	if leader == "" || leader == n.me.Node || r.From == leader {
-		r.Reply(encode(joinResponse{Verdict: encodeVerdict(classify(ErrNotLeader, errNoMetaLeader))}))
+		r.Reply(encode(joinResponse{Verdict: encodeVerdict(errtext.Classify(ErrNotLeader, errNoMetaLeader))}))
 		return
 	}
 	n.bus.CallAsync(leader, kindJoin, encode(a), 2*joinTimeout, func(b []byte, err error) {
@@ -54,13 +55,13 @@ func (n *Node) admit(a joinRequest, reply func([]byte)) {
 func (n *Node) admitNode(ctx context.Context, a joinRequest) error {
 	s := n.Meta()
 	if !s.Born() {
-		return &remoteError{text: "cannot add a node yet, because the cluster is still bootstrapping", is: ErrNotLeader}
+		return errtext.Reword(ErrNotLeader, "cannot add a node yet, because the cluster is still bootstrapping")
 	}
 	if a.Cluster != "" && a.Cluster != s.ClusterID {
-		return reword(meta.ErrRefused, "node %s already belongs to another cluster (id %s). To join cluster %s instead, restart %s with an empty --dir", a.Node.ID, a.Cluster, s.Name, a.Node.ID)
+		return errtext.Reword(meta.ErrRefused, "node %s already belongs to another cluster (id %s). To join cluster %s instead, restart %s with an empty --dir", a.Node.ID, a.Cluster, s.Name, a.Node.ID)
 	}
 	if err := n.fits(a.Node.ID, a.Partitions); err != nil {
-		return classify(meta.ErrRefused, err)
+		return errtext.Classify(meta.ErrRefused, err)
 	}
 	if err := n.checkTwin(s, &a.Node); err != nil {
 		return err
@@ -89,7 +90,7 @@ func (n *Node) checkTwin(s *meta.State, applicant *meta.Node) error {
 	if err != nil || json.Unmarshal(b, &h) != nil || h.Node != known.ID || h.Incarnation != known.Incarnation {
 		return nil
 	}
-	return reword(meta.ErrRefused, "node id %s is in use by the running node at %s. Start the new node with another --node-id and an empty --dir", known.ID, addressOf(known))
+	return errtext.Reword(meta.ErrRefused, "node id %s is in use by the running node at %s. Start the new node with another --node-id and an empty --dir", known.ID, addressOf(known))
 }
 
 // admitToMeta makes the node a learner of the meta group. The same node on
@@ -121,5 +122,5 @@ func (n *Node) admitToMeta(ctx context.Context, applicant *meta.Node) error {
 			n.sleepOrStop(20 * time.Millisecond)
 		}
 	}
-	return &remoteError{text: "cannot add the node while other membership changes are in progress", is: ErrBusy}
+	return errtext.Reword(ErrBusy, "cannot add the node while other membership changes are in progress")
 }

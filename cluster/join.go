@@ -16,6 +16,7 @@ import (
 	"github.com/cachedserver/cached/cluster/bus"
 	"github.com/cachedserver/cached/cluster/group"
 	"github.com/cachedserver/cached/cluster/meta"
+	"github.com/cachedserver/cached/internal/errtext"
 )
 
 // hello is what a node says of itself to whoever asks.
@@ -48,7 +49,6 @@ type joinResponse struct {
 
 const (
 	joinRetryEvery = 300 * time.Millisecond
-	longJoinRetry  = 10 * time.Second // after what only a restart changes
 	joinTimeout    = 2 * time.Second
 )
 
@@ -86,21 +86,21 @@ func (n *Node) joinLoop() {
 			}
 		}
 		if err := n.tryJoin(); err != nil && n.ctx.Err() == nil {
-			shape := errors.Is(err, errOtherShape)
 			if err.Error() != told {
 				told = err.Error()
-				level := slog.LevelInfo
-				if shape {
-					level = slog.LevelWarn // it does not pass without a person, or a supervisor
-				}
-				n.log.Log(n.ctx, level, "this node is not a member yet; retrying to join the cluster", "why", told)
-			}
-			if shape {
-				n.sleepOrStop(longJoinRetry)
+				n.log.Log(n.ctx, joinFailureLevel(err), "this node is not a member yet; retrying to join the cluster", "why", told)
 			}
 			n.sleepOrStop(joinRetryEvery)
 		}
 	}
+}
+
+// joinFailureLevel returns LevelWarn for a refusal, which usually needs an operator.
+func joinFailureLevel(err error) slog.Level {
+	if errors.Is(err, meta.ErrRefused) {
+		return slog.LevelWarn
+	}
+	return slog.LevelInfo
 }
 
 func (n *Node) isMember() bool {
@@ -147,7 +147,7 @@ func (n *Node) tryJoin() error {
 		return nil
 	}
 	if len(errs) > 0 {
-		return joinErrors(errs...)
+		return errtext.Join(errs...)
 	}
 	if len(heard) == 0 {
 		if err := n.renewSecret(silent); err != nil {
@@ -306,7 +306,7 @@ func (n *Node) helloAll() (heard []hello, silent error) {
 	}
 	wait.Wait()
 	n.discovery.recordHellos(addrs, answers, errs)
-	return slices.DeleteFunc(answers, func(h hello) bool { return h.Node == "" || h.Node == n.me.Node }), joinErrors(errs...)
+	return slices.DeleteFunc(answers, func(h hello) bool { return h.Node == "" || h.Node == n.me.Node }), errtext.Join(errs...)
 }
 
 func (n *Node) hello(addr string) (h hello, err error) {

@@ -6,6 +6,8 @@ import (
 	"os"
 	"strconv"
 	"strings"
+
+	"github.com/cachedserver/cached/internal/errtext"
 )
 
 // DefaultBusPort is where a host of the join list is asked that names no port.
@@ -45,16 +47,16 @@ func lookUp(ctx context.Context, dns resolver, join []string) (addrs []string, e
 		path, isFile := strings.CutPrefix(entry, "file:")
 		if !isFile {
 			more, fault := resolve(ctx, dns, entry)
-			addrs, err = append(addrs, more...), joinErrors(err, fault)
+			addrs, err = append(addrs, more...), errtext.Join(err, fault)
 			continue
 		}
 		b, fault := os.ReadFile(path)
-		err = joinErrors(err, fault)
+		err = errtext.Join(err, fault)
 		for line := range strings.Lines(string(b)) {
 			line, _, _ = strings.Cut(line, "#")
 			if line = strings.TrimSpace(line); line != "" {
 				more, fault := resolve(ctx, dns, line)
-				addrs, err = append(addrs, more...), joinErrors(err, fault)
+				addrs, err = append(addrs, more...), errtext.Join(err, fault)
 			}
 		}
 	}

@@ -1,9 +1,7 @@
 package cluster
 
 import (
-	"errors"
 	"fmt"
-	"slices"
 	"strings"
 
 	"github.com/cachedserver/cached/cluster/group"
@@ -11,30 +9,6 @@ import (
 )
 
 const restoreAdvice = "If you have a backup made with cached backup, run cached restore PATH --missing --keys-only"
-
-// reword returns an error that wraps err but prints only the given text.
-func reword(err error, format string, args ...any) error {
-	return &remoteError{text: fmt.Sprintf(format, args...), is: err}
-}
-
-// classify returns an error that prints like err and matches both class and err.
-func classify(class, err error) error {
-	return &remoteError{text: err.Error(), is: errors.Join(class, err)}
-}
-
-// joinErrors is like errors.Join, but prints on one line and omits repeated texts.
-func joinErrors(errs ...error) error {
-	var texts []string
-	for _, err := range errs {
-		if err != nil && !slices.Contains(texts, err.Error()) {
-			texts = append(texts, err.Error())
-		}
-	}
-	if texts == nil {
-		return nil
-	}
-	return &remoteError{text: strings.Join(texts, "; "), is: errors.Join(errs...)}
-}
 
 // describePlacement returns the log message for a command that the controller is about to propose.
 func describePlacement(c meta.Command) string {

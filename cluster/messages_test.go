@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"bytes"
-	"encoding/json"
 	"errors"
 	"log/slog"
 	"os"
@@ -15,23 +14,15 @@ import (
 	"github.com/cachedserver/cached/cluster/meta"
 )
 
-func TestPartitionCountRefusalSurvivesEncoding(t *testing.T) {
+func TestRefusedJoinIsLoggedAsAWarning(t *testing.T) {
 	n := &Node{}
 	n.metadata = newMetadata(n)
 	n.metadata.state.Store(&meta.State{ClusterID: "c", Partitions: make([]*meta.Partition, 32)})
-	sent := encodeVerdict(n.admitNode(t.Context(), joinRequest{Node: meta.Node{ID: "b"}, Partitions: 16}))
-	if err := decodeVerdict(sent); !errors.Is(err, errOtherShape) || !errors.Is(err, meta.ErrRefused) {
-		t.Errorf("%s must match both errOtherShape and ErrRefused", sent)
-	}
-
-	var older struct { // the only match that older nodes send and read
-		Is int `json:"is"`
-	}
-	if err := json.Unmarshal(sent, &older); err != nil || older.Is != 7 {
-		t.Fatalf("older nodes do not read %s as ErrRefused: %v", sent, err)
-	}
-	if err := decodeVerdict(encode(older)); !errors.Is(err, meta.ErrRefused) || errors.Is(err, errOtherShape) {
-		t.Error("an older node's refusal must match only ErrRefused")
+	refusal := n.admitNode(t.Context(), joinRequest{Node: meta.Node{ID: "b"}, Partitions: 16})
+	for err, want := range map[error]slog.Level{refusal: slog.LevelWarn, ErrBusy: slog.LevelInfo} {
+		if got := joinFailureLevel(decodeVerdict(encodeVerdict(err))); got != want {
+			t.Errorf("%q is logged as %v, want %v", err, got, want)
+		}
 	}
 }
 
@@ -51,16 +42,6 @@ func TestStartOverLogsWhatHappenedToTheWAL(t *testing.T) {
 	err = n.startOver("deleted", true)
 	if log := out.String(); err != nil || !strings.Contains(log, "WAL is missing") || strings.Contains(log, "moved") {
 		t.Errorf("missing WAL: %v, log: %s", err, log)
-	}
-}
-
-func TestJoinedErrorsPrintOnceOnOneLine(t *testing.T) {
-	repeated := errors.New("a")
-	if err := joinErrors(errors.New("a"), nil, errors.New("b"), repeated); err.Error() != "a; b" || !errors.Is(err, repeated) {
-		t.Errorf("got %q, want a; b with every error wrapped", err)
-	}
-	if err := joinErrors(nil, nil); err != nil {
-		t.Errorf("got %q, want nil", err)
 	}
 }
 

@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"io"
 	"path/filepath"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -19,6 +18,7 @@ import (
 	"github.com/cachedserver/cached/cluster/datadir"
 	"github.com/cachedserver/cached/cluster/group"
 	"github.com/cachedserver/cached/cluster/meta"
+	"github.com/cachedserver/cached/internal/errtext"
 )
 
 // metadata is this node's replica of the meta group: the state machine of package
@@ -326,7 +326,7 @@ func (n *Node) ProposeMeta(cmd meta.Command, done func(error)) {
 	leader := n.metadata.leader()
 	switch leader {
 	case "":
-		done(classify(ErrNotLeader, errNoMetaLeader))
+		done(errtext.Classify(ErrNotLeader, errNoMetaLeader))
 	case n.me.Node:
 		n.metadata.propose(cmd, done)
 	default:
@@ -377,9 +377,6 @@ func (n *Node) servePropose(r bus.Request) {
 type verdict struct {
 	Text string `json:"text"`
 	Is   int    `json:"is"` // 1 + index in verdicts; 0: none of them
-
-	// Also lists further matches, numbered like Is. Older nodes ignore it.
-	Also []int `json:"also,omitempty"`
 }
 
 var verdicts = []error{ErrNotLeader, ErrUnknown, ErrBusy, meta.ErrStale, meta.ErrNoNode, meta.ErrOlder, meta.ErrRefused, errOtherShape}
@@ -390,25 +387,14 @@ func encodeVerdict(err error) []byte {
 	}
 	v := verdict{Text: err.Error()}
 	for i, known := range verdicts {
-		switch {
-		case !errors.Is(err, known):
-		case v.Is == 0:
+		if errors.Is(err, known) {
 			v.Is = i + 1
-		default:
-			v.Also = append(v.Also, i+1)
+			break
 		}
 	}
-	b, _ := json.Marshal(v) //nolint:errcheck // plain fields
+	b, _ := json.Marshal(v) //nolint:errcheck // two plain fields
 	return b
 }
-
-type remoteError struct {
-	text string
-	is   error
-}
-
-func (e *remoteError) Error() string { return e.text }
-func (e *remoteError) Unwrap() error { return e.is }
 
 func decodeVerdict(b []byte) error {
 	if len(b) == 0 {
@@ -418,22 +404,20 @@ func decodeVerdict(b []byte) error {
 	if json.Unmarshal(b, &v) != nil {
 		return ErrUnknown
 	}
-	e := &remoteError{text: v.Text}
-	for i, known := range verdicts {
-		if v.Is == i+1 || slices.Contains(v.Also, i+1) {
-			e.is = errors.Join(e.is, known)
-		}
+	var known error
+	if v.Is > 0 && v.Is <= len(verdicts) {
+		known = verdicts[v.Is-1]
 	}
-	return e
+	return errtext.Reword(known, "%s", v.Text)
 }
 
 // busError turns the bus's errors into the package's own.
 func busError(err error) error {
 	switch {
 	case errors.Is(err, bus.ErrUnsent):
-		return classify(ErrUnsent, err)
+		return errtext.Classify(ErrUnsent, err)
 	case errors.Is(err, bus.ErrUnknown):
-		return classify(ErrUnknown, err)
+		return errtext.Classify(ErrUnknown, err)
 	}
 	return err
 }

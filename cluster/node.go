@@ -20,6 +20,7 @@ import (
 	"github.com/cachedserver/cached/cluster/group"
 	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/cluster/wal"
+	"github.com/cachedserver/cached/internal/errtext"
 )
 
 // Node is one node of a cluster.
@@ -196,7 +197,7 @@ func (n *Node) open() error {
 		TLS:    n.options.TLS, Secrets: n.knownSecrets(), Passwords: n.passwords(), AllowClear: clear, Log: n.log, SnapshotRate: n.options.FillRate,
 	})
 	if errors.Is(err, syscall.EADDRINUSE) {
-		return reword(err, "bus port %d on %s is in use by another process. Stop that process, or choose another port with --bus-port",
+		return errtext.Reword(err, "bus port %d on %s is in use by another process. Stop that process, or choose another port with --bus-port",
 			n.options.BusPort, n.options.Bind[0])
 	}
 	if err != nil {

@@ -8,6 +8,7 @@ import (
 	"github.com/cachedserver/cached/cluster/bus"
 	"github.com/cachedserver/cached/cluster/group"
 	"github.com/cachedserver/cached/cluster/meta"
+	"github.com/cachedserver/cached/internal/errtext"
 )
 
 // order is one step of the planner's, for the leader of a partition. It holds
@@ -50,7 +51,7 @@ func (n *Node) execute(o order, done func(error)) {
 	defer cancel()
 	r := n.replicaOf(o.Partition)
 	if r == nil || r.epoch != o.Epoch {
-		done(reword(ErrNotLeader, "node %s has no replica of partition %d (epoch %d)", n.me.Node, o.Partition, o.Epoch))
+		done(errtext.Reword(ErrNotLeader, "node %s has no replica of partition %d (epoch %d)", n.me.Node, o.Partition, o.Epoch))
 		return
 	}
 	err := r.step(ctx, o)
@@ -87,7 +88,7 @@ func (r *replica) step(ctx context.Context, o order) (err error) {
 	case meta.Salvage:
 		err = r.forceConfiguration(o)
 	default:
-		err = reword(meta.ErrRefused, "node %s does not support this request (action %d); it may be running an older release", r.node.me.Node, o.Action)
+		err = errtext.Reword(meta.ErrRefused, "node %s does not support this request (action %d); it may be running an older release", r.node.me.Node, o.Action)
 	}
 	return err
 }
@@ -97,11 +98,11 @@ func (r *replica) step(ctx context.Context, o order) (err error) {
 func (r *replica) forceConfiguration(o order) error {
 	part := r.node.Meta().Partitions[r.p]
 	if leader, _ := r.group.Leader(); leader != "" || part.Sole != r.generation || part.Epoch != r.epoch {
-		return reword(meta.ErrStale, "the partition already has a leader, or the cluster has not chosen %s to recover it", r.node.me.Node)
+		return errtext.Reword(meta.ErrStale, "the partition already has a leader, or the cluster has not chosen %s to recover it", r.node.me.Node)
 	}
 	voters := r.reportLeaderless().Voters
 	if r.needsFence(voters) {
-		return reword(meta.ErrStale, "another replica has joined the partition, so %s cannot continue alone", r.node.me.Node)
+		return errtext.Reword(meta.ErrStale, "another replica has joined the partition, so %s cannot continue alone", r.node.me.Node)
 	}
 	if len(voters) == 1 && voters[0] == r.generation {
 		return nil // it does already and is about to be elected

@@ -9,6 +9,7 @@ import (
 
 	"github.com/cachedserver/cached/cluster/group"
 	"github.com/cachedserver/cached/cluster/meta"
+	"github.com/cachedserver/cached/internal/errtext"
 )
 
 // MetaEnd tells what this node's log of the metadata ends with: of several
@@ -34,7 +35,7 @@ func (n *Node) Recover(ctx context.Context, lost []NodeID) error {
 	voters, _ := n.metaMembers() // a removed node may still be one
 	for _, id := range lost {
 		if id == n.me.Node || s.Nodes[id] == nil && !slices.Contains(voters, id) {
-			return reword(meta.ErrNoNode, "cannot declare %s lost: no such node among the other members of the cluster", id)
+			return errtext.Reword(meta.ErrNoNode, "cannot declare %s lost: no such node among the other members of the cluster", id)
 		}
 	}
 	for len(lost) > 0 {

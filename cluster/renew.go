@@ -5,6 +5,7 @@ import (
 
 	"github.com/cachedserver/cached/cluster/alarm"
 	"github.com/cachedserver/cached/cluster/datadir"
+	"github.com/cachedserver/cached/internal/errtext"
 )
 
 // When the first key of Options.Keys changes, what is there is written again: the metadata and
@@ -53,5 +54,5 @@ func (n *Node) renewFiles() error {
 	if w := n.recoverable.Load(); w != nil {
 		faults = append(faults, w.Renew())
 	}
-	return joinErrors(faults...)
+	return errtext.Join(faults...)
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/cachedserver/cached/cluster/datadir"
 	"github.com/cachedserver/cached/cluster/group"
 	"github.com/cachedserver/cached/cluster/meta"
+	"github.com/cachedserver/cached/internal/errtext"
 )
 
 // savedState tracks the replicas that the previous run saved (save.go).
@@ -58,7 +59,7 @@ func (n *Node) findSaved() error {
 func (n *Node) rejectSaved(why string) error {
 	n.saved = nil
 	to := n.savedPath("") + datadir.AsideSuffix
-	if err := joinErrors(os.RemoveAll(to), os.Rename(n.savedPath(""), to)); err != nil {
+	if err := errtext.Join(os.RemoveAll(to), os.Rename(n.savedPath(""), to)); err != nil {
 		return fmt.Errorf("cannot move the unusable saved replicas aside: %w", err)
 	}
 	n.log.Warn("the replicas saved at shutdown are unusable; resyncing from peers", "why", why, "moved_to", to)
@@ -97,7 +98,7 @@ func (n *Node) loadSaved(s *meta.State) bool {
 		return false
 	}
 	if err == nil {
-		err = joinErrors(os.Remove(n.savedPath(manifestFile)), datadir.Sync(n.savedPath("")))
+		err = errtext.Join(os.Remove(n.savedPath(manifestFile)), datadir.Sync(n.savedPath("")))
 	}
 	if err != nil {
 		fault := "cannot load the saved replicas: " + err.Error()

@@ -15,6 +15,7 @@ import (
 	"github.com/cachedserver/cached/cluster/datadir"
 	"github.com/cachedserver/cached/cluster/group"
 	"github.com/cachedserver/cached/cluster/meta"
+	"github.com/cachedserver/cached/internal/errtext"
 )
 
 // A memory-only node can save its replicas when it stops, and resume them at its next start
@@ -124,7 +125,7 @@ func (n *Node) writeSaved(m *savedManifest, unsaved []*group.Suspended) error {
 		}
 		unsaved[p] = nil
 	}
-	if err := joinErrors(datadir.Sync(n.savedPath("")), datadir.Sync(n.me.Dir())); err != nil {
+	if err := errtext.Join(datadir.Sync(n.savedPath("")), datadir.Sync(n.me.Dir())); err != nil {
 		return err
 	}
 	return n.writeManifest(m)
@@ -138,10 +139,10 @@ func (n *Node) writeReplica(path string, state *group.Suspended) error {
 	buffered := bufio.NewWriter(&savedFile{file: f, progress: &n.saveProgress})
 	sealed := n.options.Keys.NewWriter(buffered)
 	if err = state.Save(sealed); err == nil {
-		err = joinErrors(sealed.Close(), buffered.Flush(), f.Sync())
+		err = errtext.Join(sealed.Close(), buffered.Flush(), f.Sync())
 	}
-	if err = joinErrors(err, f.Close()); err != nil {
-		return joinErrors(err, os.Remove(path))
+	if err = errtext.Join(err, f.Close()); err != nil {
+		return errtext.Join(err, os.Remove(path))
 	}
 	return nil
 }

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/cluster/secret"
+	"github.com/cachedserver/cached/internal/errtext"
 )
 
 // accept takes connections until the listener is closed.
@@ -274,7 +275,7 @@ func (b *Bus) explainNoAnswer(err error) error {
 	err = withoutPorts(err)
 	switch {
 	case b.opts.TLS != nil && errors.As(err, &clear):
-		return &rewordedError{"this node uses TLS, but the peer does not; tls-cluster must be the same on all nodes", errors.Join(ErrHandshake, err)}
+		return errtext.Reword(errors.Join(ErrHandshake, err), "this node uses TLS, but the peer does not; tls-cluster must be the same on all nodes")
 	case errors.Is(err, errNoBus):
 		return fmt.Errorf("%w: %w. Use the peer's bus port (16379 by default). If the port is correct, check TLS: tls-cluster must be the same on all nodes", ErrHandshake, err)
 	case !errors.Is(err, os.ErrDeadlineExceeded):
@@ -310,13 +311,13 @@ func (b *Bus) introduce(raw net.Conn, addr string, why purpose, want NodeID, pro
 	case w.refusal == errSecret:
 		return nil, Peer{}, ErrUnproven
 	case w.refusal != "":
-		return nil, Peer{}, refusedf("%s", clip(w.reason()))
+		return nil, Peer{}, errtext.Reword(ErrRefused, "%s", clip(w.reason()))
 	case want != "" && w.node != want:
-		return nil, Peer{}, refusedf("the node at %s is %s, not %s", addr, clip(w.node), want)
+		return nil, Peer{}, errtext.Reword(ErrRefused, "the node at %s is %s, not %s", addr, clip(w.node), want)
 	case w.version < oldestVersion || w.version > newestVersion:
-		return nil, Peer{}, refusedf("this node does not support the peer's protocol version (%d); upgrade the older node", w.version)
+		return nil, Peer{}, errtext.Reword(ErrRefused, "this node does not support the peer's protocol version (%d); upgrade the older node", w.version)
 	case w.id != "" && h.id != "" && w.id != h.id:
-		return nil, Peer{}, refusedf("the peer belongs to another cluster")
+		return nil, Peer{}, errtext.Reword(ErrRefused, "the peer belongs to another cluster")
 	}
 	return nc, Peer{Node: w.node, Incarnation: w.incarnation, ClusterID: w.id, Addr: addr, Version: w.version, Proven: by}, nil
 }

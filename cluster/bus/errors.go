@@ -7,6 +7,8 @@ import (
 	"io"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/cachedserver/cached/internal/errtext"
 )
 
 var (
@@ -24,7 +26,7 @@ var (
 	// cluster, another version, another node than meant.
 	ErrRefused = errors.New("the peer refused the connection")
 	// ErrUnproven is ErrRefused by a peer that wants another secret proven, or one at all.
-	ErrUnproven = refusedf("authentication failed. Start this node with the same cluster-secret as the other nodes. " +
+	ErrUnproven = errtext.Reword(ErrRefused, "authentication failed. Start this node with the same cluster-secret as the other nodes. "+
 		"If they have none, use the same password (requirepass)")
 	// ErrHandshake is the reason when the peer accepted the connection but ended the handshake
 	// without a reply, as it does for a wrong TLS setting or an address that is not allowed.
@@ -52,29 +54,15 @@ func unknown(to string, why error) error {
 	return fmt.Errorf("%w from %s: %w", ErrUnknown, NodeOf(raft.ServerID(to)), readable(why))
 }
 
-// rewordedError replaces the text of an error, which errors.Is and errors.As still find.
-type rewordedError struct {
-	text string
-	err  error
-}
-
-func (e *rewordedError) Error() string { return e.text }
-func (e *rewordedError) Unwrap() error { return e.err }
-
-// refusedf returns an ErrRefused whose text is only the reason.
-func refusedf(format string, args ...any) error {
-	return &rewordedError{fmt.Sprintf(format, args...), ErrRefused}
-}
-
 // readable rewords the standard library's bare sentinels for an operator.
 func readable(err error) error {
 	switch err {
 	case context.DeadlineExceeded:
-		return &rewordedError{"timed out", err}
+		return errtext.Reword(err, "timed out")
 	case context.Canceled:
-		return &rewordedError{"the request was canceled", err}
+		return errtext.Reword(err, "the request was canceled")
 	case io.EOF, io.ErrUnexpectedEOF:
-		return &rewordedError{"the peer closed the connection", err}
+		return errtext.Reword(err, "the peer closed the connection")
 	}
 	return err
 }

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"io"
 	"testing"
+
+	"github.com/cachedserver/cached/internal/errtext"
 )
 
 func TestRewordedErrorsKeepTheirCauses(t *testing.T) {
@@ -14,8 +16,8 @@ func TestRewordedErrorsKeepTheirCauses(t *testing.T) {
 	}{
 		{unknown("n2#1a.5", context.DeadlineExceeded), context.DeadlineExceeded, "sent a request but got no reply from n2: timed out"},
 		{unsent("10.0.0.2:16379", io.EOF), io.EOF, "cannot send a request to 10.0.0.2:16379: the peer closed the connection"},
-		{refusedf("%s", (&welcome{refusal: "name: wrong name"}).reason()), ErrRefused, "wrong name"},
-		{refusedf("%s", (&welcome{refusal: "not now: busy"}).reason()), ErrRefused, "not now: busy"},
+		{errtext.Reword(ErrRefused, "%s", (&welcome{refusal: "name: wrong name"}).reason()), ErrRefused, "wrong name"},
+		{errtext.Reword(ErrRefused, "%s", (&welcome{refusal: "not now: busy"}).reason()), ErrRefused, "not now: busy"},
 	} {
 		if x.err.Error() != x.want || !errors.Is(x.err, x.cause) {
 			t.Errorf("got %q, want %q wrapping %q", x.err, x.want, x.cause)

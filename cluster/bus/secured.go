@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/cluster/secret"
+	"github.com/cachedserver/cached/internal/errtext"
 )
 
 // A cluster that has a secret speaks TLS 1.3 with certificates that each process makes for
@@ -225,7 +226,7 @@ func (b *Bus) greetSecured(raw net.Conn, h hello, what proves) (nc *tls.Conn, w 
 			return nc, w, s.ID(), nil
 		}
 	}
-	return nc, w, "", refusedf("the peer did not prove that it has this cluster's secret")
+	return nc, w, "", errtext.Reword(ErrRefused, "the peer did not prove that it has this cluster's secret")
 }
 
 // withoutPorts leaves out the ports of a connection, so that the same obstacle reads the

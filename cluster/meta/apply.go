@@ -2,9 +2,10 @@ package meta
 
 import (
 	"errors"
-	"fmt"
 	"maps"
 	"slices"
+
+	"github.com/cachedserver/cached/internal/errtext"
 )
 
 // What a refused command says, for errors.Is.
@@ -18,20 +19,6 @@ var (
 	// ErrRefused: the command would break an invariant.
 	ErrRefused = errors.New("request refused")
 )
-
-// refusal matches one of the errors above without repeating its text.
-type refusal struct {
-	kind error
-	text string
-}
-
-func (r *refusal) Error() string { return r.text }
-func (r *refusal) Unwrap() error { return r.kind }
-
-// refusef returns an error that has the formatted text and matches kind.
-func refusef(kind error, format string, args ...any) error {
-	return &refusal{kind, fmt.Sprintf(format, args...)}
-}
 
 // Apply returns the state after cmd. An error means that nothing changed, for
 // the reason it gives; it is the same on every node.
@@ -51,17 +38,13 @@ func Apply(s *State, cmd Command) (*State, error) {
 }
 
 func applyMany(s *State, batch []Command) (*State, error) {
-	var errs error
+	var errs []error
 	for _, c := range batch {
 		next, err := Apply(s, c)
 		s = next
-		if errs == nil {
-			errs = err
-		} else if err != nil {
-			errs = fmt.Errorf("%w; %w", errs, err)
-		}
+		errs = append(errs, err)
 	}
-	return s, errs
+	return s, errtext.Join(errs...)
 }
 
 // copy is a state whose top can be changed; what lies deeper is copied when it changes.
@@ -75,7 +58,7 @@ func (s *State) copy() *State {
 
 func (s *State) apply(c *Command) error {
 	if !s.Born() && c.Kind != Born {
-		return refusef(ErrStale, "the cluster has not been created yet")
+		return errtext.Reword(ErrStale, "the cluster has not been created yet")
 	}
 	switch c.Kind {
 	case Born:
@@ -92,7 +75,7 @@ func (s *State) apply(c *Command) error {
 		return s.setNode(c.ID, c.Kind)
 	case Silence:
 		if n := s.Nodes[c.ID]; n == nil || n.Incarnation != c.Generation {
-			return refusef(ErrStale, "node %s has been restarted or removed", c.ID)
+			return errtext.Reword(ErrStale, "node %s has been restarted or removed", c.ID)
 		}
 		return s.setNode(c.ID, c.Kind)
 	case Stop, Retire, Depart:
@@ -133,43 +116,43 @@ func (s *State) apply(c *Command) error {
 		return edit(&s.Scripts, c)
 	case SetPrefixes:
 		if s.Feature < FeaturePrefixes {
-			return refusef(ErrRefused, "some nodes do not support prefix rules; upgrade all nodes first")
+			return errtext.Reword(ErrRefused, "some nodes do not support prefix rules; upgrade all nodes first")
 		}
 		return edit(&s.Prefixes, c)
 	case SetMirrors:
 		if s.Feature < FeatureRelease4 {
-			return refusef(ErrRefused, "some nodes do not support mirrors; upgrade all nodes first")
+			return errtext.Reword(ErrRefused, "some nodes do not support mirrors; upgrade all nodes first")
 		}
 		return edit(&s.Mirrors, c)
 	case Fence, Unfence:
 		if s.Feature < FeatureRelease6 {
-			return refusef(ErrRefused, "some nodes do not support FEED FENCE; upgrade all nodes first")
+			return errtext.Reword(ErrRefused, "some nodes do not support FEED FENCE; upgrade all nodes first")
 		}
 		s.Fenced = c.Kind == Fence
 		return nil
 	case ShareSecret:
 		if !s.WantsSecret() {
-			return refusef(ErrStale, "did not generate a cluster secret, because the cluster already has one or some nodes do not accept a generated secret")
+			return errtext.Reword(ErrStale, "did not generate a cluster secret, because the cluster already has one or some nodes do not accept a generated secret")
 		}
 		s.SecretText = c.Secret
 		return nil
 	case RotateSecret:
 		switch {
 		case s.SecretText == "":
-			return refusef(ErrRefused, "cannot rotate the cluster secret automatically, because it was set manually; change cluster-secret on each node instead")
+			return errtext.Reword(ErrRefused, "cannot rotate the cluster secret automatically, because it was set manually; change cluster-secret on each node instead")
 		case s.FormerText != "":
-			return refusef(ErrRefused, "a secret rotation is already in progress; wait for it to finish")
+			return errtext.Reword(ErrRefused, "a secret rotation is already in progress; wait for it to finish")
 		}
 		s.SecretText, s.FormerText = c.Secret, s.SecretText
 		return nil
 	case RequireSecret:
 		if c.Secret == "" || s.commonSecret() != c.Secret {
-			return refusef(ErrStale, "cannot require authentication between nodes until all nodes have the same cluster secret")
+			return errtext.Reword(ErrStale, "cannot require authentication between nodes until all nodes have the same cluster secret")
 		}
 		s.Secret, s.FormerText = c.Secret, ""
 		return nil
 	}
-	return refusef(ErrRefused, "this release does not support the cluster metadata command %q", c.Kind)
+	return errtext.Reword(ErrRefused, "this release does not support the cluster metadata command %q", c.Kind)
 }
 
 // Bounds of what a command may bring.
@@ -181,10 +164,10 @@ const (
 func (s *State) born(b *Birth) error {
 	switch {
 	case s.Born():
-		return refusef(ErrStale, "the cluster has already been created (id %s)", s.ClusterID)
+		return errtext.Reword(ErrStale, "the cluster has already been created (id %s)", s.ClusterID)
 	case b == nil || b.ClusterID == "" || b.Partitions < 1 || b.Partitions > MaxPartitions ||
 		b.Replicas < 1 || b.Replicas > MaxReplicas || b.Expect < 0:
-		return refusef(ErrRefused, "cannot create the cluster: its ID, partition count, replica count or expected node count is invalid")
+		return errtext.Reword(ErrRefused, "cannot create the cluster: its ID, partition count, replica count or expected node count is invalid")
 	}
 	s.ClusterID, s.Name, s.Replicas, s.HashSeed, s.Expect = b.ClusterID, b.Name, b.Replicas, b.HashSeed, b.Expect
 	s.Secret, s.SecretText = b.Secret, b.SecretText
@@ -201,17 +184,17 @@ func (s *State) born(b *Birth) error {
 // Admits returns the error with which Join of a node would be refused.
 func (s *State) Admits(n *Node) error {
 	if n == nil || n.ID == "" || n.Incarnation == 0 || n.Lineage == 0 {
-		return refusef(ErrRefused, "internal error: the node's identity in the join request is incomplete")
+		return errtext.Reword(ErrRefused, "internal error: the node's identity in the join request is incomplete")
 	}
 	if n.Version < s.Feature {
-		return refusef(ErrRefused, "node %s supports protocol version %d, but the cluster requires %d: upgrade that node",
+		return errtext.Reword(ErrRefused, "node %s supports protocol version %d, but the cluster requires %d: upgrade that node",
 			n.ID, n.Version, s.Feature)
 	}
 	if gone, was := s.Gone[n.ID]; was && n.Incarnation <= gone {
-		return refusef(ErrOlder, "node %s was removed from the cluster", n.ID)
+		return errtext.Reword(ErrOlder, "node %s was removed from the cluster", n.ID)
 	}
 	if old := s.Nodes[n.ID]; old != nil && n.Incarnation < old.Incarnation {
-		return refusef(ErrOlder, "a more recently started process has already joined as node %s", n.ID)
+		return errtext.Reword(ErrOlder, "a more recently started process has already joined as node %s", n.ID)
 	}
 	return nil
 }
@@ -237,11 +220,11 @@ func (s *State) join(n *Node) error {
 
 func (s *State) found(table [][]NodeID) error {
 	if len(table) != len(s.Partitions) {
-		return refusef(ErrRefused, "internal error: the replica placement lists %d partitions, but the cluster has %d", len(table), len(s.Partitions))
+		return errtext.Reword(ErrRefused, "internal error: the replica placement lists %d partitions, but the cluster has %d", len(table), len(s.Partitions))
 	}
 	for p, row := range table {
 		if s.Partitions[p].Epoch != 0 {
-			return refusef(ErrStale, "the cluster's partitions have already been created")
+			return errtext.Reword(ErrStale, "the cluster's partitions have already been created")
 		}
 		if err := s.begin(p, row); err != nil {
 			return err
@@ -253,13 +236,13 @@ func (s *State) found(table [][]NodeID) error {
 // begin makes a partition on the nodes of row under its next epoch, empty.
 func (s *State) begin(p int, row []NodeID) error {
 	if len(row) == 0 || len(row) > MaxReplicas {
-		return refusef(ErrRefused, "internal error: partition %d was assigned %d replicas; expected 1 to %d", p, len(row), MaxReplicas)
+		return errtext.Reword(ErrRefused, "internal error: partition %d was assigned %d replicas; expected 1 to %d", p, len(row), MaxReplicas)
 	}
 	next := &Partition{Epoch: s.Partitions[p].Epoch + 1}
 	for _, id := range row {
 		n := s.Nodes[id]
 		if n == nil || n.State == Removed || next.Find(id) != nil {
-			return refusef(ErrNoNode, "cannot place a replica of partition %d on node %s, which has left the cluster or already has one", p, id)
+			return errtext.Reword(ErrNoNode, "cannot place a replica of partition %d on node %s, which has left the cluster or already has one", p, id)
 		}
 		s.Generation++
 		next.Replicas = append(next.Replicas, Replica{Node: id, Lineage: n.Lineage, Generation: s.Generation, Role: Voter})
@@ -272,12 +255,12 @@ func (s *State) begin(p int, row []NodeID) error {
 func (s *State) setNode(id NodeID, k Kind) error {
 	old := s.Nodes[id]
 	if old == nil {
-		return refusef(ErrNoNode, "no such node in the cluster (%s)", id)
+		return errtext.Reword(ErrNoNode, "no such node in the cluster (%s)", id)
 	}
 	n := *old
 	switch {
 	case old.State == Removed:
-		return refusef(ErrStale, "cannot change the state of node %s, because it was declared permanently lost", id)
+		return errtext.Reword(ErrStale, "cannot change the state of node %s, because it was declared permanently lost", id)
 	case k == Silence, k == Heard:
 		n.Silent = k == Silence
 	case k == Drain:
@@ -300,7 +283,7 @@ func (s *State) setNode(id NodeID, k Kind) error {
 func edit(table *map[string]string, c *Command) error {
 	for name, was := range c.Was { // order: the same error whichever differs
 		if (*table)[name] != was {
-			return refusef(ErrStale, "the change was not applied, because it conflicts with another change made at the same time; retry")
+			return errtext.Reword(ErrStale, "the change was not applied, because it conflicts with another change made at the same time; retry")
 		}
 	}
 	next := maps.Clone(*table)
@@ -347,7 +330,7 @@ func (s *State) commonSecret() (id string) {
 
 func (s *State) setReplicas(n uint64) error {
 	if n < 1 || n > MaxReplicas {
-		return refusef(ErrRefused, "invalid replica count %d; use 1 to %d", n, MaxReplicas)
+		return errtext.Reword(ErrRefused, "invalid replica count %d; use 1 to %d", n, MaxReplicas)
 	}
 	s.Replicas = int(n)
 	return nil

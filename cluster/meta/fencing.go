@@ -3,6 +3,8 @@ package meta
 import (
 	"slices"
 	"time"
+
+	"github.com/cachedserver/cached/internal/errtext"
 )
 
 // This file decides when one of two replicas is fenced. ../ARBITRATION.md has the safety argument.
@@ -63,7 +65,7 @@ func (s *State) fenceReplica(c *Command) error {
 		return err
 	}
 	if !s.Arbitrates() || p.Fenced != 0 || r.Role == Learner || s.survivorsOf(p, r) == nil {
-		return refusef(ErrStale, "partition %d cannot safely continue without its unreachable replica on node %s, so the replica was not removed", c.Partition, c.ID)
+		return errtext.Reword(ErrStale, "partition %d cannot safely continue without its unreachable replica on node %s, so the replica was not removed", c.Partition, c.ID)
 	}
 	p.Fenced, r.Role = r.Generation, Expelling
 	return nil
@@ -85,7 +87,7 @@ func (s *State) checkFence(p *Partition, r *Replica, c *Command) error {
 		refused = c.Role == Promoting || c.Role == Expelling && r.certainlyVotes() && !othersVote
 	}
 	if refused {
-		return refusef(ErrStale, "cannot change the replicas of partition %d while an unreachable replica is being removed", c.Partition)
+		return errtext.Reword(ErrStale, "cannot change the replicas of partition %d while an unreachable replica is being removed", c.Partition)
 	}
 	return nil
 }

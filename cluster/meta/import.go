@@ -1,5 +1,7 @@
 package meta
 
+import "github.com/cachedserver/cached/internal/errtext"
+
 // Import tracks the standalone data that the bootstrapping node brings into a new cluster.
 // No node serves keys until it is done, so an interrupted import can start over without
 // overwriting a client's write.
@@ -36,7 +38,7 @@ func (s *State) SeedsIntact() bool {
 // seedPartitions starts a new epoch of every partition, with the importing node as its only voter.
 func (s *State) seedPartitions(c *Command) error {
 	if n := s.Nodes[c.ID]; !s.AwaitsSeed() || c.ID != s.Import.Node || n == nil || n.Incarnation != c.Generation {
-		return refusef(ErrStale, "node %s has no pending data import", c.ID)
+		return errtext.Reword(ErrStale, "node %s has no pending data import", c.ID)
 	}
 	for p := range s.Partitions {
 		if err := s.begin(p, []NodeID{c.ID}); err != nil {
@@ -50,7 +52,7 @@ func (s *State) seedPartitions(c *Command) error {
 
 func (s *State) finishImport(c *Command) error {
 	if !s.Importing() || s.AwaitsSeed() || c.Generation != s.Import.Incarnation || !s.SeedsIntact() {
-		return refusef(ErrStale, "the data import has already finished or was interrupted")
+		return errtext.Reword(ErrStale, "the data import has already finished or was interrupted")
 	}
 	s.Import = &Import{Node: s.Import.Node, Done: true}
 	return nil

@@ -1,5 +1,7 @@
 package meta
 
+import "github.com/cachedserver/cached/internal/errtext"
+
 // joiningMemory returns the Memory to store for a node that joins.
 func (s *State) joiningMemory(n *Node) int64 {
 	switch old := s.Nodes[n.ID]; {
@@ -15,9 +17,9 @@ func (s *State) setMemory(c *Command) error {
 	n := s.Nodes[c.ID]
 	switch {
 	case s.Feature < FeatureRelease6:
-		return refusef(ErrRefused, "some nodes run an older release that does not support memory-based replica placement; upgrade all nodes first")
+		return errtext.Reword(ErrRefused, "some nodes run an older release that does not support memory-based replica placement; upgrade all nodes first")
 	case n == nil || n.Incarnation != c.Generation:
-		return refusef(ErrStale, "node %s has been restarted or removed", c.ID)
+		return errtext.Reword(ErrStale, "node %s has been restarted or removed", c.ID)
 	}
 	next := *n
 	next.Memory = c.Memory

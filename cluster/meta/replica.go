@@ -1,11 +1,15 @@
 package meta
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/cachedserver/cached/internal/errtext"
+)
 
 // change gives a copy of a partition to be edited, put in the state already.
 func (s *State) change(c *Command) (*Partition, error) {
 	if c.Partition < 0 || c.Partition >= len(s.Partitions) {
-		return nil, refusef(ErrRefused, "internal error: partition %d does not exist", c.Partition)
+		return nil, errtext.Reword(ErrRefused, "internal error: partition %d does not exist", c.Partition)
 	}
 	next := *s.Partitions[c.Partition]
 	next.Replicas = slices.Clone(next.Replicas)
@@ -21,7 +25,7 @@ func (s *State) replica(c *Command) (*Partition, *Replica, error) {
 	}
 	r := p.Find(c.ID)
 	if r == nil || r.Generation != c.Generation {
-		return nil, nil, refusef(ErrStale, "the replica of partition %d on node %s has already been removed or replaced", c.Partition, c.ID)
+		return nil, nil, errtext.Reword(ErrStale, "the replica of partition %d on node %s has already been removed or replaced", c.Partition, c.ID)
 	}
 	return p, r, nil
 }
@@ -34,18 +38,18 @@ func (s *State) assign(c *Command) error {
 	n := s.Nodes[c.ID]
 	switch {
 	case p.Epoch != c.Epoch || p.Epoch == 0:
-		return refusef(ErrStale, "the request is out of date: partition %d has been recreated (now epoch %d, requested epoch %d)", c.Partition, p.Epoch, c.Epoch)
+		return errtext.Reword(ErrStale, "the request is out of date: partition %d has been recreated (now epoch %d, requested epoch %d)", c.Partition, p.Epoch, c.Epoch)
 	case n == nil || n.State == Removed:
-		return refusef(ErrNoNode, "no such node in the cluster (%s)", c.ID)
+		return errtext.Reword(ErrNoNode, "no such node in the cluster (%s)", c.ID)
 	case p.Find(c.ID) != nil:
-		return refusef(ErrStale, "node %s already has a replica of partition %d", c.ID, c.Partition)
+		return errtext.Reword(ErrStale, "node %s already has a replica of partition %d", c.ID, c.Partition)
 	case len(p.Replicas) > MaxReplicas:
-		return refusef(ErrRefused, "cannot add a replica, because partition %d already has %d replicas", c.Partition, len(p.Replicas))
+		return errtext.Reword(ErrRefused, "cannot add a replica, because partition %d already has %d replicas", c.Partition, len(p.Replicas))
 	}
 	if c.Replaces != "" {
 		old := p.Find(c.Replaces)
 		if old == nil {
-			return refusef(ErrStale, "node %s has no replica of partition %d to replace", c.Replaces, c.Partition)
+			return errtext.Reword(ErrStale, "node %s has no replica of partition %d to replace", c.Replaces, c.Partition)
 		}
 		if old.Role == Voter {
 			old.Role = Leaving
@@ -73,10 +77,10 @@ func (s *State) setRole(c *Command) error {
 	if c.From != Learner && c.From != r.Role {
 		// An order to expel it may be under way: it must not be called a voter by a plan
 		// from before, since voters are surely in their group (see survivor).
-		return refusef(ErrStale, "the request is out of date: the replica of partition %d on node %s now has role %s, not %s", c.Partition, c.ID, r.Role, c.From)
+		return errtext.Reword(ErrStale, "the request is out of date: the replica of partition %d on node %s now has role %s, not %s", c.Partition, c.ID, r.Role, c.From)
 	}
 	if !slices.Contains(mayFollow[r.Role], c.Role) {
-		return refusef(ErrRefused, "the replica of partition %d on node %s cannot change its role from %s to %s", c.Partition, c.ID, r.Role, c.Role)
+		return errtext.Reword(ErrRefused, "the replica of partition %d on node %s cannot change its role from %s to %s", c.Partition, c.ID, r.Role, c.Role)
 	}
 	if err := s.checkFence(p, r, c); err != nil {
 		return err
@@ -99,7 +103,7 @@ func (s *State) unassign(c *Command) error {
 		return err
 	}
 	if r.Role != Learner && r.Role != Expelling {
-		return refusef(ErrRefused, "cannot remove the replica of partition %d on node %s yet, because it may still vote in Raft (role: %s)", c.Partition, c.ID, r.Role)
+		return errtext.Reword(ErrRefused, "cannot remove the replica of partition %d on node %s yet, because it may still vote in Raft (role: %s)", c.Partition, c.ID, r.Role)
 	}
 	if err := s.checkFence(p, r, c); err != nil {
 		return err
@@ -131,21 +135,21 @@ func (s *State) recreate(c *Command) error {
 		return err
 	}
 	if p.Epoch != c.Epoch || len(c.Table) != 1 {
-		return refusef(ErrStale, "the request is out of date: partition %d has been recreated (now epoch %d, requested epoch %d)", c.Partition, p.Epoch, c.Epoch)
+		return errtext.Reword(ErrStale, "the request is out of date: partition %d has been recreated (now epoch %d, requested epoch %d)", c.Partition, p.Epoch, c.Epoch)
 	}
 	if s.soleLives(p) || s.survivor(p, c.LogEnds) != nil {
-		return refusef(ErrRefused, "partition %d does not need to be recreated, because it still has a complete replica", c.Partition)
+		return errtext.Reword(ErrRefused, "partition %d does not need to be recreated, because it still has a complete replica", c.Partition)
 	}
 	if !s.QuorumLost(p) && !s.quorumLostBy(p, c.LogEnds) {
-		return refusef(ErrRefused, "partition %d was not recreated, because a majority of its replicas may still be running", c.Partition)
+		return errtext.Reword(ErrRefused, "partition %d was not recreated, because a majority of its replicas may still be running", c.Partition)
 	}
 	if c.ID != "" { // from the copy that a replica has or has left
 		r := p.Find(c.ID)
 		if r == nil || r.Generation != c.Generation || s.Feature < FeatureRelease2 && !s.Dead(r) || len(c.Table[0]) != 1 || c.Table[0][0] != c.ID {
-			return refusef(ErrStale, "cannot recover partition %d from node %s, because that node's replica is missing or unusable", c.Partition, c.ID)
+			return errtext.Reword(ErrStale, "cannot recover partition %d from node %s, because that node's replica is missing or unusable", c.Partition, c.ID)
 		}
 	} else if s.Feature >= FeatureRelease2 && s.copyMayLive(p, c.LogEnds, c.Discard) {
-		return refusef(ErrRefused, "partition %d was not reset to empty, because a replica may still have its data", c.Partition)
+		return errtext.Reword(ErrRefused, "partition %d was not reset to empty, because a replica may still have its data", c.Partition)
 	}
 	if err := s.begin(c.Partition, c.Table[0]); err != nil {
 		return err
@@ -185,7 +189,7 @@ func (s *State) promoteSurvivor(c *Command) error {
 		return err
 	}
 	if w := s.survivor(p, c.LogEnds); p.Epoch != c.Epoch || w == nil || w.Generation != r.Generation {
-		return refusef(ErrRefused, "cannot recover partition %d from node %s: another node may have newer data", c.Partition, c.ID)
+		return errtext.Reword(ErrRefused, "cannot recover partition %d from node %s: another node may have newer data", c.Partition, c.ID)
 	}
 	p.Sole = r.Generation
 	return nil

@@ -3,6 +3,8 @@ package meta
 import (
 	"slices"
 	"time"
+
+	"github.com/cachedserver/cached/internal/errtext"
 )
 
 // This file implements partition-loss-policy reset. ../ARBITRATION.md has the safety argument.
@@ -17,7 +19,7 @@ type Lease struct {
 func (s *State) renewLease(c *Command) error {
 	old := s.Nodes[c.ID]
 	if s.Feature < FeatureRelease6 || old == nil || old.State == Removed || old.Incarnation != c.Generation || c.Period <= 0 {
-		return refusef(ErrStale, "cannot renew the lease of node %s; the node may have restarted or been removed", c.ID)
+		return errtext.Reword(ErrStale, "cannot renew the lease of node %s; the node may have restarted or been removed", c.ID)
 	}
 	n := *old
 	n.Lease = Lease{Renewal: s.Version + 1, Period: c.Period}
@@ -54,7 +56,7 @@ func (s *State) reset(c *Command) error {
 		return err
 	}
 	if p.Epoch != c.Epoch || len(c.Table) != 1 || !s.mayReset(p, c.Expired) {
-		return refusef(ErrStale, "partition %d was not reset to empty, because it may still have a quorum", c.Partition)
+		return errtext.Reword(ErrStale, "partition %d was not reset to empty, because it may still have a quorum", c.Partition)
 	}
 	loss := Loss{Partition: c.Partition, Epoch: p.Epoch + 1, Why: c.Why}
 	for _, r := range p.Replicas {

@@ -1,6 +1,10 @@
 package meta
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/cachedserver/cached/internal/errtext"
+)
 
 // A node that shuts down cleanly is first marked Stopped, which moves nothing because most
 // shutdowns are restarts. If the shutdown turns out to be a scale-down, the node is Retired: it
@@ -56,11 +60,11 @@ func (s *State) PartitionNeedsRetired(p *Partition) bool {
 // applyShutdown applies Stop, Retire or Depart.
 func (s *State) applyShutdown(c *Command) error {
 	if s.Feature < FeatureRelease6 {
-		return refusef(ErrRefused, "some nodes do not support automatic scale-down; upgrade all nodes first")
+		return errtext.Reword(ErrRefused, "some nodes do not support automatic scale-down; upgrade all nodes first")
 	}
 	old := s.Nodes[c.ID]
 	if old == nil || old.Incarnation != c.Generation {
-		return refusef(ErrStale, "node %s has been restarted or removed", c.ID)
+		return errtext.Reword(ErrStale, "node %s has been restarted or removed", c.ID)
 	}
 	n := *old
 	switch {
@@ -71,7 +75,7 @@ func (s *State) applyShutdown(c *Command) error {
 	case c.Kind == Depart && n.Retired && s.Carries(c.ID) == 0:
 		n.Remove = true
 	default:
-		return refusef(ErrStale, "skipped the automatic removal of node %s, because the cluster has changed since the removal was planned", c.ID)
+		return errtext.Reword(ErrStale, "skipped the automatic removal of node %s, because the cluster has changed since the removal was planned", c.ID)
 	}
 	s.Nodes[c.ID] = &n
 	return nil
@@ -83,7 +87,7 @@ func (s *State) InFullStop(id NodeID) bool { return s.Nodes[id] != nil && s.Node
 // markFullStop sets or clears FullStop on all members. A restart also clears a member's mark.
 func (s *State) markFullStop(on bool) error {
 	if s.Feature < FeatureRelease6 {
-		return refusef(ErrRefused, "some nodes run an older release that does not support prepare-stop. You can stop the cluster without running prepare-stop")
+		return errtext.Reword(ErrRefused, "some nodes run an older release that does not support prepare-stop. You can stop the cluster without running prepare-stop")
 	}
 	for _, id := range s.NodeIDs() {
 		n := *s.Nodes[id]

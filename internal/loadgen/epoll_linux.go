@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/cachedserver/cached/internal/errtext"
 )
 
 // run uses epoll if all connections are plain TCP.
@@ -52,7 +54,7 @@ func (d *Driver) runLoops(fds []int) error {
 		wg.Go(func() { errs[i] = l.run() })
 	}
 	wg.Wait()
-	return joinDistinct(errs)
+	return errtext.Join(errs...)
 }
 
 // loop is a sender that serves several sockets on one thread.

@@ -5,6 +5,8 @@ import (
 	"net"
 	"sync"
 	"time"
+
+	"github.com/cachedserver/cached/internal/errtext"
 )
 
 // runGoroutines serves each connection with its own goroutine. It is used for TLS, and on systems without epoll.
@@ -29,7 +31,7 @@ func (d *Driver) runGoroutines(conns []net.Conn) error {
 	}
 	wg.Wait()
 	s.reportUnsent(workloads[0])
-	return joinDistinct(errs)
+	return errtext.Join(errs...)
 }
 
 func (d *Driver) serveConn(c net.Conn, b *Batch, w Workload, takeBatch func() (time.Duration, bool)) error {

@@ -62,7 +62,7 @@ func unreadable(err error) error {
 	case errors.Is(err, rdb.ErrVersion):
 		remedy = "To load the data from an append-only file instead, run CONFIG SET aof-use-rdb-preamble no and CONFIG SET appendonly yes on the server that wrote the snapshot. " +
 			"Then start cached in that server's data directory with appendonly yes"
-	case errors.Is(err, rdb.ErrUnknown), errors.Is(err, atrest.ErrKey), errors.Is(err, atrest.ErrDamaged), errors.Is(err, errFewDatabases):
+	case errors.Is(err, rdb.ErrUnknown), errors.Is(err, atrest.ErrKey), errors.Is(err, errFewDatabases):
 		return fmt.Errorf("cannot start because the snapshot cannot be read: %w", err)
 	}
 	return fmt.Errorf("cannot start because the snapshot cannot be read: %w. %s", err, remedy)

@@ -25,7 +25,8 @@ import (
 //	ground    internal/textfile  eviction  protocol  server/value  server/config  server/stats  server/activity
 const floors = `
 internal/textfile:
-internal/loadgen:
+internal/errtext:
+internal/loadgen: internal/errtext
 internal/prefetch:
 internal/bufpool:
 eviction:        internal/prefetch internal/textfile
@@ -51,7 +52,7 @@ server/invalidations: protocol server/command
 server/broadcast:     cluster server/tracking server/invalidations server/command protocol
 server/script:   server/command +server/command
 cluster/datadir: cluster cluster/atrest cluster/syncdir
-cluster:         internal/bufpool protocol cluster/ring cluster/secret cluster/atrest cluster/syncdir cluster/datadir
+cluster:         internal/errtext internal/bufpool protocol cluster/ring cluster/secret cluster/atrest cluster/syncdir cluster/datadir
 server/shard/wire:   protocol
 server/shard/budget: protocol cluster server/store
 server/shard/memory: server/shard/budget cluster server/store
@@ -106,13 +107,13 @@ client/clientotel: client
 client/clientprom: client
 cmd/internal/logqueue:
 cmd/internal/node: cmd/internal/logqueue server server/config +server
-cmd/apptier/internal: client client/clientprom cluster/ring cluster/secret
+cmd/apptier/internal: internal/errtext client client/clientprom cluster/ring cluster/secret
 cmd/apptier: cmd/internal/logqueue cmd/apptier/internal client client/clientprom cmd/internal/node
 cmd/internal/load: internal/respconn protocol server/rdb server/value
 cmd/internal/progress:
 cmd/internal/backup: internal/respconn cmd/internal/load cmd/internal/progress protocol server/backup server/rdb
-cmd/internal/migrate: internal/respconn cmd/internal/load protocol server/command server/rdb server/replicate
-cmd/internal/bench: internal/loadgen protocol
+cmd/internal/migrate: internal/errtext internal/respconn cmd/internal/load protocol server/command server/rdb server/replicate
+cmd/internal/bench: internal/errtext internal/loadgen protocol
 cmd/internal/cli: internal/respconn cmd/internal/bench cmd/internal/progress cmd/internal/node cmd/internal/load cmd/internal/backup cmd/internal/migrate server cluster cluster/secret eviction +server
 cmd:             cmd/internal/cli
 deploy:

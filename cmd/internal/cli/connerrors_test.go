@@ -14,7 +14,7 @@ import (
 
 func TestConnectionAdviceFitsTheCause(t *testing.T) {
 	local, peer := &target{addr: defaultAddr}, &target{addr: "node2:6379"}
-	source := &migrationSide{flag: "from", url: defaultAddr}
+	source := &migrationSide{target: target{side: "from"}, url: defaultAddr}
 	if _, err := source.resolve(); err != nil {
 		t.Fatal(err)
 	}

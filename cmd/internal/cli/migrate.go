@@ -23,7 +23,7 @@ import (
 
 func newMigrateCommand() *cobra.Command {
 	var o migrate.Options
-	from, to := migrationSide{flag: "from"}, migrationSide{flag: "to"}
+	from, to := migrationSide{target: target{side: "from"}}, migrationSide{target: target{side: "to"}}
 	cmd := &cobra.Command{
 		Use:   "migrate --from URL --to URL",
 		Short: "Move a running dataset to another server or cluster",
@@ -69,7 +69,7 @@ A URL has the form redis://[[user]:password@]host[:port], or rediss://... for TL
 // migrationSide holds the connection flags of the source or the target.
 type migrationSide struct {
 	target
-	flag, url string
+	url string
 }
 
 func addMigrationSideFlags(f *pflag.FlagSet, from, to *migrationSide) {
@@ -89,17 +89,16 @@ func addMigrationSideFlags(f *pflag.FlagSet, from, to *migrationSide) {
 
 func (s *migrationSide) resolve() (migrate.Endpoint, error) {
 	if s.url == "" {
-		return migrate.Endpoint{}, usageError("--" + s.flag + " is required")
+		return migrate.Endpoint{}, usageError("--" + s.side + " is required")
 	}
 	e, err := parseEndpoint(s.url)
 	if err != nil {
-		return migrate.Endpoint{}, usageError(fmt.Sprintf("invalid --%s: %v", s.flag, err))
+		return migrate.Endpoint{}, usageError(fmt.Sprintf("invalid --%s: %v", s.side, err))
 	}
 	if e.database != 0 {
-		return migrate.Endpoint{}, usageError("migrate always copies all databases: remove the database number from --" + s.flag)
+		return migrate.Endpoint{}, usageError("migrate always copies all databases: remove the database number from --" + s.side)
 	}
 	s.setEndpoint(e)
-	s.side = s.flag
 	s.ignoreEnvironment = true // one side's password must not be sent to the other
 	return migrate.Endpoint{Addr: s.addr, Dial: s.dialSide}, nil
 }

@@ -133,9 +133,9 @@ func moveTable(w io.Writer, s *cluster.Status, look style) {
 			fmt.Fprintf(t, "  and %d more\n", len(moves)-i)
 			break
 		}
-		to, from := "is being copied to "+m.To, ""
+		from := ""
 		if m.From != "" {
-			to, from = "is moving to "+m.To, "from "+m.From
+			from = "replacing " + m.From
 		}
 		step := m.Step
 		switch m.Step {
@@ -146,7 +146,7 @@ func moveTable(w io.Writer, s *cluster.Status, look style) {
 		case "getting its vote":
 			step = "caught up, becoming a voter"
 		}
-		fmt.Fprintf(t, "  partition %d\t%s\t%s\t%s\n", m.Partition, to, from, step)
+		fmt.Fprintf(t, "  partition %d\tto %s\t%s\t%s\n", m.Partition, m.To, from, step)
 	}
 	t.Flush()
 	for i := range s.Nodes {

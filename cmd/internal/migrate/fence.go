@@ -5,6 +5,8 @@ import (
 	"net"
 	"slices"
 	"strings"
+
+	"github.com/cachedserver/cached/internal/errtext"
 )
 
 // fence makes the source refuse writes.
@@ -111,11 +113,8 @@ func (f *fence) nodes() []*fencedNode { return slices.Concat(f.primaries, f.repl
 func (f *fence) undo() (err error) {
 	for _, n := range f.nodes() {
 		if n.attempted {
-			if _, undoErr := n.do(n.unset...); err == nil {
-				err = undoErr
-			} else if undoErr != nil {
-				err = fmt.Errorf("%w; %w", err, undoErr)
-			}
+			_, undoErr := n.do(n.unset...)
+			err = errtext.Join(err, undoErr)
 		}
 	}
 	return err

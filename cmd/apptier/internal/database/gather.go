@@ -11,6 +11,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/cachedserver/cached/internal/errtext"
 )
 
 // shardTimeout keeps an unresponsive shard from holding up the results of the others.
@@ -68,7 +70,7 @@ func onEach[T any](ctx context.Context, shards []int, read func(context.Context,
 		})
 	}
 	wg.Wait()
-	switch err := joinOnOneLine(errs); {
+	switch err := errtext.Join(errs...); {
 	case err == nil:
 		return slices.Concat(lists...), nil
 	case slices.Contains(errs, nil):
@@ -76,18 +78,6 @@ func onEach[T any](ctx context.Context, shards []int, read func(context.Context,
 	default:
 		return nil, fmt.Errorf("%w: %w", ErrUnavailable, err)
 	}
-}
-
-// joinOnOneLine is like errors.Join, but separates the errors with semicolons.
-func joinOnOneLine(errs []error) (all error) {
-	for _, err := range errs {
-		if all == nil {
-			all = err
-		} else if err != nil {
-			all = fmt.Errorf("%w; %w", all, err)
-		}
-	}
-	return all
 }
 
 // queryBuckets runs a query on some buckets of a shard, or returns errMoved. The outer join tells the two

@@ -2,7 +2,6 @@ package drill
 
 import (
 	"bytes"
-	"context"
 	"errors"
 	"io"
 	"strings"
@@ -30,14 +29,9 @@ func TestFailureTextMatchesCause(t *testing.T) {
 		"request for /me failed: EOF":                          describeFailure("/me", answer{}, io.EOF),
 		"request for /me was redirected to /login":             describeFailure("/me", answer{status: 303, to: "/login"}, nil),
 		"request for /me returned HTTP status 502 after 2.42s": describeFailure("/me", answer{status: 502, took: 2418 * time.Millisecond}, nil),
-		"timed out waiting for a job":                          waitError{"a job", context.DeadlineExceeded}.Error(),
-		"interrupted while waiting for a job":                  waitError{"a job", context.Canceled}.Error(),
 	} {
 		if got != want {
 			t.Errorf("got %q, want %q", got, want)
 		}
-	}
-	if !errors.Is(waitError{"a job", context.DeadlineExceeded}, context.DeadlineExceeded) {
-		t.Error("waitError does not wrap its cause")
 	}
 }

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -17,6 +16,7 @@ import (
 	"github.com/cachedserver/cached/cmd/apptier/internal/latency"
 	"github.com/cachedserver/cached/cmd/apptier/internal/stack"
 	"github.com/cachedserver/cached/cmd/apptier/internal/web"
+	"github.com/cachedserver/cached/internal/errtext"
 )
 
 // run is a drill under way.
@@ -325,19 +325,4 @@ func describeFailure(path string, a answer, err error) string {
 }
 
 // gaveUp returns the error for a wait that was cut short by the end of the drill's context.
-func (r *run) gaveUp(what string) error { return waitError{what, r.ctx.Err()} }
-
-// waitError reports a wait that ended because its context did.
-type waitError struct {
-	what  string // completes "waiting for"
-	cause error  // the context's error
-}
-
-func (e waitError) Error() string {
-	if errors.Is(e.cause, context.DeadlineExceeded) {
-		return "timed out waiting for " + e.what
-	}
-	return "interrupted while waiting for " + e.what
-}
-
-func (e waitError) Unwrap() error { return e.cause }
+func (r *run) gaveUp(what string) error { return errtext.WaitingFor(what, r.ctx.Err()) }

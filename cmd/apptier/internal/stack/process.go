@@ -11,6 +11,8 @@ import (
 	"sync"
 	"syscall"
 	"time"
+
+	"github.com/cachedserver/cached/internal/errtext"
 )
 
 // Spec says what a process is.
@@ -150,7 +152,7 @@ func (p *Process) Stop(ctx context.Context) error {
 	}
 	p.Kill()
 	<-done
-	return fmt.Errorf("%w; killed it with SIGKILL", waitError{p.Name + " to exit after SIGTERM", ctx.Err()})
+	return fmt.Errorf("%w; killed it with SIGKILL", errtext.WaitingFor(p.Name+" to exit after SIGTERM", ctx.Err()))
 }
 
 // Leash ends this process when its parent does: the parent holds the other end of

@@ -3,12 +3,12 @@ package stack
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"net/http"
 	"time"
 
 	"github.com/cachedserver/cached/cmd/apptier/internal/front"
+	"github.com/cachedserver/cached/internal/errtext"
 )
 
 // poll is how often something that is waited for is looked at.
@@ -19,7 +19,7 @@ func until(ctx context.Context, what string, ok func() bool) error {
 	for !ok() {
 		select {
 		case <-ctx.Done():
-			return waitError{what, ctx.Err()}
+			return errtext.WaitingFor(what, ctx.Err())
 		case <-time.After(poll):
 		}
 	}
@@ -107,18 +107,3 @@ func (s *Stack) WaitWeb(ctx context.Context, p *Process) error {
 	}
 	return s.waitFront(ctx, p)
 }
-
-// waitError reports a wait that ended because its context did.
-type waitError struct {
-	what  string // completes "waiting for"
-	cause error  // the context's error
-}
-
-func (e waitError) Error() string {
-	if errors.Is(e.cause, context.DeadlineExceeded) {
-		return "timed out waiting for " + e.what
-	}
-	return "interrupted while waiting for " + e.what
-}
-
-func (e waitError) Unwrap() error { return e.cause }
