@@ -17,7 +17,11 @@ const maxAside = 5
 var errTooManyAside = errors.New("too many old copies")
 
 // MoveAside renames a file or directory by appending AsideSuffix, and returns the new path.
+// If path does not exist, earlier copies keep their names.
 func MoveAside(path string) (to string, err error) {
+	if _, err := os.Lstat(path); err != nil {
+		return "", err
+	}
 	to = path + AsideSuffix
 	if err := FreeName(to); err != nil {
 		return "", err

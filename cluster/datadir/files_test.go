@@ -51,3 +51,15 @@ func TestProgressIsTakenOnce(t *testing.T) {
 		}
 	}
 }
+
+// A start that is interrupted after the move repeats it. Recovery reads only the unnumbered copy.
+func TestRepeatedMoveAsideKeepsTheCopyInPlace(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "f")
+	must(t, WriteFile(path, []byte("a")))
+	to, err := MoveAside(path)
+	must(t, err)
+	if _, err := MoveAside(path); !errors.Is(err, os.ErrNotExist) {
+		t.Errorf("the second move returned %v", err)
+	}
+	checkFile(t, to, "a")
+}
