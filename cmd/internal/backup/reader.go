@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/cmd/internal/load"
+	"github.com/cachedserver/cached/internal/errtext"
 	"github.com/cachedserver/cached/server/backup"
 	"github.com/cachedserver/cached/server/rdb"
 )
@@ -47,7 +48,7 @@ func Open(name string, in io.Reader) (*Backup, error) {
 		b.Manifest, err = readManifest(text)
 	}
 	if err != nil {
-		return nil, errors.Join(err, b.Close())
+		return nil, errtext.Join(err, b.Close())
 	}
 	return b, nil
 }
@@ -89,7 +90,7 @@ func fromStream(in io.Reader) (*Backup, error) {
 	}
 	size, err := io.Copy(f, in)
 	if err != nil {
-		return nil, errors.Join(fmt.Errorf("cannot copy the piped backup to a temporary file: %w. Set TMPDIR to use another directory", err), f.Close())
+		return nil, errtext.Join(fmt.Errorf("cannot copy the piped backup to a temporary file: %w. Set TMPDIR to use another directory", err), f.Close())
 	}
 	return fromTar(f, size)
 }
@@ -108,7 +109,7 @@ func fromTar(f *os.File, size int64) (*Backup, error) {
 			break
 		}
 		if err != nil {
-			return nil, errors.Join(notTar(f, err), f.Close())
+			return nil, errtext.Join(notTar(f, err), f.Close())
 		}
 		at, _ := all.Seek(0, io.SeekCurrent) //nolint:errcheck // it only tells where we are
 		if h.Typeflag == tar.TypeReg {

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/cmd/internal/load"
+	"github.com/cachedserver/cached/internal/errtext"
 	"github.com/cachedserver/cached/internal/respconn"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/backup"
@@ -114,7 +115,7 @@ func (s *Source) keepShared(to Writer) (File, error) {
 	}
 	out := newSummed(f)
 	if _, err := out.Write(b); err != nil {
-		return File{}, errors.Join(err, f.Close())
+		return File{}, errtext.Join(err, f.Close())
 	}
 	as := File{Name: sharedName, Bytes: out.bytes, SHA256: out.hex()}
 	return as, to.Keep(f, as)

@@ -6,7 +6,6 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"hash"
 	"io"
@@ -14,6 +13,8 @@ import (
 	"path/filepath"
 	"sync"
 	"time"
+
+	"github.com/cachedserver/cached/internal/errtext"
 )
 
 // Writer keeps the files of a backup. None but the owner may read them, for they hold all data.
@@ -50,7 +51,7 @@ func (d *directory) Create(name string) (*os.File, error) {
 	return os.OpenFile(filepath.Join(d.partial, name), os.O_RDWR|os.O_CREATE|os.O_TRUNC, 0o600)
 }
 
-func (d *directory) Keep(f *os.File, _ File) error { return errors.Join(f.Sync(), f.Close()) }
+func (d *directory) Keep(f *os.File, _ File) error { return errtext.Join(f.Sync(), f.Close()) }
 
 func (d *directory) Finish(m *Manifest) error {
 	f, err := d.Create(manifestName)
@@ -58,7 +59,7 @@ func (d *directory) Finish(m *Manifest) error {
 		return err
 	}
 	_, err = f.Write(m.text())
-	if err = errors.Join(err, f.Sync(), f.Close()); err != nil {
+	if err = errtext.Join(err, f.Sync(), f.Close()); err != nil {
 		return err
 	}
 	if err := syncDirectory(d.partial); err != nil {
@@ -84,7 +85,7 @@ func syncDirectory(path string) error {
 	if err != nil {
 		return err
 	}
-	return errors.Join(d.Sync(), d.Close())
+	return errtext.Join(d.Sync(), d.Close())
 }
 
 func (m *Manifest) text() []byte {

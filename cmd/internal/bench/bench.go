@@ -19,6 +19,8 @@ import (
 	"runtime"
 	"slices"
 	"time"
+
+	"github.com/cachedserver/cached/internal/errtext"
 )
 
 // Load is what is sent.
@@ -128,7 +130,7 @@ func Run(ctx context.Context, l Load, servers []Server) (results []*Result, err 
 	}
 	for _, s := range servers {
 		results = append(results, &Result{Server: s.Name, Reads: newLatencies(), Writes: newLatencies()})
-		defer func() { err = errors.Join(err, l.clean(s)) }()
+		defer func() { err = errtext.Join(err, l.clean(s)) }()
 		if err := l.fill(ctx, s); err != nil {
 			return nil, err
 		}

@@ -16,7 +16,7 @@ import (
 // fill stores a value at each key, so that reads find one.
 func (l *Load) fill(ctx context.Context, s Server) error {
 	value := strings.Repeat("x", l.Value)
-	err := l.each(ctx, s, "filling", func(b []byte, i int) []byte {
+	err := l.each(ctx, s, "filling", "write", func(b []byte, i int) []byte {
 		b = append(b, "*3\r\n$3\r\nSET\r\n"...)
 		b = l.appendKeyArgument(b, i)
 		b = append(b, "$"+strconv.Itoa(l.Value)+"\r\n"...)
@@ -30,7 +30,7 @@ func (l *Load) fill(ctx context.Context, s Server) error {
 
 // clean deletes all keys, also after an interruption.
 func (l *Load) clean(s Server) error {
-	err := l.each(context.Background(), s, "deleting", func(b []byte, i int) []byte {
+	err := l.each(context.Background(), s, "deleting", "delete", func(b []byte, i int) []byte {
 		return l.appendKeyArgument(append(b, "*2\r\n$6\r\nUNLINK\r\n"...), i)
 	})
 	if err != nil {
@@ -50,8 +50,8 @@ const (
 	batchKeys  = 1000
 )
 
-// each sends a command for each key.
-func (l *Load) each(ctx context.Context, s Server, what string, command func(b []byte, i int) []byte) error {
+// each sends a command for each key. Progress reports use what, and errors use verb.
+func (l *Load) each(ctx context.Context, s Server, what, verb string, command func(b []byte, i int) []byte) error {
 	c, err := s.Dial()
 	if err != nil {
 		return err
@@ -71,10 +71,6 @@ func (l *Load) each(ctx context.Context, s Server, what string, command func(b [
 			i++
 		}
 		if err := l.exchange(c, &w, buf); err != nil {
-			verb := "write"
-			if what == "deleting" {
-				verb = "delete"
-			}
 			return fmt.Errorf("cannot %s keys on %s: %w", verb, s.Name, err)
 		}
 	}

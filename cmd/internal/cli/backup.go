@@ -17,6 +17,7 @@ import (
 
 	"github.com/cachedserver/cached/cmd/internal/backup"
 	"github.com/cachedserver/cached/cmd/internal/node"
+	"github.com/cachedserver/cached/internal/errtext"
 )
 
 func newBackupCommand() *cobra.Command {
@@ -121,7 +122,7 @@ func (w *watched) takeBackup(t *target, path string, s *backup.Source) error {
 		err = errors.New("interrupted; the partial backup was discarded")
 	}
 	end()
-	if err = errors.Join(err, to.Close()); err != nil {
+	if err = errtext.Join(err, to.Close()); err != nil {
 		return err
 	}
 	w.noteSplitTransactions(m)

@@ -4,7 +4,6 @@ import (
 	"context"
 	"crypto/rand"
 	"encoding/hex"
-	"errors"
 	"fmt"
 	"net"
 	"os"
@@ -18,6 +17,7 @@ import (
 
 	"github.com/cachedserver/cached/cmd/internal/bench"
 	"github.com/cachedserver/cached/cmd/internal/node"
+	"github.com/cachedserver/cached/internal/errtext"
 	"github.com/cachedserver/cached/server/config"
 )
 
@@ -163,10 +163,10 @@ func (b *benchmark) run(ctx context.Context) error {
 	}
 	results, err := bench.Run(ctx, b.load, servers)
 	if len(results) == 0 || results[0].Elapsed == 0 {
-		return errors.Join(err, ctx.Err())
+		return errtext.Join(err, ctx.Err())
 	}
 	fmt.Fprint(b.std.err, clearLine(b.std.err))
-	return errors.Join(err, b.output.print(b.std.out, newBenchReport(&b.load, results)))
+	return errtext.Join(err, b.output.print(b.std.out, newBenchReport(&b.load, results)))
 }
 
 // server finds out what a server is, and whether the keys fit into it.

@@ -17,6 +17,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/cachedserver/cached/cluster"
+	"github.com/cachedserver/cached/internal/errtext"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/activity"
 	"github.com/cachedserver/cached/server/config"
@@ -328,7 +329,7 @@ func (b *bundle) writeFile(path string) (err error) {
 	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, f.Close()) }()
+	defer func() { err = errtext.Join(err, f.Close()) }()
 	return b.write(f)
 }
 
@@ -344,5 +345,5 @@ func (b *bundle) write(out io.Writer) error {
 			return err
 		}
 	}
-	return errors.Join(w.Close(), packed.Close())
+	return errtext.Join(w.Close(), packed.Close())
 }

@@ -50,7 +50,7 @@ func decryptFile(path, keyFile string, out io.Writer) error {
 	}
 	_, err = io.Copy(out, text)
 	if errors.Is(err, atrest.ErrDamaged) {
-		err = fmt.Errorf("cannot decrypt %s as a snapshot or ACL file (other files are not supported): %w", path, err)
+		err = fmt.Errorf("cannot decrypt %s: %w. This error also occurs if the file is not a snapshot or ACL file", path, err)
 	}
 	return err
 }

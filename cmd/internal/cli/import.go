@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"errors"
 	"fmt"
 	"io"
 	"strings"
@@ -10,6 +9,7 @@ import (
 	"github.com/cachedserver/cached/cmd/internal/load"
 	"github.com/cachedserver/cached/cmd/internal/node"
 	"github.com/cachedserver/cached/cmd/internal/progress"
+	"github.com/cachedserver/cached/internal/errtext"
 	"github.com/cachedserver/cached/server/rdb"
 
 	"github.com/spf13/cobra"
@@ -73,7 +73,7 @@ func (o *importOptions) run(file string, std streams) error {
 	err = l.File(rd)
 	bar.clear()
 	c, left := l.Count, rd.LeftOut()
-	return errors.Join(err, o.output.print(std.out, imported{c.Keys, c.There, c.Expired, c.Libraries, int64(left.Keys), left.String(), rd.Modules(), time.Since(began).Seconds(), o.addr}))
+	return errtext.Join(err, o.output.print(std.out, imported{c.Keys, c.There, c.Expired, c.Libraries, int64(left.Keys), left.String(), rd.Modules(), time.Since(began).Seconds(), o.addr}))
 }
 
 // imported is what came of an import.

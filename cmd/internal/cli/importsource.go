@@ -3,7 +3,6 @@ package cli
 import (
 	"cmp"
 	"context"
-	"errors"
 	"io"
 	"log/slog"
 	"os"
@@ -12,6 +11,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/cachedserver/cached/cluster/atrest"
+	"github.com/cachedserver/cached/internal/errtext"
 	"github.com/cachedserver/cached/server"
 )
 
@@ -63,7 +63,7 @@ func openDecrypted(path, keyFile string) (io.ReadCloser, error) {
 	}
 	text, err := ring.NewReader(f, path)
 	if err != nil {
-		return nil, errors.Join(err, f.Close())
+		return nil, errtext.Join(err, f.Close())
 	}
 	return struct {
 		io.Reader

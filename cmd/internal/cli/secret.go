@@ -1,11 +1,11 @@
 package cli
 
 import (
-	"errors"
 	"fmt"
 	"io"
 
 	"github.com/cachedserver/cached/cluster/secret"
+	"github.com/cachedserver/cached/internal/errtext"
 
 	"github.com/spf13/cobra"
 )
@@ -57,5 +57,5 @@ func rotateSecret(t *target) error {
 		return err
 	}
 	_, err = node.ask("NODE", "ROTATESECRET")
-	return errors.Join(err, node.conn.Close())
+	return errtext.Join(err, node.conn.Close())
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/cachedserver/cached/cmd/internal/progress"
 	"github.com/cachedserver/cached/eviction/sim"
+	"github.com/cachedserver/cached/internal/errtext"
 
 	"github.com/spf13/cobra"
 )
@@ -135,7 +136,7 @@ func (s *simulation) draw(rows []sim.Row) (err error) {
 	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, f.Close()) }()
+	defer func() { err = errtext.Join(err, f.Close()) }()
 	return sim.Plot(f, s.plotForm(), rows)
 }
 

@@ -67,29 +67,40 @@ func verifiedTable(w io.Writer, list []shard.Verification, look style) {
 			keys += v.Keys
 			continue
 		}
-		var all []string
-		for _, r := range v.Replicas {
-			all = append(all, verifiedReplica(r))
-		}
-		if v.Why != "" {
-			all = append(all, v.Why)
+		entry := "-" // no replica reported a log position
+		if v.Index > 0 {
+			entry = fmt.Sprint(v.Index)
 		}
 		colour := yellow
 		if v.State == shard.Differs {
 			colour = red
 		}
-		fmt.Fprintf(t, "%d\t%s\tentry %d\t%s\n", v.Partition, look.paint(colour, v.State), v.Index, strings.Join(all, "; "))
+		fmt.Fprintf(t, "%d\t%s\tentry %s\t%s\n", v.Partition, look.paint(colour, v.State), entry, verifiedDetails(v))
 	}
 	t.Flush()
-	fmt.Fprintf(w, "%d of %d partitions, %d keys: all replicas have the same content\n", same, len(list), keys)
+	fmt.Fprintf(w, "%d of %d partitions (%d keys) have identical replicas\n", same, len(list), keys)
 }
 
-func verifiedReplica(r shard.VerifiedReplica) string {
-	switch {
-	case r.Anew:
-		return fmt.Sprintf("the replica on %s is being resynced because %s", r.Node, r.What)
-	case r.What != "":
-		return fmt.Sprintf("%s differs (%s)", r.Node, r.What)
+// verifiedDetails explains why a partition failed the verification.
+func verifiedDetails(v shard.Verification) string {
+	var details, same []string
+	if v.Why != "" {
+		details = append(details, v.Why)
 	}
-	return r.Node + " " + r.State
+	for _, r := range v.Replicas {
+		switch {
+		case r.State == shard.Same:
+			same = append(same, r.Node)
+		case r.Anew:
+			details = append(details, fmt.Sprintf("resyncing the replica on %s because %s", r.Node, r.What))
+		case r.State == shard.Differs:
+			details = append(details, fmt.Sprintf("the replica on %s differs: %s", r.Node, r.What))
+		case v.Why == "": // otherwise the replica may never have been asked
+			details = append(details, fmt.Sprintf("no checksum from %s (%s)", r.Node, r.State))
+		}
+	}
+	if len(same) > 1 {
+		details = append(details, strings.Join(same, " and ")+" match")
+	}
+	return strings.Join(details, "; ")
 }

@@ -1,12 +1,12 @@
 package load
 
 import (
-	"errors"
 	"fmt"
 	"strconv"
 	"strings"
 	"time"
 
+	"github.com/cachedserver/cached/internal/errtext"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/rdb"
 )
@@ -51,7 +51,7 @@ func (l *Loader) long(rd *rdb.Reader, e *rdb.Entry) error {
 func (l *Loader) inParts(key string, expireAt int64, read func(rdb.Sink) error, skip func() error) error {
 	if done, err := l.clear(key); done || err != nil {
 		if skip != nil {
-			err = errors.Join(err, skip())
+			err = errtext.Join(err, skip())
 		}
 		return err
 	}
@@ -157,7 +157,7 @@ func (v *longValue) push(words []string) error {
 		return err
 	}
 	if n.Int < v.pushed {
-		return fmt.Errorf("the list has only %d of the %d elements written so far. Check that no other client modifies %s", n.Int, v.pushed, about(v.key))
+		return fmt.Errorf("wrote %d elements to the list, but it now holds only %d. Check that no other client modifies %s", v.pushed, n.Int, about(v.key))
 	}
 	return v.do("LTRIM", v.key, "0", strconv.FormatInt(v.pushed-1, 10))
 }

@@ -132,7 +132,7 @@ func (t *Target) Ask(words ...string) (reply protocol.Reply, err error) {
 	t.out.Command(words...)
 	t.add(&command{about: words[0], slot: -1, done: func(r protocol.Reply, _ bool) error {
 		reply = r
-		return failure(words[0], r)
+		return failure("the server rejected "+words[0], r)
 	}})
 	return reply, t.Flush()
 }
@@ -141,7 +141,7 @@ func (t *Target) Ask(words ...string) (reply protocol.Reply, err error) {
 func (t *Target) AskMasters(words ...string) error {
 	for _, addr := range t.masters() {
 		t.out.Command(words...)
-		t.add(&command{about: words[0], slot: -1, at: addr, done: func(r protocol.Reply, _ bool) error { return failure(words[0], r) }})
+		t.add(&command{about: words[0], slot: -1, at: addr, done: func(r protocol.Reply, _ bool) error { return failure("the server rejected "+words[0], r) }})
 	}
 	return t.Flush()
 }

@@ -1,11 +1,12 @@
 package migrate
 
 import (
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/cachedserver/cached/internal/errtext"
 )
 
 // comparison compares every key's type, value and expiry time while the source is being written.
@@ -50,7 +51,7 @@ func (a *attempt) compare() (*comparison, error) {
 	if err := a.target.scan(a.replay.exclusively, c.compareTargetPage); err != nil {
 		return nil, err
 	}
-	if err := errors.Join(c.verdict(), c.compareLibraries()); err != nil {
+	if err := errtext.Join(c.verdict(), c.compareLibraries()); err != nil {
 		return nil, err
 	}
 	c.took = time.Since(began)

@@ -38,7 +38,7 @@ func (a *attempt) prepareFence() (*fence, error) {
 	for _, n := range a.source.primaries() {
 		primary, err := newFencedNode(n)
 		if err != nil {
-			return nil, fmt.Errorf("cannot read the source's settings: %w", err)
+			return nil, fmt.Errorf("cannot block writes on the source: %w", err)
 		}
 		f.primaries = append(f.primaries, primary)
 		info, err := n.info("replication")
@@ -47,7 +47,7 @@ func (a *attempt) prepareFence() (*fence, error) {
 		}
 		for _, addr := range replicaAddrs(info) {
 			if replica, err := newFencedNode(a.source.node(addr)); err != nil {
-				a.printf("Warning: cannot block writes on the source's replica %s: %v. If that replica is promoted, it will accept writes.", addr, err)
+				a.printf("Warning: the source's replica %s will accept writes if it is promoted, because it could not be reconfigured: %v", addr, err)
 			} else {
 				f.replicas = append(f.replicas, replica)
 			}
@@ -67,7 +67,7 @@ func newFencedNode(n *node) (*fencedNode, error) {
 		old[string(r.Elems[i].Str)] = string(r.Elems[i+1].Str)
 	}
 	if old[count] == "" {
-		return nil, fmt.Errorf("%s does not have the setting %s", n.addr, count)
+		return nil, fmt.Errorf("%s does not support the setting %s", n.addr, count)
 	}
 	if old[count] == unreachableReplicas { // left by an interrupted cutover
 		old[count] = "0"
@@ -142,5 +142,5 @@ func (f *fence) undoCommands() string {
 			lines = append(lines, cli+"CONFIG REWRITE")
 		}
 	}
-	return strings.Join(lines, "\n")
+	return strings.Join(lines, "\n") + "\nIf the source requires a password or TLS, add the redis-cli flags (such as --askpass or --tls) before -h."
 }

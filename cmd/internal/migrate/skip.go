@@ -54,7 +54,7 @@ func (a *attempt) unsupported(db int, name, reason string) error {
 	case s.keys[k]:
 		return nil
 	case len(s.keys) == maxSkipped:
-		return permanent("cannot migrate key %v: %s. --skip-unsupported has already skipped the maximum of %d keys. Delete such keys from the source and run the command again", k, reason, maxSkipped)
+		return permanent("--skip-unsupported can skip at most %d keys, but the source has more unsupported keys. Delete them from the source and run the command again. The last one found was %v: %s", maxSkipped, k, reason)
 	case s.keys == nil:
 		s.keys = map[dbKey]bool{}
 	}
@@ -73,7 +73,7 @@ func (a *attempt) rejected(db int, name, write, reply string) error {
 	case code == "OOM":
 		return permanent("the data does not fit in the target's memory. Raise the target's maxmemory and run the command again. Writing key %v failed with: %s", dbKey{db, name}, reply)
 	case code == "MOVED" || code == "CROSSSLOT":
-		return permanent("cannot migrate to %s, because that port replies with Redis Cluster redirections. Use the target's client port (6379 by default) instead of its cluster port", a.target.addr)
+		return permanent("cannot migrate to %s, because that port is for Redis Cluster clients. Set --to to the target's normal client port (6379 by default)", a.target.addr)
 	case code == "ERR" || code == "WRONGTYPE":
 		return a.unsupported(db, name, reason)
 	}

@@ -59,7 +59,7 @@ func (t *target) identify() error {
 		return err
 	}
 	if info["cached_version"] == "" && mode(info) != "standalone" {
-		return permanent("%s runs in %s mode. Migrate to cached or to a standalone Redis primary", t.addr, mode(info))
+		return permanent("%s runs Redis in %s mode. The target must be a cached node or a standalone Redis primary", t.addr, mode(info))
 	}
 	cluster, err := t.members(info)
 	if err != nil {

@@ -6,7 +6,6 @@ package node
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"log/slog"
@@ -15,6 +14,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/cachedserver/cached/internal/errtext"
 	"github.com/cachedserver/cached/server"
 	"github.com/cachedserver/cached/server/config"
 )
@@ -57,7 +57,7 @@ func run(args []string, std Streams) (err error) {
 	}
 	defer closeLog()
 	parts := closers{logger: logger, stacks: std.Err, progress: func() int64 { return 0 }}
-	defer func() { err = errors.Join(err, parts.close()) }()
+	defer func() { err = errtext.Join(err, parts.close()) }()
 	slog.SetDefault(logger)
 	for _, w := range append(cfg.Warnings(), warnings...) {
 		logger.Warn(w)

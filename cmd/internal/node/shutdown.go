@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/cachedserver/cached/internal/errtext"
 	"github.com/cachedserver/cached/server/network"
 )
 
@@ -60,11 +61,11 @@ func (c *closers) close() (err error) {
 		select {
 		case e := <-done:
 			if !onlyTimedOut(e) {
-				err = errors.Join(err, e)
+				err = errtext.Join(err, e)
 			}
 		case <-expired:
 			c.reportHang(step.name)
-			return errors.Join(err, fmt.Errorf("%w in step %q", errShutdownDeadline, step.name))
+			return errtext.Join(err, fmt.Errorf("%w in step %q", errShutdownDeadline, step.name))
 		}
 	}
 	return err

@@ -62,7 +62,7 @@ func wanted() (threads float64) {
 // holdTime is hold for a bound of time, which is not judged on a machine that is too busy.
 func (r *run) holdTime(what string, took, bound time.Duration) {
 	if busy := r.busy.err(); took > bound && busy != nil {
-		r.note(what, fmt.Sprintf("%-12v exceeds the %s limit, but is ignored because %v", short(took), bound, busy))
+		r.note(what, fmt.Sprintf("%-12v exceeds the %s limit. Not counted as a failure, because %v", short(took), bound, busy))
 		return
 	}
 	r.hold(what, short(took), fmt.Sprintf("<= %s", bound), took <= bound)

@@ -118,7 +118,7 @@ func (r *run) crowd(n int, path string, want int, what string) error {
 		return err
 	}
 	reads := after.Database.Reads - before.Database.Reads
-	r.hold(fmt.Sprintf("correct replies to %d requests for %s", n, what), right.Load(), "all", right.Load() == int64(n))
+	r.hold("correct replies for "+what, fmt.Sprintf("%d/%d", right.Load(), n), "all", right.Load() == int64(n))
 	r.hold("  database queries", reads, "1", reads == 1)
 	return nil
 }

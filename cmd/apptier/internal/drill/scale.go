@@ -61,7 +61,7 @@ func scale(r *run) error {
 		}
 		gained := before > 0 && after <= g.share*before
 		if busy := r.busy.err(); g.timed && !gained && busy != nil {
-			r.note("  "+g.what, fmt.Sprintf("went from %.4g to %.4g; the missed target is ignored because %v", before, after, busy))
+			r.note("  "+g.what, fmt.Sprintf("went from %.4g to %.4g (expected: <= %.4g). Not counted as a failure, because %v", before, after, g.share*before, busy))
 			continue
 		}
 		r.hold("  "+g.what, fmt.Sprintf("%.4g -> %.4g", before, after), fmt.Sprintf("<= %.0f %% of the first value", 100*g.share), gained)

@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/client"
+	"github.com/cachedserver/cached/internal/errtext"
 )
 
 // maxURL limits the length of cache keys.
@@ -115,7 +116,7 @@ func (e *Edge) revalidate(ctx context.Context, u *url.URL, stale response) (resp
 		}
 		return stale, "fwd=stale; detail=origin-down", err
 	case err != nil || answer.Status != http.StatusNotModified:
-		return answer, "fwd=stale", errors.Join(err, e.responses.Invalidate(ctx, u.RequestURI()))
+		return answer, "fwd=stale", errtext.Join(err, e.responses.Invalidate(ctx, u.RequestURI()))
 	}
 	if answer.Body = stale.Body; meta.Source == client.FromServer {
 		return answer, "hit", nil

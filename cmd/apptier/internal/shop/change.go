@@ -145,7 +145,7 @@ func (s *Shop) repair(ctx context.Context) {
 			return
 		}
 		s.clean(ctx, st)
-		s.log.Info("invalidated a cache key whose invalidation was still pending after a database update", "cache", st.Cache, "key", st.Key)
+		s.log.Info("completed a pending cache invalidation for an earlier database update", "cache", st.Cache, "key", st.Key)
 	}
 }
 

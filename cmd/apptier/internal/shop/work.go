@@ -2,12 +2,12 @@ package shop
 
 import (
 	"context"
-	"errors"
 	"sync"
 	"time"
 
 	"github.com/cachedserver/cached/client"
 	"github.com/cachedserver/cached/cmd/apptier/internal/request"
+	"github.com/cachedserver/cached/internal/errtext"
 )
 
 // How the two queues are worked on. They are two, so that who waits for a missing picture does not wait for all
@@ -57,7 +57,7 @@ func (s *Shop) Work(ctx context.Context) error {
 	wg.Go(func() { defer stop(); errs <- s.renditions.Work(ctx, s.doRendition) })
 	wg.Go(func() { defer stop(); errs <- s.uploads.Work(ctx, s.doUpload) })
 	wg.Wait()
-	return errors.Join(<-errs, <-errs)
+	return errtext.Join(<-errs, <-errs)
 }
 
 func (s *Shop) doRendition(ctx context.Context, j client.Job[renditionJob]) error {

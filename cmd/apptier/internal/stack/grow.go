@@ -127,13 +127,13 @@ func (s *Stack) protectKeys(ctx context.Context, region int) error {
 		return err
 	}
 	defer w.Close()
-	return until(ctx, "the cache to accept the noeviction rules for sessions and jobs", func() bool {
-		_, err = w.Do(ctx, "PREFIX", "SET", sessions, "POLICY", "noeviction", "QUOTA", "10%")
+	return untilSuccess(ctx, "the cache to accept the noeviction rules for sessions and jobs", func() error {
+		_, err := w.Do(ctx, "PREFIX", "SET", sessions, "POLICY", "noeviction", "QUOTA", "10%")
 		for _, prefix := range shop.QueuePrefixes(s.Space()) {
 			if err == nil {
 				_, err = w.Do(ctx, "PREFIX", "SET", prefix, "POLICY", "noeviction")
 			}
 		}
-		return err == nil
+		return err
 	})
 }

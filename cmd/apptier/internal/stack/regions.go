@@ -128,12 +128,12 @@ func (s *Stack) addMirror(ctx context.Context, from int) error {
 	if err != nil {
 		return err
 	}
-	return until(ctx, fmt.Sprintf("region %d to start mirroring sessions to region %d", from, to), func() bool {
+	return untilSuccess(ctx, fmt.Sprintf("region %d to start mirroring sessions to region %d", from, to), func() error {
 		if _, err := w.Mirror(ctx, to); err == nil {
-			return true
+			return nil
 		}
 		_, err := w.Do(ctx, append([]any{"MIRROR", "ADD", mirrorName(to), strings.TrimPrefix(s.Cache(to), s.Scheme()), "PREFIX", sessions}, login...)...)
-		return err == nil
+		return err
 	})
 }
 

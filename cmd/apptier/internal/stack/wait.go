@@ -26,6 +26,22 @@ func until(ctx context.Context, what string, ok func() bool) error {
 	return nil
 }
 
+// untilSuccess retries try until it succeeds. If ctx ends first, the error includes the last failure.
+func untilSuccess(ctx context.Context, what string, try func() error) error {
+	var last error
+	err := until(ctx, what, func() bool {
+		err := try()
+		if ctx.Err() == nil { // an interrupted attempt would hide the real cause
+			last = err
+		}
+		return err == nil
+	})
+	if err != nil && last != nil {
+		return errtext.Reword(err, "%v. Last error: %v", err, last)
+	}
+	return err
+}
+
 // WaitPages waits until all web servers, workers and the front answer, and the web servers
 // have reached the cache. One from outside may not be there: pages do without.
 func (s *Stack) WaitPages(ctx context.Context) error {
