@@ -90,7 +90,7 @@ func (n *Node) checkTwin(s *meta.State, applicant *meta.Node) error {
 	if err != nil || json.Unmarshal(b, &h) != nil || h.Node != known.ID || h.Incarnation != known.Incarnation {
 		return nil
 	}
-	return errtext.Reword(meta.ErrRefused, "node id %s is in use by the running node at %s. Start the new node with another --node-id and an empty --dir", known.ID, addressOf(known))
+	return errtext.Reword(meta.ErrRefused, "node id %s is in use by another node at %s. Restart the joining node with another --node-id and an empty --dir", known.ID, addressOf(known))
 }
 
 // admitToMeta makes the node a learner of the meta group. The same node on

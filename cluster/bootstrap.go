@@ -40,7 +40,7 @@ type bootstrapVoteAnswer struct {
 // bootstrap begins the cluster if all expected nodes are there and this is the one to do it.
 func (n *Node) bootstrap(heard []hello) error {
 	if err := n.discovery.existingCluster(); err != nil {
-		return fmt.Errorf("refusing to create a cluster, because one may already exist: %w. If the existing cluster is permanently gone, restart this node to create a new one", err)
+		return fmt.Errorf("not creating a new cluster, because one may already exist: %w. If the old cluster no longer exists, restart this node", err)
 	}
 	expect := n.options.BootstrapExpect
 	ids := map[NodeID]hello{}
@@ -95,14 +95,14 @@ func (n *Node) requestBootstrapVote(addr string, ask bootstrapVoteRequest) error
 	defer cancel()
 	b, _, err := n.bus.CallAddr(ctx, addr, kindBootstrapVote, encode(ask))
 	if err != nil {
-		return fmt.Errorf("bootstrapping the cluster needs a vote from every node: %w", err)
+		return fmt.Errorf("cannot create the cluster until all nodes agree: %w", err)
 	}
 	var a bootstrapVoteAnswer
 	if err := json.Unmarshal(b, &a); err != nil {
 		return fmt.Errorf("cannot bootstrap the cluster: malformed reply from %s: %w", addr, err)
 	}
 	if !a.Given {
-		return fmt.Errorf("%s refused to let this node bootstrap the cluster: %s", addr, a.Why)
+		return fmt.Errorf("%s rejected the request to create the cluster: %s", addr, a.Why)
 	}
 	return nil
 }
@@ -121,15 +121,15 @@ func (n *Node) answerBootstrapVote(ask bootstrapVoteRequest) bootstrapVoteAnswer
 	defer n.mu.Unlock()
 	switch {
 	case n.bus.ClusterID() != "":
-		return bootstrapVoteAnswer{Why: "that node already belongs to a cluster"}
+		return bootstrapVoteAnswer{Why: n.me.Node + " already belongs to a cluster"}
 	case n.me.Lost():
-		return bootstrapVoteAnswer{Why: "that node's data directory contains files from an earlier cluster"}
+		return bootstrapVoteAnswer{Why: "the data directory of " + n.me.Node + " contains files from an earlier cluster"}
 	case n.discovery.existingCluster() != nil:
-		return bootstrapVoteAnswer{Why: "that node has contacted a peer that may belong to a running cluster"}
+		return bootstrapVoteAnswer{Why: n.me.Node + " has contacted a peer that may belong to a running cluster"}
 	case ask.Expect != n.options.BootstrapExpect:
 		return bootstrapVoteAnswer{Why: fmt.Sprintf("--bootstrap-expect is %d on %s but %d on %s; use the same value on all nodes", n.options.BootstrapExpect, n.me.Node, ask.Expect, ask.Founder)}
 	case !n.grantBootstrapVote(ask.Founder, ask.Incarnation):
-		return bootstrapVoteAnswer{Why: "that node is waiting for " + n.bootstrapVote.to + " to bootstrap it"}
+		return bootstrapVoteAnswer{Why: "node " + n.bootstrapVote.to + " is already trying to create the cluster"}
 	}
 	return bootstrapVoteAnswer{Given: true}
 }

@@ -239,7 +239,7 @@ func shortOfVotes(electorate []NodeID, without NodeID, there map[NodeID]uint64) 
 	if len(electorate) == 1 || !slices.Contains(electorate, without) || others >= neededOf(len(electorate), 2) {
 		return ""
 	}
-	return fmt.Sprintf("stopping this node would break the quorum needed to update the cluster metadata: only %d of %d voting nodes would remain", others, len(electorate))
+	return fmt.Sprintf("without this node, the cluster metadata has no quorum: only %d of %d voting nodes remain", others, len(electorate))
 }
 
 // short says which partition would lose its live majority with a node.
@@ -251,7 +251,7 @@ func short(s *meta.State, without NodeID, there map[NodeID]uint64) string {
 			continue
 		}
 		if voters, others, unsure := tally(s, part, without, there); voters+unsure > 1 && others < neededOf(voters, copies) {
-			return fmt.Sprintf("stopping this node would break the quorum of partition %d: only %d of %d replicas would remain", p, others, voters+unsure)
+			return fmt.Sprintf("without this node, partition %d has no quorum: only %d of %d replicas remain", p, others, voters+unsure)
 		}
 	}
 	return ""

@@ -59,7 +59,7 @@ func (d *discovery) recordJoin(addr string, err error) {
 	if errors.Is(err, meta.ErrRefused) || errors.Is(err, meta.ErrOlder) {
 		d.mu.Lock()
 		defer d.mu.Unlock()
-		d.addRefusal(addr, fmt.Errorf("%s refused this node: %w", addr, err))
+		d.addRefusal(addr, fmt.Errorf("%s rejected the join request: %w", addr, err))
 	}
 }
 
@@ -92,5 +92,5 @@ func (d *discovery) existingCluster() error {
 		return nil
 	}
 	addr := slices.Min(slices.Collect(maps.Keys(d.members)))
-	return fmt.Errorf("node %s at %s reported that it is a member of an existing cluster", d.members[addr], addr)
+	return fmt.Errorf("node %s at %s belonged to a cluster when last contacted", d.members[addr], addr)
 }

@@ -54,7 +54,7 @@ func (n *Node) watchDisk() {
 	n.fault.Store(&now)
 	switch {
 	case now != "" && was == "":
-		n.log.Error("cannot write to disk; this node will not act as a leader until writes succeed. Check the free space in the data directory", "err", now)
+		n.log.Error("cannot write to disk; this node will not act as a leader until writes succeed. Check the disk for errors and free space", "err", now)
 	case now == "" && was != "":
 		n.log.Info("disk writes are succeeding again")
 	default:

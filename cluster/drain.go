@@ -118,11 +118,11 @@ func (n *Node) handOver(ctx context.Context, scale *scaleDown) string {
 func (n *Node) elected() (why string) {
 	n.each(func(r *replica) {
 		if r.group.Elects() {
-			why = fmt.Sprintf("this node has just become the leader of partition %d and must transfer the leadership first", r.p)
+			why = fmt.Sprintf("this node became the leader of partition %d during the shutdown", r.p)
 		}
 	})
 	if g := n.metadata.group.Load(); g != nil && g.Elects() {
-		why = "this node has just become the leader of the metadata group and must transfer the leadership first"
+		why = "this node became the leader of the cluster metadata during the shutdown"
 	}
 	return why
 }
@@ -143,12 +143,12 @@ func (r *replica) handOver(ctx context.Context) string {
 	case voters == 1:
 		return r.alone()
 	case healthy < needed:
-		return fmt.Sprintf("stopping this node would leave partition %d with only %d of %d replicas available; the partition needs at least %d", r.p, healthy, voters, needed)
+		return fmt.Sprintf("without this node, partition %d has only %d of %d replicas available and needs %d", r.p, healthy, voters, needed)
 	}
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
 	if err := r.node.transferLeadership(ctx, r.group); err != nil {
-		return fmt.Sprintf("this node is still the leader of partition %d: %v", r.p, err)
+		return fmt.Sprintf("cannot transfer leadership of partition %d: %v", r.p, err)
 	}
 	return ""
 }
@@ -163,7 +163,7 @@ func (n *Node) transferLeadership(ctx context.Context, g *group.Group) error {
 		}
 	}
 	if len(targets) == 0 {
-		return errors.New("no node can take over as leader, because all candidates are shutting down")
+		return errors.New("all nodes that could take over are also shutting down")
 	}
 	return g.TransferLeadership(ctx, targets...)
 }
@@ -181,7 +181,7 @@ func (r *replica) alone() string {
 	if active == 0 || s.Replicas == 1 {
 		return ""
 	}
-	return fmt.Sprintf("stopping this node would take the only replica of partition %d offline", r.p)
+	return fmt.Sprintf("this node has the only replica of partition %d", r.p)
 }
 
 // handMetaOver leaves the meta group's leadership.
@@ -196,7 +196,7 @@ func (n *Node) handMetaOver(ctx context.Context) string {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
 	if err := n.transferLeadership(ctx, g); err != nil {
-		return "this node is still the leader of the cluster metadata: " + err.Error()
+		return "cannot transfer leadership of the cluster metadata: " + err.Error()
 	}
 	return ""
 }

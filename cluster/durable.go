@@ -247,7 +247,7 @@ func (n *Node) forget(p int, generation uint64) {
 		if err := n.wal.MoveAside(k, dir); err != nil {
 			n.log.Warn("cannot archive the old WAL of a partition that was reset; will retry at the next start", "partition", p, "error", err)
 		} else {
-			n.log.Warn("a partition was reset and its keys were lost. "+restoreAdvice+". You can delete the partition's old files", "partition", p, "dir", dir)
+			n.log.Warn("a partition was reset and its keys were lost. "+restoreAdvice+". The partition's old files are unused and can be deleted at any time", "partition", p, "dir", dir)
 		}
 		return
 	}

@@ -67,7 +67,7 @@ func (n *Node) runImport(ctx context.Context, load func() error) error {
 		ctx, cancel := context.WithTimeout(ctx, joinTimeout)
 		defer cancel()
 		if err := n.proposeMeta(ctx, meta.Command{Kind: kind, ID: n.me.Node, Generation: n.me.Incarnation}); err != nil {
-			n.log.Debug("cannot record the progress of the import; retrying", "error", err)
+			n.log.Debug("error while recording import progress; rechecking the import's state", "error", err)
 		}
 	}
 	var failed error

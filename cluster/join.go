@@ -161,7 +161,7 @@ func (n *Node) tryJoin() error {
 		return errNoMetaLeader
 	}
 	if n.me.Lost() {
-		return errors.New("cannot reach any other member of this node's cluster; specify running nodes with --join. To create a new cluster instead, start with an empty --dir")
+		return errors.New("cannot reach the cluster that this node previously belonged to; specify running nodes with --join. To create a new cluster instead, start with an empty --dir")
 	}
 	if n.options.BootstrapExpect > 0 {
 		return n.bootstrap(heard)

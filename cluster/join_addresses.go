@@ -31,7 +31,7 @@ func (n *Node) logUnreadJoins(err error) {
 		text = err.Error()
 	}
 	if was := n.unread.Swap(&text); text != "" && (was == nil || *was != text) {
-		n.log.Warn("ignoring unusable entries in the join list", "why", text)
+		n.log.Warn("cannot get addresses from a file or DNS name in --join; skipping it", "why", text)
 	}
 }
 

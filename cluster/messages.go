@@ -8,7 +8,7 @@ import (
 	"github.com/cachedserver/cached/cluster/meta"
 )
 
-const restoreAdvice = "If you have a backup made with cached backup, run cached restore PATH --missing --keys-only"
+const restoreAdvice = "To restore the lost keys from the output of cached backup, run cached restore PATH --missing --keys-only"
 
 // describePlacement returns the log message for a command that the controller is about to propose.
 func describePlacement(c meta.Command) string {
@@ -44,7 +44,9 @@ func describeOrder(s meta.Step) string {
 		return fmt.Sprintf("add a replica of partition %d on %s", p, node)
 	case meta.Promote:
 		return fmt.Sprintf("make %s a voting replica of partition %d", node, p)
-	case meta.Expel, meta.TakeOver:
+	case meta.TakeOver:
+		return fmt.Sprintf("fail over partition %d from %s to %s", p, node, s.Leader)
+	case meta.Expel:
 		return fmt.Sprintf("remove the replica of partition %d from %s", p, node)
 	case meta.Transfer:
 		return fmt.Sprintf("transfer leadership of partition %d from %s to %s", p, s.Leader, node)

@@ -97,12 +97,15 @@ func (r *replica) step(ctx context.Context, o order) (err error) {
 // too and nobody leads.
 func (r *replica) forceConfiguration(o order) error {
 	part := r.node.Meta().Partitions[r.p]
-	if leader, _ := r.group.Leader(); leader != "" || part.Sole != r.generation || part.Epoch != r.epoch {
-		return errtext.Reword(meta.ErrStale, "the partition already has a leader, or the cluster has not chosen %s to recover it", r.node.me.Node)
+	if leader, _ := r.group.Leader(); leader != "" {
+		return errtext.Reword(meta.ErrStale, "the partition has a leader again")
+	}
+	if part.Sole != r.generation || part.Epoch != r.epoch {
+		return errtext.Reword(meta.ErrStale, "node %s has no record of being chosen to recover the partition", r.node.me.Node)
 	}
 	voters := r.reportLeaderless().Voters
 	if r.needsFence(voters) {
-		return errtext.Reword(meta.ErrStale, "another replica has joined the partition, so %s cannot continue alone", r.node.me.Node)
+		return errtext.Reword(meta.ErrStale, "the request assumes that %s has the only surviving replica, but another replica has since joined", r.node.me.Node)
 	}
 	if len(voters) == 1 && voters[0] == r.generation {
 		return nil // it does already and is about to be elected

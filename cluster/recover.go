@@ -60,7 +60,7 @@ func (n *Node) Recover(ctx context.Context, lost []NodeID) error {
 // waits until it has one.
 func (n *Node) leadMetaAlone(ctx context.Context, g *group.Group, lost []NodeID) error {
 	if n.leaderless(ctx) {
-		n.log.Warn("the Raft group that stores the cluster metadata has no leader; forcing recovery from this node's copy of the metadata", "given up", lost)
+		n.log.Warn("the cluster metadata has no leader; forcing recovery from this node's copy and treating the listed nodes as permanently lost", "given up", lost)
 		if err := g.ForceConfiguration([]group.ServerID{metaServer(n.me.Node, n.me.Disk)}); err != nil {
 			return err
 		}

@@ -75,7 +75,7 @@ func (n *Node) warnOfSaved() {
 	n.each(func(r *replica) {
 		if !n.warnedOfSaved && r.mayBeOutdated() && s.SavedCopy(s.Partitions[r.p], []meta.LogEnd{r.reportLeaderless().LogEnd}) != nil {
 			n.warnedOfSaved = true
-			n.log.Warn("some partitions are unavailable until you keep or discard their data, which dates from an earlier shutdown and may be outdated. The data now exists only in memory, so do not kill -9 this node", "remedy", savedRemedy)
+			n.log.Warn("some partitions loaded possibly outdated data from an earlier shutdown, and are unavailable until you keep or discard it. The files were deleted after loading, so do not kill -9 this node", "remedy", savedRemedy)
 		}
 	})
 }

@@ -137,7 +137,7 @@ func (n *Node) removeRecoverableLogs() {
 		w.Close() //nolint:errcheck // nothing was written
 	}
 	if p := n.onlyHere(s); p >= 0 {
-		n.log.Warn("a partition lost all its keys in a restart. "+restoreAdvice+". You can delete the old WAL, which is no longer used", "dir", dir, "partition", p)
+		n.log.Warn("a partition lost all its keys in a restart. "+restoreAdvice+". The old WAL is unused and can be deleted at any time", "dir", dir, "partition", p)
 		return
 	}
 	if err := os.RemoveAll(dir); err != nil {

@@ -38,7 +38,7 @@ func (n *Node) findSaved() error {
 	b, err := os.ReadFile(n.savedPath(manifestFile))
 	switch {
 	case errors.Is(err, os.ErrNotExist):
-		return n.rejectSaved("the files are incomplete, or were already loaded at an earlier start")
+		return n.rejectSaved("the manifest file is missing, so the saved data may be incomplete or outdated")
 	case err != nil:
 		return fmt.Errorf("cannot read the replicas saved at shutdown: %w", err)
 	case json.Unmarshal(b, m) != nil || m.Lineage == 0:
@@ -110,7 +110,7 @@ func (n *Node) loadSaved(s *meta.State) bool {
 	n.log.Info("loaded this node's saved replicas from disk", "saved_at", n.saved.SavedAt)
 	n.saved = nil
 	if err := os.RemoveAll(n.savedPath("")); err != nil {
-		n.log.Warn("cannot delete the data files from the last shutdown; the node has already loaded them", "error", err)
+		n.log.Warn("cannot delete leftover data files from the last shutdown", "error", err)
 	}
 	return true
 }
@@ -149,7 +149,7 @@ func (n *Node) loadReplica(p int, part *meta.Partition) error {
 		return nil
 	}
 	if err := n.readSaved(name, group.VerifySuspended); damage(err) {
-		n.log.Warn("a saved replica is missing or corrupt; resyncing it from peers", "partition", p, "error", err)
+		n.log.Warn("cannot load a saved replica; resyncing it from peers", "partition", p, "error", err)
 		aside := n.savedPath("") + datadir.AsideSuffix
 		if os.MkdirAll(aside, 0o700) == nil {
 			os.Rename(n.savedPath(name), filepath.Join(aside, name)) //nolint:errcheck // kept only for inspection, and may be missing

@@ -94,7 +94,7 @@ func (n *Node) resumeSecret() (allowClear bool, err error) {
 	switch id := n.secretID(); {
 	case n.options.TLS != nil || known.Has(n.me.Secret):
 	case id == "" && n.me.OwnSecret != "":
-		return false, errors.New("this cluster requires authentication between nodes. To enable it on this node, set requirepass and set bind to a non-loopback address")
+		return false, errors.New("this cluster requires authentication between nodes, which is off while a node has no password or listens only on loopback. Set requirepass, and set bind to a non-loopback address")
 	case id == "":
 		return false, errors.New("this cluster requires authentication between nodes: start this node with the same cluster-secret as the others")
 	default:

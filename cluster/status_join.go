@@ -1,5 +1,11 @@
 package cluster
 
+import (
+	"errors"
+
+	"github.com/cachedserver/cached/cluster/bus"
+)
+
 // judgeJoin reports why this node does not belong to a cluster yet.
 func (g *statusBuilder) judgeJoin() {
 	d := &g.node.discovery
@@ -9,11 +15,15 @@ func (g *statusBuilder) judgeJoin() {
 	}
 	const checkPorts = "check that --join lists bus ports (by default, the client port + 10000)"
 	if err := d.refusal(); err != nil {
-		g.problem(true, "fix this error and restart this node. Also "+checkPorts, "this node cannot join a cluster: %v", err)
+		remedy := "correct the configuration and restart this node"
+		if errors.Is(err, bus.ErrHandshake) {
+			remedy += ". Also " + checkPorts
+		}
+		g.problem(true, remedy, "this node cannot join a cluster: %v", err)
 		return
 	}
 	if err := d.existingCluster(); err != nil {
-		g.problem(true, "run cached status on that node. If its cluster is permanently gone, restart this node", "this node found an existing cluster but has not joined it: %v", err)
+		g.problem(true, "check that the existing cluster is running. To create a new cluster because the old one is gone, restart this node", "this node is waiting to join an existing cluster: %v", err)
 		return
 	}
 	g.problem(true, "start the missing nodes, and "+checkPorts+"; this node's log shows what it is waiting for", "the cluster is not formed yet")

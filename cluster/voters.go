@@ -115,7 +115,7 @@ func (c *controller) tendMeta() {
 	}
 	n.log.Info("preparing to "+describeMetaStep(who), "do", who, "config", config.Index)
 	if err := do(ctx, g, config.Index); err != nil {
-		n.log.Warn("cannot "+describeMetaStep(who)+"; retrying", "do", who, "error", err)
+		n.log.Warn("the request to "+describeMetaStep(who)+" returned an error; rechecking the group", "do", who, "error", err)
 	}
 }
 

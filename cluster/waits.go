@@ -20,7 +20,7 @@ type votelessReplicas map[string]int
 
 func (w votelessReplicas) note(_ int, copy NodeID, voters []NodeID) {
 	slices.Sort(voters)
-	w["replicas on "+copy+" wait for "+strings.Join(voters, ", ")]++
+	w["replicas on "+copy+" wait for unreachable "+strings.Join(voters, ", ")]++
 }
 
 // votelessGrace is how long a promotion must be blocked before it is logged. A new leader has not heard
@@ -51,9 +51,9 @@ func (t *votelessLog) tell(log *slog.Logger, waits votelessReplicas, now time.Ti
 	case text == "" && len(waits) > 0:
 		return // still blocked, by other voters
 	case text == "":
-		log.Info("the cluster is no longer waiting for unreachable nodes and can finish adding the new replicas")
+		log.Info("new replicas are no longer blocked by unreachable nodes")
 	default:
-		log.Warn("new replicas cannot count towards quorum yet; the cluster is waiting for unreachable nodes to return",
+		log.Warn(fmt.Sprintf("%d new replicas cannot count towards quorum yet, because other replicas of their partitions are unreachable", copies),
 			"copies", copies, "who", text, "remedy", "restart the unreachable nodes, or run cached remove NODE --dead")
 	}
 	t.text = text

@@ -32,7 +32,7 @@ func TestWaitingLearnersAreLoggedOnce(t *testing.T) {
 			t.Errorf("after plan %d: %d lines, want %d: %s", i, lines(), x.lines, out.String())
 		}
 	}
-	if !strings.Contains(out.String(), `copies=2 who="replicas on d wait for b, c"`) {
+	if !strings.Contains(out.String(), `copies=2 who="replicas on d wait for unreachable b, c"`) {
 		t.Errorf("the log: %s", out.String())
 	}
 }
@@ -50,10 +50,10 @@ func TestBlockedPromotionIsLoggedOnlyIfItLasts(t *testing.T) {
 		{time.Second, "", ""},
 		{votelessGrace, "a", ""},
 		{votelessGrace - 1, "a", ""},
-		{1, "a", "replicas on c wait for a"},
+		{1, "a", "replicas on c wait for unreachable a"},
 		{time.Second, "a", ""},
 		{time.Second, "b", ""},
-		{time.Second, "", "no longer waiting for unreachable nodes"},
+		{time.Second, "", "no longer blocked by unreachable nodes"},
 	} {
 		waits := votelessReplicas{}
 		if step.voter != "" {

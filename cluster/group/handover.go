@@ -3,11 +3,12 @@ package group
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/cachedserver/cached/internal/errtext"
 )
 
 const (
@@ -43,7 +44,7 @@ func (g *Group) TransferLeadership(ctx context.Context, targets ...ServerID) err
 		return g.notLeading()
 	}
 	if !g.handing.CompareAndSwap(false, true) {
-		return fmt.Errorf("%w: %w", ErrTransfer, errHanding)
+		return errtext.Classify(ErrTransfer, errHanding)
 	}
 	ended := make(chan error, 1)
 	g.background.Add(1)
@@ -62,7 +63,7 @@ func (g *Group) TransferLeadership(ctx context.Context, targets ...ServerID) err
 	if !g.current(term) {
 		return nil
 	}
-	return fmt.Errorf("%w: %w", ErrTransfer, err)
+	return errtext.Classify(ErrTransfer, err)
 }
 
 // handOver returns when this replica leads no more, or why it still does. Nothing waits

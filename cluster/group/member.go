@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/cachedserver/cached/internal/errtext"
 )
 
 // stepWait is how long a step waits for the change before it to be committed.
@@ -51,7 +53,7 @@ func (c Configuration) Find(id ServerID) (Server, bool) {
 func (g *Group) AddLearner(ctx context.Context, id ServerID, prev uint64) (uint64, error) {
 	return g.step(ctx, prev, func(c Configuration) error {
 		if _, there := c.Find(id); there {
-			return fmt.Errorf("%w: the replica on node %s was already added", ErrStep, id.node())
+			return errtext.Reword(ErrStep, "the replica on node %s was already added", id.node())
 		}
 		return nil
 	}, func(prev uint64) raft.IndexFuture {
@@ -64,10 +66,10 @@ func (g *Group) Promote(ctx context.Context, id ServerID, prev uint64) (uint64, 
 	return g.step(ctx, prev, func(c Configuration) error {
 		s, there := c.Find(id)
 		if !there {
-			return fmt.Errorf("%w: the replica on node %s is not in the Raft group", ErrStep, id.node())
+			return errtext.Reword(ErrStep, "the replica on node %s is not in the Raft group", id.node())
 		}
 		if s.Voter {
-			return fmt.Errorf("%w: the replica on node %s is already a voter", ErrStep, id.node())
+			return errtext.Reword(ErrStep, "the replica on node %s is already a voter", id.node())
 		}
 		for _, p := range g.Progress() {
 			if p.ID == id && p.CaughtUp {
@@ -84,10 +86,10 @@ func (g *Group) Promote(ctx context.Context, id ServerID, prev uint64) (uint64, 
 func (g *Group) Remove(ctx context.Context, id ServerID, prev uint64) (uint64, error) {
 	return g.step(ctx, prev, func(c Configuration) error {
 		if _, there := c.Find(id); !there {
-			return fmt.Errorf("%w: the replica on node %s is not in the Raft group", ErrStep, id.node())
+			return errtext.Reword(ErrStep, "the replica on node %s is not in the Raft group", id.node())
 		}
 		if id == g.opts.Local {
-			return fmt.Errorf("%w: node %s is still the leader and cannot remove its own replica", ErrStep, id.node())
+			return errtext.Reword(ErrStep, "node %s is still the leader and cannot remove its own replica", id.node())
 		}
 		return nil
 	}, func(prev uint64) raft.IndexFuture {
@@ -132,7 +134,7 @@ func (g *Group) step(ctx context.Context, prev uint64, allowed func(Configuratio
 	case e := <-ended:
 		return e.index, e.err
 	case <-ctx.Done():
-		return 0, fmt.Errorf("%w: %w", ErrUnknown, ctx.Err())
+		return 0, fmt.Errorf("%w: %w", ErrUnknown, errtext.WaitingFor("the Raft commit", ctx.Err()))
 	case <-g.stopped:
 		return 0, ErrUnknown
 	}

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/cachedserver/cached/internal/errtext"
 )
 
 // arbiter is the candidate for which a replica votes when it reserves a term. No server has this name.
@@ -22,7 +24,7 @@ var errTakeOver = errors.New("failover did not complete")
 // fenced replica is no longer a voter. It can be retried after an error.
 func (g *Group) TakeOver(ctx context.Context, fenced ServerID, survivors []ServerID) (bool, error) {
 	if !g.takingOver.CompareAndSwap(false, true) {
-		return false, fmt.Errorf("%w: an earlier attempt is still running", errTakeOver)
+		return false, errtext.Reword(errTakeOver, "an earlier attempt is still running")
 	}
 	defer g.takingOver.Store(false)
 	if !slices.Contains(g.voters(), fenced) {
@@ -70,7 +72,7 @@ func (g *Group) reserveTerm(ctx context.Context) (uint64, error) {
 		return 0, err
 	}
 	if !reply.(*raft.RequestVoteResponse).Granted {
-		return 0, fmt.Errorf("%w: node %s could not start an election (Raft term %d)", errTakeOver, g.opts.Local.node(), request.Term)
+		return 0, errtext.Reword(errTakeOver, "node %s could not start an election (Raft term %d)", g.opts.Local.node(), request.Term)
 	}
 	return request.Term, nil
 }
@@ -84,10 +86,10 @@ func (g *Group) collectVotes(term uint64, end position, survivors []ServerID) er
 		request := &raft.RequestVoteRequest{RPCHeader: g.wire.header(), Term: term, LastLogTerm: end.term, LastLogIndex: end.index}
 		var reply raft.RequestVoteResponse
 		if err := g.wire.RequestVote(raft.ServerID(id), raft.ServerAddress(id), request, &reply); err != nil {
-			return fmt.Errorf("%w: cannot get the vote of node %s: %w", errTakeOver, id.node(), err)
+			return errtext.Classify(errTakeOver, fmt.Errorf("node %s did not vote: %w", id.node(), err))
 		}
 		if !reply.Granted {
-			return fmt.Errorf("%w: node %s refused to vote for node %s as the new leader", errTakeOver, id.node(), g.opts.Local.node())
+			return errtext.Reword(errTakeOver, "node %s refused to vote for node %s as the new leader", id.node(), g.opts.Local.node())
 		}
 	}
 	return nil
@@ -114,7 +116,7 @@ func (g *Group) appendConfiguration(ctx context.Context, term uint64, end positi
 		Entries: []*raft.Log{{Index: end.index + 1, Term: term, Type: raft.LogConfiguration, Data: raft.EncodeConfiguration(c)}},
 	})
 	if err == nil && !reply.(*raft.AppendEntriesResponse).Success {
-		return fmt.Errorf("%w: node %s could not write the membership change to its Raft log (term %d)", errTakeOver, g.opts.Local.node(), term)
+		return errtext.Reword(errTakeOver, "node %s could not write the membership change to its Raft log (term %d)", g.opts.Local.node(), term)
 	}
 	return err
 }

@@ -11,7 +11,7 @@ import (
 // What a refused command says, for errors.Is.
 var (
 	// ErrStale: the command was meant for a state that is no more.
-	ErrStale = errors.New("the request is out of date")
+	ErrStale = errors.New("the cluster state changed after the request was made")
 	// ErrNoNode: no such member.
 	ErrNoNode = errors.New("no such node")
 	// ErrOlder: a newer incarnation of the node is known.
@@ -132,14 +132,14 @@ func (s *State) apply(c *Command) error {
 		return nil
 	case ShareSecret:
 		if !s.WantsSecret() {
-			return errtext.Reword(ErrStale, "did not generate a cluster secret, because the cluster already has one or some nodes do not accept a generated secret")
+			return errtext.Reword(ErrStale, "the cluster no longer needs an automatically generated secret")
 		}
 		s.SecretText = c.Secret
 		return nil
 	case RotateSecret:
 		switch {
 		case s.SecretText == "":
-			return errtext.Reword(ErrRefused, "cannot rotate the cluster secret automatically, because it was set manually; change cluster-secret on each node instead")
+			return errtext.Reword(ErrRefused, "this command rotates only a secret that the cluster generated itself; change cluster-secret on each node instead")
 		case s.FormerText != "":
 			return errtext.Reword(ErrRefused, "a secret rotation is already in progress; wait for it to finish")
 		}
@@ -241,8 +241,11 @@ func (s *State) begin(p int, row []NodeID) error {
 	next := &Partition{Epoch: s.Partitions[p].Epoch + 1}
 	for _, id := range row {
 		n := s.Nodes[id]
-		if n == nil || n.State == Removed || next.Find(id) != nil {
-			return errtext.Reword(ErrNoNode, "cannot place a replica of partition %d on node %s, which has left the cluster or already has one", p, id)
+		if n == nil || n.State == Removed {
+			return errtext.Reword(ErrNoNode, "cannot place a replica of partition %d on node %s, which has left the cluster", p, id)
+		}
+		if next.Find(id) != nil {
+			return errtext.Reword(ErrNoNode, "cannot place two replicas of partition %d on node %s", p, id)
 		}
 		s.Generation++
 		next.Replicas = append(next.Replicas, Replica{Node: id, Lineage: n.Lineage, Generation: s.Generation, Role: Voter})

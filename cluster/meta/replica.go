@@ -77,10 +77,10 @@ func (s *State) setRole(c *Command) error {
 	if c.From != Learner && c.From != r.Role {
 		// An order to expel it may be under way: it must not be called a voter by a plan
 		// from before, since voters are surely in their group (see survivor).
-		return errtext.Reword(ErrStale, "the request is out of date: the replica of partition %d on node %s now has role %s, not %s", c.Partition, c.ID, r.Role, c.From)
+		return errtext.Reword(ErrStale, "the request is out of date: the replica of partition %d on node %s now has the role '%s' instead of '%s'", c.Partition, c.ID, r.Role, c.From)
 	}
 	if !slices.Contains(mayFollow[r.Role], c.Role) {
-		return errtext.Reword(ErrRefused, "the replica of partition %d on node %s cannot change its role from %s to %s", c.Partition, c.ID, r.Role, c.Role)
+		return errtext.Reword(ErrRefused, "the replica of partition %d on node %s cannot change its role from '%s' to '%s'", c.Partition, c.ID, r.Role, c.Role)
 	}
 	if err := s.checkFence(p, r, c); err != nil {
 		return err
@@ -138,10 +138,10 @@ func (s *State) recreate(c *Command) error {
 		return errtext.Reword(ErrStale, "the request is out of date: partition %d has been recreated (now epoch %d, requested epoch %d)", c.Partition, p.Epoch, c.Epoch)
 	}
 	if s.soleLives(p) || s.survivor(p, c.LogEnds) != nil {
-		return errtext.Reword(ErrRefused, "partition %d does not need to be recreated, because it still has a complete replica", c.Partition)
+		return errtext.Reword(ErrRefused, "the plan treats partition %d as lost, but it still has a complete replica", c.Partition)
 	}
 	if !s.QuorumLost(p) && !s.quorumLostBy(p, c.LogEnds) {
-		return errtext.Reword(ErrRefused, "partition %d was not recreated, because a majority of its replicas may still be running", c.Partition)
+		return errtext.Reword(ErrRefused, "the plan treats partition %d as lost, but a majority of its replicas may still be running", c.Partition)
 	}
 	if c.ID != "" { // from the copy that a replica has or has left
 		r := p.Find(c.ID)
@@ -149,7 +149,7 @@ func (s *State) recreate(c *Command) error {
 			return errtext.Reword(ErrStale, "cannot recover partition %d from node %s, because that node's replica is missing or unusable", c.Partition, c.ID)
 		}
 	} else if s.Feature >= FeatureRelease2 && s.copyMayLive(p, c.LogEnds, c.Discard) {
-		return errtext.Reword(ErrRefused, "partition %d was not reset to empty, because a replica may still have its data", c.Partition)
+		return errtext.Reword(ErrRefused, "the plan would recreate partition %d empty, but a replica may still have its data", c.Partition)
 	}
 	if err := s.begin(c.Partition, c.Table[0]); err != nil {
 		return err

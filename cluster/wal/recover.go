@@ -126,7 +126,7 @@ func (w *WAL) recoverSegment(path string, last bool) error {
 		}
 		r, err := s.decode(body, s.size)
 		if err != nil {
-			return fmt.Errorf("%w: cannot load the record in %s at offset %d: %w", ErrCorrupt, path, s.size, err)
+			return fmt.Errorf("%w: %s at offset %d: %w", ErrCorrupt, path, s.size, err)
 		}
 		w.replay(r, place{s, s.size, int64(size)})
 		s.size += int64(size)
@@ -142,7 +142,7 @@ func (w *WAL) recoverEnd(s *segment, scan *scanner, size int, why error, last bo
 		return fmt.Errorf("cannot read the WAL: %w", scan.err)
 	}
 	if !last || s.damaged(rest, size) {
-		return fmt.Errorf("%w: cannot load the record in %s at offset %d: %w", ErrCorrupt, s.path, s.size, why)
+		return fmt.Errorf("%w: %s at offset %d: %w", ErrCorrupt, s.path, s.size, why)
 	}
 	if len(rest) > 0 {
 		w.opts.Logger.Warn("discarding an incomplete write at the end of the WAL", "file", s.path, "at", s.size, "bytes", len(rest), "why", why)

@@ -148,7 +148,7 @@ func (s *segment) keepLost() error {
 	for rest := b; len(rest) > 0; {
 		_, size, err := next(rest)
 		if err != nil {
-			return fmt.Errorf("%w: found an invalid record in %s after a failed fsync: %w", ErrCorrupt, s.path, err)
+			return fmt.Errorf("%w: cannot read back %s after a failed fsync: %w", ErrCorrupt, s.path, err)
 		}
 		rest = rest[size:]
 	}
@@ -192,7 +192,7 @@ func (p place) read() ([]byte, error) {
 		body, err = p.segment.open(body, p.at)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("%w: cannot read the record in %s at offset %d: %w", ErrCorrupt, p.segment.path, p.at, err)
+		return nil, fmt.Errorf("%w: %s at offset %d: %w", ErrCorrupt, p.segment.path, p.at, err)
 	}
 	return body, nil
 }

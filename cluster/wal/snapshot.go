@@ -36,7 +36,7 @@ type Snapshots struct {
 }
 
 // ErrOlder says that a snapshot came too late: there is a newer one.
-var ErrOlder = errors.New("the snapshot was not saved, because a newer snapshot exists")
+var ErrOlder = errors.New("a newer snapshot already exists")
 
 const (
 	snapshotMagic  = "CSNP\x00\x00\x00\x01"
