@@ -29,6 +29,7 @@ import (
 	"net"
 	"os"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -132,9 +133,12 @@ func (m *Mirror) Run(ctx context.Context) {
 
 // fail keeps why nothing is sent, and logs it when it is new.
 func (m *Mirror) fail(addr string, err error) {
-	text := addr + ": " + err.Error()
+	text := err.Error()
+	if !errors.Is(err, errUnreadable) && !strings.Contains(text, addr) {
+		text = addr + ": " + text
+	}
 	if was := m.fault.Swap(&text); was == nil || *was != text {
-		m.o.Logger.Warn("mirror stalled: cannot send changes to the target cluster; retrying", "mirror", m.o.Name, "why", text)
+		m.o.Logger.Warn("mirror stalled; retrying", "mirror", m.o.Name, "why", text)
 	}
 }
 

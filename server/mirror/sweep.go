@@ -132,7 +132,7 @@ func (m *Mirror) has(p, db int, key []byte) (there bool, err error) {
 // readFor is how long a sweep waits for a partition.
 const readFor = 2 * time.Second
 
-var errUnreadable = errors.New("a partition of the source cluster is busy or is changing its leader, so its keys cannot be read")
+var errUnreadable = errors.New("cannot read keys from the source cluster, because a partition is busy or is changing its leader")
 
 // literal is a pattern that a text alone fits.
 func literal(text string) string {

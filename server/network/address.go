@@ -77,7 +77,7 @@ func (d Endpoint) explain(bind string, err error) error {
 		return fmt.Errorf("cannot listen on %s port %d: %w. Ports below 1024 require privileges; choose a higher port with --%s",
 			bind, d.Port, err, setting)
 	case isAny(err, unavailable):
-		return fmt.Errorf("cannot listen on %s: %w. Set bind to an address of this machine, or write -%s to skip this address when it is unavailable",
+		return fmt.Errorf("cannot listen on %s: %w. Use an address of this machine, or make the address optional with 'bind -%s'",
 			bind, err, strings.TrimPrefix(bind, "-"))
 	}
 	return fmt.Errorf("cannot listen on %s port %d: %w", bind, d.Port, err)

@@ -2,7 +2,8 @@ package network
 
 import (
 	"context"
-	"fmt"
+
+	"github.com/cachedserver/cached/internal/errtext"
 )
 
 // Close stops accepting, lets every connection finish the commands it has
@@ -57,5 +58,5 @@ func (s *Server) awaitEmpty(ctx context.Context) error {
 		c.Kill(ErrClosed)
 	}
 	<-s.empty
-	return fmt.Errorf("%w before all clients had finished: %w", ErrClosed, ctx.Err())
+	return errtext.Classify(ErrClosed, errtext.WaitingFor("clients to finish", ctx.Err()))
 }

@@ -11,6 +11,7 @@ import (
 	"os"
 
 	"github.com/cachedserver/cached/cluster/atrest"
+	"github.com/cachedserver/cached/internal/errtext"
 	"github.com/cachedserver/cached/protocol"
 )
 
@@ -113,6 +114,9 @@ func (l *AOF) recover(ctx context.Context, r *Recovery) error {
 	}
 	if b := l.parts.base; b.seq != 0 {
 		if err := r.Base(ctx, l.path(b.name)); err != nil {
+			if isDamage(err) {
+				return fmt.Errorf("%w. Replace the file with an intact copy", err)
+			}
 			return err
 		}
 		if info, err := os.Stat(l.path(b.name)); err == nil {
@@ -274,7 +278,7 @@ func (r *records) run(b []byte, apply func(*protocol.Entry) error) (err error) {
 		return each(b, apply)
 	}
 	if r.text, err = r.cipher.Unseal(r.text[:0], b, placeOf(r.at)); err != nil {
-		return fmt.Errorf("%w. Decryption error: %w", errDamage, err)
+		return errtext.Classify(err, fmt.Errorf("decryption failed because %w", errDamage))
 	}
 	for rest := r.text; len(rest) > 0; {
 		n := recordHeader + int(binary.LittleEndian.Uint32(rest)) // as seal was given it

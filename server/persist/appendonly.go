@@ -11,7 +11,7 @@ import (
 // Errors of Rewrite and of SetAppendOnly.
 var (
 	ErrNoAOF       = errors.New("the append-only file is not enabled")
-	errSwitchedOff = errors.New("the append-only file was disabled before its rewrite finished")
+	errSwitchedOff = errors.New("appendonly was turned off before the rewrite finished")
 	errClosing     = errors.New("the previous append-only log is still being closed; retry shortly")
 	errRecovering  = errors.New("the node is loading its data; retry shortly")
 )

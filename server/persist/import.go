@@ -68,10 +68,8 @@ func (d *Disk) importPart(path string, last bool) error {
 	whole, err := d.o.Master.Replay(untilDone{d.loading.ctx, f})
 	lost := info.Size() - at - whole
 	switch {
-	case err != nil && at == 0:
-		return err
 	case err != nil:
-		return fmt.Errorf("in the commands after the %d-byte RDB preamble: %w", at, err)
+		return fmt.Errorf("replay stopped at byte %d: %w", at+whole, err)
 	case lost == 0:
 		return nil
 	case !last:

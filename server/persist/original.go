@@ -85,7 +85,7 @@ func (s *Snapshot) keepOriginal() (name string, err error) {
 		err = copyFile(s.Path, name)
 	}
 	if err != nil {
-		return "", fmt.Errorf("cannot copy the existing snapshot (written by %s) before replacing it: %w", h.Program, err)
+		return "", fmt.Errorf("cannot keep a safety copy of the snapshot written by %s before overwriting it: %w", h.Program, err)
 	}
 	return name, nil
 }

@@ -224,7 +224,7 @@ func TestANodeDoesNotEndBeforeItsDataIsSaved(t *testing.T) {
 }
 
 func TestIntactSnapshotIsNotReportedAsDamaged(t *testing.T) {
-	for _, cause := range []error{atrest.ErrKey, errFewDatabases, fs.ErrPermission} {
+	for _, cause := range []error{atrest.ErrKey, errFewDatabases, fs.ErrPermission, rdb.ErrModule} {
 		if err := unreadable(cause); !errors.Is(err, cause) || strings.Contains(err.Error(), "move the file away") {
 			t.Errorf("unreadable(%v) = %v", cause, err)
 		}
@@ -239,6 +239,19 @@ func TestErrorNamesFileOnce(t *testing.T) {
 	} {
 		if err := inFile("dump.rdb", cause); !errors.Is(err, cause) || strings.Count(err.Error(), "dump.rdb") != 1 {
 			t.Errorf("inFile(%v) = %v", cause, err)
+		}
+	}
+}
+
+func TestSnapshotErrorGivesAdviceOnce(t *testing.T) {
+	for content, advice := range map[string]string{
+		"\x1f\x8b": "Decompress it first",
+		"*1\r\n":   "start with appendonly yes",
+		"garbage":  "move the file away to start with no data",
+	} {
+		_, err := rdb.NewReader(strings.NewReader(content), rdb.Limits{})
+		if got := unreadable(err).Error(); !strings.HasSuffix(got, advice) {
+			t.Errorf("%q: got %q, want the suffix %q", content, got, advice)
 		}
 	}
 }

@@ -3,6 +3,7 @@ package persist
 import (
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"path/filepath"
 
@@ -55,15 +56,29 @@ func savePoints(cfg *config.Config) string {
 
 // unreadable is why a start ends that would read a snapshot, and what helps.
 func unreadable(err error) error {
+	return fmt.Errorf("cannot start because the snapshot cannot be read: %w", withSnapshotAdvice(err))
+}
+
+// withSnapshotAdvice appends the fix for an error from loading a snapshot, unless the error includes one.
+func withSnapshotAdvice(err error) error {
 	remedy := "If the file is damaged, replace it with an intact copy, or move the file away to start with no data"
 	switch {
+	case errors.Is(err, errors.ErrUnsupported), errors.Is(err, rdb.ErrUnknown), errors.Is(err, atrest.ErrKey), errors.Is(err, errFewDatabases):
+		return err
 	case errors.Is(err, fs.ErrPermission):
 		remedy = "Give read permission to the user that runs cached"
+	case errors.Is(err, rdb.ErrModule):
+		remedy = "Delete the key on the source server and create the RDB file again"
 	case errors.Is(err, rdb.ErrVersion):
 		remedy = "To load the data from an append-only file instead, run CONFIG SET aof-use-rdb-preamble no and CONFIG SET appendonly yes on the server that wrote the snapshot. " +
 			"Then start cached in that server's data directory with appendonly yes"
-	case errors.Is(err, rdb.ErrUnknown), errors.Is(err, atrest.ErrKey), errors.Is(err, errFewDatabases):
-		return fmt.Errorf("cannot start because the snapshot cannot be read: %w", err)
+	case isDamage(err):
+		remedy = "Replace the file with an intact copy, or move the file away to start with no data"
 	}
-	return fmt.Errorf("cannot start because the snapshot cannot be read: %w. %s", err, remedy)
+	return fmt.Errorf("%w. %s", err, remedy)
+}
+
+// isDamage reports whether err proves that a snapshot is corrupt or truncated.
+func isDamage(err error) bool {
+	return errors.Is(err, atrest.ErrDamaged) || errors.Is(err, rdb.ErrChecksum) || errors.Is(err, io.ErrUnexpectedEOF)
 }

@@ -49,7 +49,7 @@ func (d *Disk) openAOF() error {
 	d.put(f)
 	if fresh {
 		if err := d.readAll(d.loading.ctx, d.SnapshotPath()); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return fmt.Errorf("cannot load the existing snapshot into the new append-only log: %w", err)
+			return fmt.Errorf("cannot load the existing snapshot into the new append-only log: %w", withSnapshotAdvice(err))
 		}
 	}
 	d.o.Engine.Exclusive(func() { d.o.Engine.AddJournal(f) })

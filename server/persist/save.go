@@ -163,12 +163,15 @@ func (d *Disk) logSaved(sn *Snapshot, done Written, err error) {
 	case errors.Is(err, context.Canceled):
 		log.Info("aborted the snapshot in progress because the node is shutting down", "file", sn.Path)
 		return
+	case errors.Is(err, errSwitchedOff):
+		log.Error("cannot rewrite the append-only log", "file", d.aofOptions().Folder, "err", err)
+		return
 	case err != nil:
 		log.Error("the snapshot was not written", "file", sn.Path, "err", err)
 		return
 	}
 	if sn.Original != "" {
-		log.Info("replaced a snapshot that was written by Redis, Valkey or a standalone node. The original is kept under a new name", "file", sn.Path, "kept", sn.Original)
+		log.Info("kept the previous snapshot under a new name, because another kind of server wrote it", "file", sn.Path, "kept", sn.Original)
 	}
 	if sn.Part != "" {
 		log.Warn("the snapshot contains only the partitions stored on this node. To capture all keys, use cached backup or run BGSAVE on every node", "file", sn.Path, "part", sn.Part)

@@ -59,7 +59,7 @@ func (r *Reader) unpack() error {
 	head[4] = 0
 	unpacked, err := unpacker(method, r.packed)
 	if err != nil || !bytes.Equal(head[:], []byte(compressedMagic+"\x01\x00\x00\x01")) {
-		return fmt.Errorf("%w: unsupported compression method. Set 'rdbcompression yes' (LZF compression) on the server that wrote the file, then save again", ErrVersion)
+		return fmt.Errorf("%w: %w", ErrVersion, unsupported("unsupported compression method. Set 'rdbcompression yes' (LZF compression) on the server that wrote the file, then save again"))
 	}
 	r.in.r = bufio.NewReaderSize(unpacked, 1<<16)
 	return nil

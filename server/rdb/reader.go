@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"io"
 	"strconv"
+
+	"github.com/cachedserver/cached/internal/errtext"
 )
 
 // Limits bound what is read.
@@ -71,7 +73,7 @@ func NewReader(r io.Reader, lim Limits) (*Reader, error) {
 	number, ofRedis := bytes.CutPrefix(head, []byte("REDIS"))
 	number, isValkey := bytes.CutPrefix(number, []byte("VALKEY"))
 	if rd.in.err != nil || !ofRedis && !isValkey {
-		return nil, fmt.Errorf("not an RDB file: %s", instead(begin))
+		return nil, fmt.Errorf("not an RDB file: %w", instead(begin))
 	}
 	v, err := strconv.Atoi(string(number))
 	if err != nil || v < 1 || ofValkey(v) != isValkey && v <= newestValkey {
@@ -89,16 +91,22 @@ func NewReader(r io.Reader, lim Limits) (*Reader, error) {
 }
 
 // instead says what a file is that is no snapshot, by its first bytes.
-func instead(begin []byte) string {
+func instead(begin []byte) error {
 	switch {
 	case len(begin) == 0:
-		return "it is empty"
+		return errors.New("it is empty")
 	case bytes.HasPrefix(begin, []byte{0x1f, 0x8b}), bytes.HasPrefix(begin, []byte{0x28, 0xb5, 0x2f, 0xfd}), bytes.HasPrefix(begin, []byte("PK\x03\x04")):
-		return "it is compressed. Decompress it first"
+		return unsupported("it is compressed. Decompress it first")
 	case begin[0] == '*':
-		return "it is an append-only file. Copy the file to the data directory, set appendfilename to its name, and start with appendonly yes"
+		return unsupported("it is an append-only file. Copy the file to the data directory, set appendfilename to its name, and start with appendonly yes")
 	}
-	return "it does not begin with REDIS or VALKEY"
+	return errors.New("it does not begin with REDIS or VALKEY")
+}
+
+// unsupported returns an error for a file that is in the wrong format but not damaged. The text must
+// include the fix. The error matches errors.ErrUnsupported, so that callers add no advice of their own.
+func unsupported(text string) error {
+	return errtext.Classify(errors.ErrUnsupported, errors.New(text))
 }
 
 // Begins tells whether a file that begins with these bytes, at least five, is for a Reader.
@@ -210,7 +218,7 @@ func (r *Reader) operation(op byte) (done bool) {
 
 // errUpdate is of a full sync by which Valkey sends writes among the keys. It does so to nodes
 // of its own release only.
-var errUpdate = errors.New("the file is a Valkey 9.2 replication stream, not a plain snapshot. On the Valkey server, create the file with SAVE")
+var errUpdate = unsupported("the file is a Valkey 9.2 replication stream, not a plain snapshot. On the Valkey server, create the file with SAVE")
 
 // valkeyOperation reads those whose numbers mean something else in files of Redis.
 func (r *Reader) valkeyOperation(op byte) {

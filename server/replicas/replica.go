@@ -183,7 +183,11 @@ func (r *Replica) sendAll() error {
 	}
 	defer giveBack()
 	r.set.syncs.full.Add(1)
-	r.set.o.Logger.Info("starting a full resync of a replica", "replica", r.name(), "snapshot_alone", r.RDBOnly)
+	msg := "starting a full resync of a replica: sending a snapshot, then streaming writes"
+	if r.RDBOnly {
+		msg = "sending a snapshot to a client that requested only the RDB file"
+	}
+	r.set.o.Logger.Info(msg, "replica", r.name(), "snapshot_alone", r.RDBOnly)
 	var at replicate.Position
 	sn.Plain = !r.Own && !r.RDBOnly
 	sn.AtMark = func() {

@@ -8,7 +8,7 @@ import (
 )
 
 // ErrUnread is of a command that has no equal here. A replica without it is no copy any more.
-var ErrUnread = errors.New("the master sent an unsupported command or option")
+var ErrUnread = errors.New("unsupported command or option")
 
 // Translate puts a command that masters send since Redis 7.4 and Valkey 9.0 into such as they sent
 // before. Sent is what had an effect, so conditions have held. None: there is nothing to do here.

@@ -1,7 +1,6 @@
 package replicate
 
 import (
-	"fmt"
 	"io"
 
 	"github.com/cachedserver/cached/protocol"
@@ -18,13 +17,13 @@ func Replay(in io.Reader, limits *protocol.Limits, apply func(db int, commands [
 	for {
 		n, more, err := p.Next(buf[at:], args[:0], limits)
 		if err != nil {
-			return whole, fmt.Errorf("at byte %d: %w", whole, err)
+			return whole, err
 		}
 		args = more
 		if n > 0 {
 			at += n
 			if err := h.command(args, int64(n)); err != nil {
-				return whole, fmt.Errorf("at byte %d: %w", whole, err)
+				return whole, err
 			}
 			continue
 		}

@@ -313,6 +313,6 @@ func (l *Log) adoptSeed() error {
 	return nil
 }
 
-var errNoSeed = errors.New("cannot store a partition's data until this node has received the cluster metadata")
+var errNoSeed = errors.New("the replica missed data that arrived before this node had the cluster metadata")
 
 func nowMs() int64 { return time.Now().UnixMilli() }

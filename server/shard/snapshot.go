@@ -166,8 +166,11 @@ func (l *Log) Restore(p int, r io.Reader) error {
 		return fmt.Errorf("cannot load the snapshot of partition %d: %w", p, err)
 	}
 	version := fixed[3]
-	if fixed[3] = snapshotVersion; [4]byte(fixed[:4]) != snapshotMagic || version < snapshotVersion || version > snapshotVersionMarks {
-		return fmt.Errorf("the snapshot of partition %d has an unsupported version; upgrade this node", p)
+	if fixed[3] = snapshotVersion; [4]byte(fixed[:4]) != snapshotMagic || version < snapshotVersion {
+		return fmt.Errorf("the snapshot of partition %d has an invalid header", p)
+	}
+	if version > snapshotVersionMarks {
+		return fmt.Errorf("the snapshot of partition %d has format version %d, but this release supports only versions up to %d; upgrade this node", p, version, snapshotVersionMarks)
 	}
 	head := make([]byte, binary.LittleEndian.Uint32(fixed[4:]))
 	if _, err := io.ReadFull(in, head); err != nil {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/binary"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"slices"
 	"sync"
@@ -86,7 +87,9 @@ func (l *Log) verifyAt(ctx context.Context, leader cluster.NodeID, p int) Verifi
 	answer := make(chan Verification, 1)
 	l.cluster.CallAsync(leader, callVerify, binary.AppendUvarint(nil, uint64(p)), func(b []byte, err error) {
 		v := Verification{Partition: p, Leader: leader, State: Unfinished}
-		if err == nil {
+		if err == nil && len(b) == 0 {
+			err = errors.New("the leader declined the request and may be shutting down")
+		} else if err == nil {
 			err = json.Unmarshal(b, &v)
 		}
 		if err != nil {
@@ -232,7 +235,7 @@ func (c *comparison) hear(ctx context.Context, in chan digestAnswer, failed chan
 			}
 			c.heard[t.node] = t
 		case err := <-failed:
-			c.v.Why = fmt.Sprintf("the partition's leader could not ask the replicas for their checksums: %v", err)
+			c.v.Why = fmt.Sprintf("cannot request the replicas' checksums: %v", err)
 			return
 		case <-patience.C:
 			return

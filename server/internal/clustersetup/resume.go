@@ -38,13 +38,13 @@ func Resume(cfg *config.Config, logger *slog.Logger) error {
 	for _, other := range otherMembers(cfg, port) {
 		switch {
 		case !Enabled(cfg):
-			return fmt.Errorf("dir %s contains the data of %s. Use --port %d or --node-id %s to resume as that node. "+
+			return fmt.Errorf("cannot start on port %d: dir %s contains the data of %s. Use --port %d or --node-id %s to resume as that node. "+
 				"To join its cluster as a new node, use --join. To start a standalone node, use --cluster-enabled no or another --dir",
-				cfg.String("dir"), other.description, other.port, other.Node)
+				port, cfg.String("dir"), other.description, other.port, other.Node)
 		case !other.Running && other.Name == cfg.String("cluster-name"):
-			return fmt.Errorf("dir %s contains the data of %s. That node is not running. Use --port %d or --node-id %s to resume as that node. "+
+			return fmt.Errorf("cannot start on port %d: dir %s contains the data of %s. Use --port %d or --node-id %s to resume as that node. "+
 				"To join its cluster as a new node, use --join without --bootstrap-expect. To create a new cluster, use another --dir or --cluster-name",
-				cfg.String("dir"), other.description, other.port, other.Node)
+				port, cfg.String("dir"), other.description, other.port, other.Node)
 		}
 	}
 	return nil
@@ -75,7 +75,7 @@ func renameDir(cfg *config.Config, logger *slog.Logger, port int) error {
 func warnOfNewIdentity(cfg *config.Config, logger *slog.Logger, port int) {
 	for _, other := range otherMembers(cfg, port) {
 		if !other.Running && other.Name == cfg.String("cluster-name") {
-			logger.Warn(fmt.Sprintf("joining as a new node, although the data directory has the files of stopped node %[1]s. If you meant to restart %[1]s, use --node-id %[1]s", other.Node),
+			logger.Warn(fmt.Sprintf("found the data of stopped node %[1]s, but joining as a new node because the port differs. To restart %[1]s instead, use --node-id %[1]s", other.Node),
 				"dir", cfg.String("dir"), "holds", other.description, "node-id", other.Node)
 		}
 	}

@@ -111,7 +111,7 @@ func (i *Importer) load(ctx context.Context, files persist.Files) error {
 		return err
 	}
 	if files.Source == "" {
-		i.o.Logger.Warn("cannot retry the interrupted import of this node's standalone data because the files no longer exist; starting an empty cluster")
+		i.o.Logger.Warn("starting an empty cluster: an earlier import of standalone data was interrupted, and the RDB or AOF files no longer exist")
 		return nil
 	}
 	i.o.Logger.Info("importing standalone data into the new cluster", "path", files.Source)

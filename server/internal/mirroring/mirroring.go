@@ -135,12 +135,12 @@ func problemsOf(figures map[string]mirror.Figures) (list []cluster.Problem) {
 		what := fmt.Sprintf("mirror %s is %s behind", name, f.Lag.Round(time.Second))
 		switch {
 		case f.Fault != "":
-			list = append(list, cluster.Problem{What: what + " and cannot send to " + f.Fault, Remedy: "the mirror retries automatically. If the error persists, check that the target cluster is reachable and that the mirror's user has the permissions listed in docs/mirrors.md"})
+			list = append(list, cluster.Problem{What: what + " and has stalled: " + f.Fault, Remedy: "the mirror retries automatically. If the error persists, check the setup against docs/mirrors.md"})
 		case f.Lag > maxLag:
 			list = append(list, cluster.Problem{What: what, Remedy: "if the mirror is new, wait for it to catch up. If the lag keeps growing, lower the write rate or add bandwidth between the clusters"})
 		case f.Refused > 0:
 			list = append(list, cluster.Problem{What: fmt.Sprintf("mirror %s: the target cluster refuses to store %d keys: %s", name, f.Refused, f.Refusal),
-				Remedy: "fix this error on the target cluster. The mirror retries the keys automatically"})
+				Remedy: "resolve the error on the target cluster. The mirror retries the keys automatically"})
 		}
 	}
 	return list

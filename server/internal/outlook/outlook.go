@@ -110,7 +110,7 @@ func (d *dataDir) clusterStart() string {
 	joins := d.cfg.String("join") != ""
 	switch {
 	case d.imports() && d.isMember:
-		return fmt.Sprintf("the import of %s did not finish. It starts over the next time you run the node. The original files are kept", d.files.Source)
+		return fmt.Sprintf("the import of %s did not finish. It will start over the next time you run the node. The original files are kept", d.files.Source)
 	case d.imports() && joins:
 		return fmt.Sprintf("%s will be imported once if this node bootstraps the cluster; the original files are kept. "+
 			"If the cluster already exists, or another node with data creates it, this data will not be loaded. In that case, %s", d.files.Source, ImportAdvice(d.cfg, d.files.Source))
@@ -153,17 +153,17 @@ func (d *dataDir) unused(clustered bool) (warnings []string) {
 	case clustered && !d.imports() && path != "":
 		warn("the standalone data in %s is kept but will not be loaded into the cluster automatically: %s", path, ImportAdvice(d.cfg, path))
 	case !logs && d.files.Log != "":
-		warn("the append-only log in %s is not loaded because appendonly is no", d.files.Log)
+		warn("the append-only log in %s will not be loaded because appendonly is no", d.files.Log)
 	}
 	switch {
 	case !d.isMember && clustered && d.files.Export != "":
-		warn("%s is not loaded because a cluster node wrote it, so it may be incomplete or outdated: %s", d.files.Export, ImportAdvice(d.cfg, d.files.Export))
+		warn("%s will not be loaded because a cluster node wrote it, so it may be incomplete or outdated: %s", d.files.Export, ImportAdvice(d.cfg, d.files.Export))
 	case !d.isMember:
 	case !clustered:
-		warn("the cluster data in %s is not loaded in standalone mode. To keep the cluster's keys, use cached backup and cached restore", d.clusterDir)
+		warn("the cluster data in %s will not be loaded in standalone mode. To keep the cluster's keys, use cached backup and cached restore", d.clusterDir)
 	case d.member.Import == cluster.ImportPending, d.member.Saved:
 	case d.member.Running && !d.member.HasWAL && logs:
-		warn("appendonly has changed. The keys on this node are kept only if save is set and the node stops cleanly. Otherwise, " + resyncAdvice)
+		warn("appendonly has changed. The keys on this node will be kept only if save is set and the node stops cleanly. Otherwise, " + resyncAdvice)
 	case d.member.HasWAL != logs:
 		warn("appendonly has changed, so " + resyncAdvice)
 	}
@@ -182,7 +182,11 @@ func ImportAdvice(cfg *config.Config, path string) string {
 // CheckImportSource keeps a change of settings from turning an interrupted import into an empty one.
 func CheckImportSource(files persist.Files) error {
 	if path := files.Standalone(); files.Source == "" && path != "" {
-		return fmt.Errorf("an earlier import of %s was interrupted, and the save or appendonly setting has changed since then. Change the setting back to finish the import, or move that data elsewhere to start empty", path)
+		fix := "set appendonly yes"
+		if files.Log != "" && files.Snapshot != "" { // either may have been the source
+			path, fix = filepath.Dir(path), "restore the previous save and appendonly settings"
+		}
+		return fmt.Errorf("cannot finish the interrupted import from %s, because the persistence settings have changed. To finish it, %s. To start empty, move the RDB and AOF files away", path, fix)
 	}
 	return nil
 }

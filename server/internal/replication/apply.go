@@ -55,7 +55,7 @@ func (f *Follower) applyAll(db int, commands [][][]byte) error {
 }
 
 func (f *Follower) errDatabase(db int) error {
-	return fmt.Errorf("the master writes to database %d, but this node has only %d databases: raise the databases setting", db, f.ks.Databases())
+	return fmt.Errorf("a command uses database %d, but this node has only %d databases: raise the databases setting", db, f.ks.Databases())
 }
 
 // translate rewrites the commands into equivalents that this node supports. It checks all of them
@@ -233,7 +233,7 @@ func (f *Follower) applyLocal(cmd *command.Command, args [][]byte) {
 		f.call.DB.Select(min(max(db, 0), f.ks.Databases()-1))
 		return
 	case cmd.Is(command.NoMandatoryKeys):
-		f.recordFailure(args, "cannot run a script sent by the master: use Redis 5 or later on the master. Those versions replicate a script's writes instead of the script itself")
+		f.recordFailure(args, "cannot replay a Lua script. Upgrade the source server to Redis 5 or later, which records a script's writes instead of the script")
 		return
 	}
 	f.o.Dispatcher.RunLocal(&c)

@@ -18,8 +18,11 @@ func (f *Follower) recordFailure(args [][]byte, why string) {
 	f.lastFailure.Store(&text)
 	n := f.failures.Add(1)
 	if n <= logEvery || n%logEvery == 0 {
-		f.o.Logger.Error("a command from the master failed; this replica has diverged",
-			"command", summarize(args), "err", why, "failed_so_far", n)
+		msg := "a command from the master failed; this replica has diverged"
+		if f.replaying {
+			msg = "a command in the Redis append-only file failed"
+		}
+		f.o.Logger.Error(msg, "command", summarize(args), "err", why, "failed_so_far", n)
 	}
 	if f.o.Config.String("propagation-error-behavior") != "ignore" {
 		f.halted.Store(true)
@@ -39,8 +42,11 @@ func (f *Follower) skipUnsupported(args [][]byte, why error) error {
 	} else {
 		why = fmt.Errorf("%w: %s: %w", replicate.ErrUnread, summarize(args), why)
 	}
-	return fmt.Errorf("%w. For a full resync, run REPLICAOF NO ONE and then REPLICAOF host port. To skip unsupported commands instead, "+
-		"set replica-skip-unknown-commands yes. Skipping commands can make this replica differ from the master", why)
+	const skip = "To skip all unsupported commands and lose their writes, set replica-skip-unknown-commands yes"
+	if f.replaying {
+		return fmt.Errorf("%w. %s", why, skip)
+	}
+	return fmt.Errorf("%w. To get past this command once, force a full resync: run REPLICAOF NO ONE, then REPLICAOF <host> <port>. %s", why, skip)
 }
 
 // handleErrorReply handles a command that replied with an error. A syntax error means that the
@@ -52,7 +58,7 @@ func (f *Follower) handleErrorReply(args [][]byte, inBatch bool) {
 		f.recordFailure(args, why)
 	} else if err := f.skipUnsupported(args, errors.New(why)); err != nil {
 		f.unsupported = err
-		why = err.Error()
+		why = summarize(args) + ": " + why
 		f.lastFailure.Store(&why)
 		f.halted.Store(inBatch)
 	}

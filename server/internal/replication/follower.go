@@ -97,6 +97,7 @@ type Follower struct {
 	call        engine.Call
 	out         protocol.Writer
 	unsupported error // set if a command of the current batch is not supported
+	replaying   bool  // the commands come from an append-only file, not from a master
 }
 
 // New returns a Follower that has no master.

@@ -20,6 +20,8 @@ func (f *Follower) Load(ctx context.Context, in io.Reader) (db int, err error) {
 // Replay applies an append-only file written by Redis, as if a master had sent it. It returns the
 // length of the intact part, and an error if any command failed.
 func (f *Follower) Replay(in io.Reader) (intact int64, err error) {
+	f.replaying = true
+	defer func() { f.replaying = false }()
 	limits := f.limits()
 	intact, err = replicate.Replay(bufio.NewReaderSize(in, 1<<20), &limits, f.applyAll)
 	if n := f.failures.Load() - f.skipped.Load(); err == nil && n > 0 {

@@ -107,7 +107,9 @@ func (r *Replicated) ImportRules(rules []shard.Rule) {
 			}
 			return cmd, nil
 		})
-		if err != nil && !errors.Is(err, errNoLeader) {
+		if errors.Is(err, errUnknownOutcome) {
+			r.o.Logger.Warn("cannot confirm that PREFIX rules from an older release were copied to the cluster-wide configuration", "err", "the coordinating node did not reply")
+		} else if err != nil && !errors.Is(err, errNoLeader) {
 			r.o.Logger.Warn("cannot copy PREFIX rules created by an older release into the cluster-wide configuration", "err", err)
 		}
 	})
