@@ -57,6 +57,7 @@ type transaction struct {
 	queue  []queued
 	long   []*longCommand // that arguments in the queue are of
 	failed bool           // a command was refused when it was to be queued
+	killed bool           // it exceeded client-query-buffer-limit
 	flags  command.Flags  // that any in the queue has
 	lacks  command.Flags  // that any in the queue has not
 	bytes  atomic.Int64   // of the queue and the guards, as charged
@@ -138,8 +139,7 @@ func (s *session) queueInMulti(l *execContext, cmd *command.Command, args [][]by
 	tx.n.Store(int32(len(tx.queue)))
 	tx.bytes.Add(size)
 	s.srv.charge(size)
-	if tx.bytes.Load() > s.srv.config.Int("client-query-buffer-limit") {
-		s.conn.Kill(errQueue)
+	if s.killIfOverQueueLimit(tx) {
 		return
 	}
 	s.throttleQueue(tx.bytes.Load()-size, tx.bytes.Load())
@@ -203,11 +203,26 @@ func (s *session) watch(c *engine.Call) {
 			s.srv.charge(size)
 		}
 	}
-	if tx.bytes.Load() > s.srv.config.Int("client-query-buffer-limit") {
-		s.conn.Kill(errQueue)
+	if s.killIfOverQueueLimit(tx) {
 		return
 	}
 	c.Out.OK()
+}
+
+// killIfOverQueueLimit closes the connection if tx exceeds client-query-buffer-limit, and reports whether it did.
+func (s *session) killIfOverQueueLimit(tx *transaction) bool {
+	size, limit := tx.bytes.Load(), s.srv.config.Int("client-query-buffer-limit")
+	if size <= limit {
+		return false
+	}
+	if tx.killed { // commands that were already read still arrive
+		return true
+	}
+	tx.killed = true
+	s.srv.logger.Warn("closing a client that reached the query buffer limit. Use smaller transactions, or raise client-query-buffer-limit",
+		"client", s.conn.RemoteAddr(), "id", s.conn.ID(), "bytes", size, "limit", limit)
+	s.conn.Kill(errQueue)
+	return true
 }
 
 func (tx *transaction) guard(g engine.Guard) {

@@ -2,6 +2,7 @@ package server
 
 import (
 	"fmt"
+	"log/slog"
 	"strconv"
 	"strings"
 	"sync"
@@ -152,5 +153,31 @@ func TestWatchOfManyKeysIsBounded(t *testing.T) {
 	c.send("WATCH " + strings.Join(keys, " "))
 	if !c.gone() {
 		t.Error("a client with guards above client-query-buffer-limit stays")
+	}
+}
+
+func TestOversizedTransactionIsLoggedOnce(t *testing.T) {
+	for _, x := range []struct {
+		first, command, reply string
+		keyBytes              int
+	}{
+		{"MULTI", "GET ", "QUEUED", 1<<20 - 1000},
+		{"UNWATCH", "WATCH ", "OK", 1<<19 - 500}, // a watched key counts twice
+	} {
+		var log logBuffer
+		srv := buildWith(t, Options{Logger: slog.New(slog.NewTextHandler(&log, nil)), AnyPort: true}, "--client-query-buffer-limit", "1mb")
+		if err := srv.Listen(); err != nil {
+			t.Fatal(err)
+		}
+		c := dial(t, srv)
+		c.expect(x.first, "OK", x.command+strings.Repeat("a", x.keyBytes), x.reply)
+		c.send(x.command+strings.Repeat("b", 1000), x.command+"c", x.command+"d")
+		if !c.gone() {
+			t.Fatalf("%s: the client is still connected", x.command)
+		}
+		const want = `level=WARN msg="closing a client that reached the query buffer limit. Use smaller transactions`
+		if got := log.take(); strings.Count(got, want) != 1 || !strings.Contains(got, "limit=1048576") {
+			t.Errorf("%s: want one warning with the limit, got:\n%s", x.command, got)
+		}
 	}
 }
