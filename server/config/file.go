@@ -60,9 +60,13 @@ func (c *Config) readPath(name, abs string, from source, open []string) Faults {
 	return c.readText(name, text, from, append(open[:len(open):len(open)], real))
 }
 
+var errFileTooLarge = fmt.Errorf("too large to be a configuration file (the limit is %d MiB)", maxFileSize>>20)
+
 func missing(name string, err error) Fault {
 	f := Fault{Where: name, Problem: "cannot be read: " + cause(err).Error()}
 	switch {
+	case errors.Is(err, errFileTooLarge):
+		f.Problem = err.Error()
 	case errors.Is(err, fs.ErrNotExist):
 		f.Remedy = "check the path"
 	case errors.Is(err, fs.ErrPermission):
@@ -86,7 +90,7 @@ func readAll(r io.Reader) (string, error) {
 	}
 	text, err := io.ReadAll(io.LimitReader(r, maxFileSize+1))
 	if err == nil && len(text) > maxFileSize {
-		err = fmt.Errorf("the configuration file is larger than the limit of %d MiB", maxFileSize>>20)
+		err = errFileTooLarge
 	}
 	return string(textfile.Decode(text)), err
 }

@@ -101,8 +101,8 @@ func exposed(v view) Faults {
 		if loopback(word) {
 			continue
 		}
-		return Faults{v.fault("bind", fmt.Sprintf("anyone who can reach this node (bound to %s) could use the server because no password is set", strings.TrimPrefix(word, "-")),
-			"set requirepass (or CACHED_REQUIREPASS_FILE), or bind to 127.0.0.1. Alternatively, require client certificates (set tls-port and port 0). On a trusted network, you can set protected-mode no")}
+		return Faults{v.fault("bind", fmt.Sprintf("refusing to listen on %s when no password is set", strings.TrimPrefix(word, "-")),
+			"set requirepass (or CACHED_REQUIREPASS_FILE), or bind to 127.0.0.1. Alternatively, require client certificates (enable tls-port and set port to 0). On a trusted network, you can set protected-mode no")}
 	}
 	return nil
 }
@@ -192,7 +192,11 @@ func clusterNeeds(v view) Faults {
 		faults = append(faults, v.fault("replicaof", "a cluster node cannot replicate from a master", "remove this setting, or remove cluster-enabled and join"))
 	}
 	if v.int("bus-port") == 0 && v.basePort()+busOffset > 65535 {
-		faults = append(faults, v.fault("port", fmt.Sprintf("the port is too high: the cluster bus port (this port + %d) would exceed 65535", busOffset), "set bus-port, or choose a port below 55536"))
+		setting := "port"
+		if v.int("port") == 0 {
+			setting = "tls-port"
+		}
+		faults = append(faults, v.fault(setting, fmt.Sprintf("the port is too high: the cluster bus port (this port + %d) would exceed 65535", busOffset), "set bus-port, or choose a port below 55536"))
 	}
 	return append(faults, joinList(v)...)
 }
