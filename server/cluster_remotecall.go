@@ -3,6 +3,7 @@ package server
 import (
 	"encoding/binary"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -107,7 +108,7 @@ func (s *session) pack(guards []engine.Guard, calls []queued, exec bool) []byte 
 	return b
 }
 
-var errRemoteCall = errors.New("cannot run a request forwarded by another node: the request is malformed, or uses an unknown ACL user, database or command")
+var errRemoteCall = errors.New("the node that holds the keys cannot parse the request; check that all nodes run the same release")
 
 // serveRemoteCall runs a transaction or script for a session of another node, on a
 // goroutine that may wait, and returns what it replied.
@@ -122,9 +123,15 @@ func (srv *Server) serveRemoteCall(body []byte, home int, origin, seq uint64) (r
 	s.settings.SetNoTouch(flags&remoteNoTouch != 0)
 	s.proto.Store(int32(body[1]))
 	s.db.Store(int32(u.Uvarint()))
-	user := srv.auth.Users().Lookup(string(u.Bytes()))
-	if user == nil || int(s.db.Load()) >= srv.ks.Databases() {
+	name := u.Bytes()
+	user := srv.auth.Users().Lookup(string(name))
+	switch {
+	case u.Bad:
 		return nil, errRemoteCall
+	case user == nil:
+		return nil, fmt.Errorf("ACL user %q does not exist on the node that holds the keys", name)
+	case int(s.db.Load()) >= srv.ks.Databases():
+		return nil, fmt.Errorf("database %d does not exist on the node that holds the keys", s.db.Load())
 	}
 	s.identity.Store(&identity{user: user})
 	s.remote.client = u.Uvarint()

@@ -31,3 +31,16 @@ func TestAShippedTransactionGivesNoGuardBack(t *testing.T) {
 		}
 	}
 }
+
+func TestRejectedRemoteCallNamesTheCause(t *testing.T) {
+	srv := build(t)
+	for body, want := range map[string]string{
+		"\x00\x02\x00\x03bob":     `ACL user "bob" does not exist on the node that holds the keys`,
+		"\x00\x02\x63\x07default": "database 99 does not exist on the node that holds the keys",
+		"\x00\x02\x00\x07def":     errRemoteCall.Error(),
+	} {
+		if _, err := srv.serveRemoteCall([]byte(body), 0, 1, 1); err == nil || err.Error() != want {
+			t.Errorf("%q: got %v, want %s", body, err, want)
+		}
+	}
+}

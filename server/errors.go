@@ -95,7 +95,7 @@ const (
 
 // errParts tells that the keyspace could not be made in which commands combine keys of several partitions.
 func errParts(err error) protocol.Error {
-	return protocol.Errorf("ERR cannot run this command on keys from multiple partitions: %v", err)
+	return protocol.Errorf("ERR cannot create temporary storage for this command: %v", err)
 }
 
 // errRequestTooLarge refuses a request that exceeds the clients' share of maxmemory.

@@ -226,7 +226,7 @@ func TestScriptsHaveTheRightsOfTheirCaller(t *testing.T) {
 }
 
 func TestTheDefaultUsersPasswordClosesAnOpenServer(t *testing.T) {
-	if why := refusesToStart(t, "--bind", "0.0.0.0", "--aclfile", tempFile(t, "users.acl", "user bob on\n")); !strings.Contains(why, "anyone who can reach this node (bound to 0.0.0.0) could use the server") {
+	if why := refusesToStart(t, "--bind", "0.0.0.0", "--aclfile", tempFile(t, "users.acl", "user bob on\n")); !strings.Contains(why, "refusing to listen on 0.0.0.0 when no password is set") {
 		t.Error(why)
 	}
 	srv := build(t, "--bind", "0.0.0.0", "--aclfile", tempFile(t, "users.acl", "user default on >pw +@all ~*\n"))

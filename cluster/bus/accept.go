@@ -276,6 +276,8 @@ func (b *Bus) explainNoAnswer(err error) error {
 	switch {
 	case b.opts.TLS != nil && errors.As(err, &clear):
 		return errtext.Reword(errors.Join(ErrHandshake, err), "this node uses TLS, but the peer does not; tls-cluster must be the same on all nodes")
+	case errors.Is(err, errLongGreeting):
+		return fmt.Errorf("%w: %w", ErrHandshake, err)
 	case errors.Is(err, errNoBus):
 		return fmt.Errorf("%w: %w. Use the peer's bus port (16379 by default). If the port is correct, check TLS: tls-cluster must be the same on all nodes", ErrHandshake, err)
 	case !errors.Is(err, os.ErrDeadlineExceeded):

@@ -215,7 +215,7 @@ func (b *Bus) SetClusterID(id string) {
 		return
 	}
 	for _, c := range b.openConns() {
-		c.fail(errors.New("this node has just joined the cluster and closed the connection to reconnect as a member"))
+		c.fail(errors.New("the local node is reconnecting after joining the cluster"))
 	}
 }
 
@@ -236,7 +236,7 @@ func (b *Bus) SetSnapshotRate(bytesPerSecond int64) {
 func (b *Bus) Forget(node NodeID) {
 	for _, c := range b.openConns() {
 		if c.to == node {
-			c.fail(errors.New("this node closed the connection because the peer's address may have changed"))
+			c.fail(errors.New("the local node is reconnecting because the peer's address may have changed"))
 		}
 	}
 }

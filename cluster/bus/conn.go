@@ -302,7 +302,7 @@ func (c *conn) failPending(which func(pending) bool, why error) {
 	c.mu.Unlock()
 	c.bus.stats.calls.Add(-int64(len(sent) + len(kept)))
 	for _, w := range sent {
-		w.answered(nil, unknown(c.to, why))
+		w.answered(nil, interrupted(c.to, why))
 	}
 	for _, w := range kept {
 		w.answered(nil, unsent(c.to, why))

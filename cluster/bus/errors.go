@@ -54,6 +54,11 @@ func unknown(to string, why error) error {
 	return fmt.Errorf("%w from %s: %w", ErrUnknown, NodeOf(raft.ServerID(to)), readable(why))
 }
 
+// interrupted is like unknown, for a call whose connection was closed by either side.
+func interrupted(to string, why error) error {
+	return errtext.Reword(unknown(to, why), "the request to %s was interrupted: %v", NodeOf(raft.ServerID(to)), readable(why))
+}
+
 // readable rewords the standard library's bare sentinels for an operator.
 func readable(err error) error {
 	switch err {

@@ -15,6 +15,8 @@ func TestRewordedErrorsKeepTheirCauses(t *testing.T) {
 		want       string
 	}{
 		{unknown("n2#1a.5", context.DeadlineExceeded), context.DeadlineExceeded, "sent a request but got no reply from n2: timed out"},
+		{interrupted("n2#1a.5", io.EOF), ErrUnknown, "the request to n2 was interrupted: the peer closed the connection"},
+		{new(Bus).explainNoAnswer(writeGreeting(io.Discard, make([]byte, 2100))), ErrHandshake, "handshake failed: the outgoing message is too long (2100 bytes; the limit is 2048)"},
 		{unsent("10.0.0.2:16379", io.EOF), io.EOF, "cannot send a request to 10.0.0.2:16379: the peer closed the connection"},
 		{errtext.Reword(ErrRefused, "%s", (&welcome{refusal: "name: wrong name"}).reason()), ErrRefused, "wrong name"},
 		{errtext.Reword(ErrRefused, "%s", (&welcome{refusal: "not now: busy"}).reason()), ErrRefused, "not now: busy"},

@@ -105,10 +105,12 @@ func (w *welcome) decode(b []byte) error {
 	return nil
 }
 
+var errLongGreeting = errors.New("the outgoing message is too long")
+
 // writeGreeting sends a hello or welcome behind magic and length.
 func writeGreeting(w io.Writer, body []byte) error {
 	if len(body) > maxHello {
-		return fmt.Errorf("the handshake message is %d bytes long, but the limit is %d", len(body), maxHello)
+		return fmt.Errorf("%w (%d bytes; the limit is %d)", errLongGreeting, len(body), maxHello)
 	}
 	out := append(make([]byte, 0, 6+len(body)), helloMagic...)
 	out = binary.LittleEndian.AppendUint16(out, uint16(len(body)))

@@ -4,7 +4,9 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 	"strconv"
+	"strings"
 )
 
 // AsideSuffix is appended to the name of a file that was moved aside. Older copies also have a
@@ -47,5 +49,6 @@ func FreeName(name string) error {
 		}
 		return nil
 	}
-	return fmt.Errorf("cannot set aside an unusable file: %w exist (the limit is %d). Delete at least one of %s*, then restart the node", errTooManyAside, maxAside, name)
+	return fmt.Errorf("%s is unusable and must be renamed, but %w are already kept (the limit is %d). Delete at least one of %s*, then restart the node",
+		strings.TrimSuffix(name, AsideSuffix), errTooManyAside, maxAside, filepath.Base(name))
 }

@@ -102,7 +102,7 @@ func (me *Identity) load(log *slog.Logger) error {
 	}
 	usable := metaErr == nil && summary.exists
 	if known && (!usable || summary.disk == me.Disk) && me.belongsToOther() {
-		return me.loadWithoutIdentity(log, cmp.Or(metaErr, errors.New("not used, because "+IdentityFile+" belongs to another node")))
+		return me.loadWithoutIdentity(log, cmp.Or(metaErr, errors.New(IdentityFile+" belongs to another node")))
 	}
 	if known && usable {
 		known = !me.isOutdated(&summary)
@@ -247,8 +247,8 @@ func (me *Identity) loadWithoutIdentity(log *slog.Logger, metaErr error) error {
 			return err
 		}
 	}
-	metaErr = cmp.Or(metaErr, errors.New(MetaFile+" is missing or empty"))
-	log.Warn("the node identity file is missing or unusable, so this node must rejoin its cluster as a new member",
-		"dir", dir, "found", left, "metadata", metaErr, "remedy", "if --join does not list a running member of the cluster, add one and restart this node")
+	metaErr = cmp.Or(metaErr, errors.New("neither "+IdentityFile+" nor "+MetaFile+" provides a valid identity"))
+	log.Warn("cannot determine this node's identity from its data directory; rejoining the cluster as a new member",
+		"dir", dir, "found", left, "metadata", metaErr, "remedy", "make sure that --join lists the address of a running member")
 	return nil
 }

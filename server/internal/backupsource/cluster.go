@@ -186,7 +186,7 @@ func jsonReply(result any, err error) ([]byte, error) {
 // beginLocal starts a snapshot of a partition that this node leads.
 func (c clusterCopier) beginLocal(p int) (backup.Mark, error) {
 	if p >= c.shards.Partitions() {
-		return backup.Mark{}, errNoPartition
+		return backup.Mark{}, errNoPartition(c.shards.Partitions())
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), markTimeout)
 	defer cancel()

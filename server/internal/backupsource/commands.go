@@ -62,7 +62,7 @@ func (h Handler) begin(c *engine.Call) {
 	}
 	p, ok := protocol.ParseInt(c.Args[2])
 	if !ok || p < 0 || p >= int64(h.Source.copier.partitions()) {
-		c.Out.Error(errNoPartition)
+		c.Out.Error(errNoPartition(h.Source.copier.partitions()))
 		return
 	}
 	mark, err := h.Source.Begin(int(p))

@@ -10,11 +10,14 @@ import (
 )
 
 const (
-	errNoPartition    = protocol.Error("ERR no such partition: run BACKUP SHARED to get the number of partitions")
 	errCutUnsupported = protocol.Error("OLDRELEASE cannot take a snapshot of all partitions, because some nodes run an older release: upgrade all nodes first")
 	errSnapshotBusy   = protocol.Error("NOCOPY another snapshot is in progress: retry when it has finished")
 	errNoCopy         = protocol.Error("NOCOPY no such snapshot. A snapshot is discarded once it has been fully read or has been idle for 30 s. A node restart also discards it")
 )
+
+func errNoPartition(partitions int) error {
+	return protocol.Errorf("ERR no such partition: the highest partition number is %d", partitions-1)
+}
 
 func errNoLeader(p int) error {
 	return protocol.Errorf("CLUSTERDOWN partition %d has no leader available to take a snapshot", p)

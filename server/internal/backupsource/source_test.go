@@ -70,7 +70,7 @@ func run(handler func(*engine.Call), line string) string {
 func TestStandaloneNodeHasOnlyPartitionZero(t *testing.T) {
 	h := newHandler(t)
 	for _, partition := range []string{"ALL", "1", "-1", "x"} {
-		if got := run(h.begin, "BACKUP BEGIN "+partition); got != "-"+string(errNoPartition) {
+		if got := run(h.begin, "BACKUP BEGIN "+partition); got != "-ERR no such partition: the highest partition number is 0" {
 			t.Errorf("partition %s: got %q", partition, got)
 		}
 	}

@@ -13,7 +13,7 @@ type standaloneCopier struct{ *Source }
 
 func (standaloneCopier) partitions() int { return 1 }
 
-func (standaloneCopier) beginAll() ([]backup.Stream, error) { return nil, errNoPartition }
+func (standaloneCopier) beginAll() ([]backup.Stream, error) { return nil, errNoPartition(1) }
 
 func (c standaloneCopier) begin(int) (backup.Mark, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), markTimeout)

@@ -34,7 +34,7 @@ func authorities(cfg *config.Config) (*x509.CertPool, error) {
 	if dir := cfg.String("tls-ca-cert-dir"); dir != "" {
 		more, err := filepath.Glob(filepath.Join(dir, "*"))
 		if err != nil {
-			return nil, fmt.Errorf("cannot list the files in tls-ca-cert-dir %q: %w", dir, err)
+			return nil, fmt.Errorf("tls-ca-cert-dir %q is read as a glob pattern: %w. Use a path without brackets or backslashes", dir, err)
 		}
 		files = append(files, slices.DeleteFunc(more, isDirectory)...)
 	}

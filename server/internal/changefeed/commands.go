@@ -110,7 +110,7 @@ func (h Handler) sync(c *engine.Call) {
 		return
 	}
 	if !h.Source.o.Shards.Leads(p) {
-		c.Out.Error(errUnavailable(p))
+		c.Out.Error(errNotLeader(p))
 		return
 	}
 	if r := h.Replica(); !r.Started() { // a repeated request is ignored, as with PSYNC

@@ -28,6 +28,10 @@ func errNoFeed(partition int) error {
 	return protocol.Errorf("ERR unknown feed ID for partition %d on this node. Start a new feed with FEED SYNC", partition)
 }
 
+func errNotLeader(partition int) error {
+	return protocol.Errorf("TRYAGAIN this node is not the leader of partition %d. Find the leader with FEED PARTITIONS and retry there", partition)
+}
+
 func errUnavailable(partition int) error {
 	return protocol.Errorf("TRYAGAIN partition %d is busy, or this node is not its leader. Find the leader with FEED PARTITIONS and retry there", partition)
 }
