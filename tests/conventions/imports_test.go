@@ -41,7 +41,7 @@ server/config:   cluster/secret cluster/syncdir internal/textfile
 server/stats:
 server/activity:
 server/store:    eviction protocol server/value internal/prefetch
-server/rdb:      server/store +server/store
+server/rdb:      internal/errtext server/store +server/store
 server/command:  server/rdb +server/rdb
 server/multikey: server/command +server/command
 server/engine:   server/command +server/command
@@ -61,7 +61,7 @@ server/mirror:   internal/respconn server/shard +server/shard
 server/slots:    protocol cluster
 server/replicate: protocol
 server/acl:      cluster/atrest cluster/syncdir internal/textfile server/command +server/command
-server/network:  protocol
+server/network:  internal/errtext protocol
 server/replicas: server/replicate server/network server/persist server/config +server/persist
 server/httpport: server/stats
 server/ratelimit:
@@ -106,15 +106,15 @@ client/cachetest: client server server/config cluster
 client/clientotel: client
 client/clientprom: client
 cmd/internal/logqueue:
-cmd/internal/node: cmd/internal/logqueue server server/config +server
+cmd/internal/node: internal/errtext cmd/internal/logqueue server server/config +server
 cmd/apptier/internal: internal/errtext client client/clientprom cluster/ring cluster/secret
 cmd/apptier: cmd/internal/logqueue cmd/apptier/internal client client/clientprom cmd/internal/node
-cmd/internal/load: internal/respconn protocol server/rdb server/value
+cmd/internal/load: internal/errtext internal/respconn protocol server/rdb server/value
 cmd/internal/progress:
-cmd/internal/backup: internal/respconn cmd/internal/load cmd/internal/progress protocol server/backup server/rdb
+cmd/internal/backup: internal/errtext internal/respconn cmd/internal/load cmd/internal/progress protocol server/backup server/rdb
 cmd/internal/migrate: internal/errtext internal/respconn cmd/internal/load protocol server/command server/rdb server/replicate
 cmd/internal/bench: internal/errtext internal/loadgen protocol
-cmd/internal/cli: internal/respconn cmd/internal/bench cmd/internal/progress cmd/internal/node cmd/internal/load cmd/internal/backup cmd/internal/migrate server cluster cluster/secret eviction +server
+cmd/internal/cli: internal/errtext internal/respconn cmd/internal/bench cmd/internal/progress cmd/internal/node cmd/internal/load cmd/internal/backup cmd/internal/migrate server cluster cluster/secret eviction +server
 cmd:             cmd/internal/cli
 deploy:
 tests:           *

@@ -97,7 +97,7 @@ func TestBootstrapImportsAnEncryptedLogOnce(t *testing.T) {
 		noError(t, os.WriteFile(path, []byte(content+"torn"), 0o600))
 	}
 	original := fileContents(t, owner, "appendonlydir/*")
-	wantCheckConfig(t, owner, "--appendonly no", "appendonlydir is not loaded because appendonly is no")
+	wantCheckConfig(t, owner, "--appendonly no", "appendonlydir will not be loaded because appendonly is no")
 	wantCheckConfig(t, owner, "--join 127.0.0.1 --bootstrap-expect 3", "imported once if this node bootstraps")
 
 	for _, n := range c.Nodes() {
@@ -117,7 +117,7 @@ func TestBootstrapImportsAnEncryptedLogOnce(t *testing.T) {
 	c.Kill()
 	wantCheckConfig(t, owner, "", "already imported")
 	wantCheckConfig(t, owner, "--appendonly no", "this node will restart empty")
-	wantCheckConfig(t, owner, "--cluster-enabled no", "is not loaded in standalone mode")
+	wantCheckConfig(t, owner, "--cluster-enabled no", "will not be loaded in standalone mode")
 	noError(t, c.Start())
 	checkStandaloneData(t, other)
 	wantReply(t, other, "MGET counter b", "[900 <nil>]")
@@ -144,7 +144,7 @@ func TestFirstNodeImportsItsSnapshotAndKeepsIt(t *testing.T) {
 		t.Fatalf("a truncated snapshot did not stop the node: %v\n%s", err, n.Log())
 	}
 	noError(t, os.WriteFile(path, []byte(original), 0o600))
-	wantCheckConfig(t, n, "", "starts over")
+	wantCheckConfig(t, n, "", "will start over")
 	noError(t, n.Start())
 	noError(t, n.AwaitReady(testcluster.Timeout))
 	checkStandaloneData(t, n)
@@ -236,7 +236,7 @@ func TestNewClusterDoesNotImportAClusterNodesSnapshot(t *testing.T) {
 	for path := range fileContents(t, n, "cluster-*/node.json") {
 		noError(t, os.RemoveAll(filepath.Dir(path)))
 	}
-	wantCheckConfig(t, n, "--cluster-enabled yes", "dump.rdb is not loaded because a cluster node wrote it")
+	wantCheckConfig(t, n, "--cluster-enabled yes", "dump.rdb will not be loaded because a cluster node wrote it")
 	noError(t, c.Start())
 	wantReply(t, n, "DBSIZE", "0")
 }
