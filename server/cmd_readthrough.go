@@ -13,7 +13,7 @@ func readThroughCommands() []local {
 		{Command: command.Command{
 			Name: "INVALIDATIONS", Group: "read-through", Since: "7.2.0", Complexity: "O(N) where N is the number of changes since the cursor",
 			Syntax:  "[cursor] [COUNT count] [BLOCK milliseconds] [PREFIX prefix [PREFIX prefix ...]] [TAG tag [TAG tag ...]]",
-			Summary: "Lists the keys and tags that have changed.",
+			Summary: "Lists the keys and tags that have changed since the given cursor.",
 			Notes:   []string{"Clients use this list to remove outdated values from their in-process caches."},
 			Flags:   command.Read | command.NoScript | command.NoMulti | command.Unbounded, Tips: []string{admin.TipVaries},
 		}, run: (*session).invalidations, lingers: true},

@@ -56,7 +56,7 @@ var bloomCommands = []Command{
 	{
 		Name: "BF.MEXISTS", Group: "bloom", Since: "8.0.0", Complexity: "O(N) where N is the number of items",
 		Syntax:  "key item [item ...]",
-		Summary: "Checks whether a Bloom filter may contain each of the given items.",
+		Summary: "Reports, for each given item, whether a Bloom filter might contain it.",
 		Flags:   Read, Keys: key(RO | Access), Run: bfMExists, Recent: since(Release3),
 	},
 	{

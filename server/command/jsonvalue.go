@@ -15,7 +15,7 @@ var jsonValueCommands = []Command{
 	{
 		Name: "JSON.NUMINCRBY", Group: "json", Since: "8.0.0", Complexity: "O(N) where N is the total size of the JSON values that the path selects or passes through",
 		Syntax:  "key path value:double",
-		Summary: "Increments each number that matches a JSON path by the given amount.",
+		Summary: "Adds the given amount to each number that matches a JSON path.",
 		Flags:   Write | DenyOOM, Keys: key(RW | Access | Update), Growth: jsonEditGrowth, Run: jsonNumIncrBy, Recent: since(Release3),
 		Notes: []string{"Adding an integer to an integer produces an integer. If that sum is outside the signed 64-bit range, the command fails."},
 	},

@@ -39,7 +39,7 @@ var mirrorCommands = []Command{{
 		Notes: []string{
 			"This command is internal to mirroring. The source cluster sends it to the target cluster.",
 			"`from` is the source cluster's ID, and `until` is a Unix time in milliseconds. The target keeps its copy of the key if that copy was written after the `until` time. The reply is 1 if the copy was deleted, and 0 otherwise.",
-			"By default, the target deletes the key only if its value came from the source. If the `to` argument (the target cluster's ID) is given, the target skips this check. When the target has refused an update, the source uses this argument to delete the target's outdated value.",
+			"By default, the target deletes the key only if its value came from the source. If the `to` argument (the target cluster's ID) is given, the target skips this check. For example, a target that refuses an update is left with an outdated value. The source then sends MIRROR DROP with the `to` argument to delete that value.",
 		},
 	}, {
 		Name: "INVALIDATE", Group: "mirror", Since: "7.2.0", Complexity: "O(1)",

@@ -34,7 +34,7 @@ var stringCommands = []Command{
 	{
 		Name: "MGET", Group: "string", Since: "1.0.0", Complexity: "O(N) where N is the number of keys given",
 		Syntax:  "key [key ...]",
-		Summary: "Returns the strings at several keys.",
+		Summary: "Returns the string value of each given key.",
 		Notes:   []string{"The result is null for each key that does not hold a string."},
 		Flags:   Read | Fast, Keys: keys(RO | Access), Run: mget,
 		Tips: []string{"request_policy:multi_shard"},

@@ -23,7 +23,7 @@ func steadyTables(results []cacheResult) string {
 		}
 		memory.set(workload, r.Label, fmt.Sprintf("%.0f / %.0f", data, rss))
 	}
-	return hits.markdown() + "\nEach cell of the next table shows the amount of data cached (`used_memory_dataset`), followed by the peak RSS. Both are measured on every node with every eviction policy. The table shows the worst results: the smallest amount of data and the highest RSS.\n" + memory.markdown()
+	return hits.markdown() + "\nEach cell of the next table shows the amount of data cached (`used_memory_dataset`), followed by the peak RSS. For each eviction policy, the benchmark measures both values on all nodes. The table shows the worst results: the smallest amount of data and the highest RSS.\n" + memory.markdown()
 }
 
 func (f *failoverResult) markdown() string {
@@ -43,7 +43,7 @@ func (f *failoverResult) markdown() string {
 	fmt.Fprintf(&b, "\n![Hit ratio over time for one node, three nodes and Redis](%s)\n%s", chartPath("failover"), t.markdown())
 	fmt.Fprintf(&b, "\nThis run replayed the workload named *%s* for %.0f minutes at %s GETs per second. The nodes ran with `maxmemory %dmb`. Each node's RSS is expected to stay within %d MiB (`maxmemory` plus a fixed margin of %d MiB). ",
 		setup.Workload, seconds/60, number(float64(f.Requests)/seconds), setup.MaxmemoryMiB, setup.MaxmemoryMiB+rssAllowanceMiB, rssAllowanceMiB)
-	fmt.Fprintf(&b, "After a node was killed, the cluster's hit ratio never fell more than %.1f percentage points below that of a standalone node. This was the largest gap among the %.0f-second measurement intervals. The cluster's slowest batch of requests took %.1f s.\n",
+	fmt.Fprintf(&b, "After a node was killed, the cluster's hit ratio never fell more than %.1f percentage points below that of a standalone node. Both hit ratios were measured over %.0f-second intervals. The cluster's slowest batch of requests took %.1f s.\n",
 		max(0, slices.Max(f.gaps()[killInterval:])), seconds/intervals, f.LongestBatch)
 	return b.String()
 }

@@ -24,7 +24,7 @@ func (r *report) markdown() string {
 
 // conditionSentences turns the clauses that bench.conditions records in benchmarks.json into sentences.
 var conditionSentences = strings.NewReplacer(
-	", with runs calibrated to ", ". Each run was sized so that the server used roughly ",
+	", with runs calibrated to ", ". Each run sent enough requests for the server to use roughly ",
 	", in quick mode, which may use fewer requests and keys", ". The benchmark ran in [quick mode](#method)",
 )
 

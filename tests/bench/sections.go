@@ -17,9 +17,9 @@ const pageIntro = `# Benchmarks
 
 Clients and servers run on the same machine and connect over loopback. A *baseline* is a server that ` + "`cached`" + ` is compared with. Many measurements are repeated in several *rounds*. In each round, the workload runs once on every server. The order of the servers changes from round to round. Every section states its date, its baselines and its machine.
 
-The baselines are current releases of Redis and Valkey. Some sections have extra baselines: the same servers configured with two I/O threads. If a section has several baselines, each result is compared with the best baseline for that test. The file benchmarks.json records which baseline that was. The text on this page says "Redis" for any baseline server, including Valkey.
+The baselines are current releases of Redis and Valkey. Some sections have extra baselines: the same servers configured with two I/O threads. If a section has several baselines, each result is compared with the best baseline for that test. The file benchmarks.json names the baseline used for each result. The text on this page says "Redis" for any baseline server, including Valkey.
 
-In some sections, the benchmark adjusts the number of requests so that fast and slow workloads run for a similar time. Each of these sections states a target time per run, such as 250 ms of server CPU time. If a run takes less than half of the target time, the client repeats it with more requests. Only the last run is reported. In these sections, the client is single-threaded and uses 50 connections. If a server returns an error, the workload is reported as failed.
+In some sections, the benchmark adjusts the number of requests so that fast and slow workloads run for a similar time. Each of these sections states a target time per run, such as 250 ms of server CPU time. If a run takes less than half of the target time, the client repeats it with more requests. The results of the shorter attempts are discarded. In these sections, the client is single-threaded and uses 50 connections. If a server returns an error, the workload is reported as failed.
 
 In *quick mode*, a benchmark may use fewer requests and keys to save time. If a benchmark ran in quick mode, this is noted in its section.
 
@@ -49,10 +49,10 @@ var sections = map[string]section{
 		title: "Three nodes through one address",
 		method: "The cluster has three nodes with default settings, and all clients connect to the same node. The keys have no hash tags. The baseline is a primary with two asynchronous replicas. " +
 			"Because one node receives all requests, that node gradually becomes the leader of every partition. Before each measurement, the benchmark sends warm-up requests until that node leads all partitions. If that takes too long, the result is marked *leaders had not converged*. CPU time includes all three servers.\n\n" +
-			"The GET, SET, MGET and MSET requests are spread over 100,000 keys. The one-key script runs one SET, and the two-key script runs two. The benchmark fills the keys in advance for DEL and RPOPLPUSH, so that these commands always have data to remove. " +
+			"The GET, SET, MGET and MSET requests are spread over 100,000 keys. The one-key script runs one SET, and the two-key script runs two. Before it measures DEL and RPOPLPUSH, the benchmark populates the keys, so that these commands always have data to remove. " +
 			"BullMQ is a job queue for Node.js. In the BullMQ workload, one Node.js process adds jobs and completes them, 20 at a time. Each job counts as one operation.",
 		notes: "A write costs more than in Redis, because `cached` waits for a majority of the replicas. Writing to several partitions adds to the cost, because each partition has its own Raft log. " +
-			"The results show the performance after the partition leaders have moved to the node that the clients use. Before that move, requests are slower because that node must forward them.\n\nIn the BullMQ workload, throughput is limited because the Node.js client competes with the servers for CPU time.",
+			"The cluster automatically moves the partition leaders to the node that the clients use. The results are measured after this move. Earlier requests are slower, because the node must forward them.\n\nIn the BullMQ workload, throughput is limited because the Node.js client competes with the servers for CPU time.",
 	},
 	spreadChapter: {
 		title: "Several addresses and six nodes",
@@ -91,14 +91,14 @@ var sections = map[string]section{
 		method: "This benchmark measures how many keys each deployment can hold in the same total amount of RAM, called the *budget*. During the warm-up, the benchmark adjusts `maxmemory` until the servers' total RSS equals the budget. " +
 			"Redis uses `allkeys-lfu`. Redis is allowed to use the whole budget. No RAM is reserved for its forked processes. The `cached` clusters use the default eviction policy. Rows marked *compression* use `value-compression yes`.\n\n" +
 			"The client reads keys with GET. After each miss, it stores the key with SET. Key names are 20 bytes long, and key popularity follows a Zipf distribution with exponent 0.9. The total size of all values is ten times the RAM budget. The values come from a corpus of real documents:\n\n" +
-			"- Half of the keys hold compact JSON. Each value is either a package.json file or a complete record from Debian's package index.\n" +
+			"- Half of the keys hold compact JSON. Each JSON value is either a package.json file or a complete record from Debian's package index.\n" +
 			"- The other half hold 4 KiB fragments of HTML documentation. Each HTML page contributes at most eight fragments.\n\n" +
-			"There are more keys than documents, so several keys can have the same value. Every server stores such duplicates separately. The duplicates have little effect on the compression ratio, because each value is compressed on its own. All values use a shared [compression dictionary](compression.md#dictionaries), but it holds less than 1 % of the documents' text.\n\n" +
+			"There are more keys than documents, so several keys can have the same value. Every server stores such duplicates separately. The duplicates have little effect on the compression ratio, because each value is compressed on its own. The shared [compression dictionary](compression.md#dictionaries) is too small to take much advantage of the duplicates. It holds less than 1 % of the documents' text.\n\n" +
 			"The warm-up first fills the cache. It then continues until evictions have replaced about a quarter of the keys. Whenever background compression falls behind the writes, the client pauses to let it catch up. " +
 			"In the table, *Total RSS* is the peak after the warm-up. *Keys held* is the average number of keys in the cache, not counting their replicas.",
 		notes: "The gain from compression depends on the data. The data in this benchmark is largely HTML, which compresses especially well. The [gain for JSON alone](compression.md) is smaller. " +
 			"The gain is also smaller if writes arrive faster than a node can compress them.\n\n" +
-			"Each of the three `cached` nodes has a fixed memory overhead. When the RAM budget is small, this overhead takes a large share of the budget and gives Redis an advantage.\n\nIn this test, the hit ratio depends mainly on how many keys fit. The eviction policy would need a longer warm-up to have much effect on the hit ratio.\n\n" +
+			"Each of the three `cached` nodes has a fixed memory overhead. When the RAM budget is small, this overhead takes a large share of the budget and gives Redis an advantage.\n\nIn this test, the hit ratio depends mainly on how many keys fit. The warm-up is too short for the eviction policy to make much difference.\n\n" +
 			"Fewer replicas leave room for more keys, but make data loss more likely when nodes fail. To choose the number of replicas, see [Sizing](sizing.md#2-choose-the-number-of-replicas).",
 	},
 	"throughput": {
@@ -117,7 +117,7 @@ var sections = map[string]section{
 	"scripts": {
 		title:  "Scripts",
 		method: "The client calls each script with EVALSHA on a standalone node. The *window limiter* script is a rate limiter that uses INCR and EXPIRE. The *sliding log* script is a rate limiter that uses a sorted set.",
-		notes:  "CPU-bound scripts run more slowly in `cached` than in Redis. However, `cached` runs scripts in parallel if they use different keys. On a machine with spare cores, this parallelism offsets the slower execution.",
+		notes:  "CPU-bound scripts run more slowly in `cached` than in Redis. However, `cached` runs scripts in parallel if they use different keys. On a machine with spare cores, running several scripts at once compensates for their lower speed.",
 	},
 	"idle": {
 		title:  "Idle connections",
@@ -132,14 +132,14 @@ var sections = map[string]section{
 	},
 	smallChapter: {
 		title: "Memory for small values",
-		method: "The client writes to a standalone server in pipelines of 1,000 commands. Each command creates one key. Key names have 20 bytes. Counters and set members are random integers below one million. Hash fields have 6-byte names and values of 8 to 16 bytes.\n\n" +
+		method: "The client writes to a standalone server in pipelines of 1,000 commands. Each command creates one key. Key names have 20 bytes. Counters and set members are random integers below one million. Each hash field has a 6-byte name and a value of 8 to 16 bytes.\n\n" +
 			"RSS is measured with no keys, with 250,000 keys and with 500,000 keys. The table shows three results:\n\n" +
 			"- *Cost per key* is the average memory that each key adds as the server grows from 250,000 to 500,000 keys. It excludes memory that is mapped from files, such as the executable.\n" +
 			"- *Fixed overhead* is the memory that does not depend on the number of keys. It is calculated as `final RSS - 500,000 × cost per key`.\n" +
-			"- *Growth from empty* is the total increase in RSS, divided by 500,000.",
+			"- *Growth from empty* is the average RSS that each key adds as the server grows from 0 to 500,000 keys.",
 		notes: "For a counter, `cached` uses 36 bytes to store the key and its value, about 10 bytes for lookup tables, and 7 bytes for eviction metadata.\n\n" +
 			"Each measurement is taken two seconds after the last write. By then, `cached` has returned temporary memory to the operating system. During the writes, its RSS is about 5 MiB higher.\n\n" +
-			"Each server rounds up its memory allocations to a different set of sizes. With other key and value lengths, the gap between the servers can change by several bytes per key. " +
+			"The servers differ in how they round up the size of a memory allocation. With other key and value lengths, the gap between the servers can change by several bytes per key. " +
 			"The hash tables of Redis and Valkey grow in steps, so their cost per key also depends on the number of keys. Redis's cost per counter varies between runs, from 55 to 63 bytes.",
 	},
 	"drift": {
@@ -175,14 +175,14 @@ var sections = map[string]section{
 		notes: "A replicated write costs more in `cached` than in Redis. `cached` waits for a majority of the replicas before it replies, whereas Redis replicates asynchronously. " +
 			"With 50 connections, the nodes spend about 50 % of their CPU time in the kernel. They spend about 17 % applying the writes to the three replicas, and about 5 % in Raft's main loop.\n\n" +
 			"The p99 latency of GET is high in this test, because three busy nodes and the client share two cores.\n\n" +
-			"The rows marked *one partition* use a single partition instead of 16, so one node serves all reads. Without pipelining, this improves the p99 latency of reads. With pipelining, it reduces read throughput. With a single partition, writes need fewer Raft log entries and fewer messages between nodes.",
+			"The rows marked *one partition* use a single partition instead of 16, so one node serves all reads. Without pipelining, reads have a lower p99 latency than with 16 partitions. With pipelining, however, read throughput is worse. With a single partition, writes need fewer Raft log entries and fewer messages between nodes.",
 		omit: `16,384|one conn;.*(relay|pipelined)|^SET.*pipeline 16.*(WAIT|cached)`,
 	},
 	"distance": {
 		title:  "Three nodes with network delay",
 		method: "Each server runs in its own network namespace. A benchmark thread delays every packet between servers, in both directions. Client traffic is not delayed. The thread that delays the packets shares CPU cores with the servers, but its CPU time is not included in the results. In this table, the Redis baseline uses WAIT to wait for replication. Without WAIT, Redis is faster because it replicates asynchronously.",
 		notes: "The writes are spread over 16 partitions. Without pipelining, writes usually reach a partition one at a time, and each needs its own Raft log entry. Processing so many entries makes the CPU the bottleneck. Delaying writes in order to batch them does not improve throughput.\n\n" +
-			"A script costs more than a plain SET, because the leader must run the script before it can replicate the script's writes. Writes to a full cache cost more because evictions must also be replicated. In the *RPUSH, BLPOP* row, each operation consists of a push and a pop, and both must be replicated.",
+			"A script costs more than a plain SET, because the leader must run the script before it can replicate the script's writes. A write costs more when the cache is full, because the resulting evictions must also be replicated. In the *RPUSH, BLPOP* row, each operation consists of a push and a pop, and both must be replicated.",
 		omit: `; redis$|relay|0\.2 ms|^SET 100 B, (50 conns|one conn), 1 ms.*pipelined|(one conn|pipeline 16), 5 ms`,
 	},
 	"transactions": {
@@ -190,13 +190,13 @@ var sections = map[string]section{
 		method: "Each request writes two keys in a three-node cluster. The keys are in different partitions, and the partition leaders are spread evenly over the nodes. For comparison, the benchmark repeats the test with both keys in one partition. " +
 			"The test marked *5 ms between nodes* adds network delay. In that test, the leaders of the two partitions are on different nodes. The client connects to the node that coordinates the transaction.",
 		notes: "An EXEC across two partitions needs three Raft log entries and three round trips. An EXEC within one partition needs only one log entry and one round trip. " +
-			"A script across two partitions is slower than an EXEC, because it can need extra round trips between the two partitions' leaders. The section [Three nodes through one address](#three-nodes-through-one-address) covers the case where one node leads both partitions.",
+			"Across two partitions, a script is slower than an EXEC, because the script can need extra round trips between the two partitions' leaders. The section [Three nodes through one address](#three-nodes-through-one-address) covers the case where one node leads both partitions.",
 	},
 	"ordering": {
 		title: "Cost of strict order",
 		method: "A three-node cluster with [`strict-order yes`](consistency.md#strict-order) is compared with a default cluster. " +
 			"The connections are spread over the three nodes, and each connection uses keys in all 16 partitions. In the workload that alternates SET and SADD, each pair of commands counts as one operation.",
-		notes: "With `strict-order yes`, pipelining gives almost no speedup if the commands use many partitions. The setting makes less difference to the pipeline that alternates SET and SADD. That pipeline is already slow by default, because SADD is one of the [commands that wait for earlier writes](consistency.md#order).",
+		notes: "With `strict-order yes`, pipelining gives almost no speedup if the commands use many partitions. The pipeline that alternates SET and SADD is less affected than the other pipelines. That pipeline is already slow by default, because SADD is one of the [commands that wait for earlier writes](consistency.md#order).",
 	},
 	"durable": {
 		title:  "Durable writes",
@@ -210,11 +210,11 @@ var sections = map[string]section{
 	},
 	"join": {
 		title: "Adding a node",
-		method: "A fourth node joins a three-node cluster that holds 1 GiB of data (256 MiB in quick mode). Each value is 1 KiB long. Meanwhile, 50 connections send 100-byte GETs and SETs at a fixed rate. The request rate is 30 % of the cluster's maximum throughput. " +
+		method: "A fourth node joins a three-node cluster that holds 1 GiB of data (256 MiB in quick mode). This data consists of 1 KiB values. While the node joins, 50 connections read and write 100-byte values with GET and SET at a fixed rate. The request rate is 30 % of the cluster's maximum throughput. " +
 			"If a request is sent later than scheduled, that delay counts as part of its latency. After the node has joined, the benchmark checks that no acknowledged write was lost and that the replicas match. " +
 			"For comparison, the benchmark puts the same load on a Redis primary with two replicas, and then adds a third replica. Redis is configured for diskless sync, with no sync delay and no compression.\n\nThe clock starts when the new node is launched. *Time to first transfer* is the time until copying begins. *Time to finish* is the time until all data has been copied. The table also shows how many MB were copied.",
-		notes: "Copying data to a new node raises client latency more in `cached` than in Redis. The reason is that Redis sends its snapshot from a forked process and replicates writes asynchronously. " +
-			"In `cached`, the `fill-rate` setting limits the speed of the copy, so that the nodes have CPU time left for clients. `fill-rate 0` removes this limit.\n\nWith `fill-rate 0`, the bottleneck was memory allocation on the test VM. The new node spent half of its time waiting for the kernel to provide memory.",
+		notes: "Copying data to a new node raises client latency more in `cached` than in Redis. Redis is affected less because a separate process sends its snapshot, and because its writes do not wait for replicas. " +
+			"In `cached`, the `fill-rate` setting limits the speed of the copy, so that the nodes have CPU time left for clients. `fill-rate 0` removes this limit.\n\nWith no limit on the copy speed, the bottleneck was memory allocation on the test VM. The new node spent half of its time waiting for the kernel to provide memory.",
 		omit: `relative to|0.: (time to first|client p99 before)`,
 	},
 	"mirrors": {
@@ -224,6 +224,6 @@ var sections = map[string]section{
 	},
 	"unmirrored": {
 		title:  "Mirror overhead for other keys",
-		method: "A three-node cluster mirrors a single key prefix to another cluster. To show whether mirroring slows down other writes, the client writes only keys outside that prefix.",
+		method: "A three-node cluster mirrors the keys under one prefix to another cluster. To show whether mirroring slows down other writes, the client writes only keys outside that prefix.",
 	},
 }

@@ -62,10 +62,10 @@ var allowedDifferences = []difference{
 	{"A score of `-0` can be returned as `0`", replyOnly, func(e exchange) bool {
 		return strings.Contains(e.call[0], "Z") && strings.Contains(show(e.redis)+show(e.cached), "-0") && e.sameNumbers(0)
 	}},
-	{"Coordinates have 17 decimal places, as in Redis 7.2.", replyOnly, func(e exchange) bool {
+	{"Geospatial coordinates have 17 decimal places, as in Redis 7.2.", replyOnly, func(e exchange) bool {
 		return (e.call.is("GEOPOS") || e.call.has("WITHCOORD")) && e.sameNumbers(1e-15)
 	}},
-	{"`XINFO STREAM` omits the fields for `IDMP` and `XNACK`, and its `radix-tree-*` values differ.", replyOnly, func(e exchange) bool {
+	{"`XINFO STREAM` omits the fields related to `XNACK` and to the `IDMP` option of `XADD`. The `radix-tree-*` values also differ from Redis's.", replyOnly, func(e exchange) bool {
 		return e.call.is("XINFO") && e.equalWithout(internalStreamFields...)
 	}},
 	{"`SET` accepts only one condition.", replyAndData, func(e exchange) bool {

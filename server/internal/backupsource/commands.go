@@ -26,7 +26,7 @@ func Commands() []admin.Command[Handler] {
 			Syntax:  "partition",
 			Summary: "Starts a snapshot of a partition.",
 			Notes: []string{"The JSON reply gives the snapshot's ID and identifies the node that holds the snapshot.",
-				"To capture all partitions of a cluster at the same instant, use BACKUP BEGIN ALL. The reply lists one snapshot per node. A node's snapshot contains a separate RDB file for each partition. Consecutive BACKUP READ calls may return chunks of different files."},
+				"To capture all partitions of a cluster at the same instant, use BACKUP BEGIN ALL. The reply lists one snapshot per node. A node's snapshot contains a separate RDB file for each partition. BACKUP READ returns these files in chunks, and may switch to another file between calls."},
 			Flags: flags,
 		}, Run: Handler.begin, Traits: admin.Lingers},
 		{Command: command.Command{

@@ -61,7 +61,7 @@ func Commands() []admin.Command[Handler] {
 			{Command: command.Command{
 				Name: "LIST", Group: "connection", Since: "2.4.0", Complexity: "O(N) where N is the number of client connections",
 				Syntax:  filterSyntax,
-				Summary: "Lists the connections that match all the filters, one per line.",
+				Summary: "Returns one line for each connection that matches all the filters.",
 				Flags:   admin.Flags | command.Unbounded, Tips: []string{admin.TipVaries},
 			}, Run: Handler.clientList, Traits: admin.ScriptableInTests | admin.AllNodes},
 			{Command: command.Command{

@@ -29,7 +29,7 @@ func NodeCommands() []admin.Command[Handler] {
 		}, Subcommands: []admin.Command[Handler]{
 			{Command: command.Command{
 				Name: "ACTIVITY", Group: "cluster", Since: "7.2.0", Complexity: "O(N) where N is the number of connections",
-				Summary: "Returns this node's current activity as JSON.",
+				Summary: "Returns this node's current statistics as JSON, including hot keys and slow commands.",
 				Flags:   admin.Flags | command.NoMulti | command.Unbounded,
 			}, Run: Handler.nodeActivity},
 			{Command: command.Command{
@@ -62,7 +62,7 @@ func NodeCommands() []admin.Command[Handler] {
 				Name: "PREPARESTOP", Group: "cluster", Since: "7.2.0", Complexity: "O(N) where N is the number of nodes",
 				Syntax:  "[UNDO]",
 				Summary: "Prepares the whole cluster for shutdown.",
-				Notes:   []string{"Normally, stopping several nodes can make the cluster move their data to the remaining nodes. This command prevents that move."},
+				Notes:   []string{"When you stop several nodes, the cluster may start moving their data to the remaining nodes. This command prevents that move."},
 				Flags:   admin.Flags | command.NoMulti | command.Unbounded,
 			}, Run: Handler.nodePrepareStop},
 			{Command: command.Command{
@@ -76,7 +76,7 @@ func NodeCommands() []admin.Command[Handler] {
 				Name: "RECOVERSAVED", Group: "cluster", Since: "7.2.0", Complexity: "O(N) where N is the number of partitions",
 				Syntax:  "<KEEP | DISCARD>",
 				Summary: "Recovers unavailable partitions from the files that nodes saved at shutdown.",
-				Notes:   []string{"Use this command when the files saved at shutdown are the only remaining copy of the data. KEEP restores the saved keys, which may be outdated. DISCARD restarts the partitions empty."},
+				Notes:   []string{"Use this command when the files saved at shutdown are the only remaining copy of the data. KEEP restores the saved keys, which may be outdated. DISCARD restarts the partitions with no keys."},
 				Flags:   admin.Flags | command.NoMulti | command.Unbounded,
 			}, Run: Handler.nodeRecoverSaved},
 			{Command: command.Command{

@@ -40,7 +40,7 @@ func Commands() []admin.Command[Handler] {
 			Summary: "Creates a mirror, which continuously copies keys with the given prefixes to another cluster.",
 			Flags:   flags,
 			Notes: []string{"An existing mirror with the same name is replaced.", "To mirror in both directions, run the command on both clusters.",
-				"Use MODE INVALIDATE when both clusters cache data from the same backend database. In this mode, the mirror copies no values. When the source cluster changes or flushes a key, the target cluster deletes that key."},
+				"Use MODE INVALIDATE when both clusters cache data from the same backend database. In this mode, the mirror copies no values. When a key changes on the source cluster, the mirror deletes that key from the target cluster. The same happens to keys that FLUSHDB or FLUSHALL removes from the source."},
 		}, Run: inCluster(Handler.add), Secret: Handler.isPassword},
 		{Command: command.Command{
 			Name: "DEL", Group: "mirror", Since: "7.2.0", Complexity: "O(1)",
