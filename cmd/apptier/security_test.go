@@ -24,7 +24,7 @@ func TestTheDrillSecurityNoticesAnOpenCache(t *testing.T) {
 	}
 	for _, bound := range []string{"GET without a password, port", "GET without a password, cluster port", "FLUSHALL as user web", "GET as user worker",
 		"GET as user ops", "FLUSHALL as user mirror", "GET replies that expose a user's name", "DUMP replies that expose a user's name", "data files that expose a user's name"} {
-		if _, line, _ := strings.Cut(out.String(), "  "+bound+" "); !strings.Contains(strings.SplitN(line, "\n", 2)[0], "NOT MET") {
+		if _, line, _ := strings.Cut(out.String(), "  "+bound+" "); !strings.Contains(strings.SplitN(line, "\n", 2)[0], "[FAIL]") {
 			t.Errorf("%s: not noticed", bound)
 		}
 	}

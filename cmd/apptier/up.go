@@ -4,7 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"log/slog"
+	"os"
 	"time"
 
 	"github.com/cachedserver/cached/cmd/apptier/internal/ops"
@@ -49,7 +49,9 @@ func up(ctx context.Context, args []string, out io.Writer) error {
 		return err
 	}
 	defer s.Close()
-	page := ops.New(s, slog.New(slog.DiscardHandler))
+	log, end := logger(os.Stderr, "ops")
+	defer end()
+	page := ops.New(s, log)
 	announce(out, s, time.Since(began))
 	err = page.Run(ctx)
 	fmt.Fprintln(out, "\nStopping Darkroom")

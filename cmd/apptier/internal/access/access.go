@@ -140,7 +140,7 @@ func KeyRing(file string) (*client.KeyRing, error) {
 			err = ring.Add(keyID(key), key)
 		}
 		if err != nil {
-			return nil, fmt.Errorf("cannot use encryption key %d in %s: %w", i+1, file, err)
+			return nil, fmt.Errorf("%w (key %d in %s)", err, i+1, file)
 		}
 	}
 	if ring == nil {

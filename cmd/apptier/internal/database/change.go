@@ -98,14 +98,14 @@ func (d *DB) readOutbox(ctx context.Context, from *sql.DB, age time.Duration) (s
 	rows, err := from.QueryContext(forUpkeep(ctx), `SELECT id, cache, key, tags, created FROM outbox WHERE region = ? AND created <= ? ORDER BY id LIMIT 100`,
 		d.region, time.Now().Add(-age).UnixMilli())
 	if err != nil {
-		return nil, fmt.Errorf("database query failed: %w", err)
+		return nil, err
 	}
 	defer rows.Close()
 	for rows.Next() {
 		s := Stain{shard: d.shard}
 		var tags string
 		if err := rows.Scan(&s.ID, &s.Cache, &s.Key, &tags, &s.created); err != nil {
-			return nil, fmt.Errorf("database query failed: %w", err)
+			return nil, err
 		}
 		s.Tags = words(tags)
 		stains = append(stains, s)

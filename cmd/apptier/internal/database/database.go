@@ -34,7 +34,7 @@ import (
 // Errors that callers may test for.
 var (
 	// ErrNone: there is no such row.
-	ErrNone = errors.New("no such row in the database")
+	ErrNone = errors.New("the requested record is not in the database")
 	// ErrSoldOut: the photo has no licence left.
 	ErrSoldOut = errors.New("all licences for the photo are sold")
 )

@@ -65,7 +65,7 @@ func onEach[T any](ctx context.Context, shards []int, read func(context.Context,
 	for i, n := range shards {
 		wg.Go(func() {
 			if lists[i], errs[i] = read(ctx, n); errs[i] != nil {
-				errs[i] = fmt.Errorf("shard %d: %w", n, errs[i])
+				errs[i] = fmt.Errorf("cannot read database shard %d: %w", n, errs[i])
 			}
 		})
 	}
@@ -74,9 +74,9 @@ func onEach[T any](ctx context.Context, shards []int, read func(context.Context,
 	case err == nil:
 		return slices.Concat(lists...), nil
 	case slices.Contains(errs, nil):
-		return slices.Concat(lists...), fmt.Errorf("%w: %w", ErrPartial, err)
+		return slices.Concat(lists...), errtext.Classify(ErrPartial, err)
 	default:
-		return nil, fmt.Errorf("%w: %w", ErrUnavailable, err)
+		return nil, errtext.Classify(ErrUnavailable, err)
 	}
 }
 

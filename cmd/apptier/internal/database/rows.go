@@ -110,5 +110,5 @@ func none(err error, what string) error {
 	case errors.Is(err, sql.ErrNoRows):
 		return ErrNone
 	}
-	return fmt.Errorf("database query failed (%s): %w", what, err)
+	return fmt.Errorf("the %q database query failed: %w", what, err)
 }

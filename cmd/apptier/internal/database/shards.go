@@ -28,7 +28,7 @@ var (
 	// ErrPartial accompanies a result that lacks the rows of some shards. It matches ErrUnavailable.
 	ErrPartial = fmt.Errorf("%w, so the result is incomplete", ErrUnavailable)
 
-	errMoved = errors.New("the photos moved to another database shard during the request")
+	errMoved = errors.New("database resharding interrupted the request")
 )
 
 // placement holds the owner of each bucket.

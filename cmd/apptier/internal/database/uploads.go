@@ -5,7 +5,6 @@ import (
 	"crypto/sha256"
 	"database/sql"
 	"encoding/binary"
-	"fmt"
 	"time"
 )
 
@@ -95,13 +94,13 @@ func (d *DB) WaitingUploads(ctx context.Context, age time.Duration) (ids []strin
 	rows, err := d.query(forUpkeep(ctx), `SELECT id FROM uploads WHERE photo = 0 AND failed = '' AND created <= ? ORDER BY created LIMIT 500`,
 		time.Now().Add(-age).UnixMilli())
 	if err != nil {
-		return nil, fmt.Errorf("cannot list pending uploads in the database: %w", err)
+		return nil, err
 	}
 	defer rows.Close()
 	for rows.Next() {
 		var id string
 		if err := rows.Scan(&id); err != nil {
-			return nil, fmt.Errorf("cannot list pending uploads in the database: %w", err)
+			return nil, err
 		}
 		ids = append(ids, id)
 	}

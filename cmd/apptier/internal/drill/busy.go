@@ -11,7 +11,7 @@ import (
 )
 
 // ErrBusy: the machine has too much to do for a drill that has bounds of time.
-var ErrBusy = errors.New("the machine is too busy for reliable timing measurements")
+var ErrBusy = errors.New("the machine is too busy to measure timing")
 
 // busyness is how late a program is woken on this machine, which says whether bounds of time can be
 // judged.
@@ -61,9 +61,9 @@ func wanted() (threads float64) {
 
 // holdTime is hold for a bound of time, which is not judged on a machine that is too busy.
 func (r *run) holdTime(what string, took, bound time.Duration) {
-	if busy := r.busy.err(); took > bound && busy != nil {
-		r.note(what, fmt.Sprintf("%-12v exceeds the %s limit. Not counted as a failure, because %v", short(took), bound, busy))
+	if took > bound && r.busy.err() != nil {
+		r.note(what, fmt.Sprintf("%-12v [SKIP] expected at most %s, but %v", short(took), bound, ErrBusy))
 		return
 	}
-	r.hold(what, short(took), fmt.Sprintf("<= %s", bound), took <= bound)
+	r.hold(what, short(took), fmt.Sprintf("at most %s", bound), took <= bound)
 }

@@ -26,7 +26,7 @@ func cdn(r *run) error {
 	if err != nil {
 		return err
 	}
-	r.hold("image requests served by the CDN alone", fmt.Sprintf("%.1f %%", 100-share), ">= 95 %", share <= 5)
+	r.hold("image requests served by the CDN alone", fmt.Sprintf("%.1f %%", 100-share), "at least 95 %", share <= 5)
 	for _, step := range []func() error{r.coldImage, r.purgeImage, r.killEdges, r.killOrigins} {
 		if err := step(); err != nil {
 			return err

@@ -2,6 +2,7 @@ package drill
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
@@ -46,7 +47,7 @@ func failover(r *run) error {
 	sleep(r.ctx, time.Second)
 	primary, replica := r.databases()
 	if primary == nil || replica == nil {
-		return fmt.Errorf("cannot find both a database primary and a replica (database servers started: %d)", len(r.stack.By(stack.RoleDatabase)))
+		return errors.New("the database primary or its replica is missing")
 	}
 	killed := time.Now()
 	primary.Kill()
@@ -209,7 +210,7 @@ func (b *buyers) check(db *database.DB, before int64) error {
 	}
 	told := int64(len(b.orders))
 	b.r.hold("acknowledged orders lost", fmt.Sprintf("%d of %d", lost, told), "0", lost == 0 && told > 0)
-	b.r.hold("licences sold, orders stored, orders acknowledged", fmt.Sprintf("%d, %d, %d", sold-before, orders, told), "equal",
+	b.r.hold("licences sold, orders stored, orders acknowledged", fmt.Sprintf("%d, %d, %d", sold-before, orders, told), "equal numbers",
 		sold-before == told && orders == told)
 	b.r.hold("licences left when the photo is sold out", p.Left(), "0", p.Left() == 0)
 	b.r.hold("errors seen by buyers", b.failed.Load(), "0", b.failed.Load() == 0)

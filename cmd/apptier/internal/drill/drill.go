@@ -86,7 +86,7 @@ type Options struct {
 // Errors of drills.
 var (
 	// ErrBound: a bound was broken; what was measured has been printed.
-	ErrBound = errors.New("at least one check failed; see the lines marked NOT MET")
+	ErrBound = errors.New("at least one check failed; see the lines marked [FAIL]")
 	// ErrNeedsNodes: the drill kills nodes, and a cache from outside has none.
 	ErrNeedsNodes = errors.New("cannot use an external cache; omit --cache so that the drill starts its own nodes")
 )

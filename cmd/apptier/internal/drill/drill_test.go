@@ -18,7 +18,7 @@ func TestADrillFailsOnABrokenBound(t *testing.T) {
 			return nil
 		}}
 		err := d.on(newRun(t.Context(), nil, Options{Out: &out}))
-		if errors.Is(err, ErrBound) == held || strings.Contains(out.String(), "NOT MET") == held {
+		if errors.Is(err, ErrBound) == held || strings.Contains(out.String(), "[FAIL]") == held {
 			t.Errorf("held: %v; %v\n%s", held, err, out.String())
 		}
 	}

@@ -94,7 +94,7 @@ func allCacheDown(r *run) error {
 	}
 	r.note("reads that bypassed the cache during the outage", f.Cache.Direct-before.Cache.Direct)
 	most := f.Database.MostRunning
-	r.hold("peak concurrent queries per web server", most, fmt.Sprintf("<= %d", perCache*caches), most <= perCache*caches)
+	r.hold("peak concurrent queries per web server", most, fmt.Sprintf("at most %d", perCache*caches), most <= perCache*caches)
 	if err := r.revive(); err != nil {
 		return err
 	}
@@ -127,7 +127,7 @@ func (r *run) revive() error {
 		hits = ratio(before, after)
 	}
 	r.note("time until the hit ratio recovered", short(time.Since(began)))
-	r.hold("hit ratio after recovery", fmt.Sprintf("%.1f %%", hits), ">= 90 %", hits >= 90)
+	r.hold("hit ratio after recovery", fmt.Sprintf("%.1f %%", hits), "at least 90 %", hits >= 90)
 	return nil
 }
 

@@ -66,7 +66,7 @@ func (r *run) overfill() error {
 		}
 	}
 	evicted := w.Health(r.ctx).Number("evicted_keys")
-	r.hold("keys evicted by overfilling the cache", evicted, "> 0", evicted > 0)
+	r.hold("keys evicted by overfilling the cache", evicted, "at least 1", evicted > 0)
 	return nil
 }
 
@@ -214,7 +214,7 @@ func stock(r *run) error {
 				return nil
 			}
 			if !a.bought() {
-				oddity.Store(fmt.Sprintf("buyer %d got HTTP status %d %s", i, a.status, a.to))
+				oddity.Store(describeFailure(fmt.Sprintf("/photo/%d/buy", photo), a, nil))
 				other.Add(1)
 				return nil
 			}

@@ -18,6 +18,7 @@ import (
 	"github.com/cachedserver/cached/cmd/apptier/internal/picture"
 	"github.com/cachedserver/cached/cmd/apptier/internal/shop"
 	"github.com/cachedserver/cached/cmd/apptier/internal/stack"
+	"github.com/cachedserver/cached/internal/errtext"
 )
 
 // queue has photographers upload pictures while workers die, and a leader of the cluster: each picture
@@ -56,7 +57,7 @@ func queue(r *run) error {
 	r.note("time to process all uploads", short(time.Since(began)))
 	r.hold("uploads published", uploads, strconv.Itoa(jobs), uploads == int64(jobs))
 	r.hold("uploads published twice", photos-uploads, "0", photos == uploads)
-	r.hold("workers that died before acknowledging a job", k.between, ">= 1", k.between > 0)
+	r.hold("workers that died before acknowledging a job", k.between, "at least 1", k.between > 0)
 	return nil
 }
 
@@ -187,7 +188,7 @@ func leaderPort(ranges client.Value, slot int64) (int64, error) {
 	for _, one := range list {
 		r, err := one.Array()
 		if err != nil {
-			return 0, fmt.Errorf("cannot parse the reply to CLUSTER SLOTS: %w", err)
+			return 0, errtext.Reword(err, "cannot parse the reply to CLUSTER SLOTS: a slot range is not an array")
 		}
 		if len(r) < 3 {
 			return 0, errors.New("cannot parse the reply to CLUSTER SLOTS: a slot range lists no node")

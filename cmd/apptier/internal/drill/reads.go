@@ -65,8 +65,8 @@ func readthrough(r *run) error {
 	r.note("total database reads with the cache", reads)
 	r.note("reads served by the near cache", after.Cache.NearHits-between.Cache.NearHits)
 	r.note("p50 read latency, cache / database", fmt.Sprintf("%s / %s", r.latency(false), r.latency(true)))
-	r.hold("hit ratio", fmt.Sprintf("%.1f %%", hits), ">= 90 %", hits >= 90)
-	r.hold("database reads saved", fmt.Sprintf("%.1f %%", saved), ">= 90 %", saved >= 90)
+	r.hold("hit ratio", fmt.Sprintf("%.1f %%", hits), "at least 90 %", hits >= 90)
+	r.hold("database reads saved", fmt.Sprintf("%.1f %%", saved), "at least 90 %", saved >= 90)
 	return nil
 }
 

@@ -72,14 +72,14 @@ func (r *run) awaitMirror(region int, written time.Time) error {
 			return nil
 		}
 		if sleep(r.ctx, 100*time.Millisecond); r.ctx.Err() != nil {
-			gaveUp := r.gaveUp(fmt.Sprintf("the session mirror from region %d to catch up", region))
+			gaveUp := r.gaveUp(fmt.Sprintf("region %d to mirror its sessions", region))
 			switch {
 			case err != nil:
-				return fmt.Errorf("%w: cannot read its status: %w", gaveUp, err)
+				return fmt.Errorf("%w: %w", gaveUp, err)
 			case m.Fault != "":
 				return fmt.Errorf("%w: %s", gaveUp, m.Fault)
 			}
-			return fmt.Errorf("%w: it is %s behind, with up to %d keys left to send", gaveUp, short(m.Lag), m.ToSend)
+			return fmt.Errorf("%w: the mirror is still %s behind", gaveUp, short(m.Lag))
 		}
 	}
 }
@@ -113,7 +113,7 @@ func (r *run) shares() error {
 		}
 		sleep(r.ctx, time.Second)
 	}
-	r.hold("share of new visitors sent to region 1", fmt.Sprintf("%.1f %%", part), fmt.Sprintf("within 2 percentage points of %.0f %%", want), math.Abs(part-want) <= 2)
+	r.hold("share of new visitors sent to region 1", fmt.Sprintf("%.1f %%", part), fmt.Sprintf("%.0f to %.0f %%", want-2, want+2), math.Abs(part-want) <= 2)
 	return nil
 }
 

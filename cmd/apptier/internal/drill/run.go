@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -60,13 +61,13 @@ func (r *run) note(what string, value any) {
 
 // hold prints what was measured, and its bound.
 func (r *run) hold(what string, value any, bound string, held bool) {
-	word := "met"
+	word := "[PASS]"
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if !held {
-		word, r.broken = "NOT MET", true
+		word, r.broken = "[FAIL]", true
 	}
-	fmt.Fprintf(r.out, "  %-46s %-12v %s (expected: %s)\n", what, value, word, bound)
+	fmt.Fprintf(r.out, "  %-46s %-12v %s expected %s\n", what, value, word, bound)
 }
 
 // answer is what a page said.
@@ -315,6 +316,10 @@ func inParallel(n, at int, f func(i int) error) error {
 
 // describeFailure explains why the request for path counts as failed.
 func describeFailure(path string, a answer, err error) string {
+	var failed *url.Error
+	if errors.As(err, &failed) {
+		err = failed.Err // without the URL, which repeats the path
+	}
 	switch {
 	case err != nil:
 		return fmt.Sprintf("request for %s failed: %v", path, err)

@@ -54,17 +54,21 @@ func scale(r *run) error {
 			return err
 		}
 		name := stack.Stages()[r.stack.Stage()-1].Name
-		r.note(fmt.Sprintf("scaling the site to stage %d (%s)", r.stack.Stage(), name), fmt.Sprint("took ", short(time.Since(began))))
+		r.note(fmt.Sprintf("stage %d: %s", r.stack.Stage(), name), fmt.Sprint("added in ", short(time.Since(began))))
 		after, err := try()
 		if err != nil {
 			return err
 		}
 		gained := before > 0 && after <= g.share*before
-		if busy := r.busy.err(); g.timed && !gained && busy != nil {
-			r.note("  "+g.what, fmt.Sprintf("went from %.4g to %.4g (expected: <= %.4g). Not counted as a failure, because %v", before, after, g.share*before, busy))
+		change, want := fmt.Sprintf("%.4g -> %.4g", before, after), fmt.Sprintf("a drop of at least %.0f %%", 100*(1-g.share))
+		if g.share == 0 {
+			want = "a drop to 0"
+		}
+		if g.timed && !gained && r.busy.err() != nil {
+			r.note("  "+g.what, fmt.Sprintf("%-12s [SKIP] expected %s, but %v", change, want, ErrBusy))
 			continue
 		}
-		r.hold("  "+g.what, fmt.Sprintf("%.4g -> %.4g", before, after), fmt.Sprintf("<= %.0f %% of the first value", 100*g.share), gained)
+		r.hold("  "+g.what, change, want, gained)
 	}
 	l.stop()
 	r.note("pages", l.pages.Load())

@@ -116,9 +116,9 @@ func (r *run) say(addr, user, command string) (string, error) {
 			return "", err
 		}
 		if said, err := in.ReadString('\n'); err != nil {
-			return "", fmt.Errorf("cannot authenticate to the cache as user %q: no reply to AUTH: %w", user, err)
+			return "", fmt.Errorf("the cache did not reply to AUTH for user %q: %w", user, err)
 		} else if said != "+OK\r\n" {
-			return "", fmt.Errorf("cannot authenticate to the cache as user %q: %s", user, strings.TrimSpace(said))
+			return "", fmt.Errorf("cannot authenticate to the cache as user %q: %s", user, strings.TrimPrefix(strings.TrimSpace(said), "-"))
 		}
 	}
 	if _, err := fmt.Fprintf(conn, "%s\r\n", command); err != nil {

@@ -93,7 +93,7 @@ func (s *sales) check(r *run) error {
 	for _, shard := range list {
 		stored, err = stored+shard.Orders, cmp.Or(err, shard.Err)
 	}
-	r.hold("orders placed, found and stored", fmt.Sprintf("%d, %d, %d", len(s.photos), found, stored), "equal", found == int64(len(s.photos)) && stored == found)
+	r.hold("orders placed, found and stored", fmt.Sprintf("%d, %d, %d", len(s.photos), found, stored), "equal numbers", found == int64(len(s.photos)) && stored == found)
 	return err
 }
 
@@ -127,7 +127,7 @@ func (r *run) checkBalance() error {
 	for _, share := range shares[1:] {
 		worst = max(worst, math.Abs(share*float64(count)-100))
 	}
-	r.hold(fmt.Sprintf("largest deviation from the average shard size (%d shards)", count), fmt.Sprintf("%.1f %%", worst), "<= 20 %", worst <= 20 && shares[0] == 0)
+	r.hold(fmt.Sprintf("size imbalance across %d shards", count), fmt.Sprintf("%.1f %%", worst), "at most 20 %", worst <= 20 && shares[0] == 0)
 	return nil
 }
 

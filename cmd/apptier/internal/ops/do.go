@@ -78,8 +78,8 @@ func (s *Server) configure(p *stack.Process) {
 	if err == nil {
 		err = s.stack.Configure(ctx)
 	}
-	if err != nil {
-		s.log.Warn("failed to reapply the cache's prefix rules and mirrors after a node restart", "err", err)
+	if err != nil && s.ctx.Err() == nil {
+		s.log.Warn("cannot restore the cache's settings after a node restart", "err", err)
 	}
 }
 
@@ -129,11 +129,11 @@ func (s *Server) roll(p *stack.Process) {
 	if err == nil {
 		err = p.Start()
 	}
-	if err != nil {
-		s.log.Warn("failed to restart a process", "err", err)
-		return
+	if err == nil {
+		s.configure(p)
+	} else if s.ctx.Err() == nil {
+		s.log.Warn("cannot restart a process", "err", err)
 	}
-	s.configure(p)
 }
 
 func (s *Server) setPolicy(ctx context.Context, name string) error {

@@ -146,7 +146,7 @@ func (s *Server) useCache(ctx context.Context) {
 	c, err := s.stack.Dial(ctx, 1, access.Ops, client.WithLazyDial(), client.WithName("ops"),
 		client.WithTimeouts(300*time.Millisecond, time.Second))
 	if err != nil {
-		s.log.Error("cannot connect to the cache to send test writes", "err", err)
+		s.log.Error("cannot start sending test traffic to the cache", "err", err)
 		return
 	}
 	defer c.Close()

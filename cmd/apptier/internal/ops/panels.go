@@ -145,7 +145,7 @@ func (s *Server) tiles(rates []rate) string {
 		{"Pages", fmt.Sprintf("%.0f /s", mean(func(r rate) float64 { return r.pages })), "across all web servers", ""},
 		{"Cache reads", fmt.Sprintf("%.0f /s", reads), "hits and misses", ""},
 		{"Database reads", fmt.Sprintf("%.1f /s", db), "counted by the SQL driver", "database"},
-		{"Failed pages", fmt.Sprint(last.front.Failed), fmt.Sprintf("HTTP 5xx responses to visitors (load balancer retries: %d)", last.front.Retried), failed},
+		{"Failed pages", fmt.Sprint(last.front.Failed), fmt.Sprintf("HTTP 5xx errors. The load balancer retried %d requests", last.front.Retried), failed},
 	})
 }
 

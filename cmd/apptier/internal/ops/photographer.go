@@ -40,8 +40,11 @@ func (s *Server) photograph(ctx context.Context) {
 			continue
 		}
 		took, err := s.upload(ctx)
+		if ctx.Err() != nil {
+			return
+		}
 		if err != nil {
-			s.log.Warn("an upload failed", "err", err)
+			s.log.Warn("a simulated photo upload failed", "err", err)
 		} else if s.settledStage() == stage {
 			s.mu.Lock()
 			r := s.results[stage]

@@ -2,6 +2,7 @@ package ops
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math"
 	"strconv"
@@ -85,8 +86,15 @@ func (s *Server) judge() {
 func (s *Server) next(number string) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if next := s.stack.Next(); s.ctx.Err() != nil || s.growing || next == 0 || number != strconv.Itoa(next) {
-		return fmt.Errorf("cannot add stage %q now: stages are added in order, one at a time. Reload the page to see the current stage", number)
+	switch next := s.stack.Next(); {
+	case s.ctx.Err() != nil:
+		return errors.New("the site is shutting down")
+	case s.growing:
+		return errors.New("a stage is still being added; wait for it to finish")
+	case next == 0:
+		return errors.New("the site is already at its last stage")
+	case number != strconv.Itoa(next):
+		return fmt.Errorf("the next stage is %d, not %q; reload the page", next, number)
 	}
 	s.growing, s.trouble = true, ""
 	if n := len(s.samples); n > 0 {

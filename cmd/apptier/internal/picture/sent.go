@@ -59,8 +59,11 @@ func ParseEdit(crop, sharpen, blur string) (e Edit, err error) {
 	if _, known := Crops[crop]; !known {
 		return e, fmt.Errorf("unknown crop format %q", crop)
 	}
-	if errS != nil || errB != nil || s > 3 || b > 3 {
-		return e, fmt.Errorf("sharpen and blur must each be between 0 and 3, got %q and %q", sharpen, blur)
+	if errS != nil || s > 3 {
+		return e, fmt.Errorf("invalid sharpen level %q; use 0 to 3", sharpen)
+	}
+	if errB != nil || b > 3 {
+		return e, fmt.Errorf("invalid blur level %q; use 0 to 3", blur)
 	}
 	return Edit{crop, s, b}, nil
 }

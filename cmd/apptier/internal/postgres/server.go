@@ -16,6 +16,8 @@ import (
 	"sync"
 	"syscall"
 	"time"
+
+	"github.com/cachedserver/cached/internal/errtext"
 )
 
 // Server is one of a group.
@@ -49,7 +51,7 @@ func (s *Server) Run(ctx context.Context) (err error) {
 		return fmt.Errorf("cannot set up the PostgreSQL directory: %w", err)
 	}
 	if _, err := s.run(ctx, "postgres", "--version"); errors.Is(err, fs.ErrPermission) {
-		return fmt.Errorf("the OS user that runs PostgreSQL cannot access %s: %w. Choose a directory that this user can access", s.dir(), err)
+		return errtext.Reword(err, "cannot run postgres in %s: permission denied. Choose a directory that PostgreSQL's OS user can access", s.dir())
 	}
 	leader, err := s.Group.leads(s.Name)
 	if err != nil {
@@ -73,7 +75,7 @@ func (s *Server) Run(ctx context.Context) (err error) {
 	defer stop()
 	wg.Go(func() {
 		if err := s.attend(beside, leader); beside.Err() == nil {
-			s.Log.Error("PostgreSQL is running, but apptier can no longer manage its replication and failover", "err", err)
+			s.Log.Error("automatic failover has stopped working; PostgreSQL is still running", "err", err)
 		}
 	})
 	return s.wait(ctx, ended)
@@ -172,7 +174,7 @@ func (s *Server) copy(ctx context.Context, leader string) error {
 		_, err := s.run(ctx, "pg_basebackup", "--pgdata", s.data(), "--host", s.Group.socket(leader), "--username", Name,
 			"--write-recovery-conf", "--checkpoint", "fast", "--no-sync")
 		if err != nil {
-			s.Log.Info("cannot copy the PostgreSQL primary's data to this replica; retrying", "leader", leader, "err", err)
+			s.Log.Info("cannot copy data from the PostgreSQL primary; retrying", "leader", leader, "err", err)
 		}
 		return err == nil, nil
 	})
@@ -243,7 +245,7 @@ func (s *Server) follow(ctx context.Context, leader string) error {
 	if err := s.absent(ctx, func() bool { return !s.Group.dials(leader) }); err != nil {
 		return err
 	}
-	s.Log.Warn(fmt.Sprintf("PostgreSQL primary %s is down; promoting replica %s", leader, s.Name), "leader", leader)
+	s.Log.Warn("the PostgreSQL primary is down; promoting this replica", "leader", leader)
 	if err := s.Group.take(s.Name); err != nil {
 		return err
 	}

@@ -60,7 +60,7 @@ func (s *Shop) change(ctx context.Context, stain *database.Stain, commit func(co
 
 // CrashAfterCommit ends the process between the next commit and its invalidation; drills do.
 func (s *Shop) CrashAfterCommit() {
-	s.log.Warn("simulating a crash: this process will exit after its next database commit, before it invalidates the cache")
+	s.log.Warn("this process will crash on purpose after its next database commit")
 	s.crash.Store(true)
 }
 
@@ -137,7 +137,7 @@ func (s *Shop) Run(ctx context.Context) {
 func (s *Shop) repair(ctx context.Context) {
 	stains, err := s.db.Outbox(ctx, repairAfter)
 	if err != nil { // the other shards may still have returned theirs
-		s.log.Warn("cannot read pending cache invalidations from the database; will retry", "err", err)
+		s.log.Warn("cannot read pending cache invalidations; will retry", "err", err)
 	}
 	for _, st := range stains {
 		if err := s.tell(ctx, st); err != nil {
@@ -145,7 +145,7 @@ func (s *Shop) repair(ctx context.Context) {
 			return
 		}
 		s.clean(ctx, st)
-		s.log.Info("completed a pending cache invalidation for an earlier database update", "cache", st.Cache, "key", st.Key)
+		s.log.Info("completed a delayed cache invalidation", "cache", st.Cache, "key", st.Key)
 	}
 }
 

@@ -90,11 +90,19 @@ func (w *Watch) Unsettled(ctx context.Context, nodes int) string {
 			ready++
 		}
 	}
-	if s.Partitions > 0 && s.Led == s.Partitions && whole == s.Partitions && len(s.Moves) == 0 && ready >= nodes {
-		return ""
+	switch {
+	case s.Partitions <= 0:
+		return "the cluster has no partitions yet"
+	case s.Led != s.Partitions:
+		return fmt.Sprintf("only %d of %d partitions have a leader", s.Led, s.Partitions)
+	case ready < nodes:
+		return fmt.Sprintf("only %d of %d nodes are ready", ready, nodes)
+	case whole != s.Partitions:
+		return fmt.Sprintf("only %d of %d partitions are healthy", whole, s.Partitions)
+	case len(s.Moves) > 0:
+		return "partitions are still moving between nodes"
 	}
-	return fmt.Sprintf("%d of %d nodes are ready; of %d partitions, %d have a leader, %d are healthy and %d are moving",
-		ready, nodes, s.Partitions, s.Led, s.Healthy, len(s.Moves))
+	return ""
 }
 
 // WaitCache waits until the embedded cluster of each region is settled.

@@ -152,7 +152,7 @@ func (p *Process) Stop(ctx context.Context) error {
 	}
 	p.Kill()
 	<-done
-	return fmt.Errorf("%w; killed it with SIGKILL", errtext.WaitingFor(p.Name+" to exit after SIGTERM", ctx.Err()))
+	return errtext.Reword(ctx.Err(), "%s was killed because it did not shut down in time", p.Name)
 }
 
 // Leash ends this process when its parent does: the parent holds the other end of

@@ -85,33 +85,33 @@ func (s *Stack) Configure(ctx context.Context) error {
 		}
 	}
 	const moments = 5 // a mirror that has just begun does not know yet what it has to send
-	calm, last := 0, errors.New("no response yet")
-	err := until(ctx, "sessions to be mirrored between the regions", func() bool {
+	calm, behind, last := 0, 1, errors.New("no response yet")
+	err := until(ctx, "sessions to be mirrored", func() bool {
 		calm++
 		for from := 1; from <= regions; from++ {
 			var m Mirror
 			if m, last = s.MirrorOf(ctx, from); last != nil || m.ToSend > 0 || m.Fault != "" {
-				calm, last = 0, mirrorError(from, m, last)
+				calm, behind, last = 0, from, mirrorError(m, last)
 				return false
 			}
 		}
 		return calm >= moments
 	})
 	if err != nil && last != nil {
-		return fmt.Errorf("%w: %w", err, last)
+		return fmt.Errorf("%w from region %d: %w", err, behind, last)
 	}
 	return err
 }
 
 // mirrorError explains why a mirror has not caught up, given the results of MirrorOf.
-func mirrorError(from int, m Mirror, err error) error {
+func mirrorError(m Mirror, err error) error {
 	switch {
 	case err != nil:
-		return fmt.Errorf("cannot read the mirror status of region %d: %w", from, err)
+		return err
 	case m.Fault != "":
-		return fmt.Errorf("region %d cannot send its sessions: %s", from, m.Fault)
+		return errors.New(m.Fault)
 	}
-	return fmt.Errorf("region %d still has up to %d keys to send (lag %s)", from, m.ToSend, m.Lag)
+	return fmt.Errorf("up to %d keys are still unsent", m.ToSend)
 }
 
 func mirrorName(to int) string { return "region-" + strconv.Itoa(to) }
@@ -139,7 +139,7 @@ func (s *Stack) addMirror(ctx context.Context, from int) error {
 
 // MirrorOf tells how far a region's mirror is, by any of its nodes that answers.
 func (s *Stack) MirrorOf(ctx context.Context, from int) (m Mirror, err error) {
-	err = fmt.Errorf("region %d has no cache nodes", from)
+	err = errors.New("the region has no cache nodes")
 	for _, p := range s.In(from, roleNode) {
 		var w *Watch
 		if w, err = s.NewWatch(p.Addr); err != nil {
