@@ -53,7 +53,7 @@ func (b *addressBook) load() {
 		b.saved = kept
 		return
 	case err == nil:
-		err = errors.New("the saved list of peer addresses was written by a different node")
+		err = errors.New("the file belongs to another node")
 	}
 	if !errors.Is(err, os.ErrNotExist) {
 		moved = n.me.DiscardPeers()

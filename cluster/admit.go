@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"net"
 	"time"
 
@@ -116,7 +115,7 @@ func (n *Node) admitToMeta(ctx context.Context, applicant *meta.Node) error {
 			_, err = g.AddLearner(ctx, want, c.Index)
 		}
 		if err != nil && !errors.Is(err, group.ErrChanged) {
-			return fmt.Errorf("cannot add node %s to the cluster: %w", applicant.ID, outcome(err))
+			return outcome(err)
 		}
 		if err != nil {
 			n.sleepOrStop(20 * time.Millisecond)

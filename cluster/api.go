@@ -36,7 +36,7 @@ type Snapshot interface {
 // What went wrong with a proposal or a call, for errors.Is.
 var (
 	// ErrNotLeader: the entry was surely not logged; this node does not lead the partition.
-	ErrNotLeader = errors.New("this node is not the Raft leader")
+	ErrNotLeader = errors.New("the request reached a node that is not the leader")
 	// ErrUnknown: the entry may be committed later, or the call may have been answered.
 	ErrUnknown = errors.New("the request was not confirmed and may or may not have taken effect")
 	// ErrUnsent: the call surely never left this node.

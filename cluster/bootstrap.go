@@ -40,7 +40,7 @@ type bootstrapVoteAnswer struct {
 // bootstrap begins the cluster if all expected nodes are there and this is the one to do it.
 func (n *Node) bootstrap(heard []hello) error {
 	if err := n.discovery.existingCluster(); err != nil {
-		return fmt.Errorf("not creating a new cluster, because one may already exist: %w. If the old cluster no longer exists, restart this node", err)
+		return fmt.Errorf("a cluster may already exist: %w. If that cluster is gone, restart this node to create a new one", err)
 	}
 	expect := n.options.BootstrapExpect
 	ids := map[NodeID]hello{}
@@ -95,11 +95,11 @@ func (n *Node) requestBootstrapVote(addr string, ask bootstrapVoteRequest) error
 	defer cancel()
 	b, _, err := n.bus.CallAddr(ctx, addr, kindBootstrapVote, encode(ask))
 	if err != nil {
-		return fmt.Errorf("cannot create the cluster until all nodes agree: %w", err)
+		return err
 	}
 	var a bootstrapVoteAnswer
 	if err := json.Unmarshal(b, &a); err != nil {
-		return fmt.Errorf("cannot bootstrap the cluster: malformed reply from %s: %w", addr, err)
+		return fmt.Errorf("%w from %s: %w", errMalformedReply, addr, err)
 	}
 	if !a.Given {
 		return fmt.Errorf("%s rejected the request to create the cluster: %s", addr, a.Why)

@@ -184,7 +184,7 @@ func (c *controller) plan() {
 	err := c.node.proposeMeta(ctx, meta.Command{Kind: meta.Many, Batch: batch})
 	deposed := errors.Is(err, ErrNotLeader) || !c.node.metadata.leads() // the next leader plans again
 	if err != nil && !errors.Is(err, meta.ErrStale) && !deposed && c.node.ctx.Err() == nil {
-		c.node.log.Warn("error while applying planned replica changes; making a new plan", "error", err)
+		c.node.log.Warn("an automatic cluster maintenance task failed", "error", err)
 	}
 	if err == nil {
 		c.planSoon() // what follows from it need not wait for a report
@@ -293,7 +293,7 @@ func (c *controller) orderDone(s meta.Step, err error) {
 	pause := time.Now().Add(planPause)
 	if err != nil {
 		pause = time.Now().Add(250 * time.Millisecond)
-		c.node.log.Debug("the request to "+describeOrder(s)+" returned an error; rechecking the partition", "do", s.Action.String(), "partition", s.Partition,
+		c.node.log.Debug("the request to "+describeOrder(s)+" failed", "do", s.Action.String(), "partition", s.Partition,
 			"replica", s.Replica.Node, "by", s.Leader, "why", err)
 	}
 	c.mu.Lock()

@@ -92,5 +92,5 @@ func (d *discovery) existingCluster() error {
 		return nil
 	}
 	addr := slices.Min(slices.Collect(maps.Keys(d.members)))
-	return fmt.Errorf("node %s at %s belonged to a cluster when last contacted", d.members[addr], addr)
+	return fmt.Errorf("node %s at %s reported that it is a member", d.members[addr], addr)
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/cachedserver/cached/cluster/group"
 	"github.com/cachedserver/cached/cluster/meta"
+	"github.com/cachedserver/cached/internal/errtext"
 )
 
 // mayLead says whether this node stands for leadership: not on its way out, and
@@ -76,7 +77,7 @@ func (n *Node) Drain(ctx context.Context) error {
 			}
 			return errors.New(why)
 		case <-n.ctx.Done():
-			return ErrClosed
+			return errtext.Reword(ErrClosed, "this node was stopped before the handover finished")
 		case <-time.After(drainStep):
 		}
 	}

@@ -105,7 +105,7 @@ func (n *Node) startOver(why string, damaged bool) error {
 		}
 	}
 	if err != nil {
-		return fmt.Errorf("cannot replace the unusable WAL: %w", err)
+		return err
 	}
 	const remedy = "no action is needed unless cached status keeps reporting partitions with no leader; in that case, see Log messages in docs/operations.md"
 	switch {

@@ -34,7 +34,7 @@ func (l *logged) remedies() (lines []string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for line := range strings.Lines(l.b.String()) {
-		if strings.Contains(line, "remedy=") && !strings.Contains(line, "cannot count towards quorum yet") { // the planner's
+		if strings.Contains(line, "remedy=") && !strings.Contains(line, "replicas while some nodes are unreachable") { // the planner's
 			lines = append(lines, line)
 		}
 	}

@@ -37,7 +37,7 @@ const (
 	importPoll = 20 * time.Millisecond
 )
 
-var errSeedLost = errors.New("a replica on this node failed; this node's log shows why")
+var errSeedLost = errors.New("a replica failed (see the server log)")
 
 // Import waits until the node is a member. If the cluster is waiting for this node's data, Import
 // calls load to fill the Machine and replicates the result. It reports whether the cluster has
@@ -67,7 +67,7 @@ func (n *Node) runImport(ctx context.Context, load func() error) error {
 		ctx, cancel := context.WithTimeout(ctx, joinTimeout)
 		defer cancel()
 		if err := n.proposeMeta(ctx, meta.Command{Kind: kind, ID: n.me.Node, Generation: n.me.Incarnation}); err != nil {
-			n.log.Debug("error while recording import progress; rechecking the import's state", "error", err)
+			n.log.Debug("failed to report the progress of the data import to the cluster", "error", err)
 		}
 	}
 	var failed error
@@ -153,7 +153,7 @@ func (n *Node) recordImport(state ImportState) {
 		return
 	}
 	if err := datadir.WriteFile(filepath.Join(n.me.Dir(), importFile), []byte(state)); err != nil {
-		n.log.Warn("cannot record on disk whether this node's standalone data has been imported; cached check-config may show an outdated status", "error", err)
+		n.log.Warn("cannot save the status of the data import; check the disk", "error", err)
 	}
 }
 

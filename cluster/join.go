@@ -79,7 +79,7 @@ func (n *Node) joinLoop() {
 			}
 			n.sleepOrStop(time.Second)
 			if err := n.me.Renew(); err != nil {
-				n.log.Warn("cannot re-encrypt the node identity file with the new encryption key (the first key in encryption-key-file)", "error", err)
+				n.log.Warn("cannot re-encrypt the node identity file with the new encryption key", "error", err)
 			}
 			if n.tellsSecret() {
 				continue
@@ -109,8 +109,9 @@ func (n *Node) isMember() bool {
 }
 
 var (
-	errNoMetaLeader = errors.New("cannot find a leader for the cluster metadata; check that a majority of the nodes are running")
-	errNoPeers      = errors.New("this node does not know the address of any other node; specify running nodes with --join")
+	errNoMetaLeader   = errors.New("cannot find a leader for the cluster metadata; check that a majority of the nodes are running")
+	errMalformedReply = errors.New("malformed reply")
+	errNoPeers        = errors.New("this node does not know the address of any other node; specify running nodes with --join")
 )
 
 func (n *Node) tryJoin() error {
@@ -177,12 +178,12 @@ func errNobodyToJoin(join []string, heard []hello, silent error) error {
 		return fmt.Errorf("%d nodes listed in --join %s are reachable, but none belongs to a cluster yet. To create a cluster, "+
 			"either start one node with --cluster-enabled yes and no --join, or start all nodes with --bootstrap-expect", len(heard), list)
 	case silent == nil:
-		return fmt.Errorf("--join %s lists only this node; add the address of another node. To create a new cluster, replace --join with --cluster-enabled yes", list)
+		return fmt.Errorf("found no other node in --join %s. Add the address of a running cluster node", list)
 	}
-	if errors.Is(silent, bus.ErrRefused) || errors.Is(silent, bus.ErrHandshake) {
-		return fmt.Errorf("cannot connect to any node in --join: %w", silent) // the cause has its own advice
+	if errors.Is(silent, bus.ErrRefused) || errors.Is(silent, bus.ErrHandshake) || errors.Is(silent, errMalformedReply) {
+		return silent // a node was reached, so advice about ports would mislead
 	}
-	return fmt.Errorf("no node in --join %s is reachable: %w. Check that the nodes are running and that --join lists their bus ports (by default, the client port + 10000)", list, silent)
+	return fmt.Errorf("%w. Check that --join lists the bus ports of running nodes (by default, the client port + 10000)", silent)
 }
 
 // requestJoin asks for membership at an address.
@@ -319,7 +320,7 @@ func (n *Node) hello(addr string) (h hello, err error) {
 		return hello{}, err
 	}
 	if err := json.Unmarshal(b, &h); err != nil {
-		return hello{}, fmt.Errorf("malformed reply from %s: %w", addr, err)
+		return hello{}, fmt.Errorf("%w from %s: %w", errMalformedReply, addr, err)
 	}
 	h.addr, h.member = addr, h.Cluster != "" || peer.ClusterID != ""
 	n.book.heard(h.Node, h.Incarnation, addr)

@@ -75,8 +75,8 @@ func TestJoinAddressesAreResolvedEachTime(t *testing.T) {
 // TestJoinErrorsNameTheCause checks what a person reads who has made a mistake.
 func TestJoinErrorsNameTheCause(t *testing.T) {
 	for want, err := range map[string]error{
-		"the nodes are running and that --join lists their bus ports (by default, the client port + 10000)": errNobodyToJoin([]string{"10.0.0.1:6379"}, nil, errors.New("connection refused")),
-		"lists only this node":                      errNobodyToJoin([]string{"10.0.0.1"}, nil, nil),
+		"--join lists the bus ports of running nodes (by default, the client port + 10000)": errNobodyToJoin([]string{"10.0.0.1:6379"}, nil, errors.New("connection refused")),
+		"found no other node":                       errNobodyToJoin([]string{"10.0.0.1"}, nil, nil),
 		"start one node with --cluster-enabled yes": errNobodyToJoin([]string{"10.0.0.1"}, []hello{{Node: "x"}}, nil),
 	} {
 		if !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "%!") {

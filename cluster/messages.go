@@ -18,7 +18,7 @@ func describePlacement(c meta.Command) string {
 	case meta.Assign:
 		return fmt.Sprintf("assigning a replica of partition %d to %s", c.Partition, c.ID)
 	case meta.SetRole:
-		return fmt.Sprintf("changing the role of %s in partition %d to '%s'", c.ID, c.Partition, c.Role)
+		return fmt.Sprintf("marking the replica of partition %d on %s as '%s'", c.Partition, c.ID, c.Role)
 	case meta.Unassign:
 		return fmt.Sprintf("removing the replica of partition %d from %s", c.Partition, c.ID)
 	case meta.Rebuild:
@@ -41,9 +41,9 @@ func describePlacement(c meta.Command) string {
 func describeOrder(s meta.Step) string {
 	switch p, node := s.Partition, s.Replica.Node; s.Action {
 	case meta.AddLearner:
-		return fmt.Sprintf("add a replica of partition %d on %s", p, node)
+		return fmt.Sprintf("start copying partition %d to %s", p, node)
 	case meta.Promote:
-		return fmt.Sprintf("make %s a voting replica of partition %d", node, p)
+		return fmt.Sprintf("activate the new replica of partition %d on %s", p, node)
 	case meta.TakeOver:
 		return fmt.Sprintf("fail over partition %d from %s to %s", p, node, s.Leader)
 	case meta.Expel:

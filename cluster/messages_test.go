@@ -51,6 +51,12 @@ func TestFailedHandshakeGetsNoAdviceAboutPorts(t *testing.T) {
 	}
 }
 
+func TestMalformedReplyGetsNoAdviceAboutPorts(t *testing.T) {
+	if err := errNobodyToJoin([]string{"a"}, nil, errMalformedReply); strings.Contains(err.Error(), "bus ports") {
+		t.Error(err)
+	}
+}
+
 func TestDescribeMetaStepNamesTheNode(t *testing.T) {
 	for step, want := range map[string]string{
 		"promote " + string(metaServer("n2", "1a")): "make n2 a voting member of the Raft group",

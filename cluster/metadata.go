@@ -71,7 +71,9 @@ func (t *metadata) open(founders []group.ServerID) error {
 		Events: group.Events{
 			Leader: func(group.ServerID, uint64) { n.reconcileSoon() },
 			Lead:   func(_ uint64, leads bool) { n.controller.leadershipChanged(leads) },
-			Broken: func(err error) { n.log.Error("this node's replica of the cluster metadata has failed", "error", err) },
+			Broken: func(err error) {
+				n.log.Error("this node can no longer update its copy of the cluster metadata", "error", err)
+			},
 		},
 	})
 	if err != nil {

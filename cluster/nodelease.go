@@ -49,7 +49,7 @@ func (n *Node) leaseLoop() {
 		}
 		holds := n.holdsLease()
 		if held && !holds {
-			n.log.Warn("this node cannot reach a majority of the cluster and has stopped serving its partitions. Restore the network connection. Otherwise, the other nodes may discard the keys in these partitions, because partition-loss-policy is 'reset'")
+			n.log.Warn("this node cannot reach a majority of the cluster and has stopped serving its partitions. Restore the connection soon, or their keys may be discarded (partition-loss-policy is 'reset')")
 		}
 		held = holds
 		n.sleepOrStop(n.options.Heartbeat)

@@ -51,10 +51,13 @@ func (n *Node) execute(o order, done func(error)) {
 	defer cancel()
 	r := n.replicaOf(o.Partition)
 	if r == nil || r.epoch != o.Epoch {
-		done(errtext.Reword(ErrNotLeader, "node %s has no replica of partition %d (epoch %d)", n.me.Node, o.Partition, o.Epoch))
+		done(errtext.Reword(ErrNotLeader, "node %s is not the partition's leader", n.me.Node))
 		return
 	}
 	err := r.step(ctx, o)
+	if errors.Is(err, group.ErrNotLeader) {
+		err = errtext.Reword(err, "node %s is not the partition's leader", n.me.Node)
+	}
 	n.reportNow()
 	done(err)
 }
@@ -88,7 +91,7 @@ func (r *replica) step(ctx context.Context, o order) (err error) {
 	case meta.Salvage:
 		err = r.forceConfiguration(o)
 	default:
-		err = errtext.Reword(meta.ErrRefused, "node %s does not support this request (action %d); it may be running an older release", r.node.me.Node, o.Action)
+		err = errtext.Reword(meta.ErrRefused, "node %s does not support this request; upgrade that node", r.node.me.Node)
 	}
 	return err
 }
@@ -98,14 +101,14 @@ func (r *replica) step(ctx context.Context, o order) (err error) {
 func (r *replica) forceConfiguration(o order) error {
 	part := r.node.Meta().Partitions[r.p]
 	if leader, _ := r.group.Leader(); leader != "" {
-		return errtext.Reword(meta.ErrStale, "the partition has a leader again")
+		return errtext.Reword(meta.ErrStale, "the partition has a leader and no longer needs recovery")
 	}
 	if part.Sole != r.generation || part.Epoch != r.epoch {
-		return errtext.Reword(meta.ErrStale, "node %s has no record of being chosen to recover the partition", r.node.me.Node)
+		return errtext.Reword(meta.ErrStale, "node %s has not received the cluster's approval for the recovery", r.node.me.Node)
 	}
 	voters := r.reportLeaderless().Voters
 	if r.needsFence(voters) {
-		return errtext.Reword(meta.ErrStale, "the request assumes that %s has the only surviving replica, but another replica has since joined", r.node.me.Node)
+		return errtext.Reword(meta.ErrStale, "node %s no longer has the partition's only replica", r.node.me.Node)
 	}
 	if len(voters) == 1 && voters[0] == r.generation {
 		return nil // it does already and is about to be elected

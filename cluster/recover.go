@@ -50,7 +50,7 @@ func (n *Node) Recover(ctx context.Context, lost []NodeID) error {
 			// The leader had not noticed yet that its majority is gone.
 			n.sleepOrStop(20 * time.Millisecond)
 		default:
-			return fmt.Errorf("cannot remove the lost node %s: %w", lost[0], err)
+			return fmt.Errorf("recovery stopped while removing node %s: %w", lost[0], err)
 		}
 	}
 	return nil
@@ -60,7 +60,7 @@ func (n *Node) Recover(ctx context.Context, lost []NodeID) error {
 // waits until it has one.
 func (n *Node) leadMetaAlone(ctx context.Context, g *group.Group, lost []NodeID) error {
 	if n.leaderless(ctx) {
-		n.log.Warn("the cluster metadata has no leader; forcing recovery from this node's copy and treating the listed nodes as permanently lost", "given up", lost)
+		n.log.Warn("recovering the cluster metadata from this node's copy, without the lost nodes", "given up", lost)
 		if err := g.ForceConfiguration([]group.ServerID{metaServer(n.me.Node, n.me.Disk)}); err != nil {
 			return err
 		}
@@ -68,7 +68,7 @@ func (n *Node) leadMetaAlone(ctx context.Context, g *group.Group, lost []NodeID)
 	for n.metadata.leader() == "" {
 		select {
 		case <-ctx.Done():
-			return errNoMetaLeader
+			return errtext.Reword(errNoMetaLeader, "no leader was elected in time. Run cached recover again")
 		case <-time.After(20 * time.Millisecond):
 		}
 	}

@@ -36,10 +36,10 @@ func (n *Node) RecoverSaved(ctx context.Context, keep bool) error {
 		batch = append(batch, c)
 	}
 	if len(batch) == 0 {
-		return errors.New("recover --saved is not needed, because no partition is waiting to be recovered from saved data")
+		return errors.New("no partition is waiting to be recovered from saved data")
 	}
 	if err := n.proposeMeta(ctx, meta.Command{Kind: meta.Many, Batch: batch}); err != nil {
-		return fmt.Errorf("cannot recreate the partitions that have only saved data: %w", err)
+		return fmt.Errorf("recover --saved failed: %w", err)
 	}
 	return nil
 }
@@ -75,7 +75,7 @@ func (n *Node) warnOfSaved() {
 	n.each(func(r *replica) {
 		if !n.warnedOfSaved && r.mayBeOutdated() && s.SavedCopy(s.Partitions[r.p], []meta.LogEnd{r.reportLeaderless().LogEnd}) != nil {
 			n.warnedOfSaved = true
-			n.log.Warn("some partitions loaded possibly outdated data from an earlier shutdown, and are unavailable until you keep or discard it. The files were deleted after loading, so do not kill -9 this node", "remedy", savedRemedy)
+			n.log.Warn("some partitions are unavailable, because the keys that they saved at shutdown may be outdated. These keys are now only in memory, so do not kill -9 this node", "remedy", savedRemedy)
 		}
 	})
 }

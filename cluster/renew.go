@@ -33,7 +33,7 @@ func (n *Node) renewLoop() {
 		}
 		tried = now
 		if failed = n.renewFiles(); failed != nil && n.ctx.Err() == nil {
-			n.log.Warn("cannot re-encrypt some files with the new encryption key; retrying. Keep the older keys in encryption-key-file until a retry succeeds", "dir", n.me.Dir(), "error", failed)
+			n.log.Warn("cannot re-encrypt some files with the new encryption key; retrying. Do not remove the old keys from encryption-key-file yet", "dir", n.me.Dir(), "error", failed)
 		}
 	}
 }

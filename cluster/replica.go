@@ -217,7 +217,7 @@ func (n *Node) requestRebuild(p int, generation uint64, why string) {
 	cmd := meta.Command{Kind: meta.Rebuild, Partition: p, ID: n.me.Node, Generation: generation, Why: why}
 	n.ProposeMeta(cmd, func(err error) {
 		if err != nil {
-			n.log.Warn("error while requesting a resync of this node's replica", "partition", p, "error", err)
+			n.log.Warn("this node's request for a full resync failed", "partition", p, "error", err)
 		}
 	})
 }

@@ -60,7 +60,7 @@ func (n *Node) rejectSaved(why string) error {
 	n.saved = nil
 	to := n.savedPath("") + datadir.AsideSuffix
 	if err := errtext.Join(os.RemoveAll(to), os.Rename(n.savedPath(""), to)); err != nil {
-		return fmt.Errorf("cannot move the unusable saved replicas aside: %w", err)
+		return fmt.Errorf("the data saved at shutdown is unusable and cannot be moved aside: %w", err)
 	}
 	n.log.Warn("the replicas saved at shutdown are unusable; resyncing from peers", "why", why, "moved_to", to)
 	return datadir.Sync(n.me.Dir())

@@ -48,7 +48,7 @@ func (n *Node) writeManifest(m *savedManifest) error {
 	m.Incarnation = n.me.Incarnation
 	b, err := json.Marshal(m)
 	if err != nil {
-		return fmt.Errorf("internal error: cannot encode the manifest of the saved replicas: %w", err)
+		return fmt.Errorf("internal error: %w", err)
 	}
 	return datadir.WriteFile(n.savedPath(manifestFile), b)
 }

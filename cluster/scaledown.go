@@ -51,7 +51,7 @@ func (d *scaleDown) step(ctx context.Context) string {
 	if !s.IsStopped(n.me.Node) {
 		err := d.propose(ctx, meta.Command{Kind: meta.Stop, ID: n.me.Node, Generation: n.me.Incarnation})
 		if err != nil && early {
-			return "cannot record the shutdown in the cluster metadata: " + err.Error()
+			return "cannot announce the shutdown to the cluster: " + err.Error()
 		}
 	}
 	if !early {

@@ -3,7 +3,6 @@ package cluster
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -11,6 +10,7 @@ import (
 	"github.com/cachedserver/cached/cluster/bus"
 	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/cluster/secret"
+	"github.com/cachedserver/cached/internal/errtext"
 )
 
 // The nodes of a cluster prove a secret to each other (package bus). It is one that people
@@ -76,7 +76,7 @@ func (n *Node) SetSecrets(r secret.Ring) error {
 func (n *Node) resumeSecret() (allowClear bool, err error) {
 	own, err := secret.ParseRing(n.me.OwnSecret)
 	if err != nil {
-		return false, fmt.Errorf("cannot load the cluster secret from the data directory: %w", err)
+		return false, errtext.Reword(err, "the cluster secret saved in %s is corrupt", n.me.Dir())
 	}
 	known := n.options.Secrets
 	switch {
@@ -185,7 +185,7 @@ func (n *Node) takeSecrets(texts string) error {
 	}
 	r, err := secret.ParseRing(texts)
 	if err != nil {
-		return fmt.Errorf("the secret in the cluster metadata is invalid: %w", err)
+		return errtext.Reword(err, "the secret in the cluster metadata is corrupt")
 	}
 	if store := n.metadata.store; store != nil { // before anybody proves it
 		if err := store.SetSecretText(texts); err != nil {
@@ -252,7 +252,7 @@ func (n *Node) askSecretByPassword() error {
 		}
 		r, err := secret.ParseRing(text)
 		if err != nil {
-			return fmt.Errorf("cannot use the secret received from %s: %w", addr, err)
+			return errtext.Reword(err, "the node at %s sent an invalid cluster secret", addr)
 		}
 		n.knowSecrets(r)
 		n.bus.RequireSecret()

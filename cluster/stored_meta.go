@@ -23,7 +23,7 @@ func (n *Node) StoredMeta() *meta.State {
 	}
 	entries, err := n.metadata.group.Load().Unapplied(func() { s = n.Meta() })
 	if err != nil {
-		n.log.Warn("cannot read the metadata log; this node's view of the cluster may lack the latest changes", "error", err)
+		n.log.Warn("cannot read the latest changes to the cluster metadata", "error", err)
 	}
 	for _, data := range entries {
 		if cmd, err := meta.Decode(data[min(8, len(data)):]); err == nil { // see metadata.Apply for the format

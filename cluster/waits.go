@@ -20,7 +20,7 @@ type votelessReplicas map[string]int
 
 func (w votelessReplicas) note(_ int, copy NodeID, voters []NodeID) {
 	slices.Sort(voters)
-	w["replicas on "+copy+" wait for unreachable "+strings.Join(voters, ", ")]++
+	w["replicas on "+copy+" are waiting for "+strings.Join(voters, ", ")]++
 }
 
 // votelessGrace is how long a promotion must be blocked before it is logged. A new leader has not heard
@@ -53,7 +53,7 @@ func (t *votelessLog) tell(log *slog.Logger, waits votelessReplicas, now time.Ti
 	case text == "":
 		log.Info("new replicas are no longer blocked by unreachable nodes")
 	default:
-		log.Warn(fmt.Sprintf("%d new replicas cannot count towards quorum yet, because other replicas of their partitions are unreachable", copies),
+		log.Warn(fmt.Sprintf("cannot finish adding %d replicas while some nodes are unreachable", copies),
 			"copies", copies, "who", text, "remedy", "restart the unreachable nodes, or run cached remove NODE --dead")
 	}
 	t.text = text
@@ -88,6 +88,6 @@ func (g *statusBuilder) judgeVotes() {
 	if held > 0 {
 		who := strings.Join(sortedIDs(missing), ", ")
 		g.problem(false, fmt.Sprintf("restart %s; if a node is permanently lost, run cached remove NODE --dead", who),
-			"in %d partitions, resynced replicas cannot become Raft voters while these nodes are unreachable: %s. Adding voters now would put the quorum at risk", held, who)
+			"%d partitions cannot finish adding a replica while these nodes are unreachable: %s", held, who)
 	}
 }

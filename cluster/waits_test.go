@@ -32,7 +32,7 @@ func TestWaitingLearnersAreLoggedOnce(t *testing.T) {
 			t.Errorf("after plan %d: %d lines, want %d: %s", i, lines(), x.lines, out.String())
 		}
 	}
-	if !strings.Contains(out.String(), `copies=2 who="replicas on d wait for unreachable b, c"`) {
+	if !strings.Contains(out.String(), `copies=2 who="replicas on d are waiting for b, c"`) {
 		t.Errorf("the log: %s", out.String())
 	}
 }
@@ -50,7 +50,7 @@ func TestBlockedPromotionIsLoggedOnlyIfItLasts(t *testing.T) {
 		{time.Second, "", ""},
 		{votelessGrace, "a", ""},
 		{votelessGrace - 1, "a", ""},
-		{1, "a", "replicas on c wait for unreachable a"},
+		{1, "a", "replicas on c are waiting for a"},
 		{time.Second, "a", ""},
 		{time.Second, "b", ""},
 		{time.Second, "", "no longer blocked by unreachable nodes"},
@@ -79,7 +79,7 @@ func TestStatusNamesWaitingLearners(t *testing.T) {
 		{Leader: "a", Replicas: []ReplicaStatus{replica("a", meta.Voter, true), replica("b", meta.Voter, true), replica("c", meta.Voter, false), replica("d", meta.Learner, false)}},
 	}}}
 	g.judgeVotes()
-	if len(g.out.Problems) != 1 || !strings.Contains(g.out.Problems[0].What, "in 1 partitions, resynced replicas cannot become Raft voters while these nodes are unreachable: c.") || !strings.Contains(g.out.Problems[0].Remedy, "restart c;") {
+	if len(g.out.Problems) != 1 || g.out.Problems[0].What != "1 partitions cannot finish adding a replica while these nodes are unreachable: c" || !strings.Contains(g.out.Problems[0].Remedy, "restart c;") {
 		t.Errorf("%+v", g.out.Problems)
 	}
 }

@@ -187,7 +187,7 @@ func (s *State) Admits(n *Node) error {
 		return errtext.Reword(ErrRefused, "internal error: the node's identity in the join request is incomplete")
 	}
 	if n.Version < s.Feature {
-		return errtext.Reword(ErrRefused, "node %s supports protocol version %d, but the cluster requires %d: upgrade that node",
+		return errtext.Reword(ErrRefused, "node %s supports protocol version %d, but the cluster requires %d; upgrade that node",
 			n.ID, n.Version, s.Feature)
 	}
 	if gone, was := s.Gone[n.ID]; was && n.Incarnation <= gone {

@@ -102,7 +102,7 @@ func (pl *planner) arbitrate(p int, part *Partition) (Step, bool) {
 		if best == nil {
 			return Step{}, false
 		}
-		return Step{Action: TakeOver, Leader: best.Node, Replica: *fenced, Survivors: part.votersExcept(part.Fenced), Why: "the other replica is fenced"}, true
+		return Step{Action: TakeOver, Leader: best.Node, Replica: *fenced, Survivors: part.votersExcept(part.Fenced), Why: "the partition must continue without its unreachable replica"}, true
 	}
 	if !pl.state.Arbitrates() {
 		return Step{}, false
@@ -153,7 +153,7 @@ func (pl *planner) bestSurvivor(p int, fenced *Replica) (best *Stalled) {
 // fenced removes the fenced replica of a partition that has a leader. It does not wait for a
 // replacement, because no learner is promoted during a fence.
 func (v *view) fenced() (Step, bool) {
-	const why = "the replica is fenced"
+	const why = "the partition has continued without this replica"
 	r := v.part.fencedReplica()
 	switch {
 	case r == nil:

@@ -38,7 +38,7 @@ func (s *State) SeedsIntact() bool {
 // seedPartitions starts a new epoch of every partition, with the importing node as its only voter.
 func (s *State) seedPartitions(c *Command) error {
 	if n := s.Nodes[c.ID]; !s.AwaitsSeed() || c.ID != s.Import.Node || n == nil || n.Incarnation != c.Generation {
-		return errtext.Reword(ErrStale, "the cluster is not waiting for node %s to start an import", c.ID)
+		return errtext.Reword(ErrStale, "the import from node %s has already started or was canceled", c.ID)
 	}
 	for p := range s.Partitions {
 		if err := s.begin(p, []NodeID{c.ID}); err != nil {
@@ -52,7 +52,7 @@ func (s *State) seedPartitions(c *Command) error {
 
 func (s *State) finishImport(c *Command) error {
 	if !s.Importing() || s.AwaitsSeed() || c.Generation != s.Import.Incarnation || !s.SeedsIntact() {
-		return errtext.Reword(ErrStale, "this import attempt is no longer in progress")
+		return errtext.Reword(ErrStale, "the import has already finished or was interrupted")
 	}
 	s.Import = &Import{Node: s.Import.Node, Done: true}
 	return nil

@@ -17,7 +17,7 @@ func (s *State) setMemory(c *Command) error {
 	n := s.Nodes[c.ID]
 	switch {
 	case s.Feature < FeatureRelease6:
-		return errtext.Reword(ErrRefused, "some nodes run an older release that does not support memory-based replica placement; upgrade all nodes first")
+		return errtext.Reword(ErrRefused, "cannot balance replicas by memory size until all nodes are upgraded")
 	case n == nil || n.Incarnation != c.Generation:
 		return errtext.Reword(ErrStale, "node %s has been restarted or removed", c.ID)
 	}

@@ -191,7 +191,7 @@ func (pl *planner) silences() {
 		switch {
 		case !known || n.State == Removed:
 		case n.Silent && h.Alive:
-			kind, why = Heard, "the node is reachable again"
+			kind, why = Heard, "the node has responded"
 		case !n.Silent && !h.Alive && h.DeadFor >= pl.seen.DeadAfter:
 			kind, why = Silence, "the node has been unreachable for longer than the dead-after timeout"
 		}

@@ -38,9 +38,9 @@ func (s *State) assign(c *Command) error {
 	n := s.Nodes[c.ID]
 	switch {
 	case p.Epoch != c.Epoch || p.Epoch == 0:
-		return errtext.Reword(ErrStale, "the request is out of date: partition %d has been recreated (now epoch %d, requested epoch %d)", c.Partition, p.Epoch, c.Epoch)
+		return errtext.Reword(ErrStale, "partition %d was recreated while the request was in progress", c.Partition)
 	case n == nil || n.State == Removed:
-		return errtext.Reword(ErrNoNode, "no such node in the cluster (%s)", c.ID)
+		return errtext.Reword(ErrNoNode, "cannot add a replica on %s: no such node in the cluster", c.ID)
 	case p.Find(c.ID) != nil:
 		return errtext.Reword(ErrStale, "node %s already has a replica of partition %d", c.ID, c.Partition)
 	case len(p.Replicas) > MaxReplicas:
@@ -77,10 +77,10 @@ func (s *State) setRole(c *Command) error {
 	if c.From != Learner && c.From != r.Role {
 		// An order to expel it may be under way: it must not be called a voter by a plan
 		// from before, since voters are surely in their group (see survivor).
-		return errtext.Reword(ErrStale, "the request is out of date: the replica of partition %d on node %s now has the role '%s' instead of '%s'", c.Partition, c.ID, r.Role, c.From)
+		return errtext.Reword(ErrStale, "the replica of partition %d on node %s changed state while the request was in progress", c.Partition, c.ID)
 	}
 	if !slices.Contains(mayFollow[r.Role], c.Role) {
-		return errtext.Reword(ErrRefused, "the replica of partition %d on node %s cannot change its role from '%s' to '%s'", c.Partition, c.ID, r.Role, c.Role)
+		return errtext.Reword(ErrRefused, "invalid state change for the replica of partition %d on node %s (from '%s' to '%s')", c.Partition, c.ID, r.Role, c.Role)
 	}
 	if err := s.checkFence(p, r, c); err != nil {
 		return err
@@ -103,7 +103,7 @@ func (s *State) unassign(c *Command) error {
 		return err
 	}
 	if r.Role != Learner && r.Role != Expelling {
-		return errtext.Reword(ErrRefused, "cannot remove the replica of partition %d on node %s yet, because it may still vote in Raft (role: %s)", c.Partition, c.ID, r.Role)
+		return errtext.Reword(ErrRefused, "cannot remove the replica of partition %d on node %s while it may still count towards quorum", c.Partition, c.ID)
 	}
 	if err := s.checkFence(p, r, c); err != nil {
 		return err
@@ -135,21 +135,21 @@ func (s *State) recreate(c *Command) error {
 		return err
 	}
 	if p.Epoch != c.Epoch || len(c.Table) != 1 {
-		return errtext.Reword(ErrStale, "the request is out of date: partition %d has been recreated (now epoch %d, requested epoch %d)", c.Partition, p.Epoch, c.Epoch)
+		return errtext.Reword(ErrStale, "partition %d was recreated while the request was in progress", c.Partition)
 	}
 	if s.soleLives(p) || s.survivor(p, c.LogEnds) != nil {
-		return errtext.Reword(ErrRefused, "the plan treats partition %d as lost, but it still has a complete replica", c.Partition)
+		return errtext.Reword(ErrRefused, "partition %d was not recreated, because it still has a complete replica", c.Partition)
 	}
 	if !s.QuorumLost(p) && !s.quorumLostBy(p, c.LogEnds) {
-		return errtext.Reword(ErrRefused, "the plan treats partition %d as lost, but a majority of its replicas may still be running", c.Partition)
+		return errtext.Reword(ErrRefused, "partition %d was not recreated, because most of its replicas may still be running", c.Partition)
 	}
 	if c.ID != "" { // from the copy that a replica has or has left
 		r := p.Find(c.ID)
 		if r == nil || r.Generation != c.Generation || s.Feature < FeatureRelease2 && !s.Dead(r) || len(c.Table[0]) != 1 || c.Table[0][0] != c.ID {
-			return errtext.Reword(ErrStale, "cannot recover partition %d from node %s, because that node's replica is missing or unusable", c.Partition, c.ID)
+			return errtext.Reword(ErrStale, "node %s has no usable replica of partition %d", c.ID, c.Partition)
 		}
 	} else if s.Feature >= FeatureRelease2 && s.copyMayLive(p, c.LogEnds, c.Discard) {
-		return errtext.Reword(ErrRefused, "the plan would recreate partition %d empty, but a replica may still have its data", c.Partition)
+		return errtext.Reword(ErrRefused, "partition %d was not reset, because a replica may still have its data", c.Partition)
 	}
 	if err := s.begin(c.Partition, c.Table[0]); err != nil {
 		return err

@@ -56,7 +56,7 @@ func (s *State) reset(c *Command) error {
 		return err
 	}
 	if p.Epoch != c.Epoch || len(c.Table) != 1 || !s.mayReset(p, c.Expired) {
-		return errtext.Reword(ErrStale, "the plan would recreate partition %d empty, but it may still have a quorum", c.Partition)
+		return errtext.Reword(ErrStale, "partition %d was not reset, because it may still have a quorum", c.Partition)
 	}
 	loss := Loss{Partition: c.Partition, Epoch: p.Epoch + 1, Why: c.Why}
 	for _, r := range p.Replicas {

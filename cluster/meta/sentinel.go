@@ -14,7 +14,7 @@ func (s *State) applySentinel(c *Command) error {
 	case s.Feature < FeatureRelease6:
 		return errtext.Reword(ErrRefused, "some nodes do not support sentinel-port; upgrade all nodes first")
 	case n == nil || n.Incarnation != c.Generation:
-		return errtext.Reword(ErrStale, "node %s has been restarted or removed", c.ID)
+		return errtext.Reword(ErrStale, "the Sentinel settings were not updated, because node %s has restarted or left the cluster", c.ID)
 	case c.Kind == SetSentinelPort:
 		next := *n
 		next.SentinelPort = c.Port

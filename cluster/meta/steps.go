@@ -135,7 +135,7 @@ func (v *view) learners() (Step, bool) {
 		gone := v.abandoned(r)
 		switch {
 		case r.Role == Promoting && s != nil && s.Voter:
-			return v.commit(SetRole, r, Voter, "promoted")
+			return v.commit(SetRole, r, Voter, "the replica now counts towards quorum")
 		case r.Role == Promoting && (gone || s == nil):
 			return v.commit(SetRole, r, Expelling, "the replica's node cannot complete the resync")
 		case gone && s != nil:
@@ -143,14 +143,14 @@ func (v *view) learners() (Step, bool) {
 		case gone:
 			return v.commit(Unassign, r, 0, "the replica's node cannot complete the resync")
 		case s == nil:
-			return v.order(AddLearner, *r, "assigned")
+			return v.order(AddLearner, *r, "the partition was assigned a new replica")
 		case !s.CaughtUp || !s.Contact:
 		case !v.mayPromote():
 			v.waits(r)
 		case r.Role == Learner:
-			return v.commit(SetRole, r, Promoting, "caught up")
+			return v.commit(SetRole, r, Promoting, "the replica has caught up with the leader")
 		default:
-			return v.order(Promote, *r, "caught up")
+			return v.order(Promote, *r, "the replica has caught up with the leader")
 		}
 		return Step{}, false
 	}
@@ -233,7 +233,7 @@ func (v *view) leaving() (Step, bool) {
 			continue
 		}
 		if r.Node != v.group.Leader {
-			return v.commit(SetRole, r, Expelling, "moved")
+			return v.commit(SetRole, r, Expelling, "the replica has moved to another node")
 		}
 		if to := v.successor(r.Node); to != nil {
 			return v.order(Transfer, *to, "the leader's replica is being moved")
@@ -356,7 +356,7 @@ func (v *view) assign(id NodeID, want []NodeID) (Step, bool) {
 		c.Replaces = v.replaced(want)
 	}
 	v.fills[id]++
-	return Step{Action: Commit, Command: c, Why: "the partition needs a replica on this node"}, true
+	return Step{Action: Commit, Command: c, Why: "the partition is short of replicas or is being moved"}, true
 }
 
 // replaced names the voter that a new replica stands in for, or "".
