@@ -467,7 +467,7 @@ func (x *execution) runQueued(q queued) {
 		return
 	}
 	if x.tx.TouchesOtherKeys(q.cmd, q.args) || publishes(q.cmd) && x.tx.Probes(q.args[1]) {
-		c.Out.Error(s.severalSlots(errExecForeign))
+		c.Out.Error(errExecForeign)
 		return
 	}
 	own := s.srv.locals[q.cmd.ID()].run

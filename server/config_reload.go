@@ -9,7 +9,7 @@ func (srv *Server) Reload() {
 	}
 	srv.certs.Reload()
 	if err := srv.encryption.Load(); err != nil {
-		srv.logger.Warn("cannot reload encryption-key-file; keeping the current encryption keys", "err", err)
+		srv.logger.Warn("cannot reload the encryption keys; keeping the current keys", "err", err)
 	}
 	srv.auth.Reload(srv.shared)
 }

@@ -79,7 +79,7 @@ func (m clusterMode) adoptLargestWrite() error {
 // warnOfSave logs that a cluster does not follow the save schedule.
 func (m clusterMode) warnOfSave() error {
 	if cfg := m.srv.config; cfg.SavesReplicas() {
-		m.srv.logger.Warn("the save schedule is ignored in cluster mode: this node saves its data only at a clean shutdown. To keep the data even if all nodes crash, set appendonly yes",
+		m.srv.logger.Warn("cluster nodes ignore the save schedule and save only at shutdown. Set appendonly yes to write changes to disk as they happen",
 			"save", cfg.String("save"))
 	}
 	return nil

@@ -184,4 +184,4 @@ func (l *link) hello(m *Mirror) error {
 	return nil
 }
 
-var errLostKeys = fmt.Errorf("the target cluster lost keys or was replaced, so the mirror will reconnect and resend all keys")
+var errLostKeys = fmt.Errorf("the target cluster lost data, so all keys will be sent again")

@@ -3,7 +3,6 @@ package network
 import (
 	"cmp"
 	"crypto/tls"
-	"fmt"
 	"io/fs"
 	"log/slog"
 	"net/netip"
@@ -11,6 +10,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/cachedserver/cached/internal/errtext"
 )
 
 // sharedShards is how many shard indexes the goroutine connections share.
@@ -163,7 +164,7 @@ func (s *Server) Move(from []string, old, to *Endpoint) ([]string, error) {
 		opened, err := s.Listen(*to)
 		if err != nil && first {
 			if _, again := s.Listen(*old); again != nil {
-				err = fmt.Errorf("%w. Reopening the previous address also failed: %w", err, again)
+				err = errtext.Reword(errtext.Join(err, again), "%v. The previous address is now closed and could not be reopened", err)
 			}
 		}
 		if err != nil {

@@ -28,19 +28,20 @@ type Recovery struct {
 // it holds. fresh: there was none.
 func OpenAOF(ctx context.Context, o AOFOptions, r Recovery) (l *AOF, fresh bool, err error) {
 	if err := os.MkdirAll(o.Folder, 0o755); err != nil {
-		return nil, false, err
+		return nil, false, fmt.Errorf("cannot create the append-only log: %w", err)
 	}
 	l = &AOF{o: o, quit: make(chan struct{}), done: make(chan struct{})}
 	m, there, err := l.readManifest()
 	if err == nil {
 		l.parts = m
-		if err = l.recover(ctx, &r); err == nil {
-			err = l.openLast()
-			l.noteKey()
+		if err = l.recover(ctx, &r); err != nil {
+			return nil, false, err
 		}
+		err = l.openLast()
+		l.noteKey()
 	}
 	if err != nil {
-		return nil, false, err
+		return nil, false, fmt.Errorf("cannot open the append-only log: %w", err)
 	}
 	go l.run()
 	return l, !there, nil
@@ -155,8 +156,10 @@ func (l *AOF) replay(ctx context.Context, r *Recovery, p part, last bool) error 
 	switch {
 	case err == io.EOF:
 		return nil
+	case err != errTorn && rd.at == 0: // the header is wrong
+		return err
 	case err != errTorn || !last:
-		return fmt.Errorf("at byte %d of %d: %w", rd.at, rd.size, err)
+		return fmt.Errorf("at byte %d of %d, %w", rd.at, rd.size, err)
 	case !r.Torn:
 		return fmt.Errorf("the last record is incomplete (at byte %d of %d). To discard that record, set aof-load-truncated yes", rd.at, rd.size)
 	}
@@ -172,7 +175,7 @@ func (l *AOF) replay(ctx context.Context, r *Recovery, p part, last bool) error 
 
 var (
 	errTorn   = errors.New("the record is truncated")
-	errDamage = errors.New("the record is corrupt. Replace the file with an intact copy. If you have none, truncate the file at that byte, which discards the writes in the rest of the file")
+	errDamage = errors.New("the record is corrupt. Replace the file with an intact copy, or truncate it at that byte and lose its later writes")
 )
 
 // records reads a file of the log.
@@ -198,10 +201,10 @@ func (r *records) magic() error {
 		if string(b[:n]) == aofMagic[:n] {
 			return errTorn
 		}
-		return errors.New("the file is not an append-only log written by cached")
+		return errors.New("it is not an append-only log written by cached")
 	}
 	if string(b[:]) != aofMagic {
-		return errors.New("the file is not an append-only log written by cached, or it uses an unsupported format version")
+		return errors.New("it is not an append-only log that this release of cached can read")
 	}
 	r.at = int64(head + len(b))
 	return nil

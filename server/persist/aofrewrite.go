@@ -45,7 +45,7 @@ func (l *AOF) Rewrite(ctx context.Context, ks *store.Keyspace, s *Snapshot) (Wri
 		return Written{}, err
 	}
 	if l.Flush(); l.failing.Load() {
-		return Written{}, errors.Join(errors.New("cannot rewrite the append-only log while writes to it are failing"), os.Remove(s.Path))
+		return Written{}, errors.Join(errors.New("writes to the log are failing"), os.Remove(s.Path))
 	}
 	return done, l.setParts(base, seq, done.Bytes)
 }

@@ -124,7 +124,7 @@ func (d *Disk) CheckDir() error {
 		inUse = filepath.Dir(f.o.Folder)
 	}
 	if inUse != dir {
-		return fmt.Errorf("dir was changed to %q, but the data files are still in %q, so the node would not find them after a restart. Set dir back to the old directory, then retry", dir, inUse)
+		return fmt.Errorf("a restart would not find the data files in the new dir %q. Set dir back to %q first", dir, inUse)
 	}
 	return nil
 }

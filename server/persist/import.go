@@ -41,7 +41,7 @@ func (d *Disk) importAOF() (found bool, err error) {
 func (d *Disk) importParts(files []string) error {
 	for i, path := range files {
 		if err := d.importPart(path, i == len(files)-1); err != nil {
-			return fmt.Errorf("cannot load the Redis append-only file: %w", inFile(path, err))
+			return inFile(path, err)
 		}
 	}
 	return nil
@@ -69,13 +69,13 @@ func (d *Disk) importPart(path string, last bool) error {
 	lost := info.Size() - at - whole
 	switch {
 	case err != nil:
-		return fmt.Errorf("replay stopped at byte %d: %w", at+whole, err)
+		return fmt.Errorf("at byte %d, %w", at+whole, err)
 	case lost == 0:
 		return nil
 	case !last:
-		return fmt.Errorf("the file is truncated or corrupt: the command at byte %d of %d is incomplete. Replace the file with an intact copy", at+whole, info.Size())
+		return fmt.Errorf("the command at byte %d of %d is incomplete. Replace the file with an intact copy", at+whole, info.Size())
 	case !d.o.Config.Bool("aof-load-truncated"):
-		return fmt.Errorf("the file ends with an incomplete command at byte %d of %d. To discard that command, set aof-load-truncated yes", at+whole, info.Size())
+		return fmt.Errorf("it ends with an incomplete command at byte %d of %d. To discard that command, set aof-load-truncated yes", at+whole, info.Size())
 	}
 	d.o.Logger.Warn("skipped an incomplete command at the end of the Redis append-only file; earlier commands are intact", "file", path, "at", at+whole, "lost_bytes", lost)
 	return nil

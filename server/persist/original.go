@@ -76,7 +76,7 @@ func (s *Snapshot) keepOriginal() (name string, err error) {
 	}
 	infix := originals
 	if h.Program == "" {
-		infix, h.Program = standaloneOriginals, "a standalone node"
+		infix = standaloneOriginals
 	}
 	name = s.Path + infix + h.Time.UTC().Format("20060102-150405")
 	if err = os.Link(s.Path, name); errors.Is(err, fs.ErrExist) {
@@ -85,7 +85,7 @@ func (s *Snapshot) keepOriginal() (name string, err error) {
 		err = copyFile(s.Path, name)
 	}
 	if err != nil {
-		return "", fmt.Errorf("cannot keep a safety copy of the snapshot written by %s before overwriting it: %w", h.Program, err)
+		return "", fmt.Errorf("cannot back up the previous snapshot: %w", err)
 	}
 	return name, nil
 }

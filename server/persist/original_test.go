@@ -3,6 +3,7 @@ package persist
 import (
 	"bytes"
 	"errors"
+	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -144,8 +145,9 @@ func TestOutlookSaysWhatAStartDoes(t *testing.T) {
 		{"memory only, with a snapshot", "redis-ver", "7.0.15", nil, []string{"memory only", "dump.rdb will not be loaded"}},
 		{"save, and nothing there", "", "", []string{"--save", "60 1"}, []string{"will start empty", "schedule set by save 60 1"}},
 		{"save", "redis-ver", "", []string{"--save", "60 1"}, []string{"will be loaded at startup", "schedule set by save 60 1"}},
-		{"Redis's", "redis-ver", "7.0.15", []string{"--save", "60 1"}, []string{"The original written by Redis 7.0.15 will be kept as dump.rdb.redis-*"}},
-		{"Valkey's", "valkey-ver", "8.1.0", []string{"--save", "60 1"}, []string{"The original written by Valkey 8.1.0 will be kept"}},
+		{"Redis's", "redis-ver", "7.0.15", []string{"--save", "60 1"}, []string{"The file from Redis 7.0.15 will be kept as dump.rdb.redis-*"}},
+		{"Valkey's", "valkey-ver", "8.1.0", []string{"--save", "60 1"}, []string{"The file from Valkey 8.1.0 will be kept"}},
+		{"a snapshot but no log yet", "redis-ver", "", []string{"--appendonly", "yes"}, []string{"dump.rdb and create an append-only log"}},
 		{"a log", "", "", []string{"--appendonly", "yes"}, []string{"will replay the append-only log in", "appendonlydir. If"}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
@@ -172,8 +174,8 @@ func TestOutlookSaysWhatAStartDoes(t *testing.T) {
 
 func TestASnapshotThatCannotBeReadIsToldWithItsRemedy(t *testing.T) {
 	for text, want := range map[string]string{
-		"":          "move the file away to start with no data",
-		"REDIS0010": "move the file away to start with no data",
+		"":          "move it away to start with no data",
+		"REDIS0010": "move it away to start with no data",
 		"REDIS0018": "aof-use-rdb-preamble no",
 		"VALKEY083": "aof-use-rdb-preamble no",
 	} {
@@ -225,8 +227,8 @@ func TestANodeDoesNotEndBeforeItsDataIsSaved(t *testing.T) {
 
 func TestIntactSnapshotIsNotReportedAsDamaged(t *testing.T) {
 	for _, cause := range []error{atrest.ErrKey, errFewDatabases, fs.ErrPermission, rdb.ErrModule} {
-		if err := unreadable(cause); !errors.Is(err, cause) || strings.Contains(err.Error(), "move the file away") {
-			t.Errorf("unreadable(%v) = %v", cause, err)
+		if err := withSnapshotAdvice(cause); !errors.Is(err, cause) || strings.Contains(err.Error(), "move it away") {
+			t.Errorf("withSnapshotAdvice(%v) = %v", cause, err)
 		}
 	}
 }
@@ -243,14 +245,26 @@ func TestErrorNamesFileOnce(t *testing.T) {
 	}
 }
 
+func TestSnapshotErrorReportsPosition(t *testing.T) {
+	for cause, want := range map[error]string{
+		rdb.ErrChecksum:     "RDB checksum mismatch",
+		rdb.ErrFormat:       "at byte 9, the RDB data is malformed",
+		io.ErrUnexpectedEOF: "the data ends unexpectedly at byte 9",
+	} {
+		if err := atByte(9, "", cause); !errors.Is(err, cause) || err.Error() != want {
+			t.Errorf("atByte(%v) = %q, want %q", cause, err, want)
+		}
+	}
+}
+
 func TestSnapshotErrorGivesAdviceOnce(t *testing.T) {
 	for content, advice := range map[string]string{
 		"\x1f\x8b": "Decompress it first",
 		"*1\r\n":   "start with appendonly yes",
-		"garbage":  "move the file away to start with no data",
+		"garbage":  "move it away to start with no data",
 	} {
 		_, err := rdb.NewReader(strings.NewReader(content), rdb.Limits{})
-		if got := unreadable(err).Error(); !strings.HasSuffix(got, advice) {
+		if got := withSnapshotAdvice(err).Error(); !strings.HasSuffix(got, advice) {
 			t.Errorf("%q: got %q, want the suffix %q", content, got, advice)
 		}
 	}

@@ -24,9 +24,11 @@ func Outlook(cfg *config.Config, keys *atrest.Ring, version string) (string, err
 	case logs && log != "" && there:
 		return fmt.Sprintf("at the next start, the node will replay the append-only log in %s. It will ignore the snapshot %s, even if the snapshot is newer", log, path), nil
 	case logs && there && err != nil && !errors.Is(err, fs.ErrPermission):
-		return "", unreadable(inFile(path, err))
+		return "", withSnapshotAdvice(inFile(path, err))
+	case logs && there:
+		return fmt.Sprintf("at the next start, the node will load the snapshot %s and create an append-only log from it", path), nil
 	case logs:
-		return fmt.Sprintf("at the next start, the node will replay the append-only log in %s. If there is no log yet, it will load the snapshot %s, if present, and create the log", filepath.Join(cfg.String("dir"), cfg.String("appenddirname")), path), nil
+		return fmt.Sprintf("at the next start, the node will replay the append-only log in %s. If there is no log yet, it will start empty", filepath.Join(cfg.String("dir"), cfg.String("appenddirname"))), nil
 	case !saves && there:
 		return fmt.Sprintf("the snapshot %s will not be loaded, because the save setting is empty. Data will be kept in memory only", path), nil
 	case !saves:
@@ -36,11 +38,11 @@ func Outlook(cfg *config.Config, keys *atrest.Ring, version string) (string, err
 	case errors.Is(err, fs.ErrPermission):
 		return fmt.Sprintf("cannot check the snapshot %s, because you do not have permission to read it. The node will still try to load the snapshot at startup", path), nil
 	case err != nil:
-		return "", unreadable(inFile(path, err))
+		return "", withSnapshotAdvice(inFile(path, err))
 	}
 	text := fmt.Sprintf("the snapshot %s (%d bytes) will be loaded at startup. A new snapshot will be written %s", path, h.Size, savePoints(cfg))
 	if h.Program != "" {
-		text += fmt.Sprintf(". The original written by %s will be kept as %s*", h.Program, filepath.Base(path)+originals)
+		text += fmt.Sprintf(". The file from %s will be kept as %s*", h.Program, filepath.Base(path)+originals)
 	}
 	return text, nil
 }
@@ -54,14 +56,9 @@ func savePoints(cfg *config.Config) string {
 	return text
 }
 
-// unreadable is why a start ends that would read a snapshot, and what helps.
-func unreadable(err error) error {
-	return fmt.Errorf("cannot start because the snapshot cannot be read: %w", withSnapshotAdvice(err))
-}
-
 // withSnapshotAdvice appends the fix for an error from loading a snapshot, unless the error includes one.
 func withSnapshotAdvice(err error) error {
-	remedy := "If the file is damaged, replace it with an intact copy, or move the file away to start with no data"
+	remedy := "If the file is damaged, replace it, or move it away to start with no data"
 	switch {
 	case errors.Is(err, errors.ErrUnsupported), errors.Is(err, rdb.ErrUnknown), errors.Is(err, atrest.ErrKey), errors.Is(err, errFewDatabases):
 		return err
@@ -70,10 +67,9 @@ func withSnapshotAdvice(err error) error {
 	case errors.Is(err, rdb.ErrModule):
 		remedy = "Delete the key on the source server and create the RDB file again"
 	case errors.Is(err, rdb.ErrVersion):
-		remedy = "To load the data from an append-only file instead, run CONFIG SET aof-use-rdb-preamble no and CONFIG SET appendonly yes on the server that wrote the snapshot. " +
-			"Then start cached in that server's data directory with appendonly yes"
+		remedy = "Start cached from an append-only file instead. To create one, set 'aof-use-rdb-preamble no' and then 'appendonly yes' on the source server"
 	case isDamage(err):
-		remedy = "Replace the file with an intact copy, or move the file away to start with no data"
+		remedy = "Replace the file with an intact copy, or move it away to start with no data"
 	}
 	return fmt.Errorf("%w. %s", err, remedy)
 }

@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 
 	"github.com/cachedserver/cached/cluster/atrest"
+	"github.com/cachedserver/cached/internal/errtext"
 	"github.com/cachedserver/cached/server/rdb"
 	"github.com/cachedserver/cached/server/store"
 	"github.com/cachedserver/cached/server/value"
@@ -49,7 +50,7 @@ const roomEach = 64
 func (r *Reading) File(ctx context.Context, path string) error {
 	f, err := os.Open(path)
 	if err != nil {
-		return err
+		return inFile(path, err)
 	}
 	defer f.Close()
 	if info, err := f.Stat(); err == nil {
@@ -83,14 +84,25 @@ func (r *Reading) From(ctx context.Context, in io.Reader) error {
 			r.Progress.sourceMajor.Store(sourceMajorOf(rd))
 			return nil
 		case err != nil:
-			return fmt.Errorf("at byte %d: %w", rd.Offset(), err)
+			return atByte(rd.Offset(), "", err)
 		case ctx.Err() != nil:
 			return ctx.Err()
 		}
 		if err := r.entry(&l, rd, e, n); err != nil {
-			return fmt.Errorf("%s at byte %d: %w", entryName(e), rd.Offset(), err)
+			return atByte(rd.Offset(), " ("+entryName(e)+")", err)
 		}
 	}
+}
+
+// atByte adds to err the position in a snapshot at which it occurred.
+func atByte(offset int64, entry string, err error) error {
+	switch {
+	case errors.Is(err, rdb.ErrChecksum): // it covers the whole file
+		return err
+	case errors.Is(err, io.ErrUnexpectedEOF):
+		return errtext.Reword(err, "the data ends unexpectedly at byte %d%s", offset, entry)
+	}
+	return fmt.Errorf("at byte %d%s, %w", offset, entry, err)
 }
 
 // entryName describes e in an error message.
@@ -101,13 +113,13 @@ func entryName(e *rdb.Entry) string {
 	return "key " + strconv.Quote(string(e.Key[:min(len(e.Key), 100)]))
 }
 
-// inFile prefixes err with path, unless err already names that file.
+// inFile reports that err prevents loading the file at path. It names the file only once.
 func inFile(path string, err error) error {
 	var pathErr *os.PathError
 	if errors.As(err, &pathErr) && pathErr.Path == path || errors.Is(err, atrest.ErrKey) {
-		return err
+		return fmt.Errorf("cannot load a data file: %w", err)
 	}
-	return fmt.Errorf("%s: %w", path, err)
+	return fmt.Errorf("cannot load the data file %s: %w", path, err)
 }
 
 // errFewDatabases marks a load that failed because of a setting, not because the file is damaged.
@@ -116,7 +128,7 @@ var errFewDatabases = errors.New("raise the databases setting")
 func (r *Reading) entry(l *rdb.Loader, rd *rdb.Reader, e *rdb.Entry, n int) error {
 	switch _, held := e.Type.Kind(); {
 	case e.Function != nil && r.Library == nil:
-		return errors.New("internal error: no function loader is configured")
+		return errors.New("no function loader is configured (internal error)")
 	case e.Function != nil:
 		return r.Library(e.Function)
 	case e.ExpireAt != 0 && e.ExpireAt < r.Now && !r.outlives(e):

@@ -109,7 +109,7 @@ func (d *Disk) recoverSnapshot(follows bool) (at Origin, err error) {
 		r.Now = 0
 	}
 	if err := r.File(l.ctx, d.SnapshotPath()); err != nil {
-		return at, unreadable(err)
+		return at, withSnapshotAdvice(err)
 	}
 	if follows {
 		at = r.Origin

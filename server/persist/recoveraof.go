@@ -44,12 +44,12 @@ func (d *Disk) openAOF() error {
 	}
 	f, fresh, err := OpenAOF(d.loading.ctx, d.aofOptions(), d.recovery())
 	if err != nil {
-		return fmt.Errorf("cannot start because the append-only log cannot be read: %w", err)
+		return err
 	}
 	d.put(f)
 	if fresh {
 		if err := d.readAll(d.loading.ctx, d.SnapshotPath()); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return fmt.Errorf("cannot load the existing snapshot into the new append-only log: %w", withSnapshotAdvice(err))
+			return withSnapshotAdvice(err)
 		}
 	}
 	d.o.Engine.Exclusive(func() { d.o.Engine.AddJournal(f) })
@@ -90,7 +90,7 @@ func (d *Disk) replayer() func(*protocol.Entry) error {
 				err = errors.New("it is not a write command")
 			}
 			if err != nil {
-				return fmt.Errorf("cannot replay the command %.100q: %v", bytes.Join(args, []byte(" ")), err)
+				return fmt.Errorf("the command %.100q cannot be replayed (%v)", bytes.Join(args, []byte(" ")), err)
 			}
 			c.Cmd, c.Args, c.Now, c.Rand = cmd, args, e.Now, command.NewRand(e.Seed)
 			c.DB.Select(int(e.DB))

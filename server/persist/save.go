@@ -163,7 +163,7 @@ func (d *Disk) logSaved(sn *Snapshot, done Written, err error) {
 	case errors.Is(err, context.Canceled):
 		log.Info("aborted the snapshot in progress because the node is shutting down", "file", sn.Path)
 		return
-	case errors.Is(err, errSwitchedOff):
+	case errors.Is(err, errSwitchedOff), err != nil && sn.Logged:
 		log.Error("cannot rewrite the append-only log", "file", d.aofOptions().Folder, "err", err)
 		return
 	case err != nil:
@@ -171,7 +171,7 @@ func (d *Disk) logSaved(sn *Snapshot, done Written, err error) {
 		return
 	}
 	if sn.Original != "" {
-		log.Info("kept the previous snapshot under a new name, because another kind of server wrote it", "file", sn.Path, "kept", sn.Original)
+		log.Info("kept a copy of the previous snapshot before overwriting it", "file", sn.Path, "kept", sn.Original)
 	}
 	if sn.Part != "" {
 		log.Warn("the snapshot contains only the partitions stored on this node. To capture all keys, use cached backup or run BGSAVE on every node", "file", sn.Path, "part", sn.Part)

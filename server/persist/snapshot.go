@@ -84,7 +84,7 @@ func (s *Snapshot) Write(ctx context.Context, ks *store.Keyspace) (Written, erro
 		s.Original, err = s.keepOriginal()
 	}
 	if err = s.publish(f, err); err != nil {
-		return Written{}, inFile(s.Path, err)
+		return Written{}, err
 	}
 	return Written{int(s.Done.Load()), bytes, sn.Kept(), time.Since(began)}, nil
 }

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -96,8 +95,5 @@ func (d *Disk) replayReadOnly() error {
 		return err
 	}
 	recovery := d.recovery()
-	if err := log.recover(d.loading.ctx, &recovery); err != nil {
-		return fmt.Errorf("cannot read the append-only log: %w", err)
-	}
-	return nil
+	return log.recover(d.loading.ctx, &recovery)
 }

@@ -70,7 +70,7 @@ func (l *Loader) bloom(part []byte) error {
 	var err error
 	if l.item == nil {
 		if !value.ValidBloom(part) {
-			return fmt.Errorf("%w: %w", ErrFormat, value.ErrBloomFormat)
+			return fmt.Errorf("%w (%w)", ErrFormat, value.ErrBloomFormat)
 		}
 		l.item = l.DB.Create(l.Key, store.Bloom, store.BloomBits, value.EmptyBloom)
 		l.filter, err = value.LoadBloom(l.item, part)
@@ -80,7 +80,7 @@ func (l *Loader) bloom(part []byte) error {
 		err = l.filter.SetBlock(binary.LittleEndian.Uint32(part), part[4:])
 	}
 	if err != nil {
-		return fmt.Errorf("%w: %w", ErrFormat, err)
+		return fmt.Errorf("%w (%w)", ErrFormat, err)
 	}
 	return nil
 }

@@ -9,6 +9,8 @@ import (
 
 	"github.com/klauspost/compress/zstd"
 	"github.com/pierrec/lz4/v4"
+
+	"github.com/cachedserver/cached/internal/errtext"
 )
 
 // Valkey compresses whole files since 9.2 if rdbcompression says lz4 or zstd:
@@ -59,7 +61,7 @@ func (r *Reader) unpack() error {
 	head[4] = 0
 	unpacked, err := unpacker(method, r.packed)
 	if err != nil || !bytes.Equal(head[:], []byte(compressedMagic+"\x01\x00\x00\x01")) {
-		return fmt.Errorf("%w: %w", ErrVersion, unsupported("unsupported compression method. Set 'rdbcompression yes' (LZF compression) on the server that wrote the file, then save again"))
+		return errtext.Classify(ErrVersion, unsupported("unsupported compression method. Save the file again on the source server with 'rdbcompression yes', which selects LZF"))
 	}
 	r.in.r = bufio.NewReaderSize(unpacked, 1<<16)
 	return nil
@@ -81,8 +83,8 @@ func (r *Reader) end() {
 		return
 	}
 	if _, err := r.in.r.ReadByte(); err == nil {
-		r.in.fail(fmt.Errorf("%w: the compressed file has extra data after the end of the snapshot", ErrFormat))
+		r.in.fail(errtext.Reword(ErrFormat, "extra data follows the end of the snapshot"))
 	} else if err != io.EOF {
-		r.in.fail(fmt.Errorf("%w: cannot read the end of the compressed file: %w", ErrFormat, err))
+		r.in.fail(errtext.Classify(ErrFormat, fmt.Errorf("decompression failed (%w)", err)))
 	}
 }

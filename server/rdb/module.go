@@ -86,7 +86,7 @@ func (in *input) jsonFromCBOR(cbor []byte) []byte {
 	text, err := json.FromCBOR(cbor, in.limit)
 	if err != nil {
 		in.overLimit = errors.Is(err, json.ErrTooLong)
-		in.fail(fmt.Errorf("%w: %w", ErrFormat, err))
+		in.fail(fmt.Errorf("%w (%w)", ErrFormat, err))
 		return nil
 	}
 	in.expansion += int64(len(text) - len(cbor))
@@ -132,7 +132,7 @@ func (w *walk) json(a *Appender, n int) {
 func (l *Loader) json(text []byte) error {
 	compact, err := json.Compact(nil, text)
 	if err != nil {
-		return fmt.Errorf("%w: %w", ErrFormat, err)
+		return fmt.Errorf("%w (%w)", ErrFormat, err)
 	}
 	l.item = l.DB.Create(l.Key, store.JSON, store.JSONText, 0)
 	var d json.Document

@@ -116,9 +116,9 @@ func TestValuesThatEndTheReading(t *testing.T) {
 		file []byte
 		want string
 	}{
-		"a draft of Redis 7.4":          {file(12, keyOf(22, "k", []byte{0})), "the value has type 22 in the Redis RDB format;"},
-		"Redis of tomorrow":             {file(17, keyOf(40, "k", []byte{0})), "the value has type 40 in the Redis RDB format;"},
-		"Valkey of tomorrow":            {valkeyFile(82, keyOf(24, "k", []byte{0})), "the value has type 24 in the Valkey RDB format;"},
+		"a draft of Redis 7.4":          {file(12, keyOf(22, "k", []byte{0})), "the value has unknown Redis type 22."},
+		"Redis of tomorrow":             {file(17, keyOf(40, "k", []byte{0})), "the value has unknown Redis type 40."},
+		"Valkey of tomorrow":            {valkeyFile(82, keyOf(24, "k", []byte{0})), "the value has unknown Valkey type 24."},
 		"writes among the keys":         {valkeyFile(81, []byte{opTemplate}, []byte("*1\r\n$4\r\nPING\r\n")), "create the file with SAVE"},
 		"a template that is absent":     {file(15, keyOf(typeTemplateRef, "k", []byte{7}, str("1"))), ErrFormat.Error()},
 		"a template twice":              {file(15, []byte{opTemplate, 7, 1}, str("a"), []byte{opTemplate, 7, 1}, str("a")), ErrFormat.Error()},

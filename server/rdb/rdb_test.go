@@ -415,7 +415,7 @@ func FuzzReader(f *testing.F) {
 
 func TestWhatIsNoSnapshotIsTold(t *testing.T) {
 	for text, want := range map[string]string{
-		"": "it is empty", "\x1f\x8b\x08": "it is compressed", "*2\r\n$6\r\nSELECT": "an append-only file",
+		"": "the file is empty", "\x1f\x8b\x08": "the file is compressed", "*2\r\n$6\r\nSELECT": "an append-only file",
 		"REDI": "does not begin with REDIS", "hello, world": "does not begin with REDIS",
 		"VALKEY083": "Valkey RDB version 83, but cached supports only", "REDIS0018": "Redis RDB version 18, but cached supports only",
 	} {

@@ -73,7 +73,7 @@ func NewReader(r io.Reader, lim Limits) (*Reader, error) {
 	number, ofRedis := bytes.CutPrefix(head, []byte("REDIS"))
 	number, isValkey := bytes.CutPrefix(number, []byte("VALKEY"))
 	if rd.in.err != nil || !ofRedis && !isValkey {
-		return nil, fmt.Errorf("not an RDB file: %w", instead(begin))
+		return nil, instead(begin)
 	}
 	v, err := strconv.Atoi(string(number))
 	if err != nil || v < 1 || ofValkey(v) != isValkey && v <= newestValkey {
@@ -84,7 +84,7 @@ func NewReader(r io.Reader, lim Limits) (*Reader, error) {
 		if isValkey {
 			product, last = "Valkey", newestValkey
 		}
-		return nil, fmt.Errorf("%w: it is %s RDB version %d, but cached supports only versions up to %d", ErrVersion, product, v, last)
+		return nil, errtext.Reword(ErrVersion, "the file uses %s RDB version %d, but cached supports only versions up to %d", product, v, last)
 	}
 	rd.in.version = v
 	return rd, nil
@@ -94,13 +94,13 @@ func NewReader(r io.Reader, lim Limits) (*Reader, error) {
 func instead(begin []byte) error {
 	switch {
 	case len(begin) == 0:
-		return errors.New("it is empty")
+		return errors.New("the file is empty")
 	case bytes.HasPrefix(begin, []byte{0x1f, 0x8b}), bytes.HasPrefix(begin, []byte{0x28, 0xb5, 0x2f, 0xfd}), bytes.HasPrefix(begin, []byte("PK\x03\x04")):
-		return unsupported("it is compressed. Decompress it first")
+		return unsupported("the file is compressed. Decompress it first")
 	case begin[0] == '*':
-		return unsupported("it is an append-only file. Copy the file to the data directory, set appendfilename to its name, and start with appendonly yes")
+		return unsupported("this is an append-only file, not an RDB file. Put it in the data directory as appendonly.aof and start with appendonly yes")
 	}
-	return errors.New("it does not begin with REDIS or VALKEY")
+	return errors.New("not an RDB file (it does not begin with REDIS or VALKEY)")
 }
 
 // unsupported returns an error for a file that is in the wrong format but not damaged. The text must

@@ -9,15 +9,14 @@ import (
 
 // The errors of reading.
 var (
-	ErrFormat   = errors.New("malformed RDB data")
+	ErrFormat   = errors.New("the RDB data is malformed")
 	ErrTooLong  = errors.New("a string exceeds the maximum allowed length")
 	ErrChecksum = errors.New("RDB checksum mismatch")
 	ErrVersion  = errors.New("the file's format is too new for this release of cached")
-	ErrModule   = errors.New("cannot read a value that is stored in a Redis module's own format")
+	ErrModule   = errors.New("the value belongs to an unsupported Redis module")
 	ErrNoType   = errors.New("unsupported value type")
-	ErrUnknown  = errors.New("cached does not know this value type and cannot read past it. " +
-		"Copy the key to cached manually, delete it on the source server, and create the RDB file again")
-	ErrEmpty = fmt.Errorf("%w: a collection has no elements", ErrFormat)
+	ErrUnknown  = errors.New("unknown value type")
+	ErrEmpty    = fmt.Errorf("%w: a collection has no elements", ErrFormat)
 )
 
 // Versions of the format.

@@ -1,9 +1,10 @@
 package rdb
 
 import (
-	"fmt"
 	"math"
 	"strconv"
+
+	"github.com/cachedserver/cached/internal/errtext"
 )
 
 // form is how a type's values are read.
@@ -82,7 +83,7 @@ func (in *input) value(t Type, sink Sink) error {
 	if !ok && t == typeModule1 {
 		in.fail(ErrModule)
 	} else if !ok {
-		in.fail(fmt.Errorf("the value has type %d in the %s RDB format; %w", t&^valkey, family(t), ErrUnknown))
+		in.fail(errtext.Reword(ErrUnknown, "the value has unknown %s type %d. Create the RDB file again without this key", family(t), t&^valkey))
 	}
 	if in.err != nil {
 		return in.err

@@ -21,7 +21,7 @@ type Writer struct {
 }
 
 // ErrNewer is of a value that Redis 7.2 cannot hold.
-var ErrNewer = errors.New("cannot write the value in Redis 7.2 format. That format does not support JSON values, Bloom filters or TTLs on hash fields")
+var ErrNewer = errors.New("the Redis 7.2 format cannot hold JSON values, Bloom filters or TTLs on hash fields")
 
 // Options are how a file is written.
 type Options struct {

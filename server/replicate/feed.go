@@ -60,7 +60,7 @@ const chunkSize = 64 << 10
 
 // ErrForeign ends a reader that is no cached when a command comes that no Redis up
 // to 7.2 knows.
-var ErrForeign = errors.New("cannot send a write to a Redis or Valkey replica, because the write uses a command that Redis 7.2 does not have")
+var ErrForeign = errors.New("cannot replicate a command that Redis 7.2 does not have")
 
 // NewFeed returns a feed that begins now.
 func NewFeed(o FeedOptions) *Feed {

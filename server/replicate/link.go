@@ -13,6 +13,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/cachedserver/cached/internal/errtext"
 	"github.com/cachedserver/cached/protocol"
 )
 
@@ -303,7 +304,7 @@ func (p patient) Read(b []byte) (int, error) {
 		p.l.heard.Store(time.Now().UnixMilli())
 	}
 	if errors.Is(err, os.ErrDeadlineExceeded) && !p.l.ending.Load() {
-		err = fmt.Errorf("no data received for %gs: %w", wait.Seconds(), err)
+		err = errtext.Reword(err, "no data received for %gs", wait.Seconds())
 	}
 	return n, err
 }

@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/cachedserver/cached/internal/errtext"
 	"github.com/cachedserver/cached/protocol"
 )
 
@@ -90,13 +91,13 @@ func (s *session) over(err error, left int) error {
 		}
 		return errEnded
 	}
-	return fmt.Errorf("connection lost at replication offset %d: %w", s.Position().Offset, explainEOF(err))
+	return fmt.Errorf("disconnected at offset %d: %w", s.Position().Offset, explainEOF(err))
 }
 
 // explainEOF describes an EOF from the master's connection. It returns other errors unchanged.
 func explainEOF(err error) error {
 	if errors.Is(err, io.EOF) {
-		return fmt.Errorf("the master closed the connection (%w)", err)
+		return errtext.Reword(err, "the master closed the connection")
 	}
 	return err
 }

@@ -141,7 +141,7 @@ func (s *session) copyAll(ctx context.Context, p Position) error {
 		return fmt.Errorf("%w: %w", errCopy, err)
 	}
 	if _, err := io.Copy(io.Discard, in); err != nil {
-		return fmt.Errorf("cannot read to the end of the master's snapshot: %w", err)
+		return fmt.Errorf("the snapshot transfer failed: %w", err)
 	}
 	s.moveTo(p)
 	s.full.Add(1)
@@ -193,7 +193,7 @@ func (r *marked) Read(b []byte) (int, error) {
 		if errors.Is(err, io.EOF) {
 			err = io.ErrUnexpectedEOF
 		}
-		return 0, fmt.Errorf("the transfer stopped early: %w", err)
+		return 0, fmt.Errorf("the transfer stopped early (%w)", err)
 	}
 	have, _ := r.in.Peek(r.in.Buffered())
 	n := bytes.Index(have, r.mark)

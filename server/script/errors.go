@@ -12,7 +12,7 @@ import (
 // Why a run was ended from outside. The texts are what its caller reads.
 var (
 	errKilled = errors.New("Script killed by user with SCRIPT KILL...")
-	errSteps  = errors.New("script aborted: it exceeded the Lua instruction limit; check for an endless loop")
+	errSteps  = errors.New("Script exceeded the Lua instruction limit (check for an endless loop)")
 	errMemory = errors.New("not enough memory")
 )
 

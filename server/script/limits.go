@@ -165,5 +165,5 @@ func (b *budget) growth() int64 {
 }
 
 func errMemoryLimit(limit int64) error {
-	return fmt.Errorf("%w: the script exceeds its memory limit of %d bytes. The limit depends on 'maxmemory'", errMemory, limit)
+	return fmt.Errorf("%w: the script exceeded its limit of %d bytes (derived from 'maxmemory')", errMemory, limit)
 }

@@ -21,7 +21,7 @@ import (
 // claimTimeout is how long a node keeps snapshots that no backup claims.
 const claimTimeout = 10 * time.Second
 
-var errCutFailed = errors.New("a partition is busy or has no leader. Retry when cached status shows a leader for every partition and no other backup is running")
+var errCutFailed = errors.New("a partition is busy or has no leader. Retry shortly")
 
 // LocalCut is one node's part of a cut.
 type LocalCut struct {

@@ -172,7 +172,7 @@ func (pt *partition) proposeDigest(number uint64, failed func(error)) (proposed 
 }
 
 // errDiffers is why a replica is made anew.
-var errDiffers = errors.New("the replica's checksum differs from that of the other replicas, although they applied the same writes")
+var errDiffers = errors.New("its data differs from the other replicas")
 
 func (l *Log) serveDiffers(_ cluster.NodeID, body []byte, _ func([]byte)) {
 	d := pack.Reader{Rest: body}

@@ -110,7 +110,7 @@ func (pt *partition) commit(e *wire.Entry) (pr *proposal, err error) {
 	return pr, nil
 }
 
-var errOvertaken = errors.New("the partition's leader changed before some writes were committed")
+var errOvertaken = errors.New("the partition's leader changed")
 
 // apply runs what an entry says. pr, if it is ours, gets the answers.
 func (pt *partition) apply(e *wire.Entry, pr *proposal) {

@@ -41,7 +41,7 @@ func (pt *partition) rollBack(s *speculation, why error) {
 }
 
 // errNoRollback: a rollback has failed, and the replica must be made anew.
-var errNoRollback = errors.New("cannot roll back uncommitted writes")
+var errNoRollback = errors.New("this node cannot roll back its uncommitted writes")
 
 // rollBackTo leaves in the keyspace only what is committed of a speculation. Called with applyMu held.
 func (pt *partition) rollBackTo(s *speculation) error {
@@ -101,4 +101,4 @@ func (pt *partition) restoreSavepoint(s *speculation) error {
 }
 
 // errAgain: we lead again, so all that was logged in earlier terms has come.
-var errAgain = errors.New("the partition's leader stepped down before some writes were committed")
+var errAgain = errors.New("the partition's leader stepped down")

@@ -313,6 +313,6 @@ func (l *Log) adoptSeed() error {
 	return nil
 }
 
-var errNoSeed = errors.New("the replica missed data that arrived before this node had the cluster metadata")
+var errNoSeed = errors.New("data arrived before this node had loaded the cluster metadata")
 
 func nowMs() int64 { return time.Now().UnixMilli() }

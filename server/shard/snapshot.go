@@ -251,7 +251,7 @@ func (pt *partition) load(in io.Reader) error {
 // hasDatabase refuses a database that this node does not have.
 func (pt *partition) hasDatabase(n int) error {
 	if n >= pt.db.Databases() {
-		return fmt.Errorf("a key is in database %d, but this node has only %d databases: raise the databases setting", n, pt.db.Databases())
+		return fmt.Errorf("a key is in database %d, but this node has only %d databases; raise the databases setting", n, pt.db.Databases())
 	}
 	return nil
 }

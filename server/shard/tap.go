@@ -28,7 +28,7 @@ type Subscriber interface {
 // Reasons to end a subscription.
 var (
 	errLeadershipLost = errors.New("this node no longer leads the partition")
-	errResynced       = errors.New("this node's replica of the partition is being resynced")
+	errResynced       = errors.New("this node is resyncing its data")
 )
 
 const (

@@ -88,11 +88,13 @@ func (l *Log) verifyAt(ctx context.Context, leader cluster.NodeID, p int) Verifi
 	l.cluster.CallAsync(leader, callVerify, binary.AppendUvarint(nil, uint64(p)), func(b []byte, err error) {
 		v := Verification{Partition: p, Leader: leader, State: Unfinished}
 		if err == nil && len(b) == 0 {
-			err = errors.New("the leader declined the request and may be shutting down")
+			err = errors.New("it may be shutting down")
 		} else if err == nil {
 			err = json.Unmarshal(b, &v)
 		}
-		if err != nil {
+		if errors.Is(err, context.DeadlineExceeded) {
+			v.Why = "the partition's leader did not reply in time"
+		} else if err != nil {
 			v.Why = fmt.Sprintf("cannot get the result from the partition's leader: %v", err)
 		}
 		answer <- v
@@ -319,7 +321,7 @@ func (c *comparison) reportDivergence(r *VerifiedReplica, t digestAnswer) {
 	if !r.Anew {
 		remedy = "not resyncing this replica now: no majority agrees on the correct data, or another resync is running"
 	}
-	c.log.o.Logger.Error("replicas of a partition have different contents, although they applied the same writes", "partition", c.p, "index", t.index,
+	c.log.o.Logger.Error("replicas of a partition have different contents", "partition", c.p, "index", t.index,
 		"replica", r.Node, "what", r.What, "then", remedy)
 }
 

@@ -147,7 +147,7 @@ func (l *Ledger) Append(b []byte) []byte {
 	return m.append(b)
 }
 
-var errLedger = errors.New("cannot load the saved leases and key tags, because the data is corrupt")
+var errLedger = errors.New("the saved leases and key tags are corrupt")
 
 // Read takes over a state that Append has written. Of one with more places two fall
 // on one here; one with fewer is spread: never too little is invalidated. The epoch
