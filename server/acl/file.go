@@ -130,7 +130,7 @@ func (us *Users) Save(path string, keys *atrest.Ring) error {
 func Renew(path string, keys *atrest.Ring) error {
 	text, err := keys.ReadFile(path)
 	if err != nil {
-		return fmt.Errorf("cannot read the aclfile: %w", err)
+		return fmt.Errorf("cannot read %s: %w", path, cause(err))
 	}
 	return replace(path, keys.Encrypt(text))
 }

@@ -169,9 +169,9 @@ const (
 	ErrFieldsIncomplete   = protocol.Error("ERR FIELDS requires at least numfields and one field argument")
 	ErrMultipleConditions = protocol.Error("ERR Multiple condition flags specified")
 	ErrExpireMissing      = protocol.Error("ERR missing expire time")
-	errOptionAfterFields  = protocol.Error("ERR some nodes run an older release that requires options to come before FIELDS: reorder the options, or upgrade all nodes first")
-	errConditionRepeated  = protocol.Error("ERR some nodes run an older release that does not accept a repeated NX, XX, GT or LT option: pass the option once, or upgrade all nodes first")
-	errZeroFieldExpiry    = protocol.Error("ERR some nodes run an older release that does not accept an expire time of 0: use a positive time, or upgrade all nodes first")
+	errOptionAfterFields  = protocol.Error("ERR options must come before FIELDS while some nodes run an older release")
+	errConditionRepeated  = protocol.Error("ERR NX, XX, GT or LT cannot be repeated while some nodes run an older release")
+	errZeroFieldExpiry    = protocol.Error("ERR the expire time must be greater than 0 while some nodes run an older release")
 	ErrOneFieldCondition  = protocol.Error("ERR Only one of FXX or FNX arguments can be specified")
 	ErrOneLifeOrKeep      = protocol.Error("ERR Only one of EX, PX, EXAT, PXAT or KEEPTTL arguments can be specified")
 	ErrOneLifeOrPersist   = protocol.Error("ERR Only one of EX, PX, EXAT, PXAT or PERSIST arguments can be specified")
@@ -372,7 +372,7 @@ func errNotNonNegative(option []byte) protocol.Error {
 }
 
 func errOverBudget(subject string, limit int64, advice string) protocol.Error {
-	return protocol.Error(fmt.Sprintf("OOM %s the working memory limit of %d bytes (this limit depends on 'maxmemory'); %s", subject, limit, advice))
+	return protocol.Error(fmt.Sprintf("OOM %s the working memory limit of %d bytes (derived from 'maxmemory'); %s", subject, limit, advice))
 }
 
 // ErrReplyMemory returns the error for a reply above the given limit.

@@ -29,7 +29,7 @@ type syntaxParser struct {
 const maxSyntaxDepth = 16
 
 var (
-	errSyntaxDepth  = errors.New("nested too deeply")
+	errSyntaxDepth  = errors.New("groups are nested too deeply")
 	errSyntaxEmpty  = errors.New("empty group or alternative")
 	errSyntaxRepeat = errors.New(`"..." must end a bracket`)
 )
@@ -84,7 +84,7 @@ func (p *syntaxParser) choices(closing string) (choices [][]Arg, repeated bool, 
 		case repeated:
 			return nil, false, errSyntaxRepeat
 		case end != "|":
-			return nil, false, fmt.Errorf("found %q in the command syntax, but expected %q", end, closing)
+			return nil, false, fmt.Errorf("found %q instead of %q", end, closing)
 		}
 	}
 }

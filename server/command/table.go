@@ -95,7 +95,7 @@ func (t *Table) add(c, parent *Command) error {
 func (c *Command) complete() error {
 	args, err := parseSyntax(c.Syntax)
 	if err != nil {
-		return fault(c, "syntax: %w", err)
+		return fault(c, "%w in its syntax", err)
 	}
 	c.args = args
 	c.numberKeys()
@@ -130,7 +130,7 @@ func (c *Command) check() error {
 	case slices.ContainsFunc(c.Keys, func(s KeySpec) bool { return s.Step < 1 && !s.Unknown }):
 		return fault(c, "a key specification is missing its step")
 	case c.Is(Write | Read):
-		return fault(c, "both Read and Write")
+		return fault(c, "a command cannot be both Read and Write")
 	}
 	return nil
 }

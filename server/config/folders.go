@@ -63,6 +63,7 @@ func (c *Config) Unwritable() (faults Faults, warnings []string) {
 			remedy = fmt.Sprintf("give user ID %d write permission, or %s", os.Geteuid(), remedy)
 		}
 		f := v.fault(o.setting, fmt.Sprintf("cannot write %s at %s: %v", o.what, place, cause(err)), remedy)
+		f.Value = "" // the problem names the path
 		if o.vital {
 			faults = append(faults, f)
 		} else {

@@ -11,8 +11,8 @@ func TestWhatCannotBeInAClusterIsRefusedWithARemedy(t *testing.T) {
 		{"join 10.0.0.1:99999", `"10.0.0.1:99999" is not a valid node address`, "port + 10000"},
 		{"join 10.0.0.1:bus", "is not a valid node address", "SRV name"},
 		{"join redis://10.0.0.1:16379", "is not a valid node address", "host:busport"},
-		{"cluster-enabled yes\nport 60000", ` port "60000": the port is too high: the cluster bus port`, "set bus-port"},
-		{"cluster-enabled yes\nport 0\ntls-port 60000", ` tls-port "60000": the port is too high: the cluster bus port`, "set bus-port"},
+		{"cluster-enabled yes\nport 60000", ` port "60000": the cluster bus port`, "set bus-port"},
+		{"cluster-enabled yes\nport 0\ntls-port 60000", ` tls-port "60000": the cluster bus port`, "set bus-port"},
 	} {
 		_, err := loadText(t, x.text)
 		if err == nil || !strings.Contains(err.Error(), x.fault) || !strings.Contains(err.Error(), x.remedy) {

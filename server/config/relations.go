@@ -102,7 +102,7 @@ func exposed(v view) Faults {
 			continue
 		}
 		return Faults{v.fault("bind", fmt.Sprintf("refusing to listen on %s when no password is set", strings.TrimPrefix(word, "-")),
-			"set requirepass (or CACHED_REQUIREPASS_FILE), or bind to 127.0.0.1. Alternatively, require client certificates (enable tls-port and set port to 0). On a trusted network, you can set protected-mode no")}
+			"set requirepass (or CACHED_REQUIREPASS_FILE). On a trusted network, you can set protected-mode no")}
 	}
 	return nil
 }
@@ -169,7 +169,7 @@ func httpCautions(v view) []string {
 	case !v.bool("http-auth") && v.string("http-port-allow") != "":
 		return nil
 	case !v.bool("http-auth"):
-		return []string{fmt.Sprintf("anyone who can reach this node (bound to %s) can read metrics and node names on HTTP port %d. To require a login, set http-auth yes and http-tls yes. To allow only local access, set http-bind 127.0.0.1", strings.TrimPrefix(at, "-"), port)}
+		return []string{fmt.Sprintf("anyone who can reach this node (bound to %s) can read metrics and node names on HTTP port %d. To require a login, set http-auth yes and http-tls yes", strings.TrimPrefix(at, "-"), port)}
 	case !v.bool("http-tls"):
 		return []string{"passwords are sent to http-port unencrypted: set http-tls yes, or http-bind 127.0.0.1"}
 	}
@@ -196,7 +196,7 @@ func clusterNeeds(v view) Faults {
 		if v.int("port") == 0 {
 			setting = "tls-port"
 		}
-		faults = append(faults, v.fault(setting, fmt.Sprintf("the port is too high: the cluster bus port (this port + %d) would exceed 65535", busOffset), "set bus-port, or choose a port below 55536"))
+		faults = append(faults, v.fault(setting, fmt.Sprintf("the cluster bus port (this port + %d) would exceed 65535", busOffset), "set bus-port, or choose a port below 55536"))
 	}
 	return append(faults, joinList(v)...)
 }
@@ -210,8 +210,10 @@ func joinList(v view) (faults Faults) {
 		_, port, err := net.SplitHostPort(entry)
 		n, wrong := strconv.Atoi(port)
 		if strings.Contains(entry, "/") || err == nil && (wrong != nil || n < 1 || n > 65535) {
-			faults = append(faults, v.fault("join", fmt.Sprintf("%q is not a valid node address", entry),
-				"use host, host:busport, an SRV name or file:PATH (the default bus port is the client port + 10000)"))
+			f := v.fault("join", fmt.Sprintf("%q is not a valid node address", entry),
+				"use host, host:busport, an SRV name or file:PATH (the default bus port is the client port + 10000)")
+			f.Value = "" // the problem quotes the entry
+			faults = append(faults, f)
 		}
 	}
 	return faults

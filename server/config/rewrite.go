@@ -44,7 +44,7 @@ func (c *Config) rewriteFile(kept []Kept) error {
 	}
 	old, err := os.ReadFile(c.file)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("Rewriting config file: %w", cause(err))
+		return cause(err)
 	}
 	old = textfile.Decode(old)
 	text := c.rewritten(string(old), kept...)
@@ -52,7 +52,7 @@ func (c *Config) rewriteFile(kept []Kept) error {
 		return nil
 	}
 	if err := replaceFile(c.file, text); err != nil {
-		return fmt.Errorf("Rewriting config file: %w", cause(err))
+		return cause(err)
 	}
 	return nil
 }

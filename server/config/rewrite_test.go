@@ -133,7 +133,7 @@ func TestRewriteErrors(t *testing.T) {
 	if err := os.RemoveAll(filepath.Dir(file)); err != nil {
 		t.Fatal(err)
 	}
-	if err := c.Rewrite(); err == nil || err.Error() != "Rewriting config file: no such file or directory" {
+	if err := c.Rewrite(); err == nil || err.Error() != "no such file or directory" {
 		t.Error(err)
 	}
 }

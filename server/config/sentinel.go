@@ -24,7 +24,7 @@ func sentinelCautions(v view) []string {
 	}
 	for _, word := range v.value("bind").Words() {
 		if !loopback(word) {
-			return []string{fmt.Sprintf("anyone who can reach this node (bound to %s) can use sentinel-port %d to list node addresses. That port does not expose your data. To restrict access, set sentinel-password or sentinel-port-allow",
+			return []string{fmt.Sprintf("anyone who can reach this node (bound to %s) can list node addresses on sentinel-port %d. To restrict access, set sentinel-password or sentinel-port-allow",
 				strings.TrimPrefix(word, "-"), v.int("sentinel-port"))}
 		}
 	}

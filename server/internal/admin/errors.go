@@ -44,8 +44,10 @@ func ErrCluster(err error) error {
 	case errors.Is(err, cluster.ErrNotLeader):
 		return protocol.Errorf("CLUSTERDOWN the metadata group has no leader, so membership cannot change. " +
 			"Run `cached status` to list the voting nodes, and restart any that are down. If those nodes are permanently lost, run `cached recover`")
-	case errors.Is(err, cluster.ErrUnknown), errors.Is(err, cluster.ErrUnsent):
+	case errors.Is(err, cluster.ErrUnknown):
 		return protocol.Errorf("UNKNOWNOUTCOME %s. Check `cached status` before you retry", err)
+	case errors.Is(err, cluster.ErrUnsent):
+		return protocol.Errorf("CLUSTERDOWN %s. Nothing was changed, so it is safe to retry", err)
 	}
 	return protocol.Errorf("ERR %s", err)
 }

@@ -85,7 +85,7 @@ func (a *Authority) Apply(change Change, caller Session) {
 	}
 	result, err := a.users.Update(change)
 	if err != nil {
-		a.logger.Error("cannot apply an ACL change on this node; the affected users are unchanged", "err", err)
+		a.logger.Error("ignoring an ACL change that this node cannot apply", "err", err)
 	}
 	a.disconnect(result.Gone, caller)
 	for _, changed := range result.Changed {

@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 
 	"github.com/cachedserver/cached/cluster/atrest"
+	"github.com/cachedserver/cached/internal/errtext"
 	"github.com/cachedserver/cached/server/acl"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/config"
@@ -65,6 +66,8 @@ func startupFileError(file string, err error) error {
 	switch cause := errors.Unwrap(err); {
 	case errors.Is(cause, fs.ErrNotExist):
 		return fmt.Errorf("cannot read the aclfile %s: %w. Create the file (an empty file is valid), or set aclfile to another path", file, cause)
+	case errors.Is(cause, atrest.ErrDamaged):
+		return errtext.Reword(cause, "cannot decrypt the aclfile %s because it is corrupt or truncated. Replace it with an intact copy, which may be in plain text", file)
 	case cause != nil:
 		return fmt.Errorf("cannot read the aclfile %s: %w", file, cause)
 	}

@@ -27,11 +27,11 @@ func errCopyLost(node cluster.NodeID, err error) error {
 	if errors.Is(err, cluster.ErrUnknown) { // its text is about the outcome of a write
 		return protocol.Errorf("CLUSTERDOWN cannot read the partition's snapshot because node %s did not reply. Check the node with `cached status`, then retry the backup", node)
 	}
-	return protocol.Errorf("CLUSTERDOWN cannot read the partition's snapshot from node %s: %s", node, err)
+	return protocol.Errorf("CLUSTERDOWN cannot fetch the snapshot from node %s: %s", node, err)
 }
 
 func errOlderLeader(p int, node cluster.NodeID, release string) error {
-	return protocol.Errorf("OLDRELEASE partition %d is led by node %s, whose release (%s) does not support backups. Upgrade that node, or move leadership off it with `cached drain %s`. Then retry the backup", p, node, release, node)
+	return protocol.Errorf("OLDRELEASE partition %d is led by node %s, whose release (%s) does not support backups. Upgrade that node first", p, node, release)
 }
 
 func errCopy(err error) error {
@@ -39,7 +39,7 @@ func errCopy(err error) error {
 	case errors.Is(err, backup.ErrGone):
 		return errNoCopy
 	case errors.Is(err, store.ErrOutrun):
-		return protocol.Error("NOCOPY the snapshot was aborted: clients changed too much data while the snapshot was being read. Retry under a lower write load, or read the snapshot faster")
+		return protocol.Error("NOCOPY the snapshot could not keep up with incoming writes. Retry under a lower write load")
 	}
-	return protocol.Errorf("NOCOPY the snapshot was aborted: %s", err)
+	return protocol.Errorf("NOCOPY cannot take the snapshot: %s", err)
 }

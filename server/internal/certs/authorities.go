@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 
+	"github.com/cachedserver/cached/internal/errtext"
 	"github.com/cachedserver/cached/server/config"
 )
 
@@ -34,7 +35,7 @@ func authorities(cfg *config.Config) (*x509.CertPool, error) {
 	if dir := cfg.String("tls-ca-cert-dir"); dir != "" {
 		more, err := filepath.Glob(filepath.Join(dir, "*"))
 		if err != nil {
-			return nil, fmt.Errorf("tls-ca-cert-dir %q is read as a glob pattern: %w. Use a path without brackets or backslashes", dir, err)
+			return nil, errtext.Reword(err, "tls-ca-cert-dir %q must not contain brackets or backslashes", dir)
 		}
 		files = append(files, slices.DeleteFunc(more, isDirectory)...)
 	}

@@ -42,7 +42,7 @@ func dialConfig(cfg *config.Config) (*tls.Config, error) {
 	if cert != "" {
 		pair, err := tls.LoadX509KeyPair(cert, key)
 		if err != nil {
-			return nil, fmt.Errorf("cannot load the client certificate for outgoing connections: %w", err)
+			return nil, fmt.Errorf("this node's client certificate is unusable (%w)", err)
 		}
 		c.Certificates = []tls.Certificate{pair}
 	}

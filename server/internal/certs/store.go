@@ -158,7 +158,7 @@ func clientPortConfig(cfg *config.Config) (*tls.Config, error) {
 func serverConfig(cfg *config.Config) (*tls.Config, error) {
 	cert, err := tls.LoadX509KeyPair(cfg.String("tls-cert-file"), cfg.String("tls-key-file"))
 	if err != nil {
-		return nil, fmt.Errorf("cannot load the TLS certificate and key from tls-cert-file and tls-key-file: %w", err)
+		return nil, fmt.Errorf("cannot load tls-cert-file and tls-key-file: %w", err)
 	}
 	c := &tls.Config{Certificates: []tls.Certificate{cert}, MinVersion: tls.VersionTLS12,
 		SessionTicketsDisabled: !cfg.Bool("tls-session-caching")}

@@ -16,8 +16,7 @@ const (
 var errDisconnected = errors.New("the client disconnected")
 
 func errSlowReader(limit int64) error {
-	return fmt.Errorf("the client reads too slowly: more than %d bytes of changes are waiting to be sent. "+
-		"This limit comes from the client-output-buffer-limit for replicas, and is capped at a quarter of maxmemory", limit)
+	return fmt.Errorf("the client reads too slowly and fell more than %d bytes behind", limit)
 }
 
 func errEnded(partition int, why error) error {
@@ -37,7 +36,7 @@ func errUnavailable(partition int) error {
 }
 
 func errNotDrained(partition int) error {
-	return protocol.Errorf("TRYAGAIN the leader of partition %d has not yet confirmed that writes are blocked. Retry FEED FENCE, or run FEED UNFENCE to allow writes again", partition)
+	return protocol.Errorf("TRYAGAIN partition %d may still be accepting writes. Retry FEED FENCE, or cancel it with FEED UNFENCE", partition)
 }
 
 func errorLine(err error) []byte { return []byte("-" + err.Error() + "\r\n") }

@@ -12,7 +12,7 @@ const (
 	errSlotTwice   = protocol.Error("ERR Multiple filters of the same type are disallowed.")
 	errSlotRange   = protocol.Error("ERR Invalid slot")
 	errSlotOrCount = protocol.Error("ERR Invalid slot or number of keys")
-	errNodeAlive   = protocol.Error("ERR that node is still responding, so it is not dead. To drain and remove the node, omit the DEAD option. To remove it as dead, stop it first")
+	errNodeAlive   = protocol.Error("ERR that node is still responding. To remove a running node, omit the DEAD option")
 	errSecretSet   = protocol.Error("ERR this cluster uses a configured secret. " +
 		"To rotate it, first set cluster-secret to both secrets (\"NEW CURRENT\") on every node. Then set cluster-secret to only the new secret on every node")
 )

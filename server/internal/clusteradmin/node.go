@@ -3,12 +3,14 @@ package clusteradmin
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"maps"
 	"time"
 
 	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/cluster/secret"
+	"github.com/cachedserver/cached/internal/errtext"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
@@ -246,7 +248,11 @@ func (h Handler) nodeRecover(c *engine.Call) {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), 4*changeTimeout)
 	defer cancel()
-	replyOutcome(c, node.Recover(ctx, lost))
+	err := node.Recover(ctx, lost)
+	if errors.Is(err, cluster.ErrUnsent) { // earlier steps of the recovery may have taken effect
+		err = errtext.Classify(cluster.ErrUnknown, err)
+	}
+	replyOutcome(c, err)
 }
 
 // permissionsApplied reports whether the node's permission checks can be trusted. A restarted node

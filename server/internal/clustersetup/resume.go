@@ -26,7 +26,7 @@ func Resume(cfg *config.Config, logger *slog.Logger) error {
 	}
 	if m, found := cluster.MemberIn(Dir(cfg)); found && !Enabled(cfg) {
 		logger.Warn("cluster-enabled is not set, but the data directory belongs to a cluster member; starting in cluster mode",
-			"dir", Dir(cfg), "node", m.Node, "cluster", m.Name, "remedy", "to remove this warning, add cluster-enabled yes to the configuration. To run a standalone node instead, add cluster-enabled no")
+			"dir", Dir(cfg), "node", m.Node, "cluster", m.Name, "remedy", "set cluster-enabled yes (or cluster-enabled no to run standalone)")
 		return cfg.Put("cluster-enabled", "yes")
 	} else if found {
 		return nil
@@ -63,7 +63,7 @@ func renameDir(cfg *config.Config, logger *slog.Logger, port int) error {
 		old := dirOfPort(cfg, other.port)
 		_ = os.Remove(dir) // some systems cannot rename onto an empty directory
 		if err := os.Rename(old, dir); err != nil {
-			return fmt.Errorf("cannot rename the data directory of node %s after its port changed from %d to %d: %w", id, other.port, port, err)
+			return fmt.Errorf("cannot move the data directory to match the node's new port: %w", err)
 		}
 		logger.Info("renamed the data directory to match the node's new port", "node", id, "was", old, "dir", dir)
 		return nil
@@ -75,7 +75,7 @@ func renameDir(cfg *config.Config, logger *slog.Logger, port int) error {
 func warnOfNewIdentity(cfg *config.Config, logger *slog.Logger, port int) {
 	for _, other := range otherMembers(cfg, port) {
 		if !other.Running && other.Name == cfg.String("cluster-name") {
-			logger.Warn(fmt.Sprintf("found the data of stopped node %[1]s, but joining as a new node because the port differs. To restart %[1]s instead, use --node-id %[1]s", other.Node),
+			logger.Warn(fmt.Sprintf("joining as a new node because the existing data belongs to a node with a different port. To reuse that data, start with --node-id %s", other.Node),
 				"dir", cfg.String("dir"), "holds", other.description, "node-id", other.Node)
 		}
 	}

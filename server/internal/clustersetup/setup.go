@@ -95,7 +95,7 @@ func (s *Setup) Partitions() int {
 	if !known || actual == configured {
 		return configured
 	}
-	s.logger.Warn(fmt.Sprintf("using the partition count that the cluster was created with (%d) instead of this node's partitions setting (%d)", actual, configured),
+	s.logger.Warn(fmt.Sprintf("ignoring the partitions setting because the cluster was created with %d partitions", actual),
 		"partitions", actual, "configured", configured)
 	if err := s.cfg.Put("partitions", strconv.Itoa(actual)); err != nil {
 		s.logger.Error("cannot update the \"partitions\" setting on this node; CONFIG GET will not show the cluster's actual partition count", "err", err)

@@ -64,12 +64,12 @@ func (i *Importer) Start(node Node, files persist.Files) {
 		switch {
 		case ctx.Err() != nil:
 		case err != nil:
-			i.err = fmt.Errorf("cannot import the standalone data into the cluster: %w. The original files are unchanged, and the node will retry the import at its next start", err)
+			i.err = fmt.Errorf("cannot import the standalone data: %w. The original files are unchanged", err)
 			i.o.Shutdown.RequestNow()
 		case imported && files.Source != "":
 			i.o.Logger.Info("the cluster has imported this node's standalone data; the original files are kept but will not be loaded again", "path", files.Source)
 		case !imported && files.Standalone() != "":
-			i.o.Logger.Warn("the data that this node saved in standalone mode is still on disk, but will not be imported into the cluster automatically",
+			i.o.Logger.Warn("this node's standalone data will not be imported into the cluster automatically",
 				"path", files.Standalone(), "remedy", outlook.ImportAdvice(i.o.Config, files.Standalone()))
 		}
 	})
@@ -141,7 +141,7 @@ func (i *Importer) makeRoomForReplication() {
 	defer ks.Charge(-room)
 	i.evictUnreplicated(i.o.Now().UnixMilli())
 	if evicted := ks.Stats().Evicted - before; evicted > 0 {
-		i.o.Logger.Warn("some imported keys were evicted because they did not fit in memory. A cluster node uses extra memory for replication, so it needs a higher maxmemory than a standalone node. The original files still contain all keys",
+		i.o.Logger.Warn("some imported keys were evicted to leave memory for replication. The original files still contain all keys",
 			"evicted", evicted, "maxmemory", i.o.Config.String("maxmemory"))
 	}
 }

@@ -60,7 +60,7 @@ func Open(cfg *config.Config, logger *slog.Logger, layout Layout) (*Keys, error)
 		return nil, err
 	}
 	if path := cfg.String("encryption-key-file"); path != "" && within(cfg.String("dir"), path) {
-		logger.Warn("encryption-key-file is in the same directory as the encrypted data, so anyone who copies the directory can decrypt the data. Move the key file elsewhere", "file", path)
+		logger.Warn("encryption-key-file is inside the data directory, so any copy of the directory includes the key. Move the key file elsewhere", "file", path)
 	}
 	return k, nil
 }
@@ -124,7 +124,7 @@ func (k *Keys) Tick(now time.Time) {
 	k.mu.Unlock()
 	if changed {
 		if err := k.Load(); err != nil {
-			k.logger.Error("cannot load the changed encryption-key-file; keeping the current encryption keys", "err", err)
+			k.logger.Error("cannot reload the encryption keys; keeping the current ones", "err", err)
 		}
 	}
 	if due && k.outdated.Load() > 0 {
@@ -164,7 +164,7 @@ func (k *Keys) countOutdated(now time.Time) {
 	defer k.mu.Unlock()
 	if !k.loaded.IsZero() && now.Sub(k.loaded) > rotationTime {
 		k.loaded = time.Time{}
-		k.logger.Warn("some files have not been re-encrypted yet. Keep the old key in encryption-key-file until INFO persistence shows encryption_older_files:0. If a listed file is a leftover that the node no longer uses, delete it",
+		k.logger.Warn("some files have not been re-encrypted yet. Keep the old key until they are rewritten or deleted",
 			"files", strings.Join(left[:min(len(left), 8)], " "), "count", len(left))
 	}
 }

@@ -145,7 +145,7 @@ func (p *Ports) openCluster() error {
 	}
 	addrs, err := p.o.Network.Listen(*e)
 	if err != nil && !explicit && errors.Is(err, syscall.EADDRINUSE) {
-		p.o.Logger.Warn("the extra port for Redis Cluster clients is already in use, so they will use the normal client port. Set cluster-port to a free port", "port", port)
+		p.o.Logger.Warn("the default cluster-port is already in use; serving Redis Cluster clients on the main port instead", "port", port)
 		return nil
 	}
 	p.mu.Lock()

@@ -139,7 +139,7 @@ func problemsOf(figures map[string]mirror.Figures) (list []cluster.Problem) {
 		case f.Lag > maxLag:
 			list = append(list, cluster.Problem{What: what, Remedy: "if the mirror is new, wait for it to catch up. If the lag keeps growing, lower the write rate or add bandwidth between the clusters"})
 		case f.Refused > 0:
-			list = append(list, cluster.Problem{What: fmt.Sprintf("mirror %s: the target cluster refuses to store %d keys: %s", name, f.Refused, f.Refusal),
+			list = append(list, cluster.Problem{What: fmt.Sprintf("the target of mirror %s refuses to store %d keys: %s", name, f.Refused, f.Refusal),
 				Remedy: "resolve the error on the target cluster. The mirror retries the keys automatically"})
 		}
 	}

@@ -117,7 +117,7 @@ func (d *dataDir) clusterStart() string {
 	case d.imports():
 		return fmt.Sprintf("%s will be imported when the new cluster first starts; the original files are kept", d.files.Source)
 	case d.member.Import == cluster.ImportDone && d.files.Standalone() != "":
-		return fmt.Sprintf("%s. The standalone data in %s was already imported, so it will not be loaded again", d.memberStart(), d.files.Standalone())
+		return fmt.Sprintf("%s. %s was already imported and will be ignored", d.memberStart(), d.files.Standalone())
 	case d.isMember:
 		return d.memberStart()
 	case joins:
@@ -132,7 +132,7 @@ func (d *dataDir) memberStart() string {
 	text := fmt.Sprintf("at the next start, the node will rejoin cluster %q", d.member.Name)
 	switch {
 	case d.member.Saved:
-		return text + " and load the replicas that it saved at shutdown"
+		return text + " and load the data that it saved at shutdown"
 	case d.member.HasWAL && d.cfg.Bool("appendonly"):
 		return text + " and load its write-ahead log"
 	case d.member.Running: // it may still save its replicas
@@ -176,7 +176,7 @@ func ImportAdvice(cfg *config.Config, path string) string {
 	if keys := cfg.String("encryption-key-file"); keys != "" {
 		command += fmt.Sprintf(" --encryption-key-file %q", keys)
 	}
-	return "import it with `" + command + "`, or move it out of the data directory if you no longer need it"
+	return "import it with `" + command + "` if you still need it"
 }
 
 // CheckImportSource keeps a change of settings from turning an interrupted import into an empty one.
@@ -186,7 +186,7 @@ func CheckImportSource(files persist.Files) error {
 		if files.Log != "" && files.Snapshot != "" { // either may have been the source
 			path, fix = filepath.Dir(path), "restore the previous save and appendonly settings"
 		}
-		return fmt.Errorf("cannot finish the interrupted import from %s, because the persistence settings have changed. To finish it, %s. To start empty, move the RDB and AOF files away", path, fix)
+		return fmt.Errorf("the import of %s did not finish. To retry it, %s", path, fix)
 	}
 	return nil
 }

@@ -20,7 +20,7 @@ const maxIdleReply = 64 << 10
 // Apply applies commands from the master atomically. An error ends the link.
 func (f *Follower) Apply(db int, commands [][][]byte) error {
 	if f.halted.Load() {
-		return fmt.Errorf("an earlier command from the master failed on this replica: %s. Retries will fail until you force a full resync: run REPLICAOF NO ONE, then REPLICAOF <host> <port>", *f.lastFailure.Load())
+		return fmt.Errorf("replication is blocked by a failed command (%s). To force a full resync, run REPLICAOF NO ONE, then REPLICAOF <host> <port>", *f.lastFailure.Load())
 	}
 	if err := f.limitMemory(); err != nil {
 		return err

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/cachedserver/cached/internal/errtext"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/replicate"
 )
@@ -37,16 +38,8 @@ func (f *Follower) skipUnsupported(args [][]byte, why error) error {
 		f.recordFailure(args, why.Error())
 		return nil
 	}
-	if errors.Is(why, replicate.ErrUnread) {
-		why = fmt.Errorf("%w: %s", replicate.ErrUnread, summarize(args))
-	} else {
-		why = fmt.Errorf("%w: %s: %w", replicate.ErrUnread, summarize(args), why)
-	}
-	const skip = "To skip all unsupported commands and lose their writes, set replica-skip-unknown-commands yes"
-	if f.replaying {
-		return fmt.Errorf("%w. %s", why, skip)
-	}
-	return fmt.Errorf("%w. To get past this command once, force a full resync: run REPLICAOF NO ONE, then REPLICAOF <host> <port>. %s", why, skip)
+	return errtext.Classify(why, fmt.Errorf("%w: %s. To skip such commands and lose their writes, set replica-skip-unknown-commands yes",
+		replicate.ErrUnread, summarize(args)))
 }
 
 // handleErrorReply handles a command that replied with an error. A syntax error means that the

@@ -185,7 +185,7 @@ func (f *Follower) Start(from persist.Origin) error {
 	}
 	port, err := strconv.Atoi(words[1])
 	if err != nil {
-		return fmt.Errorf("invalid port in replicaof: %w", err)
+		return fmt.Errorf("invalid port %q in replicaof", words[1])
 	}
 	_, err = f.follow(words[0], port)
 	return err

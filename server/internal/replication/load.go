@@ -25,7 +25,7 @@ func (f *Follower) Replay(in io.Reader) (intact int64, err error) {
 	limits := f.limits()
 	intact, err = replicate.Replay(bufio.NewReaderSize(in, 1<<20), &limits, f.applyAll)
 	if n := f.failures.Load() - f.skipped.Load(); err == nil && n > 0 {
-		err = fmt.Errorf("%d of the commands failed. The last failure was %s", n, *f.lastFailure.Load())
+		err = fmt.Errorf("%d of the commands failed, most recently %s", n, *f.lastFailure.Load())
 	}
 	return intact, err
 }
@@ -75,7 +75,7 @@ func (f *Follower) limitMemory() error {
 		return fmt.Errorf("the data exceeds this replica's maxmemory (%d bytes) by %d bytes. Raise maxmemory, or allow eviction with 'replica-ignore-maxmemory no'", limit, over)
 	}
 	f.memoryWarning.Do(func() {
-		f.o.Logger.Warn("the master's data exceeds maxmemory on this node. Replication will stop if the data grows beyond 110 percent of maxmemory. Raise maxmemory to prevent this")
+		f.o.Logger.Warn("the master's data exceeds maxmemory on this node. Raise the limit, because replication stops when the data is 10 percent over it")
 	})
 	return nil
 }

@@ -10,7 +10,7 @@ var errUnavailable = errors.New("this node is not ready to answer Sentinel clien
 
 const (
 	errNoSuchMaster  = protocol.Error("ERR No such master with that name")
-	errSubscriptions = protocol.Error("ERR too many subscriptions on sentinel-port: this connection would exceed its memory limit for subscriptions. Subscribe to fewer channels and patterns, or use shorter names")
+	errSubscriptions = protocol.Error("ERR too many subscriptions on sentinel-port: use fewer or shorter channel names")
 )
 
 func errSubscribed(command string) protocol.Error {

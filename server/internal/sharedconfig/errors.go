@@ -6,8 +6,8 @@ import (
 
 const (
 	errNoLibrary      = protocol.Error("ERR Library not found")
-	errNoLeader       = protocol.Error("CLUSTERDOWN Cannot reach the leader that coordinates cluster-wide changes, so nothing was changed. Run cached status to find the unreachable nodes")
-	errUnknownOutcome = protocol.Error("UNKNOWNOUTCOME The change may or may not take effect. The node that coordinates cluster-wide changes did not reply. Before you retry, check whether the change was applied")
+	errNoLeader       = protocol.Error("CLUSTERDOWN Cannot reach the cluster's leader, so nothing was changed. Run cached status to find the unreachable nodes")
+	errUnknownOutcome = protocol.Error("UNKNOWNOUTCOME The cluster did not confirm the change, but may still apply it. Check the result before you retry")
 	errOlderNodes     = protocol.Error("ERR QUOTA and POLICY are unavailable while some nodes run an older release: upgrade all nodes first")
 )
 

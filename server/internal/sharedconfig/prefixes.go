@@ -108,9 +108,9 @@ func (r *Replicated) ImportRules(rules []shard.Rule) {
 			return cmd, nil
 		})
 		if errors.Is(err, errUnknownOutcome) {
-			r.o.Logger.Warn("cannot confirm that PREFIX rules from an older release were copied to the cluster-wide configuration", "err", "the coordinating node did not reply")
+			r.o.Logger.Warn("PREFIX rules from an older release may not have been migrated", "err", "the cluster did not confirm the change")
 		} else if err != nil && !errors.Is(err, errNoLeader) {
-			r.o.Logger.Warn("cannot copy PREFIX rules created by an older release into the cluster-wide configuration", "err", err)
+			r.o.Logger.Warn("cannot migrate PREFIX rules from an older release", "err", err)
 		}
 	})
 }

@@ -110,7 +110,7 @@ func (r *Replicated) Adopt(next *meta.State) {
 // WarnOfReplicas logs a warning if the node was started with a replica count that the cluster does not use.
 func (r *Replicated) WarnOfReplicas(s *meta.State) {
 	if r.configuredReplicas != 0 && s.Replicas != 0 && r.configuredReplicas != s.Replicas {
-		r.o.Logger.Warn(fmt.Sprintf("ignoring --replicas %[1]d because the cluster's replica count is already set to %[2]d. To change it, run CONFIG SET replicas %[1]d", r.configuredReplicas, s.Replicas),
+		r.o.Logger.Warn(fmt.Sprintf("ignoring --replicas %[1]d because the cluster is set to %[2]d. To change that, use CONFIG SET replicas", r.configuredReplicas, s.Replicas),
 			"replicas", r.configuredReplicas, "copies", s.Replicas)
 	}
 }

@@ -81,7 +81,7 @@ func (r *Replicated) checkUpgraded(settings map[string]string) error {
 func (r *Replicated) setReplicas(text string) error {
 	n, err := strconv.Atoi(text)
 	if err != nil {
-		return fmt.Errorf("invalid value for replicas: %w", err) // unreachable after Config.Check
+		return fmt.Errorf("replicas must be an integer, not %q", text) // unreachable after Config.Check
 	}
 	return r.commit(nil, func() (change, error) { return change{replicas: n}, nil })
 }
