@@ -58,10 +58,10 @@ func AppendEntry(dst []byte, e *Entry) []byte {
 // most 48 times len(b), two slice headers a byte, whatever b says.
 func DecodeEntry(b []byte) (*Entry, error) {
 	if len(b) < entryHeader {
-		return nil, fmt.Errorf("%w: the entry has only %d bytes, which is too short for its header", ErrEntry, len(b))
+		return nil, fmt.Errorf("%w (only %d bytes long)", ErrEntry, len(b))
 	}
 	if b[0] == 0 || b[0] > LatestEntryVersion {
-		return nil, fmt.Errorf("%w: the entry has format version %d, but this binary supports versions 1 to %d", ErrEntry, b[0], LatestEntryVersion)
+		return nil, fmt.Errorf("%w (format version %d; this release reads versions 1 to %d)", ErrEntry, b[0], LatestEntryVersion)
 	}
 	e := &Entry{
 		Version: b[0],

@@ -1,7 +1,8 @@
 package loadgen
 
 import (
-	"fmt"
+	"errors"
+	"io"
 	"net"
 	"sync"
 	"time"
@@ -61,12 +62,15 @@ func (d *Driver) serveConn(c net.Conn, b *Batch, w Workload, takeBatch func() (t
 
 func (d *Driver) roundTrip(c net.Conn, b *Batch, buf []byte) error {
 	if _, err := c.Write(b.Out); err != nil {
-		return fmt.Errorf("cannot send a request: %w", err)
+		return err
 	}
 	for b.Expect > 0 {
 		n, err := c.Read(buf)
 		if err != nil {
-			return fmt.Errorf("cannot read a reply: %w", err)
+			if errors.Is(err, io.EOF) {
+				return errtext.Reword(err, "the server closed a connection")
+			}
+			return err
 		}
 		if err := d.countReplies(b, buf[:n]); err != nil {
 			return err

@@ -53,7 +53,7 @@ func (s *sharing) begin() error {
 func (s *sharing) look() error {
 	r, err := s.target.Ask("BACKUP", "SHARED")
 	if err != nil {
-		return fmt.Errorf("cannot read the server's users, settings and prefix rules: %w. To restore only the keys, use --keys-only", err)
+		return fmt.Errorf("cannot read the server's users, settings and prefix rules: %w. To restore only the keys, use --keys-only", load.Reason(err))
 	}
 	return json.Unmarshal(r.Str, &s.have)
 }
@@ -72,7 +72,7 @@ func (s *sharing) functions() error {
 			s.left("function library "+name, "")
 		default:
 			if err := s.target.AskMasters("FUNCTION", "LOAD", "REPLACE", string(code)); err != nil {
-				return fmt.Errorf("cannot restore function library %q: %w", name, err)
+				return fmt.Errorf("cannot restore function library %q: %w", name, load.Reason(err))
 			}
 		}
 	}
@@ -92,7 +92,7 @@ func (s *sharing) libraries() (map[string]string, error) {
 	}
 	r, err := s.target.Ask("FUNCTION", "LIST", "WITHCODE")
 	if err != nil {
-		return nil, fmt.Errorf("cannot restore the backup's function libraries: %w. To restore only the keys, use --keys-only", err)
+		return nil, fmt.Errorf("cannot restore the function libraries: %w. To restore only the keys, use --keys-only", load.Reason(err))
 	}
 	for _, lib := range r.Elems {
 		said := map[string]string{}
@@ -123,7 +123,7 @@ func (s *sharing) prefixes() {
 			continue
 		}
 		if _, err := s.target.Ask(append([]string{"PREFIX", "SET", string(p.Name)}, strings.Fields(p.Said)...)...); err != nil {
-			s.left(fmt.Sprintf("the rule for key prefix %q", p.Name), err.Error())
+			s.left(fmt.Sprintf("the rule for key prefix %q", p.Name), load.Reason(err).Error())
 		}
 	}
 }
@@ -143,7 +143,7 @@ func (s *sharing) settings() {
 			continue
 		}
 		if _, err := s.target.Ask("CONFIG", "SET", name, value); err != nil {
-			s.left("the setting "+name, err.Error())
+			s.left("the setting "+name, load.Reason(err).Error())
 		}
 	}
 }
@@ -176,7 +176,7 @@ func (s *sharing) end() error {
 			last = setUser(name, rules)
 		default:
 			if _, err := s.target.Ask(setUser(name, rules)...); err != nil {
-				return fmt.Errorf("cannot restore ACL user %q: %w", name, err)
+				return fmt.Errorf("cannot restore ACL user %q: %w", name, load.Reason(err))
 			}
 		}
 	}

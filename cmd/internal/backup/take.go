@@ -92,7 +92,7 @@ func (s *Source) describe() error {
 		return err
 	}
 	if err := json.Unmarshal(r.Str, &s.shared); err != nil {
-		return fmt.Errorf("cannot parse the reply of %s to BACKUP SHARED: %w", s.Addr, err)
+		return fmt.Errorf("%s sent an invalid reply to BACKUP SHARED: %w", s.Addr, err)
 	}
 	s.addrs = []string{s.Addr}
 	for _, addr := range s.shared.Members {

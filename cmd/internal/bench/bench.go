@@ -146,7 +146,7 @@ func Run(ctx context.Context, l Load, servers []Server) (results []*Result, err 
 			}
 			l.tell(servers[i], "measuring", float64(round)/float64(l.Rounds))
 			if err := l.round(ctx, servers[i], picks, results[i]); err != nil {
-				return results, fmt.Errorf("%s: %w", servers[i].Name, err)
+				return results, fmt.Errorf("the benchmark against %s failed: %w", servers[i].Name, err)
 			}
 		}
 	}

@@ -4,11 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"strconv"
 	"strings"
 	"time"
 
+	"github.com/cachedserver/cached/internal/errtext"
 	"github.com/cachedserver/cached/internal/loadgen"
 	"github.com/cachedserver/cached/protocol"
 )
@@ -34,7 +36,7 @@ func (l *Load) clean(s Server) error {
 		return l.appendKeyArgument(append(b, "*2\r\n$6\r\nUNLINK\r\n"...), i)
 	})
 	if err != nil {
-		return fmt.Errorf("%w. Benchmark keys with prefix %q may remain on the server", err, l.Prefix)
+		return fmt.Errorf("%w. Delete any leftover keys that start with %q", err, l.Prefix)
 	}
 	return nil
 }
@@ -71,7 +73,7 @@ func (l *Load) each(ctx context.Context, s Server, what, verb string, command fu
 			i++
 		}
 		if err := l.exchange(c, &w, buf); err != nil {
-			return fmt.Errorf("cannot %s keys on %s: %w", verb, s.Name, err)
+			return fmt.Errorf("cannot %s the test keys on the server (%s): %w", verb, s.Name, err)
 		}
 	}
 	return nil
@@ -85,7 +87,9 @@ func (l *Load) exchange(c net.Conn, w *loadgen.Batch, buf []byte) error {
 	}
 	for w.Expect > 0 {
 		n, err := c.Read(buf)
-		if err != nil {
+		if errors.Is(err, io.EOF) {
+			return errtext.Reword(err, "the connection was closed")
+		} else if err != nil {
 			return err
 		}
 		if err := w.Take(buf[:n]); err != nil {
@@ -93,7 +97,7 @@ func (l *Load) exchange(c net.Conn, w *loadgen.Batch, buf []byte) error {
 		}
 	}
 	if protocol.Error(w.Err).Code() == "MOVED" {
-		return errors.New("the benchmark cannot follow MOVED redirections. Connect to cached's client port (6379 by default), which does not redirect")
+		return errors.New("this port is for Redis Cluster clients. Use cached's normal client port (6379 by default)")
 	}
 	if w.Errors > 0 {
 		return errors.New(w.Err)

@@ -17,6 +17,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/cachedserver/cached/cluster"
+	"github.com/cachedserver/cached/internal/errtext"
 	"github.com/cachedserver/cached/internal/respconn"
 	"github.com/cachedserver/cached/protocol"
 )
@@ -188,7 +189,7 @@ func (a *asked) askFor(patience time.Duration, words ...string) (protocol.Reply,
 		a.replied = true
 		// The error for an unknown command repeats the arguments, which may include a password.
 		message, _, _ := strings.Cut(string(text), ", with args beginning with")
-		err = fmt.Errorf("%s: %s", words[0], message)
+		err = errors.New(message)
 	}
 	switch {
 	case err == nil:
@@ -196,11 +197,11 @@ func (a *asked) askFor(patience time.Duration, words ...string) (protocol.Reply,
 	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF), errors.Is(err, os.ErrDeadlineExceeded), errors.Is(err, syscall.ECONNRESET):
 		err = fmt.Errorf("%s did not reply: %w. %s", a.addr, networkError{err}, a.noReplyAdvice())
 	case strings.Contains(err.Error(), "malformed reply"):
-		err = fmt.Errorf("%s does not speak the Redis protocol. Use the client port (6379 by default). Details: %w", a.addr, err)
+		err = errtext.Reword(err, "%s does not speak the Redis protocol. Use the client port (6379 by default)", a.addr)
 	case strings.Contains(err.Error(), "NOAUTH"):
 		err = errors.New("the node requires a password: " + a.target.passwordAdvice())
 	case strings.Contains(err.Error(), "unknown command"), strings.Contains(err.Error(), "unknown subcommand"):
-		err = fmt.Errorf("%s is not a cached node, or is too old for this command%s. The server rejected %w", a.addr, a.target.ofPackage(), err)
+		err = fmt.Errorf("%s is not a cached node, or its version is too old (%w)%s", a.addr, err, a.target.ofPackage())
 	}
 	return r, err
 }
@@ -212,7 +213,7 @@ func (a *asked) view(into any, words ...string) error {
 		return err
 	}
 	if err := json.Unmarshal(r.Str, into); err != nil {
-		return fmt.Errorf("cannot parse the reply from %s to %s: %w", a.addr, strings.Join(words, " "), err)
+		return fmt.Errorf("%s sent an invalid reply to %s: %w", a.addr, strings.Join(words, " "), err)
 	}
 	return nil
 }

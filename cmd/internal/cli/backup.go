@@ -118,8 +118,8 @@ func (w *watched) takeBackup(t *target, path string, s *backup.Source) error {
 	ctx, p, end := w.begin("copied")
 	s.Dial, s.Addr, s.Progress, s.Notice = t.dialAny, t.addr, p, w.notice
 	m, err := s.Take(ctx, to)
-	if ctx.Err() != nil {
-		err = errors.New("interrupted; the partial backup was discarded")
+	if err != nil && ctx.Err() != nil {
+		err = errors.New("interrupted before the backup was complete")
 	}
 	end()
 	if err = errtext.Join(err, to.Close()); err != nil {

@@ -183,7 +183,7 @@ func (b *benchmark) server(e endpoint) (s bench.Server, err error) {
 		return s, err
 	}
 	if err := b.fits(info); err != nil && !b.crowd {
-		return s, fmt.Errorf("%s: %w", t.addr, err)
+		return s, fmt.Errorf("not enough memory on %s: %w", t.addr, err)
 	}
 	dial := func() (net.Conn, error) { return t.dialAny(t.addr) }
 	return bench.Server{Name: serverName(info) + " at " + a.addr, Dial: dial}, nil
@@ -206,8 +206,11 @@ func (b *benchmark) fits(info map[string]string) error {
 	most, used := number(info["maxmemory"]), number(info["used_memory"])
 	need := int64(b.load.Keys) * int64(b.load.Value+len(b.load.Prefix)+keyOverhead)
 	if most > 0 && used+need > most {
-		return fmt.Errorf("the benchmark would evict existing keys. It writes %d keys (about %s). The server's maxmemory is %s, and only %s is free. Lower --keys or --value-size, or allow evictions with --may-evict",
-			b.load.Keys, size(need), size(most), size(max(most-used, 0)))
+		advice := "Lower --keys"
+		if info["maxmemory_policy"] != "noeviction" {
+			advice += ", or add --may-evict to let it evict existing keys"
+		}
+		return fmt.Errorf("the benchmark needs about %s, but only %s of maxmemory is free. %s", size(need), size(max(most-used, 0)), advice)
 	}
 	return nil
 }

@@ -229,7 +229,7 @@ const stuckAfter = 8 * time.Second
 func stuck(s *cluster.Status, id string) error {
 	for _, p := range s.Problems {
 		if p.Down {
-			return fmt.Errorf("moving replicas off %s is blocked and will resume automatically once this problem is fixed: %s\n  fix: %s", id, p.What, p.Remedy)
+			return fmt.Errorf("cannot move replicas off %s yet. The move resumes by itself once this problem is fixed.\n  problem: %s\n  fix: %s", id, p.What, p.Remedy)
 		}
 	}
 	return nil

@@ -5,7 +5,6 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
-	"fmt"
 	"io"
 	"net"
 	"syscall"
@@ -25,6 +24,8 @@ func (e networkError) Error() string {
 		return "DNS lookup failed: " + dns.Err
 	case errors.As(e.cause, &netErr) && netErr.Timeout():
 		return "timed out"
+	case errors.As(e.cause, new(x509.UnknownAuthorityError)):
+		return "the certificate is signed by an unknown authority"
 	case errors.As(e.cause, &errno):
 		return errno.Error()
 	case errors.Is(e.cause, io.EOF), errors.Is(e.cause, io.ErrUnexpectedEOF):
@@ -56,7 +57,10 @@ func (t *target) connectAdvice() string {
 	if t.addr != t.endpoint.addr() {
 		return "Check that the node is running and reachable from this machine"
 	}
-	return fmt.Sprintf("Check that the server is running, or give another address with --%s%s", cmp.Or(t.side, "addr"), t.ofPackage())
+	if hint := t.ofPackage(); hint != "" {
+		return "Check that the server is running" + hint
+	}
+	return "Check that the server is running, or give another address with --" + cmp.Or(t.side, "addr")
 }
 
 // handshakeAdvice returns the sentence to append to a TLS handshake error, or "".

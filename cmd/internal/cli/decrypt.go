@@ -8,6 +8,7 @@ import (
 	"os"
 
 	"github.com/cachedserver/cached/cluster/atrest"
+	"github.com/cachedserver/cached/internal/errtext"
 
 	"github.com/spf13/cobra"
 )
@@ -50,7 +51,7 @@ func decryptFile(path, keyFile string, out io.Writer) error {
 	}
 	_, err = io.Copy(out, text)
 	if errors.Is(err, atrest.ErrDamaged) {
-		err = fmt.Errorf("cannot decrypt %s: %w. This error also occurs if the file is not a snapshot or ACL file", path, err)
+		err = errtext.Reword(err, "cannot decrypt %s: it is not an intact snapshot or ACL file", path)
 	}
 	return err
 }

@@ -109,8 +109,8 @@ func (l *losses) tell(w io.Writer) {
 		if l.uncounted {
 			keys = "The number of keys is unknown until the replicas are loaded from disk"
 		}
-		fmt.Fprintf(w, "%d of %d partitions have lost their majority. Each will recover from its most complete surviving replica. %s. "+
-			"Writes made before the recovery point (%s ago) are safe. Later writes will be lost unless they reached a surviving replica.\n",
+		fmt.Fprintf(w, "%d of %d partitions have lost their majority. Each will recover from its most complete surviving replica.\n%s.\n"+
+			"Writes made before the recovery point (%s ago) are safe. Later writes may be lost.\n",
 			len(l.From), l.Count, keys, time.Duration(l.Age)*time.Second)
 	}
 	if len(l.Waits) > 0 {

@@ -93,7 +93,7 @@ func (c *change) recover(names []string) error {
 		there := c.target
 		there.addr = address(best)
 		if to, err = there.dial(); err != nil {
-			return fmt.Errorf("the recovery must run on node %s, which has the newest metadata: %w", best.ID, err)
+			return fmt.Errorf("the recovery needs node %s, which has the newest cluster metadata.\n  problem: %w", best.ID, err)
 		}
 		defer to.close()
 	}

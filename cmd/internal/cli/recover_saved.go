@@ -28,7 +28,7 @@ func (c *change) recoverSaved(action string) error {
 		}
 	}
 	if len(loss.From) == 0 {
-		return errors.New("--saved is not needed: no partition is waiting to be recovered from saved data. Run cached status to check the partitions")
+		return errors.New("nothing to do: no partition needs to be recovered from disk. Run cached status to check the cluster")
 	}
 	if action == "keep" {
 		loss.tell(c.std.out)

@@ -92,11 +92,15 @@ func verifiedDetails(v shard.Verification) string {
 		case r.State == shard.Same:
 			same = append(same, r.Node)
 		case r.Anew:
-			details = append(details, fmt.Sprintf("resyncing the replica on %s because %s", r.Node, r.What))
+			details = append(details, fmt.Sprintf("resyncing %s because %s", r.Node, r.What))
 		case r.State == shard.Differs:
-			details = append(details, fmt.Sprintf("the replica on %s differs: %s", r.Node, r.What))
+			details = append(details, fmt.Sprintf("%s is out of sync: %s", r.Node, r.What))
 		case v.Why == "": // otherwise the replica may never have been asked
-			details = append(details, fmt.Sprintf("no checksum from %s (%s)", r.Node, r.State))
+			why := "was " + r.State
+			if r.State == "silent" {
+				why = "did not reply"
+			}
+			details = append(details, fmt.Sprintf("%s was not compared because it %s", r.Node, why))
 		}
 	}
 	if len(same) > 1 {

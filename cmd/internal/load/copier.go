@@ -160,10 +160,11 @@ func (c *Copier) stored(key Key, err error) error {
 	var reply respconn.ReplyError
 	if errors.As(err, &reply) {
 		return c.o.Refused(key, reply)
-	} else if err == nil {
-		c.o.Copied.Add(1)
+	} else if err != nil {
+		return fmt.Errorf("cannot copy %s: %w", about(key.Name), err)
 	}
-	return err
+	c.o.Copied.Add(1)
+	return nil
 }
 
 func (c *Copier) add(d dumped) error {

@@ -157,7 +157,7 @@ func (v *longValue) push(words []string) error {
 		return err
 	}
 	if n.Int < v.pushed {
-		return fmt.Errorf("wrote %d elements to the list, but it now holds only %d. Check that no other client modifies %s", v.pushed, n.Int, about(v.key))
+		return fmt.Errorf("the list holds only %d of the %d elements written. Check that no other client modifies it", n.Int, v.pushed)
 	}
 	return v.do("LTRIM", v.key, "0", strconv.FormatInt(v.pushed-1, 10))
 }

@@ -132,7 +132,7 @@ func (t *Target) Ask(words ...string) (reply protocol.Reply, err error) {
 	t.out.Command(words...)
 	t.add(&command{about: words[0], slot: -1, done: func(r protocol.Reply, _ bool) error {
 		reply = r
-		return failure("the server rejected "+words[0], r)
+		return failure("the "+words[0]+" command failed", r)
 	}})
 	return reply, t.Flush()
 }
@@ -141,7 +141,7 @@ func (t *Target) Ask(words ...string) (reply protocol.Reply, err error) {
 func (t *Target) AskMasters(words ...string) error {
 	for _, addr := range t.masters() {
 		t.out.Command(words...)
-		t.add(&command{about: words[0], slot: -1, at: addr, done: func(r protocol.Reply, _ bool) error { return failure("the server rejected "+words[0], r) }})
+		t.add(&command{about: words[0], slot: -1, at: addr, done: func(r protocol.Reply, _ bool) error { return failure("the "+words[0]+" command failed", r) }})
 	}
 	return t.Flush()
 }
@@ -171,7 +171,7 @@ func (t *Target) Empty() (bool, error) {
 		t.out.Command("INFO", "keyspace")
 		t.add(&command{about: "INFO", slot: -1, at: addr, done: func(r protocol.Reply, _ bool) error {
 			empty = empty && !strings.Contains(string(r.Str), "keys=")
-			return failure("INFO", r)
+			return failure("the INFO command failed", r)
 		}})
 	}
 	return empty, t.Flush()
@@ -187,7 +187,7 @@ func (t *Target) Evicted() (n int64, err error) {
 			text, _, _ = strings.Cut(text, "\r\n")
 			here, _ := strconv.ParseInt(text, 10, 64) //nolint:errcheck // a server that does not tell has evicted none
 			n += here
-			return failure("INFO", r)
+			return failure("the INFO command failed", r)
 		}})
 	}
 	return n, t.Flush()
@@ -217,6 +217,16 @@ func failure(about string, r protocol.Reply) error {
 	return fmt.Errorf("%s: %w", about, respconn.ReplyError(r.Str))
 }
 
+// Reason returns the server's error reply if err wraps one, and otherwise err. It is for
+// messages that already say what failed.
+func Reason(err error) error {
+	var reply respconn.ReplyError
+	if errors.As(err, &reply) {
+		return reply
+	}
+	return err
+}
+
 // add takes the command that was written into the batch.
 func (t *Target) add(c *command) {
 	c.frame = t.out.Buffers(nil)[0]
@@ -244,7 +254,7 @@ func (t *Target) Flush() error {
 		case last.IsZero():
 			last = time.Now()
 		case time.Since(last) > tryFor:
-			return fmt.Errorf("%s: no node accepted the write after %v of retries. Last error: %w", left[0].about, tryFor, why)
+			return fmt.Errorf("gave up on %s after retrying for %v: %w", left[0].about, tryFor, why)
 		}
 		if list = left; len(list) > 0 {
 			time.Sleep(tryEvery)
@@ -291,7 +301,7 @@ func (t *Target) serverOf(c *command) string {
 	return t.addrs[0]
 }
 
-var errMoved = errors.New("the server redirected the write to another node (MOVED)")
+var errMoved = errors.New("the server still redirects to another node (MOVED)")
 
 // exchangeWith sends commands to one server. An error is of a command that cannot be done.
 func (t *Target) exchangeWith(addr string, list []*command) (left []*command, why, err error) {

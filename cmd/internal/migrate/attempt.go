@@ -30,7 +30,9 @@ func (m *migration) attempt(ctx context.Context) (caughtUp bool, err error) {
 	a := &attempt{migration: m}
 	a.ctx, a.fail = context.WithCancelCause(ctx)
 	defer a.fail(nil)
-	if a.source, err = m.openSource(); err != nil {
+	if a.source, err = m.openSource(); isPermanent(err) {
+		return false, err
+	} else if err != nil {
 		return false, fmt.Errorf("cannot use the source: %w", err)
 	}
 	defer a.source.close()
@@ -170,7 +172,11 @@ func (a *attempt) serve(request Request) (done bool, err error) {
 		_, err = a.compare()
 	}
 	if err != nil && !a.ends(err) {
-		a.printf("The %s was aborted: %v. The source still accepts writes, and replication continues. Type %q to retry.", request, err, request)
+		name := "cutover"
+		if request == Compare {
+			name = "comparison"
+		}
+		a.printf("Error: %v\nThe %s was aborted. The source still accepts writes, and replication continues. Type %q to retry.", err, name, request)
 		return false, nil
 	}
 	return request == Cutover && err == nil, err

@@ -56,10 +56,12 @@ func (a *attempt) compare() (*comparison, error) {
 	}
 	c.took = time.Since(began)
 	if c.recopied > 0 {
-		a.printf("Recopied %d hashes that differed between the source and the target. This is expected if clients extend the TTLs of hash fields during the migration.", c.recopied)
+		a.printf("%d hashes differed and were copied again. This is normal when clients use hash field TTLs.", c.recopied)
 	}
-	a.printf("Compared %d keys in %v and found no differences. Keys that changed too often to compare: %d.",
-		c.keys, c.took.Round(time.Millisecond), int64(len(c.busy))+c.unchecked)
+	a.printf("Compared %d keys in %v and found no differences.", c.keys, c.took.Round(time.Millisecond))
+	if n := int64(len(c.busy)) + c.unchecked; n > 0 {
+		a.printf("%d keys changed too often to be compared.", n)
+	}
 	return c, nil
 }
 
@@ -225,7 +227,7 @@ func (c *comparison) compareLibraries() error {
 			return err
 		}
 		if !slices.Equal(want, got) {
-			return fmt.Errorf("the source %s and the target have different function libraries: run FUNCTION LIST on both to see the difference", n.addr)
+			return fmt.Errorf("the source %s and the target have different function libraries. Check FUNCTION LIST on both", n.addr)
 		}
 	}
 	return nil

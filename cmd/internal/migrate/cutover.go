@@ -42,7 +42,7 @@ func (a *attempt) cutOver() error {
 	}
 	if err != nil {
 		if undoErr := f.undo(); undoErr != nil {
-			a.printf("Failed to unblock writes on the source: %v. The source may still refuse writes. To make it writable, run:\n%s", undoErr, f.undoCommands())
+			a.printf("Error: %v\nThe source may still refuse writes. To make it writable, run:\n%s", undoErr, f.undoCommands())
 			return permanentError{err}
 		}
 		return cmp.Or(a.replay.holdAgain(), err)

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/cachedserver/cached/cmd/internal/load"
 	"github.com/cachedserver/cached/internal/errtext"
 )
 
@@ -38,7 +39,7 @@ func (a *attempt) prepareFence() (*fence, error) {
 	for _, n := range a.source.primaries() {
 		primary, err := newFencedNode(n)
 		if err != nil {
-			return nil, fmt.Errorf("cannot block writes on the source: %w", err)
+			return nil, fmt.Errorf("cannot block writes on the source %s: %w", n.addr, load.Reason(err))
 		}
 		f.primaries = append(f.primaries, primary)
 		info, err := n.info("replication")
@@ -47,7 +48,7 @@ func (a *attempt) prepareFence() (*fence, error) {
 		}
 		for _, addr := range replicaAddrs(info) {
 			if replica, err := newFencedNode(a.source.node(addr)); err != nil {
-				a.printf("Warning: the source's replica %s will accept writes if it is promoted, because it could not be reconfigured: %v", addr, err)
+				a.printf("Warning: cannot block writes on the source's replica %s: %v\nIf this replica is promoted, it will accept writes.", addr, load.Reason(err))
 			} else {
 				f.replicas = append(f.replicas, replica)
 			}
@@ -67,7 +68,7 @@ func newFencedNode(n *node) (*fencedNode, error) {
 		old[string(r.Elems[i].Str)] = string(r.Elems[i+1].Str)
 	}
 	if old[count] == "" {
-		return nil, fmt.Errorf("%s does not support the setting %s", n.addr, count)
+		return nil, fmt.Errorf("it does not support %s", count)
 	}
 	if old[count] == unreachableReplicas { // left by an interrupted cutover
 		old[count] = "0"
@@ -128,7 +129,7 @@ func (f *fence) persist() {
 	for _, n := range f.nodes() {
 		_, err := n.do("CONFIG", "REWRITE")
 		if n.persisted = err == nil; err != nil {
-			f.a.printf("Warning: the source %s will accept writes again if it restarts, because its configuration file was not updated: %v", n.addr, err)
+			f.a.printf("Warning: CONFIG REWRITE failed on %s: %v\nWrites to this server are blocked only until it restarts.", n.addr, load.Reason(err))
 		}
 	}
 }

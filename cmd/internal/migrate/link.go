@@ -105,7 +105,7 @@ func (f *follower) dial(context.Context) (net.Conn, error) {
 // Load implements replicate.Follower.
 func (f *follower) Load(_ context.Context, in io.Reader) (db int, err error) {
 	if f.loaded {
-		err = fmt.Errorf("the connection to the source %s broke, and replication cannot resume where it stopped. If this happens again, raise that server's repl-backlog-size and its client-output-buffer-limit for replicas", f.shard.node.addr)
+		err = fmt.Errorf("cannot resume replication from %s after a disconnect. If this recurs, raise repl-backlog-size and the replica client-output-buffer-limit on that server", f.shard.node.addr)
 	} else {
 		f.loaded = true
 		err = f.withCopier(func(c *load.Copier) error { return f.copySnapshot(c, in) })
@@ -124,7 +124,7 @@ func (a *attempt) withCopier(copy func(*load.Copier) error) error {
 			if a.Scan && strings.HasPrefix(string(reply), "BUSYKEY") { // SCAN can return a key twice
 				return nil
 			}
-			return a.rejected(key.DB, key.Name, "the key's value", string(reply))
+			return a.rejected(key.DB, key.Name, "its value", string(reply))
 		},
 	})
 	if err != nil {

@@ -101,9 +101,9 @@ func (m *migration) run(ctx context.Context) error {
 		case isPermanent(err) || !m.claimed:
 			return err
 		case failures+1 == maxFailures:
-			return fmt.Errorf("%d attempts in a row failed. Last error: %w", maxFailures, err)
+			return fmt.Errorf("gave up after %d tries: %w", maxFailures, err)
 		}
-		m.printf("Copying again from the start after an error: %v", err)
+		m.printf("Error: %v\nCopying again from the start.", err)
 		if err := sleep(ctx, time.Second/2<<failures); err != nil {
 			return err
 		}

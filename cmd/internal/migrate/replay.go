@@ -193,7 +193,7 @@ func (r *replayer) addFunction(from *shard, args [][]byte) error {
 // addKeyspaceCommand replays FLUSHALL, FLUSHDB or SWAPDB, and puts the marker back.
 func (r *replayer) addKeyspaceCommand(name string, db int, args [][]byte) error {
 	if len(r.a.source.shards) > 1 {
-		return fmt.Errorf("one source shard ran %s, which cannot be replayed on the target without affecting the other shards' keys", name)
+		return fmt.Errorf("a client ran %s on the source. This command cannot be replicated from a cluster", name)
 	}
 	if name == "SWAPDB" && (r.changedHashes != nil || len(r.a.skipped.all()) > 0) {
 		return fmt.Errorf("the source ran SWAPDB, which cannot be replayed at this stage of the migration. Avoid SWAPDB until the migration has finished")
@@ -303,9 +303,9 @@ func (r *replayer) checkReply(i int, reply protocol.Reply) error {
 	case p.kind == libraryDeletion && strings.Contains(err.Error(), "not found"):
 		return nil
 	case isTransient(err.Error()):
-		return fmt.Errorf("the target rejected %s: %w", p.name, err)
+		return fmt.Errorf("the %s command failed on the target: %w", p.name, err)
 	default:
-		return permanent("the target rejected %s: %w", p.name, err)
+		return permanent("the %s command failed on the target: %w", p.name, err)
 	}
 }
 

@@ -54,7 +54,7 @@ func (a *attempt) unsupported(db int, name, reason string) error {
 	case s.keys[k]:
 		return nil
 	case len(s.keys) == maxSkipped:
-		return permanent("--skip-unsupported can skip at most %d keys, but the source has more unsupported keys. Delete them from the source and run the command again. The last one found was %v: %s", maxSkipped, k, reason)
+		return permanent("too many unsupported keys to skip (the limit is %d). Delete them from the source and run the command again", maxSkipped)
 	case s.keys == nil:
 		s.keys = map[dbKey]bool{}
 	}
@@ -66,12 +66,12 @@ func (a *attempt) unsupported(db int, name, reason string) error {
 // rejected handles the target's error reply to a write. Only an error that is specific to the key
 // can be skipped.
 func (a *attempt) rejected(db int, name, write, reply string) error {
-	reason := fmt.Sprintf("the target rejected %s: %s", write, reply)
+	reason := fmt.Sprintf("the target rejected %s (%s)", write, reply)
 	switch code, _, _ := strings.Cut(reply, " "); {
 	case isTransient(reply) || code == "BUSYKEY":
 		return fmt.Errorf("cannot migrate key %v: %s", dbKey{db, name}, reason)
 	case code == "OOM":
-		return permanent("the data does not fit in the target's memory. Raise the target's maxmemory and run the command again. Writing key %v failed with: %s", dbKey{db, name}, reply)
+		return permanent("the data does not fit on the target: %s\nRaise the target's memory limit and run the command again", reply)
 	case code == "MOVED" || code == "CROSSSLOT":
 		return permanent("cannot migrate to %s, because that port is for Redis Cluster clients. Set --to to the target's normal client port (6379 by default)", a.target.addr)
 	case code == "ERR" || code == "WRONGTYPE":

@@ -81,9 +81,9 @@ func (s *source) discover(scanOnly bool) error {
 	case err != nil:
 		return err
 	case mode(info) == "sentinel":
-		return permanent("%s is a Sentinel: set --from to the address of the primary. To find it, run SENTINEL GET-MASTER-ADDR-BY-NAME", s.Addr)
+		return permanent("the source %s is a Sentinel. Set --from to the primary's address", s.Addr)
 	case version < 7 && !scanOnly:
-		return permanent("%s runs Redis %s, but a live migration needs 7.0 or later: use --scan for a one-time copy", s.Addr, info["redis_version"])
+		return permanent("the source %s runs Redis %s, but a live migration needs 7.0 or later: use --scan for a one-time copy", s.Addr, info["redis_version"])
 	case len(cluster.Nodes) > 0:
 		if s.kind = cachedCluster; !scanOnly {
 			err = s.discoverPartitions(cluster)
@@ -112,7 +112,7 @@ func (s *source) discoverPartitions(cluster members) error {
 	}
 	for i, p := range r.Elems {
 		if len(p.Elems) < 4 || p.Elems[3].Int == 0 {
-			return fmt.Errorf("partition %d has no leader: run cached status --addr %s to see why", i, s.Addr)
+			return fmt.Errorf("partition %d has no leader. Run cached status --addr %s to see why", i, s.Addr)
 		}
 		addr := cluster.addr(string(p.Elems[2].Str), int(p.Elems[3].Int))
 		s.shards = append(s.shards, &shard{node: s.node(addr), partition: strconv.Itoa(i)})
@@ -198,7 +198,7 @@ func (s *source) measure(cluster members) error {
 	}
 	r, err := s.owner(markerKey).in(0, "EXISTS", markerKey)
 	if r.Int > 0 {
-		return permanent("%s has incomplete data, because an earlier migration into it did not finish (the marker key %q still exists). Finish that migration first", s.Addr, markerKey)
+		return permanent("the source %s is itself the target of an unfinished migration (it has the key %q). Finish that migration first", s.Addr, markerKey)
 	}
 	return err
 }
@@ -209,7 +209,7 @@ func (s *source) checkTopology() error {
 	case singleServer:
 		info, err := s.seed.info("replication")
 		if err == nil && info["role"] != "master" {
-			return permanent("%s is a replica: migrate from its primary with --from %s", s.Addr, net.JoinHostPort(info["master_host"], info["master_port"]))
+			return permanent("the source %s is a replica: migrate from its primary with --from %s", s.Addr, net.JoinHostPort(info["master_host"], info["master_port"]))
 		}
 		return err
 	case redisCluster:

@@ -4,12 +4,12 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"net"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/cachedserver/cached/cmd/internal/load"
 	"github.com/cachedserver/cached/protocol"
 )
 
@@ -95,7 +95,7 @@ func (a *attempt) prepareTarget() error {
 	}
 	if err := a.clearTarget(); err != nil {
 		if strings.Contains(err.Error(), "NOREPLICAS") || strings.Contains(err.Error(), "READONLY") {
-			return permanent("the target refuses writes: %w\nIf this server was the source of an earlier migration, run the undo commands that its cutover printed", err)
+			return permanent("the target refuses writes: %w\nIf you migrated away from this server earlier, run the undo commands that were printed then", load.Reason(err))
 		}
 		return err
 	}
@@ -118,7 +118,7 @@ func (a *attempt) checkDatabases() error {
 		}
 		used = append(used, 0)
 		if err := a.target.use(slices.Max(used)); isReply(err) {
-			return permanent("the source uses database %d, which is not available on the target: %w. Raise the target's \"databases\" setting", slices.Max(used), err)
+			return permanent("the source uses database %d, but the target cannot select it: %w. Raise the target's \"databases\" setting", slices.Max(used), load.Reason(err))
 		} else if err != nil {
 			return err
 		}
@@ -186,7 +186,7 @@ func (t *target) checkCopy() error {
 	case err != nil:
 		return err
 	case len(marker.Str) == 0:
-		return fmt.Errorf("the target lost data during the migration (the migration's marker key %q has disappeared)", markerKey)
+		return errors.New("the target lost data during the migration; it may have been flushed or restarted")
 	case string(marker.Str) != t.token:
 		return errTakenOver
 	}
