@@ -4,7 +4,6 @@ import (
 	"context"
 	"crypto/tls"
 	"errors"
-	"fmt"
 	"net"
 	"runtime"
 	"slices"
@@ -105,7 +104,7 @@ func (c *Client) open(ctx context.Context) error {
 	if outcome := dialOutcome(err); outcome != nil {
 		return &Error{op, outcome, err}
 	}
-	return fmt.Errorf("client: %s: %w", op, err)
+	return failuref(nil, err, "%s", op)
 }
 
 // patience is how long Dial tries a cluster that has lost a node: its slots name

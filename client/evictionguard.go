@@ -81,7 +81,7 @@ func (g *evictionGuard) check() (pause time.Duration, done bool) {
 	switch {
 	case g.c.life.Err() != nil:
 	case err != nil && !permanent(err) && g.protect:
-		g.warn("client: cannot protect keys from eviction yet; retrying", "err", err)
+		g.warn("client: cannot protect keys from eviction yet; retrying", "err", causeText(err))
 		return guardRetry, false
 	case err != nil && !permanent(err):
 		return guardRestore, true
@@ -178,7 +178,7 @@ func (c *Client) prefixRules(ctx context.Context) ([]prefixRule, error) {
 	for i, one := range list {
 		fields, err := one.Map()
 		if err != nil {
-			return nil, failuref(nil, err, "cannot parse the result of PREFIX LIST")
+			return nil, failuref(err, nil, "unexpected reply to PREFIX LIST")
 		}
 		field := func(name string) string {
 			text, _ := fields[name].Text() // a missing field is an option that is not set

@@ -336,7 +336,7 @@ func (k *Cache[T]) turn(why error) (*place, error) {
 		p.enter()
 		return p, nil
 	case <-timer.C:
-		return nil, failuref(ErrOverloaded, why, "cache %q is unavailable, and concurrent loader calls have reached the limit in Policy.OnDown. Cache error", k.name)
+		return nil, failuref(ErrOverloaded, why, "too many loader calls are running (see Policy.OnDown) while cache %q is down", k.name)
 	case <-k.c.life.Done():
 		return nil, &Error{"LEASE", ErrClosed, why}
 	}

@@ -231,7 +231,7 @@ func (w *worker[T]) pardon(ctx context.Context, err error) error {
 	if err == nil || permanent(err) {
 		return err
 	}
-	w.q.c.opts.logger.Warn("client: a worker cannot fetch jobs from its queue", "queue", w.q.name, "err", err)
+	w.q.c.opts.logger.Warn("client: a worker cannot fetch jobs from its queue", "queue", w.q.name, "err", causeText(err))
 	sleep(ctx, queuePause)
 	return nil
 }
@@ -265,7 +265,7 @@ func (w *worker[T]) do(ctx context.Context, d delivery) {
 	j.Attempt += d.before
 	switch {
 	case err != nil:
-		err = failuref(ErrNoRetry, err, "the job will not be retried")
+		err = failuref(errors.Join(ErrNoRetry, err), nil, "%s. The job will not be retried", causeText(err))
 	case j.Attempt > w.q.policy.Attempts:
 		j.Attempt--
 		err = failuref(ErrNoRetry, nil, "a worker stopped responding during the job's last allowed attempt")
@@ -321,7 +321,7 @@ func (w *worker[T]) tell(s script, keys []string, args ...string) {
 			return
 		}
 		if permanent(err) || !sleep(ctx, queuePause) {
-			w.q.c.opts.logger.Warn("client: failed to record a job's result; the job may run again", "queue", w.q.name, "err", err)
+			w.q.c.opts.logger.Warn("client: failed to record a job's result; the job may run again", "queue", w.q.name, "err", causeText(err))
 			return
 		}
 	}
@@ -340,7 +340,7 @@ func (w *worker[T]) note(err error) {
 	if err == nil || errors.Is(err, context.Canceled) || errors.As(err, &answer) && answer.Code == "NOGROUP" {
 		return
 	}
-	w.q.c.opts.logger.Warn("client: background maintenance of a job queue failed and will be retried", "queue", w.q.name, "err", err)
+	w.q.c.opts.logger.Warn("client: background maintenance of a job queue failed and will be retried", "queue", w.q.name, "err", causeText(err))
 }
 
 // keepRunning tells that the handlers live, and ends those whose jobs went to others.

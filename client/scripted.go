@@ -475,12 +475,12 @@ func (c *Client) measureTime(ctx context.Context, l *link) error {
 		return err
 	}
 	if len(parts) != 2 {
-		return fmt.Errorf("client: the server's reply to TIME has %d elements, expected 2", len(parts))
+		return failuref(nil, nil, "the server's reply to TIME has %d elements, expected 2", len(parts))
 	}
 	sec, err1 := strconv.ParseInt(parts[0], 10, 64)
 	us, err2 := strconv.ParseInt(parts[1], 10, 64)
 	if err1 != nil || err2 != nil {
-		return fmt.Errorf("client: the server's reply to TIME is not a valid time: %q", parts)
+		return failuref(nil, nil, "the server's reply to TIME is not a valid time: %q", parts)
 	}
 	middle := began.Add(c.opts.now().Sub(began) / 2)
 	l.offset.Store(time.Unix(sec, us*1000).Sub(middle).Milliseconds())

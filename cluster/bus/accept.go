@@ -4,7 +4,6 @@ import (
 	"context"
 	"crypto/tls"
 	"errors"
-	"fmt"
 	"io"
 	"net"
 	"net/netip"
@@ -277,11 +276,11 @@ func (b *Bus) explainNoAnswer(err error) error {
 	case b.opts.TLS != nil && errors.As(err, &clear):
 		return errtext.Reword(errors.Join(ErrHandshake, err), "this node uses TLS, but the peer does not; tls-cluster must be the same on all nodes")
 	case errors.Is(err, errLongGreeting):
-		return fmt.Errorf("%w: %w", ErrHandshake, err)
+		return errtext.Classify(ErrHandshake, err)
 	case errors.Is(err, errNoBus):
-		return fmt.Errorf("%w: %w. Use the peer's bus port (16379 by default). If the port is correct, check TLS: tls-cluster must be the same on all nodes", ErrHandshake, err)
+		return errtext.Reword(errors.Join(ErrHandshake, err), "either that port is not a bus port (16379 by default), or the nodes have different TLS settings (tls-cluster)")
 	case !errors.Is(err, os.ErrDeadlineExceeded):
-		return fmt.Errorf("%w: %w. Check two settings: tls-cluster must be the same on all nodes, and the peer's bus-port-allow must allow this node's address", ErrHandshake, readable(err))
+		return errtext.Reword(errors.Join(ErrHandshake, err), "%v. On that node, tls-cluster must be the same and bus-port-allow must include this node", readable(err))
 	}
 	return err
 }
@@ -315,7 +314,7 @@ func (b *Bus) introduce(raw net.Conn, addr string, why purpose, want NodeID, pro
 	case w.refusal != "":
 		return nil, Peer{}, errtext.Reword(ErrRefused, "%s", clip(w.reason()))
 	case want != "" && w.node != want:
-		return nil, Peer{}, errtext.Reword(ErrRefused, "the node at %s is %s, not %s", addr, clip(w.node), want)
+		return nil, Peer{}, errtext.Reword(ErrRefused, "the peer's address %s now belongs to another node (%s)", addr, clip(w.node))
 	case w.version < oldestVersion || w.version > newestVersion:
 		return nil, Peer{}, errtext.Reword(ErrRefused, "this node does not support the peer's protocol version (%d); upgrade the older node", w.version)
 	case w.id != "" && h.id != "" && w.id != h.id:

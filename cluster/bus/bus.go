@@ -66,8 +66,11 @@ const maxLogged = 256
 // Open listens and returns the bus. Nothing is dialled before it is needed.
 func Open(opts Options) (*Bus, error) {
 	opts = opts.withDefaults()
-	if opts.Self == "" || strings.Contains(opts.Self, "#") || len(opts.Self)+len(opts.ClusterName) > maxHello/4 {
-		return nil, fmt.Errorf("invalid node id %q: the id must not be empty or contain '#'. The id and the cluster name together must fit in %d bytes", opts.Self, maxHello/4)
+	if opts.Self == "" || strings.Contains(opts.Self, "#") {
+		return nil, fmt.Errorf("node id %q must not be empty or contain '#'", opts.Self)
+	}
+	if len(opts.Self)+len(opts.ClusterName) > maxHello/4 {
+		return nil, fmt.Errorf("node-id and cluster-name together must not exceed %d bytes", maxHello/4)
 	}
 	l, p, err := opts.Network.Listen(opts.Listen)
 	if err != nil {
@@ -215,7 +218,7 @@ func (b *Bus) SetClusterID(id string) {
 		return
 	}
 	for _, c := range b.openConns() {
-		c.fail(errors.New("the local node is reconnecting after joining the cluster"))
+		c.fail(errors.New("reconnecting after joining the cluster"))
 	}
 }
 
@@ -236,7 +239,7 @@ func (b *Bus) SetSnapshotRate(bytesPerSecond int64) {
 func (b *Bus) Forget(node NodeID) {
 	for _, c := range b.openConns() {
 		if c.to == node {
-			c.fail(errors.New("the local node is reconnecting because the peer's address may have changed"))
+			c.fail(errors.New("reconnecting because the peer's address may have changed"))
 		}
 	}
 }

@@ -2,11 +2,12 @@ package bus
 
 import (
 	"encoding/binary"
-	"fmt"
 	"hash/crc32"
 	"io"
 	"net"
 	"time"
+
+	"github.com/cachedserver/cached/internal/errtext"
 )
 
 // A snapshot stream is chunks: length u32, checksum u32, bytes. A chunk of no
@@ -143,7 +144,7 @@ func (r *chunkReader) next() error {
 	r.nc.SetReadDeadline(time.Now().Add(r.bus.opts.StreamStall))
 	var head [chunkHeader]byte
 	if _, err := io.ReadFull(r.nc, head[:]); err != nil {
-		return fmt.Errorf("%w: %w", ErrBroken, readable(unexpected(err)))
+		return errtext.Classify(ErrBroken, readable(unexpected(err)))
 	}
 	n, sum := binary.LittleEndian.Uint32(head[:]), binary.LittleEndian.Uint32(head[4:])
 	last := n == 0
@@ -151,17 +152,17 @@ func (r *chunkReader) next() error {
 		n = 8
 	}
 	if n > maxStreamChunk {
-		return fmt.Errorf("%w: received a chunk length of %d bytes, but the limit is %d", ErrBroken, n, maxStreamChunk)
+		return errtext.Reword(ErrBroken, "a chunk of %d bytes exceeds the limit of %d", n, maxStreamChunk)
 	}
 	if cap(r.buf) < int(n) {
 		r.buf = make([]byte, max(int(n), streamChunk))
 	}
 	chunk := r.buf[:n]
 	if _, err := io.ReadFull(r.nc, chunk); err != nil {
-		return fmt.Errorf("%w: %w", ErrBroken, readable(unexpected(err)))
+		return errtext.Classify(ErrBroken, readable(unexpected(err)))
 	}
 	if crc32.Checksum(chunk, castagnoli) != sum {
-		return fmt.Errorf("%w: checksum mismatch", ErrBroken)
+		return errtext.Reword(ErrBroken, "checksum mismatch in the received data")
 	}
 	r.bus.stats.streamBytesIn.Add(uint64(len(chunk) + chunkHeader))
 	if !last {
@@ -170,7 +171,7 @@ func (r *chunkReader) next() error {
 		return r.bus.pace(&r.bus.taking, int(n))
 	}
 	if binary.LittleEndian.Uint64(chunk) != r.total {
-		return fmt.Errorf("%w: received %d of %d bytes", ErrBroken, r.total, binary.LittleEndian.Uint64(chunk))
+		return errtext.Reword(ErrBroken, "received %d of %d bytes", r.total, binary.LittleEndian.Uint64(chunk))
 	}
 	return io.EOF
 }

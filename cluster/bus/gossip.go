@@ -104,7 +104,7 @@ func (g *gossip) WriteToAddress(b []byte, addr memberlist.Address) (time.Time, e
 // memberlist begin with the node's id.
 func (g *gossip) castTo(addr memberlist.Address, packet []byte) error {
 	if addr.Name == "" {
-		return errors.New("cannot send a gossip packet over TLS: the node id of the destination is unknown")
+		return errors.New("unknown destination node")
 	}
 	g.bus.stats.packetsOut.Add(1)
 	m := message{op: opCast, class: CallRequest, kind: kindPacket, lane: laneCalls, body: packet}

@@ -26,13 +26,13 @@ func (b *Bus) raftArrived(c *conn, sender Peer, id uint64, w raftKind, cur pack.
 		return errFrame
 	}
 	if !b.entitled(from, sender) {
-		c.refuse(id, "the peer does not recognize the sender as a member of its cluster")
+		c.refuse(id, "the sender is not a known member of the cluster")
 		return nil
 	}
 	t := b.find(group, epoch, to)
 	if t == nil {
 		b.stats.misaddressed.Add(1)
-		c.refuse(id, "the peer does not host the requested replica")
+		c.refuse(id, "no such replica")
 		return nil
 	}
 	w &^= whatNow
@@ -131,7 +131,7 @@ func (t *Transport) deliver(c *conn, id uint64, command any) {
 		// in is not used again: whoever intercepts may still answer, and that would be
 		// taken for the answer to another request.
 		t.bus.stats.overflow.Add(1)
-		c.refuse(id, "the peer's replica is overloaded")
+		c.refuse(id, "the replica is overloaded")
 		return
 	}
 	select {

@@ -49,7 +49,7 @@ const (
 
 var (
 	errNoRelay   = errors.New("the peer is unreachable, and no other node can relay requests to it")
-	errRelayFull = errors.New("the peer is reachable only through another node, which is overloaded")
+	errRelayFull = errors.New("the relaying node is overloaded")
 )
 
 // route is the way to a peer that cannot be reached directly.

@@ -83,7 +83,7 @@ func (b *Bus) RequireSecret() {
 	}
 	b.membership.since.Store(int64(b.elapsed()))
 	b.handshakes.forget()
-	b.renew(func(c *conn) bool { return !c.secured() }, errors.New("the local node is reconnecting because the cluster now requires authentication"))
+	b.renew(func(c *conn) bool { return !c.secured() }, errors.New("reconnecting because the cluster now requires authentication"))
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for _, o := range b.others {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/cachedserver/cached/internal/errtext"
 	"github.com/cachedserver/cached/protocol/pack"
 )
 
@@ -62,7 +63,7 @@ func (t *Transport) Stream(handle []byte) (io.Reader, error) {
 	defer s.mu.Unlock()
 	r := s.open[binary.LittleEndian.Uint64(handle[8:])]
 	if r == nil {
-		return nil, fmt.Errorf("%w: the stream has already been closed", ErrBroken)
+		return nil, errtext.Reword(ErrBroken, "the snapshot transfer has already ended")
 	}
 	return r, nil
 }
@@ -90,6 +91,9 @@ func (t *Transport) InstallSnapshot(id raft.ServerID, _ raft.ServerAddress, args
 		nc.Close()
 	}
 	if err := <-reply; err != nil {
+		if errors.Is(err, errReplied) { // an early reply also makes the send fail
+			return errorReply(errors.Join(ErrUnknown, sendErr), string(id), err)
+		}
 		if sendErr != nil {
 			err = sendErr
 		}
@@ -109,9 +113,13 @@ func (t *Transport) openStream(id raft.ServerID, args *raft.InstallSnapshotReque
 	if err != nil {
 		return nil, err
 	}
-	if !t.bus.trackUsed(nc) || !t.bus.sameCluster(peer) {
+	if !t.bus.trackUsed(nc) {
 		nc.Close()
-		return nil, ErrRefused
+		return nil, errtext.Classify(ErrRefused, ErrClosed)
+	}
+	if !t.bus.sameCluster(peer) {
+		nc.Close()
+		return nil, errtext.Reword(ErrRefused, "the two nodes are not in the same cluster yet")
 	}
 	m := t.message(raftInstall, t.remote(id))
 	m.body = appendInstall(nil, args)
@@ -150,7 +158,7 @@ func readReply(nc net.Conn, resp *raft.InstallSnapshotResponse) error {
 		return errFrame
 	}
 	if status != statusDone {
-		return refusal(c.Rest)
+		return errtext.Classify(errReplied, refusal(c.Rest))
 	}
 	return decodeReply(raftInstall, c.Rest, resp)
 }
@@ -205,12 +213,12 @@ func (b *Bus) installArrived(body []byte, peer Peer) (*Transport, *raft.InstallS
 		return nil, nil, errFrame
 	}
 	if !b.entitled(from, peer) {
-		return nil, nil, errors.New("the peer does not recognize the sender as a member of its cluster")
+		return nil, nil, errors.New("the sender is not a known member of the cluster")
 	}
 	t := b.find(group, epoch, to)
 	if t == nil {
 		b.stats.misaddressed.Add(1)
-		return nil, nil, errors.New("the peer does not host the requested replica")
+		return nil, nil, errors.New("no such replica")
 	}
 	req, err := decodeInstall(c.Rest)
 	if err != nil {
@@ -257,7 +265,7 @@ func (t *Transport) submit(rpc raft.RPC) error {
 		return ErrClosed
 	case <-time.After(t.bus.opts.RaftTimeout):
 		t.bus.stats.overflow.Add(1)
-		return errors.New("the peer's replica is overloaded")
+		return errors.New("the replica is overloaded")
 	}
 }
 

@@ -252,8 +252,8 @@ func (c *conn) replied(id uint64, status uint8, body []byte) {
 	case statusDone:
 		w.answered(body, nil)
 	case statusRefused:
-		w.answered(nil, unsent(c.to, refusal(body)))
+		w.answered(nil, errorReply(ErrUnsent, c.to, refusal(body)))
 	default:
-		w.answered(nil, unknown(c.to, refusal(body)))
+		w.answered(nil, errorReply(ErrUnknown, c.to, refusal(body)))
 	}
 }

@@ -49,6 +49,6 @@ func FreeName(name string) error {
 		}
 		return nil
 	}
-	return fmt.Errorf("%s is unusable and must be renamed, but %w are already kept (the limit is %d). Delete at least one of %s*, then restart the node",
+	return fmt.Errorf("cannot move the unusable %s aside: %w (the limit is %d). Delete one of %s* and restart the node",
 		strings.TrimSuffix(name, AsideSuffix), errTooManyAside, maxAside, filepath.Base(name))
 }

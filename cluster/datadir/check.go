@@ -206,10 +206,11 @@ func (me *Identity) restoreFromMeta(log *slog.Logger, exists bool) error {
 	*me = Identity{Node: n.ID, Disk: disk, Incarnation: max(n.Incarnation, opened), Cluster: state.ClusterID, Name: state.Name,
 		Partitions: len(state.Partitions), Lineage: n.Lineage, Promised: true, Opened: opened, dir: me.dir, keys: me.keys}
 	me.last = me.Incarnation
+	problem := "missing"
 	if moved != "" {
-		me.moved = []string{moved}
+		me.moved, problem = []string{moved}, "unusable"
 	}
-	log.Warn("rebuilt the node identity file from the cluster metadata. The original file was missing or unusable",
+	log.Warn("rebuilt the node identity file because it was "+problem,
 		"file", path, "moved_to", moved, "id", n.ID, "remedy", "no action is needed")
 	return nil
 }
@@ -247,7 +248,7 @@ func (me *Identity) loadWithoutIdentity(log *slog.Logger, metaErr error) error {
 			return err
 		}
 	}
-	metaErr = cmp.Or(metaErr, errors.New("neither "+IdentityFile+" nor "+MetaFile+" provides a valid identity"))
+	metaErr = cmp.Or(metaErr, errors.New(IdentityFile+" and "+MetaFile+" are missing or unusable"))
 	log.Warn("cannot determine this node's identity from its data directory; rejoining the cluster as a new member",
 		"dir", dir, "found", left, "metadata", metaErr, "remedy", "make sure that --join lists the address of a running member")
 	return nil

@@ -39,7 +39,7 @@ func WriteFile(path string, b []byte) error {
 // Sync fsyncs a directory.
 func Sync(dir string) error {
 	if err := syncdir.Sync(dir); err != nil {
-		return fmt.Errorf("cannot fsync a directory: %w", err)
+		return fmt.Errorf("cannot flush changes to disk: %w", err)
 	}
 	return nil
 }

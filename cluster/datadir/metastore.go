@@ -17,6 +17,7 @@ import (
 
 	"github.com/cachedserver/cached/cluster/atrest"
 	"github.com/cachedserver/cached/cluster/meta"
+	"github.com/cachedserver/cached/internal/errtext"
 )
 
 // MetaStore keeps the metadata group's log, term and vote in one bbolt file. Every write is fsynced,
@@ -121,7 +122,7 @@ func (s *MetaStore) decrypt(bucket, key, val []byte) ([]byte, error) {
 	}
 	b, err := s.cipher.Unseal(nil, val, slices.Concat(bucket, key))
 	if err != nil {
-		return nil, fmt.Errorf("%w: %w", errDamaged, err)
+		return nil, errtext.Classify(errDamaged, err)
 	}
 	return b, nil
 }

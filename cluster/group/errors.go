@@ -4,7 +4,7 @@ import "errors"
 
 var (
 	// ErrNotLeader says that this replica does not lead: what was proposed is surely not logged.
-	ErrNotLeader = errors.New("this replica is not the leader")
+	ErrNotLeader = errors.New("the request reached a node that is not the leader")
 	// ErrUnknown says that leadership was lost with the entry on its way: it may be committed later, or never.
 	ErrUnknown = errors.New("the request may or may not have been applied, because the leader did not confirm it")
 	// ErrBusy says that the log is at its bound, or leadership is being transferred: surely

@@ -5,6 +5,8 @@ import (
 	"slices"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/cachedserver/cached/internal/errtext"
 )
 
 // ForceConfiguration forces the configuration to these voters, this replica among them,
@@ -17,7 +19,7 @@ import (
 // Raft is stopped and begun anew on the same machine and log, in place.
 func (g *Group) ForceConfiguration(voters []ServerID) error {
 	if !slices.Contains(voters, g.opts.Local) {
-		return fmt.Errorf("internal error: %w: the new list of Raft voters must include this node (%s)", ErrStep, g.opts.Local.node())
+		return errtext.Reword(ErrStep, "internal error: node %s is missing from the list of surviving replicas", g.opts.Local.node())
 	}
 	g.forcing.Lock()
 	defer g.forcing.Unlock()
@@ -37,7 +39,7 @@ func (g *Group) ForceConfiguration(voters []ServerID) error {
 		c.Servers = append(c.Servers, raft.Server{ID: raft.ServerID(id), Address: raft.ServerAddress(id)})
 	}
 	if err := g.applier.force(c); err != nil {
-		g.fail(fmt.Errorf("cannot force a membership change: %w", err))
+		g.fail(err)
 		return err
 	}
 	config := g.config()
@@ -46,7 +48,7 @@ func (g *Group) ForceConfiguration(voters []ServerID) error {
 		g.fail(fmt.Errorf("cannot force a membership change: %w", err))
 		return err
 	}
-	g.opts.Logger.Warn("forced a Raft membership change to restore quorum; only the listed replicas now vote", "group", g.opts.ID, "voters", voters, "index", g.Applied())
+	g.opts.Logger.Warn("restored quorum by dropping all replicas except those listed", "group", g.opts.ID, "voters", voters, "index", g.Applied())
 	return nil
 }
 

@@ -55,6 +55,9 @@ func (l *raftLog) log(level slog.Level, msg string, args []any) {
 		if f, ok := a.(hclog.Format); ok && len(f) > 0 {
 			args[i] = f[1:]
 		}
+		if s, ok := a.(raft.Server); ok {
+			args[i] = ServerID(s.ID).node()
+		}
 	}
 	l.to.Log(context.Background(), level, "raft: "+msg, append(l.args, args...)...)
 }
@@ -70,6 +73,10 @@ func (l *raftLog) Log(level hclog.Level, msg string, args ...any) {
 
 // Error implements hclog.Logger.
 func (l *raftLog) Error(msg string, args ...any) {
+	if slices.Contains(args, any(errDuplicate)) {
+		l.log(slog.LevelDebug, "skipped a snapshot from the leader because the replica already has its data", nil)
+		return
+	}
 	if slices.Contains(aboutPeers, msg) || isExpected(args) {
 		l.log(slog.LevelDebug, msg, args)
 		return

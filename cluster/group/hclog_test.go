@@ -20,6 +20,8 @@ func TestRaftLogsRealFaultsAsWarnings(t *testing.T) {
 		{"failed to get log", errors.New("input/output error"), true},
 		{"failed to open snapshot", ErrNotLeader, false},
 		{"failed to open snapshot", errors.New("input/output error"), true},
+		{"failed to create snapshot to install", errDuplicate, false},
+		{"failed to create snapshot to install", errors.New("input/output error"), true},
 		{"failed to install snapshot", errors.New("no such replica here"), false},
 	} {
 		var out bytes.Buffer

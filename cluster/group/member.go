@@ -53,7 +53,7 @@ func (c Configuration) Find(id ServerID) (Server, bool) {
 func (g *Group) AddLearner(ctx context.Context, id ServerID, prev uint64) (uint64, error) {
 	return g.step(ctx, prev, func(c Configuration) error {
 		if _, there := c.Find(id); there {
-			return errtext.Reword(ErrStep, "the replica on node %s was already added", id.node())
+			return errtext.Reword(ErrStep, "the replica has already been added")
 		}
 		return nil
 	}, func(prev uint64) raft.IndexFuture {
@@ -66,10 +66,10 @@ func (g *Group) Promote(ctx context.Context, id ServerID, prev uint64) (uint64, 
 	return g.step(ctx, prev, func(c Configuration) error {
 		s, there := c.Find(id)
 		if !there {
-			return errtext.Reword(ErrStep, "the replica on node %s is not in the Raft group", id.node())
+			return errtext.Reword(ErrStep, "the leader has no record of that replica")
 		}
 		if s.Voter {
-			return errtext.Reword(ErrStep, "the replica on node %s is already a voter", id.node())
+			return errtext.Reword(ErrStep, "this change has already been made")
 		}
 		for _, p := range g.Progress() {
 			if p.ID == id && p.CaughtUp {
@@ -86,10 +86,10 @@ func (g *Group) Promote(ctx context.Context, id ServerID, prev uint64) (uint64, 
 func (g *Group) Remove(ctx context.Context, id ServerID, prev uint64) (uint64, error) {
 	return g.step(ctx, prev, func(c Configuration) error {
 		if _, there := c.Find(id); !there {
-			return errtext.Reword(ErrStep, "the replica on node %s is not in the Raft group", id.node())
+			return errtext.Reword(ErrStep, "the leader has no record of that replica")
 		}
 		if id == g.opts.Local {
-			return errtext.Reword(ErrStep, "node %s is still the leader and cannot remove its own replica", id.node())
+			return errtext.Reword(ErrStep, "that replica is still the leader")
 		}
 		return nil
 	}, func(prev uint64) raft.IndexFuture {
@@ -105,11 +105,11 @@ func (g *Group) step(ctx context.Context, prev uint64, allowed func(Configuratio
 		return 0, g.notLeading()
 	}
 	if g.handing.Load() {
-		return 0, fmt.Errorf("%w: %w", ErrNotLeader, errHanding)
+		return 0, errtext.Classify(ErrNotLeader, errHanding)
 	}
 	c := g.Configuration()
 	if prev != 0 && prev != c.Index {
-		return 0, fmt.Errorf("%w (membership last changed at Raft log index %d)", ErrChanged, c.Index)
+		return 0, ErrChanged
 	}
 	if err := allowed(c); err != nil {
 		return 0, err
@@ -134,7 +134,7 @@ func (g *Group) step(ctx context.Context, prev uint64, allowed func(Configuratio
 	case e := <-ended:
 		return e.index, e.err
 	case <-ctx.Done():
-		return 0, fmt.Errorf("%w: %w", ErrUnknown, errtext.WaitingFor("the Raft commit", ctx.Err()))
+		return 0, errtext.Classify(ErrUnknown, errtext.WaitingFor("the change to commit; it may still take effect", ctx.Err()))
 	case <-g.stopped:
 		return 0, ErrUnknown
 	}

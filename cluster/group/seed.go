@@ -6,6 +6,8 @@ import (
 	"io"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/cachedserver/cached/internal/errtext"
 )
 
 // Seed is the place in the log of an earlier group after which a machine's state is.
@@ -106,10 +108,10 @@ func (d Disk) Whole() (last uint64, err error) {
 		return covered, err
 	}
 	if first > covered+1 {
-		return 0, fmt.Errorf("%w: entries %d to %d are missing", ErrIncomplete, covered+1, first-1)
+		return 0, errtext.Reword(ErrIncomplete, "Raft log entries %d to %d are missing", covered+1, first-1)
 	}
 	if term, err := d.Stable.GetUint64([]byte("CurrentTerm")); err != nil || term == 0 {
-		return 0, fmt.Errorf("%w: the record of the current election term is missing", ErrIncomplete)
+		return 0, errtext.Reword(ErrIncomplete, "the record of the latest leader election is missing")
 	}
 	return max(last, covered), nil
 }

@@ -34,7 +34,7 @@ func SeedFromMachine(m Machine, fresh Disk, local ServerID) error {
 		err = persistable{s}.Persist(sink)
 	}
 	if err != nil {
-		return fmt.Errorf("cannot write the initial snapshot of the new replica: %w", err)
+		return fmt.Errorf("cannot write the first snapshot: %w", err)
 	}
 	return nil
 }

@@ -62,8 +62,8 @@ const (
 )
 
 var (
-	errWriting    = errors.New("this replica is busy writing a snapshot")
-	errInstalling = errors.New("this replica is busy loading a snapshot from the leader")
+	errWriting    = errors.New("the replica is busy writing a snapshot")
+	errInstalling = errors.New("the replica is busy loading a snapshot from the leader")
 )
 
 // List implements raft.SnapshotStore.

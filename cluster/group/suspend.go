@@ -2,7 +2,6 @@ package group
 
 import (
 	"errors"
-	"fmt"
 
 	"github.com/hashicorp/raft"
 )
@@ -113,7 +112,7 @@ func (g *Group) resume(s *Suspended) error {
 // leaves a log that Disk.Whole rejects instead of a replica that lacks its latest entries.
 func (g *Group) resumeOnDisk(s *Suspended) error {
 	if err := g.opts.Disk.Log.StoreLogs(s.unapplied()); err != nil {
-		return fmt.Errorf("cannot write the Raft log to disk: %w", err)
+		return err
 	}
 	s.entries = nil
 	if g.snapshots.forced == nil {

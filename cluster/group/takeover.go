@@ -3,7 +3,6 @@ package group
 import (
 	"context"
 	"errors"
-	"fmt"
 	"math"
 	"slices"
 	"time"
@@ -24,7 +23,7 @@ var errTakeOver = errors.New("failover did not complete")
 // fenced replica is no longer a voter. It can be retried after an error.
 func (g *Group) TakeOver(ctx context.Context, fenced ServerID, survivors []ServerID) (bool, error) {
 	if !g.takingOver.CompareAndSwap(false, true) {
-		return false, errtext.Reword(errTakeOver, "an earlier attempt is still running")
+		return false, errtext.Reword(errTakeOver, "a failover is already in progress")
 	}
 	defer g.takingOver.Store(false)
 	if !slices.Contains(g.voters(), fenced) {
@@ -72,7 +71,7 @@ func (g *Group) reserveTerm(ctx context.Context) (uint64, error) {
 		return 0, err
 	}
 	if !reply.(*raft.RequestVoteResponse).Granted {
-		return 0, errtext.Reword(errTakeOver, "node %s could not start an election (Raft term %d)", g.opts.Local.node(), request.Term)
+		return 0, errtext.Reword(errTakeOver, "the election could not be started")
 	}
 	return request.Term, nil
 }
@@ -86,10 +85,10 @@ func (g *Group) collectVotes(term uint64, end position, survivors []ServerID) er
 		request := &raft.RequestVoteRequest{RPCHeader: g.wire.header(), Term: term, LastLogTerm: end.term, LastLogIndex: end.index}
 		var reply raft.RequestVoteResponse
 		if err := g.wire.RequestVote(raft.ServerID(id), raft.ServerAddress(id), request, &reply); err != nil {
-			return errtext.Classify(errTakeOver, fmt.Errorf("node %s did not vote: %w", id.node(), err))
+			return errtext.Classify(errTakeOver, err)
 		}
 		if !reply.Granted {
-			return errtext.Reword(errTakeOver, "node %s refused to vote for node %s as the new leader", id.node(), g.opts.Local.node())
+			return errtext.Reword(errTakeOver, "node %s voted against the failover", id.node())
 		}
 	}
 	return nil
@@ -116,7 +115,7 @@ func (g *Group) appendConfiguration(ctx context.Context, term uint64, end positi
 		Entries: []*raft.Log{{Index: end.index + 1, Term: term, Type: raft.LogConfiguration, Data: raft.EncodeConfiguration(c)}},
 	})
 	if err == nil && !reply.(*raft.AppendEntriesResponse).Success {
-		return errtext.Reword(errTakeOver, "node %s could not write the membership change to its Raft log (term %d)", g.opts.Local.node(), term)
+		return errtext.Reword(errTakeOver, "the failover could not be recorded in the Raft log")
 	}
 	return err
 }

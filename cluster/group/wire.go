@@ -42,11 +42,11 @@ type streamer interface {
 
 var (
 	errMuted     = errors.New("the replica is paused or not running")
-	errVoteLease = errors.New("refused to vote for a new leader, because the current leader's lease has not expired")
-	errStale     = errors.New("rejected a request from an outdated Raft term")
-	errMayNot    = errors.New("this replica is not eligible for leadership")
-	errPhantoms  = errors.New("this replica cannot become the leader yet, because recent entries are missing from its Raft log")
-	errDuplicate = errors.New("ignored a snapshot, because this replica already has the same or newer data")
+	errVoteLease = errors.New("cannot vote until the current leader's lease expires")
+	errStale     = errors.New("the request is from before the latest election")
+	errMayNot    = errors.New("the candidate is not eligible to become the leader")
+	errPhantoms  = errors.New("the candidate cannot become the leader until it has the latest Raft log entries")
+	errDuplicate = errors.New("the replica already has the snapshot's data")
 )
 
 func newWire(g *Group) *wire {

@@ -2,7 +2,6 @@ package wal
 
 import (
 	"errors"
-	"fmt"
 	"os"
 	"path/filepath"
 
@@ -21,7 +20,7 @@ func (w *WAL) MoveAside(k Key, dir string) error {
 		err = moveFiles(w.opts.FS, aside.snapshotDir(k), w.snapshotDir(k))
 	}
 	if err != nil {
-		return fmt.Errorf("cannot move the data to %s: %w", dir, err)
+		return err
 	}
 	return w.Drop(k)
 }

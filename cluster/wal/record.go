@@ -3,11 +3,11 @@ package wal
 import (
 	"encoding/binary"
 	"errors"
-	"fmt"
 	"hash/crc32"
 
 	"github.com/hashicorp/raft"
 
+	"github.com/cachedserver/cached/internal/errtext"
 	"github.com/cachedserver/cached/protocol/pack"
 )
 
@@ -54,6 +54,11 @@ var (
 	errTorn    = errors.New("truncated record")
 	errRecord  = errors.New("invalid record")
 )
+
+// corruptAt returns an ErrCorrupt for the record at an offset of a segment file.
+func corruptAt(path string, offset int64, why error) error {
+	return errtext.Reword(errors.Join(ErrCorrupt, why), "%s is corrupt at offset %d (%v)", path, offset, why)
+}
 
 // Key names a replica: the group and the generation of its place on this node.
 type Key struct{ Group, Generation uint64 }
@@ -132,14 +137,14 @@ func next(b []byte) (body []byte, size int, err error) {
 	}
 	n := int(binary.LittleEndian.Uint32(b))
 	if n == 0 || n > maxBody {
-		return nil, 0, fmt.Errorf("%w: invalid length %d", errRecord, n)
+		return nil, 0, errtext.Reword(errRecord, "invalid record length %d", n)
 	}
 	if len(b) < frameSize+n {
 		return nil, 0, errTorn
 	}
 	body = b[frameSize : frameSize+n]
 	if binary.LittleEndian.Uint32(b[4:]) != sum(b[:4], body) {
-		return nil, frameSize + n, fmt.Errorf("%w: checksum mismatch", errRecord)
+		return nil, frameSize + n, errtext.Reword(errRecord, "checksum mismatch")
 	}
 	return body, frameSize + n, nil
 }
@@ -166,7 +171,7 @@ func decode(body []byte) (record, error) {
 		r.from, r.to = s.Uvarint(), s.Uvarint()
 	case kindDrop:
 	default:
-		return r, fmt.Errorf("%w: unknown type %d", errRecord, r.kind)
+		return r, errtext.Reword(errRecord, "unknown record type %d", r.kind)
 	}
 	if s.Bad {
 		return r, errRecord

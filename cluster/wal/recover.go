@@ -11,6 +11,7 @@ import (
 	"slices"
 
 	"github.com/cachedserver/cached/cluster/atrest"
+	"github.com/cachedserver/cached/internal/errtext"
 )
 
 // recover reads all segments and applies their records in order. The end of the
@@ -19,7 +20,7 @@ import (
 func (w *WAL) recover() error {
 	paths, err := w.segmentPaths()
 	if err != nil {
-		return fmt.Errorf("cannot list the WAL files: %w", err)
+		return err
 	}
 	for i, path := range paths {
 		if err := w.recoverSegment(path, i == len(paths)-1); err != nil {
@@ -34,7 +35,7 @@ func (w *WAL) recover() error {
 	if len(w.segments) == 0 {
 		s, err := createSegment(w.opts.FS, w.opts.Dir, 1, w.opts.Keys)
 		if err != nil {
-			return fmt.Errorf("cannot create the WAL: %w", err)
+			return err
 		}
 		w.segments = append(w.segments, s)
 	}
@@ -87,13 +88,13 @@ func (w *WAL) unwritten(path string) (bool, error) {
 func (w *WAL) recoverSegment(path string, last bool) error {
 	source, err := w.opts.FS.OpenFile(path, os.O_RDONLY)
 	if err != nil {
-		return fmt.Errorf("cannot read the WAL: %w", err)
+		return err
 	}
 	defer source.Close() //nolint:errcheck // it was only read
 	scan := newScanner(source)
 	b := scan.bytes(0, int64(headerSize+atrest.HeaderSize))
 	if scan.err != nil {
-		return fmt.Errorf("cannot read the WAL: %w", scan.err)
+		return scan.err
 	}
 	var number uint64
 	if _, err := fmt.Sscanf(filepath.Base(path), "%016x.wal", &number); err != nil {
@@ -101,7 +102,7 @@ func (w *WAL) recoverSegment(path string, last bool) error {
 	}
 	c, err := w.opts.Keys.Open(b, path)
 	if errors.Is(err, atrest.ErrKey) {
-		return fmt.Errorf("cannot read the WAL: %w", err)
+		return err
 	}
 	if err != nil {
 		return fmt.Errorf("%w: %w", ErrCorrupt, err)
@@ -115,7 +116,7 @@ func (w *WAL) recoverSegment(path string, last bool) error {
 	}
 	f, err := w.opts.FS.OpenFile(path, os.O_RDWR)
 	if err != nil {
-		return fmt.Errorf("cannot open the WAL for writing: %w", err)
+		return err
 	}
 	s.file = f
 	w.segments = append(w.segments, s)
@@ -126,7 +127,7 @@ func (w *WAL) recoverSegment(path string, last bool) error {
 		}
 		r, err := s.decode(body, s.size)
 		if err != nil {
-			return fmt.Errorf("%w: %s at offset %d: %w", ErrCorrupt, path, s.size, err)
+			return corruptAt(path, s.size, err)
 		}
 		w.replay(r, place{s, s.size, int64(size)})
 		s.size += int64(size)
@@ -139,18 +140,15 @@ func (w *WAL) recoverSegment(path string, last bool) error {
 func (w *WAL) recoverEnd(s *segment, scan *scanner, size int, why error, last bool) error {
 	rest := scan.rest(s.size)
 	if scan.err != nil { // an unreadable record must not be cut off
-		return fmt.Errorf("cannot read the WAL: %w", scan.err)
+		return scan.err
 	}
 	if !last || s.damaged(rest, size) {
-		return fmt.Errorf("%w: %s at offset %d: %w", ErrCorrupt, s.path, s.size, why)
+		return corruptAt(s.path, s.size, why)
 	}
 	if len(rest) > 0 {
 		w.opts.Logger.Warn("discarding an incomplete write at the end of the WAL", "file", s.path, "at", s.size, "bytes", len(rest), "why", why)
 	}
-	if err := errors.Join(s.file.Truncate(s.size), s.file.Sync()); err != nil {
-		return fmt.Errorf("cannot truncate the WAL after its last complete record: %w", err)
-	}
-	return nil
+	return errtext.Join(s.file.Truncate(s.size), s.file.Sync())
 }
 
 // sector is the piece of a file that a disk writes as one.

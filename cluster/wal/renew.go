@@ -8,8 +8,6 @@ import (
 	"path/filepath"
 )
 
-var errNotRenewed = errors.New("the WAL was not re-encrypted")
-
 // Renew rewrites what is not encrypted as new files are, once Options.Keys has changed. It
 // returns when that is done; the log is used meanwhile.
 func (w *WAL) Renew() error {
@@ -18,7 +16,7 @@ func (w *WAL) Renew() error {
 	case w.renewals <- done:
 		return <-done
 	case <-w.stop:
-		return fmt.Errorf("%w: %s was closed before it could be rewritten", errNotRenewed, w.opts.Dir)
+		return errors.New("the WAL has been closed")
 	}
 }
 
@@ -31,7 +29,7 @@ func (w *WAL) renew() error {
 	left := !w.opts.Keys.Newest(w.segments[0].cipher)
 	w.mu.Unlock()
 	if left {
-		return fmt.Errorf("%w: cannot create a file in %s; check that directory's free space and permissions", errNotRenewed, w.opts.Dir)
+		return fmt.Errorf("cannot create a file in %s; check free space and permissions", w.opts.Dir)
 	}
 	for _, k := range w.Keys() {
 		if err := w.Snapshots(k).renew(); err != nil {

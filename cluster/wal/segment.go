@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 
 	"github.com/cachedserver/cached/cluster/atrest"
+	"github.com/cachedserver/cached/internal/errtext"
 )
 
 var (
@@ -148,7 +149,7 @@ func (s *segment) keepLost() error {
 	for rest := b; len(rest) > 0; {
 		_, size, err := next(rest)
 		if err != nil {
-			return fmt.Errorf("%w: cannot read back %s after a failed fsync: %w", ErrCorrupt, s.path, err)
+			return errtext.Reword(errors.Join(ErrCorrupt, err), "%s is corrupt after a failed fsync (%v)", s.path, err)
 		}
 		rest = rest[size:]
 	}
@@ -192,7 +193,7 @@ func (p place) read() ([]byte, error) {
 		body, err = p.segment.open(body, p.at)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("%w: %s at offset %d: %w", ErrCorrupt, p.segment.path, p.at, err)
+		return nil, corruptAt(p.segment.path, p.at, err)
 	}
 	return body, nil
 }

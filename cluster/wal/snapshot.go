@@ -57,15 +57,15 @@ func (w *WAL) Snapshots(k Key) *Snapshots {
 // Create implements raft.SnapshotStore.
 func (s *Snapshots) Create(version raft.SnapshotVersion, index, term uint64, c raft.Configuration, cIndex uint64, _ raft.Transport) (raft.SnapshotSink, error) {
 	if err := s.fs.MkdirAll(s.dir); err != nil {
-		return nil, fmt.Errorf("cannot create the snapshot directory: %w", err)
+		return nil, err
 	}
 	if err := s.fs.SyncDir(filepath.Dir(s.dir)); err != nil {
-		return nil, fmt.Errorf("cannot sync the snapshot directory: %w", err)
+		return nil, err
 	}
 	meta := raft.SnapshotMeta{Version: version, ID: fmt.Sprintf("%016x-%016x", index, term), Index: index, Term: term, Configuration: c, ConfigurationIndex: cIndex}
 	k, err := s.create(meta)
 	if err != nil {
-		return nil, fmt.Errorf("cannot create the snapshot file: %w", err)
+		return nil, err
 	}
 	if err := k.begin(); err != nil {
 		return nil, errors.Join(err, k.Cancel())
@@ -117,7 +117,7 @@ func (k *snapshotSink) Close() error {
 		return nil
 	}
 	if err := errors.Join(k.w.Flush(), k.sealed.Close(), k.file.Sync()); err != nil {
-		return errors.Join(fmt.Errorf("cannot write the snapshot file: %w", err), k.Cancel())
+		return errors.Join(err, k.Cancel())
 	}
 	newest, err := k.store.newest()
 	if err == nil && newest > k.meta.ID {
@@ -127,7 +127,7 @@ func (k *snapshotSink) Close() error {
 		return errors.Join(err, k.Cancel())
 	}
 	if err := k.publish(); err != nil {
-		return fmt.Errorf("cannot write the snapshot file: %w", err)
+		return err
 	}
 	k.store.clean(k.meta.ID)
 	return nil
@@ -171,7 +171,7 @@ func (s *Snapshots) clean(id string) {
 func (s *Snapshots) newest() (id string, err error) {
 	names, err := s.fs.ReadDir(s.dir)
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
-		return "", fmt.Errorf("cannot list the snapshot files: %w", err)
+		return "", err
 	}
 	for _, name := range names {
 		if found, ok := strings.CutSuffix(name, snapshotSuffix); ok {
@@ -208,7 +208,7 @@ func (s *Snapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 	path := filepath.Join(s.dir, id+snapshotSuffix)
 	f, err := s.fs.OpenFile(path, os.O_RDONLY)
 	if err != nil {
-		return nil, nil, fmt.Errorf("cannot open the snapshot file: %w", err)
+		return nil, nil, err
 	}
 	size, err := f.Size()
 	if err != nil {

@@ -3,11 +3,12 @@ package wal
 import (
 	"encoding/binary"
 	"errors"
-	"fmt"
 	"sync"
 	"syscall"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/cachedserver/cached/internal/errtext"
 )
 
 // errNotFound has the text by which Raft knows it.
@@ -220,7 +221,7 @@ func (s *Store) settle() error {
 	s.entries = make([]place, len(s.loose))
 	for index, p := range s.loose {
 		if index-s.first >= uint64(len(s.entries)) {
-			return fmt.Errorf("%w: log entries of Raft group %d are missing", ErrCorrupt, s.key.Group)
+			return errtext.Reword(ErrCorrupt, "some WAL entries are missing (Raft group %d)", s.key.Group)
 		}
 		s.entries[index-s.first] = p
 		p.segment.live += p.size
@@ -282,7 +283,7 @@ func (s *Store) GetUint64(key []byte) (uint64, error) {
 		return 0, err
 	}
 	if len(b) != 8 {
-		return 0, fmt.Errorf("%w: the value stored under key %q is not a 64-bit integer", ErrCorrupt, key)
+		return 0, errtext.Reword(ErrCorrupt, "the WAL's %s record is corrupt", key)
 	}
 	return binary.LittleEndian.Uint64(b), nil
 }

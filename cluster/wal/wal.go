@@ -80,7 +80,7 @@ func Open(opts Options) (*WAL, error) {
 	w := &WAL{opts: opts, sync: opts.Sync, stores: map[Key]*Store{}, untidy: make(chan struct{}, 1), renewals: make(chan chan error), stop: make(chan struct{})}
 	w.free = sync.NewCond(&w.syncing)
 	if err := opts.FS.MkdirAll(opts.Dir); err != nil {
-		return nil, fmt.Errorf("cannot create the WAL directory: %w", err)
+		return nil, err
 	}
 	if err := w.recover(); err != nil {
 		return nil, errors.Join(err, w.closeFiles())
@@ -136,7 +136,7 @@ func (w *WAL) Keys() []Key {
 // Drop forgets a replica, with its snapshots. These go first: nobody would find them again.
 func (w *WAL) Drop(k Key) error {
 	if err := w.opts.FS.RemoveAll(w.snapshotDir(k)); err != nil {
-		return fmt.Errorf("cannot delete the replica's snapshots: %w", err)
+		return err
 	}
 	err := w.append(appendDrop(nil, k), atOnce, func(place) {
 		if s := w.stores[k]; s != nil {
