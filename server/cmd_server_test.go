@@ -210,7 +210,7 @@ func TestCertificatesChangeLive(t *testing.T) {
 	}
 	before := shake(&tls.Config{RootCAs: oldPool, Certificates: []tls.Certificate{oldCert}})
 	before.expect("CONFIG SET tls-cert-file /nowhere/cert.pem tls-key-file /nowhere/key.pem",
-		"ERR CONFIG SET failed (possibly related to argument 'tls-cert-file') - cannot load the TLS certificate and key from tls-cert-file and tls-key-file: open /nowhere/cert.pem: no such file or directory")
+		"ERR CONFIG SET failed (possibly related to argument 'tls-cert-file') - cannot load tls-cert-file and tls-key-file: open /nowhere/cert.pem: no such file or directory")
 	before.expect("CONFIG GET tls-cert-file", "1) \"tls-cert-file\"\n2) \""+old+"/cert.pem\"")
 	shake(&tls.Config{RootCAs: oldPool, Certificates: []tls.Certificate{oldCert}}).expect("PING", "PONG")
 	before.expect("CONFIG SET tls-cert-file "+renewed+"/cert.pem tls-key-file "+renewed+"/key.pem tls-ca-cert-file "+renewed+"/cert.pem", "OK")

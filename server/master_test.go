@@ -109,7 +109,7 @@ func TestAHalfUnderstoodTransactionIsNotRepeated(t *testing.T) {
 	}
 	eventually(t, "the link ends for good", func() bool {
 		why := follows.master.Link().Figures().Broken
-		return why != nil && strings.Contains(why.Error(), "Retries will fail until you force a full resync")
+		return why != nil && strings.Contains(why.Error(), "replication is blocked by a failed command")
 	})
 	replica.expect("GET n", "1")
 }

@@ -59,7 +59,7 @@ server/shard/memory: server/shard/budget cluster server/store
 server/shard:    server/shard/wire server/shard/budget server/shard/memory internal/bufpool server/engine cluster +server/engine
 server/mirror:   internal/respconn server/shard +server/shard
 server/slots:    protocol cluster
-server/replicate: protocol
+server/replicate: internal/errtext protocol
 server/acl:      cluster/atrest cluster/syncdir internal/textfile server/command +server/command
 server/network:  internal/errtext protocol
 server/replicas: server/replicate server/network server/persist server/config +server/persist

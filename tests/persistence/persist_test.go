@@ -114,7 +114,7 @@ func TestABrokenSnapshotStopsTheStart(t *testing.T) {
 			}
 			err = fmt.Errorf("%s", p.Log())
 		}
-		if !strings.Contains(err.Error(), "snapshot cannot be read") {
+		if !strings.Contains(err.Error(), "cannot load the data file") {
 			t.Errorf("%s: %v", name, err)
 		}
 		if now, err := os.ReadFile(path); err != nil || len(now) != len(broken) {
