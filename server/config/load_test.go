@@ -212,7 +212,7 @@ func TestFaultsNamePlaceValueAndRemedy(t *testing.T) {
 		{"missing include", "include nothere.conf", `F:1: include DIR/nothere.conf: cannot be read: no such file or directory; check the path`},
 		{"no door", "port 0", `F:1: port "0": no client could connect because port, tls-port and unixsocket are all disabled; set port, tls-port or unixsocket`},
 		{"same port", "http-port 6379", `F:1: http-port "6379": uses the same port as the setting port; change one of the two ports, or disable one by setting it to 0`},
-		{"open to all", "bind *", `F:1: bind "*": refusing to listen on * when no password is set; set requirepass (or CACHED_REQUIREPASS_FILE). On a trusted network, you can set protected-mode no`},
+		{"open to all", "bind *", `F:1: bind "*": refusing to listen on * when no password is set; set requirepass (or CACHED_REQUIREPASS_FILE), or bind to 127.0.0.1. On a trusted network, you can set protected-mode no`},
 		{"certificate", "tls-port 6380\ntls-auth-clients no", "F:1: tls-port \"6380\": needs tls-cert-file; set tls-cert-file, or set tls-port 0\nF:1: tls-port \"6380\": needs tls-key-file; set tls-key-file, or set tls-port 0"},
 		{"authority", "tls-port 6380\ntls-cert-file c\ntls-key-file k", `F:1: tls-port "6380": needs tls-ca-cert-file or tls-ca-cert-dir to check client certificates; provide a CA certificate, or set tls-auth-clients no`},
 		{"half a pair", "tls-cluster yes\ntls-cluster-cert-file c\ntls-ca-cert-file a", `F:2: tls-cluster-cert-file "c": needs tls-cluster-key-file; set both or neither`},

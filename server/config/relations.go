@@ -102,7 +102,7 @@ func exposed(v view) Faults {
 			continue
 		}
 		return Faults{v.fault("bind", fmt.Sprintf("refusing to listen on %s when no password is set", strings.TrimPrefix(word, "-")),
-			"set requirepass (or CACHED_REQUIREPASS_FILE). On a trusted network, you can set protected-mode no")}
+			"set requirepass (or CACHED_REQUIREPASS_FILE), or bind to 127.0.0.1. On a trusted network, you can set protected-mode no")}
 	}
 	return nil
 }

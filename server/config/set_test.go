@@ -43,7 +43,7 @@ func TestSetErrors(t *testing.T) {
 		{[]string{"slave-priority", "1", "replica-priority", "2"}, "CONFIG SET failed (possibly related to argument 'replica-priority') - duplicate parameter"},
 		{[]string{"cluster-announce-tls-port", "70000"}, "CONFIG SET failed (possibly related to argument 'cluster-announce-tls-port') - argument must be between 0 and 65535 inclusive"},
 		{[]string{"replicaof", "a 1"}, "CONFIG SET failed (possibly related to argument 'replicaof') - can't set immutable config"},
-		{[]string{"requirepass", ""}, "CONFIG SET failed (possibly related to argument 'requirepass') - refusing to listen on * when no password is set; set requirepass (or CACHED_REQUIREPASS_FILE). On a trusted network, you can set protected-mode no"},
+		{[]string{"requirepass", ""}, "CONFIG SET failed (possibly related to argument 'requirepass') - refusing to listen on * when no password is set; set requirepass (or CACHED_REQUIREPASS_FILE), or bind to 127.0.0.1. On a trusted network, you can set protected-mode no"},
 	} {
 		c := fresh(t)
 		if err := c.Load([]string{"--bind", "*", "--requirepass", "x"}, nil, nil); err != nil {

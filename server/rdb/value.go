@@ -83,7 +83,7 @@ func (in *input) value(t Type, sink Sink) error {
 	if !ok && t == typeModule1 {
 		in.fail(ErrModule)
 	} else if !ok {
-		in.fail(errtext.Reword(ErrUnknown, "the value has unknown %s type %d. Create the RDB file again without this key", family(t), t&^valkey))
+		in.fail(errtext.Reword(ErrUnknown, "the value has unknown %s type %d. Copy this key manually, and create the RDB file again without it", family(t), t&^valkey))
 	}
 	if in.err != nil {
 		return in.err

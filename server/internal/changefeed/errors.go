@@ -16,7 +16,7 @@ const (
 var errDisconnected = errors.New("the client disconnected")
 
 func errSlowReader(limit int64) error {
-	return fmt.Errorf("the client reads too slowly and fell more than %d bytes behind", limit)
+	return fmt.Errorf("the client reads too slowly and fell more than %d bytes behind (a limit derived from client-output-buffer-limit and maxmemory)", limit)
 }
 
 func errEnded(partition int, why error) error {

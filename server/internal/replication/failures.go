@@ -38,8 +38,11 @@ func (f *Follower) skipUnsupported(args [][]byte, why error) error {
 		f.recordFailure(args, why.Error())
 		return nil
 	}
-	return errtext.Classify(why, fmt.Errorf("%w: %s. To skip such commands and lose their writes, set replica-skip-unknown-commands yes",
-		replicate.ErrUnread, summarize(args)))
+	advice := "To skip such commands and lose their writes, set replica-skip-unknown-commands yes"
+	if !f.replaying {
+		advice = "For a full resync, run REPLICAOF NO ONE and then REPLICAOF <host> <port>. " + advice
+	}
+	return errtext.Classify(why, fmt.Errorf("%w: %s. %s", replicate.ErrUnread, summarize(args), advice))
 }
 
 // handleErrorReply handles a command that replied with an error. A syntax error means that the
