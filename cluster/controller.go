@@ -273,7 +273,7 @@ func (c *controller) order(s meta.Step) {
 	c.orders[targetOf(s)] = time.Now().Add(orderTimeout)
 	c.mu.Unlock()
 	n := c.node
-	n.log.Debug("sending a request to "+describeOrder(s), "do", s.Action.String(), "partition", s.Partition, "replica", s.Replica.Node,
+	n.log.Debug("asking "+s.Leader+" to "+describeOrder(s), "do", s.Action.String(), "partition", s.Partition, "replica", s.Replica.Node,
 		"generation", s.Replica.Generation, "to", s.Leader, "why", s.Why)
 	done := func(err error) { c.orderDone(s, err) }
 	o := order{Action: s.Action, Partition: s.Partition, Epoch: s.Epoch, Config: s.Config, Replica: s.Replica, Survivors: s.Survivors, Optional: s.Optional}
@@ -293,7 +293,7 @@ func (c *controller) orderDone(s meta.Step, err error) {
 	pause := time.Now().Add(planPause)
 	if err != nil {
 		pause = time.Now().Add(250 * time.Millisecond)
-		c.node.log.Debug("the request to "+describeOrder(s)+" failed", "do", s.Action.String(), "partition", s.Partition,
+		c.node.log.Debug(s.Leader+" could not "+describeOrder(s), "do", s.Action.String(), "partition", s.Partition,
 			"replica", s.Replica.Node, "by", s.Leader, "why", err)
 	}
 	c.mu.Lock()

@@ -37,7 +37,7 @@ func (n *Node) inherit() error {
 	if since, _, err := datadir.ReadLineage(path); n.saved != nil && err == nil && since == n.lineage {
 		// The last start created this WAL for the saved replicas, but stopped before loading them.
 		if err := os.RemoveAll(path); err != nil {
-			return fmt.Errorf("cannot delete the WAL left by an interrupted start: %w", err)
+			return fmt.Errorf("cannot delete an unused WAL that an interrupted startup left behind: %w", err)
 		}
 	}
 	if !n.options.Durable || me.Dir() == "" {

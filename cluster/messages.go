@@ -45,11 +45,11 @@ func describeOrder(s meta.Step) string {
 	case meta.Promote:
 		return fmt.Sprintf("activate the new replica of partition %d on %s", p, node)
 	case meta.TakeOver:
-		return fmt.Sprintf("fail over partition %d from %s to %s", p, node, s.Leader)
+		return fmt.Sprintf("take over partition %d from %s", p, node)
 	case meta.Expel:
 		return fmt.Sprintf("remove the replica of partition %d from %s", p, node)
 	case meta.Transfer:
-		return fmt.Sprintf("transfer leadership of partition %d from %s to %s", p, s.Leader, node)
+		return fmt.Sprintf("transfer leadership of partition %d to %s", p, node)
 	case meta.Salvage:
 		return fmt.Sprintf("recover partition %d from its replica on %s", p, node)
 	}

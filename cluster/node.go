@@ -201,7 +201,7 @@ func (n *Node) open() error {
 			n.options.BusPort, n.options.Bind[0])
 	}
 	if err != nil {
-		return fmt.Errorf("cannot open the bus port: %w", err)
+		return fmt.Errorf("cannot start the cluster bus: %w", err)
 	}
 	n.bus = b
 	if err := n.outdated(); err != nil {

@@ -75,7 +75,7 @@ func (n *Node) warnOfSaved() {
 	n.each(func(r *replica) {
 		if !n.warnedOfSaved && r.mayBeOutdated() && s.SavedCopy(s.Partitions[r.p], []meta.LogEnd{r.reportLeaderless().LogEnd}) != nil {
 			n.warnedOfSaved = true
-			n.log.Warn("some partitions are unavailable, because the keys that they saved at shutdown may be outdated. These keys are now only in memory, so do not kill -9 this node", "remedy", savedRemedy)
+			n.log.Warn("some partitions are unavailable, because the keys that they saved at shutdown may be outdated. Do not kill -9 this node: it has loaded these keys and deleted their files", "remedy", savedRemedy)
 		}
 	})
 }

@@ -130,7 +130,7 @@ func (d *scaleDown) pendingMoves(s *meta.State) string {
 		return "the remaining nodes do not yet have the majority needed to update the cluster metadata"
 	}
 	if p := slices.IndexFunc(s.Partitions, s.PartitionNeedsRetired); p >= 0 {
-		return fmt.Sprintf("partition %d has no quorum without the nodes that are shutting down", p)
+		return fmt.Sprintf("the quorum of partition %d still depends on nodes that are shutting down", p)
 	}
 	if time.Now().After(d.hurryAt) {
 		return ""

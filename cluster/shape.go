@@ -65,7 +65,7 @@ func askPartitions(ctx context.Context, b *bus.Bus, addrs []string) (n int, know
 }
 
 // errOtherShape: the machine of a node was made for another number of partitions.
-var errOtherShape = errors.New("restart the node, and it will adopt the cluster's partition count")
+var errOtherShape = errors.New("restart it to use the cluster's partition count")
 
 // fits tells whether a node that was made for so many partitions can be one of the
 // cluster; 0: it did not say.

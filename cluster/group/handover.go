@@ -24,7 +24,7 @@ const (
 var (
 	errBehind   = errors.New("the target node is unreachable or too far behind")
 	errIgnored  = errors.New("timed out waiting for the target node to become the leader")
-	errNoTarget = errors.New("the target node has no voting replica")
+	errNoTarget = errors.New("the chosen node is not eligible to become the leader")
 	errHanding  = errors.New("an earlier leadership transfer is still in progress")
 )
 

@@ -194,7 +194,7 @@ func (s *State) Admits(n *Node) error {
 		return errtext.Reword(ErrOlder, "node %s was removed from the cluster", n.ID)
 	}
 	if old := s.Nodes[n.ID]; old != nil && n.Incarnation < old.Incarnation {
-		return errtext.Reword(ErrOlder, "a more recently started process has already joined as node %s", n.ID)
+		return errtext.Reword(ErrOlder, "node id %s is already used by a newer process", n.ID)
 	}
 	return nil
 }

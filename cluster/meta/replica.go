@@ -49,7 +49,7 @@ func (s *State) assign(c *Command) error {
 	if c.Replaces != "" {
 		old := p.Find(c.Replaces)
 		if old == nil {
-			return errtext.Reword(ErrStale, "node %s has no replica of partition %d to replace", c.Replaces, c.Partition)
+			return errtext.Reword(ErrStale, "node %s no longer has a replica of partition %d", c.Replaces, c.Partition)
 		}
 		if old.Role == Voter {
 			old.Role = Leaving

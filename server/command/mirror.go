@@ -38,8 +38,8 @@ var mirrorCommands = []Command{{
 		Categories: CatDangerous,
 		Notes: []string{
 			"This command is internal to mirroring. The source cluster sends it to the target cluster.",
-			"`from` is the source cluster's ID, and `until` is a Unix time in milliseconds. The target keeps its copy of the key if that copy was written after the `until` time. The reply is 1 if the copy was deleted, and 0 otherwise.",
-			"By default, the target deletes the key only if its value came from the source. If the `to` argument (the target cluster's ID) is given, the target skips this check. For example, a target that refuses an update is left with an outdated value. The source then sends MIRROR DROP with the `to` argument to delete that value.",
+			"`from` is the source cluster's ID. `until` is a cutoff time, in Unix milliseconds. The target keeps its copy of the key if that copy was written after the `until` time. The reply is 1 if the copy was deleted, and 0 otherwise.",
+			"By default, the target deletes the key only if its value came from the source. If the `to` argument (the target cluster's ID) is given, the target skips this check. The source uses this form to delete an outdated value after the target has refused to update it.",
 		},
 	}, {
 		Name: "INVALIDATE", Group: "mirror", Since: "7.2.0", Complexity: "O(1)",

@@ -231,7 +231,7 @@ func (a *Arena) Close() error {
 	defer a.mu.Unlock()
 	for _, s := range *a.spans.Load() {
 		if err := errors.Join(unmap(s.mem), unmap(s.recs)); err != nil {
-			return fmt.Errorf("cannot release the memory that stored keys: %w", err)
+			return fmt.Errorf("cannot release the keyspace's memory: %w", err)
 		}
 	}
 	a.spans.Store(&[]*span{})

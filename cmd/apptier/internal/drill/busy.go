@@ -11,7 +11,7 @@ import (
 )
 
 // ErrBusy: the machine has too much to do for a drill that has bounds of time.
-var ErrBusy = errors.New("the machine is too busy to measure timing")
+var ErrBusy = errors.New("the machine is too busy for reliable timing")
 
 // busyness is how late a program is woken on this machine, which says whether bounds of time can be
 // judged.
