@@ -3,6 +3,7 @@ package applications
 import (
 	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -26,7 +27,7 @@ func TestCelery(t *testing.T) {
 	onEach(t, func(t *testing.T, s *scenario, cut bool) {
 		dir := folder(t, "jobs.py", "celery_jobs.py", "celery_client.py")
 		work := jobs(dir)
-		env := []string{"REDIS=" + s.url()}
+		env := []string{"REDIS=" + s.url(), "CONNECTIONS_CUT=" + strconv.FormatBool(cut)}
 		worker := func(name string) *program {
 			return run(t, dir, env, py, "-m", "celery", "-A", "celery_jobs", "worker", "-c", "2", "-n", name, "--without-gossip", "--without-mingle")
 		}
