@@ -162,7 +162,7 @@ func TestFilesOfAllVersionsAreRead(t *testing.T) {
 		}
 	}
 	for name, b := range map[string][]byte{
-		"REDIS": []byte("RADIS0001\xff"), "too new": file(99), "checksum": append(rich[:len(rich)-1:len(rich)-1], rich[len(rich)-1]^1), "EOF": rich[:30],
+		"REDIS": []byte("RADIS0001\xff"), "supports only versions up to": file(99), "checksum": append(rich[:len(rich)-1:len(rich)-1], rich[len(rich)-1]^1), "EOF": rich[:30],
 	} {
 		rd, err := NewReader(bytes.NewReader(b), Limits{})
 		for err == nil {

@@ -51,7 +51,7 @@ server/tracking: protocol
 server/invalidations: protocol server/command
 server/broadcast:     cluster server/tracking server/invalidations server/command protocol
 server/script:   server/command +server/command
-cluster/datadir: cluster cluster/atrest cluster/syncdir
+cluster/datadir: internal/errtext cluster cluster/atrest cluster/syncdir
 cluster:         internal/errtext internal/bufpool protocol cluster/ring cluster/secret cluster/atrest cluster/syncdir cluster/datadir
 server/shard/wire:   protocol
 server/shard/budget: protocol cluster server/store
@@ -70,15 +70,15 @@ server/internal/argv:
 server/internal/membership: cluster
 server/internal/pubsubrelay: cluster server/internal/membership server/pubsub
 server/internal/admin: server/internal/argv server/internal/membership cluster server/engine +server/engine
-server/internal/certs: server/config
+server/internal/certs: internal/errtext server/config
 server/internal/outage: server/internal/membership cluster
-server/internal/clusteradmin: server/internal/admin server/internal/argv server/internal/membership cluster cluster/secret protocol server/activity server/command server/config server/engine server/shard server/slots server/stats
+server/internal/clusteradmin: internal/errtext server/internal/admin server/internal/argv server/internal/membership cluster cluster/secret protocol server/activity server/command server/config server/engine server/shard server/slots server/stats
 server/internal/admin/admintest: server/internal/admin server/engine server/command protocol
 server/internal/process:
 server/internal/diagnostics: server/internal/admin server/internal/argv server/stats server/engine server/command protocol
 server/internal/hotkeys: server/internal/admin server/internal/argv server/internal/process server/stats server/engine server/command protocol
 server/internal/migrate: internal/respconn protocol server/command server/engine server/store server/internal/admin server/internal/argv
-server/internal/replication: server/internal/admin server/internal/argv server/internal/membership cluster protocol server/command server/config server/engine server/persist server/replicas server/replicate server/script server/stats server/store server/tracking
+server/internal/replication: internal/errtext server/internal/admin server/internal/argv server/internal/membership cluster protocol server/command server/config server/engine server/persist server/replicas server/replicate server/script server/stats server/store server/tracking
 server/internal/clustersetup: server/internal/certs server/acl server/config cluster cluster/secret
 server/internal/goheap: server/internal/process server/store
 server/internal/encryption: server/acl server/config server/persist cluster cluster/atrest
@@ -90,7 +90,7 @@ server/internal/shutdown: server/internal/admin server/internal/argv protocol se
 server/internal/monitor: server/internal/admin server/command server/engine
 server/internal/clients: server/internal/admin server/internal/argv server/internal/membership server/internal/pause cluster protocol server/acl server/command server/config server/engine server/tracking
 server/internal/info: server/internal/admin server/internal/argv server/internal/process cluster protocol server/command server/engine server/mirror server/network server/persist server/replicas server/replicate server/slots server/stats server/store
-server/internal/auth: cluster/atrest protocol server/acl server/command server/config server/engine server/internal/admin server/internal/argv server/pubsub server/ratelimit
+server/internal/auth: internal/errtext cluster/atrest protocol server/acl server/command server/config server/engine server/internal/admin server/internal/argv server/pubsub server/ratelimit
 server/internal/sharedconfig: cluster protocol server/command server/config server/engine server/internal/admin server/internal/argv server/internal/auth server/internal/membership server/script server/shard server/store
 server/internal/mirroring: cluster protocol server/command server/engine server/internal/admin server/internal/argv server/internal/membership server/mirror server/shard server/store
 server/internal/recorder: server/internal/info server/internal/membership server/internal/outage cluster protocol server/activity server/command server/config server/stats server/store
