@@ -42,7 +42,7 @@ func TestToolsShowAndChangeACluster(t *testing.T) {
 	wants(0, []string{"status"}, "draining", "note: node n3 is drained")
 	wants(0, []string{"drain", "n3", "--undo"}, "can hold replicas again")
 	noError(t, b.AwaitStatus("it carries again", 2*time.Minute, func(s *cluster.Status) bool { return s.Nodes[2].Replicas == s.Nodes[2].Wanted && len(s.Moves) == 0 }))
-	wants(1, []string{"remove", "n3", "--dead", "--yes"}, "that node is still responding")
+	wants(1, []string{"remove", "n3", "--dead", "--yes"}, "is still responding, so it is not dead")
 	wants(0, []string{"remove", "n3"}, "removed from the cluster")
 	noError(t, b.AwaitStatus("two nodes have all", 2*time.Minute, func(s *cluster.Status) bool { return len(s.Nodes) == 2 && s.State == "ok" }))
 	_, out := tool(t, "status", "--output", "json", "--addr", b.Addr())
