@@ -107,10 +107,8 @@ func (r *Replicated) ImportRules(rules []shard.Rule) {
 			}
 			return cmd, nil
 		})
-		if errors.Is(err, errUnknownOutcome) {
-			r.o.Logger.Warn("PREFIX rules from an older release may not have been migrated", "err", "the cluster did not confirm the change")
-		} else if err != nil && !errors.Is(err, errNoLeader) {
-			r.o.Logger.Warn("cannot copy the existing PREFIX rules to the cluster-wide configuration", "err", err)
+		if err != nil && !errors.Is(err, errNoLeader) {
+			r.o.Logger.Warn("PREFIX rules from an older release may not have been migrated", "err", err)
 		}
 	})
 }
