@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"github.com/spf13/pflag"
+
+	"github.com/spf13/cobra"
 )
 
 var update = flag.Bool("update", false, "write docs/command-line.md")
@@ -54,4 +56,10 @@ func TestTheManualOfTheCommandLineIsFresh(t *testing.T) {
 	if got, err := os.ReadFile(path); err != nil || string(got) != want {
 		t.Errorf("%s is stale (%v): go generate ./cmd/internal/cli", path, err)
 	}
+}
+
+// toolName returns the command path without "cached".
+func toolName(c *cobra.Command) string {
+	_, name, _ := strings.Cut(c.CommandPath(), " ")
+	return name
 }

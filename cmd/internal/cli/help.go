@@ -59,12 +59,6 @@ func tools(root *cobra.Command) (list []*cobra.Command) {
 	return list
 }
 
-// toolName is what stands behind "cached".
-func toolName(c *cobra.Command) string {
-	_, name, _ := strings.Cut(c.CommandPath(), " ")
-	return name
-}
-
 // writeHelp is what --help shows.
 func writeHelp(cmd *cobra.Command, _ []string) {
 	if !cmd.HasParent() {
