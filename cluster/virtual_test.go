@@ -3,10 +3,10 @@ package cluster
 import (
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/cachedserver/cached/cluster/bus/sim"
+	"github.com/cachedserver/cached/tests/suite"
 )
 
 // networks has the network in memory of each test that runs in virtual time: start opens
@@ -18,7 +18,7 @@ var networks sync.Map // *testing.T: *sim.Sim
 func virtual(t *testing.T, test func(t *testing.T)) {
 	t.Helper()
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
+	suite.Virtual(t, func(t *testing.T) {
 		net := sim.New(sim.Options{Seed: 1, MinDelay: 50 * time.Microsecond, MaxDelay: 200 * time.Microsecond})
 		networks.Store(t, net)
 		t.Cleanup(func() {

@@ -4,12 +4,13 @@ import (
 	"net"
 	"slices"
 	"testing"
-	"testing/synctest"
 	"time"
+
+	"github.com/cachedserver/cached/tests/suite"
 )
 
 func TestIntakeAdmitsInOrderWithinBudget(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	suite.Virtual(t, func(t *testing.T) {
 		var in intake
 		var turns []*intakeTurn
 		var woken []int
@@ -28,7 +29,7 @@ func TestIntakeAdmitsInOrderWithinBudget(t *testing.T) {
 
 func TestSlowClientsDelayIntakeForLimitedTime(t *testing.T) {
 	for slow, want := range map[int]time.Duration{1: intakeMaxTurn, 100: intakeMaxWait} {
-		synctest.Test(t, func(t *testing.T) {
+		suite.Virtual(t, func(t *testing.T) {
 			var in intake
 			for range slow {
 				in.enter(10, 10, func() {})

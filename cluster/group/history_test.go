@@ -11,7 +11,6 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/anishathalye/porcupine"
@@ -19,6 +18,7 @@ import (
 
 	"github.com/cachedserver/cached/cluster/bus/sim"
 	"github.com/cachedserver/cached/cluster/group"
+	"github.com/cachedserver/cached/tests/suite"
 )
 
 // The model of one register: set, cas, get. The output of an operation whose
@@ -309,7 +309,7 @@ func patient(node string, seed uint64) func(*group.Options) {
 }
 
 func play(t *testing.T, seed uint64, length time.Duration) (history []porcupine.Operation, leases int64) {
-	synctest.Test(t, func(t *testing.T) {
+	suite.Virtual(t, func(t *testing.T) {
 		rnd := rand.New(rand.NewPCG(seed, 1))
 		o := sim.Options{Seed: seed, MinDelay: 100 * time.Microsecond, MaxDelay: time.Duration(1+rnd.IntN(20)) * time.Millisecond}
 		if seed%2 == 0 {

@@ -8,10 +8,10 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/cachedserver/cached/protocol"
+	"github.com/cachedserver/cached/tests/suite"
 )
 
 // pipe returns both ends of an unbuffered connection.
@@ -104,7 +104,7 @@ func TestOnlyStallTimeoutAllowsSlowTransfer(t *testing.T) {
 		c.SetTimeout(timeout)
 		return c, c.SendEncoded(make([]byte, steps*writeStep))
 	}
-	synctest.Test(t, func(t *testing.T) {
+	suite.Virtual(t, func(t *testing.T) {
 		if _, err := send(t, New); !errors.Is(err, os.ErrDeadlineExceeded) {
 			t.Errorf("slow write with a fixed timeout: %v", err)
 		}

@@ -15,6 +15,7 @@ import (
 	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/engine/enginetest"
 	"github.com/cachedserver/cached/server/store"
+	"github.com/cachedserver/cached/tests/suite"
 )
 
 func open(t *testing.T, o store.Options) *enginetest.Lab {
@@ -150,7 +151,7 @@ func TestCallsOnManyKeysRunSideBySide(t *testing.T) {
 }
 
 func TestIdleWorkersTakeTheNextJobAndEnd(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) { // it fails if a goroutine is left
+	suite.Virtual(t, func(t *testing.T) { // it fails if a goroutine is left
 		w := engine.NewWorkers(8)
 		goroutines := map[string]bool{}
 		for range 20 {

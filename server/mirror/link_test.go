@@ -8,12 +8,12 @@ import (
 	"os"
 	"slices"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/cachedserver/cached/internal/respconn"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/store"
+	"github.com/cachedserver/cached/tests/suite"
 )
 
 // newTestLink returns a link and the target's end of its connection.
@@ -26,7 +26,7 @@ func newTestLink(t *testing.T) (*Mirror, *link, net.Conn) {
 }
 
 func TestALinkTimesOutOnlyWithoutProgress(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	suite.Virtual(t, func(t *testing.T) {
 		m, l, target := newTestLink(t)
 		send := func() (time.Duration, error) {
 			began := time.Now()

@@ -9,12 +9,12 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/cachedserver/cached/cluster/atrest"
 	"github.com/cachedserver/cached/server/config"
 	"github.com/cachedserver/cached/server/rdb"
+	"github.com/cachedserver/cached/tests/suite"
 )
 
 // writtenBy puts a snapshot into a folder that notes who wrote it, and returns its bytes.
@@ -201,7 +201,7 @@ func TestASnapshotThatCannotBeReadIsToldWithItsRemedy(t *testing.T) {
 // TestANodeDoesNotEndBeforeItsDataIsSaved has the folder missing at first, as a disk would be full.
 func TestANodeDoesNotEndBeforeItsDataIsSaved(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "later")
-	synctest.Test(t, func(t *testing.T) {
+	suite.Virtual(t, func(t *testing.T) {
 		r := newRig(t, dir, "--save", "60 1")
 		r.run("SET k 7")
 		ended := make(chan error, 1)

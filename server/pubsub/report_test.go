@@ -4,8 +4,9 @@ import (
 	"fmt"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
+
+	"github.com/cachedserver/cached/tests/suite"
 )
 
 // link is a hub that reports to another hub in virtual time.
@@ -17,7 +18,7 @@ type link struct {
 }
 
 func withLink(t *testing.T, test func(*testing.T, *link)) {
-	synctest.Test(t, func(t *testing.T) {
+	suite.Virtual(t, func(t *testing.T) {
 		l := new(link)
 		l.from, _ = hub(nil)
 		l.to = NewHub(Options{Charge: func(int64) {}, ChargeRemote: func(n int64) { l.charged.Add(n) }})

@@ -7,11 +7,11 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/store"
+	"github.com/cachedserver/cached/tests/suite"
 )
 
 const notAtomic = "it takes Transact"
@@ -54,7 +54,7 @@ func TestOnlyTransactionsThatEveryReplicaCanRunAreAtomicBatches(t *testing.T) {
 }
 
 func TestAtomicBatchesAreInFlightTogetherAndNoReadWaits(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	suite.Virtual(t, func(t *testing.T) {
 		f := newFake(t, 3, roundTrip)
 		p := store.PartitionOf([]byte("k"), parts)
 		f.move(p, 0)
@@ -78,7 +78,7 @@ func TestAtomicBatchesAreInFlightTogetherAndNoReadWaits(t *testing.T) {
 }
 
 func TestWhoWaitsIsServedWhenAllOfAnAtomicBatchIsDone(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	suite.Virtual(t, func(t *testing.T) {
 		f := newFake(t, 3, roundTrip)
 		popped := make(chan string, 1)
 		go func() { popped <- f.client(0).do("BLPOP jobs 0") }()

@@ -3,12 +3,12 @@ package shard_test
 import (
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/tests/suite"
 )
 
 // A transaction whose watched key has changed shares an entry with a write. Its leader dies before it answers, and
@@ -19,7 +19,7 @@ func TestABrokenTransactionIsBrokenWhenAskedAgain(t *testing.T) {
 		"by a change of term": func(f *fake) { f.move(0, 1); f.move(0, 0) },
 	} {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) { askAgainWhenBroken(t, breakGuard) })
+			suite.Virtual(t, func(t *testing.T) { askAgainWhenBroken(t, breakGuard) })
 		})
 	}
 }

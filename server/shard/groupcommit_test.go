@@ -4,6 +4,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/cachedserver/cached/tests/suite"
 )
 
 func roundsOf(t *testing.T) (*groupCommit, chan struct{}) {
@@ -78,7 +80,7 @@ func TestGroupCommitNeverWaitsWithoutATimer(t *testing.T) {
 // TestGroupCommitLearnsFromOverlappingRounds: where the way is longer than patience every round
 // has a younger one beside it before it is through.
 func TestGroupCommitLearnsFromOverlappingRounds(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	suite.Virtual(t, func(t *testing.T) {
 		r := &groupCommit{} // without an alarm nothing is held back
 		const long = 3 * time.Millisecond
 		for range 100 {

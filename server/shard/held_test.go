@@ -8,13 +8,14 @@ import (
 
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/tests/suite"
 )
 
 // TestWritesWaitForAFullLog: what a log refuses, because it is at its bound or leadership is being
 // transferred, stays in the queue, in order, until it takes entries again or another node leads.
 func TestWritesWaitForAFullLog(t *testing.T) {
 	for _, moves := range []bool{false, true} {
-		synctest.Test(t, func(t *testing.T) {
+		suite.Virtual(t, func(t *testing.T) {
 			f := newFakeOf(t, 3, 1, 0, 0)
 			lead := f.nodes[0]
 			lead.full.Store(true)
@@ -51,7 +52,7 @@ func TestWritesWaitForAFullLog(t *testing.T) {
 // TestNobodyWaitsForeverForAFullLog: writes and transactions are refused at their deadlines, and say
 // that they were not done.
 func TestNobodyWaitsForeverForAFullLog(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	suite.Virtual(t, func(t *testing.T) {
 		f := newFakeOf(t, 2, 1, 0, 0)
 		lead := f.nodes[0]
 		lead.full.Store(true)

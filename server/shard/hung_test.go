@@ -5,11 +5,11 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/tests/suite"
 )
 
 // keyOf is a key of partition p.
@@ -26,7 +26,7 @@ func keyOf(p int) string {
 func hang(t *testing.T, calls []string, after func(*fake)) (replies []string, took time.Duration) {
 	t.Helper()
 	const p = 1 // led by node 1
-	synctest.Test(t, func(t *testing.T) {
+	suite.Virtual(t, func(t *testing.T) {
 		f := newFake(t, 3, 0)
 		f.client(0).do("SET " + keyOf(p) + " 1")
 		f.nodes[1].hung.Store(true)
@@ -67,7 +67,7 @@ func TestCallsToAHungLeaderGoToTheNext(t *testing.T) {
 // TestUnrepeatableCallsToAHungLeaderAreUnknown: a leader hangs when it has done what it was asked, and
 // not yet said so. Those who lead next know what they have replied, if it was short.
 func TestUnrepeatableCallsToAHungLeaderAreUnknown(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	suite.Virtual(t, func(t *testing.T) {
 		f := newFake(t, 3, 0)
 		f.old.Store(true) // leaders of the first release do not know what became of a transaction with a guard
 		key := keyOf(1)
@@ -141,7 +141,7 @@ func TestNothingIsSentToAHungLeader(t *testing.T) {
 // TestANodeWithoutMajorityAnswersAtOnce: a partition of which a majority does not respond gets no leader, so
 // nobody waits for one.
 func TestANodeWithoutMajorityAnswersAtOnce(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	suite.Virtual(t, func(t *testing.T) {
 		f := newFake(t, 3, 0)
 		f.client(0).do("SET " + keyOf(1) + " 1")
 		f.nodes[1].hung.Store(true)
@@ -157,7 +157,7 @@ func TestANodeWithoutMajorityAnswersAtOnce(t *testing.T) {
 
 // TestASlowLeaderIsWaitedFor: a deadline ends nothing that a node is at work on.
 func TestASlowLeaderIsWaitedFor(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	suite.Virtual(t, func(t *testing.T) {
 		f := newFake(t, 3, 5*time.Second) // each entry takes so long
 		if got := f.client(0).do("INCR " + keyOf(1)); got != ":1" {
 			t.Errorf("INCR through a leader that takes its time: %q", got)

@@ -4,10 +4,10 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/cachedserver/cached/protocol"
+	"github.com/cachedserver/cached/tests/suite"
 )
 
 // newSingleLeaderFake returns a cluster whose node 0 leads both partitions, and one key in each with the value 5.
@@ -19,7 +19,7 @@ func newSingleLeaderFake(t *testing.T) (*fake, []string) {
 }
 
 func TestLocalMGETIsImmediateUnlessItFollowsAWrite(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	suite.Virtual(t, func(t *testing.T) {
 		f, k := newSingleLeaderFake(t)
 		c := f.client(0)
 		calls := c.n.log.NewInflight()
@@ -41,7 +41,7 @@ func TestLocalMGETIsImmediateUnlessItFollowsAWrite(t *testing.T) {
 }
 
 func TestLocalMGETSeesWholeTransactions(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	suite.Virtual(t, func(t *testing.T) {
 		f, k := newSingleLeaderFake(t)
 		defer f.auditSum(t, k, 10)()
 		for _, step := range []string{"calls", "before decided", "before finished"} {
@@ -55,7 +55,7 @@ func TestLocalMGETSeesWholeTransactions(t *testing.T) {
 }
 
 func TestLocalMGETWaitsForAnUndecidedTransaction(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	suite.Virtual(t, func(t *testing.T) {
 		f, k := newSingleLeaderFake(t)
 		f.delayStep("before decided", time.Second)
 		var all sync.WaitGroup

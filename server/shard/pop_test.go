@@ -3,16 +3,16 @@ package shard_test
 import (
 	"slices"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/cachedserver/cached/server/store"
+	"github.com/cachedserver/cached/tests/suite"
 )
 
 // TestPopsOfABacklogAreInFlightTogetherAndOneTooManyWaits, at the leader and through other nodes.
 func TestPopsOfABacklogAreInFlightTogetherAndOneTooManyWaits(t *testing.T) {
 	for _, pop := range []string{"BLPOP {q}none {q} 0", "BLMOVE {q} {q}taken LEFT RIGHT 0", "BLMPOP 0 1 {q} LEFT"} {
-		synctest.Test(t, func(t *testing.T) {
+		suite.Virtual(t, func(t *testing.T) {
 			f := newFake(t, 3, roundTrip)
 			p := store.PartitionOf([]byte("q"), parts)
 			f.client(0).do("RPUSH {q} a b")

@@ -6,7 +6,6 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/cachedserver/cached/server/command"
@@ -18,7 +17,7 @@ import (
 // alone, only of that prefix, and the same everywhere.
 func TestAPrefixKeepsToItsQuotaOnAllReplicasWhileLeadersMove(t *testing.T) {
 	suite.Extended(t)
-	synctest.Test(t, quotaHoldsWhileLeadersMove)
+	suite.Virtual(t, quotaHoldsWhileLeadersMove)
 }
 
 func quotaHoldsWhileLeadersMove(t *testing.T) {
@@ -87,7 +86,7 @@ func (f *fake) agreeSoon(t *testing.T) {
 }
 
 func TestAFullPrefixRefusesWritesOnAllReplicasAlike(t *testing.T) {
-	synctest.Test(t, fullPrefixRefusesWrites)
+	suite.Virtual(t, fullPrefixRefusesWrites)
 }
 
 func fullPrefixRefusesWrites(t *testing.T) {

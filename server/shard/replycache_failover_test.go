@@ -3,15 +3,16 @@ package shard_test
 import (
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
+
+	"github.com/cachedserver/cached/tests/suite"
 )
 
 // The leader commits a pop, and is replaced before its reply reaches the client's node.
 func TestAPoppedJobSurvivesTheLossOfItsReply(t *testing.T) {
 	job := strings.Repeat("j", 2000)
 	for _, queued := range []bool{true, false} {
-		synctest.Test(t, func(t *testing.T) {
+		suite.Virtual(t, func(t *testing.T) {
 			f := newFakeOf(t, 3, 1, 0, 0)
 			f.nodes[0].mute.Store(true)
 			if queued {

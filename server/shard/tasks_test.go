@@ -3,14 +3,15 @@ package shard
 import (
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
+
+	"github.com/cachedserver/cached/tests/suite"
 )
 
 // What has begun is waited for, what comes later does not begin: nothing works on a
 // keyspace that is given back.
 func TestCloseWaitsForTasksAndBeginsNoMore(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	suite.Virtual(t, func(t *testing.T) {
 		var ts tasks
 		var ended atomic.Int64
 		slow := func() { time.Sleep(time.Second); ended.Add(1) }

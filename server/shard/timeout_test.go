@@ -2,13 +2,14 @@ package shard
 
 import (
 	"testing"
-	"testing/synctest"
 	"time"
+
+	"github.com/cachedserver/cached/tests/suite"
 )
 
 // TestAClusterMayTakeTimeToForm: calls that come meanwhile wait for it, and later ones do not.
 func TestAClusterMayTakeTimeToForm(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	suite.Virtual(t, func(t *testing.T) {
 		l := &Log{o: Options{Timeout: 2 * time.Second, Forming: 10 * time.Second}, lifecycle: lifecycle{started: time.Now()}}
 		for after, want := range map[time.Duration]time.Duration{0: 10 * time.Second, 3 * time.Second: 7 * time.Second, time.Minute: 2 * time.Second} {
 			l.started = time.Now().Add(-after)

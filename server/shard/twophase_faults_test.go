@@ -6,7 +6,6 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/cachedserver/cached/server/store"
@@ -27,9 +26,9 @@ func TestALeaderIsLostAtEachStep(t *testing.T) {
 				continue // it is an entry
 			}
 			t.Run(step+"/"+fault, func(t *testing.T) {
-				synctest.Test(t, func(t *testing.T) { loseAt(t, step, fault, false) })
+				suite.Virtual(t, func(t *testing.T) { loseAt(t, step, fault, false) })
 				if step != "calls" && step != "prepare" { // the first message has them
-					synctest.Test(t, func(t *testing.T) { loseAt(t, step, fault, true) })
+					suite.Virtual(t, func(t *testing.T) { loseAt(t, step, fault, true) })
 				}
 			})
 		}
@@ -109,7 +108,7 @@ func loseAt(t *testing.T, step, fault string, ahead bool) {
 // TestNobodyWaitsForeverForAHome: it is gone when another partition has prepared. That answers in time, and goes on
 // when the home has a leader again.
 func TestNobodyWaitsForeverForAHome(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	suite.Virtual(t, func(t *testing.T) {
 		f := newFakeOf(t, 3, 2, time.Millisecond, 0).servesExec()
 		keys := keysAmong(2, 2)
 		f.exec(1, "SET "+keys[0]+" old", "SET "+keys[1]+" old")
@@ -140,7 +139,7 @@ func TestNobodyWaitsForeverForAHome(t *testing.T) {
 // TestFollowersKnowOfUndecidedTransactions: one is acknowledged when its home has committed it. A read of bounded
 // age must not miss it, where another partition's leader has not heard of that yet.
 func TestFollowersKnowOfUndecidedTransactions(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	suite.Virtual(t, func(t *testing.T) {
 		f := newFakeOf(t, 3, 2, time.Millisecond, 0).servesExec()
 		keys := keysAmong(2, 2)
 		f.exec(0, "SET "+keys[0]+" old", "SET "+keys[1]+" old")

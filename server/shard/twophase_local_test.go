@@ -6,12 +6,12 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/tests/suite"
 )
 
 // newOneLeader returns a cluster whose node 0 leads all four partitions, and a key of each partition.
@@ -46,7 +46,7 @@ func countEntries(f *fake) *atomic.Int32 {
 }
 
 func TestUnplannedLocalTransactionsShareEntries(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	suite.Virtual(t, func(t *testing.T) {
 		f, keys := newOneLeader(t)
 		entries := countEntries(f)
 		if done := increase(t, f, keys, 30, 4); int(entries.Load()) > done {
@@ -61,7 +61,7 @@ func TestLocalGroupsCommitOnceWhenLeadersChange(t *testing.T) {
 		for i := range 4 {
 			p, notice := i%2, time.Duration(i/2)*time.Second
 			t.Run(fmt.Sprint(step, "/partition ", p, "/noticed after ", notice), func(t *testing.T) {
-				synctest.Test(t, func(t *testing.T) {
+				suite.Virtual(t, func(t *testing.T) {
 					f, keys := newOneLeader(t)
 					var seen atomic.Int32
 					strike := func(at string) bool {
@@ -82,7 +82,7 @@ func TestLocalGroupsCommitOnceWhenLeadersChange(t *testing.T) {
 }
 
 func TestLocalTransactionRestartsAfterLeaderChangeBetweenCalls(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	suite.Virtual(t, func(t *testing.T) {
 		f, keys := newOneLeader(t)
 		n, runs := f.nodes[0], 0
 		b := &engine.Batch{DB: n.ks.View(), Out: new(protocol.Writer), Keys: [][]byte{[]byte(keys[0]), []byte(keys[1])}}
@@ -107,7 +107,7 @@ func TestLocalTransactionRestartsAfterLeaderChangeBetweenCalls(t *testing.T) {
 }
 
 func TestGroupedTransactionsDoNotRunInThePast(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	suite.Virtual(t, func(t *testing.T) {
 		f, keys := newOneLeader(t)
 		var all sync.WaitGroup
 		for i := range 40 {
@@ -128,7 +128,7 @@ func TestGroupedTransactionsDoNotRunInThePast(t *testing.T) {
 
 // The fake cluster cannot copy values between partitions, so SINTER succeeds only in place.
 func TestLocalReadsUseOperandsInPlaceAndLogNothing(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	suite.Virtual(t, func(t *testing.T) {
 		f, keys := newOneLeader(t)
 		f.client(0).do("SADD", keys[1], "a", "b")
 		f.client(0).do("SADD", keys[2], "b", "c")
@@ -140,7 +140,7 @@ func TestLocalReadsUseOperandsInPlaceAndLogNothing(t *testing.T) {
 }
 
 func TestReadLocalSeesOnlyCommittedData(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	suite.Virtual(t, func(t *testing.T) {
 		f, keys := newOneLeader(t)
 		check := func(when, want string) {
 			b := &engine.Batch{DB: f.nodes[0].ks.View(), Out: new(protocol.Writer)}

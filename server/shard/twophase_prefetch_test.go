@@ -4,11 +4,11 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/tests/suite"
 )
 
 // getPrefetcher answers GET with the prefetched reply of the command that it names.
@@ -34,7 +34,7 @@ func TestPrefetchedReadsSaveMessagesAndStayCorrect(t *testing.T) {
 		{"wrong copy found by the prepare", "STRLEN", "GET", "$1 7", 3, 2},
 		{"wrong copy found by a call", "STRLEN", "GET INCR", "$1 7 :8", 4, 2},
 	} {
-		synctest.Test(t, func(t *testing.T) {
+		suite.Virtual(t, func(t *testing.T) {
 			f, keys := newFakeOf(t, 3, 2, time.Millisecond, 0), keysAmong(2, 2)
 			f.client(0).do("SET", keys[1], "7")
 			var messages, runs atomic.Int32

@@ -6,13 +6,13 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/protocol/pack"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/tests/suite"
 )
 
 // exec runs commands as one transaction, as a session of a node would, and returns their replies.
@@ -156,7 +156,7 @@ func TestWatchSpansPartitions(t *testing.T) {
 
 // TestTransfersKeepTheirSum: money goes from partition to partition while leaders change, and
 // nobody ever sees any missing.
-func TestTransfersKeepTheirSum(t *testing.T) { synctest.Test(t, transfer) }
+func TestTransfersKeepTheirSum(t *testing.T) { suite.Virtual(t, transfer) }
 
 func transfer(t *testing.T) {
 	f := newFake(t, 3, time.Millisecond).servesExec()
@@ -202,7 +202,7 @@ func transfer(t *testing.T) {
 
 // TestTransactionsFindTheirKeys: they name none, or not all, and lock partitions as they come to
 // them, in any order.
-func TestTransactionsFindTheirKeys(t *testing.T) { synctest.Test(t, findKeys) }
+func TestTransactionsFindTheirKeys(t *testing.T) { suite.Virtual(t, findKeys) }
 
 func findKeys(t *testing.T) {
 	f := newFake(t, 3, time.Millisecond).servesExec()

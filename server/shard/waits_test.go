@@ -10,6 +10,7 @@ import (
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/tests/suite"
 )
 
 // pop begins to wait for an element of a list at a node; the reply comes by the channel.
@@ -45,7 +46,7 @@ func gets(t *testing.T, reply chan string, want string) {
 // TestADeposedLeaderDoesNotSayThatAListIsEmpty: the time of a BLPOP is up when another node
 // leads, of which the old leader has not heard yet.
 func TestADeposedLeaderDoesNotSayThatAListIsEmpty(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	suite.Virtual(t, func(t *testing.T) {
 		f := newFakeOf(t, 3, 1, 0, 0)
 		for _, node := range []int{0, 2} {
 			reply := f.pop(node, "l", "0.1")
@@ -62,7 +63,7 @@ func TestADeposedLeaderDoesNotSayThatAListIsEmpty(t *testing.T) {
 
 // TestATimeoutGoesOnWithTheNextLeader and does not begin anew.
 func TestATimeoutGoesOnWithTheNextLeader(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	suite.Virtual(t, func(t *testing.T) {
 		f := newFakeOf(t, 3, 1, 0, 0)
 		for _, node := range []int{0, 2} {
 			began := time.Now()
@@ -82,7 +83,7 @@ func TestATimeoutGoesOnWithTheNextLeader(t *testing.T) {
 // TestACallThatWaitsSinceItsLeaderWasDeposedGoesOn: leadership ends between the check before a run
 // and the moment at which the call is noted as one that waits.
 func TestACallThatWaitsSinceItsLeaderWasDeposedGoesOn(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	suite.Virtual(t, func(t *testing.T) {
 		f := newFakeOf(t, 2, 1, 0, 0)
 		inside, leave := make(chan struct{}), make(chan struct{})
 		var all sync.WaitGroup
@@ -107,7 +108,7 @@ func TestACallThatWaitsSinceItsLeaderWasDeposedGoesOn(t *testing.T) {
 
 // TestNothingIsTakenForAClientThatHasGone: it went while no leader was known, who would have been told.
 func TestNothingIsTakenForAClientThatHasGone(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	suite.Virtual(t, func(t *testing.T) {
 		f := newFakeOf(t, 3, 1, 0, 0)
 		// The repetitions let the race detector see a cancellation that arrives while the call is being parked.
 		for _, node := range slices.Repeat([]int{0, 2}, 100) {
@@ -138,7 +139,7 @@ func TestNothingIsTakenForAClientThatHasGone(t *testing.T) {
 // TestACallThatWaitsSeesWhatIsTakenBack: it came behind a transaction that had taken the last
 // element, and did not count.
 func TestACallThatWaitsSeesWhatIsTakenBack(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	suite.Virtual(t, func(t *testing.T) {
 		f := newFakeOf(t, 2, 1, 0, 0)
 		f.client(0).do("RPUSH l x")
 		inside := make(chan struct{})

@@ -5,7 +5,6 @@ import (
 	"math/rand/v2"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/cespare/xxhash/v2"
@@ -65,7 +64,7 @@ var cacheCases = []struct {
 func withLookAside(t *testing.T, c cacheCase, test func(t *testing.T, la *lookAside)) {
 	const seed = 1 // the bounds are statistical, so the requests are the same in every run
 	dir := shm(t)
-	synctest.Test(t, func(t *testing.T) { test(t, startLookAside(t, c, seed, dir)) })
+	suite.Virtual(t, func(t *testing.T) { test(t, startLookAside(t, c, seed, dir)) })
 }
 
 func checkSteadyState(t *testing.T, c cacheCase) {

@@ -8,10 +8,10 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/cachedserver/cached/server/shard"
+	"github.com/cachedserver/cached/tests/suite"
 )
 
 // TestTransactionsInOnePartition has clients of all nodes combine keys of any slots, and two
@@ -64,7 +64,7 @@ func TestShortHistoriesOverPartitions(t *testing.T) {
 // combined plays a seed with so many partitions, and reads everything at the end.
 func combined(t *testing.T, seed uint64, parts int, brief bool, play func(*world, *diary), configure ...func(*world)) (w *world, d *diary) {
 	dir := shm(t)
-	synctest.Test(t, func(t *testing.T) {
+	suite.Virtual(t, func(t *testing.T) {
 		loss, slowest := 0.005, 10
 		if parts > 1 { // most of the transactions go from node to node
 			loss = 0

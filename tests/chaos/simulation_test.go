@@ -12,7 +12,6 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/cespare/xxhash/v2"
@@ -28,6 +27,7 @@ import (
 	"github.com/cachedserver/cached/server/shard"
 	"github.com/cachedserver/cached/server/store"
 	"github.com/cachedserver/cached/server/value"
+	"github.com/cachedserver/cached/tests/suite"
 )
 
 // The simulation: whole nodes of a cluster, from the network's frames up to the
@@ -621,7 +621,7 @@ func (w *world) injectFaults(rounds, clients int, work func(id int, stop chan st
 // simulate plays one seed.
 func simulate(t *testing.T, seed uint64, rounds int) {
 	dir := shm(t)
-	synctest.Test(t, func(t *testing.T) {
+	suite.Virtual(t, func(t *testing.T) {
 		w := newWorld(t, seed, dir)
 		w.chooseMemoryMode()
 		w.chooseLeaderMode()

@@ -3,7 +3,6 @@ package chaos
 import (
 	"math/rand/v2"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/cachedserver/cached/cluster"
@@ -23,7 +22,7 @@ const soon = 20 * time.Millisecond
 func TestAStartedNodeKnowsTheLeaders(t *testing.T) {
 	suite.Long(t)
 	dir := shm(t)
-	synctest.Test(t, func(t *testing.T) {
+	suite.Virtual(t, func(t *testing.T) {
 		table, err := command.NewTable(command.Data())
 		if err != nil {
 			t.Fatal(err)

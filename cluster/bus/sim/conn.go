@@ -228,8 +228,7 @@ func (p *pipe) limit(field *time.Time, t time.Time) {
 	p.change.Broadcast()
 }
 
-// signalAt wakes the pipe's goroutines at a time. It starts no timer that is already due: in
-// virtual time, Go 1.26 crashes under the race detector if two threads do that at once.
+// signalAt wakes the pipe's goroutines at time t, or immediately if t has passed.
 func (p *pipe) signalAt(t time.Time) {
 	if wait := time.Until(t); wait > 0 {
 		time.AfterFunc(wait, p.signal)

@@ -7,10 +7,10 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/cachedserver/cached/server/network"
+	"github.com/cachedserver/cached/tests/suite"
 )
 
 func TestShutdownDeadline(t *testing.T) {
@@ -25,7 +25,7 @@ func TestShutdownDeadline(t *testing.T) {
 		"progress does not shorten drain-timeout": {drain: time.Hour, save: time.Minute, hangs: true, want: time.Hour + shutdownGrace},
 	} {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			suite.Virtual(t, func(t *testing.T) {
 				var log, stacks strings.Builder
 				var written atomic.Int64
 				c := closers{patience: tc.drain, progress: written.Load, logger: slog.New(slog.NewTextHandler(&log, nil)), stacks: &stacks}

@@ -13,6 +13,7 @@ import (
 	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/server/shard/budget"
 	"github.com/cachedserver/cached/server/store"
+	"github.com/cachedserver/cached/tests/suite"
 )
 
 const (
@@ -76,7 +77,7 @@ func (n *node) fill() {
 
 // withNode runs a test in virtual time on a node that stores a quarter of maxmemory.
 func withNode(t *testing.T, policy string, test func(*testing.T, *node)) {
-	synctest.Test(t, func(t *testing.T) {
+	suite.Virtual(t, func(t *testing.T) {
 		ks, err := store.Open(store.Options{Partitions: 1, Seed: 7})
 		if err != nil {
 			t.Fatal(err)
