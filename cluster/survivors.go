@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/cluster/meta"
+	"github.com/cachedserver/cached/internal/dirlist"
 )
 
 // CopyStatus is a copy of a partition that has no leader, as its node tells of it: what the
@@ -85,7 +86,7 @@ func seconds(d time.Duration) int64 { return int64(d / time.Second) }
 
 // lastWritten is when anything was written to a log last, before this start opened it.
 func lastWritten(dir string) (last time.Time) {
-	segments, _ := filepath.Glob(filepath.Join(dir, "log", "*.wal")) //nolint:errcheck // the pattern is right
+	segments, _ := dirlist.Match(filepath.Join(dir, "log"), "", ".wal") //nolint:errcheck // opening the WAL reports it
 	for _, path := range segments {
 		if info, err := os.Stat(path); err == nil && info.ModTime().After(last) {
 			last = info.ModTime()

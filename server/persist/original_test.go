@@ -269,3 +269,31 @@ func TestSnapshotErrorGivesAdviceOnce(t *testing.T) {
 		}
 	}
 }
+
+func TestKeyRotationFindsFilesWithBracketsInTheirPath(t *testing.T) {
+	dir := filepath.Join(t.TempDir(), "data[1]")
+	if err := os.Mkdir(dir, 0o700); err != nil {
+		t.Fatal(err)
+	}
+	writtenBy(t, dir, "redis-ver", "7.0.15")
+	r := newRig(t, dir, "--save", "3600 1")
+	r.keys.Use(ringOf(t, strings.Repeat("1", 64)).Keys())
+	r.recover()
+	if _, err := r.disk.Save(); err != nil {
+		t.Fatal(err)
+	}
+	for range 3 {
+		r.disk.Tick(time.Now())
+		r.disk.work.Wait()
+	}
+	r.close(false)
+	keys := must(FileKeys(r.disk.o.Config))
+	if len(keys) != 2 {
+		t.Errorf("FileKeys = %v, want the snapshot and the original from Redis", keys)
+	}
+	for name, id := range keys {
+		if id != r.keys.Keys().ID() {
+			t.Errorf("%s has key %q", name, id)
+		}
+	}
+}

@@ -1,6 +1,7 @@
 package persist
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -11,6 +12,7 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/cluster/atrest"
+	"github.com/cachedserver/cached/internal/dirlist"
 	"github.com/cachedserver/cached/server/config"
 )
 
@@ -20,26 +22,42 @@ import (
 // FileKeys tells which key each file is encrypted with that a Disk keeps or has left behind;
 // "": it is in the clear. Files of Redis are among them.
 func FileKeys(c *config.Config) (map[string]string, error) {
-	dir, keys := c.String("dir"), map[string]string{}
-	logs := filepath.Join(dir, c.String("appenddirname"))
-	for _, pattern := range []string{
-		filepath.Join(dir, c.String("dbfilename")), filepath.Join(dir, c.String("dbfilename")+originals+"*"), filepath.Join(dir, "temp-*.rdb"), filepath.Join(dir, c.String("appendfilename")),
-		filepath.Join(dir, c.String("dbfilename")+standaloneOriginals+"*"),
-		filepath.Join(logs, c.String("appendfilename")+".*"), filepath.Join(logs, "temp-*.rdb"),
-	} {
-		files, _ := filepath.Glob(pattern) //nolint:errcheck // a name that is no pattern is no file of ours
-		for _, f := range files {
-			if info, err := os.Stat(f); err != nil || !info.Mode().IsRegular() || strings.Contains(filepath.Base(f), ".manifest") {
-				continue
-			}
-			id, err := atrest.KeyOf(f)
-			if err != nil && !errors.Is(err, fs.ErrNotExist) {
-				return nil, err
-			}
-			keys[f] = id
+	files, err := dataFiles(c)
+	// A node without encryption may run in a working directory that it cannot list.
+	if err != nil && c.String("encryption-key-file") != "" {
+		return nil, err
+	}
+	keys := map[string]string{}
+	for _, f := range files {
+		if info, err := os.Stat(f); err != nil || !info.Mode().IsRegular() || strings.Contains(filepath.Base(f), ".manifest") {
+			continue
 		}
+		id, err := atrest.KeyOf(f)
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return nil, err
+		}
+		keys[f] = id
 	}
 	return keys, nil
+}
+
+// dataFiles returns the paths that may hold data. If a directory cannot be listed, it returns the
+// other paths with the error.
+func dataFiles(c *config.Config) (files []string, err error) {
+	dir, snapshot, aof := c.String("dir"), c.String("dbfilename"), c.String("appendfilename")
+	logs := filepath.Join(dir, c.String("appenddirname"))
+	files = []string{filepath.Join(dir, snapshot), filepath.Join(dir, aof)}
+	for _, p := range []struct{ dir, prefix, suffix string }{
+		{dir, snapshot + originals, ""},
+		{dir, snapshot + standaloneOriginals, ""},
+		{dir, "temp-", ".rdb"},
+		{logs, aof + ".", ""},
+		{logs, "temp-", ".rdb"},
+	} {
+		found, listErr := dirlist.Match(p.dir, p.prefix, p.suffix)
+		files, err = append(files, found...), cmp.Or(err, listErr)
+	}
+	return files, err
 }
 
 // renewal is what became of the last copy. Guarded by Disk.mu.
@@ -87,8 +105,9 @@ func (d *Disk) renewIfDue(now time.Time) {
 
 // behind names a snapshot that another key encrypts; "": there is none.
 func (d *Disk) behind(id string) string {
-	old, _ := filepath.Glob(d.SnapshotPath() + originals + "*")                  //nolint:errcheck // a name that is no pattern has none
-	standalone, _ := filepath.Glob(d.SnapshotPath() + standaloneOriginals + "*") //nolint:errcheck // likewise
+	dir, name := filepath.Split(d.SnapshotPath())
+	old, _ := dirlist.Match(dir, name+originals, "")                  //nolint:errcheck // FileKeys reports it
+	standalone, _ := dirlist.Match(dir, name+standaloneOriginals, "") //nolint:errcheck // likewise
 	for _, path := range append(append(old, standalone...), d.SnapshotPath()) {
 		if had, err := atrest.KeyOf(path); !errors.Is(err, fs.ErrNotExist) && (err != nil || had != id) {
 			return path

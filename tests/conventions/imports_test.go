@@ -26,6 +26,7 @@ import (
 const floors = `
 internal/textfile:
 internal/errtext:
+internal/dirlist:
 internal/loadgen: internal/errtext
 internal/prefetch:
 internal/bufpool:
@@ -45,14 +46,14 @@ server/rdb:      internal/errtext server/store +server/store
 server/command:  server/rdb +server/rdb
 server/multikey: server/command +server/command
 server/engine:   server/command +server/command
-server/persist:  cluster/atrest cluster/syncdir server/config server/engine +server/engine
+server/persist:  internal/dirlist cluster/atrest cluster/syncdir server/config server/engine +server/engine
 server/pubsub:   protocol server/command
 server/tracking: protocol
 server/invalidations: protocol server/command
 server/broadcast:     cluster server/tracking server/invalidations server/command protocol
 server/script:   server/command +server/command
 cluster/datadir: internal/errtext cluster cluster/atrest cluster/syncdir
-cluster:         internal/errtext internal/bufpool protocol cluster/ring cluster/secret cluster/atrest cluster/syncdir cluster/datadir
+cluster:         internal/dirlist internal/errtext internal/bufpool protocol cluster/ring cluster/secret cluster/atrest cluster/syncdir cluster/datadir
 server/shard/wire:   protocol
 server/shard/budget: protocol cluster server/store
 server/shard/memory: server/shard/budget cluster server/store
@@ -70,7 +71,7 @@ server/internal/argv:
 server/internal/membership: cluster
 server/internal/pubsubrelay: cluster server/internal/membership server/pubsub
 server/internal/admin: server/internal/argv server/internal/membership cluster server/engine +server/engine
-server/internal/certs: internal/errtext server/config
+server/internal/certs: internal/dirlist server/config
 server/internal/outage: server/internal/membership cluster
 server/internal/clusteradmin: internal/errtext server/internal/admin server/internal/argv server/internal/membership cluster cluster/secret protocol server/activity server/command server/config server/engine server/shard server/slots server/stats
 server/internal/admin/admintest: server/internal/admin server/engine server/command protocol

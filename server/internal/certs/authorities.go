@@ -5,10 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"path/filepath"
 	"slices"
 
-	"github.com/cachedserver/cached/internal/errtext"
+	"github.com/cachedserver/cached/internal/dirlist"
 	"github.com/cachedserver/cached/server/config"
 )
 
@@ -33,9 +32,9 @@ func authorities(cfg *config.Config) (*x509.CertPool, error) {
 		files = append(files, f)
 	}
 	if dir := cfg.String("tls-ca-cert-dir"); dir != "" {
-		more, err := filepath.Glob(filepath.Join(dir, "*"))
-		if err != nil {
-			return nil, errtext.Reword(err, "tls-ca-cert-dir %q must not contain brackets or backslashes", dir)
+		more, err := dirlist.Match(dir, "", "")
+		if err != nil && len(files) == 0 { // tls-ca-cert-file is sufficient by itself
+			return nil, fmt.Errorf("cannot read tls-ca-cert-dir: %w", err)
 		}
 		files = append(files, slices.DeleteFunc(more, isDirectory)...)
 	}

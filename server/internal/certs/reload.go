@@ -3,9 +3,10 @@ package certs
 import (
 	"fmt"
 	"os"
-	"path/filepath"
 	"strings"
 	"time"
+
+	"github.com/cachedserver/cached/internal/dirlist"
 )
 
 // checkInterval is how often Tick looks for replaced files.
@@ -62,7 +63,7 @@ func (s *Store) fingerprint() string {
 		files = append(files, cfg.String(name))
 	}
 	if dir := cfg.String("tls-ca-cert-dir"); dir != "" {
-		more, _ := filepath.Glob(filepath.Join(dir, "*"))
+		more, _ := dirlist.Match(dir, "", "")
 		files = append(files, more...)
 	}
 	var b strings.Builder

@@ -154,3 +154,18 @@ func TestCADirectoryMayContainSubdirectories(t *testing.T) {
 		t.Fatal(err)
 	}
 }
+
+func TestCADirectoryNameMayContainBrackets(t *testing.T) {
+	dir := filepath.Join(t.TempDir(), "ca[1]")
+	if err := os.Mkdir(dir, 0o700); err != nil {
+		t.Fatal(err)
+	}
+	peer.Authority(t, dir)
+	cfg := config.New()
+	if err := cfg.Load([]string{"--tls-ca-cert-dir", dir}, nil, nil); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := authorities(cfg); err != nil {
+		t.Fatal(err)
+	}
+}

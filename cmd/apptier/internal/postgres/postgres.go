@@ -100,7 +100,7 @@ func (g Group) dials(server string) bool {
 
 // others counts the servers beside one that live.
 func (g Group) others(server string) (count int) {
-	sockets, _ := filepath.Glob(filepath.Join(g.Dir, "*", ".s.PGSQL.5432"))
+	sockets, _ := fs.Glob(os.DirFS(g.Dir), "*/.s.PGSQL.5432")
 	for _, path := range sockets {
 		if name := filepath.Base(filepath.Dir(path)); name != server && g.dials(name) {
 			count++
