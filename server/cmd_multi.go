@@ -11,6 +11,7 @@ import (
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/internal/admin"
+	"github.com/cachedserver/cached/server/network"
 	"github.com/cachedserver/cached/server/stats"
 )
 
@@ -57,7 +58,6 @@ type transaction struct {
 	queue  []queued
 	long   []*longCommand // that arguments in the queue are of
 	failed bool           // a command was refused when it was to be queued
-	killed bool           // it exceeded client-query-buffer-limit
 	flags  command.Flags  // that any in the queue has
 	lacks  command.Flags  // that any in the queue has not
 	bytes  atomic.Int64   // of the queue and the guards, as charged
@@ -215,13 +215,9 @@ func (s *session) killIfOverQueueLimit(tx *transaction) bool {
 	if size <= limit {
 		return false
 	}
-	if tx.killed { // commands that were already read still arrive
-		return true
-	}
-	tx.killed = true
 	s.srv.logger.Warn("closing a client that reached the query buffer limit. Use smaller transactions, or raise client-query-buffer-limit",
 		"client", s.conn.RemoteAddr(), "id", s.conn.ID(), "bytes", size, "limit", limit)
-	s.conn.Kill(errQueue)
+	s.conn.Kill(network.ErrInputLimit)
 	return true
 }
 

@@ -181,3 +181,24 @@ func TestOversizedTransactionIsLoggedOnce(t *testing.T) {
 		}
 	}
 }
+
+func TestTransactionOverQueryBufferLimitDoesNotRun(t *testing.T) {
+	srv := buildWith(t, Options{Logger: slog.New(slog.DiscardHandler), AnyPort: true}, "--client-query-buffer-limit", "1mb")
+	if err := srv.Listen(); err != nil {
+		t.Fatal(err)
+	}
+	c := dial(t, srv)
+	c.expect("MULTI", "OK", "SET a "+strings.Repeat("a", 1<<20-1000), "QUEUED")
+	c.send("SET b "+strings.Repeat("b", 1000), "EXEC", "SET c c")
+	if !c.gone() {
+		t.Fatal("the client is still connected")
+	}
+	c = dial(t, srv)
+	c.send("EXISTS a b c", "INFO stats")
+	if n := c.reply().Int; n != 0 {
+		t.Errorf("%d keys were written after the limit was exceeded", n)
+	}
+	if !strings.Contains(string(c.reply().Str), "client_query_buffer_limit_disconnections:1\r") {
+		t.Error("INFO does not count the disconnection")
+	}
+}

@@ -7,7 +7,6 @@ import (
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
-	"github.com/cachedserver/cached/server/internal/argv"
 	"github.com/cachedserver/cached/server/stats"
 )
 
@@ -171,8 +170,7 @@ func (s *session) runOwn(own func(*session, *engine.Call), c *engine.Call) {
 // reject answers a command that a check refused. cmd is nil when there is none
 // of that name.
 func (s *session) reject(l *execContext, cmd *command.Command, args [][]byte, err error) {
-	if crossProtocol(args[0]) {
-		s.drop()
+	if s.conn.KillIfHTTP(args[0]) {
 		return
 	}
 	s.auditRejected(cmd, err)
@@ -198,17 +196,4 @@ func (s *session) mutes(cmd *command.Command) bool {
 //go:noinline
 func (s *session) skipsReply(cmd *command.Command) bool {
 	return s.settings.Mute() && (cmd == nil || !s.srv.locals[cmd.ID()].confirms)
-}
-
-// crossProtocol recognises a web browser that was made to talk to us: it
-// ignores our answers and goes on sending what its page wants run.
-func crossProtocol(name []byte) bool {
-	return argv.Is(name, "POST") || argv.Is(name, "HOST:")
-}
-
-// drop closes the connection without an answer.
-func (s *session) drop() {
-	s.srv.warnOnce("possible cross-protocol attack: a client sent an HTTP request; connection closed",
-		"client", s.conn.RemoteAddr())
-	s.conn.Kill(errAttack)
 }

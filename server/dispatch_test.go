@@ -56,3 +56,22 @@ func benchmarkDispatch(b *testing.B, args ...string) {
 
 func BenchmarkDispatchSet(b *testing.B) { benchmarkDispatch(b, "SET", "key:123", "0123456789") }
 func BenchmarkDispatchGet(b *testing.B) { benchmarkDispatch(b, "GET", "key:123") }
+
+func TestBodyOfHTTPRequestIsNotExecuted(t *testing.T) {
+	srv := buildWith(t, Options{AnyPort: true})
+	if err := srv.Listen(); err != nil {
+		t.Fatal(err)
+	}
+	for _, method := range []string{"POST", "PUT"} {
+		c := dial(t, srv)
+		c.send(method+" / HTTP/1.1", "Host: localhost", "SET "+method+" 1")
+		if !c.gone() {
+			t.Fatalf("%s: the client is still connected", method)
+		}
+		c = dial(t, srv)
+		c.send("EXISTS " + method)
+		if c.reply().Int != 0 {
+			t.Errorf("%s: the command in the request body was executed", method)
+		}
+	}
+}

@@ -45,9 +45,6 @@ const (
 	errNoMulti      = protocol.Error("ERR Command not allowed inside a transaction")
 )
 
-// errQueue is why a connection is closed that watches or queues more than it may send.
-var errQueue = errors.New("the transaction's queued commands and watched keys exceed client-query-buffer-limit")
-
 func errExecRefused(why error) error {
 	return protocol.Errorf("EXECABORT Transaction discarded because of: %s", strings.TrimPrefix(why.Error(), "ERR "))
 }

@@ -14,7 +14,6 @@ import (
 var (
 	errKilled  = errors.New("the connection was closed by CLIENT KILL or by a change to its ACL user")
 	errEvicted = errors.New("client evicted because client buffers exceed maxmemory-clients")
-	errAttack  = errors.New("the client sent an HTTP request to a Redis port")
 )
 
 func (srv *Server) openClients() {

@@ -111,10 +111,10 @@ func (c *Conn) ID() uint64 { return c.id }
 func (c *Conn) Out() *protocol.Writer { return c.out }
 
 // More tells a handler whether to execute another command now: not when the
-// connection is parked or closing, has replies enough for a write, or has had
+// connection is parked, closing or killed, has replies enough for a write, or has had
 // its share of the iteration. Serve is called again when that changes.
 func (c *Conn) More() bool {
-	if c.state&(parked|closing) != 0 {
+	if c.state&(parked|closing) != 0 || c.gone.Load() {
 		c.stop = stopParked
 		return false
 	}
@@ -199,13 +199,17 @@ func (c *Conn) Send(b []byte) {
 // sent. Nothing more of its input is served.
 func (c *Conn) CloseAfterFlush() { c.state |= closing }
 
-// Kill ends the connection at once, dropping unsent replies. Any goroutine may
-// call it; Closed gets the reason, on the connection's thread.
+// Kill closes the connection immediately, dropping unsent replies and commands that have not
+// started. Any goroutine may call it; Closed gets the reason, on the connection's thread.
+// The reasons ErrInputLimit and ErrInputTotal are counted in Stats.InputLimit.
 func (c *Conn) Kill(reason error) {
 	if reason == nil {
 		reason = ErrKilled
 	}
 	if !c.gone.Swap(true) {
+		if reason == ErrInputLimit || reason == ErrInputTotal {
+			c.srv.counts.inputCuts.Add(1)
+		}
 		c.thread.cut(c, reason)
 	}
 }

@@ -13,4 +13,5 @@ var (
 	ErrClosed      = errors.New("server closed")
 	ErrPanic       = errors.New("handler panicked")
 	ErrDone        = errors.New("connection closed normally after the last reply")
+	errHTTP        = errors.New("the client sent an HTTP request to a Redis port")
 )

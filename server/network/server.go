@@ -34,6 +34,8 @@ type Server struct {
 
 	processors atomic.Int32 // see SetProcessors
 
+	httpWarning sync.Once // see KillIfHTTP
+
 	counts  counts
 	nextID  atomic.Uint64
 	unsent  atomic.Int64 // bytes of replies that clients have not taken
@@ -340,7 +342,6 @@ func (s *Server) closeLargestPartial() {
 		}
 		held := c.inputHeld()
 		sum -= held
-		s.counts.inputCuts.Add(1)
 		s.log.Warn("query buffers exceed their total limit; closing the client with the largest query buffer. Use smaller commands or shorter pipelines",
 			"client", c.RemoteAddr(), "id", c.id, "bytes", held, "limit", limit)
 		c.Kill(ErrInputTotal)

@@ -3,12 +3,14 @@ package sentinel
 import (
 	"crypto/tls"
 	"fmt"
+	"io"
 	"net"
 	"os"
 	"path/filepath"
 	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/tests/harness"
@@ -144,5 +146,20 @@ func TestPortFollowsBindAndTLS(t *testing.T) {
 		if r, err := w.In.Read(); err == nil && r.Kind != protocol.ErrorKind {
 			t.Errorf("a client %s got %s", name, protocol.Format(r))
 		}
+	}
+}
+
+func TestSentinelPortRefusesHTTPRequests(t *testing.T) {
+	t.Parallel()
+	_, addr := startStandalone(t)
+	c, err := net.Dial("tcp", addr)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	c.SetDeadline(time.Now().Add(30 * time.Second))
+	fmt.Fprint(c, "POST / HTTP/1.1\r\nHost: localhost\r\n\r\nPING\r\nQUIT\r\n")
+	if got, err := io.ReadAll(c); len(got) > 0 || os.IsTimeout(err) {
+		t.Errorf("got %q, %v; want the connection closed without a reply", got, err)
 	}
 }

@@ -89,7 +89,9 @@ func (c *conn) dispatch(r request) bool {
 	cmd, known := commands[name]
 	switch {
 	case !known:
-		r.out.Error(protocol.UnknownCommand(r.args))
+		if !c.socket.KillIfHTTP(r.args[0]) {
+			r.out.Error(protocol.UnknownCommand(r.args))
+		}
 	case len(r.args) < cmd.minArgs || cmd.maxArgs > 0 && len(r.args) > cmd.maxArgs:
 		r.out.Error(protocol.WrongArity(name))
 	case !c.loggedIn && !cmd.beforeLogin:
