@@ -87,6 +87,8 @@ type node struct {
 
 	stale   atomic.Pointer[cluster.Topology] // if set, every fifth lookup returns it
 	lookups atomic.Int64
+
+	replyDelay atomic.Int64 // how long its replies take to arrive
 }
 
 var table = func() *command.Table {
@@ -383,6 +385,11 @@ func (n *node) CallAsync(to cluster.NodeID, kind uint8, body []byte, done func([
 				}
 				if other.deaf.Load() {
 					done(nil, cluster.ErrUnknown)
+					return
+				}
+				if delay := time.Duration(other.replyDelay.Load()); delay > 0 {
+					answer := append([]byte(nil), answer...)
+					time.AfterFunc(delay, func() { done(answer, nil) })
 					return
 				}
 				done(answer, nil)

@@ -34,6 +34,8 @@ type coordinator struct {
 	err      error                 // a failure that allows a retry
 	refusal  error                 // a permanent failure
 
+	homeWrites keyHashes // the keys that the planned calls may change in the home
+
 	txReservation
 	localGroup
 }
@@ -106,6 +108,7 @@ func (co *coordinator) join(p int, guards []engine.Guard, how wire.TxOp, calls [
 	if co.planned != nil {
 		if p > co.id.Home && p == co.others[len(co.others)-1] { // all locks are held then
 			what |= wire.TxPrepare
+			co.hidePlannedWrites()
 		}
 	}
 	for needs := co.needsIn(p); ; needs = 0 {

@@ -106,6 +106,9 @@ func (co *coordinator) lead(group []*batch) {
 		for _, p := range x.coordinator.others {
 			others[p] = true
 		}
+		if x.coordinator != co {
+			co.homeWrites = append(co.homeWrites, x.coordinator.homeWrites...)
+		}
 		co.group = append(co.group, b)
 	}
 	for _, b := range co.group {

@@ -27,9 +27,11 @@ func (co *coordinator) plan() {
 		return
 	}
 	planned := map[int][]plannedCall{}
-	add := func(p int, args [][]byte) {
+	add := func(p int, cmd *command.Command, args [][]byte) {
 		if p != co.id.Home {
 			planned[p] = append(planned[p], plannedCall{call: l.callOf(t.Caller, args)})
+		} else if !isPlainRead(cmd) {
+			co.homeWrites.add(cmd, args)
 		}
 	}
 	for _, args := range t.Queue {
@@ -42,7 +44,7 @@ func (co *coordinator) plan() {
 		case len(keys) == 0:
 			return
 		case len(keys) == 1:
-			add(keys[0], args)
+			add(keys[0], cmd, args)
 			continue
 		}
 		join := gatherOf(cmd)
@@ -55,10 +57,19 @@ func (co *coordinator) plan() {
 			return
 		}
 		for i := range g.parts {
-			add(g.parts[i].i, apart[i])
+			add(g.parts[i].i, cmd, apart[i])
 		}
 	}
 	co.planned = planned
+}
+
+// hidePlannedWrites makes reads wait for the keys that the transaction is about to change in the home. It
+// must be called before the message that ends another partition's run, because a partition without
+// changes is unlocked immediately. A client could otherwise write there after the transaction, and then
+// read the home as it was before the transaction.
+func (co *coordinator) hidePlannedWrites() {
+	pr := co.turn.open
+	pr.part.addToWriteSet(&pr.speculation.written, co.homeWrites, false)
 }
 
 // readPlanned decodes the results of the calls that were sent ahead to a partition.

@@ -61,9 +61,14 @@ func (pt *partition) updateWriteSet(w *writeSet) {
 	// An older coordinator would publish without calling blockReads.
 	named := pt.log.cluster.Feature() >= meta.FeatureRelease6 && eachEffect(pt.log.o.Table, (*w.effects)[w.scanned:], added.add)
 	w.scanned = len(*w.effects)
+	pt.addToWriteSet(w, added, !named || pt.mustRollBack)
+}
+
+// addToWriteSet adds keys to w, or every key if all is set.
+func (pt *partition) addToWriteSet(w *writeSet, added keyHashes, all bool) {
 	pt.mu.Lock()
 	defer pt.mu.Unlock()
-	if w.all = w.all || !named || pt.mustRollBack || len(w.hashes)+len(added) > maxWriteSet; w.all {
+	if w.all = w.all || all || len(w.hashes)+len(added) > maxWriteSet; w.all {
 		w.hashes = nil
 		return
 	}
