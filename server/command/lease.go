@@ -21,7 +21,7 @@ var leaseCommands = []Command{
 		Notes: []string{
 			"On a miss, one client receives a *lease*: the exclusive right to store the key's value. That client loads the value from your database and stores it with LEASEFILL. See [read-through caching](read-through.md).",
 			"FOR sets how long the lease lasts. WAIT sets how long to block while another client loads the value. Both times are in milliseconds. With WAIT 0, the command waits without a timeout.",
-			"With BRIEF and without TAGS, a cache hit is returned as one string instead of an array if the value is smaller than 32 KiB. The string contains the value, followed by 8 bytes that hold the value's age in milliseconds. A hit of 32 KiB or more can arrive in either form.",
+			"With BRIEF and without TAGS, a cache hit is returned as one string instead of an array if the value is smaller than 32 KiB. The string contains the value, followed by 8 bytes that hold the value's age in milliseconds. A hit of 32 KiB or more can arrive as a string or as an array.",
 		},
 	},
 	{

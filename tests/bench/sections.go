@@ -52,7 +52,7 @@ var sections = map[string]section{
 			"The GET, SET, MGET and MSET requests are spread over 100,000 keys. The one-key script runs one SET, and the two-key script runs two. Before it measures DEL and RPOPLPUSH, the benchmark populates the keys, so that these commands always have data to remove. " +
 			"BullMQ is a job queue for Node.js. In the BullMQ workload, one Node.js process adds jobs and completes them, 20 at a time. Each job counts as one operation.",
 		notes: "A write costs more than in Redis, because `cached` waits for a majority of the replicas. Writing to several partitions adds to the cost, because each partition has its own Raft log. " +
-			"The cluster automatically moves the partition leaders to the node that the clients use. The results are measured after this move. Earlier requests are slower, because the node must forward them.\n\nIn the BullMQ workload, throughput is limited because the Node.js client competes with the servers for CPU time.",
+			"The cluster automatically moves the partition leaders to the node that the clients use. The results are measured after this move. Until the leaders have moved, requests are slower, because the node must forward them.\n\nIn the BullMQ workload, throughput is limited because the Node.js client competes with the servers for CPU time.",
 	},
 	spreadChapter: {
 		title: "Several addresses and six nodes",
