@@ -149,7 +149,7 @@ func (c *Client) attempt(ctx context.Context, qs []*request, open []int, results
 	var spread bool
 	if err == nil && l.cluster {
 		if home, spread = spreadOverSlots(qs, open); spread && qs[0].bound {
-			err = fmt.Errorf("client: the pipeline was not sent: a transaction or connection state change needs all keys in one slot. Give %q and the other keys the same {hash tag}", home)
+			err = fmt.Errorf("client: the pipeline was not sent. It changes the connection's state (for example, with MULTI), so its keys must be in one slot. Give %q and the other keys the same {hash tag}", home)
 		}
 	}
 	if err != nil {

@@ -54,10 +54,10 @@ func (n *Node) admit(a joinRequest, reply func([]byte)) {
 func (n *Node) admitNode(ctx context.Context, a joinRequest) error {
 	s := n.Meta()
 	if !s.Born() {
-		return errtext.Reword(ErrNotLeader, "cannot add a node yet, because the cluster is still bootstrapping")
+		return errtext.Reword(ErrNotLeader, "the cluster is still bootstrapping")
 	}
 	if a.Cluster != "" && a.Cluster != s.ClusterID {
-		return errtext.Reword(meta.ErrRefused, "node %s already belongs to another cluster (id %s). To join cluster %s instead, restart %s with an empty --dir", a.Node.ID, a.Cluster, s.Name, a.Node.ID)
+		return errtext.Reword(meta.ErrRefused, "the joining node already belongs to another cluster (id %s). To add it to cluster %s, restart it with an empty --dir", a.Cluster, s.Name)
 	}
 	if err := n.fits(a.Node.ID, a.Partitions); err != nil {
 		return errtext.Classify(meta.ErrRefused, err)
@@ -121,5 +121,5 @@ func (n *Node) admitToMeta(ctx context.Context, applicant *meta.Node) error {
 			n.sleepOrStop(20 * time.Millisecond)
 		}
 	}
-	return errtext.Reword(ErrBusy, "cannot add the node while other membership changes are in progress")
+	return errtext.Reword(ErrBusy, "other membership changes are still in progress")
 }

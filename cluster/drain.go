@@ -77,7 +77,7 @@ func (n *Node) Drain(ctx context.Context) error {
 			}
 			return errors.New(why)
 		case <-n.ctx.Done():
-			return errtext.Reword(ErrClosed, "this node was stopped before the handover finished")
+			return errtext.Reword(ErrClosed, "the graceful shutdown was interrupted")
 		case <-time.After(drainStep):
 		}
 	}

@@ -16,7 +16,7 @@ func (n *Node) gossipLoop() {
 	for n.ctx.Err() == nil {
 		if err := n.gossipOnce(); err != nil && err.Error() != told {
 			told = err.Error()
-			n.log.Info("cannot start node failure detection; retrying", "error", err)
+			n.log.Info("cannot start the failure detector; retrying", "error", err)
 		}
 		if n.pool.Load() == nil {
 			n.sleepOrStop(joinRetryEvery) // not a member yet, most likely

@@ -88,7 +88,7 @@ func (n *Node) joinLoop() {
 		if err := n.tryJoin(); err != nil && n.ctx.Err() == nil {
 			if err.Error() != told {
 				told = err.Error()
-				n.log.Log(n.ctx, joinFailureLevel(err), "this node is not a member yet; retrying to join the cluster", "why", told)
+				n.log.Log(n.ctx, joinFailureLevel(err), "cannot join the cluster yet; retrying", "why", told)
 			}
 			n.sleepOrStop(joinRetryEvery)
 		}
@@ -162,7 +162,7 @@ func (n *Node) tryJoin() error {
 		return errNoMetaLeader
 	}
 	if n.me.Lost() {
-		return errors.New("cannot reach the cluster that this node previously belonged to; specify running nodes with --join. To create a new cluster instead, start with an empty --dir")
+		return errors.New("no member of this node's cluster is reachable. List running members in --join. To create a new cluster instead, start with an empty --dir")
 	}
 	if n.options.BootstrapExpect > 0 {
 		return n.bootstrap(heard)
@@ -178,7 +178,7 @@ func errNobodyToJoin(join []string, heard []hello, silent error) error {
 		return fmt.Errorf("%d nodes listed in --join %s are reachable, but none belongs to a cluster yet. To create a cluster, "+
 			"either start one node with --cluster-enabled yes and no --join, or start all nodes with --bootstrap-expect", len(heard), list)
 	case silent == nil:
-		return fmt.Errorf("found no other node in --join %s. Add the address of a running cluster node", list)
+		return fmt.Errorf("--join %s points only to this node or to no address at all. Add the address of another running node", list)
 	}
 	if errors.Is(silent, bus.ErrRefused) || errors.Is(silent, bus.ErrHandshake) || errors.Is(silent, errMalformedReply) {
 		return silent // a node was reached, so advice about ports would mislead
@@ -315,7 +315,7 @@ func (n *Node) hello(addr string) (h hello, err error) {
 	defer cancel()
 	b, peer, err := n.bus.CallAddr(ctx, addr, kindHello, nil)
 	if err != nil {
-		n.log.Debug("cannot contact a node while looking for a cluster to join", "addr", addr, "error", err)
+		n.log.Debug("cannot contact a node during discovery", "addr", addr, "error", err)
 		n.checkClientPort(addr, err)
 		return hello{}, err
 	}

@@ -76,7 +76,7 @@ func TestJoinAddressesAreResolvedEachTime(t *testing.T) {
 func TestJoinErrorsNameTheCause(t *testing.T) {
 	for want, err := range map[string]error{
 		"--join lists the bus ports of running nodes (by default, the client port + 10000)": errNobodyToJoin([]string{"10.0.0.1:6379"}, nil, errors.New("connection refused")),
-		"found no other node":                       errNobodyToJoin([]string{"10.0.0.1"}, nil, nil),
+		"points only to this node":                  errNobodyToJoin([]string{"10.0.0.1"}, nil, nil),
 		"start one node with --cluster-enabled yes": errNobodyToJoin([]string{"10.0.0.1"}, []hello{{Node: "x"}}, nil),
 	} {
 		if !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "%!") {

@@ -28,7 +28,7 @@ func describePlacement(c meta.Command) string {
 	case meta.PromoteSurvivor:
 		return fmt.Sprintf("recovering partition %d from its surviving replica on %s", c.Partition, c.ID)
 	case meta.FenceReplica:
-		return fmt.Sprintf("allowing partition %d to continue without its replica on %s", c.Partition, c.ID)
+		return fmt.Sprintf("fencing the replica of partition %d on %s, so that writes no longer wait for it", c.Partition, c.ID)
 	case meta.Silence:
 		return fmt.Sprintf("marking node %s as dead", c.ID)
 	case meta.Heard:
@@ -43,9 +43,9 @@ func describeOrder(s meta.Step) string {
 	case meta.AddLearner:
 		return fmt.Sprintf("start copying partition %d to %s", p, node)
 	case meta.Promote:
-		return fmt.Sprintf("activate the new replica of partition %d on %s", p, node)
+		return fmt.Sprintf("promote the replica of partition %d on %s to a voting member", p, node)
 	case meta.TakeOver:
-		return fmt.Sprintf("take over partition %d from %s", p, node)
+		return fmt.Sprintf("fail over partition %d from its unreachable replica on %s", p, node)
 	case meta.Expel:
 		return fmt.Sprintf("remove the replica of partition %d from %s", p, node)
 	case meta.Transfer:

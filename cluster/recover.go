@@ -60,7 +60,7 @@ func (n *Node) Recover(ctx context.Context, lost []NodeID) error {
 // waits until it has one.
 func (n *Node) leadMetaAlone(ctx context.Context, g *group.Group, lost []NodeID) error {
 	if n.leaderless(ctx) {
-		n.log.Warn("recovering the cluster metadata from this node's copy, without the lost nodes", "given up", lost)
+		n.log.Warn("giving up on the lost nodes; recovering the cluster metadata from this node's copy", "given up", lost)
 		if err := g.ForceConfiguration([]group.ServerID{metaServer(n.me.Node, n.me.Disk)}); err != nil {
 			return err
 		}

@@ -174,7 +174,7 @@ func (n *Node) change(p int, place *replicaPlace, part *meta.Partition, want *me
 	suspended := place.suspended
 	place.suspended = nil
 	if want.Generation <= place.newest && suspended == nil {
-		n.requestRebuild(p, want.Generation, "the replica was closed and cannot be reopened")
+		n.requestRebuild(p, want.Generation, "the local replica has stopped and cannot be restarted from its old data")
 		return
 	}
 	r := &replica{node: n, p: p, epoch: part.Epoch, generation: want.Generation}
@@ -217,7 +217,7 @@ func (n *Node) requestRebuild(p int, generation uint64, why string) {
 	cmd := meta.Command{Kind: meta.Rebuild, Partition: p, ID: n.me.Node, Generation: generation, Why: why}
 	n.ProposeMeta(cmd, func(err error) {
 		if err != nil {
-			n.log.Warn("this node's request for a full resync failed", "partition", p, "error", err)
+			n.log.Warn("cannot schedule a full resync of a partition", "partition", p, "error", err)
 		}
 	})
 }

@@ -40,15 +40,15 @@ func (n *Node) findSaved() error {
 	case errors.Is(err, os.ErrNotExist):
 		return n.rejectSaved("the manifest file is missing, so the saved data may be incomplete or outdated")
 	case err != nil:
-		return fmt.Errorf("cannot read the replicas saved at shutdown: %w", err)
+		return fmt.Errorf("cannot read the data saved at shutdown: %w", err)
 	case json.Unmarshal(b, m) != nil || m.Lineage == 0:
-		return n.rejectSaved("the manifest file of the saved replicas is corrupt")
+		return n.rejectSaved("the manifest file is corrupt")
 	case m.Node != me.Node || m.Incarnation < me.Opened || m.Incarnation > me.PreviousIncarnation():
-		return n.rejectSaved("the saved replicas come from another node or from an older shutdown")
+		return n.rejectSaved("the files come from another node or from an older shutdown")
 	}
 	for p := range m.Generations { // a missing encryption key or permission fails the startup
 		if err := n.readSaved(m.fileName(p), func(io.Reader) error { return nil }); err != nil && !damage(err) {
-			return fmt.Errorf("cannot read the replicas saved at shutdown: %w", err)
+			return fmt.Errorf("cannot read the data saved at shutdown: %w", err)
 		}
 	}
 	n.saved, n.logWrittenAt, me.Lineage = m, m.SavedAt, 0 // no WAL has newer data
@@ -60,9 +60,9 @@ func (n *Node) rejectSaved(why string) error {
 	n.saved = nil
 	to := n.savedPath("") + datadir.AsideSuffix
 	if err := errtext.Join(os.RemoveAll(to), os.Rename(n.savedPath(""), to)); err != nil {
-		return fmt.Errorf("the data saved at shutdown is unusable and cannot be moved aside: %w", err)
+		return fmt.Errorf("cannot move the unusable data from the last shutdown out of the way: %w", err)
 	}
-	n.log.Warn("the replicas saved at shutdown are unusable; resyncing from peers", "why", why, "moved_to", to)
+	n.log.Warn("the data saved at shutdown is unusable; resyncing from peers", "why", why, "moved_to", to)
 	return datadir.Sync(n.me.Dir())
 }
 
@@ -101,13 +101,13 @@ func (n *Node) loadSaved(s *meta.State) bool {
 		err = errtext.Join(os.Remove(n.savedPath(manifestFile)), datadir.Sync(n.savedPath("")))
 	}
 	if err != nil {
-		fault := "cannot load the saved replicas: " + err.Error()
+		fault := "cannot load the data saved at shutdown: " + err.Error()
 		n.loadFault.Store(&fault)
-		n.log.Error("cannot load the saved replicas", "dir", n.savedPath(""), "error", err,
-			"remedy", "fix the error and restart the node. To resync from peers instead, delete "+n.savedPath("")+" before the restart")
+		n.log.Error("cannot load the data saved at shutdown", "dir", n.savedPath(""), "error", err,
+			"remedy", "if you can fix the error, do so and restart the node. Otherwise, delete "+n.savedPath("")+" and restart the node to resync from peers")
 		return false
 	}
-	n.log.Info("loaded this node's saved replicas from disk", "saved_at", n.saved.SavedAt)
+	n.log.Info("loaded the data saved at shutdown", "saved_at", n.saved.SavedAt)
 	n.saved = nil
 	if err := os.RemoveAll(n.savedPath("")); err != nil {
 		n.log.Warn("cannot delete leftover data files from the last shutdown", "error", err)
@@ -149,7 +149,7 @@ func (n *Node) loadReplica(p int, part *meta.Partition) error {
 		return nil
 	}
 	if err := n.readSaved(name, group.VerifySuspended); damage(err) {
-		n.log.Warn("cannot load a saved replica; resyncing it from peers", "partition", p, "error", err)
+		n.log.Warn("cannot load a partition from disk; resyncing it from peers", "partition", p, "error", err)
 		aside := n.savedPath("") + datadir.AsideSuffix
 		if os.MkdirAll(aside, 0o700) == nil {
 			os.Rename(n.savedPath(name), filepath.Join(aside, name)) //nolint:errcheck // kept only for inspection, and may be missing

@@ -69,7 +69,7 @@ func (n *Node) saveReplicas(retry bool) error {
 		return nil // if no replica was opened, the files of the previous stop are still valid
 	}
 	if n.Meta().Feature < meta.FeatureRelease6 {
-		n.log.Warn("cannot save this node's replicas to disk at shutdown, because some nodes run an older release that lacks this feature; upgrade all nodes")
+		n.log.Warn("cannot save this node's data to disk at shutdown, because some nodes run an older release that lacks this feature; upgrade all nodes")
 		return nil
 	}
 	places := *n.replicas.Load()
@@ -82,11 +82,11 @@ func (n *Node) saveReplicas(retry bool) error {
 		n.saveProgress.Add(1)
 		err := n.writeSaved(m, unsaved)
 		if err == nil {
-			n.log.Info("saved this node's replicas to disk", "dir", n.savedPath(""), "took", time.Since(m.SavedAt).Round(time.Millisecond).String())
+			n.log.Info("saved this node's data to disk", "dir", n.savedPath(""), "took", time.Since(m.SavedAt).Round(time.Millisecond).String())
 			return nil
 		}
 		if !retry {
-			return fmt.Errorf("cannot save the replicas to disk: %w", err)
+			return fmt.Errorf("cannot save this node's data to disk: %w", err)
 		}
 		n.log.Error("shutdown is blocked until the replicas are saved: free up disk space or fix the permissions. "+
 			"To exit now and lose this node's copy of the data, send another signal", "dir", n.savedPath(""), "error", err)

@@ -37,7 +37,7 @@ func (g *statusBuilder) tolerance() *Tolerance {
 	case g.state.Replicas == 2 && !g.survivorContinues():
 		return &Tolerance{Why: "each partition needs both of its replicas", Remedy: "upgrade all nodes, or run CONFIG SET replicas 3"}
 	case fragile > 0:
-		return &Tolerance{Why: fmt.Sprintf("%d of %d partitions have no replica to spare", fragile, g.out.Count), Remedy: repair}
+		return &Tolerance{Why: fmt.Sprintf("%d of %d partitions cannot tolerate the loss of a replica", fragile, g.out.Count), Remedy: repair}
 	}
 	return &Tolerance{Why: "losing one more voting node would leave the cluster metadata without a majority", Remedy: repair}
 }

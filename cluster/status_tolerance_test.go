@@ -49,7 +49,7 @@ func TestStatusCountsToleratedFailures(t *testing.T) {
 		{current, 3, 3, 0, 1, "", ""},
 		{current, 3, 3, 1, 0, "16 of 16", "no other node"},
 		{current, 5, 3, 0, 1, "", ""},
-		{current, 5, 3, 1, 0, "no replica to spare", "are reassigned"},
+		{current, 5, 3, 1, 0, "cannot tolerate the loss of a replica", "are reassigned"},
 		{current, 5, 5, 0, 2, "", ""},
 		{current, 5, 5, 1, 1, "", "no other node"},
 	} {

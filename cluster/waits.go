@@ -51,7 +51,7 @@ func (t *votelessLog) tell(log *slog.Logger, waits votelessReplicas, now time.Ti
 	case text == "" && len(waits) > 0:
 		return // still blocked, by other voters
 	case text == "":
-		log.Info("new replicas are no longer blocked by unreachable nodes")
+		log.Info("resumed adding replicas after waiting for unreachable nodes")
 	default:
 		log.Warn(fmt.Sprintf("cannot finish adding %d replicas while some nodes are unreachable", copies),
 			"copies", copies, "who", text, "remedy", "restart the unreachable nodes, or run cached remove NODE --dead")

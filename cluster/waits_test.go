@@ -53,7 +53,7 @@ func TestBlockedPromotionIsLoggedOnlyIfItLasts(t *testing.T) {
 		{1, "a", "replicas on c are waiting for a"},
 		{time.Second, "a", ""},
 		{time.Second, "b", ""},
-		{time.Second, "", "no longer blocked by unreachable nodes"},
+		{time.Second, "", "resumed adding replicas"},
 	} {
 		waits := votelessReplicas{}
 		if step.voter != "" {

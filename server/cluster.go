@@ -177,7 +177,7 @@ func (srv *Server) drain(ctx context.Context) {
 		return
 	}
 	if err := srv.Node().Drain(ctx); err != nil {
-		srv.logger.Warn("the handover to other nodes is incomplete; shutting down anyway", "err", err)
+		srv.logger.Warn("shutting down before other nodes have taken over this node's partitions", "err", err)
 	}
 }
 

@@ -31,7 +31,7 @@ func (srv *Server) putBack(db int, cmd *command.Command, args [][]byte, reply []
 		var out protocol.Writer
 		f.Complete(&out, func(int, *protocol.Writer, int) {})
 		if out.Errors() > 0 {
-			srv.logger.Warn("cannot put back an element that was popped for a disconnected client; the element may be lost", "key", string(call[1]), "err", out.LastError())
+			srv.logger.Warn("a client disconnected during a blocking pop. The popped element could not be put back and may be lost", "key", string(call[1]), "err", out.LastError())
 		}
 	})
 	srv.shards.Flush()

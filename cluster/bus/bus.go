@@ -218,7 +218,7 @@ func (b *Bus) SetClusterID(id string) {
 		return
 	}
 	for _, c := range b.openConns() {
-		c.fail(errors.New("reconnecting after joining the cluster"))
+		c.fail(errors.New("this node has just joined the cluster and is reopening its connections"))
 	}
 }
 
@@ -264,7 +264,7 @@ func (b *Bus) logRefusal(what, cause string, who Peer, detail string) {
 	}
 	if b.shouldLog(key) {
 		b.opts.Log.Warn("cluster bus: refused an incoming "+what+" (this warning is rate-limited)", slog.String("cause", cause),
-			slog.String("detail", detail), slog.String("address", who.Addr), slog.String("peer", clip(who.Node)))
+			slog.String("detail", strings.TrimPrefix(detail, cause+": ")), slog.String("address", who.Addr), slog.String("peer", clip(who.Node)))
 	}
 }
 

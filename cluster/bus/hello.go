@@ -144,7 +144,7 @@ func (b *Bus) judge(h *hello, from net.Addr) (Peer, string) {
 	case h.newest < oldestVersion || h.oldest > newestVersion:
 		return p, fmt.Sprintf("version: the nodes use incompatible protocol versions (%d and %d); upgrade the older node", newestVersion, h.newest)
 	case h.cluster != b.opts.ClusterName:
-		return p, fmt.Sprintf("name: only one of the two nodes has cluster-name %q; use the same name on all nodes", clip(h.cluster))
+		return p, fmt.Sprintf("name: the connecting node has a different cluster-name (%q); use the same name on all nodes", clip(h.cluster))
 	case h.id != "" && id != "" && h.id != id:
 		return p, "cluster: the two nodes belong to different clusters with the same name"
 	case h.want != "" && h.want != b.opts.Self:

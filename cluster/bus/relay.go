@@ -48,7 +48,7 @@ const (
 )
 
 var (
-	errNoRelay   = errors.New("the peer is unreachable, and no other node can relay requests to it")
+	errNoRelay   = errors.New("cannot relay the request, because its destination is unreachable")
 	errRelayFull = errors.New("the relaying node is overloaded")
 )
 

@@ -48,7 +48,7 @@ func (g *Group) ForceConfiguration(voters []ServerID) error {
 		g.fail(fmt.Errorf("cannot force a membership change: %w", err))
 		return err
 	}
-	g.opts.Logger.Warn("restored quorum by dropping all replicas except those listed", "group", g.opts.ID, "voters", voters, "index", g.Applied())
+	g.opts.Logger.Warn("restored quorum by removing the lost replicas from the Raft group", "group", g.opts.ID, "voters", voters, "index", g.Applied())
 	return nil
 }
 

@@ -1,6 +1,7 @@
 package group
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -36,6 +37,18 @@ var aboutPeers = []string{
 	"peer has newer term, stopping replication", "peer sees incorrect leader",
 }
 
+// clearerMessages replaces the library's messages that are sentence fragments or name its functions.
+var clearerMessages = map[string]string{
+	"failed to appendEntries to":              "cannot send log entries to a peer",
+	"failed to pipeline appendEntries":        "cannot stream log entries to a peer",
+	"failed to start pipeline replication to": "cannot start streaming log entries to a peer",
+	"failed to heartbeat to":                  "cannot send a heartbeat to a peer",
+	"failed to send snapshot to":              "cannot send a snapshot to a peer",
+	"failed to make requestVote RPC":          "cannot request a vote from a peer",
+	"installSnapshot rejected to":             "a peer rejected a snapshot",
+	"duplicate requestVote from":              "received a duplicate vote request",
+}
+
 // isExpected tells whether an error is one of those that a restart brings: a replica that comes
 // back empty needs entries that only the snapshot has, and one that led no longer sends it.
 func isExpected(args []any) bool {
@@ -59,7 +72,7 @@ func (l *raftLog) log(level slog.Level, msg string, args []any) {
 			args[i] = ServerID(s.ID).node()
 		}
 	}
-	l.to.Log(context.Background(), level, "raft: "+msg, append(l.args, args...)...)
+	l.to.Log(context.Background(), level, "raft: "+cmp.Or(clearerMessages[msg], msg), append(l.args, args...)...)
 }
 
 // Log implements hclog.Logger.

@@ -31,3 +31,16 @@ func TestRaftLogsRealFaultsAsWarnings(t *testing.T) {
 		}
 	}
 }
+
+func TestRaftLogCompletesSentenceFragments(t *testing.T) {
+	for msg, want := range map[string]string{
+		"failed to heartbeat to": `msg="raft: cannot send a heartbeat to a peer" peer=n2`,
+		"failed to get log":      `msg="raft: failed to get log" peer=n2`,
+	} {
+		var out bytes.Buffer
+		newRaftLog(slog.New(slog.NewTextHandler(&out, &slog.HandlerOptions{Level: slog.LevelDebug}))).Error(msg, "peer", "n2")
+		if !bytes.Contains(out.Bytes(), []byte(want)) {
+			t.Errorf("logged %q, want %q", &out, want)
+		}
+	}
+}

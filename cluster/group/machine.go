@@ -160,7 +160,7 @@ func (a *applier) Restore(rc io.ReadCloser) error {
 		return nil
 	}
 	if errors.Is(err, errFrame) && a.group.opts.Disk == nil {
-		a.group.opts.Logger.Warn("the resync of this node's replica was interrupted; waiting for the leader to retry", "group", a.group.opts.ID, "server", string(a.group.opts.Local), "error", err)
+		a.group.opts.Logger.Warn("the resync of this node's replica failed; waiting for the leader to retry", "group", a.group.opts.ID, "server", string(a.group.opts.Local), "error", err)
 		return err
 	}
 	a.group.fail(fmt.Errorf("cannot restore a snapshot: %w", err))

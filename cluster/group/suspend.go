@@ -77,7 +77,7 @@ func (g *Group) capture() *Suspended {
 func (g *Group) resume(s *Suspended) error {
 	h, a := &s.head, &g.applier
 	if h.Witness && g.opts.Disk != nil {
-		return errors.New("the replica saved at shutdown is incomplete, because it was still resyncing")
+		return errors.New("a partition was saved before it had finished resyncing")
 	}
 	err := g.stable.SetUint64(keyCurrentTerm, h.Term)
 	if h.Vote != nil {

@@ -106,7 +106,7 @@ func (s *Suspended) readRaftState(r io.Reader) error {
 		return err
 	}
 	if prefix.Version != suspendedVersion {
-		return fmt.Errorf("the saved replica file has format version %d, but this release reads only version %d", prefix.Version, suspendedVersion)
+		return fmt.Errorf("the file has format version %d, but this release reads only version %d", prefix.Version, suspendedVersion)
 	}
 	head := make([]byte, prefix.HeadBytes)
 	_, err := io.ReadFull(r, head)

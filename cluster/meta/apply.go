@@ -152,7 +152,7 @@ func (s *State) apply(c *Command) error {
 		s.Secret, s.FormerText = c.Secret, ""
 		return nil
 	}
-	return errtext.Reword(ErrRefused, "this release does not support the cluster metadata command %q", c.Kind)
+	return errtext.Reword(ErrRefused, "this node's release does not support the cluster operation %q; upgrade this node", c.Kind)
 }
 
 // Bounds of what a command may bring.

@@ -65,7 +65,7 @@ func (s *State) fenceReplica(c *Command) error {
 		return err
 	}
 	if !s.Arbitrates() || p.Fenced != 0 || r.Role == Learner || s.survivorsOf(p, r) == nil {
-		return errtext.Reword(ErrStale, "partition %d cannot safely continue without its unreachable replica on node %s, so the replica was not removed", c.Partition, c.ID)
+		return errtext.Reword(ErrStale, "the replica of partition %d on node %s is unreachable, but cannot be removed safely", c.Partition, c.ID)
 	}
 	p.Fenced, r.Role = r.Generation, Expelling
 	return nil

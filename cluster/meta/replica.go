@@ -103,7 +103,7 @@ func (s *State) unassign(c *Command) error {
 		return err
 	}
 	if r.Role != Learner && r.Role != Expelling {
-		return errtext.Reword(ErrRefused, "cannot remove the replica of partition %d on node %s while it may still count towards quorum", c.Partition, c.ID)
+		return errtext.Reword(ErrRefused, "cannot remove the replica of partition %d on node %s, because the replica may still be needed for quorum", c.Partition, c.ID)
 	}
 	if err := s.checkFence(p, r, c); err != nil {
 		return err

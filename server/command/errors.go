@@ -171,7 +171,7 @@ const (
 	ErrExpireMissing      = protocol.Error("ERR missing expire time")
 	errOptionAfterFields  = protocol.Error("ERR options must come before FIELDS while some nodes run an older release")
 	errConditionRepeated  = protocol.Error("ERR NX, XX, GT or LT cannot be repeated while some nodes run an older release")
-	errZeroFieldExpiry    = protocol.Error("ERR the expire time must be greater than 0 while some nodes run an older release")
+	errZeroFieldExpiry    = protocol.Error("ERR an expire time of 0 is not supported until all nodes are upgraded")
 	ErrOneFieldCondition  = protocol.Error("ERR Only one of FXX or FNX arguments can be specified")
 	ErrOneLifeOrKeep      = protocol.Error("ERR Only one of EX, PX, EXAT, PXAT or KEEPTTL arguments can be specified")
 	ErrOneLifeOrPersist   = protocol.Error("ERR Only one of EX, PX, EXAT, PXAT or PERSIST arguments can be specified")

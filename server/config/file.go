@@ -86,7 +86,7 @@ func cause(err error) error {
 
 func readAll(r io.Reader) (string, error) {
 	if r == nil {
-		return "", errors.New("not available to this program; pass the path of a configuration file instead")
+		return "", errors.New("this program cannot read its configuration from standard input. Pass a file path instead of \"-\"")
 	}
 	text, err := io.ReadAll(io.LimitReader(r, maxFileSize+1))
 	if err == nil && len(text) > maxFileSize {

@@ -73,7 +73,7 @@ func (d *Disk) importPart(path string, last bool) error {
 	case lost == 0:
 		return nil
 	case !last:
-		return fmt.Errorf("the command at byte %d of %d is incomplete. Replace the file with an intact copy", at+whole, info.Size())
+		return fmt.Errorf("the command at byte %d is incomplete (the file has %d bytes). Replace the file with an intact copy", at+whole, info.Size())
 	case !d.o.Config.Bool("aof-load-truncated"):
 		return fmt.Errorf("it ends with an incomplete command at byte %d of %d. To discard that command, set aof-load-truncated yes", at+whole, info.Size())
 	}

@@ -150,7 +150,7 @@ func (r *Replica) serve(from replicate.Position) {
 	case r.ctx.Err() != nil:
 		r.set.o.Logger.Info("replica disconnected", "replica", r.name())
 	case err != nil:
-		r.set.o.Logger.Warn("disconnecting a replica because of an error", "replica", r.name(), "err", err)
+		r.set.o.Logger.Warn("disconnecting a replica", "replica", r.name(), "err", err)
 		r.conn.Kill(err)
 	default: // it wanted the snapshot alone
 		r.conn.Post(func(c *network.Conn) { c.CloseAfterFlush() })

@@ -60,7 +60,7 @@ const chunkSize = 64 << 10
 
 // ErrForeign ends a reader that is no cached when a command comes that no Redis up
 // to 7.2 knows.
-var ErrForeign = errors.New("cannot replicate a command that Redis 7.2 does not have")
+var ErrForeign = errors.New("cannot replicate a command, because Redis 7.2 replicas do not support it")
 
 // NewFeed returns a feed that begins now.
 func NewFeed(o FeedOptions) *Feed {
@@ -136,7 +136,7 @@ func (f *Feed) Close() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	for r := range f.readers {
-		r.fail(errEnded)
+		r.fail(errFeedEnded)
 	}
 	for _, c := range f.chunks {
 		f.o.Charge(-int64(cap(c)))

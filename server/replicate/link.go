@@ -132,6 +132,8 @@ var errCopy = errors.New("cannot load the master's snapshot")
 
 var errEnded = errors.New("the replication link was closed")
 
+var errFeedEnded = errors.New("this node has stopped serving replicas")
+
 // hurry has a reader that waits look at ending.
 func (l *Link) hurry() {
 	l.mu.Lock()

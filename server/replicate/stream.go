@@ -87,7 +87,7 @@ func room(buf []byte, at, need int) []byte {
 func (s *session) over(err error, left int) error {
 	if s.ending.Load() && (err == nil || errors.Is(err, os.ErrDeadlineExceeded)) {
 		if left > 0 {
-			s.o.Log.Warn("discarded a partially received command when the link to the master closed", "bytes", left)
+			s.o.Log.Warn("stopped replicating while a command was still arriving from the master; discarded that command", "bytes", left)
 		}
 		return errEnded
 	}
@@ -171,7 +171,7 @@ func (h *history) run(args [][]byte) error {
 func (h *history) turnTo(db []byte) error {
 	n, err := strconv.Atoi(string(db))
 	if err != nil {
-		return fmt.Errorf("a SELECT command has the invalid database number %q", db)
+		return fmt.Errorf("the master sent SELECT with the invalid database number %q", db)
 	}
 	if h.multi && len(h.queue) > 0 {
 		h.queue = append(h.queue, copyOf([][]byte{[]byte("SELECT"), db}))

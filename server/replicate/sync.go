@@ -55,7 +55,7 @@ func (s *session) greet() error {
 	case err != nil:
 		return err
 	case refused(answer) && s.o.Password == "":
-		return fmt.Errorf("the master rejected PING, which was sent without a password: %q", answer)
+		return fmt.Errorf("the master rejected an unauthenticated PING: %q", answer)
 	}
 	if s.o.Password != "" {
 		words := []string{"AUTH", s.o.Password}

@@ -91,7 +91,7 @@ func joinAttempt(t *testing.T, bus string) string {
 	var out lockedBuffer
 	c := &testcluster.InProcess{T: t, Options: server.Options{Logger: slog.New(slog.NewTextHandler(&out, nil))}}
 	srv := c.Add("--join", bus)
-	c.Await("the node logs why it cannot join", func() bool { return strings.Contains(out.String(), "not a member yet") })
+	c.Await("the node logs why it cannot join", func() bool { return strings.Contains(out.String(), "cannot join the cluster yet") })
 	testcluster.CloseServers(time.Second, srv)
 	return out.String()
 }

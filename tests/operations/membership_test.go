@@ -32,7 +32,7 @@ func checkJoinRefused(t *testing.T, r *testcluster.Cluster, remedy string, setti
 	b := testcluster.Prepare(t, testcluster.Options{Nodes: 2, Host: far, Args: settings}).Node(1)
 	noError(t, b.Start("--join", r.Node(0).BusAddr(), "--log-format", "json"))
 	defer b.Kill()
-	for end := time.Now().Add(time.Minute); !b.Logged("not a member yet", remedy); time.Sleep(20 * time.Millisecond) {
+	for end := time.Now().Add(time.Minute); !b.Logged("cannot join the cluster yet", remedy); time.Sleep(20 * time.Millisecond) {
 		if time.Now().After(end) {
 			t.Fatalf("a stranger with %q does not say %q", settings, remedy)
 		}

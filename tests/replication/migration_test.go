@@ -370,7 +370,7 @@ func TestAReplicaThatIsNoCachedIsNotGivenWhatItDoesNotKnow(t *testing.T) {
 	linked(t, theirs)
 	harness.Must(t, c, "HEXPIRE", "h", "1000", "FIELDS", "1", "a")
 	for range harness.MaxPolls {
-		if harness.InfoField(t, theirs, "replication", "master_link_status") == "down" && strings.Contains(master.Log(), "a command that Redis 7.2 does not have") {
+		if harness.InfoField(t, theirs, "replication", "master_link_status") == "down" && strings.Contains(master.Log(), "Redis 7.2 replicas do not support it") {
 			return
 		}
 		time.Sleep(10 * time.Millisecond)

@@ -51,7 +51,7 @@ func decryptFile(path, keyFile string, out io.Writer) error {
 	}
 	_, err = io.Copy(out, text)
 	if errors.Is(err, atrest.ErrDamaged) {
-		err = errtext.Reword(err, "cannot decrypt %s: it is not an intact snapshot or ACL file", path)
+		err = errtext.Reword(err, "cannot decrypt %s: the file is either damaged or of an unsupported type. Only snapshots and ACL files are supported", path)
 	}
 	return err
 }

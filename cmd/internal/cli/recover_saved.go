@@ -28,7 +28,7 @@ func (c *change) recoverSaved(action string) error {
 		}
 	}
 	if len(loss.From) == 0 {
-		return errors.New("nothing to do: no partition needs to be recovered from disk. Run cached status to check the cluster")
+		return errors.New("--saved is not needed, because no partition is waiting for a decision about its saved data. Run cached status to check the cluster")
 	}
 	if action == "keep" {
 		loss.tell(c.std.out)

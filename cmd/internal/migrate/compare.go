@@ -209,7 +209,7 @@ func (c *comparison) verdict() error {
 	if c.different == 0 {
 		return nil
 	}
-	return permanent("the target differs from the source in at least these keys: %s. Check that no other client writes to the target, and run the command again",
+	return permanent("the target differs from the source in at least these keys: %s. Check that no other client writes to the target, and run cached migrate again",
 		strings.Join(slices.Compact(slices.Sorted(slices.Values(c.examples))), ", "))
 }
 

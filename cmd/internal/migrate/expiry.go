@@ -160,7 +160,7 @@ func destination(name string, db int, args [][]byte) (key dbKey, ok bool) {
 	return dbKey{}, false
 }
 
-var errReleasedTooEarly = errors.New("the cutover took too long, so some keys may have expired too early on the target")
+var errReleasedTooEarly = errors.New("the cutover was aborted because it took too long. The target may have expired keys that still exist on the source")
 
 func (r *replayer) checkReleased() error {
 	if h := &r.holds; !r.sealed && h.earliest != 0 && r.a.target.now().Add(releaseMargin).UnixMilli() >= h.earliest {

@@ -129,7 +129,7 @@ func (f *fence) persist() {
 	for _, n := range f.nodes() {
 		_, err := n.do("CONFIG", "REWRITE")
 		if n.persisted = err == nil; err != nil {
-			f.a.printf("Warning: CONFIG REWRITE failed on %s: %v\nWrites to this server are blocked only until it restarts.", n.addr, load.Reason(err))
+			f.a.printf("Warning: CONFIG REWRITE failed on %s: %v\nIf this server restarts, it will accept writes again.", n.addr, load.Reason(err))
 		}
 	}
 }

@@ -95,7 +95,7 @@ func (a *attempt) prepareTarget() error {
 	}
 	if err := a.clearTarget(); err != nil {
 		if strings.Contains(err.Error(), "NOREPLICAS") || strings.Contains(err.Error(), "READONLY") {
-			return permanent("the target refuses writes: %w\nIf you migrated away from this server earlier, run the undo commands that were printed then", load.Reason(err))
+			return permanent("the target refuses writes: %w\nAn earlier migration from this server may have made it read-only. If so, run the undo commands that the earlier migration printed", load.Reason(err))
 		}
 		return err
 	}

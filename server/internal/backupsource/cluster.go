@@ -17,6 +17,7 @@ import (
 	"github.com/cachedserver/cached/protocol/pack"
 	"github.com/cachedserver/cached/server/backup"
 	"github.com/cachedserver/cached/server/command"
+	"github.com/cachedserver/cached/server/internal/admin"
 	"github.com/cachedserver/cached/server/internal/membership"
 	"github.com/cachedserver/cached/server/shard"
 )
@@ -102,7 +103,7 @@ func asCopyError(node cluster.NodeID, err error) error {
 func (c clusterCopier) call(node cluster.NodeID, op uint8, n uint64) (answer []byte, ended bool, err error) {
 	self := c.member.Node()
 	if self == nil {
-		return nil, false, cluster.ErrClosed
+		return nil, false, admin.ErrNotJoined
 	}
 	type reply struct {
 		body []byte

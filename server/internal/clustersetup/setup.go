@@ -98,7 +98,7 @@ func (s *Setup) Partitions() int {
 	s.logger.Warn(fmt.Sprintf("ignoring the partitions setting because the cluster was created with %d partitions", actual),
 		"partitions", actual, "configured", configured)
 	if err := s.cfg.Put("partitions", strconv.Itoa(actual)); err != nil {
-		s.logger.Error("cannot update the \"partitions\" setting on this node; CONFIG GET will not show the cluster's actual partition count", "err", err)
+		s.logger.Error("internal error: CONFIG GET partitions may return a wrong value on this node; use cached status instead", "err", err)
 	}
 	return actual
 }

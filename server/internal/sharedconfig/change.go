@@ -45,7 +45,7 @@ func (s *Store) applyReplicas(n int) {
 	}
 	s.o.Logger.Info("changing the \"replicas\" setting on this node to match the cluster", "replicas", n)
 	if err := s.o.Config.Put("replicas", strconv.Itoa(n)); err != nil {
-		s.o.Logger.Error("cannot update the \"replicas\" setting on this node; CONFIG GET will show an outdated value", "err", err)
+		s.o.Logger.Error("internal error: CONFIG GET replicas may return an outdated value on this node; use cached status instead", "err", err)
 	}
 }
 

@@ -94,7 +94,7 @@ func (s *Server) next(number string) error {
 	case next == 0:
 		return errors.New("the site is already at its last stage")
 	case number != strconv.Itoa(next):
-		return fmt.Errorf("the next stage is %d, not %q; reload the page", next, number)
+		return fmt.Errorf("this page is out of date: it requested stage %q, but the next stage is %d. Reload the page", number, next)
 	}
 	s.growing, s.trouble = true, ""
 	if n := len(s.samples); n > 0 {
