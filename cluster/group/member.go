@@ -66,7 +66,7 @@ func (g *Group) Promote(ctx context.Context, id ServerID, prev uint64) (uint64, 
 	return g.step(ctx, prev, func(c Configuration) error {
 		s, there := c.Find(id)
 		if !there {
-			return errtext.Reword(ErrStep, "the replica is not a member of the partition's Raft group")
+			return errtext.Reword(ErrStep, "the replica is not a member of the Raft group")
 		}
 		if s.Voter {
 			return errtext.Reword(ErrStep, "the replica is already a voting member")
@@ -86,7 +86,7 @@ func (g *Group) Promote(ctx context.Context, id ServerID, prev uint64) (uint64, 
 func (g *Group) Remove(ctx context.Context, id ServerID, prev uint64) (uint64, error) {
 	return g.step(ctx, prev, func(c Configuration) error {
 		if _, there := c.Find(id); !there {
-			return errtext.Reword(ErrStep, "the replica is not a member of the partition's Raft group")
+			return errtext.Reword(ErrStep, "the replica is not a member of the Raft group")
 		}
 		if id == g.opts.Local {
 			return errtext.Reword(ErrStep, "that replica is still the leader")

@@ -171,7 +171,7 @@ func (h *history) run(args [][]byte) error {
 func (h *history) turnTo(db []byte) error {
 	n, err := strconv.Atoi(string(db))
 	if err != nil {
-		return fmt.Errorf("the master sent SELECT with the invalid database number %q", db)
+		return fmt.Errorf("a SELECT command has the invalid database number %q", db)
 	}
 	if h.multi && len(h.queue) > 0 {
 		h.queue = append(h.queue, copyOf([][]byte{[]byte("SELECT"), db}))

@@ -132,7 +132,7 @@ func KeyRing(file string) (*client.KeyRing, error) {
 	for i, line := range bytes.Fields(text) {
 		key := make([]byte, hex.DecodedLen(len(line)))
 		if _, err := hex.Decode(key, line); err != nil || len(key) != 32 {
-			return nil, fmt.Errorf("key number %d in the encryption key file %s must be 64 hexadecimal digits", i+1, file)
+			return nil, fmt.Errorf("encryption key %d in %s must be 64 hexadecimal digits", i+1, file)
 		}
 		if ring == nil {
 			ring, err = client.NewKeyRing(keyID(key), key)
