@@ -97,6 +97,9 @@ var times = regexp.MustCompile(`"(Joined|Created|When|Sent)":"[^"]*"`)
 func TestPostgreSQL(t *testing.T) {
 	suite.Long(t)
 	servers := postgrestest.Start(t, "db-3")
+	if servers.Ready(t.Context(), "db-1", "db-4") {
+		t.Error("Ready accepts another standby in place of one that has not started")
+	}
 	url := servers.URL("db-1", "db-2")
 	t.Run("answers as SQLite does", func(t *testing.T) { alike(t, open(t, url)) })
 	t.Run("a transaction whose connection breaks runs again", func(t *testing.T) { broken(t, open(t, url)) })

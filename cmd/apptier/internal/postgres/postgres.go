@@ -131,18 +131,20 @@ func (g Group) take(server string) error {
 	return os.Rename(mine, g.file())
 }
 
-// Ready reports that so many servers are up, and that each commit waits for a replica, if
-// there are several.
-func (g Group) Ready(ctx context.Context, servers int) bool {
+// Ready reports whether all the named servers answer queries. If there are several, each commit
+// must also wait for a replica.
+func (g Group) Ready(ctx context.Context, servers ...string) bool {
 	leader := g.Leader()
 	if leader == "" {
 		return false
 	}
-	if _, err := g.askIn(ctx, leader, Name, "SELECT 1"); err != nil {
-		return false
+	for _, server := range servers {
+		if _, err := g.askIn(ctx, server, Name, "SELECT 1"); err != nil {
+			return false
+		}
 	}
 	state, err := g.ask(ctx, leader, inStep)
-	return err == nil && (servers == 1 || state == "sync")
+	return err == nil && (len(servers) == 1 || state == "sync")
 }
 
 // ask runs statements on a server.

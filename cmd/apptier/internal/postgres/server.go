@@ -274,7 +274,8 @@ func (s *Server) synchronise(ctx context.Context, leader string) error {
 }
 
 // inStep asks a leader how it stands with its replica: "sync" when it waits for it.
-const inStep = "SELECT coalesce(max(sync_state), '') FROM pg_stat_replication WHERE state = 'streaming'"
+// pg_basebackup also streams the WAL, but is not a replica.
+const inStep = "SELECT coalesce(max(sync_state), '') FROM pg_stat_replication WHERE state = 'streaming' AND application_name <> 'pg_basebackup'"
 
 // confirm says whose word a server waits for at each commit.
 func (s *Server) confirm(ctx context.Context, server, by string) error {

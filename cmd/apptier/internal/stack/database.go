@@ -56,7 +56,7 @@ func (s *Stack) startDatabase(ctx context.Context) error {
 // WaitDatabase waits until a PostgreSQL of one's own has its primary and its replica, and
 // commits wait for both.
 func (s *Stack) WaitDatabase(ctx context.Context) error {
-	return s.waitServers(ctx, func() bool { return postgres.Group{Dir: s.Dir}.Ready(ctx, len(ownServers)) })
+	return s.waitServers(ctx, func() bool { return postgres.Group{Dir: s.Dir}.Ready(ctx, ownServers...) })
 }
 
 // Primary is the name of the server that accepts changes.

@@ -15,7 +15,7 @@ import (
 )
 
 // Start starts db-1, and db-2, its replica; they end with the test. Where PostgreSQL is missing
-// the test is skipped. Any further standbys may still be starting when Start returns.
+// the test is skipped. It returns when all servers, including any further standbys, answer queries.
 func Start(t *testing.T, standbys ...string) postgres.Group {
 	t.Helper()
 	if _, err := postgres.Programs(); err != nil {
@@ -37,7 +37,8 @@ func Start(t *testing.T, standbys ...string) postgres.Group {
 		}
 		os.RemoveAll(dir)
 	})
-	for _, name := range append([]string{"db-1", "db-2"}, standbys...) {
+	names := append([]string{"db-1", "db-2"}, standbys...)
+	for _, name := range names {
 		s := postgres.Server{Group: g, Name: name, Log: slog.New(slog.NewTextHandler(&said, nil)), Out: &said}
 		wg.Go(func() {
 			if s.Name != "db-1" {
@@ -50,7 +51,7 @@ func Start(t *testing.T, standbys ...string) postgres.Group {
 	}
 	up, done := context.WithTimeout(ctx, 3*time.Minute)
 	defer done()
-	for !g.Ready(up, 2) {
+	for !g.Ready(up, names...) {
 		if up.Err() != nil {
 			t.Fatal("PostgreSQL did not start")
 		}
