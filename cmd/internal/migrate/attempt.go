@@ -171,15 +171,15 @@ func (a *attempt) serve(request Request) (done bool, err error) {
 	} else {
 		_, err = a.compare()
 	}
-	if err != nil && !a.ends(err) {
-		name := "cutover"
-		if request == Compare {
-			name = "comparison"
-		}
-		a.printf("Error: %v\nThe %s was aborted. The source still accepts writes, and replication continues. Type %q to retry.", err, name, request)
-		return false, nil
+	switch {
+	case err == nil:
+		return request == Cutover, nil
+	case a.ends(err):
+		a.interrupted = request
+		return false, err
 	}
-	return request == Cutover && err == nil, err
+	a.printf("Error: %v\nThe %s was aborted. The source still accepts writes, and replication continues. Type %q to retry.", err, request.noun(), request)
+	return false, nil
 }
 
 func (a *attempt) cutOverOnce() error {

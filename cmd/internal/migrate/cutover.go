@@ -15,6 +15,10 @@ const finishTimeout = 10 * time.Second
 // cutOver compares the data and makes the target the only writable side. After an error, the
 // source accepts writes again.
 func (a *attempt) cutOver() error {
+	// Replay the backlog first, because it may hold a SWAPDB, which the steps below cannot follow.
+	if _, err := a.catchUp(compareTimeout); err != nil {
+		return err
+	}
 	if _, err := a.replay.listChangedHashes(); err != nil {
 		return err
 	}

@@ -38,6 +38,13 @@ const (
 	Cutover Request = "cutover"
 )
 
+func (r Request) noun() string {
+	if r == Compare {
+		return "comparison"
+	}
+	return "cutover"
+}
+
 // Options configure a migration.
 type Options struct {
 	From, To Endpoint
@@ -63,6 +70,7 @@ type migration struct {
 	targetAddrs []string // all known nodes of the target
 	claimed     bool     // this process has written to the target
 	mayFlush    bool     // the target may be flushed even without a marker
+	interrupted Request  // in progress when the last attempt ended, or ""
 }
 
 // permanentError is a failure that another attempt would not fix.
@@ -74,7 +82,8 @@ func permanent(format string, args ...any) error {
 
 func isPermanent(err error) bool { return errors.As(err, new(permanentError)) }
 
-// maxFailures limits consecutive attempts that fail before they catch up.
+// maxFailures limits consecutive attempts that fail before they catch up. With AutoCutover it limits
+// all attempts, because a cutover that always fails would otherwise copy the source forever.
 const maxFailures = 6
 
 // Run migrates until the cutover is complete, a permanent error occurs or ctx is canceled.
@@ -90,7 +99,7 @@ func Run(ctx context.Context, o Options) error {
 func (m *migration) run(ctx context.Context) error {
 	for failures := 0; ; failures++ {
 		caughtUp, err := m.attempt(ctx)
-		if caughtUp {
+		if caughtUp && !m.AutoCutover {
 			failures = 0
 		}
 		switch {
@@ -104,6 +113,10 @@ func (m *migration) run(ctx context.Context) error {
 			return fmt.Errorf("gave up after %d tries: %w", maxFailures, err)
 		}
 		m.printf("Error: %v\nCopying again from the start.", err)
+		if m.interrupted != "" {
+			m.printf("The %s was aborted. Type %q to retry when the new copy is ready.", m.interrupted.noun(), m.interrupted)
+			m.interrupted = ""
+		}
 		if err := sleep(ctx, time.Second/2<<failures); err != nil {
 			return err
 		}
