@@ -24,6 +24,7 @@ type controller struct {
 	since      time.Time  // it leads; zero: it does not
 	groups     map[int]heardGroup
 	nodes      map[NodeID]heardNode
+	arrivals   arrivals
 	memory     memoryReports
 	orders     map[orderTarget]time.Time // partitions with an order on its way, and until when it is waited for
 	renewals   map[NodeID]seenRenewal
@@ -77,7 +78,7 @@ func (c *controller) leadershipChanged(leads bool) {
 	if leads {
 		c.since, c.affinities, c.memory = time.Now(), nil, memoryReports{}
 		c.groups, c.nodes = map[int]heardGroup{}, map[NodeID]heardNode{}
-		c.renewals = map[NodeID]seenRenewal{}
+		c.renewals, c.arrivals = map[NodeID]seenRenewal{}, nil
 		c.leaderless = map[int]map[NodeID]heardLeaderless{}
 		c.orders, c.conflicts = map[orderTarget]time.Time{}, map[string]time.Time{}
 	}
@@ -203,6 +204,7 @@ func (c *controller) observe(s *meta.State) *meta.Observations {
 		o.Expired = c.expiredLeases(s, now)
 	}
 	o.Stalled, o.FenceAfter = c.stalledReplicas(now), c.node.fenceAfter()
+	c.arrivals = c.arrivals.updated(s, now)
 	for id := range s.Nodes {
 		o.Nodes[id] = c.health(id, now)
 	}
@@ -249,7 +251,8 @@ func (c *controller) health(id NodeID, now time.Time) meta.Health {
 		return meta.Health{Alive: true, MayLead: h.mayLead}
 	}
 	exited := c.node.Meta().IsStopped(id) // it announced its shutdown, and gossip has lost it
-	return meta.Health{Alive: heard && !exited && silence < c.node.silentAfter(), DeadFor: silence, MayLead: h.mayLead}
+	deadFor := min(silence, now.Sub(c.arrivals[id].at))
+	return meta.Health{Alive: heard && !exited && silence < c.node.silentAfter(), DeadFor: deadFor, MayLead: h.mayLead}
 }
 
 // witnesses are what was reported lately of a group without a leader.
