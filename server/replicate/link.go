@@ -44,6 +44,9 @@ type Options struct {
 
 	// Request replaces PSYNC, for a master that replies to another command in the same way.
 	Request []string
+
+	// Refresh, if set, updates User, Password, Port and Announce before each handshake.
+	Refresh func(*Options)
 }
 
 // Link is a connection to a master that is made again whenever it breaks.

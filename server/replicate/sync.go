@@ -9,8 +9,10 @@ import (
 	"io"
 	"strconv"
 	"strings"
+	"syscall"
 	"time"
 
+	"github.com/cachedserver/cached/internal/errtext"
 	"github.com/cachedserver/cached/protocol"
 )
 
@@ -50,17 +52,25 @@ func (s *session) ask(words ...string) (string, error) {
 // greet says who we are. A master that does not know an option says so, and that
 // does no harm.
 func (s *session) greet() error {
+	self := s.o
+	if self.Refresh != nil {
+		self.Refresh(&self)
+	}
 	answer, err := s.ask("PING")
 	switch {
+	case errors.Is(err, io.EOF), errors.Is(err, syscall.ECONNRESET):
+		return errtext.Reword(err, "the master closed the connection without replying. Check that the port is a client port. If it uses TLS, set tls-replication yes")
+	case strings.HasPrefix(answer, "-NOAUTH") && self.Password == "":
+		return errors.New("the master requires a password (NOAUTH). Set masterauth, and also masteruser for an ACL user")
 	case err != nil:
 		return err
-	case refused(answer) && s.o.Password == "":
+	case refused(answer) && self.Password == "":
 		return fmt.Errorf("the master rejected an unauthenticated PING: %q", answer)
 	}
-	if s.o.Password != "" {
-		words := []string{"AUTH", s.o.Password}
-		if s.o.User != "" {
-			words = []string{"AUTH", s.o.User, s.o.Password}
+	if self.Password != "" {
+		words := []string{"AUTH", self.Password}
+		if self.User != "" {
+			words = []string{"AUTH", self.User, self.Password}
 		}
 		if answer, err = s.ask(words...); err != nil {
 			return err
@@ -68,9 +78,9 @@ func (s *session) greet() error {
 			return fmt.Errorf("the master rejected the credentials in masteruser and masterauth: %s", answer)
 		}
 	}
-	options := [][]string{{"listening-port", strconv.Itoa(s.o.Port)}, {"capa", "eof", "capa", "psync2"}, {"capa", Own}, {"version", asValkey}}
-	if s.o.Announce != "" {
-		options = append(options, []string{"ip-address", s.o.Announce})
+	options := [][]string{{"listening-port", strconv.Itoa(self.Port)}, {"capa", "eof", "capa", "psync2"}, {"capa", Own}, {"version", asValkey}}
+	if self.Announce != "" {
+		options = append(options, []string{"ip-address", self.Announce})
 	}
 	for _, o := range options {
 		if _, err := s.ask(append([]string{"REPLCONF"}, o...)...); err != nil {

@@ -10,6 +10,7 @@
 package replication
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -267,21 +268,21 @@ func (f *Follower) address() string { return net.JoinHostPort(f.host, strconv.It
 func (f *Follower) linkOptions() replicate.Options {
 	cfg := f.o.Config
 	addr := f.address()
-	port := int(cfg.Int("replica-announce-port"))
-	if port == 0 {
-		port = int(cfg.Int("port"))
-	}
 	return replicate.Options{
-		Dial:     func(ctx context.Context) (net.Conn, error) { return f.o.Dial(ctx, addr) },
-		User:     cfg.String("masteruser"),
-		Password: cfg.String("masterauth"),
-		Port:     port,
-		Announce: cfg.String("replica-announce-ip"),
-		Timeout:  func() time.Duration { return time.Duration(cfg.Int("repl-timeout")) * time.Second },
-		Limits:   f.limits(),
-		To:       f,
-		Log:      f.o.Logger.With("master", addr),
+		Dial:    func(ctx context.Context) (net.Conn, error) { return f.o.Dial(ctx, addr) },
+		Refresh: f.readHandshakeSettings,
+		Timeout: func() time.Duration { return time.Duration(cfg.Int("repl-timeout")) * time.Second },
+		Limits:  f.limits(),
+		To:      f,
+		Log:     f.o.Logger.With("master", addr),
 	}
+}
+
+// readHandshakeSettings runs for each connection, so that a retry uses values changed by CONFIG SET.
+func (f *Follower) readHandshakeSettings(o *replicate.Options) {
+	cfg := f.o.Config
+	o.User, o.Password = cfg.String("masteruser"), cfg.String("masterauth")
+	o.Announce, o.Port = cfg.String("replica-announce-ip"), int(cmp.Or(cfg.Int("replica-announce-port"), cfg.Int("port")))
 }
 
 // minBulkLimit is the argument size that a master may always send, even if clients may not.
