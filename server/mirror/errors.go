@@ -1,7 +1,11 @@
 package mirror
 
 import (
+	"errors"
+	"io"
+	"os"
 	"strings"
+	"syscall"
 
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
@@ -22,4 +26,19 @@ func (r refusal) lasting() bool {
 // partial reports whether the target may accept other keys or databases. Any other error ends the link.
 func (r refusal) partial() bool {
 	return strings.HasPrefix(string(r), "OOM ") || strings.HasPrefix(string(r), "NOPERM ") || r == refusal(protocol.ErrDBIndex)
+}
+
+// describeFailure explains why a link ended. It omits the local port, which changes with each retry.
+func describeFailure(err error) string {
+	var reply refusal
+	switch {
+	case errors.Is(err, errUnreadable):
+	case errors.Is(err, io.EOF), errors.Is(err, syscall.ECONNRESET), errors.Is(err, syscall.EPIPE):
+		return "the target closed the connection. If this persists, check that the port is a client port. If it uses TLS, set tls-replication yes"
+	case errors.Is(err, os.ErrDeadlineExceeded):
+		return "timed out waiting for the target"
+	case errors.As(err, &reply) && (strings.HasPrefix(string(reply), "WRONGPASS") || strings.HasPrefix(string(reply), "NOAUTH")):
+		return strings.TrimSuffix(err.Error(), ".") + ". Run MIRROR ADD again with AUTH <user> <password>"
+	}
+	return err.Error()
 }

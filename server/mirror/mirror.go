@@ -133,7 +133,7 @@ func (m *Mirror) Run(ctx context.Context) {
 
 // fail keeps why nothing is sent, and logs it when it is new.
 func (m *Mirror) fail(addr string, err error) {
-	text := err.Error()
+	text := describeFailure(err)
 	if !errors.Is(err, errUnreadable) && !strings.Contains(text, addr) {
 		text = addr + ": " + text
 	}

@@ -99,7 +99,7 @@ func (h Handler) add(c *engine.Call) {
 func (h Handler) del(c *engine.Call) {
 	h.edit(c, func(current *definition) (*definition, error) {
 		if current == nil {
-			return nil, errNotFound
+			return nil, errNotFound(c.Args[2])
 		}
 		return nil, nil
 	})
@@ -109,7 +109,7 @@ func (h Handler) del(c *engine.Call) {
 func (h Handler) resync(c *engine.Call) {
 	h.edit(c, func(current *definition) (*definition, error) {
 		if current == nil {
-			return nil, errNotFound
+			return nil, errNotFound(c.Args[2])
 		}
 		return current, nil
 	})

@@ -10,5 +10,8 @@ const (
 	errPrefixes   = protocol.Error("ERR a mirror needs 1 to 64 PREFIX arguments")
 	errName       = protocol.Error("ERR a mirror name must consist of 1 to 64 letters, digits, dots, dashes or underscores")
 	errTooMany    = protocol.Error("ERR the limit of 16 mirrors has been reached: remove one with MIRROR DEL")
-	errNotFound   = protocol.Error("ERR no such mirror: see MIRROR LIST")
 )
+
+func errNotFound(name []byte) error {
+	return protocol.Errorf("ERR no such mirror '%s': see MIRROR LIST", name)
+}
