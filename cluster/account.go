@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"slices"
 	"sync"
 	"time"
@@ -144,10 +145,11 @@ func (n *Node) Answers(id NodeID) bool {
 	return err == nil
 }
 
-// accounts asks all members, and waits for those that answer before ctx ends.
-func (n *Node) accounts(ctx context.Context, s *meta.State) map[NodeID]nodeAccount {
+// accounts asks all members, and waits for those that answer before ctx ends. It also returns
+// the errors of members that accept connections but fail the handshake.
+func (n *Node) accounts(ctx context.Context, s *meta.State) (all map[NodeID]nodeAccount, rejections map[NodeID]error) {
 	var mu sync.Mutex
-	all := map[NodeID]nodeAccount{n.me.Node: n.account()}
+	all, rejections = map[NodeID]nodeAccount{n.me.Node: n.account()}, map[NodeID]error{}
 	var asked sync.WaitGroup
 	peers := slices.DeleteFunc(s.NodeIDs(), func(id NodeID) bool { return id == n.me.Node })
 	voters, _ := n.metaMembers()
@@ -160,14 +162,15 @@ func (n *Node) accounts(ctx context.Context, s *meta.State) map[NodeID]nodeAccou
 		asked.Go(func() {
 			var a nodeAccount
 			b, err := n.bus.Call(ctx, peer, kindAccount, nil)
-			if err != nil || json.Unmarshal(b, &a) != nil {
-				return
-			}
 			mu.Lock()
 			defer mu.Unlock()
-			all[peer] = a
+			if errors.Is(err, bus.ErrUnproven) || errors.Is(err, bus.ErrHandshake) {
+				rejections[peer] = err
+			} else if err == nil && json.Unmarshal(b, &a) == nil {
+				all[peer] = a
+			}
 		})
 	}
 	asked.Wait()
-	return all
+	return all, rejections
 }

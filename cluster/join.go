@@ -86,13 +86,20 @@ func (n *Node) joinLoop() {
 			}
 		}
 		if err := n.tryJoin(); err != nil && n.ctx.Err() == nil {
-			if err.Error() != told {
+			if err.Error() != told && !n.awaitsOwnElection(err) {
 				told = err.Error()
 				n.log.Log(n.ctx, joinFailureLevel(err), "cannot join the cluster yet; retrying", "why", told)
 			}
 			n.sleepOrStop(joinRetryEvery)
 		}
 	}
+}
+
+// awaitsOwnElection reports whether a join failed only because this node is the sole voter and has
+// not elected itself yet. That happens at every first start.
+func (n *Node) awaitsOwnElection(err error) bool {
+	voters, _ := n.metaMembers()
+	return errors.Is(err, errNoMetaLeader) && len(voters) == 1 && voters[0] == n.me.Node
 }
 
 // joinFailureLevel returns LevelWarn for a refusal, which usually needs an operator.

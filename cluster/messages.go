@@ -33,6 +33,12 @@ func describePlacement(c meta.Command) string {
 		return fmt.Sprintf("marking node %s as dead", c.ID)
 	case meta.Heard:
 		return fmt.Sprintf("marking node %s as reachable again", c.ID)
+	case meta.Retire:
+		return fmt.Sprintf("moving all replicas off node %s", c.ID)
+	case meta.Depart:
+		return fmt.Sprintf("removing node %s from the cluster", c.ID)
+	case meta.SetMemory:
+		return fmt.Sprintf("updating the memory size that is used to place replicas on node %s", c.ID)
 	}
 	return "updating the cluster metadata"
 }

@@ -3,15 +3,18 @@ package cluster
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"log/slog"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/cachedserver/cached/cluster/bus"
 	"github.com/cachedserver/cached/cluster/datadir"
 	"github.com/cachedserver/cached/cluster/meta"
+	"github.com/cachedserver/cached/cluster/secret"
 )
 
 func TestRefusedJoinIsLoggedAsAWarning(t *testing.T) {
@@ -76,5 +79,35 @@ func TestStatusSuggestsBusPortsOnlyAfterAFailedHandshake(t *testing.T) {
 		if remedy := g.out.Problems[0].Remedy; strings.Contains(remedy, "bus ports") != want {
 			t.Errorf("%v: unexpected remedy %q", err, remedy)
 		}
+	}
+}
+
+func TestStatusDoesNotAdviseRecoveryForAWrongSecret(t *testing.T) {
+	virtual(t, func(t *testing.T) {
+		right := secret.New()
+		all := trio(t, Options{Secrets: secret.Ring{right}})
+		eventually(t, 20*time.Second, "the secret is required", proving(right, all...))
+		all[2].Close()
+		all[2].opts.Secrets = secret.Ring{secret.New()}
+		restartAll(t, all[2:])
+		for range 20 {
+			time.Sleep(130 * time.Millisecond)
+			problems := fmt.Sprint(all[2].Status(t.Context()).Problems)
+			if !strings.Contains(problems, "authentication failed") || strings.Contains(problems, "cached recover") {
+				t.Fatal(problems)
+			}
+		}
+	})
+}
+
+func TestRepeatedJoinRejectionIsLoggedOnce(t *testing.T) {
+	var out bytes.Buffer
+	n := &Node{log: slog.New(slog.NewTextHandler(&out, nil))}
+	n.ctx, n.metadata = t.Context(), newMetadata(n)
+	for _, id := range []NodeID{"b", "c", "b", "c"} {
+		n.admit(joinRequest{Node: meta.Node{ID: id}}, func([]byte) {})
+	}
+	if got := strings.Count(out.String(), "rejected a join request"); got != 2 {
+		t.Errorf("%d warnings for two nodes:\n%s", got, &out)
 	}
 }

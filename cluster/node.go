@@ -44,6 +44,7 @@ type Node struct {
 	lease      nodeLease
 	discovery  discovery
 	startup    startup
+	joinLog    logLimiter    // for rejected join requests, which are retried several times per second
 	controller *controller   // plans while this node leads the meta group
 	reportDue  chan struct{} // a report should not wait
 

@@ -19,7 +19,8 @@ func (n *Node) RecoverSaved(ctx context.Context, keep bool) error {
 	asking, cancel := context.WithTimeout(ctx, accountPatience)
 	defer cancel()
 	s := n.Meta()
-	accounts, desired := n.accounts(asking, s), meta.Desired(s)
+	accounts, _ := n.accounts(asking, s)
+	desired := meta.Desired(s)
 	var batch []meta.Command
 	for p, part := range s.Partitions {
 		c := meta.Command{Kind: meta.Recreate, Partition: p, Epoch: part.Epoch, LogEnds: logEnds(accounts, p, part.Epoch)}

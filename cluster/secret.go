@@ -64,7 +64,10 @@ func (n *Node) SetSecrets(r secret.Ring) error {
 	}
 	r = n.withFormer(r)
 	if id := n.Meta().Secret; id != "" && !r.Has(id) && r.ID() != id {
-		return errors.New("cannot replace the secret in one step, because other nodes still use the current cluster-secret. To rotate it, first set cluster-secret to \"<new secret> <current secret>\" on every node. Wait one second, then set it to \"<new secret>\" on every node")
+		if r.ID() == n.secretID() {
+			return errors.New("cannot remove the old secret until every node has confirmed the new one. Retry in a few seconds; cached status lists the nodes that have not confirmed it")
+		}
+		return errors.New("cannot replace the secret in one step, because other nodes still use the current cluster-secret. To rotate it, first set cluster-secret to \"<new secret> <current secret>\" on every node. Wait a few seconds, then set it to \"<new secret>\" on every node")
 	}
 	n.knowSecrets(r)
 	return nil
@@ -99,7 +102,7 @@ func (n *Node) resumeSecret() (allowClear bool, err error) {
 		return false, errors.New("this cluster requires authentication between nodes: start this node with the same cluster-secret as the others")
 	default:
 		n.log.Warn("this node's cluster-secret differs from the secret that the cluster last used. " +
-			"Restart this node with the previous secret, or restart all nodes with the new secret")
+			"Restart this node with the secret that the other nodes use. If you rotated the secret, first update this node's secret file or configuration")
 	}
 	return false, nil
 }

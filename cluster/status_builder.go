@@ -17,7 +17,9 @@ type statusBuilder struct {
 	node     *Node
 	state    *meta.State
 	accounts map[NodeID]nodeAccount
-	led      map[int]ledBy // by partition, of the newest epoch and term
+	rejected map[NodeID]error // members with which the handshake failed
+	led      map[int]ledBy    // by partition, of the newest epoch and term
+	removed  bool             // this node was removed, and its metadata may be outdated
 	out      *Status
 }
 
@@ -31,7 +33,8 @@ func (n *Node) Status(ctx context.Context) *Status {
 	ctx, cancel := context.WithTimeout(ctx, accountPatience)
 	defer cancel()
 	s := n.StoredMeta()
-	g := &statusBuilder{node: n, state: s, accounts: n.accounts(ctx, s), led: map[int]ledBy{}}
+	g := &statusBuilder{node: n, state: s, led: map[int]ledBy{}}
+	g.accounts, g.rejected = n.accounts(ctx, s)
 	for _, id := range s.NodeIDs() {
 		g.state = withLineage(g.state, id, g.accounts[id].Lineage)
 	}

@@ -28,3 +28,16 @@ func (g *statusBuilder) judgeJoin() {
 	}
 	g.problem(true, "start the missing nodes, and "+checkPorts+"; this node's log shows what it is waiting for", "the cluster is not formed yet")
 }
+
+const handshakeRemedy = "check that all nodes have the same cluster-secret and tls-cluster settings, and restart the node that differs"
+
+// unlessRejected returns the remedy for unreachable nodes, unless one of them is probably running.
+// Restarting or recovering such a node would lose data without fixing the cause.
+func (g *statusBuilder) unlessRejected(unreachable []NodeID, remedy string) string {
+	for _, id := range unreachable {
+		if g.rejected[id] != nil {
+			return "first fix the failed handshake with " + id + ", which is probably still running. Only if it is not running, see docs/operations.md, Quorum loss"
+		}
+	}
+	return remedy
+}

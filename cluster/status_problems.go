@@ -20,7 +20,7 @@ const (
 
 // judge says in words what is wrong and what helps.
 func (g *statusBuilder) judge() {
-	if g.node.wasRemoved(g.state) && !g.node.metadata.leads() {
+	if g.removed = g.node.wasRemoved(g.state) && !g.node.metadata.leads(); g.removed {
 		g.out.State = statusDown
 		g.problem(true, "run cached status on another node. Stop this node, or restart it to rejoin the cluster",
 			"this node was removed from the cluster, so its view of the cluster may be outdated")
@@ -35,7 +35,7 @@ func (g *statusBuilder) judge() {
 	g.judgeVotes()
 	g.notes()
 	if g.out.Following > 0 {
-		g.note("the leaders of %d of %d partitions follow the traffic (leaders-follow-traffic), so some nodes may lead more partitions than others", g.out.Following, g.out.Count)
+		g.note("%d of %d partitions prefer a leader on the node that receives most of their requests (leaders-follow-traffic), so some nodes may lead more partitions than others", g.out.Following, g.out.Count)
 	}
 	g.out.State = statusOK
 	for _, p := range g.out.Problems {
@@ -61,7 +61,8 @@ func (g *statusBuilder) judgeMeta() {
 	case !g.state.Born():
 		g.judgeJoin()
 	case m.Alive < m.Needed:
-		g.problem(false, fmt.Sprintf("restart at least %d of these nodes: %s. As a last resort, if they are permanently lost, run cached recover --lost %s", m.Needed-m.Alive, strings.Join(missing, ", "), strings.Join(missing, ",")),
+		remedy := fmt.Sprintf("restart at least %d of these nodes: %s. As a last resort, if they are permanently lost, run cached recover --lost %s", m.Needed-m.Alive, strings.Join(missing, ", "), strings.Join(missing, ","))
+		g.problem(false, g.unlessRejected(missing, remedy),
 			"the metadata group has no majority (%d of %d voters reachable, %d needed). Changes to membership, settings and users are blocked", m.Alive, len(m.Voters), m.Needed)
 	case m.Leader == "":
 		g.problem(false, "wait a second and check again", "the metadata group is electing a leader")
@@ -102,11 +103,15 @@ func (g *statusBuilder) judgeLeaders() {
 	}
 	remedy := g.electionRemedy(leaderless)
 	if len(needed) > 0 {
-		last := "cached remove NODE --dead for each node"
+		ids := sortedIDs(needed)
+		subject, last := "those nodes are", "cached remove NODE --dead for each node"
+		if len(ids) == 1 {
+			subject, last = "that node is", "cached remove "+ids[0]+" --dead"
+		}
 		if m := g.out.Meta; m.Alive < m.Needed {
 			last = "cached recover"
 		}
-		remedy = "restart " + strings.Join(sortedIDs(needed), ", ") + "; if those nodes are permanently lost, run " + last + " (docs/operations.md, Quorum loss)"
+		remedy = g.unlessRejected(ids, "restart "+strings.Join(ids, ", ")+"; if "+subject+" permanently lost, run "+last+" (docs/operations.md, Quorum loss)")
 	}
 	g.problem(true, remedy, "%d of %d partitions have no leader (%s): reads and writes of their keys fail with CLUSTERDOWN",
 		len(leaderless), g.out.Count, ranges(leaderless))
@@ -143,6 +148,8 @@ func (g *statusBuilder) judgeNodes() {
 		off := time.Duration(n.ClockOff * float64(time.Second))
 		switch {
 		case !n.Answers && n.State == meta.Removed.String():
+		case g.rejected[n.ID] != nil:
+			g.problem(false, handshakeRemedy, "node %s is unreachable: %v", n.ID, g.rejected[n.ID])
 		case !n.Answers && n.State == "dead":
 			g.problem(false, "restart it, or run cached remove "+n.ID+" if it is permanently lost", "node %s has been unreachable for longer than the \"dead-after\" setting allows. %s", n.ID, g.rebuildOutlook(n.ID))
 		case !n.Answers && !g.isReplaceable(n.ID):
@@ -214,7 +221,7 @@ func (g *statusBuilder) notes() {
 	for _, n := range g.out.Nodes {
 		releases[n.Release], protocols[n.Protocol] = true, true
 		if n.State == meta.Draining.String() && n.Replicas == 0 {
-			g.note("node %s is drained: stop it, or run cached drain --undo %s", n.ID, n.ID)
+			g.note("node %s is drained but is still a member. To retire it, run cached remove %s. To use it again, run cached drain --undo %s", n.ID, n.ID, n.ID)
 		} else if n.State == meta.Draining.String() {
 			g.note("node %s is being drained: %d replicas remain on it", n.ID, n.Replicas)
 		}

@@ -16,6 +16,9 @@ type Tolerance struct {
 
 func (g *statusBuilder) tolerance() *Tolerance {
 	const repair = "fix the problems that cached status lists, and wait for resyncs to finish"
+	if g.isOutsider() {
+		return nil
+	}
 	failures, fragile := g.out.Meta.Alive-g.out.Meta.Needed, 0
 	for p := range g.out.Partitions {
 		spare := g.spareReplicas(p)
@@ -92,3 +95,6 @@ func (g *statusBuilder) rebuildOutlook(id NodeID) string {
 	}
 	return "Its replicas are reassigned to other nodes"
 }
+
+// isOutsider reports whether this node has not joined yet or was removed, and so cannot assess the cluster.
+func (g *statusBuilder) isOutsider() bool { return !g.state.Born() || g.removed }

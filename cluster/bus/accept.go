@@ -99,6 +99,9 @@ func (b *Bus) readHello(raw net.Conn) (net.Conn, hello, Peer, error) {
 		return nil, h, Peer{}, err
 	case errors.Is(err, io.EOF): // it closed without a byte: a check whether the port is open
 		return nil, h, Peer{}, err
+	case errors.Is(err, errTLS):
+		b.refuse(errTLS.Error(), stranger, err.Error())
+		return nil, h, Peer{}, err
 	case err != nil:
 		b.refuse("the peer does not use the cluster bus protocol", stranger, err.Error())
 		return nil, h, Peer{}, err
@@ -275,6 +278,8 @@ func (b *Bus) explainNoAnswer(err error) error {
 	switch {
 	case b.opts.TLS != nil && errors.As(err, &clear):
 		return errtext.Reword(errors.Join(ErrHandshake, err), "this node uses TLS, but the peer does not; tls-cluster must be the same on all nodes")
+	case b.opts.TLS != nil && strings.Contains(err.Error(), "certificate"): // crypto/tls does not export the alerts that a peer sends
+		return errtext.Reword(errors.Join(ErrHandshake, err), "%v. All nodes need tls-cluster yes and a certificate signed by the CA in tls-cluster-ca-cert-file or tls-ca-cert-file", err)
 	case errors.Is(err, errLongGreeting):
 		return errtext.Classify(ErrHandshake, err)
 	case errors.Is(err, errNoBus):

@@ -41,6 +41,7 @@ var (
 	// earlier release.
 	ErrUnhandled = errors.New("unsupported request (the node may be starting or running an older release)")
 
+	errTLS     = errors.New("TLS handshake failed")
 	errReplied = errors.New("the peer replied with an error")
 	errTimeout = errors.New("timed out")
 	errFrame   = errors.New("malformed cluster bus message")

@@ -165,7 +165,7 @@ func (b *Bus) opened(nc net.Conn) (net.Conn, []byte, error) {
 
 func greetedOver(nc *tls.Conn) (net.Conn, []byte, error) {
 	if err := nc.Handshake(); err != nil {
-		return nc, nil, fmt.Errorf("TLS handshake failed: %w", err)
+		return nc, nil, fmt.Errorf("%w: %w", errTLS, err)
 	}
 	body, err := readGreeting(nc)
 	return nc, body, err

@@ -139,7 +139,7 @@ func (s *State) apply(c *Command) error {
 	case RotateSecret:
 		switch {
 		case s.SecretText == "":
-			return errtext.Reword(ErrRefused, "this command rotates only a secret that the cluster generated itself; change cluster-secret on each node instead")
+			return errtext.Reword(ErrRefused, "this command rotates only a secret that the cluster generated itself. If you use cluster-secret, change it on each node. If you use tls-cluster, replace the certificates")
 		case s.FormerText != "":
 			return errtext.Reword(ErrRefused, "a secret rotation is already in progress; wait for it to finish")
 		}
@@ -191,7 +191,7 @@ func (s *State) Admits(n *Node) error {
 			n.ID, n.Version, s.Feature)
 	}
 	if gone, was := s.Gone[n.ID]; was && n.Incarnation <= gone {
-		return errtext.Reword(ErrOlder, "node %s was removed from the cluster", n.ID)
+		return errtext.Reword(ErrOlder, "node %s was removed from the cluster. Stop it, or restart it to rejoin", n.ID)
 	}
 	if old := s.Nodes[n.ID]; old != nil && n.Incarnation < old.Incarnation {
 		return errtext.Reword(ErrOlder, "node id %s is already used by a newer process", n.ID)

@@ -356,7 +356,11 @@ func (v *view) assign(id NodeID, want []NodeID) (Step, bool) {
 		c.Replaces = v.replaced(want)
 	}
 	v.fills[id]++
-	return Step{Action: Commit, Command: c, Why: "the partition is short of replicas or is being moved"}, true
+	why := "the partition has too few replicas"
+	if c.Replaces != "" {
+		why = "it replaces the replica on " + c.Replaces
+	}
+	return Step{Action: Commit, Command: c, Why: why}, true
 }
 
 // replaced names the voter that a new replica stands in for, or "".

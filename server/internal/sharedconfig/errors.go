@@ -6,7 +6,7 @@ import (
 
 const (
 	errNoLibrary      = protocol.Error("ERR Library not found")
-	errNoLeader       = protocol.Error("CLUSTERDOWN Cannot reach the cluster's leader, so nothing was changed. Run cached status to find the unreachable nodes")
+	errNoLeader       = protocol.Error("CLUSTERDOWN Cannot reach the cluster's leader, so nothing was changed. Run cached status to see why")
 	errUnknownOutcome = protocol.Error("UNKNOWNOUTCOME The cluster did not confirm the change, but may still apply it. Check the result before you retry")
 	errOlderNodes     = protocol.Error("ERR QUOTA and POLICY are unavailable while some nodes run an older release: upgrade all nodes first")
 )
