@@ -167,6 +167,9 @@ func (t *target) tlsConfig(host string) (*tls.Config, error) {
 		}
 	}
 	if t.cert != "" {
+		if t.key == "" {
+			return nil, fmt.Errorf("%s requires %s", t.flagName("cert"), t.flagName("key"))
+		}
 		pair, err := tls.LoadX509KeyPair(t.cert, t.key)
 		if err != nil {
 			return nil, fmt.Errorf("cannot load the client certificate from %s and %s: %w", t.flagName("cert"), t.flagName("key"), err)
@@ -196,6 +199,8 @@ func (a *asked) askFor(patience time.Duration, words ...string) (protocol.Reply,
 		a.replied = true
 	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF), errors.Is(err, os.ErrDeadlineExceeded), errors.Is(err, syscall.ECONNRESET):
 		err = fmt.Errorf("%s did not reply: %w. %s", a.addr, networkError{err}, a.noReplyAdvice())
+	case isTLSAlert(err): // in TLS 1.3, the server checks the certificate after the client's handshake has ended
+		err = fmt.Errorf("TLS connection to %s failed: %w%s", a.addr, err, a.target.handshakeAdvice(err))
 	case strings.Contains(err.Error(), "malformed reply"):
 		err = errtext.Reword(err, "%s does not speak the Redis protocol. Use the client port (6379 by default)", a.addr)
 	case strings.Contains(err.Error(), "NOAUTH"):

@@ -46,8 +46,11 @@ func newDrainCommand() *cobra.Command {
 		Use:   "drain NODE",
 		Short: "Move all leaders and replicas off a node",
 		Long: `Move all leaders and replicas from a node to the other nodes, and wait until it is empty. The
-cluster keeps serving requests. The node remains a member: stop it, or return it to service
-with --undo. NODE is a node id, a unique prefix of an id, or host:port.
+cluster keeps serving requests. If the other nodes lack memory for the data, they evict keys.
+NODE is a node id, a unique prefix of an id, or host:port.
+
+The node remains a member and may still count towards quorum. Return it to service with --undo,
+or retire it with cached remove.
 
 You do not need to drain a node to restart it, because SIGTERM transfers leadership.`,
 		Args: cobra.ExactArgs(1),
@@ -125,7 +128,7 @@ func (c *change) begin() (*asked, *cluster.Status, *cluster.NodeStatus, error) {
 }
 
 func (c *change) drain() error {
-	a, _, n, err := c.begin()
+	a, s, n, err := c.begin()
 	if err != nil {
 		return err
 	}
@@ -138,10 +141,11 @@ func (c *change) drain() error {
 		fmt.Fprintf(c.std.out, "%s can hold replicas again\n", n.ID)
 		return nil
 	}
+	c.warnOfDrain(s, n)
 	if _, err := a.ask("NODE", "DRAIN", n.ID); err != nil {
 		return err
 	}
-	return c.follow(a, n.ID, "drained", "is drained: it holds no replicas and can be stopped")
+	return c.follow(a, n.ID, "drained", "is drained: it holds no replicas")
 }
 
 func (c *change) remove() error {
@@ -154,6 +158,7 @@ func (c *change) remove() error {
 		if !n.Answers {
 			fmt.Fprintf(c.std.err, "%s is unreachable; if it is permanently lost, use --dead to replace it immediately\n", n.ID)
 		}
+		c.warnOfDrain(s, n)
 		if _, err := a.ask("NODE", "REMOVE", n.ID); err != nil {
 			return err
 		}
@@ -205,6 +210,9 @@ func (c *change) follow(a *asked, id, state, done string) error {
 				fmt.Fprintln(c.std.out)
 			}
 			fmt.Fprintf(c.std.out, "%s %s\n", id, done)
+			if state == "drained" {
+				fmt.Fprintln(c.std.out, stopAdvice(s, id))
+			}
 			return nil
 		}
 		left := s.Nodes[i].Replicas

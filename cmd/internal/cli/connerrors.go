@@ -7,6 +7,7 @@ import (
 	"errors"
 	"io"
 	"net"
+	"strings"
 	"syscall"
 )
 
@@ -65,16 +66,23 @@ func (t *target) connectAdvice() string {
 
 // handshakeAdvice returns the sentence to append to a TLS handshake error, or "".
 func (t *target) handshakeAdvice(err error) string {
-	var op *net.OpError
 	switch {
+	case isTLSAlert(err) && strings.Contains(err.Error(), "certificate"):
+		return ". Pass " + t.flagName("cert") + " and " + t.flagName("key") + " with a client certificate that is signed by the CA in the server's tls-ca-cert-file"
 	case errors.As(err, new(x509.UnknownAuthorityError)):
 		return ". Pass the server's CA certificate with " + t.flagName("cacert")
 	case errors.As(err, new(x509.HostnameError)):
 		return ". Connect with a host name that the certificate lists"
-	case errors.As(err, new(*tls.CertificateVerificationError)), errors.As(err, &op) && op.Op == "remote error":
+	case errors.As(err, new(*tls.CertificateVerificationError)), isTLSAlert(err):
 		return ""
 	}
 	return ". Check that this port is the server's tls-port"
+}
+
+// isTLSAlert reports whether the server ended the connection with a TLS alert.
+func isTLSAlert(err error) bool {
+	var op *net.OpError
+	return errors.As(err, &op) && op.Op == "remote error"
 }
 
 // noReplyAdvice blames the port only if the connection has never carried a reply.

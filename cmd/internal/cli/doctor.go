@@ -139,11 +139,18 @@ func examine(t *target) *diagnosis {
 			d.sharedMemory(s, config.MachineMemory())
 		}
 	case strings.Contains(err.Error(), "this node is alone"):
-		d.ok("cluster", "standalone node")
+		d.standalone(info)
 	default:
 		d.problem("cluster", "connect to another node with --addr", "%v", err)
 	}
 	return d
+}
+
+func (d *diagnosis) standalone(info map[string]string) {
+	d.ok("cluster", "standalone node")
+	if p, down := linkProblem(info); down {
+		d.warn("cluster", p.Remedy, "%s", p.What)
+	}
 }
 
 const (
@@ -165,7 +172,8 @@ func (d *diagnosis) cluster(s *cluster.Status, reached func(addr string) error) 
 		d.ok(about, "%d nodes, %d partitions: every partition has a leader and all its replicas", len(s.Nodes), s.Count)
 	}
 	switch {
-	case s.Copies < 2:
+	case s.Copies == 0: // the node has not joined a cluster
+	case s.Copies == 1:
 		d.warn(about, "run at least 3 nodes, then send CONFIG SET replicas 3", "each partition has only one replica, so losing a node loses its keys")
 	case s.Copies > len(s.Nodes):
 		d.warn(about, fmt.Sprintf("add nodes with --join until the cluster has %d nodes", s.Copies), "the \"replicas\" setting is %d, but the number of nodes is %d", s.Copies, len(s.Nodes))

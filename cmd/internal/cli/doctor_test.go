@@ -138,3 +138,19 @@ func TestADoctorsExitCodeIsTheWorstFinding(t *testing.T) {
 		t.Error(d.exit())
 	}
 }
+
+func TestDoctorWarnsIfMaxmemoryLeavesNoRoomForKeys(t *testing.T) {
+	for limit, want := range map[string][]string{"512": {"no room for keys"}, "9000000": nil} {
+		d := &diagnosis{}
+		d.configuration(nil, map[string]string{"maxmemory": limit, "used_memory": "9000000", "used_memory_dataset": "4000000"})
+		d.expect(t, want...)
+	}
+}
+
+func TestDoctorWarnsOfABrokenReplicationLink(t *testing.T) {
+	for state, want := range map[string][]string{"down": {"link to m:1 is down"}, "up": nil} {
+		d := &diagnosis{}
+		d.standalone(map[string]string{"master_host": "m", "master_port": "1", "master_link_status": state})
+		d.expect(t, want...)
+	}
+}

@@ -48,8 +48,11 @@ func (d *diagnosis) configuration(settings origins, info map[string]string) {
 			d.warn(about, "", "%s", whence(w))
 		}
 	}
-	if number(info["maxmemory"]) == 0 {
+	switch limit, overhead := number(info["maxmemory"]), number(info["used_memory"])-number(info["used_memory_dataset"]); {
+	case limit == 0:
 		d.warn(about, "set maxmemory, for example to 75% of the machine's memory", "maxmemory is 0: the node can grow until it is OOM-killed")
+	case overhead >= limit:
+		d.warn(about, "raise maxmemory; a number without a unit means bytes", "maxmemory is %s, which leaves no room for keys: the node uses %s without them", size(limit), size(overhead))
 	}
 	d.disk(settings, info)
 	d.data(c, settings, info)
@@ -57,7 +60,7 @@ func (d *diagnosis) configuration(settings origins, info map[string]string) {
 		d.problem(about, "check the node's log for the cause; the disk may be full or the --dir directory may not be writable", "the last write of a snapshot or the append-only log failed")
 	}
 	if len(faults)+len(warnings) == 0 {
-		d.ok(about, "the settings are consistent")
+		d.ok(about, "this node's settings are valid (they were not compared with other nodes)")
 	}
 }
 

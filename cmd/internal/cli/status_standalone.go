@@ -71,10 +71,17 @@ func newStandaloneStatus(addr string, info map[string]string) *standaloneStatus 
 	if info["rdb_last_bgsave_status"] == "err" {
 		s.add(cluster.Problem{What: "the last snapshot failed, so the node may refuse writes (see stop-writes-on-bgsave-error)", Remedy: checkDisk})
 	}
-	if info["master_link_status"] == "down" {
-		s.add(cluster.Problem{What: "the replication link to " + s.Master + " is down", Remedy: "check that the master is running, and check this node's log for the cause"})
+	if p, down := linkProblem(info); down {
+		s.add(p)
 	}
 	return s
+}
+
+// linkProblem reports whether the node is a replica that is disconnected from its master.
+func linkProblem(info map[string]string) (p cluster.Problem, down bool) {
+	p.What = "the replication link to " + net.JoinHostPort(info["master_host"], info["master_port"]) + " is down"
+	p.Remedy = "check that the master is running, and check this node's log for the cause"
+	return p, info["master_link_status"] == "down"
 }
 
 func (s *standaloneStatus) add(p cluster.Problem) {
