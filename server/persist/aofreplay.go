@@ -108,8 +108,11 @@ func (l *AOF) leave(f *increment) error {
 }
 
 func (l *AOF) recover(ctx context.Context, r *Recovery) error {
-	for _, p := range append([]part{l.parts.base}, l.parts.incrs...) {
-		if info, err := os.Stat(l.path(p.name)); p.name != "" && err == nil {
+	if err := l.checkFiles(); err != nil {
+		return err
+	}
+	for _, p := range l.parts.files() {
+		if info, err := os.Stat(l.path(p.name)); err == nil {
 			r.Progress.Total.Add(info.Size())
 		}
 	}

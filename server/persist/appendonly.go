@@ -3,6 +3,9 @@ package persist
 import (
 	"errors"
 	"path/filepath"
+
+	"github.com/cachedserver/cached/cluster/atrest"
+	"github.com/cachedserver/cached/server/config"
 )
 
 // The append-only file may be switched on and off while the node runs, by CONFIG SET
@@ -42,11 +45,17 @@ func (d *Disk) Flush() bool {
 }
 
 func (d *Disk) aofOptions() AOFOptions {
+	o := aofFiles(d.o.Config, d.o.Keys)
+	o.Fault = d.aofFault
+	return o
+}
+
+// aofFiles returns the options that locate and decrypt the log's files.
+func aofFiles(cfg *config.Config, keys *atrest.Ring) AOFOptions {
 	return AOFOptions{
-		Folder: filepath.Join(d.o.Config.String("dir"), d.o.Config.String("appenddirname")),
-		Name:   d.o.Config.String("appendfilename"),
-		Keys:   d.o.Keys,
-		Fault:  d.aofFault,
+		Folder: filepath.Join(cfg.String("dir"), cfg.String("appenddirname")),
+		Name:   cfg.String("appendfilename"),
+		Keys:   keys,
 	}
 }
 

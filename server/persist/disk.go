@@ -150,9 +150,9 @@ func (d *Disk) Close(save, insist bool) error {
 	if save && !d.Loading() {
 		err = d.saveLast()
 		for err != nil && insist && !d.AppendOnly() && d.o.Cluster == nil {
-			d.o.Logger.Error("shutdown is blocked until the snapshot is written: free up disk space or fix the permissions. "+
+			d.o.Logger.Error("shutdown is blocked until the snapshot is written: check that its directory exists, is writable and has free space. "+
 				"To exit now, send another signal; changes since the last snapshot will be lost",
-				"file", d.SnapshotPath(), "again_in", retryAfter.String())
+				"file", d.SnapshotPath(), "again_in", retryAfter.String(), "err", err)
 			time.Sleep(retryAfter)
 			err = d.saveLast()
 		}

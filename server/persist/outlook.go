@@ -20,6 +20,11 @@ func Outlook(cfg *config.Config, keys *atrest.Ring, version string) (string, err
 	there := !errors.Is(err, fs.ErrNotExist)
 	saves := len(cfg.SaveRules()) > 0
 	logs, log := cfg.Bool("appendonly"), FindFiles(cfg, keys).Log
+	if logs {
+		if err := checkAOF(aofFiles(cfg, keys)); err != nil {
+			return "", err
+		}
+	}
 	switch {
 	case logs && log != "" && there:
 		return fmt.Sprintf("at the next start, the node will replay the append-only log in %s. It will ignore the snapshot %s, even if the snapshot is newer", log, path), nil

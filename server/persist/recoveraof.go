@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
 	"strings"
 	"time"
 
@@ -39,24 +38,43 @@ func (d *Disk) readAll(ctx context.Context, path string) error {
 // openAOF brings back what the append-only file holds, and goes on writing it. A node that
 // had none begins with its snapshot, if there is one.
 func (d *Disk) openAOF() error {
+	m, _, err := (&AOF{o: d.aofOptions()}).readManifest()
+	if err != nil {
+		return err
+	}
+	fresh := len(m.files()) == 0
+	if fresh {
+		if err := d.moveOrphans(); err != nil {
+			return fmt.Errorf("cannot move aside the files of an append-only log that has no manifest: %w", err)
+		}
+	}
 	if found, err := d.importAOF(); found || err != nil {
 		return err
 	}
-	f, fresh, err := OpenAOF(d.loading.ctx, d.aofOptions(), d.recovery())
+	if fresh && mayExist(d.SnapshotPath()) {
+		return d.beginAOFFromSnapshot()
+	}
+	f, _, err := OpenAOF(d.loading.ctx, d.aofOptions(), d.recovery())
 	if err != nil {
 		return err
 	}
 	d.put(f)
-	if fresh {
-		if err := d.readAll(d.loading.ctx, d.SnapshotPath()); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return withSnapshotAdvice(err)
-		}
-	}
 	d.o.Engine.Exclusive(func() { d.o.Engine.AddJournal(f) })
-	if fresh && d.ks.Memory().Keys > 0 {
-		return d.rewriteNow()
-	}
 	return nil
+}
+
+// beginAOFFromSnapshot writes the manifest only when the log holds all of the snapshot's data,
+// because a start that finds a manifest ignores the snapshot.
+func (d *Disk) beginAOFFromSnapshot() error {
+	if err := d.readAll(d.loading.ctx, d.SnapshotPath()); err != nil {
+		return withSnapshotAdvice(err)
+	}
+	f, err := BeginAOF(d.aofOptions())
+	if err != nil {
+		return fmt.Errorf("cannot create the append-only log: %w", err)
+	}
+	d.put(f)
+	return d.rewriteNow()
 }
 
 func (d *Disk) recovery() Recovery {
