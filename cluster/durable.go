@@ -42,8 +42,8 @@ func (n *Node) inherit() error {
 	}
 	if !n.options.Durable || me.Dir() == "" {
 		if me.Lineage != 0 {
-			n.log.Warn("running in memory-only mode; the existing WAL is kept but not loaded",
-				"dir", path, "remedy", "set appendonly yes to use a WAL again, or delete the old WAL if you do not need it")
+			n.log.Warn("running in memory-only mode; the existing WAL is ignored, and will not be loaded even if you enable appendonly again",
+				"dir", path, "remedy", "if this is a mistake, start the other nodes with appendonly yes. If no other node has the keys, restore a backup")
 		}
 		me.Lineage = 0
 		return me.Save()

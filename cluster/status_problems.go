@@ -237,12 +237,15 @@ func (g *statusBuilder) notes() {
 	}
 	g.noteSecret()
 	if n := len(g.out.Lost); n > 0 {
-		last := g.out.Lost[n-1]
+		last, affected := g.out.Lost[n-1], map[int]bool{}
+		for _, loss := range g.out.Lost {
+			affected[loss.Partition] = true
+		}
 		how := "empty and lost its keys"
 		if last.From != "" {
 			how = "from node " + last.From + "'s replica"
 		}
-		g.note("partitions recreated after data loss: %d. Most recently, partition %d (epoch %d) restarted %s. Cause: %s", n, last.Partition, last.Epoch, how, last.Why)
+		g.note("%d of %d partitions have been recreated after data loss. The most recent was partition %d, which restarted %s. Cause: %s", len(affected), g.out.Count, last.Partition, how, last.Why)
 		if last.From == "" && !g.node.options.Durable {
 			g.note("this node runs in memory-only mode; set appendonly yes on all nodes to keep data across a full restart")
 		}

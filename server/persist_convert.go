@@ -80,7 +80,7 @@ func logNameIn(dir string) (string, error) {
 		}
 	}
 	if len(names) != 1 {
-		return "", fmt.Errorf("%s is not an append-only directory: expected one *.manifest file, found %d", dir, len(names))
+		return "", fmt.Errorf("%s is not an append-only directory: expected one *.manifest file, found %d. Specify an RDB file or the appendonlydir directory. For the output of cached backup, use cached restore", dir, len(names))
 	}
 	return names[0], nil
 }

@@ -6,7 +6,9 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
+	"path/filepath"
 	"strings"
 
 	"github.com/cachedserver/cached/internal/textfile"
@@ -38,7 +40,9 @@ func ReadKeys(path string) (*Keys, error) {
 		return &Keys{off: true}, nil
 	}
 	text, err := os.ReadFile(path)
-	if err != nil {
+	if b, hexErr := hex.DecodeString(filepath.Base(path)); errors.Is(err, fs.ErrNotExist) && hexErr == nil && len(b) == keySize {
+		return nil, errors.New("encryption-key-file looks like a key instead of a path. Save the key in a file, and give the path of that file")
+	} else if err != nil {
 		return nil, fmt.Errorf("cannot read encryption-key-file: %w", err)
 	}
 	k, err := ParseKeys(string(textfile.Decode(text)))
@@ -68,7 +72,7 @@ func ParseKeys(text string) (*Keys, error) {
 		k.list = append(k.list, key{b, hex.EncodeToString(derive(b, nil, "cached encryption key id", idSize))})
 	}
 	if len(k.list) == 0 && !k.off {
-		return nil, errors.New("the file contains no key; generate one with `openssl rand -hex 32`")
+		return nil, errors.New("the file contains no key. If the data is already encrypted, restore the original key. Otherwise, generate one with `openssl rand -hex 32`")
 	}
 	return k, nil
 }

@@ -3,6 +3,7 @@ package config
 import (
 	"errors"
 	"fmt"
+	"regexp"
 	"strings"
 )
 
@@ -77,9 +78,22 @@ func badValue(s *Setting, where, name string, words []string, err error) Fault {
 		f.Value = strings.Join(words, " ")
 	}
 	if errors.Is(err, errWords) && len(words) > 1 && !s.Secret {
-		f.Remedy = "quote values that contain spaces, and put comments on their own line"
+		f.Remedy = extraWordsRemedy(where, words)
 	}
 	return f
+}
+
+var numberAndUnit = regexp.MustCompile(`(?i)^\d+ ([kmg]b?|b|%|ms|s|h)$`)
+
+// extraWordsRemedy guesses why a setting has more words than it takes.
+func extraWordsRemedy(where string, words []string) string {
+	switch {
+	case numberAndUnit.MatchString(strings.Join(words, " ")):
+		return "remove the space before the unit"
+	case strings.HasPrefix(where, "--") && strings.HasSuffix(words[len(words)-1], ".conf"):
+		return "put the configuration file before the flags"
+	}
+	return "quote values that contain spaces, and put comments on their own line"
 }
 
 // unknown never shows the words: a misspelt requirepass has a secret in them.

@@ -137,6 +137,7 @@ func notTar(f *os.File, err error) error {
 		"\x1f\x8b":         "is compressed: decompress it with gzip -dc FILE | cached restore -",
 		"\xfd7zXZ":         "is compressed: decompress it with xz -dc FILE | cached restore -",
 		"REDIS":            "is an RDB snapshot: load it with cached import-rdb",
+		"{":                "is a JSON file: specify the backup's directory or its tar file",
 		"VALKEY":           "is an RDB snapshot: load it with cached import-rdb",
 	} {
 		if bytes.HasPrefix(head[:], []byte(magic)) {

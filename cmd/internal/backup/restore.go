@@ -110,7 +110,7 @@ func (d *Destination) Restore(ctx context.Context, b *Backup, p *Progress) (load
 		return count, err
 	}
 	if after, err := t.Evicted(); err == nil && after > before {
-		d.Notice(fmt.Sprintf("%d keys were evicted during the restore. Some restored keys may be missing: raise maxmemory and restore again with --replace", after-before))
+		d.Notice(fmt.Sprintf("%d keys were evicted during the restore. Some restored keys may be missing: raise maxmemory and restore again with --missing", after-before))
 	}
 	return count, s.end()
 }

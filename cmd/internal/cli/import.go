@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"strings"
@@ -58,7 +59,7 @@ func (o *importOptions) run(file string, std streams) error {
 	defer in.Close()
 	rd, err := rdb.NewReader(in, rdb.Limits{})
 	if err != nil {
-		return err
+		return fmt.Errorf("cannot import %s: %w", file, err)
 	}
 	t := load.NewTarget(o.dialAny, o.addr)
 	defer t.Close()
@@ -70,8 +71,17 @@ func (o *importOptions) run(file string, std streams) error {
 	l := load.Loader{To: t, Replace: o.replace, Functions: true, Valkey: server.Valkey != ""}
 	l.Seen = func() error { bar.show(rd.Offset(), l.Count.Keys); return nil }
 	began := time.Now()
+	before, infoErr := t.Evicted()
 	err = l.File(rd)
 	bar.clear()
+	if errors.Is(err, io.ErrUnexpectedEOF) && size > 0 && rd.Offset() >= size {
+		err = fmt.Errorf("%s is truncated (%w). Import an intact copy", file, err)
+	}
+	if err == nil && infoErr == nil {
+		if after, err := t.Evicted(); err == nil && after > before {
+			fmt.Fprintf(std.err, "note: %d keys were evicted during the import. Some imported keys may be missing: raise maxmemory and import again\n", after-before)
+		}
+	}
 	c, left := l.Count, rd.LeftOut()
 	return errtext.Join(err, o.output.print(std.out, imported{c.Keys, c.There, c.Expired, c.Libraries, int64(left.Keys), left.String(), rd.Modules(), time.Since(began).Seconds(), o.addr}))
 }

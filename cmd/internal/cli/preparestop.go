@@ -2,6 +2,7 @@ package cli
 
 import (
 	"fmt"
+	"strings"
 
 	"github.com/spf13/cobra"
 )
@@ -40,6 +41,9 @@ func (c *change) prepareStop() error {
 		text = "Canceled. Nodes will again transfer leadership and wait for quorum before they exit."
 	}
 	if _, err := a.ask(words...); err != nil {
+		if strings.Contains(err.Error(), "this node is alone") {
+			return fmt.Errorf("%s is a standalone node and needs no preparation. Stop it with SIGTERM or SHUTDOWN", a.addr)
+		}
 		return err
 	}
 	c.outcome.State = state

@@ -42,7 +42,8 @@ func newCheckConfigCommand() *cobra.Command {
 		Short: "Validate a configuration without starting the server",
 		Long: `Load the settings as cached serve would, and report each error with a suggested fix. The report
 also describes what startup would do with the data on disk. The server is not started. The exit
-code is 1 if startup would fail.`,
+code is 1 if an error is found. Startup can still fail, because this command does not check data
+files for corruption, and does not check the encryption key of a cluster node's files.`,
 		DisableFlagParsing: true,
 		ValidArgsFunction:  completeSettings,
 		RunE: func(cmd *cobra.Command, args []string) error {
