@@ -97,7 +97,17 @@ func TestStatusDoesNotAdviseRecoveryForAWrongSecret(t *testing.T) {
 				t.Fatal(problems)
 			}
 		}
+		if problems := fmt.Sprint(all[0].Status(t.Context()).Problems); !strings.Contains(problems, "authentication failed") || strings.Contains(problems, "this node") {
+			t.Errorf("on a healthy node: %s", problems)
+		}
 	})
+}
+
+func TestNonMemberReportsTolerance(t *testing.T) {
+	g := &statusBuilder{state: &meta.State{}, out: &Status{State: statusDown}}
+	if got := g.tolerance(); got == nil || !strings.Contains(got.Why, "not a member") {
+		t.Errorf("got %+v", got)
+	}
 }
 
 func TestRepeatedJoinRejectionIsLoggedOnce(t *testing.T) {

@@ -24,7 +24,7 @@ type Status struct {
 	Following  int               `json:"following_traffic,omitempty"` // partitions that have a preferred leader
 	Lookups    *Lookups          `json:"lookups,omitempty"`           // nil until all nodes report them
 	Data       *DataStatus       `json:"data,omitempty"`              // nil if no partition has a leader
-	Tolerance  *Tolerance        `json:"tolerance,omitempty"`         // nil from older releases and from non-members
+	Tolerance  *Tolerance        `json:"tolerance,omitempty"`         // nil from older releases
 	Capacity   *Capacity         `json:"capacity,omitempty"`          // nil until all nodes report their memory
 	Partitions []PartitionStatus `json:"-"`
 }

@@ -29,7 +29,15 @@ func (g *statusBuilder) judgeJoin() {
 	g.problem(true, "start the missing nodes, and "+checkPorts+"; this node's log shows what it is waiting for", "the cluster is not formed yet")
 }
 
-const handshakeRemedy = "check that all nodes have the same cluster-secret and tls-cluster settings, and restart the node that differs"
+// judgeHandshake reports a failed handshake with a member. Either side may be misconfigured.
+func (g *statusBuilder) judgeHandshake(id NodeID, err error) {
+	cause := err.Error()
+	if errors.Is(err, bus.ErrUnproven) { // its text assumes that this node is the one to correct
+		cause = "authentication failed"
+	}
+	g.problem(false, "check that all nodes have the same cluster-secret and tls-cluster settings, and restart the node that differs",
+		"node %s is unreachable: %s", id, cause)
+}
 
 // unlessRejected returns the remedy for unreachable nodes, unless one of them is probably running.
 // Restarting or recovering such a node would lose data without fixing the cause.

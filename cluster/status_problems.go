@@ -149,7 +149,7 @@ func (g *statusBuilder) judgeNodes() {
 		switch {
 		case !n.Answers && n.State == meta.Removed.String():
 		case g.rejected[n.ID] != nil:
-			g.problem(false, handshakeRemedy, "node %s is unreachable: %v", n.ID, g.rejected[n.ID])
+			g.judgeHandshake(n.ID, g.rejected[n.ID])
 		case !n.Answers && n.State == "dead":
 			g.problem(false, "restart it, or run cached remove "+n.ID+" if it is permanently lost", "node %s has been unreachable for longer than the \"dead-after\" setting allows. %s", n.ID, g.rebuildOutlook(n.ID))
 		case !n.Answers && !g.isReplaceable(n.ID):

@@ -16,9 +16,6 @@ type Tolerance struct {
 
 func (g *statusBuilder) tolerance() *Tolerance {
 	const repair = "fix the problems that cached status lists, and wait for resyncs to finish"
-	if g.isOutsider() {
-		return nil
-	}
 	failures, fragile := g.out.Meta.Alive-g.out.Meta.Needed, 0
 	for p := range g.out.Partitions {
 		spare := g.spareReplicas(p)
@@ -27,6 +24,8 @@ func (g *statusBuilder) tolerance() *Tolerance {
 		}
 	}
 	switch nodes := len(g.state.Nodes); {
+	case !g.state.Born() || g.removed:
+		return &Tolerance{Why: "this node is not a member and cannot check the cluster", Remedy: "run cached status on a member of the cluster"}
 	case g.out.State == statusDown:
 		return &Tolerance{Why: "some keys are already unavailable", Remedy: repair}
 	case failures > 0:
@@ -95,6 +94,3 @@ func (g *statusBuilder) rebuildOutlook(id NodeID) string {
 	}
 	return "Its replicas are reassigned to other nodes"
 }
-
-// isOutsider reports whether this node has not joined yet or was removed, and so cannot assess the cluster.
-func (g *statusBuilder) isOutsider() bool { return !g.state.Born() || g.removed }
