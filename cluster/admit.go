@@ -45,7 +45,7 @@ func (n *Node) admit(a joinRequest, reply func([]byte)) {
 	ctx, cancel := context.WithTimeout(n.ctx, 2*joinTimeout)
 	defer cancel()
 	err := n.admitNode(ctx, a)
-	if err != nil && n.joinLog.allow(a.Node.ID+" "+err.Error()) {
+	if err != nil && n.joinLog.Allow(a.Node.ID+" "+err.Error()) {
 		n.log.Warn("rejected a join request", "applicant", a.Node.ID, "host", a.Node.Host, "why", err)
 	}
 	reply(encode(joinResponse{Cluster: n.Meta().ClusterID, Host: a.Node.Host, Secret: n.Meta().Secret, Verdict: encodeVerdict(err)}))

@@ -44,9 +44,9 @@ type Node struct {
 	lease      nodeLease
 	discovery  discovery
 	startup    startup
-	joinLog    logLimiter    // for rejected join requests, which are retried several times per second
-	controller *controller   // plans while this node leads the meta group
-	reportDue  chan struct{} // a report should not wait
+	joinLog    bus.LogLimiter // for rejected join requests, which are retried several times per second
+	controller *controller    // plans while this node leads the meta group
+	reportDue  chan struct{}  // a report should not wait
 
 	replicas  atomic.Pointer[[]replicaPlace] // by partition; nil before the cluster's size is known
 	topology  atomic.Pointer[Topology]

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"maps"
 	"net"
 	"slices"
 	"strings"
@@ -52,10 +51,10 @@ type Bus struct {
 type connections struct {
 	mu            sync.Mutex
 	closed        bool
-	conns         []*conn                  // the oldest first
-	acceptedConns map[acceptedKey]*conn    // accepted ones, by peer and purpose
-	others        []tracked                // in handshake, streams
-	lastLogged    map[string]time.Duration // causes of refusal, and when they were logged, by elapsed
+	conns         []*conn               // the oldest first
+	acceptedConns map[acceptedKey]*conn // accepted ones, by peer and purpose
+	others        []tracked             // in handshake, streams
+	refusalLog    LogLimiter
 	running       sync.WaitGroup
 	stop          chan struct{}
 }
@@ -79,7 +78,7 @@ func Open(opts Options) (*Bus, error) {
 	b := &Bus{
 		opts: opts, start: time.Now(), listener: l, packets: p,
 		groups:      map[uint64][]*Transport{},
-		connections: connections{acceptedConns: map[acceptedKey]*conn{}, lastLogged: map[string]time.Duration{}, stop: make(chan struct{})},
+		connections: connections{acceptedConns: map[acceptedKey]*conn{}, stop: make(chan struct{})},
 	}
 	b.membership.tls = sync.OnceValues(anonymousTLS)
 	b.membership.secrets.Store(&opts.Secrets)
@@ -252,9 +251,6 @@ func (b *Bus) refuse(cause string, who Peer, detail string) {
 	}
 }
 
-// logAgain is how long a cause of refusal is not logged again.
-const logAgain = 10 * time.Minute
-
 // logRefusal logs a refusal, of each cause and sender once in a while. Whoever sends datagrams can
 // claim any address: of those each cause is told once.
 func (b *Bus) logRefusal(what, cause string, who Peer, detail string) {
@@ -262,27 +258,10 @@ func (b *Bus) logRefusal(what, cause string, who Peer, detail string) {
 	if !strings.HasPrefix(cause, "packet") {
 		key += " " + hostOf(who.Addr)
 	}
-	if b.shouldLog(key) {
+	if b.refusalLog.Allow(key) {
 		b.opts.Log.Warn("cluster bus: refused an incoming "+what+" (this warning is rate-limited)", slog.String("cause", cause),
 			slog.String("detail", strings.TrimPrefix(detail, cause+": ")), slog.String("address", who.Addr), slog.String("peer", clip(who.Node)))
 	}
-}
-
-func (b *Bus) shouldLog(key string) bool {
-	now := b.elapsed()
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if last, said := b.lastLogged[key]; said && now-last < logAgain {
-		return false
-	}
-	if len(b.lastLogged) >= maxLogged {
-		maps.DeleteFunc(b.lastLogged, func(_ string, last time.Duration) bool { return now-last >= logAgain })
-	}
-	if len(b.lastLogged) >= maxLogged {
-		return false
-	}
-	b.lastLogged[key] = now
-	return true
 }
 
 // hostOf is an address without its port.
