@@ -140,7 +140,7 @@ func (b *bundle) gather() error {
 		for i := range s.Nodes {
 			addrs[string(s.Nodes[i].ID)] = address(&s.Nodes[i])
 		}
-	case !strings.Contains(err.Error(), "this node is alone"):
+	case !isStandalone(err):
 		b.lack("status.json", err)
 	}
 	for name, addr := range addrs { // order: each has a folder

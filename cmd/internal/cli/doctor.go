@@ -138,7 +138,7 @@ func examine(t *target) *diagnosis {
 		if isHere(info) {
 			d.sharedMemory(s, config.MachineMemory())
 		}
-	case strings.Contains(err.Error(), "this node is alone"):
+	case isStandalone(err):
 		d.standalone(info)
 	default:
 		d.problem("cluster", "connect to another node with --addr", "%v", err)

@@ -2,7 +2,6 @@ package cli
 
 import (
 	"fmt"
-	"strings"
 
 	"github.com/spf13/cobra"
 )
@@ -41,7 +40,7 @@ func (c *change) prepareStop() error {
 		text = "Canceled. Nodes will again transfer leadership and wait for quorum before they exit."
 	}
 	if _, err := a.ask(words...); err != nil {
-		if strings.Contains(err.Error(), "this node is alone") {
+		if isStandalone(err) {
 			return fmt.Errorf("%s is a standalone node and needs no preparation. Stop it with SIGTERM or SHUTDOWN", a.addr)
 		}
 		return err

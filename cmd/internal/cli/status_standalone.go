@@ -31,11 +31,16 @@ type standaloneStatus struct {
 	Problems   []cluster.Problem `json:"problems"`
 }
 
+// isStandalone reports whether err is a standalone node's reply to a cluster command.
+func isStandalone(err error) bool {
+	return err != nil && strings.Contains(err.Error(), "this node is alone")
+}
+
 // nodeJSON returns the reply to a NODE subcommand. For STATUS on a standalone node, it returns
 // a standaloneStatus instead of the node's error.
 func (a *asked) nodeJSON(subcommand string) ([]byte, error) {
 	r, err := a.ask("NODE", subcommand)
-	if err == nil || subcommand != "STATUS" || !strings.Contains(err.Error(), "this node is alone") {
+	if subcommand != "STATUS" || !isStandalone(err) {
 		return r.Str, err
 	}
 	info, err := a.info()

@@ -118,7 +118,7 @@ func (s *topSource) look() (*topView, error) {
 	var err error
 	if !s.alone {
 		nodes, err = s.list()
-		s.alone = err != nil && strings.Contains(err.Error(), "this node is alone")
+		s.alone = isStandalone(err)
 	}
 	if s.alone {
 		var now activity.Now
