@@ -18,14 +18,6 @@ import (
 
 // This file checks, at startup, that the manifest and the files of the append-only log agree.
 
-// files returns the base, if there is one, followed by the increments.
-func (m manifest) files() []part {
-	if m.base.seq == 0 {
-		return m.incrs
-	}
-	return append([]part{m.base}, m.incrs...)
-}
-
 // checkFiles returns an error if a file in the manifest is missing or needs another encryption key.
 // It leaves all other errors to the replay.
 func (l *AOF) checkFiles() error {

@@ -24,6 +24,14 @@ type manifest struct {
 	incrs []part
 }
 
+// files returns the base, if there is one, followed by the increments.
+func (m manifest) files() []part {
+	if m.base.name == "" {
+		return m.incrs
+	}
+	return append([]part{m.base}, m.incrs...)
+}
+
 type part struct {
 	name string
 	seq  int

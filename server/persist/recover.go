@@ -67,9 +67,9 @@ func (d *Disk) expectFiles() {
 		log.Info("the Redis configuration file has no save directive; using the default Redis snapshot schedule. To keep values in memory only, set save \"\"",
 			"config", file, "save", d.o.Config.String("save"), "file", path)
 	}
-	if manifest := (&AOF{o: d.aofOptions()}).manifestPath(); d.o.Cluster == nil && !d.keepsAOF() {
-		if _, err := os.Stat(manifest); err == nil {
-			log.Warn("ignoring an append-only log because appendonly is no. To load the log, restart with appendonly yes", "file", manifest)
+	if d.o.Cluster == nil && !d.keepsAOF() {
+		if unused := FindFiles(d.o.Config, d.o.Keys).Log; unused != "" {
+			log.Warn("ignoring an append-only log because appendonly is no. To load the log, restart with appendonly yes", "path", unused)
 		}
 	}
 	switch {

@@ -27,13 +27,9 @@ func RedisAOF(o AOFOptions, dir string) ([]string, error) {
 		}
 		return []string{single}, nil
 	}
-	parts := m.incrs
-	if m.base.name != "" {
-		parts = append([]part{m.base}, parts...)
-	}
 	var files []string
 	foreign := false
-	for _, p := range parts {
+	for _, p := range m.files() {
 		files = append(files, l.path(p.name))
 		own, err := isOwn(l.path(p.name))
 		if err != nil {
