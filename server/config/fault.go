@@ -83,7 +83,7 @@ func badValue(s *Setting, where, name string, words []string, err error) Fault {
 	return f
 }
 
-var numberAndUnit = regexp.MustCompile(`(?i)^\d+ ([kmg]b?|b|%|ms|s|h)$`)
+var numberAndUnit = regexp.MustCompile(`(?i)^\d+ ([kmg]b?|b|%)$`)
 
 // extraWordsRemedy guesses why a setting has more words than it takes.
 func extraWordsRemedy(where string, words []string) string {
