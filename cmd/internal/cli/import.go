@@ -74,7 +74,7 @@ func (o *importOptions) run(file string, std streams) error {
 	before, infoErr := t.Evicted()
 	err = l.File(rd)
 	bar.clear()
-	if errors.Is(err, io.ErrUnexpectedEOF) && size > 0 && rd.Offset() >= size {
+	if errors.Is(err, io.ErrUnexpectedEOF) && isTruncated(rd) {
 		err = fmt.Errorf("%s is truncated (%w). Import an intact copy", file, err)
 	}
 	if err == nil && infoErr == nil {
@@ -84,6 +84,12 @@ func (o *importOptions) run(file string, std streams) error {
 	}
 	c, left := l.Count, rd.LeftOut()
 	return errtext.Join(err, o.output.print(std.out, imported{c.Keys, c.There, c.Expired, c.Libraries, int64(left.Keys), left.String(), rd.Modules(), time.Since(began).Seconds(), o.addr}))
+}
+
+// isTruncated reports whether the input ended early, as opposed to the connection to the server.
+func isTruncated(rd *rdb.Reader) bool {
+	_, err := rd.Next() // it repeats an earlier read error
+	return errors.Is(err, io.ErrUnexpectedEOF)
 }
 
 // imported is what came of an import.
