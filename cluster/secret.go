@@ -65,7 +65,7 @@ func (n *Node) SetSecrets(r secret.Ring) error {
 	r = n.withFormer(r)
 	if id := n.Meta().Secret; id != "" && !r.Has(id) && r.ID() != id {
 		if r.ID() == n.secretID() {
-			return errors.New("cannot remove the old secret until every node has confirmed the new one. Retry in a few seconds; cached status lists the nodes that have not confirmed it")
+			return errors.New("cannot finish the rotation yet, because other nodes may still use the current cluster-secret. Retry in a few seconds; cached status lists the nodes that have not confirmed the new secret")
 		}
 		return errors.New("cannot replace the secret in one step, because other nodes still use the current cluster-secret. To rotate it, first set cluster-secret to \"<new secret> <current secret>\" on every node. Wait a few seconds, then set it to \"<new secret>\" on every node")
 	}

@@ -279,7 +279,7 @@ func (b *Bus) explainNoAnswer(err error) error {
 	case b.opts.TLS != nil && errors.As(err, &clear):
 		return errtext.Reword(errors.Join(ErrHandshake, err), "this node uses TLS, but the peer does not; tls-cluster must be the same on all nodes")
 	case b.opts.TLS != nil && strings.Contains(err.Error(), "certificate"): // crypto/tls does not export the alerts that a peer sends
-		return errtext.Reword(errors.Join(ErrHandshake, err), "%v. All nodes need tls-cluster yes and a certificate signed by the CA in tls-cluster-ca-cert-file or tls-ca-cert-file", err)
+		return errtext.Reword(errors.Join(ErrHandshake, err), "%v; tls-cluster must be the same on all nodes. If it is, check that each certificate is valid and signed by the CA in tls-cluster-ca-cert-file or tls-ca-cert-file", err)
 	case errors.Is(err, errLongGreeting):
 		return errtext.Classify(ErrHandshake, err)
 	case errors.Is(err, errNoBus):
