@@ -99,6 +99,9 @@ func (b *Bus) readHello(raw net.Conn) (net.Conn, hello, Peer, error) {
 		return nil, h, Peer{}, err
 	case errors.Is(err, io.EOF): // it closed without a byte: a check whether the port is open
 		return nil, h, Peer{}, err
+	case errors.Is(err, os.ErrDeadlineExceeded):
+		b.refuse("the handshake timed out", stranger, "if this address is a node, check the network and the CPU load of both machines")
+		return nil, h, Peer{}, err
 	case errors.Is(err, errTLS):
 		b.refuse(errTLS.Error(), stranger, err.Error())
 		return nil, h, Peer{}, err
