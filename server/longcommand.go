@@ -28,12 +28,15 @@ type longCommand struct {
 	refusal error            // why its arguments are discarded; nil: they are kept
 	refs    atomic.Int32
 
-	srv       *Server
-	buffered  int64 // bytes in the buffers of args; see countBuffers
-	reserved  int64 // bytes charged in addition; see makeRoom
-	fitting   int64 // size that makeRoom has accepted
-	polls     int   // times that it has waited for evictions
-	forwarded bool  // its first argument is a key that another node leads
+	srv      *Server
+	buffered int64 // bytes in the buffers of args; see countBuffers
+	reserved int64 // bytes charged in addition; see makeRoom
+	fitting  int64 // size that makeRoom has accepted
+
+	polls           int // times that it has waited for evictions
+	compactionPolls int // times that it has waited for freed pages to be released
+
+	forwarded bool // its first argument is a key that another node leads
 
 	spooled *spooledRequest // holds the text while the request may be too large; usually nil
 }

@@ -16,6 +16,8 @@ const (
 	reserveAhead = 16
 	// maxDeletionPolls delays a refusal, because a follower applies deletions after they were acknowledged.
 	maxDeletionPolls = 40
+	// maxCompactionPolls bounds the wait for freed pages, because a long script can keep their stripe locked.
+	maxCompactionPolls = 200
 )
 
 // checkLongSize refuses a command as soon as its next argument is announced, if that makes it too large.
@@ -58,10 +60,14 @@ func (s *session) makeRoom(long *longCommand) {
 	srv.mode.makeRoom(s, long)
 }
 
-// awaitsRoom reserves memory for the command, and reports whether the session pauses for evictions.
+// awaitsRoom reserves memory for the command, and reports whether the session pauses until that memory is
+// available. Deleted and evicted keys count as free immediately, so it also waits for their pages to be released.
 func (s *session) awaitsRoom(long *longCommand, bytes int64) bool {
 	long.reserve(bytes)
-	return s.srv.ks.Over() > 0 && s.pollMemory(long, goheap.MaxEvictionPolls)
+	if s.srv.ks.Over() > 0 {
+		return s.pollMemory(&long.polls, goheap.MaxEvictionPolls)
+	}
+	return s.srv.heap.CompactBriefly() && s.pollMemory(&long.compactionPolls, maxCompactionPolls)
 }
 
 // room returns the bytes that are free for the command, including those that it has been charged, and the
@@ -80,12 +86,12 @@ func (long *longCommand) room() (free, evictable int64) {
 	return free, evictable
 }
 
-// pollMemory pauses the session briefly. It returns false if the command has paused the given number of times.
-func (s *session) pollMemory(long *longCommand, limit int) bool {
-	if long.polls >= limit {
+// pollMemory pauses the session briefly and increments polls. It returns false if polls has reached the limit.
+func (s *session) pollMemory(polls *int, limit int) bool {
+	if *polls >= limit {
 		return false
 	}
-	long.polls++
+	*polls++
 	s.conn.Park()
 	time.AfterFunc(goheap.EvictionPoll, s.conn.Wake)
 	return true

@@ -151,7 +151,7 @@ func (m clusterMode) makeRoom(s *session, long *longCommand) {
 	}
 	if long.fitting < size {
 		if most := m.largestWrite(long.room()); size > most {
-			if !s.pollMemory(long, maxDeletionPolls) {
+			if !s.pollMemory(&long.polls, maxDeletionPolls) {
 				long.refuse(errWriteCannotFit(size, max(most, 0)))
 			}
 			return

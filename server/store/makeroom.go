@@ -46,16 +46,25 @@ func (ks *Keyspace) EvictUnlocked(bytes int64) {
 // CompactUnlocked does one step of returning the free memory of unlocked stripes to the system.
 // It reports whether another step is useful to make coming more bytes fit.
 func (ks *Keyspace) CompactUnlocked(coming int64) (more bool) {
+	more, _ = ks.TryCompact(coming)
+	return more
+}
+
+// TryCompact is like CompactUnlocked, and also reports whether it skipped a locked stripe. The stripe with the
+// most to release is often locked, because background maintenance is working on it.
+func (ks *Keyspace) TryCompact(coming int64) (more, skipped bool) {
 	if limit := ks.maxMemory.Load(); limit == 0 || ks.resident()+coming < limit {
-		return false
+		return false, false
 	}
 	ks.updateTight()
 	for i := range ks.stripes {
 		if s := &ks.stripes[i]; s.mu.TryLock() {
 			more = s.maintainLocked(true) || more
 			s.mu.Unlock()
+		} else {
+			skipped = true
 		}
 	}
 	more = ks.empty(pagesStep) || more
-	return ks.arena.Release(releaseStep) || more
+	return ks.arena.Release(releaseStep) || more, skipped
 }

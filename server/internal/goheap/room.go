@@ -26,6 +26,8 @@ const (
 	lockAttempts = 8
 	// maxCompactionSteps bounds the compaction, because concurrent writes create new holes.
 	maxCompactionSteps = 1024
+	// compactionSlice is how long an event loop may compact before it serves other clients.
+	compactionSlice = time.Millisecond
 )
 
 // MakeRoom makes room for a running command that is about to allocate coming bytes, and returns the bytes that
@@ -63,6 +65,21 @@ func (a *Account) evict(coming, grown int64) (missing int64) {
 func (a *Account) compact(coming int64) {
 	for i := 0; i < maxCompactionSteps && a.ks.CompactUnlocked(coming); i++ {
 	}
+}
+
+// CompactBriefly returns freed memory to the system for up to compactionSlice, without waiting for a lock.
+// It reports whether the node is still above maxmemory and a later call may release more.
+func (a *Account) CompactBriefly() (pending bool) {
+	end := time.Now().Add(compactionSlice)
+	for range maxCompactionSteps {
+		if more, skipped := a.ks.TryCompact(-toleratedExcess); !more {
+			return skipped
+		}
+		if time.Now().After(end) {
+			break
+		}
+	}
+	return true
 }
 
 func (a *Account) chargeOffHeap(delta int64) {
