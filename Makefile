@@ -17,7 +17,7 @@ run: ## Run a node on 127.0.0.1:6379
 	go run ./cmd/cached
 
 # Runs some tests, prints the outcome, and fails when there were none.
-SOME = go run ./tests/run
+SOME = go run ./tests/internal/run
 
 test: ## Run the fast tests and lint checks
 	go test ./...

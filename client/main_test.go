@@ -14,8 +14,8 @@ import (
 
 	"github.com/cachedserver/cached/client"
 	"github.com/cachedserver/cached/client/cachetest"
-	"github.com/cachedserver/cached/tests/port"
-	"github.com/cachedserver/cached/tests/suite"
+	"github.com/cachedserver/cached/internal/test/port"
+	"github.com/cachedserver/cached/internal/test/suite"
 )
 
 func TestMain(m *testing.M) {

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/client/cachetest"
-	"github.com/cachedserver/cached/tests/suite"
+	"github.com/cachedserver/cached/internal/test/suite"
 )
 
 func liveHeap() int64 {

@@ -11,7 +11,7 @@ import (
 
 	"github.com/cachedserver/cached/client"
 	"github.com/cachedserver/cached/client/cachetest"
-	"github.com/cachedserver/cached/tests/suite"
+	"github.com/cachedserver/cached/internal/test/suite"
 )
 
 const nearly = 30 * time.Second

@@ -15,7 +15,7 @@ import (
 
 	"github.com/cachedserver/cached/client"
 	"github.com/cachedserver/cached/client/cachetest"
-	"github.com/cachedserver/cached/tests/suite"
+	"github.com/cachedserver/cached/internal/test/suite"
 )
 
 // program builds one of the example programs.

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/client"
-	"github.com/cachedserver/cached/tests/suite"
+	"github.com/cachedserver/cached/internal/test/suite"
 )
 
 // queueModel is a queue whose job IDs are single letters. Each string lists jobs in order.

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/client"
-	"github.com/cachedserver/cached/tests/suite"
+	"github.com/cachedserver/cached/internal/test/suite"
 )
 
 // redisCluster starts three Redis masters that share the slots.

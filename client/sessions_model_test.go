@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/client"
-	"github.com/cachedserver/cached/tests/suite"
+	"github.com/cachedserver/cached/internal/test/suite"
 )
 
 // sessionModel is one session, and the user's sessions that were started later.

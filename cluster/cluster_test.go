@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/cluster/group"
-	"github.com/cachedserver/cached/tests/suite"
+	"github.com/cachedserver/cached/internal/test/suite"
 )
 
 func TestThreeNodesFormByJoin(t *testing.T) {

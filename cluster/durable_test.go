@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/cluster/datadir"
-	"github.com/cachedserver/cached/tests/suite"
+	"github.com/cachedserver/cached/internal/test/suite"
 )
 
 // restartAll starts closed nodes again at their ports.

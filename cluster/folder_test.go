@@ -14,7 +14,7 @@ import (
 	"github.com/cachedserver/cached/cluster/atrest"
 	"github.com/cachedserver/cached/cluster/datadir"
 	"github.com/cachedserver/cached/cluster/wal"
-	"github.com/cachedserver/cached/tests/suite"
+	"github.com/cachedserver/cached/internal/test/suite"
 )
 
 // logged keeps a node's log.

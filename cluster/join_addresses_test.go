@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/cluster/bus"
-	"github.com/cachedserver/cached/tests/suite"
+	"github.com/cachedserver/cached/internal/test/suite"
 )
 
 func TestAJoinListIsLookedUp(t *testing.T) {

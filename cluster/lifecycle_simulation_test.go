@@ -15,7 +15,7 @@ import (
 
 	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/cluster/wal/simdisk"
-	"github.com/cachedserver/cached/tests/suite"
+	"github.com/cachedserver/cached/internal/test/suite"
 )
 
 // TestLifecycleSimulation runs random sequences of join, drain, undrain, remove, restart and

@@ -4,7 +4,7 @@ import (
 	"os"
 	"testing"
 
-	"github.com/cachedserver/cached/tests/suite"
+	"github.com/cachedserver/cached/internal/test/suite"
 )
 
 func TestMain(m *testing.M) {

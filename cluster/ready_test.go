@@ -11,7 +11,7 @@ import (
 	"github.com/cachedserver/cached/cluster/alarm"
 	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/cluster/wal/simdisk"
-	"github.com/cachedserver/cached/tests/suite"
+	"github.com/cachedserver/cached/internal/test/suite"
 )
 
 // TestANodeWithLearnersIsNotReady looks at each role that a node's replica may have.

@@ -13,7 +13,7 @@ import (
 
 	"github.com/cachedserver/cached/cluster/atrest"
 	"github.com/cachedserver/cached/cluster/datadir"
-	"github.com/cachedserver/cached/tests/suite"
+	"github.com/cachedserver/cached/internal/test/suite"
 )
 
 var oldKey, newKey = strings.Repeat("1", 64), strings.Repeat("2", 64)

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/cachedserver/cached/tests/suite"
+	"github.com/cachedserver/cached/internal/test/suite"
 )
 
 // TestABrokenReplicaIsRebuiltAfterALostRequest: that it broke was told when the meta group

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/cluster/atrest"
-	"github.com/cachedserver/cached/tests/suite"
+	"github.com/cachedserver/cached/internal/test/suite"
 )
 
 const savedPartitions = 2

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/cluster/meta"
-	"github.com/cachedserver/cached/tests/suite"
+	"github.com/cachedserver/cached/internal/test/suite"
 )
 
 // filledCluster starts a balanced cluster and writes once to each partition.

@@ -12,7 +12,7 @@ import (
 	"github.com/cachedserver/cached/cluster/datadir"
 	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/cluster/secret"
-	"github.com/cachedserver/cached/tests/suite"
+	"github.com/cachedserver/cached/internal/test/suite"
 )
 
 // TestClusterOfPasswordsTakesASecretThatIsSet restarts its nodes one after the other with one.

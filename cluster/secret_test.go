@@ -10,7 +10,7 @@ import (
 	"github.com/cachedserver/cached/cluster/datadir"
 	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/cluster/secret"
-	"github.com/cachedserver/cached/tests/suite"
+	"github.com/cachedserver/cached/internal/test/suite"
 )
 
 // proving says why not all of them require the cluster's secret.

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/cachedserver/cached/tests/suite"
+	"github.com/cachedserver/cached/internal/test/suite"
 )
 
 // TestClocksApart: of three nodes one has a clock that is off by two seconds. It

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/cluster/meta"
-	"github.com/cachedserver/cached/tests/suite"
+	"github.com/cachedserver/cached/internal/test/suite"
 )
 
 // replicated waits until all nodes have what fill has written: a majority suffices for it.

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/cachedserver/cached/tests/suite"
+	"github.com/cachedserver/cached/internal/test/suite"
 )
 
 // TestAClusterIsUpgradedNodeByNode has nodes of two protocol versions side by side:

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/cluster/bus/sim"
-	"github.com/cachedserver/cached/tests/suite"
+	"github.com/cachedserver/cached/internal/test/suite"
 )
 
 // networks has the network in memory of each test that runs in virtual time: start opens

@@ -7,7 +7,7 @@ import (
 
 	"github.com/cachedserver/cached/cluster/group"
 	"github.com/cachedserver/cached/cluster/meta"
-	"github.com/cachedserver/cached/tests/suite"
+	"github.com/cachedserver/cached/internal/test/suite"
 )
 
 // TestANewcomersVoteMakesTheMetaGroupNoWeaker: while a voter does not answer, another gets

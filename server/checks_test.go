@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/cachedserver/cached/tests/suite"
+	"github.com/cachedserver/cached/internal/test/suite"
 )
 
 func TestUnknownCommandsAndWrongArityAreAnsweredInRedisWords(t *testing.T) {

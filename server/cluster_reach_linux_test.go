@@ -5,10 +5,10 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/cachedserver/cached/internal/test/peer"
+	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/internal/auth"
-	"github.com/cachedserver/cached/tests/peer"
-	"github.com/cachedserver/cached/tests/suite"
 )
 
 // far is an address beyond loopback on a network of the test's own.

@@ -9,9 +9,9 @@ import (
 	"testing"
 
 	"github.com/cachedserver/cached/cluster/meta"
+	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/config"
-	"github.com/cachedserver/cached/tests/suite"
 )
 
 func TestNewCommandsWaitForRollingUpgrade(t *testing.T) {

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/cachedserver/cached/tests/suite"
+	"github.com/cachedserver/cached/internal/test/suite"
 )
 
 func TestClientsNameThemselves(t *testing.T) {

@@ -8,8 +8,8 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/protocol"
-	"github.com/cachedserver/cached/tests/suite"
 )
 
 // TestOptimisticIncrementsAreNotLost is what WATCH is for: read, compute, write,

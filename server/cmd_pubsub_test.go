@@ -6,8 +6,8 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/server/pubsub"
-	"github.com/cachedserver/cached/tests/suite"
 )
 
 // TestSubscribersSeeOneOrder has several clients publish at once: every subscriber

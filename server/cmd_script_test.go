@@ -6,9 +6,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/internal/scripting"
-	"github.com/cachedserver/cached/tests/suite"
 )
 
 // eventually asks until the reply's text begins as wanted.

@@ -7,7 +7,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/cachedserver/cached/tests/peer"
+	"github.com/cachedserver/cached/internal/test/peer"
 )
 
 // TestWaitsAndMessagesOverTLS does over connections that have goroutines of their

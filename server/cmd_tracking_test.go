@@ -6,11 +6,11 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/broadcast"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/network"
-	"github.com/cachedserver/cached/tests/suite"
 )
 
 // TestCachesNeverStayStale has clients cache a counter that others raise: once all

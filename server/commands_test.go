@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/cachedserver/cached/internal/test/peer"
 	"github.com/cachedserver/cached/protocol"
-	"github.com/cachedserver/cached/tests/peer"
 )
 
 // newer are rows that Redis 7.2 changed after the 7.0 that they are compared

@@ -4,8 +4,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/protocol"
-	"github.com/cachedserver/cached/tests/suite"
 )
 
 // TestAWorkerDoesNotCollectCalls: in a cluster the context of a connection's goroutine collects

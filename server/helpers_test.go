@@ -10,9 +10,9 @@ import (
 
 	"go.uber.org/goleak"
 
+	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/config"
-	"github.com/cachedserver/cached/tests/suite"
 )
 
 func TestMain(m *testing.M) {

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/cachedserver/cached/tests/suite"
+	"github.com/cachedserver/cached/internal/test/suite"
 )
 
 func TestIntakeAdmitsInOrderWithinBudget(t *testing.T) {

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/cachedserver/cached/tests/port"
+	"github.com/cachedserver/cached/internal/test/port"
 )
 
 // freePort is one that nobody listens at now.

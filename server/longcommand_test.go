@@ -9,9 +9,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/store"
-	"github.com/cachedserver/cached/tests/suite"
 )
 
 // longValue is n bytes in which no two kilobytes are the same.

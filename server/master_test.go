@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/server/replicate"
-	"github.com/cachedserver/cached/tests/suite"
 )
 
 // A replica's connection to its master is a client too, which comes back.

@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cachedserver/cached/internal/test/port"
 	"github.com/cachedserver/cached/protocol"
-	"github.com/cachedserver/cached/tests/port"
 )
 
 // Scripts and functions are refused what commands are refused.

@@ -5,9 +5,9 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/pubsub"
-	"github.com/cachedserver/cached/tests/suite"
 )
 
 // TestAllTogetherNobodyHangs mixes whatever takes locks, waits, is woken, listens or

@@ -8,9 +8,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/config"
-	"github.com/cachedserver/cached/tests/suite"
 )
 
 // refusesToStart returns why a node with these settings is not made.

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/cachedserver/cached/tests/port"
+	"github.com/cachedserver/cached/internal/test/port"
 )
 
 func TestMissingServerIsExplained(t *testing.T) {

@@ -21,7 +21,7 @@ import (
 	"github.com/cachedserver/cached/cluster/bus/sim"
 	"github.com/hashicorp/memberlist"
 
-	"github.com/cachedserver/cached/tests/suite"
+	"github.com/cachedserver/cached/internal/test/suite"
 )
 
 func gossiper(t *testing.T, b *bus.Bus) *memberlist.Memberlist {

@@ -15,7 +15,7 @@ import (
 
 	"github.com/cachedserver/cached/cluster/bus"
 	"github.com/cachedserver/cached/cluster/bus/sim"
-	"github.com/cachedserver/cached/tests/suite"
+	"github.com/cachedserver/cached/internal/test/suite"
 )
 
 // counter is a state machine that sums entries; its snapshot is filler and the

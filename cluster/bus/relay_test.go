@@ -10,7 +10,7 @@ import (
 
 	"github.com/cachedserver/cached/cluster/bus"
 	"github.com/cachedserver/cached/cluster/bus/sim"
-	"github.com/cachedserver/cached/tests/suite"
+	"github.com/cachedserver/cached/internal/test/suite"
 )
 
 // Kinds of calls of these tests.

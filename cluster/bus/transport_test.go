@@ -11,7 +11,7 @@ import (
 	"github.com/cachedserver/cached/cluster/bus/sim"
 	"github.com/hashicorp/raft"
 
-	"github.com/cachedserver/cached/tests/suite"
+	"github.com/cachedserver/cached/internal/test/suite"
 )
 
 // pair runs f with two replicas of a group in virtual time.

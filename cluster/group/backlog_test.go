@@ -8,7 +8,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/cachedserver/cached/cluster/wal"
-	"github.com/cachedserver/cached/tests/suite"
+	"github.com/cachedserver/cached/internal/test/suite"
 )
 
 // queueRecorder is a raft.FSM that passes on the entries of Raft's queue.

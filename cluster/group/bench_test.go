@@ -18,7 +18,7 @@ import (
 	"github.com/cachedserver/cached/cluster/bus"
 	"github.com/cachedserver/cached/cluster/group"
 	"github.com/cachedserver/cached/cluster/wal"
-	"github.com/cachedserver/cached/tests/suite"
+	"github.com/cachedserver/cached/internal/test/suite"
 )
 
 // counting is a machine that only counts.

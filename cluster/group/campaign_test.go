@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/cachedserver/cached/tests/suite"
+	"github.com/cachedserver/cached/internal/test/suite"
 )
 
 // TestADeadLeaderIsFollowedAtOnce: whichever moment it dies at, with one follower's log behind

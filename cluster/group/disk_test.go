@@ -12,7 +12,7 @@ import (
 	"github.com/cachedserver/cached/cluster/bus/sim"
 	"github.com/cachedserver/cached/cluster/group"
 	"github.com/cachedserver/cached/cluster/wal"
-	"github.com/cachedserver/cached/tests/suite"
+	"github.com/cachedserver/cached/internal/test/suite"
 )
 
 // disks are the WALs of nodes, which outlive their processes.

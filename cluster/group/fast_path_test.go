@@ -11,7 +11,7 @@ import (
 
 	"github.com/cachedserver/cached/cluster/bus/sim"
 	"github.com/cachedserver/cached/cluster/group"
-	"github.com/cachedserver/cached/tests/suite"
+	"github.com/cachedserver/cached/internal/test/suite"
 )
 
 func TestFastPathAppliesBeforeRaftCommits(t *testing.T) {

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/cluster/group"
-	"github.com/cachedserver/cached/tests/suite"
+	"github.com/cachedserver/cached/internal/test/suite"
 )
 
 // writer writes one key after another until it is told to stop.

@@ -7,7 +7,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/cachedserver/cached/tests/suite"
+	"github.com/cachedserver/cached/internal/test/suite"
 )
 
 // TestNobodyWaitsForAnEntryThatRaftDropsWhenItShutsDown fails, too, if a release of Raft renames the field.

@@ -14,7 +14,7 @@ import (
 	"github.com/cachedserver/cached/cluster/bus"
 	"github.com/cachedserver/cached/cluster/bus/sim"
 	"github.com/cachedserver/cached/cluster/group"
-	"github.com/cachedserver/cached/tests/suite"
+	"github.com/cachedserver/cached/internal/test/suite"
 )
 
 var abc = []string{"a", "b", "c"}

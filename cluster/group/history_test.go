@@ -18,7 +18,7 @@ import (
 
 	"github.com/cachedserver/cached/cluster/bus/sim"
 	"github.com/cachedserver/cached/cluster/group"
-	"github.com/cachedserver/cached/tests/suite"
+	"github.com/cachedserver/cached/internal/test/suite"
 )
 
 // The model of one register: set, cas, get. The output of an operation whose
@@ -351,7 +351,7 @@ func play(t *testing.T, seed uint64, length time.Duration) (history []porcupine.
 func try(t *testing.T, seed int, length time.Duration) (operations, leases int) {
 	defer func() {
 		if t.Failed() {
-			t.Logf("GROUP_SEED=%d plays it again; see tests/seeded", seed)
+			t.Logf("GROUP_SEED=%d plays it again; see tests/internal/seeded", seed)
 		}
 	}()
 	history, leased := play(t, uint64(seed), length)

@@ -12,7 +12,7 @@ import (
 	"github.com/cachedserver/cached/cluster/group"
 	"github.com/cachedserver/cached/cluster/wal"
 	"github.com/cachedserver/cached/cluster/wal/simdisk"
-	"github.com/cachedserver/cached/tests/suite"
+	"github.com/cachedserver/cached/internal/test/suite"
 )
 
 // simulatedDisk is where a node of a story keeps its replica.

@@ -13,7 +13,7 @@ import (
 	"github.com/cachedserver/cached/cluster/group"
 	"github.com/cachedserver/cached/cluster/wal"
 	"github.com/cachedserver/cached/cluster/wal/simdisk"
-	"github.com/cachedserver/cached/tests/suite"
+	"github.com/cachedserver/cached/internal/test/suite"
 )
 
 // slowLog takes two seconds for a long entry.

@@ -7,7 +7,7 @@ import (
 	"os"
 	"testing"
 
-	"github.com/cachedserver/cached/tests/suite"
+	"github.com/cachedserver/cached/internal/test/suite"
 )
 
 var update = flag.Bool("update", false, "write testdata/growth.txt anew")

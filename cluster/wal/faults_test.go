@@ -15,7 +15,7 @@ import (
 	"github.com/cachedserver/cached/cluster/atrest"
 	"github.com/cachedserver/cached/cluster/wal"
 	"github.com/cachedserver/cached/cluster/wal/simdisk"
-	"github.com/cachedserver/cached/tests/suite"
+	"github.com/cachedserver/cached/internal/test/suite"
 )
 
 // replica is what a log was told to keep for one replica, and said that it keeps.

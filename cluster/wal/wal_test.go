@@ -16,7 +16,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/cachedserver/cached/cluster/atrest"
-	"github.com/cachedserver/cached/tests/suite"
+	"github.com/cachedserver/cached/internal/test/suite"
 )
 
 func TestMain(m *testing.M) {

@@ -19,8 +19,8 @@ import (
 	"github.com/cachedserver/cached/cmd/apptier/internal/drill"
 	"github.com/cachedserver/cached/cmd/apptier/internal/postgres"
 	"github.com/cachedserver/cached/cmd/apptier/internal/stack"
-	"github.com/cachedserver/cached/tests/peer"
-	"github.com/cachedserver/cached/tests/suite"
+	"github.com/cachedserver/cached/internal/test/peer"
+	"github.com/cachedserver/cached/internal/test/suite"
 )
 
 // TestMain lets the test's own binary be the processes of a stack.

@@ -18,8 +18,8 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/cmd/apptier/internal/stack"
-	"github.com/cachedserver/cached/tests/peer"
-	"github.com/cachedserver/cached/tests/suite"
+	"github.com/cachedserver/cached/internal/test/peer"
+	"github.com/cachedserver/cached/internal/test/suite"
 )
 
 // TestHAProxy runs the file of deploy/ before a site whose servers are restarted and killed.

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/cachedserver/cached/cmd/apptier/internal/drill"
-	"github.com/cachedserver/cached/tests/suite"
+	"github.com/cachedserver/cached/internal/test/suite"
 )
 
 // TestTheDrillSecurityNoticesAnOpenCache: each of its bounds can be broken.

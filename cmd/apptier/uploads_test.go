@@ -18,7 +18,7 @@ import (
 	"github.com/cachedserver/cached/cmd/apptier/internal/access"
 	"github.com/cachedserver/cached/cmd/apptier/internal/picture"
 	"github.com/cachedserver/cached/cmd/apptier/internal/request"
-	"github.com/cachedserver/cached/tests/suite"
+	"github.com/cachedserver/cached/internal/test/suite"
 )
 
 // TestAnUploadIsSoldAndFollowed sends a picture, buys it, and follows the requests through logs, metrics and the

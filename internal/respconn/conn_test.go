@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/protocol"
-	"github.com/cachedserver/cached/tests/suite"
 )
 
 // pipe returns both ends of an unbuffered connection.

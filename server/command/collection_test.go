@@ -7,10 +7,10 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/store"
 	"github.com/cachedserver/cached/server/value"
-	"github.com/cachedserver/cached/tests/suite"
 )
 
 // small limits, so that random histories cross them all the time.

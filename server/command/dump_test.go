@@ -11,9 +11,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/rdb"
-	"github.com/cachedserver/cached/tests/suite"
 )
 
 const footerLength = 10 // of a payload: version and checksum

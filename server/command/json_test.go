@@ -11,9 +11,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/server/store"
 	"github.com/cachedserver/cached/server/value/json"
-	"github.com/cachedserver/cached/tests/suite"
 )
 
 // jsonModel is a document as encoding/json has it, and changes of it in the plainest way.

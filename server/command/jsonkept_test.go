@@ -11,10 +11,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/server/rdb"
 	"github.com/cachedserver/cached/server/store"
 	"github.com/cachedserver/cached/server/value/json"
-	"github.com/cachedserver/cached/tests/suite"
 )
 
 // loaded returns the text of the document in a file of one key.

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/cachedserver/cached/tests/suite"
+	"github.com/cachedserver/cached/internal/test/suite"
 )
 
 // TestNewOptionsAgreeWithNewerServers compares options that Redis 8 or Valkey 9 brought. Each is refused

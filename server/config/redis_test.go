@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/cachedserver/cached/tests/suite"
+	"github.com/cachedserver/cached/internal/test/suite"
 )
 
 // redis is a connection to a real redis-server, to prove our texts and forms.

@@ -10,12 +10,12 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/engine/enginetest"
 	"github.com/cachedserver/cached/server/store"
-	"github.com/cachedserver/cached/tests/suite"
 )
 
 func open(t *testing.T, o store.Options) *enginetest.Lab {

@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/internal/respconn"
+	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/store"
-	"github.com/cachedserver/cached/tests/suite"
 )
 
 // newTestLink returns a link and the target's end of its connection.

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/server/store"
-	"github.com/cachedserver/cached/tests/suite"
 )
 
 func TestRoomIsMadeOnlyBeforeLargeCopies(t *testing.T) {

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/cachedserver/cached/tests/suite"
+	"github.com/cachedserver/cached/internal/test/suite"
 )
 
 // pinger is another client, which must be served whatever the hostile ones do.

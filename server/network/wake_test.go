@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/cachedserver/cached/tests/suite"
+	"github.com/cachedserver/cached/internal/test/suite"
 )
 
 // TestEachParkedConnectionIsWoken parks connections and wakes them at every moment that a

@@ -13,8 +13,8 @@ import (
 	"testing"
 
 	"github.com/cachedserver/cached/cluster/atrest"
+	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/protocol"
-	"github.com/cachedserver/cached/tests/suite"
 )
 
 // openLab opens an append-only file whose entries are SETs of a number.

@@ -12,9 +12,9 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/cluster/atrest"
+	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/server/config"
 	"github.com/cachedserver/cached/server/rdb"
-	"github.com/cachedserver/cached/tests/suite"
 )
 
 // writtenBy puts a snapshot into a folder that notes who wrote it, and returns its bytes.

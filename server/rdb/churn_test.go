@@ -6,7 +6,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/cachedserver/cached/tests/suite"
+	"github.com/cachedserver/cached/internal/test/suite"
 )
 
 // TestLargeCollectionsAreReplacedWhileOthersAreFreed loads over keys whose old values

@@ -17,8 +17,8 @@ import (
 	"testing/iotest"
 	"time"
 
+	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/protocol"
-	"github.com/cachedserver/cached/tests/suite"
 )
 
 func recordOf(db uint32, commands ...string) (record []byte) {

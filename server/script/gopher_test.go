@@ -12,8 +12,8 @@ import (
 
 	gopher "github.com/yuin/gopher-lua"
 
+	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/server/script/lua"
-	"github.com/cachedserver/cached/tests/suite"
 )
 
 // TestProgramsDoAsInGopherLua runs random programs here and in another interpreter.

@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/server/script/lua"
-	"github.com/cachedserver/cached/tests/suite"
 )
 
 // endless are scripts that end only if they are ended.

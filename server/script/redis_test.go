@@ -12,8 +12,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/protocol"
-	"github.com/cachedserver/cached/tests/suite"
 )
 
 // realRedis is a Redis server whose Lua is the measure.

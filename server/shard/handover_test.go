@@ -4,8 +4,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/protocol"
-	"github.com/cachedserver/cached/tests/suite"
 )
 
 // What waits for a leader is sent as soon as there is one, in virtual time: at that very

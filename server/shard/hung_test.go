@@ -7,9 +7,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/engine"
-	"github.com/cachedserver/cached/tests/suite"
 )
 
 // keyOf is a key of partition p.

@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/protocol"
-	"github.com/cachedserver/cached/tests/suite"
 )
 
 // newSingleLeaderFake returns a cluster whose node 0 leads both partitions, and one key in each with the value 5.

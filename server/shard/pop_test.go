@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/server/store"
-	"github.com/cachedserver/cached/tests/suite"
 )
 
 // TestPopsOfABacklogAreInFlightTogetherAndOneTooManyWaits, at the leader and through other nodes.

@@ -8,9 +8,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/store"
-	"github.com/cachedserver/cached/tests/suite"
 )
 
 // TestAPrefixKeepsToItsQuotaOnAllReplicasWhileLeadersMove: what goes is chosen by leaders

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/cachedserver/cached/tests/suite"
+	"github.com/cachedserver/cached/internal/test/suite"
 )
 
 // The leader commits a pop, and is replaced before its reply reaches the client's node.

@@ -8,10 +8,10 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/cluster"
+	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/multikey"
-	"github.com/cachedserver/cached/tests/suite"
 )
 
 type handler = func(cluster.NodeID, []byte, func([]byte))

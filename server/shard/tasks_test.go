@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/cachedserver/cached/tests/suite"
+	"github.com/cachedserver/cached/internal/test/suite"
 )
 
 // What has begun is waited for, what comes later does not begin: nothing works on a

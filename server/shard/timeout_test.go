@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/cachedserver/cached/tests/suite"
+	"github.com/cachedserver/cached/internal/test/suite"
 )
 
 // TestAClusterMayTakeTimeToForm: calls that come meanwhile wait for it, and later ones do not.

@@ -6,10 +6,10 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
-	"github.com/cachedserver/cached/tests/suite"
 )
 
 // TestAWriteThatCameDuringATransactionIsProposed: the transaction changes nothing, so

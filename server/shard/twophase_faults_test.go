@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/server/store"
-	"github.com/cachedserver/cached/tests/suite"
 )
 
 // TestALeaderIsLostAtEachStep: whoever leads the transaction's home, or the other partition, is replaced at one

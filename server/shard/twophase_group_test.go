@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/cachedserver/cached/tests/suite"
+	"github.com/cachedserver/cached/internal/test/suite"
 )
 
 // TestTransactionsRunTogether: while some are under way others gather, whatever their partitions, and then share the entries. They

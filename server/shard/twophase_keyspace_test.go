@@ -10,10 +10,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
-	"github.com/cachedserver/cached/tests/suite"
 )
 
 func checkReplicasEqual(t *testing.T, f *fake) {

@@ -8,10 +8,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
-	"github.com/cachedserver/cached/tests/suite"
 )
 
 // newOneLeader returns a cluster whose node 0 leads all four partitions, and a key of each partition.

@@ -3,7 +3,7 @@ package shard_test
 import (
 	"testing"
 
-	"github.com/cachedserver/cached/tests/suite"
+	"github.com/cachedserver/cached/internal/test/suite"
 )
 
 // The fake cluster cannot copy values between partitions, so PFCOUNT succeeds only in place.

@@ -9,11 +9,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/shard"
-	"github.com/cachedserver/cached/tests/suite"
 )
 
 // verified compares all partitions, asked of one node, and fails where one is not the

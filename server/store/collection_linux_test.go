@@ -6,8 +6,8 @@ import (
 	"strconv"
 	"testing"
 
+	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/server/value"
-	"github.com/cachedserver/cached/tests/suite"
 )
 
 // Whatever was in a collection, it is freed in steps that leave nothing, none of which

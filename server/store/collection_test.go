@@ -10,8 +10,8 @@ import (
 	"testing"
 
 	"github.com/cachedserver/cached/eviction"
+	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/server/value"
-	"github.com/cachedserver/cached/tests/suite"
 )
 
 var wide = value.Limits{Entries: 128, Bytes: 64, Ints: 512}

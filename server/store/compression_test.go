@@ -7,8 +7,8 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/server/value"
-	"github.com/cachedserver/cached/tests/suite"
 )
 
 // document returns about n bytes of random words. Each vocabulary has 500 words of its own,

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/cachedserver/cached/tests/suite"
+	"github.com/cachedserver/cached/internal/test/suite"
 )
 
 // longest keeps the longest processor times of each kind of step. The very

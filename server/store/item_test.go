@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/server/value"
-	"github.com/cachedserver/cached/tests/suite"
 )
 
 var itemLimits = value.Limits{Entries: 16, Bytes: 64, Ints: 32}

@@ -10,8 +10,8 @@ import (
 	"testing"
 
 	"github.com/cachedserver/cached/eviction"
+	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/protocol"
-	"github.com/cachedserver/cached/tests/suite"
 )
 
 // check looks for broken invariants in all stripes.

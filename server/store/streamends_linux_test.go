@@ -6,8 +6,8 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/server/value"
-	"github.com/cachedserver/cached/tests/suite"
 )
 
 var streamLimits = &value.StreamLimits{Entries: 100, Bytes: 4096}

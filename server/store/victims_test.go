@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/cachedserver/cached/eviction"
-	"github.com/cachedserver/cached/tests/suite"
+	"github.com/cachedserver/cached/internal/test/suite"
 )
 
 // TestEachKeyIsInItsPolicyOrAVictim whatever happens between the choice of victims and their eviction.

@@ -8,7 +8,7 @@ import (
 	"sort"
 	"testing"
 
-	"github.com/cachedserver/cached/tests/suite"
+	"github.com/cachedserver/cached/internal/test/suite"
 )
 
 type scored struct {

@@ -3,7 +3,7 @@ package applications
 import (
 	"testing"
 
-	"github.com/cachedserver/cached/tests/suite"
+	"github.com/cachedserver/cached/internal/test/suite"
 )
 
 // TestBullMQ runs flows across two queues without hash tags, and lists the workers of all nodes.

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/cachedserver/cached/tests/suite"
+	"github.com/cachedserver/cached/internal/test/suite"
 )
 
 // TestCelery has 200 jobs and a chord done by a worker that is killed and by another, which

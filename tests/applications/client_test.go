@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/cachedserver/cached/tests/peer"
-	"github.com/cachedserver/cached/tests/suite"
+	"github.com/cachedserver/cached/internal/test/peer"
+	"github.com/cachedserver/cached/internal/test/suite"
 )
 
 // TestClient needs no application: one client changes two keys at once, again and again.

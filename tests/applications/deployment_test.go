@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/cachedserver/cached/tests/peer"
+	"github.com/cachedserver/cached/internal/test/peer"
 )
 
 // deployment is a full 16-partition cluster with one instance of an application per node.

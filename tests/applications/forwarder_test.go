@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/cachedserver/cached/tests/peer"
-	"github.com/cachedserver/cached/tests/testcluster"
+	"github.com/cachedserver/cached/internal/test/peer"
+	"github.com/cachedserver/cached/tests/internal/testcluster"
 )
 
 // forwarder is the one address that an application knows. It forwards each connection to

@@ -3,7 +3,7 @@ package applications
 import (
 	"testing"
 
-	"github.com/cachedserver/cached/tests/suite"
+	"github.com/cachedserver/cached/internal/test/suite"
 )
 
 // TestRQ has 60 jobs done, each in a process of its own.

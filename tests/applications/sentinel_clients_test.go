@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/cachedserver/cached/tests/peer"
+	"github.com/cachedserver/cached/internal/test/peer"
 )
 
 // sentinelClient is a program that finds its server through the Sentinels in the variable SENTINELS.

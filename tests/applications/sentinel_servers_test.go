@@ -9,10 +9,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/cachedserver/cached/tests/netns"
-	"github.com/cachedserver/cached/tests/peer"
-	"github.com/cachedserver/cached/tests/suite"
-	"github.com/cachedserver/cached/tests/testcluster"
+	"github.com/cachedserver/cached/internal/test/peer"
+	"github.com/cachedserver/cached/internal/test/suite"
+	"github.com/cachedserver/cached/tests/internal/netns"
+	"github.com/cachedserver/cached/tests/internal/testcluster"
 )
 
 // machine is one of three hosts, each of which has a server and a Sentinel. A fault hits both.

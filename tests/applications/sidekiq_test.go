@@ -4,7 +4,7 @@ import (
 	"strconv"
 	"testing"
 
-	"github.com/cachedserver/cached/tests/suite"
+	"github.com/cachedserver/cached/internal/test/suite"
 )
 
 // TestSidekiq has 200 jobs done, 50 of them at a later time. Sidekiq takes a job out of its

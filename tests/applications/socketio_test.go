@@ -3,7 +3,7 @@ package applications
 import (
 	"testing"
 
-	"github.com/cachedserver/cached/tests/suite"
+	"github.com/cachedserver/cached/internal/test/suite"
 )
 
 // TestSocketIO runs one socket.io server per node. The servers must find each other, and

@@ -7,8 +7,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/cachedserver/cached/tests/peer"
-	"github.com/cachedserver/cached/tests/testcluster"
+	"github.com/cachedserver/cached/internal/test/peer"
+	"github.com/cachedserver/cached/tests/internal/testcluster"
 )
 
 // target is the set of processes that one side of a comparison measures: cached, Redis or relays.

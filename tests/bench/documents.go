@@ -3,7 +3,7 @@ package main
 import (
 	"fmt"
 
-	"github.com/cachedserver/cached/tests/peer"
+	"github.com/cachedserver/cached/internal/test/peer"
 )
 
 // beside is a command and the plain one that does the same for a value without a form, on the

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/cachedserver/cached/tests/peer"
+	"github.com/cachedserver/cached/internal/test/peer"
 )
 
 // Bounds of the drift chapter: what the project promises of RSS.

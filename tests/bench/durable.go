@@ -1,6 +1,6 @@
 package main
 
-import "github.com/cachedserver/cached/tests/peer"
+import "github.com/cachedserver/cached/internal/test/peer"
 
 // durable is the chapter of writes that go to disk before or soon after they are answered.
 const durable = "durable"

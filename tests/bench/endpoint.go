@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/internal/loadgen"
-	"github.com/cachedserver/cached/tests/peer"
+	"github.com/cachedserver/cached/internal/test/peer"
 )
 
 const timedConns = 50

@@ -10,8 +10,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/cachedserver/cached/tests/peer"
-	"github.com/cachedserver/cached/tests/suite"
+	"github.com/cachedserver/cached/internal/test/peer"
+	"github.com/cachedserver/cached/internal/test/suite"
 )
 
 // The deployments that the steady and failover chapters compare.

@@ -5,7 +5,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/cachedserver/cached/tests/peer"
+	"github.com/cachedserver/cached/internal/test/peer"
 )
 
 // idle measures what a connection costs that has done something and waits.

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/cluster"
-	"github.com/cachedserver/cached/tests/peer"
-	"github.com/cachedserver/cached/tests/testcluster"
+	"github.com/cachedserver/cached/internal/test/peer"
+	"github.com/cachedserver/cached/tests/internal/testcluster"
 )
 
 // The join chapter: a fourth node comes to three that hold data, while clients go on.

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/cachedserver/cached/tests/peer"
+	"github.com/cachedserver/cached/internal/test/peer"
 )
 
 // fastFullSync are the settings with which Redis fills a replica at once, and without a file. The values are

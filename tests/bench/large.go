@@ -5,7 +5,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/cachedserver/cached/tests/peer"
+	"github.com/cachedserver/cached/internal/test/peer"
 )
 
 // large measures how long other clients wait while one writes or reads a value of 64 MB.

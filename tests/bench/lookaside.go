@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/cachedserver/cached/tests/peer"
+	"github.com/cachedserver/cached/internal/test/peer"
 )
 
 // batchSize is the number of GETs in a pipeline.

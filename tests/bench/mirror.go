@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/cachedserver/cached/tests/peer"
-	"github.com/cachedserver/cached/tests/port"
+	"github.com/cachedserver/cached/internal/test/peer"
+	"github.com/cachedserver/cached/internal/test/port"
 )
 
 // The mirror chapter: three nodes send copies of their sessions to another cluster, of one node.

@@ -9,8 +9,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/cachedserver/cached/tests/peer"
-	"github.com/cachedserver/cached/tests/testcluster"
+	"github.com/cachedserver/cached/internal/test/peer"
+	"github.com/cachedserver/cached/tests/internal/testcluster"
 )
 
 // network is three network namespaces, one for each server. Each has a link to this process without

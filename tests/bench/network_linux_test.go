@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/cachedserver/cached/tests/suite"
+	"github.com/cachedserver/cached/internal/test/suite"
 )
 
 // echoOn has server i of a network send back whatever it gets, and returns its address.

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/cachedserver/cached/tests/peer"
+	"github.com/cachedserver/cached/internal/test/peer"
 )
 
 const oneAddressChapter = "oneaddress"

@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/cachedserver/cached/tests/peer"
+	"github.com/cachedserver/cached/internal/test/peer"
 )
 
 // latencies are those of answers, and how many were errors.

@@ -15,8 +15,8 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/cachedserver/cached/tests/peer"
-	"github.com/cachedserver/cached/tests/port"
+	"github.com/cachedserver/cached/internal/test/peer"
+	"github.com/cachedserver/cached/internal/test/port"
 )
 
 // profileSlice is the duration of one profile. Profiles are taken one after another until a load is complete.

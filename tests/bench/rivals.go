@@ -5,7 +5,7 @@ import (
 	"regexp"
 	"slices"
 
-	"github.com/cachedserver/cached/tests/peer"
+	"github.com/cachedserver/cached/internal/test/peer"
 )
 
 // rival is a current release of Redis or Valkey with its thread settings.

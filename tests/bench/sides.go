@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/cachedserver/cached/tests/peer"
+	"github.com/cachedserver/cached/internal/test/peer"
 )
 
 // sides starts our server and Redis with the same settings. Redis's policy is

@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/cachedserver/cached/tests/peer"
+	"github.com/cachedserver/cached/internal/test/peer"
 )
 
 // trouble is something that could make a server stop for a while.

@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/server/store"
-	"github.com/cachedserver/cached/tests/suite"
 )
 
 // TestAPartitionGoesOnWhenItsOnlyCurrentFollowerDiesDuringABackup: the leader has run a command ahead

@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/cluster/group"
-	"github.com/cachedserver/cached/tests/suite"
-	"github.com/cachedserver/cached/tests/testcluster"
+	"github.com/cachedserver/cached/internal/test/suite"
+	"github.com/cachedserver/cached/tests/internal/testcluster"
 )
 
 // plan is what a seed chooses.

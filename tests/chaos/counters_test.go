@@ -7,9 +7,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/engine"
-	"github.com/cachedserver/cached/tests/suite"
 )
 
 // TestScriptsInFlightTogether has clients raise and read the counters of one partition without a pause, so

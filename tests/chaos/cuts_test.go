@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/server/store"
-	"github.com/cachedserver/cached/tests/suite"
 )
 
 // TestCutsKeepTransactionsWhole takes cuts during transfers while nodes and links fail. The

@@ -10,8 +10,8 @@ import (
 
 	"github.com/cachedserver/cached/cluster/bus/sim"
 	"github.com/cachedserver/cached/cluster/meta"
+	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/server/command"
-	"github.com/cachedserver/cached/tests/suite"
 )
 
 // gapLimit is what a node or a link that fails may cost any client of another node: an

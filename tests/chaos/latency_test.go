@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/cluster/bus/sim"
+	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/protocol"
-	"github.com/cachedserver/cached/tests/suite"
 )
 
 // TestAWriteTakesARoundTrip measures in virtual time, where the network takes what it takes and

@@ -7,7 +7,7 @@ import (
 	"sync"
 
 	"github.com/cachedserver/cached/protocol"
-	"github.com/cachedserver/cached/tests/testcluster"
+	"github.com/cachedserver/cached/tests/internal/testcluster"
 )
 
 // ledger counts what was put into collections, to the last element.

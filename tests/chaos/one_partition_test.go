@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/server/shard"
-	"github.com/cachedserver/cached/tests/suite"
 )
 
 // TestTransactionsInOnePartition has clients of all nodes combine keys of any slots, and two

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/cachedserver/cached/tests/testcluster"
+	"github.com/cachedserver/cached/tests/internal/testcluster"
 )
 
 // What an outage may last. A run that takes longer is reported, not failed: the machine

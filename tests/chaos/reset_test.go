@@ -10,9 +10,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
-	"github.com/cachedserver/cached/tests/suite"
 )
 
 const (

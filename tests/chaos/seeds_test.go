@@ -13,7 +13,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/cachedserver/cached/tests/suite"
+	"github.com/cachedserver/cached/internal/test/suite"
 )
 
 // simulation is a test that plays seeds, and tells what came of each.
@@ -30,7 +30,7 @@ func TestSimulationIsDeterministic(t *testing.T) {
 		t.Skip("compiles Go's library anew: make seeds runs it")
 	}
 	if !strings.HasPrefix(runtime.Version(), "go1.26") {
-		t.Skipf("tests/seeded knows the runtime of Go 1.26, this is %s", runtime.Version())
+		t.Skipf("tests/internal/seeded knows the runtime of Go 1.26, this is %s", runtime.Version())
 	}
 	first, seeds := number("SEED", 1), number("SEEDS", 200)
 	const group = "../../cluster/group"
@@ -106,7 +106,7 @@ func (s simulation) part(t *testing.T, program string, first, seeds int) map[int
 	c.Env = append(os.Environ(), fmt.Sprint(s.seed, "=", first), fmt.Sprint(s.count, "=", seeds))
 	out, err := c.CombinedOutput()
 	if err != nil {
-		t.Errorf("%s=%d %s=%d go run ./tests/seeded test -run %s %s: %v\n%s", s.seed, first, s.count, seeds,
+		t.Errorf("%s=%d %s=%d go run ./tests/internal/seeded test -run %s %s: %v\n%s", s.seed, first, s.count, seeds,
 			s.test, "./"+filepath.Join("tests/chaos", s.folder), err, complaints(string(out)))
 	}
 	prints := map[int]string{}

@@ -6,10 +6,10 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/cachedserver/cached/tests/netns"
-	"github.com/cachedserver/cached/tests/peer"
-	"github.com/cachedserver/cached/tests/suite"
-	"github.com/cachedserver/cached/tests/testcluster"
+	"github.com/cachedserver/cached/internal/test/peer"
+	"github.com/cachedserver/cached/internal/test/suite"
+	"github.com/cachedserver/cached/tests/internal/netns"
+	"github.com/cachedserver/cached/tests/internal/testcluster"
 )
 
 func TestMain(m *testing.M) {

@@ -20,6 +20,7 @@ import (
 	"github.com/cachedserver/cached/cluster/bus/sim"
 	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/cluster/wal/simdisk"
+	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
@@ -27,14 +28,13 @@ import (
 	"github.com/cachedserver/cached/server/shard"
 	"github.com/cachedserver/cached/server/store"
 	"github.com/cachedserver/cached/server/value"
-	"github.com/cachedserver/cached/tests/suite"
 )
 
 // The simulation: whole nodes of a cluster, from the network's frames up to the
 // keyspace, in one process and in virtual time. The network loses, delays, doubles and
 // reorders what it carries; nodes crash, come back empty or with their disks, join and leave. Only
 // sessions and scripts are missing: transact_test.go has what stands for them. A seed decides
-// everything, to the order in which goroutines run, if tests/seeded builds the test (as
+// everything, to the order in which goroutines run, if tests/internal/seeded builds the test (as
 // seeds_test.go does); else that is the scheduler's.
 
 // world is a simulated cluster.
@@ -715,7 +715,7 @@ func (w *world) keep() string {
 	if err != nil {
 		w.t.Fatal(err)
 	}
-	w.t.Logf("CHAOS_SIM_SEED=%d plays it again (see tests/seeded); notes are in %s", w.seed, dir)
+	w.t.Logf("CHAOS_SIM_SEED=%d plays it again (see tests/internal/seeded); notes are in %s", w.seed, dir)
 	return dir
 }
 

@@ -7,8 +7,8 @@ import (
 
 	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/cluster/bus/sim"
+	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/server/command"
-	"github.com/cachedserver/cached/tests/suite"
 )
 
 // soon is what a started node's question takes at most: a connection and the question

@@ -11,8 +11,8 @@ import (
 	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/eviction"
+	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/server/shard"
-	"github.com/cachedserver/cached/tests/suite"
 )
 
 // shiftEvery equals the interval between a node's reports.

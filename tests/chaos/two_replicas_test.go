@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/cluster/meta"
-	"github.com/cachedserver/cached/tests/suite"
+	"github.com/cachedserver/cached/internal/test/suite"
 )
 
 // takeoverLimit is the longest interruption of writes that one failure may cause with two replicas.

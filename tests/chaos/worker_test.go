@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/protocol"
-	"github.com/cachedserver/cached/tests/testcluster"
+	"github.com/cachedserver/cached/tests/internal/testcluster"
 )
 
 // worker is one client at work. It stays at a node until that fails it or sends it to

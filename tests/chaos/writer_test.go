@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/protocol"
-	"github.com/cachedserver/cached/tests/testcluster"
+	"github.com/cachedserver/cached/tests/internal/testcluster"
 )
 
 // hungFor is how long a cluster client waits for a node that does not reply before it

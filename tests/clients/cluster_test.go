@@ -14,10 +14,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/cachedserver/cached/tests/peer"
-	"github.com/cachedserver/cached/tests/port"
-	"github.com/cachedserver/cached/tests/suite"
-	"github.com/cachedserver/cached/tests/testcluster"
+	"github.com/cachedserver/cached/internal/test/peer"
+	"github.com/cachedserver/cached/internal/test/port"
+	"github.com/cachedserver/cached/internal/test/suite"
+	"github.com/cachedserver/cached/tests/internal/testcluster"
 )
 
 // startCluster starts three nodes and waits until CLUSTER SLOTS shows each as a leader and a replica of all slots.

@@ -12,9 +12,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/cachedserver/cached/tests/peer"
-	"github.com/cachedserver/cached/tests/suite"
-	"github.com/cachedserver/cached/tests/testcluster"
+	"github.com/cachedserver/cached/internal/test/peer"
+	"github.com/cachedserver/cached/internal/test/suite"
+	"github.com/cachedserver/cached/tests/internal/testcluster"
 )
 
 // compat is the folder of the programs, a module of their own.

@@ -14,9 +14,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/cachedserver/cached/tests/peer"
-	"github.com/cachedserver/cached/tests/script"
-	"github.com/cachedserver/cached/tests/suite"
+	"github.com/cachedserver/cached/internal/test/peer"
+	"github.com/cachedserver/cached/internal/test/suite"
+	"github.com/cachedserver/cached/tests/internal/script"
 )
 
 // cli calls redis-cli against addr with in as its input.

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/cachedserver/cached/tests/port"
+	"github.com/cachedserver/cached/internal/test/port"
 )
 
 // talk is one redis-cli -c that goes on while nodes come and go, and counts keys up.

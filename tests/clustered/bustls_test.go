@@ -10,11 +10,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cachedserver/cached/internal/test/peer"
+	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/server"
-	"github.com/cachedserver/cached/tests/harness"
-	"github.com/cachedserver/cached/tests/peer"
-	"github.com/cachedserver/cached/tests/suite"
-	"github.com/cachedserver/cached/tests/testcluster"
+	"github.com/cachedserver/cached/tests/internal/harness"
+	"github.com/cachedserver/cached/tests/internal/testcluster"
 )
 
 // credentialsOf are the settings of a node that shows the certificate of a folder.

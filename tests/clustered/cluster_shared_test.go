@@ -6,10 +6,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/server"
-	"github.com/cachedserver/cached/tests/harness"
-	"github.com/cachedserver/cached/tests/suite"
-	"github.com/cachedserver/cached/tests/testcluster"
+	"github.com/cachedserver/cached/tests/internal/harness"
+	"github.com/cachedserver/cached/tests/internal/testcluster"
 )
 
 // TestThreeNodes is what leaves a cluster as it was: all of it is tried on one.

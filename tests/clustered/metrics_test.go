@@ -12,8 +12,8 @@ import (
 	"testing"
 
 	"github.com/cachedserver/cached/server/httpport"
-	"github.com/cachedserver/cached/tests/harness"
-	"github.com/cachedserver/cached/tests/testcluster"
+	"github.com/cachedserver/cached/tests/internal/harness"
+	"github.com/cachedserver/cached/tests/internal/testcluster"
 )
 
 const dashboards = "../../deploy/grafana/*.json"

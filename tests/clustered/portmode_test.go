@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/client"
-	"github.com/cachedserver/cached/tests/harness"
-	"github.com/cachedserver/cached/tests/testcluster"
+	"github.com/cachedserver/cached/tests/internal/harness"
+	"github.com/cachedserver/cached/tests/internal/testcluster"
 )
 
 // useStandalonePort sets port-mode standalone until the test ends, and returns a connection to node 0.

@@ -14,11 +14,11 @@ import (
 
 	"github.com/anishathalye/porcupine"
 
+	"github.com/cachedserver/cached/internal/test/peer"
+	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/server/store"
-	"github.com/cachedserver/cached/tests/harness"
-	"github.com/cachedserver/cached/tests/peer"
-	"github.com/cachedserver/cached/tests/suite"
-	"github.com/cachedserver/cached/tests/testcluster"
+	"github.com/cachedserver/cached/tests/internal/harness"
+	"github.com/cachedserver/cached/tests/internal/testcluster"
 )
 
 const (

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/cachedserver/cached/tests/peer"
+	"github.com/cachedserver/cached/internal/test/peer"
 )
 
 // TestFaultyRequestsAreAnsweredAsRedisDoes sends requests with random faults to

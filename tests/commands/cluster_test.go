@@ -3,10 +3,10 @@ package commands
 import (
 	"testing"
 
-	"github.com/cachedserver/cached/tests/harness"
-	"github.com/cachedserver/cached/tests/script"
-	"github.com/cachedserver/cached/tests/suite"
-	"github.com/cachedserver/cached/tests/testcluster"
+	"github.com/cachedserver/cached/internal/test/suite"
+	"github.com/cachedserver/cached/tests/internal/harness"
+	"github.com/cachedserver/cached/tests/internal/script"
+	"github.com/cachedserver/cached/tests/internal/testcluster"
 )
 
 // TestCommandsOnPartitions runs the scripts through one of three nodes, with keys as they are: each

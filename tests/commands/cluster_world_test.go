@@ -7,7 +7,7 @@ import (
 
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
-	"github.com/cachedserver/cached/tests/script"
+	"github.com/cachedserver/cached/tests/internal/script"
 )
 
 // tag is what stands before each key of a script in the world "cluster", so that all

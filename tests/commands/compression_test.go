@@ -3,11 +3,11 @@ package commands
 import (
 	"testing"
 
+	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/server/engine/enginetest"
 	"github.com/cachedserver/cached/server/store"
-	"github.com/cachedserver/cached/tests/harness"
-	"github.com/cachedserver/cached/tests/script"
-	"github.com/cachedserver/cached/tests/suite"
+	"github.com/cachedserver/cached/tests/internal/harness"
+	"github.com/cachedserver/cached/tests/internal/script"
 )
 
 func TestCommandsOnEngineWithCompression(t *testing.T) {

@@ -5,7 +5,7 @@ import (
 
 	"github.com/cachedserver/cached/server/engine/enginetest"
 	"github.com/cachedserver/cached/server/store"
-	"github.com/cachedserver/cached/tests/script"
+	"github.com/cachedserver/cached/tests/internal/script"
 )
 
 // TestCommandsOnEngine runs the scripts against the engine alone: whatever is

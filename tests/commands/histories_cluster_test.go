@@ -6,11 +6,11 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/cachedserver/cached/tests/harness"
-	"github.com/cachedserver/cached/tests/peer"
-	"github.com/cachedserver/cached/tests/script"
-	"github.com/cachedserver/cached/tests/suite"
-	"github.com/cachedserver/cached/tests/testcluster"
+	"github.com/cachedserver/cached/internal/test/peer"
+	"github.com/cachedserver/cached/internal/test/suite"
+	"github.com/cachedserver/cached/tests/internal/harness"
+	"github.com/cachedserver/cached/tests/internal/script"
+	"github.com/cachedserver/cached/tests/internal/testcluster"
 )
 
 // TestRandomHistoriesOnAClusterAgreeWithRedis is the short form of the histories for a

@@ -11,10 +11,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cachedserver/cached/internal/test/peer"
+	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/protocol"
-	"github.com/cachedserver/cached/tests/peer"
-	"github.com/cachedserver/cached/tests/script"
-	"github.com/cachedserver/cached/tests/suite"
+	"github.com/cachedserver/cached/tests/internal/script"
 )
 
 var (

@@ -7,10 +7,10 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/cachedserver/cached/internal/test/peer"
+	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/protocol"
-	"github.com/cachedserver/cached/tests/peer"
-	"github.com/cachedserver/cached/tests/script"
-	"github.com/cachedserver/cached/tests/suite"
+	"github.com/cachedserver/cached/tests/internal/script"
 )
 
 // TestRandomRightsAgreeWithRedis makes users by random rules in a real

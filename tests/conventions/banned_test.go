@@ -119,7 +119,7 @@ func excused(src []byte, line int) bool {
 // textHome: the files in which texts for clients may stand. A package that has
 // commands keeps all its texts in its errors.go.
 func textHome(f file) bool {
-	return under(f.dir, "protocol", "tests", "client", "cmd/apptier") || strings.HasSuffix(f.name, "/errors.go")
+	return under(f.dir, "protocol", "tests", "internal/test", "client", "cmd/apptier") || strings.HasSuffix(f.name, "/errors.go")
 }
 
 func TestErrorTextsForClientsLiveInOnePlace(t *testing.T) {
@@ -149,10 +149,10 @@ func TestTheCheckForMapOrderSeesAMap(t *testing.T) {
 	}
 }
 
-// TestTestsSayThemselvesThatTheyAreLonger: `go run ./tests/run long` sees what a test calls, and
+// TestTestsSayThemselvesThatTheyAreLonger: `go run ./tests/internal/run long` sees what a test calls, and
 // nothing that its helpers do.
 func TestTestsSayThemselvesThatTheyAreLonger(t *testing.T) {
-	for _, f := range sources(t, func(f file) bool { return f.test && !under(f.dir, "tests/suite") }) {
+	for _, f := range sources(t, func(f file) bool { return f.test && !under(f.dir, "internal/test/suite") }) {
 		for _, decl := range f.ast.Decls {
 			fn, ok := decl.(*ast.FuncDecl)
 			if !ok || strings.HasPrefix(fn.Name.Name, "Test") {
@@ -171,7 +171,7 @@ func TestTestsSayThemselvesThatTheyAreLonger(t *testing.T) {
 }
 
 func TestVirtualTimeIsStartedBySuite(t *testing.T) {
-	for _, f := range sources(t, func(f file) bool { return !under(f.dir, "tests/suite") }) {
+	for _, f := range sources(t, func(f file) bool { return !under(f.dir, "internal/test/suite") }) {
 		ast.Inspect(f.ast, func(n ast.Node) bool {
 			if sel, ok := n.(*ast.SelectorExpr); ok && types.ExprString(sel) == "synctest.Test" {
 				t.Errorf("%s: synctest.Test can crash under the race detector; use suite.Virtual", fset.Position(sel.Pos()))

@@ -12,7 +12,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/cachedserver/cached/tests/suite"
+	"github.com/cachedserver/cached/internal/test/suite"
 )
 
 func parse(t *testing.T, src string) *ast.File {

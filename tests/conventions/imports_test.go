@@ -118,6 +118,7 @@ cmd/internal/bench: internal/errtext internal/loadgen protocol
 cmd/internal/cli: internal/errtext internal/respconn cmd/internal/bench cmd/internal/progress cmd/internal/node cmd/internal/load cmd/internal/backup cmd/internal/migrate server cluster cluster/secret eviction +server
 cmd:             cmd/internal/cli
 deploy:
+internal/test:   *
 tests:           *
 `
 
@@ -219,7 +220,7 @@ func TestThirdPartyTypesStopAtTheirPackage(t *testing.T) {
 	for _, f := range sources(t, notTest) {
 		for _, path := range imports(f) {
 			for module, homes := range thirdParty {
-				if under(path, module) && !under(f.dir, append(homes, "tests")...) {
+				if under(path, module) && !under(f.dir, append(homes, "tests", "internal/test")...) {
 					t.Errorf("%s: imports %s, which only %v may", f.name, path, homes)
 				}
 			}

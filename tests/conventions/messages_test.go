@@ -60,7 +60,7 @@ func matchesQuote(message, quote string) bool {
 // productStrings returns all string literals outside of tests and test helpers.
 func productStrings(t *testing.T) (literals []string) {
 	t.Helper()
-	for _, f := range sources(t, func(f file) bool { return !f.test && !under(f.dir, "tests") }) {
+	for _, f := range sources(t, func(f file) bool { return !f.test && !under(f.dir, "tests", "internal/test") }) {
 		for n := range ast.Preorder(f.ast) {
 			if lit, ok := n.(*ast.BasicLit); ok && lit.Kind == token.STRING {
 				if text, err := strconv.Unquote(lit.Value); err == nil {

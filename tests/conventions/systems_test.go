@@ -15,7 +15,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/cachedserver/cached/tests/suite"
+	"github.com/cachedserver/cached/internal/test/suite"
 )
 
 // systems are those that the server and its tests compile on. They are released for Linux and

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/cachedserver/cached/server/command"
-	"github.com/cachedserver/cached/tests/commandgen"
+	"github.com/cachedserver/cached/tests/internal/commandgen"
 )
 
 // Redis has no commands of these groups unless it loads modules.

@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cachedserver/cached/internal/test/peer"
 	"github.com/cachedserver/cached/protocol"
-	"github.com/cachedserver/cached/tests/peer"
 )
 
 // context is a way to send calls to a server.

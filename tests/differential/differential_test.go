@@ -9,10 +9,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/cachedserver/cached/tests/commandgen"
-	"github.com/cachedserver/cached/tests/peer"
-	"github.com/cachedserver/cached/tests/suite"
-	"github.com/cachedserver/cached/tests/testcluster"
+	"github.com/cachedserver/cached/internal/test/peer"
+	"github.com/cachedserver/cached/internal/test/suite"
+	"github.com/cachedserver/cached/tests/internal/commandgen"
+	"github.com/cachedserver/cached/tests/internal/testcluster"
 )
 
 // settings make collections change their encoding within a short sequence.
@@ -75,7 +75,7 @@ func TestAgainstRedis(t *testing.T) {
 			for _, cmd := range commandsFor(t, c.target) {
 				// Redis rejects OBJECT FREQ under its default policy.
 				if name := cmd.FullName(); tc.name == "standalone" && !c.succeeded[name] && name != "object|freq" {
-					t.Errorf("%s never succeeded; add values for its arguments to tests/commandgen", name)
+					t.Errorf("%s never succeeded; add values for its arguments to tests/internal/commandgen", name)
 				}
 			}
 			t.Logf("%d rounds, %d replies compared (%d errors), %d commands succeeded, %d leader changes or resyncs",

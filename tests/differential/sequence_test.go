@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/cachedserver/cached/server/command"
-	"github.com/cachedserver/cached/tests/commandgen"
+	"github.com/cachedserver/cached/tests/internal/commandgen"
 )
 
 // keyPrefix starts every generated key.

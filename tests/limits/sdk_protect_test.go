@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/client"
-	"github.com/cachedserver/cached/tests/suite"
-	"github.com/cachedserver/cached/tests/testcluster"
+	"github.com/cachedserver/cached/internal/test/suite"
+	"github.com/cachedserver/cached/tests/internal/testcluster"
 )
 
 // These tests need processes, because a server counts the whole Go heap towards maxmemory.

@@ -4,8 +4,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/cachedserver/cached/tests/peer"
-	"github.com/cachedserver/cached/tests/suite"
+	"github.com/cachedserver/cached/internal/test/peer"
+	"github.com/cachedserver/cached/internal/test/suite"
 )
 
 func TestForeignDataIsDeletedOnlyOnRequest(t *testing.T) {

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/cachedserver/cached/tests/peer"
+	"github.com/cachedserver/cached/internal/test/peer"
 )
 
 // writeSamples writes keys of every type into two databases, and a function.

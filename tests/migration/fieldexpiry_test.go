@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/cachedserver/cached/tests/suite"
+	"github.com/cachedserver/cached/internal/test/suite"
 )
 
 func TestHashFieldSurvivesDelayedRenewal(t *testing.T) {

@@ -10,9 +10,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/cachedserver/cached/tests/peer"
-	"github.com/cachedserver/cached/tests/port"
-	"github.com/cachedserver/cached/tests/suite"
+	"github.com/cachedserver/cached/internal/test/peer"
+	"github.com/cachedserver/cached/internal/test/port"
+	"github.com/cachedserver/cached/internal/test/suite"
 )
 
 // migrateUnderLoad checks both the snapshot and the stream, and then undoes the cutover.

@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/cachedserver/cached/tests/peer"
+	"github.com/cachedserver/cached/internal/test/peer"
 )
 
 var megabytes = flag.Int("megabytes", 0, "measure a migration of this many MB")

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/cachedserver/cached/tests/harness"
-	"github.com/cachedserver/cached/tests/suite"
+	"github.com/cachedserver/cached/internal/test/suite"
+	"github.com/cachedserver/cached/tests/internal/harness"
 )
 
 func TestAlertsFireWhenTheyShould(t *testing.T) {

@@ -10,9 +10,9 @@ import (
 	"testing"
 
 	"github.com/cachedserver/cached/cluster"
+	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/server/activity"
-	"github.com/cachedserver/cached/tests/harness"
-	"github.com/cachedserver/cached/tests/suite"
+	"github.com/cachedserver/cached/tests/internal/harness"
 )
 
 // addJSONNames adds the names that a type and all within it have in JSON.

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/cachedserver/cached/tests/harness"
-	"github.com/cachedserver/cached/tests/suite"
+	"github.com/cachedserver/cached/internal/test/suite"
+	"github.com/cachedserver/cached/tests/internal/harness"
 )
 
 // far is an address beyond loopback on a network of the test's own.

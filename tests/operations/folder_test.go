@@ -12,9 +12,9 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/cluster"
-	"github.com/cachedserver/cached/tests/peer"
-	"github.com/cachedserver/cached/tests/suite"
-	"github.com/cachedserver/cached/tests/testcluster"
+	"github.com/cachedserver/cached/internal/test/peer"
+	"github.com/cachedserver/cached/internal/test/suite"
+	"github.com/cachedserver/cached/tests/internal/testcluster"
 )
 
 // TestADeletedLogFoundsNothing: all nodes are killed and the first one's log is deleted. It and

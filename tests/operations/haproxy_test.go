@@ -9,9 +9,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/cachedserver/cached/tests/peer"
-	"github.com/cachedserver/cached/tests/port"
-	"github.com/cachedserver/cached/tests/testcluster"
+	"github.com/cachedserver/cached/internal/test/peer"
+	"github.com/cachedserver/cached/internal/test/port"
+	"github.com/cachedserver/cached/tests/internal/testcluster"
 )
 
 // haproxy runs the shipped configuration. Only its addresses are changed.

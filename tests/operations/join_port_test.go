@@ -7,8 +7,8 @@ import (
 	"testing"
 
 	"github.com/cachedserver/cached/cluster"
-	"github.com/cachedserver/cached/tests/suite"
-	"github.com/cachedserver/cached/tests/testcluster"
+	"github.com/cachedserver/cached/internal/test/suite"
+	"github.com/cachedserver/cached/tests/internal/testcluster"
 )
 
 func TestJoinWithClientPortReportsBusPort(t *testing.T) {

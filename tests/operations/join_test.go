@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/cluster"
-	"github.com/cachedserver/cached/tests/suite"
-	"github.com/cachedserver/cached/tests/testcluster"
+	"github.com/cachedserver/cached/internal/test/suite"
+	"github.com/cachedserver/cached/tests/internal/testcluster"
 )
 
 // TestANodeMayStartBeforeTheClusterItJoins has it told neither that there is one partition, nor a

@@ -12,7 +12,7 @@ import (
 	"github.com/redis/rueidis"
 
 	"github.com/cachedserver/cached/client"
-	"github.com/cachedserver/cached/tests/testcluster"
+	"github.com/cachedserver/cached/tests/internal/testcluster"
 )
 
 // library is a client that programs use, which repeats by itself what may be repeated.

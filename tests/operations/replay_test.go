@@ -3,8 +3,8 @@ package operations
 import (
 	"testing"
 
-	"github.com/cachedserver/cached/tests/suite"
-	"github.com/cachedserver/cached/tests/testcluster"
+	"github.com/cachedserver/cached/internal/test/suite"
+	"github.com/cachedserver/cached/tests/internal/testcluster"
 )
 
 // The WAL is as large as maxmemory here, so a node that loaded it at once would make all nodes evict.

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/cluster"
-	"github.com/cachedserver/cached/tests/suite"
-	"github.com/cachedserver/cached/tests/testcluster"
+	"github.com/cachedserver/cached/internal/test/suite"
+	"github.com/cachedserver/cached/tests/internal/testcluster"
 )
 
 // TestReplicasChangeUnderLoad has a running cluster keep fewer copies, and more again.

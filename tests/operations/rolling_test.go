@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/cachedserver/cached/tests/suite"
-	"github.com/cachedserver/cached/tests/testcluster"
+	"github.com/cachedserver/cached/internal/test/suite"
+	"github.com/cachedserver/cached/tests/internal/testcluster"
 )
 
 // TestARollingRestartUnderLoad restarts all nodes of three, with three copies in

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/cachedserver/cached/tests/harness"
-	"github.com/cachedserver/cached/tests/peer"
+	"github.com/cachedserver/cached/internal/test/peer"
+	"github.com/cachedserver/cached/tests/internal/harness"
 )
 
 func TestImportReportsEvictionsAndTruncation(t *testing.T) {

@@ -11,9 +11,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/cachedserver/cached/tests/harness"
-	"github.com/cachedserver/cached/tests/peer"
-	"github.com/cachedserver/cached/tests/suite"
+	"github.com/cachedserver/cached/internal/test/peer"
+	"github.com/cachedserver/cached/internal/test/suite"
+	"github.com/cachedserver/cached/tests/internal/harness"
 )
 
 func TestSnapshotsAreExchangedWithRedis(t *testing.T) {

@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/cachedserver/cached/tests/harness"
-	"github.com/cachedserver/cached/tests/peer"
+	"github.com/cachedserver/cached/internal/test/peer"
+	"github.com/cachedserver/cached/tests/internal/harness"
 )
 
 // TestRedissConfigurationKeepsItsData changes from Redis to cached as people do who keep the

@@ -16,7 +16,7 @@ import (
 
 	"github.com/cachedserver/cached/client"
 	"github.com/cachedserver/cached/client/cachetest"
-	"github.com/cachedserver/cached/tests/suite"
+	"github.com/cachedserver/cached/internal/test/suite"
 )
 
 // TestWhatTheClientSaysIsOneOrder has clients of every routing read and write a few keys

@@ -10,10 +10,10 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/client"
+	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server"
-	"github.com/cachedserver/cached/tests/suite"
-	"github.com/cachedserver/cached/tests/testcluster"
+	"github.com/cachedserver/cached/tests/internal/testcluster"
 )
 
 // member is a node of a cluster whose partitions have one copy each.

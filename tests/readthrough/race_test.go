@@ -12,7 +12,7 @@ import (
 
 	"github.com/cachedserver/cached/client"
 	"github.com/cachedserver/cached/client/cachetest"
-	"github.com/cachedserver/cached/tests/suite"
+	"github.com/cachedserver/cached/internal/test/suite"
 )
 
 // TestReadsShowWhatWasInvalidated has writers and readers race: no linearizable read is

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/client/cachetest"
-	"github.com/cachedserver/cached/tests/suite"
+	"github.com/cachedserver/cached/internal/test/suite"
 )
 
 // lasts is how long the long forms last; 0: the short ones are run.

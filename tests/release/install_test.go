@@ -14,8 +14,8 @@ import (
 	"golang.org/x/mod/module"
 	"golang.org/x/mod/zip"
 
+	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/server"
-	"github.com/cachedserver/cached/tests/suite"
 )
 
 const (

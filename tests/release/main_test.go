@@ -4,7 +4,7 @@ import (
 	"os"
 	"testing"
 
-	"github.com/cachedserver/cached/tests/peer"
+	"github.com/cachedserver/cached/internal/test/peer"
 )
 
 func TestMain(m *testing.M) {

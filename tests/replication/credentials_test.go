@@ -3,9 +3,9 @@ package replication
 import (
 	"testing"
 
-	"github.com/cachedserver/cached/tests/harness"
-	"github.com/cachedserver/cached/tests/peer"
-	"github.com/cachedserver/cached/tests/port"
+	"github.com/cachedserver/cached/internal/test/peer"
+	"github.com/cachedserver/cached/internal/test/port"
+	"github.com/cachedserver/cached/tests/internal/harness"
 )
 
 func TestReplicaRetriesWithTheCurrentPassword(t *testing.T) {

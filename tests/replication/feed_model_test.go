@@ -11,12 +11,12 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/cachedserver/cached/internal/test/peer"
+	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/server/command"
-	"github.com/cachedserver/cached/tests/commandgen"
-	"github.com/cachedserver/cached/tests/harness"
-	"github.com/cachedserver/cached/tests/peer"
-	"github.com/cachedserver/cached/tests/suite"
-	"github.com/cachedserver/cached/tests/testcluster"
+	"github.com/cachedserver/cached/tests/internal/commandgen"
+	"github.com/cachedserver/cached/tests/internal/harness"
+	"github.com/cachedserver/cached/tests/internal/testcluster"
 )
 
 // TestFeedModel runs random writes on all nodes of a full cluster, replays the feeds into another server,

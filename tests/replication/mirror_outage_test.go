@@ -12,10 +12,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/server"
-	"github.com/cachedserver/cached/tests/harness"
-	"github.com/cachedserver/cached/tests/suite"
-	"github.com/cachedserver/cached/tests/testcluster"
+	"github.com/cachedserver/cached/tests/internal/harness"
+	"github.com/cachedserver/cached/tests/internal/testcluster"
 )
 
 // detour is an address behind which a test chooses who answers.

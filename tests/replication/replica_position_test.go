@@ -4,10 +4,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/cachedserver/cached/tests/harness"
-	"github.com/cachedserver/cached/tests/peer"
-	"github.com/cachedserver/cached/tests/port"
-	"github.com/cachedserver/cached/tests/suite"
+	"github.com/cachedserver/cached/internal/test/peer"
+	"github.com/cachedserver/cached/internal/test/port"
+	"github.com/cachedserver/cached/internal/test/suite"
+	"github.com/cachedserver/cached/tests/internal/harness"
 )
 
 // A replica that is restarted goes on where its snapshot stands, in the database that

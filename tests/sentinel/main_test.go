@@ -3,7 +3,7 @@ package sentinel
 import (
 	"testing"
 
-	"github.com/cachedserver/cached/tests/harness"
+	"github.com/cachedserver/cached/tests/internal/harness"
 )
 
 func TestMain(m *testing.M) { harness.Main(m) }

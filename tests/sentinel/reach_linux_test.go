@@ -4,10 +4,10 @@ import (
 	"net"
 	"testing"
 
+	"github.com/cachedserver/cached/internal/test/port"
+	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/protocol"
-	"github.com/cachedserver/cached/tests/harness"
-	"github.com/cachedserver/cached/tests/port"
-	"github.com/cachedserver/cached/tests/suite"
+	"github.com/cachedserver/cached/tests/internal/harness"
 )
 
 func TestAllowListFiltersSentinelClients(t *testing.T) {

@@ -12,10 +12,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cachedserver/cached/internal/test/peer"
+	"github.com/cachedserver/cached/internal/test/port"
 	"github.com/cachedserver/cached/protocol"
-	"github.com/cachedserver/cached/tests/harness"
-	"github.com/cachedserver/cached/tests/peer"
-	"github.com/cachedserver/cached/tests/port"
+	"github.com/cachedserver/cached/tests/internal/harness"
 )
 
 func freePort(t *testing.T) string {

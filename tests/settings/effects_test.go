@@ -13,7 +13,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/cachedserver/cached/tests/peer"
+	"github.com/cachedserver/cached/internal/test/peer"
 )
 
 // infoFields maps fields of INFO to the settings that they report.

@@ -13,10 +13,10 @@ import (
 	"testing"
 
 	"github.com/cachedserver/cached/cluster/secret"
+	"github.com/cachedserver/cached/internal/test/peer"
+	"github.com/cachedserver/cached/internal/test/port"
 	"github.com/cachedserver/cached/server/config"
-	"github.com/cachedserver/cached/tests/peer"
-	"github.com/cachedserver/cached/tests/port"
-	"github.com/cachedserver/cached/tests/testcluster"
+	"github.com/cachedserver/cached/tests/internal/testcluster"
 )
 
 // runner applies steps to one node and compares the cluster with a model of its settings.

@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/cachedserver/cached/tests/suite"
-	"github.com/cachedserver/cached/tests/testcluster"
+	"github.com/cachedserver/cached/internal/test/suite"
+	"github.com/cachedserver/cached/tests/internal/testcluster"
 )
 
 const oneMember = "cluster-enabled yes\nreplicas 1\npartitions 1\ncluster-write-timeout 60\n"

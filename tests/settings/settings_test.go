@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/server/config"
-	"github.com/cachedserver/cached/tests/suite"
 )
 
 type action string

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/protocol"
-	"github.com/cachedserver/cached/tests/testcluster"
+	"github.com/cachedserver/cached/tests/internal/testcluster"
 )
 
 type call = []string

@@ -9,7 +9,7 @@ import (
 
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/store"
-	"github.com/cachedserver/cached/tests/testcluster"
+	"github.com/cachedserver/cached/tests/internal/testcluster"
 )
 
 const (

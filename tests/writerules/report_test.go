@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/cachedserver/cached/tests/commandgen"
+	"github.com/cachedserver/cached/tests/internal/commandgen"
 )
 
 const (

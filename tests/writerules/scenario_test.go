@@ -8,7 +8,7 @@ import (
 
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
-	"github.com/cachedserver/cached/tests/commandgen"
+	"github.com/cachedserver/cached/tests/internal/commandgen"
 )
 
 // scenario is a call that changes data. It contains placeholders, which trial.expand replaces.

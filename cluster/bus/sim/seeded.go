@@ -12,7 +12,7 @@ func init() {
 	debug.SetGCPercent(-1) // only reseed collects
 }
 
-// reseed has the runtime that tests/seeded builds begin anew from a seed: one goroutine at
+// reseed has the runtime that tests/internal/seeded builds begin anew from a seed: one goroutine at
 // a time, in an order that the seed decides.
 func reseed(seed uint64) {
 	runtime.GC()

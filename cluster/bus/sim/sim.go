@@ -8,7 +8,7 @@
 // on the seed alone, not on what else goes on.
 //
 // In which order goroutines run is the scheduler's affair, unless the test is built
-// by tests/seeded: then all that happens on the network's nodes follows from the seed.
+// by tests/internal/seeded: then all that happens on the network's nodes follows from the seed.
 package sim
 
 import (

@@ -13,7 +13,7 @@ import (
 	"github.com/cachedserver/cached/cluster/bus/sim"
 	"go.uber.org/goleak"
 
-	"github.com/cachedserver/cached/tests/suite"
+	"github.com/cachedserver/cached/internal/test/suite"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

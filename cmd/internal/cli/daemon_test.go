@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/cachedserver/cached/tests/port"
+	"github.com/cachedserver/cached/internal/test/port"
 )
 
 func (p *process) signal(sig syscall.Signal) {

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/cachedserver/cached/internal/test/port"
 	"github.com/cachedserver/cached/server/config"
-	"github.com/cachedserver/cached/tests/port"
 )
 
 func TestHealthcheckAsksTheNodeOfTheSameSettings(t *testing.T) {

@@ -14,8 +14,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/cachedserver/cached/tests/port"
-	"github.com/cachedserver/cached/tests/suite"
+	"github.com/cachedserver/cached/internal/test/port"
+	"github.com/cachedserver/cached/internal/test/suite"
 )
 
 // startPiped is startProcess with standard output and error in a pipe of the test's.

@@ -13,8 +13,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/cachedserver/cached/tests/port"
-	"github.com/cachedserver/cached/tests/suite"
+	"github.com/cachedserver/cached/internal/test/port"
+	"github.com/cachedserver/cached/internal/test/suite"
 )
 
 // TestMain lets the test's own binary be the program: it is, with TEST_AS_MAIN set.

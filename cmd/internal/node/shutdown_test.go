@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/server/network"
-	"github.com/cachedserver/cached/tests/suite"
 )
 
 func TestShutdownDeadline(t *testing.T) {

@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cachedserver/cached/internal/test/peer"
 	"github.com/cachedserver/cached/server/config"
-	"github.com/cachedserver/cached/tests/peer"
 )
 
 // fixture is a Store whose self-signed certificate is also its only CA.

@@ -7,7 +7,7 @@ import (
 
 	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/cluster/meta"
-	"github.com/cachedserver/cached/tests/suite"
+	"github.com/cachedserver/cached/internal/test/suite"
 )
 
 func TestCommitRetriesOnlyChangesThatWereNotApplied(t *testing.T) {

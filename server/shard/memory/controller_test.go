@@ -11,9 +11,9 @@ import (
 
 	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/cluster/meta"
+	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/server/shard/budget"
 	"github.com/cachedserver/cached/server/store"
-	"github.com/cachedserver/cached/tests/suite"
 )
 
 const (

@@ -11,7 +11,7 @@ import (
 
 	"github.com/cachedserver/cached/cmd/apptier/internal/database"
 	"github.com/cachedserver/cached/cmd/apptier/internal/postgres/postgrestest"
-	"github.com/cachedserver/cached/tests/suite"
+	"github.com/cachedserver/cached/internal/test/suite"
 )
 
 func open(t *testing.T, file string) *database.DB {

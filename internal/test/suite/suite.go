@@ -7,7 +7,7 @@
 //	TESTS=clients  clients' own tests in further worlds (make clients)
 //	TESTS=soak   long ones, with new seeds, and with judgement of times (make soak)
 //
-// `go run ./tests/run long` finds the tests that call Long, Extended or Rounds, and runs only them:
+// `go run ./tests/internal/run long` finds the tests that call Long, Extended or Rounds, and runs only them:
 // call these functions in the test itself, not in a helper. A process that has this
 // package ends when the go command that started it does, however that ended.
 package suite

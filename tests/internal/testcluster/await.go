@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/cluster"
-	"github.com/cachedserver/cached/tests/peer"
+	"github.com/cachedserver/cached/internal/test/peer"
 )
 
 const pollInterval = 50 * time.Millisecond

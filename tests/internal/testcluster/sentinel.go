@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/cachedserver/cached/tests/port"
+	"github.com/cachedserver/cached/internal/test/port"
 )
 
 // EnableSentinel gives a node a free sentinel-port. It can be used as Options.Setup.

@@ -8,7 +8,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/cachedserver/cached/tests/suite"
+	"github.com/cachedserver/cached/internal/test/suite"
 )
 
 // Build compiles ./cmd/cached into dir as make build does, and returns the program's

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/cachedserver/cached/tests/peer"
+	"github.com/cachedserver/cached/internal/test/peer"
 )
 
 // FillAllTypes creates keys of all types and sizes, with and without expiry.

@@ -10,8 +10,8 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/cachedserver/cached/tests/peer"
-	"github.com/cachedserver/cached/tests/suite"
+	"github.com/cachedserver/cached/internal/test/peer"
+	"github.com/cachedserver/cached/internal/test/suite"
 )
 
 // Node is one server. It keeps its ports, data directory and log across restarts.

@@ -1,9 +1,9 @@
 // Run runs some of the tests, and fails when there were none:
 //
-//	go run ./tests/run long                                # those that call suite.Long, Extended or Rounds
-//	go run ./tests/run root                                # those that call suite.Root
-//	go run ./tests/run applications                        # those that call suite.Applications
-//	go run ./tests/run -run TestChaos ./tests/chaos        # any others: flags and packages of go test
+//	go run ./tests/internal/run long                                # those that call suite.Long, Extended or Rounds
+//	go run ./tests/internal/run root                                # those that call suite.Root
+//	go run ./tests/internal/run applications                        # those that call suite.Applications
+//	go run ./tests/internal/run -run TestChaos ./tests/chaos        # any others: flags and packages of go test
 //
 // It prints what failed, a line a package, and the outcome. With -v it prints everything.
 package main
@@ -18,20 +18,20 @@ import (
 	"slices"
 	"syscall"
 
-	"github.com/cachedserver/cached/tests/suite"
+	"github.com/cachedserver/cached/internal/test/suite"
 )
 
 func main() {
 	suite.FollowParent() // go run, which forwards no signal
 	if err := run(os.Args[1:], os.Stdout); err != nil {
-		fmt.Fprintln(os.Stderr, "tests/run:", err)
+		fmt.Fprintln(os.Stderr, "tests/internal/run:", err)
 		os.Exit(1)
 	}
 }
 
 func run(args []string, to io.Writer) error {
 	if len(args) == 0 {
-		return errors.New("usage: go run ./tests/run long | root | applications | FLAGS PACKAGES, with the flags of go test")
+		return errors.New("usage: go run ./tests/internal/run long | root | applications | FLAGS PACKAGES, with the flags of go test")
 	}
 	title, env := "tests", os.Environ()
 	if calls, ok := suites[args[0]]; ok {

@@ -8,8 +8,8 @@ import (
 	"os"
 	"testing"
 
-	"github.com/cachedserver/cached/tests/peer"
-	"github.com/cachedserver/cached/tests/suite"
+	"github.com/cachedserver/cached/internal/test/peer"
+	"github.com/cachedserver/cached/internal/test/suite"
 )
 
 // Main runs the tests of a package and exits. It raises the number of parallel tests, because most

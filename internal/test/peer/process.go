@@ -24,8 +24,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/cachedserver/cached/tests/port"
-	"github.com/cachedserver/cached/tests/suite"
+	"github.com/cachedserver/cached/internal/test/port"
+	"github.com/cachedserver/cached/internal/test/suite"
 )
 
 // Spec says what to start.

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/cachedserver/cached/tests/peer"
+	"github.com/cachedserver/cached/internal/test/peer"
 )
 
 // MaxPolls is how many times a test checks a condition, 10 ms apart, before it fails.

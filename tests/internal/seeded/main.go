@@ -1,6 +1,6 @@
 // Seeded runs the go command with a runtime whose every choice follows from a seed:
 //
-//	GROUP_SEED=7 go run ./tests/seeded test ./cluster/group -run TestShortHistories
+//	GROUP_SEED=7 go run ./tests/internal/seeded test ./cluster/group -run TestShortHistories
 //
 // A simulated network (cluster/bus/sim) seeds it. What runs on it then happens again
 // in the same order each time: which goroutine runs next, which case of a select is
@@ -94,7 +94,7 @@ func main() {
 
 func run(args []string) error {
 	if len(args) == 0 {
-		return errors.New("usage: go run ./tests/seeded test [flags of go test]")
+		return errors.New("usage: go run ./tests/internal/seeded test [flags of go test]")
 	}
 	dir, err := os.MkdirTemp("", "seeded")
 	if err != nil {

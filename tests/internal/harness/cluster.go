@@ -1,7 +1,7 @@
 package harness
 
 import (
-	"github.com/cachedserver/cached/tests/testcluster"
+	"github.com/cachedserver/cached/tests/internal/testcluster"
 )
 
 // LeastLeading returns the index of the node that leads the fewest partitions.

@@ -10,7 +10,7 @@ import (
 )
 
 func TestAPatternThatPicksNoTestFails(t *testing.T) {
-	err := run([]string{"-run", "^TestThatDoesNotExist$", "../port"}, io.Discard)
+	err := run([]string{"-run", "^TestThatDoesNotExist$", "../../../internal/test/port"}, io.Discard)
 	if err == nil || !strings.Contains(err.Error(), "no test was run") {
 		t.Errorf("error %v", err)
 	}

@@ -3,7 +3,7 @@ package testcluster
 import (
 	"testing"
 
-	"github.com/cachedserver/cached/tests/peer"
+	"github.com/cachedserver/cached/internal/test/peer"
 )
 
 // Run is Prepare followed by Cluster.Start.

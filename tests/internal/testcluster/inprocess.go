@@ -12,10 +12,10 @@ import (
 
 	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/cluster/meta"
+	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server"
 	"github.com/cachedserver/cached/server/config"
-	"github.com/cachedserver/cached/tests/suite"
 )
 
 // InProcess is a cluster whose servers run inside the test's process, where the race detector sees

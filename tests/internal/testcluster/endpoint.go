@@ -5,7 +5,7 @@ import (
 	"net"
 	"strconv"
 
-	"github.com/cachedserver/cached/tests/port"
+	"github.com/cachedserver/cached/internal/test/port"
 )
 
 // Endpoint is the host and the ports that a node listens on.
