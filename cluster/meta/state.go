@@ -238,3 +238,6 @@ const FeatureRelease5 = FeatureRelease4 + 1
 
 // FeatureRelease6 is the protocol version of the sixth release, whose leaders coordinate evictions and prefix quotas.
 const FeatureRelease6 = FeatureRelease5 + 1
+
+// FeatureRelease7 is the protocol version of cached 0.4.0, whose nodes agree on the time and report their health.
+const FeatureRelease7 = FeatureRelease6 + 1
