@@ -60,13 +60,13 @@ peers: ## Install the servers and applications used by tests and benchmarks (Deb
 	  npm ci --omit=optional --ignore-scripts --no-audit --no-fund >/dev/null && cp package-lock.json node_modules/.installed-lock ) || failed="$$failed npm packages"; \
 	test -z "$$failed" || { echo "installation failed; tests that need these packages will be skipped:$$failed"; exit 1; }
 
-bench: ## Benchmark against other servers and update docs/benchmarks.md (requires root)
+bench: ## Benchmark against other servers and update docs/reference/performance.md (requires root)
 	go run ./tests/bench
 
 pgo: ## Regenerate the CPU profile for profile-guided optimization
 	go run ./tests/bench -pgo $(PROFILE)
 
-sim: ## Update the hit ratios in docs/eviction.md from the traces in $CACHED_TRACES
+sim: ## Update the hit ratios in docs/reference/hit-ratios.md from the traces in $CACHED_TRACES
 	go run ./eviction/sim/hitratios
 
 docs: ## Update the generated documentation
@@ -93,7 +93,7 @@ settings: ## Change every setting on a standalone node and in a cluster (DURATIO
 outages: ## Measure write downtime per fault (OUTAGES=20 runs, OUTAGES_FAULTS="kill stop isolate direction link")
 	OUTAGES=$${OUTAGES:-20} $(SOME) -timeout 150m -run TestOutages -v ./tests/chaos
 
-applications: ## Test the frameworks in docs/frameworks.md during failovers
+applications: ## Test the frameworks in docs/develop/connecting.md during failovers
 	$(SOME) applications -timeout 20m
 
 sentinel: ## Test Sentinel clients under each fault, and compare with Redis 8 (requires root; SENTINEL_RUNS=3)

@@ -9,7 +9,7 @@ import (
 
 // leaser is the read-through part of a server: native has the commands of
 // cached, scripted does with scripts and pub/sub what Redis and Valkey lack.
-// docs/read-through.md tells the states.
+// docs/develop/read-through.md tells the states.
 type leaser interface {
 	// one answers what there is of a key or who is to load it. It never waits.
 	one(ctx context.Context, key string, lease time.Duration) (answer, error)

@@ -12,7 +12,7 @@ import (
 	"github.com/redis/rueidis"
 )
 
-// native speaks cached's own commands; see docs/read-through.md.
+// native speaks cached's own commands; see docs/develop/read-through.md.
 // What near caches must forget is told by feed.
 type native struct {
 	c    *Client

@@ -107,7 +107,7 @@ func (n *Node) startOver(why string, damaged bool) error {
 	if err != nil {
 		return err
 	}
-	const remedy = "no action is needed unless cached status keeps reporting partitions with no leader; in that case, see Log messages in docs/operations.md"
+	const remedy = "no action is needed unless cached status keeps reporting partitions with no leader; in that case, see Log messages in docs/recover/troubleshooting.md"
 	switch {
 	case !missing:
 		n.log.Warn("WAL is unusable and was moved aside; resyncing from peers", "why", why, "moved_to", to, "remedy", remedy)

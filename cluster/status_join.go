@@ -44,7 +44,7 @@ func (g *statusBuilder) judgeHandshake(id NodeID, err error) {
 func (g *statusBuilder) unlessRejected(unreachable []NodeID, remedy string) string {
 	for _, id := range unreachable {
 		if g.rejected[id] != nil {
-			return "first fix the failed handshake with " + id + ", which is probably still running. Only if it is not running, see docs/operations.md, Quorum loss"
+			return "first fix the failed handshake with " + id + ", which is probably still running. Only if it is not running, see docs/recover/quorum-loss.md"
 		}
 	}
 	return remedy

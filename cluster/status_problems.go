@@ -111,7 +111,7 @@ func (g *statusBuilder) judgeLeaders() {
 		if m := g.out.Meta; m.Alive < m.Needed {
 			last = "cached recover"
 		}
-		remedy = g.unlessRejected(ids, "restart "+strings.Join(ids, ", ")+"; if "+subject+" permanently lost, run "+last+" (docs/operations.md, Quorum loss)")
+		remedy = g.unlessRejected(ids, "restart "+strings.Join(ids, ", ")+"; if "+subject+" permanently lost, run "+last+" (docs/recover/quorum-loss.md)")
 	}
 	g.problem(true, remedy, "%d of %d partitions have no leader (%s): reads and writes of their keys fail with CLUSTERDOWN",
 		len(leaderless), g.out.Count, ranges(leaderless))

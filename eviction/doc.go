@@ -15,5 +15,5 @@
 // entries an instance it costs more.
 //
 // What a policy is worth is a question for traces: package eviction/sim plays
-// them, and docs/eviction.md has the figures.
+// them, and docs/reference/hit-ratios.md has the figures.
 package eviction

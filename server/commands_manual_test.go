@@ -9,7 +9,7 @@ import (
 
 //go:generate go test -run TestTheManualOfCommandsIsFresh . -update
 
-var update = flag.Bool("update", false, "write docs/commands.md anew")
+var update = flag.Bool("update", false, "write docs/reference/commands.md anew")
 
 func TestTheManualOfCommandsIsFresh(t *testing.T) {
 	table, _, err := newTable()
@@ -20,7 +20,7 @@ func TestTheManualOfCommandsIsFresh(t *testing.T) {
 	if err := table.WriteManual(&want); err != nil {
 		t.Fatal(err)
 	}
-	const path = "../docs/commands.md"
+	const path = "../docs/reference/commands.md"
 	if *update {
 		if err := os.WriteFile(path, want.Bytes(), 0o644); err != nil {
 			t.Fatal(err)

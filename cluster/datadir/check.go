@@ -166,7 +166,7 @@ func (me *Identity) checkMeta(log *slog.Logger, f *metaSummary, metaErr error) e
 	return me.DiscardMeta(log, metaErr)
 }
 
-const metaRemedy = "no action is needed if this node becomes ready. If it does not, see Log messages in docs/operations.md"
+const metaRemedy = "no action is needed if this node becomes ready. If it does not, see Log messages in docs/recover/troubleshooting.md"
 
 // DiscardMeta moves the metadata aside and gives the directory a new disk ID. It does not save the identity.
 func (me *Identity) DiscardMeta(log *slog.Logger, why error) error {

@@ -1,4 +1,4 @@
-# Alerts for a cached cluster; see docs/operations.md. Every node reports its own view, so a
+# Alerts for a cached cluster; see docs/operate/monitoring.md. Every node reports its own view, so a
 # cluster-wide problem fires on several nodes. Group the alerts by alertname.
 #
 # promtool test rules alerts_test.yml
@@ -13,7 +13,7 @@ groups:
         annotations:
           summary: "{{ $value }} partitions have no leader according to {{ $labels.instance }}; their keys are unavailable"
           remedy: "Run `cached status` to find the missing nodes, and restart them with their data directories."
-          runbook_url: https://github.com/cachedserver/cached/blob/main/docs/operations.md#quorum-loss
+          runbook_url: https://github.com/cachedserver/cached/blob/main/docs/recover/quorum-loss.md
 
       - alert: CachedMetaWithoutLeader
         expr: cached_cluster_meta_has_leader == 0
@@ -23,7 +23,7 @@ groups:
         annotations:
           summary: "The metadata group has no leader according to {{ $labels.instance }}; nodes cannot join or be replaced, and shared settings cannot be changed"
           remedy: "The nodes that vote on membership and settings cannot elect a leader. Run `cached status` to find the missing nodes, and restart them with their data directories."
-          runbook_url: https://github.com/cachedserver/cached/blob/main/docs/operations.md#quorum-loss
+          runbook_url: https://github.com/cachedserver/cached/blob/main/docs/recover/quorum-loss.md
 
       - alert: CachedCopiesMissing
         expr: cached_cluster_copies_fewest < cached_cluster_copies_wanted
@@ -33,7 +33,7 @@ groups:
         annotations:
           summary: "A partition has only {{ $value }} replicas according to {{ $labels.instance }}; fault tolerance is reduced"
           remedy: "Restart the failed nodes or add new ones. If a node is permanently lost, run `cached remove NODE --dead` to recreate its replicas on other nodes."
-          runbook_url: https://github.com/cachedserver/cached/blob/main/docs/operations.md#drain-remove-replace
+          runbook_url: https://github.com/cachedserver/cached/blob/main/docs/operate/deployment.md#drain-remove-replace
 
       - alert: CachedNodeSilent
         expr: cached_cluster_nodes_alive < cached_cluster_nodes
@@ -43,7 +43,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} can reach only {{ $value }} nodes of its cluster"
           remedy: "Run `cached nodes` to find the unreachable nodes. Restart them, or remove them with `cached remove NODE`."
-          runbook_url: https://github.com/cachedserver/cached/blob/main/docs/operations.md#drain-remove-replace
+          runbook_url: https://github.com/cachedserver/cached/blob/main/docs/operate/deployment.md#drain-remove-replace
 
       - alert: CachedNodeNotReady
         expr: cached_cluster_ready == 0
@@ -53,7 +53,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} is not ready to serve clients"
           remedy: "Request `/readyz` on the node's HTTP port to see the reason. If the node is resyncing, follow the progress with `cached status --watch`."
-          runbook_url: https://github.com/cachedserver/cached/blob/main/docs/operations.md#readiness
+          runbook_url: https://github.com/cachedserver/cached/blob/main/docs/operate/deployment.md#readiness
 
       - alert: CachedPartitionsLost
         expr: increase(cached_cluster_partitions_lost_total[1h]) > 0
@@ -62,7 +62,7 @@ groups:
         annotations:
           summary: "Partitions restarted empty according to {{ $labels.instance }}; their keys were lost"
           remedy: "Check the log to see which partitions lost their keys, and why. If you have a backup made with `cached backup`, run `cached restore DIR --missing --keys-only`. Otherwise, let the application refill the cache. Set `appendonly yes` to keep data across a full restart."
-          runbook_url: https://github.com/cachedserver/cached/blob/main/docs/operations.md#quorum-loss
+          runbook_url: https://github.com/cachedserver/cached/blob/main/docs/recover/quorum-loss.md
 
       - alert: CachedReplicasDiffered
         expr: increase(cached_cluster_replicas_differed_total[1h]) > 0
@@ -71,7 +71,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} found replicas of a partition with different contents"
           remedy: "Report this as a bug and include the log message. A replica that differs from the majority is resynced automatically."
-          runbook_url: https://github.com/cachedserver/cached/blob/main/docs/operations.md#log-messages
+          runbook_url: https://github.com/cachedserver/cached/blob/main/docs/recover/troubleshooting.md#log-messages
 
       - alert: CachedFollowersBehind
         expr: cached_cluster_followers_behind > 0
@@ -81,7 +81,7 @@ groups:
         annotations:
           summary: "{{ $value }} replicas are lagging behind their leader on {{ $labels.instance }}"
           remedy: "Run `cached partitions` to find the lagging node, then check its CPU, disk and network."
-          runbook_url: https://github.com/cachedserver/cached/blob/main/docs/operations.md#log-messages
+          runbook_url: https://github.com/cachedserver/cached/blob/main/docs/recover/troubleshooting.md#log-messages
 
       - alert: CachedClockOff
         expr: abs(cached_cluster_clock_off_seconds) > 0.25
@@ -91,7 +91,7 @@ groups:
         annotations:
           summary: "The clock of {{ $labels.instance }} is off by {{ printf \"%.2f\" $value }} s; if the error reaches 0.5 s, the node stops acting as a leader"
           remedy: "Correct the clock and check time synchronization (chrony or systemd-timesyncd)."
-          runbook_url: https://github.com/cachedserver/cached/blob/main/docs/operations.md#log-messages
+          runbook_url: https://github.com/cachedserver/cached/blob/main/docs/recover/troubleshooting.md#log-messages
 
       # A restart causes a few elections, so alert only if they continue.
       - alert: CachedElectionsGoOn
@@ -102,7 +102,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has been elected leader repeatedly; leaders keep changing, which delays requests"
           remedy: "Check for hung nodes, CPU starvation and network failures. The log names the unreachable nodes."
-          runbook_url: https://github.com/cachedserver/cached/blob/main/docs/operations.md#log-messages
+          runbook_url: https://github.com/cachedserver/cached/blob/main/docs/recover/troubleshooting.md#log-messages
 
       - alert: CachedCommandsForwarded
         expr: rate(cached_cluster_commands_forwarded_total[10m]) > 0.5 * rate(redis_commands_processed_total[10m])
@@ -112,7 +112,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} forwards most commands to other nodes"
           remedy: "Use a Redis Cluster client, which saves a network hop by sending each command directly to the node that serves its key."
-          runbook_url: https://github.com/cachedserver/cached/blob/main/docs/cluster-clients.md
+          runbook_url: https://github.com/cachedserver/cached/blob/main/docs/develop/connecting.md#redis-cluster-clients
 
       - alert: CachedStrangersOnBus
         expr: increase(cached_cluster_bus_refused_total[15m]) > 0
@@ -121,4 +121,4 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} refused connections on its bus port (the port for traffic between nodes)"
           remedy: "An unauthenticated peer or a node of another cluster is connecting to the bus port. Find its address in the log, and restrict access with `bus-port-allow`."
-          runbook_url: https://github.com/cachedserver/cached/blob/main/docs/security.md#between-nodes
+          runbook_url: https://github.com/cachedserver/cached/blob/main/docs/operate/security.md#between-nodes

@@ -21,7 +21,7 @@ tests:
             exp_annotations:
               summary: "3 partitions have no leader according to bad; their keys are unavailable"
               remedy: "Run `cached status` to find the missing nodes, and restart them with their data directories."
-              runbook_url: https://github.com/cachedserver/cached/blob/main/docs/operations.md#quorum-loss
+              runbook_url: https://github.com/cachedserver/cached/blob/main/docs/recover/quorum-loss.md
 
   - interval: 10s
     input_series:
@@ -41,7 +41,7 @@ tests:
             exp_annotations:
               summary: "The metadata group has no leader according to bad; nodes cannot join or be replaced, and shared settings cannot be changed"
               remedy: "The nodes that vote on membership and settings cannot elect a leader. Run `cached status` to find the missing nodes, and restart them with their data directories."
-              runbook_url: https://github.com/cachedserver/cached/blob/main/docs/operations.md#quorum-loss
+              runbook_url: https://github.com/cachedserver/cached/blob/main/docs/recover/quorum-loss.md
 
   - interval: 10s
     input_series:
@@ -65,7 +65,7 @@ tests:
             exp_annotations:
               summary: "A partition has only 2 replicas according to bad; fault tolerance is reduced"
               remedy: "Restart the failed nodes or add new ones. If a node is permanently lost, run `cached remove NODE --dead` to recreate its replicas on other nodes."
-              runbook_url: https://github.com/cachedserver/cached/blob/main/docs/operations.md#drain-remove-replace
+              runbook_url: https://github.com/cachedserver/cached/blob/main/docs/operate/deployment.md#drain-remove-replace
 
   - interval: 10s
     input_series:
@@ -89,7 +89,7 @@ tests:
             exp_annotations:
               summary: "bad can reach only 2 nodes of its cluster"
               remedy: "Run `cached nodes` to find the unreachable nodes. Restart them, or remove them with `cached remove NODE`."
-              runbook_url: https://github.com/cachedserver/cached/blob/main/docs/operations.md#drain-remove-replace
+              runbook_url: https://github.com/cachedserver/cached/blob/main/docs/operate/deployment.md#drain-remove-replace
 
   - interval: 1m
     input_series:
@@ -109,7 +109,7 @@ tests:
             exp_annotations:
               summary: "bad is not ready to serve clients"
               remedy: "Request `/readyz` on the node's HTTP port to see the reason. If the node is resyncing, follow the progress with `cached status --watch`."
-              runbook_url: https://github.com/cachedserver/cached/blob/main/docs/operations.md#readiness
+              runbook_url: https://github.com/cachedserver/cached/blob/main/docs/operate/deployment.md#readiness
 
   - interval: 10s
     input_series:
@@ -129,7 +129,7 @@ tests:
             exp_annotations:
               summary: "Partitions restarted empty according to bad; their keys were lost"
               remedy: "Check the log to see which partitions lost their keys, and why. If you have a backup made with `cached backup`, run `cached restore DIR --missing --keys-only`. Otherwise, let the application refill the cache. Set `appendonly yes` to keep data across a full restart."
-              runbook_url: https://github.com/cachedserver/cached/blob/main/docs/operations.md#quorum-loss
+              runbook_url: https://github.com/cachedserver/cached/blob/main/docs/recover/quorum-loss.md
 
   - interval: 10s
     input_series:
@@ -149,7 +149,7 @@ tests:
             exp_annotations:
               summary: "bad found replicas of a partition with different contents"
               remedy: "Report this as a bug and include the log message. A replica that differs from the majority is resynced automatically."
-              runbook_url: https://github.com/cachedserver/cached/blob/main/docs/operations.md#log-messages
+              runbook_url: https://github.com/cachedserver/cached/blob/main/docs/recover/troubleshooting.md#log-messages
 
   - interval: 10s
     input_series:
@@ -169,7 +169,7 @@ tests:
             exp_annotations:
               summary: "4 replicas are lagging behind their leader on bad"
               remedy: "Run `cached partitions` to find the lagging node, then check its CPU, disk and network."
-              runbook_url: https://github.com/cachedserver/cached/blob/main/docs/operations.md#log-messages
+              runbook_url: https://github.com/cachedserver/cached/blob/main/docs/recover/troubleshooting.md#log-messages
 
   - interval: 10s
     input_series:
@@ -189,7 +189,7 @@ tests:
             exp_annotations:
               summary: "The clock of bad is off by 0.30 s; if the error reaches 0.5 s, the node stops acting as a leader"
               remedy: "Correct the clock and check time synchronization (chrony or systemd-timesyncd)."
-              runbook_url: https://github.com/cachedserver/cached/blob/main/docs/operations.md#log-messages
+              runbook_url: https://github.com/cachedserver/cached/blob/main/docs/recover/troubleshooting.md#log-messages
 
   - interval: 10s
     input_series:
@@ -209,7 +209,7 @@ tests:
             exp_annotations:
               summary: "bad has been elected leader repeatedly; leaders keep changing, which delays requests"
               remedy: "Check for hung nodes, CPU starvation and network failures. The log names the unreachable nodes."
-              runbook_url: https://github.com/cachedserver/cached/blob/main/docs/operations.md#log-messages
+              runbook_url: https://github.com/cachedserver/cached/blob/main/docs/recover/troubleshooting.md#log-messages
 
   - interval: 10s
     input_series:
@@ -233,7 +233,7 @@ tests:
             exp_annotations:
               summary: "bad forwards most commands to other nodes"
               remedy: "Use a Redis Cluster client, which saves a network hop by sending each command directly to the node that serves its key."
-              runbook_url: https://github.com/cachedserver/cached/blob/main/docs/cluster-clients.md
+              runbook_url: https://github.com/cachedserver/cached/blob/main/docs/develop/connecting.md#redis-cluster-clients
 
   - interval: 10s
     input_series:
@@ -253,4 +253,4 @@ tests:
             exp_annotations:
               summary: "bad refused connections on its bus port (the port for traffic between nodes)"
               remedy: "An unauthenticated peer or a node of another cluster is connecting to the bus port. Find its address in the log, and restrict access with `bus-port-allow`."
-              runbook_url: https://github.com/cachedserver/cached/blob/main/docs/security.md#between-nodes
+              runbook_url: https://github.com/cachedserver/cached/blob/main/docs/operate/security.md#between-nodes

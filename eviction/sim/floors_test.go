@@ -11,7 +11,7 @@ import (
 )
 
 // The traces are too large for the repository; CACHED_TRACES names the
-// directory that holds them. Where they come from stands in docs/eviction.md.
+// directory that holds them. Where they come from stands in docs/reference/hit-ratios.md.
 func openTrace(t *testing.T, name string) *Trace {
 	t.Helper()
 	dir := os.Getenv("CACHED_TRACES")

@@ -38,7 +38,7 @@ type Command struct {
 	Arity      int
 	Categories Category // ACL categories that group and flags do not give
 	Tips       []string // hints for clients and proxies, as in COMMAND INFO
-	Notes      []string // for docs/commands.md: limits, differences from Redis
+	Notes      []string // for docs/reference/commands.md: limits, differences from Redis
 
 	Deprecated string // Redis version since which it is deprecated
 	Instead    string // what to use then

@@ -5,7 +5,7 @@
 // Whatever else the server must know of it is derived: its arity and its
 // arguments from the syntax, the keys to lock or to route by from the key
 // specifications, its ACL categories from group and flags, COMMAND INFO, COMMAND
-// DOCS, HELP and docs/commands.md from the whole row. Nothing else in the tree
+// DOCS, HELP and docs/reference/commands.md from the whole row. Nothing else in the tree
 // knows a command's name.
 //
 // The life of one call: the server resolves the arguments to a row

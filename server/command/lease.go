@@ -9,7 +9,7 @@ import (
 	"github.com/cachedserver/cached/server/value"
 )
 
-// The read-through family: docs/read-through.md tells the states. What a key of it
+// The read-through family: docs/develop/read-through.md tells the states. What a key of it
 // holds is a value.Lease with a value behind it; what keys have in common is the
 // store.Ledger of their partition.
 var leaseCommands = []Command{
@@ -19,7 +19,7 @@ var leaseCommands = []Command{
 		Summary: "Returns a key's cached value; on a miss, tells one client to load the value from your database.",
 		Flags:   Write | Fast | Blocking | Unmarked, Keys: key(RW | Access | Update), Run: leaseRead, Quick: leaseQuick,
 		Notes: []string{
-			"On a miss, one client receives a *lease*: the exclusive right to store the key's value. That client loads the value from your database and stores it with LEASEFILL. See [read-through caching](read-through.md).",
+			"On a miss, one client receives a *lease*: the exclusive right to store the key's value. That client loads the value from your database and stores it with LEASEFILL. See [read-through caching](../develop/read-through.md).",
 			"FOR sets how long the lease lasts. WAIT sets how long to block while another client loads the value. Both times are in milliseconds. With WAIT 0, the command waits without a timeout.",
 			"With BRIEF and without TAGS, a cache hit is returned as one string instead of an array if the value is smaller than 32 KiB. The string contains the value, followed by 8 bytes that hold the value's age in milliseconds. A hit of 32 KiB or more can arrive as a string or as an array.",
 		},
@@ -66,7 +66,7 @@ var leaseCommands = []Command{
 		Syntax:  "key payload [key payload ...]",
 		Summary: "Recreates read-through cache entries from their serialized form.",
 		Notes: []string{"Applications do not need this command. The server writes it to the append-only file and the replication stream. `cached restore` also sends it when loading a backup.",
-			"Each `payload` holds one key's value and its [read-through caching](read-through.md) metadata."},
+			"Each `payload` holds one key's value and its [read-through caching](../develop/read-through.md) metadata."},
 		Flags: Write | DenyOOM | Fills, Keys: pairs(OW | Update), Run: leaseRestore,
 	},
 	{

@@ -8,7 +8,7 @@ import (
 	"strings"
 )
 
-// WriteManual writes docs/commands.md: what the table says of each command, a
+// WriteManual writes docs/reference/commands.md: what the table says of each command, a
 // chapter a group.
 func (t *Table) WriteManual(w io.Writer) error {
 	var b strings.Builder

@@ -28,7 +28,7 @@ var mirrorCommands = []Command{{
 			"Applications do not need this command. A source cluster sends it to the target cluster whenever a mirrored key changes.",
 			"`from` is the source cluster's ID, and `to` is the target cluster's ID. `stamp` is the time of the change. `expires` is the key's expiry time, or 0 if the key has no TTL. Both times are Unix times in milliseconds. The `payload` argument is the key's new value. If there is no payload, the target deletes the key.",
 			"The reply is 1 if the change has been applied. If the target cluster already has a newer version of the key, it ignores the change and replies 0.",
-			"`LEASED` marks a value that was cached with LEASEFILL (see [read-through caching](read-through.md)). `S2` marks a payload that is compressed with S2, a variant of Snappy.",
+			"`LEASED` marks a value that was cached with LEASEFILL (see [read-through caching](../develop/read-through.md)). `S2` marks a payload that is compressed with S2, a variant of Snappy.",
 		},
 	}, {
 		Name: "DROP", Group: "mirror", Since: "7.2.0", Complexity: "O(N) where N is the size of the value",

@@ -2,7 +2,7 @@
 // meaning and whether it may change while the server runs. Each is declared
 // once, in the file of its chapter (network.go, memory.go, ...); flags,
 // environment variables, the redis.conf file, CONFIG GET, SET and REWRITE, the
-// usage text and docs/configuration.md derive from that row.
+// usage text and docs/reference/configuration.md derive from that row.
 //
 // A setting's life: New gives the default; Load puts the file's, the
 // environment's and the flags' values over it and looks at relations between

@@ -7,11 +7,11 @@ import (
 	"testing"
 )
 
-var update = flag.Bool("update", false, "write docs/configuration.md")
+var update = flag.Bool("update", false, "write docs/reference/configuration.md")
 
 //go:generate go test -run TestTheDocsAreFresh . -update
 func TestTheDocsAreFresh(t *testing.T) {
-	const path = "../../docs/configuration.md"
+	const path = "../../docs/reference/configuration.md"
 	want := Markdown()
 	if *update {
 		if err := os.WriteFile(path, []byte(want), 0o644); err != nil {

@@ -23,7 +23,7 @@ const markdownHead = "# Configuration\n\n" +
 	"* **refused**: startup fails, because ignoring the setting would be unsafe.\n\n" +
 	"Sizes are in bytes unless they have a unit. The units `k`, `m` and `g` are powers of 1000. The units `kb`, `mb`, `gb`, `Ki`, `Mi` and `Gi` are powers of 1024. Fractions such as `1.5gb` are allowed.\n"
 
-// Markdown returns docs/configuration.md.
+// Markdown returns docs/reference/configuration.md.
 func Markdown() string {
 	var b strings.Builder
 	b.WriteString(markdownHead)

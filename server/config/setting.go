@@ -60,7 +60,7 @@ const (
 	Refused
 )
 
-// String names the state as docs/configuration.md does.
+// String names the state as docs/reference/configuration.md does.
 func (s State) String() string {
 	return [...]string{"honoured", "no effect", "refused"}[s]
 }

@@ -20,7 +20,7 @@
 // Beside one loop, a GET of 64 bytes by 50 connections takes 1.12x the CPU with two loops, 1.25x with
 // gnet and 1.42x with goroutines; at pipelines of 16 1.18x, 1.31x and 1.49x (TestServeForBenchmarks,
 // which answers from a constant). 94 % of a loop's CPU without pipelines is inside system calls.
-// docs/benchmarks.md has the whole server beside Redis.
+// docs/reference/performance.md has the whole server beside Redis.
 //
 // # Life of a request on a loop
 //

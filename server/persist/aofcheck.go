@@ -79,6 +79,6 @@ func (d *Disk) moveOrphans() error {
 		}
 	}
 	d.o.Logger.Warn("the append-only log has no manifest, so its files were moved aside and not loaded", "moved_to", to,
-		"remedy", "if keys are missing, see Missing manifest in docs/persistence.md")
+		"remedy", "if keys are missing, see Missing manifest in docs/recover/restore.md")
 	return syncdir.Sync(to)
 }

@@ -112,7 +112,7 @@
 //
 // write, drop, edit, Expire, transfer, Item (for writers) and expireFields call preserve; snapshotGuard is
 // the memory of an item whose chunks are wanted; heap.Marks marks handles that are given out again. What is
-// kept is charged to the node, read before the walk goes on, and bounded (docs/persistence.md). Price:
+// kept is charged to the node, read before the walk goes on, and bounded (docs/operate/persistence.md). Price:
 // chunks that a writer only looked at are kept, too.
 //
 // A savepoint (savepoint.go) is a snapshot that takes back what was done since its instant: what a leader

@@ -1,6 +1,6 @@
 // Package applications runs applications that were written for a single Redis on a cluster, and
 // kills a leader meanwhile. Each instance of an application has one address, that of a forwarder,
-// as behind a proxy. docs/frameworks.md lists the applications and the settings that they need.
+// as behind a proxy. docs/develop/connecting.md lists the applications and the settings that they need.
 package applications
 
 import (

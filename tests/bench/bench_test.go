@@ -123,7 +123,7 @@ func TestAPartialRunKeepsTheOtherChapters(t *testing.T) {
 }
 
 func TestThePagesShowWhatWasMeasured(t *testing.T) {
-	raw, err := os.ReadFile("../../docs/benchmarks.json")
+	raw, err := os.ReadFile("../../docs/reference/performance.json")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -131,7 +131,7 @@ func TestThePagesShowWhatWasMeasured(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	page, err := os.ReadFile("../../docs/benchmarks.md")
+	page, err := os.ReadFile("../../docs/reference/performance.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -144,11 +144,11 @@ func TestThePagesShowWhatWasMeasured(t *testing.T) {
 		t.Fatal(err)
 	}
 	if string(page) != r.markdown() || string(readme) != want {
-		t.Error("docs/benchmarks.md or README.md is stale: go run ./tests/bench -render")
+		t.Error("docs/reference/performance.md or README.md is stale: go run ./tests/bench -render")
 	}
 	for path, want := range r.charts() {
-		if chart, err := os.ReadFile("../../docs/" + path); err != nil || string(chart) != want {
-			t.Errorf("docs/%s is stale: go run ./tests/bench -render", path)
+		if chart, err := os.ReadFile("../../docs/reference/" + path); err != nil || string(chart) != want {
+			t.Errorf("docs/reference/%s is stale: go run ./tests/bench -render", path)
 		}
 	}
 	for _, w := range r.Rows {

@@ -41,7 +41,7 @@ func (r *report) headlineTable() string {
 		return ""
 	}
 	text := t.markdown() + "\nThe client opens 50 connections to one address and uses 100-byte values. It runs on the same cores as the servers. Each ratio compares\n" +
-		"cached with current Redis or Valkey, whichever did better ([method](docs/benchmarks.md#method)). In the three-node rows, Redis and Valkey each run as one primary with two\n" +
+		"cached with current Redis or Valkey, whichever did better ([method](docs/reference/performance.md#method)). In the three-node rows, Redis and Valkey each run as one primary with two\n" +
 		"replicas. Writes cost more in `cached`, because each write waits for a replica. Redis and Valkey replicate asynchronously.\n"
 	if w, ok := r.find("perkey", "1 M keys, 64 B values", bytesPerKey); ok && w.Best != "" {
 		text += fmt.Sprintf("\nA key with a 64-byte value uses %.0f bytes of memory, compared with %.0f bytes in %s.\n", w.Ours, w.Peer, w.Best)

@@ -1,5 +1,5 @@
 // Command bench compares cached with current Redis and Valkey, and with memcached, in interleaved runs on
-// one machine. It writes docs/benchmarks.md, docs/benchmarks.json and the figures in the README.
+// one machine. It writes docs/reference/performance.md, docs/reference/performance.json and the figures in the README.
 //
 //	go run ./tests/bench                            all chapters, 9 rounds: several hours
 //	go run ./tests/bench -quick                     3 rounds, less data, without steady and failover
@@ -87,7 +87,7 @@ func run() error {
 	flag.IntVar(&b.pairs, "pairs", 0, "interleaved `pairs` of throughput runs; 0: 9, or 3 with -quick")
 	flag.BoolVar(&b.quick, "quick", false, "fewer pairs, fewer keys")
 	flag.StringVar(&only, "only", "", "comma-separated `chapters` to run: "+chapterNames())
-	flag.StringVar(&b.out, "out", "docs/benchmarks.md", "`file` for the page, with raw results in a .json file next to it; if empty, print the page")
+	flag.StringVar(&b.out, "out", manualPage, "`file` for the page, with raw results in a .json file next to it; if empty, print the page")
 	flag.StringVar(&b.cached, "cached", "", "`binary` to measure (default: build ./cmd/cached)")
 	flag.StringVar(&b.traces, "traces", cmp.Or(os.Getenv("CACHED_TRACES"), "../shared/traces"), "`directory` of the cache traces, relative to the module")
 	flag.StringVar(&b.report.Note, "note", "", "`text` to show with the chapters of this run, such as what else the machine was doing")

@@ -22,13 +22,13 @@ func (r *report) markdown() string {
 	return b.String() + pageCommands + "\n" + traceCredits
 }
 
-// conditionSentences turns the clauses that bench.conditions records in benchmarks.json into sentences.
+// conditionSentences turns the clauses that bench.conditions records in performance.json into sentences.
 var conditionSentences = strings.NewReplacer(
 	", with runs calibrated to ", ". Each run sent enough requests for the server to use roughly ",
 	", in quick mode, which may use fewer requests and keys", ". The benchmark ran in [quick mode](#method)",
 )
 
-// skipSentences turns the reasons that report.skip records in benchmarks.json into sentences.
+// skipSentences turns the reasons that report.skip records in performance.json into sentences.
 var skipSentences = strings.NewReplacer(
 	"left out of a quick run", "This trace (a recorded workload) has more than a million requests. "+
 		"The [hit ratio benchmark](#hit-ratio-over-the-wire) skipped it to save time.",
@@ -100,7 +100,7 @@ func (r *report) results(chapter string) (text string) {
 }
 
 // chartPath returns the path of a chapter's chart, relative to the page.
-func chartPath(chapter string) string { return "img/bench-" + chapter + ".svg" }
+func chartPath(chapter string) string { return "bench-" + chapter + ".svg" }
 
 // charts returns the page's SVG images by path.
 func (r *report) charts() map[string]string {

@@ -11,6 +11,7 @@ import (
 )
 
 const (
+	manualPage     = "docs/reference/performance.md"
 	headlineBegins = "<!-- headline figures: go run ./tests/bench -render -->\n"
 	headlineEnds   = "<!-- end of headline figures -->"
 )
@@ -28,8 +29,8 @@ func (r *report) withHeadline(readme string) (string, error) {
 	return before + headlineBegins + r.headlineTable() + headlineEnds + after, nil
 }
 
-// pages writes the table to out and the headline figures into README, which stands one
-// folder above it.
+// pages writes the page to out, with its charts next to it. If the page is part of the manual,
+// pages also updates the headline figures in the README.
 func (r *report) pages(out string) error {
 	if err := os.WriteFile(out, []byte(r.markdown()), 0o644); err != nil {
 		return err
@@ -43,11 +44,12 @@ func (r *report) pages(out string) error {
 			return err
 		}
 	}
-	path := filepath.Join(filepath.Dir(out), "..", "README.md")
-	readme, err := os.ReadFile(path)
-	if os.IsNotExist(err) {
-		return nil // a page elsewhere
+	root, inManual := strings.CutSuffix(filepath.ToSlash(out), manualPage)
+	if !inManual {
+		return nil
 	}
+	path := filepath.Join(root, "README.md")
+	readme, err := os.ReadFile(path)
 	if err != nil {
 		return err
 	}

@@ -11,13 +11,13 @@ type section struct {
 
 const pageIntro = `# Benchmarks
 
-` + "`make bench`" + ` generates this page. For individual runs and additional workloads, see [benchmarks.json](benchmarks.json).
+` + "`make bench`" + ` generates this page. For individual runs and additional workloads, see [performance.json](performance.json).
 
 ## Method
 
 Clients and servers run on the same machine and connect over loopback. A *baseline* is a server that ` + "`cached`" + ` is compared with. Many measurements are repeated in several *rounds*. In each round, the workload runs once on every server. The order of the servers changes from round to round. Every section states its date, its baselines and its machine.
 
-The baselines are current releases of Redis and Valkey. Some sections have extra baselines: the same servers configured with two I/O threads. If a section has several baselines, each result is compared with the best baseline for that test. The file benchmarks.json names the baseline used for each result. The text on this page says "Redis" for any baseline server, including Valkey.
+The baselines are current releases of Redis and Valkey. Some sections have extra baselines: the same servers configured with two I/O threads. If a section has several baselines, each result is compared with the best baseline for that test. The file performance.json names the baseline used for each result. The text on this page says "Redis" for any baseline server, including Valkey.
 
 In some sections, the benchmark adjusts the number of requests so that fast and slow workloads run for a similar time. Each of these sections states a target time per run, such as 250 ms of server CPU time. If a run takes less than half of the target time, the client repeats it with more requests. The results of the shorter attempts are discarded. In these sections, the client is single-threaded and uses 50 connections. If a server returns an error, the workload is reported as failed.
 
@@ -37,7 +37,7 @@ go run ./tests/bench -only commands   # one chapter; the others keep their resul
 go run ./tests/bench -only commands -rows '^ZADD' -run 200ms
 go run ./tests/bench -only steady -workloads zipf -policies lru -maxmemory 256mb
 go run ./tests/bench -only capacity -corpus packages:/usr/share/doc -ram 1536
-go run ./tests/bench -render          # regenerate this page from benchmarks.json
+go run ./tests/bench -render          # regenerate this page from performance.json
 ` + "```\n\n`-help` lists the available benchmarks and options. The recorded traces are not in the repository; set `CACHED_TRACES` to their directory.\n"
 
 const traceCredits = "The oltp and p3 traces are from N. Megiddo and D. S. Modha, *ARC: A Self-Tuning, Low Overhead Replacement Cache*, FAST 03. " +
@@ -93,13 +93,13 @@ var sections = map[string]section{
 			"The client reads keys with GET. After each miss, it stores the key with SET. Key names are 20 bytes long, and key popularity follows a Zipf distribution with exponent 0.9. The total size of all values is ten times the RAM budget. The values come from a corpus of real documents:\n\n" +
 			"- Half of the keys hold compact JSON. Each JSON value is either a package.json file or a complete record from Debian's package index.\n" +
 			"- The other half hold 4 KiB fragments of HTML documentation. Each HTML page contributes at most eight fragments.\n\n" +
-			"There are more keys than documents, so several keys can have the same value. Every server stores such duplicates separately. The duplicates have little effect on the compression ratio, because each value is compressed on its own. The shared [compression dictionary](compression.md#dictionaries) is too small to take much advantage of the duplicates. It holds less than 1 % of the documents' text.\n\n" +
+			"There are more keys than documents, so several keys can have the same value. Every server stores such duplicates separately. The duplicates have little effect on the compression ratio, because each value is compressed on its own. The shared [compression dictionary](../operate/memory.md#dictionaries) is too small to take much advantage of the duplicates. It holds less than 1 % of the documents' text.\n\n" +
 			"The warm-up first fills the cache. It then continues until evictions have replaced about a quarter of the keys. Whenever background compression falls behind the writes, the client pauses to let it catch up. " +
 			"In the table, *Total RSS* is the peak after the warm-up. *Keys held* is the average number of keys in the cache, not counting their replicas.",
-		notes: "The gain from compression depends on the data. The data in this benchmark is largely HTML, which compresses especially well. The [gain for JSON alone](compression.md) is smaller. " +
+		notes: "The gain from compression depends on the data. The data in this benchmark is largely HTML, which compresses especially well. The [gain for JSON alone](../operate/memory.md#value-compression) is smaller. " +
 			"The gain is also smaller if writes arrive faster than a node can compress them.\n\n" +
 			"Each of the three `cached` nodes has a fixed memory overhead. When the RAM budget is small, this overhead takes a large share of the budget and gives Redis an advantage.\n\nIn this test, the hit ratio depends mainly on how many keys fit. The warm-up is too short for the eviction policy to make much difference.\n\n" +
-			"Fewer replicas leave room for more keys, but make data loss more likely when nodes fail. To choose the number of replicas, see [Sizing](sizing.md#2-choose-the-number-of-replicas).",
+			"Fewer replicas leave room for more keys, but make data loss more likely when nodes fail. To choose the number of replicas, see [Sizing](../operate/sizing.md#2-choose-the-number-of-replicas).",
 	},
 	"throughput": {
 		title:  "Single-node throughput",
@@ -194,9 +194,9 @@ var sections = map[string]section{
 	},
 	"ordering": {
 		title: "Cost of strict order",
-		method: "A three-node cluster with [`strict-order yes`](consistency.md#strict-order) is compared with a default cluster. " +
+		method: "A three-node cluster with [`strict-order yes`](../develop/consistency.md#strict-order) is compared with a default cluster. " +
 			"The connections are spread over the three nodes, and each connection uses keys in all 16 partitions. In the workload that alternates SET and SADD, each pair of commands counts as one operation.",
-		notes: "With `strict-order yes`, pipelining gives almost no speedup if the commands use many partitions. The pipeline that alternates SET and SADD is less affected than the other pipelines. That pipeline is already slow by default, because SADD is one of the [commands that wait for earlier writes](consistency.md#order).",
+		notes: "With `strict-order yes`, pipelining gives almost no speedup if the commands use many partitions. The pipeline that alternates SET and SADD is less affected than the other pipelines. That pipeline is already slow by default, because SADD is one of the [commands that wait for earlier writes](../develop/consistency.md#order).",
 	},
 	"durable": {
 		title:  "Durable writes",

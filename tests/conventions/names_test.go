@@ -103,7 +103,7 @@ var names = sync.OnceValues(func() (*known, error) {
 			k.addTools(f)
 		}
 	}
-	derived := map[string]func(string){"docs/commands.md": k.addCommands, "docs/configuration.md": k.addSettings, "Makefile": k.addTargets}
+	derived := map[string]func(string){"docs/reference/commands.md": k.addCommands, "docs/reference/configuration.md": k.addSettings, "Makefile": k.addTargets}
 	for name, add := range derived {
 		text, err := os.ReadFile(filepath.Join("..", "..", name))
 		if err != nil {
@@ -416,7 +416,7 @@ func TestPagesThatSourcesNameExist(t *testing.T) {
 // TestLogLinesInTheManualAreWritten looks for each line that the table of log lines explains.
 func TestLogLinesInTheManualAreWritten(t *testing.T) {
 	const title = "## Log messages"
-	_, section, _ := strings.Cut(pages(t)["docs/operations.md"], title)
+	_, section, _ := strings.Cut(pages(t)["docs/recover/troubleshooting.md"], title)
 	section, _, _ = strings.Cut(section, "\n## ")
 	rows := regexp.MustCompile("(?m)^\\| `([^`]+)` \\|").FindAllStringSubmatch(section, -1)
 	if len(rows) < 10 {
@@ -425,7 +425,7 @@ func TestLogLinesInTheManualAreWritten(t *testing.T) {
 	for _, row := range rows {
 		written := func(f file) bool { return strings.Contains(string(f.src), row[1]) }
 		if !slices.ContainsFunc(sources(t, notTest), written) {
-			t.Errorf("docs/operations.md explains a log line that is never written: %q", row[1])
+			t.Errorf("docs/recover/troubleshooting.md explains a log line that is never written: %q", row[1])
 		}
 	}
 }

@@ -13,7 +13,7 @@ import (
 
 // difference is a known difference from Redis 8.
 type difference struct {
-	documented string // a quotation from docs/compatibility.md
+	documented string // a quotation from docs/start/compatibility.md
 	scope      scope
 	matches    func(exchange) bool
 }
@@ -199,19 +199,19 @@ func (e exchange) sameNumbers(relativeError float64) bool {
 // TestAllowedDifferencesMatchTheManual checks that every entry is documented, and that every item
 // of the manual's section on Redis 8 has an entry.
 func TestAllowedDifferencesMatchTheManual(t *testing.T) {
-	page, err := os.ReadFile("../../docs/compatibility.md")
+	page, err := os.ReadFile("../../docs/start/compatibility.md")
 	if err != nil {
 		t.Fatal(err)
 	}
 	text := strings.ReplaceAll(string(page), "\n  ", " ")
 	for _, d := range allowedDifferences {
 		if !strings.Contains(text, d.documented) {
-			t.Errorf("docs/compatibility.md does not contain %q", d.documented)
+			t.Errorf("docs/start/compatibility.md does not contain %q", d.documented)
 		}
 	}
 	_, section, found := strings.Cut(text, "\n## Compared with Redis 8\n")
 	if !found {
-		t.Fatal("docs/compatibility.md has no section on Redis 8")
+		t.Fatal("docs/start/compatibility.md has no section on Redis 8")
 	}
 	section, _, _ = strings.Cut(section, "\n## ")
 	for line := range strings.Lines(section) {

@@ -86,7 +86,7 @@ func root(t *testing.T) string {
 func pages(t *testing.T, dir string) map[string][]block {
 	t.Helper()
 	found := map[string][]block{}
-	for _, glob := range []string{"*.md", "docs/*.md", "client/*.md", "cmd/*/*.md"} {
+	for _, glob := range []string{"*.md", "docs/*.md", "docs/*/*.md", "client/*.md", "cmd/*/*.md"} {
 		files, err := filepath.Glob(filepath.Join(dir, glob))
 		if err != nil {
 			t.Fatal(err)
@@ -130,7 +130,7 @@ func TestCommandLinesOfTheDocumentsWork(t *testing.T) {
 	for page, list := range pages(t, dir) {
 		t.Run(page, func(t *testing.T) {
 			s := open(t, dir)
-			startsOwnNodes := page == "README.md" || page == "docs/tutorial.md"
+			startsOwnNodes := page == "README.md" || page == "docs/start/tutorial.md"
 			if !startsOwnNodes && slices.ContainsFunc(list, func(b block) bool { return b.reason == "" }) {
 				s.run("cached --cluster-enabled yes &", nil)
 			}

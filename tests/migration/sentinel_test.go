@@ -20,7 +20,7 @@ import (
 	"github.com/cachedserver/cached/tests/internal/testcluster"
 )
 
-// TestASentinelApplicationMovesToAClusterAndBack follows the recipe in docs/migration.md.
+// TestASentinelApplicationMovesToAClusterAndBack follows the recipe in docs/operate/moving-data.md.
 func TestASentinelApplicationMovesToAClusterAndBack(t *testing.T) {
 	suite.Long(t)
 	t.Parallel()

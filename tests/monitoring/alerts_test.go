@@ -23,12 +23,12 @@ func TestAlertsFireWhenTheyShould(t *testing.T) {
 	}
 }
 
-var update = flag.Bool("update", false, "write the table of alerts in docs/operations.md")
+var update = flag.Bool("update", false, "write the table of alerts in docs/operate/monitoring.md")
 
 //go:generate go test -run TestTheManualHasTheAlerts . -update
 func TestTheManualHasTheAlerts(t *testing.T) {
 	t.Parallel()
-	const page, begin, end = "../../docs/operations.md", "<!-- alerts: go generate ./tests/monitoring -->\n", "<!-- end of alerts -->"
+	const page, begin, end = "../../docs/operate/monitoring.md", "<!-- alerts: go generate ./tests/monitoring -->\n", "<!-- end of alerts -->"
 	manual := readFile(t, page)
 	before, rest, found := strings.Cut(manual, begin)
 	_, after, closed := strings.Cut(rest, end)

@@ -99,7 +99,7 @@ func TestSharedChangesFailWithClusterDownWithoutQuorum(t *testing.T) {
 	}
 }
 
-// TestQuorumLostForGood rehearses docs/operations.md, Quorum loss: two of three
+// TestQuorumLostForGood rehearses docs/recover/quorum-loss.md: two of three
 // disks are gone.
 func TestQuorumLostForGood(t *testing.T) {
 	suite.Long(t)

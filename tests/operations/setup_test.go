@@ -1,5 +1,5 @@
 // Package operations tests operator procedures on real processes: rolling restarts, upgrades,
-// power loss, permanent node loss and drains. docs/operations.md describes the procedures.
+// power loss, permanent node loss and drains. docs/operate/deployment.md describes the procedures.
 package operations
 
 import (

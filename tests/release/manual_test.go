@@ -66,7 +66,7 @@ func runPackagingTool(t *testing.T, name string, args ...string) {
 // that every relative link resolves within dir.
 func checkManual(t *testing.T, dir string) {
 	t.Helper()
-	for _, pattern := range []string{"*.md", "docs/*", "docs/img/*", "client/README.md", "deploy/README.md"} {
+	for _, pattern := range []string{"*.md", "docs/*", "docs/*/*", "client/README.md", "deploy/README.md"} {
 		names, err := fs.Glob(os.DirFS(root), pattern)
 		if err != nil || len(names) == 0 {
 			t.Fatalf("no source files match %s: %v", pattern, err)

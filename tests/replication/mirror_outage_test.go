@@ -338,7 +338,7 @@ func TestAClusterHasSixteenMirrorsAtMost(t *testing.T) {
 	harness.Expect(t, l.home, add(15), "(error) ERR the limit of 16 mirrors has been reached: remove one with MIRROR DEL", add(0), "OK")
 }
 
-// The user that docs/mirrors.md makes can take copies, and cannot have keys copied elsewhere.
+// The user that docs/operate/mirrors.md makes can take copies, and cannot have keys copied elsewhere.
 func TestMirrorWithTheRightsOfTheManual(t *testing.T) {
 	suite.Long(t)
 	t.Parallel()

@@ -69,7 +69,7 @@ var exemptions = []struct {
 	{[]string{ruleKeyACL}, "pfdebug xreadgroup"},
 	// As in Redis, whole databases have no keyspace events.
 	{[]string{ruleEvents}, "flushall flushdb swapdb"},
-	// See docs/read-through.md for tags and fills.
+	// See docs/develop/read-through.md for tags and fills.
 	{[]string{ruleTracking, ruleEvents}, "invalidatetag mirror|tag"},
 	{[]string{ruleInvalidations}, "leasefill leaserestore"},
 	{[]string{ruleLeases}, "leaseextend"},

@@ -12,7 +12,7 @@ import (
 	"github.com/spf13/cobra"
 )
 
-var update = flag.Bool("update", false, "write docs/command-line.md")
+var update = flag.Bool("update", false, "write docs/reference/command-line.md")
 
 // commandLineMarkdown is the page of all subcommands, as their help shows them.
 func commandLineMarkdown() string {
@@ -46,7 +46,7 @@ func commandLineMarkdown() string {
 
 //go:generate go test -run TestTheManualOfTheCommandLineIsFresh . -update
 func TestTheManualOfTheCommandLineIsFresh(t *testing.T) {
-	const path = "../../../docs/command-line.md"
+	const path = "../../../docs/reference/command-line.md"
 	want := commandLineMarkdown()
 	if *update {
 		if err := os.WriteFile(path, []byte(want), 0o644); err != nil {

@@ -17,7 +17,7 @@ func newSecretCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "secret --new | --rotate",
 		Short: "Generate or rotate the cluster secret",
-		Long:  "Generate or rotate the secret that cluster nodes use to authenticate each other. See\ndocs/security.md.",
+		Long:  "Generate or rotate the secret that cluster nodes use to authenticate each other. See\ndocs/operate/security.md.",
 		Args:  cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			switch {

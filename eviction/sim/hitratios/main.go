@@ -1,5 +1,5 @@
 // Command hitratios plays all traces of a directory and writes the table and
-// the picture of docs/eviction.md anew, from the repository's root:
+// the picture of docs/reference/hit-ratios.md anew, from the repository's root:
 //
 //	go run ./eviction/sim/hitratios -traces DIRECTORY
 //
@@ -20,8 +20,8 @@ import (
 )
 
 const (
-	page    = "docs/eviction.md"
-	picture = "docs/eviction.svg"
+	page    = "docs/reference/hit-ratios.md"
+	picture = "docs/img/hit-ratios.svg"
 	begin   = "<!-- hit ratios: go run ./eviction/sim/hitratios -->\n"
 	end     = "<!-- end of hit ratios -->\n"
 )

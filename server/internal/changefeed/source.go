@@ -5,7 +5,7 @@
 // too far behind or the leader changes. For the cutover, the package also fences the cluster against writes.
 //
 // Package shard decides which changes are committed, and package replicate turns them into Redis commands.
-// docs/protocol.md describes the protocol.
+// docs/reference/protocol.md describes the protocol.
 package changefeed
 
 import (

@@ -135,7 +135,7 @@ func problemsOf(figures map[string]mirror.Figures) (list []cluster.Problem) {
 		what := fmt.Sprintf("mirror %s is %s behind", name, f.Lag.Round(time.Second))
 		switch {
 		case f.Fault != "":
-			list = append(list, cluster.Problem{What: what + " and has stalled: " + f.Fault, Remedy: "the mirror retries automatically. If the error persists, check the setup against docs/mirrors.md"})
+			list = append(list, cluster.Problem{What: what + " and has stalled: " + f.Fault, Remedy: "the mirror retries automatically. If the error persists, check the setup against docs/operate/mirrors.md"})
 		case f.Lag > maxLag:
 			list = append(list, cluster.Problem{What: what, Remedy: "if the mirror is new, wait for it to catch up. If the lag keeps growing, lower the write rate or add bandwidth between the clusters"})
 		case f.Refused > 0:

@@ -245,9 +245,9 @@ func readAround(t *testing.T, r region, name string, resume func()) {
 	wg.Wait()
 }
 
-// recipe runs the statements that docs/read-through.md gives those whose database has replicas.
+// recipe runs the statements that docs/develop/read-through.md gives those whose database has replicas.
 func recipe(t *testing.T, primary, replica *sql.DB) {
-	page, err := os.ReadFile("../../../../docs/read-through.md")
+	page, err := os.ReadFile("../../../../docs/develop/read-through.md")
 	if err != nil {
 		t.Fatal(err)
 	}
