@@ -23,7 +23,7 @@ func (n *Node) serveClock(r bus.Request) {
 }
 
 // wallClock is this node's time of day.
-func (n *Node) wallClock() time.Time { return time.Now().Add(time.Duration(n.skew.Load())) }
+func (n *Node) wallClock() time.Time { return n.options.WallClock().Add(time.Duration(n.skew.Load())) }
 
 func (n *Node) clockIsOff() bool {
 	off := time.Duration(n.clockOff.Load())

@@ -75,6 +75,9 @@ type Options struct {
 	// TrafficWindow is how long traffic must favor a node before leaders move there. The default is 10 s.
 	TrafficWindow time.Duration
 
+	// WallClock reads the machine's time of day. The default is time.Now.
+	WallClock func() time.Time
+
 	// OpenBus opens the node's bus; nil: bus.Open. Simulations bring their own network.
 	OpenBus func(bus.Options) (*bus.Bus, error)
 }
@@ -91,6 +94,9 @@ func (o *Options) defaults() {
 	set(&o.LogBytes, 64<<20)
 	set(&o.Sync, "everysec")
 	set(&o.Protocol, protocolVersion)
+	if o.WallClock == nil {
+		o.WallClock = time.Now
+	}
 	if o.OpenBus == nil {
 		o.OpenBus = bus.Open
 	}

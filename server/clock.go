@@ -5,7 +5,11 @@ import "time"
 // now is the node's clock: the machine's, moved by Advance. It gives commands, expiry and
 // leases their time; timeouts of connections stay on the machine's.
 func (srv *Server) now() time.Time {
-	return time.Now().Add(time.Duration(srv.clockOffset.Load()) * time.Millisecond)
+	wall := time.Now
+	if srv.o.WallClock != nil {
+		wall = srv.o.WallClock
+	}
+	return wall().Add(time.Duration(srv.clockOffset.Load()) * time.Millisecond)
 }
 
 // Now is the node's clock.

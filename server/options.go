@@ -30,6 +30,10 @@ type Options struct {
 	// they vote for another; 0: as always.
 	Heartbeat time.Duration
 
+	// WallClock reads the machine's time of day. Tests replace it to step the clock or let it
+	// drift. The default is time.Now.
+	WallClock func() time.Time
+
 	// OpenBus opens the bus of a node in a cluster, on a network that tests can break; nil:
 	// bus.Open.
 	OpenBus func(bus.Options) (*bus.Bus, error)

@@ -23,6 +23,7 @@ func (srv *Server) clusterOptions() (cluster.Options, error) {
 	}
 	o.Machine, o.Partitions, o.Release = srv.shards, srv.shards.Partitions(), version
 	o.Keys, o.OpenBus = srv.encryption.Ring(), srv.openBus
+	o.WallClock = srv.o.WallClock
 	o.Vitals, o.Evictions = srv.vitals, srv.ks.PartitionEvictions
 	o.Size = func(p int) (bytes, keys int64) { return srv.ks.PartitionBytes(p), int64(srv.ks.PartitionKeys(p)) }
 	return o, nil
