@@ -50,7 +50,7 @@ func TestSimulationIsDeterministic(t *testing.T) {
 	} {
 		t.Run(s.test, func(t *testing.T) {
 			program := programs[s.folder]
-			if out, err := exec.Command("go", "run", "../seeded", "test", "-pgo=off", "-c", "-o", program, s.folder).CombinedOutput(); err != nil {
+			if out, err := exec.Command("go", "run", "../internal/seeded", "test", "-pgo=off", "-c", "-o", program, s.folder).CombinedOutput(); err != nil {
 				t.Fatalf("%v: %s", err, out)
 			}
 			prints := s.play(t, program, first, s.seeds)
