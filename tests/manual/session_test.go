@@ -363,9 +363,8 @@ func check(root, line string) error {
 		if out, err := output(root, "make", append([]string{"-n"}, w[1:]...)...); err != nil {
 			return fmt.Errorf("%w: %s", err, out)
 		}
-	case name == "go" && slices.Contains([]string{"build", "install", "run", "test"}, w[1]):
+	case name == "go" && slices.Contains([]string{"build", "get", "install", "run", "test"}, w[1]):
 		return checkPackages(root, w[1:])
-	case name == "go" && w[1] == "mod":
 	default:
 		return fmt.Errorf("%s is no program that this test knows", w[0])
 	}
