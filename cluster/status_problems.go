@@ -217,18 +217,16 @@ func (g *statusBuilder) noteMemory() {
 
 func (g *statusBuilder) notes() {
 	g.noteMemory()
-	releases, protocols := map[string]bool{}, map[uint32]bool{}
+	protocols := map[uint32]bool{}
 	for _, n := range g.out.Nodes {
-		releases[n.Release], protocols[n.Protocol] = true, true
+		protocols[n.Protocol] = true
 		if n.State == meta.Draining.String() && n.Replicas == 0 {
 			g.note("node %s is drained but is still a member. To retire it, run cached remove %s. To use it again, run cached drain --undo %s", n.ID, n.ID, n.ID)
 		} else if n.State == meta.Draining.String() {
 			g.note("node %s is being drained: %d replicas remain on it", n.ID, n.Replicas)
 		}
 	}
-	if len(releases) > 1 {
-		g.note("nodes are running %d different releases", len(releases))
-	}
+	g.noteReleases()
 	if len(protocols) > 1 {
 		g.note("the cluster keeps using protocol version %d until all nodes support a newer version", g.out.Feature)
 	}
