@@ -262,10 +262,9 @@ func (srv *Server) networkOptions() network.Options {
 	return o
 }
 
-// Version is this server's own; INFO and the start line show it.
-const Version = "0.1.0"
-
-const version = Version
+// Version is the version of this release. It is a constant, so every kind of build reports it.
+// deploy/release.sh reads this line to name the archives and packages.
+const Version = "0.4.0"
 
 // names are the commands' full names by ID, for the figures.
 func (srv *Server) names() []string {

@@ -21,7 +21,7 @@ func (srv *Server) clusterOptions() (cluster.Options, error) {
 	if err != nil {
 		return o, err
 	}
-	o.Machine, o.Partitions, o.Release = srv.shards, srv.shards.Partitions(), version
+	o.Machine, o.Partitions, o.Release = srv.shards, srv.shards.Partitions(), Version
 	o.Keys, o.OpenBus = srv.encryption.Ring(), srv.openBus
 	o.WallClock = srv.o.WallClock
 	o.Vitals, o.Evictions = srv.vitals, srv.ks.PartitionEvictions

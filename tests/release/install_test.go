@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -85,12 +86,23 @@ func goenv(t *testing.T, name string) string {
 	return strings.TrimSpace(string(out))
 }
 
-func TestTheChartStartsThisRelease(t *testing.T) {
-	chart, err := os.ReadFile(filepath.Join(root, "deploy/helm/cached/Chart.yaml"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	if want := "\nappVersion: " + server.Version + "\n"; !strings.Contains(string(chart), want) {
-		t.Errorf("Chart.yaml has another appVersion than %s", server.Version)
+// TestEveryCopyOfTheVersionAgrees checks the files that cannot read server.Version.
+func TestEveryCopyOfTheVersionAgrees(t *testing.T) {
+	for _, tc := range []struct{ file, pattern string }{
+		{"deploy/helm/cached/Chart.yaml", `^version: (.*)`},
+		{"deploy/helm/cached/Chart.yaml", `^appVersion: (.*)`},
+		{"client/client.go", `^const version = "(.*)"`},
+		{"server/server.go", `^const Version = "(.*)"$`}, // as deploy/release.sh reads it
+		{"CHANGELOG.md", `^## (\d\S*)`},
+	} {
+		text, err := os.ReadFile(filepath.Join(root, tc.file))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if m := regexp.MustCompile("(?m)" + tc.pattern).FindSubmatch(text); m == nil {
+			t.Errorf("%s has no line that matches %s", tc.file, tc.pattern)
+		} else if string(m[1]) != server.Version {
+			t.Errorf("%s has %q, but server.Version is %s", tc.file, m[0], server.Version)
+		}
 	}
 }
