@@ -257,7 +257,7 @@ func TestCertificatesRotateUnderLoad(t *testing.T) {
 // to everybody.
 func TestAnUpgradeUnderLoadClosesTheCluster(t *testing.T) {
 	suite.Root(t)
-	t.Setenv("RELEASE", earlier(t, "de90049")) // built here: on that network no module can be downloaded
+	t.Setenv("RELEASE", earlier(t, "0.1.0")) // built here: on that network no module can be downloaded
 	if suite.RunsOnNetwork(t, far) {
 		return
 	}

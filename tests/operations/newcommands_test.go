@@ -18,7 +18,7 @@ import (
 func TestNewCommandsWaitForTheLastNode(t *testing.T) {
 	suite.Long(t)
 	o := options(3)
-	o.Binary = earlier(t, "de90049")
+	o.Binary = earlier(t, "0.1.0")
 	r := testcluster.Run(t, o)
 	l := startLoad(t, r, 4, false)
 	upgrade := func(b *testcluster.Node) {

@@ -4,6 +4,8 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
+	"strings"
 	"testing"
 
 	"github.com/cachedserver/cached/internal/test/peer"
@@ -11,13 +13,17 @@ import (
 	"github.com/cachedserver/cached/tests/internal/testcluster"
 )
 
-// lastRelease is the commit of the release that users upgrade from.
-const lastRelease = "91a1520"
+// lastRelease is the version that users upgrade from.
+const lastRelease = "0.3.0"
 
-// earlier builds cached at a commit and returns the binary's path. RELEASE names a binary to use instead.
-// If the git history lacks the commit, the test is skipped, or fails if CI is set.
-func earlier(t *testing.T, commit string) string {
+// releaseCommits maps each released version to its commit.
+var releaseCommits = map[string]string{"0.1.0": "de90049", "0.2.0": "91a1520", "0.3.0": "91e9fc5"}
+
+// earlier builds a released version of cached and returns the binary's path. RELEASE names a binary to use instead.
+// If the git history lacks the release, the test is skipped, or fails if CI is set.
+func earlier(t *testing.T, version string) string {
 	t.Helper()
+	commit := releaseCommits[version]
 	if binary := os.Getenv("RELEASE"); binary != "" {
 		return binary
 	}
@@ -38,34 +44,38 @@ func earlier(t *testing.T, commit string) string {
 	return filepath.Join(dir, "cached")
 }
 
-// TestAnUpgradeUnderLoad upgrades a cluster of the last release node by node, with one rollback, while
-// clients write and memory is full. No acknowledged write to a protected prefix may be lost, and
-// the replicas of both versions must evict the same keys.
+// TestAnUpgradeUnderLoad upgrades a cluster of an earlier release node by node, with one rollback, while
+// clients write and memory is full. No acknowledged write to a protected prefix may be lost, the
+// replicas of both versions must evict the same keys, and the status must name the nodes that are behind.
 func TestAnUpgradeUnderLoad(t *testing.T) {
 	suite.Long(t)
-	released, current := earlier(t, lastRelease), peer.Binary(t)
 	evicting := []string{"--maxmemory", "64mb", "--maxmemory-policy", "allkeys-adaptive"}
+	durable := []string{"--appendonly", "yes"}
 	type step struct {
-		node   int
-		binary string
+		node     int
+		rollback bool
 	}
-	direct := []step{{0, current}, {1, current}, {2, current}}
-	withRollback := []step{{0, current}, {1, current}, {0, released}, {0, current}, {2, current}}
+	direct := []step{{node: 0}, {node: 1}, {node: 2}}
+	withRollback := []step{{node: 0}, {node: 1}, {node: 0, rollback: true}, {node: 0}, {node: 2}}
+	// Build before any cluster starts, so that the compiler does not compete with it for CPU time.
+	released := map[string]string{lastRelease: earlier(t, lastRelease), "0.2.0": earlier(t, "0.2.0")}
 	for _, tc := range []struct {
 		name  string
+		from  string
 		args  []string
 		full  bool
 		steps []step
 	}{
-		{"full memory", evicting, true, withRollback},
-		{"appendonly", []string{"--appendonly", "yes"}, false, withRollback},
-		// No rollback here, because the released binary exceeds a small maxmemory while it replays its WAL.
-		{"full memory and appendonly", append([]string{"--appendonly", "yes"}, evicting...), true, direct},
+		{"full memory", lastRelease, evicting, true, withRollback},
+		{"appendonly", lastRelease, durable, false, withRollback},
+		{"full memory and appendonly", lastRelease, slices.Concat(durable, evicting), true, direct},
+		// No rollback here, because 0.2.0 exceeds a small maxmemory while it replays its WAL.
+		{"skipping a release", "0.2.0", slices.Concat(durable, evicting), true, direct},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
 			o := options(3, tc.args...)
-			o.Binary = released
+			o.Binary = released[tc.from]
 			c := testcluster.Run(t, o)
 			for _, prefix := range []string{"set:", "count:"} { // the keys that the load checks
 				must(t, c.Node(0).Client(t), "PREFIX", "SET", prefix, "POLICY", "noeviction", "QUOTA", "5%")
@@ -78,17 +88,36 @@ func TestAnUpgradeUnderLoad(t *testing.T) {
 			l.wrote(1000)
 			for _, step := range tc.steps {
 				n := c.Node(step.node)
-				n.Binary = step.binary
+				n.Binary = peer.Binary(t)
+				if step.rollback {
+					n.Binary = released[tc.from]
+				}
 				noError(t, n.Restart())
 				if tc.full {
 					next = fillUntilEviction(t, n, next)
 				}
 				l.wrote(1000)
 				noError(t, c.VerifyReplicas(testcluster.Timeout))
+				if !step.rollback && os.Getenv("RELEASE") == "" {
+					checkNodesBehind(t, c, n, tc.from)
+				}
 			}
 			l.end()
 			l.check(c.Node(0))
 		})
+	}
+}
+
+// checkNodesBehind checks that the status of an upgraded node names exactly the nodes that still run the old version.
+func checkNodesBehind(t *testing.T, c *testcluster.Cluster, upgraded *testcluster.Node, old string) {
+	t.Helper()
+	status, err := upgraded.Status()
+	noError(t, err)
+	notes := strings.Join(status.Notes, "\n")
+	for _, n := range c.Nodes() {
+		if behind := n.Binary != upgraded.Binary; strings.Contains(notes, n.ID+" ("+old+")") != behind {
+			t.Errorf("node %s runs %s: %t, but the status has these notes:\n%s", n.ID, old, behind, notes)
+		}
 	}
 }
 
