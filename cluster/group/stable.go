@@ -40,7 +40,7 @@ func (s *stable) SetUint64(key []byte, val uint64) error {
 		return nil
 	}
 	switch old, err := s.GetUint64(key); {
-	case err == nil && old == val: // Raft writes its term again when it starts
+	case old == val && (err == nil || val == 0): // at startup, Raft rewrites its term, or 0, and panics on an error
 		return nil
 	case bytes.Equal(key, keyCurrentTerm) && s.group.ready():
 		s.keepTerm(val)

@@ -130,3 +130,20 @@ func TestAnEntryThatCannotBeReadEndsTheReplica(t *testing.T) {
 		t.Errorf("told: %v", told)
 	}
 }
+
+// Raft panics if it cannot store term 0 when a new replica starts.
+func TestTheInitialTermNeedsNoDisk(t *testing.T) {
+	s := &stable{StableStore: fullStore{}, group: &Group{}}
+	if err := s.SetUint64(keyCurrentTerm, 0); err != nil {
+		t.Errorf("storing term 0: %v", err)
+	}
+	if err := s.SetUint64(keyCurrentTerm, 1); !errors.Is(err, errDisk) {
+		t.Errorf("storing term 1 returned %v, want %v", err, errDisk)
+	}
+}
+
+// fullStore is empty and accepts no number.
+type fullStore struct{ raft.StableStore }
+
+func (fullStore) GetUint64([]byte) (uint64, error) { return 0, errors.New("not found") }
+func (fullStore) SetUint64([]byte, uint64) error   { return errDisk }
