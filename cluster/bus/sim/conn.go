@@ -140,7 +140,7 @@ func past(t time.Time) bool { return !t.IsZero() && !time.Now().Before(t) }
 func (p *pipe) write(b []byte) (int, error) {
 	o := p.sim.opts.Load()
 	d := p.sim.dice(p.link)
-	delay := d.between(o.MinDelay, o.MaxDelay)
+	delay := d.between(o.MinDelay, o.MaxDelay) + p.link.retransmissionDelay(&d)
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for p.bytes > pipeRoom && p.err == nil && !p.finished && !past(p.writeBy) {

@@ -211,7 +211,7 @@ func (d door) WriteTo(b []byte, to net.Addr) (int, error) {
 	s.mu.Unlock()
 	o := s.opts.Load()
 	dice := s.dice(l)
-	if dice.happens(o.Loss) {
+	if dice.happens(o.Loss) || l.drops(&dice) {
 		return len(b), nil
 	}
 	copies := 1

@@ -18,3 +18,14 @@ func reseed(seed uint64) {
 	runtime.GC()
 	runtime.Reseed(seed)
 }
+
+// Seeded reports whether tests/internal/seeded built this binary.
+const Seeded = true
+
+// RunIn runs f in a process. Goroutines and timer functions that f starts stay in that process.
+func RunIn(p Process, f func()) {
+	defer runtime.SetProcess(runtime.CurrentProcess())
+	runtime.SetProcess(p)
+	p.Wake()
+	f()
+}

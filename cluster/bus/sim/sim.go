@@ -59,7 +59,8 @@ type node struct {
 	id     bus.NodeID
 	addr   string
 	paused bool
-	life   *life // nil: nothing runs
+	loss   float64 // see DropPackets
+	life   *life   // nil: nothing runs
 }
 
 // link is one direction between two nodes.
@@ -67,6 +68,7 @@ type link struct {
 	from, to bus.NodeID
 	cut      bool
 	closed   atomic.Bool   // cut, or an end paused: nothing arrives
+	loss     atomic.Uint64 // bits of the share of packets that are lost
 	since    time.Time     // when it was closed
 	count    atomic.Uint64 // decisions taken
 	pipes    []*pipe
@@ -120,6 +122,7 @@ func (s *Sim) link(from, to bus.NodeID) *link {
 	if l == nil {
 		l = &link{from: from, to: to}
 		l.closed.Store(s.node(from).paused || s.node(to).paused)
+		s.updateLoss(l)
 		s.links[[2]bus.NodeID{from, to}] = l
 	}
 	return l

@@ -19,6 +19,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 )
 
@@ -117,7 +118,7 @@ func write(dir string) (string, error) {
 		return "", err
 	}
 	edited, replace := map[string]string{}, map[string]string{}
-	for _, e := range edits {
+	for _, e := range slices.Concat(edits, processEdits) {
 		from := filepath.Join(strings.TrimSpace(string(root)), "src", filepath.FromSlash(e.file))
 		if edited[e.file] == "" {
 			b, err := os.ReadFile(from)
