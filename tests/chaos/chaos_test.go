@@ -1,6 +1,7 @@
 package chaos
 
 import (
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"os"
@@ -28,6 +29,22 @@ type plan struct {
 
 	fullMemory  bool
 	twoReplicas bool
+	oneReplica  bool
+	longFaults  []string // see nemesis.longFaults
+}
+
+// setup returns the settings that decide which machine faults keep the data.
+func (p plan) setup() setup {
+	s := setup{replicas: 3, fullMemory: p.fullMemory}
+	if p.disk {
+		s.appendfsync = p.args[slices.Index(p.args, "--appendfsync")+1]
+	}
+	if p.twoReplicas {
+		s.replicas = 2
+	} else if p.oneReplica {
+		s.replicas = 1
+	}
+	return s
 }
 
 // planOf chooses a cluster and so many faults.
@@ -53,8 +70,9 @@ func planOf(seed uint64, rounds int) plan {
 	case 1:
 		p.args = append(p.args, "--dead-after", "3")
 	}
-	p.twoReplicas = number("CHAOS_REPLICAS", 0) == 2 || seed%7 == 3
-	if seed%7 == 4 && !slices.Contains(p.args, "--dead-after") { // no fault lasts long enough for a reset
+	replicas := number("CHAOS_REPLICAS", []int{3, 3, 3, 2, 3, 1, 3}[seed%7])
+	p.twoReplicas, p.oneReplica = replicas == 2, replicas == 1
+	if seed%4 == 1 && !slices.Contains(p.args, "--dead-after") { // no fault lasts long enough for a reset
 		p.args = append(p.args, "--partition-loss-policy", "reset", "--dead-after", "30")
 	}
 	if useFullMemory(seed%5 == 1) { // includes the second run of TestChaos, which has 16 partitions
@@ -82,20 +100,20 @@ func play(t *testing.T, p plan) {
 			os.RemoveAll(dir)
 		}
 	})
-	if p.twoReplicas {
-		p.args = append(p.args, "--replicas", "2")
-	}
-	f, wires := startCluster(t, dir, p.nodes, append(p.args, "--cluster-write-timeout", "4")...)
+	p.args = append(p.args, "--replicas", fmt.Sprint(p.setup().replicas))
+	f, wires := startBinary(t, settableClockBinary(t), dir, p.nodes, append(p.args, "--cluster-write-timeout", "4")...)
 	notes, books := newNotes(), newLedger()
 	d, combining := &diary{notes: notes, apart: !p.one}, 0
 	if p.one || p.fullMemory {
 		combining = 4
 	}
 	n := &nemesis{cluster: f, wires: wires, notes: notes, rnd: rand.New(rand.NewPCG(p.seed, 2)), disk: p.disk, lazy: p.lazy, twoReplicas: p.twoReplicas}
+	n.setup, n.longFaults, n.auditor = p.setup(), p.longFaults, newAuditor(n, notes, shares, processStall)
 	var trouble []string
 	violations := p.underPressure(t, f, notes, func() {
 		stop := crew(8, combining, p.seed, f, notes, books, d)
 		defer stop()
+		defer n.auditor.watch()()
 		for _, name := range p.faults {
 			n.between(100*time.Millisecond, time.Second)
 			if name == "" {
@@ -103,20 +121,23 @@ func play(t *testing.T, p plan) {
 			}
 			if err := n.strike(name); err != nil {
 				trouble = append(trouble, err.Error())
-				break
+				return
 			}
+		}
+		if err := errors.Join(n.auditor.awaitTolerance(n.rnd), f.AwaitReady(90*time.Second)); err != nil {
+			trouble = append(trouble, err.Error())
 		}
 		time.Sleep(300 * time.Millisecond)
 	})
-	trouble = append(trouble, violations...)
+	trouble = slices.Concat(trouble, violations, n.auditor.violations)
 	trouble = append(trouble, verdict(f, notes, books, d)...)
 	bad := countLogged(f, "DATA RACE", "panic:", "fatal error:", group.BrokenLogMessage)
 	back := countLogged(f, "rolling them back")
 	if bad > 0 {
 		trouble = append(trouble, fmt.Sprintf("the logs tell of %d panics, data races or broken replicas", bad))
 	}
-	t.Logf("seed %d: %d nodes %v, %d calls answered, %d in doubt, %d refused, %d runs taken back, %d steps to find an order; %s", p.seed, p.nodes, p.args,
-		notes.counts[done], notes.counts[unknown], notes.counts[nothing], back, d.steps, strings.Join(struck(notes), " "))
+	t.Logf("seed %d: %d nodes %v, %d calls answered, %d in doubt, %d refused, %d runs taken back, %d steps to find an order; %v; %s", p.seed, p.nodes, p.args,
+		notes.counts[done], notes.counts[unknown], notes.counts[nothing], back, d.steps, n.auditor, strings.Join(struck(notes), " "))
 	if len(trouble) == 0 {
 		return
 	}
@@ -138,7 +159,7 @@ func play(t *testing.T, p plan) {
 // struck are the names of the faults that there were.
 func struck(n *notes) (names []string) {
 	for _, x := range n.faults {
-		if faults[x.What] != nil {
+		if isFault(x.What) {
 			names = append(names, x.What)
 		}
 	}
@@ -185,6 +206,18 @@ func TestHistories(t *testing.T) {
 	}
 }
 
+// TestHistoriesWithMachineFaults injects every machine fault once. Only the hung disk lasts long,
+// because the simulation covers the long faults at less cost.
+func TestHistoriesWithMachineFaults(t *testing.T) {
+	suite.Root(t)
+	p := plan{seed: uint64(number("CHAOS_SEED", 1)), nodes: 3, disk: true, lazy: true, longFaults: []string{"hungDisk"},
+		args: []string{"--partitions", "16", "--appendonly", "yes", "--appendfsync", "everysec"}}
+	for _, f := range machineFaults {
+		p.faults = append(p.faults, f.name)
+	}
+	play(t, p)
+}
+
 // TestChaos is the long form (make chaos).
 func TestChaos(t *testing.T) {
 	runs := number("CHAOS", 0)
@@ -202,7 +235,7 @@ func TestChaos(t *testing.T) {
 		if only := os.Getenv("CHAOS_FAULTS"); only != "" {
 			p.faults = strings.Fields(only)
 			for _, name := range p.faults {
-				if faults[name] == nil {
+				if !isFault(name) {
 					t.Fatalf("CHAOS_FAULTS: there is no fault %q; names are separated by blanks", name)
 				}
 			}

@@ -22,7 +22,7 @@ func (w *world) disk(i int) *simdisk.Disk {
 // losePower has node i write nothing more, and leaves what was synced and, half of the
 // time, some of what was not.
 func (w *world) losePower(i int) {
-	if !w.durable {
+	if !w.hasSimulatedDisks() {
 		return
 	}
 	d := w.disk(i)

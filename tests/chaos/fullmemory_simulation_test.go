@@ -17,9 +17,13 @@ const (
 
 // chooseMemoryMode puts every fifth seed in full-memory mode. It must be called before start.
 func (w *world) chooseMemoryMode() {
-	if !useFullMemory(w.seed%5 == 0) {
-		return
+	if useFullMemory(w.seed%5 == 0) {
+		w.fillMemory()
 	}
+}
+
+// fillMemory selects full-memory mode. It must be called before start.
+func (w *world) fillMemory() {
 	w.maxMemory, w.policy, w.logBytes = simulatedMaxMemory, evictionPolicy(w.seed), cmp.Or(w.logBytes, simulatedMaxMemory/8)
 	if !w.brief { // a long history uses more databases, whose indexes count against maxmemory
 		w.maxMemory *= 3

@@ -1,6 +1,7 @@
 package chaos
 
 import (
+	"cmp"
 	"fmt"
 	"math/rand/v2"
 	"os"
@@ -168,7 +169,7 @@ func (w *world) terms() (all string) {
 		n := w.node(i).node
 		meta, _ := n.MetaEnd()
 		all += fmt.Sprintf("%s: meta %d", name(i), meta)
-		for p := range shares {
+		for p := range cmp.Or(w.parts, shares) {
 			all += fmt.Sprint(" ", n.Term(p))
 		}
 		all += "; "

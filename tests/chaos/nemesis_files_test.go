@@ -7,39 +7,25 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"syscall"
 	"time"
 )
 
 // diskSize is what a node may store where disks become full.
 const diskSize = "96m"
 
-// disk puts a file system of its own at dir, which ends with the wires.
+// disk mounts a file system in memory at dir until the wires are closed. It is ext4 on a loop device
+// where possible, because tmpfs cannot be frozen.
 func (w *wires) disk(dir string) error {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return err
 	}
+	const mount = `image=$(mktemp -p /dev/shm) && truncate -s "$1" "$image" && mkfs.ext4 -q -m 0 -b 4096 -J size=4 -N 2048 "$image" &&
+		mount -o loop "$image" "$0"; mounted=$?; rm -f "$image"; test $mounted = 0`
+	if unmount, err := hold(mount, `umount -l "$0"`, dir, diskSize); err == nil {
+		w.unmounts = append(w.unmounts, unmount)
+		return nil
+	}
 	return exec.Command("mount", "-t", "tmpfs", "-o", "size="+diskSize, w.Name(), dir).Run()
-}
-
-// fullDisk leaves a node no room to write for a while.
-func (n *nemesis) fullDisk() error {
-	i := n.any()
-	ballast := filepath.Join(n.cluster.Node(i).Dir(), "ballast")
-	f, err := os.Create(ballast)
-	if err != nil {
-		return err
-	}
-	defer f.Close()
-	n.notes.fault("fill the disk of %d", i)
-	for block := make([]byte, 1<<20); err == nil; _, err = f.Write(block) {
-	}
-	if !errors.Is(err, syscall.ENOSPC) {
-		return err
-	}
-	n.between(500*time.Millisecond, 6*time.Second)
-	n.notes.fault("free the disk of %d", i)
-	return os.Remove(ballast)
 }
 
 // lostFile starts a node without one of its files.

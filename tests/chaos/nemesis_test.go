@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"os"
 	"os/exec"
 	"slices"
 	"time"
@@ -24,6 +25,11 @@ type nemesis struct {
 	lazy    bool // but not all of them are synced: who finds its machine restarted is empty
 
 	twoReplicas bool // no node may be killed during another fault
+
+	setup   setup
+	auditor *auditor
+	// longFaults names the machine faults that last long enough for all status checks. If it is nil, half of them do.
+	longFaults []string
 
 	joined int // nodes added so far
 	boots  int // reboots simulated so far
@@ -55,7 +61,6 @@ var faults = map[string]func(*nemesis) error{
 	"hang":       (*nemesis).hang,
 	"link":       (*nemesis).link,
 	"slow":       (*nemesis).slow,
-	"fullDisk":   (*nemesis).fullDisk,
 	"lostFile":   (*nemesis).lostFile,
 	"cutFile":    (*nemesis).cutFile,
 	"oldFiles":   (*nemesis).oldFiles,
@@ -67,23 +72,23 @@ var (
 		"lostFile", "cutFile", "oldFiles"}
 	onWires = []string{"split", "isolate", "oneWay", "ring", "bridge", "flap", "cutAndKill", "link", "slow"}
 	onDisk  = []string{"powerLoss"}
-	onSmall = []string{"fullDisk"}
 	onLazy  = []string{"reboot", "rebootOne"}
 )
 
-// choose is the next fault.
+// choose is the next fault. A third are machine faults, and all if the others would lose the only replica.
 func (n *nemesis) choose() string {
+	if os.Getenv("CHAOS_MACHINES") != "" && n.rnd.IntN(3) == 0 || n.setup.replicas == 1 {
+		f, _ := n.setup.chooseFault(n.running(), n.rnd)
+		return f.name
+	}
 	names := always
 	if n.wires != nil {
 		names = append(names[:len(names):len(names)], onWires...)
 	}
 	if n.disk {
 		names = append(names[:len(names):len(names)], onDisk...)
-		if n.wires != nil { // with the rights for the one come those for the other
-			names = append(names, onSmall...)
-		}
 	}
-	if n.lazy && n.wires != nil { // as above
+	if n.lazy && n.wires != nil { // changing the boot ID needs the same permissions
 		names = append(names[:len(names):len(names)], onLazy...)
 	}
 	return names[n.rnd.IntN(len(names))]
@@ -91,14 +96,14 @@ func (n *nemesis) choose() string {
 
 // strike does a fault and waits until the cluster is whole again.
 func (n *nemesis) strike(name string) error {
-	if n.wires == nil && slices.Contains(append(onSmall, onWires...), name) {
-		name = "pause" // no link can be cut here, and no disk be made small
+	if n.wires == nil && slices.Contains(onWires, name) {
+		name = "pause" // no link can be cut here
 	}
 	if n.twoReplicas && (name == "pauseKill" || name == "cutAndKill") {
 		name = "kill"
 	}
 	n.notes.fault("%s", name)
-	if err := faults[name](n); err != nil {
+	if err := n.inject(name); err != nil {
 		return fmt.Errorf("%s: %w", name, err)
 	}
 	n.notes.fault("%s is over", name)
@@ -114,6 +119,20 @@ func (n *nemesis) strike(name string) error {
 	n.notes.fault("ready")
 	return nil
 }
+
+func (n *nemesis) inject(name string) error {
+	f := machineFaultNamed(name)
+	switch {
+	case f == nil:
+		n.auditor.beginFault(nil, nil)
+		return faults[name](n)
+	case slices.Contains(n.longFaults, name) || n.longFaults == nil && n.rnd.IntN(2) == 0:
+		return n.failMachine(f, longFault)
+	}
+	return n.failMachine(f, time.Duration(500+n.rnd.IntN(2500))*time.Millisecond)
+}
+
+func isFault(name string) bool { return faults[name] != nil || machineFaultNamed(name) != nil }
 
 // running returns the indexes of the running nodes.
 func (n *nemesis) running() (indexes []int) {

@@ -83,6 +83,11 @@ func TestOutages(t *testing.T) {
 			t.Run(o.name, func(t *testing.T) { o.measure(t, runs) })
 		}
 	}
+	for _, o := range machineOutages {
+		if len(only) == 0 || slices.Contains(only, o.name) || slices.Contains(only, "machines") {
+			t.Run(o.name, func(t *testing.T) { o.measure(t, runs) })
+		}
+	}
 }
 
 // measured are the figures of one kind of client, one a run.
@@ -100,20 +105,8 @@ func (o outage) measure(t *testing.T, runs int) {
 	if o.wires && links == nil {
 		t.Skip("no link can be cut here: that takes root and the program ip")
 	}
-	books, lists := newLedger(), &lengths{of: map[string]int64{}}
-	stop := make(chan struct{})
-	var all sync.WaitGroup
-	var writers []*writer
-	for home := range f.Size() {
-		for _, slots := range []bool{false, true} {
-			w := &writer{id: fmt.Sprintf("w%d%t", home, slots), home: home, slots: slots, lists: lists, books: books, cluster: f,
-				conns: map[int]*client{}, way: map[string]int{}, last: time.Now()}
-			w.begin(-1)
-			writers = append(writers, w)
-			all.Go(func() { w.run(stop) })
-		}
-	}
-	end := sync.OnceFunc(func() { close(stop); all.Wait() })
+	books := newLedger()
+	writers, end := startWriters(f, books)
 	defer end()
 	figures := map[bool]*measured{false: {}, true: {}}
 	for run := range runs {
@@ -129,6 +122,22 @@ func (o outage) measure(t *testing.T, runs int) {
 	t.Logf("%s, %d runs; goals: gap %s median, %s worst; reply after %s at worst", o.name, runs, medianGoal, worstGoal, replyGoal)
 	t.Logf("%s, plain clients: %s", o.name, figures[false])
 	t.Logf("%s, cluster clients: %s", o.name, figures[true])
+}
+
+// startWriters runs a plain client and a cluster client for each node until end is called.
+func startWriters(f *testcluster.Cluster, books *ledger) (writers []*writer, end func()) {
+	lists, stop := &lengths{of: map[string]int64{}}, make(chan struct{})
+	var all sync.WaitGroup
+	for home := range f.Size() {
+		for _, slots := range []bool{false, true} {
+			w := &writer{id: fmt.Sprintf("w%d%t", home, slots), home: home, slots: slots, lists: lists, books: books, cluster: f,
+				conns: map[int]*client{}, way: map[string]int{}, last: time.Now()}
+			w.begin(-1)
+			writers = append(writers, w)
+			all.Go(func() { w.run(stop) })
+		}
+	}
+	return writers, sync.OnceFunc(func() { close(stop); all.Wait() })
 }
 
 // once has the fault strike, waits until all partitions take writes again, and notes the

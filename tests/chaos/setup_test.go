@@ -25,26 +25,43 @@ func TestMain(m *testing.M) {
 }
 
 // wires is the network of a cluster whose links can be cut.
-type wires struct{ *netns.Network }
+type wires struct {
+	*netns.Network
+	unmounts []undo // of the disks that can be frozen
+}
+
+// Close removes the disks and the network.
+func (w *wires) Close() {
+	for _, unmount := range w.unmounts {
+		unmount() //nolint:errcheck // a lazy unmount fails only if nothing is mounted
+	}
+	w.Network.Close()
+}
 
 // startCluster starts a cluster in which each node has its own network namespace and small disk.
 // Without the permission to create them, the nodes run on loopback and the wires are nil.
 func startCluster(t testing.TB, dir string, nodes int, args ...string) (*testcluster.Cluster, *wires) {
 	t.Helper()
+	return startBinary(t, "", dir, nodes, args...)
+}
+
+// startBinary is startCluster with another binary than the default.
+func startBinary(t testing.TB, binary, dir string, nodes int, args ...string) (*testcluster.Cluster, *wires) {
+	t.Helper()
 	var w *wires
 	if network, err := netns.New(); err == nil {
-		w = &wires{network}
+		w = &wires{Network: network}
 		t.Cleanup(w.Close)
 	}
 	return testcluster.Run(t, testcluster.Options{
-		Nodes: nodes, Mode: testcluster.Bootstrap, Dir: dir,
+		Nodes: nodes, Mode: testcluster.Bootstrap, Dir: dir, Binary: binary,
 		Args: append([]string{"--protected-mode", "no", "--maxmemory", "64mb", "--maxmemory-policy", "noeviction",
 			"--drain-timeout", "15"}, args...),
 		DefaultWriteTimeout: true, // it is part of the outages that these tests measure
 		Setup: func(n *testcluster.Node) error {
 			n.ID = string(name(n.Index))
-			if w == nil {
-				return nil
+			if err := writeClockOffset(n, 0); err != nil || w == nil {
+				return err
 			}
 			return w.attach(n)
 		},

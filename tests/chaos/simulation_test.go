@@ -59,6 +59,10 @@ type world struct {
 	leaderMode leaderMode
 	shifting   atomic.Bool // see shiftingTraffic
 
+	auditor     *auditor   // checks status while faults are injected
+	machines    []*machine // guarded by mu
+	everySecond bool       // appendfsync everysec instead of always
+
 	durable    bool                  // nodes keep their logs on disk
 	disks      map[int]*simdisk.Disk // of these; guarded by mu
 	logBytes   int64                 // bound of the logs in memory; small ones have replicas filled all the time
@@ -96,7 +100,9 @@ var plainSettings = &command.Settings{MaxString: 512 << 20, SparseHLL: 3000,
 func name(i int) cluster.NodeID { return cluster.NodeID(fmt.Sprint("n", i)) }
 
 // open starts node i, which remembers who it is, and nothing else.
-func (w *world) open(i int) {
+func (w *world) open(i int) { sim.RunIn(w.machine(i), func() { w.boot(i) }) }
+
+func (w *world) boot(i int) {
 	entropy := rand.New(rand.NewPCG(w.seed, w.rnd.Uint64()))
 	var mu sync.Mutex
 	draw := func() uint64 {
@@ -119,11 +125,9 @@ func (w *world) open(i int) {
 		Settings: func() *command.Settings { return plainSettings }, Entropy: draw, Timeout: 2 * time.Second, Logger: quiet, Run: n.runFor, Steps: n.runInParts, StepCommand: multikey.Command, Contention: w.contention})
 	o := cluster.Options{Machine: n.log, Logger: quiet, Dir: w.folder(i), NodeID: name(i), OpenBus: w.net.Open,
 		Replicas: w.replicas, ResetOnLoss: w.resets,
-		Partitions: parts, DeadAfter: cmp.Or(w.deadAfter, time.Minute), DrainTimeout: 10 * time.Second, Durable: w.durable, Sync: "always", BootID: "one", LogBytes: w.logBytes}
+		Partitions: parts, DeadAfter: cmp.Or(w.deadAfter, time.Minute), DrainTimeout: 10 * time.Second, Durable: w.durable, LogBytes: w.logBytes}
 	w.configureTraffic(&o, i, n.log)
-	if w.durable {
-		o.LogFS = w.disk(i)
-	}
+	w.configureMachine(&o, i)
 	for j := range w.nodes {
 		if j != i {
 			o.Join = append(o.Join, w.net.Addr(string(name(j))))
@@ -258,7 +262,7 @@ func (w *world) at(i int, ask func(*simulated, *protocol.Writer)) (r protocol.Re
 	defer n.calls.Done()
 	var out protocol.Writer
 	began := time.Now()
-	ask(n, &out)
+	sim.RunIn(w.machine(i), func() { ask(n, &out) })
 	if n.isDead() { // a dead process says nothing
 		return r, unknown
 	}
@@ -364,19 +368,34 @@ func (w *world) collect(id, i, seq int, rnd *rand.Rand) {
 	}
 }
 
-// trouble does one thing to the cluster and mends it.
+// trouble injects one fault and ends it. With the seeded runtime, a third are machine faults.
 func (w *world) trouble() {
+	longest := 4000
+	if w.brief {
+		longest = 1500 // a leader is replaced after 750 ms
+	}
+	last := time.Duration(50+w.rnd.IntN(longest)) * time.Millisecond
+	if sim.Seeded && os.Getenv("CHAOS_MACHINES") != "" && w.rnd.IntN(3) == 0 {
+		w.failMachine(last)
+	} else {
+		w.failNodeOrLink(last)
+	}
+	if w.replicas == 2 {
+		time.Sleep(takeoverLimit) // the fault can still lead to a fence
+	}
+	if !w.brief {
+		w.ready(60 * time.Second)
+	}
+}
+
+func (w *world) failNodeOrLink(last time.Duration) {
+	w.auditor.beginFault(nil, nil)
 	all := w.running()
 	w.rnd.Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] })
 	if w.parts == 1 && w.rnd.IntN(2) == 0 {
 		w.leaderFirst(all)
 	}
 	a, b := string(name(all[0])), string(name(all[1]))
-	longest := 4000
-	if w.brief {
-		longest = 1500 // a leader is replaced after 750 ms
-	}
-	last := time.Duration(50+w.rnd.IntN(longest)) * time.Millisecond
 	kinds := []string{"hang", "isolate", "mute", "deafen", "crash", "crash and pause", "leave", "wipe"}
 	if w.durable {
 		kinds = append(kinds, "power failure", "disk error", "full disk")
@@ -442,12 +461,6 @@ func (w *world) trouble() {
 		w.disk(all[0]).FailAt(0, simdisk.Error) // cancels a pending error, which would coincide with the next fault
 	}
 	w.net.HealAll()
-	if w.replicas == 2 {
-		time.Sleep(takeoverLimit) // the fault can still lead to a fence
-	}
-	if !w.brief {
-		w.ready(60 * time.Second)
-	}
 }
 
 // leaderFirst has the leader of the only partition be first.
@@ -590,15 +603,23 @@ func (w *world) resetConnections() {
 
 // storm has clients at work, each with a number from 1 on, during so many faults.
 func (w *world) storm(rounds, clients int, work func(id int, stop chan struct{})) {
-	w.underPressure(func() { w.injectFaults(rounds, clients, work) })
+	w.audited(func() {
+		w.underPressure(func() { w.injectFaults(rounds, clients, work) })
+	})
 }
 
-func (w *world) injectFaults(rounds, clients int, work func(id int, stop chan struct{})) {
+// startClients runs clients, numbered from 1, until the returned function is called.
+func (w *world) startClients(clients int, work func(id int, stop chan struct{})) func() {
 	stop := make(chan struct{})
 	var all sync.WaitGroup
 	for id := range clients {
 		all.Go(func() { work(id+1, stop) })
 	}
+	return func() { close(stop); all.Wait() }
+}
+
+func (w *world) injectFaults(rounds, clients int, work func(id int, stop chan struct{})) {
+	defer w.startClients(clients, work)()
 	if w.leaderMode == followShiftingTraffic {
 		w.shifting.Store(true)
 		defer w.shifting.Store(false)
@@ -614,8 +635,6 @@ func (w *world) injectFaults(rounds, clients int, work func(id int, stop chan st
 			break
 		}
 	}
-	close(stop)
-	all.Wait()
 }
 
 // simulate plays one seed.
@@ -703,6 +722,9 @@ func (w *world) conclude(history any) {
 	mode := ""
 	if w.pressure != nil {
 		mode = fmt.Sprintf("; %s, %v", w.policy, w.pressure)
+	}
+	if w.auditor != nil {
+		mode += "; " + w.auditor.String()
 	}
 	w.t.Logf("seed %d: %d nodes, %s of virtual time, %d calls answered, %d in doubt, %d refused, print %x%s", w.seed, len(w.nodes),
 		w.notes.now().Round(time.Second), w.notes.counts[done], w.notes.counts[unknown], w.notes.counts[nothing],

@@ -25,13 +25,14 @@ type writer struct {
 	conns   map[int]*client
 	way     map[string]int // a cluster client's slot map: key -> node
 
-	mu     sync.Mutex // guards what follows
-	hung   int        // node that cannot reply now; -1 none
-	since  time.Time  // of the measurement
-	last   time.Time  // of the last acknowledgement
-	gap    time.Duration
-	late   time.Duration // the longest time until a reply
-	served map[string]bool
+	mu      sync.Mutex // guards what follows
+	hung    int        // node that cannot reply now; -1 none
+	since   time.Time  // of the measurement
+	last    time.Time  // of the last acknowledgement
+	delayed time.Time  // when the last gap above processStall ended
+	gap     time.Duration
+	late    time.Duration // the longest time until a reply
+	served  map[string]bool
 }
 
 // lengths are what RPUSH has replied at most, by list: no later read may see less.
@@ -92,6 +93,9 @@ func (w *writer) push(key, element string) bool {
 	defer w.mu.Unlock()
 	now := time.Now()
 	w.gap = max(w.gap, now.Sub(w.last))
+	if now.Sub(w.last) > processStall {
+		w.delayed = now
+	}
 	w.last = now
 	if begun.After(w.since) {
 		w.served[key] = true
@@ -186,6 +190,16 @@ func (w *writer) whole() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return len(w.served) == shares
+}
+
+// lastDelay returns when the writer was last delayed, which is now if it is still waiting.
+func (w *writer) lastDelay() time.Time {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if time.Since(w.last) > processStall {
+		return time.Now()
+	}
+	return w.delayed
 }
 
 // result is the longest time without an acknowledged write, and until a reply.

@@ -135,9 +135,34 @@ func (w *Network) Cut(i, j int) error {
 func (w *Network) Heal() {
 	for i := range w.nodes {
 		for j := range w.nodes {
-			ip("-n", w.Space(i), "neigh", "del", w.Host(j), "dev", "eth0") //nolint:errcheck // most are not cut
+			w.Restore(i, j)
 		}
 	}
+}
+
+// Restore undoes Cut.
+func (w *Network) Restore(i, j int) {
+	ip("-n", w.Space(i), "neigh", "del", w.Host(j), "dev", "eth0") //nolint:errcheck // fails if the link is not cut
+}
+
+// DropPackets drops a percentage of the packets between node i and the other nodes, in each direction.
+// It needs nft from the nftables package.
+func (w *Network) DropPackets(i, percent int) error {
+	for j := range w.nodes {
+		// Receivers drop the packets, because a sender would notice and retry immediately.
+		rules := "add table ip loss; delete table ip loss; "
+		if from := fmt.Sprintf("{ %s-%s }", w.Host(0), w.Host(w.nodes-1)); percent > 0 {
+			if j != i {
+				from = w.Host(i)
+			}
+			rules += "add table ip loss; add chain ip loss in { type filter hook input priority 0; }; " +
+				fmt.Sprintf("add rule ip loss in iifname eth0 ip saddr %s numgen random mod 100 < %d drop", from, percent)
+		}
+		if err := ip("netns", "exec", w.Space(j), "nft", rules); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // Close waits until the guard has removed everything.
