@@ -24,12 +24,8 @@ func Resume(cfg *config.Config, logger *slog.Logger) error {
 	if err := renameDir(cfg, logger, port); err != nil {
 		return err
 	}
-	if m, found := cluster.MemberIn(Dir(cfg)); found && !Enabled(cfg) {
-		logger.Warn("cluster-enabled is not set, but the data directory belongs to a cluster member; starting in cluster mode",
-			"dir", Dir(cfg), "node", m.Node, "cluster", m.Name, "remedy", "set cluster-enabled yes (or cluster-enabled no to run standalone)")
-		return cfg.Put("cluster-enabled", "yes")
-	} else if found {
-		return nil
+	if m, found := cluster.MemberIn(Dir(cfg)); found {
+		return resumeMember(cfg, logger, m)
 	}
 	if cfg.String("join") != "" && cfg.Int("bootstrap-expect") == 0 {
 		warnOfNewIdentity(cfg, logger, port)
@@ -48,6 +44,21 @@ func Resume(cfg *config.Config, logger *slog.Logger) error {
 		}
 	}
 	return nil
+}
+
+// resumeMember turns on the settings that a member's data directory needs, unless they are set.
+func resumeMember(cfg *config.Config, logger *slog.Logger, m cluster.Member) error {
+	if kept, err := KeepWAL(cfg, m); err != nil {
+		return err
+	} else if kept {
+		logger.Warn(KeptWALMessage, "dir", Dir(cfg), "remedy", KeptWALRemedy)
+	}
+	if Enabled(cfg) {
+		return nil
+	}
+	logger.Warn("cluster-enabled is not set, but the data directory belongs to a cluster member; starting in cluster mode",
+		"dir", Dir(cfg), "node", m.Node, "cluster", m.Name, "remedy", "set cluster-enabled yes (or cluster-enabled no to run standalone)")
+	return cfg.Put("cluster-enabled", "yes")
 }
 
 // renameDir gives the directory of the stopped member that node-id names the name for the new port.

@@ -46,6 +46,11 @@ func Check(cfg *config.Config, redisVersion string) error {
 		return err
 	}
 	clustered := clustersetup.Enabled(cfg) || d.isMember && !cfg.Given("cluster-enabled")
+	if clustered && d.isMember {
+		if err := d.keepWAL(); err != nil {
+			return err
+		}
+	}
 	text, err := persist.Outlook(cfg, &d.keys, redisVersion)
 	if err != nil && (!clustered || d.imports()) {
 		return err //nolint:wrapcheck // it names the file
@@ -64,6 +69,16 @@ func Check(cfg *config.Config, redisVersion string) error {
 		cfg.Warn(text)
 	}
 	return nil
+}
+
+// keepWAL turns appendonly on if the member's start would.
+func (d *dataDir) keepWAL() error {
+	kept, err := clustersetup.KeepWAL(d.cfg, d.member)
+	if kept && err == nil {
+		d.cfg.Warn(clustersetup.KeptWALMessage + ". To remove this warning, " + clustersetup.KeptWALRemedy)
+		d.files = persist.FindFiles(d.cfg, &d.keys)
+	}
+	return err //nolint:wrapcheck // it names the setting
 }
 
 // Unused describes the data in dir that a node with these settings does not load.
