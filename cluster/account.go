@@ -83,8 +83,8 @@ func (n *Node) account() nodeAccount {
 		}
 	})
 	a.Copies = n.copies()
-	for _, r := range n.reportRecoverable() {
-		if r.Index == 0 {
+	for _, r := range n.reportRecoverable(n.Meta()) {
+		if r.Index == 0 && !r.withheld {
 			a.Unreadable = append(a.Unreadable, r.Partition)
 		}
 	}

@@ -85,7 +85,7 @@ func trio(t *testing.T, o Options) []*peer {
 		o.Dir, o.NodeID = t.TempDir(), id
 		all = append(all, start(t, o))
 	}
-	eventually(t, 20*time.Second, "three nodes", formed(3, all...))
+	eventually(t, 20*time.Second, "three nodes", formed(cmp.Or(o.Replicas, 3), all...))
 	return all
 }
 

@@ -58,6 +58,7 @@ type heardLeaderless struct {
 type heardNode struct {
 	at          time.Time
 	mayLead     bool
+	incarnation uint64 // that reported recoverable
 	recoverable []recoverableReport
 	traffic     trafficReport
 }
@@ -103,11 +104,15 @@ func (c *controller) addReport(from NodeID, r *report) {
 	}
 	now := time.Now()
 	c.memory.add(from, r, now)
-	recoverable, traffic := r.Recoverable, r.Traffic
-	if r.Incarnation == 0 { // no whole report
-		recoverable, traffic = c.nodes[from].recoverable, c.nodes[from].traffic
+	heard := c.nodes[from]
+	heard.at, heard.mayLead = now, r.MayLead
+	if r.Incarnation != 0 { // a whole report
+		heard.traffic = r.Traffic
+		if !r.Joining {
+			heard.incarnation, heard.recoverable = r.Incarnation, r.Recoverable
+		}
 	}
-	c.nodes[from] = heardNode{now, r.MayLead, recoverable, traffic}
+	c.nodes[from] = heard
 	for _, w := range r.LogEnds {
 		if c.leaderless[w.Partition] == nil {
 			c.leaderless[w.Partition] = map[NodeID]heardLeaderless{}
@@ -209,6 +214,9 @@ func (c *controller) observe(s *meta.State) *meta.Observations {
 		o.Nodes[id] = c.health(id, now)
 	}
 	for id, h := range c.nodes {
+		if m := s.Nodes[id]; m == nil || m.Incarnation != h.incarnation {
+			continue
+		}
 		o.Told[id] = true
 		for _, r := range h.recoverable {
 			o.RecoverableLogs[r.Partition] = append(o.RecoverableLogs[r.Partition], meta.LogEnd{Node: id, Generation: r.Generation, Term: r.Term, Index: r.Index})

@@ -247,7 +247,7 @@ func (n *Node) forget(p int, generation uint64) {
 		if err := n.wal.MoveAside(k, dir); err != nil {
 			n.log.Warn("cannot archive the old WAL of a partition that was reset; will retry at the next start", "partition", p, "error", err)
 		} else {
-			n.log.Warn("a partition was reset and its keys were lost. "+restoreAdvice+". The partition's old files are unused and can be deleted at any time", "partition", p, "dir", dir)
+			n.log.Warn("a partition was reset and its keys were lost. The node keeps the partition's old files, which may be the only copy, but does not load them. "+restoreAdvice, "partition", p, "dir", dir)
 		}
 		return
 	}
@@ -288,8 +288,12 @@ func (n *Node) closeWAL() error {
 	if n.wal == nil {
 		return nil
 	}
-	if w := n.recoverable.Load(); w != nil {
-		w.Close() //nolint:errcheck // nothing was written
+	for _, old := range n.oldWALs.all() {
+		n.oldWALs.close(old)
 	}
-	return n.wal.Close()
+	var err error
+	if n.draining.Load() && n.wal.Fault() == nil {
+		err = n.SetSync("always") // marks the WAL as synced, so that the replicas survive a reboot
+	}
+	return errors.Join(err, n.wal.Close())
 }

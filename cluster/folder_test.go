@@ -251,7 +251,7 @@ func TestAStartInMemoryDeletesNoLog(t *testing.T) {
 			}
 			if i == 2 {
 				eventually(t, 10*time.Second, "it is told that the log is kept", func() string {
-					if a.aside.Load() {
+					if len(a.oldWALs.all()) > 0 {
 						return "not yet"
 					}
 					return ""

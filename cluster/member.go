@@ -31,6 +31,8 @@ func MemberIn(dir string) (m Member, lives bool) {
 		m.Saved = err == nil
 	} else {
 		lives = metadata // it tells who the node is
+		_, _, err := datadir.ReadLineage(filepath.Join(dir, datadir.WALDir))
+		m.HasWAL = err == nil
 	}
 	if lives && metadata {
 		m.Running = datadir.InUse(dir)

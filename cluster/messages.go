@@ -25,6 +25,8 @@ func describePlacement(c meta.Command) string {
 		return fmt.Sprintf("scheduling a full resync of partition %d on %s", c.Partition, c.ID)
 	case meta.Recreate, meta.Reset:
 		return fmt.Sprintf("recreating partition %d", c.Partition)
+	case meta.FinishRecovery:
+		return fmt.Sprintf("finishing the recovery of partition %d", c.Partition)
 	case meta.PromoteSurvivor:
 		return fmt.Sprintf("recovering partition %d from its surviving replica on %s", c.Partition, c.ID)
 	case meta.FenceReplica:

@@ -67,20 +67,18 @@ type Node struct {
 
 // diskState is what a node knows of the files in its folder.
 type diskState struct {
-	wal              *wal.WAL                // of all partitions; nil in memory
-	syncing          sync.Mutex              // one SetSync at a time
-	seeding          sync.Mutex              // imported partitions are written one at a time, to limit buffer memory
-	logWrittenAt     time.Time               // when the log on disk was written to last before this start; zero: there was none
-	swept            bool                    // the reconcile loop's own
-	replaced         []string                // files of the metadata that were moved aside, and are not needed once this node is a member; the reconcile loop's own
-	boot             string                  // of the machine: another one after each of its starts; "" where that is not told
-	before           datadir.Progress        // how far the files had come at the end of the last start
-	noted            datadir.Progress        // what noteWritten wrote last; watchDiskLoop's own
-	openedGeneration uint64                  // replicas up to this generation had their chance to begin a group: one without a log lost it
-	aside            atomic.Bool             // a log was moved aside, and may be needed
-	recoverable      atomic.Pointer[wal.WAL] // that log; nil: none, or it cannot be read
-	recoverableLogs  []recoverableReport     // what they are; not changed after Start
-	fault            atomic.Pointer[string]  // why the log on disk cannot be written, ""
+	wal              *wal.WAL               // of all partitions; nil in memory
+	syncing          sync.Mutex             // one SetSync at a time
+	seeding          sync.Mutex             // imported partitions are written one at a time, to limit buffer memory
+	logWrittenAt     time.Time              // when the log on disk was written to last before this start; zero: there was none
+	swept            bool                   // the reconcile loop's own
+	replaced         []string               // files of the metadata that were moved aside, and are not needed once this node is a member; the reconcile loop's own
+	boot             string                 // of the machine: another one after each of its starts; "" where that is not told
+	before           datadir.Progress       // how far the files had come at the end of the last start
+	noted            datadir.Progress       // what noteWritten wrote last; watchDiskLoop's own
+	openedGeneration uint64                 // replicas up to this generation had their chance to begin a group: one without a log lost it
+	oldWALs          oldWALs                // WALs that were moved aside and may be needed
+	fault            atomic.Pointer[string] // why the log on disk cannot be written, ""
 }
 
 // lifecycle is the work in the background, and its end.

@@ -134,13 +134,8 @@ func (n *Node) startedEmpty() bool { return n.lineage == n.me.Incarnation }
 // isBeingRebuilt reports whether partition p lacks a voter that a reachable node will provide.
 // Placement may give a replica that this node lost in its restart to another node.
 func (n *Node) isBeingRebuilt(s *meta.State, p int, desired []NodeID) bool {
-	part, voters := s.Partitions[p], 0
-	for i := range part.Replicas {
-		if isVoter(s, &part.Replicas[i]) {
-			voters++
-		}
-	}
-	return voters < len(desired) && n.reachesQuorum(s, part) && slices.ContainsFunc(desired, func(id NodeID) bool {
+	part := s.Partitions[p]
+	return liveVoters(s, part) < len(desired) && n.reachesQuorum(s, part) && slices.ContainsFunc(desired, func(id NodeID) bool {
 		r := part.Find(id)
 		return (r == nil || !isVoter(s, r)) && n.mayBeAlive(id)
 	})

@@ -5,38 +5,142 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"sync"
+	"time"
 
 	"github.com/cachedserver/cached/cluster/datadir"
 	"github.com/cachedserver/cached/cluster/group"
 	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/cluster/wal"
+	"github.com/cachedserver/cached/internal/dirlist"
 )
 
-// A node whose log cannot be continued, since its machine was restarted before all was
-// synced or since a part is missing, comes back as a new replica, empty. What is on its disk
-// counts for nothing as long as others have the data. If nobody has, the most complete of
-// these logs is what a partition goes on from, under a new epoch, which is told loudly.
+// A node that cannot continue its WAL, because the machine rebooted with unsynced writes or because a
+// part is missing, moves the WAL aside and returns with new, empty replicas. A partition that has no
+// better copy recovers from such an old WAL under a new epoch. Every power cut adds an old WAL, so a node
+// may have several. It deletes each one when healthy partitions have replaced all of its logs.
 
-const recoverableDir = datadir.WALDir + datadir.AsideSuffix
+const (
+	recoverableDir = datadir.WALDir + datadir.AsideSuffix
+
+	// keptFile marks an old WAL that the node has left to the operator.
+	keptFile = "kept"
+
+	// seedRetryDelay is how long a log is withheld after the system has refused a recovery from it,
+	// for example because the disk is full.
+	seedRetryDelay = 30 * time.Second
+
+	// manyOldWALs is the number of old WALs from which a majority of replicas counts as healthy. A node that
+	// keeps losing power before its resync ends would otherwise run out of names for them, and fail to start.
+	manyOldWALs = 3
+)
+
+// seededKey is set in a recovered replica's store. The WAL lists only stores that have a record, and
+// the replica begins with nothing but a snapshot.
+var seededKey = []byte("seeded")
 
 var errNoRecoverableLog = errors.New("this node does not have the data needed to recover the partition")
 
-// openRecoverableLogs finds what was put aside, in this start or in one that was cut short.
+// oldWAL is a WAL that was moved aside. It does not change after it has been opened.
+type oldWAL struct {
+	dir     string
+	lineage uint64   // 0 if unknown
+	wal     *wal.WAL // nil if it cannot be read
+	logs    []recoverableReport
+}
+
+// oldWALs are the old WALs that a node may still need.
+type oldWALs struct {
+	mu     sync.Mutex
+	list   []*oldWAL
+	failed map[uint64]seedFailure // by generation
+}
+
+// seedFailure is the last failure to recover a partition from a log.
+type seedFailure struct {
+	at      time.Time
+	damaged bool // a retry would fail too
+}
+
+func (o *oldWALs) all() []*oldWAL {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return slices.Clone(o.list)
+}
+
+func (o *oldWALs) add(old *oldWAL) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.list = append(o.list, old)
+}
+
+// close closes an old WAL and removes it from the list.
+func (o *oldWALs) close(old *oldWAL) {
+	o.mu.Lock()
+	o.list = slices.DeleteFunc(o.list, func(x *oldWAL) bool { return x == old })
+	o.mu.Unlock()
+	if old.wal != nil {
+		old.wal.Close() //nolint:errcheck // nothing was written
+	}
+}
+
+func (o *oldWALs) noteFailure(generation uint64, err error) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if o.failed == nil {
+		o.failed = map[uint64]seedFailure{}
+	}
+	o.failed[generation] = seedFailure{time.Now(), damage(err)}
+}
+
+// logs returns the logs of all old WALs. Those from which a recovery has failed are reported as unreadable.
+func (o *oldWALs) logs() (list []recoverableReport) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	for _, old := range o.list {
+		for _, k := range old.logs {
+			if f, failed := o.failed[k.Generation]; failed && (f.damaged || time.Since(f.at) < seedRetryDelay) {
+				k.Term, k.Index, k.withheld = 0, 0, !f.damaged
+			}
+			list = append(list, k)
+		}
+	}
+	return list
+}
+
+// openRecoverableLogs opens the WALs that this start and earlier ones have moved aside.
 func (n *Node) openRecoverableLogs() {
-	dir := filepath.Join(n.me.Dir(), recoverableDir)
-	if _, err := os.Stat(dir); err != nil {
-		n.me.Aside = 0 // deleted by a person: there is nothing to wait for
-		return
+	dirs, _ := dirlist.Match(n.me.Dir(), recoverableDir, "") //nolint:errcheck // the current WAL was opened in the same directory
+	for _, dir := range dirs {
+		if _, err := os.Stat(filepath.Join(dir, keptFile)); err == nil {
+			continue
+		}
+		old := n.openOldWAL(dir)
+		n.oldWALs.add(old)
+		if old.wal != nil && len(old.logs) == 0 && old.lineage != 0 && old.lineage != n.me.Aside {
+			n.oldWALs.close(old)
+			os.RemoveAll(dir) //nolint:errcheck // it holds no data, and the next start retries
+		}
 	}
-	n.aside.Store(true)
+	if len(n.oldWALs.all()) == 0 {
+		n.me.Aside = 0 // an operator has deleted the damaged WAL, so there is nothing to wait for
+	}
+}
+
+func (n *Node) openOldWAL(dir string) *oldWAL {
+	lineage, synced, _ := datadir.ReadLineage(dir) //nolint:errcheck // Identity.Aside has the lineage of a damaged WAL
+	old := &oldWAL{dir: dir, lineage: lineage}
 	if _, err := os.Stat(filepath.Join(dir, "log")); err != nil {
-		return
+		return old
 	}
-	w, err := wal.Open(wal.Options{Dir: filepath.Join(dir, "log"), Sync: wal.Never, Logger: n.log, Keys: n.options.Keys})
+	w, err := wal.Open(wal.Options{
+		Dir: filepath.Join(dir, "log"), Sync: wal.Never, Logger: n.log, Keys: n.options.Keys, AfterPowerLoss: !synced && lineage != n.me.Aside,
+	})
 	if err != nil {
 		n.log.Warn("cannot read this node's old WAL, so it cannot be used to recover partitions", "dir", dir, "error", err)
-		return
+		return old
 	}
+	old.wal = w
 	for _, k := range w.Keys() {
 		if k.Group == sealGroup {
 			continue
@@ -44,47 +148,62 @@ func (n *Node) openRecoverableLogs() {
 		term, index, err := recoverableLog(w, k).End()
 		if err != nil {
 			n.log.Warn("cannot read a partition from the old WAL", "dir", dir, "partition", k.Group-1, "error", err)
-			continue
 		}
-		n.recoverableLogs = append(n.recoverableLogs, recoverableReport{int(k.Group) - 1, k.Generation, term, index})
+		if err != nil || index > 0 {
+			old.logs = append(old.logs, recoverableReport{Partition: int(k.Group) - 1, Generation: k.Generation, Term: term, Index: index})
+		}
 	}
-	n.recoverable.Store(w)
+	return old
 }
 
 func recoverableLog(w *wal.WAL, k wal.Key) group.Disk {
 	return group.Disk{Log: w.Store(k), Stable: w.Store(k), Snapshots: w.Snapshots(k)}
 }
 
-// recoverableReport is what a node tells of a recoverable log.
+// recoverableReport describes the log of one replica in an old WAL.
 type recoverableReport struct {
 	Partition  int    `json:"p"`
 	Generation uint64 `json:"g"`
 	Term       uint64 `json:"t"`
-	Index      uint64 `json:"i"` // 0: there was one, and it cannot be read
+	Index      uint64 `json:"i"` // 0 if the log cannot be read
+
+	withheld bool // Index is 0 only for seedRetryDelay
 }
 
-// reportRecoverable are those that a partition may go on from, and those that cannot be read.
-func (n *Node) reportRecoverable() []recoverableReport {
-	if !n.aside.Load() {
+// reportRecoverable returns the logs in the old WALs, and an entry for each log that is missing from them.
+// The result is complete only if s includes this incarnation's join.
+func (n *Node) reportRecoverable(s *meta.State) []recoverableReport {
+	all := n.oldWALs.all()
+	if len(all) == 0 {
 		return nil
 	}
-	list := slices.Clone(n.recoverableLogs)
-	for p, part := range n.Meta().Partitions {
-		r := part.Find(n.me.Node)
-		if r == nil || r.Role == meta.Learner || n.me.Aside == 0 || r.Lineage != n.me.Aside {
-			continue
+	damaged := []uint64{n.me.Aside}
+	for _, old := range all {
+		if old.wal == nil {
+			damaged = append(damaged, old.lineage)
 		}
-		if !slices.ContainsFunc(n.recoverableLogs, func(k recoverableReport) bool { return k.Partition == p && k.Generation == r.Generation }) {
-			list = append(list, recoverableReport{Partition: p, Generation: r.Generation})
+	}
+	list := n.oldWALs.logs()
+	for p, part := range s.Partitions {
+		for _, r := range n.formerReplicas(s, part) {
+			listed := slices.ContainsFunc(list, func(k recoverableReport) bool { return k.Generation == r.Generation })
+			if !listed && r.Role != meta.Learner && r.Lineage != 0 && slices.Contains(damaged, r.Lineage) {
+				list = append(list, recoverableReport{Partition: p, Generation: r.Generation})
+			}
 		}
 	}
 	return list
 }
 
+// formerReplicas returns this node's replicas from whose logs a partition may still recover.
+func (n *Node) formerReplicas(s *meta.State, part *meta.Partition) []meta.Replica {
+	return slices.DeleteFunc(s.FormerReplicas(part), func(r meta.Replica) bool { return r.Node != n.me.Node })
+}
+
 // seedFromLog makes a recoverable log the beginning of this replica, unless that was done before.
 func (r *replica) seedFromLog(part *meta.Partition, local group.ServerID) error {
 	n := r.node
-	fresh, w := n.disk(r.p, r.generation), n.recoverable.Load()
+	fresh := n.disk(r.p, r.generation)
 	if fresh == nil {
 		return errNoRecoverableLog
 	}
@@ -92,70 +211,105 @@ func (r *replica) seedFromLog(part *meta.Partition, local group.ServerID) error 
 	if err != nil || len(metas) > 0 {
 		return err
 	}
-	k := wal.Key{Group: uint64(r.p) + 1, Generation: part.SeedGeneration}
-	old := recoverableLog(n.wal, k) // of a replica that lived until now
-	term, index, err := old.End()
-	if err == nil && index == 0 && w != nil {
-		old = recoverableLog(w, k)
-		term, index, err = old.End()
+	source := n.wal // has the log if its replica lived until now
+	for _, old := range n.oldWALs.all() {
+		if slices.ContainsFunc(old.logs, func(k recoverableReport) bool { return k.Generation == part.SeedGeneration }) {
+			source = old.wal
+		}
 	}
+	log := recoverableLog(source, wal.Key{Group: uint64(r.p) + 1, Generation: part.SeedGeneration})
+	term, index, err := log.End()
 	if err == nil && index == 0 {
 		err = errNoRecoverableLog
 	}
 	if err == nil {
 		n.options.Machine.Drop(r.p)
-		err = group.SeedFromLog(old, r, *fresh, local)
+		err = group.SeedFromLog(log, r, *fresh, local)
+	}
+	if err == nil {
+		err = fresh.Stable.SetUint64(seededKey, part.SeedGeneration)
 	}
 	if err != nil {
 		n.options.Machine.Drop(r.p)
+		n.oldWALs.noteFailure(part.SeedGeneration, err)
 		return err
 	}
 	n.log.Warn("recovering a partition from this node's disk, because this node has the most complete surviving replica", "partition", r.p, "epoch", r.epoch, "term", term, "index", index)
 	return nil
 }
 
-// removeRecoverableLogs removes what was moved aside when the cluster has all of it again. What it may
-// have nowhere else is kept for a person. The reconcile loop calls it.
+// removeRecoverableLogs deletes the old WALs that healthy partitions have replaced. It leaves a WAL to the
+// operator if one of its partitions has restarted empty. The reconcile loop calls it.
 func (n *Node) removeRecoverableLogs() {
 	s := n.Meta()
 	if !s.Born() || !n.isMember() || s.Partitions[0].Epoch == 0 {
 		return
 	}
 	n.tidyMeta()
-	if !n.aside.Load() {
-		return
-	}
-	for p, part := range s.Partitions {
-		r := part.Find(n.me.Node)
-		if r != nil && (s.Dead(r) || part.SeedGeneration != 0 && part.Founders[0].Generation == r.Generation && n.replicaOf(p) == nil) {
-			return
-		}
-	}
-	n.aside.Store(false)
-	dir := filepath.Join(n.me.Dir(), recoverableDir)
-	if w := n.recoverable.Swap(nil); w != nil {
-		w.Close() //nolint:errcheck // nothing was written
-	}
-	if p := n.onlyHere(s); p >= 0 {
-		n.log.Warn("a partition lost all its keys in a restart. "+restoreAdvice+". The old WAL is unused and can be deleted at any time", "dir", dir, "partition", p)
-		return
-	}
-	if err := os.RemoveAll(dir); err != nil {
-		n.log.Warn("cannot remove the old WAL", "dir", dir, "error", err)
-		return
-	}
-	n.log.Info("removed the old WAL, which is no longer needed: all of its partitions have been recovered", "dir", dir)
-}
-
-// onlyHere is a partition of the recoverable logs that was begun empty since, -1: there is none.
-func (n *Node) onlyHere(s *meta.State) int {
-	for _, k := range n.recoverableLogs {
-		if k.Index == 0 || k.Partition >= len(s.Partitions) {
+	for _, old := range n.oldWALs.all() {
+		if !n.isReplaced(s, old) {
 			continue
 		}
-		part := s.Partitions[k.Partition]
-		empty := func(l meta.Loss) bool { return l.Partition == k.Partition && l.From == "" }
-		if part.Founders[0].Generation > k.Generation && slices.ContainsFunc(s.Lost, empty) {
+		n.oldWALs.close(old)
+		if p := old.emptiedPartition(s); p >= 0 {
+			n.keepOldWAL(old.dir, p)
+		} else if err := os.RemoveAll(old.dir); err != nil {
+			n.log.Warn("cannot remove the old WAL", "dir", old.dir, "error", err)
+		} else {
+			n.log.Info("removed the old WAL, which is no longer needed: all of its partitions have been recovered", "dir", old.dir)
+		}
+	}
+}
+
+func (n *Node) keepOldWAL(dir string, p int) {
+	n.log.Warn("a partition restarted empty, and the old WAL may hold the only copy of its keys. The node keeps the directory but does not load it. "+restoreAdvice, "dir", dir, "partition", p)
+	if err := datadir.WriteFile(filepath.Join(dir, keptFile), nil); err != nil {
+		n.log.Warn("cannot mark the old WAL as kept; check the disk", "dir", dir, "error", err)
+	}
+}
+
+// isReplaced reports whether no partition needs an old WAL any more.
+func (n *Node) isReplaced(s *meta.State, old *oldWAL) bool {
+	wanted := 0
+	for _, m := range s.Nodes {
+		if m.State == meta.Active && !m.Silent {
+			wanted = min(wanted+1, s.Replicas)
+		}
+	}
+	if len(n.oldWALs.all()) >= manyOldWALs {
+		wanted = min(wanted, (s.Replicas+1)/2)
+	}
+	for p, part := range s.Partitions {
+		if len(n.formerReplicas(s, part)) > 0 {
+			return false
+		}
+		if old.wal != nil && !slices.ContainsFunc(old.logs, func(k recoverableReport) bool { return k.Partition == p }) {
+			continue
+		}
+		if l := n.leaders.get(p); l.node == "" || l.epoch != part.Epoch || len(part.Fallbacks) > 0 || liveVoters(s, part) < wanted {
+			return false
+		}
+	}
+	return true
+}
+
+// liveVoters counts the replicas of a partition that certainly vote and are not proven dead.
+func liveVoters(s *meta.State, part *meta.Partition) (voters int) {
+	for i := range part.Replicas {
+		if isVoter(s, &part.Replicas[i]) {
+			voters++
+		}
+	}
+	return voters
+}
+
+// emptiedPartition returns a partition that has a log in old and has restarted empty since, or -1.
+func (old *oldWAL) emptiedPartition(s *meta.State) int {
+	for _, k := range old.logs {
+		if k.Partition >= len(s.Partitions) {
+			continue
+		}
+		if part := s.Partitions[k.Partition]; part.Epoch > 1 && part.SeedGeneration == 0 && part.Founders[0].Generation > k.Generation {
 			return k.Partition
 		}
 	}

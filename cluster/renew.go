@@ -51,8 +51,10 @@ func (n *Node) renewFiles() error {
 	if n.wal != nil {
 		faults = append(faults, n.wal.Renew())
 	}
-	if w := n.recoverable.Load(); w != nil {
-		faults = append(faults, w.Renew())
+	for _, old := range n.oldWALs.all() {
+		if old.wal != nil {
+			faults = append(faults, old.wal.Renew())
+		}
 	}
 	return errtext.Join(faults...)
 }

@@ -84,6 +84,7 @@ func (n *Node) reconcileReplicas(s *meta.State) {
 	if current && !n.swept {
 		n.swept = true
 		n.sweep()
+		n.reportNow() // a recovery may be waiting for the first report as a member
 		n.askWhoLeads()
 	}
 	var changes sync.WaitGroup

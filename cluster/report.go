@@ -19,6 +19,7 @@ type report struct {
 	Groups      []groupReport       `json:"g"`
 	LogEnds     []leaderlessReport  `json:"w,omitempty"` // of groups that have no leader here
 	Recoverable []recoverableReport `json:"r,omitempty"` // what is left here of replicas that are dead
+	Joining     bool                `json:"j,omitempty"` // the node has not applied its own join, so Recoverable may be incomplete
 	Traffic     trafficReport       `json:"t,omitzero"`
 }
 
@@ -130,8 +131,10 @@ func (n *Node) serveReport(r bus.Request) {
 // learner or a member to let go.
 func (n *Node) report() (r *report, changing bool) {
 	self := n.record()
-	r = &report{Incarnation: n.me.Incarnation, Addr: addressOf(&self), MayLead: n.mayLead(), Recoverable: n.reportRecoverable()}
+	r = &report{Incarnation: n.me.Incarnation, Addr: addressOf(&self), MayLead: n.mayLead()}
+	r.Joining = !n.isMember()
 	state := n.Meta()
+	r.Recoverable = n.reportRecoverable(state)
 	if state.Feature >= meta.FeatureRelease6 {
 		r.Memory = self.Memory
 	}

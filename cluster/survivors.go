@@ -3,6 +3,7 @@ package cluster
 import (
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"github.com/cachedserver/cached/cluster/meta"
@@ -54,11 +55,11 @@ func (n *Node) copies() (list []replicaAccount) {
 			}
 		}
 	}
-	for _, k := range n.reportRecoverable() {
+	for _, k := range n.reportRecoverable(s) {
 		if k.Index == 0 || k.Partition >= len(s.Partitions) {
 			continue
 		}
-		if r := s.Partitions[k.Partition].Find(n.me.Node); r != nil && r.Generation == k.Generation && s.Dead(r) {
+		if slices.ContainsFunc(n.formerReplicas(s, s.Partitions[k.Partition]), func(r meta.Replica) bool { return r.Generation == k.Generation }) {
 			list = append(list, replicaAccount{Partition: k.Partition, Epoch: s.Partitions[k.Partition].Epoch,
 				CopyStatus: CopyStatus{Node: n.me.Node, Term: k.Term, Index: k.Index, Keys: -1, Age: seconds(time.Since(n.logWrittenAt))}})
 		}

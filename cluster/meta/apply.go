@@ -96,6 +96,8 @@ func (s *State) apply(c *Command) error {
 		return s.rebuild(c)
 	case Recreate:
 		return s.recreate(c)
+	case FinishRecovery:
+		return s.finishRecovery(c)
 	case PromoteSurvivor:
 		return s.promoteSurvivor(c)
 	case FenceReplica:

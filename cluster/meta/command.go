@@ -37,7 +37,8 @@ type Command struct {
 	Discard    bool              `json:"discard,omitempty"` // Recreate may destroy superseded replicas; since FeatureRelease6
 	Port       int               `json:"port,omitempty"`
 	Period     time.Duration     `json:"period,omitempty"`
-	Expired    map[NodeID]uint64 `json:"expired,omitempty"` // the last renewals of expired leases
+	Expired    map[NodeID]uint64 `json:"expired,omitempty"`   // the last renewals of expired leases
+	Fallbacks  []Replica         `json:"fallbacks,omitempty"` // of the epoch that Recreate begins; since FeatureRelease7
 }
 
 // Kind says what a command does.
@@ -66,6 +67,7 @@ const (
 	Unassign         Kind = "unassign"     // Partition, ID, Generation, Config: the replica is out of its group
 	Rebuild          Kind = "rebuild"      // Partition, ID, Generation: the replica lost its state; it gets a new generation
 	Recreate         Kind = "anew"         // Partition, Epoch (the old), Table[0]: recreated, empty; Why, Witnesses. ID, Generation: from that replica's copy, which must be dead before FeatureRelease2
+	FinishRecovery   Kind = "recovered"    // Partition, Epoch: its fallbacks are no longer needed; since FeatureRelease7
 	PromoteSurvivor  Kind = "goon"         // Partition, Epoch, ID, Generation, Witnesses: the survivor of two goes on alone
 	FenceReplica     Kind = "fencereplica" // Partition, ID, Generation: the other voters may continue without it; since FeatureRelease6
 	RenewLease       Kind = "renewlease"   // ID, Generation (its incarnation), Period; since FeatureRelease6

@@ -78,7 +78,7 @@ func TestAnUnreadableCopyBlocksEmptyRecreation(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, unread := range []bool{true, false} {
-		seen := &Observations{Nodes: map[NodeID]Health{}, RecoverableLogs: map[int][]LogEnd{}, Partitions: []Group{{Epoch: 1, Leaderless: time.Hour}}}
+		seen := &Observations{Nodes: map[NodeID]Health{}, Told: map[NodeID]bool{"e": true}, RecoverableLogs: map[int][]LogEnd{}, Partitions: []Group{{Epoch: 1, Leaderless: time.Hour}}}
 		if unread {
 			seen.RecoverableLogs[0] = []LogEnd{{Node: "e", Generation: 5}}
 		}

@@ -1,7 +1,6 @@
 package meta
 
 import (
-	"slices"
 	"time"
 
 	"github.com/cachedserver/cached/cluster/ring"
@@ -16,7 +15,7 @@ type Observations struct {
 	MetaVoters []NodeID
 	Paused     bool // no new moves, what is begun is finished
 
-	Told            map[NodeID]bool  // nodes whose reports were heard
+	Told            map[NodeID]bool  // nodes whose current incarnation has reported its recoverable logs
 	RecoverableLogs map[int][]LogEnd // by partition: what is left on disks of replicas that are dead; Index 0: it cannot be read
 
 	Stalled    map[int][]Stalled // by partition; may be newer than the leader's report
@@ -122,7 +121,6 @@ const (
 	leaderlessForAnew = 2 * time.Second  // a group that may still elect gets this long
 	leaderPatience    = 10 * time.Second // a leader has so long to report before leaders are spread without it
 	learnerPatience   = 20 * time.Second
-	copyPatience      = 30 * time.Second // nodes that may have a more complete copy are waited for
 )
 
 // Plan names the next steps, at most one a partition; carrying out any subset of
@@ -259,10 +257,13 @@ func (pl *planner) partition(p int) (Step, bool) {
 		if ok && pl.seen.Expired[step.Leader] == 0 { // a node without its lease follows no orders
 			return step, true
 		}
+		if pl.reportDue(part) {
+			return Step{}, false
+		}
 		return pl.reset(p, part, g)
 	}
 	for _, next := range []func(*view) (Step, bool){
-		(*view).strangers, (*view).fenced, (*view).absent, (*view).dead, (*view).expelling, (*view).replacement, (*view).learners, (*view).leaving, (*view).begin,
+		(*view).recovered, (*view).strangers, (*view).fenced, (*view).absent, (*view).dead, (*view).expelling, (*view).replacement, (*view).learners, (*view).leaving, (*view).begin,
 	} {
 		if step, ok := next(&view{pl, p, part, g}); ok {
 			step.Leader, step.Config = g.Leader, g.Config
@@ -301,79 +302,7 @@ func (pl *planner) recoverLeaderless(p int, part *Partition, g *Group) (Step, bo
 	if !pl.state.QuorumLost(part) && !pl.state.quorumLostBy(part, g.LogEnds) {
 		return Step{}, false
 	}
-	best, wait := pl.bestCopy(p, part, g)
-	if wait {
-		return Step{}, false
-	}
-	c := Command{Kind: Recreate, Partition: p, Epoch: part.Epoch, LogEnds: g.LogEnds}
-	if best != nil {
-		c.Table, c.ID, c.Generation = [][]NodeID{{best.Node}}, best.Node, best.Generation
-		c.Why = "a majority of the partition's replicas was permanently lost, so the most complete surviving replica was used"
-	} else {
-		c.Table = [][]NodeID{pl.desired[p]}
-		c.Why = "all replicas were lost, because their nodes were removed or were restarted without data"
-	}
-	return Step{Action: Commit, Why: c.Why, Command: c}, true
-}
-
-// bestCopy is the most complete copy that is left of a partition which can never have a
-// leader again: a living replica's, or what the disk of a dead one's node has; nil: there is
-// none. wait: others that may have a better one, or the only one, have not been heard.
-func (pl *planner) bestCopy(p int, part *Partition, g *Group) (best *LogEnd, wait bool) {
-	for _, list := range [][]LogEnd{pl.survivors(part, g), pl.recoverableLogs(p, part)} {
-		for i := range list {
-			if w := &list[i]; best == nil || best.votesFor(w) && !w.votesFor(best) {
-				best = w
-			}
-		}
-	}
-	if best == nil {
-		return nil, pl.state.copyMayLive(part, g.LogEnds, false) || pl.unread(p, part)
-	}
-	if g.Leaderless > copyPatience {
-		return best, false
-	}
-	for i := range part.Replicas {
-		r := &part.Replicas[i]
-		n := pl.state.Nodes[r.Node]
-		spoke := slices.ContainsFunc(g.LogEnds, func(w LogEnd) bool { return w.Generation == r.Generation })
-		wait = wait || n != nil && n.State != Removed && r.Role != Learner && (!pl.seen.Told[r.Node] || !pl.state.Dead(r) && !spoke)
-	}
-	return best, wait
-}
-
-// survivors are the living replicas that have data. Before FeatureRelease2 a partition
-// cannot go on from them: it waits until all nodes know how.
-func (pl *planner) survivors(part *Partition, g *Group) (list []LogEnd) {
-	for _, w := range g.LogEnds {
-		r := part.Find(w.Node)
-		if r != nil && r.Generation == w.Generation && !pl.state.Dead(r) && w.Index > 0 && pl.state.Feature >= FeatureRelease2 && !pl.state.superseded(part, w) {
-			list = append(list, w)
-		}
-	}
-	return list
-}
-
-// recoverableLogs are what the disks of dead replicas' nodes have.
-func (pl *planner) recoverableLogs(p int, part *Partition) (list []LogEnd) {
-	for _, w := range pl.seen.RecoverableLogs[p] {
-		if pl.left(part, &w) && w.Index > 0 && pl.mayCarry(w.Node) {
-			list = append(list, w)
-		}
-	}
-	return list
-}
-
-// unread says that a node had a copy on its disk, and cannot read it: a person may repair
-// it, so it is no proof that nothing is left.
-func (pl *planner) unread(p int, part *Partition) bool {
-	return slices.ContainsFunc(pl.seen.RecoverableLogs[p], func(w LogEnd) bool { return pl.left(part, &w) && w.Index == 0 })
-}
-
-// left says that a witness is what a dead replica of the partition has left.
-func (pl *planner) left(part *Partition, w *LogEnd) bool {
-	r := part.Find(w.Node)
-	return r != nil && r.Generation == w.Generation && pl.state.Dead(r)
+	return pl.recreate(p, part, g)
 }
 
 // orderSurvivor tells the survivor.

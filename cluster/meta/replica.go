@@ -144,8 +144,8 @@ func (s *State) recreate(c *Command) error {
 		return errtext.Reword(ErrRefused, "partition %d was not recreated, because most of its replicas may still be running", c.Partition)
 	}
 	if c.ID != "" { // from the copy that a replica has or has left
-		r := p.Find(c.ID)
-		if r == nil || r.Generation != c.Generation || s.Feature < FeatureRelease2 && !s.Dead(r) || len(c.Table[0]) != 1 || c.Table[0][0] != c.ID {
+		r := p.source(c.ID, c.Generation)
+		if r == nil || s.Feature < FeatureRelease2 && !s.Dead(r) || len(c.Table[0]) != 1 || c.Table[0][0] != c.ID {
 			return errtext.Reword(ErrStale, "node %s has no usable replica of partition %d", c.ID, c.Partition)
 		}
 	} else if s.Feature >= FeatureRelease2 && s.copyMayLive(p, c.LogEnds, c.Discard) {
@@ -156,6 +156,7 @@ func (s *State) recreate(c *Command) error {
 	}
 	if c.ID != "" {
 		s.Partitions[c.Partition].SeedGeneration = c.Generation
+		s.Partitions[c.Partition].Fallbacks = c.Fallbacks
 	}
 	s.recordLoss(Loss{Partition: c.Partition, Epoch: p.Epoch + 1, From: c.ID, Why: c.Why})
 	return nil

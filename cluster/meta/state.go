@@ -119,6 +119,10 @@ type Partition struct {
 	SeedGeneration uint64    `json:"relic,omitempty"` // generation of the earlier replica from whose copy the founder begins; 0: it is empty
 	Replicas       []Replica `json:"replicas"`
 
+	// Fallbacks are replicas of earlier epochs whose logs are still on disk, the most complete first. They are
+	// listed until a recovery has finished, so that it can be repeated. Since FeatureRelease7.
+	Fallbacks []Replica `json:"fallbacks,omitempty"`
+
 	Fenced uint64 `json:"fenced,omitempty"` // generation of the replica that is being removed without its consent, or 0
 }
 

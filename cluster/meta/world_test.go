@@ -216,13 +216,13 @@ func (w *world) givenUp(id NodeID) bool {
 }
 
 func (w *world) observe(deadAfter time.Duration, fresh func() bool) *Observations {
-	o := &Observations{Nodes: map[NodeID]Health{}, DeadAfter: deadAfter}
+	o := &Observations{Nodes: map[NodeID]Health{}, Told: map[NodeID]bool{}, DeadAfter: deadAfter}
 	for id, n := range w.nodes {
 		h := Health{Alive: n.up, MayLead: n.clock}
 		if !n.up {
 			h.DeadFor = w.now - n.changed
 		}
-		o.Nodes[id] = h
+		o.Nodes[id], o.Told[id] = h, n.up
 	}
 	for p, g := range w.group {
 		out := Group{Epoch: g.epoch, Term: g.term, Config: g.config, Leaderless: w.now - g.left}

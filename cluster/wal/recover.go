@@ -142,7 +142,7 @@ func (w *WAL) recoverEnd(s *segment, scan *scanner, size int, why error, last bo
 	if scan.err != nil { // an unreadable record must not be cut off
 		return scan.err
 	}
-	if !last || s.damaged(rest, size) {
+	if !last || !w.opts.AfterPowerLoss && s.damaged(rest, size) {
 		return corruptAt(s.path, s.size, why)
 	}
 	if len(rest) > 0 {

@@ -33,6 +33,10 @@ type Options struct {
 	Logger  *slog.Logger // hears what Open cut off
 	Keys    *atrest.Ring // that files are encrypted with; nil: they are in the clear
 
+	// AfterPowerLoss makes Open cut the last segment at its first bad record, even if good ones follow.
+	// A disk may write unsynced sectors in any order. The log must not be continued as the same replica.
+	AfterPowerLoss bool
+
 	// Spare makes room on a full disk for a term or a vote, false: it cannot. Entries
 	// are refused once the disk was full, until Mend: they would take that room.
 	// nil: there is none to make.
