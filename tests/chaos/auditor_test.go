@@ -104,7 +104,11 @@ func (a *auditor) watchNode(node int, stop chan struct{}) {
 	var t trouble
 	rnd := rand.New(rand.NewPCG(uint64(node), 6)) // a fixed interval could stay in phase with a periodic fault
 	for sleepUnlessStopped(time.Duration(100+rnd.IntN(300))*time.Millisecond, stop) {
-		began, symptom := a.probe(node)
+		keys := a.keys
+		if time.Since(t.last) > calmPeriod { // a sample is enough to notice trouble, and costs less
+			keys = []string{keys[rnd.IntN(len(keys))], keys[rnd.IntN(len(keys))]}
+		}
+		began, symptom := a.probe(node, keys)
 		if symptom == "" {
 			continue
 		}
@@ -122,9 +126,9 @@ func (a *auditor) watchNode(node int, stop chan struct{}) {
 	}
 }
 
-// probe writes to each partition through a node. It describes the first error or stall, if any.
-func (a *auditor) probe(node int) (began time.Time, symptom string) {
-	for _, key := range a.keys {
+// probe writes keys through a node. It describes the first error or stall, if any.
+func (a *auditor) probe(node int, keys []string) (began time.Time, symptom string) {
+	for _, key := range keys {
 		began = time.Now()
 		r, o := a.bed.request(node, "SET", key, "1")
 		if took := time.Since(began); o != done || took > a.stall {

@@ -194,6 +194,7 @@ func verdict(f *testcluster.Cluster, n *notes, l *ledger, d *diary) (trouble []s
 // TestHistories is the short form: a few runs of chosen faults.
 func TestHistories(t *testing.T) {
 	suite.Root(t)
+	t.Parallel()
 	rounds := [][]string{{"kill", "pause", "isolate"}, {"roll", "oneWay", "link"}}
 	for i, names := range rounds {
 		t.Run(fmt.Sprint(i), func(t *testing.T) {
@@ -210,6 +211,7 @@ func TestHistories(t *testing.T) {
 // because the simulation covers the long faults at less cost.
 func TestHistoriesWithMachineFaults(t *testing.T) {
 	suite.Root(t)
+	t.Parallel()
 	p := plan{seed: uint64(number("CHAOS_SEED", 1)), nodes: 3, disk: true, lazy: true, longFaults: []string{"hungDisk"},
 		args: []string{"--partitions", "16", "--appendonly", "yes", "--appendfsync", "everysec"}}
 	for _, f := range machineFaults {

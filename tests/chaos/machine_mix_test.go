@@ -72,7 +72,11 @@ func (w *world) failMachine(d time.Duration) {
 
 // audited runs faults under both status checks.
 func (w *world) audited(faults func()) {
-	w.auditor = newAuditor(w, w.notes, cmp.Or(w.parts, shares), simulatedStall)
+	stall := simulatedStall
+	if w.lossy { // messages vanish from live connections, which TCP never does, so only errors are symptoms
+		stall = never
+	}
+	w.auditor = newAuditor(w, w.notes, cmp.Or(w.parts, shares), stall)
 	stop := w.auditor.watch()
 	defer stop()
 	faults()
