@@ -152,6 +152,7 @@ func expireStep(stripes []stripe, cutoff int64, max int) (done int, more bool) {
 func (s *stripe) expire(now int64, budget int) (done, handled int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	now = s.ks.Current(now)
 	left := budget
 	for {
 		handle := s.wheel.due(now, &left)

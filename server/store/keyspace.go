@@ -76,7 +76,8 @@ type Keyspace struct {
 
 	expiring func(db int, key []byte, fields iter.Seq[[]byte]) // see Expiring
 
-	version atomic.Uint32 // see SetVersion
+	version        atomic.Uint32 // see SetVersion
+	distrustsTimes atomic.Bool   // see DistrustTimes
 
 	memoryBound
 	policies

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/binary"
 	"iter"
+	"math"
 
 	"github.com/cachedserver/cached/server/value/tree"
 )
@@ -220,6 +221,22 @@ func (h *Hash) Expire(field []byte, at int64) bool {
 		h.ExpireFound(field, f, at)
 	}
 	return ok
+}
+
+// MapExpiries replaces the expiry of every field that has one. It keeps the encoding.
+func (h *Hash) MapExpiries(to func(at int64) int64) {
+	var names [][]byte
+	for f := range h.Each {
+		if f.ExpireAt != 0 {
+			names = append(names, bytes.Clone(f.Name))
+		}
+	}
+	defer func(lim *Limits) { h.lim = lim }(h.lim)
+	h.lim = &Limits{Entries: math.MaxInt, Bytes: math.MaxInt}
+	for _, name := range names {
+		f, _ := h.Get(name)
+		h.ExpireFound(name, f, to(f.ExpireAt))
+	}
 }
 
 // ExpireFound is Expire for a field for which Get has just returned f.
