@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/cluster/bus"
+	"github.com/cachedserver/cached/cluster/clock"
 	"github.com/cachedserver/cached/cluster/meta"
 )
 
@@ -36,6 +37,9 @@ type nodeAccount struct {
 	Voters     []NodeID           `json:"voters,omitempty"`     // of the meta group, by its leader
 	Learners   []NodeID           `json:"learners,omitempty"`
 	Preferred  map[int]NodeID     `json:"preferred,omitempty"` // see controller.preferredLeaders
+
+	Clock  clock.Condition       `json:"clock,omitempty"`
+	Future map[int]time.Duration `json:"future,omitempty"` // by partition, how far its time is ahead
 }
 
 // groupAccount is what a leader says of its partition.
@@ -62,9 +66,11 @@ type peerAccount struct {
 // account says how this node stands.
 func (n *Node) account() nodeAccount {
 	a := nodeAccount{
-		Uptime: int64(time.Since(n.started) / time.Second), ClockOff: n.clockOff.Load(), Durable: n.wal != nil,
+		Uptime: int64(time.Since(n.started) / time.Second), Durable: n.wal != nil,
 		LogBytes: n.budget.Used(), LogBound: n.budget.Total(), Elections: n.elections.Load(), Lineage: n.lineage,
 	}
+	clockStatus := n.options.Clock.Status()
+	a.Clock, a.ClockOff, a.Future = clockStatus.Condition(), int64(clockStatus.Behind), n.futurePartitions()
 	a.Ready, a.Why = n.Ready()
 	a.Memory = n.usableMemory()
 	a.Fault = n.diskFault()

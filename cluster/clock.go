@@ -3,83 +3,194 @@ package cluster
 import (
 	"encoding/binary"
 	"slices"
+	"sync"
 	"time"
 
+	"github.com/cachedserver/cached/cluster/alarm"
 	"github.com/cachedserver/cached/cluster/bus"
+	"github.com/cachedserver/cached/cluster/clock"
+	"github.com/cachedserver/cached/cluster/meta"
 )
 
-// A node whose clock is far from the others' would expire keys early or late: it
-// does not lead until its clock is right. Each node compares its clock with all
-// others now and then; the median decides, so one wrong clock among three is
-// found by itself and by nobody else.
+// This file exchanges clock readings with the other members. Package clock decides on the time.
 
 const (
-	clockBound   = 500 * time.Millisecond
-	clockSamples = 5 // peers asked in one round
+	clockPanel = 7 // the most clocks that vote, including this node's
+
+	clockPeriod       = 2 * time.Second
+	clockUrgentPeriod = 250 * time.Millisecond
+	clockFirstRetry   = 10 * time.Millisecond // doubles up to clockUrgentPeriod
+	clockTimeout      = 10 * time.Second      // a late reply is imprecise, but still exposes a large error
+
+	// clockGrace is how long after its start a node may be unchecked before that is reported.
+	clockGrace = 5 * time.Second
 )
 
+// clockState coordinates the clock loop with the other goroutines.
+type clockState struct {
+	clockNews    chan struct{} // a reading has arrived
+	clockMembers chan struct{} // the members have changed
+	clockUpdate  sync.Mutex    // serializes updateClock
+}
+
+// clockIsOff reports whether the clock bars this node from leading, because it is unchecked or wrong.
+func (n *Node) clockIsOff() bool { return barsLeading(n.options.Clock.Status().Condition()) }
+
+func barsLeading(c clock.Condition) bool { return c == clock.Unchecked || c == clock.Off }
+
+// A request with a body asks for the wall clock and, once it is checked, the node's time.
+// Earlier releases send no body, and ignore one. They expect and return a single reading.
+var askForBothClocks = []byte{1}
+
 func (n *Node) serveClock(r bus.Request) {
-	r.Reply(binary.LittleEndian.AppendUint64(nil, uint64(n.wallClock().UnixNano())))
-}
-
-// wallClock is this node's time of day.
-func (n *Node) wallClock() time.Time { return n.options.WallClock().Add(time.Duration(n.skew.Load())) }
-
-func (n *Node) clockIsOff() bool {
-	off := time.Duration(n.clockOff.Load())
-	return max(off, -off) > clockBound
-}
-
-// checkClock asks some peers for the time; the last of the answers decides.
-func (n *Node) checkClock() {
-	peers := n.peers()
-	if len(peers) > clockSamples {
-		peers = peers[:clockSamples] // of a map: others each time
+	if len(r.Body) == 0 {
+		r.Reply(binary.LittleEndian.AppendUint64(nil, uint64(n.options.Clock.Now().UnixNano())))
+		return
 	}
-	answers := make(chan time.Duration, len(peers))
-	for _, peer := range peers {
-		sent, at := time.Now(), n.wallClock()
-		n.bus.CallAsync(peer, kindClock, nil, time.Second, func(b []byte, err error) {
-			if err != nil || len(b) != 8 {
-				return
+	r.Reply(encodeReading(n.options.Clock.Read()))
+}
+
+func encodeReading(r clock.Reading) []byte {
+	b := binary.LittleEndian.AppendUint64(nil, uint64(r.Wall.UnixNano()))
+	if r.Time.IsZero() {
+		return b
+	}
+	return binary.LittleEndian.AppendUint64(b, uint64(r.Time.UnixNano()))
+}
+
+func decodeReading(b []byte) (r clock.Reading, ok bool) {
+	if len(b) < 8 {
+		return r, false
+	}
+	r.Wall = time.Unix(0, int64(binary.LittleEndian.Uint64(b)))
+	if len(b) >= 16 {
+		r.Time = time.Unix(0, int64(binary.LittleEndian.Uint64(b[8:])))
+	}
+	return r, true
+}
+
+// clockVoters returns the other members whose clocks count.
+func (n *Node) clockVoters() []NodeID {
+	var ids []NodeID
+	for id, m := range n.Meta().Nodes {
+		if id != n.me.Node && m.State != meta.Removed && !m.Silent {
+			ids = append(ids, id)
+		}
+	}
+	return ids
+}
+
+// clockQuorum returns how many clocks must agree. Until this incarnation is a member, the metadata
+// may be empty or outdated, so the node does not conclude that it is alone.
+func (n *Node) clockQuorum() clock.Quorum {
+	q := clock.Quorum{Majority: min(len(n.clockVoters())+1, clockPanel)/2 + 1, Fallback: 2}
+	if !n.isMember() {
+		q.Majority = max(q.Majority, 2)
+	} else if q.Majority == 1 || n.metadata.leads() && n.metadata.voters() == 1 {
+		q.Fallback = 1
+	}
+	return q
+}
+
+// askClocks requests readings from the panel, which prefers reachable members. It follows the order of
+// the IDs, so that all nodes of a large cluster follow the same clocks.
+func (n *Node) askClocks() {
+	ids := n.clockVoters()
+	slices.Sort(ids)
+	if len(ids) >= clockPanel {
+		unreachable := slices.DeleteFunc(slices.Clone(ids), n.Responds)
+		ids = slices.DeleteFunc(ids, func(id NodeID) bool { return slices.Contains(unreachable, id) })
+		ids = append(ids, unreachable...)[:clockPanel-1]
+	}
+	for _, id := range ids {
+		sent := time.Now()
+		n.bus.CallAsync(id, kindClock, askForBothClocks, clockTimeout, func(b []byte, err error) {
+			if r, ok := decodeReading(b); ok && err == nil {
+				n.options.Clock.Observe(id, sent, r)
+				wake(n.clockNews)
 			}
-			trip := time.Since(sent)
-			if trip > clockBound/2 {
-				return
-			}
-			theirs := time.Unix(0, int64(binary.LittleEndian.Uint64(b)))
-			answers <- theirs.Sub(at.Add(trip / 2))
 		})
 	}
-	if len(peers) == 0 {
-		return
-	}
-	time.AfterFunc(1100*time.Millisecond, func() { n.judgeClock(answers) })
 }
 
-// judgeClock takes the median of what the others said, this node's own zero
-// included.
-func (n *Node) judgeClock(answers chan time.Duration) {
-	offs := []time.Duration{0}
-	for len(answers) > 0 {
-		offs = append(offs, <-answers)
+func wake(c chan struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
 	}
-	if len(offs) < 2 {
-		return
+}
+
+// checkClockSoon is called before replicas are opened, so that the first election need not wait
+// for the clock loop. A node that is alone is checked when it returns. It returns clockIsOff.
+func (n *Node) checkClockSoon() (barred bool) {
+	if n.options.Clock.Status().Condition() == clock.Unchecked {
+		n.updateClock()
+		wake(n.clockMembers)
 	}
-	slices.Sort(offs)
-	median := offs[len(offs)/2]
-	if len(offs)%2 == 0 {
-		median = offs[len(offs)/2-1]
-	}
-	was := n.clockIsOff()
-	n.clockOff.Store(int64(median))
-	if is := n.clockIsOff(); is != was {
-		if is {
-			n.log.Error("clock skew is too large; this node will not act as a leader until its clock is synchronized with the other nodes", "behind", median.Round(time.Millisecond))
-		} else {
-			n.log.Info("clock skew is back within the limit")
+	return n.clockIsOff()
+}
+
+// clockLoop asks for readings periodically, and updates the clock whenever one arrives.
+func (n *Node) clockLoop() {
+	timer := time.NewTimer(0)
+	defer timer.Stop()
+	retry, urgent, logged := clockFirstRetry, false, clock.OK
+	for {
+		ask := true
+		select {
+		case <-n.ctx.Done():
+			return
+		case <-n.clockNews:
+			ask = false
+		case <-n.clockMembers:
+			retry = clockFirstRetry
+		case <-timer.C:
 		}
+		if ask {
+			n.askClocks()
+		}
+		status := n.updateClock()
+		logged = n.logClock(logged, status)
+		if status.Urgent && (ask || !urgent) {
+			timer.Reset(retry)
+			retry = min(2*retry, clockUrgentPeriod)
+		} else if ask {
+			timer.Reset(alarm.UntilNext(clockPeriod))
+		}
+		urgent = status.Urgent
+	}
+}
+
+// updateClock applies the recent readings, and tells the groups if that changes whether this node may lead.
+func (n *Node) updateClock() clock.Status {
+	n.clockUpdate.Lock()
+	defer n.clockUpdate.Unlock()
+	was := n.clockIsOff()
+	if step := n.options.Clock.Update(n.clockQuorum()); step.Abs() > clock.Bound {
+		n.log.Warn("stepped this node's time to match the cluster's clocks", "by", step.Round(time.Millisecond))
+	}
+	if n.clockIsOff() != was {
 		n.applyMayLead()
 	}
+	return n.options.Clock.Status()
+}
+
+// logClock logs a condition that differs from the last one logged, and returns the last one logged.
+func (n *Node) logClock(last clock.Condition, s clock.Status) clock.Condition {
+	now, behind := s.Condition(), s.Behind.Round(time.Millisecond)
+	switch {
+	case now == last, now == clock.Unchecked && (time.Since(n.started) < clockGrace || !n.Meta().Born()):
+		return last
+	case now == clock.Unchecked:
+		n.log.Warn("cannot check this node's clock, because no other node replies or the clocks disagree; this node will not act as a leader until the check succeeds")
+	case now == clock.Off:
+		n.log.Error("clock skew is too large; this node will not act as a leader until its clock is synchronized with the other nodes", "behind", behind)
+	case now == clock.Disputed:
+		n.log.Error("this node's clock disagrees with another node's, and no majority decides which is right; synchronize the clocks with NTP", "behind", behind)
+	case last == clock.Unchecked:
+		n.log.Info("this node's clock is checked")
+	default:
+		n.log.Info("clock skew is back within the limit")
+	}
+	return now
 }

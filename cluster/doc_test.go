@@ -42,7 +42,7 @@
 //   - steps late, lost, repeated; any order of deaths, returns, drains:
 //     meta: TestPlannerKeepsTheInvariants, TestAnOldPlanMakesNobodyAVoter
 //   - a leader that sleeps; clocks apart:
-//     group: TestALeaseEndsWhileItsLeaderSleeps, TestNoLeaseOverlapsAnotherLeader; TestClocksApart
+//     group: TestALeaseEndsWhileItsLeaderSleeps, TestNoLeaseOverlapsAnotherLeader; TestANodeWhoseClockStepsKeepsItsTimeAndStopsLeading
 //   - a replica or its leader is killed while it is filled:
 //     group: TestAReplicaThatDiesWhileItIsFilled, TestALeaderThatDiesWhileItFills
 //   - a retry after a lost reply; a leader changes in a speculative execution:

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/cluster/bus"
+	"github.com/cachedserver/cached/cluster/clock"
 	"github.com/cachedserver/cached/cluster/meta"
 )
 
@@ -24,6 +25,8 @@ type Figures struct {
 	Resets             int  // how many of those were reset by partition-loss-policy
 	LogBytes, LogBound int64
 	ClockOff           time.Duration
+	Clock              clock.Condition
+	FuturePartitions   int // replicas here whose time is in the future
 	Bus                bus.Stats
 	Wanted, Fewest     int // copies wanted of each partition; the fewest that one has
 }
@@ -36,9 +39,11 @@ func (n *Node) Figures() Figures {
 	s := n.Meta()
 	f := Figures{
 		Nodes: len(s.Nodes), Elections: n.elections.Load(), LeadsMeta: n.metadata.leads(), MetaLeader: n.metadata.leader() != "",
-		Lost: len(s.Lost), LogBytes: n.budget.Used(), LogBound: n.budget.Total(), ClockOff: time.Duration(n.clockOff.Load()),
+		Lost: len(s.Lost), LogBytes: n.budget.Used(), LogBound: n.budget.Total(),
 		Bus: n.bus.Stats(), Wanted: s.Replicas, Resets: s.Resets,
 	}
+	clockStatus := n.options.Clock.Status()
+	f.Clock, f.ClockOff, f.FuturePartitions = clockStatus.Condition(), clockStatus.Behind, len(n.futurePartitions())
 	f.Ready, _ = n.Ready()
 	for _, m := range n.Topology().Nodes {
 		if m.Alive {

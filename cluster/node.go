@@ -101,12 +101,6 @@ type subscribers struct {
 	bootstrapVote bootstrapVote
 }
 
-// clockState is how far the clock is from those of other nodes.
-type clockState struct {
-	skew     atomic.Int64 // ns that tests put this node's clock ahead, where clocks are compared
-	clockOff atomic.Int64 // ns that the clock is away from the others'; beyond the bound the node does not lead
-}
-
 // leaveState is how far a node is on its way out.
 type leaveState struct {
 	draining  atomic.Bool
@@ -138,6 +132,7 @@ func New(o Options) (*Node, error) {
 	if n.before, err = datadir.TakeProgress(o.Dir); err != nil {
 		return nil, err
 	}
+	n.clockNews, n.clockMembers = make(chan struct{}, 1), make(chan struct{}, 1)
 	n.controller = newController(n)
 	if err := n.inherit(); err != nil {
 		return nil, err
@@ -163,6 +158,7 @@ func (n *Node) Start() error {
 	n.loop(n.startupLoop)
 	n.loop(n.joinLoop)
 	n.loop(n.reportLoop)
+	n.loop(n.clockLoop)
 	n.loop(n.gossipLoop)
 	n.loop(n.watchDiskLoop)
 	if n.options.Keys != nil && n.me.Dir() != "" {
@@ -282,7 +278,11 @@ func (n *Node) reconcile() {
 	n.publishMetadata()
 	s := n.Meta()
 	n.publish(s)
+	barred := n.checkClockSoon()
 	n.reconcileReplicas(s)
+	if barred != n.clockIsOff() { // a replica that was being opened may have missed the change
+		n.applyMayLead()
+	}
 	n.logLosses()
 	n.removeRecoverableLogs()
 }

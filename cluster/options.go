@@ -10,6 +10,7 @@ import (
 
 	"github.com/cachedserver/cached/cluster/atrest"
 	"github.com/cachedserver/cached/cluster/bus"
+	"github.com/cachedserver/cached/cluster/clock"
 	"github.com/cachedserver/cached/cluster/secret"
 	"github.com/cachedserver/cached/cluster/wal"
 )
@@ -75,8 +76,10 @@ type Options struct {
 	// TrafficWindow is how long traffic must favor a node before leaders move there. The default is 10 s.
 	TrafficWindow time.Duration
 
-	// WallClock reads the machine's time of day. The default is time.Now.
-	WallClock func() time.Time
+	// Clock is the node's time, which the node keeps in step with the cluster. The default is a new one.
+	Clock *clock.Clock
+	// TimeAhead returns how far the time of this node's replica of a partition is in the future, or 0. It may be nil.
+	TimeAhead func(p int) time.Duration
 
 	// OpenBus opens the node's bus; nil: bus.Open. Simulations bring their own network.
 	OpenBus func(bus.Options) (*bus.Bus, error)
@@ -94,8 +97,8 @@ func (o *Options) defaults() {
 	set(&o.LogBytes, 64<<20)
 	set(&o.Sync, "everysec")
 	set(&o.Protocol, protocolVersion)
-	if o.WallClock == nil {
-		o.WallClock = time.Now
+	if o.Clock == nil {
+		o.Clock = clock.New(nil)
 	}
 	if o.OpenBus == nil {
 		o.OpenBus = bus.Open

@@ -104,7 +104,6 @@ func (n *Node) periodic() {
 	n.resign()
 	n.passLeadersOn()
 	n.book.save()
-	n.checkClock()
 	n.warnOfSaved()
 }
 

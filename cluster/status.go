@@ -1,6 +1,9 @@
 package cluster
 
-import "github.com/cachedserver/cached/cluster/meta"
+import (
+	"github.com/cachedserver/cached/cluster/clock"
+	"github.com/cachedserver/cached/cluster/meta"
+)
 
 // Status is how the cluster stands, for people and their tools: what one node
 // knows of the metadata, and what all nodes that answer it say of themselves. Its
@@ -88,6 +91,8 @@ type NodeStatus struct {
 	Elections uint64  `json:"elections"` // won since its start
 	MetaTerm  uint64  `json:"meta_term"` // with MetaIndex: the end of its log of the metadata
 	MetaIndex uint64  `json:"meta_index"`
+
+	Clock clock.Condition `json:"clock,omitempty"` // ok, unchecked, off or disputed
 }
 
 // Vitals are figures of a node that its owner knows (Options.Vitals).

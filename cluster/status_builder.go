@@ -197,7 +197,7 @@ func (g *statusBuilder) nodes() {
 				st.State = "alive"
 			}
 			st.Answers, st.Ready, st.Why, st.Vitals, st.Uptime = true, a.Ready, a.Why, a.Vitals, a.Uptime
-			st.ClockOff = time.Duration(a.ClockOff).Seconds()
+			st.Clock, st.ClockOff = a.clockCondition(), time.Duration(a.ClockOff).Seconds()
 			st.DiskFault = a.Fault
 			st.Durable, st.LogBytes, st.LogBound, st.Elections = a.Durable, a.LogBytes, a.LogBound, a.Elections
 			st.MetaTerm, st.MetaIndex = a.MetaTerm, a.MetaIndex

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/cachedserver/cached/cluster/meta"
 )
@@ -31,6 +30,7 @@ func (g *statusBuilder) judge() {
 	g.judgeLeaders()
 	g.judgeSaved()
 	g.judgeNodes()
+	g.judgeClocks()
 	g.judgeCopies()
 	g.judgeVotes()
 	g.notes()
@@ -145,7 +145,6 @@ func ranges(list []int) string {
 
 func (g *statusBuilder) judgeNodes() {
 	for _, n := range g.out.Nodes {
-		off := time.Duration(n.ClockOff * float64(time.Second))
 		switch {
 		case !n.Answers && n.State == meta.Removed.String():
 		case g.rejected[n.ID] != nil:
@@ -160,8 +159,6 @@ func (g *statusBuilder) judgeNodes() {
 		case n.DiskFault != "":
 			g.problem(false, "free up disk space on the node; restart the node if it does not resume automatically",
 				"node %s cannot write its WAL (%s), so it cannot be a leader and its replicas are falling behind", n.ID, n.DiskFault)
-		case max(off, -off) > clockBound:
-			g.problem(false, "synchronize its clock with NTP", "the clock of node %s differs from the other nodes by %s, so the node cannot be a leader", n.ID, off.Round(time.Millisecond))
 		}
 	}
 }

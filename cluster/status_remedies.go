@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/cachedserver/cached/cluster/meta"
 )
@@ -66,10 +65,8 @@ func (g *statusBuilder) electionRemedy(leaderless []int) string {
 	if len(g.activeNodes()) == 0 {
 		return g.addNodesRemedy(1)
 	}
-	for _, n := range g.out.Nodes {
-		if n.Replicas > 0 && time.Duration(n.ClockOff*float64(time.Second)).Abs() > clockBound {
-			return "synchronize the clock of node " + n.ID + " with NTP"
-		}
+	if remedy := g.clockRemedy(); remedy != "" {
+		return remedy
 	}
 	return g.waitUnlessBlocked("wait a few seconds for leader elections to finish")
 }

@@ -73,14 +73,15 @@ func (s *session) newBlocking(cmd *command.Command, args [][]byte) *inflight {
 // arm sets the alarm for what comes first: the end of the wait, or that what it waits
 // for ends.
 func (w *wait) arm(again int64) {
-	at := w.waiter.Till()
-	if again != 0 && (at == 0 || again < at) {
-		at = again
-	}
-	if at == 0 {
+	till := w.waiter.Till()
+	if till == 0 && again == 0 {
 		return
 	}
-	left := max(at-w.now(), 1)
+	left := till - w.now()
+	if soon := again - w.of.session.srv.clock.Millis(); again != 0 && (till == 0 || soon < left) {
+		left = soon
+	}
+	left = max(left, 1)
 	if old := w.alarm.Swap(time.AfterFunc(time.Duration(left)*time.Millisecond, w.ring)); old != nil {
 		old.Stop()
 	}
@@ -91,10 +92,9 @@ func (w *wait) now() int64 { return w.at + time.Since(w.began).Milliseconds() }
 
 // ring is what the alarm does. It may come when the wait is over.
 func (w *wait) ring() {
-	now := w.now()
-	if till := w.waiter.Till(); till != 0 && till <= now {
+	if till := w.waiter.Till(); till != 0 && till <= w.now() {
 		w.giveUp("")
-	} else if !w.of.session.srv.engine.RunAgain(w.waiter, now) {
+	} else if srv := w.of.session.srv; !srv.engine.RunAgain(w.waiter, srv.clock.Millis()) {
 		w.arm(w.waiter.Again())
 	}
 }
@@ -162,7 +162,7 @@ func (w *wait) account(f *inflight, served, failed bool) {
 	}
 	f.shard.Record(figureOf(w.cmd), ns, outcome)
 	if served { // waiting is no work: what the command took is next to nothing
-		s.noteSlowCall(w.cmd, w.args, time.Now().UnixMilli(), 0)
+		s.noteSlowCall(w.cmd, w.args, s.srv.clock.Millis(), 0)
 	}
 	if served && w.waiter != nil {
 		s.srv.borrowed.Add(int64(w.waiter.Call().Changes))

@@ -1,19 +1,69 @@
 package server
 
-import "time"
+import (
+	"time"
 
-// now is the node's clock: the machine's, moved by Advance. It gives commands, expiry and
-// leases their time; timeouts of connections stay on the machine's.
-func (srv *Server) now() time.Time {
-	wall := time.Now
-	if srv.o.WallClock != nil {
-		wall = srv.o.WallClock
-	}
-	return wall().Add(time.Duration(srv.clockOffset.Load()) * time.Millisecond)
-}
+	"github.com/cachedserver/cached/cluster/clock"
+)
+
+// now returns the node's time, by which commands run and keys expire. See package clock.
+func (srv *Server) now() time.Time { return srv.clock.Now() }
 
 // Now is the node's clock.
 func (srv *Server) Now() time.Time { return srv.now() }
 
 // Advance moves the node's clock forward, so that tests need not wait for what expires.
-func (srv *Server) Advance(d time.Duration) { srv.clockOffset.Add(d.Milliseconds()) }
+func (srv *Server) Advance(d time.Duration) { srv.clock.Advance(d) }
+
+// distrustFor is how long after a backward step a call may still carry a time from before the step.
+const distrustFor = time.Minute
+
+// standaloneClock makes the time of a standalone node follow its wall clock. Only the cron goroutine uses it.
+type standaloneClock struct {
+	srv     *Server
+	setback clock.Setback
+	shifted time.Time // when the deadlines were last shifted
+}
+
+func newStandaloneClock(srv *Server) *standaloneClock {
+	c := &standaloneClock{srv: srv}
+	srv.clock.Update(clock.Alone)
+	srv.clock.OnStep(c.step)
+	return c
+}
+
+func (c *standaloneClock) tick() {
+	if c.srv.loads() {
+		return // a step must shift either all the loaded keys or none
+	}
+	if step := c.srv.clock.Update(clock.Alone); step != 0 {
+		c.srv.logger.Warn("the system clock has stepped; this node now follows it", "by", step.Round(time.Millisecond))
+	}
+	if !c.shifted.IsZero() && time.Since(c.shifted) > distrustFor {
+		c.shifted = time.Time{}
+		c.srv.ks.DistrustTimes(false)
+	}
+}
+
+// step shifts the deadlines together with the time. A Redis replica keeps the deadlines that its master has set.
+func (c *standaloneClock) step(by time.Duration, apply func()) {
+	// Rounding down keeps every expired key expired.
+	shift := c.setback.Shift((by - time.Millisecond).Milliseconds())
+	if shift == 0 || c.srv.isReplica() {
+		apply()
+		return
+	}
+	db := c.srv.ks.View()
+	db.LockAll()
+	db.ShiftDeadlines(shift)
+	c.srv.ks.DistrustTimes(true)
+	apply()
+	db.Unlock()
+	c.setback.Record(shift)
+	c.shifted = time.Now()
+	if c.srv.disk.AppendOnly() {
+		if _, err := c.srv.disk.Rewrite(); err != nil {
+			c.srv.logger.Warn("cannot rewrite the append-only file after a clock step; run BGREWRITEAOF, or a restart restores the earlier expiry times", "error", err)
+		}
+	}
+}

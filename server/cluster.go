@@ -25,7 +25,7 @@ import (
 func (srv *Server) openShards() {
 	srv.ofNodes = srv.table.With(multikey.Commands)
 	srv.shards = shard.New(shard.Options{
-		Engine: srv.engine, Table: srv.ofNodes, Steps: srv.runInParts, StepCommand: multikey.Command, Entropy: srv.entropy, Logger: srv.logger,
+		Engine: srv.engine, Table: srv.ofNodes, Steps: srv.runInParts, StepCommand: multikey.Command, Entropy: srv.entropy, Logger: srv.logger, Clock: srv.clock,
 		Settings: func() *command.Settings { return srv.settings.Load() },
 		Run:      srv.serveRemoteCall, Led: srv.leadershipChanged, Unknown: srv.importPrefixRules,
 		Marked: srv.mirrors.Marked, Publish: srv.notifyOf, Joining: srv.admission.joining.Load,

@@ -63,7 +63,7 @@ func (w *spanningWait) begin() {
 		w.signals = append(w.signals, w.session.srv.signals.add(w, args))
 	}
 	if w.wait.Till != 0 {
-		left := max(w.wait.Till-time.Now().UnixMilli(), 0)
+		left := max(w.wait.Till-w.session.srv.clock.Millis(), 0)
 		w.alarm = time.AfterFunc(time.Duration(left)*time.Millisecond, w.Abandon)
 	}
 	if w.claims = claimAfter(w.args); w.claims > 0 {
@@ -104,7 +104,7 @@ func (w *spanningWait) try() bool {
 func (w *spanningWait) run() {
 	s := w.session
 	l := s.srv.contexts.Get().(*execContext)
-	l.begin(s, &w.out, time.Now().UnixMilli())
+	l.begin(s, &w.out, s.srv.clock.Millis())
 	s.transactOne(l.load(w.cmd, w.args))
 	s.srv.giveBack(l)
 	nothing := foundNothing(&w.out, 0)

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
@@ -21,7 +20,7 @@ func (srv *Server) putBack(db int, cmd *command.Command, args [][]byte, reply []
 	if call == nil {
 		return
 	}
-	c := &engine.Call{Call: command.Call{Args: call, DB: srv.ks.View(), Now: time.Now().UnixMilli(), Settings: srv.settings.Load()}}
+	c := &engine.Call{Call: command.Call{Args: call, DB: srv.ks.View(), Now: srv.clock.Millis(), Settings: srv.settings.Load()}}
 	c.Cmd, _ = srv.table.Resolve(call)
 	c.DB.Select(db)
 	f := srv.log.NewInflight()

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/engine"
@@ -117,7 +116,7 @@ func (srv *Server) serveRemoteCall(body []byte, home int, origin, seq uint64) (r
 		return nil, errRemoteCall
 	}
 	flags, u := body[0], pack.Reader{Rest: body[2:]}
-	s := &session{srv: srv, conn: network.Detached(0), created: time.Now().UnixMilli(), remote: &remoteCall{origin: origin, seq: seq, home: home, oneSlot: flags&remoteOneSlot != 0}}
+	s := &session{srv: srv, conn: network.Detached(0), created: srv.clock.Millis(), remote: &remoteCall{origin: origin, seq: seq, home: home, oneSlot: flags&remoteOneSlot != 0}}
 	s.set(authenticated)
 	s.onClusterPort = flags&remoteClusterPort != 0
 	s.settings.SetNoTouch(flags&remoteNoTouch != 0)
@@ -188,7 +187,7 @@ func (s *session) runFor(calls []queued, guards []engine.Guard, exec bool) ([]by
 	var out protocol.Writer
 	l := s.srv.contexts.Get().(*execContext)
 	defer s.srv.giveBack(l)
-	l.begin(s, &out, time.Now().UnixMilli())
+	l.begin(s, &out, s.srv.clock.Millis())
 	s.newWorkerCall(l)
 	if exec {
 		tx := &transaction{queue: calls, guards: guards, lent: true}

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"slices"
 	"sync"
-	"time"
 
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
@@ -79,7 +78,7 @@ func (h *signals) remove(w *spanningWait, list []*signal) {
 
 // send begins the call. Called with mu held.
 func (h *signals) send(g *signal) {
-	c := &engine.Call{Call: command.Call{Args: g.args, DB: h.srv.ks.View(), Now: time.Now().UnixMilli(), Settings: h.srv.settings.Load()}}
+	c := &engine.Call{Call: command.Call{Args: g.args, DB: h.srv.ks.View(), Now: h.srv.clock.Millis(), Settings: h.srv.settings.Load()}}
 	c.Cmd, _ = h.srv.ofNodes.Resolve(g.args)
 	c.DB.Select(g.db)
 	f := h.srv.log.NewInflight()

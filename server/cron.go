@@ -90,6 +90,9 @@ func (c *cron) work(now time.Time) (more bool) {
 		c.sampled = period
 	}
 	if second := now.Truncate(time.Second); !second.Equal(c.recorded) {
+		if own := c.srv.ownClock; own != nil {
+			own.tick()
+		}
 		c.srv.recorder.Record()
 		c.recorded = second
 	}

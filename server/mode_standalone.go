@@ -34,6 +34,7 @@ func (m standaloneMode) openLog() {
 	srv := m.srv
 	srv.log, srv.notifier, srv.runsInline = engine.Solo{Engine: srv.engine}, localNotifier{srv}, true
 	srv.migrator = newMigrator(srv)
+	srv.ownClock = newStandaloneClock(srv)
 }
 
 func (m standaloneMode) followConfig() {

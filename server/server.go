@@ -14,6 +14,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/cachedserver/cached/cluster/clock"
 	"github.com/cachedserver/cached/server/broadcast"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/config"
@@ -63,13 +64,14 @@ type Server struct {
 	logger *slog.Logger
 	mode   mode
 
-	started     time.Time
-	runID       string       // 40 hex digits, new at each start
-	clockOffset atomic.Int64 // ms by which the node's clock is ahead of the machine's; see Advance
-	warned      sync.Map     // messages that warnOnce has logged
-	halt        func()       // exits immediately; tests replace it
-	cron        *cron
-	shutdown    *shutdown.State
+	started  time.Time
+	runID    string // 40 hex digits, new at each start
+	clock    *clock.Clock
+	ownClock *standaloneClock // nil on a cluster node
+	warned   sync.Map         // messages that warnOnce has logged
+	halt     func()           // exits immediately; tests replace it
+	cron     *cron
+	shutdown *shutdown.State
 
 	// Data and its files.
 	ks         *store.Keyspace
@@ -156,7 +158,7 @@ const minWorkers = 4
 
 // New makes a node from its configuration. It serves nobody before Listen.
 func New(cfg *config.Config, o Options) (*Server, error) {
-	srv := &Server{o: o, config: cfg, logger: cmp.Or(o.Logger, slog.Default())}
+	srv := &Server{o: o, config: cfg, logger: cmp.Or(o.Logger, slog.Default()), clock: clock.New(o.WallClock)}
 	srv.started, srv.runID, srv.halt = time.Now(), runID(), func() { os.Exit(exitTorn) }
 	srv.shutdown = shutdown.New(srv.logger)
 	if err := srv.build(); err != nil {
@@ -229,7 +231,7 @@ func (srv *Server) build() (err error) {
 
 func (srv *Server) storeOptions() store.Options {
 	o := store.Options{
-		Clock:     func() int64 { return srv.now().UnixMilli() },
+		Clock:     srv.clock.Millis,
 		Databases: int(srv.config.Int("databases")),
 		MaxMemory: srv.config.Int("maxmemory"),
 		Policy:    srv.config.String("maxmemory-policy"),
@@ -255,7 +257,7 @@ func (srv *Server) networkOptions() network.Options {
 		Charge:   srv.charge,
 		Commit:   srv.disk.Commit,
 		Log:      srv.logger,
-		Now:      srv.now,
+		Millis:   srv.clock.MillisAt,
 	}
 	srv.guardHandshakes(&o)
 	srv.mode.configureNetwork(&o)

@@ -2,7 +2,6 @@ package server
 
 import (
 	"sync/atomic"
-	"time"
 
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/acl"
@@ -103,7 +102,7 @@ func (s *session) rename(change func(*identity)) {
 }
 
 func (srv *Server) newSession(c *network.Conn) *session {
-	s := &session{srv: srv, conn: c, created: time.Now().UnixMilli()}
+	s := &session{srv: srv, conn: c, created: srv.clock.Millis()}
 	s.identity.Store(srv.nobody)
 	s.switchTo(unixSocket, c.Unix())
 	s.resetState()

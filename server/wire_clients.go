@@ -19,7 +19,7 @@ var (
 func (srv *Server) openClients() {
 	srv.clients = clients.New(clients.Options{
 		Config: srv.config, Directory: clientDirectory{srv}, Master: masterConn{srv}, Member: &srv.member, Pause: &srv.pauses,
-		Tracking: srv.tracking, Notifier: srv.notifier, Users: srv.auth.Users(), Shutdown: srv.shutdown,
+		Tracking: srv.tracking, Notifier: srv.notifier, Users: srv.auth.Users(), Shutdown: srv.shutdown, Now: srv.now,
 	})
 }
 

@@ -23,7 +23,7 @@ func (srv *Server) clusterOptions() (cluster.Options, error) {
 	}
 	o.Machine, o.Partitions, o.Release = srv.shards, srv.shards.Partitions(), Version
 	o.Keys, o.OpenBus = srv.encryption.Ring(), srv.openBus
-	o.WallClock = srv.o.WallClock
+	o.Clock, o.TimeAhead = srv.clock, srv.shards.TimeAhead
 	o.Vitals, o.Evictions = srv.vitals, srv.ks.PartitionEvictions
 	o.Size = func(p int) (bytes, keys int64) { return srv.ks.PartitionBytes(p), int64(srv.ks.PartitionKeys(p)) }
 	return o, nil

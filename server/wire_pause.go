@@ -1,12 +1,14 @@
 package server
 
 import (
+	"time"
+
 	"github.com/cachedserver/cached/server/command"
 )
 
 // checkPause suspends the session if CLIENT PAUSE delays its command.
 func (s *session) checkPause(l *execContext, cmd *command.Command, args [][]byte) error {
-	if !s.srv.pauses.Holds(l.flags|s.flagsOfCall(cmd, args), l.call.Now) {
+	if !s.srv.pauses.Holds(l.flags|s.flagsOfCall(cmd, args), time.Now()) {
 		return nil
 	}
 	s.set(waiting)

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"slices"
-	"time"
 
 	"github.com/cachedserver/cached/server/activity"
 	"github.com/cachedserver/cached/server/command"
@@ -43,7 +42,7 @@ func (n recorderNode) TakesClients() error { return n.srv.TakesClients() }
 func (n recorderNode) BlockedClients() int { return n.srv.blockedClients() }
 
 func (n recorderNode) LargestClients(limit int) (list []activity.Client) {
-	now := time.Now().UnixMilli()
+	now := n.srv.clock.Millis()
 	all := n.srv.sessions()
 	memory := make(map[*session]int64, len(all))
 	for _, s := range all {

@@ -93,6 +93,26 @@ groups:
           remedy: "Correct the clock and check time synchronization (chrony or systemd-timesyncd)."
           runbook_url: https://github.com/cachedserver/cached/blob/main/docs/recover/troubleshooting.md#log-messages
 
+      - alert: CachedClockUnchecked
+        expr: cached_cluster_clock_unchecked == 1
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: "No other node has confirmed the clock of {{ $labels.instance }}, so it cannot be a leader"
+          remedy: "Check that the node can reach the other nodes, and that their clocks agree."
+          runbook_url: https://github.com/cachedserver/cached/blob/main/docs/recover/troubleshooting.md#log-messages
+
+      - alert: CachedPartitionTimeInFuture
+        expr: cached_cluster_partitions_in_future > 0
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The time of {{ $value }} partitions on {{ $labels.instance }} is in the future, so their keys do not expire on time"
+          remedy: "Run `cached status`. The repair is automatic once all nodes are upgraded and their clocks agree."
+          runbook_url: https://github.com/cachedserver/cached/blob/main/docs/recover/troubleshooting.md#log-messages
+
       # A restart causes a few elections, so alert only if they continue.
       - alert: CachedElectionsGoOn
         expr: increase(cached_cluster_elections_won_total[10m]) > 0

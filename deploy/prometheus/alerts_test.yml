@@ -193,6 +193,46 @@ tests:
 
   - interval: 10s
     input_series:
+      - series: cached_cluster_clock_unchecked{instance="bad"}
+        values: "1x60"
+      - series: cached_cluster_clock_unchecked{instance="good"}
+        values: "1 0x59"
+    alert_rule_test:
+      - alertname: CachedClockUnchecked
+        eval_time: 30s
+      - alertname: CachedClockUnchecked
+        eval_time: 2m
+        exp_alerts:
+          - exp_labels:
+              severity: warning
+              instance: bad
+            exp_annotations:
+              summary: "No other node has confirmed the clock of bad, so it cannot be a leader"
+              remedy: "Check that the node can reach the other nodes, and that their clocks agree."
+              runbook_url: https://github.com/cachedserver/cached/blob/main/docs/recover/troubleshooting.md#log-messages
+
+  - interval: 10s
+    input_series:
+      - series: cached_cluster_partitions_in_future{instance="bad"}
+        values: "5x60"
+      - series: cached_cluster_partitions_in_future{instance="good"}
+        values: "5 0x59"
+    alert_rule_test:
+      - alertname: CachedPartitionTimeInFuture
+        eval_time: 30s
+      - alertname: CachedPartitionTimeInFuture
+        eval_time: 2m
+        exp_alerts:
+          - exp_labels:
+              severity: warning
+              instance: bad
+            exp_annotations:
+              summary: "The time of 5 partitions on bad is in the future, so their keys do not expire on time"
+              remedy: "Run `cached status`. The repair is automatic once all nodes are upgraded and their clocks agree."
+              runbook_url: https://github.com/cachedserver/cached/blob/main/docs/recover/troubleshooting.md#log-messages
+
+  - interval: 10s
+    input_series:
       - series: cached_cluster_elections_won_total{instance="bad"}
         values: "0+1x300"
       - series: cached_cluster_elections_won_total{instance="good"}

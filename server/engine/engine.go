@@ -89,7 +89,7 @@ func (e *Engine) run(c *Call) {
 // is kept with the rest of a batch; nil: on its own.
 func (e *Engine) call(c *Call, batch *[]byte) {
 	c.Changes, c.Wait, c.Events = 0, nil, c.Events[:0]
-	c.Wanted = e.wanted()
+	c.Wanted, c.Now = e.wanted(), e.ks.Current(c.Now)
 	c.DB.Begin(c.Now, c.NoTouch && !c.Cmd.Is(command.Touches))
 	c.ListChanges(e.listedKeys())
 	j := e.journals.Load()

@@ -120,6 +120,10 @@ func (e *Engine) Transact(b *Batch) {
 	b.DB.Begin(b.Now, true)
 	e.hold(b)
 	defer b.DB.Unlock()
+	if now := e.ks.Current(b.Now); now != b.Now {
+		b.Now = now
+		b.DB.Begin(now, true)
+	}
 	if e.journals.Load() == nil {
 		e.transact(b, nil)
 		return

@@ -173,6 +173,8 @@ func (s *scrape) mirror(text string) {
 	send("dropped_total", prometheus.CounterValue, "dropped")
 	send("keys_refused", prometheus.GaugeValue, "refused")
 	send("clock_off_seconds", prometheus.GaugeValue, "clock_off_seconds")
+	send("clock_unchecked", prometheus.GaugeValue, "clock_unchecked")
+	send("partitions_in_future", prometheus.GaugeValue, "partitions_in_future")
 }
 
 func (s *scrape) partition(id string, v map[string]float64) {

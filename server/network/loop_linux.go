@@ -202,7 +202,7 @@ func (l *loop) run() {
 
 func (l *loop) beginIteration() {
 	l.began = l.srv.clock()
-	l.nowMs = l.began.UnixMilli()
+	l.nowMs = l.srv.millis(l.began)
 	l.spent = 0
 }
 

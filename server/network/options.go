@@ -40,6 +40,8 @@ type Options struct {
 	Log *slog.Logger
 	// Now is the clock; nil: time.Now.
 	Now func() time.Time
+	// Millis converts a result of Now to the time of commands, in Unix milliseconds; nil: Time.UnixMilli.
+	Millis func(time.Time) int64
 }
 
 // Limits bound what clients may take. They may change while a server runs.
@@ -113,6 +115,9 @@ func (o Options) withDefaults() Options {
 	}
 	if o.Now == nil {
 		o.Now = time.Now
+	}
+	if o.Millis == nil {
+		o.Millis = time.Time.UnixMilli
 	}
 	if o.Charge == nil {
 		o.Charge = func(int64) {}

@@ -25,6 +25,7 @@ type Server struct {
 	handedOver func() uint64                   // nil: nobody is told
 	prefetch   func(loop int, inputs [][]byte) // nil: nobody is
 	clock      func() time.Time
+	millis     func(time.Time) int64
 
 	handshakeDelay  func(netip.Addr) time.Duration
 	handshakeFailed func(netip.Addr, error)
@@ -102,7 +103,7 @@ type listener interface {
 func New(o Options) (*Server, error) {
 	o = o.withDefaults()
 	s := &Server{
-		log: o.Log, charge: o.Charge, commit: o.Commit, handedOver: o.HandedOver, prefetch: o.Prefetch, clock: o.Now,
+		log: o.Log, charge: o.Charge, commit: o.Commit, handedOver: o.HandedOver, prefetch: o.Prefetch, clock: o.Now, millis: o.Millis,
 		handshakeDelay: o.HandshakeDelay, handshakeFailed: o.HandshakeFailed,
 		conns:    make(map[uint64]*Conn),
 		empty:    make(chan struct{}),
@@ -266,7 +267,7 @@ func (s *Server) all() []*Conn {
 
 // newConn makes a Conn for an accepted socket.
 func (s *Server) newConn(d *endpoint, th thread, peer netip.AddrPort, fd int) *Conn {
-	now := s.clock().UnixMilli()
+	now := s.nowMs()
 	c := &Conn{srv: s, endpoint: d, thread: th, peer: peer, fd: int32(fd), opened: now, id: s.nextID.Add(1)}
 	c.active.Store(now)
 	return c
@@ -362,6 +363,8 @@ func (s *Server) sweepEachSecond() {
 		}
 	}
 }
+
+func (s *Server) nowMs() int64 { return s.millis(s.clock()) }
 
 // untilFullSecond is the time until the wall clock's next second, at which the node wakes anyway.
 func untilFullSecond() time.Duration { return time.Second - time.Duration(time.Now().Nanosecond()) }

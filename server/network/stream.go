@@ -197,7 +197,7 @@ func (st *stream) lingers() bool {
 }
 
 // beginIteration begins an iteration of the thread.
-func (st *stream) beginIteration() { st.nowMs = st.srv.clock().UnixMilli() }
+func (st *stream) beginIteration() { st.nowMs = st.srv.nowMs() }
 
 // input serves b behind what waits already.
 func (st *stream) input(b []byte) {
@@ -262,7 +262,7 @@ func (st *stream) returnWriter() {
 	for !st.writer.Empty() {
 		st.chunks = st.writer.Buffers(st.chunks[:0])
 		bufs := net.Buffers(st.chunks)
-		c.blockedSince.Store(st.srv.clock().UnixMilli())
+		c.blockedSince.Store(st.srv.nowMs())
 		n, err := bufs.WriteTo(st.sock)
 		c.blockedSince.Store(0)
 		st.srv.counts.sent(int(n))
@@ -358,7 +358,7 @@ func (st *stream) handle(m message) {
 
 // sweep looks after a connection that is idle or does not read.
 func (st *stream) sweep() {
-	now := st.srv.clock().UnixMilli()
+	now := st.srv.nowMs()
 	if st.c.overOutputLimit(now) {
 		st.end(ErrOutputLimit)
 		return

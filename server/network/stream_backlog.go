@@ -58,7 +58,7 @@ func (st *stream) readBacklog(since int64) {
 		if !st.c.addBacklog(buf[:n]) {
 			st.end(ErrInputLimit)
 		}
-		st.c.active.Store(st.srv.clock().UnixMilli())
+		st.c.active.Store(st.srv.nowMs())
 		more = err == nil && since != 0 && st.c.blockedSince.Load() == since && !st.c.gone.Load()
 		r.mu.Lock()
 		if r.reading = more; r.err == nil {

@@ -58,6 +58,6 @@ func (l *Log) serveAccessSamples(_ cluster.NodeID, body []byte, _ func([]byte)) 
 		for ; len(list) >= 4; list = list[4:] {
 			frags = append(frags, binary.LittleEndian.Uint32(list))
 		}
-		l.ks.ApplyAccessSamples(int(p), frags, nowMs())
+		l.ks.ApplyAccessSamples(int(p), frags, l.o.Clock.Millis())
 	}
 }

@@ -34,7 +34,7 @@ type LocalCut struct {
 }
 
 func (l *Log) openCut() *LocalCut {
-	c := &LocalCut{Set: l.ks.NewSnapshotSet(), Snapshots: map[int]*store.Snapshot{}, Time: nowMs(), owner: &l.cuts}
+	c := &LocalCut{Set: l.ks.NewSnapshotSet(), Snapshots: map[int]*store.Snapshot{}, Time: l.o.Clock.Millis(), owner: &l.cuts}
 	l.cuts.openMu.Lock()
 	defer l.cuts.openMu.Unlock()
 	l.cuts.open = append(l.cuts.open, c)
@@ -63,7 +63,7 @@ type localCuts struct {
 // Cut takes a cut and returns the nodes that hold its parts. This node must lead partition 0, and
 // all members must support meta.FeatureRelease6. Each attempt needs a new id.
 func (l *Log) Cut(id uint64) ([]cluster.NodeID, error) {
-	t := &engine.Batch{DB: l.ks.View(), Now: nowMs(), MayRunLong: true, Out: new(protocol.Writer)}
+	t := &engine.Batch{DB: l.ks.View(), Now: l.o.Clock.Millis(), MayRunLong: true, Out: new(protocol.Writer)}
 	x := &exclusiveRun{batch: t, single: true}
 	co := l.coordinate(x, 0, nil)
 	x.coordinator = co

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/cachedserver/cached/cluster/clock"
 	"github.com/cachedserver/cached/server/store"
 )
 
@@ -26,7 +27,7 @@ func TestEvictionWaitsForABackupAndThenAbortsIt(t *testing.T) {
 	write("a")
 	write("b")
 	write("c")
-	l := &Log{ks: ks}
+	l := &Log{o: Options{Clock: clock.New(nil)}, ks: ks}
 	cut := l.openCut()
 	defer cut.Close()
 	sn, err := cut.Set.Add(0)

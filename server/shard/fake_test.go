@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/cluster"
+	"github.com/cachedserver/cached/cluster/clock"
 	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
@@ -58,6 +59,8 @@ type fake struct {
 	// it is committed and behind. False: the message is lost. nil: nobody is.
 	steps atomic.Pointer[func(step string) bool]
 
+	wall atomic.Int64 // how far the wall clocks are ahead of the true time
+
 	applying [parts]sync.Mutex // held while an entry is applied everywhere
 }
 
@@ -74,6 +77,7 @@ type node struct {
 	log      *shard.Log
 	ks       *store.Keyspace
 	engine   *engine.Engine
+	clock    *clock.Clock
 	handlers map[uint8]func(cluster.NodeID, []byte, func([]byte))
 	watch    func(*cluster.Topology)
 	deaf     atomic.Bool // calls to it are lost after they were served
@@ -127,6 +131,7 @@ func newFakeOf(t testing.TB, n, parts int, delay, compare time.Duration) *fake {
 			t.Fatal(err)
 		}
 		nd.ks = ks
+		nd.clock = clock.New(func() time.Time { return time.Now().Add(time.Duration(f.wall.Load())) })
 		nd.engine = engine.New(ks, func(b engine.HandlerPanic) { panic(b) })
 		var seed atomic.Uint64
 		seed.Store(uint64(i + 1))
@@ -140,7 +145,7 @@ func newFakeOf(t testing.TB, n, parts int, delay, compare time.Duration) *fake {
 				}
 				return f.runs(nd, what, home, origin, seq)
 			},
-			Logger: slog.New(slog.DiscardHandler)})
+			Logger: slog.New(slog.DiscardHandler), Clock: nd.clock})
 		nd.log.Join(nd)
 		f.nodes = append(f.nodes, nd)
 	}
@@ -465,7 +470,7 @@ func (c *client) look(words ...string) string {
 		return err.Error()
 	}
 	c.seed++
-	c.call.Cmd, c.call.Args, c.call.Now, c.call.Rand = cmd, args, time.Now().UnixMilli(), command.NewRand(c.seed)
+	c.call.Cmd, c.call.Args, c.call.Now, c.call.Rand = cmd, args, c.n.clock.Millis(), command.NewRand(c.seed)
 	c.call.Settings = settings
 	if cmd.Is(command.Write) {
 		c.n.log.Propose(&c.call)

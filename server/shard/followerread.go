@@ -2,6 +2,7 @@ package shard
 
 import (
 	"encoding/binary"
+	"math"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -79,7 +80,7 @@ func (l *Log) lookStale(c *engine.Call, look func(*engine.Engine, *engine.Call) 
 		return false
 	}
 	turns, partitions := make([]uint64, 0, 8), make([]int, 0, 16)
-	now := c.Now
+	now, earliest, latest := c.Now, int64(math.MaxInt64), int64(0)
 	for _, key := range c.Keys {
 		p := l.partOf(key)
 		turn, ok := l.mayReadStale(p, c.Age)
@@ -91,8 +92,13 @@ func (l *Log) lookStale(c *engine.Call, look func(*engine.Engine, *engine.Call) 
 		if !slices.Contains(partitions, p) {
 			partitions = append(partitions, p)
 		}
-		c.Now = max(c.Now, l.parts[p].latestEntryTime.Load())
+		at := l.parts[p].readTime(now)
+		earliest, latest = min(earliest, at), max(latest, at)
 	}
+	if isFuture(latest, earliest) { // it would expire keys of the other partitions early
+		return false
+	}
+	c.Now = latest
 	defer func() { c.Now = now }()
 	mark, keys := c.Out.Mark(), append([][]byte(nil), c.Keys...)
 	c.DB.BeginLookups()

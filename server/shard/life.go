@@ -96,7 +96,7 @@ func (pt *partition) runAgain(e *wire.Entry, x *blockedCall, kept *[]byte) {
 
 // isOver tells whether a call has waited for as long as it was to.
 func (x *blockedCall) isOver(now int64) bool {
-	till := x.waiter.Till()
+	till := x.till()
 	return till != 0 && till <= now
 }
 
@@ -119,7 +119,7 @@ func (l *Log) ring(x *blockedCall) {
 // arm sets a waiting call's alarm for what comes first: the end of the wait, or that
 // what it waits for ends.
 func (l *Log) arm(x *blockedCall, again int64) {
-	at := x.waiter.Till()
+	at := x.till()
 	if again != 0 && (at == 0 || again < at) {
 		at = again
 	}

@@ -61,7 +61,7 @@ func (l *Log) appendOpenGates(gates []gateState, f *inflight, c *engine.Call) ([
 		}
 		seen |= 1 << p
 		pt := &l.parts[p]
-		if !pt.leads.Load() || !l.cluster.Readable(p) || f.open(p) != nil || pt.latestEntryTime.Load() > c.Now {
+		if !pt.leads.Load() || !l.cluster.Readable(p) || f.open(p) != nil || pt.readTime(c.Now) != c.Now {
 			return nil, false
 		}
 		gate := pt.gate.Load()

@@ -146,6 +146,8 @@ func (pt *partition) apply(e *wire.Entry, pr *proposal) {
 		pt.applyMirrors(&d)
 	case wire.KindPrepare:
 		pt.keepPrepared(e, pr)
+	case wire.KindRetime:
+		pt.retime(e, &d)
 	case wire.KindDigest:
 		pt.digest(e, &d)
 	}
@@ -423,7 +425,7 @@ func (l *Log) Drop(p int) {
 // reset makes the partition as new, after its keys were cleared.
 func (pt *partition) reset() {
 	pt.replies = replyCache{}
-	pt.latestEntryTime.Store(0)
+	pt.forgetTime()
 	pt.lastIndex.Store(0)
 	pt.compared = 0
 	pt.forgetTx()

@@ -45,7 +45,7 @@ func (l *Log) reportedKeyAges(p int) store.KeyAges {
 	var bytes int64
 	var coldness uint64
 	l.memory.Inspect(func(plan memory.Plan) { bytes, coldness = plan.Reported(p) })
-	return l.ks.EstimateKeyAges(bytes, coldness, nowMs())
+	return l.ks.EstimateKeyAges(bytes, coldness, l.o.Clock.Millis())
 }
 
 // memoryHost implements memory.Host.

@@ -50,6 +50,7 @@ type partition struct {
 
 	txState
 	markState
+	timeState
 
 	applyState
 }
@@ -137,7 +138,7 @@ func (pt *partition) setEntryVersion(version uint8) {
 }
 
 // now is the partition's time.
-func (pt *partition) now() int64 { return max(nowMs(), pt.latestTime()) }
+func (pt *partition) now() int64 { return max(pt.clockTime(), pt.latestTime()) }
 
 // latestTime is the highest Now of an entry or a run.
 func (pt *partition) latestTime() int64 {
@@ -244,6 +245,7 @@ func (pt *partition) stepDown() (left []*batch) {
 	pt.mu.Lock()
 	defer pt.mu.Unlock()
 	pt.leads.Store(false)
+	pt.retimeDue = false
 	if s := pt.speculated.Load(); s != nil {
 		s.failed = true
 	}

@@ -45,11 +45,17 @@ const (
 	stepPropose               // what is queued becomes an entry, which all replicas run
 	stepSpeculate             // it is run here first
 	stepEvict                 // the victims of an eviction become an entry
+	stepRetime                // the partition's time is corrected
 )
 
 // next decides, and changes nothing. It must be called with mu held.
 func (pt *partition) next() step {
 	switch {
+	case pt.retimeDue:
+		if len(pt.inflight) > 0 || pt.shutFor != 0 || pt.prepared.Load() != nil || !pt.takesEntry() {
+			return stepNone
+		}
+		return stepRetime
 	case len(pt.queued) == 0 || !pt.takesEntry():
 		return stepNone
 	case pt.mustSpeculate(pt.queued[0]):
@@ -71,7 +77,7 @@ func (pt *partition) next() step {
 // takesEntry tells whether an entry may be proposed now. Behind the entries of runs it may: it is applied
 // when they are committed. It must be called with mu held.
 func (pt *partition) takesEntry() bool {
-	return pt.leads.Load() && !pt.logFull && len(pt.inflight) < maxInflight && !pt.preparing() &&
+	return pt.leads.Load() && !pt.logFull && len(pt.inflight) < maxInflight && !pt.preparing() && !pt.retiming() &&
 		(pt.shutFor == 0 || pt.idleSpeculation() != nil)
 }
 
@@ -91,6 +97,10 @@ func (pt *partition) take() *proposal {
 	case s == stepPropose:
 		pr := pt.track(pt.dequeue(pt.entryEnd()))
 		pr.round = pt.log.groupCommit.join(len(pr.batches))
+		return pr
+	case s == stepRetime:
+		pr := pt.track(nil)
+		pr.retimes, pt.retimeDue = true, false
 		return pr
 	case s == stepEvict:
 		return pt.track(pt.dequeue(1))
@@ -132,6 +142,8 @@ func (pt *partition) work() {
 			return
 		case pr.effects:
 			pt.speculate(pr)
+		case pr.retimes:
+			pt.proposeRetime(pr)
 		case pr.batches[0].evict != nil:
 			pt.proposeEviction(pr)
 		default:
@@ -337,6 +349,7 @@ type proposal struct {
 	batches      []*batch
 	effects      bool   // our keyspace has it already
 	prepares     bool   // its entry is a transaction's prepare
+	retimes      bool   // its entry corrects the partition's time
 	round        uint64 // 0: of none
 	rooms        uint64 // the partition's, when it was made
 	applying     bool   // guarded by the partition's mu; it is being applied

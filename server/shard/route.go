@@ -91,7 +91,7 @@ func (l *Log) lookHere(c *engine.Call, p int, look func(*engine.Engine, *engine.
 		}
 	}
 	mark, now := c.Out.Mark(), c.Now
-	c.Now = max(now, pt.latestEntryTime.Load())
+	c.Now = pt.readTime(now)
 	c.DB.BeginLookups()
 	done := look(l.engine, c)
 	c.Now = now

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/cluster"
+	"github.com/cachedserver/cached/cluster/clock"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/shard/memory"
@@ -44,6 +45,7 @@ type Options struct {
 	Settings func() *command.Settings // in force on this node
 	Entropy  func() uint64
 	Logger   *slog.Logger
+	Clock    *clock.Clock // the node's time; nil: a new one
 	// Run runs what a batch's Encode described on another node, by its number there, in the partition that it was
 	// sent to if it names no keys.
 	Run func(what []byte, home int, origin, seq uint64) (reply []byte, err error)
@@ -156,6 +158,9 @@ func New(o Options) *Log {
 	if o.Logger == nil {
 		o.Logger = slog.Default()
 	}
+	if o.Clock == nil {
+		o.Clock = clock.New(nil)
+	}
 	l := &Log{o: o, engine: o.Engine, ks: o.Engine.Keyspace(), origin: o.Entropy() | 1}
 	l.quit = make(chan struct{})
 	l.seed.Store(o.Entropy())
@@ -170,6 +175,7 @@ func New(o Options) *Log {
 	for p := range l.parts {
 		l.parts[p].open(l, p)
 	}
+	o.Clock.OnStep(l.clockSteps)
 	return l
 }
 
@@ -315,4 +321,5 @@ func (l *Log) adoptSeed() error {
 
 var errNoSeed = errors.New("data arrived before this node had loaded the cluster metadata")
 
-func nowMs() int64 { return time.Now().UnixMilli() }
+// nowMs is the time of timeouts. Keys expire by partition.now.
+func nowMs() int64 { return clock.Steady() }

@@ -3,6 +3,7 @@ package shard
 import (
 	"encoding/binary"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/cachedserver/cached/cluster"
@@ -50,7 +51,8 @@ type blockedCall struct {
 	id     blockedID
 	waiter *engine.Waiter
 	part   *partition
-	alarm  *time.Timer // nil: it waits for ever
+	alarm  *time.Timer  // nil: it waits for ever
+	shift  atomic.Int64 // ms by which retime entries have moved its timeout
 }
 
 // speculate runs a proposal's batches here, and proposes what they changed. It unlocks applyMu,

@@ -26,7 +26,9 @@ func (l *Log) tick() {
 		case <-t.C:
 		}
 		t.Reset(alarm.UntilNext(tickEvery))
+		now := l.o.Clock.Millis()
 		for p := range l.parts {
+			l.parts[p].checkTime(now)
 			l.parts[p].tick()
 			l.parts[p].askOutcome(nowMs())
 			l.parts[p].admitWaiting() // reads that a transaction interrupted just before a long pause
@@ -53,7 +55,7 @@ func (l *Log) tick() {
 // In the millisecond of its expiry a key still lives by the rules of newer entries.
 func (pt *partition) tick() {
 	due := pt.log.ks.DueIn(pt.p)
-	if due >= nowMs() {
+	if due >= pt.now() {
 		return
 	}
 	if due >= pt.latestEntryTime.Load() {

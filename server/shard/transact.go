@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/cluster"
+	"github.com/cachedserver/cached/cluster/clock"
 	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
@@ -186,7 +187,7 @@ func (l *Log) transact(t *engine.Batch, p int, others []int) {
 		}
 		if busy { // perhaps with an earlier attempt, whose reply is to be had when it is over
 			end = time.Now().Add(l.timeout())
-		} else if tries == 0 && errors.Is(err, errNotLogged) && nowMs() > end.UnixMilli()+heldPastDeadline {
+		} else if tries == 0 && errors.Is(err, errNotLogged) && nowMs() > clock.SteadyAt(end)+heldPastDeadline {
 			end = time.Now().Add(l.timeout())
 		} else if !errors.Is(err, errNotLogged) {
 			maybe = true
@@ -376,7 +377,7 @@ func (l *Log) transactThere(t *engine.Batch, p int, till time.Time) error {
 // ask calls the node that leads a partition, and waits.
 func (l *Log) ask(node cluster.NodeID, p int, kind uint8, body []byte, till time.Time) (answer []byte, err error) {
 	done := make(chan struct{})
-	call := &remoteCall{node: node, parts: []remotePart{{p: p, deadline: till.UnixMilli()}}}
+	call := &remoteCall{node: node, parts: []remotePart{{p: p, deadline: clock.SteadyAt(till)}}}
 	call.end = func(_ int, e error) {
 		err = e
 		close(done)

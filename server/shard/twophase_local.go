@@ -49,7 +49,7 @@ func (co *coordinator) enter(x *participant) bool {
 	if x.idle.mu.Lock(); x.idle.tx != nil {
 		pr := x.turn.open
 		if pr.part.applyMu.Lock(); pr.speculation.savepoint != nil {
-			x.turn.advanceTime(co.now)
+			x.turn.advanceTime(pr.part.shareTime(co.now))
 			return true
 		}
 		pr.part.applyMu.Unlock()

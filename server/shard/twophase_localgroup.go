@@ -111,7 +111,7 @@ func (co *coordinator) prepareGroup(pt *partition) {
 	if !co.ran || pt.mustRollBack {
 		return
 	}
-	pt.since.Store(co.now)
+	pt.since.Store(nowMs())
 	defer pt.since.Store(0)
 	co.batch = co.turn.batch
 	if !co.prepare() {

@@ -37,13 +37,13 @@ func (l *Log) ReadLocal(c *engine.Call) (done bool) {
 			return false
 		}
 		gate, admitted := pt.admitCall(c.Cmd, c.Args)
-		if !admitted {
+		if !admitted || pt.held.Load() != nil {
 			return false
 		}
 		gates, latest = append(gates, gate), max(latest, pt.latestTime())
 	}
 	// Adopting the clock of a partition that is ahead would expire keys of the others early.
-	if c.Now = max(c.Now, nowMs()); latest > c.Now {
+	if c.Now = max(c.Now, l.o.Clock.Millis()); latest > c.Now {
 		return false
 	}
 	mark, budget := c.Out.Mark(), c.Budget

@@ -111,7 +111,7 @@ func (l *Log) handleTx(body []byte, reply func([]byte)) {
 func (l *Log) join(id wire.TxID, p int, r txRequest) {
 	x := &participant{log: l, id: id, p: p, requests: make(chan txRequest, 1), quit: make(chan struct{}), verdict: make(chan wire.TxStatus, 1)}
 	x.what, x.began = r.what, time.Now()
-	x.batch = engine.Batch{DB: l.ks.View(), Now: nowMs(), MayRunLong: true, Out: new(protocol.Writer), Body: x.body}
+	x.batch = engine.Batch{DB: l.ks.View(), Now: l.o.Clock.Millis(), MayRunLong: true, Out: new(protocol.Writer), Body: x.body}
 	x.batch.OutOfMemory = func() error { return protocol.ErrOOM }
 	x.batch.Needs = int64(r.body.Uvarint())
 	for range r.body.Uvarint() {

@@ -35,6 +35,7 @@ protocol:
 internal/respconn: protocol
 server/value:    internal/prefetch
 cluster/ring:
+cluster/clock:
 cluster/secret:
 cluster/atrest:  internal/textfile
 cluster/syncdir:
@@ -53,11 +54,11 @@ server/invalidations: protocol server/command
 server/broadcast:     cluster server/tracking server/invalidations server/command protocol
 server/script:   server/command +server/command
 cluster/datadir: internal/errtext cluster cluster/atrest cluster/syncdir
-cluster:         internal/dirlist internal/errtext internal/bufpool protocol cluster/ring cluster/secret cluster/atrest cluster/syncdir cluster/datadir
+cluster:         internal/dirlist internal/errtext internal/bufpool protocol cluster/ring cluster/secret cluster/atrest cluster/syncdir cluster/datadir cluster/clock
 server/shard/wire:   protocol
 server/shard/budget: protocol cluster server/store
-server/shard/memory: server/shard/budget cluster server/store
-server/shard:    server/shard/wire server/shard/budget server/shard/memory internal/bufpool server/engine cluster +server/engine
+server/shard/memory: server/shard/budget cluster cluster/clock server/store
+server/shard:    server/shard/wire server/shard/budget server/shard/memory internal/bufpool server/engine cluster cluster/clock +server/engine
 server/mirror:   internal/respconn server/shard +server/shard
 server/slots:    protocol cluster
 server/replicate: internal/errtext protocol
@@ -86,11 +87,11 @@ server/internal/encryption: server/acl server/config server/persist cluster clus
 server/internal/outlook: server/internal/clustersetup server/config server/persist cluster cluster/atrest
 server/internal/listen: server/internal/certs server/config server/network server/ratelimit protocol
 server/internal/sentinel: server/internal/argv server/internal/clustersetup server/internal/membership cluster protocol server/config server/network server/pubsub server/ratelimit server/slots
-server/internal/pause: server/command
+server/internal/pause: cluster/clock server/command
 server/internal/shutdown: server/internal/admin server/internal/argv protocol server/command server/engine
 server/internal/monitor: server/internal/admin server/command server/engine
 server/internal/clients: server/internal/admin server/internal/argv server/internal/membership server/internal/pause cluster protocol server/acl server/command server/config server/engine server/tracking
-server/internal/info: server/internal/admin server/internal/argv server/internal/process cluster protocol server/command server/engine server/mirror server/network server/persist server/replicas server/replicate server/slots server/stats server/store
+server/internal/info: server/internal/admin server/internal/argv server/internal/process cluster cluster/clock protocol server/command server/engine server/mirror server/network server/persist server/replicas server/replicate server/slots server/stats server/store
 server/internal/auth: internal/errtext cluster/atrest protocol server/acl server/command server/config server/engine server/internal/admin server/internal/argv server/pubsub server/ratelimit
 server/internal/sharedconfig: cluster protocol server/command server/config server/engine server/internal/admin server/internal/argv server/internal/auth server/internal/membership server/script server/shard server/store
 server/internal/mirroring: cluster protocol server/command server/engine server/internal/admin server/internal/argv server/internal/membership server/mirror server/shard server/store
@@ -101,7 +102,7 @@ server/internal/backupsource: server/internal/admin server/internal/membership c
 server/internal/changefeed: server/internal/admin server/internal/membership cluster protocol server/command server/config server/engine server/persist server/replicas server/replicate server/shard server/store
 server/internal/dataimport: server/internal/clustersetup server/internal/outlook server/config server/engine server/persist
 server/internal/debugcmd: server/internal/admin server/internal/argv server/internal/persistence protocol server/command server/engine server/persist server/rdb server/replicas server/script server/store
-server:          server/internal/* server/multikey server/mirror server/backup server/replicate server/replicas server/shard server/shard/budget server/slots cluster cluster/secret server/script server/acl server/persist cluster/atrest server/engine server/pubsub server/tracking server/invalidations server/broadcast server/network server/httpport server/ratelimit server/config server/stats server/activity +server/engine
+server:          server/internal/* server/multikey server/mirror server/backup server/replicate server/replicas server/shard server/shard/budget server/slots cluster cluster/clock cluster/secret server/script server/acl server/persist cluster/atrest server/engine server/pubsub server/tracking server/invalidations server/broadcast server/network server/httpport server/ratelimit server/config server/stats server/activity +server/engine
 client:
 client/cachetest: client server server/config cluster
 client/clientotel: client

@@ -7,6 +7,7 @@ package clients
 
 import (
 	"sync/atomic"
+	"time"
 
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/acl"
@@ -104,6 +105,7 @@ type Options struct {
 	Notifier  Notifier
 	Users     interface{ Lookup(name string) *acl.User }
 	Shutdown  interface{ Leaving() bool }
+	Now       func() time.Time // the time of commands
 }
 
 // Registry manages the client connections of a node.

@@ -64,7 +64,7 @@ func setUp(t *testing.T) (Handler, *fakeNode) {
 		{d: Description{ID: 2, RemoteAddr: "10.0.0.2:2", User: user, Queued: -1, Channels: 1}},
 		{d: Description{ID: 3, RemoteAddr: "10.0.0.3:3", User: user, Queued: 2, DB: 4}},
 	}}
-	r := New(Options{Config: config.New(), Directory: n, Master: n, Member: &membership.Membership{}, Pause: &pause.Gate{}, Users: users})
+	r := New(Options{Config: config.New(), Directory: n, Master: n, Member: &membership.Membership{}, Pause: &pause.Gate{}, Users: users, Now: time.Now})
 	return Handler{r, n.conns[0]}, n
 }
 

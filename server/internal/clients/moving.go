@@ -80,7 +80,7 @@ func (r *Registry) Move(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, moveTimeout)
 	defer cancel()
 	notified := map[Client]bool{}
-	for checked := time.Now().UnixMilli(); ; {
+	for checked := r.o.Now().UnixMilli(); ; {
 		active := false
 		for _, c := range r.o.Directory.All() {
 			switch d := c.Describe(); {
@@ -93,7 +93,7 @@ func (r *Registry) Move(ctx context.Context) {
 		if !active {
 			return
 		}
-		checked = time.Now().UnixMilli()
+		checked = r.o.Now().UnixMilli()
 		select {
 		case <-ctx.Done():
 			return

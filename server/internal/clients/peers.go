@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"encoding/binary"
 	"slices"
-	"time"
 
 	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/protocol"
@@ -122,7 +121,7 @@ func (r *Registry) parseRemoteFilter(in *pack.Reader, listing bool) *filterParse
 	for len(in.Rest) > 0 && !in.Bad {
 		args = append(args, in.Bytes())
 	}
-	p := &filterParser{registry: r, now: time.Now().UnixMilli(), listing: listing, remote: true}
+	p := &filterParser{registry: r, now: r.o.Now().UnixMilli(), listing: listing, remote: true}
 	if in.Bad || p.parse(args) != nil {
 		return nil
 	}

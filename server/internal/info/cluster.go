@@ -3,6 +3,8 @@ package info
 import (
 	"fmt"
 	"strconv"
+
+	"github.com/cachedserver/cached/cluster/clock"
 )
 
 func (s *Snapshot) writeCluster(f *fields) {
@@ -46,6 +48,7 @@ func (c *Cluster) writeNode(f *fields) {
 	)
 	f.format("cached_cluster_unserved_seconds_total", "%.3f", c.Unserved.Seconds())
 	f.format("cached_cluster_clock_off_seconds", "%.3f", n.ClockOff.Seconds())
+	f.ints("cached_cluster_clock_unchecked", flag(n.Clock == clock.Unchecked), "cached_cluster_partitions_in_future", n.FuturePartitions)
 }
 
 func (s *Snapshot) writePartitions(f *fields) {

@@ -9,12 +9,13 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/cachedserver/cached/cluster/clock"
 	"github.com/cachedserver/cached/server/command"
 )
 
 // Gate delays all commands, or only writes, until a deadline. The zero value delays nothing.
 type Gate struct {
-	until atomic.Int64 // ms since the epoch; 0 if there is no pause
+	until atomic.Int64 // by clock.Steady; 0 if there is no pause
 	all   atomic.Bool  // reads are delayed too
 
 	mu        sync.Mutex
@@ -24,21 +25,21 @@ type Gate struct {
 // On reports whether a command may have to wait. It is called for every command and must stay inlinable.
 func (g *Gate) On() bool { return g.until.Load() != 0 }
 
-// Holds reports whether a command with the given flags must wait. now is in ms since the epoch.
-func (g *Gate) Holds(flags command.Flags, now int64) bool {
-	return now < g.until.Load() && (g.all.Load() || flags&(command.Write|command.MayReplicate) != 0)
+// Holds reports whether a command with the given flags must wait at the given time.
+func (g *Gate) Holds(flags command.Flags, now time.Time) bool {
+	return clock.SteadyAt(now) < g.until.Load() && (g.all.Load() || flags&(command.Write|command.MayReplicate) != 0)
 }
 
 // Active reports whether a pause is in effect at the given time.
-func (g *Gate) Active(now time.Time) bool { return now.UnixMilli() < g.until.Load() }
+func (g *Gate) Active(now time.Time) bool { return clock.SteadyAt(now) < g.until.Load() }
 
 // Begin starts a pause. As in Redis, it can extend or widen a running pause, but never reduces it.
 func (g *Gate) Begin(now time.Time, d time.Duration, all bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	running := g.until.Load() > now.UnixMilli()
+	running := g.until.Load() > clock.SteadyAt(now)
 	g.all.Store(all || running && g.all.Load())
-	if end := now.Add(d).UnixMilli(); end > g.until.Load() {
+	if end := clock.SteadyAt(now.Add(d)); end > g.until.Load() {
 		g.until.Store(end)
 		g.suspended.SetTimeout(d, g.expire)
 	}
@@ -46,7 +47,7 @@ func (g *Gate) Begin(now time.Time, d time.Duration, all bool) {
 
 // expire ends the pause unless it has been extended.
 func (g *Gate) expire() {
-	if time.Now().UnixMilli() >= g.until.Load() {
+	if clock.Steady() >= g.until.Load() {
 		g.End()
 	}
 }

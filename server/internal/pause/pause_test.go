@@ -16,12 +16,12 @@ func TestBeginNeverReducesAPause(t *testing.T) {
 	defer g.End()
 	now := time.Now()
 	g.Begin(now, time.Hour, false)
-	if g.Holds(command.Read, now.UnixMilli()) || !g.Holds(command.Write, now.UnixMilli()) {
+	if g.Holds(command.Read, now) || !g.Holds(command.Write, now) {
 		t.Error("a write pause must hold writes only")
 	}
 	g.Begin(now, time.Minute, true)
 	g.Begin(now, time.Minute, false)
-	if !g.Holds(command.Read, now.Add(59*time.Minute).UnixMilli()) {
+	if !g.Holds(command.Read, now.Add(59*time.Minute)) {
 		t.Error("a later pause shortened or narrowed the running one")
 	}
 	if g.Active(now.Add(time.Hour)) {

@@ -5,7 +5,6 @@ import (
 	"crypto/rand"
 	"encoding/binary"
 	"fmt"
-	"time"
 
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
@@ -185,7 +184,7 @@ func (f *Follower) applyCommand(args [][]byte, tx *engine.Tx) {
 		f.recordFailure(args, "not a write command")
 		return
 	}
-	now := time.Now().UnixMilli()
+	now := f.o.Now().UnixMilli()
 	c := &f.call
 	c.Cmd, c.Rand = cmd, command.NewRand(randomSeed())
 	c.Args, _ = command.Plain(cmd, args, now)
@@ -223,7 +222,7 @@ func (f *Follower) applyLocal(cmd *command.Command, args [][]byte) {
 		return
 	}
 	c := f.call
-	c.Cmd, c.Args, c.Now = cmd, args, time.Now().UnixMilli()
+	c.Cmd, c.Args, c.Now = cmd, args, f.o.Now().UnixMilli()
 	f.resetReply()
 	errs := f.out.Errors()
 	switch {

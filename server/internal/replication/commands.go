@@ -8,6 +8,7 @@ import (
 	"github.com/cachedserver/cached/server/internal/argv"
 	"github.com/cachedserver/cached/server/replicas"
 	"github.com/cachedserver/cached/server/replicate"
+	"time"
 )
 
 // Conn is the connection that sent a command.
@@ -175,7 +176,7 @@ func (h Handler) startSync(c *engine.Call, from replicate.Position, psync bool) 
 	case h.Conn.InTransaction():
 		c.Out.Error(errSyncInMulti)
 	default:
-		r.Start(from, psync, h.Follower.o.Now())
+		r.Start(from, psync, time.Now())
 	}
 }
 

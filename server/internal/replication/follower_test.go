@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
@@ -47,7 +48,7 @@ func newFollower(t *testing.T, member *membership.Membership, settings ...string
 	host := new(fakeHost)
 	return New(Options{
 		Config: cfg, Engine: engine.New(ks, func(p engine.HandlerPanic) { t.Error(p.Cause) }), Table: table,
-		Cluster: member, Logger: slog.New(slog.DiscardHandler), Dispatcher: host, Node: host,
+		Cluster: member, Logger: slog.New(slog.DiscardHandler), Dispatcher: host, Node: host, Now: time.Now,
 	}), host
 }
 

@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"time"
 
 	"github.com/cachedserver/cached/server/persist"
 	"github.com/cachedserver/cached/server/replicate"
@@ -67,7 +66,7 @@ func (f *Follower) limitMemory() error {
 		return nil
 	}
 	if !f.o.Config.Bool("replica-ignore-maxmemory") {
-		f.o.Node.EvictToLimit(time.Now().UnixMilli())
+		f.o.Node.EvictToLimit(f.o.Now().UnixMilli())
 		return nil
 	}
 	limit := f.ks.MaxMemory()

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/cluster"
+	"github.com/cachedserver/cached/cluster/clock"
 	"github.com/cachedserver/cached/server/shard/budget"
 	"github.com/cachedserver/cached/server/store"
 )
@@ -180,4 +181,4 @@ func (c *Controller) Inspect(f func(Plan)) {
 	f(c.planner)
 }
 
-func nowMs() int64 { return time.Now().UnixMilli() }
+func nowMs() int64 { return clock.Steady() }

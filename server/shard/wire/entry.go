@@ -23,6 +23,7 @@ import (
 //	decide    transaction | partitions (count, number*) | answers and effects as above
 //	finish    transaction | committed u8
 //	mirrors   see marks.go in package shard
+//	retime    shift in ms (signed varint)
 type Entry struct {
 	Version    uint8 // selects the semantics of the commands; at most protocol.LatestEntryVersion
 	Kind       uint8
@@ -51,6 +52,7 @@ const (
 	KindDecide                   // commits a transaction in its home partition
 	KindFinish                   // applies or discards the prepared effects
 	KindMirrors                  // changes the mirrored prefixes, or records a mirror's progress
+	KindRetime                   // sets the partition's time, which may decrease, and shifts all deadlines
 )
 
 // ErrMalformed is returned for an entry that cannot be decoded.

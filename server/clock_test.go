@@ -1,0 +1,52 @@
+package server
+
+import (
+	"fmt"
+	"log/slog"
+	"strconv"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/cachedserver/cached/internal/test/suite"
+)
+
+func TestALoneNodeRecoversFromClockSteps(t *testing.T) {
+	suite.Long(t)
+	for name, args := range map[string][]string{"standalone": nil, "cluster": {"--cluster-enabled", "yes"}} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			var ahead atomic.Int64
+			wall := func() time.Time { return time.Now().Add(time.Duration(ahead.Load())) }
+			srv := buildWith(t, Options{Logger: slog.New(slog.DiscardHandler), AnyPort: true, WallClock: wall}, args...)
+			if err := srv.Listen(); err != nil {
+				t.Fatal(err)
+			}
+			c := dial(t, srv)
+			step := func(to time.Duration) {
+				ahead.Store(int64(to))
+				eventually(t, "EXAT follows the wall clock", func() bool {
+					c.do(fmt.Sprint("SET token v EXAT ", wall().Unix()+300))
+					ttl := c.do("TTL token").Int
+					return 200 < ttl && ttl <= 300
+				})
+				c.expect("SET lock v PX 20", "OK")
+				eventually(t, "the lock expires", func() bool { return c.do("EXISTS lock").Int == 0 })
+			}
+			c.expect("SET {token}expired v EX 1800", "OK", "SET plain v", "OK")
+			step(24 * time.Hour)
+			c.expect("SET {token}session v EX 1800", "OK")
+			for _, to := range []time.Duration{0, time.Hour} {
+				step(to)
+				c.expect("EXISTS {token}expired", "(integer) 0", "EXISTS plain", "(integer) 1")
+				if ttl := c.do("TTL {token}session").Int; ttl < 1500 || ttl > 1800 {
+					t.Errorf("with the clock ahead by %s, the session's TTL is %d", to, ttl)
+				}
+			}
+			seconds, _ := strconv.ParseInt(string(c.do("TIME").Elems[0].Str), 10, 64)
+			if off := wall().Sub(time.Unix(seconds, 0)); off.Abs() > time.Minute {
+				t.Errorf("TIME is behind the wall clock by %s", off)
+			}
+		})
+	}
+}
