@@ -50,8 +50,6 @@
 //	reboot, rebootOne       each finds its machine restarted (appendfsync everysec)
 //
 // A node whose memory is gone is ready again before the next is killed: more is not promised.
-// Not tried: clocks of processes that run apart (TestANodeWhoseClockStepsKeepsItsTimeAndStopsLeading moves one inside of a
-// process).
 //
 // CHAOS=n plays n runs (make chaos), CHAOS_SEED the first seed, CHAOS_PARTITIONS=1 all with one
 // partition,

@@ -92,10 +92,10 @@ func (w *world) machine(i int) *machine {
 	return w.machines[i]
 }
 
-// configureMachine gives node i its clock, boot ID and disk.
+// configureMachine gives node i its boot ID and disk.
 func (w *world) configureMachine(o *cluster.Options, i int) {
 	m := w.machine(i)
-	o.WallClock, o.BootID, o.Sync = m.wallClock, fmt.Sprint("boot ", m.boots.Load()), "always"
+	o.BootID, o.Sync = fmt.Sprint("boot ", m.boots.Load()), "always"
 	if w.everySecond {
 		o.Sync = "everysec"
 	}

@@ -18,6 +18,7 @@ import (
 
 	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/cluster/bus/sim"
+	"github.com/cachedserver/cached/cluster/clock"
 	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/cluster/wal/simdisk"
 	"github.com/cachedserver/cached/internal/test/suite"
@@ -81,6 +82,7 @@ type world struct {
 
 // simulated is one life of one node.
 type simulated struct {
+	clock *clock.Clock
 	node  *cluster.Node
 	log   *shard.Log
 	ks    *store.Keyspace
@@ -115,15 +117,15 @@ func (w *world) boot(i int) {
 	if err != nil {
 		w.t.Fatal(err)
 	}
-	n := &simulated{ks: ks, world: w}
+	n := &simulated{ks: ks, world: w, clock: clock.New(w.machine(i).wallClock)}
 	n.parts = multikey.NewPool(multikey.Options{Table: w.table, Partitions: parts, Databases: w.databases, Limit: 1 << 30, Charge: ks.Charge})
 	quiet := slog.New(slog.DiscardHandler)
 	if os.Getenv("CHAOS_LOG") != "" {
 		quiet = slog.New(slog.NewTextHandler(os.Stderr, nil)).With("on", name(i))
 	}
 	n.log = shard.New(shard.Options{Engine: engine.New(ks, func(b engine.HandlerPanic) { panic(b) }), Table: w.table,
-		Settings: func() *command.Settings { return plainSettings }, Entropy: draw, Timeout: 2 * time.Second, Logger: quiet, Run: n.runFor, Steps: n.runInParts, StepCommand: multikey.Command, Contention: w.contention})
-	o := cluster.Options{Machine: n.log, Logger: quiet, Dir: w.folder(i), NodeID: name(i), OpenBus: w.net.Open,
+		Settings: func() *command.Settings { return plainSettings }, Entropy: draw, Timeout: 2 * time.Second, Logger: quiet, Run: n.runFor, Steps: n.runInParts, StepCommand: multikey.Command, Contention: w.contention, Clock: n.clock})
+	o := cluster.Options{Machine: n.log, Logger: quiet, Dir: w.folder(i), NodeID: name(i), OpenBus: w.net.Open, Clock: n.clock, TimeAhead: n.log.TimeAhead,
 		Replicas: w.replicas, ResetOnLoss: w.resets,
 		Partitions: parts, DeadAfter: cmp.Or(w.deadAfter, time.Minute), DrainTimeout: 10 * time.Second, Durable: w.durable, LogBytes: w.logBytes}
 	w.configureTraffic(&o, i, n.log)
@@ -291,7 +293,7 @@ func (n *simulated) prepare(out *protocol.Writer, db int, seed uint64, args [][]
 	}
 	view := n.ks.View()
 	view.Select(db)
-	return &engine.Call{Call: command.Call{Cmd: cmd, Args: args, DB: view, Now: time.Now().UnixMilli(), Rand: command.NewRand(seed), Settings: plainSettings, Out: out}}
+	return &engine.Call{Call: command.Call{Cmd: cmd, Args: args, DB: view, Now: n.clock.Millis(), Rand: command.NewRand(seed), Settings: plainSettings, Out: out}}
 }
 
 func toArgs(words []string) [][]byte {

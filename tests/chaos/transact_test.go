@@ -4,7 +4,6 @@ import (
 	"encoding/binary"
 	"math/rand/v2"
 	"strconv"
-	"time"
 
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/protocol/pack"
@@ -67,7 +66,7 @@ func (n *simulated) runFor(what []byte, home int, origin, seq uint64) ([]byte, e
 
 // transact runs a transaction, here or elsewhere.
 func (n *simulated) transact(b *engine.Batch, t *transaction) {
-	b.DB, b.Now, b.Guards, b.Encode = n.ks.View(), time.Now().UnixMilli(), t.guards, t.pack
+	b.DB, b.Now, b.Guards, b.Encode = n.ks.View(), n.clock.Millis(), t.guards, t.pack
 	b.DB.Select(t.db)
 	b.Queue, b.Caller = t.calls, &engine.Call{Call: command.Call{DB: b.DB, Out: b.Out}}
 	if b.Seq == 0 && len(t.guards) == 0 && n.world.tamper == nil && t.seed%4 != 0 && n.log.ProposeAtomic(b.Caller, t.calls) {
@@ -175,7 +174,7 @@ func (v *visit) watch(db int, keys []string) outcome {
 		view.Select(db)
 		v.of = n
 		for _, key := range keys {
-			g, err := n.log.Watch(view, time.Now().UnixMilli(), []byte(key))
+			g, err := n.log.Watch(view, n.clock.Millis(), []byte(key))
 			if err != nil {
 				out.Error(err)
 				return
