@@ -55,16 +55,12 @@ func newAuditor(bed testbed, notes *notes, partitions int, stall time.Duration) 
 	for p := range partitions {
 		a.keys = append(a.keys, "status:{"+keyIn(p*shares/partitions)+"}")
 	}
-	a.beginFault(nil, nil)
+	a.beginOtherFault()
 	return a
 }
 
-// beginFault tells the auditor what status has to report until the returned function is called.
-func (a *auditor) beginFault(nodes []int, cause *regexp.Regexp) (end func()) {
-	e := &episode{nodes: nodes, cause: cause}
-	a.fault.Store(e)
-	return func() { e.over.Store(true) }
-}
+// beginOtherFault announces a fault that is not a machine fault. Trouble is measured anew for each fault.
+func (a *auditor) beginOtherFault() { a.fault.Store(new(episode)) }
 
 func (a *auditor) violation(format string, args ...any) {
 	a.mu.Lock()
@@ -227,7 +223,7 @@ func (a *auditor) awaitTolerance(rnd *rand.Rand) error {
 // confirmTolerance kills a node, verifies that the others serve every partition and can change the
 // metadata, and restarts the node. The histories of the run show whether data was lost.
 func (a *auditor) confirmTolerance(claim *cluster.Status, victim int) error {
-	a.beginFault(nil, nil)
+	a.beginOtherFault()
 	a.notes.fault("kill %s, which status on %s claims to tolerate", name(victim), claim.Asked)
 	a.confirmed.Add(1)
 	a.bed.killNode(victim)

@@ -64,8 +64,7 @@ func (w *world) during(f *machineFault, nodes []int, check func(*gaps)) {
 	})()
 	time.Sleep(500 * time.Millisecond)
 	w.notes.fault("%s on %v", f.name, nodes)
-	defer w.auditor.beginFault(nodes, f.cause)()
-	end, err := f.inject(w, nodes)
+	end, err := w.auditor.inject(f, nodes)
 	defer end() //nolint:errcheck // simulated faults cannot fail to end
 	if err != nil {
 		w.t.Fatal(err)

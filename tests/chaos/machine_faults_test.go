@@ -168,6 +168,14 @@ func driftClock(b testbed, node int) (undo, error) {
 	return func() error { return errors.Join(stop(), b.setClock(node, 0)) }, nil
 }
 
+// inject is machineFault.inject, and requires status to report the fault until end is called.
+func (a *auditor) inject(f *machineFault, nodes []int) (end undo, err error) {
+	e := &episode{nodes: nodes, cause: f.cause}
+	a.fault.Store(e)
+	mend, err := f.inject(a.bed, nodes)
+	return func() error { e.over.Store(true); return mend() }, err
+}
+
 // longFault is long enough for all status checks to apply.
 const longFault = 14 * time.Second
 
@@ -179,8 +187,7 @@ func (a *auditor) strike(f *machineFault, nodes []int, d time.Duration, rnd *ran
 	if f.cause == clockCause {
 		sessions = a.setKeys("session", time.Hour)
 	}
-	defer a.beginFault(nodes, f.cause)()
-	end, err := f.inject(a.bed, nodes)
+	end, err := a.inject(f, nodes)
 	defer func() { err = errors.Join(err, end()) }()
 	if err != nil {
 		return err

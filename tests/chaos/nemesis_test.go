@@ -124,7 +124,7 @@ func (n *nemesis) inject(name string) error {
 	f := machineFaultNamed(name)
 	switch {
 	case f == nil:
-		n.auditor.beginFault(nil, nil)
+		n.auditor.beginOtherFault()
 		return faults[name](n)
 	case slices.Contains(n.longFaults, name) || n.longFaults == nil && n.rnd.IntN(2) == 0:
 		return n.failMachine(f, longFault)

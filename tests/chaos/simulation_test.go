@@ -391,7 +391,7 @@ func (w *world) trouble() {
 }
 
 func (w *world) failNodeOrLink(last time.Duration) {
-	w.auditor.beginFault(nil, nil)
+	w.auditor.beginOtherFault()
 	all := w.running()
 	w.rnd.Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] })
 	if w.parts == 1 && w.rnd.IntN(2) == 0 {
