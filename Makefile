@@ -42,7 +42,7 @@ fuzz: ## Fuzz each parser for 30 s
 	    echo "== $$target $$f"; go test $$target -run '^$$' -fuzz "^$$f$$" -fuzztime 30s || exit 1; done; done
 
 # What Debian calls the servers that ours is compared with, those that run beside it, promtool and a browser, and the applications that run on it.
-PEERS = redis-server redis-tools memcached prometheus chromium postgresql haproxy nginx systemd
+PEERS = redis-server redis-tools memcached prometheus chromium postgresql haproxy nginx systemd nftables e2fsprogs
 # Programs that Debian lacks or has only in older versions. Each is installed from conda-forge in its own directory.
 NEWER = redis-server valkey-server kubernetes-helm
 APPLICATIONS = python3-celery python3-redis python3-rq python3-django-redis python3-channels-redis ruby-sidekiq rspamd php-cli php-redis php-symfony-cache php-predis
@@ -90,7 +90,7 @@ writerules: ## Check that every write path obeys ACLs, quotas and the other rule
 settings: ## Change every setting on a standalone node and in a cluster (DURATION=15m)
 	$(GENERATED)
 
-outages: ## Measure write downtime per fault (OUTAGES=20 runs, OUTAGES_FAULTS="kill stop isolate direction link")
+outages: ## Measure write downtime per fault (OUTAGES=20 runs, OUTAGES_FAULTS="kill stop isolate direction link machines")
 	OUTAGES=$${OUTAGES:-20} $(SOME) -timeout 150m -run TestOutages -v ./tests/chaos
 
 applications: ## Test the frameworks in docs/develop/connecting.md during failovers

@@ -91,7 +91,7 @@ func judge(r protocol.Reply, err error) outcome {
 	}
 	code, _, _ := strings.Cut(string(r.Str), " ")
 	switch code {
-	case "CLUSTERDOWN", "LOADING", "TRYAGAIN", "MOVED", "ASK", "MASTERDOWN", "UNBLOCKED":
+	case "CLUSTERDOWN", "LOADING", "TRYAGAIN", "MOVED", "ASK", "MASTERDOWN", "MISCONF", "UNBLOCKED":
 		return nothing
 	case "UNKNOWNOUTCOME":
 		return unknown

@@ -23,7 +23,11 @@ func TestDegradedNodes(t *testing.T) {
 	for seed := first; seed < first+seeds; seed++ {
 		s, victim := degradedScenarios[seed%len(degradedScenarios)], seed/len(degradedScenarios)%3
 		t.Run(fmt.Sprint("seed ", seed, " ", s.name), func(t *testing.T) {
-			inCalm(t, uint64(seed), time.Minute, func(w *world) {
+			deadAfter := time.Minute
+			if s.setup.resets { // the fault outlasts the leases
+				deadAfter = 10 * time.Second
+			}
+			inCalm(t, uint64(seed), deadAfter, func(w *world) {
 				time.Sleep(10 * time.Second) // leaders spread
 				if w.partitionsLedBy(victim) == 0 {
 					w.t.Fatalf("%s leads nothing before the fault", name(victim))
@@ -35,25 +39,40 @@ func TestDegradedNodes(t *testing.T) {
 }
 
 var (
-	memoryOnly = setup{nodes: 3, replicas: 3}
-	durable    = setup{nodes: 3, replicas: 3, appendfsync: "always"}
+	memoryOnly  = setup{nodes: 3, replicas: 3}
+	resetting   = setup{nodes: 3, replicas: 3, resets: true}
+	durable     = setup{nodes: 3, replicas: 3, appendfsync: "always"}
+	everySecond = setup{nodes: 3, replicas: 3, appendfsync: "everysec"}
 )
+
+func (s setup) withReplicas(replicas int) setup {
+	s.replicas = replicas
+	return s
+}
 
 var degradedScenarios = []struct {
 	name, fault string
 	setup       setup
 	play        func(w *world, f *machineFault, victim int)
 }{
-	{"writes resume after a disk hangs", "hungDisk", durable, (*world).expectWritesToResume},
-	{"writes resume after a disk hangs with everysec", "hungDisk", setup{nodes: 3, replicas: 3, appendfsync: "everysec"}, (*world).expectWritesToResume},
-	{"a memory-only cluster needs no disk", "hungDisk", setup{nodes: 3, replicas: 3, resets: true}, (*world).expectWritesToResume},
-	{"writes resume after one of two replicas fills its disk", "fullDisk", setup{nodes: 3, replicas: 2, appendfsync: "always"}, (*world).expectDelaysToEnd},
-	{"a slow disk stops delaying others", "slowDisk", durable, (*world).expectDelaysToEnd},
-	{"a slow node stops delaying others", "slowNode", memoryOnly, (*world).expectDelaysToEnd},
-	{"a lossy node stops delaying others", "packetLoss", memoryOnly, (*world).expectDelaysToEnd},
-	{"a flapping node stops delaying others", "flappingNode", memoryOnly, (*world).expectDelaysToEnd},
-	{"nothing moves when all nodes are slow", "slowNode", memoryOnly, (*world).expectLeadersToStay},
-	{"a relapse delays the return of leaderships", "slowNode", memoryOnly, (*world).expectGrowingDelay},
+	{"hung disk", "hungDisk", durable, (*world).expectWritesToResume},
+	{"hung disk with everysec", "hungDisk", everySecond, (*world).expectWritesToResume},
+	{"hung disk in memory-only mode", "hungDisk", resetting, (*world).expectWritesToResume},
+	{"full disk with two replicas", "fullDisk", durable.withReplicas(2), (*world).expectDelaysToEnd},
+	{"slow disk", "slowDisk", durable, (*world).expectDelaysToEnd},
+	{"slow node", "slowNode", memoryOnly, (*world).expectDelaysToEnd},
+	{"lossy node", "packetLoss", memoryOnly, (*world).expectDelaysToEnd},
+	{"flapping node", "flappingNode", memoryOnly, (*world).expectDelaysToEnd},
+	{"all nodes slow", "slowNode", memoryOnly, (*world).expectLeadersToStay},
+	{"relapse", "slowNode", memoryOnly, (*world).expectGrowingDelay},
+	{"all disks full", "fullDisk", everySecond, (*world).expectReadsToContinue},
+	{"all disks full with two replicas", "fullDisk", durable.withReplicas(2), (*world).expectReadsToContinue},
+	{"all disks full with one replica", "fullDisk", everySecond.withReplicas(1), (*world).expectReadsToContinue},
+	{"all disks hung in memory-only mode", "hungDisk", resetting, (*world).expectReadsToContinue},
+	{"all disks full in memory-only mode", "fullDisk", resetting, (*world).expectReadsToContinue},
+	{"hung disk with two replicas", "hungDisk", everySecond.withReplicas(2), (*world).expectWritesToResume},
+	{"slow node with two replicas", "slowNode", memoryOnly.withReplicas(2), (*world).expectDelaysToEnd},
+	{"lossy node with two replicas", "packetLoss", memoryOnly.withReplicas(2), (*world).expectDelaysToEnd},
 }
 
 // during runs check while a fault is active and a client of each node writes to each partition.
@@ -93,6 +112,27 @@ func (w *world) expectDelaysToEnd(f *machineFault, victim int) {
 		time.Sleep(demotionLimit)
 		w.expectGaps(g, victim, 6*time.Second, normalGap)
 	})
+}
+
+// expectReadsToContinue fails the disks of all nodes. A memory-only cluster must also accept writes.
+func (w *world) expectReadsToContinue(f *machineFault, _ int) {
+	w.during(f, w.running(), func(g *gaps) {
+		for end := time.Now().Add(demotionLimit); time.Now().Before(end); time.Sleep(250 * time.Millisecond) {
+			for _, i := range w.running() {
+				for _, key := range w.partitionKeys() {
+					if r, o := w.do(i, 1, "LLEN", key); o != done || r.Int == 0 {
+						w.t.Fatalf("LLEN %s on %s returns %d %q after %s", key, name(i), r.Int, r.Str, demotionLimit-time.Until(end))
+					}
+				}
+			}
+		}
+		if gap, _, _ := g.worst(-1); !w.durable && gap > gapLimit {
+			w.t.Errorf("writes stopped for %s", gap)
+		}
+	})
+	for _, key := range w.partitionKeys() {
+		w.finally("SET", "{"+key+"}:after", "1")
+	}
 }
 
 func (w *world) expectLeadersToStay(f *machineFault, _ int) {

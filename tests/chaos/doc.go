@@ -29,12 +29,29 @@
 // keys during the faults (see docs/reference/reliability.md). In these runs, clients also combine keys of
 // several partitions. CHAOS_FULL_MEMORY=1 selects the mode for every seed, and 0 for none.
 //
-// A seventh of the runs have two replicas, and CHAOS_REPLICAS=2 selects that for every seed.
+// A seventh of the runs have two replicas and another seventh have one. CHAOS_REPLICAS selects the
+// number for every seed.
 //
 // A call whose outcome is unknown may have happened at any later time, or never; one that was
 // refused must not have. At the end all replicas of all partitions are compared.
 //
-// The faults (CHAOS_FAULTS chooses):
+// Every run with random faults also checks that status tells the truth: see auditor.
+//
+// A third of the faults are machine faults, which the simulation and the process suite share:
+//
+//	hungDisk, slowDisk, fullDisk   writes block, take 300 ms, or fail with ENOSPC
+//	slowNode, flappingNode         a node runs for 30 ms in every 280 ms, or for 1.5 s in every 3 s
+//	packetLoss                     a node's links drop 10% of the packets
+//	clockAhead, clockBehind        one wall clock steps by a day
+//	clockDrift, allClocksStep      one wall clock runs 10% fast; all step by a minute
+//	powerCut                       any subset of the machines reboots, with torn WAL tails
+//
+// Processes need root, loop devices, fsfreeze and nft for these faults, and are paused instead if one
+// is missing. The simulation needs the runtime that tests/internal/seeded builds (make seeds).
+// TestMachineFaults combines them with each number of replicas, persistence mode and loss policy, and
+// with full memory. TestDegradedNodes checks the time limits for failing over from a bad machine.
+//
+// The other faults (CHAOS_FAULTS chooses among all):
 //
 //	kill, wipe, twice       kill -9, back with or without its folder; again while it is filled
 //	pause, pauseMost, hang  SIGSTOP and SIGCONT of one node, of two in turn, of one for long
@@ -43,7 +60,6 @@
 //	join, drain, remove     a fourth and a fifth node; a node is emptied, or taken out
 //	split, isolate, oneWay, link, ring, bridge, flap   cuts of links, in one or both directions
 //	slow                    what a node sends waits for room, and some of it is dropped
-//	fullDisk                a node has no room to write for a while
 //	lostFile, cutFile       a node starts without one of its files, or without the end of one
 //	oldFiles                a node starts with the files of an earlier life
 //	powerLoss               all at once (appendonly yes)

@@ -180,13 +180,13 @@ func (w *world) terms() (all string) {
 // insist writes to a partition through node i, one write after the other.
 func (w *world) insist(i, p int, g *gaps, stop chan struct{}) {
 	key := keyIn(p)
-	for seq := 0; ; seq++ {
+	for {
 		select {
 		case <-stop:
 			return
 		case <-time.After(20 * time.Millisecond):
 		}
-		element := fmt.Sprint(i, ".", seq)
+		element := fmt.Sprint(i, ".", w.notes.now())
 		r, o := w.do(i, 1, "RPUSH", key, element)
 		w.books.note(key, element, o, r)
 		if o == done {
