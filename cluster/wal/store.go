@@ -16,12 +16,14 @@ var errNotFound = errors.New("not found")
 
 // Store is the log, term and vote of one replica: raft.LogStore and raft.StableStore.
 //
-// All its fields belong to the WAL and are guarded by WAL.mu.
+// All its fields belong to the WAL and are guarded by WAL.mu. Changing first or entries also takes
+// index, which is enough to read them. WAL.mu is held during writes, so readers would hang with the disk.
 //
 //	entries[i] is where the entry of index first + i lies
 type Store struct {
 	wal     *WAL
 	key     Key
+	index   sync.RWMutex
 	first   uint64
 	entries []place
 	values  map[string]value
@@ -52,8 +54,8 @@ func (s *Store) last() uint64 {
 
 // FirstIndex implements raft.LogStore.
 func (s *Store) FirstIndex() (uint64, error) {
-	s.wal.mu.Lock()
-	defer s.wal.mu.Unlock()
+	s.index.RLock()
+	defer s.index.RUnlock()
 	if len(s.entries) == 0 {
 		return 0, nil
 	}
@@ -62,14 +64,14 @@ func (s *Store) FirstIndex() (uint64, error) {
 
 // LastIndex implements raft.LogStore.
 func (s *Store) LastIndex() (uint64, error) {
-	s.wal.mu.Lock()
-	defer s.wal.mu.Unlock()
+	s.index.RLock()
+	defer s.index.RUnlock()
 	return s.last(), nil
 }
 
 func (s *Store) placeOf(index uint64) (p place, found bool) {
-	s.wal.mu.Lock()
-	defer s.wal.mu.Unlock()
+	s.index.RLock()
+	defer s.index.RUnlock()
 	if len(s.entries) == 0 || index < s.first || index > s.last() {
 		return p, false
 	}
@@ -161,6 +163,8 @@ func (s *Store) displaced(index uint64) (from, to uint64) {
 
 // put sets where an entry lies. It must be called with wal.mu held.
 func (s *Store) put(index uint64, p place) {
+	s.index.Lock()
+	defer s.index.Unlock()
 	p.segment.live += p.size
 	switch {
 	case len(s.entries) == 0:
@@ -194,6 +198,8 @@ func (s *Store) DeleteRange(from, to uint64) error {
 
 // cut forgets a range at one of the log's ends. It must be called with wal.mu held.
 func (s *Store) cut(from, to uint64) {
+	s.index.Lock()
+	defer s.index.Unlock()
 	if len(s.entries) == 0 {
 		return
 	}
