@@ -25,6 +25,7 @@ type nodeAccount struct {
 	Durable    bool               `json:"durable"`
 	Lineage    uint64             `json:"lineage,omitempty"`
 	Fault      string             `json:"disk_fault,omitempty"`
+	Health     HealthStatus       `json:"health,omitzero"`
 	LogBytes   int64              `json:"log_bytes"`
 	LogBound   int64              `json:"log_bound"`
 	Elections  uint64             `json:"elections"`
@@ -73,7 +74,7 @@ func (n *Node) account() nodeAccount {
 	a.Clock, a.ClockOff, a.Future = clockStatus.Condition(), int64(clockStatus.Behind), n.futurePartitions()
 	a.Ready, a.Why = n.Ready()
 	a.Memory = n.usableMemory()
-	a.Fault = n.diskFault()
+	a.Fault, a.Health = n.diskFault(), healthStatus(n.monitor.State())
 	a.MetaTerm, a.MetaIndex = n.MetaEnd()
 	if n.options.Vitals != nil {
 		a.Vitals = n.options.Vitals()

@@ -165,11 +165,11 @@ func (n *Node) clockLoop() {
 func (n *Node) updateClock() clock.Status {
 	n.clockUpdate.Lock()
 	defer n.clockUpdate.Unlock()
-	was := n.clockIsOff()
+	was := n.candidacy()
 	if step := n.options.Clock.Update(n.clockQuorum()); step.Abs() > clock.Bound {
 		n.log.Warn("stepped this node's time to match the cluster's clocks", "by", step.Round(time.Millisecond))
 	}
-	if n.clockIsOff() != was {
+	if n.candidacy() != was {
 		n.applyMayLead()
 	}
 	return n.options.Clock.Status()
@@ -184,7 +184,7 @@ func (n *Node) logClock(last clock.Condition, s clock.Status) clock.Condition {
 	case now == clock.Unchecked:
 		n.log.Warn("cannot check this node's clock, because no other node replies or the clocks disagree; this node will not act as a leader until the check succeeds")
 	case now == clock.Off:
-		n.log.Error("clock skew is too large; this node will not act as a leader until its clock is synchronized with the other nodes", "behind", behind)
+		n.log.Error("clock skew is too large; this node leads only as a last resort until its clock is synchronized with the other nodes", "behind", behind)
 	case now == clock.Disputed:
 		n.log.Error("this node's clock disagrees with another node's, and no majority decides which is right; synchronize the clocks with NTP", "behind", behind)
 	case last == clock.Unchecked:

@@ -58,6 +58,7 @@ type heardLeaderless struct {
 type heardNode struct {
 	at          time.Time
 	mayLead     bool
+	lastResort  bool
 	incarnation uint64 // that reported recoverable
 	recoverable []recoverableReport
 	traffic     trafficReport
@@ -107,7 +108,7 @@ func (c *controller) addReport(from NodeID, r *report) {
 	heard := c.nodes[from]
 	heard.at, heard.mayLead = now, r.MayLead
 	if r.Incarnation != 0 { // a whole report
-		heard.traffic = r.Traffic
+		heard.traffic, heard.lastResort = r.Traffic, r.LastResort
 		if !r.Joining {
 			heard.incarnation, heard.recoverable = r.Incarnation, r.Recoverable
 		}
@@ -163,6 +164,7 @@ func (c *controller) run() {
 // plan asks for the next steps and sees to them: what is to be committed goes in
 // one command, orders go to the partitions' leaders.
 func (c *controller) plan() {
+	term := c.node.metadata.group.Load().Leads() // before observe; see meta.State.CheckTerm
 	state := c.node.Meta()
 	seen, held := c.observe(state), votelessReplicas{}
 	seen.Waits, seen.MetaVoters = held.note, c.node.metadata.electorate()
@@ -187,7 +189,11 @@ func (c *controller) plan() {
 	}
 	ctx, cancel := context.WithTimeout(c.node.ctx, 5*time.Second)
 	defer cancel()
-	err := c.node.proposeMeta(ctx, meta.Command{Kind: meta.Many, Batch: batch})
+	cmd := meta.Command{Kind: meta.Many, Batch: batch}
+	if state.Feature >= meta.FeatureRelease7 {
+		cmd.Term = term
+	}
+	err := c.node.proposeMeta(ctx, cmd)
 	deposed := errors.Is(err, ErrNotLeader) || !c.node.metadata.leads() // the next leader plans again
 	if err != nil && !errors.Is(err, meta.ErrStale) && !deposed && c.node.ctx.Err() == nil {
 		c.node.log.Warn("an automatic cluster maintenance task failed", "error", err)
@@ -211,7 +217,9 @@ func (c *controller) observe(s *meta.State) *meta.Observations {
 	o.Stalled, o.FenceAfter = c.stalledReplicas(now), c.node.fenceAfter()
 	c.arrivals = c.arrivals.updated(s, now)
 	for id := range s.Nodes {
-		o.Nodes[id] = c.health(id, now)
+		h := c.health(id, now)
+		h.Unhealthy, h.LastResort = c.node.Health(id).Demoted, c.nodes[id].lastResort
+		o.Nodes[id] = h
 	}
 	for id, h := range c.nodes {
 		if m := s.Nodes[id]; m == nil || m.Incarnation != h.incarnation {

@@ -5,40 +5,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/cachedserver/cached/cluster/group"
 	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/internal/errtext"
 )
-
-// mayLead says whether this node stands for leadership: not on its way out, and
-// not with a clock that is off, or a full disk.
-func (n *Node) mayLead() bool {
-	return !n.draining.Load() && !n.clockIsOff() && n.diskFault() == ""
-}
-
-// candidacy is mayLead as partitions' groups are told it. A node on its way out is still
-// the last resort: it may alone have what a leader that died has acknowledged with it.
-func (n *Node) candidacy() group.Candidacy {
-	switch {
-	case n.clockIsOff() || n.diskFault() != "":
-		return group.Never
-	case n.draining.Load():
-		return group.LastResort
-	}
-	return group.Always
-}
-
-// applyMayLead tells all groups.
-func (n *Node) applyMayLead() {
-	c := n.candidacy()
-	n.each(func(r *replica) { r.group.SetCandidacy(c) })
-	if g := n.metadata.group.Load(); g != nil && n.draining.Load() {
-		g.SetCandidacy(group.LastResort) // the metadata needs neither a clock nor much of a disk
-	}
-	n.reportNow()
-}
 
 // copiesWanted is how many copies of a partition there are to be with the present members.
 func copiesWanted(s *meta.State) int {
@@ -165,6 +138,9 @@ func (n *Node) transferLeadership(ctx context.Context, g *group.Group) error {
 	}
 	if len(targets) == 0 {
 		return errors.New("all nodes that could take over are also shutting down")
+	}
+	if healthy := slices.DeleteFunc(slices.Clone(targets), n.avoids); len(healthy) > 0 {
+		targets = healthy
 	}
 	return g.TransferLeadership(ctx, targets...)
 }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/cachedserver/cached/cluster/bus"
 	"github.com/cachedserver/cached/cluster/clock"
+	"github.com/cachedserver/cached/cluster/health"
 	"github.com/cachedserver/cached/cluster/meta"
 )
 
@@ -27,6 +28,7 @@ type Figures struct {
 	ClockOff           time.Duration
 	Clock              clock.Condition
 	FuturePartitions   int // replicas here whose time is in the future
+	Health             health.State
 	Bus                bus.Stats
 	Wanted, Fewest     int // copies wanted of each partition; the fewest that one has
 }
@@ -40,7 +42,7 @@ func (n *Node) Figures() Figures {
 	f := Figures{
 		Nodes: len(s.Nodes), Elections: n.elections.Load(), LeadsMeta: n.metadata.leads(), MetaLeader: n.metadata.leader() != "",
 		Lost: len(s.Lost), LogBytes: n.budget.Used(), LogBound: n.budget.Total(),
-		Bus: n.bus.Stats(), Wanted: s.Replicas, Resets: s.Resets,
+		Bus: n.bus.Stats(), Wanted: s.Replicas, Resets: s.Resets, Health: n.monitor.State(),
 	}
 	clockStatus := n.options.Clock.Status()
 	f.Clock, f.ClockOff, f.FuturePartitions = clockStatus.Condition(), clockStatus.Behind, len(n.futurePartitions())

@@ -30,6 +30,8 @@ type metadata struct {
 	store  *datadir.MetaStore
 	losses atomic.Int64 // partitions recreated that were not told of yet
 
+	isolated atomic.Bool // see Node.isolateReplicas
+
 	mu      sync.Mutex // guards waiting
 	waiting map[uint64]func(error)
 	behind  []awaitedVersion // proposals that are committed, and not yet applied here
@@ -68,9 +70,11 @@ func (t *metadata) open(founders []group.ServerID) error {
 		ID: 0, Local: local, Epoch: 1, Disk: disk, Founders: founders, Machine: t,
 		Transport: transport,
 		Timings:   n.timings(), Budget: n.budget, Logger: n.log.With("group", "meta"), Now: n.bus.Now,
+		Permit: func() bool { return !t.isolated.Load() }, Avoid: n.avoids,
 		Events: group.Events{
-			Leader: func(group.ServerID, uint64) { n.reconcileSoon() },
-			Lead:   func(_ uint64, leads bool) { n.controller.leadershipChanged(leads) },
+			Leader:  func(group.ServerID, uint64) { n.reconcileSoon() },
+			Lead:    func(_ uint64, leads bool) { n.controller.leadershipChanged(leads) },
+			Deposed: n.noteDeposed,
 			Broken: func(err error) {
 				n.log.Error("this node can no longer update its copy of the cluster metadata", "error", err)
 			},
@@ -143,12 +147,15 @@ func (t *metadata) close() error {
 }
 
 // Apply implements group.Machine. An entry is the proposal's number and the command.
-func (t *metadata) Apply(_, _ uint64, data []byte) {
+func (t *metadata) Apply(_, term uint64, data []byte) {
 	if len(data) < 8 {
 		return
 	}
 	cmd, err := meta.Decode(data[8:])
 	was := t.state.Load()
+	if err == nil {
+		err = was.CheckTerm(&cmd, term)
+	}
 	if err == nil {
 		var next *meta.State
 		next, err = meta.Apply(was, cmd)
@@ -279,17 +286,27 @@ func outcome(err error) error {
 	return ErrNotLeader
 }
 
-// leader is the node that leads the meta group as this node sees it.
+// leader returns the node that leads the metadata group, or "". A peer's word counts if this node's
+// replica is behind, for example because it cannot store the new term.
 func (t *metadata) leader() NodeID {
+	own := t.raftLeader()
+	if hint := t.node.hintedMetaLeader(); own.Term > 0 && hint.Term > own.Term || hint.Term == own.Term && own.Leader == "" && t.node.monitor.State().DiskSuspect {
+		return hint.Leader
+	}
+	return own.Leader
+}
+
+// raftLeader returns the leader and the term as this node's replica knows them.
+func (t *metadata) raftLeader() metaHint {
 	g := t.group.Load()
 	if g == nil {
-		return ""
+		return metaHint{}
 	}
-	id, _ := g.Leader()
+	id, term := g.Leader()
 	if id == "" {
-		return ""
+		return metaHint{Term: term}
 	}
-	return bus.NodeOf(raft.ServerID(id))
+	return metaHint{bus.NodeOf(raft.ServerID(id)), term}
 }
 
 // voters counts the meta group's votes, as far as this node knows.

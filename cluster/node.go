@@ -57,6 +57,7 @@ type Node struct {
 	noTimeout [256]bool // by kind; see Await
 
 	diskState
+	healthState
 	savedState
 	lifecycle
 	subscribers
@@ -67,18 +68,17 @@ type Node struct {
 
 // diskState is what a node knows of the files in its folder.
 type diskState struct {
-	wal              *wal.WAL               // of all partitions; nil in memory
-	syncing          sync.Mutex             // one SetSync at a time
-	seeding          sync.Mutex             // imported partitions are written one at a time, to limit buffer memory
-	logWrittenAt     time.Time              // when the log on disk was written to last before this start; zero: there was none
-	swept            bool                   // the reconcile loop's own
-	replaced         []string               // files of the metadata that were moved aside, and are not needed once this node is a member; the reconcile loop's own
-	boot             string                 // of the machine: another one after each of its starts; "" where that is not told
-	before           datadir.Progress       // how far the files had come at the end of the last start
-	noted            datadir.Progress       // what noteWritten wrote last; watchDiskLoop's own
-	openedGeneration uint64                 // replicas up to this generation had their chance to begin a group: one without a log lost it
-	oldWALs          oldWALs                // WALs that were moved aside and may be needed
-	fault            atomic.Pointer[string] // why the log on disk cannot be written, ""
+	wal              *wal.WAL         // of all partitions; nil in memory
+	syncing          sync.Mutex       // one SetSync at a time
+	seeding          sync.Mutex       // imported partitions are written one at a time, to limit buffer memory
+	logWrittenAt     time.Time        // when the log on disk was written to last before this start; zero: there was none
+	swept            bool             // the reconcile loop's own
+	replaced         []string         // files of the metadata that were moved aside, and are not needed once this node is a member; the reconcile loop's own
+	boot             string           // of the machine: another one after each of its starts; "" where that is not told
+	before           datadir.Progress // how far the files had come at the end of the last start
+	noted            datadir.Progress // what noteWritten wrote last; watchDiskLoop's own
+	openedGeneration uint64           // replicas up to this generation had their chance to begin a group: one without a log lost it
+	oldWALs          oldWALs          // WALs that were moved aside and may be needed
 }
 
 // lifecycle is the work in the background, and its end.
@@ -133,7 +133,7 @@ func New(o Options) (*Node, error) {
 		return nil, err
 	}
 	n.clockNews, n.clockMembers = make(chan struct{}, 1), make(chan struct{}, 1)
-	n.controller = newController(n)
+	n.controller, n.diskWatch.wake = newController(n), make(chan struct{}, 1)
 	if err := n.inherit(); err != nil {
 		return nil, err
 	}
@@ -161,6 +161,7 @@ func (n *Node) Start() error {
 	n.loop(n.clockLoop)
 	n.loop(n.gossipLoop)
 	n.loop(n.watchDiskLoop)
+	n.loop(n.healthLoop)
 	if n.options.Keys != nil && n.me.Dir() != "" {
 		n.loop(n.renewLoop)
 	}

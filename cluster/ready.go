@@ -46,7 +46,7 @@ func (n *Node) unreadyReason() string {
 		return "not started"
 	case n.loadFault.Load() != nil:
 		return *n.loadFault.Load()
-	case n.diskFault() != "":
+	case n.wal != nil && n.diskFault() != "" && !n.diskFaultIsShared():
 		return "cannot write the WAL: " + n.diskFault()
 	case !s.Born() && n.bus.ClusterID() == "": // not me.Cluster, which joinLoop writes
 		return n.outsiderReason()
@@ -56,8 +56,6 @@ func (n *Node) unreadyReason() string {
 		return "not a member of the cluster yet"
 	case s.Partitions[0].Epoch == 0:
 		return ""
-	case n.wal != nil && n.wal.Fault() != nil: // watchDisk has not seen it yet
-		return "cannot write the WAL: the last write failed"
 	case n.startup.complete.Load():
 		return ""
 	}
@@ -68,6 +66,12 @@ func (n *Node) unreadyReason() string {
 		n.startup.complete.Store(true)
 	}
 	return why
+}
+
+// diskFaultIsShared reports whether most other members also fail to write. This node then stays ready,
+// because it serves reads as well as they do.
+func (n *Node) diskFaultIsShared() bool {
+	return isMajority(n.peers(), func(id NodeID) bool { return n.Health(id).DiskSuspect })
 }
 
 // outsiderReason is unreadyReason for a node that belongs to no cluster.

@@ -33,6 +33,7 @@ type replica struct {
 	generation uint64
 	group      *group.Group
 	broken     atomic.Bool
+	isolated   atomic.Bool   // see Node.isolateReplicas
 	resumed    atomic.Bool   // see mayBeOutdated
 	stallsFrom atomic.Int64  // on the clock Node.Now; see stalledFor
 	ledIn      atomic.Uint64 // the last term in which it led; 0: none
@@ -261,15 +262,15 @@ func (r *replica) start(want meta.Replica, part *meta.Partition, seed *group.See
 		}
 	}
 	var permit func() bool
-	if n.options.ResetOnLoss {
+	if n.options.ResetOnLoss || disk != nil {
 		permit = r.permitted
 	}
 	id := uint64(r.p) + 1
 	g, err := group.Open(group.Options{
 		ID: id, Local: local, Epoch: part.Epoch, Founders: founders, Seed: seed, Resume: suspended, Machine: r, Disk: disk, Strict: n.options.Strict,
 		Transport: n.bus.Transport(id, raft.ServerID(local), part.Epoch),
-		Timings:   n.timings(), Budget: n.budget, Logger: n.log.With("partition", r.p), Now: n.bus.Now, Permit: permit,
-		Events: group.Events{Lead: r.lead, Elected: func() { n.elections.Add(1) }, Room: r.room, Leader: r.leader, Broken: r.breaks},
+		Timings:   n.timings(), Budget: n.budget, Logger: n.log.With("partition", r.p), Now: n.bus.Now, Permit: permit, Avoid: n.avoids,
+		Events: group.Events{Lead: r.lead, Elected: func() { n.elections.Add(1) }, Deposed: n.noteDeposed, Room: r.room, Leader: r.leader, Broken: r.breaks},
 	})
 	if err != nil {
 		return err
@@ -366,7 +367,7 @@ func (r *replica) leader(id group.ServerID, term uint64) {
 	node := NodeID("")
 	if id != "" {
 		node, _ = serverOf(id)
-	} else if r.broken.Load() || r.node.replicaOf(r.p) != r {
+	} else if r.broken.Load() || r.isolated.Load() || r.node.replicaOf(r.p) != r {
 		return
 	}
 	was := r.node.leaders.get(r.p).node

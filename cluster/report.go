@@ -16,6 +16,7 @@ type report struct {
 	Addr        string              `json:"a"`
 	Memory      int64               `json:"mem,omitempty"` // since meta.FeatureRelease6
 	MayLead     bool                `json:"l"`
+	LastResort  bool                `json:"lr,omitempty"` // see Node.isLastResort
 	Groups      []groupReport       `json:"g"`
 	LogEnds     []leaderlessReport  `json:"w,omitempty"` // of groups that have no leader here
 	Recoverable []recoverableReport `json:"r,omitempty"` // what is left here of replicas that are dead
@@ -103,7 +104,6 @@ func (n *Node) awaitNextReport(wait time.Duration) {
 func (n *Node) periodic() {
 	n.resign()
 	n.passLeadersOn()
-	n.book.save()
 	n.warnOfSaved()
 }
 

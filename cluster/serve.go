@@ -23,6 +23,8 @@ const (
 	kindLeave                    // I want to leave: will you be there?
 	kindWhoLeads                 // which partitions do you know the leaders of?
 	kindSecret                   // what is the cluster's secret? (strangers too, that have proven a password)
+	kindHealth                   // here is my health; what is yours? (meta.FeatureRelease7)
+	kindExtendLease              // extend my node lease (meta.FeatureRelease7)
 )
 
 // KindUser is the first kind that packages above the cluster may use.
@@ -39,6 +41,8 @@ func (n *Node) serve() {
 	n.bus.Handle(kindOrder, n.serveOrder)
 	n.bus.Handle(kindClock, n.serveClock)
 	n.bus.Handle(kindAccount, n.serveAccount)
+	n.bus.Handle(kindHealth, n.serveHealth)
+	n.bus.Handle(kindExtendLease, n.serveExtendLease)
 	n.bus.Handle(kindLeave, n.serveLeave)
 	n.bus.Handle(kindWhoLeads, func(r bus.Request) { r.Reply(n.leaders.encode("")) })
 	for kind, f := range n.handlers {

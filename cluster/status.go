@@ -92,6 +92,8 @@ type NodeStatus struct {
 	MetaTerm  uint64  `json:"meta_term"` // with MetaIndex: the end of its log of the metadata
 	MetaIndex uint64  `json:"meta_index"`
 
+	Health HealthStatus `json:"health"`
+
 	Clock clock.Condition `json:"clock,omitempty"` // ok, unchecked, off or disputed
 }
 

@@ -198,7 +198,7 @@ func (g *statusBuilder) nodes() {
 			}
 			st.Answers, st.Ready, st.Why, st.Vitals, st.Uptime = true, a.Ready, a.Why, a.Vitals, a.Uptime
 			st.Clock, st.ClockOff = a.clockCondition(), time.Duration(a.ClockOff).Seconds()
-			st.DiskFault = a.Fault
+			st.DiskFault, st.Health = a.Fault, a.Health
 			st.Durable, st.LogBytes, st.LogBound, st.Elections = a.Durable, a.LogBytes, a.LogBound, a.Elections
 			st.MetaTerm, st.MetaIndex = a.MetaTerm, a.MetaIndex
 		} else if st.State == "alive" {

@@ -51,7 +51,7 @@ func (g *statusBuilder) judgeClocks() {
 		off := time.Duration(a.ClockOff).Round(time.Millisecond)
 		switch a.clockCondition() {
 		case clock.Off:
-			g.problem(false, "synchronize its clock with NTP", "the clock of node %s differs from the other nodes by %s, so the node cannot be a leader", id, off)
+			g.problem(false, "synchronize its clock with NTP", "the clock of node %s differs from the other nodes by %s, so the node leads only if no other node can", id, off)
 		case clock.Disputed:
 			g.problem(false, clockMajorityRemedy, "the clock of node %s differs from another node by %s, and no majority decides which is right, so keys may expire early or late", id, off)
 		case clock.Unchecked:

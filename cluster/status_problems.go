@@ -30,6 +30,7 @@ func (g *statusBuilder) judge() {
 	g.judgeLeaders()
 	g.judgeSaved()
 	g.judgeNodes()
+	g.judgeHealth()
 	g.judgeClocks()
 	g.judgeCopies()
 	g.judgeVotes()
@@ -156,9 +157,6 @@ func (g *statusBuilder) judgeNodes() {
 		case !n.Answers:
 			g.problem(false, fmt.Sprintf("restart the node. If it stays unreachable for %s (dead-after), the cluster replaces it automatically", g.node.options.DeadAfter),
 				"node %s is unreachable", n.ID)
-		case n.DiskFault != "":
-			g.problem(false, "free up disk space on the node; restart the node if it does not resume automatically",
-				"node %s cannot write its WAL (%s), so it cannot be a leader and its replicas are falling behind", n.ID, n.DiskFault)
 		}
 	}
 }

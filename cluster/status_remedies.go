@@ -86,7 +86,10 @@ func (g *statusBuilder) waitUnlessBlocked(advice string) string {
 	}
 	for _, n := range g.out.Nodes {
 		if n.DiskFault != "" && n.Replicas > 0 {
-			return "free up disk space on node " + n.ID + ", or run cached drain " + n.ID
+			return "repair the disk of node " + n.ID + " or free up space on it, or run cached drain " + n.ID
+		}
+		if slow, isSlow := slowness[n.Health.Cause]; isSlow && n.Replicas > 0 {
+			return "node " + n.ID + " is slow; " + slow.remedy
 		}
 	}
 	return advice

@@ -57,7 +57,7 @@ type candidate struct {
 	voter    bool
 	retired  bool // scaled down or declared dead
 	caughtUp bool // it responds and has the log, whether or not it is meant to stay
-	fit      bool // alive, caught up and meant to stay
+	fit      bool // alive, healthy, caught up and meant to stay
 	silence  time.Duration
 	itself   bool
 	zoneMate bool // a voter of its zone is there already
@@ -161,7 +161,8 @@ func (c *controller) candidates(s *meta.State, g *group.Group, config group.Conf
 			if m.Stopped && !k.itself { // Raft notices its exit before gossip does
 				k.silence = max(k.silence, p.Contact)
 			}
-			k.fit = m.State == meta.Active && h.Alive && k.caughtUp
+			k.caughtUp = k.caughtUp && (k.itself || !c.node.Health(node).Cause.DiskFailed())
+			k.fit = m.State == meta.Active && h.Alive && k.caughtUp && !h.Unhealthy
 			if k.voter {
 				zones[m.Zone]++
 			}

@@ -98,6 +98,9 @@ func (m clusterMode) checkReplicas() error {
 	if m.srv.shards.Fenced() {
 		return shard.ErrFenced
 	}
+	if node := m.srv.Node(); node != nil && node.DisksFull() {
+		return errDisksFull
+	}
 	return nil
 }
 

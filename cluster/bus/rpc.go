@@ -189,6 +189,15 @@ func (b *Bus) CallAsync(to NodeID, kind uint8, body []byte, timeout time.Duratio
 	}
 }
 
+// Probe is CallAsync for a short message that measures the peer and the direct link to it. The message
+// travels with heartbeats, so it does not wait behind large calls, and it is never relayed.
+func (b *Bus) Probe(to NodeID, kind uint8, body []byte, timeout time.Duration, done func([]byte, error)) {
+	m := message{op: opCall, class: CallRequest, kind: kind, lane: laneCalls, waiter: asyncWaiter(done), timeout: timeout, body: body}
+	if err := b.peer(to).send(slotUrgent, &m); err != nil {
+		done(nil, unsent(to, err))
+	}
+}
+
 type asyncWaiter func([]byte, error)
 
 func (f asyncWaiter) answered(body []byte, err error) {

@@ -44,7 +44,7 @@ var Alone = Quorum{Majority: 1, Fallback: 1}
 // Condition is the verdict on a node's wall clock.
 type Condition string
 
-// The conditions. A node must not lead while its clock is Unchecked or Off.
+// The conditions. A node must not lead while its clock is Unchecked, and only as a last resort while it is Off.
 const (
 	Unchecked Condition = "unchecked" // no other clock has confirmed the time recently
 	OK        Condition = "ok"

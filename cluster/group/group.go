@@ -93,7 +93,7 @@ func (g *Group) assemble() {
 		g.fastPath.onStored(entries)
 		g.quiet.end()
 	}
-	g.log.unreadable = g.unreadable
+	g.log.unreadable, g.log.now, g.log.awaitSpace = g.unreadable, g.opts.Now, g.awaitSpace
 }
 
 func (g *Group) start() error {
@@ -237,8 +237,16 @@ func (g *Group) setRaftTimeout(heartbeat time.Duration) {
 
 // observe is called by Raft's main thread.
 func (g *Group) observe(o *raft.Observation) bool {
-	if seen, ok := o.Data.(raft.LeaderObservation); ok && g.opts.Events.Leader != nil {
-		g.opts.Events.Leader(ServerID(seen.LeaderID), o.Raft.CurrentTerm())
+	seen, ok := o.Data.(raft.LeaderObservation)
+	if !ok {
+		return false
+	}
+	leader, events := ServerID(seen.LeaderID), &g.opts.Events
+	if leader != "" && leader != g.opts.Local && g.leadership.incumbent.Swap(false) && events.Deposed != nil {
+		events.Deposed()
+	}
+	if events.Leader != nil {
+		events.Leader(leader, o.Raft.CurrentTerm())
 	}
 	return false
 }

@@ -61,7 +61,9 @@ func (l *leadership) heartbeatLoop(stop <-chan struct{}) {
 			last, since = index, now
 		}
 		l.setIdle(now-since >= g.opts.Timings.idleAfter())
-		r.VerifyLeader() // the future is of no use: it counts answers to older requests too
+		if g.DiskWait() < l.heartbeatInterval() { // Raft's queue would fill up and block this loop
+			r.VerifyLeader() // the future is of no use: it counts answers to older requests too
+		}
 		l.scheduleHeartbeats()
 		g.peers.expire(now)
 		g.endRefusedTerm()

@@ -45,7 +45,7 @@ type follower struct {
 	id   ServerID
 	peer *peer
 	trip time.Duration
-	fit  bool // it answers, and has the log
+	fit  bool // it answers, has the log, and is healthy
 
 	inQuorum bool
 }
@@ -97,7 +97,7 @@ func (g *Group) followers(term uint64, now time.Duration) (list []follower, need
 			continue
 		}
 		f := follower{id: ServerID(s.ID), peer: g.peers.get(s.ID, term), trip: way.RoundTrip(s.ID)}
-		f.fit = f.trip > 0 && f.peer.follows(now-2*g.opts.Timings.Heartbeat)
+		f.fit = f.trip > 0 && f.peer.follows(now-2*g.opts.Timings.Heartbeat) && (g.opts.Avoid == nil || !g.opts.Avoid(f.id))
 		list = append(list, f)
 	}
 	slices.SortFunc(list, func(a, b follower) int { return behind(g.opts.Local, a.id, b.id) })

@@ -25,6 +25,8 @@ type leadership struct {
 	raft          chan bool   // from Raft: must be read, or Raft stands still
 	electionTimer *time.Timer // ends when no heartbeat has come for a while
 
+	incumbent atomic.Bool // this replica was the last leader, and has not asked another to take over
+
 	began   time.Time    // of this replica
 	heardAt atomic.Int64 // a duration since began: when the last heartbeat came
 
@@ -103,6 +105,7 @@ func (l *leadership) termOpened(term uint64) {
 	g.lease.begin(term)
 	l.announcedTerm = term
 	l.openTerm.Store(term)
+	l.incumbent.Store(true)
 	handedOver := term > 1 && g.voteLease.toldToCampaign() == term-1
 	if elected := g.opts.Events.Elected; elected != nil && !handedOver {
 		elected()

@@ -5,6 +5,7 @@ import (
 	"math"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/hashicorp/raft"
 )
@@ -42,8 +43,12 @@ type log struct {
 	// hidesFirst makes Raft send a new replica a snapshot although the disk has the whole log. Replaying the
 	// log would pass through earlier states, which may need more memory than the replica's node has.
 	hidesFirst bool
-	// storing: Raft's main thread writes entries to the disk, and does nothing else.
-	storing   atomic.Bool
+	// storingSince is when Raft's main thread began to write entries to the disk, or 0. It does nothing else meanwhile.
+	storingSince atomic.Int64
+	now          func() time.Duration
+	// awaitSpace is called when the disk is full. It reports whether to retry the write.
+	awaitSpace func() bool
+
 	room      func()            // bytes went: who waits for room may go on
 	onStoring func([]*raft.Log) // entries are about to be written to the disk
 	onStored  func([]*raft.Log)
@@ -83,6 +88,7 @@ func newLog(b *Budget, disk raft.LogStore) *log {
 		budget: b, disk: disk, holds: map[*hold]struct{}{}, grown: make(chan struct{}, 1),
 		room: func() {}, onStoring: func([]*raft.Log) {}, onStored: func([]*raft.Log) {},
 		retention: func(uint64, uint64) retention { return retention{} },
+		now:       func() time.Duration { return 0 }, awaitSpace: func() bool { return false },
 	}
 }
 
@@ -203,11 +209,7 @@ func (l *log) StoreLogs(entries []*raft.Log) error {
 		return nil
 	}
 	if l.disk != nil {
-		l.storing.Store(true)
-		l.onStoring(entries)
-		err := l.disk.StoreLogs(entries)
-		l.storing.Store(false)
-		if err != nil {
+		if err := l.writeToDisk(entries); err != nil {
 			l.refused(entries[0].Index)
 			return err
 		}

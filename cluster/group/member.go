@@ -158,12 +158,16 @@ type Candidacy int32
 const (
 	// Always is how a replica begins.
 	Always Candidacy = iota
-	// LastResort is for one that is about to go: only after nobody has led for long, as
+	// LastResort is for one that is about to go, or should not lead: only after nobody has led for long, as
 	// may be when no other replica that lives has the whole log.
 	LastResort
 	// Never is for one that must not lead.
 	Never
+	// Reluctant is for an unhealthy replica. It campaigns like LastResort, but accepts a leadership transfer.
+	Reluctant
 )
+
+func (c Candidacy) acceptsTransfer() bool { return c == Always || c == Reluctant }
 
 // SetCandidacy says when this replica campaigns from now on. It does not end a
 // leadership: TransferLeadership does.
@@ -177,8 +181,13 @@ func (g *Group) isCandidate() bool {
 	switch Candidacy(g.candidacy.Load()) {
 	case Always:
 		return true
+	case Reluctant:
+		if told := g.voteLease.toldToCampaign(); told != 0 && told+1 == g.Term() {
+			return true
+		}
+		fallthrough
 	case LastResort:
-		return g.opts.Now()-g.voteLease.lastHeard() > lastResortAfter*g.opts.Timings.Election
+		return min(g.opts.Now()-g.voteLease.lastHeard(), time.Since(g.leadership.began)) > lastResortAfter*g.opts.Timings.Election
 	}
 	return false
 }

@@ -57,6 +57,8 @@ type Events struct {
 	Lead func(term uint64, leads bool)
 	// Elected precedes a gain of leadership that the previous leader did not hand over.
 	Elected func()
+	// Deposed reports that another replica has replaced this one as the leader, without a transfer.
+	Deposed func()
 	// Room tells, after Propose has returned ErrBusy, that it takes entries again. It is not
 	// told when leadership ends meanwhile, and may be told in vain.
 	Room func()
@@ -96,10 +98,11 @@ type Options struct {
 	// Founders are the voters of a fresh group, the same list on all of them; it
 	// is ignored where the log is not empty. Empty: the replica waits to be added.
 	Founders []ServerID
-	Seed     *Seed       // a fresh group of one begins with what the machine holds (with Disk, after SeedFromMachine); nil: empty
-	Resume   *Suspended  // the state in which the replica stopped, with the machine already restored; may be nil
-	Strict   bool        // clocks are never trusted: LeaseHolds is false
-	Permit   func() bool // while it returns false, the replica neither leads nor communicates; nil permits always
+	Seed     *Seed               // a fresh group of one begins with what the machine holds (with Disk, after SeedFromMachine); nil: empty
+	Resume   *Suspended          // the state in which the replica stopped, with the machine already restored; may be nil
+	Strict   bool                // clocks are never trusted: LeaseHolds is false
+	Permit   func() bool         // while it returns false, the replica neither leads nor communicates; nil permits always
+	Avoid    func(ServerID) bool // reports that a follower is unhealthy and must not be a quorum follower; may be nil
 	Timings  Timings
 	Logger   *slog.Logger
 	Now      func() time.Duration // nil: boottime.Now; tests may stop it

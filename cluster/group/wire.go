@@ -323,6 +323,7 @@ func (w *wire) TimeoutNow(id raft.ServerID, to raft.ServerAddress, args *raft.Ti
 		return errMuted
 	}
 	g.lease.endForTerm()
+	g.leadership.incumbent.Store(false)
 	own := *args
 	own.Addr = binary.BigEndian.AppendUint64(append(bytes.Clone(args.Addr), 0), term)
 	return w.Transport.TimeoutNow(id, to, &own, resp)
@@ -412,7 +413,7 @@ func (w *wire) answerForRaft(rpc *raft.RPC, args *raft.AppendEntriesRequest) (do
 	if g.witness.Load() || args.Term != r.CurrentTerm() || r.State() != raft.Follower {
 		return false
 	}
-	if !g.log.storing.Load() && !g.bringsNothingNew(args) {
+	if g.log.storingSince.Load() == 0 && !g.bringsNothingNew(args) {
 		return false
 	}
 	rpc.Respond(&raft.AppendEntriesResponse{RPCHeader: w.header(), Term: args.Term, LastLog: r.LastIndex(), Success: true}, nil)
@@ -489,7 +490,7 @@ func (w *wire) onTimeoutNow(rpc *raft.RPC, args *raft.TimeoutNowRequest) bool {
 	term := binary.BigEndian.Uint64(args.Addr[n+1:])
 	_, leader := g.raft().LeaderWithID()
 	switch {
-	case Candidacy(g.candidacy.Load()) != Always, g.witness.Load():
+	case !Candidacy(g.candidacy.Load()).acceptsTransfer(), g.witness.Load():
 		rpc.Respond(nil, errMayNot)
 		return false
 	case term != g.raft().CurrentTerm() || string(leader) != string(args.ID):

@@ -38,6 +38,7 @@ type Command struct {
 	Port       int               `json:"port,omitempty"`
 	Period     time.Duration     `json:"period,omitempty"`
 	Expired    map[NodeID]uint64 `json:"expired,omitempty"`   // the last renewals of expired leases
+	Term       uint64            `json:"term,omitempty"`      // of the metadata leader that planned it; since FeatureRelease7
 	Fallbacks  []Replica         `json:"fallbacks,omitempty"` // of the epoch that Recreate begins; since FeatureRelease7
 }
 

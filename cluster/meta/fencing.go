@@ -112,10 +112,19 @@ func (pl *planner) arbitrate(p int, part *Partition) (Step, bool) {
 			continue
 		}
 		wait, why := pl.seen.FenceAfter, "the replica is unreachable"
-		if pl.stalled(p, &r) != nil { // a split vote may still resolve itself
+		best := pl.bestSurvivor(p, &r)
+		switch {
+		case best == nil:
+			continue
+		case pl.evacuates(r.Node):
+			wait, why = 0, whyUnhealthy
+		case pl.stalled(p, &r) == nil:
+		case pl.evacuates(best.Node): // the other replica is the one to keep
+			continue
+		default: // a split vote may still resolve itself
 			wait, why = 2*wait, "the replicas cannot elect a leader"
 		}
-		if best := pl.bestSurvivor(p, &r); best != nil && best.For >= wait {
+		if best.For >= wait && best.For > 0 {
 			return Step{Action: Commit, Why: why, Command: Command{Kind: FenceReplica, Partition: p, ID: r.Node, Generation: r.Generation}}, true
 		}
 	}
@@ -144,7 +153,10 @@ func (pl *planner) bestSurvivor(p int, fenced *Replica) (best *Stalled) {
 			best = report
 		}
 	}
-	if best == nil || !pl.seen.Nodes[best.Node].MayLead || !slices.Contains(best.Voters, fenced.Generation) {
+	if best == nil {
+		return nil
+	}
+	if h := pl.seen.Nodes[best.Node]; !h.MayLead && !h.LastResort || !slices.Contains(best.Voters, fenced.Generation) {
 		return nil
 	}
 	return best
@@ -167,6 +179,41 @@ func (v *view) fenced() (Step, bool) {
 			if s := v.server(&to); s != nil && s.Voter && v.seen.Nodes[to.Node].MayLead {
 				return v.order(Transfer, to, why)
 			}
+		}
+	}
+	return Step{}, false
+}
+
+const whyUnhealthy = "the replica's node is unhealthy"
+
+// evacuates reports whether an unhealthy node must give up its replicas. With two replicas every write
+// waits for both, so moving only the leaders would not help.
+func (pl *planner) evacuates(id NodeID) bool {
+	if !pl.state.Arbitrates() || !pl.seen.Nodes[id].Unhealthy {
+		return false
+	}
+	healthy := 0
+	for other, n := range pl.state.Nodes { // order: counted
+		if h := pl.seen.Nodes[other]; n.State == Active && h.Alive && !h.Unhealthy {
+			healthy++
+		}
+	}
+	return healthy >= pl.state.Replicas
+}
+
+// unhealthy fences the replica of an unhealthy node, once another replica leads.
+func (v *view) unhealthy() (Step, bool) {
+	for i := range v.part.Replicas {
+		r := &v.part.Replicas[i]
+		if v.part.Fenced != 0 || !r.certainlyVotes() || !v.evacuates(r.Node) || v.state.survivorsOf(v.part, r) == nil {
+			continue
+		}
+		if r.Node == v.group.Leader {
+			if to := v.successor(r.Node); to != nil {
+				return v.order(Transfer, *to, whyUnhealthy)
+			}
+		} else if v.mayLead(v.group.Leader) && v.quorumWithout(r.Node, r.Generation) {
+			return Step{Action: Commit, Why: whyUnhealthy, Command: Command{Kind: FenceReplica, Partition: v.p, ID: r.Node, Generation: r.Generation}}, true
 		}
 	}
 	return Step{}, false

@@ -5,7 +5,7 @@ import "slices"
 func (pl *planner) mayLead(id NodeID) bool {
 	n := pl.state.Nodes[id]
 	h, known := pl.seen.Nodes[id]
-	return n != nil && n.State == Active && (!known || (h.Alive && h.MayLead))
+	return n != nil && n.State == Active && (!known || (h.Alive && h.MayLead && !h.Unhealthy))
 }
 
 // led counts the partitions that each node leads.

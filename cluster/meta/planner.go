@@ -39,6 +39,9 @@ type Health struct {
 	Alive   bool
 	DeadFor time.Duration // since it was last alive
 	MayLead bool          // its clock is right and it is not on its way out
+
+	LastResort bool // MayLead is false, but it can continue alone after a fence
+	Unhealthy  bool // it is demoted, and should lead only if no other node can
 }
 
 // Group is a partition's group as its leader last reported it.
@@ -203,7 +206,7 @@ func (pl *planner) silences() {
 func (pl *planner) members() []ring.Node {
 	var nodes []ring.Node
 	for _, id := range pl.state.NodeIDs() {
-		if pl.mayCarry(id) {
+		if pl.mayCarry(id) && !pl.evacuates(id) {
 			nodes = append(nodes, ring.Node{ID: id, Zone: pl.state.Nodes[id].Zone, Weight: pl.state.Nodes[id].Memory})
 		}
 	}
@@ -263,7 +266,7 @@ func (pl *planner) partition(p int) (Step, bool) {
 		return pl.reset(p, part, g)
 	}
 	for _, next := range []func(*view) (Step, bool){
-		(*view).recovered, (*view).strangers, (*view).fenced, (*view).absent, (*view).dead, (*view).expelling, (*view).replacement, (*view).learners, (*view).leaving, (*view).begin,
+		(*view).recovered, (*view).strangers, (*view).fenced, (*view).absent, (*view).dead, (*view).expelling, (*view).unhealthy, (*view).replacement, (*view).learners, (*view).leaving, (*view).begin,
 	} {
 		if step, ok := next(&view{pl, p, part, g}); ok {
 			step.Leader, step.Config = g.Leader, g.Config

@@ -67,6 +67,16 @@ func (s *State) reset(c *Command) error {
 	return s.begin(c.Partition, c.Table[0])
 }
 
+// CheckTerm refuses a reset that is logged in another term than the one in which it was planned. The
+// leader of the later term may have extended the leases that the reset considers expired.
+func (s *State) CheckTerm(c *Command, term uint64) error {
+	isReset := func(c Command) bool { return c.Kind == Reset }
+	if s.Feature >= FeatureRelease7 && c.Term != term && (isReset(*c) || slices.ContainsFunc(c.Batch, isReset)) {
+		return errtext.Reword(ErrStale, "no partition was reset, because the leader of the cluster metadata has changed")
+	}
+	return nil
+}
+
 // WasReset reports whether the replica of the given generation was discarded by a reset.
 func (s *State) WasReset(generation uint64) bool {
 	return slices.ContainsFunc(s.Lost, func(l Loss) bool { return slices.Contains(l.Reset, generation) })

@@ -41,3 +41,21 @@ func TestResetNeedsExpiredLeasesInEveryQuorum(t *testing.T) {
 		}
 	}
 }
+
+func TestResetIsValidOnlyInTheTermThatPlannedIt(t *testing.T) {
+	s := stateWithRoles(1, Voter)
+	batch := &Command{Kind: Many, Term: 4, Batch: []Command{{Kind: Assign}, {Kind: Reset}}}
+	if err := s.CheckTerm(batch, 5); err != nil {
+		t.Errorf("before leases can be extended: %v", err)
+	}
+	s.Feature = FeatureRelease7
+	if err := s.CheckTerm(batch, 4); err != nil {
+		t.Errorf("in its own term: %v", err)
+	}
+	if s.CheckTerm(batch, 5) == nil {
+		t.Error("the reset was accepted in a later term")
+	}
+	if err := s.CheckTerm(&Command{Kind: Assign}, 5); err != nil {
+		t.Errorf("another command: %v", err)
+	}
+}

@@ -222,7 +222,7 @@ func (v *view) replacement() (Step, bool) {
 // abandoned says that a learner's node is no place for it any more.
 func (v *view) abandoned(r *Replica) bool {
 	h, known := v.seen.Nodes[r.Node]
-	return !v.mayCarry(r.Node) || (known && !h.Alive && h.DeadFor > learnerPatience)
+	return !v.mayCarry(r.Node) || v.evacuates(r.Node) || (known && !h.Alive && h.DeadFor > learnerPatience)
 }
 
 // leaving lets go of replicas whose substitutes are there.

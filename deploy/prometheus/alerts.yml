@@ -83,6 +83,36 @@ groups:
           remedy: "Run `cached partitions` to find the lagging node, then check its CPU, disk and network."
           runbook_url: https://github.com/cachedserver/cached/blob/main/docs/recover/troubleshooting.md#log-messages
 
+      - alert: CachedDiskFailed
+        expr: cached_cluster_health_disk_error + cached_cluster_health_disk_hung > 0
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $labels.instance }} cannot write to its disk, which is full, failing or hung"
+          remedy: "Run `cached status` to see the error. Free up space or repair the disk. The node resumes automatically."
+          runbook_url: https://github.com/cachedserver/cached/blob/main/docs/recover/troubleshooting.md#slow-nodes-and-failing-disks
+
+      - alert: CachedNodeSlow
+        expr: cached_cluster_health_stalls + cached_cluster_health_disk_slow + cached_cluster_health_network + cached_cluster_health_lost_leadership > 0
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} is slow, which delays its clients"
+          remedy: "Run `cached status` to see the cause. Check the machine for CPU throttling, swapping, disk latency and packet loss."
+          runbook_url: https://github.com/cachedserver/cached/blob/main/docs/recover/troubleshooting.md#slow-nodes-and-failing-disks
+
+      - alert: CachedNodeDemoted
+        expr: cached_cluster_health_demoted > 0
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} has been demoted for a long time, so the other nodes carry its load"
+          remedy: "The node is unhealthy or keeps relapsing. Its log names the cause. Repair the machine, or replace it with `cached drain`."
+          runbook_url: https://github.com/cachedserver/cached/blob/main/docs/recover/troubleshooting.md#slow-nodes-and-failing-disks
+
       - alert: CachedClockOff
         expr: abs(cached_cluster_clock_off_seconds) > 0.25
         for: 1m

@@ -294,3 +294,79 @@ tests:
               summary: "bad refused connections on its bus port (the port for traffic between nodes)"
               remedy: "An unauthenticated peer or a node of another cluster is connecting to the bus port. Find its address in the log, and restrict access with `bus-port-allow`."
               runbook_url: https://github.com/cachedserver/cached/blob/main/docs/operate/security.md#between-nodes
+
+  - interval: 10s
+    input_series:
+      - series: cached_cluster_health_disk_error{instance="bad"}
+        values: "0x120"
+      - series: cached_cluster_health_disk_hung{instance="bad"}
+        values: "1x120"
+      - series: cached_cluster_health_disk_error{instance="good"}
+        values: "0x120"
+      - series: cached_cluster_health_disk_hung{instance="good"}
+        values: "1x3 0x117"
+    alert_rule_test:
+      - alertname: CachedDiskFailed
+        eval_time: 30s
+      - alertname: CachedDiskFailed
+        eval_time: 2m
+        exp_alerts:
+          - exp_labels:
+              severity: critical
+              instance: bad
+            exp_annotations:
+              summary: "bad cannot write to its disk, which is full, failing or hung"
+              remedy: "Run `cached status` to see the error. Free up space or repair the disk. The node resumes automatically."
+              runbook_url: https://github.com/cachedserver/cached/blob/main/docs/recover/troubleshooting.md#slow-nodes-and-failing-disks
+
+  - interval: 10s
+    input_series:
+      - series: cached_cluster_health_stalls{instance="bad"}
+        values: "0x120"
+      - series: cached_cluster_health_disk_slow{instance="bad"}
+        values: "0x120"
+      - series: cached_cluster_health_network{instance="bad"}
+        values: "1x120"
+      - series: cached_cluster_health_lost_leadership{instance="bad"}
+        values: "0x120"
+      - series: cached_cluster_health_stalls{instance="good"}
+        values: "0x120"
+      - series: cached_cluster_health_disk_slow{instance="good"}
+        values: "0x120"
+      - series: cached_cluster_health_network{instance="good"}
+        values: "1x3 0x117"
+      - series: cached_cluster_health_lost_leadership{instance="good"}
+        values: "0x120"
+    alert_rule_test:
+      - alertname: CachedNodeSlow
+        eval_time: 30s
+      - alertname: CachedNodeSlow
+        eval_time: 2m
+        exp_alerts:
+          - exp_labels:
+              severity: warning
+              instance: bad
+            exp_annotations:
+              summary: "bad is slow, which delays its clients"
+              remedy: "Run `cached status` to see the cause. Check the machine for CPU throttling, swapping, disk latency and packet loss."
+              runbook_url: https://github.com/cachedserver/cached/blob/main/docs/recover/troubleshooting.md#slow-nodes-and-failing-disks
+
+  - interval: 10s
+    input_series:
+      - series: cached_cluster_health_demoted{instance="bad"}
+        values: "1x120"
+      - series: cached_cluster_health_demoted{instance="good"}
+        values: "1x3 0x117"
+    alert_rule_test:
+      - alertname: CachedNodeDemoted
+        eval_time: 10m
+      - alertname: CachedNodeDemoted
+        eval_time: 16m
+        exp_alerts:
+          - exp_labels:
+              severity: warning
+              instance: bad
+            exp_annotations:
+              summary: "bad has been demoted for a long time, so the other nodes carry its load"
+              remedy: "The node is unhealthy or keeps relapsing. Its log names the cause. Repair the machine, or replace it with `cached drain`."
+              runbook_url: https://github.com/cachedserver/cached/blob/main/docs/recover/troubleshooting.md#slow-nodes-and-failing-disks

@@ -3,8 +3,10 @@ package info
 import (
 	"fmt"
 	"strconv"
+	"strings"
 
 	"github.com/cachedserver/cached/cluster/clock"
+	"github.com/cachedserver/cached/cluster/health"
 )
 
 func (s *Snapshot) writeCluster(f *fields) {
@@ -48,6 +50,11 @@ func (c *Cluster) writeNode(f *fields) {
 	)
 	f.format("cached_cluster_unserved_seconds_total", "%.3f", c.Unserved.Seconds())
 	f.format("cached_cluster_clock_off_seconds", "%.3f", n.ClockOff.Seconds())
+	f.ints("cached_cluster_health_demoted", flag(n.Health.Demoted))
+	f.format("cached_cluster_health_delay_ratio", "%.3f", n.Health.DelayShare())
+	for _, cause := range health.Causes {
+		f.ints("cached_cluster_health_"+strings.ReplaceAll(string(cause), "-", "_"), flag(n.Health.Cause == cause))
+	}
 	f.ints("cached_cluster_clock_unchecked", flag(n.Clock == clock.Unchecked), "cached_cluster_partitions_in_future", n.FuturePartitions)
 }
 

@@ -6,8 +6,8 @@ import (
 )
 
 // Each node records its Sentinel port in the metadata while it is ready, which makes it a candidate.
-// One node, the decider, replaces the designated node when that is no longer a candidate or stops
-// responding. A single decider keeps two nodes with different links from overruling each other.
+// One node, the decider, replaces the designated node when that is no longer a candidate, stops
+// responding or is demoted. A single decider keeps two nodes with different links from overruling each other.
 // The proposal names the epoch that it replaces, so an outdated proposal has no effect.
 
 // situation is one node's knowledge of the cluster. Its methods are pure functions.
@@ -17,6 +17,7 @@ type situation struct {
 	soleLeader cluster.NodeID // of the partition, if the cluster has only one
 	failed     bool           // the designated node has not responded for failedAfter checks
 	responds   func(cluster.NodeID) bool
+	demoted    func(cluster.NodeID) bool // reports that a node is unhealthy; may be nil
 }
 
 // isCandidate reports whether the metadata allows a node to be designated.
@@ -24,14 +25,20 @@ func isCandidate(n *meta.Node) bool {
 	return n != nil && n.SentinelPort != 0 && n.State == meta.Active && !n.Stopped
 }
 
-// firstCandidate returns the responding candidate with the lowest ID, or "".
-func (s situation) firstCandidate() cluster.NodeID {
+func (s situation) isDemoted(id cluster.NodeID) bool { return s.demoted != nil && s.demoted(id) }
+
+// firstCandidate returns the responding candidate with the lowest ID, or "". Healthy nodes come first.
+func (s situation) firstCandidate() (first cluster.NodeID) {
 	for _, id := range s.state.NodeIDs() {
-		if isCandidate(s.state.Nodes[id]) && s.responds(id) {
+		switch {
+		case !isCandidate(s.state.Nodes[id]) || !s.responds(id):
+		case !s.isDemoted(id):
 			return id
+		case first == "":
+			first = id
 		}
 	}
-	return ""
+	return first
 }
 
 // decider returns the node that may propose a designation, or "". It is the leader of the metadata
@@ -56,6 +63,10 @@ func (s situation) choice() cluster.NodeID {
 		}
 	case s.failed || !isCandidate(s.state.Nodes[current]):
 		next = s.firstCandidate()
+	case s.isDemoted(current):
+		if first := s.firstCandidate(); !s.isDemoted(first) {
+			next = first
+		}
 	}
 	if next == "" {
 		return current

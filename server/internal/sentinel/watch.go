@@ -164,6 +164,7 @@ func (w *watcher) announce(state *meta.State, ready bool) {
 
 func (w *watcher) decide(state *meta.State) {
 	now := situation{state: state, metaLeader: w.node.MetaLeader(), failed: w.misses >= failedAfter, responds: w.node.Responds}
+	now.demoted = func(id cluster.NodeID) bool { return w.node.Health(id).Demoted }
 	if partitions := w.node.Topology().Partitions; len(partitions) == 1 {
 		now.soleLeader = partitions[0].Leader
 	}
