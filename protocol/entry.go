@@ -11,7 +11,7 @@ import (
 //
 //	1  a key or field is gone from the millisecond of its expiry on
 //	2  it is gone after that millisecond, as in Redis
-//	3  edge cases of several commands follow Redis 8.8; docs/reference/protocol.md lists them
+//	3  edge cases of several commands follow Redis 8.8; protocol/DESIGN.md lists them
 //
 // A cluster writes a version only after all its members support it.
 const LatestEntryVersion = 3
@@ -36,7 +36,7 @@ var ErrEntry = errors.New("protocol: malformed log entry")
 
 const entryHeader = 1 + 8 + 8 // version, now, seed
 
-// AppendEntry appends e's encoding, drawn in docs/reference/protocol.md.
+// AppendEntry appends e's encoding, drawn in protocol/DESIGN.md.
 func AppendEntry(dst []byte, e *Entry) []byte {
 	dst = append(dst, e.Version)
 	dst = binary.LittleEndian.AppendUint64(dst, uint64(e.Now))

@@ -38,7 +38,7 @@ var prefixCommands = []Command{
 				Notes: []string{
 					"The new rule replaces any existing rule for the prefix, so repeat the options that you want to keep.",
 					"The server tracks statistics for every prefix that has a rule.",
-					"TTL, STALE and IFERROR set defaults for [read-through caching](../develop/read-through.md#prefixes). TTL is how long a value stays fresh. STALE is how long an expired value may be served during a refresh. IFERROR is how long an expired value is kept in case the refresh fails.",
+					"TTL, STALE and IFERROR set defaults for [read-through caching](../operate/memory.md#prefixes). TTL is how long a value stays fresh. STALE is how long an expired value may be served during a refresh. IFERROR is how long an expired value is kept in case the refresh fails.",
 					"The LEVEL option sets the default consistency level for reading keys with the prefix. A client can override that level with CLIENT CONSISTENCY or READONLY.",
 					"The QUOTA option takes a size in bytes, or a percentage of maxmemory such as 10%. A size can have the suffix kb (KiB), mb (MiB) or gb (GiB). The short forms k, m and g mean the same. The POLICY option takes the same values as maxmemory-policy.",
 				},

@@ -74,7 +74,7 @@ func TestSentinelClients(t *testing.T) {
 	startCachedSentinels(t, nil, "16").suffer(t, sentinelFaults[0], clients, env)
 }
 
-// TestSentinelFaults runs every fault on new servers, and logs the measurements for docs/develop/connecting.md.
+// TestSentinelFaults runs every fault on new servers, and logs the measurements for docs/reference/reliability.md.
 func TestSentinelFaults(t *testing.T) {
 	runs := number("SENTINEL_RUNS", 0)
 	if runs == 0 {

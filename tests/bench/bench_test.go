@@ -2,10 +2,13 @@ package main
 
 import (
 	"bufio"
+	"cmp"
 	"compress/gzip"
+	"fmt"
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -79,14 +82,18 @@ func TestTheTableNamesEachChapterOnce(t *testing.T) {
 		{Chapter: "trace", What: "oltp", Unit: "hit %", Ours: 69, Peer: 74, PeerIs: "memcached", Ratio: 0.932},
 	}, Skipped: []string{"trace p3: no file"}}
 	text := r.markdown()
-	for _, want := range []string{"## Idle connections", "| connections | 500.0 vs 10,000 | B each |", "| oltp *vs memcached* | 69.0 vs 74.0 | hit % |", "| idle 2 | 2,000 | B each |", "- trace p3: no file"} {
+	for _, want := range []string{"## Memory per key", "| connections | 500.0 vs 10,000 | B each |", "| oltp *vs memcached* | 69.0 vs 74.0 | hit % |", "| idle 2 | 2,000 | B each |", "- trace p3: no file"} {
 		if strings.Count(text, want) != 1 {
 			t.Errorf("%q is not once in\n%s", want, text)
 		}
 	}
+	workloads, err := os.ReadFile("WORKLOADS.md")
+	if err != nil {
+		t.Fatal(err)
+	}
 	for _, c := range chapters() {
-		if s := sections[c.name]; s.title == "" || s.method == "" {
-			t.Errorf("chapter %s has no title or introduction", c.name)
+		if !strings.Contains(string(workloads), "\n## "+c.name+"\n") {
+			t.Errorf("WORKLOADS.md does not describe chapter %s", c.name)
 		}
 	}
 }
@@ -151,9 +158,26 @@ func TestThePagesShowWhatWasMeasured(t *testing.T) {
 			t.Errorf("docs/reference/%s is stale: go run ./tests/bench -render", path)
 		}
 	}
+	explained := map[string]bool{}
+	for _, s := range sections {
+		for _, e := range s.excerpts {
+			explained[e.chapter] = s.notes != ""
+			if r.summary(e.chapter) == "" && len(r.excerptRows(e)) == 0 {
+				t.Errorf("section %q selects no row of chapter %s", s.title, e.chapter)
+			}
+		}
+	}
 	for _, w := range r.Rows {
-		if (w.Met == "no" || w.Met == "accepted") && sections[w.Chapter].notes == "" {
+		if (w.Met == "no" || w.Met == "accepted") && !explained[w.Chapter] {
 			t.Errorf("%s misses its target, and sections.go states no limitation for chapter %s", w.What, w.Chapter)
+		}
+	}
+	_, limits, _ := strings.Cut(string(readme), "\n## Limits\n")
+	for _, chapter := range []string{oneAddressChapter, spreadChapter, "distance"} {
+		rates := slices.DeleteFunc(r.rowsOf(chapter), func(w row) bool { return w.Unit != units[rateMetric] })
+		weakest := slices.MinFunc(rates, func(a, b row) int { return cmp.Compare(a.Ratio, b.Ratio) })
+		if ratio := fmt.Sprintf("%.2f×", weakest.Ratio); !strings.Contains(limits, ratio) || !strings.Contains(string(page), cell(weakest)) {
+			t.Errorf("the README's limits or the page omit the weakest result of chapter %s: %s at %s", chapter, weakest.What, ratio)
 		}
 	}
 }

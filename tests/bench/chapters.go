@@ -23,7 +23,7 @@ const (
 	eachProduct                  // like eachRival, without I/O threads, because the chapter does not measure throughput
 )
 
-// chapters returns all chapters in the order of the page.
+// chapters returns all chapters in the order in which they run.
 func chapters() []chapter {
 	return []chapter{
 		{throughputChapter, (*bench).throughput, allRivals},

@@ -4,9 +4,9 @@ import "slices"
 
 // unmeasured lists the data commands that have no workload, by reason. A name may be a path.Match pattern.
 var unmeasured = []struct{ commands, reason string }{
-	{"JSON.* BF.*", "The baseline servers are built without modules. See [JSON and Bloom filters](#json-and-bloom-filters)."},
+	{"JSON.* BF.*", "The baseline servers are built without modules. See the chapter documents."},
 	{"LEASE* MLEASE INVALIDAT* MIRROR|* PREFIX|*", "Redis and Valkey do not have these commands."},
-	{"FLUSHALL FLUSHDB", "The cache would have to be refilled after every request. See [Latency during background work](#latency-during-background-work)."},
+	{"FLUSHALL FLUSHDB", "The cache would have to be refilled after every request. See the chapter stalls."},
 	{"MOVE SWAPDB", "These are administrative commands for numbered databases."},
 	{"PFDEBUG PFSELFTEST *HELP", "These are diagnostic commands."},
 	{"OBJECT|FREQ OBJECT|IDLETIME", "Each works only with certain eviction policies. Expect about the same CPU time as for OBJECT ENCODING, which does the same key lookup."},

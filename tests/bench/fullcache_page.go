@@ -3,49 +3,30 @@ package main
 import (
 	"fmt"
 	"slices"
-	"strings"
 )
 
-// steadyTables renders the hit ratios by policy and the memory use by deployment.
-func steadyTables(results []cacheResult) string {
-	if len(results) == 0 {
-		return ""
-	}
-	hits, memory := table{corner: "Hit ratio, %"}, table{corner: "Data held / peak RSS, MiB"}
+// steadyTable renders the hit ratios by policy, with the highest RSS of any policy and node.
+func steadyTable(results []cacheResult) string {
+	t, peak := table{corner: "Hit ratio, %"}, map[string]float64{}
 	for _, r := range results {
-		workload := fmt.Sprintf("%s, %dmb", r.Workload, r.MaxmemoryMiB)
-		hits.set(workload+", "+r.Label, r.Policy, fmt.Sprintf("%.1f", r.HitPercent))
-		data, rss := r.DataMiB, r.PeakRSSMiB
-		for _, o := range results {
-			if o.Workload == r.Workload && o.MaxmemoryMiB == r.MaxmemoryMiB && o.Server == r.Server {
-				data, rss = min(data, o.DataMiB), max(rss, o.PeakRSSMiB)
-			}
-		}
-		memory.set(workload, r.Label, fmt.Sprintf("%.0f / %.0f", data, rss))
+		name := fmt.Sprintf("%s, %dmb, %s", r.Workload, r.MaxmemoryMiB, r.Label)
+		t.set(name, r.Policy, fmt.Sprintf("%.1f", r.HitPercent))
+		peak[name] = max(peak[name], r.PeakRSSMiB)
 	}
-	return hits.markdown() + "\nEach cell of the next table shows the amount of data cached (`used_memory_dataset`), followed by the peak RSS. For each eviction policy, the benchmark measures both values on all nodes. The table shows the worst results: the smallest amount of data and the highest RSS.\n" + memory.markdown()
+	for _, name := range t.rows {
+		t.set(name, "Peak RSS, MiB", fmt.Sprintf("%.0f", peak[name]))
+	}
+	return t.markdown()
 }
 
 func (f *failoverResult) markdown() string {
 	if f == nil {
 		return ""
 	}
-	t := table{corner: "Deployment"}
-	for _, s := range f.Series {
-		name := s.Label + ", " + s.Policy
-		t.set(name, "Hit % before the kill", fmt.Sprintf("%.1f", mean(s.Intervals[warmInterval:killInterval])))
-		t.set(name, "Hit % after the kill", fmt.Sprintf("%.1f", mean(s.Intervals[killInterval:])))
-		t.set(name, "Error replies", fmt.Sprint(s.Errors))
-		t.set(name, "Peak RSS, MiB", fmt.Sprintf("%.1f", s.PeakRSSMiB))
-	}
-	var b strings.Builder
 	setup, seconds := f.Series[0], f.Seconds[intervals-1]
-	fmt.Fprintf(&b, "\n![Hit ratio over time for one node, three nodes and Redis](%s)\n%s", chartPath("failover"), t.markdown())
-	fmt.Fprintf(&b, "\nThis run replayed the workload named *%s* for %.0f minutes at %s GETs per second. The nodes ran with `maxmemory %dmb`. Each node's RSS is expected to stay within %d MiB (`maxmemory` plus a fixed margin of %d MiB). ",
-		setup.Workload, seconds/60, number(float64(f.Requests)/seconds), setup.MaxmemoryMiB, setup.MaxmemoryMiB+rssAllowanceMiB, rssAllowanceMiB)
-	fmt.Fprintf(&b, "After a node was killed, the cluster's hit ratio never fell more than %.1f percentage points below that of a standalone node. Both hit ratios were measured over %.0f-second intervals. The cluster's slowest batch of requests took %.1f s.\n",
-		max(0, slices.Max(f.gaps()[killInterval:])), seconds/intervals, f.LongestBatch)
-	return b.String()
+	return fmt.Sprintf("\nThe chart shows the workload %s at %s GETs per second, with `maxmemory %dmb`. After a node was killed, the cluster's hit ratio never fell more than "+
+		"%.1f percentage points below that of a standalone node. The cluster's slowest batch of requests took %.1f s.\n\n![Hit ratio over time for one node, three nodes and Redis](%s)\n",
+		setup.Workload, number(float64(f.Requests)/seconds), setup.MaxmemoryMiB, max(0, slices.Max(f.gaps()[killInterval:])), f.LongestBatch, chartPath("failover"))
 }
 
 // chart plots the hit ratios. A second panel shows their difference from the single node,

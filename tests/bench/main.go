@@ -87,7 +87,7 @@ func run() error {
 	flag.IntVar(&b.pairs, "pairs", 0, "interleaved `pairs` of throughput runs; 0: 9, or 3 with -quick")
 	flag.BoolVar(&b.quick, "quick", false, "fewer pairs, fewer keys")
 	flag.StringVar(&only, "only", "", "comma-separated `chapters` to run: "+chapterNames())
-	flag.StringVar(&b.out, "out", manualPage, "`file` for the page, with raw results in a .json file next to it; if empty, print the page")
+	flag.StringVar(&b.out, "out", manualPage, "`file` for the page, with raw results in a .json file next to it; if empty, print all results")
 	flag.StringVar(&b.cached, "cached", "", "`binary` to measure (default: build ./cmd/cached)")
 	flag.StringVar(&b.traces, "traces", cmp.Or(os.Getenv("CACHED_TRACES"), "../shared/traces"), "`directory` of the cache traces, relative to the module")
 	flag.StringVar(&b.report.Note, "note", "", "`text` to show with the chapters of this run, such as what else the machine was doing")
@@ -134,7 +134,7 @@ func (b *bench) measureChapters(only string) error {
 	}
 	b.report.Took, b.report.Machine = took{}, b.machine()
 	if err = b.runChapters(selected); b.out == "" && b.timed.rows == nil {
-		fmt.Print(b.report.markdown())
+		fmt.Print(b.report.allResults())
 	}
 	return err
 }

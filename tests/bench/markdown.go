@@ -10,44 +10,83 @@ import (
 	"strings"
 )
 
+// markdown returns the performance page.
 func (r *report) markdown() string {
 	var b strings.Builder
-	b.WriteString(pageIntro)
+	fmt.Fprintf(&b, "%s\nMachine: %s.\n", pageIntro, r.machineOf(throughputChapter))
+	for _, s := range sections {
+		r.writeSection(&b, s)
+	}
+	return b.String() + r.skipped() + pageCommands + "\n" + traceCredits
+}
+
+// allResults returns the tables of all chapters that were measured, without omitting rows.
+func (r *report) allResults() string {
+	var b strings.Builder
 	for _, c := range chapters() {
-		r.writeChapter(&b, c.name)
+		if text := r.summary(c.name) + rowTables(r.rowsOf(c.name)); text != "" {
+			fmt.Fprintf(&b, "\n## %s\n%s", c.name, text)
+		}
 	}
-	if len(r.Skipped) > 0 {
-		fmt.Fprintf(&b, "\n## Not measured\n\n- %s\n", skipSentences.Replace(strings.Join(r.Skipped, "\n- ")))
-	}
-	return b.String() + pageCommands + "\n" + traceCredits
+	return b.String() + r.skipped()
 }
 
-// conditionSentences turns the clauses that bench.conditions records in performance.json into sentences.
-var conditionSentences = strings.NewReplacer(
-	", with runs calibrated to ", ". Each run sent enough requests for the server to use roughly ",
-	", in quick mode, which may use fewer requests and keys", ". The benchmark ran in [quick mode](#method)",
-)
-
-// skipSentences turns the reasons that report.skip records in performance.json into sentences.
-var skipSentences = strings.NewReplacer(
-	"left out of a quick run", "This trace (a recorded workload) has more than a million requests. "+
-		"The [hit ratio benchmark](#hit-ratio-over-the-wire) skipped it to save time.",
-	"in the folder of traces (-traces)", "was found. Set `-traces` to the directory that contains this file.",
-)
-
-// provenance states when, against which baselines and on which machine a chapter was measured.
-func (r *report) provenance(chapter string) string {
-	_, conditions, _ := strings.Cut(r.Took[chapter], " ")
-	m, note := r.machineOf(chapter), r.Notes[chapter]
-	if m == r.Machine {
-		note = cmp.Or(note, r.Note)
+func (r *report) skipped() string {
+	if len(r.Skipped) == 0 {
+		return ""
 	}
-	if chapter == "trace" {
-		conditions += ", memcached " + m.Mem
-	}
-	return fmt.Sprintf("*Measured %s. Machine: %s, %d cores, %d GB of RAM, %s, %s.%s*",
-		cmp.Or(conditionSentences.Replace(conditions), "in an incomplete run"), m.CPU, m.Cores, m.MemoryGB, m.Kernel, m.Go, sentence(note))
+	return "\n## Not measured\n\n- " + strings.Join(r.Skipped, "\n- ") + "\n"
 }
+
+func (m machine) String() string {
+	return fmt.Sprintf("%s, %d cores, %d GB of RAM, %s, %s", m.CPU, m.Cores, m.MemoryGB, m.Kernel, m.Go)
+}
+
+var measurementDate = regexp.MustCompile(`\d{4}-\d\d-\d\d`)
+
+// provenance states when and against which baselines a section was measured. It names the
+// machine only if that differs from the one at the top of the page.
+func (r *report) provenance(s section) string {
+	var dates, baselines, quick, remarks []string
+	for _, e := range s.excerpts {
+		conditions, m, note := r.Took[e.chapter], r.machineOf(e.chapter), r.Notes[e.chapter]
+		dates = append(dates, measurementDate.FindAllString(conditions, 1)...)
+		if _, names, ok := strings.Cut(conditions, "Baselines: "); ok {
+			baselines = append(baselines, strings.Split(names, ", ")...)
+		}
+		if e.chapter == "trace" {
+			baselines = append(baselines, "memcached "+m.Mem)
+		}
+		if strings.Contains(conditions, "quick mode") {
+			quick = append(quick, e.chapter)
+		}
+		if m != r.machineOf(throughputChapter) {
+			remarks = append(remarks, fmt.Sprintf(" The chapter %s ran on: %s.", e.chapter, m))
+		}
+		if m == r.Machine {
+			note = cmp.Or(note, r.Note)
+		}
+		if note != "" {
+			remarks = append(remarks, fmt.Sprintf(" Chapter %s: %s.", e.chapter, strings.TrimSuffix(note, ".")))
+		}
+	}
+	text := "*Measured in an incomplete run"
+	if len(dates) > 0 {
+		text = "*Measured on " + strings.Join(distinct(dates), " and ")
+	}
+	switch {
+	case len(quick) == len(s.excerpts):
+		text += ", in quick mode"
+	case len(quick) > 0:
+		text += ", partly in quick mode"
+	}
+	if len(baselines) > 0 {
+		text += ". Baselines: " + strings.Join(distinct(baselines), ", ")
+	}
+	return text + "." + strings.Join(remarks, "") + "*"
+}
+
+func distinct(list []string) []string { return slices.Compact(slices.Sorted(slices.Values(list))) }
 
 func (r *report) machineOf(chapter string) machine { return cmp.Or(r.Machines[chapter], r.Machine) }
 
@@ -55,48 +94,50 @@ func (r *report) rowsOf(chapter string) []row {
 	return slices.DeleteFunc(slices.Clone(r.Rows), func(w row) bool { return w.Chapter != chapter })
 }
 
-// sentence formats a note so that it can be appended to a paragraph.
-func sentence(note string) string {
-	if note == "" {
-		return ""
+// excerptRows returns the rows that e selects, under the names that the page gives them.
+func (r *report) excerptRows(e excerpt) (rows []row) {
+	selected := regexp.MustCompile(e.rows)
+	for _, w := range r.rowsOf(e.chapter) {
+		if selected.MatchString(w.What + "; " + w.PeerIs) {
+			w.What += e.suffix
+			rows = append(rows, w)
+		}
 	}
-	return " " + strings.ToUpper(note[:1]) + strings.TrimSuffix(note[1:], ".") + "."
+	return rows
 }
 
-func (r *report) writeChapter(b *strings.Builder, name string) {
-	s, results := sections[name], r.results(name)
-	fmt.Fprintf(b, "\n## %s\n\n%s\n\n", s.title, s.method)
-	if results == "" {
-		b.WriteString("*No results are recorded for this section.*\n")
+func (r *report) writeSection(b *strings.Builder, s section) {
+	var summaries string
+	var rows []row
+	for _, e := range s.excerpts {
+		if text := r.summary(e.chapter); text != "" {
+			summaries += text
+		} else {
+			rows = append(rows, r.excerptRows(e)...)
+		}
+	}
+	fmt.Fprintf(b, "\n## %s\n\n%s\n", s.title, s.method)
+	if summaries == "" && len(rows) == 0 {
+		b.WriteString("\n*No results are recorded for this section.*\n")
 		return
 	}
-	fmt.Fprintf(b, "%s\n%s", r.provenance(name), results)
-	if s.notes != "" {
-		fmt.Fprintf(b, "\n%s\n", s.notes)
-	}
+	fmt.Fprintf(b, "%s%s\n%s\n\n%s\n", summaries, rowTables(rows), s.notes, r.provenance(s))
 }
 
-// results returns a chapter's charts and tables, or "" if it has not been measured.
-func (r *report) results(chapter string) (text string) {
+// summary returns the results of a chapter that the page does not show row by row. It returns
+// "" for all other chapters, and for a chapter that has not been measured.
+func (r *report) summary(chapter string) string {
 	switch chapter {
 	case commandsChapter:
-		return commandTables(r.rowsOf(chapter))
+		return commandSummary(r.rowsOf(chapter))
 	case "steady":
-		return steadyTables(r.Steady)
+		return steadyTable(r.Steady)
 	case capacityChapter:
 		return r.Capacity.markdown()
 	case "failover":
 		return r.Failover.markdown()
 	}
-	s, rows := sections[chapter], r.rowsOf(chapter)
-	if s.chart && len(rows) > 0 {
-		text = fmt.Sprintf("\n![%s: bar chart of throughput relative to the baseline](%s)\n", s.title, chartPath(chapter))
-	}
-	if s.omit != "" {
-		omit := regexp.MustCompile(s.omit)
-		rows = slices.DeleteFunc(rows, func(w row) bool { return omit.MatchString(w.What + "; " + w.PeerIs) })
-	}
-	return text + rowTables(rows)
+	return ""
 }
 
 // chartPath returns the path of a chapter's chart, relative to the page.
@@ -108,26 +149,27 @@ func (r *report) charts() map[string]string {
 	if r.Failover != nil {
 		charts[chartPath("failover")] = r.Failover.chart()
 	}
-	for name, s := range sections {
-		if rows := r.rowsOf(name); s.chart && len(rows) > 0 {
-			charts[chartPath(name)] = ratioChart(rows)
-		}
-	}
 	return charts
 }
 
-// rowTables renders workloads that have several results as a table with one column per unit,
-// and the remaining results as a second table.
+// rowTables renders workloads that have several results as tables with one column per unit, and
+// the remaining results as a last table. Workloads share a table if their first two units match.
 func rowTables(rows []row) string {
-	results := map[string]int{}
+	unitsOf := map[string][]string{}
 	for _, w := range rows {
-		results[w.label()]++
+		unitsOf[w.label()] = append(unitsOf[w.label()], w.Unit)
 	}
-	grid, single := table{corner: "Workload"}, table{corner: "Measurement"}
+	var grids []*table
+	gridOf, single := map[[2]string]*table{}, table{corner: "Measurement"}
 	for _, w := range rows {
 		name := w.label()
-		if results[name] > 1 {
-			grid.set(name, w.Unit, cell(w))
+		if len(unitsOf[name]) > 1 {
+			key := [2]string(unitsOf[name])
+			if gridOf[key] == nil {
+				gridOf[key] = &table{corner: "Workload"}
+				grids = append(grids, gridOf[key])
+			}
+			gridOf[key].set(name, w.Unit, cell(w))
 			continue
 		}
 		if w.Note != "" {
@@ -136,7 +178,11 @@ func rowTables(rows []row) string {
 		single.set(name, "Result", cell(w))
 		single.set(name, "Unit", w.Unit)
 	}
-	return grid.markdown() + single.markdown()
+	var b strings.Builder
+	for _, t := range append(grids, &single) {
+		b.WriteString(t.markdown())
+	}
+	return b.String()
 }
 
 // label returns the workload's name, with the baseline unless that is the default.

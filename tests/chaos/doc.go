@@ -26,7 +26,7 @@
 //	RENAME, MSETNX, MOVE, SWAPDB, LMOVE, SMOVE, SINTERSTORE
 //
 // A fifth of the runs and simulations use full-memory mode, in which the cluster evicts and expires
-// keys during the faults (see docs/reference/reliability.md). In these runs, clients also combine keys of
+// keys during the faults (see tests/METHODS.md). In these runs, clients also combine keys of
 // several partitions. CHAOS_FULL_MEMORY=1 selects the mode for every seed, and 0 for none.
 //
 // A seventh of the runs have two replicas and another seventh have one. CHAOS_REPLICAS selects the

@@ -55,7 +55,7 @@ func commandsFor(t *testing.T, target *target) []*command.Command {
 func TestEveryCommandIsGeneratedOrListed(t *testing.T) {
 	redis := startRedis(t)
 	names := startStandalone(t, redis).route(nil).must("COMMAND", "LIST").Elems
-	unsupported := show(redis.must("ACL", "CAT", "array")) // see "Unknown commands" in docs/operate/moving-data.md
+	unsupported := show(redis.must("ACL", "CAT", "array")) // see "Redis replication" in docs/reference/protocol.md
 	for _, write := range redis.must("ACL", "CAT", "write").Elems {
 		if !strings.Contains(unsupported, show(write)) {
 			names = append(names, write)

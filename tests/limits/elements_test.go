@@ -39,7 +39,7 @@ var elementKinds = []element{
 // shuffled is a permutation of the numbers below ten million.
 func shuffled(i int) int { return i * 7_368_787 % 10_000_000 }
 
-// TestElementsTakeNoMoreMemoryThanInRedis prints the table of docs/reference/performance.md:
+// TestElementsTakeNoMoreMemoryThanInRedis prints a table of the memory per element:
 // bytes that an element takes in collections of 10, 1,000 and a million.
 func TestElementsTakeNoMoreMemoryThanInRedis(t *testing.T) {
 	t.Parallel()
