@@ -130,7 +130,7 @@ func (n *Node) serveReport(r bus.Request) {
 // learner or a member to let go.
 func (n *Node) report() (r *report, changing bool) {
 	self := n.record()
-	r = &report{Incarnation: n.me.Incarnation, Addr: addressOf(&self), MayLead: n.mayLead()}
+	r = &report{Incarnation: n.me.Incarnation, Addr: addressOf(&self), MayLead: n.mayLead(), LastResort: n.isLastResort()}
 	r.Joining = !n.isMember()
 	state := n.Meta()
 	r.Recoverable = n.reportRecoverable(state)
