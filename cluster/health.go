@@ -33,7 +33,7 @@ func (n *Node) Health(id NodeID) health.State {
 	if id == n.me.Node {
 		return n.monitor.State()
 	}
-	return n.monitor.Peer(n.Now(), id)
+	return n.monitor.Peer(id)
 }
 
 func (n *Node) noteDeposed() { n.monitor.Deposed(n.Now()) }

@@ -15,7 +15,7 @@ package health
 
 import "time"
 
-// Cause names a node's main symptom. The values appear in JSON output and in metric labels.
+// Cause names a node's main symptom. The values appear in JSON output.
 type Cause string
 
 // The causes.
@@ -28,9 +28,6 @@ const (
 	Network        Cause = "network"
 	LostLeadership Cause = "lost-leadership"
 )
-
-// Causes lists all causes except None.
-var Causes = []Cause{DiskError, DiskHung, DiskSlow, Stalls, Network, LostLeadership}
 
 // DiskFailed reports whether the node cannot write to its disk at all.
 func (c Cause) DiskFailed() bool { return c == DiskError || c == DiskHung }

@@ -13,6 +13,7 @@ type Monitor struct {
 	stalls, disk, deposed window
 	peers                 map[string]*peer
 	state                 State
+	assessedAt            time.Duration
 
 	probation    time.Duration // of the latest demotion; 0 before the first
 	demotedUntil time.Duration
@@ -136,10 +137,10 @@ func (m *Monitor) State() State {
 }
 
 // Peer returns the state that a peer has reported within the last Window, or the zero State.
-func (m *Monitor) Peer(now time.Duration, id string) State {
+func (m *Monitor) Peer(id string) State {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if p := m.peers[id]; p != nil && now-p.heardAt <= Window {
+	if p := m.peers[id]; p != nil && m.assessedAt-p.heardAt <= Window {
 		return p.report.State
 	}
 	return State{}
@@ -187,7 +188,7 @@ func (m *Monitor) Assess(now time.Duration, disk Disk) State {
 	if next.Demoted = now < m.demotedUntil; next.Demoted {
 		next.Probation = m.demotedUntil - now
 	}
-	m.state = next
+	m.state, m.assessedAt = next, now
 	return next
 }
 

@@ -50,12 +50,15 @@ func (c *Cluster) writeNode(f *fields) {
 	)
 	f.format("cached_cluster_unserved_seconds_total", "%.3f", c.Unserved.Seconds())
 	f.format("cached_cluster_clock_off_seconds", "%.3f", n.ClockOff.Seconds())
-	f.ints("cached_cluster_health_demoted", flag(n.Health.Demoted))
-	f.format("cached_cluster_health_delay_ratio", "%.3f", n.Health.DelayShare())
-	for _, cause := range health.Causes {
-		f.ints("cached_cluster_health_"+strings.ReplaceAll(string(cause), "-", "_"), flag(n.Health.Cause == cause))
-	}
 	f.ints("cached_cluster_clock_unchecked", flag(n.Clock == clock.Unchecked), "cached_cluster_partitions_in_future", n.FuturePartitions)
+	f.format("cached_cluster_health_delay_ratio", "%.3f", n.Health.DelayShare())
+	has := func(c health.Cause) any { return flag(n.Health.Cause == c) }
+	f.ints(
+		"cached_cluster_health_demoted", flag(n.Health.Demoted),
+		"cached_cluster_health_disk_error", has(health.DiskError), "cached_cluster_health_disk_hung", has(health.DiskHung),
+		"cached_cluster_health_disk_slow", has(health.DiskSlow), "cached_cluster_health_stalls", has(health.Stalls),
+		"cached_cluster_health_network", has(health.Network), "cached_cluster_health_lost_leadership", has(health.LostLeadership),
+	)
 }
 
 func (s *Snapshot) writePartitions(f *fields) {
