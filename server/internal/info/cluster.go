@@ -3,7 +3,6 @@ package info
 import (
 	"fmt"
 	"strconv"
-	"strings"
 
 	"github.com/cachedserver/cached/cluster/clock"
 	"github.com/cachedserver/cached/cluster/health"
