@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/cachedserver/cached/cluster/health"
@@ -65,6 +66,11 @@ func (g *statusBuilder) judgeDisk(n NodeStatus) {
 	default:
 		g.problem(false, remedy, "node %s cannot write its WAL (%s), so it cannot be a leader and its replicas are falling behind", n.ID, n.DiskFault)
 	}
+}
+
+// votersWithoutDisk returns the metadata voters that answer, but cannot store a vote or an entry.
+func (g *statusBuilder) votersWithoutDisk() []NodeID {
+	return slices.DeleteFunc(slices.Clone(g.out.Meta.Voters), func(id NodeID) bool { return g.accounts[id].Fault == "" })
 }
 
 // unwritablePartitions counts the partitions of a node that have no majority with a working disk.

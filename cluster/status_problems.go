@@ -65,6 +65,13 @@ func (g *statusBuilder) judgeMeta() {
 		remedy := fmt.Sprintf("restart at least %d of these nodes: %s. As a last resort, if they are permanently lost, run cached recover --lost %s", m.Needed-m.Alive, strings.Join(missing, ", "), strings.Join(missing, ","))
 		g.problem(false, g.unlessRejected(missing, remedy),
 			"the metadata group has no majority (%d of %d voters reachable, %d needed). Changes to membership, settings and users are blocked", m.Alive, len(m.Voters), m.Needed)
+	case m.Alive-len(g.votersWithoutDisk()) < m.Needed:
+		diskless := strings.Join(g.votersWithoutDisk(), ", ")
+		remedy := "repair the disks of these nodes, or free up space on them: " + diskless
+		if len(missing) > 0 {
+			remedy += "; or restart " + strings.Join(missing, ", ")
+		}
+		g.problem(false, remedy, "the metadata group has no majority of voters with a working disk. Changes to membership, settings and users are blocked")
 	case m.Leader == "":
 		g.problem(false, "wait a second and check again", "the metadata group is electing a leader")
 	case len(m.Voters) < m.Wanted && g.answeringMembers() >= m.Wanted:

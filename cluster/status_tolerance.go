@@ -16,7 +16,7 @@ type Tolerance struct {
 
 func (g *statusBuilder) tolerance() *Tolerance {
 	const repair = "fix the problems that cached status lists, and wait for resyncs to finish"
-	failures, fragile := g.out.Meta.Alive-g.out.Meta.Needed, 0
+	failures, fragile := g.out.Meta.Alive-len(g.votersWithoutDisk())-g.out.Meta.Needed, 0
 	for p := range g.out.Partitions {
 		spare := g.spareReplicas(p)
 		if failures = min(failures, spare); spare <= 0 {
@@ -58,7 +58,7 @@ func (g *statusBuilder) spareReplicas(p int) int {
 			continue
 		}
 		voters++
-		if _, answers := g.accounts[r.Node]; answers && r.CaughtUp && !r.Dead {
+		if a, answers := g.accounts[r.Node]; answers && r.CaughtUp && !r.Dead && (a.Fault == "" || !a.Durable) {
 			healthy++
 		}
 	}

@@ -61,6 +61,20 @@ func TestStatusCountsToleratedFailures(t *testing.T) {
 	}
 }
 
+func TestANodeWithAFailedDiskIsNoSpare(t *testing.T) {
+	for _, c := range []struct {
+		nodes, want int
+		durable     bool
+	}{{3, 0, false}, {3, 0, true}, {5, 1, false}, {5, 0, true}} {
+		s := placedState(t, meta.FeatureRelease7, 3, make([]int64, c.nodes)...)
+		g := statusAfterFailures(s, 0)
+		g.out.Meta.Voters, g.accounts["n0"] = s.NodeIDs(), nodeAccount{Fault: "full", Durable: c.durable}
+		if got := g.tolerance(); got.Failures != c.want {
+			t.Errorf("%+v: got %+v", c, got)
+		}
+	}
+}
+
 func TestStatusNamesTheNodesThatLimitCapacity(t *testing.T) {
 	for _, c := range []struct {
 		memory []int64
