@@ -40,6 +40,7 @@ func (n *Node) noteDeposed() { n.monitor.Deposed(n.Now()) }
 
 // healthLoop never waits for a disk or for a peer.
 func (n *Node) healthLoop() {
+	n.diskWatch.workedAt = n.Now()
 	for n.ctx.Err() == nil {
 		wait := min(alarm.UntilNext(healthEvery), alarm.UntilNext(healthOffbeat))
 		began := n.Now()

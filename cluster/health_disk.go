@@ -19,8 +19,9 @@ const (
 	watchDiskEvery = time.Second
 	probeDiskEvery = 3 * time.Second
 
-	// diskSuspectAfter is well below diskHungAfter, so that nodes whose disks hang together learn of
-	// each other before any of them acts.
+	// A disk is suspect well before it counts as failed, so that nodes whose disks fail together learn
+	// of each other before any of them acts. An error makes it suspect immediately.
+	diskErrorAfter   = 1200 * time.Millisecond
 	diskSuspectAfter = 500 * time.Millisecond
 	diskHungAfter    = 2 * time.Second
 	// probeHungAfter is longer, because no client waits for a probe, and an fsync may follow a large snapshot.
@@ -33,6 +34,7 @@ type diskWatch struct {
 	fault     atomic.Pointer[string] // see diskFault
 	probeDue  atomic.Bool
 	wake      chan struct{}
+	workedAt  time.Duration // when healthLoop, which owns it, last saw no error
 	probedAt  time.Duration // owned by watchDiskLoop
 
 	refusesWrites atomic.Bool // see Node.DisksFull
@@ -128,15 +130,18 @@ func (n *Node) observeDisk(now, interval time.Duration) health.Disk {
 	raftWait, probeWait = min(raftWait, running), min(probeWait, running)
 
 	err, wait := n.diskError(), max(raftWait, probeWait)
+	if err == nil {
+		n.diskWatch.workedAt = now
+	}
 	disk, fault := health.Disk{Suspect: err != nil || wait >= diskSuspectAfter, HoldsData: n.wal != nil}, ""
 	switch stillHung := n.monitor.State().Cause == health.DiskHung && disk.Suspect; {
-	case err != nil:
+	case err != nil && now-n.diskWatch.workedAt >= diskErrorAfter:
 		disk.Fault, fault = health.DiskError, err.Error()
 	case raftWait >= diskHungAfter || probeWait >= probeHungAfter || stillHung:
 		disk.Fault, fault = health.DiskHung, "a disk write does not return"
 	}
 	n.diskWatch.fault.Store(&fault)
-	n.diskWatch.refusesWrites.Store(n.wal != nil && err != nil && !n.anyPartitionWritable())
+	n.diskWatch.refusesWrites.Store(n.wal != nil && disk.Fault == health.DiskError && !n.anyPartitionWritable())
 	return disk
 }
 
