@@ -85,6 +85,7 @@ func checkSteadyState(t *testing.T, c cacheCase) {
 }
 
 func TestFullClusterHitRatioMatchesSingleNode(t *testing.T) {
+	suite.Long(t)
 	checkSteadyState(t, cacheCase{policy: "allkeys-" + eviction.Default})
 }
 
