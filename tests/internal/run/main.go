@@ -1,6 +1,7 @@
 // Run runs some of the tests, and fails when there were none:
 //
 //	go run ./tests/internal/run long                                # those that call suite.Long, Extended or Rounds
+//	go run ./tests/internal/run long ./client ./server              # the same, in these directories only
 //	go run ./tests/internal/run root                                # those that call suite.Root
 //	go run ./tests/internal/run applications                        # those that call suite.Applications
 //	go run ./tests/internal/run -run TestChaos ./tests/chaos        # any others: flags and packages of go test
@@ -12,10 +13,13 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"os"
 	"os/exec"
 	"os/signal"
+	"path/filepath"
 	"slices"
+	"strings"
 	"syscall"
 
 	"github.com/cachedserver/cached/internal/test/suite"
@@ -40,7 +44,14 @@ func run(args []string, to io.Writer) error {
 			return err
 		}
 		title, env = args[0]+" tests", append(env, "TESTS="+args[0])
-		args = append(args[1:], picked.args()...)
+		flags, dirs := splitDirectories(args[1:])
+		if len(dirs) > 0 {
+			maps.DeleteFunc(picked, func(dir string, _ []string) bool { return !slices.Contains(dirs, dir) })
+			if len(picked) == 0 {
+				return fmt.Errorf("there are no %s in %s", title, strings.Join(dirs, ", "))
+			}
+		}
+		args = append(flags, picked.args()...)
 	}
 	cmd := suite.EndWithParent(exec.Command("go", append([]string{"test", "-json", "-count=1"}, args...)...))
 	cmd.Env, cmd.Stderr = env, os.Stderr
@@ -64,4 +75,13 @@ func run(args []string, to io.Writer) error {
 		err = errors.New("no test was run")
 	}
 	return err
+}
+
+// splitDirectories separates the trailing arguments that start with ./ from the flags before them.
+func splitDirectories(args []string) (flags, dirs []string) {
+	end := len(args)
+	for ; end > 0 && strings.HasPrefix(args[end-1], "./"); end-- {
+		dirs = append(dirs, filepath.Clean(args[end-1]))
+	}
+	return args[:end:end], dirs
 }

@@ -62,3 +62,11 @@ func TestTestsOfASuiteAreFound(t *testing.T) {
 		t.Error("a suite without tests is no error")
 	}
 }
+
+func TestDirectoriesRestrictASuite(t *testing.T) {
+	t.Chdir("../../..")
+	err := run([]string{"long", "-timeout", "1m", "./cmd/cached"}, io.Discard)
+	if want := "there are no long tests in " + filepath.Join("cmd", "cached"); err == nil || err.Error() != want {
+		t.Errorf("error %v, want %q", err, want)
+	}
+}
