@@ -44,10 +44,12 @@ unit() {
 
 chart() {
   helm lint --quiet deploy/helm/cached || return
+  # Optimizing the Kubernetes packages would take much longer than running them.
+  go -C deploy/helm/validate build -gcflags='k8s.io/...=-N -l -dwarf=false' -o "$tools/validate" . || return
   local values
   for values in nodes=3 nodes=1,stopDelaySeconds=0,auth.existingSecret=mine,storage.className=fast,settings.maxmemory-policy=allkeys-lru; do
     helm template test deploy/helm/cached --set "$values" >"$tools/manifests" || return
-    (cd deploy/helm/validate && go run . <"$tools/manifests") || return
+    "$tools/validate" <"$tools/manifests" || return
   done
 }
 

@@ -30,7 +30,9 @@ func TestGoInstallWorksFromTheModulePath(t *testing.T) {
 	suite.Long(t)
 	proxy, bin := t.TempDir(), t.TempDir()
 	publish(t, proxy, "v"+server.Version)
-	cmd := suite.EndWithParent(exec.CommandContext(t.Context(), "go", "install", path+"/cmd/cached@latest"))
+	// The build cache has none of this module's packages under the published version. Compiling them
+	// without optimization takes half the time.
+	cmd := suite.EndWithParent(exec.CommandContext(t.Context(), "go", "install", "-gcflags="+path+"/...=-N -l -dwarf=false", path+"/cmd/cached@latest"))
 	cmd.Dir = t.TempDir()
 	cmd.Env = append(os.Environ(), "GOBIN="+bin, "GOSUMDB=off", "GOMODCACHE="+t.TempDir(),
 		"GOFLAGS="+goenv(t, "GOFLAGS")+" -trimpath -modcacherw", // so that dependencies come from the build cache
