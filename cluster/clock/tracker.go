@@ -225,6 +225,8 @@ func (t *tracker) judge(v view, q Quorum, silence time.Duration) Status {
 	switch {
 	case silence > sampleLifetime: // the cluster may have stepped without this node
 		s.condition = Unchecked
+	case s.Behind.Abs() > limit && !majority && differs >= 0:
+		return Status{Behind: s.Behind, Urgent: true} // nothing supports this node's time, so it takes the peer's
 	case s.Behind.Abs() > limit:
 		s.condition = Off
 	case !majority && differs >= 0:

@@ -221,6 +221,16 @@ func TestTwoDriftingClocksAreDisputed(t *testing.T) {
 	w.expect(Disputed, Disputed)
 }
 
+func TestASteppedClockLosesADispute(t *testing.T) {
+	w := newWorld(t, 1, 0, 0)
+	w.machines[1].drift = tick / 100
+	w.run(10*time.Minute, nil)
+	w.machines[1].drift, w.machines[1].wall = 0, day
+	w.run(time.Second, nil)
+	w.run(time.Minute, w.within(0, 5*time.Millisecond))
+	w.expect(OK, Off)
+}
+
 func TestAFullRestartWaitsForAgreement(t *testing.T) {
 	w := newWorld(t, 1, 0, day, 0)
 	w.machines[2].down = true
