@@ -119,7 +119,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "The clock of {{ $labels.instance }} is off by {{ printf \"%.2f\" $value }} s; if the error reaches 0.5 s, the node stops acting as a leader"
+          summary: "The clock of {{ $labels.instance }} is off by {{ printf \"%.2f\" $value }} s; if the error reaches 0.5 s, the node gives up its leaderships"
           remedy: "Correct the clock and check time synchronization (chrony or systemd-timesyncd)."
           runbook_url: https://github.com/cachedserver/cached/blob/main/docs/recover/troubleshooting.md#log-messages
 

@@ -187,7 +187,7 @@ tests:
               severity: warning
               instance: bad
             exp_annotations:
-              summary: "The clock of bad is off by 0.30 s; if the error reaches 0.5 s, the node stops acting as a leader"
+              summary: "The clock of bad is off by 0.30 s; if the error reaches 0.5 s, the node gives up its leaderships"
               remedy: "Correct the clock and check time synchronization (chrony or systemd-timesyncd)."
               runbook_url: https://github.com/cachedserver/cached/blob/main/docs/recover/troubleshooting.md#log-messages
 

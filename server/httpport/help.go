@@ -45,7 +45,7 @@ var ownHelp = map[string]string{
 	"cached_cluster_elections_won_total":          "Leader elections that this node has won, excluding planned leadership transfers.",
 	"cached_cluster_log_bytes":                    "Bytes of Raft log entries retained for replication.",
 	"cached_cluster_log_bound_bytes":              "Size limit of the Raft log, in bytes. Writes wait while cached_cluster_log_bytes is at this limit.",
-	"cached_cluster_clock_off_seconds":            "Clock offset between this node and the other nodes. If the offset exceeds 0.5 s, this node refuses to be a leader.",
+	"cached_cluster_clock_off_seconds":            "Clock offset between this node and the other nodes. If the offset exceeds 0.5 s, this node leads only as a last resort.",
 	"cached_cluster_clock_unchecked":              "1 if no other node has confirmed this node's clock recently. The node then refuses to be a leader.",
 	"cached_cluster_partitions_in_future":         "Replicas on this node whose time is in the future because a clock was wrong. Their keys do not expire on time until the leader repairs the time.",
 	"cached_cluster_health_demoted":               "1 if this node is unhealthy or has recently been, and leads only if no other node can.",

@@ -154,7 +154,7 @@ func (d *diagnosis) standalone(info map[string]string) {
 }
 
 const (
-	clockWarning = 100 * time.Millisecond // of 500 from which on a node leads nothing
+	clockWarning = 100 * time.Millisecond // at 500 ms, a node gives up its leaderships
 	reachFor     = 2 * time.Second
 )
 
@@ -192,7 +192,7 @@ func (d *diagnosis) cluster(s *cluster.Status, reached func(addr string) error) 
 			nowhere++
 		}
 		if off := time.Duration(n.ClockOff * float64(time.Second)); off.Abs() > clockWarning {
-			d.warn(about, "run chrony or systemd-timesyncd on that machine; a node cannot be a leader while its clock is off by more than 500 ms", "the clock of %s is off by %s", n.ID, off.Round(time.Millisecond))
+			d.warn(about, "run chrony or systemd-timesyncd on that machine; a node gives up its leaderships while its clock is off by more than 500 ms", "the clock of %s is off by %s", n.ID, off.Round(time.Millisecond))
 		}
 	}
 	d.sameEverywhere(releases, zones, nowhere, s)
