@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"os"
 	"os/exec"
 	"slices"
 	"time"
@@ -77,7 +76,7 @@ var (
 
 // choose is the next fault. A third are machine faults, and all if the others would lose the only replica.
 func (n *nemesis) choose() string {
-	if os.Getenv("CHAOS_MACHINES") != "" && n.rnd.IntN(3) == 0 || n.setup.replicas == 1 {
+	if n.rnd.IntN(3) == 0 || n.setup.replicas == 1 {
 		f, _ := n.setup.chooseFault(n.running(), n.rnd)
 		return f.name
 	}

@@ -43,7 +43,7 @@ func TestTransactionsOverPartitions(t *testing.T) {
 	}
 }
 
-// TestShortHistoriesOverPartitions is the same with one fault each, so that a seed costs 0.15 s of processor time and
+// TestShortHistoriesOverPartitions is the same with one fault each, so that a seed costs little CPU time and
 // very many can be played. Most have 4 partitions: the fewer there are, the more transactions meet.
 func TestShortHistoriesOverPartitions(t *testing.T) {
 	first, seeds := played(4)

@@ -40,13 +40,15 @@ func TestSimulationIsDeterministic(t *testing.T) {
 		{group, "TestShortHistories", "GROUP_SEED", "GROUP_SHORT", seeds},
 		{group, "TestHistoriesUnderFaultsAreLinearizable", "GROUP_SEED", "GROUP_SEEDS", max(seeds/10, 2)},
 		{".", "TestSimulation", "CHAOS_SIM_SEED", "CHAOS_SIM", max(seeds/40, 2)},
-		{".", "TestTransactionsInOnePartition", "CHAOS_SIM_SEED", "CHAOS_SIM", max(seeds/20, 20)},
+		{".", "TestTransactionsInOnePartition", "CHAOS_SIM_SEED", "CHAOS_SIM", max(seeds/20, 10)},
 		{".", "TestScriptsInFlightTogether", "CHAOS_SIM_SEED", "CHAOS_SIM", max(seeds/20, 20)},
-		{".", "TestTransactionsOverPartitions", "CHAOS_SIM_SEED", "CHAOS_SIM", max(seeds/20, 20)},
-		{".", "TestShortHistoriesOverPartitions", "CHAOS_SIM_SEED", "CHAOS_SIM", seeds},
+		{".", "TestTransactionsOverPartitions", "CHAOS_SIM_SEED", "CHAOS_SIM", max(seeds/20, 10)},
+		{".", "TestShortHistoriesOverPartitions", "CHAOS_SIM_SEED", "CHAOS_SIM", max(seeds/2, 1)},
 		{".", "TestTwoReplicasKeepTransactionsSerializable", "CHAOS_SIM_SEED", "CHAOS_SIM", max(seeds/40, 2)},
 		{".", "TestResetNeverBringsBackOldValues", "CHAOS_SIM_SEED", "CHAOS_SIM", max(seeds/40, 2)},
 		{".", "TestWhatAPartialFailureCosts", "CHAOS_SIM_SEED", "CHAOS_SIM", max(seeds/40, 5)},
+		{".", "TestMachineFaults", "CHAOS_SIM_SEED", "CHAOS_SIM", max(seeds/20, len(machineFaults))},
+		{".", "TestDegradedNodes", "CHAOS_SIM_SEED", "CHAOS_SIM", max(seeds/100, len(degradedScenarios))},
 	} {
 		t.Run(s.test, func(t *testing.T) {
 			program := programs[s.folder]

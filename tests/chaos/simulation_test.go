@@ -377,7 +377,7 @@ func (w *world) trouble() {
 		longest = 1500 // a leader is replaced after 750 ms
 	}
 	last := time.Duration(50+w.rnd.IntN(longest)) * time.Millisecond
-	if sim.Seeded && os.Getenv("CHAOS_MACHINES") != "" && w.rnd.IntN(3) == 0 {
+	if sim.Seeded && w.rnd.IntN(3) == 0 {
 		w.failMachine(last)
 	} else {
 		w.failNodeOrLink(last)
