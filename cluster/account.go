@@ -39,6 +39,9 @@ type nodeAccount struct {
 	Learners   []NodeID           `json:"learners,omitempty"`
 	Preferred  map[int]NodeID     `json:"preferred,omitempty"` // see controller.preferredLeaders
 
+	Room    roomReport `json:"room,omitzero"`
+	Joining bool       `json:"joining,omitempty"` // it has not applied its own join yet
+
 	Clock  clock.Condition       `json:"clock,omitempty"`
 	Future map[int]time.Duration `json:"future,omitempty"` // by partition, how far its time is ahead
 }
@@ -82,14 +85,15 @@ func (n *Node) account() nodeAccount {
 			a.Ready, a.Why = false, a.Vitals.Unready
 		}
 	}
+	var led []int
 	n.each(func(r *replica) {
 		if r.group.Readable() {
-			a.Led = append(a.Led, r.account())
+			a.Led, led = append(a.Led, r.account()), append(led, r.p)
 		} else if leader, _ := r.group.Leader(); leader == "" {
 			a.LogEnds = append(a.LogEnds, r.reportLeaderless())
 		}
 	})
-	a.Copies = n.copies()
+	a.Copies, a.Room, a.Joining = n.copies(), n.reportRoom(led), !n.isMember()
 	for _, r := range n.reportRecoverable(n.Meta()) {
 		if r.Index == 0 && !r.withheld {
 			a.Unreadable = append(a.Unreadable, r.Partition)
@@ -142,11 +146,13 @@ func (n *Node) serveAccount(r bus.Request) {
 }
 
 // Answers says whether a member is there and answers.
-func (n *Node) Answers(id NodeID) bool {
+func (n *Node) Answers(id NodeID) bool { return n.answers(n.ctx, id) }
+
+func (n *Node) answers(ctx context.Context, id NodeID) bool {
 	if id == n.me.Node {
 		return true
 	}
-	ctx, cancel := context.WithTimeout(n.ctx, accountPatience)
+	ctx, cancel := context.WithTimeout(ctx, accountPatience)
 	defer cancel()
 	_, err := n.bus.Call(ctx, id, kindClock, nil)
 	return err == nil

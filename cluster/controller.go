@@ -26,6 +26,7 @@ type controller struct {
 	nodes      map[NodeID]heardNode
 	arrivals   arrivals
 	memory     memoryReports
+	room       meta.Memory
 	orders     map[orderTarget]time.Time // partitions with an order on its way, and until when it is waited for
 	renewals   map[NodeID]seenRenewal
 	conflicts  map[string]time.Time
@@ -80,7 +81,7 @@ func (c *controller) leadershipChanged(leads bool) {
 	if leads {
 		c.since, c.affinities, c.memory = time.Now(), nil, memoryReports{}
 		c.groups, c.nodes = map[int]heardGroup{}, map[NodeID]heardNode{}
-		c.renewals, c.arrivals = map[NodeID]seenRenewal{}, nil
+		c.renewals, c.arrivals, c.room = map[NodeID]seenRenewal{}, nil, newMemory()
 		c.leaderless = map[int]map[NodeID]heardLeaderless{}
 		c.orders, c.conflicts = map[orderTarget]time.Time{}, map[string]time.Time{}
 	}
@@ -105,6 +106,7 @@ func (c *controller) addReport(from NodeID, r *report) {
 	}
 	now := time.Now()
 	c.memory.add(from, r, now)
+	c.addRoom(from, r)
 	heard := c.nodes[from]
 	heard.at, heard.mayLead = now, r.MayLead
 	if r.Incarnation != 0 { // a whole report
@@ -215,6 +217,7 @@ func (c *controller) observe(s *meta.State) *meta.Observations {
 		o.Expired = c.expiredLeases(s, now)
 	}
 	o.Stalled, o.FenceAfter = c.stalledReplicas(now), c.node.fenceAfter()
+	o.Memory = c.observeRoom(s)
 	c.arrivals = c.arrivals.updated(s, now)
 	for id := range s.Nodes {
 		h := c.health(id, now)

@@ -29,6 +29,8 @@ type Figures struct {
 	Clock              clock.Condition
 	FuturePartitions   int // replicas here whose time is in the future
 	Health             health.State
+	NoRoom             int // partitions that need a replica for which no node has room
+	AwaitingCopy       int // leaderless partitions that may recover from a log on a member's disk
 	Bus                bus.Stats
 	Wanted, Fewest     int // copies wanted of each partition; the fewest that one has
 }
@@ -112,6 +114,12 @@ func (f *Figures) copies(s *meta.State, self NodeID) {
 			} else if !s.Dead(r) {
 				votes++
 			}
+		}
+		if lacksRoom(s, part) {
+			f.NoRoom++
+		}
+		if awaitsCopy(s, part) {
+			f.AwaitingCopy++
 		}
 		if p == 0 || votes < f.Fewest {
 			f.Fewest = votes

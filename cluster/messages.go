@@ -27,6 +27,10 @@ func describePlacement(c meta.Command) string {
 		return fmt.Sprintf("recreating partition %d", c.Partition)
 	case meta.FinishRecovery:
 		return fmt.Sprintf("finishing the recovery of partition %d", c.Partition)
+	case meta.SetNoRoom:
+		if c.ID != "" {
+			return fmt.Sprintf("postponing a new replica of partition %d, because node %s has no room for it", c.Partition, c.ID)
+		}
 	case meta.PromoteSurvivor:
 		return fmt.Sprintf("recovering partition %d from its surviving replica on %s", c.Partition, c.ID)
 	case meta.FenceReplica:
@@ -54,6 +58,8 @@ func describeOrder(s meta.Step) string {
 		return fmt.Sprintf("promote the replica of partition %d on %s to a voting member", p, node)
 	case meta.TakeOver:
 		return fmt.Sprintf("fail over partition %d from its unreachable replica on %s", p, node)
+	case meta.Demote:
+		return fmt.Sprintf("make the replica of partition %d on %s a non-voting member", p, node)
 	case meta.Expel:
 		return fmt.Sprintf("remove the replica of partition %d from %s", p, node)
 	case meta.Transfer:

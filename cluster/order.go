@@ -79,6 +79,8 @@ func (r *replica) step(ctx context.Context, o order) (err error) {
 		_, err = r.group.AddLearner(ctx, id, o.Config)
 	case meta.Promote:
 		_, err = r.group.Promote(ctx, id, o.Config)
+	case meta.Demote:
+		_, err = r.group.Demote(ctx, id, o.Config)
 	case meta.Expel:
 		_, err = r.removeServer(ctx, o)
 	case meta.Transfer:

@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strconv"
+	"strings"
 	"testing"
 	"time"
 
@@ -125,4 +126,13 @@ func TestRebootAfterGracefulShutdownKeepsTheReplicas(t *testing.T) {
 			t.Errorf("%d partitions were recreated", len(lost))
 		}
 	})
+}
+
+func TestStatusNamesTheNodeWhoseCopyIsAwaited(t *testing.T) {
+	g := statusAfterFailures(placedState(t, protocolVersion, 1, 0, 0, 0), 1)
+	g.state.Nodes["n0"].Lineage++
+	g.judgeAwaitedCopies()
+	if p := g.out.Problems; len(p) != 1 || !p[0].Down || !strings.Contains(p[0].What, "waiting for node n0") || !strings.HasPrefix(p[0].Remedy, "restart n0;") {
+		t.Errorf("status reports %+v", p)
+	}
 }

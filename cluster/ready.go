@@ -106,6 +106,13 @@ func (n *Node) allVote(s *meta.State) (bool, string) {
 	waiting, total, elsewhere := 0, 0, 0
 	for p, desired := range meta.Desired(s) {
 		r, wanted := s.Partitions[p].Find(n.me.Node), slices.Contains(desired, n.me.Node)
+		if full := s.Partitions[p].NoRoom; r == nil && full != "" {
+			// A rolling restart must not continue without the replica. With a node missing, this one is needed to serve.
+			if n.startedEmpty() && s.AllActive() && lacksRoom(s, s.Partitions[p]) {
+				return false, fmt.Sprintf("a replica of partition %d does not fit into the maxmemory of node %s", p, full)
+			}
+			continue
+		}
 		if r == nil && !wanted {
 			if n.startedEmpty() && n.isBeingRebuilt(s, p, desired) {
 				elsewhere++

@@ -21,6 +21,7 @@ type report struct {
 	LogEnds     []leaderlessReport  `json:"w,omitempty"` // of groups that have no leader here
 	Recoverable []recoverableReport `json:"r,omitempty"` // what is left here of replicas that are dead
 	Joining     bool                `json:"j,omitempty"` // the node has not applied its own join, so Recoverable may be incomplete
+	Room        roomReport          `json:"room,omitzero"`
 	Traffic     trafficReport       `json:"t,omitzero"`
 }
 
@@ -137,6 +138,7 @@ func (n *Node) report() (r *report, changing bool) {
 	if state.Feature >= meta.FeatureRelease6 {
 		r.Memory = self.Memory
 	}
+	var led []int
 	n.each(func(rep *replica) {
 		if leader, _ := rep.group.Leader(); leader == "" {
 			r.LogEnds = append(r.LogEnds, rep.reportLeaderless())
@@ -146,9 +148,10 @@ func (n *Node) report() (r *report, changing bool) {
 			return
 		}
 		g := rep.report()
-		r.Groups = append(r.Groups, g)
+		r.Groups, led = append(r.Groups, g), append(led, rep.p)
 		changing = changing || rep.p < len(state.Partitions) && unsettled(&g, state.Partitions[rep.p])
 	})
+	r.Room = n.reportRoom(led)
 	return r, changing
 }
 

@@ -20,6 +20,8 @@ const (
 	scaleDownDelay = 2 * time.Second
 	// stopWindow is the longest gap between two shutdowns that belong to the same scale-down.
 	stopWindow = 10 * time.Second
+	// demotionTimeout limits the wait for a node's replicas to become learners. The remaining voters are fenced.
+	demotionTimeout = 5 * time.Second
 	// stopProposalTimeout limits one attempt to change the metadata during a shutdown.
 	stopProposalTimeout = time.Second
 )
@@ -49,7 +51,8 @@ func (d *scaleDown) step(ctx context.Context) string {
 	}
 	early := time.Now().Before(d.retireAt)
 	if !s.IsStopped(n.me.Node) {
-		err := d.propose(ctx, meta.Command{Kind: meta.Stop, ID: n.me.Node, Generation: n.me.Incarnation})
+		keepsLog := n.wal != nil && n.diskFault() == "" && s.Feature >= meta.FeatureRelease7
+		err := d.propose(ctx, meta.Command{Kind: meta.Stop, ID: n.me.Node, Generation: n.me.Incarnation, KeepsLog: keepsLog})
 		if err != nil && early {
 			return "cannot announce the shutdown to the cluster: " + err.Error()
 		}
@@ -65,6 +68,10 @@ func (d *scaleDown) step(ctx context.Context) string {
 	together, retiring := d.otherStops(s)
 	if s.CanRetire(n.me.Node, s.MinNodes()) && (retiring || s.Replicas < 3 && (early || together)) {
 		return "waiting to see whether the cluster is being scaled down"
+	}
+	awaitsDemotion := func(p *meta.Partition) bool { return s.AwaitsDemotion(p, n.me.Node) }
+	if p := slices.IndexFunc(s.Partitions, awaitsDemotion); p >= 0 && time.Since(d.began) < demotionTimeout && time.Now().Before(d.hurryAt) {
+		return fmt.Sprintf("partition %d has not yet taken this node's vote, which lets the node keep its replica", p)
 	}
 	return ""
 }

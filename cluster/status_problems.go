@@ -27,11 +27,13 @@ func (g *statusBuilder) judge() {
 	}
 	g.judgeMeta()
 	g.judgeImport()
+	g.judgeAwaitedCopies()
 	g.judgeLeaders()
 	g.judgeSaved()
 	g.judgeNodes()
 	g.judgeHealth()
 	g.judgeClocks()
+	g.judgeRoom()
 	g.judgeCopies()
 	g.judgeVotes()
 	g.notes()
@@ -162,8 +164,7 @@ func (g *statusBuilder) judgeNodes() {
 		case !n.Answers && !g.isReplaceable(n.ID):
 			g.problem(false, "restart it, or run cached remove "+n.ID+" if it is permanently lost", "node %s is unreachable", n.ID)
 		case !n.Answers:
-			g.problem(false, fmt.Sprintf("restart the node. If it stays unreachable for %s (dead-after), the cluster replaces it automatically", g.node.options.DeadAfter),
-				"node %s is unreachable", n.ID)
+			g.problem(false, g.replacementRemedy(n.ID), "node %s is unreachable", n.ID)
 		}
 	}
 }

@@ -62,6 +62,9 @@ func (g *statusBuilder) electionRemedy(leaderless []int) string {
 			}
 		}
 	}
+	if remedy := g.awaitedCopyRemedy(); remedy != "" {
+		return remedy
+	}
 	if len(g.activeNodes()) == 0 {
 		return g.addNodesRemedy(1)
 	}
@@ -75,6 +78,9 @@ func (g *statusBuilder) electionRemedy(leaderless []int) string {
 func (g *statusBuilder) resyncRemedy() string {
 	if g.out.Led < g.out.Count {
 		return "first fix the partitions that have no leader, because replicas resync from their leader"
+	}
+	if remedy := g.roomRemedy(); remedy != "" {
+		return remedy
 	}
 	return g.waitUnlessBlocked("wait for the replicas to resync; cached status --watch shows the progress")
 }

@@ -1,8 +1,11 @@
 package cluster
 
 import (
+	"cmp"
 	"fmt"
+	"slices"
 
+	"github.com/cachedserver/cached/cluster/clock"
 	"github.com/cachedserver/cached/cluster/meta"
 )
 
@@ -16,7 +19,7 @@ type Tolerance struct {
 
 func (g *statusBuilder) tolerance() *Tolerance {
 	const repair = "fix the problems that cached status lists, and wait for resyncs to finish"
-	failures, fragile := g.out.Meta.Alive-len(g.votersWithoutDisk())-g.out.Meta.Needed, 0
+	failures, fragile := g.out.Meta.Alive-len(g.unreliableVoters())-g.out.Meta.Needed, 0
 	for p := range g.out.Partitions {
 		spare := g.spareReplicas(p)
 		if failures = min(failures, spare); spare <= 0 {
@@ -38,10 +41,59 @@ func (g *statusBuilder) tolerance() *Tolerance {
 		return &Tolerance{Why: "each partition has only one replica", Remedy: "run CONFIG SET replicas 3"}
 	case g.state.Replicas == 2 && !g.survivorContinues():
 		return &Tolerance{Why: "each partition needs both of its replicas", Remedy: "upgrade all nodes, or run CONFIG SET replicas 3"}
+	case g.state.Replicas == 2 && g.inFullStop():
+		return &Tolerance{Why: "an unreachable replica is not fenced while cached prepare-stop is in effect", Remedy: "run cached prepare-stop --undo"}
 	case fragile > 0:
-		return &Tolerance{Why: fmt.Sprintf("%d of %d partitions cannot tolerate the loss of a replica", fragile, g.out.Count), Remedy: repair}
+		why := fmt.Sprintf("%d of %d partitions cannot tolerate the loss of a replica", fragile, g.out.Count)
+		return &Tolerance{Why: why + g.fragileCause(), Remedy: cmp.Or(g.roomRemedy(), repair)}
 	}
-	return &Tolerance{Why: "losing one more voting node would leave the cluster metadata without a majority", Remedy: repair}
+	why := "losing one more voting node would leave the cluster metadata without a majority"
+	if ids := append(g.silent(g.out.Meta.Voters), g.unreliableVoters()...); len(ids) > 0 {
+		why += ", because it cannot rely on " + nameNodes(ids)
+	}
+	return &Tolerance{Why: why, Remedy: repair}
+}
+
+// unreliableVoters returns the metadata voters that answer, but have no working disk or are shutting down.
+func (g *statusBuilder) unreliableVoters() []NodeID {
+	return slices.DeleteFunc(slices.Clone(g.out.Meta.Voters), func(id NodeID) bool {
+		a, answers := g.accounts[id]
+		return !answers || a.Fault == "" && !g.state.IsStopped(id)
+	})
+}
+
+// inFullStop reports whether cached prepare-stop is in effect on any member.
+func (g *statusBuilder) inFullStop() bool {
+	return slices.ContainsFunc(g.state.NodeIDs(), g.state.InFullStop)
+}
+
+// replicaFault returns why a partition cannot rely on a replica after a failure, as a phrase about its node, or "".
+func (g *statusBuilder) replicaFault(r ReplicaStatus) string {
+	switch a, answers := g.accounts[r.Node]; {
+	case !answers:
+		return "is unreachable"
+	case g.state.IsStopped(r.Node):
+		return "is shutting down"
+	case a.Fault != "" && a.Durable:
+		return "cannot write its WAL"
+	case a.Clock == clock.Unchecked:
+		return "cannot lead until its clock has been checked"
+	case r.Dead || !r.CaughtUp:
+		return "has not caught up"
+	}
+	return ""
+}
+
+// fragileCause returns a clause that names a node because of which a partition has no spare replica, or "".
+func (g *statusBuilder) fragileCause() string {
+	for p, part := range g.out.Partitions {
+		for _, r := range part.Replicas {
+			if fault := g.replicaFault(r); fault != "" && g.spareReplicas(p) <= 0 {
+				return ", because node " + r.Node + " " + fault
+			}
+		}
+	}
+	return ""
 }
 
 // survivorContinues reports whether the metadata group lets one of two replicas continue without the other.
@@ -58,11 +110,11 @@ func (g *statusBuilder) spareReplicas(p int) int {
 			continue
 		}
 		voters++
-		if a, answers := g.accounts[r.Node]; answers && r.CaughtUp && !r.Dead && (a.Fault == "" || !a.Durable) {
+		if g.replicaFault(r) == "" {
 			healthy++
 		}
 	}
-	if voters == 2 && g.survivorContinues() {
+	if voters == 2 && g.survivorContinues() && !g.inFullStop() {
 		return healthy - 1
 	}
 	return healthy - (voters/2 + 1)
@@ -80,6 +132,9 @@ func (g *statusBuilder) rebuildObstacle(id NodeID) string {
 	}
 	if active := g.activeNodes(); len(active)-len(g.silent(active)) < g.state.Replicas {
 		return "no other node is available for them"
+	}
+	if full := g.nodesWithoutRoom(id); len(full) > 0 {
+		return "they do not all fit into the maxmemory of " + nameNodes(full)
 	}
 	return ""
 }

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/cachedserver/cached/cluster/clock"
 	"github.com/cachedserver/cached/cluster/meta"
 )
 
@@ -71,6 +72,22 @@ func TestANodeWithAFailedDiskIsNoSpare(t *testing.T) {
 		g.out.Meta.Voters, g.accounts["n0"] = s.NodeIDs(), nodeAccount{Fault: "full", Durable: c.durable}
 		if got := g.tolerance(); got.Failures != c.want {
 			t.Errorf("%+v: got %+v", c, got)
+		}
+	}
+}
+
+func TestToleranceNamesTheNodeThatIsNoSpare(t *testing.T) {
+	for why, harm := range map[string]func(*statusBuilder){
+		"n1 cannot write its WAL": func(g *statusBuilder) { g.accounts["n1"] = nodeAccount{Durable: true, Fault: "no space"} },
+		"n1 cannot lead":          func(g *statusBuilder) { g.accounts["n1"] = nodeAccount{Clock: clock.Unchecked} },
+		"n1 is shutting down":     func(g *statusBuilder) { g.state.Nodes["n1"].Stopped = true },
+		"has not caught up":       func(g *statusBuilder) { g.out.Partitions[3].Replicas[0].CaughtUp = false },
+		"prepare-stop":            func(g *statusBuilder) { g.state.Nodes["n1"].FullStop = true },
+	} {
+		g := statusAfterFailures(placedState(t, meta.FeatureRelease7, 2, 0, 0, 0), 0)
+		harm(g)
+		if got := g.tolerance(); got.Failures != 0 || !strings.Contains(got.Why, why) {
+			t.Errorf("%s: got %+v", why, got)
 		}
 	}
 }

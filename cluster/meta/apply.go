@@ -98,6 +98,8 @@ func (s *State) apply(c *Command) error {
 		return s.recreate(c)
 	case FinishRecovery:
 		return s.finishRecovery(c)
+	case SetNoRoom:
+		return s.setNoRoom(c)
 	case PromoteSurvivor:
 		return s.promoteSurvivor(c)
 	case FenceReplica:
@@ -211,7 +213,7 @@ func (s *State) join(n *Node) error {
 	if old := s.Nodes[n.ID]; old != nil && n.Incarnation == old.Incarnation {
 		next.State, next.Remove, next.Stopped, next.Retired = old.State, old.Remove, old.Stopped, old.Retired
 		next.Number, next.FullStop, next.SentinelPort = old.Number, old.FullStop, old.SentinelPort
-		next.Lease = old.Lease
+		next.Lease, next.KeepsLog = old.Lease, old.KeepsLog
 	} else if old != nil && old.State != Removed && !old.Retired {
 		next.State, next.Remove = old.State, old.Remove
 	}

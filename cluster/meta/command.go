@@ -34,7 +34,9 @@ type Command struct {
 	Secret     string            `json:"secret,omitempty"`
 	Memory     int64             `json:"memory,omitempty"`
 	Keep       int               `json:"keep,omitempty"`
-	Discard    bool              `json:"discard,omitempty"` // Recreate may destroy superseded replicas; since FeatureRelease6
+	Discard    bool              `json:"discard,omitempty"`   // Recreate may destroy superseded replicas; since FeatureRelease6
+	KeepsLog   bool              `json:"keeps_log,omitempty"` // of Stop; since FeatureRelease7
+	Demote     bool              `json:"demote,omitempty"`    // SetRole to Expelling begins a demotion; since FeatureRelease7
 	Port       int               `json:"port,omitempty"`
 	Period     time.Duration     `json:"period,omitempty"`
 	Expired    map[NodeID]uint64 `json:"expired,omitempty"`   // the last renewals of expired leases
@@ -69,6 +71,7 @@ const (
 	Rebuild          Kind = "rebuild"      // Partition, ID, Generation: the replica lost its state; it gets a new generation
 	Recreate         Kind = "anew"         // Partition, Epoch (the old), Table[0]: recreated, empty; Why, Witnesses. ID, Generation: from that replica's copy, which must be dead before FeatureRelease2
 	FinishRecovery   Kind = "recovered"    // Partition, Epoch: its fallbacks are no longer needed; since FeatureRelease7
+	SetNoRoom        Kind = "noroom"       // Partition, Epoch, ID (may be empty): see Partition.NoRoom; since FeatureRelease7
 	PromoteSurvivor  Kind = "goon"         // Partition, Epoch, ID, Generation, Witnesses: the survivor of two goes on alone
 	FenceReplica     Kind = "fencereplica" // Partition, ID, Generation: the other voters may continue without it; since FeatureRelease6
 	RenewLease       Kind = "renewlease"   // ID, Generation (its incarnation), Period; since FeatureRelease6

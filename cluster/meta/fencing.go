@@ -219,10 +219,10 @@ func (v *view) unhealthy() (Step, bool) {
 	return Step{}, false
 }
 
-// replaceAfter returns how long a node may be unreachable before its replicas are placed elsewhere.
-func (pl *planner) replaceAfter(n *Node) time.Duration {
-	if pl.state.Arbitrates() && !n.FullStop {
-		return min(pl.seen.DeadAfter, restartGrace)
+// ReplaceAfter returns how long a member may be unreachable before its replicas are placed elsewhere.
+func (s *State) ReplaceAfter(id NodeID, deadAfter time.Duration) time.Duration {
+	if s.Arbitrates() && !s.InFullStop(id) && !s.StandsBy(id) {
+		return min(deadAfter, restartGrace)
 	}
-	return pl.seen.DeadAfter
+	return deadAfter
 }

@@ -24,7 +24,7 @@ func (pl *planner) incoming() map[NodeID]int {
 	taking := map[NodeID]int{}
 	for p, part := range pl.state.Partitions {
 		for _, id := range pl.desired[p] {
-			if r := part.Find(id); r == nil || r.Role == Learner || r.Role == Promoting {
+			if r := part.Find(id); r == nil && part.NoRoom == "" || r != nil && (r.Role == Learner || r.Role == Promoting) {
 				taking[id]++
 			}
 		}

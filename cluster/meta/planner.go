@@ -18,6 +18,8 @@ type Observations struct {
 	Told            map[NodeID]bool  // nodes whose current incarnation has reported its recoverable logs
 	RecoverableLogs map[int][]LogEnd // by partition: what is left on disks of replicas that are dead; Index 0: it cannot be read
 
+	Memory Memory
+
 	Stalled    map[int][]Stalled // by partition; may be newer than the leader's report
 	FenceAfter time.Duration     // how long a replica is stalled before its peer is fenced
 
@@ -95,11 +97,12 @@ const (
 	Transfer
 	Salvage  // the survivor of a half, which surely has all that was acknowledged, goes on alone
 	TakeOver // the survivors continue without the fenced replica
+	Demote   // a voter becomes a learner; since FeatureRelease7
 )
 
 // String names the action.
 func (a Action) String() string {
-	return [...]string{"commit", "add non-voting replica", "promote", "expel", "transfer", "salvage", "take over"}[a]
+	return [...]string{"commit", "add non-voting replica", "promote", "expel", "transfer", "salvage", "take over", "demote"}[a]
 }
 
 // Step is one thing to do next.
@@ -132,7 +135,7 @@ func Plan(s *State, o *Observations) []Step {
 	if !s.Born() || s.AwaitsSeed() {
 		return nil
 	}
-	pl := &planner{state: s, seen: o, fills: map[NodeID]int{}}
+	pl := &planner{state: s, seen: o, fills: map[NodeID]int{}, assigned: map[int]NodeID{}}
 	if s.Partitions[0].Epoch == 0 {
 		return pl.found()
 	}
@@ -162,13 +165,14 @@ func Plan(s *State, o *Observations) []Step {
 }
 
 type planner struct {
-	state   *State
-	seen    *Observations
-	desired [][]NodeID
-	fills   map[NodeID]int
-	taking  map[NodeID]int // replicas that are still to come to a node, or are being filled
-	urgent  bool           // see hasUrgentMoves
-	steps   []Step
+	state    *State
+	seen     *Observations
+	desired  [][]NodeID
+	fills    map[NodeID]int
+	taking   map[NodeID]int // replicas that are still to come to a node, or are being filled
+	assigned map[int]NodeID // the new replicas of this plan, by partition
+	urgent   bool           // see hasUrgentMoves
+	steps    []Step
 }
 
 // mayCarry says whether a node is a place for replicas: a member that is meant
@@ -179,7 +183,7 @@ func (pl *planner) mayCarry(id NodeID) bool {
 		return false
 	}
 	h, known := pl.seen.Nodes[id]
-	return known && h.Alive || !n.Silent && (!known || h.DeadFor < pl.replaceAfter(n))
+	return known && h.Alive || !n.Silent && (!known || h.DeadFor < pl.state.ReplaceAfter(id, pl.seen.DeadAfter))
 }
 
 // silences writes into the table who has been silent for too long, so that the
@@ -266,7 +270,7 @@ func (pl *planner) partition(p int) (Step, bool) {
 		return pl.reset(p, part, g)
 	}
 	for _, next := range []func(*view) (Step, bool){
-		(*view).recovered, (*view).strangers, (*view).fenced, (*view).absent, (*view).dead, (*view).expelling, (*view).unhealthy, (*view).replacement, (*view).learners, (*view).leaving, (*view).begin,
+		(*view).recovered, (*view).strangers, (*view).fenced, (*view).absent, (*view).dead, (*view).standby, (*view).expelling, (*view).unhealthy, (*view).replacement, (*view).learners, (*view).leaving, (*view).begin,
 	} {
 		if step, ok := next(&view{pl, p, part, g}); ok {
 			step.Leader, step.Config = g.Leader, g.Config

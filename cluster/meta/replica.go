@@ -56,6 +56,7 @@ func (s *State) assign(c *Command) error {
 		}
 	}
 	s.Generation++
+	p.NoRoom = ""
 	p.Replicas = append(p.Replicas, Replica{Node: c.ID, Lineage: n.Lineage, Generation: s.Generation, Role: Learner})
 	return nil
 }
@@ -79,7 +80,8 @@ func (s *State) setRole(c *Command) error {
 		// from before, since voters are surely in their group (see survivor).
 		return errtext.Reword(ErrStale, "the replica of partition %d on node %s changed state while the request was in progress", c.Partition, c.ID)
 	}
-	if !slices.Contains(mayFollow[r.Role], c.Role) {
+	demoted := r.Generation == p.Demoting && c.Role == Learner && p.Fenced == 0
+	if !demoted && !slices.Contains(mayFollow[r.Role], c.Role) {
 		return errtext.Reword(ErrRefused, "invalid state change for the replica of partition %d on node %s (from '%s' to '%s')", c.Partition, c.ID, r.Role, c.Role)
 	}
 	if err := s.checkFence(p, r, c); err != nil {
@@ -87,6 +89,11 @@ func (s *State) setRole(c *Command) error {
 	}
 	if r.Generation == p.Fenced {
 		p.Fenced = 0
+	}
+	if c.Demote {
+		p.Demoting = r.Generation
+	} else if r.Generation == p.Demoting {
+		p.Demoting = 0
 	}
 	r.Role = c.Role
 	if c.Role == Voter && r.Generation != p.Sole {

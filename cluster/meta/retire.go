@@ -69,7 +69,7 @@ func (s *State) applyShutdown(c *Command) error {
 	n := *old
 	switch {
 	case c.Kind == Stop:
-		n.Stopped = true
+		n.Stopped, n.KeepsLog = true, c.KeepsLog
 	case c.Kind == Retire && s.CanRetire(c.ID, c.Keep):
 		n.State, n.Retired = Draining, true
 	case c.Kind == Depart && n.Retired && s.Carries(c.ID) == 0:

@@ -90,6 +90,7 @@ type Node struct {
 	Silent      bool      `json:"silent"`                 // unheard for longer than dead-after: its replicas are replaced, until it is heard again
 	Remove      bool      `json:"remove"`                 // leaves the table once it carries nothing
 	Stopped     bool      `json:"stopped,omitempty"`      // this incarnation is shutting down, or has shut down cleanly
+	KeepsLog    bool      `json:"keeps_log,omitempty"`    // it is Stopped, and can resume its replicas from a WAL; since FeatureRelease7
 	Retired     bool      `json:"retired,omitempty"`      // Draining because of a scale-down; a restart makes it Active again
 	FullStop    bool      `json:"full_stop,omitempty"`    // this incarnation will be stopped with the whole cluster
 	TakesSecret bool      `json:"takes_secret,omitempty"` // it uses the secret that the metadata has
@@ -124,6 +125,10 @@ type Partition struct {
 	Fallbacks []Replica `json:"fallbacks,omitempty"`
 
 	Fenced uint64 `json:"fenced,omitempty"` // generation of the replica that is being removed without its consent, or 0
+
+	// Since FeatureRelease7.
+	Demoting uint64 `json:"demoting,omitempty"` // generation of the Expelling replica that will stay as a learner, or 0
+	NoRoom   NodeID `json:"no_room,omitempty"`  // the node that should get a replica but has no room for it
 }
 
 // State is the metadata at one index of the meta group's log. It is never

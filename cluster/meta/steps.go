@@ -144,7 +144,7 @@ func (v *view) learners() (Step, bool) {
 			return v.commit(Unassign, r, 0, "the replica's node cannot complete the resync")
 		case s == nil:
 			return v.order(AddLearner, *r, "the partition was assigned a new replica")
-		case !s.CaughtUp || !s.Contact:
+		case !s.CaughtUp || !s.Contact || r.Role == Learner && v.state.StandsBy(r.Node):
 		case !v.mayPromote():
 			v.waits(r)
 		case r.Role == Learner:
@@ -222,7 +222,7 @@ func (v *view) replacement() (Step, bool) {
 // abandoned says that a learner's node is no place for it any more.
 func (v *view) abandoned(r *Replica) bool {
 	h, known := v.seen.Nodes[r.Node]
-	return !v.mayCarry(r.Node) || v.evacuates(r.Node) || (known && !h.Alive && h.DeadFor > learnerPatience)
+	return !v.mayCarry(r.Node) || v.evacuates(r.Node) || (known && !h.Alive && h.DeadFor > learnerPatience && !v.state.StandsBy(r.Node))
 }
 
 // leaving lets go of replicas whose substitutes are there.
@@ -336,7 +336,7 @@ func (v *view) begin() (Step, bool) {
 			return v.commit(SetRole, r, Leaving, "the replica is moving to another node")
 		}
 	}
-	return Step{}, false
+	return v.noteNoRoom("")
 }
 
 func (v *view) assign(id NodeID, want []NodeID) (Step, bool) {
@@ -351,11 +351,19 @@ func (v *view) assign(id NodeID, want []NodeID) (Step, bool) {
 			return Step{}, false
 		}
 	}
-	c := Command{Kind: Assign, Partition: v.p, Epoch: v.part.Epoch, ID: id}
+	target, known := v.roomFor(id, want)
+	if !known {
+		return Step{}, false
+	}
+	if target == "" {
+		return v.noteNoRoom(id)
+	}
+	c := Command{Kind: Assign, Partition: v.p, Epoch: v.part.Epoch, ID: target}
 	if len(v.part.Replicas) >= v.state.Replicas {
 		c.Replaces = v.replaced(want)
 	}
-	v.fills[id]++
+	v.fills[target]++
+	v.assigned[v.p] = target
 	why := "the partition has too few replicas"
 	if c.Replaces != "" {
 		why = "it replaces the replica on " + c.Replaces

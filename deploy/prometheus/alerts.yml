@@ -35,6 +35,26 @@ groups:
           remedy: "Restart the failed nodes or add new ones. If a node is permanently lost, run `cached remove NODE --dead` to recreate its replicas on other nodes."
           runbook_url: https://github.com/cachedserver/cached/blob/main/docs/operate/deployment.md#drain-remove-replace
 
+      - alert: CachedPartitionsAwaitingCopy
+        expr: cached_cluster_partitions_awaiting_copy > 0
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $value }} partitions are waiting for a node whose disk may hold their data, according to {{ $labels.instance }}"
+          remedy: "Run `cached status` to find the node, and restart it with its data directory."
+          runbook_url: https://github.com/cachedserver/cached/blob/main/docs/recover/troubleshooting.md#a-partition-waits-for-a-copy
+
+      - alert: CachedReplicaDoesNotFit
+        expr: cached_cluster_partitions_no_room > 0
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $value }} partitions cannot get a new replica for lack of memory, according to {{ $labels.instance }}; fault tolerance is reduced"
+          remedy: "Restart the failed node, raise maxmemory, delete keys or add a node. The rebuild resumes when there is room."
+          runbook_url: https://github.com/cachedserver/cached/blob/main/docs/recover/troubleshooting.md#a-new-replica-does-not-fit
+
       - alert: CachedNodeSilent
         expr: cached_cluster_nodes_alive < cached_cluster_nodes
         for: 1m

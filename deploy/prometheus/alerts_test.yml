@@ -69,6 +69,46 @@ tests:
 
   - interval: 10s
     input_series:
+      - series: cached_cluster_partitions_awaiting_copy{instance="bad"}
+        values: "5x20"
+      - series: cached_cluster_partitions_awaiting_copy{instance="good"}
+        values: "5x2 0x18"
+    alert_rule_test:
+      - alertname: CachedPartitionsAwaitingCopy
+        eval_time: 50s
+      - alertname: CachedPartitionsAwaitingCopy
+        eval_time: 2m
+        exp_alerts:
+          - exp_labels:
+              severity: critical
+              instance: bad
+            exp_annotations:
+              summary: "5 partitions are waiting for a node whose disk may hold their data, according to bad"
+              remedy: "Run `cached status` to find the node, and restart it with its data directory."
+              runbook_url: https://github.com/cachedserver/cached/blob/main/docs/recover/troubleshooting.md#a-partition-waits-for-a-copy
+
+  - interval: 10s
+    input_series:
+      - series: cached_cluster_partitions_no_room{instance="bad"}
+        values: "5x20"
+      - series: cached_cluster_partitions_no_room{instance="good"}
+        values: "5x2 0x18"
+    alert_rule_test:
+      - alertname: CachedReplicaDoesNotFit
+        eval_time: 50s
+      - alertname: CachedReplicaDoesNotFit
+        eval_time: 2m
+        exp_alerts:
+          - exp_labels:
+              severity: warning
+              instance: bad
+            exp_annotations:
+              summary: "5 partitions cannot get a new replica for lack of memory, according to bad; fault tolerance is reduced"
+              remedy: "Restart the failed node, raise maxmemory, delete keys or add a node. The rebuild resumes when there is room."
+              runbook_url: https://github.com/cachedserver/cached/blob/main/docs/recover/troubleshooting.md#a-new-replica-does-not-fit
+
+  - interval: 10s
+    input_series:
       - series: cached_cluster_nodes_alive{instance="bad"}
         values: "2x20"
       - series: cached_cluster_nodes{instance="bad"}

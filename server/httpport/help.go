@@ -31,6 +31,8 @@ var ownHelp = map[string]string{
 	"cached_cluster_meta_has_leader":              "1 if the metadata group has a leader. Without a leader, nodes cannot join or be replaced.",
 	"cached_cluster_meta_leads":                   "1 if this node leads the metadata group.",
 	"cached_cluster_partitions_leaderless":        "Partitions without a leader, as seen by this node.",
+	"cached_cluster_partitions_awaiting_copy":     "Partitions that have lost their quorum, and wait for a node whose disk may hold their data.",
+	"cached_cluster_partitions_no_room":           "Partitions that need a new replica, but whose keys cannot be evicted and fit on no node.",
 	"cached_cluster_partitions_led":               "Partitions that this node leads.",
 	"cached_cluster_partitions_lost_total":        "Number of times that a partition lost its quorum and was recreated. The count covers the cluster's whole lifetime.",
 	"cached_cluster_partitions_reset_total":       "Number of times that a partition was restarted with no data (see the partition-loss-policy setting). The count covers the cluster's whole lifetime.",

@@ -31,6 +31,7 @@ func (c *Cluster) writeNode(f *fields) {
 		"cached_cluster_nodes", n.Nodes, "cached_cluster_nodes_alive", n.Alive,
 		"cached_cluster_meta_has_leader", flag(n.MetaLeader), "cached_cluster_meta_leads", flag(n.LeadsMeta),
 		"cached_cluster_partitions_leaderless", n.Leaderless,
+		"cached_cluster_partitions_awaiting_copy", n.AwaitingCopy, "cached_cluster_partitions_no_room", n.NoRoom,
 		"cached_cluster_partitions_lost_total", n.Lost,
 		"cached_cluster_partitions_reset_total", n.Resets,
 		"cached_cluster_replicas_differed_total", c.Divergences,

@@ -1,0 +1,81 @@
+package cluster
+
+import (
+	"slices"
+
+	"github.com/cachedserver/cached/cluster/meta"
+)
+
+// This file carries the measurements with which the planner checks that a new replica fits (meta/room.go).
+
+// roomMeter is a Machine whose data is subject to a memory limit.
+type roomMeter interface {
+	// Capacity returns the fields of meta.Room.
+	Capacity() (capacity, ceiling int64)
+	// Pinned returns the bytes of partition p that cannot be evicted.
+	Pinned(p int) int64
+}
+
+// roomReport is a node's room, and the pinned bytes of the partitions that it leads.
+type roomReport struct {
+	meta.Room
+	Pinned map[int]int64 `json:"pinned,omitempty"` // omits partitions without any
+}
+
+func (n *Node) reportRoom(led []int) (r roomReport) {
+	meter, ok := n.options.Machine.(roomMeter)
+	if !ok {
+		return r
+	}
+	r.Capacity, r.Ceiling = meter.Capacity()
+	r.Pinned = map[int]int64{}
+	for _, p := range led {
+		if bytes := meter.Pinned(p); bytes > 0 {
+			r.Pinned[p] = bytes
+		}
+	}
+	return r
+}
+
+// addRoom records the measurements in a node's report.
+func (c *controller) addRoom(from NodeID, r *report) {
+	if r.Incarnation == 0 || r.Joining { // not a whole report, or the node does not have the cluster's settings yet
+		return
+	}
+	c.room.Room[from] = r.Room.Room
+	for _, g := range r.Groups {
+		c.room.Pinned[g.Partition] = r.Room.Pinned[g.Partition]
+	}
+}
+
+// observeRoom returns a copy of the measurements. It omits nodes that have restarted since they reported,
+// possibly with another maxmemory. The caller must hold c.mu.
+func (c *controller) observeRoom(s *meta.State) meta.Memory {
+	m := newMemory()
+	for id, room := range c.room.Room {
+		if n := s.Nodes[id]; n != nil && n.Incarnation == c.nodes[id].incarnation {
+			m.Room[id] = room
+		}
+	}
+	for p, bytes := range c.room.Pinned {
+		if p < len(s.Partitions) {
+			m.Pinned[p] = bytes
+		}
+	}
+	return m
+}
+
+func newMemory() meta.Memory {
+	return meta.Memory{Room: map[NodeID]meta.Room{}, Pinned: map[int]int64{}}
+}
+
+// lacksRoom reports whether a partition needs another replica, for which no node has room.
+func lacksRoom(s *meta.State, part *meta.Partition) bool {
+	if part.NoRoom == "" {
+		return false
+	}
+	return liveVoters(s, part) < s.Replicas || slices.ContainsFunc(part.Replicas, func(r meta.Replica) bool {
+		n := s.Nodes[r.Node]
+		return n == nil || n.State != meta.Active || n.Silent
+	})
+}

@@ -1,0 +1,125 @@
+package cluster
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/cachedserver/cached/cluster/meta"
+)
+
+// This file reports on partitions that cannot get their replicas back yet.
+
+// judgeRoom reports the replicas that are not built because they do not fit.
+func (g *statusBuilder) judgeRoom() {
+	var blocked, unbalanced []int
+	full := map[NodeID]bool{}
+	for p, part := range g.state.Partitions {
+		if lacksRoom(g.state, part) {
+			blocked, full[part.NoRoom] = append(blocked, p), true
+		} else if part.NoRoom != "" {
+			unbalanced = append(unbalanced, p)
+		}
+	}
+	if len(blocked) > 0 {
+		g.problem(false, g.roomRemedy(), "%d of %d partitions (%s) cannot get a new replica, because their keys cannot be evicted and do not fit into the maxmemory of %s",
+			len(blocked), g.out.Count, ranges(blocked), nameNodes(sortedIDs(full)))
+	}
+	if len(unbalanced) > 0 {
+		g.note("%d of %d partitions (%s) are not moved to other nodes, because their keys cannot be evicted and do not fit there", len(unbalanced), g.out.Count, ranges(unbalanced))
+	}
+}
+
+// roomRemedy returns the ways to make room for the missing replicas, or "" if none lacks room.
+func (g *statusBuilder) roomRemedy() string {
+	if !slices.ContainsFunc(g.state.Partitions, func(p *meta.Partition) bool { return lacksRoom(g.state, p) }) {
+		return ""
+	}
+	remedy := "raise maxmemory, delete keys, set maxmemory-policy to an allkeys policy, or add a node with cached --join HOST:BUSPORT. The rebuild resumes when there is room"
+	if down := g.silent(g.state.NodeIDs()); len(down) > 0 {
+		return "restart " + strings.Join(down, ", ") + "; otherwise " + remedy
+	}
+	return remedy
+}
+
+// nodesWithoutRoom predicts which nodes cannot take over their share of an unreachable node's replicas.
+func (g *statusBuilder) nodesWithoutRoom(id NodeID) []NodeID {
+	if g.state.Feature < meta.FeatureRelease7 {
+		return nil
+	}
+	m := newMemory()
+	for node, a := range g.accounts {
+		m.Room[node] = a.Room.Room
+	}
+	for p, l := range g.led {
+		m.Pinned[p] = g.accounts[l.node].Room.Pinned[p]
+	}
+	return meta.NodesWithoutRoom(g.state, m, id)
+}
+
+// replacementRemedy is for an unreachable node whose replicas other nodes can take over.
+func (g *statusBuilder) replacementRemedy(id NodeID) string {
+	deadAfter := g.node.options.DeadAfter
+	after := g.state.ReplaceAfter(id, deadAfter)
+	if after == deadAfter {
+		return fmt.Sprintf("restart the node. If it stays unreachable for %s (dead-after), the cluster replaces it automatically", after)
+	}
+	return fmt.Sprintf("restart the node. If it stays unreachable for %s, the cluster rebuilds its replicas on other nodes", after)
+}
+
+// awaitsCopy reports whether a partition has lost its majority for good, and members may have its data on disk.
+func awaitsCopy(s *meta.State, part *meta.Partition) bool {
+	return len(s.FormerReplicas(part)) > 0 && s.QuorumLost(part)
+}
+
+// awaitedNodes returns the leaderless partitions that wait for the logs of nodes, and those nodes. A node
+// reports its logs once it is running and has rejoined the cluster.
+func (g *statusBuilder) awaitedNodes() (partitions []int, nodes []NodeID) {
+	awaited := map[NodeID]bool{}
+	for p, part := range g.state.Partitions {
+		if g.out.Partitions[p].Leader != "" || !awaitsCopy(g.state, part) {
+			continue
+		}
+		waits := false
+		for _, r := range g.state.FormerReplicas(part) {
+			if a, answers := g.accounts[r.Node]; !answers || a.Joining {
+				awaited[r.Node], waits = true, true
+			}
+		}
+		if waits {
+			partitions = append(partitions, p)
+		}
+	}
+	return partitions, sortedIDs(awaited)
+}
+
+// judgeAwaitedCopies reports the partitions that are not recreated yet, because a node may still have their data.
+func (g *statusBuilder) judgeAwaitedCopies() {
+	if partitions, nodes := g.awaitedNodes(); len(partitions) > 0 {
+		g.problem(true, g.awaitedCopyRemedy(), "%d of %d partitions (%s) are waiting for %s, whose disk may hold their most complete copy",
+			len(partitions), g.out.Count, ranges(partitions), nameNodes(nodes))
+	}
+}
+
+// awaitedCopyRemedy returns the remedy for partitions that wait for a node's logs, or "" if none does.
+func (g *statusBuilder) awaitedCopyRemedy() string {
+	_, nodes := g.awaitedNodes()
+	switch down := g.silent(nodes); {
+	case len(nodes) == 0:
+		return ""
+	case len(down) == 0:
+		return g.waitUnlessBlocked("wait for " + nameNodes(nodes) + " to rejoin the cluster")
+	case g.out.Meta.Alive < g.out.Meta.Needed:
+		return "restart " + strings.Join(down, ", ")
+	default:
+		return g.unlessRejected(down, "restart "+strings.Join(down, ", ")+"; to continue without the data of a node that is permanently lost, run cached remove NODE --dead")
+	}
+}
+
+// nameNodes returns "node a" or "nodes a, b".
+func nameNodes(ids []NodeID) string {
+	if len(ids) == 1 {
+		return "node " + ids[0]
+	}
+	return "nodes " + strings.Join(ids, ", ")
+}
