@@ -23,8 +23,8 @@ import (
 //     and its own round, whose answers are older than this node's wish, is void;
 //   - one that has decided to go does not count.
 //
-// Where all members leave, as when a whole cluster is shut down, there is nobody to hand
-// anything over to, and nothing is waited for: what is on disk is there at the next start.
+// If all members leave or are down, as when a whole cluster is shut down, no node can take
+// anything over, so the node exits immediately. The data on disk is there at the next start.
 
 // departure is what a node on its way out has come to.
 type departure struct {
@@ -117,26 +117,41 @@ func (d *departure) hear(node NodeID, stage uint8) {
 	d.others[node] = stage != staying
 }
 
-// allLeave tells whether all of these nodes leave or have left.
-func (d *departure) allLeave(nodes []NodeID) bool {
+// notLeaving returns the given nodes without those that leave or have left.
+func (d *departure) notLeaving(nodes []NodeID) []NodeID {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return len(nodes) > 0 && !slices.ContainsFunc(nodes, func(id NodeID) bool { return !d.others[id] })
+	return slices.DeleteFunc(slices.Clone(nodes), func(id NodeID) bool { return d.others[id] })
 }
 
 // untilAllLeave returns a context that ends with errAllLeave when all other members are
-// found to leave, too. stop is to be called in any case.
+// found to leave too, or to be down. stop is to be called in any case.
 func (n *Node) untilAllLeave(ctx context.Context) (until context.Context, stop func()) {
 	until, end := context.WithCancelCause(ctx)
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
+		began := time.Now()
+		lastAnswer := began
+		nobodyStays := func() bool {
+			rest := n.departure.notLeaving(n.peers())
+			if slices.ContainsFunc(rest, func(id NodeID) bool { return n.answers(until, id) }) {
+				lastAnswer = time.Now()
+				return false
+			}
+			// A node that is stopped on its own waits longer, because restarting nodes may need its data.
+			patience := stopWindow
+			if len(n.departure.leftSince(began.Add(-stopWindow))) > 0 {
+				patience = scaleDownDelay
+			}
+			return len(n.peers()) > 0 && (len(rest) == 0 || time.Since(lastAnswer) >= patience)
+		}
 		n.hearStopped()
 		n.present(until) // tells the others that this node leaves
 		for until.Err() == nil {
-			if n.departure.allLeave(n.peers()) {
+			if nobodyStays() {
 				n.present(until) // one that has come back says so
-				if n.departure.allLeave(n.peers()) {
+				if nobodyStays() {
 					end(errAllLeave)
 				}
 			}

@@ -102,11 +102,28 @@ func TestARestartedNodeIsNotLeaving(t *testing.T) {
 		d.mu.Lock()
 		d.hear(step.node, step.stage)
 		d.mu.Unlock()
-		if got := d.allLeave(others); got != step.all {
+		if got := len(d.notLeaving(others)) == 0; got != step.all {
 			t.Errorf("after %s at stage %d: all leave %v", step.node, step.stage, got)
 		}
 	}
-	if d.allLeave(nil) {
-		t.Error("a node without others takes itself for all")
-	}
+}
+
+func TestLastLiveNodesStopWithoutWaiting(t *testing.T) {
+	virtual(t, func(t *testing.T) {
+		all := trio(t, fast(Options{DeadAfter: time.Minute}))
+		all[2].Close()
+		ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+		defer cancel()
+		drained := make(chan error, 2)
+		go func() { drained <- all[0].Drain(ctx) }()
+		if time.Sleep(12 * time.Second); len(drained) > 0 {
+			t.Fatal("a took the majority from b, which stays")
+		}
+		go func() { drained <- all[1].Drain(ctx) }()
+		for range 2 {
+			if err := <-drained; err != nil {
+				t.Errorf("a node waited for the drain timeout: %v", err)
+			}
+		}
+	})
 }

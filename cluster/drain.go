@@ -24,8 +24,11 @@ func copiesWanted(s *meta.State) int {
 	return min(s.Replicas, active)
 }
 
-// drainStep is how often Drain looks again.
-const drainStep = 100 * time.Millisecond
+const (
+	drainStep     = 100 * time.Millisecond // how often Drain looks again
+	drainLogDelay = time.Second            // until Drain first logs why it waits
+	drainLogEvery = 5 * time.Second
+)
 
 // Drain makes this node ready to go: it leads nothing any more, and leaving
 // takes no partition's live majority. It waits for that until ctx ends, then
@@ -37,15 +40,20 @@ func (n *Node) Drain(ctx context.Context) error {
 	ctx, stop := n.untilAllLeave(ctx)
 	defer stop()
 	scale := n.newScaleDown(ctx)
-	why := ""
+	logAt := time.Now().Add(drainLogDelay)
 	for {
-		if why = n.handOver(ctx, scale); why == "" {
+		why := n.handOver(ctx, scale)
+		if why == "" {
 			return nil
+		}
+		if now := time.Now(); now.After(logAt) && ctx.Err() == nil {
+			logAt = now.Add(drainLogEvery)
+			n.log.Info("waiting to shut down, for at most drain-timeout; a second signal stops the node immediately", "why", why)
 		}
 		select {
 		case <-ctx.Done():
 			if context.Cause(ctx) == errAllLeave {
-				n.log.Info("all members are shutting down; skipping leadership transfer")
+				n.log.Info("all reachable members are shutting down; skipping leadership transfer")
 				return nil
 			}
 			return errors.New(why)
