@@ -22,7 +22,11 @@ func TestALoneNodeRecoversFromClockSteps(t *testing.T) {
 			if err := srv.Listen(); err != nil {
 				t.Fatal(err)
 			}
+			if err := srv.OpenCluster(); err != nil {
+				t.Fatal(err)
+			}
 			c := dial(t, srv)
+			eventually(t, "the node takes writes", func() bool { return c.text("SET plain v") == "OK" })
 			step := func(to time.Duration) {
 				ahead.Store(int64(to))
 				eventually(t, "EXAT follows the wall clock", func() bool {
@@ -33,7 +37,7 @@ func TestALoneNodeRecoversFromClockSteps(t *testing.T) {
 				c.expect("SET lock v PX 20", "OK")
 				eventually(t, "the lock expires", func() bool { return c.do("EXISTS lock").Int == 0 })
 			}
-			c.expect("SET {token}expired v EX 1800", "OK", "SET plain v", "OK")
+			c.expect("SET {token}expired v EX 1800", "OK")
 			step(24 * time.Hour)
 			c.expect("SET {token}session v EX 1800", "OK")
 			for _, to := range []time.Duration{0, time.Hour} {
