@@ -201,8 +201,11 @@ func (g *statusBuilder) nodes() {
 			st.DiskFault, st.Health = a.Fault, a.Health
 			st.Durable, st.LogBytes, st.LogBound, st.Elections = a.Durable, a.LogBytes, a.LogBound, a.Elections
 			st.MetaTerm, st.MetaIndex = a.MetaTerm, a.MetaIndex
-		} else if st.State == "alive" {
-			st.State = "suspected"
+		} else {
+			st.Health = healthStatus(g.node.Health(id)) // it may be too slow to answer in time
+			if st.State == "alive" {
+				st.State = "suspected"
+			}
 		}
 		for _, p := range g.out.Partitions {
 			for _, r := range p.Replicas {

@@ -24,11 +24,11 @@ func healthStatus(s health.State) HealthStatus {
 var slowness = map[health.Cause]struct{ what, remedy string }{
 	health.DiskSlow:       {"it waits for its disk", "check the disk's latency and the other workloads on it"},
 	health.Stalls:         {"its process is stalled", "check the machine for CPU throttling, swapping and overload"},
-	health.Network:        {"its replies to other nodes are late", "check its network for packet loss and congestion"},
+	health.Network:        {"its replies to other nodes are late", "check its network for packet loss and congestion, and its CPU load"},
 	health.LostLeadership: {"it keeps losing its leaderships, and is stalled or unreachable", "check the machine's network and CPU load"},
 }
 
-// judgeHealth reports the symptoms of the nodes that answer.
+// judgeHealth reports the symptoms of each node.
 func (g *statusBuilder) judgeHealth() {
 	for _, n := range g.out.Nodes {
 		slow, isSlow := slowness[n.Health.Cause]
@@ -37,7 +37,7 @@ func (g *statusBuilder) judgeHealth() {
 			g.judgeDisk(n)
 		case isSlow:
 			g.problem(false, slow.remedy, "node %s is slow: %s %.0f%% of the time. %s", n.ID, slow.what, 100*n.Health.DelayShare, demotionOutcome(n))
-		case n.Health.Demoted:
+		case n.Health.Demoted && n.Answers:
 			g.note("node %s has recovered, and gets its leaderships back in %s if it stays healthy", n.ID, time.Duration(n.Health.Probation+1)*time.Second)
 		}
 	}

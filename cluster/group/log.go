@@ -80,7 +80,10 @@ type log struct {
 type position struct{ index, term uint64 }
 
 // hold keeps all entries from an index on.
-type hold struct{ from uint64 }
+type hold struct {
+	from uint64
+	peer atomic.Pointer[peer] // that is resynced from there; nil until the snapshot is being sent
+}
 
 func newLog(b *Budget, disk raft.LogStore) *log {
 	b.groups.Add(1)
@@ -393,11 +396,15 @@ func (l *log) kept() (bytes int64, from uint64) {
 	if r.from != 0 {
 		from = min(from, r.from)
 	}
+	for h := range l.holds {
+		if p := h.peer.Load(); p != nil && p.expendable.Load() {
+			r.stalled = true
+		} else {
+			from = min(from, h.from)
+		}
+	}
 	if r.stalled {
 		bytes = max(bytes, l.budget.limit(l.bytes)/2)
-	}
-	for h := range l.holds {
-		from = min(from, h.from)
 	}
 	return bytes, from
 }

@@ -46,6 +46,8 @@ type peer struct {
 	lazy atomic.Bool
 	// silent: a heartbeat has failed, and it has answered nothing since.
 	silent atomic.Bool
+	// expendable: no write waits for it (retention.go).
+	expendable atomic.Bool
 
 	sent       atomic.Uint64 // the last entry that it has, or that is on its way; 0: not known (retention.go)
 	stoodAt    uint64        // guarded by the mu of peers: sent, when it was last seen to lack entries,
@@ -181,6 +183,9 @@ func (p *peer) heard(theirs, ours, matched uint64, now time.Duration) {
 }
 
 func (p *peer) filling(s *stream) {
+	if s != nil && s.hold != nil {
+		s.hold.peer.Store(p)
+	}
 	p.mu.Lock()
 	p.stream = s
 	p.mu.Unlock()
@@ -258,6 +263,7 @@ func (g *Group) onHeartbeatAnswered(p *peer, term uint64) {
 		g.log.move(held.hold, index)
 	}
 	g.chooseQuorumFollowers(term, now)
+	g.updateExpendable(p)
 	g.log.shrink()
 	if stuck {
 		g.resend()

@@ -9,6 +9,9 @@ import "time"
 //	it goes on             what it was not sent stays; when the log is full, writes wait for it
 //	it has stood still     for followerPatience, or does not answer: the log keeps half of its limit, and no write waits
 //	                       for holdStalls, or the entries it needs are gone: nothing is kept for it
+//
+// No write waits for an expendable follower either, whether it is catching up or resyncing. Such a follower
+// is on an unhealthy node, and no majority needs it.
 
 // followerPatience is how long writes may wait for a follower that no majority needs.
 const followerPatience = 200 * time.Millisecond
@@ -31,7 +34,7 @@ func (p *peers) retention(first, applied uint64) (r retention) {
 		}
 		switch still := q.stillFor(sent, p.group.opts.Now()); {
 		case still > holdStalls:
-		case still > followerPatience || q.silent.Load():
+		case still > followerPatience || q.silent.Load() || q.expendable.Load():
 			r.stalled = true
 		case r.from == 0 || sent < r.from:
 			r.from = sent + 1
@@ -47,6 +50,16 @@ func (p *peer) stillFor(sent uint64, now time.Duration) time.Duration {
 		p.stoodAt, p.stoodSince = sent, now
 	}
 	return now - p.stoodSince
+}
+
+// updateExpendable is called after the quorum followers have been chosen.
+func (g *Group) updateExpendable(p *peer) {
+	expendable := g.opts.Avoid != nil && g.opts.Avoid(p.id)
+	if expendable {
+		s, _ := g.Configuration().Find(p.id)
+		expendable = !s.Voter || p.lazy.Load()
+	}
+	p.expendable.Store(expendable)
 }
 
 // noteSent records that a peer has all up to an entry, or that it is on its way there. Writes that wait for it may go on.
