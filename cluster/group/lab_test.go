@@ -31,6 +31,7 @@ type lab struct {
 	all      []*replica
 
 	operations atomic.Uint64
+	avoided    atomic.Value // the group.ServerID of an unhealthy replica
 }
 
 // replica is one life of one replica with its machine.
@@ -96,6 +97,7 @@ func (l *lab) open(node string, life int, founders []group.ServerID, change ...f
 		Transport: b.Transport(1, bus.ServerID(node, fmt.Sprint(life), 1), 1),
 		Machine:   r.machine, Founders: founders, Budget: group.NewBudget(l.budget),
 		Timings: l.timings, Logger: l.logger, Now: l.now,
+		Avoid: func(id group.ServerID) bool { return l.avoided.Load() == id },
 		Events: group.Events{
 			Lead: func(term uint64, leads bool) {
 				r.mu.Lock()

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 )
@@ -81,4 +82,37 @@ func TestWritesWaitOnceAndBrieflyForAFollowerThatHangs(t *testing.T) {
 		l.sim.Resume(last.node)
 		l.eventually("it is filled", 20*time.Second, func() bool { return last.hasAll(1000) })
 	})
+}
+
+func TestWritesDoNotWaitForADemotedFollower(t *testing.T) {
+	waited := func(demoted bool) (total time.Duration) {
+		bubble(t, func(t *testing.T, l *lab) {
+			lead, last := l.warm()
+			if demoted {
+				l.avoided.Store(last.id)
+			}
+			time.Sleep(time.Second)
+			var throttle sync.WaitGroup
+			defer throttle.Wait()
+			throttle.Go(func() {
+				for range 40 {
+					l.sim.Pause(last.node)
+					time.Sleep(150 * time.Millisecond)
+					l.sim.Resume(last.node)
+					time.Sleep(2 * time.Millisecond)
+				}
+			})
+			for i := 20; i < 1000; i++ {
+				time.Sleep(time.Millisecond)
+				if took := l.write(lead, i, i+1, 16000); took > 25*time.Millisecond {
+					total += took
+				}
+			}
+			l.eventually("it catches up", 30*time.Second, func() bool { return last.hasAll(1000) })
+		})
+		return total
+	}
+	if healthy, demoted := waited(false), waited(true); healthy == 0 || demoted > 0 {
+		t.Errorf("writes waited for %s for a healthy follower, and for %s for a demoted one", healthy, demoted)
+	}
 }
