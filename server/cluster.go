@@ -25,7 +25,8 @@ import (
 func (srv *Server) openShards() {
 	srv.ofNodes = srv.table.With(multikey.Commands)
 	srv.shards = shard.New(shard.Options{
-		Engine: srv.engine, Table: srv.ofNodes, Steps: srv.runInParts, StepCommand: multikey.Command, Entropy: srv.entropy, Logger: srv.logger, Clock: srv.clock,
+		DisksFull: srv.disksFull,
+		Engine:    srv.engine, Table: srv.ofNodes, Steps: srv.runInParts, StepCommand: multikey.Command, Entropy: srv.entropy, Logger: srv.logger, Clock: srv.clock,
 		Settings: func() *command.Settings { return srv.settings.Load() },
 		Run:      srv.serveRemoteCall, Led: srv.leadershipChanged, Unknown: srv.importPrefixRules,
 		Marked: srv.mirrors.Marked, Publish: srv.notifyOf, Joining: srv.admission.joining.Load,
@@ -143,6 +144,11 @@ func (srv *Server) reachable() error {
 
 // Node is this node of its cluster; nil: it is alone.
 func (srv *Server) Node() *cluster.Node { return srv.member.Node() }
+
+func (srv *Server) disksFull() bool {
+	node := srv.Node()
+	return node != nil && node.DisksFull()
+}
 
 // SetProcessors tells how many processors the process has from now on.
 func (srv *Server) SetProcessors(n int) { srv.net.SetProcessors(n) }

@@ -61,6 +61,9 @@ type fake struct {
 
 	wall atomic.Int64 // how far the wall clocks are ahead of the true time
 
+	commits   atomic.Pointer[chan struct{}] // if set, entries wait until it is closed
+	disksFull atomic.Bool
+
 	applying [parts]sync.Mutex // held while an entry is applied everywhere
 }
 
@@ -145,7 +148,7 @@ func newFakeOf(t testing.TB, n, parts int, delay, compare time.Duration) *fake {
 				}
 				return f.runs(nd, what, home, origin, seq)
 			},
-			Logger: slog.New(slog.DiscardHandler), Clock: nd.clock})
+			Logger: slog.New(slog.DiscardHandler), Clock: nd.clock, DisksFull: f.disksFull.Load})
 		nd.log.Join(nd)
 		f.nodes = append(f.nodes, nd)
 	}
@@ -293,6 +296,9 @@ func (f *fake) run(ctx context.Context, p int) {
 		case e := <-f.logs[p]:
 			if f.delay > 0 {
 				time.Sleep(f.delay)
+			}
+			if room := f.commits.Load(); room != nil {
+				<-*room
 			}
 			name := shard.TxEntry(e.entry)
 			f.step("before " + name)

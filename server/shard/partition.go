@@ -65,6 +65,7 @@ type writeQueue struct {
 	working        bool        // guarded by mu; somebody works on the queue
 	awaitsRound    bool        // guarded by mu; it is to propose with the next round
 	inRound        bool        // guarded by mu; its round has begun
+	readOnly       atomic.Bool // see readonly.go
 	logFull        bool        // guarded by mu; the log takes nothing until Room
 	rooms          uint64      // guarded by mu; how often Room was called
 	term           uint64      // guarded by mu; of our leadership

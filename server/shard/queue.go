@@ -45,12 +45,15 @@ const (
 	stepPropose               // what is queued becomes an entry, which all replicas run
 	stepSpeculate             // it is run here first
 	stepEvict                 // the victims of an eviction become an entry
+	stepRead                  // a transaction runs on the committed state, and must change nothing (readonly.go)
 	stepRetime                // the partition's time is corrected
 )
 
 // next decides, and changes nothing. It must be called with mu held.
 func (pt *partition) next() step {
 	switch {
+	case pt.readOnly.Load():
+		return pt.nextReadOnly()
 	case pt.retimeDue:
 		if len(pt.inflight) > 0 || pt.shutFor != 0 || pt.prepared.Load() != nil || !pt.takesEntry() {
 			return stepNone
@@ -104,6 +107,8 @@ func (pt *partition) take() *proposal {
 		return pr
 	case s == stepEvict:
 		return pt.track(pt.dequeue(1))
+	case s == stepRead && pt.applyMu.TryLock():
+		return &proposal{part: pt, batches: pt.dequeue(1), effects: true, readOnly: true, rooms: pt.rooms}
 	case s == stepSpeculate && pt.applyMu.TryLock(): // else whoever has it advances when it is done
 		list := pt.dequeue(pt.speculationEnd())
 		if list[0].alone() {
@@ -349,6 +354,7 @@ type proposal struct {
 	batches      []*batch
 	effects      bool   // our keyspace has it already
 	prepares     bool   // its entry is a transaction's prepare
+	readOnly     bool   // it may not change anything
 	retimes      bool   // its entry corrects the partition's time
 	round        uint64 // 0: of none
 	rooms        uint64 // the partition's, when it was made

@@ -120,6 +120,9 @@ func (pt *partition) execute(pr *proposal) (done []*batch, err error) {
 	if s.savepoint == nil { // rolled back while it waited for others
 		return done, errNotLogged
 	}
+	if pr.readOnly && (len(kept) > 0 || co != nil && len(co.prepared) > 0) {
+		pt.mustRollBack = true
+	}
 	var part []byte
 	if s.alone { // else the first batch may be answered by now, and another's
 		pt.updateWriteSet(&s.written)

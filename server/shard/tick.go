@@ -26,8 +26,9 @@ func (l *Log) tick() {
 		case <-t.C:
 		}
 		t.Reset(alarm.UntilNext(tickEvery))
-		now := l.o.Clock.Millis()
+		now, full := l.o.Clock.Millis(), l.o.DisksFull != nil && l.o.DisksFull()
 		for p := range l.parts {
+			l.parts[p].setReadOnly(full)
 			l.parts[p].checkTime(now)
 			l.parts[p].tick()
 			l.parts[p].askOutcome(nowMs())

@@ -46,7 +46,7 @@ func (b *batch) groupsLocally() bool {
 // there was one. effects is the size of the group's effects in the home.
 func (co *coordinator) extendGroup(pr *proposal, effects int) bool {
 	pt, first := pr.part, pr.batches[0]
-	if !co.ran || co.closed || co.failed() || pt.mustRollBack || len(pr.batches) == maxTogether || !first.groupsLocally() {
+	if !co.ran || co.closed || co.failed() || pt.mustRollBack || pr.readOnly || len(pr.batches) == maxTogether || !first.groupsLocally() {
 		return false
 	}
 	room := int64(maxTogetherBytes - effects)
