@@ -52,11 +52,12 @@ func (n *Node) healthLoop() {
 		n.monitor.Stalled(now, now-began-wait)
 		was := n.monitor.State()
 		is := n.monitor.Assess(now, n.observeDisk(now, wait))
+		n.setCandidacy()
 		n.isolateReplicas(is.Cause.DiskFailed())
 		changed := is.Cause != was.Cause || is.Demoted != was.Demoted
 		if changed {
 			n.logHealth(was, is)
-			n.applyMayLead()
+			n.reportNow()
 		}
 		n.exchangeHealth(changed || is.DiskSuspect != was.DiskSuspect)
 	}
@@ -116,12 +117,17 @@ func (n *Node) isLastResort() bool {
 
 // applyMayLead passes a change of the candidacy to all groups and to the controller.
 func (n *Node) applyMayLead() {
+	n.setCandidacy()
+	n.reportNow()
+}
+
+// setCandidacy is also called periodically, for groups that were being opened during a change.
+func (n *Node) setCandidacy() {
 	c := n.candidacy()
 	n.each(func(r *replica) { r.group.SetCandidacy(c) })
 	if g := n.metadata.group.Load(); g != nil {
 		g.SetCandidacy(n.metaCandidacy())
 	}
-	n.reportNow()
 }
 
 // avoids reports whether a replica's node should neither be a quorum follower nor take over a leadership.
