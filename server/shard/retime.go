@@ -31,6 +31,10 @@ type timeState struct {
 	// held, if set, replaces the node's time: the partition continues as if the clock had not stepped.
 	held atomic.Pointer[heldTime]
 
+	// inStep is set if the partition has had the node's time since its last retime entry or restore.
+	// It then cannot contain the entry for a step that the node has yet to take.
+	inStep atomic.Bool
+
 	timeMu  sync.Mutex // orders steps of the clock with retime entries
 	setback clock.Setback
 
@@ -93,7 +97,7 @@ func (pt *partition) hold(next int64) {
 	defer pt.timeMu.Unlock()
 	at := pt.clockTime()
 	// A follower may already have applied the leader's entry for this step.
-	back := at-next > boundMs && (pt.leads.Load() || pt.latestEntryTime.Load()-next > boundMs)
+	back := at-next > boundMs && (pt.leads.Load() || pt.inStep.Load() || pt.latestEntryTime.Load()-next > boundMs)
 	undoesSetback := next-at > boundMs && pt.setback.Shift(next-at) > 0
 	if back || undoesSetback {
 		pt.held.Store(&heldTime{at: at, since: nowMs()})
@@ -104,6 +108,7 @@ func (pt *partition) hold(next int64) {
 
 // checkTime asks the queue for a retime entry if the partition needs one. now is the node's time.
 func (pt *partition) checkTime(now int64) {
+	pt.noteInStep()
 	h := pt.held.Load()
 	switch {
 	case h == nil && !isFuture(pt.latestTime(), now):
@@ -117,6 +122,16 @@ func (pt *partition) checkTime(now int64) {
 		pt.mu.Unlock()
 		pt.advanceLater()
 	}
+}
+
+func (pt *partition) noteInStep() {
+	if pt.inStep.Load() {
+		return
+	}
+	pt.timeMu.Lock()
+	defer pt.timeMu.Unlock()
+	ahead := pt.latestEntryTime.Load() - pt.log.o.Clock.Millis()
+	pt.inStep.Store(max(ahead, -ahead) <= boundMs)
 }
 
 // mayRetime reports whether all members can apply a retime entry, and have the time that it would set.
@@ -164,6 +179,7 @@ func (pt *partition) retime(e *wire.Entry, d *pack.Reader) {
 
 	pt.timeMu.Lock()
 	pt.setback.Record(shift)
+	pt.inStep.Store(false)
 	pt.latestEntryTime.Store(e.Now)
 	pt.latestRunTime.Store(0)
 	pt.held.Store(nil)
@@ -200,5 +216,6 @@ func (pt *partition) forgetTime() {
 	pt.latestEntryTime.Store(0)
 	pt.latestRunTime.Store(0)
 	pt.held.Store(nil)
+	pt.inStep.Store(false)
 	pt.setback = clock.Setback{}
 }

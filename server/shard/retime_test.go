@@ -169,3 +169,17 @@ func TestBlockedCallsTimeOutAcrossABackwardStep(t *testing.T) {
 		step.Wait()
 	})
 }
+
+func TestAnIdlePartitionKeepsItsTimeIfTheLeaderChangesDuringAStep(t *testing.T) {
+	suite.Virtual(t, func(t *testing.T) {
+		f, keys := newTimed(t, meta.FeatureRelease7)
+		f.client(0).do("SET", keys[0], "v", "EX", "1800")
+		time.Sleep(10 * time.Minute)          // the last entry is older than the step is large
+		f.feature.Store(meta.FeatureRelease6) // so the first leader logs no retime entry
+		f.stepClocks(-5 * time.Minute)
+		f.move(0, 1)
+		f.feature.Store(meta.FeatureRelease7)
+		time.Sleep(time.Second)
+		expectNear(t, f.client(1), "TTL "+keys[0], 1200)
+	})
+}
