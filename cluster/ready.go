@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"sync/atomic"
@@ -46,8 +47,8 @@ func (n *Node) unreadyReason() string {
 		return "not started"
 	case n.loadFault.Load() != nil:
 		return *n.loadFault.Load()
-	case n.wal != nil && n.diskFault() != "" && !n.diskFaultIsShared():
-		return "cannot write the WAL: " + n.diskFault()
+	case n.wal != nil && (n.diskFault() != "" || n.wal.Fault() != nil) && !n.diskFaultIsShared():
+		return "cannot write the WAL: " + cmp.Or(n.diskFault(), "the last write failed")
 	case !s.Born() && n.bus.ClusterID() == "": // not me.Cluster, which joinLoop writes
 		return n.outsiderReason()
 	case n.wasRemoved(s):
