@@ -158,13 +158,16 @@ func (n *Node) continuesWithoutMe(g *group.Group, arbitrates bool) bool {
 	works := func(id NodeID) bool {
 		return id != n.me.Node && id != "" && !n.Health(id).DiskSuspect && n.Responds(id)
 	}
-	var voters []NodeID
+	return canCommit(votersOf(g), arbitrates && isMajority(n.metadata.electorate(), works), works)
+}
+
+func votersOf(g *group.Group) (voters []NodeID) {
 	for _, s := range g.Configuration().Servers {
 		if node, _ := serverOf(s.ID); s.Voter {
 			voters = append(voters, node)
 		}
 	}
-	return canCommit(voters, arbitrates && isMajority(n.metadata.electorate(), works), works)
+	return voters
 }
 
 // isMajority reports whether more than half of the nodes satisfy f.

@@ -149,6 +149,19 @@ func (n *Node) observeDisk(now, interval time.Duration) health.Disk {
 // can commit a write. Reads continue in that state.
 func (n *Node) DisksFull() bool { return n.diskWatch.refusesWrites.Load() }
 
+// Unwritable reports whether this node leads a partition that cannot commit entries because of disk
+// errors, and that no other node can take over. Writes keep waiting for a disk that only hangs.
+func (n *Node) Unwritable(p int) bool {
+	r := n.replicaOf(p)
+	if r == nil || n.wal == nil || r.group.Leads() == 0 {
+		return false
+	}
+	works := func(id NodeID) bool { return n.Health(id).Cause != health.DiskError }
+	voters := votersOf(r.group)
+	canFence := !isMajority(voters, works) && n.Meta().Arbitrates() && isMajority(n.metadata.electorate(), works)
+	return !works(n.me.Node) || !canCommit(voters, canFence, works)
+}
+
 func (n *Node) anyPartitionWritable() bool {
 	s := n.Meta()
 	works := func(id NodeID) bool { return id != n.me.Node && n.Health(id).Cause != health.DiskError }

@@ -25,11 +25,10 @@ import (
 func (srv *Server) openShards() {
 	srv.ofNodes = srv.table.With(multikey.Commands)
 	srv.shards = shard.New(shard.Options{
-		DisksFull: srv.disksFull,
-		Engine:    srv.engine, Table: srv.ofNodes, Steps: srv.runInParts, StepCommand: multikey.Command, Entropy: srv.entropy, Logger: srv.logger, Clock: srv.clock,
+		Engine: srv.engine, Table: srv.ofNodes, Steps: srv.runInParts, StepCommand: multikey.Command, Entropy: srv.entropy, Logger: srv.logger, Clock: srv.clock,
 		Settings: func() *command.Settings { return srv.settings.Load() },
 		Run:      srv.serveRemoteCall, Led: srv.leadershipChanged, Unknown: srv.importPrefixRules,
-		Marked: srv.mirrors.Marked, Publish: srv.notifyOf, Joining: srv.admission.joining.Load,
+		Marked: srv.mirrors.Marked, Publish: srv.notifyOf, Joining: srv.admission.joining.Load, Unwritable: srv.unwritable,
 		Timeout: srv.callTimeout(), Forming: srv.clientPatience(admitFor), Waits: srv.config.Given("cluster-write-timeout"),
 		Strict: srv.config.Bool("strict-reads"), Busy: func() time.Duration { return scripting.BusyThreshold(srv.config) }, Exact: true,
 		Synced: srv.config.Bool("appendonly") && srv.config.String("appendfsync") == "always",
@@ -145,9 +144,9 @@ func (srv *Server) reachable() error {
 // Node is this node of its cluster; nil: it is alone.
 func (srv *Server) Node() *cluster.Node { return srv.member.Node() }
 
-func (srv *Server) disksFull() bool {
+func (srv *Server) unwritable(p int) bool {
 	node := srv.Node()
-	return node != nil && node.DisksFull()
+	return node != nil && node.Unwritable(p)
 }
 
 // SetProcessors tells how many processors the process has from now on.

@@ -98,7 +98,7 @@ func (m clusterMode) checkReplicas() error {
 	if m.srv.shards.Fenced() {
 		return shard.ErrFenced
 	}
-	if m.srv.disksFull() {
+	if node := m.srv.Node(); node != nil && node.DisksFull() {
 		return errDisksFull
 	}
 	return nil

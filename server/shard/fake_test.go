@@ -148,7 +148,7 @@ func newFakeOf(t testing.TB, n, parts int, delay, compare time.Duration) *fake {
 				}
 				return f.runs(nd, what, home, origin, seq)
 			},
-			Logger: slog.New(slog.DiscardHandler), Clock: nd.clock, DisksFull: f.disksFull.Load})
+			Logger: slog.New(slog.DiscardHandler), Clock: nd.clock, Unwritable: func(int) bool { return f.disksFull.Load() }})
 		nd.log.Join(nd)
 		f.nodes = append(f.nodes, nd)
 	}

@@ -118,6 +118,9 @@ func (pt *partition) apply(e *wire.Entry, pr *proposal) {
 	d := pack.Reader{Rest: e.Body}
 	switch e.Kind {
 	case wire.KindBatches:
+		if pr != nil && pr.abandoned != nil {
+			pr = nil // nobody waits for the answers
+		}
 		pt.begin(e)
 		pt.call.DB.MuteLookups(pr == nil) // only the proposer counts hits and misses
 		defer pt.call.DB.MuteLookups(false)

@@ -352,15 +352,16 @@ type proposal struct {
 	proposalID   uint64
 	entry        []byte
 	batches      []*batch
-	effects      bool   // our keyspace has it already
-	prepares     bool   // its entry is a transaction's prepare
-	readOnly     bool   // it may not change anything
-	retimes      bool   // its entry corrects the partition's time
-	round        uint64 // 0: of none
-	rooms        uint64 // the partition's, when it was made
-	applying     bool   // guarded by the partition's mu; it is being applied
-	mustRollBack bool   // of what was speculated: a transaction was cut short, and must not count
-	void         error  // what its batches are told once it is applied
+	effects      bool      // our keyspace has it already
+	prepares     bool      // its entry is a transaction's prepare
+	readOnly     bool      // it may not change anything
+	abandoned    []batchID // of the batches that read-only mode has detached
+	retimes      bool      // its entry corrects the partition's time
+	round        uint64    // 0: of none
+	rooms        uint64    // the partition's, when it was made
+	applying     bool      // guarded by the partition's mu; it is being applied
+	mustRollBack bool      // of what was speculated: a transaction was cut short, and must not count
+	void         error     // what its batches are told once it is applied
 
 	speculation *speculation // of a run: what it is part of
 	changed     *keyFilter   // of a run: the keys that it has changed
@@ -505,11 +506,13 @@ func (pt *partition) advanceLater() {
 func (pt *partition) endHeld(now int64) {
 	abandoned := pt.log.retries.abandoned.Load()
 	over := func(b *batch) bool { return b.deadline != 0 && (b.deadline <= now || abandoned) }
-	down := pt.homeIsDown(now)
-	late := pt.drain(func(b *batch) bool { return (pt.logFull || down) && over(b) })
+	down, readOnly := pt.homeIsDown(now), pt.readOnly.Load()
+	late := pt.drain(func(b *batch) bool { return (pt.logFull || down || readOnly) && over(b) })
 	why := errHeld
 	if down {
 		why = errNotLogged
+	}
+	if down || readOnly {
 		pt.mu.Lock()
 		for _, b := range pt.waitingReads {
 			if over(b) {

@@ -6,10 +6,14 @@ import (
 	"github.com/cachedserver/cached/cluster"
 )
 
-// While the disks are full, the entries in flight cannot be committed. A transaction or script normally
-// waits for them, even if it only reads. In read-only mode it runs on the committed state instead. That
-// is linearizable, because none of those entries has been acknowledged. A run that changes anything is
-// rolled back, because the entries in flight may still be applied before it.
+// While a partition's disks are full, its entries in flight cannot be committed, but its leader
+// stays. In this read-only mode no client waits for those entries. Their writers get an unknown outcome,
+// and transactions and scripts run on the committed state. That is linearizable, because none of the
+// entries has been acknowledged. A run that changes anything is rolled back, because the entries may still
+// be applied before it.
+
+// batchID identifies a batch across its retries.
+type batchID struct{ origin, seq uint64 }
 
 // setReadOnly is called on every tick.
 func (pt *partition) setReadOnly(on bool) {
@@ -19,14 +23,18 @@ func (pt *partition) setReadOnly(on bool) {
 		}
 		return
 	}
-	for _, b := range pt.drain(pt.isInFlight) {
+	if s := pt.speculated.Load(); s != nil && pt.hasRunsInFlight(s) {
+		pt.log.background.begin(func() { pt.rollBack(s, errHeld) })
+	}
+	writers, readers := pt.abandonInFlight()
+	for _, b := range append(writers, pt.drain(pt.isInFlight)...) {
 		b.done(b, cluster.ErrUnknown)
+	}
+	for _, b := range readers {
+		b.done(b, errNotLogged)
 	}
 	for _, b := range pt.drain(func(b *batch) bool { return b.exclusive == nil }) {
 		b.done(b, errHeld)
-	}
-	if s := pt.speculated.Load(); s != nil && pt.hasRunsInFlight(s) {
-		pt.log.background.begin(func() { pt.rollBack(s, errHeld) })
 	}
 	pt.advanceLater()
 }
@@ -37,19 +45,42 @@ func (pt *partition) hasRunsInFlight(s *speculation) bool {
 	return !s.ended && slices.ContainsFunc(pt.inflight, func(pr *proposal) bool { return pr.speculation == s })
 }
 
+// abandonInFlight detaches the batches from the proposals in flight. The proposals stay, so that no later
+// run is based on a state without them. readers have seen the effects of a run, and changed nothing.
+func (pt *partition) abandonInFlight() (writers, readers []*batch) {
+	pt.mu.Lock()
+	defer pt.mu.Unlock()
+	if pt.working { // a proposal may still be being encoded
+		return nil, nil
+	}
+	for _, pr := range pt.inflight {
+		if pr.applying || pr.speculation != nil && !pr.speculation.ended {
+			continue
+		}
+		for _, b := range pr.batches {
+			pr.abandoned = append(pr.abandoned, batchID{b.Origin, b.Seq})
+		}
+		writers, readers = append(writers, pr.batches...), append(readers, pr.unchanged...)
+		pr.batches, pr.unchanged = nil, nil
+	}
+	return writers, readers
+}
+
 // nextReadOnly is next in read-only mode. It must be called with mu held.
 func (pt *partition) nextReadOnly() step {
-	if len(pt.queued) == 0 || !pt.runsReadOnly(pt.queued[0]) || !pt.leads.Load() || pt.shutFor != 0 || pt.preparing() || pt.retiming() {
+	if len(pt.queued) == 0 || !pt.leads.Load() || pt.shutFor != 0 || pt.retiming() {
+		return stepNone
+	}
+	if b := pt.queued[0]; b.exclusive == nil || pt.isInFlight(b) {
 		return stepNone
 	}
 	return stepRead
 }
 
-// runsReadOnly reports whether a batch may run in read-only mode. It must be called with mu held.
-func (pt *partition) runsReadOnly(b *batch) bool { return b.exclusive != nil && !pt.isInFlight(b) }
-
 // isInFlight reports whether b is the retry of a batch that is in flight. It must not run in read-only mode,
 // because it might report that nothing was changed. It must be called with mu held.
 func (pt *partition) isInFlight(b *batch) bool {
-	return slices.ContainsFunc(pt.inflight, func(pr *proposal) bool { return slices.ContainsFunc(pr.batches, b.same) })
+	return b.Seq != 0 && slices.ContainsFunc(pt.inflight, func(pr *proposal) bool {
+		return slices.ContainsFunc(pr.batches, b.same) || slices.Contains(pr.abandoned, batchID{b.Origin, b.Seq})
+	})
 }

@@ -41,11 +41,19 @@ func TestTransactionsReadCommittedStateWhileDisksAreFull(t *testing.T) {
 				}
 			}
 
+			for range keys {
+				select {
+				case got := <-pending:
+					if !strings.HasPrefix(got, "-UNKNOWNOUTCOME") {
+						t.Errorf("%s returns %q", stuck, got)
+					}
+				case <-time.After(time.Minute):
+					t.Errorf("%s gets no reply", stuck)
+				}
+			}
+
 			f.disksFull.Store(false)
 			close(room)
-			for range keys {
-				<-pending
-			}
 			time.Sleep(time.Second)
 			for _, key := range keys {
 				if got := f.client(1).do("SCARD " + key); got != ":0" {

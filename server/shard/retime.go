@@ -35,6 +35,10 @@ type timeState struct {
 	// It then cannot contain the entry for a step that the node has yet to take.
 	inStep atomic.Bool
 
+	// expiryMu keeps background expiration from comparing shifted deadlines with the earlier time.
+	// It is taken after applyMu, and before the stripes and timeMu.
+	expiryMu sync.Mutex
+
 	timeMu  sync.Mutex // orders steps of the clock with retime entries
 	setback clock.Setback
 
@@ -171,6 +175,8 @@ func (pt *partition) retime(e *wire.Entry, d *pack.Reader) {
 	pt.follower.redoing.Add(1)
 	defer pt.follower.redoing.Add(1)
 
+	pt.expiryMu.Lock()
+	defer pt.expiryMu.Unlock()
 	pt.begin(e)
 	pt.db.LockAll()
 	pt.db.ShiftDeadlines(shift)

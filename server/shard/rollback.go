@@ -64,7 +64,9 @@ func (pt *partition) rollBackTo(s *speculation) error {
 	}
 	pt.speculated.Store(nil)
 	pt.log.background.begin(pt.wakeAll) // they wait for what they did not see, but which is there again
-	pt.log.o.Logger.Info("this node applied writes that were never committed; rolling them back", "partition", pt.p)
+	if !pt.readOnly.Load() {            // it would be logged for every refused transaction
+		pt.log.o.Logger.Info("this node applied writes that were never committed; rolling them back", "partition", pt.p)
+	}
 	return nil
 }
 

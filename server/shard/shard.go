@@ -76,8 +76,8 @@ type Options struct {
 	Busy func() time.Duration
 	// Joining, if set, reports whether the node has yet to apply the cluster's settings.
 	Joining func() bool
-	// DisksFull, if set, reports that no entry can be committed until an operator frees disk space.
-	DisksFull func() bool
+	// Unwritable, if set, reports that failed disks keep a partition from committing entries.
+	Unwritable func(p int) bool
 
 	Timeout    time.Duration // how long a call may take; 0: 10 s
 	Waits      bool          // they take it also where no leader can come soon

@@ -26,9 +26,9 @@ func (l *Log) tick() {
 		case <-t.C:
 		}
 		t.Reset(alarm.UntilNext(tickEvery))
-		now, full := l.o.Clock.Millis(), l.o.DisksFull != nil && l.o.DisksFull()
+		now := l.o.Clock.Millis()
 		for p := range l.parts {
-			l.parts[p].setReadOnly(full)
+			l.parts[p].setReadOnly(l.o.Unwritable != nil && l.o.Unwritable(p))
 			l.parts[p].checkTime(now)
 			l.parts[p].tick()
 			l.parts[p].askOutcome(nowMs())
@@ -80,6 +80,8 @@ func (pt *partition) expireSome() (more bool) {
 		defer pt.advanceLater() // somebody may have found applyMu held
 		defer pt.applyMu.Unlock()
 	}
+	pt.expiryMu.Lock()
+	defer pt.expiryMu.Unlock()
 	return pt.log.ks.ExpireIn(pt.p, pt.latestEntryTime.Load()-1, expireSlice)
 }
 
