@@ -73,10 +73,23 @@ func (pl *planner) shareFits(id NodeID) bool {
 	room := pl.seen.Memory.Room[id]
 	limit := room.Capacity
 	if len(pl.members()) == len(pl.state.Nodes) {
-		limit = room.Ceiling
+		limit = max(room.Ceiling, pl.provenRoom(id))
 	}
 	held, wanted := pl.pinnedOn(id)
 	return room == Room{} || held+wanted <= limit
+}
+
+// provenRoom returns the most pinned bytes on another node that has no more memory than the given one. They
+// may exceed the ceiling, for example after an import from a standalone node, which has less overhead.
+func (pl *planner) provenRoom(id NodeID) (most int64) {
+	memory := pl.state.Nodes[id].Memory
+	for other, n := range pl.state.Nodes { // order: the maximum
+		if other != id && 0 < n.Memory && n.Memory <= memory {
+			held, _ := pl.pinnedOn(other)
+			most = max(most, held)
+		}
+	}
+	return most
 }
 
 // fitsWithHeadroom reports whether a node can add a replica of the partition and still accept writes.
