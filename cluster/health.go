@@ -50,6 +50,9 @@ func (n *Node) healthLoop() {
 		n.sleepOrStop(wait)
 		now := n.Now()
 		n.monitor.Stalled(now, now-began-wait)
+		if n.Starting() || n.draining.Load() {
+			n.monitor.Busy(now)
+		}
 		was := n.monitor.State()
 		is := n.monitor.Assess(now, n.observeDisk(now, wait))
 		n.setCandidacy()

@@ -6,7 +6,7 @@
 //	delay = max(process stalls, disk waits, late replies as the peers see them) + lost leaderships
 //
 // A node has a symptom if that delay is high, or if its disk fails or hangs. It is demoted if it also
-// is an outlier, which means that most of its peers do much better. A node judges itself, so the
+// is a clear outlier, which means that most of its peers do much better. A node judges itself, so the
 // decision needs neither a disk nor a metadata leader, either of which may be the problem.
 //
 // The package reads no clock and sends nothing. The Health section of ../DESIGN.md describes how the
@@ -45,6 +45,9 @@ const (
 	// delayLimit is the delay per Window that is a symptom, if the incidents span minSpan.
 	delayLimit = 1500 * time.Millisecond
 	minSpan    = 2 * time.Second
+	// demotionLimit is the delay per Window at which an outlier is demoted. Two freezes that cost leaderships
+	// exceed it. It doubles for a node that is expected to be slower than its peers.
+	demotionLimit = 2400 * time.Millisecond
 	// outlierRatio is how many times a peer's delay a node must have to be worse than that peer.
 	outlierRatio = 3
 

@@ -15,6 +15,7 @@ type Monitor struct {
 	state                 State
 	assessedAt            time.Duration
 
+	busyUntil    time.Duration // see Busy
 	probation    time.Duration // of the latest demotion; 0 before the first
 	demotedUntil time.Duration
 }
@@ -69,6 +70,13 @@ func (m *Monitor) Deposed(now time.Duration) {
 	if !m.deposed.within(now, maxDelay) {
 		m.deposed.add(now, lostLeadershipDelay)
 	}
+}
+
+// Busy records that the node has more work than its peers for a known reason, such as its initial resync.
+func (m *Monitor) Busy(now time.Duration) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.busyUntil = now + Window
 }
 
 // Heard records a report that a peer has sent by itself.
@@ -174,7 +182,7 @@ func (m *Monitor) Assess(now time.Duration, disk Disk) State {
 	peers := m.comparablePeers(now)
 	next := State{DiskSuspect: disk.Suspect}
 	next.Cause, next.Delay = m.delay(now, peers)
-	outlier := next.Cause != None && most(peers, func(r Report) bool { return outlierRatio*r.Delay < next.Delay })
+	outlier := next.Cause != None && next.Delay >= m.demotionLimit(now) && most(peers, func(r Report) bool { return outlierRatio*r.Delay < next.Delay })
 	if disk.Fault != None {
 		next.Cause = disk.Fault
 		outlier = outlier || disk.HoldsData && most(peers, func(r Report) bool { return !r.DiskSuspect })
@@ -190,6 +198,16 @@ func (m *Monitor) Assess(now time.Duration, disk Disk) State {
 	}
 	m.state, m.assessedAt = next, now
 	return next
+}
+
+func (m *Monitor) demotionLimit(now time.Duration) time.Duration {
+	switch {
+	case m.state.Demoted:
+		return delayLimit
+	case now < m.busyUntil:
+		return 2 * demotionLimit
+	}
+	return demotionLimit
 }
 
 func (m *Monitor) demote(now time.Duration) {

@@ -87,10 +87,25 @@ func TestOnlyAnOutlierIsDemoted(t *testing.T) {
 			return nil
 		}, [3]Cause{}, false},
 		{"two pauses", func(c *model) func() {
-			c.nodes[0].Stalled(c.now, time.Second)
-			c.run(3*time.Second, nil)
-			c.nodes[0].Stalled(c.now, time.Second)
+			for range 2 {
+				c.run(3*time.Second, nil)
+				c.nodes[0].Stalled(c.now, time.Second)
+				c.nodes[0].Deposed(c.now)
+			}
 			return nil
+		}, [3]Cause{Stalls}, true},
+		{"a node is slightly slower", func(c *model) func() {
+			c.run(2500*time.Millisecond, c.stall(0))
+			return nil
+		}, [3]Cause{Stalls}, false},
+		{"a node is slower during its resync", func(c *model) func() {
+			c.nodes[0].Busy(c.now)
+			c.run(4*time.Second, c.stall(0))
+			return nil
+		}, [3]Cause{Stalls}, false},
+		{"a node is throttled during its resync", func(c *model) func() {
+			c.nodes[0].Busy(c.now)
+			return c.stall(0)
 		}, [3]Cause{Stalls}, true},
 		{"one node has a bad network", func(c *model) func() { c.slowLinks(touches0); return nil }, [3]Cause{Network}, true},
 		{"one link is bad", func(c *model) func() {
@@ -101,7 +116,9 @@ func TestOnlyAnOutlierIsDemoted(t *testing.T) {
 			return func() { c.nodes[0].DiskBusy(c.now, 300*time.Millisecond, step) }
 		}, [3]Cause{DiskSlow}, true},
 		{"one node keeps losing elections", func(c *model) func() {
-			return func() { c.nodes[0].Deposed(c.now) }
+			lose := func() { c.nodes[0].Deposed(c.now) }
+			c.run(5*time.Second, lose)
+			return lose
 		}, [3]Cause{LostLeadership}, true},
 		{"one disk hangs", func(c *model) func() { c.disks[0] = hung; return nil }, [3]Cause{DiskHung}, true},
 		{"a disk without data hangs", func(c *model) func() {
