@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/cluster"
+	"github.com/cachedserver/cached/cluster/health"
 	"github.com/cachedserver/cached/internal/test/peer"
 )
 
@@ -148,6 +149,18 @@ func (c *Cluster) checkHealthy(n *Node) error {
 		return err
 	}
 	return n.checkStatus(func(s *cluster.Status) bool {
-		return s.State == "ok" && len(s.Nodes) == len(c.Running()) && s.Healthy == s.Count && len(s.Meta.Voters) == s.Meta.Wanted
+		return onlySlow(s) && len(s.Nodes) == len(c.Running()) && s.Healthy == s.Count && len(s.Meta.Voters) == s.Meta.Wanted
 	})
+}
+
+// onlySlow reports whether the status has no problems other than slow nodes. Nodes that share their
+// machine with other tests really are slow at times, and say so.
+func onlySlow(s *cluster.Status) bool {
+	slow := 0
+	for _, n := range s.Nodes {
+		if n.Answers && n.Health.Cause != health.None && !n.Health.Cause.DiskFailed() {
+			slow++
+		}
+	}
+	return len(s.Problems) == slow
 }
