@@ -140,6 +140,13 @@ func (n *Node) avoids(id group.ServerID) bool {
 	return h.Demoted || h.Cause.DiskFailed() && n.wal != nil
 }
 
+// isSlow reports whether a replica's node is demoted and has not recovered yet.
+func (n *Node) isSlow(id group.ServerID) bool {
+	node, _ := serverOf(id)
+	h := n.Health(node)
+	return h.Demoted && h.Cause != health.None
+}
+
 // isolateReplicas makes the replicas on a failed disk behave like dead ones, so that elections and
 // fencing replace them. A replica keeps running if its group cannot continue without it, because a
 // leader can still serve reads. In the metadata group only a leader is isolated, because a follower

@@ -48,6 +48,8 @@ type replica struct {
 	broken error
 }
 
+func (l *lab) avoids(id group.ServerID) bool { return l.avoided.Load() == id }
+
 func newLab(t testing.TB, o sim.Options) *lab {
 	l := &lab{t: t, sim: sim.New(o), start: time.Now(), budget: 8 << 20, patience: 300 * time.Millisecond}
 	if os.Getenv("LAB_LOG") != "" {
@@ -97,7 +99,7 @@ func (l *lab) open(node string, life int, founders []group.ServerID, change ...f
 		Transport: b.Transport(1, bus.ServerID(node, fmt.Sprint(life), 1), 1),
 		Machine:   r.machine, Founders: founders, Budget: group.NewBudget(l.budget),
 		Timings: l.timings, Logger: l.logger, Now: l.now,
-		Avoid: func(id group.ServerID) bool { return l.avoided.Load() == id },
+		Avoid: l.avoids, Slow: l.avoids,
 		Events: group.Events{
 			Lead: func(term uint64, leads bool) {
 				r.mu.Lock()

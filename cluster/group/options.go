@@ -103,6 +103,7 @@ type Options struct {
 	Strict   bool                // clocks are never trusted: LeaseHolds is false
 	Permit   func() bool         // while it returns false, the replica neither leads nor communicates; nil permits always
 	Avoid    func(ServerID) bool // reports that a follower is unhealthy and must not be a quorum follower; may be nil
+	Slow     func(ServerID) bool // reports that an avoided follower still has symptoms; may be nil
 	Timings  Timings
 	Logger   *slog.Logger
 	Now      func() time.Duration // nil: boottime.Now; tests may stop it

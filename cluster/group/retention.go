@@ -11,7 +11,7 @@ import "time"
 //	                       for holdStalls, or the entries it needs are gone: nothing is kept for it
 //
 // No write waits for an expendable follower either, whether it is catching up or resyncing. Such a follower
-// is on an unhealthy node, and no majority needs it.
+// is on a slow node, and no majority needs it. No new resync starts for it (snapshot_retake.go).
 
 // followerPatience is how long writes may wait for a follower that no majority needs.
 const followerPatience = 200 * time.Millisecond
@@ -54,7 +54,7 @@ func (p *peer) stillFor(sent uint64, now time.Duration) time.Duration {
 
 // updateExpendable is called after the quorum followers have been chosen.
 func (g *Group) updateExpendable(p *peer) {
-	expendable := g.opts.Avoid != nil && g.opts.Avoid(p.id)
+	expendable := g.opts.Slow != nil && g.opts.Slow(p.id)
 	if expendable {
 		s, _ := g.Configuration().Find(p.id)
 		expendable = !s.Voter || p.lazy.Load()

@@ -108,6 +108,11 @@ func TestWritesDoNotWaitForADemotedFollower(t *testing.T) {
 					total += took
 				}
 			}
+			throttle.Wait()
+			if demoted && last.hasAll(1000) {
+				t.Error("the follower was resynced while it was slow")
+			}
+			l.avoided.Store(lead.id[:0])
 			l.eventually("it catches up", 30*time.Second, func() bool { return last.hasAll(1000) })
 		})
 		return total

@@ -19,7 +19,8 @@ var errNoAnswer = errors.New("the destination replica is not responding")
 func (g *Group) isSilent(p *peer) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.silent.Load() || p.contact > 0 && g.opts.Now()-p.contact >= g.leadership.heartbeatInterval()*4/3
+	// A snapshot that is read slowly keeps every overwritten or evicted value in the leader's memory.
+	return p.expendable.Load() || p.silent.Load() || p.contact > 0 && g.opts.Now()-p.contact >= g.leadership.heartbeatInterval()*4/3
 }
 
 // retake closes a snapshot that was taken for a silent peer, and returns another once the peer
