@@ -59,7 +59,7 @@ func newAuditor(bed testbed, notes *notes, partitions int, stall time.Duration) 
 	return a
 }
 
-// beginOtherFault announces a fault that is not a machine fault. Trouble is measured anew for each fault.
+// beginOtherFault announces a fault that is not a machine fault. Trouble is measured separately for each fault.
 func (a *auditor) beginOtherFault() { a.fault.Store(new(episode)) }
 
 func (a *auditor) violation(format string, args ...any) {

@@ -15,7 +15,7 @@ const (
 	normalGap     = 100 * time.Millisecond // between the writes of a client that nothing delays
 )
 
-// TestDegradedNodes checks the time limits that the manual promises for one bad machine, in virtual
+// TestDegradedNodes checks the recovery times that the manual promises for one bad machine, in virtual
 // time. Consecutive seeds play different scenarios, and each round of scenarios has another victim.
 func TestDegradedNodes(t *testing.T) {
 	needSeededRuntime(t)
