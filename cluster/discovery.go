@@ -28,13 +28,14 @@ type discovery struct {
 	members   map[string]NodeID // by address: peers that replied as members of a cluster
 	refusals  map[string]error  // by address
 	handshake error             // of the latest round
+	running   int               // nodes found in the latest round, including this one; 0 before the first round
 }
 
 // recordHellos records one round of hello calls. The three slices correspond by index.
-func (d *discovery) recordHellos(addrs []string, replies []hello, errs []error) {
+func (d *discovery) recordHellos(self NodeID, addrs []string, replies []hello, errs []error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.handshake = nil
+	d.handshake, d.running = nil, countRunning(self, replies, errs)
 	for i, err := range errs {
 		switch {
 		case errors.Is(err, bus.ErrRefused):
@@ -52,6 +53,26 @@ func (d *discovery) recordHellos(addrs []string, replies []hello, errs []error) 
 			maps.DeleteFunc(d.members, func(addr string, id NodeID) bool { return addr == addrs[i] || id == replies[i].Node })
 		}
 	}
+}
+
+// countRunning counts this node and the peers that replied or refused the connection.
+func countRunning(self NodeID, replies []hello, errs []error) int {
+	named, refused := map[NodeID]bool{self: true}, 0
+	for i, err := range errs {
+		if err == nil {
+			named[replies[i].Node] = true
+		} else if errors.Is(err, bus.ErrRefused) || errors.Is(err, bus.ErrHandshake) {
+			refused++
+		}
+	}
+	return len(named) + refused
+}
+
+// foundFewerThan reports whether a round has completed, and the latest found fewer than the expected nodes.
+func (d *discovery) foundFewerThan(expected int) bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.running > 0 && d.running < expected
 }
 
 // recordJoin records the failure of a join request.

@@ -81,6 +81,9 @@ func (n *Node) joinLoop() {
 			if err := n.me.Renew(); err != nil {
 				n.log.Warn("cannot re-encrypt the node identity file with the new encryption key", "error", err)
 			}
+			if s := n.Meta(); s.Partitions[0].Epoch == 0 && len(s.Nodes) < s.Expect {
+				n.helloAll() // Ready must notice if an expected node stops before it has joined
+			}
 			if n.tellsSecret() {
 				continue
 			}
@@ -313,7 +316,7 @@ func (n *Node) helloAll() (heard []hello, silent error) {
 		}()
 	}
 	wait.Wait()
-	n.discovery.recordHellos(addrs, answers, errs)
+	n.discovery.recordHellos(n.me.Node, addrs, answers, errs)
 	return slices.DeleteFunc(answers, func(h hello) bool { return h.Node == "" || h.Node == n.me.Node }), errtext.Join(errs...)
 }
 

@@ -21,7 +21,7 @@ import (
 // TestLifecycleSimulation runs random sequences of join, drain, undrain, remove, restart and
 // kill in virtual time, and checks these invariants:
 //
-//   - A ready node stays ready until it is stopped or removed.
+//   - Once the partitions exist, a ready node stays ready until it is stopped or removed.
 //   - A starting node becomes ready only when all replicas that placement wants on it vote.
 //   - Nodes are ready while they wait for the first bootstrap. Refused nodes are never ready,
 //     and no second cluster appears.

@@ -74,7 +74,7 @@ func TestDescribeMetaStepNamesTheNode(t *testing.T) {
 func TestStatusSuggestsBusPortsOnlyAfterAFailedHandshake(t *testing.T) {
 	for err, want := range map[error]bool{bus.ErrHandshake: true, bus.ErrRefused: false} {
 		g := &statusBuilder{node: &Node{}, out: &Status{}}
-		g.node.discovery.recordHellos([]string{"a"}, []hello{{}}, []error{err})
+		g.node.discovery.recordHellos("self", []string{"a"}, []hello{{}}, []error{err})
 		g.judgeJoin()
 		if remedy := g.out.Problems[0].Remedy; strings.Contains(remedy, "bus ports") != want {
 			t.Errorf("%v: unexpected remedy %q", err, remedy)

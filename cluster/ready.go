@@ -25,8 +25,6 @@ type startup struct {
 }
 
 // Ready reports whether this node should receive clients, and the reason if it should not.
-// A node that waits for the first bootstrap is ready, because a supervisor may start the
-// next node only after that.
 func (n *Node) Ready() (bool, string) {
 	why := n.unreadyReason()
 	return why == "", why
@@ -56,7 +54,7 @@ func (n *Node) unreadyReason() string {
 	case self == nil || self.Incarnation != n.me.Incarnation:
 		return "not a member of the cluster yet"
 	case s.Partitions[0].Epoch == 0:
-		return ""
+		return n.formingReason(s.Expect)
 	case n.startup.complete.Load():
 		return ""
 	}
@@ -83,7 +81,17 @@ func (n *Node) outsiderReason() string {
 	if n.options.BootstrapExpect == 0 || n.me.Lost() || n.discovery.existingCluster() != nil {
 		return "not a member of a cluster yet: see the node's log for the reason"
 	}
-	return ""
+	return n.formingReason(n.options.BootstrapExpect)
+}
+
+// formingReason is unreadyReason before the partitions exist. The node cannot serve yet, but it is ready
+// while expected nodes are missing, because a supervisor may start the next node only after that. The last
+// node to start finds all the others, so all nodes are ready together only when the cluster has formed.
+func (n *Node) formingReason(expected int) string {
+	if n.discovery.foundFewerThan(expected) {
+		return ""
+	}
+	return "the cluster is being created"
 }
 
 // wasRemoved reports whether this incarnation has lost its membership.
@@ -159,7 +167,8 @@ func (n *Node) caughtUp(s *meta.State, p int, r *meta.Replica) bool {
 	if local == nil || local.generation != r.Generation {
 		return false
 	}
-	if n.startedEmpty() { // it founded the group, or was promoted because it had caught up
+	// It founded the group or was promoted because it had caught up. A founder waits for the first election.
+	if n.startedEmpty() && n.leaders.get(p).node != "" {
 		return true
 	}
 	if age, known := local.group.Fresh(); known && age < n.silentAfter() {

@@ -93,3 +93,51 @@ func TestFailedJoinPreventsBootstrapUntilTheMemberLosesItsCluster(t *testing.T) 
 		})
 	}
 }
+
+// TestAllNodesAreReadyOnlyWhenPartitionsHaveLeaders starts each node when the one before it is ready, and
+// waits so long that commands would get no extra time for the cluster to form.
+func TestAllNodesAreReadyOnlyWhenPartitionsHaveLeaders(t *testing.T) {
+	virtual(t, func(t *testing.T) {
+		join := []string{network(t).Addr("a"), network(t).Addr("b"), network(t).Addr("c")}
+		startAs := func(id NodeID) *peer { return start(t, Options{NodeID: id, Join: join, BootstrapExpect: 3}) }
+		for _, id := range []NodeID{"a", "b"} {
+			n := startAs(id)
+			time.Sleep(15 * time.Second)
+			if ready, why := n.Ready(); !ready {
+				t.Fatalf("%s is not ready while it waits for the next node: %s", id, why)
+			}
+		}
+		last := startAs("c")
+		for end := time.Now().Add(time.Minute); last.unreadyReason() != ""; time.Sleep(time.Millisecond) {
+			if time.Now().After(end) {
+				t.Fatal("the last node is not ready: ", last.unreadyReason())
+			}
+		}
+		if !last.Meta().Born() {
+			t.Fatal("all nodes are ready before the cluster exists")
+		}
+		for p := range last.Meta().Partitions {
+			if last.leaders.get(p).node == "" {
+				t.Fatalf("all nodes are ready before partition %d has a leader", p)
+			}
+		}
+	})
+}
+
+func TestFounderIsReadyAgainIfAnExpectedNodeStopsBeforeJoining(t *testing.T) {
+	virtual(t, func(t *testing.T) {
+		o := Options{Partitions: 1, Join: []string{network(t).Addr("a"), network(t).Addr("b")}, BootstrapExpect: 2}
+		startAs := func(id NodeID) *peer { o.NodeID = id; return start(t, o) }
+		other := startAs("b")
+		founder := startAs("a")
+		for end := time.Now().Add(time.Minute); founder.bus.ClusterID() == "" && time.Now().Before(end); {
+			time.Sleep(time.Millisecond)
+		}
+		other.Close()
+		eventually(t, time.Minute, "readiness", founder.unreadyReason)
+		if s := founder.Meta(); !s.Born() || s.Partitions[0].Epoch != 0 {
+			t.Fatal("the founder does not wait for the missing node")
+		}
+		eventually(t, time.Minute, "two nodes", formed(2, founder, startAs("b")))
+	})
+}
