@@ -47,6 +47,9 @@ type Command struct {
 	// must be run, nothing was replied. nil: there is no such way.
 	Quick func(*Call) bool
 
+	// NoOp is set for writes that change nothing if a key is absent, or if it exists.
+	NoOp NoOp
+
 	// Growth is set for writes whose result can be much larger than their arguments. It estimates
 	// the bytes that the call adds to the keyspace. It must not write; its reply is discarded.
 	Growth func(*Call) int64

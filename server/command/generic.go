@@ -16,7 +16,7 @@ var genericCommands = []Command{
 		Name: "DEL", Group: "generic", Since: "1.0.0", Complexity: "O(N) where N is the number of keys; a large value is freed in the background",
 		Syntax:  "key [key ...]",
 		Summary: "Deletes keys and returns the number deleted.",
-		Flags:   Write, Keys: keys(RM | Delete), Run: del,
+		Flags:   Write, Keys: keys(RM | Delete), NoOp: ifAbsent, Run: del,
 		Tips: []string{"request_policy:multi_shard", "response_policy:agg_sum"},
 	},
 	{
@@ -67,7 +67,7 @@ var genericCommands = []Command{
 		Name: "UNLINK", Group: "generic", Since: "4.0.0", Complexity: "O(N) where N is the number of keys; values are freed in the background",
 		Syntax:  "key [key ...]",
 		Summary: "Deletes keys and frees their values in the background.",
-		Flags:   Write | Fast, Keys: keys(RM | Delete), Run: unlink,
+		Flags:   Write | Fast, Keys: keys(RM | Delete), NoOp: ifAbsent, Run: unlink,
 		Tips: []string{"request_policy:multi_shard", "response_policy:agg_sum"},
 	},
 }

@@ -13,7 +13,7 @@ var hashCommands = []Command{
 		Name: "HDEL", Group: "hash", Since: "2.0.0", Complexity: "O(N) where N is the number of fields given",
 		Syntax:  "key field [field ...]",
 		Summary: "Deletes fields from a hash; deleting the last field deletes the key.",
-		Flags:   Write | Fast, Keys: key(RW | Delete), Run: hdel,
+		Flags:   Write | Fast, Keys: key(RW | Delete), NoOp: ifAbsent, Run: hdel,
 	},
 	{
 		Name: "HEXISTS", Group: "hash", Since: "2.0.0", Complexity: "O(1)",

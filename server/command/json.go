@@ -51,14 +51,14 @@ var jsonCommands = []Command{
 		Syntax:  "key [path]",
 		Summary: "Deletes the JSON values at a path; without a path, deletes the whole document.",
 		Notes:   []string{"If the deletion leaves the document as an empty object or array, the key is deleted too."},
-		Flags:   Write, Keys: key(RW | Delete), Growth: jsonEditGrowth, Run: jsonDel, Recent: since(Release3),
+		Flags:   Write, Keys: key(RW | Delete), Growth: jsonEditGrowth, NoOp: ifAbsent, Run: jsonDel, Recent: since(Release3),
 	},
 	{
 		Name: "JSON.FORGET", Group: "json", Since: "8.0.0", Complexity: "O(N) where N is the length of the document",
 		Syntax:  "key [path]",
 		Summary: "Deletes the JSON values at a path; without a path, deletes the whole document.",
 		Notes:   []string{"This command is an alias of JSON.DEL."},
-		Flags:   Write, Keys: key(RW | Delete), Growth: jsonEditGrowth, Run: jsonDel, Recent: since(Release3),
+		Flags:   Write, Keys: key(RW | Delete), Growth: jsonEditGrowth, NoOp: ifAbsent, Run: jsonDel, Recent: since(Release3),
 	},
 }
 

@@ -18,7 +18,7 @@ var listRangeCommands = []Command{
 		Name: "LINSERT", Group: "list", Since: "2.2.0", Complexity: "O(N) where N is the number of elements examined",
 		Syntax:  "key <where: BEFORE | AFTER> pivot element",
 		Summary: "Inserts an element into a list, before or after the pivot element.",
-		Flags:   Write | DenyOOM | HandsOff, Keys: key(RW | Insert), Run: linsert,
+		Flags:   Write | DenyOOM | HandsOff, Keys: key(RW | Insert), NoOp: ifAbsent, Run: linsert,
 	},
 	{
 		Name: "LPOS", Group: "list", Since: "6.0.6", Complexity: "O(N) where N is the number of elements examined",
@@ -36,7 +36,7 @@ var listRangeCommands = []Command{
 		Name: "LREM", Group: "list", Since: "1.0.0", Complexity: "O(N+M log N) where N is the length of the list and M is the number of elements removed",
 		Syntax:  "key count element",
 		Summary: "Removes occurrences of a value from a list.",
-		Flags:   Write, Keys: key(RW | Delete), Run: lrem,
+		Flags:   Write, Keys: key(RW | Delete), NoOp: ifAbsent, Run: lrem,
 	},
 	{
 		Name: "LSET", Group: "list", Since: "1.0.0", Complexity: "O(log N) where N is the length of the list",
@@ -48,7 +48,7 @@ var listRangeCommands = []Command{
 		Name: "LTRIM", Group: "list", Since: "1.0.0", Complexity: "O(N) where N is the number of elements removed",
 		Syntax:  "key start stop",
 		Summary: "Removes all list elements outside an index range.",
-		Flags:   Write, Keys: key(RW | Delete), Run: ltrim,
+		Flags:   Write, Keys: key(RW | Delete), NoOp: ifAbsent, Run: ltrim,
 	},
 }
 

@@ -18,19 +18,19 @@ var listCommands = []Command{
 		Name: "LMOVE", Group: "list", Since: "6.2.0", Complexity: "O(1)",
 		Syntax:  "source destination <wherefrom: LEFT | RIGHT> <whereto: LEFT | RIGHT>",
 		Summary: "Pops an element from the source list, pushes it onto the destination list and returns it.",
-		Flags:   Write | DenyOOM | HandsOff, Keys: twoKeys(RW|Access|Delete, RW|Insert), Run: lmove,
+		Flags:   Write | DenyOOM | HandsOff, Keys: twoKeys(RW|Access|Delete, RW|Insert), NoOp: ifSourceAbsent, Run: lmove,
 	},
 	{
 		Name: "LMPOP", Group: "list", Since: "7.0.0", Complexity: "O(N+M) where N is the number of keys given and M is the number of elements popped",
 		Syntax:  "numkeys key [key ...] <where: LEFT | RIGHT> [COUNT count]",
 		Summary: "Pops elements from the first non-empty list.",
-		Flags:   Write, Keys: numkeysAt(1, RW|Access|Delete), Run: lmpop,
+		Flags:   Write, Keys: numkeysAt(1, RW|Access|Delete), NoOp: ifAbsent, Run: lmpop,
 	},
 	{
 		Name: "LPOP", Group: "list", Since: "1.0.0", Complexity: "O(N) where N is the number of elements returned",
 		Syntax:  "key [count]",
 		Summary: "Removes and returns elements from the head of a list.",
-		Flags:   Write | Fast, Keys: key(RW | Access | Delete), Run: lpop,
+		Flags:   Write | Fast, Keys: key(RW | Access | Delete), NoOp: ifAbsent, Run: lpop,
 	},
 	{
 		Name: "LPUSH", Group: "list", Since: "1.0.0", Complexity: "O(N) where N is the number of elements pushed",
@@ -42,20 +42,20 @@ var listCommands = []Command{
 		Name: "LPUSHX", Group: "list", Since: "2.2.0", Complexity: "O(N) where N is the number of elements pushed",
 		Syntax:  "key element [element ...]",
 		Summary: "Adds elements to the head of an existing list.",
-		Flags:   Write | DenyOOM | Fast | HandsOff | BulkLoads, Keys: key(RW | Insert), Run: lpushX,
+		Flags:   Write | DenyOOM | Fast | HandsOff | BulkLoads, Keys: key(RW | Insert), NoOp: ifAbsent, Run: lpushX,
 	},
 	{
 		Name: "RPOP", Group: "list", Since: "1.0.0", Complexity: "O(N) where N is the number of elements returned",
 		Syntax:  "key [count]",
 		Summary: "Removes and returns elements from the tail of a list.",
-		Flags:   Write | Fast, Keys: key(RW | Access | Delete), Run: rpop,
+		Flags:   Write | Fast, Keys: key(RW | Access | Delete), NoOp: ifAbsent, Run: rpop,
 	},
 	{
 		Name: "RPOPLPUSH", Group: "list", Since: "1.2.0", Complexity: "O(1)",
 		Syntax:     "source destination",
 		Summary:    "Moves the last element of one list to the head of another list, and returns the element.",
 		Deprecated: "6.2.0", Instead: "`LMOVE` with `RIGHT` and `LEFT`",
-		Flags: Write | DenyOOM | HandsOff, Keys: twoKeys(RW|Access|Delete, RW|Insert), Run: rpopLpush,
+		Flags: Write | DenyOOM | HandsOff, Keys: twoKeys(RW|Access|Delete, RW|Insert), NoOp: ifSourceAbsent, Run: rpopLpush,
 	},
 	{
 		Name: "RPUSH", Group: "list", Since: "1.0.0", Complexity: "O(N) where N is the number of elements pushed",
@@ -67,7 +67,7 @@ var listCommands = []Command{
 		Name: "RPUSHX", Group: "list", Since: "2.2.0", Complexity: "O(N) where N is the number of elements pushed",
 		Syntax:  "key element [element ...]",
 		Summary: "Adds elements to the tail of an existing list.",
-		Flags:   Write | DenyOOM | Fast | HandsOff | BulkLoads, Keys: key(RW | Insert), Run: rpushX,
+		Flags:   Write | DenyOOM | Fast | HandsOff | BulkLoads, Keys: key(RW | Insert), NoOp: ifAbsent, Run: rpushX,
 	},
 }
 

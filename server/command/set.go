@@ -43,13 +43,13 @@ var setCommands = []Command{
 		Name: "SMOVE", Group: "set", Since: "1.0.0", Complexity: "O(log N) where N is the size of the larger set",
 		Syntax:  "source destination member",
 		Summary: "Moves a member from one set to another.",
-		Flags:   Write | Fast | HandsOff, Keys: twoKeys(RW|Access|Delete, RW|Insert), Run: smove,
+		Flags:   Write | Fast | HandsOff, Keys: twoKeys(RW|Access|Delete, RW|Insert), NoOp: ifSourceAbsent, Run: smove,
 	},
 	{
 		Name: "SPOP", Group: "set", Since: "1.0.0", Complexity: "O(M log N) where M is the number of members removed and N is the size of the set",
 		Syntax:  "key [count]",
 		Summary: "Removes and returns randomly chosen members of a set.",
-		Flags:   Write | Fast | Chooses, Keys: key(RW | Access | Delete), Run: spop,
+		Flags:   Write | Fast | Chooses, Keys: key(RW | Access | Delete), NoOp: ifAbsent, Run: spop,
 		Tips: []string{"nondeterministic_output"},
 	},
 	{
@@ -63,7 +63,7 @@ var setCommands = []Command{
 		Name: "SREM", Group: "set", Since: "1.0.0", Complexity: "O(log N) per member removed, where N is the size of the set",
 		Syntax:  "key member [member ...]",
 		Summary: "Removes members from a set; removing the last member deletes the key.",
-		Flags:   Write | Fast, Keys: key(RW | Delete), Run: srem,
+		Flags:   Write | Fast, Keys: key(RW | Delete), NoOp: ifAbsent, Run: srem,
 	},
 	{
 		Name: "SSCAN", Group: "set", Since: "2.8.0", Complexity: "O(1) per call; a complete scan is O(N) where N is the number of members",

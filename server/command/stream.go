@@ -22,7 +22,7 @@ var streamCommands = []Command{
 		Name: "XDEL", Group: "stream", Since: "5.0.0", Complexity: "O(log N) per ID given, where N is the length of the stream",
 		Syntax:  "key id [id ...]",
 		Summary: "Deletes stream entries and returns the number deleted.",
-		Flags:   Write | Fast, Keys: key(RW | Delete), Run: xdel,
+		Flags:   Write | Fast, Keys: key(RW | Delete), NoOp: ifAbsent, Run: xdel,
 	},
 	{
 		Name: "XLEN", Group: "stream", Since: "5.0.0", Complexity: "O(1)",
@@ -52,7 +52,7 @@ var streamCommands = []Command{
 		Name: "XTRIM", Group: "stream", Since: "5.0.0", Complexity: "O(N) where N is the number of entries removed",
 		Syntax:  "key " + streamTrimSyntax + " " + referencesSyntax,
 		Summary: "Removes the oldest entries of a stream.",
-		Flags:   Write | Chooses, Keys: key(RW | Delete), Run: xtrim, Recent: sinceIf(Release3, refersInTrimming),
+		Flags:   Write | Chooses, Keys: key(RW | Delete), NoOp: ifAbsent, Run: xtrim, Recent: sinceIf(Release3, refersInTrimming),
 		Tips: []string{"nondeterministic_output"},
 	},
 }

@@ -14,7 +14,7 @@ var streamGroupCommands = []Command{
 		Name: "XACK", Group: "stream", Since: "5.0.0", Complexity: "O(log N) per ID given, where N is the number of pending entries",
 		Syntax:  "key group id [id ...]",
 		Summary: "Acknowledges stream entries and returns how many of them were pending.",
-		Flags:   Write | Fast, Keys: key(RW | Update), Run: xack,
+		Flags:   Write | Fast, Keys: key(RW | Update), NoOp: ifAbsent, Run: xack,
 	},
 	{
 		Name: "XAUTOCLAIM", Group: "stream", Since: "6.2.0", Complexity: "O(log N) per entry examined, where N is the number of pending entries",

@@ -16,13 +16,13 @@ var stringCommands = []Command{
 		Name: "GETDEL", Group: "string", Since: "6.2.0", Complexity: "O(1)",
 		Syntax:  "key",
 		Summary: "Returns the string stored at a key and deletes the key.",
-		Flags:   Write | Fast, Keys: key(RW | Access | Delete), Run: getDel,
+		Flags:   Write | Fast, Keys: key(RW | Access | Delete), NoOp: ifAbsent, Run: getDel,
 	},
 	{
 		Name: "GETEX", Group: "string", Since: "6.2.0", Complexity: "O(1)",
 		Syntax:  "key [expiration: EX seconds | PX milliseconds | EXAT unix-time-seconds | PXAT unix-time-milliseconds | PERSIST]",
 		Summary: "Returns the string at a key, and optionally sets or removes its time to live.",
-		Flags:   Write | Rereads | Fast, Keys: noted(key(RW|Access|Update), "Setting or removing the expiry counts as a write"), Run: getEx,
+		Flags:   Write | Rereads | Fast, Keys: noted(key(RW|Access|Update), "Setting or removing the expiry counts as a write"), NoOp: ifAbsent, Run: getEx,
 	},
 	{
 		Name: "GETSET", Group: "string", Since: "1.0.0", Complexity: "O(1)",
@@ -63,7 +63,7 @@ var stringCommands = []Command{
 		Name: "SET", Group: "string", Since: "1.0.0", Complexity: "O(1)",
 		Syntax:  "key value [condition: NX | XX | IFEQ value | IFNE value | IFDEQ digest | IFDNE digest] [GET] [expiration: EX seconds | PX milliseconds | EXAT unix-time-seconds | PXAT unix-time-milliseconds | KEEPTTL]",
 		Summary: "Stores a string at a key, replacing any existing value.",
-		Flags:   Write | DenyOOM, Run: set, Recent: sinceIf(Redis8, comparesInSet),
+		Flags:   Write | DenyOOM, NoOp: ifSetRefused, Run: set, Recent: sinceIf(Redis8, comparesInSet),
 		Keys: []KeySpec{{
 			Flags: RW | Access | Update | VariableFlags, Use: useOfSet, Index: 1, Step: 1,
 			Notes: "The command reads the old value only if the GET option is given",
@@ -81,7 +81,7 @@ var stringCommands = []Command{
 		Syntax:     "key value",
 		Summary:    "Stores a string at a key, unless the key already exists.",
 		Deprecated: "2.6.12", Instead: "`SET` with `NX`",
-		Flags: Write | DenyOOM | Fast, Keys: key(OW | Insert), Run: setNX,
+		Flags: Write | DenyOOM | Fast, Keys: key(OW | Insert), NoOp: ifExists, Run: setNX,
 	},
 }
 

@@ -41,7 +41,7 @@ var zsetCommands = []Command{
 		Name: "ZMPOP", Group: "sorted-set", Since: "7.0.0", Complexity: "O(K+M log N) where K is the number of keys given, M is the number of members popped and N is the size of the sorted set",
 		Syntax:  "numkeys key [key ...] <where: MIN | MAX> [COUNT count]",
 		Summary: "Pops the lowest- or highest-scoring members of the first non-empty sorted set.",
-		Flags:   Write, Keys: numkeysAt(1, RW|Access|Delete), Run: zmpop,
+		Flags:   Write, Keys: numkeysAt(1, RW|Access|Delete), NoOp: ifAbsent, Run: zmpop,
 	},
 	{
 		Name: "ZMSCORE", Group: "sorted-set", Since: "6.2.0", Complexity: "O(log N) per member requested, where N is the size of the sorted set",
@@ -53,13 +53,13 @@ var zsetCommands = []Command{
 		Name: "ZPOPMAX", Group: "sorted-set", Since: "5.0.0", Complexity: "O(M log N) where M is the number of members returned and N is the size of the sorted set",
 		Syntax:  "key [count]",
 		Summary: "Removes and returns the members with the highest scores.",
-		Flags:   Write | Fast, Keys: key(RW | Access | Delete), Run: zpopMax,
+		Flags:   Write | Fast, Keys: key(RW | Access | Delete), NoOp: ifAbsent, Run: zpopMax,
 	},
 	{
 		Name: "ZPOPMIN", Group: "sorted-set", Since: "5.0.0", Complexity: "O(M log N) where M is the number of members returned and N is the size of the sorted set",
 		Syntax:  "key [count]",
 		Summary: "Removes and returns the members with the lowest scores.",
-		Flags:   Write | Fast, Keys: key(RW | Access | Delete), Run: zpopMin,
+		Flags:   Write | Fast, Keys: key(RW | Access | Delete), NoOp: ifAbsent, Run: zpopMin,
 	},
 	{
 		Name: "ZRANDMEMBER", Group: "sorted-set", Since: "6.2.0", Complexity: "O(M log N) where M is the number of members returned and N is the size of the sorted set",
@@ -78,7 +78,7 @@ var zsetCommands = []Command{
 		Name: "ZREM", Group: "sorted-set", Since: "1.2.0", Complexity: "O(log N) per member removed, where N is the size of the sorted set",
 		Syntax:  "key member [member ...]",
 		Summary: "Removes members from a sorted set; removing the last member deletes the key.",
-		Flags:   Write | Fast, Keys: key(RW | Delete), Run: zrem,
+		Flags:   Write | Fast, Keys: key(RW | Delete), NoOp: ifAbsent, Run: zrem,
 	},
 	{
 		Name: "ZREVRANK", Group: "sorted-set", Since: "2.0.0", Complexity: "O(log N) where N is the size of the sorted set",

@@ -41,19 +41,19 @@ var zsetRangeCommands = []Command{
 		Name: "ZREMRANGEBYLEX", Group: "sorted-set", Since: "2.8.9", Complexity: "O(log(N)+M) where N is the size of the sorted set and M is the number of members removed",
 		Syntax:  "key min max",
 		Summary: "Removes the members in a lexicographic range.",
-		Flags:   Write, Keys: key(RW | Delete), Run: zremRangeByLex,
+		Flags:   Write, Keys: key(RW | Delete), NoOp: ifAbsent, Run: zremRangeByLex,
 	},
 	{
 		Name: "ZREMRANGEBYRANK", Group: "sorted-set", Since: "2.0.0", Complexity: "O(log(N)+M) where N is the size of the sorted set and M is the number of members removed",
 		Syntax:  "key start stop",
 		Summary: "Removes a range of members by rank.",
-		Flags:   Write, Keys: key(RW | Delete), Run: zremRangeByRank,
+		Flags:   Write, Keys: key(RW | Delete), NoOp: ifAbsent, Run: zremRangeByRank,
 	},
 	{
 		Name: "ZREMRANGEBYSCORE", Group: "sorted-set", Since: "1.2.0", Complexity: "O(log(N)+M) where N is the size of the sorted set and M is the number of members removed",
 		Syntax:  "key min:double max:double",
 		Summary: "Removes a range of members by score.",
-		Flags:   Write, Keys: key(RW | Delete), Run: zremRangeByScore,
+		Flags:   Write, Keys: key(RW | Delete), NoOp: ifAbsent, Run: zremRangeByScore,
 	},
 	{
 		Name: "ZREVRANGE", Group: "sorted-set", Since: "1.2.0", Complexity: "O(log(N)+M) where N is the size of the sorted set and M is the number of members returned",

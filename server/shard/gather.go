@@ -187,6 +187,12 @@ func (l *Log) scatter(f *inflight, c *engine.Call, join func(*gather, *protocol.
 		l.engine.Read(c)
 		return true
 	}
+	if l.mayBeNoOp(c) {
+		if args = l.dropNoOpParts(c, g, args); len(args) == 0 {
+			g.write(c.Out)
+			return true
+		}
+	}
 	for at := range g.parts {
 		p := &g.parts[at]
 		p.b, p.i = f.put(c, p.i, args[at], writes)

@@ -18,6 +18,7 @@ func TestWritesWaitForAFullLog(t *testing.T) {
 		suite.Virtual(t, func(t *testing.T) {
 			f := newFakeOf(t, 3, 1, 0, 0)
 			lead := f.nodes[0]
+			f.client(0).do("SADD s a b c d")
 			lead.full.Store(true)
 			replies := make([]chan string, 9)
 			for i := range replies {

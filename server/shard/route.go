@@ -137,8 +137,7 @@ func (l *Log) awaitInflight(f *inflight, out *protocol.Writer) {
 // begin puts a call among inflight calls; true: there is no need, it was answered.
 func (l *Log) begin(f *inflight, c *engine.Call, writes bool) (done bool) {
 	if p, one := l.partitionOfOneKey(c); one {
-		f.add(c, p, c.Args, writes)
-		return false
+		return l.beginIn(f, c, p, writes)
 	}
 	if c.Cmd.Is(command.AllKeys) {
 		if done = l.beginAll(f, c, writes); !done && !writes && !c.Home && readsAllAtOnce(c.Cmd) {
@@ -155,8 +154,7 @@ func (l *Log) begin(f *inflight, c *engine.Call, writes bool) (done bool) {
 		return true
 	}
 	if l.together(c.Keys) {
-		f.add(c, l.partOf(c.Keys[0]), c.Args, writes)
-		return false
+		return l.beginIn(f, c, l.partOf(c.Keys[0]), writes)
 	}
 	how := gatherOf(c.Cmd)
 	if how == nil {
@@ -167,6 +165,15 @@ func (l *Log) begin(f *inflight, c *engine.Call, writes bool) (done bool) {
 		f.markSplitRead(c.Keys)
 	}
 	return done
+}
+
+// beginIn is begin for a call whose keys are all in partition p.
+func (l *Log) beginIn(f *inflight, c *engine.Call, p int, writes bool) (done bool) {
+	if l.mayBeNoOp(c) && l.answerNoOp(c, p) {
+		return true
+	}
+	f.add(c, p, c.Args, writes)
+	return false
 }
 
 // together tells whether keys can be used at one instant.
