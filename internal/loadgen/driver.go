@@ -55,6 +55,7 @@ type Driver struct {
 	Threads     int           // the maximum number of epoll threads; at least 1
 	CPUs        []int         // the CPUs to pin those threads to; nil for any
 	Rate        float64       // batches per second; 0 for a closed loop
+	Random      bool          // in an open loop, batches arrive as a Poisson process instead of evenly
 	Duration    time.Duration // 0, in a closed loop only, runs until the workloads are exhausted
 	FailOnError bool          // fail at the first error reply instead of counting it
 

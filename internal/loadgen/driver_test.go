@@ -99,3 +99,19 @@ func TestFailOnErrorDoesNotWaitForRemainingReplies(t *testing.T) {
 		}
 	})
 }
+
+// In a Poisson process, 1 - 1/e of the gaps are shorter than the mean. Both limits are over ten standard deviations wide.
+func TestRandomScheduleHasExponentialGaps(t *testing.T) {
+	const n = 100_000
+	s := (&Driver{Rate: 1000, Random: true}).newSchedule(0, 1)
+	short := 0
+	for range n {
+		before := s.next
+		if s.advance(); s.next-before < time.Millisecond {
+			short++
+		}
+	}
+	if s.next < 96*time.Second || s.next > 104*time.Second || short < 61_000 || short > 65_500 {
+		t.Errorf("%d batches took %s with %d short gaps, want about 100 s and 63,200", n, s.next, short)
+	}
+}
