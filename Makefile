@@ -63,8 +63,8 @@ peers: ## Install the servers and applications used by tests and benchmarks (Deb
 bench: ## Benchmark against other servers and update docs/reference/performance.md (requires root)
 	go run ./tests/bench
 
-pgo: ## Regenerate the CPU profile for profile-guided optimization
-	go run ./tests/bench -pgo $(PROFILE)
+pgo: ## Regenerate the CPU profile for profile-guided optimization (BINARY=path skips the build)
+	go run ./tests/bench -pgo $(PROFILE) $(if $(BINARY),-cached $(BINARY))
 
 sim: ## Update the hit ratios in docs/reference/hit-ratios.md from the traces in $CACHED_TRACES
 	go run ./eviction/sim/hitratios

@@ -22,7 +22,7 @@ var bullMQSource string
 
 func (b *bench) compareBullMQ(servers lineup) error {
 	jobs := max(int(b.timed.runTime(oneAddressChapter)/(200*time.Microsecond)), 20)
-	sides, err := b.interleave(servers, func(p *endpoint) (outcome, error) {
+	sides, err := b.interleave(oneAddressChapter, servers, func(p *endpoint) (outcome, error) {
 		return p.measure(jobs, func() (outcome, error) { return runBullMQ(p.addrs[0], jobs) })
 	})
 	if err != nil {
@@ -59,7 +59,7 @@ func (b *bench) compareBulkDelete(servers lineup) error {
 	const source = "local n = 0 for _, key in ipairs(redis.call('SMEMBERS', KEYS[1])) do n = n + redis.call('DEL', key) end " +
 		"assert(n == 20000, 'keys were missing') return n"
 	e := &expander{load: commandLoad{size: 20_000, setup: "MSET [ shop:$j 1 ];SADD shop:index [ shop:$j ]"}}
-	sides, err := b.interleave(servers, func(p *endpoint) (outcome, error) {
+	sides, err := b.interleave(oneAddressChapter, servers, func(p *endpoint) (outcome, error) {
 		if err := p.prepare(e); err != nil {
 			return outcome{}, err
 		}

@@ -162,7 +162,7 @@ func TestThePagesShowWhatWasMeasured(t *testing.T) {
 	for _, s := range sections {
 		for _, e := range s.excerpts {
 			explained[e.chapter] = s.notes != ""
-			if r.summary(e.chapter) == "" && len(r.excerptRows(e)) == 0 {
+			if !s.optional && r.summary(e.chapter) == "" && len(r.excerptRows(e)) == 0 {
 				t.Errorf("section %q selects no row of chapter %s", s.title, e.chapter)
 			}
 		}
@@ -187,8 +187,8 @@ func TestHeadlineShowsPairedRatios(t *testing.T) {
 		{Chapter: oneAddressChapter, What: "GET, 100 B", Unit: units[rateMetric], Ours: 1120, Peer: 1000, Ratio: 1.04},
 		{Chapter: oneAddressChapter, What: "GET, 100 B", Unit: units[cpuMetric], Ours: 10, Peer: 10, Ratio: 0.98},
 	}}
-	got, err := r.withHeadline(headlineBegins + "stale" + headlineEnds)
-	if err != nil || strings.Contains(got, "stale") || !strings.Contains(got, "| Three nodes: GET | 1,120 | 1.04× | 0.98× |") {
+	got, err := r.withHeadline(headlineBegins + "stale" + headlineEnds + weakestBegins + "stale" + weakestEnds)
+	if err != nil || strings.Contains(got, "stale") || !strings.Contains(got, "| Three nodes, one address: GET | 1,120 | 1.04× | 0.98× |") {
 		t.Errorf("error %v, README:\n%s", err, got)
 	}
 }

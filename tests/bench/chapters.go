@@ -19,9 +19,13 @@ type baselines int
 const (
 	ownBaseline baselines = iota // the chapter's results name their baseline, if there is one
 	allRivals                    // the chapter interleaves all rivals in calibrated runs
+	allProducts                  // like allRivals, without I/O threads, in runs of a fixed duration
 	eachRival                    // the chapter is repeated for each rival
 	eachProduct                  // like eachRival, without I/O threads, because the chapter does not measure throughput
 )
+
+// interleaved reports whether the chapter measures all of its rivals in one pass.
+func (c chapter) interleaved() bool { return c.baselines == allRivals || c.baselines == allProducts }
 
 // chapters returns all chapters in the order in which they run.
 func chapters() []chapter {
@@ -29,6 +33,8 @@ func chapters() []chapter {
 		{throughputChapter, (*bench).throughput, allRivals},
 		{oneAddressChapter, (*bench).oneAddress, allRivals},
 		{spreadChapter, (*bench).spread, allRivals},
+		{webTierChapter, (*bench).webTier, allProducts},
+		{earlierChapter, (*bench).besideEarlier, ownBaseline},
 		{"steady", (*bench).steady, ownBaseline},
 		{"failover", (*bench).failover, ownBaseline},
 		{capacityChapter, (*bench).capacity, ownBaseline},
@@ -68,8 +74,8 @@ func (b *bench) selectChapters(only string) (selected []chapter, err error) {
 	all := chapters()
 	if only == "" {
 		return slices.DeleteFunc(all, func(c chapter) bool {
-			return b.quick && (c.name == "steady" || c.name == "failover") || b.timed.rows != nil && c.baselines != allRivals ||
-				c.name == capacityChapter && b.equalRAM.corpus == ""
+			return b.quick && (c.name == "steady" || c.name == "failover") || b.timed.rows != nil && !c.interleaved() ||
+				c.name == capacityChapter && b.equalRAM.corpus == "" || c.name == earlierChapter && b.earlier == ""
 		}), nil
 	}
 	for name := range strings.SplitSeq(only, ",") {
@@ -106,16 +112,18 @@ func (b *bench) runChapters(selected []chapter) error {
 
 func (b *bench) rivalsOf(c chapter) []rival {
 	return slices.DeleteFunc(slices.Clone(b.rivals), func(r rival) bool {
-		return c.baselines == ownBaseline || c.baselines == eachProduct && r.settings != nil
+		return c.baselines == ownBaseline || (c.baselines == eachProduct || c.baselines == allProducts) && r.settings != nil
 	})
 }
 
 // conditions describes the options and baselines with which a chapter ran.
 func (b *bench) conditions(c chapter) (text string) {
 	if slices.ContainsFunc(b.report.rowsOf(c.name), func(w row) bool { return len(w.RawOurs) > 0 }) {
-		text = fmt.Sprintf(" in %d rounds", b.pairs)
+		text = fmt.Sprintf(" in %d rounds", b.rounds(c.name))
 	}
-	if c.baselines == allRivals {
+	if c.name == webTierChapter {
+		text += fmt.Sprintf(", with runs of %s after a warm-up of %s", b.timed.webRun, b.timed.warmUp)
+	} else if c.baselines == allRivals || c.name == earlierChapter {
 		text += fmt.Sprintf(", with runs calibrated to %d ms of CPU time", b.timed.runTime(c.name).Milliseconds())
 	} else if b.quick {
 		text += ", in quick mode, which may use fewer requests and keys"
@@ -133,7 +141,7 @@ func (b *bench) runChapter(c chapter) error {
 			return err
 		}
 	}
-	if c.baselines == ownBaseline || c.baselines == allRivals {
+	if c.baselines == ownBaseline || c.interleaved() {
 		return c.run(b)
 	}
 	var kept []row

@@ -44,6 +44,8 @@ type commandLoad struct {
 	refill string
 	// grouped makes a group half as many requests as the size, instead of one request.
 	grouped bool
+	// movesLeaders marks a workload for which a cluster may bring leaders together before it is measured.
+	movesLeaders bool
 }
 
 func (l commandLoad) name() string {

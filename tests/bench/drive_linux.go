@@ -61,6 +61,14 @@ func (s sockets) send(w loadgen.Workload) error {
 	return driver.RunSockets(s)
 }
 
+// sendRandomly is like send, for an open loop with random arrivals at a mean rate per second.
+func (s sockets) sendRandomly(w *webRun, rate int, d time.Duration) error {
+	driver := loadgen.Driver{NewWorkload: func(int) loadgen.Workload { return w }, Threads: 1, FailOnError: true,
+		Rate: float64(rate), Random: true, Duration: d}
+	w.elapsed = driver.Elapsed
+	return driver.RunSockets(s)
+}
+
 // dial connects past the runtime, whose poller would wake a thread of the client for each
 // reply.
 func dial(addr string) (fd int, err error) {

@@ -5,6 +5,7 @@ package main
 import (
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/cachedserver/cached/internal/loadgen"
 )
@@ -23,3 +24,5 @@ type sockets []int
 func openSockets([]string, int) (sockets, error) { return nil, errors.ErrUnsupported }
 func (sockets) close()                           {}
 func (sockets) send(loadgen.Workload) error      { return errors.ErrUnsupported }
+
+func (sockets) sendRandomly(*webRun, int, time.Duration) error { return errors.ErrUnsupported }

@@ -22,6 +22,7 @@ type endpoint struct {
 	sockets  sockets
 	requests int    // the calibrated length of a run
 	cursor   int    // the next request of a workload that does not refill
+	serial   int    // the number of web tier requests so far
 	data     string // identifies the keys that the next workload may reuse
 
 	convergeTimeout time.Duration // if set, measurements wait for the leaders to move to the first node
@@ -166,6 +167,21 @@ func (p *endpoint) runFor(e *expander, d time.Duration) (outcome, error) {
 			return o, nil
 		}
 	}
+}
+
+// warmUp runs a workload on a cached cluster for d without measuring it, because a cluster adapts to its
+// recent traffic. It does nothing on other deployments.
+func (p *endpoint) warmUp(e *expander, d time.Duration) error {
+	for start := time.Now(); p.cluster != nil && time.Since(start) < d; {
+		n := max(p.requests/4, 4*len(p.sockets)*e.load.depth)
+		e.grow(p.cursor + n)
+		s := &sequence{requests: &e.requests, next: p.cursor, left: n, depth: e.load.depth}
+		if err := p.send(s, len(p.sockets)); err != nil {
+			return fmt.Errorf("warm-up: %w", err)
+		}
+		p.cursor = s.next
+	}
+	return nil
 }
 
 // sequence is a loadgen.Workload that sends encoded requests in order, and wraps around at the end.

@@ -5,13 +5,14 @@
 //	go run ./tests/bench -quick                     3 rounds, less data, without steady and failover
 //	go run ./tests/bench -only idle,drift           some chapters; the page keeps the others
 //	go run ./tests/bench -only commands -rows ^ZADD some rows, without saving them
+//	go run ./tests/bench -headline -earlier OLD     the README's rows and the main goals: under 10 minutes
 //	go run ./tests/bench -beside OLD -only spread   compare the clusters of two builds
 //	go run ./tests/bench -render                    regenerate the pages from the .json file
 //
-// Delays between servers need root, for network namespaces: the chapters distance and transactions, and
-// some tables of -beside.
+// Delays between servers need root, for network namespaces: the chapters distance, transactions and
+// webtier, and some tables of -beside.
 //
-// The capacity chapter runs only with -corpus.
+// The capacity chapter runs only with -corpus, and the chapter earlier only with -earlier.
 //
 // chapters.go lists the chapters. Each chapter starts and stops its own servers, and is saved when it finishes.
 // The command fails at the end if a chapter or a row failed, or if a limit in fullcache.go was missed.
@@ -37,11 +38,12 @@ import (
 
 // bench is one run.
 type bench struct {
-	pairs  int
-	quick  bool
-	traces string // folder of the traces
+	pairs    int
+	quick    bool
+	headline bool   // measure the rows of headlineRows, and keep the other rows of their chapters
+	traces   string // folder of the traces
 
-	cached, memcached string // binaries
+	cached, earlier, memcached string // binaries
 
 	peers  string // regular expression that selects the rivals
 	rivals []rival
@@ -84,8 +86,10 @@ func run() error {
 	var b bench
 	var only, pgo, beside string
 	var render bool
-	flag.IntVar(&b.pairs, "pairs", 0, "interleaved `pairs` of throughput runs; 0: 9, or 3 with -quick")
+	flag.IntVar(&b.pairs, "pairs", 0, "interleaved `pairs` of throughput runs; 0: 9, or 3 with -quick or -headline")
 	flag.BoolVar(&b.quick, "quick", false, "fewer pairs, fewer keys")
+	flag.BoolVar(&b.headline, "headline", false, "measure only the README's rows and those with the main goals, and merge them into the page")
+	flag.StringVar(&b.earlier, "earlier", "", "`binary` of an earlier build, for the check that one node and one address have not become slower")
 	flag.StringVar(&only, "only", "", "comma-separated `chapters` to run: "+chapterNames())
 	flag.StringVar(&b.out, "out", manualPage, "`file` for the page, with raw results in a .json file next to it; if empty, print all results")
 	flag.StringVar(&b.cached, "cached", "", "`binary` to measure (default: build ./cmd/cached)")
@@ -104,9 +108,14 @@ func run() error {
 	}
 	if b.timed.rows != nil {
 		b.out = ""
+	} else if b.headline {
+		b.timed.rows = headlineRows
+	}
+	if b.headline {
+		only = cmp.Or(only, b.headlineChapters())
 	}
 	if b.pairs == 0 {
-		b.pairs = map[bool]int{true: 3, false: 9}[b.quick]
+		b.pairs = map[bool]int{true: 3, false: 9}[b.quick || b.headline]
 	}
 	if err := b.find(); err != nil {
 		return err
@@ -148,8 +157,16 @@ func (b *bench) checkpoint() error {
 	defer saving.Unlock()
 	r := b.report
 	r.Rows, r.Skipped, r.Took = slices.Clone(r.Rows), slices.Clone(r.Skipped), maps.Clone(r.Took)
-	if err := r.keepOthers(b.out, strings.Join(b.started, ",")); err != nil {
+	complete := slices.DeleteFunc(slices.Clone(b.started), b.measuresPart)
+	r.Rows = slices.DeleteFunc(r.Rows, func(w row) bool { return b.measuresPart(w.Chapter) })
+	if err := r.keepOthers(b.out, strings.Join(complete, ",")); err != nil {
 		return err
+	}
+	for _, w := range b.report.Rows {
+		if b.measuresPart(w.Chapter) {
+			w.Remeasured = &remeasurement{b.report.Took[w.Chapter], b.report.Machine}
+			r.replace(w)
+		}
 	}
 	return r.save(b.out)
 }

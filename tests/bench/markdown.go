@@ -54,6 +54,9 @@ func (r *report) provenance(s section) string {
 		if _, names, ok := strings.Cut(conditions, "Baselines: "); ok {
 			baselines = append(baselines, strings.Split(names, ", ")...)
 		}
+		if rows := r.rowsOf(e.chapter); e.chapter == earlierChapter && len(rows) > 0 {
+			baselines = append(baselines, rows[0].Best)
+		}
 		if e.chapter == "trace" {
 			baselines = append(baselines, "memcached "+m.Mem)
 		}
@@ -83,7 +86,7 @@ func (r *report) provenance(s section) string {
 	if len(baselines) > 0 {
 		text += ". Baselines: " + strings.Join(distinct(baselines), ", ")
 	}
-	return text + "." + strings.Join(remarks, "") + "*"
+	return text + "." + strings.Join(remarks, "") + r.remeasurements(s) + "*"
 }
 
 func distinct(list []string) []string { return slices.Compact(slices.Sorted(slices.Values(list))) }
@@ -97,9 +100,15 @@ func (r *report) rowsOf(chapter string) []row {
 // excerptRows returns the rows that e selects, under the names that the page gives them.
 func (r *report) excerptRows(e excerpt) (rows []row) {
 	selected := regexp.MustCompile(e.rows)
+	weakest, _ := r.weakest(e.chapter)
 	for _, w := range r.rowsOf(e.chapter) {
-		if selected.MatchString(w.What + "; " + w.PeerIs) {
-			w.What += e.suffix
+		if selected.MatchString(w.What+"; "+w.PeerIs) || w.What == weakest.What && w.PeerIs == weakest.PeerIs {
+			if w.What += e.suffix; w.Remeasured != nil {
+				w.What += " " + remeasuredMark
+			}
+			if e.goals {
+				w.goal = w.verdict()
+			}
 			rows = append(rows, w)
 		}
 	}
@@ -116,6 +125,9 @@ func (r *report) writeSection(b *strings.Builder, s section) {
 			rows = append(rows, r.excerptRows(e)...)
 		}
 	}
+	if s.optional && len(rows) == 0 {
+		return
+	}
 	fmt.Fprintf(b, "\n## %s\n\n%s\n", s.title, s.method)
 	if summaries == "" && len(rows) == 0 {
 		b.WriteString("\n*No results are recorded for this section.*\n")
@@ -130,6 +142,8 @@ func (r *report) summary(chapter string) string {
 	switch chapter {
 	case commandsChapter:
 		return commandSummary(r.rowsOf(chapter))
+	case webTierChapter:
+		return webTierTable(r.rowsOf(chapter))
 	case "steady":
 		return steadyTable(r.Steady)
 	case capacityChapter:
@@ -178,6 +192,11 @@ func rowTables(rows []row) string {
 		single.set(name, "Result", cell(w))
 		single.set(name, "Unit", w.Unit)
 	}
+	for _, w := range rows {
+		if columns := unitsOf[w.label()]; len(columns) > 1 {
+			gridOf[[2]string(columns)].addGoal(w.label(), w.goal)
+		}
+	}
 	var b strings.Builder
 	for _, t := range append(grids, &single) {
 		b.WriteString(t.markdown())
@@ -194,6 +213,19 @@ func (r *row) label() string {
 		return r.What
 	}
 	return r.What + " *vs " + strings.Replace(r.PeerIs, "redis", "baseline", 1) + "*"
+}
+
+// verdict returns the row's goal and whether it was met, or "" if it has none.
+func (r *row) verdict() string {
+	if r.Target == "" {
+		return ""
+	}
+	metric := strings.TrimSuffix(r.Unit, " ms")
+	if r.Unit == coresUnit || r.Unit == units[cpuMetric] {
+		metric = "CPU"
+	}
+	target := strings.NewReplacer("<=", "≤", ">=", "≥").Replace(r.Target)
+	return fmt.Sprintf("%s %s×: %s", metric, target, map[string]string{"yes": "met", "accepted": "partly met", "no": "**missed**"}[r.Met])
 }
 
 func cell(w row) string {

@@ -24,6 +24,8 @@ func oneAddressLoads() []commandLoad {
 	single := keyspace.pipelined(1)
 	lists := commandLoad{size: 100, depth: 1, goal: 4, refill: "RPUSH from:$g [ value ]", grouped: true}
 	sets := commandLoad{size: 1000, unit: "members", depth: 1, goal: 2, setup: "SADD a [ m$j ];SADD b [ m$h ]"}
+	absent := multiKey(10, 3)
+	absent.unit = "absent keys"
 	return slices.Concat(
 		single.withGoal(1.2).with("GET key:$k"),
 		keyspace.withGoal(1.4).with("GET key:$k"),
@@ -33,6 +35,7 @@ func oneAddressLoads() []commandLoad {
 		multiKey(100, 1.6).with("MGET [ key:$k ]"),
 		multiKey(10, 2.5).with("MSET [ key:$k "+hundredBytes+" ]"),
 		multiKey(10, 4).withRefill("MSET [ old:$u value ]").with("DEL [ old:$u ]"),
+		absent.with("DEL [ absent:$k ]"),
 		[]commandLoad{single.withGoal(2).script("script on one key", "1 key:$k $v", "return redis.call('SET', KEYS[1], ARGV[1])"), twoKeyScript()},
 		lists.with("RPOPLPUSH from:$g to:$g"),
 		sets.with("SINTER of two sets = SINTER a b"),

@@ -14,19 +14,27 @@ const (
 	manualPage     = "docs/reference/performance.md"
 	headlineBegins = "<!-- headline figures: go run ./tests/bench -render -->\n"
 	headlineEnds   = "<!-- end of headline figures -->"
+	weakestBegins  = "  <!-- weakest results: go run ./tests/bench -render -->\n"
+	weakestEnds    = "  <!-- end of weakest results -->"
 )
 
-// withHeadline puts the table between its marks in README's text.
+// withHeadline replaces the generated parts of the README's text.
 func (r *report) withHeadline(readme string) (string, error) {
-	before, rest, begins := strings.Cut(readme, headlineBegins)
-	_, after, ends := strings.Cut(rest, headlineEnds)
-	if !begins || !ends {
-		return "", fmt.Errorf("README.md has no place for the headline figures: %q", headlineBegins)
+	for _, part := range []struct{ begins, ends, text string }{
+		{headlineBegins, headlineEnds, r.webTierHeadline() + r.headlineTable()},
+		{weakestBegins, weakestEnds, r.weakestResults()},
+	} {
+		if part.text == "" {
+			continue
+		}
+		before, rest, begins := strings.Cut(readme, part.begins)
+		_, after, ends := strings.Cut(rest, part.ends)
+		if !begins || !ends {
+			return "", fmt.Errorf("README.md has no place for generated figures; add the lines %q and %q", part.begins, part.ends)
+		}
+		readme = before + part.begins + part.text + part.ends + after
 	}
-	if r.headlineTable() == "" {
-		return readme, nil
-	}
-	return before + headlineBegins + r.headlineTable() + headlineEnds + after, nil
+	return readme, nil
 }
 
 // pages writes the page to out, with its charts next to it. If the page is part of the manual,

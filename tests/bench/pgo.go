@@ -38,8 +38,12 @@ func (b *bench) record(file string) error {
 	if err != nil {
 		return fmt.Errorf("profile a cluster: %w", err)
 	}
+	web, err := b.profileWebTier()
+	if err != nil {
+		return fmt.Errorf("profile the web tier: %w", err)
+	}
 	var parts []string
-	for i, profile := range append(clustered, alone...) {
+	for i, profile := range slices.Concat(clustered, web, alone) {
 		part := filepath.Join(dir, strconv.Itoa(i))
 		if err := os.WriteFile(part, profile, 0o644); err != nil {
 			return err
@@ -102,6 +106,31 @@ func (b *bench) profileCluster() ([][]byte, error) {
 	}
 	converged, err := take(oneAddressLoads())
 	return append(spread, converged...), err
+}
+
+// profileWebTier profiles one node of a cluster that is far from saturation, with ample and with full memory.
+func (b *bench) profileWebTier() (profiles [][]byte, err error) {
+	for _, s := range []webSetting{ampleMemory, fullMemory} {
+		servers, err := b.startWebTier(s, nil)
+		if err != nil {
+			return nil, err
+		}
+		p := servers[0]
+		say("training with %d web tier workloads", len(s.loads))
+		taken, err := profileWhile(p.cluster.Node(0).Endpoint().HTTPPort, func() error {
+			for _, l := range s.loads {
+				if _, err := p.runWeb(s, l, b.timed.warmUp+b.timed.webRun); err != nil {
+					return fmt.Errorf("%s: %w", l.name(), err)
+				}
+			}
+			return nil
+		})
+		if servers.close(); err != nil {
+			return nil, err
+		}
+		profiles = append(profiles, taken...)
+	}
+	return profiles, nil
 }
 
 // train runs each workload for about d of CPU time.

@@ -30,7 +30,11 @@ type row struct {
 	Note    string  `json:",omitempty"`
 	Caveat  string  `json:",omitempty"` // shown after the name of the workload
 
+	Remeasured *remeasurement `json:",omitempty"` // set if the row is newer than the rest of its chapter
+
 	RawOurs, RawPeer []float64 `json:",omitempty"`
+
+	goal string // the text of the page's Goal column
 }
 
 // report collects the rows of a run.
@@ -168,7 +172,7 @@ func (r *report) keepOthers(out, only string) error {
 	if err != nil {
 		return err
 	}
-	now := strings.Split(only, ",")
+	now := strings.FieldsFunc(only, func(c rune) bool { return c == ',' })
 	for _, w := range old.Rows {
 		if !slices.Contains(now, w.Chapter) {
 			r.Rows = append(r.Rows, w)

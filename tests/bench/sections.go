@@ -6,6 +6,7 @@ type section struct {
 	method   string // before the results
 	excerpts []excerpt
 	notes    string // after the results: their interpretation and limitations
+	optional bool   // the page omits the section if it has no results
 }
 
 // excerpt selects the rows of a chapter that the page shows. The JSON file has all rows.
@@ -13,6 +14,7 @@ type excerpt struct {
 	chapter string
 	rows    string // regular expression for "workload; baseline"; "" selects all rows
 	suffix  string // appended to the name of each workload
+	goals   bool   // show the goals, and whether they were met
 }
 
 const pageIntro = `# Performance
@@ -27,7 +29,7 @@ Clients and servers run on the same machine and connect over loopback. Throughpu
 
 Most measurements are repeated in several rounds, with the servers in a different order each time. In a cell such as "50,000 (1.20×)", the first number is the median result for ` +
 	"`cached`" + `. The number in parentheses is the median of its ratios to the baseline. A cell such as "120 vs 180" means 120 for ` + "`cached`" + ` and 180 for the baseline. ` +
-	`CPU time is the user and system time of all server threads. In *quick mode*, a benchmark may use fewer requests and keys.
+	`CPU time is the user and system time of all server threads. A *goal* is a limit for such a ratio. In *quick mode*, a benchmark may use fewer requests and keys.
 
 Differences in throughput of less than 15 % are within the measurement noise. **Do not compare absolute rates between sections**, because the speed of the virtual machine varies. ` +
 	`For example, Redis's throughput on the same workload varied by a factor of 1.7. Ratios vary less, because the servers being compared run under the same conditions.
@@ -36,6 +38,8 @@ Differences in throughput of less than 15 % are within the measurement noise. **
 const pageCommands = "\n## Running the benchmarks\n\n```sh not-run=long" + `
 make peers                            # install Redis, Valkey and memcached
 make bench                            # all chapters: several hours, as root
+go run ./tests/bench -headline        # the README's rows and the main goals: under 10 minutes, as root
+go run ./tests/bench -only earlier -earlier ./old-cached
 go run ./tests/bench -only spread     # one chapter; the others keep their results
 go run ./tests/bench -only commands -rows '^ZADD' -run 200ms
 go run ./tests/bench -only capacity -corpus packages:/usr/share/doc -ram 1536
@@ -55,19 +59,40 @@ var sections = []section{
 			"The benchmark client can be the bottleneck, so compare the servers by CPU time per request rather than by throughput.",
 	},
 	{
+		title: "Web tier",
+		method: "This workload resembles application servers behind a load balancer. Requests arrive at random times at a fixed mean rate, without pipelining, " +
+			"on 60 connections that are spread over a default three-node cluster. The values have 200 bytes, and the requests that are not SETs are GETs. " +
+			"The baseline is a primary with two asynchronous replicas, and all of its clients use the primary. " +
+			"*Cores* is the CPU time of all three servers per second. Latency counts from the time at which a request was scheduled. " +
+			"With *full memory*, every SET adds a key, which forces evictions. With *1 ms between nodes*, packets between servers are delayed by 1 ms in each direction.",
+		excerpts: []excerpt{{chapter: webTierChapter}},
+		notes: "A CPU goal of 1.5× is *partly met* at up to 2×. The servers are not saturated, so they can batch little work, and a request costs more CPU time than in the other sections. " +
+			"A SET waits for a majority of the replicas, whereas the baseline replies before it replicates. " +
+			"The client and all servers share the same cores, which raises the p99 latency.",
+	},
+	{
 		title: "Clusters",
-		method: "The cluster has three nodes with default settings, and the keys have no hash tags. The baseline is a primary with two asynchronous replicas. " +
+		method: "These workloads saturate the servers. The cluster has three nodes with default settings, and the keys have no hash tags. The baseline is a primary with two asynchronous replicas. " +
 			"Unless a row says otherwise, all clients connect to one node, and the measurement starts when that node leads every partition. " +
 			"With *three addresses* or *six addresses*, the clients are spread over the nodes. A *cluster client* sends each request to the key's leader.",
 		excerpts: []excerpt{
-			{chapter: oneAddressChapter, rows: `^(GET|SET|MGET, 10 keys|MSET|script on|RPOPLPUSH|BullMQ)`},
-			{chapter: spreadChapter, rows: `^(GET|SET).*three addresses|^(GET|SET), 100 B, six nodes, six|^script`},
+			{chapter: oneAddressChapter, rows: `^(GET|SET|MGET, 10 keys|MSET|DEL, 10 absent|script on|RPOPLPUSH|BullMQ)`, goals: true},
+			{chapter: spreadChapter, rows: `three addresses|^(GET|SET), 100 B, six nodes, six|^script`, goals: true},
 			{chapter: "cluster", rows: `^(SET 100 B, 50 conns|GET 100 B, 50 conns, linearizable); redis$`, suffix: ", cluster client"},
 		},
 		notes: "A write costs more than in Redis, because `cached` waits for a majority of the replicas. " +
 			"A script is slowest when its keys have leaders on different nodes, because it needs round trips between them. " +
+			"Sustained script traffic moves the leaders of a three-node cluster to one node, so the benchmark warms up the script on three addresses for 15 seconds. " +
 			"In the BullMQ workload, the Node.js client competes with the servers for CPU time. " +
 			"All nodes share the same cores, so the rates do not show how a cluster scales over several machines.",
+	},
+	{
+		title: "Comparison with an earlier build",
+		method: "The baseline is an earlier build of `cached` with the same settings. " +
+			"With *one address*, all clients use the node that leads every partition of a three-node cluster.",
+		excerpts: []excerpt{{chapter: earlierChapter, goals: true}},
+		notes:    "The goal is that these workloads do not become slower. Its limit allows 10 % for measurement noise.",
+		optional: true,
 	},
 	{
 		title:  "Network delay",

@@ -13,9 +13,14 @@ type layout struct {
 var layouts = []layout{{"three addresses", 3, 3}, {"six nodes, six addresses", 6, 6}, {"six nodes, one address", 6, 1}}
 
 func (l layout) loads() []commandLoad {
+	single := keyspace.getAndSet(1)
+	mget, script := multiKey(10, 0).with("MGET [ key:$k ]"), twoKeyScript().withGoal(0)
+	if l.nodes == 3 {
+		single[0].goal, mget[0].goal, script.goal = 1.3, 1.5, 6
+		script.movesLeaders = true
+	}
 	// Multi-key requests come last, because they can bring leaders together.
-	loads := slices.Concat(keyspace.getAndSet(1), keyspace.getAndSet(16), multiKey(10, 0).with("MGET [ key:$k ]"))
-	return withSuffix(append(loads, twoKeyScript().withGoal(0)), ", "+l.name)
+	return withSuffix(slices.Concat(single, keyspace.getAndSet(16), mget, []commandLoad{script}), ", "+l.name)
 }
 
 // spread measures the layouts in which no node can lead all partitions for all clients.

@@ -16,6 +16,9 @@ type timedOptions struct {
 	rows     *regexp.Regexp
 	run      time.Duration
 	converge time.Duration
+	webRun   time.Duration
+	warmUp   time.Duration
+	adapt    time.Duration
 }
 
 func (o *timedOptions) registerFlags() {
@@ -25,6 +28,9 @@ func (o *timedOptions) registerFlags() {
 	})
 	flag.DurationVar(&o.run, "run", 0, "calibrated chapters: server CPU `time` per run (default: 20ms for commands, otherwise 250ms)")
 	flag.DurationVar(&o.converge, "converge", 40*time.Second, "longest `time` to wait for leaders to move to the node that the clients use")
+	flag.DurationVar(&o.webRun, "web-run", 1500*time.Millisecond, "webtier: `duration` of a run")
+	flag.DurationVar(&o.warmUp, "warm-up", time.Second, "webtier and spread: `duration` of the unmeasured load before each run")
+	flag.DurationVar(&o.adapt, "adapt", 15*time.Second, "spread: `duration` of the unmeasured load before a workload that can move leaders")
 }
 
 func (o *timedOptions) selects(name string) bool { return o.rows == nil || o.rows.MatchString(name) }
@@ -75,7 +81,21 @@ func (b *bench) compareLoad(chapter string, l commandLoad, servers lineup) error
 	if len(capable) < 2 {
 		return errors.New("no baseline server has the command")
 	}
-	sides, err := b.interleave(capable, func(p *endpoint) (outcome, error) { return p.runFor(e, b.timed.runTime(chapter)) })
+	if l.movesLeaders {
+		for _, p := range capable {
+			if err := p.warmUp(e, b.timed.adapt); err != nil {
+				return fmt.Errorf("%s: %w", p.name, err)
+			}
+		}
+	}
+	sides, err := b.interleave(chapter, capable, func(p *endpoint) (outcome, error) {
+		if chapter == spreadChapter {
+			if err := p.warmUp(e, b.timed.warmUp); err != nil {
+				return outcome{}, err
+			}
+		}
+		return p.runFor(e, b.timed.runTime(chapter))
+	})
 	if err != nil {
 		return err
 	}
@@ -92,25 +112,43 @@ func (b *bench) compareLoad(chapter string, l commandLoad, servers lineup) error
 	return nil
 }
 
-// interleave measures every server once per round, and rotates their order.
-func (b *bench) interleave(servers lineup, measure func(*endpoint) (outcome, error)) (sides []*contender, err error) {
-	for _, p := range servers {
-		sides = append(sides, &contender{name: p.name})
+// rounds returns how often a chapter measures each server.
+func (b *bench) rounds(chapter string) int {
+	if chapter == earlierChapter {
+		return max(b.pairs, earlierRounds)
 	}
-	for round := range b.pairs {
+	return b.pairs
+}
+
+// inTurns measures every server once per round, and rotates their order. It returns the results by server.
+func inTurns[T any](rounds int, servers lineup, measure func(*endpoint) (T, error)) ([][]T, error) {
+	results := make([][]T, len(servers))
+	for round := range rounds {
 		for turn := range servers {
 			i := (round + turn) % len(servers)
 			if err := servers[i].converge(); err != nil {
 				return nil, err
 			}
-			o, err := measure(servers[i])
+			result, err := measure(servers[i])
 			if err != nil {
 				return nil, fmt.Errorf("%s: %w", servers[i].name, err)
 			}
+			results[i] = append(results[i], result)
+		}
+	}
+	return results, nil
+}
+
+// interleave is inTurns for the closed-loop workloads of a chapter.
+func (b *bench) interleave(chapter string, servers lineup, measure func(*endpoint) (outcome, error)) (sides []*contender, err error) {
+	results, err := inTurns(b.rounds(chapter), servers, measure)
+	for i, outcomes := range results {
+		sides = append(sides, &contender{name: servers[i].name})
+		for _, o := range outcomes {
 			sides[i].record(o)
 		}
 	}
-	return sides, nil
+	return sides, err
 }
 
 // Indexes into units and contender.got.
