@@ -341,6 +341,12 @@ func (r *replica) Snapshot() (group.Snapshot, error) { return r.node.options.Mac
 // Restore implements group.Machine.
 func (r *replica) Restore(from io.Reader) error { return r.node.options.Machine.Restore(r.p, from) }
 
+// ClientsActive makes the group's resyncs yield, if the Machine reports that it is serving clients.
+func (r *replica) ClientsActive() bool {
+	m, ok := r.node.options.Machine.(interface{ ClientsActive() bool })
+	return ok && m.ClientsActive()
+}
+
 func (r *replica) lead(term uint64, leads bool) {
 	r.node.options.Machine.Lead(r.p, term, leads)
 	r.ledUntil.Store(time.Now().UnixNano())

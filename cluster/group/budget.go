@@ -19,6 +19,8 @@ type Budget struct {
 	snapshot chan struct{}
 	// fill is held by the one group that fills a replica on another node (awaitFillTurn).
 	fill chan struct{}
+	// slicedWork is the time, in nanoseconds, that all resyncs have worked (yield.go).
+	slicedWork atomic.Int64
 }
 
 // NewBudget makes a budget of so many bytes.

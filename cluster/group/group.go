@@ -350,6 +350,7 @@ func (g *Group) stop(stopped func()) error {
 		g.leadership.wg.Wait()
 		g.proposals.close()
 		g.background.Wait()
+		g.applier.catchUp.close()
 		stopped()
 		g.log.close()
 	})

@@ -32,6 +32,7 @@ type applier struct {
 	at            position // last entry of the machine, or configuration, that was applied
 	configuration Configuration
 	raftConfig    raft.Configuration
+	catchUp       *slicer // set from a restore until the replica has caught up
 
 	index atomic.Uint64 // at.index
 	// publicConfig is configuration for readers that must not wait.
@@ -45,6 +46,7 @@ func (a *applier) ApplyBatch(entries []*raft.Log) []any {
 		// After an install Raft may repeat what the snapshot held already.
 		if e.Index > a.at.index {
 			a.apply(e)
+			a.yieldDuringCatchUp()
 		}
 	}
 	a.mu.Unlock()
@@ -136,7 +138,7 @@ func (a *applier) Snapshot() (raft.FSMSnapshot, error) {
 		return nil, err
 	}
 	a.group.snapshots.marked = a.at
-	return persistable{s}, nil
+	return persistable{slicedSnapshot{s, a.group}}, nil
 }
 
 type persistable struct{ Snapshot }
@@ -171,7 +173,7 @@ func (a *applier) restore(r io.Reader, meta *raft.SnapshotMeta) error {
 	begun := false
 	err := readFramed(r, func(r io.Reader) error {
 		begun = true
-		return a.machine.Restore(r)
+		return a.restoreSliced(r)
 	})
 	if err != nil {
 		if begun && a.group.opts.Disk == nil {

@@ -159,7 +159,7 @@ func (s *snapshots) mark() (*raft.SnapshotMeta, *stream, error) {
 		Configuration: a.raftConfig.Clone(), ConfigurationIndex: a.configuration.Index,
 		Size: handleBytes, // Raft on the other side counts what it copies: the handle
 	}
-	return meta, &stream{snapshot: snap, meta: meta, log: g.log, hold: g.log.hold(a.at.index)}, nil
+	return meta, &stream{snapshot: slicedSnapshot{snap, g}, meta: meta, log: g.log, hold: g.log.hold(a.at.index)}, nil
 }
 
 // incoming looks at an install before Raft does.

@@ -1,6 +1,7 @@
 package rdb
 
 import (
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -18,6 +19,8 @@ type Writer struct {
 	bytes int64
 	err   error
 	plain bool
+
+	flushAt int
 }
 
 // ErrNewer is of a value that Redis 7.2 cannot hold.
@@ -28,6 +31,7 @@ type Options struct {
 	Compress bool // rdbcompression
 	Checksum bool // rdbchecksum
 	Plain    bool // what Redis 7.2 does not know is a fault
+	FlushAt  int  // bytes that are buffered before a write; 0 means 64 KiB
 }
 
 // flushAt is how much is gathered before it is written.
@@ -35,7 +39,7 @@ const flushAt = 64 << 10
 
 // NewWriter writes the header of a file.
 func NewWriter(w io.Writer, o Options) *Writer {
-	wr := &Writer{w: w, sums: o.Checksum, db: -1, plain: o.Plain}
+	wr := &Writer{w: w, sums: o.Checksum, db: -1, plain: o.Plain, flushAt: cmp.Or(o.FlushAt, flushAt)}
 	if o.Compress {
 		wr.a.Compress()
 	}
@@ -95,7 +99,7 @@ func (w *Writer) key(db int, t Type, key []byte, expireAt int64) {
 
 // settle writes what is gathered when it is enough.
 func (w *Writer) settle() {
-	if len(w.a.Buf) >= flushAt {
+	if len(w.a.Buf) >= w.flushAt {
 		w.flush()
 	}
 }

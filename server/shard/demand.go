@@ -56,6 +56,7 @@ func (d *demandCounter) addSamples(n int) {
 
 // countCall counts a command of one of this node's clients.
 func (l *Log) countCall(c *engine.Call) {
+	l.activity.note()
 	weight := l.demand.sample()
 	if weight == 0 {
 		return
@@ -73,6 +74,7 @@ func (l *Log) countCall(c *engine.Call) {
 
 // countTransaction counts a transaction or script, unless another node has forwarded it.
 func (l *Log) countTransaction(t *engine.Batch) {
+	l.activity.note()
 	if weight := l.demand.sample(); weight != 0 && t.Seq == 0 {
 		l.addRequest(t.Keys, t.OneSlot, weight)
 	}
@@ -80,6 +82,7 @@ func (l *Log) countTransaction(t *engine.Batch) {
 
 // countIn counts a request whose keys are all in partition p.
 func (l *Log) countIn(p int, clusterPort bool) {
+	l.activity.note()
 	d := &l.demand
 	if weight := d.sample(); weight != 0 {
 		d.mu.Lock()

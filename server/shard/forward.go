@@ -372,6 +372,7 @@ func (l *Log) unknownToSome(b *batch) bool {
 
 // serveBatches runs batches that another node sends.
 func (l *Log) serveBatches(from cluster.NodeID, body []byte, reply func([]byte)) {
+	l.activity.note()
 	d := pack.Reader{Rest: body}
 	n := int(d.Uvarint())
 	if n > len(body) {

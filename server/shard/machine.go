@@ -31,6 +31,9 @@ func (l *Log) Apply(p int, index, term uint64, raw []byte) {
 		panic(fmt.Errorf("cannot apply a write to partition %d (log index %d): %w", p, index, err)) // of a version that this program must not join
 	}
 	e.Index, e.Term = index, term
+	if e.Kind != wire.KindTick {
+		l.activity.note()
+	}
 	l.collectBeforeApply(raw)
 	pr, err := pt.commit(&e)
 	if err != nil {

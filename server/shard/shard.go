@@ -115,6 +115,7 @@ type Log struct {
 	groupCommit groupCommit
 	traffic     traffic
 	demand      demandCounter
+	activity    clientActivity
 
 	questions questions
 	digests   digests

@@ -108,7 +108,7 @@ func (s *snapshot) WriteTo(w io.Writer) (int64, error) {
 	if err != nil {
 		return int64(n), err
 	}
-	out := rdb.NewWriter(w, rdb.Options{})
+	out := rdb.NewWriter(w, rdb.Options{FlushAt: 4 << 10}) // w is buffered, and yields to clients between writes
 	out.KeyAges(s.ages)
 	err = writeKeys(out, s.sn)
 	return int64(n) + out.Bytes(), err
@@ -143,6 +143,13 @@ func writeSomeKeys(out *rdb.Writer, sn *store.Snapshot, limit int64) (more bool,
 	}
 	return true, out.Close()
 }
+
+// urgentCopies is the size of a snapshot's copies of overwritten and evicted values above which
+// it no longer yields to clients. On a full node, these copies cause further evictions.
+const urgentCopies = 1 << 20
+
+// Urgent reports whether the snapshot must be written at full speed.
+func (s *snapshot) Urgent() bool { return s.sn.Copies() > urgentCopies }
 
 // Close ends the snapshot.
 func (s *snapshot) Close() { s.sn.Close() }

@@ -39,6 +39,7 @@ func (l *Log) tick() {
 			l.parts[p].tellTombstoneLimit()
 			l.parts[p].publishEvictions()
 		}
+		l.activity.tick()
 		l.findLeaderless()
 		l.endRemote()
 		l.cancelAgain()
