@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/cachedserver/cached/cluster/alarm"
 )
 
 // fastPath brings entries to the quorum followers (lazy_follower.go) and their answers back, past Raft's
@@ -284,8 +286,8 @@ func (x *fastPath) run() {
 }
 
 // settleEvery is how long Raft waits to be told what quorum followers have answered for, unless the log
-// is heavy: it keeps what Raft has not counted.
-const settleEvery = 50 * time.Millisecond
+// is heavy: it keeps what Raft has not counted. All groups tell Raft at the same tick, in one wakeup.
+const settleEvery = alarm.Tick
 
 // awaitReplicated answers for Raft's replication of a quorum follower, once in settleEvery, if the fast path does.
 // It leaves in args an entry up to which the quorum follower has all: Raft looks at no more than the
@@ -312,7 +314,7 @@ func (x *fastPath) awaitReplicated(p *peer, args *raft.AppendEntriesRequest) boo
 		}
 		select {
 		case <-t.wake:
-		case <-time.After(settleEvery):
+		case <-time.After(alarm.UntilNext(settleEvery)):
 		}
 	}
 }

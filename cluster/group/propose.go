@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/cachedserver/cached/cluster/alarm"
 )
 
 const (
@@ -17,6 +19,7 @@ const (
 	// handing over an entry never waits.
 	maxInflight = maxAppend - 8
 
+	// reapEvery is the period of reap while a proposal is overdue or was refused.
 	reapEvery  = 20 * time.Millisecond
 	nudgeAfter = 200 * time.Millisecond
 )
@@ -41,6 +44,7 @@ type proposals struct {
 	paused   bool        // leadership is being transferred
 	large    bool        // the last entry was at least largeEntry
 	closed   bool
+	timer    *time.Timer // wakes reap; nil before the first proposal
 	wg       sync.WaitGroup
 }
 
@@ -90,9 +94,12 @@ func (p *proposals) add(n *proposal) error {
 	if p.closed {
 		return ErrClosed
 	}
-	defer p.watch()
+	p.watch()
 	size := int64(len(n.data))
 	if !p.takes(size) {
+		if p.refused == 0 {
+			p.timer.Reset(alarm.UntilNext(reapEvery))
+		}
 		if p.refused == 0 || size < p.refused {
 			p.refused = size
 		}
@@ -195,6 +202,9 @@ func (p *proposals) fail() {
 func (p *proposals) close() {
 	p.mu.Lock()
 	p.closed = true
+	if p.reaping {
+		p.timer.Reset(0)
+	}
 	p.mu.Unlock()
 	p.fail()
 	p.wg.Wait()
@@ -202,12 +212,12 @@ func (p *proposals) close() {
 
 // watch makes sure that reap runs while anything is on its way, or was refused. It must be called with mu held.
 func (p *proposals) watch() {
-	if p.reaping || p.closed {
+	if p.reaping {
 		return
 	}
-	p.reaping = true
+	p.reaping, p.timer = true, time.NewTimer(alarm.UntilNext(alarm.Tick))
 	p.wg.Add(1)
-	go p.reap()
+	go p.reap(p.timer.C)
 }
 
 // largeEntry is the size from which an entry is followed by an empty one when the group becomes idle.
@@ -226,14 +236,14 @@ func (p *proposals) takeLarge() bool {
 // idleLooks is after how many looks in a row that found nothing reap ends.
 const idleLooks = 5
 
-// reap finds the proposals that ended without being applied. It sleeps between
-// looks, so a busy group pays for fifty looks a second, whatever its load.
-func (p *proposals) reap() {
+// reap finds the proposals that ended without being applied. While writes succeed, it runs only at the
+// node's ticks, so it causes no wakeup of its own.
+func (p *proposals) reap(due <-chan time.Time) {
 	defer p.wg.Done()
 	nudged, idle := time.Now(), 0
 	for {
-		time.Sleep(reapEvery)
-		oldest, refused := p.waiting()
+		<-due
+		oldest, refused := p.scheduleReap()
 		if oldest == nil && !refused {
 			if idle == 0 && p.takeLarge() {
 				p.group.resend()
@@ -261,13 +271,22 @@ func (p *proposals) reap() {
 	}
 }
 
-// waiting returns the oldest proposal that is on its way, if any, and whether one was refused.
-func (p *proposals) waiting() (oldest *proposal, refused bool) {
+// scheduleReap sets the timer for the next look. It returns the oldest proposal in flight, if any, and
+// whether one was refused.
+func (p *proposals) scheduleReap() (oldest *proposal, refused bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	if p.closed {
+		return nil, false
+	}
 	if len(p.inflight) > 0 {
 		oldest = p.inflight[0]
 	}
+	period := alarm.Tick
+	if p.refused > 0 || oldest != nil && time.Since(oldest.since) > reapEvery {
+		period = reapEvery
+	}
+	p.timer.Reset(alarm.UntilNext(period))
 	return oldest, p.refused > 0
 }
 
@@ -277,6 +296,7 @@ func (p *proposals) mayEndReap(idle int) bool {
 	defer p.mu.Unlock()
 	if p.closed || idle > idleLooks && len(p.inflight) == 0 && p.refused == 0 {
 		p.reaping = false
+		p.timer.Stop()
 	}
 	return !p.reaping
 }
