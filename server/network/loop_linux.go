@@ -190,14 +190,19 @@ func (l *loop) run() {
 	defer l.release()
 	for n := 0; !l.ended; {
 		n = l.waitEvents(n)
-		l.beginIteration()
-		l.polled = l.began
-		l.serveEvents(l.events[:n])
-		l.serveYielded()
-		l.readMail()
-		l.endIteration()
+		l.iterate(l.events[:n])
 	}
 	l.mail.close()
+}
+
+// iterate handles the events of one poll and all other pending work.
+func (l *loop) iterate(events []unix.EpollEvent) {
+	l.beginIteration()
+	l.polled = l.began
+	l.serveEvents(events)
+	l.serveYielded()
+	l.readMail()
+	l.endIteration()
 }
 
 func (l *loop) beginIteration() {

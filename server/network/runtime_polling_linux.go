@@ -4,6 +4,7 @@ import (
 	"errors"
 	"os"
 	"runtime"
+	"slices"
 	"sync/atomic"
 	"syscall"
 	"time"
@@ -41,11 +42,38 @@ var longAgo = time.Unix(1, 0)
 
 func newRuntimePolling(l *loop) *runtimePolling {
 	s := &runtimePolling{}
-	s.look = func(uintptr) bool {
-		s.n, _ = pollEvents(l.epoll, l.events, 0)
-		return s.n > 0
-	}
+	s.look = func(uintptr) bool { return s.poll(l) }
 	return s
+}
+
+// lightLoad is the shortest sleep after which a loop expects no further request during its iteration.
+const lightLoad = 50 * time.Microsecond
+
+// poll is the callback of RawConn.Read, and reports whether the wait is over.
+//
+// Each call of Read starts with a poll, which under light load finds nothing. The loop avoids that system
+// call by running its iteration here and continuing the same wait. The runtime remembers any event
+// that arrives in the meantime.
+func (s *runtimePolling) poll(l *loop) (done bool) {
+	s.n, _ = pollEvents(l.epoll, l.events, 0)
+	if s.n == 0 {
+		return false
+	}
+	events := l.events[:s.n]
+	if !l.drainedBy(events) || l.coalescing.on || l.srv.clock().Sub(l.served) < lightLoad {
+		return true
+	}
+	s.n = 0
+	l.mail.wakeUp()
+	l.iterate(events)
+	return l.ended || len(l.yielded) > 0 || !s.wanted(l) || !l.mail.sleep()
+}
+
+// drainedBy reports whether the poll that returned these events left nothing ready. A listener is
+// level-triggered, so it may stay ready without a new event.
+func (l *loop) drainedBy(events []unix.EpollEvent) bool {
+	return len(events) < len(l.events) &&
+		!slices.ContainsFunc(events, func(e unix.EpollEvent) bool { return e.Fd < wakeFDIndex })
 }
 
 // note learns at the end of an iteration what others have been given.
@@ -58,9 +86,12 @@ func (s *runtimePolling) note(given uint64, now time.Time) {
 // idle tells whether others have been given nothing for some time.
 func (s *runtimePolling) idle(now time.Time) bool { return now.Sub(s.last) >= runtimePollingIdle }
 
+// wanted reports whether the loop should wait in the runtime's poller.
+func (s *runtimePolling) wanted(l *loop) bool { return l.srv.fewProcessors() || !s.idle(l.began) }
+
 // use tells whether the loop is to wait beside others, and has it ready for that.
 func (s *runtimePolling) use(l *loop) bool {
-	wanted := l.srv.fewProcessors() || !s.idle(l.began)
+	wanted := s.wanted(l)
 	switch {
 	case wanted && s.file.Load() == nil:
 		return s.attach(l) == nil

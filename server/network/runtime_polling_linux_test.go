@@ -2,6 +2,7 @@ package network
 
 import (
 	"runtime"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -55,5 +56,48 @@ func TestLoopsOfAllServersShareTheProcessors(t *testing.T) {
 	})
 	if first.fewProcessors() {
 		t.Error("the loop of a closed server is still counted")
+	}
+}
+
+// TestALightlyLoadedLoopLeavesNoWorkBehind covers the work that causes no further event: connections
+// still in the listener's queue, events beyond one poll, and a pipeline that exceeds its turn.
+func TestALightlyLoadedLoopLeavesNoWorkBehind(t *testing.T) {
+	var given, readings atomic.Uint64
+	w := start(t, Options{
+		Loops: 1, Limits: DefaultLimits(),
+		Now:        func() time.Time { return time.Now().Add(time.Duration(readings.Add(1)) * lightLoad) },
+		HandedOver: func() uint64 { return given.Add(1) },
+	})
+	whileHeld := func(f func()) {
+		held, release := make(chan struct{}), make(chan struct{})
+		defer close(release)
+		w.srv.loops[0].do(func() {
+			close(held)
+			<-release
+		})
+		<-held
+		f()
+	}
+	var clients []*client
+	for len(clients) <= eventsPerIteration {
+		whileHeld(func() {
+			for range acceptsPerIteration + 1 {
+				clients = append(clients, w.dial())
+			}
+		})
+		clients[len(clients)-1].ping()
+	}
+	whileHeld(func() {
+		for _, c := range clients {
+			c.send("PING\r\n")
+		}
+	})
+	for _, c := range clients {
+		c.want("+PONG")
+	}
+	const pipeline = 3 * commandsPerIteration
+	clients[0].send("%s", strings.Repeat("PING\r\n", pipeline))
+	for range pipeline {
+		clients[0].want("+PONG")
 	}
 }
