@@ -1,6 +1,7 @@
 package bus
 
 import (
+	"errors"
 	"fmt"
 
 	"github.com/hashicorp/raft"
@@ -12,10 +13,13 @@ import (
 type inbound struct {
 	conn   *conn
 	id     uint64
-	answer chan raft.RPCResponse // of one place: Raft never waits
+	answer chan raft.RPCResponse // has room for errWithdrawn and one answer, so no sender waits
 }
 
-func newInbound() any { return &inbound{answer: make(chan raft.RPCResponse, 1)} }
+func newInbound() any { return &inbound{answer: make(chan raft.RPCResponse, 2)} }
+
+// errWithdrawn tells respond to skip a request that deliver has refused.
+var errWithdrawn = errors.New("the request was not passed to Raft")
 
 // raftArrived takes a Raft message whose head begins at cur. It reaches the one
 // replica that it names, in its group and epoch, or nobody (invariant 3).
@@ -125,18 +129,30 @@ func (t *Transport) deliver(c *conn, id uint64, command any) {
 		t.divert(in)
 		return
 	}
-	select {
-	case t.consumer <- rpc:
-	default:
+	if !t.enqueue(in, rpc) {
 		// in is not used again: whoever intercepts may still answer, and that would be
 		// taken for the answer to another request.
 		t.bus.stats.overflow.Add(1)
 		c.refuse(id, "the replica is overloaded")
-		return
 	}
+}
+
+// enqueue passes a request to respond and to Raft, and reports whether both had room for it.
+//
+// Go runs the goroutine that was woken last first. In this order Raft has usually answered when respond
+// starts, so respond runs once instead of twice.
+func (t *Transport) enqueue(in *inbound, rpc raft.RPC) bool {
 	select {
 	case t.answers <- in:
-	case <-t.stop:
+	default:
+		return false
+	}
+	select {
+	case t.consumer <- rpc:
+		return true
+	default:
+		in.answer <- raft.RPCResponse{Error: errWithdrawn}
+		return false
 	}
 }
 
@@ -149,10 +165,8 @@ func (t *Transport) divert(in *inbound) {
 	default:
 	}
 	t.bus.spawn(func() {
-		select {
-		case r := <-in.answer:
+		if r, answered := in.await(t.stop); answered {
 			in.send(r, nil)
-		case <-t.stop:
 		}
 	})
 }
@@ -166,13 +180,29 @@ func (t *Transport) respond() {
 		case <-t.stop:
 			return
 		case in := <-t.answers:
-			select {
-			case <-t.stop:
+			r, answered := in.await(t.stop)
+			if !answered {
 				return
-			case r := <-in.answer:
+			}
+			if r.Error != errWithdrawn {
 				scratch = in.send(r, scratch[:0])
 			}
 		}
+	}
+}
+
+// await returns Raft's answer, unless stop is closed first.
+func (in *inbound) await(stop <-chan struct{}) (r raft.RPCResponse, answered bool) {
+	select {
+	case r = <-in.answer: // the usual case, which needs no lock on stop
+		return r, true
+	default:
+	}
+	select {
+	case r = <-in.answer:
+		return r, true
+	case <-stop:
+		return r, false
 	}
 }
 

@@ -2,8 +2,10 @@ package bus_test
 
 import (
 	"bytes"
+	"errors"
 	"io"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -305,6 +307,47 @@ func TestAsyncAppend(t *testing.T) {
 		from.Close()
 		if err := from.AppendAsync("b#1.1", req, done); err == nil {
 			t.Error("a closed transport takes it")
+		}
+	})
+}
+
+func TestAnOverloadedReplicaRefusesRequestsAndRecovers(t *testing.T) {
+	pair(t, nil, func(t *testing.T, from, to *bus.Transport) {
+		const requests = 200
+		var answered, refused atomic.Int64
+		send := func(index uint64) {
+			args := &raft.AppendEntriesRequest{Term: 1, PrevLogEntry: index}
+			err := from.AppendAsync("b#1.1", args, func(last uint64, resp *raft.AppendEntriesResponse, err error) {
+				switch {
+				case errors.Is(err, bus.ErrUnsent):
+					refused.Add(1)
+				case err != nil || resp.LastLog != last:
+					t.Errorf("request %d got the answer %+v, %v", last, resp, err)
+				default:
+					answered.Add(1)
+				}
+			})
+			if err != nil {
+				t.Fatal(err)
+			}
+		}
+		room := int64(cap(to.Consumer()))
+		for round := range int64(2) {
+			for i := range uint64(requests) {
+				send(i + 1)
+			}
+			time.Sleep(100 * time.Millisecond)
+			if got, want := refused.Swap(0), requests-room; got != want {
+				t.Errorf("round %d: %d requests were refused, want %d", round, got, want)
+			}
+			for len(to.Consumer()) > 0 {
+				rpc := <-to.Consumer()
+				rpc.Respond(&raft.AppendEntriesResponse{LastLog: rpc.Command.(*raft.AppendEntriesRequest).PrevLogEntry}, nil)
+			}
+			time.Sleep(100 * time.Millisecond)
+			if got := answered.Swap(0); got != room {
+				t.Errorf("round %d: %d requests were answered, want %d", round, got, room)
+			}
 		}
 	})
 }
