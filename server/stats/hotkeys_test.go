@@ -81,6 +81,9 @@ func TestFewUsesAreAllShown(t *testing.T) {
 	if shown, _ := load(300, 10); shown != 3000 {
 		t.Errorf("%d of 3,000 uses are shown", shown)
 	}
+	if shown, stood := load(2500, 20); shown > 6000 || stood < 49_000 || stood > 51_000 {
+		t.Errorf("of 50,000 uses %d are shown, which stand for %.0f", shown, stood)
+	}
 	if shown, stood := load(1_000_000, 10); shown > 50_000 || stood < 9_900_000 || stood > 10_100_000 {
 		t.Errorf("of 10,000,000 uses %d are shown, which stand for %.0f", shown, stood)
 	}

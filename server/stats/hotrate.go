@@ -12,7 +12,10 @@ type HotRate struct {
 const (
 	// HotSample is how many uses one that is shown stands for at most.
 	HotSample = 256
-	hotShown  = 1000 // uses a second that are shown, about
+	hotShown  = 1000 // uses per second up to which all are shown
+	// hotThinning reduces the sample of a busier thread to about 125 uses per second. At moderate load the
+	// counters are not in the CPU's caches, and showing a use costs as much as running a GET.
+	hotThinning = 8
 )
 
 // Every is how many uses one that is shown stands for at present.
@@ -24,7 +27,7 @@ func (r *HotRate) Note(now int64) {
 	r.uses += r.Every()
 	switch passed := now - r.since; {
 	case passed >= 1000 || passed < 0:
-		r.every = uint32(min(int64(r.uses)*1000/max(passed, 1000)/hotShown, HotSample))
+		r.every = uint32(min(int64(r.uses)*1000/max(passed, 1000)/hotShown*hotThinning, HotSample))
 		r.shown, r.uses, r.since = 0, 0, now
 	case r.shown >= hotShown: // many more than in the second before
 		r.every = min(2*r.Every(), HotSample)
