@@ -310,18 +310,18 @@ func (r *groupCommit) open(synced bool) { r.wake, r.synced = make(chan struct{},
 
 // run starts rounds for those that have no iterations.
 func (r *groupCommit) run(quit <-chan struct{}, beside *tasks, exact bool) {
-	ring := func() { beside.run(r.onTimer) }
 	var ringing sync.WaitGroup
 	defer ringing.Wait()
 	r.mu.Lock()
-	r.alarm = time.AfterFunc(farFuture, ring)
+	r.alarm = time.NewTimer(farFuture)
+	due := r.alarm.C
 	if exact {
 		a := alarm.New()
 		defer a.Close()
 		r.exact = a
 		ringing.Go(func() {
 			for a.Wait() {
-				ring()
+				beside.run(r.onTimer)
 			}
 		})
 	}
@@ -330,6 +330,8 @@ func (r *groupCommit) run(quit <-chan struct{}, beside *tasks, exact bool) {
 		select {
 		case <-r.wake:
 			r.start()
+		case <-due:
+			r.onTimer()
 		case <-quit:
 			r.mu.Lock()
 			r.alarm.Stop()
