@@ -122,7 +122,7 @@ func (b *bench) conditions(c chapter) (text string) {
 		text = fmt.Sprintf(" in %d rounds", b.rounds(c.name))
 	}
 	if c.name == webTierChapter {
-		text += fmt.Sprintf(", with runs of %s after a warm-up of %s", b.timed.webRun, b.timed.warmUp)
+		text += fmt.Sprintf(", with runs of %s after a warm-up of at least %s on the cluster", b.timed.webRun, b.timed.warmUp)
 	} else if c.baselines == allRivals || c.name == earlierChapter {
 		text += fmt.Sprintf(", with runs calibrated to %d ms of CPU time", b.timed.runTime(c.name).Milliseconds())
 	} else if b.quick {

@@ -39,7 +39,6 @@ const pageCommands = "\n## Running the benchmarks\n\n```sh not-run=long" + `
 make peers                            # install Redis, Valkey and memcached
 make bench                            # all chapters: several hours, as root
 go run ./tests/bench -headline        # the README's rows and the main goals: under 10 minutes, as root
-go run ./tests/bench -only earlier -earlier ./old-cached
 go run ./tests/bench -only spread     # one chapter; the others keep their results
 go run ./tests/bench -only commands -rows '^ZADD' -run 200ms
 go run ./tests/bench -only capacity -corpus packages:/usr/share/doc -ram 1536
@@ -88,7 +87,7 @@ var sections = []section{
 	},
 	{
 		title: "Comparison with an earlier build",
-		method: "The baseline is an earlier build of `cached` with the same settings. " +
+		method: "The baseline is the earlier build of `cached` that `-earlier` names, with the same settings. " +
 			"With *one address*, all clients use the node that leads every partition of a three-node cluster.",
 		excerpts: []excerpt{{chapter: earlierChapter, goals: true}},
 		notes:    "The goal is that these workloads do not become slower. Its limit allows 10 % for measurement noise.",

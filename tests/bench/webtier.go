@@ -7,7 +7,11 @@ import (
 	"time"
 )
 
-const webTierChapter = "webtier"
+const (
+	webTierChapter = "webtier"
+	// Below warmUpRate requests per second, the warm-up is longer, because a cluster needs enough requests to adapt.
+	warmUpRate = 3000
+)
 
 // The units of the web tier's rows.
 const (
@@ -127,7 +131,7 @@ func (b *bench) startWebTier(s webSetting, rivals []rival) (servers lineup, err 
 
 func (b *bench) compareWebLoad(s webSetting, l webLoad, servers lineup) error {
 	results, err := inTurns(b.pairs, servers, func(p *endpoint) (webResult, error) {
-		warmUp := b.timed.warmUp
+		warmUp := b.timed.warmUp * time.Duration(max(1, warmUpRate/l.rate))
 		if p.cluster == nil {
 			warmUp /= 10 // a baseline does not adapt to its traffic
 		}
