@@ -211,6 +211,9 @@ func (f *future) finish(err error) {
 	} else {
 		*f.resp = raft.AppendEntriesResponse{}
 	}
+	if p.t.acked != nil && f.resp.Success && f.resp.Term == f.req.Term {
+		p.t.acked(p.to.id, f.req.Term, f.req.PrevLogEntry+uint64(len(f.req.Entries)))
+	}
 	f.err = err
 	f.ready.Done()
 	p.leave(f.bytes, err)

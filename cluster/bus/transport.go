@@ -22,7 +22,8 @@ type Transport struct {
 	filter atomic.Pointer[func() bool]
 
 	intercept atomic.Pointer[func(*raft.RPC) bool]
-	decoded   atomic.Pointer[raft.ServerAddress] // the leader's, nearly always
+	acked     func(id raft.ServerID, term, last uint64) // see OnPipelineAck
+	decoded   atomic.Pointer[raft.ServerAddress]        // the leader's, nearly always
 
 	consumer chan raft.RPC
 	answers  chan *inbound // in the order in which Raft got the requests
@@ -111,6 +112,10 @@ func (t *Transport) Relay() { t.relay.Store(true) }
 // and its RespChan, or answer it (now or later, once) and return false: then
 // Raft does not get it.
 func (t *Transport) SetIntercept(see func(rpc *raft.RPC) (deliver bool)) { t.intercept.Store(&see) }
+
+// OnPipelineAck sets a function that is called when a replica has stored the entries of a pipelined
+// request, up to index last. It must be set before the first request, and must not block.
+func (t *Transport) OnPipelineAck(f func(id raft.ServerID, term, last uint64)) { t.acked = f }
 
 // Consumer implements raft.Transport.
 func (t *Transport) Consumer() <-chan raft.RPC { return t.consumer }

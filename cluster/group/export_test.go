@@ -29,3 +29,12 @@ func (g *Group) Committed() uint64 { return g.committed() }
 
 // RaftContact is when a follower's Raft heard of its leader last.
 func (g *Group) RaftContact() time.Time { return g.raft().LastContact() }
+
+// LeaseUntil is when the leader lease ends.
+func (g *Group) LeaseUntil() time.Duration { return time.Duration(g.lease.until.Load()) }
+
+// MayVoteForItself reports whether no promise keeps the replica from campaigning.
+func (g *Group) MayVoteForItself() bool { return !g.forbidsVote(g.opts.Local, g.Term()+1, false) }
+
+// StopFastPath stops the fast path until the next heartbeat.
+func (g *Group) StopFastPath() { g.fastPath.stop(g.Term()) }

@@ -36,10 +36,12 @@ type fastPath struct {
 
 	running   atomic.Uint64 // the term; 0: not running
 	committed atomic.Uint64
-	wake      chan struct{} // committed has grown
+	released  atomic.Uint64 // how much of the committed log the holders of read leases have
+	wake      chan struct{} // released has grown
 
 	mu           sync.Mutex  // order: fastPath.mu, then log.mu
-	followers    []*progress // as many as make a majority with the leader
+	followers    []*progress // the quorum followers and the holders of read leases
+	needed       int         // how many of them make a majority with the leader
 	stored       uint64      // this replica has stored all up to it
 	commitSentAt time.Duration
 	commitSent   uint64 // the index that quorum followers were told of then
@@ -94,10 +96,10 @@ func (x *fastPath) startProgress(term uint64, quorum []*peer) bool {
 		}
 	}
 	self, _ := c.Find(g.opts.Local)
-	if !self.Voter || len(quorum) == 0 || len(quorum) != voters/2 || g.leadership.openTerm.Load() != term || g.log.lastConfiguration() > c.Index {
+	if !self.Voter || len(quorum) == 0 || len(quorum) < voters/2 || g.leadership.openTerm.Load() != term || g.log.lastConfiguration() > c.Index {
 		return false
 	}
-	x.stored = g.log.storedEnd()
+	x.stored, x.needed = g.log.storedEnd(), voters/2
 	for _, p := range quorum {
 		s, _ := c.Find(p.id)
 		from := p.end()
@@ -108,7 +110,11 @@ func (x *fastPath) startProgress(term uint64, quorum []*peer) bool {
 		t := &progress{peer: p, wake: make(chan struct{}, 1), next: raft.AppendEntriesRequest{RPCHeader: g.wire.header(), Term: term, PrevLogEntry: from, PrevLogTerm: at}}
 		t.next.Leader = t.next.Addr
 		t.done = func(last uint64, resp *raft.AppendEntriesResponse, err error) {
-			x.onAppendResponse(t, last, err == nil && resp.Success && resp.Term == term)
+			stored := err == nil && resp.Success && resp.Term == term
+			if stored {
+				g.holds.acknowledge(raft.ServerID(p.id), term, last)
+			}
+			x.onAppendResponse(t, last, stored)
 		}
 		x.followers = append(x.followers, t)
 		if rest, ok := g.log.after(from, term); !ok || len(rest) > 0 && !x.send(t, rest) {
@@ -227,7 +233,7 @@ func (x *fastPath) send(t *progress, entries []*raft.Log) bool {
 // sent (see pipeline.tell). It must be called with mu held.
 func (x *fastPath) batchCommitIndex(entries []*raft.Log) {
 	if now, _ := x.group.batchInterval(); now != x.commitSentAt || x.bytesSince > lazyBytes {
-		x.commitSentAt, x.commitSent, x.bytesSince = now, x.group.committed(), 0
+		x.commitSentAt, x.commitSent, x.bytesSince = now, x.group.announced(x.group.committed()), 0
 	}
 	for _, e := range entries {
 		x.bytesSince += cost(e)
@@ -258,18 +264,42 @@ func (x *fastPath) onAppendResponse(t *progress, last uint64, yes bool) {
 // advanceCommit has applied what a majority has, this replica being one of it. It must be
 // called with mu held.
 func (x *fastPath) advanceCommit() {
-	last := x.stored
+	committed := x.committed.Load()
 	for _, t := range x.followers {
-		last = min(last, t.match)
+		if last := min(t.match, x.stored); last > committed && x.countHaving(last) >= x.needed {
+			committed = last
+		}
 	}
-	if len(x.followers) == 0 || last <= x.committed.Load() {
+	x.committed.Store(committed)
+	if committed == x.released.Load() {
 		return
 	}
-	x.committed.Store(last)
+	released := x.group.holds.applicable(committed)
+	if released <= x.released.Load() {
+		return
+	}
+	x.released.Store(released)
 	select {
 	case x.wake <- struct{}{}:
 	default:
 	}
+}
+
+// countHaving must be called with mu held.
+func (x *fastPath) countHaving(index uint64) (n int) {
+	for _, t := range x.followers {
+		if t.match >= index {
+			n++
+		}
+	}
+	return n
+}
+
+// recount is called when a read lease no longer delays the log.
+func (x *fastPath) recount() {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	x.advanceCommit()
 }
 
 // run applies what a majority has.
@@ -278,7 +308,7 @@ func (x *fastPath) run() {
 	for {
 		select {
 		case <-x.wake:
-			x.group.applier.advance(x.committed.Load())
+			x.group.applier.advance(x.released.Load())
 		case <-x.group.stopped:
 			return
 		}

@@ -24,6 +24,7 @@ type Group struct {
 	leadership leadership
 	lease      lease
 	voteLease  voteLease
+	holds      readHolds
 	peers      peers
 	fastPath   fastPath
 	quiet      quiet
@@ -84,16 +85,26 @@ func (g *Group) assemble() {
 	g.leadership = leadership{group: g, began: time.Now(), raft: make(chan bool, 16), electionTimer: time.NewTimer(g.opts.Timings.electionTimeout(0))}
 	g.leadership.heartbeatTimer = time.NewTimer(g.leadership.heartbeatInterval())
 	g.lease = lease{group: g}
+	g.holds = readHolds{group: g}
 	g.peers = peers{group: g, known: map[ServerID]*peer{}}
 	g.wire = newWire(g)
 	g.fastPath = fastPath{group: g, wake: make(chan struct{}, 1)}
 	g.log.room, g.log.retention = g.proposals.room, g.peers.retention
 	g.log.onStoring = g.fastPath.onStoring
 	g.log.onStored = func(entries []*raft.Log) {
+		g.reportStored(entries)
 		g.fastPath.onStored(entries)
 		g.quiet.end()
 	}
 	g.log.unreadable, g.log.now, g.log.awaitSpace = g.unreadable, g.opts.Now, g.awaitSpace
+}
+
+func (g *Group) reportStored(entries []*raft.Log) {
+	for _, e := range entries {
+		if stored := g.opts.Events.Stored; stored != nil && e.Type == raft.LogCommand && len(e.Extensions) == 0 {
+			stored(e.Index, e.Data)
+		}
+	}
 }
 
 func (g *Group) start() error {

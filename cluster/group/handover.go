@@ -78,6 +78,7 @@ func (g *Group) handOver(ctx context.Context, term uint64, targets []ServerID) e
 	if len(voters) == 0 {
 		return errNoTarget
 	}
+	defer g.awaitRevocation()()
 	to, err := g.awaitCaughtUp(ctx, 2*g.opts.Timings.Election, term, nearEnough, voters)
 	if err != nil {
 		return err

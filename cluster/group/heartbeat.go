@@ -59,9 +59,10 @@ func (l *leadership) heartbeatLoop(stop <-chan struct{}) {
 		now := g.opts.Now()
 		if index := r.LastIndex(); index != last {
 			last, since = index, now
+			l.lastEntryAt.Store(int64(now))
 		}
-		l.setIdle(now-since >= g.opts.Timings.idleAfter())
-		if g.DiskWait() < l.heartbeatInterval() { // Raft's queue would fill up and block this loop
+		l.setIdle(now-since >= g.opts.Timings.idleAfter() && !g.HasReadLeases()) // read leases end before the leader's
+		if g.DiskWait() < l.heartbeatInterval() {                                // Raft's queue would fill up and block this loop
 			r.VerifyLeader() // the future is of no use: it counts answers to older requests too
 		}
 		l.scheduleHeartbeats()

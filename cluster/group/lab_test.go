@@ -42,6 +42,7 @@ type replica struct {
 	node    string
 	bus     *bus.Bus
 	machine *toy
+	stored  atomic.Uint64 // the last index of Events.Stored
 
 	mu     sync.Mutex
 	leads  []uint64 // terms gained
@@ -108,6 +109,7 @@ func (l *lab) open(node string, life int, founders []group.ServerID, change ...f
 					r.leads = append(r.leads, term)
 				}
 			},
+			Stored: func(index uint64, _ []byte) { r.stored.Store(index) },
 			Broken: func(err error) {
 				r.mu.Lock()
 				defer r.mu.Unlock()

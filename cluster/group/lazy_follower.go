@@ -48,6 +48,7 @@ type follower struct {
 	fit  bool // it answers, has the log, and is healthy
 
 	inQuorum bool
+	eager    bool // it is in the quorum, or holds a read lease
 }
 
 // chooseQuorumFollowers finds out which followers are lazy: all but as many as make a majority with
@@ -55,29 +56,38 @@ type follower struct {
 // groups of a node, so that their messages travel together.
 func (g *Group) chooseQuorumFollowers(term uint64, now time.Duration) {
 	list, needed := g.followers(term, now)
-	nearest := time.Duration(0)
-	for _, f := range list {
-		if f.fit && (nearest == 0 || f.trip < nearest) {
-			nearest = f.trip
-		}
-	}
+	nearest := nearestTrip(list)
 	var quorum []*peer
 	for i := range list {
 		f := &list[i]
 		if f.inQuorum = f.fit && needed > 0 && f.trip <= nearest+nearest/2+slackTrip; f.inQuorum {
 			needed--
+		}
+		f.eager = f.inQuorum || !f.peer.silent.Load() && g.holds.wantsEntries(f.id, now)
+		if f.eager {
 			quorum = append(quorum, f.peer)
 		}
 	}
 	g.fastPath.start(term, quorum)
 	patience := leastPatience
 	for _, f := range list {
-		f.peer.lazy.Store(needed == 0 && !f.inQuorum)
+		f.peer.eager.Store(f.eager)
+		f.peer.lazy.Store(needed == 0 && !f.eager)
 		if f.inQuorum {
 			patience = max(patience, min(4*f.trip, mostPatience))
 		}
 	}
 	g.patience.Store(int64(patience))
+}
+
+// nearestTrip returns the shortest round trip of a fit follower.
+func nearestTrip(list []follower) (nearest time.Duration) {
+	for _, f := range list {
+		if f.fit && (nearest == 0 || f.trip < nearest) {
+			nearest = f.trip
+		}
+	}
+	return nearest
 }
 
 // followers lists the other voters in their order behind this one, and how many of them

@@ -30,8 +30,9 @@ type leadership struct {
 	began   time.Time    // of this replica
 	heardAt atomic.Int64 // a duration since began: when the last heartbeat came
 
-	heartbeatTimer *time.Timer // of a leader: ends when its next heartbeats are due
-	idle           atomic.Bool // of a leader: there was no new entry for long (heartbeat.go)
+	heartbeatTimer *time.Timer  // of a leader: ends when its next heartbeats are due
+	lastEntryAt    atomic.Int64 // of a leader: when a heartbeat last found a new entry, by Options.Now
+	idle           atomic.Bool  // of a leader: there was no new entry for long (heartbeat.go)
 
 	mu            sync.Mutex // serialises the callbacks; order: applier.mu, leadership.mu, lease.mu
 	announcedTerm uint64     // term that Events.Lead was told to lead

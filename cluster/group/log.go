@@ -46,6 +46,8 @@ type log struct {
 	// storingSince is when Raft's main thread began to write entries to the disk, or 0. It does nothing else meanwhile.
 	storingSince atomic.Int64
 	now          func() time.Duration
+	// offered is the last index passed to StoreLogs. A leader may send an entry before its disk has it.
+	offered atomic.Uint64
 	// awaitSpace is called when the disk is full. It reports whether to retry the write.
 	awaitSpace func() bool
 
@@ -211,6 +213,7 @@ func (l *log) StoreLogs(entries []*raft.Log) error {
 	if len(entries) == 0 {
 		return nil
 	}
+	l.offered.Store(entries[len(entries)-1].Index)
 	if l.disk != nil {
 		if err := l.writeToDisk(entries); err != nil {
 			l.refused(entries[0].Index)

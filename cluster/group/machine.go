@@ -41,6 +41,9 @@ type applier struct {
 
 // ApplyBatch implements raft.BatchingFSM.
 func (a *applier) ApplyBatch(entries []*raft.Log) []any {
+	if a.group.holds.await(entries[len(entries)-1].Index) {
+		defer a.group.fastPath.recount()
+	}
 	a.mu.Lock()
 	for _, e := range entries {
 		// After an install Raft may repeat what the snapshot held already.

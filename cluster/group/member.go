@@ -119,6 +119,10 @@ func (g *Group) step(ctx context.Context, prev uint64, allowed func(Configuratio
 		err   error
 	}
 	ended := make(chan end, 1)
+	defer g.awaitRevocation()()
+	if !g.current(term) {
+		return 0, g.notLeading()
+	}
 	g.lease.suspend()
 	go func() {
 		future := change(c.Index)

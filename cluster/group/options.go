@@ -66,6 +66,9 @@ type Events struct {
 	Leader func(id ServerID, term uint64)
 	// Members tells a committed configuration that was applied here.
 	Members func(Configuration)
+	// Stored reports each entry of the machine that this replica adds to its log, before the entry is
+	// acknowledged. A group grants read leases only if it is set.
+	Stored func(index uint64, data []byte)
 	// Broken tells, once, that the replica must be rebuilt under a new identity. It answers nobody any more.
 	Broken func(error)
 }

@@ -44,6 +44,8 @@ type peer struct {
 	tellAgain atomic.Bool // something was committed while it was told
 	// lazy: no majority needs it (lazy_follower.go).
 	lazy atomic.Bool
+	// eager: it was chosen for the fast path.
+	eager atomic.Bool
 	// silent: a heartbeat has failed, and it has answered nothing since.
 	silent atomic.Bool
 	// expendable: no write waits for it (retention.go).
@@ -268,7 +270,7 @@ func (g *Group) onHeartbeatAnswered(p *peer, term uint64) {
 	if stuck {
 		g.resend()
 	}
-	if commit := g.committed(); lag == 0 && matches && p.committed.Load() < commit {
+	if commit := g.announced(g.committed()); lag == 0 && matches && p.committed.Load() < commit {
 		g.tell(p, term)
 	}
 }
@@ -318,7 +320,7 @@ func (g *Group) tell(p *peer, term uint64) {
 		return
 	}
 	p.tellAgain.Store(false) // before the index is read
-	commit := g.committed()
+	commit := g.announced(g.committed())
 	at := g.log.termAt(commit)
 	if at == 0 {
 		p.telling.Store(false)

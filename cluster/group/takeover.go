@@ -43,7 +43,7 @@ func (g *Group) TakeOver(ctx context.Context, fenced ServerID, survivors []Serve
 	if err := g.collectVotes(term, end, survivors); err != nil {
 		return false, err
 	}
-	for g.voteLease.holds(g.opts.Now()) {
+	for g.voteLease.holds(g.opts.Now()) || g.HasReadLeases() {
 		select {
 		case <-ctx.Done():
 			return false, ctx.Err()

@@ -35,6 +35,11 @@ type interceptor interface {
 	SetIntercept(func(*raft.RPC) bool)
 }
 
+// ackReporter is a transport that reports the successful appends of its pipelines, whose answers go to Raft.
+type ackReporter interface {
+	OnPipelineAck(func(id raft.ServerID, term, last uint64))
+}
+
 // streamer is a transport whose snapshot requests carry a handle of their stream.
 type streamer interface {
 	Stream(handle []byte) (io.Reader, error)
@@ -51,6 +56,9 @@ var (
 
 func newWire(g *Group) *wire {
 	w := &wire{Transport: g.opts.Transport, group: g, stop: make(chan struct{})}
+	if t, ok := g.opts.Transport.(ackReporter); ok {
+		t.OnPipelineAck(g.holds.acknowledge)
+	}
 	if t, ok := g.opts.Transport.(interceptor); ok {
 		t.SetIntercept(w.intercept)
 	} else {
@@ -140,7 +148,7 @@ func (w *wire) AppendEntries(id raft.ServerID, to raft.ServerAddress, args *raft
 		return errRemoved
 	}
 	peer := w.group.peers.get(id, args.Term)
-	args.LeaderCommitIndex = provenCommit(args)
+	args.LeaderCommitIndex = w.group.announced(provenCommit(args))
 	peer.sent.Store(args.PrevLogEntry) // Raft may have gone back
 	err := w.Transport.AppendEntries(id, to, args, resp)
 	if err == nil {
@@ -149,6 +157,7 @@ func (w *wire) AppendEntries(id raft.ServerID, to raft.ServerAddress, args *raft
 	if err == nil && resp.Success && resp.Term == args.Term {
 		peer.toldCommit(args.LeaderCommitIndex)
 		peer.match(lastOf(args))
+		w.group.holds.acknowledge(id, args.Term, lastOf(args))
 		w.group.noteSent(peer, lastOf(args))
 	}
 	return err
@@ -264,7 +273,7 @@ func (p *pipeline) AppendEntries(args *raft.AppendEntriesRequest, resp *raft.App
 // for its answer. An old commit index is always a true one.
 func (p *pipeline) tell(args *raft.AppendEntriesRequest) {
 	if now, _ := p.wire.group.batchInterval(); now != p.told || p.untold > lazyBytes {
-		p.told, p.commit, p.untold = now, args.LeaderCommitIndex, 0
+		p.told, p.commit, p.untold = now, p.wire.group.announced(args.LeaderCommitIndex), 0
 	}
 	for _, e := range args.Entries {
 		p.untold += cost(e)
@@ -308,10 +317,15 @@ func (w *wire) mayCampaign(term uint64, transfer, binding bool) error {
 		return errPhantoms
 	case transfer && g.voteLease.toldToCampaign()+1 != term:
 		return errStale
-	case binding && g.voteLease.forbids(g.opts.Local, term, transfer, g.opts.Now()):
+	case binding && g.forbidsVote(g.opts.Local, term, transfer):
 		return errVoteLease
 	}
 	return nil
+}
+
+// forbidsVote reports whether a vote would break a promise to a leader, or to the holders of read leases.
+func (g *Group) forbidsVote(candidate ServerID, term uint64, transfer bool) bool {
+	return g.voteLease.forbids(candidate, term, transfer, g.opts.Now()) || g.HasReadLeases()
 }
 
 // TimeoutNow implements raft.Transport. Whoever is told to take over may be
@@ -467,7 +481,7 @@ func (w *wire) vote(rpc *raft.RPC, args *raft.RequestVoteRequest) bool {
 		select {
 		case a := <-own:
 			if resp, ok := a.Response.(*raft.RequestVoteResponse); ok && resp.Granted &&
-				w.group.voteLease.forbids(candidate, term, transfer, w.group.opts.Now()) {
+				w.group.forbidsVote(candidate, term, transfer) {
 				a = raft.RPCResponse{Error: errVoteLease}
 			}
 			answer <- a

@@ -1,0 +1,53 @@
+package cluster
+
+import (
+	"time"
+
+	"github.com/cachedserver/cached/cluster/group"
+)
+
+// ReadLease lets a follower serve linearizable reads. See group/READS.md.
+type ReadLease = group.ReadLease
+
+// LogObserver is a Machine that sees entries before they are committed. Only such a Machine can use read leases.
+type LogObserver interface {
+	// Stored is called for each entry that a local replica adds to its log, before the entry is acknowledged.
+	Stored(p int, index uint64, entry []byte)
+}
+
+func (r *replica) stored(index uint64, entry []byte) {
+	if m, ok := r.node.options.Machine.(LogObserver); ok {
+		m.Stored(r.p, index, entry)
+	}
+}
+
+// GrantReadLease grants or extends the lease of a follower of p that is in the given epoch and term.
+// Before it starts a new lease, it calls fresh, which may refuse and must not block.
+func (n *Node) GrantReadLease(p int, to NodeID, epoch, term uint64, fresh func() bool) (ReadLease, bool) {
+	r := n.replicaOf(p)
+	if r == nil || r.epoch != epoch {
+		return ReadLease{}, false
+	}
+	return r.group.GrantReadLease(to, term, fresh)
+}
+
+// HasReadLeases reports whether a follower may be serving reads of p under a lease from this node.
+func (n *Node) HasReadLeases(p int) bool {
+	r := n.replicaOf(p)
+	return r != nil && r.group.HasReadLeases()
+}
+
+// WithoutReadLeases waits until all leases that this node has granted have ended, and grants none while f runs.
+func (n *Node) WithoutReadLeases(f func()) {
+	var longest time.Duration
+	var resumes []func()
+	n.each(func(r *replica) {
+		wait, resume := r.group.RevokeReadLeases()
+		longest, resumes = max(longest, wait), append(resumes, resume)
+	})
+	time.Sleep(longest)
+	f()
+	for _, resume := range resumes {
+		resume()
+	}
+}
