@@ -3,7 +3,8 @@ package store
 import "math/bits"
 
 // accessSamples is a lossy set of the keys that were read in a stripe. Followers see only
-// writes, so the leader sends them these samples to prepare their policies for a failover.
+// writes, so the leader sends them these samples to prepare their policies for a failover. In
+// the other direction, a follower reports the reads that it has served.
 //
 // The set is a direct-mapped table of hash fragments. A hot key takes one slot however often
 // it is read, which leaves room for the rarely read keys that are close to eviction.
@@ -17,16 +18,19 @@ type accessSamples struct {
 const (
 	sampleSlots    = 16 << 10 // of all stripes together
 	minSampleSlots = 64       // of one stripe
+	// followerReadSlots is larger, because the leader chooses victims by these samples.
+	followerReadSlots = 64 << 10
 	// A take returns samples for 1/baseSampleShare of the slots, plus samplesPerEviction for each key evicted
 	// since the last take. Followers therefore spend CPU time in proportion to the turnover, not to the reads.
 	baseSampleShare    = 32
 	samplesPerEviction = 4
 )
 
-func (s *stripe) sampleAccess(frag uint32) {
-	t := &s.accesses
+func (s *stripe) sampleAccess(frag uint32) { s.accesses.add(frag, sampleSlots/len(s.ks.stripes)) }
+
+func (t *accessSamples) add(frag uint32, slots int) {
 	if t.frags == nil {
-		t.frags = make([]uint32, max(sampleSlots/len(s.ks.stripes), minSampleSlots))
+		t.frags = make([]uint32, max(slots, minSampleSlots))
 	}
 	slot := &t.frags[int(frag)&(len(t.frags)-1)]
 	if *slot == 0 {
@@ -40,11 +44,20 @@ func (s *stripe) takeSamples(visit func(frag uint32)) {
 	t := &s.accesses
 	left := len(t.frags)/baseSampleShare + samplesPerEviction*int(max(s.evicted-t.evicted, 0))
 	t.evicted = s.evicted
+	t.take(left, visit)
+}
+
+func (s *stripe) takeFollowerReads(visit func(frag uint32)) {
+	s.followerReads.take(s.followerReads.held, visit)
+}
+
+// take removes up to left samples.
+func (t *accessSamples) take(left int, visit func(frag uint32)) {
 	for range t.frags {
 		if left == 0 || t.held == 0 {
 			return
 		}
-		t.next = (t.next + 1) % len(t.frags)
+		t.next = (t.next + 1) & (len(t.frags) - 1)
 		if slot := &t.frags[t.next]; *slot != 0 {
 			visit(*slot)
 			*slot, t.held, left = 0, t.held-1, left-1
@@ -57,10 +70,19 @@ func (s *stripe) takeSamples(visit func(frag uint32)) {
 // 32 bits of a key's hash, the same on all nodes of a cluster: those behind the bits that
 // name the partition, so that they begin with the stripe. It skips stripes that are locked.
 func (ks *Keyspace) AccessSamples(p int, to []uint32) []uint32 {
+	return ks.appendSamples(p, to, (*stripe).takeSamples)
+}
+
+// FollowerReads is like AccessSamples for the reads since BeginFollowerRead. It takes all of them.
+func (ks *Keyspace) FollowerReads(p int, to []uint32) []uint32 {
+	return ks.appendSamples(p, to, (*stripe).takeFollowerReads)
+}
+
+func (ks *Keyspace) appendSamples(p int, to []uint32, take func(*stripe, func(frag uint32))) []uint32 {
 	part, n := ks.of(p), bits.TrailingZeros(uint(ks.stripesPerPartition))
 	for i := range part {
 		if s := &part[i]; s.mu.TryLock() {
-			s.takeSamples(func(frag uint32) { to = append(to, uint32(uint64(i)<<(32-n))|frag>>n) })
+			take(s, func(frag uint32) { to = append(to, uint32(uint64(i)<<(32-n))|frag>>n) })
 			s.mu.Unlock()
 		}
 	}

@@ -34,6 +34,8 @@ type view struct {
 	wrote   bool
 	lookups lookupState
 
+	follower followerRead
+
 	one  *stripe // locked by LockKey
 	key  []byte  // the key it was locked for
 	hash uint64  // its hash
@@ -263,7 +265,7 @@ func (db *DB) lookup(key []byte) (s *stripe, handle uint32, hash uint64) {
 // lookupEntry is lookup that returns the entry, too.
 func (db *DB) lookupEntry(key []byte) (s *stripe, handle uint32, hash uint64, e entry) {
 	s, hash = db.v.stripeOf(key)
-	handle, e = s.findEntry(s.dbs[db.n], hash, key)
+	handle, e = db.find(s, hash, key)
 	if handle != 0 && s.isAbsent(handle, e, db.v.instant) {
 		handle = 0
 	}
@@ -314,7 +316,7 @@ func (db *DB) Peek(key []byte) (Value, bool) {
 
 func (db *DB) touched(s *stripe, handle uint32, hash uint64, e entry) (Value, bool) {
 	if !db.v.noTouch {
-		s.touch(handle, e, hash, db.v.now)
+		db.v.touchEntry(s, handle, e, hash)
 		if db.v.now == 0 {
 			e.setClock(db.v.access)
 		}

@@ -81,16 +81,12 @@ func (db *DB) RemovedHidden() bool { return len(db.v.removedHidden) > 0 }
 func (db *DB) FindLeased(key []byte, touch bool) (payload []byte, ok bool) {
 	hash := db.v.hashOf(key)
 	s := db.v.ks.stripe(hash)
-	handle := s.find(s.dbs[db.n], hash, key)
-	if handle == 0 {
-		return nil, false
-	}
-	e := entry(s.heap.Bytes(handle))
-	if !e.leased() || e.expired(db.v.cutoff) {
+	handle, e := db.find(s, hash, key)
+	if handle == 0 || !e.leased() || e.expired(db.v.cutoff) {
 		return nil, false
 	}
 	if touch && !db.v.noTouch {
-		s.touch(handle, e, hash, db.v.now)
+		db.v.touchEntry(s, handle, e, hash)
 	}
 	return s.lend(db.v.readPayload(s, handle, e)), true
 }
@@ -100,7 +96,7 @@ func (db *DB) FindLeased(key []byte, touch bool) (payload []byte, ok bool) {
 // false and leaves no trace.
 func (db *DB) GetFresh(key []byte, now int64) (val []byte, filled int64, ok bool) {
 	s, hash := db.v.stripeOf(key)
-	handle, e := s.findEntry(s.dbs[db.n], hash, key)
+	handle, e := db.find(s, hash, key)
 	if handle == 0 || !e.leased() || e.expired(db.v.cutoff) {
 		return nil, 0, false
 	}
@@ -110,7 +106,7 @@ func (db *DB) GetFresh(key []byte, now int64) (val []byte, filled int64, ok bool
 		return nil, 0, false
 	}
 	if !db.v.noTouch {
-		s.touch(handle, e, hash, db.v.now)
+		db.v.touchEntry(s, handle, e, hash)
 	}
 	db.v.countLookup(s, s.prefixes.of(key), true)
 	return s.lend(val), filled, true

@@ -36,6 +36,8 @@ type stripe struct {
 	hashReminders
 	accesses accessSamples // for other replicas, in a cluster
 
+	followerReads accessSamples // for the leader
+
 	openSnapshots int             // snapshots and savepoints that have it; guarded by Keyspace.snapshots
 	openSets      atomic.Int32    // snapshots of SnapshotSets that start at this stripe
 	snapshots     []*snapshotView // those that still want something of it: snapshots[i].marks is heap.Marks[i]

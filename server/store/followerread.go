@@ -1,0 +1,50 @@
+package store
+
+import "github.com/cachedserver/cached/server/value"
+
+// followerRead is the state of a view while a follower serves a client's read.
+type followerRead struct {
+	active   bool
+	horizon  int64 // ms; 0 if deadlines do not matter
+	deadline bool  // a key with a deadline up to the horizon was looked up
+}
+
+// BeginFollowerRead starts a read on a replica that does not choose the victims. Its accesses are
+// collected for FollowerReads. Unless horizon is 0, SawDeadline watches for deadlines up to that time.
+func (db *DB) BeginFollowerRead(horizon int64) {
+	db.v.follower = followerRead{active: true, horizon: horizon}
+}
+
+// SawDeadline reports whether the result of the read may depend on the time, up to the horizon.
+func (db *DB) SawDeadline() bool { return db.v.follower.deadline }
+
+// EndFollowerRead ends the read.
+func (db *DB) EndFollowerRead() { db.v.follower = followerRead{} }
+
+// find is findEntry for a command.
+func (db *DB) find(s *stripe, hash uint64, key []byte) (uint32, entry) {
+	handle, e := s.findEntry(s.dbs[db.n], hash, key)
+	if f := &db.v.follower; f.horizon != 0 && handle != 0 && s.changesBy(handle, e, f.horizon) {
+		f.deadline = true
+	}
+	return handle, e
+}
+
+// changesBy reports whether time alone can change what a read of an entry returns, up to the given time.
+func (s *stripe) changesBy(handle uint32, e entry, at int64) bool {
+	if e.leased() {
+		payload := s.value(e)
+		if fresh := value.LeaseFresh(payload); !value.LeaseFilled(payload) || fresh != 0 && fresh <= at || !s.current(payload) {
+			return true
+		}
+	}
+	return e.expired(at) || len(s.reminders) > 0 && s.hasReminderBy(handle, at)
+}
+
+// touchEntry records a command's access to an entry.
+func (v *view) touchEntry(s *stripe, handle uint32, e entry, hash uint64) {
+	s.touch(handle, e, hash, v.now)
+	if v.follower.active && s.policyOf(handle, e) != nil {
+		s.followerReads.add(s.ks.frag(hash), followerReadSlots/len(s.ks.stripes))
+	}
+}
