@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net"
 	"strconv"
+	"sync"
 	"time"
 
 	"github.com/cachedserver/cached/cluster"
@@ -27,7 +28,7 @@ func (srv *Server) openShards() {
 	srv.shards = shard.New(shard.Options{
 		Engine: srv.engine, Table: srv.ofNodes, Steps: srv.runInParts, StepCommand: multikey.Command, Entropy: srv.entropy, Logger: srv.logger, Clock: srv.clock,
 		Settings: func() *command.Settings { return srv.settings.Load() },
-		Run:      srv.serveRemoteCall, Led: srv.leadershipChanged, Unknown: srv.importPrefixRules,
+		Run:      srv.serveRemoteCall, Led: srv.leadershipChanged, Speculating: srv.speculationChanged, Unknown: srv.importPrefixRules,
 		Marked: srv.mirrors.Marked, Publish: srv.notifyOf, Joining: srv.admission.joining.Load, Unwritable: srv.unwritable,
 		Timeout: srv.callTimeout(), Forming: srv.clientPatience(admitFor), Waits: srv.config.Given("cluster-write-timeout"),
 		Strict: srv.config.Bool("strict-reads"), Busy: func() time.Duration { return scripting.BusyThreshold(srv.config) }, Exact: true,
@@ -62,6 +63,8 @@ func (srv *Server) clientPatience(usual time.Duration) time.Duration {
 
 // leadershipChanged is told when this node begins to lead a partition, or ceases to.
 func (srv *Server) leadershipChanged(p int, term uint64, leads bool) { srv.broker.Led(p, term, leads) }
+
+func (srv *Server) speculationChanged(p int, open bool) { srv.broker.Speculating(p, open) }
 
 // OpenCluster has the node join its cluster, or begin one, if the configuration names
 // one. Clients are served.
@@ -181,6 +184,9 @@ func (srv *Server) drain(ctx context.Context) {
 	if srv.Node() == nil {
 		return
 	}
+	var returned sync.WaitGroup
+	defer returned.Wait()
+	returned.Go(srv.shards.ReturnReadLeases)
 	if err := srv.Node().Drain(ctx); err != nil {
 		srv.logger.Warn("shutting down before other nodes have taken over this node's partitions", "err", err)
 	}

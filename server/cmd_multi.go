@@ -480,7 +480,7 @@ func (x *execution) runQueued(q queued) {
 	c.Cmd, c.Args = q.cmd, q.args
 	c.Rand = command.NewRand(c.Rand.Uint64())
 	if own != nil && publishes(q.cmd) {
-		s.srv.mode.publishOnce(&x.sent, q.args, c.Out, func() { own(s, c) })
+		s.srv.mode.publishIn(s, x.tx, &x.sent, c)
 	} else if own != nil {
 		own(s, c)
 	} else {

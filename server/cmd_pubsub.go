@@ -189,9 +189,15 @@ func (s *session) publishToShard(c *engine.Call) { s.publishTo(c, true) }
 
 func (s *session) publishTo(c *engine.Call, sharded bool) {
 	m := pubsub.Message{Channel: c.Args[1], Payload: c.Args[2], Sharded: sharded}
-	c.Out.Int(int64(s.subscribers().Publish(m)))
+	c.Out.Int(int64(s.sendMessage(m, c.Args)))
+}
+
+// sendMessage publishes the message of a call, and returns the number of its receivers.
+func (s *session) sendMessage(m pubsub.Message, args [][]byte) int {
+	n := s.subscribers().Publish(m)
 	s.published = true
-	s.srv.replicas.Tell(c.Args...)
+	s.srv.replicas.Tell(args...)
+	return n
 }
 
 func (s *session) pubsubChannels(c *engine.Call)      { s.listChannels(c, false) }

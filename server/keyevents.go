@@ -29,12 +29,12 @@ func (e events) Called(c *engine.Call) { e.srv.notifier.Called(&c.Call, &c.Calle
 func (e events) Read(c *engine.Call) {
 	defer e.srv.tracking.Trim()
 	if i := c.Cmd.OneKey(); i != 0 {
-		e.srv.notifier.Read(c.Args[i], c.Origin)
+		e.srv.notifier.Read(c.Args[i], &c.Caller)
 		return
 	}
 	c.Keys = c.Cmd.KeysOf(c.Args, c.Keys[:0])
 	for _, key := range c.Keys {
-		e.srv.notifier.Read(key, c.Origin)
+		e.srv.notifier.Read(key, &c.Caller)
 	}
 }
 

@@ -12,7 +12,7 @@ import (
 type keyEventNotifier interface {
 	Changed(c *command.Call, by *command.Caller, ev *command.Event)
 	Called(c *command.Call, by *command.Caller)
-	Read(key []byte, client uint64)
+	Read(key []byte, by *command.Caller)
 
 	// Note and Check stand around a call of a tracking client that may run on another
 	// node: before it is sent, and when its answer is here.
@@ -62,7 +62,7 @@ func (n localNotifier) Called(c *command.Call, by *command.Caller) {
 	}
 }
 
-func (n localNotifier) Read(key []byte, client uint64) { n.srv.tracking.Remember(key, client) }
+func (n localNotifier) Read(key []byte, by *command.Caller) { n.srv.tracking.Remember(key, by.Origin) }
 
 func (localNotifier) Note([]broadcast.Noted, uint64, *command.Command, [][]byte) []broadcast.Noted {
 	return nil

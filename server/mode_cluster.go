@@ -3,6 +3,7 @@ package server
 import (
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
+	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/internal/clustersetup"
 	"github.com/cachedserver/cached/server/internal/debugcmd"
 	"github.com/cachedserver/cached/server/internal/hotkeys"
@@ -44,9 +45,10 @@ func (m clusterMode) followConfig() {
 	cfg.OnChanges([]string{"fill-rate"}, m.adoptFillRate)
 	cfg.OnChanges([]string{"cluster-max-write"}, m.adoptLargestWrite)
 	cfg.OnChanges([]string{"leaders-follow-traffic"}, m.adoptLeaderPlacement)
+	cfg.OnChanges([]string{"read-leases"}, m.adoptReadLeases)
 	cfg.OnChanges([]string{"save"}, m.warnOfSave)
 	cfg.OnChanges([]string{"appendonly"}, func() error { return errLogOfMember })
-	_, _, _ = m.adoptLargestWrite(), m.adoptLeaderPlacement(), m.warnOfSave() // they cannot fail
+	_, _, _, _ = m.adoptLargestWrite(), m.adoptLeaderPlacement(), m.adoptReadLeases(), m.warnOfSave() // they cannot fail
 }
 
 func (m clusterMode) adoptMaxMemory() error {
@@ -68,6 +70,11 @@ func (m clusterMode) adoptFillRate() error {
 
 func (m clusterMode) adoptLeaderPlacement() error {
 	m.srv.shards.SetFollowsTraffic(m.srv.config.Bool("leaders-follow-traffic"))
+	return nil
+}
+
+func (m clusterMode) adoptReadLeases() error {
+	m.srv.shards.SetReadLeases(m.srv.config.Bool("read-leases"))
 	return nil
 }
 
@@ -184,8 +191,8 @@ func (clusterMode) proposeExec(s *session, l *execContext, cmd *command.Command,
 
 func (clusterMode) planCalls(s *session, queue []queued) [][][]byte { return s.plainCalls(queue) }
 
-func (clusterMode) publishOnce(sent *sentMessages, args [][]byte, out *protocol.Writer, publish func()) {
-	sent.send(args, out, publish)
+func (clusterMode) publishIn(s *session, tx *engine.Tx, sent *sentMessages, c *engine.Call) {
+	sent.send(s, tx, c)
 }
 
 // scriptAborted does nothing, because the partition rolls the script back.

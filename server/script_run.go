@@ -516,7 +516,7 @@ func (h *scriptHost) Call(cmd *command.Command, args [][]byte, out *protocol.Wri
 		began = stats.Nanotime()
 	}
 	if own := s.srv.locals[cmd.ID()].run; own != nil && publishes(cmd) {
-		s.srv.mode.publishOnce(cmp.Or(s.execSent, &h.sent), args, out, func() { own(s, c) })
+		s.srv.mode.publishIn(s, h.tx, cmp.Or(s.execSent, &h.sent), c)
 	} else if own != nil {
 		own(s, c)
 	} else {

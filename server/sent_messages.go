@@ -4,20 +4,22 @@ import (
 	"bytes"
 	"slices"
 
-	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
+	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/pubsub"
 )
 
-// sentMessages is what a transaction or script has published. In a cluster it may be run again, since
-// nothing of the first run counts: the same messages are then not sent twice.
+// sentMessages is what a transaction or script has published. In a cluster it may be run again after
+// an unknown outcome: the same messages are then not sent twice.
 type sentMessages struct {
-	list []sentMessage
+	list []*sentMessage
 	next int // of the run at hand
 }
 
 type sentMessage struct {
-	args  [][]byte
-	reply []byte
+	args      [][]byte
+	receivers int
+	sent      bool
 }
 
 // publishes tells whether a command sends a message.
@@ -28,19 +30,18 @@ func publishes(cmd *command.Command) bool {
 // rewind begins another run.
 func (m *sentMessages) rewind() { m.next = 0 }
 
-// send sends a message, unless an earlier run has.
-func (m *sentMessages) send(args [][]byte, out *protocol.Writer, publish func()) {
-	if m.next < len(m.list) {
-		if was := &m.list[m.next]; slices.EqualFunc(was.args, args, bytes.Equal) {
-			m.next++
-			out.Raw(was.reply)
-			return
-		}
-		m.list = m.list[:m.next] // it goes another way
+// send replies to a PUBLISH or SPUBLISH, and sends its message when tx has committed, unless an earlier run has.
+func (m *sentMessages) send(s *session, tx *engine.Tx, c *engine.Call) {
+	if m.next == len(m.list) || !m.list[m.next].sent || !slices.EqualFunc(m.list[m.next].args, c.Args, bytes.Equal) {
+		held := &sentMessage{args: copyArgs(c.Args)}
+		message := pubsub.Message{Channel: held.args[1], Payload: held.args[2], Sharded: c.Cmd.Name == "SPUBLISH"}
+		held.receivers = s.subscribers().Receivers(message)
+		m.list = append(m.list[:m.next], held)
+		tx.AfterCommit(func() {
+			s.sendMessage(message, held.args)
+			held.sent = true
+		})
 	}
-	mark := out.Mark()
-	publish()
-	reply, _ := out.Since(mark)
-	m.list = append(m.list, sentMessage{copyArgs(args), bytes.Clone(reply)})
+	c.Out.Int(int64(m.list[m.next].receivers))
 	m.next++
 }

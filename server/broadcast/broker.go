@@ -24,6 +24,7 @@ type Broker struct {
 
 	parts []publisher
 	wants atomic.Uint32 // what anybody wants to know, this node included
+	gains atomic.Uint64 // how often wants has grown
 	subs  subscriptions
 
 	sums        sync.Mutex // held while wants is summed up, so that an older sum never replaces a newer; before mu
@@ -57,16 +58,30 @@ const (
 // of which bits say who wants it and what it is, and whether the last two are there: who
 // made the change.
 type publisher struct {
-	mu      sync.Mutex
-	term    uint64 // guarded by mu; of our leadership; 0: another leads
-	number  uint64 // guarded by mu; of the last change of the term
-	pending []byte // guarded by mu; not yet sent
-	n       uint64 // guarded by mu; how many those are
-	last    int    // guarded by mu; where the last of them begins
-	name    []byte // guarded by mu; its name
-	by      author // guarded by mu; who made it
-	sealed  bool   // guarded by mu; its number was given out: what happens now gets the next
+	mu      sync.Mutex // guards all fields
+	term    uint64     // of our leadership; 0: another leads
+	number  uint64     // of the last change of the term
+	pending changeList // not yet sent
+
+	holding bool       // see Speculating
+	held    changeList // uncommitted, and not yet numbered
+	gains   uint64     // Broker.gains when the hold began
 }
+
+// changeList is a sequence of encoded changes.
+type changeList struct {
+	bytes  []byte
+	n      uint64
+	last   int    // where the last change begins
+	name   []byte // its name
+	by     author // who made it
+	sealed bool   // its number was given out: what happens now gets the next
+	lost   bool   // earlier changes were dropped, so subscribers find a gap
+}
+
+func (c *changeList) reset(lost bool) { c.bytes, c.n, c.lost = c.bytes[:0], 0, lost }
+
+func (c *changeList) isEmpty() bool { return c.n == 0 && !c.lost }
 
 // author is the client that made a change, and its node. The zero one is nobody that
 // asked not to be notified.
@@ -141,7 +156,8 @@ func (b *Broker) Close() {
 func (b *Broker) Led(p int, term uint64, leads bool) {
 	h := &b.parts[p]
 	h.mu.Lock()
-	h.term, h.number, h.pending, h.n = 0, 0, h.pending[:0], 0
+	h.term, h.number = 0, 0
+	h.pending.reset(false)
 	if leads {
 		h.term = term
 	}
@@ -158,7 +174,7 @@ func (b *Broker) Changed(c *command.Call, by *command.Caller, ev *command.Event)
 	} else if c != nil {
 		p = c.DB.Partition()
 	}
-	if p < 0 || !b.o.Shards.Leads(p) {
+	if p < 0 || !b.o.Shards.Leads(p) && (by == nil || !by.Leased) { // a read on a follower can miss a key
 		return
 	}
 	if ev.Key != nil {
@@ -200,43 +216,52 @@ func wantedOf(c *command.Call, ev *command.Event) (bits uint32) {
 // Called has nothing to add: see Changed.
 func (b *Broker) Called(*command.Call, *command.Caller) {}
 
-// add numbers a change, unless the last one said the same.
+// add numbers a change, or holds it back.
 func (h *publisher) add(b *Broker, p int, bits uint32, ev *command.Event, by author) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if h.term == 0 {
-		return
+	switch idle := h.pending.isEmpty(); {
+	case h.term == 0:
+	case h.holding:
+		h.held.add(bits, ev, by)
+	case h.pending.add(bits, ev, by):
+		if h.number++; idle {
+			b.sendSoon(p)
+		}
 	}
+}
+
+// add appends a change and returns true, unless the last one said the same.
+func (c *changeList) add(bits uint32, ev *command.Event, by author) bool {
 	if by != (author{}) {
 		bits |= changeAuthor
 	}
-	if h.n > 0 && !h.sealed && h.by == by && string(h.name) == string(ev.Key) && uint32(h.pending[h.last])&^(wantKeys|wantFeed) == bits&^(wantKeys|wantFeed) && ev.Key != nil {
-		h.pending[h.last] |= byte(bits)
-		return
+	if c.n > 0 && !c.sealed && c.by == by && string(c.name) == string(ev.Key) && uint32(c.bytes[c.last])&^(wantKeys|wantFeed) == bits&^(wantKeys|wantFeed) && ev.Key != nil {
+		c.bytes[c.last] |= byte(bits)
+		return false
 	}
-	h.number++
-	h.sealed = false
-	if len(h.pending) > maxPending {
-		h.pending, h.n = h.pending[:0], 0 // subscribers find the gap
+	if len(c.bytes) > maxPending {
+		c.reset(true)
 	}
-	first := h.n == 0
-	h.last, h.name, h.by = len(h.pending), append(h.name[:0], ev.Key...), by
-	h.pending = append(h.pending, byte(bits))
-	h.pending = binary.AppendUvarint(h.pending, uint64(max(ev.DB, 0)))
-	h.pending = pack.AppendBytes(h.pending, ev.Key)
+	c.last, c.name, c.by, c.sealed = len(c.bytes), append(c.name[:0], ev.Key...), by, false
+	c.bytes = append(c.bytes, byte(bits))
+	c.bytes = binary.AppendUvarint(c.bytes, uint64(max(ev.DB, 0)))
+	c.bytes = pack.AppendBytes(c.bytes, ev.Key)
 	if bits&changeAuthor != 0 {
-		h.pending = binary.LittleEndian.AppendUint64(h.pending, by.node)
-		h.pending = binary.AppendUvarint(h.pending, by.client)
+		c.bytes = binary.LittleEndian.AppendUint64(c.bytes, by.node)
+		c.bytes = binary.AppendUvarint(c.bytes, by.client)
 	}
-	h.n++
-	if first {
-		b.mu.Lock()
-		b.due = append(b.due, p)
-		b.mu.Unlock()
-		select {
-		case b.rush <- struct{}{}:
-		default:
-		}
+	c.n++
+	return true
+}
+
+func (b *Broker) sendSoon(p int) {
+	b.mu.Lock()
+	b.due = append(b.due, p)
+	b.mu.Unlock()
+	select {
+	case b.rush <- struct{}{}:
+	default:
 	}
 }
 
@@ -273,15 +298,16 @@ func (b *Broker) send() {
 func (h *publisher) take(body []byte, p int) []byte {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if h.n == 0 {
+	c := &h.pending
+	if c.isEmpty() {
 		return body
 	}
 	body = binary.AppendUvarint(body, uint64(p))
 	body = binary.AppendUvarint(body, h.term)
-	body = binary.AppendUvarint(body, h.number-h.n+1)
-	body = binary.AppendUvarint(body, h.n)
-	body = pack.AppendBytes(body, h.pending)
-	h.pending, h.n = h.pending[:0], 0
+	body = binary.AppendUvarint(body, h.number-c.n+1)
+	body = binary.AppendUvarint(body, c.n)
+	body = pack.AppendBytes(body, c.bytes)
+	c.reset(false)
 	return body
 }
 
@@ -337,7 +363,7 @@ func (b *Broker) position(p int) position {
 	if !b.o.Shards.Leads(p) {
 		return position{p: p}
 	}
-	h.sealed = true
+	h.pending.sealed = true
 	return position{p, h.term, h.number}
 }
 
@@ -404,6 +430,9 @@ func (b *Broker) updateWants() {
 		b.o.Heed(1)
 	case was != 0 && all == 0:
 		b.o.Heed(-1)
+	}
+	if all&^was != 0 {
+		b.gains.Add(1)
 	}
 }
 

@@ -31,6 +31,7 @@ type subscription struct {
 	leader   cluster.NodeID
 	term     uint64
 	next     uint64    // number of the next change; 0: the partition is led here
+	ownLast  uint64    // number of the last change, if the partition is led here
 	expected uint64    // the leader had come to this at the last question: by the next it must be here
 	at       time.Time // of the last question that was answered
 	wants    uint32    // what it was asked for then: it sends nothing else
@@ -123,6 +124,7 @@ func (h *subscriptions) answered(leader cluster.NodeID, at time.Time, wants uint
 
 func (e *subscription) begin(leader cluster.NodeID, term, next uint64) {
 	e.live, e.leader, e.term, e.next, e.expected, e.at = true, leader, term, next, 0, time.Now()
+	e.ownLast = 0
 	e.epoch++
 }
 
@@ -139,7 +141,7 @@ func (h *subscriptions) silent(now time.Time) (lost []int) {
 	return lost
 }
 
-// subscribeSelf begins and ends the subscription to this node's own changes, which come without numbers.
+// subscribeSelf begins and ends the subscription to this node's own changes.
 func (h *subscriptions) subscribeSelf(b *Broker, p int, term uint64, leads bool) {
 	h.mu.Lock()
 	e := &h.parts[p]
@@ -236,7 +238,8 @@ func (h *subscriptions) advance(p int, from cluster.NodeID, term, first, count u
 	case !e.live || e.leader != from || e.term != term:
 		return 0, false // nobody relies on it; to tell too much is no harm
 	case e.next == 0:
-		return 0, false
+		gap, e.ownLast = first > e.ownLast+1, first+count-1
+		return 0, gap
 	case first > e.next:
 		e.next = first + count
 		e.epoch++
@@ -352,11 +355,11 @@ func (b *Broker) Settled() bool {
 	return true
 }
 
-// Read notes a key that was read here. What a follower has may be older than the
-// changes that were published already, so nobody may keep it.
-func (b *Broker) Read(key []byte, client uint64) {
-	b.o.Tracking.Remember(key, client)
-	if !b.o.Shards.Leads(b.partOf(key)) {
+// Read notes a key that was read here. Without a read lease, a follower's value may be older than
+// the changes that were published already, so nobody may keep it.
+func (b *Broker) Read(key []byte, by *command.Caller) {
+	b.o.Tracking.Remember(key, by.Origin)
+	if p := b.partOf(key); !b.o.Shards.Leads(p) && (!by.Leased || b.subs.epoch(b, p) == 0) {
 		own := append([]byte(nil), key...)
 		b.o.Shards.Begin(func() { b.o.Tracking.Forget(own) })
 	}

@@ -41,6 +41,8 @@ func clusterSettings() []Setting {
 				"are refused. Repeated APPEND or SETRANGE calls can still build a value that is larger than this limit."},
 		{Name: "strict-reads", Kind: Bool(), Default: "no", Fixed: true, Ours: true,
 			Doc: "Makes a partition's leader confirm that it is still the leader before it serves a read. The confirmation takes a round trip to a majority of the replicas. It applies to reads at the default consistency level, LINEARIZABLE. With this setting, those reads stay consistent even if the nodes' clocks are unreliable."},
+		{Name: "read-leases", Kind: Bool(), Default: "yes", Ours: true,
+			Doc: "Lets followers serve linearizable reads, so that these reads are not forwarded to the leader. A follower asks for a lease only on partitions that its clients read more often than they are written. Writes to such a partition wait for that follower too, for up to 200 ms if it fails. \"strict-reads yes\" also turns read leases off."},
 		{Name: "strict-order", Kind: Bool(), Default: "no", Ours: true,
 			Doc: "Makes a connection's commands take effect in the order in which they were sent, even if their keys are in different partitions. This setting also makes MSET, DEL and UNLINK atomic across partitions. The trade-off is that pipelines and multi-key commands become much slower if they use several partitions."},
 		{Name: "leaders-follow-traffic", Kind: Bool(), Default: "yes", Ours: true,

@@ -33,9 +33,8 @@ type Batch struct {
 	Wide, AllowWide bool
 	// Probe says that the body is run to see whether it touches any key: it is to do nothing else either.
 	Probe bool
-	// MayPublish, if the log sets it, is called before the body publishes a message. It completes the
-	// earlier writes, and returns false if this run will be discarded.
-	MayPublish func() bool
+	// Committed is what the body has left to do after a speculative run has committed; see Tx.AfterCommit.
+	Committed []func()
 
 	Body func(*Tx)
 
@@ -275,7 +274,16 @@ func (tx *Tx) Probes(name []byte) bool {
 	if tx.batch.Probe {
 		tx.touch(name)
 	}
-	return tx.batch.Probe || tx.batch.MayPublish != nil && !tx.batch.MayPublish()
+	return tx.batch.Probe
+}
+
+// AfterCommit calls f when the transaction has committed. It calls f immediately unless the run can be rolled back.
+func (tx *Tx) AfterCommit(f func()) {
+	if tx.batch.Savepoint == nil {
+		f()
+		return
+	}
+	tx.batch.Committed = append(tx.batch.Committed, f)
 }
 
 // Step runs one call whose keys lie in one partition as a part of a transaction, in a database of the

@@ -95,6 +95,17 @@ func (p *patterns) matching(channel []byte) (found []string) {
 	return found
 }
 
+// receivers counts the subscriptions whose patterns match a channel.
+func (p *patterns) receivers(channel []byte) (n int) {
+	matched := p.matching(channel)
+	p.mu.RLock()
+	defer p.mu.RUnlock()
+	for _, pattern := range matched {
+		n += len(p.subs[pattern])
+	}
+	return n
+}
+
 // mostMatching is up to how much a loop matches at a time: the lengths of all patterns
 // times that of the name.
 const mostMatching = 1 << 20

@@ -26,8 +26,18 @@ func channelKind(sharded bool) Kind {
 }
 
 // Publish sends a message to its subscribers on all nodes and returns how many of them are in the view.
-func (v View) Publish(m Message) int {
-	n := v.hub.Publish(m)
+func (v View) Publish(m Message) int { return v.hub.Publish(m) + v.remoteReceivers(m) }
+
+// Receivers returns what Publish would, without sending the message.
+func (v View) Receivers(m Message) int {
+	n := v.hub.Count(m.Sharded, m.Channel) + v.remoteReceivers(m)
+	if !m.Sharded {
+		n += v.hub.patterns.receivers(m.Channel)
+	}
+	return n
+}
+
+func (v View) remoteReceivers(m Message) (n int) {
 	for _, t := range v.others {
 		n += t.counts[channelKind(m.Sharded)].get(m.Channel)
 		if m.Sharded {

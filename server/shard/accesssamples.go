@@ -9,9 +9,9 @@ import (
 
 // Only the leader chooses what to evict, by what it knows of accesses. Others see the
 // writes; of the reads it tells them some, so that who leads next does not begin with
-// the keys that are wanted most.
+// the keys that are wanted most. Followers tell the leader of the reads that they have served.
 
-// sendAccessSamples tells the other replicas of what we lead, one message a node:
+// sendAccessSamples sends these samples, in one message per node:
 //
 //	(partition uvarint | length uvarint | 32 bits of the hash of each)*
 func (l *Log) sendAccessSamples() {
@@ -23,10 +23,13 @@ func (l *Log) sendAccessSamples() {
 	var frags []uint32
 	var one []byte
 	for p := range min(len(l.parts), len(topo.Partitions)) {
-		if !l.leads(p) {
-			continue
+		leads := l.leads(p)
+		if leads {
+			frags = l.ks.AccessSamples(p, frags[:0])
+		} else {
+			frags = l.ks.FollowerReads(p, frags[:0])
 		}
-		if frags = l.ks.AccessSamples(p, frags[:0]); len(frags) == 0 {
+		if len(frags) == 0 {
 			continue
 		}
 		one = binary.AppendUvarint(binary.AppendUvarint(one[:0], uint64(p)), uint64(4*len(frags)))
@@ -34,7 +37,7 @@ func (l *Log) sendAccessSamples() {
 			one = binary.LittleEndian.AppendUint32(one, frag)
 		}
 		for _, r := range topo.Partitions[p].Replicas {
-			if r.Node != l.cluster.ID() {
+			if r.Node != l.cluster.ID() && (leads || r.Node == topo.Partitions[p].Leader) {
 				bodies[r.Node] = append(bodies[r.Node], one...)
 			}
 		}

@@ -27,6 +27,8 @@ const parts = 16
 // fake is a cluster in memory: what a partition's leader proposes is applied by all
 // nodes, one entry after the other, after a delay.
 type fake struct {
+	subscriber func(message string) // see publishing
+
 	serving struct {
 		mu       sync.Mutex
 		ended    bool

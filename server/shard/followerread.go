@@ -40,6 +40,9 @@ type followerState struct {
 	// redoing is odd while effects are applied: the stripes are free between the calls of a transaction.
 	redoing atomic.Uint64
 	mark    atomic.Pointer[mark] // the newest that was met by what is applied here, or the newest
+
+	pending atomic.Pointer[pendingKeys] // nil unless a read lease is wanted
+	demand  leaseDemand
 }
 
 // questions are the leaders that are being asked.
@@ -74,7 +77,7 @@ func (l *Log) readStale(c *engine.Call) bool {
 }
 
 // lookStale is readStale by the given way of the engine's, which may say no itself.
-func (l *Log) lookStale(c *engine.Call, look func(*engine.Engine, *engine.Call) bool) (done bool) {
+func (l *Log) lookStale(c *engine.Call, look lookFunc) (done bool) {
 	c.Keys = c.Cmd.KeysOf(c.Args, c.Keys[:0])
 	if len(c.Keys) == 0 {
 		return false
@@ -100,25 +103,22 @@ func (l *Log) lookStale(c *engine.Call, look func(*engine.Engine, *engine.Call) 
 	}
 	c.Now = latest
 	defer func() { c.Now = now }()
-	mark, keys := c.Out.Mark(), append([][]byte(nil), c.Keys...)
-	c.DB.BeginLookups()
-	defer func() { c.DB.EndLookups(done) }()
+	keys := append([][]byte(nil), c.Keys...)
 	var complete time.Duration
 	split := len(partitions) > 1
 	if split {
 		complete = l.completeUntil(partitions)
 	}
-	if !look(l.engine, c) || split && !l.acceptsStaleSplit(partitions, keys, c.Age, complete) {
-		c.Out.Truncate(mark)
-		return false
-	}
-	for i, key := range keys {
-		if pt := &l.parts[l.partOf(key)]; pt.state()+pt.follower.redoing.Load() != turns[i] {
-			c.Out.Truncate(mark)
-			return false
+	c.DB.BeginFollowerRead(0)
+	defer c.DB.EndFollowerRead()
+	return l.tryLook(c, look, func() bool {
+		for i, key := range keys {
+			if pt := &l.parts[l.partOf(key)]; pt.state()+pt.follower.redoing.Load() != turns[i] {
+				return false
+			}
 		}
-	}
-	return true
+		return !split || l.acceptsStaleSplit(partitions, keys, c.Age, complete)
+	})
 }
 
 // state changes whenever what the keyspace holds of a partition was not committed, or
@@ -178,12 +178,19 @@ func (l *Log) caughtUp(p int, at time.Duration) bool {
 	return m != nil && m.at >= at && l.cluster.Applied(p) >= m.index
 }
 
-// askApplied asks the leader of a partition how far all that it leads has got.
-func (l *Log) askApplied(p int) {
-	node := l.leader(p)
-	if node == "" {
-		return
+// askApplied asks the leaders of the partitions how far all that they lead has got, and for read leases.
+func (l *Log) askApplied(partitions ...int) {
+	var asked []cluster.NodeID
+	for _, p := range partitions {
+		if node := l.leader(p); node != "" && !slices.Contains(asked, node) {
+			asked = append(asked, node)
+			l.askLeader(node)
+		}
 	}
+}
+
+// askLeader sends callApplied. If the request is not empty, the answer starts with the grants and their length.
+func (l *Log) askLeader(node cluster.NodeID) {
 	q := &l.questions
 	q.mu.Lock()
 	if q.asked == nil {
@@ -196,13 +203,17 @@ func (l *Log) askApplied(p int) {
 		return
 	}
 	at := l.cluster.Now()
-	l.cluster.CallAsync(node, callApplied, nil, func(answer []byte, err error) {
+	request, tables := l.leaseRequest(node)
+	l.cluster.CallAsync(node, callApplied, request, func(answer []byte, err error) {
+		if d := (pack.Reader{Rest: answer}); err == nil {
+			if request != nil {
+				l.acceptLeases(at, tables, d.Bytes())
+			}
+			l.onApplied(at, d.Rest)
+		}
 		q.mu.Lock()
 		delete(q.asked, node)
 		q.mu.Unlock()
-		if err == nil {
-			l.onApplied(at, answer)
-		}
 	})
 }
 
@@ -219,12 +230,15 @@ func (l *Log) onApplied(at time.Duration, answer []byte) {
 
 // serveApplied tells how far the partitions have got that this node surely leads: all
 // that was acknowledged is applied here.
-func (l *Log) serveApplied(_ cluster.NodeID, _ []byte, reply func([]byte)) {
+func (l *Log) serveApplied(from cluster.NodeID, request []byte, reply func([]byte)) {
+	var answer []byte
+	if len(request) > 0 {
+		answer = pack.AppendBytes(answer, l.grantLeases(from, request))
+	}
 	if l.o.Strict {
-		l.confirmApplied(reply)
+		l.confirmApplied(answer, reply)
 		return
 	}
-	var answer []byte
 	for p := range l.parts {
 		if l.parts[p].leads.Load() && l.cluster.Readable(p) && !l.parts[p].undecided() {
 			n := len(answer)
@@ -249,9 +263,8 @@ func (pt *partition) undecided() bool { return pt.prepared.Load() != nil }
 
 // confirmApplied is serveApplied where no lease is trusted: a majority confirms each
 // partition's leader.
-func (l *Log) confirmApplied(reply func([]byte)) {
+func (l *Log) confirmApplied(answer []byte, reply func([]byte)) {
 	var mu sync.Mutex
-	var answer []byte
 	left := int32(1)
 	end := func() {
 		if atomic.AddInt32(&left, -1) == 0 {

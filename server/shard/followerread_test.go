@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/store"
@@ -130,3 +131,9 @@ func until(t *testing.T, what string, is func() bool) {
 		}
 	}
 }
+
+func (n *node) GrantReadLease(int, cluster.NodeID, uint64, uint64, func() bool) (cluster.ReadLease, bool) {
+	return cluster.ReadLease{}, false
+}
+func (n *node) HasReadLeases(int) bool     { return false }
+func (n *node) WithoutReadLeases(f func()) { f() }

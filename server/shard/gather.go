@@ -179,7 +179,7 @@ func element(b []byte) (e, rest []byte) {
 
 // scatter sends a call apart to its partitions, unless it can be answered immediately.
 func (l *Log) scatter(f *inflight, c *engine.Call, join func(*gather, *protocol.Writer), writes bool) (done bool) {
-	if !writes && l.readUnsplit(f, c) {
+	if !writes && l.readUnsplit(c) {
 		return true
 	}
 	g, args := l.takeApart(c, join, writes)

@@ -61,7 +61,7 @@ func (h *heldEvents) endRun() {
 func (pt *partition) releaseEvents(committed int) {
 	h := &pt.events
 	h.mu.Lock()
-	list := h.list
+	list, held := h.list, h.holding
 	if committed == 0 {
 		list = nil
 	} else if committed <= len(h.ends) {
@@ -71,5 +71,14 @@ func (pt *partition) releaseEvents(committed int) {
 	h.mu.Unlock()
 	for i := range list {
 		pt.log.o.Publish(&list[i])
+	}
+	if held {
+		pt.notifySpeculating(false)
+	}
+}
+
+func (pt *partition) notifySpeculating(open bool) {
+	if f := pt.log.o.Speculating; f != nil {
+		f(pt.p, open)
 	}
 }

@@ -11,7 +11,11 @@ import (
 )
 
 // keyFilter is a set of keys of any database, as one bit for each key's hash. It may hold more keys than were added.
-type keyFilter [16]uint64
+type keyFilter [filterBits / 64]uint64
+
+const filterBits = 1024
+
+func filterBit(key []byte) uint64 { return xxhash.Sum64(key) % filterBits }
 
 // everyKey holds all keys.
 var everyKey = func() (f keyFilter) {
@@ -45,8 +49,14 @@ func namesItsKeys(cmd *command.Command) bool {
 }
 
 func (f *keyFilter) addKey(key []byte) {
-	h := xxhash.Sum64(key)
-	f[(h>>6)%uint64(len(f))] |= 1 << (h & 63)
+	bit := filterBit(key)
+	f[bit/64] |= 1 << (bit % 64)
+}
+
+// has reports whether the key may be in the set.
+func (f *keyFilter) has(key []byte) bool {
+	bit := filterBit(key)
+	return f[bit/64]&(1<<(bit%64)) != 0
 }
 
 // overlaps tells whether a key may be in both.

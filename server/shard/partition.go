@@ -277,3 +277,4 @@ func (pt *partition) settings(lim wire.Limits) *command.Settings {
 
 var _ engine.Log = (*Log)(nil)
 var _ cluster.Machine = (*Log)(nil)
+var _ cluster.LogObserver = (*Log)(nil)

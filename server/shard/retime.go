@@ -89,10 +89,17 @@ func (l *Log) TimeAhead(p int) time.Duration {
 
 // clockSteps keeps the partitions on their present time while the node's clock steps.
 func (l *Log) clockSteps(by time.Duration, apply func()) {
-	for p := range l.parts {
-		l.parts[p].hold(l.o.Clock.Millis() + by.Milliseconds())
+	step := func() {
+		for p := range l.parts {
+			l.parts[p].hold(l.o.Clock.Millis() + by.Milliseconds())
+		}
+		apply()
 	}
-	apply()
+	if by > 0 && l.up.Load() { // the step could pass the horizon of a read lease
+		l.cluster.WithoutReadLeases(step)
+		return
+	}
+	step()
 }
 
 // hold is called before the node's time steps to next.

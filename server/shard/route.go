@@ -74,38 +74,6 @@ func (l *Log) partOf(key []byte) int { return store.PartitionOf(key, len(l.parts
 // left no trace.
 func (l *Log) readHere(c *engine.Call, p int) bool { return l.lookHere(c, p, readIfRoom) }
 
-// lookHere is readHere by another way of the engine's, which may say no itself.
-func (l *Log) lookHere(c *engine.Call, p int, look func(*engine.Engine, *engine.Call) bool) bool {
-	pt := &l.parts[p]
-	if !pt.leads.Load() || !l.cluster.Readable(p) || l.o.Strict && c.Age != command.ByLease {
-		return false
-	}
-	if f, _ := c.Inflight.(*inflight); f != nil && f.open(p) != nil {
-		return false // behind what the session has in flight there
-	}
-	gate := pt.gate.Load()
-	if gate&1 != 0 {
-		var admitted bool
-		if gate, admitted = pt.admitCall(c.Cmd, c.Args); !admitted {
-			return false
-		}
-	}
-	mark, now := c.Out.Mark(), c.Now
-	c.Now = pt.readTime(now)
-	c.DB.BeginLookups()
-	done := look(l.engine, c)
-	c.Now = now
-	// What was read was committed if the gate has not moved, and was the last if
-	// nobody else can have led.
-	done = done && pt.gate.Load() == gate && l.cluster.LeaseHolds(p)
-	c.DB.EndLookups(done)
-	if done {
-		return true
-	}
-	c.Out.Truncate(mark)
-	return false
-}
-
 // addInflight adds a call to those in flight.
 func (l *Log) addInflight(c *engine.Call, writes bool) (done bool) {
 	if !l.up.Load() {
@@ -154,6 +122,9 @@ func (l *Log) begin(f *inflight, c *engine.Call, writes bool) (done bool) {
 		return true
 	}
 	if l.together(c.Keys) {
+		if !writes && isPlainRead(c.Cmd) && l.readUnsplit(c) {
+			return true
+		}
 		return l.beginIn(f, c, l.partOf(c.Keys[0]), writes)
 	}
 	how := gatherOf(c.Cmd)

@@ -36,6 +36,9 @@ type Cluster interface {
 	Applied(p int) uint64
 	Epoch(p int) uint64
 	Feature() uint32
+	GrantReadLease(p int, to cluster.NodeID, epoch, term uint64, fresh func() bool) (cluster.ReadLease, bool)
+	HasReadLeases(p int) bool
+	WithoutReadLeases(f func())
 }
 
 // Options are what a Log stands on.
@@ -62,6 +65,9 @@ type Options struct {
 	// Led is told of our leadership of partitions: before anything is run in it, and when
 	// nothing is any more. nil: nobody is.
 	Led func(p int, term uint64, leads bool)
+
+	// Speculating is told when a partition starts and stops holding uncommitted changes. It may be nil.
+	Speculating func(p int, open bool)
 
 	// Marked is told of keys that were changed in partitions which this node leads, and of which other
 	// clusters have a copy. Its stripe is locked. nil: nobody is.
@@ -118,7 +124,10 @@ type Log struct {
 	activity    clientActivity
 
 	questions questions
+	leases    leaseSwitch
 	digests   digests
+
+	messageOrder messageOrder
 
 	lifecycle
 

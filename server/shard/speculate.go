@@ -33,6 +33,8 @@ type exclusiveRun struct {
 	grouped bool // it was run with others: one that fails may not be the one to blame
 	single  bool // it is not to be
 
+	messages *heldMessages // nil unless it has published
+
 	open        *proposal    // it is run for; of a transaction over several partitions alone
 	entry       *wire.Entry  // the entry that open will log
 	coordinator *coordinator // of a transaction over several partitions, whose home this is; nil: it is no such
@@ -155,6 +157,7 @@ func (pt *partition) beginRun(pr *proposal) *speculation {
 	pt.shutGate(ranAhead)
 	pt.mu.Unlock()
 	pt.events.begin()
+	pt.notifySpeculating(true)
 	alone := pr.batches[0].alone()
 	pr.speculation = &speculation{savepoint: pt.log.ks.Savepoint(pt.p), sizeBefore: pt.log.ks.PartitionSize(pt.p),
 		alone: alone, closed: alone, running: true}
@@ -337,6 +340,7 @@ func (pt *partition) runTransaction(s *speculation, e *wire.Entry, b *batch, kep
 		}
 	}
 	pt.log.engine.SpeculateBatch(t, kept)
+	pt.holdMessages(b.exclusive)
 	if co != nil {
 		pt.mustRollBack = pt.mustRollBack || t.Err != nil || !co.end(b)
 	}

@@ -183,16 +183,39 @@ func TestSubscriberSeesWritesThatFollowTheMessage(t *testing.T) {
 		f := newFakeOf(t, 3, 2, time.Millisecond, 0).servesExec()
 		k := keysAmong(2, 2)
 		f.delayStep("calls", 100*time.Millisecond)
-		var all sync.WaitGroup
-		defer all.Wait()
-		all.Go(func() { f.exec(0, publishing+" "+k[1]+" 0 0", "GET "+k[1], "SET "+k[0]+" new", "SET "+k[1]+" new") })
-		time.Sleep(150 * time.Millisecond)
-		for _, key := range k {
-			all.Go(func() {
+		messages := 0
+		f.subscriber = func(string) {
+			messages++
+			for _, key := range k {
 				if got := f.client(2).look("GET " + key); got != "$3 new" {
 					t.Errorf("GET %s: %s", key, got)
 				}
-			})
+			}
+		}
+		if f.exec(0, publishing+" "+k[1]+" 0 0", "GET "+k[1], "SET "+k[0]+" new", "SET "+k[1]+" new"); messages != 1 {
+			t.Errorf("%d messages, want 1", messages)
+		}
+	})
+}
+
+func TestMessagesFollowTheOrderOfTransactions(t *testing.T) {
+	suite.Virtual(t, func(t *testing.T) {
+		f := newFakeOf(t, 3, 2, time.Millisecond, 0).servesExec()
+		k := keysAmong(2, 2)
+		first, second := "{"+k[0]+"}first", "{"+k[0]+"}second"
+		received := make(chan string, 2)
+		f.subscriber = func(message string) {
+			if message == first {
+				time.Sleep(time.Second) // its goroutine is not scheduled
+			}
+			received <- message
+		}
+		var all sync.WaitGroup
+		all.Go(func() { f.exec(0, "SET "+k[0]+" 1", publishing+" "+first+" 0 0") })
+		time.Sleep(100 * time.Millisecond)
+		f.exec(0, "SET "+k[0]+" 2", publishing+" "+second+" 0 0")
+		if all.Wait(); <-received != first {
+			t.Error("the second transaction's message came first")
 		}
 	})
 }

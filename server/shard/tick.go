@@ -48,6 +48,7 @@ func (l *Log) tick() {
 			l.sendMissingRules()
 		}
 		l.sendAccessSamples()
+		l.renewReadLeases()
 		l.endGuards(time.Now())
 	}
 }

@@ -223,12 +223,10 @@ const mostTurns = 8
 // transactHere runs a batch in a partition that this node leads, and in the others that it needs.
 func (l *Log) transactHere(t *engine.Batch, p int, others []int) error {
 	mark := t.Out.Mark()
-	defer func() { t.MayPublish = nil }()
 	if len(others) == 0 && !l.findsKeys(t) {
-		if l.mayFindKeys(t) {
-			t.MayPublish = func() bool { return !l.findsKeys(t) }
-		}
-		if err := l.takeTurn(p, &exclusiveRun{batch: t}); !l.findsKeys(t) {
+		x := &exclusiveRun{batch: t}
+		err := l.takeTurn(p, x)
+		if x.releaseMessages(err, l.findsKeys(t)); !l.findsKeys(t) {
 			return err
 		}
 	}
@@ -241,13 +239,14 @@ func (l *Log) transactHere(t *engine.Batch, p int, others []int) error {
 		t.Guards, t.Broken, t.Elsewhere, t.Cut = guards, false, false, false
 		x := &exclusiveRun{batch: t, single: failed > 1, reserved: reserved}
 		co := l.coordinate(x, p, others)
-		x.coordinator, t.MayPublish = co, co.blockReads
+		x.coordinator = co
 		err := errNotLogged
 		if co.lockBelow() {
 			err = l.takeTurn(p, x)
 		}
 		co.batch = t
 		err = co.conclude(err)
+		x.releaseMessages(err, co.copyDiffered || co.shortOf > reserved || co.missing >= 0)
 		if x.grouped && errors.Is(err, errNotLogged) {
 			failed++
 			continue

@@ -48,10 +48,9 @@ type heldPartition struct {
 
 	local *participant // nil if another node leads it
 
-	prefetched  prefetchedKeys
-	deletes     deferredDeletes
-	memory      int64 // engine.Tx.Memory as last reported
-	blocksReads bool  // see coordinator.blockReads
+	prefetched prefetchedKeys
+	deletes    deferredDeletes
+	memory     int64 // engine.Tx.Memory as last reported
 }
 
 // coordinate returns a coordinator for a transaction whose home this node leads. The guards of keys in

@@ -179,9 +179,7 @@ func TestMessageIsPublishedAfterEarlierDeletes(t *testing.T) {
 					tx.Run(&engine.Call{Call: command.Call{Cmd: cmd, Args: args, DB: b.DB, Now: b.Now, Out: b.Out, Settings: settings}})
 				}
 			}
-			if !tx.Probes([]byte("channel")) {
-				keysLeft = append(keysLeft, f.leader(1).ks.PartitionKeys(1))
-			}
+			tx.AfterCommit(func() { keysLeft = append(keysLeft, f.leader(1).ks.PartitionKeys(1)) })
 		}
 		if home.log.Transact(b); b.Err != nil || !slices.Equal(keysLeft, []int{0}) {
 			t.Errorf("keys left at each message: %v, want [0]; error: %v", keysLeft, b.Err)

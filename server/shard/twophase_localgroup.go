@@ -73,7 +73,7 @@ func (co *coordinator) extendGroup(pr *proposal, effects int) bool {
 	pr.batches = append(pr.batches, b)
 	x, lead := b.exclusive, co.turn.batch
 	co.group, co.others = pr.batches, x.coordinator.others
-	x.coordinator, x.batch.Remote, x.batch.MayPublish = co, lead.Remote, lead.MayPublish
+	x.coordinator, x.batch.Remote = co, lead.Remote
 	x.grouped, co.turn.grouped = true, true
 	return true
 }

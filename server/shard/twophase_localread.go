@@ -7,7 +7,7 @@ import (
 	"github.com/cachedserver/cached/server/shard/wire"
 )
 
-// A command such as SINTER or SINTERSTORE reads its operands in place if this node leads all their partitions.
+// A command such as SINTER or SINTERSTORE reads its operands in place if this node can read all their partitions.
 
 // isPlainRead reports whether a command changes nothing, never blocks and reads only the keys that it names.
 func isPlainRead(cmd *command.Command) bool {
@@ -18,46 +18,21 @@ func isPlainRead(cmd *command.Command) bool {
 	return cmd.Is(command.Read) && cmd.Flags&others == 0 && cmd.Apart == nil && namesItsKeys(cmd)
 }
 
-// ReadLocal runs a read of several partitions without a transaction. It returns false, and writes no
-// reply, unless this node leads all of them and none has uncommitted changes to the keys.
-//
-// The read is atomic because it holds the stripes of all its keys, and because a cross-partition
-// transaction keeps the gate of each partition closed until it has finished there.
+// ReadLocal runs a read of several partitions without a transaction, like readUnsplit. If it returns
+// false, it has written no reply.
 func (l *Log) ReadLocal(c *engine.Call) (done bool) {
 	if !isPlainRead(c.Cmd) || !l.up.Load() || l.o.Strict {
 		return false
 	}
 	c.Keys = c.Cmd.KeysOf(c.Args, c.Keys[:0])
-	list, gates, now := l.partitionsOf(c.Keys), make([]uint64, 0, 16), c.Now
-	defer func() { c.Now = now }()
-	var latest int64
-	for _, p := range list {
-		pt := &l.parts[p]
-		if !pt.leads.Load() || !l.cluster.Readable(p) {
-			return false
-		}
-		gate, admitted := pt.admitCall(c.Cmd, c.Args)
-		if !admitted || pt.held.Load() != nil {
-			return false
-		}
-		gates, latest = append(gates, gate), max(latest, pt.latestTime())
-	}
-	// Adopting the clock of a partition that is ahead would expire keys of the others early.
-	if c.Now = max(c.Now, l.o.Clock.Millis()); latest > c.Now {
-		return false
-	}
-	mark, budget := c.Out.Mark(), c.Budget
-	c.DB.BeginLookups()
-	done = len(list) > 0 && readIfRoom(l.engine, c)
-	for i, p := range list {
-		done = done && l.parts[p].gate.Load() == gates[i] && l.cluster.LeaseHolds(p)
-	}
-	if c.DB.EndLookups(done); !done {
-		c.Out.Truncate(mark)
+	now, budget := c.Now, c.Budget
+	c.Now = max(now, l.o.Clock.Millis())
+	done = l.lookAtKeys(c, readIfRoom)
+	if c.Now = now; !done {
 		c.Budget = budget
 		return false
 	}
-	l.countLocalRead(c, list)
+	l.countLocalRead(c, l.partitionsOf(c.Keys))
 	return true
 }
 

@@ -36,7 +36,8 @@ type txState struct {
 // preparedTx is a transaction that is prepared here. Its effects are applied when it commits.
 type preparedTx struct {
 	id    wire.TxID
-	entry []byte // the prepare entry
+	entry []byte     // the prepare entry
+	keys  *keyFilter // that its effects may change
 
 	served    []*batch     // guarded by applyMu; this leader's blocking calls that it has served
 	since     int64        // ms; when this node learned of it
@@ -71,7 +72,7 @@ func isVoid(e *wire.Entry) bool {
 func (pt *partition) keepPrepared(e *wire.Entry, pr *proposal) {
 	d := pack.Reader{Rest: e.Body}
 	id, _ := termOf(e, &d)
-	x := &preparedTx{id: id, entry: retain(e.Raw), since: nowMs()}
+	x := &preparedTx{id: id, entry: retain(e.Raw), keys: pt.keysAfterAnswers(d), since: nowMs()}
 	if pr != nil {
 		x.served = slices.DeleteFunc(slices.Clone(pr.batches), func(b *batch) bool { return b.exclusive != nil })
 		pr.batches = slices.DeleteFunc(pr.batches, func(b *batch) bool { return b.exclusive == nil })
@@ -126,7 +127,7 @@ func (pt *partition) finish(x *preparedTx, committed bool) error {
 	d := pack.Reader{Rest: was.Body}
 	termOf(&was, &d)
 	if committed {
-		pt.recordTx(pt.keysAfterAnswers(d))
+		pt.recordTx(x.keys)
 	}
 	ahead := pt.speculated.Load()
 	switch {

@@ -37,7 +37,7 @@ func (f *fake) servesExec() *fake {
 	return f
 }
 
-// publishing is a command before which a transaction behaves as if it published a message.
+// publishing is a command before which a transaction publishes its key to fake.subscriber.
 const publishing = "SUBSTR"
 
 // unnamed stands before commands whose keys a transaction does not name.
@@ -87,7 +87,8 @@ func (n *node) exec(b *engine.Batch, commands []string) {
 				return
 			}
 			if c.Cmd.Name == publishing {
-				tx.Probes(c.Args[1])
+				message := string(c.Args[1])
+				tx.AfterCommit(func() { n.fake.subscriber(message) })
 			}
 			c.Now = b.Now
 			tx.Run(c)

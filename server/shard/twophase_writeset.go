@@ -58,7 +58,7 @@ func hashesOfBatch(table *command.Table, b *batch) (hashes keyHashes) {
 // updateWriteSet adds the transaction's new effects to its write set. It must be called with applyMu held.
 func (pt *partition) updateWriteSet(w *writeSet) {
 	added := keyHashes(w.scratch[:0])
-	// An older coordinator would publish without calling blockReads.
+	// An older coordinator would publish early without asking for blockReads.
 	named := pt.log.cluster.Feature() >= meta.FeatureRelease6 && eachEffect(pt.log.o.Table, (*w.effects)[w.scanned:], added.add)
 	w.scanned = len(*w.effects)
 	pt.addToWriteSet(w, added, !named || pt.mustRollBack)
@@ -80,22 +80,8 @@ func (pt *partition) addToWriteSet(w *writeSet, added keyHashes, all bool) {
 	}
 }
 
-// blockReads makes all reads of the locked partitions wait for the transaction, and reports whether
-// the transaction can continue. It is called before a message is published, because a subscriber may
-// react by reading a key that the transaction has yet to change.
-func (co *coordinator) blockReads() bool {
-	if co.log.cluster.Feature() < meta.FeatureRelease6 {
-		return co.sendDeferred()
-	}
-	co.turn.blockReads()
-	for _, h := range co.held {
-		if !h.blocksReads && !h.ended && !co.failed() {
-			_, h.blocksReads = co.send(h, &wire.TxCall{Flags: wire.CallBlockReads, Args: [][]byte{nil}})
-		}
-	}
-	return co.sendDeferred()
-}
-
+// blockReads makes all reads of the partition wait for the transaction. A coordinator of release 0.3
+// asks for it, because it publishes messages before it commits.
 func (x *exclusiveRun) blockReads() {
 	pt := x.open.part
 	pt.mu.Lock()

@@ -179,9 +179,11 @@ type Cluster struct {
 	Node            *cluster.Figures // nil until the node has started; the fields below depend on it
 
 	Forwarded, Received int64 // commands
-	Divergences         uint64
-	Hits, Misses        uint64 // of all nodes
-	Unserved            time.Duration
+
+	ReadLeases, LeaseReads int64
+	Divergences            uint64
+	Hits, Misses           uint64 // of all nodes
+	Unserved               time.Duration
 }
 
 // Latency is the latency distribution of a command.

@@ -1,0 +1,67 @@
+package shard
+
+import (
+	"errors"
+	"sync"
+)
+
+// A transaction's pub/sub messages are sent after it has committed. A subscriber may react by reading a
+// key that the transaction has changed, and a follower could not know of the change any earlier.
+
+// messageOrder keeps the messages of transactions that share a partition in the order of their runs.
+type messageOrder struct {
+	mu   sync.Mutex
+	last map[int]chan struct{} // by partition; heldMessages.done of the latest run that published
+}
+
+// heldMessages is what one run of a transaction has published.
+type heldMessages struct {
+	send    []func()
+	earlier []chan struct{}
+	done    chan struct{}
+}
+
+// holdMessages takes the messages of a body that has just run, while its partitions are still locked.
+func (pt *partition) holdMessages(x *exclusiveRun) {
+	if len(x.batch.Committed) == 0 {
+		return
+	}
+	m := &heldMessages{send: x.batch.Committed, done: make(chan struct{})}
+	x.messages, x.batch.Committed = m, nil
+	partitions := []int{pt.p}
+	if co := x.coordinator; co != nil {
+		for _, h := range co.held {
+			partitions = append(partitions, h.p)
+		}
+	}
+	o := &pt.log.messageOrder
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if o.last == nil {
+		o.last = map[int]chan struct{}{}
+	}
+	for _, p := range partitions {
+		if earlier := o.last[p]; earlier != nil && earlier != m.done {
+			m.earlier = append(m.earlier, earlier)
+		}
+		o.last[p] = m.done
+	}
+}
+
+// releaseMessages ends a run that returned err. It sends the messages, unless the run is known to have had no effect.
+func (x *exclusiveRun) releaseMessages(err error, restarts bool) {
+	m, t := x.messages, x.batch
+	if m == nil {
+		return
+	}
+	defer close(m.done)
+	for _, earlier := range m.earlier {
+		<-earlier
+	}
+	if restarts || errors.Is(err, errNotLogged) || t.Err != nil || t.TooLong > 0 {
+		return
+	}
+	for _, send := range m.send {
+		send()
+	}
+}
