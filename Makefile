@@ -1,5 +1,5 @@
 .DEFAULT_GOAL := help
-.PHONY: help build release run test test-long test-apptier test-root race fuzz bench pgo sim docs soak chaos outages applications sentinel clients programs seeds proof peers differential writerules settings
+.PHONY: help build release run test test-long test-apptier test-root race fuzz bench pgo sim docs soak chaos outages applications sentinel clients programs seeds model proof peers differential writerules settings
 
 help: ## Show this list
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | awk -F':.*## ' '{printf "  make %-12s %s\n", $$1, $$2}'
@@ -41,8 +41,8 @@ fuzz: ## Fuzz each parser for 30 s
 	  for f in $$(grep -hoE '^func Fuzz[A-Za-z0-9_]+' $$target/*_test.go | awk '{print $$2}'); do \
 	    echo "== $$target $$f"; go test $$target -run '^$$' -fuzz "^$$f$$" -fuzztime 30s || exit 1; done; done
 
-# What Debian calls the servers that ours is compared with, those that run beside it, promtool and a browser, and the applications that run on it.
-PEERS = redis-server redis-tools memcached prometheus chromium postgresql haproxy nginx systemd nftables e2fsprogs
+# What Debian calls the servers that ours is compared with, those that run beside it, promtool, a browser and Spin, and the applications that run on it.
+PEERS = redis-server redis-tools memcached prometheus chromium postgresql haproxy nginx systemd nftables e2fsprogs spin gcc libc6-dev
 # Programs that Debian lacks or has only in older versions. Each is installed from conda-forge in its own directory.
 NEWER = redis-server valkey-server kubernetes-helm
 APPLICATIONS = python3-celery python3-redis python3-rq python3-django-redis python3-channels-redis ruby-sidekiq rspamd php-cli php-redis php-symfony-cache php-predis
@@ -107,6 +107,9 @@ programs: ## Compare results of random Lua programs with gopher-lua and Redis (P
 
 seeds: ## Run deterministic cluster simulations (SEEDS=20000 runs, first SEED=1)
 	SEED=$${SEED:-1} SEEDS=$${SEEDS:-20000} $(SOME) -timeout 150m -run TestSimulationIsDeterministic -v ./tests/chaos
+
+model: ## Check the Spin models of the commit path and the leases
+	TESTS=long $(SOME) -v ./tests/model
 
 proof: ## Test read-through races (PROOF=60s each) and stampedes (20 runs) while killing nodes
 	TESTS=long PROOF=$${PROOF:-60s} $(SOME) -timeout 60m -v ./tests/readthrough
