@@ -65,6 +65,7 @@ type fake struct {
 
 	commits   atomic.Pointer[chan struct{}] // if set, entries wait until it is closed
 	disksFull atomic.Bool
+	leased    [parts]atomic.Bool // the leader reports that it has granted read leases
 
 	applying [parts]sync.Mutex // held while an entry is applied everywhere
 }

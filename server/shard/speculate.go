@@ -122,13 +122,14 @@ func (pt *partition) execute(pr *proposal) (done []*batch, err error) {
 	if s.savepoint == nil { // rolled back while it waited for others
 		return done, errNotLogged
 	}
-	if pr.readOnly && (len(kept) > 0 || co != nil && len(co.prepared) > 0) {
+	mustLog := len(kept) > 0 || s.alone && pr.batches[0].staysLocked()
+	if pr.readOnly && (mustLog || co != nil && len(co.prepared) > 0) {
 		pt.mustRollBack = true
 	}
 	var part []byte
 	if s.alone { // else the first batch may be answered by now, and another's
 		pt.updateWriteSet(&s.written)
-		part = pt.partOfTx(&e, pr.batches[0], len(kept) > 0)
+		part = pt.partOfTx(&e, pr.batches[0], mustLog)
 	}
 	if len(kept) == 0 && e.Kind == wire.KindEffects {
 		if pt.mustRollBack {
@@ -189,7 +190,7 @@ func (x *exclusiveRun) yield(wait func()) (open bool) {
 
 // partOfTx makes an entry one of the transaction over several partitions that the batch is of, and returns what
 // stands before its effects.
-func (pt *partition) partOfTx(e *wire.Entry, b *batch, changed bool) (part []byte) {
+func (pt *partition) partOfTx(e *wire.Entry, b *batch, mustLog bool) (part []byte) {
 	if pt.mustRollBack {
 		return nil
 	}
@@ -199,7 +200,7 @@ func (pt *partition) partOfTx(e *wire.Entry, b *batch, changed bool) (part []byt
 		}
 		return part
 	}
-	if !changed {
+	if !mustLog {
 		return nil
 	}
 	e.Kind = wire.KindPrepare

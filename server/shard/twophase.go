@@ -16,6 +16,7 @@ package shard
 //	twophase_participant.go  runs a transaction's calls on the leader of another partition
 //	twophase_prepared.go     applies the prepare, decide and finish entries
 //	twophase_outcome.go      recovers the outcome if a participant is not told
+//	twophase_unlock.go       decides whether a partition without changes may unlock early
 //	wire/tx.go               encodes the messages
 //
 // Commands, reads and memory:

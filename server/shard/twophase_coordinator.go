@@ -35,6 +35,7 @@ type coordinator struct {
 	refusal  error                 // a permanent failure
 
 	homeWrites keyHashes // the keys that the planned calls may change in the home
+	written    writtenPartitions
 
 	txReservation
 	localGroup
@@ -101,17 +102,22 @@ func (co *coordinator) lockAll(which func(p int) bool) bool {
 // join asks the leader of a partition to lock it for the transaction and to run the given calls.
 func (co *coordinator) join(p int, guards []engine.Guard, how wire.TxOp, calls []plannedCall) bool {
 	what := wire.TxJoin | how
-	if len(calls) > 0 {
-		what |= wire.TxCalls
-	}
+	stay := false
 	if co.planned != nil {
 		if p > co.id.Home && p == co.others[len(co.others)-1] { // all locks are held then
 			what |= wire.TxPrepare
 			co.hidePlannedWrites()
+			stay = co.mustStayLocked(p)
 		}
+	}
+	if len(calls) > 0 || stay {
+		what |= wire.TxCalls
 	}
 	for needs := co.needsIn(p); ; needs = 0 {
 		body := co.joinText(what, p, needs, guards, calls)
+		if stay {
+			body = stayLockedCall.Append(body)
+		}
 		h := &heldPartition{p: p, ended: what&wire.TxPrepare != 0}
 		co.held = append(co.held, h)
 		status, d := co.askWithUsage(h, body)
@@ -231,7 +237,7 @@ func (co *coordinator) collectPrepares() [][]byte {
 	answers, pending := make([][]byte, len(co.held)), make([]<-chan []byte, len(co.held))
 	for i, h := range co.held {
 		if !h.ended {
-			pending[i] = co.log.sendTx(h.p, co.message(wire.TxPrepare, h))
+			pending[i] = co.log.sendTx(h.p, co.prepareMessage(h))
 		}
 	}
 	late := time.NewTimer(co.log.timeout())
@@ -263,6 +269,7 @@ func (co *coordinator) run(tx *engine.Tx, c *engine.Call) (ran bool) {
 		c.Out.Error(errDown)
 		return true
 	}
+	co.noteWrites(c.Cmd, c.Args)
 	direct := false // the handler has counted its own reply
 	defer func(mark int) {
 		if ran && !direct {

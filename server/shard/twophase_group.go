@@ -108,6 +108,9 @@ func (co *coordinator) lead(group []*batch) {
 		}
 		if x.coordinator != co {
 			co.homeWrites = append(co.homeWrites, x.coordinator.homeWrites...)
+			for _, p := range x.coordinator.written.list {
+				co.written.add(p)
+			}
 		}
 		co.group = append(co.group, b)
 	}

@@ -34,6 +34,8 @@ type participant struct {
 	once     sync.Once
 	answer   []byte
 	idle     idleRun
+
+	staysLocked bool // see twophase_unlock.go
 }
 
 // txRequest is a message to a participant.
@@ -253,6 +255,8 @@ func (x *participant) runCalls(tx *engine.Tx, calls *pack.Reader) []byte {
 			return nil
 		case call.Flags&wire.CallBlockReads != 0:
 			x.turn.blockReads()
+		case call.Flags&wire.CallStayLocked != 0:
+			x.staysLocked = true
 		case call.Flags&wire.CallUsage != 0:
 			answer = binary.LittleEndian.AppendUint64(answer, uint64(tx.Memory()))
 		case call.Flags&wire.CallCut == 0:

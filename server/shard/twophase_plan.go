@@ -39,6 +39,7 @@ func (co *coordinator) plan() {
 		if err != nil || cmd.Flags&(command.AllKeys|command.AtOnce) != 0 || cmd.Apart != nil {
 			return
 		}
+		co.noteWrites(cmd, args)
 		keys := l.partitionsOf(cmd.KeysOf(args, nil))
 		switch {
 		case len(keys) == 0:

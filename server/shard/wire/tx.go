@@ -90,6 +90,7 @@ const (
 	CallRepeat                       // repeats a read whose hits and misses are already counted
 	CallBlockReads                   // runs no command, but makes all reads of the partition wait for the transaction
 	CallUsage                        // runs no command, but appends engine.Tx.Memory to the reply as a u64
+	CallStayLocked                   // runs no command, but makes the partition prepare even if it has no changes
 )
 
 // Size returns an upper bound of the length of the encoding.

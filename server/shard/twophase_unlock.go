@@ -1,0 +1,73 @@
+package shard
+
+import (
+	"slices"
+
+	"github.com/cachedserver/cached/cluster/meta"
+	"github.com/cachedserver/cached/server/command"
+	"github.com/cachedserver/cached/server/shard/wire"
+)
+
+// A partition that a transaction has only read normally unlocks instead of preparing. A later write there
+// is ordered after the transaction, so all of the transaction's writes must be hidden from readers by then.
+// A leader's gate hides them, but a follower with a read lease knows nothing until their entry arrives.
+//
+// If such a follower may exist, the partition logs an empty prepare and stays locked until the outcome.
+// A lock without an entry would not be enough, because it is lost when the leader changes.
+
+// stayLockedCall asks a participant to prepare even if it has no changes.
+var stayLockedCall = wire.TxCall{Flags: wire.CallStayLocked, Args: [][]byte{nil}}
+
+// writtenPartitions is the set of partitions that a transaction's calls may change.
+type writtenPartitions struct {
+	list []int
+	all  bool
+}
+
+func (w *writtenPartitions) add(p int) {
+	if !w.has(p) {
+		w.list = append(w.list, p)
+	}
+}
+
+func (w *writtenPartitions) has(p int) bool { return w.all || slices.Contains(w.list, p) }
+
+// noteWrites records the partitions that a call may change.
+func (co *coordinator) noteWrites(cmd *command.Command, args [][]byte) {
+	switch {
+	case isPlainRead(cmd):
+	case cmd.Is(command.AllKeys):
+		co.written.all = true
+	default:
+		cmd.EachChanged(args, func(key []byte) { co.written.add(co.log.partOf(key)) })
+	}
+}
+
+// mustStayLocked reports whether partition p must prepare even without changes. It does if a follower may
+// serve old values of another partition that the transaction writes. The home's run must be open.
+func (co *coordinator) mustStayLocked(p int) bool {
+	l := co.log
+	if l.cluster.Feature() < meta.FeatureRelease7 {
+		return false
+	}
+	if co.written.has(co.id.Home) && l.parts[co.id.Home].followersRead() {
+		return true
+	}
+	// The followers of a prepared partition have its keys. Another node may have granted any leases.
+	return slices.ContainsFunc(co.held, func(h *heldPartition) bool {
+		return h.p != p && !h.ended && co.written.has(h.p) && (h.local == nil || l.parts[h.p].followersRead())
+	})
+}
+
+// prepareMessage returns the message that ends the run of a participant.
+func (co *coordinator) prepareMessage(h *heldPartition) []byte {
+	if co.mustStayLocked(h.p) {
+		return stayLockedCall.Append(co.message(wire.TxPrepare|wire.TxCalls, h))
+	}
+	return co.message(wire.TxPrepare, h)
+}
+
+// staysLocked reports whether a batch is a participant that must prepare even without changes.
+func (b *batch) staysLocked() bool {
+	return b.exclusive != nil && b.exclusive.participant != nil && b.exclusive.participant.staysLocked
+}
