@@ -89,10 +89,11 @@ func (c *leaderChooser) busy(p int) bool {
 	return c.demand[p].requests*c.margin(p) >= max(minRequests, minSamples*c.sampleRate) || c.transactional(p)
 }
 
-// transactional reports whether cross-partition transactions are a major part of a partition's work.
+// transactional reports whether cross-partition transactions are a major part of the work of a partition's leader.
 func (c *leaderChooser) transactional(p int) bool {
-	rate := c.demand[p].spanning * c.margin(p)
-	return rate >= max(minSpanning, minSamples*c.sampleRate) && rate*spanningCost >= c.demand[p].requests
+	d := &c.demand[p]
+	rate := d.spanning * c.margin(p)
+	return rate >= max(minSpanning, minSamples*c.sampleRate) && rate*spanningCost >= d.requests-d.leased
 }
 
 func (c *leaderChooser) eligible(p int, node NodeID) bool {

@@ -212,6 +212,59 @@ func TestLinkedPartitionsGetOneLeader(t *testing.T) {
 	}
 }
 
+// spreadTransactions returns traffic in which each of three nodes receives 1,000 requests per partition, of
+// which its followers serve leased. All partitions take part in transactions at the given rate.
+func (l *trafficLab) spreadTransactions(rate, leased int64) map[NodeID]*Traffic {
+	traffic := l.plain(1000, 1000, 1000)
+	var all []int
+	for p := range l.state.Partitions {
+		all = append(all, p)
+		for node, t := range traffic { // order: each node has its own counts
+			if node != l.seen.Partitions[p].Leader {
+				t.Loads[p].Leased = leased
+			}
+		}
+	}
+	return withTransactions(traffic, rate, all...)
+}
+
+// wantOneLeader returns the node that leads all partitions.
+func (l *trafficLab) wantOneLeader() NodeID {
+	l.Helper()
+	node := l.seen.Partitions[0].Leader
+	l.wantLeads(node, len(l.state.Partitions), len(l.state.Partitions))
+	return node
+}
+
+func TestTransactionsGatherLeadersUnderSpreadTraffic(t *testing.T) {
+	l := newTrafficLab(t, 3, 16)
+	l.run(15, l.spreadTransactions(200, 0))
+	first := l.wantOneLeader()
+	l.wantStable(100, l.spreadTransactions(100, 0)) // this rate would not gather them
+
+	l.seen.Nodes[first] = Health{Alive: true, MayLead: true, Unhealthy: true}
+	l.run(20, l.spreadTransactions(200, 0))
+	if l.wantOneLeader() == first {
+		t.Fatalf("the slow node %s still leads", first)
+	}
+	delete(l.seen.Nodes, first)
+	l.wantStable(100, l.spreadTransactions(200, 0))
+
+	l.run(20, l.spreadTransactions(0, 0))
+	l.wantLeads(first, 5, 6)
+}
+
+func TestLeasedReadsDoNotOutweighTransactions(t *testing.T) {
+	l := newTrafficLab(t, 3, 16)
+	l.wantStable(30, l.spreadTransactions(80, 0))
+	l.run(15, l.spreadTransactions(80, 900))
+	node := l.wantOneLeader()
+	l.wantStable(100, l.spreadTransactions(80, 900))
+	l.wantStable(100, l.spreadTransactions(80, 0)) // the followers have lost their leases
+	l.run(20, l.spreadTransactions(0, 900))
+	l.wantLeads(node, 5, 6)
+}
+
 func TestLightlyUsedPartitionsFollowABusyQueue(t *testing.T) {
 	l := newTrafficLab(t, 3, 16)
 	traffic := withTransactions(l.plain(0), 30, 0, 1, 2)

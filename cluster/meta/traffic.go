@@ -8,12 +8,13 @@ type Traffic struct {
 	Links   []Link  `json:"k,omitempty"`
 }
 
-// Load counts the requests that needed a partition's leader.
+// Load counts the requests that needed a partition's leader or a read lease.
 type Load struct {
 	Partition int   `json:"p"`
 	Plain     int64 `json:"n,omitempty"` // requests that entered at the node's plain port
 	Routed    int64 `json:"r,omitempty"` // requests that entered at its cluster port
 	Spanning  int64 `json:"s,omitempty"` // cross-partition transactions that it coordinated
+	Leased    int64 `json:"f,omitempty"` // those of the requests that it served as a follower, under a read lease
 }
 
 // Link counts the transactions that used two partitions together.
@@ -27,6 +28,7 @@ type Link struct {
 type demand struct {
 	requests float64
 	spanning float64
+	leased   float64
 	plain    map[NodeID]float64 // requests by the node at which they entered
 	links    map[int]float64    // transactions by the other partition
 }
@@ -45,6 +47,7 @@ func sumTraffic(s *State, traffic map[NodeID]*Traffic) (all []demand, sampleRate
 			if exists(l.Partition) {
 				d := &all[l.Partition]
 				d.requests += float64(l.Plain+l.Routed) / t.Seconds
+				d.leased += float64(l.Leased) / t.Seconds
 				d.spanning += float64(l.Spanning) / t.Seconds
 				addRate(&d.plain, id, float64(l.Plain)/t.Seconds)
 			}

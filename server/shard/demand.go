@@ -30,6 +30,7 @@ type demandCounter struct {
 	requests uint64 // numbers the sampled requests
 	loads    []partitionLoad
 	links    map[[2]int]int64
+	leased   []int64 // by partition, leaseDemand.served at the end of the previous interval
 }
 
 type partitionLoad struct {
@@ -142,7 +143,12 @@ func (l *Log) TakeTraffic() *meta.Traffic {
 	d, t := &l.demand, new(meta.Traffic)
 	d.mu.Lock()
 	defer d.mu.Unlock()
+	if d.leased == nil {
+		d.leased = make([]int64, len(d.loads))
+	}
 	for p, load := range d.loads {
+		served := l.parts[p].follower.demand.served.Load()
+		load.Leased, d.leased[p] = served-d.leased[p], served
 		if load.Load != (meta.Load{}) {
 			load.Partition = p
 			t.Loads = append(t.Loads, load.Load)
