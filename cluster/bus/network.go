@@ -49,7 +49,7 @@ func (System) Listen(addr string) (net.Listener, net.PacketConn, error) {
 		}
 		p, err := net.ListenPacket("udp", l.Addr().String())
 		if err == nil {
-			return l, p, nil
+			return l, packetConn(p), nil
 		}
 		l.Close()
 		if _, port, _ := net.SplitHostPort(addr); port != "0" || attempt > 20 {
