@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"encoding/json"
 	"slices"
 	"sync"
 	"time"
@@ -19,18 +18,6 @@ const (
 	probeTimeout     = 2 * time.Second
 	announceEvery    = time.Second
 )
-
-// healthMessage is a probe, its reply, or an announcement.
-type healthMessage struct {
-	health.Report
-	Meta metaHint `json:"meta,omitzero"`
-}
-
-// metaHint names the leader of the metadata group. A node whose disk hangs cannot learn it from Raft.
-type metaHint struct {
-	Leader NodeID `json:"leader"`
-	Term   uint64 `json:"term"`
-}
 
 type healthExchange struct {
 	announcedAt time.Duration // owned by healthLoop
@@ -89,8 +76,8 @@ func (n *Node) probeHealth(id NodeID) {
 	sent := n.Now()
 	n.bus.Probe(id, kindHealth, n.healthMessageFor(id), probeTimeout, func(b []byte, err error) {
 		defer n.exchange.setProbing(id, false)
-		var m healthMessage
-		if err != nil || json.Unmarshal(b, &m) != nil {
+		m, ok := decodeHealthMessage(b)
+		if err != nil || !ok {
 			n.monitor.Unanswered(id)
 			return
 		}
@@ -115,8 +102,8 @@ func (x *healthExchange) setProbing(id NodeID, probing bool) (was bool) {
 }
 
 func (n *Node) serveHealth(r bus.Request) {
-	var m healthMessage
-	if json.Unmarshal(r.Body, &m) != nil {
+	m, ok := decodeHealthMessage(r.Body)
+	if !ok {
 		r.Refuse("malformed health report")
 		return
 	}
@@ -151,7 +138,7 @@ func (n *Node) healthMessageFor(id NodeID) []byte {
 	if !m.DiskSuspect {
 		m.Meta = n.metadata.raftLeader()
 	}
-	return encode(m)
+	return m.encode()
 }
 
 // hintedMetaLeader returns the metadata leader that a peer has named recently, or the zero value.

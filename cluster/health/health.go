@@ -69,11 +69,11 @@ type Disk struct {
 
 // State is a node's assessment of itself.
 type State struct {
-	Cause       Cause         `json:"cause,omitempty"`
-	Delay       time.Duration `json:"delay,omitempty"` // within the last Window
-	DiskSuspect bool          `json:"disk_suspect,omitempty"`
-	Demoted     bool          `json:"demoted,omitempty"`
-	Probation   time.Duration `json:"probation,omitempty"` // the time without symptoms that a demoted node still needs
+	Cause       Cause
+	Delay       time.Duration // within the last Window
+	DiskSuspect bool
+	Demoted     bool
+	Probation   time.Duration // the time without symptoms that a demoted node still needs
 }
 
 // Normal reports whether other nodes have no reason to treat the node specially.
@@ -85,7 +85,7 @@ func (s State) DelayShare() float64 { return min(1, float64(s.Delay)/float64(Win
 // Report is what one node sends to another.
 type Report struct {
 	State
-	Incarnation uint64 `json:"incarnation"`
+	Incarnation uint64
 	// View is set if the sender probes the receiver. It is the delay of the receiver's replies.
-	View *Score `json:"view,omitempty"`
+	View *Score
 }

@@ -4,8 +4,8 @@ import "time"
 
 // Score summarizes the delays of one kind within the last Window.
 type Score struct {
-	Total time.Duration `json:"total,omitempty"`
-	Span  time.Duration `json:"span,omitempty"` // from the first incident to the last
+	Total time.Duration
+	Span  time.Duration // from the first incident to the last
 }
 
 // window holds the recent delays of one kind, oldest first.
