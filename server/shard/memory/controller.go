@@ -70,6 +70,7 @@ type Controller struct {
 
 	updates   atomic.Uint64 // counts the planner's updates that invalidate credits
 	tolerance atomic.Int64  // Planner.Tolerance at the last update
+	tight     atomic.Bool   // see budget.Planner.Tight
 	backlog   atomic.Int64  // see Backlog
 
 	schedule reportSchedule // used only by Tick

@@ -9,7 +9,7 @@ import (
 
 // Tick broadcasts this node's report if one is due. One goroutine must call it every 100 ms.
 func (c *Controller) Tick() {
-	state := nodeState{maxMemory: c.ks.MaxMemory(), topology: c.cluster.Topology()}
+	state := nodeState{maxMemory: c.ks.MaxMemory(), topology: c.cluster.Topology(), limited: c.tight.Load() || c.ks.Bounded()}
 	for p := range state.topology.Partitions {
 		state.applied += c.cluster.Applied(p)
 	}

@@ -18,7 +18,8 @@ const (
 )
 
 // reportSchedule decides when to send periodic reports. A report that repeats the previous one
-// only shows that the node is alive, so an idle node sends it less often.
+// only shows that the node is alive, so an idle node sends it less often. So does a node that is far
+// from any limit, because writes matter only to the extent that they change its free memory.
 type reportSchedule struct {
 	state  nodeState
 	ticks  int       // since state changed
@@ -31,10 +32,14 @@ type nodeState struct {
 	maxMemory int64
 	applied   uint64 // the sum of the indexes of the partitions' last entries
 	topology  *cluster.Topology
+	limited   bool // some member is close to a limit, or a prefix has a quota
 }
 
 // due reports whether a report must be sent at this tick.
 func (r *reportSchedule) due(state nodeState, free int64, now time.Time) bool {
+	if !state.limited && free > state.maxMemory/2 {
+		state.applied = 0
+	}
 	if r.ticks++; state != r.state {
 		r.state, r.ticks = state, 0
 	}

@@ -41,3 +41,23 @@ func TestIdleNodeReportsItsMemoryLessOften(t *testing.T) {
 		t.Error("more than a 1024th of maxmemory is not reported at once")
 	}
 }
+
+func TestWritesCauseReportsOnlyNearALimit(t *testing.T) {
+	for _, c := range []struct {
+		free    int64
+		limited bool
+		want    int
+	}{{3 << 28, false, 10}, {3 << 28, true, 60}, {1 << 28, false, 60}} {
+		var r reportSchedule
+		state, now, reports := nodeState{maxMemory: 1 << 30, limited: c.limited}, time.Unix(1_800_000_000, 0), 0
+		for tick := -2 * idleAfter; tick < 60; tick++ {
+			state.applied++
+			if now = now.Add(100 * time.Millisecond); r.due(state, c.free, now) && tick >= 0 {
+				reports++
+			}
+		}
+		if reports != c.want {
+			t.Errorf("%+v: %d reports in 6 s", c, reports)
+		}
+	}
+}
