@@ -93,7 +93,8 @@
 //     keys is fetched at once (Options.Prefetch). Price: their bytes are copied once more.
 //   - Beside others' work a loop waits by the runtime's poller. In a cluster other goroutines complete the
 //     writes; they get the loop's P at once (runtimePolling). From 10 ms after the last write the loop waits
-//     as one that is alone, which saves 10 % of the CPU of reads.
+//     as one that is alone, which saves 10 % of the CPU of reads. Under light load it serves requests inside
+//     the wait, which saves one of four polls per wakeup (runtimePolling.poll).
 //   - Other threads that want the processor go first (processorYield, sched_yield) in a cluster whose
 //     clients only read: those on the same machine then send together, 1.13x the rate. Price: a thread that
 //     keeps the processor has it for some ms while requests wait; trials of 50 ms find that out and end it

@@ -46,8 +46,11 @@ func newRuntimePolling(l *loop) *runtimePolling {
 	return s
 }
 
-// lightLoad is the shortest sleep after which a loop expects no further request during its iteration.
-const lightLoad = 50 * time.Microsecond
+// The load is light if the loop has slept for at least lightSleep and then finds at most lightEvents events.
+const (
+	lightSleep  = 50 * time.Microsecond
+	lightEvents = 4
+)
 
 // poll is the callback of RawConn.Read, and reports whether the wait is over.
 //
@@ -60,7 +63,7 @@ func (s *runtimePolling) poll(l *loop) (done bool) {
 		return false
 	}
 	events := l.events[:s.n]
-	if !l.drainedBy(events) || l.coalescing.on || l.srv.clock().Sub(l.served) < lightLoad {
+	if s.n > lightEvents || l.coalescing.on || l.srv.clock().Sub(l.served) < lightSleep || slices.ContainsFunc(events, isListener) {
 		return true
 	}
 	s.n = 0
@@ -69,12 +72,9 @@ func (s *runtimePolling) poll(l *loop) (done bool) {
 	return l.ended || len(l.yielded) > 0 || !s.wanted(l) || !l.mail.sleep()
 }
 
-// drainedBy reports whether the poll that returned these events left nothing ready. A listener is
-// level-triggered, so it may stay ready without a new event.
-func (l *loop) drainedBy(events []unix.EpollEvent) bool {
-	return len(events) < len(l.events) &&
-		!slices.ContainsFunc(events, func(e unix.EpollEvent) bool { return e.Fd < wakeFDIndex })
-}
+// isListener reports whether an event is a listener's. Listeners are level-triggered, so they can stay ready
+// without a new event and need another poll.
+func isListener(e unix.EpollEvent) bool { return e.Fd < wakeFDIndex }
 
 // note learns at the end of an iteration what others have been given.
 func (s *runtimePolling) note(given uint64, now time.Time) {

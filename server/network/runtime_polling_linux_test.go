@@ -65,7 +65,7 @@ func TestALightlyLoadedLoopLeavesNoWorkBehind(t *testing.T) {
 	var given, readings atomic.Uint64
 	w := start(t, Options{
 		Loops: 1, Limits: DefaultLimits(),
-		Now:        func() time.Time { return time.Now().Add(time.Duration(readings.Add(1)) * lightLoad) },
+		Now:        func() time.Time { return time.Now().Add(time.Duration(readings.Add(1)) * lightSleep) },
 		HandedOver: func() uint64 { return given.Add(1) },
 	})
 	whileHeld := func(f func()) {
