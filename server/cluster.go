@@ -28,7 +28,7 @@ func (srv *Server) openShards() {
 	srv.shards = shard.New(shard.Options{
 		Engine: srv.engine, Table: srv.ofNodes, Steps: srv.runInParts, StepCommand: multikey.Command, Entropy: srv.entropy, Logger: srv.logger, Clock: srv.clock,
 		Settings: func() *command.Settings { return srv.settings.Load() },
-		Run:      srv.serveRemoteCall, Led: srv.leadershipChanged, Speculating: srv.speculationChanged, Unknown: srv.importPrefixRules,
+		Run:      srv.serveRemoteCall, Led: srv.leadershipChanged, Unknown: srv.importPrefixRules,
 		Marked: srv.mirrors.Marked, Publish: srv.notifyOf, Joining: srv.admission.joining.Load, Unwritable: srv.unwritable,
 		Timeout: srv.callTimeout(), Forming: srv.clientPatience(admitFor), Waits: srv.config.Given("cluster-write-timeout"),
 		Strict: srv.config.Bool("strict-reads"), Busy: func() time.Duration { return scripting.BusyThreshold(srv.config) }, Exact: true,
@@ -41,6 +41,7 @@ func (srv *Server) openShards() {
 		Partitions: srv.shards.Partitions(), Shards: srv.shards, Tracking: srv.tracking, Stale: srv.stale,
 		Heed: srv.engine.Track, Publish: srv.notifyWhenCommitted,
 	})
+	srv.shards.ObserveSpeculations(srv.broker)
 	srv.log, srv.notifier = srv.shards, srv.broker
 	srv.outages = outage.New(srv.shards, &srv.member)
 	srv.pauseRedirect = func(wake func()) { time.AfterFunc(redirectPause, wake) }
@@ -63,8 +64,6 @@ func (srv *Server) clientPatience(usual time.Duration) time.Duration {
 
 // leadershipChanged is told when this node begins to lead a partition, or ceases to.
 func (srv *Server) leadershipChanged(p int, term uint64, leads bool) { srv.broker.Led(p, term, leads) }
-
-func (srv *Server) speculationChanged(p int, open bool) { srv.broker.Speculating(p, open) }
 
 // OpenCluster has the node join its cluster, or begin one, if the configuration names
 // one. Clients are served.

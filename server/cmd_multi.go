@@ -296,8 +296,7 @@ type execution struct {
 	call     *engine.Call
 	times    stats.Run
 	tx       *engine.Tx
-	partial  func() // tells the log that the reply is not whole
-	sent     sentMessages
+	partial  func()          // tells the log that the reply is not whole
 	deferred []*deferredCall // what cannot run under the stripes' locks
 }
 
@@ -341,10 +340,9 @@ func (x *execution) run(tx *transaction) {
 		c.Now = b.Now // the log's time
 		c.Budget.BeginTransaction()
 		x.deferred = nil
-		x.sent.rewind()
 		b.Partial = false
-		x.tx, x.session.execTx, x.session.execSent = t, t, &x.sent
-		defer func() { x.session.execTx, x.session.execSent = nil, nil }()
+		x.tx, x.session.execTx = t, t
+		defer func() { x.session.execTx = nil }()
 		out.Array(len(tx.queue))
 		x.runQueue(tx.queue, out)
 	}
@@ -479,8 +477,8 @@ func (x *execution) runQueued(q queued) {
 	failures := c.Out.Errors()
 	c.Cmd, c.Args = q.cmd, q.args
 	c.Rand = command.NewRand(c.Rand.Uint64())
-	if own != nil && publishes(q.cmd) {
-		s.srv.mode.publishIn(s, x.tx, &x.sent, c)
+	if own != nil && publishes(q.cmd) && x.tx.Speculative() {
+		s.publishAfterCommit(x.tx, c)
 	} else if own != nil {
 		own(s, c)
 	} else {

@@ -3,7 +3,6 @@ package server
 import (
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
-	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/internal/clustersetup"
 	"github.com/cachedserver/cached/server/internal/debugcmd"
 	"github.com/cachedserver/cached/server/internal/goheap"
@@ -101,8 +100,6 @@ type modeBatches interface {
 	proposeExec(s *session, l *execContext, cmd *command.Command, args [][]byte) bool
 	// planCalls returns the arguments of a transaction's commands if the log may run them by itself.
 	planCalls(s *session, queue []queued) [][][]byte
-	// publishIn runs a PUBLISH of a transaction or script.
-	publishIn(s *session, tx *engine.Tx, sent *sentMessages, c *engine.Call)
 	// cacheScripts caches the EVAL scripts of a transaction that did not run on this node.
 	cacheScripts(queue []queued)
 	// scriptAborted is called when shutdown has interrupted a script that has written.

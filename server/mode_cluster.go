@@ -3,7 +3,6 @@ package server
 import (
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
-	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/internal/clustersetup"
 	"github.com/cachedserver/cached/server/internal/debugcmd"
 	"github.com/cachedserver/cached/server/internal/hotkeys"
@@ -190,10 +189,6 @@ func (clusterMode) proposeExec(s *session, l *execContext, cmd *command.Command,
 }
 
 func (clusterMode) planCalls(s *session, queue []queued) [][][]byte { return s.plainCalls(queue) }
-
-func (clusterMode) publishIn(s *session, tx *engine.Tx, sent *sentMessages, c *engine.Call) {
-	sent.send(s, tx, c)
-}
 
 // scriptAborted does nothing, because the partition rolls the script back.
 func (clusterMode) scriptAborted() {}

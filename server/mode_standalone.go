@@ -98,10 +98,6 @@ func (standaloneMode) proposeExec(*session, *execContext, *command.Command, [][]
 func (standaloneMode) cacheScripts([]queued)                   {}
 func (standaloneMode) planCalls(*session, []queued) [][][]byte { return nil }
 
-func (standaloneMode) publishIn(s *session, _ *engine.Tx, _ *sentMessages, c *engine.Call) {
-	s.srv.locals[c.Cmd.ID()].run(s, c)
-}
-
 // scriptAborted prevents the final snapshot, because the script's writes cannot be rolled back.
 func (m standaloneMode) scriptAborted() { m.srv.scripts.MarkTorn() }
 

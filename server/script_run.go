@@ -2,7 +2,6 @@ package server
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"log/slog"
 	"runtime"
@@ -256,7 +255,6 @@ func (h *scriptHost) body(tx *engine.Tx) {
 // restart forgets an earlier run, of which nothing counts.
 func (h *scriptHost) restart() {
 	h.changes, h.counted, h.sub.DB = 0, "", nil
-	h.sent.rewind()
 	h.session.restoreDB(h.call, h.db)
 }
 
@@ -352,7 +350,6 @@ type scriptHost struct {
 	slot       int  // else the one that all of them are about; -1: there was none yet
 	noRoom     bool // no memory can be had for commands that need some
 	changes    int64
-	sent       sentMessages
 	db         int32  // that was selected before
 	counted    string // the last error that a command gave the script
 
@@ -515,8 +512,8 @@ func (h *scriptHost) Call(cmd *command.Command, args [][]byte, out *protocol.Wri
 	if timed {
 		began = stats.Nanotime()
 	}
-	if own := s.srv.locals[cmd.ID()].run; own != nil && publishes(cmd) {
-		s.srv.mode.publishIn(s, h.tx, cmp.Or(s.execSent, &h.sent), c)
+	if own := s.srv.locals[cmd.ID()].run; own != nil && publishes(cmd) && h.tx.Speculative() {
+		s.publishAfterCommit(h.tx, c)
 	} else if own != nil {
 		own(s, c)
 	} else {

@@ -45,8 +45,7 @@ type session struct {
 	window   readWindow
 	clusterPortState
 	consistency
-	execSent  *sentMessages // of the running EXEC, including its scripts
-	published bool          // its messages may still be in flight to other nodes
+	published bool // its messages may still be in flight to other nodes
 }
 
 // clusterPortState is what matters to clients of the cluster port: see cluster_redirect.go.

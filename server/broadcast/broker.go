@@ -62,10 +62,7 @@ type publisher struct {
 	term    uint64     // of our leadership; 0: another leads
 	number  uint64     // of the last change of the term
 	pending changeList // not yet sent
-
-	holding bool       // see Speculating
-	held    changeList // uncommitted, and not yet numbered
-	gains   uint64     // Broker.gains when the hold began
+	held    heldChanges
 }
 
 // changeList is a sequence of encoded changes.
@@ -174,7 +171,7 @@ func (b *Broker) Changed(c *command.Call, by *command.Caller, ev *command.Event)
 	} else if c != nil {
 		p = c.DB.Partition()
 	}
-	if p < 0 || !b.o.Shards.Leads(p) && (by == nil || !by.Leased) { // a read on a follower can miss a key
+	if p < 0 || !b.o.Shards.Leads(p) {
 		return
 	}
 	if ev.Key != nil {
@@ -222,8 +219,8 @@ func (h *publisher) add(b *Broker, p int, bits uint32, ev *command.Event, by aut
 	defer h.mu.Unlock()
 	switch idle := h.pending.isEmpty(); {
 	case h.term == 0:
-	case h.holding:
-		h.held.add(bits, ev, by)
+	case h.held.open:
+		h.held.current.add(bits, ev, by)
 	case h.pending.add(bits, ev, by):
 		if h.number++; idle {
 			b.sendSoon(p)

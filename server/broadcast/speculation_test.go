@@ -23,28 +23,34 @@ func TestUncommittedChangesAreHeldBack(t *testing.T) {
 	leader, subscriber, client := subscribedPair(t)
 	leader.updateWants()
 	set(leader, "k")
-	leader.Speculating(0, true)
+	leader.BeginSpeculation(0)
 	set(leader, "k")
 	if subscriber.serveChanges("a", leader.parts[0].take(nil, 0), nil); client.told != 1 || leader.position(0).number != 1 {
 		t.Fatalf("before the commit: %d invalidations, position %d; want only the earlier change", client.told, leader.position(0).number)
 	}
-	leader.Speculating(0, false)
-	leader.Speculating(0, true) // the next run must not delay the committed one
+	leader.EndRun(0)
+	set(leader, "later") // a second run must not delay the first
+	leader.CommitRun(0)
 	if subscriber.serveChanges("a", leader.parts[0].take(nil, 0), nil); client.told != 2 {
 		t.Fatalf("after the commit: %d invalidations, want 2", client.told)
+	}
+	leader.EndSpeculation(0)
+	leader.BeginSpeculation(0)
+	if subscriber.serveChanges("a", leader.parts[0].take(nil, 0), nil); client.told != 3 {
+		t.Fatalf("after the speculation: %d invalidations, want 3", client.told)
 	}
 }
 
 func TestUnrecordedChangesBecomeAGap(t *testing.T) {
 	for name, run := range map[string]func(leader *Broker){
 		"the first subscriber arrives during the run": func(leader *Broker) {
-			leader.Speculating(0, true)
+			leader.BeginSpeculation(0)
 			set(leader, "k")
 			leader.updateWants()
 		},
 		"the run changes too many keys": func(leader *Broker) {
 			leader.updateWants()
-			leader.Speculating(0, true)
+			leader.BeginSpeculation(0)
 			set(leader, string(make([]byte, maxPending+1)))
 			set(leader, "k")
 		},
@@ -54,7 +60,7 @@ func TestUnrecordedChangesBecomeAGap(t *testing.T) {
 			own := &subscriptions{parts: make([]subscription, 1)}
 			own.parts[0].begin("a", 5, 0)
 			run(leader)
-			leader.Speculating(0, false)
+			leader.EndSpeculation(0)
 			if subscriber.serveChanges("a", leader.parts[0].take(nil, 0), nil); client.told == 0 {
 				t.Error("the client keeps its copies")
 			}

@@ -59,7 +59,7 @@ var leaseCommands = []Command{
 		Name: "LEASEINFO", Group: "read-through", Since: "7.2.0", Complexity: "O(1)",
 		Syntax:  "key",
 		Summary: "Returns a key's read-through state, such as whether a client is loading its value.",
-		Flags:   Read | Fast, Keys: key(RO | Access), Run: leaseInfo,
+		Flags:   Read | Fast, Keys: key(RO | Access), Tips: []string{"nondeterministic_output"}, Run: leaseInfo,
 	},
 	{
 		Name: "LEASERESTORE", Group: "read-through", Since: "7.2.0", Complexity: "O(N) where N is the size of the values",

@@ -44,6 +44,11 @@ func (e *Engine) Listen(l Listener) { e.hearing.listener = l }
 // Hear chooses the classes of events that the listener wants at all times.
 func (e *Engine) Hear(classes command.NotifyClass) { e.hearing.classes.Store(uint32(classes)) }
 
+// Hears reports whether the listener wants a class of events.
+func (e *Engine) Hears(class command.NotifyClass) bool {
+	return command.NotifyClass(e.hearing.classes.Load())&class != 0
+}
+
 // Track counts clients that want to know of every change of a key; delta may be
 // negative.
 func (e *Engine) Track(delta int) { e.hearing.trackers.Add(int64(delta)) }

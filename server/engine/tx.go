@@ -277,12 +277,11 @@ func (tx *Tx) Probes(name []byte) bool {
 	return tx.batch.Probe
 }
 
-// AfterCommit calls f when the transaction has committed. It calls f immediately unless the run can be rolled back.
+// Speculative reports whether the run can be rolled back.
+func (tx *Tx) Speculative() bool { return tx.batch.Savepoint != nil }
+
+// AfterCommit calls f if and when a speculative run has committed.
 func (tx *Tx) AfterCommit(f func()) {
-	if tx.batch.Savepoint == nil {
-		f()
-		return
-	}
 	tx.batch.Committed = append(tx.batch.Committed, f)
 }
 

@@ -73,12 +73,24 @@ func (pt *partition) releaseEvents(committed int) {
 		pt.log.o.Publish(&list[i])
 	}
 	if held {
-		pt.notifySpeculating(false)
+		pt.log.speculations.EndSpeculation(pt.p)
 	}
 }
 
-func (pt *partition) notifySpeculating(open bool) {
-	if f := pt.log.o.Speculating; f != nil {
-		f(pt.p, open)
-	}
+// SpeculationObserver is told which changes of a partition are still uncommitted.
+type SpeculationObserver interface {
+	BeginSpeculation(p int)
+	EndRun(p int)    // the changes since the last call have become one entry
+	CommitRun(p int) // the oldest such entry is committed, and the speculation continues
+	EndSpeculation(p int)
 }
+
+// ObserveSpeculations must be called before Join.
+func (l *Log) ObserveSpeculations(o SpeculationObserver) { l.speculations = o }
+
+type noObserver struct{}
+
+func (noObserver) BeginSpeculation(int) {}
+func (noObserver) EndRun(int)           {}
+func (noObserver) CommitRun(int)        {}
+func (noObserver) EndSpeculation(int)   {}

@@ -1,9 +1,6 @@
 package shard
 
-import (
-	"errors"
-	"sync"
-)
+import "sync"
 
 // A transaction's pub/sub messages are sent after it has committed. A subscriber may react by reading a
 // key that the transaction has changed, and a follower could not know of the change any earlier.
@@ -48,7 +45,8 @@ func (pt *partition) holdMessages(x *exclusiveRun) {
 	}
 }
 
-// releaseMessages ends a run that returned err. It sends the messages, unless the run is known to have had no effect.
+// releaseMessages ends a run that returned err. It sends the messages only if the run is known to have
+// committed, so they are sent at most once.
 func (x *exclusiveRun) releaseMessages(err error, restarts bool) {
 	m, t := x.messages, x.batch
 	if m == nil {
@@ -58,7 +56,7 @@ func (x *exclusiveRun) releaseMessages(err error, restarts bool) {
 	for _, earlier := range m.earlier {
 		<-earlier
 	}
-	if restarts || errors.Is(err, errNotLogged) || t.Err != nil || t.TooLong > 0 {
+	if restarts || err != nil || t.Err != nil || t.TooLong > 0 {
 		return
 	}
 	for _, send := range m.send {

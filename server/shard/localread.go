@@ -120,7 +120,7 @@ func (pt *partition) view(c *engine.Call) (v replicaView, ok bool) {
 		v.gate, ok = pt.admitCall(c.Cmd, c.Args)
 		return v, ok
 	}
-	if v.pending = pt.follower.pending.Load(); v.pending == nil || !suitsFollower(c.Cmd) {
+	if v.pending = pt.follower.pending.Load(); v.pending == nil || !l.suitsFollower(c.Cmd) {
 		return v, false
 	}
 	v.gate, v.lease, v.applied = pt.gate.Load(), v.pending.lease.Load(), l.cluster.Applied(pt.p)
@@ -129,8 +129,10 @@ func (pt *partition) view(c *engine.Call) (v replicaView, ok bool) {
 
 // suitsFollower reports whether a command's reply depends only on the values of the keys that it names.
 // The replies of TTL, OBJECT and HSCAN, for example, also depend on a clock or on the replica.
-func suitsFollower(cmd *command.Command) bool {
-	return namesItsKeys(cmd) && cmd.Apart == nil && !cmd.Is(command.Touches) && !slices.Contains(cmd.Tips, "nondeterministic_output")
+// Only leaders publish keyspace events, so followers serve nothing while misses are published.
+func (l *Log) suitsFollower(cmd *command.Command) bool {
+	return !l.engine.Hears(command.NotifyKeyMiss) &&
+		namesItsKeys(cmd) && cmd.Apart == nil && !cmd.Is(command.Touches) && !slices.Contains(cmd.Tips, "nondeterministic_output")
 }
 
 // countRead counts a call that a read lease has served, or could have.
@@ -139,7 +141,7 @@ func (pt *partition) countRead(c *engine.Call, served bool) {
 	case pt.leads.Load() || c.Age != command.Newest && c.Age != command.ByLease:
 	case served:
 		d.served.Add(1)
-	case (c.Cmd.Is(command.Read) || c.Cmd.Quick != nil) && suitsFollower(c.Cmd):
+	case (c.Cmd.Is(command.Read) || c.Cmd.Quick != nil) && pt.log.suitsFollower(c.Cmd):
 		d.forwarded.Add(1)
 	}
 }

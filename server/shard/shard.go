@@ -66,9 +66,6 @@ type Options struct {
 	// nothing is any more. nil: nobody is.
 	Led func(p int, term uint64, leads bool)
 
-	// Speculating is told when a partition starts and stops holding uncommitted changes. It may be nil.
-	Speculating func(p int, open bool)
-
 	// Marked is told of keys that were changed in partitions which this node leads, and of which other
 	// clusters have a copy. Its stripe is locked. nil: nobody is.
 	Marked func(p, db int, key []byte, m store.Mark)
@@ -128,6 +125,7 @@ type Log struct {
 	digests   digests
 
 	messageOrder messageOrder
+	speculations SpeculationObserver
 
 	lifecycle
 
@@ -174,6 +172,7 @@ func New(o Options) *Log {
 		o.Clock = clock.New(nil)
 	}
 	l := &Log{o: o, engine: o.Engine, ks: o.Engine.Keyspace(), origin: o.Entropy() | 1}
+	l.speculations = noObserver{}
 	l.quit = make(chan struct{})
 	l.seed.Store(o.Entropy())
 	l.largest.Store(largestDefault)

@@ -158,7 +158,7 @@ func (pt *partition) beginRun(pr *proposal) *speculation {
 	pt.shutGate(ranAhead)
 	pt.mu.Unlock()
 	pt.events.begin()
-	pt.notifySpeculating(true)
+	pt.log.speculations.BeginSpeculation(pt.p)
 	alone := pr.batches[0].alone()
 	pr.speculation = &speculation{savepoint: pt.log.ks.Savepoint(pt.p), sizeBefore: pt.log.ks.PartitionSize(pt.p),
 		alone: alone, closed: alone, running: true}

@@ -77,6 +77,7 @@ func (pt *partition) setRunning(s *speculation, running bool) {
 func (pt *partition) addRun(pr *proposal) {
 	s := pr.speculation
 	pt.events.endRun()
+	pt.log.speculations.EndRun(pt.p)
 	pt.mu.Lock()
 	defer pt.mu.Unlock()
 	s.runs, s.bytes = append(s.runs, pr), s.bytes+len(pr.entry)
@@ -138,6 +139,7 @@ func (pt *partition) commitRun(e *wire.Entry) bool {
 		s.closed = true // so applyMu will be free
 		return false
 	}
+	pt.log.speculations.CommitRun(pt.p) // with mu held, so that the speculation cannot end first
 	s.committed = append(s.committed, s.runs[0].entry)
 	s.runs = slices.Delete(s.runs, 0, 1)
 	return true

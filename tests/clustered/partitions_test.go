@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"regexp"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -101,13 +103,23 @@ func callsBlockOnKeysOfSeveralPartitions(t *testing.T, c *testcluster.InProcess)
 // the calls take then is put back. Their list had a TTL, so that it shows: one that is made anew has none.
 func callsTakeNothingForClientsThatLeft(t *testing.T, c *testcluster.InProcess) {
 	a, b, _ := keysApart(c, "gone")
-	w, busy, held := harness.DialWire(t, c.Nodes[0].Addr()), harness.DialWire(t, c.Nodes[1].Addr()), harness.DialWire(t, c.Nodes[1].Addr())
-	harness.Expect(t, held, "SUBSCRIBE held", "...")
+	w, busy := harness.DialWire(t, c.Nodes[0].Addr()), harness.DialWire(t, c.Nodes[1].Addr())
+	var nodes []*harness.Wire
+	for _, n := range c.Nodes {
+		nodes = append(nodes, harness.DialWire(t, n.Addr()))
+	}
+	echoes := func() (all []string) { // the script calls ECHO when it holds the partition
+		for _, n := range nodes {
+			all = append(all, regexp.MustCompile(`cmdstat_echo:calls=\d+`).FindString(n.Do(t, "INFO commandstats")))
+		}
+		return all
+	}
 	leaves := func(call, list string) (served bool) {
 		harness.Expect(t, w, "RPUSH "+a+" "+list, "...", "EXPIRE "+a+" 1000", "(integer) 1")
 		before := w.Do(t, "LRANGE "+a+" 0 -1")
-		busy.Send("EVAL", "redis.call('PUBLISH', 'held', '') while true do end", "1", b)
-		held.Reply(t)
+		earlier := echoes()
+		busy.Send("EVAL", "redis.call('ECHO', '') while true do end", "1", b)
+		c.Await("the script", func() bool { return !slices.Equal(echoes(), earlier) })
 		gone := harness.DialWire(t, c.Nodes[2].Addr())
 		args := strings.Fields(strings.NewReplacer("$a", a, "$b", b).Replace(call))
 		gone.Send(args...)
