@@ -11,6 +11,14 @@ import (
 // writes; of the reads it tells them some, so that who leads next does not begin with
 // the keys that are wanted most. Followers tell the leader of the reads that they have served.
 
+// roomySampleTicks is the interval between samples while nothing is about to be evicted.
+const roomySampleTicks = 10
+
+func (l *Log) mayEvictSoon() bool {
+	limit := l.ks.MaxMemory()
+	return l.memory.Limited() || limit > 0 && l.ks.Dataset() > limit/2
+}
+
 // sendAccessSamples sends these samples, in one message per node:
 //
 //	(partition uvarint | length uvarint | 32 bits of the hash of each)*

@@ -47,7 +47,9 @@ func (l *Log) tick() {
 		if n%ruleEvery == 0 {
 			l.sendMissingRules()
 		}
-		l.sendAccessSamples()
+		if n%roomySampleTicks == 0 || l.mayEvictSoon() {
+			l.sendAccessSamples()
+		}
 		l.renewReadLeases()
 		l.endGuards(time.Now())
 	}

@@ -7,9 +7,12 @@ import (
 	"github.com/cachedserver/cached/server/shard/budget"
 )
 
+// Limited reports whether some member is close to its limit, or a prefix has a quota.
+func (c *Controller) Limited() bool { return c.tight.Load() || c.ks.Bounded() }
+
 // Tick broadcasts this node's report if one is due. One goroutine must call it every 100 ms.
 func (c *Controller) Tick() {
-	state := nodeState{maxMemory: c.ks.MaxMemory(), topology: c.cluster.Topology(), limited: c.tight.Load() || c.ks.Bounded()}
+	state := nodeState{maxMemory: c.ks.MaxMemory(), topology: c.cluster.Topology(), limited: c.Limited()}
 	for p := range state.topology.Partitions {
 		state.applied += c.cluster.Applied(p)
 	}
