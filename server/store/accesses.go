@@ -9,9 +9,10 @@ import "math/bits"
 // The set is a direct-mapped table of hash fragments. A hot key takes one slot however often
 // it is read, which leaves room for the rarely read keys that are close to eviction.
 type accessSamples struct {
-	frags   []uint32 // 0: empty; nil until the first read
+	frags   []uint32 // nil until the first read
+	used    []uint64 // a bit for each slot in use, so that a take does not scan a sparse table
 	held    int      // slots in use
-	next    int      // where the last take stopped, so that no slot is favoured
+	next    int      // where the next take starts, so that no slot is favoured
 	evicted int64    // the stripe's eviction count at the last take
 }
 
@@ -31,12 +32,14 @@ func (s *stripe) sampleAccess(frag uint32) { s.accesses.add(frag, sampleSlots/le
 func (t *accessSamples) add(frag uint32, slots int) {
 	if t.frags == nil {
 		t.frags = make([]uint32, max(slots, minSampleSlots))
+		t.used = make([]uint64, len(t.frags)/64)
 	}
-	slot := &t.frags[int(frag)&(len(t.frags)-1)]
-	if *slot == 0 {
+	i := int(frag) & (len(t.frags) - 1)
+	if word, bit := &t.used[i/64], uint64(1)<<(i%64); *word&bit == 0 {
+		*word |= bit
 		t.held++
 	}
-	*slot = frag
+	t.frags[i] = frag
 }
 
 // takeSamples removes samples from the set and passes them to visit.
@@ -53,17 +56,18 @@ func (s *stripe) takeFollowerReads(visit func(frag uint32)) {
 
 // take removes up to left samples.
 func (t *accessSamples) take(left int, visit func(frag uint32)) {
-	for range t.frags {
-		if left == 0 || t.held == 0 {
-			return
+	for left > 0 && t.held > 0 {
+		i := t.next
+		if rest := t.used[i/64] >> (i % 64); rest == 0 {
+			i |= 63
+		} else {
+			i += bits.TrailingZeros64(rest)
+			t.used[i/64] &^= 1 << (i % 64)
+			t.held, left = t.held-1, left-1
+			visit(t.frags[i])
 		}
-		t.next = (t.next + 1) & (len(t.frags) - 1)
-		if slot := &t.frags[t.next]; *slot != 0 {
-			visit(*slot)
-			*slot, t.held, left = 0, t.held-1, left-1
-		}
+		t.next = (i + 1) & (len(t.frags) - 1)
 	}
-	t.held = 0
 }
 
 // AccessSamples appends some of the accesses that a partition had since the last call, each as

@@ -47,3 +47,19 @@ func TestAccessSamplesReachTheSameKeys(t *testing.T) {
 		}
 	}
 }
+
+func TestEachAccessSampleIsTakenOnceInRotation(t *testing.T) {
+	var set accessSamples
+	var got []uint32
+	take := func(n int) { set.take(n, func(frag uint32) { got = append(got, frag) }) }
+	for _, frag := range []uint32{255, 0, 63, 64, 200, 63} {
+		set.add(frag, 256)
+	}
+	take(3)
+	set.add(1, 256)
+	take(10)
+	take(10)
+	if want := "[0 63 64 200 255 1]"; fmt.Sprint(got) != want {
+		t.Errorf("took %v, want %s", got, want)
+	}
+}
