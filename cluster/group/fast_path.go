@@ -316,8 +316,9 @@ func (x *fastPath) run() {
 }
 
 // settleEvery is how long Raft waits to be told what quorum followers have answered for, unless the log
-// is heavy: it keeps what Raft has not counted. All groups tell Raft at the same tick, in one wakeup.
-const settleEvery = alarm.Tick
+// is heavy: it keeps what Raft has not counted. All groups tell Raft in one wakeup. The period differs from
+// alarm.Tick, so that requests seldom wait for both this work and the node's other periodic work.
+const settleEvery = 90 * time.Millisecond
 
 // awaitReplicated answers for Raft's replication of a quorum follower, once in settleEvery, if the fast path does.
 // It leaves in args an entry up to which the quorum follower has all: Raft looks at no more than the
