@@ -58,6 +58,7 @@ func (p leasePair) write(line string) {
 }
 
 func TestReadLeases(t *testing.T) {
+	suite.Extended(t)
 	if suite.RunsAlone(t) {
 		return
 	}
@@ -111,7 +112,6 @@ func followersServeReads(t *testing.T, p leasePair) {
 
 // Followers learn of a commit only with a later message, so each comparison relies on the write's marks.
 func followersSeeEveryKindOfWrite(t *testing.T, p leasePair) {
-	suite.Extended(t)
 	keys := []string{p.tag + "a", p.tag + "b"}
 	rng := rand.New(rand.NewPCG(1, 1))
 	gen := commandgen.Generator{Rand: rng, Key: func(string) string { return keys[rng.IntN(len(keys))] }}
