@@ -1,6 +1,7 @@
 package group
 
 import (
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -285,7 +286,7 @@ func (p *peers) expire(now time.Duration) {
 		if q.held != nil && q.moved == 0 {
 			q.moved = now
 		}
-		if q.held != nil && now-q.moved > holdStalls {
+		if q.held != nil && (now-q.moved > holdStalls || p.group.wasRemoved(q.id)) {
 			gone = append(gone, q.held)
 			q.held = nil
 		}
@@ -295,6 +296,11 @@ func (p *peers) expire(now time.Duration) {
 	for _, s := range gone {
 		p.group.log.release(s.hold)
 	}
+}
+
+// wasRemoved reports whether the latest configuration lacks a server. Unlike Latest, it takes no lock.
+func (g *Group) wasRemoved(id ServerID) bool {
+	return !slices.ContainsFunc(g.raft().GetConfiguration().Configuration().Servers, func(s raft.Server) bool { return ServerID(s.ID) == id })
 }
 
 // Announce has the followers learn at once what is committed. They hear of it else with the
