@@ -43,8 +43,11 @@ func (s *stripe) changesBy(handle uint32, e entry, at int64) bool {
 
 // touchEntry records a command's access to an entry.
 func (v *view) touchEntry(s *stripe, handle uint32, e entry, hash uint64) {
-	s.touch(handle, e, hash, v.now)
-	if v.follower.active && s.policyOf(handle, e) != nil {
+	switch {
+	case !s.hit(handle, e, hash, v.now) || s.ks.o.Partitions == 0:
+	case v.follower.active:
 		s.followerReads.add(s.ks.frag(hash), followerReadSlots/len(s.ks.stripes))
+	default:
+		s.sampleAccess(s.ks.frag(hash))
 	}
 }

@@ -135,14 +135,20 @@ func (s *stripe) facts(p eviction.Policy, e entry, hash uint64) eviction.Entry {
 
 // touch marks an access.
 func (s *stripe) touch(handle uint32, e entry, hash uint64, now int64) {
+	if s.hit(handle, e, hash, now) && s.ks.o.Partitions > 0 {
+		s.sampleAccess(s.ks.frag(hash))
+	}
+}
+
+// hit is touch without a sample for other replicas. It reports whether the entry has a policy.
+func (s *stripe) hit(handle uint32, e entry, hash uint64, now int64) bool {
 	e.setClock(now)
-	if p := s.policyOf(handle, e); p != nil {
+	p := s.policyOf(handle, e)
+	if p != nil {
 		s.advanceClock(now)
 		p.Hit(handle, hash, s.tick(p))
-		if s.ks.o.Partitions > 0 {
-			s.sampleAccess(s.ks.frag(hash))
-		}
 	}
+	return p != nil
 }
 
 // tick dates an access for a policy, so that stripes can compare their victims. The policies that are exact
