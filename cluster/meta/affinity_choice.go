@@ -93,7 +93,10 @@ func (c *leaderChooser) busy(p int) bool {
 func (c *leaderChooser) transactional(p int) bool {
 	d := &c.demand[p]
 	rate := d.spanning * c.margin(p)
-	return rate >= max(minSpanning, minSamples*c.sampleRate) && rate*spanningCost >= d.requests-d.leased
+	if c.state.Feature < FeatureRelease7 && rate < minSamples*c.sampleRate { // older nodes sample transactions too
+		return false
+	}
+	return rate >= minSpanning && rate*spanningCost >= d.requests-d.leased
 }
 
 func (c *leaderChooser) eligible(p int, node NodeID) bool {

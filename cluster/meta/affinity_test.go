@@ -265,6 +265,29 @@ func TestLeasedReadsDoNotOutweighTransactions(t *testing.T) {
 	l.wantLeads(node, 5, 6)
 }
 
+func TestRandomTransactionsNearTheThresholdCauseFewTransfers(t *testing.T) {
+	for _, perSecond := range []int{64, 80, 96, 160} { // minSpanning corresponds to about 85
+		l, rnd, transfers := newTrafficLab(t, 3, 16), rand.New(rand.NewPCG(1, 1)), 0
+		l.state.Feature = FeatureRelease7
+		for range 150 {
+			traffic := l.plain(30, 30, 30)
+			traffic["n0"].Seconds, traffic["n0"].Weight = 2, 64
+			for range 2 * perSecond {
+				if pair := []int{rnd.IntN(16), rnd.IntN(16)}; pair[0] != pair[1] {
+					withTransactions(traffic, 1, pair...)
+				}
+			}
+			transfers += l.run(2, traffic)
+		}
+		if transfers > 2*16 {
+			t.Errorf("%d transactions per second: %d leaders moved in five minutes", perSecond, transfers)
+		}
+		if perSecond >= 96 {
+			l.wantOneLeader()
+		}
+	}
+}
+
 func TestLightlyUsedPartitionsFollowABusyQueue(t *testing.T) {
 	l := newTrafficLab(t, 3, 16)
 	traffic := withTransactions(l.plain(0), 30, 0, 1, 2)

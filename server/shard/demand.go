@@ -119,11 +119,12 @@ func (load *partitionLoad) add(clusterPort bool, weight int64) {
 	}
 }
 
-// countLinks counts a transaction that has locked other partitions in addition to its home.
+// countLinks counts a transaction that has locked other partitions in addition to its home. It does not sample,
+// because the few transactions among many other requests would then be counted too roughly for a stable placement.
 func (l *Log) countLinks(home int, others []*heldPartition, transactions int) {
 	d := &l.demand
-	weight := d.sample() * int64(transactions)
-	if weight == 0 || len(others) == 0 {
+	weight := int64(transactions)
+	if len(others) == 0 {
 		return
 	}
 	d.mu.Lock()
@@ -135,7 +136,6 @@ func (l *Log) countLinks(home int, others []*heldPartition, transactions int) {
 			d.links[pair] += weight
 		}
 	}
-	d.addSamples(len(others))
 }
 
 // TakeTraffic implements cluster.TrafficSource.

@@ -66,6 +66,20 @@ func TestSampledCountsEstimateTheLoad(t *testing.T) {
 	}
 }
 
+func TestTransactionsAreCountedExactlyAmongSampledRequests(t *testing.T) {
+	f, keys := newSingleLeaderFake(t)
+	c := f.client(0)
+	for range 10_000 {
+		c.look("GET", keys[0])
+	}
+	for range 7 {
+		f.exec(0, "INCR "+keys[0], "INCR "+keys[1])
+	}
+	if got := c.n.log.TakeTraffic(); got.Weight < 2 || len(got.Links) != 1 || got.Links[0].Count != 7 {
+		t.Errorf("counted %+v for 7 transactions", got)
+	}
+}
+
 func TestStreamingReportsOpenFeeds(t *testing.T) {
 	n := newFake(t, 1, 0).nodes[0]
 	s := subscribe(t, n)
