@@ -28,6 +28,7 @@ type plan struct {
 	one    bool // partition: transactions may combine any keys
 
 	fullMemory  bool
+	readMostly  bool
 	twoReplicas bool
 	oneReplica  bool
 	longFaults  []string // see nemesis.longFaults
@@ -72,6 +73,7 @@ func planOf(seed uint64, rounds int) plan {
 	}
 	replicas := number("CHAOS_REPLICAS", []int{3, 3, 3, 2, 3, 1, 3}[seed%7])
 	p.twoReplicas, p.oneReplica = replicas == 2, replicas == 1
+	p.readMostly = !p.oneReplica && useReadMostly(seed%3 != 0)
 	if seed%4 == 1 && !slices.Contains(p.args, "--dead-after") { // no fault lasts long enough for a reset
 		p.args = append(p.args, "--partition-loss-policy", "reset", "--dead-after", "30")
 	}
@@ -114,20 +116,23 @@ func play(t *testing.T, p plan) {
 		stop := crew(8, combining, p.seed, f, notes, books, d)
 		defer stop()
 		defer n.auditor.watch()()
-		for _, name := range p.faults {
-			n.between(100*time.Millisecond, time.Second)
-			if name == "" {
-				name = n.choose()
+		found := p.underReads(t, f, notes, func() {
+			for _, name := range p.faults {
+				n.between(100*time.Millisecond, time.Second)
+				if name == "" {
+					name = n.choose()
+				}
+				if err := n.strike(name); err != nil {
+					trouble = append(trouble, err.Error())
+					return
+				}
 			}
-			if err := n.strike(name); err != nil {
+			if err := errors.Join(n.auditor.awaitTolerance(n.rnd), f.AwaitReady(90*time.Second)); err != nil {
 				trouble = append(trouble, err.Error())
-				return
 			}
-		}
-		if err := errors.Join(n.auditor.awaitTolerance(n.rnd), f.AwaitReady(90*time.Second)); err != nil {
-			trouble = append(trouble, err.Error())
-		}
-		time.Sleep(300 * time.Millisecond)
+			time.Sleep(300 * time.Millisecond)
+		})
+		trouble = append(trouble, found...)
 	})
 	trouble = slices.Concat(trouble, violations, n.auditor.violations)
 	trouble = append(trouble, verdict(f, notes, books, d)...)
@@ -198,7 +203,7 @@ func TestHistories(t *testing.T) {
 	rounds := [][]string{{"kill", "pause", "isolate"}, {"roll", "oneWay", "link"}}
 	for i, names := range rounds {
 		t.Run(fmt.Sprint(i), func(t *testing.T) {
-			p := plan{seed: uint64(number("CHAOS_SEED", 1) + i), nodes: 3, args: []string{"--partitions", "16"}}
+			p := plan{seed: uint64(number("CHAOS_SEED", 1) + i), nodes: 3, args: []string{"--partitions", "16"}, readMostly: useReadMostly(true)}
 			for _, name := range names {
 				p.faults = append(p.faults, name)
 			}

@@ -29,6 +29,9 @@
 // keys during the faults (see tests/METHODS.md). In these runs, clients also combine keys of
 // several partitions. CHAOS_FULL_MEMORY=1 selects the mode for every seed, and 0 for none.
 //
+// Two thirds of the runs and two simulations in seven use read-mostly mode, in which followers serve
+// reads under leases while the nodes' clocks drift. CHAOS_READ_MOSTLY=1 selects it for every seed, and 0 for none.
+//
 // A seventh of the runs have two replicas and another seventh have one. CHAOS_REPLICAS selects the
 // number for every seed.
 //

@@ -67,11 +67,14 @@ func withLookAside(t *testing.T, c cacheCase, test func(t *testing.T, la *lookAs
 	suite.Virtual(t, func(t *testing.T) { test(t, startLookAside(t, c, seed, dir)) })
 }
 
-func checkSteadyState(t *testing.T, c cacheCase) {
+// checkSteadyState returns the percentage of the reads that followers served.
+func checkSteadyState(t *testing.T, c cacheCase) (onFollowers int) {
 	withLookAside(t, c, func(t *testing.T, la *lookAside) {
 		la.run(10)
+		before := la.w.leaseReads()
 		h := la.run(4)
-		t.Logf("%v; loss %.2f; partitions in KiB: %v", h, h.loss(), la.partitionSizes())
+		onFollowers = 100 * int(la.w.leaseReads()-before) / h.requests
+		t.Logf("%v; loss %.2f; %d %% of the reads on followers; partitions in KiB: %v", h, h.loss(), onFollowers, la.partitionSizes())
 		if h.loss() > steadyLoss {
 			t.Errorf("the cluster loses more than %.1f points", steadyLoss)
 		}
@@ -82,11 +85,15 @@ func checkSteadyState(t *testing.T, c cacheCase) {
 			}
 		}
 	})
+	return onFollowers
 }
 
 func TestFullClusterHitRatioMatchesSingleNode(t *testing.T) {
 	suite.Long(t)
-	checkSteadyState(t, cacheCase{policy: "allkeys-" + eviction.Default})
+	// The requests are spread over three nodes, so followers receive two thirds of them.
+	if onFollowers := checkSteadyState(t, cacheCase{policy: "allkeys-" + eviction.Default}); onFollowers < 33 {
+		t.Errorf("followers served only %d %% of the reads, too few to show that eviction sees them", onFollowers)
+	}
 }
 
 // TestNoPolicyDrifts runs three cases, or in a soak run all cases with all main policies.

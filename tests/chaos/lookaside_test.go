@@ -151,12 +151,24 @@ func (la *lookAside) askCluster(keys []string) (hits int) {
 
 // pipeline sends commands to one node. Any error reply fails the test.
 func (la *lookAside) pipeline(commands [][][]byte) []protocol.Reply {
-	n := la.w.node(la.entry())
 	var out protocol.Writer
+	la.w.node(la.entry()).pipeline(&out, commands)
+	in, replies := protocol.NewDecoder(newReader(out.Drain())), make([]protocol.Reply, len(commands))
+	for i := range replies {
+		r, err := in.Read()
+		if replies[i] = r; judge(r, err) != done && !la.w.t.Failed() {
+			la.w.t.Errorf("%s %s: %s, %v", commands[i][0], commands[i][1], r.Str, err)
+		}
+	}
+	return replies
+}
+
+// pipeline runs commands as a session does that has received them together.
+func (n *simulated) pipeline(out *protocol.Writer, commands [][][]byte) {
 	calls := n.log.NewInflight()
-	c := n.prepare(&out, 0, 1, toArgs([]string{"DBSIZE"}))
+	c := n.prepare(out, 0, 1, toArgs([]string{"DBSIZE"}))
 	for _, args := range commands {
-		c.Cmd, _ = la.w.table.Resolve(args)
+		c.Cmd, _ = n.world.table.Resolve(args)
 		if c.Args, c.Inflight = args, calls; calls.Taken() > 0 {
 			c.Out = calls.Out()
 		}
@@ -170,15 +182,7 @@ func (la *lookAside) pipeline(commands [][][]byte) []protocol.Reply {
 	calls.Submit(func() { close(answered) })
 	n.log.Flush()
 	<-answered
-	calls.Complete(&out, func(int, *protocol.Writer, int) {})
-	in, replies := protocol.NewDecoder(newReader(out.Drain())), make([]protocol.Reply, len(commands))
-	for i := range replies {
-		r, err := in.Read()
-		if replies[i] = r; judge(r, err) != done && !la.w.t.Failed() {
-			la.w.t.Errorf("%s %s: %s, %v", commands[i][0], commands[i][1], r.Str, err)
-		}
-	}
-	return replies
+	calls.Complete(out, func(int, *protocol.Writer, int) {})
 }
 
 func (la *lookAside) askSingle(keys []string) (hits int) {

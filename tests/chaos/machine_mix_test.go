@@ -121,6 +121,7 @@ func (w *world) playMachineFault(f *machineFault, s setup) {
 	w.t.Logf("%s on %v with %+v", f.name, nodes, s)
 	s.apply(w)
 	w.chooseLeaderMode()
+	w.chooseReadMode()
 	defer w.end()
 	w.start()
 	clients := 3
@@ -129,12 +130,13 @@ func (w *world) playMachineFault(f *machineFault, s setup) {
 	}
 	w.audited(func() {
 		w.underPressure(func() {
-			defer w.startClients(clients, w.visitor)()
-			time.Sleep(time.Duration(1000+w.rnd.IntN(3000)) * time.Millisecond)
-			if err := w.auditor.strike(f, nodes, longFault, w.rnd); err != nil {
-				w.t.Error(err)
-			}
-			time.Sleep(time.Second)
+			w.withClients(clients, w.visitor, func() {
+				time.Sleep(time.Duration(1000+w.rnd.IntN(3000)) * time.Millisecond)
+				if err := w.auditor.strike(f, nodes, longFault, w.rnd); err != nil {
+					w.t.Error(err)
+				}
+				time.Sleep(time.Second)
+			})
 		})
 	})
 	w.ready(time.Minute)

@@ -143,7 +143,7 @@ func hold(begin, end string, args ...string) (undo, error) {
 	return release, nil
 }
 
-// clockFile holds the offset of a node's wall clock. See testdata/wallclock.go.
+// clockFile holds the settings of a node's clocks. See testdata/wallclock.go.
 func clockFile(n *testcluster.Node) string { return n.Dir() + ".clock" }
 
 func writeClockOffset(n *testcluster.Node, offset time.Duration) error {
@@ -158,8 +158,8 @@ func (n *nemesis) setClock(i int, offset time.Duration) error {
 	return writeClockOffset(n.cluster.Node(i), offset)
 }
 
-// settableClockBinary builds cached with a wall clock that setClock can change. A build overlay adds
-// it, so the released binary has no such hook. It returns "" if CACHED_BIN selects another binary.
+// settableClockBinary builds cached with clocks that setClock and setClockRate can change. A build overlay adds
+// them, so the released binary has no such hook. It returns "" if CACHED_BIN selects another binary.
 func settableClockBinary(t testing.TB) string {
 	if os.Getenv("CACHED_BIN") != "" {
 		return ""
@@ -180,7 +180,7 @@ func settableClockBinary(t testing.TB) string {
 		check(fmt.Errorf("%s must contain %q once", original, options))
 	}
 	edited, overlay, binary := filepath.Join(dir, "serve.go"), filepath.Join(dir, "overlay.json"), filepath.Join(dir, "cached")
-	check(os.WriteFile(edited, []byte(strings.Replace(string(source), options, options+"WallClock: settableWallClock(), ", 1)), 0o600))
+	check(os.WriteFile(edited, []byte(strings.Replace(string(source), options, options+"WallClock: settableWallClock(), OpenBus: openDriftingBus, ", 1)), 0o600))
 	replace, err := json.Marshal(map[string]any{"Replace": map[string]string{
 		original: edited,
 		filepath.Join(filepath.Dir(original), "wallclock.go"): filepath.Join(root, "tests/chaos/testdata/wallclock.go"),

@@ -57,6 +57,8 @@ type world struct {
 	rules    []shard.Rule    // prefix rules, which a server reads from the cluster metadata
 	pressure *memoryPressure // nil unless the seed runs in full-memory mode
 
+	readMostly *readMostly // nil unless the seed runs in read-mostly mode
+
 	leaderMode leaderMode
 	shifting   atomic.Bool // see shiftingTraffic
 
@@ -607,7 +609,7 @@ func (w *world) resetConnections() {
 // storm has clients at work, each with a number from 1 on, during so many faults.
 func (w *world) storm(rounds, clients int, work func(id int, stop chan struct{})) {
 	w.audited(func() {
-		w.underPressure(func() { w.injectFaults(rounds, clients, work) })
+		w.underPressure(func() { w.withClients(clients, work, func() { w.injectFaults(rounds) }) })
 	})
 }
 
@@ -621,8 +623,7 @@ func (w *world) startClients(clients int, work func(id int, stop chan struct{}))
 	return func() { close(stop); all.Wait() }
 }
 
-func (w *world) injectFaults(rounds, clients int, work func(id int, stop chan struct{})) {
-	defer w.startClients(clients, work)()
+func (w *world) injectFaults(rounds int) {
 	if w.leaderMode == followShiftingTraffic {
 		w.shifting.Store(true)
 		defer w.shifting.Store(false)
@@ -647,6 +648,7 @@ func simulate(t *testing.T, seed uint64, rounds int) {
 		w := newWorld(t, seed, dir)
 		w.chooseMemoryMode()
 		w.chooseLeaderMode()
+		w.chooseReadMode()
 		defer w.end()
 		w.start()
 		w.storm(rounds, 6, w.visitor)
@@ -725,6 +727,9 @@ func (w *world) conclude(history any) {
 	mode := ""
 	if w.pressure != nil {
 		mode = fmt.Sprintf("; %s, %v", w.policy, w.pressure)
+	}
+	if w.readMostly != nil {
+		mode += "; " + w.readMostly.String()
 	}
 	if w.auditor != nil {
 		mode += "; " + w.auditor.String()

@@ -23,7 +23,7 @@ func TestTwoReplicasKeepTransactionsSerializable(t *testing.T) {
 			w, d := combined(t, uint64(seed), 4, false, func(w *world, d *diary) {
 				w.storm(2, 4, func(id int, stop chan struct{}) { w.combine(d, id, stop) })
 				w.expectNoLoss()
-			}, withTwoReplicas)
+			}, withTwoReplicas, (*world).chooseReadMode)
 			d.judge(w)
 		})
 	}

@@ -59,8 +59,9 @@ type node struct {
 	id     bus.NodeID
 	addr   string
 	paused bool
-	loss   float64 // see DropPackets
-	life   *life   // nil: nothing runs
+	loss   float64               // see DropPackets
+	life   *life                 // nil: nothing runs
+	drift  atomic.Pointer[drift] // see SetClockRate
 }
 
 // link is one direction between two nodes.
@@ -101,7 +102,7 @@ func (s *Sim) Open(opts bus.Options) (*bus.Bus, error) {
 	n.life = l
 	s.mu.Unlock()
 	opts.Network, opts.Faults, opts.Listen = l, faults{s}, n.addr
-	opts.Now = func() time.Duration { return time.Since(s.start) }
+	opts.Now = func() time.Duration { return n.clock(time.Since(s.start)) }
 	return bus.Open(opts)
 }
 
