@@ -141,8 +141,9 @@ func (r *readHolds) holdOf(id ServerID) *readHold {
 }
 
 // settle ends the delay that a holder is causing, and bars the holder if the delay was long or outlasted the hold.
+// A short hold may end while an entry is in flight, which is not the holder's fault.
 func (h *readHold) settle(now time.Duration) {
-	if h.owesSince != 0 && (now-h.owesSince >= penaltyLag || now >= h.until) {
+	if lag := now - h.owesSince; h.owesSince != 0 && (lag >= penaltyLag || lag > renewableLag && now >= h.until) {
 		if now > h.barredUntil+maxBackoff {
 			h.backoff = 0
 		}
