@@ -103,6 +103,9 @@ func (x *fastPath) startProgress(term uint64, quorum []*peer) bool {
 	for _, p := range quorum {
 		s, _ := c.Find(p.id)
 		from := p.end()
+		if from > g.committed() { // its acknowledgement may have gone to the previous start, so it must be repeated
+			from--
+		}
 		at := g.log.termAt(from)
 		if !s.Voter || from == 0 || at == 0 {
 			return false
