@@ -107,6 +107,8 @@ func (pt *partition) commit(e *wire.Entry) (pr *proposal, err error) {
 			pt.releaseEvents(allRuns)
 			pt.dropSpeculation(ahead)
 			defer pt.openGate(ranAhead)
+		} else {
+			pt.log.speculations.CommitRun(pt.p) // all readers of its keys now wait for the outcome
 		}
 	}
 	pt.latestEntryTime.Store(max(pt.latestEntryTime.Load(), e.Now))

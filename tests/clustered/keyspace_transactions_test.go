@@ -54,7 +54,13 @@ func keyspaceWritesReachOtherClients(t *testing.T, c *testcluster.InProcess) {
 	for _, write := range []string{"FLUSHDB", "SWAPDB 0 1", "FLUSHALL"} {
 		harness.Expect(t, other, "SET a 1", "OK", "WATCH a", "OK")
 		tracking := harness.DialWire(t, c.Nodes[2].Addr())
-		harness.Expect(t, tracking, "HELLO 3", "...", "CLIENT TRACKING ON", "OK", "GET a", `"1"`)
+		harness.Expect(t, tracking, "HELLO 3", "...", "CLIENT TRACKING ON", "OK")
+		tracking.Send("GET", "a")
+		for got := tracking.Reply(t); got != `"1"`; got = tracking.Reply(t) {
+			if !strings.Contains(got, "invalidate") { // one for the previous flush may still arrive
+				t.Fatalf("GET a: %s", got)
+			}
+		}
 		checkExec(t, w, write, "OK")
 		if got := tracking.Reply(t); !strings.Contains(got, "invalidate") {
 			t.Errorf("after %s, the tracking client received %s", write, got)
