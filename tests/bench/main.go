@@ -106,6 +106,11 @@ func run() error {
 	if render {
 		return renderAgain(b.out)
 	}
+	for _, binary := range []*string{&b.cached, &b.earlier} {
+		if abs, err := filepath.Abs(*binary); *binary != "" && err == nil { // servers start in other directories
+			*binary = abs
+		}
+	}
 	if b.timed.rows != nil {
 		b.out = ""
 	} else if b.headline {
