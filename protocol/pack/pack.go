@@ -103,3 +103,11 @@ func AppendFlag(dst []byte, set bool) []byte {
 	}
 	return append(dst, 0)
 }
+
+// AppendUvarints appends each number as an unsigned varint.
+func AppendUvarints(b []byte, numbers ...uint64) []byte {
+	for _, n := range numbers {
+		b = binary.AppendUvarint(b, n)
+	}
+	return b
+}

@@ -1,7 +1,6 @@
 package shard
 
 import (
-	"encoding/binary"
 	"sync/atomic"
 	"time"
 
@@ -130,7 +129,7 @@ func (l *Log) leaseRequest(leader cluster.NodeID) (request []byte, tables map[in
 			tables = map[int]*pendingKeys{}
 		}
 		tables[p] = t
-		request = appendUvarints(request, uint64(p), t.epoch, t.term)
+		request = pack.AppendUvarints(request, uint64(p), t.epoch, t.term)
 	}
 	return request, tables
 }
@@ -149,7 +148,7 @@ func (l *Log) grantLeases(to cluster.NodeID, request []byte) (grants []byte) {
 			continue
 		}
 		if g, ok := l.cluster.GrantReadLease(pt.p, to, epoch, term, pt.gateIsOpen); ok {
-			grants = appendUvarints(grants, p, uint64(g.Duration), g.Start, g.Last, uint64(pt.now()))
+			grants = pack.AppendUvarints(grants, p, uint64(g.Duration), g.Start, g.Last, uint64(pt.now()))
 		}
 	}
 	return grants
@@ -179,11 +178,4 @@ func (l *Log) acceptLeases(sent time.Duration, tables map[int]*pendingKeys, gran
 			l.leases.heldTill.Store(till)
 		}
 	}
-}
-
-func appendUvarints(b []byte, list ...uint64) []byte {
-	for _, n := range list {
-		b = binary.AppendUvarint(b, n)
-	}
-	return b
 }

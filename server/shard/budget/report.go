@@ -90,15 +90,15 @@ var errMalformed = errors.New("budget: malformed memory report")
 
 func (r *report) encode() []byte {
 	b := binary.LittleEndian.AppendUint64(make([]byte, 0, 64+32*len(r.partitions)), r.origin)
-	b = appendUvarints(b, r.seq, r.round, r.ack, r.evictions)
+	b = pack.AppendUvarints(b, r.seq, r.round, r.ack, r.evictions)
 	b = appendVarints(b, r.maxMemory, r.capacity, r.since, int64(r.announced.Partition), r.announced.Bytes)
-	b = appendUvarints(b, uint64(len(r.announced.Prefixes)))
+	b = pack.AppendUvarints(b, uint64(len(r.announced.Prefixes)))
 	for _, p := range r.announced.Prefixes {
 		b = appendVarints(pack.AppendBytes(b, p.Prefix), p.Bytes)
 	}
-	b = appendUvarints(b, uint64(len(r.partitions)))
+	b = pack.AppendUvarints(b, uint64(len(r.partitions)))
 	for _, p := range r.partitions {
-		b = appendUvarints(b, uint64(p.ID), uint64(len(p.Groups)))
+		b = pack.AppendUvarints(b, uint64(p.ID), uint64(len(p.Groups)))
 		for _, u := range p.Groups {
 			b = appendVarints(pack.AppendBytes(b, u.Prefix), u.Stored, u.Pending, u.Evictable)
 			b = binary.LittleEndian.AppendUint64(b, u.Coldness)
@@ -133,13 +133,6 @@ func decodeReport(body []byte, partitions int) (report, error) {
 		return report{}, errMalformed
 	}
 	return r, nil
-}
-
-func appendUvarints(b []byte, numbers ...uint64) []byte {
-	for _, n := range numbers {
-		b = binary.AppendUvarint(b, n)
-	}
-	return b
 }
 
 func appendVarints(b []byte, numbers ...int64) []byte {

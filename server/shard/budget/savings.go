@@ -79,7 +79,7 @@ func (s Savings) appendTo(b []byte) []byte {
 	if !s.Enabled && len(s.Replicas) == 0 {
 		return b
 	}
-	b = appendUvarints(pack.AppendFlag(b, s.Enabled), uint64(len(s.Replicas)))
+	b = pack.AppendUvarints(pack.AppendFlag(b, s.Enabled), uint64(len(s.Replicas)))
 	for _, r := range s.Replicas {
 		b = appendVarints(b, int64(r.Partition), r.Size, r.Saved)
 	}
