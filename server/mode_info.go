@@ -74,7 +74,7 @@ func (m clusterMode) collectCluster(s *info.Snapshot) {
 	figures := node.Figures()
 	c.Node, c.Divergences = &figures, srv.shards.Divergences()
 	c.Forwarded, c.Received = srv.shards.Forwarded()
-	c.LeaseReads, _ = srv.shards.LeaseReads()
+	c.LeaseReads = srv.shards.LeaseReads()
 	c.ReadLeases = int64(srv.shards.ReadLeases())
 	c.Hits, c.Misses = srv.recorder.Lookups()
 	c.Unserved, _ = srv.outages.Total(s.Time)

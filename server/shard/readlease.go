@@ -66,14 +66,13 @@ func (l *Log) ReturnReadLeases() {
 	}
 }
 
-// LeaseReads returns how many linearizable reads this node has served as a follower, and how many it has
-// passed to a leader. A read counts once for each of its partitions.
-func (l *Log) LeaseReads() (served, forwarded int64) {
+// LeaseReads returns how many linearizable reads this node has served as a follower. A read counts once
+// for each of its partitions.
+func (l *Log) LeaseReads() (n int64) {
 	for p := range l.parts {
-		d := &l.parts[p].follower.demand
-		served, forwarded = served+d.served.Load(), forwarded+d.forwarded.Load()
+		n += l.parts[p].follower.demand.served.Load()
 	}
-	return served, forwarded
+	return n
 }
 
 // ReadLeases returns the number of partitions on which this node holds a read lease.

@@ -51,7 +51,7 @@ func (w *world) admitsClients(i int) bool {
 
 func (w *world) leaseReads() (sum int64) {
 	for _, i := range w.running() {
-		served, _ := w.node(i).log.LeaseReads()
+		served := w.node(i).log.LeaseReads()
 		sum += served
 	}
 	return sum
