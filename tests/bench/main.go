@@ -41,7 +41,7 @@ type bench struct {
 	pairs    int
 	quick    bool
 	headline bool   // measure the rows of headlineRows, and keep the other rows of their chapters
-	traces   string // folder of the traces
+	traces   string // directory of the traces
 
 	cached, earlier, memcached string // binaries
 
