@@ -93,6 +93,7 @@ func (g *Group) assemble() {
 	g.log.onStoring = g.fastPath.onStoring
 	g.log.onStored = func(entries []*raft.Log) {
 		g.reportStored(entries)
+		g.holds.expect(entries[len(entries)-1].Index)
 		g.fastPath.onStored(entries)
 		g.quiet.end()
 	}

@@ -55,6 +55,9 @@ type readHold struct {
 	start uint64
 	acked uint64
 
+	// silentSince is when the follower began to lack an entry without acknowledging any. It is 0 if it lacks none.
+	silentSince time.Duration
+
 	owes      uint64        // the committed index that it has delayed since owesSince
 	owesSince time.Duration // 0: it delays nothing
 
@@ -115,7 +118,13 @@ func (r *readHolds) grant(id ServerID, term, has uint64, fresh func() bool) (lea
 		if h.settle(now); now < h.barredUntil || h.term == term && has < h.owes || !fresh() {
 			return lease, false
 		}
-		h.term, h.start, h.acked, h.owes = term, lease.Last, lease.Last, 0
+		h.term, h.start, h.acked, h.owes, h.silentSince = term, lease.Last, lease.Last, 0, 0
+	case h.silentSince != 0:
+		// If the majority needs this follower, the commit is late too. That time counts towards the longest delay.
+		lease.Duration = min(lease.Duration, maxReadLease-(now-h.silentSince-renewableLag)/5*4)
+		if lease.Duration <= 0 {
+			return lease, false
+		}
 	}
 	lease.Start, h.until = h.start, max(h.until, now+lease.Hold()) // L2
 	return lease, true
@@ -153,6 +162,20 @@ func (h *readHold) settle(now time.Duration) {
 	h.owesSince = 0
 }
 
+// expect records that the leader has stored its log up to index, and needs each holder's acknowledgement of it.
+func (r *readHolds) expect(index uint64) {
+	if !r.live.Load() {
+		return
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, h := range r.holds {
+		if h.silentSince == 0 && h.acked < index {
+			h.silentSince = r.group.opts.Now()
+		}
+	}
+}
+
 // acknowledge records that a follower has stored the log of a term up to index.
 func (r *readHolds) acknowledge(id raft.ServerID, term, index uint64) {
 	if !r.live.Load() {
@@ -164,7 +187,10 @@ func (r *readHolds) acknowledge(id raft.ServerID, term, index uint64) {
 		if h.id != ServerID(id) || h.term != term || index <= h.acked {
 			continue
 		}
-		if h.acked = index; h.owesSince != 0 && index >= h.owes {
+		if h.acked, h.silentSince = index, 0; index < r.group.log.offered.Load() {
+			h.silentSince = r.group.opts.Now()
+		}
+		if h.owesSince != 0 && index >= h.owes {
 			h.settle(r.group.opts.Now())
 		}
 		if r.changed != nil {

@@ -20,11 +20,16 @@ func (l *lab) leased() (lead, other, holder *replica, lease group.ReadLease) {
 	l.expressed(lead)
 	other = quorumFollowerOf(all, lead)
 	holder = others(others(all, lead), other)[0]
+	return lead, other, holder, l.awaitLease(lead, holder)
+}
+
+func (l *lab) awaitLease(lead, holder *replica) (lease group.ReadLease) {
+	l.t.Helper()
 	l.eventually("a read lease", 5*time.Second, func() (ok bool) {
 		lease, ok = grant(lead, holder)
 		return ok && lease.Duration == 150*time.Millisecond
 	})
-	return lead, other, holder, lease
+	return lease
 }
 
 func TestWritesReachALeaseHolderBeforeTheyAreApplied(t *testing.T) {
@@ -50,39 +55,56 @@ func TestWritesReachALeaseHolderBeforeTheyAreApplied(t *testing.T) {
 }
 
 func TestASilentHolderDelaysWritesOnce(t *testing.T) {
-	bubble(t, func(t *testing.T, l *lab) {
-		lead, other, holder, lease := l.leased()
-		l.sim.Pause(holder.node)
-		began, applied, ended := l.now(), lead.Applied(), make(chan error, 1)
-		go func() {
-			_, err := lead.do(op{Kind: "set", Key: "k", Value: "new"})
-			ended <- err
-		}()
-		for len(ended) == 0 {
-			if l.now()-began < lease.Hold() && max(lead.Applied(), other.Applied()) > applied {
-				t.Fatalf("the write was applied %s into a hold of %s", l.now()-began, lease.Hold())
-			}
-			grant(lead, holder) // as if only its disk hung
-			lead.Announce()
-			time.Sleep(time.Millisecond)
-		}
-		if err, took := <-ended, l.now()-began; err != nil || took > 200*time.Millisecond {
-			t.Fatalf("the write ended with %v after %s", err, took)
-		}
-		l.sim.Resume(holder.node)
-		for resumed := l.now(); l.now()-resumed < 1900*time.Millisecond; time.Sleep(50 * time.Millisecond) {
-			if _, ok := grant(lead, holder); ok || !acknowledges(lead, 2*time.Millisecond) {
-				t.Fatalf("%s later: lease %v; want none, and prompt writes", l.now()-resumed, ok)
-			}
-		}
-		l.eventually("a new lease", time.Second, func() (ok bool) {
-			lease, ok = grant(lead, holder)
-			return ok
+	t.Run("lazy follower", func(t *testing.T) {
+		bubble(t, func(t *testing.T, l *lab) {
+			lead, other, holder, lease := l.leased()
+			silenceHolder(t, l, lead, other, holder, lease)
 		})
-		if lease.Start != lead.Last() {
-			t.Errorf("the new lease starts at %d, but the log ends at %d", lease.Start, lead.Last())
-		}
 	})
+	// The write is committed late, when the lazy follower has received it.
+	t.Run("quorum follower", func(t *testing.T) {
+		bubble(t, func(t *testing.T, l *lab) {
+			all := l.found(abc...)
+			lead := l.leader(all)
+			l.expressed(lead)
+			holder := quorumFollowerOf(all, lead)
+			writes(t, lead, 3) // the lazy follower now waits for its next batch
+			silenceHolder(t, l, lead, others(others(all, lead), holder)[0], holder, l.awaitLease(lead, holder))
+		})
+	})
+}
+
+func silenceHolder(t *testing.T, l *lab, lead, other, holder *replica, lease group.ReadLease) {
+	l.sim.Pause(holder.node)
+	began, applied, ended := l.now(), lead.Applied(), make(chan error, 1)
+	go func() {
+		_, err := lead.do(op{Kind: "set", Key: "k", Value: "new"})
+		ended <- err
+	}()
+	for len(ended) == 0 {
+		if l.now()-began < lease.Hold() && max(lead.Applied(), other.Applied()) > applied {
+			t.Fatalf("the write was applied %s into a hold of %s", l.now()-began, lease.Hold())
+		}
+		grant(lead, holder) // as if only its disk hung
+		lead.Announce()
+		time.Sleep(time.Millisecond)
+	}
+	if err, took := <-ended, l.now()-began; err != nil || took > 200*time.Millisecond {
+		t.Fatalf("the write ended with %v after %s", err, took)
+	}
+	l.sim.Resume(holder.node)
+	for resumed := l.now(); l.now()-resumed < 1900*time.Millisecond; time.Sleep(50 * time.Millisecond) {
+		if _, ok := grant(lead, holder); ok || !acknowledges(lead, 2*time.Millisecond) {
+			t.Fatalf("%s later: lease %v; want none, and prompt writes", l.now()-resumed, ok)
+		}
+	}
+	l.eventually("a new lease", time.Second, func() (ok bool) {
+		lease, ok = grant(lead, holder)
+		return ok
+	})
+	if lease.Start != lead.Last() {
+		t.Errorf("the new lease starts at %d, but the log ends at %d", lease.Start, lead.Last())
+	}
 }
 
 // While the fast path is off, acknowledgements take the library's route.
