@@ -255,6 +255,7 @@ func (n *nemesis) terminate(i int) error {
 // roll restarts all nodes, each when the one before is ready.
 func (n *nemesis) roll() error {
 	for _, i := range n.running() {
+		n.auditor.beginOtherFault() // status is rightly ok between two restarts
 		if err := n.left(i); err != nil {
 			return err
 		}
