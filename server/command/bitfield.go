@@ -1,6 +1,10 @@
 package command
 
-import "math"
+import (
+	"math"
+
+	"github.com/cachedserver/cached/server/store"
+)
 
 var bitfieldCommands = []Command{
 	{
@@ -120,7 +124,7 @@ func (c *Call) fieldOps() (ops []fieldOp, size int, ok bool) {
 			return nil, 0, false
 		}
 		if op.kind != opGet {
-			size = max(size, int((op.offset+uint64(op.width)-1)/8)+1)
+			size = max(size, spanOfBits(op.offset, op.width).To)
 		}
 		ops = append(ops, op)
 	}
@@ -180,7 +184,13 @@ func (c *Call) writeFields(ops []fieldOp, size int) {
 	}
 	grown := lenOf(v, found) < size
 	c.creates(key)
-	b := c.editBits(key, v, found, size)
+	spans := make([]store.Span, 0, 16)
+	for i := range ops {
+		if ops[i].kind != opGet {
+			spans = append(spans, spanOfBits(ops[i].offset, ops[i].width))
+		}
+	}
+	b := c.editBits(key, v, found, size, spans...)
 	changed := false
 	c.Out.Array(len(ops))
 	for i := range ops {

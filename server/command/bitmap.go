@@ -137,7 +137,7 @@ func setBit(c *Call) {
 	was := found && bitAt(v.Bytes(), offset)
 	grown := lenOf(v, found) <= int(offset/8)
 	c.creates(key)
-	p := c.editBits(key, v, found, int(offset/8)+1)
+	p := c.editBits(key, v, found, int(offset/8)+1, spanOfBits(offset, 1))
 	mask := byte(0x80) >> (offset % 8)
 	p[offset/8] &^= mask
 	if bit == 1 {
@@ -150,12 +150,17 @@ func setBit(c *Call) {
 }
 
 // editBits returns the string at key, made size bytes long if it is shorter. A number
-// is from now on a plain string, which is a change of its own.
-func (c *Call) editBits(key []byte, v store.Value, found bool, size int) []byte {
+// is from now on a plain string, which is a change of its own. Only the spans may be written.
+func (c *Call) editBits(key []byte, v store.Value, found bool, size int, spans ...store.Span) []byte {
 	if found && v.Encoding() == store.Int {
 		c.Changes++
 	}
-	return c.DB.Edit(key, max(lenOf(v, found), size))
+	return c.DB.Edit(key, max(lenOf(v, found), size), spans...)
+}
+
+// spanOfBits returns the bytes that hold width bits from an offset on.
+func spanOfBits(offset uint64, width uint) store.Span {
+	return store.Span{From: int(offset / 8), To: int((offset+uint64(width)-1)/8) + 1}
 }
 
 // bitOffset reads the position of a bit. In the form #N it is that of the N-th

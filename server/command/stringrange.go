@@ -1,5 +1,7 @@
 package command
 
+import "github.com/cachedserver/cached/server/store"
+
 var stringRangeCommands = []Command{
 	{
 		Name: "APPEND", Group: "string", Since: "2.0.0", Complexity: "O(N) where N is the length of the value; the existing string is not copied if it has room to grow",
@@ -46,7 +48,7 @@ func appendTo(c *Call) {
 			return
 		}
 		size += v.Len()
-		copy(c.DB.Edit(key, size)[size-len(tail):], tail)
+		c.writeAt(key, size, size-len(tail), tail)
 	} else {
 		c.creates(key)
 		c.DB.SetString(key, tail, 0)
@@ -119,9 +121,14 @@ func setRange(c *Call) {
 	}
 	size = max(size, int(offset)+len(part))
 	c.creates(key)
-	copy(c.DB.Edit(key, size)[offset:], part)
+	c.writeAt(key, size, int(offset), part)
 	c.Notify(NotifyString, "setrange", key)
 	c.Out.Int(int64(size))
+}
+
+// writeAt makes the string at key size bytes long, and copies part into it at an offset.
+func (c *Call) writeAt(key []byte, size, offset int, part []byte) {
+	copy(c.DB.Edit(key, size, store.Span{From: offset, To: offset + len(part)})[offset:], part)
 }
 
 func strlen(c *Call) {

@@ -17,6 +17,7 @@ type Record struct {
 	enc     uint8
 	payload []byte
 	pin     *Pin
+	patch   *patch        // of a long string in a savepoint; payload is empty until Next returns the record
 	chunks  *snapshotTree // nil: payload is all there is
 	kept    int64         // bytes charged
 	leased  bool          // payload begins with a value.Lease
@@ -41,6 +42,9 @@ func (r *Record) heapBytes() int64 {
 func (r *Record) release(sn *Snapshot) {
 	if r.pin != nil {
 		r.pin.Release()
+	}
+	if r.patch != nil {
+		r.patch.release()
 	}
 	if r.kept != 0 {
 		sn.charge(-r.kept, -r.heapBytes())
@@ -115,7 +119,9 @@ func (p *snapshotView) record(copies []byte, handle uint32, e entry, db int) (Re
 	}
 	end := at + len(key)
 	r.Key, r.payload = copies[at:end:end], copies[end:len(copies):len(copies)]
-	if pinned {
+	if pinned && p.sn.savepoint {
+		r.patch = newPatch(p.sn, e)
+	} else if pinned {
 		v := Value{&view{ks: s.ks}, s, heap.Lend(e, handle)}
 		r.pin = v.Pin()
 		r.payload = val // with what r.pin leaves out

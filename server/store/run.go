@@ -86,19 +86,46 @@ type pinned struct {
 	orphaned bool // the entry is gone: the last pin frees the run
 	capacity int  // pages
 	held     int64
+	patch    *patch // of the savepoint that holds one of the pins, if any
 }
 
 // take adds a pin to a run.
-func (p *pins) take(r heap.Run) {
+func (p *pins) take(r heap.Run) { p.takeFor(r, nil) }
+
+// takeFor adds a pin that belongs to a patch. If the run has a patch already, it is an ordinary pin.
+func (p *pins) takeFor(r heap.Run, owner *patch) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.runs == nil {
 		p.runs = map[heap.Run]*pinned{}
 	}
-	if p.runs[r] == nil {
-		p.runs[r] = &pinned{}
+	pin := p.runs[r]
+	if pin == nil {
+		pin = &pinned{}
+		p.runs[r] = pin
 	}
-	p.runs[r].count++
+	if pin.count++; pin.patch == nil {
+		pin.patch = owner
+	}
+}
+
+// forget turns the pin of a patch into an ordinary pin.
+func (p *pins) forget(r heap.Run, owner *patch) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if pin := p.runs[r]; pin.patch == owner {
+		pin.patch = nil
+	}
+}
+
+// onlyPatch returns the patch of a run that has no other pins, or nil.
+func (p *pins) onlyPatch(r heap.Run) *patch {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if pin := p.runs[r]; pin != nil && pin.count == 1 {
+		return pin.patch
+	}
+	return nil
 }
 
 // orphan tells that the entry of a run is gone; false if nobody pins it.

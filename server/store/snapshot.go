@@ -210,6 +210,8 @@ func (sn *Snapshot) Next() (*Record, error) {
 		if r := sn.last; r.dictionary != nil {
 			sn.plain = decompress(sn.plain, r.payload, r.leased, r.dictionary)
 			r.payload = sn.plain
+		} else if r.patch != nil {
+			r.payload = r.patch.original()
 		}
 		if sn.WithMarks || !sn.ks.isMarks(sn.last.DB) {
 			return sn.last, nil

@@ -55,15 +55,20 @@ func (db *DB) Put(key []byte, kind Kind, enc Encoding, payload []byte, expireAt 
 // Edit makes the string at key n bytes long, as Raw, and returns it to be
 // written to until the next call. Bytes beyond the old length are zero. A key
 // that is not there is made; a TTL stays.
-func (db *DB) Edit(key []byte, n int) []byte { return db.edit(key, String, Raw, n) }
+//
+// If spans are given, the caller must write nothing outside them. A savepoint then keeps only
+// those parts of a long string.
+func (db *DB) Edit(key []byte, n int, spans ...Span) []byte {
+	return db.edit(key, String, Raw, n, spans)
+}
 
 // EditPacked is Edit for the payload of a packed value of any kind; kind and
 // encoding are those of a key made here or to be changed to.
 func (db *DB) EditPacked(key []byte, kind Kind, enc Encoding, n int) []byte {
-	return db.edit(key, kind, enc, n)
+	return db.edit(key, kind, enc, n, nil)
 }
 
-func (db *DB) edit(key []byte, kind Kind, enc Encoding, n int) []byte {
+func (db *DB) edit(key []byte, kind Kind, enc Encoding, n int, spans []Span) []byte {
 	s, handle, hash := db.lookup(key)
 	db.v.wrote = true
 	s.endCopies()
@@ -89,7 +94,7 @@ func (db *DB) edit(key []byte, kind Kind, enc Encoding, n int) []byte {
 	ix := s.ids[entry(s.heap.Bytes(handle)).index()]
 	s.leave(ix, handle)
 	entry(s.heap.Bytes(handle)).setState(0)
-	s.resize(handle, n)
+	s.resizeForEdit(handle, n, spans)
 	entry(s.heap.Bytes(handle)).setEncoding(enc)
 	s.enter(ix, handle, db.v.now)
 	s.update(handle, s.heap.Bytes(handle), hash)
