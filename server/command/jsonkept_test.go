@@ -43,8 +43,7 @@ func loaded(t *testing.T, file []byte) string {
 	return string(text)
 }
 
-// A snapshot gives the document as it was at its mark, whatever has changed since, and so does a
-// snapshot that takes back what was done: what a former leader had run ahead.
+// A snapshot gives the document as it was at its mark, whatever has changed since.
 func TestSnapshotsHoldJSONAsItWas(t *testing.T) {
 	seed := suite.Seed(t)
 	for round := range uint64(suite.Rounds(12, 200)) {
@@ -64,13 +63,11 @@ func TestSnapshotsHoldJSONAsItWas(t *testing.T) {
 		for range m.IntN(20) {
 			r.do(m.change()...)
 		}
-		undo := round%2 == 1 && sn.Narrow()
 		var file bytes.Buffer
 		w := rdb.NewWriter(&file, rdb.Options{Compress: true, Checksum: true})
-		there := false
 		for rec, err := sn.Next(); rec != nil || err != nil; rec, err = sn.Next() {
 			if err == nil {
-				there, err = true, w.Record(rec)
+				err = w.Record(rec)
 			}
 			if err != nil {
 				t.Fatal(err)
@@ -79,18 +76,8 @@ func TestSnapshotsHoldJSONAsItWas(t *testing.T) {
 		if err := w.Close(); err != nil {
 			t.Fatal(err)
 		}
-		if undo {
-			sn.DropNewer()
-		}
 		sn.Close()
-		var got string
-		if there {
-			got = loaded(t, file.Bytes())
-		} else { // a narrow one has only what was changed
-			text, _ := r.jsonOf("k")
-			got = string(text)
-		}
-		if got != string(want) {
+		if got := loaded(t, file.Bytes()); got != string(want) {
 			t.Fatalf("round %d:\n%s", round, difference(got, string(want)))
 		}
 	}

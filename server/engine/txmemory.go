@@ -6,13 +6,15 @@ import (
 )
 
 // A batch accumulates two kinds of memory until it commits: the effects that will be logged, and in a
-// cluster the copies of modified values that a rollback needs. Both are checked before each write. The
+// cluster the undo records that a rollback needs. The effects are checked before each write. The
 // largest write does not count, so that any single command that works alone also works in a batch.
 
 const (
 	// effectCopies counts an effect in the batch, in the log, and in the keyspace or a prepared transaction.
 	effectCopies = 3
-	// copyStep is the growth of the rollback copies after which a batch makes room for them.
+	// compactStep is the growth of the undo records after which a batch compacts them.
+	compactStep = 128 << 10
+	// copyStep is the allocation for undo records after which a batch makes room for them.
 	copyStep = 1 << 20
 )
 
@@ -21,7 +23,7 @@ type txMemory struct {
 	effects, copies accumulation
 
 	copiesBefore int64 // bytes that the savepoint held for earlier batches
-	covered      int64 // bytes of copies when the batch last made room
+	uncovered    int64 // bytes allocated for undo records since the batch last made room
 }
 
 // accumulation is a number of bytes that grows with each write.
@@ -65,9 +67,8 @@ func (tx *Tx) checkMemory(c *Call) error {
 	}
 	err := tx.checkEffects(c)
 	if err == nil {
-		err = tx.checkCopies(c)
-	}
-	if err != nil && b.MaxEffects > 0 {
+		tx.makeRoomForUndo(c)
+	} else if b.MaxEffects > 0 {
 		b.TooLong, b.OverBudget = int(tx.effectBytes()), err
 	}
 	return err
@@ -110,22 +111,20 @@ func (tx *Tx) growEffects(left int64) {
 	}
 }
 
-// checkCopies makes room for the rollback copies, or returns an error if they exceed the budget.
+// makeRoomForUndo compacts the undo records as they grow, and frees memory for them and their garbage.
 // A batch with a savepoint holds no stripe between its calls, so it may wait for evictions.
-func (tx *Tx) checkCopies(c *Call) error {
-	if tx.batch.Savepoint == nil {
-		return nil
+func (tx *Tx) makeRoomForUndo(c *Call) {
+	savepoint := tx.batch.Savepoint
+	if savepoint == nil {
+		return
 	}
-	if tx.copies.limit == 0 {
-		tx.copies.limit = c.Budget.TransactionLimit(1)
+	if n := savepoint.Uncompacted(); n >= compactStep {
+		tx.uncovered += n
+		savepoint.Compact()
 	}
-	n := tx.copies.update(tx.savepointCopies())
-	if n > tx.copies.limit {
-		return command.ErrRollbackMemory(tx.copies.limit)
-	}
-	if n >= tx.covered+copyStep {
-		tx.covered = n
+	tx.copies.update(tx.savepointCopies())
+	if tx.uncovered >= copyStep {
+		tx.uncovered = 0
 		c.Budget.MakeRoom(copyStep, true)
 	}
-	return nil
 }

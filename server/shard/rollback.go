@@ -8,6 +8,7 @@ import (
 	"github.com/cachedserver/cached/protocol/pack"
 	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/rdb"
+	"github.com/cachedserver/cached/server/store"
 )
 
 // What was speculated and is not committed is rolled back: the partition gets a savepoint
@@ -70,20 +71,28 @@ func (pt *partition) rollBackTo(s *speculation) error {
 	return nil
 }
 
-// reloadStep is how many bytes of a savepoint restoreSavepoint encodes at a time.
+// reloadStep is how many bytes of a savepoint reload encodes at a time.
 const reloadStep = 256 << 10
 
 // restoreSavepoint puts the keyspace back as it was before a speculation.
 func (pt *partition) restoreSavepoint(s *speculation) error {
 	sn := s.savepoint
 	s.savepoint = nil
-	if sn.Narrow() {
-		sn.DropNewer()
-	} else { // the partition is in memory twice until the savepoint is closed, so a node reloads one at a time
-		pt.log.reloading.Lock()
-		defer pt.log.reloading.Unlock()
-		pt.log.ks.Clear(pt.p) // the savepoint keeps the old heap
+	if !sn.RollBack() {
+		return pt.reload(sn)
 	}
+	defer sn.Close()
+	var err error
+	sn.EachLedger(func(state []byte) { err = pt.log.ks.RestoreLedger(pt.p, state) })
+	return err
+}
+
+// reload replaces the whole partition with the contents of a savepoint, and closes the savepoint.
+func (pt *partition) reload(sn *store.Snapshot) error {
+	// The partition is in memory twice until the savepoint is closed, so a node reloads one at a time.
+	pt.log.reloading.Lock()
+	defer pt.log.reloading.Unlock()
+	pt.log.ks.Clear(pt.p) // the savepoint keeps the old heap
 	defer sn.Close()
 	var step bytes.Buffer
 	out := rdb.NewWriter(&step, rdb.Options{})

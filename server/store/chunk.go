@@ -53,6 +53,9 @@ func (c *chunks) head(handle uint32, n int) {
 // Bytes returns a chunk.
 func (c *chunks) Bytes(handle uint32) []byte { return chunkOf(c.s.heap, c.s.ks.arena, handle) }
 
+// Edit returns a chunk to be written.
+func (c *chunks) Edit(handle uint32) []byte { return chunkOf(c.s.heap, c.s.ks.arena, handle) }
+
 func chunkOf(h *heap.Heap, a *heap.Arena, handle uint32) []byte {
 	b := h.Bytes(handle)
 	if b[0]&chunkRun == 0 {

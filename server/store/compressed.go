@@ -198,8 +198,16 @@ func (s *stripe) refer(handle uint32, e entry) entryRef {
 }
 
 // resolve returns the entry, which may have been overwritten, or nil if it was deleted.
-func (s *stripe) resolve(r entryRef) (e entry) {
-	if int(r.index) >= len(s.ids) || s.ids[r.index] == nil || s.ids[r.index].marks {
+func (s *stripe) resolve(r entryRef) entry {
+	if e := s.indexed(r); e != nil && !s.ids[r.index].marks {
+		return e
+	}
+	return nil
+}
+
+// indexed is resolve that also finds marks.
+func (s *stripe) indexed(r entryRef) (e entry) {
+	if int(r.index) >= len(s.ids) || s.ids[r.index] == nil {
 		return nil
 	}
 	s.ids[r.index].next(uint64(r.frag), func(frag, handle uint32) bool {

@@ -276,7 +276,11 @@ func TestSnapshotsAreUnaffectedByConcurrentCompression(t *testing.T) {
 			sn.Close()
 			sn = ks.Savepoint(0)
 		}
-		if churn(); round%4 >= 2 {
+		if churn(); sn.savepoint {
+			sn.Compact()
+			churn()
+		}
+		if round%4 >= 2 {
 			db.FlushAll(false)
 		}
 		for r, _ := sn.Next(); r != nil; r, _ = sn.Next() {

@@ -105,18 +105,18 @@
 //
 //   - small: copied: its length, once
 //   - string in a run: pinned: a table entry; in-place writers copy, as with any pin
-//   - collection in chunks: its tree headers now, each chunk when a writer first looks at it: some KiB a
+//   - collection in chunks: its tree headers now, each chunk when it is first written: some KiB a
 //     change
 //   - collection that is deleted: its chunks wait for the reader: nothing
 //   - whole heap, flushed: left to the snapshot: nothing
 //
 // write, drop, edit, Expire, transfer, Item (for writers) and expireFields call preserve; snapshotGuard is
 // the memory of an item whose chunks are wanted; heap.Marks marks handles that are given out again. What is
-// kept is charged to the node, read before the walk goes on, and bounded (docs/operate/persistence.md). Price:
-// chunks that a writer only looked at are kept, too.
+// kept is charged to the node, read before the walk goes on, and bounded (docs/operate/persistence.md).
 //
 // A savepoint (savepoint.go) is a snapshot that takes back what was done since its instant: what a leader
-// had run ahead. It has marks of its own, so it can begin while a snapshot is read.
+// had run ahead. It has marks of its own, so it can begin while a snapshot is read. It keeps only the written
+// pages of a long string (patch.go), and restores values in place (rollback.go).
 //
 // # Compression
 //

@@ -41,8 +41,10 @@ func (p *patch) attach(d desc) {
 }
 
 func (p *patch) detach() {
-	p.sn.ks.pins.forget(p.pin.run, p)
-	p.pin.Release()
+	if p.pin.run != 0 {
+		p.sn.ks.pins.forget(p.pin.run, p)
+		p.pin.Release()
+	}
 }
 
 // release unpins the run and frees the kept pages.

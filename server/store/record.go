@@ -127,11 +127,7 @@ func (p *snapshotView) record(copies []byte, handle uint32, e entry, db int) (Re
 		r.payload = val // with what r.pin leaves out
 	}
 	if e.chunked() {
-		r.chunks = &snapshotTree{p: p, owner: handle, old: map[uint32][]byte{}}
-		if p.trees == nil {
-			p.trees = map[uint32]*snapshotTree{}
-		}
-		p.trees[handle] = r.chunks
+		r.chunks = p.newTree(handle)
 	}
 	return r, copies
 }

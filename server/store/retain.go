@@ -27,7 +27,7 @@ func (r retainer) retain(handle uint32) {
 func (s *stripe) preserveRemoved(handle uint32) (r retainer) {
 	for _, p := range s.snapshots {
 		e := entry(p.heap.Bytes(handle))
-		if r.view != nil || !p.sn.savepoint || e[0]&isLarge != 0 || e.chunked() {
+		if r.view != nil || !p.sn.savepoint || e[0]&isLarge != 0 || e.chunked() || p.marks.Has(handle) {
 			p.preserve(handle)
 		} else if db, existed := p.dbOf(e); p.wants(handle) && existed {
 			r = retainer{p, int32(db)}

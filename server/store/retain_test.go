@@ -37,8 +37,10 @@ func TestSavepointDoesNotCopyDeletedOrReplacedValues(t *testing.T) {
 			savepoint.rollBack(t, ks)
 		}
 		savepoint.sn.Close()
-		if freed := before - ks.Memory().Used; freed < 900*1000 {
-			t.Errorf("rollback %v: only %d bytes were freed", rollBack, freed)
+		if freed := before - ks.Memory().Used; !rollBack && freed < 900*1000 {
+			t.Errorf("only %d bytes were freed", freed)
+		} else if rollBack && freed < -100*1000 {
+			t.Errorf("the rollback has leaked %d bytes", -freed)
 		}
 		settled(t, ks)
 	}

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"encoding/binary"
 	"errors"
-	"maps"
 	"math"
 	"math/rand/v2"
 	"testing"
@@ -12,73 +11,6 @@ import (
 	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/server/value"
 )
-
-// TestANarrowSnapshotUndoesWhatHasChanged: what was not changed since the mark, and what
-// the snapshot gives, are together what there was.
-func TestANarrowSnapshotUndoesWhatHasChanged(t *testing.T) {
-	suite.Extended(t)
-	seed := suite.Seed(t)
-	narrow := 0
-	for round := range uint64(suite.Rounds(8, 16)) {
-		o := Options{Stripes: 1 << (round % 3), Seed: seed, Databases: 2, Policy: "allkeys-lru"}
-		if round%4 == 3 {
-			o.Partitions = 1
-		}
-		ks, err := Open(o)
-		if err != nil {
-			t.Fatal(err)
-		}
-		v := &vandal{ks, ks.View(), rand.New(rand.NewPCG(seed, round))}
-		for range 300 {
-			v.act()
-		}
-		want := present(ks)
-		sn, err := ks.Snapshot()
-		if err != nil {
-			t.Fatal(err)
-		}
-		for range v.rng.IntN(40) {
-			v.act()
-		}
-		if !sn.Narrow() {
-			sn.Close()
-			continue
-		}
-		narrow++
-		old := map[string]string{}
-		for {
-			r, err := sn.Next()
-			if err != nil {
-				t.Fatal(err)
-			}
-			if r == nil {
-				break
-			}
-			key, text := describe(r)
-			old[key] = text
-		}
-		sn.DropNewer()
-		sn.Close()
-		got := present(ks)
-		for key := range old {
-			if _, there := got[key]; there {
-				t.Errorf("%s was changed and is there", key)
-			}
-		}
-		if len(old) > 60 && len(got) > 0 {
-			t.Errorf("%d of %d keys given for 40 changes", len(old), len(want))
-		}
-		maps.Copy(got, old)
-		compare(t, got, want)
-		settled(t, ks)
-		if err := ks.Close(); err != nil {
-			t.Fatal(err)
-		}
-	}
-	if narrow < 3 {
-		t.Errorf("only %d of 16 could be narrowed", narrow)
-	}
-}
 
 // reading is a snapshot of which a part has been read.
 type reading struct {
@@ -106,17 +38,43 @@ func (r *reading) some(t *testing.T, n int) bool {
 	return true
 }
 
-// rollBack compares what a savepoint would put back with what there was. It takes away what is newer, as a rollback does.
+// rollBack compares the result of a rollback with the state at the savepoint. After a flush or swap, it compares
+// the records that would be reloaded.
 func (r *reading) rollBack(t *testing.T, ks *Keyspace) {
 	t.Helper()
-	narrow := r.sn.Narrow()
-	r.some(t, math.MaxInt)
-	if narrow {
-		r.sn.DropNewer()
-		maps.Copy(r.got, present(ks))
+	if r.sn.RollBack() {
+		r.got = present(ks)
+	} else {
+		r.some(t, math.MaxInt)
 	}
 	r.sn.Close()
 	compare(t, r.got, r.want)
+}
+
+// expectNoLeak deletes all keys one by one, and checks that only the indexes still have memory.
+func expectNoLeak(t *testing.T, ks *Keyspace) {
+	t.Helper()
+	for i := range ks.stripes {
+		s := &ks.stripes[i]
+		var handles []uint32
+		s.eachEntry(func(handle uint32) { handles = append(handles, handle) })
+		for _, handle := range handles {
+			e := entry(s.heap.Bytes(handle))
+			s.drop(s.ids[e.index()], handle, ks.hash.sum(s.key(e)), false)
+		}
+		for s.freeDeleted() {
+		}
+		for _, ix := range s.ids {
+			if ix != nil {
+				for _, sg := range ix.segs {
+					s.heap.Free(sg.handle)
+				}
+			}
+		}
+		if s.heap.Live() != 0 || s.large != 0 {
+			t.Errorf("stripe %d has leaked %d bytes of blocks and %d bytes of runs", i, s.heap.Live(), s.large)
+		}
+	}
 }
 
 // TestSavepointsBesideASnapshot: savepoints begin, are rolled back and are given up while a snapshot is read.
@@ -144,19 +102,23 @@ func TestSavepointsBesideASnapshot(t *testing.T) {
 				if v.act(); more && v.rng.IntN(4) == 0 {
 					more = snapshot.some(t, 1)
 				}
+				if v.rng.IntN(8) == 0 {
+					savepoint.sn.Compact()
+				}
 			}
 			if !more {
 				sn.Close()
 			}
 			for ks.Maintain(100) { // what was freed too early is given out again
 			}
-			if v.rng.IntN(3) == 0 {
+			if v.rng.IntN(2) == 0 {
 				savepoint.rollBack(t, ks)
 			}
 			savepoint.sn.Close()
 		}
 		compare(t, snapshot.got, snapshot.want)
 		settled(t, ks)
+		expectNoLeak(t, ks)
 		if err := ks.Close(); err != nil {
 			t.Fatal(err)
 		}

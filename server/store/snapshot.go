@@ -16,7 +16,7 @@ import (
 // change or free a block that is not in the set first has it kept (preserve): a
 // small value is copied, one in a run pinned, and of a collection in chunks only
 // the payload is copied, its tree headers. Its chunks are kept one by one when they
-// are first touched by a writer (snapshotGuard), so that a change of a collection of a
+// are first written (snapshotGuard), so that a change of a collection of a
 // million elements costs some kilobytes; the snapshot reads the old tree through
 // what was kept (snapshotMemory). What was kept is read before the walk goes on, and freed.
 //
@@ -52,7 +52,8 @@ type Snapshot struct {
 	keys   int // at the mark
 	closed bool
 
-	savepoint bool // see savepoint.go
+	savepoint bool  // see savepoint.go
+	compacted int64 // onHeap after the last Compact
 
 	kept    atomic.Int64 // bytes of what is kept for the reader
 	onHeap  atomic.Int64 // bytes of Go heap that hold them
@@ -100,12 +101,18 @@ func (ks *Keyspace) snapshot(db *DB, mark func()) (*Snapshot, error) {
 
 // mark begins a snapshot of stripes that are locked, which may keep limit bytes.
 func (ks *Keyspace) mark(lo, hi int, limit int64) *Snapshot {
-	sn := &Snapshot{ks: ks, lo: lo, hi: hi, views: make([]snapshotView, hi-lo), limit: limit}
+	sn := &Snapshot{limit: limit}
+	ks.markAs(sn, lo, hi)
+	return sn
+}
+
+// markAs is mark for a snapshot whose options are set.
+func (ks *Keyspace) markAs(sn *Snapshot, lo, hi int) {
+	sn.ks, sn.lo, sn.hi, sn.views = ks, lo, hi, make([]snapshotView, hi-lo)
 	for i := range sn.views {
 		sn.views[i].begin(sn, &ks.stripes[lo+i])
 	}
 	sn.markLedgers()
-	return sn
 }
 
 // reserve counts a snapshot for stripes; false if one of them has a snapshot or a savepoint.

@@ -132,8 +132,11 @@ func (v *vandal) act() {
 	case 7:
 		v.db.Move(key, v.db.At(v.rng.IntN(2)))
 	case 8:
-		if val, ok := v.db.Peek(key); ok && val.Kind() == String {
+		if val, ok := v.db.Peek(key); ok && val.Kind() == String && v.rng.IntN(3) == 0 {
 			clear(v.db.Edit(key, val.Len()+v.rng.IntN(10)))
+		} else if ok && val.Kind() == String {
+			at := v.rng.IntN(val.Len() + 5000)
+			v.db.Edit(key, max(val.Len(), at+1), Span{at, at + 1})[at]++
 		}
 	case 9:
 		switch v.rng.IntN(60) {

@@ -9,16 +9,108 @@ import (
 // snapshotTree is a collection in chunks at the mark. It is read in steps, and ends with its Record.
 type snapshotTree struct {
 	p       *snapshotView
-	owner   uint32            // handle of the entry that has the chunks now; 0: none
-	old     map[uint32][]byte // chunks as they were, of those that were touched
-	bytes   int64             // of old
-	removed []*removedChunks  // what was deleted of the collection since the mark
+	owner   uint32               // handle of the entry that has the chunks now; 0: none
+	old     map[uint32]keptChunk // chunks as they were, of those that were written
+	bytes   int64                // of old
+	done    bool                 // end was called
+	removed []*removedChunks     // what was deleted of the collection since the mark
+
+	// A savepoint restores the collection in place, which needs these.
+	added   map[uint32]struct{} // chunks that are newer than the mark
+	freed   []uint32            // chunks that were freed since the mark; they stay allocated until the end
+	others  []*snapshotTree     // the same collection in other snapshots
+	written []uint32            // chunks that were copied since the last Compact
+}
+
+// keptChunk is a copy of a chunk, or a delta against the chunk's current bytes.
+type keptChunk struct {
+	bytes   []byte
+	isDelta bool
+}
+
+// newTree begins to keep the chunks of an entry for the view.
+func (p *snapshotView) newTree(handle uint32) *snapshotTree {
+	c := &snapshotTree{p: p, owner: handle}
+	for _, q := range p.s.snapshots {
+		switch other := q.trees[handle]; {
+		case other == nil || q.heap != p.heap:
+		case p.sn.savepoint:
+			c.others = append(c.others, other)
+		case q.sn.savepoint:
+			other.others = append(other.others, c)
+		}
+	}
+	if p.trees == nil {
+		p.trees = map[uint32]*snapshotTree{}
+	}
+	p.trees[handle] = c
+	return c
+}
+
+// keep copies a chunk, unless it is newer than the mark or has been copied already.
+func (c *snapshotTree) keep(handle uint32) {
+	switch {
+	case c.p.wants(handle):
+		c.setOld(handle, keptChunk{bytes: bytes.Clone(c.p.s.chunks.Bytes(handle))})
+	case c.old[handle].isDelta:
+		c.setOld(handle, keptChunk{bytes: c.original(handle)})
+	default:
+		return
+	}
+	if c.p.sn.savepoint {
+		if len(c.written) == 0 {
+			c.p.writtenTrees = append(c.p.writtenTrees, c)
+		}
+		c.written = append(c.written, handle)
+	}
+}
+
+// setOld records a kept chunk and accounts for its memory.
+func (c *snapshotTree) setOld(handle uint32, k keptChunk) {
+	if c.old == nil {
+		c.old = map[uint32]keptChunk{}
+	}
+	n := int64(len(k.bytes)) + mapEntryHeap
+	if before, ok := c.old[handle]; ok {
+		n = int64(len(k.bytes) - len(before.bytes))
+	}
+	c.old[handle] = k
+	c.bytes += n
+	c.p.sn.charge(n, n)
+}
+
+// original returns a chunk as it was at the mark.
+func (c *snapshotTree) original(handle uint32) []byte {
+	k, kept := c.old[handle]
+	if kept && !k.isDelta {
+		return k.bytes
+	}
+	b := chunkOf(c.p.heap, c.p.s.ks.arena, handle)
+	if kept {
+		return delta(k.bytes).apply(b)
+	}
+	return b
+}
+
+// hadAtMark reports whether one of the collection's chunks existed at the mark.
+func (c *snapshotTree) hadAtMark(handle uint32) bool {
+	_, kept := c.old[handle]
+	return kept || !c.p.marks.Has(handle)
+}
+
+// retain takes over a chunk instead of freeing it. Only its handle is needed if it has been copied.
+func (c *snapshotTree) retain(handle uint32) {
+	if k, kept := c.old[handle]; kept && !k.isDelta {
+		c.p.s.chunks.Resize(handle, minResized)
+	}
+	c.freed = append(c.freed, handle)
 }
 
 // removedChunks are chunks that no key has any more, and that snapshots still read. The last frees them.
 type removedChunks struct {
-	payload []byte
-	trees   int // that have it in removed
+	payload  []byte
+	trees    int  // that have it in removed
+	restored bool // a rollback has given the chunks back to their collection
 }
 
 // inSnapshot tells whether a snapshot wants the chunks of an entry.
@@ -44,13 +136,15 @@ func (s *stripe) freeAfterSnapshots(handle uint32, payload []byte) {
 
 // leaveChunksToSnapshots leaves the chunks of an entry that is going to the snapshots that want them.
 func (s *stripe) leaveChunksToSnapshots(handle uint32, e entry) {
-	if len(s.snapshots) == 0 || !e.chunked() || !s.inSnapshot(handle) {
+	if len(s.snapshots) == 0 || !s.inSnapshot(handle) {
 		return
 	}
-	payload := s.value(e)
-	s.freeAfterSnapshots(handle, payload)
+	if e.chunked() { // a JSON document may have been packed since the mark
+		payload := s.value(e)
+		s.freeAfterSnapshots(handle, payload)
+		clear(payload)
+	}
 	s.handOver(handle, 0)
-	clear(payload)
 }
 
 // handOver tells that an entry's chunks belong to another now; 0: to none.
@@ -71,39 +165,53 @@ func (s *stripe) handOver(from, to uint32) {
 func (c *snapshotTree) end() {
 	delete(c.p.trees, c.owner)
 	for _, r := range c.removed {
-		if r.trees--; r.trees == 0 && c.p.detached == nil { // a detached heap goes as a whole
+		if r.trees--; r.trees == 0 && !r.restored && c.p.detached == nil { // a detached heap goes as a whole
 			c.p.s.freeCollection(r.payload)
 			c.p.s.tell()
 		}
 	}
+	if len(c.freed) > 0 && c.p.detached == nil {
+		for _, handle := range c.freed {
+			c.p.s.chunks.Free(handle)
+		}
+		c.p.s.tell()
+	}
 	c.p.sn.charge(-c.bytes, -c.bytes)
-	c.owner, c.old, c.bytes, c.removed = 0, nil, 0, nil
+	*c = snapshotTree{p: c.p, done: true}
 }
+
+func (c *snapshotTree) ended() bool { return c.done }
 
 var _, _ tree.Memory = (*snapshotGuard)(nil), (*snapshotMemory)(nil)
 
-// snapshotGuard is an item as the memory of its own collection: chunks are kept for the
-// snapshots before they may change. That is each that a writer looks at, since it
-// may change what it gets.
+// snapshotGuard is an item as the memory of its own collection. It keeps each chunk for the snapshots
+// before the chunk is written or freed.
 type snapshotGuard Item
 
 func (g *snapshotGuard) keep(handle uint32) {
 	for _, p := range g.s.snapshots {
-		if p.marks.Has(handle) {
-			continue
-		}
-		if c := p.trees[g.handle]; c != nil && p.wants(handle) {
-			b := bytes.Clone(g.s.chunks.Bytes(handle))
-			c.old[handle] = b
-			c.bytes += int64(len(b))
-			p.sn.charge(int64(len(b)), int64(len(b)))
+		if c := p.trees[g.handle]; c != nil {
+			c.keep(handle)
 		}
 	}
 }
 
-func (g *snapshotGuard) Alloc(n int) uint32 { return g.s.chunks.Alloc(n) }
+func (g *snapshotGuard) Alloc(n int) uint32 {
+	handle := g.s.chunks.Alloc(n)
+	for _, p := range g.s.snapshots {
+		if c := p.trees[g.handle]; c != nil && p.sn.savepoint {
+			if c.added == nil {
+				c.added = map[uint32]struct{}{}
+			}
+			c.added[handle] = struct{}{}
+		}
+	}
+	return handle
+}
 
-func (g *snapshotGuard) Bytes(handle uint32) []byte {
+func (g *snapshotGuard) Bytes(handle uint32) []byte { return g.s.chunks.Bytes(handle) }
+
+func (g *snapshotGuard) Edit(handle uint32) []byte {
 	g.keep(handle)
 	return g.s.chunks.Bytes(handle)
 }
@@ -114,21 +222,33 @@ func (g *snapshotGuard) Resize(handle uint32, n int) []byte {
 }
 
 func (g *snapshotGuard) Free(handle uint32) {
-	g.keep(handle)
-	g.s.chunks.Free(handle)
+	var retainer *snapshotTree
+	for _, p := range g.s.snapshots {
+		switch c := p.trees[g.handle]; {
+		case c == nil:
+		case !p.sn.savepoint:
+			c.keep(handle)
+		case c.hadAtMark(handle):
+			retainer = c
+		default:
+			delete(c.added, handle)
+		}
+	}
+	if retainer == nil {
+		g.s.chunks.Free(handle)
+		return
+	}
+	retainer.retain(handle)
 }
 
 // snapshotMemory is the memory of a collection as it was.
 type snapshotMemory snapshotTree
 
-func (o *snapshotMemory) Bytes(handle uint32) []byte {
-	if b, ok := o.old[handle]; ok {
-		return b
-	}
-	return chunkOf(o.p.heap, o.p.s.ks.arena, handle)
-}
+func (o *snapshotMemory) Bytes(handle uint32) []byte { return (*snapshotTree)(o).original(handle) }
 
 func (*snapshotMemory) Alloc(int) uint32 { panic("internal error: cannot modify a snapshot") }
+
+func (*snapshotMemory) Edit(uint32) []byte { panic("internal error: cannot modify a snapshot") }
 
 func (*snapshotMemory) Resize(uint32, int) []byte { panic("internal error: cannot modify a snapshot") }
 

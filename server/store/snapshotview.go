@@ -20,10 +20,17 @@ type snapshotView struct {
 
 	saved    []Record                 // kept entries that are not yet read
 	retained []retainedEntry          // of a savepoint: see retain.go
+	created  []entryRef               // of a savepoint: the keys that were created, and may have been deleted again
 	trees    map[uint32]*snapshotTree // by the handle of their entries; made with the first
 	detached *detachedHeap            // nil: heap is the stripe's still
 
 	dictionaries *dictionaryTable // of heap
+
+	// These belong to a savepoint; see compactundo.go.
+	deltas       map[uint32]entryDelta // by the handle of the entry on which each is based
+	unreadDeltas []uint32              // the order in which nextDelta returns them
+	examined     int                   // records of saved that Compact has left as they are
+	writtenTrees []*snapshotTree       // with chunks that were copied since the last Compact
 }
 
 type snapshotIndex struct {
@@ -47,7 +54,7 @@ func (p *snapshotView) begin(sn *Snapshot, s *stripe) {
 			}
 		}
 	}
-	if len(p.dbs) > 0 {
+	if len(p.dbs) > 0 || sn.savepoint {
 		s.snapshots, s.heap.Marks = append(s.snapshots, p), append(s.heap.Marks, &p.marks)
 	}
 }
@@ -58,6 +65,9 @@ func (p *snapshotView) end() {
 		p.saved[i].release(p.sn)
 	}
 	p.saved = nil
+	if len(p.deltas) > 0 {
+		p.dropDeltas()
+	}
 	p.freeRetained(len(p.retained))
 	if i := slices.Index(p.s.snapshots, p); i >= 0 {
 		p.s.snapshots, p.heap.Marks = slices.Delete(p.s.snapshots, i, i+1), slices.Delete(p.heap.Marks, i, i+1)
@@ -80,6 +90,7 @@ func (s *stripe) preserve(handle uint32) {
 
 func (p *snapshotView) preserve(handle uint32) {
 	if !p.wants(handle) {
+		p.expandDelta(handle)
 		return
 	}
 	e := entry(p.heap.Bytes(handle))
@@ -88,6 +99,11 @@ func (p *snapshotView) preserve(handle uint32) {
 		return // flushed before the mark
 	}
 	r, _ := p.record(nil, handle, e, db)
+	p.save(r)
+}
+
+// save keeps a record for the reader.
+func (p *snapshotView) save(r Record) {
 	r.kept = r.bytes()
 	p.sn.charge(r.kept, r.heapBytes())
 	p.saved = append(p.saved, r)
@@ -149,6 +165,10 @@ func (p *snapshotView) step() (more bool) {
 	defer func() { sn.stepRecords = sn.records }()
 	if len(p.retained) > 0 {
 		p.readRetained()
+		return true
+	}
+	if r, ok := p.nextDelta(); ok {
+		sn.records = append(sn.records, r)
 		return true
 	}
 	for looked := 0; p.walk < len(p.dbs); p.walk, p.from = p.walk+1, 0 {

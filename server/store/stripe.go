@@ -336,6 +336,7 @@ func (s *stripe) write(ix *index, hash uint64, key []byte, sh *shape, at instant
 	s.enter(ix, handle, at.now)
 	if fresh {
 		ix.insert(s.ks.frag(hash), handle)
+		s.noteCreated(ix, hash, handle)
 	}
 	s.track(handle, hash, was)
 	s.updateSums()

@@ -139,7 +139,7 @@ func (b *Bloom) end() uint32 {
 	return n
 }
 
-// block returns a block, to be read or written to; nil: it has no bits.
+// block returns a block to be read; nil: it has no bits.
 func (b *Bloom) block(number uint32) []byte {
 	if b.it.Encoding() != BloomPacked {
 		block, _ := b.tree.Get(bloomKey(number))
@@ -168,17 +168,23 @@ func (b *Bloom) Add(item []byte) (added bool, err error) {
 		l = b.head.layer(i)
 	}
 	h.set(&l, b.made(b.end()-l.blocks+h.in(&l), l.bytes))
+	if b.it.Encoding() == BloomChunked {
+		b.head = b.tree.Edit(bloomKey(0))
+	}
 	binary.LittleEndian.PutUint32(b.head[bloomHeadLen+i*bloomLayerLen+4:], l.items+1)
 	return true, nil
 }
 
-// made returns a block, which is made if it is not there.
+// made returns a block to be written, which is made if it is not there.
 func (b *Bloom) made(number uint32, size int) []byte {
-	if block := b.block(number); block != nil {
+	if b.it.Encoding() == BloomPacked {
+		return b.block(number)
+	}
+	if block := b.tree.Edit(bloomKey(number)); block != nil {
 		return block
 	}
 	b.put(number, make([]byte, size))
-	return b.block(number)
+	return b.tree.Edit(bloomKey(number))
 }
 
 // put puts a block, or the head, into the tree.

@@ -196,11 +196,12 @@ func (s *Stream) Append(id StreamID, pairs [][]byte) {
 	t := openTree(s.it, 0)
 	room := 0
 	if n := t.Len(); n > 0 {
-		key, v := t.At(n - 1)
+		var last tree.Place
+		key, v := t.Locate(&last, n-1)
 		b := block(v)
 		s.buf = b.appendEntry(s.buf[:0], idOfKey(key), id, pairs)
 		if s.fits(b, len(s.buf)) {
-			s.addTo(&t, key, b)
+			s.addTo(&t, &last, key, b)
 			s.added(id, len(s.buf))
 			return
 		}
@@ -249,10 +250,10 @@ func (s *Stream) fits(b block, n int) bool {
 }
 
 // addTo appends the entry in buf to the last block, which grows by doubling.
-func (s *Stream) addTo(t *tree.Tree, key []byte, b block) {
+func (s *Stream) addTo(t *tree.Tree, last *tree.Place, key []byte, b block) {
 	need := b.used() + len(s.buf)
 	if need <= len(b) {
-		b.add(s.buf)
+		block(t.EditFound(last)).add(s.buf)
 		return
 	}
 	grown := make(block, min(max(2*len(b), need), s.maxBytes()))
@@ -360,6 +361,7 @@ func (s *Stream) cut(t *tree.Tree, key []byte, b block, from, to, n int) {
 		saveTree(s.it, 0, t)
 		return
 	}
+	b = t.Edit(key)
 	b.cut(from, to, n)
 	s.uncharge(to - from)
 	if b.used() < len(b)/2 {

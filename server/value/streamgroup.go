@@ -358,8 +358,7 @@ func (c *StreamConsumer) Deliver(id StreamID, at int64, count uint64) {
 	v = binary.LittleEndian.AppendUint64(v, count)
 	t := g.s.groups()
 	key := g.pendingKey(id)
-	old, there := t.Get(key)
-	if there {
+	if old := t.Edit(key); old != nil {
 		was := pendingOf(old)
 		copy(old, v)
 		if g.timed {

@@ -57,6 +57,8 @@ func (c *chunks) Bytes(h uint32) []byte {
 	return b
 }
 
+func (c *chunks) Edit(h uint32) []byte { return c.Bytes(h) }
+
 func (c *chunks) Resize(h uint32, n int) []byte {
 	b := make([]byte, n)
 	copy(b, c.Bytes(h))

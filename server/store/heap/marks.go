@@ -4,7 +4,8 @@ import "slices"
 
 // Marks is a set of the handles of one heap that were given out before a moment.
 // Those given out later for the first time are in it by rule. A small set allocates
-// nothing. A larger set allocates each page when the first of its handles is added.
+// nothing. A sparse one is a map, so that its size does not depend on the heap's. A larger set is a bitmap,
+// which allocates each page when the first of its handles is added.
 type Marks struct {
 	pages []*marksPage
 	limit uint32 // handles from here on are later
@@ -12,7 +13,12 @@ type Marks struct {
 	// few[:count] holds the handles while pages is nil, because most savepoints change only a few keys.
 	count uint32
 	few   [8]uint32
+
+	sparse map[uint32]struct{} // the handles beyond few while pages is nil
 }
+
+// maxSparse is the size from which a set is a bitmap.
+const maxSparse = 512
 
 // marksPage is a bit for each of pageHandles handles.
 type marksPage [pageHandles / 64]uint64
@@ -34,9 +40,20 @@ func (m *Marks) Set(n uint32) {
 			m.count++
 			return
 		}
+		if m.limit > pageHandles && len(m.sparse) < maxSparse {
+			if m.sparse == nil {
+				m.sparse = map[uint32]struct{}{}
+			}
+			m.sparse[n] = struct{}{}
+			return
+		}
 		for _, earlier := range m.few {
 			m.setBit(earlier)
 		}
+		for earlier := range m.sparse { // order: it is a set
+			m.setBit(earlier)
+		}
+		m.sparse = nil
 	}
 	m.setBit(n)
 }
@@ -58,7 +75,8 @@ func (m *Marks) Has(n uint32) bool {
 		return true
 	}
 	if m.pages == nil {
-		return slices.Contains(m.few[:m.count], n)
+		_, found := m.sparse[n]
+		return found || slices.Contains(m.few[:m.count], n)
 	}
 	i := int(n / pageHandles)
 	if i >= len(m.pages) {

@@ -184,7 +184,7 @@ func (d *Document) cut(elem, n, charged int) {
 // the innermost what it did to its parts.
 func (d *Document) adjust(in, elements, length, parts int) {
 	for ; in >= 0; in = d.around[in].in {
-		e := d.element(d.around[in].elem)
+		e := element(d.tree.EditAt(d.around[in].elem))
 		e.add(1, parts)
 		e.add(5, elements)
 		e.add(9, length)

@@ -55,7 +55,7 @@ func (t *Tree) insertField(p *path, key []byte, value slot) {
 	e := entry{key: t.keep(key, maxInlineKey), value: value, head: headOf(key), dense: t.sequence}
 	t.n++
 	if t.root != 0 && !t.sequence { // as a rule the leaf has room
-		leaf, i := t.leaf(p)
+		leaf, i := t.editLeaf(p)
 		if size := e.size(0); leaf.gap() >= size+slotSize {
 			e.write(leaf.open(i, size, e.head), 0)
 			t.addCounts(p, t.height, 1)
@@ -99,7 +99,7 @@ func (t *Tree) addBelow(p *path, depth int, e entry) (right entry) {
 		return t.place(at.node, int(at.index), e)
 	}
 	below := t.addBelow(p, depth+1, e)
-	inner := t.node(at.node)
+	inner := t.edit(at.node)
 	i := int(at.index)
 	inner.setCount(i, inner.countAt(i)+1-below.count)
 	if below.child == 0 {
@@ -136,7 +136,7 @@ func (t *Tree) place(h uint32, i int, e entry) (right entry) {
 func (t *Tree) splitOff(h uint32, cut int) (rh uint32, moved int) {
 	moved = t.node(h).bytesOf(cut, t.node(h).len())
 	rh = t.mem.Alloc(roundUp(nodeHeader + moved))
-	left, right := t.node(h), t.node(rh)
+	left, right := t.edit(h), t.node(rh)
 	right.init(left.level(), left.dense())
 	right.take(left, cut, left.len())
 	left.cut(cut, left.len()-cut)
@@ -189,7 +189,7 @@ func (t *Tree) bound(left, right uint32) (key slot, head uint32) {
 
 // rekey replaces the key of an inner node's entry. The old one is the caller's.
 func (t *Tree) rekey(h uint32, i int, key slot, head uint32) {
-	p := t.node(h)
+	p := t.edit(h)
 	e := entry{key: key, head: head, child: p.childAt(i), count: p.countAt(i)}
 	p.cut(i, 1)
 	level := p.level()
@@ -209,10 +209,14 @@ func (t *Tree) replace(p *path, value []byte) {
 	_, n := field(leaf[leaf.off(i):])
 	old, _ := field(leaf[leaf.off(i)+n:])
 	if !old.outside && len(value) == len(old.bytes) {
-		copy(old.bytes, value)
+		if string(value) != string(old.bytes) {
+			t.editLeaf(p)
+			copy(old.bytes, value)
+		}
 		return
 	}
 	if !old.outside && len(value) < len(old.bytes) && len(old.bytes) < 0x40 { // both lengths take one byte
+		t.editLeaf(p)
 		putField(leaf[leaf.off(i)+n:], slot{bytes: value})
 		leaf.setDead(leaf.dead() + len(old.bytes) - len(value))
 		return
@@ -237,7 +241,7 @@ func (t *Tree) replaceField(p *path, value slot) {
 
 // swap puts e in the place of the element at p, whose chunks are free.
 func (t *Tree) swap(p *path, e entry) {
-	leaf, i := t.leaf(p)
+	leaf, i := t.editLeaf(p)
 	leaf.cut(i, 1)
 	t.addCounts(p, t.height, -1)
 	t.add(p, e)
@@ -246,22 +250,30 @@ func (t *Tree) swap(p *path, e entry) {
 // addCounts adds delta to the counts on the path above the node at depth.
 func (t *Tree) addCounts(p *path, depth, delta int) {
 	for d := range depth {
-		t.node(p.at[d].node).linkAt(int(p.at[d].index)).add(delta)
+		t.edit(p.at[d].node).linkAt(int(p.at[d].index)).add(delta)
 	}
 }
 
 // remove takes k elements from p on out of its leaf, which has them.
 func (t *Tree) remove(p *path, k int) {
-	leaf, i := t.leaf(p)
-	if leaf.dense() {
+	t.n -= uint64(k)
+	t.addCounts(p, t.height, -k)
+	depth := t.height
+	switch leaf, i := t.leaf(p); {
+	case depth > 0 && k == leaf.len(): // the leaf is freed unchanged, so that no snapshot needs to copy it
+		t.releaseRange(leaf, 0, k)
+		t.mem.Free(p.at[depth].node)
+		depth--
+		t.dropChild(p.at[depth].node, int(p.at[depth].index))
+	case leaf.dense():
+		t.editLeaf(p)
 		t.denseRemove(leaf, i, k, leaf.denseFind(i))
-	} else {
+	default:
+		t.editLeaf(p)
 		t.releaseRange(leaf, i, i+k)
 		leaf.cut(i, k)
 	}
-	t.n -= uint64(k)
-	t.addCounts(p, t.height, -k)
-	for depth := t.height; depth > 0 && t.shrink(p, depth); depth-- {
+	for ; depth > 0 && t.shrink(p, depth); depth-- {
 	}
 	t.lowerRoot()
 }
@@ -286,7 +298,7 @@ func (t *Tree) shrink(p *path, depth int) bool {
 }
 
 func (t *Tree) dropChild(parent uint32, i int) {
-	p := t.node(parent)
+	p := t.edit(parent)
 	t.releaseField(p.sepAt(i))
 	p.cut(i, 1)
 }
@@ -315,7 +327,7 @@ func (t *Tree) merge(parent uint32, i int) bool {
 	right = t.node(rh)
 	left.take(right, 0, right.len())
 	t.mem.Free(rh)
-	up = t.node(parent)
+	up = t.edit(parent)
 	up.setCount(i, left.total())
 	up.cut(i+1, 1)
 	return true
@@ -343,7 +355,7 @@ func (t *Tree) lowerRoot() {
 // fit returns the node with a gap of at least need bytes, packed or grown as it
 // takes; nil when a full-size node would not do.
 func (t *Tree) fit(h uint32, need int) node {
-	p := t.node(h)
+	p := t.edit(h)
 	if p.gap() >= need {
 		return p
 	}
@@ -366,7 +378,7 @@ const loose = 512
 
 // repack rewrites the node without holes in a chunk of size bytes.
 func (t *Tree) repack(h uint32, size int) node {
-	p := t.node(h)
+	p := t.edit(h)
 	switch {
 	case p.dense():
 		return t.mem.Resize(h, size)

@@ -36,7 +36,7 @@ func (c *Cursor) Valid() bool { return c.ok }
 // Key returns the element's key.
 func (c *Cursor) Key() []byte { return c.tree.keyOf(c.leaf, int(c.at().index)) }
 
-// Value returns the element's value. It may be overwritten in place.
+// Value returns the element's value, which must not be written.
 func (c *Cursor) Value() []byte {
 	if c.leaf.dense() {
 		return c.tree.denseValue(c.leaf[c.off:])

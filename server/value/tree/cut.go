@@ -29,7 +29,7 @@ func (t *Tree) Cut(i, n int, cut []byte) []byte {
 
 // cutBelow is Cut below a node, which keeps some elements.
 func (t *Tree) cutBelow(h uint32, level, i, n int, cut []byte) []byte {
-	p := t.node(h)
+	p := t.edit(h)
 	if level == 0 {
 		t.releaseRange(p, i, i+n)
 		p.cut(i, n)

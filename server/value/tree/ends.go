@@ -54,16 +54,16 @@ func (t *Tree) Pop(first bool, gone func(value []byte)) int {
 	return len(value)
 }
 
-// edge returns the first or the last leaf, and adds delta to the counts above it.
+// edge returns the first or the last leaf to be written, and adds delta to the counts above it.
 func (t *Tree) edge(first bool, delta int) (leaf node, h uint32) {
 	h = t.root
 	for range t.height {
-		inner := t.node(h)
+		inner := t.edit(h)
 		l := inner.linkAt(endOf(first, inner.len()-1))
 		l.add(delta)
 		h = l.child()
 	}
-	return t.node(h), h
+	return t.edit(h), h
 }
 
 // endOf is 0 for the first, else last.

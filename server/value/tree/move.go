@@ -6,12 +6,13 @@ func (t *Tree) Move(from, to []byte) {
 	var src, dst path
 	t.find(&src, from)
 	t.find(&dst, to)
-	leaf, i := t.leaf(&src)
+	leaf, i := t.editLeaf(&src)
 	target, j := t.leaf(&dst)
 	sameLeaf := src.at[t.height].node == dst.at[t.height].node
 	switch {
 	case sameLeaf:
-		copy(t.keyOf(leaf, i), to)
+		key, _ := field(leaf[leaf.slotted(i):])
+		copy(t.editField(key), to)
 		leaf.moveSlot(i, j, headOf(to))
 	case target.live()+leaf.size(i)+slotSize <= MaxNode: // no split, so src stays valid
 		t.insert(&dst, to, nil)

@@ -57,6 +57,9 @@ type Memory interface {
 	Alloc(n int) uint32
 	// Bytes returns the chunk's n bytes.
 	Bytes(h uint32) []byte
+	// Edit is Bytes for a caller that is about to write. A chunk may be written only after Alloc, Edit
+	// or Resize, because that is when a snapshot copies it.
+	Edit(h uint32) []byte
 	// Resize makes the chunk n bytes long, keeping the first bytes and the handle.
 	Resize(h uint32, n int) []byte
 	// Free gives the chunk back.
@@ -119,13 +122,45 @@ func (t *Tree) Store(b []byte) {
 // Len returns the number of elements.
 func (t *Tree) Len() int { return int(t.n) }
 
-// Get returns the value at key. It may be overwritten in place.
+// Get returns the value at key, which must not be written.
 func (t *Tree) Get(key []byte) ([]byte, bool) {
 	var p path
 	if !t.find(&p, key) {
 		return nil, false
 	}
 	return t.keyed(&p), true
+}
+
+// Edit is Get for a value that will be overwritten in place. It returns nil if the key is absent.
+func (t *Tree) Edit(key []byte) []byte {
+	var p Place
+	if !t.find(&p.path, key) {
+		return nil
+	}
+	return t.EditFound(&p)
+}
+
+// EditAt is Edit for the element at position i. In a sequence, that element must not be an integer.
+func (t *Tree) EditAt(i int) []byte {
+	var p Place
+	t.locate(&p.path, i)
+	return t.EditFound(&p)
+}
+
+// EditFound is Edit for the element that Find or Locate has found since the tree was last changed.
+func (t *Tree) EditFound(p *Place) []byte {
+	leaf, i := t.editLeaf(&p.path) // even for an outside value, so that the edited leaves cover all changed elements
+	e := leaf[leaf.off(i):]
+	if !leaf.dense() {
+		_, n := field(e)
+		f, _ := field(e[n:])
+		return t.editField(f)
+	}
+	if f := denseField(e); f.outside {
+		return t.editField(f)
+	}
+	x, n := binary.Uvarint(e)
+	return e[n : n+int(x>>2)]
 }
 
 // Put sets the value at key and tells whether the key was there.
@@ -261,6 +296,7 @@ func (t *Tree) FreeStep(budget int) (done bool) {
 		k := leaf.len() - left
 		t.n -= uint64(k)
 		if left > 0 {
+			leaf, _ = t.editLeaf(&p)
 			leaf.cut(left, k)
 			t.addCounts(&p, t.height, -k)
 			return false
@@ -343,10 +379,21 @@ func (t *Tree) releaseField(f slot) int {
 
 func (t *Tree) node(h uint32) node { return node(t.mem.Bytes(h)) }
 
+// edit is node for a caller that will write.
+func (t *Tree) edit(h uint32) node { return node(t.mem.Edit(h)) }
+
 // resolve returns the bytes that a field stands for.
 func (t *Tree) resolve(f slot) []byte {
 	if f.outside {
 		return t.mem.Bytes(binary.LittleEndian.Uint32(f.bytes))
+	}
+	return f.bytes
+}
+
+// editField is resolve for a caller that will write. The node of an inline field must have been edited.
+func (t *Tree) editField(f slot) []byte {
+	if f.outside {
+		return t.mem.Edit(binary.LittleEndian.Uint32(f.bytes))
 	}
 	return f.bytes
 }
@@ -405,6 +452,12 @@ type step struct {
 func (t *Tree) leaf(p *path) (leaf node, i int) {
 	at := p.at[t.height]
 	return t.node(at.node), int(at.index)
+}
+
+// editLeaf is leaf for a caller that will write.
+func (t *Tree) editLeaf(p *path) (leaf node, i int) {
+	at := p.at[t.height]
+	return t.edit(at.node), int(at.index)
 }
 
 // find sets p to key's place: where it is, or where it would be inserted.

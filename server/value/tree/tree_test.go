@@ -35,6 +35,8 @@ func (s *slab) Bytes(h uint32) []byte {
 	return b
 }
 
+func (s *slab) Edit(h uint32) []byte { return s.Bytes(h) }
+
 func (s *slab) Resize(h uint32, n int) []byte {
 	old := s.Bytes(h)
 	b := bytes.Repeat([]byte{0xBB}, n)
@@ -438,6 +440,7 @@ func (f *flat) Alloc(n int) uint32 {
 	return uint32(len(f.chunks))
 }
 func (f *flat) Bytes(h uint32) []byte { return f.chunks[h-1] }
+func (f *flat) Edit(h uint32) []byte  { return f.chunks[h-1] }
 func (f *flat) Resize(h uint32, n int) []byte {
 	b := make([]byte, n)
 	copy(b, f.chunks[h-1])
