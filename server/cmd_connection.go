@@ -70,15 +70,19 @@ func (s *session) auth(c *engine.Call) {
 		c.Out.Error(s.srv.unsure(errAuthUnset))
 		return
 	}
-	user := []byte(acl.DefaultName)
-	if len(c.Args) == 3 {
-		user = c.Args[1]
-	}
-	if err := s.login(c, user, c.Args[len(c.Args)-1]); err != nil {
+	if err := s.login(c, userOfAuth(c.Args), c.Args[len(c.Args)-1]); err != nil {
 		c.Out.Error(err)
 		return
 	}
 	c.Out.OK()
+}
+
+// userOfAuth returns the user that a call of AUTH logs in as.
+func userOfAuth(args [][]byte) []byte {
+	if len(args) == 3 {
+		return args[1]
+	}
+	return []byte(acl.DefaultName)
 }
 
 func (s *session) echo(c *engine.Call) { c.Out.Bulk(c.Args[1]) }

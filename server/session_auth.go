@@ -61,16 +61,17 @@ func (s *session) loginByCertificate() {
 	}
 }
 
-// checkLoginDelay suspends a session that sends a password after failed logins from its address.
+// checkLoginDelay suspends a session that sends a password while failed logins are being throttled.
 func (s *session) checkLoginDelay(cmd *command.Command, args [][]byte) error {
 	if s.is(slowed) { // it has already waited
 		s.clear(slowed)
 		return nil
 	}
-	if !s.hasSecret(cmd, args) {
+	user, password, given := credentialsOf(cmd, args)
+	if !given {
 		return nil
 	}
-	delay := s.srv.auth.LoginDelay(authConn{s})
+	delay := s.srv.auth.LoginDelay(authConn{s}, string(user), password)
 	if delay == 0 {
 		return nil
 	}
@@ -80,16 +81,16 @@ func (s *session) checkLoginDelay(cmd *command.Command, args [][]byte) error {
 	return errWait
 }
 
-// hasSecret reports whether a call has a secret argument, such as a password.
-func (s *session) hasSecret(cmd *command.Command, args [][]byte) bool {
-	if secret := s.srv.locals[cmd.ID()].secret; secret != nil {
-		for i := range args {
-			if secret(s, args, i) {
-				return true
-			}
-		}
+// credentialsOf returns the user name and password that a call of AUTH or HELLO would check.
+func credentialsOf(cmd *command.Command, args [][]byte) (user, password []byte, given bool) {
+	switch cmd.FullName() {
+	case "auth":
+		return userOfAuth(args), args[len(args)-1], true
+	case "hello":
+		h, _ := parseHello(args[1:]) // the handler reports the error
+		return h.user, h.password, h.password != nil
 	}
-	return false
+	return nil, nil, false
 }
 
 // audit records an administrative command before it runs. It skips replicas, which send one every second.

@@ -1,13 +1,10 @@
-// Package ratelimit slows down addresses from which attempts fail, as to log in, and bounds
-// what is logged of them.
+// Package ratelimit delays attempts after failures, and limits how often the failures are logged. Limiter
+// counts failures by address. Logins also distinguishes user names and passwords.
 //
-// The first failures of an address cost nothing: somebody mistyped, or an application has an
-// old password. Then each attempt from there waits, right or wrong, since a wait for wrong ones
-// alone would tell them apart before it is over. The wait doubles with each failure up to a
-// second and no longer: others may come from the same address. So whoever guesses gets one guess a
-// second for each connection. One failure is forgiven each second.
+// The first ten failures cost nothing. After that, the delay doubles with each failure, up to one second.
+// One failure is forgiven each second.
 //
-// The caller does the waiting and the logging, and brings the time.
+// The caller does the waiting and the logging, and supplies the time.
 package ratelimit
 
 import (
@@ -45,9 +42,9 @@ type Limiter struct {
 
 // failures are those of one address.
 type failures struct {
-	count int       // that are not forgiven, as of last
-	last  time.Time // rounded down to when one was forgiven
-	told  time.Time // zero: nothing was logged
+	bucket
+	told   time.Time     // zero: nothing was logged
+	logins loginFailures // used only by Logins
 }
 
 // Total is how many attempts have failed since the start.
@@ -64,27 +61,32 @@ func (l *Limiter) Delay(from netip.Addr, now time.Time) time.Duration {
 	if f == nil {
 		return 0
 	}
-	f.forgive(now)
-	if f.count < free {
-		return 0
-	}
-	return min(shortest<<(f.count-free), longest)
+	return f.delay(now)
 }
 
 // Failed notes an attempt that has failed. tell is how many failures the caller is to log a line
 // about; 0: none is due.
 func (l *Limiter) Failed(from netip.Addr, now time.Time) (tell int) {
-	l.total.Add(1)
-	from = network(from)
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	return l.toLog(l.count(from, now), now)
+}
+
+// count records a failure and returns the entry of its address. The caller holds mu.
+func (l *Limiter) count(from netip.Addr, now time.Time) *failures {
+	l.total.Add(1)
+	from = network(from)
 	f := l.from[from]
 	if f == nil {
-		f = &failures{last: now}
+		f = new(failures)
 		l.add(from, f, now)
 	}
-	f.forgive(now)
-	f.count = min(f.count+1, most)
+	f.add(now)
+	return f
+}
+
+// toLog returns the number of failures to report in a log line, or 0 if no line is due. The caller holds mu.
+func (l *Limiter) toLog(f *failures, now time.Time) (tell int) {
 	l.skipped++
 	if now.Sub(l.window) >= logEvery {
 		l.window, l.logged = now, 0
@@ -105,10 +107,7 @@ func (l *Limiter) add(from netip.Addr, f *failures, now time.Time) {
 	}
 	if len(l.from) >= maxAddresses && now.Sub(l.swept) >= forgiveness { // looks at all
 		l.swept = now
-		maps.DeleteFunc(l.from, func(_ netip.Addr, f *failures) bool {
-			f.forgive(now)
-			return f.count == 0
-		})
+		maps.DeleteFunc(l.from, func(_ netip.Addr, f *failures) bool { return f.failures(now) == 0 })
 	}
 	for a := range l.from {
 		if len(l.from) < maxAddresses {
@@ -117,13 +116,6 @@ func (l *Limiter) add(from netip.Addr, f *failures, now time.Time) {
 		delete(l.from, a)
 	}
 	l.from[from] = f
-}
-
-func (f *failures) forgive(now time.Time) {
-	if n := int(now.Sub(f.last) / forgiveness); n > 0 {
-		f.count = max(f.count-n, 0)
-		f.last = f.last.Add(time.Duration(n) * forgiveness)
-	}
 }
 
 // network is what one host has: of IPv6 it is 64 bits.

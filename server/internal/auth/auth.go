@@ -61,7 +61,7 @@ type Authority struct {
 	users       *acl.Users
 	defaultUser *acl.User // its rules change, but the pointer does not
 	denials     acl.Log
-	logins      ratelimit.Limiter // failed logins by address
+	logins      ratelimit.Logins
 }
 
 // New returns an Authority with the users that the configuration defines.

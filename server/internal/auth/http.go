@@ -14,7 +14,7 @@ func (a *Authority) MayReadMetrics(from, name, password string) bool {
 	if ok && !rules.NoPassword() && a.allows(rules, "INFO") {
 		return true
 	}
-	a.countFailure(from, name)
+	a.countFailure(from, name, []byte(password))
 	a.denials.Add(acl.Entry{
 		Reason: acl.ByAuth, Context: "http", Object: "INFO", Username: name,
 		Client: "addr=" + from, Updated: a.now().UnixMilli(),
@@ -27,7 +27,7 @@ func (a *Authority) MayReadMetrics(from, name, password string) bool {
 func (a *Authority) HTTPPermissions(from, name, password string) func(command string) bool {
 	rules, ok := a.authenticateHTTP(from, name, password)
 	if !ok {
-		a.countFailure(from, name)
+		a.countFailure(from, name, []byte(password))
 	}
 	return func(command string) bool { return ok && !rules.NoPassword() && a.allows(rules, command) }
 }
@@ -40,9 +40,9 @@ func (a *Authority) AnonymousHTTPPermissions(from string, direct bool) func(comm
 	return func(command string) bool { return trusted && a.allows(rules, command) }
 }
 
-// authenticateHTTP sleeps for the login delay of the address, then checks the password.
+// authenticateHTTP sleeps for the login delay, then checks the password.
 func (a *Authority) authenticateHTTP(from, name, password string) (*acl.Rules, bool) {
-	if d := a.logins.Delay(addressOf(from), time.Now()); d > 0 {
+	if d := a.logins.Delay(attemptOf(from, name, []byte(password)), time.Now()); d > 0 {
 		time.Sleep(d)
 	}
 	_, rules, ok := a.authenticate(name, []byte(password))

@@ -9,6 +9,7 @@ import (
 
 	"github.com/cachedserver/cached/server/acl"
 	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/ratelimit"
 )
 
 // Socket is a connection that has just been accepted.
@@ -33,7 +34,7 @@ func (a *Authority) Login(conn Conn, call *engine.Call, name string, password []
 	for {
 		user, rules, ok := a.authenticate(name, password)
 		if !ok {
-			a.countFailure(conn.RemoteAddr(), name)
+			a.countFailure(conn.RemoteAddr(), name, password)
 			conn.SetLastCommand(call.Cmd)
 			a.AuditDenied(conn, call.Cmd, acl.ByAuth.String())
 			a.logDenial(conn, acl.ByAuth, string(call.Args[0]), name, contextOf(conn), call.Now)
@@ -59,25 +60,25 @@ func (a *Authority) authenticate(name string, password []byte) (user *acl.User, 
 	return user, rules, correct && user != nil
 }
 
-// LoginDelay returns how long conn must wait before its password is checked. The delay grows with the
-// failed logins from the same address. Clients on a Unix socket never wait.
-func (a *Authority) LoginDelay(conn Conn) time.Duration {
-	from := addressOf(conn.RemoteAddr())
-	if !from.IsValid() {
+// LoginDelay returns how long conn must wait before its password is checked; see ratelimit.Logins.
+// Clients on a Unix socket never wait.
+func (a *Authority) LoginDelay(conn Conn, name string, password []byte) time.Duration {
+	attempt := attemptOf(conn.RemoteAddr(), name, password)
+	if !attempt.From.IsValid() {
 		return 0
 	}
 	now := time.Now()
-	delay := a.logins.Delay(from, now)
+	delay := a.logins.Delay(attempt, now)
 	if conn.InMulti() {
-		a.logins.Failed(from, now) // counted in advance, because EXEC runs its commands without a delay
+		a.logins.Failed(attempt, now) // counted in advance, because EXEC runs its commands without a delay
 	}
 	return delay
 }
 
 // countFailure records a failed login and logs it, subject to a rate limit. An unknown name is not
 // logged, because it may be a misplaced password.
-func (a *Authority) countFailure(remote, name string) {
-	n := a.logins.Failed(addressOf(remote), time.Now())
+func (a *Authority) countFailure(remote, name string, password []byte) {
+	n := a.logins.Failed(attemptOf(remote, name, password), time.Now())
 	if n == 0 {
 		return
 	}
@@ -137,6 +138,10 @@ func (a *Authority) loginAs(conn Conn, name string) bool {
 		return false
 	}
 	return true
+}
+
+func attemptOf(remote, name string, password []byte) ratelimit.Attempt {
+	return ratelimit.Attempt{From: addressOf(remote), User: []byte(name), Password: password}
 }
 
 // addressOf returns the IP address in remote. The result is invalid for a Unix socket.

@@ -23,13 +23,16 @@ type command struct {
 	minArgs, maxArgs int // including the name; a maximum of 0 means no limit
 	beforeLogin      bool
 	whileSubscribed  bool
+	credentials      func(args [][]byte) *credentials // returns nil if the call has none
 	run              func(*conn, request)
 }
 
+type credentials struct{ user, password []byte }
+
 var commands = map[string]command{
 	"sentinel":     {minArgs: 2, run: (*conn).sentinel},
-	"auth":         {minArgs: 2, maxArgs: 3, beforeLogin: true, run: (*conn).auth},
-	"hello":        {beforeLogin: true, run: (*conn).hello},
+	"auth":         {minArgs: 2, maxArgs: 3, beforeLogin: true, credentials: credentialsOfAuth, run: (*conn).auth},
+	"hello":        {beforeLogin: true, credentials: credentialsOfHello, run: (*conn).hello},
 	"quit":         {beforeLogin: true, whileSubscribed: true, run: (*conn).quit},
 	"ping":         {maxArgs: 2, whileSubscribed: true, run: (*conn).ping},
 	"client":       {minArgs: 2, run: (*conn).client},
@@ -41,15 +44,18 @@ var commands = map[string]command{
 	"punsubscribe": {whileSubscribed: true, run: func(c *conn, r request) { c.unsubscribe(r, pubsub.Patterns) }},
 }
 
-func (c *conn) auth(r request) {
-	user := []byte("default")
-	if len(r.args) == 3 {
-		user = r.args[1]
+func credentialsOfAuth(args [][]byte) *credentials {
+	if len(args) == 3 {
+		return &credentials{args[1], args[2]}
 	}
+	return &credentials{[]byte("default"), args[1]}
+}
+
+func (c *conn) auth(r request) {
 	switch {
 	case len(r.args) == 2 && c.password() == "":
 		r.out.Error(protocol.ErrNoPassword)
-	case c.login(user, r.args[len(r.args)-1]):
+	case c.login(credentialsOfAuth(r.args)):
 		r.out.OK()
 	default:
 		r.out.Error(protocol.ErrWrongPass)
@@ -71,38 +77,60 @@ func (c *conn) hello(r request) {
 	r.out.Array(0)
 }
 
-// negotiate applies the arguments of HELLO.
-func (c *conn) negotiate(args [][]byte) error {
-	proto, name := int64(c.Proto()), c.clientName
+// helloOptions are the arguments of HELLO.
+type helloOptions struct {
+	proto       int64 // 0 if omitted
+	credentials *credentials
+	name        []byte
+	named       bool
+}
+
+func parseHello(args [][]byte) (h helloOptions, err error) {
 	if len(args) > 0 {
 		var ok bool
-		if proto, ok = protocol.ParseInt(args[0]); !ok {
-			return protocol.ErrProtoNotInt
+		if h.proto, ok = protocol.ParseInt(args[0]); !ok {
+			return h, protocol.ErrProtoNotInt
 		}
-		if proto != 2 && proto != 3 {
-			return protocol.ErrNoProto
+		if h.proto != 2 && h.proto != 3 {
+			return h, protocol.ErrNoProto
 		}
 		args = args[1:]
 	}
-	var credentials [][]byte
 	for len(args) > 0 {
 		switch {
 		case argv.Is(args[0], "AUTH") && len(args) >= 3:
-			credentials, args = args[1:3], args[3:]
+			h.credentials, args = &credentials{args[1], args[2]}, args[3:]
 		case argv.Is(args[0], "SETNAME") && len(args) >= 2:
-			name, args = string(args[1]), args[2:]
+			h.name, h.named, args = args[1], true, args[2:]
 		default:
-			return protocol.ErrSyntax
+			return h, protocol.ErrSyntax
 		}
 	}
-	if credentials != nil && !c.login(credentials[0], credentials[1]) {
+	return h, nil
+}
+
+func credentialsOfHello(args [][]byte) *credentials {
+	h, _ := parseHello(args[1:]) // negotiate reports the error
+	return h.credentials
+}
+
+// negotiate applies the arguments of HELLO.
+func (c *conn) negotiate(args [][]byte) error {
+	h, err := parseHello(args)
+	switch {
+	case err != nil:
+		return err
+	case h.credentials != nil && !c.login(h.credentials):
 		return protocol.ErrWrongPass
-	}
-	if !c.loggedIn {
+	case !c.loggedIn:
 		return protocol.ErrNoAuthHello
 	}
-	c.clientName = name
-	c.proto.Store(int32(proto))
+	if h.named {
+		c.clientName = string(h.name)
+	}
+	if h.proto != 0 {
+		c.proto.Store(int32(h.proto))
+	}
 	return nil
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/network"
 	"github.com/cachedserver/cached/server/pubsub"
+	"github.com/cachedserver/cached/server/ratelimit"
 )
 
 // conn is the session of a Sentinel client. It belongs to the connection's thread.
@@ -98,7 +99,7 @@ func (c *conn) dispatch(r request) bool {
 		r.out.Error(protocol.ErrNoAuth)
 	case c.inSubscriberMode() && !cmd.whileSubscribed:
 		r.out.Error(errSubscribed(name))
-	case cmd.beforeLogin && c.delayLogin():
+	case cmd.credentials != nil && c.delayLogin(cmd.credentials(r.args)):
 		return false
 	default:
 		cmd.run(c, r)
@@ -106,11 +107,14 @@ func (c *conn) dispatch(r request) bool {
 	return true
 }
 
-// delayLogin parks the connection if logins from its address have failed recently.
-func (c *conn) delayLogin() bool {
+// delayLogin parks the connection while failed logins are being throttled.
+func (c *conn) delayLogin(given *credentials) bool {
+	if given == nil {
+		return false
+	}
 	now := time.Now()
 	if c.loginAt.IsZero() {
-		c.loginAt = now.Add(c.logins.Delay(c.address(), now))
+		c.loginAt = now.Add(c.logins.Delay(c.attempt(given), now))
 	}
 	if wait := c.loginAt.Sub(now); wait > 0 {
 		c.socket.Park()
@@ -122,14 +126,14 @@ func (c *conn) delayLogin() bool {
 }
 
 // login checks the credentials. The only user is "default".
-func (c *conn) login(user, password []byte) bool {
+func (c *conn) login(given *credentials) bool {
 	want := c.password()
-	wantSum, sum := sha256.Sum256([]byte(want)), sha256.Sum256(password)
-	if string(user) == "default" && (want == "" || subtle.ConstantTimeCompare(wantSum[:], sum[:]) == 1) {
+	wantSum, sum := sha256.Sum256([]byte(want)), sha256.Sum256(given.password)
+	if string(given.user) == "default" && (want == "" || subtle.ConstantTimeCompare(wantSum[:], sum[:]) == 1) {
 		c.loggedIn = true
 		return true
 	}
-	if n := c.logins.Failed(c.address(), time.Now()); n > 0 {
+	if n := c.logins.Failed(c.attempt(given), time.Now()); n > 0 {
 		c.o.Logger.Warn("authentication failed on sentinel-port (logged at most once per minute per address)",
 			"client", c.socket.RemoteAddr(), "failed_since_last_line", n)
 	}
@@ -138,9 +142,9 @@ func (c *conn) login(user, password []byte) bool {
 
 func (s *Service) password() string { return s.o.Config.String("sentinel-password") }
 
-func (c *conn) address() netip.Addr {
+func (c *conn) attempt(given *credentials) ratelimit.Attempt {
 	remote, _ := netip.ParseAddrPort(c.socket.RemoteAddr()) // the address of a TCP socket is well-formed
-	return remote.Addr()
+	return ratelimit.Attempt{From: remote.Addr(), User: given.user, Password: given.password}
 }
 
 // Send implements pubsub.Client.

@@ -69,7 +69,7 @@ type Service struct {
 	enabled bool
 	name    string // of the master
 	hub     *pubsub.Hub
-	logins  ratelimit.Limiter
+	logins  ratelimit.Logins
 	view    atomic.Pointer[view] // nil while a cluster node cannot answer
 
 	mu    sync.Mutex // guards conns
