@@ -201,7 +201,7 @@ func (s *selector) grantChannels(pattern string) error {
 func (ch changer) grantCategory(s *selector, name string, on bool) error {
 	cat, ok := command.ParseCategory(name)
 	if !ok {
-		return ErrUnknown
+		return ch.permitUnsupported(s, "@"+name, on)
 	}
 	s.permitCategory(ch.table, cat, on)
 	s.note("@"+name, on)
@@ -218,7 +218,7 @@ func (ch changer) grantCommand(s *selector, name string) error {
 	c := ch.table.Find(name[:at])
 	switch arg := name[at+1:]; {
 	case c == nil:
-		return ErrUnknown
+		return ch.permitUnsupported(s, name, true)
 	case c.Parent() != nil:
 		return ErrSubFirstArg
 	case arg == "":
@@ -226,7 +226,8 @@ func (ch changer) grantCommand(s *selector, name string) error {
 	case len(c.Subs()) > 0 && !ch.unlisted(c, name):
 		return ch.permitNamed(s, name, true)
 	default:
-		if s.permitFirstArg(c, arg) {
+		wasDenied := s.undenyFirstArg(c, arg)
+		if s.permitFirstArg(c, arg) && !wasDenied {
 			s.rules = append(s.rules, "+"+strings.ToLower(name)) // it stands nowhere before
 		} else {
 			s.note(name, true)
@@ -244,7 +245,7 @@ func (ch changer) unlisted(c *command.Command, name string) bool {
 func (ch changer) permitNamed(s *selector, name string, on bool) error {
 	c := ch.table.Find(name)
 	if c == nil {
-		return ErrUnknown
+		return ch.permitUnsupported(s, name, on)
 	}
 	s.permit(c, on)
 	s.note(c.FullName(), on)

@@ -136,6 +136,11 @@ func (s *selector) check(cmd *command.Command, args [][]byte, keys []command.Key
 // mayRun tells whether the command may be called at all, or with its first
 // argument. What may be called before AUTH, and what needs no right, always may.
 func (s *selector) mayRun(cmd *command.Command, args [][]byte) bool {
+	for _, d := range s.deniedArgs {
+		if d.command == cmd.ID() && len(args) > 1 && sameWord(d.arg, args[1]) {
+			return false
+		}
+	}
 	if s.allCommands || cmd.Is(command.NoAuth) || cmd.Is(command.AnyUser) || s.commands.has(cmd.ID()) {
 		return true
 	}

@@ -12,7 +12,8 @@
 // changes them, and each change is whole or not at all.
 //
 // Command rights are bits over command.Command.ID; keys and channels of a call
-// come from its row. No command is known here by name.
+// come from its row. Only the commands that other servers have and this one
+// lacks are known here by name (unsupported.go).
 //
 // What the package leaves to others: connections (who is closed when a user
 // goes), the texts' error codes, the clock, and files other than that of ACL

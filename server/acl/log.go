@@ -2,6 +2,7 @@ package acl
 
 import (
 	"slices"
+	"strings"
 	"sync"
 )
 
@@ -29,8 +30,9 @@ type Entry struct {
 }
 
 const (
-	groupWithin = 60_000 // ms
-	groupAmong  = 10     // entries
+	groupWithin = 60_000  // ms
+	groupAmong  = 10      // entries
+	maxText     = 2 << 10 // bytes of each text that a client chooses
 )
 
 // SetMax bounds the entries that are kept; older ones go with the next refusal.
@@ -42,6 +44,7 @@ func (l *Log) SetMax(n int) {
 
 // Add enters a refusal at the time e.Updated.
 func (l *Log) Add(e Entry) {
+	e.Object, e.Username, e.Client = truncate(e.Object), truncate(e.Username), truncate(e.Client)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.counts[e.Reason]++
@@ -53,6 +56,13 @@ func (l *Log) Add(e Entry) {
 	l.next++
 	l.list = append(l.list, &e)
 	l.list = l.list[max(len(l.list)-l.max, 0):]
+}
+
+func truncate(text string) string {
+	if len(text) > maxText {
+		return strings.Clone(text[:maxText])
+	}
+	return text
 }
 
 // alike finds an entry that e may be counted in.

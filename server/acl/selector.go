@@ -23,6 +23,10 @@ type selector struct {
 	// firstArgs are the first arguments with which a command may be called whose
 	// bit is not set, by command ID.
 	firstArgs map[int][]string
+	// deniedArgs are the first arguments with which a command may not be called, whatever its bit.
+	deniedArgs []deniedArg
+	// unsupported is one of unsupportedNames that a rule has used, or "".
+	unsupported string
 	// rules are the changes of commands since +@all or -@all, in order, lower
 	// case with their sign; a later rule on the same thing replaces an earlier.
 	rules []string
@@ -49,6 +53,11 @@ func (p places) in(n int, name func(int) string) places {
 		p[name(i)] = i
 	}
 	return p
+}
+
+type deniedArg struct {
+	command int    // ID
+	arg     string // lower case
 }
 
 // keyPattern are keys and what may be done with their values.
@@ -112,6 +121,7 @@ func (s *selector) clone() *selector {
 	for id, list := range c.firstArgs {
 		c.firstArgs[id] = slices.Clone(list)
 	}
+	c.deniedArgs = slices.Clone(s.deniedArgs)
 	c.rules = slices.Clone(s.rules)
 	c.keys = slices.Clone(s.keys)
 	c.channels = slices.Clone(s.channels)
@@ -127,13 +137,14 @@ func (s *selector) unlimited() bool { return s.allCommands && s.allKeys && s.all
 func (s *selector) everyCommand(on bool) {
 	s.commands.fill(on)
 	s.allCommands, s.future = on, on
-	s.rules, s.firstArgs = nil, nil
+	s.rules, s.firstArgs, s.deniedArgs, s.unsupported = nil, nil, nil, ""
 }
 
 // permit sets the bits of a command and of all its subcommands.
 func (s *selector) permit(c *command.Command, on bool) {
 	s.bit(c.ID(), on)
 	delete(s.firstArgs, c.ID())
+	s.deniedArgs = slices.DeleteFunc(s.deniedArgs, func(d deniedArg) bool { return d.command == c.ID() })
 	for _, sub := range c.Subs() {
 		s.bit(sub.ID(), on)
 	}
@@ -171,6 +182,22 @@ func (s *selector) permitFirstArg(c *command.Command, arg string) bool {
 	at[strings.ToLower(arg)] = len(list)
 	s.firstArgs[c.ID()] = append(list, arg)
 	return true
+}
+
+// denyFirstArg denies a command when arg, in lower case, comes first.
+func (s *selector) denyFirstArg(c *command.Command, arg string) {
+	s.undenyFirstArg(c, arg)
+	s.deniedArgs = append(s.deniedArgs, deniedArg{c.ID(), arg})
+	s.allCommands = false
+}
+
+// undenyFirstArg undoes denyFirstArg, and reports whether the argument was denied.
+func (s *selector) undenyFirstArg(c *command.Command, arg string) bool {
+	i := slices.Index(s.deniedArgs, deniedArg{c.ID(), strings.ToLower(arg)})
+	if i >= 0 {
+		s.deniedArgs = slices.Delete(s.deniedArgs, i, i+1)
+	}
+	return i >= 0
 }
 
 // note keeps a change of commands for Describe. It replaces earlier ones of the

@@ -11,6 +11,10 @@ const (
 	errOlderNodes     = protocol.Error("ERR QUOTA and POLICY are unavailable while some nodes run an older release: upgrade all nodes first")
 )
 
+func errOlderNodesLack(name string) error {
+	return protocol.Errorf("ERR ACL rules cannot name '%s' while some nodes run an older release: remove that rule, or upgrade all nodes first", name)
+}
+
 // errConfigSet adds the error code to a message of package config. An error that is already a reply
 // keeps its own code.
 func errConfigSet(err error) error {
