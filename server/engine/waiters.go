@@ -151,6 +151,7 @@ type waiters struct {
 type waitShard struct {
 	mu     sync.Mutex
 	queues map[string]*queue // guarded by mu; none is empty
+	gone   int               // guarded by mu; queues whose gone is not 0
 	_      [40]byte
 }
 
@@ -163,9 +164,11 @@ type queue struct {
 	wide  int                 // how many take other stripes
 }
 
-func (q *queue) count(w *Waiter, n int) {
+// count records that a waiter enters (n is 1) or leaves (-1) a queue of the shard.
+func (s *waitShard) count(q *queue, w *Waiter, n int) {
 	q.kinds[w.wait.Kind] += n
 	if w.wait.Gone {
+		s.gone += min(q.gone+n, 1) - min(q.gone, 1)
 		q.gone += n
 	}
 	if w.wide {
@@ -192,7 +195,7 @@ func (t *waiters) enter(w *Waiter) {
 			s.queues[p.key] = q
 		}
 		p.spot = q.PushBack(w)
-		q.count(w, 1)
+		s.count(q, w, 1)
 		s.mu.Unlock()
 	}
 }
@@ -205,7 +208,7 @@ func (t *waiters) leave(w *Waiter) {
 		s.mu.Lock()
 		if q := s.queues[p.key]; q != nil && p.spot != nil {
 			q.Remove(p.spot)
-			q.count(w, -1)
+			s.count(q, w, -1)
 			if q.Len() == 0 {
 				delete(s.queues, p.key)
 			}
@@ -281,12 +284,7 @@ func (e *Engine) WaitedKeys() (keys, gone int) {
 		s := &e.waiters.shards[i]
 		s.mu.Lock()
 		keys += len(s.queues)
-		// order: they are counted.
-		for _, q := range s.queues {
-			if q.gone > 0 {
-				gone++
-			}
-		}
+		gone += s.gone
 		s.mu.Unlock()
 	}
 	return keys, gone

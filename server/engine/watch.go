@@ -25,6 +25,7 @@ type watches struct {
 	live  atomic.Int64 // guards that exist
 	index atomic.Pointer[[watchSlots]atomic.Uint32]
 	swaps [][]atomic.Uint32 // by partition and database: how often SWAPDB exchanged it
+	lent  lentGuards
 }
 
 // Guard is a key as it was when a client began to watch it.
@@ -79,7 +80,11 @@ func (w *watches) slot(db int, key []byte) *atomic.Uint32 {
 		w.index.CompareAndSwap(nil, new([watchSlots]atomic.Uint32))
 		table = w.index.Load()
 	}
-	return &table[(xxhash.Sum64(key)+uint64(db)*0x9e3779b97f4a7c15)%watchSlots]
+	return &table[slotOf(db, key)]
+}
+
+func slotOf(db int, key []byte) uint64 {
+	return (xxhash.Sum64(key) + uint64(db)*0x9e3779b97f4a7c15) % watchSlots
 }
 
 // note records that a key, or all of a database in partition p, was modified. A standalone node passes -1.
@@ -110,13 +115,6 @@ func (e *Engine) Watch(db *store.DB, now int64, key []byte) Guard {
 
 // Unwatch gives n guards back.
 func (e *Engine) Unwatch(n int) { e.watches.live.Add(-int64(n)) }
-
-// Lapse gives a guard back of which a copy is elsewhere: that is broken from now on, since
-// nobody notes for it what is modified.
-func (e *Engine) Lapse(g *Guard) {
-	e.watches.slot(g.DB, g.Key).Add(1)
-	e.Unwatch(1)
-}
 
 // Guards is how many guards there are.
 func (e *Engine) Guards() int { return int(e.watches.live.Load()) }

@@ -17,7 +17,8 @@ const countWithin = 3 * time.Second
 
 // Databases are the figures of all databases as the leaders of the partitions have them,
 // with each write that was acknowledged. home: of the partitions that this node leads.
-// Where no leader answers in time, this node's replica counts.
+// Where no leader answers in time, this node's replica counts. A node that is replaying its logs
+// after a restart does not wait for leaders to take office, because that lasts as long as the replay.
 func (l *Log) Databases(home bool) []store.DBStats {
 	sum := make([]store.DBStats, l.ks.Databases())
 	var away []int
@@ -30,7 +31,7 @@ func (l *Log) Databases(home bool) []store.DBStats {
 	}
 	if l.up.Load() && l.cluster.Feature() >= meta.FeatureRelease2 {
 		end := time.Now().Add(countWithin)
-		for away = l.countAway(sum, away, end); len(away) > 0 && time.Now().Before(end); away = l.countAway(sum, away, end) {
+		for away = l.countAway(sum, away, end); len(away) > 0 && time.Now().Before(end) && !l.cluster.Recovering(); away = l.countAway(sum, away, end) {
 			time.Sleep(retryEvery)
 		}
 	}
@@ -97,12 +98,12 @@ func (l *Log) countAway(sum []store.DBStats, list []int, end time.Time) (left []
 //
 //	1 | (database, keys, those that expire, sum of the times of expiry)*
 //
-// and with nothing if it does not lead all of them.
+// and with nothing if it does not lead all of them. While it is replaying its logs, it reports what it has.
 func (l *Log) serveCount(_ cluster.NodeID, body []byte, reply func([]byte)) {
 	sum := make([]store.DBStats, l.ks.Databases())
 	for d := (pack.Reader{Rest: body}); d.More(); {
 		p := d.Uvarint()
-		if d.Bad || p >= uint64(len(l.parts)) || !l.leads(int(p)) {
+		if d.Bad || p >= uint64(len(l.parts)) || !l.leads(int(p)) && !l.cluster.Recovering() {
 			reply(nil)
 			return
 		}

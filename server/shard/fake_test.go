@@ -35,27 +35,28 @@ type fake struct {
 		handlers sync.WaitGroup
 	}
 
-	t       testing.TB
-	parts   int // at most parts
-	delay   time.Duration
-	nodes   []*node
-	logs    [parts]chan proposed
-	mu      sync.Mutex
-	leads   [parts]int    // guarded by mu
-	term    uint64        // guarded by mu
-	terms   [parts]uint64 // guarded by mu; of the partitions' leaderships
-	epochs  [parts]uint64 // guarded by mu; further ones
-	topo    atomic.Pointer[cluster.Topology]
-	quit    context.CancelFunc
-	feature atomic.Uint32                                                             // if not 0, the feature level of the cluster
-	old     atomic.Bool                                                               // a member knows the first release only
-	lag     atomic.Int64                                                              // forwarded batches take this long to arrive
-	ahead   atomic.Bool                                                               // transactions tell their calls before
-	busy    atomic.Int64                                                              // how long a transaction may take before others are refused
-	answers atomic.Int64                                                              // how long an answer is awaited; 0: for ever
-	version atomic.Uint32                                                             // of the last entry
-	runs    func(on *node, what []byte, home int, origin, seq uint64) ([]byte, error) // what another node sent to be run
-	done    sync.WaitGroup
+	t          testing.TB
+	parts      int // at most parts
+	delay      time.Duration
+	nodes      []*node
+	logs       [parts]chan proposed
+	mu         sync.Mutex
+	leads      [parts]int    // guarded by mu
+	term       uint64        // guarded by mu
+	terms      [parts]uint64 // guarded by mu; of the partitions' leaderships
+	epochs     [parts]uint64 // guarded by mu; further ones
+	topo       atomic.Pointer[cluster.Topology]
+	quit       context.CancelFunc
+	feature    atomic.Uint32 // if not 0, the feature level of the cluster
+	recovering atomic.Bool
+	old        atomic.Bool                                                               // a member knows the first release only
+	lag        atomic.Int64                                                              // forwarded batches take this long to arrive
+	ahead      atomic.Bool                                                               // transactions tell their calls before
+	busy       atomic.Int64                                                              // how long a transaction may take before others are refused
+	answers    atomic.Int64                                                              // how long an answer is awaited; 0: for ever
+	version    atomic.Uint32                                                             // of the last entry
+	runs       func(on *node, what []byte, home int, origin, seq uint64) ([]byte, error) // what another node sent to be run
+	done       sync.WaitGroup
 
 	// steps is told of each message of a transaction over several partitions before it is sent, and of each entry before
 	// it is committed and behind. False: the message is lost. nil: nobody is.

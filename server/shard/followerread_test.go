@@ -17,6 +17,8 @@ func (n *node) Now() time.Duration   { return time.Since(epoch) }
 func (n *node) Applied(p int) uint64 { return n.applied[p].Load() }
 func (n *node) Epoch(p int) uint64   { return 1 }
 
+func (n *node) Recovering() bool { return n.fake.recovering.Load() }
+
 func (n *node) Feature() uint32 {
 	if level := n.fake.feature.Load(); level != 0 {
 		return level

@@ -236,7 +236,7 @@ func (pt *partition) runBatch(e *wire.Entry, b *batch, answer []byte) []byte {
 		if !whole {
 			continue
 		}
-		if held++; held == lockedFor {
+		if held++; held == lockedFor || c.DB.CompressionPending() {
 			c.DB.Unlock()
 			held = 0
 		}

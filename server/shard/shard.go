@@ -36,6 +36,7 @@ type Cluster interface {
 	Applied(p int) uint64
 	Epoch(p int) uint64
 	Feature() uint32
+	Recovering() bool
 	GrantReadLease(p int, to cluster.NodeID, epoch, term uint64, fresh func() bool) (cluster.ReadLease, bool)
 	HasReadLeases(p int) bool
 	WithoutReadLeases(f func())
@@ -103,7 +104,6 @@ type Log struct {
 	inflights sync.Pool // *inflight
 	readers   sync.Pool // *reader
 	blocked   blocked
-	guards    guards
 	long      atomic.Uint64 // number of the last blocking call or transaction
 
 	participants  participants

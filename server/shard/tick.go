@@ -51,7 +51,7 @@ func (l *Log) tick() {
 			l.sendAccessSamples()
 		}
 		l.renewReadLeases()
-		l.endGuards(time.Now())
+		l.engine.ExpireLent(time.Now())
 	}
 }
 

@@ -3,7 +3,6 @@ package shard
 import (
 	"encoding/binary"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/cachedserver/cached/cluster"
@@ -11,21 +10,6 @@ import (
 	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/store"
 )
-
-// watchFor is how long a guard that another node took lasts here; a transaction that
-// comes later finds it broken.
-const watchFor = 10 * time.Minute
-
-// guards are those that this node holds for others.
-type guards struct {
-	mu   sync.Mutex
-	ends []heldGuard // guarded by mu; by their ends
-}
-
-type heldGuard struct {
-	end   time.Time
-	guard engine.Guard
-}
 
 // Watch guards a key on the node that leads its partition.
 func (l *Log) Watch(db *store.DB, now int64, key []byte) (engine.Guard, error) {
@@ -115,9 +99,7 @@ func (l *Log) serveWatch(_ cluster.NodeID, body []byte, reply func([]byte)) {
 			reply(nil)
 			return
 		}
-		l.guards.mu.Lock()
-		l.guards.ends = append(l.guards.ends, heldGuard{time.Now().Add(watchFor), *g})
-		l.guards.mu.Unlock()
+		l.engine.Lend(g, time.Now())
 		reply(g.Append(nil))
 	})
 }
@@ -131,16 +113,4 @@ func (l *Log) Unwatch(list []engine.Guard) {
 		}
 	}
 	l.engine.Unwatch(n)
-}
-
-// endGuards gives back those that others took and that are over.
-func (l *Log) endGuards(now time.Time) {
-	l.guards.mu.Lock()
-	defer l.guards.mu.Unlock()
-	n := 0
-	for n < len(l.guards.ends) && l.guards.ends[n].end.Before(now) {
-		l.engine.Lapse(&l.guards.ends[n].guard)
-		n++
-	}
-	l.guards.ends = slices.Delete(l.guards.ends, 0, n)
 }

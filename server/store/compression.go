@@ -189,7 +189,7 @@ func (db *DB) putString(key []byte, sh *shape, payload []byte) {
 // uncompressed, and a replica cannot refuse a write when it is over its limit.
 func (v *view) compressIfUrgent(s *stripe, handle uint32) {
 	if v.loading || v.now < v.ks.compression.replayBefore.Load() {
-		v.compress(s, handle, codec.Thorough) // the margin makes up for a dictionary that is worse than the last one
+		v.compressAfterUnlock(s, handle)
 	} else if v.ks.Over() > urgentExcess || v.ks.Compression() == CompressionForced {
 		v.compress(s, handle, codec.Fast)
 	}
@@ -200,7 +200,7 @@ func (db *DB) SetLoading(loading bool) { db.v.loading = loading }
 
 func (v *view) compress(s *stripe, handle uint32, effort codec.Effort) {
 	e := entry(s.heap.Bytes(handle))
-	if e.state() != 0 || !s.mayCompress(e) || s.isMark(e) {
+	if !s.awaitsCompression(e) {
 		return
 	}
 	buf := plainBufferPool.Get().(*plainBuffers)
@@ -208,11 +208,22 @@ func (v *view) compress(s *stripe, handle uint32, effort codec.Effort) {
 	stored, d := v.ks.encode(buf.last, encodeRequest{
 		payload: s.value(e), leased: e.leased(), sample: true, epoch: v.ks.compression.epoch.Load(), effort: effort,
 	})
-	switch buf.last = stored; {
+	buf.last = stored
+	v.storeEncoded(s, handle, stored, d)
+}
+
+// awaitsCompression reports whether an entry may be compressed and has not been encoded yet.
+func (s *stripe) awaitsCompression(e entry) bool {
+	return e.state() == 0 && s.mayCompress(e) && !s.isMark(e)
+}
+
+// storeEncoded replaces a value by the result of encode, or marks it as incompressible.
+func (v *view) storeEncoded(s *stripe, handle uint32, stored []byte, d *dictionary) {
+	switch {
 	case d == nil:
 	case v.ks.savesEnough(stored):
 		v.storeAs(s, handle, isCompressed, stored, d)
 	default:
-		e.setState(incompressible)
+		entry(s.heap.Bytes(handle)).setState(incompressible)
 	}
 }

@@ -50,6 +50,7 @@ type view struct {
 	digits  [2][20]byte // where integers are formatted, in turns
 	scratch uint8
 	plain   *plainBuffers // nil unless a value was decompressed since the last Unlock
+	pending pendingValues
 
 	opened bool // Items were given out since the last Unlock: nothing may move
 	turn   uint8
@@ -182,7 +183,7 @@ func (v *view) lockHeld() {
 	}
 }
 
-// Unlock releases what is locked.
+// Unlock releases what is locked. It then compresses the values that a replay or load has written.
 func (db *DB) Unlock() {
 	v := db.v
 	v.opened = false
@@ -197,6 +198,9 @@ func (db *DB) Unlock() {
 	}
 	if v.many {
 		v.unlockHeld()
+	}
+	if len(v.pending.list) > 0 {
+		v.compressPending()
 	}
 }
 

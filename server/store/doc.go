@@ -125,7 +125,8 @@
 // and the node's sums, which maxmemory limits, exclude them. Snapshots keep values compressed until Next returns them.
 //
 // CompressStep (compresssweep.go) encodes in the background with no stripe locked, and expands hot values
-// (compresshot.go). Only loading, replay and writes far above the limit encode under the lock (compression.go).
+// (compresshot.go). Loading and replay encode each value right after they unlock (compresspending.go). Writes far
+// above the limit encode under the lock (compression.go).
 // A dictionary (dictionary.go) lives as long as a value refers to it.
 //
 // # Figures

@@ -1,0 +1,27 @@
+package shard_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/cachedserver/cached/internal/test/suite"
+)
+
+func TestKeyCountsDoNotWaitForLeadersDuringRecovery(t *testing.T) {
+	suite.Virtual(t, func(t *testing.T) {
+		f := newFake(t, 3, 0)
+		f.client(0).atomically("SET k v")
+		for p := range parts {
+			f.move(p, 1)
+		}
+		f.nodes[1].deaf.Store(true)
+		for _, recovering := range []bool{false, true} {
+			f.recovering.Store(recovering)
+			began := time.Now()
+			keys := f.nodes[0].log.Databases(false)[0].Keys
+			if waited := time.Since(began) > time.Second; keys != 1 || waited == recovering {
+				t.Errorf("recovering %v: counted %d keys in %v", recovering, keys, time.Since(began))
+			}
+		}
+	})
+}
