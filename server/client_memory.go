@@ -12,6 +12,8 @@ type clientMemory struct {
 	held    atomic.Int64 // bytes that they hold in buffers
 	evicted atomic.Int64 // clients closed for holding too much
 	intake  intake
+
+	tableLimit atomic.Int64 // see checkClientTable
 }
 
 // leastClientMemory is the least that a share of maxmemory leaves to clients.
@@ -30,12 +32,10 @@ func (s *session) memory() int64 {
 	return sessionSize + int64(s.conn.MemoryUse()) + s.queueBytes() + s.argumentBytes() + s.subscriptionBytes()
 }
 
-// clientBytes is what all sessions cost.
-func (srv *Server) clientBytes() (sum int64) {
-	for _, s := range srv.sessions() {
-		sum += s.memory()
-	}
-	return sum
+// clientBytes returns the memory of all sessions, without visiting them. It omits the arguments of blocked
+// commands and the messages that have not reached a connection's buffer yet.
+func (srv *Server) clientBytes() int64 {
+	return srv.clientMemory.held.Load() + int64(srv.net.Len())*sessionSize
 }
 
 // blockedClients is how many sessions wait, in a blocking command or for CLIENT

@@ -192,13 +192,18 @@ func (s *session) watch(c *engine.Call) {
 	tx := s.transaction()
 	for _, key := range c.Args[1:] {
 		if !tx.guarded(c.DB.Index(), key) {
+			size := int64(unsafe.Sizeof(engine.Guard{})) + 2*int64(len(key))
+			if err := s.srv.checkClientTable("watched keys", "UNWATCH", tx.bytes.Load()+size); err != nil {
+				tx.failed = true // a pipelined EXEC must not run without this guard
+				c.Out.Error(err)
+				return
+			}
 			g, err := s.srv.log.Watch(c.DB, c.Now, key)
 			if err != nil {
 				c.Out.Error(err)
 				return
 			}
 			tx.guard(g)
-			size := int64(unsafe.Sizeof(g)) + 2*int64(len(key))
 			tx.bytes.Add(size)
 			s.srv.charge(size)
 		}

@@ -132,6 +132,10 @@ func (w *way) count(subs *pubsub.Subscriber) int {
 // come first.
 func (s *session) listen(c *engine.Call, w *way) {
 	subs := s.subscriptions()
+	if err := s.srv.checkClientTable("subscriptions", "UNSUBSCRIBE", subs.BytesWith(w.Kind, c.Args[1:])); err != nil {
+		c.Out.Error(err)
+		return
+	}
 	for _, name := range c.Args[1:] {
 		name := string(name)
 		count := w.count(subs)

@@ -6,7 +6,6 @@ import (
 	"github.com/cachedserver/cached/server/acl"
 	"github.com/cachedserver/cached/server/internal/info"
 	"github.com/cachedserver/cached/server/internal/process"
-	"github.com/cachedserver/cached/server/network"
 	"github.com/cachedserver/cached/server/pubsub"
 	"github.com/cachedserver/cached/server/stats"
 )
@@ -40,7 +39,6 @@ var infoCollectors = []struct {
 	{info.SectionServer, collectServer},
 	{info.SectionClients, collectClients},
 	{info.SectionMemory, collectMemory},
-	{info.SectionClients | info.SectionMemory, collectBuffers},
 	{info.SectionPersistence, collectPersistence},
 	{info.SectionStats, collectStats},
 	{info.SectionReplication, collectReplication},
@@ -79,22 +77,13 @@ func collectClients(srv *Server, s *info.Snapshot) {
 	c.Blocked, c.BlockedWithTimeout = srv.blockedClients(), int64(srv.blocked.timed.Load())
 	c.BlockingKeys, c.BlockingKeysOnNoKey = srv.engine.WaitedKeys()
 	c.Tracking = srv.tracking.Clients()
-}
-
-// collectBuffers visits the sessions once for both sections, without sorting them.
-func collectBuffers(srv *Server, s *info.Snapshot) {
-	c := &s.Clients
-	srv.net.Each(func(conn *network.Conn) {
-		if client, ok := conn.Session.(*session); ok {
-			c.LargestInput, c.LargestOutput = max(c.LargestInput, conn.InputSize()), max(c.LargestOutput, conn.OutputSize())
-			s.Memory.ClientBuffers += client.memory()
-		}
-	})
+	c.LargestInput, c.LargestOutput = s.Network.LargestInput, s.Network.LargestOutput
 }
 
 func collectMemory(srv *Server, s *info.Snapshot) {
 	m := &s.Memory
 	m.Machine, m.Max, m.Policy = srv.samples.machineMemory(s.Uptime()), srv.ks.MaxMemory(), srv.config.String("maxmemory-policy")
+	m.ClientBuffers = srv.clientBytes()
 	m.Scripts, m.ScriptBytes, _ = srv.scripts.Count()
 	for _, lib := range srv.scripts.Libraries() {
 		m.Libraries++

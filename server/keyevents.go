@@ -120,9 +120,3 @@ func (srv *Server) adoptEvents() error {
 	srv.engine.Hear(classes)
 	return nil
 }
-
-// adoptTracking puts tracking-table-max-keys in force.
-func (srv *Server) adoptTracking() error {
-	srv.tracking.Bound(srv.config.Int("tracking-table-max-keys"))
-	return nil
-}

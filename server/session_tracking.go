@@ -14,6 +14,7 @@ func (s *session) track(t *tracking.Tracker) error {
 	err := s.srv.tracking.Start(s, t)
 	if err == nil {
 		s.tracker.Store(t)
+		s.conn.SetReceivesPushes(t.Bcast() && t.Redirect() == 0) // other invalidations are limited by the tracking table
 	}
 	return err
 }
@@ -21,6 +22,7 @@ func (s *session) track(t *tracking.Tracker) error {
 func (s *session) untrack() {
 	if s.tracker.Swap(nil) != nil {
 		s.srv.tracking.Stop(s.ID())
+		s.conn.SetReceivesPushes(false)
 	}
 }
 

@@ -13,7 +13,7 @@ func clientSettings() []Setting {
 		{Name: "proto-max-bulk-len", Kind: Memory(1<<20, maxInt64), Default: "512mb",
 			Doc: "Maximum size of a single command argument."},
 		{Name: "tracking-table-max-keys", Kind: Int(0, maxInt64), Default: "1000000",
-			Doc: "Maximum number of keys tracked for client-side caching."},
+			Doc: "Maximum number of keys tracked for client-side caching. The tracked keys are also limited to 1/32 of maxmemory. Beyond either limit, the node invalidates some of them."},
 		{Name: "databases", Kind: Int(1, maxInt), Default: "16", Fixed: true, Common: true,
 			Doc: "Number of databases available to SELECT."},
 		{Name: "notify-keyspace-events", Kind: Events(), Default: "",

@@ -79,7 +79,9 @@ func (c *Conn) inputCapacity(have int) int {
 
 // publishInput lets other goroutines know the size of c.in.
 func (c *Conn) publishInput() {
-	c.inSize.Store(int64(len(c.in) + c.held))
+	size := int64(len(c.in) + c.held)
+	c.inSize.Store(size)
+	c.srv.largestInput.observe(size)
 	held := int64(cap(c.in) + c.held)
 	c.chargeInput(held - c.inHeld.Swap(held))
 }
@@ -104,6 +106,7 @@ func (c *Conn) publishOutput() {
 	}
 	if was := c.outSize.Swap(size); was != size {
 		c.srv.unsent.Add(size - was)
+		c.srv.largestOutput.observe(size)
 	}
 	if was := c.outHeld.Swap(held); was != held {
 		c.srv.charge(held - was)

@@ -50,6 +50,7 @@ type Conn struct {
 	waking  atomic.Bool // a Wake is in the mailbox
 	gone    atomic.Bool // closed, or about to be
 	greeted atomic.Bool // Session is set
+	pushes  atomic.Bool // see SetReceivesPushes
 	class   atomic.Uint32
 	active  atomic.Int64 // ms of the last bytes received
 
@@ -228,6 +229,10 @@ func (c *Conn) Now() int64 { return c.thread.now() }
 func (c *Conn) SetClass(class Class) {
 	c.class.Store(uint32(class))
 }
+
+// SetReceivesPushes says that other clients' commands cause output on this connection. It is then closed like a
+// subscriber if it stops reading while memory is short.
+func (c *Conn) SetReceivesPushes(on bool) { c.pushes.Store(on) }
 
 // RemoteAddr is the peer's "host:port", or "PATH:0" on a Unix socket as in
 // Redis. Any goroutine may ask.

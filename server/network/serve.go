@@ -87,11 +87,11 @@ func (c *Conn) overOutputLimit(now int64) bool {
 	return true
 }
 
-// stalledOverBudget reports whether c is a subscriber that has stopped reading and whose pending bytes the
+// stalledOverBudget reports whether c receives messages, has stopped reading, and has pending bytes that the
 // server cannot afford. Other clients are slowed down instead, because their own commands cause their output.
 func (c *Conn) stalledOverBudget(now int64, pending int) bool {
 	limits, since := c.srv.limits.Load(), c.blockedSince.Load()
-	if Class(c.class.Load()) != PubSub || since == 0 || now-since < stallTime.Milliseconds() {
+	if Class(c.class.Load()) != PubSub && !c.pushes.Load() || since == 0 || now-since < stallTime.Milliseconds() {
 		return false
 	}
 	return (pending >= limits.UnreadTotal || c.srv.unreadExceeded()) && limits.CloseStalled != nil && limits.CloseStalled()

@@ -42,6 +42,8 @@ type Server struct {
 	unsent  atomic.Int64 // bytes of replies that clients have not taken
 	partial atomic.Int64 // memory of incomplete commands
 
+	largestInput, largestOutput recentPeak
+
 	mu        sync.Mutex // guards what follows
 	conns     map[uint64]*Conn
 	endpoints []*endpoint
@@ -375,7 +377,11 @@ func (s *Server) sweep() {
 	for _, l := range s.loops {
 		l.do(l.sweep)
 	}
+	s.largestInput.rotate()
+	s.largestOutput.rotate()
 	for _, c := range s.all() {
+		s.largestInput.observe(int64(c.InputSize()))
+		s.largestOutput.observe(int64(c.OutputSize()))
 		if st, ok := c.thread.(*stream); ok {
 			st.sweep()
 		}

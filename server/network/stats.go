@@ -9,6 +9,7 @@ type Stats struct {
 	Reads, Writes                 uint64 // system calls that moved bytes
 	InputLimit, OutputLimit       uint64 // connections closed by those limits
 	Unsent                        int64  // bytes of replies that clients have not taken
+	LargestInput, LargestOutput   int    // bytes in one connection's buffer, at most two seconds ago
 
 	Cycles         uint64 // iterations of all loops
 	BusyNs         uint64 // their wall time, waiting for events not counted
@@ -59,6 +60,9 @@ func (s *Server) Stats() Stats {
 		InputLimit:  s.counts.inputCuts.Load(),
 		OutputLimit: s.counts.outputCuts.Load(),
 		Unsent:      s.unsent.Load(),
+
+		LargestInput:  s.largestInput.load(),
+		LargestOutput: s.largestOutput.load(),
 	}
 	s.counts.traffic.addTo(&sum)
 	for _, l := range s.loops {

@@ -76,5 +76,16 @@ func (s *Subscriber) Listens(k Kind, name string) bool { return s.hub.roll(k).ha
 // Count is to how many names the client listens. Any goroutine may ask.
 func (s *Subscriber) Count(k Kind) int { return int(s.counts[k].Load()) }
 
+// BytesWith returns what Bytes would be after adding the given names.
+func (s *Subscriber) BytesWith(k Kind, names [][]byte) int64 {
+	n := s.Bytes()
+	for _, name := range names {
+		if _, there := s.names[k][string(name)]; !there {
+			n += cost(string(name))
+		}
+	}
+	return n
+}
+
 // Bytes is what the subscriptions take. Any goroutine may ask.
 func (s *Subscriber) Bytes() int64 { return s.bytes.Load() }

@@ -2,6 +2,7 @@ package script
 
 import (
 	"bytes"
+	"cmp"
 	"container/list"
 	"maps"
 	"slices"
@@ -47,6 +48,7 @@ type cache struct {
 	order  *list.List         // scripts of EVAL, the longest unused first
 	bytes  int                // of the texts of those
 	total  int                // of all texts
+	limit  int                // of bytes; see LimitEvalBytes
 	gone   int64              // evicted
 	added  uint64             // scripts ever added to order
 }
@@ -165,10 +167,24 @@ func (c *cache) add(s *Script, stay bool) *Script {
 	s.spot = c.order.PushBack(s)
 	c.added++
 	c.bytes += len(s.Body)
-	for c.order.Len() > maxEvalScripts || c.bytes > maxEvalBytes && c.order.Len() > 1 {
+	c.trim()
+	return s
+}
+
+// LimitEvalBytes lowers the limit on the texts of the scripts that EVAL has cached. 0 restores maxEvalBytes.
+func (it *Interpreter) LimitEvalBytes(n int64) {
+	c := &it.scripts
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.limit = int(min(n, maxEvalBytes))
+	c.trim()
+}
+
+// trim evicts the scripts of EVAL that exceed the limits, but never the last one. The caller holds mu.
+func (c *cache) trim() {
+	for c.order.Len() > maxEvalScripts || c.bytes > cmp.Or(c.limit, maxEvalBytes) && c.order.Len() > 1 {
 		c.evict(c.order.Front())
 	}
-	return s
 }
 
 func (c *cache) evict(e *list.Element) {

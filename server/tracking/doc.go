@@ -7,6 +7,8 @@
 // of them, read or not. Both are called under the key's stripe lock, so a client that
 // cached an old value hears of the new one after it got the old.
 //
+// The table is limited in keys and in bytes. Trim invalidates arbitrary keys until it fits.
+//
 // As in Redis keys are noted without their database.
 //
 // Order of locks: a stripe, mu of the table; those of its parts are leaves, and so is mu

@@ -16,6 +16,8 @@ const (
 	errSwitchOpt    = protocol.Error("ERR You can't switch OPTIN/OPTOUT mode before disabling tracking for this client, and then re-enabling it with a different mode.")
 )
 
+const errManyPrefixes = protocol.Error("ERR the prefixes of this connection would exceed their limit of 1 MiB (about 4,000 prefixes): use fewer, shorter prefixes")
+
 func errPrefixOld(p, q string) error {
 	return protocol.Errorf("ERR Prefix '%s' overlaps with an existing prefix '%s'. Prefixes for a single client must not overlap.", p, q)
 }

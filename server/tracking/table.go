@@ -26,16 +26,18 @@ type Options struct {
 
 // Table is which clients may hold which keys.
 type Table struct {
-	o     Options
-	parts [locks]part
-	keys  atomic.Int64 // in all parts
-	items atomic.Int64 // pairs of key and client
-	most  atomic.Int64 // keys that may be noted; 0: no bound
-	turn  atomic.Uint32
+	o                 Options
+	parts             [locks]part
+	keys              atomic.Int64 // in all parts
+	items             atomic.Int64 // pairs of key and client
+	bytes             atomic.Int64 // of the keys and their readers
+	maxKeys, maxBytes atomic.Int64 // 0: no limit
+	turn              atomic.Uint32
 
 	mu       sync.RWMutex
 	trackers map[uint64]*Tracker              // guarded by mu; by client
 	prefixes map[string]map[*Tracker]struct{} // guarded by mu; of BCAST
+	lengths  map[int]int                      // guarded by mu; the number of prefixes of each length
 	n        atomic.Int64                     // prefixes
 }
 
@@ -43,18 +45,19 @@ const locks = 64
 
 type part struct {
 	mu   sync.Mutex
-	keys map[string]map[uint64]struct{} // guarded by mu: who read a key, by client; none is empty
+	keys map[string]readers // guarded by mu
 	_    [40]byte
 }
 
 // New returns an empty table.
 func New(o Options) *Table {
-	return &Table{o: o, trackers: map[uint64]*Tracker{}, prefixes: map[string]map[*Tracker]struct{}{}}
+	return &Table{o: o, trackers: map[uint64]*Tracker{}, prefixes: map[string]map[*Tracker]struct{}{}, lengths: map[int]int{}}
 }
 
-// Bound sets how many keys may be noted; 0: any number.
-func (tab *Table) Bound(keys int64) {
-	tab.most.Store(keys)
+// Bound limits the number of tracked keys and their memory. 0 means no limit.
+func (tab *Table) Bound(keys, bytes int64) {
+	tab.maxKeys.Store(keys)
+	tab.maxBytes.Store(bytes)
 	tab.Trim()
 }
 
@@ -76,9 +79,11 @@ func (tab *Table) Start(c Client, t *Tracker) error {
 	for _, prefix := range t.prefixes {
 		if tab.prefixes[prefix] == nil {
 			tab.prefixes[prefix] = make(map[*Tracker]struct{})
+			tab.lengths[len(prefix)]++
 		}
 		tab.prefixes[prefix][t] = struct{}{}
 	}
+	tab.o.Charge(prefixBytes(t.prefixes))
 	tab.n.Store(int64(len(tab.prefixes)))
 	return nil
 }
@@ -106,8 +111,12 @@ func (tab *Table) dropPrefixes(t *Tracker) {
 		delete(tab.prefixes[prefix], t)
 		if len(tab.prefixes[prefix]) == 0 {
 			delete(tab.prefixes, prefix)
+			if tab.lengths[len(prefix)]--; tab.lengths[len(prefix)] == 0 {
+				delete(tab.lengths, len(prefix))
+			}
 		}
 	}
+	tab.o.Charge(-prefixBytes(t.prefixes))
 	tab.n.Store(int64(len(tab.prefixes)))
 }
 
@@ -130,14 +139,12 @@ func (tab *Table) Any() bool { return tab.keys.Load() != 0 || tab.n.Load() != 0 
 
 func (tab *Table) part(key []byte) *part { return &tab.parts[xxhash.Sum64(key)%locks] }
 
-// What a key in the table takes, about, and each client that read it.
-const (
-	noteKey  = 160
-	noteItem = 16
-)
-
-func noteCost[K string | []byte](key K, clients int) int64 {
-	return int64(len(key)) + noteKey + int64(clients)*noteItem
+// count records a change in the size of the table.
+func (tab *Table) count(keys, items, bytes int64) {
+	tab.keys.Add(keys)
+	tab.items.Add(items)
+	tab.bytes.Add(bytes)
+	tab.o.Charge(bytes)
 }
 
 // Remember notes that a client has read a key. Trim follows when no stripe is needed any
@@ -146,46 +153,47 @@ func (tab *Table) Remember(key []byte, client uint64) {
 	p := tab.part(key)
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	set := p.keys[string(key)]
-	if set == nil {
+	set, found := p.keys[string(key)]
+	if !found {
 		if p.keys == nil {
-			p.keys = make(map[string]map[uint64]struct{})
+			p.keys = make(map[string]readers)
 		}
-		set = make(map[uint64]struct{})
+		set.first = client
 		p.keys[string(key)] = set
-		tab.keys.Add(1)
-		tab.o.Charge(noteCost(key, 0))
+		tab.count(1, 1, set.cost(len(key)))
+		return
 	}
-	if _, there := set[client]; !there {
-		set[client] = struct{}{}
-		tab.items.Add(1)
-		tab.o.Charge(noteItem)
+	if before := set.cost(len(key)); set.add(client) {
+		p.keys[string(key)] = set
+		tab.count(0, 1, set.cost(len(key))-before)
 	}
 }
 
 // take removes a key from the table and returns who read it.
-func (tab *Table) take(key []byte) map[uint64]struct{} {
+func (tab *Table) take(key []byte) (set readers, found bool) {
 	p := tab.part(key)
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	set := p.keys[string(key)]
-	if set != nil {
+	if set, found = p.keys[string(key)]; found {
 		delete(p.keys, string(key))
-		tab.keys.Add(-1)
-		tab.items.Add(-int64(len(set)))
-		tab.o.Charge(-noteCost(key, len(set)))
+		tab.count(-1, -set.len(), -set.cost(len(key)))
 	}
-	return set
+	return set, found
 }
 
 // Trim forgets keys that are over the bound, and tells their clients: what is not noted
 // may not be cached.
 func (tab *Table) Trim() {
-	for most := tab.most.Load(); most > 0 && tab.keys.Load() > most; {
+	for tab.overLimit() {
 		if key := tab.some(); key != nil {
 			tab.Forget(key)
 		}
 	}
+}
+
+func (tab *Table) overLimit() bool {
+	keys, bytes := tab.maxKeys.Load(), tab.maxBytes.Load()
+	return keys > 0 && tab.keys.Load() > keys || bytes > 0 && tab.bytes.Load() > bytes
 }
 
 // some returns any key of the next part; nil if that is empty.
@@ -205,10 +213,8 @@ func (tab *Table) clear() {
 		p := &tab.parts[i]
 		p.mu.Lock()
 		for key, set := range p.keys { // order: all go
-			tab.items.Add(-int64(len(set)))
-			tab.o.Charge(-noteCost(key, len(set)))
+			tab.count(-1, -set.len(), -set.cost(len(key)))
 		}
-		tab.keys.Add(-int64(len(p.keys)))
 		p.keys = nil
 		p.mu.Unlock()
 	}

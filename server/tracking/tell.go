@@ -17,14 +17,14 @@ func (tab *Table) Changed(key []byte, by uint64) {
 func (tab *Table) Forget(key []byte) { tab.tellReaders(key, 0) }
 
 func (tab *Table) tellReaders(key []byte, by uint64) {
-	readers := tab.take(key)
-	if len(readers) == 0 {
+	set, found := tab.take(key)
+	if !found {
 		return
 	}
 	m := message{key: key}
 	tab.mu.RLock()
 	defer tab.mu.RUnlock()
-	for id := range readers { // order: each gets one message
+	for id := range set.all {
 		if t := tab.trackers[id]; t != nil && !t.bcast { // else it has changed its mind since
 			m.send(t, by)
 		}
@@ -35,9 +35,9 @@ func (tab *Table) tellPrefixes(key []byte, by uint64) {
 	m := message{key: key}
 	tab.mu.RLock()
 	defer tab.mu.RUnlock()
-	for prefix, set := range tab.prefixes { // order: each gets one message
-		if len(prefix) <= len(key) && string(key[:len(prefix)]) == prefix {
-			for t := range set {
+	for n := range tab.lengths { // order: each gets one message
+		if n <= len(key) {
+			for t := range tab.prefixes[string(key[:n])] {
 				m.send(t, by)
 			}
 		}

@@ -1,6 +1,7 @@
 package tracking
 
 import (
+	"slices"
 	"strings"
 	"sync/atomic"
 
@@ -86,6 +87,9 @@ func (t *Tracker) replaces(old *Tracker) error {
 // addPrefixes joins the new prefixes, of which none may contain another, with those that
 // the client has. None at all means every key.
 func (t *Tracker) addPrefixes(old *Tracker) error {
+	if prefixBytes(t.prefixes)+prefixBytes(old.Prefixes()) > maxPrefixBytes {
+		return errManyPrefixes
+	}
 	for i, p := range t.prefixes {
 		for _, q := range old.Prefixes() {
 			if overlap(p, q) {
@@ -98,11 +102,23 @@ func (t *Tracker) addPrefixes(old *Tracker) error {
 			}
 		}
 	}
-	if len(t.prefixes) == 0 {
+	if len(t.prefixes) == 0 && !slices.Contains(old.Prefixes(), "") {
 		t.prefixes = append(t.prefixes, "")
 	}
 	t.prefixes = append(t.prefixes, old.Prefixes()...)
 	return nil
+}
+
+const (
+	prefixCost     = 256     // approximate memory of a prefix, besides its name
+	maxPrefixBytes = 1 << 20 // of one client; this also limits the quadratic search for overlaps
+)
+
+func prefixBytes(prefixes []string) (n int64) {
+	for _, p := range prefixes {
+		n += int64(len(p)) + prefixCost
+	}
+	return n
 }
 
 func overlap(p, q string) bool { return strings.HasPrefix(p, q) || strings.HasPrefix(q, p) }

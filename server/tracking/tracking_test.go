@@ -171,7 +171,7 @@ func TestRESP2HearsNothingByItself(t *testing.T) {
 func TestTheTableIsBounded(t *testing.T) {
 	w := newWorld(t)
 	c := w.client(1, 3, "")
-	w.Bound(10)
+	w.Bound(10, 0)
 	for i := range 100 {
 		w.Remember(fmt.Appendf(nil, "k%d", i), 1)
 		w.Trim()
@@ -179,7 +179,7 @@ func TestTheTableIsBounded(t *testing.T) {
 	if keys, items, _ := w.Figures(); keys != 10 || items != 10 || len(c.told) != 90 {
 		t.Errorf("%d keys with %d readers are noted, and %d were told of", keys, items, len(c.told))
 	}
-	if w.Bound(3); len(c.told) != 97 {
+	if w.Bound(3, 0); len(c.told) != 97 {
 		t.Errorf("%d were told of", len(c.told))
 	}
 }
@@ -206,7 +206,7 @@ func TestAllIsGivenBack(t *testing.T) {
 	for i := range 100 {
 		w.Remember(fmt.Appendf(nil, "k%d", i), uint64(1+i%3))
 	}
-	if w.Clients() != 2 || w.heeded.Load() != 2 || w.held.Load() < 100*noteKey {
+	if w.Clients() != 2 || w.heeded.Load() != 2 || w.held.Load() < 100*keyCost {
 		t.Errorf("%d clients, %d heeded, %d bytes", w.Clients(), w.heeded.Load(), w.held.Load())
 	}
 	w.Stop(a.id)
