@@ -173,16 +173,19 @@ func (it *Item) cloneFrom(s *stripe, handle uint32) {
 	it.remindFields()
 }
 
-// inherit takes the chunks of another entry of the stripe, which is left without.
-func (it *Item) inherit(handle uint32) {
-	src, dst := it.s.value(it.s.heap.Bytes(handle)), it.Payload()
-	copy(dst, src)
+// inherit takes the chunks of an entry of stripe s, which is left without. If s is another stripe, no
+// snapshot may want them.
+func (it *Item) inherit(s *stripe, handle uint32) {
+	src, dst := s.value(s.heap.Bytes(handle)), it.Payload()
+	if copy(dst, src); s != it.s {
+		s.relocate(dst, it.s)
+	}
 	charged := value.Charged(dst)
 	it.Charge(charged)
 	clear(src)
-	loser := Item{v: it.v, s: it.s, ix: it.s.ids[entry(it.s.heap.Bytes(handle)).index()], handle: handle}
+	loser := Item{v: it.v, s: s, ix: s.ids[entry(s.heap.Bytes(handle)).index()], handle: handle}
 	loser.Charge(-charged)
-	it.s.handOver(handle, it.handle)
+	s.handOver(handle, it.handle)
 	it.remindFields()
 }
 

@@ -226,8 +226,8 @@ func (db *DB) Move(key []byte, to *DB) bool {
 	return db.transfer(key, to, key)
 }
 
-// transfer is Copy and Delete, but a value in a run, or in chunks of the same
-// stripe, only changes hands.
+// transfer is Copy and Delete, but the value is not in memory twice. Chunks are copied only if they must
+// change stripes while a snapshot wants them.
 func (db *DB) transfer(src []byte, to *DB, dst []byte) bool {
 	s, handle, _ := db.lookup(src)
 	if handle == 0 {
@@ -235,10 +235,10 @@ func (db *DB) transfer(src []byte, to *DB, dst []byte) bool {
 	}
 	s.preserve(handle)
 	e := entry(s.heap.Bytes(handle))
-	if e.chunked() && s == db.v.ks.stripe(db.v.hashOf(dst)) {
+	if e.chunked() && (s == db.v.ks.stripe(db.v.hashOf(dst)) || !s.inSnapshot(handle)) {
 		sh := shape{kind: e.kind(), enc: e.encoding(), valLen: s.valueLen(e), expire: e.expireAt()}
-		_, made := to.put(dst, &sh)
-		to.v.item(s, made).inherit(handle)
+		into, made := to.put(dst, &sh)
+		to.v.item(into, made).inherit(s, handle)
 		return db.remove(src)
 	}
 	if e[0]&isLarge == 0 || e.chunked() || e.leased() || e.compressed() || outside(e) > 0 || len(dst) > keyMax {

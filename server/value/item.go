@@ -172,3 +172,12 @@ func FreeStep(mem tree.Memory, payload []byte, budget int) (done bool) {
 	}
 	return true
 }
+
+// Remap rewrites a chunked payload for chunks that have moved to mem; see tree.Remap.
+func Remap(payload []byte, mem tree.Memory, place func(h uint32) uint32) {
+	for i := range trees(payload) {
+		t := tree.Load(mem, treeHeader(payload, i))
+		t = t.Remap(mem, place)
+		t.Store(treeHeader(payload, i))
+	}
+}

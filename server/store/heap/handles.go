@@ -12,6 +12,9 @@ func (h *Heap) address(handle uint32) (addr uint64) {
 	return addr | uint64(*h.slot(handle))
 }
 
+// PageOf returns the number of the page that holds a block.
+func (h *Heap) PageOf(handle uint32) uint32 { return h.pageOf(h.address(handle)) }
+
 func (h *Heap) setAddress(handle uint32, addr uint64) {
 	*h.slot(handle) = uint32(addr)
 	if h.high != nil {

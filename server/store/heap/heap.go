@@ -142,6 +142,10 @@ func (h *Heap) Alloc(n int) uint32 {
 // Free drops a block and its handle.
 func (h *Heap) Free(handle uint32) {
 	h.drop(h.address(handle))
+	h.freeHandle(handle)
+}
+
+func (h *Heap) freeHandle(handle uint32) {
 	*h.slot(handle) = h.free
 	h.free = handle
 }

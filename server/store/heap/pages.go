@@ -8,14 +8,24 @@ const pagesTouched = 8
 func (h *Heap) newPage() (addr, n uint64) {
 	run := h.arena.Alloc(h.pageBytes())
 	h.arena.Commit(int64(h.pageBytes()))
+	if h.count >= pagesTouched {
+		populate(h.arena.Bytes(run, h.pageBytes()))
+	}
+	h.newest = h.addPage(run)
+	addr = h.firstBlock(h.newest)
+	h.setFree(addr, h.mask)
+	return addr, h.mask
+}
+
+// addPage gives a run a page number. It does not touch the run's bytes.
+func (h *Heap) addPage(run Run) (p uint32) {
 	h.count++
-	var p uint32
 	if last := len(h.holes) - 1; last >= 0 {
 		p = h.holes[last]
 		h.holes = h.holes[:last]
 	} else {
 		p = uint32(len(h.pages))
-		if addr = h.firstBlock(p); addr >= 1<<40 {
+		if addr := h.firstBlock(p); addr >= 1<<40 {
 			panic("internal error: one lock stripe holds more than 4 TiB")
 		} else if addr >= 1<<32 && h.high == nil {
 			h.widenTable()
@@ -23,17 +33,10 @@ func (h *Heap) newPage() (addr, n uint64) {
 		h.pages = append(h.pages, page{})
 		h.base = append(h.base, nil)
 	}
-	b := h.arena.Bytes(run, h.pageBytes())
-	if h.count > pagesTouched {
-		populate(b)
-	}
-	h.base[p] = baseOf(b)
+	h.base[p] = baseOf(h.arena.Bytes(run, h.pageBytes()))
 	h.pages[p] = page{run: run}
 	h.enlist(p)
-	h.newest = p
-	addr = h.firstBlock(p)
-	h.setFree(addr, h.mask)
-	return addr, h.mask
+	return p
 }
 
 func (h *Heap) firstBlock(p uint32) uint64 { return uint64(p)<<h.shift | 1 }
@@ -42,8 +45,13 @@ func (h *Heap) pageOf(addr uint64) uint32 { return uint32(addr >> h.shift) }
 
 // dropPage gives a page without live blocks back. Its blocks are in no bin.
 func (h *Heap) dropPage(p uint32) {
-	h.delist(p)
 	h.arena.Free(h.pages[p].run, h.pageBytes(), int64(h.pageBytes()))
+	h.removePage(p)
+}
+
+// removePage frees a page's number.
+func (h *Heap) removePage(p uint32) {
+	h.delist(p)
 	h.pages[p] = page{}
 	h.base[p] = nil
 	h.holes = append(h.holes, p)
