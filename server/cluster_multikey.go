@@ -8,6 +8,7 @@ import (
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/multikey"
+	"github.com/cachedserver/cached/server/transfer"
 )
 
 // At the plain port a command may have keys in several partitions. It runs on a worker, as a
@@ -35,8 +36,8 @@ func (s *session) spans(cmd *command.Command, args [][]byte) bool {
 }
 
 // runInParts is what the log calls for a call of a transaction with keys in several partitions.
-func (srv *Server) runInParts(c *engine.Call, step engine.Step, makeRoom func(valueBytes int64)) (done bool) {
-	err := srv.parts.With(func(r *multikey.Runner) { done = r.RunWithRoom(&c.Call, multikey.Step(step), makeRoom) })
+func (srv *Server) runInParts(c *engine.Call, step engine.Step, makeRoom func(valueBytes int64), transfers *transfer.Set) (done bool) {
+	err := srv.parts.With(func(r *multikey.Runner) { done = r.RunWithRoom(&c.Call, multikey.Step(step), makeRoom, transfers) })
 	if err != nil {
 		c.Out.Error(errParts(err))
 		return true

@@ -54,6 +54,11 @@ type Command struct {
 	// the bytes that the call adds to the keyspace. It must not write; its reply is discarded.
 	Growth func(*Call) int64
 
+	// Observed is set for an internal write that a change feed cannot replay. After the call, it returns an
+	// ordinary command with the same visible effect, or nil if there is no such effect. If ok is false, the
+	// effect is too large for one command, and the feed must resync.
+	Observed func(*Call) (change [][]byte, ok bool)
+
 	Sub []Command // of a container; a container itself runs only if Run is set
 	Run func(*Call)
 

@@ -9,7 +9,8 @@ import (
 // An Observer sees each change of a partitioned keyspace when it is made, committed or not. Unlike a
 // Journal, it gets the calls of a batch one by one, in order with the keys that expire between them.
 // It is called with stripes locked, so it must not wait. The change is a journal record with one entry,
-// and must not be kept. Changes to prefix rules are omitted, because they are configuration.
+// and must not be kept. Changes to prefix rules are omitted, because they are configuration. A nil change
+// stands for one that is too large to report.
 type Observer func(partition int, change []byte)
 
 // Observe replaces the observer; nil removes it. Calls that have already begun are not affected.
@@ -30,6 +31,16 @@ func (j *journals) observeCall(c *Call, e protocol.Entry) {
 		return
 	}
 	if change := c.MirroredChange(); change != nil {
+		e.Commands = [][][]byte{change}
+	}
+	if c.Cmd.Observed != nil {
+		change, ok := c.Cmd.Observed(&c.Call)
+		if !ok {
+			j.observer(c.DB.Partition(), nil)
+		}
+		if change == nil {
+			return
+		}
 		e.Commands = [][][]byte{change}
 	}
 	j.observe(c.DB.Partition(), &e)

@@ -11,6 +11,7 @@ import (
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/rdb"
 	"github.com/cachedserver/cached/server/store"
+	"github.com/cachedserver/cached/server/transfer"
 	"github.com/cachedserver/cached/server/value"
 )
 
@@ -22,6 +23,7 @@ const (
 	lastIDName = "~LASTID"
 	readName   = "~READ"
 	sizeName   = "~SIZE"
+	sourceName = "~SOURCE"
 	storeName  = "~STORE"
 	writeName  = "~WRITE"
 )
@@ -48,6 +50,10 @@ var own = []command.Command{
 		Flags: command.Read, Keys: keysFrom(1, command.RO), Run: storedSize,
 	},
 	{
+		Name: sourceName, Group: "generic", Syntax: "key",
+		Flags: command.Read, Keys: keyAt(1, command.RO), Run: describeSource,
+	},
+	{
 		Name: storeName, Group: "generic", Syntax: "destination limit numkeys key [key ...] command [arg ...]",
 		Flags: command.Write, Run: storeResult,
 		Keys: append(keyAt(1, command.OW|command.Update),
@@ -68,7 +74,7 @@ func keysFrom(i int, f command.KeyFlags) []command.KeySpec {
 }
 
 // Commands are those that steps and signals alone use, for nodes to find them.
-var Commands, _ = command.NewTable(own) // a test looks at the error
+var Commands, _ = command.NewTable(append(own, transfer.Commands()...)) // a test looks at the error
 
 // Command returns one of them; nil: it is none.
 func Command(name []byte) *command.Command { return Commands.Lookup(name) }
@@ -80,14 +86,18 @@ const hidden = "hidden"
 func kinds(c *command.Call) {
 	c.Out.Array(len(c.Args) - 1)
 	for _, key := range c.Args[1:] {
-		kind := store.None.String()
-		if v, found := c.DB.Peek(key); found {
-			kind = v.Kind().String()
-		} else if _, found := c.DB.FindLeased(key, false); found {
-			kind = hidden
-		}
-		c.Out.BulkString(kind)
+		c.Out.BulkString(kindOf(c.DB, key))
 	}
+}
+
+func kindOf(db *store.DB, key []byte) string {
+	if v, found := db.Peek(key); found {
+		return v.Kind().String()
+	}
+	if _, found := db.FindLeased(key, false); found {
+		return hidden
+	}
+	return store.None.String()
 }
 
 // What ~READ does about keys that are not there.

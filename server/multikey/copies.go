@@ -29,7 +29,7 @@ func (c *call) runOnCopiesIn(to int) {
 	}
 	limit := min(c.limit, c.Budget.TransactionLimit(copiesOfOperand))
 	if c.moves { // any value that can be stored can be moved
-		limit = min(c.limit, max(c.Budget.Limit(copiesOfValue)-c.Budget.Room.Moved, largeCopy))
+		limit = c.moveLimit()
 	}
 	if c.storeInPlace(read, limit) {
 		return
@@ -266,15 +266,20 @@ func (c *call) write(events []command.Event) (err []byte) {
 		if args[2] != nil && c.moved != nil {
 			args[2], c.moved = c.moved, nil
 		}
-		for _, o := range events[i:] {
-			if same(o) && o.Class != command.NotifyLease { // which ~WRITE has by itself
-				args = append(args, strconv.AppendUint(nil, uint64(o.Class), 10), []byte(o.Name))
-			}
-		}
-		if reply := c.step(ev.DB, args...); failed(reply) {
+		if reply := c.step(ev.DB, appendEvents(args, events, ev.DB, ev.Key)...); failed(reply) {
 			return reply
 		}
 	}
 	c.Changes += len(events)
 	return nil
+}
+
+// appendEvents appends the class and the name of each event of a key to the arguments of a step.
+func appendEvents(args [][]byte, events []command.Event, db int, key []byte) [][]byte {
+	for _, ev := range events {
+		if ev.DB == db && string(ev.Key) == string(key) && ev.Class != command.NotifyLease { // the step sends these itself
+			args = append(args, strconv.AppendUint(nil, uint64(ev.Class), 10), []byte(ev.Name))
+		}
+	}
+	return args
 }

@@ -6,7 +6,8 @@
 // small keyspace of its own: if it fails there, or changes nothing, that is the reply. Else it
 // reads a copy of a, runs the command on the copy, and writes what has changed to where it belongs.
 // So the handlers are those of package command, and errors, replies and events are theirs. Commands
-// that move elements, or take them from the first key that has any, copy no values: see ways.go.
+// that move elements, or take them from the first key that has any, copy no values: see ways.go. A large value
+// is not read within the transaction: see staged.go.
 //
 // The caller makes the steps atomic: locking the partitions, rollback and two-phase commit are in
 // server/shard. Package server checks permissions, quotas and memory.
@@ -16,6 +17,7 @@ import (
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/store"
+	"github.com/cachedserver/cached/server/transfer"
 )
 
 // Step runs a call whose keys lie in one partition, and returns its reply in the protocol of the
@@ -75,7 +77,8 @@ type call struct {
 	step Step
 	refs []command.KeyRef
 
-	makeRoom func(valueBytes int64) // may be nil
+	makeRoom  func(valueBytes int64) // may be nil
+	transfers *transfer.Set          // may be nil
 
 	movedKind store.Kind // of the source
 	movedSize int64      // stored bytes of a large source; 0 if it is small or was not measured
@@ -86,11 +89,12 @@ type call struct {
 
 // Run runs a call whose keys lie in several partitions. False: the command has no such form; it
 // has done nothing and replied nothing.
-func (r *Runner) Run(c *command.Call, step Step) (done bool) { return r.RunWithRoom(c, step, nil) }
+func (r *Runner) Run(c *command.Call, step Step) (done bool) { return r.RunWithRoom(c, step, nil, nil) }
 
 // RunWithRoom is Run for a cluster that is short of memory. Before a command copies large values, it calls makeRoom
-// with their size. makeRoom must be nil unless all nodes know ~SIZE.
-func (r *Runner) RunWithRoom(c *command.Call, step Step, makeRoom func(valueBytes int64)) (done bool) {
+// with their size. makeRoom must be nil unless all nodes know ~SIZE. If transfers is not nil, RENAME and COPY use it
+// for large values.
+func (r *Runner) RunWithRoom(c *command.Call, step Step, makeRoom func(valueBytes int64), transfers *transfer.Set) (done bool) {
 	way := wayOf(c.Cmd)
 	if way == nil {
 		return false
@@ -102,7 +106,7 @@ func (r *Runner) RunWithRoom(c *command.Call, step Step, makeRoom func(valueByte
 	}
 	r.with(c, func() {
 		c.Changes = 0
-		way(&call{Runner: r, Call: c, step: step, refs: refs, makeRoom: makeRoom})
+		way(&call{Runner: r, Call: c, step: step, refs: refs, makeRoom: makeRoom, transfers: transfers})
 	})
 	return true
 }

@@ -103,7 +103,7 @@ func (n *node) do(args [][]byte) []byte {
 	}
 	c := n.call(cmd, args, &out)
 	if keys := cmd.KeysOf(args, nil); n.runner != nil && wayOf(cmd) != nil && (apart(keys) || cmd.Apart != nil && cmd.Apart(args) != nil) {
-		if !n.runner.RunWithRoom(&c.Call, n.step, n.makeRoom) {
+		if !n.runner.RunWithRoom(&c.Call, n.step, n.makeRoom, nil) {
 			n.t.Errorf("%q has no form for several partitions", args)
 		}
 		return out.Drain()

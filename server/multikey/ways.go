@@ -159,7 +159,8 @@ func commandOf(events []command.Event, key []byte) []byte {
 // the value is read.
 func (c *call) moveValue() {
 	home := c.db.Index()
-	if err := c.standIns(home, c.keys()[:1]); err != nil {
+	size, err := c.standInForSource(home)
+	if err != nil {
 		c.reply(err)
 		return
 	}
@@ -177,6 +178,9 @@ func (c *call) moveValue() {
 	}
 	to := events[len(events)-1].DB
 	c.clear()
+	if size >= min(largeCopy, c.limit/2) && c.moveStaged(home, to, size) {
+		return
+	}
 	c.moves = true
 	if c.movedSize = c.largeSize(home, src); c.movedSize > 0 {
 		if reply := c.declinedMove(home, to); reply != nil {

@@ -62,6 +62,7 @@ type Aside struct {
 	Ledger func(state []byte) error
 	Hidden func(db int, key, payload []byte) error
 	Mark   func(db int, key []byte, m store.Mark, expireAt int64) error
+	Stage  func(name, piece []byte, first bool, expireAt int64) error
 
 	KeyAges func(store.KeyAges)
 }
@@ -81,6 +82,8 @@ func (r *Reader) aside(name string, text []byte) bool {
 		r.hidden(text)
 	case auxMark:
 		r.mark(text)
+	case auxStage:
+		r.stage(text)
 	case auxAges:
 		r.keyAges(text)
 	default:

@@ -93,7 +93,9 @@ func sumUp(sn *store.Snapshot, past int64, head []byte) (digest, error) {
 		if r == nil {
 			return digest{d.Keys, d.Sum, rest.Sum64()}, nil
 		}
-		d.Add(r)
+		if !sn.IsStage(r) { // an incomplete value cannot be read
+			d.Add(r)
+		}
 		if n%256 == 255 {
 			runtime.Gosched() // who has work goes first
 		}

@@ -1,6 +1,9 @@
 package shard
 
 import (
+	"bytes"
+
+	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/shard/memory"
 	"github.com/cachedserver/cached/server/shard/wire"
 )
@@ -41,6 +44,9 @@ func TxMessage(kind uint8, body []byte) string {
 
 // TxEntry names an entry of such a transaction; "": it is none.
 func TxEntry(entry []byte) string {
+	if entry[1] == wire.KindBatches && bytes.Contains(entry, []byte("~STAGE")) {
+		return "staged"
+	}
 	return map[uint8]string{wire.KindPrepare: "prepared", wire.KindDecide: "decided", wire.KindFinish: "finished"}[entry[1]]
 }
 
@@ -86,4 +92,14 @@ func (l *Log) TryLock(n uint64, p int, needs int64) bool {
 	co := coordinator{log: l, id: wire.TxID{Number: n}}
 	answer, err := l.askTx(p, co.joinText(wire.TxJoin|wire.TxTry, p, needs, nil, nil))
 	return err == nil && wire.TxStatus(answer[0]) == wire.TxDone
+}
+
+// Transfer runs one command of package transfer.
+func (l *Log) Transfer(words ...string) protocol.Reply {
+	args := make([][]byte, len(words))
+	for i, w := range words {
+		args[i] = []byte(w)
+	}
+	reply, _, _ := protocol.DecodeReply((*transferHost)(l).Do(0, args...))
+	return reply
 }

@@ -142,7 +142,7 @@ func newFakeOf(t testing.TB, n, parts int, delay, compare time.Duration) *fake {
 		nd.engine = engine.New(ks, func(b engine.HandlerPanic) { panic(b) })
 		var seed atomic.Uint64
 		seed.Store(uint64(i + 1))
-		nd.log = shard.New(shard.Options{Engine: nd.engine, Table: table, Settings: func() *command.Settings { return settings },
+		nd.log = shard.New(shard.Options{Engine: nd.engine, Table: tableOfNodes, Steps: stepsOf(t, parts), Settings: func() *command.Settings { return settings },
 			Entropy: func() uint64 { return seed.Add(1) * 0x9e3779b97f4a7c15 }, Timeout: 3 * time.Second, CompareEvery: compare, Contention: 2,
 			Busy:    func() time.Duration { return time.Duration(f.busy.Load()) },
 			Unknown: func(r []shard.Rule) { nd.shown.Store(&r) },

@@ -19,5 +19,8 @@ func (l *Log) EnforceQuotas(int64, *command.Command, [][]byte) (engine.EvictStat
 // Expire does nothing: see tick.
 func (l *Log) Expire(int64) (more bool) { return false }
 
-// Maintain compacts, and evicts nothing.
-func (l *Log) Maintain(now int64) (more bool) { return l.engine.Compact(now) }
+// Maintain compacts and releases abandoned captures, and evicts nothing.
+func (l *Log) Maintain(now int64) (more bool) {
+	l.ks.ExpireCaptures(now)
+	return l.engine.Compact(now)
+}

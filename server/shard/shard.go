@@ -14,6 +14,7 @@ import (
 	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/shard/memory"
 	"github.com/cachedserver/cached/server/store"
+	"github.com/cachedserver/cached/server/transfer"
 )
 
 // Cluster is what is needed of a cluster.Node.
@@ -57,7 +58,8 @@ type Options struct {
 	// Steps runs a call of a transaction whose keys lie in several partitions by calls that
 	// have theirs in one each, and replies in its writer. False: there is no such way, and nothing
 	// was run. nil: there is none for any call. makeRoom, if not nil, frees memory for copying large values.
-	Steps func(c *engine.Call, step engine.Step, makeRoom func(valueBytes int64)) (done bool)
+	// transfers, if not nil, moves large values in pieces.
+	Steps func(c *engine.Call, step engine.Step, makeRoom func(valueBytes int64), transfers *transfer.Set) (done bool)
 	// Publish sends a keyspace event to subscribers. Only callers of Log.Publish need to set it.
 	Publish func(*command.Event)
 	// StepCommand is a command that only Steps calls, by its name; nil: it is one of Table.

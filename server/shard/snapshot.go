@@ -131,7 +131,10 @@ func writeSomeKeys(out *rdb.Writer, sn *store.Snapshot, limit int64) (more bool,
 		if r == nil {
 			return false, out.Close()
 		}
-		if n, marks := sn.MarkedDatabase(r.DB); marks {
+		if sn.IsStage(r) {
+			out.Stage(r)
+			err = out.Err()
+		} else if n, marks := sn.MarkedDatabase(r.DB); marks {
 			out.Mark(n, r)
 			err = out.Err()
 		} else {
@@ -228,6 +231,7 @@ func (pt *partition) load(in io.Reader) error {
 		Ledger: func(state []byte) error { return pt.log.ks.RestoreLedger(pt.p, state) },
 		Hidden: pt.loadHidden,
 		Mark:   pt.loadMark,
+		Stage:  pt.loadStage,
 
 		KeyAges: func(ages store.KeyAges) { pt.log.ks.BeginRestore(pt.p, ages) },
 	}

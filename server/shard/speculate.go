@@ -13,6 +13,7 @@ import (
 
 	"github.com/cachedserver/cached/protocol/pack"
 	"github.com/cachedserver/cached/server/shard/wire"
+	"github.com/cachedserver/cached/server/transfer"
 )
 
 // Speculative execution. Nothing of the partition is in flight but other runs (speculation.go). The gate is
@@ -33,7 +34,8 @@ type exclusiveRun struct {
 	grouped bool // it was run with others: one that fails may not be the one to blame
 	single  bool // it is not to be
 
-	messages *heldMessages // nil unless it has published
+	messages  *heldMessages // nil unless it has published
+	transfers *transfer.Set // shared by the attempts of a transaction; see twophase_transfer.go
 
 	open        *proposal    // it is run for; of a transaction over several partitions alone
 	entry       *wire.Entry  // the entry that open will log

@@ -29,6 +29,7 @@ type Subscriber interface {
 var (
 	errLeadershipLost = errors.New("this node no longer leads the partition")
 	errResynced       = errors.New("this node is resyncing its data")
+	errLargeValue     = errors.New("a value that was renamed or copied to the partition is too large to send as one change")
 )
 
 const (
@@ -146,6 +147,10 @@ func (l *Log) AwaitPublished(ctx context.Context, p int) error {
 func (l *Log) observe(p int, change []byte) {
 	t := l.parts[p].tap.Load()
 	if t == nil {
+		return
+	}
+	if change == nil {
+		l.parts[p].endSubscriptions(errLargeValue)
 		return
 	}
 	t.mu.Lock()

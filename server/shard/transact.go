@@ -234,10 +234,12 @@ func (l *Log) transactHere(t *engine.Batch, p int, others []int) error {
 	defer func() { t.Guards, t.Within, t.Remote, t.AllowWide = guards, within, nil, false }()
 	failed := 0 // of those that it was run with
 	var reserved int64
+	transfers := l.newTransfers()
+	defer l.closeTransfers(transfers)
 	for turn := 0; turn < mostTurns; turn++ {
 		t.Out.Truncate(mark)
 		t.Guards, t.Broken, t.Elsewhere, t.Cut = guards, false, false, false
-		x := &exclusiveRun{batch: t, single: failed > 1, reserved: reserved}
+		x := &exclusiveRun{batch: t, single: failed > 1, reserved: reserved, transfers: transfers}
 		co := l.coordinate(x, p, others)
 		x.coordinator = co
 		err := errNotLogged
@@ -246,7 +248,12 @@ func (l *Log) transactHere(t *engine.Batch, p int, others []int) error {
 		}
 		co.batch = t
 		err = co.conclude(err)
-		x.releaseMessages(err, co.copyDiffered || co.shortOf > reserved || co.missing >= 0)
+		x.releaseMessages(err, co.copyDiffered || co.shortOf > reserved || co.missing >= 0 || transfers.Pending())
+		if transfers.EndAttempt() && errors.Is(err, errNotLogged) {
+			transfers.Run()
+			turn-- // transfers have a limit of their own
+			continue
+		}
 		if x.grouped && errors.Is(err, errNotLogged) {
 			failed++
 			continue

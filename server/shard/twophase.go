@@ -26,6 +26,7 @@ package shard
 //	twophase_history.go   lets split reads detect a concurrent transaction
 //	twophase_reserve.go   reserves memory for a transaction that holds most partitions
 //	twophase_memory.go    frees memory before large values are copied between partitions
+//	twophase_transfer.go  moves large values in pieces between two attempts
 //
 // Optimizations:
 //

@@ -11,6 +11,7 @@ import (
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/shard/wire"
+	"github.com/cachedserver/cached/server/transfer"
 )
 
 // coordinator runs a cross-partition transaction during its turn in the home partition. Only the goroutine
@@ -33,6 +34,8 @@ type coordinator struct {
 	missing  int                   // a lower partition that was needed later and was taken, or -1
 	err      error                 // a failure that allows a retry
 	refusal  error                 // a permanent failure
+
+	transfers *transfer.Set // of the transaction that is running; nil until all members support them
 
 	homeWrites keyHashes // the keys that the planned calls may change in the home
 	written    writtenPartitions
@@ -342,7 +345,7 @@ func (co *coordinator) runApart(tx *engine.Tx, c *engine.Call) {
 		}
 		return
 	}
-	if l.o.Steps != nil && l.o.Steps(c, co.stepOf(tx, c), co.roomMaker()) {
+	if l.o.Steps != nil && l.o.Steps(c, co.stepOf(tx, c), co.roomMaker(), co.transfers) {
 		return
 	}
 	c.Out.Error(SeveralSlots(protocol.ErrCrossSlot, true))

@@ -80,6 +80,7 @@ func (co *coordinator) extendGroup(pr *proposal, effects int) bool {
 
 // begin locks the declared partitions of the transaction in b, and reports whether it may run.
 func (co *coordinator) begin(b *batch) bool {
+	co.transfers = b.exclusive.transfers
 	if co.first(b) && !co.lock() {
 		return false
 	}
@@ -100,6 +101,10 @@ func (co *coordinator) begin(b *batch) bool {
 
 // end completes the transaction in b, and reports whether it can commit. A local group prepares later.
 func (co *coordinator) end(b *batch) bool {
+	if co.transfers.Pending() {
+		co.err = errNotLogged
+		return false
+	}
 	if co.local {
 		return !co.batch.Cut && co.sendDeferred()
 	}

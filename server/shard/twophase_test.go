@@ -157,9 +157,9 @@ func TestWatchSpansPartitions(t *testing.T) {
 
 // TestTransfersKeepTheirSum: money goes from partition to partition while leaders change, and
 // nobody ever sees any missing.
-func TestTransfersKeepTheirSum(t *testing.T) { suite.Virtual(t, transfer) }
+func TestTransfersKeepTheirSum(t *testing.T) { suite.Virtual(t, transferSums) }
 
-func transfer(t *testing.T) {
+func transferSums(t *testing.T) {
 	f := newFake(t, 3, time.Millisecond).servesExec()
 	f.ahead.Store(true)
 	const accounts, each = 6, 1000

@@ -74,8 +74,9 @@
 //     evictions.
 //   - Items of collections: while a view has some open, nothing moves but what is resized itself; pages are
 //     taken instead, and compaction catches up later.
-//   - RENAME and MOVE of a value in a run hand the run over; chunks change hands within a stripe and are
-//     cloned between stripes.
+//   - RENAME and MOVE of a value in a run hand the run over; chunks change hands within a stripe, and their
+//     pages between stripes (relocate.go). Between partitions, a value is read from a capture (capture.go)
+//     and written to a stage (stage.go).
 //   - A change of policy is made in steps of 128 entries a stripe, in the old policy's order; until a stripe
 //     is through, both policies serve it, each its own entries (repolicy.go).
 //   - Prefixes with a quota or policy have an instance of a policy in each stripe with dense slots of its

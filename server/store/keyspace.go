@@ -71,6 +71,7 @@ type Keyspace struct {
 	pageBytes           int
 	pins                pins
 	buffers             buffers
+	captures            captures
 	retired             retiredHeaps
 	freed               atomic.Int64 // keys whose memory was freed in steps
 

@@ -64,7 +64,7 @@ func (sn *Snapshot) MarkedDatabase(db int) (n int, marks bool) {
 // indexes is how many indexes a stripe may have.
 func (ks *Keyspace) indexes() int {
 	if ks.o.Partitions > 0 {
-		return 2*ks.o.Databases + 1
+		return ks.stagesDB() + 1
 	}
 	return ks.o.Databases
 }

@@ -67,6 +67,11 @@ func (db *DB) eachVictim(p int, prefix string, bytes int64, max int, remove func
 			continue // another stripe's, then
 		}
 		e := entry(s.heap.Bytes(handle))
+		if s.isCaptured(e) {
+			defer s.setAside(handle, e)()
+			s.victimOf(g)
+			continue
+		}
 		size := s.charge(e)
 		if g == nil { // quotas count uncompressed bytes
 			size -= s.saving(e)
@@ -80,6 +85,13 @@ func (db *DB) eachVictim(p int, prefix string, bytes int64, max int, remove func
 		part[i].tell()
 	}
 	return sum
+}
+
+// setAside takes an entry out of its policy, so that the policy names the next victim, until back is called.
+func (s *stripe) setAside(handle uint32, e entry) (back func()) {
+	hash := s.ks.hash.sum(s.key(e))
+	s.policyOf(handle, e).Remove(handle)
+	return func() { s.track(handle, hash, nil) }
 }
 
 // coldestIn is the stripe with the coldest victim, as far as they have been asked; nil:

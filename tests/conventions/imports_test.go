@@ -33,7 +33,7 @@ internal/bufpool:
 eviction:        internal/prefetch internal/textfile
 protocol:
 internal/respconn: protocol
-server/value:    internal/prefetch
+server/value:    internal/prefetch protocol
 cluster/ring:
 cluster/clock:
 cluster/secret:
@@ -45,7 +45,8 @@ server/activity:
 server/store:    eviction protocol server/value internal/prefetch
 server/rdb:      internal/errtext server/store +server/store
 server/command:  server/rdb +server/rdb
-server/multikey: server/command +server/command
+server/transfer: server/command +server/command
+server/multikey: server/transfer server/command +server/command
 server/engine:   server/command +server/command
 server/persist:  internal/dirlist cluster/atrest cluster/syncdir server/config server/engine +server/engine
 server/pubsub:   protocol server/command
@@ -58,7 +59,7 @@ cluster:         internal/dirlist internal/errtext internal/bufpool protocol clu
 server/shard/wire:   protocol
 server/shard/budget: protocol cluster server/store
 server/shard/memory: server/shard/budget cluster cluster/clock server/store
-server/shard:    server/shard/wire server/shard/budget server/shard/memory internal/bufpool server/engine cluster cluster/clock +server/engine
+server/shard:    server/transfer server/shard/wire server/shard/budget server/shard/memory internal/bufpool server/engine cluster cluster/clock +server/engine
 server/mirror:   internal/respconn server/shard +server/shard
 server/slots:    protocol cluster
 server/replicate: internal/errtext protocol
@@ -102,7 +103,7 @@ server/internal/backupsource: server/internal/admin server/internal/membership c
 server/internal/changefeed: server/internal/admin server/internal/membership cluster protocol server/command server/config server/engine server/persist server/replicas server/replicate server/shard server/store
 server/internal/dataimport: server/internal/clustersetup server/internal/outlook server/config server/engine server/persist
 server/internal/debugcmd: server/internal/admin server/internal/argv server/internal/persistence protocol server/command server/engine server/persist server/rdb server/replicas server/script server/store
-server:          server/internal/* server/multikey server/mirror server/backup server/replicate server/replicas server/shard server/shard/budget server/slots cluster cluster/clock cluster/secret server/script server/acl server/persist cluster/atrest server/engine server/pubsub server/tracking server/invalidations server/broadcast server/network server/httpport server/ratelimit server/config server/stats server/activity +server/engine
+server:          server/internal/* server/multikey server/transfer server/mirror server/backup server/replicate server/replicas server/shard server/shard/budget server/slots cluster cluster/clock cluster/secret server/script server/acl server/persist cluster/atrest server/engine server/pubsub server/tracking server/invalidations server/broadcast server/network server/httpport server/ratelimit server/config server/stats server/activity +server/engine
 client:
 client/cachetest: client server server/config cluster
 client/clientotel: client

@@ -1,0 +1,70 @@
+package shard
+
+import (
+	"fmt"
+
+	"github.com/cachedserver/cached/cluster/meta"
+	"github.com/cachedserver/cached/protocol"
+	"github.com/cachedserver/cached/server/command"
+	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/shard/wire"
+	"github.com/cachedserver/cached/server/transfer"
+)
+
+// A transaction that renames or copies a large value rolls back, transfers the value while it holds no partition,
+// and runs again. Package transfer has the protocol. This file connects it to the partitions.
+
+// newTransfers returns the transfers of a new transaction, or nil if a member does not support them.
+func (l *Log) newTransfers() *transfer.Set {
+	if l.cluster.Feature() < meta.FeatureRelease7 {
+		return nil
+	}
+	return transfer.NewSet((*transferHost)(l))
+}
+
+// closeTransfers frees a transaction's captures and stages without delaying its reply.
+func (l *Log) closeTransfers(s *transfer.Set) {
+	if !s.Empty() {
+		l.background.begin(s.Close)
+	}
+}
+
+// transferHost implements transfer.Host.
+type transferHost Log
+
+// StageName returns a unique name in the stripe of a key. All nodes assign names to stripes alike.
+func (h *transferHost) StageName(key []byte) []byte {
+	id, stripe := h.origin+h.long.Add(1), h.ks.StripeOf(key)
+	for n := 0; ; n++ {
+		if name := fmt.Appendf(nil, "\x00stage:%x:%d", id, n); h.ks.StripeOf(name) == stripe {
+			return name
+		}
+	}
+}
+
+// Do runs a command on the leader of its key's partition. A follower with a read lease does not have the capture.
+func (h *transferHost) Do(db int, args ...[]byte) []byte {
+	l := (*Log)(h)
+	cmd, err := l.resolveStep(args)
+	if err != nil {
+		return errorReply(protocol.UnknownCommand(args))
+	}
+	var out protocol.Writer
+	c := engine.Call{Call: command.Call{
+		Cmd: cmd, Args: args, DB: l.ks.View(), Now: l.o.Clock.Millis(), Out: &out, Settings: l.o.Settings(),
+	}}
+	c.DB.Select(db)
+	l.addInflight(&c, cmd.Is(command.Write))
+	return out.Drain()
+}
+
+// loadStage restores a piece of a stage from a snapshot.
+func (pt *partition) loadStage(name, piece []byte, first bool, expireAt int64) error {
+	pt.db.Begin(0, false)
+	pt.db.LockKey(name)
+	defer pt.db.Unlock()
+	if !pt.db.Stage(name, piece, first, expireAt) {
+		return wire.ErrMalformed
+	}
+	return nil
+}
