@@ -129,7 +129,8 @@ func (p *snapshotView) nextDelta() (r Record, ok bool) {
 // dropDeltas frees all deltas of entries.
 func (p *snapshotView) dropDeltas() {
 	var n int64
-	for _, d := range p.deltas { // order: only the sum matters
+	// order: only the sum matters
+	for _, d := range p.deltas {
 		n += d.payload.heapBytes()
 	}
 	p.sn.charge(-n, -n)

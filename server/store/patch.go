@@ -80,7 +80,8 @@ func (p *patch) keep(span Span) {
 
 // apply writes the kept pages into a value of the original length.
 func (p *patch) apply(val []byte) {
-	for i, page := range p.pages { // order: the pages do not overlap
+	// order: the pages do not overlap
+	for i, page := range p.pages {
 		copy(val[i*patchPage:], page[:])
 	}
 }

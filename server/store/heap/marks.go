@@ -50,7 +50,8 @@ func (m *Marks) Set(n uint32) {
 		for _, earlier := range m.few {
 			m.setBit(earlier)
 		}
-		for earlier := range m.sparse { // order: it is a set
+		// order: it is a set
+		for earlier := range m.sparse {
 			m.setBit(earlier)
 		}
 		m.sparse = nil

@@ -7,7 +7,7 @@ import (
 
 func TestMarksKeepHandlesAsTheSetGrows(t *testing.T) {
 	const limit = 3 * pageHandles
-	handles := rand.New(rand.NewPCG(1, 2)).Perm(limit)[:40]
+	handles := rand.New(rand.NewPCG(1, 2)).Perm(limit)[:maxSparse+40]
 	handles[20] = 0
 	var m Marks
 	for range 2 { // Begin must empty a used set
