@@ -7,7 +7,7 @@ import (
 )
 
 // The gate of a partition is odd while its keyspace holds what nobody may see yet: whoever reads
-// looks at it before and after. It is shut for one reason or for both.
+// looks at it before and after. It is shut for one or more reasons.
 //
 // While runs are in flight and none is executing, the keys that they have not changed hold committed values.
 // Reads of these pass the shut gate. A run or a rollback adds two to it, so such a read notices them.
@@ -16,6 +16,7 @@ type gateReason uint8
 const (
 	ranAhead  gateReason = 1 << iota // the keyspace holds what was run and is not committed
 	undecided                        // this node leads, and a transaction over several partitions is prepared
+	unapplied                        // such a transaction was rolled back for a snapshot, but its entry is in flight
 )
 
 // shutGate keeps readers out. It must be called with mu held.

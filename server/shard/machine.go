@@ -42,6 +42,7 @@ func (l *Log) Apply(p int, index, term uint64, raw []byte) {
 	}
 	if pr != nil {
 		pt.applied(pr)
+		pt.revealAfter(pr)
 		if pr.effects {
 			l.groupCommit.addRunTime(time.Since(pr.proposed))
 		}

@@ -354,6 +354,7 @@ type proposal struct {
 	batches      []*batch
 	effects      bool      // our keyspace has it already
 	prepares     bool      // its entry is a transaction's prepare
+	hides        bool      // guarded by the partition's mu; the gate is shut until it is no longer in flight
 	readOnly     bool      // it may not change anything
 	abandoned    []batchID // of the batches that read-only mode has detached
 	retimes      bool      // its entry corrects the partition's time
@@ -411,6 +412,7 @@ func (pr *proposal) failed(err error) {
 	if !mine { // whoever applies it answers
 		return
 	}
+	pt.revealAfter(pr)
 	pt.log.groupCommit.leave(pr.round)
 	pt.advance()
 	pt.log.groupCommit.start()

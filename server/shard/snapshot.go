@@ -87,6 +87,7 @@ func (pt *partition) markCommitted(mark func() (*store.Snapshot, error)) (*store
 		if err := pt.rollBackTo(s); err != nil {
 			return nil, err
 		}
+		pt.hideUnapplied()
 		pt.openGate(ranAhead)
 	}
 	return mark()

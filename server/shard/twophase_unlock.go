@@ -71,3 +71,23 @@ func (co *coordinator) prepareMessage(h *heldPartition) []byte {
 func (b *batch) staysLocked() bool {
 	return b.exclusive != nil && b.exclusive.participant != nil && b.exclusive.participant.staysLocked
 }
+
+// hideUnapplied follows a rollback. If the entry of a cross-partition transaction is in flight, it may still commit,
+// and other partitions may have unlocked already. Readers must therefore wait for it instead of seeing the old values.
+func (pt *partition) hideUnapplied() {
+	pt.mu.Lock()
+	defer pt.mu.Unlock()
+	for _, pr := range pt.inflight {
+		if pr.speculation != nil && pr.speculation.alone {
+			pr.hides = true
+			pt.shutGate(unapplied)
+		}
+	}
+}
+
+// revealAfter ends hideUnapplied. The proposal must no longer be in flight.
+func (pt *partition) revealAfter(pr *proposal) {
+	if pr.hides {
+		pt.openGate(unapplied)
+	}
+}

@@ -98,3 +98,30 @@ func (f *fake) holdLog(p int, d time.Duration) {
 	end := time.Now().Add(d)
 	f.logs[p] <- proposed{entry: []byte{0, 0}, done: func(error) { time.Sleep(time.Until(end)) }} // no leader proposed it, so it is not applied
 }
+
+// Partition 2 unlocks early, and its write is ordered after the transaction. A read that begins after
+// that write must see the transaction, even if a resync has rolled back the run whose entry is in flight.
+func TestResyncDoesNotRevealValuesFromBeforeATransaction(t *testing.T) {
+	suite.Virtual(t, func(t *testing.T) {
+		f, k := newFakeWithLeases(t, 3, false, true)
+		f.holdLog(0, time.Second)
+		done := make(chan string, 1)
+		go func() { done <- f.exec(0, "GET "+k[2], "SET "+k[0]+" v") }()
+		time.Sleep(100 * time.Millisecond)
+		sn, err := f.nodes[0].log.Snapshot(0)
+		if err != nil {
+			t.Fatal(err)
+		}
+		sn.Close()
+		if got := f.client(1).look("INCR", k[2]); got != ":1" || len(done) > 0 {
+			t.Errorf("INCR replied %q; it should not have waited for the decision", got)
+		}
+		if got := f.client(0).look("GET", k[0]); !strings.HasSuffix(got, "v") {
+			t.Errorf("GET replied %q after a write that follows the transaction", got)
+		}
+		if got := <-done; got != "*2 $-1 +OK" {
+			t.Errorf("the transaction replied %q", got)
+		}
+		time.Sleep(time.Second)
+	})
+}
