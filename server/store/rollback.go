@@ -11,7 +11,7 @@ import (
 // RollBack restores the keys of a savepoint's partition in place, in time proportional to what has changed.
 // It does not restore the ledger (EachLedger). Nothing may have been read from the savepoint, and Close must follow.
 //
-// RollBack returns false and changes nothing if a database was flushed or swapped. The caller must then clear the
+// RollBack returns false and changes nothing if a database was emptied or swapped. The caller must then clear the
 // partition and load all the savepoint's records.
 func (sn *Snapshot) RollBack() bool {
 	db := sn.ks.View()

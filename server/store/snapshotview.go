@@ -64,7 +64,7 @@ func (p *snapshotView) end() {
 	for i := range p.saved {
 		p.saved[i].release(p.sn)
 	}
-	p.saved = nil
+	p.saved, p.examined = nil, 0
 	if len(p.deltas) > 0 {
 		p.dropDeltas()
 	}

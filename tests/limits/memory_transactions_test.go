@@ -102,13 +102,17 @@ func TestKeyspaceScriptsOnAFullClusterStayWithinMaxMemory(t *testing.T) {
 	}
 	w := harness.DialWire(t, nodes.Node(1).Addr())
 	harness.Expect(t, w, "PREFIX SET other: POLICY noeviction", "OK", "SET other:key v", "OK")
-	fill := func() {
-		for i := range 400 {
-			w.Each(t, 250, fmt.Sprint("SET wp:", i, ":%d ", strings.Repeat("v", 1000)))
+	fill := func(size int) {
+		for i := range 400_000 / size {
+			w.Each(t, 250, fmt.Sprint("SET wp:", i, ":%d ", strings.Repeat("v", size)))
 		}
 	}
+	forEachKey := func(calls string) string {
+		w.Send("EVAL", strings.Replace(harness.FlushGroupScript, "redis.call('DEL', key)", calls, 1), "0", "wp:*")
+		return w.Reply(t)
+	}
 
-	fill()
+	fill(1000)
 	w.Send("EVAL", harness.FlushGroupScript, "0", "wp:*")
 	if got := w.Reply(t); !strings.HasPrefix(got, "(integer) ") {
 		t.Fatalf("flush script: %s", got)
@@ -116,12 +120,17 @@ func TestKeyspaceScriptsOnAFullClusterStayWithinMaxMemory(t *testing.T) {
 	harness.Expect(t, w, "DBSIZE", "(integer) 1", "GET other:key", `"v"`)
 	checkPeakRSS(t, nodes, maxMemory, "deleting all keys")
 
-	fill()
-	w.Send("EVAL", strings.Replace(harness.FlushGroupScript, "'DEL', key", "'EXPIRE', key, 1000", 1), "0", "wp:*")
-	if got := w.Reply(t); !strings.HasPrefix(got, "(error) OOM uncommitted changes exceed") {
-		t.Fatalf("a script that needs a copy of every value: %s", got)
+	fill(5000)
+	if got := forEachKey("redis.call('SETRANGE', key, 2500, 'new')"); !strings.HasPrefix(got, "(integer) ") {
+		t.Fatalf("a script that changes a few bytes of every value: %s", got)
 	}
 	checkPeakRSS(t, nodes, maxMemory, "modifying all keys")
+
+	const overwrite = "redis.call('EXPIRE', key, 1000) + redis.call('SETRANGE', key, 0, string.rep('n', 5000))"
+	if got := forEachKey(overwrite); !strings.HasPrefix(got, "(error) OOM uncommitted changes exceed") {
+		t.Fatalf("a script that overwrites every byte: %s", got)
+	}
+	checkPeakRSS(t, nodes, maxMemory, "overwriting all keys")
 	harness.Expect(t, w, "DBSIZE", "(integer) ...") // unlike INFO, it waits until every partition has rolled back
 	if w.Send("INFO", "keyspace"); !strings.Contains(w.Reply(t), "expires=0,") {
 		t.Error("the refused script has set TTLs")
