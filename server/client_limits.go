@@ -1,7 +1,5 @@
 package server
 
-import "github.com/cachedserver/cached/protocol"
-
 // Tables that clients grow without writing a key count against maxmemory, so they displace keys. Each is
 // limited to a share of maxmemory, with a minimum that keeps small nodes usable.
 const (
@@ -9,7 +7,7 @@ const (
 	evalScriptsShare = 32 // texts of the scripts that EVAL has cached
 	leastSharedTable = 1 << 20
 
-	clientTableShare = 8 // subscriptions of one client, and its watched keys
+	clientTableShare = 8 // each of one client's subscriptions, watched keys and keys of a blocking command
 	leastClientTable = 8 << 20
 )
 
@@ -31,9 +29,23 @@ func (srv *Server) adoptTableLimits() error {
 }
 
 // checkClientTable returns an error if one client's table may not grow to the given size.
-func (srv *Server) checkClientTable(table, undo string, bytes int64) error {
+func (srv *Server) checkClientTable(table, advice string, bytes int64) error {
 	if limit := srv.clientMemory.tableLimit.Load(); limit > 0 && bytes > limit {
-		return protocol.Errorf("OOM the %s of this connection would exceed their limit of %d bytes: call %s, or raise maxmemory", table, limit, undo)
+		return errClientTable(table, limit, advice)
 	}
 	return nil
+}
+
+const (
+	blockedKeyCost  = 384  // approximate memory for waiting on one key, besides the copies of its name
+	fewBlockingArgs = 1024 // a blocking command with no more arguments is not checked
+)
+
+// checkBlockingKeys rejects a blocking command that would need too much memory to wait for its keys.
+func (srv *Server) checkBlockingKeys(args [][]byte) error {
+	var bytes int64
+	for _, arg := range args {
+		bytes += blockedKeyCost + 2*int64(len(arg))
+	}
+	return srv.checkClientTable("blocking keys", "wait for fewer keys", bytes)
 }

@@ -62,6 +62,16 @@ func TestWatchBeyondTheLimitAbortsTheTransaction(t *testing.T) {
 	c.expect("MULTI", "OK", "SET k v", "QUEUED", "EXEC", string(protocol.ErrExecAbort), "WATCH k", "OK")
 }
 
+func TestKeysOfABlockingCommandAreLimited(t *testing.T) {
+	c := dial(t, start(t, "--maxmemory", "64mb"))
+	c.expect("RPUSH q a b", "(integer) 2")
+	if reply := c.text("BLPOP" + strings.Repeat(" q", 25_000) + " 0"); !strings.Contains(reply, "OOM the blocking keys") {
+		t.Errorf("BLPOP of 25,000 keys replied %q", reply)
+	}
+	c.do("BLPOP" + strings.Repeat(" q", 2000) + " 0")
+	c.expect("LLEN q", "(integer) 1")
+}
+
 func TestScriptsOfEvalFollowMaxmemory(t *testing.T) {
 	srv := start(t, "--maxmemory", "32mb")
 	c := dial(t, srv)

@@ -193,7 +193,7 @@ func (s *session) watch(c *engine.Call) {
 	for _, key := range c.Args[1:] {
 		if !tx.guarded(c.DB.Index(), key) {
 			size := int64(unsafe.Sizeof(engine.Guard{})) + 2*int64(len(key))
-			if err := s.srv.checkClientTable("watched keys", "UNWATCH", tx.bytes.Load()+size); err != nil {
+			if err := s.srv.checkClientTable("watched keys", "call UNWATCH", tx.bytes.Load()+size); err != nil {
 				tx.failed = true // a pipelined EXEC must not run without this guard
 				c.Out.Error(err)
 				return

@@ -132,7 +132,7 @@ func (w *way) count(subs *pubsub.Subscriber) int {
 // come first.
 func (s *session) listen(c *engine.Call, w *way) {
 	subs := s.subscriptions()
-	if err := s.srv.checkClientTable("subscriptions", "UNSUBSCRIBE", subs.BytesWith(w.Kind, c.Args[1:])); err != nil {
+	if err := s.srv.checkClientTable("subscriptions", "unsubscribe from some", subs.BytesWith(w.Kind, c.Args[1:])); err != nil {
 		c.Out.Error(err)
 		return
 	}

@@ -66,6 +66,7 @@ func (s *session) check(l *execContext, cmd *command.Command, args [][]byte) (er
 	case inMulti && stops(&err, s.checkMulti(cmd)):
 	case l.flags&command.DenyOOM != 0 && stops(&err, s.checkMemory(l, cmd)):
 	case (cmd.Is(command.Write) || l.flags&command.DenyOOM != 0) && srv.ks.Bounded() && stops(&err, s.enforceQuotas(l, cmd, args)):
+	case len(args) > fewBlockingArgs && cmd.Is(command.Blocking) && !inMulti && stops(&err, srv.checkBlockingKeys(args)):
 	case s.subs.Load() != nil && stops(&err, s.checkSubscriber(cmd)):
 	case srv.pauses.On() && stops(&err, s.checkPause(l, cmd, args)):
 	case l.begun != nil && stops(&err, s.checkInflight(l, cmd, args)):

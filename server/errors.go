@@ -33,6 +33,10 @@ func errNotUpgraded(cmd *command.Command, older []string) error {
 	return protocol.Errorf("ERR some cluster nodes do not support this form of '%s': upgrade %s first", cmd.FullName(), strings.Join(older, ", "))
 }
 
+func errClientTable(table string, limit int64, advice string) error {
+	return protocol.Errorf("OOM the %s of this connection would exceed their limit of %d bytes: %s, or raise maxmemory", table, limit, advice)
+}
+
 func errHelloOption(opt []byte) error {
 	return protocol.Errorf("ERR Syntax error in HELLO option '%s'", opt)
 }
