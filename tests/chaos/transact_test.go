@@ -10,6 +10,7 @@ import (
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/multikey"
+	"github.com/cachedserver/cached/server/transfer"
 )
 
 // Transactions of simulated nodes. They go the way of EXEC and EVAL in package server: a batch
@@ -107,8 +108,8 @@ func (n *simulated) transact(b *engine.Batch, t *transaction) {
 }
 
 // runInParts runs a call whose keys lie in several partitions.
-func (n *simulated) runInParts(c *engine.Call, step engine.Step, makeRoom func(valueBytes int64)) (done bool) {
-	if err := n.parts.With(func(r *multikey.Runner) { done = r.RunWithRoom(&c.Call, multikey.Step(step), makeRoom) }); err != nil {
+func (n *simulated) runInParts(c *engine.Call, step engine.Step, makeRoom func(valueBytes int64), transfers *transfer.Set) (done bool) {
+	if err := n.parts.With(func(r *multikey.Runner) { done = r.RunWithRoom(&c.Call, multikey.Step(step), makeRoom, transfers) }); err != nil {
 		panic(err)
 	}
 	return done
