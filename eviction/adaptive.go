@@ -29,12 +29,22 @@ import "github.com/cachedserver/cached/internal/prefetch"
 // How often, and how high an entry's count may rise, it learns too: see lessons.
 // Without gambles the hit ratio of zipf-loop at 25 % is 11 points lower.
 //
+// Three rules keep the policy close to LRU when the traffic changes:
+//
+//   - The size of small is a share of the entries, not a number of them, which
+//     would be stale when values grow or the cache shrinks.
+//   - An entry that is in use in main does not start its next lap before the
+//     older entries of small have left. Otherwise a few large values in small
+//     would make main's laps so short that a hot set is evicted between two reads.
+//   - The early ghost remembers more keys while none return: see reach.
+//
 // Queues are compared in entries, not in bytes: bytes gained 0.9 points on one trace,
 // 0.2 on another and nothing elsewhere, for at least a byte a slot. Remembering popular
 // keys that expired gained at most 0.05 points.
 //
 // Every call is O(1): the number of entries that Victim moves is bounded. 8.5
-// bytes a slot: 6 for the links, 1 for the mark below, 1.5 for the ghosts.
+// bytes a slot: 6 for the links, 1 for the mark below, 1.5 for the ghosts. An
+// extended ghost adds 1.5 bytes for each entry that LRU would hold.
 //
 // [1] J. Yang et al., FIFO queues are all you need for cache eviction, SOSP 2023.
 // [2] N. Megiddo, D. Modha, ARC: a self-tuning, low overhead replacement cache,
@@ -47,8 +57,12 @@ type Adaptive struct {
 	turnover    turnover
 
 	lessons lessons
+	reach   reach
 
-	target  float64 // small's wanted length, in entries
+	arrivals uint64   // additions to small that did not replace a deleted entry; the clock of laps
+	laps     turnover // dates the pushes to main
+
+	share   float64 // of the entries that small should hold
 	victim  uint32  // as named, or none
 	now     uint64  // the latest tick
 	returns float64 // moving average of the share of additions that a ghost knew
@@ -67,10 +81,9 @@ const (
 
 const (
 	smallest, largest = 0.01, 0.9 // small's share
-	initialShare      = 0.1
-	earlyShare        = 0.5 // of ghosts
-	lateShare         = 0.25
-	patience          = 256 // entries of a queue that one Victim may move
+	initialShare      = 0.3
+	lateShare         = 0.25 // keys in the late ghost, per entry
+	patience          = 256  // entries of a queue that one Victim may move
 )
 
 // NewAdaptive returns an empty Adaptive.
@@ -79,7 +92,7 @@ func NewAdaptive() *Adaptive { return newAdaptive(1) }
 func newAdaptive(instances int) *Adaptive {
 	return &Adaptive{
 		small: newQueue(), main: newQueue(), victim: none,
-		target: -1, lessons: newLessons(instances),
+		share: initialShare, lessons: newLessons(instances),
 	}
 }
 
@@ -88,31 +101,50 @@ func (p *Adaptive) Add(slot uint32, e Entry) {
 	p.links.reach(slot)
 	p.marks.reach(slot)
 	p.now = max(p.now, e.Tick)
+	p.reach.added(e.Size, p.Len())
+	replaces := p.turnover.vacant > 0
 	p.turnover.add(p.now, p.Len())
-	q, m := &p.small, mark(0)
 	returned := p.returned(e.Hash)
 	p.noteReturn(returned)
+	if e.Restored && p.arrivals == 0 {
+		p.share = smallest // the initial share would be taken from main
+	}
 	if returned || e.Restored {
-		q, m = &p.main, inMain
+		p.reach.admitted(p.main.len)
+		p.pushMain(slot, inMain)
+		return
 	}
-	if e.Restored {
-		p.target = max(p.target, 0) // the initial share would be taken from main
+	if !replaces {
+		p.arrivals++
 	}
-	*p.marks.at(slot) = m
-	q.push(&p.links, slot)
+	*p.marks.at(slot) = 0
+	p.small.push(&p.links, slot)
 }
+
+// pushMain starts a lap for a slot that is in no queue.
+func (p *Adaptive) pushMain(slot uint32, m mark) {
+	*p.marks.at(slot) = m
+	p.laps.renew(p.arrivals+1, p.main.len) // a tick of 0 would mean that there is no clock
+	p.main.push(&p.links, slot)
+}
+
+// lapLength returns the number of arrivals since main's tail was pushed.
+func (p *Adaptive) lapLength() uint64 { return p.arrivals + 1 - ^p.laps.coldness(p.main.len) }
 
 // returned asks the ghosts for hash and lets small's size follow.
 func (p *Adaptive) returned(hash uint64) bool {
 	early, late := float64(p.early.len()), float64(p.late.len())
+	var entries float64
 	switch {
 	case p.early.take(hash):
-		p.target += max(1, late/early)
+		entries = max(1, late/early)
 	case p.late.take(hash):
-		p.target -= max(1, early/late)
+		entries = -max(1, early/late)
 	default:
 		return false
 	}
+	p.share = min(max(p.share+entries/float64(p.Len()+1), smallest), largest)
+	p.reach.returned(entries < 0, p.Len())
 	return true
 }
 
@@ -167,8 +199,8 @@ func (p *Adaptive) queueOf(slot uint32) *queue {
 	return &p.small
 }
 
-// Victim is small's tail if small is over its size, else main's, after those
-// that deserve to stay have been moved out of the way.
+// Victim is small's tail if small is over its size or main's lap is too short, else
+// main's, after those that deserve to stay have been moved out of the way.
 func (p *Adaptive) Victim() (slot uint32, ok bool) {
 	if p.Len() == 0 {
 		return none, false
@@ -180,70 +212,80 @@ func (p *Adaptive) Victim() (slot uint32, ok bool) {
 }
 
 func (p *Adaptive) choose() uint32 {
-	n := float64(p.Len())
-	if p.target < 0 {
-		p.target = initialShare * n
-	}
-	p.target = max(1, min(max(p.target, smallest*n), largest*n))
-	for moved := range patience {
-		if p.main.len > 0 && float64(p.small.len) <= p.target {
-			return p.mainTail()
-		}
-		tail := p.small.oldest
-		m := mark(inMain)
-		if *p.marks.at(tail)&countBits == 0 {
-			if !p.lessons.gamble() {
-				return tail
+	for promoted, lapped := 0, 0; ; {
+		switch {
+		case promoted < patience && p.smallIsNext():
+			if !p.promote(promoted) {
+				return p.small.oldest
 			}
-			m |= gambled
-		}
-		p.small.remove(&p.links, tail)
-		*p.marks.at(tail) = m
-		p.main.push(&p.links, tail)
-		p.noteKept(moved)
-		if p.small.len == 0 {
-			break
+			promoted++
+		case lapped < patience && p.recycle(lapped):
+			lapped++
+		default:
+			return p.main.oldest
 		}
 	}
-	return p.mainTail()
 }
 
-// mainTail lets main's tail go round until one has no count left.
-func (p *Adaptive) mainTail() uint32 {
-	for moved := range patience {
-		tail := p.main.oldest
-		at := p.marks.at(tail)
-		m := *at
-		if m&countBits == 0 {
-			return tail
-		}
-		hit := m&hitOnLap != 0
-		if !hit {
-			p.lessons.failed(m & idle)
-			m |= idle
-		}
-		m &^= hitOnLap
-		m = m&^countBits | min(m&countBits, p.lessons.highestCount()) - 1
-		*at = m
-		p.main.remove(&p.links, tail)
-		p.main.push(&p.links, tail)
-		if hit {
-			p.noteKept(moved)
-		}
+// smallIsNext reports whether the search for a victim continues at small's tail.
+func (p *Adaptive) smallIsNext() bool {
+	switch {
+	case p.main.len == 0:
+		return true
+	case p.small.len <= 1:
+		return false
+	case float64(p.small.len) > p.share*float64(p.Len()):
+		return true
 	}
-	return p.main.oldest
+	inUse := *p.marks.at(p.main.oldest)&(hitOnLap|idle) != 0
+	return inUse && p.lapLength() < uint64(p.small.len)
+}
+
+// promote moves small's tail to main if it was hit or wins a gamble. It returns false if the tail is the victim.
+func (p *Adaptive) promote(moved int) bool {
+	tail, m := p.small.oldest, inMain
+	if *p.marks.at(tail)&countBits == 0 {
+		if !p.lessons.gamble() {
+			return false
+		}
+		m |= gambled
+	}
+	p.small.remove(&p.links, tail)
+	p.reach.admitted(p.main.len)
+	p.pushMain(tail, m)
+	p.noteKept(moved)
+	return true
+}
+
+// recycle starts another lap for main's tail if it has count left. It returns false if the tail is the victim.
+func (p *Adaptive) recycle(moved int) bool {
+	tail := p.main.oldest
+	m := *p.marks.at(tail)
+	if m&countBits == 0 {
+		return false
+	}
+	if m&hitOnLap != 0 {
+		p.noteKept(moved)
+	} else {
+		p.lessons.failed(m & idle)
+		m |= idle
+	}
+	count := min(m&countBits, p.lessons.highestCount()) - 1
+	p.main.remove(&p.links, tail)
+	p.pushMain(tail, m&^(hitOnLap|countBits)|count)
+	return true
 }
 
 // Evict takes the entry out and remembers it in the ghost of its queue.
 func (p *Adaptive) Evict(slot uint32, hash uint64) {
-	n, m := float64(p.Len()), *p.marks.at(slot)
+	n, m := p.Len(), *p.marks.at(slot)
 	p.unlink(slot)
 	if m&inMain == 0 {
-		p.early.put(hash, int(earlyShare*n))
+		p.early.put(hash, p.reach.evicted(p.main.len, n))
 		return
 	}
 	p.lessons.failed(m)
-	p.late.put(hash, int(lateShare*n))
+	p.late.put(hash, int(lateShare*float64(n)))
 }
 
 // Coldness grows with the time that it took to add as many entries as there
@@ -263,9 +305,9 @@ const (
 )
 
 // noteKept counts an entry that stays because it was hit, once the search for
-// a victim has moved unusually many.
+// a victim has moved unusually many or small has no victim to offer.
 func (p *Adaptive) noteKept(moved int) {
-	if moved >= usualSearch {
+	if moved >= usualSearch || p.small.len <= 1 {
 		p.turnover.renew(p.now, p.Len())
 	}
 }
@@ -300,5 +342,5 @@ func (p *Adaptive) Len() int { return p.small.len + p.main.len }
 
 // Bytes is the memory held for metadata and ghosts.
 func (p *Adaptive) Bytes() int {
-	return p.links.bytes() + p.marks.bytes() + p.early.bytes() + p.late.bytes() + p.turnover.bytes()
+	return p.links.bytes() + p.marks.bytes() + p.early.bytes() + p.late.bytes() + p.turnover.bytes() + p.laps.bytes()
 }
