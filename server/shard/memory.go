@@ -52,8 +52,11 @@ func (l *Log) reportedKeyAges(p int) store.KeyAges {
 type memoryHost struct{ l *Log }
 
 func (h memoryHost) Partition(p int) memory.Partition { return memoryPartition{&h.l.parts[p]} }
-func (h memoryHost) EvictionPaused(now int64) bool    { return h.l.evictionPaused(now) }
 func (h memoryHost) Flush()                           { h.l.groupCommit.soon() }
+
+func (h memoryHost) EvictionPaused(now int64) bool {
+	return h.l.evictionPaused(now) || h.l.expiryFreesMemory(now)
+}
 
 // memoryPartition implements memory.Partition.
 type memoryPartition struct{ pt *partition }

@@ -16,7 +16,7 @@ func (l *Log) EnforceQuotas(int64, *command.Command, [][]byte) (engine.EvictStat
 	return engine.EvictOK, ""
 }
 
-// Expire does nothing: see tick.
+// Expire does nothing: see expireAll.
 func (l *Log) Expire(int64) (more bool) { return false }
 
 // Maintain compacts and releases abandoned captures, and evicts nothing.

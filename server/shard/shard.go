@@ -117,6 +117,7 @@ type Log struct {
 
 	remote      remoteCalls
 	retries     retries
+	expirer     expirer
 	groupCommit groupCommit
 	traffic     traffic
 	demand      demandCounter
@@ -182,6 +183,7 @@ func New(o Options) *Log {
 	l.readers.New = func() any { return newReader(l.ks) }
 	l.groupCommit.open(o.Synced)
 	l.remote.moved = make(chan struct{}, 1)
+	l.expirer.wake = make(chan struct{}, 1)
 	l.parts = make([]partition, l.ks.Partitions())
 	l.demand.loads, l.demand.links = make([]partitionLoad, len(l.parts)), map[[2]int]int64{}
 	l.memory = l.newMemoryController()
@@ -231,6 +233,7 @@ func (l *Log) Start() {
 	l.up.Store(true)
 	l.work.Go(l.watchLeaders)
 	l.work.Go(l.tick)
+	l.work.Go(l.expireAll)
 	l.work.Go(func() { l.groupCommit.run(l.quit, &l.background, l.o.Exact) })
 	l.work.Go(l.memory.Run)
 	l.work.Go(l.compareAll)

@@ -1,0 +1,100 @@
+package shard
+
+import (
+	"runtime"
+	"sync/atomic"
+	"time"
+)
+
+// Each replica deletes what has expired by its partition's time, which no entry can bring back. Only
+// the passage of time is replicated, so the pace of deletion is a local choice.
+
+const (
+	expireSlice  = 256                  // keys or fields that are deleted under one hold of a partition's locks
+	expireSlices = 8                    // in a partition and a round: one or two milliseconds of work
+	expireRest   = 3 * time.Millisecond // between rounds, as on a standalone node
+	expireGrace  = 10                   // ms for which evictions wait after a full round has freed memory
+)
+
+// expirer is the state of the goroutine that deletes expired keys and hash fields.
+type expirer struct {
+	wake         chan struct{}
+	freeingUntil atomic.Int64 // ms; see expiryFreesMemory
+}
+
+// expireAll deletes expired data in rounds until none is left, and then sleeps until it is woken.
+func (l *Log) expireAll() {
+	var next <-chan time.Time
+	for {
+		select {
+		case <-l.quit:
+			return
+		case <-l.expirer.wake:
+		case <-next:
+		}
+		if next = nil; l.expireRound() {
+			next = time.After(expireRest)
+		}
+	}
+}
+
+// expireRound deletes some expired data of every partition, and reports whether more is left.
+func (l *Log) expireRound() (more bool) {
+	for p := range l.parts {
+		pt := &l.parts[p]
+		if !pt.hasExpired() {
+			continue
+		}
+		before, slices := l.ks.PartitionSize(p), 0
+		for ; slices < expireSlices && pt.expireSome(); slices++ {
+			runtime.Gosched() // clients go first
+		}
+		// Data that expires during the round waits for the next tick, unless the partition is behind or was busy.
+		more = more || slices == expireSlices || pt.gate.Load()&1 != 0 && pt.hasExpired()
+		if slices == expireSlices && l.ks.PartitionSize(p) < before {
+			l.expirer.freeingUntil.Store(nowMs() + expireGrace)
+		}
+	}
+	return more
+}
+
+// expiryFreesMemory reports whether a backlog of expired data is being deleted, so that no live
+// key need be evicted yet. In that case it starts the next round without a rest.
+func (l *Log) expiryFreesMemory(now int64) bool {
+	if now >= l.expirer.freeingUntil.Load() {
+		return false
+	}
+	signal(l.expirer.wake)
+	return true
+}
+
+// checkExpiry starts the deletion of what has expired. If something is due by the node's time
+// but not yet by the partition's, the leader proposes that time passes.
+func (pt *partition) checkExpiry() {
+	switch {
+	case pt.log.ks.DueIn(pt.p) >= pt.now():
+	case pt.hasExpired():
+		signal(pt.log.expirer.wake)
+	case pt.leads.Load():
+		pt.proposeTick()
+	}
+}
+
+// hasExpired reports whether something may have expired by the partition's time. In the millisecond
+// of its expiry a key still lives by the rules of newer entries.
+func (pt *partition) hasExpired() bool { return pt.log.ks.DueIn(pt.p) < pt.latestEntryTime.Load() }
+
+// expireSome removes a slice of what has expired, and tells whether there is more. Under a savepoint it keeps
+// clear of runs and rollbacks. It does not wait for an open gate: steady scripts keep it shut.
+func (pt *partition) expireSome() (more bool) {
+	if pt.gate.Load()&1 != 0 {
+		if !pt.applyMu.TryLock() {
+			return false
+		}
+		defer pt.advanceLater() // somebody may have found applyMu held
+		defer pt.applyMu.Unlock()
+	}
+	pt.expiryMu.Lock()
+	defer pt.expiryMu.Unlock()
+	return pt.log.ks.ExpireIn(pt.p, pt.latestEntryTime.Load()-1, expireSlice)
+}

@@ -1,0 +1,82 @@
+package shard_test
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/cachedserver/cached/internal/test/suite"
+)
+
+const expiringFields = 40_000
+
+// fillExpiringHash gives the hash h one lasting field, and expiringFields that expire at the returned time.
+func (f *fake) fillExpiringHash(t *testing.T) time.Time {
+	t.Helper()
+	const each = 1000
+	c, at, value := f.client(0), time.Now().Add(time.Minute), strings.Repeat("v", 100)
+	c.do("HSET", "h", "lasting", "1")
+	for i := 0; i < expiringFields; i += each {
+		args := []string{"HSETEX", "h", "PXAT", strconv.FormatInt(at.UnixMilli(), 10), "FIELDS", strconv.Itoa(each)}
+		for j := range each {
+			args = append(args, fmt.Sprint("f", i+j), value)
+		}
+		if got := c.do(args...); got != ":1" {
+			t.Fatalf("HSETEX: %s", got)
+		}
+	}
+	return at
+}
+
+func (n *node) expiredFields() int64 { return n.ks.Stats().ExpiredFields }
+
+func TestExpiredFieldsAreDeletedWithoutWaitingForTicksOrEntries(t *testing.T) {
+	suite.Virtual(t, func(t *testing.T) {
+		f := newFakeOf(t, 3, 1, 200*time.Microsecond, 0)
+		at := f.fillExpiringHash(t)
+		time.Sleep(time.Until(at))
+		entries := f.nodes[0].applied[0].Load()
+		time.Sleep(400 * time.Millisecond) // one tick passes the time, and the next starts the deletion
+		for _, n := range f.nodes {
+			if got := n.expiredFields(); got != expiringFields {
+				t.Errorf("%s has deleted %d of %d fields", n.id, got, expiringFields)
+			}
+		}
+		if got := f.nodes[0].applied[0].Load() - entries; got > 2 {
+			t.Errorf("the expiry took %d log entries", got)
+		}
+	})
+}
+
+func TestExpiredFieldsMakeRoomBeforeLiveKeysAreEvicted(t *testing.T) {
+	suite.Virtual(t, func(t *testing.T) {
+		f := newFake(t, 3, 10*time.Microsecond)
+		for _, n := range f.nodes {
+			if err := n.ks.SetPolicy("allkeys-lru"); err != nil {
+				t.Fatal(err)
+			}
+			n.ks.SetMaxMemory(2 * fullMemory)
+		}
+		time.Sleep(time.Second)
+		f.write("old", 2*fullMemory)
+		time.Sleep(time.Until(f.fillExpiringHash(t)))
+		for range 1000 {
+			if f.nodes[0].expiredFields() > 0 {
+				break
+			}
+			time.Sleep(time.Millisecond)
+		}
+		if got := f.nodes[0].expiredFields(); got == 0 || got > expiringFields/4 {
+			t.Fatalf("%d of %d fields are deleted; the test needs a backlog", got, expiringFields)
+		}
+		before := f.evictedBytes()
+		if refused := f.write("new", 2<<20); refused != 0 {
+			t.Errorf("%d writes were refused", refused)
+		}
+		if evicted := f.evictedBytes() - before; evicted != 0 {
+			t.Errorf("%d bytes of live keys were evicted", evicted)
+		}
+	})
+}
