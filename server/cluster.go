@@ -91,6 +91,7 @@ func (m clusterMode) join() error {
 	node.Handle(membership.CallKill, srv.scripts.ServeKill)
 	node.Handle(membership.CallPause, srv.clients.ServePause)
 	node.Handle(membership.CallClients, srv.clients.ServeClients)
+	node.Handle(membership.CallTurn, srv.serveTurn)
 	srv.backups.Register(node)
 	srv.feeds.Register(node)
 	node.Handle(membership.CallMirrors, srv.mirrors.ServeFigures)
@@ -194,6 +195,7 @@ func (srv *Server) drain(ctx context.Context) {
 // closeCluster leaves the cluster.
 func (srv *Server) closeCluster() error {
 	srv.mirrors.Close()
+	srv.wakeups.Close()
 	srv.shards.Close()
 	srv.parts.Close()
 	if srv.Node() == nil {

@@ -7,28 +7,27 @@ import (
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
-	"github.com/cachedserver/cached/server/internal/argv"
+	"github.com/cachedserver/cached/server/internal/wakeup"
 	"github.com/cachedserver/cached/server/multikey"
 )
 
-// spanningWait is a blocking call with keys in several partitions that has found nothing. It waits for
-// signals, and runs again as a transaction when one comes, until it is served, its time is over, or
-// nobody wants its answer. Between two runs it holds no goroutine.
+// spanningWait is a blocking call with keys in several partitions that has found nothing. It is a client of
+// package wakeup, and makes another attempt whenever it is woken. Between two attempts it holds no goroutine.
 type spanningWait struct {
 	session *session
 	cmd     *command.Command
 	args    [][]byte
 	db      int
 	wait    multikey.Wait
-	signals []*signal // one a key, from begin on
-	done    func()    // has the session take the reply
-	claims  time.Duration
+	ticket  *wakeup.Ticket
+	done    func() // has the session take the reply
 
 	mu    sync.Mutex
 	phase waitPhase       // guarded by mu
 	ended bool            // guarded by mu; it is not to run again
 	gone  bool            // guarded by mu; the client has left
 	taken bool            // guarded by mu; it has the reply
+	owed  bool            // guarded by mu; it has queued without an attempt, and must make one before it times out
 	alarm *time.Timer     // guarded by mu
 	again *time.Timer     // guarded by mu; nil: only signals make it run
 	out   protocol.Writer // of the run under way, or the last
@@ -43,12 +42,13 @@ const (
 	waitOver
 )
 
-func (s *session) newSpanningWait(c *engine.Call, w multikey.Wait) *spanningWait {
-	return &spanningWait{session: s, cmd: c.Cmd, args: c.Args, db: c.DB.Index(), wait: w}
+func (s *session) newSpanningWait(c *engine.Call, w multikey.Wait, owed bool) *spanningWait {
+	return &spanningWait{session: s, cmd: c.Cmd, args: c.Args, db: c.DB.Index(), wait: w, phase: waitRuns, owed: owed}
 }
 
 // awaitSignals suspends the session until its blocking call is served or given up.
 func (s *session) awaitSignals(w *spanningWait) {
+	w.ticket = s.srv.wakeups.Add(w, w.db, w.wait.Signals, w.wait.Shared) // it is not idle before begin
 	f := s.newBlocking(w.cmd, w.args)
 	f.answers, w.done = w, f.completed
 	f.calls = append(f.calls, inflightCall{cmd: w.cmd, muted: s.mutes(w.cmd)})
@@ -58,67 +58,72 @@ func (s *session) awaitSignals(w *spanningWait) {
 }
 
 func (w *spanningWait) begin() {
-	w.mu.Lock() // a signal that others wait for, too, may come at once
-	for _, args := range w.wait.Signals {
-		w.signals = append(w.signals, w.session.srv.signals.add(w, args))
-	}
-	if w.wait.Till != 0 {
-		left := max(w.wait.Till-w.session.srv.clock.Millis(), 0)
-		w.alarm = time.AfterFunc(time.Duration(left)*time.Millisecond, w.Abandon)
-	}
-	if w.claims = claimAfter(w.args); w.claims > 0 {
-		w.again = time.AfterFunc(w.claims, func() { w.try() })
-	}
-	w.mu.Unlock()
-	w.session.srv.signals.listen(w.signals)
-}
-
-// claimAfter is how old entries must be that XREADGROUP claims; 0: it claims none. They grow old
-// without a signal, so the call looks for them as often.
-func claimAfter(args [][]byte) time.Duration {
-	for i := range args[:len(args)-1] {
-		if argv.Is(args[i], "CLAIM") {
-			ms, _ := protocol.ParseInt(args[i+1])
-			return time.Duration(max(ms, 10)) * time.Millisecond
-		}
-		if argv.Is(args[i], "STREAMS") {
-			break
-		}
-	}
-	return 0
-}
-
-// try has the call run again, if it is idle. False: it is not; it listens again before it is.
-func (w *spanningWait) try() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.phase != waitIdle || w.ended {
-		return false
+	w.phase = waitIdle
+	if w.wait.Till != 0 {
+		left := max(w.wait.Till-w.session.srv.clock.Millis(), 0)
+		w.alarm = time.AfterFunc(time.Duration(left)*time.Millisecond, w.expire)
 	}
-	w.phase = waitRuns
-	go w.run()
-	return true
+	if w.wait.Again > 0 {
+		w.again = time.AfterFunc(w.wait.Again, func() { w.Wake() })
+	}
 }
 
-// run runs the call once.
+// Idle implements wakeup.Client.
+func (w *spanningWait) Idle() bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.phase == waitIdle
+}
+
+// Wake implements wakeup.Client.
+func (w *spanningWait) Wake() <-chan struct{} {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.phase != waitIdle {
+		return nil
+	}
+	w.phase, w.owed = waitRuns, false
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		w.run()
+	}()
+	return done
+}
+
+// expire ends the wait at its timeout.
+func (w *spanningWait) expire() {
+	w.mu.Lock()
+	last := w.owed && w.phase == waitIdle
+	if last {
+		w.phase, w.ended = waitRuns, true
+	}
+	w.mu.Unlock()
+	if last {
+		w.run()
+		return
+	}
+	w.Abandon()
+}
+
+// run makes one attempt. It polls first, because another client may have taken the element.
 func (w *spanningWait) run() {
 	s := w.session
 	l := s.srv.contexts.Get().(*execContext)
 	l.begin(s, &w.out, s.srv.clock.Millis())
-	s.transactOne(l.load(w.cmd, w.args))
+	c := l.load(w.cmd, w.args)
+	found, err := s.poll(c, &w.wait)
+	nothing := !s.attempt(c, found, err)
 	s.srv.giveBack(l)
-	nothing := foundNothing(&w.out, 0)
-	if nothing {
-		w.out.Reset(nil)
-	}
 	w.mu.Lock()
 	if nothing && !w.ended {
 		w.phase = waitIdle
 		if w.again != nil {
-			w.again.Reset(w.claims)
+			w.again.Reset(w.wait.Again)
 		}
 		w.mu.Unlock()
-		s.srv.signals.listen(w.signals)
 		return
 	}
 	w.mu.Unlock()
@@ -136,7 +141,7 @@ func (w *spanningWait) finish() {
 	}
 	gone := w.gone
 	w.mu.Unlock()
-	w.session.srv.signals.remove(w, w.signals)
+	w.session.srv.wakeups.Remove(w.ticket)
 	if gone {
 		w.putBack()
 		return

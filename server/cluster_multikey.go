@@ -1,12 +1,12 @@
 package server
 
 import (
-	"cmp"
 	"math"
 
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/internal/wakeup"
 	"github.com/cachedserver/cached/server/multikey"
 	"github.com/cachedserver/cached/server/transfer"
 )
@@ -28,7 +28,7 @@ func (srv *Server) openMultiKey() {
 	for _, cmd := range srv.table.All() {
 		srv.handles[cmd.ID()] = srv.locals[cmd.ID()].run == nil && (multikey.Handles(cmd) || cmd.Apart != nil)
 	}
-	srv.signals.srv = srv
+	srv.wakeups = wakeup.New(signalSender{srv})
 }
 
 func (s *session) spans(cmd *command.Command, args [][]byte) bool {
@@ -45,41 +45,13 @@ func (srv *Server) runInParts(c *engine.Call, step engine.Step, makeRoom func(va
 	return done
 }
 
-// runSpanning runs a command with keys in several partitions, on a worker. One that blocks and has
-// found nothing gets a ticket, by which it waits.
+// runSpanning runs a command with keys in several partitions, on a worker.
 func (s *session) runSpanning(c *engine.Call) {
-	if s.remote != nil {
-		s.transactOne(c)
+	if s.remote == nil && c.Cmd.Is(command.Blocking) {
+		s.runBlocking(c)
 		return
 	}
-	multikey.LastIDs(&c.Call, func(call [][]byte) []byte { return s.readStep(c, call) })
-	mark := c.Out.Mark()
-	if s.transactOne(c); !c.Cmd.Is(command.Blocking) || !foundNothing(c.Out, mark) {
-		return
-	}
-	var w multikey.Wait
-	waits := false
-	err := s.srv.parts.With(func(r *multikey.Runner) { w, waits = r.WaitOf(&c.Call) })
-	if err == nil && waits {
-		c.Out.Truncate(mark)
-		c.Ticket = s.newSpanningWait(c, w)
-	}
-}
-
-// foundNothing tells whether what was written from mark on is a null.
-func foundNothing(out *protocol.Writer, mark int) bool {
-	reply, ok := out.Since(mark)
-	return ok && len(reply) > 1 && (reply[0] == '_' || reply[1] == '-' && reply[0] != ':')
-}
-
-// readStep reads something for a call, in its database. It accepts multikey's own commands too.
-func (s *session) readStep(c *engine.Call, args [][]byte) []byte {
-	var out protocol.Writer
-	cmd := cmp.Or(multikey.Command(args[0]), s.srv.table.Lookup(args[0]))
-	read := engine.Call{Call: command.Call{Cmd: cmd, Args: args, DB: c.DB, Now: c.Now, Out: &out, Settings: c.Settings}}
-	read.Chosen = true // the newest, whatever is said of the key's prefix
-	s.srv.log.Read(&read)
-	return out.Drain()
+	s.transactOne(c)
 }
 
 // transactOne runs a call as a transaction.

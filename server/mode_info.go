@@ -75,6 +75,7 @@ func (m clusterMode) collectCluster(s *info.Snapshot) {
 	c.Node, c.Divergences = &figures, srv.shards.Divergences()
 	c.Forwarded, c.Received = srv.shards.Forwarded()
 	c.LeaseReads = srv.shards.LeaseReads()
+	c.BlockingTransactions = srv.blocked.transactions.Load()
 	c.ReadLeases = int64(srv.shards.ReadLeases())
 	c.Hits, c.Misses = srv.recorder.Lookups()
 	c.Unserved, _ = srv.outages.Total(s.Time)

@@ -44,6 +44,7 @@ import (
 	"github.com/cachedserver/cached/server/internal/sentinel"
 	"github.com/cachedserver/cached/server/internal/sharedconfig"
 	"github.com/cachedserver/cached/server/internal/shutdown"
+	"github.com/cachedserver/cached/server/internal/wakeup"
 	"github.com/cachedserver/cached/server/invalidations"
 	"github.com/cachedserver/cached/server/multikey"
 	"github.com/cachedserver/cached/server/network"
@@ -148,7 +149,7 @@ type Server struct {
 	parts         *multikey.Pool
 	handles       []bool         // by command ID: multikey can run the command in steps
 	ofNodes       *command.Table // table, and the commands that only nodes send
-	signals       signals
+	wakeups       *wakeup.Hub
 	pauseRedirect func(wake func()) // calls wake after redirectPause; tests replace it
 }
 

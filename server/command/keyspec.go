@@ -1,6 +1,9 @@
 package command
 
-import "math"
+import (
+	"math"
+	"slices"
+)
 
 // KeySpec tells where a command's keys stand among its arguments and what is done
 // with them. Two steps, as in Redis: where the search begins (Index, or the
@@ -126,6 +129,7 @@ func (c *Command) KeysOf(args, dst [][]byte) [][]byte {
 		if err != nil {
 			return dst[:before]
 		}
+		dst = slices.Grow(dst, max(last-first+step, 0)/step)
 		for p := first; p <= last; p += step {
 			dst = append(dst, args[p])
 		}

@@ -42,10 +42,7 @@ func (o *options) minIdle() int64 {
 // are none.
 func (r *streamRead) deliverIdle(key []byte, s *value.Stream, g *value.StreamGroup, who *value.StreamConsumer) bool {
 	c := r.c
-	ids, next := g.Idle(c.Now-r.minIdle, int(r.count))
-	if next != 0 && r.minIdle < math.MaxInt64-next && (r.again == 0 || next+r.minIdle < r.again) {
-		r.again = next + r.minIdle
-	}
+	ids := r.claimable(g)
 	full := r.count > 0 && int64(len(ids)) == r.count
 	fresh := !full && s.Len() > 0 && s.Top().Compare(g.Last) > 0
 	if len(ids) == 0 && !fresh {
@@ -72,6 +69,15 @@ func (r *streamRead) deliverIdle(key []byte, s *value.Stream, g *value.StreamGro
 	}
 	c.Out.FillArray(mark, n)
 	return true
+}
+
+// claimable returns the pending entries that are old enough to claim, and notes when the next one will be.
+func (r *streamRead) claimable(g *value.StreamGroup) []value.StreamID {
+	ids, next := g.Idle(r.c.Now-r.minIdle, int(r.count))
+	if next != 0 && r.minIdle < math.MaxInt64-next && (r.again == 0 || next+r.minIdle < r.again) {
+		r.again = next + r.minIdle
+	}
+	return ids
 }
 
 // replyClaimed replies an entry with how long it was pending, in ms, and how often it was delivered

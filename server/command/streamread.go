@@ -67,6 +67,10 @@ func (r *streamRead) run() {
 	if !r.options() || !r.ids() {
 		return
 	}
+	if r.waitsUnlogged() {
+		r.c.Block(r.wait())
+		return
+	}
 	for i, key := range r.keys {
 		if r.group {
 			before := r.c.Changes

@@ -60,6 +60,7 @@ var ownHelp = map[string]string{
 	"cached_cluster_health_lost_leadership":       "1 if this node keeps losing its leaderships in elections.",
 	"cached_cluster_commands_forwarded_total":     "Commands that this node forwarded to other nodes.",
 	"cached_cluster_lease_reads_total":            "Linearizable reads that this node served as a follower. A read counts once for each such partition.",
+	"cached_cluster_blocking_transactions_total":  "Transactions that this node started for blocking commands with keys in several partitions.",
 	"cached_cluster_read_leases":                  "Partitions on which this node holds a read lease.",
 	"cached_cluster_commands_received_total":      "Commands that other nodes forwarded to this node.",
 	"cached_cluster_bus_bytes_in_total":           "Bytes received from other nodes.",

@@ -21,6 +21,7 @@ const (
 	awaitName  = "~AWAIT"
 	kindsName  = "~KINDS"
 	lastIDName = "~LASTID"
+	pollName   = "~POLL" // since meta.FeatureRelease7
 	readName   = "~READ"
 	sizeName   = "~SIZE"
 	sourceName = "~SOURCE"
@@ -36,10 +37,16 @@ var own = []command.Command{
 	{
 		Name: kindsName, Group: "generic", Syntax: "key [key ...]",
 		Flags: command.Read, Keys: keysFrom(1, command.RO), Run: kinds,
+		Tips: []string{"request_policy:multi_shard"},
 	},
 	{
 		Name: lastIDName, Group: "generic", Syntax: "key",
 		Flags: command.Read, Keys: keyAt(1, command.RO), Run: lastID,
+	},
+	{
+		Name: pollName, Group: "generic", Syntax: "mode group consumer key id [key id ...]",
+		Flags: command.Read, Keys: []command.KeySpec{{Flags: command.RO, Index: 4, Last: -1, Step: 2}}, Run: command.PollStreams,
+		Tips: []string{"request_policy:multi_shard"},
 	},
 	{
 		Name: readName, Group: "generic", Syntax: "limit misses key [key ...]",

@@ -1,8 +1,11 @@
 package multikey
 
 import (
+	"bytes"
+	"math"
 	"slices"
 	"strconv"
+	"time"
 
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
@@ -10,75 +13,99 @@ import (
 	"github.com/cachedserver/cached/server/value"
 )
 
-// A call that blocks on keys of several partitions waits in none of them: each could give it
-// something, and it must take one thing. Instead a signal waits for each key, a call that takes
-// nothing and ends when the key may have something. Then the call is run once more.
+// A call that blocks on keys of several partitions waits in none of them, because each could serve it.
+// It polls the keys with reads, and then waits for a signal from any of them (package wakeup).
 
-// Wait is what a blocking call waits for that has found nothing.
+// MaxSignaled is the largest number of elements that a signal reports.
+const MaxSignaled = 16
+
+// Wait describes how a blocking call waits.
 type Wait struct {
-	Till    int64      // ms since the epoch; 0: for ever
-	Signals [][][]byte // calls with one key each
+	Till    int64         // ms since the epoch; 0: for ever
+	Again   time.Duration // if set, pending entries may become claimable this often without a signal
+	Poll    [][]byte      // a read whose reply Interpret takes
+	Signals [][][]byte    // one call per key, which takes nothing and blocks until the key has data
+	Shared  bool          // the call only reads the data, so it does not compete with other calls
+
+	kind store.Kind
 }
 
-// WaitOf tells what a call waits for that has found nothing; false: it does not wait.
+// WaitOf returns how a call waits if its keys are empty. It returns false if the call is invalid or never waits.
+// The IDs "$" of XREAD must have been replaced by LastIDs.
 func (r *Runner) WaitOf(c *command.Call) (w Wait, waits bool) {
-	refs, err := c.Cmd.KeyRefs(c.Args, nil)
-	if err != nil || !c.Cmd.Is(command.Blocking) {
+	own := command.Call{Cmd: c.Cmd, Args: c.Args, DB: r.db, Now: c.Now, Out: new(protocol.Writer), Settings: c.Settings}
+	if ofStreams(c.Cmd) {
+		return streamWait(&own)
+	}
+	if r.with(c, func() { c.Cmd.Run(&own) }); own.Wait == nil {
 		return w, false
 	}
-	r.with(c, func() {
-		x := call{Runner: r, Call: c, refs: refs}
-		group := ""
-		if ofStreams(c.Cmd) && c.Cmd.Is(command.Write) {
-			group = string(x.group())
-			for _, key := range x.keys() { // or it would miss them
-				x.placed = append(x.placed, placed{r.db.Index(), key})
-				x.make("XGROUP", "CREATE", string(key), group, "0", "MKSTREAM")
-			}
-		}
-		own := command.Call{Cmd: c.Cmd, Args: c.Args, DB: r.db, Now: c.Now, Out: new(protocol.Writer), Settings: c.Settings}
-		c.Cmd.Run(&own)
-		if waits = own.Wait != nil; !waits {
-			return
-		}
-		w.Till = own.Wait.Till
-		for _, key := range own.Wait.Keys {
-			w.Signals = append(w.Signals, x.signal(key, own.Wait.Kind, group))
-		}
-	})
-	return w, waits
+	keys, kind := own.Wait.Keys, own.Wait.Kind
+	poll := append([][]byte{[]byte(kindsName)}, keys...)
+	return Wait{Till: own.Wait.Till, Poll: poll, Signals: signals(awaitCall(kind, nil), keys), kind: kind}, true
 }
 
-// signal is the call that waits for a key.
-func (c *call) signal(key []byte, kind store.Kind, group string) [][]byte {
-	if ofStreams(c.Cmd) && c.Cmd.Is(command.Read) { // it takes nothing itself
-		i := slices.IndexFunc(c.refs, func(r command.KeyRef) bool { return string(c.Args[r.Pos]) == string(key) })
-		id := c.Args[c.refs[len(c.refs)-1].Pos+1+i]
-		return [][]byte{c.Args[0], []byte("COUNT"), []byte("1"), []byte("BLOCK"), []byte("0"), []byte("STREAMS"), key, id}
+// minClaimInterval, in ms, limits how often a call looks for pending entries.
+const minClaimInterval = 10
+
+func streamWait(c *command.Call) (w Wait, waits bool) {
+	s, waits := command.StreamWaitOf(c)
+	if !waits {
+		return w, false
 	}
-	return [][]byte{[]byte(awaitName), []byte("0"), strconv.AppendInt(nil, int64(kind), 10), []byte(group), key}
+	w = Wait{Till: s.Till, Poll: append([][]byte{[]byte(pollName)}, s.Poll...), Shared: c.Cmd.Is(command.Read), kind: store.Stream}
+	if s.MinIdle >= 0 {
+		w.Again = time.Duration(min(max(s.MinIdle, minClaimInterval), math.MaxInt32)) * time.Millisecond
+	}
+	if w.Shared { // XREAD takes nothing, so it is its own signal
+		w.Signals = signals(bytes.Fields([]byte("XREAD COUNT 1 BLOCK 0 STREAMS")), s.Keys, s.IDs)
+	} else {
+		w.Signals = signals(awaitCall(store.Stream, s.Group), s.Keys)
+	}
+	return w, true
 }
 
-// LastIDs replaces each "$" of a call of XREAD by the ID that is the last of its stream now, as last
-// tells: the call may be run several times.
-func LastIDs(c *command.Call, last func(call [][]byte) (reply []byte)) {
+// awaitCall returns a call of await without its key.
+func awaitCall(kind store.Kind, group []byte) [][]byte {
+	return [][]byte{[]byte(awaitName), []byte("0"), strconv.AppendInt(nil, int64(kind), 10), group}
+}
+
+// signals returns one call per row of the columns: head, followed by that row.
+func signals(head [][]byte, columns ...[][]byte) [][][]byte {
+	calls := make([][][]byte, len(columns[0]))
+	words := make([][]byte, 0, len(calls)*(len(head)+len(columns)))
+	for i := range calls {
+		words = append(words[len(words):], head...)
+		for _, column := range columns {
+			words = append(words, column[i])
+		}
+		calls[i] = slices.Clip(words)
+	}
+	return calls
+}
+
+// LastIDs replaces each "$" of an XREAD call with the last ID of its stream, because the call may run
+// several times. read returns the concatenated replies to some calls.
+func LastIDs(c *command.Call, read func(calls [][][]byte) []byte) error {
 	if !ofStreams(c.Cmd) || !c.Cmd.Is(command.Read) {
-		return
+		return nil
 	}
 	refs, _ := c.Cmd.KeyRefs(c.Args, nil)
+	var calls [][][]byte
+	var positions []int
 	for i, ref := range refs {
-		at := refs[len(refs)-1].Pos + 1 + i
-		if string(c.Args[at]) != "$" {
-			continue
-		}
-		if r, _, err := protocol.DecodeReply(last([][]byte{[]byte(lastIDName), c.Args[ref.Pos]})); err == nil && r.Kind == protocol.BulkKind {
-			c.Args[at] = r.Str
+		if at := refs[len(refs)-1].Pos + 1 + i; string(c.Args[at]) == "$" {
+			calls, positions = append(calls, [][]byte{[]byte(lastIDName), c.Args[ref.Pos]}), append(positions, at)
 		}
 	}
+	if calls == nil {
+		return nil
+	}
+	return eachValue(read(calls), func(i int, id []byte) { c.Args[positions[i]] = id })
 }
 
-// await ends when a key may have something for a call that waits for a kind of value, or for
-// entries that a group has not been given: also when the key, or the group, has gone.
+// await blocks until a key holds a kind of value, or entries that a group has not read, and replies with
+// the number of elements. It also returns when a group or its stream is deleted.
 func await(c *command.Call) {
 	till, ok := c.Timeout(c.Args[1])
 	kind, valid := protocol.ParseInt(c.Args[2])
@@ -86,24 +113,41 @@ func await(c *command.Call) {
 		return
 	}
 	group, key := c.Args[3], c.Args[4]
-	w := command.Wait{Keys: c.Args[4:], Kind: store.Kind(kind), Gone: len(group) > 0, Till: till}
-	if !hasFor(c, key, group, w.Kind) && c.Block(w) {
-		return
+	w := command.Wait{Keys: c.Args[4:], Kind: store.Kind(kind), Gone: store.Kind(kind) == store.Stream, Till: till}
+	if n := available(c, key, group, w.Kind); n > 0 || !c.Block(w) {
+		c.Out.Int(int64(min(n, MaxSignaled)))
 	}
-	c.Out.OK()
 }
 
-func hasFor(c *command.Call, key, group []byte, kind store.Kind) bool {
+// available returns how many waiting calls a key can serve. A missing group fails all of them.
+func available(c *command.Call, key, group []byte, kind store.Kind) (n int) {
 	v, found := c.DB.Peek(key)
-	if len(group) == 0 {
-		return found && v.Kind() == kind
-	}
-	if !found || v.Kind() != kind {
-		return true
+	found = found && v.Kind() == kind
+	switch {
+	case !found && kind == store.Stream:
+		return MaxSignaled
+	case !found:
+		return 0
+	case kind == store.List:
+		l := value.OpenList(c.DB.ItemOf(v), nil)
+		return l.Len()
+	case kind == store.ZSet:
+		z := value.OpenZSet(c.DB.ItemOf(v), nil)
+		return z.Len()
 	}
 	s := value.OpenStream(c.DB.ItemOf(v), nil)
-	g, there := s.Group(group)
-	return !there || s.Len() > 0 && s.Top().Compare(g.Last) > 0
+	g, found := s.Group(group)
+	if !found {
+		return MaxSignaled
+	}
+	if from, ok := g.Last.Next(); ok {
+		for range s.Range(from, value.MaxStreamID) {
+			if n++; n == MaxSignaled {
+				break
+			}
+		}
+	}
+	return n
 }
 
 // lastID replies the ID behind which entries are new.

@@ -88,6 +88,7 @@ server/internal/encryption: server/acl server/config server/persist cluster clus
 server/internal/outlook: server/internal/clustersetup server/config server/persist cluster cluster/atrest
 server/internal/listen: server/internal/certs server/config server/network server/ratelimit protocol
 server/internal/sentinel: server/internal/argv server/internal/clustersetup server/internal/membership cluster protocol server/config server/network server/pubsub server/ratelimit server/slots
+server/internal/wakeup: protocol
 server/internal/pause: cluster/clock server/command
 server/internal/shutdown: server/internal/admin server/internal/argv protocol server/command server/engine
 server/internal/monitor: server/internal/admin server/command server/engine

@@ -45,6 +45,7 @@ func (c *Cluster) writeNode(f *fields) {
 		"cached_cluster_bus_queued_bytes", n.Bus.Queued, "cached_cluster_bus_calls_waiting", n.Bus.Calls,
 		"cached_cluster_commands_forwarded_total", c.Forwarded, "cached_cluster_commands_received_total", c.Received,
 		"cached_cluster_read_leases", c.ReadLeases, "cached_cluster_lease_reads_total", c.LeaseReads,
+		"cached_cluster_blocking_transactions_total", c.BlockingTransactions,
 		"cached_cluster_bus_refused_total", n.Bus.Refused, "cached_cluster_bus_malformed_total", n.Bus.Malformed,
 		"cached_cluster_keyspace_hits_total", c.Hits,
 		"cached_cluster_keyspace_misses_total", c.Misses,

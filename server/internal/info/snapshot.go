@@ -181,6 +181,7 @@ type Cluster struct {
 	Forwarded, Received int64 // commands
 
 	ReadLeases, LeaseReads int64
+	BlockingTransactions   int64
 	Divergences            uint64
 	Hits, Misses           uint64 // of all nodes
 	Unserved               time.Duration

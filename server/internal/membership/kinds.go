@@ -15,5 +15,6 @@ const (
 	CallMirrors     = cluster.KindUser + 46 // the statistics of a node's mirrors
 	CastLookups     = cluster.KindUser + 47 // a node's hits and misses
 	CallClients     = cluster.KindUser + 57 // lists, kills or unblocks clients; since meta.FeatureRelease6
+	CallTurn        = cluster.KindUser + 58 // counts the clients that have blocked on a key for longer; since meta.FeatureRelease7
 	CallDrain       = cluster.KindUser + 60 // waits for the writes that began before a fence; since meta.FeatureRelease6
 )

@@ -38,6 +38,11 @@ func (m *Membership) HasPeers() bool { return m.Supports(meta.FeatureRelease2) }
 // AskPeers sends a request to all other nodes and passes each answer to take, until take returns true
 // or askTimeout expires. Nodes that fail are skipped. Dead nodes are asked, but not waited for.
 func (m *Membership) AskPeers(kind uint8, request []byte, take func(answer []byte) (enough bool)) {
+	m.AskPeersWithin(askTimeout, kind, request, take)
+}
+
+// AskPeersWithin is AskPeers with another timeout.
+func (m *Membership) AskPeersWithin(timeout time.Duration, kind uint8, request []byte, take func(answer []byte) (enough bool)) {
 	node := m.Node()
 	nodes := node.Topology().Nodes
 	answers := make(chan []byte, len(nodes))
@@ -58,7 +63,7 @@ func (m *Membership) AskPeers(kind uint8, request []byte, take func(answer []byt
 			})
 		}
 	}
-	late := time.After(askTimeout)
+	late := time.After(timeout)
 	for range asked {
 		select {
 		case answer := <-answers:

@@ -1,0 +1,115 @@
+package server
+
+import (
+	"math"
+
+	"github.com/cachedserver/cached/cluster/meta"
+	"github.com/cachedserver/cached/protocol"
+	"github.com/cachedserver/cached/server/command"
+	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/internal/wakeup"
+	"github.com/cachedserver/cached/server/multikey"
+)
+
+// A blocking command with keys in several partitions first polls them with ordinary reads, which take no locks
+// and write no log entries. It runs as a transaction only if the poll finds something.
+
+// runBlocking makes the first attempt of such a command. If the command must wait, it gets a ticket instead of a reply.
+func (s *session) runBlocking(c *engine.Call) {
+	err := multikey.LastIDs(&c.Call, func(calls [][][]byte) []byte {
+		replies, _ := s.readKeys(c, calls...)
+		return replies
+	})
+	if err != nil {
+		c.Out.Error(err)
+		return
+	}
+	var w multikey.Wait
+	waits := false
+	if err := s.srv.parts.With(func(r *multikey.Runner) { w, waits = r.WaitOf(&c.Call) }); err != nil || !waits {
+		s.transactOne(c)
+		return
+	}
+	found, err := s.poll(c, &w)
+	if ahead := s.clientsAhead(c, &w, found); err == nil && ahead > 0 {
+		// Behind a short queue, an element may be left for this client, so it must not time out without an attempt.
+		c.Ticket = s.newSpanningWait(c, w, ahead < wakeup.Backlog)
+	} else if !s.attempt(c, found, err) {
+		c.Ticket = s.newSpanningWait(c, w, false)
+	}
+}
+
+// clientsAhead returns the length of the shortest queue for a key in which a poll has found elements.
+// It returns 0 if the command has no reason to queue.
+func (s *session) clientsAhead(c *engine.Call, w *multikey.Wait, found multikey.Found) int {
+	if len(found.Ready) == 0 || found.MustRun {
+		return 0
+	}
+	ahead := math.MaxInt
+	for _, i := range found.Ready {
+		ahead = min(ahead, s.srv.wakeups.Ahead(c.DB.Index(), w.Signals[i]))
+	}
+	return ahead
+}
+
+// attempt acts on the result of a poll, and reports whether the command has replied.
+func (s *session) attempt(c *engine.Call, found multikey.Found, err error) (replied bool) {
+	if err != nil {
+		c.Out.Error(err)
+		return true
+	}
+	if len(found.Ready) == 0 && !found.MustRun {
+		return false
+	}
+	mark := c.Out.Mark()
+	s.srv.blocked.transactions.Add(1)
+	s.transactOne(c)
+	if replied = !foundNothing(c.Out, mark); !replied {
+		c.Out.Truncate(mark)
+	}
+	return replied
+}
+
+// poll reads the state of the keys that a command waits for.
+func (s *session) poll(c *engine.Call, w *multikey.Wait) (multikey.Found, error) {
+	if w.Streams() && !s.srv.member.Supports(meta.FeatureRelease7) {
+		return multikey.Found{MustRun: true}, nil
+	}
+	tracked := s.noteQueued([]queued{{c.Cmd, c.Args}})
+	reply, local := s.readKeys(c, w.Poll)
+	s.srv.notifier.Check(tracked)
+	found, err := w.Interpret(reply)
+	// strict-order promises that lists are seen at one instant, and several leaders cannot do that without locks.
+	found.MustRun = found.MustRun || s.strictOrder && !local && !w.Streams()
+	return found, err
+}
+
+// readKeys runs reads of package multikey concurrently and linearizably, in the database of c. It returns
+// their concatenated replies, and reports whether this node has served all of them.
+func (s *session) readKeys(c *engine.Call, calls ...[][]byte) (replies []byte, local bool) {
+	var out protocol.Writer
+	f := s.srv.log.NewInflight()
+	read := engine.Call{Call: command.Call{DB: c.DB, Now: c.Now, Out: &out, Settings: c.Settings}}
+	read.Keys, read.Inflight, read.Chosen = c.Keys, f, true // the consistency level of a key's prefix does not apply
+	for _, args := range calls {
+		read.Cmd, read.Args = multikey.Command(args[0]), args
+		if !s.srv.log.Read(&read) {
+			read.Out = f.Out() // later replies must follow this one
+		}
+	}
+	c.Keys = read.Keys[:0]
+	if local = f.Taken() == 0; !local {
+		answered := make(chan struct{})
+		f.Submit(func() { close(answered) })
+		s.srv.shards.Flush()
+		<-answered
+	}
+	f.Complete(&out, func(int, *protocol.Writer, int) {})
+	return out.Drain(), local
+}
+
+// foundNothing reports whether the reply that begins at mark is a null.
+func foundNothing(out *protocol.Writer, mark int) bool {
+	reply, ok := out.Since(mark)
+	return ok && len(reply) > 1 && (reply[0] == '_' || reply[1] == '-' && reply[0] != ':')
+}

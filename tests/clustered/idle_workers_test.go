@@ -1,0 +1,175 @@
+package clustered
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/cachedserver/cached/internal/test/suite"
+	"github.com/cachedserver/cached/server"
+	"github.com/cachedserver/cached/tests/internal/harness"
+	"github.com/cachedserver/cached/tests/internal/testcluster"
+)
+
+// blockingCommands wait for the keys $a, $b and $z. $s is the timeout in seconds, and $m in milliseconds.
+var blockingCommands = []struct{ line, push string }{
+	{"BLPOP $a $b $z $s", "RPUSH $a job"},
+	{"BRPOP $a $b $z $s", "RPUSH $z job"},
+	{"BLMPOP $s 3 $a $b $z LEFT", "RPUSH $b job"},
+	{"BLMOVE $a $b LEFT RIGHT $s", "RPUSH $a job"},
+	{"BRPOPLPUSH $b $z $s", "RPUSH $b job"},
+	{"BZPOPMIN $a $b $z $s", "ZADD $b 1 job"},
+	{"BZPOPMAX $a $b $z $s", "ZADD $z 1 job"},
+	{"BZMPOP $s 3 $a $b $z MIN", "ZADD $a 1 job"},
+	{"XREAD BLOCK $m STREAMS $a $b $z $ 0 +", "XADD $a * job 1"},
+	{"XREAD BLOCK $m STREAMS $a $b $z $ $ +", "XADD $z * job 1"},
+	{"XREADGROUP GROUP g c BLOCK $m STREAMS $a $b $z > > >", "XADD $b * job 1"},
+	{"XREADGROUP GROUP g c BLOCK $m CLAIM 600000 STREAMS $a $b $z > > >", "XADD $z * job 1"},
+}
+
+// workerKeys substitutes three keys and a timeout in commands.
+type workerKeys struct{ a, b, z string }
+
+func (k workerKeys) fill(line string, timeoutMs int) string {
+	return strings.NewReplacer("$a", k.a, "$b", k.b, "$z", k.z, "$s", fmt.Sprint(float64(timeoutMs)/1000), "$m", fmt.Sprint(timeoutMs)).Replace(line)
+}
+
+// reset deletes the keys, or makes them empty streams if the command needs a group.
+func (k workerKeys) reset(t *testing.T, w *harness.Wire, line string) {
+	harness.Expect(t, w, k.fill("DEL $a $b $z", 0), "...")
+	for _, key := range []string{k.a, k.b, k.z} {
+		if strings.HasPrefix(line, "XREADGROUP") {
+			harness.Expect(t, w, "XGROUP CREATE "+key+" g $ MKSTREAM", "OK")
+		}
+	}
+}
+
+func TestIdleWorkers(t *testing.T) {
+	t.Parallel()
+	if suite.RunsAlone(t) {
+		return
+	}
+	c := &testcluster.InProcess{T: t, Options: server.Options{Heartbeat: 2 * time.Second}}
+	c.Start(3)
+	var apart workerKeys
+	apart.a, apart.b, apart.z = keysApart(c, "idle")
+	together := workerKeys{"{idle}a", "{idle}b", "{idle}z"}
+	t.Run("PollsOfSeveralPartitionsWriteNothing", func(t *testing.T) { pollsWriteNothing(t, c, apart) })
+	t.Run("PollsOfOnePartitionWriteNothing", func(t *testing.T) { pollsWriteNothing(t, c, together) })
+	t.Run("PollsSeeEarlierWrites", func(t *testing.T) { pollsSeeEarlierWrites(t, c, apart) })
+	t.Run("PushWakesTheEarliestWorker", func(t *testing.T) { pushWakesTheEarliestWorker(t, c, apart) })
+}
+
+// logEntries returns the number of entries that the partitions' leaders have applied.
+func logEntries(c *testcluster.InProcess) (n uint64) {
+	for p := range c.Nodes[0].Node().Topology().Partitions {
+		var applied uint64
+		for _, srv := range c.Nodes {
+			applied = max(applied, srv.Node().Applied(p))
+		}
+		n += applied
+	}
+	return n
+}
+
+// blockingTransactions returns the number of transactions that blocking commands have started.
+func blockingTransactions(c *testcluster.InProcess) (total int) {
+	for _, srv := range c.Nodes {
+		w := harness.DialWire(c.T, srv.Addr())
+		_, rest, _ := strings.Cut(w.Do(c.T, "INFO cluster"), "cached_cluster_blocking_transactions_total:")
+		w.Conn.Close()
+		var n int
+		if _, err := fmt.Sscan(rest, &n); err != nil {
+			c.T.Fatal(err)
+		}
+		total += n
+	}
+	return total
+}
+
+func pollsWriteNothing(t *testing.T, c *testcluster.InProcess, k workerKeys) {
+	const polls = 50
+	w := harness.DialWire(t, c.Nodes[0].Addr())
+	for _, cmd := range blockingCommands {
+		k.reset(t, w, cmd.line)
+		poll := k.fill(cmd.line, 1)
+		harness.Expect(t, w, poll, "(nil)") // creates the consumer
+		entries, transactions := logEntries(c), blockingTransactions(c)
+		for range polls {
+			harness.Expect(t, w, poll, "(nil)")
+		}
+		// The count of entries includes the end of reset's transactions, and elections on a stalled machine.
+		if e, x := logEntries(c)-entries, blockingTransactions(c)-transactions; e >= polls || x > 0 {
+			t.Errorf("%d calls of %s caused %d log entries and %d transactions", polls, poll, e, x)
+		}
+		worker := harness.DialWire(t, c.Nodes[1].Addr())
+		worker.Send(strings.Fields(k.fill(cmd.line, 0))...)
+		awaitBlocked(c, 1, 1)
+		harness.Expect(t, w, k.fill(cmd.push, 0), "...")
+		if reply := worker.Reply(t); !strings.Contains(reply, `"job"`) {
+			t.Errorf("%s replied %s after %s", cmd.line, reply, cmd.push)
+		}
+	}
+}
+
+// pollsSeeEarlierWrites uses the shortest timeout, which ends before a signal could arrive.
+func pollsSeeEarlierWrites(t *testing.T, c *testcluster.InProcess, k workerKeys) {
+	writer, worker := harness.DialWire(t, c.Nodes[0].Addr()), harness.DialWire(t, c.Nodes[2].Addr())
+	for _, cmd := range blockingCommands {
+		poll := strings.Replace(k.fill(cmd.line, 1), "$ ", "0 ", 1)
+		k.reset(t, writer, cmd.line)
+		harness.Expect(t, worker, poll, "(nil)")
+		harness.Expect(t, writer, k.fill(cmd.push, 0), "...")
+		if reply := worker.Do(t, poll); !strings.Contains(reply, `"job"`) {
+			t.Errorf("%s replied %s after %s", poll, reply, cmd.push)
+		}
+		k.reset(t, writer, cmd.line)
+		harness.Expect(t, worker, poll, "(nil)")
+		harness.Expect(t, writer, "SET "+strings.Fields(k.fill(cmd.push, 0))[1]+" string", "OK")
+		if reply := worker.Do(t, poll); !strings.Contains(reply, "WRONGTYPE") {
+			t.Errorf("%s replied %s for a string", poll, reply)
+		}
+	}
+	harness.Expect(t, writer, k.fill("DEL $a $b $z", 0), "...")
+	if reply := worker.Do(t, k.fill("XREADGROUP GROUP g c BLOCK 0 STREAMS $a $b > >", 0)); !strings.Contains(reply, "NOGROUP") {
+		t.Errorf("XREADGROUP replied %s without a group", reply)
+	}
+}
+
+// pushWakesTheEarliestWorker needs one round without a stall, because a node stops yielding to a slow one.
+// Every round must deliver each job once.
+func pushWakesTheEarliestWorker(t *testing.T, c *testcluster.InProcess, k workerKeys) {
+	nodes := []int{2, 2, 0, 1, 0, 2, 1, 1}
+	w := harness.DialWire(t, c.Nodes[0].Addr())
+	k.reset(t, w, "")
+	c.Await("a round in order of arrival, with one transaction per job", func() bool {
+		var workers []*harness.Wire
+		var blocked [3]int
+		for i, node := range nodes {
+			workers = append(workers, harness.DialWire(t, c.Nodes[node].Addr()))
+			workers[i].Send("BLPOP", k.a, k.b, k.z, "0")
+			blocked[node]++
+			awaitBlocked(c, node, blocked[node])
+		}
+		before := blockingTransactions(c)
+		var jobs, taken []string
+		for i := range nodes {
+			jobs = append(jobs, fmt.Sprintf(`"%d"`, i))
+			harness.Expect(t, w, fmt.Sprint("RPUSH ", k.z, " ", i), "(integer) 1")
+			w.AwaitReply(t, "LLEN "+k.z, "(integer) 0")
+		}
+		for _, worker := range workers {
+			_, job, _ := strings.Cut(worker.Reply(t), "\n2) ")
+			taken = append(taken, job)
+			worker.Conn.Close()
+		}
+		transactions := blockingTransactions(c) - before
+		t.Logf("the workers took %v in %d transactions", taken, transactions)
+		if !slices.Equal(slices.Sorted(slices.Values(taken)), jobs) {
+			t.Fatal("not every job was delivered once")
+		}
+		return slices.Equal(taken, jobs) && transactions == len(jobs)
+	})
+}
