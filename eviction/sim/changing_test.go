@@ -31,6 +31,7 @@ var changingWorkloads = []struct {
 }
 
 func TestDefaultPolicyStaysCloseToLRUInEveryPhase(t *testing.T) {
+	skipIfShort(t)
 	for _, c := range changingWorkloads {
 		t.Run(c.name, func(t *testing.T) {
 			for seed := range uint64(suite.Rounds(3, 5)) {
@@ -55,6 +56,7 @@ func TestDefaultPolicyStaysCloseToLRUInEveryPhase(t *testing.T) {
 // A policy that resists scans cannot tell the first pass over a new hot set from the bulk load around
 // it, so it misses each key more often than LRU does. It must not go on missing them.
 func TestDefaultPolicyFindsANewHotSetDuringABulkLoad(t *testing.T) {
+	skipIfShort(t)
 	const passes = 8 // in each phase
 	for _, c := range []struct{ oldSize, newSize, keys, percent int }{
 		{400, 400, entries / 4, 70}, {400, 400, entries / 4, 90}, {400, 400, entries / 20, 80},

@@ -137,3 +137,11 @@ func flushFrom(first uint32) func(*cache) {
 		}
 	}
 }
+
+// skipIfShort keeps a test out of the race detector's run, which has nothing to find in a single goroutine.
+func skipIfShort(t *testing.T) {
+	t.Helper()
+	if testing.Short() {
+		t.Skip("the test plays millions of requests")
+	}
+}
