@@ -34,6 +34,7 @@ func chapters() []chapter {
 		{oneAddressChapter, (*bench).oneAddress, allRivals},
 		{spreadChapter, (*bench).spread, allRivals},
 		{webTierChapter, (*bench).webTier, allProducts},
+		{patternsChapter, (*bench).patterns, allProducts},
 		{earlierChapter, (*bench).besideEarlier, ownBaseline},
 		{"steady", (*bench).steady, ownBaseline},
 		{"failover", (*bench).failover, ownBaseline},

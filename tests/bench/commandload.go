@@ -32,6 +32,7 @@ type commandLoad struct {
 	conns   int    // the default is timedConns
 	suffix  string // the end of the row's name
 	goal    float64
+	perRun  int // the number of requests in a run; by default, it is calibrated
 
 	setup   string   // commands that run once, separated by semicolons
 	keys    int      // the number of times that perKey runs

@@ -152,6 +152,9 @@ func (p *endpoint) settle() {
 // runFor measures a run that takes about d of CPU time, which unlike wall time does not depend on other
 // processes. Shorter runs serve as warm-up and calibration, and are discarded.
 func (p *endpoint) runFor(e *expander, d time.Duration) (outcome, error) {
+	if e.load.perRun > 0 {
+		return p.run(e, e.load.perRun)
+	}
 	most := 1 << 21
 	if e.load.refill != "" && !e.load.grouped {
 		most = int(d / (5 * time.Microsecond)) // a refill can cost much more than the request

@@ -86,6 +86,14 @@ var sections = []section{
 			"All nodes share the same cores, so the rates do not show how a cluster scales over several machines.",
 	},
 	{
+		title: "Idle workers and big values",
+		method: "Clients are spread over a default three-node cluster, and the baseline is a primary with two asynchronous replicas. " +
+			"Each idle worker waits for a second in `BRPOP` on empty queues without hash tags. The script flips a random bit of one bitmap with `SETBIT`.",
+		excerpts: []excerpt{{chapter: patternsChapter}},
+		notes: "A poll of 20 queues should cost at most three times as much as a poll of one. " +
+			"The cost of the script should not depend on the size of the bitmap.",
+	},
+	{
 		title: "Comparison with an earlier build",
 		method: "The baseline is the earlier build of `cached` that `-earlier` names, with the same settings. " +
 			"With *one address*, all clients use the node that leads every partition of a three-node cluster.",

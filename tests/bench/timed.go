@@ -105,7 +105,7 @@ func (b *bench) compareLoad(chapter string, l commandLoad, servers lineup) error
 		if metric == cpuMetric && l.goal > 0 {
 			r.Target, r.Met = limit(r.Ratio, l.goal, 0)
 		}
-		if metric == cpuMetric || chapter != commandsChapter {
+		if metric == cpuMetric || chapter != commandsChapter && chapter != patternsChapter {
 			b.report.add(r)
 		}
 	}
