@@ -113,6 +113,12 @@ func (e *Engine) Watch(db *store.DB, now int64, key []byte) Guard {
 	}
 }
 
+// RenewGuard makes a guard ignore all modifications so far. It is for a transaction that found the guard intact,
+// still locks its partition, and is about to roll back its own writes and run again.
+func (e *Engine) RenewGuard(g *Guard) {
+	g.index, g.swaps = e.watches.slot(g.DB, g.Key).Load(), e.watches.swapsOf(g.DB, g.Key)
+}
+
 // Unwatch gives n guards back.
 func (e *Engine) Unwatch(n int) { e.watches.live.Add(-int64(n)) }
 

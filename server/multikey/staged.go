@@ -11,6 +11,9 @@ import (
 // RENAME and COPY pass a large value through package transfer. The command itself runs on stand-ins, which
 // determine its reply and its events.
 
+// checkedMove is the size from which a command asks whether its destination exists before it copies the source.
+const checkedMove = 64 << 10
+
 // describeSource replies with the kind of a key's value, and its size if it can be transferred in pieces, or else 0.
 func describeSource(c *command.Call) {
 	var size int64

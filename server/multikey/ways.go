@@ -182,7 +182,7 @@ func (c *call) moveValue() {
 		return
 	}
 	c.moves = true
-	if c.movedSize = c.largeSize(home, src); c.movedSize > 0 {
+	if c.movedSize = c.largeSize(home, src); c.movedSize > 0 || size >= checkedMove {
 		if reply := c.declinedMove(home, to); reply != nil {
 			c.reply(reply)
 			return

@@ -250,6 +250,9 @@ func (l *Log) transactHere(t *engine.Batch, p int, others []int) error {
 		err = co.conclude(err)
 		x.releaseMessages(err, co.copyDiffered || co.shortOf > reserved || co.missing >= 0 || transfers.Pending())
 		if transfers.EndAttempt() && errors.Is(err, errNotLogged) {
+			if co.renewed != nil {
+				guards = co.renewed
+			}
 			transfers.Run()
 			turn-- // transfers have a limit of their own
 			continue

@@ -59,6 +59,9 @@ func (s *txCallState) release() {
 // runTxCall runs a call of a cross-partition transaction in one partition, and appends its result to
 // answer.
 func (l *Log) runTxCall(run func(*engine.Call), b *engine.Batch, x wire.TxCall, answer []byte) []byte {
+	if string(x.Args[0]) == renewGuardsCall {
+		return l.renewGuards(x.Args[1:], answer)
+	}
 	state := txCallStates.Get().(*txCallState)
 	defer state.release()
 	c, out := &state.call, &state.out

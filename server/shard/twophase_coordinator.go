@@ -35,7 +35,8 @@ type coordinator struct {
 	err      error                 // a failure that allows a retry
 	refusal  error                 // a permanent failure
 
-	transfers *transfer.Set // of the transaction that is running; nil until all members support them
+	transfers *transfer.Set  // of the transaction that is running; nil until all members support them
+	renewed   []engine.Guard // the guards for the attempt after a transfer, or nil
 
 	homeWrites keyHashes // the keys that the planned calls may change in the home
 	written    writtenPartitions

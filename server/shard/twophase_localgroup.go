@@ -102,7 +102,7 @@ func (co *coordinator) begin(b *batch) bool {
 // end completes the transaction in b, and reports whether it can commit. A local group prepares later.
 func (co *coordinator) end(b *batch) bool {
 	if co.transfers.Pending() {
-		co.err = errNotLogged
+		co.abortForTransfers()
 		return false
 	}
 	if co.local {

@@ -2,9 +2,11 @@ package shard
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/protocol"
+	"github.com/cachedserver/cached/protocol/pack"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/shard/wire"
@@ -27,6 +29,45 @@ func (l *Log) closeTransfers(s *transfer.Set) {
 	if !s.Empty() {
 		l.background.begin(s.Close)
 	}
+}
+
+// abortForTransfers fails an attempt that has found values to transfer. The attempt's own writes have broken the
+// guards of the keys that they changed, so it renews all guards while it still holds their partitions.
+func (co *coordinator) abortForTransfers() {
+	renewed := slices.Clone(co.batch.Guards) // those of the home
+	for i := range renewed {
+		co.log.engine.RenewGuard(&renewed[i])
+	}
+	for i, guards := range co.guards {
+		if len(guards) == 0 {
+			continue
+		}
+		args := [][]byte{[]byte(renewGuardsCall)}
+		for _, g := range guards {
+			args = append(args, g.Append(nil))
+		}
+		_, reply := co.call(co.others[i], wire.TxCall{Args: args})
+		for d := (pack.Reader{Rest: reply}); d.More() && !co.failed(); {
+			renewed = append(renewed, engine.ReadGuard(&d))
+		}
+	}
+	if !co.failed() {
+		co.renewed, co.err = renewed, errNotLogged
+	}
+}
+
+// renewGuardsCall names a call whose arguments are guards. It runs no command.
+const renewGuardsCall = "~RENEW"
+
+// renewGuards appends the result of a renewGuardsCall, which holds the renewed guards, to answer.
+func (l *Log) renewGuards(guards [][]byte, answer []byte) []byte {
+	var renewed []byte
+	for _, encoded := range guards {
+		g := engine.ReadGuard(&pack.Reader{Rest: encoded})
+		l.engine.RenewGuard(&g)
+		renewed = g.Append(renewed)
+	}
+	return pack.AppendBytes(append(answer, 0), renewed) // 0 changes
 }
 
 // transferHost implements transfer.Host.

@@ -272,7 +272,63 @@ func TestATransferFollowsAReplacedOrDeletedSource(t *testing.T) {
 	}
 }
 
+func TestWatchCoversATransfer(t *testing.T) {
+	for _, disturbed := range []bool{false, true} {
+		for _, oneLeader := range []bool{false, true} {
+			suite.Virtual(t, func(t *testing.T) {
+				f, k := newTransferFake(t), largeKinds["list"]
+				if oneLeader {
+					f.move(1, 0)
+				}
+				f.build(f.src, k)
+				b := engine.Batch{Out: new(protocol.Writer)}
+				for _, key := range []string{f.src, f.dst} {
+					g, err := f.nodes[2].log.Watch(f.nodes[2].ks.View(), time.Now().UnixMilli(), []byte(key))
+					if err != nil {
+						t.Fatal(err)
+					}
+					b.Guards = append(b.Guards, g)
+				}
+				lines, want := []string{"RPUSH " + f.src + " x", "SET " + f.dst + " x", "RENAME " + f.src + " " + f.dst}, "*-1"
+				if disturbed {
+					f.atPiece(2, func() { f.both(f.src, 0, "LPOP $k") })
+				} else {
+					want = f.compare(lines...)
+				}
+				f.nodes[2].exec(&b, lines)
+				if got := strings.Join(strings.Fields(string(b.Out.Drain())), " "); got != want {
+					t.Errorf("disturbed: %v; one leader: %v; EXEC replied %s, want %s", disturbed, oneLeader, got, want)
+				}
+				f.check(k, time.Second, f.src, f.dst)
+			})
+		}
+	}
+}
+
+func TestConcurrentTransfersOnOneLeader(t *testing.T) {
+	suite.Virtual(t, func(t *testing.T) {
+		f, k := newTransferFake(t), largeKinds["string"]
+		f.move(1, 0) // so that the transactions are grouped
+		var keys []string
+		var clients sync.WaitGroup
+		for i := range 8 {
+			keys = append(keys, fmt.Sprintf("{%s}%d", f.src, i), fmt.Sprintf("{%s}%d", f.dst, i))
+			f.both(keys[2*i], i, fmt.Sprintf("SETRANGE $k %d v$i", i%2*3*transferWrite))
+		}
+		for i := range 8 {
+			clients.Go(func() {
+				for turn := range 3 {
+					f.execBoth("RENAME " + keys[2*i+turn%2] + " " + keys[2*i+1-turn%2])
+				}
+			})
+		}
+		clients.Wait()
+		f.check(k, time.Second, keys...)
+	})
+}
+
 func TestALargeRenameIsAtomicWhenALeaderFails(t *testing.T) {
+	suite.Long(t)
 	for _, step := range []string{"before staged", "staged", "prepare", "before prepared", "prepared", "before decided", "decided", "commit", "before finished", "finished"} {
 		for _, fault := range []string{"home", "home, unheard", "other", "other, unheard", "both", "resync"} {
 			if fault == "resync" && strings.Contains("prepare before prepared finished", step) {

@@ -104,9 +104,13 @@ func (db *DB) patchStage(name, patch []byte) bool {
 func (db *DB) DropStage(name []byte) bool { return db.stages().Delete(name) }
 
 // Promote applies the result of CapturedChanges to a stage, and makes the stage the value of a key, whatever the key
-// held before. It returns false, and leaves the key as it is, if the stage is gone or does not match the changes.
-func (db *DB) Promote(name, key, changes []byte) bool {
+// held before. It returns false, and leaves the key as it is, if the stage is gone, expires before the time
+// until, or does not match the changes.
+func (db *DB) Promote(name, key, changes []byte, until int64) bool {
 	at, d := db.stages(), pack.Reader{Rest: changes}
+	if v, found := at.Peek(name); !found || v.ExpireAt() < until {
+		return false
+	}
 	sh := shape{kind: Kind(d.Uvarint()), enc: Encoding(d.Uvarint()), expire: int64(d.Uvarint())}
 	head := d.Bytes()
 	if ks := db.v.ks; d.Bad || ks.StripeOf(name) != ks.StripeOf(key) || !at.patchStage(name, d.Rest) {

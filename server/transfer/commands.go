@@ -20,6 +20,10 @@ const (
 // Lifetime is how long, in ms, a capture or a stage remains after its last use.
 const Lifetime = 15_000
 
+// promoteMargin is the life, in ms, that a stage must have left when it is promoted. A replica must not let the stage
+// expire before it applies the promotion, whose entry may have a later time than the call.
+const promoteMargin = 5_000
+
 // Commands returns the rows that every node needs in its table of internal commands.
 func Commands() []command.Command {
 	row := func(name, syntax string, flags command.Flags, run func(*command.Call)) command.Command {
@@ -101,7 +105,7 @@ func unstage(c *command.Call) {
 // promote makes a stage the value of a key, and sends the events of the client's command.
 func promote(c *command.Call) {
 	key := c.Args[1]
-	if !c.DB.Promote(c.Args[2], key, c.Args[3]) {
+	if !c.DB.Promote(c.Args[2], key, c.Args[3], c.Now+promoteMargin) {
 		c.Out.Error(errLost)
 		return
 	}
