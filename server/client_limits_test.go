@@ -105,3 +105,23 @@ func TestUnsupportedACLNamesWaitForRollingUpgrade(t *testing.T) {
 	old.expect("ACL SETUSER metrics +info +hotkeys|get", "OK")
 	dial(t, startWithProtocol(t, meta.FeatureRelease7)).expect("ACL SETUSER metrics +info +arcount", "OK")
 }
+
+func TestAFullNodeGrantsNoNewLeases(t *testing.T) {
+	suite.Long(t)
+	for name, srv := range map[string]*Server{"standalone": start(t), "cluster": startWithProtocol(t, meta.FeatureRelease7)} {
+		t.Run(name, func(t *testing.T) {
+			c := dial(t, srv)
+			states := func() string {
+				return fmt.Sprintf("%s %s %s", c.do("LEASE stored").Elems[0].Str, c.do("LEASE a").Elems[0].Str, c.do("MLEASE 5000 b").Elems[0].Elems[0].Str)
+			}
+			c.expect("SET stored v", "OK", "CONFIG SET maxmemory-policy noeviction maxmemory 1", "OK", "SET k v", string(protocol.ErrOOM))
+			if got := states(); got != "hit bypass bypass" {
+				t.Errorf("a full node replied %q", got)
+			}
+			c.expect("DBSIZE", "(integer) 1", "CONFIG SET maxmemory 1gb", "OK")
+			if got := states(); got != "hit load load" {
+				t.Errorf("a node with free memory replied %q", got)
+			}
+		})
+	}
+}

@@ -85,6 +85,12 @@ func guaranteedWork(ks *store.Keyspace) int64 {
 
 func (b *Budget) limited() bool { return b.Node != nil && b.Node.MaxMemory() > 0 }
 
+// exhausted reports whether the node is full and cannot evict. It is false for a call from the log,
+// which must have the same result on every replica.
+func (b *Budget) exhausted() bool {
+	return b.limited() && !b.Committed && !b.Node.Evicts() && b.Node.Over() > 0
+}
+
 // Free returns how many bytes the node can allocate without evicting.
 func (b *Budget) Free() int64 {
 	if !b.limited() {

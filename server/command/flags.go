@@ -73,6 +73,9 @@ const (
 	EmptiesSelected
 	// Swaps: an Empties command that exchanges two databases, and lists their keys as changed.
 	Swaps
+	// Claims: stores a lease for a missing key, unless memory is exhausted. A cluster that may be full
+	// must therefore run it speculatively.
+	Claims
 )
 
 // flagNames are the names that COMMAND INFO gives, in its order. Flags that are

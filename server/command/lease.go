@@ -17,7 +17,7 @@ var leaseCommands = []Command{
 		Name: "LEASE", Group: "read-through", Since: "7.2.0", Complexity: "O(1)",
 		Syntax:  "key [FOR lease-time] [WAIT wait-time] [TAGS] [BRIEF]",
 		Summary: "Returns a key's cached value; on a miss, tells one client to load the value from your database.",
-		Flags:   Write | Fast | Blocking | Unmarked, Keys: key(RW | Access | Update), Run: leaseRead, Quick: leaseQuick,
+		Flags:   Write | Fast | Blocking | Unmarked | Claims, Keys: key(RW | Access | Update), Run: leaseRead, Quick: leaseQuick,
 		Notes: []string{
 			"On a miss, one client receives a *lease*: the exclusive right to store the key's value. That client loads the value from your database and stores it with LEASEFILL. See [read-through caching](../develop/read-through.md).",
 			"FOR sets how long the lease lasts. WAIT sets how long to block while another client loads the value. Both times are in milliseconds. With WAIT 0, the command waits without a timeout.",
@@ -74,7 +74,7 @@ var leaseCommands = []Command{
 		Syntax:  "milliseconds key [key ...]",
 		Summary: "Works like LEASE for several keys.",
 		Notes:   []string{"The reply contains the cached values and tells the client which missing keys to load."},
-		Flags:   Write | Rereads | Fast | Unmarked, Run: leaseMany,
+		Flags:   Write | Rereads | Fast | Unmarked | Claims, Run: leaseMany,
 		Keys: []KeySpec{{Flags: RW | Access | Update, Index: 2, Last: -1, Step: 1}},
 		Tips: []string{"request_policy:multi_shard"},
 	},
@@ -417,7 +417,9 @@ func (c *Call) readLeased(key []byte, o leaseOptions) (till int64, waits bool) {
 		return l.Till, true
 	}
 	c.DB.CountRead(key, a.has || a.state == stateNegative)
-	if claim {
+	if claim && !l.there && c.Budget.exhausted() { // LEASEFILL would be refused too
+		a.state, a.ms = stateBypass, retryDefault
+	} else if claim {
 		c.claim(&l, &a, o.lasts)
 	}
 	if a.state == stateHit && len(a.val) >= store.PinMin {

@@ -179,7 +179,7 @@ func (f *inflight) put(c *engine.Call, p int, args [][]byte, writes bool) (b *ba
 		if c.Cmd.Is(command.DenyOOM) {
 			b.Flags |= wire.FlagMemory
 		}
-		if speculates(c.Cmd, args) {
+		if speculates(c.Cmd, args) || c.Cmd.Is(command.Claims) && f.log.AnyFull() {
 			b.Flags |= wire.FlagSpeculate
 		}
 		if c.Cmd.Is(command.Blocking) && !c.NoWait {
