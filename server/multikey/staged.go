@@ -70,6 +70,9 @@ func (c *call) moveStaged(from, to int, size int64) (done bool) {
 	case refusal != "" && size <= c.moveLimit():
 		return false
 	case refusal != "":
+		if refusal.Code() != protocol.ErrOOM.Code() { // as for any other command, OOM fails this one only
+			c.transfers.Abort(refusal)
+		}
 		c.Out.Error(refusal)
 		return true
 	case promoted:

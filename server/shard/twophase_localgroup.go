@@ -105,6 +105,10 @@ func (co *coordinator) end(b *batch) bool {
 		co.abortForTransfers()
 		return false
 	}
+	if err := co.transfers.Aborted(); err != "" && !co.failed() {
+		co.refusal = err
+		return false
+	}
 	if co.local {
 		return !co.batch.Cut && co.sendDeferred()
 	}

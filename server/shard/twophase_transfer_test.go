@@ -258,6 +258,21 @@ func TestOneTransactionRotatesLargeValues(t *testing.T) {
 	})
 }
 
+func TestAnImpossibleTransferAbortsItsTransaction(t *testing.T) {
+	suite.Virtual(t, func(t *testing.T) {
+		f, k := newTransferFake(t), largeKinds["list"]
+		tmp := "{" + f.src + "}tmp"
+		f.build(f.src, k)
+		f.build(f.dst, k)
+		f.both(f.src, 1, k.change...)
+		got := f.exec(0, "RENAME "+f.src+" "+tmp, "RENAME "+f.dst+" "+f.src, "RENAME "+tmp+" "+f.dst)
+		if !strings.HasPrefix(got, "-ERR the value is too large") {
+			t.Errorf("the swap replied %s", got)
+		}
+		f.check(k, time.Second, f.src, f.dst, tmp)
+	})
+}
+
 func TestATransferFollowsAReplacedOrDeletedSource(t *testing.T) {
 	for _, replace := range []string{"DEL $k", "RENAME {$k}other $k", "SET $k small"} {
 		suite.Virtual(t, func(t *testing.T) {

@@ -91,6 +91,10 @@ func (db *DB) eachVictim(p int, prefix string, bytes int64, max int, remove func
 func (s *stripe) setAside(handle uint32, e entry) (back func()) {
 	hash := s.ks.hash.sum(s.key(e))
 	s.policyOf(handle, e).Remove(handle)
+	if s.victims == nil {
+		s.victims = map[uint32]bool{}
+	}
+	s.victims[handle] = true // so that a change of policy does not add it meanwhile
 	return func() { s.track(handle, hash, nil) }
 }
 

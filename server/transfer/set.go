@@ -46,11 +46,12 @@ type Request struct {
 }
 
 // Set holds the transfers of one transaction, over all its attempts. It is not safe for concurrent use.
-// Empty, Pending and EndAttempt accept a nil receiver.
+// Empty, Pending, Aborted and EndAttempt accept a nil receiver.
 type Set struct {
 	host    Host
 	all     []*transfer
 	renewed time.Time
+	aborted protocol.Error // of the current attempt
 }
 
 // transfer is one value of a transaction.
@@ -125,9 +126,21 @@ func (s *Set) Pending() bool {
 	return s != nil && slices.ContainsFunc(s.all, func(t *transfer) bool { return t.pending })
 }
 
+// Abort makes the whole transaction fail with a refusal of Move, so that no half of a swap commits.
+func (s *Set) Abort(refusal protocol.Error) { s.aborted = refusal }
+
+// Aborted returns the argument of Abort in the current attempt, or "".
+func (s *Set) Aborted() protocol.Error {
+	if s == nil {
+		return ""
+	}
+	return s.aborted
+}
+
 // EndAttempt prepares the set for the transaction's next attempt, and returns Pending.
 func (s *Set) EndAttempt() (pending bool) {
 	if s != nil {
+		s.aborted = ""
 		for _, t := range s.all {
 			t.used = false
 		}
@@ -157,7 +170,7 @@ func (s *Set) stage(t *transfer) protocol.Error {
 	for cursor, first := 0, 1; first == 1 || cursor != 0; first = 0 {
 		reply, err := decode(s.read(t, cursor))
 		if err == errLost && first == 1 { // the value exists only within the transaction
-			t.tries = maxTries
+			t.tries, err = maxTries, errUncommitted
 		}
 		if err == "" {
 			cursor = int(reply.Elems[0].Int)
