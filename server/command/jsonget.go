@@ -38,7 +38,7 @@ func jsonGet(c *Call) {
 		c.Out.Bulk(text)
 		return
 	}
-	text, err := g.append(c, c.textRoom(d), d)
+	text, err := g.append(c, g.room(c, d), d)
 	if err != "" {
 		c.Out.Error(err)
 		return
@@ -55,17 +55,21 @@ func (c *Call) isLaterJSON(d *json.Document) bool {
 	return c.Later
 }
 
-// textRoom is where a reply about a document is built: memory that is used again, or, if it may be
-// sent from where it lies, its own.
-func (c *Call) textRoom(d *json.Document) []byte {
-	if d.Len() >= store.PinMin/2 {
-		c.checkHeld()
-		return make([]byte, 0, d.Len()+2)
+// room returns the buffer in which the reply is built: the call's scratch buffer, or a new one if the
+// reply is long enough to be sent without a copy.
+func (g *jsonOutput) room(c *Call, d *json.Document) []byte {
+	size := d.Len()
+	if size >= store.PinMin/2 && len(g.paths) > 0 {
+		size = min(g.compactLen(d, size), size)
 	}
-	return c.scratch[:0]
+	if size < store.PinMin/2 {
+		return c.scratch[:0]
+	}
+	c.checkHeld()
+	return make([]byte, 0, size+2)
 }
 
-// replyText replies what textRoom gave room for.
+// replyText replies a text that was built in the buffer from room.
 func (c *Call) replyText(text []byte) {
 	if len(text) >= store.PinMin {
 		c.bulkOwned(text)
@@ -212,7 +216,7 @@ func jsonMGet(c *Call) {
 		}
 		it, _, _ := c.DB.ReadItem(key)
 		c.json.Open(it)
-		text, err := g.append(c, c.textRoom(&c.json), &c.json)
+		text, err := g.append(c, g.room(c, &c.json), &c.json)
 		if err != "" {
 			c.Out.Null()
 			continue
