@@ -101,7 +101,7 @@ func kindOf(db *store.DB, key []byte) string {
 	if v, found := db.Peek(key); found {
 		return v.Kind().String()
 	}
-	if _, found := db.FindLeased(key, false); found {
+	if _, found := db.FindLease(key, false); found {
 		return hidden
 	}
 	return store.None.String()

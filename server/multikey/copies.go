@@ -53,7 +53,11 @@ func (c *call) runOnCopiesIn(to int) {
 		c.reply(err)
 		return
 	}
-	reply, events := c.native(c.Args)
+	args := c.Args
+	if c.argsOnSelection != nil {
+		args = c.argsOnSelection
+	}
+	reply, events := c.native(args)
 	if err := c.write(events); err != nil {
 		reply = err
 	}

@@ -33,6 +33,9 @@ func (c *call) storeInPlace(sources [][]byte, limit int64) bool {
 	reply := run(limit - withheld)
 	if withheld > 0 && isTooLong(reply) {
 		db := c.db.Index()
+		if c.selects() && c.copySelection(db, sources[0]) {
+			return false
+		}
 		c.prepareCopy(db, boundingSources(c.Cmd, sources, func(key []byte) int64 { return c.largeSize(db, [][]byte{key}) }), limit)
 		reply = run(limit)
 	}

@@ -80,6 +80,9 @@ type call struct {
 	makeRoom  func(valueBytes int64) // may be nil
 	transfers *transfer.Set          // may be nil
 
+	selectionTried  bool     // copySelection has run
+	argsOnSelection [][]byte // the call for a source of which only the selection was copied
+
 	movedKind store.Kind // of the source
 	movedSize int64      // stored bytes of a large source; 0 if it is small or was not measured
 

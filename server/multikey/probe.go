@@ -42,6 +42,18 @@ func subtracts(cmd *command.Command) bool { return strings.HasPrefix(cmd.Name[1:
 
 // copySources copies as much of the keys as the command needs.
 func (c *call) copySources(db int, keys [][]byte, left *int64) (err []byte) {
+	if len(keys) == 1 && c.selects() {
+		if c.argsOnSelection != nil {
+			return nil
+		}
+		small := min(*left, smallCopy)
+		if err := c.copyValues(db, keys, tellMisses, &small); !isTooLong(err) {
+			return err
+		}
+		if c.copySelection(db, keys[0]) {
+			return nil
+		}
+	}
 	if len(keys) == 0 || !intersects(c.Cmd) && !subtracts(c.Cmd) {
 		return c.copyValues(db, keys, tellMisses, left)
 	}

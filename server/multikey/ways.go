@@ -26,6 +26,8 @@ func wayOf(cmd *command.Command) func(*call) {
 			return nil // MGET, DEL: the log takes them apart, which need not be at one instant
 		}
 		return (*call).joinElements
+	case cmd.Name == "JSON.MGET":
+		return (*call).joinElements
 	case ofStreams(cmd):
 		return (*call).readStreams
 	case len(keys) == 1 && keys[0].Flags == command.RW|command.Access|command.Delete:
@@ -43,7 +45,7 @@ func wayOf(cmd *command.Command) func(*call) {
 // ofStreams tells whether the keys stand behind STREAMS, and as many IDs behind them.
 func ofStreams(cmd *command.Command) bool { return len(cmd.Keys) == 1 && cmd.Keys[0].Limit > 1 }
 
-// joinElements runs the call in each partition for its keys. The reply has an element a key: MLEASE.
+// joinElements runs the call in each partition for its keys. The reply has an element a key: MLEASE, JSON.MGET.
 func (c *call) joinElements() {
 	all := make([][]byte, len(c.refs))
 	for _, keys := range c.groups() {
