@@ -144,14 +144,19 @@ func (q *comparison) check(v store.Value, found bool, wrong protocol.Error) prot
 func (q *comparison) met(v store.Value, found bool) bool {
 	switch q.word {
 	case ifEq:
-		return found && bytes.Equal(v.Bytes(), q.with)
+		return found && q.equals(v)
 	case ifNe:
-		return !found || !bytes.Equal(v.Bytes(), q.with)
+		return !found || !q.equals(v)
 	case ifDEq, ifDNe:
 		equal := found && equalDigest(v.Bytes(), q.with)
 		return equal == (q.word == ifDEq)
 	}
 	return true
+}
+
+// equals compares the lengths first, because Bytes decodes a compressed string.
+func (q *comparison) equals(v store.Value) bool {
+	return v.Len() == len(q.with) && bytes.Equal(v.Bytes(), q.with)
 }
 
 // digestLen is the length of a digest in hexadecimal digits.

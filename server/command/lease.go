@@ -112,8 +112,18 @@ type leased struct {
 
 // findLeased looks up a key of the family.
 func (c *Call) findLeased(key []byte, touch bool) leased {
-	l := leased{key: key, ledger: c.DB.LedgerOf(key)}
 	payload, found := c.DB.FindLeased(key, touch)
+	return c.parseLeased(key, payload, found)
+}
+
+// findLease is findLeased for a caller that does not need the value.
+func (c *Call) findLease(key []byte, touch bool) leased {
+	header, found := c.DB.FindLease(key, touch)
+	return c.parseLeased(key, header, found)
+}
+
+func (c *Call) parseLeased(key, payload []byte, found bool) leased {
+	l := leased{key: key, ledger: c.DB.LedgerOf(key)}
 	if !found {
 		return l
 	}
@@ -485,7 +495,7 @@ func leaseMany(c *Call) {
 }
 
 func leaseInfo(c *Call) {
-	l := c.findLeased(c.Args[1], false)
+	l := c.findLease(c.Args[1], false)
 	if !l.there {
 		c.Out.Null()
 		return

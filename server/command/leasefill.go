@@ -29,7 +29,7 @@ func leaseFill(c *Call) {
 		c.Out.Error(err)
 		return
 	}
-	l := c.findLeased(c.Args[1], true)
+	l := c.findLease(c.Args[1], true)
 	if string(c.Args[2]) == anyClaim {
 		f.settle(c, f.defaults(c, &l, at))
 		f.l.Born = l.ledger.Next()
@@ -44,6 +44,7 @@ func leaseFill(c *Call) {
 	born := l.Number
 	l.Tags = f.l.Tags
 	if !l.untouched() {
+		l.val = c.findLeased(l.key, false).val // the old value stays
 		c.endClaim(&l)
 		c.Out.Int(0)
 		return

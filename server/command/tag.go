@@ -39,9 +39,9 @@ func invalidate(c *Call) {
 // anything. Those who watch the stream are told all the same: a near cache may hold
 // what the server has let go.
 func (c *Call) invalidate(key []byte) (held bool) {
-	payload, held := c.DB.FindLeased(key, false)
+	payload, held := c.DB.FindLease(key, false)
 	if held && !value.LeaseFilled(payload) {
-		l := c.findLeased(key, false)
+		l := c.findLease(key, false)
 		held = l.alive(c.Now)
 	}
 	if c.DB.Delete(key) {

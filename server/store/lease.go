@@ -1,6 +1,10 @@
 package store
 
-import "github.com/cachedserver/cached/server/value"
+import (
+	"cmp"
+
+	"github.com/cachedserver/cached/server/value"
+)
 
 // A key of the read-through family is a string whose payload begins with a
 // value.Lease. Its entry has a TTL always: the end of all that is kept. To everyone
@@ -79,16 +83,34 @@ func (db *DB) RemovedHidden() bool { return len(db.v.removedHidden) > 0 }
 // FindLeased returns the payload of a key of the family, hidden or not, marking the
 // access if touch is set. It is good as a Value's bytes are.
 func (db *DB) FindLeased(key []byte, touch bool) (payload []byte, ok bool) {
-	hash := db.v.hashOf(key)
-	s := db.v.ks.stripe(hash)
-	handle, e := db.find(s, hash, key)
-	if handle == 0 || !e.leased() || e.expired(db.v.cutoff) {
+	s, handle, e := db.findLeased(key, touch)
+	if handle == 0 {
 		return nil, false
+	}
+	return s.lend(db.v.readPayload(s, handle, e)), true
+}
+
+// FindLease is FindLeased without the value, so it does not decode a compressed one.
+func (db *DB) FindLease(key []byte, touch bool) (header []byte, ok bool) {
+	s, handle, e := db.findLeased(key, touch)
+	if handle == 0 {
+		return nil, false
+	}
+	stored := s.value(e)
+	return s.lend(stored[:value.LeaseLen(stored)]), true
+}
+
+func (db *DB) findLeased(key []byte, touch bool) (s *stripe, handle uint32, e entry) {
+	hash := db.v.hashOf(key)
+	s = db.v.ks.stripe(hash)
+	handle, e = db.find(s, hash, key)
+	if handle == 0 || !e.leased() || e.expired(db.v.cutoff) {
+		return s, 0, nil
 	}
 	if touch && !db.v.noTouch {
 		db.v.touchEntry(s, handle, e, hash)
 	}
-	return s.lend(db.v.readPayload(s, handle, e)), true
+	return s, handle, e
 }
 
 // GetFresh is Get for a key of the family whose value is fresh, is smaller than PinMin and
@@ -160,13 +182,28 @@ func (db *DB) plain(key []byte, s *stripe, e entry) {
 	copy(db.fill(key, &sh), val)
 }
 
-// expireLeased is Expire for a key of the family: freshness ends then, nothing is
-// kept beyond, and nobody has a claim.
-func (db *DB) expireLeased(key []byte, s *stripe, e entry, at int64) {
-	l, val, _ := value.ReadLease(db.v.plainPayload(s, e))
+// expireLeased is Expire for a key of the family: freshness ends then, nothing is kept beyond, and
+// nobody has a claim. It returns the expiry time that the caller must give the entry, or 0 if the entry
+// was replaced because its header became shorter.
+func (db *DB) expireLeased(key []byte, s *stripe, handle uint32, at int64) (end int64) {
+	e := entry(s.heap.Bytes(handle))
+	l, _, _ := value.ReadLease(s.value(e))
+	header := l.Len()
 	l.Unclaim()
 	l.Fresh, l.Stale, l.Kept = at, 0, 0
-	db.PutLeased(key, &l, val)
+	if l.Len() != header {
+		db.PutLeased(key, &l, db.v.plainPayload(s, e)[header:])
+		return 0
+	}
+	s.preserve(handle)
+	if e = s.heap.Bytes(handle); e[0]&isLarge != 0 && e.desc().shared() {
+		ix := s.ids[e.index()]
+		s.leave(ix, handle)
+		s.resizeForEdit(handle, s.valueLen(e), []Span{{0, header}})
+		s.enter(ix, handle, db.v.now)
+	}
+	value.SetLeaseEnd(s.value(s.heap.Bytes(handle)), at)
+	return cmp.Or(l.End(), db.v.now+FarOff)
 }
 
 // copyLeased is Copy for a key of the family: claims stay behind.
@@ -174,4 +211,25 @@ func (s *stripe) copyLeased(e entry, to *DB, dst []byte) {
 	l, val, _ := value.ReadLease(to.v.plainPayload(s, e))
 	l.Unclaim()
 	to.PutLeased(dst, &l, val)
+}
+
+// claimed reports whether an entry has a Lease with a claim, which a copy must not inherit.
+func (s *stripe) claimed(e entry) bool {
+	if !e.leased() {
+		return false
+	}
+	l, _, _ := value.ReadLease(s.value(e))
+	return l.Number != 0 || l.Quiet != 0
+}
+
+// handOverLeased is copyLeased for an unclaimed value in a run. The source is left as an empty string.
+func (s *stripe) handOverLeased(handle uint32, to *DB, dst []byte) {
+	l, _, _ := value.ReadLease(s.value(s.heap.Bytes(handle)))
+	into, made := to.put(dst, &shape{kind: String, enc: Raw, expire: cmp.Or(l.End(), to.v.now+FarOff)})
+	to.v.removedHidden = to.v.removedHidden[:0] // as in putPayload
+
+	// An entry is not marked as leased while it has no header.
+	entry(s.heap.Bytes(handle)).setEncoding(Raw)
+	into.adopt(made, s, handle, to.v.now)
+	entry(into.heap.Bytes(made)).setEncoding(Leased)
 }

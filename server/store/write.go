@@ -119,8 +119,9 @@ func (db *DB) Expire(key []byte, at int64) bool {
 		return false
 	}
 	if e := entry(s.heap.Bytes(handle)); e.leased() && (at == 0 || at > db.v.now) {
-		db.expireLeased(key, s, e, at)
-		return true
+		if at = db.expireLeased(key, s, handle, at); at == 0 {
+			return true
+		}
 	}
 	db.v.wrote = true
 	s.endCopies()
@@ -241,8 +242,12 @@ func (db *DB) transfer(src []byte, to *DB, dst []byte) bool {
 		to.v.item(into, made).inherit(s, handle)
 		return db.remove(src)
 	}
-	if e[0]&isLarge == 0 || e.chunked() || e.leased() || e.compressed() || outside(e) > 0 || len(dst) > keyMax {
+	if e[0]&isLarge == 0 || e.chunked() || s.claimed(e) || e.compressed() || outside(e) > 0 || len(dst) > keyMax {
 		return db.Copy(src, to, dst) && db.remove(src)
+	}
+	if e.leased() {
+		s.handOverLeased(handle, to, dst)
+		return db.remove(src)
 	}
 	sh := shape{kind: e.kind(), enc: e.encoding(), expire: e.expireAt()}
 	into, handleTo := to.put(dst, &sh)

@@ -138,6 +138,13 @@ func LeaseLen(b []byte) int { return int(binary.LittleEndian.Uint16(b)) }
 // LeaseFresh is until when the value of a payload is fresh; 0: without end.
 func LeaseFresh(b []byte) int64 { return ms(b[10:]) }
 
+// SetLeaseEnd makes the value of a payload fresh until at, and unusable afterwards. 0 means without end.
+func SetLeaseEnd(b []byte, at int64) {
+	putMs(b[10:], at)
+	putMs(b[16:], 0)
+	putMs(b[22:], 0)
+}
+
 // LeaseFilled tells whether a payload has a value.
 func LeaseFilled(b []byte) bool { return Form(b[2]&formBits) == Filled }
 
