@@ -31,7 +31,7 @@ func (srv *Server) openShards() {
 		Run:      srv.serveRemoteCall, Led: srv.leadershipChanged, Unknown: srv.importPrefixRules,
 		Marked: srv.mirrors.Marked, Publish: srv.notifyOf, Joining: srv.admission.joining.Load, Unwritable: srv.unwritable,
 		Timeout: srv.callTimeout(), Forming: srv.clientPatience(admitFor), Waits: srv.config.Given("cluster-write-timeout"),
-		Strict: srv.config.Bool("strict-reads"), Busy: func() time.Duration { return scripting.BusyThreshold(srv.config) }, Exact: true,
+		Strict: srv.config.Bool("strict-reads"), Busy: func() time.Duration { return scripting.BusyThreshold(srv.config) }, Exact: srv.o.listen == nil,
 		Synced: srv.config.Bool("appendonly") && srv.config.String("appendfsync") == "always",
 	})
 	srv.mirrors.Attach(srv.shards)

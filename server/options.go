@@ -2,6 +2,7 @@ package server
 
 import (
 	"log/slog"
+	"net"
 	"time"
 
 	"github.com/cachedserver/cached/cluster/bus"
@@ -37,4 +38,7 @@ type Options struct {
 	// OpenBus opens the bus of a node in a cluster, on a network that tests can break; nil:
 	// bus.Open.
 	OpenBus func(bus.Options) (*bus.Bus, error)
+
+	// listen replaces the TCP listeners for clients, so that a test can run the node in virtual time.
+	listen func() net.Listener
 }

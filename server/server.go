@@ -259,6 +259,7 @@ func (srv *Server) networkOptions() network.Options {
 		Commit:   srv.disk.Commit,
 		Log:      srv.logger,
 		Millis:   srv.clock.MillisAt,
+		Listen:   srv.o.listen,
 	}
 	srv.guardHandshakes(&o)
 	srv.mode.configureNetwork(&o)

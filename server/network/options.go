@@ -2,6 +2,7 @@ package network
 
 import (
 	"log/slog"
+	"net"
 	"net/netip"
 	"runtime"
 	"time"
@@ -15,6 +16,8 @@ type Options struct {
 	// Goroutines serves every connection by a goroutine of its own, as is
 	// done for TLS and where there are no loops.
 	Goroutines bool
+	// Listen, if set, is called instead of binding an address. It implies Goroutines.
+	Listen func() net.Listener
 	// HandedOver is called by loops at the end of each iteration, if other goroutines do
 	// much of the work: they get it then. It returns how much they have been given
 	// since the start: while that grows, a loop with nothing to do leaves its processor

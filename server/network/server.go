@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"io/fs"
 	"log/slog"
+	"net"
 	"net/netip"
 	"slices"
 	"sync"
@@ -26,6 +27,7 @@ type Server struct {
 	prefetch   func(loop int, inputs [][]byte) // nil: nobody is
 	clock      func() time.Time
 	millis     func(time.Time) int64
+	listen     func() net.Listener // nil: addresses are bound
 
 	handshakeDelay  func(netip.Addr) time.Duration
 	handshakeFailed func(netip.Addr, error)
@@ -106,13 +108,13 @@ func New(o Options) (*Server, error) {
 	o = o.withDefaults()
 	s := &Server{
 		log: o.Log, charge: o.Charge, commit: o.Commit, handedOver: o.HandedOver, prefetch: o.Prefetch, clock: o.Now, millis: o.Millis,
-		handshakeDelay: o.HandshakeDelay, handshakeFailed: o.HandshakeFailed,
+		handshakeDelay: o.HandshakeDelay, handshakeFailed: o.HandshakeFailed, listen: o.Listen,
 		conns:    make(map[uint64]*Conn),
 		empty:    make(chan struct{}),
 		stopping: make(chan struct{}),
 	}
 	s.limits.Store(&o.Limits)
-	if !o.Goroutines {
+	if !o.Goroutines && o.Listen == nil {
 		if err := s.startLoops(o.Loops); err != nil {
 			return nil, err
 		}

@@ -15,7 +15,7 @@ type netListener struct{ net.Listener }
 
 // listenGoroutines binds an address whose connections get goroutines.
 func (s *Server) listenGoroutines(d *endpoint, spec Endpoint, a address) (listener, error) {
-	ln, err := bindNet(spec, a)
+	ln, err := s.bindNet(spec, a)
 	if err != nil {
 		return nil, err
 	}
@@ -26,7 +26,10 @@ func (s *Server) listenGoroutines(d *endpoint, spec Endpoint, a address) (listen
 	return &netListener{Listener: ln}, nil
 }
 
-func bindNet(spec Endpoint, a address) (net.Listener, error) {
+func (s *Server) bindNet(spec Endpoint, a address) (net.Listener, error) {
+	if s.listen != nil {
+		return s.listen(), nil
+	}
 	if !a.ip.IsValid() {
 		return bindUnix(spec)
 	}

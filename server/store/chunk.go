@@ -33,6 +33,7 @@ func (c *chunks) Alloc(n int) uint32 {
 	defer func() { h.Quiet = false }()
 	if n+1 <= h.MaxBlock() {
 		handle := h.Alloc(n + 1)
+		c.s.work.Allocated += int64(n)
 		c.head(handle, n)
 		return handle
 	}
@@ -51,7 +52,11 @@ func (c *chunks) head(handle uint32, n int) {
 }
 
 // Bytes returns a chunk.
-func (c *chunks) Bytes(handle uint32) []byte { return chunkOf(c.s.heap, c.s.ks.arena, handle) }
+func (c *chunks) Bytes(handle uint32) []byte {
+	b := chunkOf(c.s.heap, c.s.ks.arena, handle)
+	c.s.work.Visited += int64(len(b))
+	return b
+}
 
 // Edit returns a chunk to be written.
 func (c *chunks) Edit(handle uint32) []byte { return chunkOf(c.s.heap, c.s.ks.arena, handle) }
@@ -76,6 +81,7 @@ func (c *chunks) Resize(handle uint32, n int) []byte {
 		c.transplant(handle, n)
 		return c.Bytes(handle)
 	}
+	c.s.work.Allocated += int64(max(n-len(b), 0))
 	h.Resize(handle, n+1, min(n, len(c.Bytes(handle)))+1)
 	c.head(handle, n)
 	return c.Bytes(handle)

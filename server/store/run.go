@@ -25,6 +25,7 @@ func (s *stripe) commit(pages int) {
 	n := int64(pages * s.ks.arena.PageSize())
 	s.large += n
 	s.ks.arena.Commit(n)
+	s.work.Allocated += max(n, 0)
 }
 
 // release gives back what an entry has outside its block: a run or chunks.

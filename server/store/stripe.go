@@ -26,6 +26,7 @@ type stripe struct {
 
 	nodePolicy
 	stripeFigures
+	work Work
 
 	chunks      chunks              // the stripe as the memory of collections
 	deleted     []deletedCollection // collections whose chunks are being freed in steps
