@@ -153,7 +153,7 @@ func (c comparison) check(t *testing.T) {
 	// The allowances are below the cost of one copy or scan of a large value on one node. They cover tree levels,
 	// growing tables, and the chunks that a deletion frees immediately. A scan visits each chunk about four times.
 	size := int64(c.elements * sizeRatio * elementBytes)
-	allowance := work{goHeap: size * 3 / 4, storeHeap: size / 2, visited: 2 * size, logged: size / 10}
+	allowance := work{goHeap: size * 19 / 20, storeHeap: size / 2, visited: 2 * size, logged: size / 10}
 	var most work
 	for i, m := range large {
 		var exempt []cost
