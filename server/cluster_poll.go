@@ -1,13 +1,12 @@
 package server
 
 import (
-	"math"
+	"slices"
 
 	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
-	"github.com/cachedserver/cached/server/internal/wakeup"
 	"github.com/cachedserver/cached/server/multikey"
 )
 
@@ -31,25 +30,18 @@ func (s *session) runBlocking(c *engine.Call) {
 		return
 	}
 	found, err := s.poll(c, &w)
-	if ahead := s.clientsAhead(c, &w, found); err == nil && ahead > 0 {
-		// Behind a short queue, an element may be left for this client, so it must not time out without an attempt.
-		c.Ticket = s.newSpanningWait(c, w, ahead < wakeup.Backlog)
+	if err == nil && s.mustQueue(c, &w, found) {
+		// An element may be left for this client, so it must not time out without an attempt.
+		c.Ticket = s.newSpanningWait(c, w, true)
 	} else if !s.attempt(c, found, err) {
 		c.Ticket = s.newSpanningWait(c, w, false)
 	}
 }
 
-// clientsAhead returns the length of the shortest queue for a key in which a poll has found elements.
-// It returns 0 if the command has no reason to queue.
-func (s *session) clientsAhead(c *engine.Call, w *multikey.Wait, found multikey.Found) int {
-	if len(found.Ready) == 0 || found.MustRun {
-		return 0
-	}
-	ahead := math.MaxInt
-	for _, i := range found.Ready {
-		ahead = min(ahead, s.srv.wakeups.Ahead(c.DB.Index(), w.Signals[i]))
-	}
-	return ahead
+// mustQueue reports whether earlier clients are taking turns for every key in which a poll has found elements.
+func (s *session) mustQueue(c *engine.Call, w *multikey.Wait, found multikey.Found) bool {
+	unreserved := func(i int) bool { return s.srv.wakeups.Ahead(c.DB.Index(), w.Signals[i]) == 0 }
+	return len(found.Ready) > 0 && !found.MustRun && !slices.ContainsFunc(found.Ready, unreserved)
 }
 
 // attempt acts on the result of a poll, and reports whether the command has replied.

@@ -1,0 +1,45 @@
+package server
+
+import (
+	"bytes"
+	"testing"
+
+	"github.com/cachedserver/cached/internal/test/suite"
+	"github.com/cachedserver/cached/protocol"
+	"github.com/cachedserver/cached/server/command"
+	"github.com/cachedserver/cached/server/internal/wakeup"
+	"github.com/cachedserver/cached/server/multikey"
+)
+
+// unservedClient takes every wakeup and stays at the head of its queues.
+type unservedClient struct{}
+
+func (unservedClient) Idle() bool { return true }
+
+func (unservedClient) Wake() <-chan struct{} {
+	done := make(chan struct{})
+	close(done)
+	return done
+}
+
+func TestQueuedPopMakesAnAttemptBeforeItTimesOut(t *testing.T) {
+	suite.Virtual(t, func(t *testing.T) {
+		v := startVirtual(t, 2)
+		defer v.close()
+		srv, c := v.servers[0], v.clients[0]
+		call := command.Call{Args: bytes.Fields([]byte("BLPOP a b 0")), DB: srv.ks.View(), Out: new(protocol.Writer), Settings: srv.settings.Load()}
+		call.Cmd, _ = srv.table.Resolve(call.Args)
+		var w multikey.Wait
+		if err := srv.parts.With(func(r *multikey.Runner) { w, _ = r.WaitOf(&call) }); err != nil {
+			t.Fatal(err)
+		}
+		for range 2 * wakeup.Backlog {
+			defer srv.wakeups.Remove(srv.wakeups.Add(unservedClient{}, 0, w.Signals, false))
+		}
+		c.expect("RPUSH a job", "(integer) 1")
+		if ahead := srv.wakeups.Ahead(0, w.Signals[0]); ahead != 2*wakeup.Backlog {
+			t.Fatalf("%d clients are ahead, want %d", ahead, 2*wakeup.Backlog)
+		}
+		c.expect("BLMOVE a b LEFT LEFT 0.005", "job")
+	})
+}
