@@ -54,9 +54,8 @@ type memoryHost struct{ l *Log }
 func (h memoryHost) Partition(p int) memory.Partition { return memoryPartition{&h.l.parts[p]} }
 func (h memoryHost) Flush()                           { h.l.groupCommit.soon() }
 
-func (h memoryHost) EvictionPaused(now int64) bool {
-	return h.l.evictionPaused(now) || h.l.expiryFreesMemory(now)
-}
+func (h memoryHost) EvictionPaused(now int64) bool    { return h.l.evictionPaused(now) }
+func (h memoryHost) ExpiryFreesMemory(now int64) bool { return h.l.expiryFreesMemory(now) }
 
 // memoryPartition implements memory.Partition.
 type memoryPartition struct{ pt *partition }

@@ -43,6 +43,16 @@ func (pl *Planner) Withdraw() {
 	pl.self.announced, pl.mustReport = Write{}, true
 }
 
+// WaitsSince reports whether some node has announced a write that began to wait by the given time, in ms.
+func (pl *Planner) WaitsSince(t int64) bool {
+	for _, n := range pl.nodes {
+		if n.announced.Bytes > 0 && n.since <= t && pl.parts[n.announced.Partition].leader == n {
+			return true
+		}
+	}
+	return false
+}
+
 // AdmitAnnounced takes room for the announced write, if the other leaders have acknowledged it
 // and it fits beside their older announcements. The caller must then call Withdraw.
 func (pl *Planner) AdmitAnnounced() bool {

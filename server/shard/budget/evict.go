@@ -61,6 +61,16 @@ func (pl *Planner) NextEviction() (x Eviction, ours bool) {
 	return x, ours
 }
 
+// NextQuotaEviction is like NextEviction, which it must follow, but considers only the quotas of prefixes.
+func (pl *Planner) NextQuotaEviction() (x Eviction, ours bool) {
+	for i := 0; i < len(pl.limits) && !ours; i++ {
+		if l := &pl.limits[i]; l.prefix != "" {
+			x, ours, _ = pl.evictionUnder(l)
+		}
+	}
+	return x, ours
+}
+
 // Evicted records that this node has taken its turn.
 func (pl *Planner) Evicted() {
 	pl.self.evictions++

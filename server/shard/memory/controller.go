@@ -37,6 +37,8 @@ type Host interface {
 	Partition(p int) Partition
 	// EvictionPaused reports whether all evictions must wait. The controller is locked.
 	EvictionPaused(now int64) bool
+	// ExpiryFreesMemory reports whether a backlog of expired data is being deleted. The controller is locked.
+	ExpiryFreesMemory(now int64) bool
 	// Flush proposes the writes that were resumed.
 	Flush()
 }
@@ -139,6 +141,9 @@ func (c *Controller) balance() (unfinished bool) {
 		reports = c.planner.Reports(false)
 	}
 	x, evict := c.planner.NextEviction()
+	if evict && c.awaitsExpiry(nowMs()) {
+		x, evict = c.planner.NextQuotaEviction() // the expired data may have other prefixes
+	}
 	if evict = evict && c.accounts[x.Partition].takesEviction() && !c.o.Host.EvictionPaused(nowMs()); evict {
 		c.planner.Evicted()
 	}
@@ -158,6 +163,12 @@ func (c *Controller) balance() (unfinished bool) {
 		c.wake()
 	}
 	return unfinished
+}
+
+// awaitsExpiry reports whether evictions for maxmemory should wait for the deletion of expired data. They
+// resume once a write on any node has waited for a quarter of MaxWait. It must be called with mu held.
+func (c *Controller) awaitsExpiry(now int64) bool {
+	return c.o.Host.ExpiryFreesMemory(now) && !c.planner.WaitsSince(now-c.o.MaxWait.Milliseconds()/4)
 }
 
 // wake makes Run start another iteration.

@@ -32,6 +32,7 @@ type node struct {
 	evictions chan *Eviction
 	follows   atomic.Bool
 	paused    atomic.Bool
+	expires   atomic.Bool
 	recovers  atomic.Bool
 }
 
@@ -44,6 +45,7 @@ func (n *node) Applied(int) uint64                 { return 0 }
 func (n *node) Cast(cluster.NodeID, uint8, []byte) {}
 func (n *node) Partition(int) Partition            { return n }
 func (n *node) EvictionPaused(int64) bool          { return n.paused.Load() }
+func (n *node) ExpiryFreesMemory(int64) bool       { return n.expires.Load() }
 func (n *node) Flush()                             {}
 func (n *node) Leads() bool                        { return !n.follows.Load() }
 func (n *node) LockQueue() Queue                   { n.Lock(); return n }
@@ -222,6 +224,40 @@ func TestWriteIsRefusedAfterMaxWait(t *testing.T) {
 		}
 		if len(n.evictions) != 0 {
 			t.Error("an eviction began during the pause")
+		}
+	})
+}
+
+func TestExpiryDelaysAnEvictionForAQuarterOfMaxWait(t *testing.T) {
+	withNode(t, "allkeys-lru", func(t *testing.T, n *node) {
+		n.expires.Store(true)
+		n.fill()
+		start := time.Now()
+		w := n.hold(t, largeWrite)
+		select {
+		case <-n.evictions:
+			if waited := time.Since(start); waited < maxWait/4 || waited > maxWait/4+2*pollInterval {
+				t.Errorf("the eviction began after %s, want %s", waited, maxWait/4)
+			}
+		case v := <-w.resumed:
+			t.Errorf("verdict = %+v without an eviction", v)
+		}
+	})
+}
+
+func TestExpiryDoesNotDelayEvictionsForAQuota(t *testing.T) {
+	withNode(t, "allkeys-lru", func(t *testing.T, n *node) {
+		n.expires.Store(true)
+		db := n.ks.View()
+		db.LockAll()
+		db.SetPrefix(store.Prefix{Name: "p:", Quota: 1 << 20, Policy: "allkeys-lru"})
+		db.Unlock()
+		n.store("p:", 1<<20)
+		n.c.Broadcast()
+		time.Sleep(2 * pollInterval)
+		synctest.Wait()
+		if len(n.evictions) == 0 || (<-n.evictions).Prefix != "p:" {
+			t.Error("the prefix does not evict")
 		}
 	})
 }
