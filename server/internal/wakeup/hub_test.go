@@ -256,6 +256,22 @@ func TestSeveralElementsGoToTheEarliestClients(t *testing.T) {
 	})
 }
 
+func TestClientKeepsItsTurnAfterAnElementIsTakenFromIt(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		(&client{node: w.nodes[0], keys: []string{"a"}, takes: 2 * popTime}).block()
+		w.pop(1, 1, "a")
+		w.push("a", 1)
+		time.Sleep(popTime)
+		w.change(func() { w.lists["a"] = nil }) // LPOP
+		time.Sleep(2 * time.Second)
+		w.push("a", 1)
+		time.Sleep(time.Second)
+		if got := w.takers()[1]; got != 0 {
+			t.Errorf("client %d has the second element, want client 0", got)
+		}
+	})
+}
+
 func TestRepeatedPollsSendNothing(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		for range 100 {

@@ -21,7 +21,12 @@ import (
 type rival struct {
 	arrival int64
 	since   time.Time // when the queue first yielded to it
+	last    time.Time // when it last did
 }
+
+// rivalGap is the pause between two signals after which a rival gets its full patience again. A signal
+// repeats quickly while its key has elements, so the key was empty meanwhile and the rival was not at fault.
+const rivalGap = patience / 2
 
 // hasTurn reports whether one of a key's elements is left for t after the earlier clients of other nodes.
 func (h *Hub) hasTurn(q *queue, t *Ticket, elements int) bool {
@@ -39,10 +44,12 @@ func (h *Hub) hasTurn(q *queue, t *Ticket, elements int) bool {
 		q.rival = rival{}
 		return true
 	}
-	if q.rival.arrival != earliest {
-		q.rival = rival{earliest, time.Now()}
+	now := time.Now()
+	if q.rival.arrival != earliest || now.Sub(q.rival.last) > rivalGap {
+		q.rival = rival{arrival: earliest, since: now}
 	}
-	return time.Since(q.rival.since) >= patience // its node may be unable to reach the key's leader
+	q.rival.last = now
+	return now.Sub(q.rival.since) >= patience // its node may be unable to reach the key's leader
 }
 
 // Answer replies to a request from another node's Cluster.AskPeers.
