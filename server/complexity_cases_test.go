@@ -109,7 +109,7 @@ var fixtures = []fixture{
 		BF.CARD $k; BF.INFO $k; BF.EXISTS $k first; BF.MEXISTS $k first a; BF.ADD $k a; BF.MADD $k b c; BF.INSERT $k ITEMS d; BF.RESERVE $new 0.01 100`},
 	{"JSON", jsonDocument, `
 		JSON.TYPE $k; JSON.OBJLEN $k; JSON.OBJKEYS $k; JSON.ARRLEN $k $.array; JSON.STRLEN $k $.text; JSON.GET $k $.array[$mid]; JSON.RESP $k $.number
-		JSON.MGET $k $other $.number; JSON.SET $k $.array[$mid] 1; JSON.MSET $k $.number 2 $k $.object.a 2; JSON.MERGE $k $.object {"b":2}
+		JSON.MGET $k $other $.number; JSON.SET $k $.array[$mid] 1; JSON.MSET $k $.number 2 $other $.object.a 2; JSON.MERGE $k $.object {"b":2}
 		JSON.NUMINCRBY $k $.number 1; JSON.NUMMULTBY $k $.number 2; JSON.TOGGLE $k $.flag; JSON.STRAPPEND $k $.text "more"
 		JSON.ARRAPPEND $k $.array 1; JSON.ARRINSERT $k $.array -1 2; JSON.ARRPOP $k $.array; JSON.CLEAR $k $.object; JSON.DEL $k $.flag; JSON.FORGET $k $.text`},
 

@@ -103,11 +103,7 @@ func jsonSet(c *Call) {
 
 // readJSONWrite reads path and value. False: the error is replied.
 func (c *Call) readJSONWrite(w *jsonWrite, path, text []byte) bool {
-	var err error
-	if w.path, err = json.ParsePath(path); err == nil {
-		w.text, err = json.Compact(c.scratch[:0], text)
-	}
-	if err != nil {
+	if err := w.parse(path, text, c.scratch[:0]); err != nil {
 		c.Out.Error(errJSON(err))
 		return false
 	}
@@ -115,6 +111,14 @@ func (c *Call) readJSONWrite(w *jsonWrite, path, text []byte) bool {
 		c.scratch = w.text[:0]
 	}
 	return true
+}
+
+// parse reads a path, and appends the compact form of a value to buffer.
+func (w *jsonWrite) parse(path, text, buffer []byte) (err error) {
+	if w.path, err = json.ParsePath(path); err == nil {
+		w.text, err = json.Compact(buffer, text)
+	}
+	return err
 }
 
 // keptScratch is how much memory a call keeps for the next one's texts.
@@ -213,66 +217,6 @@ func (c *Call) applyJSON(d *json.Document) protocol.Error {
 		return errJSON(json.ErrDepth)
 	}
 	d.Apply()
-	return ""
-}
-
-func jsonMSet(c *Call) {
-	if (c.argc()-1)%3 != 0 {
-		c.Out.Error(c.errArity())
-		return
-	}
-	writes := make([]jsonWrite, (c.argc()-1)/3)
-	for i := range writes {
-		c.scratch = nil // each text has its own memory
-		if !c.readJSONWrite(&writes[i], c.Args[2+3*i], c.Args[3+3*i]) {
-			return
-		}
-	}
-	c.scratch = nil
-	if err := c.checkJSONWrites(writes); err != "" {
-		c.Out.Error(err)
-		return
-	}
-	for i := range writes {
-		key := c.Args[1+3*i]
-		if done, _ := c.setJSON(key, &writes[i]); done { // a fault is that of a key's second value
-			c.Notify(NotifyModule, "json.mset", key)
-		}
-	}
-	c.Out.OK()
-}
-
-// checkJSONWrites finds the first error that JSON.MSET would run into. What a key's first value makes
-// possible for its second is not known yet.
-func (c *Call) checkJSONWrites(writes []jsonWrite) protocol.Error {
-	seen := map[string]bool{}
-	for i := range writes {
-		key, w := c.Args[1+3*i], &writes[i]
-		if seen[string(key)] {
-			continue
-		}
-		seen[string(key)] = true
-		d, found, ok := c.findJSON(key)
-		switch {
-		case !ok:
-			return ErrWrongType
-		case !found && !w.path.IsRoot():
-			return ErrNewDocument
-		case !found || w.path.IsRoot():
-			continue
-		}
-		_, err := w.note(d)
-		if err == "" && int64(d.Len()+d.Growth()) > c.settings().MaxString {
-			err = ErrTooLong
-		}
-		if err == "" && d.TooDeep() {
-			err = errJSON(json.ErrDepth)
-		}
-		d.Forget()
-		if err != "" {
-			return err
-		}
-	}
 	return ""
 }
 

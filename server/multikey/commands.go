@@ -19,6 +19,7 @@ import (
 // get their effect in words of Redis 7.0, so that no replica has to know them.
 const (
 	awaitName  = "~AWAIT"
+	checkName  = "~JSONCHECK" // since meta.FeatureRelease7
 	kindsName  = "~KINDS"
 	lastIDName = "~LASTID"
 	pollName   = "~POLL" // since meta.FeatureRelease7
@@ -33,6 +34,10 @@ var own = []command.Command{
 	{
 		Name: awaitName, Group: "generic", Syntax: "timeout kind group key",
 		Flags: command.Read | command.Blocking, Keys: keyAt(4, command.RO), Run: await,
+	},
+	{
+		Name: checkName, Group: "json", Syntax: "key path value [key path value ...]",
+		Flags: command.Read, Keys: []command.KeySpec{{Flags: command.RO, Index: 1, Last: -1, Step: 3}}, Run: command.CheckJSONMSet,
 	},
 	{
 		Name: kindsName, Group: "generic", Syntax: "key [key ...]",

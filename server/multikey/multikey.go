@@ -78,7 +78,7 @@ type call struct {
 	refs []command.KeyRef
 
 	makeRoom  func(valueBytes int64) // may be nil
-	transfers *transfer.Set          // may be nil
+	transfers *transfer.Set          // nil before meta.FeatureRelease7
 
 	selectionTried  bool     // copySelection has run
 	argsOnSelection [][]byte // the call for a source of which only the selection was copied

@@ -16,6 +16,7 @@ import (
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/store"
+	"github.com/cachedserver/cached/server/transfer"
 )
 
 const (
@@ -38,7 +39,8 @@ type node struct {
 	copied int // bytes that steps replied
 
 	makeRoom  func(valueBytes int64)
-	oneLeader bool // ~STORE is available
+	transfers *transfer.Set // nil in a cluster with nodes of the last release
+	oneLeader bool          // ~STORE is available
 
 	charged, mostCharged int64
 	log                  [][]byte
@@ -103,7 +105,7 @@ func (n *node) do(args [][]byte) []byte {
 	}
 	c := n.call(cmd, args, &out)
 	if keys := cmd.KeysOf(args, nil); n.runner != nil && wayOf(cmd) != nil && (apart(keys) || cmd.Apart != nil && cmd.Apart(args) != nil) {
-		if !n.runner.RunWithRoom(&c.Call, n.step, n.makeRoom, nil) {
+		if !n.runner.RunWithRoom(&c.Call, n.step, n.makeRoom, n.transfers) {
 			n.t.Errorf("%q has no form for several partitions", args)
 		}
 		return out.Drain()

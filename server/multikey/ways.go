@@ -28,6 +28,8 @@ func wayOf(cmd *command.Command) func(*call) {
 		return (*call).joinElements
 	case cmd.Name == "JSON.MGET":
 		return (*call).joinElements
+	case cmd.Name == "JSON.MSET":
+		return (*call).setDocuments
 	case ofStreams(cmd):
 		return (*call).readStreams
 	case len(keys) == 1 && keys[0].Flags == command.RW|command.Access|command.Delete:
