@@ -11,6 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/cachedserver/cached/cluster/group"
 	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
@@ -153,8 +154,9 @@ func (c comparison) check(t *testing.T) {
 	// The allowances are below the cost of one copy or scan of a large value on one node. They cover tree levels,
 	// growing tables, and the chunks that a deletion frees immediately. A scan visits each chunk about four times.
 	size := int64(c.elements * sizeRatio * elementBytes)
-	allowance := work{goHeap: size * 19 / 20, storeHeap: size / 2, visited: 2 * size, logged: size / 10}
+	allowance := work{goHeap: size / 2, storeHeap: size / 2, visited: 2 * size, logged: size / 10}
 	var most work
+	var mostBy [len(most)]measurement
 	for i, m := range large {
 		var exempt []cost
 		if m.call.exempt != nil {
@@ -163,7 +165,9 @@ func (c comparison) check(t *testing.T) {
 		for _, k := range allCosts {
 			growth, isControl := m.work[k]-small[i].work[k], m.call.text == linearCalls[k]
 			if !slices.Contains(exempt, k) {
-				most[k] = max(most[k], growth)
+				if growth >= most[k] {
+					most[k], mostBy[k] = growth, m
+				}
 			} else if !isControl {
 				continue
 			}
@@ -173,7 +177,12 @@ func (c comparison) check(t *testing.T) {
 			}
 		}
 	}
-	t.Logf("%d calls; the largest growth of %v is %v, and %v is allowed", len(large), allCosts, most, allowance)
+	for k, m := range mostBy {
+		if m.call != nil {
+			t.Logf("%s: the largest growth in %d calls is %d of %d allowed bytes, by %s on a %s (%s)",
+				cost(k), len(large), most[k], allowance[k], m.call.text, m.call.fixture.name, m.round)
+		}
+	}
 }
 
 func parseFixtures(t *testing.T, fixtures []fixture) (table *command.Table, calls []*sizedCall) {
@@ -357,6 +366,9 @@ func (d *sizedDeployment) run(p *preparedRound) (all []measurement) {
 	default:
 		d.client = d.clients[d.leader(homeTag)]
 	}
+	// A node allocates its table of watches at the first WATCH, and the leaders differ between deployments.
+	d.must("WATCH", homeTag, p.awayTag)
+	d.must("UNWATCH")
 	d.pauseBackground(true)
 	emptyPools()
 	for i, call := range p.calls {
@@ -461,10 +473,12 @@ func (d *sizedDeployment) finishEarlierCalls() {
 	}
 }
 
+// goHeapAllocated leaves out the arrays of the Raft logs. They double on all replicas during whichever call
+// fills them, and that call differs between deployments.
 func goHeapAllocated() int64 {
 	var stats runtime.MemStats
 	runtime.ReadMemStats(&stats)
-	return int64(stats.TotalAlloc)
+	return int64(stats.TotalAlloc) - group.LogArraysAllocated()
 }
 
 func (d *sizedDeployment) countersOfNodes() (all []work) {

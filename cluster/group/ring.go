@@ -1,6 +1,11 @@
 package group
 
-import "github.com/hashicorp/raft"
+import (
+	"reflect"
+	"sync/atomic"
+
+	"github.com/hashicorp/raft"
+)
 
 // ring is a queue of entries that costs no copies while as many go as come. Its array is
 // at least a quarter full, or small.
@@ -11,6 +16,12 @@ type ring struct {
 }
 
 const smallRing = 64
+
+var ringSlots atomic.Int64 // allocated by all rings
+
+// LogArraysAllocated returns the bytes that this process has allocated to resize the arrays of its logs, without
+// the entries' data. A measurement of one command can subtract them, because they are amortized over many entries.
+func LogArraysAllocated() int64 { return ringSlots.Load() * int64(reflect.TypeFor[raft.Log]().Size()) }
 
 func (r *ring) at(i int) *raft.Log { return &r.array[(r.head+i)&(len(r.array)-1)] }
 
@@ -55,6 +66,7 @@ func (r *ring) shrink() {
 }
 
 func (r *ring) resize(size int) {
+	ringSlots.Add(int64(size))
 	array := make([]raft.Log, size)
 	for i := range r.n {
 		array[i] = *r.at(i)
