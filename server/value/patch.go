@@ -42,11 +42,11 @@ func appendEdit(patch []byte, i int, t *tree.Tree, e tree.Edit) []byte {
 	op := uint64(i) << editBits
 	switch {
 	case e.Delete:
-		return pack.AppendUvarints(patch, op|editDelete, uint64(e.At))
+		return pack.AppendUvarints(patch, op+editDelete, uint64(e.At))
 	case t.IsSequence():
-		patch = pack.AppendUvarints(patch, op|editInsert, uint64(e.At))
+		patch = pack.AppendUvarints(patch, op+editInsert, uint64(e.At))
 	default:
-		patch = pack.AppendBytes(binary.AppendUvarint(patch, op|editPut), e.Key)
+		patch = pack.AppendBytes(binary.AppendUvarint(patch, op+editPut), e.Key)
 	}
 	return pack.AppendBytes(patch, e.Value)
 }
