@@ -213,6 +213,7 @@ func (l *lease) probe() {
 func (l *lease) askVoter(id ServerID, term uint64) {
 	defer l.group.background.Done()
 	for l.group.current(term) {
+		began := l.group.opts.Now()
 		_, err := l.group.wire.ownHeartbeat(id, term)
 		l.mu.Lock()
 		wanted := l.term == term && len(l.waiting) > 0
@@ -225,6 +226,8 @@ func (l *lease) askVoter(id ServerID, term uint64) {
 		}
 		if err != nil {
 			time.Sleep(probeBackoff)
+		} else if l.group.opts.Now() == began { // only a heartbeat with a later time can end a barrier
+			time.Sleep(time.Microsecond)
 		}
 	}
 	l.mu.Lock()
