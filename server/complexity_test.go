@@ -323,9 +323,6 @@ func (d *sizedDeployment) awaitSpreadLeaders() {
 		}
 		return slices.Min(led) >= d.servers[0].shards.Partitions()/len(led)
 	})
-	// New leaders get their leases. Without one, a barrier sends heartbeats until one is later than itself,
-	// and on a network without latency they keep virtual time from passing.
-	time.Sleep(5 * time.Second)
 }
 
 func (d *sizedDeployment) partition(key string) int {
