@@ -52,6 +52,7 @@ type Conn struct {
 	greeted atomic.Bool // Session is set
 	pushes  atomic.Bool // see SetReceivesPushes
 	class   atomic.Uint32
+	sends   atomic.Int32 // Sends in the mailbox
 	active  atomic.Int64 // ms of the last bytes received
 
 	blockedSince atomic.Int64            // ms since when unsent output keeps commands from being served; 0: it does not
@@ -66,7 +67,6 @@ type bufferSizes struct {
 	outSize atomic.Int64 // unsent bytes
 	outHeld atomic.Int64 // memory of out, as charged
 	queued  atomic.Int64 // bytes of Sends in the mailbox
-	sends   atomic.Int32 // how many they are
 }
 
 // state holds what a connection's own thread knows of it.
