@@ -17,6 +17,11 @@ func filter(trials []*trial, keep func(*trial) bool) []*trial {
 func hasKeys(tr *trial) bool     { return !tr.global }
 func needsMemory(tr *trial) bool { return tr.is("denyoom") }
 
+// claims reports whether a trial asks for a lease. A full node answers "bypass" instead, and changes nothing.
+func claims(tr *trial) bool {
+	return strings.EqualFold(tr.name, "LEASE") || strings.EqualFold(tr.name, "MLEASE")
+}
+
 // checkACLs runs the trials as a user without write commands, and as one with read-only keys.
 // Both may change the witness, and may declare any key of a script.
 func (d *deployment) checkACLs(trials []*trial) {

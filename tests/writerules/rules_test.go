@@ -94,7 +94,7 @@ func (d *deployment) run(trials []*trial) (groups [][]*trial) {
 		switch n := d.rand.IntN(3); {
 		case n == 0 || needsMemory(tr):
 			unlimited = append(unlimited, tr)
-		case n == 1:
+		case n == 1 && !claims(tr):
 			atMemory = append(atMemory, tr)
 		default:
 			atQuota = append(atQuota, tr)
