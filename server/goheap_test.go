@@ -15,8 +15,9 @@ func TestWhatALargeCommandTookIsGivenBack(t *testing.T) {
 	suite.Extended(t)
 	// Client and server share the Go heap here, so that the bound has room for the
 	// copies of both, and what other tests left does not evict the key.
+	// An idle node may keep garbage of 3/80 of maxmemory, which must be less than most.
 	debug.FreeOSMemory()
-	srv := start(t, "--maxmemory", "2gb")
+	srv := start(t, "--maxmemory", "640mb")
 	c := dial(t, srv)
 	c.expect("SET k "+strings.Repeat("v", 48<<20), "OK", "DEL k", "(integer) 1")
 	const most = 32 << 20
