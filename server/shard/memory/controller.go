@@ -141,7 +141,9 @@ func (c *Controller) balance() (unfinished bool) {
 		reports = c.planner.Reports(false)
 	}
 	x, evict := c.planner.NextEviction()
-	if evict && c.awaitsExpiry(nowMs()) {
+	// Every node asks, because that speeds up its expiry, and the leader's replica decides a partition's size.
+	expiring := (evict || c.planner.Short()) && c.awaitsExpiry(nowMs())
+	if evict && expiring {
 		x, evict = c.planner.NextQuotaEviction() // the expired data may have other prefixes
 	}
 	if evict = evict && c.accounts[x.Partition].takesEviction() && !c.o.Host.EvictionPaused(nowMs()); evict {
