@@ -56,6 +56,6 @@
 //     sorted by package radix, and written leaf by leaf. Further members are inserted one by one.
 //     Only the shape of the tree differs from that of single insertions.
 //  13. Sorted sets of similar size are combined by merging them in hash order (HashCursor).
-//  14. Large values move between partitions as edits of their trees (patch.go). Price: the encoding of
-//     elements is part of the log format.
+//  14. Large values move between partitions as edits of their trees (patch.go). The trade-off is that the
+//     encoding of elements is part of the log format.
 package value
