@@ -57,7 +57,7 @@ peers: ## Install the servers and applications used by tests and benchmarks (Deb
 	command -v micromamba >/dev/null && for program in $(NEWER); do \
 	  micromamba create -y -q -p "$(PEERS_DIR)/$$program" -c conda-forge $$program >/dev/null || failed="$$failed newer $$program"; done; \
 	( mkdir -p "$(PEERS_DIR)/npm" && cp tests/applications/testdata/package*.json "$(PEERS_DIR)/npm" && cd "$(PEERS_DIR)/npm" && \
-	  npm ci --omit=optional --ignore-scripts --no-audit --no-fund >/dev/null && cp package-lock.json node_modules/.installed-lock ) || failed="$$failed npm packages"; \
+	  npm ci --ignore-scripts --no-audit --no-fund >/dev/null && cp package-lock.json node_modules/.installed-lock ) || failed="$$failed npm packages"; \
 	test -z "$$failed" || { echo "installation failed; tests that need these packages will be skipped:$$failed"; exit 1; }
 
 bench: ## Benchmark against other servers and update docs/reference/performance.md (requires root)
