@@ -41,21 +41,17 @@ func (d clusterListener) Serve(c *network.Conn, in []byte) (used int) {
 		s.endRedirectPause(len(in) <= onePiece && !c.Unread())
 	}
 	used = d.connHandler.Serve(c, in)
-	if s.redirecting == redirectNow && used == len(in) && !c.Unread() {
-		s.endRedirect()
+	if (s.refused != nil || s.redirecting == redirectNow) && used == len(in) && !c.Unread() {
+		s.endPipeline()
 	}
 	return used
 }
 
-// checkSlot says where a command of the cluster port belongs, nil: here. Once one has been sent
-// elsewhere, those that came with it are refused, too (cluster_redirect.go).
+// checkSlot says where a command of the cluster port belongs, nil: here.
 func (s *session) checkSlot(cmd *command.Command, args [][]byte, need command.Flags) error {
 	slot, err := s.slotOf(cmd, args)
 	if err == nil && slot >= 0 {
-		err = s.redirect(slot, need)
-		if err != nil && err != errWait {
-			s.redirecting = redirectNow
-		}
+		err = s.routeSlot(slot, need)
 	}
 	if err == nil && !s.inMulti() {
 		err = s.checkOneSlot(cmd, args)

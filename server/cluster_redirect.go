@@ -1,18 +1,26 @@
 package server
 
-import "time"
+import (
+	"strings"
+	"time"
 
-// Clients of Redis Cluster keep a map of who leads what, and some look at it anew only when
-// they are told MOVED: to them a master that is gone stays the master. So when a leader is
-// lost, and when others lead what it led, each connection of the cluster port is told MOVED
-// once more, to where it is already.
+	"github.com/cachedserver/cached/server/command"
+)
+
+// Some Redis Cluster clients keep using a dead master until another node replies MOVED. After a leader
+// is lost, each of their connections is therefore redirected once, to the node that it already uses.
+// Redis never does that, and other clients pass such a reply to the application, so they never get it.
 //
-// A client sends refused commands again, after those that were not refused. So whatever is
-// behind a refused command in a pipeline is refused as well, though its slot may have got a
-// leader meanwhile. And a client that is to look at its map is refused all that it has sent
-// together: the connection is left alone until no more has come for a moment, and then all
-// that has come is answered MOVED. A connection that sends without pause, or much at once,
-// is never sure to have sent all, and not told.
+// A client retries refused commands after the ones that were served, so the self-redirect must cover a
+// whole pipeline. The connection is suspended until it has been quiet for a moment, and then every command
+// that has arrived is refused. A connection that sends without pause, or much at once, is skipped.
+
+// needsSelfRedirect reports whether a client library, named as in CLIENT SETINFO, both needs and follows
+// a redirect to the same node. An unknown or unnamed client gets Redis's behaviour.
+func needsSelfRedirect(library string) bool {
+	name, _, _ := strings.Cut(library, "(") // for example "go-redis(,go1.24.0)"
+	return name == "go-redis" || name == "node-redis" || name == "cached-go"
+}
 
 // redirectPhase is how far a connection has come in being told where to send its commands.
 type redirectPhase uint8
@@ -36,6 +44,10 @@ func (s *session) mustRedirect() bool {
 	if s.redirecting != 0 || s.tx.Load() != nil || s.lossesSeen == s.srv.outages.Losses() {
 		return s.redirecting != 0
 	}
+	if !needsSelfRedirect(s.identity.Load().libName) {
+		s.endRedirect()
+		return false
+	}
 	s.redirecting = redirectSoon
 	s.conn.Park()
 	s.srv.pauseRedirect(s.conn.Wake)
@@ -55,3 +67,41 @@ func (s *session) endRedirectPause(all bool) {
 
 // endRedirect ends it, until another leader is lost.
 func (s *session) endRedirect() { s.lossesSeen, s.redirecting = s.srv.outages.Losses(), 0 }
+
+// refusalLifetime limits how long a refusal is repeated on a connection whose input never drains, in milliseconds.
+const refusalLifetime = 1000
+
+// refusedSlots holds the slots for which a command of the current pipeline was refused. Later commands
+// for such a slot get the same reply even if its leader has changed, because they would otherwise run
+// before the client retries the first command.
+type refusedSlots map[int]slotRefusal
+
+type slotRefusal struct {
+	err error
+	at  int64 // milliseconds
+}
+
+// routeSlot is redirect for a command that may follow a refused command in its pipeline.
+func (s *session) routeSlot(slot int, need command.Flags) error {
+	if r, ok := s.refused[slot]; ok && s.srv.clock.Millis()-r.at < refusalLifetime {
+		return r.err
+	}
+	err := s.redirect(slot, need)
+	if err == nil || err == errWait {
+		return err
+	}
+	if s.refused == nil {
+		s.refused = refusedSlots{}
+	}
+	s.refused[slot] = slotRefusal{err, s.srv.clock.Millis()}
+	s.lossesSeen = s.srv.outages.Losses() // this reply already makes the client reload its slot map
+	return err
+}
+
+// endPipeline is called when every command that the client has sent so far has been read.
+func (s *session) endPipeline() {
+	s.refused = nil
+	if s.redirecting == redirectNow {
+		s.endRedirect()
+	}
+}

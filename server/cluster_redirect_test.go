@@ -5,9 +5,11 @@ import (
 	"net"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/protocol"
+	"github.com/cachedserver/cached/server/command"
 )
 
 // member is a node that is a cluster of its own, and a connection to its cluster port.
@@ -53,6 +55,7 @@ func TestALostLeaderIsToldOnceToEachConnection(t *testing.T) {
 	suite.Extended(t)
 	t.Parallel()
 	srv, c := member(t)
+	c.expect("CLIENT SETINFO LIB-NAME go-redis", "OK")
 	moved := func(key string) string { return "MOVED " + fmt.Sprint(slotOfKey(key)) + " " + srv.AddrCluster() }
 	c.expect("DEL list", "(integer) 0")
 	srv.outages.CountLoss()
@@ -85,6 +88,7 @@ func TestAPipelineInPiecesKeepsItsOrder(t *testing.T) {
 	suite.Extended(t)
 	t.Parallel()
 	srv, c := member(t)
+	c.expect("CLIENT SETINFO LIB-NAME go-redis", "OK")
 	for _, length := range []int{10, 2 * onePiece} {
 		paused := make(chan func(), 1)
 		srv.pauseRedirect = func(wake func()) { paused <- wake }
@@ -112,12 +116,63 @@ func TestRedirectedCommandsPassTheOtherChecks(t *testing.T) {
 	suite.Extended(t)
 	t.Parallel()
 	srv, c := member(t)
+	c.expect("CLIENT SETINFO LIB-NAME go-redis", "OK")
 	c.expect("CONFIG SET maxmemory-policy noeviction maxmemory 1", "OK")
 	srv.outages.CountLoss()
 	if got := c.text("SET k v"); !strings.HasPrefix(got, "MOVED") {
 		t.Errorf("SET after a leader was lost: %s", got)
 	}
 	c.expect("SET k v", string(protocol.ErrOOM))
+}
+
+func TestSelfRedirectDependsOnClientLibrary(t *testing.T) {
+	suite.Extended(t)
+	t.Parallel()
+	srv, c := member(t)
+	moved := fmt.Sprint("MOVED ", slotOfKey("warm"), " ", srv.AddrCluster())
+	srv.outages.CountLoss()
+	c.expect("GET warm", "1") // no library name
+	for library, want := range map[string]string{
+		"go-redis(,go1.24.0)": moved, "node-redis": moved, "node-redis(app)": moved, "cached-go": moved,
+		"SE.Redis": "1", "jedis": "1", "Lettuce": "1", "GlideJS": "1", "ioredis": "1", "rueidis": "1",
+	} {
+		c.expect("CLIENT SETINFO LIB-NAME "+library, "OK")
+		srv.outages.CountLoss()
+		if got := c.text("GET warm"); got != want {
+			t.Errorf("%s got %q after a failover, want %q", library, got, want)
+		}
+		c.expect("GET warm", "1")
+	}
+}
+
+func TestRefusalIsRepeatedForItsSlotUntilPipelineEnds(t *testing.T) {
+	suite.Extended(t)
+	t.Parallel()
+	srv, _ := member(t)
+	s := &session{srv: srv}
+	s.identity.Store(&identity{})
+	expect := func(when string, slot int, want error) {
+		t.Helper()
+		if got := s.routeSlot(slot, command.Write); got != want {
+			t.Errorf("%s: slot %d got %v, want %v", when, slot, got, want)
+		}
+	}
+	// The node leads every slot, so only a recorded refusal can redirect a command.
+	s.redirecting = redirectNow
+	moved := s.routeSlot(7, command.Write)
+	if !isRedirection(moved) {
+		t.Fatalf("the first command got %v, want MOVED", moved)
+	}
+	s.endRedirect()
+	recordAt := func(offset int64) { s.refused[7] = slotRefusal{s.refused[7].err, srv.clock.Millis() + offset} }
+	recordAt(time.Hour.Milliseconds())
+	expect("in the same pipeline", 7, moved)
+	expect("in the same pipeline", 8, nil)
+	recordAt(-refusalLifetime)
+	expect("after the refusal expired", 7, nil)
+	recordAt(time.Hour.Milliseconds())
+	s.endPipeline()
+	expect("in the next pipeline", 7, nil)
 }
 
 func slotOfKey(key string) int { n, _ := sameSlot(-1, []byte(key)); return n }

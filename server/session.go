@@ -53,6 +53,7 @@ type clusterPortState struct {
 	onClusterPort bool          // it is one
 	lossesSeen    uint32        // of leaders, that it was told of
 	redirecting   redirectPhase // it is being told of more
+	refused       refusedSlots
 }
 
 // consistency is how old the state may be that reads see.

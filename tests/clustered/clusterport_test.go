@@ -38,10 +38,9 @@ func theClusterPortSendsClientsToTheLeader(t *testing.T, c *testcluster.InProces
 	harness.Expect(t, w, "MULTI", "OK", "INCR "+own, "QUEUED", "INCR "+own, "QUEUED", "EXEC", "1) (integer) 3\n2) (integer) 4",
 		"MULTI", "OK", "INCR "+own, "QUEUED", "INCR "+foreign, moved, "EXEC", "(error) EXECABORT...", "GET "+own, `"4"`,
 		"WATCH "+own, "OK", "MULTI", "OK", "INCR "+own, "QUEUED", "EXEC", "1) (integer) 5")
-	// What is behind a refused command is refused as well: it is sent again after it.
+	// As in Redis, a redirect does not affect the commands for the node's own slots.
 	fmt.Fprintf(w.Conn, "GET %s\r\nPING\r\nGET %s\r\n", foreign, own)
-	here := fmt.Sprintf("(error) MOVED %d %s", protocol.Slot([]byte(own)), c.Nodes[0].AddrCluster())
-	if got := []string{w.Reply(t), w.Reply(t), w.Reply(t)}; !slices.Equal(got, []string{moved, "PONG", here}) {
+	if got := []string{w.Reply(t), w.Reply(t), w.Reply(t)}; !slices.Equal(got, []string{moved, "PONG", `"5"`}) {
 		t.Errorf("a pipeline whose first command belongs elsewhere: %q", got)
 	}
 	if got := w.Do(t, "HELLO 3"); !strings.Contains(got, `"cluster"`) {
