@@ -37,6 +37,7 @@ type scriptConn struct{ s *session }
 
 func (c scriptConn) FindScript(sha []byte) *script.Script { return c.s.findScript(sha) }
 func (c scriptConn) InExec() bool                         { return c.s.execTx != nil }
+func (c scriptConn) OnClusterPort() bool                  { return c.s.oneSlot() }
 
 func (c scriptConn) ForgetScripts() {
 	if c.s.remote != nil {

@@ -51,9 +51,16 @@ type Mode uint8
 const (
 	Append  Mode = iota // nothing
 	Replace             // one of its name
+	Ensure              // a library with the same code, so that a repeated load succeeds
 
-	restoring // nothing, told in FUNCTION RESTORE's words
+	restoring Mode = 1 << 7 // flag: errors use FUNCTION RESTORE's wording
 )
+
+// permits reports whether lib may be added when old, which may be nil, has its name.
+func (m Mode) permits(old, lib *Library) bool {
+	m &^= restoring
+	return old == nil || m == Replace || m == Ensure && old.Code == lib.Code
+}
 
 // Define compiles a library, runs it to learn its functions, and adds it.
 func (it *Interpreter) Define(code string, mode Mode) (name string, err error) {
@@ -83,7 +90,7 @@ func (r *registry) taken(code string, mode Mode) error {
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.libs[lib.Name] != nil {
+	if !mode.permits(r.libs[lib.Name], lib) {
 		return protocol.Errorf(textLibraryExists, lib.Name)
 	}
 	return nil
@@ -117,8 +124,8 @@ func (it *Interpreter) prepare(code string) (*Library, error) {
 
 // collides says why a library cannot be added. Called with mu held.
 func (r *registry) collides(lib *Library, mode Mode) error {
-	if r.libs[lib.Name] != nil && mode != Replace {
-		if mode == restoring {
+	if !mode.permits(r.libs[lib.Name], lib) {
+		if mode&restoring != 0 {
 			return protocol.Errorf(textRestoreExists, lib.Name)
 		}
 		return protocol.Errorf(textLibraryExists, lib.Name)
@@ -181,10 +188,7 @@ func (it *Interpreter) PlanOne(code string, mode Mode) (name string, err error) 
 
 // Plan tells the names of libraries that Update would take, and changes nothing.
 func (it *Interpreter) Plan(codes []string, mode Mode, flush bool) (names []string, err error) {
-	if mode == Append {
-		mode = restoring
-	}
-	return it.plans(codes, mode, flush)
+	return it.plans(codes, mode|restoring, flush)
 }
 
 func (it *Interpreter) plans(codes []string, mode Mode, flush bool) (names []string, err error) {

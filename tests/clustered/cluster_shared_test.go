@@ -36,6 +36,7 @@ func TestThreeNodes(t *testing.T) {
 		{"BlockingCallsWaitAtTheLeader", blockingCallsWaitAtTheLeader},
 		{"TheClusterPortSendsClientsToTheLeader", theClusterPortSendsClientsToTheLeader},
 		{"CallsAboutAllKeysAreAboutWhatTheNodeLeads", callsAboutAllKeysAreAboutWhatTheNodeLeads},
+		{"BroadcastsSucceedOnEveryMaster", broadcastsSucceedOnEveryMaster},
 		{"SlotsTellWhatTheyTake", slotsTellWhatTheyTake},
 		{"AllNodesShowTheSameCluster", allNodesShowTheSameCluster},
 		{"AllOfClusterAgrees", allOfClusterAgrees},

@@ -15,7 +15,7 @@ type Catalog interface {
 	LoadScript(body string) (sha string, err error)
 	FlushScripts() error
 	LoadLibrary(code string, mode script.Mode) (name string, err error)
-	DeleteLibrary(name string) error
+	DeleteLibrary(name string, missingOK bool) error
 	// RestoreLibraries adds all of the libraries or none. With flush, it deletes the existing ones.
 	RestoreLibraries(codes []string, mode script.Mode, flush bool) error
 }
@@ -28,6 +28,8 @@ type Conn interface {
 	ForgetScripts()
 	// InExec reports whether the command is part of a transaction.
 	InExec() bool
+	// OnClusterPort reports whether the client is a Redis Cluster client.
+	OnClusterPort() bool
 	// Background suspends the connection until work, which runs on another goroutine, has replied.
 	Background(c *engine.Call, work func(out *protocol.Writer, gone func() bool))
 }

@@ -67,8 +67,17 @@ func functionCommand() admin.Command[Handler] {
 	}}
 }
 
+// defaultMode returns the mode of FUNCTION LOAD and FUNCTION RESTORE without REPLACE. A cluster client sends
+// them to every master, and all but the first master already have the libraries.
+func (h Handler) defaultMode() script.Mode {
+	if h.Conn.OnClusterPort() {
+		return script.Ensure
+	}
+	return script.Append
+}
+
 func (h Handler) functionLoad(c *engine.Call) {
-	mode, last := script.Append, len(c.Args)-1
+	mode, last := h.defaultMode(), len(c.Args)-1
 	for _, option := range c.Args[2:last] {
 		if !argv.Is(option, "REPLACE") {
 			c.Out.Error(errFunctionOption(option))
@@ -85,7 +94,7 @@ func (h Handler) functionLoad(c *engine.Call) {
 }
 
 func (h Handler) functionDelete(c *engine.Call) {
-	if err := h.Catalog.DeleteLibrary(string(c.Args[2])); err != nil {
+	if err := h.Catalog.DeleteLibrary(string(c.Args[2]), h.Conn.OnClusterPort()); err != nil {
 		c.Out.Error(err)
 		return
 	}
@@ -241,7 +250,7 @@ func (h Handler) functionRestore(c *engine.Call) {
 		c.Out.Error(admin.ErrSubcommand(c))
 		return
 	}
-	mode, flush := script.Append, false
+	mode, flush := h.defaultMode(), false
 	if len(c.Args) > 3 {
 		switch policy := c.Args[3]; {
 		case argv.Is(policy, "FLUSH"):

@@ -16,10 +16,10 @@ func (s *Store) LoadLibrary(code string, mode script.Mode) (name string, err err
 	return name, err
 }
 
-// DeleteLibrary deletes a function library.
-func (s *Store) DeleteLibrary(name string) error {
+// DeleteLibrary deletes a function library. An unknown name is an error unless missingOK is set.
+func (s *Store) DeleteLibrary(name string, missingOK bool) error {
 	return s.backend.commit(nil, func() (change, error) {
-		if !slices.ContainsFunc(s.o.Scripts.Libraries(), func(lib *script.Library) bool { return lib.Name == name }) {
+		if !missingOK && !slices.ContainsFunc(s.o.Scripts.Libraries(), func(lib *script.Library) bool { return lib.Name == name }) {
 			return change{}, errNoLibrary
 		}
 		return change{libraries: map[string]string{name: ""}}, nil

@@ -87,10 +87,10 @@ func TestLibraryChangesAreJournaled(t *testing.T) {
 	if name != "lib" || err != nil {
 		t.Fatalf("LoadLibrary = %q, %v", name, err)
 	}
-	if err := s.DeleteLibrary("lib"); err != nil {
+	if err := s.DeleteLibrary("lib", false); err != nil {
 		t.Fatal(err)
 	}
-	if err := s.DeleteLibrary("lib"); !errors.Is(err, errNoLibrary) {
+	if err := s.DeleteLibrary("lib", false); !errors.Is(err, errNoLibrary) {
 		t.Errorf("deleting a missing library: %v", err)
 	}
 	if n.recorded != 2 {
