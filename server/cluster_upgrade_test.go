@@ -21,7 +21,8 @@ func TestNewCommandsWaitForRollingUpgrade(t *testing.T) {
 		"BITOP ONE {k}a {k}b": command.Release3,
 		"MIRROR INVALIDATE k": command.Release4,
 
-		"CONFIG SET port-mode standalone": meta.FeatureRelease6,
+		"CONFIG SET port-mode standalone":      meta.FeatureRelease6,
+		"CONFIG SET cluster-port-events local": meta.FeatureRelease7,
 	}
 	for version := uint32(command.Redis8 - 1); version <= command.LatestFeature; version++ {
 		c := dial(t, startWithProtocol(t, version))

@@ -267,6 +267,9 @@ func (s *session) subscriptions() *pubsub.Subscriber {
 	subs := s.subs.Load()
 	if subs == nil {
 		subs = s.srv.pubsub.NewSubscriber(s)
+		if s.onClusterPort {
+			subs.AcceptsEvent = s.acceptsKeyEvent
+		}
 		s.subs.Store(subs)
 	}
 	return subs

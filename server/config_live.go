@@ -53,9 +53,11 @@ func (srv *Server) followConfig() {
 	on([]string{"strict-order"}, srv.adoptStrictOrder)
 	srv.mode.followConfig() // after TLS and the encryption keys, which new listeners and logs use
 	on([]string{"notify-keyspace-events"}, srv.adoptEvents)
+	on([]string{"cluster-port-events"}, srv.adoptClusterPortEvents)
 	on([]string{"tracking-table-max-keys", "maxmemory"}, srv.adoptTableLimits)
 	srv.adoptEvents()
-	_ = srv.adoptTableLimits() // it cannot fail
+	_ = srv.adoptClusterPortEvents() // it cannot fail
+	_ = srv.adoptTableLimits()       // it cannot fail
 	srv.adoptFigures()
 	srv.adoptClientBound()
 	_ = srv.adoptCompression() // it cannot fail

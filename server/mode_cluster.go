@@ -1,6 +1,7 @@
 package server
 
 import (
+	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/internal/clustersetup"
@@ -26,6 +27,7 @@ func (m clusterMode) configureStore(o *store.Options) {
 
 func (m clusterMode) configureHub(o *pubsub.Options) {
 	o.Spread, o.ChargeRemote = func(encoded []byte) { m.srv.relay.Spread(encoded) }, m.srv.ks.Charge // the relay is made after the hub
+	o.CanMarkEvents = func() bool { return m.srv.member.Supports(meta.FeatureRelease7) }
 }
 
 func (m clusterMode) configureDisk(o *persist.Options)            { o.Cluster = clusterSnapshots(m) }

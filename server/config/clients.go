@@ -16,6 +16,8 @@ func clientSettings() []Setting {
 			Doc: "Maximum number of keys tracked for client-side caching. The tracked keys are also limited to 1/32 of maxmemory. Beyond either limit, the node invalidates some of them."},
 		{Name: "databases", Kind: Int(1, maxInt), Default: "16", Fixed: true, Common: true,
 			Doc: "Number of databases available to SELECT."},
+		{Name: "cluster-port-events", Kind: Enum("all", "local"), Default: "all", Ours: true,
+			Doc: "Which keyspace notifications a subscriber on the cluster port receives. With \"all\", it receives the events of the whole cluster. With \"local\", it receives only the events of the master that it is connected to, as in Redis Cluster. Use \"local\" for clients that subscribe on every master, such as Redisson."},
 		{Name: "notify-keyspace-events", Kind: Events(), Default: "",
 			Doc: "Classes of keyspace events to publish. An empty value disables notifications."},
 		{Name: "busy-reply-threshold", Alias: "lua-time-limit", Kind: Int(0, maxInt64), Default: "5000", Unit: "milliseconds",

@@ -32,7 +32,7 @@ func (c *asyncPublisher) init(publish func(Message) int) {
 func (h *Hub) Announce(channel, payload []byte) {
 	c := &h.async
 	if !c.busy.Load() && !h.Floods(channel) {
-		h.Publish(Message{Channel: channel, Payload: payload})
+		h.Publish(Message{Channel: channel, Payload: payload, keyEvent: true})
 		return
 	}
 	c.mu.Lock()
@@ -41,7 +41,7 @@ func (h *Hub) Announce(channel, payload []byte) {
 		c.room.Wait()
 	}
 	both := append(append(make([]byte, 0, len(channel)+len(payload)), channel...), payload...)
-	c.queue = append(c.queue, Message{Channel: both[:len(channel):len(channel)], Payload: both[len(channel):]})
+	c.queue = append(c.queue, Message{Channel: both[:len(channel):len(channel)], Payload: both[len(channel):], keyEvent: true})
 	c.bytes += len(both)
 	if !c.busy.Swap(true) {
 		go c.run()

@@ -23,6 +23,10 @@ type Options struct {
 	Charge func(delta int64)    // is told how the memory of subscriptions changes
 	Spread func(encoded []byte) // takes a message to the hubs of other nodes; nil: there are none
 
+	// CanMarkEvents reports whether all nodes can decode a message that is marked as a keyspace
+	// notification. Otherwise, and if it is nil, notifications are spread as ordinary messages.
+	CanMarkEvents func() bool
+
 	// ChargeRemote is Charge for the subscriber counts of other nodes, which belong to no client.
 	ChargeRemote func(delta int64)
 }
@@ -87,14 +91,16 @@ func (h *Hub) Count(sharded bool, channel []byte) int { return h.audience(sharde
 func (h *Hub) Publish(m Message) int {
 	n := h.deliver(m)
 	if h.o.Spread != nil {
+		m.keyEvent = m.keyEvent && h.o.CanMarkEvents != nil && h.o.CanMarkEvents()
 		h.o.Spread(m.append(make([]byte, 0, len(m.Channel)+len(m.Payload)+11)))
 	}
 	return n
 }
 
 // Receive takes a message from the hub of another node.
-func (h *Hub) Receive(encoded []byte) {
+func (h *Hub) Receive(node string, encoded []byte) {
 	if m, ok := readMessage(encoded); ok {
+		m.origin = node
 		h.deliver(m)
 	}
 }
@@ -115,7 +121,7 @@ func (h *Hub) deliver(m Message) int {
 	n := 0
 	if set := p.subs[string(m.Channel)]; set != nil {
 		form := newForms(wordMessage, m.Channel, m.Payload)
-		n += form.send(set)
+		n += form.send(&m, set)
 	}
 	if len(matched) > 0 {
 		n += h.patterns.send(matched, m)
@@ -131,7 +137,7 @@ func (h *Hub) deliverShard(m Message) int {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	form := newForms(wordSMessage, m.Channel, m.Payload)
-	return form.send(p.subs[string(m.Channel)])
+	return form.send(&m, p.subs[string(m.Channel)])
 }
 
 // Floods tells whether to publish in a channel takes too long for an event loop.

@@ -114,7 +114,7 @@ func TestChannelsAreListed(t *testing.T) {
 // TestMessagesReachSubscribersOfOtherNodesOnce has two hubs publish for each other.
 func TestMessagesReachSubscribersOfOtherNodesOnce(t *testing.T) {
 	var there *Hub
-	here, _ := hub(func(b []byte) { there.Receive(b) })
+	here, _ := hub(func(b []byte) { there.Receive("peer", b) })
 	there, _ = hub(func([]byte) { t.Error("what came from elsewhere is sent on") })
 	e := &ear{proto: 2}
 	s := there.NewSubscriber(e)
@@ -123,8 +123,8 @@ func TestMessagesReachSubscribersOfOtherNodesOnce(t *testing.T) {
 	here.Publish(Message{Channel: []byte("c"), Payload: []byte("x")})
 	here.Publish(Message{Channel: []byte("c"), Payload: nil, Sharded: true})
 	expect(t, "heard", e.told(), []string{"*3 $7 message $1 c $1 x ", "*3 $8 smessage $1 c $0  "})
-	there.Receive([]byte{0, 200})
-	there.Receive(nil)
+	there.Receive("peer", []byte{0, 200})
+	there.Receive("peer", nil)
 	expect(t, "of what is torn", len(e.told()), 0)
 }
 

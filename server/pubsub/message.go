@@ -9,17 +9,30 @@ import (
 type Message struct {
 	Channel, Payload []byte
 	Sharded          bool // by SPUBLISH: patterns have no part in it
+
+	keyEvent bool   // a keyspace notification
+	origin   string // the node that published the message; empty for this node
 }
+
+// The first byte of an encoded message.
+const (
+	plainMessage byte = iota
+	shardedMessage
+	keyEventMessage // only if Options.CanMarkEvents allows it
+)
 
 // append encodes a message for the hub of another node:
 //
-//	sharded u8 | length of the channel, varint | channel | payload
+//	type u8 | length of the channel, varint | channel | payload
 func (m Message) append(b []byte) []byte {
-	sharded := byte(0)
-	if m.Sharded {
-		sharded = 1
+	typ := plainMessage
+	switch {
+	case m.Sharded:
+		typ = shardedMessage
+	case m.keyEvent:
+		typ = keyEventMessage
 	}
-	b = append(b, sharded)
+	b = append(b, typ)
 	b = pack.AppendBytes(b, m.Channel)
 	return append(b, m.Payload...)
 }
@@ -27,7 +40,9 @@ func (m Message) append(b []byte) []byte {
 // readMessage decodes a message, whose bytes stay where they are.
 func readMessage(b []byte) (m Message, ok bool) {
 	r := pack.Reader{Rest: b}
-	m.Sharded, m.Channel = r.Byte() != 0, r.Bytes()
+	typ := r.Byte()
+	m.Sharded, m.keyEvent = typ == shardedMessage, typ == keyEventMessage
+	m.Channel = r.Bytes()
 	m.Payload = r.Rest
 	return m, !r.Bad
 }
@@ -60,12 +75,15 @@ func (f *forms) in(proto int) []byte {
 	return *b
 }
 
-// send gives the message to subscribers and returns how many they are.
-func (f *forms) send(to map[*Subscriber]struct{}) int {
+// send gives m to the subscribers that accept it and returns how many they are.
+func (f *forms) send(m *Message, to map[*Subscriber]struct{}) (n int) {
 	for s := range to { // order: each gets one message
-		s.to.Send(f.in(s.to.Proto()))
+		if !m.keyEvent || s.AcceptsEvent == nil || s.AcceptsEvent(m.origin) {
+			s.to.Send(f.in(s.to.Proto()))
+			n++
+		}
 	}
-	return len(to)
+	return n
 }
 
 var (

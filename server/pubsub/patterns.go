@@ -117,7 +117,7 @@ func (p *patterns) send(matched []string, m Message) (n int) {
 	for _, pattern := range matched {
 		if set := p.subs[pattern]; set != nil {
 			form := newForms(wordPMessage, []byte(pattern), m.Channel, m.Payload)
-			n += form.send(set)
+			n += form.send(&m, set)
 		}
 	}
 	return n

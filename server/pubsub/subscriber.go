@@ -9,6 +9,10 @@ import (
 // Subscriber is a client's subscriptions. The client's own thread changes them; what any
 // goroutine may ask is said.
 type Subscriber struct {
+	// AcceptsEvent, if set, selects keyspace notifications by the node that produced them, which is
+	// empty for this node. It must be set before the first Add, and is called with locks held.
+	AcceptsEvent func(origin string) bool
+
 	hub    *Hub
 	to     Client
 	names  [kinds]map[string]struct{}

@@ -52,6 +52,7 @@ func TestThreeNodes(t *testing.T) {
 		{"ReplicaOfSpoilsATransaction", replicaOfSpoilsATransaction},
 		{"ReadsOfReplicasKeepTheirBound", readsOfReplicasKeepTheirBound},
 		{"MessagesReachTheClientsOfAllNodes", messagesReachTheClientsOfAllNodes},
+		{"ClusterPortEventsSelectsNotifications", clusterPortEventsSelectsNotifications},
 		{"ForwardedCommandsAreCounted", forwardedCommandsAreCounted},
 		{"EachLookupIsCountedOnce", eachLookupIsCountedOnce},
 		{"WaitNeedNotWait", waitNeedNotWait},

@@ -32,7 +32,7 @@ func New(hub *pubsub.Hub, member *membership.Membership) *Relay {
 
 // Register installs the handlers for the messages of other nodes. The node must not have started.
 func (r *Relay) Register(node *cluster.Node) {
-	node.Handle(membership.CastMessage, func(_ cluster.NodeID, body []byte, _ func([]byte)) { r.hub.Receive(body) })
+	node.Handle(membership.CastMessage, func(from cluster.NodeID, body []byte, _ func([]byte)) { r.hub.Receive(from, body) })
 	node.Handle(membership.CallDelivered, func(_ cluster.NodeID, _ []byte, reply func([]byte)) { reply(nil) })
 	node.Handle(membership.CallSubscribers, r.serveSubscribers)
 }

@@ -15,6 +15,7 @@ var recentSettings = []struct {
 	name, value string
 	needs       uint32
 }{
+	{"cluster-port-events", "local", meta.FeatureRelease7},
 	{"port-mode", "standalone", meta.FeatureRelease6},
 	{"strict-order", "yes", meta.FeatureRelease6},
 }
