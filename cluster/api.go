@@ -86,6 +86,7 @@ type NodeInfo struct {
 	Host        string
 	Port        int
 	ClusterPort int
+	ReplicaPort int // 0 if it has none
 	BusPort     int
 	HTTPPort    int
 	Zone        string

@@ -84,7 +84,7 @@ func (n *Node) joinLoop() {
 			if s := n.Meta(); s.Partitions[0].Epoch == 0 && len(s.Nodes) < s.Expect {
 				n.helloAll() // Ready must notice if an expected node stops before it has joined
 			}
-			if n.tellsSecret() {
+			if n.tellsSecret() && n.announcesReplicaPort() {
 				continue
 			}
 		}
@@ -283,8 +283,15 @@ func (n *Node) record() meta.Node {
 		ID: n.me.Node, Incarnation: n.me.Incarnation, Lineage: n.lineage, Disk: n.me.Disk,
 		Host: n.reachedAt(), Port: n.options.Port, ClusterPort: n.options.ClusterPort, BusPort: busPort,
 		HTTPPort: n.options.HTTPPort, Zone: n.options.Zone, Version: n.options.Protocol, Release: n.options.Release,
-		Secret: n.secretID(), TakesSecret: n.passwords() != nil, Memory: n.usableMemory(),
+		Secret: n.secretID(), TakesSecret: n.passwords() != nil, Memory: n.usableMemory(), ReplicaPort: n.options.ReplicaPort,
 	}
+}
+
+// announcesReplicaPort reports whether the metadata has this node's replica port, or cannot store it yet.
+func (n *Node) announcesReplicaPort() bool {
+	s := n.Meta()
+	self := s.Nodes[n.me.Node]
+	return s.Feature < meta.FeatureRelease7 || self == nil || self.ReplicaPort == n.options.ReplicaPort
 }
 
 // reachedAt is the host that others reach this node at: as told, as bound, or "" to

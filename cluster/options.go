@@ -37,7 +37,7 @@ type Options struct {
 	Passwords bus.Passwords // has the cluster make its own secret; who knows one of these is given it. nil: it has none. Not used with TLS or Secrets
 
 	// What is told to clients of the cluster.
-	Port, ClusterPort, HTTPPort int
+	Port, ClusterPort, ReplicaPort, HTTPPort int
 
 	Join            []string // host[:busport], SRV name, or file:PATH; empty: begin a cluster, or come back to Dir's
 	BootstrapExpect int      // N nodes with the same Join list form one cluster with no first node

@@ -71,6 +71,7 @@ type NodeStatus struct {
 	Host        string `json:"host"`
 	Port        int    `json:"port"`
 	ClusterPort int    `json:"cluster_port"`
+	ReplicaPort int    `json:"cluster_replica_port,omitempty"`
 	BusPort     int    `json:"bus_port"`
 	HTTPPort    int    `json:"http_port"`
 	Zone        string `json:"zone"`

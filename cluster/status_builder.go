@@ -188,7 +188,7 @@ func (g *statusBuilder) nodes() {
 	for _, id := range g.state.NodeIDs() {
 		info := g.node.describe(g.state.Nodes[id])
 		st := NodeStatus{
-			ID: id, State: info.State, Host: info.Host, Port: info.Port, ClusterPort: info.ClusterPort, BusPort: info.BusPort,
+			ID: id, State: info.State, Host: info.Host, Port: info.Port, ClusterPort: info.ClusterPort, ReplicaPort: info.ReplicaPort, BusPort: info.BusPort,
 			HTTPPort: info.HTTPPort, Zone: info.Zone, Release: info.Release, Protocol: g.state.Nodes[id].Version,
 			Replicas: g.state.Carries(id), Wanted: wanted[id], Meta: g.metaRole(id),
 		}

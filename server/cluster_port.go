@@ -3,7 +3,6 @@ package server
 import (
 	"time"
 
-	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/network"
@@ -25,12 +24,16 @@ import (
 const leaderlessFor = 3 * time.Second
 
 // clusterListener serves clients of Redis Cluster.
-type clusterListener struct{ connHandler }
+type clusterListener struct {
+	connHandler
+	replica bool // it serves the replica port (cluster_replicaport.go)
+}
 
 // Opened makes the session of a new connection.
 func (d clusterListener) Opened(c *network.Conn) (any, []byte) {
 	s := d.srv.newSession(c)
 	s.onClusterPort, s.lossesSeen = true, d.srv.outages.Losses()
+	s.onReplicaPort = d.replica
 	return s, d.srv.protectedModeRefusal(c)
 }
 
@@ -174,17 +177,4 @@ func isRedirection(err error) bool {
 		return true
 	}
 	return false
-}
-
-// slotView is the cluster as clients of Redis Cluster know it.
-func (srv *Server) slotView() *slots.View {
-	if !srv.shards.Up() {
-		return &slots.View{Me: -1}
-	}
-	v := slots.Of(srv.Node().Topology(), func(n *cluster.NodeInfo) bool {
-		linked, known := srv.outages.Link(n.ID)
-		return n.ID == srv.Node().ID() || linked || !known && n.Alive
-	})
-	v.Failed = srv.outages.LeaderlessSlots(leaderlessFor)
-	return v
 }

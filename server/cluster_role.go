@@ -6,18 +6,32 @@ import (
 	"github.com/cachedserver/cached/server/slots"
 )
 
-// What ROLE, INFO and HELLO call a node of a cluster depends on the port that is asked.
-//
-// On the cluster port it is what CLUSTER NODES shows: a master if it leads anything, else
-// a replica of the node of whose slots it has the most, and a master's replicas are the
-// nodes that call themselves so. On any other port each node takes writes, so each is a
-// master without replicas: what looks for a master (health checks, Sentinel) accepts all
-// of them and finds nobody to reconfigure.
+// The role that ROLE, INFO and HELLO report depends only on the port. On the cluster port and the replica
+// port, it is the role in CLUSTER NODES. On any other port, every node accepts writes, so each is a master
+// without replicas: health checks and Redis Sentinel accept all of them, and find nothing to reconfigure.
+
+// slotView returns the cluster as Redis Cluster clients see it.
+func (srv *Server) slotView(viewer slots.Viewer) *slots.View {
+	if !srv.shards.Up() {
+		return &slots.View{Me: -1}
+	}
+	v := slots.Of(srv.Node().Topology(), func(n *cluster.NodeInfo) bool {
+		linked, known := srv.outages.Link(n.ID)
+		return n.ID == srv.Node().ID() || linked || !known && n.Alive
+	}, viewer)
+	v.Failed = srv.outages.LeaderlessSlots(leaderlessFor)
+	return v
+}
+
+// slotView returns the cluster as the session's client sees it.
+func (s *session) slotView() *slots.View {
+	return s.srv.slotView(slots.Viewer{OnReplicaPort: s.onReplicaPort, AllCopies: s.identity.Load().libName == "cached-go"})
+}
 
 // followers are the nodes that have copies of what this one leads.
 func (srv *Server) followers(behind map[cluster.NodeID]cluster.Behind) (list []*slots.Node) {
-	view := srv.slotView()
-	for i := range view.Nodes {
+	view := srv.slotView(slots.Viewer{})
+	for i := range view.Members {
 		if _, follows := behind[view.Nodes[i].Name]; follows {
 			list = append(list, &view.Nodes[i])
 		}
@@ -38,7 +52,7 @@ func (srv *Server) replication() (applied uint64, behind map[cluster.NodeID]clus
 
 // clusterRole answers ROLE of a node in a cluster.
 func (s *session) clusterRole(c *engine.Call) {
-	at := s.srv.clusterPlace(s.onClusterPort)
+	at := s.clusterPlace()
 	applied, behind := s.srv.replication()
 	if at.leader != nil {
 		c.Out.Array(5)
@@ -68,27 +82,28 @@ type clusterPlace struct {
 	replicas []*slots.Node
 }
 
-// clusterPlace is this node's place; clusterPort: as the cluster port tells it.
-func (srv *Server) clusterPlace(clusterPort bool) (at clusterPlace) {
-	if !clusterPort {
+// clusterPlace returns the place of the session's port.
+func (s *session) clusterPlace() (at clusterPlace) {
+	if !s.onClusterPort {
 		return at
 	}
-	view := srv.slotView()
-	if view.Me < 0 {
-		return at
-	}
-	if of := view.Nodes[view.Me].Of; of >= 0 {
-		at.leader = &view.Nodes[of]
-	}
-	for _, i := range view.ReplicasOf(view.Me) {
-		at.replicas = append(at.replicas, &view.Nodes[i])
+	view := s.srv.slotView(slots.Viewer{})
+	switch {
+	case s.onReplicaPort && view.Me < 0:
+		at.leader = &slots.Node{Host: "?"} // the node has not joined yet
+	case s.onReplicaPort:
+		at.leader = &view.Nodes[view.Followed]
+	case view.Me >= 0:
+		for _, i := range view.ReplicasOf(view.Me) {
+			at.replicas = append(at.replicas, &view.Nodes[i])
+		}
 	}
 	return at
 }
 
 // replicationRole is the node's part in replication, as HELLO tells it.
 func (s *session) replicationRole() string {
-	if s.srv.isReplica() || s.srv.clusterPlace(s.onClusterPort).leader != nil {
+	if s.srv.isReplica() || s.onReplicaPort {
 		return "replica"
 	}
 	return "master"

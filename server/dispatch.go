@@ -59,7 +59,7 @@ func (s *session) check(l *execContext, cmd *command.Command, args [][]byte) (er
 	case !s.is(authenticated) && stops(&err, s.checkLogin(cmd)):
 	case s.limited() && stops(&err, s.checkACL(l, cmd, args)):
 	case cmd.Recent != nil && stops(&err, srv.checkUpgraded(cmd, args)):
-	case s.onClusterPort && stops(&err, s.checkSlot(cmd, args, l.flags)):
+	case s.onClusterPort && stops(&err, s.checkClusterPort(cmd, args, l.flags)):
 	case srv.loads() && stops(&err, checkLoading(l.flags)):
 	case l.flags&command.Write != 0 && stops(&err, srv.checkWritable()):
 	case srv.isReplica() && stops(&err, srv.checkReplica(l.flags)):

@@ -117,7 +117,7 @@ func (l *execContext) begin(s *session, out *protocol.Writer, now int64) {
 	c.Settings = s.srv.settings.Load()
 	c.NoTouch, c.Budget.Copied = s.settings.NoTouch(), s.remote != nil
 	c.Origin, c.Node = s.origin()
-	c.Age, c.Chosen, c.Home = s.age, s.chose, s.onClusterPort
+	c.Age, c.Chosen, c.Home, c.Replica = s.age, s.chose, s.onClusterPort, s.onReplicaPort
 	l.measures, l.measured = s.srv.measures(now), measured{slot: -1}
 	l.largeRequest, l.largeReply = s.srv.stats.LargeRequests.Limit(), s.srv.stats.LargeReplies.Limit()
 	l.times.Start()

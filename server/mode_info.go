@@ -2,6 +2,7 @@ package server
 
 import (
 	"github.com/cachedserver/cached/server/internal/info"
+	"github.com/cachedserver/cached/server/slots"
 )
 
 // modeInfo is the part of INFO that depends on the mode.
@@ -31,7 +32,7 @@ func (clusterMode) infoAsksPeers(r infoRequest) bool {
 func (m clusterMode) collectInfo(s *info.Snapshot, r infoRequest) {
 	s.ClusterEnabled = r.client == nil || !r.client.seesOneServer()
 	if r.sections.Has(info.SectionKeyspace) && r.client != nil {
-		s.Keyspace.Databases = m.srv.shards.Databases(r.client.onClusterPort)
+		s.Keyspace.Databases = m.srv.shards.Databases(r.client.scope())
 	}
 	if r.sections.Has(info.SectionPersistence) {
 		s.Persistence.WAL = m.srv.config.Bool("appendonly")
@@ -50,18 +51,20 @@ func (m clusterMode) collectInfo(s *info.Snapshot, r infoRequest) {
 // roleInfo returns the node's role as a client sees it. The HTTP port (a nil client) sees all
 // followers, because they are hidden only for Sentinel's sake.
 func (m clusterMode) roleInfo(client *session) *info.ClusterRole {
-	at := m.srv.clusterPlace(client != nil && client.onClusterPort)
-	role := &info.ClusterRole{Leader: at.leader, Replicas: at.replicas}
+	role := &info.ClusterRole{}
 	role.Applied, role.Behind = m.srv.replication()
 	if client == nil {
 		role.Replicas = m.srv.followers(role.Behind)
+	} else {
+		at := client.clusterPlace()
+		role.Leader, role.Replicas = at.leader, at.replicas
 	}
 	return role
 }
 
 func (m clusterMode) collectCluster(s *info.Snapshot) {
 	srv, c := m.srv, &s.Cluster
-	c.Facts, c.Partitions = srv.slotView().Facts(), srv.shards.Partitions()
+	c.Facts, c.Partitions = srv.slotView(slots.Viewer{}).Facts(), srv.shards.Partitions()
 	for p := range c.Partitions {
 		if srv.shards.Leads(p) {
 			c.Led++

@@ -51,6 +51,7 @@ type session struct {
 // clusterPortState is what matters to clients of the cluster port: see cluster_redirect.go.
 type clusterPortState struct {
 	onClusterPort bool          // it is one
+	onReplicaPort bool          // implies onClusterPort
 	lossesSeen    uint32        // of leaders, that it was told of
 	redirecting   redirectPhase // it is being told of more
 	refused       refusedSlots

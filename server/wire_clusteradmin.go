@@ -42,7 +42,6 @@ func (srv *Server) Status(ctx context.Context) (*cluster.Status, error) {
 // nodeReports implements clusteradmin.Reports.
 type nodeReports struct{ srv *Server }
 
-func (r nodeReports) Slots() *slots.View                                  { return r.srv.slotView() }
 func (r nodeReports) History() *activity.History                          { return r.srv.History() }
 func (r nodeReports) Activity(may func(string) bool) *activity.Now        { return r.srv.Activity(may) }
 func (r nodeReports) Status(ctx context.Context) (*cluster.Status, error) { return r.srv.Status(ctx) }
@@ -59,6 +58,9 @@ type clusterAdminConn struct{ s *session }
 
 func (c clusterAdminConn) SeesCluster() bool        { return c.s.mayDiscoverCluster() }
 func (c clusterAdminConn) OnClusterPort() bool      { return c.s.onClusterPort }
+func (c clusterAdminConn) OnReplicaPort() bool      { return c.s.onReplicaPort }
+func (c clusterAdminConn) Master() cluster.NodeID   { return c.s.master() }
+func (c clusterAdminConn) Slots() *slots.View       { return c.s.slotView() }
 func (c clusterAdminConn) MayRun(words string) bool { return c.s.mayRun(words) }
 func (c clusterAdminConn) SetReadAge(call *engine.Call, age command.Age) {
 	clientConn(c).SetReadAge(call, age)

@@ -17,7 +17,7 @@ func (srv *Server) clusterSetup() *clustersetup.Setup {
 
 // clusterOptions connects the configured cluster node to this server's log, keyspace and ports.
 func (srv *Server) clusterOptions() (cluster.Options, error) {
-	o, err := srv.clusterSetup().Options(portOf(cmp.Or(srv.Addr(), srv.AddrTLS())), portOf(srv.AddrCluster()))
+	o, err := srv.clusterSetup().Options(portOf(cmp.Or(srv.Addr(), srv.AddrTLS())), portOf(srv.AddrCluster()), portOf(srv.AddrReplica()))
 	if err != nil {
 		return o, err
 	}

@@ -21,7 +21,8 @@ func (srv *Server) newPorts() {
 func (standaloneMode) configurePorts(*listen.Options) {}
 
 func (m clusterMode) configurePorts(o *listen.Options) {
-	o.ClusterHandler = clusterListener{connHandler(m)}
+	o.ClusterHandler = clusterListener{connHandler: connHandler(m)}
+	o.ReplicaHandler = clusterListener{connHandler: connHandler(m), replica: true}
 }
 
 // Listen opens the configured ports.
@@ -35,6 +36,9 @@ func (srv *Server) AddrTLS() string { return first(srv.ports.Addrs().TLS) }
 
 // AddrCluster is like Addr, for the cluster port.
 func (srv *Server) AddrCluster() string { return first(srv.ports.Addrs().Cluster) }
+
+// AddrReplica is like Addr, for the replica port.
+func (srv *Server) AddrReplica() string { return first(srv.ports.Addrs().Replica) }
 
 // Addrs returns all addresses for clients and other nodes, labeled for log messages.
 func (srv *Server) Addrs() []string {

@@ -210,6 +210,9 @@ func (s *State) join(n *Node) error {
 	next := *n
 	next.State, next.Remove, next.Silent, next.Number = Active, false, false, 0
 	next.Memory = s.joiningMemory(n)
+	if n.Version < FeatureRelease7 || s.Feature < FeatureRelease7 && len(s.Nodes) > 0 {
+		next.ReplicaPort = 0 // older members would not store it; the node joins again after the upgrade
+	}
 	if old := s.Nodes[n.ID]; old != nil && n.Incarnation == old.Incarnation {
 		next.State, next.Remove, next.Stopped, next.Retired = old.State, old.Remove, old.Stopped, old.Retired
 		next.Number, next.FullStop, next.SentinelPort = old.Number, old.FullStop, old.SentinelPort

@@ -61,7 +61,7 @@ func someDoor(v view) Faults {
 func portsDiffer(v view) Faults {
 	var faults Faults
 	seen := map[int64]string{}
-	for _, name := range []string{"port", "tls-port", "cluster-port", "bus-port", "http-port", "sentinel-port"} {
+	for _, name := range []string{"port", "tls-port", "cluster-port", "cluster-replica-port", "bus-port", "http-port", "sentinel-port"} {
 		n := v.int(name)
 		if n <= 0 {
 			continue

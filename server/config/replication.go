@@ -89,6 +89,8 @@ func replicationSettings() []Setting {
 			Doc: "Node name shown in logs.", NoEffect: "use node-id instead"},
 		{Name: "cluster-announce-port", Kind: Int(0, 65535), Default: "0", Fixed: true,
 			Doc: "Port announced to cluster clients. If the value is 0, the node announces its cluster-port."},
+		{Name: "cluster-announce-replica-port", Kind: Int(0, 65535), Default: "0", Fixed: true, Ours: true,
+			Doc: "Public port that is forwarded to cluster-replica-port. If the value is 0, the node announces cluster-replica-port itself, or no replica if cluster-announce-port differs from cluster-port."},
 		{Name: "cluster-announce-tls-port", Kind: Int(0, 65535), Default: "0",
 			Doc: "TLS port announced to cluster clients.", NoEffect: "there is no separate TLS port for cluster clients; use cluster-announce-port"},
 		{Name: "cluster-announce-bus-port", Kind: Int(0, 65535), Default: "0",

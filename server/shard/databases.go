@@ -16,16 +16,17 @@ import (
 const countWithin = 3 * time.Second
 
 // Databases are the figures of all databases as the leaders of the partitions have them,
-// with each write that was acknowledged. home: of the partitions that this node leads.
+// with each write that was acknowledged. If master is set, they cover only this node's copies of the
+// partitions that master leads.
 // Where no leader answers in time, this node's replica counts. A node that is replaying its logs
 // after a restart does not wait for leaders to take office, because that lasts as long as the replay.
-func (l *Log) Databases(home bool) []store.DBStats {
+func (l *Log) Databases(master cluster.NodeID) []store.DBStats {
 	sum := make([]store.DBStats, l.ks.Databases())
 	var away []int
 	for p := range l.parts {
-		if l.leads(p) {
+		if master == "" && l.leads(p) || master != "" && l.leader(p) == master {
 			l.count(sum, p)
-		} else if !home {
+		} else if master == "" {
 			away = append(away, p)
 		}
 	}

@@ -18,7 +18,7 @@ func TestKeyCountsDoNotWaitForLeadersDuringRecovery(t *testing.T) {
 		for _, recovering := range []bool{false, true} {
 			f.recovering.Store(recovering)
 			began := time.Now()
-			keys := f.nodes[0].log.Databases(false)[0].Keys
+			keys := f.nodes[0].log.Databases("")[0].Keys
 			if waited := time.Since(began) > time.Second; keys != 1 || waited == recovering {
 				t.Errorf("recovering %v: counted %d keys in %v", recovering, keys, time.Since(began))
 			}

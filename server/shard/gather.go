@@ -6,9 +6,11 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/slots"
 )
 
 // gather is a call that went to several partitions, and how its replies become one.
@@ -273,9 +275,9 @@ func (l *Log) beginAll(f *inflight, c *engine.Call, writes bool) (done bool) {
 		return l.beginCursor(f, c, writes)
 	}
 	g := gatherAll(c)
-	home := c.Home && !c.Cmd.Is(command.Everywhere)
+	home, master := c.Home && !c.Cmd.Is(command.Everywhere), l.master(c)
 	for p := range l.parts {
-		if home && l.leader(p) != l.cluster.ID() {
+		if home && l.leader(p) != master {
 			continue
 		}
 		b, i := f.put(c, p, c.Args, writes)
@@ -298,8 +300,8 @@ func (l *Log) beginCursor(f *inflight, c *engine.Call, writes bool) (done bool) 
 	}
 	cursor, ok := command.Cursor(c.Args[1])
 	p := l.ks.PartitionAt(cursor)
-	if ok && c.Home && p < len(l.parts) && l.leader(p) != l.cluster.ID() {
-		if p = l.nextHome(p); p < len(l.parts) {
+	if master := l.master(c); ok && c.Home && p < len(l.parts) && l.leader(p) != master {
+		if p = l.nextLedBy(master, p); p < len(l.parts) {
 			return l.beginScan(f, c, p, l.ks.CursorOf(p))
 		}
 	}
@@ -321,9 +323,17 @@ func (l *Log) beginCursor(f *inflight, c *engine.Call, writes bool) (done bool) 
 	return false
 }
 
-// nextHome is the first partition behind p that this node leads.
-func (l *Log) nextHome(p int) int {
-	for p < len(l.parts) && l.leader(p) != l.cluster.ID() {
+// master returns the node whose keys a call with Home covers.
+func (l *Log) master(c *engine.Call) cluster.NodeID {
+	if c.Replica {
+		return slots.MasterOf(l.cluster.Topology())
+	}
+	return l.cluster.ID()
+}
+
+// nextLedBy returns the first partition from p on that a node leads.
+func (l *Log) nextLedBy(node cluster.NodeID, p int) int {
+	for p < len(l.parts) && l.leader(p) != node {
 		p++
 	}
 	return p

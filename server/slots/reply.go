@@ -1,31 +1,24 @@
 package slots
 
 import (
-	"fmt"
+	"slices"
 
 	"github.com/cachedserver/cached/protocol"
 )
 
-// Slots answers CLUSTER SLOTS.
-func (v *View) Slots(out *protocol.Writer) {
-	mark, n := out.Deferred(), 0
-	for i := range v.Ranges {
-		r := &v.Ranges[i]
-		first := v.first(r)
-		if first < 0 {
-			continue
-		}
-		others := v.others(r)
-		out.Array(3 + len(others))
+// WriteSlots answers CLUSTER SLOTS. Like Redis, it omits replicas that have failed.
+func (v *View) WriteSlots(out *protocol.Writer) {
+	out.Array(len(v.Ranges))
+	for _, r := range v.Ranges {
+		replicas := slices.DeleteFunc(slices.Clone(r.Replicas), func(i int) bool { return !v.Nodes[i].Up })
+		out.Array(3 + len(replicas))
 		out.Int(int64(r.First))
 		out.Int(int64(r.Last))
-		v.Nodes[first].place(out)
-		for _, i := range others {
+		v.Nodes[r.Master].place(out)
+		for _, i := range replicas {
 			v.Nodes[i].place(out)
 		}
-		n++
 	}
-	out.FillArray(mark, n)
 }
 
 // place is a node in CLUSTER SLOTS.
@@ -37,54 +30,49 @@ func (n *Node) place(out *protocol.Writer) {
 	out.Map(0)
 }
 
-// Shards answers CLUSTER SHARDS: the ranges that have the same leader and copies are a
-// shard. offset tells how far a node has got, as INFO does.
-func (v *View) Shards(out *protocol.Writer, offset func(*Node) uint64) {
-	var shards [][]*Range
-	at := map[string]int{}
-	for i := range v.Ranges {
-		r := &v.Ranges[i]
-		if v.first(r) < 0 {
-			continue
-		}
-		key := fmt.Sprint(v.first(r), v.copies(r))
-		if _, there := at[key]; !there {
-			at[key] = len(shards)
-			shards = append(shards, nil)
-		}
-		shards[at[key]] = append(shards[at[key]], r)
-	}
-	out.Array(len(shards))
-	for _, ranges := range shards {
-		v.shard(ranges, out, offset)
-	}
+// shard is a master, its replicas and their slots.
+type shard struct {
+	master   int
+	replicas []int
+	ranges   []Range
 }
 
-// copies are all nodes that have a range but the one that is asked first.
-func (v *View) copies(r *Range) (list []int) {
-	first := v.first(r)
-	for _, i := range append([]int{r.Leader}, r.Replicas...) {
-		if i >= 0 && i != first {
-			list = append(list, i)
+// shards returns one shard for each master, unless the view lists all copies: the ranges of a master
+// can then have different replicas.
+func (v *View) shards() (list []shard) {
+	for _, r := range v.Ranges {
+		i := slices.IndexFunc(list, func(s shard) bool { return s.master == r.Master && slices.Equal(s.replicas, r.Replicas) })
+		if i < 0 {
+			i, list = len(list), append(list, shard{master: r.Master, replicas: r.Replicas})
+		}
+		list[i].ranges = append(list[i].ranges, r)
+	}
+	for i := range v.Members {
+		if v.Nodes[i].Slots == 0 {
+			list = append(list, shard{master: i, replicas: v.ReplicasOf(i)})
 		}
 	}
 	return list
 }
 
-func (v *View) shard(ranges []*Range, out *protocol.Writer, offset func(*Node) uint64) {
-	first, copies := v.first(ranges[0]), v.copies(ranges[0])
-	out.Map(2)
-	out.BulkString("slots")
-	out.Array(2 * len(ranges))
-	for _, r := range ranges {
-		out.Int(int64(r.First))
-		out.Int(int64(r.Last))
-	}
-	out.BulkString("nodes")
-	out.Array(1 + len(copies))
-	v.Nodes[first].member("master", offset(&v.Nodes[first]), out)
-	for _, i := range copies {
-		v.Nodes[i].member("replica", offset(&v.Nodes[i]), out)
+// WriteShards answers CLUSTER SHARDS. offset returns a node's replication offset.
+func (v *View) WriteShards(out *protocol.Writer, offset func(*Node) uint64) {
+	shards := v.shards()
+	out.Array(len(shards))
+	for _, s := range shards {
+		out.Map(2)
+		out.BulkString("slots")
+		out.Array(2 * len(s.ranges))
+		for _, r := range s.ranges {
+			out.Int(int64(r.First))
+			out.Int(int64(r.Last))
+		}
+		out.BulkString("nodes")
+		out.Array(1 + len(s.replicas))
+		v.Nodes[s.master].member("master", offset(&v.Nodes[s.master]), out)
+		for _, i := range s.replicas {
+			v.Nodes[i].member("replica", offset(&v.Nodes[i]), out)
+		}
 	}
 }
 
@@ -112,19 +100,25 @@ func health(up bool) string {
 	return "fail"
 }
 
-// Replicas answers CLUSTER REPLICAS of a node; false: there is no such node.
-func (v *View) Replicas(id string, out *protocol.Writer) bool {
-	leader := v.find(id)
-	if leader < 0 {
+// WriteReplicas answers CLUSTER REPLICAS. It returns false if no node has the ID.
+func (v *View) WriteReplicas(id string, out *protocol.Writer) bool {
+	master := v.find(id)
+	switch {
+	case master < 0:
 		return false
+	case v.Nodes[master].Master >= 0:
+		out.Error(errNotMaster)
+		return true
 	}
-	list := v.Followers(leader)
+	list := v.ReplicasOf(master)
 	out.Array(len(list))
 	for _, i := range list {
-		out.BulkString(v.line(i, leader))
+		out.BulkString(v.line(i))
 	}
 	return true
 }
+
+const errNotMaster = protocol.Error("ERR The specified node is not a master")
 
 // Has tells whether there is a node of an ID.
 func (v *View) Has(id string) bool { return v.find(id) >= 0 }

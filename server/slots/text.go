@@ -10,31 +10,30 @@ import (
 func (v *View) Lines() string {
 	var b strings.Builder
 	for i := range v.Nodes {
-		b.WriteString(v.line(i, v.Nodes[i].Of))
+		b.WriteString(v.line(i))
 		b.WriteByte('\n')
 	}
 	return b.String()
 }
 
-// line is a node in CLUSTER NODES, as a replica of another or, with of -1, as a master.
-func (v *View) line(i, of int) string {
+// line is a node in CLUSTER NODES.
+func (v *View) line(i int) string {
 	n := &v.Nodes[i]
-	flags, master := "master", "-"
-	if of >= 0 {
-		flags, master = "slave", v.Nodes[of].ID
+	flags, master, link := "master", "-", "connected"
+	if n.Master >= 0 {
+		flags, master = "slave", v.Nodes[n.Master].ID
 	}
 	if i == v.Me {
 		flags = "myself," + flags
 	}
-	link := "connected"
 	if !n.Up {
-		flags, link = flags+",fail?", "disconnected"
+		flags, link = flags+",fail", "disconnected"
+		// Redisson takes a failed master that still has slots for the start of a promotion, and moves all of them.
+		if n.Slots > 0 {
+			flags += "?"
+		}
 	}
-	line := fmt.Sprintf("%s %s:%d@%d%s %s %s 0 0 %d %s", n.ID, n.Host, n.Port, n.BusPort, n.name(), flags, master, n.Epoch, link)
-	if of < 0 {
-		line += v.owned(i)
-	}
-	return line
+	return fmt.Sprintf("%s %s:%d@%d%s %s %s 0 0 %d %s%s", n.ID, n.Host, n.Port, n.BusPort, n.name(), flags, master, n.Epoch, link, v.owned(i))
 }
 
 // name is what stands behind the address where that is a host's name.
@@ -45,18 +44,13 @@ func (n *Node) name() string {
 	return ""
 }
 
-// owned are the ranges that a node leads.
-func (v *View) owned(leader int) string {
+// owned returns the ranges of a master.
+func (v *View) owned(master int) string {
 	var b strings.Builder
-	for i := 0; i < len(v.Ranges); i++ {
-		if v.Ranges[i].Leader != leader {
-			continue
+	for _, r := range v.Ranges {
+		if r.Master == master {
+			fmt.Fprintf(&b, " %d-%d", r.First, r.Last)
 		}
-		first := v.Ranges[i].First
-		for i+1 < len(v.Ranges) && v.Ranges[i+1].Leader == leader {
-			i++ // of other copies, which does not show here
-		}
-		fmt.Fprintf(&b, " %d-%d", first, v.Ranges[i].Last)
 	}
 	return b.String()
 }
@@ -69,9 +63,11 @@ type Fact struct {
 
 // Facts are the lines of CLUSTER INFO.
 func (v *View) Facts() []Fact {
-	all, ok := 0, v.led()
-	if n := len(v.Ranges); n > 0 {
-		all = v.Ranges[n-1].Last + 1
+	all, ok, size := v.Slots, v.Led, 0
+	for i := range v.Members {
+		if v.Nodes[i].Slots > 0 {
+			size++
+		}
 	}
 	state, mine := "ok", uint64(0)
 	failed := min(v.Failed, all-ok)
@@ -83,7 +79,7 @@ func (v *View) Facts() []Fact {
 	}
 	return []Fact{
 		{"cluster_state", state}, {"cluster_slots_assigned", all}, {"cluster_slots_ok", ok},
-		{"cluster_slots_pfail", all - ok - failed}, {"cluster_slots_fail", failed}, {"cluster_known_nodes", len(v.Nodes)},
-		{"cluster_size", v.Leaders()}, {"cluster_current_epoch", v.Epoch}, {"cluster_my_epoch", mine},
+		{"cluster_slots_pfail", all - ok - failed}, {"cluster_slots_fail", failed}, {"cluster_known_nodes", v.Members},
+		{"cluster_size", size}, {"cluster_current_epoch", v.Epoch}, {"cluster_my_epoch", mine},
 	}
 }

@@ -1,14 +1,10 @@
-// Package slots shows a cluster as clients of Redis Cluster know one: masters that
-// have ranges of slots, replicas of masters, and 40 hex digits for each node.
+// Package slots presents a cluster in the terms of Redis Cluster: masters that own slots, and replicas
+// that follow one master each.
 //
-// A View is made of a topology and answers CLUSTER SLOTS, SHARDS, NODES, INFO and
-// the like. A node here leads some partitions and has copies of others, so it is the
-// master of the slots that it leads and, where it has copies, a replica of the nodes
-// that lead those. CLUSTER NODES knows only the one or the other: a node that leads
-// anything is shown as a master there, any other as a replica of the node of whose
-// slots it has the most copies.
-//
-// Who leads what is package cluster's; who is sent where is the server's.
+// A member leads some partitions and follows others, which no Redis node can do. Each member therefore
+// appears as two nodes with fixed roles. Its cluster port is a master, even while it owns no slots. Its
+// replica port is a replica of one master (replicas.go). CLUSTER SLOTS, SHARDS and NODES are all written
+// from one View, so they agree.
 package slots
 
 import (
@@ -22,62 +18,57 @@ import (
 
 // View is a cluster at one moment. It never changes.
 type View struct {
-	Nodes  []Node  // in order of name
-	Ranges []Range // in order of slots; every slot is in one
-	Me     int     // this node among Nodes; -1 before it is a member
-	Epoch  uint64  // highest term of any partition
-	Copies int     // copies wanted of each partition
-	Failed int     // slots that have had no leader for so long that commands are refused
+	Nodes    []Node  // the masters in order of name, and then the replicas
+	Ranges   []Range // in order of slots
+	Members  int     // the number of masters
+	Me       int     // index of the node that the client is connected to; -1 if it is not listed
+	Followed int     // index of the master that this member's replica port follows; valid if it is a member
+	Epoch    uint64  // sum of the partitions' terms
+	Slots    int     // 0 until the cluster has partitions
+	Led      int     // slots whose leader responds
+	Failed   int     // slots that have had no leader for so long that commands are refused
 }
 
-// Node is a member.
+// Node is a master or a replica.
 type Node struct {
 	ID      string // 40 hex digits
 	Name    cluster.NodeID
 	Host    string
-	Port    int // for cluster clients
+	Port    int
 	BusPort int
 	Up      bool
-	Leads   int    // slots
-	Epoch   uint64 // highest term in which it leads a partition
-	Of      int    // whose replica it is shown as; -1: it is a master
+	Slots   int    // the number that it owns
+	Epoch   uint64 // sum of the terms of the partitions that it, or its master, leads
+	Master  int    // index of its master; -1 if it is one
 }
 
-// Range is slots that have one leader and copies on the same nodes.
+// Range is consecutive slots that have the same master and replicas.
 type Range struct {
 	First, Last int
-	Leader      int // -1: there is none at the moment
+	Master      int
 	Replicas    []int
 }
 
-// ID is what clients of Redis Cluster know a node by.
+// Viewer describes the client that a View is made for.
+type Viewer struct {
+	OnReplicaPort bool
+	// AllCopies lists every member that stores a range as its replica, under the member's cluster port.
+	// No Redis Cluster has that topology, but the Go SDK needs it to find the nearest copy.
+	AllCopies bool
+}
+
+// ID returns the ID of a member's master.
 func ID(name cluster.NodeID) string { return sum("node:" + name) }
 
-// ShardID is what they know the slots by that a node leads.
+// ReplicaID returns the ID of a member's replica.
+func ReplicaID(name cluster.NodeID) string { return sum("replica:" + name) }
+
+// ShardID returns the ID of the shard that a member is the master of.
 func ShardID(name cluster.NodeID) string { return sum("shard:" + name) }
 
 func sum(text string) string {
 	s := sha1.Sum([]byte(text)) //nolint:gosec // see the import
 	return hex.EncodeToString(s[:])
-}
-
-// Of is the view of a topology. up tells which nodes answer.
-func Of(t *cluster.Topology, up func(*cluster.NodeInfo) bool) *View {
-	v := &View{Me: -1, Copies: t.Replicas}
-	index := make(map[cluster.NodeID]int, len(t.Nodes))
-	for i := range t.Nodes {
-		n := &t.Nodes[i]
-		index[n.ID] = i
-		if n.ID == t.Self {
-			v.Me = i
-		}
-		v.Nodes = append(v.Nodes, Node{ID: ID(n.ID), Name: n.ID, Host: n.Host, Port: Port(n), BusPort: n.BusPort, Up: up(n), Of: -1})
-	}
-	for p := range t.Partitions {
-		v.add(t, p, index)
-	}
-	v.subordinate()
-	return v
 }
 
 // Port is where cluster clients reach a node: at its cluster port, or if it has none
@@ -89,126 +80,120 @@ func Port(n *cluster.NodeInfo) int {
 	return n.Port
 }
 
-// add appends a partition to the ranges.
-func (v *View) add(t *cluster.Topology, p int, index map[cluster.NodeID]int) {
-	part := &t.Partitions[p]
-	width := cluster.Slots / len(t.Partitions)
-	r := Range{First: p * width, Last: (p+1)*width - 1, Leader: -1}
-	if i, known := index[part.Leader]; known {
-		r.Leader = i
-		v.Nodes[i].Leads += width
-		v.Nodes[i].Epoch = max(v.Nodes[i].Epoch, part.Term)
+// Of returns the view of a topology. up reports whether a member responds.
+func Of(t *cluster.Topology, up func(*cluster.NodeInfo) bool, viewer Viewer) *View {
+	index := indexOf(t)
+	v := &View{Members: len(t.Nodes), Me: index.find(t.Self)}
+	for i := range t.Nodes {
+		n := &t.Nodes[i]
+		v.Nodes = append(v.Nodes, Node{ID: ID(n.ID), Name: n.ID, Host: n.Host, Port: Port(n), BusPort: n.BusPort, Up: up(n), Master: -1})
 	}
-	v.Epoch = max(v.Epoch, part.Term)
-	for _, c := range part.Replicas {
-		if i, known := index[c.Node]; known && i != r.Leader && c.Role != meta.Learner {
-			r.Replicas = append(r.Replicas, i)
+	if len(t.Partitions) > 0 {
+		v.Slots = cluster.Slots
+	}
+	if !viewer.AllCopies {
+		v.addReplicas(t, index)
+	}
+	for p := range t.Partitions {
+		v.addPartition(t, p, index, viewer.AllCopies)
+	}
+	for i := v.Members; i < len(v.Nodes); i++ {
+		v.Nodes[i].Epoch = v.Nodes[v.Nodes[i].Master].Epoch
+	}
+	if viewer.OnReplicaPort && !viewer.AllCopies {
+		v.Me = v.find(ReplicaID(t.Self))
+	}
+	return v
+}
+
+// memberIndex maps the name of a member to its position in the topology.
+type memberIndex map[cluster.NodeID]int
+
+func indexOf(t *cluster.Topology) memberIndex {
+	index := make(memberIndex, len(t.Nodes))
+	for i := range t.Nodes {
+		index[t.Nodes[i].ID] = i
+	}
+	return index
+}
+
+// find returns -1 for an unknown name.
+func (index memberIndex) find(name cluster.NodeID) int {
+	if i, known := index[name]; known {
+		return i
+	}
+	return -1
+}
+
+// holders returns the members that have a complete copy of a partition, in order of name.
+func (index memberIndex) holders(part *cluster.Partition) (list []int) {
+	for _, r := range part.Replicas {
+		if i, known := index[r.Node]; known && r.Role != meta.Learner {
+			list = append(list, i)
 		}
 	}
-	slices.Sort(r.Replicas)
-	if n := len(v.Ranges); n > 0 && v.Ranges[n-1].joins(&r) {
+	slices.Sort(list)
+	return list
+}
+
+func (v *View) addPartition(t *cluster.Topology, p int, index memberIndex, allCopies bool) {
+	part, width := &t.Partitions[p], cluster.Slots/len(t.Partitions)
+	leader, holders := index.find(part.Leader), index.holders(part)
+	v.Epoch += part.Term
+	if leader >= 0 {
+		v.Nodes[leader].Epoch += part.Term // GLIDE repeats a node's scan if the epoch has changed meanwhile
+		if v.Nodes[leader].Up {
+			v.Led += width
+		}
+	}
+	r := Range{First: p * width, Last: (p+1)*width - 1, Master: v.owner(leader, holders)}
+	if r.Master < 0 {
+		return
+	}
+	v.Nodes[r.Master].Slots += width
+	if allCopies {
+		r.Replicas = slices.DeleteFunc(holders, func(i int) bool { return i == r.Master })
+	} else {
+		r.Replicas = v.ReplicasOf(r.Master)
+	}
+	if n := len(v.Ranges); n > 0 && v.Ranges[n-1].continuesWith(&r) {
 		v.Ranges[n-1].Last = r.Last
 		return
 	}
 	v.Ranges = append(v.Ranges, r)
 }
 
-func (r *Range) joins(next *Range) bool {
-	return r.Leader == next.Leader && slices.Equal(r.Replicas, next.Replicas)
+func (r *Range) continuesWith(next *Range) bool {
+	return r.Last+1 == next.First && r.Master == next.Master && slices.Equal(r.Replicas, next.Replicas)
 }
 
-// subordinate says whose replicas the nodes are that lead nothing.
-func (v *View) subordinate() {
-	for i := range v.Nodes {
-		if v.Nodes[i].Leads > 0 {
-			continue
-		}
-		shared, most := make([]int, len(v.Nodes)), 0
-		for _, r := range v.Ranges {
-			if r.Leader >= 0 && slices.Contains(r.Replicas, i) {
-				shared[r.Leader] += r.Last - r.First + 1
-			}
-		}
-		for leader, n := range shared {
-			if n > most {
-				most, v.Nodes[i].Of = n, leader
-			}
-		}
+// owner returns the master that clients should ask for a partition, which is normally its leader. During an
+// election it is another member, which holds the commands until there is a leader, because clients fail
+// the commands for a slot that has no master. The result is -1 only before this node is a member.
+func (v *View) owner(leader int, holders []int) int {
+	if leader >= 0 && v.Nodes[leader].Up {
+		return leader
 	}
-}
-
-// find is the node of an ID; -1: there is none.
-func (v *View) find(id string) int {
-	return slices.IndexFunc(v.Nodes, func(n Node) bool { return n.ID == id })
-}
-
-// first is whom clients should ask for a range: its leader, and while there is none a
-// replica, or else the node that made the view: it keeps their calls until somebody leads, while
-// clients fail calls of slots that they hear of no node for. -1 before it is a member.
-func (v *View) first(r *Range) int {
-	if r.Leader >= 0 && v.Nodes[r.Leader].Up {
-		return r.Leader
-	}
-	for _, i := range r.Replicas {
+	for _, i := range holders {
 		if v.Nodes[i].Up {
 			return i
 		}
 	}
-	if r.Leader < 0 {
+	if leader < 0 {
 		return v.Me
 	}
-	return r.Leader
+	return leader
 }
 
-// others are the replicas that answer, but for the one that is asked first.
-func (v *View) others(r *Range) (list []int) {
-	first := v.first(r)
-	for _, i := range r.Replicas {
-		if i != first && v.Nodes[i].Up {
-			list = append(list, i)
-		}
-	}
-	return list
+// find returns the index of the node with an ID, or -1.
+func (v *View) find(id string) int {
+	return slices.IndexFunc(v.Nodes, func(n Node) bool { return n.ID == id })
 }
 
-// led is how many slots have a leader that answers.
-func (v *View) led() (n int) {
-	for i := range v.Ranges {
-		if r := &v.Ranges[i]; r.Leader >= 0 && v.Nodes[r.Leader].Up {
-			n += r.Last - r.First + 1
-		}
-	}
-	return n
-}
-
-// Leaders is how many nodes lead slots.
-func (v *View) Leaders() (n int) {
-	for i := range v.Nodes {
-		if v.Nodes[i].Leads > 0 {
-			n++
-		}
-	}
-	return n
-}
-
-// Followers are the nodes that have copies of slots that a node leads.
-func (v *View) Followers(leader int) (list []int) {
-	for i := range v.Nodes {
-		for _, r := range v.Ranges {
-			if r.Leader == leader && slices.Contains(r.Replicas, i) {
-				list = append(list, i)
-				break
-			}
-		}
-	}
-	return list
-}
-
-// ReplicasOf are the nodes that CLUSTER NODES shows as a node's replicas: those of its
-// followers that lead nothing themselves.
-func (v *View) ReplicasOf(leader int) (list []int) {
-	for i := range v.Nodes {
-		if v.Nodes[i].Of == leader {
+// ReplicasOf returns the indexes of a master's replicas.
+func (v *View) ReplicasOf(master int) (list []int) {
+	for i := v.Members; i < len(v.Nodes); i++ {
+		if v.Nodes[i].Master == master {
 			list = append(list, i)
 		}
 	}

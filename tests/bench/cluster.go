@@ -246,19 +246,28 @@ func (r rival) replicated(replicas int, delay time.Duration, settings ...string)
 	}
 }
 
-// leaders tells, by the address of a node's ordinary port, which slots it leads.
-func leaders(t target) (map[string]func(slot int) bool, error) {
-	c, err := peer.Dial(t.cluster.Node(0).ClusterAddr())
+// placement returns the rows of CLUSTER SLOTS as the Go SDK sees them, with every copy of each range.
+func placement(n *testcluster.Node) ([]any, error) {
+	c, err := peer.Dial(n.ClusterAddr())
 	if err != nil {
 		return nil, err
 	}
 	defer c.Close()
+	if _, err := c.Do("CLIENT", "SETINFO", "LIB-NAME", "cached-go"); err != nil {
+		return nil, err
+	}
 	reply, err := c.Do("CLUSTER", "SLOTS")
+	ranges, _ := reply.([]any)
+	return ranges, err
+}
+
+// leaders tells, by the address of a node's ordinary port, which slots it leads.
+func leaders(t target) (map[string]func(slot int) bool, error) {
+	ranges, err := placement(t.cluster.Node(0))
 	if err != nil {
 		return nil, err
 	}
 	owned := map[string]*[16384]bool{}
-	ranges, _ := reply.([]any)
 	for _, r := range ranges {
 		f := r.([]any)
 		if len(f) < 2+3 {

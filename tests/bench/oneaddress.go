@@ -113,13 +113,7 @@ func (p *endpoint) caveat() string {
 // followedRanges returns the number of slot ranges for which the first node is a follower.
 func (p *endpoint) followedRanges() (n int, err error) {
 	first := p.cluster.Node(0)
-	c, err := peer.Dial(first.ClusterAddr())
-	if err != nil {
-		return 0, err
-	}
-	defer c.Close()
-	reply, err := c.Do("CLUSTER", "SLOTS")
-	ranges, _ := reply.([]any)
+	ranges, err := placement(first)
 	for _, r := range ranges {
 		for i, node := range r.([]any)[2:] {
 			if i > 0 && node.([]any)[1] == int64(first.Endpoint().ClusterPort) {

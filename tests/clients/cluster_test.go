@@ -20,7 +20,7 @@ import (
 	"github.com/cachedserver/cached/tests/internal/testcluster"
 )
 
-// startCluster starts three nodes and waits until CLUSTER SLOTS shows each as a leader and a replica of all slots.
+// startCluster starts three nodes and waits until CLUSTER SLOTS shows three masters with one replica each.
 func startCluster(t *testing.T, mode testcluster.Mode) *testcluster.Cluster {
 	t.Helper()
 	c := testcluster.Run(t, testcluster.Options{Nodes: 3, Mode: mode,
@@ -30,7 +30,7 @@ func startCluster(t *testing.T, mode testcluster.Mode) *testcluster.Cluster {
 }
 
 func spreadOverThree(ranges []slotRange) bool {
-	return !slices.ContainsFunc(ranges, func(r slotRange) bool { return len(r.nodes) != 3 }) && leading(ranges) == 3
+	return !slices.ContainsFunc(ranges, func(r slotRange) bool { return len(r.nodes) != 2 }) && leading(ranges) == 3
 }
 
 // clusterAddrs returns the cluster ports of the running nodes.
@@ -41,7 +41,7 @@ func clusterAddrs(c *testcluster.Cluster) (addrs []string) {
 	return addrs
 }
 
-// slotRange is a row of CLUSTER SLOTS, its nodes by their cluster ports, leader first.
+// slotRange is a row of CLUSTER SLOTS, with the master first.
 type slotRange struct {
 	from, to int64
 	nodes    []string
@@ -104,12 +104,12 @@ func awaitSlots(t *testing.T, c *testcluster.Cluster, what string, timeout time.
 	}
 }
 
-// mastersLive tells whether CLUSTER NODES has no master that is dead. CLUSTER SLOTS names a
-// replica in its place at once.
+// mastersLive reports whether every partition has a leader that responds. CLUSTER SLOTS names another
+// node in place of a dead leader before the election has finished.
 func mastersLive(c *testcluster.Cluster) bool {
 	for _, n := range c.Running() {
-		text, err := n.Do("CLUSTER", "NODES")
-		if err != nil || strings.Contains(text.(string), "master,fail") {
+		text, err := n.Do("CLUSTER", "INFO")
+		if err != nil || !strings.Contains(text.(string), "cluster_slots_ok:16384") {
 			return false
 		}
 	}

@@ -34,6 +34,7 @@ func TestThreeNodes(t *testing.T) {
 		{"IgnoredDeletesKeepTheirOrder", ignoredDeletesKeepTheirOrder},
 		{"NothingWritesPastTheLog", nothingWritesPastTheLog},
 		{"BlockingCallsWaitAtTheLeader", blockingCallsWaitAtTheLeader},
+		{"TheReplicaPortIsAReplicaOfOneMaster", theReplicaPortIsAReplicaOfOneMaster},
 		{"TheClusterPortSendsClientsToTheLeader", theClusterPortSendsClientsToTheLeader},
 		{"CallsAboutAllKeysAreAboutWhatTheNodeLeads", callsAboutAllKeysAreAboutWhatTheNodeLeads},
 		{"BroadcastsSucceedOnEveryMaster", broadcastsSucceedOnEveryMaster},

@@ -167,7 +167,7 @@ func allNodesShowTheSameCluster(t *testing.T, c *testcluster.InProcess) {
 		one := harness.DialWire(t, c.Nodes[0].Addr())
 		c.Await("all nodes say who leads what", func() bool { return slotRanges(t, w) == slotRanges(t, one) })
 		me := strings.Trim(strings.TrimSpace(w.Do(t, "CLUSTER MYID")), `"`)
-		if nodes := w.Do(t, "CLUSTER NODES"); !strings.Contains(nodes, me) || !strings.Contains(nodes, "myself,master") || strings.Count(nodes, "connected") != 3 {
+		if nodes := w.Do(t, "CLUSTER NODES"); !strings.Contains(nodes, me) || !strings.Contains(nodes, "myself,master") || strings.Count(nodes, "connected") != 6 {
 			t.Errorf("CLUSTER NODES of %s: %s", me, nodes)
 		}
 		harness.Expect(t, w, "CLUSTER COUNT-FAILURE-REPORTS "+me, "(integer) 0", "CLUSTER REPLICAS nobody", "(error) ERR Unknown node nobody",
@@ -227,7 +227,7 @@ func allOfClusterAgrees(t *testing.T, c *testcluster.InProcess) {
 				to[id] = true
 			}
 		}
-		if len(replicas) != 2 || len(to) != 2 {
+		if len(replicas) != 1 || len(to) != 2 {
 			t.Errorf("%d replicas, links to %d nodes", len(replicas), len(to))
 		}
 		c.Await("the copy has the slot's keys", func() bool { return w.Do(t, "CLUSTER COUNTKEYSINSLOT "+slot) == "(integer) 3" })

@@ -21,12 +21,12 @@ import (
 func eachNodeIsAMaster(t *testing.T, c *testcluster.InProcess) {
 	for _, n := range c.Nodes {
 		showsMaster(t, c, n.Addr(), 0)
-		showsMaster(t, c, n.AddrCluster(), 0)
+		showsMaster(t, c, n.AddrCluster(), 1)
 	}
 }
 
-// TestRolesInOnePartition: on the cluster port one node is the master of the others, as
-// CLUSTER NODES shows; on the port for any key each is a master, since each takes writes.
+// TestRolesInOnePartition checks that all replica ports follow the leader, and that the other nodes
+// remain masters without slots.
 func TestRolesInOnePartition(t *testing.T) {
 	suite.Long(t)
 	t.Parallel()
@@ -46,10 +46,11 @@ func TestRolesInOnePartition(t *testing.T) {
 	for i, n := range c.Nodes {
 		showsMaster(t, c, n.Addr(), 0)
 		if i == leader {
-			showsMaster(t, c, at, 2)
-			continue
+			showsMaster(t, c, at, 3)
+		} else {
+			showsMaster(t, c, n.AddrCluster(), 0)
 		}
-		w := harness.DialWire(t, n.AddrCluster())
+		w := harness.DialWire(t, n.AddrReplica())
 		c.Await("a follower names the leader", func() bool {
 			return strings.HasPrefix(w.Do(t, "INFO replication"), fmt.Sprintf(`"# Replication\r\nrole:slave\r\nmaster_host:127.0.0.1\r\nmaster_port:%s\r\nmaster_link_status:up\r\nconnected_slaves:0\r\n`, port.Of(at)))
 		})
@@ -60,7 +61,7 @@ func TestRolesInOnePartition(t *testing.T) {
 		if got := w.Do(t, "HELLO 3"); !strings.Contains(got, `"replica"`) {
 			t.Errorf("HELLO of a follower: %s", got)
 		}
-		if nodes := w.Do(t, "CLUSTER NODES"); strings.Count(nodes, "slave") != 2 || !strings.Contains(nodes, "myself,slave") {
+		if nodes := w.Do(t, "CLUSTER NODES"); strings.Count(nodes, "slave") != 3 || !strings.Contains(nodes, "myself,slave") {
 			t.Errorf("CLUSTER NODES of a follower: %s", nodes)
 		}
 	}

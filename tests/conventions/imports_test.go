@@ -59,7 +59,7 @@ cluster:         internal/dirlist internal/errtext internal/bufpool protocol clu
 server/shard/wire:   protocol
 server/shard/budget: protocol cluster server/store
 server/shard/memory: server/shard/budget cluster cluster/clock server/store
-server/shard:    server/transfer server/shard/wire server/shard/budget server/shard/memory internal/bufpool server/engine cluster cluster/clock +server/engine
+server/shard:    server/slots server/transfer server/shard/wire server/shard/budget server/shard/memory internal/bufpool server/engine cluster cluster/clock +server/engine
 server/mirror:   internal/respconn server/shard +server/shard
 server/slots:    protocol cluster
 server/replicate: internal/errtext protocol

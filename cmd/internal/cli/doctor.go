@@ -250,7 +250,7 @@ func (d *diagnosis) ports(s *cluster.Status, reached func(addr string) error) {
 		for _, p := range []struct {
 			name string
 			port int
-		}{{"port", n.Port}, {"cluster-port", n.ClusterPort}, {"bus-port", n.BusPort}} {
+		}{{"port", n.Port}, {"cluster-port", n.ClusterPort}, {"cluster-replica-port", n.ReplicaPort}, {"bus-port", n.BusPort}} {
 			if n.Answers && p.port > 0 {
 				tries = append(tries, try{fmt.Sprintf("%s of %s", p.name, n.ID), net.JoinHostPort(n.Host, fmt.Sprint(p.port))})
 			}

@@ -15,7 +15,7 @@ import (
 )
 
 const (
-	lowest = 10240 // what cmd/apptier chooses from lies behind the last block
+	lowest = 10240 // the default replica ports follow the last block, and then the ports of cmd/apptier
 	length = 64    // of a block
 	blocks = 27
 )

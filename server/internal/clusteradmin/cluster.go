@@ -79,7 +79,7 @@ func ClusterCommands() []admin.Command[Handler] {
 			{Command: command.Command{
 				Name: "REPLICAS", Group: "cluster", Since: "5.0.0", Complexity: "O(N) where N is the number of nodes plus the number of slot ranges",
 				Syntax:  "node-id",
-				Summary: "Lists the nodes that replicate data from the given node.",
+				Summary: "Lists the replicas of the given master.",
 				Flags:   command.Admin | command.Stale, Tips: []string{admin.TipVaries},
 			}, Run: Handler.clusterReplicas},
 			{Command: command.Command{
@@ -90,7 +90,7 @@ func ClusterCommands() []admin.Command[Handler] {
 			{Command: command.Command{
 				Name: "SLAVES", Group: "cluster", Since: "3.0.0", Complexity: "O(N) where N is the number of nodes plus the number of slot ranges",
 				Syntax:  "node-id",
-				Summary: "Lists the nodes that replicate data from the given node.",
+				Summary: "Lists the replicas of the given master.",
 				Flags:   command.Admin | command.Stale, Tips: []string{admin.TipVaries},
 				Deprecated: "5.0.0", Instead: "CLUSTER REPLICAS",
 			}, Run: Handler.clusterReplicas},
@@ -102,7 +102,7 @@ func ClusterCommands() []admin.Command[Handler] {
 			}, Run: Handler.slotStats},
 			{Command: command.Command{
 				Name: "SLOTS", Group: "cluster", Since: "3.0.0", Complexity: "O(N) where N is the number of nodes plus the number of slot ranges",
-				Summary: "Lists each slot range and the nodes that store it.",
+				Summary: "Lists each slot range with its master and replicas.",
 				Flags:   command.Stale, Tips: []string{admin.TipVaries},
 				Deprecated: "7.0.0", Instead: "CLUSTER SHARDS",
 			}, Run: Handler.clusterSlots},
@@ -184,7 +184,7 @@ func (h Handler) readWrite(c *engine.Call) {
 	c.Out.OK()
 }
 
-func (h Handler) clusterSlots(c *engine.Call) { h.reports.Slots().Slots(c.Out) }
+func (h Handler) clusterSlots(c *engine.Call) { h.Conn.Slots().WriteSlots(c.Out) }
 
 func (h Handler) clusterShards(c *engine.Call) {
 	var applied uint64
@@ -192,7 +192,7 @@ func (h Handler) clusterShards(c *engine.Call) {
 	if node := h.member.Node(); node != nil {
 		applied, behind = node.Replication()
 	}
-	h.reports.Slots().Shards(c.Out, func(n *slots.Node) uint64 {
+	h.Conn.Slots().WriteShards(c.Out, func(n *slots.Node) uint64 {
 		b, follows := behind[n.Name]
 		if !follows && n.Name != h.member.Node().ID() {
 			return 0 // the offset is unknown, because n replicates no partition that this node leads
@@ -202,13 +202,13 @@ func (h Handler) clusterShards(c *engine.Call) {
 }
 
 func (h Handler) clusterNodes(c *engine.Call) {
-	c.Out.Verbatim("txt", h.reports.Slots().Lines())
+	c.Out.Verbatim("txt", h.Conn.Slots().Lines())
 }
 
 func (h Handler) clusterInfo(c *engine.Call) {
 	const end = "\x0d\x0a"
 	var b strings.Builder
-	for _, f := range h.reports.Slots().Facts() {
+	for _, f := range h.Conn.Slots().Facts() {
 		fmt.Fprint(&b, f.Name, ":", f.Value, end)
 	}
 	var messages bus.Stats
@@ -223,26 +223,36 @@ func (h Handler) clusterInfo(c *engine.Call) {
 
 func (h Handler) clusterKeySlot(c *engine.Call) { c.Out.Int(int64(protocol.Slot(c.Args[2]))) }
 
-func (h Handler) clusterMyID(c *engine.Call) { c.Out.BulkString(h.slotID(slots.ID)) }
-
-func (h Handler) clusterMyShard(c *engine.Call) { c.Out.BulkString(h.slotID(slots.ShardID)) }
-
-// slotID derives a Redis Cluster ID from the node's name. It returns zeros until the node has started.
-func (h Handler) slotID(of func(string) string) string {
-	if !h.partitions.Up() {
-		return strings.Repeat("0", 40)
+func (h Handler) clusterMyID(c *engine.Call) {
+	switch {
+	case !h.partitions.Up():
+		c.Out.BulkString(noID)
+	case h.Conn.OnReplicaPort():
+		c.Out.BulkString(slots.ReplicaID(h.member.Node().ID()))
+	default:
+		c.Out.BulkString(slots.ID(h.member.Node().ID()))
 	}
-	return of(h.member.Node().ID())
 }
 
+func (h Handler) clusterMyShard(c *engine.Call) {
+	if !h.partitions.Up() {
+		c.Out.BulkString(noID)
+		return
+	}
+	c.Out.BulkString(slots.ShardID(h.Conn.Master()))
+}
+
+// noID is reported until the node has started.
+const noID = "0000000000000000000000000000000000000000"
+
 func (h Handler) clusterReplicas(c *engine.Call) {
-	if !h.reports.Slots().Replicas(strings.ToLower(string(c.Args[2])), c.Out) {
+	if !h.Conn.Slots().WriteReplicas(strings.ToLower(string(c.Args[2])), c.Out) {
 		c.Out.Error(errUnknownNode(c.Args[2]))
 	}
 }
 
 func (h Handler) clusterReports(c *engine.Call) {
-	if !h.reports.Slots().Has(strings.ToLower(string(c.Args[2]))) {
+	if !h.Conn.Slots().Has(strings.ToLower(string(c.Args[2]))) {
 		c.Out.Error(errUnknownNode(c.Args[2]))
 		return
 	}

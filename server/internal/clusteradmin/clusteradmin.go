@@ -41,8 +41,6 @@ type Partitions interface {
 
 // Reports provides the views of the node that combine the state of several components.
 type Reports interface {
-	// Slots returns the cluster as Redis Cluster clients see it.
-	Slots() *slots.View
 	// Status returns the cluster's status, or an error on a standalone node.
 	Status(context.Context) (*cluster.Status, error)
 	// Activity returns the node's current activity, limited to the commands that may permits.
@@ -63,8 +61,14 @@ type SharedConfig interface {
 type Conn interface {
 	// SeesCluster reports whether the client may use the Redis Cluster commands.
 	SeesCluster() bool
-	// OnClusterPort reports whether the client connected to the cluster port.
+	// Slots returns the cluster as this client sees it.
+	Slots() *slots.View
+	// OnClusterPort reports whether the client connected to the cluster port or the replica port.
 	OnClusterPort() bool
+	// OnReplicaPort reports whether the client connected to the replica port.
+	OnReplicaPort() bool
+	// Master returns the member whose slots the client's port serves. The node must have started.
+	Master() cluster.NodeID
 	// OnThisHost reports whether the client runs on the same host as the node.
 	OnThisHost() bool
 	// MayRun reports whether the client's user may run a command that has no keys.

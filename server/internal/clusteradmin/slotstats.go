@@ -132,7 +132,7 @@ func (h Handler) slotsBetween(c *engine.Call, first, last int, counted bool) (li
 	if counted {
 		uses = h.stats.SlotUses()
 	}
-	topo, me := h.member.Node().Topology(), h.member.Node().ID()
+	topo, me, master := h.member.Node().Topology(), h.member.Node().ID(), h.Conn.Master()
 	c.DB.Begin(c.Now, true)
 	for slot := first; slot <= last; {
 		p := topo.PartitionOf(slot)
@@ -140,7 +140,7 @@ func (h Handler) slotsBetween(c *engine.Call, first, last int, counted bool) (li
 		for end <= last && topo.PartitionOf(end) == p {
 			end++
 		}
-		if part := &topo.Partitions[p]; h.partitions.Leader(p) == me || !h.Conn.OnClusterPort() && hasReplica(part, me) {
+		if part := &topo.Partitions[p]; h.partitions.Leader(p) == master || !h.Conn.OnClusterPort() && hasReplica(part, me) {
 			c.DB.InSlots(slot, end-1, func(slot uint16, _ []byte) bool {
 				keys[slot]++
 				return true

@@ -122,7 +122,7 @@ func (s *Setup) contactOptions() (cluster.Options, error) {
 
 // Options returns the options that follow from the configuration and from the ports on which the node
 // listens for clients. It logs a warning if the bus is unprotected. The caller adds the state machine.
-func (s *Setup) Options(port, clusterPort int) (cluster.Options, error) {
+func (s *Setup) Options(port, clusterPort, replicaPort int) (cluster.Options, error) {
 	o, err := s.contactOptions()
 	if err != nil {
 		return o, err
@@ -131,6 +131,10 @@ func (s *Setup) Options(port, clusterPort int) (cluster.Options, error) {
 	o.NodeID, o.Zone = cluster.NodeID(cfg.String("node-id")), cfg.String("zone")
 	o.Advertise = Advertised(cfg)
 	o.Port, o.ClusterPort = port, cmp.Or(int(cfg.Int("cluster-announce-port")), clusterPort)
+	// Behind a port mapping, clients can reach the replica port only if its public port is known too.
+	if announced := int(cfg.Int("cluster-announce-replica-port")); replicaPort != 0 && (announced != 0 || o.ClusterPort == clusterPort) {
+		o.ReplicaPort = cmp.Or(announced, replicaPort)
+	}
 	o.BootstrapExpect, o.Replicas = int(cfg.Int("bootstrap-expect")), int(cfg.Int("replicas"))
 	o.Durable, o.Sync = cfg.Bool("appendonly"), cfg.String("appendfsync")
 	o.FillRate, o.LogBytes = cfg.Int("fill-rate"), LogBytes(cfg)

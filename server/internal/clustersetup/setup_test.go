@@ -41,7 +41,7 @@ func TestReachableBusUsesPasswordsOrIsReportedAsOpen(t *testing.T) {
 		{"--bind 0.0.0.0 --masterauth x", true, false},
 	} {
 		s, log := newSetup(t, c.args)
-		o, err := s.Options(6379, 7379)
+		o, err := s.Options(6379, 7379, 8379)
 		if err != nil || (o.Passwords != nil) != c.passwords || strings.Contains(log.String(), "anyone who can reach") != c.warned {
 			t.Errorf("%s: passwords %v, error %v, log %q", c.args, o.Passwords, err, log)
 		}

@@ -15,12 +15,12 @@ import (
 
 // allowSettings maps the setting of each port to the setting of its allow list.
 var allowSettings = map[string]string{
-	"port": "port-allow", "tls-port": "tls-port-allow", "cluster-port": "cluster-port-allow",
+	"port": "port-allow", "tls-port": "tls-port-allow", "cluster-port": "cluster-port-allow", "cluster-replica-port": "cluster-port-allow",
 	"bus-port": "bus-port-allow", "http-port": "http-port-allow", "sentinel-port": "sentinel-port-allow",
 }
 
 // AllowSettings returns the names of the settings whose change requires AllowLists.Load.
-func AllowSettings() []string { return slices.Collect(maps.Values(allowSettings)) }
+func AllowSettings() []string { return slices.Compact(slices.Sorted(maps.Values(allowSettings))) }
 
 // AllowLists holds the networks that may connect to each port. An empty list admits every address.
 type AllowLists struct {

@@ -52,14 +52,16 @@ func TestClusterPort(t *testing.T) {
 		{"--port 6379", 7379, false},
 		{"--port 6379 --cluster-port 9000", 9000, true},
 		{"--port 6379 --cluster-port 0", -1, false},
+		{"--port 6379 --bus-port 7379", -1, false},
 	} {
 		p := New(Options{Config: configOf(t, c.args), ClusterHandler: struct{ network.Handler }{}})
-		if port, explicit := p.clusterPort(); port != c.port || explicit != c.explicit {
+		if port, explicit := p.derivedPort("cluster-port", clusterOffset); port != c.port || explicit != c.explicit {
 			t.Errorf("%s: got %d, %v", c.args, port, explicit)
 		}
 	}
-	if port, _ := New(Options{Config: configOf(t, "--cluster-port 9000")}).clusterPort(); port != -1 {
-		t.Errorf("a standalone node has cluster port %d", port)
+	p := New(Options{Config: configOf(t, "--cluster-port 9000")})
+	if err := p.openCluster(); err != nil || p.Addrs().Cluster != nil {
+		t.Errorf("a standalone node has the cluster port %v: %v", p.Addrs().Cluster, err)
 	}
 }
 

@@ -1,7 +1,7 @@
 // Package listen opens a node's ports and decides who may connect to them.
 //
-// Ports binds the plain, TLS, cluster and Sentinel ports and the Unix socket as the settings say, and moves
-// them after CONFIG SET. AllowLists filters clients by address, also for the bus and the HTTP port, which
+// Ports binds the plain, TLS, cluster, replica and Sentinel ports and the Unix socket as the settings say, and
+// moves them after CONFIG SET. AllowLists filters clients by address, also for the bus and the HTTP port, which
 // other packages open. Package network serves the accepted connections.
 package listen
 
@@ -19,8 +19,11 @@ import (
 	"github.com/cachedserver/cached/server/network"
 )
 
-// clusterOffset is the distance of the default cluster port from the base port.
-const clusterOffset = 1000
+// The distances of the default ports for Redis Cluster clients from the base port.
+const (
+	clusterOffset = 1000
+	replicaOffset = 2000
+)
 
 // Options are the dependencies of Ports.
 type Options struct {
@@ -32,6 +35,7 @@ type Options struct {
 
 	Handler         network.Handler
 	ClusterHandler  network.Handler // serves the cluster port; nil if the node has none
+	ReplicaHandler  network.Handler
 	SentinelHandler network.Handler
 	AnyPort         bool // use free ports instead of the configured ones
 }
@@ -40,11 +44,11 @@ type Options struct {
 type Ports struct {
 	o Options
 
-	mu            sync.Mutex // guards the following fields once the ports are open
-	plain, secure listener
-	sentinel      listener
-	cluster       []string // addresses
-	unix          string   // path
+	mu               sync.Mutex // guards the following fields once the ports are open
+	plain, secure    listener
+	sentinel         listener
+	cluster, replica []string // addresses
+	unix             string   // path
 }
 
 // listener is a TCP port on one or more addresses.
@@ -58,7 +62,7 @@ func New(o Options) *Ports { return &Ports{o: o} }
 
 // Open opens the configured ports. They are closed with the network server.
 func (p *Ports) Open() error {
-	for _, open := range []func() error{p.openPlain, p.openTLS, p.openUnix, p.openCluster, p.openSentinel} {
+	for _, open := range []func() error{p.openPlain, p.openTLS, p.openUnix, p.openSentinel, p.openCluster} {
 		if err := open(); err != nil {
 			return err
 		}
@@ -88,7 +92,7 @@ func (p *Ports) Move() error {
 func (p *Ports) Addrs() Addrs {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return Addrs{Plain: p.plain.addrs, TLS: p.secure.addrs, Cluster: p.cluster, Sentinel: p.sentinel.addrs, Unix: p.unix}
+	return Addrs{Plain: p.plain.addrs, TLS: p.secure.addrs, Cluster: p.cluster, Replica: p.replica, Sentinel: p.sentinel.addrs, Unix: p.unix}
 }
 
 func (p *Ports) openPlain() error { return p.move(&p.plain, p.clientEndpoint("port")) }
@@ -133,32 +137,46 @@ func (p *Ports) openUnix() error {
 	return err
 }
 
-// openCluster tolerates a default cluster port that is in use. Clients are then redirected to the base port.
+// openCluster opens the ports for Redis Cluster clients. A replica port needs a cluster port to redirect to.
 func (p *Ports) openCluster() error {
-	port, explicit := p.clusterPort()
-	if port < 0 {
+	if p.o.ClusterHandler == nil {
 		return nil
 	}
-	e := p.endpoint("cluster-port", port, p.o.ClusterHandler)
-	if p.o.Config.Int("port") == 0 {
-		e.TLS = p.o.Certs.ForClients()
+	cluster, err := p.openDerived("cluster-port", clusterOffset, p.o.ClusterHandler, "serving Redis Cluster clients on the main port instead")
+	if err != nil || len(cluster) == 0 {
+		return err
 	}
-	addrs, err := p.o.Network.Listen(*e)
-	if err != nil && !explicit && errors.Is(err, syscall.EADDRINUSE) {
-		p.o.Logger.Warn("the default cluster-port is already in use; serving Redis Cluster clients on the main port instead", "port", port)
-		return nil
-	}
+	replica, err := p.openDerived("cluster-replica-port", replicaOffset, p.o.ReplicaHandler, "Redis Cluster clients will not see this node as a replica")
 	p.mu.Lock()
-	p.cluster = addrs
+	p.cluster, p.replica = cluster, replica
 	p.mu.Unlock()
 	return err
 }
 
-// clusterPort returns the cluster port, or -1 for none. explicit is false if it is derived from the base port.
-func (p *Ports) clusterPort() (port int, explicit bool) {
-	port = int(p.o.Config.Int("cluster-port"))
+// openDerived opens a port whose default is derived from the base port. If the default is in use, it logs
+// the consequence and returns no addresses.
+func (p *Ports) openDerived(setting string, offset int, handler network.Handler, consequence string) ([]string, error) {
+	port, explicit := p.derivedPort(setting, offset)
+	if port < 0 {
+		return nil, nil
+	}
+	e := p.endpoint(setting, port, handler)
+	if p.o.Config.Int("port") == 0 {
+		e.TLS = p.o.Certs.ForClients()
+	}
+	addrs, err := p.o.Network.Listen(*e)
+	if !explicit && errors.Is(err, syscall.EADDRINUSE) {
+		p.o.Logger.Warn("the default "+setting+" is already in use; "+consequence, "port", port)
+		return nil, nil
+	}
+	return addrs, err
+}
+
+// derivedPort returns the port of a setting, or -1 for none. explicit is false if it is derived from the base port.
+func (p *Ports) derivedPort(setting string, offset int) (port int, explicit bool) {
+	port = int(p.o.Config.Int(setting))
 	switch {
-	case p.o.ClusterHandler == nil || port == 0:
+	case port == 0:
 		return -1, false
 	case p.o.AnyPort:
 		return 0, true
@@ -166,10 +184,15 @@ func (p *Ports) clusterPort() (port int, explicit bool) {
 		return port, true
 	}
 	base := p.o.Config.BasePort()
-	if base == 0 || base+clusterOffset > 65535 {
+	if base == 0 || base+offset > 65535 || p.usedByAnotherSetting(base+offset) {
 		return -1, false
 	}
-	return base + clusterOffset, false
+	return base + offset, false
+}
+
+// usedByAnotherSetting reports whether a port is configured for a listener that is opened later.
+func (p *Ports) usedByAnotherSetting(port int) bool {
+	return p.o.Config.Int("bus-port") == int64(port) || p.o.Config.Int("http-port") == int64(port)
 }
 
 // clientEndpoint returns the endpoint for port or tls-port, or nil if the setting is 0.
@@ -207,8 +230,8 @@ func (p *Ports) move(l *listener, to *network.Endpoint) error {
 
 // Addrs are the addresses of the open ports, as host:port. The slices must not be modified.
 type Addrs struct {
-	Plain, TLS, Cluster, Sentinel []string
-	Unix                          string // path; empty if there is no socket
+	Plain, TLS, Cluster, Replica, Sentinel []string
+	Unix                                   string // path; empty if there is no socket
 }
 
 // Labeled returns all addresses in a form for log messages.
@@ -222,6 +245,9 @@ func (a Addrs) Labeled() []string {
 	}
 	for _, addr := range a.Cluster {
 		all = append(all, addr+" (cluster)")
+	}
+	for _, addr := range a.Replica {
+		all = append(all, addr+" (cluster replica)")
 	}
 	for _, addr := range a.Sentinel {
 		all = append(all, addr+" (Sentinel)")
@@ -249,5 +275,6 @@ func (a Addrs) InfoLines() (lines []string) {
 	if a.Unix != "" {
 		lines = append(lines, "name=unix,bind="+a.Unix)
 	}
+	add("cluster-replica", a.Replica)
 	return lines
 }

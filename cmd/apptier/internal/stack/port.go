@@ -9,10 +9,10 @@ import (
 )
 
 // nodePorts are the distances of a cache node's other ports from its first.
-var nodePorts = []int{0, 1000, 2742, 10000}
+var nodePorts = []int{0, 1000, 2000, 2742, 10000}
 
 // errPorts: the machine has no room.
-var errPorts = errors.New("cannot find a free TCP port on 127.0.0.1 between 12000 and 21999")
+var errPorts = errors.New("cannot find a free TCP port on 127.0.0.1 between 14000 and 21999")
 
 // ports gives each port once, also while the process that it is for has not begun to listen.
 type ports struct {
@@ -27,7 +27,7 @@ func (p *ports) take(want int, distances ...int) (int, error) {
 	defer p.mu.Unlock()
 	for try := range 200 {
 		if try > 0 || want <= 0 {
-			want = 12000 + rand.IntN(10000)
+			want = 14000 + rand.IntN(8000)
 		}
 		if p.free(want, distances) {
 			return want, nil

@@ -1,0 +1,69 @@
+package server
+
+import (
+	"github.com/cachedserver/cached/cluster"
+	"github.com/cachedserver/cached/protocol"
+	"github.com/cachedserver/cached/server/command"
+	"github.com/cachedserver/cached/server/slots"
+)
+
+// On the replica port, a node acts as a Redis Cluster replica of one master (package slots). It redirects
+// everything but reads to the cluster port of the slot's leader.
+//
+// After READONLY, it answers reads for any slot, and forwards those for which it has no copy. In a cluster
+// with more nodes than copies, no node stores all slots of another, and clients do not expect a replica to
+// redirect a read for its own master's slot.
+
+// checkClusterPort returns the redirect or refusal for a command on the cluster port or the replica port.
+func (s *session) checkClusterPort(cmd *command.Command, args [][]byte, flags command.Flags) error {
+	if !s.onReplicaPort {
+		return s.checkSlot(cmd, args, flags)
+	}
+	slot, err := s.slotOf(cmd, args)
+	writes := flags&command.Write != 0
+	switch {
+	case err != nil:
+		return err
+	case slot < 0 && writes:
+		return protocol.ErrReadOnly
+	case slot >= 0 && (writes || s.age == command.Newest && !cmd.Is(command.PubSub)):
+		return s.srv.redirectToMaster(slot)
+	case !s.inMulti():
+		return s.checkOneSlot(cmd, args)
+	}
+	return nil
+}
+
+// redirectToMaster names the leader of a slot. During an election it names this node's own cluster port,
+// which holds the command until there is a leader.
+func (srv *Server) redirectToMaster(slot int) error {
+	if !srv.shards.Up() || len(srv.Node().Topology().Partitions) == 0 {
+		return errClusterDown
+	}
+	topology := srv.Node().Topology()
+	master := srv.shards.Leader(topology.PartitionOf(slot))
+	if !srv.outages.Linked(master) {
+		master = topology.Self
+	}
+	n, known := topology.Node(master)
+	if !known {
+		return errClusterDown
+	}
+	return errMoved(slot, n.Host, slots.Port(n))
+}
+
+// master returns the member whose slots the session's port serves. The cluster node must have started.
+func (s *session) master() cluster.NodeID {
+	if s.onReplicaPort {
+		return slots.MasterOf(s.srv.Node().Topology())
+	}
+	return s.srv.Node().ID()
+}
+
+// scope returns the member whose keys INFO counts for the session, or "" for all members.
+func (s *session) scope() cluster.NodeID {
+	if !s.onClusterPort || !s.srv.shards.Up() {
+		return ""
+	}
+	return s.master()
+}
