@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/internal/test/suite"
 )
 
@@ -46,5 +47,33 @@ func TestAClusterIsUpgradedNodeByNode(t *testing.T) {
 		if late.isMember() || all[0].Meta().Nodes["d"] != nil {
 			t.Error("an older node was let in")
 		}
+	})
+}
+
+func TestReplicaPortsAreAnnouncedAfterTheUpgrade(t *testing.T) {
+	virtual(t, func(t *testing.T) {
+		all := trio(t, fast(Options{DeadAfter: time.Minute, Protocol: meta.FeatureRelease6}))
+		ports := func(want int) func() string {
+			return func() string {
+				for _, n := range all {
+					for _, member := range n.Topology().Nodes {
+						if member.ReplicaPort != want {
+							return fmt.Sprintf("%s lists the replica port %d for %s", n.ID(), member.ReplicaPort, member.ID)
+						}
+					}
+				}
+				return ""
+			}
+		}
+		for i := range all {
+			if why := ports(0)(); why != "" {
+				t.Fatalf("before node %d is upgraded: %s", i, why)
+			}
+			all[i].Close()
+			all[i].opts.Protocol, all[i].opts.ReplicaPort = meta.FeatureRelease7, 8379
+			all[i] = again(t, all[i], all[(i+1)%3])
+			eventually(t, 20*time.Second, all[i].ID()+" is back", formed(3, all...))
+		}
+		eventually(t, 20*time.Second, "the replica ports", ports(8379))
 	})
 }

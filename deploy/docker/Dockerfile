@@ -22,7 +22,7 @@ VOLUME /data
 # Listen on all interfaces; the published ports control access. cached requires a password
 # for this, so set CACHED_REQUIREPASS or CACHED_REQUIREPASS_FILE.
 ENV CACHED_BIND=0.0.0.0 CACHED_DIR=/data
-EXPOSE 6379 7379 9121 16379
+EXPOSE 6379 7379 8379 9121 16379
 STOPSIGNAL SIGTERM
 HEALTHCHECK --interval=10s --timeout=5s --start-period=60s CMD ["/usr/bin/cached", "healthcheck"]
 ENTRYPOINT ["/usr/bin/cached"]

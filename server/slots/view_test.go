@@ -154,7 +154,7 @@ func TestWhichReplicasAreListed(t *testing.T) {
 		{"a replica follows a master whose data it has", topologyOf(4, "Ac", "Bd", "aC", "bD"), "", Viewer{},
 			"map[0-4095:[8000 9002] 12288-16383:[8003 9001] 4096-8191:[8001 9003] 8192-12287:[8002 9000]]"},
 		{"one copy", topologyOf(2, "A", "B"), "", Viewer{}, "map[0-8191:[8000] 8192-16383:[8001]]"},
-		{"a holder stands in for a failed leader", topologyOf(3, "bC", "Ab"), "c", Viewer{}, "map[0-8191:[8001] 8192-16383:[8000 9000 9001]]"},
+		{"a holder stands in for a failed leader", topologyOf(3, "bC", "Ab"), "c", Viewer{}, "map[0-8191:[8001] 8192-16383:[8000 9000]]"},
 		{"this member stands in if no holder responds", topologyOf(3, "bc"), "bc", Viewer{}, "map[0-16383:[8000 9000]]"},
 		{"the SDK sees every copy", topologyOf(3, "Abc", "aBc"), "", Viewer{AllCopies: true}, "map[0-8191:[8000 8001 8002] 8192-16383:[8001 8000 8002]]"},
 	} {

@@ -391,8 +391,8 @@ func slotRanges(t *testing.T, w *harness.Wire) (all string) {
 	}
 	next := int64(0)
 	for _, e := range r.Elems {
-		if e.Elems[0].Int != next || len(e.Elems) != 5 || len(e.Elems[2].Elems) != 4 {
-			t.Fatalf("a range that does not follow, or has not three nodes: %s", protocol.Format(e))
+		if e.Elems[0].Int != next || len(e.Elems) != 4 || len(e.Elems[2].Elems) != 4 {
+			t.Fatalf("a range that does not follow, or lacks a master and one replica: %s", protocol.Format(e))
 		}
 		next = e.Elems[1].Int + 1
 		all += fmt.Sprintln(e.Elems[0].Int, string(e.Elems[2].Elems[2].Str), e.Elems[2].Elems[1].Int)

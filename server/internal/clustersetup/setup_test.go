@@ -61,3 +61,17 @@ func TestLogBytesFollowsMaxmemory(t *testing.T) {
 		}
 	}
 }
+
+func TestReplicaPortIsAnnouncedOnlyIfClientsCanReachIt(t *testing.T) {
+	for args, want := range map[string]int{
+		"--bind 127.0.0.1":              8379,
+		"--cluster-announce-port 7379":  8379,
+		"--cluster-announce-port 30001": 0,
+		"--cluster-announce-port 30001 --cluster-announce-replica-port 30002": 30002,
+	} {
+		s, _ := newSetup(t, args)
+		if o, err := s.Options(6379, 7379, 8379); err != nil || o.ReplicaPort != want {
+			t.Errorf("%s: replica port %d, error %v; want %d", args, o.ReplicaPort, err, want)
+		}
+	}
+}

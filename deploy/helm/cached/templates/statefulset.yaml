@@ -75,6 +75,7 @@ spec:
           ports:
             - {name: redis, containerPort: 6379}
             - {name: redis-cluster, containerPort: 7379}
+            - {name: redis-replica, containerPort: 8379}
             - {name: http, containerPort: 9121}
             - {name: bus, containerPort: 16379}
           startupProbe: # the http port opens when the data on disk has been read
