@@ -201,8 +201,15 @@ func (h Handler) clusterShards(c *engine.Call) {
 	})
 }
 
+// clusterNodes fails on a node that is not a member, because clients assume that one line is flagged "myself".
+// Lettuce skips a node that returns an error, but a reply without that line makes it discard the other nodes' replies too.
 func (h Handler) clusterNodes(c *engine.Call) {
-	c.Out.Verbatim("txt", h.Conn.Slots().Lines())
+	view := h.Conn.Slots()
+	if view.Me < 0 {
+		c.Out.Error(admin.ErrNotJoined)
+		return
+	}
+	c.Out.Verbatim("txt", view.Lines())
 }
 
 func (h Handler) clusterInfo(c *engine.Call) {
