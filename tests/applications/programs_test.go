@@ -76,14 +76,20 @@ func (p *program) kill() {
 	<-p.done
 }
 
-// wait returns what the program printed. It has to end, and well.
-func (p *program) wait() string {
+// awaitExit waits until the program has ended, with any status.
+func (p *program) awaitExit() {
 	p.t.Helper()
 	select {
 	case <-p.done:
 	case <-time.After(patience):
 		p.t.Fatalf("%s has not ended after %s", p.name, patience)
 	}
+}
+
+// wait returns what the program printed. It has to end, and well.
+func (p *program) wait() string {
+	p.t.Helper()
+	p.awaitExit()
 	if p.err != nil {
 		p.t.Fatalf("%s: %v", p.name, p.err)
 	}
