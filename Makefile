@@ -93,7 +93,7 @@ settings: ## Change every setting on a standalone node and in a cluster (DURATIO
 outages: ## Measure write downtime per fault (OUTAGES=20 runs, OUTAGES_FAULTS="kill stop isolate direction link machines")
 	OUTAGES=$${OUTAGES:-20} $(SOME) -timeout 150m -run TestOutages -v ./tests/chaos
 
-applications: ## Test the frameworks in docs/develop/connecting.md during failovers
+applications: ## Test the examples, clients and frameworks in docs/develop/connecting.md
 	$(SOME) applications -timeout 20m
 
 sentinel: ## Test Sentinel clients under each fault, and compare with Redis 8 (requires root; SENTINEL_RUNS=3)

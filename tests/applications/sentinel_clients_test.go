@@ -25,7 +25,7 @@ type sentinelClient struct {
 // sentinelClients returns the programs, and the environment that they need.
 func sentinelClients(t *testing.T) (clients []sentinelClient, env []string) {
 	t.Helper()
-	py, goApp := python(t, "python3-celery", "celery", "redis"), buildCompat(t, "sentinelapp")
+	py, goApp := python(t, "python3-celery", "celery", "redis"), buildCompat(t, "./sentinelapp")
 	needs(t, "ruby-sidekiq", "sidekiq")
 	if exec.Command("php", "-r", "require 'Predis/autoload.php';").Run() != nil {
 		missing(t, "PHP cannot load Predis; Debian's packages are php-cli and php-predis")

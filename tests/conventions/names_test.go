@@ -35,7 +35,9 @@ var foreign = []string{
 	"help",                                        // declared by cobra
 	"availability-zone", "lua-replicate-commands", // settings of Valkey, of old Redis
 	"ASK", "ARSET", "XNACK", // of Redis alone
-	"MinIdleConns", "SetNX", "SetXX", "RouteByLatency", "AddHook", // go-redis
+	"MinIdleConns", "SetNX", "SetXX", "RouteByLatency", "AddHook", "DisableIdentity", // go-redis
+	"GlideClient", "GlideClusterClient", "JedisSentineled", // other clients
+	"CACHE_URL", // read by the connection examples
 }
 
 const self = "tests/conventions/names_test.go" // has names that must not exist
