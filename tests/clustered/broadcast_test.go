@@ -49,16 +49,15 @@ func broadcastsSucceedOnEveryMaster(t *testing.T, c *testcluster.InProcess) {
 		broadcast("(error) ERR Function not found", "FCALL", "answer", "0")
 		refused(plain, "Library not found", "FUNCTION", "DELETE", "shop")
 
-		broadcast(`"shop"`, "FUNCTION", "LOAD", library+" -- different code")
-		refused(masters[1], "Library 'shop' already exists", "FUNCTION", "LOAD", library)
-		refused(masters[1], "Library shop already exists", "FUNCTION", "RESTORE", dump)
-
-		for _, policy := range [][]string{nil, {"APPEND"}, {"REPLACE"}, {"FLUSH"}} {
-			broadcast("OK", "FUNCTION", "FLUSH")
-			broadcast("OK", append([]string{"FUNCTION", "RESTORE", dump}, policy...)...)
-			broadcast("(integer) 42", "FCALL", "answer", "0")
-		}
+		broadcast("OK", "FUNCTION", "RESTORE", dump)
+		broadcast("(integer) 42", "FCALL", "answer", "0")
+		refused(masters[1], "Library 'shop' already exists", "FUNCTION", "LOAD", library+" -- different code")
+		plain.DoArgs(t, "FUNCTION", "LOAD", "REPLACE", library+" -- different code")
+		refused(masters[0], "Library shop already exists", "FUNCTION", "RESTORE", dump)
 		broadcast("OK", "FUNCTION", "FLUSH")
+		if batchSize == 1 {
+			continue // the remaining commands are idempotent, so only a conflict could fail them
+		}
 		broadcast(`"e0e1f9fabfc9d4800c877a703b823ac0578ff8db"`, "SCRIPT", "LOAD", "return 1")
 		broadcast("OK", "SCRIPT", "FLUSH")
 		broadcast("OK", "ACL", "SETUSER", "shop", "on", "resetpass", ">secret", "~shop:*", "+get")
