@@ -120,15 +120,3 @@ func (srv *Server) adoptEvents() error {
 	srv.engine.Hear(classes)
 	return nil
 }
-
-func (srv *Server) adoptClusterPortEvents() error {
-	srv.localEvents.Store(srv.config.String("cluster-port-events") == "local")
-	return nil
-}
-
-// acceptsKeyEvent reports whether a subscriber on the cluster port receives a notification that the node
-// origin produced, which is empty for this node. The slot map is not consulted, because the key's leader
-// may have changed since.
-func (s *session) acceptsKeyEvent(origin string) bool {
-	return origin == "" || !s.srv.localEvents.Load()
-}

@@ -91,7 +91,7 @@ type Server struct {
 	settings    atomic.Pointer[command.Settings]
 	limits      atomic.Pointer[requestLimits]
 	notify      atomic.Uint32 // classes of keyspace events to publish
-	localEvents atomic.Bool   // cluster-port-events is local
+	eventScope  eventScope
 	strictOrder atomic.Bool
 
 	// Connections.

@@ -27,10 +27,13 @@ func clusterPortEventsSelectsNotifications(t *testing.T, c *testcluster.InProces
 		return strings.Trim(reply[strings.LastIndex(reply, " ")+1:], `"`)
 	}
 	var keys []string
-	var plain, masters []*harness.Wire
+	var plain []*harness.Wire
+	masterOf := map[*harness.Wire]int{}
 	for i, n := range c.Nodes {
 		keys = append(keys, keyLedBy(c, i, "event"))
-		plain, masters = append(plain, subscribe(n.Addr())), append(masters, subscribe(n.AddrCluster()))
+		plain = append(plain, subscribe(n.Addr()))
+		masterOf[subscribe(n.AddrCluster())] = i
+		masterOf[subscribe(n.AddrReplica())] = masterOfReplicaPort(t, c, harness.DialWire(t, n.AddrReplica()))
 	}
 	for _, mode := range []string{"all", "local"} {
 		harness.Expect(t, admin, "CONFIG SET notify-keyspace-events E$ cluster-port-events "+mode, "OK")
@@ -50,7 +53,7 @@ func clusterPortEventsSelectsNotifications(t *testing.T, c *testcluster.InProces
 			deliver("SET "+key+" 1", "OK", key)
 		}
 		deliver("PUBLISH "+channel+" end", "(integer) ...", "end")
-		for i, w := range masters {
+		for w, i := range masterOf {
 			var got []string
 			for key := next(w); key != "end"; key = next(w) {
 				got = append(got, key)
@@ -60,7 +63,7 @@ func clusterPortEventsSelectsNotifications(t *testing.T, c *testcluster.InProces
 				want = keys[i : i+1]
 			}
 			if !slices.Equal(got, want) {
-				t.Errorf("%s: the cluster port of node %d received %q, want %q", mode, i, got, want)
+				t.Errorf("%s: %s, which serves master %d, sent %q, want %q", mode, w.Conn.RemoteAddr(), i, got, want)
 			}
 		}
 	}
