@@ -9,6 +9,7 @@ import (
 // The role that ROLE, INFO and HELLO report depends only on the port. On the cluster port and the replica
 // port, it is the role in CLUSTER NODES. On any other port, every node accepts writes, so each is a master
 // without replicas: health checks and Redis Sentinel accept all of them, and find nothing to reconfigure.
+// The exception is StackExchange.Redis as a Sentinel client (sentinel_handshake.go).
 
 // slotView returns the cluster as Redis Cluster clients see it.
 func (srv *Server) slotView(viewer slots.Viewer) *slots.View {
@@ -85,7 +86,7 @@ type clusterPlace struct {
 // clusterPlace returns the place of the session's port.
 func (s *session) clusterPlace() (at clusterPlace) {
 	if !s.onClusterPort {
-		return at
+		return clusterPlace{leader: s.sentinelMaster()}
 	}
 	view := s.srv.slotView(slots.Viewer{})
 	switch {
@@ -103,7 +104,7 @@ func (s *session) clusterPlace() (at clusterPlace) {
 
 // replicationRole is the node's part in replication, as HELLO tells it.
 func (s *session) replicationRole() string {
-	if s.srv.isReplica() || s.onReplicaPort {
+	if s.srv.isReplica() || s.onReplicaPort || s.sentinelMaster() != nil {
 		return "replica"
 	}
 	return "master"

@@ -180,6 +180,8 @@ func (s *session) reject(l *execContext, cmd *command.Command, args [][]byte, er
 	s.srv.stats.Errors.Add(l.out.LastErrorCode())
 	if cmd != nil {
 		l.times.Shard.Record(figureOf(cmd), 0, stats.Rejected)
+	} else {
+		s.noteUnknownCommand(args)
 	}
 	if s.mutes(nil) {
 		l.out.Truncate(mark)

@@ -13,8 +13,13 @@ func (srv *Server) standalonePort() bool {
 	return srv.mode.hasCluster() && srv.config.String("port-mode") == "standalone"
 }
 
-// seesOneServer reports whether port-mode hides the cluster from the session's client.
-func (s *session) seesOneServer() bool { return !s.oneSlot() && s.srv.standalonePort() }
+// onStandalonePort reports whether port-mode standalone applies to the session.
+func (s *session) onStandalonePort() bool { return !s.oneSlot() && s.srv.standalonePort() }
+
+// seesOneServer reports whether INFO and CLUSTER hide the cluster from the session's client.
+func (s *session) seesOneServer() bool {
+	return s.onStandalonePort() || !s.oneSlot() && s.mayUseSentinel()
+}
 
 // mayDiscoverCluster reports whether the session can use CLUSTER, READONLY, READWRITE and ASKING.
 //
@@ -31,12 +36,12 @@ func (s *session) mayDiscoverCluster() bool {
 
 // coversAllNodes reports whether cmd applies to the clients of the other nodes too.
 func (s *session) coversAllNodes(cmd *command.Command) bool {
-	return s.srv.locals[cmd.ID()].allNodes && s.seesOneServer() && s.srv.member.Supports(meta.FeatureRelease6)
+	return s.srv.locals[cmd.ID()].allNodes && s.onStandalonePort() && s.srv.member.Supports(meta.FeatureRelease6)
 }
 
 // needsNodeNumber reports whether cmd must wait until the node has joined its cluster, because
 // its result would contain client IDs that are not unique yet, or omit the other nodes.
 func (s *session) needsNodeNumber(cmd *command.Command) bool {
 	name := cmd.FullName()
-	return s.seesOneServer() && (s.srv.locals[cmd.ID()].allNodes || name == "client|id" || name == "client|info")
+	return s.onStandalonePort() && (s.srv.locals[cmd.ID()].allNodes || name == "client|id" || name == "client|info")
 }

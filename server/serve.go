@@ -95,7 +95,7 @@ func (s *session) serveShort(l *execContext, in []byte) (used int) {
 			s.conn.Expect(s.parser.Need())
 			break
 		}
-		if len(c.args) > 0 && !s.dispatch(l, c.args) {
+		if s.viaSentinel.inspects() && s.awaitsHandshake(c.args, in[used+c.size:]) || len(c.args) > 0 && !s.dispatch(l, c.args) {
 			s.parser.Reset()
 			break
 		}

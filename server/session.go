@@ -45,7 +45,8 @@ type session struct {
 	window   readWindow
 	clusterPortState
 	consistency
-	published bool // its messages may still be in flight to other nodes
+	viaSentinel sentinelClient
+	published   bool // its messages may still be in flight to other nodes
 }
 
 // clusterPortState is what matters to clients of the cluster port: see cluster_redirect.go.

@@ -74,7 +74,7 @@ func (c clientConn) Unblock(reason protocol.Error) bool {
 
 func (c clientConn) Name() string           { return c.s.identity.Load().name }
 func (c clientConn) SetName(v string)       { c.s.rename(func(who *identity) { who.name = v }) }
-func (c clientConn) SetLibName(v string)    { c.s.rename(func(who *identity) { who.libName = v }) }
+func (c clientConn) SetLibName(v string)    { c.s.setLibrary(v) }
 func (c clientConn) SetLibVersion(v string) { c.s.rename(func(who *identity) { who.libVer = v }) }
 
 func (c clientConn) SetLastCommand(cmd *command.Command) { c.s.last.Store(cmd) }

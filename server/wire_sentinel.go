@@ -47,8 +47,14 @@ func (n sentinelNode) CloseClients(how sentinel.Closing) {
 // closeForSentinel closes the connection if how selects it.
 func (s *session) closeForSentinel(how sentinel.Closing) {
 	last := s.last.Load()
+	if s.viaSentinel.toldRole() && (how == sentinel.CloseOutdated || how == sentinel.CloseAfterReply) {
+		if s.viaSentinel.phase == s.srv.sentinelRole() {
+			return
+		}
+		how, last = sentinel.CloseAfterReply, nil // its periodic INFO does not make it an operator's connection
+	}
 	switch p := s.pending.Load(); {
-	case administers(last):
+	case how == sentinel.CloseOutdated, administers(last):
 	case how == sentinel.CloseActive && (last == nil || last.Group == "connection"):
 	case how == sentinel.CloseAfterReply && s.onClusterPort:
 	case how != sentinel.CloseAfterReply || p != nil && p.blocks():

@@ -79,6 +79,7 @@ func (c *Config) declare(s *Setting) {
 	if err != nil {
 		panic(fmt.Sprintf("internal error: the default value of %s is invalid: %v", s.Name, err))
 	}
+	v.builtin = true
 	s.initial = v
 	r := &Ref{set: s}
 	r.v.Store(v)

@@ -36,7 +36,7 @@ func (c *Config) Reload() (pairs, restart []string, applied func(), err error) {
 	defer c.mu.Unlock()
 	for i, v := range now {
 		switch s := c.refs[i].set; {
-		case sameLines(v, c.loaded[i]):
+		case sameLines(v, c.loaded[i]) && !s.pins(c.loaded[i], v):
 		case s.Fixed || s.Protected:
 			restart = append(restart, s.Name)
 		default:

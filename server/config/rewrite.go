@@ -96,12 +96,15 @@ func (c *Config) differing(text string) []*Ref {
 	for i, r := range c.refs {
 		given, now := r.set.Secret && r.from == fromEnv, read.refs[i]
 		unsaid := r.set.Name == "save" && now.from == fromDefault && read.author.redis != ""
-		if !r.set.FileOnly && !given && (unsaid || !sameWritten(r.v.Load(), now.v.Load())) {
+		if !r.set.FileOnly && !given && (unsaid || r.set.pins(now.v.Load(), r.v.Load()) || !sameWritten(r.v.Load(), now.v.Load())) {
 			list = append(list, r)
 		}
 	}
 	return list
 }
+
+// pins reports whether going from old to new makes a Pinnable setting explicit.
+func (s *Setting) pins(old, new *Value) bool { return s.Pinnable && !old.Given() && new.Given() }
 
 // sameWritten is same, but 50% differs from the bytes that it is today.
 func sameWritten(a, b *Value) bool {

@@ -26,6 +26,7 @@ type Setting struct {
 	Common    bool // shown by --help; the rest by --help all
 	Ours      bool // not a directive of Redis
 	Volatile  bool // it names files that may be others by now: CONFIG SET to the same value is a change
+	Pinnable  bool // setting it to its default has an effect: see Value.Given
 
 	// At most one of these is set; each says why a value other than Harmless
 	// is not honoured. A Refused one also says what to do instead.

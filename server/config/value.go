@@ -13,7 +13,11 @@ type Value struct {
 	parts   any    // what list kinds parsed into
 
 	emptyFile string // path of the empty file that a secret was read from
+	builtin   bool   // it is the default, which no source has set
 }
+
+// Given reports whether the value was set explicitly, even if it equals the default.
+func (v *Value) Given() bool { return !v.builtin }
 
 // String returns the value as CONFIG GET shows it.
 func (v *Value) String() string { return v.text }

@@ -24,6 +24,9 @@ type conn struct {
 	clientName string
 	loggedIn   bool
 	loginAt    time.Time // when a delayed login may proceed; zero if none is waiting
+
+	probed        bool // the previous command was SENTINEL MASTERS
+	stackExchange bool // the client has sent the handshake of StackExchange.Redis
 }
 
 // Opened implements network.Handler. A node that cannot answer closes the connection without a reply,
@@ -102,6 +105,8 @@ func (c *conn) dispatch(r request) bool {
 	case cmd.credentials != nil && c.delayLogin(cmd.credentials(r.args)):
 		return false
 	default:
+		c.stackExchange = c.stackExchange || c.probed && AsksRole(r.args)
+		c.probed = IsProbe(r.args)
 		cmd.run(c, r)
 	}
 	return true

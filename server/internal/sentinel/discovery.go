@@ -55,11 +55,24 @@ func (c *conn) masters(r request) {
 func (c *conn) master(r request) {
 	v := r.view
 	record(r.out, c.name, v.master, "master", "role-reported", "master", "config-epoch", strconv.FormatUint(v.epoch, 10),
-		"num-slaves", "0", "num-other-sentinels", strconv.Itoa(v.others), "quorum", strconv.Itoa((v.others+1)/2+1))
+		"num-slaves", strconv.Itoa(len(c.listedReplicas(v))), "num-other-sentinels", strconv.Itoa(v.others), "quorum", strconv.Itoa((v.others+1)/2+1))
 }
 
-// replicas lists none, because every node reports the role of a master, which clients reject in a replica.
-func (c *conn) replicas(r request) { r.out.Array(0) }
+// listedReplicas returns none for most clients. They see the role of a master on every node, and reject that in a replica.
+func (c *conn) listedReplicas(v *view) []instance {
+	if c.stackExchange && c.Adapts() {
+		return v.replicas
+	}
+	return nil
+}
+
+func (c *conn) replicas(r request) {
+	replicas := c.listedReplicas(r.view)
+	r.out.Array(len(replicas))
+	for _, replica := range replicas {
+		record(r.out, replica.addr(), replica, "slave")
+	}
+}
 
 func (c *conn) sentinels(r request) {
 	r.out.Array(len(r.view.sentinels))

@@ -50,6 +50,9 @@ const (
 	CloseActive
 	// CloseAfterReply lets running commands finish, and spares the clients of the cluster port.
 	CloseAfterReply
+	// CloseOutdated is like CloseAfterReply, but closes only the connections that were told a role
+	// that differs from Service.IsMaster.
+	CloseOutdated
 )
 
 // Options are the dependencies of a Service.
@@ -72,6 +75,9 @@ type Service struct {
 	logins  ratelimit.Logins
 	view    atomic.Pointer[view] // nil while a cluster node cannot answer
 
+	portMode *config.Ref
+	promoted atomic.Bool // see IsMaster
+
 	mu    sync.Mutex // guards conns
 	conns map[*network.Conn]struct{}
 
@@ -85,6 +91,7 @@ type view struct {
 	epoch     uint64
 	others    int        // the number of other members
 	sentinels []instance // the other nodes that answer Sentinel clients
+	replicas  []instance // the data ports that StackExchange.Redis sees as replicas
 }
 
 // instance is a master or a Sentinel.
@@ -105,6 +112,7 @@ func New(o Options) *Service {
 	return &Service{
 		o: o, name: o.Config.String("sentinel-master-name"), hub: pubsub.NewHub(pubsub.Options{Charge: o.Charge}),
 		enabled: o.Config.Int("sentinel-port") != 0, conns: map[*network.Conn]struct{}{}, stop: make(chan struct{}),
+		portMode: o.Config.Ref("port-mode"),
 	}
 }
 

@@ -32,6 +32,7 @@ type watcher struct {
 	designated meta.Designation // at the previous check
 	misses     int              // consecutive checks that the designated node has failed
 	demoteIn   int              // checks until the clients are closed; 0 if that is not planned
+	namedFor   int              // consecutive checks at which the view has named this node
 	cutOff     bool
 }
 
@@ -93,6 +94,7 @@ func (w *watcher) check() {
 		return
 	}
 	w.trackDesignated(state.Designated)
+	defer w.trackRole()
 	if w.checkCutOff() {
 		return
 	}
@@ -191,8 +193,15 @@ func (w *watcher) buildView(state *meta.State) *view {
 		epoch:  state.Designated.Epoch, others: len(state.Nodes) - 1,
 	}
 	for _, info := range w.node.Topology().Nodes {
-		if n := state.Nodes[info.ID]; n != nil && n.ID != w.node.ID() && n.SentinelPort != 0 {
+		n := state.Nodes[info.ID]
+		if n == nil || n.SentinelPort == 0 {
+			continue
+		}
+		if n.ID != w.node.ID() {
 			v.sentinels = append(v.sentinels, instance{id: slots.ID(n.ID), host: n.Host, port: n.SentinelPort, down: !info.Alive})
+		}
+		if n.ID != master.ID && state.Feature >= meta.FeatureRelease7 { // older nodes report the role of a master
+			v.replicas = append(v.replicas, instance{id: slots.ID(n.ID), host: n.Host, port: n.Port, down: !info.Alive})
 		}
 	}
 	return v
