@@ -21,7 +21,7 @@ type View struct {
 	Nodes    []Node  // the masters in order of name, and then the replicas
 	Ranges   []Range // in order of slots
 	Members  int     // the number of masters
-	Me       int     // index of the node that the client is connected to; -1 if it is not listed
+	Me       int     // index of this member's master, or of its replica on a listed replica port; -1 before it has joined
 	Followed int     // index of the master that this member's replica port follows; valid if it is a member
 	Epoch    uint64  // sum of the partitions' terms
 	Slots    int     // 0 until the cluster has partitions
@@ -100,8 +100,8 @@ func Of(t *cluster.Topology, up func(*cluster.NodeInfo) bool, viewer Viewer) *Vi
 	for i := v.Members; i < len(v.Nodes); i++ {
 		v.Nodes[i].Epoch = v.Nodes[v.Nodes[i].Master].Epoch
 	}
-	if viewer.OnReplicaPort && !viewer.AllCopies {
-		v.Me = v.find(ReplicaID(t.Self))
+	if replica := v.find(ReplicaID(t.Self)); viewer.OnReplicaPort && replica >= 0 {
+		v.Me = replica
 	}
 	return v
 }
