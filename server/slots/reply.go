@@ -118,7 +118,5 @@ func (v *View) WriteReplicas(id string, out *protocol.Writer) bool {
 	return true
 }
 
-const errNotMaster = protocol.Error("ERR The specified node is not a master")
-
 // Has tells whether there is a node of an ID.
 func (v *View) Has(id string) bool { return v.find(id) >= 0 }
