@@ -38,6 +38,9 @@ func (c sentinelClient) inspects() bool { return c.phase >= handshakeExpected }
 // setLibrary records a name from CLIENT SETINFO LIB-NAME.
 func (s *session) setLibrary(name string) {
 	s.rename(func(who *identity) { who.libName = name })
+	if s.onWorker() { // a transaction is not a handshake, and viaSentinel belongs to the connection's thread
+		return
+	}
 	if s.viaSentinel.library = sentinel.IsStackExchange(name); s.viaSentinel.library {
 		s.expectHandshake()
 	}
