@@ -53,13 +53,19 @@ func (d clusterListener) Serve(c *network.Conn, in []byte) (used int) {
 // checkSlot says where a command of the cluster port belongs, nil: here.
 func (s *session) checkSlot(cmd *command.Command, args [][]byte, need command.Flags) error {
 	slot, err := s.slotOf(cmd, args)
-	if err == nil && slot >= 0 {
+	if err == nil && slot >= 0 && !endsShardSubscription(cmd) {
 		err = s.routeSlot(slot, need)
 	}
 	if err == nil && !s.inMulti() {
 		err = s.checkOneSlot(cmd, args)
 	}
 	return err
+}
+
+// endsShardSubscription reports whether cmd is SUNSUBSCRIBE, which is never redirected. Unlike in Redis,
+// a subscription stays on its connection when the slot moves, so no other node could end it.
+func endsShardSubscription(cmd *command.Command) bool {
+	return cmd.Is(command.PubSub) && cmd.FullName() == "sunsubscribe"
 }
 
 // checkOneSlot is why the cluster port refuses a command that may concern other slots than its

@@ -51,6 +51,7 @@ func TestThreeNodes(t *testing.T) {
 		{"JedisFindsEverySlotExactlyOnce", jedisFindsEverySlotExactlyOnce},
 		{"RedissonLocksAreAcknowledgedByAReplica", redissonLocksAreAcknowledgedByAReplica},
 		{"RedissonRunsReadOnlyScriptsOnReplicas", redissonRunsReadOnlyScriptsOnReplicas},
+		{"RedissonCanUnsubscribeAtAFormerMaster", redissonCanUnsubscribeAtAFormerMaster},
 		{"InfoCountsWhatDBSIZEDoes", infoCountsWhatDBSIZEDoes},
 		{"WhatSlotsForbidIsRefusedWithAWayOut", whatSlotsForbidIsRefusedWithAWayOut},
 		{"CommandsUseKeysOfSeveralPartitions", commandsUseKeysOfSeveralPartitions},

@@ -119,3 +119,12 @@ func redissonRunsReadOnlyScriptsOnReplicas(t *testing.T, c *testcluster.InProces
 		w.AwaitReply(t, fmt.Sprintf("EVALSHA_RO %s 1 %s", sha, key), `"value"`)
 	}
 }
+
+// When a slot moves, Redisson sends SUNSUBSCRIBE to the former master, where its subscription still exists.
+func redissonCanUnsubscribeAtAFormerMaster(t *testing.T, c *testcluster.InProcess) {
+	channel := keyLedBy(c, 1, "topic")
+	reply := harness.DialWire(t, c.Nodes[0].AddrCluster()).Call(t, "SUNSUBSCRIBE", channel)
+	if len(reply.Elems) != 3 || string(reply.Elems[0].Str) != "sunsubscribe" || string(reply.Elems[1].Str) != channel {
+		t.Errorf("SUNSUBSCRIBE for the slot of another master: %s", protocol.Format(reply))
+	}
+}
