@@ -20,6 +20,8 @@ type members struct {
 	}
 	Asked string // ID of the node that replied
 
+	Partitions int
+
 	tlsOffset int // added to the announced ports
 }
 

@@ -16,12 +16,11 @@ import (
 	"github.com/cachedserver/cached/server/replicate"
 )
 
-// replayer sends the commands of all links to the target, in pipelines on one connection.
+// replayer sends the commands of all links to the target, in batches; see schedule.go.
 //
 // It drops MULTI and EXEC: no client reads the target before the cutover, a link's offset only
-// moves past whole transactions, and a failure discards the whole copy. A cached cluster keeps
-// pipelined commands in order only if they share a key, so a command that affects keys that it
-// does not name is sent alone.
+// moves past whole transactions, and a failure discards the whole copy. Commands stay in
+// order only if they share a key, so a command that affects keys that it does not name is sent alone.
 type replayer struct {
 	a     *attempt
 	table *command.Table
@@ -30,11 +29,10 @@ type replayer struct {
 	fieldsExpire atomic.Bool // the source has hash fields with a TTL
 
 	mu      sync.Mutex // guards the fields below and the target's connection
-	batch   batch
-	pending []pendingCommand // one for each command in batch
-	db      int              // selected at the end of batch
-	sealed  bool             // the cutover has happened; commands are ignored
-	watched map[string]bool  // names that the comparison is reading; true: a command has mentioned it
+	batch   *schedule
+	lanes   *lanes
+	sealed  bool            // the cutover has happened; commands are ignored
+	watched map[string]bool // names that the comparison is reading; true: a command has mentioned it
 	holds   holds
 
 	changedHashes *spool // nil outside a cutover; see fieldexpiry.go
@@ -56,9 +54,9 @@ const (
 )
 
 const (
-	batchCommands = 2048
+	batchCommands = 8192
 	batchBytes    = 1 << 20
-	flushInterval = 5 * time.Millisecond
+	flushInterval = 10 * time.Millisecond
 )
 
 func newReplayer(a *attempt) *replayer {
@@ -66,7 +64,7 @@ func newReplayer(a *attempt) *replayer {
 	if err != nil {
 		panic(err) // the table is constant
 	}
-	return &replayer{a: a, table: table, holds: holds{horizon: holdAll}}
+	return &replayer{a: a, table: table, batch: newSchedule(a.target.partitions), lanes: newLanes(a.target), holds: holds{horizon: holdAll}}
 }
 
 // locked runs f with the lock held. An error from f ends the attempt, because the state of the
@@ -93,7 +91,7 @@ func (r *replayer) exclusively(f func() error) error {
 }
 
 func (r *replayer) flushPeriodically() {
-	for sleep(r.a.ctx, flushInterval) == nil && r.locked(r.flush) == nil {
+	for sleep(r.a.ctx, flushInterval) == nil && r.exclusively(r.lanes.keepAlive) == nil {
 	}
 }
 
@@ -166,11 +164,8 @@ func (r *replayer) add(from *shard, db int, args [][]byte) error {
 	r.noteWatched(args)
 	r.noteHashChange(cmd, db, args)
 	args, err := r.holdExpiry(name, db, args)
-	switch {
-	case err != nil || args == nil:
+	if err != nil || args == nil {
 		return err
-	case name == "SORT": // BY and GET read keys by pattern
-		return r.sendAlone(db, args)
 	}
 	return r.enqueue(db, args)
 }
@@ -187,7 +182,7 @@ func (r *replayer) addFunction(from *shard, args [][]byte) error {
 			args = append(slices.Clip(args[:3]), []byte("REPLACE"))
 		}
 	}
-	return r.sendAlone(r.db, args)
+	return r.sendAlone(0, args)
 }
 
 // addKeyspaceCommand replays FLUSHALL, FLUSHDB or SWAPDB, and puts the marker back.
@@ -237,35 +232,42 @@ func (r *replayer) firstKey(args [][]byte) string {
 	return string(args[min(1, len(args)-1)])
 }
 
+// sendAlone applies a command after all earlier commands and before all later ones.
 func (r *replayer) sendAlone(db int, args [][]byte) error {
 	if err := r.flush(); err != nil {
 		return err
 	}
-	if err := r.enqueue(db, args); err != nil {
-		return err
-	}
+	r.batch.add(db, args, nil, r.describe(db, args))
 	return r.flush()
 }
 
+// enqueue adds a command to the batch.
 func (r *replayer) enqueue(db int, args [][]byte) error {
-	if r.batch.n == 0 {
-		r.db = r.a.target.db
+	cmd, err := r.table.Resolve(args)
+	if err != nil || cmd.Is(command.AllKeys) || cmd.Name == "SORT" { // BY and GET read keys by pattern
+		return r.sendAlone(db, args)
 	}
-	if db != r.db {
-		r.batch.add("SELECT", strconv.Itoa(db))
-		r.pending, r.db = append(r.pending, pendingCommand{name: "SELECT " + strconv.Itoa(db), kind: keylessCommand}), db
+	var room [4][]byte
+	keys := cmd.KeysOf(args, room[:0])
+	switch step := argumentsPerKey[cmd.Name]; {
+	case len(keys) == 0:
+		return r.sendAlone(db, args)
+	case step > 0 && len(args) == 1+step*len(keys) && r.batch.spans(keys):
+		for part := range slices.Chunk(args[1:], step) {
+			part = append(args[:1:1], part...)
+			r.batch.add(db, part, part[1:2], r.describe(db, part))
+		}
+	default:
+		r.batch.add(db, args, keys, r.describe(db, args))
 	}
-	r.batch.out.Array(len(args))
-	for _, arg := range args {
-		r.batch.out.Bulk(arg)
-	}
-	r.batch.n++
-	r.pending = append(r.pending, r.describe(db, args))
-	if r.batch.n >= batchCommands || r.batch.out.Len() >= batchBytes {
+	if r.batch.full() {
 		return r.flush()
 	}
 	return nil
 }
+
+// argumentsPerKey lists the commands that can be split into one call for each key.
+var argumentsPerKey = map[string]int{"DEL": 1, "UNLINK": 1, "MSET": 2}
 
 func (r *replayer) describe(db int, args [][]byte) pendingCommand {
 	p := pendingCommand{name: strings.ToUpper(string(args[0])), key: dbKey{db, r.firstKey(args)}}
@@ -280,33 +282,41 @@ func (r *replayer) describe(db int, args [][]byte) pendingCommand {
 
 // flush sends the batch and checks the replies.
 func (r *replayer) flush() error {
-	if r.batch.n > 0 {
-		if err := r.a.target.pipeline(&r.batch, r.checkReply); err != nil {
-			return err
+	if len(r.batch.commands) > 0 {
+		for _, stage := range r.batch.stages() {
+			if err := r.lanes.send(r.batch, stage); err != nil {
+				return err
+			}
+			for _, c := range stage {
+				if err := r.checkReply(c.pendingCommand, c.err); err != nil {
+					return err
+				}
+			}
 		}
-		r.a.target.db = r.db
-		r.count.Add(int64(r.batch.n))
-		r.batch.n, r.pending = 0, r.pending[:0]
-		r.batch.out.Advance(r.batch.out.Len())
-		r.batch.out.Shrink(2 * batchBytes)
+		r.count.Add(int64(len(r.batch.commands)))
+		r.batch.reset()
 	}
 	return r.checkReleased()
 }
 
-func (r *replayer) checkReply(i int, reply protocol.Reply) error {
-	err := replyError(reply)
-	switch p := r.pending[i]; {
+// checkReply handles the target's error reply to a command, if there is one.
+func (r *replayer) checkReply(p pendingCommand, err error) error {
+	switch {
 	case err == nil:
 		return nil
 	case p.kind == keyCommand:
 		return r.a.rejected(p.key.db, p.key.name, p.name, err.Error())
 	case p.kind == libraryDeletion && strings.Contains(err.Error(), "not found"):
 		return nil
-	case isTransient(err.Error()):
-		return fmt.Errorf("the %s command failed on the target: %w", p.name, err)
-	default:
-		return permanent("the %s command failed on the target: %w", p.name, err)
 	}
+	return keylessFailure(p.name, err)
+}
+
+func keylessFailure(name string, err error) error {
+	if isTransient(err.Error()) {
+		return fmt.Errorf("the %s command failed on the target: %w", name, err)
+	}
+	return permanent("the %s command failed on the target: %w", name, err)
 }
 
 func words(texts ...string) [][]byte {

@@ -28,6 +28,8 @@ type target struct {
 	capacity int64         // bytes; 0: unlimited
 	evicted  int64         // evicted_keys when the copy began
 	skew     time.Duration // the target's clock minus ours
+
+	partitions int // 0 unless the target is a cached cluster
 }
 
 // openTarget connects to the first reachable node. The connection closes when ctx ends.
@@ -65,7 +67,7 @@ func (t *target) identify() error {
 	if err != nil {
 		return err
 	}
-	t.addrs = append([]string{t.addr}, cluster.addrs()...)
+	t.addrs, t.partitions = append([]string{t.addr}, cluster.addrs()...), cluster.Partitions
 	t.id, t.valkey = cmp.Or(cluster.Cluster, info["run_id"]), info["valkey_version"] != ""
 	t.capacity, t.evicted = cluster.total(info.int("maxmemory")), info.int("evicted_keys")
 	r, err := t.do("TIME")
