@@ -52,6 +52,7 @@ type Config struct {
 	checks   []hook // registered by OnCheck
 	sources  sources
 	author   authorship
+	redisDir string   // Redis's working directory at the line being read; "" is ours
 	loaded   []*Value // what Load and Reload have read, by refs
 }
 

@@ -100,7 +100,9 @@ func extraWordsRemedy(where string, words []string) string {
 // spell writes a setting's name as it is written where the fault is.
 func (c *Config) unknown(where, shown, name string, spell func(*Setting) string) Fault {
 	f := Fault{Where: where, Setting: shown, Problem: "no such setting"}
-	if near := c.lookup(c.nearest(name)); near != nil {
+	if strings.EqualFold(name, "sentinel") {
+		f.Remedy = sentinelRemedy
+	} else if near := c.lookup(c.nearest(name)); near != nil {
 		f.Remedy = "did you mean " + spell(near.set) + "?"
 	}
 	return f

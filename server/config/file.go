@@ -96,6 +96,9 @@ func readAll(r io.Reader) (string, error) {
 }
 
 func (c *Config) readText(name, text string, from source, open []string) Faults {
+	if faults := sentinelFaults(name, text); faults != nil {
+		return faults
+	}
 	c.author.look(name, text)
 	var faults Faults
 	number := 0
@@ -128,34 +131,4 @@ func lineWords(line string) ([]string, error) {
 		return nil, nil
 	}
 	return splitWords(line)
-}
-
-// include reads the files that match, in order of name. A pattern may match
-// nothing, as /etc/cached/conf.d/*.conf does at first; a plain path must exist.
-func (c *Config) include(where string, words []string, from source, open []string) Faults {
-	if len(words) != 2 {
-		return Faults{{Where: where, Setting: "include", Problem: errWords.Error(), Allowed: "one path or glob"}}
-	}
-	pattern := words[1]
-	if !filepath.IsAbs(pattern) && len(open) > 0 {
-		pattern = filepath.Join(filepath.Dir(open[len(open)-1]), pattern)
-	}
-	paths := []string{pattern}
-	if strings.ContainsAny(pattern, "*?[") {
-		var err error
-		if paths, err = filepath.Glob(pattern); err != nil {
-			return Faults{{Where: where, Setting: "include", Value: words[1], Problem: err.Error()}}
-		}
-	}
-	var faults Faults
-	for _, p := range paths {
-		inner := c.readPath(p, p, from, open)
-		for i := range inner {
-			if inner[i].Where == p { // the file as such: say who asked for it
-				inner[i].Where = where + ": include " + p
-			}
-		}
-		faults = append(faults, inner...)
-	}
-	return faults
 }

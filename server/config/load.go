@@ -58,11 +58,20 @@ func (c *Config) refused() Faults {
 		if r.from == fromDefault || r.set.State() != Refused || !r.set.asks(v) {
 			continue
 		}
-		f := Fault{Where: r.where, Setting: r.set.Name, Value: v.written, Problem: "not supported: " + r.set.Refused}
-		if r.set.Secret {
-			f.Value = ""
+		refuse := func(where, value string) {
+			if r.set.Secret {
+				value = ""
+			}
+			faults = append(faults, Fault{Where: where, Setting: r.set.Name, Value: value, Problem: "not supported: " + r.set.Refused})
 		}
-		faults = append(faults, f)
+		lines, _ := v.parts.([][]string)
+		if len(lines) == 0 || len(lines) != len(r.lineWheres) {
+			refuse(r.where, v.written)
+			continue
+		}
+		for i, words := range lines {
+			refuse(r.lineWheres[i], strings.Join(words, " "))
+		}
 	}
 	return faults
 }
@@ -119,8 +128,14 @@ func (c *Config) assign(where, shown, name string, words []string, from source) 
 	if err != nil {
 		return Faults{badValue(r.set, where, shown, words, err)}
 	}
+	if r.set.Name == "dir" && from != fromEnv {
+		c.followDir(v.text)
+	}
 	if from < r.from {
 		return nil
+	}
+	if lines, ok := v.parts.([][]string); ok {
+		r.lineWheres = append(r.lineWheres[:min(len(r.lineWheres), len(lines)-1)], where)
 	}
 	r.v.Store(v)
 	r.from, r.where = from, where

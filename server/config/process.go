@@ -13,8 +13,8 @@ func processSettings() []Setting {
 		noTitle  = "the process title is always the command line"
 	)
 	return []Setting{
-		{Name: "include", Kind: Lines("a path or glob, relative to the including file", 0), FileOnly: true, Fixed: true,
-			Doc: "Includes another configuration file at this point. A glob includes all matching files in name order."},
+		{Name: "include", Kind: Lines("a path or glob", 0), FileOnly: true, Fixed: true,
+			Doc: "Includes another configuration file at this point. A glob includes all matching files in name order. A relative path is looked up beside the including file. If nothing matches there, it is resolved as in Redis: against the working directory, or against a \"dir\" that is set earlier."},
 		{Name: "daemonize", Kind: Bool(), Default: "no", Fixed: true,
 			Doc: "Runs in the background.", NoEffect: "the process stays in the foreground; run it under a service manager. With systemd, use Type=notify and pass --supervised systemd"},
 		{Name: "supervised", Kind: Enum("no", "upstart", "systemd", "auto"), Default: "no", Fixed: true,

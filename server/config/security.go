@@ -25,7 +25,7 @@ func securitySettings() []Setting {
 			Doc: "Whether MODULE may load code.", NoEffect: "modules are not supported"},
 		{Name: "loadmodule", Kind: Lines("a path and arguments", 0), FileOnly: true, Fixed: true,
 			Doc:     "Loads a Redis module.",
-			Refused: "Redis modules are C libraries and cannot be loaded; remove the line"},
+			Refused: "Redis modules are C libraries and cannot be loaded; remove the line. JSON and Bloom filter commands are built in"},
 	}
 }
 

@@ -49,6 +49,8 @@ type Ref struct {
 	// Guarded by Config.mu.
 	from  source
 	where string // "cached.conf:12", "--port", "CACHED_PORT"
+
+	lineWheres []string // where each line is, for a setting that may have several
 }
 
 // Setting returns the declaration.
