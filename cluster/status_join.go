@@ -6,6 +6,14 @@ import (
 	"github.com/cachedserver/cached/cluster/bus"
 )
 
+// StartingStatus returns the status of a server whose cluster node has not started yet.
+func StartingStatus(name string) *Status {
+	return &Status{
+		Name: name, State: "down", Nodes: []NodeStatus{}, Partitions: []PartitionStatus{},
+		Problems: []Problem{{What: "this node is starting", Remedy: "wait, and run the command again", Down: true}},
+	}
+}
+
 // judgeJoin reports why this node does not belong to a cluster yet.
 func (g *statusBuilder) judgeJoin() {
 	d := &g.node.discovery

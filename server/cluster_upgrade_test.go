@@ -52,6 +52,17 @@ func TestNoCommandRequiresMoreThanLatestFeature(t *testing.T) {
 // startWithProtocol starts a one-node cluster that speaks the given protocol version.
 func startWithProtocol(t *testing.T, version uint32) *Server {
 	t.Helper()
+	srv := listenWithProtocol(t, version)
+	if err := srv.OpenCluster(); err != nil {
+		t.Fatal(err)
+	}
+	eventually(t, "the node is ready", func() bool { return srv.Ready() == nil })
+	return srv
+}
+
+// listenWithProtocol is like startWithProtocol, but does not start the cluster node.
+func listenWithProtocol(t *testing.T, version uint32) *Server {
+	t.Helper()
 	dir, cfg := t.TempDir(), config.New()
 	args := []string{"--port", "1", "--http-port", "0", "--cluster-enabled", "yes", "--partitions", "1",
 		"--replicas", "1", "--drain-timeout", "0", "--dir", dir}
@@ -72,9 +83,5 @@ func startWithProtocol(t *testing.T, version uint32) *Server {
 	if err := srv.Listen(); err != nil {
 		t.Fatal(err)
 	}
-	if err := srv.OpenCluster(); err != nil {
-		t.Fatal(err)
-	}
-	eventually(t, "the node is ready", func() bool { return srv.Ready() == nil })
 	return srv
 }

@@ -30,8 +30,11 @@ func clusterHandler(s *session) clusteradmin.Handler {
 
 // Status returns the cluster's status. It returns an error on a standalone node.
 func (srv *Server) Status(ctx context.Context) (*cluster.Status, error) {
-	if srv.Node() == nil {
+	switch {
+	case !srv.mode.hasCluster():
 		return nil, admin.ErrStandalone
+	case srv.Node() == nil:
+		return cluster.StartingStatus(srv.config.String("cluster-name")), nil
 	}
 	st := srv.Node().Status(ctx)
 	st.Problems = append(st.Problems, srv.mirrors.Problems()...)

@@ -19,6 +19,10 @@ type fakeConn struct {
 
 func (c fakeConn) SeesCluster() bool { return c.seesCluster }
 
+type notJoining struct{ SharedConfig }
+
+func (notJoining) Joining() bool { return false }
+
 // run calls a subcommand on a node that is not attached to a cluster, and returns the encoded reply.
 func run(t *testing.T, conn Conn, line string) string {
 	t.Helper()
@@ -28,7 +32,7 @@ func run(t *testing.T, conn Conn, line string) string {
 	for _, w := range words {
 		c.Args = append(c.Args, []byte(w))
 	}
-	h := Handler{New(Options{Config: config.New(), Member: &membership.Membership{}}), conn}
+	h := Handler{New(Options{Config: config.New(), Member: &membership.Membership{}, Shared: notJoining{}}), conn}
 	for _, parent := range append(ClusterCommands(), NodeCommands()...) {
 		for _, sub := range parent.Subcommands {
 			if parent.Name == words[0] && sub.Name == words[1] {

@@ -118,7 +118,11 @@ func NodeCommands() []admin.Command[Handler] {
 // replies with an error. Handlers call it after checking their arguments, because syntax errors take precedence.
 func (h Handler) inCluster(c *engine.Call) (*cluster.Node, bool) {
 	node := h.member.Node()
-	if node == nil {
+	switch {
+	case node != nil:
+	case h.shared.Joining():
+		c.Out.Error(admin.ErrNotJoined)
+	default:
 		c.Out.Error(admin.ErrStandalone)
 	}
 	return node, node != nil
