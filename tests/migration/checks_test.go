@@ -1,7 +1,6 @@
 package migration
 
 import (
-	"strings"
 	"testing"
 
 	"github.com/cachedserver/cached/internal/test/peer"
@@ -47,23 +46,6 @@ func TestDataThatDoesNotFitIsAnError(t *testing.T) {
 	migrate(t, from, to).exits(1, "maxmemory allows only 32.0 MiB")
 	migrate(t, from, to, "--skip-size-check", "--cutover", patient).exits(1, "the data does not fit")
 	dial(t, from).expect("SET still writable", "OK")
-}
-
-func TestTheComparisonNamesKeysThatDiffer(t *testing.T) {
-	t.Parallel()
-	from, to := startStandalone(t), startStandalone(t)
-	source, target := dial(t, from), dial(t, to)
-	for _, line := range []string{"MSET changed v missing v same v ttl v", "RPUSH order a b"} {
-		source.run("%s", line)
-	}
-	m := migrate(t, from, to, patient)
-	m.await("caught up")
-	for _, line := range []string{"SET changed w", "SET extra v", "DEL missing", "LMOVE order order LEFT RIGHT", "EXPIRE ttl 1000"} {
-		target.run("%s", line)
-	}
-	m.request("cutover")
-	m.exits(1, `keys: "`+strings.Join([]string{"changed", "extra", "missing", "order", "ttl"}, `" in database 0, "`))
-	source.expect("SET still writable", "OK")
 }
 
 func TestAnUnsupportedKeyIsSkippedOnlyOnRequest(t *testing.T) {

@@ -19,6 +19,9 @@ type attempt struct {
 	target  *target
 	replay  *replayer
 	skipped skippedKeys
+	stale   staleKeys
+
+	keyFinder *node // a connection to the source for the replayer
 
 	began    time.Time
 	copied   atomic.Int64 // keys
@@ -36,6 +39,8 @@ func (m *migration) attempt(ctx context.Context) (caughtUp bool, err error) {
 		return false, fmt.Errorf("cannot use the source: %w", err)
 	}
 	defer a.source.close()
+	a.keyFinder = &node{addr: a.source.Addr, dial: a.source.Dial}
+	defer a.keyFinder.close()
 	if a.target, err = m.openTarget(a.ctx); err != nil {
 		return false, fmt.Errorf("cannot use the target: %w", err)
 	}
@@ -137,7 +142,10 @@ func (a *attempt) monitor() (lag time.Duration, err error) {
 	}
 	began := time.Now()
 	behind, err := a.catchUp(time.Second)
-	switch lag = time.Since(began); {
+	if lag = time.Since(began); err == nil {
+		err = recopier{attempt: a, timeout: time.Second}.recopyStale()
+	}
+	switch {
 	case a.ends(err):
 		return 0, err
 	case errors.Is(err, errBehind):

@@ -13,18 +13,18 @@ import (
 //
 // A key that differs at first sight is read again: the comparison watches the replayed commands,
 // reads the source, waits for the target to catch up, and reads the target. If no command has
-// mentioned the key in that time, the difference is real. Otherwise the key is busy, and the
-// cutover compares it while the writers are paused.
+// mentioned the key in that time, the difference is real, and the key is copied again. Otherwise
+// the key is busy, and the cutover compares it while the writers are paused.
 type comparison struct {
 	*attempt
 	keys      int64
 	busy      []dbKey // small busy keys, up to maxBusy
 	busyBytes int64
-	unchecked int64 // busy keys that are not in busy
-	recopied  int   // hashes; see fieldexpiry.go
-	different int64
-	examples  []string // of different
-	fenced    bool     // the source refuses writes, and the target has all of them
+	unchecked int64     // busy keys that are not in busy
+	different int64     // even after they were copied again
+	examples  []string  // of different
+	fenced    bool      // the source refuses writes, and the target has all of them
+	began     time.Time // on the target's clock
 	took      time.Duration
 	shown     time.Time // when progress was last reported
 }
@@ -38,11 +38,11 @@ const (
 	compareTimeout = time.Minute // for the target to catch up
 )
 
-// compare compares all data. A difference is a permanent error.
+// compare compares all data. A difference that a second copy does not remove is a permanent error.
 func (a *attempt) compare() (*comparison, error) {
 	a.printf("Comparing the source and the target.")
 	began := time.Now()
-	c := &comparison{attempt: a, shown: began}
+	c := &comparison{attempt: a, shown: began, began: a.target.now()}
 	for _, n := range a.source.primaries() {
 		if err := n.scan(unguarded, c.compareSourcePage); err != nil {
 			return nil, err
@@ -51,14 +51,14 @@ func (a *attempt) compare() (*comparison, error) {
 	if err := a.target.scan(a.replay.exclusively, c.compareTargetPage); err != nil {
 		return nil, err
 	}
+	if err := c.recopier(compareTimeout).recopyStale(); err != nil {
+		return nil, err
+	}
 	if err := errtext.Join(c.verdict(), c.compareLibraries()); err != nil {
 		return nil, err
 	}
 	c.took = time.Since(began)
-	if c.recopied > 0 {
-		a.printf("%d hashes differed and were copied again. This is normal when clients use hash field TTLs.", c.recopied)
-	}
-	a.printf("Compared %d keys in %v and found no differences.", c.keys, c.took.Round(time.Millisecond))
+	a.printf("%sCompared %d keys in %v and found no differences.", a.recopyReport(), c.keys, c.took.Round(time.Millisecond))
 	if n := int64(len(c.busy)) + c.unchecked; n > 0 {
 		a.printf("%d keys changed too often to be compared.", n)
 	}
@@ -107,10 +107,10 @@ func (c *comparison) compareTargetPage(db int, keys []string) error {
 	return c.recheck(db, suspects, compareTimeout)
 }
 
-func (c *comparison) byOwner(keys []string, visit func(*node, []string) error) error {
+func (a *attempt) byOwner(keys []string, visit func(*node, []string) error) error {
 	owned := map[*node][]string{}
 	for _, key := range keys {
-		n := c.source.owner(key)
+		n := a.source.owner(key)
 		owned[n] = append(owned[n], key)
 	}
 	for n, keys := range owned { // order: the nodes are independent
@@ -123,14 +123,13 @@ func (c *comparison) byOwner(keys []string, visit func(*node, []string) error) e
 
 // mismatch is a key that differs between the source and the target.
 type mismatch struct {
-	key    string
-	size   int64 // memory usage on the source
-	isHash bool  // on either side
+	key  string
+	size int64 // memory usage on the source
 }
 
 // mismatches returns the keys that differ. With a timeout, it lets the target catch up between the two reads.
 func (c *comparison) mismatches(db int, keys []string, timeout time.Duration) (differ []mismatch, err error) {
-	keys = slices.DeleteFunc(slices.Clone(keys), func(key string) bool { return c.skipped.has(dbKey{db, key}) })
+	keys = slices.DeleteFunc(slices.Clone(keys), func(key string) bool { return c.excluded(dbKey{db, key}) })
 	sizes := make(map[string]int64, len(keys))
 	want, got := make(map[string]digest, len(keys)), make(map[string]digest, len(keys))
 	err = c.byOwner(keys, func(n *node, keys []string) error {
@@ -148,50 +147,80 @@ func (c *comparison) mismatches(db int, keys []string, timeout time.Duration) (d
 	now := time.Now()
 	for _, key := range keys {
 		if !want[key].matches(got[key], now) {
-			differ = append(differ, mismatch{key, sizes[key], want[key].isHash || got[key].isHash})
+			differ = append(differ, mismatch{key, sizes[key]})
 		}
 	}
 	return differ, err
 }
 
-// recheck sorts keys into equal, different and busy.
+// recheck reads keys again, and replaces those that really differ.
 func (c *comparison) recheck(db int, keys []string, timeout time.Duration) error {
 	if len(keys) == 0 {
 		return nil
 	}
-	changed := c.replay.watch(keys)
+	w := c.replay.watch(keys)
+	defer c.replay.unwatch(w)
 	differ, err := c.mismatches(db, keys, timeout)
-	c.replay.watch(nil)
 	if err != nil {
 		return err
 	}
-	var hashes []mismatch
+	var wrong, verifiable []string
 	for _, m := range differ {
-		switch k := (dbKey{db, m.key}); {
-		case m.isHash && c.replay.fieldsExpire.Load():
-			hashes = append(hashes, m)
-		case !changed[m.key]:
-			if c.different++; c.different <= maxExamples {
-				c.examples = append(c.examples, k.String())
-			}
-		case len(c.busy) < maxBusy && c.busyBytes+m.size <= maxBusyBytes:
-			c.busy, c.busyBytes = append(c.busy, k), c.busyBytes+m.size
+		switch {
+		case c.fieldsExpired(m.key, time.Time{}): // its fields can also expire between two reads
+			wrong = append(wrong, m.key)
+		case c.replay.changed(w, m.key):
+			c.noteBusy(db, m)
 		default:
-			c.unchecked++
+			wrong, verifiable = append(wrong, m.key), append(verifiable, m.key)
 		}
 	}
-	return c.recopy(db, hashes, timeout)
+	for _, key := range wrong {
+		if err := c.markStale(dbKey{db, key}, differsReason); err != nil {
+			return err
+		}
+	}
+	if err := c.recopier(timeout).recopy(db, wrong); err != nil || len(verifiable) == 0 {
+		return err
+	}
+	return c.verify(db, verifiable, w, timeout)
 }
 
-// watch returns a map in which the replayer marks the keys that commands mention, until the next call.
-func (r *replayer) watch(keys []string) map[string]bool {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.watched = make(map[string]bool, len(keys))
-	for _, key := range keys {
-		r.watched[key] = false
+const differsReason = "its value on the target differs from the source"
+
+// verify compares keys that were copied again, and gives up on those that still differ.
+func (c *comparison) verify(db int, keys []string, w *watch, timeout time.Duration) error {
+	differ, err := c.mismatches(db, keys, timeout)
+	if err != nil {
+		return err
 	}
-	return r.watched
+	for _, m := range differ {
+		switch {
+		case c.replay.changed(w, m.key):
+			c.noteBusy(db, m)
+		case c.SkipUnsupported:
+			if err := c.unsupported(db, m.key, differsReason); err != nil {
+				return err
+			}
+		default:
+			if c.different++; c.different <= maxExamples {
+				c.examples = append(c.examples, dbKey{db, m.key}.String())
+			}
+		}
+	}
+	return nil
+}
+
+func (c *comparison) noteBusy(db int, m mismatch) {
+	if len(c.busy) < maxBusy && c.busyBytes+m.size <= maxBusyBytes {
+		c.busy, c.busyBytes = append(c.busy, dbKey{db, m.key}), c.busyBytes+m.size
+	} else {
+		c.unchecked++
+	}
+}
+
+func (c *comparison) recopier(timeout time.Duration) recopier {
+	return recopier{attempt: c.attempt, timeout: timeout, fenced: c.fenced}
 }
 
 // compareBusy compares the busy keys again, while the writers are paused.
@@ -209,7 +238,8 @@ func (c *comparison) verdict() error {
 	if c.different == 0 {
 		return nil
 	}
-	return permanent("the target differs from the source in at least these keys: %s. Check that no other client writes to the target, and run cached migrate again",
+	return permanent("the target differs from the source in at least these keys: %s. Copying them again did not help. "+
+		"Check that no other client writes to the target, or use --skip-unsupported to leave them out",
 		strings.Join(slices.Compact(slices.Sorted(slices.Values(c.examples))), ", "))
 }
 

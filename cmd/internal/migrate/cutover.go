@@ -153,6 +153,7 @@ func (a *attempt) reportCutover(c *comparison, f *fence, stopped time.Duration) 
 	if n := int64(len(c.busy)) + c.unchecked; n > 0 {
 		fmt.Fprintf(&b, "%d frequently changing keys were migrated but not compared.\n", n)
 	}
+	b.WriteString(a.recopyReport())
 	if n := len(a.skipped.all()); n > 0 {
 		fmt.Fprintf(&b, "%d keys were skipped.\n", n)
 	}

@@ -18,7 +18,6 @@ type digest struct {
 	exists   bool
 	expireAt int64
 	sum      uint64
-	isHash   bool
 }
 
 // matches reports whether the target's digest is correct for the source's digest d. The source
@@ -89,7 +88,7 @@ func (n *node) digestDumps(keys []string, digests map[string]digest) error {
 				h.add(r.Str)
 			}
 		} else if dumped && r.Int != noSuchKey && (h.count > 0 || h.kind != rdb.Hash) {
-			digests[key] = digest{true, released(r.Int), h.sum, h.kind == rdb.Hash}
+			digests[key] = digest{true, released(r.Int), h.sum}
 		}
 		return nil
 	})
@@ -127,7 +126,7 @@ func (n *node) digestLarge(keys []string, digests map[string]digest) error {
 	}
 	at, err := n.do("PEXPIRETIME", key)
 	if at.Int != noSuchKey {
-		digests[key] = digest{true, released(at.Int), h.sum, string(kind.Str) == "hash"}
+		digests[key] = digest{true, released(at.Int), h.sum}
 	}
 	return err
 }

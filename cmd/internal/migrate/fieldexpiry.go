@@ -5,52 +5,188 @@ package migrate
 // delete a field that a delayed command still increments or renews.
 //
 // The comparison repairs this by copying a differing hash again. During a cutover, the replayer also
-// lists the hashes that change after the comparison has started. They are compared in rounds, and
+// lists the hashes with field TTLs that change after the comparison has started. A listed hash is
+// compared if one of its fields can have expired during the cutover. This happens in rounds, and
 // the last round runs after the source has stopped accepting writes.
 
 import (
+	"hash/maphash"
+	"math"
 	"slices"
+	"sync"
+	"sync/atomic"
 	"time"
 
-	"github.com/cachedserver/cached/cmd/internal/load"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/rdb"
 )
 
-// noteHashChange records that a replayed command may set or depend on the expiry times of fields.
+// period is a range of Unix times in seconds. The zero value is empty.
+type period struct{ first, last uint32 }
+
+var anyTime = period{1, math.MaxUint32}
+
+// periodAt returns the second that contains a Unix time in milliseconds.
+func periodAt(ms int64) period {
+	second := uint32(min(max(ms/1000, 1), math.MaxUint32))
+	return period{second, second}
+}
+
+func (p period) empty() bool { return p.last == 0 || p.first > p.last }
+
+func (p period) intersect(q period) period { return period{max(p.first, q.first), min(p.last, q.last)} }
+
+// extend returns the shortest period that contains p and q.
+func (p period) extend(q period) period {
+	switch {
+	case p.empty():
+		return q
+	case q.empty():
+		return p
+	}
+	return period{min(p.first, q.first), max(p.last, q.last)}
+}
+
+// fieldTimes records, for each key name, a period that contains every expiry time that a field of
+// that key has had. It has a fixed size: as in a Bloom filter, each name shares its two cells with
+// other names, which can only make its period longer.
+type fieldTimes struct {
+	used  atomic.Bool
+	mu    sync.Mutex
+	cells []period
+}
+
+const fieldTimeCells = 1 << 20
+
+func cellsOf(key []byte) (i, j uint64) {
+	sum := maphash.Bytes(hashSeed, key)
+	return sum % fieldTimeCells, (sum >> 32) % fieldTimeCells
+}
+
+func (t *fieldTimes) add(key []byte, p period) {
+	if p.empty() {
+		return
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if !t.used.Swap(true) {
+		t.cells = make([]period, fieldTimeCells)
+	}
+	i, j := cellsOf(key)
+	t.cells[i], t.cells[j] = t.cells[i].extend(p), t.cells[j].extend(p)
+}
+
+func (t *fieldTimes) of(key []byte) period {
+	if !t.used.Load() {
+		return period{}
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	i, j := cellsOf(key)
+	return t.cells[i].intersect(t.cells[j])
+}
+
+// addPayload records the times in a DUMP payload.
+func (t *fieldTimes) addPayload(key, payload []byte) {
+	if !rdb.Newer(payload) {
+		return
+	}
+	p, err := rdb.Open(payload)
+	if err != nil || t.recording(key, func(s rdb.Sink) error { return p.Read(rdb.Limits{}, s) })(new(hasher)) != nil {
+		t.add(key, anyTime)
+	}
+}
+
+// recording wraps a function that reads a value, so that it also records the value's times.
+func (t *fieldTimes) recording(key []byte, read func(rdb.Sink) error) func(rdb.Sink) error {
+	return func(s rdb.Sink) error {
+		recorder := &fieldRecorder{Sink: s}
+		err := read(recorder)
+		t.add(key, recorder.times)
+		return err
+	}
+}
+
+type fieldRecorder struct {
+	rdb.Sink
+	times period
+}
+
+// Field implements rdb.Sink.
+func (r *fieldRecorder) Field(name, v []byte, expireAt int64) error {
+	if expireAt != 0 {
+		r.times = r.times.extend(periodAt(expireAt))
+	}
+	return r.Sink.Field(name, v, expireAt)
+}
+
+// fieldExpiryIn returns the expiry time that a hash command gives to fields.
+func fieldExpiryIn(name string, args [][]byte) period {
+	index, unit := 2, int64(1)
+	switch name {
+	case "HPEXPIREAT":
+	case "HEXPIREAT":
+		unit = 1000
+	case "HEXPIRE", "HPEXPIRE":
+		return anyTime
+	case "HSETEX", "HGETEX":
+		options := args[:optionIndex(args, 2, "FIELDS")]
+		if optionIndex(options, 2, "EX")+optionIndex(options, 2, "PX")+optionIndex(options, 2, "EXAT") > 0 || len(options) == 0 {
+			return anyTime
+		}
+		if index = optionIndex(options, 2, "PXAT") + 1; index == 1 {
+			return period{}
+		}
+	default:
+		return period{}
+	}
+	at, ok := protocol.ParseInt(args[index])
+	if !ok {
+		return anyTime
+	}
+	return periodAt(at * unit)
+}
+
+// noteHashChange records the expiry times that a replayed command gives to fields, and lists the
+// key that it changes if that key has such times.
 func (r *replayer) noteHashChange(cmd *command.Command, db int, args [][]byte) {
 	if cmd == nil || len(args) < 3 {
 		return
 	}
-	if setsFieldExpiry(cmd.Name, args) {
-		r.fieldsExpire.Store(true)
-	}
-	if r.changedHashes == nil || !r.fieldsExpire.Load() {
+	name, times := args[1], &r.fieldTimes
+	if key, ok := destination(cmd.Name, db, args); ok {
+		db, name = key.db, []byte(key.name)
+		times.add(name, times.of(args[1]))
+	} else if cmd.Name == "RESTORE" && len(args) > 3 {
+		times.addPayload(name, args[3])
+	} else if cmd.Group == "hash" {
+		times.add(name, fieldExpiryIn(cmd.Name, args))
+	} else {
 		return
 	}
-	if key, ok := destination(cmd.Name, db, args); ok {
-		r.changedHashes.add(key)
-	} else if cmd.Group == "hash" {
-		r.changedHashes.add(dbKey{db, string(args[1])})
+	if r.changedHashes != nil && !times.of(name).empty() {
+		r.changedHashes.add(dbKey{db, string(name)})
 	}
 }
 
-func setsFieldExpiry(name string, args [][]byte) bool {
-	switch name {
-	case "HEXPIRE", "HEXPIREAT", "HPEXPIRE", "HPEXPIREAT", "HSETEX", "HGETEX", "HPERSIST":
-		return true
-	}
-	return name == "RESTORE" && len(args) > 3 && rdb.Newer(args[3])
+// fieldsExpired reports whether a field of a key can have expired on the target between since and now.
+func (a *attempt) fieldsExpired(key string, since time.Time) bool {
+	until := a.target.now().Add(releaseMargin)
+	return !a.replay.fieldTimes.of([]byte(key)).intersect(period{periodAt(since.UnixMilli()).first, periodAt(until.UnixMilli()).last}).empty()
 }
 
-// listChangedHashes starts a new list of changed hashes and returns the previous one, if any.
+// listChangedHashes starts a new list of changed hashes and returns the previous one, if any. The
+// target has applied the commands in the previous list.
 func (r *replayer) listChangedHashes() (previous *spool, err error) {
 	next, err := newSpool()
 	if err != nil {
 		return nil, err
 	}
-	return r.swapChangedHashes(next), nil
+	if err = r.exclusively(func() error { previous, r.changedHashes = r.changedHashes, next; return nil }); err != nil && previous == nil {
+		next.close()
+	}
+	return previous, err
 }
 
 func (r *replayer) swapChangedHashes(next *spool) (previous *spool) {
@@ -60,13 +196,22 @@ func (r *replayer) swapChangedHashes(next *spool) (previous *spool) {
 	return previous
 }
 
-// compareChangedHashes compares the hashes that changed since the previous round.
+// compareChangedHashes compares the hashes that changed since the previous round, and copies the
+// stale keys again.
 func (c *comparison) compareChangedHashes() error {
 	changed, err := c.replay.listChangedHashes()
 	if err != nil {
 		return err
 	}
-	if err := changed.drain(func(db int, keys []string) error { return c.recheck(db, keys, compareTimeout) }); err != nil {
+	// The cutover began by catching up, so the source ran the listed commands after this time.
+	since := c.began.Add(-2 * compareTimeout)
+	err = changed.drain(func(db int, keys []string) error {
+		return c.recheck(db, slices.DeleteFunc(keys, func(key string) bool { return !c.fieldsExpired(key, since) }), compareTimeout)
+	})
+	if err == nil {
+		err = c.recopier(compareTimeout).recopyStale()
+	}
+	if err != nil {
 		return err
 	}
 	return c.verdict()
@@ -82,95 +227,4 @@ func (c *comparison) shortenChangedHashes() error {
 		}
 	}
 	return nil
-}
-
-// recopy replaces hashes on the target with their current value on the source.
-func (c *comparison) recopy(db int, hashes []mismatch, timeout time.Duration) error {
-	for len(hashes) > 0 {
-		var keys []string
-		for size := int64(0); len(hashes) > 0 && size < largeValue; hashes = hashes[1:] {
-			keys, size = append(keys, hashes[0].key), size+hashes[0].size
-		}
-		if err := c.recopyPage(db, keys, timeout); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// recopyPage postpones a key that changes meanwhile, because its dump may or may not include the change.
-func (c *comparison) recopyPage(db int, keys []string, timeout time.Duration) error {
-	changed := c.replay.watch(keys)
-	defer c.replay.watch(nil)
-	dumps, err := c.dumpSource(db, keys)
-	if err == nil {
-		_, err = c.catchUp(timeout)
-	}
-	if err != nil {
-		return err
-	}
-	return c.replay.exclusively(func() error {
-		return c.replace(db, slices.DeleteFunc(dumps, func(d dump) bool {
-			if !changed[d.key] || c.fenced { // a fenced source sends only expirations and evictions
-				return false
-			}
-			c.postpone(dbKey{db, d.key})
-			return true
-		}))
-	})
-}
-
-// postpone leaves a hash to the next round, if there is one. The caller holds the replayer's lock.
-func (c *comparison) postpone(key dbKey) {
-	if c.replay.changedHashes == nil {
-		c.unchecked++
-		return
-	}
-	c.replay.changedHashes.add(key)
-}
-
-// dump is a key with the source's replies to DUMP and PEXPIRETIME.
-type dump struct {
-	key               string
-	payload, expireAt protocol.Reply
-}
-
-func (c *comparison) dumpSource(db int, keys []string) (dumps []dump, err error) {
-	err = c.byOwner(keys, func(n *node, keys []string) error {
-		var b batch
-		for _, key := range keys {
-			b.add("DUMP", key)
-			b.add("PEXPIRETIME", key)
-		}
-		replies, err := n.query(db, &b)
-		for i := range len(replies) / 2 {
-			dumps = append(dumps, dump{keys[i], replies[2*i], replies[2*i+1]})
-		}
-		return err
-	})
-	return dumps, err
-}
-
-// replace stores dumps on the target. The caller has exclusive use of the target.
-func (c *comparison) replace(db int, dumps []dump) error {
-	var deletions batch
-	for _, d := range dumps {
-		deletions.add("DEL", d.key)
-	}
-	if _, err := c.target.query(db, &deletions); err != nil || len(dumps) == 0 {
-		return err
-	}
-	c.recopied += len(dumps)
-	return c.withCopier(func(copier *load.Copier) error {
-		for _, d := range dumps {
-			if len(d.payload.Str) == 0 || d.expireAt.Int == noSuchKey {
-				continue
-			}
-			at := c.replay.holds.stored(dbKey{db, d.key}, max(d.expireAt.Int, 0))
-			if err := c.copyPayload(copier, load.Key{DB: db, Name: d.key, ExpireAt: at}, d.payload.Str); err != nil {
-				return err
-			}
-		}
-		return nil
-	})
 }

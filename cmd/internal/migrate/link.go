@@ -25,6 +25,7 @@ type shard struct {
 	node      *node
 	partition string                         // number in a cached cluster; otherwise ""
 	link      atomic.Pointer[replicate.Link] // nil: not opened yet
+	stopAt    atomic.Pointer[int64]          // the offset at which the link waits; see recopy.go
 }
 
 func (sh *shard) loaded() bool {
@@ -167,15 +168,16 @@ func (f *follower) copyEntry(c *load.Copier, rd *rdb.Reader, e *rdb.Entry) error
 	if isHeld(e.ExpireAt) {
 		return f.unsupported(key.DB, key.Name, reservedTimeReason)
 	}
-	if e.Type.HasFieldExpiry() {
-		f.replay.fieldsExpire.Store(true)
-	}
 	key.ExpireAt = held(e.ExpireAt)
+	if e.Type.HasFieldExpiry() {
+		return c.Value(key, f.replay.fieldTimes.recording([]byte(key.Name), rd.Value))
+	}
 	return c.Entry(key, rd, e)
 }
 
 // Apply implements replicate.Follower.
 func (f *follower) Apply(db int, commands [][][]byte) error {
+	f.awaitRecopy()
 	return f.replay.locked(func() error { return f.replay.addAll(f.shard, db, commands) })
 }
 

@@ -158,13 +158,17 @@ func (f fields) int(name string) int64 {
 
 func (n *node) info(section ...string) (fields, error) {
 	r, err := n.do(append([]string{"INFO"}, section...)...)
+	return parseInfo(r), err
+}
+
+func parseInfo(r protocol.Reply) fields {
 	f := fields{}
 	for line := range strings.Lines(string(r.Str)) {
 		if name, text, ok := strings.Cut(strings.TrimSpace(line), ":"); ok {
 			f[name] = text
 		}
 	}
-	return f, err
+	return f
 }
 
 // databases returns the databases that have keys, and the total number of keys.

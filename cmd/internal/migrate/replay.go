@@ -26,16 +26,12 @@ type replayer struct {
 	table *command.Table
 	count atomic.Int64 // commands that the target has applied
 
-	fieldsExpire atomic.Bool // the source has hash fields with a TTL
-
-	mu      sync.Mutex // guards the fields below and the target's connection
-	batch   *schedule
-	lanes   *lanes
-	sealed  bool            // the cutover has happened; commands are ignored
-	watched map[string]bool // names that the comparison is reading; true: a command has mentioned it
-	holds   holds
-
-	changedHashes *spool // nil outside a cutover; see fieldexpiry.go
+	mu     sync.Mutex // guards the fields below and the target's connection
+	batch  *schedule
+	lanes  *lanes
+	sealed bool // the cutover has happened; commands are ignored
+	holds  holds
+	observer
 }
 
 // pendingCommand describes a command for an error message.
@@ -86,6 +82,9 @@ func (r *replayer) exclusively(f func() error) error {
 		if err := r.flush(); err != nil {
 			return err
 		}
+		if err := r.settle(); err != nil {
+			return err
+		}
 		return f()
 	})
 }
@@ -134,7 +133,7 @@ func (r *replayer) addEntry(from *shard, e *protocol.Entry) error {
 func (r *replayer) translate(from *shard, db int, args [][]byte) error {
 	commands, changed, err := replicate.Translate(args)
 	if err != nil {
-		return r.a.unsupported(db, r.firstKey(args), err.Error())
+		return r.untranslatable(db, args, err)
 	}
 	if !changed {
 		return r.add(from, db, args)
@@ -161,8 +160,7 @@ func (r *replayer) add(from *shard, db int, args [][]byte) error {
 	if cmd != nil && cmd.Group == "read-through" {
 		return r.a.unsupported(db, r.firstKey(args), readThroughReason)
 	}
-	r.noteWatched(args)
-	r.noteHashChange(cmd, db, args)
+	r.observe(cmd, db, args)
 	args, err := r.holdExpiry(name, db, args)
 	if err != nil || args == nil {
 		return err
@@ -193,9 +191,6 @@ func (r *replayer) addKeyspaceCommand(name string, db int, args [][]byte) error 
 	if name == "SWAPDB" && (r.changedHashes != nil || len(r.a.skipped.all()) > 0) {
 		return fmt.Errorf("the source ran SWAPDB, which cannot be replayed at this stage of the migration. Avoid SWAPDB until the migration has finished")
 	}
-	for key := range r.watched { // order: all are marked
-		r.watched[key] = true
-	}
 	r.a.mayFlush = true
 	for _, step := range []struct {
 		db   int
@@ -206,19 +201,7 @@ func (r *replayer) addKeyspaceCommand(name string, db int, args [][]byte) error 
 		}
 	}
 	r.a.mayFlush = r.a.FlushTarget
-	return nil
-}
-
-// noteWatched treats every argument as a key, which is safe and also covers unknown commands.
-func (r *replayer) noteWatched(args [][]byte) {
-	if len(r.watched) == 0 {
-		return
-	}
-	for _, arg := range args[1:] {
-		if touched, ok := r.watched[string(arg)]; ok && !touched {
-			r.watched[string(arg)] = true
-		}
-	}
+	return r.observeKeyspace(name, args)
 }
 
 // firstKey returns the first key of a command. For an unknown command it guesses.

@@ -36,6 +36,12 @@ func (s *skippedKeys) has(k dbKey) bool {
 	return s.keys[k]
 }
 
+func (s *skippedKeys) empty() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return len(s.keys) == 0
+}
+
 func (s *skippedKeys) all() []dbKey {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -63,19 +69,19 @@ func (a *attempt) unsupported(db int, name, reason string) error {
 	return nil
 }
 
-// rejected handles the target's error reply to a write. Only an error that is specific to the key
-// can be skipped.
+// rejected handles the target's error reply to a write. After an error that is specific to the
+// key, the key is copied again.
 func (a *attempt) rejected(db int, name, write, reply string) error {
 	reason := fmt.Sprintf("the target rejected %s (%s)", write, reply)
 	switch code, _, _ := strings.Cut(reply, " "); {
-	case isTransient(reply) || code == "BUSYKEY":
+	case isTransient(reply):
 		return fmt.Errorf("cannot migrate key %v: %s", dbKey{db, name}, reason)
 	case code == "OOM":
 		return permanent("the data does not fit on the target: %s\nRaise the target's memory limit and run the command again", reply)
 	case code == "MOVED" || code == "CROSSSLOT":
 		return permanent("cannot migrate to %s, because that port is for Redis Cluster clients. Set --to to the target's normal client port (6379 by default)", a.target.addr)
-	case code == "ERR" || code == "WRONGTYPE":
-		return a.unsupported(db, name, reason)
+	case slices.Contains([]string{"ERR", "WRONGTYPE", "NOGROUP", "BUSYGROUP", "INVALIDOBJ", "BUSYKEY"}, code):
+		return a.markStale(dbKey{db, name}, reason)
 	}
 	return permanent("cannot migrate key %v: %s", dbKey{db, name}, reason)
 }
