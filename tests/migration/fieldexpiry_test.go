@@ -3,7 +3,10 @@
 package migration
 
 import (
+	"bytes"
 	"strconv"
+	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -48,5 +51,38 @@ func TestHashFieldSurvivesDelayedRenewal(t *testing.T) {
 		for _, line := range []string{"HPEXPIRETIME " + key + " FIELDS 2 renewed expired", "PEXPIRETIME " + key} {
 			target.expect(line, source.run("%s", line))
 		}
+	}
+}
+
+func TestThePauseRechecksOnlyHashesWithExpiredFields(t *testing.T) {
+	t.Parallel()
+	from, to := startRedis(t, newerServer(t, "Redis8")), startStandalone(t)
+	source, writer := dial(t, from), dial(t, from)
+	keys := []string{"plain", "distant", "expired"}
+	for _, key := range keys {
+		source.run("HSET %s count 0 timed v", key)
+	}
+	source.run("HEXPIRE distant 100000 FIELDS 1 timed")
+	var paused atomic.Bool
+	var read sync.Map // the keys that were read during the pause
+	m := migrate(t, intercept(t, from, func(request []byte) {
+		if bytes.Contains(request, []byte("\nPAUSE\r")) && !paused.Swap(true) {
+			writer.expect("HPEXPIRE expired 100 FIELDS 1 timed", "[1]")
+			for _, key := range keys {
+				writer.expect("HINCRBY "+key+" count 1", "1")
+			}
+		}
+		for _, key := range keys {
+			if paused.Load() && bytes.Contains(request, []byte("\n"+key+"\r")) {
+				read.Store(key, true)
+			}
+		}
+	}), to, "--cutover", patient)
+	m.exits(0, "Cutover complete")
+	for _, key := range keys {
+		if _, got := read.Load(key); got != (key == "expired") {
+			t.Errorf("the hash %q was read during the pause: %v", key, got)
+		}
+		dial(t, to).expect("HGET "+key+" count", "1")
 	}
 }

@@ -145,6 +145,21 @@ func TestKeysOfACommandThatTheTargetLacksAreCopiedAgain(t *testing.T) {
 	expectSame(source, target, "XRANGE s - +", "XPENDING s g")
 }
 
+// The source knows BITOP and SWAPDB only under other names, which it also replicates.
+func TestAnUnknownCommandIsRepairedOnlyIfItHasKeys(t *testing.T) {
+	t.Parallel()
+	from, to := startRedis(t, systemRedis(t), "--rename-command", "BITOP", "COMBINE", "--rename-command", "SWAPDB", "EXCHANGE"), startStandalone(t)
+	source, target := dial(t, from), dial(t, to)
+	source.run("MSET a 1 b 2")
+	m := migrate(t, from, to, patient)
+	m.await("caught up")
+	source.run("COMBINE OR result a b")
+	await(t, "the result", func() bool { return target.run("EXISTS result") == "1" })
+	target.expect("GET result", "3")
+	source.run("EXCHANGE 0 1")
+	m.exits(1, "the target rejected EXCHANGE")
+}
+
 // The list grows before every DUMP, and a writer appends to it all the time.
 func TestAConstantlyChangingKeyIsCopiedExactly(t *testing.T) {
 	t.Parallel()

@@ -99,9 +99,9 @@ type observer struct {
 // derivation is a command that can make one key depend on another.
 type derivation struct {
 	db        int
-	names     []string // the keys; for an unknown command, all of its words
-	written   []dbKey  // unknown for an unknown command
-	unknown   bool
+	names     []string // its keys, or all of its words if unknown is set
+	written   []dbKey
+	unknown   bool // the command table lists no keys for it
 	byPattern bool // it may read any key
 }
 
@@ -122,7 +122,7 @@ func (r *replayer) observe(cmd *command.Command, db int, args [][]byte) {
 
 func (r *replayer) derivationOf(db int, args [][]byte) derivation {
 	cmd, err := r.table.Resolve(args)
-	if err != nil {
+	if err != nil || !cmd.HasKeys() {
 		return derivation{db: db, names: texts(args), unknown: true}
 	}
 	d := derivation{db: db, names: texts(cmd.KeysOf(args, nil))}
@@ -197,23 +197,27 @@ func (s *staleKeys) empty() bool {
 // excluded reports whether the target is not expected to have the source's value of a key.
 func (a *attempt) excluded(k dbKey) bool { return a.stale.has(k) || a.skipped.has(k) }
 
-// writtenKeys asks the source for the keys of an unknown command. If the source does not tell,
-// every argument is treated as a key.
+// writtenKeys asks the source for the keys of an unknown command. If the source names none, copying
+// keys cannot make up for the command, so its failure is final.
 func (r *replayer) writtenKeys(d derivation) (keys []dbKey, err error) {
 	if !d.unknown {
 		return d.written, nil
 	}
 	reply, err := r.a.keyFinder.do(append([]string{"COMMAND", "GETKEYS"}, d.names...)...)
-	if isReply(err) {
-		for _, name := range d.names[1:] {
-			keys = append(keys, dbKey{d.db, name})
-		}
-		return keys, nil
+	if err != nil && (!isReply(err) || isTransient(string(reply.Str))) {
+		return nil, err
 	}
 	for _, e := range reply.Elems {
 		keys = append(keys, dbKey{d.db, string(e.Str)})
 	}
-	return keys, err
+	if len(keys) > 0 {
+		return keys, nil
+	}
+	guess := d.names[min(1, len(d.names)-1)] // as in firstKey
+	if reason, stale := r.a.stale.remove(dbKey{d.db, guess}); stale {
+		return nil, r.a.unsupported(d.db, guess, reason)
+	}
+	return nil, nil
 }
 
 func texts(args [][]byte) []string {
