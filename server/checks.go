@@ -38,6 +38,7 @@ func (s *session) checkACL(l *execContext, cmd *command.Command, args [][]byte) 
 	if s.may(cmd, args) {
 		return nil
 	}
+	s.noteForbidden(cmd, args)
 	return s.forbid(cmd, args, l.call.Now)
 }
 

@@ -44,7 +44,7 @@ func (s *session) mustRedirect() bool {
 	if s.redirecting != 0 || s.tx.Load() != nil || s.lossesSeen == s.srv.outages.Losses() {
 		return s.redirecting != 0
 	}
-	if !needsSelfRedirect(s.identity.Load().libName) {
+	if !needsSelfRedirect(s.library()) {
 		s.endRedirect()
 		return false
 	}

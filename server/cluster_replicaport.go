@@ -8,7 +8,8 @@ import (
 )
 
 // On the replica port, a node acts as a Redis Cluster replica of one master (package slots). It redirects
-// everything but reads to the cluster port of the slot's leader.
+// write commands to the cluster port of the slot's leader. A script is forwarded instead, because Redisson
+// sends scripts that only read to replicas, with EVAL.
 //
 // After READONLY, it answers reads for any slot, and forwards those for which it has no copy. In a cluster
 // with more nodes than copies, no node stores all slots of another, and clients do not expect a replica to

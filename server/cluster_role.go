@@ -26,7 +26,7 @@ func (srv *Server) slotView(viewer slots.Viewer) *slots.View {
 
 // slotView returns the cluster as the session's client sees it.
 func (s *session) slotView() *slots.View {
-	return s.srv.slotView(slots.Viewer{OnReplicaPort: s.onReplicaPort, AllCopies: s.identity.Load().libName == "cached-go"})
+	return s.srv.slotView(slots.Viewer{OnReplicaPort: s.onReplicaPort, AllCopies: s.library() == "cached-go"})
 }
 
 // followers are the nodes that have copies of what this one leads.

@@ -28,7 +28,7 @@ func (s *session) seesOneServer() bool {
 // every released version sends that name.
 func (s *session) mayDiscoverCluster() bool {
 	if s.seesOneServer() {
-		library := s.identity.Load().libName
+		library := s.library()
 		return library == "cached-go" || library == "cached-node"
 	}
 	return s.srv.mode.hasCluster()

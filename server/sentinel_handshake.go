@@ -35,17 +35,6 @@ const (
 
 func (c sentinelClient) inspects() bool { return c.phase >= handshakeExpected }
 
-// setLibrary records a name from CLIENT SETINFO LIB-NAME.
-func (s *session) setLibrary(name string) {
-	s.rename(func(who *identity) { who.libName = name })
-	if s.onWorker() { // a transaction is not a handshake, and viaSentinel belongs to the connection's thread
-		return
-	}
-	if s.viaSentinel.library = sentinel.IsStackExchange(name); s.viaSentinel.library {
-		s.expectHandshake()
-	}
-}
-
 // noteUnknownCommand recognizes StackExchange.Redis if it has sent another library name, or none.
 func (s *session) noteUnknownCommand(args [][]byte) {
 	if sentinel.IsProbe(args) {

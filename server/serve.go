@@ -44,7 +44,7 @@ func (d connHandler) Serve(c *network.Conn, in []byte) (used int) {
 func (d connHandler) HungUp(c *network.Conn) (keep bool) {
 	s := c.Session.(*session)
 	p := s.pending.Load()
-	return p != nil && !p.blocks() || p == nil && s.turn != nil || s.redirecting == redirectSoon
+	return p != nil && !p.blocks() || p == nil && s.turn != nil || s.redirecting == redirectSoon || s.viaSentinel.phase == handshakeHeld
 }
 
 // AllowsBacklog keeps the memory for long pipelines from clients that have not logged in.

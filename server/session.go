@@ -70,6 +70,7 @@ type consistency struct {
 // as a whole, never changed.
 type identity struct {
 	name, libName, libVer string
+	claimedLibrary        string // see session_library.go
 	user                  *acl.User
 }
 

@@ -35,6 +35,7 @@ func TestThreeNodes(t *testing.T) {
 		{"NothingWritesPastTheLog", nothingWritesPastTheLog},
 		{"BlockingCallsWaitAtTheLeader", blockingCallsWaitAtTheLeader},
 		{"TheReplicaPortIsAReplicaOfOneMaster", theReplicaPortIsAReplicaOfOneMaster},
+		{"TheSDKSeesAllCopiesWithoutPermissionToNameItself", theSDKSeesAllCopiesWithoutPermissionToNameItself},
 		{"TheClusterPortSendsClientsToTheLeader", theClusterPortSendsClientsToTheLeader},
 		{"CallsAboutAllKeysAreAboutWhatTheNodeLeads", callsAboutAllKeysAreAboutWhatTheNodeLeads},
 		{"BroadcastsSucceedOnEveryMaster", broadcastsSucceedOnEveryMaster},

@@ -75,3 +75,19 @@ func scanAll(t *testing.T, w *harness.Wire) (keys []string) {
 		}
 	}
 }
+
+// Libraries ignore a refused CLIENT SETINFO, so a narrow ACL user must not change the topology that they see.
+func theSDKSeesAllCopiesWithoutPermissionToNameItself(t *testing.T, c *testcluster.InProcess) {
+	admin, w := harness.DialWire(t, c.Nodes[0].Addr()), harness.DialWire(t, c.Nodes[0].AddrCluster())
+	harness.Expect(t, admin, "ACL SETUSER narrow on >secret +cluster +client|info", "OK")
+	harness.Expect(t, w, "AUTH narrow secret", "OK", "CLIENT SETINFO LIB-NAME cached-go", "(error) NOPERM...")
+	for _, r := range w.Call(t, "CLUSTER", "SLOTS").Elems {
+		if len(r.Elems) != 2+3 {
+			t.Errorf("a range lacks copies: %s", protocol.Format(r))
+		}
+	}
+	if info := w.Do(t, "CLIENT INFO"); strings.Contains(info, "cached-go") {
+		t.Errorf("the refused name is shown: %s", info)
+	}
+	harness.Expect(t, admin, "ACL DELUSER narrow", "(integer) 1")
+}

@@ -124,7 +124,7 @@ func TestPortScanFindsRefusalsOnly(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	want := []int{base, base + 1000, base + 2742, base + 10000, tlsPort}
+	want := []int{base, base + 1000, base + 2000, base + 2742, base + 10000, tlsPort}
 	slices.Sort(want)
 	ports := openPorts(t, "tcp", far)
 	if !slices.Equal(ports, want) {
