@@ -33,6 +33,11 @@ func (m *migration) attempt(ctx context.Context) (caughtUp bool, err error) {
 	a := &attempt{migration: m}
 	a.ctx, a.fail = context.WithCancelCause(ctx)
 	defer a.fail(nil)
+	if !m.claimed {
+		if err := m.checkAccess(); err != nil {
+			return false, err
+		}
+	}
 	if a.source, err = m.openSource(); isPermanent(err) {
 		return false, err
 	} else if err != nil {
@@ -55,7 +60,11 @@ func (m *migration) attempt(ctx context.Context) (caughtUp bool, err error) {
 	if m.Scan {
 		return false, a.copyByScan()
 	}
-	err = a.replicate()
+	m.printf("Until the cutover, TTLs on the target are extended by about 1,400 years.")
+	overflows := a.source.watchOverflows()
+	if err = a.replicate(); err != nil && !isPermanent(err) && ctx.Err() == nil {
+		err = overflows.explain(a.source, err)
+	}
 	return a.caughtUp, err
 }
 
@@ -160,10 +169,18 @@ func (a *attempt) monitor() (lag time.Duration, err error) {
 }
 
 func (a *attempt) checkHealth() error {
-	if err := a.replay.exclusively(a.target.checkCopy); err != nil {
+	if err := a.checkCopy(); err != nil {
 		return err
 	}
 	return a.source.checkTopology()
+}
+
+// checkCopy returns an error if the target has lost part of the copy.
+func (a *attempt) checkCopy() error {
+	if err := a.target.evictions.check(); err != nil {
+		return err
+	}
+	return a.replay.exclusively(a.target.checkMarker)
 }
 
 // ends reports whether err ends the attempt. Other errors, such as a failed query to the source,

@@ -93,6 +93,9 @@ func (f *follower) dial(context.Context) (net.Conn, error) {
 	if f.dialed && f.shard.partition != "" { // a feed cannot be resumed
 		f.fail(fmt.Errorf("replication of partition %s from the source node %s was interrupted", f.shard.partition, f.shard.node.addr))
 	}
+	if link := f.shard.link.Load(); link != nil && isAccessError(link.Figures().Broken) {
+		f.fail(permanent("the source %s refused the replication link: %w", f.shard.node.addr, link.Figures().Broken))
+	}
 	if f.ctx.Err() != nil {
 		return nil, context.Cause(f.ctx)
 	}

@@ -91,7 +91,7 @@ func Run(ctx context.Context, o Options) error {
 	m := &migration{Options: o, token: rand.Text(), sourceAddrs: []string{o.From.Addr}, targetAddrs: []string{o.To.Addr}, mayFlush: o.FlushTarget}
 	err := m.run(ctx)
 	if err != nil && m.claimed {
-		m.printf("The migration did not finish. Do not use the target: it holds an incomplete copy. Run this command again to copy the data from the start.")
+		m.reportUnfinished(err)
 	}
 	return err
 }
@@ -107,7 +107,7 @@ func (m *migration) run(ctx context.Context) error {
 			return nil
 		case ctx.Err() != nil:
 			return context.Cause(ctx)
-		case isPermanent(err) || !m.claimed:
+		case isPermanent(err) || isAccessError(err) || !m.claimed:
 			return err
 		case failures+1 == maxFailures:
 			return fmt.Errorf("gave up after %d tries: %w", maxFailures, err)

@@ -1,6 +1,7 @@
 package migrate
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -23,6 +24,9 @@ type node struct {
 	dial load.Dial
 	conn *respconn.Conn // nil: not connected
 	db   int            // selected on conn
+
+	noTouch bool          // reads must not count as accesses for eviction
+	timeout time.Duration // 0: stallTimeout
 }
 
 // batch is a pipeline of encoded commands.
@@ -48,10 +52,16 @@ func (n *node) connect() error {
 		return nil
 	}
 	conn, err := n.dial(n.addr)
-	if err == nil {
-		n.conn, n.db = respconn.NewWithStallTimeout(conn, stallTimeout), 0
+	if err != nil {
+		return err
 	}
-	return err
+	n.conn, n.db = respconn.NewWithStallTimeout(conn, cmp.Or(n.timeout, stallTimeout)), 0
+	if n.noTouch {
+		if _, err := n.do("CLIENT", "NO-TOUCH", "ON"); !isReply(err) { // the preflight warns of a refusal
+			return err
+		}
+	}
+	return nil
 }
 
 // pipeline sends a batch to the selected database and passes every reply to handle.

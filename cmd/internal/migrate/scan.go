@@ -16,7 +16,7 @@ func (a *attempt) copyByScan() error {
 		return err
 	}
 	libraries, err := a.source.primaries()[0].libraries()
-	if err != nil {
+	if err != nil && !isAccessError(err) { // the preflight has decided that the libraries may be left out
 		return err
 	}
 	for _, code := range libraries {
@@ -24,7 +24,7 @@ func (a *attempt) copyByScan() error {
 			return err
 		}
 	}
-	if err := a.target.checkCopy(); err != nil {
+	if err := a.checkCopy(); err != nil {
 		return err
 	}
 	if err := a.handOver(); err != nil {
@@ -42,6 +42,9 @@ func (a *attempt) scanSource(c *load.Copier) error {
 			if time.Since(shown) > time.Second {
 				shown = time.Now()
 				a.showCopyProgress()
+			}
+			if err := a.target.evictions.check(); err != nil {
+				return err
 			}
 			return a.copyPage(c, n, db, keys)
 		})

@@ -58,7 +58,7 @@ func (m *migration) openSource() (s *source, err error) {
 
 func (s *source) node(addr string) *node {
 	if s.nodes[addr] == nil {
-		s.nodes[addr] = &node{addr: addr, dial: s.Dial}
+		s.nodes[addr] = &node{addr: addr, dial: s.Dial, noTouch: true}
 	}
 	return s.nodes[addr]
 }

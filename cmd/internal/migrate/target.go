@@ -26,8 +26,9 @@ type target struct {
 	id       string // of the cached cluster, or else of the process
 	valkey   bool
 	capacity int64         // bytes; 0: unlimited
-	evicted  int64         // evicted_keys when the copy began
 	skew     time.Duration // the target's clock minus ours
+
+	evictions evictionWatch
 
 	partitions int // 0 unless the target is a cached cluster
 }
@@ -69,7 +70,7 @@ func (t *target) identify() error {
 	}
 	t.addrs, t.partitions = append([]string{t.addr}, cluster.addrs()...), cluster.Partitions
 	t.id, t.valkey = cmp.Or(cluster.Cluster, info["run_id"]), info["valkey_version"] != ""
-	t.capacity, t.evicted = cluster.total(info.int("maxmemory")), info.int("evicted_keys")
+	t.capacity = cluster.total(info.int("maxmemory"))
 	r, err := t.do("TIME")
 	if len(r.Elems) == 2 {
 		seconds, _ := protocol.ParseInt(r.Elems[0].Str)
@@ -97,12 +98,14 @@ func (a *attempt) prepareTarget() error {
 	}
 	if err := a.clearTarget(); err != nil {
 		if strings.Contains(err.Error(), "NOREPLICAS") || strings.Contains(err.Error(), "READONLY") {
-			return permanent("the target refuses writes: %w\nAn earlier migration from this server may have made it read-only. If so, run the undo commands that the earlier migration printed", load.Reason(err))
+			return permanent("the target refuses writes: %w\n%s", load.Reason(err), readOnlyAdvice)
 		}
 		return err
 	}
-	return nil
+	return t.watchEvictions()
 }
+
+const readOnlyAdvice = "If it is a replica, set --to to its primary. If it was the source of an earlier migration, run the undo commands that the migration printed"
 
 // checkDistinct prevents --flush-target from deleting the source.
 func (a *attempt) checkDistinct() error {
@@ -152,8 +155,8 @@ func (a *attempt) clearTarget() error {
 	}
 	// An interrupted FLUSHALL can delete the marker and leave other keys.
 	a.mayFlush = true
-	if marked || keys > 0 || len(libraries) > 0 {
-		if err := t.flushAll(); err != nil {
+	if marked || keys > 0 {
+		if _, err := t.do("FLUSHALL", "SYNC"); err != nil {
 			return err
 		}
 	}
@@ -161,28 +164,30 @@ func (a *attempt) clearTarget() error {
 		return err
 	}
 	a.claimed, a.mayFlush = true, a.FlushTarget
-	return nil
+	// The functions are deleted last, when the target has shown that it accepts writes.
+	if len(libraries) > 0 {
+		_, err = t.do("FUNCTION", "FLUSH")
+	}
+	return err
 }
 
-func (t *target) flushAll() error {
-	if _, err := t.do("FUNCTION", "FLUSH"); err != nil {
-		return err
+// reportUnfinished says what a migration that ended with err has left on the target.
+func (m *migration) reportUnfinished(err error) {
+	if errors.Is(err, errTakenOver) { // the data belongs to the other process
+		return
 	}
-	_, err := t.do("FLUSHALL", "SYNC")
-	return err
+	ttls := " Its keys with a TTL will not expire, because the migration extends TTLs by about 1,400 years until the cutover."
+	if m.Scan {
+		ttls = ""
+	}
+	m.printf("The migration did not finish. Do not use the target: it holds an incomplete copy.%s\n"+
+		"Run this command again to copy the data from the start, or delete the copy by running FLUSHALL and FUNCTION FLUSH on %s.", ttls, m.To.Addr)
 }
 
 var errTakenOver = permanentError{errors.New("another cached migrate process is now writing to the target: run only one migration per target")}
 
-// checkCopy returns an error if the target has lost part of the copy.
-func (t *target) checkCopy() error {
-	stats, err := t.info("stats")
-	if err != nil {
-		return err
-	}
-	if n := stats.int("evicted_keys") - t.evicted; n > 0 {
-		return permanent("the data does not fit in the target's memory: the target evicted %d keys. Raise the target's maxmemory and run the command again", n)
-	}
+// checkMarker returns an error if the target was flushed or another migration has claimed it.
+func (t *target) checkMarker() error {
 	marker, err := t.in(0, "GET", markerKey)
 	switch {
 	case err != nil:
