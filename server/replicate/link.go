@@ -45,6 +45,10 @@ type Options struct {
 	// Request replaces PSYNC, for a master that replies to another command in the same way.
 	Request []string
 
+	// Observer marks a follower that cannot take over from the master. It never acknowledges its
+	// real offset, so FAILOVER does not choose it and WAIT does not count it.
+	Observer bool
+
 	// Refresh, if set, updates User, Password, Port and Announce before each handshake.
 	Refresh func(*Options)
 }

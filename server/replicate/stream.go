@@ -201,8 +201,16 @@ func upper(word []byte) []byte {
 	return out
 }
 
+// observerOffset is what an observer acknowledges, which keeps the master from timing it out.
+// FAILOVER chooses a replica whose offset equals the master's. A master's offset starts at 0 and
+// grows by whole commands, so it is never 1.
+const observerOffset = "1"
+
 // ack tells the master how far we are.
 func (s *session) ack() error {
+	if s.o.Observer {
+		return s.say("REPLCONF", "ACK", observerOffset)
+	}
 	return s.say("REPLCONF", "ACK", strconv.FormatInt(s.Position().Offset, 10))
 }
 

@@ -44,6 +44,8 @@ A URL has the form redis://[[user]:password@]host[:port], or rediss://... for TL
 	addMigrationSideFlags(f, &from, &to)
 	f.BoolVar(&o.AutoCutover, "cutover", false, "cut over as soon as the target has caught up")
 	f.DurationVar(&o.MaxPause, "max-pause", 900*time.Millisecond, "abort a cutover that would pause the source's writers for longer than this `duration`")
+	f.BoolVar(&o.WritersStopped, "writers-stopped", false, "for a source without CONFIG: you stop the writers before the cutover, which verifies that instead of blocking writes")
+	f.StringSliceVar(&o.IgnoredServers, "ignore-server", nil, "cut over without checking or changing the replica or former replica at this `host:port` (repeatable)")
 	f.BoolVar(&o.FlushTarget, "flush-target", false, "delete all keys and functions on the target instead of requiring an empty target")
 	f.BoolVar(&o.SkipSizeCheck, "skip-size-check", false, "start even if the source's data seems larger than the target's maxmemory")
 	f.BoolVar(&o.SkipUnsupported, "skip-unsupported", false, "if a key cannot be migrated, report it and continue instead of stopping")
@@ -51,6 +53,9 @@ A URL has the form redis://[[user]:password@]host[:port], or rediss://... for TL
 	cmd.RunE = func(cmd *cobra.Command, _ []string) (err error) {
 		if o.Scan && o.AutoCutover {
 			return usageError("--scan makes a one-time copy, which has no cutover: remove --cutover")
+		}
+		if o.Scan && o.WritersStopped {
+			return usageError("--scan makes a one-time copy, which cannot detect writes: remove --writers-stopped")
 		}
 		if o.MaxPause < time.Millisecond {
 			return usageError("--max-pause must be at least 1ms")
@@ -114,9 +119,9 @@ func (s *migrationSide) dialSide(addr string) (net.Conn, error) {
 
 func runMigration(o migrate.Options, std streams) error {
 	outliveReader()
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	o.Changing = new(sync.Mutex)
+	ctx, stop := cancelOnSignal(o.Changing)
 	defer stop()
-	context.AfterFunc(ctx, stop) // a second signal ends the process immediately
 	screen := &migrationScreen{streams: std, terminal: node.IsTerminal(std.err)}
 	o.Print, o.Progress = screen.print, screen.progress
 	if !o.Scan && !o.AutoCutover {
@@ -127,11 +132,37 @@ func runMigration(o migrate.Options, std streams) error {
 	return migrate.Run(ctx, o)
 }
 
+// cancelOnSignal returns a context that the first terminating signal cancels. A second signal ends
+// the process as soon as changing is unlocked.
+func cancelOnSignal(changing sync.Locker) (ctx context.Context, stop func()) {
+	signals := make(chan os.Signal, 2)
+	signal.Notify(signals, os.Interrupt, syscall.SIGTERM, syscall.SIGQUIT, syscall.SIGABRT)
+	if !signal.Ignored(syscall.SIGHUP) { // as under nohup
+		signal.Notify(signals, syscall.SIGHUP)
+	}
+	ctx, cancel := context.WithCancelCause(context.Background())
+	go func() {
+		if first, ok := <-signals; ok {
+			cancel(fmt.Errorf("%v signal received", first))
+		}
+		if _, ok := <-signals; ok {
+			changing.Lock()
+			os.Exit(1)
+		}
+	}()
+	return ctx, func() {
+		signal.Stop(signals)
+		close(signals)
+		cancel(nil)
+	}
+}
+
 func readRequests(ctx context.Context, in io.Reader, requests chan<- migrate.Request, screen *migrationScreen) {
 	for lines := bufio.NewScanner(in); lines.Scan(); {
-		switch request := migrate.Request(strings.TrimSpace(lines.Text())); request {
-		case "":
-		case migrate.Compare, migrate.Cutover:
+		request := migrate.Request(strings.TrimSpace(lines.Text()))
+		switch _, ignores := request.Ignored(); {
+		case request == "":
+		case request == migrate.Compare, request == migrate.Cutover, ignores:
 			select {
 			case requests <- request:
 			case <-ctx.Done():

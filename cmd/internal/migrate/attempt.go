@@ -25,6 +25,7 @@ type attempt struct {
 
 	began    time.Time
 	copied   atomic.Int64 // keys
+	writes   writeCounter // only with WritersStopped
 	caughtUp bool         // at least once
 }
 
@@ -46,10 +47,16 @@ func (m *migration) attempt(ctx context.Context) (caughtUp bool, err error) {
 	defer a.source.close()
 	a.keyFinder = &node{addr: a.source.Addr, dial: a.source.Dial}
 	defer a.keyFinder.close()
+	if !m.Scan && !m.claimed {
+		m.inspectSource(a.source)
+	}
 	if a.target, err = m.openTarget(a.ctx); err != nil {
 		return false, fmt.Errorf("cannot use the target: %w", err)
 	}
 	defer a.target.close()
+	if err := a.checkCutover(); err != nil {
+		return false, err
+	}
 	if err := a.prepareTarget(); err != nil {
 		return false, err
 	}
@@ -172,7 +179,10 @@ func (a *attempt) checkHealth() error {
 	if err := a.checkCopy(); err != nil {
 		return err
 	}
-	return a.source.checkTopology()
+	if err := a.source.checkTopology(); err != nil {
+		return err
+	}
+	return a.watchPrimaries()
 }
 
 // checkCopy returns an error if the target has lost part of the copy.
@@ -191,6 +201,10 @@ func (a *attempt) ends(err error) bool {
 
 // serve handles a request, and reports whether the migration is complete.
 func (a *attempt) serve(request Request) (done bool, err error) {
+	if addr, ok := request.Ignored(); ok {
+		a.ignore(addr)
+		return false, nil
+	}
 	if request == Cutover {
 		err = a.cutOver()
 	} else {
@@ -203,14 +217,14 @@ func (a *attempt) serve(request Request) (done bool, err error) {
 		a.interrupted = request
 		return false, err
 	}
-	a.printf("Error: %v\nThe %s was aborted. The source still accepts writes, and replication continues. Type %q to retry.", err, request.noun(), request)
+	a.printf("Error: %v\nThe %s was aborted. %s, and replication continues. Type %q to retry.", err, request.noun(), a.describeSource(), request)
 	return false, nil
 }
 
 func (a *attempt) cutOverOnce() error {
 	err := a.cutOver()
 	if err != nil && !a.ends(err) {
-		return permanent("the cutover was aborted: %w. The source still accepts writes", err)
+		return permanent("the cutover was aborted: %w. %s", err, a.describeSource())
 	}
 	return err
 }

@@ -2,11 +2,13 @@ package migrate
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
-	"strconv"
 	"strings"
 	"time"
+
+	"github.com/cachedserver/cached/internal/errtext"
 )
 
 // finishTimeout limits the wait for the target while the source already refuses writes.
@@ -17,6 +19,10 @@ const finishTimeout = 10 * time.Second
 func (a *attempt) cutOver() error {
 	// Replay the backlog first, because it may hold a SWAPDB, which the steps below cannot follow.
 	if _, err := a.catchUp(compareTimeout); err != nil {
+		return err
+	}
+	quiet, err := a.observeSilence()
+	if err != nil {
 		return err
 	}
 	if _, err := a.replay.listChangedHashes(); err != nil {
@@ -34,26 +40,53 @@ func (a *attempt) cutOver() error {
 	if err != nil {
 		return err
 	}
-	var stopped time.Duration
-	if err = f.fenceReplicas(); err == nil {
-		err = a.replay.releaseDistant(c.took, 2*a.MaxPause+2*time.Second)
-	}
-	if err == nil {
+	defer f.close()
+	if err = a.replay.releaseDistant(c.took, 2*a.MaxPause+2*time.Second); err == nil {
 		err = c.shortenChangedHashes()
 	}
 	if err == nil {
-		stopped, err = a.switchWriters(c, f)
+		err = a.switchOrUndo(c, f, quiet)
+	}
+	if err == nil || isPermanent(err) {
+		return err
+	}
+	return cmp.Or(a.replay.holdAgain(), err)
+}
+
+// prepareFence returns the fence, if the source's primaries are still the ones in use.
+func (a *attempt) prepareFence() (*fence, error) {
+	f, err := a.openFence(a.source)
+	if err != nil {
+		return nil, err
+	}
+	a.foundFence = f.found
+	if err = f.verify(); err == nil && a.source.kind == singleServer {
+		err = a.checkSentinels(f.primaries[0].pinnedNode)
 	}
 	if err != nil {
-		if undoErr := f.undo(); undoErr != nil {
-			a.printf("Error: %v\nThe source may still refuse writes. To make it writable, run:\n%s", undoErr, f.undoCommands())
-			return permanentError{err}
-		}
-		return cmp.Or(a.replay.holdAgain(), err)
+		f.close()
+		return nil, err
 	}
-	f.persist()
-	a.reportCutover(c, f, stopped)
-	return nil
+	return f, nil
+}
+
+// switchOrUndo contains all changes to the source. It ends with all servers fenced and the target
+// complete, or with all servers released. It prints nothing before then, because printing can block.
+func (a *attempt) switchOrUndo(c *comparison, f *fence, quiet *silence) error {
+	a.Changing.Lock()
+	defer a.Changing.Unlock()
+	stopped, err := a.switchWriters(c, f, quiet)
+	if err == nil {
+		f.unpause()
+		a.reportCutover(c, f, stopped, f.persist())
+		return nil
+	}
+	undoErr := f.undo() // first, so that the paused writes succeed
+	if f.unpause(); undoErr != nil {
+		a.printf("Error: %v", undoErr)
+		return permanentError{err}
+	}
+	return err
 }
 
 // switchWriters returns the time from the start of the pause until the target was ready.
@@ -61,17 +94,22 @@ func (a *attempt) cutOver() error {
 // The pause is not needed for correctness, because the offsets are read again after the fence.
 // Its purpose is that writers see no error if the cutover is aborted. The source ends the pause by
 // itself after MaxPause, even if this process hangs or is killed.
-func (a *attempt) switchWriters(c *comparison, f *fence) (time.Duration, error) {
+func (a *attempt) switchWriters(c *comparison, f *fence, quiet *silence) (time.Duration, error) {
 	if err := a.checkHealth(); err != nil {
 		return 0, err
 	}
 	if _, err := a.catchUp(a.MaxPause); err != nil {
 		return 0, fmt.Errorf("%w (--max-pause is %v)", err, a.MaxPause)
 	}
+	if err := f.fenceReplicas(); err != nil {
+		return 0, err
+	}
+	if err := f.verify(); err != nil {
+		return 0, err
+	}
 	began := time.Now()
 	deadline := began.Add(a.MaxPause)
-	defer a.unpause()
-	if err := a.pause(); err != nil {
+	if err := f.pause(a.MaxPause); err != nil {
 		return 0, err
 	}
 	_, err := a.catchUp(time.Until(deadline))
@@ -86,8 +124,21 @@ func (a *attempt) switchWriters(c *comparison, f *fence) (time.Duration, error) 
 	if err := f.fencePrimaries(); err != nil {
 		return 0, err
 	}
-	err = a.finish(c, deadline)
-	return time.Since(began), err
+	// A replica that is promoted after this check already refuses writes.
+	if err := f.verify(); err != nil {
+		return 0, err
+	}
+	if err := quiet.check(); err != nil {
+		return 0, err
+	}
+	if err := a.finish(c, deadline); err != nil {
+		return 0, err
+	}
+	stopped := time.Since(began)
+	if err := quiet.check(); err != nil {
+		return 0, permanentError{errtext.Join(err, a.takeBack())}
+	}
+	return stopped, nil
 }
 
 // finish applies the last writes of the fenced source and hands the target over.
@@ -127,27 +178,55 @@ func (a *attempt) handOver() error {
 	}
 	a.mayFlush = true // in case the reply is lost
 	_, err := a.target.in(0, "DEL", markerKey)
-	return err
-}
-
-func (a *attempt) pause() error {
-	for _, n := range a.source.primaries() {
-		if _, err := n.do("CLIENT", "PAUSE", strconv.FormatInt(a.MaxPause.Milliseconds(), 10), "WRITE"); err != nil {
+	if !mayPass(err) {
+		return err
+	}
+	// The marker may be gone, so the only consistent way out is to complete the handover.
+	return a.insistOnTarget(func(t *target) error {
+		marker, err := t.in(0, "GET", markerKey)
+		if err != nil || len(marker.Str) == 0 {
 			return err
 		}
-	}
-	return nil
-}
-
-func (a *attempt) unpause() {
-	for _, n := range a.source.primaries() {
-		if _, err := n.do("CLIENT", "UNPAUSE"); err != nil {
-			a.printf("Cannot unpause writes on the source: %v. The pause expires by itself within %v.", err, a.MaxPause)
+		if string(marker.Str) != a.token {
+			return errTakenOver
 		}
-	}
+		_, err = t.do("DEL", markerKey)
+		return err
+	})
 }
 
-func (a *attempt) reportCutover(c *comparison, f *fence, stopped time.Duration) {
+// takeBack marks the target as incomplete again.
+func (a *attempt) takeBack() error {
+	return a.insistOnTarget(func(t *target) error {
+		_, err := t.in(0, "SET", markerKey, a.token, "NX")
+		return err
+	})
+}
+
+// insistOnTarget runs an idempotent step on new connections, which outlive the attempt's context.
+func (a *attempt) insistOnTarget(step func(*target) error) error {
+	return insist(func() error {
+		t, err := a.openTarget(context.WithoutCancel(a.ctx))
+		if err != nil {
+			return err
+		}
+		defer t.close()
+		if t.id != a.target.id {
+			return fmt.Errorf("the target %s: %w", t.addr, errOtherServer)
+		}
+		return step(t)
+	})
+}
+
+// describeSource returns a sentence about the source after an aborted cutover, without a full stop.
+func (m *migration) describeSource() string {
+	if m.foundFence {
+		return "The source still refuses writes because of an earlier cutover"
+	}
+	return "The source still accepts writes"
+}
+
+func (a *attempt) reportCutover(c *comparison, f *fence, stopped time.Duration, warnings string) {
 	var b strings.Builder
 	fmt.Fprintf(&b, "Cutover complete. The target was ready %v after writes to the source were paused.\n", stopped.Round(time.Millisecond))
 	if n := int64(len(c.busy)) + c.unchecked; n > 0 {
@@ -157,6 +236,11 @@ func (a *attempt) reportCutover(c *comparison, f *fence, stopped time.Duration) 
 	if n := len(a.skipped.all()); n > 0 {
 		fmt.Fprintf(&b, "%d keys were skipped.\n", n)
 	}
-	fmt.Fprintf(&b, "The source now refuses writes. Point the applications at the target.\nTo undo this and let the source accept writes, run:\n%s", f.undoCommands())
+	b.WriteString(warnings + f.describeUnfenced())
+	if a.blocksWrites(a.source) {
+		fmt.Fprintf(&b, "The source now refuses writes. Point the applications at the target.\nTo undo this and let the source accept writes, run:\n%s", undoCommands(f.nodes()))
+	} else {
+		b.WriteString("No client wrote to the source during the cutover. The source still accepts writes, and they will not reach the target. Point the applications at the target before you start them.")
+	}
 	a.Print(b.String())
 }

@@ -26,6 +26,8 @@ type shard struct {
 	partition string                         // number in a cached cluster; otherwise ""
 	link      atomic.Pointer[replicate.Link] // nil: not opened yet
 	stopAt    atomic.Pointer[int64]          // the offset at which the link waits; see recopy.go
+
+	failoverStuck bool // see watchPrimaries
 }
 
 func (sh *shard) loaded() bool {
@@ -48,7 +50,7 @@ func (a *attempt) openLinks() {
 	for _, sh := range a.source.shards {
 		f := &follower{attempt: a, shard: sh}
 		o := replicate.Options{
-			Dial: f.dial, To: f, Log: slog.New(slog.DiscardHandler),
+			Dial: f.dial, To: f, Observer: true, Log: slog.New(slog.DiscardHandler),
 			Timeout: func() time.Duration { return linkTimeout }, Limits: protocol.Limits{MaxCount: math.MaxInt32},
 		}
 		if sh.partition != "" {
@@ -181,6 +183,9 @@ func (f *follower) copyEntry(c *load.Copier, rd *rdb.Reader, e *rdb.Entry) error
 // Apply implements replicate.Follower.
 func (f *follower) Apply(db int, commands [][][]byte) error {
 	f.awaitRecopy()
+	if f.WritersStopped {
+		f.writes.count(commands)
+	}
 	return f.replay.locked(func() error { return f.replay.addAll(f.shard, db, commands) })
 }
 

@@ -18,6 +18,8 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"strings"
+	"sync"
 	"time"
 
 	"github.com/cachedserver/cached/cmd/internal/load"
@@ -36,7 +38,17 @@ type Request string
 const (
 	Compare Request = "compare"
 	Cutover Request = "cutover"
+	Ignore  Request = "ignore" // followed by an address; see Options.IgnoredServers
 )
+
+// Ignored returns the address in an Ignore request.
+func (r Request) Ignored() (addr string, ok bool) {
+	words := strings.Fields(string(r))
+	if len(words) != 2 || words[0] != string(Ignore) {
+		return "", false
+	}
+	return words[1], true
+}
 
 func (r Request) noun() string {
 	if r == Compare {
@@ -54,6 +66,14 @@ type Options struct {
 	SkipUnsupported bool // leave out the keys that the target rejects
 	Scan            bool // copy once with SCAN and DUMP, without following
 	AutoCutover     bool // cut over as soon as the target has caught up
+	WritersStopped  bool // the cutover verifies that no client writes, instead of blocking writes
+
+	// IgnoredServers are addresses of replicas or former replicas that a cutover neither checks nor fences.
+	IgnoredServers []string
+
+	// Changing is held while a cutover changes the source. If the process exits during that time,
+	// only some of the source's servers may refuse writes.
+	Changing sync.Locker
 
 	MaxPause time.Duration // for which a cutover may pause the source's writers
 	Requests <-chan Request
@@ -71,6 +91,9 @@ type migration struct {
 	claimed     bool     // this process has written to the target
 	mayFlush    bool     // the target may be flushed even without a marker
 	interrupted Request  // in progress when the last attempt ended, or ""
+
+	replicas   map[string]replicaSet // all that were ever seen, by the address of their primary
+	foundFence bool                  // an earlier run left the source fenced
 }
 
 // permanentError is a failure that another attempt would not fix.
@@ -89,6 +112,7 @@ const maxFailures = 6
 // Run migrates until the cutover is complete, a permanent error occurs or ctx is canceled.
 func Run(ctx context.Context, o Options) error {
 	m := &migration{Options: o, token: rand.Text(), sourceAddrs: []string{o.From.Addr}, targetAddrs: []string{o.To.Addr}, mayFlush: o.FlushTarget}
+	m.replicas = map[string]replicaSet{}
 	err := m.run(ctx)
 	if err != nil && m.claimed {
 		m.reportUnfinished(err)
