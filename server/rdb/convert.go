@@ -27,12 +27,7 @@ func (c *Converter) Close() { c.ks.Close() }
 // converted are the limits of packed collections while they are converted.
 var converted = value.Limits{Entries: 128, Bytes: 64, Ints: 512, Node: 8 << 10}
 
-// Payload appends the value of the entry at hand. ErrEmpty: there is none.
-func (c *Converter) Payload(dst []byte, r *Reader, e *Entry) ([]byte, error) {
-	return c.PayloadOf(dst, e.Key, r.Value)
-}
-
-// PayloadOf is like Payload, for the value that read passes to a sink.
+// PayloadOf appends the payload of the value that read passes to a sink. It returns ErrEmpty if there is none.
 func (c *Converter) PayloadOf(dst, key []byte, read func(Sink) error) ([]byte, error) {
 	c.db.Begin(0, false) // nothing expires
 	defer c.ks.Maintain(maintained)
@@ -64,6 +59,3 @@ func (t Type) Portable() bool {
 func (t Type) HasFieldExpiry() bool {
 	return t == typeHashFields || t == typeHashFieldsLP || t == typeValkeyFields
 }
-
-// RawPortable is like Raw for a Portable type, but the payload has the version of Redis 7.0.
-func (r *Reader) RawPortable(dst []byte) ([]byte, error) { return r.raw(dst, Version) }

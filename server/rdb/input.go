@@ -28,8 +28,10 @@ type input struct {
 
 	crc  uint64 // of all that was taken from r, if summing
 	sums bool
-	read int64   // bytes taken
-	tee  *[]byte // takes a copy of all that is read; nil: none
+	read int64 // bytes taken
+
+	tee    *[]byte // takes a copy of all that is read; nil: none
+	teeEnd int64   // the value of read at which tee stops growing
 
 	expansion int64 // bytes that decompression adds to the strings so far
 	overLimit bool  // a compressed string was longer than limit
@@ -64,7 +66,7 @@ func (in *input) full(b []byte) bool {
 	if in.sums {
 		in.crc = update(in.crc, b)
 	}
-	if in.tee != nil {
+	if in.tee != nil && in.read+int64(len(b)) <= in.teeEnd {
 		*in.tee = append(*in.tee, b...)
 	}
 	in.read += int64(len(b))

@@ -14,6 +14,17 @@ const footerLength = 2 + 8
 type Payload struct {
 	Body    []byte // type and value
 	version int
+
+	templates map[uint64][][]byte // of the file from which the value was captured
+}
+
+// Version returns the RDB version of the payload.
+func (p Payload) Version() int { return p.version }
+
+// Type returns the type of the value.
+func (p Payload) Type() Type {
+	in := input{rest: p.Body[1:], version: p.version}
+	return in.typeOfModule(typeIn(p.version, p.Body[0]))
 }
 
 // Seal appends the footer to type and value.
@@ -49,7 +60,7 @@ func Newer(payload []byte) bool {
 
 // Read reads the value into a sink; nil only checks it.
 func (p Payload) Read(lim Limits, sink Sink) error {
-	in := input{rest: p.Body[1:], limit: lim.string(), version: p.version}
+	in := input{rest: p.Body[1:], limit: lim.string(), version: p.version, templates: p.templates}
 	err := in.value(in.typeOfModule(typeIn(p.version, p.Body[0])), sink)
 	if err == nil && len(in.rest) > 0 {
 		err = ErrFormat

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"strconv"
 
 	"github.com/cachedserver/cached/internal/errtext"
@@ -318,14 +319,12 @@ func (r *Reader) Skip() error {
 
 // Raw appends the value with its type and a footer: what RESTORE takes, by whoever knows
 // files of the same version.
-func (r *Reader) Raw(dst []byte) ([]byte, error) { return r.raw(dst, max(r.in.version, 6)) }
-
-func (r *Reader) raw(dst []byte, version int) ([]byte, error) {
+func (r *Reader) Raw(dst []byte) ([]byte, error) {
 	dst = append(dst, r.entry.Type.number())
-	r.in.tee = &dst
+	r.in.tee, r.in.teeEnd = &dst, math.MaxInt64
 	err := r.Skip()
 	r.in.tee = nil
-	return Seal(dst, uint16(version)), err
+	return Seal(dst, uint16(max(r.in.version, 6))), err
 }
 
 // Kind is the kind of a type; ok is false for what cached cannot hold.

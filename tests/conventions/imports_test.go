@@ -113,7 +113,7 @@ cmd/internal/logqueue:
 cmd/internal/node: internal/errtext cmd/internal/logqueue server server/config +server
 cmd/apptier/internal: internal/errtext client client/clientprom cluster/ring cluster/secret
 cmd/apptier: cmd/internal/logqueue cmd/apptier/internal client client/clientprom cmd/internal/node
-cmd/internal/load: internal/errtext internal/respconn protocol server/rdb server/value
+cmd/internal/load: internal/respconn protocol server/rdb server/value
 cmd/internal/progress:
 cmd/internal/backup: internal/errtext internal/respconn cmd/internal/load cmd/internal/progress protocol server/backup server/rdb
 cmd/internal/migrate: internal/errtext internal/respconn cmd/internal/load protocol server/command server/rdb server/replicate

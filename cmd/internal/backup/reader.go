@@ -14,7 +14,6 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/cachedserver/cached/cmd/internal/load"
 	"github.com/cachedserver/cached/internal/errtext"
 	"github.com/cachedserver/cached/server/backup"
 	"github.com/cachedserver/cached/server/rdb"
@@ -25,7 +24,6 @@ type Backup struct {
 	Manifest *Manifest
 	Shared   backup.Shared
 
-	long  map[string]*load.Lengths // which values of a file are long, known when it was checked
 	open  func(name string) (io.ReadCloser, error)
 	close func() error
 }
@@ -205,7 +203,6 @@ func (b *Backup) Check(p *Progress, seen func(e *rdb.Entry) error) error {
 	p.Parts.Store(int64(b.Manifest.Partitions))
 	p.Begun.Store(int64(b.Manifest.Partitions))
 	p.Total.Store(b.Manifest.Keys)
-	b.long = map[string]*load.Lengths{}
 	for _, file := range b.Manifest.Files {
 		if file.Partition == nil {
 			if err := b.checkShared(file); err != nil {
@@ -227,8 +224,6 @@ func (b *Backup) checkKeys(file File, p *Progress, seen func(e *rdb.Entry) error
 		return err
 	}
 	defer in.Close()
-	lengths := &load.Lengths{}
-	b.long[file.Name] = lengths
 	keys, now := int64(0), time.Now().UnixMilli()
 	rd, err := rdb.NewReader(in, rdb.Limits{})
 	for err == nil {
@@ -243,7 +238,7 @@ func (b *Backup) checkKeys(file File, p *Progress, seen func(e *rdb.Entry) error
 				return err
 			}
 		}
-		err = lengths.Skip(rd)
+		err = rd.Skip()
 	}
 	if wrong := in.verdict(); wrong != nil {
 		return wrong

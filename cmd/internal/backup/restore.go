@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -133,16 +134,18 @@ func (d *Destination) keys(ctx context.Context, b *Backup, p *Progress) (load.Co
 			t := load.NewTarget(d.Dial, d.addrs...)
 			defer t.Close()
 			for file := range files {
-				l := load.Loader{To: t, Replace: d.Replace, Missing: d.Missing, Own: d.server.Cached != "", Valkey: d.server.Valkey != "", Long: b.long[file.Name].Long, Seen: func() error {
+				l := load.New(ctx, t, load.Options{Server: d.server, Replace: d.Replace, Missing: d.Missing})
+				err := b.load(l, file, load.FileOptions{ReadThrough: d.server.Cached != "", Seen: func() error {
 					p.Keys.Add(1)
-					return context.Cause(ctx)
-				}}
-				if err := b.load(&l, file); err != nil {
+					return nil
+				}})
+				loaded, closeErr := l.Close()
+				if err := cmp.Or(err, closeErr); err != nil {
 					stop(err)
 				}
 				p.Done.Add(1)
 				mu.Lock()
-				count.Add(l.Count)
+				count.Add(loaded)
 				mu.Unlock()
 			}
 		})
@@ -161,7 +164,7 @@ func (d *Destination) keys(ctx context.Context, b *Backup, p *Progress) (load.Co
 	return count, context.Cause(ctx)
 }
 
-func (b *Backup) load(l *load.Loader, file File) error {
+func (b *Backup) load(l *load.Loader, file File, o load.FileOptions) error {
 	in, err := b.open(file.Name)
 	if err != nil {
 		return err
@@ -171,5 +174,5 @@ func (b *Backup) load(l *load.Loader, file File) error {
 	if err != nil {
 		return err
 	}
-	return l.File(rd)
+	return l.File(rd, o)
 }

@@ -1,10 +1,13 @@
 package cli
 
 import (
+	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"io"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/cachedserver/cached/cmd/internal/load"
@@ -68,11 +71,13 @@ func (o *importOptions) run(file string, std streams) error {
 	}
 	server, _ := t.Identify() // a user who may not ask that may import: a Redis Cluster is noticed later
 	bar := progressBar{out: o.out, shown: node.IsTerminal(o.out), total: size}
-	l := load.Loader{To: t, Replace: o.replace, Functions: true, Valkey: server.Valkey != ""}
-	l.Seen = func() error { bar.show(rd.Offset(), l.Count.Keys); return nil }
 	began := time.Now()
 	before, infoErr := t.Evicted()
-	err = l.File(rd)
+	var stored atomic.Int64
+	l := load.New(context.Background(), t, load.Options{Server: server, Replace: o.replace, Stored: &stored})
+	err = l.File(rd, load.FileOptions{Functions: true, Seen: func() error { bar.show(rd.Offset(), stored.Load()); return nil }})
+	c, closeErr := l.Close()
+	err = cmp.Or(err, closeErr)
 	bar.clear()
 	if errors.Is(err, io.ErrUnexpectedEOF) && isTruncated(rd) {
 		err = fmt.Errorf("%s is truncated (%w). Import an intact copy", file, err)
@@ -82,7 +87,7 @@ func (o *importOptions) run(file string, std streams) error {
 			fmt.Fprintf(std.err, "note: %d keys were evicted during the import. Some imported keys may be missing: raise maxmemory and import again\n", after-before)
 		}
 	}
-	c, left := l.Count, rd.LeftOut()
+	left := rd.LeftOut()
 	return errtext.Join(err, o.output.print(std.out, imported{c.Keys, c.There, c.Expired, c.Libraries, int64(left.Keys), left.String(), rd.Modules(), time.Since(began).Seconds(), o.addr}))
 }
 

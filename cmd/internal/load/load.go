@@ -1,243 +1,315 @@
-// Package load puts the keys of RDB files into running servers: cached, Redis, or all masters
-// of a Redis Cluster.
+// Package load stores keys in running servers: cached, Redis, or all masters of a Redis Cluster.
+// cached restore, import and migrate all use it.
 //
-// A Loader reads a file and makes one RESTORE of each key. A Target gathers such commands, sends
-// them together to whoever has their slots, and sends again what a server was not ready for. A
-// value that is too long for one command goes element by element. A Copier does the work of a
-// Loader over several connections, for input that can be read only once.
-//
-// It leaves to others which files there are, and what else belongs to a backup.
+// A Loader turns each value of an RDB file or DUMP payload into one command, and sends the commands
+// in batches. It sends a value that is too long for one command in parts, so its memory does not
+// depend on the size of a collection. A Target routes commands by slot and retries them.
 package load
 
 import (
-	"bytes"
+	"cmp"
+	"context"
 	"errors"
 	"fmt"
-	"io"
+	"math"
 	"strconv"
 	"strings"
-	"time"
+	"sync"
+	"sync/atomic"
 
+	"github.com/cachedserver/cached/internal/respconn"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/rdb"
-	"github.com/cachedserver/cached/server/value"
 )
 
-// Loader puts the keys of files into a target.
-type Loader struct {
-	To      *Target
-	Replace bool // keys that are there are overwritten; else they are left alone
-	Own     bool // the target is cached, and takes what only cached knows of a key
-	Valkey  bool // the target is Valkey, which takes no payload of Redis 7.4 or newer
+// Options are fixed for the life of a Loader.
+type Options struct {
+	Server      Server        // the kind of target
+	Connections int           // to each server, for batches; at least one is used
+	Replace     bool          // overwrite existing keys
+	Missing     bool          // do not overwrite existing keys with read-through values either
+	Stored      *atomic.Int64 // if not nil, counts the stored keys while the Loader runs
 
-	// Missing has keys of the read-through family, which the target would overwrite, left alone
-	// where they are there, as others are without Replace.
-	Missing bool
+	// UseSet stores strings with SET NX, which is faster than RESTORE because no replica has to
+	// verify a checksum. It needs Redis 6.2, and excludes Replace.
+	UseSet bool
 
-	// Functions has libraries of functions loaded that files hold, in the place of those of
-	// their names.
-	Functions bool
+	// FieldExpires, if not nil, is called with the expiry time of each hash field that has one.
+	FieldExpires func(key string, at int64)
 
-	// Long tells whether the value of a file's n-th key is too long for one command. nil: none is.
-	Long func(n int) bool
+	// Refused is called, from any goroutine, for a key that the target rejects or already has.
+	// Loading continues if it returns nil. Without it, an existing key is counted and left
+	// alone, and a rejection is an error.
+	Refused func(key Key, reply respconn.ReplyError) error
+}
 
-	// Seen is called for each key; an error ends the loading. nil: nobody wants to know.
-	Seen func() error
-
-	Count Count
-
-	payload []byte
-	newer   *rdb.Converter // of a file that older servers do not read; nil: it is none
+// Key says where a value belongs and when it expires.
+type Key struct {
+	DB       int
+	Name     string
+	ExpireAt int64 // ms; 0: never
 }
 
 // Count is what became of the keys.
 type Count struct {
 	Keys      int64 // that were stored
-	There     int64 // left alone, for the target has them
+	There     int64 // left alone, because the target has them
 	Expired   int64 // left out
 	Libraries int64
 }
 
-// Add adds up.
+// Add adds o to c.
 func (c *Count) Add(o Count) {
 	c.Keys, c.There, c.Expired, c.Libraries = c.Keys+o.Keys, c.There+o.There, c.Expired+o.Expired, c.Libraries+o.Libraries
 }
 
-// File puts all keys of a file into the target.
-func (l *Loader) File(rd *rdb.Reader) error {
-	now := time.Now().UnixMilli()
-	if rd.Version() > rdb.VersionFields {
-		c, err := rdb.NewConverter()
-		if err != nil {
-			return err
-		}
-		defer c.Close()
-		l.newer = c
-	}
-	rd.Aside.Hidden = func(db int, key, payload []byte) error { return l.hidden(db, key, payload, now) }
-	for n := 0; ; n++ {
-		e, err := rd.Next()
-		switch {
-		case err == io.EOF:
-			return l.To.Flush()
-		case err != nil:
-			return fmt.Errorf("cannot read the file at byte %d: %w", rd.Offset(), err)
-		case e.Function != nil:
-			n--
-			err = l.library(e.Function)
-		case e.ExpireAt != 0 && e.ExpireAt <= now:
-			l.Count.Expired++
-			err = rd.Skip()
-		default:
-			err = l.key(rd, e, n)
-		}
-		if err == nil && l.Seen != nil && e.Function == nil {
-			err = l.Seen()
-		}
-		if err == nil && l.To.full() {
-			err = l.To.Flush()
-		}
-		if err != nil {
-			return err
-		}
-	}
+// Loader stores keys in a target, in any order. One goroutine uses it.
+type Loader struct {
+	o       Options
+	ctx     context.Context
+	fail    context.CancelCauseFunc
+	to      *Target        // for the commands that are not batched
+	convert *rdb.Converter // nil until it is needed
+	buf     []byte
+	out     protocol.Writer
+
+	pending [slotRanges]batch
+	batches chan batch
+	workers sync.WaitGroup
+
+	keys, there        atomic.Int64
+	expired, libraries int64
 }
 
-func (l *Loader) library(code []byte) error {
-	if !l.Functions {
-		return nil
-	}
-	l.Count.Libraries++
-	if err := l.To.Flush(); err != nil { // the first key shows whether there are several masters
-		return err
-	}
-	return l.To.AskMasters("FUNCTION", "LOAD", "REPLACE", string(code))
+// batch holds the commands for one range of hash slots. A cluster stores a batch faster if it
+// spans few partitions, because each partition needs its own log entry.
+type batch struct {
+	db       int
+	commands []*command
+	bytes    int
 }
 
-func (l *Loader) key(rd *rdb.Reader, e *rdb.Entry, n int) (err error) {
-	if err := l.To.Select(e.DB); err != nil {
-		return err
+const (
+	// LongValue is the length in a file above which a value is sent in parts.
+	LongValue = 16 << 20
+
+	convertBytes   = 1 << 20 // a longer value is sent in parts instead of being converted in memory
+	unbatchedBytes = 4 << 20 // only one longer command is in memory at a time
+	pendingBytes   = batchBytes / 2
+	slotRanges     = 16
+)
+
+// New starts a Loader. The caller must call Close, and must not use the target until then.
+func New(ctx context.Context, to *Target, o Options) *Loader {
+	l := &Loader{o: o, to: to, batches: make(chan batch)}
+	l.ctx, l.fail = context.WithCancelCause(ctx)
+	for range max(o.Connections, 1) {
+		t := NewTarget(to.dial, to.addrs...)
+		t.slots = to.slots
+		l.workers.Go(func() { l.work(t) })
 	}
-	key := string(e.Key)
-	switch _, held := e.Type.Kind(); {
-	case !held:
-		err = rd.PassOver()
-	case l.Long != nil && l.Long(n):
-		err = l.long(rd, e)
-	case e.Lease != nil && l.Own:
-		text := leased{lease: e.Lease}
-		if err = rd.Value(&text); err == nil {
-			l.restoreLeased(key, text.payload, true)
+	return l
+}
+
+// Close waits until all keys are stored, and returns the first error.
+func (l *Loader) Close() (Count, error) {
+	for i := range l.pending {
+		l.dispatch(&l.pending[i])
+	}
+	close(l.batches)
+	l.workers.Wait()
+	if l.convert != nil {
+		l.convert.Close()
+	}
+	defer l.fail(nil)
+	return Count{l.keys.Load(), l.there.Load(), l.expired, l.libraries}, context.Cause(l.ctx)
+}
+
+// Entry stores the value of the entry that rd.Next returned.
+func (l *Loader) Entry(key Key, rd *rdb.Reader, e *rdb.Entry) error {
+	limit := LongValue
+	switch kind, _ := e.Type.Kind(); {
+	case kind == rdb.String && l.o.UseSet:
+		return rd.Value(stringSink{take: func(text []byte) error { return l.set(key, text) }})
+	case kind == rdb.Bloom: // no command adds a part to a filter
+		limit = math.MaxInt >> 1
+	}
+	parts := &longValue{l: l, key: key}
+	p, err := rd.Capture(l.buf, limit, parts)
+	if p.Body == nil {
+		return parts.finish(err)
+	}
+	if cap(p.Body) <= batchBytes {
+		l.buf = p.Body
+	}
+	return l.Payload(key, p)
+}
+
+// Payload stores a value that is in memory. It converts the value if the target may not read its format.
+func (l *Loader) Payload(key Key, p rdb.Payload) (err error) {
+	t, version := p.Type(), p.Version()
+	kind, supported := t.Kind()
+	read := func(s rdb.Sink) error { return p.Read(rdb.Limits{}, s) }
+	if t.HasFieldExpiry() && l.o.FieldExpires != nil {
+		if err := read(fieldSink{l: l, key: key.Name}); err != nil && !errors.Is(err, rdb.ErrEmpty) {
+			return err
 		}
-	case l.newer != nil:
-		if l.payload, err = l.newer.Payload(l.payload[:0], rd, e); errors.Is(err, rdb.ErrEmpty) {
+	}
+	var payload []byte
+	switch {
+	case !supported:
+		return rdb.ErrNoType
+	case kind == rdb.String && l.o.UseSet:
+		return read(stringSink{take: func(text []byte) error { return l.set(key, text) }})
+	case t.Portable():
+		payload = rdb.Seal(p.Body, uint16(min(version, rdb.Version)))
+	case version <= rdb.Version && !t.HasFieldExpiry(), version <= rdb.VersionFields && l.o.Server.Cached != "":
+		payload = rdb.Seal(p.Body, uint16(version))
+	case len(p.Body) <= convertBytes || kind == rdb.Bloom:
+		if payload, err = l.converted(key, read); errors.Is(err, rdb.ErrEmpty) {
 			return nil
-		} else if err == nil {
-			err = l.restore(key, e.ExpireAt, rdb.VersionFields)
-		}
-	default:
-		if l.payload, err = rd.Raw(l.payload[:0]); err == nil {
-			err = l.restore(key, e.ExpireAt, rd.Version())
-		}
-	}
-	if err != nil {
-		return fmt.Errorf("key %q: %w", key, err)
-	}
-	return nil
-}
-
-// restore adds the command that makes a key of its payload.
-func (l *Loader) restore(key string, expireAt int64, version int) error {
-	if l.Valkey && rdb.Newer(l.payload) {
-		p, err := rdb.Open(l.payload)
-		if err != nil {
+		} else if err != nil {
 			return err
 		}
-		return l.inParts(key, expireAt, func(v rdb.Sink) error { return p.Read(rdb.Limits{}, v) }, nil)
 	}
-	out := &l.To.out
-	out.Array(5 + bit(l.Replace))
+	if kind != rdb.Bloom && (payload == nil || len(payload) > LongValue || l.o.Server.Valkey != "" && rdb.Newer(payload)) {
+		parts := &longValue{l: l, key: key}
+		return parts.finish(read(parts))
+	}
+	return l.restore(key, payload, min(version, rdb.VersionFields))
+}
+
+// converted returns a value in the oldest format that can hold it.
+func (l *Loader) converted(key Key, read func(rdb.Sink) error) (payload []byte, err error) {
+	if l.convert == nil {
+		if l.convert, err = rdb.NewConverter(); err != nil {
+			return nil, err
+		}
+	}
+	return l.convert.PayloadOf(nil, []byte(key.Name), read)
+}
+
+func (l *Loader) restore(key Key, payload []byte, version int) error {
+	out := &l.out
+	out.Grow(len(key.Name) + len(payload) + 96)
+	out.Array(5 + bit(l.o.Replace))
 	out.BulkString("RESTORE")
-	out.BulkString(key)
-	out.BulkInt(expireAt)
-	out.Bulk(l.payload)
+	out.BulkString(key.Name)
+	out.BulkInt(key.ExpireAt)
+	out.Bulk(payload)
 	out.BulkString("ABSTTL")
-	if l.Replace {
+	if l.o.Replace {
 		out.BulkString("REPLACE")
 	}
-	l.To.add(&command{about: about(key), slot: slotOf(key), done: func(r protocol.Reply, again bool) error {
-		return l.restored(key, r, again, version)
-	}})
-	return nil
-}
-
-func (l *Loader) restored(key string, r protocol.Reply, again bool, version int) error {
-	text := string(r.Str)
-	switch {
-	case r.Kind != protocol.ErrorKind:
-	case strings.HasPrefix(text, "BUSYKEY") && again: // it was done the first time
-	case strings.HasPrefix(text, "BUSYKEY"):
-		l.Count.There++
-		return nil
-	case strings.Contains(text, "payload version"), strings.Contains(text, "Bad data format"):
-		return fmt.Errorf("the server rejected %s: %s. The file uses RDB version %d, which the server may not support", about(key), text, version)
-	default:
-		return fmt.Errorf("the server rejected %s: %s", about(key), text)
-	}
-	l.Count.Keys++
-	return nil
-}
-
-// leased takes the value of a key of the read-through family.
-type leased struct {
-	nowhere
-	lease, payload []byte
-}
-
-func (l *leased) String(v []byte) error {
-	l.payload = append(bytes.Clone(l.lease), v...)
-	return nil
-}
-
-// hidden takes a key that only the read-through family sees: a value that may be served while it
-// is loaded anew, or the answer that there is none. Whoever was loading it is gone.
-func (l *Loader) hidden(db int, key, payload []byte, now int64) error {
-	v, text, ok := value.ReadLease(payload)
-	v.Unclaim()
-	if !l.Own || !ok || v.Form != value.Filled && v.Form != value.Negative || v.End() <= now && v.End() != 0 {
-		return nil
-	}
-	if err := l.To.Select(db); err != nil {
-		return err
-	}
-	head := make([]byte, v.Len())
-	v.Put(head)
-	l.restoreLeased(string(key), append(head, text...), false)
-	return nil
-}
-
-// restoreLeased adds the command that makes a key of the read-through family.
-func (l *Loader) restoreLeased(key string, payload []byte, counts bool) {
-	if l.Missing {
-		l.To.out.Command("EVAL", leaseUnlessThere, "1", key, string(payload))
-	} else {
-		l.To.out.Command("LEASERESTORE", key, string(payload))
-	}
-	l.To.add(&command{about: about(key), slot: slotOf(key), done: func(r protocol.Reply, again bool) error {
-		switch there := l.Missing && r.Int == 0 && !again; {
-		case !counts:
-		case there:
-			l.Count.There++
-		default:
-			l.Count.Keys++
+	return l.add(key, func(r protocol.Reply, again bool) error {
+		err := l.settle(key, refusalIn(r), again)
+		if err != nil && l.o.Refused == nil && (strings.Contains(string(r.Str), "payload version") || strings.Contains(string(r.Str), "Bad data format")) {
+			return fmt.Errorf("%w. The file uses RDB version %d, which the server may not support", err, version)
 		}
-		return failure(about(key), r)
-	}})
+		return err
+	})
 }
 
-const leaseUnlessThere = `if redis.call('EXISTS', KEYS[1]) == 1 then return 0 end
-redis.call('LEASERESTORE', KEYS[1], ARGV[1])
-return 1`
+// set never replaces a key, so that a delayed duplicate cannot overwrite later writes.
+func (l *Loader) set(key Key, text []byte) error {
+	if len(text) > LongValue {
+		parts := &longValue{l: l, key: key}
+		return parts.finish(parts.String(text))
+	}
+	out := &l.out
+	out.Grow(len(key.Name) + len(text) + 96)
+	out.Array(4 + 2*bit(key.ExpireAt != 0))
+	out.BulkString("SET")
+	out.BulkString(key.Name)
+	out.Bulk(text)
+	out.BulkString("NX")
+	if key.ExpireAt != 0 {
+		out.BulkString("PXAT")
+		out.BulkInt(key.ExpireAt)
+	}
+	return l.add(key, func(r protocol.Reply, again bool) error {
+		if len(r.Str) == 0 {
+			return l.settle(key, errExists, again)
+		}
+		return l.settle(key, refusalIn(r), again)
+	})
+}
+
+const errExists = respconn.ReplyError("BUSYKEY Target key name already exists.")
+
+// refusalIn returns the text of an error reply, and "" for any other reply.
+func refusalIn(r protocol.Reply) respconn.ReplyError {
+	if r.Kind != protocol.ErrorKind {
+		return ""
+	}
+	return respconn.ReplyError(r.Str)
+}
+
+// settle counts a key or reports its refusal. again means that an earlier attempt may have stored the key.
+func (l *Loader) settle(key Key, refusal respconn.ReplyError, again bool) error {
+	switch exists := strings.HasPrefix(string(refusal), "BUSYKEY"); {
+	case refusal == "" || exists && again:
+		l.keys.Add(1)
+		if l.o.Stored != nil {
+			l.o.Stored.Add(1)
+		}
+	case l.o.Refused != nil:
+		return l.o.Refused(key, refusal)
+	case exists:
+		l.there.Add(1)
+	default:
+		return fmt.Errorf("the server rejected %s: %w", about(key.Name), refusal)
+	}
+	return nil
+}
+
+// add queues the command that was written to l.out.
+func (l *Loader) add(key Key, done func(r protocol.Reply, again bool) error) error {
+	c := &command{key: key.Name, slot: slotOf(key.Name), frame: takeFrame(&l.out), done: done}
+	if len(c.frame) > unbatchedBytes {
+		l.send(l.to, batch{db: key.DB, commands: []*command{c}})
+		return context.Cause(l.ctx)
+	}
+	b := &l.pending[c.slot*slotRanges/protocol.Slots]
+	if b.db != key.DB {
+		l.dispatch(b)
+	}
+	b.db, b.commands, b.bytes = key.DB, append(b.commands, c), b.bytes+len(c.frame)
+	if len(b.commands) < batchCommands && b.bytes < pendingBytes {
+		return nil
+	}
+	l.dispatch(b)
+	return context.Cause(l.ctx)
+}
+
+func (l *Loader) dispatch(b *batch) {
+	if len(b.commands) == 0 {
+		return
+	}
+	select {
+	case l.batches <- *b:
+	case <-l.ctx.Done():
+	}
+	*b = batch{commands: make([]*command, 0, len(b.commands))}
+}
+
+func (l *Loader) work(t *Target) {
+	defer t.Close()
+	for b := range l.batches {
+		l.send(t, b)
+	}
+}
+
+func (l *Loader) send(t *Target, b batch) {
+	if l.ctx.Err() != nil {
+		return
+	}
+	err := t.Select(b.db)
+	t.queue = b.commands
+	if err = cmp.Or(err, t.Flush()); err != nil {
+		l.fail(err)
+	}
+}
 
 func about(key string) string { return "key " + strconv.Quote(key[:min(len(key), 100)]) }
 
@@ -250,14 +322,33 @@ func bit(b bool) int {
 	return 0
 }
 
-// nowhere is a sink that takes nothing.
-type nowhere struct{}
+// stringSink is the sink for a value that must be a string.
+type stringSink struct {
+	rdb.Sink // nil, because a reader calls only String for a string
+	take     func(text []byte) error
+}
 
-var errKind = errors.New("the value in the file does not match its declared type")
+// String implements rdb.Sink.
+func (s stringSink) String(text []byte) error { return s.take(text) }
 
-func (nowhere) Begin(rdb.Kind, int) error         { return errKind }
-func (nowhere) String([]byte) error               { return errKind }
-func (nowhere) Element([]byte) error              { return errKind }
-func (nowhere) Field([]byte, []byte, int64) error { return errKind }
-func (nowhere) Member([]byte, float64) error      { return errKind }
-func (nowhere) Stream(any) error                  { return errKind }
+// fieldSink is the sink that reports the expiry times of a hash's fields.
+type fieldSink struct {
+	rdb.Sink // nil, because a reader calls only Begin and Field for a hash
+	l        *Loader
+	key      string
+}
+
+// Begin implements rdb.Sink.
+func (fieldSink) Begin(rdb.Kind, int) error { return nil }
+
+// Field implements rdb.Sink.
+func (s fieldSink) Field(_, _ []byte, expireAt int64) error {
+	s.l.fieldExpires(s.key, expireAt)
+	return nil
+}
+
+func (l *Loader) fieldExpires(key string, at int64) {
+	if at != 0 && l.o.FieldExpires != nil {
+		l.o.FieldExpires(key, at)
+	}
+}

@@ -2,6 +2,7 @@ package load
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"io"
 	"net"
@@ -92,10 +93,12 @@ func load(t *testing.T, keys int, addrs ...string) (Count, error) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	l := Loader{To: NewTarget(func(addr string) (net.Conn, error) { return net.Dial("tcp", addr) }, addrs...)}
-	defer l.To.Close()
-	err = l.File(rd)
-	return l.Count, err
+	to := NewTarget(func(addr string) (net.Conn, error) { return net.Dial("tcp", addr) }, addrs...)
+	defer to.Close()
+	l := New(t.Context(), to, Options{})
+	err = l.File(rd, FileOptions{})
+	count, closeErr := l.Close()
+	return count, cmp.Or(err, closeErr)
 }
 
 func TestKeysGoToTheMastersOfTheirSlots(t *testing.T) {

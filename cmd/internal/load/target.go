@@ -2,6 +2,7 @@ package load
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"net"
@@ -37,8 +38,9 @@ type Target struct {
 
 // command is kept until its reply is there.
 type command struct {
-	about string // for people
-	slot  int    // of its key; -1: it has none
+	about string // for people; "": it is about key
+	key   string
+	slot  int // of its key; -1: it has none
 	frame []byte
 	at    string // the server that it must go to; "": that of its slot
 	ask   bool   // that server has to be told that it is to take it (ASKING)
@@ -229,10 +231,16 @@ func Reason(err error) error {
 
 // add takes the command that was written into the batch.
 func (t *Target) add(c *command) {
-	c.frame = t.out.Buffers(nil)[0]
-	t.out.Reset(nil) // which leaves the frame to us
+	c.frame = takeFrame(&t.out)
 	t.queue = append(t.queue, c)
 	t.bytes += len(c.frame)
+}
+
+// takeFrame returns the command that was written to out, and empties out.
+func takeFrame(out *protocol.Writer) []byte {
+	frame := out.Buffers(nil)[0]
+	out.Reset(nil)
+	return frame
 }
 
 // full tells whether the batch is to be sent.
@@ -254,7 +262,7 @@ func (t *Target) Flush() error {
 		case last.IsZero():
 			last = time.Now()
 		case time.Since(last) > tryFor:
-			return fmt.Errorf("gave up on %s after retrying for %v: %w", left[0].about, tryFor, why)
+			return fmt.Errorf("gave up on %s after retrying for %v: %w", cmp.Or(left[0].about, about(left[0].key)), tryFor, why)
 		}
 		if list = left; len(list) > 0 {
 			time.Sleep(tryEvery)

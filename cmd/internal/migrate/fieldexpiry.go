@@ -92,20 +92,11 @@ func (t *fieldTimes) addPayload(key, payload []byte) {
 	if !rdb.Newer(payload) {
 		return
 	}
-	p, err := rdb.Open(payload)
-	if err != nil || t.recording(key, func(s rdb.Sink) error { return p.Read(rdb.Limits{}, s) })(new(hasher)) != nil {
-		t.add(key, anyTime)
+	recorder := &fieldRecorder{Sink: new(hasher)}
+	if p, err := rdb.Open(payload); err != nil || p.Read(rdb.Limits{}, recorder) != nil {
+		recorder.times = anyTime
 	}
-}
-
-// recording wraps a function that reads a value, so that it also records the value's times.
-func (t *fieldTimes) recording(key []byte, read func(rdb.Sink) error) func(rdb.Sink) error {
-	return func(s rdb.Sink) error {
-		recorder := &fieldRecorder{Sink: s}
-		err := read(recorder)
-		t.add(key, recorder.times)
-		return err
-	}
+	t.add(key, recorder.times)
 }
 
 type fieldRecorder struct {

@@ -114,7 +114,7 @@ func (f *follower) Load(_ context.Context, in io.Reader) (db int, err error) {
 		err = fmt.Errorf("cannot resume replication from %s after a disconnect. If this recurs, raise repl-backlog-size and the replica client-output-buffer-limit on that server", f.shard.node.addr)
 	} else {
 		f.loaded = true
-		err = f.withCopier(func(c *load.Copier) error { return f.copySnapshot(c, in) })
+		err = f.withCopier(func(c *load.Loader) error { return f.copySnapshot(c, in) })
 	}
 	if err != nil {
 		f.fail(err)
@@ -123,9 +123,13 @@ func (f *follower) Load(_ context.Context, in io.Reader) (db int, err error) {
 }
 
 // withCopier runs copy, and waits until the target has stored all keys.
-func (a *attempt) withCopier(copy func(*load.Copier) error) error {
-	c, err := load.NewCopier(a.ctx, load.CopierOptions{
-		Dial: a.To.Dial, Addrs: a.target.addrs, Valkey: a.target.valkey, Copied: &a.copied,
+func (a *attempt) withCopier(copy func(*load.Loader) error) error {
+	const connections = 4
+	to := load.NewTarget(a.To.Dial, a.target.addrs...)
+	defer to.Close()
+	c := load.New(a.ctx, to, load.Options{
+		Server: a.target.server, Connections: connections, UseSet: true, Stored: &a.copied,
+		FieldExpires: func(key string, at int64) { a.replay.fieldTimes.add([]byte(key), periodAt(at)) },
 		Refused: func(key load.Key, reply respconn.ReplyError) error {
 			if a.Scan && strings.HasPrefix(string(reply), "BUSYKEY") { // SCAN can return a key twice
 				return nil
@@ -133,14 +137,12 @@ func (a *attempt) withCopier(copy func(*load.Copier) error) error {
 			return a.rejected(key.DB, key.Name, "its value", string(reply))
 		},
 	})
-	if err != nil {
-		return err
-	}
-	err = copy(c)
-	return cmp.Or(err, c.Close())
+	err := copy(c)
+	_, closeErr := c.Close()
+	return cmp.Or(err, closeErr)
 }
 
-func (f *follower) copySnapshot(c *load.Copier, in io.Reader) error {
+func (f *follower) copySnapshot(c *load.Loader, in io.Reader) error {
 	rd, err := rdb.NewReader(in, rdb.Limits{})
 	for err == nil {
 		var e *rdb.Entry
@@ -156,7 +158,7 @@ func (f *follower) copySnapshot(c *load.Copier, in io.Reader) error {
 	return fmt.Errorf("cannot copy the data from %s: %w", f.shard.node.addr, err)
 }
 
-func (f *follower) copyEntry(c *load.Copier, rd *rdb.Reader, e *rdb.Entry) error {
+func (f *follower) copyEntry(c *load.Loader, rd *rdb.Reader, e *rdb.Entry) error {
 	if e.Function != nil {
 		return f.Apply(0, [][][]byte{{[]byte("FUNCTION"), []byte("LOAD"), e.Function}})
 	}
@@ -174,9 +176,6 @@ func (f *follower) copyEntry(c *load.Copier, rd *rdb.Reader, e *rdb.Entry) error
 		return f.unsupported(key.DB, key.Name, reservedTimeReason)
 	}
 	key.ExpireAt = held(e.ExpireAt)
-	if e.Type.HasFieldExpiry() {
-		return c.Value(key, f.replay.fieldTimes.recording([]byte(key.Name), rd.Value))
-	}
 	return c.Entry(key, rd, e)
 }
 

@@ -187,7 +187,7 @@ func (a *attempt) replace(db int, dumps []dump) error {
 	if _, err := a.target.query(db, &deletions); err != nil || len(dumps) == 0 {
 		return err
 	}
-	err := a.withCopier(func(copier *load.Copier) error {
+	err := a.withCopier(func(copier *load.Loader) error {
 		for _, d := range dumps {
 			if err := a.store(copier, db, d); err != nil {
 				return err
@@ -211,14 +211,13 @@ func (a *attempt) replace(db int, dumps []dump) error {
 	return nil
 }
 
-func (a *attempt) store(copier *load.Copier, db int, d dump) error {
+func (a *attempt) store(copier *load.Loader, db int, d dump) error {
 	switch {
 	case len(d.payload.Str) == 0 || d.expireAt.Int == noSuchKey:
 		return nil
 	case isHeld(d.expireAt.Int):
 		return a.unsupported(db, d.key, reservedTimeReason)
 	}
-	a.replay.fieldTimes.addPayload([]byte(d.key), d.payload.Str)
 	at := a.replay.holds.stored(dbKey{db, d.key}, max(d.expireAt.Int, 0))
 	return a.copyPayload(copier, load.Key{DB: db, Name: d.key, ExpireAt: at}, d.payload.Str)
 }

@@ -35,7 +35,7 @@ func (a *attempt) copyByScan() error {
 	return nil
 }
 
-func (a *attempt) scanSource(c *load.Copier) error {
+func (a *attempt) scanSource(c *load.Loader) error {
 	shown := time.Now()
 	for _, n := range a.source.primaries() {
 		err := n.scan(unguarded, func(db int, keys []string) error {
@@ -56,7 +56,7 @@ func (a *attempt) scanSource(c *load.Copier) error {
 }
 
 // copyPage uses PTTL because Redis 6 has no PEXPIRETIME.
-func (a *attempt) copyPage(c *load.Copier, from *node, db int, keys []string) error {
+func (a *attempt) copyPage(c *load.Loader, from *node, db int, keys []string) error {
 	var b batch
 	for _, key := range keys {
 		b.add("PTTL", key)
@@ -83,12 +83,12 @@ func (a *attempt) copyPage(c *load.Copier, from *node, db int, keys []string) er
 	})
 }
 
-func (a *attempt) copyPayload(c *load.Copier, key load.Key, payload []byte) error {
+func (a *attempt) copyPayload(c *load.Loader, key load.Key, payload []byte) error {
 	p, err := rdb.Open(payload)
 	if err != nil {
 		return a.unsupported(key.DB, key.Name, "its DUMP payload has an unknown format")
 	}
-	err = c.Value(key, func(s rdb.Sink) error { return p.Read(rdb.Limits{}, s) })
+	err = c.Payload(key, p)
 	if errors.Is(err, rdb.ErrNoType) || errors.Is(err, rdb.ErrUnknown) || errors.Is(err, rdb.ErrModule) {
 		return a.unsupported(key.DB, key.Name, "its type is not supported")
 	}

@@ -24,7 +24,7 @@ type target struct {
 	addrs    []string // the connected node first
 	token    string
 	id       string // of the cached cluster, or else of the process
-	valkey   bool
+	server   load.Server
 	capacity int64         // bytes; 0: unlimited
 	skew     time.Duration // the target's clock minus ours
 
@@ -69,7 +69,7 @@ func (t *target) identify() error {
 		return err
 	}
 	t.addrs, t.partitions = append([]string{t.addr}, cluster.addrs()...), cluster.Partitions
-	t.id, t.valkey = cmp.Or(cluster.Cluster, info["run_id"]), info["valkey_version"] != ""
+	t.id, t.server = cmp.Or(cluster.Cluster, info["run_id"]), load.Server{Cached: info["cached_version"], Valkey: info["valkey_version"]}
 	t.capacity = cluster.total(info.int("maxmemory"))
 	r, err := t.do("TIME")
 	if len(r.Elems) == 2 {

@@ -1,0 +1,81 @@
+package load
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/cachedserver/cached/server/rdb"
+	"github.com/cachedserver/cached/server/value"
+)
+
+// FileOptions say what File takes from a file besides its ordinary keys.
+type FileOptions struct {
+	Functions   bool         // load function libraries, replacing those of the same name
+	ReadThrough bool         // keep the tags and times of read-through values; otherwise they become strings
+	Seen        func() error // if not nil, is called for each key; an error ends the loading
+}
+
+// File stores the keys of a file that have not expired.
+func (l *Loader) File(rd *rdb.Reader, o FileOptions) error {
+	now := time.Now().UnixMilli()
+	if o.ReadThrough {
+		rd.Aside.Hidden = func(db int, key, payload []byte) error {
+			return l.hidden(Key{DB: db, Name: string(key)}, payload, now)
+		}
+	}
+	for {
+		e, err := rd.Next()
+		switch {
+		case l.ctx.Err() != nil:
+			return context.Cause(l.ctx)
+		case err == io.EOF:
+			return nil
+		case err != nil:
+			return fmt.Errorf("cannot read the file at byte %d: %w", rd.Offset(), err)
+		case e.Function != nil && o.Functions:
+			l.libraries++
+			err = l.to.AskMasters("FUNCTION", "LOAD", "REPLACE", string(e.Function))
+		case e.Function != nil:
+		case e.ExpireAt != 0 && e.ExpireAt <= now:
+			l.expired++
+			err = rd.Skip()
+		default:
+			err = l.fileKey(rd, e, o.ReadThrough)
+		}
+		if err == nil && o.Seen != nil && e.Function == nil {
+			err = o.Seen()
+		}
+		if err != nil {
+			return err
+		}
+	}
+}
+
+func (l *Loader) fileKey(rd *rdb.Reader, e *rdb.Entry, readThrough bool) (err error) {
+	key := Key{DB: e.DB, Name: string(e.Key), ExpireAt: e.ExpireAt}
+	switch _, supported := e.Type.Kind(); {
+	case !supported:
+		err = rd.PassOver()
+	case e.Lease != nil && readThrough:
+		lease, _, _ := value.ReadLease(e.Lease)
+		err = l.LeasedEntry(key, rd, e, lease)
+	default:
+		err = l.Entry(key, rd, e)
+	}
+	if err == nil || l.ctx.Err() != nil { // the error of a batch names its own key
+		return context.Cause(l.ctx)
+	}
+	return fmt.Errorf("key %q: %w", key.Name, err)
+}
+
+// hidden stores a key that only the read-through commands see, if it is still of use.
+func (l *Loader) hidden(key Key, payload []byte, now int64) error {
+	lease, text, ok := value.ReadLease(payload)
+	lease.Unclaim()
+	if !ok || lease.Form != value.Filled && lease.Form != value.Negative || lease.End() <= now && lease.End() != 0 {
+		return nil
+	}
+	return l.Leased(key, lease, text)
+}
