@@ -20,11 +20,11 @@ type comparison struct {
 	keys      int64
 	busy      []dbKey // small busy keys, up to maxBusy
 	busyBytes int64
-	unchecked int64     // busy keys that are not in busy
-	different int64     // even after they were copied again
-	examples  []string  // of different
-	fenced    bool      // the source refuses writes, and the target has all of them
-	began     time.Time // on the target's clock
+	unchecked int64       // busy keys that are not in busy
+	different int64       // even after they were copied again
+	examples  []string    // of different
+	fenced    func() bool // see recopier
+	began     time.Time   // on the target's clock
 	took      time.Duration
 	shown     time.Time // when progress was last reported
 }

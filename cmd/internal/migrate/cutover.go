@@ -3,16 +3,12 @@ package migrate
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"strings"
 	"time"
 
 	"github.com/cachedserver/cached/internal/errtext"
 )
-
-// finishTimeout limits the wait for the target while the source already refuses writes.
-const finishTimeout = 10 * time.Second
 
 // cutOver compares the data and makes the target the only writable side. After an error, the
 // source accepts writes again.
@@ -108,31 +104,16 @@ func (a *attempt) switchWriters(c *comparison, f *fence, quiet *silence) (time.D
 		return 0, err
 	}
 	began := time.Now()
-	deadline := began.Add(a.MaxPause)
-	if err := f.pause(a.MaxPause); err != nil {
-		return 0, err
-	}
-	_, err := a.catchUp(time.Until(deadline))
+	limit := limitPause(f, a.MaxPause)
+	err := a.stopWriters(c, f, limit)
 	if err == nil {
-		err = c.compareBusy(deadline)
+		err = quiet.check()
 	}
-	if errors.Is(err, errBehind) || err == nil && time.Now().After(deadline) {
-		return 0, fmt.Errorf("%w (--max-pause is %v)", errBehind, a.MaxPause)
-	} else if err != nil {
-		return 0, err
+	if err == nil {
+		err = a.finish(c, limit)
 	}
-	if err := f.fencePrimaries(); err != nil {
-		return 0, err
-	}
-	// A replica that is promoted after this check already refuses writes.
-	if err := f.verify(); err != nil {
-		return 0, err
-	}
-	if err := quiet.check(); err != nil {
-		return 0, err
-	}
-	if err := a.finish(c, deadline); err != nil {
-		return 0, err
+	if err != nil {
+		return 0, limit.explain(err)
 	}
 	stopped := time.Since(began)
 	if err := quiet.check(); err != nil {
@@ -141,14 +122,34 @@ func (a *attempt) switchWriters(c *comparison, f *fence, quiet *silence) (time.D
 	return stopped, nil
 }
 
-// finish applies the last writes of the fenced source and hands the target over.
-func (a *attempt) finish(c *comparison, deadline time.Time) error {
-	timeout := time.AfterFunc(finishTimeout, func() { a.fail(fmt.Errorf("the cutover timed out after waiting %v for the target", finishTimeout)) })
-	defer timeout.Stop()
-	if _, err := a.catchUp(max(time.Until(deadline), a.MaxPause/4)); err != nil {
+// stopWriters pauses the writers, compares the busy keys, and fences the primaries.
+func (a *attempt) stopWriters(c *comparison, f *fence, limit *pauseLimit) error {
+	if err := f.pause(a.MaxPause); err != nil {
 		return err
 	}
-	c.fenced = true
+	if _, err := a.catchUp(limit.left()); err != nil {
+		return err
+	}
+	if err := c.compareBusy(limit.deadline); err != nil {
+		return err
+	}
+	if !limit.inTime() {
+		return errBehind
+	}
+	if err := f.fencePrimaries(); err != nil {
+		return err
+	}
+	// A replica that is promoted after this check already refuses writes.
+	return f.verify()
+}
+
+// finish applies the last writes of the fenced source and hands the target over. If it is too late,
+// the target remains a copy that follows the source.
+func (a *attempt) finish(c *comparison, limit *pauseLimit) error {
+	if _, err := a.catchUp(limit.left()); err != nil {
+		return err
+	}
+	c.fenced = limit.inTime
 	if err := c.compareChangedHashes(); err != nil {
 		return err
 	}
@@ -156,19 +157,37 @@ func (a *attempt) finish(c *comparison, deadline time.Time) error {
 		return err
 	}
 	var complete bool
-	err := a.replay.exclusively(func() error {
+	err := a.replay.exclusively(func() (err error) {
 		a.replay.sealed = true
-		if err := a.replay.releaseRest(); err != nil {
-			return err
-		}
-		err := a.handOver()
-		complete = err == nil
+		complete, err = a.handOverInTime(limit)
+		a.replay.sealed = complete || err != nil
 		return err
 	})
 	if complete { // a failure after the marker is gone must not undo the cutover
 		return nil
 	}
-	return err
+	return cmp.Or(err, errBehind)
+}
+
+// handOverInTime releases the remaining TTLs and hands the target over, unless the deadline passes.
+func (a *attempt) handOverInTime(limit *pauseLimit) (complete bool, err error) {
+	if !limit.inTime() {
+		return false, nil
+	}
+	if err := a.replay.releaseRest(); err != nil || !limit.inTime() {
+		return false, err
+	}
+	if err := a.handOver(); err != nil {
+		return false, err
+	}
+	if limit.stop() {
+		return true, nil
+	}
+	if err := a.takeBack(); err != nil {
+		return false, err
+	}
+	a.mayFlush = a.FlushTarget
+	return false, nil
 }
 
 // handOver turns the copy into ordinary data. The caller has exclusive use of the target.

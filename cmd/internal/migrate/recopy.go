@@ -27,7 +27,10 @@ import (
 type recopier struct {
 	*attempt
 	timeout time.Duration // for the target to catch up
-	fenced  bool          // the source refuses writes, and the target has all of them
+
+	// fenced reports whether the source still refuses writes. It is nil until the target has all
+	// writes of a fenced source.
+	fenced func() bool
 }
 
 // recopyStale tries once to copy every stale key. Keys can remain or become stale meanwhile.
@@ -97,9 +100,10 @@ func (c recopier) recopyIdle(from *node, db int, keys []string) (busy []string, 
 		return nil, err
 	}
 	err = c.replay.exclusively(func() error {
+		fenced := c.fenced != nil && c.fenced()
 		var idle []dump
 		for _, d := range parseDumps(keys, replies) {
-			if w.changed(d.key) && !c.fenced { // a fenced source sends only expirations and evictions
+			if w.changed(d.key) && !fenced { // a fenced source sends only expirations and evictions
 				busy = append(busy, d.key)
 			} else {
 				idle = append(idle, d)
