@@ -9,6 +9,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+
+	"github.com/cachedserver/cached/internal/test/suite"
 )
 
 // intercept returns the address of a proxy for addr. The proxy passes each request to inspect, which
@@ -132,7 +134,7 @@ func TestKeysDerivedFromARejectedWriteAreCopiedAgain(t *testing.T) {
 
 func TestKeysOfACommandThatTheTargetLacksAreCopiedAgain(t *testing.T) {
 	t.Parallel()
-	from, to := startRedis(t, newerServer(t, "Redis8")), startRedis(t, systemRedis(t), "--rename-command", "XTRIM", "")
+	from, to := startRedis(t, newerServer(t, "Redis8")), startRedis(t, systemRedis(t))
 	source, target := dial(t, from), dial(t, to)
 	for _, line := range []string{"XADD s 1 f v", "XADD s 2 f v", "XADD s 3 f v", "XGROUP CREATE s g 0", "XREADGROUP GROUP g c STREAMS s >"} {
 		source.run("%s", line)
@@ -218,4 +220,28 @@ func TestAConstantlyChangingKeyIsCopiedExactly(t *testing.T) {
 			m.exits(0, "1 keys were copied again")
 		})
 	}
+}
+
+// Two lists exchange elements until the source is fenced, so each keeps making the other stale.
+func TestStaleKeysOfABusyClusterAreCopiedByTheCutover(t *testing.T) {
+	suite.Long(t)
+	t.Parallel()
+	from, to := startCluster(t).Node(0).Addr(), startRedis(t, systemRedis(t))
+	source, target, writer := dial(t, from), dial(t, to), dial(t, from)
+	m := migrate(t, from, to, patient)
+	m.await("caught up")
+	target.run("SET {hot}a wrong-type")
+	source.run("RPUSH {hot}a first")
+	var writing sync.WaitGroup
+	writing.Go(func() {
+		for i := range 20_000 {
+			script := "redis.call('RPUSH', KEYS[1], ARGV[1]) return redis.call('LMOVE', KEYS[1], KEYS[2], 'LEFT', 'RIGHT')"
+			if _, err := writer.Do("EVAL", script, "2", "{hot}a", "{hot}b", strconv.Itoa(i)); err != nil {
+				return
+			}
+		}
+	})
+	m.cutOver()
+	writing.Wait()
+	expectSame(source, target, "LRANGE {hot}a 0 -1", "LRANGE {hot}b 0 -1")
 }
