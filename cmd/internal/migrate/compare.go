@@ -59,7 +59,7 @@ func (a *attempt) compare() (*comparison, error) {
 	}
 	c.took = time.Since(began)
 	a.printf("%sCompared %d keys in %v and found no differences.", a.recopyReport(), c.keys, c.took.Round(time.Millisecond))
-	if n := int64(len(c.busy)) + c.unchecked; n > 0 {
+	if n := int64(len(c.busy)+len(a.stale.all())) + c.unchecked; n > 0 {
 		a.printf("%d keys changed too often to be compared.", n)
 	}
 	return c, nil
