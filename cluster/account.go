@@ -42,6 +42,8 @@ type nodeAccount struct {
 	Room    roomReport `json:"room,omitzero"`
 	Joining bool       `json:"joining,omitempty"` // it has not applied its own join yet
 
+	Misannounced map[NodeID]misannounced `json:"misannounced,omitempty"`
+
 	Clock  clock.Condition       `json:"clock,omitempty"`
 	Future map[int]time.Duration `json:"future,omitempty"` // by partition, how far its time is ahead
 }
@@ -76,7 +78,7 @@ func (n *Node) account() nodeAccount {
 	clockStatus := n.options.Clock.Status()
 	a.Clock, a.ClockOff, a.Future = clockStatus.Condition(), int64(clockStatus.Behind), n.futurePartitions()
 	a.Ready, a.Why = n.Ready()
-	a.Memory = n.usableMemory()
+	a.Memory, a.Misannounced = n.usableMemory(), n.addresses.failures()
 	a.Fault, a.Health = n.diskFault(), healthStatus(n.monitor.State())
 	a.MetaTerm, a.MetaIndex = n.MetaEnd()
 	if n.options.Vitals != nil {

@@ -24,6 +24,10 @@ func (n *Node) serveJoin(r bus.Request) {
 	if a.Node.Host == "" && r.Peer != nil {
 		a.Node.Host, _, _ = net.SplitHostPort(r.Peer.Addr) //nolint:errcheck // empty says enough
 	}
+	if a.Node.Host == "" { // relayed for an older node, which then asks by address
+		r.Refuse("cannot tell the joining node's address from a relayed request")
+		return
+	}
 	if n.metadata.leads() {
 		go n.admit(a, r.Reply)
 		return

@@ -22,6 +22,7 @@ func (n *Node) gossipLoop() {
 			n.sleepOrStop(joinRetryEvery) // not a member yet, most likely
 			continue
 		}
+		n.checkAnnouncedAddresses()
 		n.sleepOrStop(alarm.LastTickWithin(8 * n.options.Heartbeat))
 	}
 }
@@ -68,7 +69,7 @@ func dropEmpty(all []string) []string {
 func (n *Node) openPool() (*gossip.Pool, error) {
 	self := n.record()
 	return gossip.Open(gossip.Options{
-		Transport: n.bus.Gossip(), Name: n.options.Name, IP: n.gossipIP(self.Host), BusPort: self.BusPort,
+		Transport: n.bus.Gossip(), Name: n.options.Name, IP: n.gossipIP(), BusPort: self.BusPort,
 		Probe: 2 * n.options.Heartbeat, Log: n.log,
 		Self: gossip.Member{ID: self.ID, Incarnation: self.Incarnation, Cluster: n.bus.ClusterID(),
 			Zone: self.Zone, Version: self.Version, Port: self.Port},
@@ -76,27 +77,16 @@ func (n *Node) openPool() (*gossip.Pool, error) {
 	})
 }
 
-// gossipIP is the address to gossip from: packets know no names.
-func (n *Node) gossipIP(host string) string {
-	if m := n.Meta().Nodes[n.me.Node]; host == "" && m != nil {
-		host = m.Host
-	}
+// gossipIP returns this node's host as an IP address, because gossip cannot announce a name.
+func (n *Node) gossipIP() string {
+	host := n.ownHost()
 	if ip := net.ParseIP(host); ip != nil && !ip.IsUnspecified() {
 		return ip.String()
 	}
-	if ips, err := net.LookupIP(host); host != "" && err == nil && len(ips) > 0 {
+	if ips, err := net.LookupIP(host); err == nil && len(ips) > 0 && !ips[0].IsUnspecified() {
 		return ips[0].String()
 	}
-	addrs, err := net.InterfaceAddrs()
-	if err != nil {
-		return ""
-	}
-	for _, a := range addrs {
-		if ip, ok := a.(*net.IPNet); ok && ip.IP.IsGlobalUnicast() {
-			return ip.IP.String()
-		}
-	}
-	return "127.0.0.1"
+	return n.machineHost()
 }
 
 func (n *Node) memberChanged(m gossip.Member, alive bool) {

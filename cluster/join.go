@@ -133,10 +133,7 @@ func (n *Node) tryJoin() error {
 	}
 	a := joinRequest{Node: n.record(), Cluster: n.me.Cluster, Partitions: n.options.Partitions}
 	if l := n.metadata.leader(); l != "" && l != n.me.Node {
-		ctx, cancel := context.WithTimeout(n.ctx, joinTimeout)
-		defer cancel()
-		b, err := n.bus.Call(ctx, l, kindJoin, encode(a))
-		if err == nil {
+		if b, ok := n.askLeaderToJoin(l, a); ok {
 			return n.joinAnswered(b)
 		}
 	}
@@ -178,6 +175,23 @@ func (n *Node) tryJoin() error {
 		return n.bootstrap(heard)
 	}
 	return errNobodyToJoin(n.options.Join, heard, silent)
+}
+
+// askLeaderToJoin returns the leader's reply. A request without a host must not be relayed,
+// because the receiver takes the host from the connection.
+func (n *Node) askLeaderToJoin(leader NodeID, a joinRequest) (reply []byte, ok bool) {
+	ctx, cancel := context.WithTimeout(n.ctx, joinTimeout)
+	defer cancel()
+	if a.Node.Host != "" {
+		reply, err := n.bus.Call(ctx, leader, kindJoin, encode(a))
+		return reply, err == nil
+	}
+	addr := n.book.lookup(leader)
+	if addr == "" {
+		return nil, false
+	}
+	reply, peer, err := n.bus.CallAddr(ctx, addr, kindJoin, encode(a))
+	return reply, err == nil && peer.Node == leader
 }
 
 // errNobodyToJoin tells why there is nobody to join.
@@ -256,9 +270,7 @@ func (n *Node) joinAsLeader() error {
 		}
 	}
 	record := n.record()
-	if record.Host == "" { // nobody else sees it
-		record.Host = n.gossipIP("")
-	}
+	record.Host = n.ownHost() // no other node sees this request and fills it in
 	if err := n.proposeMeta(ctx, meta.Command{Kind: meta.Join, Node: &record}); err != nil {
 		return err
 	}

@@ -111,6 +111,8 @@ type leaveState struct {
 type gossipState struct {
 	pool   atomic.Pointer[gossip.Pool]
 	unread atomic.Pointer[string] // what could not be made of the join list, as last logged
+
+	addresses addressCheck
 }
 
 // New makes a node that says and hears nothing until Start.

@@ -31,6 +31,7 @@ func (g *statusBuilder) judge() {
 	g.judgeLeaders()
 	g.judgeSaved()
 	g.judgeNodes()
+	g.judgeAddresses()
 	g.judgeHealth()
 	g.judgeClocks()
 	g.judgeRoom()

@@ -81,6 +81,7 @@ func (n *Node) mayStillLead(s *meta.State, p int, part *meta.Partition, id NodeI
 }
 
 func (n *Node) describe(m *meta.Node) NodeInfo {
+	m = n.atCurrentAddress(m)
 	info := NodeInfo{
 		ID: m.ID, Incarnation: m.Incarnation, Host: m.Host, Port: m.Port, ClusterPort: m.ClusterPort, ReplicaPort: m.ReplicaPort,
 		BusPort: m.BusPort, HTTPPort: m.HTTPPort, Zone: m.Zone, Release: releaseOf(m),

@@ -8,6 +8,7 @@ import (
 // Link is one shared connection, as CLUSTER LINKS shows it.
 type Link struct {
 	Node    NodeID // the far end
+	Peer    Peer   // its Addr is the dialled address, or the source of an accepted connection
 	Came    bool   // the far end dialled it
 	Urgent  bool   // of a dialled one: for heartbeats and votes
 	Since   time.Time
@@ -49,7 +50,7 @@ func (b *Bus) Heard() map[NodeID]time.Duration {
 func (c *conn) link(now time.Time) (l Link, stands bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	l = Link{Node: c.to, Came: c.accepted, Urgent: c.urgent, Since: c.since, Queued: c.queued, Pending: len(c.pending)}
+	l = Link{Node: c.to, Peer: c.remote, Came: c.accepted, Urgent: c.urgent, Since: c.since, Queued: c.queued, Pending: len(c.pending)}
 	l.Heard = max(0, min(now.Sub(c.bus.start)-time.Duration(c.heard.Load()), now.Sub(c.since)))
 	return l, c.nc != nil && c.err == nil && !c.once
 }

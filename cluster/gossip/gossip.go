@@ -91,6 +91,14 @@ func (p *Pool) Alive(id string) bool {
 	return alive
 }
 
+// Member returns the newest incarnation of a node that seems alive.
+func (p *Pool) Member(id string) (m Member, alive bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	m, alive = p.seen[id]
+	return m, alive
+}
+
 // Members are those that seem to live, this node included.
 func (p *Pool) Members() []Member {
 	p.mu.Lock()

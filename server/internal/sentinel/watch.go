@@ -184,24 +184,25 @@ func (w *watcher) propose(cmd meta.Command) {
 
 // buildView returns nil if no member is designated.
 func (w *watcher) buildView(state *meta.State) *view {
-	master := state.Nodes[state.Designated.Node]
-	if master == nil {
+	topology := w.node.Topology() // it has the new address of a restarted node before the metadata does
+	master, ok := topology.Node(state.Designated.Node)
+	if !ok || state.Nodes[master.ID] == nil {
 		return nil
 	}
 	v := &view{
 		master: instance{id: slots.ID(master.ID), host: master.Host, port: master.Port},
 		epoch:  state.Designated.Epoch, others: len(state.Nodes) - 1,
 	}
-	for _, info := range w.node.Topology().Nodes {
+	for _, info := range topology.Nodes {
 		n := state.Nodes[info.ID]
 		if n == nil || n.SentinelPort == 0 {
 			continue
 		}
 		if n.ID != w.node.ID() {
-			v.sentinels = append(v.sentinels, instance{id: slots.ID(n.ID), host: n.Host, port: n.SentinelPort, down: !info.Alive})
+			v.sentinels = append(v.sentinels, instance{id: slots.ID(n.ID), host: info.Host, port: n.SentinelPort, down: !info.Alive})
 		}
 		if n.ID != master.ID && state.Feature >= meta.FeatureRelease7 { // older nodes report the role of a master
-			v.replicas = append(v.replicas, instance{id: slots.ID(n.ID), host: n.Host, port: n.Port, down: !info.Alive})
+			v.replicas = append(v.replicas, instance{id: slots.ID(n.ID), host: info.Host, port: n.Port, down: !info.Alive})
 		}
 	}
 	return v

@@ -1,0 +1,100 @@
+package cluster
+
+import (
+	"net"
+	"net/netip"
+	"slices"
+
+	"github.com/cachedserver/cached/cluster/meta"
+)
+
+// ownHost returns the host that this node announces. The metadata's record of an earlier
+// incarnation does not count, because the node may have restarted at another address.
+func (n *Node) ownHost() string {
+	if host := n.reachedAt(); host != "" {
+		return host
+	}
+	if m := n.Meta().Nodes[n.me.Node]; m != nil && m.Incarnation == n.me.Incarnation && m.Host != "" {
+		return m.Host
+	}
+	return n.machineHost()
+}
+
+// machineHost chooses one of this machine's addresses for a node that listens on all of them.
+func (n *Node) machineHost() string {
+	var previous netip.Addr
+	if m := n.Meta().Nodes[n.me.Node]; m != nil {
+		previous, _ = netip.ParseAddr(m.Host) // a name matches no address
+	}
+	return chooseAddress(previous, sourceAddresses(n.book.addresses()), machineAddresses()).String()
+}
+
+// chooseAddress keeps the previous address if the machine still has it. Otherwise it prefers an
+// address that leads to a peer, and IPv4 to IPv6.
+func chooseAddress(previous netip.Addr, towardsPeers, machine []netip.Addr) netip.Addr {
+	if previous.IsGlobalUnicast() && slices.Contains(machine, previous) {
+		return previous
+	}
+	for _, candidates := range [][]netip.Addr{towardsPeers, machine} {
+		for _, ipv4 := range []bool{true, false} {
+			for _, ip := range candidates {
+				if ip.IsGlobalUnicast() && ip.Is4() == ipv4 {
+					return ip
+				}
+			}
+		}
+	}
+	return netip.AddrFrom4([4]byte{127, 0, 0, 1})
+}
+
+// sourceAddresses returns the local addresses of the routes to peers. It sends no packets.
+func sourceAddresses(peers []string) (sources []netip.Addr) {
+	for _, peer := range peers {
+		to, err := netip.ParseAddrPort(peer)
+		if err != nil {
+			continue
+		}
+		if c, err := net.DialUDP("udp", nil, net.UDPAddrFromAddrPort(to)); err == nil {
+			sources = append(sources, c.LocalAddr().(*net.UDPAddr).AddrPort().Addr().Unmap())
+			c.Close() //nolint:errcheck // the socket was never used
+		}
+	}
+	return sources
+}
+
+func machineAddresses() (all []netip.Addr) {
+	addrs, _ := net.InterfaceAddrs() //nolint:errcheck // the caller falls back to loopback
+	for _, a := range addrs {
+		if prefix, err := netip.ParsePrefix(a.String()); err == nil {
+			all = append(all, prefix.Addr())
+		}
+	}
+	return all
+}
+
+// atCurrentAddress returns a member's record with the address of its running incarnation. The
+// metadata has the old address until the member has joined again, which needs a majority.
+func (n *Node) atCurrentAddress(m *meta.Node) *meta.Node {
+	if m.ID == n.me.Node {
+		if m.Incarnation == n.me.Incarnation || n.bus == nil {
+			return m
+		}
+		moved, now := *m, n.record()
+		moved.Host, moved.Port, moved.ClusterPort, moved.BusPort, moved.HTTPPort = n.ownHost(), now.Port, now.ClusterPort, now.BusPort, now.HTTPPort
+		if moved.ReplicaPort != 0 { // see announcesReplicaPort
+			moved.ReplicaPort = now.ReplicaPort
+		}
+		return &moved
+	}
+	pool := n.pool.Load()
+	if pool == nil || net.ParseIP(m.Host) == nil { // a name follows its node
+		return m
+	}
+	running, alive := pool.Member(m.ID)
+	if !alive || running.Incarnation <= m.Incarnation {
+		return m
+	}
+	moved := *m
+	moved.Host, _, _ = net.SplitHostPort(running.Addr) //nolint:errcheck // package gossip has joined it
+	return &moved
+}
