@@ -256,13 +256,29 @@ func (r *Replica) stream(sn *persist.Snapshot, at *replicate.Position) error {
 	return r.put([]byte(mark))
 }
 
+// createScratch creates a temporary file in dir. A node without persistence may have a
+// read-only dir, and then uses the system's temporary directory.
+func createScratch(dir string) (*os.File, error) {
+	const pattern = "sync-*.tmp"
+	f, err := os.CreateTemp(dir, pattern)
+	if err == nil {
+		return f, nil
+	}
+	if f, err := os.CreateTemp("", pattern); err == nil {
+		return f, nil
+	}
+	return nil, fmt.Errorf("cannot create a temporary file for the snapshot: %w. Set dir to a writable directory", err)
+}
+
 // file makes the snapshot a file first, for one that must know its size.
 func (r *Replica) file(sn *persist.Snapshot, at *replicate.Position) error {
-	f, err := os.CreateTemp("", "cached-*.rdb")
+	f, err := createScratch(r.set.o.Config.String("dir"))
 	if err != nil {
 		return err
 	}
-	defer os.Remove(f.Name())
+	if os.Remove(f.Name()) != nil { // Windows refuses this until the file is closed
+		defer os.Remove(f.Name())
+	}
 	defer f.Close()
 	keys := r.set.o.Keys
 	out := keys.NewWriter(f)
