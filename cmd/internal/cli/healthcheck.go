@@ -2,13 +2,13 @@ package cli
 
 import (
 	"crypto/tls"
-	"errors"
 	"fmt"
 	"io"
 	"net"
 	"net/http"
 	"net/netip"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -20,10 +20,11 @@ import (
 
 func newHealthcheckCommand() *cobra.Command {
 	return &cobra.Command{
-		Use:   "healthcheck [FILE] [--SETTING VALUE ...]",
+		Use:   "healthcheck [--running | [FILE] [--SETTING VALUE ...]]",
 		Short: "Check that the local node is alive (for containers without curl)",
-		Long: `Request /livez from the local node. Pass the same settings and environment as for cached
-serve. The exit code is 1 if the check fails.`,
+		Long: `Request /livez from the local node, or send it PING if http-port is 0. Pass the same settings
+and environment as for cached serve. On Linux, --running instead takes the arguments and the
+environment from the node that runs in the same container. The exit code is 1 if the check fails.`,
 		DisableFlagParsing: true,
 		ValidArgsFunction:  completeSettings,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -31,41 +32,53 @@ serve. The exit code is 1 if the check fails.`,
 				return cmd.Help()
 			}
 			cfg := config.New()
-			if err := cfg.Load(args, os.Environ(), cmd.InOrStdin()); err != nil {
-				return err
+			var err error
+			if slices.Equal(args, []string{"--running"}) {
+				err = loadRunningNode(cfg)
+			} else {
+				err = cfg.Load(args, os.Environ(), cmd.InOrStdin())
 			}
-			url, err := healthOf(cfg)
 			if err != nil {
 				return err
 			}
-			return lives(url)
+			if url := healthOf(cfg); url != "" {
+				return lives(url)
+			}
+			return pingNode(cfg)
 		},
 	}
 }
 
-// healthOf returns where a node with these settings says whether it lives.
-func healthOf(cfg *config.Config) (url string, err error) {
-	port, _ := cfg.HTTPPort()
-	if port == 0 {
-		return "", errors.New("cannot request /livez because HTTP is disabled (http-port is 0). Set http-port to a free port and restart the node")
-	}
-	host := strings.TrimPrefix(cfg.HTTPBind(), "-")
+const healthTimeout = 3 * time.Second
+
+// localAddr returns the address at which to reach a port that listens on a word of bind.
+func localAddr(bind string, port int) string {
+	host := strings.Trim(strings.TrimPrefix(bind, "-"), "[]")
 	switch addr, err := netip.ParseAddr(host); {
 	case host == "*" || err == nil && addr.IsUnspecified() && addr.Is4():
 		host = "127.0.0.1"
-	case err == nil && addr.IsUnspecified():
+	case host == "::*" || err == nil && addr.IsUnspecified():
 		host = "::1"
+	}
+	return net.JoinHostPort(host, strconv.Itoa(port))
+}
+
+// healthOf returns the URL of /livez for a node with these settings, or "" if it has no HTTP port.
+func healthOf(cfg *config.Config) string {
+	port, _ := cfg.HTTPPort()
+	if port == 0 {
+		return ""
 	}
 	scheme := "http"
 	if cfg.Bool("http-tls") {
 		scheme = "https"
 	}
-	return scheme + "://" + net.JoinHostPort(host, strconv.Itoa(port)) + "/livez", nil
+	return scheme + "://" + localAddr(cfg.HTTPBind(), port) + "/livez"
 }
 
 // lives asks for a page that answers 200 while all is well.
 func lives(url string) error {
-	c := http.Client{Timeout: 3 * time.Second, Transport: &http.Transport{
+	c := http.Client{Timeout: healthTimeout, Transport: &http.Transport{
 		// The certificate has the name by which others know the node.
 		TLSClientConfig: &tls.Config{InsecureSkipVerify: true}, //nolint:gosec // nothing secret is sent or believed
 	}}

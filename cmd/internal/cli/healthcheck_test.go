@@ -17,6 +17,7 @@ func TestHealthcheckAsksTheNodeOfTheSameSettings(t *testing.T) {
 		{"--bind 0.0.0.0 --protected-mode no", "http://127.0.0.1:9121/livez"},
 		{"--bind * --protected-mode no --http-port 80", "http://127.0.0.1:80/livez"},
 		{"--bind :: --protected-mode no", "http://[::1]:9121/livez"},
+		{"--bind ::* --protected-mode no", "http://[::1]:9121/livez"},
 		{"--http-bind 127.0.0.2 --http-port 81", "http://127.0.0.2:81/livez"},
 		{"--http-port 0", ""},
 	} {
@@ -24,7 +25,7 @@ func TestHealthcheckAsksTheNodeOfTheSameSettings(t *testing.T) {
 		if err := cfg.Load(strings.Fields(tt.args), nil, nil); err != nil {
 			t.Fatal(err)
 		}
-		if got, _ := healthOf(cfg); got != tt.want {
+		if got := healthOf(cfg); got != tt.want {
 			t.Errorf("%s: %q, want %q", tt.args, got, tt.want)
 		}
 	}
