@@ -47,7 +47,8 @@ chart() {
   # Optimizing the Kubernetes packages would take much longer than running them.
   go -C deploy/helm/validate build -gcflags='k8s.io/...=-N -l -dwarf=false' -o "$tools/validate" . || return
   local values
-  for values in nodes=3 nodes=1,stopDelaySeconds=0,auth.existingSecret=mine,storage.className=fast,settings.maxmemory-policy=allkeys-lru; do
+  for values in nodes=3 nodes=1,stopDelaySeconds=0,auth.existingSecret=mine,storage.className=fast,settings.maxmemory-policy=allkeys-lru \
+    'tls.existingSecret=a,tls.authClients=true,tls.cluster.existingSecret=b,acl.existingSecret=c,auth.password=d,imagePullSecrets[0].name=e,podSecurityContext.runAsUser=null,service.ipFamilyPolicy=PreferDualStack,settings.http-tls=yes'; do
     helm template test deploy/helm/cached --set "$values" >"$tools/manifests" || return
     "$tools/validate" <"$tools/manifests" || return
   done

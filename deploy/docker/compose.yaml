@@ -2,6 +2,8 @@
 #
 #   CACHED_PASSWORD=secret docker compose -f deploy/docker/compose.yaml up --build
 #   redis-cli -p 6380 -a secret PING
+#
+# Each node may use 512 MiB, so the cluster needs 1.5 GiB. For another limit per node, set NODE_MEMORY=2g.
 name: cached
 
 x-node: &node
@@ -11,6 +13,8 @@ x-node: &node
   command: ["--join", "node-1,node-2,node-3", "--bootstrap-expect", "3"]
   environment:
     CACHED_REQUIREPASS: ${CACHED_PASSWORD:?set CACHED_PASSWORD}
+    CACHED_MAXMEMORY: 75% # of mem_limit; the rest is for the kernel and for commands such as cached backup
+  mem_limit: ${NODE_MEMORY:-512m}
   restart: unless-stopped
   stop_grace_period: 60s # longer than drain-timeout
   read_only: true

@@ -76,7 +76,7 @@ func renderChart(t *testing.T, values string, flags ...string) chart {
 // and the headless Service.
 func (c chart) command(n *testcluster.Node, join string) []string {
 	host := n.Endpoint().Host
-	local := strings.NewReplacer("0.0.0.0", host, "=/data", "="+n.Dir(), "=cached-nodes", "="+join,
+	local := strings.NewReplacer("0.0.0.0 -::", host, "=/data", "="+n.Dir(), "=cached-nodes", "="+join,
 		"$(POD_NAME)", n.ID, "$(POD_IP)", host, "$(ZONE)", "")
 	argv := []string{"env", "CACHED_REQUIREPASS=" + c.password, "CACHED_PASSWORD=" + c.password, n.Binary}
 	for _, arg := range c.args {
@@ -143,5 +143,62 @@ func TestChartRefusesValuesThatYAMLHasAltered(t *testing.T) {
 		if out, err := helmTemplate(t, values); err == nil || !strings.Contains(out, "in quotes") {
 			t.Errorf("%s: error %v, want a request for quotes in:\n%s", values, err, out)
 		}
+	}
+}
+
+func TestChartPodOptions(t *testing.T) {
+	suite.Long(t)
+	for _, tc := range []struct {
+		values     string
+		has, lacks []string
+	}{
+		{"", []string{"runAsUser: 65532", "fsGroup: 65532", "readOnlyRootFilesystem: true", "{name: tmp, mountPath: /tmp}", "{name: tmp, emptyDir: {}}"},
+			[]string{"imagePullSecrets", "--tls", "--aclfile", "HTTPS"}},
+		{"podSecurityContext: {runAsUser: null, runAsGroup: null, fsGroup: null}",
+			[]string{"runAsNonRoot: true", "RuntimeDefault"}, []string{"runAsUser", "runAsGroup", "fsGroup:"}},
+		{"{podSecurityContext: null, securityContext: null}", nil, []string{"securityContext"}},
+		{"securityContext: {readOnlyRootFilesystem: false}", []string{"readOnlyRootFilesystem: false", "allowPrivilegeEscalation: false"}, nil},
+		{"imagePullSecrets: [{name: login}]", []string{"imagePullSecrets:\n        - name: login"}, nil},
+		{"{tls: {existingSecret: a, cluster: {existingSecret: b}}, acl: {existingSecret: c}, auth: {password: d}, settings: {http-tls: yes}}", []string{
+			`{name: tls, secret: {secretName: "a"}}`, `{name: cluster-tls, secret: {secretName: "b"}}`, `{name: acl, secret: {secretName: "c"}}`,
+			"mountPath: /etc/cached/tls,", "mountPath: /etc/cached/cluster-tls,", "mountPath: /etc/cached/acl,",
+		}, []string{"port: http}"}},
+	} {
+		pod := renderChart(t, tc.values).podTemplate
+		for _, text := range slices.Concat(tc.has, tc.lacks) {
+			if want := slices.Contains(tc.has, text); strings.Contains(pod, text) != want {
+				t.Errorf("with the values %q, the pod contains %q: %t, want %t\n%s", tc.values, text, !want, want, pod)
+			}
+		}
+	}
+}
+
+// After helm upgrade --reuse-values, the values that chart 0.3.0 did not have are missing.
+func TestChartAcceptsTheValuesOfAnOlderChart(t *testing.T) {
+	suite.Long(t)
+	want := renderChart(t, "auth: {password: secret}").podTemplate
+	got := renderChart(t, "{auth: {password: secret}, acl: null, tls: null, imagePullSecrets: null, podSecurityContext: null, securityContext: null}").podTemplate
+	if got != want {
+		t.Errorf("the pod is\n%s\nwant\n%s", got, want)
+	}
+}
+
+func TestChartRefusesIncompleteSecurityValues(t *testing.T) {
+	suite.Long(t)
+	for values, want := range map[string]string{"acl: {existingSecret: users}": "auth.password", "tls: {authClients: true}": "tls.existingSecret"} {
+		if out, err := helmTemplate(t, values); err == nil || !strings.Contains(out, want) {
+			t.Errorf("%s: error %v, want a request for %s in:\n%s", values, err, want, out)
+		}
+	}
+}
+
+func TestComposeLimitsTheMemoryOfEveryNode(t *testing.T) {
+	text, err := os.ReadFile(filepath.Join(root, "deploy/docker/compose.yaml"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	shared, services, _ := strings.Cut(string(text), "\nservices:\n")
+	if !strings.Contains(shared, "\n  mem_limit: ") || strings.Count(services, "<<: *node") != strings.Count(services, "hostname:") {
+		t.Error("a node has no mem_limit, so its maxmemory is a share of the whole host")
 	}
 }

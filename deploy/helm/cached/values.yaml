@@ -5,6 +5,8 @@ image:
   repository: ghcr.io/cachedserver/cached
   tag: "" # defaults to the chart's appVersion
   pullPolicy: IfNotPresent
+# Secrets for a private registry, for example [{name: registry-login}]
+imagePullSecrets: []
 
 auth:
   # Password of the default user. If empty, one is generated on install and kept across upgrades.
@@ -12,6 +14,23 @@ auth:
   password: ""
   # Name of an existing Secret with the key "password".
   existingSecret: ""
+
+acl:
+  # Name of a Secret whose key "users.acl" is an ACL file. The file then defines all users, including the default user.
+  existingSecret: ""
+  # A user in that file that has all permissions. Nodes authenticate to each other as this user.
+  # Set auth.password or auth.existingSecret to its password.
+  user: default
+
+tls:
+  # Name of a Secret with the keys "tls.crt" and "tls.key". All client ports then accept only TLS.
+  existingSecret: ""
+  # Require client certificates, signed by the CA in that Secret's key "ca.crt".
+  authClients: false
+  cluster:
+    # Name of a Secret with the keys "tls.crt", "tls.key" and "ca.crt", for mutual TLS between nodes.
+    # Anyone with a certificate from that CA can join the cluster.
+    existingSecret: ""
 
 # Additional cached settings, for example {maxmemory-policy: allkeys-lru, appendonly: yes}
 settings: {}
@@ -32,6 +51,20 @@ stopDelaySeconds: 5
 
 service:
   type: ClusterIP
+  ipFamilyPolicy: "" # PreferDualStack gives the Service an IPv4 and an IPv6 address
+
+# Set a field to null to remove it. On OpenShift, remove runAsUser, runAsGroup and fsGroup.
+podSecurityContext:
+  runAsNonRoot: true
+  runAsUser: 65532
+  runAsGroup: 65532
+  fsGroup: 65532
+  fsGroupChangePolicy: OnRootMismatch
+  seccompProfile: {type: RuntimeDefault}
+securityContext:
+  allowPrivilegeEscalation: false
+  readOnlyRootFilesystem: true
+  capabilities: {drop: [ALL]}
 
 podAnnotations: {}
 nodeSelector: {}

@@ -47,7 +47,29 @@ A new password is stored in .Values so that all templates see the same one.
   {{- if not (or (kindIs "string" $auth.password) (regexMatch "^-?[0-9]*$" $text)) }}
     {{- fail "auth.password is not a string or an integer: put it in quotes, or use --set-string" }}
   {{- end }}
+  {{- if and (.Values.acl).existingSecret (not $text) }}
+    {{- fail "acl.existingSecret requires the password of acl.user: set auth.password or auth.existingSecret" }}
+  {{- end }}
   {{- $_ := set $auth "password" ($text | default $stored | default (randAlphaNum 32)) }}
   {{- $auth.password }}
+{{- end }}
+{{- end }}
+
+{{/*
+cached.completeValues adds the defaults that chart 0.3.0 lacked. They are missing after
+helm upgrade --reuse-values, which ignores the values.yaml of the new chart.
+*/}}
+{{- define "cached.completeValues" -}}
+{{- if not (and .Values.acl .Values.tls) }}
+  {{- $defaults := `
+acl: {user: default}
+tls: {authClients: false, cluster: {existingSecret: ""}}
+podSecurityContext: {runAsNonRoot: true, runAsUser: 65532, runAsGroup: 65532, fsGroup: 65532,
+  fsGroupChangePolicy: OnRootMismatch, seccompProfile: {type: RuntimeDefault}}
+securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
+` | fromYaml }}
+  {{- range $key, $default := $defaults }}
+    {{- $_ := set $.Values $key (mergeOverwrite $default (get $.Values $key | default dict)) }}
+  {{- end }}
 {{- end }}
 {{- end }}

@@ -6,6 +6,9 @@ metadata:
   labels: {{- include "cached.labels" . | nindent 4 }}
 spec:
   type: {{ .Values.service.type }}
+  {{- with .Values.service.ipFamilyPolicy }}
+  ipFamilyPolicy: {{ . }}
+  {{- end }}
   selector: {{- include "cached.selector" . | nindent 4 }}
   ports:
     - {name: redis, port: 6379, targetPort: redis}

@@ -1,3 +1,12 @@
+{{- include "cached.completeValues" . }}
+{{- $tls := .Values.tls.existingSecret }}
+{{- $clusterTLS := .Values.tls.cluster.existingSecret }}
+{{- $acl := .Values.acl.existingSecret }}
+{{- $secrets := dict "tls" $tls "cluster-tls" $clusterTLS "acl" $acl }}
+{{- $scheme := ternary ", scheme: HTTPS" "" (eq (include "cached.value" (get (.Values.settings | default dict) "http-tls")) "yes") }}
+{{- if and .Values.tls.authClients (not $tls) }}
+  {{- fail "tls.authClients requires tls.existingSecret" }}
+{{- end -}}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -22,13 +31,12 @@ spec:
         {{- end }}
     spec:
       terminationGracePeriodSeconds: {{ add .Values.drainSeconds .Values.stopDelaySeconds 30 }}
-      securityContext:
-        runAsNonRoot: true
-        runAsUser: 65532
-        runAsGroup: 65532
-        fsGroup: 65532
-        fsGroupChangePolicy: OnRootMismatch
-        seccompProfile: {type: RuntimeDefault}
+      {{- with .Values.podSecurityContext }}
+      securityContext: {{- toYaml . | nindent 8 }}
+      {{- end }}
+      {{- with .Values.imagePullSecrets }}
+      imagePullSecrets: {{- toYaml . | nindent 8 }}
+      {{- end }}
       topologySpreadConstraints:
         {{- range list "topology.kubernetes.io/zone" "kubernetes.io/hostname" }}
         - maxSkew: 1
@@ -42,7 +50,7 @@ spec:
           image: "{{ .Values.image.repository }}:{{ include "cached.value" .Values.image.tag | default .Chart.AppVersion }}"
           imagePullPolicy: {{ .Values.image.pullPolicy }}
           args:
-            - --bind=0.0.0.0
+            - "--bind=0.0.0.0 -::"
             - --dir=/data
             - --node-id=$(POD_NAME)
             - --advertise=$(POD_IP)
@@ -51,6 +59,26 @@ spec:
             - --bootstrap-expect={{ min 3 .Values.nodes }}
             - --drain-timeout={{ include "cached.value" .Values.drainSeconds }}
             - --http-auth=yes
+            {{- if $tls }}
+            - --port=0
+            - --tls-port=6379
+            - --tls-cert-file=/etc/cached/tls/tls.crt
+            - --tls-key-file=/etc/cached/tls/tls.key
+            - --tls-auth-clients={{ ternary "yes" "no" .Values.tls.authClients }}
+            {{- if .Values.tls.authClients }}
+            - --tls-ca-cert-file=/etc/cached/tls/ca.crt
+            {{- end }}
+            {{- end }}
+            {{- if $clusterTLS }}
+            - --tls-cluster=yes
+            - --tls-cluster-cert-file=/etc/cached/cluster-tls/tls.crt
+            - --tls-cluster-key-file=/etc/cached/cluster-tls/tls.key
+            - --tls-cluster-ca-cert-file=/etc/cached/cluster-tls/ca.crt
+            {{- end }}
+            {{- if $acl }}
+            - --aclfile=/etc/cached/acl/users.acl
+            - {{ printf "--masteruser=%s" .Values.acl.user | quote }}
+            {{- end }}
             {{- range $name, $value := .Values.settings }}
             {{- if not (kindIs "invalid" $value) }}
             {{- $text := include "cached.value" $value }}
@@ -60,7 +88,7 @@ spec:
             {{- end }}
             {{- end }}
           env:
-            - name: CACHED_REQUIREPASS
+            - name: {{ if $acl }}CACHED_MASTERAUTH{{ else }}CACHED_REQUIREPASS{{ end }}
               valueFrom: {secretKeyRef: {name: {{ include "cached.secret" . }}, key: password}}
             - name: CACHED_PASSWORD # for cached status and its like, by kubectl exec
               valueFrom: {secretKeyRef: {name: {{ include "cached.secret" . }}, key: password}}
@@ -79,15 +107,15 @@ spec:
             - {name: http, containerPort: 9121}
             - {name: bus, containerPort: 16379}
           startupProbe: # the http port opens when the data on disk has been read
-            httpGet: {path: /livez, port: http}
+            httpGet: {path: /livez, port: http{{ $scheme }}}
             periodSeconds: 5
             failureThreshold: 720
           livenessProbe:
-            httpGet: {path: /livez, port: http}
+            httpGet: {path: /livez, port: http{{ $scheme }}}
             timeoutSeconds: 5
             failureThreshold: 6
           readinessProbe:
-            httpGet: {path: /readyz, port: http}
+            httpGet: {path: /readyz, port: http{{ $scheme }}}
             periodSeconds: 2
             timeoutSeconds: 2
           {{- if .Values.stopDelaySeconds }}
@@ -95,12 +123,24 @@ spec:
             preStop: {sleep: {seconds: {{ .Values.stopDelaySeconds }}}}
           {{- end }}
           resources: {{- toYaml .Values.resources | nindent 12 }}
-          securityContext:
-            allowPrivilegeEscalation: false
-            readOnlyRootFilesystem: true
-            capabilities: {drop: [ALL]}
+          {{- with .Values.securityContext }}
+          securityContext: {{- toYaml . | nindent 12 }}
+          {{- end }}
           volumeMounts:
             - {name: data, mountPath: /data}
+            - {name: tmp, mountPath: /tmp}
+            {{- range $name, $secret := $secrets }}
+            {{- if $secret }}
+            - {name: {{ $name }}, mountPath: /etc/cached/{{ $name }}, readOnly: true}
+            {{- end }}
+            {{- end }}
+      volumes:
+        - {name: tmp, emptyDir: {}}
+        {{- range $name, $secret := $secrets }}
+        {{- if $secret }}
+        - {name: {{ $name }}, secret: {secretName: {{ $secret | quote }}}}
+        {{- end }}
+        {{- end }}
       {{- with .Values.nodeSelector }}
       nodeSelector: {{- toYaml . | nindent 8 }}
       {{- end }}
