@@ -50,6 +50,9 @@ func placesFor(partitions int) int {
 	return min(max(allPlaces/partitions, leastPlaces), solePlaces)
 }
 
+// NewLedger returns an empty Ledger like that of one of so many partitions; 0 means a standalone node.
+func NewLedger(partitions int) *Ledger { return &Ledger{places: placesFor(partitions)} }
+
 // Epoch tells lives of the partition apart.
 func (l *Ledger) Epoch() uint64 { return l.epoch.Load() }
 
@@ -208,7 +211,7 @@ func (ks *Keyspace) openLedgers() {
 	var l *Ledger
 	for i := range ks.stripes {
 		if i%ks.stripesPerPartition == 0 {
-			l = &Ledger{places: placesFor(ks.o.Partitions)}
+			l = NewLedger(ks.o.Partitions)
 		}
 		ks.stripes[i].ledger = l
 	}

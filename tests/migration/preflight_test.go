@@ -152,7 +152,7 @@ func TestTheDocumentedUsersCanMigrate(t *testing.T) {
 			from, to := sides[0](t), sides[1](t)
 			rules := func(addr, user string) string {
 				if dial(t, addr).infoField("server", "cached_version") != "" {
-					return documentedRules(t, user) + " +node|status +feed"
+					return documentedRules(t, user) + " +node|status +feed +leaseinfo"
 				}
 				return documentedRules(t, user)
 			}

@@ -1,5 +1,5 @@
 // Package load stores keys in running servers: cached, Redis, or all masters of a Redis Cluster.
-// cached restore, import and migrate all use it.
+// cached restore, import-rdb and migrate all use it.
 //
 // A Loader turns each value of an RDB file or DUMP payload into one command, and sends the commands
 // in batches. It sends a value that is too long for one command in parts, so its memory does not

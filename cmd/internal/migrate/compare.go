@@ -136,13 +136,21 @@ func (c *comparison) mismatches(db int, keys []string, timeout time.Duration) (d
 		if err := n.readSizes(db, keys, sizes); err != nil {
 			return err
 		}
-		return n.readDigests(db, keys, sizes, want)
+		if err := n.readDigests(db, keys, sizes, want); err != nil {
+			return err
+		}
+		return n.addLeases(c.source.cached, db, keys, want)
 	})
 	if err == nil && timeout != 0 {
 		_, err = c.catchUp(timeout)
 	}
 	if err == nil {
-		err = c.replay.exclusively(func() error { return c.target.readDigests(db, keys, sizes, got) })
+		err = c.replay.exclusively(func() error {
+			if err := c.target.readDigests(db, keys, sizes, got); err != nil {
+				return err
+			}
+			return c.target.addLeases(c.source.cached && c.target.isCached(), db, keys, got)
+		})
 	}
 	now := time.Now()
 	for _, key := range keys {

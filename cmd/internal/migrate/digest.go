@@ -18,15 +18,17 @@ type digest struct {
 	exists   bool
 	expireAt int64
 	sum      uint64
+	lease    leaseInfo
 }
 
 // matches reports whether the target's digest is correct for the source's digest d. The source
-// hides an expired key before it sends the DEL.
+// hides an expired key before it sends the DEL. The target may lack a read-through value, which
+// the application loads again.
 func (d digest) matches(target digest, now time.Time) bool {
 	if !d.exists && target.expireAt > 0 && target.expireAt <= now.Add(releaseMargin).UnixMilli() {
 		return true
 	}
-	return d == target
+	return d == target || d.lease.leased && !target.exists
 }
 
 // largeValue is the memory usage above which a value is read in pages instead of with DUMP.
@@ -88,7 +90,7 @@ func (n *node) digestDumps(keys []string, digests map[string]digest) error {
 				h.add(r.Str)
 			}
 		} else if dumped && r.Int != noSuchKey && (h.count > 0 || h.kind != rdb.Hash) {
-			digests[key] = digest{true, released(r.Int), h.sum}
+			digests[key] = digest{exists: true, expireAt: released(r.Int), sum: h.sum}
 		}
 		return nil
 	})
@@ -126,7 +128,7 @@ func (n *node) digestLarge(keys []string, digests map[string]digest) error {
 	}
 	at, err := n.do("PEXPIRETIME", key)
 	if at.Int != noSuchKey {
-		digests[key] = digest{true, released(at.Int), h.sum}
+		digests[key] = digest{exists: true, expireAt: released(at.Int), sum: h.sum}
 	}
 	return err
 }

@@ -180,7 +180,14 @@ func (r *replayer) retime(db int, keys []string) error {
 	if err != nil {
 		return err
 	}
+	leases, err := r.a.target.readLeases(r.a.source.cached && r.a.target.isCached() && r.holds.horizon != holdNone, db, keys)
+	if err != nil {
+		return err
+	}
 	for i, at := range times {
+		if leases[keys[i]].leased && !isHeld(at.Int) { // PEXPIREAT would remove its stale window
+			continue
+		}
 		if want := r.holds.stored(dbKey{db, keys[i]}, released(at.Int)); want != at.Int {
 			write.add("PEXPIREAT", keys[i], strconv.FormatInt(want, 10))
 		}

@@ -18,6 +18,7 @@ import (
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/rdb"
 	"github.com/cachedserver/cached/server/replicate"
+	"github.com/cachedserver/cached/server/store"
 )
 
 // shard is a part of the source that has its own replication stream.
@@ -26,6 +27,7 @@ type shard struct {
 	partition string                         // number in a cached cluster; otherwise ""
 	link      atomic.Pointer[replicate.Link] // nil: not opened yet
 	stopAt    atomic.Pointer[int64]          // the offset at which the link waits; see recopy.go
+	ledger    *store.Ledger                  // see ledgerOf
 
 	failoverStuck bool // see watchPrimaries
 }
@@ -144,6 +146,9 @@ func (a *attempt) withCopier(copy func(*load.Loader) error) error {
 
 func (f *follower) copySnapshot(c *load.Loader, in io.Reader) error {
 	rd, err := rdb.NewReader(in, rdb.Limits{})
+	if err == nil {
+		rd.Aside = f.readThroughNotes(c)
+	}
 	for err == nil {
 		var e *rdb.Entry
 		if e, err = rd.Next(); err == io.EOF {
@@ -170,7 +175,7 @@ func (f *follower) copyEntry(c *load.Loader, rd *rdb.Reader, e *rdb.Entry) error
 		return f.unsupported(key.DB, key.Name, "its type is not supported")
 	}
 	if e.Lease != nil {
-		return f.unsupported(key.DB, key.Name, readThroughReason)
+		return f.copyLeased(c, key, rd, e)
 	}
 	if isHeld(e.ExpireAt) {
 		return f.unsupported(key.DB, key.Name, reservedTimeReason)
@@ -193,7 +198,8 @@ var errBehind = errors.New("timed out waiting for the target to catch up with th
 // catchUp waits until the target has applied every write that the source acknowledged before the
 // call. It returns how many bytes the links were behind.
 func (a *attempt) catchUp(timeout time.Duration) (behind int64, err error) {
-	deadline := time.Now().Add(timeout)
+	began := time.Now()
+	deadline := began.Add(timeout)
 	ends := make([]replicate.Position, len(a.source.shards))
 	for i, sh := range a.source.shards {
 		if ends[i], err = sh.end(); err != nil {
@@ -211,7 +217,10 @@ func (a *attempt) catchUp(timeout time.Duration) (behind int64, err error) {
 			}
 		}
 	}
-	return behind, a.replay.locked(a.replay.flush)
+	return behind, a.replay.locked(func() error {
+		a.replay.tags.caughtUp(began)
+		return a.replay.flush()
+	})
 }
 
 // end returns the current end of the shard's stream.

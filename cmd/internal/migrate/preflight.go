@@ -13,8 +13,9 @@ import (
 // or deleted. It inspects every server that will receive commands, and reports all obstacles together.
 type preflight struct {
 	*migration
-	servers   []*inspection
-	libraries bool // the source has function libraries
+	servers     []*inspection
+	libraries   bool // the source has function libraries
+	readThrough bool // the source is cached, so it can have read-through keys
 }
 
 // comparisonReads are the commands with which the comparison reads both sides.
@@ -123,6 +124,10 @@ func (p *preflight) inspectSource(in *inspection, info fields) error {
 	if !p.Scan || usesOtherDatabases(info) {
 		list = append(list, newProbe("SELECT 0"))
 	}
+	if info["cached_version"] != "" {
+		p.readThrough = true
+		list = append(list, newProbe("LEASEINFO KEY"))
+	}
 	if policy := info["maxmemory_policy"]; strings.HasSuffix(policy, "-lru") || strings.HasSuffix(policy, "-lfu") {
 		list = append(list, newProbe("CLIENT NO-TOUCH ON").optional(false,
 			"A comparison or --scan therefore counts as an access to every key, which affects the keys that "+policy+" evicts."))
@@ -186,6 +191,9 @@ func (p *preflight) inspectTarget(in *inspection, info fields) error {
 	if !p.Scan {
 		reads = append(reads, probes(append([]string{"SCAN 0 COUNT 1", "DUMP KEY"}, comparisonReads...)...)...)
 	}
+	if p.readThrough && !p.Scan && info["cached_version"] != "" {
+		reads = append(reads, newProbe("LEASEINFO KEY"))
+	}
 	functions := newProbe("FUNCTION LIST")
 	functions.mayLack = !p.libraries
 	if err := in.run(append(reads, functions)...); err != nil {
@@ -229,6 +237,9 @@ func (p *preflight) targetWrites(in *inspection, info fields) []probe {
 		const ifUsed = "The migration fails if a client runs this command on the source."
 		for _, replayed := range probes("FLUSHDB", "SWAPDB 0 0", "FUNCTION DELETE 1", "FUNCTION RESTORE 1") {
 			list = append(list, replayed.optional(false, ifUsed))
+		}
+		if p.readThrough && info["cached_version"] != "" {
+			list = append(list, newProbe("INVALIDATETAG 1").optional(false, ifUsed))
 		}
 	}
 	return append(list, p.keyWrites(info["cached_version"] != "")...)

@@ -90,6 +90,10 @@ func (c recopier) recopyPage(from *node, db int, keys []string) error {
 func (c recopier) recopyIdle(from *node, db int, keys []string) (busy []string, err error) {
 	w := c.replay.watch(keys)
 	defer c.replay.unwatch(w)
+	leases, err := from.readLeases(c.source.cached, db, keys)
+	if err != nil {
+		return nil, err
+	}
 	var b batch
 	addDumps(&b, keys)
 	replies, err := from.query(db, &b)
@@ -106,6 +110,7 @@ func (c recopier) recopyIdle(from *node, db int, keys []string) (busy []string, 
 			if w.changed(d.key) && !fenced { // a fenced source sends only expirations and evictions
 				busy = append(busy, d.key)
 			} else {
+				d.leased = leases[d.key].leased
 				idle = append(idle, d)
 			}
 		}
@@ -163,6 +168,7 @@ func (f *follower) awaitRecopy() {
 type dump struct {
 	key               string
 	payload, expireAt protocol.Reply
+	leased            bool // it is a read-through value, whose tags DUMP omits
 }
 
 func addDumps(b *batch, keys []string) {
@@ -175,7 +181,7 @@ func addDumps(b *batch, keys []string) {
 func parseDumps(keys []string, replies []protocol.Reply) []dump {
 	dumps := make([]dump, len(keys))
 	for i, key := range keys {
-		dumps[i] = dump{key, replies[2*i], replies[2*i+1]}
+		dumps[i] = dump{key: key, payload: replies[2*i], expireAt: replies[2*i+1]}
 	}
 	return dumps
 }
@@ -218,6 +224,10 @@ func (a *attempt) replace(db int, dumps []dump) error {
 func (a *attempt) store(copier *load.Loader, db int, d dump) error {
 	switch {
 	case len(d.payload.Str) == 0 || d.expireAt.Int == noSuchKey:
+		return nil
+	case d.leased && !a.target.isCached():
+		return a.unsupported(db, d.key, readThroughReason)
+	case d.leased: // the application loads it again
 		return nil
 	case isHeld(d.expireAt.Int):
 		return a.unsupported(db, d.key, reservedTimeReason)

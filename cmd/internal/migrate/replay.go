@@ -31,6 +31,7 @@ type replayer struct {
 	lanes  *lanes
 	sealed bool // the cutover has happened; commands are ignored
 	holds  holds
+	tags   *tagOrder
 	observer
 }
 
@@ -60,7 +61,7 @@ func newReplayer(a *attempt) *replayer {
 	if err != nil {
 		panic(err) // the table is constant
 	}
-	return &replayer{a: a, table: table, batch: newSchedule(a.target.partitions), lanes: newLanes(a.target), holds: holds{horizon: holdAll}}
+	return &replayer{a: a, table: table, batch: newSchedule(a.target.partitions), lanes: newLanes(a.target), holds: holds{horizon: holdAll}, tags: newTagOrder(a.source.shards)}
 }
 
 // locked runs f with the lock held. An error from f ends the attempt, because the state of the
@@ -157,8 +158,8 @@ func (r *replayer) add(from *shard, db int, args [][]byte) error {
 		return r.addKeyspaceCommand(name, db, args)
 	}
 	cmd := r.table.Lookup(args[0])
-	if cmd != nil && cmd.Group == "read-through" {
-		return r.a.unsupported(db, r.firstKey(args), readThroughReason)
+	if cmd != nil && (cmd.Group == "read-through" || cmd.Group == "mirror") {
+		return r.addReadThrough(from, cmd, db, args)
 	}
 	r.observe(cmd, db, args)
 	args, err := r.holdExpiry(name, db, args)

@@ -46,6 +46,10 @@ func (a *attempt) scanSource(c *load.Loader) error {
 			if err := a.target.evictions.check(); err != nil {
 				return err
 			}
+			keys, err := a.scanLeased(c, n, db, keys)
+			if err != nil {
+				return err
+			}
 			return a.copyPage(c, n, db, keys)
 		})
 		if err != nil {

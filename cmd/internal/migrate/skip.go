@@ -28,8 +28,6 @@ type skippedKeys struct {
 
 const maxSkipped = 100_000
 
-const readThroughReason = "keys created by cached's read-through commands cannot be migrated"
-
 func (s *skippedKeys) has(k dbKey) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()

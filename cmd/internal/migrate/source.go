@@ -24,6 +24,7 @@ const (
 type source struct {
 	Endpoint
 	kind   sourceKind
+	cached bool             // as opposed to Redis or Valkey
 	seed   *node            // the node at Addr
 	peers  []string         // all nodes of a cached cluster
 	nodes  map[string]*node // by address
@@ -74,6 +75,7 @@ func (s *source) discover(scanOnly bool) error {
 	if err != nil {
 		return err
 	}
+	s.cached = info["cached_version"] != ""
 	cluster, err := s.seed.members(info)
 	s.id, s.peers = cmp.Or(cluster.Cluster, info["run_id"]), cluster.addrs()
 	major, _, _ := strings.Cut(info["redis_version"], ".")
