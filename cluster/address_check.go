@@ -116,9 +116,7 @@ func (g *statusBuilder) judgeAddresses() {
 		}
 	}
 	// A single node has no witness, and cannot tell a wrong address from a forwarded one.
-	if self := g.state.Nodes[g.node.me.Node]; self != nil && len(ids) == 1 && self.Incarnation == g.node.me.Incarnation {
-		if ip, err := netip.ParseAddr(self.Host); err == nil && ip.IsGlobalUnicast() && !slices.Contains(machineAddresses(), ip) {
-			g.note("node %s announces %s, which is not an address of its machine. Unless that address is forwarded to the node, correct the advertise setting and restart the node", self.ID, self.Host)
-		}
+	if ip, err := netip.ParseAddr(g.node.options.Advertise); err == nil && len(ids) == 1 && ip.IsGlobalUnicast() && !slices.Contains(machineAddresses(), ip) {
+		g.note("node %s announces %s, which is not an address of its machine. Unless that address is forwarded to the node, correct the advertise setting and restart the node", g.node.me.Node, ip)
 	}
 }

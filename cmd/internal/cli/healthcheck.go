@@ -19,12 +19,11 @@ import (
 )
 
 func newHealthcheckCommand() *cobra.Command {
-	return &cobra.Command{
+	cmd := &cobra.Command{
 		Use:   "healthcheck [--running | [FILE] [--SETTING VALUE ...]]",
 		Short: "Check that the local node is alive (for containers without curl)",
 		Long: `Request /livez from the local node, or send it PING if http-port is 0. Pass the same settings
-and environment as for cached serve. On Linux, --running instead takes the arguments and the
-environment from the node that runs in the same container. The exit code is 1 if the check fails.`,
+and environment as for cached serve, or --running. The exit code is 1 if the check fails.`,
 		DisableFlagParsing: true,
 		ValidArgsFunction:  completeSettings,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -47,6 +46,9 @@ environment from the node that runs in the same container. The exit code is 1 if
 			return pingNode(cfg)
 		},
 	}
+	// Declared for the help only: flag parsing is off, because values of settings may begin with a dash.
+	cmd.Flags().Bool("running", false, "use the settings of the node that runs in this container (Linux only)")
+	return cmd
 }
 
 const healthTimeout = 3 * time.Second
