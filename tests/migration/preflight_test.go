@@ -77,7 +77,9 @@ func TestAllObstaclesAreReportedBeforeAnythingChanges(t *testing.T) {
 	}
 
 	// Without MULTI, the probes of writes would be executed.
-	migrate(t, from, asUser(t, to, "~* +@all -multi"), "--flush-target").exits(1, "user: +multi\n")
+	m = migrate(t, asUser(t, from, "~* +@all -config"), asUser(t, to, "~* +@all -multi"), "--flush-target")
+	m.exits(1, "user: +multi\n")
+	m.expectPrinted(true, "+config|set")
 	target.expect("KEYS *", "[foreign]")
 	target.expect("FCALL kept 0", "1")
 }
@@ -263,4 +265,22 @@ func TestReadsDoNotCountAsAccessesOnTheSource(t *testing.T) {
 	source.expect("OBJECT FREQ k", accesses)
 
 	migrate(t, asUser(t, from, "~* +@read +info"), startStandalone(t), "--scan").exits(0, "counts as an access to every key")
+}
+
+func TestEveryPrimaryOfTheSourceIsChecked(t *testing.T) {
+	suite.Long(t)
+	t.Parallel()
+	addrs, nodes := startRedisCluster(t)
+	nodes[0].run("SET b v")
+	nodes[1].run("SET a v")
+	rules := strings.Replace(documentedRules(t, "migrate-source"), "+client|no-touch", "+cluster|slots +cluster|nodes", 1)
+	from, to := asUser(t, addrs[0], rules), startStandalone(t)
+	asUser(t, addrs[1], rules+" -psync")
+	m := migrate(t, from, to, "--cutover", patient)
+	m.exits(1, "On the source "+addrs[1]+":\n  The user may not run PSYNC.")
+	dial(t, to).expect("DBSIZE", "0")
+
+	asUser(t, addrs[1], rules)
+	migrate(t, from, to, "--cutover", patient).exits(0, "Cutover complete")
+	dial(t, to).expect("MGET a b", "[v v]")
 }

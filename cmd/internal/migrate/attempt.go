@@ -36,7 +36,7 @@ func (m *migration) attempt(ctx context.Context) (caughtUp bool, err error) {
 	defer a.fail(nil)
 	if !m.claimed {
 		if err := m.checkAccess(); err != nil {
-			return false, err
+			return false, a.withCutoverObstacle(err)
 		}
 	}
 	if a.source, err = m.openSource(); isPermanent(err) {

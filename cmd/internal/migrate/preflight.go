@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
 )
 
@@ -31,13 +30,29 @@ func (m *migration) checkAccess() error {
 			in.close()
 		}
 	}()
-	if err := p.inspectSide("source", m.From, p.inspectSource); err != nil {
+	if err := p.inspectSide("source", m.From, p.probeSource); err != nil {
 		return err
 	}
-	if err := p.inspectSide("target", m.To, p.inspectTarget); err != nil {
+	if err := p.inspectSide("target", m.To, p.probeTarget); err != nil {
 		return err
 	}
 	return p.report()
+}
+
+// withCutoverObstacle completes the report of checkAccess, so that the operator can fix everything at once.
+func (a *attempt) withCutoverObstacle(report error) error {
+	if !isPermanent(report) {
+		return report
+	}
+	var err error
+	if a.source, err = a.openSource(); err != nil {
+		return report
+	}
+	defer a.source.close()
+	if err := a.checkCutover(); isPermanent(err) {
+		return permanent("%w\nAlso, %w", report, err)
+	}
+	return report
 }
 
 // inspectSide inspects the given server, and then the other servers that it names.
@@ -107,15 +122,15 @@ func (in *inspection) otherServers(info fields) (addrs []string, err error) {
 	return addrs, err
 }
 
-// predatesRedis7 reports whether a server lacks functions and PEXPIRETIME.
-func predatesRedis7(info fields) bool {
-	major, _, _ := strings.Cut(info["redis_version"], ".")
-	version, ok := protocol.ParseInt([]byte(major))
-	return ok && version < 7
+// predates reports whether a server is known to be older than a Redis release.
+func predates(info fields, major, minor int) bool {
+	version := make([]int, 2)
+	_, err := fmt.Sscanf(info["redis_version"], "%d.%d", &version[0], &version[1])
+	return err == nil && slices.Compare(version, []int{major, minor}) < 0
 }
 
-func (p *preflight) inspectSource(in *inspection, info fields) error {
-	if predatesRedis7(info) && !p.Scan { // which is refused later, with advice
+func (p *preflight) probeSource(in *inspection, info fields) error {
+	if predates(info, 7, 0) && !p.Scan { // which is refused later, with advice
 		return nil
 	}
 	hasLibraries := info.int("number_of_libraries") > 0
@@ -129,15 +144,19 @@ func (p *preflight) inspectSource(in *inspection, info fields) error {
 		list = append(list, newProbe("LEASEINFO KEY"))
 	}
 	if policy := info["maxmemory_policy"]; strings.HasSuffix(policy, "-lru") || strings.HasSuffix(policy, "-lfu") {
-		list = append(list, newProbe("CLIENT NO-TOUCH ON").optional(false,
-			"A comparison or --scan therefore counts as an access to every key, which affects the keys that "+policy+" evicts."))
+		touches := "A comparison or --scan therefore counts as an access to every key, which affects the keys that " + policy + " evicts."
+		if predates(info, 7, 2) { // an ACL rule would not help
+			in.warn("is older than Redis 7.2 and lacks CLIENT NO-TOUCH. %s", touches)
+		} else {
+			list = append(list, newProbe("CLIENT NO-TOUCH ON").optional(false, touches))
+		}
 	}
 	functions := newProbe("FUNCTION LIST")
 	functions.mayLack = !hasLibraries
 	if !p.Scan {
-		return p.inspectLiveSource(in, info, append(list, functions))
+		return p.probeLiveSource(in, info, append(list, functions))
 	}
-	if info["number_of_libraries"] != "0" && !predatesRedis7(info) {
+	if info["number_of_libraries"] != "0" && !predates(info, 7, 0) {
 		list = append(list, functions.optional(hasLibraries && !p.SkipUnsupported, "Function libraries are not copied."))
 	}
 	err := in.run(append(list, newProbe("PTTL KEY"))...)
@@ -156,7 +175,7 @@ func usesOtherDatabases(info fields) bool {
 	return false
 }
 
-func (p *preflight) inspectLiveSource(in *inspection, info fields, list []probe) error {
+func (p *preflight) probeLiveSource(in *inspection, info fields, list []probe) error {
 	list = append(list, probes(comparisonReads...)...)
 	list = append(list, newProbe("MEMORY USAGE KEY").optional(false, "The comparison therefore reads large values in one piece, which can stall the source."))
 	list = append(list, probes("PING", "REPLCONF capa eof")...)
@@ -183,7 +202,7 @@ func (p *preflight) inspectLiveSource(in *inspection, info fields, list []probe)
 	return err
 }
 
-func (p *preflight) inspectTarget(in *inspection, info fields) error {
+func (p *preflight) probeTarget(in *inspection, info fields) error {
 	if info["cached_version"] == "" && mode(info) == "cluster" { // which is refused later, with advice
 		return nil
 	}
@@ -228,7 +247,7 @@ func (p *preflight) targetWrites(in *inspection, info fields) []probe {
 		newProbe("FLUSHALL SYNC").optional(hasKeys, "The migration fails if it has to start over."),
 		newProbe("EVAL 1 1 KEY").optional(false, largeStreams),
 		newProbe("XREVRANGE KEY + -").optional(false, largeStreams))
-	if !predatesRedis7(info) || p.libraries {
+	if !predates(info, 7, 0) || p.libraries {
 		const withFunctions = "The migration fails if a client creates a function library."
 		list = append(list, newProbe("FUNCTION LOAD 1").optional(p.libraries, withFunctions),
 			newProbe("FUNCTION FLUSH").optional(p.libraries || hasLibraries, withFunctions))
@@ -242,14 +261,15 @@ func (p *preflight) targetWrites(in *inspection, info fields) []probe {
 			list = append(list, newProbe("INVALIDATETAG 1").optional(false, ifUsed))
 		}
 	}
-	return append(list, p.keyWrites(info["cached_version"] != "")...)
+	return append(list, p.keyWrites(info)...)
 }
 
 // redisGroups are the command groups that Redis has without modules.
 var redisGroups = []string{"bitmap", "generic", "geo", "hash", "hyperloglog", "list", "set", "sorted-set", "stream", "string"}
 
 // keyWrites returns a probe for every command that writes to keys, because the source may replicate any of them.
-func (p *preflight) keyWrites(cached bool) (list []probe) {
+func (p *preflight) keyWrites(info fields) (list []probe) {
+	cached := info["cached_version"] != ""
 	table, err := command.NewTable(command.Data())
 	if err != nil {
 		panic(err) // the table is constant
@@ -265,7 +285,7 @@ func (p *preflight) keyWrites(cached bool) (list []probe) {
 			words = append(words, "1")
 		}
 		inRedis7 := inRedis && cmd.Family == "" && cmd.Since != "" && cmd.Since <= "7.0.0"
-		list = append(list, probe{words: words, category: "+@write", mayLack: !inRedis7 || p.SkipUnsupported})
+		list = append(list, probe{words: words, category: "+@write", mayLack: !inRedis7 || predates(info, 7, 0) || p.SkipUnsupported})
 	}
 	return list
 }
