@@ -2,6 +2,7 @@ package migration
 
 import (
 	"os"
+	"path/filepath"
 	"regexp"
 	"strconv"
 	"strings"
@@ -112,7 +113,9 @@ func TestAReadOnlyUserScansOnce(t *testing.T) {
 	source, target := dial(t, from), dial(t, to)
 	source.run("MSET a 1 b 2 c 3")
 	reader := asUser(t, from, "~* +@read +info")
-	migrate(t, reader, to, "--scan").exits(0, "Copied 3 keys")
+	password := filepath.Join(t.TempDir(), "password")
+	must(t, os.WriteFile(password, []byte("secret\n"), 0o600))
+	migrate(t, "redis://limited:@"+from, to, "--from-password-file", password, "--scan").exits(0, "Copied 3 keys")
 	if got := source.calls("dump"); got != 4 {
 		t.Errorf("DUMP ran %d times, want 4: one probe and one call per key", got)
 	}
@@ -207,7 +210,7 @@ func TestAnOutputBufferOverflowIsNamed(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			from := startRedis(t, bin(t), "--client-output-buffer-limit", "replica 1mb 0 0", "--repl-backlog-size", "16kb")
+			from := startRedis(t, bin(t), "--client-output-buffer-limit", "replica 1mb 0 0", "--repl-backlog-size", "16kb", "--rdbcompression", "no")
 			source := dial(t, from)
 			must(t, peer.Loader{Key: peer.Keys20, Value: peer.Fixed(1000)}.Load(from, 0, 1000))
 			overflow := func() { source.do("SET", "large", strings.Repeat("x", 4<<20)) }
@@ -225,6 +228,21 @@ func TestAnOutputBufferOverflowIsNamed(t *testing.T) {
 			m.await("replica output buffer overflowed")
 		})
 	}
+}
+
+func TestAFeedOverflowIsNamed(t *testing.T) {
+	suite.Long(t)
+	t.Parallel()
+	from := startCluster(t, "--client-output-buffer-limit", "replica 1mb 0 0").Node(0).Addr()
+	source := dial(t, from)
+	m := migrate(t, from, startStandalone(t))
+	m.await("caught up")
+	must(t, m.cmd.Process.Signal(syscall.SIGSTOP))
+	for range 200 { // more than the socket buffers hold
+		source.do("SET", "large", strings.Repeat("x", 200_000))
+	}
+	must(t, m.cmd.Process.Signal(syscall.SIGCONT))
+	m.await("replica output buffer overflowed")
 }
 
 func TestAScanStopsWhenAnyTargetNodeEvicts(t *testing.T) {

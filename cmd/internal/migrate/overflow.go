@@ -16,13 +16,13 @@ import (
 const overflowCounter = "client_output_buffer_limit_disconnections" // since Redis 7.4
 
 // overflowWatch holds the INFO fields of each source primary from before its link was opened.
-type overflowWatch map[*shard]fields
+type overflowWatch map[*node]fields
 
 func (s *source) watchOverflows() overflowWatch {
 	w := overflowWatch{}
 	for _, sh := range s.shards {
-		if sh.partition == "" {
-			w[sh], _ = sh.node.info() //nolint:errcheck // without the fields, a failure is not explained
+		if w[sh.node] == nil {
+			w[sh.node], _ = sh.node.info() //nolint:errcheck // without the fields, a failure is not explained
 		}
 	}
 	return w
@@ -34,24 +34,27 @@ func (w overflowWatch) explain(s *source, err error) error {
 		if sh.link.Load() == nil {
 			continue
 		}
-		explain := w.explainLink
-		if sh.partition != "" {
-			explain = explainFeed
+		cause := w.explainLink(sh)
+		if cause == "" && sh.partition != "" {
+			cause = explainFeed(sh, err)
 		}
-		if cause := explain(sh, err); cause != "" {
+		if cause != "" {
 			return fmt.Errorf("%w\n%s", err, cause)
 		}
 	}
 	return err
 }
 
-func (w overflowWatch) explainLink(sh *shard, _ error) string {
-	before := w[sh]
+func (w overflowWatch) explainLink(sh *shard) string {
+	before := w[sh.node]
 	now, err := sh.node.info()
 	if err != nil || now["run_id"] != before["run_id"] {
 		return ""
 	}
 	unread := now.int("master_repl_offset") - max(before.int("master_repl_offset"), sh.link.Load().Position().Offset)
+	if sh.partition != "" { // INFO does not show the offsets of feeds
+		unread = 0
+	}
 	limit := sh.node.replicaBufferLimit()
 	closed := "closed"
 	if _, counted := now[overflowCounter]; !counted && limit > 0 && unread > limit/2 { // the limit includes overhead
@@ -85,7 +88,7 @@ func (n *node) replicaBufferLimit() (limit int64) {
 	return limit
 }
 
-// explainFeed handles a cached cluster, which reports the cause unless the feed ends during its snapshot.
+// explainFeed handles the limit of a feed's own buffer. The node reports it unless the feed ends during its snapshot.
 func explainFeed(sh *shard, err error) string {
 	const advice = "Migrate when there are fewer writes, or raise the source's client-output-buffer-limit for replicas. Feeds may also use at most a quarter of maxmemory."
 	if !sh.loaded() {
