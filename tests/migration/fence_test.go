@@ -8,6 +8,7 @@ import (
 	"io"
 	"net"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"sync"
@@ -17,6 +18,7 @@ import (
 
 	"github.com/cachedserver/cached/internal/test/peer"
 	"github.com/cachedserver/cached/internal/test/port"
+	"github.com/cachedserver/cached/internal/test/suite"
 )
 
 // Parts of the requests that mark the steps of a cutover.
@@ -169,6 +171,45 @@ func TestMigrationStartedAfterASentinelFailoverDoesNotCutOver(t *testing.T) {
 	expectMinReplicas(t, 0, from, promoted)
 }
 
+func TestCutoverVerifiesTheReplicasOfARedisCluster(t *testing.T) {
+	suite.Long(t)
+	t.Parallel()
+	addrs, nodes := startRedisCluster(t)
+	bus := port.Of(port.Addr(t))
+	addr := startRedis(t, systemRedis(t), "--cluster-enabled", "yes", "--cluster-port", bus)
+	replica, primaryID := dial(t, addr), nodes[1].run("CLUSTER MYID")
+	nodes[1].run("CLUSTER MEET 127.0.0.1 %s %s", port.Of(addr), bus)
+	await(t, "the replica to join", func() bool {
+		_, err := replica.Do("CLUSTER", "REPLICATE", primaryID)
+		return err == nil
+	})
+	awaitInfo(t, addr, "master_link_status:up")
+	m := migrate(t, addrs[0], startStandalone(t), patient)
+	m.await("caught up")
+	replica.Do("SHUTDOWN", "NOSAVE") //nolint:errcheck // SHUTDOWN has no reply
+	m.request("cutover")
+	m.await("the replica " + addr + " of the source " + addrs[1] + " has disconnected")
+	m.request("ignore " + addr)
+	m.cutOver()
+	expectMinReplicas(t, 1000000, addrs[:]...)
+}
+
+func TestCutoverFencesTheReplicasOfACachedNode(t *testing.T) {
+	t.Parallel()
+	from, own := startStandalone(t), startStandalone(t)
+	dial(t, own).run("REPLICAOF 127.0.0.1 %s", port.Of(from))
+	awaitInfo(t, own, "master_link_status:up")
+	migrate(t, from, startStandalone(t), patient, "--cutover").exits(0, "Cutover complete")
+	expectMinReplicas(t, 1000000, from, own)
+}
+
+func TestCachedNodeWithARedisReplicaIsRejected(t *testing.T) {
+	t.Parallel()
+	from := startStandalone(t)
+	attachReplica(t, from)
+	migrate(t, from, startStandalone(t), "--cutover").exits(1, "a stream for Redis or Valkey replicas")
+}
+
 func TestCutoverLeavesUnrelatedServersAlone(t *testing.T) {
 	t.Parallel()
 	from, to := startRedis(t, systemRedis(t)), startStandalone(t)
@@ -266,6 +307,20 @@ func TestSignalsLeaveTheSourceConsistent(t *testing.T) {
 	}
 }
 
+func TestCutoverCompletesWithABrokenOutputPipe(t *testing.T) {
+	t.Parallel()
+	from, to := startRedis(t, systemRedis(t)), startStandalone(t)
+	replica := attachReplica(t, from)
+	r, w, err := os.Pipe()
+	must(t, err)
+	r.Close()
+	defer w.Close()
+	cmd := suite.EndWithParent(exec.Command(peer.Binary(t), "migrate", "--from", from, "--to", to, patient, "--cutover"))
+	cmd.Stdout, cmd.Stderr = w, w
+	must(t, cmd.Run())
+	expectMinReplicas(t, 1000000, from, replica)
+}
+
 func TestLostReplyToTheFenceReleasesAllServers(t *testing.T) {
 	t.Parallel()
 	from, to := startRedis(t, systemRedis(t)), startStandalone(t)
@@ -312,13 +367,15 @@ func TestRunAfterSIGKILLPrintsTheOriginalSettings(t *testing.T) {
 	dial(t, from).expect("CONFIG GET min-replicas-max-lag", "[min-replicas-max-lag 0]")
 }
 
-func TestRunReportsAFencedCluster(t *testing.T) {
+func TestRunChecksTheFenceOfACachedCluster(t *testing.T) {
 	t.Parallel()
 	from := startCluster(t).Node(0).Addr()
 	dial(t, from).run("FEED FENCE")
-	m := migrate(t, from, startStandalone(t))
+	dial(t, from).run("ACL SETUSER mover on >pw ~* &* +@all -feed|fence")
+	m := migrate(t, "redis://mover:pw@"+from, startStandalone(t), "--cutover")
 	m.await("an earlier cutover has blocked writes")
 	m.await("FEED UNFENCE")
+	m.exits(1, "+feed")
 }
 
 func TestCutoverWithoutClientPause(t *testing.T) {

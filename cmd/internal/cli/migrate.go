@@ -119,8 +119,9 @@ func (s *migrationSide) dialSide(addr string) (net.Conn, error) {
 
 func runMigration(o migrate.Options, std streams) error {
 	outliveReader()
-	o.Changing = new(sync.Mutex)
-	ctx, stop := cancelOnSignal(o.Changing)
+	changing := new(sync.Mutex)
+	o.Changing = changing
+	ctx, stop := cancelOnSignal(changing)
 	defer stop()
 	screen := &migrationScreen{streams: std, terminal: node.IsTerminal(std.err)}
 	o.Print, o.Progress = screen.print, screen.progress
@@ -132,9 +133,9 @@ func runMigration(o migrate.Options, std streams) error {
 	return migrate.Run(ctx, o)
 }
 
-// cancelOnSignal returns a context that the first terminating signal cancels. A second signal ends
-// the process as soon as changing is unlocked.
-func cancelOnSignal(changing sync.Locker) (ctx context.Context, stop func()) {
+// cancelOnSignal returns a context that the first terminating signal cancels. A later signal ends
+// the process immediately, unless changing is locked.
+func cancelOnSignal(changing *sync.Mutex) (ctx context.Context, stop func()) {
 	signals := make(chan os.Signal, 2)
 	signal.Notify(signals, os.Interrupt, syscall.SIGTERM, syscall.SIGQUIT, syscall.SIGABRT)
 	if !signal.Ignored(syscall.SIGHUP) { // as under nohup
@@ -145,9 +146,10 @@ func cancelOnSignal(changing sync.Locker) (ctx context.Context, stop func()) {
 		if first, ok := <-signals; ok {
 			cancel(fmt.Errorf("%v signal received", first))
 		}
-		if _, ok := <-signals; ok {
-			changing.Lock()
-			os.Exit(1)
+		for range signals {
+			if changing.TryLock() {
+				os.Exit(1)
+			}
 		}
 	}()
 	return ctx, func() {

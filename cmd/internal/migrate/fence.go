@@ -13,6 +13,7 @@ import (
 
 	"github.com/cachedserver/cached/cmd/internal/load"
 	"github.com/cachedserver/cached/internal/errtext"
+	"github.com/cachedserver/cached/protocol"
 )
 
 // fence makes the source refuse writes.
@@ -148,8 +149,11 @@ func (m *migration) inspectSource(s *source) {
 
 // checkCutover returns an error if the source would refuse the fence. It changes nothing.
 func (a *attempt) checkCutover() error {
-	if a.Scan || a.WritersStopped || a.source.kind == cachedCluster {
+	if a.Scan || !a.blocksWrites(a.source) {
 		return nil
+	}
+	if a.source.kind == cachedCluster {
+		return checkClusterFence(a.source.seed)
 	}
 	for _, primary := range a.source.primaries() {
 		conn, err := a.source.pin(primary.addr)
@@ -165,6 +169,25 @@ func (a *attempt) checkCutover() error {
 		}
 	}
 	return nil
+}
+
+// checkClusterFence asks a cached cluster whether the user may fence and release it. FEED cannot be
+// probed in a transaction, so a user who may not run ACL DRYRUN passes unchecked.
+func checkClusterFence(n *node) error {
+	user, err := n.do("ACL", "WHOAMI")
+	for _, subcommand := range []string{"FENCE", "UNFENCE"} {
+		if err != nil {
+			break
+		}
+		var r protocol.Reply
+		if r, err = n.do("ACL", "DRYRUN", string(user.Str), "FEED", subcommand); err == nil && string(r.Str) != "OK" {
+			return permanent("a cutover cannot block writes on the source: %s. Add the ACL rule +feed", r.Str)
+		}
+	}
+	if isReply(err) {
+		return nil
+	}
+	return err
 }
 
 // verify returns an error if another server may have replaced a primary.

@@ -6,6 +6,8 @@ import (
 	"net"
 	"slices"
 	"strings"
+
+	"github.com/cachedserver/cached/server/replicate"
 )
 
 // After a failover, the old primary can call itself a master for a long time while the applications
@@ -74,8 +76,14 @@ func (a *attempt) watchPrimaries() error {
 			return err
 		}
 		a.rememberReplicas(sh.node.addr, info)
+		link := sh.link.Load()
+		// A cached node keeps a separate stream for Redis replicas, and INFO then describes only that one.
+		if info["cached_version"] != "" && info["run_id"] == a.source.id && sh.loaded() && link.State() == replicate.Connected && link.Position().ID != info["master_replid"] {
+			return permanent("cannot measure the lag behind the source %s, because it also has a stream for Redis or Valkey replicas. "+
+				"Detach all of its replicas and wait for repl-backlog-ttl, or stop the writers and use --scan", sh.node.addr)
+		}
 		// SHUTDOWN pauses writes until every replica has acknowledged everything or has disconnected.
-		if link := sh.link.Load(); link != nil && info["shutdown_in_milliseconds"] != "" {
+		if link != nil && info["shutdown_in_milliseconds"] != "" {
 			link.Break(func(_, _ string) bool { return true })
 		}
 		listed, _ := listReplicas(info)
