@@ -328,5 +328,5 @@ func (p *preflight) grouped(texts func(*inspection) []string) (list []finding) {
 // isAccessError reports whether a server refused the user or one of its commands. It examines the
 // text, because the errors of links and of dialing do not wrap the reply.
 func isAccessError(err error) bool {
-	return err != nil && slices.ContainsFunc([]string{"NOPERM ", "NOAUTH ", "WRONGPASS "}, func(code string) bool { return strings.Contains(err.Error(), code) })
+	return err != nil && slices.ContainsFunc([]string{"NOPERM", "NOAUTH", "WRONGPASS"}, func(code string) bool { return strings.Contains(err.Error(), code+" ") })
 }
