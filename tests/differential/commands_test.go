@@ -10,9 +10,6 @@ import (
 	"github.com/cachedserver/cached/tests/internal/commandgen"
 )
 
-// Redis has no commands of these groups unless it loads modules.
-var groupsWithoutReference = []string{"json", "bloom", "read-through", "mirror"}
-
 // notGenerated lists the commands that work on a server or connection rather than on data. The
 // contexts use those for transactions and scripts.
 var notGenerated = strings.Fields(`
@@ -22,18 +19,10 @@ var notGenerated = strings.Fields(`
 	script select shutdown slaveof slowlog spublish ssubscribe subscribe sunsubscribe sync time trimslots unsubscribe unwatch wait
 	waitaof watch`)
 
-// redisOnly holds the writes that cached accepts only from a Redis master.
-var redisOnly = []command.Command{
-	{Name: "XNACK", Syntax: "key group <SILENT | FAIL | FATAL> IDS numids id [id ...] [RETRYCOUNT count] [FORCE]"},
-	{Name: "XADD", Syntax: "key [NOMKSTREAM] <IDMPAUTO consumer | IDMP consumer value> [MAXLEN threshold] * field value"},
-	{Name: "XCFGSET", Syntax: "key [IDMP-DURATION count] [IDMP-MAXSIZE count]"},
-	{Name: "XIDMPRECORD", Syntax: "key consumer value id"},
-}
-
 // commandsFor returns the commands to generate for a target.
-func commandsFor(t *testing.T, target *target) []*command.Command {
+func commandsFor(target *target) []*command.Command {
 	commands := slices.DeleteFunc(commandgen.Commands(), func(c *command.Command) bool {
-		return slices.Contains(groupsWithoutReference, c.Group) || c.Family == command.Valkey || slices.Contains(notGenerated, c.FullName())
+		return !commandgen.InRedis(c) || slices.Contains(notGenerated, c.FullName())
 	})
 	if only := os.Getenv("GROUPS_ONLY"); only != "" {
 		commands = slices.DeleteFunc(commands, func(c *command.Command) bool { return !slices.Contains(strings.Split(only, ","), c.Group) })
@@ -41,15 +30,7 @@ func commandsFor(t *testing.T, target *target) []*command.Command {
 	if target.replica == nil {
 		return commands
 	}
-	rows := slices.Clone(redisOnly)
-	for i := range rows {
-		rows[i].Group = "stream"
-	}
-	table, err := command.NewTable(rows)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return append(commands, table.All()...)
+	return append(commands, commandgen.RedisOnly()...)
 }
 
 func TestEveryCommandIsGeneratedOrListed(t *testing.T) {
@@ -63,9 +44,9 @@ func TestEveryCommandIsGeneratedOrListed(t *testing.T) {
 	}
 	for _, reply := range names {
 		name, _, _ := strings.Cut(strings.ToLower(string(reply.Str)), "|")
-		replicated := slices.ContainsFunc(redisOnly, func(c command.Command) bool { return strings.EqualFold(c.Name, name) })
+		replicated := slices.ContainsFunc(commandgen.RedisOnly(), func(c *command.Command) bool { return strings.EqualFold(c.Name, name) })
 		if commandgen.Table().Find(name) == nil && !replicated && !slices.Contains(notGenerated, name) {
-			t.Errorf("%s is not in command.Data, redisOnly or notGenerated", reply.Str)
+			t.Errorf("%s is not in command.Data, commandgen.RedisOnly or notGenerated", reply.Str)
 		}
 	}
 }

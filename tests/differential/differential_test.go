@@ -72,7 +72,7 @@ func TestAgainstRedis(t *testing.T) {
 			for ; (rounds < max(tc.rounds, 1) || time.Now().Before(deadline)) && len(reported) < maxReports; rounds++ {
 				c.runRound(t, seed+uint64(rounds), reported)
 			}
-			for _, cmd := range commandsFor(t, c.target) {
+			for _, cmd := range commandsFor(c.target) {
 				// Redis rejects OBJECT FREQ under its default policy.
 				if name := cmd.FullName(); tc.name == "standalone" && !c.succeeded[name] && name != "object|freq" {
 					t.Errorf("%s never succeeded; add values for its arguments to tests/internal/commandgen", name)
@@ -93,7 +93,7 @@ const maxReports = 10
 // runRound reports each failure whose signature is not in reported yet.
 func (c *comparison) runRound(t *testing.T, seed uint64, reported map[string]bool) {
 	r := rand.New(rand.NewPCG(seed, 0))
-	sequences := generateRound(r, commandsFor(t, c.target))
+	sequences := generateRound(r, commandsFor(c.target))
 	changeAt := r.IntN(len(sequences))
 	for i, sequence := range sequences {
 		if c.fill != nil && !flushesAll(sequence) {
