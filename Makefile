@@ -1,5 +1,5 @@
 .DEFAULT_GOAL := help
-.PHONY: help build release run test test-long test-apptier test-root race fuzz bench pgo sim docs soak chaos outages applications sentinel clients programs seeds model proof peers differential writerules settings
+.PHONY: help build release run test test-long test-apptier test-root race fuzz bench pgo sim docs soak chaos outages applications sentinel clients programs seeds model proof peers differential writerules settings migration
 
 help: ## Show this list
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | awk -F':.*## ' '{printf "  make %-12s %s\n", $$1, $$2}'
@@ -89,6 +89,9 @@ writerules: ## Check that every write path obeys ACLs, quotas and the other rule
 
 settings: ## Change every setting on a standalone node and in a cluster (DURATION=15m)
 	$(GENERATED)
+
+migration: ## Migrate generated commands from Redis 8, with failovers and interruptions (DURATION=15m)
+	TESTS=long DURATION=$(DURATION) $(SOME) -timeout 0 -v -run TestGeneratedMigrations ./tests/migration
 
 outages: ## Measure write downtime per fault (OUTAGES=20 runs, OUTAGES_FAULTS="kill stop isolate direction link machines")
 	OUTAGES=$${OUTAGES:-20} $(SOME) -timeout 150m -run TestOutages -v ./tests/chaos

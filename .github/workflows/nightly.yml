@@ -12,7 +12,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        target: [fuzz, soak, differential, writerules, settings]
+        target: [fuzz, soak, differential, writerules, settings, migration]
     steps:
       - uses: actions/checkout@v4
         with: {fetch-depth: 0} # the upgrade tests build earlier releases
