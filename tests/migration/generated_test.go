@@ -215,7 +215,8 @@ func (tr *trial) run(bin, targetAddr string) (outcome string) {
 	outcome = tr.judge(targetAddr)
 	tr.expectSourceAsItWas(constant)
 	if tr.injected && tr.fault.preventsRelease && !t.Failed() {
-		tr.m = tr.migrate("--cutover")
+		tr.m = tr.migrate()
+		tr.operate()
 		tr.m.exits(0, "Cutover complete")
 		tr.expectCutOver(targetAddr)
 	}
@@ -235,8 +236,8 @@ func (tr *trial) writeConstantKeys() storedValues {
 	return readValues(tr.t, addr, constantDB)
 }
 
-func (tr *trial) migrate(flags ...string) *migration {
-	return migrate(tr.t, tr.source.primary.Load().tap.addr, tr.target.addr, append(flags, "--flush-target", patient)...)
+func (tr *trial) migrate() *migration {
+	return migrate(tr.t, tr.source.primary.Load().tap.addr, tr.target.addr, "--flush-target", patient)
 }
 
 // watch sees every command of the migration, and holds the one at which the fault is due.
@@ -307,7 +308,7 @@ func (tr *trial) operate() {
 		switch prompted := len(prompt.FindAllString(output, -1)) > prompts; {
 		case time.Now().After(deadline):
 			tr.t.Fatal("timed out waiting for the migration to exit")
-		case strings.Count(output, "Error: ") > maxErrors && !interrupted:
+		case strings.Count(output, "Error: ")+strings.Count(output, "lag unknown") > maxErrors && !interrupted:
 			interrupted = true
 			tr.m.cmd.Process.Signal(os.Interrupt) //nolint:errcheck // it may have exited
 		case prompted && tr.phase.name == duringReplay && !tr.injected:
