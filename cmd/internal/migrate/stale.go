@@ -117,6 +117,40 @@ func (r *replayer) observe(cmd *command.Command, db int, args [][]byte) {
 	}
 	if d := r.derivationOf(db, args); d.unknown || d.byPattern || len(d.names) > 1 || len(d.written) > 1 {
 		r.derivations = append(r.derivations, d)
+		if cmd != nil && storesInexactResult(cmd.Name, args) {
+			r.a.stale.addIfRoom(slices.DeleteFunc(slices.Clone(d.written), r.a.skipped.has), inexactReason)
+		}
+	}
+}
+
+const (
+	inexactReason = "a command stored a result that can differ between servers"
+	maxInexact    = 1000
+)
+
+// storesInexactResult reports whether the target may accept a command but store another result,
+// which the comparison would miss if it has already passed the key. Distances can differ in their
+// last digits, and the order of elements with equal weights or distances is unspecified.
+func storesInexactResult(name string, args [][]byte) bool {
+	switch name {
+	case "GEOSEARCHSTORE", "GEORADIUS", "GEORADIUSBYMEMBER":
+		return optionIndex(args, 3, "STOREDIST") > 0 || optionIndex(args, 3, "COUNT") > 0
+	case "SORT":
+		return optionIndex(args, 2, "BY") > 0
+	}
+	return false
+}
+
+// addIfRoom adds keys that are probably correct, but leaves room for the keys that are certainly wrong.
+func (s *staleKeys) addIfRoom(keys []dbKey, reason string) {
+	s.mu.Lock()
+	room := len(s.reasons) < maxInexact
+	s.mu.Unlock()
+	if !room {
+		return
+	}
+	for _, k := range keys {
+		s.add(k, reason)
 	}
 }
 
