@@ -46,6 +46,27 @@ var generatedWrites = sync.OnceValue(func() []*command.Command {
 	})
 })
 
+// replaysExactly excludes the calls whose effect is unspecified or is listed in
+// docs/start/compatibility.md. Only the comparison finds such differences, but writes continue after it.
+func replaysExactly(call []string) bool {
+	has := func(word string) bool {
+		return slices.ContainsFunc(call, func(arg string) bool { return strings.EqualFold(arg, word) })
+	}
+	switch call[0] {
+	case "ZREMRANGEBYLEX", "ZRANGESTORE": // unspecified unless all scores are equal
+		return call[0] == "ZRANGESTORE" && !has("BYLEX")
+	case "XADD", "XTRIM":
+		return !has("ACKED")
+	case "XDELEX", "XACKDEL": // Redis does not replicate the removal of a reference to a deleted entry
+		return !has("DELREF")
+	case "BITFIELD": // Redis does not replicate the growth of the string if every write overflows
+		return !has("FAIL")
+	case "LSET": // Redis truncates the index to 32 bits
+		return len(call) < 3 || len(call[2]) < 10
+	}
+	return true
+}
+
 // batch returns calls on a few related keys, as a pipeline, a transaction or scripts. Only
 // keyspaceCommands permits FLUSHDB and SWAPDB.
 func (w *workload) batch(keyspaceCommands bool) [][]string {
@@ -66,7 +87,9 @@ func (w *workload) batch(keyspaceCommands bool) [][]string {
 		case r.IntN(4) == 0:
 			calls = append(calls, commandgen.Populate(cmd.Group, key(cmd.Group))...)
 		default:
-			calls = append(calls, g.Call(cmd))
+			if call := g.Call(cmd); replaysExactly(call) {
+				calls = append(calls, call)
+			}
 		}
 	}
 	switch r.IntN(4) {

@@ -13,6 +13,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/cachedserver/cached/internal/test/peer"
 	"github.com/cachedserver/cached/internal/test/port"
@@ -99,6 +100,19 @@ func (s *tappedSource) awaitReplicas() {
 	}
 }
 
+// currentReplica returns a replica that has all writes of the primary, or nil if none follows it.
+func (s *tappedSource) currentReplica() *tappedRedis {
+	primary := s.primary.Load()
+	end := s.offset(primary)
+	for _, replica := range s.replicas() {
+		if s.replication(replica, "master_link_status") == "up" && s.replication(replica, "master_replid") == s.replication(primary, "master_replid") {
+			await(s.t, "the replica to catch up", func() bool { return s.offset(replica) >= end })
+			return replica
+		}
+	}
+	return nil
+}
+
 // failOver runs FAILOVER, which lets Redis choose the new primary.
 func (s *tappedSource) failOver() {
 	old := s.primary.Load()
@@ -130,6 +144,18 @@ func (s *tappedSource) promote(r *rand.Rand, killPrimary bool) {
 	if r.IntN(2) == 0 {
 		s.replicaOf(replicas[1], "127.0.0.1", port.Of(replicas[0].Addr))
 	}
+}
+
+// announce publishes the current primary on another server, as a Sentinel does.
+func (s *tappedSource) announce(on *tappedRedis) {
+	const channel = "__sentinel__:hello"
+	dial(s.t, on.Addr).do("SUBSCRIBE", channel)
+	hello := fmt.Sprintf("127.0.0.1,26379,sentinel,1,mymaster,127.0.0.1,%s,1", port.Of(s.primary.Load().tap.addr))
+	go func() {
+		for ; s.t.Context().Err() == nil; time.Sleep(100 * time.Millisecond) {
+			on.try("PUBLISH", channel, hello) //nolint:errcheck // the test may have ended
+		}
+	}()
 }
 
 func (s *tappedSource) replicaOf(server *tappedRedis, host, port string) {

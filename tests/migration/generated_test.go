@@ -150,7 +150,13 @@ var (
 		signalFault("SIGINT", syscall.SIGINT), signalFault("SIGTERM", syscall.SIGTERM), signalFault("SIGHUP", syscall.SIGHUP),
 		cutTarget, killedPrimary, killedMigration,
 		{name: "FAILOVER", inject: func(tr *trial, _ *tappedConn) { tr.source.failOver() }},
-		{name: "promoted-replica", inject: func(tr *trial, _ *tappedConn) { tr.source.promote(tr.r, false) }},
+		{name: "promoted-replica", inject: func(tr *trial, _ *tappedConn) {
+			old := tr.source.primary.Load()
+			tr.source.promote(tr.r, false)
+			if tr.phase.name == beforeCopy { // the migration may never have seen the replica
+				tr.source.announce(old)
+			}
+		}},
 		{name: "cut-one", inject: func(_ *trial, held *tappedConn) { held.cut() }},
 		{name: "cut-source", inject: func(tr *trial, _ *tappedConn) {
 			for _, server := range tr.source.servers {
@@ -382,7 +388,18 @@ func (tr *trial) runPrintedCommands() {
 func (tr *trial) expectCutOver(targetAddr string) {
 	tr.source.expectFenced(tr.m.printed())
 	dbs := []string{"0", "1", counterDB, constantDB}
-	expectValues(tr.t, "the target", readValues(tr.t, targetAddr, dbs...), readValues(tr.t, tr.source.primary.Load().Addr, dbs...))
+	got, want := readValues(tr.t, targetAddr, dbs...), readValues(tr.t, tr.source.primary.Load().Addr, dbs...)
+	if replica := tr.source.currentReplica(); replica != nil {
+		// Redis does not replicate some effects, so its own replica can differ from the primary.
+		replicated := readValues(tr.t, replica.Addr, dbs...)
+		for name, value := range got {
+			if value != want[name] && value == replicated[name] {
+				tr.t.Logf("%q equals the replica's value, which differs from the primary's", name)
+				want[name] = value
+			}
+		}
+	}
+	expectValues(tr.t, "the target", got, want)
 }
 
 func (tr *trial) expectSourceAsItWas(constant storedValues) {
