@@ -61,6 +61,8 @@ func replaysExactly(call []string) bool {
 		return !has("DELREF")
 	case "BITFIELD": // Redis does not replicate the growth of the string if every write overflows
 		return !has("FAIL")
+	case "SET": // with GET and an invalid digest, Redis replies twice
+		return !has("GET") || !has("x")
 	case "LSET": // Redis truncates the index to 32 bits
 		return len(call) < 3 || len(call[2]) < 10
 	}
