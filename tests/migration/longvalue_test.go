@@ -1,6 +1,7 @@
 package migration
 
 import (
+	"crypto/rand"
 	"strconv"
 	"testing"
 
@@ -44,4 +45,17 @@ func TestLongStreamKeepsPendingIDsWithoutEntries(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestLongReadThroughValueKeepsItsTags(t *testing.T) {
+	suite.Long(t)
+	source, target := startStandalone(t), startStandalone(t)
+	text := make([]byte, 17<<20)
+	rand.Read(text) //nolint:errcheck // it never fails
+	dial(t, source).do("LEASEFILL", "k", "*", "VALUE", string(text), "TAGS", "1", "tag")
+	migrate(t, source, target, "--cutover", patient).exits(0, "Cutover complete")
+	to := dial(t, target)
+	to.expect("STRLEN k", strconv.Itoa(len(text)))
+	to.run("INVALIDATETAG tag")
+	to.expect("EXISTS k", "0")
 }

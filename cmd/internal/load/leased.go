@@ -17,6 +17,7 @@ func (l *Loader) LeasedEntry(key Key, rd *rdb.Reader, e *rdb.Entry, lease value.
 // Leased stores a read-through key, whose times are those of lease. Only a key with a value is
 // counted. A long value is not sent in parts, because that would lose its tags.
 func (l *Loader) Leased(key Key, lease value.Lease, text []byte) error {
+	l.out.Grow(len(leaseUnlessThere) + len(key.Name) + lease.Len() + len(text) + 96)
 	if l.o.Missing {
 		l.out.Array(5)
 		l.out.BulkString("EVAL")
@@ -27,7 +28,7 @@ func (l *Loader) Leased(key Key, lease value.Lease, text []byte) error {
 		l.out.BulkString("LEASERESTORE")
 	}
 	l.out.BulkString(key.Name)
-	l.out.Bulk(LeasePayload(lease, text))
+	l.out.BulkOf(LeasePayload(lease, nil), text)
 	return l.add(key, func(r protocol.Reply, again bool) error {
 		switch refusal := refusalIn(r); {
 		case refusal == "" && lease.Form != value.Filled:

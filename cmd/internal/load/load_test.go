@@ -58,6 +58,8 @@ func (f *fake) serve(c net.Conn) {
 				io.Copy(io.Discard, c)
 				return
 			}
+		case "EXISTS", "DEL", "SETRANGE":
+			answer = f.part(string(r.Elems[0].Str), string(r.Elems[1].Str))
 		case "CLUSTER":
 			answer = f.slots()
 		}
@@ -79,6 +81,21 @@ func (f *fake) restore(key string) (answer string, lost bool) {
 	}
 	f.keys[key]++
 	return "+OK\r\n", lost
+}
+
+// part serves the commands for a long string. It has room for two parts.
+func (f *fake) part(command, key string) string {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	switch {
+	case command == "DEL":
+		delete(f.keys, key)
+	case command == "SETRANGE" && f.keys[key] == 2:
+		return "-OOM command not allowed\r\n"
+	case command == "SETRANGE":
+		f.keys[key]++
+	}
+	return fmt.Sprintf(":%d\r\n", f.keys[key])
 }
 
 // load puts keys into the servers at addrs.
@@ -164,5 +181,17 @@ func TestARefusalNamesTheKey(t *testing.T) {
 	f.answer = func(string) (string, bool) { return "OOM command not allowed", false }
 	if _, err := load(t, 1, f.addr); err == nil || !strings.Contains(err.Error(), `key "k0"`) || !strings.Contains(err.Error(), "OOM") {
 		t.Errorf("%v", err)
+	}
+}
+
+func TestARefusedLongValueLeavesNoPart(t *testing.T) {
+	f := startFake(t)
+	to := NewTarget(func(addr string) (net.Conn, error) { return net.Dial("tcp", addr) }, f.addr)
+	defer to.Close()
+	l := New(t.Context(), to, Options{UseSet: true})
+	err := l.set(Key{Name: "k"}, make([]byte, LongValue+1))
+	count, _ := l.Close()
+	if err == nil || !strings.Contains(err.Error(), "OOM") || count.Keys != 0 || len(f.keys) != 0 {
+		t.Errorf("got %v and %+v, and the server has %v; want an OOM error and no key", err, count, f.keys)
 	}
 }

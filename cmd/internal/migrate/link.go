@@ -116,7 +116,7 @@ func (f *follower) Load(_ context.Context, in io.Reader) (db int, err error) {
 		err = fmt.Errorf("cannot resume replication from %s after a disconnect. If this recurs, raise repl-backlog-size and the replica client-output-buffer-limit on that server", f.shard.node.addr)
 	} else {
 		f.loaded = true
-		err = f.withCopier(func(c *load.Loader) error { return f.copySnapshot(c, in) })
+		err = f.withLoader(func(c *load.Loader) error { return f.copySnapshot(c, in) })
 	}
 	if err != nil {
 		f.fail(err)
@@ -124,8 +124,8 @@ func (f *follower) Load(_ context.Context, in io.Reader) (db int, err error) {
 	return 0, err
 }
 
-// withCopier runs copy, and waits until the target has stored all keys.
-func (a *attempt) withCopier(copy func(*load.Loader) error) error {
+// withLoader runs copy, and waits until the target has stored all keys.
+func (a *attempt) withLoader(copy func(*load.Loader) error) error {
 	const connections = 4
 	to := load.NewTarget(a.To.Dial, a.target.addrs...)
 	defer to.Close()

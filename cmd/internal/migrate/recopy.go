@@ -197,9 +197,9 @@ func (a *attempt) replace(db int, dumps []dump) error {
 	if _, err := a.target.query(db, &deletions); err != nil || len(dumps) == 0 {
 		return err
 	}
-	err := a.withCopier(func(copier *load.Loader) error {
+	err := a.withLoader(func(loader *load.Loader) error {
 		for _, d := range dumps {
-			if err := a.store(copier, db, d); err != nil {
+			if err := a.store(loader, db, d); err != nil {
 				return err
 			}
 		}
@@ -221,7 +221,7 @@ func (a *attempt) replace(db int, dumps []dump) error {
 	return nil
 }
 
-func (a *attempt) store(copier *load.Loader, db int, d dump) error {
+func (a *attempt) store(loader *load.Loader, db int, d dump) error {
 	switch {
 	case len(d.payload.Str) == 0 || d.expireAt.Int == noSuchKey:
 		return nil
@@ -233,7 +233,7 @@ func (a *attempt) store(copier *load.Loader, db int, d dump) error {
 		return a.unsupported(db, d.key, reservedTimeReason)
 	}
 	at := a.replay.holds.stored(dbKey{db, d.key}, max(d.expireAt.Int, 0))
-	return a.copyPayload(copier, load.Key{DB: db, Name: d.key, ExpireAt: at}, d.payload.Str)
+	return a.copyPayload(loader, load.Key{DB: db, Name: d.key, ExpireAt: at}, d.payload.Str)
 }
 
 // recopyReport returns a line about the keys that were copied again, or "" if there are none.

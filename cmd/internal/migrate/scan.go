@@ -12,7 +12,7 @@ import (
 
 // copyByScan copies every key once, for a source that does not allow replication.
 func (a *attempt) copyByScan() error {
-	if err := a.withCopier(a.scanSource); err != nil {
+	if err := a.withLoader(a.scanSource); err != nil {
 		return err
 	}
 	libraries, err := a.source.primaries()[0].libraries()
