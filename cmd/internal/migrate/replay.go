@@ -51,9 +51,9 @@ const (
 )
 
 const (
-	batchCommands = 8192
-	batchBytes    = 1 << 20
-	flushInterval = 10 * time.Millisecond
+	batchCommands = 32768
+	batchBytes    = 4 << 20
+	flushInterval = 50 * time.Millisecond
 )
 
 func newReplayer(a *attempt) *replayer {
