@@ -87,14 +87,15 @@ func scenarios(r *rand.Rand, exhaustive bool) []scenario {
 		{phase: migrationPhase{name: "never"}, fault: migrationFault{name: "none"}, want: outcomeUndisturbed},
 		{phase: phase("replay"), fault: cutTarget, want: outcomeSurvived},
 		{phase: phase("comparison"), fault: killedPrimary, want: outcomeReleased},
-		{phase: phase("fence"), fault: killedMigration, atReply: true, want: outcomeRepaired},
+		{phase: phase("replica-fence"), fault: killedMigration, atReply: true, want: outcomeRepaired},
 	}
 	var random []scenario
 	phases := r.Perm(len(migrationPhases))
 	for i, fault := range r.Perm(len(migrationFaults)) {
 		for j, p := range phases {
 			if exhaustive || j == i%len(phases) {
-				random = append(random, scenario{phase: migrationPhases[p], fault: migrationFaults[fault], skip: r.IntN(2) * r.IntN(12), atReply: r.IntN(2) == 0})
+				skip := min(r.IntN(3), 1) * r.IntN(migrationPhases[p].commands)
+				random = append(random, scenario{phase: migrationPhases[p], fault: migrationFaults[fault], skip: skip, atReply: r.IntN(2) == 0})
 			}
 		}
 	}
@@ -107,6 +108,8 @@ type migrationPhase struct {
 	name     string
 	onTarget bool
 	first    string // a prefix of the command
+	paused   bool   // the command follows CLIENT PAUSE
+	commands int    // how many commands a fault is spread over
 }
 
 const (
@@ -116,13 +119,14 @@ const (
 )
 
 var migrationPhases = []migrationPhase{
-	{beforeCopy, false, ""},
-	{duringSnapshot, false, "PSYNC"},
-	{duringReplay, true, "INCR counter"},
-	{"comparison", false, "SCAN"},
-	{"fence", false, "CONFIG SET min-replicas-to-write"}, // of the replicas
-	{"pause", false, "CLIENT PAUSE"},                     // followed by the fence of the primary
-	{"handover", true, "DEL cached:migrate:incomplete"},
+	{name: beforeCopy, commands: 40},
+	{name: duringSnapshot, first: "PSYNC", commands: 12},
+	{name: duringReplay, onTarget: true, first: "INCR counter", commands: 20},
+	{name: "comparison", first: "SCAN", commands: 500},
+	{name: "replica-fence", first: "CONFIG SET min-replicas-to-write", commands: 5},
+	{name: "pause", first: "CLIENT PAUSE", commands: 10},
+	{name: "primary-fence", first: "CONFIG SET min-replicas-to-write", paused: true, commands: 20},
+	{name: "handover", onTarget: true, first: "DEL cached:migrate:incomplete", commands: 5},
 }
 
 type migrationFault struct {
@@ -186,6 +190,7 @@ type trial struct {
 	mu           sync.Mutex // guards the fields below and skip
 	armed, begun bool       // the phase can begin; it has begun
 	triggered    bool
+	paused       bool     // the migration has sent CLIENT PAUSE
 	sourceWrites []string // sent by the migration
 }
 
@@ -281,10 +286,11 @@ func (tr *trial) due(c *tappedConn, args []string, onTarget bool) bool {
 	if !tr.armed || tr.triggered || c.isLink.Load() && args[0] != "PSYNC" { // acknowledgments follow a timer
 		return false
 	}
-	if tr.begun {
+	line := strings.Join(args, " ")
+	if tr.paused = tr.paused || strings.HasPrefix(line, "CLIENT PAUSE"); tr.begun {
 		tr.skip--
 	} else {
-		tr.begun = onTarget == tr.phase.onTarget && strings.HasPrefix(strings.Join(args, " "), tr.phase.first)
+		tr.begun = onTarget == tr.phase.onTarget && strings.HasPrefix(line, tr.phase.first) && (tr.paused || !tr.phase.paused)
 	}
 	tr.triggered = tr.begun && (tr.skip == 0 || tr.phase.name == duringSnapshot)
 	return tr.triggered
