@@ -214,16 +214,14 @@ func (s *session) ack() error {
 	return s.say("REPLCONF", "ACK", strconv.FormatInt(s.Position().Offset, 10))
 }
 
-// acknowledge does so each second, and at once, for a master waits for the first
-// before it sends what came behind its snapshot.
+// acknowledge sends an acknowledgement at once, and then at growing intervals up to ackPeriod. After a
+// diskless snapshot, a master sends no commands until it gets one, and it ignores one that comes too early.
 func (s *session) acknowledge(over chan struct{}) {
-	tick := time.NewTicker(ackPeriod)
-	defer tick.Stop()
-	for s.ack() == nil {
+	for wait := ackPeriod / 16; s.ack() == nil; wait = min(2*wait, ackPeriod) {
 		select {
 		case <-over:
 			return
-		case <-tick.C:
+		case <-time.After(wait):
 		}
 	}
 }
