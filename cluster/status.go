@@ -29,6 +29,7 @@ type Status struct {
 	Data       *DataStatus       `json:"data,omitempty"`              // nil if no partition has a leader
 	Tolerance  *Tolerance        `json:"tolerance,omitempty"`         // nil from older releases
 	Capacity   *Capacity         `json:"capacity,omitempty"`          // nil until all nodes report their memory
+	Fenced     bool              `json:"fenced,omitempty"`            // FEED FENCE has blocked writes
 	Partitions []PartitionStatus `json:"-"`
 }
 

@@ -32,6 +32,9 @@ func (g *statusBuilder) judge() {
 	g.judgeSaved()
 	g.judgeNodes()
 	g.judgeAddresses()
+	if g.out.Fenced = g.state.Fenced; g.out.Fenced {
+		g.note("the cluster refuses writes, because it was the source of a migration. To accept writes again, send it FEED UNFENCE")
+	}
 	g.judgeHealth()
 	g.judgeClocks()
 	g.judgeRoom()

@@ -162,13 +162,15 @@ func TestMigrationStartedAfterASentinelFailoverDoesNotCutOver(t *testing.T) {
 	// A real Sentinel would demote the old primary after eight seconds. This one only announces.
 	subscriber, publisher := dial(t, from), dial(t, from)
 	subscriber.run("SUBSCRIBE __sentinel__:hello")
-	m := migrate(t, from, to, patient, "--cutover")
-	await(t, "the exit", func() bool {
-		publisher.run("PUBLISH __sentinel__:hello 127.0.0.1,26379,id,1,mymaster,127.0.0.1,%s,1", port.Of(promoted))
-		return m.exited()
-	})
-	m.exits(1, "a Sentinel names "+promoted)
-	expectMinReplicas(t, 0, from, promoted)
+	for _, named := range []string{promoted, port.Addr(t)} { // nothing listens on the second address
+		m := migrate(t, from, to, patient, "--cutover")
+		await(t, "the exit", func() bool {
+			publisher.run("PUBLISH __sentinel__:hello 127.0.0.1,26379,id,1,mymaster,127.0.0.1,%s,1", port.Of(named))
+			return m.exited()
+		})
+		m.exits(1, "a Sentinel names "+named)
+		expectMinReplicas(t, 0, from, promoted)
+	}
 }
 
 func TestCutoverVerifiesTheReplicasOfARedisCluster(t *testing.T) {
@@ -371,7 +373,7 @@ func TestRunChecksTheFenceOfACachedCluster(t *testing.T) {
 	t.Parallel()
 	from := startCluster(t).Node(0).Addr()
 	dial(t, from).run("FEED FENCE")
-	dial(t, from).run("ACL SETUSER mover on >pw ~* &* +@all -feed|fence")
+	dial(t, from).run("ACL SETUSER mover on >pw ~* &* +@all -@write -feed|fence")
 	m := migrate(t, "redis://mover:pw@"+from, startStandalone(t), "--cutover")
 	m.await("an earlier cutover has blocked writes")
 	m.await("FEED UNFENCE")
@@ -417,4 +419,14 @@ func TestCutoverWithoutConfig(t *testing.T) {
 	wire.forward()
 	m.exits(0, "Cutover complete")
 	target.expect("GET k", "v")
+}
+
+func TestExpirationsOnACachedNodeAreNotWrites(t *testing.T) {
+	t.Parallel()
+	from, to := startStandalone(t), startStandalone(t)
+	source := dial(t, from)
+	for i := range 3000 { // keys expire throughout the cutover
+		source.run("SET k%d v PX %d", i, 1+20*i)
+	}
+	migrate(t, from, to, patient, "--cutover", "--writers-stopped").exits(0, "Cutover complete")
 }

@@ -302,3 +302,32 @@ func TestEveryPrimaryOfTheSourceIsChecked(t *testing.T) {
 	migrate(t, from, to, "--cutover", patient).exits(0, "Cutover complete")
 	dial(t, to).expect("MGET a b", "[v v]")
 }
+
+func TestAScanNeedsOnlyTheCommandsThatStoreValues(t *testing.T) {
+	t.Parallel()
+	from, to := startRedis(t, systemRedis(t)), startRedis(t, systemRedis(t))
+	dial(t, from).run("MSET a 1 b 2")
+	narrow := asUser(t, to, "~* +@read +info +time +select +multi +function|list +set +restore +del +pexpireat")
+	migrate(t, from, narrow, "--scan").exits(0, "Copied 2 keys")
+}
+
+func TestEvictionsAreNoticedAfterTheWatchingConnectionBreaks(t *testing.T) {
+	t.Parallel()
+	from, to := startRedis(t, systemRedis(t)), startRedis(t, systemRedis(t), "--maxmemory-policy", "volatile-ttl")
+	target := dial(t, to)
+	dial(t, from).run("SET k v")
+	wire := startTripwire(t, from, "\r\n$4\r\nDUMP\r\n$1\r\nk\r\n")
+	m := migrate(t, wire.addr, to, "--scan")
+	wire.await(t)
+	for line := range strings.Lines(target.run("CLIENT LIST")) {
+		if strings.Contains(line, "cmd=info") {
+			target.expect("CLIENT KILL ID "+strings.TrimPrefix(strings.Fields(line)[0], "id="), "1")
+		}
+	}
+	target.run("SET victim v EX 3600")
+	target.run("CONFIG SET maxmemory 1")
+	await(t, "the eviction", func() bool { return target.run("EXISTS victim") == "0" })
+	target.run("CONFIG SET maxmemory 0")
+	wire.forward()
+	m.exits(1, "evicted 1 keys")
+}

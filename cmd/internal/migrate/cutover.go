@@ -91,6 +91,7 @@ func (a *attempt) switchOrUndo(c *comparison, f *fence, quiet *silence) error {
 // Its purpose is that writers see no error if the cutover is aborted. The source ends the pause by
 // itself after MaxPause, even if this process hangs or is killed.
 func (a *attempt) switchWriters(c *comparison, f *fence, quiet *silence) (time.Duration, error) {
+	a.target.evictions.includeAll()
 	if err := a.checkHealth(); err != nil {
 		return 0, err
 	}

@@ -1,6 +1,10 @@
 package migrate
 
-import "time"
+import (
+	"errors"
+	"os"
+	"time"
+)
 
 // evictionWatch reads the eviction counter of every node of the target, because a node of a cached
 // cluster counts only its own evictions. One goroutine uses it.
@@ -26,14 +30,17 @@ func (t *target) watchEvictions() error {
 	return t.evictions.check()
 }
 
-// check returns a permanent error if a node has evicted keys since the baseline.
+// check returns a permanent error if a node has evicted keys since the baseline. The first node
+// receives the copy, so it must respond. Another node that fails is skipped for a while.
 func (w evictionWatch) check() error {
-	for _, n := range w {
+	for i, n := range w {
 		if time.Now().Before(n.retryAt) {
 			continue
 		}
-		stats, err := n.info("stats")
-		if err != nil {
+		stats, err := n.stats()
+		if err != nil && i == 0 {
+			return err
+		} else if err != nil {
 			n.retryAt = time.Now().Add(evictionRetryDelay)
 			continue
 		}
@@ -44,4 +51,20 @@ func (w evictionWatch) check() error {
 		n.evicted = evicted // lower after a restart
 	}
 	return nil
+}
+
+// includeAll makes the next check try the nodes that have failed, before a decision that is final.
+func (w evictionWatch) includeAll() {
+	for _, n := range w {
+		n.retryAt = time.Time{}
+	}
+}
+
+// stats reconnects once, because a server or a proxy may close a connection that was idle.
+func (n *watchedNode) stats() (fields, error) {
+	stats, err := n.info("stats")
+	if mayPass(err) && !errors.Is(err, os.ErrDeadlineExceeded) {
+		return n.info("stats")
+	}
+	return stats, err
 }

@@ -278,7 +278,12 @@ func (f *fence) pause(d time.Duration) error {
 	}
 	f.paused.Store(true)
 	for _, n := range f.primaries {
-		if _, err := n.do("CLIENT", "PAUSE", strconv.FormatInt(d.Milliseconds(), 10), "WRITE"); isReply(err) && !mayPass(err) {
+		if f.undone.Load() {
+			return errUndone
+		}
+		_, err := n.do("CLIENT", "PAUSE", strconv.FormatInt(d.Milliseconds(), 10), "WRITE")
+		f.paused.Store(true) // the deadline may have ended the pause on the other primaries meanwhile
+		if isReply(err) && !mayPass(err) {
 			return f.fencePrimaries()
 		} else if err != nil {
 			return err

@@ -1,6 +1,7 @@
 package migrate
 
 import (
+	"encoding/json"
 	"fmt"
 	"net"
 	"strconv"
@@ -69,7 +70,13 @@ func (n *fencedNode) readSettings() error {
 // readClusterFence prepares the commands for a cached cluster.
 func (n *fencedNode) readClusterFence() {
 	n.set, n.unset = []string{"FEED", "FENCE"}, []string{"FEED", "UNFENCE"}
-	_, err := n.do("PERSIST", markerKey) // a write that changes nothing, because a source has no marker
+	var status struct{ Fenced bool }
+	if r, err := n.do("NODE", "STATUS"); err == nil && json.Unmarshal(r.Str, &status) == nil && status.Fenced {
+		n.found = true
+		return
+	}
+	// Before 0.4.0, only a write reveals the fence. This one changes nothing, because a source has no marker.
+	_, err := n.do("PERSIST", markerKey)
 	n.found = err != nil && strings.Contains(err.Error(), "FEED UNFENCE")
 }
 

@@ -178,6 +178,7 @@ func usesOtherDatabases(info fields) bool {
 func (p *preflight) probeLiveSource(in *inspection, info fields, list []probe) error {
 	list = append(list, probes(comparisonReads...)...)
 	list = append(list, newProbe("MEMORY USAGE KEY").optional(false, "The comparison therefore reads large values in one piece, which can stall the source."))
+	list = append(list, probe{words: []string{"COMMAND", "GETKEYS", "GET", probeKey}}.optional(false, "A write command that cached does not know therefore ends the migration."))
 	list = append(list, probes("PING", "REPLCONF capa eof")...)
 	sync := probe{words: []string{"PSYNC", "?", "cached-migrate-probe"}, rejection: "not an integer"}
 	if info["cached_version"] != "" {
@@ -252,14 +253,22 @@ func (p *preflight) targetWrites(in *inspection, info fields) []probe {
 		list = append(list, newProbe("FUNCTION LOAD 1").optional(p.libraries, withFunctions),
 			newProbe("FUNCTION FLUSH").optional(p.libraries || hasLibraries, withFunctions))
 	}
-	if !p.Scan {
-		const ifUsed = "The migration fails if a client runs this command on the source."
-		for _, replayed := range probes("FLUSHDB", "SWAPDB 0 0", "FUNCTION DELETE 1", "FUNCTION RESTORE 1") {
-			list = append(list, replayed.optional(false, ifUsed))
+	leased := p.readThrough && info["cached_version"] != ""
+	if p.Scan {
+		for _, part := range probes("SETRANGE KEY 0 1", "RPUSH KEY 1", "SADD KEY 1", "ZADD KEY 1 1", "HSET KEY 1 1", "XADD KEY * 1 1") {
+			list = append(list, part.optional(false, "The migration fails if the source has a very large value of this type."))
 		}
-		if p.readThrough && info["cached_version"] != "" {
-			list = append(list, newProbe("INVALIDATETAG 1").optional(false, ifUsed))
+		if leased {
+			list = append(list, newProbe("LEASERESTORE KEY 1").optional(false, "The migration fails if the source has read-through values."))
 		}
+		return list
+	}
+	const ifUsed = "The migration fails if a client runs this command on the source."
+	for _, replayed := range probes("FLUSHDB", "SWAPDB 0 0", "FUNCTION DELETE 1", "FUNCTION RESTORE 1") {
+		list = append(list, replayed.optional(false, ifUsed))
+	}
+	if leased {
+		list = append(list, newProbe("INVALIDATETAG 1").optional(false, ifUsed))
 	}
 	return append(list, p.keyWrites(info)...)
 }

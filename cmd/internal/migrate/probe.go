@@ -46,7 +46,7 @@ func (p probe) optional(needed bool, withoutIt string) probe {
 }
 
 func (p probe) name() string {
-	if p.words[0] == "MEMORY" || p.words[0] == "XGROUP" {
+	if p.words[0] == "MEMORY" || p.words[0] == "COMMAND" || p.words[0] == "XGROUP" {
 		return p.words[0] + " " + p.words[1]
 	}
 	return commandName(p.words)

@@ -24,6 +24,7 @@ func (a *attempt) copyByScan() error {
 			return err
 		}
 	}
+	a.target.evictions.includeAll()
 	if err := a.checkCopy(); err != nil {
 		return err
 	}

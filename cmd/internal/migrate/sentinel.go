@@ -32,8 +32,7 @@ func (a *attempt) checkSentinels(primary *pinnedNode) error {
 		}
 		other, err := a.source.pin(addr)
 		if err != nil {
-			a.printf("Warning: cannot check that %s, which a Sentinel names as the primary, is the source: %v", addr, load.Reason(err))
-			continue
+			return errFailover(addr, "a Sentinel names %s as the primary, and it cannot be identified as the source (%v)", addr, load.Reason(err))
 		}
 		if other.close(); other.id != primary.id {
 			return errFailover(addr, "a Sentinel names %s as the primary, which is not the source %s", addr, primary.addr)

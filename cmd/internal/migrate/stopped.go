@@ -5,6 +5,9 @@ import (
 	"strings"
 	"sync/atomic"
 	"time"
+
+	"github.com/cachedserver/cached/protocol"
+	"github.com/cachedserver/cached/server/replicate"
 )
 
 // With Options.WritersStopped, nothing prevents writes to the source, so the cutover verifies that
@@ -21,6 +24,12 @@ func (w *writeCounter) count(commands [][][]byte) {
 	for _, args := range commands {
 		switch strings.ToUpper(string(args[0])) {
 		case "SELECT", "PUBLISH", "SPUBLISH":
+		case replicate.Record:
+			// The replay reports a record that cannot be decoded.
+			_ = replicate.Entries(args[len(args)-1], func(e *protocol.Entry) error {
+				w.count(e.Commands)
+				return nil
+			})
 		case "DEL", "UNLINK", "HDEL":
 			w.deletions.Add(1)
 		default:
