@@ -157,9 +157,6 @@ func (c *Conn) Unread() bool {
 // before Park, but within the same Serve, ends the parking just the same.
 func (c *Conn) Park() { c.state |= parked }
 
-// Parked tells whether the connection waits for a Wake.
-func (c *Conn) Parked() bool { return c.state&parked != 0 }
-
 // Wake ends a parking: Serve will be called on the connection's thread. Any
 // goroutine may call it, at any time, holding any lock; what waited must
 // look again whether its wait is over, for a Wake meant for an earlier parking

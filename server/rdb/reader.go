@@ -51,7 +51,6 @@ type Reader struct {
 	entry   Entry
 	pending bool // the value of entry is not read yet
 	db      int
-	keys    uint64 // as the file announces
 	aux     map[string]string
 	modules []string
 	left    LeftOut
@@ -131,9 +130,6 @@ func (r *Reader) Offset() int64 {
 	return r.in.read
 }
 
-// Announced is how many keys the file has said that its databases hold; 0: nothing.
-func (r *Reader) Announced() uint64 { return r.keys }
-
 // Aux returns a note of the file's writer, such as "redis-ver" or "ctime".
 func (r *Reader) Aux(name string) string { return r.aux[name] }
 
@@ -189,7 +185,7 @@ func (r *Reader) operation(op byte) (done bool) {
 	case opSelect:
 		r.db = int(min(in.length(), 1<<31))
 	case opResize:
-		r.keys += in.length()
+		in.length()
 		in.length()
 	case opAux:
 		r.note()

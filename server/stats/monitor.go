@@ -40,9 +40,6 @@ type series struct {
 // SetThreshold sets latency-monitor-threshold (ms; 0: off).
 func (m *Monitor) SetThreshold(ms int64) { m.threshold.Store(ms) }
 
-// Threshold returns latency-monitor-threshold (ms; 0: off).
-func (m *Monitor) Threshold() int64 { return m.threshold.Load() }
-
 // Slow tells whether something of ns nanoseconds is a spike.
 func (m *Monitor) Slow(ns int64) bool {
 	t := m.threshold.Load()

@@ -59,21 +59,11 @@ func (db *DB) Put(key []byte, kind Kind, enc Encoding, payload []byte, expireAt 
 // If spans are given, the caller must write nothing outside them. A savepoint then keeps only
 // those parts of a long string.
 func (db *DB) Edit(key []byte, n int, spans ...Span) []byte {
-	return db.edit(key, String, Raw, n, spans)
-}
-
-// EditPacked is Edit for the payload of a packed value of any kind; kind and
-// encoding are those of a key made here or to be changed to.
-func (db *DB) EditPacked(key []byte, kind Kind, enc Encoding, n int) []byte {
-	return db.edit(key, kind, enc, n, nil)
-}
-
-func (db *DB) edit(key []byte, kind Kind, enc Encoding, n int, spans []Span) []byte {
 	s, handle, hash := db.lookup(key)
 	db.v.wrote = true
 	s.endCopies()
 	if handle == 0 {
-		sh := shape{kind: kind, enc: enc, valLen: n}
+		sh := shape{kind: String, enc: Raw, valLen: n}
 		b := db.fill(key, &sh)
 		if n <= s.heap.MaxBlock() { // a run is zero, and need not be touched
 			clear(b)
@@ -95,7 +85,7 @@ func (db *DB) edit(key []byte, kind Kind, enc Encoding, n int, spans []Span) []b
 	s.leave(ix, handle)
 	entry(s.heap.Bytes(handle)).setState(0)
 	s.resizeForEdit(handle, n, spans)
-	entry(s.heap.Bytes(handle)).setEncoding(enc)
+	entry(s.heap.Bytes(handle)).setEncoding(Raw)
 	s.enter(ix, handle, db.v.now)
 	s.update(handle, s.heap.Bytes(handle), hash)
 	s.updateSums()

@@ -1,7 +1,6 @@
 package lua
 
 import (
-	"errors"
 	"fmt"
 
 	"github.com/cachedserver/cached/server/script/lua/ast"
@@ -45,12 +44,6 @@ func catchSyntax(err *error) {
 	default:
 		panic(e)
 	}
-}
-
-// AsSyntax returns the complaint of Parse or Compile that err is, or nil.
-func AsSyntax(err error) (e *SyntaxError) {
-	errors.As(err, &e)
-	return e
 }
 
 func (p *parser) enter() {

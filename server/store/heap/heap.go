@@ -150,9 +150,6 @@ func (h *Heap) freeHandle(handle uint32) {
 	h.free = handle
 }
 
-// OwnsRun tells whether MarkRun noted that the payload owns a run.
-func (h *Heap) OwnsRun(handle uint32) bool { return *h.head(h.address(handle))&runMark != 0 }
-
 // Swap exchanges the blocks behind two handles.
 func (h *Heap) Swap(a, b uint32) {
 	ofA, ofB := h.address(a), h.address(b)

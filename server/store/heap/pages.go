@@ -98,12 +98,6 @@ func (h *Heap) delist(p uint32) {
 	}
 }
 
-// Wants tells whether Compact(spare) would do something.
-func (h *Heap) Wants(spare int64) bool {
-	_, ok := h.emptiest(spare)
-	return ok
-}
-
 // Compact empties the emptiest page into the holes of others and gives it
 // back, if more than spare bytes and two pages lie in holes. It moves at most
 // a page: some 50 us.
