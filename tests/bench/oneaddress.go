@@ -4,8 +4,6 @@ import (
 	"fmt"
 	"slices"
 	"time"
-
-	"github.com/cachedserver/cached/internal/test/peer"
 )
 
 const oneAddressChapter = "oneaddress"
