@@ -183,6 +183,11 @@ func TestPodsServeAllPortsOverIPv6(t *testing.T) {
 		await(t, func() error { return c.run("status", "--strict") })
 		for _, ip := range c.ips {
 			await(t, func() error { return probe(ip) })
+			// Only a ready node can become the master, so the Sentinel port starts to answer after the probe passes.
+			await(t, func() error {
+				_, err := ask(net.JoinHostPort(ip, "26379"), "PING")
+				return err
+			})
 			for _, port := range []string{"6379", "7379", "8379", "26379"} {
 				if reply, err := ask(net.JoinHostPort(ip, port), "PING"); reply != "PONG" {
 					t.Errorf("PING to %s port %s = %v, %v", ip, port, reply, err)
