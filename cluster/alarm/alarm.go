@@ -5,7 +5,8 @@
 // machines of one rack takes several times over. An alarm is a timer of the system's, whose end
 // comes as bytes from the network do.
 //
-// Whoever runs in virtual time needs the runtime's.
+// The deterministic simulation (build tag seeded) gets the runtime's timers, because a system timer
+// would make the order of goroutines depend on real time.
 package alarm
 
 import (

@@ -1,3 +1,5 @@
+//go:build !seeded
+
 package alarm
 
 import (
