@@ -217,10 +217,12 @@ func (f *fullCache) size() int64 {
 	return n
 }
 
+const fillerBytes = 50_000
+
 // fill writes until a round of new keys no longer increases the number of keys.
 func (f *fullCache) fill() {
 	f.t.Helper()
-	value := strings.Repeat("x", 50_000)
+	value := strings.Repeat("x", fillerBytes)
 	for range 200 {
 		before := f.size()
 		for range 10 {
@@ -239,11 +241,14 @@ func (f *fullCache) fill() {
 }
 
 // stableSize waits until background eviction has stopped, and returns the number of keys.
-func (f *fullCache) stableSize() int64 {
+func (f *fullCache) stableSize() int64 { return f.sizeAfter(time.Second) }
+
+// sizeAfter returns the number of keys once it has been unchanged for the given time.
+func (f *fullCache) sizeAfter(quiet time.Duration) int64 {
 	f.t.Helper()
-	for range 60 {
+	for range time.Minute / quiet {
 		before := f.size()
-		if time.Sleep(time.Second); f.size() == before {
+		if time.Sleep(quiet); f.size() == before {
 			return before
 		}
 	}

@@ -47,6 +47,11 @@ func (p *Process) RSS() (int64, error) {
 // PeakRSS returns the highest resident memory since the process started, in bytes.
 func (p *Process) PeakRSS() (int64, error) { return p.statusBytes("VmHWM") }
 
+// ResetPeakRSS lowers the peak RSS to the current RSS.
+func (p *Process) ResetPeakRSS() error {
+	return os.WriteFile(fmt.Sprintf("/proc/%d/clear_refs", p.Pid()), []byte("5"), 0)
+}
+
 // AnonymousRSS returns the resident memory that no file backs, in bytes.
 func (p *Process) AnonymousRSS() (int64, error) { return p.statusBytes("RssAnon") }
 
