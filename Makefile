@@ -1,5 +1,5 @@
 .DEFAULT_GOAL := help
-.PHONY: help build release run test test-long test-apptier test-root race fuzz bench pgo sim docs soak chaos outages applications sentinel clients programs seeds model proof peers differential writerules settings migration memory-matrix
+.PHONY: help build release run test test-long test-apptier test-root race fuzz bench pgo sim docs soak chaos outages applications sentinel clients programs seeds model proof peers differential writerules settings migration matrix
 
 help: ## Show this list
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | awk -F':.*## ' '{printf "  make %-12s %s\n", $$1, $$2}'
@@ -93,7 +93,7 @@ settings: ## Change every setting on a standalone node and in a cluster (DURATIO
 migration: ## Migrate generated commands from Redis 8, with failovers and interruptions (DURATION=15m)
 	TESTS=long DURATION=$(DURATION) $(SOME) -timeout 0 -v -run TestGeneratedMigrations ./tests/migration
 
-memory-matrix: ## Compare the memory that large requests take with the record (MATRIX=record raises the record instead)
+matrix: ## Compare the memory that large requests take with the record (MATRIX=record raises the record instead)
 	go test -count=1 -timeout 40m -v -run TestMemoryMatrix ./tests/limits -matrix $${MATRIX:-check}
 
 outages: ## Measure write downtime per fault (OUTAGES=20 runs, OUTAGES_FAULTS="kill stop isolate direction link machines")

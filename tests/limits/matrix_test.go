@@ -39,7 +39,7 @@ type outcome struct {
 // TestMemoryMatrix sends large requests of every kind to full servers, and compares their costs with the record.
 func TestMemoryMatrix(t *testing.T) {
 	if *matrixMode == "" || runtime.GOOS != "linux" {
-		t.Skip("needs an idle Linux machine; run it with make memory-matrix")
+		t.Skip("needs an idle Linux machine; run it with make matrix")
 	}
 	recording := *matrixMode == "record"
 	recorded := readMatrix(t, recording)
