@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/reserve"
 )
 
 // Evicting a key that a backup has not read frees nothing, so eviction must wait for the reader.
@@ -24,8 +25,8 @@ func TestBackupPausesEvictionOnAFullNode(t *testing.T) {
 	if _, err := copier.Read("", mark.Copy); err != nil {
 		t.Fatal(err)
 	}
-	srv.ks.Charge(4 << 20)
-	defer srv.ks.Charge(-4 << 20)
+	srv.ks.Charge(reserve.Clients, 4<<20)
+	defer srv.ks.Charge(reserve.Clients, -4<<20)
 	for srv.engine.PerformEvictions(srv.now().UnixMilli()) == engine.EvictRunning && !srv.engine.EvictionPaused() {
 	}
 	if after := c.do("DBSIZE").Int; after == before || after < before*2/3 {

@@ -4,6 +4,8 @@ import (
 	"slices"
 	"sync/atomic"
 	"unsafe"
+
+	"github.com/cachedserver/cached/server/reserve"
 )
 
 // clientMemory is what clients hold together.
@@ -48,7 +50,7 @@ func (srv *Server) evictedClients() int64 { return srv.clientMemory.evicted.Load
 // charge counts what clients' buffers hold, for the node and for themselves.
 // Any goroutine calls it.
 func (srv *Server) charge(delta int64) {
-	srv.ks.Charge(delta)
+	srv.ks.Charge(reserve.Clients, delta)
 	held, bound := srv.clientMemory.held.Add(delta), srv.clientMemory.bound.Load()
 	if bound > 0 && held > bound && delta > 0 {
 		srv.cron.wakeNow()

@@ -8,6 +8,7 @@ import (
 	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/internal/wakeup"
 	"github.com/cachedserver/cached/server/multikey"
+	"github.com/cachedserver/cached/server/reserve"
 	"github.com/cachedserver/cached/server/transfer"
 )
 
@@ -22,7 +23,7 @@ func (srv *Server) openMultiKey() {
 	}
 	srv.parts = multikey.NewPool(multikey.Options{
 		Table: srv.table, Partitions: srv.shards.Partitions(), Databases: srv.ks.Databases(), Limit: limit,
-		Charge: srv.ks.Charge,
+		Charge: srv.ks.Account(reserve.Requests),
 	})
 	srv.handles = make([]bool, srv.table.Len())
 	for _, cmd := range srv.table.All() {

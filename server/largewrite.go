@@ -2,6 +2,7 @@ package server
 
 import (
 	"github.com/cachedserver/cached/server/command"
+	"github.com/cachedserver/cached/server/reserve"
 )
 
 // On a single node, a write whose result is much larger than its arguments runs on a worker, which
@@ -40,8 +41,8 @@ func (s *session) execNeedsEviction(l *execContext, cmd *command.Command, args [
 func (s *session) evictForResult(l *execContext) {
 	c := &l.call
 	if f := s.srv.mode.forecast(s, l, c.Cmd, c.Args); f.Large() && f.Bytes > c.Budget.Free() && s.srv.ks.Evicts() {
-		s.srv.ks.Charge(f.Bytes)
-		defer s.srv.ks.Charge(-f.Bytes)
+		s.srv.ks.Charge(reserve.Requests, f.Bytes)
+		defer s.srv.ks.Charge(reserve.Requests, -f.Bytes)
 		s.srv.evictToLimit(c.Now)
 	}
 }

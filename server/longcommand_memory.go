@@ -6,6 +6,7 @@ import (
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/internal/goheap"
 	"github.com/cachedserver/cached/server/network"
+	"github.com/cachedserver/cached/server/reserve"
 	"github.com/cachedserver/cached/server/shard"
 )
 
@@ -99,7 +100,7 @@ func (s *session) pollMemory(polls *int, limit int) bool {
 
 // reserve sets the bytes that are charged for the command in addition to its buffers.
 func (long *longCommand) reserve(bytes int64) {
-	long.srv.ks.Charge(bytes - long.reserved)
+	long.srv.ks.Charge(reserve.Requests, bytes-long.reserved)
 	long.srv.heap.AddOffHeap(bytes - long.reserved)
 	long.reserved = bytes
 }

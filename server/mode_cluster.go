@@ -13,6 +13,7 @@ import (
 	"github.com/cachedserver/cached/server/network"
 	"github.com/cachedserver/cached/server/persist"
 	"github.com/cachedserver/cached/server/pubsub"
+	"github.com/cachedserver/cached/server/reserve"
 	"github.com/cachedserver/cached/server/shard"
 	"github.com/cachedserver/cached/server/shard/budget"
 	"github.com/cachedserver/cached/server/store"
@@ -26,7 +27,7 @@ func (m clusterMode) configureStore(o *store.Options) {
 }
 
 func (m clusterMode) configureHub(o *pubsub.Options) {
-	o.Spread, o.ChargeRemote = func(encoded []byte) { m.srv.relay.Spread(encoded) }, m.srv.ks.Charge // the relay is made after the hub
+	o.Spread, o.ChargeRemote = func(encoded []byte) { m.srv.relay.Spread(encoded) }, m.srv.ks.Account(reserve.Clients) // the relay is made after the hub
 	o.CanMarkEvents = func() bool { return m.srv.member.Supports(meta.FeatureRelease7) }
 }
 

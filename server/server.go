@@ -52,6 +52,7 @@ import (
 	"github.com/cachedserver/cached/server/pubsub"
 	"github.com/cachedserver/cached/server/ratelimit"
 	"github.com/cachedserver/cached/server/replicas"
+	"github.com/cachedserver/cached/server/reserve"
 	"github.com/cachedserver/cached/server/shard"
 	"github.com/cachedserver/cached/server/stats"
 	"github.com/cachedserver/cached/server/store"
@@ -195,11 +196,11 @@ func (srv *Server) build() (err error) {
 	srv.engine = engine.New(srv.ks, srv.broken)
 	srv.engine.Listen(events{srv})
 	srv.stale = invalidations.New(invalidations.Options{
-		Epoch: srv.entropy() >> 16, Charge: srv.ks.Charge, Heed: srv.engine.Track, // short to write
+		Epoch: srv.entropy() >> 16, Charge: srv.ks.Account(reserve.Tracking), Heed: srv.engine.Track, // short to write
 	})
 	srv.readers = engine.NewWorkers(mostReaders)
 	srv.pubsub = pubsub.NewHub(srv.hubOptions())
-	srv.tracking = tracking.New(tracking.Options{Charge: srv.ks.Charge, Heed: srv.engine.Track, Find: srv.caching})
+	srv.tracking = tracking.New(tracking.Options{Charge: srv.ks.Account(reserve.Tracking), Heed: srv.engine.Track, Find: srv.caching})
 	srv.openMirrors()
 	srv.outages = new(outage.Tracker)
 	srv.mode.openLog()

@@ -14,6 +14,7 @@ import (
 	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/persist"
 	"github.com/cachedserver/cached/server/replicate"
+	"github.com/cachedserver/cached/server/reserve"
 	"github.com/cachedserver/cached/server/store"
 )
 
@@ -93,7 +94,7 @@ func (d *Set) feedIn(language int) *replicate.Feed {
 		return f
 	}
 	o := replicate.FeedOptions{
-		Charge: d.o.Keyspace.Charge,
+		Charge: d.o.Keyspace.Account(reserve.Feeds),
 		Keep:   func() int64 { return d.o.Config.Int("repl-backlog-size") },
 	}
 	if language == inRedis {

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/cachedserver/cached/server/reserve"
 	"github.com/cachedserver/cached/server/store"
 )
 
@@ -75,7 +76,7 @@ func (pt *partition) subscribe(s Subscriber) {
 	defer l.tapsMu.Unlock()
 	t := pt.tap.Load()
 	if t == nil {
-		t = &tap{charge: l.ks.Charge}
+		t = &tap{charge: l.ks.Account(reserve.Feeds)}
 		pt.tap.Store(t)
 		l.engine.Observe(l.observe)
 	}

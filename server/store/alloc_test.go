@@ -1,6 +1,10 @@
 package store
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/cachedserver/cached/server/reserve"
+)
 
 func TestCallsOnOneKeyAllocateNothing(t *testing.T) {
 	ks, err := Open(Options{Seed: 1, Policy: "allkeys-adaptive", MaxMemory: 1 << 30})
@@ -22,7 +26,7 @@ func TestCallsOnOneKeyAllocateNothing(t *testing.T) {
 		"Expire":            func() { db.Expire(key, 9000); db.Expire(key, 0) },
 		"Edit":              func() { db.Edit(key, 200); db.Edit(key, 10) },
 		"Delete and set":    func() { db.Delete(key); db.SetString(key, val, 0) },
-		"room":              func() { ks.Over(); ks.Charge(1); ks.Charge(-1) },
+		"room":              func() { ks.Over(); ks.Charge(reserve.Clients, 1); ks.Charge(reserve.Clients, -1) },
 	}
 	for what, call := range calls {
 		if n := testing.AllocsPerRun(1000, func() {

@@ -4,6 +4,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/cachedserver/cached/server/reserve"
 	"github.com/cachedserver/cached/server/store/codec"
 )
 
@@ -94,7 +95,7 @@ func (ks *Keyspace) PartitionSaved(p int) int64 { return ks.partitionSaved[p].Lo
 func (ks *Keyspace) chargeCompression(delta int64) {
 	if delta != 0 {
 		ks.compression.charged.Add(delta)
-		ks.Charge(delta)
+		ks.Charge(reserve.Compression, delta)
 	}
 }
 

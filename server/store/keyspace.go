@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 
 	"github.com/cachedserver/cached/protocol"
+	"github.com/cachedserver/cached/server/reserve"
 	"github.com/cachedserver/cached/server/store/heap"
 )
 
@@ -130,7 +131,7 @@ type sums struct {
 	saved    atomic.Int64 // by compression
 	overhead atomic.Int64 // used - dataset, readable in one load
 	metadata atomic.Int64 // part of used that is not in the arena
-	external atomic.Int64
+	external reserve.Ledger
 	working  atomic.Int64 // see AddWorking
 
 	makeRoom func(coming int64, wait bool) int64 // see MakeRoom

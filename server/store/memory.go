@@ -1,6 +1,10 @@
 package store
 
-import "sync/atomic"
+import (
+	"sync/atomic"
+
+	"github.com/cachedserver/cached/server/reserve"
+)
 
 // DBStats are one database's figures.
 type DBStats struct {
@@ -100,7 +104,7 @@ func (m Memory) Fragmentation() float64 { return float64(m.Resident) / float64(m
 
 // Memory adds the stripes' figures up, one after another.
 func (ks *Keyspace) Memory() Memory {
-	m := Memory{External: ks.external.Load(), Pinned: ks.pins.orphans()}
+	m := Memory{External: ks.external.Total(), Pinned: ks.pins.orphans()}
 	var payload int64
 	for i := range ks.stripes {
 		s := &ks.stripes[i]
@@ -179,25 +183,33 @@ func (ks *Keyspace) Over() int64 {
 	if limit <= 0 {
 		return -1
 	}
-	ext := ks.external.Load()
+	ext := ks.external.Total()
 	return max(ks.used.Load()+ext-limit, ks.dataset.Load()+ext-ks.maxMemory.Load())
 }
 
 // Dataset is the bytes of keys and values after compression, late as Over is.
 func (ks *Keyspace) Dataset() int64 { return ks.dataset.Load() }
 
-// Charge adds to what counts against maxmemory beside the keyspace itself.
-func (ks *Keyspace) Charge(delta int64) {
-	ks.external.Add(delta)
+// Charge adds to the memory that counts against maxmemory beside the keyspace itself.
+func (ks *Keyspace) Charge(class reserve.Class, delta int64) {
+	ks.external.Charge(class, delta)
 	ks.updateTight()
 }
+
+// Account returns a function that charges one class.
+func (ks *Keyspace) Account(class reserve.Class) func(delta int64) {
+	return func(delta int64) { ks.Charge(class, delta) }
+}
+
+// ChargedTo returns the bytes that are charged to one class.
+func (ks *Keyspace) ChargedTo(class reserve.Class) int64 { return ks.external.Balance(class) }
 
 // AddWorking adds to the working memory of all running commands and returns the sum. Unlike a
 // charge, it causes no evictions.
 func (ks *Keyspace) AddWorking(delta int64) int64 { return ks.working.Add(delta) }
 
 // Charged returns the sum of all charges.
-func (ks *Keyspace) Charged() int64 { return ks.external.Load() }
+func (ks *Keyspace) Charged() int64 { return ks.external.Total() }
 
 // MaxMemory is the bound in bytes, 0 for none.
 func (ks *Keyspace) MaxMemory() int64 { return ks.maxMemory.Load() }
@@ -225,5 +237,5 @@ func (ks *Keyspace) updateTight() {
 }
 
 func (ks *Keyspace) resident() int64 {
-	return ks.arena.Resident() + ks.metadata.Load() + ks.external.Load()
+	return ks.arena.Resident() + ks.metadata.Load() + ks.external.Total()
 }

@@ -4,6 +4,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/cachedserver/cached/server/reserve"
 	"github.com/cachedserver/cached/server/store/heap"
 	"github.com/cachedserver/cached/server/value"
 )
@@ -131,7 +132,7 @@ func (db *DB) restorePatched(key []byte, sh *shape, p *patch) {
 		p.apply(val)
 		return
 	}
-	ks.Charge(-held)
+	ks.Charge(reserve.Pinned, -held)
 	p.detach()
 	s, handle := db.put(key, sh)
 	ix := s.dbs[db.n]

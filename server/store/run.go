@@ -3,6 +3,7 @@ package store
 import (
 	"sync"
 
+	"github.com/cachedserver/cached/server/reserve"
 	"github.com/cachedserver/cached/server/store/heap"
 )
 
@@ -49,7 +50,7 @@ func (s *stripe) dropRun(d desc, n int) {
 func (ks *Keyspace) dropRun(d desc, held int64) {
 	r := heap.Run(d.run())
 	if d.shared() && ks.pins.orphan(r, d.capacity(), held) {
-		ks.Charge(held)
+		ks.Charge(reserve.Pinned, held)
 		return
 	}
 	ks.arena.Free(r, d.capacity()*ks.arena.PageSize(), held)
@@ -162,7 +163,7 @@ func (p *pins) release(ks *Keyspace, r heap.Run) {
 	}
 	p.mu.Unlock()
 	if last && pin.orphaned {
-		ks.Charge(-pin.held)
+		ks.Charge(reserve.Pinned, -pin.held)
 		ks.arena.Free(r, pin.capacity*ks.arena.PageSize(), pin.held)
 	}
 }

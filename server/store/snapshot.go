@@ -3,6 +3,8 @@ package store
 import (
 	"errors"
 	"sync/atomic"
+
+	"github.com/cachedserver/cached/server/reserve"
 )
 
 // A snapshot is the keyspace as it was at one instant, the mark, read while it
@@ -161,7 +163,7 @@ func (ks *Keyspace) SnapshotHeap() int64 { return ks.snapshots.heap.Load() }
 func (sn *Snapshot) charge(n, onHeap int64) {
 	sn.onHeap.Add(onHeap)
 	sn.ks.snapshots.heap.Add(onHeap)
-	sn.ks.Charge(n)
+	sn.ks.Charge(reserve.Snapshots, n)
 	if sn.set != nil && sn.set.kept.Add(n) > sn.set.limit {
 		sn.set.Abort()
 	}

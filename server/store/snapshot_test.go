@@ -308,7 +308,7 @@ func settled(t *testing.T, ks *Keyspace) {
 	t.Helper()
 	for ks.Maintain(100) {
 	}
-	if n := ks.external.Load(); n != 0 {
+	if n := ks.external.Total(); n != 0 {
 		t.Fatalf("%d bytes are still charged", n)
 	}
 	if len(ks.pins.runs) != 0 {

@@ -40,7 +40,7 @@ func (ks *Keyspace) describe(g *prefixGroup) Group {
 // Capacity returns the largest Dataset that fits into maxmemory with the current overhead
 // and the memory charged for buffers. It is meaningless without a maxmemory.
 func (ks *Keyspace) Capacity() int64 {
-	return min(ks.limit.Load()-ks.overhead.Load(), ks.maxMemory.Load()) - ks.external.Load()
+	return min(ks.limit.Load()-ks.overhead.Load(), ks.maxMemory.Load()) - ks.external.Total()
 }
 
 // PartitionSize is PartitionBytes without a lock. It lags as Over does.

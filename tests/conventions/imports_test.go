@@ -42,7 +42,8 @@ cluster/syncdir:
 server/config:   cluster/secret cluster/syncdir internal/textfile
 server/stats:
 server/activity:
-server/store:    eviction protocol server/value internal/prefetch
+server/reserve:
+server/store:    server/reserve eviction protocol server/value internal/prefetch
 server/rdb:      internal/errtext server/store +server/store
 server/command:  server/rdb +server/rdb
 server/transfer: server/command +server/command
@@ -57,8 +58,8 @@ server/script:   server/command +server/command
 cluster/datadir: internal/errtext cluster cluster/atrest cluster/syncdir
 cluster:         internal/dirlist internal/errtext internal/bufpool protocol cluster/ring cluster/secret cluster/atrest cluster/syncdir cluster/datadir cluster/clock
 server/shard/wire:   protocol
-server/shard/budget: protocol cluster server/store
-server/shard/memory: server/shard/budget cluster cluster/clock server/store
+server/shard/budget: server/reserve protocol cluster server/store
+server/shard/memory: server/reserve server/shard/budget cluster cluster/clock server/store
 server/shard:    server/slots server/transfer server/shard/wire server/shard/budget server/shard/memory internal/bufpool server/engine cluster cluster/clock +server/engine
 server/mirror:   internal/respconn server/shard +server/shard
 server/slots:    protocol cluster
@@ -83,7 +84,7 @@ server/internal/hotkeys: server/internal/admin server/internal/argv server/inter
 server/internal/migrate: internal/respconn protocol server/command server/engine server/store server/internal/admin server/internal/argv
 server/internal/replication: internal/errtext server/internal/admin server/internal/argv server/internal/membership cluster protocol server/command server/config server/engine server/persist server/replicas server/replicate server/script server/stats server/store server/tracking
 server/internal/clustersetup: server/internal/certs server/acl server/config cluster cluster/secret
-server/internal/goheap: server/internal/process server/store
+server/internal/goheap: server/reserve server/internal/process server/store
 server/internal/encryption: server/acl server/config server/persist cluster cluster/atrest
 server/internal/outlook: server/internal/clustersetup server/config server/persist cluster cluster/atrest
 server/internal/listen: server/internal/certs server/config server/network server/ratelimit protocol
@@ -100,9 +101,9 @@ server/internal/mirroring: cluster protocol server/command server/engine server/
 server/internal/recorder: server/internal/info server/internal/membership server/internal/outage cluster protocol server/activity server/command server/config server/stats server/store
 server/internal/scripting: server/internal/admin server/internal/argv server/internal/membership cluster protocol server/command server/config server/engine server/persist server/rdb server/script server/store
 server/internal/persistence: server/internal/admin server/internal/argv protocol server/command server/engine server/persist
-server/internal/backupsource: server/internal/admin server/internal/membership cluster protocol server/acl server/backup server/command server/config server/engine server/persist server/script server/shard server/store
-server/internal/changefeed: server/internal/admin server/internal/membership cluster protocol server/command server/config server/engine server/persist server/replicas server/replicate server/shard server/store
-server/internal/dataimport: server/internal/clustersetup server/internal/outlook server/config server/engine server/persist
+server/internal/backupsource: server/reserve server/internal/admin server/internal/membership cluster protocol server/acl server/backup server/command server/config server/engine server/persist server/script server/shard server/store
+server/internal/changefeed: server/reserve server/internal/admin server/internal/membership cluster protocol server/command server/config server/engine server/persist server/replicas server/replicate server/shard server/store
+server/internal/dataimport: server/reserve server/internal/clustersetup server/internal/outlook server/config server/engine server/persist
 server/internal/debugcmd: server/internal/admin server/internal/argv server/internal/persistence protocol server/command server/engine server/persist server/rdb server/replicas server/script server/store
 server:          server/internal/* server/multikey server/transfer server/mirror server/backup server/replicate server/replicas server/shard server/shard/budget server/slots cluster cluster/clock cluster/secret server/script server/acl server/persist cluster/atrest server/engine server/pubsub server/tracking server/invalidations server/broadcast server/network server/httpport server/ratelimit server/config server/stats server/activity +server/engine
 client:

@@ -17,6 +17,7 @@ import (
 	"github.com/cachedserver/cached/server/config"
 	"github.com/cachedserver/cached/server/internal/membership"
 	"github.com/cachedserver/cached/server/persist"
+	"github.com/cachedserver/cached/server/reserve"
 	"github.com/cachedserver/cached/server/script"
 	"github.com/cachedserver/cached/server/shard"
 	"github.com/cachedserver/cached/server/store"
@@ -58,7 +59,7 @@ const markTimeout = 5 * time.Second
 
 // New returns a Source. The caller must close it.
 func New(o Options) *Source {
-	s := &Source{o: o, copies: backup.New(randomID()>>16, o.Keyspace.Charge)} // shorter IDs are easier to type
+	s := &Source{o: o, copies: backup.New(randomID()>>16, o.Keyspace.Account(reserve.Snapshots))} // shorter IDs are easier to type
 	s.copier = standaloneCopier{s}
 	if o.Shards != nil {
 		s.copier = s.clusterCopier()

@@ -9,6 +9,7 @@ import (
 
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/replicate"
+	"github.com/cachedserver/cached/server/reserve"
 	"github.com/cachedserver/cached/server/store"
 )
 
@@ -67,7 +68,7 @@ func (s *Source) newFeed(ctx context.Context, partition int) *feed {
 	f.commands = replicate.NewFeed(replicate.FeedOptions{
 		Plain:  s.plain,
 		Keep:   func() int64 { return 0 },
-		Charge: s.o.Keyspace.Charge,
+		Charge: s.o.Keyspace.Account(reserve.Feeds),
 	})
 	reader, start := f.commands.Attach()
 	f.reader, f.id = reader, start.ID

@@ -14,6 +14,7 @@ import (
 	"github.com/cachedserver/cached/server/internal/clustersetup"
 	"github.com/cachedserver/cached/server/internal/outlook"
 	"github.com/cachedserver/cached/server/persist"
+	"github.com/cachedserver/cached/server/reserve"
 )
 
 // Node is the cluster node that decides whether an import takes place.
@@ -137,8 +138,8 @@ const replicationBuffers = 4 << 20
 func (i *Importer) makeRoomForReplication() {
 	ks := i.o.Engine.Keyspace()
 	room, before := min(clustersetup.LogBytes(i.o.Config)+replicationBuffers, ks.MaxMemory()/8), ks.Stats().Evicted
-	ks.Charge(room)
-	defer ks.Charge(-room)
+	ks.Charge(reserve.Heap, room)
+	defer ks.Charge(reserve.Heap, -room)
 	i.evictUnreplicated(i.o.Now().UnixMilli())
 	if evicted := ks.Stats().Evicted - before; evicted > 0 {
 		i.o.Logger.Warn("some imported keys were evicted to leave memory for replication. The original files still contain all keys",

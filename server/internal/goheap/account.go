@@ -16,6 +16,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/cachedserver/cached/server/reserve"
 	"github.com/cachedserver/cached/server/store"
 )
 
@@ -96,7 +97,7 @@ func (a *Account) StopPacing() {
 func (a *Account) Reset(runtime Runtime) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.ks.Charge(-a.pacer.charged.Swap(0))
+	a.ks.Charge(reserve.Heap, -a.pacer.charged.Swap(0))
 	if runtime != nil {
 		a.pacer.runtime = runtime
 	}
@@ -110,7 +111,7 @@ func (a *Account) chargeNow(coming int64) (grown int64) {
 	p := &a.pacer
 	before, nextForced := p.charged.Load(), p.nextForced
 	p.charged.Add(a.postponed)
-	a.ks.Charge(a.postponed)
+	a.ks.Charge(reserve.Heap, a.postponed)
 	a.postponed = 0
 	nowMs := time.Since(a.started).Milliseconds()
 	p.burstUntil, p.burstMargin = nowMs+burstPeriod, a.burstMargin()
@@ -138,7 +139,7 @@ func (a *Account) postpone(bytes int64) {
 	bytes = min(bytes, a.pacer.charged.Load())
 	a.postponed += bytes
 	a.pacer.charged.Add(-bytes)
-	a.ks.Charge(-bytes)
+	a.ks.Charge(reserve.Heap, -bytes)
 }
 
 // update must be called with a.mu held.
@@ -151,5 +152,5 @@ func (a *Account) update(free, nowMs int64) {
 		// The keyspace already counts its eviction metadata, which is on the Go heap.
 		return a.policy + max(0, a.ks.Charged()-p.charged.Load()-a.pinned-a.offHeap.Load())
 	})
-	a.ks.Charge(charge - p.charged.Swap(charge))
+	a.ks.Charge(reserve.Heap, charge-p.charged.Swap(charge))
 }

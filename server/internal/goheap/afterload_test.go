@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cachedserver/cached/server/reserve"
 	"github.com/cachedserver/cached/server/store"
 )
 
@@ -27,7 +28,7 @@ func TestMemoryIsReleasedOnceAfterEachLoad(t *testing.T) {
 				t.Fatal(err)
 			}
 			defer ks.Close()
-			ks.Charge(c.used << 20)
+			ks.Charge(reserve.Clients, c.used<<20)
 			a, heap, binaryReleases := NewStandalone(ks, time.Now()), new(modelHeap), 0
 			a.Reset(heap)
 			for i, dataset := range c.datasets {

@@ -4,6 +4,7 @@ import (
 	"runtime"
 	"time"
 
+	"github.com/cachedserver/cached/server/reserve"
 	"github.com/cachedserver/cached/server/store"
 )
 
@@ -84,7 +85,7 @@ func (a *Account) CompactBriefly() (pending bool) {
 
 func (a *Account) chargeOffHeap(delta int64) {
 	a.AddOffHeap(delta)
-	a.ks.Charge(delta)
+	a.ks.Charge(reserve.Requests, delta)
 }
 
 // An evictor evicts keys on behalf of a running command.

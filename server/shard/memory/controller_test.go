@@ -12,6 +12,7 @@ import (
 	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/internal/test/suite"
+	"github.com/cachedserver/cached/server/reserve"
 	"github.com/cachedserver/cached/server/shard/budget"
 	"github.com/cachedserver/cached/server/store"
 )
@@ -173,7 +174,7 @@ func TestLoadBuffersCauseEvictionsOnlyIfTheyPersist(t *testing.T) {
 		}
 		n.ks.SetCompression(store.CompressionOn, nowMs())
 		n.recovers.Store(true)
-		n.ks.Charge(-n.ks.Over() - maxMemory/64) // leaves less than the margin
+		n.ks.Charge(reserve.Clients, -n.ks.Over()-maxMemory/64) // leaves less than the margin
 		if evicts() {
 			t.Fatal("a loading node evicts for its buffers")
 		}
