@@ -1,30 +1,22 @@
 package server
 
-// Tables that clients grow without writing a key count against maxmemory, so they displace keys. Each is
-// limited to a share of maxmemory, with a minimum that keeps small nodes usable.
-const (
-	trackingShare    = 32 // keys tracked for client-side caching, of all clients together
-	evalScriptsShare = 32 // texts of the scripts that EVAL has cached
-	leastSharedTable = 1 << 20
+import "github.com/cachedserver/cached/server/reserve"
 
-	clientTableShare = 8 // each of one client's subscriptions, watched keys and keys of a blocking command
-	leastClientTable = 8 << 20
-)
-
-// shareOfMemory returns 1/share of maxmemory but no less than least, or 0 if memory is unlimited.
-func (srv *Server) shareOfMemory(share, least int64) int64 {
+// shareOfMemory returns the size of a share, or 0 if memory is unlimited.
+func (srv *Server) shareOfMemory(share reserve.Share) int64 {
 	limit := srv.config.Int("maxmemory")
 	if limit <= 0 {
 		return 0
 	}
-	return max(limit/share, least)
+	return share.Of(limit)
 }
 
-// adoptTableLimits applies tracking-table-max-keys and the limits that derive from maxmemory.
+// adoptTableLimits applies tracking-table-max-keys and the limits that derive from maxmemory. The tables
+// need limits because clients can grow them, and so displace keys, without writing a key.
 func (srv *Server) adoptTableLimits() error {
-	srv.tracking.Bound(srv.config.Int("tracking-table-max-keys"), srv.shareOfMemory(trackingShare, leastSharedTable))
-	srv.scripts.LimitEvalBytes(srv.shareOfMemory(evalScriptsShare, leastSharedTable))
-	srv.clientMemory.tableLimit.Store(srv.shareOfMemory(clientTableShare, leastClientTable))
+	srv.tracking.Bound(srv.config.Int("tracking-table-max-keys"), srv.shareOfMemory(reserve.SharedTable))
+	srv.scripts.LimitEvalBytes(srv.shareOfMemory(reserve.SharedTable))
+	srv.clientMemory.tableLimit.Store(srv.shareOfMemory(reserve.ClientTable))
 	return nil
 }
 

@@ -18,9 +18,6 @@ type clientMemory struct {
 	tableLimit atomic.Int64 // see checkClientTable
 }
 
-// leastClientMemory is the least that a share of maxmemory leaves to clients.
-const leastClientMemory = 1 << 20
-
 // sessionSize is what a session takes besides its connection's buffers.
 const sessionSize = int64(unsafe.Sizeof(session{}))
 

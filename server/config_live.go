@@ -10,6 +10,7 @@ import (
 	"github.com/cachedserver/cached/server/internal/goheap"
 	"github.com/cachedserver/cached/server/internal/listen"
 	"github.com/cachedserver/cached/server/network"
+	"github.com/cachedserver/cached/server/reserve"
 )
 
 // requestLimits are what the parser allows clients that proved who they are,
@@ -100,15 +101,6 @@ func (srv *Server) adoptFigures() error {
 	return nil
 }
 
-// All clients' incomplete commands together may take 1/partialShare of maxmemory:
-// the other half takes the value that a command stores. Their unread replies may
-// take 1/unreadShare before less is let wait for each.
-const (
-	partialShare = 2
-	unreadShare  = 8
-	leastBuffers = 8 << 20
-)
-
 func (srv *Server) networkLimits() network.Limits {
 	cfg := srv.config
 	l := network.Limits{
@@ -119,8 +111,8 @@ func (srv *Server) networkLimits() network.Limits {
 		QueryBuffer: int(cfg.Int("client-query-buffer-limit")),
 	}
 	if bound := cfg.Int("maxmemory"); bound > 0 {
-		l.PartialTotal = int(max(bound/partialShare, leastBuffers))
-		l.UnreadTotal = int(max(bound/unreadShare, leastBuffers))
+		l.PartialTotal = int(reserve.PartialRequests.Of(bound))
+		l.UnreadTotal = int(reserve.UnreadReplies.Of(bound))
 	}
 	out := cfg.OutputLimits()
 	for class, from := range map[network.Class]config.OutputLimit{
@@ -142,11 +134,11 @@ func (srv *Server) networkLimits() network.Limits {
 // or nobody could connect to correct a maxmemory that is far too small.
 func (srv *Server) adoptClientBound() error {
 	bound, limit := srv.config.MaxMemoryClients(), srv.config.Int("maxmemory")
-	if bound <= 0 {
-		bound = limit / 2
+	if bound <= 0 && limit > 0 {
+		bound = reserve.ClientBuffers.Of(limit)
 	}
 	if limit > 0 && srv.config.Int("maxmemory-clients") <= 0 {
-		bound = max(bound, leastClientMemory)
+		bound = max(bound, reserve.ClientBuffers.Min())
 	}
 	srv.clientMemory.bound.Store(bound)
 	goheap.SetLimit(bound)

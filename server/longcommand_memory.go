@@ -44,7 +44,7 @@ func (s *session) requestLimit() int64 {
 	if srv.ks.MaxMemory() == 0 {
 		return 0
 	}
-	limit := max(srv.ks.MaxMemory()/partialShare, leastBuffers)
+	limit := reserve.PartialRequests.Of(srv.ks.MaxMemory())
 	if srv.config.Int("maxmemory-clients") == 0 && !s.settings.NoEvict() { // if set, it closes the client as in Redis
 		limit = min(limit, srv.clientMemory.bound.Load())
 	}

@@ -15,7 +15,6 @@ import (
 	"github.com/cachedserver/cached/server/pubsub"
 	"github.com/cachedserver/cached/server/reserve"
 	"github.com/cachedserver/cached/server/shard"
-	"github.com/cachedserver/cached/server/shard/budget"
 	"github.com/cachedserver/cached/server/store"
 )
 
@@ -184,7 +183,7 @@ func (m clusterMode) makeRoom(s *session, long *longCommand) {
 func (m clusterMode) largestWrite(free, evictable int64) int64 {
 	// The leader admits a write with a margin of an eighth, while its log entry is in memory as well.
 	withEntry := func(room int64) int64 { return room * 8 / 17 }
-	return max(withEntry(free), min(withEntry(free+evictable), budget.LargestEviction(m.srv.ks.MaxMemory())*8/9))
+	return max(withEntry(free), min(withEntry(free+evictable), reserve.Eviction.Of(m.srv.ks.MaxMemory())*8/9))
 }
 
 func (clusterMode) proposeExec(s *session, l *execContext, cmd *command.Command, args [][]byte) bool {

@@ -1,5 +1,7 @@
 package server
 
+import "github.com/cachedserver/cached/server/reserve"
+
 // readWindow applies backpressure to pipelined reads in a cluster. The replies to forwarded reads
 // are held in memory on two nodes until the last one has arrived, so a session submits only as
 // many reads at a time as are expected to fit into a small part of maxmemory. The expectation is
@@ -8,11 +10,7 @@ type readWindow struct {
 	meanReply uint32 // bytes; 0: unknown
 }
 
-const (
-	windowShare    = 1024 // of maxmemory
-	minWindowBytes = 128 << 10
-	firstWindow    = 8 // reads, while the size of the replies is unknown
-)
+const firstWindow = 8 // reads, while the size of the replies is unknown
 
 // full reports whether the given number of reads must be answered before more are submitted.
 func (w readWindow) full(reads int, maxMemory int64) bool {
@@ -22,7 +20,7 @@ func (w readWindow) full(reads int, maxMemory int64) bool {
 	if w.meanReply == 0 {
 		return reads >= firstWindow
 	}
-	return int64(reads)*int64(w.meanReply) >= max(maxMemory/windowShare, minWindowBytes)
+	return int64(reads)*int64(w.meanReply) >= reserve.ReadBatch.Of(maxMemory)
 }
 
 // observe records the replies to one submission. The estimate falls by at most half, so that a

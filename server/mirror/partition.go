@@ -4,6 +4,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/cachedserver/cached/server/reserve"
 	"github.com/cachedserver/cached/server/shard"
 	"github.com/cachedserver/cached/server/store"
 )
@@ -50,15 +51,14 @@ const (
 	mostQueued = 8192
 	mostBytes  = 1 << 20
 
-	// The queues of one mirror may take 1/queueShare of maxmemory. A change takes changeBytes beside its key.
-	queueShare  = 32
+	// A change takes changeBytes beside its key.
 	changeBytes = 96
 )
 
 // queueLimit returns how much memory the queue of one partition may take.
 func (m *Mirror) queueLimit() int {
 	if memory := m.o.Keyspace.MaxMemory(); memory > 0 {
-		return int(min(mostBytes, memory/queueShare/int64(len(m.parts))))
+		return int(min(mostBytes, reserve.MirrorQueues.Of(memory)/int64(len(m.parts))))
 	}
 	return mostBytes
 }

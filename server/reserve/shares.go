@@ -16,9 +16,20 @@ func (s Share) Of(maxMemory int64) int64 {
 	return n
 }
 
-const mib = 1 << 20
+// Min returns the size of the share on the smallest node.
+func (s Share) Min() int64 { return s.min }
 
-// This table holds every fraction of maxmemory that the server uses.
+// Max returns the size of the share on the largest node, or 0 if it has no upper bound.
+func (s Share) Max() int64 { return s.max }
+
+const (
+	kib = 1 << 10
+	mib = 1 << 20
+)
+
+// The following table holds every fraction of maxmemory that the server uses.
+
+// Requests.
 var (
 	// LargestValue limits a value.
 	LargestValue = Share{divisor: 2}
@@ -28,8 +39,74 @@ var (
 	Eviction = Share{divisor: 4, min: 4 * mib}
 	// Window is the memory that the requests behind the oldest one may reserve together on a full node.
 	Window = Share{divisor: 128}
-	// NearlyFull is the free memory below which a node counts as full, because a cluster starts evicting early.
-	NearlyFull = Share{divisor: 32}
+	// Duplicate is the largest value that is copied without a forecast.
+	Duplicate = Share{divisor: 3}
+	// PartialRequests limits the incomplete requests of all clients. The other half holds the values that they store.
+	PartialRequests = Share{divisor: 2, min: 8 * mib}
+	// PipelineReplies limits the replies to the reads of one pipeline in a cluster.
+	PipelineReplies = Share{divisor: 3}
+	// ReadBatch is the target size of the replies to one batch of forwarded reads.
+	ReadBatch = Share{divisor: 1024, min: 128 * kib}
+)
+
+// Limits of long-lived memory.
+var (
+	// ClientBuffers is the default of maxmemory-clients. Its minimum lets a client connect to correct a tiny maxmemory.
+	ClientBuffers = Share{divisor: 2, min: mib}
+	// UnreadReplies is the output of all clients above which each client may buffer less.
+	UnreadReplies = Share{divisor: 8, min: 8 * mib}
+	// ClientTable limits each of one client's subscriptions, watched keys and keys of a blocking command.
+	ClientTable = Share{divisor: 8, min: 8 * mib}
+	// SharedTable limits each table that all clients grow: the tracked keys, and the scripts that EVAL has cached.
+	SharedTable = Share{divisor: 32, min: mib}
+	// FeedBacklog limits all change feeds together.
+	FeedBacklog = Share{divisor: 4}
+	// MirrorQueues limits the queues of one mirror.
+	MirrorQueues = Share{divisor: 32}
+	// Tombstones limits the records of deleted keys that mirrors need.
+	Tombstones = Share{divisor: 10}
+	// LogEntries limits the Raft logs of all partitions.
+	LogEntries = Share{divisor: 32, min: 2 * mib, max: 64 * mib}
+	// BackupCopies is the data that the copies of a cluster backup may displace before eviction pauses.
+	BackupCopies = Share{divisor: 32, min: mib}
+	// ReplicaOvershoot is how far the data of a Redis master may exceed the maxmemory of its replica.
+	ReplicaOvershoot = Share{divisor: 10}
+)
+
+// Memory that is kept free.
+var (
 	// Fragmentation is left for holes in the store's pages.
 	Fragmentation = Share{divisor: 40}
+	// GCHeadroom is the garbage that a full node allows between two collections.
+	GCHeadroom = Share{divisor: 80, min: 2 * mib}
+	// Burst is kept free on a cluster node after a large write, because more may arrive faster than it evicts.
+	Burst = Share{divisor: 32, max: 4 * mib}
+	// EvictAhead is kept free in a cluster, so that writes rarely wait for evictions. It also applies to quotas.
+	EvictAhead = Share{divisor: 128}
+	// LegacyEvictAhead replaces EvictAhead for nodes that report only every 100 ms.
+	LegacyEvictAhead = Share{divisor: 64}
+	// Drift is the change of free memory that a cluster node may leave unreported.
+	Drift = Share{divisor: 1024}
+	// BufferGrowth is how much a cluster node's buffers and Go heap can grow before evictions follow.
+	BufferGrowth = Share{divisor: 16, max: 1536 * kib}
+	// NoEvictionMargin is kept free for the buffers of a cluster node that cannot evict.
+	NoEvictionMargin = Share{divisor: 64, min: mib}
+	// LargestMargin limits the margins that have a fixed size, so that a small node has room for data.
+	LargestMargin = Share{divisor: 8}
+	// PlacementOverhead is what replica placement deducts for fragmentation and early eviction.
+	PlacementOverhead = Share{divisor: 16}
+	// PlacementFloor is the least capacity that replica placement assumes.
+	PlacementFloor = Share{divisor: 4}
+)
+
+// Levels of free memory.
+var (
+	// HalfFull is the level at which a node prepares for eviction: it compresses, samples and reports more often.
+	HalfFull = Share{divisor: 2}
+	// MostlyFull is the free memory below which a node that loads data expects to fill up.
+	MostlyFull = Share{divisor: 4}
+	// RoomForHot is the free memory that a node without evictable keys needs to keep hot values uncompressed.
+	RoomForHot = Share{divisor: 8}
+	// NearlyFull is the free memory below which a node counts as full, because a cluster starts evicting early.
+	NearlyFull = Share{divisor: 32}
 )

@@ -5,6 +5,7 @@ import (
 
 	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/protocol/pack"
+	"github.com/cachedserver/cached/server/reserve"
 )
 
 // Only the leader chooses what to evict, by what it knows of accesses. Others see the
@@ -16,7 +17,7 @@ const roomySampleTicks = 10
 
 func (l *Log) mayEvictSoon() bool {
 	limit := l.ks.MaxMemory()
-	return l.memory.Limited() || limit > 0 && l.ks.Dataset() > limit/2
+	return l.memory.Limited() || limit > 0 && l.ks.Dataset() > reserve.HalfFull.Of(limit)
 }
 
 // sendAccessSamples sends these samples, in one message per node:

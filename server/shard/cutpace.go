@@ -1,18 +1,18 @@
 package shard
 
+import "github.com/cachedserver/cached/server/reserve"
+
 // Evicting a key that a backup has not read yet only turns the key into a copy, which needs more
 // evictions. A node therefore pauses eviction while a cut has too many copies, and aborts the
 // backup if its reader does not catch up.
 
 const (
-	cutCopiesShare   = 32      // a cut's copies may displace 1/cutCopiesShare of maxmemory,
-	minCutCopies     = 1 << 20 // or this many bytes if that is more
-	maxEvictionPause = 500     // ms; less than a write waits for memory by default
+	maxEvictionPause = 500 // ms; less than a write waits for memory by default
 )
 
 // evictionPaused reports whether an eviction must wait for the reader of a backup.
 func (l *Log) evictionPaused(now int64) (paused bool) {
-	limit := max(l.ks.MaxMemory()/cutCopiesShare, minCutCopies)
+	limit := reserve.BackupCopies.Of(l.ks.MaxMemory())
 	l.cuts.openMu.Lock()
 	defer l.cuts.openMu.Unlock()
 	for _, c := range l.cuts.open {

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 
 	"github.com/cachedserver/cached/cluster/meta"
+	"github.com/cachedserver/cached/server/reserve"
 )
 
 // A tombstone is a mark that outlives its key. Tombstones cannot be evicted, so their number is limited.
@@ -15,10 +16,8 @@ const (
 	// mostDeleted is the highest limit on the tombstones of a partition.
 	mostDeleted = 1 << 16
 
-	// With maxmemory set, tombstones of tombstoneBytes may use one tombstoneShare-th of it.
-	tombstoneBytes = 128
-	tombstoneShare = 10
-	markOverhead   = 70 // bytes of a mark beside its key
+	tombstoneBytes = 128 // approximate size of a tombstone
+	markOverhead   = 70  // bytes of a mark beside its key
 )
 
 // deletedMarks counts the marks that deleted keys have left, by the minute: never too few.
@@ -67,7 +66,7 @@ func (pt *partition) tellTombstoneLimit() {
 	}
 	limit := int64(mostDeleted)
 	if memory := l.ks.MaxMemory(); memory > 0 {
-		limit = min(limit, memory/tombstoneShare/tombstoneBytes/int64(len(l.parts)))
+		limit = min(limit, reserve.Tombstones.Of(memory)/tombstoneBytes/int64(len(l.parts)))
 	}
 	if fewer := uint32(mostDeleted - limit); fewer != pt.fewerTombstones.Load() {
 		pt.proposeMirrors(binary.AppendUvarint([]byte{mirrorTombstones}, uint64(fewer)))

@@ -1,5 +1,7 @@
 package store
 
+import "github.com/cachedserver/cached/server/reserve"
+
 // A compressed value becomes hot when two of its reads are sampled between two aging passes, and CompressStep
 // then expands it. A hot value without a sampled read between two aging passes is compressed again.
 const (
@@ -39,7 +41,7 @@ func (s *stripe) hasRoomForHot() bool {
 	if s.policy != nil && !s.scheme.volatile {
 		return s.ks.Over() <= stepBytes
 	}
-	return s.ks.Over() < -s.ks.MaxMemory()/8
+	return s.ks.Over() < -reserve.RoomForHot.Of(s.ks.MaxMemory())
 }
 
 // expandHot expands some queued values, and returns their size.

@@ -5,6 +5,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/cachedserver/cached/server/reserve"
 	"github.com/cachedserver/cached/server/store/codec"
 )
 
@@ -92,7 +93,7 @@ func (ks *Keyspace) CompressStep(now int64) CompressStatus {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	c.replayBefore.Store(min(max(c.replayBefore.Load(), now-replayAge), now))
-	w.now, w.short = now, ks.Over() > -ks.MaxMemory()/2 || ks.Compression() == CompressionForced
+	w.now, w.short = now, ks.Over() > -reserve.HalfFull.Of(ks.MaxMemory()) || ks.Compression() == CompressionForced
 	w.steps++
 	w.startReview(ks)
 	wastedBefore := w.wasted
@@ -128,7 +129,7 @@ func (w *sweeper) stepStatus(c *compression, wastedBefore int64) CompressStatus 
 // CompressReplayed takes the place of the background steps while a log is replayed. When memory gets short,
 // it compresses the values that were built in place, for example by APPEND. No stripe may be locked.
 func (ks *Keyspace) CompressReplayed() {
-	for now := ks.compression.replayBefore.Load(); ks.Over() > -ks.MaxMemory()/4 && ks.CompressStep(now) != CompressIdle; {
+	for now := ks.compression.replayBefore.Load(); ks.Over() > -reserve.MostlyFull.Of(ks.MaxMemory()) && ks.CompressStep(now) != CompressIdle; {
 	}
 }
 

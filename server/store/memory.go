@@ -167,13 +167,13 @@ func (s *stripe) payload() int64 {
 // that compaction can close never cause evictions, so that they cannot start a spiral.
 // Page ends that no block fits into count as used (heap.Stranded).
 const (
-	holeShare = 40
+	holeShare = 40 // of live bytes; equals reserve.Fragmentation, as a constant for the write path
 	freeHoles = 512 << 10
 	maxBatch  = 64 << 10
 )
 
 func setLimit(limit *atomic.Int64, maxMemory int64) {
-	limit.Store(maxMemory - max(0, maxMemory/holeShare-freeHoles))
+	limit.Store(maxMemory - max(0, reserve.Fragmentation.Of(maxMemory)-freeHoles))
 }
 
 // Over is by how many bytes the bound is passed; at most 0 while there is room.

@@ -82,8 +82,8 @@ server/internal/process:
 server/internal/diagnostics: server/internal/admin server/internal/argv server/stats server/engine server/command protocol
 server/internal/hotkeys: server/internal/admin server/internal/argv server/internal/process server/stats server/engine server/command protocol
 server/internal/migrate: internal/respconn protocol server/command server/engine server/store server/internal/admin server/internal/argv
-server/internal/replication: internal/errtext server/internal/admin server/internal/argv server/internal/membership cluster protocol server/command server/config server/engine server/persist server/replicas server/replicate server/script server/stats server/store server/tracking
-server/internal/clustersetup: server/internal/certs server/acl server/config cluster cluster/secret
+server/internal/replication: server/reserve internal/errtext server/internal/admin server/internal/argv server/internal/membership cluster protocol server/command server/config server/engine server/persist server/replicas server/replicate server/script server/stats server/store server/tracking
+server/internal/clustersetup: server/reserve server/internal/certs server/acl server/config cluster cluster/secret
 server/internal/goheap: server/reserve server/internal/process server/store
 server/internal/encryption: server/acl server/config server/persist cluster cluster/atrest
 server/internal/outlook: server/internal/clustersetup server/config server/persist cluster cluster/atrest

@@ -19,6 +19,7 @@ import (
 	"github.com/cachedserver/cached/server/config"
 	"github.com/cachedserver/cached/server/internal/membership"
 	"github.com/cachedserver/cached/server/persist"
+	"github.com/cachedserver/cached/server/reserve"
 	"github.com/cachedserver/cached/server/shard"
 	"github.com/cachedserver/cached/server/store"
 )
@@ -26,8 +27,6 @@ import (
 const (
 	// waitTimeout limits how long a command waits for a busy partition.
 	waitTimeout = 10 * time.Second
-	// memoryShare: the feeds of a node may together hold 1/memoryShare of maxmemory.
-	memoryShare = 4
 	// keptEndings is how many ended feeds FEED OFFSET can explain.
 	keptEndings = 64
 )
@@ -123,7 +122,7 @@ func (s *Source) find(partition int, id string) (*feed, error) {
 
 // memoryLimit returns how many bytes the feeds may hold together, or 0 if there is no limit.
 func (s *Source) memoryLimit() int64 {
-	limit, share := s.o.Config.OutputLimits().Replica.Hard, s.o.Keyspace.MaxMemory()/memoryShare
+	limit, share := s.o.Config.OutputLimits().Replica.Hard, reserve.FeedBacklog.Of(s.o.Keyspace.MaxMemory())
 	if limit == 0 || share == 0 {
 		return max(limit, share)
 	}

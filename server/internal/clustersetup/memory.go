@@ -4,12 +4,10 @@ import (
 	"sync"
 
 	"github.com/cachedserver/cached/server/config"
+	"github.com/cachedserver/cached/server/reserve"
 )
 
-const (
-	fixedOverhead = 8 << 20 // buffers and Go heap of a cluster node
-	overheadShare = 16      // 1/overheadShare of the limit goes to fragmentation and the eviction reserve
-)
+const fixedOverhead = 8 << 20 // buffers and Go heap of a cluster node
 
 // machineMemory is cached, because it reads files and every report to the metadata leader needs it.
 var machineMemory = sync.OnceValue(config.MachineMemory)
@@ -21,5 +19,5 @@ func UsableMemory(cfg *config.Config) int64 {
 	if limit == 0 {
 		limit = machineMemory()
 	}
-	return max(limit-limit/overheadShare-LogBytes(cfg)-fixedOverhead, limit/4, min(limit, 1))
+	return max(limit-reserve.PlacementOverhead.Of(limit)-LogBytes(cfg)-fixedOverhead, reserve.PlacementFloor.Of(limit), min(limit, 1))
 }

@@ -17,13 +17,7 @@ import (
 	"github.com/cachedserver/cached/server/acl"
 	"github.com/cachedserver/cached/server/config"
 	"github.com/cachedserver/cached/server/internal/certs"
-)
-
-// The Raft logs of all partitions may use 1/logShare of maxmemory, within these limits.
-const (
-	logShare    = 32
-	minLogBytes = 2 << 20
-	maxLogBytes = 64 << 20
+	"github.com/cachedserver/cached/server/reserve"
 )
 
 // waitForFirstNode is how long a joining node waits to learn the partition count, which it cannot change
@@ -72,9 +66,9 @@ func Enabled(cfg *config.Config) bool {
 // LogBytes returns the memory limit of the Raft logs, which count towards maxmemory.
 func LogBytes(cfg *config.Config) int64 {
 	if limit := cfg.Int("maxmemory"); limit > 0 {
-		return min(max(limit/logShare, minLogBytes), maxLogBytes)
+		return reserve.LogEntries.Of(limit)
 	}
-	return maxLogBytes
+	return reserve.LogEntries.Max()
 }
 
 // Partitions returns the partition count of the cluster that the node belongs to or will join, and corrects

@@ -55,7 +55,7 @@ func TestNewClusterHasTheConfiguredPartitions(t *testing.T) {
 }
 
 func TestLogBytesFollowsMaxmemory(t *testing.T) {
-	for limit, want := range map[string]int64{"0": maxLogBytes, "32mb": minLogBytes, "320mb": 10 << 20, "8gb": maxLogBytes} {
+	for limit, want := range map[string]int64{"0": 64 << 20, "32mb": 2 << 20, "320mb": 10 << 20, "8gb": 64 << 20} {
 		if s, _ := newSetup(t, "--maxmemory "+limit); LogBytes(s.cfg) != want {
 			t.Errorf("maxmemory %s: %d bytes, want %d", limit, LogBytes(s.cfg), want)
 		}

@@ -137,7 +137,7 @@ const replicationBuffers = 4 << 20
 // Otherwise, the first partition to elect a leader would free all of that memory alone.
 func (i *Importer) makeRoomForReplication() {
 	ks := i.o.Engine.Keyspace()
-	room, before := min(clustersetup.LogBytes(i.o.Config)+replicationBuffers, ks.MaxMemory()/8), ks.Stats().Evicted
+	room, before := min(clustersetup.LogBytes(i.o.Config)+replicationBuffers, reserve.LargestMargin.Of(ks.MaxMemory())), ks.Stats().Evicted
 	ks.Charge(reserve.Heap, room)
 	defer ks.Charge(reserve.Heap, -room)
 	i.evictUnreplicated(i.o.Now().UnixMilli())

@@ -1,5 +1,7 @@
 package goheap
 
+import "github.com/cachedserver/cached/server/reserve"
+
 // A bulk load leaves garbage in proportion to the number of keys, because their eviction metadata counts towards
 // the collector's target. Its collections also map megabytes of the binary. Both are released when the load ends.
 const (
@@ -35,7 +37,7 @@ func (d *loadDetector) ended(dataset, nowMs int64) bool {
 func (a *Account) ReleaseAfterLoad(dataset, nowMs int64, releaseBinary func()) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if releaseBinary != nil && a.load.ended(dataset, nowMs) && a.Free() > a.ks.MaxMemory()/4 {
+	if releaseBinary != nil && a.load.ended(dataset, nowMs) && a.Free() > reserve.MostlyFull.Of(a.ks.MaxMemory()) {
 		a.pacer.runtime.Release()
 		releaseBinary()
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/cachedserver/cached/server/persist"
 	"github.com/cachedserver/cached/server/replicate"
+	"github.com/cachedserver/cached/server/reserve"
 )
 
 // Load replaces the node's data with the master's snapshot. Clients receive LOADING meanwhile.
@@ -55,9 +56,6 @@ func (f *Follower) clear() {
 	}
 }
 
-// The data of a master may exceed maxmemory by maxmemory/overshootDivisor.
-const overshootDivisor = 10
-
 // limitMemory returns an error if the master's data is too far over maxmemory. The node evicts keys
 // itself only if replica-ignore-maxmemory is no.
 func (f *Follower) limitMemory() error {
@@ -70,7 +68,7 @@ func (f *Follower) limitMemory() error {
 		return nil
 	}
 	limit := f.ks.MaxMemory()
-	if over > limit/overshootDivisor {
+	if over > reserve.ReplicaOvershoot.Of(limit) {
 		return fmt.Errorf("the data exceeds this replica's maxmemory (%d bytes) by %d bytes. Raise maxmemory, or allow eviction with 'replica-ignore-maxmemory no'", limit, over)
 	}
 	f.memoryWarning.Do(func() {

@@ -5,6 +5,7 @@ import (
 
 	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/protocol/pack"
+	"github.com/cachedserver/cached/server/reserve"
 )
 
 // During a rolling upgrade from a release before meta.FeatureRelease6, nodes exchange only
@@ -16,9 +17,6 @@ import (
 
 // legacyUnlimited is reported as the free bytes of a node without a maxmemory.
 const legacyUnlimited = 1 << 62
-
-// legacyReserveShare is reserveShare for reports that arrive only every 100 ms.
-const legacyReserveShare = 64
 
 type legacyReport struct {
 	free, reserve int64
@@ -39,7 +37,7 @@ func (pl *Planner) ReceiveLegacy(from cluster.NodeID, body []byte, now int64) er
 
 // LegacyReports is Reports in the format of earlier releases. dataset is the size of this node's keyspace.
 func (pl *Planner) LegacyReports(dataset int64) (list []Message) {
-	r := &legacyReport{free: pl.local.Capacity - dataset, reserve: pl.local.MaxMemory / legacyReserveShare}
+	r := &legacyReport{free: pl.local.Capacity - dataset, reserve: reserve.LegacyEvictAhead.Of(pl.local.MaxMemory)}
 	if pl.local.MaxMemory == 0 {
 		r.free = legacyUnlimited
 	}
@@ -64,7 +62,7 @@ func (pl *Planner) legacyLimit(n *node) limit {
 			}
 		}
 	}
-	l, leaders := limit{covers: pl.storedOn(n.id), largest: minLargest}, map[cluster.NodeID]bool{}
+	l, leaders := limit{covers: pl.storedOn(n.id), largest: reserve.Eviction.Min()}, map[cluster.NodeID]bool{}
 	for p, part := range pl.local.Topology.Partitions {
 		if l.covers[p] {
 			leaders[part.Leader] = true

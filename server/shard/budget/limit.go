@@ -4,20 +4,15 @@ import (
 	"slices"
 
 	"github.com/cachedserver/cached/cluster"
+	"github.com/cachedserver/cached/server/reserve"
 )
 
 const (
-	// reserveShare: evictions keep 1/128 of a limit free, so that writes rarely wait for them.
-	reserveShare = 128
 	// stepsPerReserve: one eviction frees 1/8 of the reserve, within minStep and maxStep bytes.
 	// Smaller steps follow the policy's order more closely and take more messages.
 	stepsPerReserve = 8
 	minStep         = 32 << 10 // or a quarter of the reserve, if that is less
 	maxStep         = 1 << 20
-	// A write evicts at most 1/largestShare of maxmemory, or minLargest bytes if that is more. Every
-	// replica holds a write in its log as well, so a larger one would evict most of the cache.
-	largestShare = 4
-	minLargest   = 4 << 20
 )
 
 // limit is a maxmemory or a quota, together with the partitions that count against it.
@@ -96,8 +91,8 @@ func (pl *Planner) buildLimits() {
 			pl.addLimit(pl.legacyLimit(n))
 		case n.maxMemory > 0:
 			covers := pl.storedOn(n.id)
-			pl.addLimit(limit{node: n.id, covers: covers, size: n.capacity + pl.expectedSavings(n, covers), reserve: n.maxMemory / reserveShare,
-				largest: LargestEviction(n.maxMemory)})
+			pl.addLimit(limit{node: n.id, covers: covers, size: n.capacity + pl.expectedSavings(n, covers), reserve: reserve.EvictAhead.Of(n.maxMemory),
+				largest: reserve.Eviction.Of(n.maxMemory)})
 			pl.updateOverdraft(n, &pl.limits[len(pl.limits)-1])
 		}
 	}
@@ -107,7 +102,7 @@ func (pl *Planner) addQuota(prefix string, size int64, covers []bool) {
 	if pl.local.Legacy {
 		size = pl.legacyQuota(size, covers)
 	}
-	pl.addLimit(limit{prefix: prefix, covers: covers, size: size, reserve: size / reserveShare, largest: size})
+	pl.addLimit(limit{prefix: prefix, covers: covers, size: size, reserve: reserve.EvictAhead.Of(size), largest: size})
 }
 
 // addLimit adds up the usage of a limit and puts it in force.
@@ -158,25 +153,20 @@ func Stores(id cluster.NodeID, part cluster.Partition) bool {
 	return slices.ContainsFunc(part.Replicas, func(r cluster.Replica) bool { return r.Node == id })
 }
 
-// bufferGrowth is how much a node's buffers and Go heap can grow before evictions follow. It does
-// not shrink with maxmemory, so the reserve of a small node is not enough to absorb it.
-const bufferGrowth = 3 << 19
-
 // Margin returns the bytes that a node subtracts from its capacity, because its buffers grow
 // between two reports. A node that cannot evict has no way to correct that, and needs more.
 // buffers is their current size; small buffers are assumed to double at most.
 func Margin(maxMemory, buffers int64, evicts bool) int64 {
 	if evicts {
-		reserve := maxMemory / reserveShare
-		return max(reserve/stepsPerReserve, min(bufferGrowth, buffers, maxMemory/16)-reserve)
+		return max(reserve.Drift.Of(maxMemory), min(buffers, reserve.BufferGrowth.Of(maxMemory))-reserve.EvictAhead.Of(maxMemory))
 	}
-	return min(max(maxMemory/64, 1<<20), maxMemory/8)
+	return min(reserve.NoEvictionMargin.Of(maxMemory), reserve.LargestMargin.Of(maxMemory))
 }
 
 // LoadAllowance returns the bytes that a starting node adds to its capacity while it compresses the data
 // that it loads. Its temporary buffers then use the margin and the reserve, instead of displacing keys.
 // They may also use some of the free memory that the data has not reached yet.
 func LoadAllowance(maxMemory, free int64) int64 {
-	margin := min(bufferGrowth, maxMemory/16)
+	margin := reserve.BufferGrowth.Of(maxMemory)
 	return margin + min(max(free/2, 0), 2*margin)
 }

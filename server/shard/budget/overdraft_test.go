@@ -5,12 +5,13 @@ import (
 
 	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/cluster/meta"
+	"github.com/cachedserver/cached/server/reserve"
 	"github.com/cachedserver/cached/server/store"
 )
 
 func TestWritesContinueWhileEvictionsMakeRoomForANewReplica(t *testing.T) {
 	const incoming, evicted, write = testMemory / 4, 64 << 10, 1 << 10
-	pl, stored := New("a", 1, 2), int64(testMemory-testMemory/reserveShare)
+	pl, stored := New("a", 1, 2), testMemory-reserve.EvictAhead.Of(testMemory)
 	topology := &cluster.Topology{Partitions: []cluster.Partition{{Leader: "a", Replicas: []cluster.Replica{{Node: "a", Role: meta.Voter}}}, {}}}
 	update := func() {
 		pl.Update(Local{MaxMemory: testMemory, Capacity: testMemory, Groups: []store.Group{{Evicts: true}}, Topology: topology,

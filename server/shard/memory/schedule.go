@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/cluster"
+	"github.com/cachedserver/cached/server/reserve"
 )
 
 const (
@@ -12,9 +13,6 @@ const (
 	// idleReportEvery is the time between reports from then on, well below their lifetime.
 	// Heartbeats are sent at the same moments.
 	idleReportEvery = 600 * time.Millisecond
-	// An idle node's Go heap grows and shrinks. A change of more than 1/driftShare of maxmemory,
-	// which is an eighth of the reserve, is reported immediately.
-	driftShare = 1024
 )
 
 // reportSchedule decides when to send periodic reports. A report that repeats the previous one
@@ -37,7 +35,7 @@ type nodeState struct {
 
 // due reports whether a report must be sent at this tick.
 func (r *reportSchedule) due(state nodeState, free int64, now time.Time) bool {
-	if !state.limited && free > state.maxMemory/2 {
+	if !state.limited && free > reserve.HalfFull.Of(state.maxMemory) {
 		state.applied = 0
 	}
 	if r.ticks++; state != r.state {
@@ -45,7 +43,7 @@ func (r *reportSchedule) due(state nodeState, free int64, now time.Time) bool {
 	}
 	period := now.Truncate(idleReportEvery)
 	drift := max(free-r.free, r.free-free)
-	if r.ticks > idleAfter && period.Equal(r.period) && drift <= state.maxMemory/driftShare {
+	if r.ticks > idleAfter && period.Equal(r.period) && drift <= reserve.Drift.Of(state.maxMemory) {
 		return false
 	}
 	r.free, r.period = free, period
