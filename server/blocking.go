@@ -35,8 +35,6 @@ type wait struct {
 type blockedCount struct {
 	n     atomic.Int64
 	timed atomic.Int64 // with an alarm
-
-	transactions atomic.Int64 // started so far by blocking commands with keys in several partitions
 }
 
 // await suspends the session until its blocking call, which has just found nothing on this node,

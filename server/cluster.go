@@ -22,29 +22,30 @@ import (
 	"github.com/cachedserver/cached/server/shard"
 )
 
-// openShards makes the log of a node in a cluster. Until OpenCluster it refuses.
-func (srv *Server) openShards() {
-	srv.ofNodes = srv.table.With(multikey.Commands)
-	srv.shards = shard.New(shard.Options{
-		Engine: srv.engine, Table: srv.ofNodes, Steps: srv.runInParts, StepCommand: multikey.Command, Entropy: srv.entropy, Logger: srv.logger, Clock: srv.clock,
+// openLog makes the log of a node in a cluster. Until OpenCluster it refuses.
+func (m *clusterMode) openLog() {
+	srv := m.srv
+	m.ofNodes = srv.table.With(multikey.Commands)
+	m.shards = shard.New(shard.Options{
+		Engine: srv.engine, Table: m.ofNodes, Steps: m.runInParts, StepCommand: multikey.Command, Entropy: srv.entropy, Logger: srv.logger, Clock: srv.clock,
 		Settings: func() *command.Settings { return srv.settings.Load() },
-		Run:      srv.serveRemoteCall, Led: srv.leadershipChanged, Unknown: srv.importPrefixRules,
-		Marked: srv.mirrors.Marked, Publish: srv.notifyOf, Joining: srv.admission.joining.Load, Unwritable: srv.unwritable,
+		Run:      m.serveRemoteCall, Led: m.leadershipChanged, Unknown: m.importPrefixRules,
+		Marked: srv.mirrors.Marked, Publish: srv.notifyOf, Joining: srv.admission.joining.Load, Unwritable: m.unwritable,
 		Timeout: srv.callTimeout(), Forming: srv.clientPatience(admitFor), Waits: srv.config.Given("cluster-write-timeout"),
 		Strict: srv.config.Bool("strict-reads"), Busy: func() time.Duration { return scripting.BusyThreshold(srv.config) }, Exact: srv.o.listen == nil,
 		Synced: srv.config.Bool("appendonly") && srv.config.String("appendfsync") == "always",
 	})
-	srv.mirrors.Attach(srv.shards)
-	srv.openMultiKey()
-	srv.relay = pubsubrelay.New(srv.pubsub, &srv.member)
-	srv.broker = broadcast.New(broadcast.Options{
-		Partitions: srv.shards.Partitions(), Shards: srv.shards, Tracking: srv.tracking, Stale: srv.stale,
-		Heed: srv.engine.Track, Publish: srv.notifyWhenCommitted,
+	srv.mirrors.Attach(m.shards)
+	m.openMultiKey()
+	m.relay = pubsubrelay.New(srv.pubsub, &srv.member)
+	m.broker = broadcast.New(broadcast.Options{
+		Partitions: m.shards.Partitions(), Shards: m.shards, Tracking: srv.tracking, Stale: srv.stale,
+		Heed: srv.engine.Track, Publish: m.notifyWhenCommitted,
 	})
-	srv.shards.ObserveSpeculations(srv.broker)
-	srv.log, srv.notifier = srv.shards, srv.broker
-	srv.outages = outage.New(srv.shards, &srv.member)
-	srv.pauseRedirect = func(wake func()) { time.AfterFunc(redirectPause, wake) }
+	m.shards.ObserveSpeculations(m.broker)
+	srv.log, srv.notifier = m.shards, m.broker
+	srv.outages = outage.New(m.shards, &srv.member)
+	m.pauseRedirect = func(wake func()) { time.AfterFunc(redirectPause, wake) }
 	srv.admission.begin(srv.clientPatience(admitFor))
 }
 
@@ -63,35 +64,35 @@ func (srv *Server) clientPatience(usual time.Duration) time.Duration {
 }
 
 // leadershipChanged is told when this node begins to lead a partition, or ceases to.
-func (srv *Server) leadershipChanged(p int, term uint64, leads bool) { srv.broker.Led(p, term, leads) }
+func (m *clusterMode) leadershipChanged(p int, term uint64, leads bool) { m.broker.Led(p, term, leads) }
 
 // OpenCluster has the node join its cluster, or begin one, if the configuration names
 // one. Clients are served.
 func (srv *Server) OpenCluster() error { return srv.mode.join() }
 
-func (m clusterMode) join() error {
+func (m *clusterMode) join() error {
 	srv := m.srv
-	options, err := srv.clusterOptions()
+	options, err := m.clusterOptions()
 	if err != nil {
 		return err
 	}
 	files := persist.FindFiles(srv.config, srv.encryption.Ring())
-	options.Traffic = srv.shards
+	options.Traffic = m.shards
 	options.HasData = files.Source != ""
 	node, err := cluster.New(options)
 	if err != nil {
 		return err
 	}
-	srv.shards.Join(node)
-	node.OnMetadata(func(s *meta.State) { srv.learnMetadata(node, s) })
-	srv.replicated.Join(node)
-	srv.broker.Join(node)
-	srv.relay.Register(node)
+	m.shards.Join(node)
+	node.OnMetadata(func(s *meta.State) { m.learnMetadata(node, s) })
+	m.replicated.Join(node)
+	m.broker.Join(node)
+	m.relay.Register(node)
 	node.Handle(membership.CastLookups, srv.recorder.ServeLookups)
 	node.Handle(membership.CallKill, srv.scripts.ServeKill)
 	node.Handle(membership.CallPause, srv.clients.ServePause)
 	node.Handle(membership.CallClients, srv.clients.ServeClients)
-	node.Handle(membership.CallTurn, srv.serveTurn)
+	node.Handle(membership.CallTurn, m.serveTurn)
 	srv.backups.Register(node)
 	srv.feeds.Register(node)
 	node.Handle(membership.CallMirrors, srv.mirrors.ServeFigures)
@@ -99,22 +100,22 @@ func (m clusterMode) join() error {
 		return err
 	}
 	srv.member.Attach(node)
-	if err := srv.adoptWALSync(); err != nil { // a client may have changed it since the options were read
+	if err := m.adoptWALSync(); err != nil { // a client may have changed it since the options were read
 		return err
 	}
 	node.OnTopology(srv.outages.Observe)
-	node.OnTopology(srv.relay.Observe)
-	srv.shards.Start()
-	srv.broker.Start()
+	node.OnTopology(m.relay.Observe)
+	m.shards.Start()
+	m.broker.Start()
 	srv.dataImport.Start(node, files)
 	srv.sentinel.Start()
 	return nil
 }
 
 // adoptWALSync applies appendfsync to the WAL.
-func (srv *Server) adoptWALSync() error {
-	if node := srv.Node(); node != nil {
-		return node.SetSync(srv.config.String("appendfsync"))
+func (m *clusterMode) adoptWALSync() error {
+	if node := m.srv.Node(); node != nil {
+		return node.SetSync(m.srv.config.String("appendfsync"))
 	}
 	return nil // OpenCluster reads the setting
 }
@@ -147,8 +148,8 @@ func (srv *Server) reachable() error {
 // Node is this node of its cluster; nil: it is alone.
 func (srv *Server) Node() *cluster.Node { return srv.member.Node() }
 
-func (srv *Server) unwritable(p int) bool {
-	node := srv.Node()
+func (m *clusterMode) unwritable(p int) bool {
+	node := m.srv.Node()
 	return node != nil && node.Unwritable(p)
 }
 
@@ -180,28 +181,28 @@ func portOf(addr string) int {
 }
 
 // drain hands over what this node leads.
-func (srv *Server) drain(ctx context.Context) {
-	if srv.Node() == nil {
+func (m *clusterMode) drain(ctx context.Context) {
+	if m.srv.Node() == nil {
 		return
 	}
 	var returned sync.WaitGroup
 	defer returned.Wait()
-	returned.Go(srv.shards.ReturnReadLeases)
-	if err := srv.Node().Drain(ctx); err != nil {
-		srv.logger.Warn("shutting down before other nodes have taken over this node's partitions", "err", err)
+	returned.Go(m.shards.ReturnReadLeases)
+	if err := m.srv.Node().Drain(ctx); err != nil {
+		m.srv.logger.Warn("shutting down before other nodes have taken over this node's partitions", "err", err)
 	}
 }
 
 // closeCluster leaves the cluster.
-func (srv *Server) closeCluster() error {
-	srv.mirrors.Close()
-	srv.wakeups.Close()
-	srv.shards.Close()
-	srv.parts.Close()
-	if srv.Node() == nil {
+func (m *clusterMode) closeCluster() error {
+	m.srv.mirrors.Close()
+	m.wakeups.Close()
+	m.shards.Close()
+	m.parts.Close()
+	if m.srv.Node() == nil {
 		return nil
 	}
-	srv.broker.Close()
-	srv.relay.Close()
-	return srv.closeNode()
+	m.broker.Close()
+	m.relay.Close()
+	return m.closeNode()
 }

@@ -98,13 +98,13 @@ func (srv *Server) unsure(err error) error {
 }
 
 // learnMetadata applies new metadata, and admits clients once it contains this incarnation of the node.
-func (srv *Server) learnMetadata(node *cluster.Node, s *meta.State) {
-	srv.replicated.Adopt(s)
-	srv.clients.AdoptNodeNumber(node, s)
-	a := &srv.admission
-	if m := s.Nodes[node.ID()]; a.joining.Load() && m != nil && m.Incarnation == node.Incarnation() {
+func (m *clusterMode) learnMetadata(node *cluster.Node, s *meta.State) {
+	m.replicated.Adopt(s)
+	m.srv.clients.AdoptNodeNumber(node, s)
+	a := &m.srv.admission
+	if self := s.Nodes[node.ID()]; a.joining.Load() && self != nil && self.Incarnation == node.Incarnation() {
 		a.admit()
-		srv.replicated.WarnOfReplicas(s)
-		srv.logger.Info("applied the cluster configuration; serving clients", "version", s.Version)
+		m.replicated.WarnOfReplicas(s)
+		m.srv.logger.Info("applied the cluster configuration; serving clients", "version", s.Version)
 	}
 }

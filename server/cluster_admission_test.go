@@ -45,7 +45,7 @@ func TestANodeOfNoClusterSaysWhy(t *testing.T) {
 // logged in by them has to log in again.
 func TestSessionsFromBeforeAreClosedWithTheirRights(t *testing.T) {
 	srv := outsider(t)
-	adopt := srv.replicated.Adopt
+	adopt := clusterOf(srv).replicated.Adopt
 	adoptUsers := func(version uint64, users map[string]string) {
 		s := meta.New()
 		s.Version, s.Users = version, users

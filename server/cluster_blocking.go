@@ -14,7 +14,7 @@ import (
 // spanningWait is a blocking call with keys in several partitions that has found nothing. It is a client of
 // package wakeup, and makes another attempt whenever it is woken. Between two attempts it holds no goroutine.
 type spanningWait struct {
-	session *session
+	session clusterSession
 	cmd     *command.Command
 	args    [][]byte
 	db      int
@@ -42,13 +42,14 @@ const (
 	waitOver
 )
 
-func (s *session) newSpanningWait(c *engine.Call, w multikey.Wait, owed bool) *spanningWait {
+func (s clusterSession) newSpanningWait(c *engine.Call, w multikey.Wait, owed bool) *spanningWait {
 	return &spanningWait{session: s, cmd: c.Cmd, args: c.Args, db: c.DB.Index(), wait: w, phase: waitRuns, owed: owed}
 }
 
 // awaitSignals suspends the session until its blocking call is served or given up.
-func (s *session) awaitSignals(w *spanningWait) {
-	w.ticket = s.srv.wakeups.Add(w, w.db, w.wait.Signals, w.wait.Shared) // it is not idle before begin
+func (w *spanningWait) awaitSignals() {
+	s := w.session
+	w.ticket = s.cluster.wakeups.Add(w, w.db, w.wait.Signals, w.wait.Shared) // it is not idle before begin
 	f := s.newBlocking(w.cmd, w.args)
 	f.answers, w.done = w, f.completed
 	f.calls = append(f.calls, inflightCall{cmd: w.cmd, muted: s.mutes(w.cmd)})
@@ -112,7 +113,7 @@ func (w *spanningWait) expire() {
 func (w *spanningWait) run() {
 	s := w.session
 	l := s.srv.contexts.Get().(*execContext)
-	l.begin(s, &w.out, s.srv.clock.Millis())
+	l.begin(s.session, &w.out, s.srv.clock.Millis())
 	c := l.load(w.cmd, w.args)
 	found, err := s.poll(c, &w.wait)
 	nothing := !s.attempt(c, found, err)
@@ -141,7 +142,7 @@ func (w *spanningWait) finish() {
 	}
 	gone := w.gone
 	w.mu.Unlock()
-	w.session.srv.wakeups.Remove(w.ticket)
+	w.session.cluster.wakeups.Remove(w.ticket)
 	if gone {
 		w.putBack()
 		return
@@ -162,7 +163,7 @@ func (w *spanningWait) leave() {
 	w.Abandon()
 }
 
-func (w *spanningWait) putBack() { w.session.srv.putBack(w.db, w.cmd, w.args, w.out.Drain()) }
+func (w *spanningWait) putBack() { w.session.cluster.putBack(w.db, w.cmd, w.args, &w.out) }
 
 // Abandon ends the wait: its time is over, or nobody wants the answer. A run that is under way may
 // serve it still.

@@ -9,7 +9,7 @@ import (
 
 // proposeExec submits a transaction as a write is submitted, if all replicas can run it
 // (server/shard/atomic.go). False: the command is no EXEC, or needs a worker.
-func (s *session) proposeExec(l *execContext, cmd *command.Command, args [][]byte) bool {
+func (m *clusterMode) proposeExec(s *session, l *execContext, cmd *command.Command, args [][]byte) bool {
 	srv := s.srv
 	if !srv.locals[cmd.ID()].exec || !s.inMulti() || l.call.Inflight == nil {
 		return false
@@ -23,7 +23,7 @@ func (s *session) proposeExec(l *execContext, cmd *command.Command, args [][]byt
 	}
 	calls := s.plainCalls(tx.queue)
 	c := l.load(cmd, args)
-	if c.Tracked = false; calls == nil || !srv.shards.ProposeAtomic(c, calls) {
+	if c.Tracked = false; calls == nil || !m.shards.ProposeAtomic(c, calls) {
 		return false
 	}
 	s.begin(l, cmd)

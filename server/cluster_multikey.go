@@ -16,20 +16,21 @@ import (
 // transaction of one call, which package multikey takes apart. At the cluster port the rule
 // of Redis Cluster holds: one slot.
 
-func (srv *Server) openMultiKey() {
+func (m *clusterMode) openMultiKey() {
+	srv := m.srv
 	limit := srv.config.Int("cluster-max-write")
 	if limit == 0 {
 		limit = math.MaxInt64
 	}
-	srv.parts = multikey.NewPool(multikey.Options{
-		Table: srv.table, Partitions: srv.shards.Partitions(), Databases: srv.ks.Databases(), Limit: limit,
+	m.parts = multikey.NewPool(multikey.Options{
+		Table: srv.table, Partitions: m.shards.Partitions(), Databases: srv.ks.Databases(), Limit: limit,
 		Charge: srv.ks.Account(reserve.Requests),
 	})
-	srv.handles = make([]bool, srv.table.Len())
+	m.handles = make([]bool, srv.table.Len())
 	for _, cmd := range srv.table.All() {
-		srv.handles[cmd.ID()] = srv.locals[cmd.ID()].run == nil && (multikey.Handles(cmd) || cmd.Apart != nil)
+		m.handles[cmd.ID()] = srv.locals[cmd.ID()].run == nil && (multikey.Handles(cmd) || cmd.Apart != nil)
 	}
-	srv.wakeups = wakeup.New(signalSender{srv})
+	m.wakeups = wakeup.New(signalSender{m})
 }
 
 func (s *session) spans(cmd *command.Command, args [][]byte) bool {
@@ -37,8 +38,8 @@ func (s *session) spans(cmd *command.Command, args [][]byte) bool {
 }
 
 // runInParts is what the log calls for a call of a transaction with keys in several partitions.
-func (srv *Server) runInParts(c *engine.Call, step engine.Step, makeRoom func(valueBytes int64), transfers *transfer.Set) (done bool) {
-	err := srv.parts.With(func(r *multikey.Runner) { done = r.RunWithRoom(&c.Call, multikey.Step(step), makeRoom, transfers) })
+func (m *clusterMode) runInParts(c *engine.Call, step engine.Step, makeRoom func(valueBytes int64), transfers *transfer.Set) (done bool) {
+	err := m.parts.With(func(r *multikey.Runner) { done = r.RunWithRoom(&c.Call, multikey.Step(step), makeRoom, transfers) })
 	if err != nil {
 		c.Out.Error(errParts(err))
 		return true
@@ -47,7 +48,7 @@ func (srv *Server) runInParts(c *engine.Call, step engine.Step, makeRoom func(va
 }
 
 // runSpanning runs a command with keys in several partitions, on a worker.
-func (s *session) runSpanning(c *engine.Call) {
+func (s clusterSession) runSpanning(c *engine.Call) {
 	if s.remote == nil && c.Cmd.Is(command.Blocking) {
 		s.runBlocking(c)
 		return
@@ -56,10 +57,10 @@ func (s *session) runSpanning(c *engine.Call) {
 }
 
 // transactOne runs a call as a transaction.
-func (s *session) transactOne(c *engine.Call) {
+func (s clusterSession) transactOne(c *engine.Call) {
 	call := queued{c.Cmd, c.Args}
 	reads, mark := s.noteQueued([]queued{call}), c.Out.Mark()
-	if s.srv.shards.ReadLocal(c) {
+	if s.cluster.shards.ReadLocal(c) {
 		s.srv.notifier.Check(reads)
 		return
 	}

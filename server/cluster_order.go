@@ -29,21 +29,21 @@ func (r *writeRun) continuedBy(cmd *command.Command) bool {
 }
 
 // waitsForOrder reports whether a data command must wait for the calls that l has collected.
-func (s *session) waitsForOrder(l *execContext, cmd *command.Command, args [][]byte) bool {
+func (m *clusterMode) waitsForOrder(s *session, l *execContext, cmd *command.Command, args [][]byte) bool {
 	ordered := s.strictOrder || cmd.Is(command.HandsOff) && !l.begun.writes.continuedBy(cmd)
-	return ordered && s.srv.shards.MayOvertake(l.collects, cmd, args, !s.strictOrder) ||
-		s.srv.shards.OverwritesRead(l.collects, cmd, args)
+	return ordered && m.shards.MayOvertake(l.collects, cmd, args, !s.strictOrder) ||
+		m.shards.OverwritesRead(l.collects, cmd, args)
 }
 
 // needsAtomicity reports whether strict-order makes a transaction of a command that is otherwise
 // split by partition. Reads are included, because a split MGET could see the second of two
 // consecutive SETs and miss the first. A connection that accepts stale reads keeps them.
-func (s *session) needsAtomicity(cmd *command.Command, args [][]byte) bool {
+func (s clusterSession) needsAtomicity(cmd *command.Command, args [][]byte) bool {
 	if !s.strictOrder && s.remote == nil { // for a forwarded call, the client's node has decided
 		return false
 	}
 	stale := cmd.Is(command.Read) && s.age != command.Newest && s.age != command.ByLease
-	return !stale && s.srv.shards.Scatters(cmd, args)
+	return !stale && s.cluster.shards.Scatters(cmd, args)
 }
 
 func (srv *Server) adoptStrictOrder() error {

@@ -14,7 +14,7 @@ import (
 // and write no log entries. It runs as a transaction only if the poll finds something.
 
 // runBlocking makes the first attempt of such a command. If the command must wait, it gets a ticket instead of a reply.
-func (s *session) runBlocking(c *engine.Call) {
+func (s clusterSession) runBlocking(c *engine.Call) {
 	err := multikey.LastIDs(&c.Call, func(calls [][][]byte) []byte {
 		replies, _ := s.readKeys(c, calls...)
 		return replies
@@ -25,7 +25,7 @@ func (s *session) runBlocking(c *engine.Call) {
 	}
 	var w multikey.Wait
 	waits := false
-	if err := s.srv.parts.With(func(r *multikey.Runner) { w, waits = r.WaitOf(&c.Call) }); err != nil || !waits {
+	if err := s.cluster.parts.With(func(r *multikey.Runner) { w, waits = r.WaitOf(&c.Call) }); err != nil || !waits {
 		s.transactOne(c)
 		return
 	}
@@ -39,13 +39,13 @@ func (s *session) runBlocking(c *engine.Call) {
 }
 
 // mustQueue reports whether earlier clients are taking turns for every key in which a poll has found elements.
-func (s *session) mustQueue(c *engine.Call, w *multikey.Wait, found multikey.Found) bool {
-	unreserved := func(i int) bool { return s.srv.wakeups.Ahead(c.DB.Index(), w.Signals[i]) == 0 }
+func (s clusterSession) mustQueue(c *engine.Call, w *multikey.Wait, found multikey.Found) bool {
+	unreserved := func(i int) bool { return s.cluster.wakeups.Ahead(c.DB.Index(), w.Signals[i]) == 0 }
 	return len(found.Ready) > 0 && !found.MustRun && !slices.ContainsFunc(found.Ready, unreserved)
 }
 
 // attempt acts on the result of a poll, and reports whether the command has replied.
-func (s *session) attempt(c *engine.Call, found multikey.Found, err error) (replied bool) {
+func (s clusterSession) attempt(c *engine.Call, found multikey.Found, err error) (replied bool) {
 	if err != nil {
 		c.Out.Error(err)
 		return true
@@ -54,7 +54,7 @@ func (s *session) attempt(c *engine.Call, found multikey.Found, err error) (repl
 		return false
 	}
 	mark := c.Out.Mark()
-	s.srv.blocked.transactions.Add(1)
+	s.cluster.blockingTransactions.Add(1)
 	s.transactOne(c)
 	if replied = !foundNothing(c.Out, mark); !replied {
 		c.Out.Truncate(mark)
@@ -63,7 +63,7 @@ func (s *session) attempt(c *engine.Call, found multikey.Found, err error) (repl
 }
 
 // poll reads the state of the keys that a command waits for.
-func (s *session) poll(c *engine.Call, w *multikey.Wait) (multikey.Found, error) {
+func (s clusterSession) poll(c *engine.Call, w *multikey.Wait) (multikey.Found, error) {
 	if w.Streams() && !s.srv.member.Supports(meta.FeatureRelease7) {
 		return multikey.Found{MustRun: true}, nil
 	}
@@ -78,7 +78,7 @@ func (s *session) poll(c *engine.Call, w *multikey.Wait) (multikey.Found, error)
 
 // readKeys runs reads of package multikey concurrently and linearizably, in the database of c. It returns
 // their concatenated replies, and reports whether this node has served all of them.
-func (s *session) readKeys(c *engine.Call, calls ...[][]byte) (replies []byte, local bool) {
+func (s clusterSession) readKeys(c *engine.Call, calls ...[][]byte) (replies []byte, local bool) {
 	var out protocol.Writer
 	f := s.srv.log.NewInflight()
 	read := engine.Call{Call: command.Call{DB: c.DB, Now: c.Now, Out: &out, Settings: c.Settings}}
@@ -93,7 +93,7 @@ func (s *session) readKeys(c *engine.Call, calls ...[][]byte) (replies []byte, l
 	if local = f.Taken() == 0; !local {
 		answered := make(chan struct{})
 		f.Submit(func() { close(answered) })
-		s.srv.shards.Flush()
+		s.cluster.shards.Flush()
 		<-answered
 	}
 	f.Complete(&out, func(int, *protocol.Writer, int) {})

@@ -30,14 +30,14 @@ func TestQueuedPopMakesAnAttemptBeforeItTimesOut(t *testing.T) {
 		call := command.Call{Args: bytes.Fields([]byte("BLPOP a b 0")), DB: srv.ks.View(), Out: new(protocol.Writer), Settings: srv.settings.Load()}
 		call.Cmd, _ = srv.table.Resolve(call.Args)
 		var w multikey.Wait
-		if err := srv.parts.With(func(r *multikey.Runner) { w, _ = r.WaitOf(&call) }); err != nil {
+		if err := clusterOf(srv).parts.With(func(r *multikey.Runner) { w, _ = r.WaitOf(&call) }); err != nil {
 			t.Fatal(err)
 		}
 		for range 2 * wakeup.Backlog {
-			defer srv.wakeups.Remove(srv.wakeups.Add(unservedClient{}, 0, w.Signals, false))
+			defer clusterOf(srv).wakeups.Remove(clusterOf(srv).wakeups.Add(unservedClient{}, 0, w.Signals, false))
 		}
 		c.expect("RPUSH a job", "(integer) 1")
-		if ahead := srv.wakeups.Ahead(0, w.Signals[0]); ahead != 2*wakeup.Backlog {
+		if ahead := clusterOf(srv).wakeups.Ahead(0, w.Signals[0]); ahead != 2*wakeup.Backlog {
 			t.Fatalf("%d clients are ahead, want %d", ahead, 2*wakeup.Backlog)
 		}
 		c.expect("BLMOVE a b LEFT LEFT 0.005", "job")

@@ -51,7 +51,7 @@ func (d clusterListener) Serve(c *network.Conn, in []byte) (used int) {
 }
 
 // checkSlot says where a command of the cluster port belongs, nil: here.
-func (s *session) checkSlot(cmd *command.Command, args [][]byte, need command.Flags) error {
+func (s clusterSession) checkSlot(cmd *command.Command, args [][]byte, need command.Flags) error {
 	slot, err := s.slotOf(cmd, args)
 	if err == nil && slot >= 0 && !endsShardSubscription(cmd) {
 		err = s.routeSlot(slot, need)
@@ -93,9 +93,9 @@ func (s *session) severalSlots(err error) error {
 }
 
 // redirect says where a command of a slot that has these flags belongs, nil: here.
-func (s *session) redirect(slot int, need command.Flags) error {
+func (s clusterSession) redirect(slot int, need command.Flags) error {
 	srv := s.srv
-	if !srv.shards.Up() {
+	if !s.cluster.shards.Up() {
 		return errClusterDown
 	}
 	node, topo := srv.Node(), srv.Node().Topology()
@@ -103,14 +103,14 @@ func (s *session) redirect(slot int, need command.Flags) error {
 		return errClusterDown
 	}
 	p := topo.PartitionOf(slot)
-	leader := srv.shards.Leader(p)
+	leader := s.cluster.shards.Leader(p)
 	switch {
 	case leader == node.ID() && !s.mustRedirect():
 		return nil
 	case leader == node.ID() && s.redirecting == redirectSoon:
 		return errWait
 	case leader == node.ID(): // its client is to look at its map, or to send this again
-	case s.age != command.Newest && need&command.Write == 0 && srv.shards.MayRead(p, s.age):
+	case s.age != command.Newest && need&command.Write == 0 && s.cluster.shards.MayRead(p, s.age):
 		return nil
 	case leader == "" && srv.outages.Leaderless(p, srv.clientPatience(leaderlessFor)):
 		return errClusterDown

@@ -12,9 +12,9 @@ import (
 // before it forwards such a call, and before it replies to one.
 
 // awaitPublished waits until the session's messages have reached the other nodes.
-func (s *session) awaitPublished() {
+func (s clusterSession) awaitPublished() {
 	if s.published {
-		s.srv.relay.AwaitDelivery()
+		s.cluster.relay.AwaitDelivery()
 	}
 	s.published = false
 }

@@ -15,8 +15,9 @@ import (
 // BLMOVE and XREADGROUP need nothing: what they take is in the other list, or pending.
 
 // putBack puts back what a blocking call took, by its reply.
-func (srv *Server) putBack(db int, cmd *command.Command, args [][]byte, reply []byte) {
-	call := undoOf(cmd, args, reply)
+func (m *clusterMode) putBack(db int, cmd *command.Command, args [][]byte, reply *protocol.Writer) {
+	srv := m.srv
+	call := undoOf(cmd, args, reply.Drain())
 	if call == nil {
 		return
 	}
@@ -33,7 +34,7 @@ func (srv *Server) putBack(db int, cmd *command.Command, args [][]byte, reply []
 			srv.logger.Warn("a client disconnected during a blocking pop. The popped element could not be put back and may be lost", "key", string(call[1]), "err", out.LastError())
 		}
 	})
-	srv.shards.Flush()
+	m.shards.Flush()
 }
 
 // undoOf is the call that puts back what a blocking call took; nil: it took nothing that is lost.

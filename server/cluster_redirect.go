@@ -40,7 +40,7 @@ const (
 
 // mustRedirect tells whether the client is to be told by a command that could be served here, and
 // suspends the session first. A transaction is not broken for it.
-func (s *session) mustRedirect() bool {
+func (s clusterSession) mustRedirect() bool {
 	if s.redirecting != 0 || s.tx.Load() != nil || s.lossesSeen == s.srv.outages.Losses() {
 		return s.redirecting != 0
 	}
@@ -50,7 +50,7 @@ func (s *session) mustRedirect() bool {
 	}
 	s.redirecting = redirectSoon
 	s.conn.Park()
-	s.srv.pauseRedirect(s.conn.Wake)
+	s.cluster.pauseRedirect(s.conn.Wake)
 	return true
 }
 
@@ -82,7 +82,7 @@ type slotRefusal struct {
 }
 
 // routeSlot is redirect for a command that may follow a refused command in its pipeline.
-func (s *session) routeSlot(slot int, need command.Flags) error {
+func (s clusterSession) routeSlot(slot int, need command.Flags) error {
 	if r, ok := s.refused[slot]; ok && s.srv.clock.Millis()-r.at < refusalLifetime {
 		return r.err
 	}

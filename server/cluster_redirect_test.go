@@ -26,12 +26,12 @@ func member(t *testing.T, args ...string) (*Server, *client) {
 	c := newClient(t, conn)
 	eventually(t, "the node leads all partitions", func() bool {
 		led := 0
-		for p := range srv.shards.Partitions() {
-			if srv.shards.Leads(p) {
+		for p := range clusterOf(srv).shards.Partitions() {
+			if clusterOf(srv).shards.Leads(p) {
 				led++
 			}
 		}
-		return led == srv.shards.Partitions() && c.text("SET warm 1") == "OK"
+		return led == clusterOf(srv).shards.Partitions() && c.text("SET warm 1") == "OK"
 	})
 	return srv, c
 }
@@ -91,7 +91,7 @@ func TestAPipelineInPiecesKeepsItsOrder(t *testing.T) {
 	c.expect("CLIENT SETINFO LIB-NAME go-redis", "OK")
 	for _, length := range []int{10, 2 * onePiece} {
 		paused := make(chan func(), 1)
-		srv.pauseRedirect = func(wake func()) { paused <- wake }
+		clusterOf(srv).pauseRedirect = func(wake func()) { paused <- wake }
 		srv.outages.CountLoss()
 		c.send("RPUSH list a")
 		wake := <-paused
@@ -149,7 +149,7 @@ func TestRefusalIsRepeatedForItsSlotUntilPipelineEnds(t *testing.T) {
 	suite.Extended(t)
 	t.Parallel()
 	srv, _ := member(t)
-	s := &session{srv: srv}
+	s := clusterOf(srv).session(&session{srv: srv})
 	s.identity.Store(&identity{})
 	expect := func(when string, slot int, want error) {
 		t.Helper()

@@ -61,7 +61,7 @@ func (s *session) origin() (client, node uint64) {
 
 // pack describes what is to run elsewhere. If the calls may publish, it first waits for the
 // delivery of the session's earlier messages.
-func (s *session) pack(guards []engine.Guard, calls []queued, exec bool) []byte {
+func (s clusterSession) pack(guards []engine.Guard, calls []queued, exec bool) []byte {
 	if s.published && slices.ContainsFunc(calls, mayPublish) {
 		s.awaitPublished()
 	}
@@ -72,7 +72,7 @@ func (s *session) pack(guards []engine.Guard, calls []queued, exec bool) []byte 
 	if s.settings.NoTouch() {
 		flags |= remoteNoTouch
 	}
-	if s.onClusterPort && s.srv.shards.Partitions() == 1 {
+	if s.onClusterPort && s.cluster.shards.Partitions() == 1 {
 		flags |= remoteClusterPort
 	}
 	if s.oneSlot() {
@@ -111,7 +111,8 @@ var errRemoteCall = errors.New("the node that holds the keys cannot parse the re
 
 // serveRemoteCall runs a transaction or script for a session of another node, on a
 // goroutine that may wait, and returns what it replied.
-func (srv *Server) serveRemoteCall(body []byte, home int, origin, seq uint64) (reply []byte, err error) {
+func (m *clusterMode) serveRemoteCall(body []byte, home int, origin, seq uint64) (reply []byte, err error) {
+	srv := m.srv
 	if len(body) < 2 {
 		return nil, errRemoteCall
 	}
@@ -139,7 +140,7 @@ func (srv *Server) serveRemoteCall(body []byte, home int, origin, seq uint64) (r
 		return nil, errRemoteCall
 	}
 	defer s.unsubscribeAll() // nodes of the first release send SUBSCRIBE, too
-	defer s.awaitPublished()
+	defer m.session(s).awaitPublished()
 	return s.runFor(calls, guards, flags&remoteExec != 0)
 }
 

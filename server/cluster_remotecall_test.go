@@ -13,6 +13,7 @@ import (
 // without anybody who notes what is modified.
 func TestAShippedTransactionGivesNoGuardBack(t *testing.T) {
 	srv := start(t)
+	m := &clusterMode{srv: srv} // the call needs no other node
 	g := srv.engine.Watch(srv.ks.View(), 1, []byte("k"))
 	cmd, err := srv.table.Resolve([][]byte{[]byte("SET"), []byte("k"), []byte("v")})
 	if err != nil {
@@ -20,9 +21,9 @@ func TestAShippedTransactionGivesNoGuardBack(t *testing.T) {
 	}
 	s := srv.newSession(network.Detached(0))
 	s.identity.Store(&identity{user: srv.auth.Users().Lookup("default")})
-	body := s.pack([]engine.Guard{g}, []queued{{cmd, [][]byte{[]byte("SET"), []byte("k"), []byte("v")}}}, true)
+	body := m.session(s).pack([]engine.Guard{g}, []queued{{cmd, [][]byte{[]byte("SET"), []byte("k"), []byte("v")}}}, true)
 	for i, want := range []string{"+OK", "*-1"} { // the second finds the key modified by the first
-		reply, err := srv.serveRemoteCall(body, 0, 1, uint64(i+1))
+		reply, err := m.serveRemoteCall(body, 0, 1, uint64(i+1))
 		if err != nil || !strings.Contains(string(reply), want) {
 			t.Errorf("run %d: %q, %v", i, reply, err)
 		}
@@ -33,13 +34,13 @@ func TestAShippedTransactionGivesNoGuardBack(t *testing.T) {
 }
 
 func TestRejectedRemoteCallNamesTheCause(t *testing.T) {
-	srv := build(t)
+	m := &clusterMode{srv: build(t)}
 	for body, want := range map[string]string{
 		"\x00\x02\x00\x03bob":     `ACL user "bob" does not exist on the node that holds the keys`,
 		"\x00\x02\x63\x07default": "database 99 does not exist on the node that holds the keys",
 		"\x00\x02\x00\x07def":     errRemoteCall.Error(),
 	} {
-		if _, err := srv.serveRemoteCall([]byte(body), 0, 1, 1); err == nil || err.Error() != want {
+		if _, err := m.serveRemoteCall([]byte(body), 0, 1, 1); err == nil || err.Error() != want {
 			t.Errorf("%q: got %v, want %s", body, err, want)
 		}
 	}

@@ -16,9 +16,9 @@ import (
 // redirect a read for its own master's slot.
 
 // checkClusterPort returns the redirect or refusal for a command on the cluster port or the replica port.
-func (s *session) checkClusterPort(cmd *command.Command, args [][]byte, flags command.Flags) error {
+func (m *clusterMode) checkClusterPort(s *session, cmd *command.Command, args [][]byte, flags command.Flags) error {
 	if !s.onReplicaPort {
-		return s.checkSlot(cmd, args, flags)
+		return m.session(s).checkSlot(cmd, args, flags)
 	}
 	slot, err := s.slotOf(cmd, args)
 	writes := flags&command.Write != 0
@@ -28,7 +28,7 @@ func (s *session) checkClusterPort(cmd *command.Command, args [][]byte, flags co
 	case slot < 0 && writes:
 		return protocol.ErrReadOnly
 	case slot >= 0 && (writes || s.age == command.Newest && !cmd.Is(command.PubSub)):
-		return s.srv.redirectToMaster(slot)
+		return m.redirectToMaster(slot)
 	case !s.inMulti():
 		return s.checkOneSlot(cmd, args)
 	}
@@ -37,13 +37,13 @@ func (s *session) checkClusterPort(cmd *command.Command, args [][]byte, flags co
 
 // redirectToMaster names the leader of a slot. During an election it names this node's own cluster port,
 // which holds the command until there is a leader.
-func (srv *Server) redirectToMaster(slot int) error {
-	if !srv.shards.Up() || len(srv.Node().Topology().Partitions) == 0 {
+func (m *clusterMode) redirectToMaster(slot int) error {
+	if !m.shards.Up() || len(m.srv.Node().Topology().Partitions) == 0 {
 		return errClusterDown
 	}
-	topology := srv.Node().Topology()
-	master := srv.shards.Leader(topology.PartitionOf(slot))
-	if !srv.outages.Linked(master) {
+	topology := m.srv.Node().Topology()
+	master := m.shards.Leader(topology.PartitionOf(slot))
+	if !m.srv.outages.Linked(master) {
 		master = topology.Self
 	}
 	n, known := topology.Node(master)
@@ -62,8 +62,8 @@ func (s *session) master() cluster.NodeID {
 }
 
 // scope returns the member whose keys INFO counts for the session, or "" for all members.
-func (s *session) scope() cluster.NodeID {
-	if !s.onClusterPort || !s.srv.shards.Up() {
+func (s clusterSession) scope() cluster.NodeID {
+	if !s.onClusterPort || !s.cluster.shards.Up() {
 		return ""
 	}
 	return s.master()

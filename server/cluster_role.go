@@ -12,8 +12,9 @@ import (
 // The exception is StackExchange.Redis as a Sentinel client (sentinel_handshake.go).
 
 // slotView returns the cluster as Redis Cluster clients see it.
-func (srv *Server) slotView(viewer slots.Viewer) *slots.View {
-	if !srv.shards.Up() {
+func (m *clusterMode) slotView(viewer slots.Viewer) *slots.View {
+	srv := m.srv
+	if !m.shards.Up() {
 		return &slots.View{Me: -1}
 	}
 	v := slots.Of(srv.Node().Topology(), func(n *cluster.NodeInfo) bool {
@@ -26,12 +27,12 @@ func (srv *Server) slotView(viewer slots.Viewer) *slots.View {
 
 // slotView returns the cluster as the session's client sees it.
 func (s *session) slotView() *slots.View {
-	return s.srv.slotView(slots.Viewer{OnReplicaPort: s.onReplicaPort, AllCopies: s.library() == "cached-go"})
+	return s.srv.mode.slotView(slots.Viewer{OnReplicaPort: s.onReplicaPort, AllCopies: s.library() == "cached-go"})
 }
 
 // followers are the nodes that have copies of what this one leads.
-func (srv *Server) followers(behind map[cluster.NodeID]cluster.Behind) (list []*slots.Node) {
-	view := srv.slotView(slots.Viewer{})
+func (m *clusterMode) followers(behind map[cluster.NodeID]cluster.Behind) (list []*slots.Node) {
+	view := m.slotView(slots.Viewer{})
 	for i := range view.Members {
 		if _, follows := behind[view.Nodes[i].Name]; follows {
 			list = append(list, &view.Nodes[i])
@@ -88,7 +89,7 @@ func (s *session) clusterPlace() (at clusterPlace) {
 	if !s.onClusterPort {
 		return clusterPlace{leader: s.sentinelMaster()}
 	}
-	view := s.srv.slotView(slots.Viewer{})
+	view := s.srv.mode.slotView(slots.Viewer{})
 	switch {
 	case s.onReplicaPort && view.Me < 0:
 		at.leader = &slots.Node{Host: "?"} // the node has not joined yet

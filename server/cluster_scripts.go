@@ -60,7 +60,7 @@ func (s *session) findScript(hash []byte) *script.Script {
 }
 
 // cacheScripts also covers a transaction that failed in a failover, because ioredis sends a body only once per connection.
-func (m clusterMode) cacheScripts(queue []queued) {
+func (m *clusterMode) cacheScripts(queue []queued) {
 	for _, q := range slices.Backward(queue) {
 		switch q.cmd.FullName() {
 		case "eval", "eval_ro":
@@ -69,4 +69,15 @@ func (m clusterMode) cacheScripts(queue []queued) {
 			return
 		}
 	}
+}
+
+func (m *clusterMode) prepareScript(h *scriptHost) {
+	if h.encode == nil { // hosts are pooled, so later runs do not allocate
+		h.prefetcher = scriptPrefetcher{h, m.parts}
+		h.encode = func() []byte {
+			h.session.restoreDB(h.call, h.db) // a discarded run may have called SELECT
+			return m.session(h.session).pack(nil, []queued{h.portableCall()}, false)
+		}
+	}
+	h.batch.Encode, h.batch.Prefetcher = h.encode, h.prefetcher
 }

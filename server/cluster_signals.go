@@ -19,12 +19,12 @@ import (
 const turnTimeout = 50 * time.Millisecond
 
 // signalSender implements wakeup.Cluster.
-type signalSender struct{ srv *Server }
+type signalSender struct{ *clusterMode }
 
 func (s signalSender) Send(db int, args [][]byte, ended func(elements int)) (cancel func()) {
 	srv := s.srv
 	c := &engine.Call{Call: command.Call{Args: args, DB: srv.ks.View(), Now: srv.clock.Millis(), Settings: srv.settings.Load()}}
-	c.Cmd, _ = srv.ofNodes.Resolve(args)
+	c.Cmd, _ = s.ofNodes.Resolve(args)
 	c.DB.Select(db)
 	f := srv.log.NewInflight()
 	c.Inflight, c.Out = f, f.Out()
@@ -62,7 +62,7 @@ func signaledElements(reply []byte) int {
 	return wakeup.Backlog // XREAD, and leaders before meta.FeatureRelease7, do not count
 }
 
-func (s signalSender) Flush() { s.srv.shards.Flush() }
+func (s signalSender) Flush() { s.shards.Flush() }
 
 func (s signalSender) AskPeers(request []byte) (answers [][]byte) {
 	if s.srv.member.Supports(meta.FeatureRelease7) {
@@ -75,7 +75,7 @@ func (s signalSender) AskPeers(request []byte) (answers [][]byte) {
 }
 
 // serveTurn handles membership.CallTurn on its own goroutine, because the hub's lock is held while signals are submitted.
-func (srv *Server) serveTurn(_ cluster.NodeID, body []byte, reply func([]byte)) {
+func (m *clusterMode) serveTurn(_ cluster.NodeID, body []byte, reply func([]byte)) {
 	request := bytes.Clone(body)
-	go func() { reply(srv.wakeups.Answer(request)) }()
+	go func() { reply(m.wakeups.Answer(request)) }()
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
+	"github.com/cachedserver/cached/server/engine"
 )
 
 // A transaction that runs on another node leaves behind what concerns the client's connection or
@@ -42,6 +43,14 @@ func (srv *Server) runsThere(queue []queued) []queued {
 		return queue
 	}
 	return slices.DeleteFunc(slices.Clone(queue), stays)
+}
+
+func (m *clusterMode) prepareExec(s *session, b *engine.Batch, tx *transaction, rewind func()) {
+	b.Queue = s.plainCalls(tx.queue)
+	b.Encode = func() []byte {
+		rewind()
+		return m.session(s).pack(tx.guards, m.srv.runsThere(tx.queue), true)
+	}
 }
 
 // completeHere completes a transaction that ran elsewhere, whose reply was written from mark on.

@@ -324,10 +324,6 @@ func (x *execution) run(tx *transaction) {
 		c.Out = out
 		x.session.restoreDB(c, db)
 	}
-	b.Encode = func() []byte {
-		rewind()
-		return x.session.pack(tx.guards, x.session.srv.runsThere(tx.queue), true)
-	}
 	b.OutOfMemory = func() error { return errExecRefused(protocol.ErrOOM) }
 	b.HasWrites = tx.flags&command.Write != 0
 	b.Writes = x.session.quotaWrites(tx.queue...)
@@ -338,7 +334,8 @@ func (x *execution) run(tx *transaction) {
 	for _, q := range tx.queue {
 		x.add(&b, q.cmd, q.args)
 	}
-	b.Queue, b.Caller = x.session.srv.mode.planCalls(x.session, tx.queue), c
+	b.Caller = c
+	x.session.srv.mode.prepareExec(x.session, &b, tx, rewind)
 	x.partial = func() { b.Partial = true }
 	b.Body = func(t *engine.Tx) {
 		rewind()

@@ -267,9 +267,7 @@ func (s *session) subscriptions() *pubsub.Subscriber {
 	subs := s.subs.Load()
 	if subs == nil {
 		subs = s.srv.pubsub.NewSubscriber(s)
-		if s.onClusterPort {
-			subs.AcceptsEvent = s.acceptsKeyEvent
-		}
+		subs.AcceptsEvent = s.srv.mode.keyEventFilter(s)
 		s.subs.Store(subs)
 	}
 	return subs

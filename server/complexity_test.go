@@ -321,12 +321,12 @@ func (d *sizedDeployment) awaitSpreadLeaders() {
 				}
 			}
 		}
-		return slices.Min(led) >= d.servers[0].shards.Partitions()/len(led)
+		return slices.Min(led) >= clusterOf(d.servers[0]).shards.Partitions()/len(led)
 	})
 }
 
 func (d *sizedDeployment) partition(key string) int {
-	return store.PartitionOf([]byte(key), d.servers[0].shards.Partitions())
+	return store.PartitionOf([]byte(key), clusterOf(d.servers[0]).shards.Partitions())
 }
 
 // leader returns the index of the node that leads a key's partition.

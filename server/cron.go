@@ -90,9 +90,7 @@ func (c *cron) work(now time.Time) (more bool) {
 		c.sampled = period
 	}
 	if second := now.Truncate(time.Second); !second.Equal(c.recorded) {
-		if own := c.srv.ownClock; own != nil {
-			own.tick()
-		}
+		c.srv.mode.tick()
 		c.srv.recorder.Record()
 		c.recorded = second
 	}

@@ -59,7 +59,7 @@ func (s *session) check(l *execContext, cmd *command.Command, args [][]byte) (er
 	case !s.is(authenticated) && stops(&err, s.checkLogin(cmd)):
 	case s.limited() && stops(&err, s.checkACL(l, cmd, args)):
 	case cmd.Recent != nil && stops(&err, srv.checkUpgraded(cmd, args)):
-	case s.onClusterPort && stops(&err, s.checkClusterPort(cmd, args, l.flags)):
+	case s.onClusterPort && stops(&err, srv.mode.checkClusterPort(s, cmd, args, l.flags)):
 	case srv.loads() && stops(&err, checkLoading(l.flags)):
 	case l.flags&command.Write != 0 && stops(&err, srv.checkWritable()):
 	case srv.isReplica() && stops(&err, srv.checkReplica(l.flags)):
@@ -133,14 +133,10 @@ func (s *session) run(l *execContext, cmd *command.Command, args [][]byte) (done
 		s.runOwn(own, c)
 		return true
 	}
-	if s.onWorker() && s.spans(cmd, args) {
-		s.runSpanning(c)
+	if s.onWorker() && s.srv.mode.coordinate(s, c) {
 		return true
 	}
 	if cmd.Is(command.Write) {
-		if s.onWorker() && !s.replicateConfig(c) {
-			return true
-		}
 		c.Brief = cmd.Growth != nil && s.pending.Load() == nil && s.srv.runsInline
 		if done = s.srv.log.Propose(c); done {
 			l.dirty += int64(c.Changes)

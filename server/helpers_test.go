@@ -187,3 +187,6 @@ func (c *client) info(field string) string {
 	value, _, _ := strings.Cut(rest, "\r")
 	return value
 }
+
+// clusterOf returns the state of a cluster node.
+func clusterOf(srv *Server) *clusterMode { return srv.mode.(*clusterMode) }

@@ -39,9 +39,9 @@ func (e events) Read(c *engine.Call) {
 }
 
 // notifyWhenCommitted is notifyOf for a cluster, where a change can still be rolled back.
-func (srv *Server) notifyWhenCommitted(ev *command.Event) {
-	if command.NotifyClass(srv.notify.Load())&ev.Class != 0 {
-		srv.shards.Publish(ev)
+func (m *clusterMode) notifyWhenCommitted(ev *command.Event) {
+	if command.NotifyClass(m.srv.notify.Load())&ev.Class != 0 {
+		m.shards.Publish(ev)
 	}
 }
 

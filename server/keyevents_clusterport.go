@@ -24,15 +24,22 @@ func (srv *Server) adoptClusterPortEvents() error {
 	return nil
 }
 
+func (m *clusterMode) keyEventFilter(s *session) func(origin cluster.NodeID) bool {
+	if !s.onClusterPort {
+		return nil
+	}
+	return m.session(s).acceptsKeyEvent
+}
+
 // acceptsKeyEvent reports whether a subscriber on the cluster port or the replica port receives a
 // notification that the node origin produced. The origin is empty for this node. The key's current leader
 // does not matter, because it may have changed since.
-func (s *session) acceptsKeyEvent(origin cluster.NodeID) bool {
+func (s clusterSession) acceptsKeyEvent(origin cluster.NodeID) bool {
 	scope := &s.srv.eventScope
 	switch {
 	case !scope.local.Load():
 		return true
-	case !s.onReplicaPort || !s.srv.shards.Up():
+	case !s.onReplicaPort || !s.cluster.shards.Up():
 		return origin == ""
 	}
 	t := s.srv.Node().Topology()

@@ -1,25 +1,18 @@
 package server
 
 import (
+	"context"
+
+	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
+	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/internal/clustersetup"
-	"github.com/cachedserver/cached/server/internal/debugcmd"
 	"github.com/cachedserver/cached/server/internal/goheap"
-	"github.com/cachedserver/cached/server/internal/hotkeys"
-	"github.com/cachedserver/cached/server/internal/listen"
-	"github.com/cachedserver/cached/server/internal/recorder"
-	"github.com/cachedserver/cached/server/internal/replication"
-	"github.com/cachedserver/cached/server/internal/scripting"
-	"github.com/cachedserver/cached/server/internal/sentinel"
-	"github.com/cachedserver/cached/server/network"
-	"github.com/cachedserver/cached/server/persist"
-	"github.com/cachedserver/cached/server/pubsub"
-	"github.com/cachedserver/cached/server/store"
 )
 
 // mode is the behaviour in which a standalone node differs from a cluster node, apart from engine.Log
-// and keyEventNotifier. New chooses standaloneMode or clusterMode.
+// and keyEventNotifier. New chooses standaloneMode or clusterMode, and each holds the state that only it needs.
 type mode interface {
 	modeLifecycle
 	modeChecks
@@ -30,18 +23,9 @@ type mode interface {
 
 // modeLifecycle takes part in starting, configuring and closing the node.
 type modeLifecycle interface {
-	configureStore(*store.Options)
-	configureHub(*pubsub.Options)
-	configureDisk(*persist.Options)
-	configureNetwork(*network.Options)
-	configurePorts(*listen.Options)
-	configureSentinel(*sentinel.Options)
-	configureScripting(*scripting.Options)
-	configureReplication(*replication.Options)
-	configureRecorder(*recorder.Options)
-	configureDebug(*debugcmd.Handler)
-	newHotKeys() *hotkeys.Tracker
-
+	// configure sets the fields that depend on the mode in a component's options or command handler.
+	// Its argument is a pointer to that struct.
+	configure(component any)
 	// openLog sets the node's log and notifier.
 	openLog()
 	// openSharedConfig constructs the shared configuration, which needs the log, the disk and the scripts.
@@ -51,20 +35,30 @@ type modeLifecycle interface {
 	// followConfig subscribes to the settings whose effect depends on the mode.
 	followConfig()
 	adoptMaxMemory() error
+	// tick is called by the cron goroutine once per second.
+	tick()
 	// flush sends the calls that a connection has submitted to other nodes.
 	flush()
+	// drain hands the partitions that this node leads to other nodes.
+	drain(context.Context)
 	// abandonRequests ends the calls that wait for other nodes, so that the workers can finish.
 	abandonRequests()
 	// closeLog is called when the workers have finished.
 	closeLog() error
 }
 
-// modeChecks are the pre-command checks that depend on the mode.
+// modeChecks decides what a session may run and see.
 type modeChecks interface {
 	// checkReplicas refuses writes while too few Redis replicas are connected, or the cluster is fenced.
 	checkReplicas() error
 	// checkQueueable refuses a command that MULTI must not queue.
 	checkQueueable(cmd *command.Command) error
+	// checkClusterPort redirects or refuses a command on the cluster port or the replica port.
+	checkClusterPort(s *session, cmd *command.Command, args [][]byte, flags command.Flags) error
+	// waitsForOrder reports whether a data command must wait for the calls that l has collected.
+	waitsForOrder(s *session, l *execContext, cmd *command.Command, args [][]byte) bool
+	// keyEventFilter returns the filter for a subscriber's keyspace notifications, or nil if it receives all.
+	keyEventFilter(s *session) func(origin cluster.NodeID) bool
 	// sharded reports whether the session sees a keyspace that is divided among several nodes.
 	sharded(s *session) bool
 	// hasCluster reports whether there is a cluster to show to clients, or to hide with port-mode.
@@ -98,8 +92,13 @@ type modeMemory interface {
 type modeBatches interface {
 	// proposeExec submits an EXEC like a single write. It returns false if the command needs a worker.
 	proposeExec(s *session, l *execContext, cmd *command.Command, args [][]byte) bool
-	// planCalls returns the arguments of a transaction's commands if the log may run them by itself.
-	planCalls(s *session, queue []queued) [][][]byte
+	// prepareExec lets the log run a transaction's batch on other nodes. rewind undoes a discarded run.
+	prepareExec(s *session, b *engine.Batch, tx *transaction, rewind func())
+	// prepareScript lets the log run a script's batch on other nodes.
+	prepareScript(h *scriptHost)
+	// coordinate does the part of a data command that involves several partitions or the metadata group.
+	// It runs on a worker. If it returns false, the caller submits the command to the log.
+	coordinate(s *session, c *engine.Call) (handled bool)
 	// cacheScripts caches the EVAL scripts of a transaction that did not run on this node.
 	cacheScripts(queue []queued)
 	// scriptAborted is called when shutdown has interrupted a script that has written.
@@ -111,7 +110,7 @@ type modeBatches interface {
 // chooseMode returns the mode that the configuration asks for.
 func (srv *Server) chooseMode() mode {
 	if clustersetup.Enabled(srv.config) {
-		return clusterMode{srv}
+		return &clusterMode{srv: srv}
 	}
-	return standaloneMode{srv}
+	return &standaloneMode{srv: srv}
 }

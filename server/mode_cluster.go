@@ -1,15 +1,30 @@
 package server
 
 import (
+	"fmt"
+	"sync/atomic"
+
 	"github.com/cachedserver/cached/cluster/meta"
-	"github.com/cachedserver/cached/protocol"
+	"github.com/cachedserver/cached/server/broadcast"
 	"github.com/cachedserver/cached/server/command"
+	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/internal/backupsource"
+	"github.com/cachedserver/cached/server/internal/changefeed"
+	"github.com/cachedserver/cached/server/internal/clusteradmin"
 	"github.com/cachedserver/cached/server/internal/clustersetup"
+	"github.com/cachedserver/cached/server/internal/dataimport"
 	"github.com/cachedserver/cached/server/internal/debugcmd"
-	"github.com/cachedserver/cached/server/internal/hotkeys"
+	"github.com/cachedserver/cached/server/internal/listen"
+	"github.com/cachedserver/cached/server/internal/migrate"
+	"github.com/cachedserver/cached/server/internal/mirroring"
+	"github.com/cachedserver/cached/server/internal/pubsubrelay"
 	"github.com/cachedserver/cached/server/internal/recorder"
 	"github.com/cachedserver/cached/server/internal/replication"
 	"github.com/cachedserver/cached/server/internal/scripting"
+	"github.com/cachedserver/cached/server/internal/sentinel"
+	"github.com/cachedserver/cached/server/internal/sharedconfig"
+	"github.com/cachedserver/cached/server/internal/wakeup"
+	"github.com/cachedserver/cached/server/multikey"
 	"github.com/cachedserver/cached/server/network"
 	"github.com/cachedserver/cached/server/persist"
 	"github.com/cachedserver/cached/server/pubsub"
@@ -19,30 +34,78 @@ import (
 )
 
 // clusterMode is the mode of a node whose writes and evictions go through the partitions' logs.
-type clusterMode struct{ srv *Server }
+type clusterMode struct {
+	srv *Server
 
-func (m clusterMode) configureStore(o *store.Options) {
-	o.Partitions = m.srv.clusterSetup().Partitions()
+	shards        *shard.Log               // the node's engine.Log
+	replicated    *sharedconfig.Replicated // the cluster side of Server.shared
+	broker        *broadcast.Broker        // the node's keyEventNotifier
+	relay         *pubsubrelay.Relay
+	ofNodes       *command.Table    // Server.table, and the commands that only nodes send
+	pauseRedirect func(wake func()) // calls wake after redirectPause; tests replace it
+
+	// Commands with keys in several partitions.
+	parts                *multikey.Pool
+	handles              []bool // by command ID: multikey can run the command in steps
+	wakeups              *wakeup.Hub
+	blockingTransactions atomic.Int64 // started so far by blocking commands
 }
 
-func (m clusterMode) configureHub(o *pubsub.Options) {
-	o.Spread, o.ChargeRemote = func(encoded []byte) { m.srv.relay.Spread(encoded) }, m.srv.ks.Account(reserve.Clients) // the relay is made after the hub
-	o.CanMarkEvents = func() bool { return m.srv.member.Supports(meta.FeatureRelease7) }
+// clusterSession is a session with access to the cluster's state. Only clusterMode creates one,
+// so its methods cannot run on a standalone node.
+type clusterSession struct {
+	*session
+	cluster *clusterMode
 }
 
-func (m clusterMode) configureDisk(o *persist.Options)            { o.Cluster = clusterSnapshots(m) }
-func (m clusterMode) configureNetwork(o *network.Options)         { o.HandedOver = m.srv.shards.Flush }
-func (clusterMode) configureScripting(o *scripting.Options)       { o.Clustered = true }
-func (m clusterMode) configureReplication(o *replication.Options) { o.Cluster = &m.srv.member }
-func (m clusterMode) configureRecorder(o *recorder.Options)       { o.Shards = m.srv.shards }
-func (m clusterMode) configureDebug(h *debugcmd.Handler)          { h.Shards = m.srv.shards }
-func (clusterMode) newHotKeys() *hotkeys.Tracker                  { return hotkeys.New(true) }
-func (m clusterMode) openLog()                                    { m.srv.openShards() }
+func (m *clusterMode) session(s *session) clusterSession { return clusterSession{s, m} }
 
-func (m clusterMode) followConfig() {
-	srv, cfg := m.srv, m.srv.config
+func (m *clusterMode) configure(component any) {
+	srv := m.srv
+	switch o := component.(type) {
+	case *store.Options:
+		o.Partitions = srv.clusterSetup().Partitions()
+	case *pubsub.Options:
+		o.Spread = func(encoded []byte) { m.relay.Spread(encoded) } // the relay is made after the hub
+		o.ChargeRemote = srv.ks.Account(reserve.Clients)
+		o.CanMarkEvents = func() bool { return srv.member.Supports(meta.FeatureRelease7) }
+	case *scripting.Options:
+		o.Clustered = true
+	case *persist.Options:
+		o.Cluster = clusterSnapshots{m}
+	case *backupsource.Options:
+		o.Shards = m.shards
+	case *network.Options:
+		o.HandedOver = m.shards.Flush
+	case *replication.Options:
+		o.Cluster = &srv.member
+	case *changefeed.Options:
+		o.Shards, o.Metadata = m.shards, m.replicated
+	case *dataimport.Options:
+		o.Log = m.shards
+	case *recorder.Options:
+		o.Shards = m.shards
+	case *clusteradmin.Options:
+		o.Partitions = m.shards
+	case *sentinel.Options:
+		o.Member = &srv.member
+	case *listen.Options:
+		o.ClusterHandler = clusterListener{connHandler: connHandler{srv}}
+		o.ReplicaHandler = clusterListener{connHandler: connHandler{srv}, replica: true}
+	case *debugcmd.Handler:
+		o.Shards = m.shards
+	case *mirroring.Handler:
+		o.Metadata = m.replicated
+	case *migrate.Handler: // it refuses MIGRATE without a Migrator
+	default:
+		panic(fmt.Sprintf("internal error: cluster mode cannot configure %T", component))
+	}
+}
+
+func (m *clusterMode) followConfig() {
+	cfg := m.srv.config
 	cfg.OnChanges([]string{"bind", "port", "tls-port"}, func() error { return errDoorsOfMember })
-	cfg.OnChanges([]string{"appendfsync"}, srv.adoptWALSync)
+	cfg.OnChanges([]string{"appendfsync"}, m.adoptWALSync)
 	cfg.OnChanges([]string{"fill-rate"}, m.adoptFillRate)
 	cfg.OnChanges([]string{"cluster-max-write"}, m.adoptLargestWrite)
 	cfg.OnChanges([]string{"leaders-follow-traffic"}, m.adoptLeaderPlacement)
@@ -52,9 +115,9 @@ func (m clusterMode) followConfig() {
 	_, _, _, _ = m.adoptLargestWrite(), m.adoptLeaderPlacement(), m.adoptReadLeases(), m.warnOfSave() // they cannot fail
 }
 
-func (m clusterMode) adoptMaxMemory() error {
+func (m *clusterMode) adoptMaxMemory() error {
 	m.srv.ks.SetMaxMemory(m.srv.config.Int("maxmemory"))
-	m.srv.shards.BoundChanged()
+	m.shards.BoundChanged()
 	if node := m.srv.Node(); node != nil {
 		node.SetLogBytes(clustersetup.LogBytes(m.srv.config))
 	}
@@ -62,30 +125,30 @@ func (m clusterMode) adoptMaxMemory() error {
 }
 
 // adoptFillRate also throttles the resyncs that are in progress.
-func (m clusterMode) adoptFillRate() error {
+func (m *clusterMode) adoptFillRate() error {
 	if node := m.srv.Node(); node != nil {
 		node.SetFillRate(m.srv.config.Int("fill-rate"))
 	}
 	return nil
 }
 
-func (m clusterMode) adoptLeaderPlacement() error {
-	m.srv.shards.SetFollowsTraffic(m.srv.config.Bool("leaders-follow-traffic"))
+func (m *clusterMode) adoptLeaderPlacement() error {
+	m.shards.SetFollowsTraffic(m.srv.config.Bool("leaders-follow-traffic"))
 	return nil
 }
 
-func (m clusterMode) adoptReadLeases() error {
-	m.srv.shards.SetReadLeases(m.srv.config.Bool("read-leases"))
+func (m *clusterMode) adoptReadLeases() error {
+	m.shards.SetReadLeases(m.srv.config.Bool("read-leases"))
 	return nil
 }
 
-func (m clusterMode) adoptLargestWrite() error {
-	m.srv.shards.SetLargestWrite(m.srv.config.Int("cluster-max-write"))
+func (m *clusterMode) adoptLargestWrite() error {
+	m.shards.SetLargestWrite(m.srv.config.Int("cluster-max-write"))
 	return nil
 }
 
 // warnOfSave logs that a cluster does not follow the save schedule.
-func (m clusterMode) warnOfSave() error {
+func (m *clusterMode) warnOfSave() error {
 	if cfg := m.srv.config; cfg.SavesReplicas() {
 		m.srv.logger.Warn("cluster nodes ignore the save schedule and save only at shutdown. Set appendonly yes to write changes to disk as they happen",
 			"save", cfg.String("save"))
@@ -93,17 +156,18 @@ func (m clusterMode) warnOfSave() error {
 	return nil
 }
 
-func (m clusterMode) flush()           { m.srv.shards.Flush() }
-func (m clusterMode) abandonRequests() { m.srv.shards.AbandonRequests() }
+func (*clusterMode) tick()              {}
+func (m *clusterMode) flush()           { m.shards.Flush() }
+func (m *clusterMode) abandonRequests() { m.shards.AbandonRequests() }
 
-func (m clusterMode) closeLog() error {
-	defer m.srv.shards.Wait()
-	return m.srv.closeCluster()
+func (m *clusterMode) closeLog() error {
+	defer m.shards.Wait()
+	return m.closeCluster()
 }
 
 // checkReplicas refuses writes only after FEED FENCE. A majority has every write before it is acknowledged.
-func (m clusterMode) checkReplicas() error {
-	if m.srv.shards.Fenced() {
+func (m *clusterMode) checkReplicas() error {
+	if m.shards.Fenced() {
 		return shard.ErrFenced
 	}
 	if node := m.srv.Node(); node != nil && node.DisksFull() {
@@ -113,45 +177,45 @@ func (m clusterMode) checkReplicas() error {
 }
 
 // checkQueueable refuses REPLICAOF before EXEC, because Sentinel queues CLIENT KILL after it.
-func (m clusterMode) checkQueueable(cmd *command.Command) error {
+func (m *clusterMode) checkQueueable(cmd *command.Command) error {
 	if m.srv.locals[cmd.ID()].makesReplica {
 		return replication.ErrClusterNode
 	}
 	return nil
 }
 
-func (clusterMode) hasCluster() bool { return true }
+func (*clusterMode) hasCluster() bool { return true }
 
 // sharded treats a cluster with one partition as a single node, except on the cluster port.
-func (m clusterMode) sharded(s *session) bool {
-	return s.onClusterPort || m.srv.shards.Partitions() > 1
+func (m *clusterMode) sharded(s *session) bool {
+	return s.onClusterPort || m.shards.Partitions() > 1
 }
 
-func (m clusterMode) spans(s *session, cmd *command.Command, args [][]byte) bool {
-	return !s.oneSlot() && (m.srv.handles[cmd.ID()] && m.srv.shards.Spans(cmd, args) || s.needsAtomicity(cmd, args))
+func (m *clusterMode) spans(s *session, cmd *command.Command, args [][]byte) bool {
+	return !s.oneSlot() && (m.handles[cmd.ID()] && m.shards.Spans(cmd, args) || m.session(s).needsAtomicity(cmd, args))
 }
 
-func (m clusterMode) fullFor(s *session, cmd *command.Command) bool {
+func (m *clusterMode) fullFor(s *session, cmd *command.Command) bool {
 	if m.srv.locals[cmd.ID()].run != nil && cmd.Is(command.DenyOOM) { // every node stores a function library
-		return m.srv.shards.AnyFull()
+		return m.shards.AnyFull()
 	}
-	return s.inMulti() && m.srv.shards.Full()
+	return s.inMulti() && m.shards.Full()
 }
 
-func (m clusterMode) fullForScripts() bool { return m.srv.shards.Full() }
+func (m *clusterMode) fullForScripts() bool { return m.shards.Full() }
 
 // forecast returns nothing, because the partition's leader makes room for the result.
-func (clusterMode) forecast(*session, *execContext, *command.Command, [][]byte) command.Forecast {
+func (*clusterMode) forecast(*session, *execContext, *command.Command, [][]byte) command.Forecast {
 	return command.Forecast{}
 }
 
-func (clusterMode) coverWrites(b *command.Budget)      { b.CoverWrites(true) }
-func (m clusterMode) forwards(key []byte) bool         { return m.srv.shards.Forwards(key) }
-func (m clusterMode) checkWriteSize(bytes int64) error { return m.srv.shards.CheckWriteSize(bytes) }
+func (*clusterMode) coverWrites(b *command.Budget)      { b.CoverWrites(true) }
+func (m *clusterMode) forwards(key []byte) bool         { return m.shards.Forwards(key) }
+func (m *clusterMode) checkWriteSize(bytes int64) error { return m.shards.CheckWriteSize(bytes) }
 
 // makeRoom reserves memory for the copies of a value, which every replica holds in the log entry and in the
 // keyspace. Leaders evict asynchronously, so the session pauses until they have caught up.
-func (m clusterMode) makeRoom(s *session, long *longCommand) {
+func (m *clusterMode) makeRoom(s *session, long *longCommand) {
 	size := int64(long.omitted)
 	reserve := func(need int64) { s.awaitsRoom(long, min(need, reserveAhead*long.buffered)-long.buffered) }
 	if !long.cmd.Is(command.DenyOOM) {
@@ -180,21 +244,25 @@ func (m clusterMode) makeRoom(s *session, long *longCommand) {
 }
 
 // largestWrite returns the size of the largest write for which this node can make room.
-func (m clusterMode) largestWrite(free, evictable int64) int64 {
+func (m *clusterMode) largestWrite(free, evictable int64) int64 {
 	// The leader admits a write with a margin of an eighth, while its log entry is in memory as well.
 	withEntry := func(room int64) int64 { return room * 8 / 17 }
 	return max(withEntry(free), min(withEntry(free+evictable), reserve.Eviction.Of(m.srv.ks.MaxMemory())*8/9))
 }
 
-func (clusterMode) proposeExec(s *session, l *execContext, cmd *command.Command, args [][]byte) bool {
-	return s.proposeExec(l, cmd, args)
+func (m *clusterMode) coordinate(s *session, c *engine.Call) (handled bool) {
+	if m.spans(s, c.Cmd, c.Args) {
+		m.session(s).runSpanning(c)
+		return true
+	}
+	if c.Cmd.Is(command.Write) && c.Cmd.Is(command.Agreed) {
+		if err := m.replicated.SetPrefix(c.Args); err != nil {
+			c.Out.Error(err)
+			return true
+		}
+	}
+	return false
 }
-
-func (clusterMode) planCalls(s *session, queue []queued) [][][]byte { return s.plainCalls(queue) }
 
 // scriptAborted does nothing, because the partition rolls the script back.
-func (clusterMode) scriptAborted() {}
-
-func (m clusterMode) putBack(db int, cmd *command.Command, args [][]byte, reply *protocol.Writer) {
-	m.srv.putBack(db, cmd, args, reply.Drain())
-}
+func (*clusterMode) scriptAborted() {}

@@ -5,7 +5,7 @@ import (
 	"github.com/cachedserver/cached/server/slots"
 )
 
-// modeInfo is the part of INFO that depends on the mode.
+// modeInfo describes the node to INFO, ROLE and CLUSTER.
 type modeInfo interface {
 	// collectInfo adds the cluster's values to the requested sections.
 	collectInfo(*info.Snapshot, infoRequest)
@@ -13,26 +13,29 @@ type modeInfo interface {
 	infoAsksPeers(infoRequest) bool
 	// unlockedInfo returns the sections that can be collected without taking a stripe.
 	unlockedInfo() info.Sections
+	// slotView returns the cluster as Redis Cluster clients see it.
+	slotView(slots.Viewer) *slots.View
 }
 
-func (standaloneMode) collectInfo(*info.Snapshot, infoRequest) {}
-func (standaloneMode) infoAsksPeers(infoRequest) bool          { return false }
-func (standaloneMode) unlockedInfo() info.Sections {
+func (*standaloneMode) slotView(slots.Viewer) *slots.View       { return &slots.View{Me: -1} }
+func (*standaloneMode) collectInfo(*info.Snapshot, infoRequest) {}
+func (*standaloneMode) infoAsksPeers(infoRequest) bool          { return false }
+func (*standaloneMode) unlockedInfo() info.Sections {
 	return info.SectionServer | info.SectionReplication
 }
 
 // unlockedInfo omits Replication, whose offsets come from the partitions.
-func (clusterMode) unlockedInfo() info.Sections { return info.SectionServer }
+func (*clusterMode) unlockedInfo() info.Sections { return info.SectionServer }
 
 // infoAsksPeers is true for the key counts, which cover all nodes except on the cluster port.
-func (clusterMode) infoAsksPeers(r infoRequest) bool {
+func (*clusterMode) infoAsksPeers(r infoRequest) bool {
 	return r.sections.Has(info.SectionKeyspace) && r.client != nil && !r.client.onClusterPort
 }
 
-func (m clusterMode) collectInfo(s *info.Snapshot, r infoRequest) {
+func (m *clusterMode) collectInfo(s *info.Snapshot, r infoRequest) {
 	s.ClusterEnabled = r.client == nil || !r.client.seesOneServer()
 	if r.sections.Has(info.SectionKeyspace) && r.client != nil {
-		s.Keyspace.Databases = m.srv.shards.Databases(r.client.scope())
+		s.Keyspace.Databases = m.shards.Databases(m.session(r.client).scope())
 	}
 	if r.sections.Has(info.SectionPersistence) {
 		s.Persistence.WAL = m.srv.config.Bool("appendonly")
@@ -50,11 +53,11 @@ func (m clusterMode) collectInfo(s *info.Snapshot, r infoRequest) {
 
 // roleInfo returns the node's role as a client sees it. The HTTP port (a nil client) sees all
 // followers, because they are hidden only for Sentinel's sake.
-func (m clusterMode) roleInfo(client *session) *info.ClusterRole {
+func (m *clusterMode) roleInfo(client *session) *info.ClusterRole {
 	role := &info.ClusterRole{}
 	role.Applied, role.Behind = m.srv.replication()
 	if client == nil {
-		role.Replicas = m.srv.followers(role.Behind)
+		role.Replicas = m.followers(role.Behind)
 	} else {
 		at := client.clusterPlace()
 		role.Leader, role.Replicas = at.leader, at.replicas
@@ -62,11 +65,11 @@ func (m clusterMode) roleInfo(client *session) *info.ClusterRole {
 	return role
 }
 
-func (m clusterMode) collectCluster(s *info.Snapshot) {
+func (m *clusterMode) collectCluster(s *info.Snapshot) {
 	srv, c := m.srv, &s.Cluster
-	c.Facts, c.Partitions = srv.slotView(slots.Viewer{}).Facts(), srv.shards.Partitions()
+	c.Facts, c.Partitions = m.slotView(slots.Viewer{}).Facts(), m.shards.Partitions()
 	for p := range c.Partitions {
-		if srv.shards.Leads(p) {
+		if m.shards.Leads(p) {
 			c.Led++
 		}
 	}
@@ -75,17 +78,17 @@ func (m clusterMode) collectCluster(s *info.Snapshot) {
 		return
 	}
 	figures := node.Figures()
-	c.Node, c.Divergences = &figures, srv.shards.Divergences()
-	c.Forwarded, c.Received = srv.shards.Forwarded()
-	c.LeaseReads = srv.shards.LeaseReads()
-	c.BlockingTransactions = srv.blocked.transactions.Load()
-	c.ReadLeases = int64(srv.shards.ReadLeases())
+	c.Node, c.Divergences = &figures, m.shards.Divergences()
+	c.Forwarded, c.Received = m.shards.Forwarded()
+	c.LeaseReads = m.shards.LeaseReads()
+	c.BlockingTransactions = m.blockingTransactions.Load()
+	c.ReadLeases = int64(m.shards.ReadLeases())
 	c.Hits, c.Misses = srv.recorder.Lookups()
 	c.Unserved, _ = srv.outages.Total(s.Time)
 }
 
 // partitionInfo describes the partitions that have a replica on this node.
-func (m clusterMode) partitionInfo() (list []info.Partition) {
+func (m *clusterMode) partitionInfo() (list []info.Partition) {
 	node, ks := m.srv.Node(), m.srv.ks
 	if node == nil {
 		return nil
@@ -95,7 +98,7 @@ func (m clusterMode) partitionInfo() (list []info.Partition) {
 		for _, r := range all[p].Replicas {
 			if r.Node == node.ID() {
 				list = append(list, info.Partition{
-					Number: p, Leader: m.srv.shards.Leads(p),
+					Number: p, Leader: m.shards.Leads(p),
 					Keys: ks.PartitionKeys(p), Bytes: ks.PartitionBytes(p), Evicted: ks.PartitionEvictions(p),
 				})
 				break

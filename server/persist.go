@@ -16,7 +16,7 @@ func (srv *Server) openDisk() {
 		Changes:  srv.changes, Evict: func(now int64) { srv.evictToLimit(now) }, Halt: func() { srv.halt() }, Version: redisVersion,
 		Functions: srv.libraries(), Master: diskMaster{srv}, Torn: srv.scripts.Torn,
 	}
-	srv.mode.configureDisk(&o)
+	srv.mode.configure(&o)
 	srv.disk = persist.Open(o)
 	srv.openBackups()
 }
@@ -43,7 +43,8 @@ func (srv *Server) loads() bool { return srv.disk.Loading() }
 func (srv *Server) Loading() bool { return srv.loads() || srv.dataImport.DelaysStartup() }
 
 // closeNode closes the cluster node, and saves its replicas if the save setting asks for that.
-func (srv *Server) closeNode() error {
+func (m *clusterMode) closeNode() error {
+	srv := m.srv
 	if !srv.config.SavesReplicas() || !srv.shutdown.Saves(true) {
 		return srv.Node().Close()
 	}
@@ -64,10 +65,10 @@ func (srv *Server) savesAtEnd() bool {
 }
 
 // clusterSnapshots is what snapshots need of the node's cluster.
-type clusterSnapshots struct{ srv *Server }
+type clusterSnapshots struct{ *clusterMode }
 
 func (m clusterSnapshots) CatchUp() bool {
-	return m.srv.Node() == nil || m.srv.shards.CatchUp(catchUpFor)
+	return m.srv.Node() == nil || m.shards.CatchUp(catchUpFor)
 }
 
 func (m clusterSnapshots) Part() string {

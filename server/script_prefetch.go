@@ -9,7 +9,10 @@ import (
 
 // scriptPrefetcher implements engine.Prefetcher. It requests copies only after an earlier run of the
 // script could have used one, so scripts that only write pay nothing.
-type scriptPrefetcher struct{ h *scriptHost }
+type scriptPrefetcher struct {
+	h     *scriptHost
+	parts *multikey.Pool
+}
 
 func (p scriptPrefetcher) wanted() *atomic.Bool {
 	if p.h.function != nil {
@@ -30,7 +33,7 @@ func (p scriptPrefetcher) Read(c *engine.Call, fetched []byte) (reply []byte) {
 	case !multikey.ReadsCopy(c.Cmd, c.Args):
 	case fetched != nil:
 		// Without a runner, reply stays nil and the call is sent to its partition.
-		_ = p.h.session.srv.parts.With(func(r *multikey.Runner) { reply = r.ReadCopy(&c.Call, fetched) })
+		_ = p.parts.With(func(r *multikey.Runner) { reply = r.ReadCopy(&c.Call, fetched) })
 	case p.h.declares(c.Args[1]):
 		p.wanted().Store(true)
 	}

@@ -166,7 +166,7 @@ func (h *scriptHost) runLocked(flags script.Flags) {
 		h.body(s.execTx)
 	} else {
 		h.batch = engine.Batch{DB: c.DB, Now: c.Now, Keys: h.keys, All: !h.declared, Body: h.enter, Out: c.Out, OneSlot: s.oneSlot()}
-		h.batch.Encode, h.batch.Prefetcher = h.encode, scriptPrefetcher{h}
+		s.srv.mode.prepareScript(h)
 		h.batch.MayRunLong, h.batch.WasBrief = !h.brief(), h.wasBrief().Load()
 		s.identify(&h.batch)
 		if flags&script.NoWrites == 0 && !c.Cmd.Is(command.Read) {
@@ -358,23 +358,20 @@ type scriptHost struct {
 	running     *scripting.Execution // on a worker
 	batch       engine.Batch
 	enter       func(*engine.Tx) // body, made once
-	encode      func() []byte    // packed, likewise
 	outOfMemory func() error     // short, likewise
 	sub         engine.Call      // the call of the script
+
+	// clusterMode.prepareScript sets these once per host.
+	encode     func() []byte
+	prefetcher engine.Prefetcher
 }
 
 // newHost makes a host; they are used again, for one is larger than most scripts'
 // garbage.
 func newHost() any {
 	h := new(scriptHost)
-	h.enter, h.encode, h.outOfMemory = h.body, h.encoded, h.refuseForMemory
+	h.enter, h.outOfMemory = h.body, h.refuseForMemory
 	return h
-}
-
-// encoded is the call as another node takes it.
-func (h *scriptHost) encoded() []byte {
-	h.session.restoreDB(h.call, h.db) // a discarded run may have called SELECT
-	return h.session.pack(nil, []queued{h.portableCall()}, false)
 }
 
 func (s *session) host(c *engine.Call) *scriptHost {
@@ -385,7 +382,7 @@ func (s *session) host(c *engine.Call) *scriptHost {
 
 func (h *scriptHost) release() {
 	pool, keys := &h.session.srv.scriptHosts, h.sub.Keys[:0]
-	*h = scriptHost{enter: h.enter, encode: h.encode, outOfMemory: h.outOfMemory}
+	*h = scriptHost{enter: h.enter, encode: h.encode, prefetcher: h.prefetcher, outOfMemory: h.outOfMemory}
 	h.sub.Keys = keys
 	pool.Put(h)
 }

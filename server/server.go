@@ -15,7 +15,6 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/cluster/clock"
-	"github.com/cachedserver/cached/server/broadcast"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/config"
 	"github.com/cachedserver/cached/server/engine"
@@ -32,28 +31,23 @@ import (
 	"github.com/cachedserver/cached/server/internal/hotkeys"
 	"github.com/cachedserver/cached/server/internal/listen"
 	"github.com/cachedserver/cached/server/internal/membership"
-	"github.com/cachedserver/cached/server/internal/migrate"
 	"github.com/cachedserver/cached/server/internal/mirroring"
 	"github.com/cachedserver/cached/server/internal/monitor"
 	"github.com/cachedserver/cached/server/internal/outage"
 	"github.com/cachedserver/cached/server/internal/pause"
-	"github.com/cachedserver/cached/server/internal/pubsubrelay"
 	"github.com/cachedserver/cached/server/internal/recorder"
 	"github.com/cachedserver/cached/server/internal/replication"
 	"github.com/cachedserver/cached/server/internal/scripting"
 	"github.com/cachedserver/cached/server/internal/sentinel"
 	"github.com/cachedserver/cached/server/internal/sharedconfig"
 	"github.com/cachedserver/cached/server/internal/shutdown"
-	"github.com/cachedserver/cached/server/internal/wakeup"
 	"github.com/cachedserver/cached/server/invalidations"
-	"github.com/cachedserver/cached/server/multikey"
 	"github.com/cachedserver/cached/server/network"
 	"github.com/cachedserver/cached/server/persist"
 	"github.com/cachedserver/cached/server/pubsub"
 	"github.com/cachedserver/cached/server/ratelimit"
 	"github.com/cachedserver/cached/server/replicas"
 	"github.com/cachedserver/cached/server/reserve"
-	"github.com/cachedserver/cached/server/shard"
 	"github.com/cachedserver/cached/server/stats"
 	"github.com/cachedserver/cached/server/store"
 	"github.com/cachedserver/cached/server/tracking"
@@ -69,9 +63,8 @@ type Server struct {
 	started  time.Time
 	runID    string // 40 hex digits, new at each start
 	clock    *clock.Clock
-	ownClock *standaloneClock // nil on a cluster node
-	warned   sync.Map         // messages that warnOnce has logged
-	halt     func()           // exits immediately; tests replace it
+	warned   sync.Map // messages that warnOnce has logged
+	halt     func()   // exits immediately; tests replace it
 	cron     *cron
 	shutdown *shutdown.State
 
@@ -137,22 +130,10 @@ type Server struct {
 	// Other servers.
 	master       *replication.Follower
 	replicas     *replicas.Set
-	migrator     *migrate.Migrator // nil on a cluster node
 	mirrors      *mirroring.Mirrors
 	member       membership.Membership
 	outages      *outage.Tracker
 	clusterAdmin *clusteradmin.Cluster
-
-	// These are set only by clusterMode.
-	shards        *shard.Log
-	replicated    *sharedconfig.Replicated // the cluster side of shared
-	broker        *broadcast.Broker        // the cluster's notifier
-	relay         *pubsubrelay.Relay
-	parts         *multikey.Pool
-	handles       []bool         // by command ID: multikey can run the command in steps
-	ofNodes       *command.Table // table, and the commands that only nodes send
-	wakeups       *wakeup.Hub
-	pauseRedirect func(wake func()) // calls wake after redirectPause; tests replace it
 }
 
 // minWorkers keeps a few slow commands from holding up the others that need a
@@ -213,7 +194,7 @@ func (srv *Server) build() (err error) {
 		return errors.Join(err, srv.ks.Close())
 	}
 	srv.stats = stats.New(stats.Options{Loops: srv.net.Loops(), Commands: srv.names()})
-	srv.hotKeys = srv.mode.newHotKeys()
+	srv.hotKeys = hotkeys.New(srv.mode.hasCluster())
 	srv.contexts.New = func() any { return srv.newExecContext(srv.stats.Shared()) }
 	for i := range srv.net.Loops() {
 		srv.loops = append(srv.loops, srv.newExecContext(srv.stats.Shard(i)))
@@ -243,13 +224,13 @@ func (srv *Server) storeOptions() store.Options {
 			srv.engine.Removed(db, key, why) // made after the keyspace, before any key
 		},
 	}
-	srv.mode.configureStore(&o)
+	srv.mode.configure(&o)
 	return o
 }
 
 func (srv *Server) hubOptions() pubsub.Options {
 	o := pubsub.Options{Charge: srv.charge}
-	srv.mode.configureHub(&o)
+	srv.mode.configure(&o)
 	return o
 }
 
@@ -264,7 +245,7 @@ func (srv *Server) networkOptions() network.Options {
 		Listen:   srv.o.listen,
 	}
 	srv.guardHandshakes(&o)
-	srv.mode.configureNetwork(&o)
+	srv.mode.configure(&o)
 	return o
 }
 
@@ -289,7 +270,7 @@ func (srv *Server) Close(ctx context.Context) error {
 }
 
 func (srv *Server) close(ctx context.Context) error {
-	srv.drain(ctx)
+	srv.mode.drain(ctx)
 	srv.shutdown.BeginClosing()
 	srv.sentinel.Close()
 	srv.disk.StopLoading()

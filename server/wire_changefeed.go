@@ -6,11 +6,13 @@ import (
 )
 
 func (srv *Server) openFeeds() {
-	srv.feeds = changefeed.New(changefeed.Options{
+	o := changefeed.Options{
 		Config: srv.config, Keyspace: srv.ks, Disk: srv.disk, Table: srv.table, Logger: srv.logger,
 		Libraries: func() ([]byte, error) { return scripting.DumpLibraries(srv.scripts.Libraries()) },
-		Shards:    srv.shards, Member: &srv.member, Metadata: srv.replicated,
-	})
+		Member:    &srv.member,
+	}
+	srv.mode.configure(&o)
+	srv.feeds = changefeed.New(o)
 }
 
 func feedCommands() []local {

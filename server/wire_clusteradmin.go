@@ -14,10 +14,12 @@ import (
 )
 
 func (srv *Server) openClusterAdmin() {
-	srv.clusterAdmin = clusteradmin.New(clusteradmin.Options{
-		Config: srv.config, Stats: srv.stats, Member: &srv.member, Partitions: srv.shards,
+	o := clusteradmin.Options{
+		Config: srv.config, Stats: srv.stats, Member: &srv.member,
 		Reports: nodeReports{srv}, Shared: clusterSettings{srv},
-	})
+	}
+	srv.mode.configure(&o)
+	srv.clusterAdmin = clusteradmin.New(o)
 }
 
 func clusterCommands() []local { return adminRows(clusteradmin.ClusterCommands(), clusterHandler) }

@@ -16,14 +16,15 @@ func (srv *Server) clusterSetup() *clustersetup.Setup {
 }
 
 // clusterOptions connects the configured cluster node to this server's log, keyspace and ports.
-func (srv *Server) clusterOptions() (cluster.Options, error) {
+func (m *clusterMode) clusterOptions() (cluster.Options, error) {
+	srv := m.srv
 	o, err := srv.clusterSetup().Options(portOf(cmp.Or(srv.Addr(), srv.AddrTLS())), portOf(srv.AddrCluster()), portOf(srv.AddrReplica()))
 	if err != nil {
 		return o, err
 	}
-	o.Machine, o.Partitions, o.Release = srv.shards, srv.shards.Partitions(), Version
+	o.Machine, o.Partitions, o.Release = m.shards, m.shards.Partitions(), Version
 	o.Keys, o.OpenBus = srv.encryption.Ring(), srv.openBus
-	o.Clock, o.TimeAhead = srv.clock, srv.shards.TimeAhead
+	o.Clock, o.TimeAhead = srv.clock, m.shards.TimeAhead
 	o.Vitals, o.Evictions = srv.vitals, srv.ks.PartitionEvictions
 	o.Size = func(p int) (bytes, keys int64) { return srv.ks.PartitionBytes(p), int64(srv.ks.PartitionKeys(p)) }
 	return o, nil

@@ -6,8 +6,10 @@ import (
 )
 
 func (srv *Server) openDataImport() {
-	srv.dataImport = dataimport.New(dataimport.Options{
-		Config: srv.config, Engine: srv.engine, Disk: srv.disk, Log: srv.shards, Shutdown: srv.shutdown, Logger: srv.logger, Now: srv.now,
+	o := dataimport.Options{
+		Config: srv.config, Engine: srv.engine, Disk: srv.disk, Shutdown: srv.shutdown, Logger: srv.logger, Now: srv.now,
 		Functions: scripting.SharedLibraryStore{LibraryStore: srv.libraries(), Catalog: srv.shared},
-	})
+	}
+	srv.mode.configure(&o)
+	srv.dataImport = dataimport.New(o)
 }

@@ -6,12 +6,12 @@ import (
 	"github.com/cachedserver/cached/server/internal/goheap"
 )
 
-func (m standaloneMode) newHeapAccount() *goheap.Account {
+func (m *standaloneMode) newHeapAccount() *goheap.Account {
 	return goheap.NewStandalone(m.srv.ks, m.srv.started)
 }
 
-func (m clusterMode) newHeapAccount() *goheap.Account {
-	return goheap.NewClustered(m.srv.ks, m.srv.shards, m.srv.started)
+func (m *clusterMode) newHeapAccount() *goheap.Account {
+	return goheap.NewClustered(m.srv.ks, m.shards, m.srv.started)
 }
 
 // makeWorkingRoom implements command.Budget.MakeRoom. A node that replays writes, from its files or from

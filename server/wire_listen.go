@@ -14,15 +14,8 @@ func (srv *Server) newPorts() {
 		Config: srv.config, Logger: srv.logger, Network: srv.net, Certs: srv.certs, Allowed: srv.allowed,
 		Handler: connHandler{srv}, SentinelHandler: srv.sentinel, AnyPort: srv.o.AnyPort,
 	}
-	srv.mode.configurePorts(&o)
+	srv.mode.configure(&o)
 	srv.ports = listen.New(o)
-}
-
-func (standaloneMode) configurePorts(*listen.Options) {}
-
-func (m clusterMode) configurePorts(o *listen.Options) {
-	o.ClusterHandler = clusterListener{connHandler: connHandler(m)}
-	o.ReplicaHandler = clusterListener{connHandler: connHandler(m), replica: true}
 }
 
 // Listen opens the configured ports.

@@ -7,5 +7,9 @@ func newMigrator(srv *Server) *migrate.Migrator {
 }
 
 func migrateCommands() []local {
-	return adminRows(migrate.Commands(), func(s *session) migrate.Handler { return migrate.Handler{Migrator: s.srv.migrator} })
+	return adminRows(migrate.Commands(), func(s *session) migrate.Handler {
+		var h migrate.Handler
+		s.srv.mode.configure(&h)
+		return h
+	})
 }

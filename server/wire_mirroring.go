@@ -10,6 +10,8 @@ func (srv *Server) openMirrors() {
 
 func mirrorCommands() []local {
 	return adminRows(mirroring.Commands(), func(s *session) mirroring.Handler {
-		return mirroring.Handler{Mirrors: s.srv.mirrors, Metadata: s.srv.replicated}
+		h := mirroring.Handler{Mirrors: s.srv.mirrors}
+		s.srv.mode.configure(&h)
+		return h
 	})
 }

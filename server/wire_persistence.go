@@ -6,10 +6,12 @@ import (
 )
 
 func (srv *Server) openBackups() {
-	srv.backups = backupsource.New(backupsource.Options{
+	o := backupsource.Options{
 		Config: srv.config, Keyspace: srv.ks, Disk: srv.disk, Scripts: srv.scripts.Interpreter, Users: srv.auth.Users(),
-		Release: Version, Now: srv.now, Shards: srv.shards, Member: &srv.member,
-	})
+		Release: Version, Now: srv.now, Member: &srv.member,
+	}
+	srv.mode.configure(&o)
+	srv.backups = backupsource.New(o)
 }
 
 func backupCommands() []local {

@@ -18,7 +18,7 @@ func (srv *Server) newRecorder() *recorder.Recorder {
 		HotKeys: srv.hotKeys.Sampled(), Heap: srv.heap, Member: &srv.member, Outages: srv.outages,
 		Version: Version, Started: srv.started, Now: srv.now,
 	}
-	srv.mode.configureRecorder(&o)
+	srv.mode.configure(&o)
 	return recorder.New(o)
 }
 

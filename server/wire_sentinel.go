@@ -15,13 +15,9 @@ func (srv *Server) openSentinel() {
 	o := sentinel.Options{
 		Config: srv.config, Logger: srv.logger, Node: sentinelNode{srv}, Charge: srv.charge, RunID: srv.runID, RedisVersion: redisVersion,
 	}
-	srv.mode.configureSentinel(&o)
+	srv.mode.configure(&o)
 	srv.sentinel = sentinel.New(o)
 }
-
-func (standaloneMode) configureSentinel(*sentinel.Options) {}
-
-func (m clusterMode) configureSentinel(o *sentinel.Options) { o.Member = &m.srv.member }
 
 // AddrSentinel is like Addr, for the Sentinel port.
 func (srv *Server) AddrSentinel() string { return first(srv.ports.Addrs().Sentinel) }

@@ -2,21 +2,20 @@ package server
 
 import (
 	"github.com/cachedserver/cached/server/command"
-	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/internal/sharedconfig"
 	"github.com/cachedserver/cached/server/shard"
 )
 
-func (m standaloneMode) openSharedConfig() {
+func (m *standaloneMode) openSharedConfig() {
 	m.srv.shared = sharedconfig.NewStandalone(m.srv.sharedConfigOptions())
 }
 
-func (m clusterMode) openSharedConfig() {
+func (m *clusterMode) openSharedConfig() {
 	srv := m.srv
-	srv.replicated = sharedconfig.NewReplicated(srv.sharedConfigOptions(), sharedconfig.ClusterOptions{
-		Member: &srv.member, Shards: srv.shards, Admission: clusterSettings{srv}, Mirrors: srv.mirrors,
+	m.replicated = sharedconfig.NewReplicated(srv.sharedConfigOptions(), sharedconfig.ClusterOptions{
+		Member: &srv.member, Shards: m.shards, Admission: clusterSettings{srv}, Mirrors: srv.mirrors,
 	})
-	srv.shared = srv.replicated.Store
+	srv.shared = m.replicated.Store
 }
 
 func (srv *Server) sharedConfigOptions() sharedconfig.Options {
@@ -31,26 +30,13 @@ func configCommands() []local {
 	})
 }
 
-// importPrefixRules lets the shard log call srv.replicated, which is constructed after it.
-func (srv *Server) importPrefixRules(rules []shard.Rule) { srv.replicated.ImportRules(rules) }
+// importPrefixRules lets the shard log call m.replicated, which is constructed after it.
+func (m *clusterMode) importPrefixRules(rules []shard.Rule) { m.replicated.ImportRules(rules) }
 
 // changesSharedConfig reports whether the cluster must agree on a command before it runs.
 // That takes time, so a worker runs the command.
 func (s *session) changesSharedConfig(cmd *command.Command) bool {
-	return cmd.Is(command.Agreed) && s.srv.log.MayBlock()
-}
-
-// replicateConfig has the cluster agree on a command, if it must. After a failure, it writes the
-// error reply and returns false.
-func (s *session) replicateConfig(c *engine.Call) bool {
-	if !s.changesSharedConfig(c.Cmd) {
-		return true
-	}
-	err := s.srv.replicated.SetPrefix(c.Args)
-	if err != nil {
-		c.Out.Error(err)
-	}
-	return err == nil
+	return cmd.Is(command.Agreed) && s.srv.mode.hasCluster()
 }
 
 // libraryJournal implements sharedconfig.Journal.

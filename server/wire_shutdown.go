@@ -31,7 +31,7 @@ func (srv *Server) SaveProgress() int64 {
 // also hands over the partitions that it leads. It continues to serve until Close.
 func (srv *Server) Leave(ctx context.Context) error {
 	srv.shutdown.BeginLeaving()
-	srv.drain(ctx)
+	srv.mode.drain(ctx)
 	srv.sentinel.Leave(ctx)
 	srv.clients.Move(ctx)
 	return nil

@@ -207,7 +207,7 @@ func (w *workerCall) reply(c *network.Conn) {
 		return
 	case *spanningWait:
 		l.call.Ticket = nil
-		s.awaitSignals(ticket)
+		ticket.awaitSignals()
 		return
 	}
 	s.account(l, w.ns, w.worked, w.out.Errors() > 0)
