@@ -58,17 +58,6 @@ func (srv *Server) checkWritable() error {
 	return srv.mode.checkReplicas()
 }
 
-// checkReplica refuses what a replica does not serve.
-func (srv *Server) checkReplica(flags command.Flags) error {
-	switch {
-	case flags&command.Write != 0 && srv.master.ReadOnly():
-		return errReadOnly
-	case flags&command.Stale == 0 && srv.master.MasterDown():
-		return errMasterDown
-	}
-	return nil
-}
-
 // checkMulti refuses a command that cannot be queued.
 func (s *session) checkMulti(cmd *command.Command) error {
 	if cmd.Is(command.NoMulti) {
@@ -96,6 +85,11 @@ func (l *execContext) evictForWrite(srv *Server) bool {
 	status := srv.log.PerformEvictions(l.call.Now)
 	l.evictFirst = status == engine.EvictRunning
 	return status != engine.EvictFailed
+}
+
+// leavesBatch reports whether a command uses a key or channel outside the running batch.
+func leavesBatch(tx *engine.Tx, cmd *command.Command, args [][]byte) bool {
+	return tx.TouchesOtherKeys(cmd, args) || publishes(cmd) && tx.Probes(args[1])
 }
 
 // checkSubscriber refuses, in RESP2, commands whose reply nobody could tell from a message.

@@ -454,16 +454,8 @@ func (x *execution) runQueue(queue []queued, out *protocol.Writer) {
 // runQueued runs one command of the queue.
 func (x *execution) runQueued(q queued) {
 	c, s := x.call, x.session
-	if err := s.forbidQueued(q.cmd, q.args, c.Now); err != nil {
+	if err := check[inExec](s, checkState{exec: x}, q.cmd, q.args); err != nil {
 		c.Out.Error(err)
-		return
-	}
-	if err := s.checkOneSlot(q.cmd, q.args); err != nil {
-		c.Out.Error(err)
-		return
-	}
-	if x.tx.TouchesOtherKeys(q.cmd, q.args) || publishes(q.cmd) && x.tx.Probes(q.args[1]) {
-		c.Out.Error(errExecForeign)
 		return
 	}
 	own := s.srv.locals[q.cmd.ID()].run

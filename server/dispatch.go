@@ -1,7 +1,6 @@
 package server
 
 import (
-	"errors"
 	"runtime/debug"
 
 	"github.com/cachedserver/cached/protocol"
@@ -15,7 +14,8 @@ import (
 func (s *session) dispatch(l *execContext, args [][]byte) (taken bool) {
 	cmd, err := s.srv.table.Resolve(args) // it exists, and has as many arguments as it takes
 	if err == nil {
-		err = s.check(l, cmd, args)
+		l.flags, l.evictFirst = cmd.Flags, false
+		err = check[fromClient](s, checkState{loop: l}, cmd, args)
 	}
 	switch err {
 	case nil:
@@ -32,54 +32,6 @@ func (s *session) dispatch(l *execContext, args [][]byte) (taken bool) {
 		s.reject(l, cmd, args, err)
 	}
 	return true
-}
-
-// What a check returns besides nil, which passes the command on, and the error that its client
-// reads.
-var (
-	errWait   = errors.New("the command cannot run yet and will be retried automatically")
-	errQueued = errors.New("the command was queued and will run at EXEC")
-	errWorker = errors.New("the command may be slow and will run in the background")
-)
-
-// check asks the checks in Redis's order: the first that does not return nil decides. Before each
-// stands when it matters, so that GET and SET pay for little more than a look at some flags. Each
-// is asked once, since its answer may change, and some take note of having given it.
-func (s *session) check(l *execContext, cmd *command.Command, args [][]byte) (err error) {
-	srv, inMulti := s.srv, s.inMulti()
-	l.flags, l.evictFirst = cmd.Flags, false
-	if inMulti {
-		l.flags = s.flagsInMulti(cmd, args)
-	}
-	switch {
-	case srv.admission.joining.Load() && stops(&err, s.checkMember(cmd)):
-	case cmd.Is(command.NoAuth) && stops(&err, s.checkLoginDelay(cmd, args)):
-	case srv.scripts.Active() && stops(&err, s.checkScripts(cmd, args)):
-	case cmd.Is(command.Protected) && stops(&err, s.checkDebug()):
-	case !s.is(authenticated) && stops(&err, s.checkLogin(cmd)):
-	case s.limited() && stops(&err, s.checkACL(l, cmd, args)):
-	case cmd.Recent != nil && stops(&err, srv.checkUpgraded(cmd, args)):
-	case s.onClusterPort && stops(&err, srv.mode.checkClusterPort(s, cmd, args, l.flags)):
-	case srv.loads() && stops(&err, checkLoading(l.flags)):
-	case l.flags&command.Write != 0 && stops(&err, srv.checkWritable()):
-	case srv.isReplica() && stops(&err, srv.checkReplica(l.flags)):
-	case inMulti && stops(&err, s.checkMulti(cmd)):
-	case l.flags&command.DenyOOM != 0 && stops(&err, s.checkMemory(l, cmd)):
-	case (cmd.Is(command.Write) || l.flags&command.DenyOOM != 0) && srv.ks.Bounded() && stops(&err, s.enforceQuotas(l, cmd, args)):
-	case len(args) > fewBlockingArgs && cmd.Is(command.Blocking) && !inMulti && stops(&err, srv.checkBlockingKeys(args)):
-	case s.subs.Load() != nil && stops(&err, s.checkSubscriber(cmd)):
-	case srv.pauses.On() && stops(&err, s.checkPause(l, cmd, args)):
-	case l.begun != nil && stops(&err, s.checkInflight(l, cmd, args)):
-	case inMulti && stops(&err, s.checkQueued(cmd)):
-	case stops(&err, s.checkWorker(l, cmd, args)):
-	}
-	return err
-}
-
-// stops keeps what a check returned, and tells whether that decides.
-func stops(err *error, result error) bool {
-	*err = result
-	return result != nil
 }
 
 // execute runs a command on the session's own thread.

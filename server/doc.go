@@ -2,7 +2,7 @@
 // components and their administrative commands are the packages under server/internal.
 //
 // The life of a SET: network calls connHandler.Serve with bytes; session.serve takes
-// one command from them; dispatch takes it through the checks (session.check) and
+// one command from them; dispatch takes it through the checks (checklist.go) and
 // hands it to the log (engine.Log), which applies it; the handler writes its
 // reply to the writer that network flushes when Serve returns. Reading order:
 // server.go (what a node is made of), session.go, serve.go, dispatch.go, then

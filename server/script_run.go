@@ -147,7 +147,7 @@ func (h *scriptHost) runLocked(flags script.Flags) {
 		monitorConn{s}.showScript(c.Cmd, c.Args)
 	}
 	h.flags = flags
-	if err := h.checkFlags(); err != nil {
+	if err := check[atScriptStart](s, checkState{script: h}, c.Cmd, c.Args); err != nil {
 		c.Out.Error(err)
 		return
 	}
@@ -277,31 +277,13 @@ func (h *scriptHost) wasBrief() *atomic.Bool {
 	return &h.script.WasBrief
 }
 
-// checkFlags says why a script cannot run now, or nil: what its flags tell passes the checks
-// that a command with such flags would.
-func (h *scriptHost) checkFlags() error {
-	s, c := h.session, h.call
-	if h.flags&script.NoCluster != 0 && s.srv.mode.sharded(s) {
-		return errScriptNoCluster
+// startFlags returns the command flags by which the script is checked before it starts. A script
+// that declares no flags does not count as a write, because its writes are refused one by one.
+func (h *scriptHost) startFlags() command.Flags {
+	if h.flags&script.Plain != 0 {
+		return needsOf(h.flags | script.NoWrites)
 	}
-	if h.flags&(script.Plain|script.NoWrites) == 0 {
-		if err := s.srv.checkWritable(); err != nil {
-			return err
-		}
-		if s.srv.master.ReadOnly() {
-			return errReadOnly
-		}
-		if c.Cmd.Is(command.Read) {
-			return errWriteInRO
-		}
-	}
-	if h.flags&script.AllowStale == 0 && s.srv.master.MasterDown() {
-		return errMasterDown
-	}
-	if s.execTx == nil && !s.srv.evictForScript(c.Now, s.onWorker()) {
-		return h.refuseForMemory()
-	}
-	return nil
+	return needsOf(h.flags)
 }
 
 // refuseForMemory takes note that there is no memory to be had; an error: so the script must not
@@ -402,47 +384,9 @@ func (h *scriptHost) Refused(cmd *command.Command, text string) {
 	}
 }
 
-// Refuse is the checks that a command of a script passes.
+// Refuse returns an error if the script may not call a command.
 func (h *scriptHost) Refuse(cmd *command.Command, args [][]byte) error {
-	s := h.session
-	if cmd.Is(command.NoScript) && !h.allowedInTests(cmd) {
-		return errScriptForbid
-	}
-	if err := s.forbidScript(h.call, cmd, args); err != nil {
-		return err
-	}
-	if err := s.checkOneSlot(cmd, args); err != nil {
-		return err
-	}
-	if cmd.Recent != nil {
-		if err := s.srv.checkUpgraded(cmd, args); err != nil {
-			return err
-		}
-	}
-	if cmd.Is(command.Write) && !h.run.Wrote() { // what has begun goes on
-		if err := s.srv.checkWritable(); err != nil {
-			return err
-		}
-	}
-	switch {
-	case !cmd.Is(command.Stale) && s.srv.master.MasterDown():
-		return errScriptStale
-	case cmd.Is(command.Write) && s.srv.master.ReadOnly():
-		return errReadOnly
-	case h.noRoom && cmd.Is(command.DenyOOM) && h.changes == 0:
-		return errScriptCommand
-	case h.blocks(cmd, args):
-		return errScriptForbid
-	case h.declared && !h.declaresKeys(cmd, args):
-		return errUndeclared
-	case s.onClusterPort && !h.declared && h.leavesSlot(cmd, args):
-		return errScriptSlots
-	case h.tx != nil && (h.tx.TouchesOtherKeys(cmd, args) || publishes(cmd) && h.tx.Probes(args[1])):
-		return s.severalSlots(errScriptForeign)
-	case h.tx != nil && h.changes == 0 && s.srv.ks.Bounded():
-		return h.tx.AdmitQuotas(cmd, args)
-	}
-	return nil
+	return check[inScript](h.session, checkState{script: h}, cmd, args)
 }
 
 // blocks tells whether a command would wait for the stripes that the script holds.
