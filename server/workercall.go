@@ -256,18 +256,8 @@ func (srv *Server) evictToLimit(now int64) bool {
 		case engine.EvictFailed:
 			return false
 		}
-		srv.awaitSnapshot()
-	}
-}
-
-// snapshotStall is how long a write waits for a snapshot to release its copies.
-const snapshotStall = 5 * time.Second
-
-// awaitSnapshot waits while a snapshot pauses eviction. A stalled snapshot is not waited for again.
-func (srv *Server) awaitSnapshot() {
-	for start := time.Now(); srv.engine.EvictionPaused(); time.Sleep(time.Millisecond) {
-		if time.Since(start) > snapshotStall {
-			srv.engine.PaceEvictions(nil)
+		if srv.engine.EvictionPaused() {
+			srv.ks.Pacer().Wait()
 		}
 	}
 }

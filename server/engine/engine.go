@@ -32,8 +32,6 @@ type Engine struct {
 
 	listed atomic.Pointer[func(key []byte) bool] // see ListChanges; nil: no key is
 
-	pacer atomic.Pointer[store.Snapshot] // see PaceEvictions
-
 	// broken is told of a handler's panic, after the stripes are free again.
 	broken func(HandlerPanic)
 }

@@ -1,21 +1,24 @@
 package engine
 
-import "github.com/cachedserver/cached/server/store"
+import (
+	"time"
 
-// copySlack is how far a snapshot's copies may take the node over maxmemory.
-const copySlack = 1 << 20
+	"github.com/cachedserver/cached/server/reserve"
+	"github.com/cachedserver/cached/server/store"
+)
 
-// PaceEvictions makes eviction keep pace with a snapshot; nil ends that. Call it before reading
-// the snapshot.
-//
-// Evicting a key that the snapshot has not read yet only turns the key into a copy. Eviction is
-// faster than the reader, so it would empty the keyspace without freeing memory. Paced eviction
-// counts up to copySlack of copies as freed, and pauses beyond that until the reader catches up.
-func (e *Engine) PaceEvictions(sn *store.Snapshot) {
-	if sn != nil {
-		sn.DrainAt = copySlack / 2
-	}
-	e.pacer.Store(sn)
+const (
+	// copySlack is how far a snapshot's copies may take the node over maxmemory.
+	copySlack = 1 << 20
+	// snapshotStall is how long a write waits for a snapshot. A stalled snapshot continues without pacing.
+	snapshotStall = 5 * time.Second
+)
+
+// PaceEvictions makes eviction keep pace with a snapshot until stop is called; see reserve.Pacer.
+// Call it before reading the snapshot.
+func (e *Engine) PaceEvictions(sn *store.Snapshot) (stop func()) {
+	sn.DrainAt = copySlack / 2
+	return e.ks.Pacer().Add(reserve.Reader{Copies: sn.Copies, Limit: func() int64 { return copySlack }, Timeout: snapshotStall})
 }
 
 // EvictionPaused reports whether PerformEvictions returns EvictRunning without evicting, because
@@ -27,13 +30,12 @@ func (e *Engine) EvictionPaused() bool {
 
 // pace reports whether a snapshot ends the current step of eviction, and with which status.
 func (e *Engine) pace() (status EvictStatus, paced bool) {
-	sn := e.pacer.Load()
-	if sn == nil || !e.ks.Evicts() {
+	if !e.ks.Pacer().Active() || !e.ks.Evicts() {
 		return EvictOK, false
 	}
-	copies := sn.Copies()
+	copies, paused := e.ks.Pacer().State()
 	if e.ks.Over() <= min(copies, copySlack) {
 		return EvictOK, true
 	}
-	return EvictRunning, copies > copySlack
+	return EvictRunning, paused
 }

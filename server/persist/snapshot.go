@@ -44,8 +44,8 @@ type Snapshot struct {
 
 	origin Origin // of the state that is written
 
-	pace     func(*store.Snapshot) // see engine.Engine.PaceEvictions; may be nil
-	progress *atomic.Int64         // counts writes to the file; may be nil
+	pace     func(*store.Snapshot) (stop func()) // see engine.Engine.PaceEvictions; may be nil
+	progress *atomic.Int64                       // counts writes to the file; may be nil
 
 	// Original is set when the snapshot took the place of one that keepOriginal preserves: where that is now.
 	Original string
@@ -130,8 +130,7 @@ func (s *Snapshot) paced(sn *store.Snapshot) (stop func()) {
 	if s.pace == nil {
 		return func() {}
 	}
-	s.pace(sn)
-	return func() { s.pace(nil) }
+	return s.pace(sn)
 }
 
 // put writes a snapshot's file.

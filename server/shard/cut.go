@@ -9,6 +9,7 @@ import (
 	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/reserve"
 	"github.com/cachedserver/cached/server/shard/wire"
 	"github.com/cachedserver/cached/server/store"
 )
@@ -21,6 +22,9 @@ import (
 // claimTimeout is how long a node keeps snapshots that no backup claims.
 const claimTimeout = 10 * time.Second
 
+// maxEvictionPause is less than a write waits for memory by default.
+const maxEvictionPause = 500 * time.Millisecond
+
 var errCutFailed = errors.New("a partition is busy or has no leader. Retry shortly")
 
 // LocalCut is one node's part of a cut.
@@ -29,15 +33,23 @@ type LocalCut struct {
 	Snapshots map[int]*store.Snapshot // by partition
 	Time      int64                   // ms since the epoch
 
-	owner                   *localCuts
-	pausedSince, lastPaused int64 // guarded by owner.openMu; ms; see cutpace.go
+	stopPacing func()
 }
 
+// openCut returns an empty cut. Eviction keeps pace with its reader, and aborts it after maxEvictionPause.
 func (l *Log) openCut() *LocalCut {
-	c := &LocalCut{Set: l.ks.NewSnapshotSet(), Snapshots: map[int]*store.Snapshot{}, Time: l.o.Clock.Millis(), owner: &l.cuts}
-	l.cuts.openMu.Lock()
-	defer l.cuts.openMu.Unlock()
-	l.cuts.open = append(l.cuts.open, c)
+	c := &LocalCut{Set: l.ks.NewSnapshotSet(), Snapshots: map[int]*store.Snapshot{}, Time: l.o.Clock.Millis()}
+	c.stopPacing = l.ks.Pacer().Add(reserve.Reader{
+		Copies: func() int64 {
+			if c.Set.Aborted() {
+				return 0 // evictions add no more copies
+			}
+			return c.Set.Copies()
+		},
+		Limit:   func() int64 { return reserve.BackupCopies.Of(l.ks.MaxMemory()) },
+		Timeout: maxEvictionPause,
+		Abort:   c.Set.Abort,
+	})
 	return c
 }
 
@@ -46,18 +58,13 @@ func (c *LocalCut) Close() {
 	for _, sn := range c.Snapshots { // order: all are closed
 		sn.Close()
 	}
-	c.owner.openMu.Lock()
-	defer c.owner.openMu.Unlock()
-	c.owner.open = slices.DeleteFunc(c.owner.open, func(other *LocalCut) bool { return other == c })
+	c.stopPacing()
 }
 
 // localCuts holds this node's parts of cuts.
 type localCuts struct {
 	mu        sync.Mutex           // held while locking a stripe
 	unclaimed map[uint64]*LocalCut // guarded by mu; by ID
-
-	openMu sync.Mutex  // a leaf lock
-	open   []*LocalCut // guarded by openMu; claimed or not
 }
 
 // Cut takes a cut and returns the nodes that hold its parts. This node must lead partition 0, and

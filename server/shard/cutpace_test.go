@@ -37,7 +37,7 @@ func TestEvictionWaitsForABackupAndThenAbortsIt(t *testing.T) {
 	cut.Snapshots[0] = sn
 	expect := func(now int64, want bool) {
 		t.Helper()
-		if got := l.evictionPaused(now); got != want {
+		if got := (memoryHost{l}).EvictionPaused(now); got != want {
 			t.Fatalf("at %d ms with %d bytes of copies: paused = %v", now, cut.Set.Copies(), got)
 		}
 	}

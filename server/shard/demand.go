@@ -177,7 +177,5 @@ func (l *Log) Streaming() bool {
 			return true
 		}
 	}
-	l.cuts.openMu.Lock()
-	defer l.cuts.openMu.Unlock()
-	return len(l.cuts.open) > 0
+	return l.ks.Pacer().Active() // a cut is open
 }

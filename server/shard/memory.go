@@ -2,6 +2,7 @@ package shard
 
 import (
 	"context"
+	"time"
 
 	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/server/shard/memory"
@@ -54,7 +55,7 @@ type memoryHost struct{ l *Log }
 func (h memoryHost) Partition(p int) memory.Partition { return memoryPartition{&h.l.parts[p]} }
 func (h memoryHost) Flush()                           { h.l.groupCommit.soon() }
 
-func (h memoryHost) EvictionPaused(now int64) bool    { return h.l.evictionPaused(now) }
+func (h memoryHost) EvictionPaused(now int64) bool    { return h.l.ks.Pacer().Delay(time.UnixMilli(now)) }
 func (h memoryHost) ExpiryFreesMemory(now int64) bool { return h.l.expiryFreesMemory(now) }
 
 // memoryPartition implements memory.Partition.

@@ -88,7 +88,8 @@ type Keyspace struct {
 	snapshots   struct {
 		mu sync.Mutex // guards the stripes' reading
 
-		heap atomic.Int64 // see SnapshotHeap
+		heap  atomic.Int64 // see SnapshotHeap
+		pacer reserve.Pacer
 	}
 	queues atomic.Bool // a list or stream was created
 

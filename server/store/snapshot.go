@@ -169,8 +169,13 @@ func (sn *Snapshot) charge(n, onHeap int64) {
 	}
 	if now := sn.kept.Add(n); n > 0 && now > sn.limit {
 		sn.outrun.Store(true)
+	} else if n < 0 {
+		sn.ks.snapshots.pacer.Released()
 	}
 }
+
+// Pacer returns the pacer that the keyspace's snapshots notify when they release copies.
+func (ks *Keyspace) Pacer() *reserve.Pacer { return &ks.snapshots.pacer }
 
 // Close ends the snapshot, whether all was read or not.
 func (sn *Snapshot) Close() {
