@@ -174,6 +174,9 @@ func (n *Node) Start() error {
 	return nil
 }
 
+// LogBytes returns the bytes that the logs hold in memory.
+func (n *Node) LogBytes() int64 { return n.budget.Used() }
+
 // SetLogBytes changes Options.LogBytes.
 func (n *Node) SetLogBytes(bytes int64) { n.budget.SetTotal(bytes) }
 

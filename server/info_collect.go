@@ -7,6 +7,7 @@ import (
 	"github.com/cachedserver/cached/server/internal/info"
 	"github.com/cachedserver/cached/server/internal/process"
 	"github.com/cachedserver/cached/server/pubsub"
+	"github.com/cachedserver/cached/server/reserve"
 	"github.com/cachedserver/cached/server/stats"
 )
 
@@ -25,10 +26,20 @@ func (srv *Server) usage() *info.Usage {
 		Keyspace: srv.ks.Stats(), Store: srv.ks.Memory(), Network: srv.net.Stats(),
 		GoHeap: process.HeapBytes(),
 	}
+	u.Store.Accounts.Attribute(reserve.Heap, srv.heapOwners())
 	u.Process = srv.samples.processUsage(u.Time)
 	srv.samples.peak(u.Store.Used)
 	u.PeakMemory, u.StartupMemory = srv.samples.peakBytes.Load(), srv.samples.startupBytes
 	return u
+}
+
+// heapOwners estimates the parts of the Go heap that have a known owner but no charge of their own.
+func (srv *Server) heapOwners() reserve.Balances {
+	owners := reserve.Balances{reserve.Clients: int64(srv.net.Len()) * sessionSize, reserve.TLS: srv.net.TLSMemory()}
+	if node := srv.member.Node(); node != nil {
+		owners[reserve.RaftLogs] = node.LogBytes()
+	}
+	return owners
 }
 
 // infoCollectors lists the sections that each collector is needed for.

@@ -139,6 +139,9 @@ func (g *Group) awaitFillTurn() (end func(), err error) {
 	return func() { <-turn }, nil
 }
 
+// resyncSnapshot is a Snapshot that accounts for its memory separately if it is sent to a replica.
+type resyncSnapshot interface{ ForResync() }
+
 // mark marks the state between two entries, and holds the log from there.
 func (s *snapshots) mark() (*raft.SnapshotMeta, *stream, error) {
 	g := s.group
@@ -153,6 +156,9 @@ func (s *snapshots) mark() (*raft.SnapshotMeta, *stream, error) {
 	snap, err := a.machine.Snapshot()
 	if err != nil {
 		return nil, nil, err
+	}
+	if r, ok := snap.(resyncSnapshot); ok {
+		r.ForResync()
 	}
 	meta := &raft.SnapshotMeta{
 		Version: 1, ID: nowID, Index: a.at.index, Term: a.at.term,

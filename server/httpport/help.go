@@ -113,4 +113,6 @@ var ownHelp = map[string]string{
 	"cached_memory_pinned":   "Bytes used by deleted values that cannot be freed yet, because they are still being sent to clients.",
 	"cached_memory_external": "Bytes of client buffers and Go heap that count against maxmemory.",
 	"cached_memory_go_heap":  "Bytes used by the Go heap.",
+
+	"cached_memory_account_bytes": "Bytes other than keys and values that count against maxmemory, by owner.",
 }

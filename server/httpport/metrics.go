@@ -103,6 +103,9 @@ func (s *scrape) plain(f stats.Field) {
 	case "maxclients", "maxmemory":
 		s.gauge("config_"+f.Name, v)
 	}
+	if class, ok := strings.CutPrefix(f.Name, "mem_account_"); ok {
+		s.out <- metric("cached_memory_account_bytes", prometheus.GaugeValue, v, []string{"class"}, class)
+	}
 	if strings.HasPrefix(f.Name, ownPrefix) {
 		kind := prometheus.GaugeValue
 		if strings.HasSuffix(f.Name, "_total") {

@@ -21,7 +21,8 @@ type counts struct {
 	connected             atomic.Int64
 	accepted, rejected    atomic.Uint64
 	inputCuts, outputCuts atomic.Uint64
-	traffic               // of goroutine connections
+	tlsConns, tlsBuffers  atomic.Int64 // see tlsSocket
+	traffic                            // of goroutine connections
 }
 
 // traffic is counted by each loop for itself, and summed when read.

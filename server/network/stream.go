@@ -143,23 +143,27 @@ func (st *stream) handshake() error {
 // read takes bytes until the connection ends.
 func (st *stream) read() {
 	idle := make([]byte, idleRead)
-	for busy := false; ; {
-		if !busy {
-			n, err := st.receive(idle)
-			if !st.received(idle[:n], err) {
-				return
-			}
-			busy = n == len(idle)
-			continue
-		}
-		buf := busyReads.Get().(*[busyRead]byte)
-		n, err := st.receive(buf[:])
-		more := st.received(buf[:n], err)
-		busyReads.Put(buf)
-		if !more {
+	for {
+		n, err := st.receive(idle)
+		if !st.received(idle[:n], err) || n == len(idle) && !st.readBusy() {
 			return
 		}
-		busy = n > idleRead
+	}
+}
+
+// readBusy reads into a large buffer until a read is small. It returns false if the connection has ended.
+func (st *stream) readBusy() bool {
+	buf := busyReads.Get().(*[busyRead]byte)
+	defer busyReads.Put(buf)
+	if _, encrypted := st.sock.(*tls.Conn); encrypted {
+		st.srv.counts.tlsBuffers.Add(busyRead)
+		defer st.srv.counts.tlsBuffers.Add(-busyRead)
+	}
+	for {
+		n, err := st.receive(buf[:])
+		if more := st.received(buf[:n], err); !more || n <= idleRead {
+			return more
+		}
 	}
 }
 

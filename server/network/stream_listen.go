@@ -19,10 +19,7 @@ func (s *Server) listenGoroutines(d *endpoint, spec Endpoint, a address) (listen
 	if err != nil {
 		return nil, err
 	}
-	if spec.TLS != nil {
-		ln = tls.NewListener(ln, spec.TLS)
-	}
-	s.running.Go(func() { s.accept(d, ln) })
+	s.running.Go(func() { s.accept(d, ln, spec.TLS) })
 	return &netListener{Listener: ln}, nil
 }
 
@@ -53,14 +50,21 @@ func bindUnix(spec Endpoint) (net.Listener, error) {
 	return ln, err
 }
 
-// accept runs until ln is closed.
-func (s *Server) accept(d *endpoint, ln net.Listener) {
+// accept runs until ln is closed. If conf is not nil, the connections use TLS.
+func (s *Server) accept(d *endpoint, ln net.Listener, conf *tls.Config) {
 	for {
 		sock, err := ln.Accept()
 		switch {
 		case err == nil:
 			s.keepAlive(sock)
-			s.running.Go(func() { s.startStream(d, sock) })
+			s.running.Go(func() {
+				if conf != nil {
+					counted := newTLSSocket(sock, &s.counts)
+					defer counted.release()
+					sock = tls.Server(counted, conf)
+				}
+				s.startStream(d, sock)
+			})
 		case errors.Is(err, net.ErrClosed):
 			return
 		default:
@@ -83,9 +87,6 @@ func (s *Server) acceptFailed(addr string, err error) {
 }
 
 func (s *Server) keepAlive(sock net.Conn) {
-	if t, ok := sock.(*tls.Conn); ok {
-		sock = t.NetConn()
-	}
 	if t, ok := sock.(*net.TCPConn); ok {
 		if d := s.limits.Load().KeepAlive; d > 0 {
 			t.SetKeepAliveConfig(net.KeepAliveConfig{Enable: true, Idle: d, Interval: d / 3, Count: 3})

@@ -29,6 +29,7 @@ type Snapshot struct {
 	Memory   int64           // bytes in use, noted in the file
 	Library  func() [][]byte // code of functions; nil: there are none
 	Logged   bool            // it is the base of an AOF
+	Resync   bool            // it is for the full resync of a replica
 	Plain    bool            // it is for a Redis up to 7.2, which knows no expiring fields
 	Part     string          // which part of a cluster's data it is, noted in the file; "": all
 	Cluster  bool            // a cluster node writes it, which is noted in the file
@@ -69,7 +70,7 @@ func (s *Snapshot) Write(ctx context.Context, ks *store.Keyspace) (Written, erro
 	if err != nil {
 		return Written{}, err
 	}
-	defer s.paced(sn)()
+	defer s.track(sn)()
 	defer sn.Close()
 	f, err := createTemp(s.Path)
 	if err != nil {
@@ -97,7 +98,7 @@ func (s *Snapshot) Stream(ctx context.Context, ks *store.Keyspace, out func() (i
 	if err != nil {
 		return Written{}, err
 	}
-	defer s.paced(sn)()
+	defer s.track(sn)()
 	defer sn.Close()
 	w, err := out()
 	if err != nil {
@@ -110,7 +111,7 @@ func (s *Snapshot) Stream(ctx context.Context, ks *store.Keyspace, out func() (i
 // StreamMarked writes keys that were marked before to out, and ends the mark.
 func (s *Snapshot) StreamMarked(ctx context.Context, sn *store.Snapshot, out io.Writer) (Written, error) {
 	began := time.Now()
-	defer s.paced(sn)()
+	defer s.track(sn)()
 	defer sn.Close()
 	bytes, err := s.put(ctx, out, sn)
 	return Written{int(s.Done.Load()), bytes, sn.Kept(), time.Since(began)}, err
@@ -125,8 +126,11 @@ func (s *Snapshot) mark(ks *store.Keyspace) (sn *store.Snapshot, err error) {
 	return sn, err
 }
 
-// paced makes eviction keep pace with sn until stop is called.
-func (s *Snapshot) paced(sn *store.Snapshot) (stop func()) {
+// track names the owner of the copies of sn, and makes eviction keep pace with sn until stop is called.
+func (s *Snapshot) track(sn *store.Snapshot) (stop func()) {
+	if s.Resync {
+		sn.ForResync()
+	}
 	if s.pace == nil {
 		return func() {}
 	}

@@ -189,6 +189,7 @@ func (r *Replica) sendAll() error {
 	}
 	r.set.o.Logger.Info(msg, "replica", r.name(), "snapshot_alone", r.RDBOnly)
 	var at replicate.Position
+	sn.Resync = !r.RDBOnly
 	sn.Plain = !r.Own && !r.RDBOnly
 	sn.AtMark = func() {
 		if r.RDBOnly {

@@ -86,7 +86,8 @@ type Keyspace struct {
 	maintenance
 	compression compression
 	snapshots   struct {
-		mu sync.Mutex // guards the stripes' reading
+		mu      sync.Mutex  // guards the stripes' reading
+		resyncs []*Snapshot // guarded by mu; see ForResync
 
 		heap  atomic.Int64 // see SnapshotHeap
 		pacer reserve.Pacer

@@ -88,6 +88,8 @@ type Memory struct {
 	External int64 // what was charged: buffers of clients and the like
 	Pending  int64 // freed, but not yet given back to the system
 
+	Accounts reserve.Balances // External by owner
+
 	Keys     int64
 	Freed    int64 // keys whose memory was freed in steps, since ResetStats
 	Gone     int64 // keys that are gone, but whose memory is still being freed
@@ -104,7 +106,9 @@ func (m Memory) Fragmentation() float64 { return float64(m.Resident) / float64(m
 
 // Memory adds the stripes' figures up, one after another.
 func (ks *Keyspace) Memory() Memory {
-	m := Memory{External: ks.external.Total(), Pinned: ks.pins.orphans()}
+	m := Memory{Accounts: ks.external.Balances(), Pinned: ks.pins.orphans()}
+	m.External = m.Accounts.Total()
+	m.Accounts.Attribute(reserve.Snapshots, reserve.Balances{reserve.Resyncs: ks.resyncCopies()})
 	var payload int64
 	for i := range ks.stripes {
 		s := &ks.stripes[i]

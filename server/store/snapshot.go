@@ -2,6 +2,7 @@ package store
 
 import (
 	"errors"
+	"slices"
 	"sync/atomic"
 
 	"github.com/cachedserver/cached/server/reserve"
@@ -53,6 +54,7 @@ type Snapshot struct {
 	at     int // the view that is walked
 	keys   int // at the mark
 	closed bool
+	resync bool // see ForResync
 
 	savepoint bool  // see savepoint.go
 	compacted int64 // onHeap after the last Compact
@@ -174,6 +176,31 @@ func (sn *Snapshot) charge(n, onHeap int64) {
 	}
 }
 
+// ForResync reports the snapshot's copies as reserve.Resyncs until it is closed. Call it at most once.
+func (sn *Snapshot) ForResync() {
+	all := &sn.ks.snapshots
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	sn.resync, all.resyncs = true, append(all.resyncs, sn)
+}
+
+func (sn *Snapshot) endResync() {
+	all := &sn.ks.snapshots
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	all.resyncs = slices.DeleteFunc(all.resyncs, func(other *Snapshot) bool { return other == sn })
+}
+
+// resyncCopies returns the bytes that are kept for all resyncs.
+func (ks *Keyspace) resyncCopies() (bytes int64) {
+	ks.snapshots.mu.Lock()
+	defer ks.snapshots.mu.Unlock()
+	for _, sn := range ks.snapshots.resyncs {
+		bytes += sn.Copies()
+	}
+	return bytes
+}
+
 // Pacer returns the pacer that the keyspace's snapshots notify when they release copies.
 func (ks *Keyspace) Pacer() *reserve.Pacer { return &ks.snapshots.pacer }
 
@@ -183,6 +210,9 @@ func (sn *Snapshot) Close() {
 		return
 	}
 	sn.closed = true
+	if sn.resync {
+		defer sn.endResync()
+	}
 	sn.releaseLast()
 	for i := range sn.records {
 		sn.release(&sn.records[i])

@@ -94,11 +94,11 @@ server/internal/pause: cluster/clock server/command
 server/internal/shutdown: server/internal/admin server/internal/argv protocol server/command server/engine
 server/internal/monitor: server/internal/admin server/command server/engine
 server/internal/clients: server/internal/admin server/internal/argv server/internal/membership server/internal/pause cluster protocol server/acl server/command server/config server/engine server/tracking
-server/internal/info: server/internal/admin server/internal/argv server/internal/process cluster cluster/clock protocol server/command server/engine server/mirror server/network server/persist server/replicas server/replicate server/slots server/stats server/store
+server/internal/info: server/reserve server/internal/admin server/internal/argv server/internal/process cluster cluster/clock protocol server/command server/engine server/mirror server/network server/persist server/replicas server/replicate server/slots server/stats server/store
 server/internal/auth: internal/errtext cluster/atrest protocol server/acl server/command server/config server/engine server/internal/admin server/internal/argv server/pubsub server/ratelimit
 server/internal/sharedconfig: cluster protocol server/command server/config server/engine server/internal/admin server/internal/argv server/internal/auth server/internal/membership server/script server/shard server/store
 server/internal/mirroring: cluster protocol server/command server/engine server/internal/admin server/internal/argv server/internal/membership server/mirror server/shard server/store
-server/internal/recorder: server/internal/info server/internal/membership server/internal/outage cluster protocol server/activity server/command server/config server/stats server/store
+server/internal/recorder: server/reserve server/internal/info server/internal/membership server/internal/outage cluster protocol server/activity server/command server/config server/stats server/store
 server/internal/scripting: server/internal/admin server/internal/argv server/internal/membership cluster protocol server/command server/config server/engine server/persist server/rdb server/script server/store
 server/internal/persistence: server/internal/admin server/internal/argv protocol server/command server/engine server/persist
 server/internal/backupsource: server/reserve server/internal/admin server/internal/membership cluster protocol server/acl server/backup server/command server/config server/engine server/persist server/script server/shard server/store

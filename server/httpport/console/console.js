@@ -100,16 +100,20 @@ function drawHead(now, s, notReady) {
   $('state').className = `state ${grade}`;
 }
 
-const shades = ['var(--accent)', 'var(--accent2)', 'var(--accent3)', 'var(--grey)', 'var(--grey2)'];
+const shades = ['var(--accent)', 'var(--accent2)', 'var(--accent3)'];
+
+// shadeOf returns the colour of a part of the memory: the data first, then a hue for each account, and grey for the rest.
+const shadeOf = (i, parts) => shades[i] ?? (i === parts - 1 ? 'var(--grey)' : `oklch(68% 0.12 ${(i * 137 + 70) % 360})`);
 
 function drawMemory(m) {
   const whole = Math.max(m.max, m.used, 1);
   const saved = m.compression_saved > 0 ? `, ${bytes(m.compression_saved)} saved by compression` : '';
   document.querySelector('#memory small').textContent = `${bytes(m.used)} used${m.max ? ` of ${bytes(m.max)}` : ''}, ${count(m.keys)} keys, ${m.policy}${saved}`;
-  const texts = addUp(m.parts.map((p) => p.bytes), m.used);
-  $('parts').setAttribute('aria-label', m.parts.map((p, i) => `${p.name} ${texts[i]}`).join(', '));
-  $('parts').replaceChildren(...m.parts.map((p, i) => paint(make('i', { title: `${p.name} ${texts[i]}` }), { width: `${100 * p.bytes / whole}%`, background: shades[i] })));
-  document.querySelector('#memory ul').replaceChildren(...m.parts.map((p, i) => make('li', {}, paint(make('i'), { background: shades[i] }), `${texts[i]} `, mark(p.name))));
+  const parts = m.parts.map((p, i) => ({ ...p, shade: shadeOf(i, m.parts.length) })).filter((p, i) => p.bytes > 0 || i === 0);
+  const texts = addUp(parts.map((p) => p.bytes), m.used);
+  $('parts').setAttribute('aria-label', parts.map((p, i) => `${p.name} ${texts[i]}`).join(', '));
+  $('parts').replaceChildren(...parts.map((p, i) => paint(make('i', { title: `${p.name} ${texts[i]}` }), { width: `${100 * p.bytes / whole}%`, background: p.shade })));
+  document.querySelector('#memory ul').replaceChildren(...parts.map((p, i) => make('li', {}, paint(make('i'), { background: p.shade }), `${texts[i]} `, mark(p.name))));
 }
 
 // hidden is the reason why a table is empty: there is nothing, or the user may not see it.

@@ -1,5 +1,7 @@
 package info
 
+import "github.com/cachedserver/cached/server/reserve"
+
 // writeMemory reports used_memory, which maxmemory limits. The allocator_* fields and the ratios
 // show how well the pages are filled.
 func (s *Snapshot) writeMemory(f *fields) {
@@ -37,6 +39,10 @@ func (s *Snapshot) writeMemory(f *fields) {
 	f.ints("cached_compression_values", c.Values, "cached_compression_original_bytes", c.PlainBytes,
 		"cached_compression_saved_bytes", c.Saved, "cached_compression_hot_bytes", c.HotBytes,
 		"cached_compression_dictionaries", c.Dictionaries, "cached_compression_overhead_bytes", c.Overhead)
+	for class, bytes := range m.Accounts {
+		name := reserve.Class(class).String()
+		f.ints("mem_account_"+name, bytes)
+	}
 }
 
 // bytesPerState is the approximate size of a Lua state that has not run a script.

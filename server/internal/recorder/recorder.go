@@ -37,7 +37,6 @@ type Options struct {
 	Table    *command.Table
 	Stats    *stats.Stats
 	HotKeys  *stats.HotKeys
-	Heap     interface{ Charged() int64 }
 
 	Member  *membership.Membership
 	Outages *outage.Tracker

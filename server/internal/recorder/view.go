@@ -3,6 +3,7 @@ package recorder
 import (
 	"github.com/cachedserver/cached/server/activity"
 	"github.com/cachedserver/cached/server/internal/info"
+	"github.com/cachedserver/cached/server/reserve"
 )
 
 // rowsShown limits the length of each list.
@@ -46,17 +47,33 @@ func (r *Recorder) History() *activity.History {
 
 // memoryParts breaks down the memory in use.
 func (r *Recorder) memoryParts(v *info.Usage) activity.Memory {
-	m, heap := &v.Store, r.o.Heap.Charged()
-	return activity.Memory{
+	m := &v.Store
+	memory := activity.Memory{
 		Used: m.Used, Max: r.o.Keyspace.MaxMemory(), Resident: v.Process.RSS, Policy: r.o.Config.String("maxmemory-policy"), Keys: m.Keys,
 		Saved: m.Compression.Saved,
 		Parts: []activity.Part{
-			{Name: "keys and values", Bytes: m.Pages - m.Free + m.Large + m.Compression.Overhead},
+			{Name: "keys and values", Bytes: m.Pages - m.Free + m.Large},
 			{Name: "index", Bytes: m.Index + m.Handles},
 			{Name: "eviction", Bytes: m.Policy},
-			{Name: "clients and buffers", Bytes: m.External - heap - m.Compression.Overhead},
-			{Name: "runtime", Bytes: heap},
 		},
+	}
+	for class, bytes := range m.Accounts {
+		memory.Parts = append(memory.Parts, activity.Part{Name: accountLabel(reserve.Class(class)), Bytes: bytes})
+	}
+	return memory
+}
+
+// accountLabel returns the name of a class in the console.
+func accountLabel(class reserve.Class) string {
+	switch class {
+	case reserve.TLS:
+		return "TLS"
+	case reserve.RaftLogs:
+		return "Raft logs"
+	case reserve.Heap:
+		return "Go heap"
+	default:
+		return class.String()
 	}
 }
 

@@ -99,7 +99,9 @@ func InfoField(t *testing.T, c *peer.Client, section, field string) string {
 }
 
 // IsOwnField reports whether an INFO field is specific to cached.
-func IsOwnField(field string) bool { return strings.HasPrefix(field, "cached_") }
+func IsOwnField(field string) bool {
+	return strings.HasPrefix(field, "cached_") || strings.HasPrefix(field, "mem_account_")
+}
 
 // Text converts a reply to a string.
 func Text(v any) string {

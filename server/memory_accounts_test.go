@@ -1,0 +1,79 @@
+package server
+
+import (
+	"crypto/tls"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/cachedserver/cached/internal/test/peer"
+	"github.com/cachedserver/cached/server/reserve"
+)
+
+// memoryAccount returns the balance of a class from INFO.
+func (c *client) memoryAccount(class reserve.Class) int64 {
+	c.t.Helper()
+	n, err := strconv.ParseInt(c.info("mem_account_"+class.String()), 10, 64)
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	return n
+}
+
+func TestInfoReportsTLSMemory(t *testing.T) {
+	const conns, heap = 50, 32 << 20
+	dir := t.TempDir()
+	pool, _ := peer.Authority(t, dir)
+	srv := startIsolated(t, "--tls-port", "1", "--tls-cert-file", dir+"/cert.pem", "--tls-key-file", dir+"/key.pem", "--tls-auth-clients", "no")
+	srv.ks.Charge(reserve.Heap, heap) // replaces the measurement, which would include the clients
+	defer srv.ks.Charge(reserve.Heap, -heap)
+	admin, clients := dial(t, srv), map[*tls.Conn]*client{}
+	for range conns {
+		conn, err := tls.Dial("tcp", srv.AddrTLS(), &tls.Config{RootCAs: pool, ServerName: "localhost", DynamicRecordSizingDisabled: true})
+		if err != nil {
+			t.Fatal(err)
+		}
+		clients[conn] = newClient(t, conn)
+		clients[conn].expect("PING", "PONG")
+	}
+	if got := admin.memoryAccount(reserve.TLS); got < conns*8<<10 || got > heap/2 {
+		t.Errorf("%d bytes for %d idle connections", got, conns)
+	}
+	for _, c := range clients {
+		c.expect("SET k "+strings.Repeat("x", 20000), "OK")
+	}
+	if got := admin.memoryAccount(reserve.TLS); got < conns*40<<10 {
+		t.Errorf("%d bytes for %d connections with large requests", got, conns)
+	}
+	if m := srv.usage().Store; m.Accounts.Total() != m.External {
+		t.Errorf("the accounts %v do not add up to %d", m.Accounts, m.External)
+	}
+	for conn := range clients {
+		conn.Close()
+	}
+	eventually(t, "the account is empty", func() bool { return admin.memoryAccount(reserve.TLS) == 0 })
+}
+
+func TestInfoSeparatesResyncsFromSnapshots(t *testing.T) {
+	srv := startIsolated(t)
+	c := dial(t, srv)
+	c.expect("SET k "+strings.Repeat("x", 1000), "OK")
+	sn, err := srv.ks.Snapshot()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer sn.Close()
+	c.expect("SET k new", "OK")
+	copies := max(sn.Copies(), 1000)
+	expect := func(snapshots, resyncs int64) {
+		t.Helper()
+		if s, r := c.memoryAccount(reserve.Snapshots), c.memoryAccount(reserve.Resyncs); s != snapshots || r != resyncs {
+			t.Errorf("snapshots = %d, resyncs = %d; want %d and %d", s, r, snapshots, resyncs)
+		}
+	}
+	expect(copies, 0)
+	sn.ForResync()
+	expect(0, copies)
+	sn.Close()
+	expect(0, 0)
+}
