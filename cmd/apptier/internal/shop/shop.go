@@ -42,6 +42,14 @@ const MaxStale = time.Second
 // PerPage is how many photos a page of the feed or of a search has.
 const PerPage = 24
 
+// readThrough is the part of *client.Cache that a Shop uses. With fields of the concrete type, Go would
+// compile Cache again for each value type in every package that uses a Shop.
+type readThrough[T any] interface {
+	invalidator
+	GetOrLoad(ctx context.Context, id string, load client.Loader[T]) (T, client.Meta, error)
+	GetOrLoadMany(ctx context.Context, ids []string, load client.ManyLoader[T]) (map[string]T, error)
+}
+
 // Shop is one web server's access to all there is.
 type Shop struct {
 	db     *database.DB
@@ -50,14 +58,14 @@ type Shop struct {
 	log    *slog.Logger
 	board  string // key of the leaderboard
 
-	photos      *client.Cache[database.Photo]
-	cards       *client.Cache[database.Card]
-	profiles    *client.Cache[database.Profile]
-	feed        *client.Cache[[]database.Card]
-	searches    *client.Cache[[]database.Card]
-	artists     *client.Cache[[]database.User]
-	images      *client.Cache[[]byte]
-	generations *client.Cache[int64]
+	photos      readThrough[database.Photo]
+	cards       readThrough[database.Card]
+	profiles    readThrough[database.Profile]
+	feed        readThrough[[]database.Card]
+	searches    readThrough[[]database.Card]
+	artists     readThrough[[]database.User]
+	images      readThrough[[]byte]
+	generations readThrough[int64]
 
 	users      string // before the day in the keys that count users
 	sent       string // before the user in the keys that count uploads
@@ -130,7 +138,7 @@ func Bypass(ctx context.Context) context.Context { return context.WithValue(ctx,
 type source[T any] func(context.Context) (T, []string, error)
 
 // read returns a value from the cache or from its source.
-func read[T any](ctx context.Context, s *Shop, k *client.Cache[T], id string, from source[T]) (T, error) {
+func read[T any](ctx context.Context, s *Shop, k readThrough[T], id string, from source[T]) (T, error) {
 	load := func(ctx context.Context) (client.Loaded[T], error) {
 		v, tags, err := from(ctx)
 		if errors.Is(err, database.ErrNone) {
