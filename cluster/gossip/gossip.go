@@ -44,10 +44,18 @@ type Options struct {
 	Changed   func(Member, bool) // a member appeared (true) or seems to be gone
 }
 
+// memberList is the part of *memberlist.Memberlist that a Pool uses. With a field of the concrete type,
+// Go would compile memberlist's generic B-tree again in every package that uses a cluster node.
+type memberList interface {
+	Join(addrs []string) (int, error)
+	Leave(timeout time.Duration) error
+	Shutdown() error
+}
+
 // Pool is this node's view of who is there.
 type Pool struct {
 	opts Options
-	list *memberlist.Memberlist
+	list memberList
 	mu   sync.Mutex
 	seen map[string]Member // by id: the newest incarnation that seems alive
 }
