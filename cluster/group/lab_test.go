@@ -2,9 +2,11 @@ package group_test
 
 import (
 	"bytes"
+	"encoding/binary"
 	"encoding/gob"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"io"
 	"log/slog"
 	"os"
@@ -278,12 +280,34 @@ type op struct {
 	Value, Expects string
 }
 
+// opHeader is the size of an encoded op's ID and padding. The padding lets small writes fill a log's budget.
+const opHeader = 80
+
+func (o *op) fields() [4]*string { return [4]*string{&o.Kind, &o.Key, &o.Value, &o.Expects} }
+
+// encode avoids gob, which would compile a decoder for every entry on every replica.
 func (o op) encode() []byte {
-	var b bytes.Buffer
-	if err := gob.NewEncoder(&b).Encode(o); err != nil {
-		panic(err)
+	data := make([]byte, opHeader)
+	binary.BigEndian.PutUint64(data, o.ID)
+	for _, field := range o.fields() {
+		data = append(binary.AppendUvarint(data, uint64(len(*field))), *field...)
 	}
-	return b.Bytes()
+	return binary.BigEndian.AppendUint32(data, crc32.ChecksumIEEE(data))
+}
+
+// decodeOp reverses encode. It panics if the entry is corrupt.
+func decodeOp(data []byte) op {
+	end := len(data) - crc32.Size
+	if end < opHeader || crc32.ChecksumIEEE(data[:end]) != binary.BigEndian.Uint32(data[end:]) {
+		panic(fmt.Sprintf("corrupt entry of %d bytes", len(data)))
+	}
+	o, rest := op{ID: binary.BigEndian.Uint64(data)}, data[opHeader:end]
+	for _, field := range o.fields() {
+		size, n := binary.Uvarint(rest)
+		rest = rest[n:]
+		*field, rest = string(rest[:size]), rest[size:]
+	}
+	return o
 }
 
 // enter checks that the machine's methods never overlap.
@@ -298,10 +322,7 @@ func (m *toy) enter() {
 func (m *toy) leave() { m.busy--; m.mu.Unlock() }
 
 func (m *toy) Apply(index, term uint64, data []byte) {
-	var o op
-	if err := gob.NewDecoder(bytes.NewReader(data)).Decode(&o); err != nil {
-		panic(err)
-	}
+	o := decodeOp(data)
 	m.enter()
 	defer m.leave()
 	if index <= m.last {
