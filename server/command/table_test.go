@@ -1,10 +1,16 @@
 package command
 
-import "testing"
+import (
+	"sync"
+	"testing"
+)
+
+// sharedTable is built once, because random tests create a rig in every round.
+var sharedTable = sync.OnceValues(func() (*Table, error) { return NewTable(Data()) })
 
 func dataTable(t testing.TB) *Table {
 	t.Helper()
-	table, err := NewTable(Data())
+	table, err := sharedTable()
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -9,6 +9,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/cachedserver/cached/internal/test/suite"
@@ -18,6 +19,9 @@ import (
 	"github.com/cachedserver/cached/server/store"
 	"github.com/cachedserver/cached/server/transfer"
 )
+
+// sharedTable is built once, because parsing the syntax of every command takes longer than most tests.
+var sharedTable = sync.OnceValues(func() (*command.Table, error) { return command.NewTable(command.Data()) })
 
 const (
 	testPartitions = 8
@@ -53,7 +57,7 @@ func newNode(t testing.TB, o store.Options) *node {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { ks.Close() })
-	table, err := command.NewTable(command.Data())
+	table, err := sharedTable()
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -3,6 +3,7 @@ package script
 import (
 	"strconv"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -12,6 +13,9 @@ import (
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/store"
 )
+
+// sharedTable is built once, because parsing the syntax of every command takes longer than most tests.
+var sharedTable = sync.OnceValues(func() (*command.Table, error) { return command.NewTable(command.Data()) })
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
@@ -24,7 +28,7 @@ type rig struct {
 
 func newRig(t testing.TB) *rig {
 	t.Helper()
-	table, err := command.NewTable(command.Data())
+	table, err := sharedTable()
 	if err != nil {
 		t.Fatal(err)
 	}

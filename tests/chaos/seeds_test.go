@@ -34,8 +34,8 @@ func TestSimulationIsDeterministic(t *testing.T) {
 	}
 	first, seeds := number("SEED", 1), number("SEEDS", 200)
 	const group = "../../cluster/group"
-	// Simulations of one package share a binary; go links it only once.
-	programs := map[string]string{group: filepath.Join(t.TempDir(), "group"), ".": filepath.Join(t.TempDir(), "chaos")}
+	// Simulations of one package share a binary.
+	programs := map[string]func() (string, error){group: seededBinary(t, group), ".": seededBinary(t, ".")}
 	for _, s := range []simulation{
 		{group, "TestShortHistories", "GROUP_SEED", "GROUP_SHORT", seeds},
 		{group, "TestHistoriesUnderFaultsAreLinearizable", "GROUP_SEED", "GROUP_SEEDS", max(seeds/10, 2)},
@@ -51,9 +51,9 @@ func TestSimulationIsDeterministic(t *testing.T) {
 		{".", "TestDegradedNodes", "CHAOS_SIM_SEED", "CHAOS_SIM", max(seeds/100, len(degradedScenarios))},
 	} {
 		t.Run(s.test, func(t *testing.T) {
-			program := programs[s.folder]
-			if out, err := exec.Command("go", "run", "../internal/seeded", "test", "-pgo=off", "-c", "-o", program, s.folder).CombinedOutput(); err != nil {
-				t.Fatalf("%v: %s", err, out)
+			program, err := programs[s.folder]()
+			if err != nil {
+				t.Fatal(err)
 			}
 			prints := s.play(t, program, first, s.seeds)
 			if len(prints) != s.seeds {
@@ -66,6 +66,17 @@ func TestSimulationIsDeterministic(t *testing.T) {
 			}
 		})
 	}
+}
+
+// seededBinary returns a function that builds a package's tests with the seeded runtime on its first call.
+func seededBinary(t *testing.T, dir string) func() (string, error) {
+	binary := filepath.Join(t.TempDir(), "seeded.test")
+	return sync.OnceValues(func() (string, error) {
+		if out, err := exec.Command("go", "run", "../internal/seeded", "test", "-pgo=off", "-c", "-o", binary, dir).CombinedOutput(); err != nil {
+			return "", fmt.Errorf("%w: %s", err, out)
+		}
+		return binary, nil
+	})
 }
 
 // piece is how many seeds a process plays at most: a long run shows how far it is, and stays away

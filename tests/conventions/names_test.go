@@ -406,7 +406,7 @@ func TestTestsThatCommentsNameExist(t *testing.T) {
 // TestPagesThatSourcesNameExist covers comments and texts for users.
 func TestPagesThatSourcesNameExist(t *testing.T) {
 	page := regexp.MustCompile(`\b((?:docs|client|cmd|server|cluster)/[\w/-]*\.md)\b`)
-	for _, f := range sources(t, func(f file) bool { return f.name != self }) {
+	for _, f := range sources(t, func(f file) bool { return f.name != self && strings.Contains(string(f.src), ".md") }) {
 		for _, m := range page.FindAllString(string(f.src), -1) {
 			if !exists(m) {
 				t.Errorf("%s: names %s, which does not exist", f.name, m)
