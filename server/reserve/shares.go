@@ -37,7 +37,9 @@ var (
 	Working = Share{divisor: 8, plus: mib, min: 8 * mib}
 	// Eviction is the most that is evicted in advance for a replicated write, or for the temporary memory of a request.
 	Eviction = Share{divisor: 4, min: 4 * mib}
-	// Window is the memory that the requests behind the oldest one may reserve together on a full node.
+	// AllReservations is the sum of reservations above which nothing is evicted for another one.
+	AllReservations = Share{divisor: 2}
+	// Window is the memory that small requests may reserve together on a full node.
 	Window = Share{divisor: 128}
 	// Duplicate is the largest value that is copied without a forecast.
 	Duplicate = Share{divisor: 3}
