@@ -15,6 +15,7 @@ import (
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/rdb"
+	"github.com/cachedserver/cached/server/reserve"
 )
 
 // startIsolated starts a node that is not charged for the heap, which it shares with the tests.
@@ -22,13 +23,18 @@ func startIsolated(t *testing.T, args ...string) *Server {
 	srv := build(t, args...)
 	srv.cron.stop()
 	srv.cron = startIdleCron(srv)
-	srv.ks.SetMakeRoom(nil)
-	srv.heap.Reset(nil)
+	srv.heap.Reset(new(modelHeap))
+	srv.ks.Reservations().SetReclaimer(queueOnly{reclaimer{srv.heap, srv}})
 	if err := srv.Listen(); err != nil {
 		t.Fatal(err)
 	}
 	return srv
 }
+
+// queueOnly evicts nothing for running commands, so that one command does not change the limits of the next.
+type queueOnly struct{ reclaimer }
+
+func (queueOnly) Reclaim(int64, bool) {}
 
 // startFull starts a node with 16 MiB and fills it until it evicts.
 func startFull(t *testing.T, policy string) *client {
@@ -276,7 +282,7 @@ func TestWriteOnCopiesIsJudgedByPolicyOfNode(t *testing.T) {
 	dial(t, node).do("SETRANGE evictable 125000000 x")
 	dial(t, scratch).do("SETRANGE a 16000000 x")
 	call := &scratch.newExecContext(scratch.stats.Shared()).call
-	call.Args, call.Out, call.Budget.Node = bytes.Fields([]byte("COPY a b")), new(protocol.Writer), node.ks
+	call.Args, call.Out, call.Budget = bytes.Fields([]byte("COPY a b")), new(protocol.Writer), command.Budget{Node: node.ks}
 	call.Cmd = scratch.table.Lookup(call.Args[0])
 	scratch.engine.Apply(call)
 	if got := string(call.Out.Drain()); got != ":1\r\n" {
@@ -298,23 +304,23 @@ func TestTransactionOnFullNodeGetsHalfOfWorkingMemory(t *testing.T) {
 }
 
 func TestConcurrentCommandsShareWorkingMemory(t *testing.T) {
-	srv := startIsolated(t, "--maxmemory", "16mb")
+	srv := startIsolated(t, "--maxmemory", "16mb", "--maxmemory-policy", "noeviction")
 	c := dial(t, srv)
 	c.do("SADD set " + strings.Repeat("x", 100_000))
 	c.do("SETRANGE string 100000 x")
 	c.do("RPUSH list" + strings.Repeat(" string", 40))
-	const others = 22 << 20
+	others := new(reserve.Reservation).Init(srv.ks.Reservations())
 	for _, line := range []string{"SRANDMEMBER set -40", "SORT list BY * ALPHA"} {
-		srv.ks.AddWorking(others)
+		others.Grow(40<<20, 0)
 		wantOOM(t, line, c.do(line))
 		if r := c.do("SRANDMEMBER set -20"); len(r.Elems) != 20 {
 			t.Errorf("a reply below 2 MiB: %s", r.Str)
 		}
-		srv.ks.AddWorking(-others)
+		others.Release()
 		if r := c.do(line); len(r.Elems) != 40 {
 			t.Errorf("%s without concurrent commands: %s", line, r.Str)
 		}
-		if n := srv.ks.AddWorking(0); n != 0 {
+		if n := srv.ks.ChargedTo(reserve.Requests); n != 0 {
 			t.Errorf("%s: %d bytes are still claimed", line, n)
 		}
 	}

@@ -13,7 +13,6 @@ type clientMemory struct {
 	bound   atomic.Int64 // bytes that they may hold; 0: no bound
 	held    atomic.Int64 // bytes that they hold in buffers
 	evicted atomic.Int64 // clients closed for holding too much
-	intake  intake
 
 	tableLimit atomic.Int64 // see checkClientTable
 }

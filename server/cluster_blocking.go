@@ -118,6 +118,7 @@ func (w *spanningWait) run() {
 	found, err := s.poll(c, &w.wait)
 	nothing := !s.attempt(c, found, err)
 	s.srv.giveBack(l)
+	s.reservation.Release()
 	w.mu.Lock()
 	if nothing && !w.ended {
 		w.phase = waitIdle

@@ -8,7 +8,6 @@ import (
 	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/internal/wakeup"
 	"github.com/cachedserver/cached/server/multikey"
-	"github.com/cachedserver/cached/server/reserve"
 	"github.com/cachedserver/cached/server/transfer"
 )
 
@@ -24,7 +23,6 @@ func (m *clusterMode) openMultiKey() {
 	}
 	m.parts = multikey.NewPool(multikey.Options{
 		Table: srv.table, Partitions: m.shards.Partitions(), Databases: srv.ks.Databases(), Limit: limit,
-		Charge: srv.ks.Account(reserve.Requests),
 	})
 	m.handles = make([]bool, srv.table.Len())
 	for _, cmd := range srv.table.All() {
@@ -74,8 +72,10 @@ func (s clusterSession) transactOne(c *engine.Call) {
 	b.HasWrites = c.Cmd.Is(command.Write)
 	b.Writes = s.quotaWrites(call)
 	s.identify(&b)
+	b.Attempt = s.newAttempt(c)
 	b.Body = func(t *engine.Tx) {
 		c.Now = b.Now // the log's time
+		c.Budget.Join(t.Attempt())
 		t.Run(c)
 	}
 	s.srv.log.Transact(&b)

@@ -118,6 +118,7 @@ func (m *clusterMode) serveRemoteCall(body []byte, home int, origin, seq uint64)
 	}
 	flags, u := body[0], pack.Reader{Rest: body[2:]}
 	s := &session{srv: srv, conn: network.Detached(0), created: srv.clock.Millis(), remote: &remoteCall{origin: origin, seq: seq, home: home, oneSlot: flags&remoteOneSlot != 0}}
+	defer s.reservation.Init(srv.ks.Reservations()).Release()
 	s.set(authenticated)
 	s.onClusterPort = flags&remoteClusterPort != 0
 	s.settings.SetNoTouch(flags&remoteNoTouch != 0)
@@ -202,7 +203,8 @@ func (s *session) runFor(calls []queued, guards []engine.Guard, exec bool) ([]by
 	if len(calls) != 1 {
 		return nil, errRemoteCall
 	}
-	s.makeBatchRoom(calls...)
+	l.call.Cmd, l.call.Args = calls[0].cmd, calls[0].args
+	s.acquireForBatch(&l.call)
 	s.run(l, calls[0].cmd, calls[0].args)
 	if s.remote.err != nil {
 		return nil, s.remote.err

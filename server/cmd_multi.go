@@ -142,7 +142,7 @@ func (s *session) queueInMulti(l *execContext, cmd *command.Command, args [][]by
 	if s.killIfOverQueueLimit(tx) {
 		return
 	}
-	s.throttleQueue(tx.bytes.Load()-size, tx.bytes.Load())
+	s.reserveQueue(tx.bytes.Load()-size, tx.bytes.Load())
 	mark := l.out.Mark()
 	l.out.Simple("QUEUED")
 	if s.mutes(nil) {
@@ -275,7 +275,6 @@ func (s *session) exec(c *engine.Call) {
 	for _, q := range tx.queue {
 		s.audit(q.cmd, q.args)
 	}
-	s.makeBatchRoom(tx.queue...)
 	if tx.long != nil && s.srv.log.MayBlock() {
 		tx.detachArguments() // a cluster may keep a batch after it has answered
 		s.srv.cron.wakeNow() // it returns the buffers' pages to the system
@@ -331,6 +330,7 @@ func (x *execution) run(tx *transaction) {
 		return q.cmd.Is(command.Unbounded) || x.session.mayRunLong(q.cmd, q.args)
 	})
 	x.session.identify(&b)
+	b.Attempt = x.session.newAttempt(c)
 	for _, q := range tx.queue {
 		x.add(&b, q.cmd, q.args)
 	}
@@ -340,7 +340,7 @@ func (x *execution) run(tx *transaction) {
 	b.Body = func(t *engine.Tx) {
 		rewind()
 		c.Now = b.Now // the log's time
-		c.Budget.BeginTransaction()
+		c.Budget.BeginTransaction(t.Attempt())
 		x.deferred = nil
 		b.Partial = false
 		x.tx, x.session.execTx = t, t
@@ -359,7 +359,7 @@ func (x *execution) run(tx *transaction) {
 	if b.Err == protocol.ErrCrossSlot {
 		b.Err = x.session.severalSlots(b.Err)
 	}
-	if abortsExec(b.Err) {
+	if abortsExec(b.Err) || b.Err != nil && b.OverBudget != nil {
 		b.Err = errExecRefused(b.Err)
 	}
 	if b.Err != nil {
@@ -446,6 +446,9 @@ func (x *execution) runQueue(queue []queued, out *protocol.Writer) {
 		if x.call.Budget.Held > spillReplies {
 			out.SpillAfter(start)
 			x.call.Budget.CoverReplies()
+		}
+		if x.tx.Attempt().Unwound() {
+			return
 		}
 		x.runQueued(q)
 	}

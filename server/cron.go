@@ -78,7 +78,8 @@ func (c *cron) run() {
 // work does what is due. True: more waits in the keyspace.
 func (c *cron) work(now time.Time) (more bool) {
 	more = c.steps(now)
-	more = c.compression.run(c.srv) || more
+	c.srv.ks.Reservations().Wake()
+	more = c.compression.run(c.srv) || more || c.srv.ks.Reservations().Pending() > 0
 	c.srv.evictClients()
 	c.srv.outages.Tick()
 	c.srv.replicas.Tick(now)

@@ -42,8 +42,8 @@ func (s *session) execute(l *execContext, cmd *command.Command, args [][]byte) {
 	}
 	done := s.run(l, cmd, args)
 	if l.call.Later {
-		l.call.Later = false
 		s.runOnWorker(l, cmd, args)
+		l.call.Later = false
 		return
 	}
 	if s.pending.Load() != nil {
@@ -90,14 +90,19 @@ func (s *session) run(l *execContext, cmd *command.Command, args [][]byte) (done
 	}
 	if cmd.Is(command.Write) {
 		c.Brief = cmd.Growth != nil && s.pending.Load() == nil && s.srv.runsInline
-		if done = s.srv.log.Propose(c); done {
+		if done = s.srv.log.Propose(c); c.Budget.Own.Unwound() {
+			s.retryWithMemory(c)
+		}
+		if done {
 			l.dirty += int64(c.Changes)
 		}
 		c.Brief = false
 		return done
 	}
 	c.Brief = s.pending.Load() == nil && s.srv.runsInline
-	done = s.srv.log.Read(c)
+	if done = s.srv.log.Read(c); c.Budget.Own.Unwound() {
+		s.retryWithMemory(c)
+	}
 	c.Brief = false
 	return done
 }

@@ -68,6 +68,9 @@ const (
 func (srv *Server) newExecContext(shard *stats.Shard) *execContext {
 	l := &execContext{times: stats.Run{Shard: shard}, seed: srv.entropy(), hot: srv.hotKeys.Sampled()}
 	l.call.DB, l.call.Budget.Node = srv.ks.View(), srv.ks
+	if srv.runsInline { // a cluster decides this for each call
+		l.call.Budget.Own.OnShortage = command.Unwind
+	}
 	l.readAhead.args = make([][]byte, 0, readAheadArgs)
 	return l
 }
@@ -116,6 +119,7 @@ func (l *execContext) begin(s *session, out *protocol.Writer, now int64) {
 	c.DB.Select(int(s.db.Load()))
 	c.Settings = s.srv.settings.Load()
 	c.NoTouch, c.Budget.Copied = s.settings.NoTouch(), s.remote != nil
+	c.Budget.Own.Reservation, c.Budget.Own.Scheduler = &s.reservation, nil
 	c.Origin, c.Node = s.origin()
 	c.Age, c.Chosen, c.Home, c.Replica = s.age, s.chose, s.onClusterPort, s.onReplicaPort
 	l.measures, l.measured = s.srv.measures(now), measured{slot: -1}

@@ -13,6 +13,7 @@ import (
 	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/config"
+	"github.com/cachedserver/cached/server/reserve"
 )
 
 func TestMain(m *testing.M) {
@@ -51,6 +52,9 @@ func buildWith(t testing.TB, o Options, args ...string) *Server {
 		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 		defer cancel()
 		srv.Close(ctx)
+		if s := srv.ks.Reservations().Stats(); s.Reservations != 0 || srv.ks.ChargedTo(reserve.Requests) != 0 {
+			t.Errorf("%d bytes are still reserved: %+v", srv.ks.ChargedTo(reserve.Requests), s)
+		}
 	})
 	return srv
 }

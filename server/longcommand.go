@@ -7,6 +7,7 @@ import (
 
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
+	"github.com/cachedserver/cached/server/reserve"
 	"github.com/cachedserver/cached/server/store"
 )
 
@@ -28,15 +29,11 @@ type longCommand struct {
 	refusal error            // why its arguments are discarded; nil: they are kept
 	refs    atomic.Int32
 
-	srv      *Server
-	buffered int64 // bytes in the buffers of args; see countBuffers
-	reserved int64 // bytes charged in addition; see makeRoom
-	fitting  int64 // size that makeRoom has accepted
-
-	polls           int // times that it has waited for evictions
-	compactionPolls int // times that it has waited for freed pages to be released
-
-	forwarded bool // its first argument is a key that another node leads
+	session  *session
+	route    reserve.Route // of its arguments
+	buffered int64         // bytes in the buffers of args; see countBuffers
+	fitting  int64         // size that admitLong has accepted
+	delayed  bool          // it has waited for deletionLag
 
 	spooled *spooledRequest // holds the text while the request may be too large; usually nil
 }
@@ -63,11 +60,11 @@ func (s *session) awaitsLong(text []byte) bool {
 
 // beginLong begins to receive the command whose start is in.
 func (s *session) beginLong(in []byte) {
-	long := &longCommand{srv: s.srv}
+	long := &longCommand{session: s}
 	long.refs.Store(1)
 	if head := s.parser.Head(in); len(head) > 0 {
 		long.cmd, _ = s.srv.table.Resolve(head) // the number of arguments is checked at the end
-		long.forwarded = len(head) > 1 && s.srv.mode.forwards(head[1])
+		long.route = s.srv.mode.writeRoute(head)
 		if long.cmd != nil && s.limited() && !s.user().Rules().MayBegin(long.cmd, head) {
 			long.refusal = errForbidden
 		}
@@ -88,7 +85,7 @@ func (s *session) serveLong(l *execContext, long *longCommand, in []byte) (used 
 		used += s.parseLong(l, long, in[used:])
 	}
 	if s.long.Load() == long {
-		s.makeRoom(long) // before ReadInto, because it may release the buffers
+		s.reserveLong(long) // before ReadInto, because it may release the buffers
 		s.conn.ReadInto(long.next())
 		s.conn.SetHeld(long.held())
 		long.countBuffers()
@@ -132,7 +129,6 @@ func (s *session) parseLong(l *execContext, long *longCommand, in []byte) (used 
 
 // dispatchLong is dispatch for a long command of so many bytes. args are those of its text.
 func (s *session) dispatchLong(l *execContext, long *longCommand, args [][]byte, size int) (taken bool) {
-	long.reserve(0) // the leader admits the write by itself
 	for _, a := range long.args {
 		args[len(args)-1-a.following] = a.bytes()
 	}
@@ -165,7 +161,6 @@ func (s *session) rejectLong(l *execContext, long *longCommand, args [][]byte) {
 func (s *session) endLong(long *longCommand) {
 	s.long.Store(nil)
 	long.closeSpool()
-	long.reserve(0)
 	held := 0
 	if s.onWorker() && long.refs.Load() > 1 {
 		held = long.held()
@@ -248,6 +243,13 @@ func (long *longCommand) bufferBytes() (n int) {
 		}
 	}
 	return n
+}
+
+// countBuffers updates the count of bytes in the command's buffers, which are outside the Go heap.
+func (long *longCommand) countBuffers() {
+	bytes := int64(long.bufferBytes())
+	long.session.srv.heap.AddOffHeap(bytes - long.buffered)
+	long.buffered = bytes
 }
 
 // release gives up one reference; long may be nil.

@@ -28,20 +28,26 @@ func argumentCount(text []byte) (count, line int) {
 	return int(n), end + len("\r\n")
 }
 
-// mayExceedLimit reports whether the incomplete request in text would come close to the request limit if its
-// remaining arguments were like the earlier ones. omitted counts its bytes outside text.
+// projectedSize returns the size that the incomplete request in text would have if its remaining arguments
+// were like the earlier ones.
+func (s *session) projectedSize(text []byte) int64 {
+	start, length, following := s.parser.Pending()
+	if start == 0 {
+		return int64(len(text))
+	}
+	count, _ := argumentCount(text)
+	return int64(start+length) / int64(count-following) * int64(count)
+}
+
+// mayExceedLimit reports whether the incomplete request in text is projected to come close to the request limit.
+// omitted counts its bytes outside text.
 func (s *session) mayExceedLimit(text []byte, omitted int) bool {
 	if len(text) < store.LongString || text[0] != '*' {
 		return false
 	}
-	estimate := int64(len(text))
-	if start, length, following := s.parser.Pending(); start > 0 {
-		count, _ := argumentCount(text)
-		estimate = int64(start+length) / int64(count-following) * int64(count)
-	}
 	// An input buffer grows in steps, so its capacity reaches the limit before its contents do.
 	limit := s.requestLimit()
-	if limit == 0 || estimate+int64(omitted) <= limit*2/3 {
+	if limit == 0 || s.projectedSize(text)+int64(omitted) <= limit*2/3 {
 		return false
 	}
 	// A lower limit on client buffers closes the client, as in Redis.
@@ -76,7 +82,7 @@ func (s *session) serveSpooled(l *execContext, long *longCommand, in []byte) (us
 	}
 	if r.tooLarge() {
 		err = errRequestTooLarge(r.size+1, r.limit, s.srv.ks.MaxMemory())
-	} else if s.awaitsRoom(long, int64(r.inFile)) {
+	} else if !s.reserve(int64(r.inFile), r.size) {
 		return used
 	} else if long.text, err = r.read(1); err == nil {
 		long.closeSpool()

@@ -9,6 +9,7 @@ import (
 	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/internal/clustersetup"
 	"github.com/cachedserver/cached/server/internal/goheap"
+	"github.com/cachedserver/cached/server/reserve"
 )
 
 // mode is the behaviour in which a standalone node differs from a cluster node, apart from engine.Log
@@ -75,17 +76,17 @@ type modeMemory interface {
 	fullFor(s *session, cmd *command.Command) bool
 	// fullForScripts reports whether a script must run as if memory were full.
 	fullForScripts() bool
-	// forecast estimates the growth of a write for which the session must evict in advance.
-	forecast(s *session, l *execContext, cmd *command.Command, args [][]byte) command.Forecast
-	// coverWrites makes room for the writes that a script has made so far.
-	coverWrites(b *command.Budget)
-
-	// forwards reports whether a write to key is sent to another node.
-	forwards(key []byte) bool
+	// forecast estimates the results of the queued writes. Its Bytes are 0 unless the session must evict for them.
+	// It uses c as scratch space.
+	forecast(s *session, c *engine.Call) command.Forecast
+	// writeRoute returns the temporary copies of a long write whose arguments begin with head.
+	writeRoute(head [][]byte) reserve.Route
+	// batchRoute returns the temporary copies of a script's or queued command's arguments.
+	batchRoute(cmd *command.Command, size int64) reserve.Route
 	// checkWriteSize refuses a write that is too large for the log.
 	checkWriteSize(bytes int64) error
-	// makeRoom prepares memory for a large command while it arrives, or refuses the command.
-	makeRoom(s *session, long *longCommand)
+	// largestWrite returns the size of the largest write for which this node can make room.
+	largestWrite(free, evictable int64) int64
 }
 
 // modeBatches runs transactions, scripts and blocking commands.

@@ -204,46 +204,29 @@ func (m *clusterMode) fullFor(s *session, cmd *command.Command) bool {
 
 func (m *clusterMode) fullForScripts() bool { return m.shards.Full() }
 
-// forecast returns nothing, because the partition's leader makes room for the result.
-func (*clusterMode) forecast(*session, *execContext, *command.Command, [][]byte) command.Forecast {
-	return command.Forecast{}
-}
+// forecast returns nothing, because the partition's leader makes room for the results.
+func (*clusterMode) forecast(*session, *engine.Call) command.Forecast { return command.Forecast{} }
 
-func (*clusterMode) coverWrites(b *command.Budget)      { b.CoverWrites(true) }
-func (m *clusterMode) forwards(key []byte) bool         { return m.shards.Forwards(key) }
 func (m *clusterMode) checkWriteSize(bytes int64) error { return m.shards.CheckWriteSize(bytes) }
 
-// makeRoom reserves memory for the copies of a value, which every replica holds in the log entry and in the
-// keyspace. Leaders evict asynchronously, so the session pauses until they have caught up.
-func (m *clusterMode) makeRoom(s *session, long *longCommand) {
-	size := int64(long.omitted)
-	reserve := func(need int64) { s.awaitsRoom(long, min(need, reserveAhead*long.buffered)-long.buffered) }
-	if !long.cmd.Is(command.DenyOOM) {
-		if s.scripted(long.cmd) { // it may not write at all, so it is not refused
-			reserve(size)
-		}
-		return
+func (m *clusterMode) writeRoute(head [][]byte) reserve.Route {
+	route := reserve.Logged
+	if len(head) > 1 && m.shards.Forwards(head[1]) { // this node keeps the request for a retry
+		route |= reserve.Sent
 	}
-	if long.fitting < size {
-		if most := m.largestWrite(long.room()); size > most {
-			if !s.pollMemory(&long.polls, maxDeletionPolls) {
-				long.refuse(errWriteCannotFit(size, max(most, 0)))
-			}
-			return
-		}
-		long.fitting = size
+	if m.srv.config.Bool("appendonly") {
+		route |= reserve.Persisted
 	}
-	need, extra := 2*size, min(size, m.srv.ks.MaxMemory()/8)
-	if long.forwarded { // this node also keeps the request for a retry
-		need += extra
-	}
-	if m.srv.config.Bool("appendonly") { // snapshots, encryption and reads of the WAL copy the value
-		need += extra
-	}
-	reserve(need)
+	return route
 }
 
-// largestWrite returns the size of the largest write for which this node can make room.
+func (*clusterMode) batchRoute(cmd *command.Command, size int64) reserve.Route {
+	if cmd.Group == "scripting" || size >= store.LongString { // others were copied when they were queued
+		return reserve.Logged | reserve.Detached
+	}
+	return reserve.Logged
+}
+
 func (m *clusterMode) largestWrite(free, evictable int64) int64 {
 	// The leader admits a write with a margin of an eighth, while its log entry is in memory as well.
 	withEntry := func(room int64) int64 { return room * 8 / 17 }

@@ -8,6 +8,7 @@ import (
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/internal/migrate"
+	"github.com/cachedserver/cached/server/reserve"
 )
 
 // standaloneMode is the mode of a node that applies every write immediately and evicts by itself.
@@ -78,26 +79,35 @@ func (*standaloneMode) spans(*session, *command.Command, [][]byte) bool { return
 func (*standaloneMode) fullFor(*session, *command.Command) bool         { return false }
 func (*standaloneMode) fullForScripts() bool                            { return false }
 
-func (*standaloneMode) forecast(s *session, l *execContext, cmd *command.Command, args [][]byte) command.Forecast {
-	return s.forecast(l, cmd, args)
+// forecast is needed because a transaction cannot unwind on a standalone node.
+func (m *standaloneMode) forecast(s *session, c *engine.Call) (f command.Forecast) {
+	tx := s.tx.Load()
+	if !s.inMulti() || tx.failed {
+		return f
+	}
+	cmd, args := c.Cmd, c.Args
+	c.Budget.BeginCall()
+	for i, q := range tx.queue {
+		c.Cmd, c.Args = q.cmd, q.args
+		m.srv.engine.Forecast(&f, c, i == 0)
+	}
+	if c.Cmd, c.Args = cmd, args; !f.Large() || f.Bytes <= c.Budget.Free() || !m.srv.ks.Evicts() {
+		f.Bytes = 0
+	}
+	return f
 }
 
-func (*standaloneMode) coverWrites(b *command.Budget) { b.CoverWrites(false) }
-func (*standaloneMode) forwards([]byte) bool          { return false }
-func (*standaloneMode) checkWriteSize(int64) error    { return nil }
+func (*standaloneMode) checkWriteSize(int64) error { return nil }
 
-// makeRoom only refuses a write that cannot fit, because the node evicts as the arguments are charged.
-func (m *standaloneMode) makeRoom(_ *session, long *longCommand) {
-	size := int64(long.omitted)
-	if !long.cmd.Is(command.DenyOOM) || long.fitting >= size {
-		return
+func (m *standaloneMode) writeRoute([][]byte) reserve.Route {
+	if m.srv.engine.Journaled() {
+		return reserve.Logged
 	}
-	if free, evictable := long.room(); size > free+evictable {
-		long.refuse(errWriteCannotFit(size, max(free+evictable, 0)))
-		return
-	}
-	long.fitting = size
+	return 0
 }
+
+func (*standaloneMode) batchRoute(*command.Command, int64) reserve.Route { return 0 }
+func (*standaloneMode) largestWrite(free, evictable int64) int64         { return free + evictable }
 
 func (*standaloneMode) proposeExec(*session, *execContext, *command.Command, [][]byte) bool {
 	return false

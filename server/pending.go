@@ -39,7 +39,7 @@ func (s *session) suspend(p *pending) {
 func (p *pending) finish(c *network.Conn) {
 	s := p.session
 	s.pending.Store(nil)
-	s.endTurn()
+	s.reservation.Release()
 	if p.wait != nil {
 		p.wait.end()
 	}

@@ -12,7 +12,7 @@ import (
 // wait for is left to a worker.
 func (s *session) enforceQuotas(l *execContext, cmd *command.Command, args [][]byte) error {
 	if s.srv.locals[cmd.ID()].exec { // the log judges the arguments, but results can be larger
-		if full := s.srv.mode.forecast(s, l, cmd, args).FullPrefix; full != "" {
+		if full := s.srv.mode.forecast(s, &l.call).FullPrefix; full != "" {
 			s.srv.ks.Refused(full)
 			return protocol.PrefixFull(full)
 		}

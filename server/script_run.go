@@ -13,7 +13,6 @@ import (
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
-	"github.com/cachedserver/cached/server/internal/goheap"
 	"github.com/cachedserver/cached/server/internal/scripting"
 	"github.com/cachedserver/cached/server/script"
 	"github.com/cachedserver/cached/server/stats"
@@ -151,7 +150,7 @@ func (h *scriptHost) runLocked(flags script.Flags) {
 		c.Out.Error(err)
 		return
 	}
-	h.run = script.Run{Host: h, Seed: c.Rand.Uint64(), ReadOnly: c.Cmd.Is(command.Read), Opened: s.srv.scripts.Unrestricted(), Clock: s.srv.scripts.Clock(), Collect: runtime.GC, Limits: s.srv.scriptLimits()}
+	h.run = script.Run{Host: h, Seed: c.Rand.Uint64(), ReadOnly: c.Cmd.Is(command.Read), Opened: s.srv.scripts.Unrestricted(), Clock: s.srv.scripts.Clock(), Collect: runtime.GC, Limits: s.srv.scriptLimits(&c.Budget)}
 	if !s.onWorker() {
 		h.run.Limits.Steps = inlineSteps
 	} else {
@@ -169,6 +168,7 @@ func (h *scriptHost) runLocked(flags script.Flags) {
 		s.srv.mode.prepareScript(h)
 		h.batch.MayRunLong, h.batch.WasBrief = !h.brief(), h.wasBrief().Load()
 		s.identify(&h.batch)
+		h.batch.Attempt = s.newAttempt(c)
 		if flags&script.NoWrites == 0 && !c.Cmd.Is(command.Read) {
 			h.batch.Want(c.Args)
 		}
@@ -197,24 +197,16 @@ func (h *scriptHost) runLocked(flags script.Flags) {
 	}
 }
 
-// Bounds of the memory that a script may take: a quarter of maxmemory, or less on a full node.
-const (
-	minScriptMemory = goheap.MinWorkingMemory
-	maxScriptMemory = 256 << 20
-)
+// maxScriptMemory limits Lua values however much working memory there is.
+const maxScriptMemory = 256 << 20
 
 // inlineSteps bounds a script on a loop. It has no loop and ends long before, unless
 // it found a way to do much in one step that nobody has thought of.
 const inlineSteps = 20_000_000
 
-// scriptLimits are what a script may take of the node.
-func (srv *Server) scriptLimits() script.Limits {
-	l := script.Limits{Memory: maxScriptMemory, Text: int(srv.settings.Load().MaxString)}
-	if bound := srv.ks.MaxMemory(); bound > 0 {
-		budget := command.Budget{Node: srv.ks}
-		l.Memory = min(max(min(bound/4, budget.Limit(1)), minScriptMemory), maxScriptMemory)
-	}
-	return l
+// scriptLimits returns the limits of a script that runs within the given budget.
+func (srv *Server) scriptLimits(b *command.Budget) script.Limits {
+	return script.Limits{Memory: min(b.TransactionLimit(1), maxScriptMemory), Text: int(srv.settings.Load().MaxString)}
 }
 
 // body is the run itself, with stripes held.
@@ -230,11 +222,11 @@ func (h *scriptHost) body(tx *engine.Tx) {
 	}
 	if h.session.execTx == nil {
 		h.call.Now = h.batch.Now // the log's time
-		h.call.Budget.BeginTransaction()
+		h.call.Budget.BeginTransaction(tx.Attempt())
 	}
 	budget, mark := &h.call.Budget, h.call.Out.Mark()
 	h.run.Limits.Reply, h.run.Limits.Held = budget.ReplyLimit(), budget.Held
-	h.run.Budget = budget
+	h.run.Budget, h.run.StableArgs = budget, tx.Speculative() // a cluster has its own copy of them
 	sc, out := h.session.srv.scripts, h.call.Out
 	failures := out.Errors()
 	if h.function != nil {
@@ -243,13 +235,21 @@ func (h *scriptHost) body(tx *engine.Tx) {
 		sc.Exec(h.script, h.keys, h.argv, &h.run, out)
 	}
 	budget.Held += int64(out.Mark() - mark)
-	if out.Errors() != failures {
+	if out.Errors() != failures && !tx.Attempt().Unwound() {
 		h.settle(out)
+		if tx.Speculative() && h.changes != 0 && h.ranOutOfMemory(out) {
+			tx.Refuse(protocol.Error(out.LastError()))
+		}
 	}
 	if h.run.Aborted() {
 		tx.Cut()
 		h.session.srv.mode.scriptAborted()
 	}
+}
+
+// ranOutOfMemory reports whether the error with which the script has ended comes from a memory limit.
+func (h *scriptHost) ranOutOfMemory(out *protocol.Writer) bool {
+	return h.run.OutOfMemory() || protocol.Error(h.counted).Code() == protocol.ErrOOM.Code() && strings.Contains(out.LastError(), h.counted)
 }
 
 // restart forgets an earlier run, of which nothing counts.
@@ -460,11 +460,11 @@ func (h *scriptHost) Call(cmd *command.Command, args [][]byte, out *protocol.Wri
 	} else {
 		c.Tracked, c.ReplyUnused = s.tracks(cmd), h.run.ReplyUnused()
 		if h.changes != 0 {
-			s.srv.mode.coverWrites(&outer.Budget)
+			outer.Budget.CoverWritten()
 		}
-		c.Budget.Room = outer.Budget.Room
-		h.tx.Run(c)
-		outer.Budget.Room = c.Budget.Room
+		if h.tx.Run(c); h.tx.Attempt().Unwound() {
+			return
+		}
 		if cmd.Is(command.Write) {
 			h.changes += int64(c.Changes)
 		}

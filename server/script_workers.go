@@ -35,7 +35,7 @@ type scriptCall struct {
 // if that takes long.
 func (s *session) runScripts(w *workerCall, l *execContext) {
 	w.script = &scriptCall{from: l, locks: s.srv.scripts.Reserve(scriptClient{s}, w.exec.call.Cmd, w.exec.call.Args), soon: make(chan struct{}, 1)}
-	s.srv.scripts.Workers().Go(w.run)
+	w.start(s.srv.scripts.Workers())
 	if w.overSoon(l) {
 		w.finish(s.conn)
 		l.call.DB.Select(int(s.db.Load())) // an EXEC with scripts may have changed it

@@ -17,7 +17,7 @@ func (d connHandler) Opened(c *network.Conn) (any, []byte) {
 // Serve runs the commands that arrived.
 func (d connHandler) Serve(c *network.Conn, in []byte) (used int) {
 	s := c.Session.(*session)
-	if s.pending.Load() != nil {
+	if s.pending.Load() != nil || s.reservation.Held() && s.reservation.Waiting() {
 		c.Park() // woken for something else: its call is not over
 		return 0
 	}
@@ -44,7 +44,7 @@ func (d connHandler) Serve(c *network.Conn, in []byte) (used int) {
 func (d connHandler) HungUp(c *network.Conn) (keep bool) {
 	s := c.Session.(*session)
 	p := s.pending.Load()
-	return p != nil && !p.blocks() || p == nil && s.turn != nil || s.redirecting == redirectSoon || s.viaSentinel.phase == handshakeHeld
+	return p != nil && !p.blocks() || p == nil && s.reservation.Held() || s.redirecting == redirectSoon || s.viaSentinel.phase == handshakeHeld
 }
 
 // AllowsBacklog keeps the memory for long pipelines from clients that have not logged in.
@@ -79,7 +79,7 @@ func (s *session) serveShort(l *execContext, in []byte) (used int) {
 		if err != nil {
 			return s.abort(l, len(in), err)
 		}
-		if c.size == 0 && !s.mayReceive(l) {
+		if c.size == 0 && !s.mayReceive(l, in[used:]) {
 			break
 		}
 		if c.size == 0 && s.awaitsLong(in[used:]) {
@@ -151,9 +151,10 @@ func (s *session) close(error) {
 	s.srv.admission.remove(s)
 	s.srv.scripts.Forget(scriptClient{s})
 	s.detach()
-	s.endTurn()
+	if !s.onWorker() { // otherwise the worker still uses the memory
+		s.reservation.Release()
+	}
 	if long := s.long.Swap(nil); long != nil {
-		long.reserve(0)
 		long.closeSpool()
 		long.release()
 	}

@@ -205,7 +205,7 @@ func (srv *Server) build() (err error) {
 	srv.recorder = srv.newRecorder()
 	srv.openClients()
 	srv.openClusterAdmin()
-	srv.ks.SetMakeRoom(srv.makeWorkingRoom)
+	srv.ks.Reservations().SetReclaimer(reclaimer{srv.heap, srv})
 	srv.openSentinel()
 	srv.newPorts()
 	srv.cron = startCron(srv)

@@ -11,6 +11,7 @@ import (
 	"github.com/cachedserver/cached/server/network"
 	"github.com/cachedserver/cached/server/pubsub"
 	"github.com/cachedserver/cached/server/replicas"
+	"github.com/cachedserver/cached/server/reserve"
 	"github.com/cachedserver/cached/server/tracking"
 )
 
@@ -21,27 +22,28 @@ import (
 // Its own execution context alone changes it. What CLIENT LIST and KILL read from elsewhere
 // is atomic or, as a whole, replaced.
 type session struct {
-	srv      *Server
-	conn     *network.Conn
-	parser   protocol.Parser
-	long     atomic.Pointer[longCommand]       // the command with long arguments that it reads; nil: none
-	turn     *intakeTurn                       // of the large request that it reads or runs; nil: none
-	pending  atomic.Pointer[pending]           // the call that it waits for; nil while it reads commands
-	tx       atomic.Pointer[transaction]       // what WATCH and MULTI began
-	subs     atomic.Pointer[pubsub.Subscriber] // the channels it listens to
-	tracker  atomic.Pointer[tracking.Tracker]  // how it caches
-	replica  atomic.Pointer[replicas.Replica]  // what it gets as one that follows us
-	remote   *remoteCall                       // what it runs for a session elsewhere; nil: it is one of this node's
-	execTx   *engine.Tx                        // the EXEC that is running
-	held     atomic.Pointer[heldPushes]        // invalidations that wait for a worker's reply
-	execLen  atomic.Int32                      // 1 + how many commands it has; 0: none runs
-	settings clients.Settings                  // set by CLIENT; fills the padding after execLen
-	identity atomic.Pointer[identity]          // never nil
-	last     atomic.Pointer[command.Command]   // last command, published at the end of an iteration
-	created  int64                             // ms
-	state    atomic.Uint32                     // bits below
-	db       atomic.Int32                      // selected database
-	proto    atomic.Int32                      // 2 or 3
+	srv         *Server
+	conn        *network.Conn
+	parser      protocol.Parser
+	long        atomic.Pointer[longCommand]       // the command with long arguments that it reads; nil: none
+	pending     atomic.Pointer[pending]           // the call that it waits for; nil while it reads commands
+	tx          atomic.Pointer[transaction]       // what WATCH and MULTI began
+	subs        atomic.Pointer[pubsub.Subscriber] // the channels it listens to
+	tracker     atomic.Pointer[tracking.Tracker]  // how it caches
+	replica     atomic.Pointer[replicas.Replica]  // what it gets as one that follows us
+	remote      *remoteCall                       // what it runs for a session elsewhere; nil: it is one of this node's
+	execTx      *engine.Tx                        // the EXEC that is running
+	held        atomic.Pointer[heldPushes]        // invalidations that wait for a worker's reply
+	execLen     atomic.Int32                      // 1 + how many commands it has; 0: none runs
+	settings    clients.Settings                  // set by CLIENT; fills the padding after execLen
+	reservation reserve.Reservation               // the temporary memory of its current request
+
+	identity atomic.Pointer[identity]        // never nil
+	last     atomic.Pointer[command.Command] // last command, published at the end of an iteration
+	created  int64                           // ms
+	state    atomic.Uint32                   // bits below
+	db       atomic.Int32                    // selected database
+	proto    atomic.Int32                    // 2 or 3
 	window   readWindow
 	clusterPortState
 	consistency
@@ -106,6 +108,7 @@ func (s *session) rename(change func(*identity)) {
 
 func (srv *Server) newSession(c *network.Conn) *session {
 	s := &session{srv: srv, conn: c, created: srv.clock.Millis()}
+	s.reservation.Init(srv.ks.Reservations())
 	s.identity.Store(srv.nobody)
 	s.switchTo(unixSocket, c.Unix())
 	s.resetState()

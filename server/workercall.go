@@ -20,6 +20,7 @@ type workerCall struct {
 	out    protocol.Writer
 	ns     int64        // time it took
 	worked int64        // of which it did not wait
+	reread bool         // the loop has begun the read, and has counted its hits and misses
 	blocks bool         // it waits for something to take
 	long   *longCommand // that the arguments are of; nil: they are copies
 	script *scriptCall  // what more it needs to run scripts; nil: it runs none
@@ -58,7 +59,7 @@ func (s *session) moveCall(cmd *command.Command, args [][]byte, now int64) *work
 // runOnWorker has a worker run a command, so that the loop goes on serving others.
 func (s *session) runOnWorker(l *execContext, cmd *command.Command, args [][]byte) {
 	w := s.moveCall(cmd, args, l.call.Now)
-	w.exec.evictFirst = l.evictFirst
+	w.exec.evictFirst, w.reread = l.evictFirst, l.call.Later && l.call.Budget.Own.Unwound() && cmd.Is(command.Read)
 	s.holdPushes(s.runsBatch(cmd, args))
 	l.call.Cmd = cmd // for publish
 	s.last.Store(cmd)
@@ -70,6 +71,12 @@ func (s *session) runOnWorker(l *execContext, cmd *command.Command, args [][]byt
 		return
 	}
 	s.conn.Park()
+	w.start(workers)
+}
+
+// start queues the call for one of the workers.
+func (w *workerCall) start(workers *engine.Workers) {
+	w.exec.call.Budget.Own.Scheduler = workers
 	workers.Go(w.run)
 }
 
@@ -164,8 +171,11 @@ func (w *workerCall) completed() {
 // perform runs the command.
 func (w *workerCall) perform() {
 	s, l := w.session, w.exec
-	if w.long != nil && s.srv.log.MayBlock() && s.runsBatch(l.call.Cmd, l.call.Args) {
-		s.makeBatchRoom(queued{l.call.Cmd, l.call.Args})
+	batch := s.runsBatch(l.call.Cmd, l.call.Args)
+	if batch {
+		s.acquireForBatch(&l.call)
+	}
+	if w.long != nil && batch && s.srv.log.MayBlock() {
 		l.call.Args, l.call.Keys = copyArgs(l.call.Args), nil // a cluster may keep a batch after it has answered
 		w.releaseArguments()
 	} else if w.long != nil && l.call.Cmd.Run != nil {
@@ -185,8 +195,18 @@ func (w *workerCall) perform() {
 			return
 		}
 	}
-	s.evictForResult(l)
+	if w.reread {
+		defer l.call.DB.MuteLookups(l.call.DB.MuteLookups(true))
+	}
 	s.run(l, l.call.Cmd, l.call.Args)
+}
+
+// releaseArguments frees a long command's buffers once the log has its own copy of the arguments.
+func (w *workerCall) releaseArguments() {
+	w.long.release()
+	w.long = nil
+	w.session.conn.Post(func(c *network.Conn) { c.SetHeld(0) })
+	w.session.srv.cron.wakeNow() // it returns the pages to the system
 }
 
 // reply writes what the command replied. One that found nothing begins to block.
@@ -242,6 +262,7 @@ func (w *workerCall) release() {
 	}
 	w.exec.call.Ticket = nil
 	w.long.release()
+	w.session.reservation.Release()
 	w.session.srv.giveBack(w.exec)
 }
 

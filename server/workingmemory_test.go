@@ -60,11 +60,10 @@ func TestRunningCommandMakesRoomForWorkingMemory(t *testing.T) {
 	}{
 		{"small script", live, eval("local s = string.rep('x', 5e5)"), 0, 0},
 		{"Lua values", live, allocate, 7, 10},
-		{"concurrent commands hold a quarter", modelHeap{live: goheap.Allowance + 17*mib}, allocate, 0, 0},
 		{"garbage", garbage, allocate, 2, 3},
 		{"all stripes locked", live, eval("redis.call('DBSIZE') local s = string.rep('x', 3e6)"), 0, 0},
 		{"script writes", garbage, eval("local s = string.rep('x', 1e5) for i = 1, 60 do redis.call('HSET', KEYS[1], i, s) end"), 4, 9},
-		{"EXEC reply", live, func(c *client) { c.exec(slices.Repeat([]string{"HGET hash f"}, 30)...) }, 5, 8},
+		{"EXEC reply", live, func(c *client) { c.exec(slices.Repeat([]string{"HGET hash f"}, 30)...) }, 8, 10},
 		{"refused reply", live, func(c *client) { c.do("HRANDFIELD hash -2000 WITHVALUES") }, 0, 0},
 	} {
 		t.Run(tc.name, func(t *testing.T) {

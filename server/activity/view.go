@@ -44,7 +44,8 @@ type Memory struct {
 	Keys     int64  `json:"keys"`
 	Parts    []Part `json:"parts"`
 
-	Saved int64 `json:"compression_saved,omitempty"` // bytes that value compression saves
+	Owners []Part `json:"owners"`                      // the same total as Parts, with one part for each account
+	Saved  int64  `json:"compression_saved,omitempty"` // bytes that value compression saves
 }
 
 // Part is a part of the memory in use.

@@ -4,6 +4,7 @@ import (
 	"math"
 
 	"github.com/cachedserver/cached/protocol"
+	"github.com/cachedserver/cached/server/reserve"
 	"github.com/cachedserver/cached/server/store"
 )
 
@@ -23,9 +24,9 @@ type Budget struct {
 	Held      int64           // bytes of earlier replies that stay in memory until this one is sent
 	Copied    bool            // the reply will be copied, so its pinned values count too
 	Committed bool            // the call comes from the log, and its write cannot be refused
-	Room      Room            // shared by the calls of a batch
 
-	Postponement Postponement
+	Own    Attempt  // of a call that runs by itself
+	shared *Attempt // of the transaction or script that the call is part of; nil if there is none
 
 	batch   bool  // the call is one of several that run without evictions in between
 	dataset int64 // size of the dataset when the batch began
@@ -45,27 +46,21 @@ type callUsage struct {
 	largest   int64 // longest string of the reply
 	temporary int64 // bytes passed to reserve
 	limit     int64 // limit of the reply; 0 until it is needed
-	claimed   int64 // this call's part of the node's working memory
-	covered   int64 // size of the call when it last made room
 	foreseen  int64 // temporary bytes that Command.Growth predicts for the handler
 
-	running  bool // this is the first run inside Execute, which releases the claim
-	readOnly bool // the call changes nothing, so it can be aborted or repeated
-	rereads  bool // this call behaves like a command with the flag Rereads
-	measured bool // this is the second run, and the buffer has room for the reply
-	missing  bool // Command.Growth depended on a key that does not exist
+	running   bool // this is the first run inside Execute
+	admitting bool // the handler of a write has not started
+	readOnly  bool // the call changes nothing, so it can be aborted or repeated
+	rereads   bool // this call behaves like a command with the flag Rereads
+	measured  bool // this is the second run, and the buffer has room for the reply
+	missing   bool // Command.Growth depended on a key that does not exist
 
 	fullPrefix string // the prefix whose quota has no room for the growth
 }
 
 const (
-	// A call may always use 1/workShare of maxmemory plus workSlack, and at least minWork.
-	workShare = 8
-	workSlack = 1 << 20
-	minWork   = 8 << 20
-
-	// unshared is the working memory that a call may use regardless of concurrent calls.
-	unshared = 2 << 20
+	// minWork is the working memory that a call may use beyond the free memory.
+	minWork = 8 << 20
 
 	// unmetered is how many bytes of replies or temporary data need no check.
 	unmetered = 256 << 10
@@ -78,17 +73,32 @@ const (
 	measureShare = 16
 )
 
-// guaranteedWork returns the working memory that a call may use on a full node.
-func guaranteedWork(ks *store.Keyspace) int64 {
-	return max(ks.MaxMemory()/workShare+workSlack, minWork)
-}
-
 func (b *Budget) limited() bool { return b.Node != nil && b.Node.MaxMemory() > 0 }
 
 // exhausted reports whether the node is full and cannot evict. It is false for a call from the log,
 // which must have the same result on every replica.
 func (b *Budget) exhausted() bool {
-	return b.limited() && !b.Committed && !b.Node.Evicts() && b.Node.Over() > 0
+	return b.limited() && !b.Committed && !b.Node.Evicts() && b.over() > 0
+}
+
+// over is Keyspace.Over without the request's own reservation, which is free for the request.
+func (b *Budget) over() int64 { return b.Node.Over() - b.Attempt().Reservation.Charged() }
+
+// written returns the growth of the dataset since the batch began.
+func (b *Budget) written() int64 {
+	if !b.batch {
+		return 0
+	}
+	return max(b.Node.Dataset()+b.Attempt().evicted-b.dataset, 0)
+}
+
+// Overdraft returns how far a script may take the node above maxmemory when nothing can be evicted. It includes
+// the memory that the store leaves for fragmentation.
+func (b *Budget) Overdraft() int64 {
+	if !b.limited() {
+		return 0
+	}
+	return max(minWork, maxOvershoot+reserve.Fragmentation.Of(b.Node.MaxMemory()))
 }
 
 // Free returns how many bytes the node can allocate without evicting.
@@ -96,7 +106,7 @@ func (b *Budget) Free() int64 {
 	if !b.limited() {
 		return math.MaxInt64
 	}
-	return max(-b.Node.Over(), 0)
+	return max(-b.over(), 0)
 }
 
 // Limit returns the size limit for data of which the given number of copies exist at once.
@@ -105,10 +115,10 @@ func (b *Budget) Limit(copies int64) int64 {
 		return math.MaxInt64
 	}
 	free := b.Free()
-	if b.Room.begun { // the call's own charge and evictions must not move its limit
-		free = max(b.Room.free-b.written(), 0)
+	if a := b.Attempt(); a.begun { // the call's own charge and evictions must not move its limit
+		free = max(a.free-b.written(), 0)
 	}
-	return max(guaranteedWork(b.Node), (free+minWork)/copies)
+	return max(reserve.Working.Of(b.Node.MaxMemory()), (free+minWork)/copies)
 }
 
 // TransactionLimit is Limit for the replies or writes that a transaction or script accumulates.
@@ -133,33 +143,31 @@ func (b *Budget) ReplyLimit() int64 {
 	return b.Limit(copies)
 }
 
-// claim registers the call's temporary data and a reply of the given size with the node. It reports
-// whether they fit beside the working memory of concurrent calls.
-func (b *Budget) claim(reply int64) bool {
-	own := b.temporary + reply
-	if !b.running || own < b.claimed+unmetered {
-		return true
-	}
-	total := b.Node.AddWorking(own - b.claimed)
-	b.claimed = own
-	return own <= unshared || total == own || total <= b.Limit(1)
+// BeginTransaction is BeginBatch for a transaction or a script.
+func (b *Budget) BeginTransaction(a *Attempt) {
+	b.BeginBatch()
+	b.transaction, b.shared = true, a
 }
 
-// BeginTransaction is BeginBatch for a transaction or a script.
-func (b *Budget) BeginTransaction() {
-	b.BeginBatch()
-	b.transaction = true
-}
+// Join makes the call part of an attempt, without the limits of a transaction.
+func (b *Budget) Join(a *Attempt) { b.shared = a }
 
 // BeginBatch starts a sequence of calls that share one budget.
 func (b *Budget) BeginBatch() {
-	if b.Held, b.Room = 0, (Room{}); b.Node != nil {
+	if b.Held = 0; b.Node != nil {
 		b.batch, b.dataset, b.grown, b.largestWrite = true, b.Node.Dataset(), 0, 0
 	}
 }
 
+// ResumeBatch continues a batch that began when the dataset had the given size.
+func (b *Budget) ResumeBatch(dataset int64) { b.batch, b.dataset = true, dataset }
+
 // BeginCall starts a call that has a budget of its own.
-func (b *Budget) BeginCall() { b.Held, b.batch, b.transaction, b.Room = 0, false, false, Room{} }
+func (b *Budget) BeginCall() {
+	if b.Held, b.batch, b.transaction, b.shared = 0, false, false, nil; b.Own.begun {
+		b.Own.history, b.Own.progress = history{}, progress{}
+	}
+}
 
 // overBudget is the panic value that unwinds a handler.
 type overBudget struct{ err protocol.Error }
@@ -200,7 +208,7 @@ func (c *Call) replaceReply() {
 	}
 	b.coverCall(b.temporary+int64(size), int64(size))
 	c.Out.Grow(size + shortReply)
-	b.callUsage = callUsage{mark: b.mark, limit: b.limit, claimed: b.claimed, readOnly: true, measured: true}
+	b.callUsage = callUsage{mark: b.mark, limit: b.limit, readOnly: true, measured: true}
 	c.Events = c.Events[:0]
 	defer c.DB.MuteLookups(c.DB.MuteLookups(true))
 	c.Cmd.Run(c)
@@ -208,15 +216,14 @@ func (c *Call) replaceReply() {
 
 func (c *Call) endExecute() {
 	c.Out.SetMeter(nil, 0)
-	if c.Budget.claimed > 0 {
-		c.Budget.Node.AddWorking(-c.Budget.claimed)
-	}
-	c.Budget.claimed, c.Budget.running = 0, false
+	c.Budget.running = false
 	if cause := recover(); cause != nil {
 		err := budgetError(cause)
 		c.Out.Truncate(c.Budget.mark)
-		if err != "" { // a postponed read has no reply
+		if err != "" {
 			c.Out.Error(err)
+		} else { // the call will run again
+			c.Events = c.Events[:0]
 		}
 	}
 }
@@ -246,14 +253,11 @@ func (c *Call) foresee(n int) {
 func (c *Call) countTemporary(n int) {
 	b := &c.Budget
 	b.temporary += int64(n)
-	fits := b.claim(0)
-	if fits && b.temporary <= minWork || !b.readOnly && (b.Committed || c.DB.Wrote()) {
+	if b.temporary <= minWork || !b.readOnly && (b.Committed || c.DB.Wrote()) {
 		return
 	}
 	if limit := b.Limit(1); b.temporary > limit {
 		panic(overBudget{ErrWorkingMemory(limit)})
-	} else if !fits {
-		panic(overBudget{errSharedMemory(limit)})
 	}
 }
 
@@ -291,13 +295,11 @@ func (c *Call) countString(n int, pinned bool) bool {
 	case over && b.readOnly:
 		panic(overBudget{ErrReplyMemory(b.limit)})
 	case over:
-	case !b.claim(size) && b.readOnly:
-		panic(overBudget{errSharedMemory(b.Limit(1))})
 	case pinned:
 		b.pinned += int64(n)
 		return true
 	case !b.readOnly || b.measured || size-b.pinned <= b.limit/measureShare:
-		b.coverCall(int64(n), int64(n))
+		b.coverCall(b.temporary+int64(c.Out.Mark()-b.mark+n), int64(n))
 		c.Out.Grow(n + shortReply)
 		return true
 	}
@@ -321,7 +323,7 @@ func (c *Call) CountReply(mark int) {
 
 // checkHeld aborts a read before it builds a string, if earlier replies have used up the budget.
 func (c *Call) checkHeld() {
-	if b := &c.Budget; b.Held > unshared && b.Held > b.ReplyLimit() {
+	if b := &c.Budget; b.Held > reserve.Slack && b.Held > b.ReplyLimit() {
 		panic(overBudget{ErrReplyMemory(b.ReplyLimit())})
 	}
 }

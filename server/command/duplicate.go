@@ -1,6 +1,9 @@
 package command
 
-import "github.com/cachedserver/cached/protocol"
+import (
+	"github.com/cachedserver/cached/protocol"
+	"github.com/cachedserver/cached/server/reserve"
+)
 
 // RestoreOf returns a RESTORE or DEL that gives a key its current value and TTL. The key's stripe must be locked.
 func (c *Call) RestoreOf(key []byte) [][]byte {
@@ -16,7 +19,7 @@ func (c *Call) AdmitDuplicate(key []byte, size int64) protocol.Error {
 		return ""
 	}
 	if limit := b.Node.MaxMemory(); limit > 0 {
-		if 2*size > limit-limit/unusableShare {
+		if 2*size > limit-reserve.Fragmentation.Of(limit) {
 			return errValueMemory(2*size, limit)
 		}
 		node := Call{DB: b.Node.View(), Budget: *b} // c.DB sees one partition only

@@ -4,6 +4,7 @@ import (
 	"cmp"
 
 	"github.com/cachedserver/cached/protocol"
+	"github.com/cachedserver/cached/server/reserve"
 )
 
 // Admission of writes whose result can be much larger than their arguments. Command.Growth
@@ -16,12 +17,10 @@ const (
 	// maxOvershoot is how far one write may exceed maxmemory when nothing can be evicted. As in
 	// Redis, the write that crosses the limit succeeds.
 	maxOvershoot = 4 << 20
-	// unusableShare is the part of maxmemory that the store leaves for fragmentation.
-	unusableShare = 40
 )
 
-// admitWrite reports whether the handler may run. Otherwise it has replied with an error, or set
-// Later because keys must be evicted first.
+// admitWrite reports whether the handler may run. Otherwise it has replied with an error, or has
+// unwound because keys must be evicted first.
 func (c *Call) admitWrite() bool {
 	b := &c.Budget
 	growth, err := c.growth()
@@ -35,17 +34,26 @@ func (c *Call) admitWrite() bool {
 		c.Out.Error(err)
 		return false
 	}
-	growth += b.foreseenWork()
-	c.Later = c.Brief && growth >= largeWrite && growth > b.Free()
-	if !c.Later {
-		b.coverCall(b.foreseen, b.foreseen)
+	if !b.coverResult(growth + b.foreseenWork()) {
+		c.touchKeys()
+		return false
 	}
-	return !c.Later
+	b.admitting = true
+	b.coverCall(b.foreseen, b.foreseen)
+	b.admitting = false
+	return true
+}
+
+// touchKeys records an access to the call's keys, so that the eviction for its result prefers other keys.
+func (c *Call) touchKeys() {
+	for _, key := range c.Cmd.KeysOf(c.Args, nil) {
+		c.DB.GetForWrite(key)
+	}
 }
 
 // foreseenWork returns the temporary memory to free before the write runs.
 func (b *Budget) foreseenWork() int64 {
-	if b.foreseen < roomStep || !b.Node.Evicts() {
+	if b.foreseen < coverStep || !b.Node.Evicts() {
 		return 0
 	}
 	return b.foreseen
@@ -54,14 +62,14 @@ func (b *Budget) foreseenWork() int64 {
 // checkOverrun returns an error if the writes of a batch have taken the node too far above
 // maxmemory. The dataset shows that writes are the cause, and not buffers or a lowered limit.
 func (b *Budget) checkOverrun(scripted bool) protocol.Error {
-	limit, grown := guaranteedWork(b.Node), b.written()
+	limit, grown := reserve.Working.Of(b.Node.MaxMemory()), b.written()
 	b.largestWrite, b.grown = max(b.largestWrite, grown-b.grown), grown
 	if scripted { // nothing was evicted in advance
 		limit = min(limit, b.TransactionLimit(2)+b.largestWrite)
 	}
-	over := b.Node.Over()
-	if scripted && b.Room.evicted > 0 { // evictions must not let a runaway script replace the whole cache
-		over = max(over, grown-b.Room.free)
+	over := b.over()
+	if a := b.Attempt(); scripted && (a.evicted > 0 || a.Retried()) { // evictions must not let a runaway script replace the whole cache
+		over = max(over, grown-a.free)
 	}
 	if over > limit && grown > limit/2 {
 		return ErrEffectsMemory(limit)
@@ -72,7 +80,7 @@ func (b *Budget) checkOverrun(scripted bool) protocol.Error {
 // CanDuplicate reports whether the node has room, after evictions, for a second copy of a value.
 func (c *Call) CanDuplicate(size int64) bool {
 	b := &c.Budget
-	return !b.limited() || size <= b.Node.MaxMemory()/3 && !b.Node.Bounded() && c.canFree(size-maxOvershoot)
+	return !b.limited() || size <= reserve.Duplicate.Of(b.Node.MaxMemory()) && !b.Node.Bounded() && c.canFree(size-maxOvershoot)
 }
 
 // growth returns the bytes that the call would add to the keyspace, or the reason why they cannot
@@ -96,7 +104,7 @@ func (c *Call) growth() (bytes int64, err protocol.Error) {
 	}
 	ks := c.Budget.Node
 	limit := ks.MaxMemory()
-	if total := bytes + c.sizeOfKeys(); total > max(limit-limit/unusableShare, largeWrite) {
+	if total := bytes + c.sizeOfKeys(); total > max(limit-reserve.Fragmentation.Of(limit), largeWrite) {
 		return 0, errValueMemory(total, limit)
 	}
 	if !c.canFree(bytes - maxOvershoot) {
@@ -168,9 +176,7 @@ func (f *Forecast) Add(c *Call, first bool) {
 	if bytes < smallValue {
 		return
 	}
-	for _, key := range c.Cmd.KeysOf(c.Args, nil) {
-		c.DB.GetForWrite(key) // record an access, so that the eviction prefers other keys
-	}
+	c.touchKeys()
 	if f.byKey == nil {
 		f.byKey = map[string]int64{}
 	}
@@ -179,7 +185,7 @@ func (f *Forecast) Add(c *Call, first bool) {
 		f.byKey[string(key)] += bytes
 		return false
 	})
-	if f.Bytes == 0 || f.Bytes+bytes <= c.Budget.Node.MaxMemory()/2 {
+	if f.Bytes == 0 || f.Bytes+bytes <= reserve.LargestValue.Of(c.Budget.Node.MaxMemory()) {
 		f.Bytes += bytes
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/cachedserver/cached/server/rdb"
+	"github.com/cachedserver/cached/server/reserve"
 	"github.com/cachedserver/cached/server/store"
 	"github.com/cachedserver/cached/server/value"
 	"github.com/cachedserver/cached/server/value/json"
@@ -58,7 +59,7 @@ func (c *Call) stringGrowth(size int64) int64 {
 // appendGrowth is 0 unless the string outgrows the node, because the argument is charged already.
 func appendGrowth(c *Call) int64 {
 	n := int64(len(c.Args[2]))
-	if c.sizeOf(c.Args[1])+n <= c.Budget.Node.MaxMemory()/2 {
+	if c.sizeOf(c.Args[1])+n <= reserve.LargestValue.Of(c.Budget.Node.MaxMemory()) {
 		return 0
 	}
 	return n

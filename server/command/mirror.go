@@ -9,6 +9,7 @@ import (
 
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/rdb"
+	"github.com/cachedserver/cached/server/reserve"
 	"github.com/cachedserver/cached/server/store"
 	"github.com/cachedserver/cached/server/value"
 )
@@ -124,7 +125,7 @@ func mirrorGrowth(c *Call) int64 {
 	if err != nil || n < largeWrite || int64(n) > c.settings().MaxString {
 		return 0
 	}
-	if int64(n) > c.Budget.Node.MaxMemory()/2 {
+	if int64(n) > reserve.LargestValue.Of(c.Budget.Node.MaxMemory()) {
 		panic(overBudget{ErrMirrorMemory})
 	}
 	return int64(n-len(c.Args[7])) - c.sizeOf(c.Args[2])

@@ -93,7 +93,7 @@ var sortings = sync.Pool{New: func() any { return new(sorting) }}
 
 // release makes small buffers available to the next SORT.
 func (q *sorting) release() {
-	if cap(q.elems)*sortableSize+cap(q.text) <= roomStep {
+	if cap(q.elems)*sortableSize+cap(q.text) <= coverStep {
 		*q = sorting{elems: q.elems[:0], order: q.order[:0], text: q.text[:0]}
 		sortings.Put(q)
 	}

@@ -140,7 +140,7 @@ func (j *journals) encode(e *protocol.Entry, use func(record []byte)) {
 	if b == nil {
 		b = new([]byte)
 	}
-	*b = appendSized((*b)[:0], e)
+	*b = appendSized(pack.Grow((*b)[:0], sizeOf(e)), e)
 	use(*b)
 	if cap(*b) <= maxScratch {
 		j.scratch.Put(b)

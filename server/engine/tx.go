@@ -55,6 +55,12 @@ type Batch struct {
 	// there are none it asks OutOfMemory, once, before Body: an error refuses the batch.
 	Needs       int64
 	OutOfMemory func() error
+	// Attempt holds the reservation for the memory that the body uses while it runs.
+	Attempt command.Attempt
+	// RemoteMemory is the sum of Tx.Memory in the other partitions that the batch has locked.
+	RemoteMemory int64
+	// DatasetBefore is the size of the dataset when the body began.
+	DatasetBefore int64
 	// HasWrites is set if a call of the body is a write command. A fenced cluster refuses such a batch.
 	HasWrites bool
 	// Writes are the calls that count against prefix quotas. The log sums them up in Quotas. If a
@@ -128,6 +134,9 @@ func (e *Engine) Transact(b *Batch) {
 		return
 	}
 	var kept []byte
+	if b.HasWrites && b.Needs > maxScratch { // growing in steps would leave twice its size as garbage
+		kept = make([]byte, 0, b.Needs+maxScratch)
+	}
 	defer func() { // also what a body did before it panicked
 		if !b.Cut {
 			e.keep(&kept)
@@ -148,8 +157,10 @@ func (e *Engine) transact(b *Batch, kept *[]byte) {
 		tx.begun = len(*kept)
 	}
 	tx.copiesBefore = tx.savepointCopies()
+	b.Attempt.Begin(b.Needs)
+	b.DatasetBefore = e.ks.Dataset()
 	b.Body(tx)
-	if len(tx.ready.list) > 0 && !b.Cut {
+	if len(tx.ready.list) > 0 && !b.Cut && !b.Attempt.Unwound() {
 		defer b.borrow()()
 		e.serve(b.DB, b.Now, &tx.ready)
 	}
@@ -293,8 +304,12 @@ type Step func(db int, args ...[]byte) (reply []byte)
 
 // Run runs a call of the batch: on its view, at its time, with its keys among
 // those of the batch. The call waits for nothing: what blocks elsewhere finds
-// nothing here.
+// nothing here. If the attempt unwinds, the call may have no reply.
 func (tx *Tx) Run(c *Call) {
+	if tx.Speculative() && !tx.coverEffects(c) {
+		c.Changes = 0
+		return
+	}
 	if remote := tx.batch.Remote; remote == nil || !remote(tx, c) {
 		tx.RunHere(c)
 	}

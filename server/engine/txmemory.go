@@ -3,27 +3,22 @@ package engine
 import (
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
+	"github.com/cachedserver/cached/server/reserve"
 )
 
 // A batch accumulates two kinds of memory until it commits: the effects that will be logged, and in a
 // cluster the undo records that a rollback needs. The effects are checked before each write. The
 // largest write does not count, so that any single command that works alone also works in a batch.
 
-const (
-	// effectCopies counts an effect in the batch, in the log, and in the keyspace or a prepared transaction.
-	effectCopies = 3
-	// compactStep is the growth of the undo records after which a batch compacts them.
-	compactStep = 128 << 10
-	// copyStep is the allocation for undo records after which a batch makes room for them.
-	copyStep = 1 << 20
-)
+// compactStep is the growth of the undo records after which a batch compacts them.
+const compactStep = 128 << 10
 
 // txMemory tracks the memory of a running batch.
 type txMemory struct {
 	effects, copies accumulation
 
 	copiesBefore int64 // bytes that the savepoint held for earlier batches
-	uncovered    int64 // bytes allocated for undo records since the batch last made room
+	uncollected  int64 // bytes allocated for undo records since their garbage was last collected
 }
 
 // accumulation is a number of bytes that grows with each write.
@@ -44,7 +39,7 @@ func (tx *Tx) Memory() int64 {
 	if tx.ready.batch == nil {
 		return 0
 	}
-	return effectCopies*tx.effects.update(tx.effectBytes()) + tx.copies.update(tx.savepointCopies())
+	return reserve.Replicated.Copies()*tx.effects.update(tx.effectBytes()) + tx.copies.update(tx.savepointCopies())
 }
 
 func (tx *Tx) effectBytes() int64 { return int64(len(*tx.ready.batch) - tx.begun) }
@@ -67,9 +62,9 @@ func (tx *Tx) checkMemory(c *Call) error {
 	}
 	err := tx.checkEffects(c)
 	if err == nil {
-		tx.makeRoomForUndo(c)
+		tx.compactUndo()
 	} else if b.MaxEffects > 0 {
-		b.TooLong, b.OverBudget = int(tx.effectBytes()), err
+		tx.Refuse(err)
 	}
 	return err
 }
@@ -90,7 +85,7 @@ func (tx *Tx) checkEffects(c *Call) error {
 		return nil
 	}
 	if e.limit == 0 {
-		e.limit = c.Budget.TransactionLimit(effectCopies)
+		e.limit = c.Budget.TransactionLimit(reserve.Replicated.Copies())
 	}
 	left := e.limit - max(e.total-max(e.largest, tx.batch.Needs), 0)
 	if left < 0 {
@@ -111,20 +106,38 @@ func (tx *Tx) growEffects(left int64) {
 	}
 }
 
-// makeRoomForUndo compacts the undo records as they grow, and frees memory for them and their garbage.
-// A batch with a savepoint holds no stripe between its calls, so it may wait for evictions.
-func (tx *Tx) makeRoomForUndo(c *Call) {
+// compactUndo compacts the undo records as they grow, and frees their garbage.
+func (tx *Tx) compactUndo() {
 	savepoint := tx.batch.Savepoint
 	if savepoint == nil {
 		return
 	}
 	if n := savepoint.Uncompacted(); n >= compactStep {
-		tx.uncovered += n
+		tx.uncollected += n
 		savepoint.Compact()
 	}
+	if tx.uncollected >= reserve.Slack/2 {
+		tx.engine.ks.Reservations().Overdraw(tx.uncollected)
+		tx.uncollected = 0
+	}
 	tx.copies.update(tx.savepointCopies())
-	if tx.uncovered >= copyStep {
-		tx.uncovered = 0
-		c.Budget.MakeRoom(copyStep, true)
+}
+
+// coverEffects reserves the memory of the writes so far, and returns false if the attempt has unwound.
+func (tx *Tx) coverEffects(c *Call) bool {
+	if a := tx.Attempt(); a.Reservation != nil {
+		c.Budget.Cover(command.Effects, tx.Memory()+tx.batch.RemoteMemory, 0)
+		return !a.Unwound()
+	}
+	return true
+}
+
+// Attempt returns the batch's attempt, which its calls must share.
+func (tx *Tx) Attempt() *command.Attempt { return &tx.batch.Attempt }
+
+// Refuse rolls back a speculative batch that has run out of memory, and makes err its result.
+func (tx *Tx) Refuse(err error) {
+	if b := tx.batch; b.TooLong == 0 {
+		b.TooLong, b.OverBudget = max(int(tx.effectBytes()), 1), err
 	}
 }

@@ -89,3 +89,10 @@ func (w *Workers) Wait() {
 	w.jobs.Wait()
 	w.endIdle()
 }
+
+// Blocked calls wait from within a job, and lets another job run in the meantime.
+func (w *Workers) Blocked(wait func()) {
+	<-w.slots
+	wait()
+	w.slots <- struct{}{}
+}

@@ -114,5 +114,10 @@ var ownHelp = map[string]string{
 	"cached_memory_external": "Bytes of client buffers and Go heap that count against maxmemory.",
 	"cached_memory_go_heap":  "Bytes used by the Go heap.",
 
-	"cached_memory_account_bytes": "Bytes other than keys and values that count against maxmemory, by owner.",
+	"cached_reservations":                "Requests that hold or wait for temporary memory.",
+	"cached_reservations_waiting":        "Requests that wait for temporary memory.",
+	"cached_reservation_overdraft_bytes": "Temporary memory of requests for which the node had no room.",
+	"cached_reservation_waits_total":     "Times that a request has waited for temporary memory.",
+	"cached_reservation_timeouts_total":  "Waits for temporary memory that ended at their deadline.",
+	"cached_memory_account_bytes":        "Bytes other than keys and values that count against maxmemory, by owner.",
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
+	"github.com/cachedserver/cached/server/reserve"
 	"github.com/cachedserver/cached/server/store"
 )
 
@@ -27,7 +28,7 @@ func (c *call) runOnCopiesIn(to int) {
 			written = append(written, key)
 		}
 	}
-	limit := min(c.limit, c.Budget.TransactionLimit(copiesOfOperand))
+	limit := min(c.limit, c.Budget.TransactionLimit((reserve.Replicated | reserve.Computed).Copies()))
 	if c.moves { // any value that can be stored can be moved
 		limit = c.moveLimit()
 	}
@@ -157,21 +158,13 @@ func bulkOf(reply []byte) []byte {
 	return slices.Clip(content[:len(content)-len(crlf)])
 }
 
-const (
-	// copiesOfOperand also counts the result that is computed from the value.
-	copiesOfOperand = 4
-	// copiesOfValue is how often a copied value is in memory: packed, in a message, and unpacked.
-	copiesOfValue = 3
-	// perPatternKey is the temporary memory of a key that SORT looks up, beside its name.
-	perPatternKey = 128
-)
+// perPatternKey is the temporary memory of a key that SORT looks up, beside its name.
+const perPatternKey = 128
 
-// account records the memory of a copy. Only free memory is charged, because the copy is gone
-// before an eviction could make room for it.
+// account records the memory of a copy.
 func (c *call) account(bytes int64) {
-	charged := min(bytes, c.Budget.Free())
-	c.copied, c.charged = c.copied+bytes, c.charged+charged
-	c.charge(charged)
+	c.copied += bytes
+	c.Budget.CoverAllocated(c.copied)
 }
 
 func errorReply(err protocol.Error) []byte { return []byte("-" + err + "\r\n") }

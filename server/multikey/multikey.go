@@ -37,9 +37,7 @@ type Runner struct {
 	ks         *store.Keyspace
 	db         *store.DB
 	placed     []placed // what the keyspace holds, or may hold
-	charge     func(bytes int64)
-	copied     int64 // bytes of the values that the last call has copied
-	charged    int64 // the part of copied that was charged
+	copied     int64    // bytes of the values that the last call has copied
 }
 
 type placed struct {
@@ -53,9 +51,6 @@ type Options struct {
 	Partitions int            // of the cluster
 	Databases  int
 	Limit      int64 // bytes of the values that one call copies
-
-	// Charge counts the memory that calls take.
-	Charge func(bytes int64)
 }
 
 // New returns a runner, to be closed.
@@ -64,7 +59,7 @@ func New(o Options) (*Runner, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Runner{table: o.Table, partitions: o.Partitions, limit: o.Limit, charge: o.Charge, ks: ks, db: ks.View()}, nil
+	return &Runner{table: o.Table, partitions: o.Partitions, limit: o.Limit, ks: ks, db: ks.View()}, nil
 }
 
 // Close frees what the runner holds.
@@ -120,10 +115,9 @@ func (r *Runner) with(c *command.Call, f func()) {
 	r.db.Begin(c.Now, true)
 	r.db.LockAll()
 	r.db.Select(c.DB.Index())
-	r.copied, r.charged = 0, 0
+	r.copied = 0
 	defer func() {
 		r.clear()
-		r.charge(-r.charged)
 		r.db.Unlock()
 		r.ks.Maintain(freedAtOnce)
 	}()

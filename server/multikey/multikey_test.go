@@ -46,8 +46,8 @@ type node struct {
 	transfers *transfer.Set // nil in a cluster with nodes of the last release
 	oneLeader bool          // ~STORE is available
 
-	charged, mostCharged int64
-	log                  [][]byte
+	mostCharged int64
+	log         [][]byte
 }
 
 func newNode(t testing.TB, o store.Options) *node {
@@ -71,10 +71,7 @@ func newNode(t testing.TB, o store.Options) *node {
 func newPartitioned(t testing.TB) *node {
 	t.Helper()
 	n := newNode(t, store.Options{Seed: 2, Partitions: testPartitions})
-	r, err := New(Options{Table: n.table, Partitions: testPartitions, Databases: 16, Limit: 1 << 20, Charge: func(bytes int64) {
-		n.charged += bytes
-		n.mostCharged = max(n.mostCharged, n.charged)
-	}})
+	r, err := New(Options{Table: n.table, Partitions: testPartitions, Databases: 16, Limit: 1 << 20})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -112,6 +109,7 @@ func (n *node) do(args [][]byte) []byte {
 		if !n.runner.RunWithRoom(&c.Call, n.step, n.makeRoom, n.transfers) {
 			n.t.Errorf("%q has no form for several partitions", args)
 		}
+		n.mostCharged = max(n.mostCharged, n.runner.copied)
 		return out.Drain()
 	}
 	n.e.Apply(c)
@@ -528,8 +526,8 @@ func TestValuesWithBoundsGoToOtherPartitions(t *testing.T) {
 		n.line("COPY s8 %s REPLACE", key)
 		n.line("BITOP NOT %s s8", key)
 	}
-	if n.charged != 0 || n.mostCharged < 1_000_000 {
-		t.Errorf("%d bytes are charged after all calls, %d at most", n.charged, n.mostCharged)
+	if n.mostCharged < 1_000_000 {
+		t.Errorf("a call accounted for at most %d bytes", n.mostCharged)
 	}
 	if got := n.line("PTTL s4"); got != "(integer) 100000" {
 		t.Errorf("a value with a lease has a TTL of %s", got)

@@ -67,10 +67,7 @@ func (c *call) prepareCopy(db int, keys [][]byte, limit int64) {
 	if size == 0 || size > limit || !c.canStore(size) {
 		return
 	}
-	if !c.moves && c.Cmd.Is(command.Write) {
-		size *= 2 // the result is copied, too
-	}
-	c.Budget.Room.Moved += c.movedSize
+	c.Budget.Attempt().Moved += c.movedSize
 	c.makeRoom(size)
 }
 

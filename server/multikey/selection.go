@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/cachedserver/cached/protocol"
+	"github.com/cachedserver/cached/server/reserve"
 )
 
 // ZRANGESTORE and the geo commands with STORE select members of one sorted set. The read-only form of the
@@ -68,7 +69,7 @@ func (c *call) copyMembers(db int, key []byte, members [][]byte) bool {
 		for i, element := range protocol.Elements(scores) {
 			score, _, _ := protocol.DecodeReply(element)
 			add = append(add, string(score.Str), string(batch[i]))
-			c.account(copiesOfValue * int64(len(batch[i])+len(element)))
+			c.account(reserve.Replicated.Copies() * int64(len(batch[i])+len(element)))
 		}
 	}
 	if len(members) > 0 {

@@ -5,6 +5,7 @@ import (
 
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
+	"github.com/cachedserver/cached/server/reserve"
 	"github.com/cachedserver/cached/server/transfer"
 )
 
@@ -43,7 +44,7 @@ func (c *call) standInForSource(db int) (size int64, err []byte) {
 
 // moveLimit returns the bytes that a RENAME or COPY may copy within its transaction.
 func (c *call) moveLimit() int64 {
-	return min(c.limit, max(c.Budget.Limit(copiesOfValue)-c.Budget.Room.Moved, largeCopy))
+	return min(c.limit, max(c.Budget.Limit(reserve.Replicated.Copies())-c.Budget.Attempt().Moved, largeCopy))
 }
 
 // moveStaged runs a RENAME or COPY whose source has the given size, and replies. It returns false, and has changed

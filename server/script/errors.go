@@ -11,9 +11,10 @@ import (
 
 // Why a run was ended from outside. The texts are what its caller reads.
 var (
-	errKilled = errors.New("Script killed by user with SCRIPT KILL...")
-	errSteps  = errors.New("Script exceeded the Lua instruction limit (check for an endless loop)")
-	errMemory = errors.New("not enough memory")
+	errKilled  = errors.New("Script killed by user with SCRIPT KILL...")
+	errSteps   = errors.New("Script exceeded the Lua instruction limit (check for an endless loop)")
+	errUnwound = errors.New("the script will run again with more memory")
+	errMemory  = errors.New("not enough memory")
 )
 
 // Texts of redis.call and its kin, in Redis's words.

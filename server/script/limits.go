@@ -5,10 +5,13 @@ import (
 	"math"
 	"runtime/metrics"
 	"sync/atomic"
+
+	"github.com/cachedserver/cached/server/command"
+	"github.com/cachedserver/cached/server/reserve"
 )
 
 // Limits bound one run. A script that passes one ends with an error that no
-// pcall can catch; what it had written stays, as with any failing script.
+// pcall can catch.
 type Limits struct {
 	Steps  int64 // instructions; 0: maxSteps
 	Memory int64 // bytes by which the Go heap may grow; 0: maxGrowth
@@ -33,9 +36,6 @@ const (
 	// it runs, before the heap is measured again.
 	heapBytes   = 1 << 20
 	heapStrides = 64
-
-	// freeBytes is the memory that a script may use before the node makes room for it, if no large script runs.
-	freeBytes = 2 << 20
 )
 
 func (l Limits) full() Limits {
@@ -61,7 +61,7 @@ type budget struct {
 	bytes   int64 // allocated since the start
 	base    int64 // smallest heap so far; 0: not measured yet
 	strides int
-	large   bool // counted in largeRuns
+	large   bool // it has reserved memory
 	sample  [1]metrics.Sample
 }
 
@@ -102,7 +102,7 @@ func (b *budget) Bytes(spent int64) (more int64, err error) {
 	return heapBytes, b.weigh(spent)
 }
 
-// weigh checks the growth of the heap, including coming bytes, and has the node make room for it.
+// weigh checks the growth of the heap, including coming bytes, and reserves it.
 func (b *budget) weigh(coming int64) error {
 	r := b.run
 	size := b.growth() + coming
@@ -111,42 +111,37 @@ func (b *budget) weigh(coming int64) error {
 		size = b.growth() + coming
 	}
 	if size > r.Limits.Memory {
-		return errMemoryLimit(r.Limits.Memory)
+		return r.memoryLimit(r.Limits.Memory)
 	}
-	if r.Budget == nil || coming == 0 || size < freeBytes && largeRuns.Load() == 0 {
+	if r.Budget == nil || r.Budget.Node == nil || coming == 0 || size < reserve.Slack {
 		return nil
 	}
-	if !b.large {
-		b.large = true
-		largeRuns.Add(1)
-	}
-	if uncollected.Swap(false) && r.Collect != nil {
+	if b.large = true; uncollected.Swap(false) && r.Collect != nil {
 		r.Collect()
 	}
-	missing, limit := r.Budget.MakeRoom(coming, true), r.Budget.Overdraft()
-	if largeRuns.Load() > 1 { // the overdraft is enough for one script
-		limit = freeBytes
+	missing := r.Budget.Cover(command.LuaValues, size, coming)
+	if r.unwound() {
+		return errUnwound
 	}
-	if missing > limit && b.growth()+coming > limit {
-		return errMemoryLimit(limit)
+	if missing == 0 {
+		return nil
+	}
+	// All scripts share one overdraft.
+	own := r.Budget.Attempt().Reservation
+	others := max(r.Budget.Node.Reservations().Stats().Overdraft-own.Size(), 0)
+	if limit := max(r.Budget.Overdraft()-others, reserve.Slack); missing > limit && b.growth()+coming > limit {
+		return r.memoryLimit(limit)
 	}
 	return nil
 }
-
-// largeRuns counts the running scripts for which the node makes room. They share the heap of the process.
-var largeRuns atomic.Int32
 
 // uncollected reports that a script has ended with more than its overdraft. The runtime takes that memory
 // for live data until its next collection.
 var uncollected atomic.Bool
 
 func (b *budget) end() {
-	if b.large {
-		if b.growth() > b.run.Budget.Overdraft() && b.run.Budget.Free() < b.growth() {
-			uncollected.Store(true)
-		}
-		b.large = false
-		largeRuns.Add(-1)
+	if b.large && b.growth() > b.run.Budget.Overdraft() && -b.run.Budget.Node.Over() < b.growth() {
+		uncollected.Store(true)
 	}
 }
 
@@ -164,6 +159,7 @@ func (b *budget) growth() int64 {
 	return heap - b.base
 }
 
-func errMemoryLimit(limit int64) error {
+func (r *Run) memoryLimit(limit int64) error {
+	r.outOfMemory = true
 	return fmt.Errorf("%w: the script exceeded its limit of %d bytes (derived from 'maxmemory')", errMemory, limit)
 }

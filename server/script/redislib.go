@@ -127,7 +127,7 @@ func (vm *VM) argumentBytes(l *lua.State) (copied int) {
 		}
 	}
 	if int64(size-longest) > vm.run.Limits.Memory {
-		l.Stop(errMemoryLimit(vm.run.Limits.Memory))
+		l.Stop(vm.run.memoryLimit(vm.run.Limits.Memory))
 	}
 	return copied
 }
@@ -168,7 +168,10 @@ func (vm *VM) execute(l *lua.State, cmd *command.Command) (v lua.Value, failed b
 	vm.out.SetProto(vm.resp)
 	l.Pay(20)
 	vm.run.replyUnused = l.DiscardsResults()
-	vm.run.Host.Call(cmd, vm.args, &vm.out)
+	if vm.run.Host.Call(cmd, vm.args, &vm.out); vm.run.unwound() {
+		vm.out.Reset(nil)
+		l.Stop(errUnwound)
+	}
 	b, plain := vm.out.Bytes()
 	if !plain {
 		b = vm.out.Drain()

@@ -154,12 +154,15 @@ func (vm *VM) reply(out *protocol.Writer, v lua.Value) {
 	out.Excuse(failures)
 	switch {
 	case tooLarge:
+		vm.run.outOfMemory = true
 		out.Error(command.ErrReplyMemory(vm.run.Limits.Reply))
 	case w.values > maxReplyValues:
 		out.ErrorAsIs(textReplyTooLong)
 	default:
 		if b := vm.run.Budget; b != nil && size >= heapBytes {
-			b.MakeRoom(size, true)
+			if b.Cover(command.Replies, b.Held+size, size); vm.run.unwound() {
+				return
+			}
 		}
 		out.Grow(int(size))
 		w = resultWriter{vm: vm, out: out}

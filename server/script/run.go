@@ -33,6 +33,9 @@ type Run struct {
 	Opened   bool // commands flagged noscript are left to Host.Refuse
 	ReadOnly bool // it may not write
 
+	// StableArgs promises that the arguments are on the Go heap and never change, so long ones need no copy.
+	StableArgs bool
+
 	// Long, if not nil, is called once, on the script's goroutine, when it has
 	// run for so long that nobody should wait for it.
 	Long func()
@@ -41,10 +44,11 @@ type Run struct {
 	// Collect, if not nil, collects garbage before a script is ended for want of
 	// memory.
 	Collect func()
-	// Budget, if not nil, makes room on the node for the values and the result of the script.
+	// Budget, if not nil, reserves memory for the values and the result of the script.
 	Budget *command.Budget
 
 	replyUnused bool
+	outOfMemory bool
 	long        bool
 	function    bool // a library's function, not a script
 	state       atomic.Int32
@@ -52,6 +56,11 @@ type Run struct {
 
 // ReplyUnused reports, during Host.Call, whether the script ignores the reply unless it is an error.
 func (r *Run) ReplyUnused() bool { return r.replyUnused }
+
+// OutOfMemory reports whether the script's values or its result have exceeded their limit.
+func (r *Run) OutOfMemory() bool { return r.outOfMemory }
+
+func (r *Run) unwound() bool { return r.Budget != nil && r.Budget.Attempt().Unwound() }
 
 // States of a run: the first two to come decide.
 const (

@@ -136,7 +136,11 @@ func (vm *VM) strings(t *lua.Table, args [][]byte) *lua.Table {
 		t = lua.NewTable(max(len(args), 4), 0)
 	}
 	for i, a := range args {
-		t.SetInt(i+1, vm.text(a))
+		if len(a) >= sharedArgument && vm.run.StableArgs {
+			t.SetInt(i+1, lua.Borrow(a))
+		} else {
+			t.SetInt(i+1, vm.text(a))
+		}
 	}
 	return t
 }

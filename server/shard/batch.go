@@ -42,8 +42,8 @@ type batch struct {
 	hashes keyHashes // of a read at a shut gate: twophase_writeset.go
 	check  readCheck // splitread.go
 
-	growth int64                // estimated size of results beyond the arguments: budget.go
-	room   command.Postponement // memory of a large read: readmemory.go
+	growth int64      // estimated size of results beyond the arguments: budget.go
+	large  *largeRead // nil unless it is a read that has a reservation
 
 	sending
 	deadline int64 // ms; also of what waits for a log that takes nothing

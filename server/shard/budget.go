@@ -3,6 +3,8 @@ package shard
 import (
 	"github.com/cachedserver/cached/protocol/pack"
 	"github.com/cachedserver/cached/server/command"
+	"github.com/cachedserver/cached/server/reserve"
+	"github.com/cachedserver/cached/server/shard/memory"
 	"github.com/cachedserver/cached/server/shard/wire"
 )
 
@@ -17,10 +19,6 @@ func (l *Log) newBudget(held int) command.Budget {
 	b.Held = int64(held)
 	return b
 }
-
-// At most 1/reservedShare of maxmemory is evicted before a write, which is less than the planner's
-// limit for one write. The rest of a larger result is evicted afterwards.
-const reservedShare = 5
 
 // forecast sets the growth of a batch and decides whether to speculate it.
 func (pt *partition) forecast(b *batch) {
@@ -45,8 +43,10 @@ func (pt *partition) forecast(b *batch) {
 		pt.refuseTransaction(b, f.FullPrefix)
 		return
 	}
-	if b.growth = f.Bytes; l.ks.Evicts() {
-		b.growth = min(b.growth, l.ks.MaxMemory()/reservedShare)
+	if b.growth = f.Bytes; f.Large() && l.ks.Evicts() { // the rest of a larger result is evicted afterwards
+		pt.log.memory.Inspect(func(plan memory.Plan) {
+			b.growth = max(min(f.Bytes, plan.LargestEviction(pt.p)-(b.needs()-f.Bytes)), 0)
+		})
 	}
 	if f.MayRefuse() {
 		b.Flags |= wire.FlagSpeculate
@@ -93,7 +93,7 @@ func (f *inflight) limitAnswer(b *batch) {
 		return
 	}
 	own := f.log.newBudget(0)
-	limit := max(own.ReplyLimit(), f.log.ks.MaxMemory()/3)
+	limit := max(own.ReplyLimit(), reserve.PipelineReplies.Of(f.log.ks.MaxMemory()))
 	if total := f.answerBytes.Add(size); total > limit && total > size {
 		b.answer = refuse(b.Count, command.ErrReplyMemory(limit))
 	}

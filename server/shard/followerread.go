@@ -69,7 +69,7 @@ func (l *Log) readStale(c *engine.Call) bool {
 	}
 	return l.lookStale(c, func(e *engine.Engine, c *engine.Call) bool {
 		if l.hasLeader(l.partOf(c.Keys[0])) {
-			return readIfRoom(e, c)
+			return readOrUnwind(e, c)
 		}
 		e.Read(c) // a postponed read needs a leader
 		return true

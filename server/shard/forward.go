@@ -33,7 +33,7 @@ const (
 	callCount                                   // how many keys are in partitions that you lead?
 	callTx                                      // of a transaction over several partitions: wire/tx.go
 	castUsage                                   // a report of package budget; replaces castMemory since meta.FeatureRelease6
-	callRoom                                    // free memory for a copy between partitions; since meta.FeatureRelease6
+	callReserve                                 // see reservations.go; since meta.FeatureRelease6
 )
 
 // How a forwarded batch ended.

@@ -1,10 +1,13 @@
 package shard
 
 import (
+	"bytes"
 	"runtime/debug"
 
+	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/protocol/pack"
 	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/reserve"
 	"github.com/cachedserver/cached/server/shard/wire"
 )
 
@@ -34,11 +37,11 @@ func (l *Log) collectBeforeApply(entry []byte) {
 	size := int64(len(entry))
 	switch {
 	case size < maxEntry*3/2 || l.ks.MaxMemory() == 0:
-	case size >= LargeWrite && -l.ks.Over() < 3*size:
+	case size >= LargeWrite && -l.ks.Over() < reserve.Replicated.Copies()*size:
 		debug.FreeOSMemory()
-		l.ks.MakeRoom(size, false)
+		l.ks.Reservations().Overdraw(size)
 	default: // such entries create garbage faster than the periodic accounting notices it
-		l.ks.MakeRoom(size, false)
+		l.ks.Reservations().Overdraw(size)
 	}
 }
 
@@ -58,4 +61,12 @@ func emptied[T any](scratch []T) []T {
 	}
 	clear(scratch[:cap(scratch)])
 	return scratch[:0]
+}
+
+// retain returns a message or a log entry that stays valid after its handler has returned.
+func retain(b []byte) []byte {
+	if len(b) > cluster.RecycleLimit {
+		return b
+	}
+	return bytes.Clone(b)
 }

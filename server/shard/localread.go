@@ -66,12 +66,10 @@ func (l *Log) readUnsplit(c *engine.Call) bool {
 		if !c.DB.TryLockKeys(c.Keys) {
 			return false
 		}
-		room := &c.Budget.Postponement
-		room.Allowed, room.Needed = true, 0
+		c.Budget.Own.OnShortage = command.Unwind
 		e.ReadAndUnlock(c)
-		room.Allowed = false
 		// A reply that exceeds the limit of one call may still fit when the read is split.
-		return room.Needed == 0 && c.Out.Errors() == failures
+		return endLocalRead(c) && c.Out.Errors() == failures
 	})
 }
 

@@ -40,6 +40,7 @@ func (l *Log) Apply(p int, index, term uint64, raw []byte) {
 		pt.breakDown(fmt.Errorf("%w; %w", errOvertaken, err))
 		return
 	}
+	l.ks.Reservations().Wake()
 	if pr != nil {
 		pt.applied(pr)
 		pt.revealAfter(pr)
@@ -300,6 +301,9 @@ func (pt *partition) resolve(b *batch) (*command.Command, error) {
 	}
 	return cmd, nil
 }
+
+// answerMargin is the spare capacity of a long answer. It lets the answer become a message without a copy.
+const answerMargin = 64 << 10
 
 // flatten moves what a writer holds behind an answer, as one reply.
 func (pt *partition) flatten(out *protocol.Writer, answer []byte) []byte {

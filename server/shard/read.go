@@ -7,6 +7,7 @@ import (
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/reserve"
 	"github.com/cachedserver/cached/server/store"
 
 	"github.com/cachedserver/cached/protocol/pack"
@@ -18,10 +19,12 @@ type reader struct {
 	call engine.Call
 	out  protocol.Writer
 	args [][]byte
+
+	reservation *reserve.Reservation // empty between two batches
 }
 
 func newReader(ks *store.Keyspace) *reader {
-	r := &reader{}
+	r := &reader{reservation: new(reserve.Reservation).Init(ks.Reservations())}
 	r.call.DB, r.call.Out = ks.View(), &r.out
 	return r
 }
@@ -60,8 +63,8 @@ func (pt *partition) read(b *batch) {
 
 // finishRead answers a batch that has run, unless it stopped for lack of memory.
 func (pt *partition) finishRead(b *batch) {
-	if b.room.Needed > 0 {
-		pt.postponeRead(b)
+	if b.unwound() {
+		pt.retryRead(b)
 		return
 	}
 	b.done(b, nil)
@@ -76,7 +79,7 @@ func (pt *partition) readAt(gate uint64, b *batch, needsLease bool) (stable, val
 	pt.readNow(r, b)
 	stable = pt.gate.Load() == gate
 	valid = stable && (!needsLease || pt.log.cluster.LeaseHolds(pt.p))
-	r.call.DB.EndLookups(valid && b.room.Needed == 0 && b.check.mode != checkRepeat)
+	r.call.DB.EndLookups(valid && !b.unwound() && b.check.mode != checkRepeat)
 	pt.log.readers.Put(r)
 	if !stable {
 		b.keys, b.interrupted = nil, true
@@ -126,7 +129,12 @@ func (pt *partition) readNow(r *reader, b *batch) {
 	l := pt.log
 	pt.prepare(r, b)
 	c := &r.call
-	c.Budget.Postponement = command.Postponement{Allowed: true, Freed: b.room.Freed}
+	attempt := &c.Budget.Own
+	if attempt.Reservation, attempt.OnShortage = r.reservation, command.Unwind; b.large != nil {
+		attempt = &b.large.attempt
+		attempt.Begin(0)
+		c.Budget.Join(attempt)
+	}
 	b.answer = b.answer[:0]
 	d := pack.Reader{Rest: b.Body}
 	for d.More() {
@@ -141,7 +149,8 @@ func (pt *partition) readNow(r *reader, b *batch) {
 			c.Cmd, c.Args, c.Rand = cmd, r.args, command.NewRand(l.seed.Add(seedStep))
 			l.engine.Read(c)
 		}
-		if c.Budget.Postpone(int64(len(b.answer) + r.out.Pinned())) {
+		pinned := int64(r.out.Pinned()) // flatten copies these strings
+		if c.Budget.Cover(command.Replies, int64(len(b.answer))+pinned, pinned); attempt.Unwound() {
 			r.out.Reset(nil)
 			break
 		}
@@ -150,5 +159,7 @@ func (pt *partition) readNow(r *reader, b *batch) {
 		}
 		b.answer = pt.flatten(&r.out, b.answer)
 	}
-	c.Args, b.room = nil, c.Budget.Postponement
+	if c.Args = nil; r.reservation.Held() {
+		pt.keepReservation(r, b)
+	}
 }

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/cachedserver/cached/protocol/pack"
 	"github.com/cachedserver/cached/server/engine"
@@ -64,8 +65,8 @@ func (pt *partition) rollBackTo(s *speculation) error {
 		pt.replayEffects(&e, &d, (*engine.Engine).ReplaySilently) // its events are sent already
 	}
 	pt.speculated.Store(nil)
-	pt.log.background.begin(pt.wakeAll) // they wait for what they did not see, but which is there again
-	if !pt.readOnly.Load() {            // it would be logged for every refused transaction
+	pt.log.background.begin(pt.wakeAll)                                                                          // they wait for what they did not see, but which is there again
+	if !pt.readOnly.Load() && !slices.ContainsFunc(s.runs, func(pr *proposal) bool { return pr.mustRollBack }) { // otherwise it is routine
 		pt.log.o.Logger.Info("this node applied writes that were never committed; rolling them back", "partition", pt.p)
 	}
 	return nil
@@ -105,7 +106,7 @@ func (pt *partition) reload(sn *store.Snapshot) error {
 		if err := pt.load(&step); err != nil || !more {
 			return err
 		}
-		pt.log.ks.MakeRoom(0, false) // each step leaves garbage faster than the periodic accounting notices it
+		pt.log.ks.Reservations().Overdraw(0) // each step leaves garbage faster than the periodic accounting notices it
 		step.Reset()
 		out = rdb.NewWriter(&step, rdb.Options{})
 	}

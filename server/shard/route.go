@@ -72,7 +72,7 @@ func (l *Log) partOf(key []byte) int { return store.PartitionOf(key, len(l.parts
 
 // readHere runs a read of a partition on the spot. False: it was not to be, and has
 // left no trace.
-func (l *Log) readHere(c *engine.Call, p int) bool { return l.lookHere(c, p, readIfRoom) }
+func (l *Log) readHere(c *engine.Call, p int) bool { return l.lookHere(c, p, readOrUnwind) }
 
 // addInflight adds a call to those in flight.
 func (l *Log) addInflight(c *engine.Call, writes bool) (done bool) {

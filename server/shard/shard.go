@@ -12,6 +12,7 @@ import (
 	"github.com/cachedserver/cached/cluster/clock"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/reserve"
 	"github.com/cachedserver/cached/server/shard/memory"
 	"github.com/cachedserver/cached/server/store"
 	"github.com/cachedserver/cached/server/transfer"
@@ -57,7 +58,7 @@ type Options struct {
 
 	// Steps runs a call of a transaction whose keys lie in several partitions by calls that
 	// have theirs in one each, and replies in its writer. False: there is no such way, and nothing
-	// was run. nil: there is none for any call. makeRoom, if not nil, frees memory for copying large values.
+	// was run. nil: there is none for any call. makeRoom, if not nil, reserves memory for copying large values.
 	// transfers, if not nil, moves large values in pieces.
 	Steps func(c *engine.Call, step engine.Step, makeRoom func(valueBytes int64), transfers *transfer.Set) (done bool)
 	// Publish sends a keyspace event to subscribers. Only callers of Log.Publish need to set it.
@@ -110,7 +111,7 @@ type Log struct {
 
 	participants  participants
 	cuts          localCuts
-	rooms         roomRequests
+	peerMemory    *reserve.Leases
 	reloading     sync.Mutex   // held by partition.reload
 	spanning      atomic.Int32 // transactions over several partitions that clients of this node have under way
 	contendedTill atomic.Int64 // ms; see homeOf
@@ -186,6 +187,7 @@ func New(o Options) *Log {
 	l.expirer.wake = make(chan struct{}, 1)
 	l.parts = make([]partition, l.ks.Partitions())
 	l.demand.loads, l.demand.links = make([]partitionLoad, len(l.parts)), map[[2]int]int64{}
+	l.peerMemory = reserve.NewLeases(l.ks.Reservations())
 	l.memory = l.newMemoryController()
 	for p := range l.parts {
 		l.parts[p].open(l, p)
@@ -213,7 +215,7 @@ func (l *Log) Join(c Cluster) {
 	c.Handle(callCount, l.serveCount)
 	c.Handle(callTx, l.serveTx)
 	c.Await(callTx)
-	c.Handle(callRoom, l.serveRoom)
+	c.Handle(callReserve, l.serveReserve)
 }
 
 // Start begins the work in the background. The node has started.
@@ -265,7 +267,10 @@ func (l *Log) Close() {
 
 // Wait returns when nothing of the log works on the keyspace any more, and nothing will.
 // It follows on Close and the end of the cluster's node, which ends what is in flight.
-func (l *Log) Wait() { l.background.close() }
+func (l *Log) Wait() {
+	l.background.close()
+	l.peerMemory.ReleaseAll()
+}
 
 // Begin has a goroutine run that Wait waits for; false: it is too late.
 func (l *Log) Begin(f func()) bool { return l.background.begin(f) }

@@ -28,8 +28,8 @@ type exclusiveRun struct {
 	ran    bool
 	void   bool // its guards are broken: it was run before, or never is
 
-	fullPrefix string // the prefix whose quota has refused it
-	reserved   int64  // bytes to free before it runs, in addition to batch.Needs; see twophase_reserve.go
+	fullPrefix string         // the prefix whose quota has refused it
+	renewed    []engine.Guard // the guards for the next attempt; nil if they are unchanged
 
 	grouped bool // it was run with others: one that fails may not be the one to blame
 	single  bool // it is not to be
@@ -329,9 +329,12 @@ func (pt *partition) runTransaction(s *speculation, e *wire.Entry, b *batch, kep
 	co := b.exclusive.coordinator
 	t.DB.BeginLookups()
 	defer func() {
-		restarts := co == nil && pt.log.findsKeys(t)
+		restarts := co == nil && (pt.log.findsKeys(t) || t.Attempt.Unwound())
 		t.DB.EndLookups(!restarts && !pt.mustRollBack)
-		if restarts { // it is run again, with the partitions that it needs
+		if restarts { // it is run again, with the partitions or the memory that it needs
+			if !t.Broken {
+				b.exclusive.renewed = pt.log.renewedGuards(t.Guards)
+			}
 			b.Seq = 0 // no answer of it is remembered
 			pt.mustRollBack = pt.mustRollBack || len(*kept) > size
 		}

@@ -58,6 +58,7 @@ func (l *Log) Transact(t *engine.Batch) {
 // transactKeyless runs a batch that names no keys: here, unless it is found to touch some. Then the first of them
 // says where it is run. A wide batch runs in partition 0, so that it locks the others in ascending order.
 func (l *Log) transactKeyless(t *engine.Batch) {
+	t.Attempt.OnShortage = command.Block
 	if !t.All {
 		l.engine.Transact(t)
 		return
@@ -222,24 +223,35 @@ const mostTurns = 8
 
 // transactHere runs a batch in a partition that this node leads, and in the others that it needs.
 func (l *Log) transactHere(t *engine.Batch, p int, others []int) error {
-	mark := t.Out.Mark()
-	if len(others) == 0 && !l.findsKeys(t) {
+	mark, failures := t.Out.Mark(), t.Out.Errors()
+	var peers peerReservations
+	defer l.releasePeers(&peers)
+	for len(others) == 0 && !l.findsKeys(t) {
 		x := &exclusiveRun{batch: t}
+		t.Attempt.OnShortage = command.Unwind
 		err := l.takeTurn(p, x)
-		if x.releaseMessages(err, l.findsKeys(t)); !l.findsKeys(t) {
+		restarts := l.findsKeys(t) || t.Attempt.Unwound()
+		if x.releaseMessages(err, restarts); !restarts {
 			return err
+		}
+		if x.renewed != nil {
+			t.Guards = x.renewed
+		}
+		if t.Attempt.Unwound() {
+			t.Out.Truncate(mark)
+			t.Out.Excuse(failures)
+			l.acquireForTransaction(t, &peers, p, nil)
 		}
 	}
 	guards, within := t.Guards, t.Within
 	defer func() { t.Guards, t.Within, t.Remote, t.AllowWide = guards, within, nil, false }()
 	failed := 0 // of those that it was run with
-	var reserved int64
 	transfers := l.newTransfers()
 	defer l.closeTransfers(transfers)
 	for turn := 0; turn < mostTurns; turn++ {
 		t.Out.Truncate(mark)
 		t.Guards, t.Broken, t.Elsewhere, t.Cut = guards, false, false, false
-		x := &exclusiveRun{batch: t, single: failed > 1, reserved: reserved, transfers: transfers}
+		x := &exclusiveRun{batch: t, single: failed > 1, transfers: transfers}
 		co := l.coordinate(x, p, others)
 		x.coordinator = co
 		err := errNotLogged
@@ -248,11 +260,17 @@ func (l *Log) transactHere(t *engine.Batch, p int, others []int) error {
 		}
 		co.batch = t
 		err = co.conclude(err)
-		x.releaseMessages(err, co.copyDiffered || co.shortOf > reserved || co.missing >= 0 || transfers.Pending())
+		x.releaseMessages(err, co.copyDiffered || t.Attempt.Unwound() || co.missing >= 0 || transfers.Pending())
+		if x.renewed != nil {
+			guards = x.renewed
+		}
+		unwound := t.Attempt.Unwound() && t.Err == nil
+		if unwound {
+			t.Out.Truncate(mark)
+			t.Out.Excuse(failures)
+			l.acquireForTransaction(t, &peers, p, co.held)
+		}
 		if transfers.EndAttempt() && errors.Is(err, errNotLogged) {
-			if co.renewed != nil {
-				guards = co.renewed
-			}
 			transfers.Run()
 			turn-- // transfers have a limit of their own
 			continue
@@ -265,8 +283,7 @@ func (l *Log) transactHere(t *engine.Batch, p int, others []int) error {
 			t.Prefetcher = nil
 			continue
 		}
-		if co.shortOf > reserved {
-			reserved = co.shortOf
+		if unwound {
 			turn-- // reservations have a limit of their own
 			continue
 		}
@@ -298,7 +315,7 @@ func (l *Log) takeTurn(p int, x *exclusiveRun) error {
 	x.myTurn = came
 	b.p, b.Count, b.exclusive, b.Flags = p, 1, x, wire.FlagWrites|wire.FlagSpeculate
 	b.deadline = nowMs() + l.timeout().Milliseconds()
-	if b.Origin, b.Seq = t.Origin, t.Seq; t.Needs+x.reserved > 0 && !x.void {
+	if b.Origin, b.Seq = t.Origin, t.Seq; t.Needs > 0 && !x.void {
 		b.Flags |= wire.FlagMemory
 	}
 	b.done = func(_ *batch, err error) { done <- err }

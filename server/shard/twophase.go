@@ -24,8 +24,7 @@ package shard
 //	twophase_call.go      runs one call in one partition
 //	twophase_keyspace.go  runs commands such as SCAN and FLUSHDB in every partition
 //	twophase_history.go   lets split reads detect a concurrent transaction
-//	twophase_reserve.go   reserves memory for a transaction that holds most partitions
-//	twophase_memory.go    frees memory before large values are copied between partitions
+//	twophase_usage.go     adds up the memory that a transaction uses in its partitions
 //	twophase_transfer.go  moves large values in pieces between two attempts
 //
 // Optimizations:

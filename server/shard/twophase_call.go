@@ -71,7 +71,9 @@ func (l *Log) runTxCall(run func(*engine.Call), b *engine.Batch, x wire.TxCall, 
 		Settings: l.o.Settings(), NoTouch: x.Flags&wire.CallNoTouch != 0, Scripted: x.Flags&wire.CallScripted != 0,
 	}}
 	c.Origin, c.Node = x.Client, x.Node
-	c.Budget = l.newBudget(len(answer))
+	if c.Budget = l.newBudget(len(answer)); c.Scripted { // its writes are limited together
+		c.Budget.ResumeBatch(b.DatasetBefore)
+	}
 	cmd, err := l.resolveStep(x.Args)
 	switch {
 	case err != nil:

@@ -35,13 +35,11 @@ type coordinator struct {
 	err      error                 // a failure that allows a retry
 	refusal  error                 // a permanent failure
 
-	transfers *transfer.Set  // of the transaction that is running; nil until all members support them
-	renewed   []engine.Guard // the guards for the attempt after a transfer, or nil
+	transfers *transfer.Set // of the transaction that is running; nil until all members support them
 
 	homeWrites keyHashes // the keys that the planned calls may change in the home
 	written    writtenPartitions
 
-	txReservation
 	localGroup
 }
 
@@ -64,7 +62,6 @@ func (l *Log) coordinate(x *exclusiveRun, home int, others []int) *coordinator {
 	t := x.batch
 	co := &coordinator{log: l, id: l.parts[home].beginTx(), batch: t, turn: x, others: others, missing: -1,
 		guards: make([][]engine.Guard, len(others)), guarded: len(t.Guards) > 0}
-	co.free = max(-l.ks.Over()/freeShare, x.reserved)
 	var mine []engine.Guard
 	for _, g := range t.Guards {
 		if i := slices.Index(others, l.partOf(g.Key)); i >= 0 {
@@ -77,6 +74,7 @@ func (l *Log) coordinate(x *exclusiveRun, home int, others []int) *coordinator {
 	if co.local = l.leadsAll(others); !co.local {
 		co.plan()
 	}
+	t.RemoteMemory, t.Attempt.OnShortage = 0, co.onShortage()
 	if l.mayFindKeys(t) {
 		t.Within = func([]byte) bool { return true }
 		t.AllowWide = l.allowsWide()
@@ -155,8 +153,15 @@ func (co *coordinator) needsIn(p int) int64 {
 	if t.Wide && !slices.ContainsFunc(t.Keys, func(key []byte) bool { return co.log.partOf(key) == p }) {
 		return 0
 	}
-	if co.local && t.Needs <= maxTogetherBytes && co.turn.open != nil && co.log.sameReplicas(co.id.Home, p) {
+	if co.turn.open != nil && co.log.sameReplicas(co.id.Home, p) {
 		return 0 // the home has admitted it for the same nodes
+	}
+	if t.Needs > maxTogetherBytes && co.planned != nil {
+		var share engine.Batch
+		for _, x := range co.planned[p] {
+			share.Want(x.call.Args)
+		}
+		return share.Needs
 	}
 	return max(t.Needs, co.needs())
 }
@@ -263,12 +268,7 @@ func (co *coordinator) collectPrepares() [][]byte {
 func (co *coordinator) run(tx *engine.Tx, c *engine.Call) (ran bool) {
 	l := co.log
 	co.pauseHome()
-	if co.atHome = tx.Memory(); !co.failed() {
-		co.checkMemory()
-	}
-	if co.holdsMost() {
-		c.Budget.Room.StopWaiting()
-	}
+	co.checkOverdraft(&c.Budget)
 	if co.failed() { // the home may not be locked any more
 		c.Out.Error(errDown)
 		return true
@@ -346,7 +346,7 @@ func (co *coordinator) runApart(tx *engine.Tx, c *engine.Call) {
 		}
 		return
 	}
-	if l.o.Steps != nil && l.o.Steps(c, co.stepOf(tx, c), co.roomMaker(), co.transfers) {
+	if l.o.Steps != nil && l.o.Steps(c, co.stepOf(tx, c), co.copyReserver(c), co.transfers) {
 		return
 	}
 	c.Out.Error(SeveralSlots(protocol.ErrCrossSlot, true))
@@ -356,6 +356,9 @@ func (co *coordinator) runApart(tx *engine.Tx, c *engine.Call) {
 func (co *coordinator) stepOf(tx *engine.Tx, c *engine.Call) engine.Step {
 	l := co.log
 	return func(db int, args ...[]byte) []byte {
+		if tx.Attempt().Unwound() {
+			return errorReply(protocol.ErrOOM)
+		}
 		x := l.callOf(c, args)
 		x.DB = db
 		cmd, err := l.resolveStep(args)

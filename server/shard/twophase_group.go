@@ -137,7 +137,7 @@ func (co *coordinator) tryAll() bool {
 	var all sync.WaitGroup
 	for i, p := range co.others {
 		co.held = append(co.held, &heldPartition{p: p})
-		body := co.joinText(wire.TxJoin|wire.TxParallel|wire.TxCalls, p, co.needs(), nil, co.planned[p])
+		body := co.joinText(wire.TxJoin|wire.TxParallel|wire.TxCalls, p, co.needsIn(p), nil, co.planned[p])
 		all.Go(func() { answers[i], _ = l.askTx(p, body) }) // no answer after an error
 	}
 	if !co.turn.yield(all.Wait) {

@@ -88,8 +88,7 @@ func (co *coordinator) inProcess(h *heldPartition, writes bool, run func(*engine
 	pr.part.resume(pr.speculation)
 	run(x.idle.tx)
 	pr.part.pause(pr.speculation)
-	h.memory = x.idle.tx.Memory()
-	co.checkMemory()
+	co.setUsage(h, x.idle.tx.Memory())
 	return !co.failed()
 }
 

@@ -35,7 +35,7 @@ func (l *Log) commonHome(list []int) (home int, ok bool) {
 // groupsLocally reports whether a batch is an in-process transaction that may share its fate with others.
 func (b *batch) groupsLocally() bool {
 	x := b.exclusive
-	if x == nil || x.coordinator == nil || x.single || x.reserved > 0 || b.Has(wire.FlagNoMemory) {
+	if x == nil || x.coordinator == nil || x.single || x.batch.Attempt.Retried() || b.Has(wire.FlagNoMemory) {
 		return false
 	}
 	t := x.batch
@@ -101,8 +101,8 @@ func (co *coordinator) begin(b *batch) bool {
 
 // end completes the transaction in b, and reports whether it can commit. A local group prepares later.
 func (co *coordinator) end(b *batch) bool {
-	if co.transfers.Pending() {
-		co.abortForTransfers()
+	if co.transfers.Pending() || co.batch.Attempt.Unwound() {
+		co.abortForRetry()
 		return false
 	}
 	if err := co.transfers.Aborted(); err != "" && !co.failed() {

@@ -27,7 +27,7 @@ func (l *Log) ReadLocal(c *engine.Call) (done bool) {
 	c.Keys = c.Cmd.KeysOf(c.Args, c.Keys[:0])
 	now, budget := c.Now, c.Budget
 	c.Now = max(now, l.o.Clock.Millis())
-	done = l.lookAtKeys(c, readIfRoom)
+	done = l.lookAtKeys(c, readOrUnwind)
 	if c.Now = now; !done {
 		c.Budget = budget
 		return false

@@ -31,13 +31,10 @@ func (l *Log) closeTransfers(s *transfer.Set) {
 	}
 }
 
-// abortForTransfers fails an attempt that has found values to transfer. The attempt's own writes have broken the
+// abortForRetry fails an attempt that needs a transfer or more memory. The attempt's own writes have broken the
 // guards of the keys that they changed, so it renews all guards while it still holds their partitions.
-func (co *coordinator) abortForTransfers() {
-	renewed := slices.Clone(co.batch.Guards) // those of the home
-	for i := range renewed {
-		co.log.engine.RenewGuard(&renewed[i])
-	}
+func (co *coordinator) abortForRetry() {
+	renewed := co.log.renewedGuards(co.batch.Guards) // those of the home
 	for i, guards := range co.guards {
 		if len(guards) == 0 {
 			continue
@@ -52,8 +49,17 @@ func (co *coordinator) abortForTransfers() {
 		}
 	}
 	if !co.failed() {
-		co.renewed, co.err = renewed, errNotLogged
+		co.turn.renewed, co.err = renewed, errNotLogged
 	}
+}
+
+// renewedGuards returns a copy of local guards that ignores all changes so far.
+func (l *Log) renewedGuards(guards []engine.Guard) []engine.Guard {
+	guards = slices.Clone(guards)
+	for i := range guards {
+		l.engine.RenewGuard(&guards[i])
+	}
+	return guards
 }
 
 // renewGuardsCall names a call whose arguments are guards. It runs no command.

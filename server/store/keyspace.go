@@ -134,10 +134,9 @@ type sums struct {
 	overhead atomic.Int64 // used - dataset, readable in one load
 	metadata atomic.Int64 // part of used that is not in the arena
 	external reserve.Ledger
-	working  atomic.Int64 // see AddWorking
 
-	makeRoom func(coming int64, wait bool) int64 // see MakeRoom
-	batch    atomic.Int64                        // how far a stripe may be ahead of the sums
+	reservations *reserve.Pool
+	batch        atomic.Int64 // how far a stripe may be ahead of the sums
 
 	partitionSizes []atomic.Int64 // dataset + saved, by partition
 	partitionSaved []atomic.Int64
@@ -177,6 +176,7 @@ func Open(o Options) (*Keyspace, error) {
 		o: o, hash: newHasher(o.Seed), bits: uint(bits.TrailingZeros(uint(o.Stripes))),
 		stripes: make([]stripe, o.Stripes), arena: heap.NewArena(), pageBytes: largePages,
 	}
+	ks.reservations = reserve.NewPool(ks)
 	ks.stripesPerPartition = o.Stripes / max(o.Partitions, 1)
 	ks.partitionSizes = make([]atomic.Int64, max(o.Partitions, 1))
 	ks.partitionSaved = make([]atomic.Int64, len(ks.partitionSizes))

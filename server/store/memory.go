@@ -88,7 +88,8 @@ type Memory struct {
 	External int64 // what was charged: buffers of clients and the like
 	Pending  int64 // freed, but not yet given back to the system
 
-	Accounts reserve.Balances // External by owner
+	Accounts     reserve.Balances // External by owner
+	Reservations reserve.Stats
 
 	Keys     int64
 	Freed    int64 // keys whose memory was freed in steps, since ResetStats
@@ -106,7 +107,7 @@ func (m Memory) Fragmentation() float64 { return float64(m.Resident) / float64(m
 
 // Memory adds the stripes' figures up, one after another.
 func (ks *Keyspace) Memory() Memory {
-	m := Memory{Accounts: ks.external.Balances(), Pinned: ks.pins.orphans()}
+	m := Memory{Accounts: ks.external.Balances(), Reservations: ks.reservations.Stats(), Pinned: ks.pins.orphans()}
 	m.External = m.Accounts.Total()
 	m.Accounts.Attribute(reserve.Snapshots, reserve.Balances{reserve.Resyncs: ks.resyncCopies()})
 	var payload int64
@@ -208,10 +209,6 @@ func (ks *Keyspace) Account(class reserve.Class) func(delta int64) {
 // ChargedTo returns the bytes that are charged to one class.
 func (ks *Keyspace) ChargedTo(class reserve.Class) int64 { return ks.external.Balance(class) }
 
-// AddWorking adds to the working memory of all running commands and returns the sum. Unlike a
-// charge, it causes no evictions.
-func (ks *Keyspace) AddWorking(delta int64) int64 { return ks.working.Add(delta) }
-
 // Charged returns the sum of all charges.
 func (ks *Keyspace) Charged() int64 { return ks.external.Total() }
 
@@ -234,12 +231,13 @@ func (ks *Keyspace) SetMaxMemory(n int64) {
 // updateTight notes whether pages should be compacted rather than taken.
 func (ks *Keyspace) updateTight() {
 	limit := ks.maxMemory.Load()
-	tight := limit > 0 && ks.resident() >= limit
+	tight := limit > 0 && ks.Resident() >= limit
 	if tight != ks.tight.Load() {
 		ks.tight.Store(tight)
 	}
 }
 
-func (ks *Keyspace) resident() int64 {
+// Resident returns the bytes that are held from the system or charged, including the pages of deleted keys.
+func (ks *Keyspace) Resident() int64 {
 	return ks.arena.Resident() + ks.metadata.Load() + ks.external.Total()
 }

@@ -26,7 +26,6 @@ import (
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/multikey"
-	"github.com/cachedserver/cached/server/reserve"
 	"github.com/cachedserver/cached/server/shard"
 	"github.com/cachedserver/cached/server/store"
 	"github.com/cachedserver/cached/server/value"
@@ -121,7 +120,7 @@ func (w *world) boot(i int) {
 		w.t.Fatal(err)
 	}
 	n := &simulated{ks: ks, world: w, clock: clock.New(w.machine(i).wallClock)}
-	n.parts = multikey.NewPool(multikey.Options{Table: w.table, Partitions: parts, Databases: w.databases, Limit: 1 << 30, Charge: ks.Account(reserve.Requests)})
+	n.parts = multikey.NewPool(multikey.Options{Table: w.table, Partitions: parts, Databases: w.databases, Limit: 1 << 30})
 	quiet := slog.New(slog.DiscardHandler)
 	if os.Getenv("CHAOS_LOG") != "" {
 		quiet = slog.New(slog.NewTextHandler(os.Stderr, nil)).With("on", name(i))

@@ -109,7 +109,7 @@ function drawMemory(m) {
   const whole = Math.max(m.max, m.used, 1);
   const saved = m.compression_saved > 0 ? `, ${bytes(m.compression_saved)} saved by compression` : '';
   document.querySelector('#memory small').textContent = `${bytes(m.used)} used${m.max ? ` of ${bytes(m.max)}` : ''}, ${count(m.keys)} keys, ${m.policy}${saved}`;
-  const parts = m.parts.map((p, i) => ({ ...p, shade: shadeOf(i, m.parts.length) })).filter((p, i) => p.bytes > 0 || i === 0);
+  const parts = m.owners.map((p, i) => ({ ...p, shade: shadeOf(i, m.owners.length) })).filter((p, i) => p.bytes > 0 || i === 0);
   const texts = addUp(parts.map((p) => p.bytes), m.used);
   $('parts').setAttribute('aria-label', parts.map((p, i) => `${p.name} ${texts[i]}`).join(', '));
   $('parts').replaceChildren(...parts.map((p, i) => paint(make('i', { title: `${p.name} ${texts[i]}` }), { width: `${100 * p.bytes / whole}%`, background: p.shade })));

@@ -7,7 +7,7 @@
 //   - The collector's headroom (the garbage allowed between two collections) shrinks as the cache fills.
 //   - Before a larger heap may cause evictions, it is collected and its free pages are returned to the system.
 //
-// An Account is updated periodically (Update), and by commands that need much working memory (MakeRoom).
+// An Account is updated periodically (Update), and when a reservation grows (reclaim.go).
 package goheap
 
 import (
@@ -22,7 +22,6 @@ import (
 
 // Log is the replicated log of a cluster node, through which all its evictions pass.
 type Log interface {
-	Partitions() int
 	// Backlog returns the bytes of writes that wait to be applied.
 	Backlog() int64
 	// BoundChanged makes the node check whether it must evict.
@@ -31,16 +30,16 @@ type Log interface {
 
 // Account charges the Go heap to a keyspace.
 type Account struct {
-	ks             *store.Keyspace
-	evictor        evictor
-	started        time.Time    // the origin of all times in ms
-	maxBurstMargin int64        // see burstPeriod
-	offHeap        atomic.Int64 // the part of the keyspace's external charges that is not on the Go heap
-	binary         binaryPages
+	ks      *store.Keyspace
+	log     Log          // nil on a standalone node
+	started time.Time    // the origin of all times in ms
+	offHeap atomic.Int64 // the part of the keyspace's external charges that is not on the Go heap
+	binary  binaryPages
 
 	mu             sync.Mutex // guards the following fields, except pacer.charged
 	policy, pinned int64      // of the last store.Memory
 	postponed      int64      // see postpone
+	skipped        bool       // the last Update left a sudden growth uncharged
 	pacer          pacer
 	load           loadDetector
 }
@@ -48,7 +47,7 @@ type Account struct {
 // NewStandalone returns the Account of a standalone node that started at the given time.
 func NewStandalone(ks *store.Keyspace, started time.Time) *Account {
 	return &Account{
-		ks: ks, evictor: localEvictor{ks}, started: started,
+		ks: ks, started: started,
 		pacer: pacer{runtime: newGoRuntime(), maxPercent: collectPercent},
 	}
 }
@@ -56,7 +55,7 @@ func NewStandalone(ks *store.Keyspace, started time.Time) *Account {
 // NewClustered returns the Account of a cluster node that started at the given time.
 func NewClustered(ks *store.Keyspace, log Log, started time.Time) *Account {
 	return &Account{
-		ks: ks, evictor: leaderEvictor{ks, log}, started: started, maxBurstMargin: maxBurstMargin,
+		ks: ks, log: log, started: started,
 		pacer: pacer{runtime: newGoRuntime(), maxPercent: collectPercentCluster, surcharge: clusterSurcharge},
 	}
 }
@@ -67,14 +66,17 @@ func (a *Account) Charged() int64 { return a.pacer.charged.Load() }
 // AddOffHeap records that delta bytes, which the caller charges to the keyspace, are not on the Go heap.
 func (a *Account) AddOffHeap(delta int64) { a.offHeap.Add(delta) }
 
-// Free returns how many bytes can be allocated without causing evictions. It leaves out the last
-// thirty-second of maxmemory, because a cluster starts evicting before it reaches the limit.
+// Free returns how many bytes can be allocated without causing evictions.
 func (a *Account) Free() int64 {
 	limit := a.ks.MaxMemory()
 	if limit == 0 {
 		return math.MaxInt64
 	}
-	return max(0, -a.ks.Over()-limit/32-a.evictor.backlog())
+	free := -a.ks.Over() - reserve.NearlyFull.Of(limit)
+	if a.log != nil {
+		free -= a.log.Backlog()
+	}
+	return max(free, 0)
 }
 
 // Update paces the collector and charges the heap. nowMs is the time since the node started.
@@ -82,7 +84,12 @@ func (a *Account) Update(mem store.Memory, nowMs int64) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.policy, a.pinned, a.postponed = mem.Policy, mem.Pinned, 0
-	a.update(a.Free(), nowMs)
+	charge := a.measure(a.Free(), nowMs)
+	// A standalone node would evict immediately for an overdraft that is usually garbage by the next update.
+	jumped := a.log == nil && charge-a.Charged()-2*reserve.Slack > a.Free()
+	if a.skipped = jumped && !a.skipped; !a.skipped {
+		a.setCharge(charge)
+	}
 }
 
 // StopPacing undoes the low GOGC of a full cache, because a program that embeds the server outlives it.
@@ -105,7 +112,8 @@ func (a *Account) Reset(runtime Runtime) {
 
 // chargeNow is Update for a command that is about to allocate coming bytes. It takes no stripe, and
 // returns the growth of the charge. A large command waits for its own collections, so they need no pause.
-func (a *Account) chargeNow(coming int64) (grown int64) {
+// burst starts a burstPeriod, for memory that nothing is evicted for in advance.
+func (a *Account) chargeNow(coming int64, burst bool) (grown int64) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	p := &a.pacer
@@ -114,21 +122,23 @@ func (a *Account) chargeNow(coming int64) (grown int64) {
 	a.ks.Charge(reserve.Heap, a.postponed)
 	a.postponed = 0
 	nowMs := time.Since(a.started).Milliseconds()
-	p.burstUntil, p.burstMargin = nowMs+burstPeriod, a.burstMargin()
-	if coming >= minHeadroom/2 {
+	if burst {
+		p.burstUntil, p.burstMargin = nowMs+burstPeriod, a.burstMargin()
+	}
+	if coming >= reserve.GCHeadroom.Min()/2 {
 		p.nextForced = 0
 		defer func() { p.nextForced = nextForced }()
 	}
-	a.update(max(a.Free()-coming, 0), nowMs)
+	a.setCharge(a.measure(max(a.Free()-coming, 0), nowMs))
 	return max(p.charged.Load()-before, 0)
 }
 
 // burstMargin returns the memory to keep free while large values arrive.
 func (a *Account) burstMargin() int64 {
-	if !a.ks.Evicts() {
+	if a.log == nil || !a.ks.Evicts() {
 		return 0
 	}
-	return min(a.ks.MaxMemory()/burstShare, a.maxBurstMargin)
+	return reserve.Burst.Of(a.ks.MaxMemory())
 }
 
 // postpone takes back a charge for which nothing could be evicted. The memory is probably garbage by
@@ -142,15 +152,19 @@ func (a *Account) postpone(bytes int64) {
 	a.ks.Charge(reserve.Heap, -bytes)
 }
 
-// update must be called with a.mu held.
-func (a *Account) update(free, nowMs int64) {
+// measure paces the collector, and returns the charge that is due. It must be called with a.mu held.
+func (a *Account) measure(free, nowMs int64) int64 {
 	p := &a.pacer
 	if p.excess = 0; !a.ks.Evicts() {
 		p.excess = max(a.ks.Over(), 0)
 	}
-	charge := p.update(a.ks.MaxMemory(), free, nowMs, func() int64 {
+	p.reserved = a.ks.Reservations().Granted()
+	return p.update(a.ks.MaxMemory(), free, nowMs, func() int64 {
 		// The keyspace already counts its eviction metadata, which is on the Go heap.
-		return a.policy + max(0, a.ks.Charged()-p.charged.Load()-a.pinned-a.offHeap.Load())
+		return a.policy + max(0, a.ks.Charged()-a.ks.ChargedTo(reserve.Requests)-p.charged.Load()-a.pinned-a.offHeap.Load())
 	})
-	a.ks.Charge(reserve.Heap, charge-p.charged.Swap(charge))
+}
+
+func (a *Account) setCharge(charge int64) {
+	a.ks.Charge(reserve.Heap, charge-a.pacer.charged.Swap(charge))
 }

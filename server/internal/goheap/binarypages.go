@@ -1,6 +1,9 @@
 package goheap
 
-import "github.com/cachedserver/cached/server/internal/process"
+import (
+	"github.com/cachedserver/cached/server/internal/process"
+	"github.com/cachedserver/cached/server/reserve"
+)
 
 // The binary's resident pages are the largest part of the 24 MiB by which RSS may exceed maxmemory. A page stays
 // resident after a single use, so startup, elections and resyncs can together map 15 MiB within seconds. Unlike the
@@ -8,7 +11,7 @@ import "github.com/cachedserver/cached/server/internal/process"
 const (
 	rssAllowance = 24 << 20
 	// rssLead is how far below the limit the pages are released. The Go heap can grow by this much between two samples.
-	rssLead = 2 * minHeadroom
+	rssLead = 2 * reserve.Slack
 	// minBinaryPages is less than a node's working set, so releasing that little would only cause page faults.
 	minBinaryPages = 6 << 20
 )

@@ -2,6 +2,8 @@ package goheap
 
 import (
 	"sync/atomic"
+
+	"github.com/cachedserver/cached/server/reserve"
 )
 
 const (
@@ -10,20 +12,14 @@ const (
 	collectPercentCluster = 100
 	minCollectPercent     = 5
 
-	// A full cache leaves the collector 1/headroomShare of maxmemory, and at least minHeadroom.
-	headroomShare = 80
-	minHeadroom   = 2 << 20
-
 	// Allowance is the part of the Go heap that is not charged. With the runtime's metadata and the
 	// binary's pages it makes up the 24 MiB by which RSS may exceed maxmemory.
 	// A cluster node runs more of the binary, and its heap changes faster between two updates.
 	Allowance        = 6 << 20
 	clusterSurcharge = 2 << 20
 	// Large values arrive faster than a cluster evicts. For burstPeriod after one, a cluster node
-	// keeps 1/burstShare of maxmemory free, and at most maxBurstMargin.
-	burstPeriod    = 3000 // ms
-	burstShare     = 32
-	maxBurstMargin = 4 << 20
+	// keeps reserve.Burst free.
+	burstPeriod = 3000 // ms
 	// heapOfTheRest is what the runtime's memory limit allows beyond client buffers.
 	heapOfTheRest = 20 << 20
 
@@ -39,6 +35,8 @@ type pacer struct {
 	charged atomic.Int64 // any goroutine may read it
 
 	excess              int64 // bytes above maxmemory that no eviction will free
+	reserved            int64 // bytes that requests have reserved
+	prepaid             int64 // the part of the heap that those reservations pay for
 	runtime             Runtime
 	percent, maxPercent int64
 	surcharge           int64 // subtracted from Allowance
@@ -51,12 +49,12 @@ type pacer struct {
 
 // update returns the new charge. buffers returns the bytes of the heap that their owners have charged already.
 func (p *pacer) update(maxMemory, free, nowMs int64, buffers func() int64) int64 {
-	stats, charged := p.runtime.Read(), p.charged.Load()
+	stats, charged := p.runtime.Read(), p.charged.Load()+min(p.prepaid, p.reserved)
 	if stats.Cycles != p.cycles || p.idleWait == 0 {
 		p.cycles, p.idleSince, p.idleWait = stats.Cycles, nowMs, minIdleWait
 	}
 	// The cost of a collection grows with the memory to scan, so the headroom does too.
-	headroom := max(minHeadroom, maxMemory/headroomShare, stats.Scanned/2)
+	headroom := max(reserve.GCHeadroom.Of(maxMemory), stats.Scanned/2)
 	// If keys cannot make room for the garbage, the collector runs up to four times as often instead.
 	headroom = max(headroom-p.excess, headroom/4)
 	p.pace(stats.Live, max(headroom, free/2))
@@ -80,7 +78,10 @@ func (p *pacer) update(maxMemory, free, nowMs int64, buffers func() int64) int64
 		due = min(due, stats.Held+tolerated-buffers()-allowance)
 	}
 	// A small drop is followed slowly, because the heap is likely to grow back before the next update.
-	return max(0, due, min(charged-headroom/64, due+headroom))
+	due = max(0, due, min(charged-headroom/64, due+headroom))
+	// Reservations pay only for growth, because their owners may not have allocated yet.
+	p.prepaid = min(max(due-p.charged.Load(), 0), p.reserved)
+	return due - p.prepaid
 }
 
 // pace sets GOGC so that the heap grows by about headroom between collections. It skips small changes,

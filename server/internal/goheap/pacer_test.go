@@ -72,7 +72,7 @@ func TestIdleHeapIsCollectedWithBackoff(t *testing.T) {
 	}
 }
 
-func TestMakeRoomReportsAndPostponesWhatItCannotEvict(t *testing.T) {
+func TestReclaimPostponesWhatItCannotEvict(t *testing.T) {
 	ks, err := store.Open(store.Options{Databases: 1, MaxMemory: 64 << 20, Policy: "noeviction"})
 	if err != nil {
 		t.Fatal(err)
@@ -80,17 +80,45 @@ func TestMakeRoomReportsAndPostponesWhatItCannotEvict(t *testing.T) {
 	defer ks.Close()
 	a := NewStandalone(ks, time.Now())
 	a.Reset(&modelHeap{live: Allowance + 8<<20})
-	if missing := a.MakeRoom(1<<20, true, true); missing != 0 || a.Charged() != 8<<20 || ks.Charged() != 8<<20 {
-		t.Errorf("with free memory: %d bytes missing, %d charged", missing, a.Charged())
+	if a.Reclaim(1<<20, true); a.Charged() != 8<<20 || ks.Charged() != 8<<20 {
+		t.Errorf("with free memory: %d bytes are charged", a.Charged())
 	}
 	a.Reset(nil)
-	if missing := a.MakeRoom(100<<20, true, true); missing < 44<<20 || a.Charged() != 0 || ks.Charged() != 0 {
-		t.Errorf("beyond maxmemory: %d bytes missing, %d charged", missing, a.Charged())
+	if a.Reclaim(100<<20, true); a.Charged() != 0 || ks.Charged() != 0 {
+		t.Errorf("beyond maxmemory: %d bytes are charged", a.Charged())
 	}
 }
 
 func TestRuntimeReportsTheHeap(t *testing.T) {
 	if held := newGoRuntime().Read().Held; held < 100<<10 {
 		t.Errorf("the Go heap holds %d bytes", held)
+	}
+}
+
+func TestReservationsPayOnlyForHeapGrowth(t *testing.T) {
+	heap := &modelHeap{live: Allowance + 4<<20}
+	p := pacer{runtime: heap, maxPercent: collectPercent}
+	for i, step := range []struct{ reserved, allocated, want int64 }{{0, 0, 4}, {8, 0, 4}, {8, 6, 4}, {8, 5, 7}, {0, 0, 15}} {
+		p.reserved = step.reserved << 20
+		heap.live += step.allocated << 20
+		p.charged.Store(p.update(64<<20, 32<<20, 0, func() int64 { return 0 }))
+		if got := p.charged.Load(); got != step.want<<20 {
+			t.Errorf("step %d: %d bytes are charged, want %d MiB", i, got, step.want)
+		}
+	}
+}
+
+func TestSuddenGrowthIsChargedOnlyIfItLasts(t *testing.T) {
+	ks, err := store.Open(store.Options{Databases: 1, MaxMemory: 16 << 20})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer ks.Close()
+	a := NewStandalone(ks, time.Now())
+	a.Reset(&modelHeap{live: Allowance + 32<<20})
+	for i, want := range []int64{0, 32 << 20} {
+		if a.Update(store.Memory{}, int64(100*i)); a.Charged() != want {
+			t.Errorf("update %d charged %d bytes, want %d", i, a.Charged(), want)
+		}
 	}
 }

@@ -43,6 +43,9 @@ func (s *Snapshot) writeMemory(f *fields) {
 		name := reserve.Class(class).String()
 		f.ints("mem_account_"+name, bytes)
 	}
+	r := m.Reservations
+	f.ints("cached_reservations", r.Reservations, "cached_reservations_waiting", r.Waiting, "cached_reservation_overdraft_bytes", r.Overdraft,
+		"cached_reservation_waits_total", r.Waits, "cached_reservation_timeouts_total", r.Timeouts)
 }
 
 // bytesPerState is the approximate size of a Lua state that has not run a script.

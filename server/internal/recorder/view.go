@@ -1,6 +1,8 @@
 package recorder
 
 import (
+	"slices"
+
 	"github.com/cachedserver/cached/server/activity"
 	"github.com/cachedserver/cached/server/internal/info"
 	"github.com/cachedserver/cached/server/reserve"
@@ -51,14 +53,18 @@ func (r *Recorder) memoryParts(v *info.Usage) activity.Memory {
 	memory := activity.Memory{
 		Used: m.Used, Max: r.o.Keyspace.MaxMemory(), Resident: v.Process.RSS, Policy: r.o.Config.String("maxmemory-policy"), Keys: m.Keys,
 		Saved: m.Compression.Saved,
-		Parts: []activity.Part{
+		Owners: []activity.Part{
 			{Name: "keys and values", Bytes: m.Pages - m.Free + m.Large},
 			{Name: "index", Bytes: m.Index + m.Handles},
 			{Name: "eviction", Bytes: m.Policy},
 		},
 	}
+	heap := r.o.Keyspace.ChargedTo(reserve.Heap)
+	memory.Parts = append(slices.Clone(memory.Owners),
+		activity.Part{Name: "clients and buffers", Bytes: m.External - heap - m.Compression.Overhead}, activity.Part{Name: "runtime", Bytes: heap})
+	memory.Parts[0].Bytes += m.Compression.Overhead
 	for class, bytes := range m.Accounts {
-		memory.Parts = append(memory.Parts, activity.Part{Name: accountLabel(reserve.Class(class)), Bytes: bytes})
+		memory.Owners = append(memory.Owners, activity.Part{Name: accountLabel(reserve.Class(class)), Bytes: bytes})
 	}
 	return memory
 }

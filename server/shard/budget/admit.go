@@ -14,6 +14,17 @@ func (pl *Planner) MaxWrite(p int, prefix string) int64 {
 	return most
 }
 
+// LargestEviction returns the most that every replica of a partition evicts for one write.
+func (pl *Planner) LargestEviction(p int) int64 {
+	most := int64(math.MaxInt64)
+	for i := range pl.limits {
+		if l := &pl.limits[i]; l.prefix == "" && l.covers[p] {
+			most = min(most, l.largest)
+		}
+	}
+	return most
+}
+
 // Feasible reports whether evictions can make room for a write.
 func (pl *Planner) Feasible(w Write) bool {
 	return pl.within(w, (*limit).maxWrite)

@@ -84,7 +84,7 @@ func (pl *Planner) Reports(periodic bool) (list []Message) {
 // reportDue reports whether the other nodes' view of this node is too old. During a shortfall
 // any difference matters, because two leaders could each believe that it is the other's turn.
 func (pl *Planner) reportDue() bool {
-	if pl.mustReport || pl.self.maxMemory != pl.sent.maxMemory {
+	if pl.mustReport || pl.self.maxMemory != pl.sent.maxMemory || pl.self.reserving != pl.sent.reserving {
 		return true
 	}
 	lost := pl.sent.savings.total() - pl.self.savings.total() // overwriting compressed values changes no size

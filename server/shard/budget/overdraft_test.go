@@ -9,16 +9,24 @@ import (
 	"github.com/cachedserver/cached/server/store"
 )
 
-func TestWritesContinueWhileEvictionsMakeRoomForANewReplica(t *testing.T) {
+func TestWritesContinueWhileEvictionsMakeRoomForANewReplica(t *testing.T)  { testOverdraft(t, false) }
+func TestWritesContinueWhileEvictionsMakeRoomForAReservation(t *testing.T) { testOverdraft(t, true) }
+
+func testOverdraft(t *testing.T, reservation bool) {
 	const incoming, evicted, write = testMemory / 4, 64 << 10, 1 << 10
 	pl, stored := New("a", 1, 2), testMemory-reserve.EvictAhead.Of(testMemory)
 	topology := &cluster.Topology{Partitions: []cluster.Partition{{Leader: "a", Replicas: []cluster.Replica{{Node: "a", Role: meta.Voter}}}, {}}}
+	var reserving int64
 	update := func() {
-		pl.Update(Local{MaxMemory: testMemory, Capacity: testMemory, Groups: []store.Group{{Evicts: true}}, Topology: topology,
+		pl.Update(Local{MaxMemory: testMemory, Capacity: testMemory - reserving, Reserving: reserving, Groups: []store.Group{{Evicts: true}}, Topology: topology,
 			Led: []Partition{{0, []Usage{{Stored: stored, Evictable: stored}}}, {1, []Usage{{Stored: incoming}}}}})
 	}
 	update()
-	topology.Partitions[1].Replicas = []cluster.Replica{{Node: "a", Role: meta.Learner}}
+	if reservation {
+		reserving = incoming
+	} else {
+		topology.Partitions[1].Replicas = []cluster.Replica{{Node: "a", Role: meta.Learner}}
+	}
 	update()
 	for round := range 3 * incoming / evicted { // clients take all the room that they get
 		before := stored
@@ -33,6 +41,6 @@ func TestWritesContinueWhileEvictionsMakeRoomForANewReplica(t *testing.T) {
 		update()
 	}
 	if stored+incoming > testMemory {
-		t.Errorf("the new replica still lacks %d bytes", stored+incoming-testMemory)
+		t.Errorf("%d bytes are still missing", stored+incoming-testMemory)
 	}
 }

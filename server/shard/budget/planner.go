@@ -22,6 +22,7 @@ type Local struct {
 	Groups    []store.Group
 	MaxMemory int64 // 0: unlimited
 	Capacity  int64
+	Reserving int64 // bytes that Capacity omits for reservations that still wait for eviction
 	Savings   Savings
 	Led       []Partition // the partitions that this node leads
 	Followed  []Partition // its other replicas; used while no leader reports them
@@ -80,7 +81,7 @@ func (pl *Planner) node(id cluster.NodeID) *node {
 func (pl *Planner) Update(local Local) {
 	pl.local = local
 	pl.self.maxMemory, pl.self.capacity, pl.self.partitions = local.MaxMemory, local.Capacity, local.Led
-	pl.self.savings, pl.self.heardAt = local.Savings, local.Now
+	pl.self.savings, pl.self.reserving, pl.self.heardAt = local.Savings, local.Reserving, local.Now
 	if !local.Legacy {
 		pl.self.legacy = nil
 	}

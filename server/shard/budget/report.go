@@ -83,7 +83,8 @@ type report struct {
 	since      int64 // ms; when the announced write began to wait
 	announced  Write // zero: no write is waiting
 	partitions []Partition
-	savings    Savings // omitted if zero
+	savings    Savings // omitted if it and reserving are zero
+	reserving  int64   // see Local.Reserving; omitted if zero
 }
 
 var errMalformed = errors.New("budget: malformed memory report")
@@ -104,7 +105,13 @@ func (r *report) encode() []byte {
 			b = binary.LittleEndian.AppendUint64(b, u.Coldness)
 		}
 	}
-	return r.savings.appendTo(b)
+	if r.reserving > 0 {
+		return appendVarints(r.savings.appendTo(b), r.reserving)
+	}
+	if r.savings.Enabled || len(r.savings.Replicas) > 0 {
+		return r.savings.appendTo(b)
+	}
+	return b
 }
 
 // decodeReport ignores trailing bytes, so that a later release can add fields.
@@ -129,7 +136,10 @@ func decodeReport(body []byte, partitions int) (report, error) {
 		}
 		r.partitions = append(r.partitions, p)
 	}
-	if r.savings = readSavings(&d); d.Bad {
+	if r.savings = readSavings(&d); d.More() {
+		r.reserving = max(d.Varint(), 0)
+	}
+	if d.Bad {
 		return report{}, errMalformed
 	}
 	return r, nil

@@ -74,11 +74,8 @@ func (pl *Planner) savingOnMissing(p int, missing, achieved int64) (saved int64)
 	return saved
 }
 
-// appendTo adds the savings to a report. It adds nothing for a node that does not use compression.
+// appendTo adds the savings to a report.
 func (s Savings) appendTo(b []byte) []byte {
-	if !s.Enabled && len(s.Replicas) == 0 {
-		return b
-	}
 	b = pack.AppendUvarints(pack.AppendFlag(b, s.Enabled), uint64(len(s.Replicas)))
 	for _, r := range s.Replicas {
 		b = appendVarints(b, int64(r.Partition), r.Size, r.Saved)

@@ -185,6 +185,7 @@ func (c *Controller) wake() {
 type Plan interface {
 	Limits() int
 	MaxWrite(p int, prefix string) int64
+	LargestEviction(p int) int64
 	Reported(p int) (bytes int64, coldness uint64)
 }
 

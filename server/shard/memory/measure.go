@@ -54,6 +54,9 @@ func (c *Controller) measure(ranked bool) budget.Local {
 	local := budget.Local{Now: nowMs(), Topology: c.cluster.Topology(), Groups: c.ks.Groups(),
 		MaxMemory: c.ks.MaxMemory(), Legacy: c.cluster.Feature() < meta.FeatureRelease6}
 	local.Capacity = c.ks.Capacity() - budget.Margin(local.MaxMemory, c.ks.Charged(), c.ks.Evicts())
+	if c.cluster.Feature() >= meta.FeatureRelease7 {
+		local.Reserving = c.ks.Reservations().Pending()
+	}
 	for p, part := range local.Topology.Partitions {
 		switch a := &c.accounts[p]; {
 		case a.part.Leads():

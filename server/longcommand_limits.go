@@ -1,0 +1,79 @@
+package server
+
+import (
+	"time"
+
+	"github.com/cachedserver/cached/server/command"
+	"github.com/cachedserver/cached/server/reserve"
+)
+
+const (
+	// requestSlack is the part of the clients' memory that the largest request leaves for other buffers.
+	requestSlack = 64 << 10
+	// deletionLag delays a refusal, because a follower applies deletions after they were acknowledged.
+	deletionLag = 200 * time.Millisecond
+)
+
+// checkLongSize refuses a command as soon as its next argument is announced, if that makes it too large.
+// The argument is then discarded as it arrives, so nothing is evicted for it.
+func (s *session) checkLongSize(long *longCommand) {
+	if long.refusal != nil {
+		return
+	}
+	start, length, _ := s.parser.Pending()
+	values := int64(long.omitted + length)
+	if limit := s.requestLimit(); limit > 0 && values+int64(start) > limit {
+		long.refuse(errRequestTooLarge(values+int64(start), limit, s.srv.ks.MaxMemory()))
+	} else if long.cmd.Is(command.Write) {
+		if err := s.srv.mode.checkWriteSize(values); err != nil {
+			long.refuse(err)
+		}
+	}
+}
+
+// requestLimit returns the size of the largest request that maxmemory allows; 0 is no limit.
+func (s *session) requestLimit() int64 {
+	srv := s.srv
+	if srv.ks.MaxMemory() == 0 {
+		return 0
+	}
+	limit := reserve.PartialRequests.Of(srv.ks.MaxMemory())
+	if srv.config.Int("maxmemory-clients") == 0 && !s.settings.NoEvict() { // if set, it closes the client as in Redis
+		limit = min(limit, srv.clientMemory.bound.Load())
+	}
+	return limit - requestSlack
+}
+
+// admitLong reports whether keys may be evicted for a long command. It refuses a write that cannot fit, before
+// they are evicted in vain.
+func (s *session) admitLong(long *longCommand) bool {
+	srv, size := s.srv, int64(long.omitted)
+	if !srv.ks.Evicts() || srv.loads() || srv.isReplica() {
+		return false
+	}
+	if !long.cmd.Is(command.DenyOOM) {
+		return s.scripted(long.cmd) // it may not write at all, so it is not refused
+	}
+	if long.fitting >= size {
+		return true
+	}
+	free := long.buffered + srv.ks.ChargedTo(reserve.Requests) - srv.ks.Over()
+	switch most := srv.mode.largestWrite(free, srv.ks.Evictable()); {
+	case size <= most:
+		long.fitting = size
+	case long.delayed:
+		long.refuse(errWriteCannotFit(size, max(most, 0)))
+	default:
+		long.delayed = true
+		s.conn.Park()
+		time.AfterFunc(deletionLag, s.conn.Wake)
+	}
+	return long.fitting == size
+}
+
+// refuse discards the command's arguments. The client gets err when the command is complete.
+func (long *longCommand) refuse(err error) {
+	long.refusal = err
+	long.releaseBuffers()
+	long.session.reservation.Release()
+}

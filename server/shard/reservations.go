@@ -1,0 +1,177 @@
+package shard
+
+import (
+	"cmp"
+	"encoding/binary"
+	"slices"
+	"time"
+
+	"github.com/cachedserver/cached/cluster"
+	"github.com/cachedserver/cached/cluster/meta"
+	"github.com/cachedserver/cached/protocol/pack"
+	"github.com/cachedserver/cached/server/command"
+	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/reserve"
+)
+
+// A read or a transaction that runs out of memory unwinds (command.Unwind), and waits here without holding a
+// lock. Other nodes may need memory for it too: the replicas that will receive its writes, or the node that will
+// receive its reply. callReserve asks them, with this body:
+//
+//	bytes / reserveUnit | ID | bytes that will be stored
+//
+// A size of 0 releases the reservation. Before meta.FeatureRelease7 the body has only the size, and the
+// receiver frees the memory without keeping it.
+
+const (
+	reserveUnit = 3
+	// remoteLifetime is how long a node keeps a reservation for a peer, which may have failed.
+	remoteLifetime = 3 * time.Second
+)
+
+// memoryWait returns how long one attempt waits for memory.
+func (l *Log) memoryWait() time.Duration { return l.timeout() / 2 }
+
+// peerReservations is the memory that one request holds on other nodes.
+type peerReservations struct {
+	id    uint64
+	nodes []cluster.NodeID
+}
+
+// acquire waits for the memory that made an attempt unwind, here and on the given nodes. The request continues
+// even if one of them has none.
+func (l *Log) acquire(a *command.Attempt, held *peerReservations, nodes []cluster.NodeID, stored int64) {
+	bytes, _ := a.Needed()
+	deadline := time.Now().Add(l.memoryWait())
+	a.Acquire(deadline)
+	if len(nodes) == 0 || l.cluster.Feature() < meta.FeatureRelease6 {
+		return
+	}
+	body := binary.AppendUvarint(nil, uint64(bytes/reserveUnit))
+	if l.cluster.Feature() >= meta.FeatureRelease7 {
+		held.id = cmp.Or(held.id, l.origin+l.long.Add(1))
+		held.nodes = slices.Compact(slices.Sorted(slices.Values(append(held.nodes, nodes...))))
+		body = pack.AppendUvarints(body, held.id, uint64(stored))
+	}
+	answered := make(chan struct{}, len(nodes))
+	for _, node := range nodes {
+		l.cluster.CallAsync(node, callReserve, body, func([]byte, error) { answered <- struct{}{} })
+	}
+	a.Blocked(func() {
+		late := time.After(time.Until(deadline))
+		for range nodes {
+			select {
+			case <-answered:
+			case <-late:
+				return
+			}
+		}
+	})
+}
+
+// releasePeers releases the reservations of a request on other nodes.
+func (l *Log) releasePeers(held *peerReservations) {
+	for _, node := range held.nodes {
+		l.cluster.Cast(node, callReserve, pack.AppendUvarints(nil, 0, held.id, 0))
+	}
+}
+
+// acquireForTransaction is acquire for a transaction that had locked its home and the other given partitions.
+func (l *Log) acquireForTransaction(t *engine.Batch, held *peerReservations, home int, others []*heldPartition) {
+	var nodes []cluster.NodeID
+	bytes, replicated := t.Attempt.Needed()
+	for p, part := range l.cluster.Topology().Partitions {
+		if !replicated || p != home && !slices.ContainsFunc(others, func(h *heldPartition) bool { return h.p == p }) {
+			continue
+		}
+		for _, r := range part.Replicas {
+			if r.Node != l.cluster.ID() && l.cluster.Responds(r.Node) && !slices.Contains(nodes, r.Node) {
+				nodes = append(nodes, r.Node)
+			}
+		}
+	}
+	l.acquire(&t.Attempt, held, nodes, bytes/reserve.Replicated.Copies())
+}
+
+// readOrUnwind runs a read on the caller's thread. It returns false if the read must wait for memory.
+func readOrUnwind(e *engine.Engine, c *engine.Call) bool {
+	c.Budget.Own.OnShortage = command.Unwind
+	e.Read(c)
+	return endLocalRead(c)
+}
+
+// endLocalRead reports whether a read has finished. Otherwise it runs again as a batch, with that batch's reservation.
+func endLocalRead(c *engine.Call) (finished bool) {
+	a := &c.Budget.Own
+	if a.OnShortage = command.Overdraw; !a.Unwound() {
+		return true
+	}
+	a.Reservation.Release()
+	a.Begin(0)
+	return false
+}
+
+// largeRead is the memory of a read-only batch that has used a reservation.
+type largeRead struct {
+	attempt command.Attempt
+	peers   peerReservations
+}
+
+func (b *batch) unwound() bool { return b.large != nil && b.large.attempt.Unwound() }
+
+// keepReservation moves the reader's reservation to a batch, which releases it once the answer is delivered.
+func (pt *partition) keepReservation(r *reader, b *batch) {
+	large, done := &largeRead{attempt: r.call.Budget.Own}, b.done
+	r.reservation = new(reserve.Reservation).Init(pt.log.ks.Reservations())
+	b.large, b.done = large, func(b *batch, err error) {
+		b.large, b.done = nil, done
+		done(b, err)
+		large.attempt.Reservation.Release()
+		pt.log.releasePeers(&large.peers)
+	}
+}
+
+// retryRead acquires the memory that a read-only batch needs, and runs the batch again.
+func (pt *partition) retryRead(b *batch) {
+	b.answer = nil
+	started := pt.log.background.begin(func() {
+		var origin []cluster.NodeID
+		if b.from != "" {
+			origin = append(origin, b.from)
+		}
+		pt.log.acquire(&b.large.attempt, &b.large.peers, origin, 0)
+		pt.read(b)
+	})
+	if !started {
+		b.done(b, errNotLogged)
+	}
+}
+
+// serveReserve reserves or releases memory for a request that runs on another node.
+func (l *Log) serveReserve(_ cluster.NodeID, body []byte, reply func([]byte)) {
+	d := pack.Reader{Rest: body}
+	bytes := reserveUnit * int64(min(d.Uvarint(), uint64(reserve.Eviction.Of(l.ks.MaxMemory())/reserveUnit)))
+	id, stored, kept := l.origin+l.long.Add(1), int64(0), d.More()
+	if kept {
+		id, stored = d.Uvarint(), int64(min(d.Uvarint(), uint64(bytes)))
+	}
+	if d.Bad || bytes == 0 || !l.up.Load() {
+		l.peerMemory.Release(id)
+		reply(nil)
+		return
+	}
+	granted := make(chan struct{})
+	need := reserve.Need{Bytes: bytes, Deadline: time.Now().Add(l.memoryWait()), Expedited: true}
+	r := l.peerMemory.Request(id, need, l.memoryWait()+remoteLifetime, func() { close(granted) })
+	started := l.background.begin(func() {
+		<-granted
+		if r.Spend(stored); !kept {
+			l.peerMemory.Release(id)
+		}
+		reply(nil)
+	})
+	if !started {
+		l.peerMemory.Release(id)
+		reply(nil)
+	}
+}

@@ -1,0 +1,73 @@
+package store
+
+import "github.com/cachedserver/cached/server/reserve"
+
+// This file frees memory for a running command. The command may hold stripes, so nothing here waits
+// for a stripe, and the keys of a locked stripe are neither evicted nor moved.
+
+// Reservations returns the pool from which requests reserve their temporary memory.
+func (ks *Keyspace) Reservations() *reserve.Pool { return ks.reservations }
+
+// Evictable returns the bytes that the policies may evict, after compression.
+func (ks *Keyspace) Evictable() int64 {
+	if !ks.Evicts() {
+		return 0
+	}
+	stored := ks.Dataset()
+	uncompressed, protected := stored+ks.Saved(), int64(0)
+	for _, g := range ks.Groups() {
+		for p := range max(ks.Partitions(), 1) {
+			protected += ks.Protected(p, g.Prefix)
+		}
+	}
+	return max(stored-int64(float64(protected)*float64(stored)/float64(max(uncompressed, 1))), 0)
+}
+
+// EvictUnlocked evicts from unlocked stripes until it has freed limit bytes, or coming more bytes fit into
+// maxmemory. It stops if most stripes are locked, because the rest would lose their hot keys.
+func (ks *Keyspace) EvictUnlocked(limit, coming int64) (freed int64) {
+	locked := map[*stripe]bool{}
+	evict := func(p pool) bool {
+		for 2*len(locked) <= len(ks.stripes) {
+			s, g, next := ks.coldest(p, locked)
+			if s == nil {
+				break
+			}
+			if !s.mu.TryLock() {
+				locked[s] = true
+				continue
+			}
+			before := s.dataset - s.saved
+			evicted := s.evictLocked(g, next)
+			freed += before - (s.dataset - s.saved)
+			s.mu.Unlock()
+			if evicted {
+				return true
+			}
+		}
+		return false
+	}
+	for freed < limit && ks.Over()+coming > 0 && ks.tryPools(evict) {
+	}
+	return freed
+}
+
+// TryCompact does one step of returning the free memory of unlocked stripes to the system. It reports whether
+// another step is useful to make coming more bytes fit, and whether it skipped a locked stripe. The stripe with the
+// most to release is often locked, because background maintenance is working on it.
+func (ks *Keyspace) TryCompact(coming int64) (more, skipped bool) {
+	if limit := ks.maxMemory.Load(); limit == 0 || ks.Resident()+coming < limit {
+		return false, false
+	}
+	ks.updateTight()
+	for i := range ks.stripes {
+		if s := &ks.stripes[i]; s.mu.TryLock() {
+			more = s.maintainLocked(true) || more
+			s.mu.Unlock()
+		} else {
+			skipped = true
+		}
+	}
+	more = ks.empty(pagesStep) || more
+	return ks.arena.Release(releaseStep) || more, skipped
+}
