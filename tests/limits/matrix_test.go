@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"os"
+	"regexp"
 	"runtime"
 	"slices"
 	"strings"
@@ -20,6 +21,8 @@ import (
 )
 
 var matrixMode = flag.String("matrix", "", "check: compare with "+matrixFile+"; record: raise its figures to those of this run")
+
+var matrixRoutes = flag.String("routes", "", "a regular expression that selects the routes of the matrix")
 
 const (
 	matrixFile      = "testdata/memory-matrix.txt"
@@ -42,7 +45,8 @@ func TestMemoryMatrix(t *testing.T) {
 		t.Skip("needs an idle Linux machine; run it with make matrix")
 	}
 	recording := *matrixMode == "record"
-	recorded := readMatrix(t, recording)
+	recorded, selected := readMatrix(t, recording), regexp.MustCompile(*matrixRoutes)
+	routes := slices.DeleteFunc(slices.Clone(routes), func(r route) bool { return !selected.MatchString(r.name) })
 	for _, kind := range []string{"standalone", "standalone-appendonly", "cluster", "cluster-appendonly"} {
 		t.Run(kind, func(t *testing.T) {
 			d, cells := startDeployment(t, kind), float64(len(routes)*len(matrixLoads))
@@ -64,6 +68,7 @@ func TestMemoryMatrix(t *testing.T) {
 					meanRise.evicted += (got.evicted - want.evicted) / cells
 				}
 			}
+			t.Logf("mean change: %+.1f MiB of peak RSS, %+.1f MiB evicted", meanRise.peakRSS, meanRise.evicted)
 			if !recording && meanRise.exceeds(outcome{}, meanSlackMiB) {
 				t.Errorf("on average, peak RSS is %.1f MiB above the record, and %.1f MiB more are evicted", meanRise.peakRSS, meanRise.evicted)
 			}

@@ -95,6 +95,7 @@ func TestAnUpgradeUnderLoad(t *testing.T) {
 				noError(t, n.Restart())
 				if tc.full {
 					next = fillUntilEviction(t, n, next)
+					copyLargeValue(t, c)
 				}
 				l.wrote(1000)
 				noError(t, c.VerifyReplicas(testcluster.Timeout))
@@ -106,6 +107,22 @@ func TestAnUpgradeUnderLoad(t *testing.T) {
 			l.check(c.Node(0))
 		})
 	}
+}
+
+// copyLargeValue makes every node of a full cluster ask the others for temporary memory.
+func copyLargeValue(t *testing.T, c *testcluster.Cluster) {
+	t.Helper()
+	value, first := strings.Repeat("v", 3<<20), c.Node(0).Client(t)
+	must(t, first, "PREFIX", "SET", "large:", "POLICY", "noeviction")
+	must(t, first, "SET", "large:{a}", value)
+	for _, n := range c.Nodes() {
+		client := n.Client(t)
+		must(t, client, "BITOP", "OR", "large:{b}", "large:{a}")
+		if got, err := client.Do("GET", "large:{b}"); got != value {
+			t.Errorf("the copy differs on %s: %v", n.ID, err)
+		}
+	}
+	must(t, first, "DEL", "large:{a}", "large:{b}")
 }
 
 // checkNodesBehind checks that the status of an upgraded node names exactly the nodes that still run the old version.

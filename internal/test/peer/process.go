@@ -281,6 +281,11 @@ func Run(t testing.TB, s Spec) *Process {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {
+		select {
+		case <-p.done:
+		default:
+			CheckReleased(t, p.Addr, "")
+		}
 		p.Kill()
 		switch why := p.Crash(); {
 		case why != "":

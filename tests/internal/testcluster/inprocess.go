@@ -83,7 +83,12 @@ func (c *InProcess) Listen(dir string, args ...string) *server.Server {
 	if err := srv.Listen(); err != nil {
 		c.T.Fatal(err)
 	}
-	c.T.Cleanup(func() { CloseServers(time.Second, srv) })
+	c.T.Cleanup(func() {
+		CloseServers(time.Second, srv)
+		if s := srv.Reservations(); s.Reservations != 0 {
+			c.T.Errorf("memory is still reserved: %+v", s)
+		}
+	})
 	return srv
 }
 

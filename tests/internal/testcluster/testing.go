@@ -29,6 +29,9 @@ func Prepare(t testing.TB, o Options) *Cluster {
 	}
 	t.Cleanup(func() {
 		defer c.Close()
+		for _, n := range c.responsive() {
+			peer.CheckReleased(t, n.Addr(), n.password())
+		}
 		c.Kill()
 		for _, n := range c.Nodes() {
 			if report := n.Crash(); report != "" {

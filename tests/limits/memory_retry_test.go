@@ -1,0 +1,82 @@
+package limits
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/cachedserver/cached/internal/test/suite"
+	"github.com/cachedserver/cached/tests/internal/harness"
+	"github.com/cachedserver/cached/tests/internal/testcluster"
+)
+
+// A request that lacks memory on a full cluster is rolled back and runs again.
+func TestRequestsThatRunOutOfMemoryInACluster(t *testing.T) {
+	suite.Long(t)
+	nodes := testcluster.Run(t, testcluster.Options{Nodes: 3, Args: []string{"--maxmemory", "96mb"}})
+	if err := nodes.AwaitSettled(testcluster.Timeout); err != nil {
+		t.Fatal(err)
+	}
+	const a, b, piece = "kept:{a}", "kept:{b}", "kept:{a}piece" // in partitions 15 and 3
+	cache := &fullCache{t: t, client: nodes.Node(0).Client(t)}
+	cache.expect("OK", "PREFIX", "SET", "kept:", "POLICY", "noeviction")
+	cache.expect("1", "HSET", piece, "f", randomText(100_000))
+	waits := func() (sum int) {
+		for _, n := range nodes.Nodes() {
+			info, _ := n.Client(t).Info("memory")
+			count, _ := strconv.Atoi(info["cached_reservation_waits_total"])
+			sum += count
+		}
+		return sum
+	}
+	const count = "redis.call('INCR', KEYS[1]) redis.call('INCR', KEYS[2]) "
+
+	for i, second := range []string{a + "2", b} { // one partition, then two
+		cache.client = nodes.Node(i).Client(t)
+		cache.expect("OK", "MSET", a, "0", second, "0")
+		subscriber := nodes.Node(2).Client(t)
+		harness.Must(t, subscriber, "SUBSCRIBE", second)
+
+		cache.fill()
+		before := waits()
+		cache.expect("OK", "WATCH", a, second)
+		cache.expect("OK", "MULTI")
+		cache.expect("QUEUED", "EVAL", count+"redis.call('PUBLISH', KEYS[2], 'once') return #string.rep('x', 12e6)", "2", a, second)
+		cache.expect("[12000000]", "EXEC") // its own discarded writes must not abort it
+		cache.expect("[1 1]", "MGET", a, second)
+		if waits() == before {
+			t.Error("the script did not wait for memory")
+		}
+		harness.Must(t, cache.client, "PUBLISH", second, "last")
+		for _, want := range []string{"once", "last"} {
+			if got, err := subscriber.Read(); fmt.Sprint(got) != fmt.Sprintf("[message %s %s]", second, want) {
+				t.Errorf("the subscriber received %v, %v; want %s", got, err, want)
+			}
+		}
+
+		for limit, body := range map[string]string{
+			"Lua values":   "return #string.rep('x', 1e8)",
+			"logged":       "local s = string.rep('x', 1e5) for i = 1, 1e3 do redis.call('SET', KEYS[2] .. ':out', s) end",
+			"stored":       "for i = 1, 1e3 do redis.call('SETRANGE', KEYS[1] .. ':out' .. i, 1e6, 'x') end",
+			"one value":    "redis.call('SETRANGE', KEYS[2] .. ':out', 2e8, 'x')",
+			"call's reply": "return #redis.call('HRANDFIELD', KEYS[3], -1000, 'WITHVALUES')",
+			"result":       "local t, s = {}, string.rep('x', 1e6) for i = 1, 100 do t[i] = s end return t",
+		} {
+			if _, err := cache.client.Do("EVAL", count+body, "3", a, second, piece); err == nil || !strings.Contains(err.Error(), "maxmemory") {
+				t.Fatalf("%s: got %v, want an error that names maxmemory", limit, err)
+			}
+			if got := fmt.Sprint(harness.Must(t, cache.client, "MGET", a, second), harness.Must(t, cache.client, "KEYS", "*:out*")); got != "[1 1] []" {
+				t.Fatalf("%s: the script's writes were kept: %s", limit, got)
+			}
+		}
+
+		if _, err := cache.client.Do("EVAL", count+"return redis.error_reply('OOM of its own')", "2", a, second); err == nil {
+			t.Error("the script's error was lost")
+		}
+		cache.expect("[2 2]", "MGET", a, second) // other errors keep the writes, as in Redis
+	}
+	if err := nodes.VerifyReplicas(testcluster.Timeout); err != nil {
+		t.Error(err)
+	}
+}
