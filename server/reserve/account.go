@@ -17,6 +17,7 @@ const (
 	RaftLogs                 // entries of the Raft logs; charged as Heap
 	Pinned                   // deleted values that are still being sent
 	Compression              // dictionaries and samples
+	Advisor                  // the simulations that predict hit ratios; charged as Heap
 	Heap                     // the rest of the Go heap
 
 	numClasses
@@ -24,7 +25,7 @@ const (
 
 var classNames = [numClasses]string{
 	Requests: "requests", Clients: "clients", TLS: "tls", Tracking: "tracking", Feeds: "feeds", Snapshots: "snapshots",
-	Resyncs: "resyncs", RaftLogs: "raft_logs", Pinned: "pinned", Compression: "compression", Heap: "heap",
+	Resyncs: "resyncs", RaftLogs: "raft_logs", Pinned: "pinned", Compression: "compression", Advisor: "advisor", Heap: "heap",
 }
 
 // String returns the name of the class in INFO and in metrics.

@@ -73,6 +73,8 @@ var (
 	BackupCopies = Share{divisor: 32, min: mib}
 	// ReplicaOvershoot is how far the data of a Redis master may exceed the maxmemory of its replica.
 	ReplicaOvershoot = Share{divisor: 10}
+	// Advice limits the simulations that predict hit ratios, and their buffers.
+	Advice = Share{divisor: 32, min: 256 * kib, max: 7 * mib}
 )
 
 // Memory that is kept free.

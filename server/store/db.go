@@ -33,6 +33,7 @@ type view struct {
 	loading bool // see SetLoading
 	wrote   bool
 	lookups lookupState
+	sampled heldAccesses
 
 	follower followerRead
 
@@ -186,6 +187,9 @@ func (v *view) lockHeld() {
 // Unlock releases what is locked. It then compresses the values that a replay or load has written.
 func (db *DB) Unlock() {
 	v := db.v
+	if len(v.sampled.list) > 0 {
+		v.finishAccesses()
+	}
 	v.opened = false
 	if v.plain != nil {
 		plainBufferPool.Put(v.plain)
@@ -289,6 +293,9 @@ func (db *DB) at(s *stripe, handle uint32) (Value, bool) {
 func (db *DB) Get(key []byte) (Value, bool) {
 	s, handle, hash, e := db.lookupEntry(key)
 	db.v.countLookup(s, s.prefixes.of(key), handle != 0)
+	if s.ks.taps.want(hash) {
+		db.holdRead(hash, key, handle != 0, false)
+	}
 	if handle == 0 {
 		return Value{}, false
 	}
@@ -297,8 +304,11 @@ func (db *DB) Get(key []byte) (Value, bool) {
 
 // GetNoTouch is Get without marking the access, for TTL, TYPE, OBJECT and the like.
 func (db *DB) GetNoTouch(key []byte) (Value, bool) {
-	s, handle, _ := db.lookup(key)
+	s, handle, hash := db.lookup(key)
 	db.v.countLookup(s, nil, handle != 0)
+	if s.ks.taps.want(hash) {
+		db.holdRead(hash, key, handle != 0, true)
+	}
 	return db.at(s, handle)
 }
 

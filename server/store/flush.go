@@ -183,6 +183,7 @@ func (s *stripe) freeEntries(ix *index) {
 // back to the system by Maintain, whether async or not; a caller who wants it
 // back now asks Maintain for it.
 func (db *DB) Flush(async bool) {
+	db.sampleFlush(db.n)
 	db.v.wrote = true
 	db.v.eachStripe(func(s *stripe) {
 		if marks := db.n + db.v.ks.o.Databases; marks < len(s.dbs) {
@@ -194,6 +195,7 @@ func (db *DB) Flush(async bool) {
 
 // FlushAll empties all databases and drops the compression dictionaries; see Flush.
 func (db *DB) FlushAll(async bool) {
+	db.sampleFlush(-1)
 	db.v.wrote = true
 	db.v.eachStripe((*stripe).reset)
 	db.v.ks.dropEncoder(true)

@@ -46,6 +46,7 @@ func (db *DB) Item(key []byte) (it *Item, kind Kind, ok bool) {
 	if handle == 0 {
 		return nil, None, false
 	}
+	db.sample(AccessWrite, hash, key)
 	if !db.v.opened && s.ks.tight.Load() {
 		s.compactBefore(0)
 		e = s.heap.Bytes(handle)

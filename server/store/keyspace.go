@@ -67,6 +67,7 @@ type Keyspace struct {
 	hash                hasher
 	bits                uint // log2 of the number of stripes
 	stripes             []stripe
+	taps                taps
 	stripesPerPartition int // stripes of a partition
 	arena               *heap.Arena
 	pageBytes           int

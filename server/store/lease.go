@@ -131,6 +131,9 @@ func (db *DB) GetFresh(key []byte, now int64) (val []byte, filled int64, ok bool
 		db.v.touchEntry(s, handle, e, hash)
 	}
 	db.v.countLookup(s, s.prefixes.of(key), true)
+	if s.ks.taps.want(hash) {
+		db.holdRead(hash, key, true, false)
+	}
 	return s.lend(val), filled, true
 }
 
@@ -142,8 +145,11 @@ func (db *DB) Current(key, payload []byte) bool {
 
 // CountRead counts a hit or a miss as Get does.
 func (db *DB) CountRead(key []byte, hit bool) {
-	s := db.v.ks.stripe(db.v.hashOf(key))
+	s, hash := db.v.stripeOf(key)
 	db.v.countLookup(s, s.prefixes.of(key), hit)
+	if s.ks.taps.want(hash) {
+		db.holdRead(hash, key, hit, false)
+	}
 }
 
 // PutLeased stores a value with a Lease, whatever the key held before. val and the

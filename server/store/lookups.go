@@ -35,6 +35,9 @@ func (db *DB) EndLookups(keep bool) {
 	if !keep {
 		db.v.retractLookups()
 	}
+	if len(db.v.sampled.list) > 0 {
+		db.v.releaseAccesses(keep)
+	}
 	l.tentative, l.counted = false, l.counted[:0]
 }
 

@@ -6,6 +6,7 @@ import "github.com/cachedserver/cached/server/store/heap"
 func (db *DB) put(key []byte, sh *shape) (s *stripe, handle uint32) {
 	hash := db.v.hashOf(key)
 	s = db.v.ks.stripe(hash)
+	db.sample(AccessWrite, hash, key)
 	db.v.wrote = true
 	s.endCopies()
 	s.heap.Quiet = db.v.opened
@@ -60,6 +61,7 @@ func (db *DB) Put(key []byte, kind Kind, enc Encoding, payload []byte, expireAt 
 // those parts of a long string.
 func (db *DB) Edit(key []byte, n int, spans ...Span) []byte {
 	s, handle, hash := db.lookup(key)
+	db.sample(AccessWrite, hash, key)
 	db.v.wrote = true
 	s.endCopies()
 	if handle == 0 {
@@ -117,9 +119,11 @@ func (db *DB) Expire(key []byte, at int64) bool {
 	s.endCopies()
 	ix := s.ids[entry(s.heap.Bytes(handle)).index()]
 	if at != 0 && at <= db.v.now {
+		db.sample(AccessDelete, hash, key)
 		s.drop(ix, handle, hash, false)
 		return true
 	}
+	db.sample(AccessExpire, hash, key)
 	s.preserve(handle)
 	e := entry(s.heap.Bytes(handle))
 	was := s.policyOf(handle, e)
@@ -141,6 +145,7 @@ func (db *DB) Expire(key []byte, at int64) bool {
 // as expired, not as deleted.
 func (db *DB) Delete(key []byte) bool {
 	hash := db.v.hashOf(key)
+	db.sample(AccessDelete, hash, key)
 	s := db.v.ks.stripe(hash)
 	handle := s.find(s.dbs[db.n], hash, key)
 	if handle == 0 {
@@ -158,6 +163,7 @@ func (db *DB) Delete(key []byte) bool {
 // remove is Delete for a key that is there, whose value may be another's by now.
 func (db *DB) remove(key []byte) bool {
 	hash := db.v.hashOf(key)
+	db.sample(AccessDelete, hash, key)
 	s := db.v.ks.stripe(hash)
 	db.discard(s, s.find(s.dbs[db.n], hash, key), hash)
 	return true
