@@ -72,7 +72,9 @@ func (c *Command) manualOrigin() string {
 	switch {
 	case container == "hotkeys":
 		return "since Redis 8.6.0, extended by cached"
-	case c.Group == "read-through", c.Group == "mirror", container == "node", container == "backup", container == "feed", c.full == "client|consistency":
+	case container == "rm":
+		return "from Dragonfly"
+	case c.Group == "read-through", c.Group == "mirror", container == "node", container == "backup", container == "feed", container == "trace", c.full == "client|consistency":
 		return "cached only"
 	}
 	return "since " + cmp.Or(c.Family, "Redis") + " " + c.Since

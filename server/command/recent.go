@@ -12,9 +12,10 @@ const (
 	Redis8   = 4 // compare and set, MSETEX, INCREX
 	Release3 = 5 // all others that Redis and Valkey have brought since 7.2
 	Release4 = 6 // mirrors
+	Release7 = 9 // RM
 
 	// LatestFeature is the highest version that any command requires.
-	LatestFeature = Release4
+	LatestFeature = Release7
 )
 
 // since is for Recent of a command that is new as a whole.

@@ -32,8 +32,11 @@ var scanCommands = []Command{
 		Syntax:  "cursor [MATCH pattern] [COUNT count] [TYPE type]",
 		Summary: "Scans the keys of the selected database with a cursor.",
 		Flags:   Read | AllKeys, Run: scan,
-		Tips:  []string{"nondeterministic_output", "request_policy:special"},
-		Notes: []string{"Each call examines at most 4096 keys, regardless of COUNT."},
+		Tips: []string{"nondeterministic_output", "request_policy:special"},
+		Notes: []string{
+			"Each call examines at most 4096 keys, regardless of COUNT.",
+			"The option `INCLUDE HIDDEN` also returns the keys that only read-through commands see, such as leases and stale values.",
+		},
 	},
 }
 
@@ -66,7 +69,7 @@ func scan(c *Call) {
 	}
 	found := newKeyList(c)
 	defer found.release()
-	next := c.DB.ScanPrefix(cursor, s.count, s.matcher.prefix, func(key []byte, v store.Value) {
+	next := c.DB.ScanFiltered(cursor, s.count, store.ScanFilter{Prefix: s.matcher.prefix, Hidden: s.hidden}, func(key []byte, v store.Value) {
 		if s.wants(key, v) {
 			found.add(key)
 		}
@@ -81,6 +84,7 @@ type scanOptions struct {
 	matcher  matcher
 	typed    bool // only those of kind
 	kind     store.Kind
+	hidden   bool // of SCAN: INCLUDE HIDDEN
 	noValues bool // of HSCAN; of ZSCAN: no scores
 	oneSlot  bool // of CLUSTERSCAN: only those of slot
 	slot     int
@@ -163,6 +167,10 @@ func readScanOptions(c *Call, from int) (s scanOptions, ok bool) {
 			slot := o.natural(ErrSlot)
 			if s.slot, s.oneSlot = int(slot), true; slot >= protocol.Slots {
 				o.fail(ErrSlot)
+			}
+		case from == 2 && c.Cmd.Group == "generic" && o.is("INCLUDE"):
+			if s.hidden = equalFold(o.arg(), "HIDDEN"); !s.hidden {
+				o.fail(ErrSyntax)
 			}
 		case from == 2 && o.is("TYPE"):
 			s.typed, s.kind = true, kindNamed(string(o.arg()))

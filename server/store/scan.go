@@ -22,6 +22,18 @@ func (db *DB) Scan(cursor uint64, count int, visit func(key []byte, v Value)) (n
 
 // ScanPrefix is like Scan, but visits only the keys that start with prefix. The other keys count too.
 func (db *DB) ScanPrefix(cursor uint64, count int, prefix []byte, visit func(key []byte, v Value)) (next uint64) {
+	return db.ScanFiltered(cursor, count, ScanFilter{Prefix: prefix}, visit)
+}
+
+// ScanFilter selects the keys that a scan visits.
+type ScanFilter struct {
+	Prefix []byte
+	// Hidden includes the keys that only read-through commands see, such as leases and stale values.
+	Hidden bool
+}
+
+// ScanFiltered is like Scan, but visits the keys that filter selects. The other keys count too.
+func (db *DB) ScanFiltered(cursor uint64, count int, filter ScanFilter, visit func(key []byte, v Value)) (next uint64) {
 	left := max(count, 1)
 	if first := uint64(db.v.lo); cursor>>32 < first {
 		cursor = first << 32
@@ -30,7 +42,7 @@ func (db *DB) ScanPrefix(cursor uint64, count int, prefix []byte, visit func(key
 	for i := cursor >> 32; i < uint64(db.v.hi); i++ {
 		from := cursor & (1<<32 - 1)
 		cursor = 0
-		db.v.step(int(i), func(s *stripe) { from = db.scanPrefix(s, from, &left, prefix, visit) })
+		db.v.step(int(i), func(s *stripe) { from = db.scanFiltered(s, from, &left, filter, visit) })
 		if from < 1<<32 {
 			return i<<32 | from
 		}
@@ -43,10 +55,10 @@ func (db *DB) ScanPrefix(cursor uint64, count int, prefix []byte, visit func(key
 
 // scan visits keys of one stripe until left is used up.
 func (db *DB) scan(s *stripe, from uint64, left *int, visit func([]byte, Value)) uint64 {
-	return db.scanPrefix(s, from, left, nil, visit)
+	return db.scanFiltered(s, from, left, ScanFilter{}, visit)
 }
 
-func (db *DB) scanPrefix(s *stripe, from uint64, left *int, prefix []byte, visit func([]byte, Value)) uint64 {
+func (db *DB) scanFiltered(s *stripe, from uint64, left *int, filter ScanFilter, visit func([]byte, Value)) uint64 {
 	ix := s.dbs[db.n]
 	if ix == nil {
 		return 1 << 32
@@ -58,7 +70,7 @@ func (db *DB) scanPrefix(s *stripe, from uint64, left *int, prefix []byte, visit
 			stop++
 		}
 		*left -= stop - start
-		db.visitEntries(s, sg, start, stop, prefix, visit)
+		db.visitEntries(s, sg, start, stop, filter, visit)
 		first, end := sg.span(from)
 		if stop <= int(sg.count) {
 			return first | uint64(sg.suffix(sg.word(block, stop)))
@@ -73,7 +85,8 @@ func (db *DB) scanPrefix(s *stripe, from uint64, left *int, prefix []byte, visit
 
 // visitEntries visits the live keys of records start to stop-1. It locates a batch of entries before it
 // visits any of them, so that their cache misses overlap.
-func (db *DB) visitEntries(s *stripe, sg *segment, start, stop int, prefix []byte, visit func([]byte, Value)) {
+func (db *DB) visitEntries(s *stripe, sg *segment, start, stop int, filter ScanFilter, visit func([]byte, Value)) {
+	prefix := filter.Prefix
 	var entries [32]entry
 	var handles [len(entries)]uint32
 	for block := s.heap.Prefix(sg.handle, sg.end(stop-1)); start < stop; start += len(handles) {
@@ -91,7 +104,7 @@ func (db *DB) visitEntries(s *stripe, sg *segment, start, stop int, prefix []byt
 					continue
 				}
 			}
-			if key := s.key(e); bytes.HasPrefix(key, prefix) && !s.isAbsent(handle, e, db.v.instant) {
+			if key := s.key(e); bytes.HasPrefix(key, prefix) && (!s.isAbsent(handle, e, db.v.instant) || filter.Hidden && e.leased()) {
 				visit(key, Value{db.v, s, heap.Lend(e, handle)})
 			}
 		}
