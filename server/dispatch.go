@@ -88,22 +88,26 @@ func (s *session) run(l *execContext, cmd *command.Command, args [][]byte) (done
 	if s.onWorker() && s.srv.mode.coordinate(s, c) {
 		return true
 	}
+	attempt := &c.Budget.Own
+	if s.srv.runsInline { // a cluster retries by itself
+		attempt.OnShortage = command.Unwind
+	}
 	if cmd.Is(command.Write) {
 		c.Brief = cmd.Growth != nil && s.pending.Load() == nil && s.srv.runsInline
-		if done = s.srv.log.Propose(c); c.Budget.Own.Unwound() {
+		if done = s.srv.log.Propose(c); attempt.Unwound() {
 			s.retryWithMemory(c)
 		}
 		if done {
 			l.dirty += int64(c.Changes)
 		}
-		c.Brief = false
+		c.Brief, attempt.OnShortage = false, command.Overdraw
 		return done
 	}
 	c.Brief = s.pending.Load() == nil && s.srv.runsInline
-	if done = s.srv.log.Read(c); c.Budget.Own.Unwound() {
+	if done = s.srv.log.Read(c); attempt.Unwound() {
 		s.retryWithMemory(c)
 	}
-	c.Brief = false
+	c.Brief, attempt.OnShortage = false, command.Overdraw
 	return done
 }
 

@@ -68,9 +68,6 @@ const (
 func (srv *Server) newExecContext(shard *stats.Shard) *execContext {
 	l := &execContext{times: stats.Run{Shard: shard}, seed: srv.entropy(), hot: srv.hotKeys.Sampled()}
 	l.call.DB, l.call.Budget.Node = srv.ks.View(), srv.ks
-	if srv.runsInline { // a cluster decides this for each call
-		l.call.Budget.Own.OnShortage = command.Unwind
-	}
 	l.readAhead.args = make([][]byte, 0, readAheadArgs)
 	return l
 }

@@ -66,7 +66,7 @@ func (l *Log) readUnsplit(c *engine.Call) bool {
 		if !c.DB.TryLockKeys(c.Keys) {
 			return false
 		}
-		c.Budget.Own.OnShortage = command.Unwind
+		beginLocalRead(c)
 		e.ReadAndUnlock(c)
 		// A reply that exceeds the limit of one call may still fit when the read is split.
 		return endLocalRead(c) && c.Out.Errors() == failures

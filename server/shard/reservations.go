@@ -25,6 +25,8 @@ import (
 
 const (
 	reserveUnit = 3
+	// stragglerWait is how long a request waits for a node once half have replied, so that a slow one costs little.
+	stragglerWait = 100 * time.Millisecond
 	// remoteLifetime is how long a node keeps a reservation for a peer, which may have failed.
 	remoteLifetime = 3 * time.Second
 )
@@ -59,7 +61,10 @@ func (l *Log) acquire(a *command.Attempt, held *peerReservations, nodes []cluste
 	}
 	a.Blocked(func() {
 		late := time.After(time.Until(deadline))
-		for range nodes {
+		for i := range nodes {
+			if 2*i >= len(nodes) {
+				late = time.After(min(stragglerWait, time.Until(deadline)))
+			}
 			select {
 			case <-answered:
 			case <-late:
@@ -95,9 +100,14 @@ func (l *Log) acquireForTransaction(t *engine.Batch, held *peerReservations, hom
 
 // readOrUnwind runs a read on the caller's thread. It returns false if the read must wait for memory.
 func readOrUnwind(e *engine.Engine, c *engine.Call) bool {
-	c.Budget.Own.OnShortage = command.Unwind
+	beginLocalRead(c)
 	e.Read(c)
 	return endLocalRead(c)
+}
+
+func beginLocalRead(c *engine.Call) {
+	c.Budget.Join(nil)
+	c.Budget.Own.OnShortage = command.Unwind
 }
 
 // endLocalRead reports whether a read has finished. Otherwise it runs again as a batch, with that batch's reservation.
