@@ -1,6 +1,9 @@
 package command
 
 import (
+	"slices"
+
+	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/store"
 	"github.com/cachedserver/cached/server/value"
 )
@@ -103,6 +106,30 @@ func (r *streamRead) wait() Wait {
 		}
 	}
 	return Wait{Keys: r.keys, Kind: store.Stream, Gone: r.group, Till: r.till, Again: r.again, Args: args}
+}
+
+// LastIDName names the command with which cluster nodes read the last ID of a stream. Package multikey implements it.
+const LastIDName = "~LASTID"
+
+// StreamArg holds the positions of a stream's key and ID among the arguments of XREAD.
+type StreamArg struct{ Key, ID int }
+
+// UnresolvedIDs returns the streams whose ID is "$" in an XREAD with BLOCK. It returns nil for any other call.
+func UnresolvedIDs(c *Call) (streams []StreamArg) {
+	isLast := func(arg []byte) bool { return string(arg) == "$" }
+	if c.Cmd.Group != "stream" || !c.Cmd.Is(Blocking) || c.Cmd.Is(Write) || !slices.ContainsFunc(c.Args, isLast) {
+		return nil
+	}
+	r := streamRead{c: &Call{Cmd: c.Cmd, Args: c.Args, Now: c.Now, Out: new(protocol.Writer), Settings: c.Settings}}
+	if !r.options() || !r.block {
+		return nil
+	}
+	for at := r.first; at < len(c.Args); at++ {
+		if isLast(c.Args[at]) {
+			streams = append(streams, StreamArg{Key: at - len(r.keys), ID: at})
+		}
+	}
+	return streams
 }
 
 // options reads what stands before the keys. Not ok: the error is replied.

@@ -21,7 +21,7 @@ const (
 	awaitName  = "~AWAIT"
 	checkName  = "~JSONCHECK" // since meta.FeatureRelease7
 	kindsName  = "~KINDS"
-	lastIDName = "~LASTID"
+	lastIDName = command.LastIDName
 	pollName   = "~POLL" // since meta.FeatureRelease7
 	readName   = "~READ"
 	sizeName   = "~SIZE"

@@ -56,6 +56,8 @@ type sending struct {
 	tries       int
 	waits       int64       // ms; since when its one command waits, as far as its timeout does not say so
 	unwanted    atomic.Bool // nobody waits any more for its one command, which blocks
+
+	unresolved []command.StreamArg // see resolveLastIDs
 }
 
 var batches = sync.Pool{New: func() any { return new(batch) }}

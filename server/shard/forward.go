@@ -72,6 +72,10 @@ func (l *Log) Forwarded() (sent, taken int64) { return l.traffic.sent.Load(), l.
 
 // route sends one batch.
 func (l *Log) route(b *batch) {
+	if b.unresolved != nil {
+		l.resolveLastIDs(b)
+		return
+	}
 	if l.leads(b.p) {
 		l.parts[b.p].enqueue(b, false)
 		return

@@ -110,6 +110,8 @@ func (f *inflight) Submit(completed func()) {
 		b.deadline, b.waits, b.done = deadline, now, (*batch).answered
 		switch pt := &l.parts[b.p]; {
 		case !pt.number(b): // as many as the reply cache holds are in flight: whoever ends one sends it
+		case b.unresolved != nil:
+			l.resolveLastIDs(b)
 		case pt.leads.Load():
 			pt.enqueue(b, true)
 		default:

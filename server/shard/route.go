@@ -184,6 +184,7 @@ func (f *inflight) put(c *engine.Call, p int, args [][]byte, writes bool) (b *ba
 		}
 		if c.Cmd.Is(command.Blocking) && !c.NoWait {
 			b.Flags |= wire.FlagBlocks
+			b.unresolved = command.UnresolvedIDs(&c.Call)
 		}
 	}
 	b.Add(args)

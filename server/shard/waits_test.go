@@ -26,7 +26,7 @@ func waits(t *testing.T, reply chan string) {
 	synctest.Wait()
 	select {
 	case got := <-reply:
-		t.Fatalf("BLPOP replied too early: %s", got)
+		t.Fatalf("the command replied too early: %s", got)
 	default:
 	}
 }
@@ -36,10 +36,10 @@ func gets(t *testing.T, reply chan string, want string) {
 	select {
 	case got := <-reply:
 		if got != want {
-			t.Errorf("BLPOP: %s, want %s", got, want)
+			t.Errorf("got %s, want %s", got, want)
 		}
 	case <-time.After(time.Minute):
-		t.Errorf("BLPOP does not reply, want %s", want)
+		t.Errorf("no reply, want %s", want)
 	}
 }
 
@@ -58,6 +58,49 @@ func TestADeposedLeaderDoesNotSayThatAListIsEmpty(t *testing.T) {
 			gets(t, reply, "*2 $1 l $1 x")
 			f.move(0, 0)
 		}
+	})
+}
+
+// xread sends an XREAD to a node, and returns when the command can make no more progress.
+func (f *fake) xread(node int, args string) chan string {
+	reply := make(chan string, 1)
+	go func() { reply <- f.client(node).do("XREAD " + args) }()
+	synctest.Wait()
+	return reply
+}
+
+func TestXReadSeesEntriesAddedDuringALeaderChange(t *testing.T) {
+	for _, node := range []int{0, 2} {
+		for _, streams := range []string{"s $", "missing s $ $", "$ s other 0 $ +"} {
+			suite.Virtual(t, func(t *testing.T) {
+				f := newFakeOf(t, 3, 1, 0, 0)
+				f.client(0).do("XADD s 1-1 k old")
+				reply := f.xread(node, "BLOCK 0 STREAMS "+streams)
+				waits(t, reply)
+				told := f.overtake(0, 1)
+				f.client(1).do("XADD s 2-1 k new")
+				told()
+				gets(t, reply, "*1 *2 $1 s *1 *2 $3 2-1 *2 $1 k $3 new")
+			})
+		}
+	}
+}
+
+func TestXReadWaitsForALeaderToResolveItsID(t *testing.T) {
+	suite.Virtual(t, func(t *testing.T) {
+		f := newFakeOf(t, 3, 1, 0, 0)
+		f.client(0).do("XADD s 1-1 k old")
+		f.orphan(0)
+		reply, timed := f.xread(2, "BLOCK 0 STREAMS s $"), f.xread(2, "BLOCK 5000 STREAMS s $")
+		time.Sleep(10 * time.Second)
+		f.move(0, 1)
+		time.Sleep(time.Second)
+		waits(t, reply)
+		told := f.overtake(0, 0)
+		f.client(0).do("XADD s 2-1 k new")
+		told()
+		gets(t, reply, "*1 *2 $1 s *1 *2 $3 2-1 *2 $1 k $3 new")
+		gets(t, timed, "*-1")
 	})
 }
 
