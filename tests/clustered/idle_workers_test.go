@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/internal/test/suite"
+	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server"
 	"github.com/cachedserver/cached/tests/internal/harness"
 	"github.com/cachedserver/cached/tests/internal/testcluster"
@@ -75,10 +76,15 @@ func logEntries(c *testcluster.InProcess) (n uint64) {
 }
 
 // blockingTransactions returns the number of transactions that blocking commands have started.
-func blockingTransactions(c *testcluster.InProcess) (total int) {
+func blockingTransactions(c *testcluster.InProcess) int {
+	return sumInfo(c, "cluster", "cached_cluster_blocking_transactions_total")
+}
+
+// sumInfo returns the sum of an INFO field over all nodes.
+func sumInfo(c *testcluster.InProcess, section, field string) (total int) {
 	for _, srv := range c.Nodes {
 		w := harness.DialWire(c.T, srv.Addr())
-		_, rest, _ := strings.Cut(w.Do(c.T, "INFO cluster"), "cached_cluster_blocking_transactions_total:")
+		_, rest, _ := strings.Cut(w.Do(c.T, "INFO "+section), field+":")
 		w.Conn.Close()
 		var n int
 		if _, err := fmt.Sscan(rest, &n); err != nil {
@@ -87,6 +93,25 @@ func blockingTransactions(c *testcluster.InProcess) (total int) {
 		total += n
 	}
 	return total
+}
+
+// blockWorker sends a command without a timeout to node 1, and returns once the command is sure to see later writes.
+//
+// blocked_clients does not prove that for keys of one slot, because it includes a command on its way to the
+// leader. An XADD could overtake an XREAD, whose "$" would then exclude the new entry.
+func blockWorker(t *testing.T, c *testcluster.InProcess, k workerKeys, line string) *harness.Wire {
+	oneSlot := protocol.Slot([]byte(k.a)) == protocol.Slot([]byte(k.b))
+	waitedKeys := func() int { return sumInfo(c, "clients", "total_blocking_keys") }
+	if oneSlot {
+		c.Await("the end of earlier waits", func() bool { return waitedKeys() == 0 })
+	}
+	worker := harness.DialWire(t, c.Nodes[1].Addr())
+	worker.Send(strings.Fields(k.fill(line, 0))...)
+	awaitBlocked(c, 1, 1)
+	if oneSlot {
+		c.Await(line+" to block at the leader", func() bool { return waitedKeys() > 0 })
+	}
+	return worker
 }
 
 func pollsWriteNothing(t *testing.T, c *testcluster.InProcess, k workerKeys) {
@@ -104,11 +129,9 @@ func pollsWriteNothing(t *testing.T, c *testcluster.InProcess, k workerKeys) {
 		if e, x := logEntries(c)-entries, blockingTransactions(c)-transactions; e >= polls || x > 0 {
 			t.Errorf("%d calls of %s caused %d log entries and %d transactions", polls, poll, e, x)
 		}
-		worker := harness.DialWire(t, c.Nodes[1].Addr())
-		worker.Send(strings.Fields(k.fill(cmd.line, 0))...)
-		awaitBlocked(c, 1, 1)
+		worker := blockWorker(t, c, k, cmd.line)
 		harness.Expect(t, w, k.fill(cmd.push, 0), "...")
-		if reply := worker.Reply(t); !strings.Contains(reply, `"job"`) {
+		if reply := worker.BlockedReply(t, k.fill(cmd.line, 0)); !strings.Contains(reply, `"job"`) {
 			t.Errorf("%s replied %s after %s", cmd.line, reply, cmd.push)
 		}
 	}
@@ -133,7 +156,8 @@ func pollsSeeEarlierWrites(t *testing.T, c *testcluster.InProcess, k workerKeys)
 		}
 	}
 	harness.Expect(t, writer, k.fill("DEL $a $b $z", 0), "...")
-	if reply := worker.Do(t, k.fill("XREADGROUP GROUP g c BLOCK 0 STREAMS $a $b > >", 0)); !strings.Contains(reply, "NOGROUP") {
+	worker.Send(strings.Fields(k.fill("XREADGROUP GROUP g c BLOCK 0 STREAMS $a $b > >", 0))...)
+	if reply := worker.BlockedReply(t, "XREADGROUP without a group"); !strings.Contains(reply, "NOGROUP") {
 		t.Errorf("XREADGROUP replied %s without a group", reply)
 	}
 }
@@ -161,7 +185,7 @@ func pushWakesTheEarliestWorker(t *testing.T, c *testcluster.InProcess, k worker
 			w.AwaitReply(t, "LLEN "+k.z, "(integer) 0")
 		}
 		for _, worker := range workers {
-			_, job, _ := strings.Cut(worker.Reply(t), "\n2) ")
+			_, job, _ := strings.Cut(worker.BlockedReply(t, "BLPOP"), "\n2) ")
 			taken = append(taken, job)
 			worker.Conn.Close()
 		}

@@ -243,7 +243,7 @@ func waitForKeys(t *testing.T, addrs []string) (serve func(w *harness.Wire)) {
 			if got := w.Do(t, x.bring); strings.HasPrefix(got, "(error)") {
 				t.Errorf("%s: %s", x.bring, got)
 			}
-			if got := blocked[i].Reply(t); got != x.want {
+			if got := blocked[i].BlockedReply(t, x.call); got != x.want {
 				t.Errorf("%s: %q, want %q", x.call, got, x.want)
 			}
 		}

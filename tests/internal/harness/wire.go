@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"runtime/pprof"
 	"strings"
 	"testing"
 	"time"
@@ -43,6 +44,21 @@ func (w *Wire) Reply(t testing.TB) string {
 	r, err := w.In.Read()
 	if err != nil {
 		t.Fatal(err)
+	}
+	return protocol.Format(r)
+}
+
+// BlockedReply reads the reply to a blocking command that should have been served. After 30 s it fails the test
+// with the stacks of all goroutines, which include those of in-process servers.
+func (w *Wire) BlockedReply(t testing.TB, command string) string {
+	t.Helper()
+	timeout := time.AfterFunc(30*time.Second, func() { w.Conn.SetReadDeadline(time.Now()) })
+	defer timeout.Stop()
+	r, err := w.In.Read()
+	if err != nil {
+		var stacks strings.Builder
+		_ = pprof.Lookup("goroutine").WriteTo(&stacks, 1) // a Builder cannot fail
+		t.Fatalf("%s was not served: %v\n%s", command, err, &stacks)
 	}
 	return protocol.Format(r)
 }
