@@ -20,15 +20,24 @@ func (pt *partition) needsAdmission(b *batch) bool {
 func (pt *partition) admit(b *batch) bool {
 	need := pt.writeOf(b)
 	b.admitter, b.admitted = pt, budget.Write{}
-	if !pt.memory.Admit(memoryWrite{b}, need) {
+	admit := (*memory.Account).Admit
+	if b.holdsLocks() {
+		admit = (*memory.Account).AdmitLocked
+	}
+	if !admit(pt.memory, memoryWrite{b}, need) {
 		return false
 	}
 	b.admitted = need
 	return true
 }
 
-// cancelAdmission removes a batch that waits for memory, and reports whether it was waiting. A participant
-// must give up that wait in time, because the partitions that its transaction has locked cannot evict.
+// holdsLocks reports whether the batch belongs to a transaction that may have locked other partitions.
+func (b *batch) holdsLocks() bool {
+	x := b.exclusive
+	return x != nil && (x.participant != nil || x.coordinator != nil && len(x.coordinator.held) > 0)
+}
+
+// cancelAdmission removes a batch that waits for memory, and reports whether it was waiting.
 func (pt *partition) cancelAdmission(b *batch) bool { return pt.memory.Cancel(memoryWrite{b}) }
 
 // memoryWrite implements memory.Write. It holds a single pointer, so converting it does not allocate.

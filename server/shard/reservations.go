@@ -46,6 +46,11 @@ func (l *Log) acquire(a *command.Attempt, held *peerReservations, nodes []cluste
 	bytes, _ := a.Needed()
 	deadline := time.Now().Add(l.memoryWait())
 	a.Acquire(deadline)
+	a.Blocked(func() { l.acquireOnPeers(held, nodes, bytes, stored, deadline) })
+}
+
+// acquireOnPeers waits until the given nodes have reserved bytes, of which stored will be stored.
+func (l *Log) acquireOnPeers(held *peerReservations, nodes []cluster.NodeID, bytes, stored int64, deadline time.Time) {
 	if len(nodes) == 0 || l.cluster.Feature() < meta.FeatureRelease6 {
 		return
 	}
@@ -59,19 +64,17 @@ func (l *Log) acquire(a *command.Attempt, held *peerReservations, nodes []cluste
 	for _, node := range nodes {
 		l.cluster.CallAsync(node, callReserve, body, func([]byte, error) { answered <- struct{}{} })
 	}
-	a.Blocked(func() {
-		late := time.After(time.Until(deadline))
-		for i := range nodes {
-			if 2*i >= len(nodes) {
-				late = time.After(min(stragglerWait, time.Until(deadline)))
-			}
-			select {
-			case <-answered:
-			case <-late:
-				return
-			}
+	late := time.After(time.Until(deadline))
+	for i := range nodes {
+		if 2*i >= len(nodes) {
+			late = time.After(min(stragglerWait, time.Until(deadline)))
 		}
-	})
+		select {
+		case <-answered:
+		case <-late:
+			return
+		}
+	}
 }
 
 // releasePeers releases the reservations of a request on other nodes.
@@ -83,19 +86,39 @@ func (l *Log) releasePeers(held *peerReservations) {
 
 // acquireForTransaction is acquire for a transaction that had locked its home and the other given partitions.
 func (l *Log) acquireForTransaction(t *engine.Batch, held *peerReservations, home int, others []*heldPartition) {
-	var nodes []cluster.NodeID
+	var partitions []int
 	bytes, replicated := t.Attempt.Needed()
-	for p, part := range l.cluster.Topology().Partitions {
-		if !replicated || p != home && !slices.ContainsFunc(others, func(h *heldPartition) bool { return h.p == p }) {
-			continue
+	if replicated {
+		partitions = append(partitions, home)
+		for _, h := range others {
+			partitions = append(partitions, h.p)
 		}
+	}
+	l.acquire(&t.Attempt, held, l.peersOf(partitions...), bytes/reserve.Replicated.Copies())
+}
+
+// acquireBeyondHome reserves memory for large arguments on the nodes that the home's admission does not cover.
+func (l *Log) acquireBeyondHome(t *engine.Batch, held *peerReservations, home int, others []int) {
+	limit := l.ks.MaxMemory()
+	if t.Needs < reserve.Slack || t.Needs > reserve.Eviction.Of(limit) {
+		return
+	}
+	covered := l.peersOf(home)
+	nodes := slices.DeleteFunc(l.peersOf(others...), func(id cluster.NodeID) bool { return slices.Contains(covered, id) })
+	bytes := reserve.Estimate(t.Needs, reserve.Logged|reserve.Stored, limit)
+	t.Attempt.Blocked(func() { l.acquireOnPeers(held, nodes, bytes, t.Needs, time.Now().Add(l.memoryWait())) })
+}
+
+// peersOf returns the other responsive nodes that store any of the given partitions.
+func (l *Log) peersOf(partitions ...int) (nodes []cluster.NodeID) {
+	for p, part := range l.cluster.Topology().Partitions {
 		for _, r := range part.Replicas {
-			if r.Node != l.cluster.ID() && l.cluster.Responds(r.Node) && !slices.Contains(nodes, r.Node) {
+			if slices.Contains(partitions, p) && r.Node != l.cluster.ID() && !slices.Contains(nodes, r.Node) && l.cluster.Responds(r.Node) {
 				nodes = append(nodes, r.Node)
 			}
 		}
 	}
-	l.acquire(&t.Attempt, held, nodes, bytes/reserve.Replicated.Copies())
+	return nodes
 }
 
 // readOrUnwind runs a read on the caller's thread. It returns false if the read must wait for memory.

@@ -243,6 +243,7 @@ func (l *Log) transactHere(t *engine.Batch, p int, others []int) error {
 			l.acquireForTransaction(t, &peers, p, nil)
 		}
 	}
+	l.acquireBeyondHome(t, &peers, p, others)
 	guards, within := t.Guards, t.Within
 	defer func() { t.Guards, t.Within, t.Remote, t.AllowWide = guards, within, nil, false }()
 	failed := 0 // of those that it was run with

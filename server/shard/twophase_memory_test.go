@@ -21,3 +21,20 @@ func TestOutOfOrderLockTimesOutWhileWaitingForMemory(t *testing.T) {
 		time.Sleep(time.Second) // the locks time out
 	})
 }
+
+func TestParticipantDoesNotWaitForEviction(t *testing.T) {
+	withFullCluster(t, "allkeys-lru", func(t *testing.T, f *fake) {
+		start, log := time.Now(), f.leader(1).log
+		if locked := log.TryLock(1, 1, fullMemory/8); !locked || time.Since(start) > 0 {
+			t.Errorf("TryLock = %v after %s, want an immediate overdraft", locked, time.Since(start))
+		}
+		time.Sleep(time.Second) // the lock times out
+		f.leader(1).ks.SetMaxMemory(fullMemory / 4)
+		log.BoundChanged()
+		start = time.Now()
+		if locked := log.TryLock(2, 1, 1000); locked || time.Since(start) > 0 {
+			t.Errorf("far above maxmemory, TryLock = %v after %s, want an immediate failure", locked, time.Since(start))
+		}
+		time.Sleep(time.Second)
+	})
+}

@@ -42,6 +42,21 @@ func (pl *Planner) Admit(w Write) bool {
 	})
 }
 
+// Repayable reports whether evictions can make room for a write after it has been applied.
+func (pl *Planner) Repayable(w Write) bool {
+	return pl.within(w, func(l *limit) int64 { return min(l.maxWrite(), max(l.room()/l.leaders, 0)+l.total.Evictable) })
+}
+
+// Overdraw takes room for a repayable write, unless a limit is already exceeded by half of its largest eviction.
+func (pl *Planner) Overdraw(w Write) bool {
+	return pl.take(w, func(l *limit) int64 {
+		if l.room()+l.overdraft < -l.largest/2 {
+			return 0
+		}
+		return math.MaxInt64
+	})
+}
+
 // Announce asks the other leaders to make room for a write that has waited since the given
 // time, in ms. It replaces the previous announcement.
 func (pl *Planner) Announce(w Write, since int64) {

@@ -15,7 +15,7 @@ type Write interface {
 	Trim(Plan) budget.Write
 	// Resume queues the write. Host.Flush follows.
 	Resume(Verdict)
-	// Abandon fails the write, because the controller was closed.
+	// Abandon fails the write, which may be retried.
 	Abandon()
 }
 
@@ -55,6 +55,34 @@ func (a *Account) Admit(w Write, need budget.Write) bool {
 	}
 	if !admitted || c.planner.Tolerance() <= 0 {
 		c.wake()
+	}
+	return admitted
+}
+
+// AdmitLocked is Admit for a transaction that has locked other partitions. These cannot evict, so it does not
+// wait for evictions: it overdraws, or is abandoned if the shortage is large. It may wait for the reports that
+// decide whether it fits without evictions.
+func (a *Account) AdmitLocked(w Write, need budget.Write) bool {
+	if len(need.Prefixes) == 0 && a.spendCredit(need.Bytes) {
+		return true
+	}
+	c := a.c
+	c.mu.Lock()
+	repayable := c.planner.Repayable(need)
+	admitted := repayable && c.planner.Overdraw(need)
+	if repayable && !admitted {
+		c.updatePlanner() // the transaction's earlier partitions may have stored less than they were admitted for
+		admitted = c.planner.Overdraw(need)
+	}
+	if c.planner.Tolerance() <= 0 {
+		c.wake()
+	}
+	c.mu.Unlock()
+	if !repayable {
+		return a.Admit(w, need)
+	}
+	if !admitted {
+		w.Abandon()
 	}
 	return admitted
 }
