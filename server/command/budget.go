@@ -175,6 +175,9 @@ type overBudget struct{ err protocol.Error }
 // Execute runs the call's handler within its budget.
 func (c *Call) Execute() {
 	c.followed = 0
+	if keys := c.Cmd.Keys; len(keys) > 0 && keys[0].Flags&(RW|Access|VariableFlags) == RW|Access {
+		c.DB.Consume()
+	}
 	b := &c.Budget
 	if !b.limited() {
 		c.Cmd.Run(c)

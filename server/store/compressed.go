@@ -25,8 +25,8 @@ const (
 	incompressible = wasRead // without the other two bits
 )
 
-func (e entry) state() byte         { return e[4] &^ slackEsc }
-func (e entry) setState(state byte) { e[4] = e[4]&slackEsc | state }
+func (e entry) state() byte         { return e[4] &^ (everRead | slackEsc) }
+func (e entry) setState(state byte) { e[4] = e[4]&(everRead|slackEsc) | state }
 func (e entry) compressed() bool    { return e[4]&isCompressed != 0 }
 
 // compressedOrHot reports whether the stripe counts the entry's bytes and samples its reads.

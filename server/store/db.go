@@ -36,6 +36,7 @@ type view struct {
 	sampled heldAccesses
 
 	follower followerRead
+	consumed byte // everRead after Consume, otherwise 0
 
 	one  *stripe // locked by LockKey
 	key  []byte  // the key it was locked for
@@ -91,6 +92,7 @@ func (db *DB) At(n int) *DB {
 // says that reading marks no access.
 func (db *DB) Begin(now int64, noTouch bool) {
 	db.v.now, db.v.noTouch, db.v.wrote, db.v.opened = now, noTouch, false, false
+	db.v.consumed = 0
 	db.v.cutoff = ExpiryCutoff(db.Version(), now)
 	if db.v.access = now; now == 0 && db.v.ks.o.Clock != nil {
 		db.v.access = db.v.ks.o.Clock()
@@ -292,6 +294,7 @@ func (db *DB) at(s *stripe, handle uint32) (Value, bool) {
 // access marked. An expired key is absent, but stays for ExpireStep.
 func (db *DB) Get(key []byte) (Value, bool) {
 	s, handle, hash, e := db.lookupEntry(key)
+	db.v.noteRead(s, key, handle != 0)
 	db.v.countLookup(s, s.prefixes.of(key), handle != 0)
 	if s.ks.taps.want(hash) {
 		db.holdRead(hash, key, handle != 0, false)
@@ -299,6 +302,7 @@ func (db *DB) Get(key []byte) (Value, bool) {
 	if handle == 0 {
 		return Value{}, false
 	}
+	e[4] |= everRead
 	return db.touched(s, handle, hash, e)
 }
 
@@ -319,6 +323,7 @@ func (db *DB) GetForWrite(key []byte) (Value, bool) {
 	if handle == 0 {
 		return Value{}, false
 	}
+	e[4] |= db.v.consumed
 	return db.touched(s, handle, hash, e)
 }
 

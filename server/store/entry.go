@@ -16,9 +16,10 @@ import (
 //	+----------+-------+-------+---------+---------+------+------+---+-------+-----+-------+- - -
 //
 // KKK kind (JSON and Bloom have the same, and two encodings each), EE encoding, T has a TTL, L the value lies in a run, W has an index
-// number. slack is how many bytes at the end are unused; 31 means that the
+// number. slack is how many bytes at the end are unused; 15 means that the
 // last four bytes hold it. So a value may grow and shrink in its block without
-// anything before it moving. The top three bits of that byte are the compression state (compressed.go).
+// anything before it moving. The top three bits of that byte are the compression state (compressed.go),
+// and the next bit is everRead (reads.go).
 //
 // With L the value is a descriptor of 16 bytes: run, pages of capacity and
 // length. The run holds the value, behind the key if that is longer than
@@ -34,7 +35,7 @@ const (
 	ttlLen   = 16 // expires, next, prev
 	wideLen  = 2
 	descLen  = 16 // run, capacity, length
-	slackEsc = 31 // also the mask of the slack
+	slackEsc = 15 // also the mask of the slack
 
 	// keyMax is the longest key that lies in the entry itself.
 	keyMax = 1 << 10
@@ -76,7 +77,7 @@ func (e entry) slack() int {
 }
 
 func (e entry) setSlack(n int) {
-	e[4] = e.state() | byte(min(n, slackEsc))
+	e[4] = e[4]&^slackEsc | byte(min(n, slackEsc))
 	if n >= slackEsc {
 		binary.LittleEndian.PutUint32(e[len(e)-4:], uint32(n))
 	}

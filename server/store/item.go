@@ -52,6 +52,7 @@ func (db *DB) Item(key []byte) (it *Item, kind Kind, ok bool) {
 		e = s.heap.Bytes(handle)
 	}
 	s.preserve(handle)
+	e[4] |= db.v.consumed
 	if !db.v.noTouch {
 		e.setClock(db.v.access)
 		s.advanceClock(db.v.now)

@@ -130,6 +130,8 @@ func (db *DB) GetFresh(key []byte, now int64) (val []byte, filled int64, ok bool
 	if !db.v.noTouch {
 		db.v.touchEntry(s, handle, e, hash)
 	}
+	e[4] |= everRead
+	db.v.noteRead(s, key, true)
 	db.v.countLookup(s, s.prefixes.of(key), true)
 	if s.ks.taps.want(hash) {
 		db.holdRead(hash, key, true, false)
@@ -146,6 +148,10 @@ func (db *DB) Current(key, payload []byte) bool {
 // CountRead counts a hit or a miss as Get does.
 func (db *DB) CountRead(key []byte, hit bool) {
 	s, hash := db.v.stripeOf(key)
+	if handle, e := s.findEntry(s.dbs[db.n], hash, key); hit && handle != 0 {
+		e[4] |= everRead
+	}
+	db.v.noteRead(s, key, hit)
 	db.v.countLookup(s, s.prefixes.of(key), hit)
 	if s.ks.taps.want(hash) {
 		db.holdRead(hash, key, hit, false)

@@ -15,7 +15,9 @@ func (s *stripe) overwrite(ix *index, handle uint32, e entry, hash uint64, sh *s
 	growth, oldExpiry := n-(len(e)-e.slack()), e.expireAt()
 	s.heap.Resize(handle, n, n-sh.valLen)
 	e = s.heap.Bytes(handle)
+	read := e[4] & everRead
 	e.write(sh, n, false, at.access)
+	e[4] |= read
 	s.advanceClock(at.now)
 	if growth != 0 {
 		s.addCharge(ix, e, int64(growth))

@@ -26,7 +26,8 @@ type stripe struct {
 
 	nodePolicy
 	stripeFigures
-	work Work
+	reads readSamples
+	work  Work
 
 	chunks      chunks              // the stripe as the memory of collections
 	deleted     []deletedCollection // collections whose chunks are being freed in steps
@@ -311,6 +312,7 @@ func (s *stripe) write(ix *index, hash uint64, key []byte, sh *shape, at instant
 		return handle
 	}
 	var was eviction.Policy
+	read := !fresh && found[4]&everRead != 0 && !found.expired(at.cutoff)
 	if large {
 		s.compactBefore(sh.valLen)
 	}
@@ -334,6 +336,9 @@ func (s *stripe) write(ix *index, hash uint64, key []byte, sh *shape, at instant
 		}
 	}
 	s.fill(handle, key, sh, n, large, at.access)
+	if read {
+		s.heap.Bytes(handle)[4] |= everRead
+	}
 	s.enter(ix, handle, at.now)
 	if fresh {
 		ix.insert(s.ks.frag(hash), handle)
