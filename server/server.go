@@ -29,6 +29,7 @@ import (
 	"github.com/cachedserver/cached/server/internal/encryption"
 	"github.com/cachedserver/cached/server/internal/goheap"
 	"github.com/cachedserver/cached/server/internal/hotkeys"
+	"github.com/cachedserver/cached/server/internal/keystats"
 	"github.com/cachedserver/cached/server/internal/listen"
 	"github.com/cachedserver/cached/server/internal/membership"
 	"github.com/cachedserver/cached/server/internal/mirroring"
@@ -125,6 +126,7 @@ type Server struct {
 	stats    *stats.Stats
 	samples  samples
 	hotKeys  *hotkeys.Tracker
+	keyStats *keystats.Reporter
 	recorder *recorder.Recorder
 
 	// Other servers.
@@ -202,6 +204,7 @@ func (srv *Server) build() (err error) {
 	srv.openReplication()
 	srv.openFeeds()
 	srv.openDataImport()
+	srv.keyStats = srv.newKeyStats()
 	srv.recorder = srv.newRecorder()
 	srv.openClients()
 	srv.openClusterAdmin()
@@ -288,6 +291,7 @@ func (srv *Server) close(ctx context.Context) error {
 	err = errors.Join(err, srv.mode.closeLog())
 	srv.cron.stop()
 	srv.replicas.Close()
+	srv.keyStats.Close()
 	return errors.Join(err, srv.disk.Close(srv.savesAtEnd(), !srv.shutdown.Forced()), srv.ks.Close())
 }
 

@@ -15,7 +15,7 @@ import (
 func (srv *Server) newRecorder() *recorder.Recorder {
 	o := recorder.Options{
 		Node: recorderNode{srv}, Config: srv.config, Keyspace: srv.ks, Table: srv.table, Stats: srv.stats,
-		HotKeys: srv.hotKeys.Sampled(), Member: &srv.member, Outages: srv.outages,
+		HotKeys: srv.hotKeys.Sampled(), Member: &srv.member, Outages: srv.outages, OnLookups: srv.keyStats.CollectLookups,
 		Version: Version, Started: srv.started, Now: srv.now,
 	}
 	srv.mode.configure(&o)

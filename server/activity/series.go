@@ -4,12 +4,12 @@
 // http port answer with.
 //
 // The server takes a [Point] now and then and gives it to a [Series]; a reader gets copies.
-// Everything has a fixed size: an hour of a node takes 44 KB. The server decides where the
+// Everything has a fixed size: an hour of a node takes 48 KB. The server decides where the
 // figures come from, and which users may see them.
 //
 // All that people see of a node is put together in one place, for NODE ACTIVITY, the console and
 // command line tools. Once a second cron reads the counters; two minutes of seconds and an hour of
-// ten seconds take 44 KB. Events are the differences between two such looks, so what comes and
+// ten seconds take 48 KB. Events are the differences between two such looks, so what comes and
 // goes within a second is told only where a counter keeps it (outages). Price: 0.2 ms a second.
 //
 // Keys, arguments and clients are shown to users who may run the commands that show them (HOTKEYS,
@@ -52,6 +52,8 @@ const (
 	Lag         // entries that the copy lacks that is furthest behind a leader here
 	ClusterHits // of all nodes together
 	ClusterMisses
+	LeaderEvicted // in the partitions that the node leads, so that a sum over nodes counts each key once
+	LeaderExpired
 	figures
 )
 
@@ -61,7 +63,7 @@ var names = [figures]string{
 	"evicted_per_second", "expired_per_second", "bytes_in_per_second", "bytes_out_per_second",
 	"processors", "clients", "blocked_clients", "memory_used", "memory_resident",
 	"p50_usec", "p99_usec", "p999_usec", "forwarded_per_second", "partitions_leaderless", "lag_entries",
-	"cluster_hits_per_second", "cluster_misses_per_second",
+	"cluster_hits_per_second", "cluster_misses_per_second", "leader_evicted_per_second", "leader_expired_per_second",
 }
 
 // Named is the point as JSON has it.

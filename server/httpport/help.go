@@ -87,6 +87,13 @@ var ownHelp = map[string]string{
 	"redis_prefix_quota_bytes":   "Memory quota of the prefix, or 0 if it has none.",
 	"redis_prefix_refused_total": "Number of writes that were rejected because the key prefix reached its quota.",
 
+	"cached_prefix_bytes":              "Size of the keys with this prefix in the whole cluster, for one replica and before compression.",
+	"cached_prefix_keys":               "Keys with this prefix in the whole cluster. The empty prefix stands for all other keys.",
+	"cached_prefix_keys_without_ttl":   "Keys with this prefix in the whole cluster that never expire.",
+	"cached_prefix_never_read_ratio":   "Share of the keys with this prefix that no replica has read.",
+	"cached_prefix_hit_ratio":          "Hit ratio of this prefix in the whole cluster.",
+	"cached_prefix_statistics_partial": "1 if the statistics by prefix lack a node or a partition.",
+
 	"cached_mirror_lag_seconds":          "Age of the oldest change that the mirror's target cluster has not acknowledged.",
 	"cached_mirror_keys_to_send":         "Estimated number of changes that the mirror's target cluster has not acknowledged. The estimate may be too high.",
 	"cached_mirror_keys_sent_total":      "Mirrored keys that the target cluster has acknowledged.",

@@ -26,6 +26,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/cachedserver/cached/server/activity"
 	"github.com/cachedserver/cached/server/stats"
 )
 
@@ -45,6 +46,9 @@ type Options struct {
 	Ready    func() error          // why the node should get no clients yet; nil: always ready
 	Views    []View                // of the API
 	TLS      *tls.Config           // nil: in the clear
+
+	// Keys, if set, returns the statistics by prefix for /metrics, or nil if the visitor may not see key names.
+	Keys func(Visitor) *activity.Keys
 
 	// Admits tells whether an address may connect; nil: all may.
 	Admits func(from netip.Addr) bool
@@ -185,6 +189,7 @@ const page = `<!doctype html>
 <li><a href="/readyz">/readyz</a>: readiness check</li>
 <li><a href="/api/v1/status">/api/v1/status</a>, <a href="/api/v1/nodes">/nodes</a>, <a href="/api/v1/partitions">/partitions</a>: cluster state as JSON</li>
 <li><a href="/api/v1/activity">/api/v1/activity</a>, <a href="/api/v1/history">/history</a>: current activity and statistics for the last hour</li>
+<li><a href="/api/v1/keys">/api/v1/keys</a>: prefixes, largest keys, hot keys and slow commands</li>
 <li><a href="/api/v1/info">/api/v1/info</a>: INFO as JSON</li>
 <li><a href="/debug/pprof/">/debug/pprof</a>: Go profiles (local clients only)</li>
 </ul></body></html>

@@ -67,7 +67,7 @@ server/replicate: internal/errtext protocol
 server/acl:      cluster/atrest cluster/syncdir internal/textfile server/command +server/command
 server/network:  internal/errtext protocol
 server/replicas: server/replicate server/network server/persist server/config +server/persist
-server/httpport: server/stats
+server/httpport: server/activity server/stats
 server/ratelimit:
 server/backup:
 server/internal/argv:
@@ -87,6 +87,7 @@ server/internal/clustersetup: server/reserve server/internal/certs server/acl se
 server/internal/goheap: server/reserve server/internal/process server/store
 server/internal/encryption: server/acl server/config server/persist cluster cluster/atrest
 server/internal/outlook: server/internal/clustersetup server/config server/persist cluster cluster/atrest
+server/internal/keystats: server/internal/membership cluster server/activity server/stats server/store
 server/internal/listen: server/internal/certs server/config server/network server/ratelimit protocol
 server/internal/sentinel: server/internal/argv server/internal/clustersetup server/internal/membership cluster protocol server/config server/network server/pubsub server/ratelimit server/slots
 server/internal/wakeup: protocol

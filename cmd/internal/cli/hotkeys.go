@@ -1,8 +1,10 @@
 package cli
 
 import (
+	"errors"
 	"fmt"
 	"io"
+	"math"
 	"strconv"
 	"text/tabwriter"
 
@@ -13,21 +15,24 @@ import (
 )
 
 func newHotKeysCommand() *cobra.Command {
-	var t target
+	var s keySource
 	var count int
 	cmd := &cobra.Command{
 		Use:   "hotkeys",
 		Short: "Show the most frequently accessed keys",
-		Long: `Show the most frequently accessed keys of a running server. Each row shows a key's accesses
-per second, share of all accesses and percentage of writes. Rates are estimated from a sample
-of requests. Recent accesses count most: the weight of an access halves every 30 seconds.`,
+		Long: `Show the most frequently accessed keys of a server or of the whole cluster. Each row shows a
+key's accesses per second, share of all accesses and percentage of writes. Rates are estimated
+from a sample of requests. The weight of an access halves every 30 seconds.`,
 		Args: cobra.NoArgs,
 	}
 	cmd.Flags().IntVar(&count, "count", 16, "`number` of keys, at most 512")
 	output := addOutput(cmd.Flags(), "table", "json")
-	t.addFlags(cmd.Flags())
+	s.addFlags(cmd.Flags())
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		list, err := t.hotKeys(count)
+		if count < 1 {
+			return usageError("--count must be at least 1")
+		}
+		list, err := s.hotKeys(count, cmd.ErrOrStderr())
 		if err != nil {
 			return err
 		}
@@ -46,12 +51,30 @@ type hotKey struct {
 
 type hotKeys []hotKey
 
-func (t *target) hotKeys(count int) (hotKeys, error) {
-	a, err := t.dial()
+func (s *keySource) hotKeys(count int, stderr io.Writer) (hotKeys, error) {
+	a, err := s.dial()
 	if err != nil {
 		return nil, err
 	}
 	defer a.close()
+	r, err := s.report(a, stderr, "HOT", strconv.Itoa(count))
+	if errors.Is(err, errNoKeyReport) {
+		fmt.Fprintf(stderr, "Asking only %s: cluster-wide %v.\n", a.addr, err)
+		return a.hotKeys(count)
+	}
+	if err != nil {
+		return nil, err
+	}
+	round := func(v float64) float64 { return math.Round(10*v) / 10 }
+	list := hotKeys{}
+	for _, k := range r.HotKeys {
+		list = append(list, hotKey{k.Key, round(k.PerSecond), round(k.Error), round(100 * k.Share), round(100 * k.Writes)})
+	}
+	return list, nil
+}
+
+// hotKeys returns the hot keys of one node, which may run any release.
+func (a *asked) hotKeys(count int) (hotKeys, error) {
 	r, err := a.ask("HOTKEYS", "COUNT", strconv.Itoa(count))
 	if err != nil {
 		return nil, err

@@ -47,6 +47,7 @@ func newRootCommand() *cobra.Command {
 		newPartitionsCommand(),
 		newTopCommand(),
 		newHotKeysCommand(),
+		newBigKeysCommand(),
 		newPrefixesCommand(),
 		newMirrorsCommand(),
 		newBackupCommand(),

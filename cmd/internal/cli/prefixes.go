@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"net/url"
@@ -14,18 +15,20 @@ import (
 )
 
 func newPrefixesCommand() *cobra.Command {
-	var t target
+	var s keySource
 	cmd := &cobra.Command{
 		Use:   "prefixes",
 		Short: "Show memory use, quota and hit ratio by key prefix",
-		Long: `Show statistics for each prefix defined with PREFIX SET: key count, bytes, quota usage, hit
-ratio, evictions, and writes refused for lack of memory.`,
+		Long: `Show statistics by key prefix for a server or for the whole cluster: keys, bytes, hit ratio,
+keys without a TTL, and the share of keys that were written but never read. Up to 32 prefixes
+are detected automatically. Prefixes defined with PREFIX SET also show their quota, evictions,
+and writes refused for lack of memory. To find the largest keys, run cached bigkeys.`,
 		Args: cobra.NoArgs,
 	}
 	output := addOutput(cmd.Flags(), "table", "json")
-	t.addFlags(cmd.Flags())
+	s.addFlags(cmd.Flags())
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		list, err := t.prefixes()
+		list, err := s.prefixes(cmd.ErrOrStderr())
 		if err != nil {
 			return err
 		}
@@ -43,16 +46,43 @@ type prefix struct {
 	Evicted int64   `json:"evicted"`
 	Refused int64   `json:"refused"`
 	Policy  string  `json:"policy"` // "": the server's
+
+	Rule      bool     `json:"rule"` // defined with PREFIX SET
+	HasReads  bool     `json:"has_reads"`
+	NoTTL     *int64   `json:"keys_without_ttl,omitempty"`
+	NeverRead *float64 `json:"never_read_ratio,omitempty"`
 }
 
 type prefixes []prefix
 
-func (t *target) prefixes() (prefixes, error) {
-	a, err := t.dial()
+func (s *keySource) prefixes(stderr io.Writer) (prefixes, error) {
+	a, err := s.dial()
 	if err != nil {
 		return nil, err
 	}
 	defer a.close()
+	r, err := s.report(a, stderr)
+	if errors.Is(err, errNoKeyReport) {
+		fmt.Fprintf(stderr, "Showing only prefixes with a rule, on %s: full %v.\n", a.addr, err)
+		return a.prefixRules()
+	}
+	if err != nil {
+		return nil, err
+	}
+	list := prefixes{}
+	for _, p := range r.Prefixes {
+		found, hasReads := p.HitRatio()
+		neverRead := p.NeverReadRatio()
+		list = append(list, prefix{
+			Name: p.Prefix, Keys: p.Keys, Bytes: p.Bytes, Quota: p.Quota, Found: found, Evicted: p.Evicted, Refused: p.Refused,
+			Policy: p.Policy, Rule: p.Rule, HasReads: hasReads, NoTTL: &p.NoTTL, NeverRead: &neverRead,
+		})
+	}
+	return list, nil
+}
+
+// prefixRules returns the prefixes with a rule on one node, which may run any release.
+func (a *asked) prefixRules() (prefixes, error) {
 	r, err := a.ask("INFO", "prefixes")
 	if err != nil {
 		return nil, err
@@ -77,18 +107,38 @@ func readPrefix(text string) prefix {
 	}
 	number := func(name string) int64 { n, _ := strconv.ParseInt(v[name], 10, 64); return n }
 	found, _ := strconv.ParseFloat(v["hit_ratio"], 64)
-	return prefix{activity.Text(name), number("keys"), number("bytes"), number("quota"), found, number("evicted"), number("refused"), v["policy"]}
+	return prefix{
+		Name: activity.Text(name), Keys: number("keys"), Bytes: number("bytes"), Quota: number("quota"), Found: found,
+		Evicted: number("evicted"), Refused: number("refused"), Policy: v["policy"], Rule: true, HasReads: number("hits")+number("misses") > 0,
+	}
 }
 
 func (l prefixes) writeTable(out io.Writer, _ style) error {
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', tabwriter.AlignRight)
-	fmt.Fprintln(w, "keys\tbytes\tquota\tused %\thit %\tevicted\trefused\tpolicy\t  prefix")
+	fmt.Fprintln(w, "keys\tbytes\tquota\tused %\thit %\tevicted\trefused\tpolicy\tprefix\tno TTL\tnever read %\t")
 	for _, p := range l {
-		quota, used := "-", "-"
-		if p.Quota > 0 {
-			quota, used = fmt.Sprint(p.Quota), fmt.Sprintf("%.1f", 100*float64(p.Bytes)/float64(p.Quota))
-		}
-		fmt.Fprintf(w, "%d\t%d\t%s\t%s\t%.1f\t%d\t%d\t%s\t  \"%s\"\n", p.Keys, p.Bytes, quota, used, 100*p.Found, p.Evicted, p.Refused, orDash(p.Policy), p.Name)
+		fmt.Fprintln(w, strings.Join(p.cells(), "\t")+"\t")
 	}
 	return w.Flush()
+}
+
+func (p *prefix) cells() []string {
+	known := func(ok bool, format string, v any) string {
+		if !ok {
+			return "-"
+		}
+		return fmt.Sprintf(format, v)
+	}
+	name := `"` + p.Name + `"`
+	if p.Name == "" && !p.Rule {
+		name = "(others)"
+	}
+	cells := []string{
+		fmt.Sprint(p.Keys), fmt.Sprint(p.Bytes), known(p.Quota > 0, "%d", p.Quota), known(p.Quota > 0, "%.1f", 100*float64(p.Bytes)/float64(p.Quota)),
+		known(p.Rule || p.HasReads, "%.1f", 100*p.Found), known(p.Rule, "%d", p.Evicted), known(p.Rule, "%d", p.Refused), orDash(p.Policy), name,
+	}
+	if p.NoTTL != nil {
+		cells = append(cells, fmt.Sprint(*p.NoTTL), known(p.Keys > 0, "%.1f", *p.NeverRead*100))
+	}
+	return cells
 }

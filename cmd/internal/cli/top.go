@@ -139,7 +139,19 @@ func (s *topSource) look() (*topView, error) {
 		}
 		nodes = []cluster.NodeStatus{*n}
 	}
-	return v, s.lookAtAll(v, nodes)
+	err = s.lookAtAll(v, nodes)
+	if s.only == "" {
+		v.countRemovalsOnce()
+	}
+	return v, err
+}
+
+// countRemovalsOnce replaces the evictions and expirations of all replicas with those of the leaders.
+func (v *topView) countRemovalsOnce() {
+	if v.PerReplica = v.hasOldNode; !v.PerReplica {
+		f := v.Figures
+		f["evicted_per_second"], f["expired_per_second"] = f["leader_evicted_per_second"], f["leader_expired_per_second"]
+	}
 }
 
 // list asks the node that was named, and others of its cluster while that is down.
@@ -201,17 +213,21 @@ func olderRelease(err error) error {
 
 // topView is what cached top shows: one node, or a cluster's together.
 type topView struct {
-	Time     int64              `json:"time"`            // unix milliseconds
-	Nodes    []topNode          `json:"nodes,omitempty"` // of a cluster
-	Figures  map[string]float64 `json:"figures"`         // sums; of latencies the highest
-	Memory   topMemory          `json:"memory"`
-	Commands []activity.Command `json:"commands"`
-	HotKeys  []activity.HotKey  `json:"hot_keys"`
-	Slow     []topSlow          `json:"slow_commands"`
-	Withheld []string           `json:"withheld"` // commands that the user may not run
-	Silent   []string           `json:"silent"`   // nodes whose figures are missing, and why
+	Time     int64                  `json:"time"`            // unix milliseconds
+	Nodes    []topNode              `json:"nodes,omitempty"` // of a cluster
+	Figures  map[string]float64     `json:"figures"`         // sums; of latencies the highest
+	Memory   topMemory              `json:"memory"`
+	Commands []activity.Command     `json:"commands"`
+	HotKeys  []activity.HotKey      `json:"hot_keys"`
+	Slow     []activity.NodeCommand `json:"slow_commands"`
+	Withheld []string               `json:"withheld"` // commands that the user may not run
+	Silent   []string               `json:"silent"`   // nodes whose figures are missing, and why
 
-	uses float64 // of all keys, a second
+	// PerReplica is set if an eviction or expiration counts on every replica, because a node runs an older release.
+	PerReplica bool `json:"removals_per_replica,omitempty"`
+
+	hasOldNode bool
+	uses       float64 // of all keys, a second
 }
 
 type topNode struct {
@@ -234,11 +250,6 @@ type topMemory struct {
 	Policy   string `json:"policy"`
 }
 
-type topSlow struct {
-	activity.SlowCommand
-	Node string `json:"node,omitempty"`
-}
-
 // add takes in what a node does.
 func (v *topView) add(n *activity.Now, id string) {
 	for name, f := range n.Figures { // order: sums and maxima
@@ -247,6 +258,9 @@ func (v *topView) add(n *activity.Now, id string) {
 		} else {
 			v.Figures[name] += float64(f)
 		}
+	}
+	if _, ok := n.Figures["leader_evicted_per_second"]; !ok {
+		v.hasOldNode = true
 	}
 	m := &v.Memory
 	unbound := n.Memory.Max == 0 || m.Used > 0 && m.Max == 0
@@ -270,9 +284,9 @@ func (v *topView) add(n *activity.Now, id string) {
 		if len(s.Args) > 0 && strings.EqualFold(s.Args[0], "NODE") {
 			continue // of tools like this one
 		}
-		v.Slow = append(v.Slow, topSlow{s, id})
+		v.Slow = append(v.Slow, activity.NodeCommand{SlowCommand: s, Node: id})
 	}
-	slices.SortStableFunc(v.Slow, func(a, b topSlow) int { return int(b.Time - a.Time) })
+	slices.SortStableFunc(v.Slow, func(a, b activity.NodeCommand) int { return int(b.Time - a.Time) })
 	slices.SortStableFunc(v.HotKeys, func(a, b activity.HotKey) int { return descending(a.PerSecond, b.PerSecond) })
 	for _, w := range n.Withheld {
 		if !slices.Contains(v.Withheld, w) {

@@ -94,3 +94,20 @@ func TestNodesAreAddedUp(t *testing.T) {
 		t.Errorf("a node without a bound, and the sum has one: %d", v.Memory.Max)
 	}
 }
+
+func TestTopCountsAnEvictionOnce(t *testing.T) {
+	for want, oldNodes := range map[string]int{"evicted/s 30 ": 0, "evicted/s (all replicas) 90 ": 1} {
+		v := &topView{Figures: map[string]float64{}}
+		for i := range 3 {
+			n := busyNode("n")
+			if n.Figures["evicted_per_second"] = 30; i >= oldNodes {
+				n.Figures["leader_evicted_per_second"] = 10
+			}
+			v.add(n, n.Node)
+		}
+		v.countRemovalsOnce()
+		if got := fmt.Sprint(v.summary()); !strings.Contains(got, want) {
+			t.Errorf("no %q in %s", want, got)
+		}
+	}
+}

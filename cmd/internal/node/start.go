@@ -11,6 +11,7 @@ import (
 
 	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/server"
+	"github.com/cachedserver/cached/server/activity"
 	"github.com/cachedserver/cached/server/config"
 	"github.com/cachedserver/cached/server/httpport"
 )
@@ -41,6 +42,7 @@ func openHTTP(cfg *config.Config, srv *server.Server, logger *slog.Logger) (*htt
 		Stats:    srv.Stats(),
 		Replies:  srv.Replies,
 		Ready:    srv.TakesClients,
+		Keys:     func(v httpport.Visitor) *activity.Keys { return srv.KeyMetrics(rights(srv, v)) },
 		Views:    views(srv),
 		Log:      logger,
 	})
@@ -65,7 +67,14 @@ func views(srv *server.Server) []httpport.View {
 			return part(s), nil
 		}}
 	}
+	keys := func(name string, local bool) httpport.View {
+		return httpport.View{Name: name, Look: func(_ context.Context, v httpport.Visitor) (any, error) {
+			return srv.Keys(activity.AllKeys(local), rights(srv, v)), nil
+		}}
+	}
 	return []httpport.View{
+		keys("keys", false),
+		keys("keys/local", true),
 		view("status", func(s *cluster.Status) any { return s }),
 		view("nodes", func(s *cluster.Status) any { return s.Nodes }),
 		view("partitions", func(s *cluster.Status) any { return s.Partitions }),

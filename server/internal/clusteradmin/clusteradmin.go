@@ -45,6 +45,8 @@ type Reports interface {
 	Status(context.Context) (*cluster.Status, error)
 	// Activity returns the node's current activity, limited to the commands that may permits.
 	Activity(may func(command string) bool) *activity.Now
+	// Keys returns key statistics, limited to the commands that may permits.
+	Keys(q activity.KeysQuery, may func(command string) bool) *activity.Keys
 	// History returns the node's recent metrics.
 	History() *activity.History
 }

@@ -51,6 +51,16 @@ func NodeCommands() []admin.Command[Handler] {
 				Flags:   admin.Flags | command.NoMulti | command.Unbounded,
 			}, Run: Handler.nodeHistory},
 			{Command: command.Command{
+				Name: "KEYS", Group: "cluster", Since: "7.2.0", Complexity: "O(N) where N is the number of keys, which are scanned in the background",
+				Syntax:  "[LOCAL] [HOT count]",
+				Summary: "Returns the cluster's key prefixes, largest keys, hot keys and slow commands as JSON.",
+				Notes: []string{
+					"LOCAL covers only this node. HOT returns only hot keys, and starts no scan.",
+					"Key names require permission to run HOTKEYS, and slow commands require permission to run SLOWLOG GET.",
+				},
+				Flags: admin.Flags | command.NoMulti | command.Unbounded,
+			}, Run: Handler.nodeKeys},
+			{Command: command.Command{
 				Name: "LIST", Group: "cluster", Since: "7.2.0", Complexity: "O(N) where N is the number of partitions",
 				Summary: "Lists the nodes as JSON.",
 				Flags:   admin.Flags | command.NoMulti | command.Unbounded,

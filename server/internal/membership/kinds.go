@@ -17,4 +17,6 @@ const (
 	CallClients     = cluster.KindUser + 57 // lists, kills or unblocks clients; since meta.FeatureRelease6
 	CallTurn        = cluster.KindUser + 58 // counts the clients that have blocked on a key for longer; since meta.FeatureRelease7
 	CallDrain       = cluster.KindUser + 60 // waits for the writes that began before a fence; since meta.FeatureRelease6
+	CallKeys        = cluster.KindUser + 70 // a node's part of the key statistics; since meta.FeatureRelease7
+	CallKeysRead    = cluster.KindUser + 71 // which of some keys a node has read; since meta.FeatureRelease7
 )

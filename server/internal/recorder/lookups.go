@@ -37,6 +37,9 @@ func (r *Recorder) shareLookups(previous, now *info.Usage) {
 		hits, misses = growth(hits, uint64(previous.Keyspace.Hits)), growth(misses, uint64(previous.Keyspace.Misses))
 	}
 	r.lookups.add(hits, misses)
+	if hits+misses > 0 && r.o.OnLookups != nil {
+		r.o.OnLookups()
+	}
 	node := r.o.Member.Node()
 	if hits+misses == 0 || node == nil || node.Feature() < meta.FeatureRelease6 {
 		return

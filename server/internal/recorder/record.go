@@ -28,6 +28,7 @@ type counters struct {
 	calls *stats.Reading
 
 	clusterHits, clusterMisses uint64
+	led                        ledRemovals
 }
 
 // Record adds a point to the series and detects events. One goroutine must call it once per second.
@@ -38,6 +39,7 @@ func (r *Recorder) Record() {
 		sent, _ := r.o.Shards.Forwarded()
 		now.sent = uint64(sent)
 	}
+	r.countRemovals(&r.second, now)
 	r.shareLookups(r.second.usage, now.usage)
 	if r.second.usage == nil {
 		r.events.Add(r.o.Started, "this node started, version %s", r.o.Version)
@@ -85,6 +87,8 @@ func (r *Recorder) pointSince(was, now *counters) (p activity.Point) {
 	rate(activity.ClusterMisses, now.clusterMisses, was.clusterMisses)
 	rate(activity.Evicted, uint64(v.Keyspace.Evicted), uint64(w.Keyspace.Evicted))
 	rate(activity.Expired, uint64(v.Keyspace.Expired), uint64(w.Keyspace.Expired))
+	rate(activity.LeaderEvicted, now.led.evicted, was.led.evicted)
+	rate(activity.LeaderExpired, now.led.expired, was.led.expired)
 	rate(activity.BytesIn, v.Network.BytesIn, w.Network.BytesIn)
 	rate(activity.BytesOut, v.Network.BytesOut, w.Network.BytesOut)
 	p[activity.Processors] = float32((v.Process.User + v.Process.System - w.Process.User - w.Process.System).Seconds() / seconds)

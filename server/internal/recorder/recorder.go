@@ -38,6 +38,9 @@ type Options struct {
 	Stats    *stats.Stats
 	HotKeys  *stats.HotKeys
 
+	// OnLookups, if set, is called after each second in which the node served lookups.
+	OnLookups func()
+
 	Member  *membership.Membership
 	Outages *outage.Tracker
 	Shards  interface{ Forwarded() (sent, taken int64) } // nil on a standalone node
@@ -59,8 +62,9 @@ type Recorder struct {
 	lookups       clusterLookups
 
 	// Only Record uses these fields.
-	second, ten counters          // at the last point of each series
-	topology    *cluster.Topology // at the last call
+	second, ten counters                  // at the last point of each series
+	topology    *cluster.Topology         // at the last call
+	partitions  []store.PartitionCounters // at the last call that found new removals
 	ready       bool
 	unserved    int // partitions without a leader at the last call
 	evicting    episode

@@ -30,7 +30,7 @@ func (r *Recorder) Activity(port int, may func(command string) bool) *activity.N
 		add     func(*activity.Now)
 	}{
 		{"HOTKEYS", r.addKeys},
-		{"SLOWLOG GET", r.addSlowCommands},
+		{"SLOWLOG GET", func(to *activity.Now) { to.Slow = append(to.Slow, r.SlowCommands()...) }},
 		{"CLIENT LIST", func(to *activity.Now) { to.Clients = append(to.Clients, r.o.Node.LargestClients(rowsShown)...) }},
 	} {
 		if may(part.command) {
@@ -92,16 +92,18 @@ func (r *Recorder) addKeys(to *activity.Now) {
 	to.Prefixes = append(to.Prefixes, r.prefixes.largest(r)...)
 }
 
-func (r *Recorder) addSlowCommands(to *activity.Now) {
+// SlowCommands returns the newest entries of the slow log.
+func (r *Recorder) SlowCommands() (list []activity.SlowCommand) {
 	for _, e := range r.o.Stats.Slowlog.Get(rowsShown) {
 		args := make([]string, len(e.Args))
 		for i, a := range e.Args {
 			args[i] = activity.Text(a)
 		}
-		to.Slow = append(to.Slow, activity.SlowCommand{
+		list = append(list, activity.SlowCommand{
 			ID: e.ID, Time: e.Time, Usec: e.Amount, Args: args, Client: e.Client, Name: activity.Text(e.Name),
 		})
 	}
+	return list
 }
 
 // Last returns the rates of the last second.

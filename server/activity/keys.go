@@ -1,0 +1,71 @@
+package activity
+
+// KeysQuery selects the content of a Keys report.
+type KeysQuery struct {
+	Local bool // cover only this node, with all replicas that it stores
+	Hot   int  // number of hot keys
+	Sizes bool // include prefixes and the largest keys, which may start a scan
+	Slow  bool // include slow commands
+}
+
+// AllKeys returns the query for a complete report.
+func AllKeys(local bool) KeysQuery { return KeysQuery{Local: local, Hot: 20, Sizes: true, Slow: true} }
+
+// Keys describes the keys of a cluster or a node. It is the reply of NODE KEYS and /api/v1/keys.
+// All names are escaped by Text.
+type Keys struct {
+	Prefixes []PrefixStats `json:"prefixes"`      // largest first
+	Largest  []LargeKey    `json:"largest_keys"`  // largest first
+	HotKeys  []HotKey      `json:"hot_keys"`      // hottest first
+	Slow     []NodeCommand `json:"slow_commands"` // newest first
+
+	Age      float64  `json:"age_seconds"` // of the oldest scan in the report
+	Scanning bool     `json:"scanning"`    // a newer scan has not finished yet
+	Warnings []string `json:"warnings"`    // reasons why the report is incomplete
+	Withheld []string `json:"withheld"`    // commands that the user may not run
+}
+
+// PrefixStats describes the keys of a prefix. A key counts once, for the longest listed prefix that it has.
+type PrefixStats struct {
+	Prefix    string `json:"prefix"` // "" for all other keys
+	Keys      int64  `json:"keys"`
+	Bytes     int64  `json:"bytes"` // before compression
+	NoTTL     int64  `json:"keys_without_ttl"`
+	NeverRead int64  `json:"keys_never_read"`
+
+	// Hits and Misses are totals if the prefix has a rule. Otherwise they are estimates that halve every minute.
+	Hits   float64 `json:"hits"`
+	Misses float64 `json:"misses"`
+
+	Rule    bool   `json:"rule"` // defined by PREFIX SET; only then are the following fields set
+	Quota   int64  `json:"quota"`
+	Evicted int64  `json:"evicted"`
+	Refused int64  `json:"refused"`
+	Policy  string `json:"policy"`
+}
+
+// HitRatio returns the share of reads that hit. It returns false if there were no reads.
+func (p *PrefixStats) HitRatio() (float64, bool) {
+	if reads := p.Hits + p.Misses; reads > 0 {
+		return p.Hits / reads, true
+	}
+	return 0, false
+}
+
+// NeverReadRatio returns the share of the keys that were written but never read.
+func (p *PrefixStats) NeverReadRatio() float64 { return float64(p.NeverRead) / float64(max(p.Keys, 1)) }
+
+// LargeKey is one of the largest keys.
+type LargeKey struct {
+	Key    string `json:"key"`
+	DB     int    `json:"db"`
+	Type   string `json:"type"`
+	Bytes  int64  `json:"bytes"`
+	HasTTL bool   `json:"has_ttl"`
+}
+
+// NodeCommand is a slow command and the node that logged it.
+type NodeCommand struct {
+	SlowCommand
+	Node string `json:"node,omitempty"`
+}

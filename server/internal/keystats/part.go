@@ -1,0 +1,124 @@
+package keystats
+
+import (
+	"encoding/json"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/cachedserver/cached/cluster"
+	"github.com/cachedserver/cached/server/activity"
+)
+
+// spareHotKeys are sent beyond the requested number, because the nodes rank their keys differently.
+const spareHotKeys = 64
+
+// part is one node's contribution to a report. A prefix may occur in it several times.
+type part struct {
+	activity.Keys
+	Partitions   []int   `json:"partitions"`    // whose keys the node counts
+	Unscanned    bool    `json:"unscanned"`     // it has no scan of them yet
+	MissingReads bool    `json:"missing_reads"` // some node did not say which keys it has read
+	Accesses     float64 `json:"accesses"`      // per second, to all keys
+}
+
+func (r *Reporter) answerQuery(request []byte) []byte {
+	var q activity.KeysQuery
+	if json.Unmarshal(request, &q) != nil {
+		return nil
+	}
+	reply, _ := json.Marshal(r.part(q)) // an empty reply counts as a missing node
+	return reply
+}
+
+func (r *Reporter) part(q activity.KeysQuery) *part {
+	p := new(part)
+	if q.Hot > 0 {
+		for _, k := range r.o.HotKeys.Top(min(q.Hot, maxHotKeys)+spareHotKeys, r.o.Now().UnixMilli()) {
+			p.HotKeys = append(p.HotKeys, activity.HotKey{Key: activity.Text(k.Name), PerSecond: k.PerSec, Error: k.Error, Writes: k.Writes})
+			p.Accesses = k.PerSec / k.Share
+		}
+	}
+	if q.Slow {
+		r.addSlow(p)
+	}
+	if q.Sizes {
+		r.addSizes(p, q.Local)
+	}
+	return p
+}
+
+func (r *Reporter) addSlow(p *part) {
+	var id string
+	if node := r.o.Member.Node(); node != nil {
+		id = node.ID()
+	}
+	for _, c := range r.o.Slow() {
+		if len(c.Args) == 0 || !strings.EqualFold(c.Args[0], "NODE") { // our own tools wait for other nodes
+			p.Slow = append(p.Slow, activity.NodeCommand{SlowCommand: c, Node: id})
+		}
+	}
+}
+
+func (r *Reporter) addSizes(p *part, local bool) {
+	cache := &r.led
+	if local {
+		cache = &r.stored
+	}
+	p.Partitions = r.partitions(local)
+	var rules []string
+	p.Prefixes, rules = r.ruleRows(p.Partitions)
+	r.CollectLookups()
+	for _, row := range r.lookups.list() {
+		if !slices.ContainsFunc(rules, func(rule string) bool { return strings.HasPrefix(row.Prefix, rule) }) {
+			p.Prefixes = append(p.Prefixes, row)
+		}
+	}
+	c, scanning := r.census(cache, p.Partitions, rules)
+	if p.Scanning, p.Unscanned = scanning, c == nil; c != nil {
+		p.Largest, p.MissingReads, p.Age = c.largest, !c.complete, time.Since(c.finished).Seconds()
+		for _, row := range c.rows {
+			if row.Rule {
+				row.Keys, row.Bytes = 0, 0 // ruleRows has the current values
+			}
+			p.Prefixes = append(p.Prefixes, row)
+		}
+	}
+	for i := range p.Prefixes {
+		p.Prefixes[i].Prefix = activity.Text(p.Prefixes[i].Prefix)
+	}
+}
+
+// ruleRows returns the keyspace's counters for the prefixes with a rule, and their sorted names. Lookups
+// and refusals count where they happen. The other counters are replicated, so only the given partitions count.
+func (r *Reporter) ruleRows(partitions []int) (rows []activity.PrefixStats, names []string) {
+	var t table
+	for _, u := range r.o.Keyspace.PrefixUses() {
+		names = append(names, u.Name)
+		t.row(u.Name, true).add(&activity.PrefixStats{Hits: float64(u.Hits), Misses: float64(u.Misses), Refused: u.Refused, Policy: u.Policy})
+	}
+	for _, p := range partitions {
+		for _, u := range r.o.Keyspace.PartitionPrefixUses(p) {
+			t.row(u.Name, true).add(&activity.PrefixStats{Keys: u.Keys, Bytes: u.Bytes, Evicted: u.Evicted, Quota: u.Quota})
+		}
+	}
+	return t.list(), names
+}
+
+// partitions returns the partitions that this node leads, or all that it stores.
+func (r *Reporter) partitions(stored bool) (list []int) {
+	if r.o.Keyspace.Partitions() == 0 {
+		return []int{0}
+	}
+	node := r.o.Member.Node()
+	if node == nil {
+		return nil
+	}
+	here := func(replica cluster.Replica) bool { return replica.Node == node.ID() }
+	for i, p := range node.Topology().Partitions {
+		if i < r.o.Keyspace.Partitions() && (p.Leader == node.ID() || stored && slices.ContainsFunc(p.Replicas, here)) {
+			list = append(list, i)
+		}
+	}
+	return list
+}

@@ -1,0 +1,152 @@
+package keystats
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/cachedserver/cached/cluster/meta"
+	"github.com/cachedserver/cached/server/activity"
+	"github.com/cachedserver/cached/server/internal/membership"
+)
+
+const (
+	maxHotKeys    = 512
+	commandsShown = 20
+	peerTimeout   = censusWait + time.Second
+)
+
+// Report answers a query. may reports whether the user may run a command. Key names require
+// HOTKEYS, and slow commands require SLOWLOG GET.
+func (r *Reporter) Report(q activity.KeysQuery, may func(command string) bool) *activity.Keys {
+	withheld := []string{}
+	if !may("HOTKEYS") {
+		q.Hot, q.Sizes, withheld = 0, false, append(withheld, "HOTKEYS")
+	}
+	if q.Slow && !may("SLOWLOG GET") {
+		q.Slow, withheld = false, append(withheld, "SLOWLOG GET")
+	}
+	report := r.report(q)
+	report.Withheld = withheld
+	return report
+}
+
+func (r *Reporter) report(q activity.KeysQuery) *activity.Keys {
+	if q.Local || r.o.Keyspace.Partitions() == 0 || q == (activity.KeysQuery{}) {
+		return merge([]*part{r.part(q)}, q.Hot)
+	}
+	if !r.o.Member.Supports(meta.FeatureRelease7) {
+		q.Local = true
+		report := r.report(q)
+		report.Warnings = append(report.Warnings, "Only this node is covered, because it is still joining or some nodes run an older release.")
+		return report
+	}
+	request, _ := json.Marshal(q) // cannot fail
+	calls := r.askPeers(membership.CallKeys, request, peerTimeout)
+	parts := []*part{r.part(q)}
+	missing := calls.collect(func(reply []byte) bool {
+		p := new(part)
+		if json.Unmarshal(reply, p) != nil {
+			return false
+		}
+		parts = append(parts, p)
+		return true
+	})
+	report := merge(parts, q.Hot)
+	if len(missing) > 0 {
+		report.Warnings = append(report.Warnings, fmt.Sprintf("The result is partial, because %s did not reply.", strings.Join(missing, ", ")))
+	}
+	if n := miscounted(parts, r.o.Keyspace.Partitions()); q.Sizes && n > 0 {
+		report.Warnings = append(report.Warnings, fmt.Sprintf(
+			"The keys of %d of %d partitions are missing or counted twice, because their leaders are unreachable or changing.", n, r.o.Keyspace.Partitions()))
+	}
+	return report
+}
+
+// miscounted returns the number of partitions that are not in exactly one part.
+func miscounted(parts []*part, partitions int) (n int) {
+	times := map[int]int{}
+	for _, p := range parts {
+		for _, i := range p.Partitions {
+			times[i]++
+		}
+	}
+	for i := range partitions {
+		if times[i] != 1 {
+			n++
+		}
+	}
+	return n
+}
+
+func merge(parts []*part, hot int) *activity.Keys {
+	report := &activity.Keys{
+		Prefixes: mergePrefixes(parts), HotKeys: mergeHotKeys(parts, min(hot, maxHotKeys)),
+		Largest: []activity.LargeKey{}, Slow: []activity.NodeCommand{}, Warnings: []string{},
+	}
+	for _, p := range parts {
+		report.Largest = keepLargest(append(report.Largest, p.Largest...))
+		report.Slow = append(report.Slow, p.Slow...)
+		report.Age, report.Scanning = max(report.Age, p.Age), report.Scanning || p.Scanning
+	}
+	slices.SortFunc(report.Slow, func(a, b activity.NodeCommand) int {
+		return cmp.Or(cmp.Compare(b.Time, a.Time), cmp.Compare(a.Node, b.Node), cmp.Compare(b.ID, a.ID))
+	})
+	report.Slow = report.Slow[:min(len(report.Slow), commandsShown)]
+	if slices.ContainsFunc(parts, func(p *part) bool { return p.Unscanned }) {
+		report.Warnings = append(report.Warnings, "Some keys are missing, because they are still being scanned.")
+	}
+	if slices.ContainsFunc(parts, func(p *part) bool { return p.MissingReads }) {
+		report.Warnings = append(report.Warnings, "Too many keys may count as never read, because not all nodes reported their reads.")
+	}
+	return report
+}
+
+func mergePrefixes(parts []*part) []activity.PrefixStats {
+	// Sum by name first, so that no prefix is folded while only some of its rows are known.
+	sums := table{rows: map[string]*row{}}
+	for _, p := range parts {
+		for i := range p.Prefixes {
+			from := &p.Prefixes[i]
+			if sums.rows[from.Prefix] == nil {
+				sums.rows[from.Prefix] = &row{PrefixStats: activity.PrefixStats{Prefix: from.Prefix}}
+				sums.atDepth[depthOf(from.Prefix)]++
+			}
+			sums.row(from.Prefix, from.Rule).add(from)
+		}
+	}
+	sums.summarize()
+	list := sums.list()
+	for i := range list {
+		p := &list[i] // the scan of a prefix with a rule can be older than its key count
+		p.NoTTL, p.NeverRead = min(p.NoTTL, p.Keys), min(p.NeverRead, p.Keys)
+	}
+	return list
+}
+
+func mergeHotKeys(parts []*part, n int) []activity.HotKey {
+	list, index, accesses := []activity.HotKey{}, map[string]int{}, 0.0
+	for _, p := range parts {
+		accesses += p.Accesses
+		for _, k := range p.HotKeys {
+			i, known := index[k.Key]
+			if !known {
+				index[k.Key], list = len(list), append(list, k)
+				continue
+			}
+			sum := &list[i]
+			sum.Writes = (sum.Writes*sum.PerSecond + k.Writes*k.PerSecond) / (sum.PerSecond + k.PerSecond)
+			sum.PerSecond, sum.Error = sum.PerSecond+k.PerSecond, sum.Error+k.Error
+		}
+	}
+	for i := range list {
+		list[i].Share = list[i].PerSecond / accesses
+	}
+	slices.SortFunc(list, func(a, b activity.HotKey) int {
+		return cmp.Or(cmp.Compare(b.PerSecond-b.Error, a.PerSecond-a.Error), cmp.Compare(a.Key, b.Key))
+	})
+	return list[:min(len(list), n)]
+}

@@ -1,0 +1,193 @@
+package keystats
+
+import (
+	"bytes"
+	"cmp"
+	"slices"
+
+	"github.com/cachedserver/cached/server/activity"
+)
+
+const (
+	rowsPerDepth  = 256 // detected prefixes that a table keeps at each depth
+	admitEvery    = 31  // see ofKey
+	admitSize     = 64 << 10
+	prefixesShown = 32    // detected prefixes in a report
+	dominantShare = 0.9   // of all keys; such a prefix is split into the prefixes below it
+	minSplitShare = 0.01  // weight that a prefix needs to be split from its parent
+	minShownShare = 0.001 // weight that a prefix needs if there are too many to show
+)
+
+type row struct {
+	activity.PrefixStats
+	unread idSample
+}
+
+func (r *row) add(o *activity.PrefixStats) {
+	r.Keys += o.Keys
+	r.Bytes += o.Bytes
+	r.NoTTL += o.NoTTL
+	r.NeverRead += o.NeverRead
+	r.Hits += o.Hits
+	r.Misses += o.Misses
+	r.Quota += o.Quota
+	r.Evicted += o.Evicted
+	r.Refused += o.Refused
+	r.Policy = cmp.Or(r.Policy, o.Policy)
+}
+
+// weight returns the largest of the row's shares of keys, bytes and reads.
+func (r *row) weight(total *row) float64 {
+	return max(float64(r.Keys)/float64(max(total.Keys, 1)), float64(r.Bytes)/float64(max(total.Bytes, 1)),
+		(r.Hits+r.Misses)/max(total.Hits+total.Misses, 1))
+}
+
+// table holds statistics for a limited number of prefixes. When a depth is full, its lighter half is folded
+// into the parents, so the totals stay exact. Prefixes with a rule are never folded. The zero value is empty.
+type table struct {
+	rows      map[string]*row
+	atDepth   [maxDepth + 1]int // rows without a rule
+	newcomers [maxDepth + 1]int
+	free      []*row
+}
+
+// ofKey returns the row in which a key of some size counts. It is valid until the next row is added.
+//
+// Keys such as "user:alice:name" each have their own prefix, and a row for each would slow a scan down
+// severalfold. A depth that is half full therefore admits only some newcomers. A common prefix soon gets in.
+func (t *table) ofKey(key []byte, size int64) *row {
+	for prefix := prefixOf(key); ; prefix = prefix[:bytes.LastIndexByte(prefix[:len(prefix)-1], ':')+1] {
+		if r := t.rows[string(prefix)]; r != nil {
+			return r
+		}
+		depth := depthOf(string(prefix))
+		if t.newcomers[depth]++; t.atDepth[depth] < rowsPerDepth/2 || t.newcomers[depth]%admitEvery == 0 || size >= admitSize {
+			return t.insert(string(prefix))
+		}
+	}
+}
+
+func (t *table) row(prefix string, rule bool) *row {
+	r := t.rows[prefix]
+	if r == nil {
+		r = t.insert(prefix)
+	}
+	if rule && !r.Rule {
+		r.Rule = true
+		t.atDepth[depthOf(prefix)]--
+	}
+	return r
+}
+
+func (t *table) insert(prefix string) (r *row) {
+	depth := depthOf(prefix)
+	if t.atDepth[depth] >= rowsPerDepth {
+		for _, light := range t.ranked(depth, depth)[rowsPerDepth/2:] {
+			t.fold(light)
+		}
+	}
+	if n := len(t.free); n > 0 {
+		r, t.free = t.free[n-1], t.free[:n-1]
+	} else {
+		r = new(row)
+	}
+	if t.rows == nil {
+		t.rows = map[string]*row{}
+	}
+	r.Prefix, t.rows[prefix] = prefix, r
+	t.atDepth[depth]++
+	return r
+}
+
+func (t *table) remove(r *row) {
+	delete(t.rows, r.Prefix)
+	t.atDepth[depthOf(r.Prefix)]--
+	*r = row{}
+	t.free = append(t.free, r)
+}
+
+// fold moves a row's statistics to its parent.
+func (t *table) fold(r *row) {
+	parent := t.row(parentOf(r.Prefix), false)
+	parent.add(&r.PrefixStats)
+	parent.unread.merge(&r.unread, t.sampleLimit())
+	t.remove(r)
+}
+
+func (t *table) total() *row {
+	sum := new(row)
+	for _, r := range t.rows { // order: a sum
+		if !r.Rule {
+			sum.add(&r.PrefixStats)
+		}
+	}
+	return sum
+}
+
+// ranked returns the detected prefixes in a range of depths, heaviest first.
+func (t *table) ranked(from, to int) []*row {
+	list := make([]*row, 0, len(t.rows))
+	for _, r := range t.rows { // order: sorted below
+		if depth := depthOf(r.Prefix); !r.Rule && from <= depth && depth <= to {
+			list = append(list, r)
+		}
+	}
+	total := t.total()
+	slices.SortFunc(list, func(a, b *row) int {
+		return cmp.Or(cmp.Compare(b.weight(total), a.weight(total)), cmp.Compare(a.Prefix, b.Prefix))
+	})
+	return list
+}
+
+// summarize folds the table into the prefixes that a report shows.
+func (t *table) summarize() {
+	total, below := t.total(), map[string]int64{}
+	for _, r := range t.ranked(1, maxDepth) {
+		for p := r.Prefix; p != ""; p = parentOf(p) {
+			below[p] += r.Keys
+		}
+	}
+	for depth := maxDepth; depth > 1; depth-- {
+		for _, r := range t.ranked(depth, depth) {
+			split := float64(below[parentOf(r.Prefix)]) > dominantShare*float64(total.Keys)
+			if !split || r.Keys == 1 || r.weight(total) < minSplitShare {
+				t.fold(r)
+			}
+		}
+	}
+	list := t.ranked(1, maxDepth)
+	if len(list) <= prefixesShown {
+		return
+	}
+	for i, r := range list {
+		if i >= prefixesShown || r.weight(total) < minShownShare {
+			t.ancestor(r.Prefix).add(&r.PrefixStats)
+			t.remove(r)
+		}
+	}
+}
+
+// ancestor returns the closest existing row above a prefix, or the row of all other keys.
+func (t *table) ancestor(prefix string) *row {
+	for prefix = parentOf(prefix); prefix != "" && t.rows[prefix] == nil; {
+		prefix = parentOf(prefix)
+	}
+	return t.row(prefix, false)
+}
+
+// list returns all rows by size, with the row of all other keys last.
+func (t *table) list() []activity.PrefixStats {
+	list := make([]activity.PrefixStats, 0, len(t.rows))
+	for _, r := range t.rows { // order: sorted below
+		if r.Prefix != "" {
+			list = append(list, r.PrefixStats)
+		}
+	}
+	slices.SortFunc(list, func(a, b activity.PrefixStats) int {
+		return cmp.Or(cmp.Compare(b.Bytes, a.Bytes), cmp.Compare(a.Prefix, b.Prefix))
+	})
+	if others := t.rows[""]; others != nil {
+		list = append(list, others.PrefixStats)
+	}
+	return list
+}
