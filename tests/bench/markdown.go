@@ -125,7 +125,7 @@ func (r *report) writeSection(b *strings.Builder, s section) {
 			rows = append(rows, r.excerptRows(e)...)
 		}
 	}
-	if s.optional && len(rows) == 0 {
+	if s.optional && summaries == "" && len(rows) == 0 {
 		return
 	}
 	fmt.Fprintf(b, "\n## %s\n\n%s\n", s.title, s.method)
@@ -144,6 +144,8 @@ func (r *report) summary(chapter string) string {
 		return commandSummary(r.rowsOf(chapter))
 	case webTierChapter:
 		return webTierTable(r.rowsOf(chapter))
+	case earlierChapter:
+		return goalRatios(r.rowsOf(chapter))
 	case "steady":
 		return steadyTable(r.Steady)
 	case capacityChapter:
@@ -152,6 +154,19 @@ func (r *report) summary(chapter string) string {
 		return r.Failover.markdown()
 	}
 	return ""
+}
+
+// goalRatios renders only the ratios that have a goal, because other sections give the results of these workloads.
+func goalRatios(rows []row) (table string) {
+	for _, w := range rows {
+		if verdict := w.verdict(); verdict != "" {
+			table += fmt.Sprintf("| %s | %.2f× | %s |\n", w.What, w.Ratio, verdict)
+		}
+	}
+	if table == "" {
+		return ""
+	}
+	return "\n| Workload | Relative CPU time | Goal |\n|---|--:|--:|\n" + table
 }
 
 // chartPath returns the path of a chapter's chart, relative to the page.

@@ -97,7 +97,7 @@ var sections = []section{
 		title: "Comparison with an earlier build",
 		method: "The baseline is the earlier build of `cached` that `-earlier` names, with the same settings. " +
 			"With *one address*, all clients use the node that leads every partition of a three-node cluster.",
-		excerpts: []excerpt{{chapter: earlierChapter, goals: true}},
+		excerpts: []excerpt{{chapter: earlierChapter}},
 		notes:    "The goal is that these workloads do not become slower. Its limit allows 10 % for measurement noise.",
 		optional: true,
 	},
