@@ -36,6 +36,7 @@ func (srv *Server) usage() *info.Usage {
 // heapOwners estimates the parts of the Go heap that have a known owner but no charge of their own.
 func (srv *Server) heapOwners() reserve.Balances {
 	owners := reserve.Balances{reserve.Clients: int64(srv.net.Len()) * sessionSize, reserve.TLS: srv.net.TLSMemory()}
+	owners[reserve.Advisor] = srv.advisor.Bytes()
 	if node := srv.member.Node(); node != nil {
 		owners[reserve.RaftLogs] = node.LogBytes()
 	}

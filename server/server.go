@@ -18,6 +18,7 @@ import (
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/config"
 	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/internal/advisor"
 	"github.com/cachedserver/cached/server/internal/auth"
 	"github.com/cachedserver/cached/server/internal/backupsource"
 	"github.com/cachedserver/cached/server/internal/certs"
@@ -128,6 +129,7 @@ type Server struct {
 	hotKeys  *hotkeys.Tracker
 	keyStats *keystats.Reporter
 	recorder *recorder.Recorder
+	advisor  *advisor.Advisor
 
 	// Other servers.
 	master       *replication.Follower
@@ -211,6 +213,7 @@ func (srv *Server) build() (err error) {
 	srv.ks.Reservations().SetReclaimer(reclaimer{srv.heap, srv})
 	srv.openSentinel()
 	srv.newPorts()
+	srv.startAdvisor()
 	srv.cron = startCron(srv)
 	srv.followConfig()
 	return nil
@@ -290,6 +293,7 @@ func (srv *Server) close(ctx context.Context) error {
 	srv.workers.Wait()
 	err = errors.Join(err, srv.mode.closeLog())
 	srv.cron.stop()
+	srv.advisor.Close()
 	srv.replicas.Close()
 	srv.keyStats.Close()
 	return errors.Join(err, srv.disk.Close(srv.savesAtEnd(), !srv.shutdown.Forced()), srv.ks.Close())

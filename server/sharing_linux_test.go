@@ -22,6 +22,8 @@ import (
 var (
 	sharedAlways = map[string]string{
 		"srv.hotKeys.sampled": "hot keys of the node: at high rates a loop shows them one command in 256",
+		"srv.ks.taps":         "sampled accesses: a few thousand keys of a full cache",
+		"srv.advisor":         "the same buffer, and the simulations that run in the background",
 	}
 	sharedByExactPolicies = map[string]string{
 		"srv.ks.ticks": "lru, lrm and fifo are exact over all stripes, so they need one counter",

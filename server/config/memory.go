@@ -20,6 +20,8 @@ func memorySettings() []Setting {
 			Doc: "Memory limit for the entire process, in bytes or as a percentage of the machine's or container's memory. 0 means no limit. (Redis's default is 0.)"},
 		{Name: "maxmemory-policy", Kind: Enum(policies...), Default: "allkeys-adaptive", Common: true,
 			Doc: "Eviction policy used when maxmemory is reached. The \"allkeys-*\" policies can evict any key; the \"volatile-*\" policies evict only keys with a TTL. (Redis's default is \"noeviction\".)"},
+		{Name: "hit-ratio-prediction", Kind: Bool(), Default: "yes", Ours: true,
+			Doc: "Simulates other memory limits and eviction policies on a sample of the keys, for \"cached advise\". The simulations use about 3 % of maxmemory, and at most 8 MB."},
 		{Name: "value-compression", Kind: Bool(), Default: "no", Ours: true,
 			Doc: "Compresses string values so that more keys fit in memory. Compression runs in the background, using dictionaries that the node builds from its own data. If you turn this setting off, values that are already compressed stay compressed."},
 		{Name: "value-compression-forced", Kind: Bool(), Default: "no", Hidden: true, Ours: true,

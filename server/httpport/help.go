@@ -18,6 +18,10 @@ var ownHelp = map[string]string{
 	"cached_address_refused_total": "Connections rejected because their source address is not allowed.",
 	"cached_tls_refused_total":     "Failed TLS handshakes.",
 
+	"cached_predicted_hit_ratio": "Predicted hit ratio of the whole cache, by eviction policy and multiple of maxmemory.",
+	"cached_miss_reason_ratio":   "Share of the whole cache's recent misses, by reason.",
+	"cached_prediction_state":    "Always 1. The label is ready, collecting, unreliable, off or unavailable.",
+
 	"cached_compression_values":         "Number of values that are stored compressed.",
 	"cached_compression_original_bytes": "Uncompressed size of the compressed values.",
 	"cached_compression_saved_bytes":    "Bytes that value compression saves.",

@@ -58,6 +58,9 @@ func (c collector) Collect(ch chan<- prometheus.Metric) {
 	if c.o.Replies != nil {
 		s.replies(c.o.Replies())
 	}
+	if c.o.Advice != nil {
+		s.advice(c.o.Advice())
+	}
 	s.gauge("up", 1)
 }
 

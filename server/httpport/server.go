@@ -27,6 +27,7 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/server/activity"
+	"github.com/cachedserver/cached/server/advice"
 	"github.com/cachedserver/cached/server/stats"
 )
 
@@ -43,6 +44,7 @@ type Options struct {
 	Source   Source
 	Stats    *stats.Stats          // histograms, slow log, latency events
 	Replies  func() *stats.Reading // all commands that do not block; nil: not told
+	Advice   func() *advice.Report // predicted hit ratios; may be nil
 	Ready    func() error          // why the node should get no clients yet; nil: always ready
 	Views    []View                // of the API
 	TLS      *tls.Config           // nil: in the clear

@@ -106,7 +106,7 @@ type Keyspace struct {
 // memoryBound is what maxmemory says.
 type memoryBound struct {
 	maxMemory atomic.Int64
-	limit     atomic.Int64 // of used; see setLimit
+	limit     atomic.Int64 // of used; see UsableMemory
 	tight     atomic.Bool  // resident is at maxMemory: compact before taking pages
 }
 

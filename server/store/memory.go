@@ -1,8 +1,6 @@
 package store
 
 import (
-	"sync/atomic"
-
 	"github.com/cachedserver/cached/server/reserve"
 )
 
@@ -177,8 +175,9 @@ const (
 	maxBatch  = 64 << 10
 )
 
-func setLimit(limit *atomic.Int64, maxMemory int64) {
-	limit.Store(maxMemory - max(0, reserve.Fragmentation.Of(maxMemory)-freeHoles))
+// UsableMemory returns the part of maxmemory that is not left for fragmentation.
+func UsableMemory(maxMemory int64) int64 {
+	return maxMemory - max(0, reserve.Fragmentation.Of(maxMemory)-freeHoles)
 }
 
 // Over is by how many bytes the bound is passed; at most 0 while there is room.
@@ -219,7 +218,7 @@ func (ks *Keyspace) MaxMemory() int64 { return ks.maxMemory.Load() }
 // until Over is at most 0.
 func (ks *Keyspace) SetMaxMemory(n int64) {
 	ks.maxMemory.Store(n)
-	setLimit(&ks.limit, n)
+	ks.limit.Store(UsableMemory(n))
 	batch := int64(maxBatch)
 	if n > 0 {
 		batch = min(batch, n/int64(1024*len(ks.stripes)))

@@ -38,6 +38,7 @@ type TapOptions struct {
 	Rate     float64 // share of the keys to sample, from 0 to 1
 	Buffer   int     // accesses that are kept between two calls of Take
 	KeyBytes int     // bytes of key names that are kept likewise; 0 omits the names
+	Repeats  int     // if not 0, further accesses to a key are ignored until Take, so that a hot key cannot fill the buffer
 }
 
 // Tap collects all accesses to a sample of the keys. It is safe for concurrent use.
@@ -50,6 +51,12 @@ type Tap struct {
 	list     []Access
 	keyBytes int
 	lost     int64
+	recent   [256]repeatCount // direct-mapped by hash
+}
+
+type repeatCount struct {
+	hash uint32
+	n    int32
 }
 
 // taps holds the open taps of a keyspace.
@@ -116,7 +123,18 @@ func (t *Tap) Take(spare []Access) (list []Access, lost int64) {
 	defer t.mu.Unlock()
 	list, lost = t.list, t.lost
 	t.list, t.lost, t.keyBytes = spare[:0], 0, 0
+	clear(t.recent[:])
 	return list, lost
+}
+
+// repeats counts an access, and reports whether its key has exceeded TapOptions.Repeats.
+func (t *Tap) repeats(hash uint64) bool {
+	r := &t.recent[uint8(hash>>32)]
+	if r.hash != uint32(hash) {
+		*r = repeatCount{hash: uint32(hash)}
+	}
+	r.n++
+	return int(r.n) > t.o.Repeats
 }
 
 func (t *Tap) add(a Access, key []byte) {
@@ -128,6 +146,9 @@ func (t *Tap) add(a Access, key []byte) {
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	if t.o.Repeats > 0 && a.Kind != AccessFlush && t.repeats(a.Hash) {
+		return
+	}
 	if len(t.list) >= t.o.Buffer || t.keyBytes+len(key) > t.o.KeyBytes {
 		t.lost++
 		return

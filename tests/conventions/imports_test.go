@@ -43,6 +43,7 @@ server/config:   cluster/secret cluster/syncdir internal/textfile
 server/stats:
 server/activity:
 server/reserve:
+server/advice:
 server/store:    server/reserve eviction protocol server/value internal/prefetch
 server/rdb:      internal/errtext server/store +server/store
 server/command:  server/rdb +server/rdb
@@ -67,7 +68,7 @@ server/replicate: internal/errtext protocol
 server/acl:      cluster/atrest cluster/syncdir internal/textfile server/command +server/command
 server/network:  internal/errtext protocol
 server/replicas: server/replicate server/network server/persist server/config +server/persist
-server/httpport: server/activity server/stats
+server/httpport: server/advice server/activity server/stats
 server/ratelimit:
 server/backup:
 server/internal/argv:
@@ -76,9 +77,10 @@ server/internal/pubsubrelay: cluster server/internal/membership server/pubsub
 server/internal/admin: server/internal/argv server/internal/membership cluster server/engine +server/engine
 server/internal/certs: internal/dirlist server/config
 server/internal/outage: server/internal/membership cluster
-server/internal/clusteradmin: internal/errtext server/internal/admin server/internal/argv server/internal/membership cluster cluster/secret protocol server/activity server/command server/config server/engine server/shard server/slots server/stats
+server/internal/clusteradmin: server/advice internal/errtext server/internal/admin server/internal/argv server/internal/membership cluster cluster/secret protocol server/activity server/command server/config server/engine server/shard server/slots server/stats
 server/internal/admin/admintest: server/internal/admin server/engine server/command protocol
 server/internal/process:
+server/internal/advisor: cluster eviction protocol server/advice server/config server/internal/membership server/reserve server/shard/budget server/store
 server/internal/diagnostics: server/internal/admin server/internal/argv server/stats server/engine server/command protocol
 server/internal/hotkeys: server/internal/admin server/internal/argv server/internal/process server/stats server/engine server/command protocol
 server/internal/migrate: internal/respconn protocol server/command server/engine server/store server/internal/admin server/internal/argv
@@ -106,7 +108,7 @@ server/internal/backupsource: server/reserve server/internal/admin server/intern
 server/internal/changefeed: server/reserve server/internal/admin server/internal/membership cluster protocol server/command server/config server/engine server/persist server/replicas server/replicate server/shard server/store
 server/internal/dataimport: server/reserve server/internal/clustersetup server/internal/outlook server/config server/engine server/persist
 server/internal/debugcmd: server/internal/admin server/internal/argv server/internal/persistence protocol server/command server/engine server/persist server/rdb server/replicas server/script server/store
-server:          server/internal/* server/multikey server/transfer server/mirror server/backup server/replicate server/replicas server/shard server/shard/budget server/slots cluster cluster/clock cluster/secret server/script server/acl server/persist cluster/atrest server/engine server/pubsub server/tracking server/invalidations server/broadcast server/network server/httpport server/ratelimit server/config server/stats server/activity +server/engine
+server:          server/internal/* server/advice server/multikey server/transfer server/mirror server/backup server/replicate server/replicas server/shard server/shard/budget server/slots cluster cluster/clock cluster/secret server/script server/acl server/persist cluster/atrest server/engine server/pubsub server/tracking server/invalidations server/broadcast server/network server/httpport server/ratelimit server/config server/stats server/activity +server/engine
 client:
 client/cachetest: client server server/config cluster
 client/clientotel: client

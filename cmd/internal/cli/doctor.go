@@ -131,6 +131,9 @@ func examine(t *target) *diagnosis {
 	} else {
 		d.configuration(settings, info)
 	}
+	if hint := a.sizeHint(); hint != "" {
+		d.warn("configuration", "run cached advise for the predictions and the command to apply them", "%s", hint)
+	}
 	s, err := a.status()
 	switch {
 	case err == nil:

@@ -46,6 +46,7 @@ func newRootCommand() *cobra.Command {
 		newNodesCommand(),
 		newPartitionsCommand(),
 		newTopCommand(),
+		newAdviseCommand(),
 		newHotKeysCommand(),
 		newBigKeysCommand(),
 		newPrefixesCommand(),

@@ -21,10 +21,11 @@ const (
 type shown struct {
 	what  string // NODE's subcommand
 	write func(w io.Writer, reply []byte, look style) (state string, err error)
+	hints bool // mention a cache that is too small
 }
 
 func newStatusCommand() *cobra.Command {
-	cmd := newShowCommand(shown{"STATUS", writeStatus})
+	cmd := newShowCommand(shown{what: "STATUS", write: writeStatus, hints: true})
 	cmd.Use, cmd.Short = "status", "Show cluster or node health, hit ratio, problems and suggested fixes"
 	cmd.Long = `Show the cluster's health, hit ratio, data size and nodes. The output also lists replica moves
 in progress, and suggests a fix for each problem. You can connect to any node of the cluster.
@@ -44,13 +45,13 @@ the link to its master is down.`
 }
 
 func newNodesCommand() *cobra.Command {
-	cmd := newShowCommand(shown{"LIST", writeNodes})
+	cmd := newShowCommand(shown{what: "LIST", write: writeNodes})
 	cmd.Use, cmd.Short = "nodes", "List the nodes of a cluster"
 	return cmd
 }
 
 func newPartitionsCommand() *cobra.Command {
-	cmd := newShowCommand(shown{"PARTITIONS", writePartitions})
+	cmd := newShowCommand(shown{what: "PARTITIONS", write: writePartitions})
 	cmd.Use, cmd.Short = "partitions", "Show the leader, size, replication lag and evictions of each partition"
 	cmd.Long = `Show the leader, size, replicas and evictions of each partition. Lag is given in log entries.
 The EVICTED column shows the number of evicted keys, as counted by the partition's leader.
@@ -73,7 +74,7 @@ func newShowCommand(s shown) *cobra.Command {
 	t.addFlags(f)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		if output.value == "json" {
-			s.write = writeJSON
+			s.write, s.hints = writeJSON, false
 		}
 		out := cmd.OutOrStdout()
 		look := styleOf(out)
@@ -121,6 +122,11 @@ func (t *target) show(s shown, watch bool, look style, out io.Writer) (state str
 		}
 		if state, err = s.write(&page, reply, look); err != nil {
 			return "", fmt.Errorf("cannot parse the reply from %s: %w", a.addr, err)
+		}
+		if s.hints {
+			if hint := a.sizeHint(); hint != "" {
+				fmt.Fprintf(&page, "\nnote: %s Run cached advise for details.\n", hint)
+			}
 		}
 		if _, err := out.Write(page.Bytes()); err != nil || !watch {
 			return state, err

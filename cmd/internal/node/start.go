@@ -41,6 +41,7 @@ func openHTTP(cfg *config.Config, srv *server.Server, logger *slog.Logger) (*htt
 		Source:   srv,
 		Stats:    srv.Stats(),
 		Replies:  srv.Replies,
+		Advice:   srv.Advice,
 		Ready:    srv.TakesClients,
 		Keys:     func(v httpport.Visitor) *activity.Keys { return srv.KeyMetrics(rights(srv, v)) },
 		Views:    views(srv),
@@ -80,6 +81,7 @@ func views(srv *server.Server) []httpport.View {
 		view("partitions", func(s *cluster.Status) any { return s.Partitions }),
 		{Name: "activity", Look: func(_ context.Context, v httpport.Visitor) (any, error) { return srv.Activity(rights(srv, v)), nil }},
 		{Name: "history", Look: func(context.Context, httpport.Visitor) (any, error) { return srv.History(), nil }},
+		{Name: "advice", Look: func(context.Context, httpport.Visitor) (any, error) { return srv.Advice(), nil }},
 	}
 }
 

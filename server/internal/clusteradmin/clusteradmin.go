@@ -10,6 +10,7 @@ import (
 
 	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/server/activity"
+	"github.com/cachedserver/cached/server/advice"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/config"
 	"github.com/cachedserver/cached/server/engine"
@@ -49,6 +50,8 @@ type Reports interface {
 	Keys(q activity.KeysQuery, may func(command string) bool) *activity.Keys
 	// History returns the node's recent metrics.
 	History() *activity.History
+	// Advice returns the predicted hit ratios of the whole cache.
+	Advice() *advice.Report
 }
 
 // SharedConfig is the configuration that all nodes have in common.

@@ -35,6 +35,11 @@ func NodeCommands() []admin.Command[Handler] {
 				Flags:   admin.Flags | command.NoMulti | command.Unbounded,
 			}, Run: Handler.nodeActivity},
 			{Command: command.Command{
+				Name: "ADVICE", Group: "cluster", Since: "7.2.0", Complexity: "O(1)",
+				Summary: "Returns the predicted hit ratios for other memory limits and eviction policies as JSON.",
+				Flags:   admin.Flags | command.NoMulti | command.Unbounded,
+			}, Run: Handler.nodeAdvice},
+			{Command: command.Command{
 				Name: "CONFIG", Group: "cluster", Since: "7.2.0", Complexity: "O(N) where N is the number of settings",
 				Summary: "Returns this node's settings as JSON, including where each value came from.",
 				Flags:   admin.Flags | command.NoMulti | command.Unbounded,
@@ -152,6 +157,8 @@ func (h Handler) joined(c *engine.Call) (*cluster.Node, bool) {
 func (h Handler) nodeActivity(c *engine.Call) { replyJSON(c, h.reports.Activity(h.Conn.MayRun)) }
 
 func (h Handler) nodeHistory(c *engine.Call) { replyJSON(c, h.reports.History()) }
+
+func (h Handler) nodeAdvice(c *engine.Call) { replyJSON(c, h.reports.Advice()) }
 
 // nodeConfig lists each setting with the source of its value. The source of a value that CONFIG SET
 // has stored in the cluster's metadata is "cluster".

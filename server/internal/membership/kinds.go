@@ -14,6 +14,7 @@ const (
 	CallCopy        = cluster.KindUser + 45 // snapshots a partition for a backup
 	CallMirrors     = cluster.KindUser + 46 // the statistics of a node's mirrors
 	CastLookups     = cluster.KindUser + 47 // a node's hits and misses
+	CallSample      = cluster.KindUser + 66 // a node's sampled accesses, for the advisor; since meta.FeatureRelease7
 	CallClients     = cluster.KindUser + 57 // lists, kills or unblocks clients; since meta.FeatureRelease6
 	CallTurn        = cluster.KindUser + 58 // counts the clients that have blocked on a key for longer; since meta.FeatureRelease7
 	CallDrain       = cluster.KindUser + 60 // waits for the writes that began before a fence; since meta.FeatureRelease6
