@@ -1,6 +1,11 @@
 package monitoring
 
 import (
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -12,13 +17,14 @@ import (
 	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/server/activity"
+	"github.com/cachedserver/cached/server/advice"
 	"github.com/cachedserver/cached/tests/internal/harness"
 )
 
 // addJSONNames adds the names that a type and all within it have in JSON.
 func addJSONNames(t reflect.Type, names map[string]bool) {
 	switch t.Kind() {
-	case reflect.Pointer, reflect.Slice, reflect.Map:
+	case reflect.Pointer, reflect.Slice, reflect.Array, reflect.Map:
 		addJSONNames(t.Elem(), names)
 	case reflect.Struct:
 		for f := range t.NumField() {
@@ -32,7 +38,7 @@ func addJSONNames(t reflect.Type, names map[string]bool) {
 // TestTheConsoleReadsWhatThereIs: JavaScript takes a name that is not there for undefined.
 func TestTheConsoleReadsWhatThereIs(t *testing.T) {
 	names := map[string]bool{}
-	for _, answer := range []any{activity.Now{}, activity.History{}, cluster.Status{}, cluster.PartitionStatus{}} {
+	for _, answer := range []any{activity.Now{}, activity.History{}, activity.Keys{}, advice.Report{}, cluster.Status{}, cluster.PartitionStatus{}} {
 		addJSONNames(reflect.TypeOf(answer), names)
 	}
 	for name := range activity.NewSeries(1, 1).Columns().Figures {
@@ -75,6 +81,21 @@ func browse(t *testing.T, url string) string {
 	return string(page)
 }
 
+const readyAdvice = `{"state": "ready", "policy": "allkeys-lru", "hit_ratio": 0.52, "missing_nodes": ["n3"],
+	"curves": [{"policy": "allkeys-lru", "points": [
+		{"memory": 0.5, "maxmemory": 33554432, "hit_ratio": 0.3}, {"memory": 2, "maxmemory": 134217728, "hit_ratio": 0.7, "warming": true}]}],
+	"misses": {"never_stored": 0.1, "expired": 0.05, "evicted": 0.8, "invalidated": 0.05},
+	"advice": [{"text": "Double it.", "command": "CONFIG SET maxmemory 128mb"}]}`
+
+func expectAll(t *testing.T, text string, parts ...string) {
+	t.Helper()
+	for _, part := range parts {
+		if !strings.Contains(text, part) {
+			t.Fatalf("no %s in %s", part, text)
+		}
+	}
+}
+
 // TestTheConsoleInABrowser shows keys and names of clients as the text that they are.
 func TestTheConsoleInABrowser(t *testing.T) {
 	suite.Long(t)
@@ -90,7 +111,7 @@ func TestTheConsoleInABrowser(t *testing.T) {
 	page := browse(t, "http://"+addr+"/console/")
 	text := strings.ReplaceAll(strings.ReplaceAll(hostile, "<", "&lt;"), ">", "&gt;")
 	for part, want := range map[string]string{
-		"slow": "SET " + text, "clients": text, "prefixes": text, "commands": "config set", "events": "this node started",
+		"slow": "SET " + text, "clients": text, "prefixes": text, "largest": text, "keys": text, "commands": "config set", "events": "this node started",
 	} {
 		_, table, _ := strings.Cut(page, `<table id="`+part+`"`)
 		table, _, _ = strings.Cut(table, "</table>")
@@ -101,8 +122,17 @@ func TestTheConsoleInABrowser(t *testing.T) {
 	if strings.Contains(page, "<img") || !strings.Contains(page, `class="state good" role="status">ok<`) || !strings.Contains(page, "<path d=") {
 		t.Errorf("the page has become %s", page)
 	}
+	expectAll(t, page, `<div class="scale"><span>100 %</span><span>50 %</span><span>0</span>`, "too little data", `<div id="prediction" hidden`)
+	// A real prediction needs a long run of traffic, so the second visit gets a fixed one.
+	proxy := http.NewServeMux()
+	proxy.Handle("/", httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: addr}))
+	proxy.HandleFunc("/api/v1/advice", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, readyAdvice) })
+	front := httptest.NewServer(proxy)
+	defer front.Close()
 	harness.Must(t, c, "CONFIG", "SET", "requirepass", "secret")
-	page = browse(t, "http://"+addr+"/console/")
+	page = browse(t, front.URL+"/console/")
+	expectAll(t, page, `<circle cx="75%" cy="0%"`, `<circle cx="25%" cy="100%"`, ">128 MiB<", "measured 52.0 %", "≥ 70.0", "80.0 %",
+		"Double it.", "<code>CONFIG SET maxmemory 128mb</code>", "No data from n3.")
 	if strings.Contains(page, "onerror") || !strings.Contains(page, `<a href="/login">`) {
 		t.Errorf("without the password the page shows %s", page)
 	}

@@ -1,14 +1,17 @@
 // The console of a node: polls /api/v1 and shows the answers.
 
+import * as advice from './advice.js';
 import * as charts from './charts.js';
+import * as keys from './keys.js';
 import { addUp, bytes, clock, count, percent, span, usec } from './format.js';
-import { $, bar, fill, make, mark, paint } from './page.js';
+import { $, bar, fill, hidden, make, mark, paint } from './page.js';
 
 const every = 2000; // ms between two looks
 const ranges = { seconds: 120, hour: 3600 }; // s that a chart shows
 const hourEvery = 10000; // ms: the hour's steps
 
 let range = 'hour';
+let scope = 'cluster'; // of the tables of keys: 'cluster' or 'node'
 let nodes = []; // of the cluster, when it was last heard of
 let clustered = null; // null: not known yet
 let history = null;
@@ -116,21 +119,12 @@ function drawMemory(m) {
   document.querySelector('#memory ul').replaceChildren(...parts.map((p, i) => make('li', {}, paint(make('i'), { background: p.shade }), `${texts[i]} `, mark(p.name))));
 }
 
-// hidden is the reason why a table is empty: there is nothing, or the user may not see it.
-function hidden(now, command, none) {
-  if (!now.withheld.includes(command)) return none;
-  return make('span', {}, `Requires permission to run ${command}: `, make('a', { href: '/login', textContent: 'log in' }));
-}
-
 function drawActivity(now) {
   $('commandsOver').textContent = `in the last ${Math.round(now.commands_seconds)} s`;
   fill('commands', now.commands.slice(0, 12).map((c) => [
     c.name.replace('|', ' '), count(c.per_second), c.failed_per_second ? count(c.failed_per_second) : '–', usec(c.p50_usec), usec(c.p99_usec), percent(c.share),
   ]), 'No recent commands');
   fill('events', now.events.slice(0, 12).map((e) => [make('span', { className: 'when', textContent: clock(e.time) }), mark(e.text, e.problem ? 'bad' : '')]), 'No events');
-  fill('keys', now.hot_keys.slice(0, 10).map((k) => [k.key, count(k.per_second), percent(k.writes)]), hidden(now, 'HOTKEYS', 'No hot keys'));
-  fill('prefixes', now.prefixes.slice(0, 10).map((p) => [p.prefix || mark('all others', 'soft'), count(p.keys), bytes(p.bytes)]), hidden(now, 'HOTKEYS', 'No keys'));
-  fill('slow', now.slow_commands.slice(0, 10).map((c) => [clock(1000 * c.time), usec(c.usec), c.args.join(' '), c.name || c.client]), hidden(now, 'SLOWLOG GET', 'No slow commands'));
   fill('clients', now.clients.slice(0, 10).map((c) => [
     c.address, c.name || '–', c.user, c.library || '–', c.command.replace('|', ' '), span(c.age_seconds), span(c.idle_seconds), bytes(c.memory),
   ]), hidden(now, 'CLIENT LIST', 'No connected clients'));
@@ -160,6 +154,7 @@ async function look() {
   ]);
   if (clustered === null) charts.build($('charts'), s !== null);
   clustered = s !== null;
+  $('scope').hidden = !clustered;
   if (past) [history, historyAt] = [past, performance.now()];
   if (!last && now.uptime_seconds < 600) choose('seconds'); // there is no hour yet
   last = now;
@@ -170,6 +165,7 @@ async function look() {
   drawCharts(now);
   drawMemory(now.memory);
   drawActivity(now);
+  $('silent').hidden = true;
 }
 
 // showSilence says that what is shown is old, and links to the other nodes.
@@ -181,16 +177,24 @@ function showSilence(e) {
   $('state').textContent = '';
 }
 
-async function loop() {
-  if (!document.hidden) {
-    try {
-      await look();
-      $('silent').hidden = true;
-    } catch (e) {
-      showSilence(e);
-    }
-  }
-  setTimeout(loop, every);
+async function lookAtKeys() {
+  const asked = scope;
+  const report = await ask(asked === 'node' ? '/api/v1/keys/local' : '/api/v1/keys');
+  if (asked === scope) keys.draw(report, !clustered ? '' : scope === 'node' ? 'this node' : 'whole cluster');
+}
+
+const showKeysError = (e) => keys.warn(`The tables of keys could not be updated (${e.message}).`);
+
+// poll repeats an update while the page is visible. Each view has its own loop, because some wait for other nodes.
+async function poll(update, failed) {
+  if (!document.hidden) await update().catch(failed);
+  setTimeout(() => poll(update, failed), every);
+}
+
+function chooseScope(name) {
+  scope = name;
+  for (const b of document.querySelectorAll('#scope button')) b.setAttribute('aria-pressed', b.value === name);
+  lookAtKeys().catch(showKeysError);
 }
 
 function choose(name) {
@@ -200,5 +204,8 @@ function choose(name) {
 }
 
 for (const b of document.querySelectorAll('#range button')) b.addEventListener('click', () => choose(b.value));
+for (const b of document.querySelectorAll('#scope button')) b.addEventListener('click', () => chooseScope(b.value));
 choose(range);
-loop();
+await poll(look, showSilence);
+poll(lookAtKeys, showKeysError);
+poll(() => ask('/api/v1/advice').then(advice.draw), (e) => advice.draw({ state: 'unavailable', note: `The prediction could not be loaded (${e.message}).` }));

@@ -13,6 +13,11 @@ export function bytes(n, unit = unitOf(n)) {
   return `${(n / 1024 ** unit).toFixed(unit === 0 ? 0 : 1)} ${units[unit]}`;
 }
 
+// trim removes the trailing zeros of a formatted number: "2.50 ms" becomes "2.5 ms".
+export const trim = (text) => text.replace(/\d+\.\d+/, (n) => `${Number(n)}`);
+
+export const roundBytes = (n) => trim(bytes(n));
+
 // addUp writes parts of a sum in the sum's unit, rounded so that what is shown adds up, too:
 // those that lose the most by rounding down are rounded up.
 export function addUp(parts, sum) {
@@ -38,7 +43,7 @@ export function count(n) {
 export const percent = (x) => `${(100 * x).toFixed(x > 0.9995 || x === 0 ? 0 : 1)} %`;
 
 export function usec(n) {
-  if (n >= 1e6) return `${(n / 1e6).toPrecision(3)} s`;
+  if (n >= 999.5e3) return `${(n / 1e6).toPrecision(3)} s`;
   if (n >= 1e3) return `${(n / 1e3).toPrecision(3)} ms`;
   return `${n < 10 ? n.toFixed(1) : Math.round(n)} µs`;
 }

@@ -8,6 +8,12 @@ export function make(tag, props = {}, ...inside) {
   return e;
 }
 
+export function svg(tag, attributes) {
+  const e = document.createElementNS('http://www.w3.org/2000/svg', tag);
+  for (const [name, value] of Object.entries(attributes)) e.setAttribute(name, value);
+  return e;
+}
+
 // paint sets a style by script, which the page's policy allows where an attribute is not.
 export function paint(e, style) {
   Object.assign(e.style, style);
@@ -19,6 +25,12 @@ export function bar(share) {
 }
 
 export const mark = (text, className) => make('span', { textContent: text, className });
+
+// hidden is the reason why a table is empty: there is nothing, or the user may not see it.
+export function hidden(now, command, none) {
+  if (!now.withheld.includes(command)) return none;
+  return make('span', {}, `Requires permission to run ${command}: `, make('a', { href: '/login', textContent: 'log in' }));
+}
 
 // fill replaces a table's rows. A cell has the class of its column's head; one that is cut
 // off shows its whole text when pointed at.

@@ -1,0 +1,95 @@
+// The view of /api/v1/advice: predicted hit ratios, the reasons for misses, and advice.
+
+import { percent, roundBytes } from './format.js';
+import { $, bar, fill, make, mark, paint, svg } from './page.js';
+
+const otherColours = ['#d97706', '#6d7fe0', '#c2589b', 'var(--grey)'];
+const states = { collecting: 'too little data', unreliable: 'no reliable prediction', off: 'switched off', unavailable: 'unavailable' };
+
+// The horizontal axis is logarithmic, from a quarter to four times the current memory.
+const x = (memory) => `${50 + 25 * Math.log2(memory)}%`;
+
+function withText(tag, attributes, text) {
+  const e = svg(tag, attributes);
+  e.textContent = text;
+  return e;
+}
+
+// scaleOf returns round percentages that enclose some ratios, and a function that places a ratio between them.
+function scaleOf(ratios) {
+  const [least, most] = [100 * Math.min(...ratios), 100 * Math.max(...ratios)];
+  const step = most - least > 50 ? 20 : most - least > 20 ? 10 : 5;
+  const top = Math.max(Math.ceil(most / step), 2) * step;
+  const bottom = Math.min(Math.floor(least / step) * step, top - 2 * step);
+  return {
+    ticks: Array.from({ length: (top - bottom) / step + 1 }, (_, i) => bottom + i * step),
+    y: (ratio) => `${100 * (top - 100 * ratio) / (top - bottom)}%`,
+  };
+}
+
+function axes(points, { ticks, y }) {
+  return [
+    ...ticks.flatMap((t) => [
+      svg('line', { class: 'grid', x1: 0, x2: '100%', y1: y(t / 100), y2: y(t / 100) }),
+      withText('text', { x: -10, y: y(t / 100), dy: 4, 'text-anchor': 'end' }, `${t} %`),
+    ]),
+    ...points.map((p) => withText('text', { x: x(p.memory), y: '100%', dy: 20, 'text-anchor': 'middle' }, roundBytes(p.maxmemory))),
+    svg('line', { class: 'grid', x1: x(1), x2: x(1), y1: 0, y2: '100%' }),
+  ];
+}
+
+function curve({ points, colour, current }, y) {
+  const group = svg('g', { stroke: colour, fill: colour, 'stroke-width': current ? 2.5 : 1.25 });
+  points.forEach((p, i) => {
+    const from = points[Math.max(i - 1, 0)];
+    group.append(
+      svg('line', { class: p.warming ? 'warming' : '', x1: x(from.memory), y1: y(from.hit_ratio), x2: x(p.memory), y2: y(p.hit_ratio) }),
+      svg('circle', { cx: x(p.memory), cy: y(p.hit_ratio), r: 2 }));
+  });
+  return group;
+}
+
+function drawCurves(a) {
+  const curves = [
+    ...a.curves.filter((c) => c.policy === a.policy).map((c) => ({ ...c, current: true, colour: 'var(--accent)' })),
+    ...a.curves.filter((c) => c.policy !== a.policy).map((c, i) => ({ ...c, colour: otherColours[i % otherColours.length] })),
+  ];
+  const points = curves.flatMap((c) => c.points);
+  const scale = scaleOf([a.hit_ratio, ...points.map((p) => p.hit_ratio)]);
+  $('curves').replaceChildren(...axes(curves[0].points, scale), ...curves.map((c) => curve(c, scale.y)).reverse(),
+    svg('circle', { class: 'measured', cx: x(1), cy: scale.y(a.hit_ratio), r: 6 }),
+    withText('text', { class: 'strong', x: x(1), y: scale.y(a.hit_ratio), dx: -8, dy: -11, 'text-anchor': 'end' }, `measured ${percent(a.hit_ratio)}`));
+  fill('predictions', curves.map((c) => [
+    make('span', {}, paint(make('i'), { background: c.colour }), c.policy, c.current ? mark(' in use', 'soft wide') : ''),
+    ...c.points.map((p) => `${p.warming ? '≥ ' : ''}${(100 * p.hit_ratio).toFixed(1)}`),
+  ]));
+  $('warming').hidden = !points.some((p) => p.warming);
+}
+
+function drawMisses(m) {
+  const reasons = [['evicted', m.evicted], ['never stored', m.never_stored], ['expired', m.expired], ['invalidated', m.invalidated]];
+  fill('misses', reasons.map(([name, share]) => [name, bar(share), percent(share)]));
+}
+
+// drawAdvice replaces only the text that has changed, so that a command stays selected while the user copies it.
+function drawAdvice(list) {
+  const items = $('advice').children;
+  if (items.length !== list.length) $('advice').replaceChildren(...list.map(() => make('li', {}, make('span'), make('code'))));
+  list.forEach(({ text, command = '' }, i) => [text.replaceAll(' %', '\u00a0%'), command.replaceAll(' && ', ' &&\n')].forEach((value, k) => {
+    if (items[i].children[k].textContent !== value) items[i].children[k].textContent = value;
+  }));
+  $('advice').parentElement.hidden = list.length === 0;
+}
+
+export function draw(a) {
+  $('sizing').hidden = !a;
+  if (!a) return;
+  document.querySelector('#sizing h2 small').textContent = states[a.state] ?? 'predicted from live traffic';
+  const unnamed = (a.missing_nodes ?? []).filter((node) => !a.note?.includes(node));
+  $('sizingNote').textContent = [a.note, unnamed.length ? `No data from ${unnamed.join(', ')}.` : ''].join(' ').trim();
+  $('prediction').hidden = !a.curves?.length;
+  if (a.curves?.length) drawCurves(a);
+  $('misses').parentElement.hidden = !a.misses;
+  if (a.misses) drawMisses(a.misses);
+  drawAdvice(a.advice ?? []);
+}
