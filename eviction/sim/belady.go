@@ -32,20 +32,24 @@ func playBelady(t *Trace, s Setup) Result {
 		if !s.Unit {
 			size = int64(t.Sizes[i]) + s.Overhead
 		}
-		write := t.Writes != nil && t.Writes[i]
-		if !write {
+		if i == t.Warmup {
+			r = Result{}
+		}
+		read, stores := t.isRead(i), t.op(i) == OpDefault
+		if read {
 			r.Requests++
 			r.Bytes += int64(t.Sizes[i])
 		}
 		if old := b.size[key]; old > 0 && b.use[key] == i {
-			if !write {
+			stores = true // it may stay
+			if read {
 				r.Hits++
 				r.HitBytes += int64(t.Sizes[i])
 			}
 			used -= old
 		}
 		b.size[key] = 0
-		if b.next[i] == never || size > s.Capacity {
+		if !stores || b.next[i] == never || size > s.Capacity {
 			continue
 		}
 		b.put(key, size, b.next[i])
@@ -116,7 +120,7 @@ func nextUses(t *Trace, s Setup) []int {
 	for i := len(t.Keys) - 1; i >= 0; i-- {
 		next[i] = last[t.Keys[i]]
 		last[t.Keys[i]] = i
-		if next[i] != never && t.Writes != nil && t.Writes[next[i]] {
+		if next[i] != never && (t.isWrite(next[i]) || t.op(next[i]) == OpDelete) {
 			next[i] = never
 		}
 	}
@@ -129,14 +133,16 @@ func nextUses(t *Trace, s Setup) []int {
 func cutByTTL(t *Trace, s Setup, next []int) {
 	expires := make([]int64, t.Distinct) // ms, when a value kept from its storing on ends
 	for i, key := range t.Keys {
-		now := int64(i) * 1000 / int64(s.Rate)
-		if write := t.Writes != nil && t.Writes[i]; write || expires[key] <= now {
+		now := t.timeOf(i, s.Rate)
+		if op := t.op(i); op == OpDelete {
+			expires[key] = 0
+		} else if expired := expires[key] <= now; t.isWrite(i) || op == OpExpire && !expired || op == OpDefault && expired {
 			expires[key] = math.MaxInt64
 			if t.TTLs[i] > 0 {
 				expires[key] = now + int64(t.TTLs[i])*1000
 			}
 		}
-		if next[i] != never && int64(next[i])*1000/int64(s.Rate) >= expires[key] {
+		if next[i] != never && t.timeOf(next[i], s.Rate) >= expires[key] {
 			next[i] = never
 		}
 	}

@@ -20,7 +20,8 @@ type Plan struct {
 	Setup Setup
 }
 
-// Row is the outcome for one trace, policy and size.
+// Row is the outcome for one trace, policy and size. For a sampled trace, Capacity and the
+// ratios describe the whole cache, and Result counts only the sample.
 type Row struct {
 	Trace    string  `json:"trace"`
 	Size     string  `json:"size"`
@@ -55,16 +56,17 @@ func Run(ctx context.Context, t *Trace, p Plan, progress Progress) ([]Row, error
 	rows := make([]Row, 0, len(p.Sizes)*len(p.Policies))
 	for _, size := range p.Sizes {
 		for _, policy := range p.Policies {
-			rows = append(rows, Row{Trace: t.Name, Size: size.String(), Capacity: size.Of(t), Bytes: size.InBytes(), Policy: policy})
+			rows = append(rows, Row{Trace: t.Name, Size: size.String(), Bytes: size.InBytes(), Policy: policy})
 		}
 	}
 	err := eachParallel(ctx, len(rows), progress, func(i int) (err error) {
 		r, s := &rows[i], p.Setup
-		s.Policy, s.Capacity, s.Unit = r.Policy, r.Capacity, !r.Bytes
-		if r.Result, err = Play(t, s); err != nil {
+		s.Policy, s.Unit = r.Policy, !r.Bytes
+		r.Capacity, s.Capacity = t.capacities(p.Sizes[i/len(p.Policies)])
+		if r.Result, err = Replay(t, s); err != nil {
 			return fmt.Errorf("trace %s, cache size %s, policy %s: %w", t.Name, r.Size, r.Policy, err)
 		}
-		r.Hit, r.ByteHit = r.HitRatio(), r.ByteHitRatio()
+		r.Hit, r.ByteHit = t.unbiased(r.HitRatio()), t.unbiased(r.ByteHitRatio())
 		return nil
 	})
 	return rows, err

@@ -17,10 +17,13 @@ type table struct {
 }
 
 // columns are the places of what is known; -1: it is not there.
-type columns struct{ key, size, ttl, op int }
+type columns struct {
+	key, size, ttl, op, time int
+	timeUnit                 float64 // see traceClock
+}
 
 // inOrder are the columns of a table without a header.
-var inOrder = columns{key: 0, size: 1, ttl: 2, op: 3}
+var inOrder = columns{key: 0, size: 1, ttl: 2, op: 3, time: -1}
 
 // separators may divide columns; the first one that a line shows does.
 const separators = "\t;, "
@@ -42,7 +45,7 @@ func newTable(line []byte, separators string) (t *table, header bool, err error)
 			return t, false, nil
 		}
 	}
-	return &table{columns: columns{key: 0, size: -1, ttl: -1, op: -1}}, false, nil
+	return &table{columns: columns{key: 0, size: -1, ttl: -1, op: -1, time: -1}}, false, nil
 }
 
 // names are what people call the columns, in small letters and without what stands between words.
@@ -63,6 +66,7 @@ func named(fields [][]byte) (c columns, header bool, err error) {
 		return slices.IndexFunc(titles, func(title string) bool { return slices.Contains(names, title) })
 	}
 	c = columns{key: find(names.key), size: find(names.size), ttl: find(names.ttl), op: find(names.op)}
+	c.time, c.timeUnit = timeColumn(titles)
 	if c.key < 0 || slices.ContainsFunc(fields, isNumeric) {
 		return c, false, nil
 	}
@@ -106,6 +110,12 @@ func (t *table) line(b *builder, line []byte) error {
 	write, err := isWrite(cell(fields, t.op))
 	if err != nil {
 		return err
+	}
+	if t.time >= 0 && t.ttl >= 0 { // without TTLs, times have no effect
+		if err := b.clock.set(cell(fields, t.time)); err != nil {
+			return err
+		}
+		b.trace.Times = append(b.trace.Times, b.clock.now)
 	}
 	b.add(key, size, ttl, write)
 	return nil

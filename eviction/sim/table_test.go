@@ -37,7 +37,7 @@ func TestATraceMeansTheSameHoweverItWasSaved(t *testing.T) {
 		"quotes":                    "\"a b\",\"100\",\"5\",\"s\"\n\"c\",200,0,\"g\"\n\"a b\" ,100,5,\"g\"\n",
 		"header":                    "key,size,ttl,op\n" + plain,
 		"header in capitals":        "Key;Size;TTL;Op\n" + strings.ReplaceAll(plain, ",", ";"),
-		"other order":               "op,time,ttl_seconds,value size,Key\nSET,1,5,100,a b\nGET,2,,200,c\nget,3,5,100,a b\n",
+		"other order":               "op,client,ttl_seconds,value size,Key\nSET,1,5,100,a b\nGET,2,,200,c\nget,3,5,100,a b\n",
 		"Excel's hint":              "sep=|\nkey|size|ttl|op\n" + strings.ReplaceAll(plain, ",", "|"),
 		"capitals":                  "a b,100,5,SET\nc,200,0,GET\na b,100,5,Get\n",
 		"fractions":                 "a b,100.0,5.0,s\nc,200.0,,g\na b,100.00,5.0,g\n",

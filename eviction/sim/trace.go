@@ -30,13 +30,28 @@ type Trace struct {
 	Writes []bool
 	// Distinct is the number of keys.
 	Distinct int
+
+	// Times has the time of each request, in milliseconds since the start. It is nil if the trace has none.
+	Times []int64
+	// Ops has the kind of each request. If it is nil, all are OpDefault.
+	Ops []Op
+	// Warmup is the number of initial requests that results do not count.
+	Warmup int
+	// SampleRate is the share of all keys that a recording of cached trace contains. It is 0 for other traces.
+	SampleRate float64
+	// Notes are sentences about the trace's limitations, for the user.
+	Notes []string
+
+	missed   []bool  // by request of a recording: it missed on the server
+	readBias float64 // a sample's reads divided by their expected number; 0 if unknown
 }
 
 // Progress is told now and then how many bytes of how many were read.
 type Progress func(done, total int64)
 
 // Open reads the trace in a file, compressed by gzip or not. Lines that start
-// with # are skipped. Three forms are known:
+// with # are skipped. It reads recordings of cached trace, the output of
+// redis-cli MONITOR, and these forms:
 //
 //	key,size[,ttl-seconds,op]   op is g or get for a read, s or set for a write
 //	key                         every value has one byte
@@ -71,8 +86,11 @@ func baseName(path string) string {
 	return name
 }
 
-// maxLine is how long a line may be.
-const maxLine = 1 << 20
+// Limits of a line's length. The lines of MONITOR contain values.
+const (
+	maxLine        = 1 << 20
+	maxMonitorLine = 1 << 30
+)
 
 // Read reads a trace in one of the forms that Open knows.
 func Read(r io.Reader) (*Trace, error) {
@@ -81,13 +99,21 @@ func Read(r io.Reader) (*Trace, error) {
 		return nil, err
 	}
 	b := builder{trace: &Trace{}, keys: map[string]uint32{}, separators: separators}
+	head, _ := in.Peek(in.Size()) //nolint:errcheck // the scanner reports read errors
+	if err := failedMonitor(head); err != nil {
+		return nil, err
+	}
+	limit := maxLine
+	if hasMonitorLine(head) {
+		b.form, limit = &monitorLog{traffic: newTraffic(&b), ignored: map[string]int{}}, maxMonitorLine
+	}
 	lines, n := bufio.NewScanner(in), 0
-	lines.Buffer(make([]byte, 0, 1<<16), maxLine)
+	lines.Buffer(make([]byte, 0, 1<<16), limit)
 	lines.Split(textfile.Lines(in))
 	for lines.Scan() {
 		n++
 		line := bytes.TrimSpace(lines.Bytes())
-		if len(line) == 0 || line[0] == '#' {
+		if len(line) == 0 {
 			continue
 		}
 		if err := b.line(line); err != nil {
@@ -100,6 +126,9 @@ func Read(r io.Reader) (*Trace, error) {
 	if len(b.trace.Keys) == 0 {
 		return nil, errors.New("the trace contains no requests")
 	}
+	if f, ok := b.form.(interface{ end() }); ok {
+		f.end()
+	}
 	b.trace.Distinct = len(b.keys)
 	return b.trace, nil
 }
@@ -109,6 +138,7 @@ type builder struct {
 	trace *Trace
 	keys  map[string]uint32
 	form  form // nil: no line has shown it yet
+	clock traceClock
 
 	separators string // that may divide columns
 }
@@ -120,6 +150,12 @@ type form interface {
 }
 
 func (b *builder) line(line []byte) error {
+	if facts, ok := bytes.CutPrefix(bytes.TrimPrefix(line, []byte(`"`)), []byte(RecordingMark)); ok {
+		return b.recordingFacts(facts)
+	}
+	if line[0] == '#' {
+		return nil
+	}
 	if b.form == nil {
 		header, err := b.begin(line)
 		if header || err != nil {
@@ -135,25 +171,37 @@ func (b *builder) begin(line []byte) (header bool, err error) {
 		b.separators = string(sep)
 		return true, nil
 	}
+	if string(line) == RecordingHeader {
+		return false, fmt.Errorf("the recording's first line is missing: it starts with %q and has the sample rate", RecordingMark)
+	}
 	if isBlocks(line) {
 		b.form = blocks{}
 		return false, nil
 	}
 	t, header, err := newTable(line, b.separators)
 	if err == nil {
-		b.form = t
+		b.form, b.clock.unit = t, t.timeUnit
 	}
 	return header, err
 }
 
-func (b *builder) add(key []byte, size, ttl uint32, write bool) {
+func (b *builder) note(format string, args ...any) {
+	b.trace.Notes = append(b.trace.Notes, fmt.Sprintf(format, args...))
+}
+
+// number returns the number of a key, which it assigns on first use.
+func (b *builder) number(key []byte) uint32 {
 	k, ok := b.keys[string(key)]
 	if !ok {
 		k = uint32(len(b.keys))
 		b.keys[string(key)] = k
 	}
+	return k
+}
+
+func (b *builder) add(key []byte, size, ttl uint32, write bool) {
 	t := b.trace
-	t.Keys = append(t.Keys, k)
+	t.Keys = append(t.Keys, b.number(key))
 	t.Sizes = append(t.Sizes, size)
 	t.TTLs = appendFrom(t.TTLs, len(t.Keys), ttl)
 	t.Writes = appendFrom(t.Writes, len(t.Keys), write)

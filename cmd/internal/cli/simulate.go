@@ -27,6 +27,9 @@ type simulation struct {
 	plot     string // file, or empty
 	policies string
 	plain    bool
+	warmup   int // percent
+	given    func(flag string) bool
+	notes    io.Writer
 }
 
 func newSimulateCommand() *cobra.Command {
@@ -37,11 +40,14 @@ func newSimulateCommand() *cobra.Command {
 		Long: `Replay request traces against caches of several sizes. The report shows the hit ratio of each
 eviction policy and of the theoretical optimum (Belady's algorithm, shown as "min").
 
-A trace is a plain or gzipped file with one request per line. A line contains either only a
+A trace is a plain or gzipped file. Record one with "cached trace", or save the output of
+"redis-cli MONITOR". For a sampled recording, give the sizes of the whole cache.
+
+You can also write a trace yourself, with one request per line. A line contains either only a
 key, or "key,size[,ttl-seconds,op]". The op field is "g" or "get" for a read, and "s" or "set"
 for a write. A read that misses stores the value. The ARC paper's .lis traces (first block,
 number of blocks, ...) also work, as do tables exported from spreadsheets.
-A header row can name the columns key, size, ttl and op in any order. Other
+A header row can name the columns key, size, ttl, op and timestamp in any order. Other
 columns are ignored.`,
 	}
 	f := cmd.Flags()
@@ -50,12 +56,13 @@ columns are ignored.`,
 	s.output = addOutput(f, "table", "text", "json", "markdown")
 	f.StringVar(&s.plot, "plot", "", ".svg or .png `file` for a plot of the miss ratio curves")
 	f.BoolVar(&s.plain, "plain", false, "ignore TTLs and treat writes as reads")
-	f.Int64Var(&s.plan.Setup.Overhead, "overhead", 45, "memory overhead per entry, in `bytes`; applies only when the cache size is a memory size, such as 8mb")
+	f.Int64Var(&s.plan.Setup.Overhead, "overhead", 45, "memory overhead per entry, in `bytes`; applies only when the cache size is a memory size, such as 8mb; 0 by default for a file from cached trace")
+	f.IntVar(&s.warmup, "warmup", 0, "`percent` of the trace that fills the cache before hits are counted (default 50 for a file from cached trace, otherwise 0)")
 	f.IntVar(&s.plan.Setup.Instances, "instances", 1, "`number` of cache shards; each shard evicts independently, as in the server")
-	f.IntVar(&s.plan.Setup.Rate, "rate", sim.DefaultRate, "simulated `requests` per second; determines when TTLs expire")
+	f.IntVar(&s.plan.Setup.Rate, "rate", sim.DefaultRate, "simulated `requests` per second; determines when TTLs expire if the trace has no timestamps")
 	f.Uint64Var(&s.plan.Setup.Seed, "seed", 1, "random seed (a `number`) for the eviction policies")
 	cmd.RunE = func(cmd *cobra.Command, traces []string) (err error) {
-		s.traces = traces
+		s.traces, s.given, s.notes = traces, f.Changed, cmd.ErrOrStderr()
 		if s.plan.Sizes, err = sim.ParseSizes(*sizes); err != nil {
 			return usageError(err.Error())
 		}
@@ -73,6 +80,9 @@ func (s *simulation) check() error {
 	}
 	if form := s.plotForm(); s.plot != "" && form != "svg" && form != "png" {
 		return fmt.Errorf("--plot requires a file name ending in .svg or .png, not %q", s.plot)
+	}
+	if s.warmup < 0 || s.warmup > 99 {
+		return errors.New("--warmup must be between 0 and 99")
 	}
 	if s.policies != "" {
 		s.plan.Policies = strings.Split(s.policies, ",")
@@ -118,9 +128,22 @@ func (s *simulation) play(path string, bar *playProgress) ([]sim.Row, error) {
 		return nil, err
 	}
 	if s.plain {
-		t.TTLs, t.Writes = nil, nil
+		t.MakePlain()
 	}
-	plan := s.plan
+	plan, recorded := s.plan, t.SampleRate > 0
+	if recorded && !s.given("overhead") {
+		plan.Setup.Overhead = 0 // the recorded sizes include it
+	}
+	if t.Warmup = int(int64(len(t.Keys)) * int64(s.warmup) / 100); recorded && !s.given("warmup") {
+		t.Warmup = len(t.Keys) / 2
+	}
+	if t.Reads(0) == 0 {
+		return nil, fmt.Errorf("trace %s contains no reads, so it has no hit ratio", path)
+	}
+	if t.Reads(t.Warmup) == 0 {
+		return nil, fmt.Errorf("trace %s contains no reads after the warmup: use --warmup 0", path)
+	}
+	s.describe(t)
 	if len(plan.Policies) == 0 {
 		plan.Policies = sim.Policies()
 		if t.TTLs == nil {
@@ -129,6 +152,20 @@ func (s *simulation) play(path string, bar *playProgress) ([]sim.Row, error) {
 	}
 	defer bar.end()
 	return sim.Run(context.Background(), t, plan, bar.begin("replaying "+name))
+}
+
+// describe prints the facts that a reader needs to judge a trace's results.
+func (s *simulation) describe(t *sim.Trace) {
+	if hitRatio, cold, ok := t.Measured(); ok {
+		fmt.Fprintf(s.notes, "%s: The trace samples %.3g %% of the keys. After a warmup of %d requests, the server's hit ratio was %.1f %%.\n",
+			t.Name, 100*t.SampleRate, t.Warmup, 100*hitRatio)
+		if cold >= 0.01 {
+			fmt.Fprintf(s.notes, "%s: The results may be %.0f points too low, because the simulated caches start empty. Record for longer.\n", t.Name, 100*cold)
+		}
+	}
+	for _, note := range t.Notes {
+		fmt.Fprintf(s.notes, "%s: %s\n", t.Name, note)
+	}
 }
 
 func (s *simulation) draw(rows []sim.Row) (err error) {
