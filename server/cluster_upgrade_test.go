@@ -20,6 +20,7 @@ func TestNewCommandsWaitForRollingUpgrade(t *testing.T) {
 		"DELIFEQ k v":         command.Redis8,
 		"BITOP ONE {k}a {k}b": command.Release3,
 		"MIRROR INVALIDATE k": command.Release4,
+		"RM 0":                command.Release7,
 
 		"CONFIG SET port-mode standalone":      meta.FeatureRelease6,
 		"CONFIG SET cluster-port-events local": meta.FeatureRelease7,

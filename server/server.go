@@ -43,6 +43,7 @@ import (
 	"github.com/cachedserver/cached/server/internal/sentinel"
 	"github.com/cachedserver/cached/server/internal/sharedconfig"
 	"github.com/cachedserver/cached/server/internal/shutdown"
+	"github.com/cachedserver/cached/server/internal/tracing"
 	"github.com/cachedserver/cached/server/invalidations"
 	"github.com/cachedserver/cached/server/network"
 	"github.com/cachedserver/cached/server/persist"
@@ -119,6 +120,7 @@ type Server struct {
 	// Messages to clients.
 	pubsub   *pubsub.Hub
 	monitors monitor.Feed
+	traces   tracing.Traces
 	tracking *tracking.Table
 	stale    *invalidations.Ring // invalidations for near caches
 	notifier keyEventNotifier

@@ -86,13 +86,14 @@ func (f *traffic) expire(key, ttl uint32) {
 // flush deletes the keys of a scope.
 func (f *traffic) flush(flushed keyScope) {
 	var keys []uint32
+	// order: sorted below
 	for s, list := range f.present {
 		if (flushed.db < 0 || flushed.db == s.db) && (flushed.partition < 0 || flushed.partition == s.partition) {
 			keys = append(keys, list...)
 			delete(f.present, s)
 		}
 	}
-	slices.Sort(keys) // results must not depend on the order of the map
+	slices.Sort(keys)
 	for _, key := range keys {
 		f.history[key].listed = false
 		f.emit(key, OpDelete, false)

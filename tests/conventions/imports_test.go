@@ -95,6 +95,7 @@ server/internal/sentinel: server/internal/argv server/internal/clustersetup serv
 server/internal/wakeup: protocol
 server/internal/pause: cluster/clock server/command
 server/internal/shutdown: server/internal/admin server/internal/argv protocol server/command server/engine
+server/internal/tracing: server/internal/admin server/internal/argv server/command server/engine server/reserve server/store protocol
 server/internal/monitor: server/internal/admin server/command server/engine
 server/internal/clients: server/internal/admin server/internal/argv server/internal/membership server/internal/pause cluster protocol server/acl server/command server/config server/engine server/tracking
 server/internal/info: server/reserve server/internal/admin server/internal/argv server/internal/process cluster cluster/clock protocol server/command server/engine server/mirror server/network server/persist server/replicas server/replicate server/slots server/stats server/store

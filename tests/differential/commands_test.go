@@ -15,8 +15,8 @@ import (
 var notGenerated = strings.Fields(`
 	acl asking auth backup bgrewriteaof bgsave client cluster command commandlog config debug discard echo eval eval_ro evalsha
 	evalsha_ro exec feed failover fcall fcall_ro function hello hotkeys info invalidations lastsave latency lolwut migrate module monitor
-	multi node pfselftest ping psubscribe psync publish pubsub punsubscribe quit readonly readwrite replconf replicaof reset role save
-	script select shutdown slaveof slowlog spublish ssubscribe subscribe sunsubscribe sync time trimslots unsubscribe unwatch wait
+	multi node pfselftest ping psubscribe psync publish pubsub punsubscribe quit readonly readwrite replconf replicaof reset rm role save
+	script select shutdown slaveof slowlog spublish ssubscribe subscribe sunsubscribe sync time trace trimslots unsubscribe unwatch wait
 	waitaof watch`)
 
 // commandsFor returns the commands to generate for a target.

@@ -65,6 +65,8 @@ func TestMirrorKeepsKeysOfTwoClustersAlike(t *testing.T) {
 
 	wa.Do(t, "DEL session:gone")
 	wb.AwaitReply(t, "EXISTS session:gone", "(integer) 0")
+	wa.Do(t, "RM 0 MATCH session:*set COUNT 1000")
+	wb.AwaitReply(t, "EXISTS session:set session:zset", "(integer) 0")
 	wb.Do(t, "SET session:1 y") // on top of the copy
 	wa.AwaitReply(t, "GET session:1", `"y"`)
 	wa.Do(t, "FLUSHALL") // stays at home

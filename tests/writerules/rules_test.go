@@ -47,6 +47,7 @@ func runRound(t *testing.T, seed uint64, maxPaths int, checks map[string]int) {
 	standalone.migrationPort = cluster.Node(0).Endpoint().Port
 	scenarios := standalone.scenarios()
 	for _, d := range []*deployment{standalone, cluster} {
+		t.Run(fmt.Sprint("RM/nodes=", d.Size()), d.checkRM)
 		t.Run(fmt.Sprint("quota limit/nodes=", d.Size()), d.checkQuotaLimit)
 		var trials []*trial
 		for _, s := range scenarios {

@@ -42,6 +42,7 @@ func (d *deployment) writtenScenarios() map[string]*scenario {
 
 		"flushall":      {global: true, allPartitions: true, setup: set, call: words("FLUSHALL")},
 		"flushdb":       {global: true, allPartitions: true, setup: set, call: words("FLUSHDB")},
+		"rm":            {global: true, setup: set, call: words("RM 0 MATCH <key0> COUNT 4096")},
 		"swapdb":        {global: true, standaloneOnly: true, setup: set, call: words("SWAPDB <db> <nextdb>")},
 		"invalidatetag": {global: true, allPartitions: true, setup: tagged, call: words("INVALIDATETAG tag")},
 		"mirror|tag":    {global: true, allPartitions: true, setup: tagged, call: words("MIRROR TAG tag")},
