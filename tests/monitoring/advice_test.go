@@ -111,8 +111,8 @@ func TestAdviceCoversTheClusterAndSurvivesAFailover(t *testing.T) {
 	}
 	for tool, want := range map[string]string{"advise": "CONFIG SET maxmemory", "status": "too small", "doctor": "too small"} {
 		out, _ := exec.Command(first.Binary, tool, "--addr", first.Addr()).CombinedOutput() // doctor exits with its findings
-		if t.Logf("%s", out); !strings.Contains(string(out), want) {
-			t.Errorf("cached %s does not print %q", tool, want)
+		if !strings.Contains(string(out), want) {
+			t.Errorf("cached %s does not print %q:\n%s", tool, want, out)
 		}
 	}
 
