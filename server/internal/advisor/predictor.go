@@ -35,7 +35,7 @@ const (
 
 	// The rate keeps within cheapRate and cheapAccesses, unless the cache would have too small a sample when full.
 	cheapRate     = 1.0 / 64
-	cheapAccesses = 5000 // per second
+	cheapAccesses = 2000 // per second
 
 	// A larger sample starts empty, so the rate is raised only if it stays too low by raiseFactor.
 	raiseFactor = 2.5

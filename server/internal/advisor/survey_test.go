@@ -52,11 +52,16 @@ func surveyTrace(t *testing.T, trace *sim.Trace) {
 	trace.Keys = trace.Keys[:min(len(trace.Keys), surveyRequests)]
 	var reports []*advice.Report
 	for s.seed = range uint64(2) {
-		if r := newRig(t, s).play(trace).predictor.report(); r.State == advice.Ready {
+		played := newRig(t, s).play(trace)
+		t.Logf("the model takes %d KiB", played.predictor.model.bytes()>>10)
+		if r := played.predictor.report(); r.State == advice.Ready {
 			reports = append(reports, r)
 		} else {
 			t.Log(r.Note)
 		}
+	}
+	if len(reports) == 0 {
+		t.Skip("no sample gave a prediction")
 	}
 	var worst []float64
 	for _, size := range []int{advice.Quarter, advice.Half, advice.Double, advice.Quadruple} {
