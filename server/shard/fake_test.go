@@ -138,6 +138,11 @@ func newFakeOf(t testing.TB, n, parts int, delay, compare time.Duration) *fake {
 			t.Fatal(err)
 		}
 		nd.ks = ks
+		t.Cleanup(func() {
+			if s := ks.Reservations().Stats(); s.Reservations != 0 {
+				t.Errorf("%s still has reservations: %+v", nd.id, s)
+			}
+		})
 		nd.clock = clock.New(func() time.Time { return time.Now().Add(time.Duration(f.wall.Load())) })
 		nd.engine = engine.New(ks, func(b engine.HandlerPanic) { panic(b) })
 		var seed atomic.Uint64

@@ -325,7 +325,7 @@ func (pt *partition) runTransaction(s *speculation, e *wire.Entry, b *batch, kep
 		b.answer = refuse(1, protocol.Error(t.Err.Error())) // for a retry whose first answer was lost
 		return
 	}
-	t.MaxEffects, t.TooLong = int(pt.log.largest.Load()), 0
+	t.MaxEffects, t.TooLong, t.OverBudget = int(pt.log.largest.Load()), 0, nil
 	co := b.exclusive.coordinator
 	t.DB.BeginLookups()
 	defer func() {
