@@ -176,7 +176,7 @@ func TestLeaseExpires(t *testing.T) {
 		if time.Sleep(time.Second - 1); n.Total() != 8*mib {
 			t.Errorf("%d bytes are charged before the expiry", n.Total())
 		}
-		if time.Sleep(2); n.Total() != 0 {
+		if time.Sleep(2 * time.Nanosecond); n.Total() != 0 {
 			t.Errorf("%d bytes are charged after the expiry", n.Total())
 		}
 	})
