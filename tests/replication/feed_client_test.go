@@ -153,6 +153,31 @@ func startFeedCopy(t *testing.T, from *peer.Client, to string) (feeds feedCopy) 
 	return feeds
 }
 
+// resyncAfterElections copies a partition again if its leader has changed, as the protocol requires. A busy
+// machine can delay heartbeats long enough for an election. Most feeds must survive, or they would not be tested.
+func (feeds feedCopy) resyncAfterElections(t *testing.T, from *peer.Client, to string) {
+	t.Helper()
+	const deposed = "no longer leads the partition"
+	ended := 0
+	for i, old := range feeds {
+		select {
+		case err := <-old.failed:
+			if ended++; !strings.Contains(err.Error(), deposed) || 2*ended > len(feeds) {
+				t.Fatalf("partition %d: %v", i, err)
+			}
+			t.Log(err)
+		default:
+			continue
+		}
+		f, target := openFeed(t, feedPartitions(t, from)[i]), dialAddr(t, to)
+		if err := errors.Join(f.apply(target, "0", []string{"FLUSHALL"}), f.restore(target)); err != nil {
+			t.Fatal(err)
+		}
+		feeds[i] = f
+		go func() { f.failed <- f.follow(target) }()
+	}
+}
+
 // catchUp waits until the target has every write that the cluster has acknowledged.
 func (feeds feedCopy) catchUp(t *testing.T) {
 	t.Helper()
@@ -178,6 +203,11 @@ func (f *feedClient) replay(target *peer.Client) error {
 	if err := f.restore(target); err != nil {
 		return err
 	}
+	return f.follow(target)
+}
+
+// follow applies the commands after the snapshot.
+func (f *feedClient) follow(target *peer.Client) error {
 	for db := "0"; ; {
 		args, size, err := f.next()
 		if err != nil {

@@ -66,6 +66,7 @@ func runFeedModel(t *testing.T, seed uint64, spec peer.Spec, groups []string) {
 		wg.Wait()
 		setMaxMemory(t, c, "1gb")
 		want := describeAfterEvictions(t, source)
+		feeds.resyncAfterElections(t, source, server.Addr)
 		feeds.catchUp(t)
 		expectData(t, target, want)
 	}
