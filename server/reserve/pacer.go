@@ -36,7 +36,7 @@ type Reader struct {
 	firstDelay, lastDelay time.Time // of the current pause; guarded by Pacer.mu
 }
 
-// behind reports whether the reader pauses eviction. If it does not, its timeout starts anew.
+// behind reports whether the reader pauses eviction. If it does not, its timeout restarts.
 func (r *Reader) behind() bool {
 	if r.Copies() > r.Limit() {
 		return true
