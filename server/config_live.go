@@ -35,13 +35,10 @@ func (srv *Server) followConfig() {
 		srv.net.SetLimits(srv.networkLimits())
 		return nil
 	})
-	on([]string{"maxmemory"}, srv.mode.adoptMaxMemory)
+	on([]string{"maxmemory", "maxmemory-policy"}, srv.adoptEviction)
 	on([]string{"maxmemory", "maxmemory-clients"}, srv.adoptClientBound)
 	on([]string{"value-compression", "value-compression-forced"}, srv.adoptCompression)
 	srv.auth.FollowConfig()
-	on([]string{"maxmemory-policy"}, func() error {
-		return srv.ks.SetPolicy(srv.config.String("maxmemory-policy"))
-	})
 	on([]string{"slowlog-log-slower-than", "slowlog-max-len", "commandlog-request-larger-than", "commandlog-large-request-max-len",
 		"commandlog-reply-larger-than", "commandlog-large-reply-max-len", "cluster-slot-stats-enabled", "latency-monitor-threshold", "latency-tracking"}, srv.adoptFigures)
 	on(certs.Settings(), srv.certs.Load)
@@ -63,6 +60,20 @@ func (srv *Server) followConfig() {
 	srv.adoptClientBound()
 	_ = srv.adoptCompression() // it cannot fail
 	_ = srv.adoptStrictOrder() // it cannot fail
+}
+
+// adoptEviction applies maxmemory and its policy. The policy changes while the higher of the two limits is in
+// effect, so that no key is evicted under a combination that the user did not ask for.
+func (srv *Server) adoptEviction() error {
+	if config.LowerLimit(srv.config.Int("maxmemory"), srv.ks.MaxMemory()) {
+		defer srv.mode.adoptMaxMemory()
+	} else {
+		srv.mode.adoptMaxMemory()
+	}
+	if policy := srv.config.String("maxmemory-policy"); policy != srv.ks.Policy() {
+		return srv.ks.SetPolicy(policy)
+	}
+	return nil
 }
 
 // adoptSettings puts in place what each command reads.

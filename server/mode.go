@@ -35,7 +35,7 @@ type modeLifecycle interface {
 	join() error
 	// followConfig subscribes to the settings whose effect depends on the mode.
 	followConfig()
-	adoptMaxMemory() error
+	adoptMaxMemory()
 	// tick is called by the cron goroutine once per second.
 	tick()
 	// flush sends the calls that a connection has submitted to other nodes.

@@ -115,13 +115,12 @@ func (m *clusterMode) followConfig() {
 	_, _, _, _ = m.adoptLargestWrite(), m.adoptLeaderPlacement(), m.adoptReadLeases(), m.warnOfSave() // they cannot fail
 }
 
-func (m *clusterMode) adoptMaxMemory() error {
+func (m *clusterMode) adoptMaxMemory() {
 	m.srv.ks.SetMaxMemory(m.srv.config.Int("maxmemory"))
 	m.shards.BoundChanged()
 	if node := m.srv.Node(); node != nil {
 		node.SetLogBytes(clustersetup.LogBytes(m.srv.config))
 	}
-	return nil
 }
 
 // adoptFillRate also throttles the resyncs that are in progress.

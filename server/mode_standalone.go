@@ -44,9 +44,8 @@ func (m *standaloneMode) followConfig() {
 	cfg.OnChanges([]string{"appendonly"}, func() error { return srv.disk.SetAppendOnly(cfg.Bool("appendonly")) })
 }
 
-func (m *standaloneMode) adoptMaxMemory() error {
+func (m *standaloneMode) adoptMaxMemory() {
 	m.srv.ks.SetMaxMemory(m.srv.config.Int("maxmemory"))
-	return nil
 }
 
 func (m *standaloneMode) tick()               { m.clock.tick() }

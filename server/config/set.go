@@ -139,6 +139,19 @@ func (c *Config) Shared(name string) string {
 	return ""
 }
 
+// LowersMaxMemory reports whether setting name to value would lower maxmemory.
+func (c *Config) LowersMaxMemory(name, value string) bool {
+	r := c.Ref("maxmemory")
+	if c.lookup(name) != r {
+		return false
+	}
+	v, err := r.set.Kind.parse([]string{value}, c.env)
+	return err == nil && LowerLimit(v.num, r.Int())
+}
+
+// LowerLimit reports whether limit a is lower than limit b. A limit of 0 is unlimited.
+func LowerLimit(a, b int64) bool { return a != 0 && (a < b || b == 0) }
+
 // ForAllReleases is a value for Set in the form that nodes of earlier releases read, too.
 func (c *Config) ForAllReleases(name, value string) string {
 	switch r := c.lookup(name); r.set.Kind.(type) {

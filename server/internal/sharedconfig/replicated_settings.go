@@ -2,6 +2,7 @@ package sharedconfig
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"unicode/utf8"
@@ -21,6 +22,7 @@ var recentSettings = []struct {
 }
 
 // set changes the node's own settings directly, and the cluster-wide ones through the metadata group.
+// A lower maxmemory comes last, because the previous eviction policy would otherwise evict keys for it.
 func (r *Replicated) set(pairs []string, local bool) error {
 	cfg := r.o.Config
 	if err := cfg.Check(pairs, local); err != nil {
@@ -33,11 +35,32 @@ func (r *Replicated) set(pairs []string, local bool) error {
 	if err := r.checkUpgraded(shared); err != nil {
 		return err
 	}
+	own, lowered := cutLowerMaxMemory(cfg, own)
 	if len(own) > 0 {
 		if err := cfg.Set(own, local); err != nil {
 			return err
 		}
 	}
+	if err := r.setShared(shared); err != nil || lowered == nil {
+		return err
+	}
+	return cfg.Set(lowered, local)
+}
+
+// cutLowerMaxMemory separates the pair that lowers maxmemory, if there is one, from the other pairs.
+func cutLowerMaxMemory(cfg *config.Config, pairs []string) (rest, lowered []string) {
+	for pair := range slices.Chunk(pairs, 2) {
+		if cfg.LowersMaxMemory(pair[0], pair[1]) {
+			lowered = pair
+		} else {
+			rest = append(rest, pair...)
+		}
+	}
+	return rest, lowered
+}
+
+// setShared commits cluster-wide settings.
+func (r *Replicated) setShared(shared map[string]string) error {
 	if n, ok := shared["replicas"]; ok {
 		delete(shared, "replicas")
 		if err := r.setReplicas(n); err != nil {

@@ -80,6 +80,22 @@ func TestOnlyClusterWideSettingsNeedALeader(t *testing.T) {
 	}
 }
 
+func TestALowerMaxMemoryWaitsForThePolicy(t *testing.T) {
+	for _, x := range []struct {
+		from, to string
+		want     int64 // after the policy has failed to commit
+	}{
+		{"1gb", "1mb", 1 << 30}, {"0", "1mb", 0}, {"0", "1%", 0},
+		{"1mb", "1gb", 1 << 30}, {"1mb", "0", 0},
+	} {
+		r := new(fakeNode).replicated(t, "--maxmemory", x.from)
+		err := r.set([]string{"MaxMemory", x.to, "maxmemory-policy", "noeviction"}, true)
+		if got := r.o.Config.Int("maxmemory"); !errors.Is(err, errNoLeader) || got != x.want {
+			t.Errorf("from %s to %s: maxmemory = %d, %v; want %d and no leader", x.from, x.to, got, err, x.want)
+		}
+	}
+}
+
 func TestLibraryChangesAreJournaled(t *testing.T) {
 	n := new(fakeNode)
 	s := NewStandalone(n.options(t))
