@@ -101,6 +101,6 @@ func TestTheSmallestNodeBoundsThemAll(t *testing.T) {
 func must(t *testing.T, c *peer.Client, args ...string) {
 	t.Helper()
 	if _, err := c.Do(args...); err != nil {
-		t.Fatalf("%v: %v", args, err)
+		t.Fatalf("%.200v: %v", args, err)
 	}
 }

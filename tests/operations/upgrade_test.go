@@ -86,7 +86,7 @@ func TestAnUpgradeUnderLoad(t *testing.T) {
 			}
 			l := startLoad(t, c, 6, false)
 			l.wrote(1000)
-			for _, step := range tc.steps {
+			for i, step := range tc.steps {
 				n := c.Node(step.node)
 				n.Binary = peer.Binary(t)
 				if step.rollback {
@@ -95,7 +95,9 @@ func TestAnUpgradeUnderLoad(t *testing.T) {
 				noError(t, n.Restart())
 				if tc.full {
 					next = fillUntilEviction(t, n, next)
-					copyLargeValue(t, c)
+					if tc.from != "0.2.0" || i == len(tc.steps)-1 { // a leader of 0.2.0 does not evict for a large write
+						copyLargeValue(t, c)
+					}
 				}
 				l.wrote(1000)
 				noError(t, c.VerifyReplicas(testcluster.Timeout))
