@@ -14,7 +14,7 @@ import (
 // A request that lacks memory on a full cluster is rolled back and runs again.
 func TestRequestsThatRunOutOfMemoryInACluster(t *testing.T) {
 	suite.Long(t)
-	nodes := testcluster.Run(t, testcluster.Options{Nodes: 3, Args: []string{"--maxmemory", "96mb"}})
+	nodes := testcluster.Run(t, testcluster.Options{Nodes: 3, Args: []string{"--maxmemory", "192mb"}})
 	if err := nodes.AwaitSettled(testcluster.Timeout); err != nil {
 		t.Fatal(err)
 	}
@@ -30,6 +30,16 @@ func TestRequestsThatRunOutOfMemoryInACluster(t *testing.T) {
 		}
 		return sum
 	}
+	terms := func() [2]uint64 {
+		if _, err := nodes.Leaders(); err != nil {
+			t.Fatal(err)
+		}
+		partitions, err := nodes.Node(0).Partitions()
+		if err != nil {
+			t.Fatal(err)
+		}
+		return [2]uint64{partitions[15].Term, partitions[3].Term}
+	}
 	const count = "redis.call('INCR', KEYS[1]) redis.call('INCR', KEYS[2]) "
 
 	for i, second := range []string{a + "2", b} { // one partition, then two
@@ -38,16 +48,24 @@ func TestRequestsThatRunOutOfMemoryInACluster(t *testing.T) {
 		subscriber := nodes.Node(2).Client(t)
 		harness.Must(t, subscriber, "SUBSCRIBE", second)
 
-		cache.fill()
-		before := waits()
-		cache.expect("OK", "WATCH", a, second)
-		cache.expect("OK", "MULTI")
-		cache.expect("QUEUED", "EVAL", count+"redis.call('PUBLISH', KEYS[2], 'once') return #string.rep('x', 12e6)", "2", a, second)
-		cache.expect("[12000000]", "EXEC") // its own discarded writes must not abort it
-		cache.expect("[1 1]", "MGET", a, second)
-		if waits() == before {
-			t.Error("the script did not wait for memory")
+		// A full node can have 10 MB free after it has collected its garbage, so the script needs much more.
+		const large = count + "redis.call('PUBLISH', KEYS[2], 'once') return #string.rep('x', 24e6)"
+		for elections := 0; ; elections++ {
+			cache.fill()
+			waitsBefore, termsBefore := waits(), terms()
+			cache.expect("OK", "WATCH", a, second)
+			cache.expect("OK", "MULTI")
+			cache.expect("QUEUED", "EVAL", large, "2", a, second)
+			reply := harness.Must(t, cache.client, "EXEC")
+			if reply == nil && elections < 3 && terms() != termsBefore {
+				continue // an election aborts the transaction, but its own discarded writes must not
+			}
+			if waited := waits() - waitsBefore; fmt.Sprint(reply) != "[24000000]" || waited == 0 {
+				t.Fatalf("EXEC returned %v after %d waits for memory, want [24000000] after at least one", reply, waited)
+			}
+			break
 		}
+		cache.expect("[1 1]", "MGET", a, second)
 		harness.Must(t, cache.client, "PUBLISH", second, "last")
 		for _, want := range []string{"once", "last"} {
 			if got, err := subscriber.Read(); fmt.Sprint(got) != fmt.Sprintf("[message %s %s]", second, want) {
@@ -56,12 +74,12 @@ func TestRequestsThatRunOutOfMemoryInACluster(t *testing.T) {
 		}
 
 		for limit, body := range map[string]string{
-			"Lua values":   "return #string.rep('x', 1e8)",
-			"logged":       "local s = string.rep('x', 1e5) for i = 1, 1e3 do redis.call('SET', KEYS[2] .. ':out', s) end",
-			"stored":       "for i = 1, 1e3 do redis.call('SETRANGE', KEYS[1] .. ':out' .. i, 1e6, 'x') end",
-			"one value":    "redis.call('SETRANGE', KEYS[2] .. ':out', 2e8, 'x')",
-			"call's reply": "return #redis.call('HRANDFIELD', KEYS[3], -1000, 'WITHVALUES')",
-			"result":       "local t, s = {}, string.rep('x', 1e6) for i = 1, 100 do t[i] = s end return t",
+			"Lua values":   "return #string.rep('x', 2e8)",
+			"logged":       "local s = string.rep('x', 1e5) for i = 1, 2e3 do redis.call('SET', KEYS[2] .. ':out', s) end",
+			"stored":       "for i = 1, 2e3 do redis.call('SETRANGE', KEYS[1] .. ':out' .. i, 1e6, 'x') end",
+			"one value":    "redis.call('SETRANGE', KEYS[2] .. ':out', 4e8, 'x')",
+			"call's reply": "return #redis.call('HRANDFIELD', KEYS[3], -2000, 'WITHVALUES')",
+			"result":       "local t, s = {}, string.rep('x', 1e6) for i = 1, 200 do t[i] = s end return t",
 		} {
 			if _, err := cache.client.Do("EVAL", count+body, "3", a, second, piece); err == nil || !strings.Contains(err.Error(), "maxmemory") {
 				t.Fatalf("%s: got %v, want an error that names maxmemory", limit, err)
