@@ -284,6 +284,9 @@ func (it *Interpreter) Invoke(f *Function, keys, argv [][]byte, r *Run, out *pro
 		out.ErrorAsIs(oneLine(text))
 		return
 	}
+	if f.lib.shape.Keeps && r.Budget != nil {
+		r.Budget.Attempt().Stateful = true
+	}
 	vm.begin(r)
 	if fail, ok := vm.call(fn, out, lua.Of(vm.strings(nil, keys)), lua.Of(vm.strings(nil, argv))); !ok {
 		out.ErrorAsIs(oneLine(fail.where(f.Name, "user_function")))

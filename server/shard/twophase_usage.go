@@ -42,8 +42,9 @@ func (co *coordinator) setUsage(h *heldPartition, bytes int64) {
 // checkOverdraft refuses a transaction that lacks much memory and has locked most partitions. Locked
 // partitions cannot evict, so nothing would repay its overdraft.
 func (co *coordinator) checkOverdraft(b *command.Budget) {
-	holdsMost := co.batch.Wide || 2*(len(co.held)+1) > len(co.log.parts)
-	if holdsMost && !co.failed() {
+	a := b.Attempt()
+	a.LocksMost = co.batch.Wide || 2*(len(co.held)+1) > len(co.log.parts)
+	if a.LocksMost && !co.failed() {
 		if limit, overdrawn := b.Overdrawn(); overdrawn {
 			co.refusal = command.ErrRollbackMemory(limit)
 		}

@@ -98,3 +98,35 @@ func TestRequestsThatRunOutOfMemoryInACluster(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+// A rollback does not restore the variables of a library, so its functions must get their memory in one run.
+func TestAFunctionWithStateRunsOnceOnAFullCluster(t *testing.T) {
+	suite.Long(t)
+	nodes := testcluster.Run(t, testcluster.Options{Nodes: 1, Args: []string{"--replicas", "1", "--maxmemory", "128mb"}})
+	cache := &fullCache{t: t, client: nodes.Node(0).Client(t)}
+	cache.expect("OK", "PREFIX", "SET", "kept:", "POLICY", "noeviction")
+	cache.expect("1", "HSET", "kept:{a}", "f", randomText(100_000))
+	cache.expect("counter", "FUNCTION", "LOAD", `#!lua name=counter
+		local calls = 0
+		local function register(name, work)
+			redis.register_function(name, function(keys, args) calls = calls + 1 work(keys, tonumber(args[1])) end)
+		end
+		register('allocate', function(_, n) string.rep('x', n) end)
+		register('read', function(keys, n) redis.call('HRANDFIELD', keys[1], -n, 'WITHVALUES') end)
+		register('write', function(keys, n) for i = 1, n do redis.call('SET', keys[1] .. i, string.rep('x', 1e5)) end end)
+		redis.register_function('calls', function() return calls end)`)
+	for i, call := range []string{
+		"allocate 1 a 6e6", "allocate 1 a 15e6", "allocate 2 a b 15e6", "allocate 0 15e6", "read 1 kept:{a} 30", "write 1 {a} 45",
+	} {
+		cache.fill()
+		timeouts := harness.InfoField(t, cache.client, "memory", "cached_reservation_timeouts_total")
+		_, err := cache.client.Do(strings.Fields("FCALL " + call)...)
+		// On a stalled machine, the wait for eviction can time out. The function then fails, but is not repeated.
+		if err != nil && harness.InfoField(t, cache.client, "memory", "cached_reservation_timeouts_total") == timeouts {
+			t.Errorf("%s: %v", call, err)
+		}
+		if calls, err := cache.client.Int("FCALL", "calls", "0"); calls != int64(i+1) {
+			t.Fatalf("after %s, the library has counted %d calls, want %d (%v)", call, calls, i+1, err)
+		}
+	}
+}
