@@ -87,6 +87,8 @@ func (t *tracer) run(ctx context.Context, path string, out io.Writer) error {
 	allFailed := t.totals.missingNodes == len(addrs)
 	if !allFailed {
 		t.reportNewNodes(addrs)
+	} else if len(addrs) > 1 {
+		fmt.Fprintln(t.messages, "If the announced addresses are not usable from here, pass --local to record only the node at --addr.")
 	}
 	switch err := file.finish(t.totals); {
 	case err != nil:
