@@ -16,8 +16,9 @@ const (
 	numSizes = len(advice.Factors)
 	maxSims  = (len(standardPolicies) + 1) * numSizes
 
-	// learningInstances makes the adaptive policy learn at its fastest, because a miniature sees few evictions.
-	learningInstances = 16
+	// learningInstances makes the adaptive policy learn faster, because a miniature sees few evictions.
+	// With still larger steps, its hit ratio on a loop differs by ten points between samples.
+	learningInstances = 4
 )
 
 // model holds the simulations of one sample of the keys. It reads no clock.
