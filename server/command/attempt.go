@@ -97,9 +97,6 @@ func (a *Attempt) Acquire(deadline time.Time) {
 	a.acquired, a.needed, a.covered, a.isResult = a.needed, 0, 0, false
 }
 
-// statefulWait limits a wait during which the caller holds the Lua state of the function libraries.
-const statefulWait = time.Second
-
 // block acquires memory for the running attempt.
 func (a *Attempt) block(bytes int64) {
 	if !a.Stateful {
@@ -108,7 +105,7 @@ func (a *Attempt) block(bytes int64) {
 		return
 	}
 	// It bypasses the queue and the Scheduler, because the requests in both may be waiting for its locks.
-	a.Reservation.Acquire(reserve.Need{Bytes: a.base + bytes, Deadline: time.Now().Add(statefulWait), Expedited: true})
+	a.Reservation.Acquire(reserve.Need{Bytes: a.base + bytes, Deadline: reserve.ShortDeadline(), Expedited: true})
 	a.acquired, a.covered = bytes, 0
 }
 
