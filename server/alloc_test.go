@@ -4,6 +4,7 @@ import (
 	"crypto/sha1"
 	"encoding/hex"
 	"io"
+	"runtime"
 	"strconv"
 	"strings"
 	"testing"
@@ -63,10 +64,22 @@ func TestFrequentCommandsAllocateNothing(t *testing.T) {
 		if underRace && c.name == "script" {
 			continue // a sync.Pool drops some of what it is given under the race detector
 		}
-		if n := testing.AllocsPerRun(200, b.once); n != 0 {
+		if n := b.allocsPerRun(2000); n != 0 {
 			t.Errorf("%s: %v allocations", c.name, n)
 		}
 	}
+}
+
+// allocsPerRun is like testing.AllocsPerRun, but does not set GOMAXPROCS to 1. That makes each round trip
+// take about 10 ms, which is long enough for the node's periodic tasks to add an allocation to it.
+func (b *wireBench) allocsPerRun(runs uint64) uint64 {
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	for range runs {
+		b.once()
+	}
+	runtime.ReadMemStats(&after)
+	return (after.Mallocs - before.Mallocs) / runs
 }
 
 // startIdleCron stands in for a cron that was stopped.
