@@ -38,6 +38,7 @@ type batch struct {
 
 	keys        *keyFilter // of a read at a shut gate; nil: it waits until that is open
 	interrupted bool       // a run has come between its beginning and its end
+	sawExpiry   bool       // it met an expired key while passing a transaction, and must wait for that transaction
 
 	hashes keyHashes // of a read at a shut gate: twophase_writeset.go
 	check  readCheck // splitread.go

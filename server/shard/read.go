@@ -76,8 +76,14 @@ func (pt *partition) finishRead(b *batch) {
 func (pt *partition) readAt(gate uint64, b *batch, needsLease bool) (stable, valid bool) {
 	r := pt.log.readers.Get().(*reader)
 	r.call.DB.BeginLookups()
+	pt.prepare(r, b)
+	if gate&1 != 0 && pt.heldByTransaction() {
+		r.call.DB.WatchDeadlines(r.call.Now)
+	}
 	pt.readNow(r, b)
-	stable = pt.gate.Load() == gate
+	b.sawExpiry = r.call.DB.SawDeadline()
+	r.call.DB.WatchDeadlines(0)
+	stable = pt.gate.Load() == gate && !b.sawExpiry
 	valid = stable && (!needsLease || pt.log.cluster.LeaseHolds(pt.p))
 	r.call.DB.EndLookups(valid && !b.unwound() && b.check.mode != checkRepeat)
 	pt.log.readers.Put(r)
@@ -124,10 +130,9 @@ func (pt *partition) prepare(r *reader, b *batch) {
 	r.out.SetProto(protoOf(b))
 }
 
-// readNow runs the commands of a batch.
+// readNow runs the commands of a batch for which the reader is prepared.
 func (pt *partition) readNow(r *reader, b *batch) {
 	l := pt.log
-	pt.prepare(r, b)
 	c := &r.call
 	attempt := &c.Budget.Own
 	if attempt.Reservation, attempt.OnShortage = r.reservation, command.Unwind; b.large != nil {

@@ -61,6 +61,28 @@ func TestPlannedTransactionAdmitsReadsOfKeysThatItDoesNotWrite(t *testing.T) {
 	})
 }
 
+// A read that passes a transaction is ordered before it, so it must not miss a key that the transaction finds.
+func TestAReadOfAKeyThatExpiresDuringATransactionWaitsForIt(t *testing.T) {
+	suite.Virtual(t, func(t *testing.T) {
+		f, tags := newFakeWithSlowParticipant(t)
+		brief, lasting := tags[0]+"brief", tags[0]+"lasting"
+		f.client(0).do("SET", lasting, "v", "EX", "60")
+		f.client(0).do("SET", brief, "v", "PX", "30")
+		start, reply := time.Now(), make(chan string, 1)
+		go func() { reply <- f.exec(0, "EXISTS "+tags[1], "EXISTS "+brief) }()
+		time.Sleep(50 * time.Millisecond)
+		if got := f.client(0).do("EXISTS", lasting); got != ":1" || time.Since(start) > 50*time.Millisecond {
+			t.Errorf("the read of a live key replied %q after %v", got, time.Since(start))
+		}
+		if got := f.client(0).do("EXISTS", brief); got != ":0" || time.Since(start) < 100*time.Millisecond {
+			t.Errorf("the read of the expired key replied %q after %v, want :0 after the transaction", got, time.Since(start))
+		}
+		if got := <-reply; got != "*2 :0 :1" {
+			t.Errorf("the transaction replied %q", got)
+		}
+	})
+}
+
 // newFakeWithSlowParticipant returns a cluster of two partitions, and a hash tag for each. The replies
 // of the second partition's leader take 100 ms.
 func newFakeWithSlowParticipant(t *testing.T) (f *fake, tags []string) {

@@ -13,6 +13,7 @@ import (
 
 // A cross-partition script can hold a partition for seconds, mostly waiting for other nodes. While it
 // waits, the keys that it has not changed hold committed values, and reads of them pass the gate.
+// Expiry counts as a change, because the transaction keeps its earlier time and may still find the key.
 
 // maxWriteSet limits the memory of a writeSet. A transaction that changes more keys in one partition blocks all reads there.
 const maxWriteSet = 1 << 17
@@ -108,13 +109,21 @@ func (pt *partition) resume(s *speculation) {
 // spares reports whether s is a cross-partition transaction that had changed none of a batch's keys
 // when it last paused. s may be nil. It must be called with the partition's mu held.
 func (s *speculation) spares(b *batch) bool {
-	if s == nil || !s.alone || s.failed || s.ended || s.written.all || b.hashes == nil {
+	if s == nil || !s.alone || s.failed || s.ended || s.written.all || b.hashes == nil || b.sawExpiry {
 		return false
 	}
 	return !slices.ContainsFunc(b.hashes, func(h uint64) bool {
 		_, changed := s.written.hashes[h]
 		return changed
 	})
+}
+
+// heldByTransaction reports whether a cross-partition transaction holds the partition.
+func (pt *partition) heldByTransaction() bool {
+	pt.mu.Lock()
+	defer pt.mu.Unlock()
+	s := pt.speculated.Load()
+	return s != nil && s.alone
 }
 
 // passesTransaction reports whether a batch may read now although a cross-partition transaction

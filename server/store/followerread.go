@@ -15,6 +15,9 @@ func (db *DB) BeginFollowerRead(horizon int64) {
 	db.v.follower = followerRead{active: true, horizon: horizon}
 }
 
+// WatchDeadlines makes SawDeadline watch for deadlines up to horizon in a leader's read. A horizon of 0 ends that.
+func (db *DB) WatchDeadlines(horizon int64) { db.v.follower = followerRead{horizon: horizon} }
+
 // SawDeadline reports whether the result of the read may depend on the time, up to the horizon.
 func (db *DB) SawDeadline() bool { return db.v.follower.deadline }
 
