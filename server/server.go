@@ -288,10 +288,10 @@ func (srv *Server) close(ctx context.Context) error {
 	srv.admission.endWaiting()
 	srv.closeBlocked()
 	srv.stale.Close()
-	srv.readers.Wait()
-	err := srv.net.Close(ctx)
+	err := srv.net.Close(ctx) // clients add jobs for the workers until it returns
 	srv.mode.abandonRequests()
 	srv.scripts.Close()
+	srv.readers.Wait()
 	srv.workers.Wait()
 	err = errors.Join(err, srv.mode.closeLog())
 	srv.cron.stop()
