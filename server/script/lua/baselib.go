@@ -74,7 +74,8 @@ func (l *State) setMetatable() int {
 	if t.meta != nil && !t.meta.GetString("__metatable").IsNil() {
 		l.Errorf("cannot change a protected metatable")
 	}
-	l.writable(1).meta = meta.Table()
+	l.saveTable(l.writable(1))
+	t.meta = meta.Table()
 	return l.Return(t.value())
 }
 

@@ -42,8 +42,10 @@ restart:
 			r[i.a()] = *f.fn.upvalues[i.b()].at
 			continue
 		case opSetUpval:
-			*f.fn.upvalues[i.b()].at = stored(r[i.a()])
-			continue
+			if u := f.fn.upvalues[i.b()]; u.saved >= s.epoch {
+				*u.at = stored(r[i.a()])
+				continue
+			}
 		case opGetGlobal:
 			if v := f.fn.globals.getHashed(constants[i.d()], hashes[i.d()]); v.n != 0 {
 				r[i.a()] = v
@@ -81,7 +83,7 @@ restart:
 			}
 		case opSetField:
 			if v := &r[i.a()]; v.n == tagTable {
-				if t := v.table(); t.meta == nil && !t.readOnly {
+				if t := v.table(); t.meta == nil && !t.readOnly && t.saved >= s.epoch {
 					room := cap(t.entries)
 					t.setHashed(constants[i.d()], r[i.c()], hashes[i.d()])
 					if cap(t.entries) != room {
@@ -94,7 +96,7 @@ restart:
 		case opSetTable:
 			if v, k := &r[i.a()], &r[i.b()]; v.n == tagTable && k.n >= firstNumber {
 				t := v.table()
-				if at := t.position(*k); at >= 0 && r[i.c()].n != 0 && !t.readOnly {
+				if at := t.position(*k); at >= 0 && r[i.c()].n != 0 && !t.readOnly && t.saved >= s.epoch {
 					t.array[at] = stored(r[i.c()])
 					continue
 				}

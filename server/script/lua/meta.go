@@ -165,6 +165,7 @@ func (s *State) SetRaw(t *Table, key, v Value) {
 	case key.isNumber() && key.float() != key.float():
 		s.fail("table index is NaN")
 	}
+	s.saveElement(t, key)
 	elements, entries := cap(t.array), cap(t.entries)
 	t.Set(key, v)
 	if cap(t.array) != elements || cap(t.entries) != entries {

@@ -39,6 +39,7 @@ type coroutine struct {
 	status string
 	began  bool
 	values int // below the top that it yields
+	saved  epoch
 }
 
 const (
@@ -54,7 +55,7 @@ const threadBytes = firstSize*16 + 512
 func (s *State) newCoroutine(fn Value) *State {
 	s.Make(threadBytes)
 	t := newThread(s.world)
-	t.co = &coroutine{status: suspended}
+	t.co = &coroutine{status: suspended, saved: s.epoch}
 	t.stack[0], t.top = fn, 1
 	return t
 }
@@ -72,6 +73,7 @@ func (s *State) resume(t *State, n int) (given int, err *Error) {
 	if s.nest >= maxNest {
 		return 0, &Error{Value: String("C stack overflow")}
 	}
+	s.saveCoroutine(t)
 	t.reach(t.top + n + window)
 	copy(t.stack[t.top:], s.stack[s.top-n:s.top])
 	t.top += n

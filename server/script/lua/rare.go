@@ -92,6 +92,10 @@ func (s *State) rarer(f *frame, i instr, r []Value) {
 		s.decide(f, i, s.atMost(p.constants[b], r[a]))
 	case opForPrep:
 		s.forPrep(f, i, r)
+	case opSetUpval:
+		u := f.fn.upvalues[b]
+		s.saveUpvalue(u)
+		*u.at = stored(r[a])
 	case opClose:
 		s.shut(f.base + a)
 	case opNewTable:
@@ -99,7 +103,7 @@ func (s *State) rarer(f *frame, i instr, r []Value) {
 			s.Make(n)
 		}
 		s.Make(tableBytes)
-		r[a] = NewTable(i.d(), b).value()
+		r[a] = s.NewTable(i.d(), b).value()
 	case opSetList:
 		s.setList(r[a].table(), f.base+b, c, i.d())
 	case opClosure:
@@ -136,6 +140,7 @@ func (s *State) setList(t *Table, from, n, index int) {
 	if n == 0 {
 		n = s.top - from
 	}
+	s.saveTable(t) // a coroutine may have yielded inside the constructor
 	values := s.stack[from : from+n]
 	if len(t.array) == index-1 { // nothing was left out so far
 		room := cap(t.array)

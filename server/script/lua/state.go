@@ -23,6 +23,7 @@ type upvalue struct {
 	at    *Value
 	own   Value
 	index int // in the stack
+	saved epoch
 }
 
 // frame is a call that has not returned.
@@ -61,6 +62,8 @@ type world struct {
 	given   int64  // steps and bytes that the meter gave last
 	room    int64
 	made    int64 // bytes, until then
+
+	undoLog
 }
 
 // Meter decides how long a run goes on. An error ends it.
@@ -346,7 +349,7 @@ func (s *State) catchUpvalue(index int) *upvalue {
 			return s.open[i-1]
 		}
 	}
-	u := &upvalue{at: &s.stack[index], index: index}
+	u := &upvalue{at: &s.stack[index], index: index, saved: s.epoch}
 	s.open = append(s.open, nil)
 	copy(s.open[i+1:], s.open[i:])
 	s.open[i] = u

@@ -80,16 +80,16 @@ func (m *matcher) capture(i, from, to int) Value {
 
 func (l *State) stringGmatch() int {
 	s, p := l.Text(1), l.Text(2)
-	at := 0
+	c := &cursor{saved: l.epoch}
 	l.Make(128)
 	return l.Return(NewFunction(func(l *State) int {
 		m := matcher{src: s, pat: p, l: l}
-		for ; at <= len(s); at++ {
+		for l.saveCursor(c); c.at <= len(s); c.at++ {
 			m.reset()
-			if end := m.match(at, 0); end >= 0 {
-				from := at
-				if at = end; end == from {
-					at++
+			if end := m.match(c.at, 0); end >= 0 {
+				from := c.at
+				if c.at = end; end == from {
+					c.at++
 				}
 				return m.push(from, end, true)
 			}

@@ -18,6 +18,7 @@ type Table struct {
 	entries []entry
 	index   []uint32 // 1 + position in entries; 0: free. Its length is a power of two
 	meta    *Table
+	saved   epoch
 
 	numbered int    // entries with a key that is a whole number above 0, removed ones as well
 	at       int    // position of the entry that Next returned last

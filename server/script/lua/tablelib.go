@@ -79,6 +79,7 @@ func (l *State) tableInsert() int {
 	}
 	l.Pay((n - pos) / 16)
 	l.Make(ElementBytes)
+	l.saveTable(t)
 	t.Insert(pos, v)
 	return 0
 }
@@ -91,6 +92,11 @@ func (l *State) tableRemove() int {
 		return 0
 	}
 	l.Pay((n - pos) / 16)
+	if pos == n {
+		l.saveElement(t, Int(n))
+	} else {
+		l.saveTable(t)
+	}
 	return l.Return(t.Remove(pos))
 }
 
@@ -119,6 +125,7 @@ func (l *State) tableSort() int {
 		how = l.Function(2)
 	}
 	l.Pay(4 * t.Len())
+	l.saveTable(t)
 	slices.SortFunc(t.array, func(a, b Value) int { // which asks for nothing but < 0
 		l.Pay(1)
 		if l.before(how, a, b) {
