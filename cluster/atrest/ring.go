@@ -130,8 +130,8 @@ func (c *Cipher) KeyID() string {
 	return c.id
 }
 
-// Seal appends the text, encrypted, to dst, which must not overlap it. It can be opened at
-// the same place only.
+// Seal appends the text, encrypted, to dst. The text must either begin at the end of dst or not overlap
+// its buffer. It can be opened at the same place only.
 func (c *Cipher) Seal(dst, text, place []byte) []byte { return c.aead.Seal(dst, nil, text, place) }
 
 // ErrDamaged says that bytes were changed, moved or lost.

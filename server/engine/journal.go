@@ -16,6 +16,7 @@ import (
 // changes; it must wait for nothing. A record is one or more entries that count
 // together, each (protocol.AppendEntry) behind its length as uvarint.
 type Journal interface {
+	// Append must copy entries, unless they are longer than MaxReusedRecord. It must not modify them.
 	Append(entries []byte)
 }
 
@@ -146,6 +147,9 @@ func (j *journals) encode(e *protocol.Entry, use func(record []byte)) {
 		j.scratch.Put(b)
 	}
 }
+
+// MaxReusedRecord is the size of the largest buffer that the engine reuses after Journal.Append.
+const MaxReusedRecord = maxScratch
 
 const maxScratch = 64 << 10
 

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/cluster/atrest"
+	"github.com/cachedserver/cached/server/engine"
 )
 
 // Sync says when the append-only file is synced to disk.
@@ -62,10 +63,9 @@ type AOF struct {
 	bytes   atomic.Int64 // of the increments
 	based   atomic.Int64 // of the base
 
-	mu   sync.Mutex // guards what was gathered; a leaf
-	buf  []byte
-	next *increment // from cut on, buf goes there; nil: no change of files
-	cut  int
+	mu     sync.Mutex // guards what was gathered; a leaf
+	chunks []chunk    // they precede buf
+	buf    []byte
 
 	writing sync.Mutex // whoever writes; before mu and syncing
 	file    *increment // changed under both writing and syncing
@@ -77,6 +77,13 @@ type AOF struct {
 
 	quit chan struct{}
 	done chan struct{}
+}
+
+// chunk is a sequence of whole records that have not been written yet.
+type chunk struct {
+	records []byte
+	long    []byte     // if not nil, records ends with a header, and these are its entries
+	next    *increment // if not nil, later records go to this file
 }
 
 const (
@@ -106,7 +113,11 @@ func (l *AOF) Append(entries []byte) {
 	defer l.mu.Unlock()
 	l.buf = binary.LittleEndian.AppendUint32(l.buf, uint32(len(entries)))
 	l.buf = binary.LittleEndian.AppendUint32(l.buf, sum)
-	l.buf = append(l.buf, entries...)
+	if len(entries) > engine.MaxReusedRecord {
+		l.chunks, l.buf = append(l.chunks, chunk{records: l.buf, long: entries}), nil
+	} else {
+		l.buf = append(l.buf, entries...)
+	}
 	l.added.Add(1)
 }
 
@@ -158,23 +169,21 @@ func (l *AOF) run() {
 // write writes what was gathered. The caller holds writing.
 func (l *AOF) write(sync bool) {
 	l.mu.Lock()
-	buf, next, cut := l.buf, l.next, l.cut
-	l.buf, l.next, l.spare = l.spare[:0], nil, nil
+	chunks, buf := l.chunks, l.buf
+	l.chunks, l.buf, l.spare = nil, l.spare[:0], nil
 	position := l.added.Load()
 	l.mu.Unlock()
-	rest := buf
-	var err error
-	if next != nil {
-		if err = l.put(buf[:cut]); err == nil {
-			l.switchTo(next)
-			next, rest = nil, buf[cut:]
+	for i, c := range chunks {
+		if err := l.put(c); err != nil {
+			l.giveBack(chunks[i:], buf, err)
+			return
+		}
+		if chunks[i] = (chunk{}); c.next != nil {
+			l.switchTo(c.next)
 		}
 	}
-	if err == nil {
-		err = l.put(rest)
-	}
-	if err != nil {
-		l.giveBack(rest, next, cut, err)
+	if err := l.put(chunk{records: buf}); err != nil {
+		l.giveBack(nil, buf, err)
 		return
 	}
 	if l.failing.Swap(false) {
@@ -190,31 +199,35 @@ func (l *AOF) write(sync bool) {
 }
 
 // put writes whole records, all or none.
-func (l *AOF) put(b []byte) error {
-	if len(b) == 0 {
+func (l *AOF) put(c chunk) error {
+	if len(c.records) == 0 {
 		return nil
 	}
-	if b = l.file.seal(l.sealed[:0], b, l.good); l.file.cipher != nil && cap(b) <= maxSpare {
-		l.sealed = b
+	if l.file.cipher != nil {
+		if c = (chunk{records: l.file.seal(l.sealed[:0], c, l.good)}); cap(c.records) <= maxSpare {
+			l.sealed = c.records
+		}
 	}
-	if _, err := l.file.WriteAt(b, l.good); err != nil {
-		return errors.Join(err, l.file.Truncate(l.good))
+	end := l.good
+	for _, b := range [...][]byte{c.records, c.long} {
+		if _, err := l.file.WriteAt(b, end); err != nil {
+			return errors.Join(err, l.file.Truncate(l.good))
+		}
+		end += int64(len(b))
 	}
-	l.good += int64(len(b))
-	l.bytes.Add(int64(len(b)))
+	l.bytes.Add(end - l.good)
+	l.good = end
 	return nil
 }
 
 // giveBack keeps what could not be written for another try. Where acknowledged
 // means on disk there is none.
-func (l *AOF) giveBack(rest []byte, next *increment, cut int, err error) {
-	l.mu.Lock()
-	if l.next != nil {
-		l.cut += len(rest)
-	} else {
-		l.next, l.cut = next, cut
+func (l *AOF) giveBack(chunks []chunk, buf []byte, err error) {
+	if len(buf) > 0 {
+		chunks = append(chunks, chunk{records: buf})
 	}
-	l.buf = append(rest, l.buf...)
+	l.mu.Lock()
+	l.chunks = append(chunks, l.chunks...)
 	l.mu.Unlock()
 	if always := l.sync() == SyncAlways; !l.failing.Swap(true) || always { // told once, not each second
 		l.o.Fault(err, always)

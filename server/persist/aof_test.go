@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -255,4 +256,55 @@ func openSafe(t testing.TB, dir string) (l *AOF, seen []string, warned int, err 
 		Progress: &Progress{},
 	})
 	return l, seen, warned, err
+}
+
+// Long records are not copied into the buffer of the short ones.
+func TestLongRecordsKeepTheirOrderAcrossRotationAndWriteErrors(t *testing.T) {
+	for _, keys := range []*atrest.Ring{nil, ringOf(t, strings.Repeat("ab", 32))} {
+		must := func(err error) {
+			t.Helper()
+			if err != nil {
+				t.Fatal(err)
+			}
+		}
+		dir := t.TempDir()
+		l, _, _, err := openKeyed(t, dir, SyncNever, keys)
+		must(err)
+		var want []string
+		appendRecords := func() {
+			for _, size := range []int{1, 70 << 10, longFrame, 1, 60 << 10} {
+				want = append(want, fmt.Sprint(len(want), strings.Repeat("x", size)))
+				e := protocol.AppendEntry(nil, &protocol.Entry{Version: 1, Commands: [][][]byte{{[]byte("SET"), []byte(want[len(want)-1])}}})
+				l.Append(append(binary.AppendUvarint(nil, uint64(len(e))), e...))
+			}
+		}
+		next, err := l.create(l.incrPart(2))
+		must(err)
+		must(l.addPart(l.incrPart(2)))
+		readOnly, err := os.Open(next.Name())
+		must(err)
+
+		l.writing.Lock()
+		writable := next.File
+		next.File, l.o.Fault = readOnly, func(error, bool) {}
+		appendRecords()
+		l.rotate(next)
+		for range 2 {
+			appendRecords()
+			if l.write(false); !l.failing.Load() {
+				t.Error("a write to a read-only file has succeeded")
+			}
+		}
+		next.File = writable
+		l.writing.Unlock()
+		appendRecords()
+		must(errors.Join(l.Close(), readOnly.Close()))
+
+		l, seen, warned, err := openKeyed(t, dir, SyncNever, keys)
+		must(err)
+		must(l.Close())
+		if !slices.Equal(seen, want) || warned != 0 {
+			t.Errorf("replayed %.4q with %d warnings, want %.4q", seen, warned, want)
+		}
+	}
 }

@@ -85,7 +85,7 @@ func (l *AOF) IsStale() bool { return l.stale.Load() }
 func (l *AOF) rotate(next *increment) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.next, l.cut = next, len(l.buf)
+	l.chunks, l.buf = append(l.chunks, chunk{records: l.buf, next: next}), nil
 }
 
 // setParts makes a base and the increment of its number the whole log.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"os"
+	"slices"
 
 	"github.com/cachedserver/cached/cluster/atrest"
 )
@@ -35,23 +36,25 @@ func (f *increment) begin() error {
 
 func placeOf(at int64) []byte { return binary.LittleEndian.AppendUint64(nil, uint64(at)) }
 
-// seal returns whole records as they stand in the file from a place on. dst is a buffer to use.
-func (f *increment) seal(dst, records []byte, at int64) []byte {
-	if f.cipher == nil {
-		return records
-	}
-	for len(records) > 0 {
+// seal encrypts a chunk that will be written at the given offset. dst is an empty buffer to use.
+func (f *increment) seal(dst []byte, c chunk, at int64) []byte {
+	frames := len(c.records)/longFrame + 1
+	dst = slices.Grow(dst, len(c.records)+len(c.long)+frames*(recordHeader+atrest.Overhead))
+	for records := c.records; len(records) > 0; {
 		n := 0
 		for n < len(records) && n < longFrame {
 			n += recordHeader + int(binary.LittleEndian.Uint32(records[n:]))
 		}
 		start := len(dst)
 		dst = append(dst, make([]byte, recordHeader)...)
-		dst = f.cipher.Seal(dst, records[:n], placeOf(at+int64(start)))
+		text := records[:min(n, len(records))]
+		if records = records[len(text):]; n > len(text) { // join the two parts where they will be encrypted in place
+			text = append(append(dst[len(dst):], text...), c.long...)
+		}
+		dst = f.cipher.Seal(dst, text, placeOf(at+int64(start)))
 		sealed := dst[start+recordHeader:]
 		binary.LittleEndian.PutUint32(dst[start:], uint32(len(sealed)))
 		binary.LittleEndian.PutUint32(dst[start+4:], crcOf(sealed))
-		records = records[n:]
 	}
 	return dst
 }
