@@ -453,7 +453,7 @@ func (h *scriptHost) Call(cmd *command.Command, args [][]byte, out *protocol.Wri
 	if timed {
 		began = stats.Nanotime()
 	}
-	if own := s.srv.locals[cmd.ID()].run; own != nil && publishes(cmd) && h.tx.Speculative() {
+	if own := s.srv.locals[cmd.ID()].run; own != nil && publishes(cmd) && h.tx.Attempt().Speculative() {
 		s.publishAfterCommit(h.tx, c)
 	} else if own != nil {
 		own(s, c)

@@ -14,7 +14,7 @@ const (
 	Overdraw Shortage = iota
 	// Unwind stops the attempt. The caller releases its locks, calls Attempt.Acquire and tries again.
 	Unwind
-	// Block acquires the memory in place. It is for work that holds no lock, but see Budget.statefulShortage.
+	// Block acquires the memory in place. It is for work that holds no lock.
 	Block
 )
 
@@ -46,6 +46,9 @@ type Attempt struct {
 	Scheduler   Scheduler // may be nil
 	OnShortage  Shortage
 
+	speculative bool
+	resource    Resource // nil unless it is locked
+
 	history
 	progress
 }
@@ -67,9 +70,6 @@ type progress struct {
 	evicted   int64 // bytes by which the attempt has shrunk the dataset
 
 	Moved int64 // bytes of large values moved between partitions, which stay in memory until the attempt ends
-
-	Stateful  bool // a function may have changed its library's variables, which a rollback does not restore
-	LocksMost bool // it holds most partitions, so little can be evicted until it ends
 
 	needed   int64 // bytes beyond base that the next attempt needs; 0 unless this one has unwound
 	isResult bool  // needed is the size of a value that will be stored
@@ -95,18 +95,6 @@ func (a *Attempt) Acquire(deadline time.Time) {
 	need := reserve.Need{Bytes: a.base + a.needed, Deadline: deadline, Exact: a.isResult, Expedited: a.isResult}
 	a.Blocked(func() { a.Reservation.Acquire(need) })
 	a.acquired, a.needed, a.covered, a.isResult = a.needed, 0, 0, false
-}
-
-// block acquires memory for the running attempt.
-func (a *Attempt) block(bytes int64) {
-	if !a.Stateful {
-		a.needed = bytes
-		a.Acquire(reserve.Deadline(bytes))
-		return
-	}
-	// It bypasses the queue and the Scheduler, because the requests in both may be waiting for its locks.
-	a.Reservation.Acquire(reserve.Need{Bytes: a.base + bytes, Deadline: reserve.ShortDeadline(), Expedited: true})
-	a.acquired, a.covered = bytes, 0
 }
 
 // Blocked implements Scheduler.
@@ -207,7 +195,7 @@ func (b *Budget) coverCall(size, coming int64) {
 		return
 	}
 	a, onShortage := b.Attempt(), Overdraw
-	if a.OnShortage == Unwind && !a.Stateful && (b.readOnly || b.admitting) {
+	if a.OnShortage == Unwind && (b.readOnly || b.admitting) {
 		onShortage = Unwind
 	}
 	if !b.cover(size, coming, onShortage) {
@@ -249,18 +237,6 @@ func (b *Budget) beginHistory(a *Attempt) {
 	}
 }
 
-// statefulShortage replaces the usual outcome for an attempt that should run only once. It overdraws as far as
-// it may. Beyond that it would fail, so it waits in place unless its own locks prevent the eviction.
-func (b *Budget) statefulShortage(size int64, usual Shortage) Shortage {
-	switch {
-	case size <= b.Overdraft():
-		return Overdraw
-	case usual == Unwind && !b.Attempt().LocksMost:
-		return Block
-	}
-	return usual
-}
-
 // cover grows the reservation to the attempt's uses plus extra, and reports whether that was necessary.
 func (b *Budget) cover(extra, coming int64, onShortage Shortage) (grown bool) {
 	a := b.Attempt()
@@ -272,9 +248,6 @@ func (b *Budget) cover(extra, coming int64, onShortage Shortage) (grown bool) {
 	if b.beginHistory(a); a.Reservation == nil {
 		b.Node.Reservations().Overdraw(coming)
 		return true
-	}
-	if a.Stateful {
-		onShortage = b.statefulShortage(size, onShortage)
 	}
 	// The limit includes the free memory, so each retry of an oversized request would otherwise evict more.
 	limit := max(a.free, b.evictionLimit())
@@ -289,7 +262,8 @@ func (b *Budget) cover(extra, coming int64, onShortage Shortage) (grown bool) {
 	switch {
 	case ok:
 	case onShortage == Block:
-		a.block(min(size, limit))
+		a.needed = min(size, limit)
+		a.Acquire(reserve.Deadline(a.needed))
 		return b.cover(extra, coming, Overdraw)
 	default: // geometric growth bounds the number of attempts
 		a.needed, a.missing = min(max(size, 2*(size-coming), a.acquired*3/2), limit), 0

@@ -42,9 +42,6 @@ func Deadline(bytes int64) time.Time {
 	return time.Now().Add(base + time.Duration(bytes/mib)*perMiB)
 }
 
-// ShortDeadline returns the deadline of a wait during which the caller cannot release its locks.
-func ShortDeadline() time.Time { return time.Now().Add(time.Second) }
-
 // lock locks the pool and returns the claim, which it creates if the reservation is empty.
 func (r *Reservation) lock() (*Pool, *claim) {
 	p := r.pool
@@ -58,8 +55,7 @@ func (r *Reservation) lock() (*Pool, *claim) {
 	return p, c
 }
 
-// Acquire waits until the reservation has the memory, or until the deadline. The caller must hold no lock,
-// unless it uses ShortDeadline.
+// Acquire waits until the reservation has the memory, or until the deadline. The caller must hold no lock.
 func (r *Reservation) Acquire(n Need) {
 	done := make(chan struct{})
 	if !r.Request(n, func() { close(done) }) {

@@ -179,7 +179,7 @@ func (r *jsonReader) down() {
 
 func (r *jsonReader) object() lua.Value {
 	r.down()
-	t := lua.NewTable(0, 0)
+	t := r.vm.L.NewTable(0, 0)
 	if r.peek() == '}' {
 		r.pos++
 		r.depth--
@@ -212,7 +212,7 @@ func (r *jsonReader) object() lua.Value {
 
 func (r *jsonReader) array() lua.Value {
 	r.down()
-	t := lua.NewTable(4, 0)
+	t := r.vm.L.NewTable(4, 0)
 	if r.vm.json.markArrays {
 		t.SetMeta(r.vm.list)
 	}

@@ -291,7 +291,7 @@ func (u *unpacker) deeper(depth int) {
 
 func (u *unpacker) array(n, depth int) lua.Value {
 	u.deeper(depth)
-	t := lua.NewTable(min(n, 64), 0)
+	t := u.L.NewTable(min(n, 64), 0)
 	for i := 1; i <= n; i++ {
 		v := u.value(depth + 1)
 		u.L.Make(16)
@@ -302,7 +302,7 @@ func (u *unpacker) array(n, depth int) lua.Value {
 
 func (u *unpacker) table(n, depth int) lua.Value {
 	u.deeper(depth)
-	t := lua.NewTable(0, min(n, 64))
+	t := u.L.NewTable(0, min(n, 64))
 	for range n {
 		k := u.value(depth + 1)
 		v := u.value(depth + 1)

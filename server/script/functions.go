@@ -274,18 +274,18 @@ func (r *registry) shape(name []byte) *Shape {
 
 // Invoke runs a function and writes its reply.
 func (it *Interpreter) Invoke(f *Function, keys, argv [][]byte, r *Run, out *protocol.Writer) {
-	vm, leave := it.home(f.lib)
+	vm, leave := it.home(f.lib, r)
 	defer leave()
 	r.ReadOnly = r.ReadOnly || f.Flags&NoWrites != 0
-	r.function = true
+	r.function, r.stateful = true, f.Stateful()
 	vm.forget(&it.funcs)
 	fn, text := vm.callback(f)
 	if text != "" {
 		out.ErrorAsIs(oneLine(text))
 		return
 	}
-	if f.lib.shape.Keeps && r.Budget != nil {
-		r.Budget.Attempt().Stateful = true
+	if r.stateful && r.speculative() {
+		vm.L.Checkpoint()
 	}
 	vm.begin(r)
 	if fail, ok := vm.call(fn, out, lua.Of(vm.strings(nil, keys)), lua.Of(vm.strings(nil, argv))); !ok {

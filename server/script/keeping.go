@@ -13,22 +13,42 @@ type keeper struct {
 	vm *VM // guarded by mu; nil: not made yet
 }
 
-// home is a state for a function of a library, and what to do when it has run.
-func (it *Interpreter) home(l *Library) (vm *VM, leave func()) {
+// home returns a state for a function of a library, and what to do when it has run. A speculative attempt
+// that has changed a variable holds the keeper until it ends, because the change can still be reverted.
+func (it *Interpreter) home(l *Library, r *Run) (vm *VM, leave func()) {
 	if !l.shape.Keeps {
 		vm = it.take()
 		return vm, func() { it.giveBack(vm) }
 	}
-	k := &it.keeper
-	k.mu.Lock()
+	k, speculative := &it.keeper, r.speculative()
+	if !speculative || r.Budget.Attempt().Enlist(k) {
+		k.mu.Lock()
+	}
 	if k.vm == nil {
 		k.vm = newVM(it.table, it.version)
 	}
 	return k.vm, func() {
 		k.vm.end() // what its library keeps is kept, as in Redis, even if it was killed
-		k.mu.Unlock()
+		if !speculative {
+			k.mu.Unlock()
+		} else if !k.vm.L.Changed() {
+			r.Budget.Attempt().ReleaseResource(false)
+		}
 	}
 }
+
+// End implements command.Resource.
+func (k *keeper) End(discarded bool) {
+	defer k.mu.Unlock()
+	if discarded {
+		k.vm.L.Rollback()
+	} else {
+		k.vm.L.Commit()
+	}
+}
+
+// Stateful reports whether the function's library has variables.
+func (f *Function) Stateful() bool { return f.lib.shape.Keeps }
 
 // keeps tells whether a library may keep something between calls: a variable of
 // the whole library that its functions assign to, or that holds what can be
@@ -49,6 +69,9 @@ func keeps(chunk []ast.Stmt) bool {
 				return true
 			}
 		case *ast.Return:
+			if !allFixed(s.Exprs) {
+				return true
+			}
 		default:
 			return true
 		}
@@ -82,6 +105,9 @@ func registers(c *ast.Call) bool {
 	get, ok := c.Func.(*ast.Index)
 	if !ok || !isName(get.Object, "redis") && !isName(get.Object, "server") {
 		return false
+	}
+	if name, ok := get.Key.(*ast.String); !ok || name.Value != "register_function" && name.Value != "log" {
+		return false // the name may stand for a string, whose methods can call functions
 	}
 	if len(c.Args) != 1 {
 		return allFixed(c.Args)

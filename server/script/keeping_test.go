@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/protocol"
+	"github.com/cachedserver/cached/server/command"
 )
 
 func (r *rig) fcall(run *Run, name string) string {
@@ -68,20 +69,46 @@ func TestWhatALibraryKeepsIsKeptFromCallToCall(t *testing.T) {
 
 func TestOnlyLibrariesThatCanKeepSomethingShareAState(t *testing.T) {
 	for body, want := range map[string]bool{
-		"redis.register_function('a', function() local n = 0 n = n + 1 return n end)":                                          false,
-		"local limit, log = 10, redis.log\nredis.register_function{function_name='a', callback=function() return limit end}":   false,
-		"local function f() return 1 end\nredis.register_function{function_name='a', callback=f, flags={'no-writes'}}":         false,
-		"local n = 0\nredis.register_function('a', function() n = n + 1 return n end)":                                         true,
-		"local t = {}\nredis.register_function('a', function() t.x = 1 end)":                                                   true,
-		"local n\nlocal function set() n = 1 end\nredis.register_function('a', set)":                                           true,
-		"local function make() local n = 0 return function() n = n + 1 return n end end\nredis.register_function('a', make())": true,
-		"do local n = 0 redis.register_function('a', function() n = n + 1 return n end) end":                                   true,
-		"local f\nfunction f() return 1 end\nredis.register_function('a', f)":                                                  true,
+		"redis.register_function('a', function() local n = 0 n = n + 1 return n end)":                                             false,
+		"local limit, log = 10, redis.log\nredis.register_function{function_name='a', callback=function() return limit end}":      false,
+		"local function f() return 1 end\nredis.register_function{function_name='a', callback=f, flags={'no-writes'}}":            false,
+		"local n = 0\nredis.register_function('a', function() n = n + 1 return n end)":                                            true,
+		"local t = {}\nredis.register_function('a', function() t.x = 1 end)":                                                      true,
+		"local n\nlocal function set() n = 1 end\nredis.register_function('a', set)":                                              true,
+		"local function make() local n = 0 return function() n = n + 1 return n end end\nredis.register_function('a', make())":    true,
+		"do local n = 0 redis.register_function('a', function() n = n + 1 return n end) end":                                      true,
+		"return (function() local t = {} redis.register_function('a', function() t.x = 1 end) end)()":                             true,
+		"local server = '' server.gsub('', '', function() local t = {} redis.register_function('a', function() t.x = 1 end) end)": true,
+		"local f\nfunction f() return 1 end\nredis.register_function('a', f)":                                                     true,
 	} {
 		r := newRig(t)
 		r.define("#!lua name=l\n"+body, Append)
 		if got := r.Function([]byte("a")).lib.shape.Keeps; got != want {
 			t.Errorf("%s: keeps is %v", body, got)
 		}
+	}
+}
+
+func TestAnAttemptKeepsOrRevertsTheChangesOfAllItsFunctions(t *testing.T) {
+	r := newRig(t)
+	r.define(counting, Append)
+	r.define("#!lua name=late\nlocal t = {0} redis.register_function('late', function() t[1] = t[1] + 1 return t[1] end)", Append)
+	var all sync.WaitGroup
+	for range 4 {
+		all.Go(func() {
+			for i := range 50 {
+				var b command.Budget
+				b.Attempt().Speculate(func() (discarded bool) {
+					if first, second := r.fcall(&Run{Budget: &b}, "count"), r.fcall(&Run{Budget: &b}, "late"); first != second {
+						t.Errorf("the counters are %s and %s", first, second)
+					}
+					return i%2 == 0
+				})
+			}
+		})
+	}
+	all.Wait()
+	if got := r.fcall(&Run{}, "peek"); got != "100" {
+		t.Errorf("the counter is %s after 100 kept and 100 discarded attempts", got)
 	}
 }

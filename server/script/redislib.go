@@ -256,7 +256,7 @@ func (vm *VM) log(l *lua.State) int {
 			words = append(words, s)
 		}
 	}
-	vm.run.Host.Log(int(level), strings.Join(words, " "))
+	vm.run.Host.Log(int(level), strings.Clone(strings.Join(words, " "))) // a single word may be borrowed
 	return 0
 }
 

@@ -99,7 +99,7 @@ func (r *replyReader) array(depth int) lua.Value {
 		return lua.False
 	}
 	r.vm.L.Make(n * lua.ElementBytes)
-	t := lua.NewTable(n, 0)
+	t := r.vm.L.NewTable(n, 0)
 	for i := 1; i <= n; i++ {
 		t.SetInt(i, r.value(depth+1))
 	}
@@ -109,7 +109,7 @@ func (r *replyReader) array(depth int) lua.Value {
 // pairs are the entries of a map, or the elements of a set, each with the value
 // true.
 func (r *replyReader) pairs(isMap bool, depth int) *lua.Table {
-	t := lua.NewTable(0, 0)
+	t := r.vm.L.NewTable(0, 0)
 	for range r.int() {
 		r.vm.L.Make(lua.EntryBytes)
 		k, v := r.value(depth+1), lua.True
@@ -297,9 +297,10 @@ func (w *resultWriter) table(t *lua.Table, depth int) {
 	w.array(t, depth)
 }
 
-// oneLine keeps a status or error from ending its line.
+// oneLine keeps a status or error from ending its line. It returns a copy, because s may be borrowed
+// from an argument, and the error statistics outlive the run.
 func oneLine(s string) string {
-	return lineBreaks.Replace(s)
+	return strings.Clone(lineBreaks.Replace(s))
 }
 
 var lineBreaks = strings.NewReplacer("\r", " ", "\n", " ")

@@ -33,7 +33,8 @@ type Run struct {
 	Opened   bool // commands flagged noscript are left to Host.Refuse
 	ReadOnly bool // it may not write
 
-	// StableArgs promises that the arguments are on the Go heap and never change, so long ones need no copy.
+	// StableArgs promises that the arguments are on the Go heap and never change. Otherwise they are valid
+	// only during the run, and a library with variables gets copies.
 	StableArgs bool
 
 	// Long, if not nil, is called once, on the script's goroutine, when it has
@@ -51,6 +52,7 @@ type Run struct {
 	outOfMemory bool
 	long        bool
 	function    bool // a library's function, not a script
+	stateful    bool // its library has variables
 	state       atomic.Int32
 }
 
@@ -61,6 +63,8 @@ func (r *Run) ReplyUnused() bool { return r.replyUnused }
 func (r *Run) OutOfMemory() bool { return r.outOfMemory }
 
 func (r *Run) unwound() bool { return r.Budget != nil && r.Budget.Attempt().Unwound() }
+
+func (r *Run) speculative() bool { return r.Budget != nil && r.Budget.Attempt().Speculative() }
 
 // States of a run: the first two to come decide.
 const (

@@ -133,10 +133,10 @@ func (vm *VM) call(fn *lua.Function, out *protocol.Writer, args ...lua.Value) (f
 // strings makes a Lua array of arguments, in a table used before if there is one.
 func (vm *VM) strings(t *lua.Table, args [][]byte) *lua.Table {
 	if t == nil {
-		t = lua.NewTable(max(len(args), 4), 0)
+		t = vm.L.NewTable(max(len(args), 4), 0)
 	}
 	for i, a := range args {
-		if len(a) >= sharedArgument && vm.run.StableArgs {
+		if !vm.run.stateful && len(a) > shortText || vm.run.StableArgs && len(a) >= sharedArgument {
 			t.SetInt(i+1, lua.Borrow(a))
 		} else {
 			t.SetInt(i+1, vm.text(a))
@@ -148,7 +148,7 @@ func (vm *VM) strings(t *lua.Table, args [][]byte) *lua.Table {
 // raise ends the running Go function with Redis's form of an error: a table that
 // tells where it was raised.
 func (vm *VM) raise(l *lua.State, text string) int {
-	t := lua.NewTable(0, 4)
+	t := l.NewTable(0, 4)
 	t.SetString("err", lua.String(text))
 	if line, _ := l.Line(); line > 0 {
 		t.SetString("line", lua.String(strconv.Itoa(line)))

@@ -345,7 +345,7 @@ func (pt *partition) runTransaction(s *speculation, e *wire.Entry, b *batch, kep
 			return
 		}
 	}
-	pt.log.engine.SpeculateBatch(t, kept)
+	pt.log.runBody(t, co, kept)
 	pt.holdMessages(b.exclusive)
 	if co != nil {
 		pt.mustRollBack = pt.mustRollBack || t.Err != nil || !co.end(b)
@@ -355,6 +355,20 @@ func (pt *partition) runTransaction(s *speculation, e *wire.Entry, b *batch, kep
 	b.answer = b.answer[:0]
 	if reply, whole := t.Out.Since(mark); whole && !t.Partial {
 		b.answer = pack.AppendBytes(b.answer, reply)
+	}
+}
+
+// runBody runs the body of a transaction. If the run is already known to be discarded, its changes to the
+// variables of function libraries are reverted. co may be nil.
+func (l *Log) runBody(t *engine.Batch, co *coordinator, kept *[]byte) {
+	changed := t.Attempt.Speculate(func() (discarded bool) {
+		if l.engine.SpeculateBatch(t, kept); co == nil {
+			return t.TooLong > 0 || l.findsKeys(t)
+		}
+		return t.TooLong > 0 || co.failed() || co.transfers.Pending()
+	})
+	if changed && co != nil {
+		co.closed = true // the failure of a later member of the group would repeat the changes
 	}
 }
 

@@ -58,8 +58,8 @@ func (l *Log) Transact(t *engine.Batch) {
 // transactKeyless runs a batch that names no keys: here, unless it is found to touch some. Then the first of them
 // says where it is run. A wide batch runs in partition 0, so that it locks the others in ascending order.
 func (l *Log) transactKeyless(t *engine.Batch) {
-	t.Attempt.OnShortage = command.Block
 	if !t.All {
+		t.Attempt.OnShortage = command.Block
 		l.engine.Transact(t)
 		return
 	}
@@ -68,7 +68,7 @@ func (l *Log) transactKeyless(t *engine.Batch) {
 		several, mark := t.Undeclared, t.Out.Mark()
 		t.All, t.Probe, t.Undeclared = false, l.mayFindKeys(t), false
 		t.Within = func([]byte) bool { return false }
-		l.engine.Transact(t)
+		l.runWithoutPartition(t)
 		probed := t.Probe
 		if t.All, t.Probe = true, false; !t.Undeclared || !probed {
 			return
@@ -84,6 +84,28 @@ func (l *Log) transactKeyless(t *engine.Batch) {
 	}
 	t.Within = func(key []byte) bool { return l.partOf(key) == home }
 	l.transact(t, home, nil)
+}
+
+// runWithoutPartition runs a batch that is refused all keys. It waits for memory in place, unless it has locked
+// the variables of the function libraries.
+func (l *Log) runWithoutPartition(t *engine.Batch) {
+	mark, failures := t.Out.Mark(), t.Out.Errors()
+	for {
+		t.Attempt.OnShortage, t.Committed = command.Block, nil
+		t.Attempt.Speculate(func() (discarded bool) {
+			l.engine.Transact(t)
+			return t.Probe && t.Undeclared
+		})
+		if !t.Attempt.Unwound() {
+			break
+		}
+		t.Out.Truncate(mark)
+		t.Out.Excuse(failures)
+		t.Attempt.Acquire(time.Now().Add(l.memoryWait()))
+	}
+	for _, send := range t.Committed { // a probe has none
+		send()
+	}
 }
 
 // mayFindKeys tells whether a batch may touch keys that it does not name: their partitions are locked when it comes
@@ -291,7 +313,7 @@ func (l *Log) transactHere(t *engine.Batch, p int, others []int) error {
 		if co.missing < 0 {
 			return err
 		}
-		if t.Wide {
+		if t.Wide || turn == mostTurns-2 { // the last run cannot miss a partition
 			others = l.allExcept(p)
 			continue
 		}

@@ -419,13 +419,13 @@ func (co *coordinator) call(p int, x wire.TxCall) (changes int, reply []byte) {
 }
 
 // reach locks a partition at the transaction's first call there. To avoid deadlock, it waits only briefly
-// for a partition below one that is already locked.
+// for a partition below one that is already locked, or while it holds the variables of the function libraries.
 func (co *coordinator) reach(p int, first []plannedCall) bool {
 	highest := co.id.Home
 	for _, h := range co.held {
 		highest = max(highest, h.p)
 	}
-	if p > highest {
+	if p > highest && !co.batch.Attempt.HoldsResource() {
 		return co.join(p, nil, 0, first)
 	}
 	if co.join(p, nil, wire.TxTry, first) {

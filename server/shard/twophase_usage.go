@@ -42,9 +42,8 @@ func (co *coordinator) setUsage(h *heldPartition, bytes int64) {
 // checkOverdraft refuses a transaction that lacks much memory and has locked most partitions. Locked
 // partitions cannot evict, so nothing would repay its overdraft.
 func (co *coordinator) checkOverdraft(b *command.Budget) {
-	a := b.Attempt()
-	a.LocksMost = co.batch.Wide || 2*(len(co.held)+1) > len(co.log.parts)
-	if a.LocksMost && !co.failed() {
+	locksMost := co.batch.Wide || 2*(len(co.held)+1) > len(co.log.parts)
+	if locksMost && !co.failed() {
 		if limit, overdrawn := b.Overdrawn(); overdrawn {
 			co.refusal = command.ErrRollbackMemory(limit)
 		}

@@ -99,8 +99,7 @@ func TestRequestsThatRunOutOfMemoryInACluster(t *testing.T) {
 	}
 }
 
-// A rollback does not restore the variables of a library, so its functions must get their memory in one run.
-func TestAFunctionWithStateRunsOnceOnAFullCluster(t *testing.T) {
+func TestARepeatedFunctionChangesItsLibraryOnce(t *testing.T) {
 	suite.Long(t)
 	nodes := testcluster.Run(t, testcluster.Options{Nodes: 1, Args: []string{"--replicas", "1", "--maxmemory", "128mb"}})
 	cache := &fullCache{t: t, client: nodes.Node(0).Client(t)}
@@ -114,14 +113,17 @@ func TestAFunctionWithStateRunsOnceOnAFullCluster(t *testing.T) {
 		register('allocate', function(_, n) string.rep('x', n) end)
 		register('read', function(keys, n) redis.call('HRANDFIELD', keys[1], -n, 'WITHVALUES') end)
 		register('write', function(keys, n) for i = 1, n do redis.call('SET', keys[1] .. i, string.rep('x', 1e5)) end end)
+		register('scatter', function(_, n) for i = 1, n do redis.call('SET', 'undeclared' .. i, i) end end)
+		register('spread', function(_, n) for i = 1, n do redis.call('SET', 'undeclared' .. i, string.rep('x', 1e5)) end end)
 		redis.register_function('calls', function() return calls end)`)
 	for i, call := range []string{
 		"allocate 1 a 6e6", "allocate 1 a 15e6", "allocate 2 a b 15e6", "allocate 0 15e6", "read 1 kept:{a} 30", "write 1 {a} 45",
+		"scatter 0 20", "scatter 1 a 20", "spread 1 a 45",
 	} {
 		cache.fill()
 		timeouts := harness.InfoField(t, cache.client, "memory", "cached_reservation_timeouts_total")
 		_, err := cache.client.Do(strings.Fields("FCALL " + call)...)
-		// On a stalled machine, the wait for eviction can time out. The function then fails, but is not repeated.
+		// On a stalled machine, the wait for eviction can time out. The function then fails, but only its last run counts.
 		if err != nil && harness.InfoField(t, cache.client, "memory", "cached_reservation_timeouts_total") == timeouts {
 			t.Errorf("%s: %v", call, err)
 		}
@@ -129,4 +131,13 @@ func TestAFunctionWithStateRunsOnceOnAFullCluster(t *testing.T) {
 			t.Fatalf("after %s, the library has counted %d calls, want %d (%v)", call, calls, i+1, err)
 		}
 	}
+
+	// The transaction unwinds after its function has returned.
+	cache.fill()
+	before, _ := cache.client.Int("FCALL", "calls", "0")
+	cache.expect("OK", "MULTI")
+	cache.expect("QUEUED", "FCALL", "allocate", "1", "a", "1")
+	cache.expect("QUEUED", "EVAL", "string.rep('x', 6e6)", "0")
+	harness.Must(t, cache.client, "EXEC")
+	cache.expect(fmt.Sprint(before+1), "FCALL", "calls", "0")
 }
