@@ -12,6 +12,7 @@ import (
 	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/internal/admin"
 	"github.com/cachedserver/cached/server/network"
+	"github.com/cachedserver/cached/server/reserve"
 	"github.com/cachedserver/cached/server/stats"
 )
 
@@ -62,6 +63,8 @@ type transaction struct {
 	lacks  command.Flags  // that any in the queue has not
 	bytes  atomic.Int64   // of the queue and the guards, as charged
 	n      atomic.Int32   // len(queue); -1 before MULTI
+
+	results int64 // the forecast for which EXEC has reserved memory
 }
 
 // watched is a guard's key.
@@ -302,6 +305,9 @@ type execution struct {
 	tx       *engine.Tx
 	partial  func()          // tells the log that the reply is not whole
 	deferred []*deferredCall // what cannot run under the stripes' locks
+
+	consumes bool  // commands are freed once they have run
+	consumed int64 // bytes of such commands that are still charged
 }
 
 // deferredCall is a command of the server's own that looks at the keyspace by itself, as
@@ -346,7 +352,10 @@ func (x *execution) run(tx *transaction) {
 		x.tx, x.session.execTx = t, t
 		defer func() { x.session.execTx = nil }()
 		out.Array(len(tx.queue))
-		x.runQueue(tx.queue, out)
+		if x.consumes = tx.bytes.Load() > reserve.Slack && !x.session.srv.log.MayBlock(); x.consumes {
+			b.Keys, b.Writes = nil, nil // they point into the arguments
+		}
+		x.runQueue(tx, out)
 	}
 	mark, failures := out.Mark(), out.Errors()
 	reads := x.session.noteQueued(tx.queue)
@@ -439,10 +448,10 @@ func (x *execution) add(b *engine.Batch, cmd *command.Command, args [][]byte) {
 const spillReplies = 512 << 10
 
 // runQueue runs the commands of the queue.
-func (x *execution) runQueue(queue []queued, out *protocol.Writer) {
+func (x *execution) runQueue(tx *transaction, out *protocol.Writer) {
 	start := out.Mark()
 	x.times.Start()
-	for _, q := range queue {
+	for i, q := range tx.queue {
 		if x.call.Budget.Held > spillReplies {
 			out.SpillAfter(start)
 			x.call.Budget.CoverReplies()
@@ -450,7 +459,9 @@ func (x *execution) runQueue(queue []queued, out *protocol.Writer) {
 		if x.tx.Attempt().Unwound() {
 			return
 		}
-		x.runQueued(q)
+		if x.runQueued(q); x.consumes {
+			x.consumeQueued(tx, &tx.queue[i])
+		}
 	}
 }
 

@@ -82,7 +82,7 @@ type modeMemory interface {
 	// writeRoute returns the temporary copies of a long write whose arguments begin with head.
 	writeRoute(head [][]byte) reserve.Route
 	// batchRoute returns the temporary copies of a script's or queued command's arguments.
-	batchRoute(cmd *command.Command, size int64) reserve.Route
+	batchRoute(q queued) reserve.Route
 	// checkWriteSize refuses a write that is too large for the log.
 	checkWriteSize(bytes int64) error
 	// largestWrite returns the size of the largest write for which this node can make room.

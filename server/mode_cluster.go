@@ -219,8 +219,8 @@ func (m *clusterMode) writeRoute(head [][]byte) reserve.Route {
 	return route
 }
 
-func (*clusterMode) batchRoute(cmd *command.Command, size int64) reserve.Route {
-	if cmd.Group == "scripting" || size >= store.LongString { // others were copied when they were queued
+func (*clusterMode) batchRoute(q queued) reserve.Route {
+	if q.cmd.Group == "scripting" || requestSize(q.args) >= store.LongString { // others were copied when they were queued
 		return reserve.Logged | reserve.Detached
 	}
 	return reserve.Logged

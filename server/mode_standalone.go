@@ -2,6 +2,7 @@ package server
 
 import (
 	"context"
+	"strings"
 
 	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/protocol"
@@ -99,14 +100,35 @@ func (m *standaloneMode) forecast(s *session, c *engine.Call) (f command.Forecas
 func (*standaloneMode) checkWriteSize(int64) error { return nil }
 
 func (m *standaloneMode) writeRoute([][]byte) reserve.Route {
-	if m.srv.engine.Journaled() {
-		return reserve.Logged
+	switch {
+	case !m.srv.engine.Journaled():
+		return 0
+	case m.srv.encryption.Ring().Keys().ID() != "" && m.srv.disk.AppendOnly():
+		return reserve.Logged | reserve.Persisted
 	}
-	return 0
+	return reserve.Logged
 }
 
-func (*standaloneMode) batchRoute(*command.Command, int64) reserve.Route { return 0 }
-func (*standaloneMode) largestWrite(free, evictable int64) int64         { return free + evictable }
+func (m *standaloneMode) batchRoute(q queued) (route reserve.Route) {
+	if q.cmd.Is(command.Write) || q.cmd.Group == "scripting" && !q.cmd.Is(command.Read) {
+		route = m.writeRoute(q.args)
+	}
+	if m.callsStatefulFunction(q) {
+		route |= reserve.Detached
+	}
+	return route
+}
+
+// callsStatefulFunction reports whether q runs a function whose library could keep its arguments.
+func (m *standaloneMode) callsStatefulFunction(q queued) bool {
+	if !strings.HasPrefix(q.cmd.Name, "FCALL") {
+		return false
+	}
+	f := m.srv.scripts.Function(q.args[1])
+	return f != nil && f.Stateful()
+}
+
+func (*standaloneMode) largestWrite(free, evictable int64) int64 { return free + evictable }
 
 func (*standaloneMode) proposeExec(*session, *execContext, *command.Command, [][]byte) bool {
 	return false

@@ -1,9 +1,12 @@
 package server
 
 import (
+	"bytes"
+
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/reserve"
+	"github.com/cachedserver/cached/server/store"
 )
 
 // A session has one reservation, which belongs to its current request from the first byte to the reply.
@@ -22,7 +25,11 @@ const (
 // reserve resizes the reservation for a request of the given size. If it returns false, the session is parked
 // until the memory is available. The request stays in the socket, where TCP slows its client down.
 func (s *session) reserve(bytes, size int64) bool {
-	if !s.reservation.Waiting() && s.reservation.Request(reserve.Need{Bytes: bytes, Peak: size, Deadline: reserve.Deadline(bytes)}, s.conn.Wake) {
+	return s.request(reserve.Need{Bytes: bytes, Peak: size, Deadline: reserve.Deadline(bytes)})
+}
+
+func (s *session) request(need reserve.Need) (granted bool) {
+	if !s.reservation.Waiting() && s.reservation.Request(need, s.conn.Wake) {
 		return true
 	}
 	s.conn.Park()
@@ -42,7 +49,22 @@ func (s *session) mayReceive(l *execContext, text []byte) bool {
 	if len(text) > largeRequest {
 		size = max(size, s.projectedSize(text))
 	}
-	return s.reserve(reserve.Estimate(received-received%reserve.Slack, reserve.Appended, limit), size)
+	route := reserve.Appended
+	if received >= reserve.Slack && !s.srv.log.MayBlock() && !s.inMulti() && s.beginsWrite(text) {
+		route |= s.srv.mode.writeRoute(nil) // in a cluster, the leader admits these copies
+	}
+	return s.reserve(reserve.Estimate(received-received%reserve.Slack, route, limit), size)
+}
+
+// beginsWrite reports whether the incomplete request in text is a write command.
+func (s *session) beginsWrite(text []byte) bool {
+	const nameLine, longestStart = 2, 64 // the name follows the argument count and its own length
+	lines := bytes.Split(text[:min(len(text), longestStart)], []byte("\r\n"))
+	if len(lines) <= nameLine {
+		return false
+	}
+	cmd, _ := s.srv.table.Resolve(lines[nameLine:][:1]) // the arguments are checked at the end
+	return cmd != nil && cmd.Is(command.Write)
 }
 
 // reserveLong reserves the copies of a long command while it arrives. Its own buffers are charged to the client.
@@ -66,26 +88,65 @@ func (s *session) reserveQueue(before, after int64) {
 	}
 }
 
-// acquireForBatch waits for the copies of the arguments of a transaction or script, and for its large results.
-// The caller must be a worker that holds no lock.
-func (s *session) acquireForBatch(c *engine.Call) {
-	calls, limit := s.callsOf(c.Cmd, c.Args), s.srv.ks.MaxMemory()
+// batchNeed returns the memory for the copies of a transaction's or script's arguments, and for results of the
+// given size. Its Bytes are 0 if the batch is too small to wait.
+func (s *session) batchNeed(cmd *command.Command, args [][]byte, results int64) reserve.Need {
+	calls, limit := s.callsOf(cmd, args), s.srv.ks.MaxMemory()
 	var size, copies int64
 	for _, q := range calls {
 		n := int64(requestSize(q.args))
-		size, copies = size+n, copies+reserve.Estimate(n, s.srv.mode.batchRoute(q.cmd, n), limit)
+		size, copies = size+n, copies+reserve.Estimate(n, s.srv.mode.batchRoute(q), limit)
 	}
-	if size > reserve.Eviction.Of(limit) { // it runs only if the memory is free
+	if size > reserve.Eviction.Of(limit) && s.srv.log.MayBlock() { // a cluster runs it only if the memory is free
 		copies = 0
 	}
-	results := s.srv.mode.forecast(s, c).Bytes
-	if copies < reserve.Slack && results == 0 {
-		return
+	if limit == 0 || copies < reserve.Slack && results == 0 {
+		return reserve.Need{}
 	}
 	bytes := min(copies, size+reserve.Eviction.Of(limit)) + results
-	need := reserve.Need{Bytes: bytes, Deadline: reserve.Deadline(bytes), Exact: true, Expedited: s.remote != nil || results > 0}
-	c.Budget.Own.Blocked(func() { s.reservation.Acquire(need) })
+	return reserve.Need{Bytes: bytes, Deadline: reserve.Deadline(bytes), Exact: true, Expedited: s.remote != nil || results > 0}
+}
+
+// acquireForBatch waits for the memory of a batch in a cluster. The caller must be a worker that holds no lock.
+func (s *session) acquireForBatch(c *engine.Call) {
+	if need := s.batchNeed(c.Cmd, c.Args, 0); need.Bytes > 0 {
+		c.Budget.Own.Blocked(func() { s.reservation.Acquire(need) })
+	}
+}
+
+// checkBatchMemory parks a standalone session until its batch has memory. The batch cannot wait on its worker,
+// because other clients are locked out of its stripes by then.
+func (s *session) checkBatchMemory(l *execContext, cmd *command.Command, args [][]byte) error {
+	var results int64
+	if tx := s.tx.Load(); s.inMulti() && s.srv.locals[cmd.ID()].exec {
+		tx.results = max(tx.results, s.srv.mode.forecast(s, &l.call).Bytes)
+		results = tx.results
+	}
+	need := s.batchNeed(cmd, args, results)
+	if need.Bytes == 0 {
+		return nil
+	}
+	if !s.request(need) {
+		return errWait
+	}
 	s.reservation.Spend(results)
+	return errWorker
+}
+
+// consumeQueued frees a command that a standalone EXEC has run, so that the data of a large transaction is not
+// held twice. Long arguments stay in their buffers, which the keyspace can take over.
+func (x *execution) consumeQueued(tx *transaction, q *queued) {
+	srv, size := x.session.srv, requestSize(q.args)
+	if tx.long != nil && size >= store.LongString {
+		return
+	}
+	q.args = nil
+	if x.consumed += int64(size); x.consumed >= reserve.GCHeadroom.Of(srv.ks.MaxMemory()) {
+		tx.bytes.Add(-x.consumed)
+		srv.charge(-x.consumed)
+		srv.ks.Reservations().Overdraw(x.consumed)
+		x.consumed = 0
+	}
 }
 
 // callsOf returns the queue if cmd is an EXEC, and otherwise the command itself.

@@ -171,11 +171,11 @@ func (w *workerCall) completed() {
 // perform runs the command.
 func (w *workerCall) perform() {
 	s, l := w.session, w.exec
-	batch := s.runsBatch(l.call.Cmd, l.call.Args)
-	if batch {
+	replicatedBatch := s.srv.log.MayBlock() && s.runsBatch(l.call.Cmd, l.call.Args)
+	if replicatedBatch {
 		s.acquireForBatch(&l.call)
 	}
-	if w.long != nil && batch && s.srv.log.MayBlock() {
+	if w.long != nil && replicatedBatch {
 		l.call.Args, l.call.Keys = copyArgs(l.call.Args), nil // a cluster may keep a batch after it has answered
 		w.releaseArguments()
 	} else if w.long != nil && l.call.Cmd.Run != nil {
