@@ -95,8 +95,15 @@ func CollectSeldom() {
 
 // Waiting has three times as many parallel tests run at once as there are processors: for
 // packages whose tests wait most of the time. TestMain calls it; -parallel overrides it.
+//
+// The longer suites run half as many. Their clusters are under load, and would otherwise get so little CPU
+// time that they hold elections and report slow nodes.
 func Waiting() {
-	if err := flag.Set("test.parallel", strconv.Itoa(3*runtime.GOMAXPROCS(0))); err != nil {
+	parallel := 3 * runtime.GOMAXPROCS(0)
+	if os.Getenv(variable) != "" {
+		parallel /= 2
+	}
+	if err := flag.Set("test.parallel", strconv.Itoa(parallel)); err != nil {
 		panic(err)
 	}
 }
