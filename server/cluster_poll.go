@@ -8,6 +8,7 @@ import (
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/multikey"
+	"github.com/cachedserver/cached/server/shard"
 )
 
 // A blocking command with keys in several partitions first polls them with ordinary reads, which take no locks
@@ -44,18 +45,28 @@ func (s clusterSession) mustQueue(c *engine.Call, w *multikey.Wait, found multik
 	return len(found.Ready) > 0 && !found.MustRun && !slices.ContainsFunc(found.Ready, unreserved)
 }
 
+// maxLockTimeouts is how often a blocking command may fail to lock its partitions before its client gets the error.
+// Workers such as Celery exit on an error. A null reply would be wrong, because a key has an element.
+const maxLockTimeouts = 5
+
 // attempt acts on the result of a poll, and reports whether the command has replied.
 func (s clusterSession) attempt(c *engine.Call, found multikey.Found, err error) (replied bool) {
-	if err != nil {
+	if err != nil && !shard.IsLockTimeout(err.Error()) {
 		c.Out.Error(err)
 		return true
 	}
-	if len(found.Ready) == 0 && !found.MustRun {
+	if err == nil && len(found.Ready) == 0 && !found.MustRun {
 		return false
 	}
-	mark := c.Out.Mark()
-	s.cluster.blockingTransactions.Add(1)
-	s.transactOne(c)
+	mark, failures := c.Out.Mark(), c.Out.Errors()
+	for range maxLockTimeouts {
+		c.Out.Truncate(mark)
+		c.Out.Excuse(failures)
+		s.cluster.blockingTransactions.Add(1)
+		if s.transactOne(c); c.Out.Errors() == failures || !shard.IsLockTimeout(c.Out.LastError()) {
+			break
+		}
+	}
 	if replied = !foundNothing(c.Out, mark); !replied {
 		c.Out.Truncate(mark)
 	}

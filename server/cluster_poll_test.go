@@ -2,11 +2,15 @@ package server
 
 import (
 	"bytes"
+	"sync"
+	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
+	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/internal/wakeup"
 	"github.com/cachedserver/cached/server/multikey"
 )
@@ -42,4 +46,28 @@ func TestQueuedPopMakesAnAttemptBeforeItTimesOut(t *testing.T) {
 		}
 		c.expect("BLMOVE a b LEFT LEFT 0.005", "job")
 	})
+}
+
+// Celery exits if BRPOP returns an error. The test uses real time, because goroutines wait for the holder's mutex.
+func TestBlockingPopOutlastsALockTimeout(t *testing.T) {
+	suite.Long(t)
+	t.Parallel()
+	v := startVirtual(t, 2, "--busy-reply-threshold", "60000")
+	defer v.close()
+	c := v.clients[0]
+	c.expect("RPUSH b job", "(integer) 1")
+	var locked atomic.Bool
+	var holders sync.WaitGroup
+	defer holders.Wait()
+	for _, srv := range v.servers { // the batch cannot be forwarded, so only the leader runs it
+		holders.Go(func() {
+			srv.log.Transact(&engine.Batch{DB: srv.ks.View(), Keys: [][]byte{[]byte("{a}other")}, Out: new(protocol.Writer), Body: func(*engine.Tx) {
+				if !locked.Swap(true) {
+					time.Sleep(10 * time.Second)
+				}
+			}})
+		})
+	}
+	eventually(t, "the partition is locked", locked.Load)
+	c.expect("BLMOVE b a LEFT LEFT 1", "job", "LLEN a", "(integer) 1")
 }

@@ -15,6 +15,10 @@ const (
 	errLost    = protocol.Error("CLUSTERDOWN The partition of the key has no leader that this node can reach; retry, or run cached status")
 )
 
+// IsLockTimeout reports whether an error message says that a request has changed nothing because it could not
+// lock its partitions in time.
+func IsLockTimeout(message string) bool { return strings.HasPrefix(message, string(errLocked)) }
+
 // SeveralSlots adds to a refusal of keys in several slots what a client can do that does
 // not know slots. keys: the command names some.
 func SeveralSlots(refusal error, keys bool) protocol.Error {
