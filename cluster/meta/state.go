@@ -251,3 +251,6 @@ const FeatureRelease6 = FeatureRelease5 + 1
 
 // FeatureRelease7 is the protocol version of cached 0.4.0, whose nodes agree on the time and report their health.
 const FeatureRelease7 = FeatureRelease6 + 1
+
+// FeatureRelease8 is the protocol version of cached 0.5.0, whose metadata records where leaders are gathered.
+const FeatureRelease8 = FeatureRelease7 + 1
