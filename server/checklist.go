@@ -55,6 +55,8 @@ func check[C checkContext](s *session, state checkState, cmd *command.Command, a
 	writes, grows := flags&command.Write != 0, flags&command.DenyOOM != 0
 
 	switch {
+	case client && l.pipeline != nil && stops(&err, l.pipeline.check(l, cmd, args)):
+
 	// Admission and permissions.
 	case client && srv.admission.joining.Load() && stops(&err, s.checkMember(cmd)):
 	case client && cmd.Is(command.NoAuth) && stops(&err, s.checkLoginDelay(cmd, args)):

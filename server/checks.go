@@ -123,6 +123,7 @@ func (s *session) checkQueued(cmd *command.Command) error {
 // checkWorker has a worker run what may take long, since other clients wait for the loop.
 func (s *session) checkWorker(l *execContext, cmd *command.Command, args [][]byte) error {
 	if l.evictFirst || l.flags&command.Unbounded != 0 || s.changesSharedConfig(cmd) || s.mayRunLong(cmd, args) ||
+		l.pipeline != nil && cmd.HasKeys() ||
 		(s.srv.log.MayBlock() || s.srv.engine.EvictionPaused()) && s.runsBatch(cmd, args) {
 		return errWorker
 	}

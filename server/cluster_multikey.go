@@ -67,7 +67,8 @@ func (s clusterSession) transactOne(c *engine.Call) {
 	if s.needsAtomicity(c.Cmd, c.Args) { // each partition's share is known, so it can be sent ahead
 		b.Queue, b.Caller = [][][]byte{c.Args}, c
 	}
-	b.Encode = func() []byte { return s.pack(nil, []queued{call}, false) }
+	b.Encode = func() []byte { return s.pack(&b, []queued{call}, 0) }
+	b.LockLazily = multikey.TakesFromFirst(c.Cmd)
 	b.OutOfMemory = func() error { return protocol.ErrOOM }
 	b.HasWrites = c.Cmd.Is(command.Write)
 	b.Writes = s.quotaWrites(call)

@@ -28,6 +28,8 @@ const (
 	remoteNoTouch                       // of the client
 	remoteClusterPort                   // it is at the cluster port; told where all slots are in one partition
 	remoteOneSlot                       // it is at the cluster port, where keys have one slot
+	remotePipeline                      // the commands are the steps of a pipeline; since meta.FeatureRelease8
+	remoteHashes                        // the scripts are listed by hash instead of by source; since meta.FeatureRelease8
 )
 
 // remoteCall is by what a batch is known that came from another node.
@@ -61,13 +63,12 @@ func (s *session) origin() (client, node uint64) {
 
 // pack describes what is to run elsewhere. If the calls may publish, it first waits for the
 // delivery of the session's earlier messages.
-func (s clusterSession) pack(guards []engine.Guard, calls []queued, exec bool) []byte {
+func (s clusterSession) pack(t *engine.Batch, calls []queued, flags uint8) []byte {
 	if s.published && slices.ContainsFunc(calls, mayPublish) {
 		s.awaitPublished()
 	}
-	flags := uint8(0)
-	if exec {
-		flags |= remoteExec
+	if s.sendsHashes(t) {
+		flags |= remoteHashes
 	}
 	if s.settings.NoTouch() {
 		flags |= remoteNoTouch
@@ -82,12 +83,12 @@ func (s clusterSession) pack(guards []engine.Guard, calls []queued, exec bool) [
 	b = binary.AppendUvarint(b, uint64(s.db.Load()))
 	b = pack.AppendBytes(b, s.user().Name())
 	b = binary.AppendUvarint(b, s.conn.ID())
-	b = binary.AppendUvarint(b, uint64(len(guards)))
-	for i := range guards {
-		b = guards[i].Append(b)
+	b = binary.AppendUvarint(b, uint64(len(t.Guards)))
+	for i := range t.Guards {
+		b = t.Guards[i].Append(b)
 	}
 	b = binary.AppendUvarint(b, uint64(len(calls)))
-	size := shard.ForwardHeader
+	size := shard.ForwardHeader + listedHashSize
 	for _, q := range calls {
 		size += (1 + len(q.args)) * binary.MaxVarintLen32
 		for _, a := range q.args {
@@ -101,8 +102,8 @@ func (s clusterSession) pack(guards []engine.Guard, calls []queued, exec bool) [
 			b = pack.AppendBytes(b, a)
 		}
 	}
-	if exec {
-		b = s.srv.appendScripts(b, calls)
+	if flags&(remoteExec|remotePipeline) != 0 {
+		b = s.srv.appendScripts(b, calls, flags&remoteHashes != 0)
 	}
 	return b
 }
@@ -137,12 +138,15 @@ func (m *clusterMode) serveRemoteCall(body []byte, home int, origin, seq uint64)
 	s.identity.Store(&identity{user: user})
 	s.remote.client = u.Uvarint()
 	calls, guards, ok := srv.unpackCalls(&u)
-	if !ok || !s.unpackScripts(&u) {
+	if !ok {
 		return nil, errRemoteCall
+	}
+	if err := s.unpackScripts(&u, flags&remoteHashes != 0); err != nil {
+		return nil, err
 	}
 	defer s.unsubscribeAll() // nodes of the first release send SUBSCRIBE, too
 	defer m.session(s).awaitPublished()
-	return s.runFor(calls, guards, flags&remoteExec != 0)
+	return m.session(s).runFor(calls, guards, flags)
 }
 
 // countFailure counts a reply that another node wrote, from mark on, among those of this one, if
@@ -185,13 +189,13 @@ func (srv *Server) unpackCalls(u *pack.Reader) (calls []queued, guards []engine.
 }
 
 // runFor is what the session was made for.
-func (s *session) runFor(calls []queued, guards []engine.Guard, exec bool) ([]byte, error) {
+func (s clusterSession) runFor(calls []queued, guards []engine.Guard, flags uint8) ([]byte, error) {
 	var out protocol.Writer
 	l := s.srv.contexts.Get().(*execContext)
 	defer s.srv.giveBack(l)
-	l.begin(s, &out, s.srv.clock.Millis())
+	l.begin(s.session, &out, s.srv.clock.Millis())
 	s.newWorkerCall(l)
-	if exec {
+	if flags&remoteExec != 0 {
 		tx := &transaction{queue: calls, guards: guards, lent: true}
 		for _, q := range calls {
 			tx.flags |= q.cmd.Flags
@@ -200,12 +204,20 @@ func (s *session) runFor(calls []queued, guards []engine.Guard, exec bool) ([]by
 		s.tx.Store(tx)
 		calls = []queued{s.srv.execCall()}
 	}
-	if len(calls) != 1 {
+	switch {
+	case flags&remotePipeline != 0:
+		steps := parseSteps(calls)
+		if len(steps) == 0 {
+			return nil, errRemoteCall
+		}
+		s.remote.err = s.transactSteps(l.load(steps[0].cmd, steps[0].args), steps).Err
+	case len(calls) == 1:
+		l.call.Cmd, l.call.Args = calls[0].cmd, calls[0].args
+		s.acquireForBatch(&l.call)
+		s.run(l, calls[0].cmd, calls[0].args)
+	default:
 		return nil, errRemoteCall
 	}
-	l.call.Cmd, l.call.Args = calls[0].cmd, calls[0].args
-	s.acquireForBatch(&l.call)
-	s.run(l, calls[0].cmd, calls[0].args)
 	if s.remote.err != nil {
 		return nil, s.remote.err
 	}
@@ -214,13 +226,8 @@ func (s *session) runFor(calls []queued, guards []engine.Guard, exec bool) ([]by
 
 // execCall is the call that runs a transaction.
 func (srv *Server) execCall() queued {
-	for id, own := range srv.locals {
-		if own.exec {
-			cmd := srv.table.All()[id]
-			return queued{cmd, [][]byte{[]byte(cmd.Name)}}
-		}
-	}
-	panic("internal error: no command is registered to execute transactions")
+	name := []byte("EXEC")
+	return queued{srv.table.Lookup(name), [][]byte{name}}
 }
 
 // failRemoteCall notes that a batch which came from elsewhere was not run to its end.

@@ -4,16 +4,28 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/protocol/pack"
+	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/script"
+	"github.com/cachedserver/cached/server/shard"
 )
 
 // EVAL caches a script on the client's node, but a transaction may run on another node. A forwarded
-// transaction therefore carries the bodies of the scripts that it names by hash. Its EVALSHA calls
-// are not rewritten to EVAL, because the user may lack the permission for EVAL.
+// transaction therefore lists the cached scripts that it names by hash. If the leader lacks one, it runs nothing, and
+// gets the request again with their source. The EVALSHA calls of a transaction are not rewritten to EVAL, because
+// the user may lack the permission for EVAL.
 
-// appendScripts appends the body of each cached script that the calls name by hash.
-func (srv *Server) appendScripts(b []byte, calls []queued) []byte {
+// listedHashSize is the encoded size of one hash.
+const listedHashSize = 1 + 40
+
+// sendsHashes reports whether a batch is forwarded without the source of its scripts.
+func (s *session) sendsHashes(t *engine.Batch) bool {
+	return !t.SendScripts && s.srv.member.Supports(meta.FeatureRelease8)
+}
+
+// appendScripts appends the hash or the source of each cached script that the calls name by hash.
+func (srv *Server) appendScripts(b []byte, calls []queued, byHash bool) []byte {
 	sent := map[*script.Script]bool{}
 	for _, q := range calls {
 		var hashes [][]byte
@@ -25,30 +37,66 @@ func (srv *Server) appendScripts(b []byte, calls []queued) []byte {
 		}
 		for _, hash := range hashes {
 			if sc := srv.scripts.Find(hash); sc != nil && !sent[sc] {
-				sent[sc] = true
-				b = pack.AppendBytes(b, sc.Body)
+				if sent[sc] = true; byHash {
+					b = pack.AppendBytes(b, sc.SHA)
+				} else {
+					b = pack.AppendBytes(b, sc.Body)
+				}
 			}
 		}
 	}
 	return b
 }
 
-// unpackScripts compiles the scripts written by appendScripts. It reports whether they were intact.
-// The session keeps them, because the cache may evict them before the transaction runs.
-func (s *session) unpackScripts(u *pack.Reader) bool {
+// unpackScripts finds or compiles the scripts written by appendScripts. The session keeps them, because the
+// cache may evict them before the transaction runs.
+func (s *session) unpackScripts(u *pack.Reader, byHash bool) error {
 	if u.More() {
 		s.remote.scripts = map[string]*script.Script{}
 	}
 	for u.More() {
-		body := u.Bytes()
-		if u.Bad {
-			break
+		var sc *script.Script
+		switch text := u.Bytes(); {
+		case u.Bad:
+			return errRemoteCall
+		case byHash:
+			if sc = s.srv.scripts.Find(text); sc == nil {
+				return shard.ErrNeedsScripts
+			}
+		default:
+			sc, _ = s.srv.scripts.Eval(text) // without it, the call reports NOSCRIPT
 		}
-		if sc, err := s.srv.scripts.Eval(body); err == nil {
+		if sc != nil {
 			s.remote.scripts[sc.SHA] = sc
 		}
 	}
-	return !u.Bad
+	return nil
+}
+
+// scriptTraits is what a node knows about a script before it runs.
+type scriptTraits struct {
+	brief      bool // it has no long loops, or its last run was short
+	declared   bool // its source shows that it uses only its KEYS
+	undeclared bool // it has used other keys
+}
+
+// traitsOf returns the traits of the script or function that a call runs, and whether the node has it.
+func (s *session) traitsOf(q queued) (traits scriptTraits, known bool) {
+	var sc *script.Script
+	switch q.cmd.Name {
+	case "EVAL", "EVAL_RO":
+		sc = s.srv.scripts.FindBody(q.args[1])
+	case "EVALSHA", "EVALSHA_RO":
+		sc = s.findScript(q.args[1])
+	default:
+		if f := s.srv.scripts.Function(q.args[1]); f != nil {
+			return scriptTraits{brief: f.WasBrief.Load() || !s.mayRunLong(q.cmd, q.args), undeclared: f.Undeclared.Load()}, true
+		}
+	}
+	if sc == nil {
+		return traits, false
+	}
+	return scriptTraits{sc.WasBrief.Load() || sc.Shape.Brief(len(q.args)), sc.Shape.Declared, sc.Undeclared.Load()}, true
 }
 
 // findScript returns the script with the given hash, or nil.
@@ -76,7 +124,12 @@ func (m *clusterMode) prepareScript(h *scriptHost) {
 		h.prefetcher = scriptPrefetcher{h, m.parts}
 		h.encode = func() []byte {
 			h.session.restoreDB(h.call, h.db) // a discarded run may have called SELECT
-			return m.session(h.session).pack(nil, []queued{h.portableCall()}, false)
+			s := m.session(h.session)
+			if !strings.HasPrefix(h.call.Cmd.Name, "EVALSHA") || !s.sendsHashes(&h.batch) {
+				return s.pack(&h.batch, []queued{h.portableCall()}, 0)
+			}
+			// The hash is listed even if the cache has been flushed, because a retry must not get NOSCRIPT.
+			return pack.AppendBytes(s.pack(&h.batch, []queued{{h.call.Cmd, h.call.Args}}, remoteHashes), h.script.SHA)
 		}
 	}
 	h.batch.Encode, h.batch.Prefetcher = h.encode, h.prefetcher

@@ -49,7 +49,7 @@ func (m *clusterMode) prepareExec(s *session, b *engine.Batch, tx *transaction, 
 	b.Queue = s.plainCalls(tx.queue)
 	b.Encode = func() []byte {
 		rewind()
-		return m.session(s).pack(tx.guards, m.srv.runsThere(tx.queue), true)
+		return m.session(s).pack(b, m.srv.runsThere(tx.queue), remoteExec)
 	}
 }
 

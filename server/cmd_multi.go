@@ -282,8 +282,11 @@ func (s *session) exec(c *engine.Call) {
 		tx.detachArguments() // a cluster may keep a batch after it has answered
 		s.srv.cron.wakeNow() // it returns the buffers' pages to the system
 	}
-	x := execution{session: s, call: c, times: stats.Run{Shard: s.srv.stats.Shared()}}
-	x.run(tx)
+	s.newExecution(c).run(tx)
+}
+
+func (s *session) newExecution(c *engine.Call) *execution {
+	return &execution{session: s, call: c, times: stats.Run{Shard: s.srv.stats.Shared()}}
 }
 
 // detachArguments copies the queue's arguments to the Go heap, and releases the buffers that held them.
@@ -483,6 +486,13 @@ func (x *execution) runQueued(q queued) {
 		return
 	}
 	failures := c.Out.Errors()
+	x.runCall(q)
+	x.account(q, c.Out, c.Out.Errors() != failures)
+}
+
+// runCall runs a command that has passed its checks within the transaction.
+func (x *execution) runCall(q queued) {
+	c, s, own := x.call, x.session, x.session.srv.locals[q.cmd.ID()].run
 	c.Cmd, c.Args = q.cmd, q.args
 	c.Rand = command.NewRand(c.Rand.Uint64())
 	if own != nil && publishes(q.cmd) && x.tx.Attempt().Speculative() {
@@ -498,7 +508,6 @@ func (x *execution) runQueued(q queued) {
 			s.srv.borrowed.Add(int64(c.Changes))
 		}
 	}
-	x.account(q, c.Out, c.Out.Errors() != failures)
 }
 
 // mayWait tells which of the server's commands cannot run while stripes are held.

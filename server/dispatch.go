@@ -25,7 +25,9 @@ func (s *session) dispatch(l *execContext, args [][]byte) (taken bool) {
 	case errQueued:
 		s.queueInMulti(l, cmd, args)
 	case errWorker:
-		if !s.srv.mode.proposeExec(s, l, cmd, args) {
+		if l.pipeline != nil {
+			l.pipeline.add(l, cmd, args)
+		} else if !s.srv.mode.beginPipeline(s, l, cmd, args) {
 			s.runOnWorker(l, cmd, args)
 		}
 	default:

@@ -35,9 +35,11 @@ type execContext struct {
 	measures bool // what commands take
 	measured measured
 
-	collects engine.Inflight // takes the calls that cannot be answered at once; nil: all can
-	begun    *inflight       // what it has taken of the session at hand; nil: nothing
-	_        [64]byte
+	collects  engine.Inflight // takes the calls that cannot be answered at once; nil: all can
+	begun     *inflight       // what it has taken of the session at hand; nil: nothing
+	pipeline  *pipeline       // instead of begun: the scripts and transactions that it has collected
+	following []byte          // the input after the current command
+	_         [64]byte
 
 	changes atomic.Int64 // dirty of the iterations that are over
 }
@@ -123,7 +125,7 @@ func (l *execContext) begin(s *session, out *protocol.Writer, now int64) {
 	l.largeRequest, l.largeReply = s.srv.stats.LargeRequests.Limit(), s.srv.stats.LargeReplies.Limit()
 	l.times.Start()
 	l.readAhead.forget() // what a panic left, as the next
-	if l.begun != nil {
+	if l.pipeline, l.following = nil, nil; l.begun != nil {
 		l.begun, l.collects = nil, nil
 	}
 }

@@ -152,13 +152,16 @@ func (s *session) noteReads(l *execContext, cmd *command.Command) {
 
 // runsBatch tells whether a command runs a batch, or prepares one.
 func (s *session) runsBatch(cmd *command.Command, args [][]byte) bool {
-	return s.srv.locals[cmd.ID()].exec || cmd.Group == "scripting" && cmd.Is(command.NoMandatoryKeys) ||
+	return s.srv.locals[cmd.ID()].exec || runsScript(cmd) ||
 		cmd.Group == "transactions" && cmd.HasKeys() || // WATCH
 		s.spans(cmd, args)
 }
 
 // submit submits what this iteration has begun.
 func (s *session) submit(l *execContext) {
+	if l.pipeline != nil {
+		l.pipeline.submit(l)
+	}
 	if l.begun == nil {
 		return
 	}
@@ -200,9 +203,6 @@ func (f *inflight) reply(c *network.Conn) {
 func (f *inflight) account(i int, out *protocol.Writer, mark int) {
 	t := &f.calls[i]
 	served := f.wait == nil || f.wait.settle(out, mark)
-	if f.session.srv.locals[t.cmd.ID()].exec {
-		wrapInExecAbort(out, mark)
-	}
 	reply, _ := out.Since(mark)
 	failed := len(reply) > 0 && reply[0] == '-'
 	if failed {

@@ -91,8 +91,11 @@ type modeMemory interface {
 
 // modeBatches runs transactions, scripts and blocking commands.
 type modeBatches interface {
-	// proposeExec submits an EXEC like a single write. It returns false if the command needs a worker.
-	proposeExec(s *session, l *execContext, cmd *command.Command, args [][]byte) bool
+	// beginPipeline starts a batch with a script or EXEC if more of them follow. It returns false if the command
+	// must run by itself.
+	beginPipeline(s *session, l *execContext, cmd *command.Command, args [][]byte) bool
+	// hasOneLeader reports whether one node runs all commands on the keys.
+	hasOneLeader(keys [][]byte) bool
 	// prepareExec lets the log run a transaction's batch on other nodes. rewind undoes a discarded run.
 	prepareExec(s *session, b *engine.Batch, tx *transaction, rewind func())
 	// prepareScript lets the log run a script's batch on other nodes.

@@ -2,6 +2,7 @@ package server
 
 import (
 	"fmt"
+	"slices"
 	"sync/atomic"
 
 	"github.com/cachedserver/cached/cluster/meta"
@@ -192,6 +193,12 @@ func (m *clusterMode) sharded(s *session) bool {
 
 func (m *clusterMode) spans(s *session, cmd *command.Command, args [][]byte) bool {
 	return !s.oneSlot() && (m.handles[cmd.ID()] && m.shards.Spans(cmd, args) || m.session(s).needsAtomicity(cmd, args))
+}
+
+func (m *clusterMode) hasOneLeader(keys [][]byte) bool {
+	n := m.shards.Partitions()
+	leader := m.shards.Leader(store.PartitionOf(keys[0], n))
+	return !slices.ContainsFunc(keys[1:], func(key []byte) bool { return m.shards.Leader(store.PartitionOf(key, n)) != leader })
 }
 
 func (m *clusterMode) fullFor(s *session, cmd *command.Command) bool {

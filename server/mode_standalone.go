@@ -130,7 +130,9 @@ func (m *standaloneMode) callsStatefulFunction(q queued) bool {
 
 func (*standaloneMode) largestWrite(free, evictable int64) int64 { return free + evictable }
 
-func (*standaloneMode) proposeExec(*session, *execContext, *command.Command, [][]byte) bool {
+func (*standaloneMode) hasOneLeader([][]byte) bool { return true }
+
+func (*standaloneMode) beginPipeline(*session, *execContext, *command.Command, [][]byte) bool {
 	return false
 }
 

@@ -162,7 +162,10 @@ func (h *scriptHost) runLocked(flags script.Flags) {
 	db := s.db.Load()
 	h.db = db
 	if s.execTx != nil {
-		h.body(s.execTx)
+		before := s.execTx.Undeclared()
+		if h.body(s.execTx); !before && s.execTx.Undeclared() {
+			h.undeclared().Store(true)
+		}
 	} else {
 		h.batch = engine.Batch{DB: c.DB, Now: c.Now, Keys: h.keys, All: !h.declared, Body: h.enter, Out: c.Out, OneSlot: s.oneSlot()}
 		s.srv.mode.prepareScript(h)
@@ -189,6 +192,7 @@ func (h *scriptHost) runLocked(flags script.Flags) {
 			s.failRemoteCall(h.batch.Err)
 		} else if h.batch.Elsewhere {
 			countFailure(c.Out, mark)
+			h.wasBrief().Store(true) // the leader knows better, and judges by its own record
 		}
 	}
 	s.restoreDB(c, db) // a script's SELECT ends with it
@@ -217,7 +221,7 @@ func (h *scriptHost) body(tx *engine.Tx) {
 		h.running.MarkStarted()
 		defer h.running.MarkFinished()
 	}
-	if h.batch.MayRunLong && h.batch.Remote != nil {
+	if tx.Speculative() {
 		defer func(began int64) { h.wasBrief().Store(stats.Nanotime()-began < int64(briefRun)) }(stats.Nanotime())
 	}
 	if h.session.execTx == nil {
@@ -269,7 +273,7 @@ func (h *scriptHost) undeclared() *atomic.Bool {
 // briefRun is the longest run after which a script with loops may still join a group of transactions.
 const briefRun = 5 * time.Millisecond
 
-// wasBrief returns the record of whether the script's last cross-partition run was shorter than briefRun.
+// wasBrief returns the record of whether the script's last run in a cluster was shorter than briefRun.
 func (h *scriptHost) wasBrief() *atomic.Bool {
 	if h.function != nil {
 		return &h.function.WasBrief

@@ -76,6 +76,10 @@ func (s *session) serve(l *execContext, in []byte) (used int) {
 func (s *session) serveShort(l *execContext, in []byte) (used int) {
 	for used < len(in) && s.conn.More() {
 		c, err := l.readAhead.take(&s.parser, in[used:], s.limits(), s.srv.table, l.call.DB)
+		if l.pipeline != nil && (err != nil || c.size == 0) { // it is read again after the batch
+			s.parser.Reset()
+			break
+		}
 		if err != nil {
 			return s.abort(l, len(in), err)
 		}
@@ -95,7 +99,8 @@ func (s *session) serveShort(l *execContext, in []byte) (used int) {
 			s.conn.Expect(s.parser.Need())
 			break
 		}
-		if s.viaSentinel.inspects() && s.awaitsHandshake(c.args, in[used+c.size:]) || len(c.args) > 0 && !s.dispatch(l, c.args) {
+		l.following = in[used+c.size:]
+		if s.viaSentinel.inspects() && s.awaitsHandshake(c.args, l.following) || len(c.args) > 0 && !s.dispatch(l, c.args) {
 			s.parser.Reset()
 			break
 		}
@@ -105,6 +110,7 @@ func (s *session) serveShort(l *execContext, in []byte) (used int) {
 		s.dispatched(l)
 		used += c.size
 	}
+	l.following = nil
 	l.readAhead.drop(&s.parser)
 	s.endRun(l)
 	return used

@@ -1,7 +1,6 @@
 package server
 
 import (
-	"slices"
 	"sync/atomic"
 	"time"
 
@@ -24,6 +23,8 @@ type workerCall struct {
 	blocks bool         // it waits for something to take
 	long   *longCommand // that the arguments are of; nil: they are copies
 	script *scriptCall  // what more it needs to run scripts; nil: it runs none
+
+	pipeline *pipeline // instead of one command
 
 	// end is set once by the worker (finished) and once by the session when
 	// the connection closes (abandoned); whoever comes second cleans up.
@@ -107,7 +108,7 @@ func (srv *Server) workersOf(cmd *command.Command) *engine.Workers {
 const mostInspected = 256
 
 // batchWorkers are the workers of a command that runs a batch in a cluster. A partition runs one at a time, so
-// those with keys of one slot mostly wait for a round trip, and many may. Others may all run at once, or
+// those whose keys have one leader mostly wait for a round trip, and many may. Others may all run at once, or
 // wait for each other's partitions.
 func (s *session) batchWorkers(cmd *command.Command, args [][]byte) *engine.Workers {
 	var room [8][]byte
@@ -120,11 +121,7 @@ func (s *session) batchWorkers(cmd *command.Command, args [][]byte) *engine.Work
 			keys = q.cmd.KeysOf(q.args, keys)
 		}
 	}
-	if len(keys) == 0 {
-		return s.srv.scripts.Workers()
-	}
-	slot := protocol.Slot(keys[0])
-	if slices.ContainsFunc(keys[1:], func(key []byte) bool { return protocol.Slot(key) != slot }) {
+	if len(keys) == 0 || !s.srv.mode.hasOneLeader(keys) {
 		return s.srv.scripts.Workers()
 	}
 	return s.srv.scripts.OrderedWorkers()
@@ -171,6 +168,10 @@ func (w *workerCall) completed() {
 // perform runs the command.
 func (w *workerCall) perform() {
 	s, l := w.session, w.exec
+	if w.pipeline != nil {
+		w.pipeline.run(l)
+		return
+	}
 	replicatedBatch := s.srv.log.MayBlock() && s.runsBatch(l.call.Cmd, l.call.Args)
 	if replicatedBatch {
 		s.acquireForBatch(&l.call)
@@ -218,6 +219,10 @@ func (w *workerCall) reply(c *network.Conn) {
 		defer w.long.release()
 	}
 	defer s.releasePushes(c.Out())
+	if w.pipeline != nil {
+		w.pipeline.reply(c, l, w.ns)
+		return
+	}
 	if s.srv.monitors.Active() {
 		monitorConn{s}.show(l.call.Cmd, l.call.Args)
 	}

@@ -15,6 +15,9 @@ type Call struct {
 	// ReplyUnused is set if a script ignores the reply unless it is an error.
 	ReplyUnused bool
 
+	// Silent makes Replay drop the events, because they were sent when the call first ran.
+	Silent bool
+
 	// ReleaseArgs, if set, is called when the log has replaced Args with a copy of its own.
 	ReleaseArgs func()
 }

@@ -14,18 +14,12 @@ func (e *Engine) Replay(c *Call) {
 	defer e.settle(c, c.Out.Mark())
 	c.NoWait, c.Budget.Committed = true, true
 	e.call(c, nil)
-	if len(c.Events) > 0 || c.Tracked {
+	if c.Silent {
+		clear(c.Events)
+		c.Events = c.Events[:0]
+	} else if len(c.Events) > 0 || c.Tracked {
 		e.tell(c, nil)
 	}
-}
-
-// ReplaySilently is Replay of a call whose events were told when it was run before.
-func (e *Engine) ReplaySilently(c *Call) {
-	defer e.settle(c, c.Out.Mark())
-	c.NoWait, c.Budget.Committed = true, true
-	e.call(c, nil)
-	clear(c.Events)
-	c.Events = c.Events[:0]
 }
 
 // LockAndReplay is Replay of a call whose stripes are not held yet.

@@ -51,6 +51,11 @@ type Batch struct {
 	// are. The log sets it; nil: there is no other.
 	Remote func(*Tx, *Call) (ran bool)
 
+	// NextRemoteStep is Tx.NextStep for the other partitions. The log sets it together with Remote.
+	NextRemoteStep func() bool
+	// LockLazily locks the partition of a key only when the body uses that key.
+	LockLazily bool
+
 	// Needs is about how many bytes of memory the batch may take. Where a log finds that
 	// there are none it asks OutOfMemory, once, before Body: an error refuses the batch.
 	Needs       int64
@@ -82,6 +87,10 @@ type Batch struct {
 	Out *protocol.Writer
 	// Encode describes the batch, for another node to run it; nil: it cannot.
 	Encode func() []byte
+	// SendScripts tells Encode that the other node needs the source of the scripts.
+	SendScripts bool
+	// Uncertain is set if an attempt may have committed although the result is an error.
+	Uncertain bool
 	// MayRunLong says that the body may take long: nobody is to wait for it whose own work is done.
 	MayRunLong bool
 	// WasBrief is set if the body is a script whose previous run was short.
@@ -147,7 +156,7 @@ func (e *Engine) Transact(b *Batch) {
 
 // transact runs a batch whose stripes are held, or lent.
 func (e *Engine) transact(b *Batch, kept *[]byte) {
-	if !e.unbroken(b) {
+	if !e.unbroken(b, b.Guards) {
 		b.Broken = true
 		return
 	}
@@ -160,20 +169,56 @@ func (e *Engine) transact(b *Batch, kept *[]byte) {
 	b.Attempt.Begin(b.Needs)
 	b.DatasetBefore = e.ks.Dataset()
 	b.Body(tx)
-	if len(tx.ready.list) > 0 && !b.Cut && !b.Attempt.Unwound() {
+	tx.ServeWaiters()
+}
+
+// HasWaiters reports whether the calls so far have changed a key for which a client is blocked.
+func (tx *Tx) HasWaiters() bool { return len(tx.ready.list) > 0 }
+
+// ServeWaiters serves those clients as part of the batch.
+func (tx *Tx) ServeWaiters() {
+	if b := tx.batch; tx.HasWaiters() && !b.Cut && !b.Attempt.Unwound() {
 		defer b.borrow()()
-		e.serve(b.DB, b.Now, &tx.ready)
+		tx.engine.serve(b.DB, b.Now, &tx.ready)
+		tx.ready = readyKeys{batch: tx.ready.batch}
 	}
 }
 
+// maxStepsMemory is the memory for effects and undo records from which a batch takes no further step.
+const maxStepsMemory = 512 << 10
+
+// NextStep separates two commands that only share a commit: blocked clients are served between them, and quotas
+// are checked again. It returns false if the batch should end instead.
+func (tx *Tx) NextStep() bool {
+	b := tx.batch
+	if b.Cut || b.TooLong > 0 || b.Attempt.Unwound() || tx.Memory()+b.RemoteMemory > maxStepsMemory {
+		return false
+	}
+	if b.Remote != nil && !b.NextRemoteStep() {
+		return false
+	}
+	tx.admitted = nil
+	tx.ServeWaiters()
+	return true
+}
+
+// Undeclared reports whether the batch is known to use keys that it does not name.
+func (tx *Tx) Undeclared() bool { return tx.batch.Undeclared }
+
+// Intact reports whether no key of the guards has changed. The keys must be in the batch's partition.
+func (tx *Tx) Intact(guards []Guard) bool {
+	tx.batch.DB.Begin(tx.batch.Now, true)
+	return tx.engine.unbroken(tx.batch, guards)
+}
+
 // unbroken tells whether all guards of a batch hold.
-func (e *Engine) unbroken(b *Batch) bool {
-	if len(b.Guards) == 0 {
+func (e *Engine) unbroken(b *Batch, guards []Guard) bool {
+	if len(guards) == 0 {
 		return true
 	}
 	defer b.borrow()()
-	for i := range b.Guards {
-		if !e.intact(b.DB, &b.Guards[i]) {
+	for i := range guards {
+		if !e.intact(b.DB, &guards[i]) {
 			return false
 		}
 	}

@@ -32,7 +32,7 @@ func wayOf(cmd *command.Command) func(*call) {
 		return (*call).setDocuments
 	case ofStreams(cmd):
 		return (*call).readStreams
-	case len(keys) == 1 && keys[0].Flags == command.RW|command.Access|command.Delete:
+	case TakesFromFirst(cmd):
 		return (*call).firstThatHas
 	case len(keys) == 1 && keys[0].Flags&command.OW != 0:
 		return (*call).allOrNone
@@ -42,6 +42,11 @@ func wayOf(cmd *command.Command) func(*call) {
 		return (*call).moveValue
 	}
 	return (*call).runOnCopies
+}
+
+// TakesFromFirst reports whether a command is a pop that ignores the keys after the first one that has an element.
+func TakesFromFirst(cmd *command.Command) bool {
+	return len(cmd.Keys) == 1 && cmd.Keys[0].Flags == command.RW|command.Access|command.Delete
 }
 
 // ofStreams tells whether the keys stand behind STREAMS, and as many IDs behind them.

@@ -30,18 +30,18 @@ type batch struct {
 	from   cluster.NodeID // who sent it; "" for a batch of ours
 	client uint64         // who asked, on the node of origin; 0: nobody knows. Not in entries
 
-	evict      *memory.Eviction // instead of commands
-	again      *blockedCall     // instead of commands: it is to be run again
-	optimistic bool             // a blocking pop that is proposed as any write: pop.go
-	admitted   budget.Write     // the memory that the planner has set aside for it
-	admitter   *partition       // the partition whose admission it last requested
+	evict    *memory.Eviction // instead of commands
+	again    *blockedCall     // instead of commands: it is to be run again
+	repeated bool             // it had run before, so the reply cache needs no answer for it
+	admitted budget.Write     // the memory that the planner has set aside for it
+	admitter *partition       // the partition whose admission it last requested
 
-	keys        *keyFilter // of a read at a shut gate; nil: it waits until that is open
-	interrupted bool       // a run has come between its beginning and its end
-	sawExpiry   bool       // it met an expired key while passing a transaction, and must wait for that transaction
+	keys        keySet // see readKeys
+	interrupted bool   // a run has come between its beginning and its end
+	awaitsTx    bool   // it may not pass a cross-partition transaction, for example because it met an expired key
 
-	hashes keyHashes // of a read at a shut gate: twophase_writeset.go
-	check  readCheck // splitread.go
+	after *proposal // the uncommitted entry whose changes it has read, or nil
+	check readCheck // splitread.go
 
 	growth int64      // estimated size of results beyond the arguments: budget.go
 	large  *largeRead // nil unless it is a read that has a reservation

@@ -40,7 +40,7 @@ func (pt *partition) takeWaiting(patience int64) []*batch {
 	var readers []*batch
 	s, now := pt.speculated.Load(), nowMs()
 	pt.waitingReads = slices.DeleteFunc(pt.waitingReads, func(b *batch) bool {
-		if s.spares(b) && (!s.running || now-s.resumed < patience) {
+		if !b.awaitsTx && s.spares(b.keys) && (!s.running || now-s.resumed < patience) {
 			return false
 		}
 		readers = append(readers, b)

@@ -1,6 +1,7 @@
 package shard
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 
@@ -14,6 +15,13 @@ const (
 	errUnknown = protocol.Error("UNKNOWNOUTCOME The write may or may not take effect: the partition's leader was lost before it replied")
 	errLost    = protocol.Error("CLUSTERDOWN The partition of the key has no leader that this node can reach; retry, or run cached status")
 )
+
+// ErrUnknownOutcome is the reply to a write that may or may not take effect.
+const ErrUnknownOutcome = errUnknown
+
+// ErrNeedsScripts is the result of Options.Run for a batch that names a script which this node has not cached.
+// The batch is sent again with engine.Batch.SendScripts.
+var ErrNeedsScripts = errors.New("the leader has not cached the script")
 
 // IsLockTimeout reports whether an error message says that a request has changed nothing because it could not
 // lock its partitions in time.

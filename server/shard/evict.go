@@ -46,7 +46,7 @@ func (pt *partition) proposeEviction(pr *proposal) {
 	b := pr.batches[0]
 	named, known := pt.keysInFlight(pr)
 	if !known {
-		b.Flags |= wire.FlagSpeculate // so it waits until nothing is in flight
+		b.Flags |= wire.FlagSpeculate // so it sees the changes of those entries
 		pt.requeue(pr)
 		return
 	}

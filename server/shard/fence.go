@@ -57,7 +57,6 @@ func (pt *partition) refuseFencedCommands(b *batch) {
 		}
 	}
 	b.ReplaceCommands(&kept)
-	b.optimistic = false
 }
 
 // refuseFencedTransaction fails a transaction before it has run. A group is rolled back instead, and its

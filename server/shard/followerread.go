@@ -41,7 +41,7 @@ type followerState struct {
 	redoing atomic.Uint64
 	mark    atomic.Pointer[mark] // the newest that was met by what is applied here, or the newest
 
-	pending atomic.Pointer[pendingKeys] // nil unless a read lease is wanted
+	pending atomic.Pointer[leaseState] // nil unless a read lease is wanted
 	demand  leaseDemand
 }
 

@@ -38,11 +38,12 @@ const (
 
 // How a forwarded batch ended.
 const (
-	endDone    uint8 = iota
-	endMoved         // it was surely not logged
-	endUnknown       // it may be
-	endBusy          // a transaction was refused, for another has run for too long; to nodes of the first release as endDone
-	endHeld          // the log is full; sent as endMoved followed by a mark that earlier releases ignore
+	endDone         uint8 = iota
+	endMoved              // it was surely not logged
+	endUnknown            // it may be
+	endBusy               // a transaction was refused, for another has run for too long; to nodes of the first release as endDone
+	endHeld               // the log is full; sent as endMoved followed by a mark that earlier releases ignore
+	endNeedsScripts       // see ErrNeedsScripts; since meta.FeatureRelease8
 )
 
 // heldMarks returns the end of an answer to n batches: nothing, or one byte per batch, and then any read checks.

@@ -10,7 +10,8 @@ import (
 // looks at it before and after. It is shut for one or more reasons.
 //
 // While runs are in flight and none is executing, the keys that they have not changed hold committed values.
-// Reads of these pass the shut gate. A run or a rollback adds two to it, so such a read notices them.
+// Reads of these pass the shut gate. A read of a changed key runs too, but its reply is held until that change
+// commits. A run or a rollback adds two to it, so such a read notices them.
 type gateReason uint8
 
 const (
@@ -53,50 +54,78 @@ func (pt *partition) idleSpeculation() *speculation {
 	return s
 }
 
-// areCommitted tells whether keys hold committed values; nil stands for all. It must be called with mu held.
-func (pt *partition) areCommitted(keys *keyFilter) bool {
+// lastChange reports whether the keyspace can be read now. If so, it also returns the last uncommitted entry that
+// changes one of the keys, or nil. It must be called with mu held.
+func (pt *partition) lastChange(keys keySet) (pr *proposal, readable bool) {
 	if pt.shutFor == 0 {
-		return true
+		return nil, true
 	}
 	s := pt.idleSpeculation()
-	return s != nil && keys != nil && !slices.ContainsFunc(s.runs, func(pr *proposal) bool { return pr.changed.overlaps(keys) })
+	if s == nil {
+		return nil, false
+	}
+	if n := min(int(s.uncommitted.latest(keys))-len(s.committed), len(s.runs)); n > 0 {
+		pr = s.runs[n-1]
+	}
+	return pr, true
 }
 
-// admitKeys tells whether keys may be read now. What is read counts if the gate is the same afterwards.
-func (pt *partition) admitKeys(keys *keyFilter) (gate uint64, ok bool) {
+// admitKeys reports whether keys hold committed values. What is read counts if the gate is the same afterwards.
+func (pt *partition) admitKeys(keys keySet, passTx bool) (gate uint64, ok bool) {
 	pt.mu.Lock()
 	defer pt.mu.Unlock()
-	return pt.gate.Load(), pt.areCommitted(keys)
+	pr, ok := pt.lastChange(keys)
+	return pt.gate.Load(), ok && pr == nil || passTx && pt.passesTransaction(keys)
 }
 
 // admitCall is admitKeys for the keys of a call.
 func (pt *partition) admitCall(cmd *command.Command, args [][]byte) (gate uint64, ok bool) {
-	var keys keyFilter
-	if !keys.add(cmd, args) {
-		return pt.admitKeys(nil)
-	}
-	return pt.admitKeys(&keys)
+	var keys keySet
+	keys.add(cmd, args)
+	return pt.admitKeys(keys, false)
 }
 
-// admitBatch is admitKeys for the keys of a batch.
+// admitBatch reports whether a batch may read now, and sets b.after.
 func (pt *partition) admitBatch(b *batch) (gate uint64, ok bool) {
-	if gate = pt.gate.Load(); gate&1 == 0 {
+	if gate, b.after = pt.gate.Load(), nil; gate&1 == 0 {
 		return gate, true
 	}
-	if b.keys == nil && !b.interrupted {
-		b.keys = keysOfBatch(pt.log.o.Table, b)
-	}
+	b.readKeys(pt.log.o.Table)
 	pt.mu.Lock()
 	defer pt.mu.Unlock()
-	return pt.gate.Load(), pt.areCommitted(b.keys) || pt.passesTransaction(b)
+	return pt.gate.Load(), pt.mayRead(b)
 }
 
-// admitWaiting lets those read whose keys hold committed values by now.
+// mayRead is admitBatch with mu held. A batch without commands comes from behindRuns, and needs committed keys.
+func (pt *partition) mayRead(b *batch) (ok bool) {
+	b.after, ok = pt.lastChange(b.keys)
+	return ok && (b.after == nil || b.Count > 0) || !b.awaitsTx && pt.passesTransaction(b.keys)
+}
+
+// holdReply answers a read when the entry whose changes it has seen commits. If that entry fails, the read is retried.
+func (pt *partition) holdReply(b *batch) {
+	pt.mu.Lock()
+	pr := b.after
+	inFlight, committed := slices.Contains(pt.inflight, pr), pr.applying
+	if b.after = nil; inFlight {
+		pr.unchanged = append(pr.unchanged, b)
+	}
+	pt.mu.Unlock()
+	switch {
+	case inFlight:
+	case committed:
+		b.done(b, nil)
+	default:
+		b.done(b, errNotLogged)
+	}
+}
+
+// admitWaiting runs the waiting reads that the gate now admits.
 func (pt *partition) admitWaiting() {
 	var readers []*batch
 	pt.mu.Lock()
 	pt.waitingReads = slices.DeleteFunc(pt.waitingReads, func(b *batch) bool {
-		if !pt.areCommitted(b.keys) && !pt.passesTransaction(b) {
+		if !pt.mayRead(b) {
 			return false
 		}
 		readers = append(readers, b)

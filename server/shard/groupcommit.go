@@ -39,6 +39,7 @@ type groupCommit struct {
 	mu            sync.Mutex
 	n             uint64
 	openProposals int
+	committed     bool // an entry of the round has been committed
 	began         time.Time
 	older         [16]olderRound
 	beside        int // rounds in a row that had a younger one beside them
@@ -86,20 +87,6 @@ const (
 // each other would make more of that.
 func (r *groupCommit) latencyBound() bool {
 	return r.longTermMin >= farOnDisk || r.longTermMin >= farAway && !r.synced
-}
-
-// isFar is latencyBound for those who do not hold mu.
-func (r *groupCommit) isFar() bool {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.latencyBound()
-}
-
-// addRunTime takes note of how long the entry of a run took, which is part of no round.
-func (r *groupCommit) addRunTime(took time.Duration) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.addRoundTime(took)
 }
 
 // maxWait is how long a round is waited for.
@@ -153,33 +140,39 @@ func (r *groupCommit) join(batches int) uint64 {
 	return r.n
 }
 
-// leave takes a proposal off its round; 0 is of none.
-func (r *groupCommit) leave(n uint64) {
+// leave takes a committed proposal off its round; 0 is of none.
+func (r *groupCommit) leave(n uint64) { r.end(n, true) }
+
+// withdraw is leave for a proposal that was not committed, whose duration says nothing about the round trip.
+func (r *groupCommit) withdraw(n uint64) { r.end(n, false) }
+
+func (r *groupCommit) end(n uint64, committed bool) {
 	if n == 0 {
 		return
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if n != r.n {
-		r.leaveOlder(n)
+		r.leaveOlder(n, committed)
 		return
 	}
 	if r.openProposals == 0 {
 		return
 	}
-	if r.openProposals--; r.openProposals == 0 {
+	r.committed = r.committed || committed
+	if r.openProposals--; r.openProposals == 0 && r.committed {
 		r.roundDone(time.Now())
 	}
 }
 
 // leaveOlder is leave of a round that has a younger one beside it. Where the way is
 // longer than maxWait these are all there are to learn from.
-func (r *groupCommit) leaveOlder(n uint64) {
+func (r *groupCommit) leaveOlder(n uint64, committed bool) {
 	o := &r.older[n%uint64(len(r.older))]
 	if o.n != n || o.left == 0 {
 		return
 	}
-	if o.left--; o.left > 0 {
+	if o.left--; o.left > 0 || !committed {
 		return
 	}
 	if r.beside >= noneThrough {
@@ -228,7 +221,7 @@ func (r *groupCommit) start() {
 		r.mu.Lock()
 		r.spare, r.starting = list[:0], false
 		r.mu.Unlock()
-		r.leave(n)
+		r.withdraw(n)
 	}
 }
 
@@ -250,6 +243,7 @@ func (r *groupCommit) next() (list []*partition, n uint64) {
 		r.beside++
 	}
 	r.n++
+	r.committed = false
 	r.openProposals, r.size, r.began, r.starting = 1, 0, now, true
 	return list, r.n
 }

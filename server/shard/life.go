@@ -60,7 +60,7 @@ func (pt *partition) quick(b *batch) bool {
 	if err != nil || cmd.Quick == nil {
 		return false
 	}
-	gate, admitted := pt.admitBatch(b)
+	gate, admitted := pt.admitCall(cmd, r.args)
 	if !admitted || !l.cluster.Readable(pt.p) {
 		return false
 	}

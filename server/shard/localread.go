@@ -31,7 +31,7 @@ type replicaView struct {
 	gate uint64
 
 	// These are set on a follower with a read lease.
-	pending *pendingKeys
+	pending *leaseState
 	lease   *readLease
 	applied uint64
 }
@@ -204,7 +204,7 @@ func (l *Log) stillValid(views []replicaView, keys [][]byte) bool {
 // anyKey reports whether f is true of a key in a follower's view. It skips the views that have no marks.
 func (l *Log) anyKey(views []replicaView, keys [][]byte, f func(replicaView, []byte) bool) bool {
 	for _, v := range views {
-		if v.lease == nil || v.pending.last.Load() <= v.applied && !v.pt.undecided() {
+		if v.lease == nil || v.pending.uncommitted.last.Load() <= v.applied && !v.pt.undecided() {
 			continue
 		}
 		for _, key := range keys {

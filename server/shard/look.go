@@ -18,17 +18,17 @@ const (
 // Look has look read a partition through a view, which holds no lock. False: we do not lead the
 // partition, or what was read may not be committed. look may be called twice, and on another goroutine; the
 // last call counts.
-func (l *Log) Look(db *store.DB, p int, look func()) bool { return l.parts[p].look(db, nil, look) }
+func (l *Log) Look(db *store.DB, p int, look func()) bool { return l.parts[p].look(db, everyKey, look) }
 
 // LookAtKey is Look at one key and its mark. It does not wait for runs that change other keys.
 func (l *Log) LookAtKey(db *store.DB, p int, key []byte, look func()) bool {
-	return l.parts[p].look(db, filterOf(key), look)
+	return l.parts[p].look(db, keySetOf(key), look)
 }
 
-func (pt *partition) look(db *store.DB, keys *keyFilter, look func()) bool {
+func (pt *partition) look(db *store.DB, keys keySet, look func()) bool {
 	l := pt.log
 	try := func() bool {
-		gate, admitted := pt.admitKeys(keys)
+		gate, admitted := pt.admitKeys(keys, false)
 		if !admitted || !pt.leads.Load() || !l.cluster.Readable(pt.p) {
 			return false
 		}
@@ -48,10 +48,10 @@ func (pt *partition) look(db *store.DB, keys *keyFilter, look func()) bool {
 }
 
 // tryBehindRuns calls try when keys hold committed values, unless that takes longer than lookWait.
-func (pt *partition) tryBehindRuns(keys *keyFilter, try func() bool) bool {
+func (pt *partition) tryBehindRuns(keys keySet, try func() bool) bool {
 	var claimed atomic.Bool
 	tried := make(chan bool, 1)
-	pt.behindRuns(keys, func() {
+	pt.behindRuns(keys, false, func() {
 		if !claimed.Swap(true) {
 			tried <- try()
 		}

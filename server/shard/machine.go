@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"time"
 
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
@@ -44,10 +43,9 @@ func (l *Log) Apply(p int, index, term uint64, raw []byte) {
 	if pr != nil {
 		pt.applied(pr)
 		pt.revealAfter(pr)
-		if pr.effects {
-			l.groupCommit.addRunTime(time.Since(pr.proposed))
+		for _, b := range pr.batches {
+			b.done(b, pr.void)
 		}
-		pt.answerBatches(pr)
 		pt.answerUnchanged(pr.unchanged)
 		l.groupCommit.leave(pr.round)
 	}
@@ -64,13 +62,17 @@ func (l *Log) Apply(p int, index, term uint64, raw []byte) {
 // commit makes an entry part of the state, and returns the proposal that it is, if it is
 // one of ours. An error: the state has already what was never committed.
 func (pt *partition) commit(e *wire.Entry) (pr *proposal, err error) {
-	if pt.commitRun(e) {
+	done := pt.commitRun(e)
+	if !done {
+		pt.applyMu.Lock()
+		defer pt.applyMu.Unlock()
+		done = pt.commitRun(e) // a run may have applied the entry early in the meantime
+	}
+	if done {
 		pt.latestEntryTime.Store(max(pt.latestEntryTime.Load(), e.Now))
 		pt.admitWaiting()
 		return pt.proposalOf(e), nil
 	}
-	pt.applyMu.Lock()
-	defer pt.applyMu.Unlock()
 	if x, committed := pt.finishes(e); x != nil {
 		if err := pt.finish(x, committed); err != nil {
 			return nil, err
@@ -104,7 +106,7 @@ func (pt *partition) commit(e *wire.Entry) (pr *proposal, err error) {
 		pt.apply(e, pr)
 	default:
 		pt.rememberCommitted(ahead)
-		pt.adopt(e, pr)                 // the marks come before the gate opens
+		pt.adopt(e, pr, ahead)          // the marks come before the gate opens
 		if e.Kind != wire.KindPrepare { // else it is ahead until the transaction is finished
 			pt.releaseEvents(allRuns)
 			pt.dropSpeculation(ahead)
@@ -128,21 +130,17 @@ func (pt *partition) apply(e *wire.Entry, pr *proposal) {
 		if pr != nil && pr.abandoned != nil {
 			pr = nil // nobody waits for the answers
 		}
-		pt.begin(e)
 		pt.call.DB.MuteLookups(pr == nil) // only the proposer counts hits and misses
 		defer pt.call.DB.MuteLookups(false)
-		pt.prefetch.begin(d)
-		for i := 0; d.More(); i++ {
-			var b batch
-			b.Decode(&d)
+		pt.eachBatch(e, func(i int, b *batch) {
 			if pr != nil {
 				b.client = pr.batches[i].client
 			}
-			pt.replay(e, &b)
+			pt.replay(e, b)
 			if pr != nil {
 				pr.batches[i].answer = append(pr.batches[i].answer[:0], b.answer...)
 			}
-		}
+		})
 	case wire.KindEffects:
 		pt.begin(e)
 		pt.remember(e, &d)
@@ -166,6 +164,25 @@ func (pt *partition) apply(e *wire.Entry, pr *proposal) {
 	}
 }
 
+// eachBatch begins a wire.KindBatches entry and visits its batches. visit must run or skip each of them.
+func (pt *partition) eachBatch(e *wire.Entry, visit func(i int, b *batch)) {
+	d, b := pack.Reader{Rest: e.Body}, &pt.decoded
+	pt.begin(e)
+	pt.prefetch.begin(d)
+	for i := 0; d.More(); i++ {
+		if b.Decode(&d); d.Bad {
+			panic(fmt.Errorf("internal error: partition %d: %w", pt.p, wire.ErrMalformed))
+		}
+		visit(i, b)
+		b.Body, b.answer, b.client = nil, nil, 0
+	}
+}
+
+func (pt *partition) skipBatch(e *wire.Entry, b *batch) {
+	pt.prefetch.skip(b.Count)
+	e.Seed += seedStep * uint64(b.Count)
+}
+
 // begin prepares the call for an entry.
 func (pt *partition) begin(e *wire.Entry) {
 	pt.beginLeaseEpoch(e.Epoch)
@@ -183,20 +200,18 @@ func (pt *partition) replay(e *wire.Entry, b *batch) {
 		w = pt.replies.of(b.Origin, e.Now)
 		switch known, answer := w.look(b.Seq); known {
 		case alreadyApplied:
-			pt.prefetch.skip(b.Count)
+			pt.skipBatch(e, b)
 			b.answer = answer
-			e.Seed += seedStep * uint64(b.Count)
 			return
 		case unknown:
-			pt.prefetch.skip(b.Count)
+			pt.skipBatch(e, b)
 			b.answer = refuse(b.Count, errUnknown)
-			e.Seed += seedStep * uint64(b.Count)
 			return
 		}
 	}
 	pt.call.Changes = 0
 	b.answer = pt.runBatch(e, b, pt.answer[:0])
-	if b.Has(wire.FlagBlocks) && pt.call.Changes == 0 { // it has no answer yet: pop.go
+	if b.Has(wire.FlagBlocks) && pt.call.Changes == 0 { // a pop that a leader up to 0.4.0 logged in vain, and runs again
 		b.answer = nil
 		return
 	}
@@ -338,9 +353,11 @@ func refuse(n int, err protocol.Error) (answer []byte) {
 }
 
 // adopt takes note of effects that the keyspace has already.
-func (pt *partition) adopt(e *wire.Entry, pr *proposal) {
+func (pt *partition) adopt(e *wire.Entry, pr *proposal, s *speculation) {
 	d := pack.Reader{Rest: e.Body}
 	switch e.Kind {
+	case wire.KindBatches:
+		pt.rememberRun(s.runs[0])
 	case wire.KindEffects:
 		pt.remember(e, &d)
 		pt.markEffects(e, d)
@@ -378,13 +395,13 @@ func (pt *partition) redo(e *wire.Entry, d *pack.Reader) {
 	effects := *d
 	pt.follower.redoing.Add(1)
 	defer pt.follower.redoing.Add(1)
-	if pt.replayEffects(e, d, (*engine.Engine).Replay); !d.Bad {
+	if pt.replayEffects(e, d); !d.Bad {
 		pt.markEffects(e, effects)
 	}
 }
 
-// replayEffects runs the commands of effects by a method of the engine.
-func (pt *partition) replayEffects(e *wire.Entry, d *pack.Reader, replay func(*engine.Engine, *engine.Call)) {
+// replayEffects runs the commands of effects.
+func (pt *partition) replayEffects(e *wire.Entry, d *pack.Reader) {
 	c := &pt.call
 	c.DB.MuteLookups(true) // the leader counted them when it ran the commands
 	defer c.DB.MuteLookups(false)
@@ -415,7 +432,7 @@ func (pt *partition) replayEffects(e *wire.Entry, d *pack.Reader, replay func(*e
 			}
 			c.Cmd, c.Args, c.Now, c.Rand = cmd, args, was.Now, command.NewRand(was.Seed)
 			pt.expectMark(cmd, args)
-			replay(pt.log.engine, c)
+			pt.log.engine.Replay(c)
 			pt.out.Reset(nil)
 		}
 		c.DB.Unlock()
@@ -442,7 +459,7 @@ func (pt *partition) reset() {
 	pt.lastIndex.Store(0)
 	pt.compared = 0
 	pt.forgetTx()
-	pt.recordTx(&everyKey) // a snapshot may follow, which can contain any transaction
+	pt.recordTx(everyKey) // a snapshot may follow, which can contain any transaction
 	pt.forgetMarks()
 	pt.mu.Lock()
 	defer pt.mu.Unlock()

@@ -36,7 +36,7 @@ func (l *Log) mayHaveMark(key []byte) bool {
 
 // markCall marks the changes of a call that has just been replayed.
 func (pt *partition) markCall(e *wire.Entry, c *engine.Call, held bool) {
-	if !pt.marked {
+	if !pt.marked.Load() {
 		return
 	}
 	m := pt.marker(e, held)
@@ -51,7 +51,7 @@ func (pt *partition) markCall(e *wire.Entry, c *engine.Call, held bool) {
 // markEffects marks what an entry's effects have changed, whether they were replayed or were there
 // already. d reads them.
 func (pt *partition) markEffects(e *wire.Entry, d pack.Reader) {
-	if !pt.marked {
+	if !pt.marked.Load() {
 		return
 	}
 	m := pt.marker(e, false)

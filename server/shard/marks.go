@@ -47,7 +47,7 @@ type markState struct {
 	lost    atomic.Uint64                  // of a key deleted up to this change no mark may be left
 	emptied atomic.Uint64                  // order of the last change that may have emptied any database
 	flushed atomic.Pointer[map[int]uint64] // by database, the order of the last change that emptied only that one
-	marked  bool                           // a key may have a mark; under applyMu
+	marked  atomic.Bool                    // a key may have a mark; changed under applyMu
 	others  atomic.Bool                    // so may one that no mirror of this cluster covers
 
 	deletes         deletedMarks  // under applyMu
@@ -110,8 +110,7 @@ func (pt *partition) noteMark(key []byte) {
 
 // startMarking notes that some key of the partition may have a mark.
 func (pt *partition) startMarking() {
-	if !pt.marked {
-		pt.marked = true
+	if !pt.marked.Swap(true) {
 		pt.log.engine.ListChanges(pt.log.mayHaveMark)
 	}
 }
@@ -306,7 +305,8 @@ func (pt *partition) forgetMarks() {
 	pt.fewerTombstones.Store(0)
 	pt.shortLived.confirm(math.MaxUint64)
 	pt.others.Store(false)
-	pt.marked, pt.deletes = false, deletedMarks{}
+	pt.marked.Store(false)
+	pt.deletes = deletedMarks{}
 }
 
 // loadMark takes a mark of a snapshot.

@@ -94,7 +94,7 @@ func (q lockedQueue) Pending(prefix string) (waiting, applying int64) {
 	waiting = pendingBytes(q.pt.queued, prefix)
 	for _, pr := range q.pt.inflight {
 		switch {
-		case pr.effects: // the keyspace already has them
+		case pr.speculation != nil: // the keyspace already has them
 		case pr.applying:
 			applying += pendingBytes(pr.batches, prefix)
 		default:

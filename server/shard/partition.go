@@ -85,6 +85,8 @@ type applyState struct {
 	out           protocol.Writer
 	args          [][]byte
 	answer        []byte // scratch
+	decoded       batch  // scratch
+	changed       keySet // scratch
 	prefetch      keyPrefetch
 	replies       replyCache
 	limits        wire.Limits

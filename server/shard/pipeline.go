@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/cachedserver/cached/cluster/meta"
+	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/shard/wire"
@@ -17,6 +18,29 @@ func (l *Log) MayOvertake(calls engine.Inflight, cmd *command.Command, args [][]
 	return slices.ContainsFunc(calls.(*inflight).batches, func(b *batch) bool {
 		return (!one || b.p != p) && (!writesOnly || b.Has(wire.FlagWrites))
 	})
+}
+
+// SharesCommit reports whether a command on keys can join a batch that began with the key first, without calls
+// between leaders. If only the placement of the leaders prevents that, it counts as demand for gathering them.
+func (l *Log) SharesCommit(first []byte, keys [][]byte, oneSlot bool) bool {
+	if l.onePartition() || !l.up.Load() {
+		return l.up.Load()
+	}
+	if oneSlot {
+		return l.together(keys) && protocol.Slot(first) == protocol.Slot(keys[0])
+	}
+	home := l.partOf(first)
+	for _, key := range keys {
+		switch p := l.partOf(key); {
+		case p == home:
+		case !l.sameReplicas(home, p):
+			return false
+		case l.leader(p) != l.leader(home):
+			l.countLinks(home, []*heldPartition{{p: p}}, 1)
+			return false
+		}
+	}
+	return true
 }
 
 // Scatters reports whether Propose or Read would split a command such as MSET among several

@@ -24,8 +24,8 @@ func TestPopsOfABacklogAreInFlightTogetherAndOneTooManyWaits(t *testing.T) {
 				}()
 				time.Sleep(roundTrip / 4)
 			}
-			if n := len(f.logs[p]); n != 2 {
-				t.Errorf("%s: %d entries are in flight behind the first, want 2", pop, n)
+			if n := len(f.logs[p]); n != 1 { // the third pop finds nothing, and logs nothing
+				t.Errorf("%s: %d entries are in flight behind the first, want 1", pop, n)
 			}
 			time.Sleep(time.Second)
 			if len(popped) != 2 {

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"time"
 
 	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/protocol"
@@ -61,15 +60,15 @@ func (pt *partition) next() step {
 		return stepRetime
 	case len(pt.queued) == 0 || !pt.takesEntry():
 		return stepNone
-	case pt.mustSpeculate(pt.queued[0]):
-		if (len(pt.inflight) > 0 || pt.shutFor != 0) && !pt.mayFollow(pt.queued[0]) {
+	case pt.mustSpeculate(pt.queued[0]) || pt.queued[0].evict != nil && pt.shutFor != 0:
+		switch b := pt.queued[0]; {
+		case !pt.mayFollow(b):
 			return stepNone
+		case pt.inRound || b.long() || b.evict != nil:
+			return stepSpeculate
 		}
-		return stepSpeculate
+		return stepJoin
 	case pt.queued[0].evict != nil:
-		if pt.shutFor != 0 { // the policy would choose among keys that are not committed
-			return stepNone
-		}
 		return stepEvict
 	case !pt.inRound:
 		return stepJoin
@@ -116,9 +115,15 @@ func (pt *partition) take() *proposal {
 		}
 		ahead := pt.speculated.Load()
 		if ahead != nil {
+			ahead.open = true
 			pt.setRunning(ahead, true)
 		}
-		return &proposal{part: pt, batches: list, effects: true, rooms: pt.rooms, speculation: ahead}
+		pr := &proposal{part: pt, batches: list, effects: true, rooms: pt.rooms, speculation: ahead}
+		if pt.inRound && !list[0].long() {
+			pr.round = pt.log.groupCommit.join(len(list))
+		}
+		pt.inRound = pt.inRound && len(pt.queued) > 0 // batches that arrive during the run wait for the next round
+		return pr
 	case s == stepJoin && !pt.awaitsRound:
 		pt.awaitsRound = true
 		pt.log.groupCommit.enlist(pt)
@@ -141,9 +146,8 @@ func (pt *partition) advance() {
 // work is advance of who has set working.
 func (pt *partition) work() {
 	for pr := pt.take(); pr != nil; pr = pt.take() {
-		switch t := exclusiveOf(pr.batches); {
-		case t != nil:
-			t.myTurn <- pr // whoever waits for it runs them all, and goes on working
+		switch {
+		case pr.effects && slices.ContainsFunc(pr.batches, (*batch).mayBlock) && pt.speculateInBackground(pr):
 			return
 		case pr.effects:
 			pt.speculate(pr)
@@ -158,6 +162,16 @@ func (pt *partition) work() {
 	}
 }
 
+// speculateInBackground continues work on another goroutine, because the caller may be an event loop. It returns
+// false if the node is closing.
+func (pt *partition) speculateInBackground(pr *proposal) bool {
+	return pt.log.background.begin(func() {
+		pt.speculate(pr)
+		pt.work()
+		pt.log.groupCommit.start()
+	})
+}
+
 // joinRound has the partition propose, since its round has begun.
 func (pt *partition) joinRound() {
 	pt.mu.Lock()
@@ -169,7 +183,6 @@ func (pt *partition) joinRound() {
 // enqueue takes a batch to be run here. Its done will be called. Later: Flush follows. What
 // changes nothing does not wait in the queue.
 func (pt *partition) enqueue(b *batch, later bool) {
-	b.optimistic = b.Has(wire.FlagBlocks) && pt.findsElement(b)
 	switch {
 	case !b.Has(wire.FlagWrites):
 		pt.read(b)
@@ -280,39 +293,36 @@ func (pt *partition) entryEnd() (n int) {
 	return n
 }
 
-// speculationEnd is how many batches are speculated together: all that there are, since each
-// would wait a round trip for those before it. Only what may take long is not taken behind
+// speculationEnd is how many batches are speculated together: all that there are, so that they
+// share an entry. Only what may take long is not taken behind
 // others, who would wait for its end. It must be called with mu held.
 func (pt *partition) speculationEnd() (n int) {
 	if pt.queued[0].alone() {
 		return 1
 	}
-	s := pt.speculated.Load()
-	joins := func(b *batch) bool { return !b.long() && (s == nil || !s.repeats(b)) }
-	for size := 0; n == 0 || n < len(pt.queued) && size < maxEntry && joins(pt.queued[n]); n++ {
+	for size := 0; n == 0 || n < len(pt.queued) && size < maxEntry && !pt.queued[n].long(); n++ {
 		size += pt.queued[n].Size()
 	}
 	return n
 }
 
 // long tells whether a batch is a transaction that may take long, or waits for others.
-func (b *batch) long() bool {
-	return b.exclusive != nil && (b.exclusive.batch.MayRunLong || b.alone())
+func (b *batch) long() bool { return b.slow() || b.alone() }
+
+// slow reports whether a batch may compute for long.
+func (b *batch) slow() bool {
+	x := b.exclusive
+	return x != nil && x.participant == nil && x.batch.MayRunLong && !x.batch.WasBrief
 }
 
-// exclusiveOf is the first transaction of a list; nil: there is none.
-func exclusiveOf(list []*batch) *exclusiveRun {
-	for _, b := range list {
-		if b.exclusive != nil {
-			return b.exclusive
-		}
-	}
-	return nil
+// mayBlock reports whether a batch must not run on an event loop.
+func (b *batch) mayBlock() bool {
+	return b.exclusive != nil || b.growth >= LargeWrite && b.Has(wire.FlagSpeculate)
 }
 
-// mustSpeculate tells whether a batch must be run here first, when nothing but other runs is in flight.
+// mustSpeculate tells whether a batch must be run here first.
 func (pt *partition) mustSpeculate(b *batch) bool {
-	if b.Has(wire.FlagSpeculate|wire.FlagBlocks) && !b.optimistic {
+	if b.Has(wire.FlagSpeculate | wire.FlagBlocks) {
 		return true
 	}
 	return b.Has(wire.FlagWrites) && pt.log.engine.Waiting() && pt.wakes(b)
@@ -353,6 +363,8 @@ type proposal struct {
 	entry        []byte
 	batches      []*batch
 	effects      bool      // our keyspace has it already
+	plain        bool      // it has ordinary batches or an eviction, which all replicas apply
+	alone        bool      // it is a run of a transaction over several partitions
 	prepares     bool      // its entry is a transaction's prepare
 	hides        bool      // guarded by the partition's mu; the gate is shut until it is no longer in flight
 	readOnly     bool      // it may not change anything
@@ -364,15 +376,14 @@ type proposal struct {
 	mustRollBack bool      // of what was speculated: a transaction was cut short, and must not count
 	void         error     // what its batches are told once it is applied
 
-	speculation *speculation // of a run: what it is part of
-	changed     *keyFilter   // of a run: the keys that it has changed
+	speculation *speculation // of a run, or of an entry that was applied early
+	early       *earlyEntry  // of a plain entry, once a run is queued behind it
 	unchanged   []*batch     // guarded by the partition's mu; they have seen this run's effects, and changed nothing
-	proposed    time.Time    // of a run: when it was given to the log
 }
 
 // track adds a proposal of batches to those in flight. It must be called with mu held.
 func (pt *partition) track(list []*batch) *proposal {
-	pr := &proposal{part: pt, batches: list, rooms: pt.rooms}
+	pr := &proposal{part: pt, batches: list, plain: len(list) > 0, rooms: pt.rooms}
 	pt.launch(pr)
 	return pr
 }
@@ -413,10 +424,10 @@ func (pr *proposal) failed(err error) {
 		return
 	}
 	pt.revealAfter(pr)
-	pt.log.groupCommit.leave(pr.round)
+	pt.log.groupCommit.withdraw(pr.round)
 	pt.advance()
 	pt.log.groupCommit.start()
-	if pr.effects && (errors.Is(err, errNotLogged) || errors.Is(err, cluster.ErrNotLeader)) {
+	if pr.speculation != nil && (errors.Is(err, errNotLogged) || errors.Is(err, cluster.ErrNotLeader)) {
 		pt.log.background.begin(func() { pt.rollBack(pr.speculation, err) }) // not here: whoever tells is in a hurry
 	}
 	for _, b := range left {

@@ -19,7 +19,6 @@ func TestWhatCanBeDoneWithAQueue(t *testing.T) {
 			s.runs[0].speculation = s
 			pt.speculated.Store(s)
 			pt.shutGate(ranAhead)
-			pt.log.groupCommit.longTermMin = farAway
 			change(pt, s)
 		}
 	}
@@ -31,25 +30,21 @@ func TestWhatCanBeDoneWithAQueue(t *testing.T) {
 	}{
 		{"a write, and its round has begun", write, func(pt *partition) { pt.inRound = true }, stepPropose},
 		{"a write, between rounds", write, func(*partition) {}, stepJoin},
-		{"a script waits for no round", script, func(*partition) {}, stepSpeculate},
-		{"a script, and an entry is in flight", script, func(pt *partition) { pt.inflight = []*proposal{{}} }, stepNone},
+		{"a script, between rounds", script, func(*partition) {}, stepJoin},
+		{"a script, and its round has begun", script, func(pt *partition) { pt.inRound = true }, stepSpeculate},
+		{"a script, and an entry is in flight that cannot be applied early", script, func(pt *partition) { pt.inflight = []*proposal{{}} }, stepNone},
 		{"a write, and an entry is in flight", write, func(pt *partition) { pt.inflight = []*proposal{{}} }, stepJoin},
 		{"a write, and a prepare is in flight whose run was rolled back", write, func(pt *partition) { pt.inflight = []*proposal{{prepares: true}} }, stepNone},
 		{"a write, and many entries are in flight", write, func(pt *partition) { pt.inflight = make([]*proposal, maxInflight) }, stepNone},
 		{"what was speculated is not committed", write, func(pt *partition) { pt.shutGate(ranAhead) }, stepNone},
 		{"a write behind a run", write, behindRun(func(*partition, *speculation) {}), stepJoin},
 		{"a write behind a transaction over several partitions", write, behindRun(func(_ *partition, s *speculation) { s.alone = true }), stepNone},
-		{"an eviction behind a run", eviction, behindRun(func(*partition, *speculation) {}), stepNone},
-		{"a script behind a run", script, behindRun(func(*partition, *speculation) {}), stepSpeculate},
-		{"a script behind a run, and the way is short", script, behindRun(func(pt *partition, _ *speculation) { pt.log.groupCommit.longTermMin = 0 }), stepNone},
+		{"an eviction behind a run", eviction, behindRun(func(*partition, *speculation) {}), stepSpeculate},
+		{"a script behind a run", script, behindRun(func(*partition, *speculation) {}), stepJoin},
 		{"a script behind a run that has failed", script, behindRun(func(_ *partition, s *speculation) { s.failed = true }), stepNone},
 		{"a script behind the last of many runs", script, behindRun(func(_ *partition, s *speculation) { s.closed = true }), stepNone},
-		{"a script behind a run and a write", script, behindRun(func(pt *partition, _ *speculation) { pt.track(nil) }), stepNone},
+		{"a script behind a run and a tick", script, behindRun(func(pt *partition, _ *speculation) { pt.track(nil) }), stepNone},
 		{"a script behind a run that a read waits for", script, behindRun(func(pt *partition, _ *speculation) { pt.waitingReads = []*batch{{}} }), stepNone},
-		{"a script behind its own copy", script, behindRun(func(_ *partition, s *speculation) { s.runs[0].batches[0].Seq = script.Seq }), stepNone},
-		{"a script behind one that has its place in the reply cache", script, behindRun(func(_ *partition, s *speculation) {
-			s.runs[0].batches[0].Seq = script.Seq + replyCacheSize
-		}), stepNone},
 		{"the log is full", write, func(pt *partition) { pt.logFull = true }, stepNone},
 		{"the log is full, and a script would be run in vain", script, func(pt *partition) { pt.logFull = true }, stepNone},
 		{"another node leads", write, func(pt *partition) { pt.leads.Store(false) }, stepNone},
@@ -94,9 +89,6 @@ func TestWaitingTransactionsShareOneEntry(t *testing.T) {
 		list := pt.dequeue(pt.speculationEnd())
 		if len(list) != want {
 			t.Errorf("%d go together, want %d", len(list), want)
-		}
-		if first := exclusiveOf(list); first != nil && first != list[0].exclusive {
-			t.Error("another than the first transaction is to run them")
 		}
 	}
 }

@@ -63,15 +63,18 @@ func (pt *partition) read(b *batch) {
 
 // finishRead answers a batch that has run, unless it stopped for lack of memory.
 func (pt *partition) finishRead(b *batch) {
-	if b.unwound() {
+	switch {
+	case b.unwound():
 		pt.retryRead(b)
-		return
+	case b.after != nil:
+		pt.holdReply(b)
+	default:
+		b.done(b, nil)
 	}
-	b.done(b, nil)
 }
 
-// readAt is readNow that tells whether the gate has stayed as it was. If not, the batch waits for an open one
-// from now on: a long read might never fit between two runs.
+// readAt is readNow that tells whether the gate has stayed as it was. If not, the batch is no longer retried
+// immediately, because a long read might never fit between two runs.
 // The answer is valid if the gate was stable and, for a read under the lease, the lease still holds.
 func (pt *partition) readAt(gate uint64, b *batch, needsLease bool) (stable, valid bool) {
 	r := pt.log.readers.Get().(*reader)
@@ -81,25 +84,23 @@ func (pt *partition) readAt(gate uint64, b *batch, needsLease bool) (stable, val
 		r.call.DB.WatchDeadlines(r.call.Now)
 	}
 	pt.readNow(r, b)
-	b.sawExpiry = r.call.DB.SawDeadline()
+	sawExpiry := r.call.DB.SawDeadline()
 	r.call.DB.WatchDeadlines(0)
-	stable = pt.gate.Load() == gate && !b.sawExpiry
+	stable = pt.gate.Load() == gate && !sawExpiry
 	valid = stable && (!needsLease || pt.log.cluster.LeaseHolds(pt.p))
 	r.call.DB.EndLookups(valid && !b.unwound() && b.check.mode != checkRepeat)
 	pt.log.readers.Put(r)
 	if !stable {
-		b.keys, b.interrupted = nil, true
+		b.interrupted, b.awaitsTx = true, b.awaitsTx || sawExpiry
 	}
 	return stable, valid
 }
 
 // behind puts a read behind what is speculated.
 func (pt *partition) behind(b *batch) {
-	if b.hashes == nil {
-		b.hashes = hashesOfBatch(pt.log.o.Table, b)
-	}
+	b.readKeys(pt.log.o.Table)
 	pt.mu.Lock()
-	if !pt.areCommitted(b.keys) && (b.interrupted || !pt.passesTransaction(b)) && pt.leads.Load() {
+	if pt.shutFor != 0 && (b.interrupted || !pt.mayRead(b)) && pt.leads.Load() {
 		pt.waitingReads = append(pt.waitingReads, b)
 		pt.mu.Unlock()
 		return
@@ -114,9 +115,9 @@ func (pt *partition) behind(b *batch) {
 
 // behindRuns calls then once: when a read of keys would be answered or refused. Whoever polls the gate instead
 // may never find it open, since the next run shuts it at once.
-func (pt *partition) behindRuns(keys *keyFilter, then func()) {
+func (pt *partition) behindRuns(keys keySet, passTx bool, then func()) {
 	deadline := nowMs() + pt.log.timeout().Milliseconds()
-	pt.behind(&batch{p: pt.p, keys: keys, deadline: deadline, done: func(*batch, error) { then() }})
+	pt.behind(&batch{p: pt.p, keys: keys, awaitsTx: !passTx, deadline: deadline, done: func(*batch, error) { then() }})
 }
 
 // prepare makes a reader's call one of a batch.

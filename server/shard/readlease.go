@@ -104,7 +104,7 @@ func (l *Log) renewReadLeases() {
 		}
 		// The marks of an earlier term may belong to entries that will never be applied.
 		if epoch, term := l.cluster.Epoch(p), l.cluster.Term(p); t == nil || t.epoch != epoch || t.term != term || t.turn != turn {
-			f.pending.Store(&pendingKeys{epoch: epoch, term: term, turn: turn})
+			f.pending.Store(&leaseState{epoch: epoch, term: term, turn: turn})
 		}
 		wanted = append(wanted, p)
 	}
@@ -115,7 +115,7 @@ func (l *Log) renewReadLeases() {
 // partition. Both are nil if it wants none.
 //
 //	request: (partition | epoch | term)*
-func (l *Log) leaseRequest(leader cluster.NodeID) (request []byte, tables map[int]*pendingKeys) {
+func (l *Log) leaseRequest(leader cluster.NodeID) (request []byte, tables map[int]*leaseState) {
 	if !l.asksForLeases() {
 		return nil, nil
 	}
@@ -125,7 +125,7 @@ func (l *Log) leaseRequest(leader cluster.NodeID) (request []byte, tables map[in
 			continue
 		}
 		if tables == nil {
-			tables = map[int]*pendingKeys{}
+			tables = map[int]*leaseState{}
 		}
 		tables[p] = t
 		request = pack.AppendUvarints(request, uint64(p), t.epoch, t.term)
@@ -160,7 +160,7 @@ func (pt *partition) gateIsOpen() bool { return pt.gate.Load()&1 == 0 }
 func (pt *partition) followersRead() bool { return pt.log.cluster.HasReadLeases(pt.p) }
 
 // acceptLeases takes the grants for a request that was sent at the given time (F1).
-func (l *Log) acceptLeases(sent time.Duration, tables map[int]*pendingKeys, grants []byte) {
+func (l *Log) acceptLeases(sent time.Duration, tables map[int]*leaseState, grants []byte) {
 	for d := (pack.Reader{Rest: grants}); d.More(); {
 		t := tables[int(d.Uvarint())]
 		g := cluster.ReadLease{Duration: time.Duration(d.Uvarint()), Start: d.Uvarint(), Last: d.Uvarint()}

@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"slices"
 
+	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/protocol/pack"
 	"github.com/cachedserver/cached/server/shard/wire"
 )
@@ -44,7 +45,24 @@ type cachedReply struct {
 const (
 	longSeq        = 1 << 62
 	transactionSeq = 1 << 61
+	// largeReplySeq marks a transaction whose reply is kept like that of a blocking pop.
+	largeReplySeq = 1 << 60
 )
+
+// MaxCachedReply is the size of the largest reply that the retry of a transaction can get.
+const MaxCachedReply = maxPopAnswer - binary.MaxVarintLen32
+
+// transactionBits returns the marks of a new transaction's number. The numbers must never decrease, so
+// largeReplySeq stays once it has been used.
+func (l *Log) transactionBits() uint64 {
+	if !l.largeReplies.Load() {
+		if l.cluster.Feature() < meta.FeatureRelease8 {
+			return transactionSeq
+		}
+		l.largeReplies.Store(true)
+	}
+	return transactionSeq | largeReplySeq
+}
 
 // longNumber is the next one of a blocking call.
 func (l *Log) longNumber() uint64 { return longSeq | l.long.Add(1) }
@@ -64,7 +82,7 @@ const (
 
 // answerLimit returns the size of the longest answer that an entry keeps for a batch.
 func answerLimit(seq uint64, e *wire.Entry) int {
-	if seq&longSeq != 0 && e.Version >= largePopsFrom {
+	if seq&(longSeq|largeReplySeq) != 0 && e.Version >= largePopsFrom {
 		return maxPopAnswer
 	}
 	return maxAnswer
@@ -128,7 +146,10 @@ func (o *originReplies) look(seq uint64) (verdict, []byte) {
 	if len(slots) == 0 {
 		return fresh, nil
 	}
-	s := &slots[seq%replyCacheSize]
+	return slots[seq%replyCacheSize].look(seq)
+}
+
+func (s *cachedReply) look(seq uint64) (verdict, []byte) {
 	switch {
 	case s.seq < seq:
 		return fresh, nil
@@ -167,7 +188,11 @@ func (o *originReplies) keep(seq uint64, answer []byte, limit int) {
 	if *slots == nil {
 		*slots = make([]cachedReply, replyCacheSize)
 	}
-	(*slots)[seq%replyCacheSize].set(seq, answer, limit)
+	i := seq % replyCacheSize
+	if len(answer) > maxAnswer && len(answer) <= limit {
+		trimLarge((*slots)[i+1:], trimLarge((*slots)[:i], largePopBytes-len(answer)))
+	}
+	(*slots)[i].set(seq, answer, limit)
 }
 
 func (o *originReplies) keepLong(seq uint64, answer []byte, limit int) {
@@ -176,7 +201,7 @@ func (o *originReplies) keepLong(seq uint64, answer []byte, limit int) {
 		o.long = slices.Insert(o.long, i, cachedReply{})
 	}
 	if len(answer) > maxAnswer && len(answer) <= limit {
-		o.trimLarge(largePopBytes - len(answer))
+		trimLarge(o.long, largePopBytes-len(answer))
 	}
 	o.long[i].set(seq, answer, limit)
 	if len(o.long) > longSize {
@@ -185,24 +210,31 @@ func (o *originReplies) keepLong(seq uint64, answer []byte, limit int) {
 	}
 }
 
-// trimLarge drops the oldest answers above maxAnswer, until the rest fit into room.
-func (o *originReplies) trimLarge(room int) {
-	for i := len(o.long) - 1; i >= 0; i-- {
-		if s := &o.long[i]; len(s.answer) > maxAnswer {
+// trimLarge drops the oldest answers above maxAnswer, until the rest fit into room. It returns the room that is left.
+func trimLarge(replies []cachedReply, room int) int {
+	for i := len(replies) - 1; i >= 0; i-- {
+		if s := &replies[i]; len(s.answer) > maxAnswer {
 			if room -= len(s.answer); room < 0 {
 				s.answer, s.lost = nil, true
 			}
 		}
 	}
+	return room
+}
+
+// isLost reports whether a retry cannot get an answer, because it is too long or was not recorded.
+func isLost(seq uint64, answer []byte, limit int) bool {
+	return len(answer) > limit || len(answer) == 0 && seq&(longSeq|transactionSeq) != 0
 }
 
 func (s *cachedReply) set(seq uint64, answer []byte, limit int) {
-	s.seq, s.lost = seq, len(answer) > limit || len(answer) == 0 && seq&(longSeq|transactionSeq) != 0
-	if s.lost {
+	s.seq, s.lost = seq, isLost(seq, answer, limit)
+	if s.lost || len(s.answer) > maxAnswer {
 		s.answer = nil
-		return
 	}
-	s.answer = append(s.answer[:0], answer...)
+	if !s.lost {
+		s.answer = append(s.answer[:0], answer...)
+	}
 }
 
 // append encodes the cache.
@@ -266,4 +298,27 @@ func readSlots(d *pack.Reader, most uint64) []cachedReply {
 		slots[i].read(d)
 	}
 	return slots
+}
+
+// uncommittedReplies holds the replies of a speculation, which the reply cache learns only at commit.
+type uncommittedReplies map[batchID]cachedReply
+
+// slot returns the ID that all batches share which replace each other in the reply cache.
+func (id batchID) slot() batchID {
+	if id.seq&longSeq == 0 {
+		id.seq = id.seq&transactionSeq | id.seq%replyCacheSize
+	}
+	return id
+}
+
+// keep records an answer without copying it.
+func (u uncommittedReplies) keep(id batchID, answer []byte, limit int) {
+	if id.seq != 0 {
+		u[id.slot()] = cachedReply{seq: id.seq, answer: answer, lost: isLost(id.seq, answer, limit)}
+	}
+}
+
+func (u uncommittedReplies) look(id batchID) (verdict, []byte) {
+	s := u[id.slot()]
+	return s.look(id.seq)
 }

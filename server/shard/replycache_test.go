@@ -2,6 +2,7 @@ package shard
 
 import (
 	"testing"
+	"time"
 
 	"github.com/cachedserver/cached/protocol/pack"
 	"github.com/cachedserver/cached/server/shard/wire"
@@ -54,15 +55,15 @@ func TestAnUnexecutedBlockingCallIsRenumbered(t *testing.T) {
 
 func TestTransactionsAreBoundedByTheReplyCache(t *testing.T) {
 	var n sequencer
-	first := n.turn()
+	first := n.await(time.Now(), nil)
 	for range replyCacheSize - 1 {
-		n.turn()
+		n.await(time.Now(), nil)
 	}
-	if n.turn() != 0 {
+	if n.await(time.Now(), nil) != 0 {
 		t.Error("one too many")
 	}
-	n.release(first &^ transactionSeq)
-	if got := n.turn(); got != transactionSeq|(replyCacheSize+1) {
+	n.pass(first)
+	if got := n.await(time.Now(), nil); got != replyCacheSize+1 {
 		t.Errorf("%x", got)
 	}
 }

@@ -6,8 +6,6 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/cachedserver/cached/protocol/pack"
-	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/rdb"
 	"github.com/cachedserver/cached/server/store"
 )
@@ -57,13 +55,11 @@ func (pt *partition) rollBackTo(s *speculation) error {
 		return err
 	}
 	pt.rememberCommitted(s)
-	for _, raw := range s.committed {
-		e := pt.ownEntry(raw)
-		d := pack.Reader{Rest: e.Body}
-		eachAnswer(&d, func(uint64, uint64, []byte) {})
-		pt.begin(&e)
-		pt.replayEffects(&e, &d, (*engine.Engine).ReplaySilently) // its events are sent already
+	pt.call.Silent = true
+	for _, pr := range s.committed {
+		pt.replayRun(pr)
 	}
+	pt.call.Silent = false
 	pt.speculated.Store(nil)
 	pt.log.background.begin(pt.wakeAll)                                                                          // they wait for what they did not see, but which is there again
 	if !pt.readOnly.Load() && !slices.ContainsFunc(s.runs, func(pr *proposal) bool { return pr.mustRollBack }) { // otherwise it is routine

@@ -1,6 +1,10 @@
 package shard
 
-import "sync"
+import (
+	"slices"
+	"sync"
+	"time"
+)
 
 // sequencer gives the batches that go from this node to a partition their numbers. No
 // two that are in flight are replyCacheSize or more apart: who would be first is to wait.
@@ -33,15 +37,35 @@ func (n *sequencer) number(b *batch) bool {
 	return true
 }
 
-// turn is the next number of a transaction; 0: there is none now.
-func (n *sequencer) turn() uint64 {
+// await returns the next number of a transaction, in order of arrival. It returns 0 at the deadline or when quit
+// is closed. The caller must return any other number with pass.
+func (n *sequencer) await(deadline time.Time, quit <-chan struct{}) uint64 {
+	var b batch
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	var b batch
-	if !n.number(&b) {
-		return 0
+	if len(n.waiting) == 0 && n.number(&b) {
+		return b.Seq
 	}
-	return transactionSeq | b.Seq
+	numbered := make(chan struct{})
+	waiter := &batch{done: func(*batch, error) { close(numbered) }}
+	n.waiting = append(n.waiting, waiter)
+	n.mu.Unlock()
+	select {
+	case <-numbered:
+	case <-quit:
+	case <-time.After(time.Until(deadline)):
+	}
+	if n.mu.Lock(); waiter.Seq == 0 {
+		n.waiting = slices.DeleteFunc(n.waiting, func(other *batch) bool { return other == waiter })
+	}
+	return waiter.Seq
+}
+
+// pass releases a number from await, and wakes the transactions that get one as a result.
+func (n *sequencer) pass(seq uint64) {
+	for _, b := range n.release(seq) {
+		b.done(b, nil)
+	}
 }
 
 // release takes a number back, and returns a batch that has got one now.

@@ -133,8 +133,9 @@ type Log struct {
 
 	lifecycle
 
-	largest atomic.Int64 // see SetLargestWrite
-	fenced  atomic.Bool  // see SetFenced
+	largest      atomic.Int64 // see SetLargestWrite
+	fenced       atomic.Bool  // see SetFenced
+	largeReplies atomic.Bool  // see transactionBits
 
 	tapsMu sync.Mutex // serializes the opening and closing of taps
 

@@ -16,17 +16,15 @@ import (
 	"github.com/cachedserver/cached/server/transfer"
 )
 
-// Speculative execution. Nothing of the partition is in flight but other runs (speculation.go). The gate is
+// Speculative execution. A run builds on the entries in flight (speculation.go, earlyapply.go). The gate is
 // shut, the batches are run on our keyspace, and what they change is kept; that is the entry. Until it
 // is committed nobody sees the keys that they have changed, and nobody has an answer.
 
-// exclusiveRun is a transaction of a caller that waits. When its turn has come, the caller of the
-// first transaction in a list runs all of the list on its own goroutine, which may wait.
+// exclusiveRun is one attempt of a transaction or script in a partition's queue.
 type exclusiveRun struct {
-	batch  *engine.Batch
-	myTurn chan *proposal // gets what it is part of, if this is the first transaction in it
-	ran    bool
-	void   bool // its guards are broken: it was run before, or never is
+	batch *engine.Batch
+	ran   bool
+	void  bool // its guards are broken: it was run before, or never is
 
 	fullPrefix string         // the prefix whose quota has refused it
 	renewed    []engine.Guard // the guards for the next attempt; nil if they are unchanged
@@ -66,6 +64,9 @@ func (pt *partition) speculate(pr *proposal) {
 	done, err := pt.execute(pr)
 	pt.releaseEntry()
 	pt.applyMu.Unlock() // an entry that comes now finds that we are ahead
+	if pr.entry == nil {
+		pt.log.groupCommit.withdraw(pr.round)
+	}
 	switch {
 	case err != nil:
 		for _, b := range done {
@@ -76,7 +77,6 @@ func (pt *partition) speculate(pr *proposal) {
 	case pr.mustRollBack || !pt.mayPropose(pr.speculation):
 		pr.failed(cluster.ErrNotLeader) // as if it had not been logged: it is rolled back
 	default:
-		pr.proposed = time.Now()
 		pt.log.cluster.Propose(pt.p, pr.entry, pr.failed)
 	}
 	pt.admitWaiting()
@@ -104,9 +104,9 @@ func (pt *partition) execute(pr *proposal) (done []*batch, err error) {
 	pt.latestRunTime.Store(e.Now)
 	var kept []byte
 	var co *coordinator
+	s.effects, s.hidden = &kept, 0
+	defer func() { s.effects = nil }()
 	if s.alone {
-		s.written.effects = &kept
-		defer func() { s.written.effects = nil }()
 		pt.unprepared.Store(true)
 		defer pt.unprepared.Store(false)
 		first := pr.batches[0].exclusive
@@ -130,7 +130,6 @@ func (pt *partition) execute(pr *proposal) (done []*batch, err error) {
 	}
 	var part []byte
 	if s.alone { // else the first batch may be answered by now, and another's
-		pt.updateWriteSet(&s.written)
 		part = pt.partOfTx(&e, pr.batches[0], mustLog)
 	}
 	if len(kept) == 0 && e.Kind == wire.KindEffects {
@@ -139,33 +138,44 @@ func (pt *partition) execute(pr *proposal) (done []*batch, err error) {
 		}
 		return pt.endUnchanged(s, done, err)
 	}
-	pr.batches, pr.mustRollBack, pr.changed = done, pt.mustRollBack, &everyKey
-	if !s.alone && !pr.mustRollBack {
-		pr.changed = keysOfEffects(pt.log.o.Table, kept)
-	}
+	pr.batches, pr.mustRollBack = done, pt.mustRollBack
+	pt.hideEffects(s)
 	pt.log.collectBeforeApply(kept)
 	pt.encode(pr, &e, part, kept)
-	pt.addRun(pr)
+	logged := pt.ownEntry(pr.entry)
+	answers := answersOf(&logged)
+	eachAnswer(&answers, func(origin, seq uint64, answer []byte) {
+		s.replies.keep(batchID{origin, seq}, answer, answerLimit(seq, &e))
+	})
+	pt.addEntry(pr, true)
 	return nil, nil
 }
 
 // beginRun returns the speculation that a proposal's run is part of; it begins one if there is none. It must be called
 // with applyMu held.
 func (pt *partition) beginRun(pr *proposal) *speculation {
-	if s := pr.speculation; s != nil {
-		pt.rememberCommitted(s)
-		return s
+	s := pr.speculation
+	if s == nil {
+		pt.mu.Lock()
+		pt.shutGate(ranAhead)
+		pt.mu.Unlock()
+		pt.events.begin()
+		pt.log.speculations.BeginSpeculation(pt.p)
+		s = &speculation{savepoint: pt.log.ks.Savepoint(pt.p), replies: uncommittedReplies{}, open: true, running: true}
+		pr.speculation = s
+		pt.tap.Load().hold()
 	}
+	pt.rememberCommitted(s)
+	if !pr.readOnly {
+		pt.applyEarly(s)
+	}
+	pr.alone = pr.batches[0].alone()
+	size := pt.log.ks.PartitionSize(pt.p)
 	pt.mu.Lock()
-	pt.shutGate(ranAhead)
-	pt.mu.Unlock()
-	pt.events.begin()
-	pt.log.speculations.BeginSpeculation(pt.p)
-	alone := pr.batches[0].alone()
-	pr.speculation = &speculation{savepoint: pt.log.ks.Savepoint(pt.p), sizeBefore: pt.log.ks.PartitionSize(pt.p),
-		alone: alone, closed: alone, running: true}
-	pt.tap.Load().hold()
-	return pr.speculation
+	defer pt.mu.Unlock()
+	s.alone, s.sizeBefore = pr.alone, size
+	s.countEvictions(pr.batches)
+	return s
 }
 
 // yield has an open run of a transaction over several partitions wait for other nodes. Whoever needs what is committed
@@ -216,7 +226,8 @@ func (pt *partition) runBatches(pr *proposal, co *coordinator, e *wire.Entry, ke
 	defer pt.call.DB.Unlock()
 	for i := 0; i < len(pr.batches) || co != nil && co.extendGroup(pr, len(*kept)); i++ {
 		b := pr.batches[i]
-		if pt.answerKnown(b) || pt.answerDuplicate(b, done) { // not pr.batches: its parked batches may have been recycled
+		// Duplicates are not looked up in pr.batches, whose parked batches may have been recycled.
+		if b.repeated = pt.answerKnown(pr.speculation, b) || pt.answerDuplicate(b, done); b.repeated {
 			done = append(done, b)
 			continue
 		}
@@ -242,12 +253,12 @@ func (pt *partition) runBatches(pr *proposal, co *coordinator, e *wire.Entry, ke
 	return done
 }
 
-// answerKnown answers a batch that was applied before.
-func (pt *partition) answerKnown(b *batch) bool {
+// answerKnown answers a batch that has run before, in a committed entry or in the speculation.
+func (pt *partition) answerKnown(s *speculation, b *batch) bool {
 	if b.Seq == 0 {
 		return false
 	}
-	switch known, answer := pt.replies.look(b.Origin, b.Seq); known {
+	switch known, answer := pt.lookUpReply(s, b); known {
 	case alreadyApplied:
 		b.answer = append(b.answer[:0], answer...)
 		return true
@@ -256,6 +267,13 @@ func (pt *partition) answerKnown(b *batch) bool {
 		return true
 	}
 	return false
+}
+
+func (pt *partition) lookUpReply(s *speculation, b *batch) (verdict, []byte) {
+	if known, answer := s.replies.look(batchID{b.Origin, b.Seq}); known != fresh {
+		return known, answer
+	}
+	return pt.replies.look(b.Origin, b.Seq)
 }
 
 // same tells whether another batch is a copy of this one.
@@ -345,7 +363,9 @@ func (pt *partition) runTransaction(s *speculation, e *wire.Entry, b *batch, kep
 			return
 		}
 	}
-	pt.log.runBody(t, co, kept)
+	if !t.Broken {
+		pt.log.runBody(t, co, kept)
+	}
 	pt.holdMessages(b.exclusive)
 	if co != nil {
 		pt.mustRollBack = pt.mustRollBack || t.Err != nil || !co.end(b)
@@ -454,8 +474,13 @@ func (pt *partition) encode(pr *proposal, e *wire.Entry, part, kept []byte) {
 	b = binary.AppendUvarint(b, uint64(len(pr.batches)))
 	for _, d := range pr.batches {
 		b = binary.LittleEndian.AppendUint64(b, d.Origin)
-		b = binary.AppendUvarint(b, d.Seq)
-		b = pack.AppendBytes(b, d.answer[:min(len(d.answer), answerLimit(d.Seq, e)+1)]) // a longer one is not kept
+		seq, answer := d.Seq, d.answer[:min(len(d.answer), answerLimit(d.Seq, e)+1)] // a longer one is not kept
+		if d.repeated {
+			seq, answer = 0, nil
+		} else if len(answer) > answerLimit(seq, e) && isLost(seq, nil, 0) {
+			answer = nil
+		}
+		b = pack.AppendBytes(binary.AppendUvarint(b, seq), answer)
 	}
 	if large && cap(kept)-len(kept) >= len(b) {
 		pr.entry = slices.Insert(kept, 0, b...) // in place

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/cachedserver/cached/protocol/pack"
+	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/server/shard/wire"
 	"github.com/cachedserver/cached/server/store"
 )
@@ -19,21 +19,28 @@ import (
 //
 // An entry is committed without applyMu unless it is the last, so nobody waits for the script that follows.
 type speculation struct {
-	savepoint  *store.Snapshot // guarded by applyMu; nil: it was rolled back, or has ended
-	remembered int             // guarded by applyMu; how many of committed are in the reply cache
-	alone      bool            // it is a transaction over several partitions
-	written    writeSet        // of such a transaction
-	sizeBefore int64           // bytes of the partition at the savepoint
+	// These are guarded by applyMu.
+	savepoint  *store.Snapshot // nil: it was rolled back, or has ended
+	remembered int             // how many of committed are in the reply cache
+	replies    uncommittedReplies
+	entries    uint64  // len(committed) + len(runs)
+	effects    *[]byte // of the open run
+	hidden     int     // bytes of effects whose keys are in uncommitted
+
+	uncommitted keyTable // written with applyMu held; the first entry has position 1
 
 	// These are guarded by the partition's mu.
-	runs      []*proposal // that are not committed yet, in order
-	committed [][]byte    // the entries of the others
-	bytes     int         // of all entries
-	running   bool        // a run is executing
-	resumed   int64       // ms; when a cross-partition transaction last stopped waiting for another node
-	closed    bool        // no run may follow
-	failed    bool        // the entry of a run may be lost, or leadership is
-	ended     bool        // it is being rolled back or dropped
+	runs       []*proposal // that are not committed yet, in order
+	committed  []*proposal // the others
+	bytes      int         // of all entries, and of the evicted values that the savepoint retains
+	alone      bool        // its last run is a transaction over several partitions
+	sizeBefore int64       // bytes of the partition before that run
+	open       bool        // a run has begun and has made no entry yet
+	running    bool        // that run is executing, and not waiting for another partition
+	resumed    int64       // ms; when a cross-partition transaction last stopped waiting for another node
+	closed     bool        // no run may follow
+	failed     bool        // the entry of a run may be lost, or leadership is
+	ended      bool        // it is being rolled back or dropped
 }
 
 // A speculation takes no further run beyond these bounds. They bound the savepoint, and what a rollback has to redo.
@@ -42,28 +49,45 @@ const (
 	maxSpeculated = 1 << 20 // bytes of entries
 )
 
-// mayFollow tells whether a batch may be run on top of the runs in flight. It must be called with mu held.
-//
-// Where a round trip is short it is not worth while: those who wait for it share an entry.
+// mayFollow reports whether a batch may run on top of the entries in flight. It must be called with mu held.
 func (pt *partition) mayFollow(b *batch) bool {
 	s := pt.speculated.Load()
-	switch {
-	case s == nil || s.closed || s.failed || b.alone(),
-		len(pt.waitingReads) > 0, // further runs could keep them waiting for ever
-		slices.ContainsFunc(pt.inflight, func(pr *proposal) bool { return pr.speculation != s }):
+	if pt.shutFor != 0 && (s == nil || s.closed || s.failed || len(pt.waitingReads) > 0) { // further runs could starve these reads
 		return false
 	}
-	return !s.repeats(b) && pt.log.groupCommit.isFar()
+	return !slices.ContainsFunc(pt.inflight, func(pr *proposal) bool {
+		if pr.speculation != nil {
+			return pr.speculation != s
+		}
+		// The commit of a plain entry may already be waiting for applyMu, so no slow script may take it first.
+		return b.slow() || !pt.mayApplyEarly(pr)
+	})
 }
 
-// repeats tells whether a run in flight has a copy of a batch, or one that takes its place in the reply cache. The
-// cache does not know of these yet. It must be called with mu held.
-func (s *speculation) repeats(b *batch) bool {
-	return b.Seq != 0 && slices.ContainsFunc(s.runs, func(pr *proposal) bool {
-		return slices.ContainsFunc(pr.batches, func(other *batch) bool {
-			return other.Origin == b.Origin && other.Seq >= b.Seq && (other.Seq-b.Seq)%replyCacheSize == 0
-		})
-	})
+// hide marks keys as changed by the next entry. It must be called with applyMu held.
+func (s *speculation) hide(keys keySet) { s.uncommitted.mark(keys, s.entries+1, 0, maxUncommittedKeys) }
+
+// hideEffects hides the keys of the open run's new effects. It must be called with applyMu held.
+func (pt *partition) hideEffects(s *speculation) {
+	keys, effects := &pt.changed, (*s.effects)[s.hidden:]
+	defer keys.reset()
+	if s.alone { // an older coordinator publishes before it commits
+		keys.all = pt.mustRollBack || pt.log.cluster.Feature() < meta.FeatureRelease6
+	} else {
+		keys.all = len(effects) > maxEntry
+	}
+	keys.addEffects(pt.log.o.Table, effects)
+	s.hidden = len(*s.effects)
+	s.hide(*keys)
+}
+
+// countEvictions must be called with the partition's mu held.
+func (s *speculation) countEvictions(list []*batch) {
+	for _, b := range list {
+		if b.evict != nil {
+			s.bytes += int(b.evict.Bytes)
+		}
+	}
 }
 
 // setRunning notes that a run begins or ends. The gate moves, and stays shut: what was read meanwhile is dropped.
@@ -73,17 +97,22 @@ func (pt *partition) setRunning(s *speculation, running bool) {
 	pt.gate.Add(2)
 }
 
-// addRun ends a run whose entry is made. It must be called with applyMu held.
-func (pt *partition) addRun(pr *proposal) {
+// addEntry adds an entry whose changes the keyspace has to its speculation. It must be called with applyMu held.
+func (pt *partition) addEntry(pr *proposal, endsRun bool) {
 	s := pr.speculation
+	s.entries++
 	pt.events.endRun()
 	pt.log.speculations.EndRun(pt.p)
 	pt.mu.Lock()
 	defer pt.mu.Unlock()
 	s.runs, s.bytes = append(s.runs, pr), s.bytes+len(pr.entry)
 	// A key's mark depends on the key as its entry has left it, so no run follows where keys have marks.
-	s.closed = s.closed || pt.marked || len(s.runs)+len(s.committed) >= maxRuns || s.bytes >= maxSpeculated
-	pt.setRunning(s, false)
+	s.closed = s.closed || pt.marked.Load() || s.entries >= maxRuns || s.bytes >= maxSpeculated
+	s.failed = s.failed || pr.mustRollBack
+	if endsRun {
+		s.open = false
+		pt.setRunning(s, false)
+	}
 	pt.speculated.Store(s)
 }
 
@@ -91,6 +120,7 @@ func (pt *partition) addRun(pr *proposal) {
 // has seen the runs in flight is answered with the last of them. It must be called with applyMu held.
 func (pt *partition) endUnchanged(s *speculation, done []*batch, err error) ([]*batch, error) {
 	pt.mu.Lock()
+	s.open = false
 	pt.setRunning(s, false)
 	inFlight := len(s.runs)
 	switch {
@@ -100,7 +130,13 @@ func (pt *partition) endUnchanged(s *speculation, done []*batch, err error) ([]*
 		err = errNotLogged
 	case err == nil:
 		last := s.runs[inFlight-1]
-		last.unchanged, done = append(last.unchanged, done...), nil
+		done = slices.DeleteFunc(done, func(b *batch) bool {
+			held := !s.sawOnlyCommitted(b)
+			if held {
+				last.unchanged = append(last.unchanged, b)
+			}
+			return held
+		})
 	}
 	pt.mu.Unlock()
 	if inFlight == 0 {
@@ -110,6 +146,16 @@ func (pt *partition) endUnchanged(s *speculation, done []*batch, err error) ([]*
 		pt.openGate(ranAhead) // with applyMu held: a partition that is dropped then begins with an open one
 	}
 	return done, err
+}
+
+// sawOnlyCommitted reports whether b is a transaction that can have seen no uncommitted change. It must be called
+// with the partition's mu held.
+func (s *speculation) sawOnlyCommitted(b *batch) bool {
+	if b.exclusive == nil || b.alone() || b.repeated {
+		return false
+	}
+	t := b.exclusive.batch
+	return !t.All && len(t.Guards) == 0 && s.uncommitted.latest(keySetOf(t.Keys...)) <= uint64(len(s.committed))
 }
 
 // awaits tells whether an entry is that of the oldest run in flight. It must be called with mu held.
@@ -135,12 +181,12 @@ func (pt *partition) commitRun(e *wire.Entry) bool {
 	if s.ended || !pt.awaits(s, e) {
 		return false
 	}
-	if len(s.runs) == 1 && !s.running {
+	if len(s.runs) == 1 && !s.open {
 		s.closed = true // so applyMu will be free
 		return false
 	}
 	pt.log.speculations.CommitRun(pt.p) // with mu held, so that the speculation cannot end first
-	s.committed = append(s.committed, s.runs[0].entry)
+	s.committed = append(s.committed, s.runs[0])
 	s.runs = slices.Delete(s.runs, 0, 1)
 	return true
 }
@@ -150,9 +196,8 @@ func (pt *partition) rememberCommitted(s *speculation) {
 	pt.mu.Lock()
 	list := s.committed[s.remembered:]
 	pt.mu.Unlock()
-	for _, raw := range list {
-		e := pt.ownEntry(raw)
-		pt.remember(&e, &pack.Reader{Rest: e.Body})
+	for _, pr := range list {
+		pt.rememberRun(pr)
 	}
 	s.remembered += len(list)
 }

@@ -1,7 +1,6 @@
 package shard
 
 import (
-	"cmp"
 	"encoding/binary"
 	"math"
 	"slices"
@@ -116,7 +115,7 @@ func (l *Log) checkRead(b *batch) {
 		return
 	}
 	now := h.version()
-	c.conflict = now != c.version && h.changedAfter(c.version, cmp.Or(keysOfBatch(l.o.Table, b), &everyKey))
+	c.conflict = now != c.version && h.changedAfter(c.version, b.readKeys(l.o.Table))
 	c.version, c.checked = now, true
 }
 

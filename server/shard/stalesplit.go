@@ -29,12 +29,9 @@ func (l *Log) completeUntil(partitions []int) time.Duration {
 // acceptsStaleSplit reports whether a finished read of keys in several local replicas may be
 // returned. complete is the result of completeUntil from before the read.
 func (l *Log) acceptsStaleSplit(partitions []int, keys [][]byte, age command.Age, complete time.Duration) bool {
-	var filter keyFilter
-	for _, key := range keys {
-		filter.addKey(key)
-	}
+	read := keySetOf(keys...)
 	for _, p := range partitions {
-		last, changed := l.parts[p].history.changedSince(complete, &filter)
+		last, changed := l.parts[p].history.changedSince(complete, read)
 		if !changed {
 			continue
 		}

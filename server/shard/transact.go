@@ -1,6 +1,7 @@
 package shard
 
 import (
+	"bytes"
 	"encoding/binary"
 	"errors"
 	"slices"
@@ -161,21 +162,13 @@ func (l *Log) transact(t *engine.Batch, p int, others []int) {
 		return
 	}
 	mark, maybe := t.Out.Mark(), false
-	defer func() {
-		if t.Seq != 0 {
-			l.parts[p].transactions.release(t.Seq &^ transactionSeq)
-		}
-	}()
-	tries := 0
-	for end := time.Now().Add(l.timeout()); ; time.Sleep(retryEvery) {
-		if t.Seq == 0 {
-			if t.Origin, t.Seq = l.origin, l.parts[p].transactions.turn(); t.Seq == 0 {
-				if time.Now().After(end) || l.closed.Load() {
-					break
-				}
-				continue // as many are in flight as the reply cache holds
-			}
-		}
+	end, numbers := time.Now().Add(l.timeout()), &l.parts[p].transactions
+	if seq := numbers.await(end, l.quit); seq != 0 {
+		t.Origin, t.Seq = l.origin, seq|l.transactionBits()
+		defer numbers.pass(seq)
+	}
+	defer func() { t.Uncertain = maybe }()
+	for tries := 0; t.Seq != 0; time.Sleep(retryEvery) {
 		t.Out.Truncate(mark)
 		t.Broken, t.Elsewhere, t.Cut = false, false, false
 		var err error
@@ -186,7 +179,9 @@ func (l *Log) transact(t *engine.Batch, p int, others []int) {
 			err = l.transactThere(t, p, end)
 		}
 		if err == nil {
-			if t.Err != nil { // a participant can refuse after the body has replied
+			reply, _ := t.Out.Since(mark)
+			maybe = maybe || bytes.HasPrefix(reply, textUnknown) // from the reply cache
+			if t.Err != nil {                                    // a participant can refuse after the body has replied
 				t.Out.Truncate(mark)
 			}
 			return
@@ -313,12 +308,14 @@ func (l *Log) transactHere(t *engine.Batch, p int, others []int) error {
 		if co.missing < 0 {
 			return err
 		}
+		t.LockLazily = false
 		if t.Wide || turn == mostTurns-2 { // the last run cannot miss a partition
 			others = l.allExcept(p)
 			continue
 		}
 		others = append(slices.Clone(others), co.missing) // it was run in vain, since that was taken
 		slices.Sort(others)
+		others = slices.Compact(others)
 	}
 	t.Err = errLocked
 	return nil
@@ -331,11 +328,9 @@ func (l *Log) transactHere(t *engine.Batch, p int, others []int) error {
 func (l *Log) takeTurn(p int, x *exclusiveRun) error {
 	pt, t := &l.parts[p], x.batch
 	l.engine.PlanQuotas(t, p)
-	x.void = slices.ContainsFunc(t.Guards, func(g engine.Guard) bool { return g.Home != l.origin || g.Term != pt.guardTerm() })
+	x.void = pt.anyVoid(t.Guards)
 	done := make(chan error, 1)
 	b := newBatch()
-	came := make(chan *proposal, 1)
-	x.myTurn = came
 	b.p, b.Count, b.exclusive, b.Flags = p, 1, x, wire.FlagWrites|wire.FlagSpeculate
 	b.deadline = nowMs() + l.timeout().Milliseconds()
 	if b.Origin, b.Seq = t.Origin, t.Seq; t.Needs > 0 && !x.void {
@@ -343,14 +338,8 @@ func (l *Log) takeTurn(p int, x *exclusiveRun) error {
 	}
 	b.done = func(_ *batch, err error) { done <- err }
 	pt.enqueue(b, true)
-	var late <-chan time.Time
-	if len(came) == 0 { // otherwise the run starts immediately, and awaitTurn starts the next round
-		l.groupCommit.soon()
-		if x.participant != nil {
-			late = time.After(x.participant.patience())
-		}
-	}
-	err := pt.awaitTurn(b, came, done, late)
+	l.groupCommit.start()
+	err := pt.await(b, done)
 	switch {
 	case t.OverBudget != nil:
 		return t.OverBudget
@@ -367,27 +356,28 @@ func (l *Log) takeTurn(p int, x *exclusiveRun) error {
 	return err
 }
 
-// awaitTurn waits until a batch is done, and has this goroutine run it when its turn has come. One that still
-// waits when it is late is taken out of the queue.
-func (pt *partition) awaitTurn(b *batch, came <-chan *proposal, done <-chan error, late <-chan time.Time) error {
+// await waits until a transaction is done. A participant that does not get its turn in time leaves the queue.
+func (pt *partition) await(b *batch, done <-chan error) error {
+	x := b.exclusive.participant
+	if x == nil {
+		return <-done
+	}
+	late := time.NewTimer(x.patience())
+	defer late.Stop()
 	for {
 		select {
-		case pr := <-came:
-			pt.speculate(pr)
-			pt.work()
-			pt.log.groupCommit.start() // what came meanwhile was left to whoever works on the queue
-			return <-done
 		case err := <-done:
 			return err
-		case <-late:
-			if x := b.exclusive.participant; x.waitsOn(pt) {
-				late = time.After(x.patience())
-				continue
-			}
-			if pt.cancelAdmission(b) || len(pt.drain(func(other *batch) bool { return other == b })) > 0 {
-				return errNotLogged
-			}
-			late = time.After(atOnceWithin) // the batch may be between admission and the queue
+		case <-late.C:
+		}
+		switch {
+		case x.started.Load():
+		case x.waitsOn(pt):
+			late.Reset(x.patience())
+		case pt.cancelAdmission(b) || len(pt.drain(func(other *batch) bool { return other == b })) > 0:
+			return errNotLogged
+		default:
+			late.Reset(atOnceWithin) // the batch may be between admission and the queue
 		}
 	}
 }
@@ -414,6 +404,9 @@ func (l *Log) transactThere(t *engine.Batch, p int, till time.Time) error {
 		return cluster.ErrUnknown
 	case answer[0] == endMoved:
 		return whyNotLogged(answer[1:], 0)
+	case answer[0] == endNeedsScripts:
+		t.SendScripts = true
+		return l.transactThere(t, p, till)
 	}
 	t.Elsewhere = true
 	t.Out.Raw(answer[1:])
@@ -461,6 +454,8 @@ func (l *Log) serveTransact(_ cluster.NodeID, body []byte, reply func([]byte)) {
 		switch {
 		case err == nil:
 			reply(slices.Insert(answer, 0, endDone))
+		case errors.Is(err, ErrNeedsScripts):
+			reply([]byte{endNeedsScripts})
 		case errors.Is(err, errHeld) && l.cluster.Feature() >= meta.FeatureRelease6:
 			reply([]byte{endMoved, endHeld})
 		case errors.Is(err, errNotLogged), errors.Is(err, errDown):

@@ -34,7 +34,7 @@ package shard
 //	twophase_group.go     commits several transactions together
 //	twophase_prefetch.go  answers a script's reads from copies of its small declared keys
 //	twophase_deletes.go   defers and batches deletes
-//	twophase_writeset.go  lets reads of unchanged keys pass a locked partition's gate
+//	twophase_pause.go     lets reads of unchanged keys pass a locked partition's gate
 //
 // The protocol is part of this package because it shares the queue, the gate and the savepoint of a
 // partition with other writes. Package multikey splits a command such as RENAME into calls that each

@@ -37,7 +37,7 @@ type coordinator struct {
 
 	transfers *transfer.Set // of the transaction that is running; nil until all members support them
 
-	homeWrites keyHashes // the keys that the planned calls may change in the home
+	homeWrites keySet // the keys that the planned calls may change in the home
 	written    writtenPartitions
 
 	localGroup
@@ -49,7 +49,8 @@ type heldPartition struct {
 	ended bool // its run has ended, and any changes are prepared
 	free  bool // it had no changes and is unlocked again
 
-	local *participant // nil if another node leads it
+	waiters bool         // its local run has blocked clients to serve
+	local   *participant // nil if another node leads it
 
 	prefetched prefetchedKeys
 	deletes    deferredDeletes
@@ -70,9 +71,12 @@ func (l *Log) coordinate(x *exclusiveRun, home int, others []int) *coordinator {
 			mine = append(mine, g)
 		}
 	}
-	t.Guards, t.Remote = mine, co.run
+	t.Guards, t.Remote, t.NextRemoteStep = mine, co.run, co.serveWaiters
 	if co.local = l.leadsAll(others); !co.local {
 		co.plan()
+	}
+	if t.LockLazily {
+		co.others, co.guards = nil, nil
 	}
 	t.RemoteMemory, t.Attempt.OnShortage = 0, co.onShortage()
 	if l.mayFindKeys(t) {

@@ -44,10 +44,10 @@ func (l *Log) homeOf(t *engine.Batch, list []int) (home int, leave func()) {
 	contended := l.contendedTill.Load() > nowMs()
 	if common, ok := l.commonHome(list); ok && (t.Queue == nil || common <= shared) {
 		// Scripts with undeclared keys lock out of order, so they would abort each other with different homes.
-		if len(t.Guards) == 0 && (contended && len(list) > 1 || l.findsKeys(t)) {
+		if contended && len(list) > 1 || l.findsKeys(t) {
 			home = common
 		}
-	} else if contended && t.Queue != nil && len(t.Guards) == 0 && l.leader(shared) != "" && l.cluster.Feature() >= meta.FeatureRelease4 {
+	} else if contended && (t.Queue != nil || t.LockLazily) && len(t.Guards) == 0 && l.leader(shared) != "" && l.cluster.Feature() >= meta.FeatureRelease4 {
 		home = shared
 	}
 	return home, func() { l.spanning.Add(-1) }
@@ -90,7 +90,7 @@ func (co *coordinator) lead(group []*batch) {
 	}
 	pt := &co.log.parts[co.id.Home]
 	known := func(b *batch) bool {
-		was, _ := pt.replies.look(b.Origin, b.Seq)
+		was, _ := pt.lookUpReply(co.turn.open.speculation, b)
 		return b.Seq != 0 && was != fresh
 	}
 	planned, others := map[int][]plannedCall{}, map[int]bool{}
@@ -107,7 +107,7 @@ func (co *coordinator) lead(group []*batch) {
 			others[p] = true
 		}
 		if x.coordinator != co {
-			co.homeWrites = append(co.homeWrites, x.coordinator.homeWrites...)
+			co.homeWrites.hashes = append(co.homeWrites.hashes, x.coordinator.homeWrites.hashes...)
 			for _, p := range x.coordinator.written.list {
 				co.written.add(p)
 			}

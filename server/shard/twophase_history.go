@@ -17,58 +17,42 @@ type txHistory struct {
 	base  uint64
 	count atomic.Uint64 // written with mu held
 
-	mu     sync.Mutex
-	recent [txHistorySize]txRecord // guarded by mu; a ring
-}
-
-type txRecord struct {
-	keys *keyFilter
-	at   time.Duration // by Cluster.Now
+	mu    sync.Mutex
+	keys  keyTable                     // guarded by mu; the position of a transaction is its count
+	times [txHistorySize]time.Duration // guarded by mu; a ring, by Cluster.Now
 }
 
 // recordTx adds a committed transaction that changes keys to the replica's history.
-func (pt *partition) recordTx(keys *keyFilter) {
+func (pt *partition) recordTx(keys keySet) {
 	h, now := &pt.history, pt.log.cluster.Now()
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.recent[h.count.Load()%txHistorySize] = txRecord{keys, now}
-	h.count.Add(1)
+	n := h.count.Add(1)
+	h.times[n%txHistorySize] = now
+	h.keys.mark(keys, n, n-min(n, txHistorySize), maxHistoryKeys)
 }
 
 // version returns a number that changes with every transaction.
 func (h *txHistory) version() uint64 { return h.base + h.count.Load() }
 
 // changedAfter reports whether a transaction after the given version may have changed one of the keys.
-func (h *txHistory) changedAfter(version uint64, keys *keyFilter) bool {
+func (h *txHistory) changedAfter(version uint64, keys keySet) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	count := h.count.Load()
 	newer := min(h.base+count-version, count)
-	if newer > txHistorySize {
-		return true
-	}
-	for i := count - newer; i < count; i++ {
-		if h.recent[i%txHistorySize].keys.overlaps(keys) {
-			return true
-		}
-	}
-	return false
+	return newer > txHistorySize || h.keys.latest(keys) > count-newer
 }
 
 // changedSince reports whether a transaction at or after the given time may have changed one of the
 // keys. If so, it also returns a time after which none has.
-func (h *txHistory) changedSince(since time.Duration, keys *keyFilter) (last time.Duration, changed bool) {
+func (h *txHistory) changedSince(since time.Duration, keys keySet) (last time.Duration, changed bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	count := h.count.Load()
-	for back := uint64(1); back <= count; back++ {
-		r := h.recent[(count-back)%txHistorySize]
-		if r.at < since {
-			break
-		}
-		if back == txHistorySize || r.keys.overlaps(keys) {
-			return r.at, true
-		}
+	n, count := h.keys.latest(keys), h.count.Load()
+	if count >= txHistorySize { // the oldest time in the ring stands for all earlier transactions
+		n = max(n, count-txHistorySize+1)
 	}
-	return 0, false
+	last = h.times[n%txHistorySize]
+	return last, n > 0 && last >= since
 }

@@ -89,6 +89,7 @@ func (co *coordinator) inProcess(h *heldPartition, writes bool, run func(*engine
 	run(x.idle.tx)
 	pr.part.pause(pr.speculation)
 	co.setUsage(h, x.idle.tx.Memory())
+	h.waiters = x.idle.tx.HasWaiters()
 	return !co.failed()
 }
 

@@ -4,12 +4,19 @@ import (
 	"slices"
 
 	"github.com/cachedserver/cached/cluster/meta"
+	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/shard/wire"
 )
 
 // In-process transactions are grouped without a plan, because their calls take no round trips. When one
 // has run, its coordinator takes the next from the home's queue and runs it under the locks that it
 // already holds. The group then commits or aborts like those of twophase_group.go.
+
+// These limits bound the time for which a group holds its locks, and the work that an abort wastes.
+const (
+	maxLocalGroup      = 256     // transactions
+	maxLocalGroupBytes = 1 << 20 // of effects and undo records
+)
 
 // localGroup is a coordinator's state for in-process transactions.
 type localGroup struct {
@@ -39,26 +46,27 @@ func (b *batch) groupsLocally() bool {
 		return false
 	}
 	t := x.batch
-	return x.coordinator.local && !x.coordinator.guarded && !t.Wide && (!t.MayRunLong || t.WasBrief)
+	return x.coordinator.local && !t.Wide && !b.slow()
 }
 
 // extendGroup moves the next transaction from the queue to the group that pr runs, and reports whether
 // there was one. effects is the size of the group's effects in the home.
 func (co *coordinator) extendGroup(pr *proposal, effects int) bool {
 	pt, first := pr.part, pr.batches[0]
-	if !co.ran || co.closed || co.failed() || pt.mustRollBack || pr.readOnly || len(pr.batches) == maxTogether || !first.groupsLocally() {
+	if !co.ran || co.closed || co.failed() || pt.mustRollBack || pr.readOnly || len(pr.batches) == maxLocalGroup || !first.groupsLocally() {
 		return false
 	}
-	room := int64(maxTogetherBytes - effects)
+	if !co.serveWaiters() {
+		return false
+	}
+	room := int64(maxLocalGroupBytes - effects)
 	for _, h := range co.held {
-		if h.local == nil {
-			return false
+		room, h.deletes.listed = room-h.memory, nil                      // a listed key may have expired for the next transaction
+		if co.turn.batch.Needs == 0 && !co.log.sameReplicas(pt.p, h.p) { // it was locked without checking its memory
+			room = min(room, 0)
 		}
-		room, h.deletes.listed = room-h.memory, nil // a listed key may have expired for the next transaction
 	}
-	if co.turn.batch.Needs == 0 { // the partitions were locked without checking their memory
-		room = min(room, 0)
-	}
+	room = min(room, maxTogetherBytes)
 	pt.mu.Lock()
 	defer pt.mu.Unlock()
 	i := slices.IndexFunc(pt.queued, func(b *batch) bool {
@@ -72,9 +80,37 @@ func (co *coordinator) extendGroup(pr *proposal, effects int) bool {
 	pt.count(-1, -b.Size())
 	pr.batches = append(pr.batches, b)
 	x, lead := b.exclusive, co.turn.batch
-	co.group, co.others = pr.batches, x.coordinator.others
-	x.coordinator, x.batch.Remote = co, lead.Remote
+	co.group, co.others, co.guards = pr.batches, x.coordinator.others, x.coordinator.guards
+	x.coordinator, x.batch.Remote, x.batch.NextRemoteStep = co, lead.Remote, lead.NextRemoteStep
 	x.grouped, co.turn.grouped = true, true
+	return true
+}
+
+// serveWaiters serves the clients that are blocked in the other partitions, so that the next command cannot take
+// their elements. It returns false if the transaction has failed or has a remote participant.
+func (co *coordinator) serveWaiters() bool {
+	return !co.failed() && !slices.ContainsFunc(co.held, func(h *heldPartition) bool {
+		return h.local == nil || h.waiters && !co.inProcess(h, true, (*engine.Tx).ServeWaiters)
+	})
+}
+
+// checkGuards sets Broken in a later member of a group if a key that it watches outside the home has changed.
+// It returns false if the group must abort.
+func (co *coordinator) checkGuards() bool {
+	for i, guards := range co.guards {
+		if len(guards) == 0 || co.batch.Broken {
+			continue
+		}
+		h := co.heldAs(co.others[i])
+		if h.local == nil {
+			co.err = errNotLogged
+			return false
+		}
+		check := func(tx *engine.Tx) { co.batch.Broken = co.log.parts[h.p].anyVoid(guards) || !tx.Intact(guards) }
+		if !co.inProcess(h, false, check) {
+			return false
+		}
+	}
 	return true
 }
 
@@ -96,13 +132,19 @@ func (co *coordinator) begin(b *batch) bool {
 	co.now = co.turn.open.part.now()
 	co.turn.advanceTime(co.now)
 	co.batch.Now, co.ran = co.now, true
-	return true
+	return co.first(b) || co.checkGuards()
 }
 
 // end completes the transaction in b, and reports whether it can commit. A local group prepares later.
 func (co *coordinator) end(b *batch) bool {
+	if co.local && co.batch.Broken && !co.first(b) { // it has changed nothing, so the group continues
+		co.batch = co.turn.batch
+		return true
+	}
 	if co.transfers.Pending() || co.batch.Attempt.Unwound() {
-		co.abortForRetry()
+		if co.renewGuards(b.exclusive); !co.failed() {
+			co.err = errNotLogged
+		}
 		return false
 	}
 	if err := co.transfers.Aborted(); err != "" && !co.failed() {
@@ -110,6 +152,7 @@ func (co *coordinator) end(b *batch) bool {
 		return false
 	}
 	if co.local {
+		co.renewGuards(b.exclusive) // a later member may abort the group
 		return !co.batch.Cut && co.sendDeferred()
 	}
 	return !co.last(b) || co.prepare()

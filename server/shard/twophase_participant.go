@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/cachedserver/cached/cluster"
@@ -26,6 +27,8 @@ type participant struct {
 	batch engine.Batch
 	what  wire.TxOp // of the first message
 	began time.Time
+
+	started atomic.Bool // it has got its turn
 
 	request  txRequest          // the current message
 	requests chan txRequest     // the later messages
@@ -220,6 +223,7 @@ func (x *participant) reply(s wire.TxStatus, rest []byte) {
 
 // body runs calls as they arrive, until the coordinator requests the prepare.
 func (x *participant) body(tx *engine.Tx) {
+	x.started.Store(true)
 	for {
 		if x.request.what&wire.TxCalls == 0 {
 			x.request.body = pack.Reader{}
@@ -253,8 +257,8 @@ func (x *participant) runCalls(tx *engine.Tx, calls *pack.Reader) []byte {
 		switch call := wire.ReadTxCall(calls); {
 		case calls.Bad:
 			return nil
-		case call.Flags&wire.CallBlockReads != 0:
-			x.turn.blockReads()
+		case call.Flags&wire.CallBlockReads != 0: // a coordinator of release 0.3 publishes messages before it commits
+			x.turn.open.speculation.hide(everyKey)
 		case call.Flags&wire.CallStayLocked != 0:
 			x.staysLocked = true
 		case call.Flags&wire.CallUsage != 0:

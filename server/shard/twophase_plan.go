@@ -69,8 +69,7 @@ func (co *coordinator) plan() {
 // changes is unlocked immediately. A client could otherwise write there after the transaction, and then
 // read the home as it was before the transaction.
 func (co *coordinator) hidePlannedWrites() {
-	pr := co.turn.open
-	pr.part.addToWriteSet(&pr.speculation.written, co.homeWrites, false)
+	co.turn.open.speculation.hide(co.homeWrites)
 }
 
 // readPlanned decodes the results of the calls that were sent ahead to a partition.

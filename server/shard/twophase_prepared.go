@@ -36,8 +36,8 @@ type txState struct {
 // preparedTx is a transaction that is prepared here. Its effects are applied when it commits.
 type preparedTx struct {
 	id    wire.TxID
-	entry []byte     // the prepare entry
-	keys  *keyFilter // that its effects may change
+	entry []byte // the prepare entry
+	keys  keySet // sorted; the keys that its effects may change
 
 	served    []*batch     // guarded by applyMu; this leader's blocking calls that it has served
 	since     int64        // ms; when this node learned of it
@@ -54,6 +54,20 @@ func termOf(e *wire.Entry, d *pack.Reader) (id wire.TxID, term uint64) {
 		term = d.Uvarint()
 	}
 	return id, term
+}
+
+// answersOf returns a reader at the answers of an entry that has effects.
+func answersOf(e *wire.Entry) pack.Reader {
+	d := pack.Reader{Rest: e.Body}
+	if e.Kind != wire.KindEffects {
+		termOf(e, &d)
+	}
+	if e.Kind == wire.KindDecide {
+		for n := d.Uvarint(); n > 0 && !d.Bad; n-- {
+			d.Uvarint()
+		}
+	}
+	return d
 }
 
 // isVoid reports whether an entry must be ignored, because its transaction locked the partition in another
@@ -103,9 +117,11 @@ func (pt *partition) noteDecided(e *wire.Entry, d *pack.Reader) {
 }
 
 // keysAfterAnswers returns the keys changed by an entry's effects. d is at the answers that precede them.
-func (pt *partition) keysAfterAnswers(d pack.Reader) *keyFilter {
-	eachAnswer(&d, func(uint64, uint64, []byte) {})
-	return keysOfEffects(pt.log.o.Table, d.Rest)
+func (pt *partition) keysAfterAnswers(d pack.Reader) (keys keySet) {
+	keys.addLoggedEffects(pt.log.o.Table, d)
+	slices.Sort(keys.hashes)
+	keys.hashes = slices.Compact(keys.hashes)
+	return keys
 }
 
 // finishes returns the prepared transaction that an entry finishes, or nil if there is none.
@@ -136,6 +152,8 @@ func (pt *partition) finish(x *preparedTx, committed bool) error {
 		pt.markEffects(&was, d)
 		if pt.leads.Load() { // otherwise the new leader publishes them
 			pt.releaseEvents(allRuns)
+		} else {
+			pt.releaseEvents(len(ahead.committed))
 		}
 		pt.dropSpeculation(ahead)
 	case committed:

@@ -31,9 +31,9 @@ func (l *Log) closeTransfers(s *transfer.Set) {
 	}
 }
 
-// abortForRetry fails an attempt that needs a transfer or more memory. The attempt's own writes have broken the
-// guards of the keys that they changed, so it renews all guards while it still holds their partitions.
-func (co *coordinator) abortForRetry() {
+// renewGuards prepares the guards of the current transaction for another attempt, because its own writes may have
+// broken them.
+func (co *coordinator) renewGuards(x *exclusiveRun) {
 	renewed := co.log.renewedGuards(co.batch.Guards) // those of the home
 	for i, guards := range co.guards {
 		if len(guards) == 0 {
@@ -49,7 +49,7 @@ func (co *coordinator) abortForRetry() {
 		}
 	}
 	if !co.failed() {
-		co.turn.renewed, co.err = renewed, errNotLogged
+		x.renewed = renewed
 	}
 }
 

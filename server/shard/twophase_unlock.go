@@ -78,7 +78,7 @@ func (pt *partition) hideUnapplied() {
 	pt.mu.Lock()
 	defer pt.mu.Unlock()
 	for _, pr := range pt.inflight {
-		if pr.speculation != nil && pr.speculation.alone {
+		if pr.alone {
 			pr.hides = true
 			pt.shutGate(unapplied)
 		}

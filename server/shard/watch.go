@@ -40,22 +40,22 @@ func (l *Log) Watch(db *store.DB, now int64, key []byte) (engine.Guard, error) {
 // watch guards a key of a partition that this node leads, and calls done once; with nil if it could not. While the
 // key has an uncommitted change it waits as a read does.
 func (pt *partition) watch(db *store.DB, key []byte, done func(*engine.Guard)) {
-	keys := filterOf(key)
+	keys := keySetOf(key)
 	if g := pt.watchNow(db, key, keys); g != nil {
 		done(g)
 		return
 	}
 	key = slices.Clone(key)
-	pt.behindRuns(keys, func() { done(pt.watchNow(db, key, keys)) })
+	pt.behindRuns(keys, true, func() { done(pt.watchNow(db, key, keys)) })
 }
 
 // guardTerm identifies this node's leadership. It includes the epoch, because terms start again in a new one.
 func (pt *partition) guardTerm() uint64 { return pt.log.cluster.Epoch(pt.p)<<40 + pt.leadTerm() }
 
 // watchNow is watch that does not wait.
-func (pt *partition) watchNow(db *store.DB, key []byte, keys *keyFilter) *engine.Guard {
+func (pt *partition) watchNow(db *store.DB, key []byte, keys keySet) *engine.Guard {
 	l := pt.log
-	gate, admitted := pt.admitKeys(keys)
+	gate, admitted := pt.admitKeys(keys, true)
 	term := pt.guardTerm()
 	if !pt.leads.Load() || !admitted || !l.cluster.Readable(pt.p) {
 		return nil
@@ -113,4 +113,9 @@ func (l *Log) Unwatch(list []engine.Guard) {
 		}
 	}
 	l.engine.Unwatch(n)
+}
+
+// anyVoid reports whether one of the guards was taken under another leadership.
+func (pt *partition) anyVoid(guards []engine.Guard) bool {
+	return slices.ContainsFunc(guards, func(g engine.Guard) bool { return g.Home != pt.log.origin || g.Term != pt.guardTerm() })
 }

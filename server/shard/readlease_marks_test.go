@@ -43,14 +43,14 @@ func TestEntriesMarkTheKeysThatTheyMayChange(t *testing.T) {
 		"a change of time":    {wire.KindRetime, []byte{2}, true, true},
 		"a new list of peers": {wire.KindMirrors, []byte{mirrorsAre, 0}, true, true},
 	} {
-		l, marks := &Log{o: Options{Table: table}, parts: make([]partition, 1)}, new(pendingKeys)
+		l, marks := &Log{o: Options{Table: table}, parts: make([]partition, 1)}, new(leaseState)
 		l.parts[0].follower.pending.Store(marks)
 		e := wire.Entry{Version: 3, Kind: c.kind, Now: 1234}
 		l.Stored(0, 7, append(e.AppendHead(nil), c.body...))
 		if a, b := marks.changes([]byte("a"), 6), marks.changes([]byte("b"), 6); a != c.a || b != c.b {
 			t.Errorf("%s: marks %v and %v, want %v and %v", name, a, b, c.a, c.b)
 		}
-		if marks.changes([]byte("a"), 7) || marks.last.Load() != 7 || marks.latest.Load() != 1234 {
+		if marks.changes([]byte("a"), 7) || marks.uncommitted.last.Load() != 7 || marks.latest.Load() != 1234 {
 			t.Errorf("%s: a mark outlasts the entry, or its index or time is missing", name)
 		}
 	}

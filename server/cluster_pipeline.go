@@ -1,0 +1,210 @@
+package server
+
+import (
+	"github.com/cachedserver/cached/cluster/meta"
+	"github.com/cachedserver/cached/protocol"
+	"github.com/cachedserver/cached/server/command"
+	"github.com/cachedserver/cached/server/network"
+)
+
+// A session collects the scripts and transactions that arrive together, and the data commands between them, in one
+// batch. The leader runs them in order, and they share a commit. Because they commit or roll back together, no step
+// can take effect before an earlier one, even if they use different partitions.
+//
+// This file collects the steps and writes their replies. cluster_pipeline_run.go runs them.
+
+const (
+	maxPipelineSteps = 256
+	maxPipelineBytes = 128 << 10 // of arguments
+	// pipelineLookahead is the number of commands within which the next script or transaction must begin.
+	pipelineLookahead = 32
+)
+
+// pipeline is a batch of one session's commands.
+type pipeline struct {
+	session clusterSession
+	steps   []pipelineStep
+	bytes   int
+	ahead   int             // commands before the next script or transaction, if one has been seen
+	early   protocol.Writer // the replies that were known immediately, such as QUEUED
+}
+
+// pipelineStep is a script, a data command or an EXEC.
+type pipelineStep struct {
+	queued
+	tx   *transaction // of an EXEC
+	keys [][]byte
+
+	earlyEnd int // length of pipeline.early when the step arrived
+	reply    []byte
+	failure  string // the error code to count, or ""
+}
+
+// calls returns the commands that the step runs.
+func (st *pipelineStep) calls() []queued {
+	if st.tx != nil {
+		return st.tx.queue
+	}
+	return []queued{st.queued}
+}
+
+func runsScript(cmd *command.Command) bool {
+	return cmd.Group == "scripting" && cmd.Is(command.NoMandatoryKeys)
+}
+
+func (m *clusterMode) beginPipeline(s *session, l *execContext, cmd *command.Command, args [][]byte) bool {
+	if len(l.following) == 0 || !m.session(s).mayPipeline(l) || !s.mayWrite(cmd, args) {
+		return false
+	}
+	p := &pipeline{session: m.session(s)}
+	if !p.continues(l) || !p.fits(cmd, args) {
+		return false
+	}
+	l.times.End()
+	p.early.SetProto(l.out.Proto())
+	l.pipeline, l.out, l.call.Out = p, &p.early, &p.early
+	p.add(l, cmd, args)
+	return true
+}
+
+// mayPipeline reports whether nothing needs to observe or refuse the session's commands one at a time.
+func (s clusterSession) mayPipeline(l *execContext) bool {
+	return !l.measures && !s.srv.monitors.Active() && !s.settings.MayMute() && !s.tracker.Load().Said() &&
+		s.srv.member.Supports(meta.FeatureRelease8) && !s.cluster.shards.Full()
+}
+
+// mayWrite reports whether a command is a script or an EXEC that may need a commit.
+func (s *session) mayWrite(cmd *command.Command, args [][]byte) bool {
+	const writes = command.Write | command.MayReplicate
+	if s.inMulti() {
+		return s.tx.Load().flags&writes != 0
+	}
+	return runsScript(cmd) && s.flagsOfCall(cmd, args)&writes != 0
+}
+
+// continues reports whether a script or transaction soon follows the current command. The data commands after the
+// last one stay out of the batch, because they are cheaper as plain commands.
+func (p *pipeline) continues(l *execContext) bool {
+	if p.ahead > 0 {
+		p.ahead--
+		return true
+	}
+	var parser protocol.Parser
+	room := make([][]byte, 0, 32)
+	for in, n := l.following, 0; len(in) > 0 && n < pipelineLookahead; n++ {
+		size, args, err := parser.Next(in, room, p.session.limits())
+		if err != nil || size == 0 || len(args) == 0 {
+			break
+		}
+		if cmd := p.session.srv.table.Lookup(args[0]); cmd != nil && (runsScript(cmd) || cmd.Name == "MULTI") {
+			p.ahead = n
+			return true
+		}
+		in = in[size:]
+	}
+	return false
+}
+
+// check makes a command wait for the batch unless it can join it.
+func (p *pipeline) check(l *execContext, cmd *command.Command, args [][]byte) error {
+	s := p.session
+	own, joins := &s.srv.locals[cmd.ID()], false
+	switch {
+	case cmd.Name == "MULTI":
+		joins = true
+	case s.inMulti() && !own.exec: // a larger queue reserves memory, but the batch owns the session's reservation
+		joins = !own.atOnce && int(s.tx.Load().bytes.Load())+requestSize(args) < maxPipelineBytes && len(args) <= mostInspected
+	case own.run == nil:
+		stale := s.age != command.Newest && s.age != command.ByLease
+		joins = !stale && p.continues(l) && p.fits(cmd, args)
+	default:
+		joins = p.fits(cmd, args)
+	}
+	if joins {
+		return nil
+	}
+	s.conn.Park()
+	return errWait
+}
+
+// fits reports whether a command can be the next step.
+func (p *pipeline) fits(cmd *command.Command, args [][]byte) bool {
+	s := p.session
+	if tx := s.tx.Load(); len(p.steps) == maxPipelineSteps || s.inMulti() && (len(tx.guards) > 0 || tx.long != nil) {
+		return false
+	}
+	var keys [][]byte
+	size := p.bytes
+	for _, q := range s.callsOf(cmd, args) {
+		if size += requestSize(q.args); size > maxPipelineBytes || !s.isBrief(q) {
+			return false
+		}
+		keys = q.cmd.KeysOf(q.args, keys)
+	}
+	if len(keys) == 0 {
+		return false
+	}
+	first := keys[0]
+	if len(p.steps) > 0 {
+		first = p.steps[0].keys[0]
+	}
+	return s.cluster.shards.SharesCommit(first, keys, s.oneSlot())
+}
+
+// isBrief reports whether a call is a data command on named keys, or a cached script, that is expected to end soon.
+func (s clusterSession) isBrief(q queued) bool {
+	if runsScript(q.cmd) {
+		traits, known := s.traitsOf(q)
+		return known && traits.brief
+	}
+	const excluded = command.AllKeys | command.AtOnce | command.Unbounded | command.Blocking | command.Agreed
+	return s.srv.locals[q.cmd.ID()].run == nil && q.cmd.Flags&excluded == 0 && q.cmd.HasKeys()
+}
+
+// add appends a command that has passed all checks.
+func (p *pipeline) add(l *execContext, cmd *command.Command, args [][]byte) {
+	s := p.session
+	st := pipelineStep{queued: queued{cmd, copyArgs(args)}, earlyEnd: p.early.Len()}
+	if s.inMulti() {
+		st.tx = s.tx.Swap(nil)
+	}
+	for _, q := range st.calls() {
+		s.audit(q.cmd, q.args)
+		st.keys, p.bytes = q.cmd.KeysOf(q.args, st.keys), p.bytes+requestSize(q.args)
+	}
+	l.load(cmd, args) // samples hot keys
+	p.steps = append(p.steps, st)
+}
+
+// submit passes the batch to a worker.
+func (p *pipeline) submit(l *execContext) {
+	s := p.session
+	l.pipeline = nil
+	w := s.newWorkerCall(s.srv.contexts.Get().(*execContext))
+	w.exec.begin(s.session, &w.out, l.call.Now)
+	w.pipeline = p
+	s.holdPushes(true)
+	s.conn.Park()
+	w.start(s.srv.scripts.OrderedWorkers())
+}
+
+// reply writes all replies in order, and counts the steps, which took ns together.
+func (p *pipeline) reply(c *network.Conn, l *execContext, ns int64) {
+	s, out, shard := p.session, c.Out(), p.session.srv.statsOf(c)
+	early, written := p.early.Drain(), 0
+	ns /= int64(len(p.steps))
+	for _, st := range p.steps {
+		out.Raw(early[written:st.earlyEnd])
+		out.RawOwned(st.reply)
+		written = st.earlyEnd
+		if st.failure != "" {
+			s.srv.stats.Errors.Add(st.failure)
+		}
+		shard.Record(figureOf(st.cmd), ns, outcomeOf(isErrorReply(st.reply)))
+		s.noteSlowCall(st.cmd, st.args, l.call.Now, ns)
+		s.noteLargeReply(l, st.cmd, st.args, len(st.reply))
+	}
+	out.Raw(early[written:])
+}
+
+func isErrorReply(reply []byte) bool { return len(reply) > 0 && reply[0] == '-' }

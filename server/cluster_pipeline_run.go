@@ -1,0 +1,185 @@
+package server
+
+import (
+	"encoding/binary"
+	"slices"
+	"time"
+
+	"github.com/cachedserver/cached/protocol"
+	"github.com/cachedserver/cached/server/command"
+	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/shard"
+	"github.com/cachedserver/cached/server/stats"
+)
+
+// The leader runs the steps of a pipeline until it reaches a limit, and the client's node submits the rest again.
+// The result of one submission is an error, or:
+//
+//	'+' | reply* | the length of each reply u64 | the number of replies u64
+
+const (
+	// maxPipelineRun limits how long one connection holds its partitions.
+	maxPipelineRun = 10 * time.Millisecond
+	// maxPipelineResult leaves room for one more step, so that a retry finds the result in the reply cache.
+	maxPipelineResult = shard.MaxCachedReply * 3 / 4
+	lengthSize        = 8
+)
+
+// run runs all steps on a worker. If the log refuses a batch, for example for lack of memory, the remaining steps
+// run one at a time, so that only the ones at fault fail.
+func (p *pipeline) run(l *execContext) {
+	s, refused := p.session, false
+	for steps := p.steps; len(steps) > 0; {
+		n := 0
+		for !refused && n < len(steps) && s.cluster.shards.SharesCommit(steps[0].keys[0], steps[n].keys, s.oneSlot()) {
+			n++
+		}
+		if l.call.Now = s.srv.clock.Millis(); n > 1 {
+			n = p.runTogether(l.load(steps[0].cmd, steps[0].args), steps[:n])
+			refused = n == 0
+		} else {
+			p.runAlone(l, &steps[0])
+			n = 1
+		}
+		for _, st := range steps[:n] {
+			s.srv.dropTransaction(st.tx)
+		}
+		steps = steps[n:]
+		s.reservation.Release()
+	}
+}
+
+func (p *pipeline) runAlone(l *execContext, st *pipelineStep) {
+	s, failures := p.session.session, l.out.Errors()
+	if st.tx != nil {
+		s.newExecution(l.load(st.cmd, st.args)).run(st.tx)
+	} else {
+		s.run(l, st.cmd, st.args)
+	}
+	if st.reply = l.out.Drain(); l.out.Errors() != failures {
+		st.failure = l.out.LastErrorCode()
+	} else if isErrorReply(st.reply) {
+		st.failure = codeOf(st.reply)
+	}
+}
+
+// runTogether submits steps as one batch, and returns how many of them have a reply.
+func (p *pipeline) runTogether(c *engine.Call, steps []pipelineStep) (n int) {
+	b := p.session.transactSteps(c, steps)
+	result := c.Out.Drain()
+	if b.Err != nil || isErrorReply(result) {
+		if !b.Uncertain {
+			return 0
+		}
+		c.Out.Error(shard.ErrUnknownOutcome)
+		result = c.Out.Drain()
+		for i := range steps {
+			steps[i].reply, steps[i].failure = result, codeOf(result)
+		}
+		return len(steps)
+	}
+	n = int(binary.LittleEndian.Uint64(result[len(result)-lengthSize:]))
+	replies, lengths := result[1:], result[len(result)-(n+1)*lengthSize:]
+	for i := range steps[:n] {
+		st, size := &steps[i], binary.LittleEndian.Uint64(lengths[i*lengthSize:])
+		st.reply, replies = replies[:size], replies[size:]
+		if !isErrorReply(st.reply) {
+			st.failure = ""
+		} else if b.Elsewhere {
+			st.failure = codeOf(st.reply)
+		}
+	}
+	return n
+}
+
+// transactSteps runs a prefix of steps as one transaction, and writes the result to c.Out.
+func (s clusterSession) transactSteps(c *engine.Call, steps []pipelineStep) *engine.Batch {
+	b := &engine.Batch{DB: c.DB, Now: c.Now, Out: c.Out, OneSlot: s.oneSlot(), Attempt: s.newAttempt(c)}
+	calls := make([]queued, 0, len(steps))
+	for i := range steps {
+		calls = append(calls, steps[i].calls()...)
+	}
+	for _, q := range calls {
+		if !runsScript(q.cmd) {
+			b.Add(q.cmd, q.args)
+			b.HasWrites = b.HasWrites || q.cmd.Is(command.Write)
+			continue
+		}
+		traits, _ := s.traitsOf(q)
+		b.Keys, b.All, b.Undeclared = q.cmd.KeysOf(q.args, b.Keys), b.All || !traits.declared, b.Undeclared || traits.undeclared
+		b.MayRunLong = b.MayRunLong || !traits.brief
+		b.Want(q.args)
+	}
+	s.identify(b)
+	b.Writes = s.quotaWrites(calls...)
+	b.OutOfMemory = func() error { return protocol.ErrOOM }
+	b.Encode = func() []byte { return s.pack(b, s.srv.flattenSteps(steps), remotePipeline) }
+	b.Body = func(tx *engine.Tx) {
+		c.Now = b.Now // the log's time
+		s.newExecution(c).runSteps(tx, steps)
+	}
+	reads := s.noteQueued(calls)
+	s.srv.log.Transact(b)
+	s.srv.notifier.Check(reads)
+	c.Tracked = false
+	return b
+}
+
+// runSteps is the body of transactSteps.
+func (x *execution) runSteps(tx *engine.Tx, steps []pipelineStep) {
+	c, out := x.call, x.call.Out
+	x.tx, x.session.execTx = tx, tx
+	defer func() { x.session.execTx = nil }()
+	lengths, began := make([]byte, 0, (len(steps)+1)*lengthSize), stats.Nanotime()
+	out.Raw([]byte{'+'})
+	for i := range steps {
+		st, before, failures := &steps[i], out.Len(), out.Errors()
+		c.Budget.BeginTransaction(tx.Attempt())
+		if st.tx != nil {
+			out.Array(len(st.tx.queue))
+			x.runQueue(st.tx, out)
+		} else if err := check[inExec](x.session, checkState{exec: x}, st.cmd, st.args); err != nil {
+			out.Error(err)
+		} else {
+			x.runCall(st.queued)
+		}
+		if out.Errors() != failures {
+			st.failure = out.LastErrorCode()
+		}
+		lengths = binary.LittleEndian.AppendUint64(lengths, uint64(out.Len()-before))
+		if out.Len()+len(lengths) > maxPipelineResult || stats.Nanotime()-began > int64(maxPipelineRun) || !tx.NextStep() {
+			break
+		}
+	}
+	out.Raw(binary.LittleEndian.AppendUint64(lengths, uint64(len(lengths)/lengthSize)))
+}
+
+// flattenSteps returns the commands of steps as the client sent them.
+func (srv *Server) flattenSteps(steps []pipelineStep) []queued {
+	name := []byte("MULTI")
+	calls, multi := make([]queued, 0, len(steps)), queued{srv.table.Lookup(name), [][]byte{name}}
+	for _, st := range steps {
+		if st.tx != nil {
+			calls = append(append(calls, multi), st.tx.queue...)
+		}
+		calls = append(calls, st.queued)
+	}
+	return calls
+}
+
+// parseSteps reverses flattenSteps. It returns nil if a transaction has no EXEC.
+func parseSteps(calls []queued) []pipelineStep {
+	steps := make([]pipelineStep, 0, len(calls))
+	for ; len(calls) > 0; calls = calls[1:] {
+		var tx *transaction
+		if calls[0].cmd.Name == "MULTI" {
+			end := slices.IndexFunc(calls, func(q queued) bool { return q.cmd.Name == "EXEC" })
+			if end < 0 {
+				return nil
+			}
+			tx, calls = &transaction{queue: calls[1:end]}, calls[end:]
+		}
+		steps = append(steps, pipelineStep{queued: calls[0], tx: tx})
+	}
+	return steps
+}

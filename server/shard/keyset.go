@@ -1,0 +1,139 @@
+package shard
+
+import (
+	"slices"
+
+	"github.com/cespare/xxhash/v2"
+
+	"github.com/cachedserver/cached/protocol"
+	"github.com/cachedserver/cached/protocol/pack"
+	"github.com/cachedserver/cached/server/command"
+	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/shard/wire"
+)
+
+// keySet lists the keys that some commands use, by hash and regardless of their database.
+type keySet struct {
+	hashes []uint64
+	all    bool // the commands may use any key
+}
+
+var everyKey = keySet{all: true}
+
+// hashKey never returns 0, which marks an empty slot of a keyTable.
+func hashKey(key []byte) uint64 { return xxhash.Sum64(key) | 1<<63 }
+
+func keySetOf(keys ...[]byte) (s keySet) {
+	for _, key := range keys {
+		s.hashes = append(s.hashes, hashKey(key))
+	}
+	return s
+}
+
+func namesItsKeys(cmd *command.Command) bool {
+	return cmd.Flags&(command.AllKeys|command.AtOnce) == 0 && cmd.HasKeys()
+}
+
+func (s *keySet) reset() { s.hashes, s.all = emptied(s.hashes), false }
+
+// has reports whether the set includes a key. The hashes must be sorted.
+func (s *keySet) has(key []byte) bool {
+	_, found := slices.BinarySearch(s.hashes, hashKey(key))
+	return found || s.all
+}
+
+// add adds the keys of a call.
+func (s *keySet) add(cmd *command.Command, args [][]byte) {
+	switch i := cmd.OneKey(); {
+	case !namesItsKeys(cmd) || len(s.hashes) > maxUncommittedKeys:
+		s.all = true
+	case i != 0:
+		s.hashes = append(s.hashes, hashKey(args[i]))
+	default:
+		var room [4][]byte
+		for _, key := range cmd.KeysOf(args, room[:0]) {
+			s.hashes = append(s.hashes, hashKey(key))
+		}
+	}
+}
+
+// addEffects adds the keys that effects may change.
+func (s *keySet) addEffects(table *command.Table, effects []byte) {
+	for d := (pack.Reader{Rest: effects}); d.More() && !s.all; {
+		e, err := protocol.DecodeEntry(d.Bytes())
+		s.all = err != nil
+		for _, args := range e.Commands {
+			if engine.IsChangeList(args) {
+				continue
+			}
+			if cmd, err := table.Resolve(args); err == nil {
+				s.add(cmd, args)
+			} else {
+				s.all = true
+			}
+		}
+	}
+}
+
+// addLoggedEffects is addEffects for an entry whose reader is at the answers. It does not decode a large entry.
+func (s *keySet) addLoggedEffects(table *command.Table, d pack.Reader) {
+	eachAnswer(&d, func(uint64, uint64, []byte) {})
+	s.all = s.all || d.Bad || len(d.Rest) > maxEntry
+	s.addEffects(table, d.Rest)
+}
+
+// addEntry adds the keys that an entry may change.
+func (s *keySet) addEntry(table *command.Table, e *wire.Entry) {
+	d := pack.Reader{Rest: e.Body}
+	switch e.Kind {
+	case wire.KindTick, wire.KindDigest, wire.KindFinish: // preparedTx.keys covers a finish
+	case wire.KindMirrors: // with a new mirror, deleting an absent key is a change
+		s.all = s.all || d.Byte() == mirrorsAre
+	case wire.KindBatches:
+		if !eachWrite(table, e, s.add) {
+			s.all = true
+		}
+	case wire.KindEffects, wire.KindPrepare, wire.KindDecide:
+		s.addLoggedEffects(table, answersOf(e))
+	default:
+		s.all = true
+	}
+}
+
+// eachWrite visits the commands of a wire.KindBatches entry that may write. It returns false if the entry is malformed.
+func eachWrite(table *command.Table, e *wire.Entry, visit func(*command.Command, [][]byte)) bool {
+	args := make([][]byte, 0, 8)
+	for batches := (pack.Reader{Rest: e.Body}); batches.More(); {
+		var b wire.Batch
+		if b.Decode(&batches); batches.Bad {
+			return false
+		}
+		for d := (pack.Reader{Rest: b.Body}); d.More(); {
+			if args = wire.ReadArgs(&d, args); d.Bad {
+				return false
+			}
+			// A command that cannot be resolved is not run.
+			if cmd, err := table.Resolve(args); err == nil && !cmd.Is(command.Read) {
+				visit(cmd, args)
+			}
+		}
+	}
+	return true
+}
+
+// readKeys returns the keys that a batch may read.
+func (b *batch) readKeys(table *command.Table) keySet {
+	if b.keys.all || len(b.keys.hashes) > 0 {
+		return b.keys
+	}
+	var args [][]byte
+	for d := (pack.Reader{Rest: b.Body}); d.More() && !b.keys.all; {
+		args = wire.ReadArgs(&d, args)
+		if cmd, err := table.Resolve(args); err == nil {
+			b.keys.add(cmd, args)
+		} else {
+			b.keys.all = true
+		}
+	}
+	return b.keys
+}
