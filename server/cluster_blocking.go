@@ -67,7 +67,7 @@ func (w *spanningWait) begin() {
 		w.alarm = time.AfterFunc(time.Duration(left)*time.Millisecond, w.expire)
 	}
 	if w.wait.Again > 0 {
-		w.again = time.AfterFunc(w.wait.Again, func() { w.Wake() })
+		w.again = time.AfterFunc(w.wait.Again, func() { w.Wake(false) })
 	}
 }
 
@@ -79,7 +79,7 @@ func (w *spanningWait) Idle() bool {
 }
 
 // Wake implements wakeup.Client.
-func (w *spanningWait) Wake() <-chan struct{} {
+func (w *spanningWait) Wake(several bool) <-chan struct{} {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.phase != waitIdle {
@@ -89,7 +89,7 @@ func (w *spanningWait) Wake() <-chan struct{} {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		w.run()
+		w.run(several && !w.wait.Streams())
 	}()
 	return done
 }
@@ -103,20 +103,25 @@ func (w *spanningWait) expire() {
 	}
 	w.mu.Unlock()
 	if last {
-		w.run()
+		w.run(false)
 		return
 	}
 	w.Abandon()
 }
 
-// run makes one attempt. It polls first, because another client may have taken the element.
-func (w *spanningWait) run() {
+// run makes one attempt. Unless success is likely, it polls first, because another client may have taken the element.
+func (w *spanningWait) run(likely bool) {
 	s := w.session
 	l := s.srv.contexts.Get().(*execContext)
 	l.begin(s.session, &w.out, s.srv.clock.Millis())
 	c := l.load(w.cmd, w.args)
-	found, err := s.poll(c, &w.wait)
-	nothing := !s.attempt(c, found, err)
+	var nothing bool
+	if likely {
+		nothing = !s.take(c)
+	} else {
+		found, err := s.poll(c, &w.wait)
+		nothing = !s.attempt(c, found, err)
+	}
 	s.srv.giveBack(l)
 	s.reservation.Release()
 	w.mu.Lock()

@@ -12,7 +12,8 @@ import (
 )
 
 // A blocking command with keys in several partitions first polls them with ordinary reads, which take no locks
-// and write no log entries. It runs as a transaction only if the poll finds something.
+// and write no log entries. It runs as a transaction only if the poll finds something. A worker that is
+// draining a backlog skips the poll.
 
 // runBlocking makes the first attempt of such a command. If the command must wait, it gets a ticket instead of a reply.
 func (s clusterSession) runBlocking(c *engine.Call) {
@@ -30,14 +31,25 @@ func (s clusterSession) runBlocking(c *engine.Call) {
 		s.transactOne(c)
 		return
 	}
+	if s.drains >= minDrains && !w.Streams() && !slices.ContainsFunc(w.Signals, func(signal [][]byte) bool { return s.cluster.wakeups.Ahead(c.DB.Index(), signal) > 0 }) {
+		if !s.take(c) {
+			c.Ticket, s.drains = s.newSpanningWait(c, w, false), 0
+		}
+		return
+	}
 	found, err := s.poll(c, &w)
 	if err == nil && s.mustQueue(c, &w, found) {
 		// An element may be left for this client, so it must not time out without an attempt.
 		c.Ticket = s.newSpanningWait(c, w, true)
 	} else if !s.attempt(c, found, err) {
-		c.Ticket = s.newSpanningWait(c, w, false)
+		c.Ticket, s.drains = s.newSpanningWait(c, w, false), 0
+	} else {
+		s.drains = min(s.drains+1, minDrains)
 	}
 }
+
+// minDrains is the number of consecutive pops without a wait after which the next one is expected to succeed too.
+const minDrains = 2
 
 // mustQueue reports whether earlier clients are taking turns for every key in which a poll has found elements.
 func (s clusterSession) mustQueue(c *engine.Call, w *multikey.Wait, found multikey.Found) bool {
@@ -58,6 +70,11 @@ func (s clusterSession) attempt(c *engine.Call, found multikey.Found, err error)
 	if err == nil && len(found.Ready) == 0 && !found.MustRun {
 		return false
 	}
+	return s.take(c)
+}
+
+// take runs the command as a transaction, and reports whether it has replied.
+func (s clusterSession) take(c *engine.Call) (replied bool) {
 	mark, failures := c.Out.Mark(), c.Out.Errors()
 	for range maxLockTimeouts {
 		c.Out.Truncate(mark)

@@ -12,7 +12,6 @@ import (
 	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/internal/membership"
 	"github.com/cachedserver/cached/server/internal/wakeup"
-	"github.com/cachedserver/cached/server/multikey"
 )
 
 // turnTimeout limits how long an unresponsive node delays a wakeup.
@@ -56,7 +55,7 @@ func signaledElements(reply []byte) int {
 	switch r, _, err := protocol.DecodeReply(reply); {
 	case err != nil || r.Kind == protocol.ErrorKind:
 		return 0
-	case r.Kind == protocol.IntKind && r.Int < multikey.MaxSignaled:
+	case r.Kind == protocol.IntKind:
 		return int(r.Int)
 	}
 	return wakeup.Backlog // XREAD, and leaders before meta.FeatureRelease7, do not count

@@ -48,7 +48,8 @@ type session struct {
 	clusterPortState
 	consistency
 	viaSentinel sentinelClient
-	published   bool // its messages may still be in flight to other nodes
+	published   bool  // its messages may still be in flight to other nodes
+	drains      uint8 // see minDrains
 }
 
 // clusterPortState is what matters to clients of the cluster port: see cluster_redirect.go.

@@ -16,7 +16,7 @@ import (
 // A call that blocks on keys of several partitions waits in none of them, because each could serve it.
 // It polls the keys with reads, and then waits for a signal from any of them (package wakeup).
 
-// MaxSignaled is the largest number of elements that a signal reports.
+// MaxSignaled is the largest number of stream entries that a signal counts.
 const MaxSignaled = 16
 
 // Wait describes how a blocking call waits.
@@ -115,7 +115,7 @@ func await(c *command.Call) {
 	group, key := c.Args[3], c.Args[4]
 	w := command.Wait{Keys: c.Args[4:], Kind: store.Kind(kind), Gone: store.Kind(kind) == store.Stream, Till: till}
 	if n := available(c, key, group, w.Kind); n > 0 || !c.Block(w) {
-		c.Out.Int(int64(min(n, MaxSignaled)))
+		c.Out.Int(int64(n))
 	}
 }
 

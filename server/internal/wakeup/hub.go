@@ -2,8 +2,8 @@
 //
 // Such a client cannot wait at each partition's leader, because it must take only one element. Its node
 // instead keeps a signal there for each key: a blocking call that takes nothing, and returns when the key has
-// data. All clients of a node share the signal of a key. When a signal returns, the Hub wakes the client that has
-// waited longest, and that client retries its command.
+// data. All clients of a node share the signal of a key. When a signal returns, the Hub wakes one client per element,
+// in order of arrival, and these clients retry their commands together.
 //
 // A signal is level-triggered, and is sent again for as long as a client waits for its key. No wakeup can
 // therefore be lost, and waking the wrong client only costs time.
@@ -12,6 +12,7 @@ package wakeup
 import (
 	"container/list"
 	"encoding/binary"
+	"slices"
 	"sync"
 	"time"
 
@@ -41,13 +42,14 @@ type Client interface {
 	Idle() bool
 	// Wake retries the command, and returns a channel that is closed after the attempt. It returns nil
 	// unless the client is idle. A client that has its reply calls Hub.Remove before it closes the channel.
-	Wake() <-chan struct{}
+	// several is set if the key had more than one element, so that the attempt is likely to succeed.
+	Wake(several bool) <-chan struct{}
 }
 
 // Cluster connects a Hub to the partitions' leaders and to the other nodes.
 type Cluster interface {
 	// Send starts a signal and keeps it with the key's current leader. It calls ended once, on a new goroutine,
-	// with the number of elements, at most Backlog, or with 0 if the signal failed or was canceled.
+	// with the number of elements, or with 0 if the signal failed or was canceled.
 	Send(db int, s Signal, ended func(elements int)) (cancel func())
 	// Flush transmits the signals that Send has queued.
 	Flush()
@@ -86,6 +88,8 @@ type Ticket struct {
 	client  Client
 	arrival int64   // µs since the epoch
 	places  []place // guarded by Hub.mu; nil after Remove
+	wokenBy *queue  // guarded by Hub.mu; nil unless that queue is waiting for its attempt
+	direct  bool    // guarded by Hub.mu; that attempt is one of several, and takes its element without delay
 }
 
 type place struct {
@@ -191,10 +195,15 @@ func (h *Hub) drop(q *queue) {
 func (h *Hub) Ahead(db int, s Signal) int {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if q := h.find(db, s); q != nil && !q.shared && q.elements < Backlog {
-		return q.tickets.Len()
+	q := h.find(db, s)
+	if q == nil || q.shared || q.elements >= Backlog {
+		return 0
 	}
-	return 0
+	n := q.tickets.Len()
+	for e := q.tickets.Front(); e != nil && e.Value.(*Ticket).direct; e = e.Next() {
+		n--
+	}
+	return n
 }
 
 // Close cancels all signals. No client is woken afterwards.
@@ -216,7 +225,11 @@ func (h *Hub) signaled(q *queue, elements int) {
 		q.claim = first.arrival
 	}
 	h.mu.Unlock()
-	served := first != nil && h.hasTurn(q, first, elements) && h.wake(q)
+	served := false
+	if first != nil {
+		rivals, ok := h.hasTurn(q, first, elements)
+		served = ok && h.wake(q, elements, rivals)
+	}
 	h.mu.Lock()
 	q.claim = 0
 	h.mu.Unlock()
@@ -249,31 +262,43 @@ func (q *queue) firstIdle() *Ticket {
 	return nil
 }
 
-// wake retries the first idle client, or all of them if the signal is shared, and waits for the attempts.
-// It reports whether the first client has left the queue.
-func (h *Hub) wake(q *queue) (served bool) {
-	var first *Ticket
+// wake retries the idle clients for which an element is left, and waits for their attempts. rivals are the sorted
+// arrivals of other nodes' clients. It reports whether any client has left the queue.
+func (h *Hub) wake(q *queue, elements int, rivals []int64) (served bool) {
+	var woken []*Ticket
 	var attempts []<-chan struct{}
 	h.mu.Lock()
-	for e := q.tickets.Front(); e != nil && !h.closed && (first == nil || q.shared); e = e.Next() {
+	for e := q.tickets.Front(); e != nil && !h.closed; e = e.Next() {
 		t := e.Value.(*Ticket)
-		if done := t.client.Wake(); done != nil {
-			if attempts = append(attempts, done); first == nil {
-				first = t
-			}
+		if ahead, _ := slices.BinarySearch(rivals, t.arrival); len(woken) > 0 && len(woken)+ahead >= elements && !q.shared {
+			break
+		}
+		if done := t.client.Wake(elements > 1); done != nil {
+			t.wokenBy, t.direct = q, elements > 1
+			woken, attempts = append(woken, t), append(attempts, done)
 		}
 	}
 	h.mu.Unlock()
+	awaitAll(attempts)
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	for _, t := range woken {
+		if served = served || t.places == nil; t.wokenBy == q {
+			t.wokenBy, t.direct = nil, false
+		}
+	}
+	return served
+}
+
+// awaitAll waits for attempts, but no longer than patience.
+func awaitAll(attempts []<-chan struct{}) {
 	late := time.NewTimer(patience)
 	defer late.Stop()
 	for _, done := range attempts {
 		select {
 		case <-done:
 		case <-late.C:
-			return false
+			return
 		}
 	}
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	return first != nil && first.places == nil
 }

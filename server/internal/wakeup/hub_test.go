@@ -71,7 +71,7 @@ func (w *world) change(f func()) {
 	f()
 	for s := range w.parked {
 		if n := len(w.lists[s.key]); n > 0 && !w.down && !s.from.cutOff {
-			w.end(s, min(n, wakeup.Backlog))
+			w.end(s, n)
 		}
 	}
 }
@@ -162,7 +162,7 @@ func (c *client) Idle() bool {
 	return c.idle
 }
 
-func (c *client) Wake() <-chan struct{} {
+func (c *client) Wake(bool) <-chan struct{} {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if !c.idle {
@@ -373,6 +373,22 @@ func TestFailoversLoseNoWakeup(t *testing.T) {
 			time.Sleep(5 * time.Second)
 			if got := slices.Sorted(slices.Values(w.takers())); !slices.Equal(got, upTo(clients)) {
 				t.Errorf("seed %d: clients %v were served, want each client once", seed, got)
+			}
+		})
+	}
+}
+
+func TestClientsTakeSeveralElementsTogether(t *testing.T) {
+	for _, elements := range []int{7, 100} {
+		inWorld(t, func(t *testing.T, w *world) {
+			for id := range 100 {
+				w.pop(id, id%3, "a", "b")
+			}
+			w.push("a", elements)
+			time.Sleep(popTime + 4*hop)
+			got, attempts := slices.Sorted(slices.Values(w.takers())), w.counts()[0]
+			if !slices.Equal(got, upTo(elements)) || attempts != elements {
+				t.Errorf("after the time of one pop, %d attempts have served %v, want the first %d clients", attempts, got, elements)
 			}
 		})
 	}

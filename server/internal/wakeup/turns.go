@@ -3,6 +3,7 @@ package wakeup
 import (
 	"cmp"
 	"math"
+	"slices"
 	"time"
 
 	"github.com/cachedserver/cached/protocol/pack"
@@ -13,8 +14,9 @@ import (
 // for it. Arrival times come from the nodes' wall clocks.
 //
 //	request: arrival | queue name
-//	answer:  number of earlier clients, at most Backlog | the earliest arrival
+//	answer:  number of earlier clients | the earliest arrival | the arrival of each later client
 //
+// An answer covers at most Backlog clients. Releases up to 0.4.0 neither send nor read the later ones.
 // A missing answer counts as no clients, so a failure can only cause an additional attempt.
 
 // rival is the earliest client of another node to which a queue has yielded.
@@ -29,9 +31,10 @@ type rival struct {
 const rivalGap = patience / 2
 
 // hasTurn reports whether one of a key's elements is left for t after the earlier clients of other nodes.
-func (h *Hub) hasTurn(q *queue, t *Ticket, elements int) bool {
+// It also returns the sorted arrivals of the other nodes' first clients.
+func (h *Hub) hasTurn(q *queue, t *Ticket, elements int) (rivals []int64, ok bool) {
 	if q.shared || elements == 0 || elements >= Backlog {
-		return true
+		return nil, true
 	}
 	ahead, earliest := 0, t.arrival
 	for _, answer := range h.cluster.AskPeers(append(pack.AppendUvarints(nil, uint64(t.arrival)), q.name...)) {
@@ -39,17 +42,22 @@ func (h *Hub) hasTurn(q *queue, t *Ticket, elements int) bool {
 		if n, arrival := in.Uvarint(), in.Uvarint(); !in.Bad && n > 0 {
 			ahead, earliest = ahead+int(min(n, Backlog)), min(earliest, int64(arrival))
 		}
+		for in.More() {
+			rivals = append(rivals, int64(in.Uvarint()))
+		}
 	}
+	rivals = append(rivals, slices.Repeat([]int64{earliest}, ahead)...)
+	slices.Sort(rivals)
 	if ahead < elements {
 		q.rival = rival{}
-		return true
+		return rivals, true
 	}
 	now := time.Now()
 	if q.rival.arrival != earliest || now.Sub(q.rival.last) > rivalGap {
 		q.rival = rival{arrival: earliest, since: now}
 	}
 	q.rival.last = now
-	return now.Sub(q.rival.since) >= patience // its node may be unable to reach the key's leader
+	return rivals, now.Sub(q.rival.since) >= patience // its node may be unable to reach the key's leader
 }
 
 // Answer replies to a request from another node's Cluster.AskPeers.
@@ -59,10 +67,15 @@ func (h *Hub) Answer(request []byte) []byte {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	var n, earliest uint64
+	var later []uint64
 	if q := h.queues[string(in.Rest)]; q != nil {
-		for e := q.tickets.Front(); e != nil && n < Backlog && e.Value.(*Ticket).arrival < arrival; e = e.Next() {
-			if n++; n == 1 {
-				earliest = uint64(e.Value.(*Ticket).arrival)
+		for e := q.tickets.Front(); e != nil && int(n)+len(later) < Backlog; e = e.Next() {
+			switch t := e.Value.(*Ticket); {
+			case t.wokenBy != nil && t.wokenBy != q: // it is taking an element of another key
+			case t.arrival >= arrival:
+				later = append(later, uint64(t.arrival))
+			default:
+				n, earliest = n+1, cmp.Or(earliest, uint64(t.arrival))
 			}
 		}
 		// The earliest client is also the next to time out. Its successor inherits the turn, or two nodes would take it.
@@ -70,5 +83,5 @@ func (h *Hub) Answer(request []byte) []byte {
 			n, earliest = max(n, 1), min(uint64(q.claim), cmp.Or(earliest, math.MaxUint64))
 		}
 	}
-	return pack.AppendUvarints(nil, n, earliest)
+	return pack.AppendUvarints(pack.AppendUvarints(nil, n, earliest), later...)
 }
