@@ -34,6 +34,9 @@ type controller struct {
 	affinities []meta.Affinity                    // by partition
 	followedAt time.Time                          // when the affinities were updated
 
+	gatherer    meta.Gatherer
+	gatherCalls []gatherCall
+
 	held votelessLog // its own goroutine's
 }
 
@@ -77,7 +80,7 @@ func newController(n *Node) *controller { return &controller{node: n, wake: make
 // leadershipChanged begins or ends this node's turn.
 func (c *controller) leadershipChanged(leads bool) {
 	c.mu.Lock()
-	c.since = time.Time{}
+	c.since, c.gatherer, c.gatherCalls = time.Time{}, meta.Gatherer{}, nil
 	if leads {
 		c.since, c.affinities, c.memory = time.Now(), nil, memoryReports{}
 		c.groups, c.nodes = map[int]heardGroup{}, map[NodeID]heardNode{}
@@ -107,8 +110,11 @@ func (c *controller) addReport(from NodeID, r *report) {
 	now := time.Now()
 	c.memory.add(from, r, now)
 	c.addRoom(from, r)
-	heard := c.nodes[from]
-	heard.at, heard.mayLead = now, r.MayLead
+	heard, known := c.nodes[from]
+	heard.at = now
+	if r.Incarnation != 0 || !known { // the reply to an order does not say whether the node may lead
+		heard.mayLead = r.MayLead
+	}
 	if r.Incarnation != 0 { // a whole report
 		heard.traffic, heard.lastResort = r.Traffic, r.LastResort
 		if !r.Joining {
@@ -171,6 +177,10 @@ func (c *controller) plan() {
 	seen, held := c.observe(state), votelessReplicas{}
 	seen.Waits, seen.MetaVoters = held.note, c.node.metadata.electorate()
 	c.followTraffic(state, seen)
+	if c.updateAnchors(state, seen) {
+		c.planSoon()
+		return
+	}
 	steps := append(meta.Plan(state, seen), c.memorySteps(state)...)
 	c.held.tell(c.node.log, held, time.Now())
 	var batch []meta.Command

@@ -40,6 +40,7 @@ func (n *Node) Drain(ctx context.Context) error {
 	ctx, stop := n.untilAllLeave(ctx)
 	defer stop()
 	scale := n.newScaleDown(ctx)
+	n.awaitNewAnchor(ctx)
 	logAt := time.Now().Add(drainLogDelay)
 	for {
 		why := n.handOver(ctx, scale)
@@ -129,8 +130,24 @@ func (r *replica) handOver(ctx context.Context) string {
 	}
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
+	if anchor := r.anchorServer(); anchor != "" && r.group.TransferLeadership(ctx, anchor) == nil {
+		return ""
+	}
 	if err := r.node.transferLeadership(ctx, r.group); err != nil {
 		return fmt.Sprintf("cannot transfer leadership of partition %d: %v", r.p, err)
+	}
+	return ""
+}
+
+// anchorServer returns the replica on the partition's anchor, if that is another node that can take over.
+func (r *replica) anchorServer() group.ServerID {
+	state := r.node.Meta()
+	for _, s := range r.report().Servers {
+		if s.Node == state.Anchor(r.p) && s.Generation != r.generation && s.Voter && s.Contact && !state.IsStopped(s.Node) {
+			if replica := state.Partitions[r.p].Find(s.Node); replica != nil {
+				return serverID(*replica)
+			}
+		}
 	}
 	return ""
 }

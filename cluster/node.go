@@ -46,7 +46,10 @@ type Node struct {
 	startup    startup
 	joinLog    bus.LogLimiter // for rejected join requests, which are retried several times per second
 	controller *controller    // plans while this node leads the meta group
-	reportDue  chan struct{}  // a report should not wait
+
+	gatherLimits gatherLimits
+
+	reportDue chan struct{} // a report should not wait
 
 	replicas  atomic.Pointer[[]replicaPlace] // by partition; nil before the cluster's size is known
 	topology  atomic.Pointer[Topology]

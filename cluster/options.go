@@ -75,6 +75,8 @@ type Options struct {
 	Traffic TrafficSource
 	// TrafficWindow is how long traffic must favor a node before leaders move there. The default is 10 s.
 	TrafficWindow time.Duration
+	// CPU returns the CPU time that the process has used, and the number of cores that it may use. It may be nil.
+	CPU func() (used time.Duration, cores float64)
 
 	// Clock is the node's time, which the node keeps in step with the cluster. The default is a new one.
 	Clock *clock.Clock

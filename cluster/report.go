@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"encoding/json"
 	"time"
 
@@ -128,7 +129,7 @@ func (n *Node) serveReport(r bus.Request) {
 }
 
 // report says how things stand; changing is true while a group led here has a
-// learner or a member to let go.
+// learner or a member to let go, or is anchored on another node.
 func (n *Node) report() (r *report, changing bool) {
 	self := n.record()
 	r = &report{Incarnation: n.me.Incarnation, Addr: addressOf(&self), MayLead: n.mayLead(), LastResort: n.isLastResort()}
@@ -150,6 +151,7 @@ func (n *Node) report() (r *report, changing bool) {
 		g := rep.report()
 		r.Groups, led = append(r.Groups, g), append(led, rep.p)
 		changing = changing || rep.p < len(state.Partitions) && unsettled(&g, state.Partitions[rep.p])
+		changing = changing || cmp.Or(state.Anchor(rep.p), n.me.Node) != n.me.Node
 	})
 	r.Room = n.reportRoom(led)
 	return r, changing

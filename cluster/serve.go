@@ -25,6 +25,7 @@ const (
 	kindSecret                   // what is the cluster's secret? (strangers too, that have proven a password)
 	kindHealth                   // here is my health; what is yours? (meta.FeatureRelease7)
 	kindExtendLease              // extend my node lease (meta.FeatureRelease7)
+	kindGather                   // gather the leaders of these partitions (meta.FeatureRelease8)
 )
 
 // KindUser is the first kind that packages above the cluster may use.
@@ -39,6 +40,7 @@ func (n *Node) serve() {
 	n.bus.Handle(kindLeads, n.serveLeads)
 	n.bus.Handle(kindReport, n.serveReport)
 	n.bus.Handle(kindOrder, n.serveOrder)
+	n.bus.Handle(kindGather, n.serveGather)
 	n.bus.Handle(kindClock, n.serveClock)
 	n.bus.Handle(kindAccount, n.serveAccount)
 	n.bus.Handle(kindHealth, n.serveHealth)

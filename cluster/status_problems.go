@@ -42,7 +42,7 @@ func (g *statusBuilder) judge() {
 	g.judgeVotes()
 	g.notes()
 	if g.out.Following > 0 {
-		g.note("%d of %d partitions prefer a leader on the node that receives most of their requests (leaders-follow-traffic), so some nodes may lead more partitions than others", g.out.Following, g.out.Count)
+		g.note("%d of %d partitions prefer a leader on the node that runs their transactions or receives most of their requests (leaders-follow-traffic), so some nodes may lead more partitions than others", g.out.Following, g.out.Count)
 	}
 	g.out.State = statusOK
 	for _, p := range g.out.Problems {

@@ -1,7 +1,9 @@
 package cluster
 
 import (
+	"cmp"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/cachedserver/cached/cluster/meta"
@@ -30,6 +32,7 @@ type trafficReport struct {
 type trafficMeter struct {
 	since  time.Time
 	counts *meta.Traffic
+	cpu    time.Duration // used by the process until since, or 0 if unknown
 }
 
 func (n *Node) reportTraffic(m *trafficMeter) trafficReport {
@@ -40,6 +43,7 @@ func (n *Node) reportTraffic(m *trafficMeter) trafficReport {
 	if elapsed := time.Since(m.since); elapsed >= n.reportEvery()/2 {
 		m.since, m.counts = time.Now(), source.TakeTraffic()
 		m.counts.Seconds = elapsed.Seconds()
+		m.counts.CPU = n.cpuShare(m, elapsed)
 	}
 	switch {
 	case n.Feature() < meta.FeatureRelease6:
@@ -48,6 +52,18 @@ func (n *Node) reportTraffic(m *trafficMeter) trafficReport {
 		return trafficReport{Disabled: true, Streaming: source.Streaming()}
 	}
 	return trafficReport{Counts: m.counts, Streaming: source.Streaming()}
+}
+
+// cpuShare returns the share of its cores that this node used in the last interval. Only anchors measure it.
+func (n *Node) cpuShare(m *trafficMeter, elapsed time.Duration) float64 {
+	if n.options.CPU == nil || !slices.Contains(n.Meta().Anchors, n.me.Node) {
+		m.cpu = 0
+		return 0
+	}
+	used, cores := n.options.CPU()
+	before := cmp.Or(m.cpu, used)
+	m.cpu = used
+	return (used - before).Seconds() / elapsed.Seconds() / cores
 }
 
 func (n *Node) streaming() bool { return n.options.Traffic != nil && n.options.Traffic.Streaming() }
@@ -78,10 +94,10 @@ func (c *controller) preferredLeaders() map[int]NodeID {
 	if c.since.IsZero() {
 		return nil
 	}
-	preferred := map[int]NodeID{}
+	preferred, s := map[int]NodeID{}, c.node.Meta()
 	for p, a := range c.affinities {
-		if a.Node != "" {
-			preferred[p] = a.Node
+		if node := cmp.Or(s.Anchor(p), a.Node); node != "" {
+			preferred[p] = node
 		}
 	}
 	return preferred

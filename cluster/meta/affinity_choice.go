@@ -128,10 +128,11 @@ func (c *leaderChooser) linkedSet(first int, favored []NodeID) []int {
 func (c *leaderChooser) bestLeader(set []int) (best NodeID) {
 	var bestRank []int
 	for _, node := range c.replicaNodes(set) {
-		var eligible, chosen, led int
+		var eligible, anchored, chosen, led int
 		var plain, requests float64
 		for _, p := range set {
 			eligible += oneIf(c.eligible(p, node))
+			anchored += oneIf(c.state.Anchor(p) == node)
 			chosen += oneIf(c.affinities[p].Node == node || c.affinities[p].candidate == node)
 			led += oneIf(c.group(p).Leader == node)
 			plain += c.demand[p].plain[node]
@@ -141,7 +142,7 @@ func (c *leaderChooser) bestLeader(set []int) (best NodeID) {
 		if eligible == 0 || eligible == 1 && !majority {
 			continue
 		}
-		rank := []int{oneIf(eligible == len(set)), oneIf(majority), eligible, chosen, led, oneIf(c.group(set[0]).Leader == node)}
+		rank := []int{oneIf(eligible == len(set)), oneIf(majority), eligible, anchored, chosen, led, oneIf(c.group(set[0]).Leader == node)}
 		if slices.Compare(rank, bestRank) > 0 {
 			best, bestRank = node, rank
 		}

@@ -84,6 +84,8 @@ func (s *State) apply(c *Command) error {
 		return s.markFullStop(c.Kind == PrepareStop)
 	case SetSentinelPort, Designate:
 		return s.applySentinel(c)
+	case SetAnchors:
+		return s.setAnchors(c.Anchors)
 	case SetMemory:
 		return s.setMemory(c)
 	case Assign:

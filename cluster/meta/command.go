@@ -42,6 +42,7 @@ type Command struct {
 	Expired    map[NodeID]uint64 `json:"expired,omitempty"`   // the last renewals of expired leases
 	Term       uint64            `json:"term,omitempty"`      // of the metadata leader that planned it; since FeatureRelease7
 	Fallbacks  []Replica         `json:"fallbacks,omitempty"` // of the epoch that Recreate begins; since FeatureRelease7
+	Anchors    []NodeID          `json:"anchors,omitempty"`
 }
 
 // Kind says what a command does.
@@ -91,6 +92,7 @@ const (
 	SetSentinelPort  Kind = "sentinelport" // ID, Generation (its incarnation), Port; since FeatureRelease6
 	SetMemory        Kind = "memory"       // ID, Generation (its incarnation), Memory; since FeatureRelease6
 	Designate        Kind = "designate"    // ID, Generation (its incarnation), Epoch (the old): Sentinel clients are sent there; since FeatureRelease6
+	SetAnchors       Kind = "anchors"      // Anchors: replaces State.Anchors; since FeatureRelease8
 	Many             Kind = "many"         // Batch: each as if it came alone
 )
 

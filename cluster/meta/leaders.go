@@ -60,8 +60,11 @@ func (pl *planner) balanceLeaders() {
 	}
 	led, given := pl.led(), 0
 	for p, part := range pl.state.Partitions {
-		g := pl.group(p)
-		if g.Leader == "" || busy[p] || given >= transfersAtOnce || !part.resting() {
+		g, limit := pl.group(p), transfersAtOnce
+		if pl.state.Anchor(p) != "" {
+			limit = gathersAtOnce
+		}
+		if g.Leader == "" || busy[p] || given >= limit || !part.resting() {
 			continue
 		}
 		v := &view{pl, p, part, g}
@@ -83,11 +86,14 @@ func (pl *planner) balanceLeaders() {
 
 // nextLeader returns the replica that should take over the leadership now, or nil.
 func (v *view) nextLeader(led map[NodeID]int, counted bool) (to *Replica, forTraffic bool) {
-	leader := v.group.Leader
+	leader, anchor := v.group.Leader, v.state.Anchor(v.p)
+	if to = v.part.Find(anchor); to != nil && v.canTakeOver(to) && (!v.seen.Streaming || !v.mayLead(leader)) {
+		return to, true
+	}
 	if !v.mayLead(leader) {
 		return v.lighter(led), false
 	}
-	if v.seen.Streaming {
+	if v.seen.Streaming || anchor != "" {
 		return nil, false
 	}
 	if v.p < len(v.seen.Affinities) {

@@ -124,6 +124,7 @@ type Step struct {
 const (
 	fillsPerNode      = 8 // replicas being filled on one node
 	transfersAtOnce   = 4
+	gathersAtOnce     = 32               // transfers to anchors
 	leaderlessForAnew = 2 * time.Second  // a group that may still elect gets this long
 	leaderPatience    = 10 * time.Second // a leader has so long to report before leaders are spread without it
 	learnerPatience   = 20 * time.Second

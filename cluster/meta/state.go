@@ -154,6 +154,9 @@ type State struct {
 	Resets     int          `json:"resets,omitempty"` // how many times a partition was reset
 	Fenced     bool         `json:"fenced,omitempty"` // the cluster refuses writes to keys and libraries
 
+	// Anchors is indexed by partition, or nil if no leaders are gathered; see Anchor. Since FeatureRelease8.
+	Anchors []NodeID `json:"anchors,omitempty"`
+
 	Nodes     map[NodeID]*Node  `json:"nodes"`
 	Gone      map[NodeID]uint64 `json:"gone"`      // incarnations of nodes taken out of the table
 	Settings  map[string]string `json:"settings"`  // CONFIG SET, cluster-wide

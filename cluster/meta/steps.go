@@ -309,6 +309,9 @@ func (v *view) successor(not NodeID) *Replica {
 		if s == nil || !s.Voter || !s.CaughtUp || !s.Contact {
 			continue
 		}
+		if r.Node == v.state.Anchor(v.p) {
+			return r
+		}
 		if best == nil || v.fitter(r.Node, best.Node, led) {
 			best = r
 		}

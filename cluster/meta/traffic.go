@@ -6,6 +6,7 @@ type Traffic struct {
 	Weight  int64   `json:"w,omitempty"` // the most requests that one sample stands for
 	Loads   []Load  `json:"l,omitempty"`
 	Links   []Link  `json:"k,omitempty"`
+	CPU     float64 `json:"c,omitempty"` // the share of its cores that the node used; since FeatureRelease8
 }
 
 // Load counts the requests that needed a partition's leader or a read lease.

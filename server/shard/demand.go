@@ -127,6 +127,9 @@ func (l *Log) countLinks(home int, others []*heldPartition, transactions int) {
 	if len(others) == 0 {
 		return
 	}
+	if placer, ok := l.cluster.(leaderPlacer); ok {
+		placer.NoteTransaction(lockedPartitions(home, others))
+	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.loads[home].Spanning += weight

@@ -1,0 +1,199 @@
+package cluster
+
+import (
+	"context"
+	"encoding/json"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/cachedserver/cached/cluster/bus"
+	"github.com/cachedserver/cached/cluster/meta"
+)
+
+const (
+	// anchorTimeout is how long a node waits for the controller to choose an anchor.
+	anchorTimeout = 500 * time.Millisecond
+	// gatherTimeout is how long a transaction waits for leaders to move.
+	gatherTimeout = 2 * time.Second
+	// gatherBackoff is how long transactions stop waiting after one of these timeouts has expired.
+	gatherBackoff = 10 * time.Second
+	gatherPoll    = 5 * time.Millisecond
+	// maxGatherCalls limits the requests that queue up while the controller is blocked.
+	maxGatherCalls = 256
+)
+
+// gatherLimits limits the requests that a node sends to the controller.
+type gatherLimits struct {
+	mu       sync.Mutex
+	since    time.Time // the start of the period in which sent is counted
+	sent     int
+	failedAt time.Time
+}
+
+func (l *gatherLimits) allow(urgent bool) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if urgent {
+		return time.Since(l.failedAt) >= gatherBackoff
+	}
+	if time.Since(l.since) >= meta.GatherSpan/2 {
+		l.since, l.sent = time.Now(), 0
+	}
+	l.sent++
+	return l.sent <= meta.GatherCount
+}
+
+func (l *gatherLimits) fail() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.failedAt = time.Now()
+}
+
+// NoteTransaction reports a transaction on two or more partitions, so that their leaders gather if
+// such transactions recur. It does not block or retain its argument.
+func (n *Node) NoteTransaction(partitions []int) {
+	s := n.Meta()
+	anchor := s.Anchor(partitions[0])
+	gathered := anchor != "" && !slices.ContainsFunc(partitions, func(p int) bool { return s.Anchor(p) != anchor })
+	if !gathered && n.mayGather(partitions) && n.gatherLimits.allow(false) {
+		n.requestAnchor(meta.GatherRequest{Partitions: slices.Clone(partitions)}, func(NodeID) {})
+	}
+}
+
+// Gather asks the controller to move the leaders of two or more partitions to one node immediately, and
+// reports whether it has agreed. The caller should then release its locks and call AwaitGathered.
+func (n *Node) Gather(partitions []int) bool {
+	if !n.mayGather(partitions) || !n.gatherLimits.allow(true) {
+		return false
+	}
+	granted := make(chan NodeID, 1)
+	n.requestAnchor(meta.GatherRequest{Partitions: partitions, Urgent: true}, func(anchor NodeID) { granted <- anchor })
+	select {
+	case anchor := <-granted:
+		return anchor != ""
+	case <-time.After(anchorTimeout):
+		n.gatherLimits.fail()
+		return false
+	}
+}
+
+// AwaitGathered waits briefly until the anchor of partition p leads all of its partitions. After a
+// timeout, Gather returns false for a while.
+func (n *Node) AwaitGathered(p int) {
+	for end := time.Now().Add(gatherTimeout); !n.isGathered(p) && n.ctx.Err() == nil; n.sleepOrStop(gatherPoll) {
+		if time.Now().After(end) {
+			n.gatherLimits.fail()
+			return
+		}
+	}
+}
+
+func (n *Node) isGathered(p int) bool {
+	s := n.Meta()
+	anchor := s.Anchor(p)
+	for q, part := range n.Topology().Partitions {
+		if s.Anchor(q) == anchor && part.Leader != anchor {
+			return false
+		}
+	}
+	return anchor != ""
+}
+
+func (n *Node) mayGather(partitions []int) bool {
+	s, source := n.Meta(), n.options.Traffic
+	return s.Feature >= meta.FeatureRelease8 && source != nil && source.FollowsTraffic() && s.ShareNode(partitions)
+}
+
+// requestAnchor sends a request to the controller. It calls done at most once, with "" for a refusal.
+func (n *Node) requestAnchor(r meta.GatherRequest, done func(NodeID)) {
+	switch leader := n.metadata.leader(); leader {
+	case "":
+		done("")
+	case n.me.Node:
+		n.controller.addGatherCall(gatherCall{r, done})
+	default:
+		n.bus.CallAsync(leader, kindGather, encode(r), 2*anchorTimeout, func(anchor []byte, err error) {
+			if err != nil {
+				anchor = nil
+			}
+			done(NodeID(anchor))
+		})
+	}
+}
+
+func (n *Node) serveGather(r bus.Request) {
+	call := gatherCall{done: func(anchor NodeID) { r.Reply([]byte(anchor)) }}
+	if json.Unmarshal(r.Body, &call.request) != nil {
+		r.Refuse("malformed request to gather partition leaders")
+		return
+	}
+	n.controller.addGatherCall(call)
+}
+
+// awaitNewAnchor waits briefly until this node is no anchor, so that it hands its partitions to one successor.
+func (n *Node) awaitNewAnchor(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, anchorTimeout)
+	defer cancel()
+	for ctx.Err() == nil && slices.Contains(n.Meta().Anchors, n.me.Node) {
+		time.Sleep(gatherPoll)
+	}
+}
+
+// gatherCall is a request that waits for the controller's next plan.
+type gatherCall struct {
+	request meta.GatherRequest
+	done    func(anchor NodeID)
+}
+
+func (c *controller) addGatherCall(call gatherCall) {
+	c.mu.Lock()
+	accepted := !c.since.IsZero() && len(c.gatherCalls) < maxGatherCalls
+	if accepted {
+		c.gatherCalls = append(c.gatherCalls, call)
+	}
+	c.mu.Unlock()
+	if !accepted {
+		call.done("")
+		return
+	}
+	c.planSoon()
+}
+
+// updateAnchors commits the next anchors and replies to the waiting requests. It reports whether the metadata has changed.
+func (c *controller) updateAnchors(s *meta.State, o *meta.Observations) (changed bool) {
+	c.mu.Lock()
+	calls := c.gatherCalls
+	c.gatherCalls = nil
+	requests := make([]meta.GatherRequest, len(calls))
+	for i := range calls {
+		requests[i] = calls[i].request
+	}
+	anchors, granted := c.gatherer.Next(s, o, requests, time.Now(), c.node.options.TrafficWindow)
+	c.mu.Unlock()
+	if !slices.Equal(anchors, s.Anchors) {
+		if changed = c.commitAnchors(anchors); !changed {
+			clear(granted)
+		}
+	}
+	for i, call := range calls {
+		call.done(granted[i])
+	}
+	return changed
+}
+
+func (c *controller) commitAnchors(anchors []NodeID) bool {
+	ctx, cancel := context.WithTimeout(c.node.ctx, gatherTimeout)
+	defer cancel()
+	if err := c.node.proposeMeta(ctx, meta.Command{Kind: meta.SetAnchors, Anchors: anchors}); err != nil {
+		c.node.log.Debug("cannot change where partition leaders are gathered", "error", err)
+		return false
+	}
+	counts := map[NodeID]int{}
+	for _, node := range anchors {
+		counts[node]++
+	}
+	delete(counts, "")
+	c.node.log.Info("changing where partition leaders are gathered for transactions", "partitions", counts)
+	return true
+}
