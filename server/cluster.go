@@ -15,6 +15,7 @@ import (
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/internal/membership"
 	"github.com/cachedserver/cached/server/internal/outage"
+	"github.com/cachedserver/cached/server/internal/process"
 	"github.com/cachedserver/cached/server/internal/pubsubrelay"
 	"github.com/cachedserver/cached/server/internal/scripting"
 	"github.com/cachedserver/cached/server/multikey"
@@ -77,7 +78,7 @@ func (m *clusterMode) join() error {
 		return err
 	}
 	files := persist.FindFiles(srv.config, srv.encryption.Ring())
-	options.Traffic = m.shards
+	options.Traffic, options.CPU = m.shards, process.CPU
 	options.HasData = files.Source != ""
 	node, err := cluster.New(options)
 	if err != nil {
