@@ -279,6 +279,9 @@ func (l *Log) transactHere(t *engine.Batch, p int, others []int) error {
 		co.batch = t
 		err = co.conclude(err)
 		x.releaseMessages(err, co.copyDiffered || t.Attempt.Unwound() || co.missing >= 0 || transfers.Pending())
+		if co.awaitGathering(err) {
+			return err
+		}
 		if x.renewed != nil {
 			guards = x.renewed
 		}

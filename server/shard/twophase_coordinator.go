@@ -39,6 +39,7 @@ type coordinator struct {
 
 	homeWrites keySet // the keys that the planned calls may change in the home
 	written    writtenPartitions
+	trips      roundTrips
 
 	localGroup
 }
@@ -192,6 +193,7 @@ func (co *coordinator) joinText(what wire.TxOp, p int, needs int64, guards []eng
 func (co *coordinator) ask(p int, body []byte) (wire.TxStatus, pack.Reader) {
 	var answer []byte
 	var err error
+	co.trips.count++
 	if !co.turn.yield(func() { answer, err = co.log.askTx(p, body) }) {
 		co.lose()
 		return wire.TxMoved, pack.Reader{}
@@ -272,6 +274,7 @@ func (co *coordinator) collectPrepares() [][]byte {
 func (co *coordinator) run(tx *engine.Tx, c *engine.Call) (ran bool) {
 	l := co.log
 	co.pauseHome()
+	co.limitRoundTrips()
 	co.checkOverdraft(&c.Budget)
 	if co.failed() { // the home may not be locked any more
 		c.Out.Error(errDown)
