@@ -38,6 +38,7 @@ type nodeAccount struct {
 	Voters     []NodeID           `json:"voters,omitempty"`     // of the meta group, by its leader
 	Learners   []NodeID           `json:"learners,omitempty"`
 	Preferred  map[int]NodeID     `json:"preferred,omitempty"` // see controller.preferredLeaders
+	Costly     []CostlyWorkload   `json:"costly,omitempty"`
 
 	Room    roomReport `json:"room,omitzero"`
 	Joining bool       `json:"joining,omitempty"` // it has not applied its own join yet
@@ -100,6 +101,9 @@ func (n *Node) account() nodeAccount {
 		if r.Index == 0 && !r.withheld {
 			a.Unreadable = append(a.Unreadable, r.Partition)
 		}
+	}
+	if n.Feature() >= meta.FeatureRelease8 {
+		a.Costly = n.costs.costly(time.Now())
 	}
 	if n.metadata.leads() {
 		a.Voters, a.Learners = n.metaMembers()

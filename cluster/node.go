@@ -48,6 +48,7 @@ type Node struct {
 	controller *controller    // plans while this node leads the meta group
 
 	gatherLimits gatherLimits
+	costs        costTable
 
 	reportDue chan struct{} // a report should not wait
 

@@ -30,6 +30,7 @@ type Status struct {
 	Tolerance  *Tolerance        `json:"tolerance,omitempty"`         // nil from older releases
 	Capacity   *Capacity         `json:"capacity,omitempty"`          // nil until all nodes report their memory
 	Fenced     bool              `json:"fenced,omitempty"`            // FEED FENCE has blocked writes
+	Costly     []CostlyWorkload  `json:"costly_workloads,omitempty"`
 	Partitions []PartitionStatus `json:"-"`
 }
 

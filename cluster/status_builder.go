@@ -47,7 +47,7 @@ func (n *Node) Status(ctx context.Context) *Status {
 	g.partitions()
 	g.nodes()
 	g.judge()
-	g.out.Tolerance, g.out.Capacity = g.tolerance(), g.capacity()
+	g.out.Tolerance, g.out.Capacity, g.out.Costly = g.tolerance(), g.capacity(), g.costly()
 	return g.out
 }
 

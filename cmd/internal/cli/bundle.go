@@ -133,6 +133,7 @@ func (b *bundle) gather() error {
 	err = a.view(&s, "NODE", "STATUS")
 	switch {
 	case err == nil:
+		s.HideKeyNames()
 		b.addJSON("status.json", &s)
 		b.lack("partitions.json", a.view(&partitions, "NODE", "PARTITIONS"))
 		b.addJSON("partitions.json", partitions)

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"net"
@@ -184,6 +185,9 @@ func (d *diagnosis) cluster(s *cluster.Status, reached func(addr string) error) 
 		d.ok(about, "%d replicas per partition", s.Copies)
 	}
 	d.tolerance(s.Tolerance)
+	for _, w := range s.Costly {
+		d.costly(w)
+	}
 	releases, zones, nowhere := map[string]bool{}, map[string]bool{}, 0
 	for i := range s.Nodes {
 		n := &s.Nodes[i]
@@ -200,6 +204,22 @@ func (d *diagnosis) cluster(s *cluster.Status, reached func(addr string) error) 
 	}
 	d.sameEverywhere(releases, zones, nowhere, s)
 	d.ports(s, reached)
+}
+
+// costly warns of a workload whose leaders the cluster cannot gather.
+func (d *diagnosis) costly(w cluster.CostlyWorkload) {
+	subject, fix := w.Kind+" "+w.Name, "give all keys that it uses the same hash tag, such as {app}"
+	switch w.Kind {
+	case "queue":
+		subject = w.Name + " on " + cmp.Or(w.Keys, "several queues")
+		fix = "give the queue names the same hash tag, such as {jobs}, or let each worker wait on one queue"
+	case "function":
+		subject = fmt.Sprintf("function %q", w.Name)
+	}
+	average := time.Duration(w.Seconds / float64(max(w.Runs, 1)) * float64(time.Second))
+	d.warn("cluster", fix+". Otherwise, move this workload to a cluster with three nodes and three replicas, or with --partitions 1",
+		"%s locks up to %d partitions that no single node can lead, which delays other writes (runs: %d, average: %s, last seen %s ago)",
+		subject, w.Partitions, w.Runs, average.Round(100*time.Microsecond), time.Duration(w.AgeSeconds)*time.Second)
 }
 
 // sharedMemory adds up what the nodes at the address of the one that was asked may take: each takes

@@ -91,6 +91,12 @@ func TestAClusterIsJudged(t *testing.T) {
 		"zones":        {func(s *cluster.Status) { s.Nodes[1].Zone = "" }, open, []string{"1 nodes have no zone"}},
 		"copies":       {func(s *cluster.Status) { s.Copies = 1 }, open, []string{"each partition has only one replica"}},
 		"own problems": {func(s *cluster.Status) { s.Problems = []cluster.Problem{{What: "x", Remedy: "y", Down: true}} }, open, []string{"problem: x | y"}},
+		"costly workloads": {func(s *cluster.Status) {
+			s.Costly = []cluster.CostlyWorkload{
+				{Workload: cluster.Workload{Kind: "script", Name: "0a1b"}, Partitions: 16},
+				{Workload: cluster.Workload{Kind: "queue", Name: "BRPOP", Keys: `"a" "b"`}, Partitions: 2},
+			}
+		}, open, []string{"script 0a1b locks up to 16 partitions", `BRPOP on "a" "b" locks up to 2 partitions`}},
 		"a closed port": {func(*cluster.Status) {}, func(addr string) error {
 			if addr == "hb:2" {
 				return errors.New("refused")

@@ -65,6 +65,7 @@ func views(srv *server.Server) []httpport.View {
 			if err != nil {
 				return nil, err
 			}
+			s.HideKeyNames() // the visitor may lack permission to see them
 			return part(s), nil
 		}}
 	}
