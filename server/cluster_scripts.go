@@ -133,4 +133,7 @@ func (m *clusterMode) prepareScript(h *scriptHost) {
 		}
 	}
 	h.batch.Encode, h.batch.Prefetcher = h.encode, h.prefetcher
+	if h.batch.Command, h.batch.Script = h.call.Cmd, h.name(); h.function == nil {
+		h.batch.Script = h.script.SHA
+	}
 }

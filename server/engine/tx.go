@@ -38,6 +38,11 @@ type Batch struct {
 
 	Body func(*Tx)
 
+	// Command and Script identify the batch in diagnostics. Command is nil for EXEC. Script is the SHA1 of
+	// a script or the name of a function.
+	Command *command.Command
+	Script  string
+
 	// OneSlot says that the caller goes by the rule of Redis Cluster: keys of several slots are
 	// refused, also where the log could lock them together.
 	OneSlot bool

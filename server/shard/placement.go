@@ -1,6 +1,10 @@
 package shard
 
-import "github.com/cachedserver/cached/cluster"
+import (
+	"time"
+
+	"github.com/cachedserver/cached/cluster"
+)
 
 // leaderPlacer is a Cluster that gathers the leaders of partitions that transactions use together.
 // See cluster.Node for the methods.
@@ -8,6 +12,8 @@ type leaderPlacer interface {
 	NoteTransaction(partitions []int)
 	Gather(partitions []int) bool
 	AwaitGathered(p int)
+	CanShareLeader(partitions []int) bool
+	NoteCost(w cluster.Workload, partitions int, took time.Duration)
 }
 
 var _ leaderPlacer = (*cluster.Node)(nil)

@@ -272,12 +272,14 @@ func (l *Log) transactHere(t *engine.Batch, p int, others []int) error {
 		x := &exclusiveRun{batch: t, single: failed > 1, transfers: transfers}
 		co := l.coordinate(x, p, others)
 		x.coordinator = co
+		began := time.Now()
 		err := errNotLogged
 		if co.lockBelow() {
 			err = l.takeTurn(p, x)
 		}
 		co.batch = t
 		err = co.conclude(err)
+		co.noteWorkload(began)
 		x.releaseMessages(err, co.copyDiffered || t.Attempt.Unwound() || co.missing >= 0 || transfers.Pending())
 		if co.awaitGathering(err) {
 			return err
