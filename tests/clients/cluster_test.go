@@ -23,7 +23,7 @@ import (
 // startCluster starts three nodes and waits until CLUSTER SLOTS shows three masters with one replica each.
 func startCluster(t *testing.T, mode testcluster.Mode) *testcluster.Cluster {
 	t.Helper()
-	c := testcluster.Run(t, testcluster.Options{Nodes: 3, Mode: mode,
+	c := testcluster.Run(t, testcluster.Options{Nodes: 3, SpreadLeaders: true, Mode: mode,
 		Args: []string{"--partitions", "16", "--maxmemory", "128mb", "--maxmemory-policy", "noeviction"}})
 	awaitSlots(t, c, "three leaders and replicas", time.Minute, spreadOverThree)
 	return c

@@ -54,7 +54,7 @@ func checkHandOff(t *testing.T, producer, worker *peer.Client, queue, handOff st
 func TestHandOffTakesEffectAfterEarlierWrites(t *testing.T) {
 	suite.Long(t)
 	t.Parallel()
-	nodes := testcluster.Run(t, testcluster.Options{Nodes: 3})
+	nodes := testcluster.Run(t, testcluster.Options{Nodes: 3, SpreadLeaders: true})
 	if err := nodes.AwaitSettled(testcluster.Timeout); err != nil {
 		t.Fatal(err)
 	}

@@ -13,7 +13,7 @@ import (
 func TestPubSubSpansTheCluster(t *testing.T) {
 	suite.Long(t)
 	t.Parallel()
-	nodes := testcluster.Run(t, testcluster.Options{Nodes: 3})
+	nodes := testcluster.Run(t, testcluster.Options{Nodes: 3, SpreadLeaders: true})
 	if err := nodes.AwaitSettled(testcluster.Timeout); err != nil {
 		t.Fatal(err)
 	}

@@ -16,7 +16,7 @@ import (
 func TestEvalSHAWorksOnEveryPartitionAfterEval(t *testing.T) {
 	suite.Long(t)
 	t.Parallel()
-	nodes := testcluster.Run(t, testcluster.Options{Nodes: 3, Args: []string{"--cluster-max-write", "1mb"}})
+	nodes := testcluster.Run(t, testcluster.Options{Nodes: 3, SpreadLeaders: true, Args: []string{"--cluster-max-write", "1mb"}})
 	if err := nodes.AwaitSettled(testcluster.Timeout); err != nil {
 		t.Fatal(err)
 	}

@@ -217,7 +217,7 @@ func historyAcrossKill(t *testing.T, nodes *testcluster.Cluster, victim *testclu
 func TestStrictOrderIsLinearizableUnderLeaderKills(t *testing.T) {
 	suite.Long(t)
 	t.Parallel()
-	nodes := testcluster.Run(t, testcluster.Options{Nodes: 3})
+	nodes := testcluster.Run(t, testcluster.Options{Nodes: 3, SpreadLeaders: true})
 	harness.Must(t, nodes.Node(0).Client(t), "CONFIG", "SET", "strict-order", "yes")
 	seed := suite.Seed(t)
 	rounds := 3

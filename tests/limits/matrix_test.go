@@ -107,7 +107,7 @@ func startDeployment(t *testing.T, kind string) *deployment {
 	}
 	d := &deployment{}
 	if strings.HasPrefix(kind, "cluster") {
-		c := testcluster.Run(t, testcluster.Options{Nodes: 3, Args: args})
+		c := testcluster.Run(t, testcluster.Options{Nodes: 3, SpreadLeaders: true, Args: args})
 		if err := c.AwaitSettled(testcluster.Timeout); err != nil {
 			t.Fatal(err)
 		}

@@ -14,7 +14,7 @@ import (
 // A request that lacks memory on a full cluster is rolled back and runs again.
 func TestRequestsThatRunOutOfMemoryInACluster(t *testing.T) {
 	suite.Long(t)
-	nodes := testcluster.Run(t, testcluster.Options{Nodes: 3, Args: []string{"--maxmemory", "192mb"}})
+	nodes := testcluster.Run(t, testcluster.Options{Nodes: 3, SpreadLeaders: true, Args: []string{"--maxmemory", "192mb"}})
 	if err := nodes.AwaitSettled(testcluster.Timeout); err != nil {
 		t.Fatal(err)
 	}

@@ -23,7 +23,7 @@ func TestLargeTransactionsOnAFullClusterStayWithinMaxMemory(t *testing.T) {
 		maxMemory = 128 << 20
 		a, b, c   = "large:{a}", "large:{b}", "large:{c}" // in partitions 15, 3 and 7
 	)
-	nodes := testcluster.Run(t, testcluster.Options{Nodes: 3, Args: []string{"--maxmemory", fmt.Sprint(maxMemory)}})
+	nodes := testcluster.Run(t, testcluster.Options{Nodes: 3, SpreadLeaders: true, Args: []string{"--maxmemory", fmt.Sprint(maxMemory)}})
 	if err := nodes.AwaitSettled(testcluster.Timeout); err != nil {
 		t.Fatal(err)
 	}
@@ -96,7 +96,7 @@ func TestKeyspaceScriptsOnAFullClusterStayWithinMaxMemory(t *testing.T) {
 		t.Skip("reads the peak RSS from /proc")
 	}
 	const maxMemory = 96 << 20
-	nodes := testcluster.Run(t, testcluster.Options{Nodes: 3, Args: []string{"--maxmemory", fmt.Sprint(maxMemory)}})
+	nodes := testcluster.Run(t, testcluster.Options{Nodes: 3, SpreadLeaders: true, Args: []string{"--maxmemory", fmt.Sprint(maxMemory)}})
 	if err := nodes.AwaitSettled(testcluster.Timeout); err != nil {
 		t.Fatal(err)
 	}
@@ -144,7 +144,7 @@ func TestLargeWritesAfterALargeDeletionStayWithinMaxMemory(t *testing.T) {
 		t.Skip("reads the peak RSS from /proc")
 	}
 	const maxMemory = 64 << 20
-	nodes := testcluster.Run(t, testcluster.Options{Nodes: 3, Args: []string{"--maxmemory", fmt.Sprint(maxMemory)}})
+	nodes := testcluster.Run(t, testcluster.Options{Nodes: 3, SpreadLeaders: true, Args: []string{"--maxmemory", fmt.Sprint(maxMemory)}})
 	if err := nodes.AwaitSettled(testcluster.Timeout); err != nil {
 		t.Fatal(err)
 	}

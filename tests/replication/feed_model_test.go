@@ -76,7 +76,7 @@ const feedMemory = "48mb"
 
 func settledCluster(t *testing.T, args ...string) *testcluster.Cluster {
 	t.Helper()
-	c := testcluster.Run(t, testcluster.Options{Nodes: 3, Args: args})
+	c := testcluster.Run(t, testcluster.Options{Nodes: 3, SpreadLeaders: true, Args: args})
 	if err := c.AwaitSettled(testcluster.Timeout); err != nil {
 		t.Fatal(err)
 	}

@@ -49,6 +49,9 @@ type Options struct {
 	// 60 s unless Args or Config sets it, because a busy machine can stall for longer than the default.
 	DefaultWriteTimeout bool
 
+	// SpreadLeaders sets leaders-follow-traffic to no, for tests of transactions between leaders on different nodes.
+	SpreadLeaders bool
+
 	// Setup, if set, customizes each new node before its first start.
 	Setup func(*Node) error
 }
@@ -66,6 +69,9 @@ type Cluster struct {
 
 // New creates a cluster and its initial nodes without starting them. The caller must call Close.
 func New(o Options) (c *Cluster, err error) {
+	if o.SpreadLeaders {
+		o.Args = append([]string{"--leaders-follow-traffic", "no"}, o.Args...)
+	}
 	c = &Cluster{options: o, dir: o.Dir, password: o.Password}
 	if c.dir == "" {
 		if c.dir, err = os.MkdirTemp("", "testcluster"); err != nil {
