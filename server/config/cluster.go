@@ -46,7 +46,7 @@ func clusterSettings() []Setting {
 		{Name: "strict-order", Kind: Bool(), Default: "no", Ours: true,
 			Doc: "Makes a connection's commands take effect in the order in which they were sent, even if their keys are in different partitions. This setting also makes MSET, DEL and UNLINK atomic across partitions. The trade-off is that pipelines and multi-key commands become much slower if they use several partitions."},
 		{Name: "leaders-follow-traffic", Kind: Bool(), Default: "yes", Ours: true,
-			Doc: "Lets the cluster move partition leaders so that fewer requests are forwarded between nodes. If clients send most requests for a partition to one node's client port, that node becomes the partition's leader. If transactions often span the same partitions, one node becomes the leader of all of them. Setting \"no\" on even one node keeps leaders evenly spread across the whole cluster."},
+			Doc: "Lets the cluster move partition leaders so that fewer requests are forwarded between nodes. If clients send most requests for a partition to one node's client port, that node becomes the partition's leader. If a few transactions, scripts or blocking pops per second span partitions, one node becomes the leader of all of them, and remains so unless it fails or is short of CPU. Setting \"no\" on even one node keeps leaders evenly spread across the whole cluster."},
 		{Name: "readonly-max-age", Kind: Int(1, 86400000), Default: "1000", Unit: "milliseconds", Ours: true,
 			Doc: "Maximum replication lag for reads by clients that have sent READONLY. A follower does not serve these reads if it is further behind its leader."},
 		{Name: "fill-rate", Kind: Memory(0, maxInt), Default: "68mb", Ours: true,
