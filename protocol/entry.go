@@ -57,30 +57,45 @@ func AppendEntry(dst []byte, e *Entry) []byte {
 // one encoding of an entry and no other is accepted. What it allocates is at
 // most 48 times len(b), two slice headers a byte, whatever b says.
 func DecodeEntry(b []byte) (*Entry, error) {
+	e := new(Entry)
+	if err := e.Decode(b); err != nil {
+		return nil, err
+	}
+	return e, nil
+}
+
+// Decode is like DecodeEntry, but overwrites e and reuses the memory of its commands.
+func (e *Entry) Decode(b []byte) error {
 	if len(b) < entryHeader {
-		return nil, fmt.Errorf("%w (only %d bytes long)", ErrEntry, len(b))
+		return fmt.Errorf("%w (only %d bytes long)", ErrEntry, len(b))
 	}
 	if b[0] == 0 || b[0] > LatestEntryVersion {
-		return nil, fmt.Errorf("%w (format version %d; this release reads versions 1 to %d)", ErrEntry, b[0], LatestEntryVersion)
+		return fmt.Errorf("%w (format version %d; this release reads versions 1 to %d)", ErrEntry, b[0], LatestEntryVersion)
 	}
-	e := &Entry{
-		Version: b[0],
-		Now:     int64(binary.LittleEndian.Uint64(b[1:])),
-		Seed:    binary.LittleEndian.Uint64(b[9:]),
+	*e = Entry{
+		Commands: e.Commands,
+		Version:  b[0],
+		Now:      int64(binary.LittleEndian.Uint64(b[1:])),
+		Seed:     binary.LittleEndian.Uint64(b[9:]),
 	}
 	r := entryReader{rest: b[entryHeader:]}
 	e.DB = uint32(r.number(1<<32 - 1))
-	e.Commands = make([][][]byte, r.number(len(r.rest)))
+	e.Commands = resized(e.Commands, r.number(len(r.rest)))
 	for i := range e.Commands {
-		e.Commands[i] = r.args()
+		e.Commands[i] = r.args(e.Commands[i])
 	}
 	if len(r.rest) > 0 {
 		r.fail("%d trailing bytes", len(r.rest))
 	}
-	if r.err != nil {
-		return nil, r.err
+	return r.err
+}
+
+// resized returns a non-nil slice of length n, in the memory of s if that is large enough.
+func resized[T any](s []T, n int) []T {
+	if s == nil || cap(s) < n {
+		return make([]T, n)
 	}
-	return e, nil
+	return s[:n]
 }
 
 // entryReader reads from rest until an error; then every read gives zero.
@@ -89,8 +104,8 @@ type entryReader struct {
 	err  error
 }
 
-func (r *entryReader) args() [][]byte {
-	args := make([][]byte, r.number(len(r.rest)))
+func (r *entryReader) args(scratch [][]byte) [][]byte {
+	args := resized(scratch, r.number(len(r.rest)))
 	for i := range args {
 		n := r.number(len(r.rest))
 		args[i] = r.rest[:n:n]

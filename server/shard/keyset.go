@@ -59,9 +59,11 @@ func (s *keySet) add(cmd *command.Command, args [][]byte) {
 
 // addEffects adds the keys that effects may change.
 func (s *keySet) addEffects(table *command.Table, effects []byte) {
+	var e protocol.Entry
 	for d := (pack.Reader{Rest: effects}); d.More() && !s.all; {
-		e, err := protocol.DecodeEntry(d.Bytes())
-		s.all = err != nil
+		if s.all = e.Decode(d.Bytes()) != nil; s.all {
+			return
+		}
 		for _, args := range e.Commands {
 			if engine.IsChangeList(args) {
 				continue

@@ -408,18 +408,21 @@ func (pt *partition) replayEffects(e *wire.Entry, d *pack.Reader) {
 	tap := pt.tap.Load()
 	tap.hold()
 	defer tap.release()
+	var was protocol.Entry
+	held := 0 // effects since the stripes were locked
 	for d.More() {
 		raw := d.Bytes()
 		if d.Bad {
-			return
+			break
 		}
-		was, err := protocol.DecodeEntry(raw)
-		if err != nil {
+		if err := was.Decode(raw); err != nil {
 			panic(fmt.Errorf("internal error: partition %d: %w", pt.p, err))
 		}
 		c.DB.Select(int(was.DB))
 		c.DB.SetVersion(was.Version)
-		c.DB.LockAll()
+		if held == 0 {
+			c.DB.LockAll()
+		}
 		for _, args := range was.Commands {
 			if was.Now == 0 { // chosen by the leader's policy
 				c.DB.Begin(e.Now, true)
@@ -433,8 +436,14 @@ func (pt *partition) replayEffects(e *wire.Entry, d *pack.Reader) {
 			c.Cmd, c.Args, c.Now, c.Rand = cmd, args, was.Now, command.NewRand(was.Seed)
 			pt.expectMark(cmd, args)
 			pt.log.engine.Replay(c)
-			pt.out.Reset(nil)
+			pt.out.Truncate(0)
 		}
+		if held++; held == lockedFor || c.DB.CompressionPending() {
+			c.DB.Unlock()
+			held = 0
+		}
+	}
+	if pt.out.Shrink(maxEntry); held > 0 {
 		c.DB.Unlock()
 	}
 }
