@@ -1,5 +1,5 @@
 .DEFAULT_GOAL := help
-.PHONY: help build release run test test-long test-apptier test-root race fuzz bench pgo sim docs soak chaos outages applications sentinel clients programs seeds model proof peers differential writerules settings migration matrix
+.PHONY: help build release run check test test-long test-apptier test-root race fuzz bench pgo sim docs soak chaos outages applications sentinel clients programs seeds model proof peers differential writerules settings migration matrix
 
 help: ## Show this list
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | awk -F':.*## ' '{printf "  make %-12s %s\n", $$1, $$2}'
@@ -19,10 +19,14 @@ run: ## Run a node on 127.0.0.1:6379
 # Runs some tests, prints the outcome, and fails when there were none.
 SOME = go run ./tests/internal/run
 
+check: ## Run the linters, and the fast tests that the current change affects (BASE=origin/main)
+	packages=$$(.ci/affected) && go test $$packages
+	.ci/lint
+
 test: ## Run the fast tests and lint checks
 	go test ./...
 
-test-long: ## Run the long tests, and repeated tests at their full iteration count
+test-long: ## Run the long tests, with a sample of the generated cases (NIGHTLY=1 runs all)
 	$(SOME) long -timeout 30m
 
 test-apptier: ## Run the tests of the example application, including the long ones

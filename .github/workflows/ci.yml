@@ -12,6 +12,10 @@ jobs:
   check:
     runs-on: ubuntu-24.04
     timeout-minutes: 60
+    strategy:
+      fail-fast: false
+      matrix:
+        parts: [test, root chaos, long, applications, race, lint api, seeds long-untimed]
     steps:
       - uses: actions/checkout@v4
         with: {fetch-depth: 0} # the linter, the API check and the upgrade tests need earlier commits
@@ -19,7 +23,7 @@ jobs:
         with: {go-version: "1.26", check-latest: true}
       - uses: mamba-org/setup-micromamba@v2
       # As root, for the tests with networks of their own.
-      - run: sudo --preserve-env=HOME env "PATH=$PATH" .ci/run
+      - run: sudo --preserve-env=HOME env "PATH=$PATH" .ci/run ${{ matrix.parts }}
   image:
     runs-on: ubuntu-24.04
     timeout-minutes: 30

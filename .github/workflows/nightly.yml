@@ -24,6 +24,20 @@ jobs:
       - uses: actions/upload-artifact@v4
         if: failure() && matrix.target == 'fuzz'
         with: {name: fuzz-inputs, path: "**/testdata/fuzz"}
+  full:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 120
+    strategy:
+      fail-fast: false
+      matrix:
+        part: [long, long-untimed, chaos, seeds]
+    steps:
+      - uses: actions/checkout@v4
+        with: {fetch-depth: 0}
+      - uses: actions/setup-go@v5
+        with: {go-version: "1.26", check-latest: true}
+      - uses: mamba-org/setup-micromamba@v2
+      - run: sudo --preserve-env=HOME env "PATH=$PATH" NIGHTLY=1 .ci/run ${{ matrix.part }}
   govulncheck:
     runs-on: ubuntu-24.04
     timeout-minutes: 30
